@@ -181,6 +181,8 @@ int volume_restore_sessions(struct volume *v)
 	v->round_at_ms = volume_now_ms(v) + v->svc->conf.round_ms;
 	if (!r)
 		r = each_key(v, META_REPLY, restore_slot, v);
+	if (!r)
+		r = each_key(v, META_MAPPED, token_io_restore, v);
 	return r < 0 ? r : each_key(v, META_LOCK, restore_lock, v);
 }
 

@@ -20,15 +20,9 @@
 static void note(struct volume *v, const struct lock_action *a)
 {
 	struct meta_key k;
-	int r;
 
 	meta_key_lock(&k, a->ino, a->session);
-	if (a->may_hold)
-		r = batch_put(&v->lock_notes, k.b, k.len, "", 0);
-	else
-		r = batch_del(&v->lock_notes, k.b, k.len);
-	if (r < 0)
-		abort(); /* out of memory: the next server would give away what is held */
+	volume_note(v, &k, a->may_hold ? "" : NULL, 0);
 }
 
 int lock_io_restore(struct volume *v, const void *key, size_t klen)
@@ -41,28 +35,6 @@ int lock_io_restore(struct volume *v, const void *key, size_t klen)
 		return lock_restore(v->locks, session, ino, volume_now_ms(v));
 	/* It was forgotten, and the server with it before it came to this. */
 	note(v, &(struct lock_action){ .ino = ino, .session = session });
-	return 0;
-}
-
-/* What cannot be committed now stays, for before the next answer. */
-static int commit_notes(struct volume *v)
-{
-	struct batch *notes = &v->lock_notes;
-	size_t len = notes->len;
-	int r;
-
-	if (!len)
-		return 0;
-	txn_clear(&v->txn);
-	r = batch_append(&v->txn.meta, notes->buf, len);
-	if (!r)
-		r = volume_commit_txn(v);
-	txn_clear(&v->txn);
-	if (r < 0)
-		return r;
-	/* More may have come meanwhile. */
-	notes->len -= len;
-	memmove(notes->buf, notes->buf + len, notes->len);
 	return 0;
 }
 
@@ -129,12 +101,12 @@ static void answer(struct volume *v, const struct lock_action *a)
 {
 	struct request *r = a->op;
 	struct msg_lock_rep *rep = r->rep;
-	int s = commit_notes(v);
+	int s = volume_commit_notes(v);
 
 	rep->yours = a->yours;
 	rep->lock = a->lock;
 	DL_DELETE(v->locking, r);
-	request_finish(r, s < 0 ? -EREMCHG : a->status);
+	request_finish(r, s < 0 ? s : a->status);
 }
 
 static void carry_out(struct volume *v, const struct lock_action *a)
@@ -237,7 +209,6 @@ void lock_io_tick(struct volume *v)
 {
 	lock_tick(v->locks, volume_now_ms(v));
 	lock_io_run(v);
-	commit_notes(v);
 }
 
 /* ---- requests ---- */

@@ -100,6 +100,11 @@ void meta_key_reply(struct meta_key *k, uint64_t session, uint32_t slot)
 	k->len += 4;
 }
 
+void meta_key_mapped(struct meta_key *k, uint64_t ino)
+{
+	key_number(k, META_MAPPED, ino);
+}
+
 void meta_key_session(struct meta_key *k, uint64_t session)
 {
 	key_number(k, META_SESSION, session);

@@ -18,6 +18,7 @@ enum {
 	META_XATTR = 'X',   /* X ino:be64 name */
 	META_ORPHAN = 'O',  /* O ino:be64            unlinked, still open */
 	META_LOCK = 'L',    /* L ino:be64 session:be64    may hold locks of it */
+	META_MAPPED = 'M',  /* M ino:be64            a session may store into it without a word */
 	META_REPLY = 'R',   /* R session:be64 slot:be32   (value: the session part's) */
 	META_SESSION = 'C', /* C session:be64             (value: the session part's) */
 	META_SYSTEM = 'S',  /* S text */
@@ -45,6 +46,7 @@ void meta_key_target(struct meta_key *k, uint64_t ino);
 void meta_key_orphan(struct meta_key *k, uint64_t ino);
 void meta_key_removed(struct meta_key *k, uint64_t ino);
 void meta_key_lock(struct meta_key *k, uint64_t ino, uint64_t session);
+void meta_key_mapped(struct meta_key *k, uint64_t ino);
 void meta_key_walk(struct meta_key *k, uint64_t ino);
 void meta_key_trimmed(struct meta_key *k, uint64_t ino);
 void meta_key_hole(struct meta_key *k, uint64_t ino, uint64_t end);

@@ -265,8 +265,10 @@ static int run_change(struct request *r)
 static void release(struct volume *v, uint64_t session, uint64_t ino)
 {
 	session_release(v->sessions, session, ino);
-	if (!session_holds(v->sessions, session, ino))
-		lock_io_released(v, session, ino);
+	if (session_holds(v->sessions, session, ino))
+		return;
+	lock_io_released(v, session, ino);
+	token_released(v->tokens, session, ino);
 }
 
 static void execute(struct request *r)
@@ -295,7 +297,7 @@ static void execute(struct request *r)
 		volume_reap(v);
 	}
 	if (!s && v->serving)
-		token_io_grant(r);
+		s = token_io_grant(r);
 	if (!s && v->serving && r->info->number == MSG_fsync)
 		sync_start(r, ((const struct msg_fsync_req *)r->msg)->ino);
 	else if (!s && v->serving && (r->info->number == MSG_quota_list || r->info->number == MSG_quota_check))
@@ -457,10 +459,11 @@ static int attach(struct volume *v, struct rpc_conn *conn, const struct msg_sess
 		if (!s)
 			s = session_attach(v->sessions, m->session, conn, opens, n);
 	}
+	if (s >= 0)
+		token_attach_session(v->tokens, m->session, opens, n);
 	free(opens);
 	if (s < 0)
 		return s;
-	token_drop_session(v->tokens, m->session);
 	move_session_came(v, m->session);
 	txn_clear(&v->txn);
 	s = volume_note_session(v, m->session);

@@ -341,6 +341,7 @@ static void on_tick(uv_timer_t *timer)
 		session_tick(v->sessions, volume_now_ms(v));
 		token_tick(v->tokens, volume_now_ms(v));
 		lock_io_tick(v);
+		volume_commit_notes(v);
 		volume_reap(v);
 		volume_walk(v);
 		free_try_again(v);

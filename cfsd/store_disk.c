@@ -84,6 +84,7 @@ static bool is_readable(const struct batch_item *k)
 		       k->vlen >= sizeof(uint64_t);
 	case META_LOCK:
 		return meta_key_number(k->key, k->klen, META_LOCK, &number) && meta_key_lock_session(k->key, k->klen, &number);
+	case META_MAPPED: return meta_key_number(k->key, k->klen, META_MAPPED, &number) && k->vlen == sizeof(uint64_t);
 	case META_PROMISE:
 		return meta_key_promised_id(k->key, k->klen, &type, &slot) && !promise_decode(k->val, k->vlen, &promise);
 	default: return true;

@@ -117,10 +117,18 @@ static struct grant *grant_find(const struct tokens *t, uint64_t ino, uint64_t s
 	return g;
 }
 
+static void set_tokens(struct tokens *t, struct grant *g, uint32_t tokens)
+{
+	if ((g->tokens ^ tokens) & TOKEN_STORE)
+		t->events.stores(t->ctx, g->key.ino, tokens & TOKEN_STORE ? g->key.session : 0);
+	g->tokens = tokens;
+}
+
 static void grant_free(struct tokens *t, struct grant *g)
 {
 	struct resource *res = g->res;
 
+	set_tokens(t, g, 0);
 	HASH_DEL(t->grants, g);
 	DL_DELETE(res->grants, g);
 	DL_DELETE2(t->oldest, g, prev_old, next_old);
@@ -399,7 +407,7 @@ uint32_t token_grant(struct tokens *t, uint64_t session, uint64_t ino, uint32_t 
 		g = grant_new(t, ino, session);
 	if (!g)
 		return 0;
-	g->tokens |= want;
+	set_tokens(t, g, g->tokens | want);
 	*ret_stamp = (struct token_stamp){ ino, session, g->generation };
 	return want;
 }
@@ -419,7 +427,7 @@ void token_revoked(struct tokens *t, uint64_t session, uint64_t ino, uint32_t to
 
 	if (!g)
 		return;
-	g->tokens &= ~(g->leaving & tokens);
+	set_tokens(t, g, g->tokens & ~(g->leaving & tokens));
 	set_leaving(t, g, g->leaving & ~tokens);
 	if (!g->tokens) {
 		grant_free(t, g);
@@ -430,27 +438,68 @@ void token_revoked(struct tokens *t, uint64_t session, uint64_t ino, uint32_t to
 	wake(t);
 }
 
-void token_drop_session(struct tokens *t, uint64_t session)
+void token_released(struct tokens *t, uint64_t session, uint64_t ino)
 {
+	struct grant *g = grant_find(t, ino, session);
+
+	/* What is being taken back goes with the answer; for nothing else anybody waits. */
+	if (g && !(g->leaving & TOKEN_STORE))
+		set_tokens(t, g, g->tokens & ~(uint32_t)TOKEN_STORE);
+}
+
+/* ---- sessions that come and go ---- */
+
+void token_attach_session(struct tokens *t, uint64_t session, const uint64_t *opens, size_t nr_opens)
+{
+	uint64_t before = t->generation;
 	struct grant *g, *next;
 
+	for (size_t i = 0; i < nr_opens; i++) {
+		g = grant_find(t, opens[i], session);
+		if (!g || !(g->tokens & TOKEN_STORE))
+			continue;
+		/* Revokes that were sent are lost: wake() asks again for what somebody waits for. */
+		set_leaving(t, g, 0);
+		set_tokens(t, g, TOKEN_DATA | TOKEN_STORE);
+		g->detached = false;
+		g->generation = ++t->generation;
+	}
 	HASH_ITER(hh, t->grants, g, next)
-		if (g->key.session == session)
+		if (g->key.session == session && g->generation <= before)
 			grant_free(t, g);
 	wake(t);
+}
+
+void token_drop_session(struct tokens *t, uint64_t session)
+{
+	token_attach_session(t, session, NULL, 0);
+}
+
+static void detach(struct tokens *t, struct grant *g, uint64_t void_ms)
+{
+	g->detached = true;
+	g->deadline_ms = void_ms;
+	set_leaving(t, g, g->tokens);
+}
+
+int token_restore(struct tokens *t, uint64_t session, uint64_t ino, uint64_t now_ms)
+{
+	struct grant *g = grant_new(t, ino, session);
+
+	if (!g)
+		return -ENOMEM;
+	g->tokens = TOKEN_DATA | TOKEN_STORE;
+	detach(t, g, now_ms + t->conf.revoke_ms + t->conf.fresh_ms);
+	return 0;
 }
 
 static void void_later(struct tokens *t, uint64_t session, uint64_t at_ms)
 {
 	struct grant *g, *next;
 
-	HASH_ITER(hh, t->grants, g, next) {
-		if (g->key.session != session || g->detached)
-			continue;
-		g->detached = true;
-		g->deadline_ms = at_ms;
-		set_leaving(t, g, g->tokens);
-	}
+	HASH_ITER(hh, t->grants, g, next)
+		if (g->key.session == session && !g->detached)
+			detach(t, g, at_ms);
 }
 
 void token_detach_session(struct tokens *t, uint64_t session, uint64_t now_ms)
@@ -503,7 +552,9 @@ void tokens_free(struct tokens *t)
 		count_waiter(t, w, false);
 		free(w);
 	}
-	HASH_ITER(hh, t->grants, g, gnext)
+	HASH_ITER(hh, t->grants, g, gnext) {
+		g->tokens = 0; /* Without a word: the notes are for the next server. */
 		grant_free(t, g);
+	}
 	free(t);
 }

@@ -13,7 +13,10 @@
  * nothing never wait.
  *
  * A session that does not answer in time is reported, for the caller to fence it. Tokens of a session that is fenced or
- * without connection are void fresh_ms later. Volatile: a new server starts without any.
+ * without connection are void fresh_ms later.
+ *
+ * A client that loses its server drops what it caches, but it cannot drop what was stored into its pages before some server has
+ * taken that. So TOKEN_STORE alone outlives a connection, and a server: the caller notes who has it (`stores`).
  */
 #ifndef CFS_CFSD_TOKEN_H
 #define CFS_CFSD_TOKEN_H
@@ -39,6 +42,8 @@ struct token_events {
 	void (*ready)(void *ctx, void *op);
 	/* SESSION did not answer in time. */
 	void (*fenced)(void *ctx, uint64_t session);
+	/* From now on SESSION (0: nobody) has TOKEN_STORE of INO. */
+	void (*stores)(void *ctx, uint64_t ino, uint64_t session);
 };
 
 /* A grant at the time of a reply, to be checked when the reply goes out. */
@@ -65,7 +70,13 @@ bool token_acquire(struct tokens *t, uint64_t session, const struct op_conflict 
 void token_cancel(struct tokens *t, void *op);
 /* SESSION has dropped them. */
 void token_revoked(struct tokens *t, uint64_t session, uint64_t ino, uint32_t tokens);
-/* All its tokens are void: it ended, or attached anew. */
+/* SESSION has INO open no more, so it cannot store into it. It keeps its other tokens. */
+void token_released(struct tokens *t, uint64_t session, uint64_t ino);
+/* An earlier server noted that SESSION has TOKEN_STORE of INO. It has as long to come as to answer a revoke. 0 or -ENOMEM. */
+int token_restore(struct tokens *t, uint64_t session, uint64_t ino, uint64_t now_ms);
+/* It has attached anew, with these inodes open: it keeps the contents of those it may have stored into, and nothing else. */
+void token_attach_session(struct tokens *t, uint64_t session, const uint64_t *opens, size_t nr_opens);
+/* All its tokens are void: it has ended, or dropped everything. */
 void token_drop_session(struct tokens *t, uint64_t session);
 /* It has lost its connection at NOW: it drops by itself within fresh_ms. */
 void token_detach_session(struct tokens *t, uint64_t session, uint64_t now_ms);

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "cfsd/meta_key.h"
 #include "cfsd/volume.h"
+#include "common/bytes.h"
 #include "common/log.h"
 
 /* ---- revokes ---- */
@@ -67,7 +69,32 @@ static void on_fenced(void *ctx, uint64_t session)
 	volume_fence(v, session);
 }
 
-const struct token_events token_io_events = { on_revoke, on_ready, on_fenced };
+/* ---- who may store into a file: M|ino -> le64 session ---- */
+
+static void on_stores(void *ctx, uint64_t ino, uint64_t session)
+{
+	struct meta_key k;
+	uint8_t val[8];
+
+	meta_key_mapped(&k, ino);
+	put_le64(val, session);
+	volume_note(ctx, &k, session ? val : NULL, sizeof(val));
+}
+
+int token_io_restore(void *ctx, const void *key, size_t klen, const void *val, size_t vlen)
+{
+	struct volume *v = ctx;
+	uint64_t ino;
+
+	if (!meta_key_number(key, klen, META_MAPPED, &ino) || vlen != sizeof(uint64_t))
+		return -EBADMSG;
+	if (session_is_known(v->sessions, get_le64(val)))
+		return token_restore(v->tokens, get_le64(val), ino, volume_now_ms(v));
+	on_stores(v, ino, 0);
+	return 0;
+}
+
+const struct token_events token_io_events = { on_revoke, on_ready, on_fenced, on_stores };
 
 /* ---- grants ---- */
 
@@ -153,7 +180,7 @@ static size_t grants_of(const struct request *r, struct grants ret[REQUEST_GRANT
 	return n;
 }
 
-void token_io_grant(struct request *r)
+int token_io_grant(struct request *r)
 {
 	struct grants g[REQUEST_GRANTS_MAX];
 	size_t n = grants_of(r, g);
@@ -163,6 +190,8 @@ void token_io_grant(struct request *r)
 	for (size_t i = 0; i < n; i++)
 		*g[i].tokens = there && g[i].ino ? token_grant(r->v->tokens, r->session, g[i].ino, g[i].want, volume_now_ms(r->v),
 						      &r->stamps[i]) : 0;
+	/* The next server must know who may store before that one does: the reply waits for this record. */
+	return n && *g[0].tokens & TOKEN_STORE ? volume_commit_notes(r->v) : 0;
 }
 
 void token_io_check(struct request *r)

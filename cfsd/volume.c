@@ -87,7 +87,7 @@ void volume_forget(struct volume *v)
 	v->told = NULL;
 	v->refused = NULL;
 	v->locks = NULL;
-	batch_release(&v->lock_notes);
+	batch_release(&v->notes);
 	v->nr_reap = 0;
 }
 
@@ -210,6 +210,33 @@ int volume_commit_txn(struct volume *v)
 	txn_clear(&v->txn);
 	volume_step(v, &ev);
 	return r;
+}
+
+void volume_note(struct volume *v, const struct meta_key *k, const void *val, size_t len)
+{
+	if ((val ? batch_put(&v->notes, k->b, k->len, val, len) : batch_del(&v->notes, k->b, k->len)) < 0)
+		abort(); /* out of memory: the next server would give away what is held */
+}
+
+int volume_commit_notes(struct volume *v)
+{
+	struct batch *notes = &v->notes;
+	size_t len = notes->len;
+	int r;
+
+	if (!len)
+		return 0;
+	txn_clear(&v->txn);
+	r = batch_append(&v->txn.meta, notes->buf, len);
+	if (!r)
+		r = volume_commit_txn(v);
+	txn_clear(&v->txn);
+	if (r < 0)
+		return -EREMCHG;
+	/* More may have come meanwhile. */
+	notes->len -= len;
+	memmove(notes->buf, notes->buf + len, notes->len);
+	return 0;
 }
 
 void volume_committed(struct volume *v, uint64_t lsn)

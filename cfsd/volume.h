@@ -10,6 +10,7 @@
 
 #include "cfsd/batch.h"
 #include "cfsd/lock.h"
+#include "cfsd/meta_key.h"
 #include "cfsd/move.h"
 #include "cfsd/op.h"
 #include "cfsd/repl.h"
@@ -114,7 +115,7 @@ struct volume {
 	struct recent *refused; /* which quotas refused something lately: it was logged */
 	struct recent *told; /* which session was told of an inode lately, by a name of it */
 	struct locks *locks;
-	struct batch lock_notes; /* not committed yet: before the next answer about a lock */
+	struct batch notes; /* of volume_note(), not committed yet */
 	struct txn txn; /* of the operation being executed */
 	struct request *waiting, *held, *locking, *telling;
 	size_t nr_requests;
@@ -205,6 +206,10 @@ void volume_committed(struct volume *v, uint64_t lsn);
  * and nothing is known. README.md, "Who commits when".
  */
 int volume_commit_txn(struct volume *v);
+/* Notes for the next server what a session holds (VAL NULL: no more). It is committed at the next tick, at the latest. */
+void volume_note(struct volume *v, const struct meta_key *k, const void *val, size_t len);
+/* Comes before an answer that relies on a note. -EREMCHG: they cannot be committed now, and stay. */
+int volume_commit_notes(struct volume *v);
 void volume_env(struct volume *v, struct wire_writer *scratch, struct op_env *ret_env);
 /* Does any session have it open, as far as is known yet? */
 bool volume_is_open(struct volume *v, uint64_t ino);
@@ -311,8 +316,10 @@ int offload(struct volume *v, int (*fn)(struct store *s, void *ctx), void (*done
 
 /* ---- token_io.c ---- */
 extern const struct token_events token_io_events;
-/* Grants what the reply of a successful operation may bring along, and notes the stamps. */
-void token_io_grant(struct request *r);
+/* Grants what the reply of a successful operation may bring along, and notes the stamps. 0 or -EREMCHG. */
+int token_io_grant(struct request *r);
+/* Takes up a note of an earlier server. CTX: the volume. */
+int token_io_restore(void *ctx, const void *key, size_t klen, const void *val, size_t vlen);
 /* Takes out of the reply what does not hold any more (or never did: no_stamps). */
 void token_io_check(struct request *r);
 

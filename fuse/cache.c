@@ -399,6 +399,14 @@ bool cache_pages_kept(struct cache *c, uint64_t ino, bool stores)
 	return n && !n->loose_pages && n->tokens & (stores ? TOKEN_STORE : TOKEN_DATA);
 }
 
+void cache_released(struct cache *c, uint64_t ino)
+{
+	struct cnode *n = find(c, ino);
+
+	if (n)
+		n->tokens &= ~(uint32_t)TOKEN_STORE;
+}
+
 bool cache_pages_granted(struct cache *c, uint64_t ino)
 {
 	struct cnode *n = find(c, ino);

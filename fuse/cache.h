@@ -73,6 +73,8 @@ int cache_list(struct cache *c, uint64_t dir, cache_entry_fn fn, void *ctx);
 /* May pages read before stay? True when all that the kernel has came under the DATA token, which is held. STORES: and may
    they be stored into (TOKEN_STORE)? */
 bool cache_pages_kept(struct cache *c, uint64_t ino, bool stores);
+/* The server hears that the file is closed, which ends TOKEN_STORE. */
+void cache_released(struct cache *c, uint64_t ino);
 /* May the kernel have any, under the token? */
 bool cache_pages_granted(struct cache *c, uint64_t ino);
 /* The kernel has no pages of INO now (it was told, or drops them at an open without keep_cache). */

@@ -85,6 +85,7 @@ static bool release_hold(struct mount *m, struct inode *in)
 	rq->msg.release.ino = in->ino;
 	in->state = INODE_CLOSING;
 	in->locks.yours = 0; /* the server takes it that we have no more to do with the file */
+	cache_released(m->cache, in->ino);
 	inode_unhold(m->inodes, in);
 	request_call(rq, MSG_release, false, release_done);
 	return true;

@@ -13,6 +13,7 @@ struct trace {
 	size_t nr_ready;
 	uint64_t fenced[32];
 	size_t nr_fenced;
+	uint64_t storer; /* as noted of inode 10 */
 };
 
 static void on_revoke(void *ctx, uint64_t session, uint64_t ino, uint32_t tokens)
@@ -38,10 +39,18 @@ static void on_fenced(void *ctx, uint64_t session)
 	tr->fenced[tr->nr_fenced++] = session;
 }
 
+static void on_stores(void *ctx, uint64_t ino, uint64_t session)
+{
+	struct trace *tr = ctx;
+
+	if (ino == 10)
+		tr->storer = session;
+}
+
 static struct tokens *tokens(struct trace *tr, size_t max)
 {
 	struct token_conf conf = { .revoke_ms = 1000, .fresh_ms = 500, .max_grants = max };
-	struct token_events events = { on_revoke, on_ready, on_fenced };
+	struct token_events events = { on_revoke, on_ready, on_fenced, on_stores };
 	struct tokens *t;
 
 	*tr = (struct trace){ 0 };
@@ -286,7 +295,7 @@ static void on_ready_grant(void *ctx, void *op)
 Test(token, reads_and_changes_take_turns)
 {
 	struct token_conf conf = { .revoke_ms = 1000, .fresh_ms = 500, .max_grants = 100 };
-	struct token_events events = { on_revoke, on_ready_grant, on_fenced };
+	struct token_events events = { on_revoke, on_ready_grant, on_fenced, on_stores };
 	struct trace tr = { 0 };
 	struct tokens *t;
 
@@ -365,4 +374,55 @@ Test(token, freed_with_operations_waiting)
 	tokens_free(t);
 	cr_assert_eq(tr.nr_ready, 0);
 	tokens_free(NULL);
+}
+
+static const struct op_conflict a_read = { .ino = 10, .tokens = TOKEN_STORE, .wants = TOKEN_DATA };
+
+Test(token, who_may_store_is_noted_until_the_file_is_closed)
+{
+	struct trace tr;
+	struct tokens *t = tokens(&tr, 100);
+
+	grant(t, 2, 10, TOKEN_DATA | TOKEN_STORE);
+	cr_assert_eq(tr.storer, 2);
+	token_released(t, 2, 10);
+	cr_assert_eq(tr.storer, 0);
+	cr_assert(token_acquire(t, 1, &a_read, 1, &op1, 0));
+	grant(t, 2, 10, TOKEN_DATA | TOKEN_STORE);
+	tokens_free(t);
+	cr_assert_eq(tr.storer, 2, "the note outlives the server");
+}
+
+Test(token, next_server_asks_who_may_have_stored)
+{
+	const uint64_t opens[] = { 10 };
+	struct trace tr;
+	struct tokens *t = tokens(&tr, 100);
+
+	cr_assert_eq(token_restore(t, 2, 10, 0), 0);
+	cr_assert_eq(token_restore(t, 2, 11, 0), 0);
+	cr_assert_not(token_acquire(t, 1, &a_read, 1, &op1, 0));
+	token_attach_session(t, 2, opens, 1);
+	cr_assert_eq(tokens_count(t), 1, "the other file was closed meanwhile");
+	cr_assert_eq(tr.nr_revokes, 1);
+	cr_assert_eq(tr.nr_ready, 0);
+	token_revoked(t, 2, 10, tr.revokes[0].tokens);
+	cr_assert_eq(tr.nr_ready, 1);
+	tokens_free(t);
+}
+
+Test(token, next_server_does_not_wait_for_the_dead)
+{
+	struct trace tr;
+	struct tokens *t = tokens(&tr, 100);
+
+	tr.storer = 2;
+	cr_assert_eq(token_restore(t, 2, 10, 0), 0);
+	cr_assert_not(token_acquire(t, 1, &a_read, 1, &op1, 0));
+	token_tick(t, 1499);
+	cr_assert_eq(tr.nr_ready, 0);
+	token_tick(t, 1500);
+	cr_assert_eq(tr.nr_ready, 1);
+	cr_assert_eq(tr.storer, 0);
+	tokens_free(t);
 }

@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""mapped.py DIR DIR CASE [PID]: what is done in one mount of a directory must be seen in the other."""
+import mmap
+import os
+import signal
+import struct
+import sys
+import time
+
+PAGE, PAGES = 4096, 256
+
+
+def store(memory, value):
+    words = memoryview(memory).cast("Q")
+    for at in range(0, len(words), PAGE // 8):
+        words[at] = value
+
+
+def must_find(fd, least):
+    for page in reversed(range(PAGES)):
+        value, = struct.unpack("Q", os.pread(fd, 8, page * PAGE))
+        if value < least:
+            sys.exit(f"page {page} has {value}, but {least} was stored before the read")
+
+
+def busy(here, there):
+    memory, stored = mmap.mmap(here, 0), memoryview(mmap.mmap(-1, 8)).cast("Q")
+    end = time.monotonic() + 3
+    if not os.fork():
+        while time.monotonic() < end or stored[0] < 3:
+            store(memory, stored[0] + 1)
+            stored[0] += 1
+        os._exit(0)
+    while not os.waitpid(-1, os.WNOHANG)[0]:
+        must_find(there, stored[0])
+    assert stored[0] >= 3
+
+
+def killed(here, there, pid):
+    memory = mmap.mmap(here, 0)
+    store(memory, 1)
+    os.kill(int(pid), signal.SIGKILL)
+    must_find(there, 1)
+
+
+def cut(here, there):
+    """The kernel judges by the size it knows whether two ranges of one file overlap."""
+    os.truncate(f"/proc/self/fd/{there}", PAGE)
+    assert os.copy_file_range(here, here, 4 * PAGE, 0, 2 * PAGE) == PAGE
+
+
+def main(first, second, case, *args):
+    name = f"{case}-{os.getpid()}"
+    here = os.open(f"{first}/{name}", os.O_RDWR | os.O_CREAT)
+    os.ftruncate(here, PAGES * PAGE)
+    there = os.open(f"{second}/{name}", os.O_RDONLY)
+    {"busy": busy, "killed": killed, "cut": cut}[case](here, there, *args)
+
+
+main(*sys.argv[1:])

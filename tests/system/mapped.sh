@@ -1,0 +1,28 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# A store into mapped memory makes no request, and yet the next read(2) on another node finds it: while the program
+# goes on storing, and when the server or the mount's daemon dies in between.
+. "$(dirname "$0")/../lib/functions.sh"
+requires_lab
+requires_program python3
+trap lab_cleanup EXIT
+
+lab up 3
+pid_of() { lab status | awk -v n="$1" '$1 == n' | grep -o " $2=[0-9]*" | cut -d= -f2; }
+# One process uses the mounts of two nodes, so it knows what came first.
+check() { timeout 100 python3 "$CFS_SRCDIR/tests/lib/mapped.py" "/proc/$(pid_of node2 cfsd)/root/cluster" "/proc/$(pid_of node3 cfsd)/root/cluster" "$@"; }
+
+step "beside a program that stores all the time"
+check busy
+
+step "the server dies"
+for _ in $(seq "${CFS_ROUNDS:-2}"); do
+	eventually 60 "all are in sync" copies_in_sync node2 3
+	on node2 cfs fs move root node1
+	check killed "$(pid_of node1 cfsd)"
+	lab start node1
+done
+
+step "the daemon of the mount dies"
+check killed "$(pid_of node2 mount.fuse.cfs)"

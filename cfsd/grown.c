@@ -2,7 +2,8 @@
 /*
  * A file that others have open grows. Their kernels go by the size they know: a mapping ends there with SIGBUS, and a
  * read(2) whose question for attributes was overtaken finds nothing where data is. So the change is answered only when
- * every mount that has the file open has told its kernel.
+ * every mount that has the file open has told its kernel. The same goes for a file that is cut: copy_file_range(2) checks its
+ * ranges against the size without asking.
  */
 #include <utlist.h>
 
@@ -94,7 +95,7 @@ void grown_watch(struct request *r)
 void grown_replayed(struct request *r)
 {
 	r->watched = may_grow(r);
-	r->size = 0;
+	r->size = UINT64_MAX; /* Nobody knows whether it grew, so its last byte may not be the one that was written. */
 }
 
 static void answered(void *ctx, int status, const void *rep)
@@ -143,7 +144,7 @@ bool grown_tell(struct request *r)
 		return false;
 	r->watched = false;
 	g = growth_of(r);
-	if (g.size <= r->size)
+	if (g.size == r->size)
 		return false;
 	/* Committed after what waited for others was handed on: the same goes for this one (grown_refuse()). */
 	if (move_keeps(v->move, 0, false)) {
@@ -151,6 +152,7 @@ bool grown_tell(struct request *r)
 		return true;
 	}
 	t.msg = (struct msg_grown_req){ .fs = v->fs, .epoch = v->epoch, .ino = g.ino, .size = g.size, .last = g.last };
+	t.msg.ask = g.size < r->size;
 	r->generation = v->generation;
 	sessions_each(v->sessions, tell_one, &t);
 	if (r->nr_told)

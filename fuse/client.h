@@ -62,7 +62,7 @@ struct client_events {
 	void (*drop_all)(void *ctx, struct rpc_req *rq);
 	/* It wants to decide about the locks of a file again: rpc_reply(RQ) with what is held. */
 	void (*recall)(void *ctx, uint64_t ino, struct rpc_req *rq);
-	/* A file that is open here is longer now: rpc_reply(RQ) when the kernel knows. */
+	/* A file that is open here has another size now: rpc_reply(RQ) when the kernel knows. */
 	void (*grown)(void *ctx, const struct msg_grown_req *msg, struct rpc_req *rq);
 };
 

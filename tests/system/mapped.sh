@@ -26,3 +26,6 @@ done
 
 step "the daemon of the mount dies"
 check killed "$(pid_of node2 mount.fuse.cfs)"
+
+step "a file that another node has cut"
+check cut

@@ -12,7 +12,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define JOB_VERSION 2
+#define JOB_VERSION 3
 #define JOB_STREAM_CHUNK 65536u /* most bytes of one stream in a packet */
 #define JOB_DATA_MAX (2u * JOB_STREAM_CHUNK)
 /* In place of the wanted offset of an output, in JOB_READ and in job_read: nobody reads it any more. */
@@ -59,6 +59,8 @@ enum job_op {
 	   pipes. -EBUSY while it moves. */
 	JOB_HANGUP,
 	JOB_TTY, /* arg: rows and columns of its terminal */
+	JOB_LAYERS, /* -> as descriptor its layers (job_private.h); none when it has not moved */
+	JOB_SHOW,   /* They are filled: it gets to see them, above the mount that comes as descriptor. */
 };
 
 /* Whom a signal is for. Numbers are wire format. */

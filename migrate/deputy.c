@@ -19,7 +19,6 @@
 #include "common/log.h"
 #include "migrate/chan.h"
 #include "migrate/order.h"
-#include "migrate/private.h"
 #include "migrate/rights.h"
 #include "migrate/stub.h"
 #include "migrate/tree.h"
@@ -348,7 +347,6 @@ int deputy_open(struct deputy *d)
 		.config = &d->config,
 		.fd = { d->fd[0], d->fd[1], d->fd[2] },
 		.typed = -1,
-		.root = private_root(d->root),
 		.events = &events,
 		.ctx = d,
 	};

@@ -49,6 +49,11 @@ uint64_t file_name_hash(const char *path)
 	return hash;
 }
 
+uint64_t file_private_hash(const struct held *h)
+{
+	return file_name_hash(h->link) ^ ((uint64_t)h->uid << 32 | h->gid) ^ h->mode * 0x9e3779b97f4a7c15;
+}
+
 struct file_use file_use_of(const struct held *h, uint32_t pid, enum file_class class, uint64_t what)
 {
 	return (struct file_use){

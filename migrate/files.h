@@ -22,7 +22,7 @@ enum file_class {
 	FILE_KERNEL = 4,   /* of proc, sys or cgroup, held by root: the same name (its hash) */
 	FILE_COMPARED = 5, /* regular files of equal content, directories: as compared before (the number of move_file) */
 	FILE_GOTO = 6,	   /* by which processes are moved (goto_file.h) */
-	FILE_PRIVATE = 7,  /* comes along: nothing but what came is at its place (the name's hash) */
+	FILE_PRIVATE = 7,  /* comes along, or is read at home with its user's rights (file_private_hash()) */
 };
 
 #define FILE_USE_LEN 32u
@@ -39,6 +39,8 @@ struct file_use {
 enum file_class file_class_of(const struct held *h, const struct plan_devs *cfs);
 /* The hash of a name, for FILE_KERNEL. */
 uint64_t file_name_hash(const char *path);
+/* Of name, owner and mode: a user who exchanges a private file for somebody else's does not get that one opened. */
+uint64_t file_private_hash(const struct held *h);
 
 /* H as a use of process PID. */
 struct file_use file_use_of(const struct held *h, uint32_t pid, enum file_class class, uint64_t what);

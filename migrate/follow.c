@@ -14,7 +14,6 @@
 #include "cluster/state_dir.h"
 #include "common/cleanup.h"
 #include "migrate/chan.h"
-#include "migrate/give_back.h"
 #include "migrate/stdio.h"
 #include "wire/errors.h"
 
@@ -63,7 +62,6 @@ struct follow {
 	int status;   /* when it is over */
 	bool told;    /* that it is */
 	bool emptied; /* and no child of its runs */
-	struct private_files files; /* that it had when they came home last */
 };
 
 static void look_at(struct follow *f, uint32_t node);
@@ -216,21 +214,25 @@ static void on_children(uv_timer_t *t)
 	read_more(t->data);
 }
 
-static void came_back(void *ctx, int status)
+static void came_back(void *ctx, int status, const void *msg)
 {
+	const struct msg_job_files_rep *rep = msg;
 	struct follow *f = ctx;
 	struct msg_job_end_req req = { .job = f->job };
-	char text[256];
+	char text[WIRE_STR_MAX + 1], *rest = text, *line;
 
-	if (status == -ECONNRESET || status == -ECANCELED) {
+	if (status == -ECONNRESET || status == -ETIMEDOUT || status == -EINTR || status == -ECANCELED) {
 		if (f->conn) /* else conn_down looks further */
 			look_later(f, f->at);
 		return;
 	}
-	if (status) {
-		snprintf(text, sizeof(text), "what it left in /tmp does not come back: %s", wire_error_text(status));
-		f->conf.events->say(f->conf.ctx, text);
-	}
+	if (status)
+		snprintf(text, sizeof(text), "its private files do not come home: %s", wire_error_text(status));
+	else
+		snprintf(text, sizeof(text), "%s", rep->said);
+	while ((line = strsep(&rest, "\n")))
+		if (*line)
+			f->conf.events->say(f->conf.ctx, line);
 	if (!f->emptied && f->conf.events->emptied) {
 		tell_end(f);
 		uv_timer_start(&f->retry, on_children, CHILDREN_MS, 0);
@@ -239,19 +241,9 @@ static void came_back(void *ctx, int status)
 	}
 }
 
-static void say_for_files(void *ctx, const char *text)
-{
-	struct follow *f = ctx;
-
-	f->conf.events->say(f->conf.ctx, text);
-}
-
+/* Its files go home before anybody hears of its end, for who waits reads them next. */
 static void job_over(struct follow *f, int status, bool emptied)
 {
-	struct give_back_conf conf = {
-		.conn = f->conn, .job = f->job, .root = f->conf.root, .last = &f->files, .say = say_for_files, .done = came_back, .ctx = f,
-	};
-
 	f->status = status;
 	uv_timer_stop(&f->retry);
 	/* Of its children there is nothing to fetch before they have ended. */
@@ -260,7 +252,8 @@ static void job_over(struct follow *f, int status, bool emptied)
 		return;
 	}
 	f->emptied = emptied;
-	give_back(&conf);
+	if (rpc_call(f->conn, MSG_job_files, &(struct msg_job_files_req){ f->job }, 0, came_back, f))
+		came_back(f, -ECONNRESET, NULL);
 }
 
 static void note_stop(struct follow *f, uint32_t signo)

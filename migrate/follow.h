@@ -45,7 +45,6 @@ struct follow_conf {
 	int (*load_config)(const char *state_dir, struct config *ret_config);
 	int fd[3];	       /* where the job's standard streams begin and end; -1: it has no such stream of ours */
 	int typed;	       /* what is typed at its terminal, when that is not its standard input; -1 */
-	int root;	       /* directory, of where the job's private files belong (private.h) */
 	const struct follow_events *events;
 	void *ctx;
 };

@@ -1,165 +1,272 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Contents tell what the job has changed, not dates: a store into a mapping leaves none, and programs set them. Only what the job has
+ * seen is ever removed at home.
+ */
 #include "migrate/give_back.h"
 
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
+#include <fcntl.h>
+#include <stdarg.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "migrate/put_back.h"
-#include "migrate/spec.h"
+#include "migrate/rights.h"
 
-#define TIMEOUT_MS 30000
+enum { TRIES = 3, LINES_MAX = 20 };
 
-struct give_back {
-	struct give_back_conf conf;
-	struct private_files taken, now;
-	const struct private_files *before; /* home knows it, or its change since */
-	size_t at; /* of now: the file at hand */
-	enum put_back how;
-	int fd; /* it, as far as it has come; -1 */
-	uint64_t off;
+struct merge {
+	const struct give_back_conf *conf;
+	struct private_file *now;     /* all that is in the layers */
+	struct private_file *changed; /* of those, with the directories above them */
+	struct private_file *dirs;    /* the directories that were put, as home has them; `link` is their path there */
+	struct private_file *kept;    /* what cannot go home, with the directories above it */
+	unsigned nr_lines;
 };
 
-static void finish(struct give_back *g, int status)
-{
-	struct give_back_conf conf = g->conf;
+static const struct wire_pfile none = { .path = "", .link = "" };
 
-	if (g->fd >= 0)
-		close(g->fd);
-	private_files_release(&g->taken);
-	private_files_release(&g->now);
-	free(g);
-	conf.done(conf.ctx, status);
+static bool goes_home(mode_t mode)
+{
+	return S_ISREG(mode) || S_ISDIR(mode) || S_ISLNK(mode) || S_ISFIFO(mode);
 }
 
-static void say(const struct give_back *g, const char *path, const char *why)
+enum removal removal_of(struct private_file *now, const struct wire_pfile *base)
 {
-	char text[4096 + 256];
+	const struct wire_pfile *f = private_find(now, base->path);
+	bool is_hidden = base->mark; /* It was in the layers, so it needs nothing there to hide it. */
+	char above[PATH_MAX];
 
-	snprintf(text, sizeof(text), "/%s %s", path, why);
-	g->conf.say(g->conf.ctx, text);
-}
-
-static void ask(struct give_back *g, enum job_files what, const char *path, uint64_t off, rpc_done got)
-{
-	struct msg_job_files_req req = { .job = g->conf.job, .what = (uint8_t)what, .path = path, .off = off };
-
-	if (rpc_call(g->conf.conn, MSG_job_files, &req, TIMEOUT_MS, got, g))
-		finish(g, -ECONNRESET);
-}
-
-/* ---- one file after the other ---- */
-
-static void go_on(struct give_back *g);
-
-static void name_it(struct give_back *g)
-{
-	const struct private_file *f = &g->now.v[g->at++];
-	int r = g->fd < 0 && S_ISREG(f->mode) ? g->fd : put_back_name(g->conf.root, private_files_find(g->before, f->path), f, g->how, g->fd);
-
-	if (r == 1)
-		say(g, f->path, "was changed here, too: the one of the process that comes back is beside it, and called .cfs");
-	else if (r)
-		say(g, f->path, strerror(-r));
-	if (g->fd >= 0)
-		close(TAKE_FD(g->fd));
-}
-
-static void got_content(void *ctx, int status, const void *msg)
-{
-	const struct msg_job_files_rep *rep = msg;
-	struct give_back *g = ctx;
-
-	if (status) {
-		finish(g, status);
-		return;
+	if (f)
+		return !goes_home(f->mode) ? REMOVED_LAST : S_ISDIR(f->mode) != S_ISDIR(base->mode) ? REMOVED_FIRST : REMOVED_NOT;
+	for (const char *path = base->path; private_parent(path, above); path = above) {
+		f = private_find(now, above);
+		if (f && !S_ISDIR(f->mode))
+			return goes_home(f->mode) ? REMOVED_FIRST : REMOVED_LAST;
+		is_hidden |= f && f->opaque;
 	}
-	if (rep->data.len && pwrite(g->fd, rep->data.p, rep->data.len, (off_t)g->off) != (ssize_t)rep->data.len) {
-		say(g, g->now.v[g->at++].path, "does not come back: no space left");
-		close(TAKE_FD(g->fd));
-		go_on(g);
-		return;
-	}
-	g->off += rep->data.len;
-	if (rep->data.len) {
-		ask(g, FILES_CONTENT, g->now.v[g->at].path, g->off, got_content);
-		return;
-	}
-	name_it(g);
-	go_on(g);
+	return is_hidden ? REMOVED_LAST : REMOVED_NOT;
 }
 
-static void go_on(struct give_back *g)
+static void say(struct merge *m, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static void say(struct merge *m, const char *fmt, ...)
 {
-	for (; g->at < g->now.nr;) {
-		const struct private_file *f = &g->now.v[g->at];
+	va_list ap;
 
-		g->how = put_back_look(g->conf.root, private_files_find(g->before, f->path), f);
-		if (g->how == PUT_NOTHING) {
-			g->at++;
+	if (!m->conf->keep || m->nr_lines++ >= LINES_MAX)
+		return;
+	va_start(ap, fmt);
+	vfprintf(m->conf->say, fmt, ap);
+	va_end(ap);
+}
+
+/* ---- what has changed ---- */
+
+static int add_with_parents(const struct merge *m, struct private_file **table, const struct wire_pfile *f)
+{
+	char above[PATH_MAX];
+	int r = 0;
+
+	while (f && !r && !private_find(*table, f->path)) {
+		r = private_set(table, f);
+		f = private_parent(f->path, above) ? private_find(m->now, above) : NULL;
+	}
+	return r;
+}
+
+static bool has_changed(const struct merge *m, const struct wire_pfile *f)
+{
+	const struct wire_pfile *base = private_find(m->conf->base->files, f->path);
+	_cleanup_close_ int at = -1, fd = -1;
+	uint64_t sum = 0;
+
+	if (!base || !base->mark)
+		return true;
+	if (S_ISREG(f->mode)) {
+		at = private_open(m->conf->layers, f->path, O_PATH);
+		fd = private_reopen(at, O_RDONLY);
+		if (fd < 0 || private_read(fd, f->size, NULL, NULL, &sum))
+			return true;
+	}
+	return private_mark(f, sum) != base->mark;
+}
+
+/* Shared memory is of no use when those who shared it are gone. */
+static int find_changes(struct merge *m)
+{
+	int r = private_read_layers(m->conf->layers, &m->now);
+
+	PRIVATE_FOREACH(m->now, e)
+		if (!r && goes_home(e->f.mode) && private_dir_of(e->f.path) != PRIVATE_SHM && has_changed(m, &e->f))
+			r = add_with_parents(m, &m->changed, &e->f);
+	private_sort(&m->changed);
+	return r;
+}
+
+/* ---- one file ---- */
+
+struct sending {
+	const struct give_back_conf *conf;
+	const char *path;
+};
+
+static int send_piece(void *ctx, uint64_t off, const void *buf, size_t len)
+{
+	const struct sending *s = ctx;
+	struct wire_reader rd;
+
+	return s->conf->call(s->conf->ctx, MSG_home_write, &(struct msg_home_write_req){ s->path, off, { buf, (uint32_t)len } }, &rd);
+}
+
+/* At home the copy is the user's, so it must be one that he can read here. */
+static int send_contents(const struct merge *m, const struct wire_pfile *f, struct msg_home_put_req *req)
+{
+	const struct wire_origin *o = &m->conf->base->origin;
+	_cleanup_close_ int at = private_open(m->conf->layers, f->path, O_PATH), fd = private_reopen(at, O_RDONLY);
+
+	if (fd < 0 || !rights_may_read(&(struct rights){ o->uid, o->gid, o->groups }, fd))
+		return fd < 0 ? fd : -EACCES;
+	return private_read(fd, f->size, send_piece, &(struct sending){ m->conf, req->now.path }, &req->sum);
+}
+
+/* F goes to PATH at home. -EAGAIN says there that a part of it was lost with a connection. */
+static int put(struct merge *m, const struct wire_pfile *base, const struct wire_pfile *f, const char *path)
+{
+	struct msg_home_put_req req = { .base = base ? *base : none, .now = *f, .beside = !!m->conf->keep };
+	struct wire_pfile home;
+	struct wire_reader rd;
+	int r = -EAGAIN;
+
+	req.now.path = path;
+	for (int i = 0; i < TRIES && r == -EAGAIN; i++) {
+		r = S_ISREG(f->mode) ? send_contents(m, f, &req) : 0;
+		r = r ? r : m->conf->call(m->conf->ctx, MSG_home_put, &req, &rd);
+	}
+	r = r ? r : wire_get_pfile(&rd, &home);
+	if (r)
+		return r;
+	if (strcmp(home.path, path))
+		say(m, "/%s was changed at home, too: the version of the process is /%s\n", path, home.path);
+	path = home.path;
+	home.path = f->path;
+	home.mark = private_mark(f, req.sum);
+	private_base_note(m->conf->base, &home); /* Without the note it is only sent again. */
+	home.link = path;
+	return S_ISDIR(f->mode) ? private_set(&m->dirs, &home) : 0;
+}
+
+/* Its directory may have another name at home. A new one lets its owner write until all is in it (close_directories()). */
+static int put_into_directory(struct merge *m, struct wire_pfile f)
+{
+	const struct wire_pfile *base = private_find(m->conf->base->files, f.path), *dir;
+	char path[PATH_MAX];
+
+	if (!private_parent(f.path, path)) {
+		f.link = f.path;
+		return private_set(&m->dirs, &f);
+	}
+	dir = private_find(m->dirs, path);
+	if (!dir)
+		return -ECANCELED;
+	if (snprintf(path, sizeof(path), "%s%s", dir->link, strrchr(f.path, '/')) >= PATH_MAX)
+		return -ENAMETOOLONG;
+	if (S_ISDIR(f.mode) && (!base || base->mode != f.mode))
+		f.mode |= S_IRWXU;
+	return put(m, base, &f, path);
+}
+
+/* ---- all of them ---- */
+
+#define FOREACH_BACKWARDS(table, e) \
+	for (struct private_file *e = (table) ? ELMT_FROM_HH((table)->hh.tbl, (table)->hh.tbl->tail) : NULL; e; e = e->hh.prev)
+
+static int put_all(struct merge *m)
+{
+	PRIVATE_FOREACH(m->changed, e) {
+		int r = put_into_directory(m, e->f);
+
+		if (r && r != -ECANCELED)
+			say(m, "/%s does not come home: %s\n", e->f.path, r == -EHOSTUNREACH ? "that node does not answer" : strerror(-r));
+		if (r && add_with_parents(m, &m->kept, &e->f))
+			return -ENOMEM;
+	}
+	return 0;
+}
+
+static void close_directories(struct merge *m)
+{
+	FOREACH_BACKWARDS(m->changed, e) {
+		const struct wire_pfile *dir = private_find(m->dirs, e->f.path);
+
+		if (dir && ~e->f.mode & dir->mode & S_IRWXU)
+			put(m, dir, &e->f, dir->link);
+	}
+}
+
+static void remove_all(struct merge *m, enum removal when)
+{
+	FOREACH_BACKWARDS(m->conf->base->files, e) {
+		const struct msg_home_put_req req = { .base = e->f, .now = { .path = e->f.path, .link = "" } };
+		struct wire_reader rd;
+		int r;
+
+		if (removal_of(m->now, &e->f) != when)
 			continue;
-		}
-		g->fd = S_ISREG(f->mode) ? put_back_open(g->conf.root, f) : -1;
-		if (g->fd >= 0) {
-			g->off = 0;
-			ask(g, FILES_CONTENT, f->path, 0, got_content);
-			return;
-		}
-		name_it(g);
+		r = m->conf->call(m->conf->ctx, MSG_home_put, &req, &rd);
+		if (!r)
+			private_base_note(m->conf->base, &req.now);
+		else if (r != -ENOENT && r != -ENOTDIR && r != -ELOOP && r != -EHOSTUNREACH)
+			say(m, "/%s is not removed at home: %s\n", e->f.path, strerror(-r));
 	}
-	/* What is in a directory before the directory. */
-	for (size_t i = g->before->nr; i-- > 0;)
-		if (!private_files_find(&g->now, g->before->v[i].path))
-			put_back_remove(g->conf.root, &g->before->v[i]);
-	private_files_release(g->conf.last);
-	*g->conf.last = g->now;
-	g->now = (struct private_files){ 0 };
-	finish(g, 0);
 }
 
-/* ---- the two lists ---- */
-
-static void got_now(void *ctx, int status, const void *msg)
+/* The directory is the user's only when all is in it. */
+static int keep_here(struct merge *m)
 {
-	const struct msg_job_files_rep *rep = msg;
-	struct give_back *g = ctx;
+	const struct give_back_conf *conf = m->conf;
+	_cleanup_close_ int dir = -1, archive = -1;
+	char path[PATH_MAX];
+	int r;
 
-	if (!status)
-		status = private_files_get(&rep->data, &g->now);
-	if (status)
-		finish(g, status);
-	else
-		go_on(g);
+	snprintf(path, sizeof(path), "%s/cfs-kept-XXXXXX", conf->keep);
+	if (!mkdtemp(path) || (dir = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) < 0 ||
+	    (archive = openat(dir, PRIVATE_ARCHIVE, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600)) < 0 || unlinkat(dir, PRIVATE_ARCHIVE, 0))
+		return -errno;
+	private_sort(&m->kept);
+	PRIVATE_FOREACH(m->kept, e)
+		e->f.opaque = false;
+	r = private_pack(conf->layers, m->kept, archive);
+	r = r ? r : private_unpack(dir, archive, 01777);
+	if (fchown(dir, conf->base->origin.uid, conf->base->origin.gid) && !r)
+		r = -errno;
+	if (!r)
+		fprintf(conf->say, "what does not come home is kept on %s in %s\n", conf->node, path);
+	return r;
 }
 
-static void got_taken(void *ctx, int status, const void *msg)
+int give_back(const struct give_back_conf *conf)
 {
-	const struct msg_job_files_rep *rep = msg;
-	struct give_back *g = ctx;
+	struct merge m = { .conf = conf };
+	int r = private_base_follow(conf->base);
 
-	if (!status)
-		status = private_files_get(&rep->data, &g->taken);
-	if (status) {
-		finish(g, status == -ENOENT ? 0 : status); /* it has never moved, and used its node's */
-		return;
+	private_sort(&conf->base->files);
+	r = r ? r : find_changes(&m);
+	if (!r) {
+		remove_all(&m, REMOVED_FIRST);
+		r = put_all(&m);
 	}
-	g->before = g->conf.last->nr ? g->conf.last : &g->taken;
-	ask(g, FILES_NOW, "", 0, got_now);
-}
-
-void give_back(const struct give_back_conf *conf)
-{
-	struct give_back *g = calloc(1, sizeof(*g));
-
-	if (!g) {
-		conf->done(conf->ctx, -ENOMEM);
-		return;
-	}
-	g->conf = *conf;
-	g->fd = -1;
-	ask(g, FILES_TAKEN, "", 0, got_taken);
+	if (!r && !m.kept)
+		remove_all(&m, REMOVED_LAST);
+	close_directories(&m);
+	if (m.nr_lines > LINES_MAX)
+		fprintf(conf->say, "and so on for %u more files\n", m.nr_lines - LINES_MAX);
+	if (!r && m.kept && conf->keep)
+		r = keep_here(&m);
+	private_clear(&m.now);
+	private_clear(&m.changed);
+	private_clear(&m.dirs);
+	private_clear(&m.kept);
+	return r;
 }

@@ -26,6 +26,7 @@ static void guest_free(struct guest *g)
 	sources_guest_gone(g);
 	LL_DELETE(g->svc->guests, g);
 	jobctl_free(g->jc);
+	cleanup_close_p(&g->layers);
 	job_release(&g->job);
 	free(g);
 }
@@ -36,19 +37,11 @@ static void announce_end(struct guest *g)
 	away_remove(g->svc->conf.state_dir, g->job.id);
 }
 
-void guest_list_path(const struct guest *g, char ret_path[PATH_MAX])
-{
-	snprintf(ret_path, PATH_MAX, "%.*s.files", (int)(strlen(g->sock) - strlen(".sock")), g->sock);
-}
-
 /* cfs-job ended, and with it everything in the job. */
 static void guest_down(void *ctx)
 {
 	struct guest *g = ctx;
-	char list[PATH_MAX];
 
-	guest_list_path(g, list);
-	unlink(list);
 	unlink(g->sock);
 	if (g->target) {
 		target_guest_down(g->target);
@@ -56,6 +49,7 @@ static void guest_down(void *ctx)
 		log_info("migrate", "job %s ended", g->job.id);
 		job_remove(g->svc->conf.state_dir, g->job.id);
 		announce_end(g);
+		guest_give_back(g, true, NULL, NULL);
 	}
 	guest_free(g);
 }
@@ -68,6 +62,7 @@ static struct guest *guest_new(struct service *svc, const char *id, uint32_t mov
 	if (!g)
 		return NULL;
 	g->svc = svc;
+	g->layers = -1;
 	g->job.moves = moves;
 	snprintf(g->job.id, sizeof(g->job.id), "%s", id);
 	snprintf(g->sock, sizeof(g->sock), "%s/%s@%u.sock", svc->jobs_dir, id, moves);
@@ -336,6 +331,13 @@ static void adopted(void *ctx, int status, const struct job_packet *rep, int fd)
 		sources_restart(svc);
 }
 
+static void got_layers(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	(void)rep;
+	if (!status)
+		((struct guest *)ctx)->layers = fd;
+}
+
 static void adopt(struct service *svc, const char *id, uint32_t moves)
 {
 	struct guest *g = guest_new(svc, id, moves);
@@ -349,7 +351,7 @@ static void adopt(struct service *svc, const char *id, uint32_t moves)
 		return;
 	}
 	g->job.root = jobctl_pid(g->jc);
-	if (jobctl_op(g->jc, JOB_HELLO, JOB_VERSION, 0, adopted, g))
+	if (jobctl_op(g->jc, JOB_LAYERS, 0, 0, got_layers, g) || jobctl_op(g->jc, JOB_HELLO, JOB_VERSION, 0, adopted, g))
 		guest_kill(g);
 	else
 		svc->adopting++;

@@ -162,3 +162,11 @@ int held_paths(pid_t pid, held_fn fn, void *ctx)
 	}
 	return r;
 }
+
+int held_all(pid_t pid, held_fn fn, void *ctx)
+{
+	int r = held_paths(pid, fn, ctx);
+
+	r = r ? r : held_maps(pid, fn, ctx);
+	return r ? r : held_fds(pid, fn, ctx);
+}

@@ -36,5 +36,7 @@ int held_fds(pid_t pid, held_fn fn, void *ctx);
 int held_maps(pid_t pid, held_fn fn, void *ctx);
 /* Program, working directory, root. */
 int held_paths(pid_t pid, held_fn fn, void *ctx);
+/* All three. */
+int held_all(pid_t pid, held_fn fn, void *ctx);
 
 #endif

@@ -31,6 +31,7 @@ struct peer;
 struct plan_logs;
 struct source;
 struct target;
+struct visitor;
 
 /* ---- guests: jobs that run here in a pid namespace of their own (guest.c) ---- */
 
@@ -48,6 +49,7 @@ struct guest {
 	bool leaving;	 /* found so after a restart: its cfs-job waits for the outcome of a move */
 	uint32_t went_to; /* node it left to; 0: it is here */
 	bool served;	  /* after it left: all its output was read */
+	int layers;	  /* of its private files (private.h); -1: it has none, or nothing more in them is to go home */
 	char sock[256];
 	char cgroup[CGROUP_PATH_MAX]; /* of its processes; "": they are with ours */
 	struct jobctl *jc; /* NULL when it is gone */
@@ -62,8 +64,6 @@ int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t mov
 int guest_limit(struct guest *g, const char *limits, char ret_name[LIMIT_NAME_LEN]);
 /* Can it have them? If not, the reason is why. */
 bool guest_check_limits(const struct guest *g, const char *limits, char ret_reason[REASON_MAX]);
-/* Where the list of its private files at home is kept (private.h), for as long as it is here. */
-void guest_list_path(const struct guest *g, char ret_path[PATH_MAX]);
 /* Kills everything in it; the guest goes away later. */
 void guest_kill(struct guest *g);
 /* The guest of that name that lives here (or is being received). */
@@ -83,6 +83,22 @@ void guest_keep(struct guest *g, uint64_t move, uint32_t source, jobctl_done don
 void guests_adopt(struct service *svc);
 /* A job ended or moved: tells its home (node 0: ended, and everybody is told). */
 void guest_announce(struct service *svc, const char *id, uint32_t home, uint32_t node, const uint32_t *cpids, size_t nr);
+
+/* ---- their private files (guest_home.c) ---- */
+
+/* A mount of its home's files that is nowhere yet, and is served for as long as it exists; or -errno. */
+int guest_view_home(const struct guest *g);
+/* SAID: lines for its user. */
+typedef void (*guest_given)(void *ctx, int status, const char *said);
+/* What it has changed goes home; G need not live that long. DONE (may be NULL) is called once, perhaps before return. */
+void guest_give_back(const struct guest *g, bool is_end, guest_given done, void *ctx);
+void guest_home_handlers(struct service *svc);
+
+/* ---- jobs that left, and ask for this node's private files (home_serve.c) ---- */
+
+void home_handlers(struct service *svc);
+void home_conn_down(struct service *svc, const struct rpc_conn *conn);
+void home_tick(struct service *svc);
 
 /* ---- numbers of processes that went elsewhere (holds.c) ---- */
 
@@ -148,8 +164,6 @@ void target_adopt(struct guest *g, uint64_t move, uint32_t source, int criu_sock
 /* ---- cfs run (run.c) ---- */
 
 void run_handlers(struct service *svc);
-/* What they leave behind (job_files.c). */
-void job_files_handlers(struct service *svc);
 /* CONN has ended: perhaps that of a cfs run. */
 void run_conn_down(struct service *svc, const struct rpc_conn *conn);
 /* Hangs up on jobs whose cfs run is gone. */
@@ -168,7 +182,7 @@ enum move_verdict load_query(struct service *svc, uint64_t move);
 
 /* ---- messages that give others rights on this node (quorum.c) ---- */
 
-enum { GUARDS_MAX = 4 };
+enum { GUARDS_MAX = 5 };
 
 struct guard {
 	struct service *svc;
@@ -200,6 +214,7 @@ struct service {
 	struct target *targets;
 	struct load *loads;
 	struct hold *holds;
+	struct visitor *visitors;
 	struct digests *digests;
 	int door_fd;
 	uv_poll_t door;

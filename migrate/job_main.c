@@ -32,8 +32,8 @@
 #include "migrate/chan.h"
 #include "migrate/job_exec.h"
 #include "migrate/job_parent.h"
+#include "migrate/job_private.h"
 #include "migrate/job_relay.h"
-#include "migrate/private.h"
 #include "migrate/rights.h"
 
 #define KEEP_MAX JOB_STREAM_CHUNK
@@ -58,6 +58,7 @@ struct jobd {
 	int criu_sock;	  /* our copy of the restore's RPC socket while it is held; -1 */
 	int job_ends[3];  /* the job's ends of its pipes until CRIU has them; -1 */
 	struct relay relay;
+	struct job_private private;
 	struct job_tty tty; /* when it came from one, or was given one */
 	uint8_t keep[KEEP_MAX];
 	uint32_t keep_len;
@@ -632,6 +633,11 @@ static void do_request(struct jobd *j, int fd)
 	case JOB_SIGNAL: do_signal(j); break;
 	case JOB_HANGUP: do_hangup(j); break;
 	case JOB_TTY: do_tty(j); break;
+	case JOB_LAYERS:
+		reply_begin(j);
+		reply_fd(j, &j->in, 0, j->private.layers);
+		break;
+	case JOB_SHOW: reply_status(j, &j->in, job_private_show(&j->private, fd)); break;
 	case JOB_COLLECTED:
 		j->waited = false;
 		reply_status(j, &j->in, 0);
@@ -751,7 +757,7 @@ static void run(struct jobd *j)
 			{ .fd = j->parent.pid ? j->parent.reports : -1, .events = POLLIN },
 		};
 
-		if (poll(p, sizeof(p) / sizeof(p[0]), j->ended_at ? 1000 : -1) < 0 && errno != EINTR)
+		if (poll(p, sizeof(p) / sizeof(p[0]), j->ended_at || j->private.nr_mounts ? 1000 : -1) < 0 && errno != EINTR)
 			return;
 		if (p[1].revents)
 			drain_signals(j);
@@ -765,24 +771,19 @@ static void run(struct jobd *j)
 		if (p[5].revents || p[6].revents)
 			serve_write(j);
 		serve_read(j);
+		job_private_refresh(&j->private, now_s());
 	}
 }
 
 /* Namespaces came with the clone; this makes them ours. Mounts of the node still arrive here, ours do not leave. HAS_MOVED: what is in
    this node's private directories is not the job's, which brings its own. */
-static int setup_namespaces(bool has_moved)
+static int setup_namespaces(struct jobd *j, bool has_moved)
 {
-	char path[64];
-
 	if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) || mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL))
 		return -errno;
-	for (size_t i = 0; i < PRIVATE_DIRS && has_moved; i++) {
-		snprintf(path, sizeof(path), "/%s", private_dirs[i]);
-		if (mount("cfs-private", path, "tmpfs", MS_NOSUID | MS_NODEV, "mode=1777") && errno != ENOENT)
-			return -errno;
-	}
 	setsid();
-	return 0;
+	j->private.layers = -1;
+	return has_moved ? job_private_make(&j->private) : 0;
 }
 
 static int setup_signals(void)
@@ -809,7 +810,7 @@ int main(int argc, char **argv)
 		fprintf(stderr, "cfs-job: is started by cfs-migrated\n");
 		return 2;
 	}
-	r = setup_namespaces(argc == 3);
+	r = setup_namespaces(j, argc == 3);
 	relay_init(&j->relay);
 	j->tty = JOB_TTY_NONE;
 	j->parent = JOB_PARENT_NONE;

@@ -157,7 +157,7 @@ static const char *explain(int error)
 {
 	return error == -ENODATA	? "it is not complete" :
 	       error == -EKEYREJECTED	? "it was changed since it was saved, or not by a node of this cluster" :
-	       error == -EPROTONOSUPPORT ? "it is of a newer version of CFS" :
+	       error == -EPROTONOSUPPORT ? "another version of CFS has saved it" :
 					  strerror(-error);
 }
 
@@ -210,6 +210,18 @@ static int put_back_files(struct load *l)
 	return r;
 }
 
+/* Its private files belong to this node from now on. Their user stays the one who was saved. */
+static int make_home(const struct load *l)
+{
+	_cleanup_close_ int images = open(l->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	_cleanup_base_ struct private_base base = { .fd = -1 };
+	int r = private_base_open(images, &base);
+
+	base.origin.node = l->svc->conf.node_id;
+	base.origin.within = "";
+	return r ? r : private_base_write(images, &base.origin, base.files);
+}
+
 static int read_all(struct load *l, struct saved *s)
 {
 	void *ctx[] = { l, s };
@@ -223,7 +235,7 @@ static int read_all(struct load *l, struct saved *s)
 		r = saved_read(s, "restore", &l->restore.buf, &l->restore.len);
 	if (!r)
 		r = saved_each(s, take_image, ctx);
-	return r;
+	return r ? r : make_home(l);
 }
 
 static void read_directory(uv_work_t *w)

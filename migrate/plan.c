@@ -33,60 +33,6 @@ struct checker {
 	char cgroup[CGROUP_PATH_MAX]; /* of the tree's root */
 };
 
-/* A line of mountinfo. Anybody may mount a FUSE filesystem and name it as he likes, but not as root. /cluster/proc has our type,
-   and its files are nowhere twice. */
-static bool is_of_type(const char *line, const char *type)
-{
-	char fstype[128], source[256], options[512];
-	const char *sep = strstr(line, " - ");
-
-	if (!sep || sscanf(sep, " - %127s %255s %511s", fstype, source, options) != 3 || strcmp(fstype, type))
-		return false;
-	return strncmp(type, "fuse", 4) || (strstr(options, "user_id=0,") && strcmp(source, "cfs-proc"));
-}
-
-void plan_devs_read(pid_t pid, const char *type, struct plan_devs *ret_devs)
-{
-	char path[64], line[8192];
-	unsigned maj, min;
-	FILE *f;
-
-	ret_devs->nr = 0;
-	snprintf(path, sizeof(path), "/proc/%d/mountinfo", pid);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f))
-		if (sscanf(line, "%*d %*d %u:%u", &maj, &min) == 2 && is_of_type(line, type) &&
-		    ret_devs->nr < sizeof(ret_devs->dev) / sizeof(ret_devs->dev[0]))
-			ret_devs->dev[ret_devs->nr++] = makedev(maj, min);
-	if (f)
-		fclose(f);
-	for (size_t i = 0; i < PRIVATE_DIRS; i++) {
-		struct stat st;
-
-		snprintf(path, sizeof(path), "/proc/%d/root/%s", pid, private_dirs[i]);
-		ret_devs->own[i] = stat(path, &st) ? 0 : st.st_dev;
-	}
-}
-
-bool plan_is_private(const struct plan_devs *devs, const struct held *h)
-{
-	for (size_t i = 0; i < PRIVATE_DIRS; i++) {
-		size_t len = strlen(private_dirs[i]);
-
-		if (h->dev == devs->own[i] && h->link[0] == '/' && !strncmp(h->link + 1, private_dirs[i], len) && h->link[1 + len] == '/')
-			return true;
-	}
-	return false;
-}
-
-bool plan_devs_has(const struct plan_devs *devs, uint64_t dev)
-{
-	for (size_t i = 0; i < devs->nr; i++)
-		if (devs->dev[i] == dev)
-			return true;
-	return false;
-}
-
 static int add_object(struct checker *c, const char *reason, unsigned by, const struct held *h)
 {
 	return objects_add(&c->objects, reason, by, h) ? 0 : -ENOMEM;
@@ -95,8 +41,8 @@ static int add_object(struct checker *c, const char *reason, unsigned by, const 
 /* A copy travels, and who stays has the other one: nobody who does may write to it, or see what the tree writes. */
 static int check_private(struct checker *c, const struct held *h)
 {
-	if (h->size > PRIVATE_MAX && S_ISREG(h->mode))
-		reasons_add(c->reasons, "local-file of %d %s: at most %u MB of /tmp and /dev/shm travel, put it on /cluster", h->pid, h->link,
+	if (h->size > PRIVATE_MAX && S_ISREG(h->mode) && plan_must_travel(h))
+		reasons_add(c->reasons, "local-file of %d %s: at most %u MB of private files travel, put it on /cluster", h->pid, h->link,
 			    PRIVATE_MAX >> 20);
 	return S_ISREG(h->mode) ? add_object(c, "shared-file", BY_INODE | BY_MAP, h) : 0;
 }
@@ -307,7 +253,7 @@ static bool is_kernel_thread(pid_t pid)
 /* True when it is worth looking further. */
 static bool check_what(struct checker *c, pid_t pid)
 {
-	static const char *const ours[] = { "cfsd", "cfs-migrated", "cfs-job", "cfs-deputy", "cfs-holder", "mount.fuse.cfs", "criu" };
+	static const char *const ours[] = { "cfsd", "cfs-migrated", "cfs-job", "cfs-deputy", "cfs-holder", "cfs-home", "mount.fuse.cfs", "criu" };
 	char path[64], link[4096], *base;
 	ssize_t n;
 
@@ -440,7 +386,7 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 	if (!conf->criu_patched)
 		reasons_add(reasons, "criu " CFS_CRIU_PATH " is not the one that install-deps builds");
 	read_own(&c);
-	plan_devs_read(tree->procs[0].pid, conf->cfs_type, &c.cfs);
+	plan_devs_of_tree(tree, conf->cfs_type, &c.cfs);
 	if (plan_tty_streams(tree->procs[0].pid))
 		c.tty = terminal_of(tree->procs[0].pid);
 	for (size_t i = 0; i < tree->nr && !r; i++)

@@ -122,11 +122,16 @@ int objects_check_sockets(struct objects *o, struct reasons *reasons);
 struct plan_devs {
 	uint64_t dev[64];
 	size_t nr;
-	uint64_t own[PRIVATE_DIRS];
+	uint64_t own[PRIVATE_DIRS]; /* 0: this one is not private */
+	bool has_moved; /* they are a job's own mounts */
 };
 void plan_devs_read(pid_t pid, const char *type, struct plan_devs *ret_devs);
+/* The same with those private directories that a tree takes along only when it works in them. */
+void plan_devs_of_tree(const struct tree *tree, const char *type, struct plan_devs *ret_devs);
 bool plan_devs_has(const struct plan_devs *devs, uint64_t dev);
 /* Is it a file that the tree takes along? (private.h) */
 bool plan_is_private(const struct plan_devs *devs, const struct held *h);
+/* Is it one of those that cannot be read from home instead? */
+bool plan_must_travel(const struct held *h);
 
 #endif

@@ -88,15 +88,16 @@ unsigned plan_tty_streams(pid_t root)
 {
 	bool is_pipe[3] = { 0 };
 	unsigned found = 0;
-	struct stat st;
+	struct statx st;
 	char path[64];
 
 	for (int i = 0; i < 3; i++) {
 		snprintf(path, sizeof(path), "/proc/%d/fd/%d", root, i);
-		if (stat(path, &st))
+		/* The loop asks this, and must not wait for a file's server, which it may be itself. */
+		if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE, &st))
 			continue;
-		is_pipe[i] = S_ISFIFO(st.st_mode);
-		if (S_ISCHR(st.st_mode) && major(st.st_rdev) >= 136 && major(st.st_rdev) <= 143)
+		is_pipe[i] = S_ISFIFO(st.stx_mode);
+		if (S_ISCHR(st.stx_mode) && st.stx_rdev_major >= 136 && st.stx_rdev_major <= 143)
 			found |= 1u << i;
 	}
 	if (!found)

@@ -4,37 +4,54 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
+#include <linux/openat2.h>
+#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
+#include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/nsec.h"
 
-#define DEPTH_MAX 128u
+enum { BLOCK = 4096, PIECE = 64 * BLOCK, OPEN_TRIES = 8 };
 
-const char *const private_dirs[PRIVATE_DIRS] = { "tmp", "dev/shm" };
+const char *const private_dirs[PRIVATE_DIRS] = { "tmp", "dev/shm", "home", "root" };
 
-static void file_release(struct private_file *f)
+/* ---- names ---- */
+
+int private_dir_of(const char *path)
 {
-	free(f->path);
-	free(f->link);
+	for (const char *p = path; p; p = strchr(p, '/')) {
+		size_t len = strcspn(p += *p == '/', "/");
+
+		if (!len || (len == 1 && p[0] == '.') || (len == 2 && p[0] == '.' && p[1] == '.'))
+			return -EINVAL;
+	}
+	for (int i = 0; i < PRIVATE_DIRS; i++) {
+		size_t len = strlen(private_dirs[i]);
+
+		if (!strncmp(path, private_dirs[i], len) && (!path[len] || path[len] == '/'))
+			return i;
+	}
+	return -EINVAL;
 }
 
-void private_files_cut(struct private_files *l, size_t nr, uint64_t bytes)
+bool private_parent(const char *path, char ret_parent[PATH_MAX])
 {
-	while (l->nr > nr)
-		file_release(&l->v[--l->nr]);
-	l->bytes = bytes;
-}
+	int dir = private_dir_of(path);
+	size_t len;
 
-void private_files_release(struct private_files *l)
-{
-	private_files_cut(l, 0, 0);
-	free(l->v);
-	*l = (struct private_files){ 0 };
+	if (dir < 0 || !strcmp(path, private_dirs[dir]))
+		return false;
+	len = (size_t)(strrchr(path, '/') - path);
+	memmove(ret_parent, path, len);
+	ret_parent[len] = 0;
+	return true;
 }
 
 int private_root(pid_t pid)
@@ -47,206 +64,277 @@ int private_root(pid_t pid)
 	return fd < 0 ? -errno : fd;
 }
 
-/* Takes F over. */
-static int add(struct private_files *l, struct private_file *f)
+int private_open(int root, const char *path, int flags)
 {
-	if (l->nr == l->cap) {
-		size_t cap = l->cap ? 2 * l->cap : 32;
-		struct private_file *bigger = realloc(l->v, cap * sizeof(*bigger));
+	struct open_how how = { .flags = (unsigned)(flags | O_NOFOLLOW | O_CLOEXEC),
+				.resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV };
+	int nr = private_dir_of(path), fd = -1;
+	_cleanup_close_ int top = nr < 0 ? -1 : openat(root, private_dirs[nr], O_PATH | O_DIRECTORY | O_CLOEXEC);
 
-		if (bigger) {
-			l->v = bigger;
-			l->cap = cap;
-		}
-	}
-	if (!f->path || !f->link || l->nr == l->cap) {
-		file_release(f);
-		return -ENOMEM;
-	}
-	l->v[l->nr++] = *f;
-	return 0;
+	if (top < 0)
+		return nr < 0 ? nr : -errno;
+	path += strlen(private_dirs[nr]);
+	/* EAGAIN says that something was renamed just then. */
+	for (int i = 0; i < OPEN_TRIES && fd < 0 && (i == 0 || errno == EAGAIN); i++)
+		fd = (int)syscall(SYS_openat2, top, *path ? path + 1 : ".", &how, sizeof(how));
+	return fd < 0 ? -errno : fd;
 }
 
-static int add_found(struct private_files *l, int dir, const char *name, const char *path, const struct stat *st)
+int private_reopen(int at, int flags)
 {
-	char link[PATH_MAX] = "";
-	struct private_file f = {
-		.mode = st->st_mode, .uid = st->st_uid, .gid = st->st_gid,
-		.size = S_ISREG(st->st_mode) ? (uint64_t)st->st_size : 0,
-		.mtime = (uint64_t)st->st_mtim.tv_sec * 1000000000 + (uint64_t)st->st_mtim.tv_nsec,
-	};
+	char path[64];
+	struct stat st;
+	int fd;
 
-	if (S_ISLNK(st->st_mode) && readlinkat(dir, name, link, sizeof(link) - 1) < 0)
-		return 0;
-	f.path = strdup(path);
-	f.link = strdup(link);
-	l->bytes += 512u * (uint64_t)st->st_blocks;
-	return add(l, &f);
+	if (at < 0 || fstat(at, &st))
+		return at < 0 ? at : -errno;
+	if (!S_ISREG(st.st_mode))
+		return -ESTALE;
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", at);
+	fd = open(path, flags | O_NONBLOCK | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
 }
 
-static bool travels(mode_t mode)
-{
-	return S_ISREG(mode) || S_ISDIR(mode) || S_ISLNK(mode) || S_ISFIFO(mode);
-}
+/* ---- one file ---- */
 
-static int read_below(struct private_files *l, int dir, const char *name, const char *path, dev_t dev, unsigned depth);
-
-/* FD, which it closes, is PATH. Users may exchange what is there at any time: only descriptors lead further down. */
-static int read_entries(struct private_files *l, int fd, const char *path, dev_t dev, unsigned depth)
-{
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
-	struct dirent *e;
-	int r = 0;
-
-	while (d && !r && (e = readdir(d))) {
-		char below[PATH_MAX];
-
-		if (strcmp(e->d_name, ".") && strcmp(e->d_name, "..") &&
-		    snprintf(below, sizeof(below), "%s/%s", path, e->d_name) < (int)sizeof(below))
-			r = read_below(l, fd, e->d_name, below, dev, depth + 1);
-	}
-	if (d)
-		closedir(d);
-	return r;
-}
-
-/* PATH is NAME in DIR, on filesystem DEV. */
-static int read_below(struct private_files *l, int dir, const char *name, const char *path, dev_t dev, unsigned depth)
+int private_stat(int dir, const char *name, const char *path, struct private_version *ret_v)
 {
 	struct stat st;
-	int r;
-
-	if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) || st.st_dev != dev || !travels(st.st_mode) || depth > DEPTH_MAX)
-		return 0;
-	r = add_found(l, dir, name, path, &st);
-	if (r || !S_ISDIR(st.st_mode))
-		return r;
-	return read_entries(l, openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC), path, dev, depth);
-}
-
-int private_files_read(struct private_files *l, int root, const char *path)
-{
-	const char *slash = strrchr(path, '/');
-	char above[PATH_MAX] = ".";
-	_cleanup_close_ int dir = -1;
-	struct stat st;
-
-	if (slash)
-		snprintf(above, sizeof(above), "%.*s", (int)(slash - path), path);
-	dir = openat(root, above, O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	if (dir < 0 || fstat(dir, &st))
-		return 0;
-	return read_below(l, dir, slash ? slash + 1 : path, path, st.st_dev, 0);
-}
-
-int private_files_read_all(struct private_files *l, int root, const char *path)
-{
-	int fd = openat(root, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	struct stat st;
-
-	if (fd >= 0 && fstat(fd, &st) == 0)
-		return read_entries(l, fd, path, st.st_dev, 0);
-	if (fd >= 0)
-		close(fd);
-	return 0;
-}
-
-const struct private_file *private_files_find(const struct private_files *l, const char *path)
-{
-	for (size_t i = 0; i < l->nr; i++)
-		if (!strcmp(l->v[i].path, path))
-			return &l->v[i];
-	return NULL;
-}
-
-bool private_file_equals(const struct private_file *a, const struct private_file *b)
-{
-	if ((a->mode & S_IFMT) != (b->mode & S_IFMT))
-		return false;
-	if (S_ISREG(a->mode))
-		return a->size == b->size && a->mtime == b->mtime && a->mode == b->mode;
-	return !strcmp(a->link, b->link);
-}
-
-/* ---- as it is sent and kept ---- */
-
-int private_files_put(struct wire_writer *w, const struct private_files *l)
-{
-	for (size_t i = 0; i < l->nr && !w->err; i++) {
-		const struct private_file *f = &l->v[i];
-		const char *path = f->path, *link = f->link;
-
-		wire_put_str(w, &path);
-		wire_put_str(w, &link);
-		wire_put_u32(w, &f->mode);
-		wire_put_u32(w, &f->uid);
-		wire_put_u32(w, &f->gid);
-		wire_put_u64(w, &f->size);
-		wire_put_u64(w, &f->mtime);
-	}
-	return w->err;
-}
-
-bool private_is_path(const char *path)
-{
-	for (const char *p = path; p; p = strchr(p, '/')) {
-		size_t len = strcspn(p += *p == '/', "/");
-
-		if (!len || (len == 1 && p[0] == '.') || (len == 2 && p[0] == '.' && p[1] == '.'))
-			return false;
-	}
-	for (size_t i = 0; i < PRIVATE_DIRS; i++)
-		if (!strncmp(path, private_dirs[i], strlen(private_dirs[i])) && path[strlen(private_dirs[i])] == '/')
-			return true;
-	return false;
-}
-
-int private_files_get(const struct wire_blob *packed, struct private_files *ret_list)
-{
-	const uint8_t *p = packed->p;
-	struct wire_reader rd = { p, p + packed->len };
-	struct private_files l = { 0 };
-	int r = 0;
-
-	while (!r && rd.p < rd.end) {
-		const char *path, *link;
-		struct private_file f = { 0 };
-
-		if (wire_get_str(&rd, &path) || wire_get_str(&rd, &link) || wire_get_u32(&rd, &f.mode) || wire_get_u32(&rd, &f.uid) ||
-		    wire_get_u32(&rd, &f.gid) || wire_get_u64(&rd, &f.size) || wire_get_u64(&rd, &f.mtime) || !private_is_path(path) ||
-		    !travels(f.mode)) {
-			r = -EBADMSG;
-			break;
-		}
-		f.path = strdup(path);
-		f.link = strdup(link);
-		r = add(&l, &f);
-	}
-	if (r)
-		private_files_release(&l);
-	*ret_list = l;
-	return r;
-}
-
-int private_write(const char *path, const void *buf, size_t len)
-{
-	_cleanup_close_ int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-
-	if (fd < 0)
-		return -errno;
-	return !len || write(fd, buf, len) == (ssize_t)len ? 0 : -ENOSPC;
-}
-
-int private_copy(const char *from, const char *to)
-{
-	_cleanup_close_ int in = open(from, O_RDONLY | O_CLOEXEC), out = open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	char buf[65536];
 	ssize_t n;
 
-	if (in < 0 || out < 0)
+	if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH))
 		return -errno;
-	while ((n = read(in, buf, sizeof(buf))) > 0)
-		if (write(out, buf, (size_t)n) != n)
-			return -ENOSPC;
-	return n < 0 ? -errno : 0;
+	n = S_ISLNK(st.st_mode) ? readlinkat(dir, name, ret_v->link, sizeof(ret_v->link) - 1) : 0;
+	if (n < 0)
+		return -errno;
+	ret_v->link[n] = 0;
+	ret_v->f = (struct wire_pfile){
+		.path = path, .link = ret_v->link, .mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid, .nlink = (uint32_t)st.st_nlink,
+		.ino = st.st_ino, .size = (uint64_t)st.st_size, .blocks = (uint64_t)st.st_blocks, .mtime = nsec_of(st.st_mtim),
+		.ctime = nsec_of(st.st_ctim),
+	};
+	return 0;
+}
+
+int private_look(int root, const char *path, struct private_version *ret_v)
+{
+	_cleanup_close_ int at = private_open(root, path, O_PATH);
+
+	return at < 0 ? at : private_stat(at, "", path, ret_v);
+}
+
+bool private_is_unchanged(const struct wire_pfile *a, const struct wire_pfile *b)
+{
+	if (a->ino != b->ino || (a->mode & S_IFMT) != (b->mode & S_IFMT) || a->uid != b->uid)
+		return false;
+	if (S_ISDIR(a->mode) || S_ISFIFO(a->mode))
+		return true;
+	/* Nobody can put a ctime back, but it also changes when another name of the file comes or goes. */
+	return a->size == b->size && a->mtime == b->mtime && (a->ctime == b->ctime || a->nlink != b->nlink);
+}
+
+static void sum_piece(EVP_MD_CTX *md, uint64_t off, const uint8_t *p, size_t len)
+{
+	for (size_t at = 0; at < len; at += BLOCK) {
+		size_t n = len - at < BLOCK ? len - at : BLOCK;
+		uint8_t place[8];
+
+		if (!p[at] && !memcmp(p + at, p + at + 1, n - 1))
+			continue;
+		put_le64(place, off + at);
+		EVP_DigestUpdate(md, place, sizeof(place));
+		EVP_DigestUpdate(md, p + at, n);
+	}
+}
+
+/* Reads the next blocks with data from *OFF on, and moves that to where they begin. Their length; 0: there are none, or -errno. */
+static ssize_t read_piece(int fd, uint64_t size, uint64_t *off, uint8_t *buf)
+{
+	off_t data = *off < size ? lseek(fd, (off_t)*off, SEEK_DATA) : (off_t)size;
+	size_t len;
+	ssize_t n;
+
+	if (data < 0 || (uint64_t)data >= size)
+		return data >= 0 || errno == ENXIO ? 0 : -errno;
+	*off = (uint64_t)data / BLOCK * BLOCK;
+	len = size - *off < PIECE ? size - *off : PIECE;
+	for (size_t done = 0; done < len; done += (size_t)n) {
+		n = pread(fd, buf + done, len - done, (off_t)(*off + done));
+		if (n < 0)
+			return -errno;
+		if (!n) { /* Somebody has cut it meanwhile. */
+			memset(buf + done, 0, len - done);
+			break;
+		}
+	}
+	return (ssize_t)len;
+}
+
+int private_read(int fd, uint64_t size, private_piece_fn fn, void *ctx, uint64_t *ret_sum)
+{
+	_cleanup_free_ uint8_t *buf = malloc(PIECE);
+	EVP_MD_CTX *md = EVP_MD_CTX_new();
+	int r = buf && md && EVP_DigestInit_ex(md, EVP_sha256(), NULL) ? 0 : -ENOMEM;
+	ssize_t n = 0;
+
+	for (uint64_t off = 0; !r && (n = read_piece(fd, size, &off, buf)) > 0; off += (uint64_t)n) {
+		sum_piece(md, off, buf, (size_t)n);
+		r = fn ? fn(ctx, off, buf, (size_t)n) : 0;
+	}
+	if (!r)
+		r = n ? (int)n : EVP_DigestFinal_ex(md, buf, NULL) ? 0 : -ENOMEM;
+	if (!r)
+		*ret_sum = get_le64(buf) ^ size;
+	EVP_MD_CTX_free(md);
+	return r;
+}
+
+int private_write(void *ctx, uint64_t off, const void *buf, size_t len)
+{
+	ssize_t n;
+
+	for (size_t done = 0; done < len; done += (size_t)n) {
+		n = pwrite(*(int *)ctx, (const uint8_t *)buf + done, len - done, (off_t)(off + done));
+		if (n < 0)
+			return -errno;
+	}
+	return 0;
+}
+
+uint64_t private_mark(const struct wire_pfile *f, uint64_t sum)
+{
+	uint8_t all[28 + PATH_MAX], hash[EVP_MAX_MD_SIZE] = { 0 };
+	size_t len = strnlen(f->link, PATH_MAX);
+
+	put_le64(all, sum);
+	put_le64(all + 8, S_ISREG(f->mode) ? f->mtime : 0);
+	put_le32(all + 16, f->mode);
+	put_le32(all + 20, f->uid);
+	put_le32(all + 24, f->gid);
+	memcpy(all + 28, f->link, len);
+	if (!EVP_Digest(all, 28 + len, hash, NULL, EVP_sha256(), NULL))
+		abort(); /* out of memory: a change would be taken for none */
+	return get_le64(hash) | 1;
+}
+
+void private_get_xattrs(int fd, struct wire_writer *w)
+{
+	_cleanup_free_ char *names = malloc(XATTR_LIST_MAX), *value = malloc(XATTR_SIZE_MAX);
+	ssize_t len = names && value ? flistxattr(fd, names, XATTR_LIST_MAX) : 0;
+
+	for (const char *name = names; len > 0 && name < names + len; name += strlen(name) + 1) {
+		bool is_kept = !strncmp(name, "user.", 5) || !strncmp(name, "system.posix_acl_", 17);
+		ssize_t n = is_kept ? fgetxattr(fd, name, value, XATTR_SIZE_MAX) : -1;
+
+		if (n >= 0 && !wire_put_str(w, &name))
+			wire_put_blob(w, &(struct wire_blob){ value, (uint32_t)n });
+	}
+}
+
+void private_set_xattrs(int fd, const struct wire_blob *packed)
+{
+	struct wire_reader rd = { packed->p, packed->len ? (const uint8_t *)packed->p + packed->len : packed->p };
+	struct wire_blob value;
+	const char *name;
+
+	while (!wire_get_str(&rd, &name) && !wire_get_blob(&rd, &value))
+		fsetxattr(fd, name, value.p, value.len, 0);
+}
+
+/* ---- many files ---- */
+
+int private_set(struct private_file **table, const struct wire_pfile *f)
+{
+	size_t len = strlen(f->path);
+	struct private_file *old, *e = f->mode ? malloc(sizeof(*e) + len + strlen(f->link) + 2) : NULL;
+
+	if (f->mode && !e)
+		return -ENOMEM;
+	HASH_FIND(hh, *table, f->path, len, old);
+	if (old)
+		HASH_DEL(*table, old);
+	if (e) {
+		e->f = *f;
+		e->f.path = strcpy(e->strings, f->path);
+		e->f.link = strcpy(e->strings + len + 1, f->link);
+		HASH_ADD_KEYPTR(hh, *table, e->strings, len, e);
+	}
+	free(old);
+	return 0;
+}
+
+struct wire_pfile *private_find(struct private_file *table, const char *path)
+{
+	struct private_file *e;
+
+	HASH_FIND(hh, table, path, strlen(path), e);
+	return e ? &e->f : NULL;
+}
+
+static int by_path(const struct private_file *a, const struct private_file *b)
+{
+	return strcmp(a->f.path, b->f.path);
+}
+
+void private_sort(struct private_file **table)
+{
+	HASH_SORT(*table, by_path);
+}
+
+void private_clear(struct private_file **table)
+{
+	struct private_file *e = *table, *next;
+
+	HASH_CLEAR(hh, *table);
+	for (; e; e = next) {
+		next = e->hh.next;
+		free(e);
+	}
+}
+
+int private_each(int root, const char *path, int (*fn)(void *ctx, int dir, const char *name, const char *path), void *ctx)
+{
+	int fd = private_open(root, path, O_RDONLY | O_DIRECTORY), r = 0;
+	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	char below[PATH_MAX];
+	struct dirent *e;
+
+	if (!d) {
+		cleanup_close_p(&fd);
+		return fd < 0 ? fd : -ENOMEM;
+	}
+	while (!r && (e = readdir(d))) {
+		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, ".."))
+			continue;
+		r = snprintf(below, sizeof(below), "%s/%s", path, e->d_name) < PATH_MAX ? fn(ctx, fd, e->d_name, below) : -ENAMETOOLONG;
+	}
+	closedir(d);
+	return r;
+}
+
+static int add_of_layers(void *table, int dir, const char *name, const char *path)
+{
+	struct private_version v;
+	int r = private_stat(dir, name, path, &v);
+
+	if (!r && S_ISDIR(v.f.mode)) {
+		_cleanup_close_ int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+		char yes;
+
+		v.f.opaque = fgetxattr(fd, PRIVATE_OPAQUE, &yes, 1) == 1 && yes == 'y';
+	}
+	return r ? r == -ENOENT ? 0 : r : private_set(table, &v.f);
+}
+
+/* The table is its own queue: what a directory has is added at its end. */
+int private_read_layers(int layers, struct private_file **table)
+{
+	int r = 0;
+
+	for (int i = 0; i < PRIVATE_DIRS && !r; i++)
+		r = add_of_layers(table, layers, private_dirs[i], private_dirs[i]);
+	PRIVATE_FOREACH(*table, e)
+		if ((!r || r == -ENOENT) && S_ISDIR(e->f.mode))
+			r = private_each(layers, e->f.path, add_of_layers, table);
+	return r == -ENOENT ? 0 : r;
 }

@@ -1,71 +1,123 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Files that every node has for itself, and that a tree cannot do without: those in /tmp and /dev/shm. It takes along what it has open
- * there, and what it has made since it began. On the nodes it comes to, its job has both directories to itself; when it ends, what it
- * changed is put back where it is waited for (give_back.h).
+ * Directories that every node has for itself, and that a tree cannot do without. On the nodes it comes to, its job has them to itself: what it
+ * took along or has changed lies in the job's layers (job_private.h), and below that it sees the rest as it is at home (home.h). When it ends
+ * or returns, its changes are merged with home's (give_back.h).
+ *
+ * A merge needs the version that both sides began with: the job's base. That is a file in its layers to which versions are only appended, and
+ * which travels with it. All names here are from "/", without it. Everything blocks.
  */
 #ifndef CFS_MIGRATE_PRIVATE_H
 #define CFS_MIGRATE_PRIVATE_H
 
+#include <limits.h>
 #include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
 #include <sys/types.h>
+#include <uthash.h>
 
-#include "wire/codec.h"
+#include "wire/message.h"
 
-#define PRIVATE_DIRS 2
-/* From "/", without it; so are all names here. */
+enum private_dir { PRIVATE_TMP, PRIVATE_SHM, PRIVATE_HOME, PRIVATE_ROOT, PRIVATE_DIRS };
+/* Every job that moved has the first two, the others only one that worked in them when it left. */
+#define PRIVATE_ALWAYS (1u << PRIVATE_TMP | 1u << PRIVATE_SHM)
 extern const char *const private_dirs[PRIVATE_DIRS];
 
 #define PRIVATE_MAX (64u << 20) /* bytes that travel; they do it while the tree stands still */
+#define PRIVATE_SOURCE "cfs-private" /* of a job's mounts */
+#define PRIVATE_OPAQUE "trusted.overlay.opaque" /* "y": nothing of home's is seen in this directory of the layers */
 
-/* Among CRIU's images: the files, and which there were when it left home (a list). */
+/* Both are among CRIU's images; the base is in the layers, too. */
 #define PRIVATE_ARCHIVE "private-files.img"
-#define PRIVATE_LIST "private-list.img"
+#define PRIVATE_BASE "private-base.img"
 
-struct private_file {
-	char *path;
-	char *link; /* where a symbolic link leads to; "" */
-	uint32_t mode, uid, gid;
-	uint64_t size;	/* of a regular file */
-	uint64_t mtime; /* in nanoseconds */
-};
-
-/* In each directory's order, it before what is in it. Init to zero. */
-struct private_files {
-	struct private_file *v;
-	size_t nr, cap;
-	uint64_t bytes; /* on disk */
-};
-
-void private_files_release(struct private_files *l);
+/* The directory that PATH is, or lies in; -EINVAL: none, or it has "..". */
+int private_dir_of(const char *path);
+/* The directory above PATH. False: PATH is one of private_dirs. The two may be the same buffer. */
+bool private_parent(const char *path, char ret_parent[PATH_MAX]);
 /* The root directory of process PID, opened; -errno. */
 int private_root(pid_t pid);
-/* Appends PATH below ROOT and all that is in it; nothing of other filesystems, sockets or devices. What vanishes meanwhile is left out. 0,
-   -ENOMEM. */
-int private_files_read(struct private_files *l, int root, const char *path);
-/* All that is in the directory PATH. */
-int private_files_read_all(struct private_files *l, int root, const char *path);
-/* Forgets all but the first NR, which take BYTES. */
-void private_files_cut(struct private_files *l, size_t nr, uint64_t bytes);
+/* Opens PATH below ROOT. It follows no symbolic link and enters no mount below the private directory. The descriptor or -errno. */
+int private_open(int root, const char *path, int flags);
+/* Opens what AT (O_PATH) names, if that is a regular file. */
+int private_reopen(int at, int flags);
+
+/* ---- one file ---- */
+
+/* A version of a file, with room for its strings. */
+struct private_version {
+	struct wire_pfile f;
+	char link[PATH_MAX];
+};
+
+/* NAME in DIR ("": DIR itself), whose path, which is borrowed, is PATH. 0 or -errno. */
+int private_stat(int dir, const char *name, const char *path, struct private_version *ret_v);
+int private_look(int root, const char *path, struct private_version *ret_v);
+/* Is it the same file on one node, and has nobody changed it between A and B? */
+bool private_is_unchanged(const struct wire_pfile *a, const struct wire_pfile *b);
+
+typedef int (*private_piece_fn)(void *ctx, uint64_t off, const void *buf, size_t len);
+/* Reads the first SIZE bytes of FD but for its holes, for FN (may be NULL). Equal contents have equal sums, wherever the holes are. */
+int private_read(int fd, uint64_t size, private_piece_fn fn, void *ctx, uint64_t *ret_sum);
+/* A private_piece_fn that writes to the descriptor at CTX. */
+int private_write(void *ctx, uint64_t off, const void *buf, size_t len);
+/* Stands for all that a job can change of F, whose contents have SUM, and is the same on every node. Never 0. */
+uint64_t private_mark(const struct wire_pfile *f, uint64_t sum);
+
+/* Extended attributes of users, and ACLs, packed. What cannot be read or set is left out. */
+void private_get_xattrs(int fd, struct wire_writer *w);
+void private_set_xattrs(int fd, const struct wire_blob *packed);
+
+/* ---- many files ---- */
+
+/* A table is a pointer to one of these, NULL when it is empty. */
+struct private_file {
+	struct wire_pfile f;
+	UT_hash_handle hh;
+	char strings[];
+};
+
+#define PRIVATE_FOREACH(table, e) for (struct private_file *e = (table); e; e = e->hh.next)
+
+/* Adds a copy of F in the place of what had its path; a mode of 0 only removes that. 0 or -ENOMEM. */
+int private_set(struct private_file **table, const struct wire_pfile *f);
 /* NULL: none. */
-const struct private_file *private_files_find(const struct private_files *l, const char *path);
-/* Is it the same, as far as can be seen without reading it? */
-bool private_file_equals(const struct private_file *a, const struct private_file *b);
+struct wire_pfile *private_find(struct private_file *table, const char *path);
+/* Each directory comes before what is in it then. */
+void private_sort(struct private_file **table);
+void private_clear(struct private_file **table);
+#define _cleanup_files_ __attribute__((cleanup(private_clear)))
 
-/* Does it name a place in one of the directories, and no other? */
-bool private_is_path(const char *path);
-int private_files_put(struct wire_writer *w, const struct private_files *l);
-/* 0, -EBADMSG, -ENOMEM. */
-int private_files_get(const struct wire_blob *packed, struct private_files *ret_list);
+/* Calls FN for each entry of the directory PATH, which is open as DIR, until it fails. */
+int private_each(int root, const char *path, int (*fn)(void *ctx, int dir, const char *name, const char *path), void *ctx);
+/* Adds all that is in a job's LAYERS. There a character device stands for a file of home's that the job has removed. */
+int private_read_layers(int layers, struct private_file **table);
 
-/* A file that holds a list. 0 or -errno. */
-int private_write(const char *path, const void *buf, size_t len);
-int private_copy(const char *from, const char *to);
+/* ---- the base (private_base.c) ---- */
 
-/* [worker] Writes the NR files NAMES of ROOT, with all that is in them, to ARCHIVE; and back. 0 or -errno. */
-int private_pack(int root, const char *const *names, size_t nr, const char *archive);
-int private_unpack(int root, const char *archive);
+struct private_base {
+	int fd;
+	uint64_t read; /* so much of it is in FILES */
+	struct wire_origin origin;
+	char within[WIRE_NAME_MAX + 1];
+	struct private_file *files;
+};
+
+/* Writes a new one into DIR. 0 or -errno, as the others. */
+int private_base_write(int dir, const struct wire_origin *origin, struct private_file *files);
+/* RET_BASE must be released whatever comes of it. */
+int private_base_open(int dir, struct private_base *ret_base);
+/* Reads what was appended since, by whichever process. */
+int private_base_follow(struct private_base *b);
+/* Appends F; FILES has it after private_base_follow(). */
+int private_base_note(const struct private_base *b, const struct wire_pfile *f);
+void private_base_release(struct private_base *b);
+#define _cleanup_base_ __attribute__((cleanup(private_base_release)))
+
+/* ---- on their way (private_pack.c) ---- */
+
+/* Appends FILES of ROOT, sorted, to ARCHIVE, and sets their marks; that of one that is gone or was exchanged meanwhile is 0. */
+int private_pack(int root, struct private_file *files, int archive);
+/* Makes them below ROOT, which nobody else can reach, with those bits of their modes that MODES has. */
+int private_unpack(int root, int archive, mode_t modes);
 
 #endif

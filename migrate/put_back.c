@@ -3,184 +3,282 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/fsuid.h>
+#include <sys/mman.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "migrate/rights.h"
+#include "common/nsec.h"
 
-#define BESIDE ".cfs"
+enum { BESIDE_MAX = 1000, SUFFIX_MAX = 16 };
 
-enum put_back put_back_of(const struct private_file *taken, const struct private_file *now, const struct private_file *home)
+enum put_back put_back_of(const struct wire_pfile *base, const struct wire_pfile *now, const struct wire_pfile *home, bool is_equal)
 {
-	bool is_taken = taken && home && private_file_equals(taken, home);
+	bool is_base = base->mode && private_is_unchanged(base, home);
 
-	if (!now)
-		return is_taken ? PUT_REMOVE : PUT_NOTHING;
-	if ((taken && private_file_equals(taken, now)) || (home && private_file_equals(now, home)))
-		return PUT_NOTHING;
-	if (!home)
+	if (!now->mode)
+		return is_base ? PUT_REMOVE : PUT_NOTHING;
+	if (!home->mode)
 		return PUT_NEW;
-	return is_taken && !S_ISDIR(now->mode) && !S_ISDIR(home->mode) ? PUT_REPLACE : PUT_BESIDE;
+	/* What the job has in a directory of its own must not get into one that another user has made under that name. */
+	if (S_ISDIR(now->mode) || S_ISDIR(home->mode))
+		return S_ISDIR(now->mode) && S_ISDIR(home->mode) && (is_base || now->uid == home->uid) ? PUT_NOTHING : PUT_BESIDE;
+	if (is_base)
+		return PUT_REPLACE;
+	return is_equal && now->uid == home->uid ? PUT_NOTHING : PUT_BESIDE;
 }
 
-/* ---- with the owner's rights ---- */
+/* ---- the spool ---- */
 
-struct job {
-	int root, fd;
-	const struct private_file *taken, *file;
-	enum put_back how;
-};
-
-static int as_owner(int (*fn)(void *ctx), struct job *j)
+void spool_release(struct spool *s)
 {
-	struct rights rights = { .uid = j->file->uid, .gid = j->file->gid };
-
-	return rights_use(&rights, fn, j);
+	if (*s->name)
+		unlinkat(s->dir, s->name, 0);
+	cleanup_close_p(&s->dir);
+	cleanup_close_p(&s->fd);
+	*s = SPOOL_NONE;
 }
 
-/* The directory that it belongs into. */
-static int open_parent(const struct job *j, const char **ret_name)
+static int spool_enter(int root, struct spool *s, const char *path)
 {
-	const char *slash = strrchr(j->file->path, '/');
-	char path[PATH_MAX];
+	char parent[PATH_MAX];
 
-	*ret_name = slash + 1;
-	snprintf(path, sizeof(path), "%.*s", (int)(slash - j->file->path), j->file->path);
-	return rights_find(NULL, j->root, path, 0);
+	if (s->dir < 0)
+		s->dir = private_parent(path, parent) ? private_open(root, parent, O_PATH | O_DIRECTORY) : -EINVAL;
+	return s->dir < 0 ? s->dir : 0;
 }
 
-/* As private_files_read() would have it, without what is in it. False: nothing is there. */
-static bool read_home(int dir, const char *name, char link[PATH_MAX], struct private_file *ret_file)
+static int spool_make(struct spool *s, mode_t type, const char *link)
 {
-	struct stat st;
-	ssize_t n;
-
-	if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW))
-		return false;
-	n = S_ISLNK(st.st_mode) ? readlinkat(dir, name, link, PATH_MAX - 1) : 0;
-	link[n > 0 ? n : 0] = 0;
-	*ret_file = (struct private_file){
-		.link = link, .mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid, .size = (uint64_t)st.st_size,
-		.mtime = (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec,
-	};
-	return true;
-}
-
-static int look(void *ctx)
-{
-	struct job *j = ctx;
-	struct private_file home;
-	char link[PATH_MAX];
-	const char *name;
-	_cleanup_close_ int dir = open_parent(j, &name);
-	bool is_there = dir >= 0 && read_home(dir, name, link, &home);
-
-	return (int)put_back_of(j->taken, j->file, is_there ? &home : NULL);
-}
-
-enum put_back put_back_look(int root, const struct private_file *taken, const struct private_file *now)
-{
-	struct job j = { .root = root, .taken = taken, .file = now };
-	int r = as_owner(look, &j);
-
-	return r < 0 ? PUT_NEW : (enum put_back)r;
-}
-
-static int open_nameless(void *ctx)
-{
-	struct job *j = ctx;
-	const char *name;
-	_cleanup_close_ int dir = open_parent(j, &name);
-	int fd = dir < 0 ? dir : openat(dir, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
-
-	return fd < 0 && dir >= 0 ? -errno : fd;
-}
-
-int put_back_open(int root, const struct private_file *now)
-{
-	struct job j = { .root = root, .file = now };
-
-	return as_owner(open_nameless, &j);
-}
-
-/* Neither replaces what is there. */
-static int make(const struct job *j, int dir, const char *name)
-{
-	char path[64];
+	uint64_t nr;
 	int r;
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", j->fd);
-	switch (j->file->mode & S_IFMT) {
-	case S_IFREG: r = linkat(AT_FDCWD, path, dir, name, AT_SYMLINK_FOLLOW); break;
-	case S_IFDIR: r = mkdirat(dir, name, j->file->mode & 0777); break;
-	case S_IFLNK: r = symlinkat(j->file->link, dir, name); break;
-	default: r = mkfifoat(dir, name, j->file->mode & 0777); break;
-	}
-	return r ? -errno : 0;
-}
-
-/* NAME is there and so is BESIDE: they change places, if it is still the one that was taken. 1: it is not. */
-static int exchange(const struct job *j, int dir, const char *name, const char *beside)
-{
-	struct private_file old;
-	char link[PATH_MAX];
-
-	if (renameat2(dir, beside, dir, name, RENAME_EXCHANGE))
+	if (getrandom(&nr, sizeof(nr), 0) < 0)
 		return -errno;
-	if (read_home(dir, beside, link, &old) && private_file_equals(&old, j->taken))
-		return unlinkat(dir, beside, 0) ? -errno : 0;
-	return renameat2(dir, beside, dir, name, RENAME_EXCHANGE) ? -errno : 1;
-}
-
-static int give_name(void *ctx)
-{
-	struct job *j = ctx;
-	const char *name;
-	_cleanup_close_ int dir = open_parent(j, &name);
-	char beside[NAME_MAX + 1];
-	int r = dir < 0 ? dir : j->how == PUT_NEW ? make(j, dir, name) : -EEXIST;
-
-	if (r != -EEXIST)
-		return r;
-	snprintf(beside, sizeof(beside), "%.*s" BESIDE, (int)(NAME_MAX - strlen(BESIDE)), name);
-	r = make(j, dir, beside);
-	if (r || j->how != PUT_REPLACE)
-		return r ? r : 1;
-	return exchange(j, dir, name, beside);
-}
-
-int put_back_name(int root, const struct private_file *taken, const struct private_file *now, enum put_back how, int fd)
-{
-	struct job j = { root, fd, taken, now, how };
-	struct timespec times[2] = { { .tv_nsec = UTIME_NOW },
-				     { (time_t)(now->mtime / 1000000000), (long)(now->mtime % 1000000000) } };
-
-	/* Not what would give others its owner's rights. */
-	if (fd >= 0 && (fchmod(fd, now->mode & 0777) || futimens(fd, times)))
-		return -errno;
-	return as_owner(give_name, &j);
-}
-
-static int take_away(void *ctx)
-{
-	struct job *j = ctx;
-	struct private_file home;
-	char link[PATH_MAX];
-	const char *name;
-	_cleanup_close_ int dir = open_parent(j, &name);
-
-	if (dir < 0 || !read_home(dir, name, link, &home) || put_back_of(j->taken, NULL, &home) != PUT_REMOVE)
+	snprintf(s->name, sizeof(s->name), ".cfs-%016" PRIx64, nr);
+	if (S_ISREG(type))
+		r = s->fd = openat(s->dir, s->name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	else
+		r = S_ISLNK(type) ? symlinkat(link, s->dir, s->name) : mkfifoat(s->dir, s->name, 0600);
+	if (r >= 0)
 		return 0;
-	return unlinkat(dir, name, S_ISDIR(home.mode) ? AT_REMOVEDIR : 0) && errno != ENOTEMPTY ? -errno : 0;
+	*s->name = 0;
+	/* The user may be allowed to write the file, and not its directory. */
+	if (errno == EACCES && S_ISREG(type))
+		s->fd = memfd_create("cfs-spool", MFD_CLOEXEC);
+	return s->fd < 0 ? -errno : 0;
 }
 
-int put_back_remove(int root, const struct private_file *taken)
+int put_back_write(int root, struct spool *s, const struct msg_home_write_req *req)
 {
-	struct job j = { .root = root, .taken = taken, .file = taken };
+	int r = spool_enter(root, s, req->path);
 
-	return as_owner(take_away, &j);
+	if (!r && s->fd < 0)
+		r = spool_make(s, S_IFREG, "");
+	if (!r)
+		r = private_write(&s->fd, req->off, req->data.p, req->data.len);
+	if (r)
+		spool_release(s);
+	return r;
+}
+
+static bool has_sum(int fd, uint64_t size, uint64_t wanted)
+{
+	uint64_t sum;
+
+	return fd >= 0 && !private_read(fd, size, NULL, NULL, &sum) && sum == wanted;
+}
+
+static int spool_complete(struct spool *s, const struct msg_home_put_req *req)
+{
+	int r = s->fd < 0 ? spool_make(s, req->now.mode, req->now.link) : 0;
+
+	if (r || !S_ISREG(req->now.mode))
+		return r;
+	if (ftruncate(s->fd, (off_t)req->now.size))
+		return -errno;
+	return has_sum(s->fd, req->now.size, req->sum) ? 0 : -EAGAIN;
+}
+
+/* ---- into its place ---- */
+
+struct put {
+	struct spool *spool;
+	const struct wire_pfile *base, *now;
+	uint64_t sum;
+	char path[PATH_MAX], *name; /* where it is tried; NAME is in PATH */
+	struct private_version home; /* what is there */
+};
+
+/* Sets what the user may set of AT (O_PATH), but no bit that would give others the owner's rights. */
+static void set_attributes(int at, const struct wire_pfile *f)
+{
+	const struct timespec times[2] = { { .tv_nsec = UTIME_NOW }, nsec_to_timespec(f->mtime) };
+	char path[64];
+	struct stat st;
+
+	if (fstat(at, &st) || (st.st_mode & S_IFMT) != (f->mode & S_IFMT))
+		return;
+	if ((fchownat(at, "", f->uid, f->gid, AT_EMPTY_PATH) && errno != EPERM) || S_ISLNK(f->mode))
+		return;
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", at);
+	chmod(path, f->mode & (S_ISDIR(f->mode) ? 03777 : 0777));
+	if (S_ISREG(f->mode))
+		utimensat(AT_FDCWD, path, times, 0);
+}
+
+static int find(const struct put *p, const char *name)
+{
+	return openat(p->spool->dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+}
+
+static int rename_spool(struct put *p, unsigned flags)
+{
+	struct spool *s = p->spool;
+	_cleanup_close_ int at = s->fd < 0 ? find(p, s->name) : -1;
+
+	if (!*s->name)
+		return -EACCES;
+	set_attributes(s->fd < 0 ? at : s->fd, p->now);
+	return renameat2(s->dir, s->name, s->dir, p->name, flags) ? -errno : 0;
+}
+
+static int make_directory(struct put *p)
+{
+	_cleanup_close_ int at = mkdirat(p->spool->dir, p->name, 0700) ? -1 : find(p, p->name);
+
+	if (at < 0)
+		return -errno;
+	set_attributes(at, p->now);
+	return 0;
+}
+
+/* Somebody may have changed home's since it was looked at, so what comes out is looked at again. */
+static int exchange(struct put *p, int at)
+{
+	_cleanup_close_ int old = private_reopen(at, O_RDONLY);
+	struct spool *s = p->spool;
+	struct private_version out;
+	struct wire_writer xattrs;
+	int r;
+
+	wire_writer_init(&xattrs);
+	private_get_xattrs(old, &xattrs);
+	private_set_xattrs(s->fd, &(struct wire_blob){ xattrs.buf, (uint32_t)xattrs.len });
+	wire_writer_release(&xattrs);
+	r = rename_spool(p, RENAME_EXCHANGE);
+	if (r || private_stat(s->dir, s->name, p->path, &out))
+		return r == -EINVAL ? rename_spool(p, 0) : r; /* Not every filesystem can exchange. */
+	out.f.ctime = p->home.f.ctime;
+	if (private_is_unchanged(&p->home.f, &out.f))
+		return 0;
+	if (!renameat2(s->dir, s->name, s->dir, p->name, RENAME_EXCHANGE))
+		return -EEXIST;
+	*s->name = 0; /* It is home's version that has this name now. */
+	return -errno;
+}
+
+static int write_in_place(const struct put *p, int fd)
+{
+	uint64_t sum;
+	int r = private_read(p->spool->fd, p->now->size, private_write, &fd, &sum);
+
+	if (!r && ftruncate(fd, (off_t)p->now->size))
+		r = -errno;
+	set_attributes(fd, p->now);
+	return r;
+}
+
+/*
+ * A file that has only grown stays the same inode, so who follows a log at home reads on. So does one that the user may write and not
+ * replace. All others are replaced at one moment.
+ */
+static int replace(struct put *p, int at)
+{
+	const struct wire_pfile *home = &p->home.f;
+	_cleanup_close_ int fd = home->mode == p->now->mode && home->uid == p->now->uid ? private_reopen(at, O_RDWR) : -1;
+	uid_t user = (uid_t)setfsuid((uid_t)-1);
+	uint64_t begin;
+
+	if (fd >= 0 && home->nlink == 1 && home->size <= p->now->size && !private_read(fd, home->size, NULL, NULL, &begin) &&
+	    has_sum(p->spool->fd, home->size, begin))
+		return write_in_place(p, fd);
+	if (fd >= 0 && (!*p->spool->name || (user && user != home->uid)))
+		return ftruncate(fd, 0) ? -errno : write_in_place(p, fd);
+	return exchange(p, at);
+}
+
+static bool is_equal(const struct put *p, int at)
+{
+	const struct wire_pfile *home = &p->home.f;
+	_cleanup_close_ int fd = -1;
+
+	if (!home->mode || (home->mode & S_IFMT) != (p->now->mode & S_IFMT) || home->size != p->now->size)
+		return false;
+	fd = private_reopen(at, O_RDONLY);
+	return S_ISREG(home->mode) ? has_sum(fd, home->size, p->sum) : !strcmp(home->link, p->now->link);
+}
+
+/* -EEXIST: it needs another name. */
+static int put_as_named(struct put *p)
+{
+	_cleanup_close_ int at = find(p, p->name);
+	bool is_dir = S_ISDIR(p->now->mode);
+	int r = at < 0 ? -errno : private_stat(at, "", p->path, &p->home);
+
+	if (r && r != -ENOENT)
+		return r;
+	if (r)
+		p->home.f = (struct wire_pfile){ 0 };
+	switch (put_back_of(p->base, p->now, &p->home.f, is_equal(p, at))) {
+	case PUT_NOTHING:
+		if (is_dir && private_is_unchanged(p->base, &p->home.f) && private_mark(p->base, 0) != private_mark(p->now, 0))
+			set_attributes(at, p->now);
+		return 0;
+	case PUT_NEW: return is_dir ? make_directory(p) : rename_spool(p, RENAME_NOREPLACE);
+	case PUT_REPLACE: return replace(p, at);
+	case PUT_REMOVE: return unlinkat(p->spool->dir, p->name, S_ISDIR(p->home.f.mode) ? AT_REMOVEDIR : 0) && errno != ENOTEMPTY ? -errno : 0;
+	case PUT_BESIDE: break;
+	}
+	return -EEXIST;
+}
+
+static int put_somewhere(struct put *p, bool beside)
+{
+	char *suffix;
+	int r;
+
+	if (snprintf(p->path, sizeof(p->path), "%s", p->now->path) >= PATH_MAX - SUFFIX_MAX)
+		return -ENAMETOOLONG;
+	p->name = strrchr(p->path, '/') + 1;
+	suffix = p->name + strnlen(p->name, NAME_MAX - SUFFIX_MAX);
+	r = put_as_named(p);
+	for (int i = 1; beside && r == -EEXIST && i <= BESIDE_MAX; i++) {
+		if (i == 1)
+			strcpy(suffix, ".cfs");
+		else
+			snprintf(suffix, SUFFIX_MAX, ".cfs.%d", i);
+		r = put_as_named(p);
+	}
+	return r;
+}
+
+int put_back(int root, struct spool *s, const struct msg_home_put_req *req, struct wire_writer *ret_put)
+{
+	struct put p = { .spool = s, .base = &req->base, .now = &req->now, .sum = req->sum };
+	int r = spool_enter(root, s, req->now.path);
+
+	if (!r && req->now.mode && !S_ISDIR(req->now.mode))
+		r = spool_complete(s, req);
+	if (!r)
+		r = put_somewhere(&p, req->beside);
+	if (!r && req->now.mode && !(r = private_stat(s->dir, p.name, p.path, &p.home)))
+		r = wire_put_pfile(ret_put, &p.home.f);
+	spool_release(s);
+	return r;
 }

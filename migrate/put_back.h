@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A private file (private.h) comes home: whether it must, and into its place there. Everything is done with the rights of the file's
- * owner, and no symbolic link is followed. Nothing that somebody else has changed meanwhile is lost: then the one that comes is
- * called NAME.cfs. Done again, it changes nothing.
+ * A private file (private.h) comes home: home's half of the merge. The calling thread has the rights of the job's user, and no symbolic link is
+ * followed. Nothing that somebody else has changed meanwhile is lost: then the one that comes is called NAME.cfs, or NAME.cfs.2 and so on. Done
+ * again, it changes nothing.
  */
 #ifndef CFS_MIGRATE_PUT_BACK_H
 #define CFS_MIGRATE_PUT_BACK_H
@@ -17,15 +17,21 @@ enum put_back {
 	PUT_REMOVE,
 };
 
-/* TAKEN: as it left; NOW: as the job left it; HOME: what is there. NULL: none. */
-enum put_back put_back_of(const struct private_file *taken, const struct private_file *now, const struct private_file *home);
+/* BASE: what the job knew of it; NOW: as the job left it; HOME: what is there, with the same contents if IS_EQUAL. A mode of 0: none. Pure. */
+enum put_back put_back_of(const struct wire_pfile *base, const struct wire_pfile *now, const struct wire_pfile *home, bool is_equal);
 
-/* HOW it can be done at ROOT, the home's root directory. */
-enum put_back put_back_look(int root, const struct private_file *taken, const struct private_file *now);
-/* Makes a file without a name, to be filled, in NOW's directory. The descriptor or -errno. */
-int put_back_open(int root, const struct private_file *now);
-/* What is no regular file, or the complete one in FD, gets its name. 1: it is called NAME.cfs; 0 or -errno. */
-int put_back_name(int root, const struct private_file *taken, const struct private_file *now, enum put_back how, int fd);
-int put_back_remove(int root, const struct private_file *taken);
+/* The file that is coming, under a name of ours in its directory. */
+struct spool {
+	int dir, fd; /* -1: none */
+	char name[32]; /* "": it has none */
+};
+
+#define SPOOL_NONE ((struct spool){ .dir = -1, .fd = -1 })
+
+void spool_release(struct spool *s);
+/* Both return 0 or -errno; ROOT is the home's root directory. */
+int put_back_write(int root, struct spool *s, const struct msg_home_write_req *req);
+/* Ends S. RET_PUT gets the version that is there now. */
+int put_back(int root, struct spool *s, const struct msg_home_put_req *req, struct wire_writer *ret_put);
 
 #endif

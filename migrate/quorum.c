@@ -33,7 +33,12 @@ static void refuse(struct service *svc, enum msg_type type, struct rpc_req *rq)
 	struct msg_goto_rep go = { .error = error, .reason = reason };
 
 	snprintf(reason, sizeof(reason), "%s has no contact to the quorum", service_node_name(svc, svc->conf.node_id));
-	rpc_reply(rq, 0, type == MSG_job_start ? (const void *)&start : type == MSG_move_begin ? (const void *)&begin : (const void *)&go);
+	switch ((int)type) {
+	case MSG_job_start: rpc_reply(rq, 0, &start); break;
+	case MSG_move_begin: rpc_reply(rq, 0, &begin); break;
+	case MSG_goto: rpc_reply(rq, 0, &go); break;
+	default: rpc_reply(rq, -EHOSTUNREACH, NULL);
+	}
 }
 
 static void answered(void *ctx, int status, const void *msg)

@@ -4,11 +4,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <linux/capability.h>
 #include <linux/openat2.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/fsuid.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -78,6 +80,16 @@ int rights_of_plain(pid_t pid, uint32_t uid, struct rights *ret_rights)
 			r = -EPERM;
 	if (!r)
 		*ret_rights = (struct rights){ uid, ids.gid[0], ids.groups };
+	return r;
+}
+
+int rights_of_user(pid_t pid, struct rights *ret_rights)
+{
+	struct ids ids;
+	int r = read_ids(pid, &ids), which = ids.uid[0] ? 0 : 3;
+
+	if (!r)
+		*ret_rights = (struct rights){ ids.uid[which], ids.gid[which], ids.groups };
 	return r;
 }
 
@@ -178,6 +190,31 @@ int rights_use(const struct rights *rights, int (*fn)(void *ctx), void *ctx)
 	r = are_assumed(rights) ? fn(ctx) : -EPERM;
 	resume(&own);
 	return r;
+}
+
+int rights_become(const struct rights *rights)
+{
+	struct __user_cap_header_struct head = { .version = _LINUX_CAPABILITY_VERSION_3 };
+	struct __user_cap_data_struct none[_LINUX_CAPABILITY_U32S_3] = { 0 };
+	struct own own;
+	int r = assume(rights, &own);
+
+	if (r)
+		return r;
+	free(own.groups);
+	return are_assumed(rights) && (!rights->uid || !syscall(SYS_capset, &head, none)) ? 0 : -EPERM;
+}
+
+static int try_to_read(void *fd)
+{
+	return faccessat(*(int *)fd, "", R_OK, AT_EMPTY_PATH | AT_EACCESS) ? -errno : 0;
+}
+
+bool rights_may_read(const struct rights *rights, int fd)
+{
+	struct stat st;
+
+	return !fstat(fd, &st) && (st.st_uid == rights->uid || !rights_use(rights, try_to_read, &fd));
 }
 
 struct search {

@@ -18,6 +18,8 @@ struct rights {
 int rights_of(pid_t pid, struct rights *ret_rights);
 /* The same of one that has the rights of user UID and no others; -EPERM: it has, or had and may take them back. */
 int rights_of_plain(pid_t pid, uint32_t uid, struct rights *ret_rights);
+/* Those of the user who runs it, also while it is a program that sets its user. */
+int rights_of_user(pid_t pid, struct rights *ret_rights);
 /* May UID signal PID (kill(2))? */
 bool rights_may_signal(uint32_t uid, pid_t pid);
 /* Whose it is to them: its real user. UINT32_MAX: it is gone. */
@@ -26,6 +28,10 @@ bool rights_equal(const struct rights *a, const struct rights *b);
 
 /* What FN returns, called with these RIGHTS to files; or -errno. */
 int rights_use(const struct rights *rights, int (*fn)(void *ctx), void *ctx);
+/* The calling thread has them for good, and no capability that would take it past a quota. 0 or -errno. */
+int rights_become(const struct rights *rights);
+/* Could he read the file FD, as its owner always can? */
+bool rights_may_read(const struct rights *rights, int fd);
 
 /*
  * Finds PATH below ROOT, which stands for "/", without following a symbolic link. What is there is not opened (O_PATH). WANT:

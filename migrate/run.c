@@ -362,8 +362,12 @@ static void on_tty(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const v
 static void on_end(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_job_end_req *req = msg;
+	struct guest *g = guest_by_id(ctx, req->job);
 
 	(void)conn;
+	/* Who collects it has seen to its files. */
+	if (g && g->layers >= 0)
+		close(TAKE_FD(g->layers));
 	pass(ctx, rq, req->job, JOB_COLLECTED, NULL, 0);
 }
 
@@ -420,7 +424,6 @@ void run_tick(struct service *svc)
 
 void run_handlers(struct service *svc)
 {
-	job_files_handlers(svc);
 	quorum_handle(svc, MSG_job_start, on_start);
 	rpc_handle(svc->rpc, MSG_job_read, on_read, svc);
 	rpc_handle(svc->rpc, MSG_job_write, on_write, svc);

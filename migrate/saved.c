@@ -21,7 +21,7 @@
 #define NAME_LEN 64u
 #define HEX_LEN 64u
 #define SPOOL ".spool"
-static const char TITLE[] = "cfs-checkpoint 1\n";
+static const char TITLE[] = "cfs-checkpoint 2\n";
 
 void saved_release(struct saved *s)
 {

@@ -5,7 +5,7 @@
  *
  *   *.img      CRIU's images                       files.N   contents that files of the cluster had, as copies says
  *   begin, files, restore, copies   what the source of a move says to its target, encoded; migrate/README.md, "Saved processes"
- *   manifest   "cfs-checkpoint 1", lines "WORD VALUE", an empty line, lines "SHA256 SIZE NAME"
+ *   manifest   "cfs-checkpoint 2", lines "WORD VALUE", an empty line, lines "SHA256 SIZE NAME"
  *   signature, certificate          of the manifest; the last that is written: without it the directory is not complete
  *
  * Blocking; for a worker.

@@ -341,6 +341,7 @@ static void accepted_down(void *ctx, struct rpc_conn *conn, int err)
 
 	(void)err;
 	run_conn_down(ctx, conn);
+	home_conn_down(ctx, conn);
 	if (peer->role == RPC_ROLE_NODE && peer->node_id)
 		target_peer_lost(ctx, peer->node_id);
 }
@@ -359,6 +360,7 @@ static void on_tick(uv_timer_t *timer)
 	if (cgroup_jobs(jobs) == 0)
 		cgroup_sweep(jobs);
 	run_tick(svc);
+	home_tick(svc);
 	door_tick(svc);
 }
 
@@ -401,6 +403,8 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	rpc_on_accept(rpc, &accepted, svc);
 	target_handlers(svc);
 	run_handlers(svc);
+	guest_home_handlers(svc);
+	home_handlers(svc);
 	load_handlers(svc);
 	uv_timer_init(loop, &svc->tick);
 	svc->tick.data = svc;

@@ -8,6 +8,7 @@
 #include "migrate/source.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -39,6 +40,8 @@ static void source_release(struct source *s)
 	LL_DELETE(s->svc->sources, s);
 	criu_free(s->criu);
 	source_files_release(s);
+	if (s->layers >= 0)
+		close(s->layers);
 	source_save_release(s);
 	images_release(&s->images);
 	tree_release(&s->tree);
@@ -388,10 +391,13 @@ static void name_job(struct source *s)
 		snprintf(s->job, sizeof(s->job), "%s", g->job.id);
 		s->home = g->job.home;
 		s->moves = g->job.moves;
-		if (s->moves)
-			guest_list_path(g, s->private_list);
+		s->layers = fcntl(g->layers, F_DUPFD_CLOEXEC, 0);
+		if (s->moves && s->layers < 0)
+			source_fail(s, -errno, "its private files cannot be read: %s", strerror(errno));
 		return;
 	}
+	if (g && g->job.moves)
+		snprintf(s->within, sizeof(s->within), "%s", g->job.id);
 	/* A part of a guest is a new job; it stays at home where that one was. */
 	s->home = g ? g->job.home : s->svc->conf.node_id;
 	snprintf(s->job, sizeof(s->job), "%u-%u-%" PRIx64, s->svc->conf.node_id, s->p.cpid, s->tree.procs[0].start);
@@ -405,7 +411,7 @@ static struct source *source_new(struct service *svc, const struct source_params
 		return NULL;
 	s->svc = svc;
 	s->p = *p;
-	s->images.fd = s->images.dir = -1;
+	s->images.fd = s->images.dir = s->layers = -1;
 	tree_init(&s->tree);
 	LL_PREPEND(svc->sources, s);
 	return s;

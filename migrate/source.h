@@ -22,7 +22,8 @@ struct source {
 	char job[JOB_ID_MAX];
 	uint32_t home, moves;
 	bool whole; /* the tree is all of a guest, its cfs-job goes along */
-	char private_list[PATH_MAX]; /* guest_list_path(), when the private directories are all its own; "" */
+	int layers; /* of its private files (private.h), when they are all its own; -1 */
+	char within[JOB_ID_MAX]; /* the job that it leaves, when that has private files; "" */
 	bool left;  /* cfs-job was told JOB_LEAVE */
 	bool restarted;
 	bool from_inside; /* who waits for the move is one of the tree */
@@ -110,8 +111,7 @@ void source_files_ask(struct source *s, void (*done)(struct source *s));
 /* What the copy must hold; valid as long as S. */
 struct wire_blob source_file_uses(const struct source *s);
 void source_files_release(struct source *s);
-/* Does the tree hold the private file PATH (private.h), or one below it? Is UID one of its users? */
-bool source_files_holds(const struct source *s, const char *path);
+/* Is UID one of the tree's users? */
 bool source_files_is_user(const struct source *s, uint32_t uid);
 
 /* [worker] Adds reasons when not all private files that must come along can (source_private.c). */

@@ -42,8 +42,6 @@ struct source_files {
 	size_t nr, cap, nr_asked;
 	struct rights **rights;
 	size_t nr_rights;
-	char **held; /* private files, as the processes name them */
-	size_t nr_held;
 	struct wire_writer uses;
 	struct reasons reasons;
 	bool stopped; /* the process stands still */
@@ -70,9 +68,6 @@ void source_files_release(struct source *s)
 	}
 	for (size_t i = 0; i < f->nr_rights; i++)
 		free(f->rights[i]);
-	for (size_t i = 0; i < f->nr_held; i++)
-		free(f->held[i]);
-	free(f->held);
 	free(f->v);
 	free(f->rights);
 	free(f->reasons.text);
@@ -84,17 +79,6 @@ void source_files_release(struct source *s)
 struct wire_blob source_file_uses(const struct source *s)
 {
 	return (struct wire_blob){ s->files->uses.buf, (uint32_t)s->files->uses.len };
-}
-
-bool source_files_holds(const struct source *s, const char *path)
-{
-	const struct source_files *f = s->files;
-	size_t len = strlen(path);
-
-	for (size_t i = 0; i < f->nr_held; i++)
-		if (!strncmp(f->held[i] + 1, path, len) && (!f->held[i][1 + len] || f->held[i][1 + len] == '/'))
-			return true;
-	return false;
 }
 
 bool source_files_is_user(const struct source *s, uint32_t uid)
@@ -199,20 +183,6 @@ static int compared(struct source_files *f, const struct held *h, uint64_t *ret_
 	return 0;
 }
 
-static int hold_private(struct source_files *f, const char *path)
-{
-	char **bigger;
-
-	if (f->nr_held && !strcmp(f->held[f->nr_held - 1], path))
-		return 0;
-	bigger = realloc(f->held, (f->nr_held + 1) * sizeof(*bigger));
-	if (!bigger)
-		return -ENOMEM;
-	f->held = bigger;
-	f->held[f->nr_held] = strdup(path);
-	return f->held[f->nr_held++] ? 0 : -ENOMEM;
-}
-
 static int take(void *ctx, const struct held *h)
 {
 	struct source_files *f = ctx;
@@ -232,10 +202,7 @@ static int take(void *ctx, const struct held *h)
 		if (f->now->uid)
 			refuse(f, h, "local-file", "only root can take files of the kernel along");
 		break;
-	case FILE_PRIVATE:
-		what = file_name_hash(h->link);
-		r = hold_private(f, h->link);
-		break;
+	case FILE_PRIVATE: what = file_private_hash(h); break;
 	case FILE_COMPARED: r = compared(f, h, &what); break;
 	}
 	use = file_use_of(h, f->nspid, class, what);
@@ -263,10 +230,13 @@ static int take_rights(struct source_files *f, pid_t pid)
 	return 0;
 }
 
-static int look(struct source_files *f, const struct tree *tree)
+static int look(struct source *s)
 {
+	const struct tree *tree = &s->tree;
+	struct source_files *f = s->files;
 	int r = 0;
 
+	plan_devs_of_tree(tree, s->svc->conf.cfs_type, &f->cfs);
 	f->uses.len = 0;
 	for (size_t i = 0; i < tree->nr && !r; i++) {
 		pid_t pid = tree->procs[i].pid;
@@ -279,9 +249,7 @@ static int look(struct source_files *f, const struct tree *tree)
 			r = 0;
 			continue;
 		}
-		r = r ? r : held_paths(pid, take, f);
-		r = r ? r : held_maps(pid, take, f);
-		r = r ? r : held_fds(pid, take, f);
+		r = r ? r : held_all(pid, take, f);
 	}
 	return r ? r : f->reasons.err;
 }
@@ -293,7 +261,7 @@ void source_files_look_again(struct source *s)
 	int r;
 
 	f->stopped = true;
-	r = look(f, &s->tree);
+	r = look(s);
 	if (r)
 		reasons_add(&s->reasons, "unknown: its files cannot be read: %s", strerror(-r));
 	else if (f->reasons.text)
@@ -400,8 +368,7 @@ static void look_first(uv_work_t *work)
 	struct source_files *f = s->files;
 	int r;
 
-	plan_devs_read(s->p.root, s->svc->conf.cfs_type, &f->cfs);
-	r = look(f, &s->tree);
+	r = look(s);
 	if (r)
 		reasons_add(&f->reasons, "unknown: its files cannot be read: %s", strerror(-r));
 	else

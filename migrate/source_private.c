@@ -1,147 +1,230 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Which private files go along (private.h). What the tree has open must; and so must what it only knows by name, as gcc's output for the
- * assembler. Nobody can see that, so it is guessed: what one of its users has made since the tree began, as far as there is room. A job
- * that has the directories to itself takes all.
- *
- * The names directly in the directories are chosen, each with all below it: names in there are relative, as a rule.
+ * Which private files go along (private.h). What the tree writes to must. As far as there is room, so does what it only reads, and what its
+ * users have made beside that since it began, as gcc's output for the assembler: then it needs its home for neither. From the second move on
+ * there is nothing to guess: all of its layers go along.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "common/log.h"
+#include "common/nsec.h"
+#include "migrate/rights.h"
 #include "migrate/source.h"
 
-#define SLACK_NS 2000000000u /* one clock counts seconds, the other ticks */
+#define SLACK_NS 30000000u /* Processes and files are dated by clocks that tick. */
+#define FILE_COST 4096u	   /* An empty file takes time, too. */
+#define SAVED_MAX (UINT64_C(1) << 30)
+#define REMAP "link_remap." /* CRIU gives such a name to an open file that has lost its own and has another. */
 
 struct choice {
 	struct source *s;
 	struct reasons *reasons;
 	int root;
-	bool all;
+	struct plan_devs devs;
+	struct rights user;
 	uint64_t since; /* when the tree began, as files are dated */
-	char **names;
-	size_t nr;
-	struct private_files files; /* all that are there below the names */
+	struct private_file *layers, *files; /* what goes along of its layers, and of ROOT */
+	uint64_t bytes, max;
+	bool is_first; /* round: what must go along */
+	bool has_all;  /* of the directory at hand */
 };
 
 static void choice_release(struct choice *c)
 {
-	for (size_t i = 0; i < c->nr; i++)
-		free(c->names[i]);
-	free(c->names);
-	private_files_release(&c->files);
-	if (c->root >= 0)
-		close(c->root);
-}
-
-static uint64_t now_ns(clockid_t clock)
-{
-	struct timespec ts;
-
-	clock_gettime(clock, &ts);
-	return (uint64_t)ts.tv_sec * 1000000000 + (uint64_t)ts.tv_nsec;
+	private_clear(&c->layers);
+	private_clear(&c->files);
+	cleanup_close_p(&c->root);
 }
 
 static uint64_t begin_of(const struct tree *t)
 {
-	uint64_t boot = now_ns(CLOCK_REALTIME) - now_ns(CLOCK_BOOTTIME);
+	struct timespec up;
 
-	return boot + t->procs[0].start * 1000000000 / (uint64_t)sysconf(_SC_CLK_TCK) - SLACK_NS;
+	clock_gettime(CLOCK_BOOTTIME, &up);
+	return nsec_now() - nsec_of(up) + t->procs[0].start * ((uint64_t)NSEC_PER_SEC / (uint64_t)sysconf(_SC_CLK_TCK)) - SLACK_NS;
 }
+
+static uint64_t cost_of(const struct wire_pfile *f)
+{
+	return S_ISREG(f->mode) && f->blocks ? 512 * f->blocks : FILE_COST;
+}
+
+static bool is_chosen(const struct choice *c, const char *path)
+{
+	return private_find(c->layers, path) || private_find(c->files, path);
+}
+
+/* Takes PATH and the directories above it; nothing when it is gone. */
+static int choose(struct choice *c, const char *path)
+{
+	_cleanup_files_ struct private_file *way = NULL;
+	struct private_version v;
+	char above[PATH_MAX];
+	int r = 0;
+
+	for (; path && !r && !is_chosen(c, path); path = private_parent(path, above) ? above : NULL) {
+		if (private_look(c->root, path, &v))
+			return 0;
+		r = private_set(&way, &v.f);
+	}
+	PRIVATE_FOREACH(way, e) {
+		c->bytes += cost_of(&e->f);
+		r = r ? r : private_set(&c->files, &e->f);
+	}
+	return r;
+}
+
+/* ---- what it holds ---- */
+
+/* A saved process may come back when its home is another one. */
+static bool can_stay(const struct choice *c, const struct held *h)
+{
+	_cleanup_close_ int at = -1;
+
+	if (c->s->p.save || plan_must_travel(h))
+		return false;
+	at = rights_find(&c->user, c->root, h->link, R_OK);
+	return at >= 0;
+}
+
+static int choose_held(void *ctx, const struct held *h)
+{
+	struct choice *c = ctx;
+	char above[PATH_MAX];
+	int r;
+
+	if (!plan_is_private(&c->devs, h) || is_chosen(c, h->link + 1))
+		return 0;
+	if (c->is_first ? S_ISREG(h->mode) && can_stay(c, h) : c->bytes + h->size > c->max)
+		return 0;
+	/* Of one that has no name any more CRIU needs the directory. */
+	r = private_parent(h->link + 1, above) ? choose(c, above) : 0;
+	return r ? r : choose(c, h->link + 1);
+}
+
+static int choose_all_held(struct choice *c, bool is_first)
+{
+	int r = 0;
+
+	c->is_first = is_first;
+	for (size_t i = 0; i < c->s->tree.nr && !r; i++)
+		r = held_all(c->s->tree.procs[i].pid, choose_held, c);
+	return r;
+}
+
+/* ---- what it may have made ---- */
 
 static bool is_born(const struct choice *c, int dir, const char *name)
 {
 	struct statx st;
 
-	return !statx(dir, name, AT_SYMLINK_NOFOLLOW, STATX_BTIME | STATX_UID, &st) && st.stx_mask & STATX_BTIME &&
-	       (uint64_t)st.stx_btime.tv_sec * 1000000000 + st.stx_btime.tv_nsec >= c->since && source_files_is_user(c->s, st.stx_uid);
+	if (statx(dir, name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BTIME | STATX_UID, &st) ||
+	    st.stx_attributes & STATX_ATTR_MOUNT_ROOT || !source_files_is_user(c->s, st.stx_uid))
+		return false;
+	return !strncmp(name, REMAP, strlen(REMAP)) ||
+	       (st.stx_mask & STATX_BTIME && nsec_of((struct timespec){ st.stx_btime.tv_sec, st.stx_btime.tv_nsec }) >= c->since);
 }
 
-static int add_name(struct choice *c, const char *path)
+static int choose_if_born(void *ctx, int dir, const char *name, const char *path)
 {
-	char **bigger = realloc(c->names, (c->nr + 1) * sizeof(*bigger));
+	struct choice *c = ctx;
+	struct private_version v;
 
-	if (!bigger)
-		return -ENOMEM;
-	c->names = bigger;
-	c->names[c->nr] = strdup(path);
-	return c->names[c->nr++] ? 0 : -ENOMEM;
-}
-
-static int choose(struct choice *c, const char *path, bool is_needed)
-{
-	size_t nr = c->files.nr;
-	uint64_t bytes = c->files.bytes;
-	int r = private_files_read(&c->files, c->root, path);
-
-	if (r || c->files.nr == nr)
-		return r;
-	if (c->files.bytes <= PRIVATE_MAX)
-		return add_name(c, path);
-	if (is_needed)
-		reasons_add(c->reasons, "local-file /%s: with what else is in /tmp and /dev/shm more than %u MB: put it on /cluster", path,
-			    PRIVATE_MAX >> 20);
-	else
-		log_info("migrate", "/%s does not go along with process %u: too large, and perhaps another one's", path, c->s->p.cpid);
-	private_files_cut(&c->files, nr, bytes);
+	if (is_chosen(c, path))
+		return 0;
+	if (is_born(c, dir, name) && !private_stat(dir, name, path, &v) && c->bytes + cost_of(&v.f) <= PRIVATE_MAX &&
+	    (S_ISREG(v.f.mode) || S_ISDIR(v.f.mode) || S_ISLNK(v.f.mode) || S_ISFIFO(v.f.mode)))
+		return choose(c, path);
+	c->has_all = false;
 	return 0;
 }
 
-/* Twice: first what must go along. */
-static int choose_in(struct choice *c, const char *dir, bool is_needed)
+/* Home's files are to be seen in PATH, so also in all above it. */
+static void keep_open(struct choice *c, const char *path)
 {
-	int fd = openat(c->root, dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), r = 0;
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
-	struct dirent *e;
+	char above[PATH_MAX];
 
-	while (d && !r && (e = readdir(d))) {
-		char path[PATH_MAX];
+	for (; path; path = private_parent(path, above) ? above : NULL)
+		private_find(c->files, path)->opaque = false;
+}
 
-		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, ".."))
+/*
+ * Only directories that go along are looked into, the new ones among them, too. One that goes along with all that is in it is closed to home's
+ * files, as if the job had made it there: an overlay cannot rename the others.
+ */
+static int choose_born(struct choice *c)
+{
+	private_sort(&c->files);
+	PRIVATE_FOREACH(c->files, e) {
+		_cleanup_close_ int at = S_ISDIR(e->f.mode) ? private_open(c->root, e->f.path, O_PATH) : -1;
+		int r;
+
+		if (at < 0)
 			continue;
-		snprintf(path, sizeof(path), "%s/%s", dir, e->d_name);
-		if ((c->all || source_files_holds(c->s, path)) == is_needed && (is_needed || is_born(c, fd, e->d_name)))
-			r = choose(c, path, is_needed);
+		c->has_all = is_born(c, at, "");
+		e->f.opaque = c->has_all;
+		r = e->f.ctime >= c->since ? private_each(c->root, e->f.path, choose_if_born, c) : 0;
+		if (r == -ENOMEM)
+			return r;
+		if (r || !c->has_all)
+			keep_open(c, e->f.path);
 	}
-	if (d)
-		closedir(d);
-	return r;
+	return 0;
+}
+
+/* ---- all of it ---- */
+
+static const struct wire_pfile *largest_of(struct private_file *files, const struct wire_pfile *largest)
+{
+	PRIVATE_FOREACH(files, e)
+		if (!largest || cost_of(&e->f) > cost_of(largest))
+			largest = &e->f;
+	return largest;
+}
+
+/* Who saves a process can read all that is saved. */
+static void check_rights(struct choice *c, int root, struct private_file *files)
+{
+	PRIVATE_FOREACH(c->s->p.save && c->s->p.uid ? files : NULL, e) {
+		_cleanup_close_ int at = private_open(root, e->f.path, O_PATH);
+		struct private_version v;
+
+		if (S_ISREG(e->f.mode) && e->f.uid != c->user.uid &&
+		    (private_stat(at, "", "", &v) || !private_is_unchanged(&e->f, &v.f) || !rights_may_read(&c->user, at)))
+			reasons_add(c->reasons, "local-file /%s: its user may not read it, so only root can save it", e->f.path);
+	}
 }
 
 static int choose_all(struct choice *c, struct source *s, struct reasons *reasons)
 {
-	int r = 0;
-
-	*c = (struct choice){ .s = s, .reasons = reasons, .root = private_root(s->p.root), .all = s->private_list[0] };
-	c->since = begin_of(&s->tree);
-	for (size_t i = 0; i < 2 * PRIVATE_DIRS && !r && c->root >= 0; i++)
-		r = choose_in(c, private_dirs[i % PRIVATE_DIRS], i < PRIVATE_DIRS);
-	return c->root < 0 ? c->root : r;
-}
-
-/* What was there when it left home is compared with at its end. Later moves pass the list on. */
-static int write_list(const struct choice *c, const char *to)
-{
-	struct wire_writer w;
+	bool has_layers = s->layers >= 0;
 	int r;
 
-	if (c->all)
-		return private_copy(c->s->private_list, to);
-	wire_writer_init(&w);
-	r = private_files_put(&w, &c->files);
-	if (!r)
-		r = private_write(to, w.buf, w.len);
-	wire_writer_release(&w);
+	*c = (struct choice){
+		.s = s, .reasons = reasons, .root = private_root(s->p.root), .since = begin_of(&s->tree), .max = s->p.save ? SAVED_MAX : PRIVATE_MAX
+	};
+	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, &c->devs);
+	r = c->root < 0 ? c->root : rights_of_user(s->p.root, &c->user);
+	if (!r && has_layers)
+		r = private_read_layers(s->layers, &c->layers);
+	PRIVATE_FOREACH(c->layers, e)
+		c->bytes += cost_of(&e->f);
+	for (int i = 0; i < PRIVATE_DIRS && !r; i++)
+		r = c->devs.own[i] ? choose(c, private_dirs[i]) : 0;
+	if (!r && (!has_layers || s->p.save))
+		r = choose_all_held(c, true);
+	if (!r && c->bytes > c->max)
+		reasons_add(reasons, "local-file /%s: with what else has to go along it is more than %u MB: put it on /cluster",
+			    largest_of(c->files, largest_of(c->layers, NULL))->path, (unsigned)(c->max >> 20));
+	if (!r && !has_layers && !(r = choose_all_held(c, false)))
+		r = choose_born(c);
+	check_rights(c, s->layers, c->layers);
+	check_rights(c, c->root, c->files);
 	return r;
 }
 
@@ -151,23 +234,49 @@ void source_private_check(struct source *s, struct reasons *reasons)
 	int r = choose_all(&c, s, reasons);
 
 	if (r)
-		reasons_add(reasons, "unknown: its files in /tmp cannot be read: %s", strerror(-r));
+		reasons_add(reasons, "unknown: its private files cannot be read: %s", strerror(-r));
 	choice_release(&c);
+}
+
+/* At its first move a job gets its origin. Later ones pass its base on. */
+static int write_base(const struct choice *c, int images)
+{
+	const struct source *s = c->s;
+	_cleanup_base_ struct private_base base = {
+		.fd = -1, .origin = { .node = s->svc->conf.node_id, .within = s->within, .uid = c->user.uid, .gid = c->user.gid, .groups = c->user.groups }
+	};
+	int r = s->layers < 0 ? 0 : private_base_open(s->layers, &base);
+
+	PRIVATE_FOREACH(c->files, e)
+		r = r ? r : private_set(&base.files, &e->f);
+	return r ? r : private_base_write(images, &base.origin, base.files);
+}
+
+static int pack(struct choice *c)
+{
+	_cleanup_close_ int images = open(c->s->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	_cleanup_close_ int archive = images < 0 ? -1 : openat(images, PRIVATE_ARCHIVE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	int r = archive < 0 ? -errno : 0;
+
+	private_sort(&c->layers);
+	private_sort(&c->files);
+	r = r ? r : private_pack(c->s->layers, c->layers, archive);
+	r = r ? r : private_pack(c->root, c->files, archive);
+	/* What was changed under our hands stays at home, and must not seem to be removed. */
+	PRIVATE_FOREACH(c->files, e)
+		if (!e->f.mark)
+			e->f.mode = 0;
+	return r ? r : write_base(c, images);
 }
 
 void source_private_pack(struct source *s)
 {
-	char archive[PATH_MAX], list[PATH_MAX];
 	struct choice c;
 	int r = choose_all(&c, s, &s->reasons);
 
-	snprintf(archive, sizeof(archive), "%s/" PRIVATE_ARCHIVE, s->images_path);
-	snprintf(list, sizeof(list), "%s/" PRIVATE_LIST, s->images_path);
-	if (!r && c.nr)
-		r = private_pack(c.root, (const char *const *)c.names, c.nr, archive);
-	if (!r)
-		r = write_list(&c, list);
+	if (!r && !s->reasons.text)
+		r = pack(&c);
 	if (r)
-		reasons_add(&s->reasons, "unknown: its files in /tmp cannot be taken along: %s", strerror(-r));
+		reasons_add(&s->reasons, "unknown: its private files cannot be taken along: %s", strerror(-r));
 	choice_release(&c);
 }

@@ -20,11 +20,4 @@ enum job_waited {
 	JOB_GOES_ON = 1 << 2, /* without him, too: the home of a stub may be off for good */
 };
 
-/* job_files.what */
-enum job_files {
-	FILES_TAKEN = 0, /* the list of those that left home with it */
-	FILES_NOW = 1,	 /* of those that are there */
-	FILES_CONTENT = 2,
-};
-
 #endif

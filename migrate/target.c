@@ -7,6 +7,7 @@
  * long as its cfs-job holds it.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -75,6 +76,14 @@ static void fail(struct target *t, const char *what, int error)
 
 /* ---- restore ---- */
 
+static void arrived(void *ctx, int status, const char *said)
+{
+	(void)status; /* What did not go home is tried again at its end. */
+	(void)said;
+	target_feed(ctx, TARGET_RESUMED);
+	target_unpend(ctx);
+}
+
 static void resumed(void *ctx, int status, const struct job_packet *rep, int fd)
 {
 	struct target *t = ctx;
@@ -83,8 +92,10 @@ static void resumed(void *ctx, int status, const struct job_packet *rep, int fd)
 	(void)fd;
 	if (status)
 		log_error("migrate", "cfs-job of %s does not take over: %s", t->id, strerror(-status));
-	target_feed(t, TARGET_RESUMED);
-	target_unpend(t);
+	if (t->returns && t->guest)
+		guest_give_back(t->guest, false, arrived, t);
+	else
+		arrived(t, 0, "");
 }
 
 /* CRIU has detached: the copy runs. */
@@ -272,60 +283,88 @@ static int ask_for_criu(struct target *t)
 	return jobctl_call(t->guest->jc, rq, -1, criu_started, t);
 }
 
-/* In the job's own directories; nothing of it is there yet. */
-static int unpack_private(const struct target *t)
+/* False: the restore has failed, or was given up meanwhile. That was the end of the callback. */
+static bool files_go_on(struct target *t, int status)
 {
-	char archive[PATH_MAX], list[PATH_MAX];
-	int r = 0;
+	if (!status && t->guest && t->state == TARGET_RESTORING)
+		return true;
+	fail(t, "cannot take over its private files", status ? status : -ECANCELED);
+	target_unpend(t);
+	return false;
+}
 
-	snprintf(archive, sizeof(archive), "%s/" PRIVATE_ARCHIVE, t->images_path);
-	snprintf(list, sizeof(list), "%s/" PRIVATE_LIST, t->images_path);
-	if (access(archive, F_OK) == 0)
-		r = t->root < 0 ? t->root : private_unpack(t->root, archive);
-	return r ? r : private_copy(list, t->list);
+/* CRIU takes the tree's file locks again: the mounts must know whose they are. */
+static void files_shown(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	struct target *t = ctx;
+	int r;
+
+	(void)rep;
+	(void)fd;
+	if (!files_go_on(t, status))
+		return;
+	filelocks_take(&t->mounts, t->move, tree_namespace(t->guest->job.root, "pid"));
+	r = ask_for_criu(t);
+	if (r)
+		criu_started(t, r, NULL, -1);
+}
+
+static int show_files(struct target *t)
+{
+	_cleanup_free_ struct job_packet *rq = calloc(1, sizeof(*rq));
+	_cleanup_close_ int view = rq ? guest_view_home(t->guest) : -ENOMEM;
+
+	if (view < 0)
+		return view;
+	rq->op = JOB_SHOW;
+	return jobctl_call(t->guest->jc, rq, view, files_shown, t);
 }
 
 /* [worker] */
 static void prepare_files(uv_work_t *work)
 {
 	struct target *t = work->data;
+	_cleanup_close_ int layers = t->layers, images = open(t->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	_cleanup_close_ int archive = openat(images, PRIVATE_ARCHIVE, O_RDONLY | O_CLOEXEC);
+	_cleanup_base_ struct private_base base = { .fd = -1 };
+	int r = archive < 0 ? -errno : private_base_open(images, &base);
 
+	r = r ? r : private_base_write(layers, &base.origin, base.files);
+	t->unpacked = r ? r : private_unpack(layers, archive, 07777);
+	t->returns = t->moves > 1 && base.origin.node == t->svc->conf.node_id;
 	filelocks_open(&t->mounts, t->svc->conf.cfs_type);
-	t->unpacked = unpack_private(t);
-	if (t->root >= 0)
-		close(t->root);
 }
 
 static void files_prepared(uv_work_t *work, int status)
 {
 	struct target *t = work->data;
-	int r = t->guest && t->state == TARGET_RESTORING ? status : -ECANCELED;
 
-	if (!r && t->unpacked) {
-		fail(t, "cannot take over its files of /tmp", t->unpacked);
-		target_unpend(t);
-		return;
-	}
-	if (!r) {
-		filelocks_take(&t->mounts, t->move, tree_namespace(t->guest->job.root, "pid"));
-		r = ask_for_criu(t);
-	}
-	if (r)
-		criu_started(t, r, NULL, -1);
+	if (files_go_on(t, status ? status : t->unpacked))
+		files_go_on(t, show_files(t));
 }
 
-/* CRIU takes the tree's file locks again: the mounts must know whose they are. */
+static void got_layers(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	_cleanup_close_ int layers = fd;
+	struct target *t = ctx;
+
+	(void)rep;
+	if (!files_go_on(t, status))
+		return;
+	t->layers = fcntl(layers, F_DUPFD_CLOEXEC, 0);
+	t->guest->layers = TAKE_FD(layers);
+	t->work.data = t;
+	files_go_on(t, uv_queue_work(t->svc->loop, &t->work, prepare_files, files_prepared));
+}
+
 static void start_criu(struct target *t)
 {
 	int r;
 
 	t->pending++;
-	t->work.data = t;
-	t->root = private_root(t->guest->job.root);
-	guest_list_path(t->guest, t->list);
-	r = uv_queue_work(t->svc->loop, &t->work, prepare_files, files_prepared);
+	r = jobctl_op(t->guest->jc, JOB_LAYERS, 0, 0, got_layers, t);
 	if (r)
-		criu_started(t, r, NULL, -1);
+		got_layers(t, r, NULL, -1);
 }
 
 static void pipes_made(void *ctx, int status, const struct job_packet *rep, int fd)

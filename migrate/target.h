@@ -26,8 +26,8 @@ struct target {
 	struct criu *criu;
 	bool criu_waits; /* at pre-resume */
 	struct rpc_req *begin_rq, *restore_rq, *decide_rq;
-	int root;	 /* of the job's mounts, while its files are prepared */
-	char list[PATH_MAX]; /* guest_list_path() */
+	int layers;	 /* the worker's descriptor of the job's */
+	bool returns;	 /* to where its private files belong */
 	int unpacked;	 /* 0, or why its private files cannot be there */
 	struct job_packet *pipes; /* the request, then the answer: numbers of the job's ends */
 	char keys[3][32];	  /* what they replace */

@@ -275,7 +275,7 @@ static bool is_same(const struct target_files *f, const struct file_use *u, cons
 	case FILE_CLUSTER: return h->ino == u->what;
 	case FILE_GONE: return ((uint64_t)h->uid << 32 | h->gid) == u->what;
 	case FILE_DEVICE: return h->rdev == u->what;
-	case FILE_PRIVATE:
+	case FILE_PRIVATE: return file_private_hash(h) == u->what;
 	case FILE_KERNEL: return file_name_hash(h->link) == u->what;
 	case FILE_COMPARED: break;
 	}
@@ -312,9 +312,7 @@ static int check_copy(struct target_files *f)
 		c.uses = file_uses_of(&uses, c.nspid);
 		if (!c.uses.len) /* CRIU's own, or a zombie */
 			continue;
-		r = held_paths(pid, check, &c);
-		r = r ? r : held_maps(pid, check, &c);
-		r = r ? r : held_fds(pid, check, &c);
+		r = held_all(pid, check, &c);
 	}
 	tree_release(&tree);
 	return r;

@@ -1,7 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# Files in /tmp and /dev/shm: a process that moves takes along what it needs of them, and what it changed is at home when it is waited for.
+# Files in /tmp, /dev/shm and /home: a process that moves takes along what it needs of them and sees the rest at home, and what it
+# changed is there when it is waited for.
 . "$(dirname "$0")/../lib/functions.sh"
 
 requires_lab
@@ -56,40 +57,212 @@ late
 END
 step "what both have changed is there twice, and what somebody else made stays"
 in_shell '
-	rm -rf /tmp/*; echo 1 >/tmp/ours; echo 1 >/tmp/gone; sleep 2.5
-	bash -c "echo 2 >/tmp/own; until [ -e stop ]; do sleep 0.05; done; echo his >/tmp/ours; echo his >/tmp/own; echo his >/tmp/new; rm -f /tmp/gone; echo said >&2" >out 2>&1 </dev/null & p=$!
+	rm -rf /tmp/*; echo 1 >/tmp/ours; echo 1 >/tmp/gone; sleep 0.1
+	bash -c "echo 2 >/tmp/own; until [ -e moved ]; do sleep 0.05; done; echo his >/tmp/new; touch made; until [ -e stop ]; do sleep 0.05; done; echo his >/tmp/ours; echo his >/tmp/own; rm -f /tmp/gone; echo said >&2" >out 2>&1 </dev/null & p=$!
 	sleep 0.3
 	exec 6>>/tmp/hers; echo hers >&6
 	echo node2 >proc/$p/goto || cat proc/$p/cantmove
-	until [ "$(cat proc/$p/where)" = node2 ]; do sleep 0.1; done; echo hers >/tmp/new; echo hers >>/tmp/own
+	touch moved; until [ -e made ]; do sleep 0.05; done; echo hers >/tmp/new; echo hers >>/tmp/own
 	touch stop; wait $p; echo "status $?"; sort out | sed "s/cfs: process [0-9]*/process/"
 	cd /tmp; grep . *' <<'END'
 status 0
-process, which runs on another node: /tmp/new was changed here, too: the one of the process that comes back is beside it, and called .cfs
-process, which runs on another node: /tmp/ours was changed here, too: the one of the process that comes back is beside it, and called .cfs
-process, which runs on another node: /tmp/own was changed here, too: the one of the process that comes back is beside it, and called .cfs
+process, which runs on another node: /tmp/new was changed at home, too: the version of the process is /tmp/new.cfs
+process, which runs on another node: /tmp/own was changed at home, too: the version of the process is /tmp/own.cfs
 said
-gone:1
 hers:hers
 new:hers
 new.cfs:his
-ours:1
-ours.cfs:his
+ours:his
 own:2
 own:hers
 own.cfs:his
 END
 must_be "what is left in /tmp of node2" "$(on node2 ls /tmp)" ""
 
+step "what stayed at home is seen from elsewhere, and only what is read travels"
+received() { on "$1" awk '$1 == "eth0:" { print $2 }' /proc/net/dev; }
+on node1 bash -c 'rm -rf /tmp/*; cd /tmp; echo note >note; mkdir dir gone; echo 1 >dir/a; echo 2 >dir/b; echo 3 >gone/c; ln -s dir/a link
+	truncate -s 200M big; echo end >>big; echo theirs >theirs; chmod 600 theirs; chown 1000:1000 theirs; echo old >changed; echo old >removed'
+sleep 0.1
+before=$(($(received node2) + $(received node3)))
+on node1 bash -c 'cat >/cluster/script' <<'END'
+at() { touch "/cluster/at$1"; until [ -e "/cluster/go$1" ]; do sleep 0.05; done; }
+at 1
+ls /tmp; cat /tmp/note /tmp/link; tail -c 4 /tmp/big; stat -c %s /tmp/big; setpriv --reuid 1001 --regid 1001 --clear-groups cat /tmp/theirs
+setpriv --reuid 1000 --regid 1000 --clear-groups cat /tmp/theirs
+echo new >>/tmp/changed; rm /tmp/removed /tmp/dir/a; rm -r /tmp/gone; echo 4 >/tmp/dir/d; exec 5</tmp/big
+at 2
+tail -c 4 <&5; cat /tmp/changed /tmp/later; ls /tmp /tmp/dir; mkdir /tmp/gone
+at 3
+cat /tmp/note; hostname
+END
+in_shell '
+	rm -f at* go*; bash script >out 2>&1 </dev/null & p=$!
+	until [ -e at1 ]; do sleep 0.05; done
+	echo node2 >proc/$p/goto || cat proc/$p/cantmove; touch go1
+	until [ -e at2 ]; do sleep 0.05; done
+	echo later >/tmp/later
+	echo node3 >proc/$p/goto || cat proc/$p/cantmove; cat proc/$p/where; touch go2
+	until [ -e at3 ]; do sleep 0.05; done
+	echo home >proc/$p/goto || cat proc/$p/cantmove; cat proc/$p/where /tmp/dir/d; touch go3
+	wait $p; echo "status $?"; cat out; echo "at home:"; cd /tmp; ls . dir gone; cat changed' <<'END'
+node3
+node1
+4
+status 0
+big
+changed
+dir
+gone
+link
+note
+removed
+theirs
+note
+1
+end
+209715204
+cat: /tmp/theirs: Permission denied
+theirs
+end
+old
+new
+later
+/tmp:
+big
+changed
+dir
+later
+link
+note
+theirs
+
+/tmp/dir:
+b
+d
+note
+node1
+at home:
+.:
+big
+changed
+dir
+gone
+later
+link
+note
+theirs
+
+dir:
+b
+d
+
+gone:
+old
+new
+END
+((($(received node2) + $(received node3) - before) >> 20 < 50)) || fail "more than what was read has travelled"
+has_none() { ! on "$1" pgrep -x cfs-home >/dev/null; }
+for n in node1 node2 node3; do eventually 10 "what showed home on $n ends with the job" has_none $n; done
+
+step "a large directory that it is in: what is open and what is new goes along"
+on node1 bash -c 'rm -rf /tmp/*; mkdir -p /tmp/wide/sub; cd /tmp/wide; head -c 70M /dev/urandom >data; sha256sum data >sums; echo x >sub/x'
+sleep 0.1
+in_shell '
+	rm -f at* go*; cd /tmp/wide
+	bash -c "exec 5>>sub/log; echo 1 >&5; echo new >new; touch /cluster/at1; until [ -e /cluster/go1 ]; do sleep 0.05; done
+		sha256sum -c sums; cat new sub/x; echo 2 >&5; rm sub/x; hostname; pwd" >/cluster/out 2>&1 </dev/null & p=$!
+	until [ -e /cluster/at1 ]; do sleep 0.05; done
+	echo node2 >/cluster/proc/$p/goto || cat /cluster/proc/$p/cantmove
+	touch /cluster/go1; wait $p; echo "status $?"; cat /cluster/out sub/log; ls . sub' <<'END'
+status 0
+data: OK
+new
+x
+node2
+/tmp/wide
+1
+2
+.:
+data
+new
+sub
+sums
+
+sub:
+log
+END
+
+# In SCRIPT `at N` waits until the shell at home, which has it as $p, has seen that (`is_at N`) and says `touch goN`.
+with_script() # SCRIPT COMMANDS [WHAT STARTS IT]
+{
+	on node1 sh -c 'cat >/cluster/script' <<<'at() { touch "/cluster/at$1"; until [ -e "/cluster/go$1" ]; do sleep 0.05; done; }'$'\n'"$1"
+	in_shell 'rm -f at* go*; is_at() { until [ -e "at$1" ]; do sleep 0.05; done; }; to() { cfs migrate "${2:-$p}" "$1" >/dev/null; }
+		sleep 0.1; '"${3:-}"' bash /cluster/script >out 2>&1 </dev/null & p=$!; is_at 1; '"$2"
+}
+
+step "what home makes, replaces and removes meanwhile is seen, and what the job never saw stays"
+on node1 bash -c 'rm -rf /tmp/*; cd /tmp; echo 1 >replaced; echo 1 >removed; mkdir dir; echo 1 >dir/seen'
+with_script 'cd /tmp; mkdir born; echo b >born/f; at 1; cat replaced removed; ls made; rm -r dir; mkdir both; echo j >both/job
+	python3 -c "import os; os.rename(\"born\", \"renamed\")"
+	at 2; until [ -e made ]; do sleep 0.1; done; cat replaced made removed' '
+	to node2; touch go1; is_at 2
+	(cd /tmp; echo longer >x; mv x replaced; rm removed; echo 2 >dir/unseen; mkdir both; echo h >both/home; echo made >x; mv x made)
+	touch go2; wait $p; cat out; cd /tmp; grep -r . | sort' <<'END'
+1
+1
+ls: cannot access 'made': No such file or directory
+longer
+made
+cat: removed: No such file or directory
+both/home:h
+both/job:j
+dir/unseen:2
+made:made
+renamed/f:b
+replaced:longer
+END
+
+step "a child that moves on has the files of the job that it leaves"
+on node1 bash -c 'rm -rf /tmp/*; echo home >/tmp/home'
+with_script 'at 1; echo job >/tmp/job; sleep 0.1
+	(at 2; cat /tmp/job /tmp/home; hostname >>/tmp/job) </dev/null >/tmp/child 2>&1 &
+	until [ -e at2 ]; do sleep 0.05; done; echo node3 >/cluster/proc/$!/goto; touch go2; wait; cat /tmp/child' '
+	to node2; touch go1; wait $p; cat out /tmp/job' <<'END'
+job
+home
+job
+node3
+END
+
+step "the files of a job of cfs run belong to the node where it began"
+on node1 bash -c 'rm -rf /tmp/*; echo node1 >/tmp/file'
+on node2 bash -c 'echo node2 >/tmp/file'
+with_script 'at 1; echo node3 >/cluster/proc/$$/goto; hostname >>/tmp/file' 'touch go1; wait $p; cat out /tmp/file' 'cfs run -n node2' <<<node1
+must_be "what node2 has" "$(on node2 cat /tmp/file)" $'node2\nnode3'
+
+# A build below /home must stay in sight.
+home=$([[ $CFS_SRCDIR == /home/* ]] && echo /root || echo /home)
+step "who works in a directory of $home that only its node has"
+for n in node1 node2 node3; do on $n mount -t tmpfs -o mode=755 home "$home"; done
+on node1 sh -c "mkdir $home/eva; echo text >$home/eva/notes"
+with_script "cd $home/eva; exec 5>>log; echo 1 >&5; at 1; sed -i s/text/better/ notes; at 2; hostname >&5" '
+	to node2; touch go1; is_at 2; to node3; touch go2; wait $p; cat out; cd '"$home"'/eva; grep . *' <<'END'
+log:1
+log:node3
+notes:better
+END
+for n in node1 node2 node3; do on $n umount -l "$home"; done
+
 step "what cannot go along"
 on node1 bash -c 'cd /cluster; exec >/dev/null 2>&1 </dev/null
 	sleep 1001 5>/tmp/shared & echo $! >first
 	(exec 5>>/tmp/shared; exec sleep 1002) &
-	dd if=/dev/zero of=/tmp/large bs=1M count=65; sleep 1003 5</tmp/large & echo $! >second'
+	dd if=/dev/zero of=/tmp/large bs=1M count=65; sleep 1003 5>>/tmp/large & echo $! >second'
 first=$(on node1 cat /cluster/first) second=$(on node1 cat /cluster/second)
 eventually 5 "it is seen to be shared" grep -q "^shared-file fd 5 of $first /tmp/shared is shared with process" <(on node1 cat "/cluster/proc/$first/cantmove")
 must_be "the large one" "$(on node1 cat "/cluster/proc/$second/cantmove")" \
-	"local-file of $second /tmp/large: at most 64 MB of /tmp and /dev/shm travel, put it on /cluster"
+	"local-file of $second /tmp/large: at most 64 MB of private files travel, put it on /cluster"
 on node1 pkill sleep
 
 step "a build goes on elsewhere, with the files between the compiler and the assembler"
@@ -137,4 +310,23 @@ in_shell '
 status 0
 [0, 1, 2] True kept [1, 2]
 END
+
+step "home dies: what was not read is an error, what came along stays, and nobody hangs"
+on node3 bash -c 'rm -rf /tmp/*; for f in read other unread; do echo $f >/tmp/$f; done; cat >/tmp/script; sleep 0.1; rm -f /cluster/at* /cluster/go*
+	cd /cluster; setsid bash /tmp/script >out 2>&1 </dev/null & p=$!; until [ -e /cluster/at1 ]; do sleep 0.05; done
+	echo node2 >/cluster/proc/$p/goto || cat /cluster/proc/$p/cantmove; touch /cluster/go1; until [ -e /cluster/at2 ]; do sleep 0.05; done' <<'END'
+mkdir /tmp/own; echo own >/tmp/own/file
+touch at1; until [ -e go1 ]; do sleep 0.05; done
+cat /tmp/read; test -e /tmp/unread; touch at2; until [ -e go2 ]; do sleep 0.05; done
+cat /tmp/other; touch at3; until [ -e go3 ]; do sleep 0.05; done
+cat /tmp/own/file; cat /tmp/unread; t=$(mktemp) && echo made >$t && cat $t
+hostname; touch at4
+END
+lab kill node3 cfs-migrated
+on node1 touch /cluster/go2
+eventually 20 "a new cfs-migrated answers" on node1 test -e /cluster/at3
+lab cut node3
+on node1 touch /cluster/go3
+eventually 60 "the script goes on" on node1 test -e /cluster/at4
+must_be "what it found" "$(on node1 cat /cluster/out)" $'read\nother\nown\ncat: /tmp/unread: Input/output error\nmade\nnode2'
 rm -rf "$work"

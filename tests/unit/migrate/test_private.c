@@ -1,171 +1,234 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Two directories stand for the root of a job's home and for its layers; give_back() asks home_answer() without a wire between them. */
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
-#include "migrate/put_back.h"
+#include "common/cleanup.h"
+#include "migrate/give_back.h"
+#include "migrate/rights.h"
 #include "tests/lib/tmpdir.h"
 
-static struct private_file file(const char *path, uint64_t size, uint64_t mtime)
+static struct wire_pfile file(const char *path, uint32_t mode, uint64_t version)
 {
-	static char no_link[] = "";
-
-	return (struct private_file){ .path = (char *)(uintptr_t)path, .link = no_link, .mode = S_IFREG | 0644, .uid = getuid(), .gid = getgid(),
-				      .size = size, .mtime = mtime };
+	return (struct wire_pfile){ .path = path, .link = "", .mode = mode, .ino = 7, .nlink = 1, .ctime = version };
 }
 
 Test(private, what_comes_back)
 {
-	struct private_file a = file("tmp/x", 1, 1), b = file("tmp/x", 2, 2), c = file("tmp/x", 3, 3), dir = { .mode = S_IFDIR, .link = a.link };
+	const struct wire_pfile no = { 0 }, a = file("tmp/x", S_IFREG, 1), b = file("tmp/x", S_IFREG, 2), c = file("tmp/x", S_IFREG, 3),
+				dir = file("tmp/x", S_IFDIR, 1), hers = { .mode = S_IFDIR, .uid = 5 };
 	const struct {
-		const struct private_file *taken, *now, *home;
+		const struct wire_pfile *base, *now, *home;
 		enum put_back how;
 	} cases[] = {
-		{ NULL, &a, NULL, PUT_NEW },	  { NULL, &a, &a, PUT_NOTHING },    { NULL, &a, &b, PUT_BESIDE },
-		{ &a, &a, &a, PUT_NOTHING },	  { &a, &a, &b, PUT_NOTHING },	    { &a, &a, NULL, PUT_NOTHING },
-		{ &a, &b, &a, PUT_REPLACE },	  { &a, &b, &b, PUT_NOTHING },	    { &a, &b, &c, PUT_BESIDE },
-		{ &a, &b, NULL, PUT_NEW },	  { &a, NULL, &a, PUT_REMOVE },	    { &a, NULL, &b, PUT_NOTHING },
-		{ &a, NULL, NULL, PUT_NOTHING },  { &dir, NULL, &dir, PUT_REMOVE }, { NULL, &dir, &dir, PUT_NOTHING },
-		{ NULL, &dir, &a, PUT_BESIDE },	  { &a, &dir, &a, PUT_BESIDE },
+		{ &no, &a, &no, PUT_NEW },	 { &no, &a, &a, PUT_NOTHING },	   { &no, &a, &b, PUT_BESIDE },	  { &a, &b, &a, PUT_REPLACE },
+		{ &a, &b, &b, PUT_NOTHING },	 { &a, &b, &c, PUT_BESIDE },	   { &a, &b, &no, PUT_NEW },	  { &a, &no, &a, PUT_REMOVE },
+		{ &a, &no, &b, PUT_NOTHING },	 { &a, &no, &no, PUT_NOTHING },	   { &no, &no, &a, PUT_NOTHING }, { &no, &dir, &a, PUT_BESIDE },
+		{ &dir, &no, &dir, PUT_REMOVE }, { &no, &dir, &dir, PUT_NOTHING }, { &a, &dir, &a, PUT_BESIDE },  { &no, &dir, &hers, PUT_BESIDE },
 	};
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
-		cr_expect_eq(put_back_of(cases[i].taken, cases[i].now, cases[i].home), cases[i].how, "case %zu", i);
+		cr_expect_eq(put_back_of(cases[i].base, cases[i].now, cases[i].home, cases[i].now == cases[i].home), cases[i].how, "case %zu", i);
 }
 
-Test(private, lists)
+Test(private, what_was_removed)
 {
-	struct private_file v[] = { file("tmp/a", 1, 2), file("dev/shm/b/c", 3, 4) };
-	struct private_files l = { .v = v, .nr = 2 }, got;
-	struct wire_writer w;
-	struct wire_blob packed;
+	struct wire_pfile layers[] = { file("tmp", S_IFDIR, 0),		 file("tmp/anew", S_IFDIR, 0), file("tmp/anew/sub", S_IFDIR, 0),
+				       file("tmp/whiteout", S_IFCHR, 0), file("tmp/file", S_IFREG, 0) };
+	const struct {
+		struct wire_pfile base;
+		enum removal when;
+	} cases[] = {
+		{ file("tmp/only-seen", S_IFREG, 0), REMOVED_NOT },   { file("tmp/file", S_IFLNK, 0), REMOVED_NOT },
+		{ file("tmp/whiteout", S_IFDIR, 0), REMOVED_LAST },   { file("tmp/whiteout/a/b", S_IFREG, 0), REMOVED_LAST },
+		{ file("tmp/anew", S_IFDIR, 0), REMOVED_NOT },	      { file("tmp/anew", S_IFREG, 0), REMOVED_FIRST },
+		{ file("tmp/anew/sub/x", S_IFREG, 0), REMOVED_LAST }, { file("tmp/file/x", S_IFREG, 0), REMOVED_FIRST },
+		{ { .path = "tmp/taken", .mode = S_IFREG, .mark = 1 }, REMOVED_LAST },
+	};
+	_cleanup_files_ struct private_file *now = NULL;
 
-	wire_writer_init(&w);
-	cr_assert_eq(private_files_put(&w, &l), 0);
-	packed = (struct wire_blob){ w.buf, (uint32_t)w.len };
-	cr_assert_eq(private_files_get(&packed, &got), 0);
-	cr_assert_eq(got.nr, 2u);
-	cr_expect(private_files_find(&got, "dev/shm/b/c") == &got.v[1] && private_file_equals(&got.v[1], &v[1]));
-	private_files_release(&got);
-	for (packed.len = 1; packed.len < w.len; packed.len++) {
-		int r = private_files_get(&packed, &got);
-
-		cr_expect(r == -EBADMSG || got.nr == 1, "cut at %u", packed.len);
-		private_files_release(&got);
-	}
-	wire_writer_release(&w);
+	layers[1].opaque = true;
+	for (size_t i = 0; i < sizeof(layers) / sizeof(layers[0]); i++)
+		cr_assert_eq(private_set(&now, &layers[i]), 0);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+		cr_expect_eq(removal_of(now, &cases[i].base), cases[i].when, "case %zu", i);
 }
 
 Test(private, names_lead_nowhere_else)
 {
-	static const char *const good[] = { "tmp/a", "dev/shm/a/b", "tmp/..a/.b/..." },
-				 *const bad[] = { "", "tmp", "tmp/", "/tmp/a", "etc/passwd", "tmp/../etc/passwd", "tmp/a/..", "tmp//a", "tmp/./a", "tmpx/a",
+	static const char *const good[] = { "tmp", "tmp/a", "dev/shm/a/b", "tmp/..a/.b/...", "home/eva" },
+				 *const bad[] = { "", "tmp/", "/tmp/a", "etc/passwd", "tmp/../etc/passwd", "tmp/a/..", "tmp//a", "tmp/./a", "tmpx/a",
 						  "dev/sda", "tmp/a/" };
 
 	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++)
-		cr_expect(private_is_path(good[i]), "%s", good[i]);
+		cr_expect_geq(private_dir_of(good[i]), 0, "%s", good[i]);
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
-		cr_expect_not(private_is_path(bad[i]), "%s", bad[i]);
+		cr_expect_eq(private_dir_of(bad[i]), -EINVAL, "%s", bad[i]);
 }
 
-/* ---- in a directory that stands for "/" ---- */
+/* ---- there and back ---- */
 
-static int make_file(int root, const char *path, const char *text)
+static struct {
+	struct tmpdir dir;
+	struct rights user;
+	struct home home;
+	int layers, nr_calls, lose_call;
+	struct private_base base;
+	char said[4096];
+} w;
+
+#define SH(where, script) cr_assert_eq(system("set -e; cd " where "; " script), 0, "in " where ": %s", script)
+#define AT_HOME(script) SH("home/tmp", script)
+#define IN_JOB(script) SH("layers/tmp", script)
+
+static void setup(void)
 {
-	int fd = openat(root, path, O_WRONLY | O_CREAT | O_TRUNC, 0644);
-
-	cr_assert_eq(write(fd, text, strlen(text)), (ssize_t)strlen(text));
-	close(fd);
-	return 0;
+	tmpdir_make(&w.dir);
+	cr_assert_eq(chdir(w.dir.path), 0);
+	umask(022);
+	SH(".", "mkdir -p home/tmp home/etc layers keep; chmod 1777 home/tmp");
+	w.home = (struct home){ .root = open("home", O_PATH), .spool = SPOOL_NONE };
+	w.layers = open("layers", O_PATH);
+	w.user = (struct rights){ .uid = getuid(), .gid = getgid() };
+	w.base.fd = -1;
 }
 
-static const char *content(int root, const char *path)
+static void teardown(void)
 {
-	static char text[64];
-	int fd = openat(root, path, O_RDONLY | O_NOFOLLOW);
-	ssize_t n = fd < 0 ? 0 : read(fd, text, sizeof(text) - 1);
-
-	if (fd >= 0)
-		close(fd);
-	text[n] = 0;
-	return fd < 0 ? "none" : text;
+	private_base_release(&w.base);
+	home_release(&w.home);
+	SH(".", "chmod -R u+rwX .");
+	tmpdir_remove(&w.dir);
 }
 
-/* As the job has it now. */
-static int bring(int root, const struct private_file *taken, const char *path, const char *text)
-{
-	struct private_file now = file(path, strlen(text), 77);
-	enum put_back how = put_back_look(root, taken, &now);
-	int fd, r;
+TestSuite(merge, .init = setup, .fini = teardown);
 
-	if (how == PUT_NOTHING)
-		return 0;
-	fd = put_back_open(root, &now);
-	if (fd < 0)
-		return fd;
-	cr_assert_eq(write(fd, text, strlen(text)), (ssize_t)strlen(text));
-	r = put_back_name(root, taken, &now, how, fd);
-	close(fd);
-	return r;
+/* The job leaves with all that home has. */
+static void leave(void)
+{
+	_cleanup_files_ struct private_file *files = NULL;
+	_cleanup_close_ int archive = memfd_create("archive", 0);
+
+	cr_assert_eq(private_read_layers(w.home.root, &files), 0);
+	private_sort(&files);
+	cr_assert_eq(private_pack(w.home.root, files, archive), 0);
+	cr_assert_eq(private_unpack(w.layers, archive, 07777), 0);
+	cr_assert_eq(private_base_write(w.layers, &(struct wire_origin){ .within = "", .uid = w.user.uid, .gid = w.user.gid }, files), 0);
+	cr_assert_eq(private_base_open(w.layers, &w.base), 0);
+	usleep(20000); /* The clock that dates files ticks. */
 }
 
-Test(private, into_its_place)
+struct question {
+	enum msg_type type;
+	const void *req;
+	struct wire_reader *data;
+};
+
+/* With a connection home loses its spool, and is asked again. */
+static int answer(void *ctx)
 {
-	struct private_files taken = { 0 };
-	struct tmpdir t;
-	int root;
+	struct question *q = ctx;
 
-	tmpdir_make(&t);
-	root = open(t.path, O_RDONLY | O_DIRECTORY);
-	cr_assert(mkdirat(root, "tmp", 0755) == 0 && mkdirat(root, "etc", 0755) == 0 && symlinkat("../etc", root, "tmp/link") == 0);
-	make_file(root, "tmp/ours", "before");
-	make_file(root, "tmp/removed", "before");
-	cr_assert_eq(private_files_read_all(&taken, root, "tmp"), 0);
-	cr_assert_eq(taken.nr, 3u);
-	make_file(root, "tmp/hers", "hers");
-
-	cr_expect_eq(bring(root, NULL, "tmp/new", "new"), 0);
-	cr_expect_eq(bring(root, private_files_find(&taken, "tmp/ours"), "tmp/ours", "after"), 0);
-	cr_expect_eq(bring(root, NULL, "tmp/hers", "his"), 1);
-	cr_expect_eq(bring(root, NULL, "tmp/new", "new"), 0, "again changes nothing");
-	cr_expect_eq(bring(root, NULL, "tmp/link/passwd", "stolen"), -ELOOP);
-	cr_expect_eq(bring(root, NULL, "tmp/missing/x", "x"), -ENOENT);
-	cr_expect_eq(put_back_remove(root, private_files_find(&taken, "tmp/removed")), 0);
-	cr_expect_eq(put_back_remove(root, private_files_find(&taken, "tmp/ours")), 0, "another one by now");
-
-	cr_expect_str_eq(content(root, "tmp/new"), "new");
-	cr_expect_str_eq(content(root, "tmp/ours"), "after");
-	cr_expect_str_eq(content(root, "tmp/ours.cfs"), "none");
-	cr_expect_str_eq(content(root, "tmp/hers"), "hers");
-	cr_expect_str_eq(content(root, "tmp/hers.cfs"), "his");
-	cr_expect_str_eq(content(root, "tmp/removed"), "none");
-	cr_expect_str_eq(content(root, "etc/passwd"), "none");
-	private_files_release(&taken);
-	close(root);
-	tmpdir_remove(&t);
+	if (++w.nr_calls == w.lose_call) {
+		home_answer(&w.home, q->type, q->req, q->data);
+		spool_release(&w.home.spool);
+	}
+	return home_answer(&w.home, q->type, q->req, q->data);
 }
 
-/* What a node says of an owner gives nobody rights that this one has not. */
-Test(private, with_its_owners_rights)
+static int call(void *ctx, enum msg_type type, const void *req, struct wire_reader *ret_data)
 {
-	struct private_file now = file("tmp/roots/x", 1, 1);
-	struct tmpdir t;
-	int root;
+	struct question q = { type, req, ret_data };
 
+	(void)ctx;
+	return w.user.uid == getuid() ? answer(&q) : rights_use(&w.user, answer, &q);
+}
+
+static const char *come_back(const char *keep)
+{
+	const struct give_back_conf conf = { w.layers, &w.base, call, NULL, keep, "node2", fmemopen(w.said, sizeof(w.said), "w+") };
+
+	w.nr_calls = 0;
+	cr_assert_eq(give_back(&conf), 0);
+	fclose(conf.say);
+	return w.said;
+}
+
+Test(merge, files_travel_as_they_are_and_unchanged_ones_do_not_come_back)
+{
 	if (getuid())
 		cr_skip_test("needs root");
-	now.uid = now.gid = 65534;
-	tmpdir_make(&t);
-	chmod(t.path, 0755);
-	root = open(t.path, O_RDONLY | O_DIRECTORY);
-	cr_assert(mkdirat(root, "tmp", 01777) == 0 && mkdirat(root, "tmp/roots", 0755) == 0);
-	cr_expect_eq(put_back_open(root, &now), -EACCES);
-	now.mode = S_IFIFO | 0644;
-	cr_expect_eq(put_back_name(root, NULL, &now, PUT_NEW, -1), -EACCES);
-	close(root);
-	tmpdir_remove(&t);
+	AT_HOME("mkdir -m 750 d; echo a >d/a; ln d/a b; ln -s d/a l; mkfifo p; truncate -s 1T holes; echo end >>holes; touch empty");
+	leave();
+	SH(".", "list() { cd $1; find tmp -type d -printf '%p %m\\n' -o -printf '%p %y %m %n %s %T@ %l\\n' | sort; }; "
+		"test \"$(list home)\" = \"$(list layers)\"");
+	IN_JOB("test b -ef d/a; test $(cat l) = a; test $(tail -c 4 holes) = end");
+	cr_expect_str_eq(come_back("keep"), "");
+	cr_expect_eq(w.nr_calls, 0);
+}
+
+Test(merge, changes_come_back)
+{
+	AT_HOME("mkdir gone to-file; for f in same-date log gone/f to-file/f to-dir; do echo 1 >$f; done; stat -c %i log >../ino");
+	leave();
+	IN_JOB("echo 2 >x; touch -r same-date x; mv x same-date; echo 2 >>log; rm -r gone to-file to-dir; echo 2 >to-file; mkdir to-dir; "
+	       "echo 2 >to-dir/f; chmod 4755 to-dir/f; chmod 555 to-dir; ln -s log l");
+	cr_expect_str_eq(come_back("keep"), "");
+	AT_HOME("diff -r . ../../layers/tmp; test $(stat -c %i log) = $(cat ../ino); test $(stat --printf %a to-dir to-dir/f) = 555755");
+	cr_expect_str_eq(come_back("keep"), "");
+	cr_expect_eq(w.nr_calls, 0, "the second time there is nothing to do");
+}
+
+Test(merge, no_version_is_lost)
+{
+	AT_HOME("echo 1 >f; echo 1 >removed; echo earlier >f.cfs");
+	leave();
+	IN_JOB("echo j >f; rm removed");
+	AT_HOME("touch -r f ../date; echo h >f; touch -r ../date f; echo h >>removed");
+	cr_expect_str_eq(come_back(NULL), "");
+	AT_HOME("test ! -e f.cfs.2");
+	cr_expect_str_eq(come_back("keep"), "/tmp/f was changed at home, too: the version of the process is /tmp/f.cfs.2\n");
+	AT_HOME("test \"$(echo $(cat f f.cfs f.cfs.2 removed))\" = 'h earlier j 1 h'");
+}
+
+Test(merge, a_connection_may_break_at_any_call)
+{
+	AT_HOME("echo 1 >f");
+	leave();
+	for (w.lose_call = 1; w.lose_call <= 4; w.lose_call++) {
+		IN_JOB("head -c 600k /dev/urandom >f");
+		cr_expect_str_eq(come_back("keep"), "");
+		cr_expect_geq(w.nr_calls, w.lose_call);
+		AT_HOME("diff -r . ../../layers/tmp");
+	}
+}
+
+Test(merge, no_link_is_followed)
+{
+	AT_HOME("mkdir d");
+	leave();
+	IN_JOB("echo stolen >d/passwd");
+	AT_HOME("rmdir d; ln -s ../etc d");
+	cr_expect(strstr(come_back("keep"), "/tmp/d.cfs"));
+	AT_HOME("test ! -e ../etc/passwd; test -s d.cfs/passwd");
+}
+
+Test(merge, with_the_rights_of_its_user)
+{
+	if (getuid())
+		cr_skip_test("needs root");
+	w.user = (struct rights){ .uid = 65534, .gid = 65534 };
+	AT_HOME("mkdir roots; for f in roots/closed roots/open open secret own; do echo 1 >$f; done; chmod 666 open roots/open; chmod 600 secret; "
+		"chown 65534 own");
+	leave();
+	IN_JOB("for f in roots/* open; do echo 2 >$f; done; mv secret leaked; mv own roots/own");
+	cr_expect(strstr(come_back("keep"), "/tmp/roots/closed does not come home: Permission denied\n"), "%s", w.said);
+	cr_expect(strstr(w.said, "is kept on node2 in keep/cfs-kept-"));
+	AT_HOME("test \"$(echo $(cat roots/* open own))\" = '1 2 2 1'; test $(stat -c %u open) = 0; test ! -e leaked");
+	SH("keep/*", "test $(cat tmp/roots/closed) = 2; test $(stat --printf %u:%a, . tmp/leaked) = 65534:700,0:600,");
 }

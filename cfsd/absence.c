@@ -126,6 +126,7 @@ int volume_end_session(struct volume *v, uint64_t id)
 	if (r < 0)
 		return r;
 	lock_io_end(v, id);
+	late_end(&v->late_pages, id);
 	session_close(v->sessions, id);
 	move_session_ended(v, id);
 	/* Last: operations that waited for them run now. */

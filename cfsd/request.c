@@ -238,6 +238,7 @@ static int run(struct request *r)
 	if (s < 0)
 		return s;
 	note_told(r);
+	late_note(v->late_pages, r->session, (enum msg_type)r->info->number, r->msg, r->rep);
 	s = hold_opened(r);
 	if (s < 0)
 		txn_clear(&v->txn);
@@ -247,7 +248,7 @@ static int run(struct request *r)
 static int run_change(struct request *r)
 {
 	struct volume *v = r->v;
-	int s = run(r);
+	int s = late_refuses(v->late_pages, r->session, (enum msg_type)r->info->number, r->msg) ? -EIO : run(r);
 
 	if (s < 0)
 		return s;
@@ -269,6 +270,7 @@ static void release(struct volume *v, uint64_t session, uint64_t ino)
 		return;
 	lock_io_released(v, session, ino);
 	token_released(v->tokens, session, ino);
+	late_released(&v->late_pages, session, ino);
 }
 
 static void execute(struct request *r)

@@ -526,6 +526,8 @@ void token_tick(struct tokens *t, uint64_t now_ms)
 		uint64_t session = g->key.session;
 
 		if (g->detached) {
+			if (g->tokens & TOKEN_STORE)
+				t->events.voided(t->ctx, session, g->key.ino);
 			grant_free(t, g);
 			continue;
 		}

@@ -44,6 +44,8 @@ struct token_events {
 	void (*fenced)(void *ctx, uint64_t session);
 	/* From now on SESSION (0: nobody) has TOKEN_STORE of INO. */
 	void (*stores)(void *ctx, uint64_t ino, uint64_t session);
+	/* SESSION loses it without having answered: its pages may still come. */
+	void (*voided)(void *ctx, uint64_t session, uint64_t ino);
 };
 
 /* A grant at the time of a reply, to be checked when the reply goes out. */

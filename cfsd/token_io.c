@@ -94,7 +94,14 @@ int token_io_restore(void *ctx, const void *key, size_t klen, const void *val, s
 	return 0;
 }
 
-const struct token_events token_io_events = { on_revoke, on_ready, on_fenced, on_stores };
+static void on_voided(void *ctx, uint64_t session, uint64_t ino)
+{
+	struct volume *v = ctx;
+
+	late_begin(&v->late_pages, session, ino);
+}
+
+const struct token_events token_io_events = { on_revoke, on_ready, on_fenced, on_stores, on_voided };
 
 /* ---- grants ---- */
 

@@ -79,6 +79,7 @@ void volume_forget(struct volume *v)
 {
 	sessions_free(v->sessions);
 	tokens_free(v->tokens);
+	late_end(&v->late_pages, 0);
 	recent_free(v->told);
 	recent_free(v->refused);
 	v->sessions = NULL;

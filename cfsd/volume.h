@@ -9,6 +9,7 @@
 #define CFS_CFSD_VOLUME_H
 
 #include "cfsd/batch.h"
+#include "cfsd/late.h"
 #include "cfsd/lock.h"
 #include "cfsd/meta_key.h"
 #include "cfsd/move.h"
@@ -112,6 +113,7 @@ struct volume {
 	uint64_t generation; /* counts beginnings: late answers to what an earlier one asked are ignored */
 	struct sessions *sessions; /* like tokens, told and locks there until the next start that is fresh */
 	struct tokens *tokens;
+	struct late *late_pages;
 	struct recent *refused; /* which quotas refused something lately: it was logged */
 	struct recent *told; /* which session was told of an inode lately, by a name of it */
 	struct locks *locks;

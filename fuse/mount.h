@@ -56,6 +56,7 @@ struct mount {
 
 	struct inode *idle; /* held at the server though nobody has them open: the longest first */
 	size_t nr_idle;
+	uint64_t warn_at_ms; /* not before that the log hears of lost stores again */
 	uv_timer_t idle_timer;
 
 	struct request *free_requests;

@@ -25,6 +25,7 @@
 #include "common/bytes.h"
 #include "common/log.h"
 #include "fuse/caller.h"
+#include "fuse/inval.h"
 #include "fuse/kept.h"
 #include "fuse/op_lock.h"
 #include "fuse/ops.h"
@@ -289,6 +290,26 @@ static bool is_one_too_many(struct request *rq, struct inode *in, uint64_t fh)
 	       !filelocks_may_set(rq->m->locks, l, uid_of(in, l));
 }
 
+/*
+ * What was stored into a mapping under an exclusive lock must be at the server before that lock ends, as over NFS: if this node dies
+ * afterwards, the next holder has no reason to doubt what he finds. SQLite would write over commits.
+ */
+static bool must_write_back(const struct request *rq, const struct inode *in)
+{
+	struct wire_filelock stranger = rq->msg.lock.lock;
+
+	if (!in->nr_mappable || !rq->m->inval || rq->msg.lock.flags & LOCK_TEST || stranger.type == FILELOCK_EXCLUSIVE || decides_alone(rq->m, in))
+		return false;
+	stranger.type = FILELOCK_SHARED;
+	stranger.session = stranger.move = 0;
+	return filelocks_conflict(rq->m->locks, &stranger);
+}
+
+static void written_back(void *rq)
+{
+	lock_go(rq);
+}
+
 static void lock_asked(struct mount *m, fuse_req_t req, uint64_t ino, uint64_t fh, const struct wire_filelock *l,
 		       uint8_t flags)
 {
@@ -301,6 +322,8 @@ static void lock_asked(struct mount *m, fuse_req_t req, uint64_t ino, uint64_t f
 		reply_err(rq, -ENOLCK);
 	else if (in->locks.lost)
 		reply_err(rq, -EIO);
+	else if (must_write_back(rq, in))
+		inval_pages(m->inval, mount_fuse_ino(m, ino), written_back, rq);
 	else
 		lock_go(rq);
 }

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """mapped.py DIR DIR CASE [PID]: what is done in one mount of a directory must be seen in the other."""
+import contextlib
+import errno
 import mmap
 import os
 import signal
+import sqlite3
 import struct
 import sys
 import time
@@ -43,6 +46,45 @@ def killed(here, there, pid):
     must_find(there, 1)
 
 
+@contextlib.contextmanager
+def stopped(pid):
+    os.kill(int(pid), signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(int(pid), signal.SIGCONT)
+
+
+def late(here, there, pid):
+    """A page that comes late must not take back what was written meanwhile; the other pages are welcome."""
+    memory, writer = mmap.mmap(here, 0), os.open(f"/proc/self/fd/{there}", os.O_WRONLY)
+    memory[0] = memory[100 * PAGE] = 1
+    with stopped(pid):
+        os.pwrite(writer, b"kept", 2000)
+        os.fsync(writer)
+    try:
+        os.fsync(here)
+        sys.exit("a store is lost without a word, or the write is")
+    except OSError as error:
+        assert error.errno == errno.EIO
+    assert os.pread(there, 4, 2000) == b"kept" and os.pread(there, 1, 100 * PAGE) == b"\1"
+    while memory[2000:2004] != b"kept":
+        time.sleep(0.01)
+    memory[0] = 2
+    assert os.pread(there, 1, 0) == b"\2"
+
+
+def wal(_here, _there, pid):
+    """SQLite keeps the end of its log in mapped memory: who finds an old one writes over commits."""
+    first, second = (sqlite3.connect(f"{top}/wal.db", isolation_level=None) for top in sys.argv[1:3])
+    first.executescript("pragma journal_mode=wal; create table t(x)")
+    second.execute("select * from t").fetchall()
+    first.execute("insert into t values(1)")
+    with stopped(pid):
+        second.execute("insert into t values(2)")
+        assert second.execute("select * from t").fetchall() == [(1,), (2,)], "a commit is lost"
+
+
 def cut(here, there):
     """The kernel judges by the size it knows whether two ranges of one file overlap."""
     os.truncate(f"/proc/self/fd/{there}", PAGE)
@@ -54,7 +96,7 @@ def main(first, second, case, *args):
     here = os.open(f"{first}/{name}", os.O_RDWR | os.O_CREAT)
     os.ftruncate(here, PAGES * PAGE)
     there = os.open(f"{second}/{name}", os.O_RDONLY)
-    {"busy": busy, "killed": killed, "cut": cut}[case](here, there, *args)
+    {"busy": busy, "killed": killed, "late": late, "wal": wal, "cut": cut}[case](here, there, *args)
 
 
 main(*sys.argv[1:])

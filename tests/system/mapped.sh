@@ -29,3 +29,11 @@ check killed "$(pid_of node2 mount.fuse.cfs)"
 
 step "a file that another node has cut"
 check cut
+
+# SQLite resolves links, so both mounts have to be on one node.
+step "a mount is away for a while, with pages that it has not written back"
+daemon=$(on node2 pgrep -x mount.fuse.cfs)
+on node2 sh -c 'mkdir /run/other && mount -t fuse.cfs cfs /run/other'
+for case in wal late; do
+	on node2 python3 "$CFS_SRCDIR/tests/lib/mapped.py" /cluster /run/other $case "$daemon"
+done

@@ -12,7 +12,7 @@ struct trace {
 	void *ready[32];
 	size_t nr_ready;
 	uint64_t fenced[32];
-	size_t nr_fenced;
+	size_t nr_fenced, nr_voided;
 	uint64_t storer; /* as noted of inode 10 */
 };
 
@@ -47,10 +47,17 @@ static void on_stores(void *ctx, uint64_t ino, uint64_t session)
 		tr->storer = session;
 }
 
+static void on_voided(void *ctx, uint64_t session, uint64_t ino)
+{
+	(void)session;
+	(void)ino;
+	((struct trace *)ctx)->nr_voided++;
+}
+
 static struct tokens *tokens(struct trace *tr, size_t max)
 {
 	struct token_conf conf = { .revoke_ms = 1000, .fresh_ms = 500, .max_grants = max };
-	struct token_events events = { on_revoke, on_ready, on_fenced, on_stores };
+	struct token_events events = { on_revoke, on_ready, on_fenced, on_stores, on_voided };
 	struct tokens *t;
 
 	*tr = (struct trace){ 0 };
@@ -295,7 +302,7 @@ static void on_ready_grant(void *ctx, void *op)
 Test(token, reads_and_changes_take_turns)
 {
 	struct token_conf conf = { .revoke_ms = 1000, .fresh_ms = 500, .max_grants = 100 };
-	struct token_events events = { on_revoke, on_ready_grant, on_fenced, on_stores };
+	struct token_events events = { on_revoke, on_ready_grant, on_fenced, on_stores, on_voided };
 	struct trace tr = { 0 };
 	struct tokens *t;
 
@@ -423,6 +430,7 @@ Test(token, next_server_does_not_wait_for_the_dead)
 	cr_assert_eq(tr.nr_ready, 0);
 	token_tick(t, 1500);
 	cr_assert_eq(tr.nr_ready, 1);
+	cr_assert_eq(tr.nr_voided, 1);
 	cr_assert_eq(tr.storer, 0);
 	tokens_free(t);
 }

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The bytes that others have changed are ranges that join and split as locks do, so they are kept as the locks of one owner. */
+#include "cfsd/late.h"
+
+#include <stdlib.h>
+#include <uthash.h>
+#include <utlist.h>
+
+#include "cluster/filelock.h"
+#include "wire/fileop.h"
+
+enum { OTHERS = 1, LATECOMER = 2 };
+
+struct latecomer {
+	uint64_t session;
+	struct filelocks *changed;
+	struct latecomer *next;
+};
+
+struct late {
+	uint64_t ino;
+	struct latecomer *who;
+	UT_hash_handle hh;
+};
+
+/* INO 0: none. */
+static struct wire_filelock range(uint64_t ino, uint64_t off, uint64_t len)
+{
+	return (struct wire_filelock){ .ino = len && off <= FILELOCK_MAX_END ? ino : 0, .session = OTHERS, .type = FILELOCK_EXCLUSIVE, .start = off,
+				       .end = len > FILELOCK_MAX_END - off ? FILELOCK_MAX_END : off + len - 1 };
+}
+
+static struct late *file_of(struct late *table, uint64_t ino)
+{
+	struct late *f;
+
+	HASH_FIND(hh, table, &ino, sizeof(ino), f);
+	return f;
+}
+
+static struct latecomer *find(const struct late *f, uint64_t session)
+{
+	struct latecomer *l = NULL;
+
+	if (f)
+		LL_SEARCH_SCALAR(f->who, l, session, session);
+	return l;
+}
+
+void late_begin(struct late **table, uint64_t session, uint64_t ino)
+{
+	struct late *f = file_of(*table, ino);
+	struct latecomer *l;
+
+	if (find(f, session))
+		return;
+	if (!f && (f = calloc(1, sizeof(*f)))) {
+		f->ino = ino;
+		HASH_ADD(hh, *table, ino, sizeof(ino), f);
+	}
+	l = malloc(sizeof(*l));
+	if (!f || !l || filelocks_new(&l->changed) < 0)
+		abort(); /* out of memory: what was synced could be written over */
+	l->session = session;
+	LL_PREPEND(f->who, l);
+}
+
+void late_released(struct late **table, uint64_t session, uint64_t ino)
+{
+	struct late *f = file_of(*table, ino);
+	struct latecomer *l;
+
+	while (f && (l = session ? find(f, session) : f->who)) {
+		LL_DELETE(f->who, l);
+		filelocks_free(l->changed);
+		free(l);
+	}
+	if (f && !f->who) {
+		HASH_DEL(*table, f);
+		free(f);
+	}
+}
+
+void late_end(struct late **table, uint64_t session)
+{
+	struct late *f, *next;
+
+	HASH_ITER(hh, *table, f, next)
+		late_released(table, session, f->ino);
+}
+
+bool late_refuses(struct late *table, uint64_t session, enum msg_type type, const void *req)
+{
+	const struct msg_write_req *q = req;
+	const struct latecomer *l = type == MSG_write && q->flags & WRITE_PAGES ? find(file_of(table, q->ino), session) : NULL;
+	struct wire_filelock pages;
+
+	if (!l)
+		return false;
+	pages = range(q->ino, q->off, q->data.len);
+	pages.session = LATECOMER;
+	return filelocks_conflict(l->changed, &pages);
+}
+
+static struct wire_filelock touched_by(enum msg_type type, const void *req, const void *rep)
+{
+	const struct msg_read_req *read = req;
+	const struct msg_write_rep *written = rep;
+	const struct msg_setattr_req *set = req;
+	const struct msg_fallocate_req *punch = req;
+	const struct msg_copy_range_req *copy = req;
+
+	switch ((int)type) {
+	case MSG_read: return range(read->ino, read->off, read->len);
+	case MSG_write: return range(written->attr.ino, written->off, written->written);
+	case MSG_setattr: return range(set->ino, set->size, set->valid & SETATTR_SIZE ? UINT64_MAX : 0);
+	case MSG_fallocate: return range(punch->ino, punch->off, punch->mode ? punch->len : 0);
+	case MSG_copy_range: return range(copy->ino, copy->off, ((const struct msg_copy_range_rep *)rep)->copied);
+	default: return range(0, 0, 0);
+	}
+}
+
+/* What the latecomer reads or changes itself, its kernel has as it is now. */
+void late_note(struct late *table, uint64_t session, enum msg_type type, const void *req, const void *rep)
+{
+	struct wire_filelock bytes = touched_by(type, req, rep);
+	const struct late *f = file_of(table, bytes.ino);
+
+	for (struct latecomer *l = f ? f->who : NULL; l; l = l->next) {
+		if (l->session != session && type == MSG_read)
+			continue;
+		bytes.type = l->session == session ? FILELOCK_NONE : FILELOCK_EXCLUSIVE;
+		if (filelocks_put(l->changed, &bytes, 0) < 0)
+			abort(); /* out of memory, as above */
+	}
+}

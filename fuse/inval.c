@@ -1,5 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A locked list and a thread. The lock is held for list work only. */
+/*
+ * A locked list, and threads as they are needed. The lock is held for list work only.
+ *
+ * What is about one inode is done in order, other inodes do not wait for it: a notification may wait for a READ, that for another mount's pages,
+ * and that mount in the same way for ours of another file.
+ */
 #include "fuse/inval.h"
 
 #define FUSE_USE_VERSION 314
@@ -17,7 +22,7 @@
 #include "common/log.h"
 #include "fuse/attach.h"
 
-enum { PAGE_BYTES = 4096 };
+enum { PAGE_BYTES = 4096, THREADS_MAX = 32 };
 
 struct item {
 	struct item *next;
@@ -31,32 +36,55 @@ struct item {
 	void *ctx;
 };
 
+struct notifier {
+	struct inval *iv;
+	pthread_t thread;
+	_Atomic uint32_t number; /* of the thread, as requests have it */
+	uint64_t ino;		 /* that it is at, under the lock; 0: none */
+	bool sleeps;		 /* under the lock, too */
+	pthread_cond_t wake;
+};
+
 struct inval {
 	struct fuse_session *se;
 	const char *dir;
 	struct mailbox *mb;
-	pthread_t thread;
-	_Atomic uint32_t number; /* of the thread, as requests have it */
+	size_t nr_threads; /* the loop's */
 	pthread_mutex_t lock; /* guards what follows */
-	pthread_cond_t wake;
 	struct item *head, **tail;
+	struct notifier threads[THREADS_MAX];
 	bool stop;
 };
 
-static struct item *next_item(struct inval *iv)
+static bool is_at_work(const struct inval *iv, uint64_t ino)
 {
-	LOCK_SCOPE(&iv->lock);
-	struct item *it;
+	for (size_t i = 0; i < THREADS_MAX && ino; i++)
+		if (iv->threads[i].ino == ino)
+			return true;
+	return false;
+}
 
-	while (!iv->head && !iv->stop)
-		pthread_cond_wait(&iv->wake, &iv->lock);
-	if (iv->stop)
-		return NULL;
-	it = iv->head;
-	iv->head = it->next;
-	if (!iv->head)
-		iv->tail = &iv->head;
-	return it;
+/* Who is done with an inode looks at the list next, so nobody needs to be woken for what waited behind it. */
+static struct item *next_item(struct notifier *n)
+{
+	struct inval *iv = n->iv;
+	LOCK_SCOPE(&iv->lock);
+
+	for (n->ino = 0; !iv->stop; pthread_cond_wait(&n->wake, &iv->lock)) {
+		struct item **at = &iv->head, *it;
+
+		while ((it = *at) && is_at_work(iv, it->ino))
+			at = &it->next;
+		n->sleeps = !it;
+		if (!it)
+			continue;
+		*at = it->next;
+		if (!*at)
+			iv->tail = at;
+		n->ino = it->ino;
+		return it;
+	}
+	return NULL;
 }
 
 /*
@@ -100,11 +128,11 @@ static void item_free(struct item *it)
 
 static void *run(void *arg)
 {
-	struct inval *iv = arg;
-	struct item *it;
+	struct notifier *n = arg;
+	struct inval *iv = n->iv;
 
-	iv->number = (uint32_t)gettid();
-	while ((it = next_item(iv))) {
+	n->number = (uint32_t)gettid();
+	for (struct item *it; (it = next_item(n));) {
 		carry_out(iv, it);
 		if (it->done)
 			mailbox_post(iv->mb, it->done, it->ctx);
@@ -113,10 +141,26 @@ static void *run(void *arg)
 	return NULL;
 }
 
+static int add_thread(struct inval *iv)
+{
+	struct notifier *n = &iv->threads[iv->nr_threads];
+	sigset_t all, old;
+	int r;
+
+	n->iv = iv;
+	pthread_cond_init(&n->wake, NULL);
+	/* Signals are the loop's. */
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &old);
+	r = pthread_create(&n->thread, NULL, run, n);
+	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	iv->nr_threads += !r;
+	return -r;
+}
+
 int inval_new(struct fuse_session *se, const char *dir, struct mailbox *mb, struct inval **ret_inval)
 {
 	struct inval *iv = calloc(1, sizeof(*iv));
-	sigset_t all, old;
 	int r;
 
 	if (!iv)
@@ -126,15 +170,10 @@ int inval_new(struct fuse_session *se, const char *dir, struct mailbox *mb, stru
 	iv->mb = mb;
 	iv->tail = &iv->head;
 	pthread_mutex_init(&iv->lock, NULL);
-	pthread_cond_init(&iv->wake, NULL);
-	/* Signals are the loop's. */
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &old);
-	r = pthread_create(&iv->thread, NULL, run, iv);
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	r = add_thread(iv);
 	if (r) {
 		free(iv);
-		return -r;
+		return r;
 	}
 	*ret_inval = iv;
 	return 0;
@@ -147,24 +186,43 @@ void inval_free(struct inval *iv)
 	{
 		LOCK_SCOPE(&iv->lock);
 		iv->stop = true;
-		pthread_cond_signal(&iv->wake);
 	}
-	pthread_join(iv->thread, NULL);
+	for (struct notifier *n = iv->threads; n < iv->threads + iv->nr_threads; n++) {
+		pthread_cond_signal(&n->wake);
+		pthread_join(n->thread, NULL);
+		pthread_cond_destroy(&n->wake);
+	}
 	for (struct item *it = iv->head, *next; it; it = next) {
 		next = it->next;
 		item_free(it);
 	}
 	pthread_mutex_destroy(&iv->lock);
-	pthread_cond_destroy(&iv->wake);
 	free(iv);
 }
 
-static void push(struct inval *iv, struct item *it)
+/* False: all threads are busy with other inodes. */
+static bool hand_over(struct inval *iv, struct item *it)
 {
 	LOCK_SCOPE(&iv->lock);
 	*iv->tail = it;
 	iv->tail = &it->next;
-	pthread_cond_signal(&iv->wake);
+	if (is_at_work(iv, it->ino))
+		return true;
+	for (struct notifier *n = iv->threads; n < iv->threads + iv->nr_threads; n++) {
+		if (!n->sleeps)
+			continue;
+		n->sleeps = false;
+		pthread_cond_signal(&n->wake);
+		return true;
+	}
+	return false;
+}
+
+static void push(struct inval *iv, struct item *it)
+{
+	/* Without one more thread it only has to wait. */
+	if (!hand_over(iv, it) && iv->nr_threads < THREADS_MAX)
+		add_thread(iv);
 }
 
 static void tell(struct inval *iv, const struct item *what)
@@ -199,7 +257,10 @@ void inval_ask(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx)
 
 bool inval_is_asking(struct inval *iv, uint32_t thread)
 {
-	return iv && thread == iv->number;
+	for (size_t i = 0; iv && thread && i < iv->nr_threads; i++)
+		if (iv->threads[i].number == thread)
+			return true;
+	return false;
 }
 
 void inval_unmount(struct inval *iv, const char *dir)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The notifier: the one thread that tells the kernel to drop what it caches. A notification can block until a request
+ * The notifier: the only threads that tell the kernel to drop what it caches. A notification can block until a request
  * of the same inode is answered, so it must never come from the thread that answers, and never be sent under a lock.
  */
 #ifndef CFS_FUSE_INVAL_H

@@ -147,7 +147,7 @@ bool grown_tell(struct request *r)
 	if (g.size == r->size)
 		return false;
 	/* Committed after what waited for others was handed on: the same goes for this one (grown_refuse()). */
-	if (move_keeps(v->move, 0, false)) {
+	if (move_keeps(v->move)) {
 		request_reply(r, -EREMCHG);
 		return true;
 	}

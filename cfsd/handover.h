@@ -29,7 +29,7 @@ void move_session_ended(struct volume *v, uint64_t session);
 /* It has lost its connection, or was fenced. */
 void move_session_gone(struct volume *v, uint64_t session);
 /* True: a file operation that has just come waits for the next server. */
-bool move_keep(struct volume *v, enum msg_type type, struct rpc_req *rq, const void *msg);
+bool move_keep(struct volume *v, struct rpc_req *rq);
 /* True: one who says that we serve at EPOCH, or will, knows it before we do, and waits. */
 bool move_keep_early(struct volume *v, uint64_t epoch, struct rpc_req *rq);
 /* It cannot be served here any more. */

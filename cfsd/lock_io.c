@@ -214,13 +214,12 @@ void lock_io_tick(struct volume *v)
 /* ---- requests ---- */
 
 /* NULL: it was refused, or is kept for the next server. */
-static struct volume *admit(struct file_service *svc, enum msg_type type, struct rpc_conn *conn, struct rpc_req *rq,
-			    const void *msg)
+static struct volume *admit(struct file_service *svc, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct wire_ophdr *h = msg;
 	struct volume *v = volume_find(svc, h->fs);
 
-	if (v && move_keep(v, type, rq, msg))
+	if (v && move_keep(v, rq))
 		return NULL;
 	if (v && volume_may_serve(v, h->epoch) && session_speaks(v->sessions, h->session, conn))
 		return v;
@@ -231,7 +230,7 @@ static struct volume *admit(struct file_service *svc, enum msg_type type, struct
 static void on_lock(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_lock_req *m = msg;
-	struct volume *v = admit(ctx, MSG_lock, conn, rq, msg);
+	struct volume *v = admit(ctx, conn, rq, msg);
 	struct lock_request lrq = { .lock = m->lock, .wait = m->flags & LOCK_WAIT, .test = m->flags & LOCK_TEST };
 	struct request *r;
 
@@ -258,7 +257,7 @@ static void on_lock(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 static void on_lock_cancel(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_lock_cancel_req *m = msg;
-	struct volume *v = admit(ctx, MSG_lock_cancel, conn, rq, msg);
+	struct volume *v = admit(ctx, conn, rq, msg);
 	struct request *r = NULL;
 
 	if (!v)
@@ -276,7 +275,7 @@ static void on_lock_cancel(void *ctx, struct rpc_conn *conn, struct rpc_req *rq,
 static void on_lock_moved(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_lock_moved_req *m = msg;
-	struct volume *v = admit(ctx, MSG_lock_moved, conn, rq, msg);
+	struct volume *v = admit(ctx, conn, rq, msg);
 
 	if (!v)
 		return;

@@ -67,9 +67,9 @@ static bool is_asked(const struct move *m, uint64_t session)
 	return false;
 }
 
-bool move_keeps(const struct move *m, uint64_t session, bool stores)
+bool move_keeps(const struct move *m)
 {
-	return m->state >= MOVE_DRAIN || (m->state == MOVE_RECALL && stores && !is_asked(m, session));
+	return m->state >= MOVE_DRAIN;
 }
 
 /* ---- events ---- */

@@ -4,7 +4,7 @@
  * administrator wants it, the disk is full or fails, cfsd ends.
  *
  *   PREPARE  the next server says that it can; all who will turn to it make their connections ahead
- *   RECALL   no token is granted any more; every mount drops what it caches, its kernel's pages included. All are served
+ *   RECALL   no token goes out any more; every mount drops what it caches, its kernel's pages included. All are served
  *            meanwhile: a kernel may be unable to drop a page before a READ of it is answered
  *   DRAIN    nothing more is admitted; what was is committed and answered. Here the pause begins
  *   SWITCH   the configuration is to name the other one. Nothing is served until an epoch says who does (repl.h)
@@ -13,9 +13,8 @@
  *  - Nobody else serves while a mount may answer from memory what it was told here: who does not answer the recall is
  *    fenced, and then it takes fresh_ms until it trusts its memory no longer. The same for one that lost its connection,
  *    also before the move began.
- *  - From the recall to the end no reply brings a token.
- *  - A mount that caches nothing gets no page either that its processes may store into: two nodes could have it. Such
- *    requests wait for the next server.
+ *  - From the recall to the end no reply brings a token. The pages that it brings are dropped a moment later; until then they
+ *    count as granted here, so that no two nodes have one that processes store into.
  *  - What takes too long ends the move before anything is proposed, and all is as before.
  *
  * Pure core. Only a TURN brings actions: the shell gives it where it may commit. The other events may come at any time.
@@ -92,7 +91,7 @@ uint32_t move_target(const struct move *m);
 uint64_t move_silent(const struct move *m);
 /* May a reply bring tokens? */
 bool move_grants(const struct move *m);
-/* Does a request of SESSION that has just come wait for the next server? STORES: it is about pages to store into. */
-bool move_keeps(const struct move *m, uint64_t session, bool stores);
+/* Does a request that has just come wait for the next server? */
+bool move_keeps(const struct move *m);
 
 #endif

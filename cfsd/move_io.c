@@ -173,10 +173,8 @@ static void recalled(void *ctx, int status, const void *rep)
 	(void)rep;
 	/* As with a revoke any answer is one. */
 	if (status != -ECONNRESET && status != -ETIMEDOUT && status != -ECANCELED && v->tokens && v->nr_moves == rc->move &&
-	    move_is_under_way(v)) {
+	    move_is_under_way(v))
 		tell(v, (struct move_event){ .type = MOVE_EV_CLEAN, .session = rc->session });
-		token_drop_session(v->tokens, rc->session);
-	}
 	volume_unref(v);
 	free(rc);
 }
@@ -230,19 +228,9 @@ static void fence_silent(struct volume *v)
 
 /* ---- requests ---- */
 
-/* Is it about pages that processes may store into, or a part of a record that nobody may come between? */
-static bool stores(enum msg_type type, const void *msg)
+bool move_keep(struct volume *v, struct rpc_req *rq)
 {
-	if (type == MSG_read)
-		return ((const struct msg_read_req *)msg)->flags & READ_STORE;
-	return type == MSG_write && ((const struct msg_write_req *)msg)->flags & (WRITE_STORE | WRITE_MORE);
-}
-
-bool move_keep(struct volume *v, enum msg_type type, struct rpc_req *rq, const void *msg)
-{
-	const struct wire_ophdr *h = msg; /* in front of every file operation */
-
-	if (!move_keeps(v->move, h->session, stores(type, msg)))
+	if (!move_keeps(v->move))
 		return false;
 	volume_keep(v, rq, KEEP_MS);
 	return true;
@@ -254,7 +242,7 @@ bool move_keep_early(struct volume *v, uint64_t epoch, struct rpc_req *rq)
 
 	if (v->closed || v->store_broken || v->svc->stopping)
 		return false;
-	if (v->serving ? !move_keeps(v->move, 0, false) : epoch <= repl_epoch(v->repl) && !ours)
+	if (v->serving ? !move_keeps(v->move) : epoch <= repl_epoch(v->repl) && !ours)
 		return false;
 	volume_keep(v, rq, v->serving || move_is_under_way(v) ? KEEP_MS : EARLY_MS);
 	return true;

@@ -404,7 +404,7 @@ void request_handle(struct file_service *svc, const struct msg_info *info, struc
 	struct volume *v = volume_find(svc, h->fs);
 	struct request *r;
 
-	if (v && move_keep(v, (enum msg_type)info->number, rq, msg))
+	if (v && move_keep(v, rq))
 		return;
 	if (!v || !volume_may_serve(v, h->epoch) || !session_speaks(v->sessions, h->session, conn)) {
 		rpc_reply(rq, -EREMCHG, NULL);

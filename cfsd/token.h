@@ -78,7 +78,7 @@ void token_released(struct tokens *t, uint64_t session, uint64_t ino);
 int token_restore(struct tokens *t, uint64_t session, uint64_t ino, uint64_t now_ms);
 /* It has attached anew, with these inodes open: it keeps the contents of those it may have stored into, and nothing else. */
 void token_attach_session(struct tokens *t, uint64_t session, const uint64_t *opens, size_t nr_opens);
-/* All its tokens are void: it has ended, or dropped everything. */
+/* All its tokens are void: it has ended. */
 void token_drop_session(struct tokens *t, uint64_t session);
 /* It has lost its connection at NOW: it drops by itself within fresh_ms. */
 void token_detach_session(struct tokens *t, uint64_t session, uint64_t now_ms);

@@ -192,10 +192,12 @@ int token_io_grant(struct request *r)
 	struct grants g[REQUEST_GRANTS_MAX];
 	size_t n = grants_of(r, g);
 	/* Of who has lost the connection while the operation waited nothing could be taken back. */
-	bool there = session_conn(r->v->sessions, r->session) && move_grants(r->v->move);
+	bool there = session_conn(r->v->sessions, r->session);
+	/* During a move no reply brings tokens (token_io_check()), but for a moment its pages are there all the same, and others must ask for them. */
+	uint32_t kinds = move_grants(r->v->move) ? UINT32_MAX : TOKEN_DATA | TOKEN_STORE;
 
 	for (size_t i = 0; i < n; i++)
-		*g[i].tokens = there && g[i].ino ? token_grant(r->v->tokens, r->session, g[i].ino, g[i].want, volume_now_ms(r->v),
+		*g[i].tokens = there && g[i].ino ? token_grant(r->v->tokens, r->session, g[i].ino, g[i].want & kinds, volume_now_ms(r->v),
 						      &r->stamps[i]) : 0;
 	/* The next server must know who may store before that one does: the reply waits for this record. */
 	return n && *g[0].tokens & TOKEN_STORE ? volume_commit_notes(r->v) : 0;

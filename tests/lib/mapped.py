@@ -39,6 +39,16 @@ def busy(here, there):
     assert stored[0] >= 3
 
 
+def turns(here, there, pid):
+    """Both store and load in turn, for as long as that process lives."""
+    one, other = mmap.mmap(here, PAGE), mmap.mmap(os.open(f"/proc/self/fd/{there}", os.O_RDWR), PAGE)
+    value = 0
+    while os.path.exists(f"/proc/{pid}"):
+        one[0] = value = (value + 1) % 256
+        assert other[0] == value, "a load misses a store that was over"
+        one, other = other, one
+
+
 def killed(here, there, pid):
     memory = mmap.mmap(here, 0)
     store(memory, 1)
@@ -96,7 +106,7 @@ def main(first, second, case, *args):
     here = os.open(f"{first}/{name}", os.O_RDWR | os.O_CREAT)
     os.ftruncate(here, PAGES * PAGE)
     there = os.open(f"{second}/{name}", os.O_RDONLY)
-    {"busy": busy, "killed": killed, "late": late, "wal": wal, "cut": cut}[case](here, there, *args)
+    {"busy": busy, "turns": turns, "killed": killed, "late": late, "wal": wal, "cut": cut}[case](here, there, *args)
 
 
 main(*sys.argv[1:])

@@ -7,14 +7,25 @@
 requires_lab
 requires_program python3
 trap lab_cleanup EXIT
+export ON_LIMIT=300
 
 lab up 3
 pid_of() { lab status | awk -v n="$1" '$1 == n' | grep -o " $2=[0-9]*" | cut -d= -f2; }
 # One process uses the mounts of two nodes, so it knows what came first.
-check() { timeout 100 python3 "$CFS_SRCDIR/tests/lib/mapped.py" "/proc/$(pid_of node2 cfsd)/root/cluster" "/proc/$(pid_of node3 cfsd)/root/cluster" "$@"; }
+check() { timeout $ON_LIMIT python3 "$CFS_SRCDIR/tests/lib/mapped.py" "/proc/$(pid_of node2 cfsd)/root/cluster" "/proc/$(pid_of node3 cfsd)/root/cluster" "$@"; }
 
 step "beside a program that stores all the time"
 check busy
+
+step "the filesystem moves"
+eventually 60 "all are in sync" copies_in_sync node2 3
+on node1 sh -c "for _ in \$(seq ${CFS_ROUNDS:-2}); do for n in 2 3 1; do sleep 0.2; cfs fs move root node\$n >/dev/null || exit; done; done" &
+users=($!)
+for _ in 1 2 3 4; do
+	check turns "${users[0]}" &
+	users+=($!)
+done
+for pid in "${users[@]}"; do wait "$pid"; done
 
 step "the server dies"
 for _ in $(seq "${CFS_ROUNDS:-2}"); do

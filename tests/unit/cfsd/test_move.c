@@ -80,7 +80,7 @@ static void ends(struct bench *b, int status)
 	cr_assert_eq(turn(b, 0), MOVE_ACT_END);
 	cr_assert_eq(b->out.v[0].status, status, "%d", b->out.v[0].status);
 	cr_assert_eq(move_state(b->m), MOVE_NONE);
-	cr_assert(move_grants(b->m) && !move_keeps(b->m, A, true));
+	cr_assert(move_grants(b->m) && !move_keeps(b->m));
 	cr_assert_eq(turn(b, 10000), -1);
 }
 
@@ -90,15 +90,14 @@ Test(move, recall_then_drain_then_switch)
 
 	recall(b);
 	cr_assert_not(move_grants(b->m));
-	cr_assert_not(move_keeps(b->m, A, true), "its kernel may be unable to drop a page before this is answered");
+	cr_assert_not(move_keeps(b->m), "its kernel may be unable to drop a page before this is answered");
 	clean(b, A);
 	cr_assert_eq(turn(b, 0), -1);
-	cr_assert(move_keeps(b->m, A, true), "nothing protects a page to store into any more");
-	cr_assert_not(move_keeps(b->m, A, false), "all others are served");
+	cr_assert_not(move_keeps(b->m), "who has dropped everything is served, too");
 	clean(b, B);
 	b->turn.idle = false;
 	cr_assert_eq(turn(b, 0), MOVE_ACT_DRAIN);
-	cr_assert(move_keeps(b->m, A, false));
+	cr_assert(move_keeps(b->m));
 	cr_assert_eq(turn(b, 10), -1);
 	b->turn.idle = true;
 	cr_assert_eq(turn(b, 0), MOVE_ACT_SWITCH);
@@ -331,7 +330,7 @@ Test(move, nobody_else_serves_while_somebody_may_answer_from_memory)
 			switches += action == MOVE_ACT_SWITCH;
 			carry_out(b, &w, action);
 			if (move_state(b->m) >= MOVE_DRAIN)
-				cr_assert(move_keeps(b->m, A, false) && !move_grants(b->m));
+				cr_assert(move_keeps(b->m) && !move_grants(b->m));
 		}
 		bench_free(b);
 	}

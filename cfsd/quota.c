@@ -189,12 +189,12 @@ static int note_graces(struct store *s, uint64_t now_ms, int over, struct txn *t
 	return system_put_served(&txn->meta, &served);
 }
 
-int quota_note_clock(struct store *s, uint64_t served_ms, struct txn *txn)
+int quota_note_clock(struct store *s, uint64_t served_ms, uint64_t after_ms, struct txn *txn)
 {
 	struct system_served served;
 	int r = system_load_served(store_meta(s), &served);
 
-	if (r < 0 || !served.nr_graces || served_ms < served.ms + QUOTA_NOTE_MS)
+	if (r < 0 || !served.nr_graces || served_ms < served.ms + after_ms)
 		return r;
 	served.ms = served_ms;
 	return system_put_served(&txn->meta, &served);

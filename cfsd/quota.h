@@ -89,10 +89,10 @@ void quota_set_limits(struct quota *q, uint32_t set, const struct quota *to);
 int quota_settle(struct store *s, uint64_t served_ms, struct txn *txn, bool force, struct quota_id *ret_refused);
 /*
  * While a soft limit is exceeded the clock is noted now and then, for the next server to go on from: a failover gives back at
- * most QUOTA_NOTE_MS of a grace. Puts it into TXN when that is due.
+ * most QUOTA_NOTE_MS of a grace. Puts it into TXN when the last note is AFTER_MS old.
  */
 #define QUOTA_NOTE_MS ((uint64_t)10000)
-int quota_note_clock(struct store *s, uint64_t served_ms, struct txn *txn);
+int quota_note_clock(struct store *s, uint64_t served_ms, uint64_t after_ms, struct txn *txn);
 
 /* ---- rows: quota_row.c ---- */
 

@@ -37,19 +37,22 @@ uint64_t quota_io_clock(const struct volume *v)
 	return v->served_ms + (v->serving ? volume_now_ms(v) - v->served_since_ms : 0);
 }
 
+static void note_clock(struct volume *v, uint64_t after_ms)
+{
+	txn_clear(&v->txn);
+	if (!quota_note_clock(v->store, quota_io_clock(v), after_ms, &v->txn) && !txn_is_empty(&v->txn))
+		volume_commit_txn(v);
+	txn_clear(&v->txn);
+}
+
 void quota_io_tick(struct volume *v)
 {
 	uint64_t now = volume_now_ms(v);
-	int r;
 
 	if (now < v->clock_looked_ms + CLOCK_LOOK_MS)
 		return;
 	v->clock_looked_ms = now;
-	txn_clear(&v->txn);
-	r = quota_note_clock(v->store, quota_io_clock(v), &v->txn);
-	if (!r && !txn_is_empty(&v->txn))
-		volume_commit_txn(v);
-	txn_clear(&v->txn);
+	note_clock(v, QUOTA_NOTE_MS);
 }
 
 /* ---- who waits ---- */
@@ -98,6 +101,8 @@ bool quota_wait(struct request *r)
 	if (op_orphans(r->v->store, about_to_go, &l) > 0 && free_retry(r))
 		return true;
 	log_refusal(r->v, &r->refused);
+	/* Who has heard that his grace is over must not get some of it back from the next server. */
+	note_clock(r->v, 1);
 	return false;
 }
 

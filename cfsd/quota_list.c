@@ -136,9 +136,14 @@ static int list_row(struct store *s, const struct wire_cred *cred, uint64_t now_
 	if (type == QUOTA_TREE && id != QUOTA_DEFAULT)
 		r = find_path(s, cred, q->dir, &p);
 	/* Removed: that something of it is still there is root's to know. */
-	if (r == -EACCES || (r == -ENOENT && cred->uid))
+	if (r == -EACCES || ((r == -ENOENT || r == -ENAMETOOLONG) && cred->uid))
 		return 0;
-	return r < 0 && r != -ENOENT && r != -ENAMETOOLONG ? r : put_row(rows, type, id, r ? "" : p.buf + p.at, q, now_ms);
+	/* Of a path that is too long the end is shown. */
+	if (r == -ENAMETOOLONG) {
+		memcpy(p.buf + p.at, "...", 3);
+		r = 0;
+	}
+	return r < 0 && r != -ENOENT ? r : put_row(rows, type, id, r ? "" : p.buf + p.at, q, now_ms);
 }
 
 /* How far the walks are (walk.h). */

@@ -90,7 +90,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_ARG:
 		if (state->arg_num > 1)
-			argp_error(state, "%s is too much: whose it is about is said by --user, --group or --tree", arg);
+			argp_error(state, "unexpected argument %s: write it like set --user alice 10G, or grace 3d", arg);
 		*(state->arg_num ? &a->value : &a->action) = arg;
 		return 0;
 	case ARGP_KEY_NO_ARGS:

@@ -3,6 +3,7 @@
 
 #include <grp.h>
 #include <jansson.h>
+#include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,11 +11,21 @@
 
 #include "cli/units.h"
 
-static bool has_control(const char *text)
+enum { NAME_LEN = 4 * 3 * PATH_MAX }; /* a mount point, a filesystem and a tree, all escaped */
+
+/* Users name directories: neither a terminal nor JSON can take every byte. Those are written as in /proc/mounts, and so is a backslash then. */
+static const char *printable(const char *text, char *buf, size_t size)
 {
-	while (*text && (unsigned char)*text >= ' ' && *text != 0x7f)
-		text++;
-	return *text != '\0';
+	json_t *utf8 = json_string(text);
+	bool is_plain = utf8;
+	size_t len = 0;
+
+	json_decref(utf8);
+	for (const unsigned char *p = (const unsigned char *)text; *p && len + 5 <= size; p++) {
+		is_plain &= *p >= ' ' && *p != 0x7f && (*p != 0xc2 || p[1] >= 0xa0);
+		len += (size_t)sprintf(buf + len, *p < ' ' || *p >= 0x7f || *p == '\\' ? "\\%03o" : "%c", *p);
+	}
+	return is_plain ? text : buf;
 }
 
 static const char *name_of(const struct quota_line *l)
@@ -35,12 +46,12 @@ static const char *name_of(const struct quota_line *l)
 
 const char *quota_who(const struct quota_line *l, char *buf, size_t size)
 {
-	const char *name = name_of(l);
+	char name[NAME_LEN];
 
 	if (!strcmp(l->id, "-"))
 		snprintf(buf, size, "%s (removed)", l->type);
 	else
-		snprintf(buf, size, "%s %s", l->type, has_control(name) ? l->id : name);
+		snprintf(buf, size, "%s %s", l->type, printable(name_of(l), name, sizeof(name)));
 	return buf;
 }
 
@@ -175,20 +186,18 @@ static void print_json(json_t *all)
 	json_decref(all);
 }
 
-static const char *name_if_tree(const struct quota_line *l)
-{
-	return l->path ? l->path : l->id;
-}
-
 void quota_show_json(const struct quota_lines *l)
 {
 	json_t *all = json_array();
 
 	for (size_t i = 0; i < l->nr; i++) {
 		const struct quota_line *q = &l->of[i];
+		char buf[NAME_LEN];
+		json_t *name = json_string(name_of(q));
 
-		json_array_append_new(all, json_pack("{s:s, s:s, s:s, s:s, s:o, s:o}", "filesystem", q->fs, "type", q->type, "id",
-						     name_if_tree(q), "name", name_of(q), "bytes", pack_sum(&q->bytes), "files",
+		name = name ? name : json_string(printable(name_of(q), buf, sizeof(buf)));
+		json_array_append_new(all, json_pack("{s:s, s:s, s:s, s:o, s:o, s:o}", "filesystem", q->fs, "type", q->type, "id",
+						     q->path ? json_string_value(name) : q->id, "name", name, "bytes", pack_sum(&q->bytes), "files",
 						     pack_sum(&q->files)));
 	}
 	print_json(all);

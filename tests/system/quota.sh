@@ -92,6 +92,7 @@ as node1 1000 cfs quota show | grep -q '^user .* [0-9]*s ' || fail "cfs quota sh
 kill_server
 as node2 1000 sh -c 'head -c 5k /dev/zero >>/cluster/own/soft' || fail "refused before the time"
 eventually 60 "it acts as a hard one" is_refused node3 1000 sh -c 'head -c 5k /dev/zero >>/cluster/own/soft'
+on node1 cfs fs move root "$(says node1 '[n for n in f["in_sync"] if n != f["server"]][0]')"
 as node1 1000 cfs quota show | grep -q '^user .* over .*FULL' || fail "cfs quota show does not say that it is over"
 as node3 1000 sh -c 'truncate -s 50k /cluster/own/soft && head -c 5k /dev/zero >>/cluster/own/soft' || fail "refused below the limit"
 on node1 cfs quota grace 7d
@@ -152,6 +153,12 @@ on node1 chmod 700 /cluster/projects
 must_be "what they see of what they cannot enter" "$(as node2 1000 cat /cluster/proc/cluster/cfs/root/quota | grep -c 'tree projects\|user 0')" 0
 on node1 sh -c 'rm -r /cluster/projects/x'
 eventually 10 "the limit goes with the directory" is_used tree projects/x ""
+
+step "no name hides a tree, or reaches root's terminal"
+on node1 sh -c 'mkdir /cluster/odd && cfs quota set --tree /cluster/odd 1M && mv /cluster/odd "/cluster/$(printf "odd\033\351")"'
+must_be "in the table" "$(on node1 cfs quota report | grep -cF 'tree /cluster/odd\033\351')" 1
+must_be "in JSON" "$(on node1 cfs quota report --json | grep -cF '"name": "/cluster/odd\\033\\351"')" 1
+on node1 sh -c 'rmdir /cluster/odd*'
 
 step "everything at once"
 on node1 mkdir -p /cluster/churn/d0

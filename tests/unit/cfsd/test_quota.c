@@ -174,7 +174,7 @@ static void pass_time(struct world *w, uint64_t ms)
 {
 	w->clock += ms;
 	txn_clear(&w->txn);
-	cr_assert_eq(quota_note_clock(w->server, w->clock, &w->txn), 0);
+	cr_assert_eq(quota_note_clock(w->server, w->clock, QUOTA_NOTE_MS, &w->txn), 0);
 	if (txn_is_empty(&w->txn))
 		return;
 	apply(w->server, &w->txn);

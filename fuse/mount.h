@@ -47,6 +47,7 @@ struct mount {
 	struct shares lock_users; /* op_lock.c */
 	uint64_t last_lock;	 /* request for one */
 	struct lock_take *lock_takes; /* processes that are just being moved here */
+	struct snap *snaps;	 /* files that are being copied as of one moment */
 	uint64_t nr_openings;	 /* of the session */
 	struct wire_attr root; /* the root directory as it was seen last, for those who only pass through (op_attr.c) */
 	struct msg_statfs_rep space; /* the last answer; bsize 0: none yet */

@@ -16,6 +16,7 @@
 #include "fuse/ops.h"
 #include "fuse/pages.h"
 #include "fuse/reply.h"
+#include "fuse/snap.h"
 #include "wire/fileop.h"
 
 /* How long, how many, and how often is looked. */
@@ -155,6 +156,7 @@ void fuse_op_release(struct mount *m, fuse_req_t req, fuse_ino_t ino, const stru
 {
 	struct inode *in = inode_find(m->inodes, mount_ino(m, ino));
 
+	snaps_closed(m, mount_ino(m, ino), fi->fh);
 	if (in)
 		fuse_op_unlock_file(m, in, fi->fh);
 	if (in && in->nr_mappable && is_mappable(fi))

@@ -7,8 +7,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cluster/snap_ioctl.h"
 #include "fuse/channel.h"
 #include "fuse/reply.h"
+#include "fuse/snap.h"
 
 static struct mount *mount_of(fuse_req_t req)
 {
@@ -304,7 +306,10 @@ static void ll_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 	(void)arg;
 	(void)flags;
 	(void)out_len;
-	fuse_op_ioctl(mount_of(req), req, ino, fi, cmd, in, len);
+	if (cmd == SNAP_IOCTL_BEGIN || cmd == SNAP_IOCTL_STEP)
+		snaps_ioctl(mount_of(req), req, mount_ino(mount_of(req), ino), fi->fh, cmd, in, len);
+	else
+		fuse_op_ioctl(mount_of(req), req, ino, fi, cmd, in, len);
 }
 
 static void ll_lseek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct fuse_file_info *fi)

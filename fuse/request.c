@@ -15,6 +15,7 @@
 #include "fuse/ops.h"
 #include "fuse/channel.h"
 #include "fuse/reply.h"
+#include "fuse/snap.h"
 
 #define FREE_REQUESTS_MAX 64
 
@@ -222,6 +223,8 @@ static void on_done(struct client_op *op, int status, const void *rep)
 {
 	struct request *rq = (struct request *)((char *)op - offsetof(struct request, op));
 
+	if (op->core.change)
+		snaps_answered(rq, status, rep);
 	if (asked_with_proof(rq, status))
 		return;
 	if (!status && op->core.change)
@@ -243,6 +246,8 @@ void request_call(struct request *rq, enum msg_type type, bool change, request_d
 	rq->stamp = cache_stamp(rq->m->cache);
 	if (rq->freq)
 		fuse_req_interrupt_func(rq->freq, on_interrupt, rq);
+	if (change && snaps_hold(rq))
+		return;
 	/* May end the operation, and with it the request. */
 	client_submit(rq->m->client, &rq->op);
 }

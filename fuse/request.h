@@ -21,6 +21,7 @@ struct request {
 	uint64_t stamp; /* of the cache, when the call was made */
 	uint64_t revoked; /* in->nr_revoked then */
 	struct request *next; /* in a list of those who wait for the same thing, or of free ones */
+	struct snap *snap; /* the copy that knows of this change (snap.c) */
 
 	/* What operations remember. */
 	uint64_t ino;

@@ -12,12 +12,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/snap_ioctl.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "wire/tls.h"
 
 #define BLOCK (1u << 20)
 #define SMALL_MAX (64u << 20) /* of what is read into memory */
+#define AT_ONCE_MAX (4 << 20) /* The mount would copy so much of a file at once, too. */
 #define NAME_LEN 64u
 #define HEX_LEN 64u
 #define SPOOL ".spool"
@@ -182,11 +184,75 @@ int saved_add_file(struct saved *s, const char *name, int from)
 	return to < 0 ? to : add_to_list(s, name, from, to);
 }
 
-int saved_put_file(const struct saved *s, const char *name, int from)
+/* Any close(2) makes FUSE write a file's dirty pages back and wait for them; fsync(2) would wait for the servers' disks as well. */
+static int write_back(int fd)
 {
-	_cleanup_close_ int to = make_file(s, name);
+	int other = fcntl(fd, F_DUPFD_CLOEXEC, 0);
 
-	return to < 0 ? to : saved_copy(from, to);
+	return other < 0 || close(other) ? -errno : 0;
+}
+
+/* 1: the mount sees to it; 0: it has to be copied now. */
+static int leave_to_mount(const struct saved_put *put, const struct rights *owner)
+{
+	struct snap_ioctl_begin begin = { .uid = owner->uid, .gid = owner->gid };
+	struct stat from, to;
+	int r;
+
+	if (fstat(put->from, &from) || fstat(put->to, &to))
+		return -errno;
+	if (from.st_dev != to.st_dev || from.st_size <= AT_ONCE_MAX)
+		return 0;
+	r = write_back(put->from);
+	if (r)
+		return r;
+	begin.to = to.st_ino;
+	if (!ioctl(put->from, SNAP_IOCTL_BEGIN, &begin))
+		return 1;
+	/* Another checkpoint is at the same file, or the mount's daemon is an older one. */
+	return errno == EBUSY || errno == ENOTTY ? 0 : -errno;
+}
+
+int saved_put_begin(const struct saved *s, const char *name, int from, struct saved_put *ret_put)
+{
+	struct saved_put put = { .from = fcntl(from, F_DUPFD_CLOEXEC, 0) };
+	int r;
+
+	if (put.from < 0)
+		return -errno;
+	put.to = make_file(s, name);
+	r = put.to < 0 ? put.to : leave_to_mount(&put, &s->owner);
+	if (!r)
+		r = saved_copy(from, put.to);
+	if (r <= 0)
+		saved_put_release(&put);
+	if (r >= 0)
+		*ret_put = put;
+	return r;
+}
+
+int saved_put_finish(struct saved_put *put)
+{
+	int r = put->from < 0 ? 0 : -EAGAIN;
+
+	while (r == -EAGAIN)
+		r = ioctl(put->from, SNAP_IOCTL_STEP, NULL) ? -errno : 0;
+	saved_put_release(put);
+	return r;
+}
+
+void saved_put_release(struct saved_put *put)
+{
+	if (put->from >= 0)
+		close(put->from);
+	if (put->to >= 0)
+		close(put->to);
+	*put = SAVED_PUT_NONE;
+}
+
+void saved_remove_file(const struct saved *s, const char *name)
+{
+	unlinkat(s->dir, name, 0);
 }
 
 static int open_one(const struct saved *s, const char *name)

@@ -25,13 +25,27 @@ struct saved {
 
 #define SAVED_NONE ((struct saved){ .dir = -1 })
 
+/* A copy that the mount has yet to finish; both are -1 when there is none. */
+struct saved_put {
+	int from, to;
+};
+
+#define SAVED_PUT_NONE ((struct saved_put){ -1, -1 })
+
 /* Makes the directory PATH, as OWNER could (his alone), and open to nobody else. -EEXIST. */
 int saved_create(const char *path, const struct rights *owner, struct saved *ret_s);
 /* Adds a file of what FROM has from its beginning on; holes stay holes. */
 int saved_add_file(struct saved *s, const char *name, int from);
-/* The same in two steps, for one that stands still until the first is done; that is short where both are on the cluster's filesystem. */
-int saved_put_file(const struct saved *s, const char *name, int from);
+/*
+ * The same in three steps, for a file of the cluster whose writer stands still only for the first. 1: the mount keeps what the file is
+ * now, and the copying is left to the second; 0: it is copied already. Errors are those of cluster/snap_ioctl.h.
+ */
+int saved_put_begin(const struct saved *s, const char *name, int from, struct saved_put *ret_put);
+int saved_put_finish(struct saved_put *put);
 int saved_list_file(struct saved *s, const char *name);
+/* Calls off what is not finished. */
+void saved_put_release(struct saved_put *put);
+void saved_remove_file(const struct saved *s, const char *name);
 int saved_add(struct saved *s, const char *name, const void *buf, size_t len);
 /* Complete: HEAD are lines "WORD VALUE". Signed with the key in TLS_DIR; durable on return. */
 int saved_seal(struct saved *s, const char *head, const char *tls_dir);

@@ -3,7 +3,8 @@
  * Saving a tree is a move that is called off: it is planned, stopped, dumped and looked at as for one, what the target would be told is
  * written down, and then it goes on where it was. What is started from it later is told the same (load.c).
  *
- * While it stands still only those files are copied that it has open for writing; the rest when it runs again.
+ * While it stands still only the files that it has open for writing are seen to: small ones are copied, and of large ones the mount is
+ * told to keep what they are now. All the rest is done when it runs again.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -25,6 +26,14 @@
 
 #define COPIES_MAX 4096u
 
+/* A file that the tree has open for writing. */
+struct copy {
+	uint64_t ino;
+	char *path;
+	char name[16]; /* in the directory */
+	struct saved_put put;
+};
+
 struct source_save {
 	uv_work_t work;
 	char *path;
@@ -32,7 +41,7 @@ struct source_save {
 	struct plan_devs cfs;
 	char images[300]; /* where they are when the process goes on */
 	struct wire_writer copies; /* what the contents are of */
-	uint64_t inos[COPIES_MAX];
+	struct copy files[COPIES_MAX];
 	size_t nr;
 	int error;
 	char reason[512];
@@ -44,6 +53,10 @@ void source_save_release(struct source *s)
 		return;
 	if (s->save->images[0])
 		images_remove(s->save->images);
+	for (size_t i = 0; i < s->save->nr; i++) {
+		saved_put_release(&s->save->files[i].put);
+		free(s->save->files[i].path);
+	}
 	saved_release(&s->save->saved);
 	wire_writer_release(&s->save->copies);
 	free(s->save->path);
@@ -51,12 +64,33 @@ void source_save_release(struct source *s)
 	s->save = NULL;
 }
 
-static void refuse(struct source_save *sv, int error, const char *what)
+static void refuse_for(struct source_save *sv, int error, const char *what, const char *why)
 {
 	if (sv->error)
 		return;
 	sv->error = error;
-	snprintf(sv->reason, sizeof(sv->reason), "%.400s: %s", what, strerror(-error));
+	snprintf(sv->reason, sizeof(sv->reason), "%.400s: %s", what, why);
+}
+
+static void refuse(struct source_save *sv, int error, const char *what)
+{
+	refuse_for(sv, error, what, strerror(-error));
+}
+
+static const char *why_not_copied(int error)
+{
+	if (error == -ETXTBSY)
+		return "another node or mount changed it while it was copied";
+	return error == -EOWNERDEAD ? "the mount's daemon ended while it was copied" : strerror(-error);
+}
+
+/* [worker] Copies of a checkpoint that has failed are of no use, and may have the room that the process needs. */
+static void remove_copies(struct source_save *sv)
+{
+	for (size_t i = 0; i < sv->nr; i++) {
+		saved_put_release(&sv->files[i].put);
+		saved_remove_file(&sv->saved, sv->files[i].name);
+	}
 }
 
 /* Runs FN in a worker, then DONE on the loop; s->error is set when it refused. */
@@ -173,11 +207,24 @@ static int open_to_read(void *ctx)
 	return fd < 0 ? -errno : fd;
 }
 
+static int begin_copy(struct source_save *sv, const struct held *h, int fd)
+{
+	struct copy *c = &sv->files[sv->nr];
+	int r;
+
+	*c = (struct copy){ .ino = h->ino, .path = strdup(h->link), .put = SAVED_PUT_NONE };
+	snprintf(c->name, sizeof(c->name), "files.%zu", sv->nr++);
+	r = c->path ? saved_put_begin(&sv->saved, c->name, fd, &c->put) : -ENOMEM;
+	if (r > 0)
+		log_info("migrate", "%s/%s is copied when the process runs again", sv->path, c->name);
+	return r < 0 ? r : 0;
+}
+
 static int copy_file(struct source_save *sv, const struct held *h)
 {
 	struct msg_move_file_req req = { .move = h->ino, .nr = (uint32_t)sv->nr, .path = h->link, .mode = h->mode, .owner = { h->uid, h->gid } };
 	struct rights rights;
-	char path[128], name[32];
+	char path[128];
 	_cleanup_close_ int fd = -1;
 	int r = rights_of(h->pid, &rights);
 
@@ -189,12 +236,8 @@ static int copy_file(struct source_save *sv, const struct held *h)
 		return r;
 	req.user = (struct wire_cred){ rights.uid, rights.gid };
 	req.groups = rights.groups;
-	snprintf(name, sizeof(name), "files.%zu", sv->nr);
-	r = saved_put_file(&sv->saved, name, fd);
-	if (!r)
-		r = saved_put_message(&sv->copies, MSG_move_file, &req);
-	sv->inos[sv->nr++] = h->ino;
-	return r;
+	r = begin_copy(sv, h, fd);
+	return r ? r : saved_put_message(&sv->copies, MSG_move_file, &req);
 }
 
 static int copy_written(void *ctx, const struct held *h)
@@ -206,11 +249,11 @@ static int copy_written(void *ctx, const struct held *h)
 	if (!written || !S_ISREG(h->mode) || !h->nlink || !plan_devs_has(&sv->cfs, h->dev))
 		return 0;
 	for (size_t i = 0; i < sv->nr; i++)
-		if (sv->inos[i] == h->ino)
+		if (sv->files[i].ino == h->ino)
 			return 0;
 	r = sv->nr < COPIES_MAX ? copy_file(sv, h) : -E2BIG;
 	if (r)
-		refuse(sv, r, h->link);
+		refuse_for(sv, r, h->link, why_not_copied(r));
 	return r;
 }
 
@@ -228,6 +271,8 @@ static void copy_files(uv_work_t *w)
 	snprintf(sv->images, sizeof(sv->images), "%s.saved", s->images_path);
 	if (!sv->error && rename(s->images_path, sv->images))
 		refuse(sv, -errno, sv->images);
+	if (sv->error)
+		remove_copies(sv);
 }
 
 static void copied(uv_work_t *w, int status)
@@ -280,15 +325,24 @@ static int add_message(struct saved *to, const char *name, enum msg_type type, c
 	return r;
 }
 
+/* This comes first: until it is done, writes are slower and other nodes can spoil it. */
+static int finish_copies(struct source_save *sv)
+{
+	for (size_t i = 0; !sv->error && i < sv->nr; i++) {
+		int r = saved_put_finish(&sv->files[i].put);
+
+		if (r)
+			refuse_for(sv, r, sv->files[i].path, why_not_copied(r));
+	}
+	return sv->error;
+}
+
 static int list_copies(struct source_save *sv)
 {
-	char name[32];
 	int r = 0;
 
-	for (size_t i = 0; !r && i < sv->nr; i++) {
-		snprintf(name, sizeof(name), "files.%zu", i);
-		r = saved_list_file(&sv->saved, name);
-	}
+	for (size_t i = 0; !r && i < sv->nr; i++)
+		r = saved_list_file(&sv->saved, sv->files[i].name);
 	return r;
 }
 
@@ -321,8 +375,10 @@ static void write_rest(uv_work_t *w)
 	struct source *s = w->data;
 	struct source_save *sv = s->save;
 	char head[256], tls[4096];
-	int r = add_messages(s);
+	int r = finish_copies(sv);
 
+	if (!r)
+		r = add_messages(s);
 	if (!r)
 		r = list_copies(sv);
 	if (!r)
@@ -331,8 +387,10 @@ static void write_rest(uv_work_t *w)
 	snprintf(tls, sizeof(tls), "%s/tls", s->svc->conf.state_dir);
 	if (!r)
 		r = saved_seal(&sv->saved, head, tls);
-	if (r)
+	if (r) {
 		refuse(sv, r, s->p.save);
+		remove_copies(sv);
+	}
 }
 
 static void written(uv_work_t *w, int status)

@@ -69,6 +69,75 @@ must_be "its exit status" $status 6
 must_be "what it said" "$(on node1 cat /cluster/w/out)" "lines $(lines) right"
 on node1 sh -c 'seq "$(wc -l </cluster/w/log)" | cmp - /cluster/w/log' || fail "a line is missing, or there twice"
 
+step "a large file is copied while the process changes it, and fits its memory"
+on node1 tee /cluster/w/count.py >/dev/null <<'END'
+import mmap, os
+fd = os.open("/cluster/w/counts", os.O_RDWR)
+mapped = mmap.mmap(fd, 8, offset=30 << 20)
+count = bytes(8)
+open("/cluster/w/counting", "w").close()
+while True:
+    last = os.path.exists("/cluster/w/enough")
+    assert os.pread(fd, 8, 31 << 20) == mapped[:] == count
+    if last:
+        break
+    mapped[:] = count = os.urandom(8)
+    os.pwrite(fd, count, 31 << 20)
+END
+on node1 sh -c 'cd /cluster/w && cp big counts && truncate -s 40M counts && setsid -f python3 count.py </dev/null >/dev/null 2>&1'
+eventually 10 "it counts" on node1 test -e /cluster/w/counting
+pid=$(on node1 pgrep -fx 'python3 count.py')
+on node1 sh -c "cfs checkpoint $pid /cluster/saved/counts && kill -KILL $pid && touch /cluster/w/enough"
+[[ $(lab log node1) == *"counts/files.0 is copied when the process runs again"* ]] || fail "it stood still for the copy"
+on node2 cfs restart --force /cluster/saved/counts </dev/null || fail "the file is of another moment than the memory"
+
+step "a copy is the file of its first moment, or fails"
+# This does what cfs-migrated does (cluster/snap_ioctl.h), but waits in the middle.
+on node1 tee /cluster/w/snap.py >/dev/null <<'END'
+import errno, fcntl, os, struct
+def ask(*what):
+    try:
+        fcntl.ioctl(file, *what)
+    except OSError as e:
+        return errno.errorcode[e.errno]
+file, copy = open("/cluster/w/a", "w+b", 0), open("/cluster/w/b", "w+b", 0)
+for mib in 0, 3, 6, 9, 12, 15, 23:
+    os.pwrite(file.fileno(), os.urandom(60000), mib << 20)
+was = file.read()
+os.fchown(copy.fileno(), 1000, 1000)
+begin = 0x40106344, struct.pack("QII", os.fstat(copy.fileno()).st_ino, 1000, 1000)
+os.seteuid(1000)
+assert ask(*begin) == "EPERM"
+os.seteuid(0)
+print(ask(*begin), ask(*begin), flush=True)
+if input() == "finish":
+    while (error := ask(0x6345)) == "EAGAIN":
+        pass
+    print(error or ("right" if copy.read() == was else "wrong"))
+END
+meanwhile() # OUTCOME NODE SCRIPT [leave]: the script runs there while node2 copies a to b
+{
+	local said from
+	coproc on node2 python3 /cluster/w/snap.py
+	exec {from}<&"${COPROC[0]}"
+	read -r -u "$from" said
+	must_be "beginning twice" "$said" "None EBUSY"
+	on "$2" sh -ec "cd /cluster/w; poke() { printf xx | dd of=a bs=2 oflag=seek_bytes seek=\$1 conv=notrunc status=none; }; $3"
+	echo "${4:-finish}" >&"${COPROC[1]}"
+	must_be "the copy after '$3'" "$(cat <&"$from")" "$1"
+	exec {from}<&-
+	wait
+}
+meanwhile "" node2 'poke 0' leave
+meanwhile right node2 'echo more >>a; poke 3M; fallocate -p -o 6M -l 4K a; truncate -s 15M a; chmod 600 a; ln a c; mv c d; rm d
+	python3 -c "import mmap, os; f = os.open(\"a\", 2); os.copy_file_range(f, f, 99, 0, 9 << 20); mmap.mmap(f, 8)[:] = bytes(8)"'
+meanwhile right node3 'poke $(($(stat -c %s a) - 1)); echo one >>a; echo two >>a'
+meanwhile ETXTBSY node3 'poke 0; echo one >>a'
+meanwhile ETXTBSY node3 ': >a; truncate -s 30M a'
+meanwhile right node2 'poke 0; cfs fs move root node3; poke 3M'
+meanwhile EOWNERDEAD node2 'pkill -KILL -x mount.fuse.cfs; poke 0'
+meanwhile EDQUOT node2 'cfs quota set --user 1000 4k; poke 0'
+
 step "a job with pipes, after all nodes were off"
 is_saved=$(mktemp -u)	# its input ends then
 on node1 cfs run -- sh -c 'read x; while ! [ -e /cluster/w/go ]; do sleep 0.1; done; echo "got $x"; cat; exit 4' < <(echo one; until [[ -e $is_saved ]]; do sleep 0.1; done) |

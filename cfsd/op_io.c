@@ -9,7 +9,7 @@
 #include "cfsd/op_impl.h"
 
 /* In one record: the loop stands still for that, here and at the members. */
-enum { COPY_MAX = 4 << 20 };
+enum { COPY_MAX = CHANGE_BYTES_MAX };
 
 static uint64_t min(uint64_t a, uint64_t b)
 {

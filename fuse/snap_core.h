@@ -13,10 +13,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "wire/fileop.h"
+
 /* A small write has this much copied around it, so that its neighbours need not wait. */
 #define SNAP_PIECE (UINT64_C(256) << 10)
-/* No single change writes more (MOUNT_MAX_IO; COPY_MAX of cfsd/op_io.c). */
-#define SNAP_REACH (UINT64_C(4) << 20)
+/* A change that makes a file longer begins at most so far before its end. */
+#define SNAP_REACH ((uint64_t)CHANGE_BYTES_MAX)
 
 struct snap_range {
 	uint64_t off, end;

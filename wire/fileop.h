@@ -73,4 +73,7 @@ enum {
  * Entries carry attributes so that one request serves readdirplus. "." and ".." are not in it.
  */
 
+/* No single change writes more bytes of a file. */
+#define CHANGE_BYTES_MAX (4 << 20)
+
 #endif

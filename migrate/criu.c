@@ -20,7 +20,7 @@
 
 #define REASON_MAX 512
 #define VERSION_MIN 40200u
-#define PATCHES_MIN 5 /* PATCH_LEVEL of install-deps */
+#define PATCHES_MIN 6 /* PATCH_LEVEL of install-deps */
 
 struct criu {
 	uv_poll_t poll;

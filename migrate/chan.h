@@ -72,7 +72,9 @@ enum job_whom {
 
 enum job_input { JOB_STDIN = 0, JOB_TYPED = 1 /* at its terminal, when that is not its stdin */, JOB_INPUTS };
 
-enum { JOB_IN_ENDED = 1 << 3 };
+enum { JOB_TTY_STREAMS = 7, JOB_IN_ENDED = 1 << 3 };
+/* From this bit on, arg[7] of JOB_PIPES is the number that the terminal shall have in /dev/pts. */
+#define JOB_TTY_NUMBER_SHIFT 8
 
 enum job_state { JOB_EMPTY, JOB_HELD, JOB_RUNNING, JOB_LEAVING, JOB_AWAY, JOB_ENDED };
 

@@ -4,7 +4,6 @@
 #include <linux/magic.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <sys/vfs.h>
 
 #include "common/bytes.h"
@@ -29,8 +28,8 @@ enum file_class file_class_of(const struct held *h, const struct plan_devs *cfs)
 		return h->nlink ? FILE_CLUSTER : FILE_GONE;
 	if (plan_is_private(cfs, h))
 		return h->nlink ? FILE_PRIVATE : FILE_GONE;
-	/* A tree has but one, and gets another one for it. */
-	if (S_ISCHR(h->mode) && major(h->rdev) >= 136 && major(h->rdev) <= 143)
+	/* These are made anew, in the job's own /dev/pts. */
+	if (held_is_slave(h) || held_is_master(h))
 		return FILE_NAMELESS;
 	if (S_ISCHR(h->mode))
 		return FILE_DEVICE;
@@ -62,7 +61,7 @@ struct file_use file_use_of(const struct held *h, uint32_t pid, enum file_class 
 		.class = class,
 		.start = h->kind == HELD_FD ? (uint64_t)h->fd : h->start,
 		.end = h->end,
-		.what = what,
+		.what = held_is_master(h) ? h->pty + 1 : what,
 	};
 }
 
@@ -148,4 +147,23 @@ bool file_use_find(const struct wire_blob *uses, const struct held *h, struct fi
 		}
 	}
 	return false;
+}
+
+static bool has_pty(const struct wire_blob *uses, unsigned number)
+{
+	struct file_use u;
+
+	for (size_t i = 0; file_use_get(uses, i, &u); i++)
+		if (u.class == FILE_NAMELESS && u.what == number + 1)
+			return true;
+	return false;
+}
+
+unsigned file_uses_free_pty(const struct wire_blob *uses)
+{
+	unsigned number = 0;
+
+	while (has_pty(uses, number))
+		number++;
+	return number;
 }

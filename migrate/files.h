@@ -15,7 +15,7 @@
 
 /* Numbers of move_restore.uses: wire format. In brackets what `what` is. */
 enum file_class {
-	FILE_NAMELESS = 0, /* pipes, sockets, memory, the terminal: made by CRIU or for it, no name is looked up */
+	FILE_NAMELESS = 0, /* pipes, sockets, memory, terminals: made by CRIU or for it (of a pty's master its number plus 1) */
 	FILE_CLUSTER = 1,  /* on the cluster's filesystem: the same inode (its number, never used twice) */
 	FILE_GONE = 2,	   /* there, but without a name: CRIU makes a new one (its owner) */
 	FILE_DEVICE = 3,   /* one of those without state: the same (its number) */
@@ -52,5 +52,7 @@ bool file_use_get(const struct wire_blob *uses, size_t nr, struct file_use *ret_
 struct wire_blob file_uses_of(const struct wire_blob *uses, uint32_t pid);
 /* The one of these that H belongs to. False: the process had none there. */
 bool file_use_find(const struct wire_blob *uses, const struct held *h, struct file_use *ret_use);
+/* The lowest number that none of the tree's own pseudo-terminals has. */
+unsigned file_uses_free_pty(const struct wire_blob *uses);
 
 #endif

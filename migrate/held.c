@@ -2,13 +2,17 @@
 #include "migrate/held.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
+
+#include "common/cleanup.h"
 
 void held_path(const struct held *h, char *ret_path, size_t size)
 {
@@ -21,6 +25,33 @@ void held_path(const struct held *h, char *ret_path, size_t size)
 	case HELD_CWD: snprintf(ret_path, size, "/proc/%d/cwd", h->pid); break;
 	case HELD_ROOT: snprintf(ret_path, size, "/proc/%d/root", h->pid); break;
 	}
+}
+
+int held_dup(const struct held *fd)
+{
+	_cleanup_close_ int pidfd = (int)syscall(SYS_pidfd_open, fd->pid, 0);
+	int own = pidfd < 0 ? -1 : (int)syscall(SYS_pidfd_getfd, pidfd, fd->fd, 0);
+
+	return own < 0 ? -errno : own;
+}
+
+bool held_is_master(const struct held *h)
+{
+	return S_ISCHR(h->mode) && h->rdev == makedev(5, 2);
+}
+
+bool held_is_slave(const struct held *h)
+{
+	return S_ISCHR(h->mode) && major(h->rdev) >= 136 && major(h->rdev) <= 143;
+}
+
+uint64_t held_devpts(pid_t pid)
+{
+	char path[64];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "/proc/%d/root/dev/pts", pid);
+	return stat(path, &st) ? 0 : st.st_dev;
 }
 
 static void take_stat(struct held *h, const struct stat *st)
@@ -57,7 +88,7 @@ static void read_fdinfo(struct held *h)
 	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", h->pid, h->fd);
 	f = fopen(path, "re");
 	while (f && fgets(line, sizeof(line), f))
-		if (sscanf(line, "flags: %o", (unsigned *)&h->flags) != 1)
+		if (sscanf(line, "flags: %o", (unsigned *)&h->flags) != 1 && sscanf(line, "tty-index: %u", &h->pty) != 1)
 			sscanf(line, "Pid: %d", &h->target);
 	if (f)
 		fclose(f);

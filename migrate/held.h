@@ -18,6 +18,7 @@ struct held {
 	bool shared;	     /* HELD_MAP: what is stored there is seen by others */
 	int flags;	     /* of open(2); of a mapping: O_RDWR when it may be stored into now, else O_RDONLY */
 	pid_t target;	     /* of a pidfd: whose it is, -1: a dead one's */
+	unsigned pty;	     /* of a pseudo-terminal's master: its number */
 	uint32_t mode;	     /* st_mode; 0 when stat failed */
 	uint32_t uid, gid;
 	uint64_t rdev, nlink, dev, ino, size;
@@ -26,6 +27,14 @@ struct held {
 
 /* Leads to it, too: of /proc, and without following a name. */
 void held_path(const struct held *h, char *ret_path, size_t size);
+/* A descriptor of our own for the same open file, or -errno. */
+int held_dup(const struct held *fd);
+
+/* The two ends of a pseudo-terminal. */
+bool held_is_master(const struct held *h);
+bool held_is_slave(const struct held *h);
+/* The `dev` of the slaves that PID finds in /dev/pts; 0: it is gone. */
+uint64_t held_devpts(pid_t pid);
 
 /* Not 0 ends the walk, and is what it returns. */
 typedef int (*held_fn)(void *ctx, const struct held *h);

@@ -33,6 +33,7 @@
 #include "migrate/job_exec.h"
 #include "migrate/job_parent.h"
 #include "migrate/job_private.h"
+#include "migrate/job_pts.h"
 #include "migrate/job_relay.h"
 #include "migrate/rights.h"
 
@@ -339,8 +340,8 @@ static int open_out(struct jobd *j, struct relay_out *o, const struct job_packet
 static void do_pipes(struct jobd *j)
 {
 	const struct job_packet *rq = &j->in;
-	int64_t tty = rq->arg[7] & ~JOB_IN_ENDED;
-	int r = tty ? job_tty_open(&j->tty) : 0;
+	int64_t tty = rq->arg[7] & JOB_TTY_STREAMS;
+	int r = tty ? job_pts_open_tty(&j->tty, (unsigned)(rq->arg[7] >> JOB_TTY_NUMBER_SHIFT)) : 0;
 
 	job_tty_pass_on(&j->tty);
 	if (!r)
@@ -779,11 +780,16 @@ static void run(struct jobd *j)
    this node's private directories is not the job's, which brings its own. */
 static int setup_namespaces(struct jobd *j, bool has_moved)
 {
+	int r;
+
 	if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) || mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL))
 		return -errno;
 	setsid();
 	j->private.layers = -1;
-	return has_moved ? job_private_make(&j->private) : 0;
+	if (!has_moved)
+		return 0;
+	r = job_private_make(&j->private);
+	return r ? r : job_pts_mount();
 }
 
 static int setup_signals(void)

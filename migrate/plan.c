@@ -55,6 +55,8 @@ static int check_fd(void *ctx, const struct held *h)
 
 	if (goto_file_is(h->link))
 		return 0;
+	if (plan_is_pty(h, c->tty))
+		return add_object(c, "tty", 0, h);
 	if (is_private && check_private(c, h))
 		return -ENOMEM;
 	switch (plan_fd_check(h, is_private || plan_devs_has(&c->cfs, h->dev), c->tty, c->reasons)) {
@@ -342,22 +344,6 @@ static void check_cgroup(struct checker *c, pid_t pid)
 		reasons_add(c->reasons, "cgroup of %d: its io.max is about the disks of this node", pid);
 }
 
-/* tty_nr of stat(5): the bits of the minor number are in two parts. */
-static uint64_t terminal_of(pid_t pid)
-{
-	char path[64], line[512], *rest;
-	int nr = 0;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/stat", pid);
-	f = fopen(path, "re");
-	if (f && fgets(line, sizeof(line), f) && (rest = strrchr(line, ')')))
-		sscanf(rest, ") %*c %*d %*d %*d %d", &nr);
-	if (f)
-		fclose(f);
-	return nr ? makedev((unsigned)nr >> 8 & 0xfff, ((unsigned)nr & 0xff) | ((unsigned)nr >> 12 & 0xfff00)) : 0;
-}
-
 static int check_process(struct checker *c, const struct tree_proc *p, bool is_root)
 {
 	int r;
@@ -388,9 +374,10 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 	read_own(&c);
 	plan_devs_of_tree(tree, conf->cfs_type, &c.cfs);
 	if (plan_tty_streams(tree->procs[0].pid))
-		c.tty = terminal_of(tree->procs[0].pid);
+		c.tty = tree_terminal(tree->procs[0].pid);
 	for (size_t i = 0; i < tree->nr && !r; i++)
 		r = check_process(&c, &tree->procs[i], i == 0);
+	objects_check_ptys(&c.objects, tree->procs[0].pid, c.tty, reasons);
 	if (!r)
 		r = objects_check_sockets(&c.objects, reasons);
 	if (!r)

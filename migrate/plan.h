@@ -93,6 +93,7 @@ enum object_by {
 	BY_INODE = 1 << 0, /* any descriptor of it will do */
 	BY_OPEN = 1 << 1,  /* a descriptor from the same open(2): it has the offset, the counter, the queue in common */
 	BY_MAP = 1 << 2,   /* a shared mapping */
+	BY_SESSION = 1 << 3, /* it is their controlling terminal */
 };
 
 struct object {
@@ -100,6 +101,7 @@ struct object {
 	unsigned by;	 /* 0: no matter any more */
 	bool is_peer;	 /* not ours: the other end of our socket */
 	struct held h;	 /* whoever of the tree has it */
+	pid_t session;	 /* of BY_SESSION */
 	pid_t other;	 /* stays, and uses it; 0: none */
 	unsigned nr_others;
 };
@@ -116,6 +118,10 @@ void objects_release(struct objects *o);
 int objects_check(struct objects *o, const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons);
 /* Sockets among them: adds reasons for those that cannot move, and the other ends of those that can. 0 or -errno. */
 int objects_check_sockets(struct objects *o, struct reasons *reasons);
+/* Is it one for objects_check_ptys()? TTY is as of plan_fd_check(). */
+bool plan_is_pty(const struct held *fd, uint64_t tty);
+/* Pseudo-terminals among them, added with `by` 0: sets it where the tree of ROOT has both ends, and adds reasons for the others. */
+void objects_check_ptys(struct objects *o, pid_t root, uint64_t tty, struct reasons *reasons);
 
 /* Device numbers by which a process's files are told apart: mount points of a filesystem type, from /proc/PID/mountinfo; the private
    directories. */

@@ -200,6 +200,20 @@ static void look_at_maps(const struct look *l)
 		fclose(f);
 }
 
+static void look_at_session(const struct look *l)
+{
+	pid_t session = getsid(l->pid);
+
+	for (size_t i = 0; i < l->objects->nr; i++) {
+		struct object *o = l->objects->v[i];
+
+		if (o->by & BY_SESSION && o->session == session && o->other != l->pid && !belongs(l->tree, l->pid)) {
+			o->other = l->pid;
+			o->nr_others++;
+		}
+	}
+}
+
 /* ---- all of them ---- */
 
 /* Two of the tree have it: one line is enough. */
@@ -333,6 +347,8 @@ int objects_check(struct objects *o, const struct plan_conf *conf, const struct 
 			look_at_fds(&l);
 		if (by & BY_MAP)
 			look_at_maps(&l);
+		if (by & BY_SESSION)
+			look_at_session(&l);
 	}
 	closedir(d);
 	for (size_t i = 0; i < o->nr; i++)

@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -252,17 +251,13 @@ struct copy {
 	struct target_files *f;
 	struct wire_blob uses; /* of the process at hand */
 	uint32_t nspid;
-	uint64_t *tty; /* that the job has, as its first descriptor of one shows; 0: none seen yet */
+	uint64_t devpts; /* the job's own */
 };
 
-/* Another descriptor of the terminal may have been opened by its old name: here that is somebody else's, or nobody's. */
+/* Any other terminal is somebody else's. */
 static bool is_its_terminal(const struct copy *c, const struct held *h)
 {
-	if (!S_ISCHR(h->mode) || major(h->rdev) < 136 || major(h->rdev) > 143)
-		return true;
-	if (!*c->tty)
-		*c->tty = h->rdev;
-	return *c->tty == h->rdev;
+	return !(held_is_slave(h) || held_is_master(h)) || h->dev == c->devpts;
 }
 
 static bool is_same(const struct target_files *f, const struct file_use *u, const struct held *h)
@@ -298,7 +293,7 @@ static int check(void *ctx, const struct held *h)
 static int check_copy(struct target_files *f)
 {
 	struct wire_blob uses = { f->uses, f->uses_len };
-	uint64_t tty = 0;
+	uint64_t devpts = held_devpts(f->job);
 	struct tree tree;
 	int r;
 
@@ -306,7 +301,7 @@ static int check_copy(struct target_files *f)
 	r = tree_read(&tree, f->job);
 	plan_devs_read(f->job, f->cfs_type, &f->cfs);
 	for (size_t i = 1; i < tree.nr && !r; i++) {
-		struct copy c = { .f = f, .nspid = (uint32_t)tree.procs[i].nspid, .tty = &tty };
+		struct copy c = { .f = f, .nspid = (uint32_t)tree.procs[i].nspid, .devpts = devpts };
 		pid_t pid = tree.procs[i].pid;
 
 		c.uses = file_uses_of(&uses, c.nspid);

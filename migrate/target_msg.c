@@ -9,6 +9,7 @@
 
 #include "common/bytes.h"
 #include "common/fault.h"
+#include "migrate/files.h"
 #include "migrate/target.h"
 
 static struct target *target_by_move(struct service *svc, uint64_t move)
@@ -80,7 +81,7 @@ static void on_chunk(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 	rpc_reply(rq, r, NULL);
 }
 
-static int take_io(struct target *t, const struct wire_jobio *io)
+static int take_io(struct target *t, const struct wire_jobio *io, unsigned tty_number)
 {
 	const uint64_t inos[3] = { io->in_ino, io->out_ino, io->err_ino };
 	struct job_packet *p;
@@ -101,7 +102,7 @@ static int take_io(struct target *t, const struct wire_jobio *io)
 	p->arg[4] = (int64_t)io->out_off;
 	p->arg[5] = (int64_t)io->err_off;
 	p->arg[6] = (int64_t)io->typed_off;
-	p->arg[7] = (io->tty & 7) | (io->in_ended ? JOB_IN_ENDED : 0);
+	p->arg[7] = (io->tty & 7) | (io->in_ended ? JOB_IN_ENDED : 0) | (int64_t)tty_number << JOB_TTY_NUMBER_SHIFT;
 	p->len[0] = io->unread.len;
 	p->len[1] = io->typed.len;
 	memcpy(p->data, io->unread.p, io->unread.len);
@@ -131,7 +132,7 @@ static void on_restore(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	}
 	r = guest_set_pids(t->guest, &req->pids);
 	if (!r)
-		r = take_io(t, &req->io);
+		r = take_io(t, &req->io, file_uses_free_pty(&req->uses));
 	if (!r)
 		r = target_files_set_uses(t, &req->uses);
 	t->pending++;

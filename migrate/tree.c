@@ -7,6 +7,7 @@
 #include <string.h>
 #include <dirent.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 
 /* The kernel takes no pid below the first once it has wrapped round; up to the second every node has them. */
 #define PID_FIRST 300
@@ -306,4 +307,20 @@ void pids_release(struct pids *p)
 {
 	free(p->pids);
 	*p = (struct pids){ 0 };
+}
+
+/* tty_nr of stat(5): the bits of the minor number are in two parts. */
+uint64_t tree_terminal(pid_t pid)
+{
+	char path[64], line[512], *rest;
+	int nr = 0;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/stat", pid);
+	f = fopen(path, "re");
+	if (f && fgets(line, sizeof(line), f) && (rest = strrchr(line, ')')))
+		sscanf(rest, ") %*c %*d %*d %*d %d", &nr);
+	if (f)
+		fclose(f);
+	return nr ? makedev((unsigned)nr >> 8 & 0xfff, ((unsigned)nr & 0xff) | ((unsigned)nr >> 12 & 0xfff00)) : 0;
 }

@@ -35,6 +35,8 @@ pid_t tree_process_of(pid_t tid);
 pid_t tree_parent(pid_t pid);
 /* Who traces PID; 0: nobody. */
 pid_t tree_tracer(pid_t pid);
+/* The device number of its controlling terminal; 0: it has none. */
+uint64_t tree_terminal(pid_t pid);
 
 /* A set of pids; init to zero. */
 struct pids {

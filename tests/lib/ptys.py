@@ -1,0 +1,157 @@
+#!/usr/bin/env python3
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Moves trees that have pseudo-terminals: ptys.py SCENE
+
+Run on node1 by tests/system/ptys.sh. The lab's nodes share /dev/pts, so every number that a tree brings is in use at its target.
+"""
+import os, pty, select, signal, subprocess, sys, tty
+
+
+def same(got, expected):
+    assert got == expected, f"{got!r:.500} ({len(got)}), expected {expected!r:.500} ({len(expected)})"
+
+
+def go(pid, *nodes):
+    for node in nodes:
+        subprocess.run(["cfs", "migrate", str(pid), node], check=True)
+
+
+def until(fd, text):
+    said = b""
+    while not said.endswith(text):
+        assert select.select([fd], [], [], 15)[0], f"no {text[-80:]} after {said[-500:]}"
+        said += os.read(fd, 65536)
+    return said
+
+
+def start(steps):
+    """Runs a generator in a child, which waits for SIGUSR1 where that yields."""
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+    pid = os.fork()
+    if pid == 0:
+        for _ in steps:
+            os.kill(os.getppid(), signal.SIGUSR1)
+            signal.sigwait([signal.SIGUSR1])
+        sys.exit()
+    signal.sigwait([signal.SIGUSR1])
+    return pid
+
+
+def finish(pid):
+    os.kill(pid, signal.SIGUSR1)
+    assert os.waitpid(pid, 0)[1] == 0
+
+
+def travel(steps):
+    """After a checkpoint the original goes on, as it does after a move that failed."""
+    pid = start(steps)
+    subprocess.run(["cfs", "checkpoint", str(pid), f"/cluster/saved{pid}"], check=True)
+    go(pid, "node2", "node3")
+    finish(pid)
+
+
+def unread():
+    """It keeps its name, its owner and what waits in it, and the target's terminals are out of reach."""
+    def steps():
+        *below, (master, slave) = [os.openpty() for _ in range(40)]
+        for fd in sum(below, ()):
+            os.close(fd)
+        name = os.ttyname(slave)
+        os.chown(name, 1000, 1000)
+        os.write(slave, b"said\n")
+        os.write(master, b"line\n\x04halx")
+        yield
+        same((os.ttyname(slave), os.stat(name).st_uid), (name, 1000))
+        same(sorted(os.listdir("/dev/pts")), [os.path.basename(name), "ptmx"])
+        same(os.read(master, 100), b"said\r\nline\r\nhalx")
+        os.write(master, b"\x7ff\n")
+        same([os.read(slave, 100) for _ in range(3)], [b"line\n", b"", b"half\n"])
+    travel(steps())
+
+
+def fill(fd, size):
+    os.set_blocking(fd, False)
+    sent = b""
+    while select.select([], [fd], [], 0.05)[1]:
+        piece = os.urandom(size)
+        sent += piece[:os.write(fd, piece)]
+    return sent
+
+
+def full():
+    """How much a pty holds depends on the sizes of the writes."""
+    def steps():
+        waiting = {}
+        for size in 64, 1000, 1792, 65536:
+            master, slave = os.openpty()
+            tty.setraw(slave)
+            waiting[slave], waiting[master] = fill(master, size), fill(slave, size)
+        yield
+        for fd, sent in waiting.items():
+            same(until(fd, sent), sent)
+    travel(steps())
+
+
+def script():
+    """The tree has its session's terminal, too. The inner shell does not lead its session, and has /dev/tty open."""
+    pid, master = pty.fork()
+    if pid == 0:
+        os.execlp("sh", "sh", "-c", "exec 7</dev/tty; script -qec 'exec 7<&-; PS1=ready: sh -i; exit $?' /dev/null")
+
+    def ask(text, then=b"ready:"):
+        os.write(master, text)
+        return until(master, then)
+
+    look = b"tty; stty -g </dev/tty\n"
+    until(master, b"ready:")
+    go(pid, "node2")
+    # This one gets a low number, which the session's terminal must leave to it at the next node.
+    ask(b"script -qec 'PS1=ready: sh -i' /dev/null; exit $?\n")
+    before = ask(look)
+    ask(b"sh -c 'echo asleep; exec sleep 100'\n", b"asleep\r\n")
+    go(pid, "node3", "node1")
+    assert b"Stopped" in ask(b"\x1a")
+    ask(b"kill -9 %1; fg\n")
+    same(ask(look), before)
+    os.write(master, b"exit 7\n")
+    assert os.waitpid(pid, 0)[1] == 7 << 8
+
+
+def refused(pid):
+    why = open(f"/cluster/proc/{pid}/cantmove").read()
+    assert why.startswith("tty fd "), why
+    assert subprocess.run(["cfs", "migrate", str(pid), "node2"], capture_output=True).returncode
+    finish(pid)
+
+
+def keep(ends, which):
+    for i in {0, 1} - which:
+        os.close(ends[i])
+    yield
+
+
+def outside():
+    """Who stays has one of the ends, or no descriptor at all but the terminal as the controlling one."""
+    for moves, stays in ({0}, {1}), ({1}, {0}), ({0, 1}, {0}), ({0, 1}, {1}):
+        ends = os.openpty()
+        pid = start(keep(ends, moves))
+        next(keep(ends, stays))
+        refused(pid)
+        os.close(ends[stays.pop()])
+
+    def lead():
+        signal.signal(signal.SIGHUP, signal.SIG_IGN)
+        os.setsid()
+        os.close(os.open(os.ttyname(ends[1]), os.O_RDWR))
+        yield from keep(ends, set())
+
+    ends = os.openpty()
+    pid, leader = start(keep(ends, {0, 1})), start(lead())
+    next(keep(ends, set()))
+    refused(pid)
+    finish(leader)
+
+
+os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+os.chdir("/cluster")
+globals()[sys.argv[1]]()

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 #include <uthash.h>
 
@@ -96,61 +95,79 @@ static bool ours(const struct objects *o, uint32_t ino)
 	return false;
 }
 
-/* The protocol of a socket that is not AF_UNIX, by the name of the /proc/net file that lists it. */
-static const char *socket_protocol(pid_t pid, uint32_t ino)
+static int option_of(int fd, int name)
 {
-	static const char *const protocols[] = { "tcp", "tcp6", "udp", "udp6", "icmp", "icmp6", "raw", "raw6", "packet", "netlink" };
-	char path[64], line[512], want[16];
+	socklen_t len = sizeof(int);
+	int value;
 
-	snprintf(want, sizeof(want), " %u ", ino);
-	for (size_t i = 0; i < sizeof(protocols) / sizeof(protocols[0]); i++) {
-		bool found = false;
-		FILE *f;
-
-		snprintf(path, sizeof(path), "/proc/%d/net/%s", pid, protocols[i]);
-		f = fopen(path, "re");
-		while (f && !found && fgets(line, sizeof(line), f)) {
-			line[strcspn(line, "\n")] = ' ';
-			found = strstr(line, want) != NULL;
-		}
-		if (f)
-			fclose(f);
-		if (found)
-			return protocols[i];
-	}
-	return "other";
+	return getsockopt(fd, SOL_SOCKET, name, &value, &len) ? -errno : value;
 }
 
-/* Of a network, but with no address and nobody at its other end: the same anywhere. Programs make them to ask for interfaces, or early. */
-static bool is_unused(const struct held *h)
+/* The protocol of a socket that is not AF_UNIX, named as its file in /proc/net is. */
+static const char *socket_protocol(int fd)
 {
-	_cleanup_close_ int pidfd = (int)syscall(SYS_pidfd_open, h->pid, 0);
-	_cleanup_close_ int fd = pidfd < 0 ? -1 : (int)syscall(SYS_pidfd_getfd, pidfd, h->fd, 0);
-	struct sockaddr_storage sa = { 0 };
-	socklen_t len = sizeof(sa), type_len = sizeof(int), protocol_len = sizeof(int);
-	int type = 0, protocol = 0;
+	int family = option_of(fd, SO_DOMAIN);
+	bool six = family == AF_INET6;
 
-	if (fd < 0 || getsockname(fd, (struct sockaddr *)&sa, &len) || (sa.ss_family != AF_INET && sa.ss_family != AF_INET6) ||
-	    getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &type_len) || (type != SOCK_STREAM && type != SOCK_DGRAM))
-		return false;
-	/* Who may make one of these is each node's own affair (ping_group_range). */
-	if (getsockopt(fd, SOL_SOCKET, SO_PROTOCOL, &protocol, &protocol_len) || protocol == IPPROTO_ICMP || protocol == IPPROTO_ICMPV6)
-		return false;
-	/* The port has the same place in both. */
-	if (((struct sockaddr_in *)&sa)->sin_port)
-		return false;
-	len = sizeof(sa);
-	return getpeername(fd, (struct sockaddr *)&sa, &len) && errno == ENOTCONN;
+	if (family != AF_INET && !six)
+		return family == AF_NETLINK ? "netlink" : family == AF_PACKET ? "packet" : "other";
+	if (option_of(fd, SO_TYPE) == SOCK_RAW)
+		return six ? "raw6" : "raw";
+	switch (option_of(fd, SO_PROTOCOL)) {
+	case IPPROTO_TCP: return six ? "tcp6" : "tcp";
+	case IPPROTO_UDP: return six ? "udp6" : "udp";
+	case IPPROTO_ICMP: return "icmp";
+	case IPPROTO_ICMPV6: return "icmp6";
+	default: return "other";
+	}
+}
+
+/* To connect or to send gives it a port, too. That has the same place in both families. */
+static bool is_unused_inet(int fd)
+{
+	struct sockaddr_in6 sa = { 0 };
+	socklen_t len = sizeof(sa);
+
+	return getsockname(fd, (struct sockaddr *)&sa, &len) == 0 && !sa.sin6_port;
+}
+
+static bool is_unused_netlink(int fd)
+{
+	struct sockaddr_nl sa = { 0 };
+	socklen_t len = sizeof(sa);
+
+	return getsockname(fd, (struct sockaddr *)&sa, &len) == 0 && !sa.nl_pid && !sa.nl_groups;
+}
+
+/*
+ * A socket with no address and nobody at its other end is the same anywhere. Programs make them to ask for interfaces, or early.
+ * Raw and packet sockets hear their node's traffic without an address, and who may make one for ICMP is each node's own affair
+ * (ping_group_range). Netlink goes by the rights of who made the socket, and the copy is made by root.
+ */
+static bool is_unused(int fd, const char *protocol, uint32_t owner)
+{
+	if (!strcmp(protocol, "netlink"))
+		return owner == 0 && is_unused_netlink(fd);
+	return (!strncmp(protocol, "tcp", 3) || !strncmp(protocol, "udp", 3)) && is_unused_inet(fd);
+}
+
+static bool check_network(const struct held *h, struct reasons *reasons)
+{
+	_cleanup_close_ int fd = held_dup(h);
+	const char *protocol = socket_protocol(fd);
+
+	if (is_unused(fd, protocol, h->uid))
+		return true;
+	reasons_add(reasons, "socket fd %d of %d %s", h->fd, h->pid, protocol);
+	return false;
 }
 
 /* True when it can move, as far as can be seen of it alone. */
 static bool check_socket(const struct unix_sock *sk, const struct held *h, struct reasons *reasons)
 {
-	if (!sk && is_unused(h))
-		return true;
 	if (!sk)
-		reasons_add(reasons, "socket fd %d of %d %s", h->fd, h->pid, socket_protocol(h->pid, (uint32_t)h->ino));
-	else if (sk->state == STATE_LISTEN)
+		return check_network(h, reasons);
+	if (sk->state == STATE_LISTEN)
 		reasons_add(reasons, "ext-unix-socket fd %d of %d is listening", h->fd, h->pid);
 	else if (sk->named && sk->type == SOCK_DGRAM && !sk->peer)
 		reasons_add(reasons, "ext-unix-socket fd %d of %d has a name that others may send to", h->fd, h->pid);

@@ -117,6 +117,7 @@ struct subject {
 };
 
 enum what { NOTHING, PIPE_OUT, PIPE_WITHIN, UNIX_OUT, UNIX_WITHIN, UNIX_LISTEN, TCP, UNUSED, LOCAL_FILE, DELETED_CWD, EVENTFD, PIDFD_OUT,
+	    UNIX_UNUSED, TCP_BOUND, NETLINK_UNUSED, NETLINK_BOUND,
 	    PIDFD_OWN, UNIX_NAMED, NO_NEW_PRIVS, ONE_CPU, FILE_SHARED, FILE_OWN, MEMORY_OWN, MEMFD_OWN, EVENTFD_SHARED, EPOLL_SHARED, UNIX_SHARED,
 	    MEMORY_SHARED, MEMFD_SHARED, MEMFD_MAPPED };
 
@@ -193,6 +194,10 @@ static void hold(enum what what, const int pipe_out[2], const int unix_out[2])
 		break;
 	case TCP: listen(socket(AF_INET, SOCK_STREAM, 0), 1); break;
 	case UNUSED: cr_expect(socket(AF_INET, SOCK_STREAM, 0) >= 0 && socket(AF_INET6, SOCK_DGRAM, 0) >= 0); break;
+	case UNIX_UNUSED: cr_expect(socket(AF_UNIX, SOCK_STREAM, 0) >= 0 && socket(AF_UNIX, SOCK_DGRAM, 0) >= 0); break;
+	case TCP_BOUND: bind(socket(AF_INET, SOCK_STREAM, 0), &(struct sockaddr){ AF_INET }, sizeof(sa)); break;
+	case NETLINK_UNUSED: socket(AF_NETLINK, SOCK_RAW, 0); break;
+	case NETLINK_BOUND: bind(socket(AF_NETLINK, SOCK_RAW, 0), &(struct sockaddr){ AF_NETLINK }, sizeof(sa)); break;
 	case LOCAL_FILE: local_file(); break;
 	case DELETED_CWD:
 		if (mkdtemp(dir) && !chdir(dir))
@@ -303,7 +308,7 @@ Test(plan, processes, .timeout = 30)
 		{ UNIX_WITHIN, NULL },	 { UNIX_LISTEN, "ext-unix-socket" }, { TCP, "socket fd" }, { UNUSED, NULL },	   { LOCAL_FILE, "gone-file fd" },
 		{ DELETED_CWD, "gone-file cwd" }, { EVENTFD, NULL },		  { PIDFD_OUT, "pidfd fd" },	   { PIDFD_OWN, NULL },
 		{ UNIX_NAMED, "has a name" },	 { FILE_SHARED, "shared-offset fd" }, { FILE_OWN, NULL },
-		{ NO_NEW_PRIVS, NULL },
+		{ NO_NEW_PRIVS, NULL },		 { UNIX_UNUSED, NULL },		  { TCP_BOUND, " tcp" },	   { NETLINK_BOUND, " netlink" },
 		{ MEMORY_OWN, NULL },		 { MEMFD_OWN, NULL },		  { EVENTFD_SHARED, "eventfd fd" },
 		{ EPOLL_SHARED, "eventpoll fd" }, { UNIX_SHARED, "ext-unix-socket fd" }, { MEMORY_SHARED, "shared-memory map" },
 		{ MEMFD_SHARED, "shared-memory fd" }, { MEMFD_MAPPED, "shared-memory map" },
@@ -326,6 +331,15 @@ Test(plan, processes, .timeout = 30)
 			cr_expect_str_eq(text, "", "case %d", (int)cases[i].what);
 		subject_end(&s);
 	}
+}
+
+Test(plan, only_root_takes_an_unused_netlink_socket_along, .timeout = 30)
+{
+	struct subject s;
+
+	plan_of(NETLINK_UNUSED, &s);
+	cr_expect_eq(!s.reasons.text, geteuid() == 0);
+	subject_end(&s);
 }
 
 Test(plan, cpu_affinity_is_named, .timeout = 30)

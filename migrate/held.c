@@ -87,9 +87,12 @@ static void read_fdinfo(struct held *h)
 
 	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", h->pid, h->fd);
 	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f))
-		if (sscanf(line, "flags: %o", (unsigned *)&h->flags) != 1 && sscanf(line, "tty-index: %u", &h->pty) != 1)
-			sscanf(line, "Pid: %d", &h->target);
+	while (f && fgets(line, sizeof(line), f)) {
+		sscanf(line, "flags: %o", (unsigned *)&h->flags);
+		sscanf(line, "mnt_id: %d", &h->mount);
+		sscanf(line, "tty-index: %u", &h->pty);
+		sscanf(line, "Pid: %d", &h->target);
+	}
 	if (f)
 		fclose(f);
 }

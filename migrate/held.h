@@ -18,6 +18,7 @@ struct held {
 	bool shared;	     /* HELD_MAP: what is stored there is seen by others */
 	int flags;	     /* of open(2); of a mapping: O_RDWR when it may be stored into now, else O_RDONLY */
 	pid_t target;	     /* of a pidfd: whose it is, -1: a dead one's */
+	int mount;	     /* of HELD_FD: the id of the mount that it was opened through; 0: not known */
 	unsigned pty;	     /* of a pseudo-terminal's master: its number */
 	uint32_t mode;	     /* st_mode; 0 when stat failed */
 	uint32_t uid, gid;

@@ -25,6 +25,7 @@ struct checker {
 	const struct plan_conf *conf;
 	const struct tree *tree;
 	struct reasons *reasons;
+	struct plan_mounts mounts;
 	struct objects objects;
 	struct plan_devs cfs;
 	uint64_t tty; /* the session's, when the tree's first process has it at one of its standard streams */
@@ -51,6 +52,7 @@ static int check_fd(void *ctx, const struct held *h)
 {
 	struct checker *c = ctx;
 	bool is_private = plan_is_private(&c->cfs, h);
+	enum fd_kind kind;
 	char name[24];
 
 	if (goto_file_is(h->link))
@@ -59,7 +61,10 @@ static int check_fd(void *ctx, const struct held *h)
 		return add_object(c, "tty", 0, h);
 	if (is_private && check_private(c, h))
 		return -ENOMEM;
-	switch (plan_fd_check(h, is_private || plan_devs_has(&c->cfs, h->dev), c->tty, c->reasons)) {
+	kind = plan_fd_check(h, is_private || plan_devs_has(&c->cfs, h->dev), c->tty, c->reasons);
+	if (kind != FD_REFUSED)
+		plan_mounts_check(&c->mounts, h, c->reasons);
+	switch (kind) {
 	case FD_FIFO: return add_object(c, "fifo", BY_INODE, h);
 	case FD_PIPE: return add_object(c, "pipe", BY_INODE, h);
 	case FD_SOCKET: return add_object(c, "ext-unix-socket", BY_INODE, h);
@@ -367,7 +372,7 @@ static int check_process(struct checker *c, const struct tree_proc *p, bool is_r
 int plan_check(const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons)
 {
 	struct checker c = { .conf = conf, .tree = tree, .reasons = reasons };
-	int r = 0;
+	int r = plan_mounts_read(&c.mounts, tree->procs[0].pid);
 
 	if (!conf->criu_patched)
 		reasons_add(reasons, "criu " CFS_CRIU_PATH " is not the one that install-deps builds");
@@ -383,6 +388,7 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 	if (!r)
 		r = objects_check(&c.objects, conf, tree, reasons);
 	objects_release(&c.objects);
+	free(c.mounts.ids);
 	reasons_fold(reasons);
 	return r ? r : reasons->err;
 }

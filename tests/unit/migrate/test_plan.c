@@ -117,7 +117,7 @@ struct subject {
 };
 
 enum what { NOTHING, PIPE_OUT, PIPE_WITHIN, UNIX_OUT, UNIX_WITHIN, UNIX_LISTEN, TCP, UNUSED, LOCAL_FILE, DELETED_CWD, EVENTFD, PIDFD_OUT,
-	    UNIX_UNUSED, TCP_BOUND, NETLINK_UNUSED, NETLINK_BOUND,
+	    UNIX_UNUSED, TCP_BOUND, NETLINK_UNUSED, NETLINK_BOUND, OTHER_MOUNT,
 	    PIDFD_OWN, UNIX_NAMED, NO_NEW_PRIVS, ONE_CPU, FILE_SHARED, FILE_OWN, MEMORY_OWN, MEMFD_OWN, EVENTFD_SHARED, EPOLL_SHARED, UNIX_SHARED,
 	    MEMORY_SHARED, MEMFD_SHARED, MEMFD_MAPPED };
 
@@ -198,6 +198,10 @@ static void hold(enum what what, const int pipe_out[2], const int unix_out[2])
 	case TCP_BOUND: bind(socket(AF_INET, SOCK_STREAM, 0), &(struct sockaddr){ AF_INET }, sizeof(sa)); break;
 	case NETLINK_UNUSED: socket(AF_NETLINK, SOCK_RAW, 0); break;
 	case NETLINK_BOUND: bind(socket(AF_NETLINK, SOCK_RAW, 0), &(struct sockaddr){ AF_NETLINK }, sizeof(sa)); break;
+	case OTHER_MOUNT:
+		open("/dev/null", O_RDONLY);
+		unshare(CLONE_NEWNS);
+		break;
 	case LOCAL_FILE: local_file(); break;
 	case DELETED_CWD:
 		if (mkdtemp(dir) && !chdir(dir))
@@ -339,6 +343,17 @@ Test(plan, only_root_takes_an_unused_netlink_socket_along, .timeout = 30)
 
 	plan_of(NETLINK_UNUSED, &s);
 	cr_expect_eq(!s.reasons.text, geteuid() == 0);
+	subject_end(&s);
+}
+
+Test(plan, a_descriptor_of_another_mount_namespace_is_named, .timeout = 30)
+{
+	struct subject s;
+
+	if (unshare(CLONE_NEWNS))
+		cr_skip_test("needs mount namespaces");
+	plan_of(OTHER_MOUNT, &s);
+	cr_expect(s.reasons.text && strstr(s.reasons.text, "\nmount fd 0 of"), "%s", s.reasons.text);
 	subject_end(&s);
 }
 

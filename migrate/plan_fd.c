@@ -127,7 +127,8 @@ enum fd_kind plan_fd_check(const struct held *fd, bool travels, uint64_t tty, st
 		reasons_add(reasons, "fifo fd %d of %d %s", fd->fd, fd->pid, fd->link);
 		return FD_REFUSED;
 	default:
-		reasons_add(reasons, "unknown fd %d of %d %s", fd->fd, fd->pid, fd->link);
+		/* The cluster's filesystem is not told that a FIFO or a device is open, and forgets it with its last name. */
+		reasons_add(reasons, "%s fd %d of %d %s", fd->nlink ? "unknown" : "gone-file", fd->fd, fd->pid, fd->link);
 		return FD_REFUSED;
 	}
 }

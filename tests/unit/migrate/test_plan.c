@@ -91,6 +91,8 @@ Test(plan, files)
 	expect(gone, true, FD_FILE, NULL);
 	gone.size = (64u << 20) + 1;
 	expect(gone, true, FD_REFUSED, "gone-file fd 5");
+	gone.mode = 0;
+	expect(gone, true, FD_REFUSED, "gone-file fd 5");
 	expect(make("/tmp", S_IFDIR | 0755, O_RDONLY), false, FD_FINE, NULL);
 	expect(make("/tmp/f", S_IFIFO | 0644, O_RDWR), false, FD_REFUSED, "fifo");
 	expect(make("pipe:[77]", S_IFIFO | 0600, O_RDONLY), false, FD_PIPE, NULL);

@@ -390,5 +390,6 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 	objects_release(&c.objects);
 	free(c.mounts.ids);
 	reasons_fold(reasons);
+	reasons_advise(reasons);
 	return r ? r : reasons->err;
 }

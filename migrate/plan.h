@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Can it move? Every reason why not is listed before anything is stopped: one "reason detail" per line.
+ * Can it move? Every reason why not is listed before anything is stopped: one "reason detail: what to do" per line.
  *
  * What is looked at is the process tree as it is now; CRIU has the last word, and the target when it restores. Nothing
  * here changes anything. The reasons' names are part of the interface (cantmove in /cluster/proc).
@@ -27,6 +27,8 @@ struct reasons {
 void reasons_add(struct reasons *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Makes one line of those that differ in pids and descriptors only; of others with one name the first three are shown. */
 void reasons_fold(struct reasons *r);
+/* Ends each line with what to do, by its first word, unless it says so itself. */
+void reasons_advise(struct reasons *r);
 /* Cuts TEXT to whole lines that fit into SIZE, and says so. */
 void reasons_clip(char *text, size_t size);
 

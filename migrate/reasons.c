@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Lines of reasons: each cause once, however many processes and threads it concerns. Pure. */
+/* Lines of reasons: each cause once, however many processes and threads it concerns, and what to do about it. Pure. */
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -126,6 +126,73 @@ void reasons_fold(struct reasons *r)
 	free(r->text);
 	r->text = text;
 	r->len = len;
+}
+
+#define MOVE_BOTH "move a parent of both"
+#define OF_NODE "move the programs that you started instead"
+
+static const struct {
+	const char *name, *advice;
+} advices[] = {
+	{ "capability", "start cfsd with it" },
+	{ "cgroup", "put the whole tree into one cgroup with a plain name and no io.max" },
+	{ "chroot", "start it without one" },
+	{ "cpu-affinity", "allow it all processors with taskset -a -p" },
+	{ "criu", "run install-deps and restart cfsd" },
+	{ "daemon", OF_NODE },
+	{ "eventfd", MOVE_BOTH },
+	{ "eventpoll", MOVE_BOTH },
+	{ "ext-unix-socket", "have it closed, or move a tree that has both ends and does not listen" },
+	{ "fifo", "make it in /tmp, and move a parent of all that have it open" },
+	{ "gone-file", "wait until it lets go of it, or start it anew" },
+	{ "init", OF_NODE },
+	{ "inotify", MOVE_BOTH },
+	{ "kernel-thread", OF_NODE },
+	{ "local-file", "put it on /cluster" },
+	{ "mount", "open it where the process runs, as by a redirection there" },
+	{ "namespace", "start it outside of the container or sandbox" },
+	{ "pidfd", MOVE_BOTH },
+	{ "pipe", MOVE_BOTH },
+	{ "ptraced", "detach the debugger" },
+	{ "session", "start it with setsid" },
+	{ "shared-file", MOVE_BOTH ", or put it on /cluster" },
+	{ "shared-map", MOVE_BOTH },
+	{ "shared-memory", MOVE_BOTH },
+	{ "shared-offset", MOVE_BOTH ", or let each open the file itself" },
+	{ "stub", "wait until that one has ended" },
+	{ "sysv-shm", "have it use POSIX shared memory" },
+	{ "timerfd", MOVE_BOTH },
+	{ "tty", "have it closed, or move a parent of all that use either end" },
+	{ "vfork", "try again" },
+	{ "zombie-leader", "have the main thread wait for the others" },
+};
+
+static const char *advice_for(const char *line)
+{
+	for (size_t i = 0; i < sizeof(advices) / sizeof(advices[0]); i++)
+		if (has_same_name(advices[i].name, line))
+			return advices[i].advice;
+	/* Sockets, devices and the kernel's other objects, which bring their own names, belong to their node. */
+	return "wait until it is closed, or start the program on the other node with cfs run";
+}
+
+static bool has_advice(const char *line)
+{
+	return strstr(line, " put it on /cluster") || strstr(line, ": try again");
+}
+
+void reasons_advise(struct reasons *r)
+{
+	_cleanup_free_ char *text = TAKE_PTR(r->text);
+	char *rest = text, *line;
+
+	r->len = 0;
+	while ((line = strsep(&rest, "\n")) && *line) {
+		if (has_advice(line))
+			reasons_add(r, "%s", line);
+		else
+			reasons_add(r, "%s: %s", line, advice_for(line));
+	}
 }
 
 void reasons_clip(char *text, size_t size)

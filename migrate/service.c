@@ -291,7 +291,7 @@ static void on_cantmove(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, co
 
 	(void)conn;
 	if (held) {
-		snprintf(text, sizeof(text), "held until %s says whether it left\n", target_source_name(held));
+		snprintf(text, sizeof(text), "held until %s says whether it left: wait for that node\n", target_source_name(held));
 		reply_error(rq, MSG_cantmove, 0, text);
 		return;
 	}

@@ -78,7 +78,7 @@ sleep 0.5
 pid=$(newest python3)
 said=$(on node1 cfs migrate "$pid" node2 2>&1) && fail "it moved with files of its node"
 must_be "the number of lines" "$(wc -l <<<"$said")" 3
-[[ $said == *"(and 79 more)" ]] || fail "it said: $said"
+[[ $said == *"(and 79 more): put it on /cluster" ]] || fail "it said: $said"
 on node1 sh -c 'rm /var/tmp/xxxxx*'
 on node1 pkill -x python3
 

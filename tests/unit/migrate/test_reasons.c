@@ -65,3 +65,21 @@ Test(reasons, are_cut_between_lines)
 	reasons_clip(text, 24);
 	cr_expect_str_eq(text, "...: more in cantmove\n");
 }
+
+Test(reasons, each_says_once_what_to_do)
+{
+	struct reasons r = { 0 };
+
+	reasons_advise(&r);
+	cr_expect_null(r.text);
+	reasons_add(&r, "vfork of 7: its child has not called exec");
+	reasons_add(&r, "local-file fd 3 of 7 /run/x (and 2 more)");
+	reasons_add(&r, "local-file of 7 /tmp/x: too large, put it on /cluster");
+	reasons_add(&r, "kvm-vm fd 4 of 7");
+	reasons_advise(&r);
+	cr_expect_str_eq(r.text, "vfork of 7: its child has not called exec: try again\n"
+				 "local-file fd 3 of 7 /run/x (and 2 more): put it on /cluster\n"
+				 "local-file of 7 /tmp/x: too large, put it on /cluster\n"
+				 "kvm-vm fd 4 of 7: wait until it is closed, or start the program on the other node with cfs run\n");
+	free(r.text);
+}

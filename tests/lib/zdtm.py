@@ -1,40 +1,43 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""CRIU's own tests, each moved over two hops: zdtm.py DIRECTORY NODE... -- [TEST...]
+"""CRIU's own tests, each moved over two hops: zdtm.py CRIU DIRECTORY [TEST...]
 
-Run on a node of the lab by tests/system/zdtm.sh. DIRECTORY is test/zdtm/static, built, on /cluster. Of each test the process
-does something, is moved, gets SIGTERM, and then looks whether all is as it was. One line a test: its name, what became of it, why.
+Run on node1 of the lab by tests/system/zdtm.sh. DIRECTORY is test/zdtm, built. Of each test the process does something, is moved,
+gets SIGTERM, and then looks whether all is as it was. One line a test: its name, what became of it, why. Capitals fail the run.
+
+A test has to pass, or cantmove has to refuse it for the reasons that zdtm-refused.txt gives. The only excuse is that it does not
+pass a plain dump and restore either. That is tried outside of /cluster, so that a fault of the filesystem excuses nothing.
 """
-import ast, os, subprocess, sys, time
+import ast, contextlib, os, shutil, signal, subprocess, sys, tempfile, time
 from concurrent.futures import ThreadPoolExecutor
 
-LIMIT = 30
-split = sys.argv.index("--")
-nodes, only = sys.argv[2:split], sys.argv[split + 1:]
-os.chdir(sys.argv[1])
+LIMIT = 60
+STARTED_MIN = 200
+NODES = "node2", "node3"
+NEED_TMPFILE = {"static/unlink_fstat041"}  # /cluster has no O_TMPFILE, so these run in /tmp.
+CRIU, TOP, *ONLY = sys.argv[1:]
+
+# This runs in namespaces of its own, where nobody takes the test's pids, ports or pty numbers between the dump and the restore.
+PLAIN = """
+gone() { while [ -e /proc/$pid ]; do sleep 0.05; done; }
+ip link set lo up && mount -t devpts devpts /dev/pts || exit
+eval "$2" && pid=$(cat "$1.pid") || exit
+for images in first second; do
+    mkdir $images && "$0" dump -t $pid -D $images && gone && sleep 0.2 && "$0" restore -d -D $images || exit
+done
+kill $pid && gone
+"""
 
 
-def is_for_us(name):
-    """Those that need nothing but a dump and a restore: no options of CRIU, no hooks, no namespace made for them."""
-    if os.path.exists(name + ".hook") or name + ".c" not in sources:
-        return False
-    try:
-        desc = ast.literal_eval(open(name + ".desc").read().strip() or "{}")
-    except OSError:
-        desc = {}
-    except ValueError:  # it depends on the machine
-        return False
-    flags = desc.get("flags", "").split()
-    return ("h" in desc.get("flavor", "h").split() and not {"noauto", "crfail", "samens", "reqrst", "pre-dump-notify"} & set(flags)
-            and not any(o in desc for o in ("opts", "ropts", "dopts", "mntns", "arch")))
-
-
-def run(*args):
-    try:
-        done = subprocess.run(args, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=LIMIT)
-        return done.returncode, (done.stdout + done.stderr).strip()
-    except subprocess.TimeoutExpired:
-        return -1, "hangs"
+def run(*args, cwd=None):
+    """The output goes into a file, for the end of a pipe would wait for every daemon that was started."""
+    with tempfile.TemporaryFile("w+", errors="replace") as out:
+        try:
+            code = subprocess.run(args, cwd=cwd, stdin=subprocess.DEVNULL, stdout=out, stderr=out, timeout=LIMIT).returncode
+        except subprocess.TimeoutExpired:
+            return -1, "hangs"
+        out.seek(0)
+        return code, out.read().strip()
 
 
 def read(path):
@@ -44,49 +47,101 @@ def read(path):
         return e.strerror
 
 
-def ended(pid):
-    for _ in range(LIMIT * 20):
-        if not os.path.exists(f"/proc/{pid}"):
-            return True
+def is_for_us(test):
+    """Those that need nothing but a dump and a restore: no options of CRIU, no hooks, no namespace made for them."""
+    path = f"{TOP}/{test}"
+    if not os.access(path, os.X_OK) or not os.path.exists(path + ".c") or os.path.exists(path + ".hook"):
+        return False
+    try:
+        desc = ast.literal_eval(open(path + ".desc").read().strip() or "{}")
+    except OSError:
+        desc = {}
+    except ValueError:  # it depends on the machine
+        return False
+    flags, machine = desc.get("flags", "").split(), os.uname().machine
+    return ("h" in desc.get("flavor", "h").split() and not {"noauto", "crfail", "samens", "reqrst", "pre-dump-notify"} & set(flags)
+            and desc.get("arch", machine) == machine and not any(o in desc for o in ("opts", "ropts", "dopts", "mntns")))
+
+
+def read_list():
+    lines = read(os.path.dirname(os.path.abspath(__file__)) + "/zdtm-refused.txt").splitlines()
+    return {words[0]: set(words[1:]) for words in (line.split("#")[0].split() for line in lines) if words}
+
+
+def install(test, below):
+    """Gives the test a directory of its own. Returns that, the program's name, and the command that CRIU's makefile starts it with."""
+    suite, name = test.split("/")
+    place = f"{below}/{test}"
+    os.makedirs(place)
+    shutil.copy(f"{TOP}/{test}", place)
+    return place, name, run("make", "-sn", "-o", name, name + ".pid", cwd=f"{TOP}/{suite}")[1].splitlines()[-1]
+
+
+def end(pid):
+    """Returns whether SIGTERM was enough. Children that are left would take the processor from the tests that follow."""
+    limit = time.time() + LIMIT
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(pid, signal.SIGTERM)
+    while (alive := os.path.exists(f"/proc/{pid}")) and time.time() < limit:
         time.sleep(0.05)
-    return False
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(pid, signal.SIGKILL)
+    return not alive
 
 
-def outcome(name):
-    code, text = run("make", "-s", name + ".pid")
-    if code:
-        return "unfit", "does not start here: " + text[-160:].replace("\n", " ")
-    pid = read(name + ".pid")
-    for node in nodes:
+def move(test, pid):
+    """Returns None when it has made all hops."""
+    for node in NODES:
         why = read(f"/cluster/proc/{pid}/cantmove")
         if why:
-            run("sh", "-c", f"kill -9 {pid}")
-            return "refused", why.replace("\n", "; ")
-        code, text = run("sh", "-c", f"echo {node} >/cluster/proc/{pid}/goto")
+            return "refused" if {line.split()[0] for line in why.splitlines()} == LISTED.get(test) else "UNLISTED", why
+        code, text = run("cfs", "migrate", str(pid), node)
         if code:
-            text = text.split(": ")[-1]
-            alive = os.path.exists(f"/proc/{pid}")
-            run("sh", "-c", f"kill {pid}")
-            fine = ended(pid) and "PASS" in read(name + ".out")
-            return "stayed" if fine else "LOST", f"to {node}: {text}; then {'passes' if fine else 'alive' if alive else 'gone'}"
-    run("sh", "-c", f"kill {pid}")
-    if not ended(pid):
-        run("sh", "-c", f"kill -9 {pid}")
+            return "STAYED", text
+    return None
+
+
+def outcome(test):
+    place, name, command = install(test, "/tmp/zdtm" if test in NEED_TMPFILE else "/cluster/zdtm")
+    code, text = run("sh", "-c", command, cwd=place)
+    if code:
+        return "UNFIT", "does not start: " + (text + read(f"{place}/{name}.out"))[-200:]
+    started.append(test)
+    pid = int(read(f"{place}/{name}.pid"))
+    stayed, ended = move(test, pid), end(pid)
+    if stayed:
+        return stayed
+    if not ended:
         return "HANGS", "does not end after SIGTERM"
-    said = read(name + ".out")
-    return ("passes", "") if "PASS" in said else ("FAILS", said[-300:].replace("\n", " "))
+    said = read(f"{place}/{name}.out")
+    if "PASS" not in said:
+        return "FAILS", said[-300:]
+    return ("LISTED", "it passes: take it off the list") if test in LISTED else ("passes", "")
 
 
-def tell(name):
+def passes_plainly(test):
+    place, name, command = install(test, "/var/log/zdtm")
+    code, _ = run("unshare", "--pid", "--net", "--kill-child", "--mount-proc", "setsid", "bash", "-c", PLAIN, CRIU, name, command, cwd=place)
+    return code == 0 and "PASS" in read(f"{place}/{name}.out")
+
+
+def tell(test):
     start = time.time()
-    what, why = outcome(name)
-    print(f"{name} {what} {time.time() - start:.1f} s {why}", flush=True)
+    what, why = outcome(test)
+    if what.isupper() and what != "LISTED" and not passes_plainly(test):
+        what, why = "excused", f"plain CRIU does not pass it either; {what.lower()}: {why}"
+    print(f"{test} {what} {time.time() - start:.1f} s {why}".replace("\n", "; "), flush=True)
     return what
 
 
-sources = set(os.listdir("."))
-names = only or sorted(n for n in sources if "." not in n and os.access(n, os.X_OK) and os.path.isfile(n) and is_for_us(n))
+LISTED, started = read_list(), []
+if not passes_plainly("static/env00"):
+    sys.exit("plain CRIU does not work here, which would excuse everything")
+shutil.rmtree("/var/log/zdtm")
+tests = ONLY or filter(is_for_us, sorted(f"{suite}/{name}" for suite in ("static", "transition") for name in os.listdir(f"{TOP}/{suite}")))
 with ThreadPoolExecutor(2) as pool:
-    results = list(pool.map(tell, names))
-print("sum:", ", ".join(f"{results.count(w)} {w}" for w in sorted(set(results))))
+    results = list(pool.map(tell, tests))
+print(f"sum: {len(started)} started;", ", ".join(f"{results.count(w)} {w}" for w in sorted(set(results))))
+if not ONLY and len(started) < STARTED_MIN:
+    sys.exit(f"fewer than {STARTED_MIN} tests have started")
 sys.exit(any(what.isupper() for what in results))

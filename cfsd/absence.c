@@ -126,6 +126,7 @@ int volume_end_session(struct volume *v, uint64_t id)
 	if (r < 0)
 		return r;
 	lock_io_end(v, id);
+	token_io_not_away(v, id);
 	late_end(&v->late_pages, id);
 	session_close(v->sessions, id);
 	move_session_ended(v, id);
@@ -184,6 +185,8 @@ int volume_restore_sessions(struct volume *v)
 		r = each_key(v, META_REPLY, restore_slot, v);
 	if (!r)
 		r = each_key(v, META_MAPPED, token_io_restore, v);
+	if (!r)
+		r = each_key(v, META_LATE, token_io_restore_late, v);
 	return r < 0 ? r : each_key(v, META_LOCK, restore_lock, v);
 }
 

@@ -47,8 +47,9 @@ static struct latecomer *find(const struct late *f, uint64_t session)
 	return l;
 }
 
-void late_begin(struct late **table, uint64_t session, uint64_t ino)
+void late_begin(struct late **table, uint64_t session, uint64_t ino, bool long_ago)
 {
+	const struct wire_filelock all = range(ino, 0, UINT64_MAX);
 	struct late *f = file_of(*table, ino);
 	struct latecomer *l;
 
@@ -59,7 +60,7 @@ void late_begin(struct late **table, uint64_t session, uint64_t ino)
 		HASH_ADD(hh, *table, ino, sizeof(ino), f);
 	}
 	l = malloc(sizeof(*l));
-	if (!f || !l || filelocks_new(&l->changed) < 0)
+	if (!f || !l || filelocks_new(&l->changed) < 0 || (long_ago && filelocks_put(l->changed, &all, 0) < 0))
 		abort(); /* out of memory: what was synced could be written over */
 	l->session = session;
 	LL_PREPEND(f->who, l);
@@ -87,6 +88,13 @@ void late_end(struct late **table, uint64_t session)
 
 	HASH_ITER(hh, *table, f, next)
 		late_released(table, session, f->ino);
+}
+
+void late_each(struct late *table, uint64_t session, void (*fn)(void *ctx, uint64_t session, uint64_t ino), void *ctx)
+{
+	for (const struct late *f = table; f; f = f->hh.next)
+		if (find(f, session))
+			fn(ctx, session, f->ino);
 }
 
 bool late_refuses(struct late *table, uint64_t session, enum msg_type type, const void *req)

@@ -14,11 +14,13 @@
 /* A table is a pointer to one of these, NULL when it is empty. */
 struct late;
 
-/* SESSION has lost the token of INO without having written back. */
-void late_begin(struct late **table, uint64_t session, uint64_t ino);
+/* SESSION has lost the token of INO without having written back. LONG_AGO: at an earlier server, so any byte may have changed. */
+void late_begin(struct late **table, uint64_t session, uint64_t ino, bool long_ago);
 /* SESSION (0: everybody) has closed INO; or has ended. */
 void late_released(struct late **table, uint64_t session, uint64_t ino);
 void late_end(struct late **table, uint64_t session);
+/* Calls FN for each file that SESSION is late with. */
+void late_each(struct late *table, uint64_t session, void (*fn)(void *ctx, uint64_t session, uint64_t ino), void *ctx);
 /* Would this request of SESSION write old pages over newer bytes? */
 bool late_refuses(struct late *table, uint64_t session, enum msg_type type, const void *req);
 /* A request of SESSION was carried out. */

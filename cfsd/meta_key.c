@@ -105,6 +105,11 @@ void meta_key_mapped(struct meta_key *k, uint64_t ino)
 	key_number(k, META_MAPPED, ino);
 }
 
+void meta_key_late(struct meta_key *k, uint64_t ino, uint64_t session)
+{
+	key_numbers(k, META_LATE, ino, session);
+}
+
 void meta_key_session(struct meta_key *k, uint64_t session)
 {
 	key_number(k, META_SESSION, session);

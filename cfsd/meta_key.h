@@ -19,6 +19,7 @@ enum {
 	META_ORPHAN = 'O',  /* O ino:be64            unlinked, still open */
 	META_LOCK = 'L',    /* L ino:be64 session:be64    may hold locks of it */
 	META_MAPPED = 'M',  /* M ino:be64            a session may store into it without a word */
+	META_LATE = 'P',    /* P ino:be64 session:be64    is away with pages of it that others may have overtaken */
 	META_REPLY = 'R',   /* R session:be64 slot:be32   (value: the session part's) */
 	META_SESSION = 'C', /* C session:be64             (value: the session part's) */
 	META_SYSTEM = 'S',  /* S text */
@@ -47,6 +48,7 @@ void meta_key_orphan(struct meta_key *k, uint64_t ino);
 void meta_key_removed(struct meta_key *k, uint64_t ino);
 void meta_key_lock(struct meta_key *k, uint64_t ino, uint64_t session);
 void meta_key_mapped(struct meta_key *k, uint64_t ino);
+void meta_key_late(struct meta_key *k, uint64_t ino, uint64_t session);
 void meta_key_walk(struct meta_key *k, uint64_t ino);
 void meta_key_trimmed(struct meta_key *k, uint64_t ino);
 void meta_key_hole(struct meta_key *k, uint64_t ino, uint64_t end);
@@ -63,7 +65,7 @@ bool meta_key_is_system(const void *key, size_t klen, const char *what);
 bool meta_key_number(const void *key, size_t klen, char kind, uint64_t *ret_number);
 /* The name behind the number of a D or X key, not NUL-ended. Call after meta_key_number(). */
 const char *meta_key_name(const void *key, size_t klen, size_t *ret_len);
-/* The session of an L key. */
+/* The session of an L or P key. */
 bool meta_key_lock_session(const void *key, size_t klen, uint64_t *ret_session);
 /* Type and id of a Q key; false when it is none. */
 bool meta_key_quota_id(const void *key, size_t klen, unsigned *ret_type, uint32_t *ret_id);

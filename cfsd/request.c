@@ -466,6 +466,7 @@ static int attach(struct volume *v, struct rpc_conn *conn, const struct msg_sess
 	free(opens);
 	if (s < 0)
 		return s;
+	token_io_not_away(v, m->session);
 	move_session_came(v, m->session);
 	txn_clear(&v->txn);
 	s = volume_note_session(v, m->session);

@@ -82,8 +82,8 @@ static bool is_readable(const struct batch_item *k)
 	case META_REPLY:
 		return meta_key_number(k->key, k->klen, META_REPLY, &number) && meta_key_slot(k->key, k->klen, &slot) &&
 		       k->vlen >= sizeof(uint64_t);
-	case META_LOCK:
-		return meta_key_number(k->key, k->klen, META_LOCK, &number) && meta_key_lock_session(k->key, k->klen, &number);
+	case META_LATE:
+	case META_LOCK: return meta_key_lock_session(k->key, k->klen, &number);
 	case META_MAPPED: return meta_key_number(k->key, k->klen, META_MAPPED, &number) && k->vlen == sizeof(uint64_t);
 	case META_PROMISE:
 		return meta_key_promised_id(k->key, k->klen, &type, &slot) && !promise_decode(k->val, k->vlen, &promise);

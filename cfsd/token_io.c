@@ -94,11 +94,45 @@ int token_io_restore(void *ctx, const void *key, size_t klen, const void *val, s
 	return 0;
 }
 
+/* ---- who is away with pages that come late: P|ino|session ---- */
+
 static void on_voided(void *ctx, uint64_t session, uint64_t ino)
 {
 	struct volume *v = ctx;
+	struct meta_key k;
 
-	late_begin(&v->late_pages, session, ino);
+	late_begin(&v->late_pages, session, ino, false);
+	meta_key_late(&k, ino, session);
+	volume_note(v, &k, "", 0);
+}
+
+static void forget_late(void *ctx, uint64_t session, uint64_t ino)
+{
+	struct meta_key k;
+
+	meta_key_late(&k, ino, session);
+	volume_note(ctx, &k, NULL, 0);
+}
+
+void token_io_not_away(struct volume *v, uint64_t session)
+{
+	late_each(v->late_pages, session, forget_late, v);
+}
+
+int token_io_restore_late(void *ctx, const void *key, size_t klen, const void *val, size_t vlen)
+{
+	struct volume *v = ctx;
+	uint64_t ino, session;
+
+	(void)val;
+	(void)vlen;
+	if (!meta_key_number(key, klen, META_LATE, &ino) || !meta_key_lock_session(key, klen, &session))
+		return -EBADMSG;
+	if (session_is_known(v->sessions, session))
+		late_begin(&v->late_pages, session, ino, true);
+	else
+		forget_late(v, session, ino);
+	return 0;
 }
 
 const struct token_events token_io_events = { on_revoke, on_ready, on_fenced, on_stores, on_voided };

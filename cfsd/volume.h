@@ -322,6 +322,9 @@ extern const struct token_events token_io_events;
 int token_io_grant(struct request *r);
 /* Takes up a note of an earlier server. CTX: the volume. */
 int token_io_restore(void *ctx, const void *key, size_t klen, const void *val, size_t vlen);
+int token_io_restore_late(void *ctx, const void *key, size_t klen, const void *val, size_t vlen);
+/* SESSION is here again, or has ended: no later server gets its old pages. */
+void token_io_not_away(struct volume *v, uint64_t session);
 /* Takes out of the reply what does not hold any more (or never did: no_stamps). */
 void token_io_check(struct request *r);
 

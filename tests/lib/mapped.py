@@ -65,19 +65,22 @@ def stopped(pid):
         os.kill(int(pid), signal.SIGCONT)
 
 
-def late(here, there, pid):
+def late(here, there, pid, next_server=None):
     """A page that comes late must not take back what was written meanwhile; the other pages are welcome."""
     memory, writer = mmap.mmap(here, 0), os.open(f"/proc/self/fd/{there}", os.O_WRONLY)
     memory[0] = memory[100 * PAGE] = 1
     with stopped(pid):
         os.pwrite(writer, b"kept", 2000)
         os.fsync(writer)
+        if next_server:
+            with open(f"{sys.argv[2]}/proc/cluster/cfs/root/server", "w") as server:
+                server.write(next_server)
     try:
         os.fsync(here)
         sys.exit("a store is lost without a word, or the write is")
     except OSError as error:
         assert error.errno == errno.EIO
-    assert os.pread(there, 4, 2000) == b"kept" and os.pread(there, 1, 100 * PAGE) == b"\1"
+    assert os.pread(there, 4, 2000) == b"kept" and (next_server or os.pread(there, 1, 100 * PAGE) == b"\1")
     while memory[2000:2004] != b"kept":
         time.sleep(0.01)
     memory[0] = 2

@@ -23,6 +23,7 @@ struct merge {
 	struct private_file *changed; /* of those, with the directories above them */
 	struct private_file *dirs;    /* the directories that were put, as home has them; `link` is their path there */
 	struct private_file *kept;    /* what cannot go home, with the directories above it */
+	bool leaves[PRIVATE_DIRS];    /* something there does not go home, and may be what it has removed under another name */
 	unsigned nr_lines;
 };
 
@@ -98,9 +99,19 @@ static int find_changes(struct merge *m)
 {
 	int r = private_read_layers(m->conf->layers, &m->now);
 
-	PRIVATE_FOREACH(m->now, e)
-		if (!r && goes_home(e->f.mode) && private_dir_of(e->f.path) != PRIVATE_SHM && has_changed(m, &e->f))
+	if (r == -ENAMETOOLONG) {
+		say(m, "files whose paths have more than %d bytes do not come home\n", PATH_MAX);
+		memset(m->leaves, true, sizeof(m->leaves));
+		r = 0;
+	}
+	PRIVATE_FOREACH(m->now, e) {
+		if (r || !goes_home(e->f.mode) || !has_changed(m, &e->f))
+			continue;
+		if (private_dir_of(e->f.path) == PRIVATE_SHM)
+			m->leaves[PRIVATE_SHM] = true;
+		else
 			r = add_with_parents(m, &m->changed, &e->f);
+	}
 	private_sort(&m->changed);
 	return r;
 }
@@ -149,6 +160,8 @@ static int put(struct merge *m, const struct wire_pfile *base, const struct wire
 		return r;
 	if (strcmp(home.path, path))
 		say(m, "/%s was changed at home, too: the version of the process is /%s\n", path, home.path);
+	else if (S_ISREG(f->mode) && S_ISREG(req.base.mode) && req.base.nlink > f->nlink && req.base.ino != home.ino)
+		say(m, "/%s is a new file now: its other names at home keep the old contents\n", path);
 	path = home.path;
 	home.path = f->path;
 	home.mark = private_mark(f, req.sum);
@@ -212,7 +225,7 @@ static void remove_all(struct merge *m, enum removal when)
 		struct wire_reader rd;
 		int r;
 
-		if (removal_of(m->now, &e->f) != when)
+		if (removal_of(m->now, &e->f) != when || m->leaves[private_dir_of(e->f.path)])
 			continue;
 		r = m->conf->call(m->conf->ctx, MSG_home_put, &req, &rd);
 		if (!r)

@@ -21,6 +21,8 @@
 #include "common/nsec.h"
 
 #define FOR_EVER_S 1e9
+/* A million versions or so. What is not noted is never replaced or removed at home. */
+#define BASE_MAX (128u << 20)
 /* An overlay tells the files of its layers apart by the bits above. */
 #define INO_MASK ((UINT64_C(1) << 56) - 1)
 
@@ -64,7 +66,7 @@ static int look(const char *path, bool note, struct wire_pfile *ret_file)
 		return known ? 0 : -ENOENT;
 	if (!r)
 		r = wire_get_pfile(&rd, ret_file);
-	if (!r && note && is_news(known, ret_file))
+	if (!r && note && is_news(known, ret_file) && v->base->read < BASE_MAX)
 		r = private_base_note(v->base, ret_file);
 	return r == -ENOTDIR || r == -ELOOP ? -ENOENT : r;
 }

@@ -126,7 +126,7 @@ struct source_params {
 	pid_t writer; /* the thread of this node that waits for the end, 0: not known */
 	bool dry;     /* only find out whether it can move */
 	const char *save; /* the directory that it is saved in, and it does not move; NULL: it does. Until DONE is called */
-	uint32_t uid;	  /* who wants that */
+	uint32_t uid;	  /* who wants it moved or saved */
 };
 
 /* DONE is called once, perhaps before return; when the tree itself waits for it, just before that is stopped. */

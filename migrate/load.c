@@ -213,10 +213,15 @@ static int put_back_files(struct load *l)
 /* Its private files belong to this node from now on. Their user stays the one who was saved. */
 static int make_home(const struct load *l)
 {
-	_cleanup_close_ int images = open(l->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	_cleanup_close_ int images = open(l->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC), root = private_root(getpid());
+	struct private_version here;
 	_cleanup_base_ struct private_base base = { .fd = -1 };
 	int r = private_base_open(images, &base);
 
+	/* What it had made and this node lacks has to come home, changed or not: no file has an even mark. */
+	PRIVATE_FOREACH(base.files, e)
+		if (e->f.mark && private_look(root, e->f.path, &here) == -ENOENT)
+			e->f.mark = 2;
 	base.origin.node = l->svc->conf.node_id;
 	base.origin.within = "";
 	return r ? r : private_base_write(images, &base.origin, base.files);

@@ -42,7 +42,7 @@ static int add_object(struct checker *c, const char *reason, unsigned by, const 
 /* A copy travels, and who stays has the other one: nobody who does may write to it, or see what the tree writes. */
 static int check_private(struct checker *c, const struct held *h)
 {
-	if (h->size > PRIVATE_MAX && S_ISREG(h->mode) && plan_must_travel(h))
+	if (h->size > PRIVATE_MAX && S_ISREG(h->mode) && plan_must_travel(h) && !c->cfs.has_moved)
 		reasons_add(c->reasons, "local-file of %d %s: at most %u MB of private files travel, put it on /cluster", h->pid, h->link,
 			    PRIVATE_MAX >> 20);
 	return S_ISREG(h->mode) ? add_object(c, "shared-file", BY_INODE | BY_MAP, h) : 0;

@@ -151,12 +151,16 @@ static void sum_piece(EVP_MD_CTX *md, uint64_t off, const uint8_t *p, size_t len
 static ssize_t read_piece(int fd, uint64_t size, uint64_t *off, uint8_t *buf)
 {
 	off_t data = *off < size ? lseek(fd, (off_t)*off, SEEK_DATA) : (off_t)size;
+	uint64_t hole;
 	size_t len;
 	ssize_t n;
 
 	if (data < 0 || (uint64_t)data >= size)
 		return data >= 0 || errno == ENXIO ? 0 : -errno;
 	*off = (uint64_t)data / BLOCK * BLOCK;
+	hole = ((uint64_t)lseek(fd, data, SEEK_HOLE) + BLOCK - 1) / BLOCK * BLOCK;
+	if (hole > *off && hole < size)
+		size = hole;
 	len = size - *off < PIECE ? size - *off : PIECE;
 	for (size_t done = 0; done < len; done += (size_t)n) {
 		n = pread(fd, buf + done, len - done, (off_t)(*off + done));
@@ -237,6 +241,9 @@ void private_set_xattrs(int fd, const struct wire_blob *packed)
 	struct wire_blob value;
 	const char *name;
 
+	/* What a new file has inherited from its directory would open it to others than the original is open to. */
+	fremovexattr(fd, "system.posix_acl_access");
+	fremovexattr(fd, "system.posix_acl_default");
 	while (!wire_get_str(&rd, &name) && !wire_get_blob(&rd, &value))
 		fsetxattr(fd, name, value.p, value.len, 0);
 }
@@ -297,6 +304,7 @@ int private_each(int root, const char *path, int (*fn)(void *ctx, int dir, const
 	int fd = private_open(root, path, O_RDONLY | O_DIRECTORY), r = 0;
 	DIR *d = fd < 0 ? NULL : fdopendir(fd);
 	char below[PATH_MAX];
+	bool is_too_long = false;
 	struct dirent *e;
 
 	if (!d) {
@@ -306,10 +314,13 @@ int private_each(int root, const char *path, int (*fn)(void *ctx, int dir, const
 	while (!r && (e = readdir(d))) {
 		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, ".."))
 			continue;
-		r = snprintf(below, sizeof(below), "%s/%s", path, e->d_name) < PATH_MAX ? fn(ctx, fd, e->d_name, below) : -ENAMETOOLONG;
+		if (snprintf(below, sizeof(below), "%s/%s", path, e->d_name) < PATH_MAX)
+			r = fn(ctx, fd, e->d_name, below);
+		else
+			is_too_long = true;
 	}
 	closedir(d);
-	return r;
+	return !r && is_too_long ? -ENAMETOOLONG : r;
 }
 
 static int add_of_layers(void *table, int dir, const char *name, const char *path)
@@ -333,8 +344,11 @@ int private_read_layers(int layers, struct private_file **table)
 
 	for (int i = 0; i < PRIVATE_DIRS && !r; i++)
 		r = add_of_layers(table, layers, private_dirs[i], private_dirs[i]);
-	PRIVATE_FOREACH(*table, e)
-		if ((!r || r == -ENOENT) && S_ISDIR(e->f.mode))
-			r = private_each(layers, e->f.path, add_of_layers, table);
-	return r == -ENOENT ? 0 : r;
+	PRIVATE_FOREACH(*table, e) {
+		int status = S_ISDIR(e->f.mode) ? private_each(layers, e->f.path, add_of_layers, table) : 0;
+
+		if (status && status != -ENOENT && (!r || r == -ENAMETOOLONG))
+			r = status;
+	}
+	return r;
 }

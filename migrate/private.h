@@ -60,7 +60,7 @@ typedef int (*private_piece_fn)(void *ctx, uint64_t off, const void *buf, size_t
 int private_read(int fd, uint64_t size, private_piece_fn fn, void *ctx, uint64_t *ret_sum);
 /* A private_piece_fn that writes to the descriptor at CTX. */
 int private_write(void *ctx, uint64_t off, const void *buf, size_t len);
-/* Stands for all that a job can change of F, whose contents have SUM, and is the same on every node. Never 0. */
+/* Stands for all that a job can change of F, whose contents have SUM, and is the same on every node. Always odd. */
 uint64_t private_mark(const struct wire_pfile *f, uint64_t sum);
 
 /* Extended attributes of users, and ACLs, packed. What cannot be read or set is left out. */
@@ -89,7 +89,8 @@ void private_clear(struct private_file **table);
 
 /* Calls FN for each entry of the directory PATH, which is open as DIR, until it fails. */
 int private_each(int root, const char *path, int (*fn)(void *ctx, int dir, const char *name, const char *path), void *ctx);
-/* Adds all that is in a job's LAYERS. There a character device stands for a file of home's that the job has removed. */
+/* Adds all that is in a job's LAYERS. There a character device stands for a file of home's that the job has removed.
+   -ENAMETOOLONG: all but those whose paths are too long. */
 int private_read_layers(int layers, struct private_file **table);
 
 /* ---- the base (private_base.c) ---- */

@@ -21,7 +21,7 @@
 
 struct packer {
 	int archive;
-	uint64_t end;
+	uint64_t end, max;
 	struct wire_writer w;
 	struct private_file *linked; /* by inode number, of files with several names: the first one, as `link` */
 };
@@ -33,7 +33,7 @@ static int put_piece(void *ctx, uint64_t off, const void *buf, size_t len)
 
 	wire_put_u64(&p->w, &off);
 	wire_put_blob(&p->w, &(struct wire_blob){ buf, (uint32_t)len });
-	r = p->w.err ? p->w.err : private_write(&p->archive, p->end, p->w.buf, p->w.len);
+	r = p->w.err ? p->w.err : p->end > p->max ? -EFBIG : private_write(&p->archive, p->end, p->w.buf, p->w.len);
 	p->end += p->w.len;
 	p->w.len = 0;
 	return r;
@@ -99,6 +99,10 @@ int private_pack(int root, struct private_file *files, int archive)
 	struct packer p = { .archive = archive, .end = (uint64_t)lseek(archive, 0, SEEK_END) };
 	int r = 0;
 
+	/* Holes that are filled meanwhile, and attributes, must not make it much more than what was chosen. */
+	p.max = p.end + PRIVATE_MAX;
+	PRIVATE_FOREACH(files, e)
+		p.max += 2 * 512 * e->f.blocks + PATH_MAX;
 	wire_writer_init(&p.w);
 	PRIVATE_FOREACH(files, e)
 		r = r ? r : put_one(&p, root, &e->f);

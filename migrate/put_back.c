@@ -55,13 +55,17 @@ static int spool_enter(int root, struct spool *s, const char *path)
 
 static int spool_make(struct spool *s, mode_t type, const char *link)
 {
+	char path[64];
 	uint64_t nr;
 	int r;
 
 	if (getrandom(&nr, sizeof(nr), 0) < 0)
 		return -errno;
 	snprintf(s->name, sizeof(s->name), ".cfs-%016" PRIx64, nr);
-	if (S_ISREG(type))
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", s->fd);
+	if (s->fd >= 0)
+		r = linkat(AT_FDCWD, path, s->dir, s->name, AT_SYMLINK_FOLLOW);
+	else if (S_ISREG(type))
 		r = s->fd = openat(s->dir, s->name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	else
 		r = S_ISLNK(type) ? symlinkat(link, s->dir, s->name) : mkfifoat(s->dir, s->name, 0600);
@@ -69,7 +73,7 @@ static int spool_make(struct spool *s, mode_t type, const char *link)
 		return 0;
 	*s->name = 0;
 	/* The user may be allowed to write the file, and not its directory. */
-	if (errno == EACCES && S_ISREG(type))
+	if (errno == EACCES && S_ISREG(type) && s->fd < 0)
 		s->fd = memfd_create("cfs-spool", MFD_CLOEXEC);
 	return s->fd < 0 ? -errno : 0;
 }
@@ -78,7 +82,8 @@ int put_back_write(int root, struct spool *s, const struct msg_home_write_req *r
 {
 	int r = spool_enter(root, s, req->path);
 
-	if (!r && s->fd < 0)
+	/* Where it can do without a name until it is whole, our death leaves nothing behind. */
+	if (!r && s->fd < 0 && (s->fd = openat(s->dir, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600)) < 0)
 		r = spool_make(s, S_IFREG, "");
 	if (!r)
 		r = private_write(&s->fd, req->off, req->data.p, req->data.len);
@@ -102,7 +107,12 @@ static int spool_complete(struct spool *s, const struct msg_home_put_req *req)
 		return r;
 	if (ftruncate(s->fd, (off_t)req->now.size))
 		return -errno;
-	return has_sum(s->fd, req->now.size, req->sum) ? 0 : -EAGAIN;
+	if (!has_sum(s->fd, req->now.size, req->sum))
+		return -EAGAIN;
+	/* The old version goes next, so a loss of power must not take this one. */
+	if (fdatasync(s->fd))
+		return -errno;
+	return *s->name ? 0 : spool_make(s, S_IFREG, "");
 }
 
 /* ---- into its place ---- */
@@ -194,23 +204,42 @@ static int write_in_place(const struct put *p, int fd)
 	return r;
 }
 
-/*
- * A file that has only grown stays the same inode, so who follows a log at home reads on. So does one that the user may write and not
- * replace. All others are replaced at one moment.
- */
+/* A file that the user may write and not replace stays the same inode. All others are replaced at one moment. */
 static int replace(struct put *p, int at)
 {
 	const struct wire_pfile *home = &p->home.f;
-	_cleanup_close_ int fd = home->mode == p->now->mode && home->uid == p->now->uid ? private_reopen(at, O_RDWR) : -1;
 	uid_t user = (uid_t)setfsuid((uid_t)-1);
+	bool in_place = (!*p->spool->name || (user && user != home->uid)) && home->mode == p->now->mode && home->uid == p->now->uid;
+	_cleanup_close_ int fd = in_place ? private_reopen(at, O_WRONLY | O_TRUNC) : -1;
+
+	return fd >= 0 ? write_in_place(p, fd) : exchange(p, at);
+}
+
+/* Is all that home has of the file the beginning of what comes? What follows must have no holes, for they cannot be appended. */
+static bool has_only_grown(const struct put *p, int at)
+{
+	const struct wire_pfile *home = &p->home.f;
+	_cleanup_close_ int fd = -1;
 	uint64_t begin;
 
-	if (fd >= 0 && home->nlink == 1 && home->size <= p->now->size && !private_read(fd, home->size, NULL, NULL, &begin) &&
-	    has_sum(p->spool->fd, home->size, begin))
-		return write_in_place(p, fd);
-	if (fd >= 0 && (!*p->spool->name || (user && user != home->uid)))
-		return ftruncate(fd, 0) ? -errno : write_in_place(p, fd);
-	return exchange(p, at);
+	if (!S_ISREG(home->mode) || home->ino != p->base->ino || home->mode != p->now->mode || home->uid != p->now->uid ||
+	    home->size > p->now->size || (uint64_t)lseek(p->spool->fd, (off_t)home->size, SEEK_HOLE) < p->now->size)
+		return false;
+	fd = private_reopen(at, O_RDONLY);
+	return fd >= 0 && !private_read(fd, home->size, NULL, NULL, &begin) && has_sum(p->spool->fd, home->size, begin);
+}
+
+/* It stays the same inode, so who follows a log at home reads on; FD has O_APPEND, so who writes to it just now loses nothing. */
+static int append(const struct put *p, int fd)
+{
+	char buf[1 << 16];
+	ssize_t n;
+	int r = 0;
+
+	for (uint64_t off = p->home.f.size; !r && (n = pread(p->spool->fd, buf, sizeof(buf), (off_t)off)); off += (uint64_t)n)
+		r = n < 0 ? -errno : private_write(&fd, off, buf, (size_t)n);
+	set_attributes(fd, p->now);
+	return r;
 }
 
 static bool is_equal(const struct put *p, int at)
@@ -227,7 +256,7 @@ static bool is_equal(const struct put *p, int at)
 /* -EEXIST: it needs another name. */
 static int put_as_named(struct put *p)
 {
-	_cleanup_close_ int at = find(p, p->name);
+	_cleanup_close_ int at = find(p, p->name), log = -1;
 	bool is_dir = S_ISDIR(p->now->mode);
 	int r = at < 0 ? -errno : private_stat(at, "", p->path, &p->home);
 
@@ -235,6 +264,8 @@ static int put_as_named(struct put *p)
 		return r;
 	if (r)
 		p->home.f = (struct wire_pfile){ 0 };
+	if (has_only_grown(p, at) && (log = private_reopen(at, O_WRONLY | O_APPEND)) >= 0)
+		return append(p, log);
 	switch (put_back_of(p->base, p->now, &p->home.f, is_equal(p, at))) {
 	case PUT_NOTHING:
 		if (is_dir && private_is_unchanged(p->base, &p->home.f) && private_mark(p->base, 0) != private_mark(p->now, 0))

@@ -190,7 +190,7 @@ static void goto_done(void *ctx, int error, const char *reason)
 static void goto_here(struct service *svc, struct rpc_req *rq, const struct msg_goto_req *req, const struct place *p)
 {
 	const struct config_node *n = named_node(svc, req->node, p);
-	struct source_params params = { .root = p->pid, .guest = p->guest };
+	struct source_params params = { .root = p->pid, .guest = p->guest, .uid = req->uid };
 	char text[REASON_MAX];
 
 	/* Who may kill it may move it. */
@@ -199,7 +199,6 @@ static void goto_here(struct service *svc, struct rpc_req *rq, const struct msg_
 	} else if (*req->save) {
 		params.cpid = cpid_of(svc, p);
 		params.save = req->save;
-		params.uid = req->uid;
 		source_start(svc, &params, goto_done, rq);
 	} else if (!n) {
 		snprintf(text, sizeof(text), "there is no node %s", req->node);

@@ -2,7 +2,7 @@
 /*
  * Which private files go along (private.h). What the tree writes to must. As far as there is room, so does what it only reads, and what its
  * users have made beside that since it began, as gcc's output for the assembler: then it needs its home for neither. From the second move on
- * there is nothing to guess: all of its layers go along.
+ * there is nothing to guess: all of its layers go along, whatever their size, as its other memory does.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -179,8 +179,10 @@ static int choose_born(struct choice *c)
 
 /* ---- all of it ---- */
 
-static const struct wire_pfile *largest_of(struct private_file *files, const struct wire_pfile *largest)
+static const struct wire_pfile *largest_of(struct private_file *files)
 {
+	const struct wire_pfile *largest = NULL;
+
 	PRIVATE_FOREACH(files, e)
 		if (!largest || cost_of(&e->f) > cost_of(largest))
 			largest = &e->f;
@@ -210,17 +212,18 @@ static int choose_all(struct choice *c, struct source *s, struct reasons *reason
 	};
 	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, &c->devs);
 	r = c->root < 0 ? c->root : rights_of_user(s->p.root, &c->user);
+	/* It may have begun a program that made it root since its user asked, and its children would have root's rights at home. */
+	if (!r && !has_layers && s->p.uid && s->p.uid != c->user.uid)
+		r = -EPERM;
 	if (!r && has_layers)
 		r = private_read_layers(s->layers, &c->layers);
-	PRIVATE_FOREACH(c->layers, e)
-		c->bytes += cost_of(&e->f);
 	for (int i = 0; i < PRIVATE_DIRS && !r; i++)
 		r = c->devs.own[i] ? choose(c, private_dirs[i]) : 0;
 	if (!r && (!has_layers || s->p.save))
 		r = choose_all_held(c, true);
 	if (!r && c->bytes > c->max)
 		reasons_add(reasons, "local-file /%s: with what else has to go along it is more than %u MB: put it on /cluster",
-			    largest_of(c->files, largest_of(c->layers, NULL))->path, (unsigned)(c->max >> 20));
+			    largest_of(c->files)->path, (unsigned)(c->max >> 20));
 	if (!r && !has_layers && !(r = choose_all_held(c, false)))
 		r = choose_born(c);
 	check_rights(c, s->layers, c->layers);

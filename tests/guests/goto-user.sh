@@ -71,6 +71,12 @@ in_guest node1 cfs migrate "$pid" node2 || fail "the move to node2"
 must_be "what he has open there" "$(in_guest node2 sh -c 'cat /proc/$(pgrep -x sleep -u 1000)/fd/3')" "nothing of interest"
 in_guest node2 pkill -x sleep
 
+step "he reads and changes the /tmp of his home with his own rights, over two hops"
+in_guest node1 sh -c 'umask 077; echo "the secret of root" >/tmp/secret'
+as node1 1000 'cd /tmp; echo one >his; sleep 1; setsid -w sh -c "exec </dev/null >said 2>&1; echo node2 >/cluster/proc/\$\$/goto; cat secret; hostname >>his; exec 3<his 4<f
+	echo node1 >/cluster/proc/\$\$/goto; hostname >new"'
+must_be "what is at home" "$(in_guest node1 sh -c 'cd /tmp; cat said his new; stat -c %u new')" $'cat: secret: Permission denied\none\nnode2\nnode1\n1000'
+
 step "he saves a process, ends it from the other node, and starts it again there; nobody else may"
 as node1 1000 'cd /cluster/u && rm -f log && setsid -f python3 -c "
 import os, time

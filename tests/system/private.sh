@@ -223,6 +223,12 @@ renamed/f:b
 replaced:longer
 END
 
+step "neither a watched file nor a large one that it has changed keeps it where it is"
+on node1 bash -c 'rm -rf /tmp/*; echo 1 >/tmp/watched'
+with_script 'tail -f /tmp/watched & until [ -s out ]; do sleep 0.05; done; sleep 0.3; at 1; head -c 65M /dev/zero >/tmp/large; at 2
+	rm /tmp/large; hostname >>/tmp/watched; until grep -q node out; do sleep 0.05; done; kill $!' '
+	to node2; touch go1; is_at 2; to node3; touch go2; wait $p; cat out' <<<$'1\nnode3'
+
 step "a child that moves on has the files of the job that it leaves"
 on node1 bash -c 'rm -rf /tmp/*; echo home >/tmp/home'
 with_script 'at 1; echo job >/tmp/job; sleep 0.1

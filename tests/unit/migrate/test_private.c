@@ -208,6 +208,31 @@ Test(merge, a_connection_may_break_at_any_call)
 	}
 }
 
+Test(merge, no_acl_is_inherited_on_the_way)
+{
+	AT_HOME("mkdir d; echo secret >d/f; chmod 640 d/f; setfacl -d -m u:1234:rwx d");
+	leave();
+	IN_JOB("getfacl -n d | grep -q 1234; ! getfacl -n d/f | grep 1234");
+}
+
+Test(merge, a_log_is_continued_under_all_its_names)
+{
+	AT_HOME("echo 1 >log; ln log ../other");
+	leave();
+	AT_HOME("echo 2 >>log"); /* So does the original of a saved process. */
+	IN_JOB("seq 2 3 >>log");
+	cr_expect_str_eq(come_back("keep"), "");
+	AT_HOME("seq 3 | cmp - ../other; test $(ls -A) = log");
+}
+
+Test(merge, a_path_that_is_too_long_costs_no_other_file)
+{
+	leave();
+	IN_JOB("echo 1 >result; mkdir d; for i in $(seq 20); do mkdir y; mv d y/$(printf %0250d 0); mv y d; done");
+	cr_expect(strstr(come_back("keep"), "do not come home"));
+	AT_HOME("test -s result; rm -r d ../../layers/tmp/d");
+}
+
 Test(merge, no_link_is_followed)
 {
 	AT_HOME("mkdir d");

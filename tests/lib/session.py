@@ -92,7 +92,11 @@ def background(s):
     s.type("sleep 1000 &\n")
     s.go("sleep 1000", "node3")
     s.type("jobs\n")
-    s.type("kill %1\n")
+    # The shell tells of the end at its next prompt, so that must not come before the job is gone.
+    s.type("kill %1; read\n", "read\r\n")
+    while subprocess.run(["pgrep", "-xP", str(s.shell), "sleep"], stdout=subprocess.DEVNULL).returncode == 0:
+        time.sleep(0.05)
+    s.type("\n")
     s.type("wait; echo $?\n")
 
 

@@ -29,7 +29,7 @@
 #include "procfs-cluster/service.h"
 #include "wire/tls.h"
 
-enum { FILE_PORT = 1, MIGRATED_PORT = 2, STOP_MS = 5000, LEAVE_MS = 1500, FRESH_MS = 100 };
+enum { STOP_MS = 5000, LEAVE_MS = 1500, FRESH_MS = 100 };
 
 struct cfsd {
 	const char *state_dir;
@@ -251,7 +251,7 @@ static int start_listening(struct cfsd *d)
 				 .node_id = d->id.id,
 				 .role = RPC_ROLE_NODE,
 				 .node_name = d->id.name };
-	uint16_t port = (uint16_t)(d->id.port + FILE_PORT);
+	uint16_t port = (uint16_t)(d->id.port + PORT_FILES);
 	char path[4096];
 	int r;
 
@@ -292,7 +292,7 @@ static int start_files(struct cfsd *d)
 		.rpc = d->rpc,
 		.self = d->id.id,
 		.spool_dir = d->state_dir,
-		.port_offset = FILE_PORT,
+		.port_offset = PORT_FILES,
 		.expire_ms = 30000,
 		.round_ms = 600000,
 		.rounds_kept = 144,
@@ -309,7 +309,7 @@ static int start_processes(struct cfsd *d)
 		.node_id = d->id.id,
 		.state_dir = d->state_dir,
 		.migrated_host = d->id.host,
-		.migrated_port = (uint16_t)(d->id.port + MIGRATED_PORT),
+		.migrated_port = (uint16_t)(d->id.port + PORT_MIGRATE),
 	};
 	int r = proc_service_new(&d->loop, d->rpc, &conf, &d->procs);
 
@@ -429,7 +429,7 @@ static int run(struct cfsd *d)
 	/* Before the cluster's part has anything to say, as that this node was removed. */
 	if (!r)
 		log_info("cfsd", "starts as node %s (%u) of cluster %s, %s ports %u to %u", d->id.name, d->id.id,
-			 d->id.cluster_name, d->id.host, d->id.port, d->id.port + MIGRATED_PORT);
+			 d->id.cluster_name, d->id.host, d->id.port, d->id.port + PORT_MIGRATE);
 	if (!r)
 		r = start_files(d);
 	if (!r)

@@ -10,8 +10,6 @@
 #include "wire/rpc.h"
 #include "wire/tls.h"
 
-enum { PORT_CLUSTER = 0, PORT_FILES = 1, PORT_MIGRATE = 2 }; /* added to a node's base port */
-
 struct cli_node {
 	const char *state_dir;
 	struct node_identity id;

@@ -35,11 +35,14 @@ enum node_state {
 	NODE_DOWN = 7,
 };
 
+/* Added to a node's base port. */
+enum { PORT_CLUSTER, PORT_FILES, PORT_MIGRATE };
+
 struct config_node {
 	uint32_t id; /* 1.. ; never reused */
 	char name[CONFIG_NAME_MAX];
 	char host[CONFIG_ADDRESS_MAX]; /* numeric address */
-	uint16_t port;		       /* base port: cluster; +1 files and processes; +2 migration */
+	uint16_t port;		       /* base port */
 	enum node_state state;
 	bool voter;
 	bool disk_full; /* no room for copies of filesystems there */

@@ -136,10 +136,10 @@ static void do_connect(struct client *cl, uint32_t node, bool detour, uint32_t c
 	if (between) {
 		log_info("client", "%s cannot be reached: trying by way of %s", n ? n->name : "the server", between->name);
 		cl->last_between = between->id;
-		r = rpc_connect_via(cl->rpc, between->host, (uint16_t)(between->port + 1), node, connect_ms, &events, cl,
+		r = rpc_connect_via(cl->rpc, between->host, (uint16_t)(between->port + PORT_FILES), node, connect_ms, &events, cl,
 				    &cl->conn);
 	} else if (n) {
-		r = rpc_connect(cl->rpc, n->host, (uint16_t)(n->port + 1), connect_ms, &events, cl, &cl->conn);
+		r = rpc_connect(cl->rpc, n->host, (uint16_t)(n->port + PORT_FILES), connect_ms, &events, cl, &cl->conn);
 	}
 	if (r == 0) {
 		rpc_conn_expect(cl->conn, node);
@@ -175,7 +175,7 @@ static void do_try(struct client *cl, uint32_t node)
 
 	if (cl->trial || !n)
 		return;
-	if (rpc_connect(cl->rpc, n->host, (uint16_t)(n->port + 1), CORE_CONNECT_MIN_MS, &events, cl, &cl->trial) == 0)
+	if (rpc_connect(cl->rpc, n->host, (uint16_t)(n->port + PORT_FILES), CORE_CONNECT_MIN_MS, &events, cl, &cl->trial) == 0)
 		rpc_conn_expect(cl->trial, node);
 	else
 		cl->trial = NULL;
@@ -414,7 +414,7 @@ static void on_recall(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 		return;
 	}
 	if (n && !cl->core.detour)
-		rpc_connect_ahead(cl->rpc, n->host, (uint16_t)(n->port + 1), n->id);
+		rpc_connect_ahead(cl->rpc, n->host, (uint16_t)(n->port + PORT_FILES), n->id);
 	cl->events.drop_all(cl->ctx, rq);
 }
 

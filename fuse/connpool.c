@@ -87,7 +87,7 @@ static int node_connect(struct connpool *cp, const struct config *config, uint32
 		return -ENOMEM;
 	n->owner = cp;
 	n->id = node_id;
-	r = rpc_connect(cp->rpc, cn->host, (uint16_t)(cn->port + 1), NODE_CONNECT_MS, &events, n, &n->conn);
+	r = rpc_connect(cp->rpc, cn->host, (uint16_t)(cn->port + PORT_FILES), NODE_CONNECT_MS, &events, n, &n->conn);
 	if (r < 0) {
 		free(n);
 		return r;

@@ -33,7 +33,6 @@
 #include "wire/once.h"
 
 #define ORDER_S 10
-#define PORT_OFFSET 2
 #define MOVE_TIMEOUT_MS (10u * 60 * 1000)
 
 #ifndef SO_PEERPIDFD
@@ -302,7 +301,7 @@ static int find_node(struct deputy *d, struct asked *a, uint32_t *ret_node)
 static int ask(struct deputy *d, struct asked *a, uint32_t node, void **ret_rep)
 {
 	const struct config_node *n = config_node_by_id(&d->config, node);
-	struct once_peer peer = { n->host, (uint16_t)(n->port + PORT_OFFSET) };
+	struct once_peer peer = { n->host, (uint16_t)(n->port + PORT_MIGRATE) };
 	int r = once_call(&peer, 1, &d->self, d->tls, (enum msg_type)a->order.type, &a->msg, MOVE_TIMEOUT_MS, ret_rep);
 
 	return r ? refuse(a, r, "cfs-migrated does not answer on %s: %s", n->name, wire_error_text(r)) : 0;

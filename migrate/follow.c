@@ -17,7 +17,6 @@
 #include "migrate/stdio.h"
 #include "wire/errors.h"
 
-#define PORT_OFFSET 2
 #define CONNECT_TIMEOUT_MS 3000
 #define RETRY_MS 100
 #define CHILDREN_MS 1000 /* how often we look whether those that outlive it have ended */
@@ -183,7 +182,7 @@ static void look_at(struct follow *f, uint32_t node)
 	conn_drop(f);
 	f->at = node;
 	f->settings = 0; /* another terminal counts anew */
-	if (!n || rpc_connect(f->conf.rpc, n->host, (uint16_t)(n->port + PORT_OFFSET), CONNECT_TIMEOUT_MS, &conn_events, f, &f->conn))
+	if (!n || rpc_connect(f->conf.rpc, n->host, (uint16_t)(n->port + PORT_MIGRATE), CONNECT_TIMEOUT_MS, &conn_events, f, &f->conn))
 		not_here(f, "cannot connect");
 	else
 		rpc_conn_expect(f->conn, node);

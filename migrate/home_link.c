@@ -14,7 +14,7 @@
 #include "wire/rpc.h"
 #include "wire/tls.h"
 
-enum { PORT_OFFSET = 2, CONNECT_MS = 3000, TICK_MS = 250 };
+enum { CONNECT_MS = 3000, TICK_MS = 250 };
 /* So long home is waited for; less when the cluster takes it for dead. */
 enum { PATIENCE_MS = 30000, DOWN_MS = 10000 };
 /* Home reads a file that has come before it answers, at least so fast. */
@@ -101,7 +101,7 @@ static void on_tick(uv_timer_t *t)
 	if ((!l->rpc && load_identity(l)) || config_recall(l->state_dir, &l->id, &l->config) < 0)
 		return;
 	n = config_node_by_id(&l->config, l->origin->node);
-	if (n && !l->conn && !rpc_connect(l->rpc, n->host, (uint16_t)(n->port + PORT_OFFSET), CONNECT_MS, &events, l, &l->conn))
+	if (n && !l->conn && !rpc_connect(l->rpc, n->host, (uint16_t)(n->port + PORT_MIGRATE), CONNECT_MS, &events, l, &l->conn))
 		rpc_conn_expect(l->conn, n->id);
 }
 

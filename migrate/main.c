@@ -25,7 +25,6 @@
 #include "wire/rpc.h"
 #include "wire/tls.h"
 
-#define PORT_OFFSET 2
 #define RETRY_MS 500
 #define NICE (-10)
 #define CONNECT_TIMEOUT_MS 2000
@@ -173,9 +172,9 @@ static int start_rpc(struct daemon *d)
 	if (!r)
 		rpc_set_gate(d->rpc, config_gate, NULL);
 	if (!r)
-		r = rpc_listen(d->rpc, d->id.host, (uint16_t)(d->id.port + PORT_OFFSET), NULL);
+		r = rpc_listen(d->rpc, d->id.host, (uint16_t)(d->id.port + PORT_MIGRATE), NULL);
 	if (r)
-		log_error("migrate", "cannot listen on %s port %u: %s", d->id.host, d->id.port + PORT_OFFSET, strerror(-r));
+		log_error("migrate", "cannot listen on %s port %u: %s", d->id.host, d->id.port + PORT_MIGRATE, strerror(-r));
 	return r;
 }
 
@@ -294,7 +293,7 @@ int main(int argc, char **argv)
 	if (start_rpc(d) || start_service(d) || recall_config(d))
 		return 1;
 	connect_cfsd(d);
-	log_info("migrate", "listens on %s port %u", d->id.host, d->id.port + PORT_OFFSET);
+	log_info("migrate", "listens on %s port %u", d->id.host, d->id.port + PORT_MIGRATE);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
 	return 0;
 }

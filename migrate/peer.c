@@ -8,7 +8,6 @@
 #include "migrate/internal.h"
 
 #define CONNECT_TIMEOUT_MS 3000
-#define PORT_OFFSET 2 /* of the node's base port */
 
 struct waiter {
 	peer_ready ready;
@@ -83,7 +82,7 @@ static int dial(struct peer *p)
 
 	if (!n)
 		return -ENOENT;
-	r = rpc_connect(p->svc->rpc, n->host, (uint16_t)(n->port + PORT_OFFSET), CONNECT_TIMEOUT_MS, &peer_events, p, &p->conn);
+	r = rpc_connect(p->svc->rpc, n->host, (uint16_t)(n->port + PORT_MIGRATE), CONNECT_TIMEOUT_MS, &peer_events, p, &p->conn);
 	if (!r)
 		rpc_conn_expect(p->conn, p->node);
 	return r;

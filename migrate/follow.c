@@ -18,6 +18,7 @@
 #include "wire/errors.h"
 
 #define CONNECT_TIMEOUT_MS 3000
+#define START_MS 30000 /* for a node that is up to let us in, and as much again to start the job */
 #define RETRY_MS 100
 #define CHILDREN_MS 1000 /* how often we look whether those that outlive it have ended */
 #define LOST_MS 30000 /* a job that no node knows for so long is gone */
@@ -43,6 +44,7 @@ struct input {
 struct follow {
 	struct follow_conf conf;
 	const struct msg_job_start_req *start; /* not answered yet; NULL: there is a job */
+	uint64_t start_by;		       /* uv_now() until which its node is tried; 0: it was sent */
 	char job[JOB_ID_MAX];
 	struct rpc_conn *conn; /* to where the job is, or is looked for; NULL: none */
 	uint32_t at;	       /* that node */
@@ -103,31 +105,41 @@ static uint32_t next_node(const struct follow *f)
 	return c->nodes[(at + 1) % c->nr_nodes].id;
 }
 
-static void not_here(struct follow *f, const char *why)
+/* A node that is busy is tried again, as long as that cannot start a second job; the cluster knows one that is dead. */
+static void not_reached(struct follow *f, int err)
 {
-	const struct config_node *n = config_node_by_id(f->conf.config, f->at);
-	uint64_t now = uv_now(f->conf.loop);
+	const struct config_node *n;
 	char text[1024];
 
+	read_config(f);
+	n = config_node_by_id(f->conf.config, f->at);
+	if (err != -ECONNREFUSED && n && n->state == NODE_UP && uv_now(f->conf.loop) < f->start_by) {
+		look_later(f, f->at);
+		return;
+	}
+	snprintf(text, sizeof(text), "the job cannot be started on node %s (is cfsd running there?): %s", n ? n->name : "?", wire_error_text(err));
+	f->conf.events->started(f->conf.ctx, 0, &(struct msg_job_start_rep){ .error = wire_status_from_errno(-ECANCELED), .reason = text });
+}
+
+static void not_here(struct follow *f, int err)
+{
+	uint64_t now = uv_now(f->conf.loop);
+
 	if (f->start) {
-		snprintf(text, sizeof(text), "the job cannot be started on node %s (is cfsd running there?): %s", n ? n->name : "?", why);
-		f->conf.events->lost(f->conf.ctx, text);
+		not_reached(f, err);
 		return;
 	}
 	if (!f->lost_since || now - f->missed_at > KNOWN_MS)
 		f->lost_since = now;
 	f->missed_at = now;
-	if (now - f->lost_since > LOST_MS && f->told) {
+	if (now - f->lost_since <= LOST_MS) {
+		read_config(f);
+		look_later(f, next_node(f));
+	} else if (f->told) {
 		f->conf.events->emptied(f->conf.ctx);
-		return;
+	} else {
+		f->conf.events->lost(f->conf.ctx, "the job is lost: for half a minute no node that answers has had it; if its node is only cut off, it may still run there");
 	}
-	if (now - f->lost_since > LOST_MS) {
-		snprintf(text, sizeof(text), "the job is lost: %s", why);
-		f->conf.events->lost(f->conf.ctx, text);
-		return;
-	}
-	read_config(f);
-	look_later(f, next_node(f));
 }
 
 static void nothing_under_way(struct follow *f)
@@ -170,7 +182,7 @@ static void conn_down(void *ctx, struct rpc_conn *conn, int err)
 	(void)conn;
 	f->conn = NULL;
 	nothing_under_way(f);
-	not_here(f, wire_error_text(err));
+	not_here(f, err);
 }
 
 static const struct rpc_conn_events conn_events = { .up = conn_up, .down = conn_down };
@@ -183,7 +195,7 @@ static void look_at(struct follow *f, uint32_t node)
 	f->at = node;
 	f->settings = 0; /* another terminal counts anew */
 	if (!n || rpc_connect(f->conf.rpc, n->host, (uint16_t)(n->port + PORT_MIGRATE), CONNECT_TIMEOUT_MS, &conn_events, f, &f->conn))
-		not_here(f, "cannot connect");
+		not_here(f, -EHOSTUNREACH);
 	else
 		rpc_conn_expect(f->conn, node);
 }
@@ -327,7 +339,7 @@ static void got_news(void *ctx, int status, const void *msg)
 	if (status == -ECONNRESET && !f->conn)
 		return; /* conn_down looks further */
 	if (status) {
-		not_here(f, "no node knows it");
+		not_here(f, status);
 		return;
 	}
 	/* Where it went to is a hint only: that node may be off. */
@@ -532,8 +544,9 @@ static void started(void *ctx, int status, const void *msg)
 
 static void send_start(struct follow *f)
 {
-	int e = rpc_call(f->conn, MSG_job_start, f->start, 10000, started, f);
+	int e = rpc_call(f->conn, MSG_job_start, f->start, START_MS, started, f);
 
+	f->start_by = 0;
 	if (e)
 		started(f, e, NULL);
 }
@@ -561,6 +574,7 @@ struct follow *follow_new(const struct follow_conf *conf)
 void follow_start(struct follow *f, uint32_t node, const struct msg_job_start_req *start)
 {
 	f->start = start;
+	f->start_by = uv_now(f->conf.loop) + START_MS;
 	look_at(f, node);
 }
 

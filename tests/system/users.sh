@@ -145,6 +145,12 @@ must_be "a user's session" "$(as_user node1 python3 /cluster/u/typed.py)" "the s
 must_fail "only root and its owner may move it" as_user node1 cfs migrate "$(on node1 sh -c 'sleep 1235 >/dev/null 2>&1 </dev/null & echo $!')" node2
 on node1 pkill -f "sleep 1235"
 
+step "a node that is slow to answer is waited for"
+on node2 pkill -STOP -x cfs-migrated
+(sleep 4; on node2 pkill -CONT -x cfs-migrated) &
+user_says node2 <<<'cfs run -n node2 hostname'
+wait $!
+
 step "many at once"
 user_says '100' <<'END'
 for i in $(seq 100); do cfs run -n node$((i % 3 + 1)) echo $i & done >all; wait; sort -n all | uniq | wc -l

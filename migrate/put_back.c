@@ -17,7 +17,7 @@
 
 enum { BESIDE_MAX = 1000, SUFFIX_MAX = 16 };
 
-enum put_back put_back_of(const struct wire_pfile *base, const struct wire_pfile *now, const struct wire_pfile *home, bool is_equal)
+enum put_back put_back_of(const struct wire_pfile *base, const struct wire_pfile *now, const struct wire_pfile *home, enum likeness like)
 {
 	bool is_base = base->mode && private_is_unchanged(base, home);
 
@@ -28,9 +28,12 @@ enum put_back put_back_of(const struct wire_pfile *base, const struct wire_pfile
 	/* What the job has in a directory of its own must not get into one that another user has made under that name. */
 	if (S_ISDIR(now->mode) || S_ISDIR(home->mode))
 		return S_ISDIR(now->mode) && S_ISDIR(home->mode) && (is_base || now->uid == home->uid) ? PUT_NOTHING : PUT_BESIDE;
+	/* What both sides have added alike counts once: it came home before, or the original of a saved process wrote it. */
+	if (like != LIKE_OTHER && S_ISREG(home->mode) && home->ino == base->ino && home->mode == now->mode && home->uid == now->uid)
+		return PUT_APPEND;
 	if (is_base)
 		return PUT_REPLACE;
-	return is_equal && now->uid == home->uid ? PUT_NOTHING : PUT_BESIDE;
+	return like == LIKE_EQUAL && now->uid == home->uid ? PUT_NOTHING : PUT_BESIDE;
 }
 
 /* ---- the spool ---- */
@@ -73,7 +76,9 @@ static int spool_make(struct spool *s, mode_t type, const char *link)
 		return 0;
 	*s->name = 0;
 	/* The user may be allowed to write the file, and not its directory. */
-	if (errno == EACCES && S_ISREG(type) && s->fd < 0)
+	if (errno != EACCES || !S_ISREG(type))
+		return -errno;
+	if (s->fd < 0)
 		s->fd = memfd_create("cfs-spool", MFD_CLOEXEC);
 	return s->fd < 0 ? -errno : 0;
 }
@@ -112,7 +117,9 @@ static int spool_complete(struct spool *s, const struct msg_home_put_req *req)
 	/* The old version goes next, so a loss of power must not take this one. */
 	if (fdatasync(s->fd))
 		return -errno;
-	return *s->name ? 0 : spool_make(s, S_IFREG, "");
+	/* One in memory can get no name. */
+	r = *s->name ? 0 : spool_make(s, S_IFREG, "");
+	return r == -EXDEV ? 0 : r;
 }
 
 /* ---- into its place ---- */
@@ -198,7 +205,7 @@ static int write_in_place(const struct put *p, int fd)
 	uint64_t sum;
 	int r = private_read(p->spool->fd, p->now->size, private_write, &fd, &sum);
 
-	if (!r && ftruncate(fd, (off_t)p->now->size))
+	if (!r && (ftruncate(fd, (off_t)p->now->size) || fdatasync(fd)))
 		r = -errno;
 	set_attributes(fd, p->now);
 	return r;
@@ -215,48 +222,47 @@ static int replace(struct put *p, int at)
 	return fd >= 0 ? write_in_place(p, fd) : exchange(p, at);
 }
 
-/* Is all that home has of the file the beginning of what comes? What follows must have no holes, for they cannot be appended. */
-static bool has_only_grown(const struct put *p, int at)
+/* It stays the same inode, so who follows a log at home reads on; with O_APPEND who writes to it just now loses nothing. */
+static int append(struct put *p, int at)
 {
-	const struct wire_pfile *home = &p->home.f;
-	_cleanup_close_ int fd = -1;
-	uint64_t begin;
-
-	if (!S_ISREG(home->mode) || home->ino != p->base->ino || home->mode != p->now->mode || home->uid != p->now->uid ||
-	    home->size > p->now->size || (uint64_t)lseek(p->spool->fd, (off_t)home->size, SEEK_HOLE) < p->now->size)
-		return false;
-	fd = private_reopen(at, O_RDONLY);
-	return fd >= 0 && !private_read(fd, home->size, NULL, NULL, &begin) && has_sum(p->spool->fd, home->size, begin);
-}
-
-/* It stays the same inode, so who follows a log at home reads on; FD has O_APPEND, so who writes to it just now loses nothing. */
-static int append(const struct put *p, int fd)
-{
+	_cleanup_close_ int fd = private_reopen(at, O_WRONLY | O_APPEND);
 	char buf[1 << 16];
 	ssize_t n;
 	int r = 0;
 
+	if (fd < 0)
+		return exchange(p, at);
 	for (uint64_t off = p->home.f.size; !r && (n = pread(p->spool->fd, buf, sizeof(buf), (off_t)off)); off += (uint64_t)n)
 		r = n < 0 ? -errno : private_write(&fd, off, buf, (size_t)n);
 	set_attributes(fd, p->now);
-	return r;
+	return !r && fdatasync(fd) ? -errno : r;
 }
 
-static bool is_equal(const struct put *p, int at)
+/* What follows a beginning has no holes, for they cannot be appended. */
+static enum likeness likeness_of(const struct put *p, int at)
 {
 	const struct wire_pfile *home = &p->home.f;
 	_cleanup_close_ int fd = -1;
+	uint64_t sum;
 
-	if (!home->mode || (home->mode & S_IFMT) != (p->now->mode & S_IFMT) || home->size != p->now->size)
-		return false;
+	if (!home->mode || (home->mode & S_IFMT) != (p->now->mode & S_IFMT) || home->size > p->now->size)
+		return LIKE_OTHER;
+	if (!S_ISREG(home->mode))
+		return strcmp(home->link, p->now->link) ? LIKE_OTHER : LIKE_EQUAL;
 	fd = private_reopen(at, O_RDONLY);
-	return S_ISREG(home->mode) ? has_sum(fd, home->size, p->sum) : !strcmp(home->link, p->now->link);
+	if (fd < 0 || private_read(fd, home->size, NULL, NULL, &sum))
+		return LIKE_OTHER;
+	if (home->size == p->now->size)
+		return sum == p->sum ? LIKE_EQUAL : LIKE_OTHER;
+	if ((uint64_t)lseek(p->spool->fd, (off_t)home->size, SEEK_HOLE) < p->now->size)
+		return LIKE_OTHER;
+	return has_sum(p->spool->fd, home->size, sum) ? LIKE_BEGINNING : LIKE_OTHER;
 }
 
 /* -EEXIST: it needs another name. */
 static int put_as_named(struct put *p)
 {
-	_cleanup_close_ int at = find(p, p->name), log = -1;
+	_cleanup_close_ int at = find(p, p->name);
 	bool is_dir = S_ISDIR(p->now->mode);
 	int r = at < 0 ? -errno : private_stat(at, "", p->path, &p->home);
 
@@ -264,14 +270,13 @@ static int put_as_named(struct put *p)
 		return r;
 	if (r)
 		p->home.f = (struct wire_pfile){ 0 };
-	if (has_only_grown(p, at) && (log = private_reopen(at, O_WRONLY | O_APPEND)) >= 0)
-		return append(p, log);
-	switch (put_back_of(p->base, p->now, &p->home.f, is_equal(p, at))) {
+	switch (put_back_of(p->base, p->now, &p->home.f, likeness_of(p, at))) {
 	case PUT_NOTHING:
 		if (is_dir && private_is_unchanged(p->base, &p->home.f) && private_mark(p->base, 0) != private_mark(p->now, 0))
 			set_attributes(at, p->now);
 		return 0;
 	case PUT_NEW: return is_dir ? make_directory(p) : rename_spool(p, RENAME_NOREPLACE);
+	case PUT_APPEND: return append(p, at);
 	case PUT_REPLACE: return replace(p, at);
 	case PUT_REMOVE: return unlinkat(p->spool->dir, p->name, S_ISDIR(p->home.f.mode) ? AT_REMOVEDIR : 0) && errno != ENOTEMPTY ? -errno : 0;
 	case PUT_BESIDE: break;

@@ -12,13 +12,17 @@
 enum put_back {
 	PUT_NOTHING, /* home has it */
 	PUT_NEW,
+	PUT_APPEND,  /* home has its beginning */
 	PUT_REPLACE, /* the one that it was made from */
 	PUT_BESIDE,  /* somebody else's, or changed here, too */
 	PUT_REMOVE,
 };
 
-/* BASE: what the job knew of it; NOW: as the job left it; HOME: what is there, with the same contents if IS_EQUAL. A mode of 0: none. Pure. */
-enum put_back put_back_of(const struct wire_pfile *base, const struct wire_pfile *now, const struct wire_pfile *home, bool is_equal);
+/* What home's contents are to those that come. */
+enum likeness { LIKE_OTHER, LIKE_BEGINNING, LIKE_EQUAL };
+
+/* BASE: what the job knew of it; NOW: as the job left it; HOME: what is there. A mode of 0: none. Pure. */
+enum put_back put_back_of(const struct wire_pfile *base, const struct wire_pfile *now, const struct wire_pfile *home, enum likeness like);
 
 /* The file that is coming, under a name of ours in its directory. */
 struct spool {

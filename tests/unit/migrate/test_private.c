@@ -27,13 +27,16 @@ Test(private, what_comes_back)
 		enum put_back how;
 	} cases[] = {
 		{ &no, &a, &no, PUT_NEW },	 { &no, &a, &a, PUT_NOTHING },	   { &no, &a, &b, PUT_BESIDE },	  { &a, &b, &a, PUT_REPLACE },
-		{ &a, &b, &b, PUT_NOTHING },	 { &a, &b, &c, PUT_BESIDE },	   { &a, &b, &no, PUT_NEW },	  { &a, &no, &a, PUT_REMOVE },
+		{ &a, &b, &b, PUT_APPEND },	 { &a, &b, &c, PUT_BESIDE },	   { &a, &b, &no, PUT_NEW },	  { &a, &no, &a, PUT_REMOVE },
 		{ &a, &no, &b, PUT_NOTHING },	 { &a, &no, &no, PUT_NOTHING },	   { &no, &no, &a, PUT_NOTHING }, { &no, &dir, &a, PUT_BESIDE },
 		{ &dir, &no, &dir, PUT_REMOVE }, { &no, &dir, &dir, PUT_NOTHING }, { &a, &dir, &a, PUT_BESIDE },  { &no, &dir, &hers, PUT_BESIDE },
 	};
 
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
-		cr_expect_eq(put_back_of(cases[i].base, cases[i].now, cases[i].home, cases[i].now == cases[i].home), cases[i].how, "case %zu", i);
+		cr_expect_eq(put_back_of(cases[i].base, cases[i].now, cases[i].home, cases[i].now == cases[i].home ? LIKE_EQUAL : LIKE_OTHER),
+			     cases[i].how, "case %zu", i);
+	cr_expect_eq(put_back_of(&a, &b, &c, LIKE_BEGINNING), PUT_APPEND);
+	cr_expect_eq(put_back_of(&no, &b, &c, LIKE_BEGINNING), PUT_BESIDE);
 }
 
 Test(private, what_was_removed)

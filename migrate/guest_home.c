@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Starts cfs-home for a guest: to show it the files of its home, and to give back what it has changed. */
+/* Starts cfs-home for a guest: to show it the files of its home, to continue its logs, and to give back what it has changed. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -45,11 +45,12 @@ static void exited(uv_process_t *p, int64_t status, int sig)
 	uv_close((uv_handle_t *)p, errand_free);
 }
 
-/* FUSE: the descriptor of a view; -1: it gives back. */
+/* FUSE: the descriptor of a view, or -1. */
 static int spawn(const struct guest *g, const char *verb, int fuse, guest_given done, void *ctx)
 {
 	const struct service_conf *conf = &g->svc->conf;
-	const char *args[] = { "cfs-home", conf->state_dir, service_node_name(g->svc, conf->node_id), verb, NULL };
+	char job[16], first[16];
+	const char *args[] = { "cfs-home", conf->state_dir, service_node_name(g->svc, conf->node_id), verb, job, first, NULL };
 	uv_stdio_container_t io[] = { { UV_IGNORE, { NULL } }, { UV_IGNORE, { NULL } }, { UV_INHERIT_FD, { .fd = STDERR_FILENO } },
 				      { UV_INHERIT_FD, { .fd = g->layers } }, { UV_INHERIT_FD, { .fd = fuse } } };
 	char program[PATH_MAX];
@@ -65,6 +66,8 @@ static int spawn(const struct guest *g, const char *verb, int fuse, guest_given 
 	memcpy(e->job, g->job.id, sizeof(e->job));
 	if (fuse < 0)
 		io[4].data.fd = e->said = memfd_create("cfs-said", MFD_CLOEXEC);
+	snprintf(job, sizeof(job), "%d", g->job.root);
+	snprintf(first, sizeof(first), "%d", g->root);
 	snprintf(program, sizeof(program), "%s/cfs-home", conf->programs);
 	r = uv_spawn(g->svc->loop, &e->process, &o);
 	if (r)
@@ -87,6 +90,14 @@ int guest_view_home(const struct guest *g)
 		view = fsmount(fs, FSMOUNT_CLOEXEC, MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV);
 	r = view < 0 ? -errno : spawn(g, "view", fuse, NULL, NULL);
 	return r ? r : TAKE_FD(view);
+}
+
+void guest_continue_logs(const struct guest *g)
+{
+	int r = g->layers < 0 ? 0 : spawn(g, "logs", -1, NULL, NULL);
+
+	if (r)
+		log_warn("migrate", "the logs of job %s stand still at home until it ends: cfs-home: %s", g->job.id, strerror(-r));
 }
 
 void guest_give_back(const struct guest *g, bool is_end, guest_given done, void *ctx)

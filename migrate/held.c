@@ -4,6 +4,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -88,6 +89,8 @@ static void read_fdinfo(struct held *h)
 	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", h->pid, h->fd);
 	f = fopen(path, "re");
 	while (f && fgets(line, sizeof(line), f)) {
+		h->has_lock |= !strncmp(line, "lock:", 5);
+		sscanf(line, "pos: %" SCNu64, &h->pos);
 		sscanf(line, "flags: %o", (unsigned *)&h->flags);
 		sscanf(line, "mnt_id: %d", &h->mount);
 		sscanf(line, "tty-index: %u", &h->pty);
@@ -95,6 +98,18 @@ static void read_fdinfo(struct held *h)
 	}
 	if (f)
 		fclose(f);
+}
+
+bool held_fd(pid_t pid, int fd, struct held *ret_held)
+{
+	char path[64];
+
+	*ret_held = (struct held){ .pid = pid, .kind = HELD_FD, .fd = fd };
+	held_path(ret_held, path, sizeof(path));
+	if (!read_link(ret_held, AT_FDCWD, path))
+		return false;
+	read_fdinfo(ret_held);
+	return true;
 }
 
 int held_fds(pid_t pid, held_fn fn, void *ctx)
@@ -107,12 +122,10 @@ int held_fds(pid_t pid, held_fn fn, void *ctx)
 	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
 	d = opendir(path);
 	while (d && !r && (e = readdir(d))) {
-		struct held h = { .pid = pid, .kind = HELD_FD, .fd = atoi(e->d_name) };
+		struct held h;
 
-		if (e->d_name[0] == '.' || !read_link(&h, dirfd(d), e->d_name))
-			continue;
-		read_fdinfo(&h);
-		r = fn(ctx, &h);
+		if (e->d_name[0] != '.' && held_fd(pid, atoi(e->d_name), &h))
+			r = fn(ctx, &h);
 	}
 	if (d)
 		closedir(d);

@@ -19,6 +19,8 @@ struct held {
 	int flags;	     /* of open(2); of a mapping: O_RDWR when it may be stored into now, else O_RDONLY */
 	pid_t target;	     /* of a pidfd: whose it is, -1: a dead one's */
 	int mount;	     /* of HELD_FD: the id of the mount that it was opened through; 0: not known */
+	uint64_t pos;	     /* of HELD_FD */
+	bool has_lock;	     /* of HELD_FD, as far as the kernel keeps it */
 	unsigned pty;	     /* of a pseudo-terminal's master: its number */
 	uint32_t mode;	     /* st_mode; 0 when stat failed */
 	uint32_t uid, gid;
@@ -36,6 +38,9 @@ bool held_is_master(const struct held *h);
 bool held_is_slave(const struct held *h);
 /* The `dev` of the slaves that PID finds in /dev/pts; 0: it is gone. */
 uint64_t held_devpts(pid_t pid);
+
+/* One descriptor. False: it is gone. */
+bool held_fd(pid_t pid, int fd, struct held *ret_held);
 
 /* Not 0 ends the walk, and is what it returns. */
 typedef int (*held_fn)(void *ctx, const struct held *h);

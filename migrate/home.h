@@ -3,7 +3,7 @@
  * How a job that moved reaches the private directories (private.h) that it came from: its origin. That is the node which it left first; or, for a
  * process that left a job that had moved, the directories of that job.
  *
- *   home_view.c, give_back.c -> home_link.c ~ the wire ~ home_serve.c -> home_answer()
+ *   home_view.c, give_back.c, logs.c -> home_link.c ~ the wire ~ home_serve.c -> home_answer()
  *
  * Each connection has a thread at home, with the rights of the job's user: the kernel checks them, and a disk that hangs holds up one job only.
  */

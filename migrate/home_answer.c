@@ -50,6 +50,23 @@ static int read_piece(struct home *h, const struct msg_home_read_req *req)
 	return n < 0 ? -errno : 0;
 }
 
+/* A log that is longer than the job knows may have got this very piece before. */
+static int append(struct home *h, const struct msg_home_append_req *req)
+{
+	_cleanup_close_ int at = private_open(h->root, req->base.path, O_PATH), fd = private_reopen(at, O_RDWR | O_APPEND);
+	struct private_version v;
+	int r = fd < 0 ? fd : private_stat(fd, "", req->base.path, &v);
+
+	if (r)
+		return r;
+	if (v.f.ino != req->base.ino || v.f.uid != req->base.uid || (v.f.size <= req->base.size && !private_is_unchanged(&req->base, &v.f)))
+		return -EEXIST;
+	r = private_continue(fd, v.f.size, req->off, &req->data);
+	r = r ? r : private_stat(fd, "", req->base.path, &v);
+	/* What somebody else has appended just now must not get into the job's base. */
+	return r ? r : v.f.size != req->off + req->data.len ? -EEXIST : wire_put_pfile(&h->data, &v.f);
+}
+
 int home_answer(void *ctx, enum msg_type type, const void *req, struct wire_reader *ret_data)
 {
 	struct home *h = ctx;
@@ -60,6 +77,7 @@ int home_answer(void *ctx, enum msg_type type, const void *req, struct wire_read
 	case MSG_home_look: r = look(h, req); break;
 	case MSG_home_list: r = list(h, req); break;
 	case MSG_home_read: r = read_piece(h, req); break;
+	case MSG_home_append: r = append(h, req); break;
 	case MSG_home_write: r = put_back_write(h->root, &h->spool, req); break;
 	case MSG_home_put: r = put_back(h->root, &h->spool, req, &h->data); break;
 	}

@@ -3,18 +3,22 @@
  * cfs-home: the line between a job that moved and the files of its home (home.h). Started by cfs-migrated, whose loop must not wait for
  * another node's disk, and which it outlives. The job's layers are at descriptor 3.
  *
- *   cfs-home STATE-DIR NODE view     serves the FUSE mount at descriptor 4, for as long as the job has it
- *   cfs-home STATE-DIR NODE return   gives back what a job has changed that goes on
- *   cfs-home STATE-DIR NODE end      the same for good; what its user should know is written to descriptor 4
+ *   cfs-home STATE-DIR NODE VERB JOB FIRST     JOB: the pid of its cfs-job; FIRST: that of its first process in there
+ *
+ *   view     serves the FUSE mount at descriptor 4, for as long as the job has it
+ *   logs     continues the logs that it has open
+ *   return   gives back what a job has changed that goes on
+ *   end      the same for good; what its user should know is written to descriptor 4
  */
 #include <errno.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/resource.h>
 
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "migrate/give_back.h"
 #include "migrate/home_view.h"
+#include "migrate/logs.h"
 
 #define KEEP_DIR "/var/tmp"
 
@@ -26,12 +30,12 @@ static int give(struct private_base *base, struct home_link *link, const char *n
 		.layers = LAYERS_FD, .base = base, .call = home_link_call, .ctx = link, .keep = is_end ? KEEP_DIR : NULL, .node = node,
 		.say = fdopen(OTHER_FD, "a"),
 	};
+	_cleanup_close_ int lock = private_base_lock(LAYERS_FD);
 	int r;
 
 	if (!conf.say)
 		return -errno;
-	/* Another one of us may be at it, since before a restart of cfs-migrated. */
-	r = flock(base->fd, LOCK_EX) ? -errno : give_back(&conf);
+	r = lock < 0 ? lock : give_back(&conf);
 	fclose(conf.say);
 	return r;
 }
@@ -43,14 +47,16 @@ int main(int argc, char **argv)
 	struct home_link *link;
 	int r;
 
-	if (argc != 4) {
+	if (argc != 6) {
 		fprintf(stderr, "cfs-home: is started by cfs-migrated\n");
 		return 2;
 	}
 	setpriority(PRIO_PROCESS, 0, 0);
 	link = home_link_new(argv[1], &base.origin);
 	r = link ? private_base_open(LAYERS_FD, &base) : -ENOMEM;
-	if (!r)
+	if (!r && !strcmp(argv[3], "logs"))
+		r = logs_serve(atoi(argv[4]), atoi(argv[5]), LAYERS_FD, &base, link);
+	else if (!r)
 		r = strcmp(argv[3], "view") ? give(&base, link, argv[2], !strcmp(argv[3], "end")) : home_view_serve(OTHER_FD, LAYERS_FD, &base, link);
 	if (r)
 		log_error("home", "%s: %s", argv[3], strerror(-r));

@@ -136,7 +136,7 @@ void home_tick(struct service *svc)
 	}
 }
 
-#define QUESTIONS(X) X(home_look) X(home_list) X(home_read) X(home_write) X(home_put)
+#define QUESTIONS(X) X(home_look) X(home_list) X(home_read) X(home_write) X(home_put) X(home_append)
 #define HANDLER(name)                                                                                \
 	static void on_##name(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg) \
 	{                                                                                            \

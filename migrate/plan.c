@@ -39,7 +39,7 @@ static int add_object(struct checker *c, const char *reason, unsigned by, const 
 	return objects_add(&c->objects, reason, by, h) ? 0 : -ENOMEM;
 }
 
-/* A copy travels, and who stays has the other one: nobody who does may write to it, or see what the tree writes. */
+/* A copy travels, and who stays has the other one: that will do only for those who read, and for logs. */
 static int check_private(struct checker *c, const struct held *h)
 {
 	if (h->size > PRIVATE_MAX && S_ISREG(h->mode) && plan_must_travel(h) && !c->cfs.has_moved)

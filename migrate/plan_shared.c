@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "migrate/logs.h"
 #include "migrate/plan.h"
 
 struct object *objects_add(struct objects *o, const char *reason, unsigned by, const struct held *h)
@@ -127,10 +128,18 @@ static bool can(pid_t pid, int fd, mode_t what)
 	return lstat(path, &st) || st.st_mode & what;
 }
 
-/* Both only read it: each may do so in its own copy. */
-static bool is_read_only(const struct object *o, pid_t pid, int fd)
+/* Each can do with a copy of its own: both only read it, or it is a log that one writes and the other reads. */
+static bool can_part(const struct object *o, pid_t pid, int fd)
 {
-	return fd >= 0 && !strcmp(o->reason, "shared-file") && (o->h.flags & O_ACCMODE) == O_RDONLY && !can(pid, fd, S_IWUSR);
+	enum log_use ours = log_use_of(&o->h), theirs;
+	struct held other;
+
+	if (fd < 0 || strcmp(o->reason, "shared-file"))
+		return false;
+	if (!held_fd(pid, fd, &other) || ((o->h.flags | other.flags) & O_ACCMODE) == O_RDONLY)
+		return true;
+	theirs = log_use_of(&other);
+	return ours != LOG_NONE && theirs != LOG_NONE && ours != theirs && !o->h.has_lock && !other.has_lock && o->h.size <= PRIVATE_MAX;
 }
 
 static bool is_line(const struct look *l, const struct object *o, int fd)
@@ -160,7 +169,7 @@ static void take_use(const struct look *l, uint64_t dev, uint64_t ino, int fd)
 			return;
 		if (is_line(l, o, fd))
 			return;
-		if (is_read_only(o, l->pid, fd))
+		if (can_part(o, l->pid, fd))
 			continue;
 		o->other = l->pid;
 		o->nr_others++;

@@ -18,7 +18,7 @@
 #include "common/cleanup.h"
 #include "common/nsec.h"
 
-enum { BLOCK = 4096, PIECE = 64 * BLOCK, OPEN_TRIES = 8 };
+enum { BLOCK = PRIVATE_BLOCK, PIECE = 64 * BLOCK, OPEN_TRIES = 8 };
 
 const char *const private_dirs[PRIVATE_DIRS] = { "tmp", "dev/shm", "home", "root" };
 
@@ -97,6 +97,15 @@ int private_reopen(int at, int flags)
 
 /* ---- one file ---- */
 
+static uint64_t hash_of(const void *buf, size_t len)
+{
+	uint8_t hash[EVP_MAX_MD_SIZE];
+
+	if (!EVP_Digest(buf, len, hash, NULL, EVP_sha256(), NULL))
+		abort(); /* out of memory: a change would be taken for none */
+	return get_le64(hash);
+}
+
 int private_stat(int dir, const char *name, const char *path, struct private_version *ret_v)
 {
 	struct stat st;
@@ -133,18 +142,22 @@ bool private_is_unchanged(const struct wire_pfile *a, const struct wire_pfile *b
 	return a->size == b->size && a->mtime == b->mtime && (a->ctime == b->ctime || a->nlink != b->nlink);
 }
 
-static void sum_piece(EVP_MD_CTX *md, uint64_t off, const uint8_t *p, size_t len)
+uint64_t private_sum(uint64_t off, const void *buf, size_t len)
 {
+	const uint8_t *p = buf;
+	uint8_t placed[8 + BLOCK];
+	uint64_t sum = 0;
+
 	for (size_t at = 0; at < len; at += BLOCK) {
 		size_t n = len - at < BLOCK ? len - at : BLOCK;
-		uint8_t place[8];
 
 		if (!p[at] && !memcmp(p + at, p + at + 1, n - 1))
 			continue;
-		put_le64(place, off + at);
-		EVP_DigestUpdate(md, place, sizeof(place));
-		EVP_DigestUpdate(md, p + at, n);
+		put_le64(placed, off + at);
+		memcpy(placed + 8, p + at, n);
+		sum += hash_of(placed, 8 + n);
 	}
+	return sum;
 }
 
 /* Reads the next blocks with data from *OFF on, and moves that to where they begin. Their length; 0: there are none, or -errno. */
@@ -177,20 +190,15 @@ static ssize_t read_piece(int fd, uint64_t size, uint64_t *off, uint8_t *buf)
 int private_read(int fd, uint64_t size, private_piece_fn fn, void *ctx, uint64_t *ret_sum)
 {
 	_cleanup_free_ uint8_t *buf = malloc(PIECE);
-	EVP_MD_CTX *md = EVP_MD_CTX_new();
-	int r = buf && md && EVP_DigestInit_ex(md, EVP_sha256(), NULL) ? 0 : -ENOMEM;
+	int r = buf ? 0 : -ENOMEM;
 	ssize_t n = 0;
 
+	*ret_sum = size;
 	for (uint64_t off = 0; !r && (n = read_piece(fd, size, &off, buf)) > 0; off += (uint64_t)n) {
-		sum_piece(md, off, buf, (size_t)n);
+		*ret_sum += private_sum(off, buf, (size_t)n);
 		r = fn ? fn(ctx, off, buf, (size_t)n) : 0;
 	}
-	if (!r)
-		r = n ? (int)n : EVP_DigestFinal_ex(md, buf, NULL) ? 0 : -ENOMEM;
-	if (!r)
-		*ret_sum = get_le64(buf) ^ size;
-	EVP_MD_CTX_free(md);
-	return r;
+	return r ? r : (int)n;
 }
 
 int private_write(void *ctx, uint64_t off, const void *buf, size_t len)
@@ -205,9 +213,24 @@ int private_write(void *ctx, uint64_t off, const void *buf, size_t len)
 	return 0;
 }
 
+int private_continue(int fd, uint64_t size, uint64_t off, const struct wire_blob *data)
+{
+	_cleanup_free_ uint8_t *has = NULL;
+	size_t len = size - off;
+
+	if (size < off || len > data->len)
+		return -EEXIST;
+	has = malloc(len + 1);
+	if (!has)
+		return -ENOMEM;
+	if (len && (pread(fd, has, len, (off_t)off) != (ssize_t)len || memcmp(has, data->p, len)))
+		return -EEXIST;
+	return len < data->len ? private_write(&fd, size, (const uint8_t *)data->p + len, data->len - len) : 0;
+}
+
 uint64_t private_mark(const struct wire_pfile *f, uint64_t sum)
 {
-	uint8_t all[28 + PATH_MAX], hash[EVP_MAX_MD_SIZE] = { 0 };
+	uint8_t all[28 + PATH_MAX];
 	size_t len = strnlen(f->link, PATH_MAX);
 
 	put_le64(all, sum);
@@ -216,9 +239,7 @@ uint64_t private_mark(const struct wire_pfile *f, uint64_t sum)
 	put_le32(all + 20, f->uid);
 	put_le32(all + 24, f->gid);
 	memcpy(all + 28, f->link, len);
-	if (!EVP_Digest(all, 28 + len, hash, NULL, EVP_sha256(), NULL))
-		abort(); /* out of memory: a change would be taken for none */
-	return get_le64(hash) | 1;
+	return hash_of(all, 28 + len) | 1;
 }
 
 void private_get_xattrs(int fd, struct wire_writer *w)

@@ -23,6 +23,7 @@ enum private_dir { PRIVATE_TMP, PRIVATE_SHM, PRIVATE_HOME, PRIVATE_ROOT, PRIVATE
 extern const char *const private_dirs[PRIVATE_DIRS];
 
 #define PRIVATE_MAX (64u << 20) /* bytes that travel; they do it while the tree stands still */
+#define PRIVATE_BLOCK 4096
 #define PRIVATE_SOURCE "cfs-private" /* of a job's mounts */
 #define PRIVATE_OPAQUE "trusted.overlay.opaque" /* "y": nothing of home's is seen in this directory of the layers */
 
@@ -58,6 +59,10 @@ bool private_is_unchanged(const struct wire_pfile *a, const struct wire_pfile *b
 typedef int (*private_piece_fn)(void *ctx, uint64_t off, const void *buf, size_t len);
 /* Reads the first SIZE bytes of FD but for its holes, for FN (may be NULL). Equal contents have equal sums, wherever the holes are. */
 int private_read(int fd, uint64_t size, private_piece_fn fn, void *ctx, uint64_t *ret_sum);
+/* A file's sum is its size plus these of its pieces, which begin at multiples of PRIVATE_BLOCK. So it is cheap to keep for a file that grows. */
+uint64_t private_sum(uint64_t off, const void *buf, size_t len);
+/* FD (O_RDWR | O_APPEND) has SIZE bytes, which from OFF on are the beginning of DATA: appends the rest. -EEXIST: they are not. */
+int private_continue(int fd, uint64_t size, uint64_t off, const struct wire_blob *data);
 /* A private_piece_fn that writes to the descriptor at CTX. */
 int private_write(void *ctx, uint64_t off, const void *buf, size_t len);
 /* Stands for all that a job can change of F, whose contents have SUM, and is the same on every node. Always odd. */
@@ -111,6 +116,8 @@ int private_base_open(int dir, struct private_base *ret_base);
 int private_base_follow(struct private_base *b);
 /* Appends F; FILES has it after private_base_follow(). */
 int private_base_note(const struct private_base *b, const struct wire_pfile *f);
+/* Who changes home or the layers together with the base has its lock, and so has a move from the packing on. A descriptor that holds it, or -errno. */
+int private_base_lock(int dir);
 void private_base_release(struct private_base *b);
 #define _cleanup_base_ __attribute__((cleanup(private_base_release)))
 

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -83,6 +84,13 @@ int private_base_open(int dir, struct private_base *ret_base)
 {
 	*ret_base = (struct private_base){ .fd = openat(dir, PRIVATE_BASE, O_RDWR | O_APPEND | O_CLOEXEC) };
 	return ret_base->fd < 0 ? -errno : private_base_follow(ret_base);
+}
+
+int private_base_lock(int dir)
+{
+	_cleanup_close_ int fd = openat(dir, PRIVATE_BASE, O_RDONLY | O_CLOEXEC);
+
+	return fd < 0 || TEMP_FAILURE_RETRY(flock(fd, LOCK_EX)) ? -errno : TAKE_FD(fd);
 }
 
 void private_base_release(struct private_base *b)

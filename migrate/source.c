@@ -16,6 +16,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "common/cleanup.h"
 #include "common/bytes.h"
 #include "common/fault.h"
 #include "common/log.h"
@@ -40,8 +41,8 @@ static void source_release(struct source *s)
 	LL_DELETE(s->svc->sources, s);
 	criu_free(s->criu);
 	source_files_release(s);
-	if (s->layers >= 0)
-		close(s->layers);
+	cleanup_close_p(&s->layers);
+	cleanup_close_p(&s->base_lock);
 	source_save_release(s);
 	images_release(&s->images);
 	tree_release(&s->tree);
@@ -411,7 +412,7 @@ static struct source *source_new(struct service *svc, const struct source_params
 		return NULL;
 	s->svc = svc;
 	s->p = *p;
-	s->images.fd = s->images.dir = s->layers = -1;
+	s->images.fd = s->images.dir = s->layers = s->base_lock = -1;
 	tree_init(&s->tree);
 	LL_PREPEND(svc->sources, s);
 	return s;

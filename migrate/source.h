@@ -23,6 +23,7 @@ struct source {
 	uint32_t home, moves;
 	bool whole; /* the tree is all of a guest, its cfs-job goes along */
 	int layers; /* of its private files (private.h), when they are all its own; -1 */
+	int base_lock; /* keeps home as the base that was packed says it is; -1 */
 	char within[JOB_ID_MAX]; /* the job that it leaves, when that has private files; "" */
 	bool left;  /* cfs-job was told JOB_LEAVE */
 	bool restarted;

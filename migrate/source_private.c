@@ -275,8 +275,11 @@ static int pack(struct choice *c)
 void source_private_pack(struct source *s)
 {
 	struct choice c;
-	int r = choose_all(&c, s, &s->reasons);
+	int r;
 
+	if (s->layers >= 0 && s->base_lock < 0)
+		s->base_lock = private_base_lock(s->layers);
+	r = choose_all(&c, s, &s->reasons);
 	if (!r && !s->reasons.text)
 		r = pack(&c);
 	if (r)

@@ -78,10 +78,14 @@ static void fail(struct target *t, const char *what, int error)
 
 static void arrived(void *ctx, int status, const char *said)
 {
+	struct target *t = ctx;
+
 	(void)status; /* What did not go home is tried again at its end. */
 	(void)said;
-	target_feed(ctx, TARGET_RESUMED);
-	target_unpend(ctx);
+	if (t->guest)
+		guest_continue_logs(t->guest);
+	target_feed(t, TARGET_RESUMED);
+	target_unpend(t);
 }
 
 static void resumed(void *ctx, int status, const struct job_packet *rep, int fd)

@@ -229,6 +229,20 @@ with_script 'tail -f /tmp/watched & until [ -s out ]; do sleep 0.05; done; sleep
 	rm /tmp/large; hostname >>/tmp/watched; until grep -q node out; do sleep 0.05; done; kill $!' '
 	to node2; touch go1; is_at 2; to node3; touch go2; wait $p; cat out' <<<$'1\nnode3'
 
+step "tail -f goes on, wherever it is and wherever the writer of its log"
+on node1 bash -c 'rm -rf /tmp/*'
+with_script 'exec >/tmp/log; for i in 1 2 3 4; do echo "$i $(hostname)"; at $i; done' '
+	tail -f /tmp/log >seen 2>&1 </dev/null & t=$!
+	shows() { until grep -qs "^$1" seen; do sleep 0.05; done; }
+	shows 1; to node2; touch go1; shows 2; to node3 $t; touch go2; shows 3; to node1; to node2 $t; touch go3; shows 4
+	touch go4; wait $p; kill $t; wait $t; cat out seen; cmp seen /tmp/log; ls /tmp' <<'END'
+1 node1
+2 node2
+3 node2
+4 node1
+log
+END
+
 step "a child that moves on has the files of the job that it leaves"
 on node1 bash -c 'rm -rf /tmp/*; echo home >/tmp/home'
 with_script 'at 1; echo job >/tmp/job; sleep 0.1

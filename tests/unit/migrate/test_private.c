@@ -10,6 +10,7 @@
 
 #include "common/cleanup.h"
 #include "migrate/give_back.h"
+#include "migrate/logs.h"
 #include "migrate/rights.h"
 #include "tests/lib/tmpdir.h"
 
@@ -226,6 +227,65 @@ Test(merge, a_log_is_continued_under_all_its_names)
 	IN_JOB("seq 2 3 >>log");
 	cr_expect_str_eq(come_back("keep"), "");
 	AT_HOME("seq 3 | cmp - ../other; test $(ls -A) = log");
+}
+
+/* What ended it: 0 or -errno. */
+static int catch_up(struct log_file *log)
+{
+	int r;
+
+	while ((r = log_continue(&(struct logs_conf){ w.layers, w.layers, &w.base, call, NULL }, log)) > 0)
+		;
+	usleep(20000);
+	return r;
+}
+
+Test(merge, a_log_grows_at_home_while_its_writer_is_away)
+{
+	struct log_file log = { .path = "tmp/log", .use = LOG_WRITTEN };
+
+	AT_HOME("echo 1 >log");
+	leave();
+	IN_JOB("seq 2 400000 >>log");
+	w.lose_call = 2;
+	cr_expect_eq(catch_up(&log), 0);
+	AT_HOME("seq 400000 | cmp - log");
+	IN_JOB("seq 2 500000 >log");
+	cr_expect_eq(catch_up(&log), -EEXIST, "it was written anew");
+	cr_expect_str_eq(come_back("keep"), "");
+	AT_HOME("diff -r . ../../layers/tmp");
+}
+
+Test(merge, a_log_is_not_continued_over_what_home_did_or_must_not_see)
+{
+	AT_HOME("echo 1 | tee both >secret; seq 9999 >edited");
+	leave();
+	AT_HOME("echo h >>both; echo h 1<>edited");
+	IN_JOB("chmod 600 secret; echo j | tee -a both edited >>secret");
+	cr_expect_eq(catch_up(&(struct log_file){ .path = "tmp/both", .use = LOG_WRITTEN }), -EEXIST);
+	cr_expect_eq(catch_up(&(struct log_file){ .path = "tmp/edited", .use = LOG_WRITTEN }), -EEXIST);
+	cr_expect_eq(catch_up(&(struct log_file){ .path = "tmp/secret", .use = LOG_WRITTEN }), 0);
+	AT_HOME("! grep j *");
+}
+
+Test(merge, a_log_that_is_read_follows_home_and_is_no_change_of_the_job)
+{
+	struct log_file log = { .path = "tmp/log", .use = LOG_READ };
+
+	AT_HOME("seq 5000 >log");
+	leave();
+	AT_HOME("echo cut >log");
+	cr_expect_eq(catch_up(&log), 0);
+	IN_JOB("test $(cat log) = cut");
+	AT_HOME("seq 400000 >>log");
+	cr_expect_eq(catch_up(&log), 0);
+	AT_HOME("cmp log ../../layers/tmp/log; echo h >>log");
+	cr_expect_str_eq(come_back("keep"), "");
+	cr_expect_eq(w.nr_calls, 0);
+	IN_JOB("echo j >>log");
+	cr_expect_eq(catch_up(&log), 0);
+	cr_expect(strstr(come_back("keep"), "log.cfs"));
+	AT_HOME("test $(tail -n 1 log)$(tail -n 1 log.cfs) = hj");
 }
 
 Test(merge, a_path_that_is_too_long_costs_no_other_file)

@@ -3,6 +3,7 @@
 #
 # An ordinary user moves his own processes, there and back, and they stay his; another user cannot, and root's files are as far
 # away as before.  On kernels of their own, because CRIU needs all capabilities to move another user's process.
+# With --one-move it ends after the first.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_guests
 trap guests_cleanup EXIT
@@ -42,6 +43,7 @@ eventually 60 "another user is refused" is_denied node1 "$pid" node2
 as node1 1000 "echo node2 >/cluster/proc/$pid/goto" || fail "the move to node2"
 has node2 || fail "it is not his on node2"
 eventually 60 "it goes on there" grows
+[[ ${1:-} != --one-move ]] || exit 0
 cpid=$((4194304 + pid))
 eventually 60 "another user is refused" is_denied node2 "$cpid" node1
 as node2 1000 "echo node1 >/cluster/proc/$cpid/goto" || fail "the move back"

@@ -43,7 +43,8 @@ write_programs()
 	END
 	# The member that moves is in the middle.
 	program pipeline <<-'END'
-		(i=0; until [ -e ../stop ]; do i=$((i + 1)); echo $i; sleep 0.005; done) | (sh -c 'echo $PPID >../pipeline.pid'; tr 0-9 a-j | cat) | tr a-j 0-9
+		(i=0; until [ -e ../stop ]; do i=$((i + 1)); echo $i; sleep 0.005; done) | (sh -c 'echo $PPID >../pipeline.pid'; stdbuf -oL tr 0-9 a-j | cat) |
+			stdbuf -oL tr a-j 0-9
 		exit 42
 	END
 	program make <<-'END'

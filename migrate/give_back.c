@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "migrate/logs.h"
 #include "migrate/rights.h"
 
 enum { TRIES = 3, LINES_MAX = 20 };
@@ -164,6 +165,7 @@ static int put(struct merge *m, const struct wire_pfile *base, const struct wire
 		say(m, "/%s is a new file now: its other names at home keep the old contents\n", path);
 	path = home.path;
 	home.path = f->path;
+	home.sum = req.sum;
 	home.mark = private_mark(f, req.sum);
 	private_base_note(m->conf->base, &home); /* Without the note it is only sent again. */
 	home.link = path;
@@ -197,8 +199,10 @@ static int put_into_directory(struct merge *m, struct wire_pfile f)
 
 static int put_all(struct merge *m)
 {
+	const struct logs_conf logs = { .layers = m->conf->layers, .root = -1, .base = m->conf->base, .call = m->conf->call, .ctx = m->conf->ctx };
+
 	PRIVATE_FOREACH(m->changed, e) {
-		int r = put_into_directory(m, e->f);
+		int r = log_complete(&logs, e->f.path) ? 0 : put_into_directory(m, e->f);
 
 		if (r && r != -ECANCELED)
 			say(m, "/%s does not come home: %s\n", e->f.path, r == -EHOSTUNREACH ? "that node does not answer" : strerror(-r));

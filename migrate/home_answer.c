@@ -3,9 +3,12 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/param.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/nsec.h"
 #include "migrate/home.h"
 
 static int look(struct home *h, const struct msg_home_look_req *req)
@@ -50,21 +53,56 @@ static int read_piece(struct home *h, const struct msg_home_read_req *req)
 	return n < 0 ? -errno : 0;
 }
 
-/* A log that is longer than the job knows may have got this very piece before. */
+struct log_search {
+	int root, fd;
+	const struct wire_pfile *base;
+	struct private_version found;
+};
+
+/* Inode numbers are used again at once, so the time of birth counts, too. */
+static int open_if_log(void *ctx, int dir, const char *name, const char *path)
+{
+	struct log_search *s = ctx;
+	_cleanup_close_ int at = private_open(s->root, path, O_PATH);
+	const struct wire_pfile *f = &s->found.f;
+
+	(void)dir;
+	(void)name;
+	if (at < 0 || private_stat(at, "", s->base->path, &s->found) || f->ino != s->base->ino || f->btime != s->base->btime || f->uid != s->base->uid)
+		return 0;
+	s->fd = private_reopen(at, O_RDWR | O_APPEND);
+	return 1;
+}
+
+/* A log that was rotated is found under its new name, as a descriptor would lead there. */
+static int open_log(struct log_search *s)
+{
+	char dir[PATH_MAX];
+
+	if (!open_if_log(s, -1, "", s->base->path) && private_parent(s->base->path, dir))
+		private_each(s->root, dir, open_if_log, s);
+	return s->fd;
+}
+
 static int append(struct home *h, const struct msg_home_append_req *req)
 {
-	_cleanup_close_ int at = private_open(h->root, req->base.path, O_PATH), fd = private_reopen(at, O_RDWR | O_APPEND);
-	struct private_version v;
-	int r = fd < 0 ? fd : private_stat(fd, "", req->base.path, &v);
+	struct log_search s = { .root = h->root, .fd = -ESTALE, .base = &req->base };
+	_cleanup_close_ int fd = open_log(&s);
+	uint64_t at = req->base.asked_at - 1;
+	size_t has = at < s.found.f.size ? MIN(s.found.f.size - at, req->data.len) : 0;
+	int r;
 
-	if (r)
-		return r;
-	if (v.f.ino != req->base.ino || v.f.uid != req->base.uid || (v.f.size <= req->base.size && !private_is_unchanged(&req->base, &v.f)))
-		return -EEXIST;
-	r = private_continue(fd, v.f.size, req->off, &req->data);
-	r = r ? r : private_stat(fd, "", req->base.path, &v);
-	/* What somebody else has appended just now must not get into the job's base. */
-	return r ? r : v.f.size != req->off + req->data.len ? -EEXIST : wire_put_pfile(&h->data, &v.f);
+	if (fd < 0)
+		return fd;
+	if (!private_has(fd, at, req->data.p, has))
+		has = 0;
+	r = has < req->data.len ? private_write(&fd, 0, (const uint8_t *)req->data.p + has, req->data.len - has) : 0;
+	if (!r && req->mtime)
+		futimens(fd, (const struct timespec[]){ { .tv_nsec = UTIME_OMIT }, nsec_to_timespec(req->mtime) });
+	if (!r && req->sync && fdatasync(fd))
+		r = -errno;
+	r = r ? r : private_stat(fd, "", req->base.path, &s.found);
+	return r ? r : wire_put_pfile(&h->data, &s.found.f);
 }
 
 int home_answer(void *ctx, enum msg_type type, const void *req, struct wire_reader *ret_data)

@@ -30,12 +30,11 @@ static int give(struct private_base *base, struct home_link *link, const char *n
 		.layers = LAYERS_FD, .base = base, .call = home_link_call, .ctx = link, .keep = is_end ? KEEP_DIR : NULL, .node = node,
 		.say = fdopen(OTHER_FD, "a"),
 	};
-	_cleanup_close_ int lock = private_base_lock(LAYERS_FD);
 	int r;
 
 	if (!conf.say)
 		return -errno;
-	r = lock < 0 ? lock : give_back(&conf);
+	r = give_back(&conf);
 	fclose(conf.say);
 	return r;
 }
@@ -44,7 +43,9 @@ static int give(struct private_base *base, struct home_link *link, const char *n
 int main(int argc, char **argv)
 {
 	_cleanup_base_ struct private_base base = { .fd = -1 };
+	_cleanup_close_ int lock = -1;
 	struct home_link *link;
+	bool gives;
 	int r;
 
 	if (argc != 6) {
@@ -53,11 +54,17 @@ int main(int argc, char **argv)
 	}
 	setpriority(PRIO_PROCESS, 0, 0);
 	link = home_link_new(argv[1], &base.origin);
-	r = link ? private_base_open(LAYERS_FD, &base) : -ENOMEM;
-	if (!r && !strcmp(argv[3], "logs"))
+	gives = !strcmp(argv[3], "return") || !strcmp(argv[3], "end");
+	if (gives && (lock = private_base_lock(LAYERS_FD)) < 0)
+		r = lock;
+	else
+		r = link ? private_base_open(LAYERS_FD, &base) : -ENOMEM;
+	if (!r && gives)
+		r = give(&base, link, argv[2], !strcmp(argv[3], "end"));
+	else if (!r && !strcmp(argv[3], "logs"))
 		r = logs_serve(atoi(argv[4]), atoi(argv[5]), LAYERS_FD, &base, link);
 	else if (!r)
-		r = strcmp(argv[3], "view") ? give(&base, link, argv[2], !strcmp(argv[3], "end")) : home_view_serve(OTHER_FD, LAYERS_FD, &base, link);
+		r = home_view_serve(OTHER_FD, LAYERS_FD, &base, link);
 	if (r)
 		log_error("home", "%s: %s", argv[3], strerror(-r));
 	home_link_free(link);

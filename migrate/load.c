@@ -198,7 +198,7 @@ static int put_back_files(struct load *l)
 		r = saved_read(&l->saved, "copies", &copies.buf, &copies.len);
 	rd = (struct wire_reader){ (uint8_t *)copies.buf, (uint8_t *)copies.buf + copies.len };
 	while (!r && (r = saved_next_message(&rd, MSG_move_file, &f)) > 0) {
-		uint64_t ino;
+		uint64_t ino = 0;
 
 		r = put_back_file(l, &f, root, &ino);
 		if (!r)

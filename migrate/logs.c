@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Each piece begins with a block that the other end has already: that tells a log that has grown from a file that was written anew. */
+/*
+ * Of a log the base has the size and the sum up to which both ends have it. Once home's is no true copy any more, the base's dates are 0: then no version
+ * of home's counts as unchanged, and the merge replaces none.
+ */
 #include "migrate/logs.h"
 
 #include <errno.h>
@@ -19,7 +22,7 @@
 #include "migrate/tree.h"
 
 #define READ_MAX (256u << 20) /* The copy is in memory. */
-#define MARK_OF_NOTHING 2     /* No file has it, so this one goes home as a whole in the end. */
+#define MARK_OF_NOTHING 2     /* No file has it, so the merge looks at this one. */
 
 /* The longer all are quiet, the more seldom they are looked at. */
 enum { LOGS_MAX = 64, PAUSE_MIN_MS = 50, PAUSE_MAX_MS = 1000 };
@@ -38,93 +41,170 @@ enum log_use log_use_of(const struct held *h)
 
 /* ---- one log ---- */
 
+/* A piece is read with the last blocks before it: they tell a log that has grown from a file that was written anew. */
 static uint64_t overlap_of(uint64_t size)
 {
 	return size < PRIVATE_BLOCK ? 0 : (size / PRIVATE_BLOCK - 1) * PRIVATE_BLOCK;
 }
 
-/* After a chmod it may hold what those who can read home's must not see. Holes cannot be appended. */
-static bool can_send(const struct wire_origin *o, const struct wire_pfile *base, int fd, const struct wire_pfile *now)
+/* PIECE has LEN bytes from the overlap on. */
+static void grow(struct wire_pfile *base, const uint8_t *piece, size_t len)
 {
-	return now->size > base->size && now->mode == base->mode && now->uid == base->uid && now->gid == base->gid &&
-	       (uint64_t)lseek(fd, (off_t)base->size, SEEK_HOLE) >= now->size && rights_may_read(&(struct rights){ o->uid, o->gid, o->groups }, fd);
-}
-
-static int send_piece(const struct logs_conf *conf, const struct wire_pfile *base, int fd)
-{
-	_cleanup_free_ uint8_t *buf = malloc(HOME_PIECE_MAX);
 	uint64_t off = overlap_of(base->size);
-	ssize_t n = buf ? pread(fd, buf, HOME_PIECE_MAX, (off_t)off) : -1;
-	struct wire_pfile home;
-	struct wire_reader rd;
-	int r = n < 0 ? -errno : conf->call(conf->ctx, MSG_home_append, &(struct msg_home_append_req){ *base, off, { buf, (uint32_t)n } }, &rd);
 
-	r = r ? r : wire_get_pfile(&rd, &home);
-	home.mark = MARK_OF_NOTHING;
-	r = r ? r : private_base_note(conf->base, &home);
-	return r ? r : 1;
+	base->sum += private_sum(off, piece, len) - private_sum(off, piece, base->size - off) + (off + len - base->size);
+	base->size = off + len;
 }
 
-/*
- * Continues the copy with DATA, or empties it where home's was cut or written anew. The base gets the mark of the result, so that this does not look
- * like a change of the job's; it keeps home's old version, for nobody has compared all of the new one.
- */
-static int take_piece(const struct logs_conf *conf, struct log_file *log, struct wire_pfile base, const struct wire_blob *data, uint64_t mtime)
-{
-	_cleanup_close_ int at = private_open(conf->root, log->path, O_PATH), fd = private_reopen(at, O_RDWR | O_APPEND);
-	struct private_version v;
-	uint64_t off;
-	int r = fd < 0 ? fd : private_stat(fd, "", log->path, &v);
+/* The job's copy of a log, for one piece. */
+struct copy {
+	const struct logs_conf *conf;
+	struct log_file *log;
+	struct wire_pfile base;
+	int fd;
+	struct private_version now;
+};
 
-	if (r || private_mark(&v.f, log->sum) != base.mark)
+static int ask_append(const struct copy *c, struct msg_home_append_req req, struct wire_pfile *ret_home)
+{
+	struct wire_reader rd;
+	int r;
+
+	req.base = c->base;
+	r = c->conf->call(c->conf->ctx, MSG_home_append, &req, &rd);
+	return r ? r : wire_get_pfile(&rd, ret_home);
+}
+
+/* Where the piece is going to be is noted first: whoever sends it again after a lost answer does not double it. */
+static int deliver(struct copy *c, const uint8_t *piece, size_t len, bool is_last)
+{
+	size_t old = c->base.size - overlap_of(c->base.size);
+	struct msg_home_append_req req = { .data = { piece + old, (uint32_t)(len - old) }, .sync = is_last };
+	struct wire_pfile home;
+	int r = ask_append(c, (struct msg_home_append_req){ 0 }, &home);
+	bool is_true = !r && private_is_unchanged(&c->base, &home);
+
+	if (r || (!c->base.is_log && !is_true))
+		return r ? r : -ESTALE;
+	c->base.is_log = true;
+	c->base.asked_at = c->base.asked_at ? c->base.asked_at : 1 + home.size;
+	req.mtime = is_true && is_last ? c->now.f.mtime : 0;
+	r = private_base_amend(c->conf->base, &c->base);
+	r = r ? r : ask_append(c, req, &home);
+	if (r)
 		return r;
-	off = overlap_of(v.f.size);
-	r = private_continue(fd, v.f.size, off, data);
-	if (!r)
-		log->sum += private_sum(off, data->p, data->len) - private_sum(off, data->p, v.f.size - off) + (off + data->len - v.f.size);
-	else if (r == -EEXIST && !ftruncate(fd, 0))
-		log->sum = 0;
-	else
+	grow(&c->base, piece, len);
+	is_true &= home.size == c->base.size;
+	c->base.mtime = is_true ? home.mtime : 0;
+	c->base.ctime = is_true ? home.ctime : 0;
+	c->base.asked_at = 0;
+	c->base.mark = is_last ? private_mark(&c->now.f, c->base.sum) : len > old ? MARK_OF_NOTHING : c->base.mark;
+	return private_base_amend(c->conf->base, &c->base);
+}
+
+/* After a chmod it may hold what those who can read home's must not see. Holes cannot be appended. */
+static bool can_send(const struct copy *c)
+{
+	const struct wire_origin *o = &c->conf->base->origin;
+	const struct wire_pfile *now = &c->now.f;
+	uint64_t sum = c->base.sum;
+
+	return now->mode == c->base.mode && now->uid == c->base.uid && now->gid == c->base.gid &&
+	       (uint64_t)lseek(c->fd, (off_t)c->base.size, SEEK_HOLE) >= now->size && rights_may_read(&(struct rights){ o->uid, o->gid, o->groups }, c->fd) &&
+	       (c->log->is_checked || (!private_read(c->fd, c->base.size, NULL, NULL, &sum) && sum == c->base.sum));
+}
+
+static int send_piece(struct copy *c, bool is_end)
+{
+	_cleanup_free_ uint8_t *piece = NULL;
+	uint64_t off = overlap_of(c->base.size), old = c->base.size - off, next;
+	ssize_t n;
+	int r;
+
+	if (c->base.is_log && c->now.f.size == c->base.size && !is_end)
+		return 0;
+	piece = malloc(HOME_PIECE_MAX);
+	n = piece && can_send(c) ? pread(c->fd, piece, HOME_PIECE_MAX, (off_t)off) : -1;
+	if (n < (ssize_t)old || (c->log->is_checked && private_sum(off, piece, old) != c->log->last_sum))
+		return -ESTALE;
+	is_end &= n < HOME_PIECE_MAX;
+	r = deliver(c, piece, (size_t)n, is_end);
+	if (r)
 		return r;
+	next = overlap_of(c->base.size);
+	c->log->last_sum = private_sum(next, piece + (next - off), c->base.size - next);
+	c->log->is_checked = true;
+	return !is_end;
+}
+
+/* Continues the copy, or empties it where home's was cut or written anew. The base gets the mark of the result, for this is no change of the job's. */
+static int take_piece(struct copy *c, const uint8_t *piece, size_t len, uint64_t mtime)
+{
+	_cleanup_close_ int at = private_open(c->conf->root, c->log->path, O_PATH), fd = private_reopen(at, O_RDWR | O_APPEND);
+	uint64_t off = overlap_of(c->base.size), old = c->base.size - off;
+	int r = fd < 0 ? fd : private_stat(fd, "", c->log->path, &c->now);
+
+	if (r || c->now.f.size != c->base.size || private_mark(&c->now.f, c->base.sum) != c->base.mark)
+		return r ? r : -ESTALE;
+	if (len && len >= old && private_has(fd, off, piece, old)) {
+		r = private_write(&fd, 0, piece + old, len - old);
+		grow(&c->base, piece, len);
+	} else {
+		r = ftruncate(fd, 0) ? -errno : 0;
+		c->base.size = c->base.sum = 0;
+	}
 	futimens(fd, (const struct timespec[]){ { .tv_nsec = UTIME_OMIT }, nsec_to_timespec(mtime) });
-	v.f.mtime = mtime;
-	base.mark = private_mark(&v.f, log->sum);
-	r = private_base_note(conf->base, &base);
+	c->now.f.mtime = mtime;
+	c->base.mark = private_mark(&c->now.f, c->base.sum);
+	c->base.mtime = c->base.ctime = 0;
+	r = r ? r : private_base_amend(c->conf->base, &c->base);
 	return r ? r : 1;
 }
 
-static int fetch_piece(const struct logs_conf *conf, struct log_file *log, const struct wire_pfile *base, int fd, const struct wire_pfile *now)
+static int fetch_piece(struct copy *c)
 {
-	const struct msg_home_read_req req = { .path = log->path, .ino = base->ino, .off = overlap_of(now->size), .len = HOME_PIECE_MAX };
+	const struct msg_home_read_req req = { .path = c->log->path, .ino = c->base.ino, .off = overlap_of(c->base.size), .len = HOME_PIECE_MAX };
 	struct wire_pfile home;
 	struct wire_reader rd;
-	int r = conf->call(conf->ctx, MSG_home_look, &(struct msg_home_look_req){ log->path }, &rd);
+	int r = c->conf->call(c->conf->ctx, MSG_home_look, &(struct msg_home_look_req){ req.path }, &rd);
 
 	r = r ? r : wire_get_pfile(&rd, &home);
-	if (r || home.ino != base->ino || (home.size == now->size && home.mtime == now->mtime) || home.size > READ_MAX)
+	if (r || (home.size == c->now.f.size && home.mtime == c->now.f.mtime) || home.size > READ_MAX)
 		return r;
-	r = log->has_sum ? 0 : private_read(fd, now->size, NULL, NULL, &log->sum);
-	log->has_sum = !r;
-	if (r || private_mark(now, log->sum) != base->mark)
-		return r;
-	r = conf->call(conf->ctx, MSG_home_read, &req, &rd);
-	return r ? r : take_piece(conf, log, *base, &(struct wire_blob){ rd.p, (uint32_t)(rd.end - rd.p) }, home.mtime);
+	r = home.btime != c->base.btime ? -ESTALE : c->conf->call(c->conf->ctx, MSG_home_read, &req, &rd);
+	return r ? r : take_piece(c, rd.p, (size_t)(rd.end - rd.p), home.mtime);
+}
+
+static int carry_piece(const struct logs_conf *conf, struct log_file *log, bool is_end)
+{
+	_cleanup_close_ int at = private_open(conf->layers, log->path, O_PATH), fd = private_reopen(at, O_RDONLY);
+	const struct wire_pfile *base = private_find(conf->base->files, log->path);
+	struct copy c = { .conf = conf, .log = log, .fd = fd };
+
+	if (!base || fd < 0 || private_stat(fd, "", log->path, &c.now) || (is_end && !base->is_log))
+		return -ESTALE;
+	c.base = *base;
+	return log->use == LOG_READ ? fetch_piece(&c) : send_piece(&c, is_end);
 }
 
 int log_continue(const struct logs_conf *conf, struct log_file *log)
 {
-	_cleanup_close_ int at = private_open(conf->layers, log->path, O_PATH), fd = private_reopen(at, O_RDONLY);
-	const struct wire_pfile *base;
-	struct private_version now;
-	int r = fd < 0 ? fd : private_stat(fd, "", log->path, &now);
+	int r = log->use == LOG_NONE ? 0 : carry_piece(conf, log, false);
 
-	r = r ? r : private_base_follow(conf->base);
-	base = private_find(conf->base->files, log->path);
-	if (r || !base)
-		return r;
-	if (log->use == LOG_READ)
-		return fetch_piece(conf, log, base, fd, &now.f);
-	return can_send(&conf->base->origin, base, fd, &now.f) ? send_piece(conf, base, fd) : 0;
+	if (r == -ESTALE)
+		log->use = LOG_NONE;
+	return r;
+}
+
+bool log_complete(const struct logs_conf *conf, const char *path)
+{
+	struct log_file log = { .use = LOG_WRITTEN };
+	int r;
+
+	snprintf(log.path, sizeof(log.path), "%s", path);
+	while ((r = carry_piece(conf, &log, true)) > 0)
+		;
+	return !r;
 }
 
 /* ---- all of a job ---- */
@@ -173,7 +253,7 @@ static int continue_all(struct logs *l, int pidfd)
 	_cleanup_close_ int lock = private_base_lock(l->conf.layers);
 	int news = 0;
 
-	if (lock < 0 || poll(&(struct pollfd){ .fd = pidfd, .events = POLLIN }, 1, 0))
+	if (lock < 0 || private_base_follow(l->conf.base) || poll(&(struct pollfd){ .fd = pidfd, .events = POLLIN }, 1, 0))
 		return -1;
 	for (size_t i = 0; i < l->nr; i++)
 		news += log_continue(&l->conf, &l->v[i]) > 0;

@@ -39,12 +39,22 @@ static int add_object(struct checker *c, const char *reason, unsigned by, const 
 	return objects_add(&c->objects, reason, by, h) ? 0 : -ENOMEM;
 }
 
+/* SQLite with a rollback journal (byte 18 is 1) refuses every change once its file has another inode number, as a copy has. */
+static bool is_bound_to_inode(const struct held *h)
+{
+	_cleanup_close_ int fd = h->kind == HELD_FD && S_ISREG(h->mode) && h->nlink && (h->flags & O_ACCMODE) == O_RDWR ? held_dup(h) : -1;
+
+	return fd >= 0 && private_has(fd, 0, "SQLite format 3", 16) && private_has(fd, 18, "\1", 1);
+}
+
 /* A copy travels, and who stays has the other one: that will do only for those who read, and for logs. */
 static int check_private(struct checker *c, const struct held *h)
 {
 	if (h->size > PRIVATE_MAX && S_ISREG(h->mode) && plan_must_travel(h) && !c->cfs.has_moved)
 		reasons_add(c->reasons, "local-file of %d %s: at most %u MB of private files travel, put it on /cluster", h->pid, h->link,
 			    PRIVATE_MAX >> 20);
+	else if (is_bound_to_inode(h))
+		reasons_add(c->reasons, "local-file of %d %s: SQLite would not write to a copy of it, put it on /cluster", h->pid, h->link);
 	return S_ISREG(h->mode) ? add_object(c, "shared-file", BY_INODE | BY_MAP, h) : 0;
 }
 

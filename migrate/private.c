@@ -106,21 +106,26 @@ static uint64_t hash_of(const void *buf, size_t len)
 	return get_le64(hash);
 }
 
+static uint64_t nsec_of_stamp(struct statx_timestamp t)
+{
+	return nsec_of((struct timespec){ t.tv_sec, t.tv_nsec });
+}
+
 int private_stat(int dir, const char *name, const char *path, struct private_version *ret_v)
 {
-	struct stat st;
+	struct statx st;
 	ssize_t n;
 
-	if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH))
+	if (statx(dir, name, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_EMPTY_PATH, STATX_BASIC_STATS | STATX_BTIME, &st))
 		return -errno;
-	n = S_ISLNK(st.st_mode) ? readlinkat(dir, name, ret_v->link, sizeof(ret_v->link) - 1) : 0;
+	n = S_ISLNK(st.stx_mode) ? readlinkat(dir, name, ret_v->link, sizeof(ret_v->link) - 1) : 0;
 	if (n < 0)
 		return -errno;
 	ret_v->link[n] = 0;
 	ret_v->f = (struct wire_pfile){
-		.path = path, .link = ret_v->link, .mode = st.st_mode, .uid = st.st_uid, .gid = st.st_gid, .nlink = (uint32_t)st.st_nlink,
-		.ino = st.st_ino, .size = (uint64_t)st.st_size, .blocks = (uint64_t)st.st_blocks, .mtime = nsec_of(st.st_mtim),
-		.ctime = nsec_of(st.st_ctim),
+		.path = path, .link = ret_v->link, .mode = st.stx_mode, .uid = st.stx_uid, .gid = st.stx_gid, .nlink = st.stx_nlink,
+		.ino = st.stx_ino, .size = st.stx_size, .blocks = st.stx_blocks, .mtime = nsec_of_stamp(st.stx_mtime),
+		.ctime = nsec_of_stamp(st.stx_ctime), .btime = st.stx_mask & STATX_BTIME ? nsec_of_stamp(st.stx_btime) : 0,
 	};
 	return 0;
 }
@@ -213,19 +218,11 @@ int private_write(void *ctx, uint64_t off, const void *buf, size_t len)
 	return 0;
 }
 
-int private_continue(int fd, uint64_t size, uint64_t off, const struct wire_blob *data)
+bool private_has(int fd, uint64_t off, const void *buf, size_t len)
 {
-	_cleanup_free_ uint8_t *has = NULL;
-	size_t len = size - off;
+	_cleanup_free_ uint8_t *has = malloc(len + 1);
 
-	if (size < off || len > data->len)
-		return -EEXIST;
-	has = malloc(len + 1);
-	if (!has)
-		return -ENOMEM;
-	if (len && (pread(fd, has, len, (off_t)off) != (ssize_t)len || memcmp(has, data->p, len)))
-		return -EEXIST;
-	return len < data->len ? private_write(&fd, size, (const uint8_t *)data->p + len, data->len - len) : 0;
+	return !len || (has && pread(fd, has, len, (off_t)off) == (ssize_t)len && !memcmp(has, buf, len));
 }
 
 uint64_t private_mark(const struct wire_pfile *f, uint64_t sum)

@@ -4,7 +4,7 @@
  * took along or has changed lies in the job's layers (job_private.h), and below that it sees the rest as it is at home (home.h). When it ends
  * or returns, its changes are merged with home's (give_back.h).
  *
- * A merge needs the version that both sides began with: the job's base. That is a file in its layers to which versions are only appended, and
+ * A merge needs the version that both sides began with: the job's base. That is a file in its layers to which versions are appended, and
  * which travels with it. All names here are from "/", without it. Everything blocks.
  */
 #ifndef CFS_MIGRATE_PRIVATE_H
@@ -61,8 +61,8 @@ typedef int (*private_piece_fn)(void *ctx, uint64_t off, const void *buf, size_t
 int private_read(int fd, uint64_t size, private_piece_fn fn, void *ctx, uint64_t *ret_sum);
 /* A file's sum is its size plus these of its pieces, which begin at multiples of PRIVATE_BLOCK. So it is cheap to keep for a file that grows. */
 uint64_t private_sum(uint64_t off, const void *buf, size_t len);
-/* FD (O_RDWR | O_APPEND) has SIZE bytes, which from OFF on are the beginning of DATA: appends the rest. -EEXIST: they are not. */
-int private_continue(int fd, uint64_t size, uint64_t off, const struct wire_blob *data);
+/* Has FD these bytes at OFF? */
+bool private_has(int fd, uint64_t off, const void *buf, size_t len);
 /* A private_piece_fn that writes to the descriptor at CTX. */
 int private_write(void *ctx, uint64_t off, const void *buf, size_t len);
 /* Stands for all that a job can change of F, whose contents have SUM, and is the same on every node. Always odd. */
@@ -77,6 +77,7 @@ void private_set_xattrs(int fd, const struct wire_blob *packed);
 /* A table is a pointer to one of these, NULL when it is empty. */
 struct private_file {
 	struct wire_pfile f;
+	uint64_t off; /* where a base has it */
 	UT_hash_handle hh;
 	char strings[];
 };
@@ -116,6 +117,8 @@ int private_base_open(int dir, struct private_base *ret_base);
 int private_base_follow(struct private_base *b);
 /* Appends F; FILES has it after private_base_follow(). */
 int private_base_note(const struct private_base *b, const struct wire_pfile *f);
+/* Writes F over the last version of its path, a regular file's, so a log does not fill the base. Those who have read that do not learn of it. */
+int private_base_amend(struct private_base *b, const struct wire_pfile *f);
 /* Who changes home or the layers together with the base has its lock, and so has a move from the packing on. A descriptor that holds it, or -errno. */
 int private_base_lock(int dir);
 void private_base_release(struct private_base *b);

@@ -45,6 +45,45 @@ int private_base_note(const struct private_base *b, const struct wire_pfile *f)
 	return append(b->fd, &w);
 }
 
+static struct private_file *entry_of(const struct private_base *b, const char *path)
+{
+	struct private_file *e;
+
+	HASH_FIND_STR(b->files, path, e);
+	return e;
+}
+
+int private_base_amend(struct private_base *b, const struct wire_pfile *f)
+{
+	_cleanup_close_ int fd = private_reopen(b->fd, O_WRONLY); /* Ours can only append. */
+	struct private_file *e = entry_of(b, f->path);
+	struct wire_pfile same = *f;
+	struct wire_writer w;
+	int r;
+
+	if (fd < 0 || !e)
+		return e ? fd : -ENOENT;
+	same.path = e->f.path;
+	same.link = e->f.link;
+	wire_writer_init(&w);
+	r = wire_put_pfile(&w, &same);
+	r = r ? r : private_write(&fd, e->off, w.buf, w.len);
+	wire_writer_release(&w);
+	if (!r)
+		e->f = same;
+	return r;
+}
+
+static int take_version(struct private_base *b, const struct wire_pfile *f)
+{
+	int r = private_dir_of(f->path) < 0 ? -EBADMSG : private_set(&b->files, f);
+	struct private_file *e = r ? NULL : entry_of(b, f->path);
+
+	if (e)
+		e->off = b->read;
+	return r;
+}
+
 /* A version that is not whole is being written just now. */
 static int take(struct private_base *b, const uint8_t *buf, size_t len)
 {
@@ -61,7 +100,7 @@ static int take(struct private_base *b, const uint8_t *buf, size_t len)
 	}
 	do
 		b->read = from + (uint64_t)(rd.p - buf);
-	while (!wire_get_pfile(&rd, &f) && !(r = private_dir_of(f.path) < 0 ? -EBADMSG : private_set(&b->files, &f)));
+	while (!wire_get_pfile(&rd, &f) && !(r = take_version(b, &f)));
 	return r;
 }
 

@@ -53,6 +53,7 @@ static int put_file(struct packer *p, struct wire_pfile *f, int fd)
 	wire_put_blob(&p->w, &(struct wire_blob){ xattrs.buf, (uint32_t)xattrs.len });
 	wire_writer_release(&xattrs);
 	r = fd >= 0 && S_ISREG(f->mode) ? private_read(fd, f->size, put_piece, p, &sum) : 0;
+	f->sum = sum;
 	f->mark = private_mark(f, sum);
 	return r ? r : put_piece(p, 0, "", 0);
 }

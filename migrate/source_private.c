@@ -252,6 +252,9 @@ static int write_base(const struct choice *c, int images)
 
 	PRIVATE_FOREACH(c->files, e)
 		r = r ? r : private_set(&base.files, &e->f);
+	/* The original of a saved process goes on with its logs, and the copy would say it all again. */
+	PRIVATE_FOREACH(s->p.save ? base.files : NULL, e)
+		e->f.is_log = false;
 	return r ? r : private_base_write(images, &base.origin, base.files);
 }
 

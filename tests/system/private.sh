@@ -284,6 +284,10 @@ eventually 5 "it is seen to be shared" grep -q "^shared-file fd 5 of $first /tmp
 must_be "the large one" "$(on node1 cat "/cluster/proc/$second/cantmove")" \
 	"local-file of $second /tmp/large: at most 64 MB of private files travel, put it on /cluster"
 on node1 pkill sleep
+on node1 python3 -c 'import os, sqlite3
+db = sqlite3.connect("/tmp/db"); db.execute("create table t(a)")
+print(open(f"/cluster/proc/{os.getpid()}/cantmove").read())' >"$work/said"
+grep -q '^local-file .*/tmp/db: SQLite' "$work/said" || fail "of a database it says: $(cat "$work/said")"
 
 step "a build goes on elsewhere, with the files between the compiler and the assembler"
 on node1 bash -c 'mkdir /cluster/build; cd /cluster/build

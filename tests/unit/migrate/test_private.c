@@ -251,21 +251,40 @@ Test(merge, a_log_grows_at_home_while_its_writer_is_away)
 	cr_expect_eq(catch_up(&log), 0);
 	AT_HOME("seq 400000 | cmp - log");
 	IN_JOB("seq 2 500000 >log");
-	cr_expect_eq(catch_up(&log), -EEXIST, "it was written anew");
+	cr_expect_eq(catch_up(&log), -ESTALE, "it was written anew");
 	cr_expect_str_eq(come_back("keep"), "");
 	AT_HOME("diff -r . ../../layers/tmp");
 }
 
-Test(merge, a_log_is_not_continued_over_what_home_did_or_must_not_see)
+Test(merge, a_log_is_not_continued_in_another_file_or_for_other_eyes)
 {
-	AT_HOME("echo 1 | tee both >secret; seq 9999 >edited");
+	struct log_file replaced = { .path = "tmp/replaced", .use = LOG_WRITTEN };
+
+	AT_HOME("echo 1 | tee replaced >secret");
 	leave();
-	AT_HOME("echo h >>both; echo h 1<>edited");
-	IN_JOB("chmod 600 secret; echo j | tee -a both edited >>secret");
-	cr_expect_eq(catch_up(&(struct log_file){ .path = "tmp/both", .use = LOG_WRITTEN }), -EEXIST);
-	cr_expect_eq(catch_up(&(struct log_file){ .path = "tmp/edited", .use = LOG_WRITTEN }), -EEXIST);
-	cr_expect_eq(catch_up(&(struct log_file){ .path = "tmp/secret", .use = LOG_WRITTEN }), 0);
+	cr_expect_eq(catch_up(&replaced), 0);
+	AT_HOME("rm replaced; echo h >replaced");
+	IN_JOB("chmod 600 secret; echo j | tee -a replaced >>secret");
+	cr_expect_eq(catch_up(&replaced), -ESTALE);
+	cr_expect_eq(catch_up(&(struct log_file){ .path = "tmp/secret", .use = LOG_WRITTEN }), -ESTALE);
 	AT_HOME("! grep j *");
+	cr_expect(strstr(come_back("keep"), "replaced.cfs"));
+}
+
+Test(merge, a_log_may_be_cut_written_to_and_rotated_at_home)
+{
+	struct log_file log = { .path = "tmp/log", .use = LOG_WRITTEN };
+
+	AT_HOME("echo 1 >log");
+	leave();
+	cr_expect_eq(catch_up(&log), 0);
+	AT_HOME("echo 2 >log; chmod 600 log; echo 3 >>log; stat -c %s ../../layers/*.img >../size");
+	IN_JOB("echo 3 >>log");
+	cr_expect_eq(catch_up(&log), 0);
+	AT_HOME("mv log log.1; echo new >log; stat -c %s ../../layers/*.img | cmp - ../size");
+	IN_JOB("echo 4 >>log");
+	cr_expect_str_eq(come_back("keep"), "");
+	AT_HOME("test \"$(echo $(cat *; stat -c %a log.1))\" = 'new 2 3 3 4 600'");
 }
 
 Test(merge, a_log_that_is_read_follows_home_and_is_no_change_of_the_job)
@@ -283,7 +302,7 @@ Test(merge, a_log_that_is_read_follows_home_and_is_no_change_of_the_job)
 	cr_expect_str_eq(come_back("keep"), "");
 	cr_expect_eq(w.nr_calls, 0);
 	IN_JOB("echo j >>log");
-	cr_expect_eq(catch_up(&log), 0);
+	cr_expect_eq(catch_up(&log), -ESTALE);
 	cr_expect(strstr(come_back("keep"), "log.cfs"));
 	AT_HOME("test $(tail -n 1 log)$(tail -n 1 log.cfs) = hj");
 }

@@ -27,7 +27,7 @@ trap 'tell_ends || lab_cleanup; lab_cleanup' EXIT
 export ON_LIMIT=120
 RANDOM=$seed
 nodes=(node1 node2 node3)
-declare -A moved=() refused=() met=() needs=(
+declare -A at=() moved=() refused=() met=() needs=(
 	[shell]=sh [pipeline]=awk [make]=gcc [git]=git [xz]=xz [python]=python3 [node]=node [java]=javac)
 pick() { printf -v "$1" '%s' "${@:RANDOM % ($# - 1) + 2:1}"; }	# VARIABLE CHOICE...
 
@@ -170,7 +170,8 @@ move_about()
 	local i kind node tries fault disturber
 	for ((i = 1; i <= moves; i++)); do
 		pick kind "${kinds[@]}"
-		pick node "${nodes[@]}"
+		at[$kind]=$(((${at[$kind]:-0} + 1 + RANDOM % 2) % 3))
+		node=${nodes[at[$kind]]}
 		disturber=
 		if ((i % 10 == 0)); then
 			pick fault daemon server cut full

@@ -3,6 +3,9 @@
 #ifndef CFS_FUSE_HELD_H
 #define CFS_FUSE_HELD_H
 
+#include <signal.h>
+#include <stddef.h>
+
 /* In the daemon's environment: "FS,PROC,KEPT", descriptors that cfs-holder has open, too: /dev/fuse of both mounts
    (attach.h), and memory (kept.h). */
 #define HELD_ENV "CFS_HELD"
@@ -10,5 +13,20 @@
 /* Exit status of a daemon, besides 0, when the mount is gone. */
 #define HELD_OVER 3  /* no other can go on with it */
 #define HELD_AGAIN 4 /* another shall */
+
+/*
+ * Blocks (SIG_BLOCK) or admits (SIG_UNBLOCK) the signals that end the mount or change its daemon. Each of the three starts the next
+ * with them blocked: a daemon that died of SIGTERM before it had a handler would be started again, and the mount would stay.
+ */
+static inline void held_signals(int how)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGINT);
+	sigaddset(&set, SIGHUP);
+	sigprocmask(how, &set, NULL);
+}
 
 #endif

@@ -113,7 +113,9 @@ int main(int argc, char **argv)
 		time_t began = now();
 
 		daemon_pid = start(argv + 1);
+		held_signals(SIG_UNBLOCK);
 		status = daemon_pid > 0 ? wait_for(daemon_pid, &stuck) : SIGKILL;
+		held_signals(SIG_BLOCK);
 		if (WIFEXITED(status) && (WEXITSTATUS(status) == 0 || WEXITSTATUS(status) == HELD_OVER))
 			return 0;
 		quick = now() - began <= QUICK_S ? quick + 1 : 0;

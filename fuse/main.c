@@ -170,6 +170,7 @@ static int start(struct program *p, int argc, char **argv)
 	}
 	if (r < 0)
 		return r;
+	held_signals(SIG_BLOCK);
 	if (!p->options.foreground)
 		child = fork();
 	if (child > 0)

@@ -252,6 +252,7 @@ static void start_timer_and_signals(struct daemon *d)
 		d->signals[i].data = d;
 		uv_signal_start(&d->signals[i], on_signal, numbers[i]);
 	}
+	held_signals(SIG_UNBLOCK);
 }
 
 /* The mounts are gone: nobody asks any more. */

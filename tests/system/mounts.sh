@@ -41,6 +41,7 @@ on node1 df /cluster >/dev/null
 step "one umount takes both away"
 for how in "umount /cluster" "umount -l /cluster" "fusermount -u /cluster" "pkill -TERM -x mount.fuse.cfs"; do
 	must_be "mounts" "$(mounts node1)" 2
+	on node1 test -e /cluster/proc/cluster
 	# shellcheck disable=SC2086
 	on node1 $how
 	eventually 5 "the daemon ends after $how" no_daemon node1
@@ -50,6 +51,18 @@ for how in "umount /cluster" "umount -l /cluster" "fusermount -u /cluster" "pkil
 done
 on node1 sh -c 'cd /cluster && ! umount /cluster 2>/dev/null' || fail "unmounted while in use"
 on node1 test -e /cluster/proc/cluster/members || fail "/cluster/proc went though /cluster is in use"
+
+step "SIGTERM ends a mount whose daemon has just begun"
+for _ in 1 2 3 4 5; do
+	on node1 umount /cluster
+	eventually 5 "the holder ends" on node1 sh -c '! pgrep -x cfs-holder'
+	# shellcheck disable=SC2016
+	on node1 timeout -s KILL 20 bash -c 'mount.fuse.cfs cfs /cluster -o foreground & holder=$!
+		until read -r daemon </proc/$holder/task/$holder/children; [ "$daemon" ]; do :; done
+		kill $daemon; wait' || fail "the mount stays"
+	must_be "mounts" "$(mounts node1)" 0
+	mount_on node1
+done
 
 step "without a server df says what it said last"
 on node1 df /cluster >/dev/null

@@ -197,12 +197,17 @@ static int put_into_directory(struct merge *m, struct wire_pfile f)
 #define FOREACH_BACKWARDS(table, e) \
 	for (struct private_file *e = (table) ? ELMT_FROM_HH((table)->hh.tbl, (table)->hh.tbl->tail) : NULL; e; e = e->hh.prev)
 
+/* The logs go first: what has come home under another name of the same file would be appended once more. */
 static int put_all(struct merge *m)
 {
 	const struct logs_conf logs = { .layers = m->conf->layers, .root = -1, .base = m->conf->base, .call = m->conf->call, .ctx = m->conf->ctx };
+	_cleanup_files_ struct private_file *complete = NULL;
 
+	PRIVATE_FOREACH(m->changed, e)
+		if (log_complete(&logs, e->f.path) && private_set(&complete, &e->f))
+			return -ENOMEM;
 	PRIVATE_FOREACH(m->changed, e) {
-		int r = log_complete(&logs, e->f.path) ? 0 : put_into_directory(m, e->f);
+		int r = private_find(complete, e->f.path) ? 0 : put_into_directory(m, e->f);
 
 		if (r && r != -ECANCELED)
 			say(m, "/%s does not come home: %s\n", e->f.path, r == -EHOSTUNREACH ? "that node does not answer" : strerror(-r));

@@ -25,7 +25,7 @@
 #define MARK_OF_NOTHING 2     /* No file has it, so the merge looks at this one. */
 
 /* The longer all are quiet, the more seldom they are looked at. */
-enum { LOGS_MAX = 64, PAUSE_MIN_MS = 50, PAUSE_MAX_MS = 1000 };
+enum { PAUSE_MIN_MS = 50, PAUSE_MAX_MS = 1000 };
 
 /* Who reads by pread(2), as databases do, stays at offset 0: its file changes in the middle, and the end alone would not fit the rest. */
 enum log_use log_use_of(const struct held *h)
@@ -211,23 +211,37 @@ bool log_complete(const struct logs_conf *conf, const char *path)
 
 struct logs {
 	struct logs_conf conf;
-	struct log_file v[LOGS_MAX];
+	struct log_file *v;
 	size_t nr;
 };
 
+static bool is_same_file(const struct wire_pfile *a, const struct wire_pfile *b)
+{
+	return a->ino == b->ino && private_dir_of(a->path) == private_dir_of(b->path);
+}
+
+/* A file that is open under two names is continued under one, or each line would come twice. */
 static int add_log(void *ctx, const struct held *h)
 {
 	struct logs *l = ctx;
 	enum log_use use = log_use_of(h);
-	size_t i = 0;
+	const struct wire_pfile *f = use == LOG_NONE ? NULL : private_find(l->conf.base->files, h->link + 1);
+	struct log_file *more;
 
-	while (i < l->nr && strcmp(l->v[i].path, h->link + 1))
-		i++;
-	if (use == LOG_NONE || i == LOGS_MAX || l->v[i].use == LOG_WRITTEN || !private_find(l->conf.base->files, h->link + 1))
+	if (!f)
 		return 0;
-	snprintf(l->v[i].path, sizeof(l->v[i].path), "%s", h->link + 1);
-	l->v[i].use = use;
-	l->nr += i == l->nr;
+	for (size_t i = 0; i < l->nr; i++)
+		if (is_same_file(f, private_find(l->conf.base->files, l->v[i].path))) {
+			l->v[i].use = use == LOG_WRITTEN ? use : l->v[i].use;
+			return 0;
+		}
+	more = reallocarray(l->v, l->nr + 1, sizeof(*more));
+	if (!more)
+		return -ENOMEM;
+	l->v = more;
+	more += l->nr++;
+	*more = (struct log_file){ .use = use };
+	snprintf(more->path, sizeof(more->path), "%s", f->path);
 	return 0;
 }
 
@@ -263,18 +277,18 @@ static int continue_all(struct logs *l, int pidfd)
 int logs_serve(pid_t job, pid_t first, int layers, struct private_base *base, struct home_link *link)
 {
 	_cleanup_close_ int root = private_root(job), pidfd = -1, timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
-	_cleanup_free_ struct logs *l = calloc(1, sizeof(*l));
+	struct logs l = { .conf = { layers, root, base, home_link_call, link } };
 	uint64_t pause_ms = PAUSE_MIN_MS;
 	int news;
 
-	if (!l || timer < 0)
+	if (timer < 0)
 		return -errno;
-	l->conf = (struct logs_conf){ layers, root, base, home_link_call, link };
-	pidfd = find_logs(l, job, first);
-	while (l->nr && pidfd >= 0 && (news = continue_all(l, pidfd)) >= 0) {
+	pidfd = find_logs(&l, job, first);
+	while (l.nr && pidfd >= 0 && (news = continue_all(&l, pidfd)) >= 0) {
 		pause_ms = news ? PAUSE_MIN_MS : MIN(pause_ms + pause_ms / 8, PAUSE_MAX_MS);
 		timerfd_settime(timer, 0, &(struct itimerspec){ .it_value = nsec_to_timespec(pause_ms * 1000000) }, NULL);
 		home_link_wait(link, timer);
 	}
+	free(l.v);
 	return 0;
 }

@@ -70,6 +70,7 @@ static int put_regular(struct packer *p, struct wire_pfile *f, int at)
 	first = private_find(p->linked, ino);
 	if (first && first->ctime == f->ctime) {
 		f->mark = first->mark;
+		f->sum = first->sum;
 		name.link = first->link;
 		return put_file(p, &name, -1);
 	}
@@ -78,6 +79,7 @@ static int put_regular(struct packer *p, struct wire_pfile *f, int at)
 	name.path = ino;
 	name.link = f->path;
 	name.mark = f->mark;
+	name.sum = f->sum;
 	return r || f->nlink == 1 ? r : private_set(&p->linked, &name);
 }
 

@@ -13,6 +13,7 @@
 
 #include "common/cleanup.h"
 #include "common/nsec.h"
+#include "migrate/logs.h"
 #include "migrate/rights.h"
 #include "migrate/source.h"
 
@@ -258,6 +259,17 @@ static int write_base(const struct choice *c, int images)
 	return r ? r : private_base_write(images, &base.origin, base.files);
 }
 
+/* A log is one from the moment it is packed, so others may go on writing to home's while the process is on its way. */
+static int mark_log(void *ctx, const struct held *h)
+{
+	struct choice *c = ctx;
+	struct wire_pfile *f = log_use_of(h) == LOG_WRITTEN ? private_find(c->files, h->link + 1) : NULL;
+
+	if (f && f->nlink == 1)
+		f->is_log = true;
+	return 0;
+}
+
 static int pack(struct choice *c)
 {
 	_cleanup_close_ int images = open(c->s->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -272,6 +284,8 @@ static int pack(struct choice *c)
 	PRIVATE_FOREACH(c->files, e)
 		if (!e->f.mark)
 			e->f.mode = 0;
+	for (size_t i = 0; i < c->s->tree.nr && !r; i++)
+		r = held_fds(c->s->tree.procs[i].pid, mark_log, c);
 	return r ? r : write_base(c, images);
 }
 
@@ -284,7 +298,7 @@ void source_private_pack(struct source *s)
 		s->base_lock = private_base_lock(s->layers);
 	r = choose_all(&c, s, &s->reasons);
 	if (!r && !s->reasons.text)
-		r = pack(&c);
+		r = s->layers >= 0 && s->base_lock < 0 ? s->base_lock : pack(&c);
 	if (r)
 		reasons_add(&s->reasons, "unknown: its private files cannot be taken along: %s", strerror(-r));
 	choice_release(&c);

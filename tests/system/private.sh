@@ -243,6 +243,17 @@ with_script 'exec >/tmp/log; for i in 1 2 3 4; do echo "$i $(hostname)"; at $i; 
 log
 END
 
+step "a hundred logs are continued, also one that another writes to all the while"
+on node1 bash -c 'rm -rf /tmp/*'
+with_script 'for i in {100..199}; do eval "exec $i>>/tmp/log$i"; done; at 1; for i in {100..199}; do hostname >&$i; done; at 2' '
+	while sleep 0.01; do echo home >>/tmp/log100; done & other=$!
+	until to node2 2>/dev/null; do :; done # It is refused in the moment when the other has the file open.
+	touch go1; until [ $(grep -l node2 /tmp/log* | wc -l) = 100 ]; do sleep 0.05; done
+	touch go2; wait $p; kill $other; cat out; cat /tmp/log* | grep -c node2; ls /tmp | wc -l' <<'END'
+100
+100
+END
+
 step "a child that moves on has the files of the job that it leaves"
 on node1 bash -c 'rm -rf /tmp/*; echo home >/tmp/home'
 with_script 'at 1; echo job >/tmp/job; sleep 0.1

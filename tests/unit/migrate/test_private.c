@@ -256,6 +256,18 @@ Test(merge, a_log_grows_at_home_while_its_writer_is_away)
 	AT_HOME("diff -r . ../../layers/tmp");
 }
 
+Test(merge, a_log_grows_under_its_second_name)
+{
+	AT_HOME("echo 1 >a; ln a b");
+	leave();
+	IN_JOB("echo 2 >>b");
+	cr_expect_eq(catch_up(&(struct log_file){ .path = "tmp/b", .use = LOG_WRITTEN }), 0);
+	AT_HOME("seq 2 | cmp - a");
+	IN_JOB("echo 3 >>b");
+	cr_expect_str_eq(come_back("keep"), "");
+	AT_HOME("seq 3 | cmp - a; test a -ef b");
+}
+
 Test(merge, a_log_is_not_continued_in_another_file_or_for_other_eyes)
 {
 	struct log_file replaced = { .path = "tmp/replaced", .use = LOG_WRITTEN };

@@ -55,7 +55,7 @@ void cli_mount_point_release(const char *verb)
 bool cli_is_mounted(const char *verb)
 {
 	FILE *f = setmntent("/proc/self/mounts", "re");
-	struct mntent *m;
+	struct mntent *m = NULL;
 	bool found = false;
 
 	while (f && !found && (m = getmntent(f)))

@@ -1,0 +1,63 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# The files of cfsd/, fuse/ and fs/ form a stair: no file uses, by whatever detour, a symbol of a file that uses one of its
+# own. Who has to tell a file above him of something queues an event, or calls a function that he was handed.
+# It looks at the objects, so the tree must have been built.
+build=$(realpath "${CFS_BUILDDIR:-build}") || exit 2
+cd "${CFS_SRCDIR:-$(dirname "$0")/../..}" || exit 2
+
+# One object in several files, a line for each: they share a private header and may use each other.
+objects='
+cfsd/repl cfsd/repl_member cfsd/repl_server
+'
+# These are no objects, and are being untied.
+objects+='
+cfsd/absence cfsd/copy_serve cfsd/free cfsd/grown cfsd/kept cfsd/lock_io cfsd/loss cfsd/move_io cfsd/offload cfsd/quota_io cfsd/recover cfsd/repl_io cfsd/request cfsd/resync cfsd/room_io cfsd/service cfsd/sync cfsd/token_io cfsd/volume cfsd/wish
+
+cfsd/store cfsd/store_copy cfsd/store_redo fs/inode fs/promise fs/quota fs/quota_row fs/txn
+
+fuse/op_lock fuse/op_lock_move fuse/reply fuse/request fuse/snap
+'
+
+shopt -s nullglob
+sources=(cfsd/*.c fuse/*.c fs/*.c)
+if ! symbols=$(cd "$build" && nm -A -P -g "${sources[@]/%.c/.o}"); then
+	echo "$build: objects are missing: run make first, or set CFS_BUILDDIR"
+	exit 2
+fi
+
+OBJECTS=$objects awk '
+	function one_object(a, b) { return a in object && b in object && object[a] == object[b] }
+	BEGIN {
+		for (i = split(ENVIRON["OBJECTS"], lines, "\n"); i > 0; i--)
+			for (k = split(lines[i], names, " "); k > 0; k--)
+				object[names[k]] = i
+	}
+	{ sub(/\.o:$/, "", $1); files[$1] }
+	$3 == "U" { needs[$1, $2]; next }
+	{ home[$2] = $1 }
+	END {
+		for (need in needs) {
+			split(need, p, SUBSEP)
+			if (p[2] in home) {
+				uses[p[1], home[p[2]]] = uses[p[1], home[p[2]]] " " p[2]
+				reaches[p[1], home[p[2]]]
+			}
+		}
+		for (via in files) for (a in files) if ((a, via) in reaches)
+			for (b in files) if ((via, b) in reaches) reaches[a, b]
+		for (use in uses) {
+			split(use, p, SUBSEP)
+			if ((p[2], p[1]) in reaches && !one_object(p[1], p[2])) {
+				print p[1] ".c is in a circle with " p[2] ".c, of which it uses" uses[use]
+				bad = 1
+			}
+		}
+		for (a in object) if (!((a, a) in reaches)) {
+			print a ".c is in no circle: take it out of the list in tests/lint/circles.sh"
+			bad = 1
+		}
+		exit bad
+	}' <<<"$symbols" | sort
+exit "${PIPESTATUS[0]}"

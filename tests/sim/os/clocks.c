@@ -29,6 +29,15 @@ int __wrap_clock_gettime(clockid_t id, struct timespec *ts)
 	return 0;
 }
 
+int __real_nanosleep(const struct timespec *ts, struct timespec *left);
+int __wrap_nanosleep(const struct timespec *ts, struct timespec *left)
+{
+	if (!os_self)
+		return __real_nanosleep(ts, left);
+	task_sleep((uint64_t)ts->tv_sec * 1000000 + (uint64_t)ts->tv_nsec / 1000);
+	return 0;
+}
+
 uint64_t uv_hrtime(void)
 {
 	struct timespec ts;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A node of the cluster: what cfsd/main.c puts together, and the stores it finds on its disk. */
+/* A node of the cluster: the daemon as cfsd/cfsd.h starts and stops it, and the stores it finds on its disk. */
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
@@ -13,27 +13,17 @@
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
-enum { PORT = 7480, LEAVE_MS = 1500, FRESH_MS = 100 };
-
-static void on_config(void *ctx, const struct config *c)
+void __real_file_service_config(struct file_service *svc, const struct config *c);
+void __wrap_file_service_config(struct file_service *svc, const struct config *c)
 {
 	const struct config_fs *fs = &c->fs[0];
-	struct node *n = ctx;
+	struct node *n = (struct node *)os_self;
 
 	if (c->version > n->run->config.version)
 		n->run->config = *c;
 	if (fs->epoch > n->run->named[fs->server])
 		n->run->named[fs->server] = fs->epoch;
-	if (n->files)
-		file_service_config(n->files, c);
-}
-
-static void on_lease(void *ctx, uint32_t fs)
-{
-	struct node *n = ctx;
-
-	if (n->files)
-		file_service_lease(n->files, fs);
+	__real_file_service_config(svc, c);
 }
 
 /* ---- its disk, which outlives the daemon ---- */
@@ -86,48 +76,43 @@ int __wrap_resync_start(struct volume *v, struct rpc_conn *conn, uint64_t epoch,
 	return __real_resync_start(v, conn, epoch, pos);
 }
 
-static int open_store(void *ctx, uint32_t fs, enum store_how how, struct store **ret_s)
+int __wrap_mkdir(const char *path, mode_t mode)
 {
-	struct node *n = ctx;
-	int r = 0;
+	(void)path, (void)mode;
+	return 0;
+}
 
-	(void)fs;
-	if (how == STORE_ANEW)
-		r = make_disk(n);
-	if (!r)
-		r = store_open(n->meta, n->data, ret_s);
+int store_open_disk(const char *dir, struct store **ret_s)
+{
+	struct node *n = (struct node *)os_self;
+	int r = store_open(n->meta, n->data, ret_s);
+
+	(void)dir;
 	n->store = *ret_s;
 	return r;
 }
 
-static bool lease_valid(void *ctx, uint32_t fs, uint64_t epoch)
+int store_repair_disk(const char *dir)
 {
-	struct node *n = ctx;
-
-	return breaks_no_lease() || cluster_lease_valid(n->cluster, fs, epoch);
+	(void)dir;
+	return 0;
 }
 
-static void report(void *ctx, const struct lease_position *pos)
+int store_give_up_disk(const char *dir)
 {
-	struct node *n = ctx;
-
-	cluster_report_position(n->cluster, pos);
+	(void)dir;
+	return make_disk((struct node *)os_self);
 }
 
-static void change(void *ctx, uint32_t fs, uint64_t expected, uint32_t server, const uint32_t *in_sync, size_t nr,
-		   void (*done)(void *done_ctx, int status), void *done_ctx)
+void store_remove_given_up(const char *dir)
 {
-	struct node *n = ctx;
-
-	cluster_fs_change(n->cluster, fs, expected, server, in_sync, nr, done, done_ctx);
+	(void)dir;
 }
 
-static void want(void *ctx, uint32_t fs, uint64_t expected, uint32_t node, void (*done)(void *done_ctx, int status),
-		 void *done_ctx)
+bool __real_cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch);
+bool __wrap_cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch)
 {
-	struct node *n = ctx;
-
-	cluster_fs_want(n->cluster, fs, expected, node, done, done_ctx);
+	return breaks_no_lease() || __real_cluster_lease_valid(cl, fs, epoch);
 }
 
 static void must(int r)
@@ -138,53 +123,24 @@ static void must(int r)
 
 static void cfsd_main(void *arg)
 {
-	static const struct cluster_events events = { on_config, on_lease };
 	struct node *n = arg;
-	struct file_service_host host = { open_store, lease_valid, report, change, want, n };
-	struct file_service_conf conf = { .loop = &n->loop, .self = n->p.node_id, .spool_dir = "/spool", .port_offset = 1,
-					  .expire_ms = 30000, .round_ms = 600000, .rounds_kept = 144,
-					  .log_records = 4096, .log_bytes = 32 << 20 };
-	struct rpc_self self = { n->run->config.cluster_id, n->p.node_id, RPC_ROLE_NODE, n->name };
-	struct cluster_conf cc = { .state_dir = "/state" };
 
-	must(uv_loop_init(&n->loop));
-	must(rpc_new(&n->loop, &self, NULL, &n->rpc));
-	must(rpc_listen(n->rpc, n->host, PORT + 1, NULL));
-	conf.rpc = n->rpc;
-	must(file_service_new(&conf, &host, &n->files));
-	must(mailbox_new(&n->loop, &n->mailbox));
-	must(cluster_start(&cc, n->mailbox, &events, n, &n->cluster));
-	uv_run(&n->loop, UV_RUN_DEFAULT);
+	n->cfsd.state_dir = "/state";
+	must(node_identity_load(n->cfsd.state_dir, &n->cfsd.id));
+	must(cfsd_start(&n->cfsd));
+	cfsd_run(&n->cfsd);
 	n->ended(n);
-}
-
-/* ---- its end ---- */
-
-static void left(void *ctx)
-{
-	struct node *n = ctx;
-
-	if (file_service_stop(n->files))
-		task_sleep(FRESH_MS * MS);
-	cluster_stop(n->cluster);
-	file_service_free(n->files);
-	n->files = NULL;
-	rpc_free(n->rpc);
-	mailbox_free(n->mailbox);
 }
 
 static void terminate(void *arg)
 {
-	struct node *n = arg;
-
-	if (n->files)
-		file_service_leave(n->files, LEAVE_MS, left, n);
+	cfsd_stop(arg);
 }
 
 void node_stop(struct node *n, void (*ended)(struct node *n))
 {
 	n->ended = ended;
-	loop_post(&n->loop, 0, terminate, n);
+	loop_post(&n->cfsd.loop, 0, terminate, &n->cfsd);
 }
 
 void node_boot(struct run *r, unsigned i, struct node *was)

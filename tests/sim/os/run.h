@@ -3,6 +3,7 @@
 #ifndef CFS_TESTS_SIM_OS_RUN_H
 #define CFS_TESTS_SIM_OS_RUN_H
 
+#include "cfsd/cfsd.h"
 #include "cfsd/service.h"
 #include "cluster/cluster.h"
 #include "fuse/mount.h"
@@ -20,11 +21,7 @@ struct node {
 	struct process p;
 	struct run *run;
 	char name[16], host[16];
-	uv_loop_t loop;
-	struct mailbox *mailbox;
-	struct cluster *cluster;
-	struct rpc *rpc;
-	struct file_service *files;
+	struct cfsd cfsd;
 	struct store *store; /* as last opened */
 	struct meta *meta;
 	struct data *data;

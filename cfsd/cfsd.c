@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Start order: certificate, listening, file service, cluster. Stop order: others serve, goodbye to the cluster, stores closed. */
+#include "cfsd/cfsd.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "cfsd/service.h"
+#include "cluster/cluster.h"
+#include "cluster/doors.h"
+#include "common/log.h"
+#include "common/mailbox.h"
+#include "wire/tls.h"
+
+enum { LEAVE_MS = 1500, FRESH_MS = 100 };
+
+/* ---- what the file service needs ---- */
+
+struct removal {
+	uv_work_t work;
+	char dir[4096];
+};
+
+static void remove_given_up(uv_work_t *work)
+{
+	store_remove_given_up(((struct removal *)work->data)->dir);
+}
+
+static void removed(uv_work_t *work, int cancelled)
+{
+	(void)cancelled; /* the next start does it */
+	free(work->data);
+}
+
+/* Also what an earlier process did not get done. */
+static void clean_up(struct cfsd *d, const char *dir)
+{
+	struct removal *rm = calloc(1, sizeof(*rm));
+
+	if (!rm)
+		return;
+	strcpy(rm->dir, dir);
+	rm->work.data = rm;
+	if (uv_queue_work(&d->loop, &rm->work, remove_given_up, removed) < 0)
+		free(rm);
+}
+
+static int open_store(void *ctx, uint32_t fs, enum store_how how, struct store **ret_s)
+{
+	struct cfsd *d = ctx;
+	char path[4096];
+	int n = snprintf(path, sizeof(path), "%s/fs", d->state_dir), r = 0;
+
+	if (n < 0 || (size_t)n + 16 > sizeof(path))
+		return -ENAMETOOLONG;
+	if (mkdir(path, 0700) < 0 && errno != EEXIST)
+		return -errno;
+	snprintf(path + n, sizeof(path) - (size_t)n, "/%u", fs);
+	if (how == STORE_REPAIRED)
+		r = store_repair_disk(path);
+	else if (how == STORE_ANEW)
+		r = store_give_up_disk(path);
+	clean_up(d, path);
+	return r < 0 ? r : store_open_disk(path, ret_s);
+}
+
+static bool lease_valid(void *ctx, uint32_t fs, uint64_t epoch)
+{
+	struct cfsd *d = ctx;
+
+	return cluster_lease_valid(d->cluster, fs, epoch);
+}
+
+static void report(void *ctx, const struct lease_position *pos)
+{
+	struct cfsd *d = ctx;
+
+	cluster_report_position(d->cluster, pos);
+}
+
+static void change(void *ctx, uint32_t fs, uint64_t expected, uint32_t server, const uint32_t *in_sync, size_t nr_in_sync,
+		   void (*done)(void *done_ctx, int status), void *done_ctx)
+{
+	struct cfsd *d = ctx;
+
+	cluster_fs_change(d->cluster, fs, expected, server, in_sync, nr_in_sync, done, done_ctx);
+}
+
+static void want(void *ctx, uint32_t fs, uint64_t expected, uint32_t node, void (*done)(void *done_ctx, int status), void *done_ctx)
+{
+	struct cfsd *d = ctx;
+
+	cluster_fs_want(d->cluster, fs, expected, node, done, done_ctx);
+}
+
+/* ---- events of the cluster ---- */
+
+static void keep_config(struct cfsd *d, const struct config *c)
+{
+	struct config *copy = malloc(sizeof(*copy));
+
+	if (!copy)
+		return; /* the next one will do */
+	*copy = *c;
+	free(d->config);
+	d->config = copy;
+	doors_set_config(d->rpc, copy);
+}
+
+static void on_config(void *ctx, const struct config *c)
+{
+	struct cfsd *d = ctx;
+
+	keep_config(d, c);
+	if (d->files)
+		file_service_config(d->files, c);
+}
+
+static void on_lease(void *ctx, uint32_t fs)
+{
+	struct cfsd *d = ctx;
+
+	if (d->files)
+		file_service_lease(d->files, fs);
+}
+
+/* ---- start ---- */
+
+static int start_listening(struct cfsd *d)
+{
+	struct rpc_self self = { .cluster_id = d->id.cluster_id,
+				 .node_id = d->id.id,
+				 .role = RPC_ROLE_NODE,
+				 .node_name = d->id.name };
+	uint16_t port = (uint16_t)(d->id.port + PORT_FILES);
+	char path[4096];
+	int r;
+
+	snprintf(path, sizeof(path), "%s/tls", d->state_dir);
+	r = tls_identity_load(path, &d->tls);
+	if (r < 0) {
+		log_error("cfsd", "%s: this node's certificate cannot be used: %s", path, strerror(-r));
+		return r;
+	}
+	r = rpc_new(&d->loop, &self, d->tls, &d->rpc);
+	if (r < 0)
+		return r;
+	rpc_set_gate(d->rpc, config_gate, NULL);
+	r = rpc_listen(d->rpc, d->id.host, port, NULL);
+	if (r < 0)
+		log_error("cfsd", "cannot listen on %s port %u: %s", d->id.host, port, strerror(-r));
+	return r;
+}
+
+static int start_cluster(struct cfsd *d)
+{
+	static const struct cluster_events events = { on_config, on_lease };
+	struct cluster_conf conf = { .state_dir = d->state_dir };
+	int r = mailbox_new(&d->loop, &d->mailbox);
+
+	if (!r)
+		r = cluster_start(&conf, d->mailbox, &events, d, &d->cluster);
+	if (r < 0)
+		log_error("cfsd", "the cluster part cannot start: %s", strerror(-r));
+	return r;
+}
+
+static int start_files(struct cfsd *d)
+{
+	struct file_service_host host = { open_store, lease_valid, report, change, want, d };
+	struct file_service_conf conf = {
+		.loop = &d->loop,
+		.rpc = d->rpc,
+		.self = d->id.id,
+		.spool_dir = d->state_dir,
+		.port_offset = PORT_FILES,
+		.expire_ms = 30000,
+		.round_ms = 600000,
+		.rounds_kept = 144,
+		.log_records = 4096,
+		.log_bytes = 32 << 20,
+	};
+
+	return file_service_new(&conf, &host, &d->files);
+}
+
+int cfsd_start(struct cfsd *d)
+{
+	int r = uv_loop_init(&d->loop);
+
+	if (!r)
+		r = start_listening(d);
+	if (r < 0)
+		return r;
+	/* Before the cluster's part has anything to say, as that this node was removed. */
+	log_info("cfsd", "starts as node %s (%u) of cluster %s, %s ports %u to %u", d->id.name, d->id.id, d->id.cluster_name,
+		 d->id.host, d->id.port, d->id.port + PORT_MIGRATE);
+	r = start_files(d);
+	return r < 0 ? r : start_cluster(d);
+}
+
+void cfsd_run(struct cfsd *d)
+{
+	uv_run(&d->loop, UV_RUN_DEFAULT);
+	tls_identity_free(d->tls);
+	free(d->config);
+	log_info("cfsd", "stopped");
+}
+
+/* ---- stop ---- */
+
+static void on_left(void *ctx)
+{
+	struct cfsd *d = ctx;
+
+	if (d->leaving)
+		d->leaving(d);
+	/* As a rule nothing is served any more (file_service_leave). */
+	if (file_service_stop(d->files))
+		nanosleep(&(struct timespec){ .tv_nsec = FRESH_MS * 1000000L }, NULL);
+	cluster_stop(d->cluster);
+	file_service_free(d->files);
+	d->files = NULL;
+	rpc_free(d->rpc);
+	mailbox_free(d->mailbox);
+}
+
+void cfsd_stop(struct cfsd *d)
+{
+	file_service_leave(d->files, LEAVE_MS, on_left, d);
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The daemon without its process: the cluster part and the file service, started and stopped in their order. Options, the lock,
+ * signals and children are main.c's, so that the simulator can run this as it is.
+ */
+#ifndef CFS_CFSD_CFSD_H
+#define CFS_CFSD_CFSD_H
+
+#include <uv.h>
+
+#include "cluster/state_dir.h"
+
+struct cfsd {
+	/* Set by the caller: */
+	const char *state_dir;
+	struct node_identity id;
+	void (*leaving)(struct cfsd *d); /* others serve now: whatever else uses rpc or loop has to end; may be NULL */
+
+	uv_loop_t loop;
+	struct mailbox *mailbox;
+	struct tls_identity *tls;
+	struct rpc *rpc;
+	struct cluster *cluster;
+	struct file_service *files;
+	struct config *config; /* the newest; NULL: none yet */
+};
+
+/* 0, or -errno with the reason logged: then the process has to end. */
+int cfsd_start(struct cfsd *d);
+/* Returns when cfsd_stop() has had its effect. */
+void cfsd_run(struct cfsd *d);
+/* Once, on the loop's thread. */
+void cfsd_stop(struct cfsd *d);
+
+#endif

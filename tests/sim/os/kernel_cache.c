@@ -25,11 +25,21 @@ uint64_t valid_until(const struct kernel *k, uint64_t s, uint32_t ns)
 	return s || ns ? jiffies(k) + s * JIFFIES + ((uint64_t)ns * JIFFIES + 999999999) / 1000000000 : 0;
 }
 
-void cached_pages_drop(struct inode *in)
+void cached_pages_drop(struct inode *in, uint64_t first, uint64_t last)
 {
-	for (unsigned i = 0; i < PAGES; i++)
+	for (uint64_t i = first; i <= last && i < PAGES; i++) {
+		while (in->pages[i] && in->pages[i]->locked)
+			waiters_wait(&in->unlocked);
 		if (in->pages[i])
 			in->pages[i]->valid = false;
+	}
+}
+
+void attr_set(struct kernel *k, struct inode *in, const struct fuse_attr *a, uint64_t until)
+{
+	in->version = ++k->version;
+	in->attr = *a;
+	in->attr_until = until;
 }
 
 /* K2: what was asked before something newer was known is thrown away. */
@@ -38,15 +48,13 @@ static void take_attr(struct kernel *k, struct inode *in, const struct fuse_attr
 	bool changed = in->attr.size != a->size ||
 		       (k->auto_inval && (in->attr.mtime != a->mtime || in->attr.mtimensec != a->mtimensec));
 
-	if (in->version > asked) {
+	if (in->version > asked || in->resizing) {
 		world_log(k->p->w, k->daemon, "kernel: attributes of inode %" PRIu64 " are ignored", in->nodeid);
 		return;
 	}
-	in->version = ++k->version;
-	in->attr = *a;
-	in->attr_until = until;
+	attr_set(k, in, a, until);
 	if (changed)
-		cached_pages_drop(in); /* K6 */
+		cached_pages_drop(in, 0, PAGES); /* K6 */
 }
 
 void attr_invalidate(struct kernel *k, struct inode *in)
@@ -55,31 +63,63 @@ void attr_invalidate(struct kernel *k, struct inode *in)
 	in->version = ++k->version;
 }
 
-int attr_refresh(struct kernel *k, struct inode *in)
+int attr_get(struct kernel *k, struct inode *in, struct fuse_attr *ret_attr)
 {
 	struct fuse_getattr_in arg = { 0 };
-	struct fuse_attr_out out;
+	struct fuse_attr_out out = { .attr = in->attr };
 	uint64_t asked = k->version;
-	int r;
 
-	if (in->attr_until >= jiffies(k))
-		return 0;
-	r = ASK(k, FUSE_GETATTR, in->nodeid, &out, sizeof(out), PART(arg));
-	if (r >= 0)
+	if (in->attr_until < jiffies(k)) {
+		int r = ASK(k, FUSE_GETATTR, in->nodeid, &out, sizeof(out), PART(arg));
+
+		if (r < 0)
+			return r;
 		take_attr(k, in, &out.attr, valid_until(k, out.attr_valid, out.attr_valid_nsec), asked);
-	return r < 0 ? r : 0;
+	}
+	*ret_attr = out.attr;
+	return 0;
 }
 
-/* ---- names ---- */
+int attr_refresh(struct kernel *k, struct inode *in)
+{
+	struct fuse_attr attr;
+
+	return attr_get(k, in, &attr);
+}
+
+/* ---- inodes ---- */
 
 struct inode *cached_inode(struct kernel *k, uint64_t nodeid)
 {
 	struct inode *in;
 
-	DL_FOREACH(k->inodes, in)
-		if (in->nodeid == nodeid)
-			break;
+	DL_SEARCH_SCALAR(k->inodes, in, nodeid, nodeid);
 	return in;
+}
+
+struct inode *inode_ref(struct inode *in)
+{
+	if (in)
+		in->refs++;
+	return in;
+}
+
+/* FUSE keeps no inode that nothing refers to. */
+void inode_unref(struct inode *in)
+{
+	struct fuse_forget_in arg;
+
+	if (!in || --in->refs)
+		return;
+	DL_DELETE(in->k->inodes, in);
+	while (in->names)
+		name_drop(in, in->names->name);
+	arg.nlookup = in->nlookup;
+	if (!in->k->aborted)
+		kernel_queue(in->k, FUSE_FORGET, in->nodeid, (struct part[]){ PART(arg), { 0 } }, NULL);
+	for (unsigned i = 0; i < PAGES; i++)
+		free(in->pages[i]);
+	free(in);
 }
 
 struct inode *inode_of_entry(struct kernel *k, const struct fuse_entry_out *e, uint64_t asked)
@@ -89,73 +129,112 @@ struct inode *inode_of_entry(struct kernel *k, const struct fuse_entry_out *e, u
 	if (!in) {
 		in = calloc(1, sizeof(*in));
 		assert(in);
+		in->k = k;
 		in->nodeid = e->nodeid;
 		DL_APPEND(k->inodes, in);
 	}
 	in->nlookup++;
-	take_attr(k, in, &e->attr, valid_until(k, e->attr_valid, e->attr_valid_nsec), asked);
+	take_attr(k, inode_ref(in), &e->attr, valid_until(k, e->attr_valid, e->attr_valid_nsec), asked);
 	return in;
 }
 
-static struct dentry *find_name(struct kernel *k, const char *name, bool make)
-{
-	unsigned i = 0;
+/* ---- names ---- */
 
-	while (i < NAMES && k->names[i] && strcmp(k->names[i]->name, name))
-		i++;
-	assert(i < NAMES);
-	if (!k->names[i] && make) {
-		k->names[i] = calloc(1, sizeof(struct dentry));
-		assert(k->names[i]);
-		snprintf(k->names[i]->name, sizeof(k->names[i]->name), "%s", name);
-	}
-	return k->names[i];
+static struct dentry *find_name(struct inode *dir, const char *name)
+{
+	struct dentry *d = dir->names;
+
+	while (d && strcmp(d->name, name))
+		d = d->next;
+	return d;
 }
 
-void name_set(struct kernel *k, const char *name, struct inode *in, uint64_t until, uint64_t epoch)
+void name_drop(struct inode *dir, const char *name)
 {
-	struct dentry *d = find_name(k, name, true);
+	struct dentry *d = find_name(dir, name);
 
-	d->inode = in;
-	d->until = until;
-	d->epoch = epoch;
+	if (!d)
+		return;
+	DL_DELETE(dir->names, d);
+	inode_unref(d->inode);
+	free(d);
 }
 
-int name_look_up(struct kernel *k, const char *name, bool fresh, struct inode **ret_in)
+void name_set(struct inode *dir, const char *name, struct inode *in, uint64_t until, uint64_t epoch)
+{
+	struct dentry *d = malloc(sizeof(*d));
+
+	assert(d);
+	*d = (struct dentry){ .inode = inode_ref(in), .until = until, .epoch = epoch };
+	snprintf(d->name, sizeof(d->name), "%s", name);
+	name_drop(dir, name);
+	DL_APPEND(dir->names, d);
+}
+
+void name_move(struct inode *dir, const char *name, struct inode *to_dir, const char *to)
+{
+	const struct dentry *d = find_name(dir, name);
+
+	if (d)
+		name_set(to_dir, to, d->inode, d->until, d->epoch);
+	else
+		name_drop(to_dir, to);
+	name_drop(dir, name);
+}
+
+static bool is_good(const struct kernel *k, const struct dentry *d)
+{
+	return d && d->until >= jiffies(k) && d->epoch == k->epoch;
+}
+
+int name_look_up(struct kernel *k, struct inode *dir, const char *name, bool fresh, struct inode **ret_in)
 {
 	uint64_t asked = k->version, epoch = k->epoch;
-	struct dentry *d = find_name(k, name, false);
+	struct dentry *d = find_name(dir, name);
 	struct fuse_entry_out out;
 	int r;
 
-	if (d && !fresh && d->until >= jiffies(k) && d->epoch == k->epoch) {
-		*ret_in = d->inode;
+	if (!fresh && is_good(k, d)) {
+		*ret_in = inode_ref(d->inode);
 		return d->inode ? 0 : -ENOENT;
 	}
-	r = ASK(k, FUSE_LOOKUP, FUSE_ROOT_ID, &out, sizeof(out), PART_NAME(name));
+	r = ASK(k, FUSE_LOOKUP, dir->nodeid, &out, sizeof(out), PART_NAME(name));
 	if (r < 0 && r != -ENOENT)
 		return r;
 	*ret_in = r < 0 || !out.nodeid ? NULL : inode_of_entry(k, &out, asked);
-	name_set(k, name, *ret_in, r < 0 ? 0 : valid_until(k, out.entry_valid, out.entry_valid_nsec), epoch);
+	name_set(dir, name, *ret_in, r < 0 ? 0 : valid_until(k, out.entry_valid, out.entry_valid_nsec), epoch);
 	return *ret_in ? 0 : -ENOENT;
 }
 
-/* default_permissions: the directory's mode must be known (K5). */
-int path_walk(struct kernel *k, const char *name, struct inode **ret_in)
+/* default_permissions: the directory's mode must be known (K5). A name that is good needs no lock. */
+int path_walk(struct kernel *k, struct inode *dir, const char *name, bool fresh, struct inode **ret_in)
 {
-	int r = attr_refresh(k, k->root);
+	int r = attr_refresh(k, dir);
 
 	if (r < 0)
 		return r;
-	rwsem_read(&k->root->sem);
-	r = name_look_up(k, name, false, ret_in);
-	rwsem_up(&k->root->sem);
+	if (!fresh && is_good(k, find_name(dir, name)))
+		return name_look_up(k, dir, name, false, ret_in);
+	rwsem_read(&dir->sem);
+	r = name_look_up(k, dir, name, fresh, ret_in);
+	rwsem_up(&dir->sem);
 	return r;
+}
+
+void kernel_shrink(struct kernel *k)
+{
+	struct dentry *d, *next;
+	struct inode *dir;
+
+	DL_FOREACH(k->inodes, dir)
+		DL_FOREACH_SAFE(dir->names, d, next)
+			if ((!d->inode || (d->inode->refs == 1 && !d->inode->names)) && world_chance(k->p->w, 700000))
+				name_drop(dir, d->name);
 }
 
 void kernel_look(struct kernel *k, uint64_t nodeid)
 {
-	struct inode *in = cached_inode(k, nodeid);
+	_cleanup_inode_ struct inode *in = inode_ref(cached_inode(k, nodeid));
 
 	if (in && !attr_refresh(k, k->root))
 		attr_refresh(k, in);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Inside the simulated kernel: kernel.c (the device: requests, replies, notifications), kernel_cache.c (attributes, names
- * and pages), syscalls.c (what programs call). K1... are the rules of README.md that a line follows.
+ * and pages), sys_*.c (what programs call). K1... are the rules of README.md that a line follows.
  */
 #ifndef CFS_TESTS_SIM_OS_KERNEL_IMPL_H
 #define CFS_TESTS_SIM_OS_KERNEL_IMPL_H
@@ -9,7 +9,7 @@
 #include "tests/sim/os/kernel.h"
 #include "tests/sim/os/os.h"
 
-enum { PAGE = 4096, PAGES = 4, NAMES = 64, FDS = 64 };
+enum { PAGE = 4096, PAGES = 8, NAME_BYTES = 32, FDS = 64 };
 
 /* ---- waiting: whoever is woken looks again ---- */
 
@@ -43,7 +43,11 @@ struct page {
 
 struct inode {
 	struct inode *prev, *next;
+	struct kernel *k;
 	uint64_t nodeid, nlookup;
+	unsigned refs;	      /* names, open files, calls under way; FORGET follows the last */
+	struct dentry *names; /* of a directory */
+	bool resizing;	      /* a call here changes the size: attributes of other replies are ignored (K2) */
 	struct fuse_attr attr;
 	uint64_t attr_until; /* jiffies; 0: ask */
 	uint64_t version;    /* of the attributes (K2) */
@@ -53,7 +57,8 @@ struct inode {
 };
 
 struct dentry {
-	char name[32];
+	struct dentry *prev, *next;
+	char name[NAME_BYTES];
 	struct inode *inode; /* NULL: known to be absent */
 	uint64_t until, epoch;
 };
@@ -62,6 +67,7 @@ struct open_file {
 	struct inode *inode;
 	uint64_t fh;
 	int flags;
+	uint32_t fopen; /* FOPEN_* */
 };
 
 struct request {
@@ -87,7 +93,7 @@ struct kernel {
 	uint64_t unique, version, epoch, longest_us;
 	struct request *queue, *processing; /* not read yet; read, not answered */
 	struct inode *inodes, *root;
-	struct dentry *names[NAMES];
+	struct rwsem renames; /* between two directories */
 	struct open_file fds[FDS];
 	struct task *killed;
 };
@@ -111,18 +117,41 @@ int kernel_ask(struct kernel *k, uint32_t opcode, uint64_t nodeid, const struct 
 /* ---- kernel_cache.c ---- */
 
 struct inode *cached_inode(struct kernel *k, uint64_t nodeid);
-/* The inode of a reply that was asked for at ASKED (K2). */
+/* A reference to the inode of a reply that was asked for at ASKED (K2). */
 struct inode *inode_of_entry(struct kernel *k, const struct fuse_entry_out *e, uint64_t asked);
+struct inode *inode_ref(struct inode *in);
+void inode_unref(struct inode *in);
+static inline void inode_unrefp(struct inode **in)
+{
+	inode_unref(*in);
+}
+#define _cleanup_inode_ __attribute__((cleanup(inode_unrefp)))
+
+void attr_set(struct kernel *k, struct inode *in, const struct fuse_attr *a, uint64_t until);
 void attr_invalidate(struct kernel *k, struct inode *in);
 /* Good attributes, asked for when they are not. */
 int attr_refresh(struct kernel *k, struct inode *in);
-void cached_pages_drop(struct inode *in);
-void name_set(struct kernel *k, const char *name, struct inode *in, uint64_t valid_until, uint64_t epoch);
+/* The same for stat(2), which tells what the reply said even if the inode ignores it. */
+int attr_get(struct kernel *k, struct inode *in, struct fuse_attr *ret_attr);
+/* Drops the pages FIRST to LAST; waits for those that a request holds (K7). */
+void cached_pages_drop(struct inode *in, uint64_t first, uint64_t last);
 /* Until when what came with a timeout of S and NS is good (K1). */
 uint64_t valid_until(const struct kernel *k, uint64_t s, uint32_t ns);
-/* K3. FRESH: asked for even if it is known (O_EXCL, targets). The root's semaphore is held, shared or not. */
-int name_look_up(struct kernel *k, const char *name, bool fresh, struct inode **ret_in);
-/* A path: the directory's attributes, then the name. */
-int path_walk(struct kernel *k, const char *name, struct inode **ret_in);
+
+void name_set(struct inode *dir, const char *name, struct inode *in, uint64_t until, uint64_t epoch);
+void name_drop(struct inode *dir, const char *name);
+/* The name keeps its timeout. */
+void name_move(struct inode *dir, const char *name, struct inode *to_dir, const char *to);
+/* K3. FRESH: asked for even if it is known (O_EXCL, targets). DIR's semaphore is held, shared or not. Gives a reference. */
+int name_look_up(struct kernel *k, struct inode *dir, const char *name, bool fresh, struct inode **ret_in);
+/* A step of a path: the directory's attributes, then the name. */
+int path_walk(struct kernel *k, struct inode *dir, const char *name, bool fresh, struct inode **ret_in);
+
+/* ---- sys_files.c ---- */
+
+/* Returns the new descriptor. */
+int file_opened(struct kernel *k, struct inode *in, const struct fuse_open_out *o, int flags);
+/* Borrowed. FD may be SYS_ROOT. */
+struct inode *inode_of_fd(struct kernel *k, int fd);
 
 #endif

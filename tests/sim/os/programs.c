@@ -14,6 +14,7 @@
 
 #include "tests/sim/os/oracle.h"
 #include "tests/sim/os/run.h"
+#include "tests/sim/os/syscalls.h"
 
 enum { FILES = 4, GROW_MAX = 16000, HURRY_US = 4000 };
 
@@ -56,24 +57,28 @@ static int call(struct kernel *k, struct check_op *op)
 {
 	struct fuse_attr attr = { 0 };
 	char name[8], to[8];
+	uint64_t same;
 	int r;
 
 	snprintf(name, sizeof(name), "n%u", op->name);
 	snprintf(to, sizeof(to), "n%u", op->to);
 	switch ((int)op->kind) {
 	case OP_LOOKUP:
-		r = sys_stat(k, name, &attr);
+		r = sys_stat(k, SYS_ROOT, name, &attr);
 		op->ret_ino = attr.ino;
 		return r;
 	case OP_CREATE:
-		r = sys_open(k, name, O_RDWR | O_CREAT | O_EXCL);
+		r = sys_open(k, SYS_ROOT, name, O_RDWR | O_CREAT | O_EXCL);
 		if (r >= 0)
 			op->ret_ino = sys_ino(k, r);
 		return r;
 	case OP_UNLINK:
-		return sys_unlink(k, name);
+		return sys_unlink(k, SYS_ROOT, name);
 	default:
-		return sys_rename(k, name, to);
+		do
+			r = sys_rename(k, SYS_ROOT, name, SYS_ROOT, to, &same);
+		while (same);
+		return r;
 	}
 }
 
@@ -108,7 +113,7 @@ static int open_patiently(struct machine *m, const char *name, int flags)
 {
 	int fd;
 
-	while ((fd = sys_open(m->p.kernel, name, flags)) < 0)
+	while ((fd = sys_open(m->p.kernel, SYS_ROOT, name, flags)) < 0)
 		rest(m);
 	return fd;
 }
@@ -214,9 +219,9 @@ static void use_quota(void *arg)
 
 		snprintf(name, sizeof(name), "user%u.%u", user, (unsigned)world_between(m->p.w, 0, FILES + 1));
 		if (r->quotas_are_set && world_chance(m->p.w, 300000))
-			sys_unlink(k, name);
+			sys_unlink(k, SYS_ROOT, name);
 		else if (r->quotas_are_set)
-			fd = sys_open(k, name, O_RDWR | O_CREAT);
+			fd = sys_open(k, SYS_ROOT, name, O_RDWR | O_CREAT);
 		if (fd >= 0) {
 			sys_write(k, fd, page, sizeof(page), (unsigned)world_between(m->p.w, 0, 3) * sizeof(page));
 			sys_close(k, fd);

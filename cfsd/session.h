@@ -18,7 +18,7 @@
 
 #define SESSION_SLOTS 64u
 #define SESSIONS_MAX 1024u
-/* Inodes it may open. A mount shares them out among its users (fuse/inode.h). */
+/* Inodes it may open. A mount shares them out among its users (fuse/vnode.h). */
 #define SESSION_OPENS_MAX (1u << 18)
 
 /* Parts of expire_ms: servers may follow each other faster than that, and each goes on waiting where the last one ended. */

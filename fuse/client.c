@@ -10,13 +10,11 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <openssl/rand.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/log.h"
 #include "fuse/confwatch.h"
-#include "fuse/connpool.h"
 #include "wire/errors.h"
 
 #define PROBE_MS 500u
@@ -24,15 +22,8 @@
 
 struct client {
 	struct client_conf conf;
-	struct client_events events;
-	void *ctx;
-	struct rpc *rpc;
-	struct confwatch *watch;
-	struct connpool *pool;
 	struct client_core core;
 	uv_timer_t tick;
-	uint64_t session;
-	uint64_t epoch; /* of the filesystem, as last put into the core */
 	struct rpc_conn *conn;
 	struct rpc_conn *trial; /* only to see whether the server can be reached directly */
 	uint32_t last_between;	/* by way of whom the last detour went */
@@ -108,14 +99,14 @@ static void on_down(void *ctx, struct rpc_conn *conn, int err)
 /* The next node in the order of the configuration that may know a way to NODE; NULL: there is none. */
 static const struct config_node *choose_between(struct client *cl, uint32_t node)
 {
-	const struct config *c = confwatch_config(cl->watch);
+	const struct config *c = confwatch_config(cl->conf.watch);
 	const struct config_node *first = NULL, *after = NULL;
 
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		const struct config_node *n = &c->nodes[i];
 
 		/* This machine has tried. */
-		if (n->id == node || n->id == cl->conf.self->node_id || n->state != NODE_UP)
+		if (n->id == node || n->id == cl->conf.node_id || n->state != NODE_UP)
 			continue;
 		if (!first)
 			first = n;
@@ -128,22 +119,21 @@ static const struct config_node *choose_between(struct client *cl, uint32_t node
 static void do_connect(struct client *cl, uint32_t node, bool detour, uint32_t connect_ms)
 {
 	static const struct rpc_conn_events events = { on_up, on_down };
-	const struct config_node *n = config_node_by_id(confwatch_config(cl->watch), node);
-	const struct config_node *between = detour && node != cl->conf.self->node_id ? choose_between(cl, node) : NULL;
+	const struct config_node *n = config_node_by_id(confwatch_config(cl->conf.watch), node);
+	const struct config_node *between = detour && node != cl->conf.node_id ? choose_between(cl, node) : NULL;
 	int r = -ENXIO;
 
 	cl->conn_count++;
 	if (between) {
 		log_info("client", "%s cannot be reached: trying by way of %s", n ? n->name : "the server", between->name);
 		cl->last_between = between->id;
-		r = rpc_connect_via(cl->rpc, between->host, (uint16_t)(between->port + PORT_FILES), node, connect_ms, &events, cl,
+		r = rpc_connect_via(cl->conf.rpc, between->host, (uint16_t)(between->port + PORT_FILES), node, connect_ms, &events, cl,
 				    &cl->conn);
 	} else if (n) {
-		r = rpc_connect(cl->rpc, n->host, (uint16_t)(n->port + PORT_FILES), connect_ms, &events, cl, &cl->conn);
+		r = rpc_connect(cl->conf.rpc, n->host, (uint16_t)(n->port + PORT_FILES), connect_ms, &events, cl, &cl->conn);
 	}
 	if (r == 0) {
 		rpc_conn_expect(cl->conn, node);
-		rpc_conn_set_data(cl->conn, cl);
 		return;
 	}
 	cl->conn = NULL;
@@ -171,11 +161,11 @@ static void trial_down(void *ctx, struct rpc_conn *conn, int err)
 static void do_try(struct client *cl, uint32_t node)
 {
 	static const struct rpc_conn_events events = { trial_up, trial_down };
-	const struct config_node *n = config_node_by_id(confwatch_config(cl->watch), node);
+	const struct config_node *n = config_node_by_id(confwatch_config(cl->conf.watch), node);
 
 	if (cl->trial || !n)
 		return;
-	if (rpc_connect(cl->rpc, n->host, (uint16_t)(n->port + PORT_FILES), CORE_CONNECT_MIN_MS, &events, cl, &cl->trial) == 0)
+	if (rpc_connect(cl->conf.rpc, n->host, (uint16_t)(n->port + PORT_FILES), CORE_CONNECT_MIN_MS, &events, cl, &cl->trial) == 0)
 		rpc_conn_expect(cl->trial, node);
 	else
 		cl->trial = NULL;
@@ -202,14 +192,13 @@ static void do_session_open(struct client *cl, uint64_t epoch, uint32_t wait_ms)
 	struct wire_writer opens, locks;
 	struct side_call *sc = side_call_new(cl);
 	struct msg_session_open_req req = {
-		.fs = cl->conf.fs, .epoch = epoch, .session = cl->session, .client = cl->conf.mount_name
+		.fs = cl->conf.fs, .epoch = epoch, .session = cl->conf.session, .client = cl->conf.mount_name
 	};
 	int r = sc ? 0 : -ENOMEM;
 
 	wire_writer_init(&opens);
 	wire_writer_init(&locks);
-	cl->events.opens(cl->ctx, &opens);
-	cl->events.locks(cl->ctx, &locks);
+	cl->conf.events->holds(cl->conf.tree, &opens, &locks);
 	req.opens = (struct wire_blob){ opens.buf, (uint32_t)opens.len };
 	req.locks = (struct wire_blob){ locks.buf, (uint32_t)locks.len };
 	if (r == 0)
@@ -257,11 +246,11 @@ static void on_reply(void *ctx, int status, const void *rep)
 static void do_send(struct client *cl, struct client_op *op)
 {
 	struct wire_ophdr *h = op->req; /* every file operation starts with it */
-	int r = cl->events.refuse(cl->ctx, op);
+	int r = cl->conf.events->refuse(cl->conf.tree, op);
 
 	*h = (struct wire_ophdr){ .fs = cl->conf.fs,
 				  .epoch = cl->core.session_epoch,
-				  .session = cl->session,
+				  .session = cl->conf.session,
 				  .slot = op->core.slot,
 				  .seq = op->core.seq };
 	if (!r)
@@ -290,7 +279,7 @@ static void arm(struct client *cl)
 static void carry_out(struct client *cl, const struct core_update *u, const void *rep)
 {
 	if (u->flags & CORE_LOST)
-		cl->events.lost(cl->ctx);
+		cl->conf.events->lost(cl->conf.tree);
 	if (u->flags & CORE_DISCONNECT) {
 		struct rpc_conn *conn = cl->conn;
 
@@ -310,14 +299,14 @@ static void carry_out(struct client *cl, const struct core_update *u, const void
 
 		log_info("client", "session of filesystem %u open at node %u, epoch %llu", cl->conf.fs, cl->core.node,
 			 (unsigned long long)opened->epoch);
-		cl->events.opened(cl->ctx, opened);
+		cl->conf.events->opened(cl->conf.tree, opened);
 	}
 	if ((u->flags & CORE_PROBE) && cl->core.probing)
 		do_probe(cl);
 	if (u->flags & CORE_TRY)
 		do_try(cl, u->node);
 	if (u->flags & CORE_REFRESH)
-		confwatch_refresh(cl->watch);
+		confwatch_refresh(cl->conf.watch);
 }
 
 /* REP: the answer that came with EV, for the operation or session it is about. */
@@ -366,15 +355,14 @@ bool client_heard_within(struct client *cl, uint64_t ms)
 
 uint64_t client_session(const struct client *cl)
 {
-	return cl->session;
+	return cl->conf.session;
 }
 
-/* ---- configuration, revokes ---- */
+/* ---- who serves ---- */
 
-static void on_config(void *ctx)
+void client_follow_config(struct client *cl)
 {
-	struct client *cl = ctx;
-	const struct config_fs *fs = config_fs_by_id(confwatch_config(cl->watch), cl->conf.fs);
+	const struct config_fs *fs = config_fs_by_id(confwatch_config(cl->conf.watch), cl->conf.fs);
 	struct core_event ev = { .kind = CORE_EV_CONFIG };
 
 	if (fs) {
@@ -384,73 +372,25 @@ static void on_config(void *ctx)
 	step(cl, &ev, NULL);
 }
 
-static void on_removed(void *ctx)
+bool client_uses(const struct client *cl, const struct rpc_conn *conn)
 {
-	struct client *cl = ctx;
-
-	cl->events.removed(cl->ctx);
+	return conn == cl->conn;
 }
 
-static void on_revoke(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
+void client_expect_server(struct client *cl, uint32_t node)
 {
-	const struct msg_revoke_req *msg = msg_;
-	struct client *cl = ctx;
+	const struct config_node *n = config_node_by_id(confwatch_config(cl->conf.watch), node);
 
-	/* From a connection we have left: everything granted there was dropped then. */
-	if (conn != cl->conn || msg->fs != cl->conf.fs)
-		rpc_reply(rq, 0, NULL);
-	else
-		cl->events.revoke(cl->ctx, msg->ino, msg->tokens, rq);
-}
-
-static void on_recall(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
-{
-	const struct msg_recall_req *msg = msg_;
-	struct client *cl = ctx;
-	const struct config_node *n = config_node_by_id(confwatch_config(cl->watch), msg->next);
-
-	if (conn != cl->conn || msg->fs != cl->conf.fs) {
-		rpc_reply(rq, 0, NULL);
-		return;
-	}
 	if (n && !cl->core.detour)
-		rpc_connect_ahead(cl->rpc, n->host, (uint16_t)(n->port + PORT_FILES), n->id);
-	cl->events.drop_all(cl->ctx, rq);
-}
-
-static void on_lock_recall(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
-{
-	const struct msg_lock_recall_req *msg = msg_;
-	struct client *cl = ctx;
-
-	if (conn != cl->conn || msg->fs != cl->conf.fs)
-		rpc_reply(rq, -EREMCHG, NULL);
-	else
-		cl->events.recall(cl->ctx, msg->ino, rq);
-}
-
-static void on_grown(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
-{
-	const struct msg_grown_req *msg = msg_;
-	struct client *cl = ctx;
-
-	if (conn != cl->conn || msg->fs != cl->conf.fs)
-		rpc_reply(rq, 0, NULL);
-	else
-		cl->events.grown(cl->ctx, msg, rq);
-}
-
-const struct config *client_config(struct client *cl)
-{
-	return confwatch_config(cl->watch);
+		rpc_connect_ahead(cl->conf.rpc, n->host, (uint16_t)(n->port + PORT_FILES), n->id);
 }
 
 void client_describe(struct client *cl, char *buf, size_t len)
 {
-	const struct config_node *n = config_node_by_id(confwatch_config(cl->watch), cl->core.server);
+	const struct config_node *n = config_node_by_id(confwatch_config(cl->conf.watch), cl->core.server);
 	size_t at;
 
-	if (!config_fs_by_id(confwatch_config(cl->watch), cl->conf.fs))
+	if (!config_fs_by_id(confwatch_config(cl->conf.watch), cl->conf.fs))
 		snprintf(buf, len, "no node has told of the filesystem");
 	else if (!n)
 		snprintf(buf, len, "no node can serve the filesystem");
@@ -460,64 +400,26 @@ void client_describe(struct client *cl, char *buf, size_t len)
 	at = strlen(buf);
 	if (at + 4 < len) {
 		memcpy(buf + at, "; ", 3);
-		confwatch_describe(cl->watch, buf + at + 2, len - at - 2);
+		confwatch_describe(cl->conf.watch, buf + at + 2, len - at - 2);
 	}
-}
-
-void client_node_conn(struct client *cl, uint32_t node_id, client_conn_done done, void *ctx)
-{
-	connpool_get(cl->pool, confwatch_config(cl->watch), node_id, done, ctx);
 }
 
 /* ---- life ---- */
 
-int client_new(const struct client_conf *conf, const struct config *config, const struct client_events *events,
-	       void *ctx, struct client **ret_client)
+int client_new(const struct client_conf *conf, struct client **ret_client)
 {
-	static const struct confwatch_events watch_events = { on_config, on_removed };
 	struct client *cl = calloc(1, sizeof(*cl));
-	int r = -ENOMEM;
 
 	if (!cl)
-		return r;
+		return -ENOMEM;
 	cl->conf = *conf;
-	cl->events = *events;
-	cl->ctx = ctx;
 	core_init(&cl->core, conf->soft_ms);
-	if (conf->slots)
-		core_inherit(&cl->core, conf->slots);
-	cl->session = conf->session;
-	/* Unguessable is not needed, different from every other mount's is. */
-	if (!cl->session && RAND_bytes((unsigned char *)&cl->session, sizeof(cl->session)) != 1) {
-		r = -EIO;
-		goto err_free;
-	}
-	r = rpc_new(conf->loop, conf->self, conf->tls, &cl->rpc);
-	if (r < 0)
-		goto err_free;
-	rpc_handle(cl->rpc, MSG_revoke, on_revoke, cl);
-	rpc_handle(cl->rpc, MSG_recall, on_recall, cl);
-	rpc_handle(cl->rpc, MSG_lock_recall, on_lock_recall, cl);
-	rpc_handle(cl->rpc, MSG_grown, on_grown, cl);
-	r = connpool_new(cl->rpc, &cl->pool);
-	if (r < 0)
-		goto err_rpc;
-	r = confwatch_new(conf->loop, cl->rpc, conf->self->node_id, config, &watch_events, cl, &cl->watch);
-	if (r < 0)
-		goto err_pool;
+	core_inherit(&cl->core, conf->slots);
 	uv_timer_init(conf->loop, &cl->tick);
 	cl->tick.data = cl;
 	*ret_client = cl;
-	on_config(cl);
+	client_follow_config(cl);
 	return 0;
-
-err_pool:
-	connpool_free(cl->pool);
-err_rpc:
-	rpc_free(cl->rpc);
-err_free:
-	free(cl);
-	return r;
 }
 
 static void on_session_closed(void *ctx, int status, const void *rep)
@@ -533,7 +435,7 @@ static void on_session_closed(void *ctx, int status, const void *rep)
 void client_shutdown(struct client *cl, void (*done)(void *ctx), void *ctx)
 {
 	struct msg_session_close_req req = { .fs = cl->conf.fs, .epoch = cl->core.session_epoch,
-					     .session = cl->session };
+					     .session = cl->conf.session };
 	int r = -ENOTCONN;
 
 	cl->shutdown_done = done;
@@ -556,8 +458,5 @@ void client_free(struct client *cl)
 		return;
 	cl->closing = true;
 	cl->shutdown_done = NULL;
-	confwatch_free(cl->watch);
-	connpool_free(cl->pool);
-	rpc_free(cl->rpc);
 	uv_close((uv_handle_t *)&cl->tick, tick_closed);
 }

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The mount's way to the cluster: its rpc endpoint, the configuration it follows, its session with the server of one
- * filesystem, and connections to nodes for others who need them (subtree_host of fuse/subtree.h).
- *
- * Runs on one loop's thread. The decisions are in client_core.[ch], confwatch.[ch] follows the configuration.
+ * The session with the server of one filesystem, on a connection of its own. Runs on one loop's thread. The decisions are in
+ * client_core.[ch]; what the server asks of us is answered in revoke.c.
  */
 #ifndef CFS_FUSE_CLIENT_H
 #define CFS_FUSE_CLIENT_H
@@ -17,6 +15,8 @@
 #include "wire/rpc.h"
 
 struct client;
+struct confwatch;
+struct fstree;
 
 /*
  * One file operation under way; embedded by its owner, who fills type, req and done. REQ points to the message struct
@@ -31,47 +31,36 @@ struct client_op {
 	struct client *client; /* set by client_submit() */
 };
 
-struct client_conf {
-	uv_loop_t *loop;
-	const struct rpc_self *self;
-	struct tls_identity *tls; /* NULL: plain TCP (tests) */
-	const char *mount_name;	  /* tells the server's administrator who this is */
-	uint32_t fs;
-	uint64_t soft_ms; /* 0: hard */
-	/* Of an earlier daemon of the mount, to go on with; 0 and NULL: there was none. */
-	uint64_t session;
-	struct core_slot *slots;
-};
-
 struct client_events {
 	/* The session is open, for the first time or again; nothing granted earlier holds. */
-	void (*opened)(void *ctx, const struct msg_session_open_rep *rep);
+	void (*opened)(struct fstree *t, const struct msg_session_open_rep *rep);
 	/* It is lost: drop what is cached. Operations wait. */
-	void (*lost)(void *ctx);
-	/* Appends the inodes held open, as session_open wants them (packed le64). */
-	void (*opens)(void *ctx, struct wire_writer *w);
-	/* Appends the locks held, as session_open wants them (packed filelock). */
-	void (*locks)(void *ctx, struct wire_writer *w);
+	void (*lost)(struct fstree *t);
+	/* Appends the inodes held open and the locks, as session_open wants them. */
+	void (*holds)(struct fstree *t, struct wire_writer *opens, struct wire_writer *locks);
 	/* Asked before OP is sent: 0, or an error that ends it: it may not be done any more. */
-	int (*refuse)(void *ctx, const struct client_op *op);
-	/* This node was removed from the cluster: no operation will ever be answered. */
-	void (*removed)(void *ctx);
-	/* The server takes tokens back: drop, then rpc_reply(RQ). */
-	void (*revoke)(void *ctx, uint64_t ino, uint32_t tokens, struct rpc_req *rq);
-	/* It takes all of them back, and grants none until the session is open again: drop, then rpc_reply(RQ). */
-	void (*drop_all)(void *ctx, struct rpc_req *rq);
-	/* It wants to decide about the locks of a file again: rpc_reply(RQ) with what is held. */
-	void (*recall)(void *ctx, uint64_t ino, struct rpc_req *rq);
-	/* A file that is open here has another size now: rpc_reply(RQ) when the kernel knows. */
-	void (*grown)(void *ctx, const struct msg_grown_req *msg, struct rpc_req *rq);
+	int (*refuse)(struct fstree *t, const struct client_op *op);
 };
 
-/* CONFIG: the last one known, to start from. 0 or -errno. */
-int client_new(const struct client_conf *conf, const struct config *config, const struct client_events *events,
-	       void *ctx, struct client **ret_client);
+struct client_conf {
+	uv_loop_t *loop;
+	struct rpc *rpc;
+	struct confwatch *watch;
+	uint32_t node_id;	/* of this machine */
+	const char *mount_name; /* tells the server's administrator who this is */
+	uint32_t fs;
+	uint64_t soft_ms; /* 0: hard */
+	uint64_t session;
+	struct core_slot *slots; /* go on where an earlier daemon has left them */
+	const struct client_events *events;
+	struct fstree *tree; /* for them */
+};
+
+/* 0 or -ENOMEM. */
+int client_new(const struct client_conf *conf, struct client **ret_client);
 /* Ends the session at the server, at most for a second, then calls DONE. Operations still waiting are left. */
 void client_shutdown(struct client *cl, void (*done)(void *ctx), void *ctx);
-/* Memory goes when the loop has run. */
+/* Right before the rpc is freed, which closes the connection. Memory goes when the loop has run. */
 void client_free(struct client *cl);
 
 void client_submit(struct client *cl, struct client_op *op);
@@ -86,13 +75,13 @@ bool client_is_fresh(struct client *cl);
 bool client_heard_within(struct client *cl, uint64_t ms);
 uint64_t client_session(const struct client *cl);
 
-/* The newest configuration known; borrowed until the loop runs on. */
-const struct config *client_config(struct client *cl);
+/* To be called when there is a newer configuration. */
+void client_follow_config(struct client *cl);
+/* Is CONN the way to the server now? */
+bool client_uses(const struct client *cl, const struct rpc_conn *conn);
+/* NODE is about to serve: a connection is made in advance. */
+void client_expect_server(struct client *cl, uint32_t node);
 /* Why nothing is reached yet, for a message: who serves, and the nodes asked with their addresses. */
 void client_describe(struct client *cl, char *buf, size_t len);
-
-typedef void (*client_conn_done)(void *ctx, int status, struct rpc_conn *conn);
-/* A shared connection to the node's file and process port, see subtree_host.node_conn in fuse/subtree.h. */
-void client_node_conn(struct client *cl, uint32_t node_id, client_conn_done done, void *ctx);
 
 #endif

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FORMAT UINT64_C(0x4346534b00000001) /* "CFSK", 1: to be raised when anything in kept.h changes */
+#define FORMAT UINT64_C(0x4346534b00000002) /* "CFSK", 2: to be raised when anything in kept.h changes */
 
 struct record {
 	uint64_t used;

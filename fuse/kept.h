@@ -21,15 +21,20 @@
 
 struct kept;
 
+/* The session with the server of one filesystem. */
+struct kept_tree {
+	uint64_t session;
+	struct core_slot slots[CORE_SLOTS_MAX];
+	struct wire_logpos loss; /* the last one that the server told of */
+	uint64_t nr_losses;	 /* since we are mounted */
+	bool was_open;
+};
+
 /* One of each. Zero at first. */
 struct kept_head {
 	uint64_t format; /* kept.c */
-	uint64_t session;
-	struct core_slot slots[CORE_SLOTS_MAX];
+	struct kept_tree tree;
 	struct channel_init fs_init, proc_init;
-	struct wire_logpos loss; /* as in struct mount */
-	uint64_t nr_losses;
-	bool was_open;
 	char dir[PATH_MAX], proc_dir[PATH_MAX]; /* where the mounts are (attach.h) */
 };
 
@@ -38,9 +43,9 @@ enum kept_kind { KEPT_INODE, KEPT_DIR, KEPT_LOCK, KEPT_LOCK_USER, KEPT_KINDS };
 
 struct kept_inode {
 	uint64_t ino;
-	uint64_t unsynced;  /* as in struct inode */
+	uint64_t unsynced;  /* as in struct vnode */
 	uint32_t nr_files;  /* that the kernel has open */
-	uint32_t holder;    /* as in struct inode */
+	uint32_t holder;    /* as in struct vnode */
 	bool lost_locks;
 };
 

@@ -24,11 +24,11 @@ static void size_told(void *ctx)
 
 static void answer(struct request *rq, const struct wire_attr *attr)
 {
-	struct inode *in = inode_find(rq->m->inodes, attr->ino);
+	struct vnode *in = vnode_find(rq->t->vnodes, attr->ino);
 	bool tell = in && in->nr_opens && S_ISREG(attr->mode) && !rq->believed && !rq->told;
 
 	rq->told = true;
-	if (!tell || !pages_tell_size(rq->m, in, attr->size, size_told, rq))
+	if (!tell || !pages_tell_size(rq->t, in, attr->size, size_told, rq))
 		reply_attr(rq, attr);
 }
 
@@ -38,11 +38,11 @@ static void getattr_done(struct request *rq, int status, const void *rep_)
 	struct wire_attr removed;
 
 	if (status == -EIO && rq->soft_ms && rq->ino == FUSE_ROOT_ID) {
-		reply_attr(rq, &rq->m->root);
+		reply_attr(rq, &rq->t->root);
 		return;
 	}
 	/* Somebody works in it, or has it open: it is there, without a name and empty. */
-	if (status == -ESTALE && inode_removed_dir(rq->m->inodes, rq->ino, &removed)) {
+	if (status == -ESTALE && vnode_removed_dir(rq->t->vnodes, rq->ino, &removed)) {
 		reply_attr(rq, &removed);
 		return;
 	}
@@ -51,8 +51,8 @@ static void getattr_done(struct request *rq, int status, const void *rep_)
 		return;
 	}
 	if (rep->attr.ino == FUSE_ROOT_ID)
-		rq->m->root = rep->attr;
-	cache_put_attr(rq->m->cache, &rep->attr, rep->tokens, rq->stamp);
+		rq->t->root = rep->attr;
+	cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
 	answer(rq, &rep->attr);
 }
 
@@ -60,7 +60,7 @@ static void getattr_go(struct request *rq)
 {
 	struct wire_attr attr;
 
-	if (mount_cache_usable(rq->m) && cache_get_attr(rq->m->cache, rq->ino, &attr)) {
+	if (fstree_cache_usable(rq->t) && cache_get_attr(rq->t->cache, rq->ino, &attr)) {
 		answer(rq, &attr);
 		return;
 	}
@@ -68,18 +68,18 @@ static void getattr_go(struct request *rq)
 	request_call(rq, MSG_getattr, false, getattr_done);
 }
 
-void fuse_op_getattr(struct mount *m, fuse_req_t req, fuse_ino_t ino)
+void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino)
 {
-	struct request *rq = request_new(m, req);
-	struct inode *in = inode_find(m->inodes, mount_ino(m, ino));
+	struct request *rq = request_new(req, ino);
+	struct vnode *in;
 
 	if (!rq)
 		return;
+	in = vnode_find(rq->t->vnodes, rq->ino);
 	if (in)
 		in->place.moved_by = 0;
-	rq->ino = mount_ino(m, ino);
-	walk_arrived(m->walks, request_thread(rq), rq->ino);
-	rq->believed = inval_is_asking(m->inval, request_thread(rq));
+	walk_arrived(rq->t->walks, request_thread(rq), rq->ino);
+	rq->believed = inval_is_asking(rq->t->m->inval, request_thread(rq));
 	if (rq->believed)
 		rq->soft_ms = 1; /* when the session is lost it has other things to do */
 	else if (ino == FUSE_ROOT_ID && fuse_req_ctx(req)->uid == 0)
@@ -95,7 +95,7 @@ static void setattr_done(struct request *rq, int status, const void *rep_)
 		reply_err(rq, status);
 		return;
 	}
-	cache_put_attr(rq->m->cache, &rep->attr, rep->tokens, rq->stamp);
+	cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
 	rq->believed = true;
 	reply_attr(rq, &rep->attr);
 }
@@ -119,18 +119,18 @@ static uint32_t setattr_valid(int to_set, bool kill_priv)
 	return valid;
 }
 
-void fuse_op_setattr(struct mount *m, fuse_req_t req, fuse_ino_t ino, const struct stat *st, int to_set)
+void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set, struct fuse_file_info *fi)
 {
-	struct request *rq = request_new(m, req);
+	struct request *rq = request_new(req, ino);
 	struct msg_setattr_req *msg;
 
+	(void)fi;
 	if (!rq)
 		return;
-	rq->ino = mount_ino(m, ino);
 	msg = &rq->msg.setattr;
 	msg->cred = request_cred(rq);
 	msg->ino = rq->ino;
-	msg->valid = setattr_valid(to_set, channel_kills_priv(m->channel));
+	msg->valid = setattr_valid(to_set, channel_kills_priv(rq->t->m->channel));
 	msg->mode = st->st_mode;
 	msg->uid = st->st_uid;
 	msg->gid = st->st_gid;
@@ -142,7 +142,7 @@ void fuse_op_setattr(struct mount *m, fuse_req_t req, fuse_ino_t ino, const stru
 
 static void statfs_done(struct request *rq, int status, const void *rep)
 {
-	struct msg_statfs_rep *last = &rq->m->space;
+	struct msg_statfs_rep *last = &rq->t->space;
 
 	if (!status)
 		*last = *(const struct msg_statfs_rep *)rep;
@@ -152,13 +152,13 @@ static void statfs_done(struct request *rq, int status, const void *rep)
 		reply_err(rq, status);
 }
 
-void fuse_op_statfs(struct mount *m, fuse_req_t req, fuse_ino_t ino)
+void fuse_op_statfs(fuse_req_t req, fuse_ino_t ino)
 {
-	struct request *rq = request_new(m, req);
+	struct request *rq = request_new(req, ino == MOUNT_PROC_INO ? FUSE_ROOT_ID : ino);
 
 	if (!rq)
 		return;
 	rq->soft_ms = PATIENCE_MS;
-	rq->msg.statfs.ino = mount_ino(m, ino);
+	rq->msg.statfs.ino = rq->ino;
 	request_call(rq, MSG_statfs, false, statfs_done);
 }

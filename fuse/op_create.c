@@ -12,22 +12,19 @@
 #include "fuse/reply.h"
 #include "wire/fileop.h"
 
-static struct request *new_name(struct mount *m, fuse_req_t req, fuse_ino_t parent, const char *name)
+static struct request *new_name(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	struct request *rq = request_new(m, req);
+	struct request *rq = request_named(req, parent, name);
 
-	if (!rq || !request_set_name(rq, name))
-		return NULL;
-	rq->parent = parent;
-	rq->ino = mount_ino(m, parent);
-	cache_name_changing(m->cache, rq->ino, name);
+	if (rq)
+		cache_name_changing(rq->t->cache, rq->ino, name);
 	return rq;
 }
 
 /* The change failed: answered. */
 static void not_made(struct request *rq, int status)
 {
-	cache_name_unknown(rq->m->cache, rq->ino, rq->name);
+	cache_name_unknown(rq->t->cache, rq->ino, rq->name);
 	reply_err(rq, status);
 }
 
@@ -38,7 +35,7 @@ static void not_made(struct request *rq, int status)
 static void name_made(struct request *rq, const struct wire_attr *attr, uint32_t tokens, const struct wire_attr *dir,
 		      uint32_t dir_tokens)
 {
-	struct cache *c = rq->m->cache;
+	struct cache *c = rq->t->cache;
 
 	cache_names_changed(c, dir, dir_tokens, &(struct cache_name){ rq->name, attr->ino, attr->mode }, 1, rq->stamp);
 	cache_put_attr(c, attr, tokens, rq->stamp);
@@ -58,31 +55,27 @@ static void create_done(struct request *rq, int status, const void *rep_)
 		return;
 	}
 	/* The kernel had found the name free, and would not check the caller's rights to what it takes for a new file. */
-	walk_refused(rq->m->walks, request_thread(rq), rq->ino, rq->name, &rep->attr, uv_now(rq->m->loop));
-	recent_note(rq->m->told, rep->attr.ino, request_thread(rq), uv_now(rq->m->loop));
+	walk_refused(rq->t->walks, request_thread(rq), rq->ino, rq->name, &rep->attr, uv_now(rq->t->loop));
+	recent_note(rq->t->told, rep->attr.ino, request_thread(rq), uv_now(rq->t->loop));
 	reply_err(rq, -ESTALE);
 }
 
-void fuse_op_create(struct mount *m, fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
-	       const struct fuse_file_info *fi)
+void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi)
 {
-	struct request *rq;
-	struct msg_create_req *msg;
+	struct request *rq = new_name(req, parent, name);
 
-	if (!inodes_may_hold(m->inodes, fuse_req_ctx(req)->uid)) {
-		reply_raw_err(req, -EMFILE);
-		return;
-	}
-	rq = new_name(m, req, parent, name);
 	if (!rq)
 		return;
+	if (!vnodes_may_hold(rq->t->vnodes, request_cred(rq).uid)) {
+		not_made(rq, -EMFILE);
+		return;
+	}
 	rq->fi = *fi;
-	msg = &rq->msg.create;
-	msg->cred = request_cred(rq);
-	msg->parent = rq->ino;
-	msg->entry = rq->name;
-	msg->mode = mode;
-	msg->flags = fi->flags & O_EXCL ? CREATE_EXCL : 0;
+	rq->msg.create = (struct msg_create_req){ .cred = request_cred(rq),
+						  .parent = rq->ino,
+						  .entry = rq->name,
+						  .mode = mode | S_IFREG,
+						  .flags = fi->flags & O_EXCL ? CREATE_EXCL : 0 };
 	request_call(rq, MSG_create, true, create_done);
 }
 
@@ -97,13 +90,13 @@ static void mknod_done(struct request *rq, int status, const void *rep_)
 	NAME_MADE(rq, rep);
 	/* A new directory whose names we are granted: all of them are known, none. */
 	if (S_ISDIR(rep->attr.mode) && (rep->tokens & TOKEN_NAMES))
-		cache_set_complete(rq->m->cache, rep->attr.ino, rq->stamp);
+		cache_set_complete(rq->t->cache, rep->attr.ino, rq->stamp);
 	reply_entry(rq, &rep->attr);
 }
 
-void fuse_op_mknod(struct mount *m, fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)
+void fuse_op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, dev_t rdev)
 {
-	struct request *rq = new_name(m, req, parent, name);
+	struct request *rq = new_name(req, parent, name);
 
 	if (!rq)
 		return;
@@ -111,6 +104,11 @@ void fuse_op_mknod(struct mount *m, fuse_req_t req, fuse_ino_t parent, const cha
 		.cred = request_cred(rq), .parent = rq->ino, .entry = rq->name, .mode = mode, .rdev = rdev
 	};
 	request_call(rq, MSG_mknod, true, mknod_done);
+}
+
+void fuse_op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
+{
+	fuse_op_mknod(req, parent, name, mode | S_IFDIR, 0);
 }
 
 static void symlink_done(struct request *rq, int status, const void *rep_)
@@ -125,21 +123,15 @@ static void symlink_done(struct request *rq, int status, const void *rep_)
 	reply_entry(rq, &rep->attr);
 }
 
-void fuse_op_symlink(struct mount *m, fuse_req_t req, const char *target, fuse_ino_t parent, const char *name)
+void fuse_op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name)
 {
-	struct request *rq;
+	struct request *rq = new_name(req, parent, name);
 
-	if (strlen(target) > WIRE_STR_MAX) {
-		reply_raw_err(req, -ENAMETOOLONG);
-		return;
-	}
-	rq = new_name(m, req, parent, name);
 	if (!rq)
 		return;
 	rq->buf = strdup(target);
-	if (!rq->buf) {
-		cache_name_unknown(m->cache, rq->ino, rq->name);
-		reply_err(rq, -ENOMEM);
+	if (!rq->buf || strlen(target) > WIRE_STR_MAX) {
+		not_made(rq, rq->buf ? -ENAMETOOLONG : -ENOMEM);
 		return;
 	}
 	rq->msg.symlink = (struct msg_symlink_req){
@@ -160,14 +152,14 @@ static void link_done(struct request *rq, int status, const void *rep_)
 	reply_entry(rq, &rep->attr);
 }
 
-void fuse_op_link(struct mount *m, fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name)
+void fuse_op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name)
 {
-	struct request *rq = new_name(m, req, parent, name);
+	struct request *rq = new_name(req, parent, name);
 
 	if (!rq)
 		return;
 	rq->msg.link = (struct msg_link_req){
-		.cred = request_cred(rq), .ino = mount_ino(m, ino), .parent = rq->ino, .entry = rq->name
+		.cred = request_cred(rq), .ino = fstree_ino(ino), .parent = rq->ino, .entry = rq->name
 	};
 	request_call(rq, MSG_link, true, link_done);
 }

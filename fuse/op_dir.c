@@ -22,7 +22,7 @@
 
 /* ---- handles: the kernel has a record's number, which says the same to the next daemon ---- */
 
-static struct dirh *make_dirh(struct mount *m, struct kept_dir *k)
+static struct dirh *make_dirh(struct fstree *t, struct kept_dir *k)
 {
 	struct dirh *d = malloc(sizeof(*d));
 
@@ -31,53 +31,54 @@ static struct dirh *make_dirh(struct mount *m, struct kept_dir *k)
 	dirh_init(d, k->ino);
 	d->kept = k;
 	k->d = d;
-	k->daemon = m->started;
+	k->daemon = t->m->started;
 	return d;
 }
 
 /* NULL: no memory. */
-static struct dirh *find_dirh(struct mount *m, uint64_t fh)
+static struct dirh *find_dirh(struct fstree *t, uint64_t fh)
 {
-	struct kept_dir *k = kept_by_number(m->kept, KEPT_DIR, fh);
+	struct kept_dir *k = kept_by_number(t->m->kept, KEPT_DIR, fh);
 
-	return !k || k->daemon == m->started ? (k ? k->d : NULL) : make_dirh(m, k);
+	return !k || k->daemon == t->m->started ? (k ? k->d : NULL) : make_dirh(t, k);
 }
 
-static void drop_dirh(struct mount *m, struct dirh *d)
+static void drop_dirh(struct fstree *t, struct dirh *d)
 {
-	kept_drop(m->kept, KEPT_DIR, d->kept);
+	kept_drop(t->m->kept, KEPT_DIR, d->kept);
 	dirh_release(d);
 	free(d);
 }
 
-void fuse_op_opendir(struct mount *m, fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi)
+void fuse_op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct request *rq = request_new(m, req);
-	struct kept_dir *k = rq ? kept_add(m->kept, KEPT_DIR) : NULL;
+	struct request *rq = request_new(req, ino);
+	struct kept_dir *k = rq ? kept_add(rq->t->m->kept, KEPT_DIR) : NULL;
 	struct dirh *d;
 
 	if (k)
-		k->ino = mount_ino(m, ino);
-	d = k ? make_dirh(m, k) : NULL;
+		k->ino = fstree_ino(ino);
+	d = k ? make_dirh(rq->t, k) : NULL;
 	if (!d) {
 		if (k)
-			kept_drop(m->kept, KEPT_DIR, k);
+			kept_drop(rq->t->m->kept, KEPT_DIR, k);
 		if (rq)
 			reply_err(rq, k ? -ENOMEM : -ENFILE);
 		return;
 	}
 	rq->fi = *fi;
-	rq->fi.fh = kept_number(m->kept, KEPT_DIR, k);
+	rq->fi.fh = kept_number(rq->t->m->kept, KEPT_DIR, k);
 	if (!reply_open(rq))
-		drop_dirh(m, d);
+		drop_dirh(rq->t, d);
 }
 
-void fuse_op_releasedir(struct mount *m, fuse_req_t req, const struct fuse_file_info *fi)
+void fuse_op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct dirh *d = find_dirh(m, fi->fh);
+	struct fstree *t = fstree_of(req, ino);
+	struct dirh *d = find_dirh(t, fi->fh);
 
 	if (d)
-		drop_dirh(m, d);
+		drop_dirh(t, d);
 	reply_raw_err(req, 0);
 }
 
@@ -88,7 +89,7 @@ static size_t put_dirent(struct request *rq, char *buf, size_t left, const struc
 	const struct dirh_entry *e = &d->entries[i];
 	/* .ino 0: no inode comes with the entry */
 	struct fuse_entry_param p = {
-		.attr = { .st_ino = mount_fuse_ino(rq->m, e->ino), .st_mode = e->mode },
+		.attr = { .st_ino = fstree_fuse_ino(rq->t, e->ino), .st_mode = e->mode },
 	};
 
 	if (rq->plus)
@@ -128,16 +129,16 @@ static void answer(struct request *rq, const struct dirh *d)
 	free(buf);
 }
 
-static void remember(struct mount *m, const struct dirh *d)
+static void remember(struct fstree *t, const struct dirh *d)
 {
 	if (!d->tokens || d->first || d->nr_entries > LISTING_CACHED_MAX)
 		return;
 	for (size_t i = d->nr_local; i < d->nr_entries; i++)
-		cache_put_name(m->cache, d->ino, dirh_name(d, i), d->entries[i].ino, d->entries[i].mode, TOKEN_NAMES,
+		cache_put_name(t->cache, d->ino, dirh_name(d, i), d->entries[i].ino, d->entries[i].mode, TOKEN_NAMES,
 			       d->stamp);
 	/* An empty directory has no name to put, but the token came all the same. */
-	cache_put_names_token(m->cache, d->ino, d->stamp);
-	cache_set_complete(m->cache, d->ino, d->stamp);
+	cache_put_names_token(t->cache, d->ino, d->stamp);
+	cache_set_complete(t->cache, d->ino, d->stamp);
 }
 
 static void go_on(struct request *rq, struct dirh *d);
@@ -165,7 +166,7 @@ static void piece_done(struct request *rq, int status, const void *rep_)
 		return;
 	}
 	if (d->eof)
-		remember(rq->m, d);
+		remember(rq->t, d);
 	go_on(rq, d);
 }
 
@@ -187,49 +188,47 @@ static int add_cached(void *ctx, const char *name, uint64_t ino, uint32_t mode)
 }
 
 /* Of the directory the kernel has it in. */
-static uint64_t parent_of(struct mount *m, uint64_t dir)
+static uint64_t parent_of(struct fstree *t, uint64_t dir)
 {
-	const struct inode *in = inode_find(m->inodes, dir);
+	const struct vnode *in = vnode_find(t->vnodes, dir);
 
-	return mount_ino(m, in && in->place.dir ? in->place.dir : FUSE_ROOT_ID);
+	return fstree_ino(in && in->place.dir ? in->place.dir : FUSE_ROOT_ID);
 }
 
 /* What is in the list before anything is fetched; all of it, when the cache knows. */
-static int begin(struct mount *m, struct dirh *d)
+static int begin(struct fstree *t, struct dirh *d)
 {
 	int r = dirh_add(d, ".", d->ino, S_IFDIR);
 
 	if (r == 0)
-		r = dirh_add(d, "..", parent_of(m, d->ino), S_IFDIR);
+		r = dirh_add(d, "..", parent_of(t, d->ino), S_IFDIR);
 	if (r < 0)
 		return r;
 	d->nr_local = d->nr_entries;
-	d->stamp = cache_stamp(m->cache);
+	d->stamp = cache_stamp(t->cache);
 	d->tokens = true;
-	if (!mount_cache_usable(m))
+	if (!fstree_cache_usable(t))
 		return 0;
-	r = cache_list(m->cache, d->ino, add_cached, d);
+	r = cache_list(t->cache, d->ino, add_cached, d);
 	d->eof = r > 0;
 	return r < 0 ? r : 0;
 }
 
 /* The list as an earlier daemon's reader knows it up to place AT; a new one if he comes from somewhere else. */
-static int resume(struct mount *m, struct dirh *d, uint64_t at)
+static int resume(struct fstree *t, struct dirh *d, uint64_t at)
 {
 	for (size_t i = 0; i < 2; i++)
 		if (at > 2 && d->kept->places[i].off == at)
 			return dirh_resume(d, at, d->kept->places[i].name);
-	return begin(m, d);
+	return begin(t, d);
 }
 
-void fuse_op_readdir(struct mount *m, fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
-		const struct fuse_file_info *fi, bool plus)
+static void read_dir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, const struct fuse_file_info *fi, bool plus)
 {
-	struct request *rq = request_new(m, req);
-	struct dirh *d = rq ? find_dirh(m, fi->fh) : NULL;
+	struct request *rq = request_new(req, ino);
+	struct dirh *d = rq ? find_dirh(rq->t, fi->fh) : NULL;
 	int r = 0;
 
-	(void)ino;
 	if (!d) {
 		if (rq)
 			reply_err(rq, -ENOMEM);
@@ -241,11 +240,21 @@ void fuse_op_readdir(struct mount *m, fuse_req_t req, fuse_ino_t ino, size_t siz
 	if (d->started && (off == 0 || (d->first && rq->off <= d->first)))
 		dirh_rewind(d);
 	if (!d->started)
-		r = resume(m, d, rq->off);
+		r = resume(rq->t, d, rq->off);
 	if (r < 0) {
 		dirh_rewind(d);
 		reply_err(rq, r);
 		return;
 	}
 	go_on(rq, d);
+}
+
+void fuse_op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+{
+	read_dir(req, ino, size, off, fi, false);
+}
+
+void fuse_op_readdirplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+{
+	read_dir(req, ino, size, off, fi, true);
 }

@@ -6,7 +6,7 @@
  * A file that no other mount has to do with is decided about here, without a message (in->locks.yours, the server's word
  * that it is so); else the server is asked each time. Only the server lets anybody wait: a file with somebody who would
  * wait is given back to it, so that it sees every circle of waiting processes. What is held here is always known here, too
- * (m->locks): a server that took over is told of it when the session is opened, before it decides anything about the file.
+ * (t->locks): a server that took over is told of it when the session is opened, before it decides anything about the file.
  *
  * What the kernel says when locks end (fuse_op_flush, fuse_op_unlock_file):
  *   close of any descriptor of a process  FLUSH with the process's owner: its fcntl locks of the file go
@@ -19,8 +19,10 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <utlist.h>
 
 #include "common/bytes.h"
 #include "common/log.h"
@@ -50,7 +52,7 @@ struct lock_user {
 
 _Static_assert(sizeof(struct lock_user) <= KEPT_LOCK_SIZE, "kept");
 
-bool lock_is_through(const struct inode *in, uint64_t fh, const struct wire_filelock *l)
+bool lock_is_through(const struct vnode *in, uint64_t fh, const struct wire_filelock *l)
 {
 	const struct lock_user *u;
 
@@ -65,7 +67,7 @@ bool lock_is_through(const struct inode *in, uint64_t fh, const struct wire_file
  * does. It is looked at once for each owner. Unknown (a process outside of our pid namespace): taken for the process's,
  * which only matters for circles and moves.
  */
-static uint8_t range_kind(const struct inode *in, uint64_t owner, uint32_t thread)
+static uint8_t range_kind(const struct vnode *in, uint64_t owner, uint32_t thread)
 {
 	const struct lock_user *u;
 	unsigned long cmd;
@@ -77,23 +79,23 @@ static uint8_t range_kind(const struct inode *in, uint64_t owner, uint32_t threa
 												     FILELOCK_PROCESS;
 }
 
-static bool user_add(struct mount *m, struct inode *in, uint64_t fh, const struct wire_filelock *l, uint32_t uid)
+static bool user_add(struct fstree *t, struct vnode *in, uint64_t fh, const struct wire_filelock *l, uint32_t uid)
 {
 	struct lock_user *u;
 
 	if (lock_is_through(in, fh, l))
 		return true;
-	u = share_may_take(&m->lock_users, uid, 1) ? kept_add(m->kept, KEPT_LOCK_USER) : NULL;
+	u = share_may_take(&t->lock_users, uid, 1) ? kept_add(t->m->kept, KEPT_LOCK_USER) : NULL;
 	if (!u)
 		return false;
-	share_take(&m->lock_users, uid, 1);
+	share_take(&t->lock_users, uid, 1);
 	*u = (struct lock_user){ in->ino, fh, l->owner, l->kind, uid, in->locks.users };
 	in->locks.users = u;
 	return true;
 }
 
 /* Whose share L is of. Not the caller's: root marks the locks of a process that moves. */
-static uint32_t uid_of(const struct inode *in, const struct wire_filelock *l)
+static uint32_t uid_of(const struct vnode *in, const struct wire_filelock *l)
 {
 	const struct lock_user *u = in ? in->locks.users : NULL;
 
@@ -103,15 +105,15 @@ static uint32_t uid_of(const struct inode *in, const struct wire_filelock *l)
 }
 
 /* Takes out the first who locked through FH (0: any), the process OWNER (0: anybody). */
-static bool user_take(struct mount *m, struct inode *in, uint64_t fh, uint64_t owner, struct lock_user *ret_user)
+static bool user_take(struct fstree *t, struct vnode *in, uint64_t fh, uint64_t owner, struct lock_user *ret_user)
 {
 	for (struct lock_user **at = &in->locks.users, *u; (u = *at); at = &u->next) {
 		if ((fh && u->fh != fh) || (owner && (u->owner != owner || u->kind != FILELOCK_PROCESS)))
 			continue;
 		*ret_user = *u;
 		*at = u->next;
-		share_give_back(&m->lock_users, u->uid, 1);
-		kept_drop(m->kept, KEPT_LOCK_USER, u);
+		share_give_back(&t->lock_users, u->uid, 1);
+		kept_drop(t->m->kept, KEPT_LOCK_USER, u);
 		return true;
 	}
 	return false;
@@ -128,9 +130,25 @@ static void answer_test(struct request *rq, const struct wire_filelock *l)
 		fl.l_start = (off_t)l->start;
 		fl.l_len = l->end == FILELOCK_MAX_END ? 0 : (off_t)(l->end - l->start + 1);
 		/* The kernel looks the number up among this node's processes: another node's would name a wrong one. */
-		fl.l_pid = l->session == client_session(rq->m->client) ? (pid_t)l->pid : 0;
+		fl.l_pid = l->session == client_session(rq->t->client) ? (pid_t)l->pid : 0;
 	}
 	reply_lock(rq, &fl);
+}
+
+/* An ioctl wanted the lock marked with the number of a move (op_lock_move.c). */
+static void lock_marked(struct request *rq, int status)
+{
+	const struct wire_filelock *l = &rq->msg.lock.lock;
+	struct lock_ioctl_next out = { .move = l->move, .pid = l->pid, .kind = l->kind, .type = l->type, .start = l->start,
+				       .end = l->end };
+
+	if (status < 0) {
+		reply_err(rq, status);
+		return;
+	}
+	reply_ioctl(rq->freq, &out, sizeof(out));
+	rq->freq = NULL;
+	request_free(rq);
 }
 
 static void finish(struct request *rq, int status)
@@ -145,9 +163,9 @@ static void finish(struct request *rq, int status)
 
 /* ---- here or there ---- */
 
-static bool decides_alone(struct mount *m, const struct inode *in)
+static bool decides_alone(struct fstree *t, const struct vnode *in)
 {
-	return in && in->locks.yours && in->locks.opening == m->nr_openings && client_heard_within(m->client, HEARD_MS);
+	return in && in->locks.yours && in->locks.opening == t->nr_openings && client_heard_within(t->client, HEARD_MS);
 }
 
 static void put_lock(void *ctx, const struct wire_filelock *l)
@@ -156,12 +174,12 @@ static void put_lock(void *ctx, const struct wire_filelock *l)
 }
 
 /* The request brings the server what is held of the file, so that it can decide. */
-static int give_back(struct request *rq, struct inode *in)
+static int give_back(struct request *rq, struct vnode *in)
 {
 	struct wire_writer w;
 
 	wire_writer_init(&w);
-	filelocks_each(rq->m->locks, in->ino, put_lock, &w);
+	filelocks_each(rq->t->locks, in->ino, put_lock, &w);
 	if (w.err) {
 		wire_writer_release(&w);
 		return w.err;
@@ -174,10 +192,10 @@ static int give_back(struct request *rq, struct inode *in)
 }
 
 /* True: decided and answered. */
-static bool decide(struct request *rq, struct inode *in)
+static bool decide(struct request *rq, struct vnode *in)
 {
 	const struct msg_lock_req *msg = &rq->msg.lock;
-	struct filelocks *held = rq->m->locks;
+	struct filelocks *held = rq->t->locks;
 	int r;
 
 	if (msg->flags & LOCK_TEST) {
@@ -196,13 +214,13 @@ static bool decide(struct request *rq, struct inode *in)
 
 static void lock_done(struct request *rq, int status, const void *rep_)
 {
-	struct inode *in = inode_find(rq->m->inodes, rq->ino);
+	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
 	const struct msg_lock_req *msg = &rq->msg.lock;
 	const struct msg_lock_rep *rep = rep_;
 
 	if (!status && rep->yours && in) {
 		in->locks.yours = rep->yours;
-		in->locks.opening = rq->m->nr_openings;
+		in->locks.opening = rq->t->nr_openings;
 		lock_go(rq);
 		return;
 	}
@@ -211,13 +229,13 @@ static void lock_done(struct request *rq, int status, const void *rep_)
 		return;
 	}
 	if (!status)
-		status = filelocks_put(rq->m->locks, &msg->lock, uid_of(in, &msg->lock));
+		status = filelocks_put(rq->t->locks, &msg->lock, uid_of(in, &msg->lock));
 	finish(rq, status);
 }
 
 void lock_go(struct request *rq)
 {
-	struct inode *in = inode_find(rq->m->inodes, rq->ino);
+	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
 	struct msg_lock_req *msg = &rq->msg.lock;
 	struct wire_filelock none = msg->lock;
 
@@ -225,7 +243,7 @@ void lock_go(struct request *rq)
 	rq->buf = NULL;
 	msg->gives_back = 0;
 	msg->locks = (struct wire_blob){ 0 };
-	if (decides_alone(rq->m, in) && decide(rq, in))
+	if (decides_alone(rq->t, in) && decide(rq, in))
 		return;
 	if (rq->freq && (msg->flags & LOCK_WAIT) && fuse_req_interrupted(rq->freq)) {
 		finish(rq, -EINTR);
@@ -234,75 +252,68 @@ void lock_go(struct request *rq)
 	/* Given up from now on; so is what flock(2) wants to change. */
 	none.type = FILELOCK_NONE;
 	if (!(msg->flags & LOCK_TEST) && (msg->lock.type == FILELOCK_NONE || msg->lock.kind == FILELOCK_WHOLE))
-		filelocks_put(rq->m->locks, &none, 0);
-	msg->id = ++rq->m->last_lock;
+		filelocks_put(rq->t->locks, &none, 0);
+	msg->id = ++rq->t->last_lock;
 	request_call(rq, MSG_lock, false, lock_done);
 }
 
 /* ---- waiting no more ---- */
 
-static void cancel_done(struct request *rq, int status, const void *rep)
-{
-	(void)status;
-	(void)rep;
-	request_free(rq);
-}
-
-void fuse_op_lock_interrupted(struct request *rq)
+static void lock_interrupted(struct request *rq)
 {
 	struct request *cancel;
 
 	if (!(rq->msg.lock.flags & LOCK_WAIT))
 		return;
-	cancel = request_new(rq->m, NULL);
+	cancel = request_own(rq->t, 0);
 	if (cancel) {
 		cancel->msg.lock_cancel.id = rq->msg.lock.id;
-		request_call(cancel, MSG_lock_cancel, false, cancel_done);
+		request_call(cancel, MSG_lock_cancel, false, request_ignore);
 	}
 	/* Not under way: it ends now, and the one above finds nothing. */
-	client_interrupt(rq->m->client, &rq->op);
+	client_interrupt(rq->t->client, &rq->op);
 }
 
 /* ---- what the kernel asks ---- */
 
-struct request *lock_new(struct mount *m, fuse_req_t req, uint64_t ino, const struct wire_filelock *l, uint8_t flags)
+struct request *lock_new(struct fstree *t, fuse_req_t req, uint64_t ino, const struct wire_filelock *l, uint8_t flags)
 {
-	struct request *rq = request_new(m, req);
+	struct request *rq = req ? request_new(req, fstree_fuse_ino(t, ino)) : request_own(t, ino);
 
 	if (!rq)
 		return NULL;
-	rq->ino = ino;
+	rq->interrupted = lock_interrupted;
 	rq->msg.lock.lock = *l;
 	rq->msg.lock.lock.ino = ino;
-	rq->msg.lock.lock.session = client_session(m->client);
+	rq->msg.lock.lock.session = client_session(t->client);
 	rq->msg.lock.flags = flags;
 	return rq;
 }
 
 /* Has its user had his share of locks? */
-static bool is_one_too_many(struct request *rq, struct inode *in, uint64_t fh)
+static bool is_one_too_many(struct request *rq, struct vnode *in, uint64_t fh)
 {
 	const struct wire_filelock *l = &rq->msg.lock.lock;
 
 	if (rq->msg.lock.flags & LOCK_TEST)
 		return false;
-	return (l->type != FILELOCK_NONE && !user_add(rq->m, in, fh, l, request_cred(rq).uid)) ||
-	       !filelocks_may_set(rq->m->locks, l, uid_of(in, l));
+	return (l->type != FILELOCK_NONE && !user_add(rq->t, in, fh, l, request_cred(rq).uid)) ||
+	       !filelocks_may_set(rq->t->locks, l, uid_of(in, l));
 }
 
 /*
  * What was stored into a mapping under an exclusive lock must be at the server before that lock ends, as over NFS: if this node dies
  * afterwards, the next holder has no reason to doubt what he finds. SQLite would write over commits.
  */
-static bool must_write_back(const struct request *rq, const struct inode *in)
+static bool must_write_back(const struct request *rq, const struct vnode *in)
 {
 	struct wire_filelock stranger = rq->msg.lock.lock;
 
-	if (!in->nr_mappable || !rq->m->inval || rq->msg.lock.flags & LOCK_TEST || stranger.type == FILELOCK_EXCLUSIVE || decides_alone(rq->m, in))
+	if (!in->nr_mappable || !rq->t->m->inval || rq->msg.lock.flags & LOCK_TEST || stranger.type == FILELOCK_EXCLUSIVE || decides_alone(rq->t, in))
 		return false;
 	stranger.type = FILELOCK_SHARED;
 	stranger.session = stranger.move = 0;
-	return filelocks_conflict(rq->m->locks, &stranger);
+	return filelocks_conflict(rq->t->locks, &stranger);
 }
 
 static void written_back(void *rq)
@@ -310,11 +321,11 @@ static void written_back(void *rq)
 	lock_go(rq);
 }
 
-static void lock_asked(struct mount *m, fuse_req_t req, uint64_t ino, uint64_t fh, const struct wire_filelock *l,
-		       uint8_t flags)
+static void lock_asked(fuse_req_t req, fuse_ino_t ino, uint64_t fh, const struct wire_filelock *l, uint8_t flags)
 {
-	struct request *rq = lock_new(m, req, ino, l, flags);
-	struct inode *in = rq ? inode_find(m->inodes, ino) : NULL;
+	struct fstree *t = fstree_of(req, ino);
+	struct request *rq = lock_new(t, req, fstree_ino(ino), l, flags);
+	struct vnode *in = rq ? vnode_find(t->vnodes, rq->ino) : NULL;
 
 	if (!rq)
 		return;
@@ -323,19 +334,37 @@ static void lock_asked(struct mount *m, fuse_req_t req, uint64_t ino, uint64_t f
 	else if (in->locks.lost)
 		reply_err(rq, -EIO);
 	else if (must_write_back(rq, in))
-		inval_pages(m->inval, mount_fuse_ino(m, ino), written_back, rq);
+		inval_pages(t->m->inval, fstree_fuse_ino(t, rq->ino), written_back, rq);
 	else
 		lock_go(rq);
 }
 
-static struct wire_filelock range_lock(struct mount *m, fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi,
-				       const struct flock *fl)
+/* The move that brings the process of THREAD here; 0: none. */
+static uint64_t lock_move_of(const struct mount *m, uint32_t thread)
 {
-	const struct inode *in = inode_find(m->inodes, mount_ino(m, ino));
+	const struct lock_take *lt;
+	char path[64];
+	struct stat st;
+
+	if (!m->lock_takes)
+		return 0;
+	snprintf(path, sizeof(path), "/proc/%u/ns/pid", thread);
+	if (stat(path, &st) < 0)
+		return 0;
+	LL_FOREACH(m->lock_takes, lt)
+		if (lt->what.pidns == st.st_ino && uv_now(m->loop) < lt->until_ms)
+			return lt->what.move;
+	return 0;
+}
+
+static struct wire_filelock range_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi, const struct flock *fl)
+{
+	struct fstree *t = fstree_of(req, ino);
+	const struct vnode *in = vnode_find(t->vnodes, fstree_ino(ino));
 	uint32_t thread = (uint32_t)fuse_req_ctx(req)->pid;
 
 	return (struct wire_filelock){ .owner = fi->lock_owner,
-				       .move = lock_move_of(m, thread),
+				       .move = lock_move_of(mount_of(req), thread),
 				       .kind = in ? range_kind(in, fi->lock_owner, thread) : 0,
 				       .type = fl->l_type == F_RDLCK ? FILELOCK_SHARED :
 					       fl->l_type == F_WRLCK ? FILELOCK_EXCLUSIVE :
@@ -345,66 +374,66 @@ static struct wire_filelock range_lock(struct mount *m, fuse_req_t req, fuse_ino
 				       .pid = (uint32_t)fl->l_pid };
 }
 
-void fuse_op_getlk(struct mount *m, fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi, const struct flock *fl)
+void fuse_op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *fl)
 {
-	struct wire_filelock l = range_lock(m, req, ino, fi, fl);
+	struct wire_filelock l = range_lock(req, ino, fi, fl);
 
-	lock_asked(m, req, mount_ino(m, ino), fi->fh, &l, LOCK_TEST);
+	lock_asked(req, ino, fi->fh, &l, LOCK_TEST);
 }
 
-void fuse_op_setlk(struct mount *m, fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi, const struct flock *fl,
-		   int wait)
+void fuse_op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *fl, int wait)
 {
-	struct wire_filelock l = range_lock(m, req, ino, fi, fl);
+	struct wire_filelock l = range_lock(req, ino, fi, fl);
 
-	lock_asked(m, req, mount_ino(m, ino), fi->fh, &l, wait ? LOCK_WAIT : 0);
+	lock_asked(req, ino, fi->fh, &l, wait ? LOCK_WAIT : 0);
 }
 
-void fuse_op_flock(struct mount *m, fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi, int op)
+void fuse_op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int op)
 {
 	uint32_t thread = (uint32_t)fuse_req_ctx(req)->pid;
 	struct wire_filelock l = { .owner = fi->lock_owner,
-				   .move = lock_move_of(m, thread),
+				   .move = lock_move_of(mount_of(req), thread),
 				   .kind = FILELOCK_WHOLE,
 				   .type = op & LOCK_UN ? FILELOCK_NONE : op & LOCK_EX ? FILELOCK_EXCLUSIVE : FILELOCK_SHARED,
 				   .end = FILELOCK_MAX_END,
 				   .pid = thread };
 
-	lock_asked(m, req, mount_ino(m, ino), fi->fh, &l, op & LOCK_NB ? 0 : LOCK_WAIT);
+	lock_asked(req, ino, fi->fh, &l, op & LOCK_NB ? 0 : LOCK_WAIT);
 }
 
 /* ---- ends of locks ---- */
 
-static void unlock(struct mount *m, fuse_req_t req, uint64_t ino, uint64_t owner, uint8_t kind)
+static void unlock(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t owner, uint8_t kind)
 {
 	struct wire_filelock l = { .owner = owner, .kind = kind, .end = FILELOCK_MAX_END };
-	struct request *rq = lock_new(m, req, ino, &l, 0);
+	struct request *rq = lock_new(t, req, ino, &l, 0);
 
 	if (rq)
 		lock_go(rq);
 }
 
-void fuse_op_flush(struct mount *m, fuse_req_t req, fuse_ino_t ino, uint64_t owner)
+void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct inode *in = inode_find(m->inodes, mount_ino(m, ino));
+	struct fstree *t = fstree_of(req, ino);
+	struct vnode *in = vnode_find(t->vnodes, fstree_ino(ino));
 	struct lock_user u;
 	bool any = false;
 
-	while (in && user_take(m, in, 0, owner, &u))
+	while (in && user_take(t, in, 0, fi->lock_owner, &u))
 		any = true;
 	if (any)
-		unlock(m, req, in->ino, owner, FILELOCK_PROCESS);
+		unlock(t, req, in->ino, fi->lock_owner, FILELOCK_PROCESS);
 	else
 		reply_raw_err(req, 0);
 }
 
-void fuse_op_unlock_file(struct mount *m, struct inode *in, uint64_t fh)
+void fuse_op_unlock_file(struct fstree *t, struct vnode *in, uint64_t fh)
 {
 	uint64_t ino = in->ino;
 	struct lock_user u;
 
-	while (user_take(m, in, fh, 0, &u))
-		unlock(m, NULL, ino, u.owner, u.kind);
+	while (user_take(t, in, fh, 0, &u))
+		unlock(t, NULL, ino, u.owner, u.kind);
 }
 
 /* ---- what outlives the daemon ---- */
@@ -424,40 +453,40 @@ static void *next_record(void *kept, const void *record)
 	return kept_next(kept, KEPT_LOCK, record);
 }
 
-int locks_keep(struct mount *m)
+int locks_keep(struct fstree *t)
 {
-	struct filelock_memory mem = { KEPT_LOCK_SIZE, add_record, drop_record, next_record, m->kept };
+	struct filelock_memory mem = { KEPT_LOCK_SIZE, add_record, drop_record, next_record, t->m->kept };
 	struct lock_user *u = NULL;
-	struct inode *in;
+	struct vnode *in;
 
-	filelocks_set_max(m->locks, LOCKS_MAX);
-	m->lock_users.max = LOCKS_MAX;
-	while ((u = kept_next(m->kept, KEPT_LOCK_USER, u))) {
-		in = inode_find(m->inodes, u->ino);
+	filelocks_set_max(t->locks, LOCKS_MAX);
+	t->lock_users.max = LOCKS_MAX;
+	while ((u = kept_next(t->m->kept, KEPT_LOCK_USER, u))) {
+		in = vnode_find(t->vnodes, u->ino);
 		if (!in)
 			continue;
-		share_take(&m->lock_users, u->uid, 1);
+		share_take(&t->lock_users, u->uid, 1);
 		u->next = in->locks.users;
 		in->locks.users = u;
 	}
-	return filelocks_keep(m->locks, &mem);
+	return filelocks_keep(t->locks, &mem);
 }
 
 /* ---- the session ---- */
 
-void locks_encode(struct mount *m, struct wire_writer *w)
+void locks_encode(struct fstree *t, struct wire_writer *w)
 {
-	filelocks_each(m->locks, 0, put_lock, w);
+	filelocks_each(t->locks, 0, put_lock, w);
 }
 
-void locks_recall(struct mount *m, uint64_t ino, struct rpc_req *rq)
+void locks_recall(struct fstree *t, uint64_t ino, struct rpc_req *rq)
 {
-	struct inode *in = inode_find(m->inodes, ino);
+	struct vnode *in = vnode_find(t->vnodes, ino);
 	struct msg_lock_recall_rep rep;
 	struct wire_writer w;
 
 	wire_writer_init(&w);
-	filelocks_each(m->locks, ino, put_lock, &w);
+	filelocks_each(t->locks, ino, put_lock, &w);
 	rep.locks = (struct wire_blob){ w.buf, (uint32_t)w.len };
 	if (in)
 		in->locks.yours = 0;
@@ -465,32 +494,32 @@ void locks_recall(struct mount *m, uint64_t ino, struct rpc_req *rq)
 	wire_writer_release(&w);
 }
 
-void locks_lost(struct mount *m, const struct wire_blob *inos)
+void locks_lost(struct fstree *t, const struct wire_blob *inos)
 {
 	for (uint32_t at = 0; at + 8 <= inos->len; at += 8) {
 		uint64_t ino = get_le64((const uint8_t *)inos->p + at);
-		struct inode *in = inode_find(m->inodes, ino);
+		struct vnode *in = vnode_find(t->vnodes, ino);
 
-		filelocks_drop(m->locks, ino, client_session(m->client));
+		filelocks_drop(t->locks, ino, client_session(t->client));
 		if (!in || in->locks.lost)
 			continue;
-		inode_locks_lost(in, true);
+		vnode_locks_lost(in, true);
 		log_warn("mount", "inode %llu: another node was given the locks that were held here: it cannot be read or "
 			 "written before it is closed", (unsigned long long)ino);
 		/* Nobody shall go on with what he has in memory. */
-		if (m->inval)
-			inval_pages(m->inval, mount_fuse_ino(m, ino), NULL, NULL);
+		if (t->m->inval)
+			inval_pages(t->m->inval, fstree_fuse_ino(t, ino), NULL, NULL);
 	}
 }
 
-static bool are_lost(struct mount *m, uint64_t ino)
+static bool are_lost(struct fstree *t, uint64_t ino)
 {
-	const struct inode *in = inode_find(m->inodes, ino);
+	const struct vnode *in = vnode_find(t->vnodes, ino);
 
 	return in && in->locks.lost;
 }
 
-int locks_refuse(struct mount *m, const struct client_op *op)
+int locks_refuse(struct fstree *t, const struct client_op *op)
 {
 	const struct request *rq = (const void *)((const char *)op - offsetof(struct request, op));
 
@@ -498,11 +527,11 @@ int locks_refuse(struct mount *m, const struct client_op *op)
 	case MSG_read:
 	case MSG_write:
 	case MSG_lock:
-		return are_lost(m, rq->ino) ? -EIO : 0;
+		return are_lost(t, rq->ino) ? -EIO : 0;
 	case MSG_fallocate:
-		return are_lost(m, rq->msg.fallocate.ino) ? -EIO : 0;
+		return are_lost(t, rq->msg.fallocate.ino) ? -EIO : 0;
 	case MSG_copy_range:
-		return are_lost(m, rq->msg.copy_range.from) || are_lost(m, rq->msg.copy_range.ino) ? -EIO : 0;
+		return are_lost(t, rq->msg.copy_range.from) || are_lost(t, rq->msg.copy_range.ino) ? -EIO : 0;
 	default:
 		return 0;
 	}

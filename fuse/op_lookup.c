@@ -8,22 +8,22 @@
 /* The caller goes on with the inode's number, or without one. */
 static void tell(struct request *rq, uint64_t dir, const struct wire_attr *attr)
 {
-	struct mount *m = rq->m;
+	struct fstree *t = rq->t;
 	uint32_t thread = request_thread(rq);
 
-	walk_told(m->walks, thread, dir, rq->name, attr ? attr->ino : 0);
+	walk_told(t->walks, thread, dir, rq->name, attr ? attr->ino : 0);
 	if (!attr) {
 		reply_err(rq, -ENOENT);
 		return;
 	}
-	recent_note(m->told, attr->ino, thread, uv_now(m->loop));
+	recent_note(t->told, attr->ino, thread, uv_now(t->loop));
 	reply_entry(rq, attr);
 }
 
 static void lookup_done(struct request *rq, int status, const void *rep_)
 {
 	const struct msg_lookup_rep *rep = rep_;
-	struct cache *c = rq->m->cache;
+	struct cache *c = rq->t->cache;
 
 	if (status < 0) {
 		reply_err(rq, status);
@@ -35,23 +35,22 @@ static void lookup_done(struct request *rq, int status, const void *rep_)
 	tell(rq, rq->ino, rep->attr.ino ? &rep->attr : NULL);
 }
 
-void fuse_op_lookup(struct mount *m, fuse_req_t req, fuse_ino_t parent, const char *name)
+void fuse_op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	struct request *rq = request_new(m, req);
-	uint64_t dir = mount_ino(m, parent), ino;
+	struct request *rq = request_named(req, parent, name);
+	uint64_t dir = fstree_ino(parent), ino;
 	enum cache_answer known = CACHE_UNKNOWN;
 	struct wire_attr attr;
 
-	if (!rq || !request_set_name(rq, name))
+	if (!rq)
 		return;
-	rq->parent = parent;
-	if (walk_found(m->walks, request_thread(rq), dir, name, uv_now(m->loop), &attr)) {
+	if (walk_found(rq->t->walks, request_thread(rq), dir, name, uv_now(rq->t->loop), &attr)) {
 		tell(rq, dir, &attr);
 		return;
 	}
-	if (mount_cache_usable(m))
-		known = cache_get_name(m->cache, dir, name, &ino);
-	if (known == CACHE_ABSENT || (known == CACHE_PRESENT && cache_get_attr(m->cache, ino, &attr))) {
+	if (fstree_cache_usable(rq->t))
+		known = cache_get_name(rq->t->cache, dir, name, &ino);
+	if (known == CACHE_ABSENT || (known == CACHE_PRESENT && cache_get_attr(rq->t->cache, ino, &attr))) {
 		tell(rq, dir, known == CACHE_PRESENT ? &attr : NULL);
 		return;
 	}
@@ -61,7 +60,18 @@ void fuse_op_lookup(struct mount *m, fuse_req_t req, fuse_ino_t parent, const ch
 	request_call(rq, MSG_lookup, false, lookup_done);
 }
 
-void fuse_op_forget(struct mount *m, fuse_ino_t ino, uint64_t n)
+void fuse_op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)
 {
-	inode_forget(m->inodes, mount_ino(m, ino), n);
+	for (size_t i = 0; i < count; i++) {
+		struct fstree *t = fstree_of(req, forgets[i].ino);
+
+		if (t)
+			vnode_forget(t->vnodes, fstree_ino(forgets[i].ino), forgets[i].nlookup);
+	}
+	fuse_reply_none(req);
+}
+
+void fuse_op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t n)
+{
+	fuse_op_forget_multi(req, 1, &(struct fuse_forget_data){ ino, n });
 }

@@ -2,6 +2,7 @@
 /* Names that go, and names that move. The inodes they named change too (link count, ctime): their attributes are dropped. */
 #include <errno.h>
 #include <linux/fs.h>
+#include <string.h>
 
 #include "fuse/ops.h"
 #include "fuse/reply.h"
@@ -9,33 +10,24 @@
 /* The change failed: answered. */
 static void not_gone(struct request *rq, int status)
 {
-	cache_name_unknown(rq->m->cache, rq->ino, rq->name);
+	cache_name_unknown(rq->t->cache, rq->ino, rq->name);
 	reply_err(rq, status);
 }
 
 /* The inode GONE lost the name (0: none did), but the caller's kernel will take the one it saw there for removed. */
 static void correct_seen(struct request *rq, uint64_t gone)
 {
-	struct inode *in = rq->seen != gone ? inode_find(rq->m->inodes, rq->seen) : NULL;
+	struct vnode *in = rq->seen != gone ? vnode_find(rq->t->vnodes, rq->seen) : NULL;
 
 	if (in)
 		walk_place_lives(&in->place);
 }
 
-/* What the cache did not know when name_goes() asked it: others change the directory, too. */
-static void let_go(struct mount *m, uint64_t ino)
-{
-	struct inode *in = inode_find(m->inodes, ino);
-
-	if (in)
-		fuse_op_let_go(m, in);
-}
-
 static void name_gone(struct request *rq, uint64_t ino, const struct wire_attr *dir, uint32_t dir_tokens)
 {
-	cache_names_changed(rq->m->cache, dir, dir_tokens, &(struct cache_name){ .name = rq->name }, 1, rq->stamp);
-	cache_drop_attr(rq->m->cache, ino);
-	let_go(rq->m, ino);
+	cache_names_changed(rq->t->cache, dir, dir_tokens, &(struct cache_name){ .name = rq->name }, 1, rq->stamp);
+	cache_drop_attr(rq->t->cache, ino);
+	fuse_op_let_go(rq->t, ino); /* name_goes() may not have known it: others change the directory, too. */
 	correct_seen(rq, ino);
 	reply_err(rq, 0);
 }
@@ -61,16 +53,13 @@ static void rmdir_done(struct request *rq, int status, const void *rep_)
 }
 
 /* The name is about to go, and its inode with it if nobody holds that: we do not, unless it is open. */
-static void name_goes(struct mount *m, uint64_t dir, const char *name)
+static void name_goes(struct fstree *t, uint64_t dir, const char *name)
 {
-	struct inode *in = NULL;
 	uint64_t ino;
 
-	if (cache_get_name(m->cache, dir, name, &ino) == CACHE_PRESENT)
-		in = inode_find(m->inodes, ino);
-	if (in)
-		fuse_op_let_go(m, in);
-	cache_name_changing(m->cache, dir, name);
+	if (cache_get_name(t->cache, dir, name, &ino) == CACHE_PRESENT)
+		fuse_op_let_go(t, ino);
+	cache_name_changing(t->cache, dir, name);
 }
 
 /* How long a system call takes to use what a look-up told it. */
@@ -79,31 +68,20 @@ enum { WALK_MS = 1000 };
 /* Notes what the caller saw under the name that goes. True: others did, too, and may be about to use it. */
 static bool look_back(struct request *rq, uint64_t dir, const char *name)
 {
-	uint64_t now = uv_now(rq->m->loop);
+	uint64_t now = uv_now(rq->t->loop);
 	uint32_t thread = request_thread(rq);
 
-	rq->seen = walk_seen(rq->m->walks, thread, dir, name);
-	return rq->seen && recent_others(rq->m->told, rq->seen, thread, now > WALK_MS ? now - WALK_MS : 0);
+	rq->seen = walk_seen(rq->t->walks, thread, dir, name);
+	return rq->seen && recent_others(rq->t->told, rq->seen, thread, now > WALK_MS ? now - WALK_MS : 0);
 }
 
-static struct request *old_name(struct mount *m, fuse_req_t req, fuse_ino_t parent, const char *name)
+void fuse_op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	struct request *rq = request_new(m, req);
-
-	if (!rq || !request_set_name(rq, name))
-		return NULL;
-	rq->parent = parent;
-	rq->ino = mount_ino(m, parent);
-	return rq;
-}
-
-void fuse_op_unlink(struct mount *m, fuse_req_t req, fuse_ino_t parent, const char *name)
-{
-	struct request *rq = old_name(m, req, parent, name);
+	struct request *rq = request_named(req, parent, name);
 
 	if (!rq)
 		return;
-	name_goes(m, rq->ino, name);
+	name_goes(rq->t, rq->ino, name);
 	rq->msg.unlink = (struct msg_unlink_req){
 		.cred = request_cred(rq),
 		.parent = rq->ino,
@@ -113,13 +91,13 @@ void fuse_op_unlink(struct mount *m, fuse_req_t req, fuse_ino_t parent, const ch
 	request_call(rq, MSG_unlink, true, unlink_done);
 }
 
-void fuse_op_rmdir(struct mount *m, fuse_req_t req, fuse_ino_t parent, const char *name)
+void fuse_op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	struct request *rq = old_name(m, req, parent, name);
+	struct request *rq = request_named(req, parent, name);
 
 	if (!rq)
 		return;
-	cache_name_changing(m->cache, rq->ino, name);
+	cache_name_changing(rq->t->cache, rq->ino, name);
 	rq->msg.rmdir = (struct msg_rmdir_req){
 		.cred = request_cred(rq),
 		.parent = rq->ino,
@@ -134,7 +112,7 @@ static void renamed(struct request *rq, const struct msg_rename_rep *rep)
 {
 	struct cache_name names[] = { { .name = rq->name }, { rq->new_name, rep->attr.ino, rep->attr.mode } };
 	bool one_dir = rep->dir_attr.ino == rep->new_dir_attr.ino;
-	struct cache *c = rq->m->cache;
+	struct cache *c = rq->t->cache;
 
 	cache_names_changed(c, &rep->dir_attr, rep->dir_tokens, names, one_dir ? 2 : 1, rq->stamp);
 	if (!one_dir)
@@ -145,9 +123,9 @@ static void renamed(struct request *rq, const struct msg_rename_rep *rep)
 }
 
 /* The kernel's own tree of names has IN there now. */
-static void has_place(struct mount *m, uint64_t ino, fuse_ino_t dir, const char *name)
+static void has_place(struct fstree *t, uint64_t ino, fuse_ino_t dir, const char *name)
 {
-	struct inode *in = inode_find(m->inodes, ino);
+	struct vnode *in = vnode_find(t->vnodes, ino);
 
 	if (in)
 		walk_place_set(&in->place, dir, name);
@@ -156,7 +134,7 @@ static void has_place(struct mount *m, uint64_t ino, fuse_ino_t dir, const char 
 static void rename_done(struct request *rq, int status, const void *rep_)
 {
 	const struct msg_rename_rep *rep = rep_;
-	struct cache *c = rq->m->cache;
+	struct cache *c = rq->t->cache;
 
 	/* What an exchange, or a rename that had nothing to do, left under the names is not in the reply. */
 	if (status == 0 && !(rq->msg.rename.flags & RENAME_EXCHANGE) && rep->replaced != rep->attr.ino) {
@@ -170,18 +148,18 @@ static void rename_done(struct request *rq, int status, const void *rep_)
 			cache_drop_attr(c, rep->replaced);
 	}
 	if (status == 0)
-		has_place(rq->m, rep->attr.ino, rq->new_parent, rq->new_name);
+		has_place(rq->t, rep->attr.ino, rq->new_parent, rq->new_name);
 	if (status == 0 && rq->msg.rename.flags & RENAME_EXCHANGE) {
-		has_place(rq->m, rep->replaced, rq->parent, rq->name);
+		has_place(rq->t, rep->replaced, rq->parent, rq->name);
 	} else if (status == 0) {
-		let_go(rq->m, rep->replaced);
+		fuse_op_let_go(rq->t, rep->replaced);
 		correct_seen(rq, rep->replaced);
 	}
 	reply_err(rq, status);
 }
 
-void fuse_op_rename(struct mount *m, fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent,
-	       const char *new_name, unsigned int flags)
+void fuse_op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent, const char *new_name,
+		    unsigned int flags)
 {
 	struct request *rq;
 
@@ -189,20 +167,24 @@ void fuse_op_rename(struct mount *m, fuse_req_t req, fuse_ino_t parent, const ch
 		reply_raw_err(req, -EINVAL);
 		return;
 	}
-	rq = old_name(m, req, parent, name);
-	if (!rq || !request_set_new_name(rq, new_name))
+	rq = request_named(req, parent, name);
+	if (!rq)
 		return;
+	if (!memccpy(rq->new_name, new_name, 0, sizeof(rq->new_name))) {
+		reply_err(rq, -ENAMETOOLONG);
+		return;
+	}
 	rq->new_parent = new_parent;
 	rq->msg.rename = (struct msg_rename_req){
 		.cred = request_cred(rq),
 		.parent = rq->ino,
 		.entry = rq->name,
-		.new_parent = mount_ino(m, new_parent),
+		.new_parent = fstree_ino(new_parent),
 		.new_entry = rq->new_name,
 		.flags = flags,
-		.shared = look_back(rq, mount_ino(m, new_parent), new_name),
+		.shared = look_back(rq, fstree_ino(new_parent), new_name),
 	};
-	cache_name_changing(m->cache, rq->ino, name);
-	name_goes(m, rq->msg.rename.new_parent, new_name);
+	cache_name_changing(rq->t->cache, rq->ino, name);
+	name_goes(rq->t, rq->msg.rename.new_parent, new_name);
 	request_call(rq, MSG_rename, true, rename_done);
 }

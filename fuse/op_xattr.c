@@ -26,7 +26,7 @@ static void getxattr_done(struct request *rq, int status, const void *rep_)
 		reply_xattr(rq, rep->value.p, rep->value.len, rq->size);
 }
 
-void fuse_op_getxattr(struct mount *m, fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
+void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
 	struct request *rq;
 
@@ -34,11 +34,11 @@ void fuse_op_getxattr(struct mount *m, fuse_req_t req, fuse_ino_t ino, const cha
 		reply_raw_err(req, strncmp(name, "security.", 9) ? -EOPNOTSUPP : -ENODATA);
 		return;
 	}
-	rq = request_new(m, req);
-	if (!rq || !request_set_name(rq, name))
+	rq = request_named(req, ino, name);
+	if (!rq)
 		return;
 	rq->size = size;
-	rq->msg.getxattr.ino = mount_ino(m, ino);
+	rq->msg.getxattr.ino = rq->ino;
 	rq->msg.getxattr.attr_name = rq->name;
 	request_call(rq, MSG_getxattr, false, getxattr_done);
 }
@@ -47,12 +47,11 @@ void fuse_op_getxattr(struct mount *m, fuse_req_t req, fuse_ino_t ino, const cha
 static void changed_done(struct request *rq, int status, const void *rep)
 {
 	(void)rep;
-	cache_drop_attr(rq->m->cache, rq->ino);
+	cache_drop_attr(rq->t->cache, rq->ino);
 	reply_err(rq, status);
 }
 
-void fuse_op_setxattr(struct mount *m, fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size,
-		 int flags)
+void fuse_op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
 {
 	struct request *rq;
 
@@ -60,8 +59,8 @@ void fuse_op_setxattr(struct mount *m, fuse_req_t req, fuse_ino_t ino, const cha
 		reply_raw_err(req, -EOPNOTSUPP);
 		return;
 	}
-	rq = request_new(m, req);
-	if (!rq || !request_set_name(rq, name))
+	rq = request_named(req, ino, name);
+	if (!rq)
 		return;
 	rq->buf = malloc(size ? size : 1);
 	if (!rq->buf) {
@@ -69,7 +68,6 @@ void fuse_op_setxattr(struct mount *m, fuse_req_t req, fuse_ino_t ino, const cha
 		return;
 	}
 	memcpy(rq->buf, value, size);
-	rq->ino = mount_ino(m, ino);
 	rq->msg.setxattr.ino = rq->ino;
 	rq->msg.setxattr.attr_name = rq->name;
 	rq->msg.setxattr.flags = (uint32_t)flags | (request_cred(rq).uid ? 0 : SETXATTR_ROOT);
@@ -87,18 +85,18 @@ static void listxattr_done(struct request *rq, int status, const void *rep_)
 		reply_xattr(rq, rep->names.p, rep->names.len, rq->size);
 }
 
-void fuse_op_listxattr(struct mount *m, fuse_req_t req, fuse_ino_t ino, size_t size)
+void fuse_op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
-	struct request *rq = request_new(m, req);
+	struct request *rq = request_new(req, ino);
 
 	if (!rq)
 		return;
 	rq->size = size;
-	rq->msg.listxattr.ino = mount_ino(m, ino);
+	rq->msg.listxattr.ino = rq->ino;
 	request_call(rq, MSG_listxattr, false, listxattr_done);
 }
 
-void fuse_op_removexattr(struct mount *m, fuse_req_t req, fuse_ino_t ino, const char *name)
+void fuse_op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
 	struct request *rq;
 
@@ -106,10 +104,9 @@ void fuse_op_removexattr(struct mount *m, fuse_req_t req, fuse_ino_t ino, const 
 		reply_raw_err(req, -EOPNOTSUPP);
 		return;
 	}
-	rq = request_new(m, req);
-	if (!rq || !request_set_name(rq, name))
+	rq = request_named(req, ino, name);
+	if (!rq)
 		return;
-	rq->ino = mount_ino(m, ino);
 	rq->msg.removexattr.ino = rq->ino;
 	rq->msg.removexattr.attr_name = rq->name;
 	request_call(rq, MSG_removexattr, true, changed_done);

@@ -29,6 +29,7 @@ enum { CONTENDED_MS = 1000 };
 struct revoke {
 	struct revoke *earlier; /* of the same inode, answered together with this one */
 	struct mount *m;
+	struct fstree *t;
 	uint64_t ino;
 	mailbox_fn done;
 	void *ctx;
@@ -41,12 +42,13 @@ struct revoke {
 
 /* What the notifier was asked to do. */
 struct notice {
-	struct mount *m;
+	struct fstree *t;
 	uint64_t ino, loose;
 };
 
 struct growth {
 	struct mount *m;
+	struct fstree *t;
 	uint64_t ino, size, since_ms;
 	uint8_t last;
 	bool known;
@@ -60,15 +62,15 @@ static void timer_closed(uv_handle_t *h)
 	free(h->data);
 }
 
-/* The mount is gone, and what is here with it. */
-static bool is_over(const struct mount *m, uv_timer_t *t)
+/* The mount is gone, and its trees with it. */
+static bool is_over(const struct mount *m, uv_timer_t *timer)
 {
 	if (!m->inval)
-		uv_close((uv_handle_t *)t, timer_closed);
+		uv_close((uv_handle_t *)timer, timer_closed);
 	return !m->inval;
 }
 
-static void finish(struct inode *in)
+static void finish(struct vnode *in)
 {
 	struct revoke *rv = in->revoke, *earlier;
 
@@ -82,27 +84,27 @@ static void finish(struct inode *in)
 }
 
 /* Are more parts of a record to come? Then nobody may write before them. */
-static bool in_record(const struct inode *in)
+static bool in_record(const struct vnode *in)
 {
-	const struct inode_record *r = &in->record;
+	const struct vnode_record *r = &in->record;
 
 	if (!in->revoke->stores || !r->goes_on)
 		return false;
 	if (r->under_way)
 		return true;
 	/* Of a process that we do not see (outside of our namespace) only the pause can tell. */
-	return r->writes ? caller_writes(r->thread) == r->writes : uv_now(in->revoke->m->loop) < r->at_ms + PAUSE_MS;
+	return r->writes ? caller_writes(r->thread) == r->writes : uv_now(in->revoke->t->loop) < r->at_ms + PAUSE_MS;
 }
 
-static void on_timer(uv_timer_t *t)
+static void on_timer(uv_timer_t *timer)
 {
-	struct revoke *rv = t->data;
+	struct revoke *rv = timer->data;
 	uint64_t now = uv_now(rv->m->loop);
-	struct inode *in;
+	struct vnode *in;
 
-	if (is_over(rv->m, t))
+	if (is_over(rv->m, timer))
 		return;
-	in = inode_find(rv->m->inodes, rv->ino);
+	in = vnode_find(rv->t->vnodes, rv->ino);
 	if (rv->changes != in->changes) {
 		rv->changes = in->changes;
 		rv->since_ms = now;
@@ -110,10 +112,10 @@ static void on_timer(uv_timer_t *t)
 	if (now >= rv->since_ms + LIMIT_MS || (rv->dropped && !in_record(in)))
 		finish(in);
 	else
-		uv_timer_start(t, on_timer, rv->dropped ? RECORD_MS : LIMIT_MS, 0);
+		uv_timer_start(timer, on_timer, rv->dropped ? RECORD_MS : LIMIT_MS, 0);
 }
 
-static void answer(struct inode *in)
+static void answer(struct vnode *in)
 {
 	if (!in->revoke)
 		return;
@@ -124,27 +126,27 @@ static void answer(struct inode *in)
 		finish(in);
 }
 
-static void start(struct mount *m, struct inode *in);
+static void start(struct fstree *t, struct vnode *in);
 
 static void on_dropped(void *ctx)
 {
 	struct notice *n = ctx;
-	struct mount *m = n->m;
-	struct inode *in = inode_find(m->inodes, n->ino);
+	struct fstree *t = n->t;
+	struct vnode *in = vnode_find(t->vnodes, n->ino);
 	bool all = in->nr_loose == n->loose;
 
 	free(n);
 	in->dropping = false;
 	if (all)
-		cache_pages_dropped(m->cache, in->ino);
+		cache_pages_dropped(t->cache, in->ino);
 	if (in->revoke && (all || ++in->revoke->passes == PASSES_MAX))
 		answer(in);
 	if (!all)
-		start(m, in);
-	inode_settle(m->inodes, in);
+		start(t, in);
+	vnode_settle(t->vnodes, in);
 }
 
-static void start(struct mount *m, struct inode *in)
+static void start(struct fstree *t, struct vnode *in)
 {
 	struct notice *n;
 
@@ -155,39 +157,40 @@ static void start(struct mount *m, struct inode *in)
 		answer(in); /* as if the notification had failed */
 		return;
 	}
-	*n = (struct notice){ .m = m, .ino = in->ino, .loose = in->nr_loose };
+	*n = (struct notice){ .t = t, .ino = in->ino, .loose = in->nr_loose };
 	in->dropping = true;
-	inval_pages(m->inval, mount_fuse_ino(m, in->ino), on_dropped, n);
+	inval_pages(t->m->inval, fstree_fuse_ino(t, in->ino), on_dropped, n);
 }
 
-void pages_drop(struct mount *m, struct inode *in)
+void pages_drop(struct fstree *t, struct vnode *in)
 {
 	in->nr_loose++;
-	if (m->inval)
-		start(m, in);
+	if (t->m->inval)
+		start(t, in);
 }
 
-void pages_revoke(struct mount *m, struct inode *in, uint32_t tokens, mailbox_fn done, void *ctx)
+void pages_revoke(struct fstree *t, struct vnode *in, uint32_t tokens, mailbox_fn done, void *ctx)
 {
 	struct revoke *rv = NULL, *earlier = in->revoke;
 
-	in->revoked_ms = uv_now(m->loop);
+	in->revoked_ms = uv_now(t->loop);
 	/* Pages of files that are not open are dropped when they are opened. */
-	if (in->nr_opens && m->inval && !in->nr_writes)
+	if (in->nr_opens && t->m->inval && !in->nr_writes)
 		rv = calloc(1, sizeof(*rv));
 	if (rv) {
 		*rv = (struct revoke){ .earlier = earlier,
-				       .m = m,
+				       .m = t->m,
+				       .t = t,
 				       .ino = in->ino,
 				       .done = done,
 				       .ctx = ctx,
 				       .stores = tokens & TOKEN_STORE || (earlier && earlier->stores),
 				       .changes = in->changes,
-				       .since_ms = uv_now(m->loop) };
+				       .since_ms = uv_now(t->loop) };
 		if (earlier)
 			uv_timer_stop(&earlier->timer);
 		in->revoke = rv;
-		uv_timer_init(m->loop, &rv->timer);
+		uv_timer_init(t->loop, &rv->timer);
 		rv->timer.data = rv;
 		uv_timer_start(&rv->timer, on_timer, LIMIT_MS, 0);
 	} else {
@@ -196,24 +199,24 @@ void pages_revoke(struct mount *m, struct inode *in, uint32_t tokens, mailbox_fn
 		done(ctx);
 	}
 	if (in->nr_opens)
-		pages_drop(m, in);
+		pages_drop(t, in);
 }
 
-bool pages_contended(const struct mount *m, const struct inode *in)
+bool pages_contended(const struct fstree *t, const struct vnode *in)
 {
-	return in->revoked_ms && uv_now(m->loop) < in->revoked_ms + CONTENDED_MS;
+	return in->revoked_ms && uv_now(t->loop) < in->revoked_ms + CONTENDED_MS;
 }
 
-void pages_appended(struct mount *m, struct inode *in, bool more)
+void pages_appended(struct fstree *t, struct vnode *in, bool more)
 {
 	in->record.goes_on = more;
 	in->record.under_way = false;
-	in->record.at_ms = uv_now(m->loop);
+	in->record.at_ms = uv_now(t->loop);
 	if (!more && in->revoke && in->revoke->dropped)
 		finish(in);
 }
 
-void pages_write_begins(struct inode *in)
+void pages_write_begins(struct vnode *in)
 {
 	in->nr_writes++;
 	answer(in);
@@ -221,11 +224,11 @@ void pages_write_begins(struct inode *in)
 
 static void tell_growth(struct growth *g);
 
-static void on_growth_timer(uv_timer_t *t)
+static void on_growth_timer(uv_timer_t *timer)
 {
-	struct growth *g = t->data;
+	struct growth *g = timer->data;
 
-	if (!is_over(g->m, t))
+	if (!is_over(g->m, timer))
 		tell_growth(g);
 }
 
@@ -236,44 +239,44 @@ static void on_growth_timer(uv_timer_t *t)
 static void on_told(void *ctx)
 {
 	struct growth *g = ctx;
-	struct inode *in = inode_find(g->m->inodes, g->ino);
+	struct vnode *in = vnode_find(g->t->vnodes, g->ino);
 
-	if (!g->known && in && in->nr_lookups && uv_now(g->m->loop) < g->since_ms + LIMIT_MS) {
+	if (!g->known && in && in->nr_lookups && uv_now(g->t->loop) < g->since_ms + LIMIT_MS) {
 		uv_timer_start(&g->timer, on_growth_timer, AGAIN_MS, 0);
 		return;
 	}
 	if (!g->known && in)
-		in->kernel_size = INODE_SIZE_UNSURE;
+		in->kernel_size = VNODE_SIZE_UNSURE;
 	g->done(g->ctx);
 	uv_close((uv_handle_t *)&g->timer, timer_closed);
 }
 
 static void tell_growth(struct growth *g)
 {
-	inval_grown(g->m->inval, mount_fuse_ino(g->m, g->ino), g->size, g->last, &g->known, on_told, g);
+	inval_grown(g->t->m->inval, fstree_fuse_ino(g->t, g->ino), g->size, g->last, &g->known, on_told, g);
 }
 
-void pages_grown(struct mount *m, struct inode *in, uint64_t size, uint8_t last, mailbox_fn done, void *ctx)
+void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, uint8_t last, mailbox_fn done, void *ctx)
 {
-	struct growth *g = m->inval ? malloc(sizeof(*g)) : NULL;
+	struct growth *g = t->m->inval ? malloc(sizeof(*g)) : NULL;
 
 	if (!g) {
 		done(ctx);
 		return;
 	}
 	*g = (struct growth){
-		.m = m, .ino = in->ino, .size = size, .since_ms = uv_now(m->loop), .last = last, .done = done, .ctx = ctx
+		.m = t->m, .t = t, .ino = in->ino, .size = size, .since_ms = uv_now(t->loop), .last = last, .done = done, .ctx = ctx
 	};
-	uv_timer_init(m->loop, &g->timer);
+	uv_timer_init(t->loop, &g->timer);
 	g->timer.data = g;
-	inode_reaches(in, size);
+	vnode_reaches(in, size);
 	tell_growth(g);
 }
 
-bool pages_tell_size(struct mount *m, const struct inode *in, uint64_t size, mailbox_fn go, void *ctx)
+bool pages_tell_size(struct fstree *t, const struct vnode *in, uint64_t size, mailbox_fn go, void *ctx)
 {
-	if (size == in->kernel_size || !m->inval)
+	if (size == in->kernel_size || !t->m->inval)
 		return false;
-	inval_ask(m->inval, mount_fuse_ino(m, in->ino), go, ctx);
+	inval_ask(t->m->inval, fstree_fuse_ino(t, in->ino), go, ctx);
 	return true;
 }

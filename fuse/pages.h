@@ -10,25 +10,25 @@
 #ifndef CFS_FUSE_PAGES_H
 #define CFS_FUSE_PAGES_H
 
-#include "fuse/mount.h"
+#include "fuse/fstree.h"
 
 /* The server takes TOKENS back, the contents of IN among them: then DONE. It may ask again before that. */
-void pages_revoke(struct mount *m, struct inode *in, uint32_t tokens, mailbox_fn done, void *ctx);
+void pages_revoke(struct fstree *t, struct vnode *in, uint32_t tokens, mailbox_fn done, void *ctx);
 /* What a write(2) appends is written, or a part of it: then MORE may follow (in->record). */
-void pages_appended(struct mount *m, struct inode *in, bool more);
+void pages_appended(struct fstree *t, struct vnode *in, bool more);
 /* The kernel has, or gets by a reply just written, pages of IN that no token stands for. */
-void pages_drop(struct mount *m, struct inode *in);
+void pages_drop(struct fstree *t, struct vnode *in);
 /* A write(2) through the page cache begins (in->nr_writes): it may hold a page that the notifier waits for. */
-void pages_write_begins(struct inode *in);
+void pages_write_begins(struct vnode *in);
 /* Do others change its contents just now? */
-bool pages_contended(const struct mount *m, const struct inode *in);
+bool pages_contended(const struct fstree *t, const struct vnode *in);
 /* The file has become longer at the server. DONE: the kernel knows. */
-void pages_grown(struct mount *m, struct inode *in, uint64_t size, uint8_t last, mailbox_fn done, void *ctx);
+void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, uint8_t last, mailbox_fn done, void *ctx);
 /*
  * The server says that the file has SIZE bytes. A reply does not always make the kernel believe it: that to an open has no
  * size, and the kernel ignores one to what it asked before a notification, and goes by the size it has. So that one is made right
  * first, by a question that no notification can overtake. GO(CTX) then. False: it is right, GO is not called.
  */
-bool pages_tell_size(struct mount *m, const struct inode *in, uint64_t size, mailbox_fn go, void *ctx);
+bool pages_tell_size(struct fstree *t, const struct vnode *in, uint64_t size, mailbox_fn go, void *ctx);
 
 #endif

@@ -44,10 +44,10 @@ void reply_err(struct request *rq, int status)
 	request_free(rq);
 }
 
-void reply_fill_stat(const struct mount *m, const struct wire_attr *attr, struct stat *ret_st)
+static void fill_stat(const struct fstree *t, const struct wire_attr *attr, struct stat *ret_st)
 {
 	memset(ret_st, 0, sizeof(*ret_st));
-	ret_st->st_ino = mount_fuse_ino(m, attr->ino);
+	ret_st->st_ino = fstree_fuse_ino(t, attr->ino);
 	ret_st->st_mode = attr->mode;
 	ret_st->st_nlink = attr->nlink;
 	ret_st->st_uid = attr->uid;
@@ -65,46 +65,46 @@ void reply_fill_stat(const struct mount *m, const struct wire_attr *attr, struct
  * Before the reply goes out: right after it the kernel may ask more. What is not open gets no notifications, which make the kernel
  * ignore replies.
  */
-static void note_size(const struct mount *m, const struct wire_attr *attr, bool believed)
+static void note_size(const struct fstree *t, const struct wire_attr *attr, bool believed)
 {
-	struct inode *in = inode_find(m->inodes, attr->ino);
+	struct vnode *in = vnode_find(t->vnodes, attr->ino);
 
 	if (in && in->kernel_size != attr->size)
-		in->kernel_size = believed || !in->nr_opens ? attr->size : INODE_SIZE_UNSURE;
+		in->kernel_size = believed || !in->nr_opens ? attr->size : VNODE_SIZE_UNSURE;
 }
 
-static void fill_entry(const struct mount *m, const struct wire_attr *attr, struct fuse_entry_param *ret_e)
+static void fill_entry(const struct fstree *t, const struct wire_attr *attr, struct fuse_entry_param *ret_e)
 {
 	memset(ret_e, 0, sizeof(*ret_e));
-	ret_e->ino = mount_fuse_ino(m, attr->ino);
-	reply_fill_stat(m, attr, &ret_e->attr);
+	ret_e->ino = fstree_fuse_ino(t, attr->ino);
+	fill_stat(t, attr, &ret_e->attr);
 }
 
 /* Which number the kernel is to use for a directory that is looked up or made. */
 static uint64_t dir_number(struct request *rq, const struct wire_attr *attr)
 {
-	struct inode *in = inode_find(rq->m->inodes, attr->ino);
+	struct vnode *in = vnode_find(rq->t->vnodes, attr->ino);
 
-	inode_note_dir(rq->m->inodes, attr);
-	walk_place_found(&in->place, rq->parent, rq->name, request_thread(rq), uv_now(rq->m->loop));
+	vnode_note_dir(rq->t->vnodes, attr);
+	walk_place_found(&in->place, rq->parent, rq->name, request_thread(rq), uv_now(rq->t->loop));
 	return (uint64_t)in->place.number << MOUNT_NUMBER_SHIFT;
 }
 
 void reply_entry(struct request *rq, const struct wire_attr *attr)
 {
-	struct mount *m = rq->m;
+	struct fstree *t = rq->t;
 	struct fuse_entry_param e;
 
-	fill_entry(m, attr, &e);
-	if (inode_lookup(m->inodes, attr->ino) < 0) {
+	fill_entry(t, attr, &e);
+	if (vnode_lookup(t->vnodes, attr->ino) < 0) {
 		reply_err(rq, -ENOMEM);
 		return;
 	}
 	if (S_ISDIR(attr->mode))
 		e.ino |= dir_number(rq, attr);
-	note_size(m, attr, false);
+	note_size(t, attr, false);
 	if (fuse_reply_entry(take(rq), &e) < 0)
-		inode_forget(m->inodes, attr->ino, 1);
+		vnode_forget(t->vnodes, attr->ino, 1);
 	request_free(rq);
 }
 
@@ -112,8 +112,8 @@ void reply_attr(struct request *rq, const struct wire_attr *attr)
 {
 	struct stat st;
 
-	reply_fill_stat(rq->m, attr, &st);
-	note_size(rq->m, attr, rq->believed);
+	fill_stat(rq->t, attr, &st);
+	note_size(rq->t, attr, rq->believed);
 	fuse_reply_attr(take(rq), &st, 0);
 	request_free(rq);
 }
@@ -128,19 +128,19 @@ bool reply_open(struct request *rq)
 
 bool reply_create(struct request *rq, const struct wire_attr *attr)
 {
-	struct mount *m = rq->m;
+	struct fstree *t = rq->t;
 	struct fuse_entry_param e;
 	bool ok;
 
-	fill_entry(m, attr, &e);
-	if (inode_lookup(m->inodes, attr->ino) < 0) {
+	fill_entry(t, attr, &e);
+	if (vnode_lookup(t->vnodes, attr->ino) < 0) {
 		reply_err(rq, -ENOMEM);
 		return false;
 	}
-	note_size(m, attr, true);
+	note_size(t, attr, true);
 	ok = fuse_reply_create(take(rq), &e, &rq->fi) == 0;
 	if (!ok)
-		inode_forget(m->inodes, attr->ino, 1);
+		vnode_forget(t->vnodes, attr->ino, 1);
 	request_free(rq);
 	return ok;
 }
@@ -207,9 +207,4 @@ void reply_lock(struct request *rq, const struct flock *lock)
 {
 	fuse_reply_lock(take(rq), lock);
 	request_free(rq);
-}
-
-void reply_none(fuse_req_t freq)
-{
-	fuse_reply_none(freq);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The only callers of fuse_reply_*. Each answers a request and ends it (the request is gone when they return), so that
+ * Answers to the kernel. Each answers a request and ends it (the request is gone when they return), so that
  * a second answer is an assertion and a missing one a leak the tests see.
  */
 #ifndef CFS_FUSE_REPLY_H
@@ -28,9 +28,5 @@ void reply_statfs(struct request *rq, const struct msg_statfs_rep *rep);
 /* An ioctl(2) that succeeded, and what it returns. */
 void reply_ioctl(fuse_req_t freq, const void *buf, size_t len);
 void reply_lock(struct request *rq, const struct flock *lock);
-void reply_none(fuse_req_t freq);
-
-/* stat(2) form of attributes. */
-void reply_fill_stat(const struct mount *m, const struct wire_attr *attr, struct stat *ret_st);
 
 #endif

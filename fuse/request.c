@@ -12,15 +12,13 @@
 
 #include "common/cleanup.h"
 #include "fuse/caller.h"
-#include "fuse/ops.h"
 #include "fuse/channel.h"
-#include "fuse/reply.h"
-#include "fuse/snap.h"
 
 #define FREE_REQUESTS_MAX 64
 
-struct request *request_new(struct mount *m, fuse_req_t freq)
+struct request *request_own(struct fstree *t, uint64_t ino)
 {
+	struct mount *m = t->m;
 	struct request *rq = m->free_requests;
 
 	if (rq) {
@@ -29,23 +27,43 @@ struct request *request_new(struct mount *m, fuse_req_t freq)
 		memset(rq, 0, offsetof(struct request, name));
 		rq->name[0] = rq->new_name[0] = '\0';
 		memset(&rq->msg, 0, sizeof(rq->msg));
-	} else {
-		rq = calloc(1, sizeof(*rq));
-	}
-	if (!rq) {
-		if (freq)
-			reply_raw_err(freq, -ENOMEM);
+	} else if (!(rq = calloc(1, sizeof(*rq)))) {
 		return NULL;
 	}
-	rq->m = m;
+	rq->t = t;
+	rq->ino = ino;
+	return rq;
+}
+
+struct request *request_new(fuse_req_t freq, fuse_ino_t ino)
+{
+	struct fstree *t = fstree_of(freq, ino);
+	struct request *rq = t ? request_own(t, fstree_ino(ino)) : NULL;
+
+	if (!rq) {
+		fuse_reply_err(freq, t ? ENOMEM : ino == MOUNT_PROC_INO ? EPERM : ESTALE);
+		return NULL;
+	}
 	rq->freq = freq;
-	rq->unique = freq ? channel_unique(m->channel) : 0;
+	rq->parent = ino;
+	rq->unique = channel_unique(t->m->channel);
+	return rq;
+}
+
+struct request *request_named(fuse_req_t freq, fuse_ino_t ino, const char *name)
+{
+	struct request *rq = NULL;
+
+	if (strlen(name) > WIRE_NAME_MAX)
+		fuse_reply_err(freq, ENAMETOOLONG);
+	else if ((rq = request_new(freq, ino)))
+		strcpy(rq->name, name);
 	return rq;
 }
 
 void request_free(struct request *rq)
 {
-	struct mount *m = rq->m;
+	struct mount *m = rq->t->m;
 
 	assert(!rq->freq);
 	free(rq->buf);
@@ -59,26 +77,11 @@ void request_free(struct request *rq)
 	m->nr_free_requests++;
 }
 
-static bool copy_name(struct request *rq, char *to, const char *name)
+void request_ignore(struct request *rq, int status, const void *rep)
 {
-	size_t len = strlen(name);
-
-	if (len > WIRE_NAME_MAX) {
-		reply_err(rq, -ENAMETOOLONG);
-		return false;
-	}
-	memcpy(to, name, len + 1);
-	return true;
-}
-
-bool request_set_name(struct request *rq, const char *name)
-{
-	return copy_name(rq, rq->name, name);
-}
-
-bool request_set_new_name(struct request *rq, const char *name)
-{
-	return copy_name(rq, rq->new_name, name);
+	(void)status;
+	(void)rep;
+	request_free(rq);
 }
 
 struct wire_cred request_cred(const struct request *rq)
@@ -119,20 +122,20 @@ static void on_interrupt(fuse_req_t freq, void *data)
 {
 	struct request *rq = data;
 
-	if (rq->op.type == MSG_lock)
-		fuse_op_lock_interrupted(rq);
+	if (rq->interrupted)
+		rq->interrupted(rq);
 	else if (is_being_killed(fuse_req_ctx(freq)->pid))
-		client_interrupt(rq->m->client, &rq->op);
+		client_interrupt(rq->t->client, &rq->op);
 }
 
 static void note_changed(struct request *rq, uint64_t ino)
 {
-	struct inode *in = inode_find(rq->m->inodes, ino);
+	struct vnode *in = vnode_find(rq->t->vnodes, ino);
 
 	if (!in)
 		return;
-	inode_keep(rq->m->inodes, in);
-	inode_changed(in, rq->m->nr_losses);
+	vnode_keep(rq->t->vnodes, in);
+	vnode_changed(in, rq->t->kept->nr_losses);
 }
 
 /* What a sync has to cover: the inode, or the directories whose names changed. */
@@ -223,8 +226,8 @@ static void on_done(struct client_op *op, int status, const void *rep)
 {
 	struct request *rq = (struct request *)((char *)op - offsetof(struct request, op));
 
-	if (op->core.change)
-		snaps_answered(rq, status, rep);
+	if (op->core.change && rq->t->snaps)
+		rq->t->change_answered(rq, status, rep);
 	if (asked_with_proof(rq, status))
 		return;
 	if (!status && op->core.change)
@@ -243,11 +246,11 @@ void request_call(struct request *rq, enum msg_type type, bool change, request_d
 	rq->op.req = &rq->msg;
 	rq->op.done = on_done;
 	rq->done = done;
-	rq->stamp = cache_stamp(rq->m->cache);
+	rq->stamp = cache_stamp(rq->t->cache);
 	if (rq->freq)
 		fuse_req_interrupt_func(rq->freq, on_interrupt, rq);
-	if (change && snaps_hold(rq))
+	if (change && rq->t->snaps && rq->t->change_waits(rq))
 		return;
 	/* May end the operation, and with it the request. */
-	client_submit(rq->m->client, &rq->op);
+	client_submit(rq->t->client, &rq->op);
 }

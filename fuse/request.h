@@ -8,15 +8,16 @@
 #ifndef CFS_FUSE_REQUEST_H
 #define CFS_FUSE_REQUEST_H
 
-#include "fuse/mount.h"
+#include "fuse/fstree.h"
 
 typedef void (*request_done)(struct request *rq, int status, const void *rep);
 
 struct request {
 	struct client_op op;
-	struct mount *m;
+	struct fstree *t;
 	fuse_req_t freq; /* NULL: answered, or never had one (the mount's own) */
 	request_done done;
+	void (*interrupted)(struct request *rq); /* its caller got a signal; NULL: only SIGKILL counts */
 	uint64_t unique; /* the kernel's number of it (channel.h); 0: the mount's own */
 	uint64_t stamp; /* of the cache, when the call was made */
 	uint64_t revoked; /* in->nr_revoked then */
@@ -71,13 +72,16 @@ struct request {
 	} msg;
 };
 
-/* NULL when out of memory; FREQ (may be NULL) was answered with ENOMEM then. */
-struct request *request_new(struct mount *m, fuse_req_t freq);
-/* For requests without a fuse request; reply_*() do it for the others. */
+/* For what the kernel asks about INO. NULL: it was answered with an error. */
+struct request *request_new(fuse_req_t freq, fuse_ino_t ino);
+/* The same, with a copy of NAME. */
+struct request *request_named(fuse_req_t freq, fuse_ino_t ino, const char *name);
+/* For what the mount itself asks about the server's inode INO. NULL: no memory. */
+struct request *request_own(struct fstree *t, uint64_t ino);
+/* Ends one of those; reply_*() do it for the others. */
 void request_free(struct request *rq);
-/* Copies a name into the request. False, and answered with ENAMETOOLONG: too long, RQ is gone. */
-bool request_set_name(struct request *rq, const char *name);
-bool request_set_new_name(struct request *rq, const char *name);
+/* The request_done of one whose answer does not matter. */
+void request_ignore(struct request *rq, int status, const void *rep);
 /* The caller's effective ids. When they turn out not to be enough for the server, the rest follows by itself. */
 struct wire_cred request_cred(const struct request *rq);
 /* The caller's number as a thread; 0 when it has none here. */

@@ -16,29 +16,27 @@
 #include "common/log.h"
 #include "fuse/attach.h"
 #include "fuse/caller.h"
-#include "fuse/channel.h"
+#include "fuse/confwatch.h"
+#include "fuse/connpool.h"
+#include "fuse/fstree.h"
 #include "fuse/held.h"
 #include "fuse/kept.h"
-#include "fuse/ops.h"
 #include "procfs-cluster/client.h"
 
 #ifndef PR_SET_IO_FLUSHER
 #define PR_SET_IO_FLUSHER 57
 #endif
 
-#define ROOT_FS 1u /* the root filesystem's id */
 #define PATIENCE_MS 10000 /* so long who reads a file of /cluster/proc waits for a server */
-#define SILENCE_MS 5000 /* without a server, longer than another takes to take over: then it is said, once, whom we wait for */
 
 struct daemon {
+	struct mount mount; /* first: its callbacks get it */
 	const struct serve_conf *conf;
 	struct rpc_self self;
 	char mount_name[512];
 
 	uv_loop_t loop;
-	uv_timer_t silence;
 	uv_signal_t signals[3];
-	struct mount mount;
 	struct subtree_host host;
 	struct procfs *procfs;
 	struct subtree proc;
@@ -48,24 +46,17 @@ struct daemon {
 
 /* ---- end ---- */
 
-static void on_session_closed(void *ctx)
-{
-	struct daemon *d = ctx;
-
-	uv_stop(&d->loop);
-}
-
 /* The processes may be in use, through a bind mount, after the other is gone. */
 static void mount_gone(struct daemon *d)
 {
 	if (--d->nr_mounts)
 		return;
-	client_shutdown(d->mount.client, on_session_closed, d);
+	mount_shutdown(&d->mount);
 }
 
 static void on_fs_gone(void *user)
 {
-	struct daemon *d = ((struct mount *)user)->ctx;
+	struct daemon *d = user;
 
 	log_info("mount", "%s is unmounted", d->conf->dir);
 	attach_remove_proc(kept_head(d->conf->kept)->proc_dir);
@@ -80,22 +71,13 @@ static void on_proc_gone(void *user)
 }
 
 /* With the last descriptor the kernel ends what waits and what comes, with ENOTCONN. */
-static void on_removed(struct mount *m)
+static void on_removed(void *user)
 {
-	struct daemon *d = m->ctx;
+	struct daemon *d = user;
 
 	log_error("mount", "this node was removed from the cluster: %s is of no more use, unmount it", d->conf->dir);
 	attach_remove_proc(kept_head(d->conf->kept)->proc_dir);
 	_exit(HELD_OVER);
-}
-
-/* All that was under way with an earlier daemon came again. */
-static void on_caught_up(void *user)
-{
-	struct mount *m = user;
-
-	client_caught_up(m->client);
-	mount_drop_pages(m);
 }
 
 static void on_signal(uv_signal_t *s, int number)
@@ -121,12 +103,12 @@ static void on_signal(uv_signal_t *s, int number)
 
 static const struct config *host_config(void *ctx)
 {
-	return client_config(ctx);
+	return confwatch_config(((struct mount *)ctx)->watch);
 }
 
 static void host_node_conn(void *ctx, uint32_t node_id, subtree_conn_done done, void *done_ctx)
 {
-	client_node_conn(ctx, node_id, done, done_ctx);
+	connpool_get(((struct mount *)ctx)->pool, host_config(ctx), node_id, done, done_ctx);
 }
 
 struct host_op {
@@ -145,108 +127,70 @@ static void host_op_done(struct client_op *op, int status, const void *rep)
 
 static void host_file_op(void *ctx, uint32_t fs, enum msg_type type, bool change, void *req, rpc_done done, void *done_ctx)
 {
-	struct host_op *h = fs == ROOT_FS ? calloc(1, sizeof(*h)) : NULL;
+	struct fstree *t = fstree_find(ctx, fs);
+	struct host_op *h = t ? calloc(1, sizeof(*h)) : NULL;
 
 	if (!h) {
-		done(done_ctx, fs == ROOT_FS ? -ENOMEM : -ENXIO, NULL);
+		done(done_ctx, t ? -ENOMEM : -ENXIO, NULL);
 		return;
 	}
 	*h = (struct host_op){ .op = { .type = type, .req = req, .done = host_op_done }, .done = done, .ctx = done_ctx };
 	h->op.core.change = change;
 	h->op.core.soft_ms = change ? 0 : PATIENCE_MS;
-	client_submit(ctx, &h->op);
+	client_submit(t->client, &h->op);
 }
 
 static int start_procfs(struct daemon *d)
 {
+	struct channel_conf conf = { .loop = &d->loop,
+				     .fd = d->conf->proc_fd,
+				     .ops = subtree_table(),
+				     .user = &d->proc,
+				     .gone = on_proc_gone,
+				     .init = &kept_head(d->conf->kept)->proc_init };
+	int r;
+
 	d->host = (struct subtree_host){ .loop = &d->loop,
 					 .node_id = d->conf->identity->id,
-					 .ctx = d->mount.client,
+					 .ctx = &d->mount,
 					 .config = host_config,
 					 .node_conn = host_node_conn,
 					 .file_op = host_file_op,
 					 .proof = caller_proof };
-	return procfs_new(&d->host, &d->procfs, &d->proc);
+	r = procfs_new(&d->host, &d->procfs, &d->proc);
+	d->nr_mounts++;
+	return r < 0 ? r : channel_new(&conf, &d->proc.channel);
 }
 
 /* ---- start ---- */
 
-static void on_silence(uv_timer_t *t)
-{
-	struct daemon *d = t->data;
-	char nodes[1500];
-
-	client_describe(d->mount.client, nodes, sizeof(nodes));
-	log_warn("mount", "%s waits for the cluster, and so does who uses it; cfs status tells more: %s", d->conf->dir, nodes);
-}
-
-static void on_served(struct mount *m, bool yes)
-{
-	struct daemon *d = m->ctx;
-
-	if (yes)
-		uv_timer_stop(&d->silence);
-	else
-		uv_timer_start(&d->silence, on_silence, SILENCE_MS, 0);
-}
-
-static int start_client(struct daemon *d)
+static int start_mount(struct daemon *d)
 {
 	const struct node_identity *id = d->conf->identity;
-	struct kept_head *head = kept_head(d->conf->kept);
-	struct client_conf conf = { .loop = &d->loop,
-				    .self = &d->self,
-				    .tls = d->conf->tls,
-				    .mount_name = d->mount_name,
-				    .fs = ROOT_FS,
-				    .soft_ms = d->conf->soft_ms,
-				    .session = head->session,
-				    .slots = head->slots };
-	int r;
+	struct mount_conf conf = { .loop = &d->loop,
+				   .self = &d->self,
+				   .tls = d->conf->tls,
+				   .config = d->conf->config,
+				   .name = d->mount_name,
+				   .dir = d->conf->dir,
+				   .fd = d->conf->fs_fd,
+				   .soft_ms = d->conf->soft_ms,
+				   .kept = d->conf->kept,
+				   .gone = on_fs_gone,
+				   .removed = on_removed };
 
 	d->self = (struct rpc_self){
 		.cluster_id = id->cluster_id, .node_id = id->id, .role = RPC_ROLE_CLIENT, .node_name = id->name
 	};
 	snprintf(d->mount_name, sizeof(d->mount_name), "%s:%.200s", id->name, d->conf->dir);
-	r = client_new(&conf, d->conf->config, &mount_client_events, &d->mount, &d->mount.client);
-	if (r == 0)
-		head->session = client_session(d->mount.client);
-	return r;
+	d->nr_mounts++;
+	return mount_start(&d->mount, &conf);
 }
 
-static int start_channels(struct daemon *d)
-{
-	struct kept_head *head = kept_head(d->conf->kept);
-	struct channel_conf fs = { .loop = &d->loop,
-				   .fd = d->conf->fs_fd,
-				   .ops = ops_table(),
-				   .user = &d->mount,
-				   .gone = on_fs_gone,
-				   .init = &head->fs_init,
-				   .caught_up = on_caught_up };
-	struct channel_conf proc = { .loop = &d->loop,
-				     .fd = d->conf->proc_fd,
-				     .ops = subtree_table(),
-				     .user = &d->proc,
-				     .gone = on_proc_gone,
-				     .init = &head->proc_init };
-	int r = channel_new(&fs, &d->mount.channel);
-
-	if (r == 0)
-		r = inval_new(channel_session(d->mount.channel), d->conf->dir, d->mount.mailbox, &d->mount.inval);
-	if (r == 0)
-		r = channel_new(&proc, &d->proc.channel);
-	d->nr_mounts = 2;
-	return r;
-}
-
-static void start_timer_and_signals(struct daemon *d)
+static void start_signals(struct daemon *d)
 {
 	static const int numbers[] = { SIGTERM, SIGINT, SIGHUP };
 
-	uv_timer_init(&d->loop, &d->silence);
-	d->silence.data = d;
-	uv_timer_start(&d->silence, on_silence, SILENCE_MS, 0);
 	for (int i = 0; i < 3; i++) {
 		uv_signal_init(&d->loop, &d->signals[i]);
 		d->signals[i].data = d;
@@ -258,18 +202,11 @@ static void start_timer_and_signals(struct daemon *d)
 /* The mounts are gone: nobody asks any more. */
 static void tear_down(struct daemon *d)
 {
-	struct mount *m = &d->mount;
-
-	inval_free(m->inval);
-	m->inval = NULL;
-	channel_free(m->channel);
 	channel_free(d->proc.channel);
-	client_free(m->client);
+	mount_release(&d->mount);
 	procfs_free(d->procfs);
-	uv_close((uv_handle_t *)&d->silence, NULL);
 	for (int i = 0; i < 3; i++)
 		uv_close((uv_handle_t *)&d->signals[i], NULL);
-	mount_release(m);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&d->loop);
 }
@@ -284,24 +221,15 @@ int serve(const struct serve_conf *conf)
 	prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);
 	if (r == 0) {
 		d->conf = conf;
-		r = mount_init(&d->mount, &d->loop, conf->kept);
-	}
-	if (r == 0) {
-		d->mount.ctx = d;
-		d->mount.removed = on_removed;
-		d->mount.served = on_served;
-		d->mount.proc_dir = kept_head(conf->kept)->proc_dir;
-		r = start_client(d);
+		r = start_mount(d);
 	}
 	if (r == 0)
 		r = start_procfs(d);
-	if (r == 0)
-		r = start_channels(d);
 	if (r < 0) {
 		log_error("mount", "%s cannot be served: %s", conf->dir, strerror(-r));
 		return r; /* the process ends with it */
 	}
-	start_timer_and_signals(d);
+	start_signals(d);
 	log_info("mount", again ? "going on with %s" : "%s is mounted", conf->dir);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
 	tear_down(d);

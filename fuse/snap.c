@@ -22,7 +22,7 @@
 
 struct snap {
 	struct snap *next;
-	struct mount *m;
+	struct fstree *t;
 	uint64_t ino, fh;
 	struct snap_ioctl_begin copy;
 	struct snap_core core;
@@ -38,7 +38,7 @@ struct snap {
 	uv_timer_t timer;
 };
 
-static void advance(uv_timer_t *t);
+static void advance(uv_timer_t *timer);
 
 /* The first ERROR that is not 0 is the copy's. */
 static void wake(struct snap *s, int error)
@@ -48,11 +48,11 @@ static void wake(struct snap *s, int error)
 	uv_timer_start(&s->timer, advance, 0, 0);
 }
 
-static struct snap *find(const struct mount *m, uint64_t ino)
+static struct snap *find(const struct fstree *t, uint64_t ino)
 {
 	struct snap *s;
 
-	LL_FOREACH(m->snaps, s)
+	LL_FOREACH(t->snaps, s)
 		if (s->ino == ino && !s->closed)
 			break;
 	return s;
@@ -96,9 +96,9 @@ static bool must_wait(const struct snap *s, const struct request *rq)
 	return !s->error && snap_lacks(&s->core, damage_of(rq).range);
 }
 
-bool snaps_hold(struct request *rq)
+static bool snaps_hold(struct request *rq)
 {
-	struct snap *s = find(rq->m, damage_of(rq).ino);
+	struct snap *s = find(rq->t, damage_of(rq).ino);
 
 	if (!s || s->core.last)
 		return false;
@@ -129,9 +129,9 @@ static uint64_t change_of(const struct request *rq, const void *rep)
 	}
 }
 
-static void note_harmless(struct mount *m, uint64_t ino)
+static void note_harmless(struct fstree *t, uint64_t ino)
 {
-	struct snap *s = find(m, ino);
+	struct snap *s = find(t, ino);
 
 	if (s)
 		snap_harmless(&s->core);
@@ -144,30 +144,30 @@ static void note_metadata(const struct request *rq, const void *rep)
 
 	switch ((int)rq->op.type) {
 	case MSG_setxattr:
-		note_harmless(rq->m, rq->msg.setxattr.ino);
+		note_harmless(rq->t, rq->msg.setxattr.ino);
 		break;
 	case MSG_removexattr:
-		note_harmless(rq->m, rq->msg.removexattr.ino);
+		note_harmless(rq->t, rq->msg.removexattr.ino);
 		break;
 	case MSG_link:
-		note_harmless(rq->m, rq->msg.link.ino);
+		note_harmless(rq->t, rq->msg.link.ino);
 		break;
 	case MSG_unlink:
-		note_harmless(rq->m, ((const struct msg_unlink_rep *)rep)->ino);
+		note_harmless(rq->t, ((const struct msg_unlink_rep *)rep)->ino);
 		break;
 	case MSG_rename:
 		if (renamed->replaced == renamed->attr.ino)
 			break;
-		note_harmless(rq->m, renamed->attr.ino);
-		note_harmless(rq->m, renamed->replaced);
+		note_harmless(rq->t, renamed->attr.ino);
+		note_harmless(rq->t, renamed->replaced);
 		break;
 	}
 }
 
-void snaps_answered(struct request *rq, int status, const void *rep)
+static void snaps_answered(struct request *rq, int status, const void *rep)
 {
 	struct damage d = damage_of(rq);
-	struct snap *s = find(rq->m, d.ino);
+	struct snap *s = find(rq->t, d.ino);
 
 	if (!status)
 		note_metadata(rq, rep);
@@ -180,16 +180,16 @@ void snaps_answered(struct request *rq, int status, const void *rep)
 }
 
 /* It may have begun below the end, but not below snap_tail(). */
-void snaps_grown(struct mount *m, uint64_t ino)
+void snaps_grown(struct fstree *t, uint64_t ino)
 {
-	note_harmless(m, ino);
+	note_harmless(t, ino);
 }
 
 /* ---- asking the server ---- */
 
 static struct request *call_new(struct snap *s)
 {
-	struct request *rq = request_new(s->m, NULL);
+	struct request *rq = request_own(s->t, s->copy.to);
 
 	s->calling = rq;
 	if (rq)
@@ -218,7 +218,7 @@ static void moment_known(struct request *rq, int status, const void *rep_)
 	else if (!status)
 		status = snap_begin(&s->core, rep->attr.size, rep->attr.change);
 	/* Pieces may be gone after a loss of power, and the count of changes may have gone back. */
-	call_end(rq, s->nr_losses == s->m->nr_losses ? status : -EIO);
+	call_end(rq, s->nr_losses == s->t->kept->nr_losses ? status : -EIO);
 }
 
 static void ask_moment(struct snap *s)
@@ -242,7 +242,7 @@ static void piece_copied(struct request *rq, int status, const void *rep_)
 	if (!status && !rep->copied)
 		status = -ETXTBSY; /* Another mount has cut the file. */
 	if (!status) {
-		cache_put_attr(s->m->cache, &rep->attr, rep->tokens, rq->stamp);
+		cache_put_attr(s->t->cache, &rep->attr, rep->tokens, rq->stamp);
 		status = snap_copied(&s->core, (struct snap_range){ req->off, req->off + rep->copied });
 	}
 	s->stepped = true;
@@ -289,7 +289,7 @@ static void submit_ready(struct snap *s)
 			continue;
 		}
 		*at = rq->next;
-		client_submit(s->m->client, &rq->op);
+		client_submit(s->t->client, &rq->op);
 	}
 }
 
@@ -326,14 +326,14 @@ static void timer_closed(uv_handle_t *h)
 
 static void snap_free(struct snap *s)
 {
-	LL_DELETE(s->m->snaps, s);
+	LL_DELETE(s->t->snaps, s);
 	snap_release(&s->core);
 	uv_close((uv_handle_t *)&s->timer, timer_closed);
 }
 
-static void advance(uv_timer_t *t)
+static void advance(uv_timer_t *timer)
 {
-	struct snap *s = t->data;
+	struct snap *s = timer->data;
 
 	submit_ready(s);
 	answer_asker(s);
@@ -347,29 +347,31 @@ static void advance(uv_timer_t *t)
 
 /* ---- who asks ---- */
 
-static int begin(struct mount *m, fuse_req_t req, uint64_t ino, uint64_t fh, const struct snap_ioctl_begin *copy)
+static int begin(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh, const struct snap_ioctl_begin *copy)
 {
 	struct snap *s;
 
 	/* A piece that an earlier daemon asked for might still be copied, at any time. */
-	if (channel_unique(m->channel) & CHANNEL_AGAIN)
+	if (channel_unique(t->m->channel) & CHANNEL_AGAIN)
 		return -EOWNERDEAD;
-	if (copy->to == ino || find(m, ino) || find(m, copy->to))
+	if (copy->to == ino || find(t, ino) || find(t, copy->to))
 		return -EBUSY;
 	s = malloc(sizeof(*s));
 	if (!s)
 		return -ENOMEM;
-	*s = (struct snap){ .m = m, .ino = ino, .fh = fh, .copy = *copy, .nr_losses = m->nr_losses, .asker = req };
-	uv_timer_init(m->loop, &s->timer);
+	*s = (struct snap){ .t = t, .ino = ino, .fh = fh, .copy = *copy, .nr_losses = t->kept->nr_losses, .asker = req };
+	uv_timer_init(t->loop, &s->timer);
 	s->timer.data = s;
-	LL_PREPEND(m->snaps, s);
+	LL_PREPEND(t->snaps, s);
+	t->change_waits = snaps_hold;
+	t->change_answered = snaps_answered;
 	wake(s, 0);
 	return 0;
 }
 
-static int step(struct mount *m, fuse_req_t req, uint64_t ino, uint64_t fh)
+static int step(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh)
 {
-	struct snap *s = find(m, ino);
+	struct snap *s = find(t, ino);
 
 	if (!s || s->fh != fh)
 		return -EOWNERDEAD;
@@ -381,19 +383,19 @@ static int step(struct mount *m, fuse_req_t req, uint64_t ino, uint64_t fh)
 	return 0;
 }
 
-void snaps_ioctl(struct mount *m, fuse_req_t req, uint64_t ino, uint64_t fh, unsigned int cmd, const void *in, size_t len)
+void snaps_ioctl(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh, unsigned int cmd, const void *in, size_t len)
 {
 	int r = -EPERM;
 
 	if (!fuse_req_ctx(req)->uid && len == _IOC_SIZE(cmd))
-		r = cmd == SNAP_IOCTL_BEGIN ? begin(m, req, ino, fh, in) : step(m, req, ino, fh);
+		r = cmd == SNAP_IOCTL_BEGIN ? begin(t, req, ino, fh, in) : step(t, req, ino, fh);
 	if (r < 0)
 		reply_raw_err(req, r);
 }
 
-void snaps_closed(struct mount *m, uint64_t ino, uint64_t fh)
+void snaps_closed(struct fstree *t, uint64_t ino, uint64_t fh)
 {
-	struct snap *s = find(m, ino);
+	struct snap *s = find(t, ino);
 
 	if (!s || s->fh != fh)
 		return;
@@ -401,8 +403,8 @@ void snaps_closed(struct mount *m, uint64_t ino, uint64_t fh)
 	wake(s, -ECANCELED);
 }
 
-void snaps_release(struct mount *m)
+void snaps_release(struct fstree *t)
 {
-	while (m->snaps)
-		snap_free(m->snaps);
+	while (t->snaps)
+		snap_free(t->snaps);
 }

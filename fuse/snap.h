@@ -3,18 +3,14 @@
 #ifndef CFS_FUSE_SNAP_H
 #define CFS_FUSE_SNAP_H
 
-#include "fuse/mount.h"
+#include "fuse/fstree.h"
 
 /* CMD is one of cluster/snap_ioctl.h, on the open file FH. */
-void snaps_ioctl(struct mount *m, fuse_req_t req, uint64_t ino, uint64_t fh, unsigned int cmd, const void *in, size_t len);
-/* RQ is a change that is ready for client_submit(). True: it has to wait, and will be submitted from here. */
-bool snaps_hold(struct request *rq);
-/* The change RQ has ended. */
-void snaps_answered(struct request *rq, int status, const void *rep);
+void snaps_ioctl(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh, unsigned int cmd, const void *in, size_t len);
 /* One change of another mount has made the file longer. */
-void snaps_grown(struct mount *m, uint64_t ino);
+void snaps_grown(struct fstree *t, uint64_t ino);
 /* The open file FH is closed for good. */
-void snaps_closed(struct mount *m, uint64_t ino, uint64_t fh);
-void snaps_release(struct mount *m);
+void snaps_closed(struct fstree *t, uint64_t ino, uint64_t fh);
+void snaps_release(struct fstree *t);
 
 #endif

@@ -17,7 +17,6 @@ cfsd/absence cfsd/copy_serve cfsd/free cfsd/grown cfsd/kept cfsd/lock_io cfsd/lo
 
 cfsd/store cfsd/store_copy cfsd/store_redo fs/inode fs/promise fs/quota fs/quota_row fs/txn
 
-fuse/op_lock fuse/op_lock_move fuse/reply fuse/request fuse/snap
 '
 
 shopt -s nullglob

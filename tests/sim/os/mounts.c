@@ -5,9 +5,7 @@
 #include <stdlib.h>
 
 #include "fuse/attach.h"
-#include "fuse/channel.h"
 #include "fuse/kept.h"
-#include "fuse/ops.h"
 #include "tests/sim/os/run.h"
 
 static void mounted(void *ctx)
@@ -20,7 +18,7 @@ static void gone(void *user)
 	(void)user;
 }
 
-static void removed(struct mount *m)
+static void removed(void *m)
 {
 	(void)m;
 	abort(); /* no node is */
@@ -32,30 +30,21 @@ static void must(int r)
 	(void)r;
 }
 
-static void served(struct mount *m, bool yes)
-{
-	(void)m;
-	(void)yes;
-}
-
 static void mount_main(void *arg)
 {
 	struct machine *m = arg;
-	struct client_conf client = { .loop = &m->loop, .self = &m->self, .mount_name = m->name, .fs = SIM_FS };
-	struct channel_conf channel = { .loop = &m->loop, .ops = ops_table(), .user = &m->mount, .gone = gone };
+	struct mount_conf conf = { .loop = &m->loop,
+				   .self = &m->self,
+				   .config = &m->run->config,
+				   .name = m->name,
+				   .dir = "/cluster",
+				   .gone = gone,
+				   .removed = removed };
 
-	struct kept *kept;
-
-	must(attach_fs("sim", "/cluster", 0, &channel.fd));
+	must(attach_fs("sim", conf.dir, 0, &conf.fd));
 	must(uv_loop_init(&m->loop));
-	must(kept_new(-1, &kept));
-	must(mount_init(&m->mount, &m->loop, kept));
-	m->mount.ctx = m;
-	m->mount.removed = removed;
-	m->mount.served = served;
-	must(client_new(&client, &m->run->config, &mount_client_events, &m->mount, &m->mount.client));
-	must(channel_new(&channel, &m->mount.channel));
-	must(inval_new(channel_session(m->mount.channel), "/cluster", m->mount.mailbox, &m->mount.inval));
+	must(kept_new(-1, &conf.kept));
+	must(mount_start(&m->mount, &conf));
 	uv_run(&m->loop, UV_RUN_DEFAULT);
 }
 

@@ -48,7 +48,7 @@ static void submit(struct machine *m, struct wish *w, enum msg_type type)
 	w->op = (struct client_op){ .type = type, .req = &w->req, .done = is_set };
 	w->op.core.change = true;
 	nr_wishes++;
-	client_submit(m->mount.client, &w->op);
+	client_submit(m->mount.top->client, &w->op);
 }
 
 static void set_limits(void *arg)

@@ -6,7 +6,7 @@
 #include "cfsd/cfsd.h"
 #include "cfsd/service.h"
 #include "cluster/cluster.h"
-#include "fuse/mount.h"
+#include "fuse/fstree.h"
 #include "tests/sim/os/kernel.h"
 #include "tests/sim/os/os.h"
 #include "tests/sim/os/real.h"

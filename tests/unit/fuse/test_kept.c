@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "fuse/dirh.h"
-#include "fuse/inode.h"
+#include "fuse/vnode.h"
 
 static int memory(void)
 {
@@ -26,7 +26,7 @@ Test(kept, records_are_there_for_the_next)
 	int fd = memory();
 
 	cr_assert_eq(kept_new(fd, &k), 0);
-	kept_head(k)->session = 7;
+	kept_head(k)->tree.session = 7;
 	a = kept_add(k, KEPT_INODE);
 	b = kept_add(k, KEPT_INODE);
 	c = kept_add(k, KEPT_INODE);
@@ -38,7 +38,7 @@ Test(kept, records_are_there_for_the_next)
 	kept_free(k);
 
 	cr_assert_eq(kept_new(fd, &k), 0);
-	cr_assert_eq(kept_head(k)->session, 7u);
+	cr_assert_eq(kept_head(k)->tree.session, 7u);
 	a = kept_next(k, KEPT_INODE, NULL);
 	cr_assert_eq(a->ino, 1u);
 	c = kept_next(k, KEPT_INODE, a);
@@ -86,42 +86,42 @@ Test(kept, there_is_an_end)
 Test(kept, open_files_stay_open_and_held)
 {
 	struct wire_writer holds;
-	struct inodes *t;
-	struct inode *in;
+	struct vnodes *t;
+	struct vnode *in;
 	struct kept *k;
 	int fd = memory();
 
 	cr_assert_eq(kept_new(fd, &k), 0);
-	cr_assert_eq(inodes_new(&t), 0);
-	cr_assert_eq(inodes_keep(t, k), 0);
+	cr_assert_eq(vnodes_new(&t), 0);
+	cr_assert_eq(vnodes_keep(t, k), 0);
 	for (uint64_t ino = 10; ino < 13; ino++) {
-		in = inode_find_or_add(t, ino);
-		cr_assert(inode_file_opened(t, in));
-		cr_assert(inode_file_opened(t, in));
+		in = vnode_find_or_add(t, ino);
+		cr_assert(vnode_file_opened(t, in));
+		cr_assert(vnode_file_opened(t, in));
 	}
-	inode_file_closed(in); /* 12: one is left */
-	in = inode_find(t, 11);
-	inode_file_closed(in);
-	inode_file_closed(in);
-	inode_changed(in, 4); /* 11: closed, and not synced */
-	inodes_free(t);
+	vnode_file_closed(in); /* 12: one is left */
+	in = vnode_find(t, 11);
+	vnode_file_closed(in);
+	vnode_file_closed(in);
+	vnode_changed(in, 4); /* 11: closed, and not synced */
+	vnodes_free(t);
 	kept_free(k);
 
 	cr_assert_eq(kept_new(fd, &k), 0);
-	cr_assert_eq(inodes_new(&t), 0);
-	cr_assert_eq(inodes_keep(t, k), 0);
-	cr_assert_eq(inode_find(t, 10)->nr_opens, 2u);
-	cr_assert_eq(inode_find(t, 12)->nr_opens, 1u);
-	in = inode_find(t, 11);
+	cr_assert_eq(vnodes_new(&t), 0);
+	cr_assert_eq(vnodes_keep(t, k), 0);
+	cr_assert_eq(vnode_find(t, 10)->nr_opens, 2u);
+	cr_assert_eq(vnode_find(t, 12)->nr_opens, 1u);
+	in = vnode_find(t, 11);
 	cr_assert_eq(in->nr_opens, 0u);
-	cr_assert_eq(inode_synced(in, in->changes, 5), -EIO, "a loss since is told");
+	cr_assert_eq(vnode_synced(in, in->changes, 5), -EIO, "a loss since is told");
 	wire_writer_init(&holds);
-	inodes_encode_holds(t, &holds);
+	vnodes_encode_holds(t, &holds);
 	cr_assert_eq(holds.len, 16u, "one hold for each that is open");
 	wire_writer_release(&holds);
-	inode_forget(t, 11, 100);
-	cr_assert_null(inode_find(t, 11));
-	inodes_free(t);
+	vnode_forget(t, 11, 100);
+	cr_assert_null(vnode_find(t, 11));
+	vnodes_free(t);
 	kept_free(k);
 	close(fd);
 }

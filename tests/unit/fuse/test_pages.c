@@ -13,7 +13,8 @@ enum { INO = 7, TRIES = 3 };
 
 static uv_loop_t loop;
 static struct mount m;
-static struct inode *in;
+static struct fstree t = { .m = &m, .loop = &loop };
+static struct vnode *in;
 static unsigned nr_done;
 static _Atomic unsigned nr_stores, nr_unknown; /* so often the kernel has no such inode */
 static pthread_mutex_t page = PTHREAD_MUTEX_INITIALIZER; /* a READ holds it */
@@ -39,11 +40,11 @@ static void up(void)
 	uv_loop_init(&loop);
 	m.loop = &loop;
 	cr_assert_eq(mailbox_new(&loop, &m.mailbox), 0);
-	cr_assert_eq(inodes_new(&m.inodes), 0);
-	cr_assert_eq(cache_new(16, 16, &m.cache), 0);
+	cr_assert_eq(vnodes_new(&t.vnodes), 0);
+	cr_assert_eq(cache_new(16, 16, &t.cache), 0);
 	cr_assert_eq(inval_new(NULL, "/", m.mailbox, &m.inval), 0);
-	cr_assert_eq(inode_lookup(m.inodes, INO), 0);
-	in = inode_find(m.inodes, INO);
+	cr_assert_eq(vnode_lookup(t.vnodes, INO), 0);
+	in = vnode_find(t.vnodes, INO);
 	in->nr_opens = 1;
 }
 
@@ -54,8 +55,8 @@ static void down(void)
 	mailbox_free(m.mailbox);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	cr_assert_eq(uv_loop_close(&loop), 0);
-	cache_free(m.cache);
-	inodes_free(m.inodes);
+	cache_free(t.cache);
+	vnodes_free(t.vnodes);
 }
 
 TestSuite(pages, .init = up, .fini = down, .timeout = 30);
@@ -86,7 +87,7 @@ static void run_until_done(unsigned n)
 Test(pages, growth_is_told_until_the_kernel_knows_the_file)
 {
 	nr_unknown = TRIES;
-	pages_grown(&m, in, 8, 'x', done, NULL);
+	pages_grown(&t, in, 8, 'x', done, NULL);
 	run_until_done(1);
 	cr_assert_eq(nr_stores, TRIES + 1);
 	cr_assert_eq(in->kernel_size, 8);
@@ -97,20 +98,20 @@ Test(pages, growth_of_what_the_kernel_forgot_is_told_once)
 	in->nr_opens = 0;
 	in->idle = true; /* the server counts it still */
 	in->nr_io = 1;
-	inode_forget(m.inodes, INO, 1);
+	vnode_forget(t.vnodes, INO, 1);
 	nr_unknown = UINT32_MAX;
-	pages_grown(&m, in, 8, 'x', done, NULL);
+	pages_grown(&t, in, 8, 'x', done, NULL);
 	run_until_done(1);
 	cr_assert_eq(nr_stores, 1);
-	cr_assert_eq(in->kernel_size, INODE_SIZE_UNSURE);
+	cr_assert_eq(in->kernel_size, VNODE_SIZE_UNSURE);
 }
 
 /* All is taken back while one file is: neither is answered before its pages are gone. */
 Test(pages, second_revoke_does_not_answer_the_first)
 {
 	pthread_mutex_lock(&page);
-	pages_revoke(&m, in, TOKEN_DATA, done, NULL);
-	pages_revoke(&m, in, TOKEN_DATA | TOKEN_STORE, done, NULL);
+	pages_revoke(&t, in, TOKEN_DATA, done, NULL);
+	pages_revoke(&t, in, TOKEN_DATA | TOKEN_STORE, done, NULL);
 	run_for(30);
 	cr_assert_eq(nr_done, 0);
 	pthread_mutex_unlock(&page);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A hash by number; an entry lives while the kernel or the server's idea of it needs one. */
-#include "fuse/inode.h"
+#include "fuse/vnode.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -11,14 +11,14 @@
 #include "fuse/kept.h"
 
 struct entry {
-	struct inode in; /* first: entries are found from it */
+	struct vnode in; /* first: entries are found from it */
 	UT_hash_handle hh;
 };
 
 /* A place for each of so many numbers: who comes later to a place takes it. */
 enum { FORGOTTEN_MAX = 65536 };
 
-struct inodes {
+struct vnodes {
 	struct entry *by_ino;
 	/* What the kernel has forgotten and nobody synced: fsync is often asked for by who opens the file again. */
 	struct forgotten {
@@ -28,9 +28,9 @@ struct inodes {
 	struct kept *kept; /* NULL: none */
 };
 
-int inodes_new(struct inodes **ret_table)
+int vnodes_new(struct vnodes **ret_table)
 {
-	struct inodes *t = calloc(1, sizeof(*t));
+	struct vnodes *t = calloc(1, sizeof(*t));
 
 	if (t)
 		t->forgotten = calloc(FORGOTTEN_MAX, sizeof(*t->forgotten));
@@ -42,7 +42,7 @@ int inodes_new(struct inodes **ret_table)
 	return 0;
 }
 
-void inodes_free(struct inodes *t)
+void vnodes_free(struct vnodes *t)
 {
 	struct entry *e, *tmp;
 
@@ -58,7 +58,7 @@ void inodes_free(struct inodes *t)
 	free(t);
 }
 
-struct inode *inode_find(struct inodes *t, uint64_t ino)
+struct vnode *vnode_find(struct vnodes *t, uint64_t ino)
 {
 	struct entry *e;
 
@@ -66,14 +66,14 @@ struct inode *inode_find(struct inodes *t, uint64_t ino)
 	return e ? &e->in : NULL;
 }
 
-static struct forgotten *place_of(struct inodes *t, uint64_t ino)
+static struct forgotten *place_of(struct vnodes *t, uint64_t ino)
 {
 	return &t->forgotten[ino % FORGOTTEN_MAX];
 }
 
-struct inode *inode_find_or_add(struct inodes *t, uint64_t ino)
+struct vnode *vnode_find_or_add(struct vnodes *t, uint64_t ino)
 {
-	struct inode *in = inode_find(t, ino);
+	struct vnode *in = vnode_find(t, ino);
 	struct entry *e;
 
 	if (in)
@@ -88,12 +88,12 @@ struct inode *inode_find_or_add(struct inodes *t, uint64_t ino)
 	return &e->in;
 }
 
-void inode_settle(struct inodes *t, struct inode *in)
+void vnode_settle(struct vnodes *t, struct vnode *in)
 {
 	struct entry *e = (struct entry *)in;
 
 	if (in->nr_lookups || in->nr_opens || in->nr_io || in->waiters || in->dropping || in->revoke ||
-	    in->state != INODE_CLOSED)
+	    in->state != VNODE_CLOSED)
 		return;
 	if (in->kept)
 		kept_drop(t->kept, KEPT_INODE, in->kept);
@@ -106,31 +106,31 @@ void inode_settle(struct inodes *t, struct inode *in)
 
 /* ---- what outlives the daemon ---- */
 
-int inodes_keep(struct inodes *t, struct kept *kept)
+int vnodes_keep(struct vnodes *t, struct kept *kept)
 {
-	struct inode *in;
+	struct vnode *in;
 
 	t->kept = kept;
 	for (struct kept_inode *k = NULL; (k = kept_next(kept, KEPT_INODE, k));) {
-		in = inode_find_or_add(t, k->ino);
+		in = vnode_find_or_add(t, k->ino);
 		if (!in)
 			return -ENOMEM;
 		in->kept = k;
 		in->nr_lookups = 1; /* or more: it forgets all at once */
-		in->kernel_size = INODE_SIZE_UNSURE;
+		in->kernel_size = VNODE_SIZE_UNSURE;
 		in->unsynced = k->unsynced;
 		in->locks.lost = k->lost_locks;
 		in->nr_opens = k->nr_files;
 		in->nr_mappable = k->nr_files; /* as far as we know */
 		if (!in->nr_opens)
 			continue;
-		inode_hold(t, in, k->holder);
-		in->state = INODE_OPEN;
+		vnode_hold(t, in, k->holder);
+		in->state = VNODE_OPEN;
 	}
 	return 0;
 }
 
-bool inode_keep(struct inodes *t, struct inode *in)
+bool vnode_keep(struct vnodes *t, struct vnode *in)
 {
 	if (!t->kept || in->kept)
 		return true;
@@ -141,9 +141,9 @@ bool inode_keep(struct inodes *t, struct inode *in)
 	return true;
 }
 
-bool inode_file_opened(struct inodes *t, struct inode *in)
+bool vnode_file_opened(struct vnodes *t, struct vnode *in)
 {
-	if (!inode_keep(t, in))
+	if (!vnode_keep(t, in))
 		return false;
 	if (in->kept) {
 		in->kept->holder = in->holder;
@@ -152,13 +152,13 @@ bool inode_file_opened(struct inodes *t, struct inode *in)
 	return true;
 }
 
-void inode_file_closed(struct inode *in)
+void vnode_file_closed(struct vnode *in)
 {
 	if (in->kept && in->kept->nr_files)
 		in->kept->nr_files--;
 }
 
-void inode_locks_lost(struct inode *in, bool lost)
+void vnode_locks_lost(struct vnode *in, bool lost)
 {
 	in->locks.lost = lost;
 	if (in->kept)
@@ -167,9 +167,9 @@ void inode_locks_lost(struct inode *in, bool lost)
 
 /* ---- references of the kernel ---- */
 
-int inode_lookup(struct inodes *t, uint64_t ino)
+int vnode_lookup(struct vnodes *t, uint64_t ino)
 {
-	struct inode *in = inode_find_or_add(t, ino);
+	struct vnode *in = vnode_find_or_add(t, ino);
 
 	if (!in)
 		return -ENOMEM;
@@ -177,9 +177,9 @@ int inode_lookup(struct inodes *t, uint64_t ino)
 	return 0;
 }
 
-void inode_note_dir(struct inodes *t, const struct wire_attr *attr)
+void vnode_note_dir(struct vnodes *t, const struct wire_attr *attr)
 {
-	struct inode *in = inode_find(t, attr->ino);
+	struct vnode *in = vnode_find(t, attr->ino);
 
 	if (!in || !S_ISDIR(attr->mode))
 		return;
@@ -189,9 +189,9 @@ void inode_note_dir(struct inodes *t, const struct wire_attr *attr)
 		*in->attr = *attr;
 }
 
-bool inode_removed_dir(struct inodes *t, uint64_t ino, struct wire_attr *ret_attr)
+bool vnode_removed_dir(struct vnodes *t, uint64_t ino, struct wire_attr *ret_attr)
 {
-	const struct inode *in = inode_find(t, ino);
+	const struct vnode *in = vnode_find(t, ino);
 
 	if (!in || !in->attr)
 		return false;
@@ -201,17 +201,17 @@ bool inode_removed_dir(struct inodes *t, uint64_t ino, struct wire_attr *ret_att
 	return true;
 }
 
-void inode_forget(struct inodes *t, uint64_t ino, uint64_t n)
+void vnode_forget(struct vnodes *t, uint64_t ino, uint64_t n)
 {
-	struct inode *in = inode_find(t, ino);
+	struct vnode *in = vnode_find(t, ino);
 
 	if (!in)
 		return;
 	in->nr_lookups -= n < in->nr_lookups ? n : in->nr_lookups;
-	inode_settle(t, in);
+	vnode_settle(t, in);
 }
 
-void inode_changed(struct inode *in, uint64_t losses)
+void vnode_changed(struct vnode *in, uint64_t losses)
 {
 	in->changes++;
 	if (!in->unsynced)
@@ -220,7 +220,7 @@ void inode_changed(struct inode *in, uint64_t losses)
 		in->kept->unsynced = in->unsynced;
 }
 
-int inode_synced(struct inode *in, uint64_t changes, uint64_t losses)
+int vnode_synced(struct vnode *in, uint64_t changes, uint64_t losses)
 {
 	bool lost = in->unsynced && in->unsynced != losses + 1;
 
@@ -232,20 +232,20 @@ int inode_synced(struct inode *in, uint64_t changes, uint64_t losses)
 	return lost ? -EIO : 0;
 }
 
-void inodes_encode_holds(struct inodes *t, struct wire_writer *w)
+void vnodes_encode_holds(struct vnodes *t, struct wire_writer *w)
 {
 	struct entry *e, *tmp;
 
 	HASH_ITER(hh, t->by_ino, e, tmp) {
 		/* A release that is under way is going to take its one off. */
-		uint32_t n = e->in.nr_holds + (e->in.state == INODE_CLOSING);
+		uint32_t n = e->in.nr_holds + (e->in.state == VNODE_CLOSING);
 
 		while (n--)
 			wire_put_u64(w, &e->in.ino);
 	}
 }
 
-void inodes_for_each_open(struct inodes *t, void (*fn)(void *ctx, uint64_t ino), void *ctx)
+void vnodes_for_each_open(struct vnodes *t, void (*fn)(void *ctx, uint64_t ino), void *ctx)
 {
 	struct entry *e, *tmp;
 
@@ -254,24 +254,24 @@ void inodes_for_each_open(struct inodes *t, void (*fn)(void *ctx, uint64_t ino),
 			fn(ctx, e->in.ino);
 }
 
-size_t inodes_count(const struct inodes *t)
+size_t vnodes_count(const struct vnodes *t)
 {
 	return HASH_COUNT(t->by_ino);
 }
 
 /* ---- who has how many ---- */
 
-void inodes_set_max(struct inodes *t, uint32_t max)
+void vnodes_set_max(struct vnodes *t, uint32_t max)
 {
 	t->held.max = max;
 }
 
-bool inodes_may_hold(const struct inodes *t, uint32_t uid)
+bool vnodes_may_hold(const struct vnodes *t, uint32_t uid)
 {
 	return share_may_take(&t->held, uid, 1);
 }
 
-void inode_hold(struct inodes *t, struct inode *in, uint32_t uid)
+void vnode_hold(struct vnodes *t, struct vnode *in, uint32_t uid)
 {
 	if (in->nr_holds++)
 		return;
@@ -279,7 +279,7 @@ void inode_hold(struct inodes *t, struct inode *in, uint32_t uid)
 	share_take(&t->held, uid, 1);
 }
 
-void inode_unhold(struct inodes *t, struct inode *in)
+void vnode_unhold(struct vnodes *t, struct vnode *in)
 {
 	if (!--in->nr_holds)
 		share_give_back(&t->held, in->holder, 1);

@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The life of a tree, and what it does when its session is opened or lost. */
+#include "fuse/fstree.h"
+
+#include <openssl/rand.h>
+#include <stdlib.h>
+
+#include "common/log.h"
+#include "fuse/kept.h"
+#include "fuse/ops.h"
+#include "fuse/pages.h"
+#include "fuse/request.h"
+#include "fuse/snap.h"
+
+enum { CACHE_INODES = 16384, CACHE_NAMES = 65536 };
+
+/* No server for longer than another takes to take over: then the log says, once, whom we wait for. */
+enum { SILENCE_MS = 5000 };
+
+static void on_silence(uv_timer_t *timer)
+{
+	struct fstree *t = timer->data;
+	char nodes[1500];
+
+	client_describe(t->client, nodes, sizeof(nodes));
+	log_warn("mount", "%s waits for the cluster, and so does who uses it; cfs status tells more: %s", t->m->conf.dir, nodes);
+}
+
+static void size_known(struct request *rq, int status, const void *rep_)
+{
+	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
+	const struct msg_getattr_rep *rep = rep_;
+
+	if (!status && in && S_ISREG(rep->attr.mode))
+		pages_tell_size(rq->t, in, rep->attr.size, NULL, NULL);
+	request_free(rq);
+}
+
+/* What grew while there was no session nobody has told us. */
+static void ask_size(void *ctx, uint64_t ino)
+{
+	struct request *rq = request_own(ctx, ino);
+
+	if (!rq)
+		return;
+	rq->msg.getattr.ino = ino;
+	request_call(rq, MSG_getattr, false, size_known);
+}
+
+static void on_opened(struct fstree *t, const struct msg_session_open_rep *rep)
+{
+	struct kept_tree *k = t->kept;
+
+	if (k->was_open && (rep->loss.epoch != k->loss.epoch || rep->loss.lsn != k->loss.lsn)) {
+		log_warn("mount", "the servers lost what was not durable: changes that were not synced may be gone");
+		k->nr_losses++;
+	}
+	k->loss = rep->loss;
+	k->was_open = true;
+	t->nr_openings++;
+	uv_timer_stop(&t->silence);
+	locks_lost(t, &rep->lost);
+	vnodes_set_max(t->vnodes, rep->max_opens);
+	vnodes_for_each_open(t->vnodes, ask_size, t);
+}
+
+static void invalidate_open(void *ctx, uint64_t ino)
+{
+	struct fstree *t = ctx;
+
+	/* Without the token the kernel was told before. Told again, it would ignore the attributes that a read(2) under way
+	   waits for. */
+	if (cache_pages_granted(t->cache, ino))
+		pages_drop(t, vnode_find(t->vnodes, ino));
+}
+
+static void drop_pages(void *ctx, uint64_t ino)
+{
+	struct fstree *t = ctx;
+
+	inval_pages(t->m->inval, fstree_fuse_ino(t, ino), NULL, NULL);
+}
+
+void fstree_caught_up(struct fstree *t)
+{
+	client_caught_up(t->client);
+	/* The tokens for them have died with that daemon. */
+	vnodes_for_each_open(t->vnodes, drop_pages, t);
+}
+
+static void on_lost(struct fstree *t)
+{
+	/* Whoever has a file mapped would otherwise go on with pages that others may change unnoticed. */
+	if (t->m->inval)
+		vnodes_for_each_open(t->vnodes, invalidate_open, t);
+	cache_clear(t->cache);
+	uv_timer_start(&t->silence, on_silence, SILENCE_MS, 0);
+}
+
+static void encode_holds(struct fstree *t, struct wire_writer *opens, struct wire_writer *locks)
+{
+	vnodes_encode_holds(t->vnodes, opens);
+	locks_encode(t, locks);
+}
+
+static int open_session(struct fstree *t)
+{
+	static const struct client_events events = { on_opened, on_lost, encode_holds, locks_refuse };
+	struct client_conf conf = { .loop = t->loop,
+				    .rpc = t->m->rpc,
+				    .watch = t->m->watch,
+				    .node_id = t->m->conf.self->node_id,
+				    .mount_name = t->m->conf.name,
+				    .fs = t->fs,
+				    .soft_ms = t->m->conf.soft_ms,
+				    .session = t->kept->session,
+				    .slots = t->kept->slots,
+				    .events = &events,
+				    .tree = t };
+
+	/* The number need not be secret, but it must differ from every other mount's. */
+	if (!conf.session && RAND_bytes((unsigned char *)&conf.session, sizeof(conf.session)) != 1)
+		return -EIO;
+	t->kept->session = conf.session;
+	uv_timer_start(&t->silence, on_silence, SILENCE_MS, 0);
+	return client_new(&conf, &t->client);
+}
+
+int fstree_new(struct mount *m, uint32_t fs, struct fstree **ret_tree)
+{
+	struct fstree *t = malloc(sizeof(*t));
+	int r = -ENOMEM;
+
+	if (!t)
+		return r;
+	*t = (struct fstree){ .m = m, .loop = m->loop, .fs = fs, .kept = &kept_head(m->kept)->tree };
+	t->root = (struct wire_attr){ .ino = FUSE_ROOT_ID, .mode = S_IFDIR | 0755, .nlink = 2 };
+	uv_timer_init(t->loop, &t->idle_timer);
+	uv_timer_init(t->loop, &t->silence);
+	t->idle_timer.data = t->silence.data = t;
+	if (cache_new(CACHE_INODES, CACHE_NAMES, &t->cache) == 0 && vnodes_new(&t->vnodes) == 0 && walks_new(&t->walks) == 0 &&
+	    recent_new(&t->told) == 0 && filelocks_new(&t->locks) == 0)
+		r = vnodes_keep(t->vnodes, m->kept);
+	if (r == 0)
+		r = locks_keep(t);
+	if (r == 0)
+		r = open_session(t);
+	if (r == 0)
+		*ret_tree = t;
+	else
+		fstree_free(t);
+	return r;
+}
+
+static void timer_closed(uv_handle_t *h)
+{
+	struct fstree *t = h->data;
+
+	h->data = NULL;
+	if (!t->idle_timer.data && !t->silence.data)
+		free(t);
+}
+
+void fstree_free(struct fstree *t)
+{
+	client_free(t->client);
+	snaps_release(t);
+	cache_free(t->cache);
+	vnodes_free(t->vnodes);
+	walks_free(t->walks);
+	recent_free(t->told);
+	filelocks_free(t->locks);
+	shares_release(&t->lock_users);
+	uv_close((uv_handle_t *)&t->idle_timer, timer_closed);
+	uv_close((uv_handle_t *)&t->silence, timer_closed);
+}

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "fuse/revoke.h"
+
+#include <stdlib.h>
+
+#include "fuse/ops.h"
+#include "fuse/pages.h"
+#include "fuse/snap.h"
+#include "wire/fileop.h"
+
+/* NULL for a connection that we have left: everything granted there was dropped then. */
+static struct fstree *served_over(struct mount *m, const struct rpc_conn *conn, uint32_t fs)
+{
+	struct fstree *t = fstree_find(m, fs);
+
+	return t && client_uses(t->client, conn) ? t : NULL;
+}
+
+static void answer(void *rq)
+{
+	rpc_reply(rq, 0, NULL);
+}
+
+static void on_revoke(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
+{
+	const struct msg_revoke_req *msg = msg_;
+	struct fstree *t = served_over(m, conn, msg->fs);
+	struct vnode *in = t ? vnode_find(t->vnodes, msg->ino) : NULL;
+
+	if (t) {
+		cache_revoke(t->cache, msg->ino, msg->tokens);
+		fuse_op_let_go(t, msg->ino);
+	}
+	if (msg->tokens & TOKEN_DATA && in)
+		pages_revoke(t, in, msg->tokens, answer, rq);
+	else
+		answer(rq);
+}
+
+/* Everything is taken back, for another node is about to serve. */
+struct recall {
+	struct fstree *t;
+	struct rpc_req *rq;
+	size_t nr_left; /* files whose pages are being dropped, and one */
+};
+
+static void one_dropped(void *ctx)
+{
+	struct recall *rc = ctx;
+
+	if (--rc->nr_left)
+		return;
+	answer(rc->rq);
+	free(rc);
+}
+
+static void drop_one(void *ctx, uint64_t ino)
+{
+	struct recall *rc = ctx;
+	struct vnode *in = vnode_find(rc->t->vnodes, ino);
+
+	/* What is being taken back already has no token any more, but pages. */
+	if (!cache_pages_granted(rc->t->cache, ino) && !in->revoke)
+		return;
+	rc->nr_left++;
+	pages_revoke(rc->t, in, TOKEN_DATA | TOKEN_STORE, one_dropped, rc);
+}
+
+static void on_recall(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
+{
+	const struct msg_recall_req *msg = msg_;
+	struct fstree *t = served_over(m, conn, msg->fs);
+	struct recall *rc = t ? malloc(sizeof(*rc)) : NULL;
+
+	if (!t)
+		answer(rq);
+	/* Without memory it is as if we had not heard. */
+	if (!rc)
+		return;
+	client_expect_server(t->client, msg->next);
+	*rc = (struct recall){ t, rq, 1 };
+	vnodes_for_each_open(t->vnodes, drop_one, rc);
+	cache_clear(t->cache);
+	one_dropped(rc);
+}
+
+static void on_lock_recall(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
+{
+	const struct msg_lock_recall_req *msg = msg_;
+	struct fstree *t = served_over(m, conn, msg->fs);
+
+	if (t)
+		locks_recall(t, msg->ino, rq);
+	else
+		rpc_reply(rq, -EREMCHG, NULL);
+}
+
+static void on_grown(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
+{
+	const struct msg_grown_req *msg = msg_;
+	struct fstree *t = served_over(m, conn, msg->fs);
+	struct vnode *in = t ? vnode_find(t->vnodes, msg->ino) : NULL;
+
+	if (t && !msg->ask)
+		snaps_grown(t, msg->ino);
+	if (in && !msg->ask)
+		pages_grown(t, in, msg->size, msg->last, answer, rq);
+	else if (!in || !pages_tell_size(t, in, msg->size, answer, rq))
+		answer(rq);
+}
+
+void revoke_listen(struct mount *m)
+{
+	rpc_handle(m->rpc, MSG_revoke, on_revoke, m);
+	rpc_handle(m->rpc, MSG_recall, on_recall, m);
+	rpc_handle(m->rpc, MSG_lock_recall, on_lock_recall, m);
+	rpc_handle(m->rpc, MSG_grown, on_grown, m);
+}

@@ -33,6 +33,9 @@ cfs_archives = \
 	procfs-cluster/libprocfs.a \
 	fuse/libcfsfuse.a \
 	cfsd/libcfsd.a \
+	fs/libfs.a \
+	cfsd/libcfsd.a \
+	fs/libfs.a \
 	cluster/libcluster.a \
 	wire/libwire.a \
 	common/libcommon.a
@@ -51,6 +54,7 @@ AM_DISTCHECK_CONFIGURE_FLAGS = --with-mount-helper-dir='$${prefix}/sbin' \
 include common/Makemodule.am
 include wire/Makemodule.am
 include cluster/Makemodule.am
+include fs/Makemodule.am
 include cfsd/Makemodule.am
 include fuse/Makemodule.am
 include procfs-cluster/Makemodule.am

@@ -15,12 +15,12 @@
 #include <stdlib.h>
 
 #include "cfsd/handover.h"
-#include "cfsd/meta_key.h"
-#include "cfsd/promise.h"
 #include "cfsd/volume.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "fs/meta_key.h"
+#include "fs/promise.h"
 
 enum { ABSENCE_LEN = 4, PARTS_SHIFT = 24 };
 #define ROUNDS_MASK ((1u << PARTS_SHIFT) - 1)

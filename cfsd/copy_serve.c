@@ -8,9 +8,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cfsd/blocks.h"
 #include "cfsd/local.h"
 #include "cfsd/volume.h"
+#include "fs/blocks.h"
 
 enum { PAGE_BYTES = 1 << 20, DATA_BYTES = 1 << 20 };
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The seam under file contents: bytes by inode number. Implementations: data_file.c (backing files), data_mem.c. */
+/* The seam under file contents: bytes by inode number. Implementations: data_file.c (backing files), tests/lib/data_mem.c. */
 #ifndef CFS_CFSD_DATA_H
 #define CFS_CFSD_DATA_H
 
@@ -64,9 +64,5 @@ int data_remove_some(struct data *d, uint64_t ino);
 ssize_t data_copy(struct data *d, uint64_t from, uint64_t from_off, uint64_t ino, uint64_t off, size_t len);
 
 int data_file_open(const char *dir, struct data **ret_d);
-int data_mem_open(uint64_t capacity, struct data **ret_d);
-/* data_mem only: power loss, every file is again what it was at its last sync, but for those that KEEP (NULL: none) says
-   had been written back in time. */
-void data_mem_forget(struct data *d, bool (*keep)(void *ctx, uint64_t ino), void *ctx);
 
 #endif

@@ -7,9 +7,9 @@
  */
 #include <utlist.h>
 
-#include "cfsd/inode.h"
 #include "cfsd/move.h"
 #include "cfsd/volume.h"
+#include "fs/inode.h"
 
 /* Who takes longer has worse problems: it will be fenced, or is gone. */
 enum { TELL_MS = 500 };

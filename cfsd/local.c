@@ -5,10 +5,10 @@
 #include <errno.h>
 #include <string.h>
 
-#include "cfsd/meta_key.h"
-#include "cfsd/system.h"
 #include "common/boot.h"
 #include "common/cleanup.h"
+#include "fs/meta_key.h"
+#include "fs/store_keys.h"
 
 #define COPYING "copying"
 #define BOOT "boot"
@@ -17,7 +17,7 @@ bool local_is_key(const void *key, size_t klen)
 {
 	uint64_t ino;
 
-	return meta_key_is_system(key, klen, SYSTEM_POSITION) || meta_key_is_system(key, klen, COPYING) ||
+	return meta_key_is_system(key, klen, STORE_KEY_POSITION) || meta_key_is_system(key, klen, COPYING) ||
 	       meta_key_is_system(key, klen, BOOT) || meta_key_number(key, klen, META_REMOVED, &ino) ||
 	       meta_key_number(key, klen, META_TRIMMED, &ino);
 }
@@ -43,8 +43,8 @@ int local_mark_copying(struct store *s)
 	meta_key_system(&k, COPYING);
 	batch_put(&b, k.b, k.len, "1", 1);
 	/* Whatever page the copy ends with, it can be opened. */
-	system_put_position(&b, (struct wire_logpos){ 0 });
-	system_put_counters(&b, &(struct system_counters){ 0 });
+	store_keys_put_position(&b, (struct wire_logpos){ 0 });
+	store_keys_put_counters(&b, &(struct store_counters){ 0 });
 	r = apply(s, &b, true);
 	return r < 0 ? r : store_reload(s);
 }
@@ -58,7 +58,7 @@ int local_mark_whole(struct store *s, struct wire_logpos pos)
 	batch_init(&b);
 	meta_key_system(&k, COPYING);
 	batch_del(&b, k.b, k.len);
-	system_put_position(&b, pos);
+	store_keys_put_position(&b, pos);
 	r = apply(s, &b, true);
 	return r < 0 ? r : store_reload(s);
 }
@@ -69,7 +69,7 @@ int local_set_position(struct store *s, struct wire_logpos pos)
 	int r;
 
 	batch_init(&b);
-	system_put_position(&b, pos);
+	store_keys_put_position(&b, pos);
 	r = apply(s, &b, false);
 	return r < 0 ? r : store_reload(s);
 }

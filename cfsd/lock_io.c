@@ -10,9 +10,9 @@
 #include <utlist.h>
 
 #include "cfsd/handover.h"
-#include "cfsd/meta_key.h"
 #include "cfsd/volume.h"
 #include "common/log.h"
+#include "fs/meta_key.h"
 #include "wire/fileop.h"
 
 /* ---- notes ---- */

@@ -11,9 +11,9 @@
 
 #include "cfsd/handover.h"
 #include "cfsd/local.h"
-#include "cfsd/system.h"
 #include "cfsd/volume.h"
 #include "common/log.h"
+#include "fs/store_keys.h"
 
 /* Did writes get lost (and not only the time to wait for them)? */
 static bool is_loss(int status)
@@ -33,7 +33,7 @@ static void note_loss(struct volume *v)
 	struct wire_logpos pos = { .epoch = v->epoch, .lsn = store_position(v->store).lsn + 1 };
 
 	txn_clear(&v->txn);
-	if (v->serving && system_put_loss(&v->txn.meta, pos) == 0)
+	if (v->serving && store_keys_put_loss(&v->txn.meta, pos) == 0)
 		volume_commit_txn(v);
 	txn_clear(&v->txn);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The seam under the metadata: an ordered key-value store. Keys are in cfsd/meta_key.h, values in LAYOUT.md.
- * Implementations: meta_leveldb.c (disk), meta_mem.c (tests, simulator; counts and can forget unsynced batches).
+ * The seam under the metadata: an ordered key-value store. Keys are in fs/meta_key.h, values in LAYOUT.md.
+ * Implementations: meta_leveldb.c (disk), tests/lib/meta_mem.c.
  */
 #ifndef CFS_CFSD_META_H
 #define CFS_CFSD_META_H
@@ -17,7 +17,7 @@ struct meta_iter;
 struct meta_ops {
 	/* Value malloc'ed for the caller. -ENOENT, -EIO, -ENOMEM. */
 	int (*get)(struct meta *m, const void *key, size_t klen, void **ret_val, size_t *ret_vlen);
-	/* Encoded batch (cfsd/batch.h), all or nothing; durable on return only when SYNC. */
+	/* Encoded batch (fs/batch.h), all or nothing; durable on return only when SYNC. */
 	int (*apply)(struct meta *m, const void *batch, size_t len, bool sync);
 	/* Keys >= FROM in order, over a view that later changes do not alter. */
 	int (*iter_new)(struct meta *m, const void *from, size_t flen, struct meta_iter **ret_it);
@@ -42,8 +42,5 @@ struct meta {
 int meta_leveldb_open(const char *dir, struct meta **ret_m);
 /* Makes one that is damaged a store of what can be read of it. Reads all of it. */
 int meta_leveldb_repair(const char *dir);
-int meta_mem_open(struct meta **ret_m);
-/* meta_mem only: power loss, everything since the last batch applied with SYNC is gone. Open iterators keep their view. */
-void meta_mem_forget(struct meta *m);
 
 #endif

@@ -18,12 +18,12 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "cfsd/batch.h"
 #include "cfsd/meta.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/ldb_log.h"
 #include "common/log.h"
+#include "fs/batch.h"
 
 /*
  * Caches are small on purpose: an idle server should take little memory, and the kernel caches the tables anyway. The

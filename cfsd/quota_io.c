@@ -8,11 +8,11 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "cfsd/inode.h"
-#include "cfsd/quota_list.h"
-#include "cfsd/system.h"
 #include "cfsd/volume.h"
 #include "common/log.h"
+#include "fs/inode.h"
+#include "fs/quota_list.h"
+#include "fs/store_keys.h"
 
 /* ---- the filesystem's own clock ---- */
 
@@ -20,13 +20,13 @@ enum { CLOCK_LOOK_MS = 1000 };
 
 int quota_io_start(struct volume *v, bool fresh)
 {
-	struct system_served served;
+	struct store_served served;
 	int r;
 
 	v->served_since_ms = volume_now_ms(v);
 	if (!fresh)
 		return 0;
-	r = system_load_served(store_meta(v->store), &served);
+	r = store_keys_load_served(store_meta(v->store), &served);
 	if (!r)
 		v->served_ms = served.ms;
 	return r;

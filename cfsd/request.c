@@ -14,9 +14,9 @@
 #include <utlist.h>
 
 #include "cfsd/handover.h"
-#include "cfsd/meta_key.h"
 #include "cfsd/volume.h"
 #include "common/bytes.h"
+#include "fs/meta_key.h"
 
 enum { RECORD_HEADER = 10, REQUESTS_MAX = 100000 };
 /* So long after it was told of an inode a client may be on the way to it. */

@@ -22,15 +22,15 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cfsd/extent.h"
-#include "cfsd/inode.h"
 #include "cfsd/local.h"
-#include "cfsd/meta_key.h"
-#include "cfsd/system.h"
 #include "cfsd/volume.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "fs/extent.h"
+#include "fs/inode.h"
+#include "fs/meta_key.h"
+#include "fs/store_keys.h"
 #include "wire/errors.h"
 
 enum { PAGE_BYTES = 1 << 20, DATA_BYTES = 1 << 20, CALL_MS = 10000, FETCHES = 8, APPLY_SLICE = 64, REMOVES = 256 };
@@ -661,8 +661,8 @@ static int note_history(struct volume *v)
 	int r;
 
 	batch_init(&b);
-	system_put_format(&b);
-	system_put_loss(&b, v->source_loss);
+	store_keys_put_format(&b);
+	store_keys_put_loss(&b, v->source_loss);
 	r = b.err ? b.err : m->ops->apply(m, b.buf, b.len, false);
 	batch_release(&b);
 	if (!r)

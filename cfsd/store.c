@@ -15,16 +15,16 @@
 #include <sys/stat.h>
 #include <uthash.h>
 
-#include "cfsd/dentry.h"
-#include "cfsd/extent.h"
-#include "cfsd/inode.h"
-#include "cfsd/meta_key.h"
 #include "cfsd/store_copy.h"
 #include "cfsd/store_free.h"
 #include "cfsd/store_redo.h"
-#include "cfsd/system.h"
 #include "common/cleanup.h"
 #include "common/fault.h"
+#include "fs/dentry.h"
+#include "fs/extent.h"
+#include "fs/inode.h"
+#include "fs/meta_key.h"
+#include "fs/store_keys.h"
 
 /* More than can have been made since anything was durable. */
 #define SKIPPED ((uint64_t)1 << 32)
@@ -41,7 +41,7 @@ struct store {
 	struct meta *meta;
 	struct data *data;
 	struct wire_logpos pos;
-	struct system_counters counters;
+	struct store_counters counters;
 	struct wire_logpos loss;
 	bool formatted;
 	int broken; /* the errno that ended this copy */
@@ -110,8 +110,8 @@ static int raise_format(struct meta *m)
 	int r;
 
 	batch_init(&b);
-	system_put_format(&b);
-	system_put_count(&b, &(struct system_count){ .next = INODE_ROOT });
+	store_keys_put_format(&b);
+	store_keys_put_count(&b, &(struct store_count){ .next = INODE_ROOT });
 	r = b.err ? b.err : m->ops->apply(m, b.buf, b.len, true);
 	batch_release(&b);
 	return r;
@@ -124,8 +124,8 @@ struct wire_logpos store_loss(const struct store *s)
 
 static int load(struct store *s)
 {
-	struct system_state st;
-	int r = system_load(s->meta, &st);
+	struct store_keys st;
+	int r = store_keys_load(s->meta, &st);
 
 	if (!r && st.older)
 		r = raise_format(s->meta);
@@ -308,7 +308,7 @@ void store_close(struct store *s)
 }
 
 /* Everything in it can be decoded; *counters and *loss are what it leaves them at. */
-static int check_record(const struct record *rec, struct system_counters *counters, struct wire_logpos *loss)
+static int check_record(const struct record *rec, struct store_counters *counters, struct wire_logpos *loss)
 {
 	struct batch_item b;
 	struct extent e;
@@ -317,10 +317,10 @@ static int check_record(const struct record *rec, struct system_counters *counte
 
 	while ((r = batch_next(rec->batch, rec->batch_len, &pos, &b)) > 0) {
 		r = 0;
-		if (b.val && meta_key_is_system(b.key, b.klen, SYSTEM_NEXT_INO))
-			r = system_counters_decode(b.val, b.vlen, counters);
-		else if (b.val && meta_key_is_system(b.key, b.klen, SYSTEM_LOSS))
-			r = system_loss_decode(b.val, b.vlen, loss);
+		if (b.val && meta_key_is_system(b.key, b.klen, STORE_KEY_NEXT_INO))
+			r = store_keys_counters_decode(b.val, b.vlen, counters);
+		else if (b.val && meta_key_is_system(b.key, b.klen, STORE_KEY_LOSS))
+			r = store_keys_loss_decode(b.val, b.vlen, loss);
 		if (r < 0)
 			return r;
 	}
@@ -379,7 +379,7 @@ static int apply_checked(struct store *s, const struct record *rec)
 	s->scratch.len = 0;
 	s->scratch.err = 0;
 	batch_append(&s->scratch, rec->batch, rec->batch_len);
-	system_put_position(&s->scratch, rec->pos);
+	store_keys_put_position(&s->scratch, rec->pos);
 	r = note_extents(s, rec, &removes);
 	if (!r)
 		r = s->scratch.err;
@@ -404,7 +404,7 @@ static int apply_checked(struct store *s, const struct record *rec)
 
 int store_apply(struct store *s, const struct record *rec)
 {
-	struct system_counters counters = s->counters;
+	struct store_counters counters = s->counters;
 	struct wire_logpos loss = s->loss;
 	int r;
 
@@ -431,7 +431,7 @@ int store_apply(struct store *s, const struct record *rec)
 
 int store_format(struct store *s, uint64_t epoch, uint64_t now_ns)
 {
-	struct system_counters counters = { .next_ino = INODE_ROOT + 1, .nr_inodes = 1 };
+	struct store_counters counters = { .next_ino = INODE_ROOT + 1, .nr_inodes = 1 };
 	struct inode root = {
 		.ino = INODE_ROOT,
 		.mode = S_IFDIR | 0755,
@@ -452,8 +452,8 @@ int store_format(struct store *s, uint64_t epoch, uint64_t now_ns)
 	txn_init(&t);
 	inode_save(&t, &root);
 	quota_settle(s, 0, &t, true, NULL);
-	system_put_format(&t.meta);
-	system_put_counters(&t.meta, &counters);
+	store_keys_put_format(&t.meta);
+	store_keys_put_counters(&t.meta, &counters);
 	r = txn_error(&t);
 	if (!r)
 		r = store_apply(s, &(struct record){ .pos = { .epoch = epoch, .lsn = 1 },
@@ -624,15 +624,15 @@ static int recover_data(struct store *s)
 int store_recover(struct store *s, uint64_t epoch)
 {
 	struct wire_logpos pos = { .epoch = epoch, .lsn = s->pos.lsn + SKIPPED };
-	struct system_counters counters = s->counters;
+	struct store_counters counters = s->counters;
 	struct batch b;
 	int r = recover_data(s);
 
 	counters.next_ino += SKIPPED;
 	batch_init(&b);
-	system_put_counters(&b, &counters);
-	system_put_loss(&b, pos);
-	system_put_position(&b, pos);
+	store_keys_put_counters(&b, &counters);
+	store_keys_put_loss(&b, pos);
+	store_keys_put_position(&b, pos);
 	if (!r)
 		r = b.err;
 	if (!r)

@@ -17,10 +17,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "cfsd/batch.h"
 #include "cfsd/data.h"
 #include "cfsd/meta.h"
-#include "cfsd/quota.h"
+#include "fs/batch.h"
+#include "fs/quota.h"
 #include "wire/message.h"
 
 enum extent_kind {
@@ -36,7 +36,7 @@ enum extent_kind {
 struct txn {
 	struct batch meta;
 	struct quota_charges charges; /* not in the batch before quota_settle() */
-	struct wire_writer extents; /* encoded: u8 kind, u64 ino, u64 off, u64 len, and more; cfsd/extent.h */
+	struct wire_writer extents; /* encoded: u8 kind, u64 ino, u64 off, u64 len, and more; fs/extent.h */
 };
 
 void txn_init(struct txn *t);

@@ -6,8 +6,8 @@
 #ifndef CFS_CFSD_STORE_COPY_H
 #define CFS_CFSD_STORE_COPY_H
 
-#include "cfsd/extent.h"
 #include "cfsd/store_trim.h"
+#include "fs/extent.h"
 
 /* E is a COPY. What is in T, and what is behind the end of a backing file, is copied as zeros. */
 int store_copy(const struct trims *t, struct data *d, const struct extent *e);

@@ -11,14 +11,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cfsd/blocks.h"
-#include "cfsd/content.h"
-#include "cfsd/meta_key.h"
-#include "cfsd/promise.h"
-#include "cfsd/recount.h"
 #include "cfsd/store.h"
 #include "common/cleanup.h"
 #include "common/ldb_log.h"
+#include "fs/blocks.h"
+#include "fs/content.h"
+#include "fs/meta_key.h"
+#include "fs/promise.h"
+#include "fs/recount.h"
 
 static int path_of(const char *dir, const char *what, char **ret_path)
 {

@@ -3,8 +3,8 @@
 
 #include <time.h>
 
-#include "cfsd/meta_key.h"
 #include "common/cleanup.h"
+#include "fs/meta_key.h"
 
 /* So much in one step: it costs a sync, and whoever waits for the worker waits so long. */
 enum { STEP_FILES = 4096, STEP_MS = 100 };

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <uthash.h>
 
-#include "cfsd/meta_key.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "fs/meta_key.h"
 
 enum { RANGE_LEN = 16, MANY = 256 };
 

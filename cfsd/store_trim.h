@@ -15,9 +15,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "cfsd/batch.h"
 #include "cfsd/data.h"
 #include "cfsd/meta.h"
+#include "fs/batch.h"
 
 struct trims {
 	struct trimmed *files; /* the LEFT first are to be looked at: something may be due there */

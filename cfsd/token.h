@@ -25,7 +25,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "cfsd/op.h"
+#include "fs/op.h"
 
 struct tokens;
 

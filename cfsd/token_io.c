@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "cfsd/meta_key.h"
 #include "cfsd/volume.h"
 #include "common/bytes.h"
 #include "common/log.h"
+#include "fs/meta_key.h"
 
 /* ---- revokes ---- */
 

@@ -17,9 +17,9 @@
 
 #include "cfsd/handover.h"
 #include "cfsd/volume.h"
-#include "cfsd/walk.h"
 #include "common/log.h"
 #include "common/nsec.h"
+#include "fs/walk.h"
 
 /* So often it is looked whether there is anything to walk through. */
 enum { WALK_LOOK_MS = 500 };

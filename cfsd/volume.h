@@ -8,17 +8,17 @@
 #ifndef CFS_CFSD_VOLUME_H
 #define CFS_CFSD_VOLUME_H
 
-#include "cfsd/batch.h"
 #include "cfsd/late.h"
 #include "cfsd/lock.h"
-#include "cfsd/meta_key.h"
 #include "cfsd/move.h"
-#include "cfsd/op.h"
 #include "cfsd/repl.h"
 #include "cfsd/service.h"
 #include "cfsd/session.h"
 #include "cfsd/token.h"
 #include "common/recent.h"
+#include "fs/batch.h"
+#include "fs/meta_key.h"
+#include "fs/op.h"
 
 enum { REQUEST_GRANTS_MAX = 3 };
 /* A member that was sent something, and whose machine is not heard of for so long, is let go; later when only the member
@@ -302,7 +302,7 @@ bool free_retry(struct request *r);
 void free_try_again(struct volume *v);
 
 /* ---- quota_io.c ---- */
-/* The filesystem's own clock (cfsd/quota.h) goes on here. */
+/* The filesystem's own clock (fs/quota.h) goes on here. */
 int quota_io_start(struct volume *v, bool fresh);
 void quota_io_stop(struct volume *v);
 uint64_t quota_io_clock(const struct volume *v);

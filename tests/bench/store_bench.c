@@ -13,8 +13,9 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "cfsd/inode.h"
-#include "cfsd/op.h"
+#include "fs/inode.h"
+#include "fs/op.h"
+#include "tests/lib/mem.h"
 
 struct bench {
 	struct store *store;

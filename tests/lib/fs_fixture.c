@@ -6,14 +6,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cfsd/blocks.h"
-#include "cfsd/content.h"
-#include "cfsd/dentry.h"
-#include "cfsd/inode.h"
-#include "cfsd/meta_key.h"
-#include "cfsd/recount.h"
-#include "cfsd/tree.h"
-#include "cfsd/walk.h"
+#include "fs/blocks.h"
+#include "fs/content.h"
+#include "fs/dentry.h"
+#include "fs/inode.h"
+#include "fs/meta_key.h"
+#include "fs/recount.h"
+#include "fs/tree.h"
+#include "fs/walk.h"
+#include "tests/lib/mem.h"
 
 static struct store *mem_store(uint64_t capacity)
 {

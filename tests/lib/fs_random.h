@@ -19,16 +19,16 @@ struct fs_random {
 	uint8_t bytes[FS_RANDOM_WRITE_MAX];
 };
 
-/* Room for any request of cfsd/ops.def, and for any reply. */
+/* Room for any request of fs/ops.def, and for any reply. */
 union fs_request {
 	struct wire_ophdr h; /* the first field of all of them */
 #define OP(name, change) struct msg_##name##_req name;
-#include "cfsd/ops.def"
+#include "fs/ops.def"
 #undef OP
 };
 union fs_reply {
 #define OP(name, change) struct msg_##name##_rep name;
-#include "cfsd/ops.def"
+#include "fs/ops.def"
 #undef OP
 };
 

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "tests/lib/mem.h"
 #include "tests/lib/ports.h"
 
 /* ---- the cluster ---- */

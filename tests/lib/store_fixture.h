@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cfsd/store.h"
+#include "tests/lib/mem.h"
 
 #define MIB ((uint64_t)1 << 20)
 

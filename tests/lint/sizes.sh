@@ -5,7 +5,7 @@
 # (over 500, 200, 60) without failing.  A function is what stands between { and } in column one.
 cd "${CFS_SRCDIR:-$(dirname "$0")/../..}" || exit 2
 
-find common wire cluster cfsd fuse procfs-cluster migrate cli tests \
+find common wire cluster fs cfsd fuse procfs-cluster migrate cli tests \
 	\( -name '*.c' -o -name '*.h' \) -print0 2>/dev/null | sort -z |
 	xargs -0 -r awk '
 	function judge(what, where, size, aim, stop) {

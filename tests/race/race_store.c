@@ -7,8 +7,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cfsd/inode.h"
 #include "cfsd/store.h"
+#include "fs/inode.h"
+#include "tests/lib/mem.h"
 
 enum { WORKERS = 2, RECORDS = 2000, FILES = 100 };
 

@@ -20,7 +20,7 @@
 enum op_kind { OP_LOOKUP, OP_READ, OP_FSYNC, OP_CREATE, OP_UNLINK, OP_RENAME, OP_APPEND, OP_WRITE, OP_KINDS };
 
 #define CHECK_NAMES 6u
-/* More than what is kept inline (cfsd/content.h). */
+/* More than what is kept inline (fs/content.h). */
 #define CHECK_WRITE_MAX 4800u
 
 /* One operation of a client. Names are numbers below CHECK_NAMES. */

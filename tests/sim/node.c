@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Life, death and connections of a simulated node. */
+#include "tests/lib/mem.h"
 #include "tests/sim/node.h"
 
 #include <assert.h>

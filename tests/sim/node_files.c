@@ -8,8 +8,8 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "cfsd/meta_key.h"
 #include "common/bytes.h"
+#include "fs/meta_key.h"
 #include "tests/sim/check.h"
 
 /* ---- replies ---- */

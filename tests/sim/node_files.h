@@ -3,9 +3,9 @@
 #ifndef CFS_TESTS_SIM_NODE_FILES_H
 #define CFS_TESTS_SIM_NODE_FILES_H
 
-#include "cfsd/op.h"
 #include "cfsd/repl_log.h"
 #include "cfsd/session.h"
+#include "fs/op.h"
 #include "tests/sim/check.h"
 #include "tests/sim/node.h"
 

@@ -7,8 +7,8 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "cfsd/meta_key.h"
-#include "cfsd/system.h"
+#include "fs/meta_key.h"
+#include "fs/store_keys.h"
 #include "tests/sim/check.h"
 #include "tests/sim/node_files.h"
 
@@ -220,8 +220,8 @@ static void wipe(struct sim_node *n)
 	while (n->meta->ops->iter_next(it, &key, &klen, &val, &vlen) > 0)
 		batch_del(&b, key, klen);
 	n->meta->ops->iter_free(it);
-	system_put_position(&b, (struct wire_logpos){ 0 });
-	system_put_counters(&b, &(struct system_counters){ 0 });
+	store_keys_put_position(&b, (struct wire_logpos){ 0 });
+	store_keys_put_counters(&b, &(struct store_counters){ 0 });
 	n->meta->ops->apply(n->meta, b.buf, b.len, true);
 	batch_release(&b);
 }
@@ -252,7 +252,7 @@ static void copy_end(struct sim_node *n)
 
 	/* The pages were taken while the server went on: their position is wherever it was, ours is where the spool begins. */
 	batch_init(&b);
-	system_put_position(&b, c->pos);
+	store_keys_put_position(&b, c->pos);
 	n->meta->ops->apply(n->meta, b.buf, b.len, true);
 	batch_release(&b);
 	r = store_reload(n->store);

@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "cfsd/store_redo.h"
+#include "tests/lib/mem.h"
 #include "tests/sim/node_files.h"
 
 /* An fsync being carried out: replied when this node and every member that a commit waits for have done it. */

@@ -5,6 +5,7 @@
 #include "cfsd/data.h"
 #include "cfsd/meta.h"
 #include "common/fault.h"
+#include "tests/lib/mem.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 

@@ -9,6 +9,7 @@
 #include "cfsd/meta.h"
 #include "cfsd/volume.h"
 #include "common/mailbox.h"
+#include "tests/lib/mem.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"

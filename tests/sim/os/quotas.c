@@ -3,15 +3,14 @@
  * Two users have limits from the start. Whenever a server is about to decide, the inodes it has are added up: nobody has more
  * than his limit, and who is refused would have. At the end the rows say what the inodes say.
  */
-#include "cfsd/quota.h"
+#include "fs/quota.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "cfsd/recount.h"
 #include "cfsd/store.h"
-#include "cfsd/store.h"
+#include "fs/recount.h"
 #include "tests/sim/check.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "cfsd/data.h"
+#include "tests/lib/mem.h"
 #include "tests/lib/tmpdir.h"
 
 #define MIB ((uint64_t)1 << 20)

@@ -13,7 +13,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "cfsd/inode.h"
+#include "fs/inode.h"
 #include "tests/lib/fs_fixture.h"
 #include "tests/lib/tmpdir.h"
 

@@ -3,7 +3,8 @@
 #include <string.h>
 
 #include "cfsd/local.h"
-#include "cfsd/meta_key.h"
+#include "fs/meta_key.h"
+#include "tests/lib/mem.h"
 
 static struct store *a_store(void)
 {

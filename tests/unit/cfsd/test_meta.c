@@ -6,9 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cfsd/batch.h"
 #include "cfsd/meta.h"
-#include "cfsd/meta_key.h"
+#include "fs/batch.h"
+#include "fs/meta_key.h"
+#include "tests/lib/mem.h"
 #include "tests/lib/tmpdir.h"
 
 static void change(struct meta *m, const char *key, const char *val, bool sync)

@@ -11,10 +11,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cfsd/batch.h"
 #include "cfsd/meta.h"
 #include "common/cleanup.h"
 #include "common/ldb_log.h"
+#include "fs/batch.h"
 #include "tests/lib/tmpdir.h"
 
 enum { PAGE = 4096, KEYS = 300, VALUE = 500, OTHER_BOOT = 1 };

@@ -8,8 +8,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cfsd/meta_key.h"
 #include "cfsd/volume.h"
+#include "fs/meta_key.h"
 #include "tests/lib/service_world.h"
 
 /* Stands before libc's for the whole program: the date can be put forward without touching the machine's. */

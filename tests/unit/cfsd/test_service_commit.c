@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cfsd/meta_key.h"
 #include "cfsd/volume.h"
+#include "fs/meta_key.h"
 #include "tests/lib/service_world.h"
 
 enum { FIRST = 100, SECOND = 200 };

@@ -5,11 +5,12 @@
 #include <errno.h>
 #include <string.h>
 
-#include "cfsd/extent.h"
-#include "cfsd/inode.h"
-#include "cfsd/meta_key.h"
 #include "cfsd/store.h"
-#include "cfsd/system.h"
+#include "fs/extent.h"
+#include "fs/inode.h"
+#include "fs/meta_key.h"
+#include "fs/store_keys.h"
+#include "tests/lib/mem.h"
 #include "tests/lib/store_fixture.h"
 #include "tests/lib/tmpdir.h"
 
@@ -609,13 +610,13 @@ Test(store, newer_format_is_refused)
 	struct store *s = formatted_store();
 	const uint8_t newer[] = { 0, 5, 0, 0, 0 }, longer[] = { 0, 5, 0, 0, 0, 1, 2 };
 
-	system_value(s, SYSTEM_FORMAT, newer, sizeof(newer));
+	system_value(s, STORE_KEY_FORMAT, newer, sizeof(newer));
 	cr_assert_eq(open_again(&s), -EPROTONOSUPPORT);
 	s = formatted_store();
-	system_value(s, SYSTEM_FORMAT, longer, sizeof(longer));
+	system_value(s, STORE_KEY_FORMAT, longer, sizeof(longer));
 	cr_assert_eq(open_again(&s), -EPROTONOSUPPORT);
 	s = formatted_store();
-	system_value(s, SYSTEM_POSITION, "\x02", 1);
+	system_value(s, STORE_KEY_POSITION, "\x02", 1);
 	cr_assert_eq(open_again(&s), -EPROTONOSUPPORT);
 }
 
@@ -628,10 +629,10 @@ Test(store, older_format_is_raised)
 	size_t len;
 	void *val;
 
-	system_value(s, SYSTEM_FORMAT, first, sizeof(first));
+	system_value(s, STORE_KEY_FORMAT, first, sizeof(first));
 	cr_assert_eq(open_again(&s), 0);
 	m = store_meta(s);
-	meta_key_system(&k, SYSTEM_FORMAT);
+	meta_key_system(&k, STORE_KEY_FORMAT);
 	cr_assert_eq(m->ops->get(m, k.b, k.len, &val, &len), 0);
 	cr_assert(len == 5 && !memcmp(val, "\0\4\0\0\0", 5));
 	free(val);
@@ -642,7 +643,7 @@ Test(store, older_format_is_raised)
 
 Test(store, torn_format_is_refused)
 {
-	static const char *const keys[] = { SYSTEM_FORMAT, SYSTEM_POSITION, SYSTEM_NEXT_INO };
+	static const char *const keys[] = { STORE_KEY_FORMAT, STORE_KEY_POSITION, STORE_KEY_NEXT_INO };
 
 	for (size_t i = 0; i < 3; i++) {
 		struct store *s = formatted_store();

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Bytes that were truncated or punched away: gone for who reads, there until that is durable. */
+#include "tests/lib/mem.h"
 #include "tests/lib/store_fixture.h"
 
 static struct store *reopen(struct store *s)

@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * File operations: request + store -> reply + txn. Pure but for reading the store: no clock, no socket, no session.
+ * One file per operation family (op_*.c). An operation that fails leaves the txn empty and returns a negative errno.
+ * The caller (the file service, or the simulator) adds the reply record, replicates the txn and then replies.
+ */
+#ifndef CFS_FS_OP_H
+#define CFS_FS_OP_H
+
+#include "cfsd/store.h"
+#include "fs/room.h"
+#include "wire/fileop.h"
+#include "wire/message.h"
+
+/* Is an unlinked inode still held open by some session? Provided by the session part. */
+typedef bool (*op_is_open)(void *ctx, uint64_t ino);
+
+struct op_env {
+	struct store *store;
+	uint64_t session;	/* whose request it is; 0: nobody's */
+	struct wire_logpos pos; /* the position a change made now will have */
+	uint64_t now_ns;	/* realtime */
+	uint64_t served_ms;	/* the filesystem's own clock, fs/quota.h */
+	op_is_open is_open;
+	void *is_open_ctx;
+	struct room room;
+	struct quota_id refused; /* by -EDQUOT */
+	struct wire_writer *scratch; /* borrowed reply bytes (names, data, entries) live here until the reply is sent */
+};
+
+/* Runs a 0x02xx request (not session_*, open/release bookkeeping is the session's). Fills *rep (zeroed by the caller). */
+int op_execute(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn);
+/* True for requests that change the filesystem: they need a slot and are replicated. open is one when it truncates. */
+bool op_is_change(enum msg_type type, const void *req);
+/*
+ * Inode and token bits (TOKEN_*) that the operation conflicts with at other clients, before it runs: at most 4. WANTS: what
+ * it is granted in its turn (reads, parts of a record): it keeps behind those who came before it and wait for that to go.
+ */
+struct op_conflict {
+	uint64_t ino;
+	uint32_t tokens, wants;
+};
+size_t op_conflicts(struct op_env *env, enum msg_type type, const void *req, struct op_conflict ret[4]);
+/* The last holder let an unlinked inode go: frees it. Also run for leftovers after recovery. */
+int op_reap(struct op_env *env, uint64_t ino, struct txn *txn);
+/* Unlinked inodes still kept (O| keys): calls fn for each, until it returns something else than 0: that is the result, too. */
+int op_orphans(struct store *s, int (*fn)(void *ctx, uint64_t ino), void *ctx);
+
+#endif

@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Steps that several operations have in common. */
+#include "fs/caller.h"
+#include "fs/content.h"
+#include "fs/meta_key.h"
+#include "fs/op_impl.h"
+#include "fs/store_keys.h"
+
+int op_load_dir(struct op_env *env, uint64_t ino, struct inode *ret_dir)
+{
+	struct inode dir;
+	int r = inode_load(env->store, ino, &dir);
+
+	/* Removed, with all its names: whoever still has it open, or works in it, finds it empty. */
+	if (r < 0)
+		return r == -ESTALE ? -ENOENT : r;
+	if (!inode_is_dir(&dir))
+		return -ENOTDIR;
+	*ret_dir = dir;
+	return 0;
+}
+
+int op_load_parent(struct op_env *env, const struct wire_cred *cred, uint64_t ino, const char *name, struct inode *ret_dir)
+{
+	int r = dentry_check_name(name);
+
+	if (!r)
+		r = op_load_dir(env, ino, ret_dir);
+	if (!r && !ret_dir->nlink)
+		r = -ENOENT;
+	return !r && !caller_may_change_names(cred, ret_dir) ? -EACCES : r;
+}
+
+int op_load_entry(struct op_env *env, uint64_t parent, const char *name, struct inode *ret_inode)
+{
+	struct dentry de;
+	int r = dentry_load(env->store, parent, name, &de);
+
+	if (!r)
+		r = inode_load(env->store, de.ino, ret_inode);
+	return r == -ESTALE ? -EIO : r;
+}
+
+static int save_counters(struct op_env *env, uint64_t made, uint64_t freed, struct txn *txn)
+{
+	struct store_counters c = {
+		.next_ino = store_next_ino(env->store) + made,
+		.nr_inodes = store_nr_inodes(env->store) + made - freed,
+	};
+
+	return store_keys_put_counters(&txn->meta, &c);
+}
+
+int op_new_inode(struct op_env *env, const struct inode *dir, const struct wire_cred *cred, uint32_t mode, struct txn *txn,
+		 struct inode *ret_inode)
+{
+	int r = save_counters(env, 1, 0, txn);
+
+	room_take(&env->room, !cred->uid, ROOM_META);
+	if (r < 0)
+		return r;
+	*ret_inode = (struct inode){
+		.ino = store_next_ino(env->store),
+		.mode = mode,
+		.nlink = S_ISDIR(mode) ? 2 : 1,
+		.uid = cred->uid,
+		.gid = cred->gid,
+		.atime = env->now_ns,
+		.mtime = env->now_ns,
+		.ctime = env->now_ns,
+		.btime = env->now_ns,
+		.change = 1,
+		.parent = S_ISDIR(mode) ? dir->ino : 0,
+		.layout = S_ISREG(mode) ? INODE_INLINE : 0,
+		.flags = INODE_COUNTED,
+		.project = dir->project,
+	};
+	/* mkdir(2): below a set-group-ID directory all belongs to its group, and so it goes on below. */
+	if (dir->mode & S_ISGID) {
+		ret_inode->gid = dir->gid;
+		if (S_ISDIR(mode))
+			ret_inode->mode |= S_ISGID;
+	}
+	/* A program with the rights of a group only by its members, as that is now. */
+	if ((mode & (S_ISGID | S_IXGRP)) != (S_ISGID | S_IXGRP) || S_ISDIR(mode) || caller_in_group(cred, ret_inode))
+		return 0;
+	ret_inode->mode &= ~(uint32_t)S_ISGID;
+	return cred->proof.len ? 0 : -EPERM;
+}
+
+int op_add_new(struct op_env *env, struct inode *dir, const char *name, struct inode *in, struct txn *txn)
+{
+	int r = dentry_save(txn, dir->ino, name, in->ino, in->mode);
+
+	if (!r)
+		r = inode_save(txn, in);
+	inode_touch_content(dir, env->now_ns);
+	dir->size++;
+	return r < 0 ? r : inode_save(txn, dir);
+}
+
+static int delete_xattr(void *ctx, const struct batch_item *x)
+{
+	return batch_del(ctx, x->key, x->klen);
+}
+
+int op_free_inode(struct op_env *env, struct inode *in, struct txn *txn)
+{
+	struct meta_key k;
+	int r = in->nr_xattrs ? op_each_xattr(env, in->ino, delete_xattr, &txn->meta) : 0;
+
+	inode_uncharge(txn, in);
+	meta_key_inode(&k, in->ino);
+	if (!r)
+		r = batch_del(&txn->meta, k.b, k.len);
+	if (!r && S_ISLNK(in->mode)) {
+		meta_key_target(&k, in->ino);
+		r = batch_del(&txn->meta, k.b, k.len);
+	}
+	if (!r && S_ISREG(in->mode))
+		r = content_free(env, in, txn);
+	return r < 0 ? r : save_counters(env, 0, 1, txn);
+}
+
+int op_drop_link(struct op_env *env, struct inode *in, struct txn *txn)
+{
+	struct meta_key k;
+	int r = 0;
+
+	inode_touch(in, env->now_ns);
+	in->nlink = inode_is_dir(in) ? 0 : in->nlink - 1;
+	if (!in->nlink && !(env->is_open && env->is_open(env->is_open_ctx, in->ino)))
+		return op_free_inode(env, in, txn);
+	if (!in->nlink) {
+		meta_key_orphan(&k, in->ino);
+		r = batch_put(&txn->meta, k.b, k.len, NULL, 0);
+	}
+	return r < 0 ? r : inode_save(txn, in);
+}
+
+int op_set_size(struct op_env *env, struct inode *in, uint64_t size, struct txn *txn)
+{
+	return size > INODE_SIZE_MAX ? -EFBIG : content_set_size(env, in, size, txn);
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What the op_*.c share. */
+#ifndef CFS_FS_OP_IMPL_H
+#define CFS_FS_OP_IMPL_H
+
+#include <errno.h>
+
+#include "fs/dentry.h"
+#include "fs/inode.h"
+#include "fs/op.h"
+
+#define OP(name, change)                                                                                       \
+	int op_##name(struct op_env *env, const struct msg_##name##_req *req, struct msg_##name##_rep *rep,    \
+		      struct txn *txn);
+#include "fs/ops.def"
+#undef OP
+
+/* A directory: -ENOENT when it is removed and forgotten, -ENOTDIR. */
+int op_load_dir(struct op_env *env, uint64_t ino, struct inode *ret_dir);
+/* A directory in which CRED can make or remove NAME: -EINVAL, -ENAMETOOLONG for the name, -ENOENT when it is removed,
+   -EACCES. */
+int op_load_parent(struct op_env *env, const struct wire_cred *cred, uint64_t ino, const char *name, struct inode *ret_dir);
+/* Entry and inode: -ENOENT; -EIO when the name leads nowhere. */
+int op_load_entry(struct op_env *env, uint64_t parent, const char *name, struct inode *ret_inode);
+
+/* A new inode in DIR, not yet saved; takes a number. -EPERM: only with proof of CRED's groups. */
+int op_new_inode(struct op_env *env, const struct inode *dir, const struct wire_cred *cred, uint32_t mode, struct txn *txn,
+		 struct inode *ret_inode);
+/* Puts IN into DIR under NAME and saves both: the common end of create, mknod and symlink. */
+int op_add_new(struct op_env *env, struct inode *dir, const char *name, struct inode *in, struct txn *txn);
+/* One name less (for a directory: the name). The inode goes with the last one, or becomes an orphan while it is open. */
+int op_drop_link(struct op_env *env, struct inode *in, struct txn *txn);
+/* Removes all there is of an inode. */
+int op_free_inode(struct op_env *env, struct inode *in, struct txn *txn);
+/* Calls FN for each extended attribute of INO, until it fails. 0 or its -errno. */
+typedef int (*op_xattr_fn)(void *ctx, const struct batch_item *x);
+int op_each_xattr(struct op_env *env, uint64_t ino, op_xattr_fn fn, void *ctx);
+/* Adds up the extended attributes of an inode that is not counted yet. */
+int op_measure_xattrs(struct op_env *env, struct inode *in);
+/* A regular file's size. -EFBIG. Times are the caller's. */
+int op_set_size(struct op_env *env, struct inode *in, uint64_t size, struct txn *txn);
+
+#endif

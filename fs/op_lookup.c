@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* lookup, getattr, readlink, statfs. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "fs/meta_key.h"
+#include "fs/op_impl.h"
+
+int op_lookup(struct op_env *env, const struct msg_lookup_req *req, struct msg_lookup_rep *rep, struct txn *txn)
+{
+	struct inode dir, in;
+	int r = dentry_check_name(req->entry);
+
+	(void)txn;
+	if (!r)
+		r = op_load_dir(env, req->parent, &dir);
+	if (!r)
+		r = op_load_entry(env, req->parent, req->entry, &in);
+	if (!r)
+		inode_to_attr(&in, &rep->attr);
+	return r == -ENOENT ? 0 : r; /* attr.ino 0: there is no such name */
+}
+
+int op_getattr(struct op_env *env, const struct msg_getattr_req *req, struct msg_getattr_rep *rep, struct txn *txn)
+{
+	struct inode in;
+	int r = inode_load(env->store, req->ino, &in);
+
+	(void)txn;
+	if (!r)
+		inode_to_attr(&in, &rep->attr);
+	return r;
+}
+
+int op_readlink(struct op_env *env, const struct msg_readlink_req *req, struct msg_readlink_rep *rep, struct txn *txn)
+{
+	struct meta *m = store_meta(env->store);
+	struct meta_key k;
+	struct inode in;
+	void *val = NULL;
+	uint8_t *copy;
+	size_t vlen;
+	int r = inode_load(env->store, req->ino, &in);
+
+	(void)txn;
+	if (r < 0)
+		return r;
+	if (!S_ISLNK(in.mode))
+		return -EINVAL;
+	meta_key_target(&k, req->ino);
+	r = m->ops->get(m, k.b, k.len, &val, &vlen);
+	if (r < 0)
+		return r == -ENOENT ? -EIO : r;
+	copy = wire_reserve(env->scratch, vlen + 1);
+	if (copy) {
+		memcpy(copy, val, vlen);
+		copy[vlen] = 0;
+		rep->target = (const char *)copy;
+	}
+	free(val);
+	return env->scratch->err;
+}
+
+static void clip(uint64_t *total, uint64_t *free, const struct quota_amount *a)
+{
+	uint64_t limit = a->soft ? a->soft : a->hard;
+
+	if (!limit || limit >= *total)
+		return;
+	*total = limit;
+	limit -= a->used + a->promised < limit ? a->used + a->promised : limit;
+	*free = limit < *free ? limit : *free;
+}
+
+/* In a tree with limits they are all there is. */
+static int clip_to_tree(struct op_env *env, uint64_t ino, struct msg_statfs_rep *rep)
+{
+	struct quota defaults, q;
+	struct inode in;
+	int r = inode_load(env->store, ino, &in);
+
+	/* It may be asked by a number that is gone: then of the whole filesystem. */
+	if (r < 0 || !in.project)
+		return r == -ESTALE ? 0 : r;
+	r = quota_load(env->store, QUOTA_TREE, QUOTA_DEFAULT, &defaults);
+	if (!r)
+		r = quota_load(env->store, QUOTA_TREE, in.project, &q);
+	if (r < 0)
+		return r;
+	quota_add_defaults(in.project, &defaults, &q);
+	clip(&rep->blocks, &rep->bfree, &q.blocks);
+	clip(&rep->files, &rep->ffree, &q.inodes);
+	if (rep->bavail > rep->bfree)
+		rep->bavail = rep->bfree;
+	return 0;
+}
+
+int op_statfs(struct op_env *env, const struct msg_statfs_req *req, struct msg_statfs_rep *rep, struct txn *txn)
+{
+	struct room_left left;
+	int r = room_space(&env->room, env->store, &left);
+
+	(void)txn;
+	if (r < 0)
+		return r;
+	rep->bsize = 4096;
+	rep->blocks = left.total / rep->bsize;
+	rep->bfree = left.free / rep->bsize;
+	rep->bavail = left.users / rep->bsize;
+	/* Inodes take only space, so there can be as many as there is space for. */
+	rep->ffree = rep->bfree;
+	rep->files = store_nr_inodes(env->store) + rep->ffree;
+	rep->namelen = WIRE_NAME_MAX;
+	return clip_to_tree(env, req->ino, rep);
+}

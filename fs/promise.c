@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Rows of promises: le64 blocks, le64 inodes. */
+#include "fs/promise.h"
+
+#include <errno.h>
+
+#include "cfsd/store.h"
+#include "common/bytes.h"
+#include "common/cleanup.h"
+#include "fs/meta_key.h"
+
+enum { ROW_LEN = 16 };
+
+int promise_decode(const void *val, size_t vlen, struct promise *ret_promise)
+{
+	const uint8_t *v = val;
+
+	if (vlen != ROW_LEN)
+		return -EBADMSG;
+	*ret_promise = (struct promise){ get_le64(v), get_le64(v + 8) };
+	return 0;
+}
+
+int promise_load(struct store *s, uint64_t session, enum quota_type type, uint32_t id, struct promise *ret_promise)
+{
+	struct meta *m = store_meta(s);
+	_cleanup_free_ void *val = NULL;
+	struct meta_key k;
+	size_t len;
+	int r;
+
+	meta_key_promise(&k, session, type, id);
+	r = m->ops->get(m, k.b, k.len, &val, &len);
+	if (r == -ENOENT) {
+		*ret_promise = (struct promise){ 0 };
+		return 0;
+	}
+	return r < 0 ? r : promise_decode(val, len, ret_promise);
+}
+
+static int save(struct txn *txn, uint64_t session, enum quota_type type, uint32_t id, const struct promise *p)
+{
+	uint8_t val[ROW_LEN];
+	struct meta_key k;
+
+	meta_key_promise(&k, session, type, id);
+	if (!p->blocks && !p->inodes)
+		return batch_del(&txn->meta, k.b, k.len);
+	put_le64(val, p->blocks);
+	put_le64(val + 8, p->inodes);
+	return batch_put(&txn->meta, k.b, k.len, val, sizeof(val));
+}
+
+int promise_set(struct store *s, struct txn *txn, uint64_t session, enum quota_type type, uint32_t id, const struct promise *to)
+{
+	struct promise p;
+	int r = promise_load(s, session, type, id, &p);
+
+	if (r < 0)
+		return r;
+	quota_charge_promise(&txn->charges, type, id, (int64_t)(to->blocks - p.blocks), (int64_t)(to->inodes - p.inodes));
+	return save(txn, session, type, id, to);
+}
+
+/* How much of a change by USED comes from what was promised. */
+static uint64_t covered(uint64_t promised, int64_t used)
+{
+	if (used <= 0)
+		return 0;
+	return (uint64_t)used < promised ? (uint64_t)used : promised;
+}
+
+int promise_use(struct store *s, struct txn *txn, uint64_t session, struct quota_charge *c)
+{
+	struct promise p;
+	uint64_t blocks, inodes;
+	int r = promise_load(s, session, c->type, c->id, &p);
+
+	blocks = r < 0 ? 0 : covered(p.blocks, c->blocks);
+	inodes = r < 0 ? 0 : covered(p.inodes, c->inodes);
+	if (!blocks && !inodes)
+		return r;
+	c->promised_blocks -= (int64_t)blocks;
+	c->promised_inodes -= (int64_t)inodes;
+	return save(txn, session, c->type, c->id, &(struct promise){ p.blocks - blocks, p.inodes - inodes });
+}
+
+static int give_back(struct txn *txn, const struct batch_item *it)
+{
+	struct promise p;
+	unsigned type;
+	uint32_t id;
+	int r = promise_decode(it->val, it->vlen, &p);
+
+	if (r < 0 || !meta_key_promised_id(it->key, it->klen, &type, &id))
+		return -EBADMSG;
+	quota_charge_promise(&txn->charges, type, id, -(int64_t)p.blocks, -(int64_t)p.inodes);
+	return batch_del(&txn->meta, it->key, it->klen);
+}
+
+int promise_end(struct store *s, struct txn *txn, uint64_t session)
+{
+	struct meta *m = store_meta(s);
+	struct batch_item it;
+	struct meta_iter *iter;
+	struct meta_key from;
+	uint64_t whose;
+	int r;
+
+	meta_key_promise(&from, session, 0, 0);
+	r = m->ops->iter_new(m, from.b, from.len, &iter);
+	if (r < 0)
+		return r;
+	while ((r = m->ops->iter_next(iter, &it.key, &it.klen, &it.val, &it.vlen)) > 0) {
+		if (!meta_key_number(it.key, it.klen, META_PROMISE, &whose) || whose != session) {
+			r = 0;
+			break;
+		}
+		r = give_back(txn, &it);
+		if (r < 0)
+			break;
+	}
+	m->ops->iter_free(iter);
+	return r;
+}

@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Rows of usage and limits: u8 version, then of blocks and of inodes le64 used, promised, soft, hard, until_ms; le64 dir. */
+#include <errno.h>
+
+#include "cfsd/store.h"
+#include "common/bytes.h"
+#include "common/cleanup.h"
+#include "fs/meta_key.h"
+#include "fs/quota.h"
+
+enum { ROW_VERSION = 1, AMOUNT_LEN = 5 * 8, ROW_LEN = 1 + 2 * AMOUNT_LEN + 8 };
+
+static void put_amount(uint8_t *p, const struct quota_amount *a)
+{
+	put_le64(p, a->used);
+	put_le64(p + 8, a->promised);
+	put_le64(p + 16, a->soft);
+	put_le64(p + 24, a->hard);
+	put_le64(p + 32, a->until_ms);
+}
+
+static void get_amount(const uint8_t *p, struct quota_amount *ret_a)
+{
+	*ret_a = (struct quota_amount){ get_le64(p), get_le64(p + 8), get_le64(p + 16), get_le64(p + 24), get_le64(p + 32) };
+}
+
+int quota_decode(const void *val, size_t vlen, struct quota *ret_quota)
+{
+	const uint8_t *v = val;
+
+	if (vlen && v[0] > ROW_VERSION)
+		return -EPROTONOSUPPORT;
+	if (vlen != ROW_LEN || v[0] != ROW_VERSION)
+		return -EBADMSG;
+	get_amount(v + 1, &ret_quota->blocks);
+	get_amount(v + 1 + AMOUNT_LEN, &ret_quota->inodes);
+	ret_quota->dir = get_le64(v + 1 + 2 * AMOUNT_LEN);
+	return 0;
+}
+
+int quota_load(struct store *s, enum quota_type type, uint32_t id, struct quota *ret_quota)
+{
+	struct meta *m = store_meta(s);
+	_cleanup_free_ void *val = NULL;
+	struct meta_key k;
+	size_t len;
+	int r;
+
+	meta_key_quota(&k, type, id);
+	r = m->ops->get(m, k.b, k.len, &val, &len);
+	if (r == -ENOENT) {
+		*ret_quota = (struct quota){ 0 };
+		return 0;
+	}
+	return r < 0 ? r : quota_decode(val, len, ret_quota);
+}
+
+static bool is_zero(const struct quota_amount *a)
+{
+	return !a->used && !a->promised && !a->soft && !a->hard && !a->until_ms;
+}
+
+int quota_save(struct txn *txn, enum quota_type type, uint32_t id, const struct quota *q)
+{
+	const struct quota promises = { .blocks.promised = q->blocks.promised, .inodes.promised = q->inodes.promised };
+	uint8_t val[ROW_LEN] = { ROW_VERSION };
+	struct meta_key k;
+
+	/* The limits of a tree go with its directory, which counts as long as it is there; what was promised is still given back. */
+	if (type == QUOTA_TREE && id != QUOTA_DEFAULT && !q->inodes.used)
+		q = &promises;
+	meta_key_quota(&k, type, id);
+	if (is_zero(&q->blocks) && is_zero(&q->inodes))
+		return batch_del(&txn->meta, k.b, k.len);
+	put_amount(val + 1, &q->blocks);
+	put_amount(val + 1 + AMOUNT_LEN, &q->inodes);
+	put_le64(val + 1 + 2 * AMOUNT_LEN, q->dir);
+	return batch_put(&txn->meta, k.b, k.len, val, sizeof(val));
+}
+
+static uint64_t limit(uint64_t own, uint64_t by_default)
+{
+	own = own ? own : by_default;
+	return own == QUOTA_UNLIMITED ? 0 : own;
+}
+
+static void add_defaults(struct quota_amount *a, const struct quota_amount *defaults)
+{
+	a->soft = limit(a->soft, defaults->soft);
+	a->hard = limit(a->hard, defaults->hard);
+}
+
+void quota_add_defaults(uint32_t id, const struct quota *defaults, struct quota *q)
+{
+	/* Who puts things right must not be stopped by them. */
+	if (!id)
+		q->blocks.soft = q->blocks.hard = q->inodes.soft = q->inodes.hard = QUOTA_UNLIMITED;
+	add_defaults(&q->blocks, &defaults->blocks);
+	add_defaults(&q->inodes, &defaults->inodes);
+}

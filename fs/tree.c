@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "fs/tree.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "fs/meta_key.h"
+
+enum { DEPTH_LIMIT = 1 << 16 };
+
+/* 1, 0 or -errno. */
+static int begins_tree(struct op_env *env, const struct inode *dir)
+{
+	struct quota q;
+	int r;
+
+	if (!inode_is_dir(dir) || !dir->project)
+		return 0;
+	r = quota_load(env->store, QUOTA_TREE, dir->project, &q);
+	return r < 0 ? r : q.dir == dir->ino;
+}
+
+/* What is in DIR is to be looked through, from the start. */
+static int put_walk(struct txn *txn, const struct inode *dir)
+{
+	struct meta_key k;
+
+	meta_key_walk(&k, dir->ino);
+	return batch_put(&txn->meta, k.b, k.len, "", 0);
+}
+
+int tree_next_walk(struct meta *m, uint64_t *ret_dir, char ret_done[WIRE_NAME_MAX + 1])
+{
+	static const char kind = META_WALK;
+	const void *key, *val;
+	struct meta_iter *it;
+	size_t klen, vlen;
+	int r = m->ops->iter_new(m, &kind, 1, &it);
+
+	if (r < 0)
+		return r;
+	r = m->ops->iter_next(it, &key, &klen, &val, &vlen);
+	if (r > 0 && !meta_key_number(key, klen, META_WALK, ret_dir))
+		r = 0;
+	if (r > 0 && vlen > WIRE_NAME_MAX)
+		r = -EBADMSG;
+	if (r > 0) {
+		memcpy(ret_done, val, vlen);
+		ret_done[vlen] = '\0';
+	}
+	m->ops->iter_free(it);
+	return r;
+}
+
+/* Is any tree beginning or ending? 1, 0 or -errno. */
+static int is_walking(struct op_env *env)
+{
+	char done[WIRE_NAME_MAX + 1];
+	uint64_t dir;
+
+	return tree_next_walk(store_meta(env->store), &dir, done);
+}
+
+/* ---- beginning and ending ---- */
+
+/* The lowest that no tree has: one that is removed has its row until the last file of it is closed. */
+static int free_number(struct op_env *env, uint32_t *ret_id)
+{
+	struct meta *m = store_meta(env->store);
+	const void *key, *val;
+	struct meta_iter *it;
+	size_t klen, vlen;
+	struct meta_key k;
+	uint32_t id = 1, taken;
+	unsigned type;
+	int r;
+
+	meta_key_quota(&k, QUOTA_TREE, id);
+	r = m->ops->iter_new(m, k.b, k.len, &it);
+	if (r < 0)
+		return r;
+	while ((r = m->ops->iter_next(it, &key, &klen, &val, &vlen)) > 0 && meta_key_quota_id(key, klen, &type, &taken) &&
+	       type == QUOTA_TREE && taken == id)
+		id++;
+	m->ops->iter_free(it);
+	*ret_id = id;
+	return r < 0 ? r : id == QUOTA_DEFAULT ? -ENOSPC : 0;
+}
+
+static int change_tree(struct inode *dir, uint32_t id, struct txn *txn)
+{
+	int r = put_walk(txn, dir);
+
+	dir->project = id;
+	return r < 0 ? r : inode_save(txn, dir);
+}
+
+int tree_begin(struct op_env *env, struct inode *dir, struct txn *txn, uint32_t *ret_id)
+{
+	int r = begins_tree(env, dir);
+
+	*ret_id = dir->project;
+	if (r)
+		return r < 0 ? r : 0;
+	r = free_number(env, ret_id);
+	if (r < 0)
+		return r;
+	quota_set(&txn->charges, QUOTA_TREE, *ret_id, QUOTA_SET_DIR, &(struct quota){ .dir = dir->ino });
+	return change_tree(dir, *ret_id, txn);
+}
+
+int tree_end(struct op_env *env, struct inode *dir, struct txn *txn)
+{
+	const uint32_t limits = QUOTA_SET_SOFT | QUOTA_SET_HARD;
+	struct inode parent = { 0 };
+	int r = begins_tree(env, dir);
+
+	if (r <= 0)
+		return r < 0 ? r : -ENOENT;
+	/* The root has nothing around it. */
+	if (dir->parent != dir->ino)
+		r = inode_load(env->store, dir->parent, &parent);
+	if (r < 0)
+		return r;
+	quota_set(&txn->charges, QUOTA_TREE, dir->project, QUOTA_SET_DIR | limits | limits << QUOTA_SET_INODES, &(struct quota){ 0 });
+	return change_tree(dir, parent.project, txn);
+}
+
+/* ---- names ---- */
+
+/* The tree of a directory, also when it has not been told yet: that of the nearest one above it that begins one. */
+static int tree_of(struct op_env *env, const struct inode *dir, uint32_t *ret_id)
+{
+	struct inode at = *dir;
+
+	for (int depth = 0; depth < DEPTH_LIMIT; depth++) {
+		int r = begins_tree(env, &at);
+
+		if (r || at.ino == INODE_ROOT) {
+			*ret_id = r ? at.project : 0;
+			return r < 0 ? r : 0;
+		}
+		r = inode_load(env->store, at.parent, &at);
+		if (r < 0)
+			return r;
+	}
+	return -EIO;
+}
+
+int tree_check_move(struct op_env *env, const struct inode *from, const struct inode *to)
+{
+	uint32_t a, b;
+	int r;
+
+	if (from->project == to->project)
+		return 0;
+	r = is_walking(env);
+	if (r <= 0)
+		return r < 0 ? r : -EXDEV;
+	r = tree_of(env, from, &a);
+	if (!r)
+		r = tree_of(env, to, &b);
+	return r < 0 ? r : a == b ? 0 : -EXDEV;
+}
+
+int tree_check_link(struct op_env *env, const struct inode *in, const struct inode *dir)
+{
+	uint32_t id;
+	int r;
+
+	if (in->project == dir->project)
+		return 0;
+	r = is_walking(env);
+	if (r <= 0)
+		return r < 0 ? r : -EXDEV;
+	/* Where a file is cannot be told: one of no tree may be in this one, and only not have been told yet. */
+	r = tree_of(env, dir, &id);
+	return r < 0 ? r : in->project == id || !in->project ? 0 : -EXDEV;
+}
+
+int tree_adopt(struct op_env *env, const struct inode *dir, struct inode *in, struct txn *txn)
+{
+	int r;
+
+	if (in->project == dir->project)
+		return 0;
+	r = begins_tree(env, in);
+	if (r)
+		return r < 0 ? r : 0;
+	in->project = dir->project;
+	return inode_is_dir(in) ? put_walk(txn, in) : 0;
+}

@@ -21,6 +21,7 @@ typedef int (*home_call)(void *ctx, enum msg_type type, const void *req, struct 
 
 struct home {
 	int root;
+	bool is_first_append; /* The piece that comes next was never sent before, so equal bytes at its place are another writer's. */
 	struct spool spool;
 	struct wire_writer data;
 };

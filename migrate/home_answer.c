@@ -94,8 +94,9 @@ static int append(struct home *h, const struct msg_home_append_req *req)
 
 	if (fd < 0)
 		return fd;
-	if (!private_has(fd, at, req->data.p, has))
+	if (h->is_first_append || !private_has(fd, at, req->data.p, has))
 		has = 0;
+	h->is_first_append = !req->base.asked_at;
 	r = has < req->data.len ? private_write(&fd, 0, (const uint8_t *)req->data.p + has, req->data.len - has) : 0;
 	if (!r && req->mtime)
 		futimens(fd, (const struct timespec[]){ { .tv_nsec = UTIME_OMIT }, nsec_to_timespec(req->mtime) });

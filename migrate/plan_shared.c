@@ -128,7 +128,7 @@ static bool can(pid_t pid, int fd, mode_t what)
 	return lstat(path, &st) || st.st_mode & what;
 }
 
-/* Each can do with a copy of its own: both only read it, or it is a log that one writes and the other reads. */
+/* Each can do with a copy of its own: both only read it, or it is a log that one writes and the other reads, or that both append to. */
 static bool can_part(const struct object *o, pid_t pid, int fd)
 {
 	enum log_use ours = log_use_of(&o->h), theirs;
@@ -139,7 +139,8 @@ static bool can_part(const struct object *o, pid_t pid, int fd)
 	if (!held_fd(pid, fd, &other) || ((o->h.flags | other.flags) & O_ACCMODE) == O_RDONLY)
 		return true;
 	theirs = log_use_of(&other);
-	return ours != LOG_NONE && theirs != LOG_NONE && ours != theirs && !o->h.has_lock && !other.has_lock && o->h.size <= PRIVATE_MAX;
+	return ours != LOG_NONE && theirs != LOG_NONE && (ours != theirs || o->h.flags & other.flags & O_APPEND) &&
+	       !o->h.has_lock && !other.has_lock && o->h.size <= PRIVATE_MAX;
 }
 
 static bool is_line(const struct look *l, const struct object *o, int fd)

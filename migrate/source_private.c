@@ -18,6 +18,7 @@
 #include "migrate/source.h"
 
 #define SLACK_NS 30000000u /* Processes and files are dated by clocks that tick. */
+#define TICK_NS ((uint64_t)NSEC_PER_SEC / (uint64_t)sysconf(_SC_CLK_TCK))
 #define FILE_COST 4096u	   /* An empty file takes time, too. */
 #define SAVED_MAX (UINT64_C(1) << 30)
 #define REMAP "link_remap." /* CRIU gives such a name to an open file that has lost its own and has another. */
@@ -47,7 +48,7 @@ static uint64_t begin_of(const struct tree *t)
 	struct timespec up;
 
 	clock_gettime(CLOCK_BOOTTIME, &up);
-	return nsec_now() - nsec_of(up) + t->procs[0].start * ((uint64_t)NSEC_PER_SEC / (uint64_t)sysconf(_SC_CLK_TCK)) - SLACK_NS;
+	return nsec_now() - nsec_of(up) + t->procs[0].start * TICK_NS - SLACK_NS;
 }
 
 static uint64_t cost_of(const struct wire_pfile *f)
@@ -156,7 +157,8 @@ static void keep_open(struct choice *c, const char *path)
 
 /*
  * Only directories that go along are looked into, the new ones among them, too. One that goes along with all that is in it is closed to home's
- * files, as if the job had made it there: an overlay cannot rename the others.
+ * files, as if the job had made it there: an overlay cannot rename the others. One that may be a moment older than the tree stays open, for
+ * whoever made it for the job is likely to put more there.
  */
 static int choose_born(struct choice *c)
 {
@@ -167,7 +169,7 @@ static int choose_born(struct choice *c)
 
 		if (at < 0)
 			continue;
-		c->has_all = is_born(c, at, "");
+		c->has_all = is_born(c, at, "") && e->f.btime >= c->since + SLACK_NS + TICK_NS;
 		e->f.opaque = c->has_all;
 		r = e->f.ctime >= c->since ? private_each(c->root, e->f.path, choose_if_born, c) : 0;
 		if (r == -ENOMEM)

@@ -203,7 +203,7 @@ with_script() # SCRIPT COMMANDS [WHAT STARTS IT]
 
 step "what home makes, replaces and removes meanwhile is seen, and what the job never saw stays"
 on node1 bash -c 'rm -rf /tmp/*; cd /tmp; echo 1 >replaced; echo 1 >removed; mkdir dir; echo 1 >dir/seen'
-with_script 'cd /tmp; mkdir born; echo b >born/f; at 1; cat replaced removed; ls made; rm -r dir; mkdir both; echo j >both/job
+with_script 'cd /tmp; sleep 0.03; mkdir born; echo b >born/f; at 1; cat replaced removed; ls made; rm -r dir; mkdir both; echo j >both/job
 	python3 -c "import os; os.rename(\"born\", \"renamed\")"
 	at 2; until [ -e made ]; do sleep 0.1; done; cat replaced made removed' '
 	to node2; touch go1; is_at 2
@@ -243,12 +243,15 @@ with_script 'exec >/tmp/log; for i in 1 2 3 4; do echo "$i $(hostname)"; at $i; 
 log
 END
 
+step "a directory that was made for the job just before it began shows what home puts there"
+with_script 'cd /tmp/for-it; at 1; until [ -e flag ]; do sleep 0.1; done; hostname' '
+	to node2; touch go1 /tmp/for-it/flag; wait $p; cat out' 'mkdir /tmp/for-it;' <<<node2
+
 step "a hundred logs are continued, also one that another writes to all the while"
 on node1 bash -c 'rm -rf /tmp/*'
 with_script 'for i in {100..199}; do eval "exec $i>>/tmp/log$i"; done; at 1; for i in {100..199}; do hostname >&$i; done; at 2' '
-	while sleep 0.01; do echo home >>/tmp/log100; done & other=$!
-	until to node2 2>/dev/null; do :; done # It is refused in the moment when the other has the file open.
-	touch go1; until [ $(grep -l node2 /tmp/log* | wc -l) = 100 ]; do sleep 0.05; done
+	while sleep 0.01; do echo home; done >>/tmp/log100 & other=$!
+	to node2; touch go1; until [ $(grep -l node2 /tmp/log* | wc -l) = 100 ]; do sleep 0.05; done
 	touch go2; wait $p; kill $other; cat out; cat /tmp/log* | grep -c node2; ls /tmp | wc -l' <<'END'
 100
 100

@@ -84,6 +84,7 @@ static struct {
 	int layers, nr_calls, lose_call;
 	struct private_base base;
 	char said[4096];
+	const char *before_second_call; /* a command */
 } w;
 
 #define SH(where, script) cr_assert_eq(system("set -e; cd " where "; " script), 0, "in " where ": %s", script)
@@ -138,6 +139,8 @@ static int answer(void *ctx)
 {
 	struct question *q = ctx;
 
+	if (w.nr_calls == 1 && w.before_second_call)
+		cr_assert_eq(system(w.before_second_call), 0);
 	if (++w.nr_calls == w.lose_call) {
 		home_answer(&w.home, q->type, q->req, q->data);
 		spool_release(&w.home.spool);
@@ -254,6 +257,16 @@ Test(merge, a_log_grows_at_home_while_its_writer_is_away)
 	cr_expect_eq(catch_up(&log), -ESTALE, "it was written anew");
 	cr_expect_str_eq(come_back("keep"), "");
 	AT_HOME("diff -r . ../../layers/tmp");
+}
+
+Test(merge, the_same_line_of_another_writer_is_not_taken_for_ours)
+{
+	AT_HOME("touch log");
+	leave();
+	IN_JOB("echo ok >>log");
+	w.before_second_call = "echo ok >>home/tmp/log";
+	cr_expect_eq(catch_up(&(struct log_file){ .path = "tmp/log", .use = LOG_WRITTEN }), 0);
+	AT_HOME("test $(wc -l <log) = 2");
 }
 
 Test(merge, a_log_grows_under_its_second_name)

@@ -4,7 +4,7 @@
  * of that file; closing it calls the copy off.
  *
  *   SNAP_IOCTL_BEGIN  fixes the moment. The caller has had dirty pages written back before.
- *                     -EBUSY: another copy of the file is being made, and nothing was done.
+ *                     -EBUSY: another copy of the file is being made, and nothing was done. -EXDEV: the two are of different filesystems.
  *   SNAP_IOCTL_STEP   copies a little more, so that a caller who is killed does not wait for all of it. Only 0 says that the copy is good.
  *                     -EAGAIN: there is more to do. -ETXTBSY: another mount may have changed what was still to be copied.
  *                     -EOWNERDEAD: the mount's daemon was started anew. Other errors are the server's.

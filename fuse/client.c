@@ -388,14 +388,15 @@ void client_expect_server(struct client *cl, uint32_t node)
 void client_describe(struct client *cl, char *buf, size_t len)
 {
 	const struct config_node *n = config_node_by_id(confwatch_config(cl->conf.watch), cl->core.server);
+	const struct config_fs *fs = config_fs_by_id(confwatch_config(cl->conf.watch), cl->conf.fs);
 	size_t at;
 
-	if (!config_fs_by_id(confwatch_config(cl->conf.watch), cl->conf.fs))
+	if (!fs)
 		snprintf(buf, len, "no node has told of the filesystem");
 	else if (!n)
-		snprintf(buf, len, "no node can serve the filesystem");
+		snprintf(buf, len, "no node can serve filesystem %s", fs->name);
 	else
-		snprintf(buf, len, "the filesystem's server is %s: %s", n->name,
+		snprintf(buf, len, "the server of filesystem %s is %s: %s", fs->name, n->name,
 			 cl->last_err ? wire_error_text(cl->last_err) : "no answer");
 	at = strlen(buf);
 	if (at + 4 < len) {

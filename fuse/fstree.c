@@ -126,29 +126,42 @@ static int open_session(struct fstree *t)
 	return client_new(&conf, &t->client);
 }
 
-int fstree_new(struct mount *m, uint32_t fs, struct fstree **ret_tree)
+static int add_tree(struct mount *m, uint32_t fs)
 {
 	struct fstree *t = malloc(sizeof(*t));
 	int r = -ENOMEM;
 
 	if (!t)
 		return r;
-	*t = (struct fstree){ .m = m, .loop = m->loop, .fs = fs, .kept = &kept_head(m->kept)->tree };
-	t->root = (struct wire_attr){ .ino = FUSE_ROOT_ID, .mode = S_IFDIR | 0755, .nlink = 2 };
+	*t = (struct fstree){ .m = m, .loop = m->loop, .fs = fs, .kept = kept_next(m->kept, KEPT_TREE, fs, NULL) };
+	if (!t->kept)
+		t->kept = kept_add(m->kept, KEPT_TREE, fs); /* There is room for one of each. */
+	t->root = (struct wire_attr){ .ino = FUSE_ROOT_ID, .mode = S_IFDIR | (m->top ? 0700 : 0755), .nlink = 2 };
 	uv_timer_init(t->loop, &t->idle_timer);
 	uv_timer_init(t->loop, &t->silence);
 	t->idle_timer.data = t->silence.data = t;
 	if (cache_new(CACHE_INODES, CACHE_NAMES, &t->cache) == 0 && vnodes_new(&t->vnodes) == 0 && walks_new(&t->walks) == 0 &&
 	    recent_new(&t->told) == 0 && filelocks_new(&t->locks) == 0)
-		r = vnodes_keep(t->vnodes, m->kept);
+		r = vnodes_keep(t->vnodes, m->kept, fs);
 	if (r == 0)
 		r = locks_keep(t);
 	if (r == 0)
 		r = open_session(t);
-	if (r == 0)
-		*ret_tree = t;
-	else
+	if (r < 0) {
 		fstree_free(t);
+		return r;
+	}
+	t->next = m->trees;
+	m->trees = m->by_fs[fs] = t;
+	return 0;
+}
+
+int fstree_get(struct mount *m, uint32_t fs, struct fstree **ret_tree)
+{
+	int r = !fs || fs > JUNCTION_FS_MAX ? -ENXIO : m->by_fs[fs] ? 0 : add_tree(m, fs);
+
+	if (r == 0)
+		*ret_tree = m->by_fs[fs];
 	return r;
 }
 

@@ -12,10 +12,17 @@
 #include "fuse/mount.h"
 #include "fuse/vnode.h"
 
+/*
+ * What must not wait for ever when no server can be reached hears, after this time, what was known last. umount(8) looks at the
+ * root and asks for the filesystem's kind, and the look-up of a junction holds a lock of the directory that it is in.
+ */
+#define FSTREE_PATIENCE_MS 2000
+
 struct fstree {
 	struct mount *m;
 	uv_loop_t *loop;
 	uint32_t fs;
+	struct fstree *next;
 
 	struct client *client;
 	struct kept_tree *kept;
@@ -27,6 +34,7 @@ struct fstree {
 	struct walks *walks;
 	struct recent *told;	     /* which thread was told of an inode lately, by a name of it */
 	struct wire_attr root;	     /* as it was seen last, for those who only pass through (op_attr.c) */
+	bool root_guessed;	     /* the kernel was given that for want of a server, and may still go by it */
 	struct msg_statfs_rep space; /* the last answer; bsize 0: none yet */
 	uint64_t warn_at_ms;	     /* the log does not hear of lost stores again before that */
 
@@ -46,8 +54,8 @@ struct fstree {
 	void (*change_answered)(struct request *rq, int status, const void *rep);
 };
 
-/* Opens the session, or goes on with an earlier daemon's. 0 or -errno. */
-int fstree_new(struct mount *m, uint32_t fs, struct fstree **ret_tree);
+/* The tree of FS. The first call opens its session, or goes on with an earlier daemon's. 0 or -errno. */
+int fstree_get(struct mount *m, uint32_t fs, struct fstree **ret_tree);
 /* Right before the mount's rpc is freed. */
 void fstree_free(struct fstree *t);
 /* All that was under way with an earlier daemon has come again. */
@@ -56,25 +64,26 @@ void fstree_caught_up(struct fstree *t);
 /* NULL: the mount has no such tree. */
 static inline struct fstree *fstree_find(const struct mount *m, uint32_t fs)
 {
-	return fs == m->top->fs ? m->top : NULL;
+	return fs <= JUNCTION_FS_MAX ? m->by_fs[fs] : NULL;
 }
 
 /* The tree of the kernel's inode INO, or NULL. What is open always has one. */
 static inline struct fstree *fstree_of(fuse_req_t req, fuse_ino_t ino)
 {
-	return ino == MOUNT_PROC_INO ? NULL : mount_of(req)->top;
+	const struct mount *m = mount_of(req);
+
+	return ino == FUSE_ROOT_ID ? m->top : ino == MOUNT_PROC_INO ? NULL : m->by_fs[junction_fs_of(ino)];
 }
 
 /* The server's number for the kernel's, and back. */
 static inline uint64_t fstree_ino(fuse_ino_t ino)
 {
-	return ino & ((UINT64_C(1) << MOUNT_NUMBER_SHIFT) - 1);
+	return ino & JUNCTION_INO_MAX;
 }
 
 static inline fuse_ino_t fstree_fuse_ino(const struct fstree *t, uint64_t ino)
 {
-	(void)t;
-	return ino;
+	return ino == FUSE_ROOT_ID && t == t->m->top ? ino : junction_st_ino(t->fs, ino);
 }
 
 /* May the cache be answered from now? */

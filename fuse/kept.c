@@ -10,16 +10,19 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/junction.h"
+
 #define FORMAT UINT64_C(0x4346534b00000002) /* "CFSK", 2: to be raised when anything in kept.h changes */
 
 struct record {
-	uint64_t used;
+	uint64_t fs; /* 0: the record is free */
 	uint8_t data[]; /* 8-byte aligned */
 };
 
 static const struct {
 	uint32_t size, max;
 } tables[KEPT_KINDS] = {
+	[KEPT_TREE] = { sizeof(struct kept_tree), JUNCTION_FS_MAX },
 	[KEPT_INODE] = { sizeof(struct kept_inode), 1 << 18 },
 	[KEPT_DIR] = { sizeof(struct kept_dir), 1 << 14 },
 	[KEPT_LOCK] = { KEPT_LOCK_SIZE, 1 << 18 },
@@ -117,7 +120,7 @@ int kept_new(int fd, struct kept **ret_k)
 		r = -EPROTO;
 	for (enum kept_kind kind = 0; r == 0 && kind < KEPT_KINDS; kind++)
 		for (uint32_t i = 0; r == 0 && i < k->mem->tops[kind]; i++)
-			if (!record_at(k, kind, i)->used)
+			if (!record_at(k, kind, i)->fs)
 				r = note_free(k, kind, i);
 	if (r < 0) {
 		kept_free(k);
@@ -144,7 +147,7 @@ struct kept_head *kept_head(struct kept *k)
 	return &k->mem->head;
 }
 
-void *kept_add(struct kept *k, enum kept_kind kind)
+void *kept_add(struct kept *k, enum kept_kind kind, uint32_t fs)
 {
 	struct record *r;
 
@@ -155,7 +158,7 @@ void *kept_add(struct kept *k, enum kept_kind kind)
 	else
 		return NULL;
 	memset(r->data, 0, tables[kind].size);
-	__atomic_store_n(&r->used, 1, __ATOMIC_RELEASE);
+	__atomic_store_n(&r->fs, fs, __ATOMIC_RELEASE);
 	return r->data;
 }
 
@@ -163,18 +166,23 @@ void kept_drop(struct kept *k, enum kept_kind kind, void *data)
 {
 	struct record *r = record_of(data);
 
-	assert(r->used);
-	__atomic_store_n(&r->used, 0, __ATOMIC_RELEASE);
+	assert(r->fs);
+	__atomic_store_n(&r->fs, 0, __ATOMIC_RELEASE);
 	/* Without memory for the note the next daemon finds it. */
 	(void)note_free(k, kind, (uint32_t)(kept_number(k, kind, data) - 1));
 }
 
-void *kept_next(struct kept *k, enum kept_kind kind, const void *data)
+void *kept_next(struct kept *k, enum kept_kind kind, uint32_t fs, const void *data)
 {
 	for (uint32_t i = data ? (uint32_t)kept_number(k, kind, data) : 0; i < k->mem->tops[kind]; i++)
-		if (record_at(k, kind, i)->used)
+		if (fs ? record_at(k, kind, i)->fs == fs : record_at(k, kind, i)->fs != 0)
 			return record_at(k, kind, i)->data;
 	return NULL;
+}
+
+uint32_t kept_fs(const void *data)
+{
+	return (uint32_t)record_of(data)->fs;
 }
 
 uint64_t kept_number(struct kept *k, enum kept_kind kind, const void *data)
@@ -189,5 +197,5 @@ void *kept_by_number(struct kept *k, enum kept_kind kind, uint64_t number)
 	if (!number || number > k->mem->tops[kind])
 		return NULL;
 	r = record_at(k, kind, (uint32_t)number - 1);
-	return r->used ? r->data : NULL;
+	return r->fs ? r->data : NULL;
 }

@@ -33,13 +33,13 @@ struct kept_tree {
 /* One of each. Zero at first. */
 struct kept_head {
 	uint64_t format; /* kept.c */
-	struct kept_tree tree;
+	uint32_t alone;	 /* the one filesystem that is mounted; 0: all are */
 	struct channel_init fs_init, proc_init;
 	char dir[PATH_MAX], proc_dir[PATH_MAX]; /* where the mounts are (attach.h) */
 };
 
-/* Tables of records. */
-enum kept_kind { KEPT_INODE, KEPT_DIR, KEPT_LOCK, KEPT_LOCK_USER, KEPT_KINDS };
+/* Tables of records. Each record belongs to one filesystem. */
+enum kept_kind { KEPT_TREE, KEPT_INODE, KEPT_DIR, KEPT_LOCK, KEPT_LOCK_USER, KEPT_KINDS };
 
 struct kept_inode {
 	uint64_t ino;
@@ -72,10 +72,11 @@ void kept_free(struct kept *k);
 struct kept_head *kept_head(struct kept *k);
 
 /* A record, all zero; NULL: there are too many. */
-void *kept_add(struct kept *k, enum kept_kind kind);
+void *kept_add(struct kept *k, enum kept_kind kind, uint32_t fs);
 void kept_drop(struct kept *k, enum kept_kind kind, void *record);
-/* The first, or the next after RECORD. NULL: no more. */
-void *kept_next(struct kept *k, enum kept_kind kind, const void *record);
+/* The first of FS (0: of any), or the next after RECORD. NULL: no more. */
+void *kept_next(struct kept *k, enum kept_kind kind, uint32_t fs, const void *record);
+uint32_t kept_fs(const void *record);
 /* A record's number, from 1 on, and back; NULL: there is none. */
 uint64_t kept_number(struct kept *k, enum kept_kind kind, const void *record);
 void *kept_by_number(struct kept *k, enum kept_kind kind, uint64_t number);

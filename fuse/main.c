@@ -33,6 +33,7 @@ struct program {
 	struct node_identity identity;
 	struct tls_identity *tls;
 	struct config config;
+	uint32_t alone; /* the id of options.fs */
 	int fs_fd, proc_fd, kept_fd;
 };
 
@@ -73,6 +74,19 @@ static const char *find_dir(struct program *p, char *text, size_t len)
 		snprintf(text, len, "%s: the cluster is already mounted there", p->dir);
 	else
 		return NULL;
+	return text;
+}
+
+/* A message, or NULL. */
+static const char *find_fs(struct program *p, char *text, size_t len)
+{
+	const struct config_fs *fs = config_fs_by_name(&p->config, p->options.fs);
+
+	p->alone = fs ? fs->id : 0;
+	if (fs || !*p->options.fs)
+		return NULL;
+	snprintf(text, len, "this node knows no filesystem %s: cfs fs list has their names, and cfsd must run here to hear of new ones",
+		 p->options.fs);
 	return text;
 }
 
@@ -166,6 +180,7 @@ static int start(struct program *p, int argc, char **argv)
 	r = p->kept_fd < 0 ? -errno : kept_new(p->kept_fd, &kept);
 	if (r == 0) {
 		strcpy(kept_head(kept)->dir, p->dir);
+		kept_head(kept)->alone = p->alone;
 		r = attach(p, kept_head(kept));
 	}
 	if (r < 0)
@@ -201,7 +216,8 @@ int main(int argc, char **argv)
 	r = options_parse(&p->options, argc, argv, text, sizeof(text));
 	if (r < 0 || p->options.help || p->options.version)
 		return usage(&p->options, r, text);
-	if ((!held && find_dir(p, text, sizeof(text))) || load_identity(p, text, sizeof(text))) {
+	if ((!held && find_dir(p, text, sizeof(text))) || load_identity(p, text, sizeof(text)) ||
+	    (!held && find_fs(p, text, sizeof(text)))) {
 		fprintf(stderr, "mount.fuse.cfs: %s\n", text);
 		return EXIT_MOUNT;
 	}

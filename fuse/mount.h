@@ -7,14 +7,15 @@
 #define CFS_FUSE_MOUNT_H
 
 #include "cluster/config.h"
+#include "cluster/junction.h"
 #include "fuse/channel.h"
 #include "fuse/inval.h"
 #include "wire/rpc.h"
 
 #define MOUNT_MAX_IO (1u << 20)
 
-/* The kernel's numbers of inodes have more than the server's: which one of several it is for a directory (walk.h). */
-#define MOUNT_NUMBER_SHIFT 56
+/* The kernel's numbers of inodes have more than st_ino: which one of several it is for a directory (walk.h). */
+#define MOUNT_NUMBER_SHIFT (JUNCTION_INO_BITS + JUNCTION_FS_BITS)
 #define MOUNT_PROC_INO (UINT64_C(1) << 63) /* the link "proc" (ops.c) */
 
 /* What it points to stays as long as the mount. */
@@ -43,6 +44,9 @@ struct mount {
 	struct confwatch *watch;
 	struct connpool *pool; /* for /cluster/proc */
 
+	struct fstree *trees, *by_fs[JUNCTION_FS_MAX + 1]; /* those that were needed so far */
+	size_t nr_closing;    /* of their sessions */
+	bool alone;	      /* junctions lead nowhere */
 	struct fstree *top;   /* whose root is the mount's */
 	const char *proc_dir; /* where "proc" in the root directory leads to */
 

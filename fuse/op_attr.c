@@ -10,14 +10,9 @@
 #include "fuse/reply.h"
 #include "wire/fileop.h"
 
-/*
- * umount(8) looks at the directory and asks for the filesystem's kind before it unmounts. That must not wait for ever when
- * no server can be reached: root hears what the directory was like, and all how much was free when a server said so last.
- */
-#define PATIENCE_MS 2000
 static void getattr_go(struct request *rq);
 
-static void size_told(void *ctx)
+static void kernel_told(void *ctx)
 {
 	getattr_go(ctx);
 }
@@ -26,9 +21,15 @@ static void answer(struct request *rq, const struct wire_attr *attr)
 {
 	struct vnode *in = vnode_find(rq->t->vnodes, attr->ino);
 	bool tell = in && in->nr_opens && S_ISREG(attr->mode) && !rq->believed && !rq->told;
+	bool guessed = attr->ino == FUSE_ROOT_ID && rq->t->root_guessed && !rq->told && rq->t->m->inval;
 
 	rq->told = true;
-	if (!tell || !pages_tell_size(rq->t, in, attr->size, size_told, rq))
+	if (guessed && rq->believed)
+		rq->t->root_guessed = false;
+	/* The kernel ignores a reply that a guess has overtaken, and would check the caller's rights by the guess. */
+	if (guessed && !rq->believed)
+		inval_ask(rq->t->m->inval, fstree_fuse_ino(rq->t, attr->ino), kernel_told, rq);
+	else if (!tell || !pages_tell_size(rq->t, in, attr->size, kernel_told, rq))
 		reply_attr(rq, attr);
 }
 
@@ -38,6 +39,7 @@ static void getattr_done(struct request *rq, int status, const void *rep_)
 	struct wire_attr removed;
 
 	if (status == -EIO && rq->soft_ms && rq->ino == FUSE_ROOT_ID) {
+		rq->t->root_guessed = rq->t != rq->t->m->top;
 		reply_attr(rq, &rq->t->root);
 		return;
 	}
@@ -82,8 +84,8 @@ void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino)
 	rq->believed = inval_is_asking(rq->t->m->inval, request_thread(rq));
 	if (rq->believed)
 		rq->soft_ms = 1; /* when the session is lost it has other things to do */
-	else if (ino == FUSE_ROOT_ID && fuse_req_ctx(req)->uid == 0)
-		rq->soft_ms = PATIENCE_MS;
+	else if (rq->ino == FUSE_ROOT_ID && fuse_req_ctx(req)->uid == 0)
+		rq->soft_ms = FSTREE_PATIENCE_MS;
 	getattr_go(rq);
 }
 
@@ -158,7 +160,7 @@ void fuse_op_statfs(fuse_req_t req, fuse_ino_t ino)
 
 	if (!rq)
 		return;
-	rq->soft_ms = PATIENCE_MS;
+	rq->soft_ms = FSTREE_PATIENCE_MS;
 	rq->msg.statfs.ino = rq->ino;
 	request_call(rq, MSG_statfs, false, statfs_done);
 }

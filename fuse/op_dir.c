@@ -53,7 +53,7 @@ static void drop_dirh(struct fstree *t, struct dirh *d)
 void fuse_op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct request *rq = request_new(req, ino);
-	struct kept_dir *k = rq ? kept_add(rq->t->m->kept, KEPT_DIR) : NULL;
+	struct kept_dir *k = rq ? kept_add(rq->t->m->kept, KEPT_DIR, rq->t->fs) : NULL;
 	struct dirh *d;
 
 	if (k)
@@ -89,7 +89,7 @@ static size_t put_dirent(struct request *rq, char *buf, size_t left, const struc
 	const struct dirh_entry *e = &d->entries[i];
 	/* .ino 0: no inode comes with the entry */
 	struct fuse_entry_param p = {
-		.attr = { .st_ino = fstree_fuse_ino(rq->t, e->ino), .st_mode = e->mode },
+		.attr = { .st_ino = junction_st_ino(rq->t->fs, e->ino), .st_mode = e->mode },
 	};
 
 	if (rq->plus)
@@ -187,12 +187,12 @@ static int add_cached(void *ctx, const char *name, uint64_t ino, uint32_t mode)
 	return dirh_add(ctx, name, ino, mode);
 }
 
-/* Of the directory the kernel has it in. */
+/* Of the directory the kernel has it in. A root names itself, as that of any mounted filesystem does. */
 static uint64_t parent_of(struct fstree *t, uint64_t dir)
 {
 	const struct vnode *in = vnode_find(t->vnodes, dir);
 
-	return fstree_ino(in && in->place.dir ? in->place.dir : FUSE_ROOT_ID);
+	return fstree_ino(in && in->place.dir && dir != FUSE_ROOT_ID ? in->place.dir : FUSE_ROOT_ID);
 }
 
 /* What is in the list before anything is fetched; all of it, when the cache knows. */

@@ -85,7 +85,7 @@ static bool user_add(struct fstree *t, struct vnode *in, uint64_t fh, const stru
 
 	if (lock_is_through(in, fh, l))
 		return true;
-	u = share_may_take(&t->lock_users, uid, 1) ? kept_add(t->m->kept, KEPT_LOCK_USER) : NULL;
+	u = share_may_take(&t->lock_users, uid, 1) ? kept_add(t->m->kept, KEPT_LOCK_USER, t->fs) : NULL;
 	if (!u)
 		return false;
 	share_take(&t->lock_users, uid, 1);
@@ -438,30 +438,36 @@ void fuse_op_unlock_file(struct fstree *t, struct vnode *in, uint64_t fh)
 
 /* ---- what outlives the daemon ---- */
 
-static void *add_record(void *kept)
+static void *add_record(void *ctx)
 {
-	return kept_add(kept, KEPT_LOCK);
+	const struct fstree *t = ctx;
+
+	return kept_add(t->m->kept, KEPT_LOCK, t->fs);
 }
 
-static void drop_record(void *kept, void *record)
+static void drop_record(void *ctx, void *record)
 {
-	kept_drop(kept, KEPT_LOCK, record);
+	const struct fstree *t = ctx;
+
+	kept_drop(t->m->kept, KEPT_LOCK, record);
 }
 
-static void *next_record(void *kept, const void *record)
+static void *next_record(void *ctx, const void *record)
 {
-	return kept_next(kept, KEPT_LOCK, record);
+	const struct fstree *t = ctx;
+
+	return kept_next(t->m->kept, KEPT_LOCK, t->fs, record);
 }
 
 int locks_keep(struct fstree *t)
 {
-	struct filelock_memory mem = { KEPT_LOCK_SIZE, add_record, drop_record, next_record, t->m->kept };
+	struct filelock_memory mem = { KEPT_LOCK_SIZE, add_record, drop_record, next_record, t };
 	struct lock_user *u = NULL;
 	struct vnode *in;
 
 	filelocks_set_max(t->locks, LOCKS_MAX);
 	t->lock_users.max = LOCKS_MAX;
-	while ((u = kept_next(t->m->kept, KEPT_LOCK_USER, u))) {
+	while ((u = kept_next(t->m->kept, KEPT_LOCK_USER, t->fs, u))) {
 		in = vnode_find(t->vnodes, u->ino);
 		if (!in)
 			continue;

@@ -119,7 +119,8 @@ void locks_ioctl(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh, un
 	else if (cmd == LOCK_IOCTL_STOP)
 		stop(t, what->move);
 	else
-		r = moved(t, what->move);
+		for (t = t->m->trees; t && r == 0; t = t->next)
+			r = moved(t, what->move);
 	if (r < 0)
 		reply_raw_err(req, r);
 	else

@@ -5,6 +5,39 @@
 #include "fuse/ops.h"
 #include "fuse/reply.h"
 
+static void root_known(struct request *rq, int status, const void *rep_)
+{
+	const struct msg_getattr_rep *rep = rep_;
+
+	if (status < 0 && status != -EIO) {
+		reply_err(rq, status);
+		return;
+	}
+	if (status == 0) {
+		rq->t->root = rep->attr;
+		cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
+	} else {
+		rq->t->root_guessed = true; /* Who wants to enter asks for the attributes next, and waits there. */
+	}
+	reply_entry(rq, &rq->t->root);
+}
+
+/* The name is a junction: the request goes on in the tree of FS, and is answered with its root. */
+static void cross(struct request *rq, uint32_t fs)
+{
+	int r = fstree_get(rq->t->m, fs, &rq->t);
+
+	if (r < 0) {
+		reply_err(rq, r);
+	} else if (fstree_cache_usable(rq->t) && cache_get_attr(rq->t->cache, FUSE_ROOT_ID, &rq->t->root)) {
+		reply_entry(rq, &rq->t->root);
+	} else {
+		rq->soft_ms = FSTREE_PATIENCE_MS;
+		rq->msg.getattr.ino = FUSE_ROOT_ID;
+		request_call(rq, MSG_getattr, false, root_known);
+	}
+}
+
 /* The caller goes on with the inode's number, or without one. */
 static void tell(struct request *rq, uint64_t dir, const struct wire_attr *attr)
 {
@@ -17,7 +50,10 @@ static void tell(struct request *rq, uint64_t dir, const struct wire_attr *attr)
 		return;
 	}
 	recent_note(t->told, attr->ino, thread, uv_now(t->loop));
-	reply_entry(rq, attr);
+	if (junction_target(attr->mode, attr->rdev) && !t->m->alone)
+		cross(rq, junction_target(attr->mode, attr->rdev));
+	else
+		reply_entry(rq, attr);
 }
 
 static void lookup_done(struct request *rq, int status, const void *rep_)

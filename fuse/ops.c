@@ -19,9 +19,9 @@
  */
 #define PROC_TIMEOUT 1e9
 
-static bool is_proc(fuse_ino_t parent, const char *name)
+static bool is_proc(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	return parent == FUSE_ROOT_ID && !strcmp(name, "proc");
+	return parent == FUSE_ROOT_ID && !strcmp(name, "proc") && mount_of(req)->top->fs == JUNCTION_ROOT_FS;
 }
 
 static struct stat proc_stat(const struct mount *m)
@@ -39,7 +39,7 @@ static void ll_init(void *userdata, struct fuse_conn_info *conn)
 
 static void ll_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	if (is_proc(parent, name))
+	if (is_proc(req, parent, name))
 		fuse_reply_entry(req, &(struct fuse_entry_param){ .ino = MOUNT_PROC_INO,
 								  .attr = proc_stat(mount_of(req)),
 								  .attr_timeout = PROC_TIMEOUT,
@@ -73,13 +73,15 @@ static void ll_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
 {
 	if (ino == MOUNT_PROC_INO)
 		reply_raw_err(req, -EPERM);
+	else if (fstree_of(req, ino) != fstree_of(req, parent))
+		reply_raw_err(req, -EXDEV);
 	else
 		fuse_op_link(req, ino, parent, name);
 }
 
 static void ll_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
-	if (is_proc(parent, name))
+	if (is_proc(req, parent, name))
 		reply_raw_err(req, -EBUSY);
 	else
 		fuse_op_unlink(req, parent, name);
@@ -88,8 +90,10 @@ static void ll_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 static void ll_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent, const char *new_name,
 		      unsigned int flags)
 {
-	if (is_proc(parent, name) || is_proc(new_parent, new_name))
+	if (is_proc(req, parent, name) || is_proc(req, new_parent, new_name))
 		reply_raw_err(req, -EBUSY);
+	else if (fstree_of(req, parent) != fstree_of(req, new_parent))
+		reply_raw_err(req, -EXDEV);
 	else
 		fuse_op_rename(req, parent, name, new_parent, new_name, flags);
 }
@@ -118,7 +122,11 @@ static void ll_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, 
 	(void)from_fi;
 	(void)fi;
 	(void)flags;
-	fuse_op_copy(req, from, from_off, ino, off, len);
+	/* Between filesystems the kernel then reads and writes by itself. */
+	if (fstree_of(req, from) != fstree_of(req, ino))
+		reply_raw_err(req, -EXDEV);
+	else
+		fuse_op_copy(req, from, from_off, ino, off, len);
 }
 
 static void ll_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fuse_file_info *fi, unsigned int flags,

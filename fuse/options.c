@@ -16,7 +16,7 @@
 const char options_usage[] =
 	"usage: mount.fuse.cfs SOURCE DIR [-sfnv] [-o OPTION,...]\n"
 	"       mount.fuse.cfs --help | --version\n"
-	"options: state_dir=DIR log=FILE hard soft[=SECONDS] foreground\n"
+	"options: fs=NAME state_dir=DIR log=FILE hard soft[=SECONDS] foreground\n"
 	"         and those of every filesystem: ro rw nosuid nodev noexec noatime ...\n";
 
 /* Options that are flags of mount(2), or that say nothing to a helper (SET and CLEAR 0). */
@@ -126,7 +126,10 @@ static int parse_option(const struct parse *p, const char *opt)
 		return set_path(p, opt, v, &o->state_dir);
 	if ((v = value_of(opt, "log")))
 		return set_path(p, opt, v, &o->log);
-	if (!strcmp(opt, "hard")) {
+	if ((v = value_of(opt, "fs"))) {
+		if (!*v || !memccpy(o->fs, v, 0, sizeof(o->fs)))
+			r = complain(p, "not the name of a filesystem", opt);
+	} else if (!strcmp(opt, "hard")) {
 		o->soft_ms = 0;
 	} else if (!strcmp(opt, "soft") || (v = value_of(opt, "soft"))) {
 		if (v)

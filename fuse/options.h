@@ -6,7 +6,10 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cluster/config.h"
+
 struct options {
+	char fs[CONFIG_NAME_MAX];    /* to be mounted alone; empty: all */
 	const char *source, *dir;    /* of argv */
 	char *state_dir, *log;	     /* owned; NULL: not given */
 	unsigned long flags;	     /* MS_* */

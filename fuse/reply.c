@@ -47,7 +47,7 @@ void reply_err(struct request *rq, int status)
 static void fill_stat(const struct fstree *t, const struct wire_attr *attr, struct stat *ret_st)
 {
 	memset(ret_st, 0, sizeof(*ret_st));
-	ret_st->st_ino = fstree_fuse_ino(t, attr->ino);
+	ret_st->st_ino = junction_st_ino(t->fs, attr->ino);
 	ret_st->st_mode = attr->mode;
 	ret_st->st_nlink = attr->nlink;
 	ret_st->st_uid = attr->uid;

@@ -127,11 +127,12 @@ static void host_op_done(struct client_op *op, int status, const void *rep)
 
 static void host_file_op(void *ctx, uint32_t fs, enum msg_type type, bool change, void *req, rpc_done done, void *done_ctx)
 {
-	struct fstree *t = fstree_find(ctx, fs);
+	struct fstree *t = NULL;
+	int r = fstree_get(ctx, fs, &t);
 	struct host_op *h = t ? calloc(1, sizeof(*h)) : NULL;
 
 	if (!h) {
-		done(done_ctx, t ? -ENOMEM : -ENXIO, NULL);
+		done(done_ctx, t ? -ENOMEM : r, NULL);
 		return;
 	}
 	*h = (struct host_op){ .op = { .type = type, .req = req, .done = host_op_done }, .done = done, .ctx = done_ctx };

@@ -349,17 +349,21 @@ static void advance(uv_timer_t *timer)
 
 static int begin(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh, const struct snap_ioctl_begin *copy)
 {
+	uint64_t to = fstree_ino(copy->to);
 	struct snap *s;
 
 	/* A piece that an earlier daemon asked for might still be copied, at any time. */
 	if (channel_unique(t->m->channel) & CHANNEL_AGAIN)
 		return -EOWNERDEAD;
-	if (copy->to == ino || find(t, ino) || find(t, copy->to))
+	if (junction_fs_of(copy->to) != t->fs)
+		return -EXDEV;
+	if (to == ino || find(t, ino) || find(t, to))
 		return -EBUSY;
 	s = malloc(sizeof(*s));
 	if (!s)
 		return -ENOMEM;
 	*s = (struct snap){ .t = t, .ino = ino, .fh = fh, .copy = *copy, .nr_losses = t->kept->nr_losses, .asker = req };
+	s->copy.to = to;
 	uv_timer_init(t->loop, &s->timer);
 	s->timer.data = s;
 	LL_PREPEND(t->snaps, s);

@@ -26,6 +26,7 @@ struct vnodes {
 	} *forgotten;
 	struct shares held; /* for whom the server holds how many */
 	struct kept *kept; /* NULL: none */
+	uint32_t fs;
 };
 
 int vnodes_new(struct vnodes **ret_table)
@@ -106,12 +107,13 @@ void vnode_settle(struct vnodes *t, struct vnode *in)
 
 /* ---- what outlives the daemon ---- */
 
-int vnodes_keep(struct vnodes *t, struct kept *kept)
+int vnodes_keep(struct vnodes *t, struct kept *kept, uint32_t fs)
 {
 	struct vnode *in;
 
 	t->kept = kept;
-	for (struct kept_inode *k = NULL; (k = kept_next(kept, KEPT_INODE, k));) {
+	t->fs = fs;
+	for (struct kept_inode *k = NULL; (k = kept_next(kept, KEPT_INODE, t->fs, k));) {
 		in = vnode_find_or_add(t, k->ino);
 		if (!in)
 			return -ENOMEM;
@@ -134,7 +136,7 @@ bool vnode_keep(struct vnodes *t, struct vnode *in)
 {
 	if (!t->kept || in->kept)
 		return true;
-	in->kept = kept_add(t->kept, KEPT_INODE);
+	in->kept = kept_add(t->kept, KEPT_INODE, t->fs);
 	if (!in->kept)
 		return false;
 	in->kept->ino = in->ino;

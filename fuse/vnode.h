@@ -74,7 +74,7 @@ int vnodes_new(struct vnodes **ret_table);
 void vnodes_free(struct vnodes *t);
 /* What happens from now on is noted in KEPT. What an earlier daemon noted there is in the table: files that it had open are
    open, and held at the server by the session that goes on. */
-int vnodes_keep(struct vnodes *t, struct kept *kept);
+int vnodes_keep(struct vnodes *t, struct kept *kept, uint32_t fs);
 
 /* NULL when the table does not have it. Borrowed until vnode_settle(). */
 struct vnode *vnode_find(struct vnodes *t, uint64_t ino);

@@ -209,8 +209,8 @@ static int leave_to_mount(const struct saved_put *put, const struct rights *owne
 	begin.to = to.st_ino;
 	if (!ioctl(put->from, SNAP_IOCTL_BEGIN, &begin))
 		return 1;
-	/* Another checkpoint is at the same file, or the mount's daemon is an older one. */
-	return errno == EBUSY || errno == ENOTTY ? 0 : -errno;
+	/* Another checkpoint is at the same file, or this one is in another filesystem, or the mount's daemon is an older one. */
+	return errno == EBUSY || errno == EXDEV || errno == ENOTTY ? 0 : -errno;
 }
 
 int saved_put_begin(const struct saved *s, const char *name, int from, struct saved_put *ret_put)

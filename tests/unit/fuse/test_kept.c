@@ -26,33 +26,48 @@ Test(kept, records_are_there_for_the_next)
 	int fd = memory();
 
 	cr_assert_eq(kept_new(fd, &k), 0);
-	kept_head(k)->tree.session = 7;
-	a = kept_add(k, KEPT_INODE);
-	b = kept_add(k, KEPT_INODE);
-	c = kept_add(k, KEPT_INODE);
+	kept_head(k)->alone = 7;
+	a = kept_add(k, KEPT_INODE, 1);
+	b = kept_add(k, KEPT_INODE, 1);
+	c = kept_add(k, KEPT_INODE, 1);
 	a->ino = 1;
 	b->ino = 2;
 	c->ino = 3;
 	kept_drop(k, KEPT_INODE, b);
-	cr_assert_null(kept_next(k, KEPT_LOCK, NULL), "kinds do not mix");
+	cr_assert_null(kept_next(k, KEPT_LOCK, 1, NULL), "kinds do not mix");
 	kept_free(k);
 
 	cr_assert_eq(kept_new(fd, &k), 0);
-	cr_assert_eq(kept_head(k)->tree.session, 7u);
-	a = kept_next(k, KEPT_INODE, NULL);
+	cr_assert_eq(kept_head(k)->alone, 7u);
+	a = kept_next(k, KEPT_INODE, 1, NULL);
 	cr_assert_eq(a->ino, 1u);
-	c = kept_next(k, KEPT_INODE, a);
+	c = kept_next(k, KEPT_INODE, 1, a);
 	cr_assert_eq(c->ino, 3u);
-	cr_assert_null(kept_next(k, KEPT_INODE, c));
+	cr_assert_null(kept_next(k, KEPT_INODE, 1, c));
 	cr_assert_eq(kept_by_number(k, KEPT_INODE, kept_number(k, KEPT_INODE, c)), c);
 	cr_assert_null(kept_by_number(k, KEPT_INODE, 2), "dropped");
 	cr_assert_null(kept_by_number(k, KEPT_INODE, 0));
 	cr_assert_null(kept_by_number(k, KEPT_INODE, 4));
-	b = kept_add(k, KEPT_INODE);
+	b = kept_add(k, KEPT_INODE, 1);
 	cr_assert_eq(kept_number(k, KEPT_INODE, b), 2u, "its place is used again");
 	cr_assert_eq(b->ino, 0u);
 	kept_free(k);
 	close(fd);
+}
+
+Test(kept, each_filesystem_finds_its_own)
+{
+	struct kept *k;
+	void *a, *b;
+
+	cr_assert_eq(kept_new(-1, &k), 0);
+	a = kept_add(k, KEPT_INODE, 1);
+	b = kept_add(k, KEPT_INODE, 1000);
+	cr_assert_null(kept_next(k, KEPT_INODE, 1, a));
+	cr_assert_eq(kept_next(k, KEPT_INODE, 1000, NULL), b);
+	cr_assert_eq(kept_next(k, KEPT_INODE, 0, a), b);
+	cr_assert_eq(kept_fs(b), 1000u);
+	kept_free(k);
 }
 
 Test(kept, another_version_is_refused)
@@ -75,11 +90,11 @@ Test(kept, there_is_an_end)
 	size_t n = 0;
 
 	cr_assert_eq(kept_new(-1, &k), 0);
-	while (kept_add(k, KEPT_DIR))
+	while (kept_add(k, KEPT_DIR, 1))
 		n++;
 	cr_assert_gt(n, 10000u);
 	kept_drop(k, KEPT_DIR, kept_by_number(k, KEPT_DIR, 5));
-	cr_assert_eq(kept_number(k, KEPT_DIR, kept_add(k, KEPT_DIR)), 5u);
+	cr_assert_eq(kept_number(k, KEPT_DIR, kept_add(k, KEPT_DIR, 1)), 5u);
 	kept_free(k);
 }
 
@@ -93,7 +108,7 @@ Test(kept, open_files_stay_open_and_held)
 
 	cr_assert_eq(kept_new(fd, &k), 0);
 	cr_assert_eq(vnodes_new(&t), 0);
-	cr_assert_eq(vnodes_keep(t, k), 0);
+	cr_assert_eq(vnodes_keep(t, k, 1), 0);
 	for (uint64_t ino = 10; ino < 13; ino++) {
 		in = vnode_find_or_add(t, ino);
 		cr_assert(vnode_file_opened(t, in));
@@ -109,7 +124,7 @@ Test(kept, open_files_stay_open_and_held)
 
 	cr_assert_eq(kept_new(fd, &k), 0);
 	cr_assert_eq(vnodes_new(&t), 0);
-	cr_assert_eq(vnodes_keep(t, k), 0);
+	cr_assert_eq(vnodes_keep(t, k, 1), 0);
 	cr_assert_eq(vnode_find(t, 10)->nr_opens, 2u);
 	cr_assert_eq(vnode_find(t, 12)->nr_opens, 1u);
 	in = vnode_find(t, 11);

@@ -13,7 +13,7 @@ enum { INO = 7, TRIES = 3 };
 
 static uv_loop_t loop;
 static struct mount m;
-static struct fstree t = { .m = &m, .loop = &loop };
+static struct fstree t = { .m = &m, .loop = &loop, .fs = 1 };
 static struct vnode *in;
 static unsigned nr_done;
 static _Atomic unsigned nr_stores, nr_unknown; /* so often the kernel has no such inode */

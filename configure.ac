@@ -11,6 +11,7 @@ AC_REQUIRE_AUX_FILE([tap-driver.sh])
 AC_USE_SYSTEM_EXTENSIONS
 : ${CFLAGS="-O2 -g"}
 AC_PROG_CC
+AC_PROG_CXX
 AM_PROG_AR
 AC_PROG_RANLIB
 AC_PROG_AWK
@@ -93,6 +94,13 @@ AC_ARG_WITH([criterion], [AS_HELP_STRING([--without-criterion], [leave out the u
 	[], [with_criterion=yes])
 AS_IF([test "x$with_criterion" != xno], [CFS_PKG([CRITERION], [criterion >= 2.4], [libcriterion-dev])])
 AM_CONDITIONAL([UNIT_TESTS], [test "x$with_criterion" != xno])
+
+# The simulator links LevelDB's archive, and has one file of C++ for it.  Without them only it cannot be built.
+LEVELDB_ARCHIVE=`$CXX -print-file-name=libleveldb.a 2>/dev/null`
+AS_IF([test ! -r "$LEVELDB_ARCHIVE"],
+	[AC_MSG_WARN([the simulator of "make check" needs a C++ compiler and libleveldb.a: install g++ and libleveldb-dev])])
+AC_SUBST([LEVELDB_ARCHIVE])
+AC_SUBST([LEVELDB_ARCHIVE_LIBS], ["-Wl,--whole-archive,$LEVELDB_ARCHIVE,--no-whole-archive -l:libsnappy.so.1 -lstdc++"])
 
 AC_ARG_ENABLE([sanitizer], [AS_HELP_STRING([--enable-sanitizer=asan|tsan|fuzzer],
 	[build everything with ASan+UBSan (asan), TSan (tsan), or ASan+UBSan+libFuzzer (fuzzer, clang)])],

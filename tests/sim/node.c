@@ -119,7 +119,7 @@ void node_start(struct sim_node *n)
 		redial(n);
 }
 
-void node_kill(struct sim_node *n)
+void node_crash_now(struct sim_node *n)
 {
 	world_log(&n->sim->world, n->id, "dies");
 	net_kill(n->sim->net, n->id);
@@ -132,7 +132,7 @@ void node_kill(struct sim_node *n)
 void node_power_loss(struct sim_node *n)
 {
 	if (n->up)
-		node_kill(n);
+		node_crash_now(n);
 	world_log(&n->sim->world, n->id, "loses power");
 	node_files_power_loss(n);
 }
@@ -142,7 +142,7 @@ void node_free(struct sim_node *n)
 	if (!n)
 		return;
 	if (n->up)
-		node_kill(n);
+		node_crash_now(n);
 	raft_disk_free(n->disk);
 	n->meta->ops->close(n->meta);
 	n->data->ops->close(n->data);

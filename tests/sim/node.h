@@ -64,7 +64,7 @@ struct sim_node {
 struct sim_node *node_new(struct sim *s, uint32_t id, const struct config *bootstrap);
 void node_free(struct sim_node *n);
 void node_start(struct sim_node *n);
-void node_kill(struct sim_node *n);
+void node_crash_now(struct sim_node *n);
 /* What was not synced may be gone. */
 void node_power_loss(struct sim_node *n);
 uint64_t node_clock(const struct sim_node *n);

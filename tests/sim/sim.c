@@ -66,7 +66,7 @@ static void crash_one(struct sim *s)
 
 	if (!node_alive(n))
 		return;
-	node_kill(n);
+	node_crash_now(n);
 	world_after(&s->world, 0, world_between(&s->world, 10 * MS, 3000 * MS), revive, n, NULL);
 }
 

@@ -24,7 +24,7 @@ int __wrap_clock_gettime(clockid_t id, struct timespec *ts)
 	p = &os_self->w->procs[os_self->proc];
 	us = (uint64_t)((int64_t)(os_self->w->now * p->clock_rate_ppm / 1000000) + p->clock_offset_us);
 	if (id == CLOCK_REALTIME)
-		us += EPOCH_US;
+		us += EPOCH_US + (uint64_t)os_self->wall_error_us;
 	*ts = (struct timespec){ (time_t)(us / 1000000), (long)(us % 1000000) * 1000 };
 	return 0;
 }

@@ -2,10 +2,7 @@
 /* What strikes a simulated cluster, at times by seed. */
 #include <stdlib.h>
 
-#include "cfsd/data.h"
-#include "cfsd/meta.h"
 #include "common/fault.h"
-#include "tests/lib/mem.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
@@ -26,30 +23,9 @@ void faults_prepare(struct run *r)
 
 /* ---- daemons of nodes, and power ---- */
 
-static void revive(void *arg)
-{
-	struct node *was = arg;
-
-	node_boot(was->run, was->p.node_id - 1, was);
-}
-
 static void kill_node(struct node *n)
 {
-	struct run *r = n->run;
-	struct world *w = &r->sim.world;
-
-	if (!w->procs[n->p.proc].up)
-		return;
-	world_log(w, n->p.proc, "killed");
-	world_kill(w, n->p.proc);
-	links_kill(r->links, n->p.proc);
-	world_after(w, 0, world_between(w, 10 * MS, 3000 * MS), revive, n, NULL);
-}
-
-static bool written_back(void *ctx, uint64_t ino)
-{
-	(void)ino;
-	return world_chance(ctx, 500000);
+	node_kill(n, world_between(n->p.w, 10 * MS, 3000 * MS));
 }
 
 /* Of all nodes, or some. */
@@ -57,23 +33,19 @@ static void cut_power(struct run *r, bool all)
 {
 	struct world *w = &r->sim.world;
 
-	for (unsigned i = 0; i < SIM_NODES; i++) {
-		struct node *n = r->nodes[i];
-
-		if ((!all && world_chance(w, 500000)) || !w->procs[n->p.proc].up)
-			continue;
-		kill_node(n);
-		n->lost_power = true;
-		meta_mem_forget(n->meta);
-		data_mem_forget(n->data, written_back, w);
-	}
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		if (all || world_chance(w, 500000))
+			node_lose_power(r->nodes[i], world_between(w, 10 * MS, 3000 * MS));
 }
 
+/* cfsd/main.c leaves anyway then, for which a disk that was stuck is the only excuse. */
 static void no_end(void *arg)
 {
 	struct node *n = arg;
 
-	sim_fail(&n->run->sim, "%s does not end", n->name);
+	if (n->disk->stuck_until + PATIENCE_MS * MS < n->p.w->now)
+		sim_fail(&n->run->sim, "%s does not end", n->name);
+	kill_node(n);
 }
 
 static void stop_node(struct node *n)
@@ -84,8 +56,8 @@ static void stop_node(struct node *n)
 		return;
 	world_log(w, n->p.proc, "is to end");
 	faults_prepare(n->run);
-	node_stop(n, kill_node);
 	world_after(w, n->p.proc, PATIENCE_MS * MS, no_end, n, NULL);
+	node_stop(n, kill_node);
 }
 
 static void strike_nodes(void *arg)
@@ -113,6 +85,8 @@ void faults_heal(struct run *r)
 	for (uint32_t a = 1; a <= n; a++)
 		for (uint32_t b = 1; b <= n; b++)
 			links_cut(r->links, a, b, false);
+	if (r->over)
+		mishaps_end(r);
 }
 
 static void heal(void *arg)
@@ -168,7 +142,8 @@ static void strike_disks(void *arg)
 
 	if (r->over)
 		return;
-	node_server(r)->disk_fails = true;
+	node_server(r)->disk->fails = DISK_SYNC;
+	node_server(r)->disk->fails_in = "/fs/";
 	faults_prepare(r);
 	world_after(w, 0, world_between(w, 1000 * MS, 4000 * MS), strike_disks, r, NULL);
 }
@@ -280,6 +255,7 @@ void faults_start(struct run *r)
 	struct world *w = &r->sim.world;
 
 	r->looker = r->machines[0];
+	mishaps_start(r);
 	if (r->scenario.kills || r->scenario.stops)
 		world_after(w, 0, 1500 * MS, strike_nodes, r, NULL);
 	if (r->scenario.cuts)

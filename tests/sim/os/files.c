@@ -9,9 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
+#include "tests/sim/os/disk.h"
 #include "tests/sim/os/kernel.h"
 #include "tests/sim/os/os.h"
 #include "tests/sim/os/wraps.h"
@@ -81,6 +81,13 @@ void fuse_readable(struct kernel *k)
 			tell(&files[i]);
 }
 
+void files_kill(const struct process *p)
+{
+	for (struct file *f = files; f < files + nr_files; f++)
+		if (f->p == p)
+			*f = (struct file){ .kind = f->kind == FUSE ? FUSE : FREE, .p = f->p };
+}
+
 int uv_poll_init(uv_loop_t *loop, uv_poll_t *p, int fd)
 {
 	p->loop = loop;
@@ -119,17 +126,19 @@ int __wrap_open(const char *path, int flags, ...)
 {
 	int fd;
 
+	if (disk_has_path(path))
+		return openat(AT_FDCWD, path, flags, 0600);
 	if (!os_self)
 		return __real_open(path, flags, 0600);
 	if (!strcmp(path, "/dev/fuse"))
 		return file_new(FUSE);
 	fd = file_new(TEXT);
 	if (!strcmp(path, "/proc/sys/kernel/random/boot_id"))
-		snprintf(file_of(fd)->text, 64, "%036u", os_self->boots);
+		snprintf(file_of(fd)->text, 64, "%08x-%027u", os_self->boots, 0);
 	else if (!strncmp(path, "/proc/", 6) && strstr(path, "/status"))
 		snprintf(file_of(fd)->text, 64, "SigPnd:\t%016x\n",
 			 kernel_is_killed(os_self->kernel, atoi(path + 6)) ? 1u << 8 : 0);
-	else
+	else if (strcmp(path, "/dev/null"))
 		abort();
 	return fd;
 }
@@ -139,11 +148,15 @@ ssize_t __wrap_read(int fd, void *buf, size_t len)
 	struct file *f;
 	size_t n;
 
+	if (disk_has_fd(fd))
+		return disk_call_read(fd, buf, len);
 	if (!os_self)
 		return __real_read(fd, buf, len);
 	f = file_of(fd);
-	if (f->kind == FUSE)
+	if (f->kind == FUSE) {
+		task_step("/dev/fuse");
 		return kernel_read(f->p->kernel, buf, len);
+	}
 	n = strlen(f->text);
 	if (n > len)
 		n = len;
@@ -153,11 +166,27 @@ ssize_t __wrap_read(int fd, void *buf, size_t len)
 
 ssize_t __wrap_writev(int fd, const struct iovec *iov, int n)
 {
-	return os_self ? kernel_writev(file_of(fd)->p->kernel, iov, n) : __real_writev(fd, iov, n);
+	ssize_t r;
+
+	if (!os_self)
+		return __real_writev(fd, iov, n);
+	task_step("/dev/fuse");
+	task_enter_kernel();
+	r = kernel_writev(file_of(fd)->p->kernel, iov, n);
+	task_leave_kernel();
+	task_step("/dev/fuse");
+	return r;
+}
+
+ssize_t __wrap_write(int fd, const void *buf, size_t len)
+{
+	return disk_has_fd(fd) ? disk_call_write(fd, buf, len) : __wrap_writev(fd, &(struct iovec){ (void *)buf, len }, 1);
 }
 
 int __wrap_close(int fd)
 {
+	if (disk_has_fd(fd))
+		return disk_call_close(fd);
 	if (!os_self)
 		return __real_close(fd);
 	file_of(fd)->kind = FREE;
@@ -186,12 +215,6 @@ int __wrap_eventfd_write(int fd, eventfd_t v)
 	return 0;
 }
 
-/* The spool of a copy, which goes through stdio: a real file, without a name. */
-int __wrap_mkstemp(char *template)
-{
-	return memfd_create(template, MFD_CLOEXEC);
-}
-
 int __wrap_mount(const char *source, const char *target, const char *type, unsigned long flags, const void *data)
 {
 	(void)source, (void)target, (void)type, (void)flags, (void)data;
@@ -209,7 +232,9 @@ void __wrap_attach_look(const char *dir, uint64_t ino)
 {
 	(void)dir;
 	task_set_tag((uint32_t)gettid());
+	task_enter_kernel();
 	kernel_look(os_self->kernel, ino);
+	task_leave_kernel();
 	task_set_tag(0);
 }
 

@@ -26,6 +26,7 @@ struct links {
 	struct listener *listeners;
 	struct stream *streams;
 	bool cut[WORLD_PROCS_MAX][WORLD_PROCS_MAX]; /* from, to: what is sent stays on its way */
+	unsigned tear_in[WORLD_PROCS_MAX];	    /* so many sends; 0: never */
 };
 
 struct sim_transport {
@@ -202,6 +203,58 @@ static void torn(void *arg)
 	unref(s);
 }
 
+/* The other end of S hears after so long that the connection is gone. */
+static void abandon(struct stream *s, uint64_t delay_us)
+{
+	struct process *other = of(s->peer->loop);
+
+	s->peer->refs++;
+	if (other->w->procs[other->proc].up)
+		loop_post(s->peer->loop, delay_us, torn, s->peer);
+	s->peer->peer = NULL;
+	s->peer = NULL;
+}
+
+static void tear(struct stream *s, uint64_t here_us, uint64_t there_us)
+{
+	s->refs++;
+	loop_post(s->loop, here_us, torn, s);
+	abandon(s, there_us);
+}
+
+void links_lose_power(struct links *n, uint32_t proc, uint64_t down_us)
+{
+	struct stream *s;
+
+	DL_FOREACH(n->streams, s) {
+		if (of(s->loop)->proc != proc)
+			continue;
+		s->stuck = NULL;
+		if (s->peer)
+			abandon(s, down_us < KEEPALIVE_MS * MS ? down_us : KEEPALIVE_MS * MS);
+	}
+}
+
+void links_tear_later(struct links *n, uint32_t proc, unsigned nth)
+{
+	n->tear_in[proc] = nth;
+}
+
+/* Either end may be the first to hear of it, and the other one much later. */
+static void send_part(struct stream *s)
+{
+	struct world *w = of(s->loop)->w;
+	size_t len = world_chance(w, 300000) ? s->out.len : world_between(w, 0, s->out.len);
+	uint64_t late_us = world_between(w, 1 * MS, world_chance(w, 700000) ? 5 * MS : 1000 * MS);
+
+	world_log(w, of(s->loop)->proc, "the connection to %s is torn after %zu of %zu bytes", s->address, len, s->out.len);
+	send_packet(s, s->out.buf, len, 0);
+	if (world_chance(w, 500000))
+		tear(s, 0, late_us);
+	else
+		tear(s, late_us, 1 * MS);
+}
+
 void links_tear(struct links *n, uint32_t a, uint32_t b)
 {
 	struct stream *s;
@@ -209,12 +262,7 @@ void links_tear(struct links *n, uint32_t a, uint32_t b)
 	DL_FOREACH(n->streams, s) {
 		if (of(s->loop)->proc != a || !s->peer || of(s->peer->loop)->proc != b || s->closing || s->ended)
 			continue;
-		s->refs++;
-		s->peer->refs++;
-		loop_post(s->loop, 0, torn, s);
-		loop_post(s->peer->loop, KEEPALIVE_MS * MS, torn, s->peer);
-		s->peer->peer = NULL;
-		s->peer = NULL;
+		tear(s, 0, KEEPALIVE_MS * MS);
 	}
 }
 
@@ -341,7 +389,11 @@ static struct wire_writer *net_out(struct stream *s)
 
 static void net_flush(struct stream *s)
 {
-	if (s->out.len)
+	unsigned *tear_in = &of(s->loop)->links->tear_in[of(s->loop)->proc];
+
+	if (s->out.len && s->peer && *tear_in && !--*tear_in)
+		send_part(s);
+	else if (s->out.len)
 		send_packet(s, s->out.buf, s->out.len, 0);
 	s->out.len = 0;
 }

@@ -169,6 +169,7 @@ int uv_run(uv_loop_t *loop, uv_run_mode mode)
 	assert(mode == UV_RUN_DEFAULT);
 	l->thread = os_task;
 	while (l->holds > 0) {
+		uv_update_time(loop);
 		run_timers(l);
 		for (unsigned i = 0; i < l->nr_prepares; i++)
 			l->prepares[i]->prepare_cb(l->prepares[i]);
@@ -312,7 +313,7 @@ int uv_is_active(const uv_handle_t *h)
 void uv_ref(uv_handle_t *h) { (void)h; }
 void uv_unref(uv_handle_t *h) { (void)h; }
 
-/* ---- workers: fsync takes its time; what it does is done at one moment of it ---- */
+/* ---- workers ---- */
 
 static void work_ended(void *arg)
 {
@@ -327,7 +328,7 @@ static void worker(void *arg)
 	uv_work_t *w = arg;
 	struct world *world = os_self->w;
 
-	task_sleep(world_between(world, 1, 10 * MS));
+	task_sleep(world_between(world, 1, 5 * MS));
 	w->work_cb(w);
 	loop_post(w->loop, world_between(world, 1, 2 * MS), work_ended, w);
 }

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A machine with a mount: what fuse/serve_main.c puts together, on a simulated kernel. */
+/* A machine with a mount: the daemon as fuse/mount.h starts it, on a simulated kernel, and what cfs-holder does for it. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 
 #include "fuse/attach.h"
 #include "fuse/kept.h"
@@ -41,11 +42,27 @@ static void mount_main(void *arg)
 				   .gone = gone,
 				   .removed = removed };
 
-	must(attach_fs("sim", conf.dir, 0, &conf.fd));
+	if (!m->fuse_fd)
+		must(attach_fs("sim", conf.dir, 0, &m->fuse_fd));
+	conf.fd = m->fuse_fd;
 	must(uv_loop_init(&m->loop));
-	must(kept_new(-1, &conf.kept));
+	must(kept_new(m->kept_fd, &conf.kept));
 	must(mount_start(&m->mount, &conf));
 	uv_run(&m->loop, UV_RUN_DEFAULT);
+}
+
+static void start_daemon(void *arg)
+{
+	struct machine *m = arg;
+
+	world_start(m->p.w, m->daemon.proc);
+	task_start(&m->daemon, mount_main, m);
+}
+
+void machine_kill_daemon(struct machine *m, uint64_t down_us)
+{
+	if (process_kill(&m->daemon))
+		world_after(m->p.w, 0, down_us, start_daemon, m, NULL);
 }
 
 void machine_start(struct run *r, unsigned i)
@@ -62,6 +79,7 @@ void machine_start(struct run *r, unsigned i)
 	m->p.kernel = kernel_new(&m->p, SIM_CLIENT(i), r->scenario.busy, mounted, m);
 	m->daemon = m->p;
 	m->daemon.proc = SIM_CLIENT(i);
-	world_start(&r->sim.world, m->daemon.proc);
-	task_start(&m->daemon, mount_main, m);
+	m->kept_fd = memfd_create("kept", MFD_CLOEXEC);
+	must(m->kept_fd);
+	start_daemon(m);
 }

@@ -2,14 +2,12 @@
 /* A node of the cluster: the daemon as cfsd/cfsd.h starts and stops it, and the stores it finds on its disk. */
 #include <assert.h>
 #include <errno.h>
+#include <leveldb/c.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
-#include "cfsd/data.h"
-#include "cfsd/meta.h"
 #include "cfsd/volume.h"
-#include "common/mailbox.h"
-#include "tests/lib/mem.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
@@ -27,49 +25,6 @@ void __wrap_file_service_config(struct file_service *svc, const struct config *c
 	__real_file_service_config(svc, c);
 }
 
-/* ---- its disk, which outlives the daemon ---- */
-
-static void close_meta(struct meta *m)
-{
-	(void)m;
-}
-
-static void close_data(struct data *d)
-{
-	(void)d;
-}
-
-static int make_disk(struct node *n)
-{
-	static struct meta_ops meta_ops;
-	static struct data_ops data_ops;
-	int r = meta_mem_open(&n->meta);
-
-	if (!r)
-		r = data_mem_open((uint64_t)1 << 30, &n->data);
-	if (r < 0)
-		return r;
-	meta_ops = *n->meta->ops;
-	meta_ops.close = close_meta;
-	n->meta->ops = &meta_ops;
-	data_ops = *n->data->ops;
-	data_ops.close = close_data;
-	n->data->ops = &data_ops;
-	return 0;
-}
-
-int __real_store_sync(struct store *s, uint64_t ino);
-int __wrap_store_sync(struct store *s, uint64_t ino)
-{
-	struct node *n = (struct node *)os_self; /* its process comes first */
-
-	if (!os_self || !n->disk_fails)
-		return __real_store_sync(s, ino);
-	n->disk_fails = false;
-	world_log(os_self->w, os_self->proc, "the disk fails");
-	return -EIO;
-}
-
 int __real_resync_start(struct volume *v, struct rpc_conn *conn, uint64_t epoch, struct wire_logpos pos);
 int __wrap_resync_start(struct volume *v, struct rpc_conn *conn, uint64_t epoch, struct wire_logpos pos)
 {
@@ -77,37 +32,23 @@ int __wrap_resync_start(struct volume *v, struct rpc_conn *conn, uint64_t epoch,
 	return __real_resync_start(v, conn, epoch, pos);
 }
 
-int __wrap_mkdir(const char *path, mode_t mode)
-{
-	(void)path, (void)mode;
-	return 0;
-}
-
-int store_open_disk(const char *dir, struct store **ret_s)
+int __real_store_open_disk(const char *dir, struct store **ret_s);
+int __wrap_store_open_disk(const char *dir, struct store **ret_s)
 {
 	struct node *n = (struct node *)os_self;
-	int r = store_open(n->meta, n->data, ret_s);
+	int r = __real_store_open_disk(dir, ret_s);
 
-	(void)dir;
-	n->store = *ret_s;
+	n->store = r < 0 ? NULL : *ret_s;
+	if (r < 0 && !n->disk->nr_errors)
+		sim_fail(&n->run->sim, "%s cannot open its copy (%s), and its disk never failed", n->name, strerror(-r));
 	return r;
 }
 
-int store_repair_disk(const char *dir)
+/* A run writes too little to fill the product's buffers. With the least that LevelDB takes it changes logs and merges tables. */
+void __real_leveldb_options_set_write_buffer_size(leveldb_options_t *o, size_t size);
+void __wrap_leveldb_options_set_write_buffer_size(leveldb_options_t *o, size_t size)
 {
-	(void)dir;
-	return 0;
-}
-
-int store_give_up_disk(const char *dir)
-{
-	(void)dir;
-	return make_disk((struct node *)os_self);
-}
-
-void store_remove_given_up(const char *dir)
-{
-	(void)dir;
+	__real_leveldb_options_set_write_buffer_size(o, world_chance(os_self->w, 500000) ? 0 : size);
 }
 
 bool __real_cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch);
@@ -116,21 +57,61 @@ bool __wrap_cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch)
 	return breaks_no_lease() || __real_cluster_lease_valid(cl, fs, epoch);
 }
 
-static void must(int r)
+/* ---- its life ---- */
+
+enum { RESTART_MS = 1000 }; /* cfsd.service.in */
+
+/* Only a disk that fails is a reason for the daemon to give up. */
+static void give_up(struct node *n, const char *why)
 {
-	assert(r >= 0);
-	(void)r;
+	if (n->disk->nr_errors == n->nr_errors)
+		sim_fail(&n->run->sim, "%s gives up (%s), and its disk works", n->name, why);
+	node_kill(n, RESTART_MS * MS);
 }
 
 static void cfsd_main(void *arg)
 {
 	struct node *n = arg;
+	int r;
 
-	n->cfsd.state_dir = "/state";
-	must(node_identity_load(n->cfsd.state_dir, &n->cfsd.id));
-	must(cfsd_start(&n->cfsd));
+	if (!n->disk->root->names) {
+		state_install(n->dir, n->p.node_id, &n->run->config);
+		n->disk->sync_us = world_between(n->p.w, 100, 3 * MS);
+	}
+	n->cfsd.state_dir = n->dir;
+	r = node_identity_load(n->dir, &n->cfsd.id);
+	if (!r)
+		r = cfsd_start(&n->cfsd);
+	if (r < 0) {
+		give_up(n, strerror(-r));
+		return;
+	}
 	cfsd_run(&n->cfsd);
 	n->ended(n);
+}
+
+static void revive(void *arg)
+{
+	struct node *was = arg;
+
+	node_boot(was->run, was->p.node_id - 1, was);
+}
+
+void node_kill(struct node *n, uint64_t down_us)
+{
+	n = n->run->nodes[n->p.node_id - 1];
+	if (process_kill(&n->p))
+		world_after(n->p.w, 0, down_us, revive, n, NULL);
+}
+
+void node_lose_power(struct node *n, uint64_t down_us)
+{
+	n = n->run->nodes[n->p.node_id - 1];
+	world_log(n->p.w, n->p.proc, "power is lost");
+	links_lose_power(n->p.links, n->p.proc, down_us);
+	node_kill(n, down_us);
+	disk_lose_power(n->disk);
+	n->p.boots++;
 }
 
 static void terminate(void *arg)
@@ -141,7 +122,10 @@ static void terminate(void *arg)
 void node_stop(struct node *n, void (*ended)(struct node *n))
 {
 	n->ended = ended;
-	loop_post(&n->cfsd.loop, 0, terminate, &n->cfsd);
+	if (n->cfsd.cluster)
+		loop_post(&n->cfsd.loop, 0, terminate, &n->cfsd);
+	else
+		ended(n); /* it has no handler for the signal yet */
 }
 
 void node_boot(struct run *r, unsigned i, struct node *was)
@@ -153,12 +137,13 @@ void node_boot(struct run *r, unsigned i, struct node *was)
 	snprintf(n->name, sizeof(n->name), "node%u", i + 1);
 	snprintf(n->host, sizeof(n->host), "10.0.0.%u", i + 1);
 	n->p = (struct process){ .w = &r->sim.world, .links = r->links, .proc = i + 1, .node_id = i + 1, .host = n->host };
+	snprintf(n->dir, sizeof(n->dir), DISK_MOUNTS "%u", i + 1);
+	n->disk = was ? was->disk : disk_new(n->p.w, i + 1);
+	n->nr_errors = n->disk->nr_errors;
+	disk_mount(n->disk);
 	if (was) {
-		n->p.boots = was->p.boots + was->lost_power;
-		n->meta = was->meta;
-		n->data = was->data;
-	} else {
-		must(make_disk(n));
+		n->p.boots = was->p.boots;
+		n->p.doom = (struct doom){ was->next_steps, was->p.doom.end, n };
 	}
 	world_start(&r->sim.world, i + 1);
 	task_start(&n->p, cfsd_main, n);

@@ -68,7 +68,6 @@ static void build(struct run *r, bool moves)
 	r->links = links_new(w);
 	sim_first_config(&r->config);
 	r->config.fs[0].nr_in_sync = 1; /* the others join, as after `cfs init` */
-	disk_first_config(&r->config);
 	programs_init(r);
 	if (r->scenario.names)
 		oracle_start(&r->sim);

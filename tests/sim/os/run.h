@@ -7,6 +7,7 @@
 #include "cfsd/service.h"
 #include "cluster/cluster.h"
 #include "fuse/fstree.h"
+#include "tests/sim/os/disk.h"
 #include "tests/sim/os/kernel.h"
 #include "tests/sim/os/os.h"
 #include "tests/sim/os/real.h"
@@ -23,10 +24,10 @@ struct node {
 	char name[16], host[16];
 	struct cfsd cfsd;
 	struct store *store; /* as last opened */
-	struct meta *meta;
-	struct data *data;
-	bool lost_power;
-	bool disk_fails; /* the next sync: what it was about may not be durable */
+	struct disk *disk;
+	char dir[32];	     /* where that is mounted */
+	unsigned nr_errors;  /* of the disk, when this daemon began */
+	unsigned next_steps; /* the next daemon meets this one's doom after so many */
 	void (*ended)(struct node *n); /* by itself */
 };
 
@@ -39,6 +40,7 @@ struct machine {
 	uv_loop_t loop;
 	struct rpc_self self;
 	struct mount mount;
+	int fuse_fd, kept_fd; /* what cfs-holder has open */
 };
 
 /* What strikes those who take part when another node is to serve. */
@@ -61,6 +63,8 @@ struct scenario {
 	bool moves;   /* another node is to serve, now and then */
 	bool stops;   /* of daemons of nodes, which have others serve before */
 	bool disks;   /* fail now and then when something is to be made durable */
+	bool full;    /* disks are, now and then */
+	bool crashes; /* of mount daemons: their holder starts another */
 	bool quotas;  /* users fill what they may have, instead of the above; names is false */
 	bool busy;    /* machines: programs get to their answers late */
 	enum ambush ambush;
@@ -95,9 +99,22 @@ void node_boot(struct run *r, unsigned i, struct node *was);
 struct node *node_server(struct run *r);
 /* SIGTERM; ENDED: the daemon is gone. */
 void node_stop(struct node *n, void (*ended)(struct node *n));
+/* SIGKILL, or the machine goes off; it starts again after DOWN us. One that is down already comes back as was planned. */
+void node_kill(struct node *n, uint64_t down_us);
+void node_lose_power(struct node *n, uint64_t down_us);
+
+/* ---- state.c ---- */
+void state_install(const char *dir, uint32_t node, const struct config *c);
 
 /* ---- mounts.c ---- */
 void machine_start(struct run *r, unsigned i);
+/* SIGKILL; programs go on, and the holder starts another after DOWN us. */
+void machine_kill_daemon(struct machine *m, uint64_t down_us);
+
+/* ---- mishaps.c ---- */
+void mishaps_start(struct run *r);
+/* What is about to strike does not, and disks work again. */
+void mishaps_end(struct run *r);
 
 /* ---- faults.c ---- */
 void faults_start(struct run *r);

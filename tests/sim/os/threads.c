@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The product's threads are tasks: mailbox.c, worker.c, inval.c and cluster.c run as they are. Mutexes stay real: nobody
- * waits inside one but for a condition. Who has no process (the simulator, a sanitizer) gets real threads.
+ * The product's threads are tasks: mailbox.c, worker.c, inval.c and cluster.c run as they are. So do LevelDB's, with
+ * its mutexes and conditions. Who has no process (the simulator, a sanitizer) gets real threads.
  */
 #include <assert.h>
 #include <errno.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <utlist.h>
 
 #include "tests/sim/os/os.h"
 #include "tests/sim/os/wraps.h"
@@ -60,32 +61,103 @@ int uv_thread_join(uv_thread_t *t)
 	return 0;
 }
 
-/* ---- conditions: one waiter for each, as it is in the product; its place is in the condition's own memory ---- */
+struct soon {
+	void (*fn)(void *arg);
+	void *arg;
+};
+
+static void soon_main(void *arg)
+{
+	struct soon s = *(struct soon *)arg;
+
+	free(arg);
+	task_sleep(world_between(os_self->w, 1, 20 * MS));
+	s.fn(s.arg);
+}
+
+void thread_start_soon(struct process *p, void (*fn)(void *arg), void *arg)
+{
+	struct soon *s = malloc(sizeof(*s));
+
+	assert(s);
+	*s = (struct soon){ fn, arg };
+	task_start(p, soon_main, s);
+}
+
+/* ---- mutexes are real. One is found taken only when its holder waits for a disk, which is rare enough to try again ---- */
+
+int __wrap_pthread_mutex_lock(pthread_mutex_t *m)
+{
+	for (uint64_t us = 100; pthread_mutex_trylock(m); us += us < 10 * MS ? us : 0) {
+		assert(os_task);
+		task_sleep(us);
+	}
+	return 0;
+}
+
+/* ---- conditions: the list of those who wait begins in the condition's own memory ---- */
+
+struct sleeper {
+	struct task *task;
+	struct sleeper *next;
+};
+
+static void cond_wait(struct sleeper **c, pthread_mutex_t *m)
+{
+	struct sleeper *s = calloc(1, sizeof(*s));
+
+	assert(s);
+	s->task = os_task;
+	LL_APPEND(*c, s);
+	pthread_mutex_unlock(m);
+	task_wait();
+	pthread_mutex_lock(m);
+}
+
+static void cond_signal(struct sleeper **c)
+{
+	struct sleeper *s = *c;
+
+	if (!s)
+		return;
+	*c = s->next;
+	task_wake(s->task, world_between(os_self->w, 1, 100));
+	free(s);
+}
 
 int __real_pthread_cond_wait(pthread_cond_t *c, pthread_mutex_t *m);
 int __wrap_pthread_cond_wait(pthread_cond_t *c, pthread_mutex_t *m)
 {
 	if (!os_self)
 		return __real_pthread_cond_wait(c, m);
-	assert(!*(struct task **)c);
-	*(struct task **)c = os_task;
-	pthread_mutex_unlock(m);
-	task_wait();
-	pthread_mutex_lock(m);
+	cond_wait((struct sleeper **)c, m);
 	return 0;
 }
 
 int __real_pthread_cond_signal(pthread_cond_t *c);
 int __wrap_pthread_cond_signal(pthread_cond_t *c)
 {
-	struct task *t = *(struct task **)c;
-
 	if (!os_self)
 		return __real_pthread_cond_signal(c);
-	*(struct task **)c = NULL;
-	if (t)
-		task_wake(t, world_between(os_self->w, 1, 100));
+	cond_signal((struct sleeper **)c);
 	return 0;
+}
+
+/* LevelDB's are std::condition_variable, which is all zeros at first. A std::unique_lock begins with its mutex. */
+void __wrap__ZNSt18condition_variable4waitERSt11unique_lockISt5mutexE(struct sleeper **c, pthread_mutex_t **lock)
+{
+	cond_wait(c, *lock);
+}
+
+void __wrap__ZNSt18condition_variable10notify_oneEv(struct sleeper **c)
+{
+	cond_signal(c);
+}
+
+void __wrap__ZNSt18condition_variable10notify_allEv(struct sleeper **c)
+{
+	while (*c)
+		cond_signal(c);
 }
 
 int __real_pthread_cond_init(pthread_cond_t *c, const pthread_condattr_t *a);
@@ -94,7 +166,7 @@ int __wrap_pthread_cond_init(pthread_cond_t *c, const pthread_condattr_t *a)
 	if (!os_self)
 		return __real_pthread_cond_init(c, a);
 	(void)a;
-	*(struct task **)c = NULL;
+	*(struct sleeper **)c = NULL;
 	return 0;
 }
 
@@ -148,6 +220,6 @@ void uv_sem_post(uv_sem_t *s)
 void uv_sem_wait(uv_sem_t *s)
 {
 	while (!*(unsigned *)s)
-		task_sleep(10);
+		task_sleep(200);
 	--*(unsigned *)s;
 }

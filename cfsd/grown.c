@@ -14,57 +14,12 @@
 /* Who takes longer has worse problems: it will be fenced, or is gone. */
 enum { TELL_MS = 500 };
 
-struct growth {
-	uint64_t ino, size;
-	uint8_t last;
-};
-
 /* Which file R may make longer; 0: none. */
 static uint64_t may_grow(const struct request *r)
 {
-	switch ((int)r->info->number) {
-	case MSG_write:
-		return ((const struct msg_write_req *)r->msg)->ino;
-	case MSG_fallocate:
-		return ((const struct msg_fallocate_req *)r->msg)->ino;
-	case MSG_copy_range:
-		return ((const struct msg_copy_range_req *)r->msg)->ino;
-	case MSG_setattr: {
-		const struct msg_setattr_req *m = r->msg;
+	const struct op_needs needs = request_needs(r);
 
-		return m->valid & SETATTR_SIZE ? m->ino : 0;
-	}
-	default:
-		return 0;
-	}
-}
-
-static struct growth growth_of(const struct request *r)
-{
-	struct growth g = { .ino = may_grow(r) };
-
-	switch ((int)r->info->number) {
-	case MSG_write: {
-		const struct msg_write_req *m = r->msg;
-		const struct msg_write_rep *rep = r->rep;
-
-		g.size = rep->attr.size;
-		if (rep->written)
-			g.last = ((const uint8_t *)m->data.p)[rep->written - 1];
-		break;
-	}
-	case MSG_fallocate:
-		g.size = ((const struct msg_fallocate_rep *)r->rep)->attr.size;
-		break;
-	case MSG_copy_range:
-		g.size = ((const struct msg_copy_range_rep *)r->rep)->attr.size;
-		g.last = ((const struct msg_copy_range_rep *)r->rep)->last;
-		break;
-	case MSG_setattr:
-		g.size = ((const struct msg_setattr_rep *)r->rep)->attr.size;
-		break;
-	}
-	return g;
+	return needs.resizes ? needs.bytes.ino : 0;
 }
 
 struct others {
@@ -137,22 +92,22 @@ static void tell_one(void *ctx, uint64_t id)
 bool grown_tell(struct request *r)
 {
 	struct volume *v = r->v;
-	struct growth g;
+	struct op_outcome o;
 	struct telling t = { .r = r };
 
 	if (!r->watched || !v->serving)
 		return false;
 	r->watched = false;
-	g = growth_of(r);
-	if (g.size == r->size)
+	o = request_outcome(r);
+	if (o.file->size == r->size)
 		return false;
 	/* Committed after what waited for others was handed on: the same goes for this one (grown_refuse()). */
 	if (move_keeps(v->move)) {
 		request_reply(r, -EREMCHG);
 		return true;
 	}
-	t.msg = (struct msg_grown_req){ .fs = v->fs, .epoch = v->epoch, .ino = g.ino, .size = g.size, .last = g.last };
-	t.msg.ask = g.size < r->size;
+	t.msg = (struct msg_grown_req){ .fs = v->fs, .epoch = v->epoch, .ino = o.file->ino, .size = o.file->size, .last = o.last };
+	t.msg.ask = o.file->size < r->size;
 	r->generation = v->generation;
 	sessions_each(v->sessions, tell_one, &t);
 	if (r->nr_told)

@@ -7,7 +7,7 @@
 #include <utlist.h>
 
 #include "cluster/filelock.h"
-#include "wire/fileop.h"
+#include "fs/op_row.h"
 
 enum { OTHERS = 1, LATECOMER = 2 };
 
@@ -99,43 +99,31 @@ void late_each(struct late *table, uint64_t session, void (*fn)(void *ctx, uint6
 
 bool late_refuses(struct late *table, uint64_t session, enum msg_type type, const void *req)
 {
-	const struct msg_write_req *q = req;
-	const struct latecomer *l = type == MSG_write && q->flags & WRITE_PAGES ? find(file_of(table, q->ino), session) : NULL;
-	struct wire_filelock pages;
+	const struct op_needs needs = op_needs(type, req);
+	const struct latecomer *l = needs.pages ? find(file_of(table, needs.bytes.ino), session) : NULL;
+	struct wire_filelock pages = range(needs.bytes.ino, needs.bytes.off, needs.bytes.len);
 
-	if (!l)
-		return false;
-	pages = range(q->ino, q->off, q->data.len);
 	pages.session = LATECOMER;
-	return filelocks_conflict(l->changed, &pages);
+	return l && filelocks_conflict(l->changed, &pages);
 }
 
 static struct wire_filelock touched_by(enum msg_type type, const void *req, const void *rep)
 {
-	const struct msg_read_req *read = req;
-	const struct msg_write_rep *written = rep;
-	const struct msg_setattr_req *set = req;
-	const struct msg_fallocate_req *punch = req;
-	const struct msg_copy_range_req *copy = req;
+	struct op_bytes b = op_outcome(type, req, rep).bytes;
 
-	switch ((int)type) {
-	case MSG_read: return range(read->ino, read->off, read->len);
-	case MSG_write: return range(written->attr.ino, written->off, written->written);
-	case MSG_setattr: return range(set->ino, set->size, set->valid & SETATTR_SIZE ? UINT64_MAX : 0);
-	case MSG_fallocate: return range(punch->ino, punch->off, punch->mode ? punch->len : 0);
-	case MSG_copy_range: return range(copy->ino, copy->off, ((const struct msg_copy_range_rep *)rep)->copied);
-	default: return range(0, 0, 0);
-	}
+	if (!b.ino)
+		b = op_needs(type, req).bytes;
+	return range(b.ino, b.off, b.len);
 }
 
 /* What the latecomer reads or changes itself, its kernel has as it is now. */
 void late_note(struct late *table, uint64_t session, enum msg_type type, const void *req, const void *rep)
 {
-	struct wire_filelock bytes = touched_by(type, req, rep);
+	struct wire_filelock bytes = table ? touched_by(type, req, rep) : range(0, 0, 0);
 	const struct late *f = file_of(table, bytes.ino);
 
 	for (struct latecomer *l = f ? f->who : NULL; l; l = l->next) {
-		if (l->session != session && type == MSG_read)
+		if (l->session != session && !op_is_change(type))
 			continue;
 		bytes.type = l->session == session ? FILELOCK_NONE : FILELOCK_EXCLUSIVE;
 		if (filelocks_put(l->changed, &bytes, 0) < 0)

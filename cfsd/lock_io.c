@@ -90,7 +90,7 @@ static bool is_owed_an_answer(const struct volume *v, uint64_t session)
 	const struct request *r;
 
 	DL_FOREACH(v->held, r)
-		if (r->session == session && r->info->number == MSG_lock)
+		if (r->session == session && request_needs(r).by == OP_BY_LOCKS)
 			return true;
 	return false;
 }

@@ -11,7 +11,6 @@
 #include "cfsd/volume.h"
 #include "common/log.h"
 #include "fs/inode.h"
-#include "fs/quota_list.h"
 #include "fs/store_keys.h"
 
 /* ---- the filesystem's own clock ---- */
@@ -108,40 +107,25 @@ bool quota_wait(struct request *r)
 
 /* ---- what takes long ---- */
 
+/* The request may be refused and gone before the worker is through, so the job has its own copy of everything. */
 struct quota_job {
 	struct volume *v; /* offload() has a reference */
 	struct request *r; /* NULL: answered */
+	const struct msg_info *info;
 	uint64_t clock;
-	struct wire_writer rows;
-	bool check;
-	union {
-		struct msg_quota_list_rep list;
-		struct msg_quota_check_rep check;
-	} rep; /* but for the rows */
+	struct wire_writer encoded, scratch;
+	union op_request req;
+	union op_reply rep;
 	struct quota_job *prev, *next;
-	struct wire_cred cred;
-	uint64_t from;
-	uint8_t proof[];
 };
 
 static int run_job(struct store *s, void *ctx)
 {
 	struct quota_job *j = ctx;
+	struct op_env env = { .store = s, .served_ms = j->clock, .scratch = &j->scratch };
+	int r = j->info->decode_req(&(struct wire_reader){ j->encoded.buf, j->encoded.buf + j->encoded.len }, &j->req);
 
-	return j->check ? quota_check(s, &j->rows, &j->rep.check) :
-			  quota_list(s, &j->cred, j->clock, j->from, &j->rows, &j->rep.list);
-}
-
-static void fill_reply(struct quota_job *j)
-{
-	struct request *r = j->r;
-	struct wire_blob rows = { r->scratch.buf, (uint32_t)r->scratch.len };
-
-	if (j->check)
-		j->rep.check.rows = rows;
-	else
-		j->rep.list.rows = rows;
-	memcpy(r->rep, &j->rep, r->info->rep_size);
+	return r < 0 ? r : op_execute(&env, (enum msg_type)j->info->number, &j->req, &j->rep, NULL);
 }
 
 static void job_done(void *ctx, int status)
@@ -151,43 +135,35 @@ static void job_done(void *ctx, int status)
 
 	if (r) {
 		DL_DELETE(j->v->quota_jobs, j);
-		wire_writer_release(&r->scratch);
-		r->scratch = j->rows;
-		wire_writer_init(&j->rows);
-		fill_reply(j);
+		r->scratch = j->scratch;
+		memcpy(r->rep, &j->rep, r->info->rep_size);
 		request_finish(r, status);
+	} else {
+		wire_writer_release(&j->scratch);
 	}
-	wire_writer_release(&j->rows);
+	wire_writer_release(&j->encoded);
 	free(j);
 }
 
 void quota_io_answer(struct request *r)
 {
-	const struct msg_quota_list_req *list = r->info->number == MSG_quota_list ? r->msg : NULL;
-	struct wire_cred cred = list ? list->cred : ((const struct msg_quota_check_req *)r->msg)->cred;
-	struct quota_job *j = malloc(sizeof(*j) + cred.proof.len);
-	int s = j ? 0 : -ENOMEM;
+	struct quota_job *j = calloc(1, sizeof(*j));
+	int s;
 
-	if (!s) {
-		*j = (struct quota_job){ .v = r->v,
-					 .r = r,
-					 .clock = quota_io_clock(r->v),
-					 .check = !list,
-					 .cred = cred,
-					 .from = list ? list->from : 0 };
-		/* The message may be gone before the worker is through. */
-		if (cred.proof.len)
-			memcpy(j->proof, cred.proof.p, cred.proof.len);
-		j->cred.proof.p = j->proof;
-		wire_writer_init(&j->rows);
-		s = offload(r->v, run_job, job_done, j);
-	}
-	if (s < 0) {
-		free(j);
-		request_finish(r, s);
+	if (!j) {
+		request_finish(r, -ENOMEM);
 		return;
 	}
+	j->v = r->v;
+	j->r = r;
+	j->info = r->info;
+	j->clock = quota_io_clock(r->v);
 	DL_APPEND(r->v->quota_jobs, j);
+	s = r->info->encode_req(&j->encoded, r->msg);
+	if (!s)
+		s = offload(r->v, run_job, job_done, j);
+	if (s < 0)
+		job_done(j, s);
 }
 
 void quota_io_stop(struct volume *v)

@@ -112,13 +112,6 @@ static int put_record(struct request *r)
 	return s;
 }
 
-/* Others are told of the data that was written (grown.c): it has to be there again. */
-static bool answers_this(const struct request *r)
-{
-	return r->info->number != MSG_write ||
-	       ((const struct msg_write_rep *)r->rep)->written <= ((const struct msg_write_req *)r->msg)->data.len;
-}
-
 /* The answer as it was; its tokens are not granted any more (no stamps). */
 static int load_record(struct request *r)
 {
@@ -139,33 +132,21 @@ static int load_record(struct request *r)
 		return -EINVAL;
 	rd = (struct wire_reader){ (uint8_t *)r->record + RECORD_HEADER, (uint8_t *)r->record + len };
 	s = r->info->decode_rep(&rd, r->rep);
-	return s < 0 || answers_this(r) ? s : -EINVAL;
+	return !s && request_outcome(r).misfit ? -EINVAL : s;
 }
 
 /* ---- opens ---- */
 
-/* Which inode the session holds open after this operation; 0: none. */
-static uint64_t opened_ino(const struct request *r)
-{
-	const struct msg_create_rep *created = r->rep;
-
-	if (r->info->number == MSG_create)
-		return created->made ? created->attr.ino : 0;
-	if (r->info->number == MSG_open)
-		return ((const struct msg_open_req *)r->msg)->ino;
-	return 0;
-}
-
 static int hold_opened(struct request *r)
 {
-	uint64_t ino = opened_ino(r);
+	uint64_t ino = request_outcome(r).opens;
 
 	return ino ? session_hold(r->v->sessions, r->session, ino) : 0;
 }
 
 static void unhold_opened(struct request *r)
 {
-	uint64_t ino = opened_ino(r);
+	uint64_t ino = request_outcome(r).opens;
 
 	if (ino)
 		session_release(r->v->sessions, r->session, ino);
@@ -176,28 +157,10 @@ static void unhold_opened(struct request *r)
 /* A name told the session of an inode: what comes next comes by the inode's number. */
 static void note_told(struct request *r)
 {
-	uint64_t ino = 0;
+	uint64_t ino = request_outcome(r).told;
 
-	if (r->info->number == MSG_lookup)
-		ino = ((struct msg_lookup_rep *)r->rep)->attr.ino;
-	else if (r->info->number == MSG_create)
-		ino = ((struct msg_create_rep *)r->rep)->attr.ino;
 	if (ino)
 		recent_note(r->v->told, ino, r->session, volume_now_ms(r->v));
-}
-
-static bool is_shared(const struct request *r)
-{
-	switch ((int)r->info->number) {
-	case MSG_unlink:
-		return ((const struct msg_unlink_req *)r->msg)->shared;
-	case MSG_rmdir:
-		return ((const struct msg_rmdir_req *)r->msg)->shared;
-	case MSG_rename:
-		return ((const struct msg_rename_req *)r->msg)->shared;
-	default:
-		return false;
-	}
 }
 
 /* INO loses its last name: does it have to stay for somebody? */
@@ -208,7 +171,7 @@ static bool is_wanted(void *ctx, uint64_t ino)
 	uint64_t now = volume_now_ms(v), since = now > WALK_MS ? now - WALK_MS : 0;
 
 	v->unnamed_ms = now;
-	if (is_shared(r) || recent_others(v->told, ino, r->session, since))
+	if (request_needs(r).shared || recent_others(v->told, ino, r->session, since))
 		session_linger(v->sessions, ino, now);
 	return volume_is_open(v, ino);
 }
@@ -276,9 +239,14 @@ static void release(struct volume *v, uint64_t session, uint64_t ino)
 static void execute(struct request *r)
 {
 	struct volume *v = r->v;
+	const struct op_needs needs = request_needs(r);
 	bool done;
 	int s;
 
+	if (needs.by == OP_BY_WORKER) {
+		quota_io_answer(r);
+		return;
+	}
 	if (r->change) {
 		uint64_t before = store_position(v->store).lsn;
 
@@ -294,16 +262,14 @@ static void execute(struct request *r)
 	} else {
 		s = run(r);
 		txn_clear(&v->txn);
-		if (!s && r->info->number == MSG_release)
-			release(v, r->session, ((const struct msg_release_req *)r->msg)->ino);
+		if (!s && needs.closes)
+			release(v, r->session, needs.closes);
 		volume_reap(v);
 	}
 	if (!s && v->serving)
 		s = token_io_grant(r);
-	if (!s && v->serving && r->info->number == MSG_fsync)
-		sync_start(r, ((const struct msg_fsync_req *)r->msg)->ino);
-	else if (!s && v->serving && (r->info->number == MSG_quota_list || r->info->number == MSG_quota_check))
-		quota_io_answer(r);
+	if (!s && v->serving && needs.by == OP_BY_SYNC)
+		sync_start(r, needs.syncs);
 	else
 		request_finish(r, s);
 }
@@ -315,7 +281,7 @@ static void execute(struct request *r)
 static void execute_when_free(struct request *r)
 {
 	struct volume *v = r->v;
-	struct op_conflict c[4];
+	struct op_conflict c[OP_CONFLICTS_MAX];
 	struct op_env env;
 
 	volume_env(v, &r->scratch, &env);
@@ -419,10 +385,10 @@ void request_handle(struct file_service *svc, const struct msg_info *info, struc
 	r->session = h->session;
 	r->slot = h->slot;
 	r->seq = h->seq;
-	r->change = op_is_change((enum msg_type)info->number, msg);
+	r->change = op_is_change((enum msg_type)info->number);
 	if (r->change)
 		begin_change(r);
-	else if (info->number == MSG_read)
+	else if (request_needs(r).inodes[0].tokens)
 		execute_when_free(r);
 	else
 		execute(r);

@@ -3,7 +3,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #include "cfsd/volume.h"
 #include "common/bytes.h"
@@ -139,109 +138,27 @@ const struct token_events token_io_events = { on_revoke, on_ready, on_fenced, on
 
 /* ---- grants ---- */
 
-/* One inode's tokens in a reply, and which of them it may bring. */
-struct grants {
-	uint32_t *tokens;
-	uint64_t ino; /* 0: nothing to grant */
-	uint32_t want;
-};
-
-#define SEEN(tokens, ino, want) ret[n++] = (struct grants){ &rep->tokens, ino, want }
-#define NODE_LOOKED_UP(name)                                           \
-	case MSG_##name: {                                             \
-		struct msg_##name##_rep *rep = r->rep;                 \
-		const struct msg_##name##_req *req = r->msg;           \
-		SEEN(tokens, rep->attr.ino, TOKEN_ATTR);               \
-		SEEN(dir_tokens, req->parent, TOKEN_NAMES);            \
-		break;                                                 \
-	}
-#define NODE_MADE(name)                                                \
-	case MSG_##name: {                                             \
-		struct msg_##name##_rep *rep = r->rep;                 \
-		SEEN(tokens, rep->attr.ino, tokens_of_new(rep->attr.mode)); \
-		SEEN(dir_tokens, rep->dir_attr.ino, DIR_TOKENS);       \
-		break;                                                 \
-	}
-#define NAME_GONE(name)                                                \
-	case MSG_##name: {                                             \
-		struct msg_##name##_rep *rep = r->rep;                 \
-		SEEN(dir_tokens, rep->dir_attr.ino, DIR_TOKENS);       \
-		break;                                                 \
-	}
-#define INODE_SEEN(name, kinds)                                        \
-	case MSG_##name: {                                             \
-		struct msg_##name##_rep *rep = r->rep;                 \
-		const struct msg_##name##_req *req = r->msg;           \
-		SEEN(tokens, req->ino, kinds);                         \
-		break;                                                 \
-	}
-#define DIR_TOKENS (TOKEN_NAMES | TOKEN_ATTR)
-
-/* Who makes something is likely to fill it. */
-static uint32_t tokens_of_new(uint32_t mode)
-{
-	return S_ISDIR(mode) ? DIR_TOKENS : S_ISREG(mode) ? TOKEN_ATTR | TOKEN_DATA : TOKEN_ATTR;
-}
-
-/* Where a reply says which tokens come with it, and for which inodes. */
-static size_t grants_of(const struct request *r, struct grants ret[REQUEST_GRANTS_MAX])
-{
-	size_t n = 0;
-
-	switch ((int)r->info->number) {
-		NODE_LOOKED_UP(lookup)
-		NODE_MADE(create)
-		NODE_MADE(mknod)
-		NODE_MADE(symlink)
-		NODE_MADE(link)
-		NAME_GONE(unlink)
-		NAME_GONE(rmdir)
-		INODE_SEEN(getattr, TOKEN_ATTR)
-		INODE_SEEN(setattr, TOKEN_ATTR)
-		INODE_SEEN(copy_range, TOKEN_ATTR)
-		INODE_SEEN(open, TOKEN_ATTR | TOKEN_DATA)
-		INODE_SEEN(read, TOKEN_DATA | (req->flags & READ_STORE ? (uint32_t)TOKEN_STORE : 0))
-		INODE_SEEN(write, TOKEN_ATTR | TOKEN_DATA | (req->flags & (WRITE_STORE | WRITE_MORE) ? (uint32_t)TOKEN_STORE : 0))
-	case MSG_rename: {
-		struct msg_rename_rep *rep = r->rep;
-
-		SEEN(tokens, rep->attr.ino, TOKEN_ATTR);
-		SEEN(dir_tokens, rep->dir_attr.ino, DIR_TOKENS);
-		SEEN(new_dir_tokens, rep->new_dir_attr.ino, DIR_TOKENS);
-		break;
-	}
-	case MSG_readdir: {
-		struct msg_readdir_rep *rep = r->rep;
-		const struct msg_readdir_req *req = r->msg;
-
-		SEEN(dir_tokens, req->ino, TOKEN_NAMES);
-		break;
-	}
-	}
-	return n;
-}
-
 int token_io_grant(struct request *r)
 {
-	struct grants g[REQUEST_GRANTS_MAX];
-	size_t n = grants_of(r, g);
+	const struct op_outcome outcome = request_outcome(r);
+	const struct op_grant *g = outcome.grants;
 	/* Of who has lost the connection while the operation waited nothing could be taken back. */
 	bool there = session_conn(r->v->sessions, r->session);
 	/* During a move no reply brings tokens (token_io_check()), but for a moment its pages are there all the same, and others must ask for them. */
 	uint32_t kinds = move_grants(r->v->move) ? UINT32_MAX : TOKEN_DATA | TOKEN_STORE;
 
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < OP_GRANTS_MAX && g[i].tokens; i++)
 		*g[i].tokens = there && g[i].ino ? token_grant(r->v->tokens, r->session, g[i].ino, g[i].want & kinds, volume_now_ms(r->v),
 						      &r->stamps[i]) : 0;
 	/* The next server must know who may store before that one does: the reply waits for this record. */
-	return n && *g[0].tokens & TOKEN_STORE ? volume_commit_notes(r->v) : 0;
+	return g[0].tokens && *g[0].tokens & TOKEN_STORE ? volume_commit_notes(r->v) : 0;
 }
 
 void token_io_check(struct request *r)
 {
-	struct grants g[REQUEST_GRANTS_MAX];
-	size_t n = grants_of(r, g);
+	const struct op_outcome outcome = request_outcome(r);
+	const struct op_grant *g = outcome.grants;
 
-	for (size_t i = 0; i < n; i++)
+	for (size_t i = 0; i < OP_GRANTS_MAX && g[i].tokens; i++)
 		*g[i].tokens &= r->v->tokens && move_grants(r->v->move) ? token_still(r->v->tokens, &r->stamps[i]) : 0;
 }

@@ -20,7 +20,6 @@
 #include "fs/meta_key.h"
 #include "fs/op.h"
 
-enum { REQUEST_GRANTS_MAX = 3 };
 /* A member that was sent something, and whose machine is not heard of for so long, is let go; later when only the member
    says nothing. */
 enum { MEMBER_ANSWER_MS = 500, MEMBER_SLOW_MS = 5000 };
@@ -62,7 +61,7 @@ struct request {
 	void *rep;
 	void *record;		       /* the stored reply that rep borrows from, when it is a replay */
 	struct wire_writer scratch;    /* what else rep borrows from */
-	struct token_stamp stamps[REQUEST_GRANTS_MAX]; /* of the tokens in rep */
+	struct token_stamp stamps[OP_GRANTS_MAX]; /* of the tokens in rep */
 	int status;
 	uint64_t lsn;		       /* the reply waits until this is committed */
 	uint64_t size;		       /* of the file before a change that may make it longer */
@@ -74,6 +73,16 @@ struct request {
 	uint64_t tried_ms;	       /* it waits for room, and there was none then; 0: it does not */
 	struct request *prev, *next;
 };
+
+static inline struct op_needs request_needs(const struct request *r)
+{
+	return op_needs((enum msg_type)r->info->number, r->msg);
+}
+
+static inline struct op_outcome request_outcome(const struct request *r)
+{
+	return op_outcome((enum msg_type)r->info->number, r->msg, r->rep);
+}
 
 struct volume {
 	struct file_service *svc;

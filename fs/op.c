@@ -1,53 +1,88 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* From a message to its operation; the table is ops.def. */
+/* Does what an operation's row says: finds its conflicts, runs its function, settles its quota and room. */
 #include "fs/op.h"
 
 #include "fs/op_impl.h"
 
-/* Root gives files to whom he likes, whatever they may have, and limits too. */
-static bool is_forced(enum msg_type type, const void *req)
+/* Each inode is in the list once. Returns the new length. */
+static size_t add_conflict(struct op_conflict *list, size_t n, struct op_conflict c)
 {
-	return type == MSG_quota_set || (type == MSG_setattr && !((const struct msg_setattr_req *)req)->cred.uid);
+	for (size_t i = 0; i < n; i++) {
+		if (list[i].ino == c.ino) {
+			list[i].tokens |= c.tokens;
+			return n;
+		}
+	}
+	list[n] = c;
+	return n + 1;
+}
+
+/* The inode under a name. 0 when there is none, or no way to tell: then the operation will fail. */
+static uint64_t named(struct op_env *env, const struct op_name *name)
+{
+	struct dentry de;
+
+	if (dentry_check_name(name->entry) < 0 || dentry_load(env->store, name->parent, name->entry, &de) < 0)
+		return 0;
+	return de.ino;
+}
+
+size_t op_conflicts(struct op_env *env, enum msg_type type, const void *req, struct op_conflict ret[OP_CONFLICTS_MAX])
+{
+	const struct op_needs needs = op_needs(type, req);
+	size_t n = 0;
+
+	for (size_t i = 0; i < OP_NAMES_MAX && needs.names[i].parent; i++) {
+		const struct op_name *name = &needs.names[i];
+		uint64_t ino = name->use == OP_NAME_NEW ? 0 : named(env, name);
+
+		if (name->use == (ino ? OP_NAME_IF_FREE : OP_NAME_GOES))
+			return 0;
+		n = add_conflict(ret, n, (struct op_conflict){ name->parent, TOKEN_NAMES | TOKEN_ATTR });
+		if (ino)
+			n = add_conflict(ret, n, (struct op_conflict){ ino, TOKEN_ATTR });
+	}
+	for (size_t i = 0; i < OP_INODES_MAX && needs.inodes[i].tokens; i++)
+		n = add_conflict(ret, n, needs.inodes[i]);
+	return n;
+}
+
+static int call_function(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn)
+{
+	switch ((int)type) {
+#define CALL_READS(name) op_##name(env, req, rep)
+#define CALL_CHANGES(name) op_##name(env, req, rep, txn)
+#define CALL_SESSION(name) 0
+#define OP(name, kind, ...) \
+	case MSG_##name:    \
+		return CALL_##kind(name);
+#include "fs/ops.def"
+#undef OP
+	}
+	return -ENOSYS;
 }
 
 int op_execute(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn)
 {
-	int r = -ENOSYS;
+	struct op_needs needs;
+	int r;
 
-	env->room.taken = 0;
-	switch ((int)type) {
-#define OP(name, change)                            \
-	case MSG_##name:                            \
-		r = op_##name(env, req, rep, txn); \
-		break;
-#include "fs/ops.def"
-#undef OP
-	}
-	/* Before room: who is over his limit is told so on a full disk, too. */
+	if (!op_is_change(type))
+		return call_function(env, type, req, rep, NULL);
+	needs = op_needs(type, req);
+	env->room.taken = needs.room;
+	r = call_function(env, type, req, rep, txn);
+	if (r < 0 || txn_is_empty(txn))
+		env->room.taken = 0;
+	/* Quota comes before room: who is over his limit is told so on a full disk, too. */
 	txn->charges.session = env->session;
 	if (!r)
-		r = quota_settle(env->store, env->served_ms, txn, is_forced(type, req), &env->refused);
+		r = quota_settle(env->store, env->served_ms, txn, !needs.quota, &env->refused);
 	if (!r)
 		r = txn_error(txn);
 	if (!r)
-		r = room_settle(&env->room, env->store);
+		r = room_settle(&env->room, env->store, needs.root);
 	if (r < 0)
 		txn_clear(txn);
 	return r;
-}
-
-bool op_is_change(enum msg_type type, const void *req)
-{
-	const struct msg_open_req *open = req;
-
-	if (type == MSG_open)
-		return open->flags & OPEN_TRUNC;
-	switch ((int)type) {
-#define OP(name, change)   \
-	case MSG_##name:   \
-		return change;
-#include "fs/ops.def"
-#undef OP
-	}
-	return false;
 }

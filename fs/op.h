@@ -8,9 +8,8 @@
 #define CFS_FS_OP_H
 
 #include "cfsd/store.h"
+#include "fs/op_row.h"
 #include "fs/room.h"
-#include "wire/fileop.h"
-#include "wire/message.h"
 
 /* Is an unlinked inode still held open by some session? Provided by the session part. */
 typedef bool (*op_is_open)(void *ctx, uint64_t ino);
@@ -28,19 +27,10 @@ struct op_env {
 	struct wire_writer *scratch; /* borrowed reply bytes (names, data, entries) live here until the reply is sent */
 };
 
-/* Runs a 0x02xx request (not session_*, open/release bookkeeping is the session's). Fills *rep (zeroed by the caller). */
+/* The tokens that other clients must give up before the operation runs, by the names as they are now. */
+size_t op_conflicts(struct op_env *env, enum msg_type type, const void *req, struct op_conflict ret[OP_CONFLICTS_MAX]);
+/* Fills *REP, which the caller has zeroed. Only a change needs TXN. -ENOSYS: the message has no row. */
 int op_execute(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn);
-/* True for requests that change the filesystem: they need a slot and are replicated. open is one when it truncates. */
-bool op_is_change(enum msg_type type, const void *req);
-/*
- * Inode and token bits (TOKEN_*) that the operation conflicts with at other clients, before it runs: at most 4. WANTS: what
- * it is granted in its turn (reads, parts of a record): it keeps behind those who came before it and wait for that to go.
- */
-struct op_conflict {
-	uint64_t ino;
-	uint32_t tokens, wants;
-};
-size_t op_conflicts(struct op_env *env, enum msg_type type, const void *req, struct op_conflict ret[4]);
 /* The last holder let an unlinked inode go: frees it. Also run for leftovers after recovery. */
 int op_reap(struct op_env *env, uint64_t ino, struct txn *txn);
 /* Unlinked inodes still kept (O| keys): calls fn for each, until it returns something else than 0: that is the result, too. */

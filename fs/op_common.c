@@ -56,7 +56,6 @@ int op_new_inode(struct op_env *env, const struct inode *dir, const struct wire_
 {
 	int r = save_counters(env, 1, 0, txn);
 
-	room_take(&env->room, !cred->uid, ROOM_META);
 	if (r < 0)
 		return r;
 	*ret_inode = (struct inode){

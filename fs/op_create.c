@@ -117,7 +117,6 @@ int op_link(struct op_env *env, const struct msg_link_req *req, struct msg_link_
 		r = tree_adopt(env, &dir, &in, txn);
 	if (r < 0)
 		return r;
-	room_take(&env->room, !req->cred.uid, ROOM_META);
 	in.nlink++;
 	inode_touch(&in, env->now_ns);
 	r = op_add_new(env, &dir, req->entry, &in, txn);

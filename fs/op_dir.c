@@ -81,14 +81,13 @@ static int fill(struct op_env *env, const struct msg_readdir_req *req, size_t li
 	return r == -ENODATA ? 0 : r;
 }
 
-int op_readdir(struct op_env *env, const struct msg_readdir_req *req, struct msg_readdir_rep *rep, struct txn *txn)
+int op_readdir(struct op_env *env, const struct msg_readdir_req *req, struct msg_readdir_rep *rep)
 {
 	size_t max = req->max_bytes < READDIR_MAX ? req->max_bytes : READDIR_MAX;
 	size_t start = env->scratch->len;
 	struct inode dir;
 	int r = op_load_dir(env, req->ino, &dir);
 
-	(void)txn;
 	if (!r && req->after && strlen(req->after) > WIRE_NAME_MAX)
 		r = -ENAMETOOLONG;
 	if (!r)

@@ -9,9 +9,11 @@
 #include "fs/inode.h"
 #include "fs/op.h"
 
-#define OP(name, change)                                                                                       \
-	int op_##name(struct op_env *env, const struct msg_##name##_req *req, struct msg_##name##_rep *rep,    \
-		      struct txn *txn);
+#define DECLARE_READS(name) int op_##name(struct op_env *env, const struct msg_##name##_req *req, struct msg_##name##_rep *rep);
+#define DECLARE_CHANGES(name) \
+	int op_##name(struct op_env *env, const struct msg_##name##_req *req, struct msg_##name##_rep *rep, struct txn *txn);
+#define DECLARE_SESSION(name)
+#define OP(name, kind, ...) DECLARE_##kind(name)
 #include "fs/ops.def"
 #undef OP
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* open, release, read, write, fsync, fallocate, copy_file_range. Who has what open is the session part's business. */
+/* open, read, seek, write, fsync, fallocate, copy_file_range. Who has what open is the session part's business. */
 #include <fcntl.h>
 #include <string.h>
 
@@ -28,43 +28,25 @@ static int load_file(struct op_env *env, uint64_t ino, struct inode *ret_inode)
 	return S_ISREG(ret_inode->mode) ? 0 : -EINVAL;
 }
 
-int op_open(struct op_env *env, const struct msg_open_req *req, struct msg_open_rep *rep, struct txn *txn)
+int op_open(struct op_env *env, const struct msg_open_req *req, struct msg_open_rep *rep)
 {
 	struct inode in;
 	int r = inode_load(env->store, req->ino, &in);
 
-	if (!r && inode_is_dir(&in) && req->flags & (OPEN_WRITE | OPEN_TRUNC))
+	if (!r && inode_is_dir(&in) && req->flags & OPEN_WRITE)
 		r = -EISDIR;
-	if (r < 0)
-		return r;
-	if (req->flags & OPEN_TRUNC && S_ISREG(in.mode)) {
-		r = op_set_size(env, &in, 0, txn);
-		inode_touch_content(&in, env->now_ns);
-		if (!r)
-			r = inode_save(txn, &in);
-	}
 	if (!r)
 		inode_to_attr(&in, &rep->attr);
 	return r;
 }
 
-int op_release(struct op_env *env, const struct msg_release_req *req, struct msg_release_rep *rep, struct txn *txn)
-{
-	(void)env;
-	(void)req;
-	(void)rep;
-	(void)txn;
-	return 0;
-}
-
-int op_read(struct op_env *env, const struct msg_read_req *req, struct msg_read_rep *rep, struct txn *txn)
+int op_read(struct op_env *env, const struct msg_read_req *req, struct msg_read_rep *rep)
 {
 	size_t len = req->len < WIRE_BLOB_MAX ? req->len : WIRE_BLOB_MAX;
 	struct inode in;
 	uint8_t *buf;
 	int r = load_file(env, req->ino, &in);
 
-	(void)txn;
 	if (r < 0)
 		return r;
 	if (req->off >= in.size)
@@ -81,12 +63,11 @@ int op_read(struct op_env *env, const struct msg_read_req *req, struct msg_read_
 	return 0;
 }
 
-int op_seek(struct op_env *env, const struct msg_seek_req *req, struct msg_seek_rep *rep, struct txn *txn)
+int op_seek(struct op_env *env, const struct msg_seek_req *req, struct msg_seek_rep *rep)
 {
 	struct inode in;
 	int r = load_file(env, req->ino, &in);
 
-	(void)txn;
 	if (!r && req->off >= in.size)
 		r = -ENXIO;
 	if (r < 0)
@@ -101,10 +82,11 @@ int op_seek(struct op_env *env, const struct msg_seek_req *req, struct msg_seek_
  * Overwriting what is there takes no room, so databases go on when the disk is full. But where an old file has something is not known, and
  * what is another's as well stays there.
  */
-static void take_room(struct op_env *env, const struct inode *before, const struct inode *in, bool root, uint64_t len)
+static void take_room(struct op_env *env, const struct inode *before, const struct inode *in, uint64_t len)
 {
-	if (in->size > before->size || in->blocks > before->blocks || !(in->flags & INODE_COUNTED) || in->flags & INODE_SHARES)
-		room_take(&env->room, root, len + ROOM_META);
+	bool takes = in->size > before->size || in->blocks > before->blocks || !(in->flags & INODE_COUNTED) || in->flags & INODE_SHARES;
+
+	env->room.taken = takes ? len + ROOM_META : 0;
 }
 
 /* So many of the LEN bytes at OFF are below the end. */
@@ -135,7 +117,7 @@ int op_write(struct op_env *env, const struct msg_write_req *req, struct msg_wri
 		r = content_write(env, &in, req->data.p, (size_t)len, off, txn);
 		if (r < 0)
 			return r;
-		take_room(env, &before, &in, req->flags & WRITE_ROOT, len);
+		take_room(env, &before, &in, len);
 		if (req->flags & WRITE_KILL_PRIV)
 			inode_kill_priv(&in, caller_in_group(&req->cred, &in));
 		inode_touch_content(&in, env->now_ns);
@@ -146,12 +128,11 @@ int op_write(struct op_env *env, const struct msg_write_req *req, struct msg_wri
 	return r;
 }
 
-int op_fsync(struct op_env *env, const struct msg_fsync_req *req, struct msg_fsync_rep *rep, struct txn *txn)
+int op_fsync(struct op_env *env, const struct msg_fsync_req *req, struct msg_fsync_rep *rep)
 {
 	struct inode in;
 
 	(void)rep;
-	(void)txn;
 	return req->ino ? inode_load(env->store, req->ino, &in) : 0;
 }
 
@@ -159,7 +140,7 @@ int op_fsync(struct op_env *env, const struct msg_fsync_req *req, struct msg_fsy
  * fallocate(2) without mode: what is written there later finds room. All wait for it meanwhile, so where the file is in many pieces
  * it is left to posix_fallocate(3), which writes zeros then.
  */
-static int reserve(struct op_env *env, struct inode *in, bool root, uint64_t off, uint64_t len, struct txn *txn)
+static int reserve(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn)
 {
 	struct data *d = store_data(env->store);
 	struct inode before = *in;
@@ -170,7 +151,7 @@ static int reserve(struct op_env *env, struct inode *in, bool root, uint64_t off
 	r = content_reserve(env, in, off, len, txn);
 	if (in->flags & INODE_COUNTED)
 		len = (in->blocks - before.blocks) * BLOCK_SIZE;
-	take_room(env, &before, in, root, len);
+	take_room(env, &before, in, len);
 	return r;
 }
 
@@ -189,10 +170,11 @@ int op_fallocate(struct op_env *env, const struct msg_fallocate_req *req, struct
 		return -EINVAL;
 	if (req->off > INODE_SIZE_MAX || req->len > INODE_SIZE_MAX - req->off)
 		return -EFBIG;
+	env->room.taken = 0;
 	if (req->mode)
 		r = content_punch(env, &in, req->off, req->len, txn);
 	else
-		r = reserve(env, &in, !req->cred.uid, req->off, req->len, txn);
+		r = reserve(env, &in, req->off, req->len, txn);
 	if (r < 0)
 		return r;
 	/* As write(2), but here the kernel does not say whether the caller may keep them. */
@@ -232,6 +214,7 @@ static int cut_piece(struct op_env *env, struct copying *c)
 /* Up to the end of the target, or from there on. */
 static int copy_hole(struct op_env *env, struct copying *c, struct txn *txn)
 {
+	env->room.taken = 0;
 	if (c->off >= c->to.size)
 		return content_set_size(env, &c->to, c->off + c->len, txn);
 	c->len = min(c->len, c->to.size - c->off);
@@ -251,7 +234,7 @@ static int note_sharing(struct op_env *env, struct copying *c, struct txn *txn)
 	return inode_save(txn, &c->from);
 }
 
-static int copy_data(struct op_env *env, struct copying *c, bool root, struct txn *txn, uint8_t *ret_last)
+static int copy_data(struct op_env *env, struct copying *c, struct txn *txn, uint8_t *ret_last)
 {
 	struct inode before = c->to;
 	int r = content_read(env, &c->from, ret_last, 1, c->from_off + c->len - 1);
@@ -260,7 +243,7 @@ static int copy_data(struct op_env *env, struct copying *c, bool root, struct tx
 		r = content_copy(env, &c->from, c->from_off, &c->to, c->off, c->len, txn);
 	if (!r)
 		r = note_sharing(env, c, txn);
-	take_room(env, &before, &c->to, root, c->len);
+	take_room(env, &before, &c->to, c->len);
 	return r;
 }
 
@@ -292,7 +275,7 @@ int op_copy_range(struct op_env *env, const struct msg_copy_range_req *req, stru
 	if (!r && c.len) {
 		r = cut_piece(env, &c);
 		if (!r)
-			r = c.hole ? copy_hole(env, &c, txn) : copy_data(env, &c, !req->cred.uid, txn, &rep->last);
+			r = c.hole ? copy_hole(env, &c, txn) : copy_data(env, &c, txn, &rep->last);
 		if (r < 0)
 			return r;
 		/* As fallocate(2): the kernel does not say whether the caller may keep them. */

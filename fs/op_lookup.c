@@ -6,12 +6,11 @@
 #include "fs/meta_key.h"
 #include "fs/op_impl.h"
 
-int op_lookup(struct op_env *env, const struct msg_lookup_req *req, struct msg_lookup_rep *rep, struct txn *txn)
+int op_lookup(struct op_env *env, const struct msg_lookup_req *req, struct msg_lookup_rep *rep)
 {
 	struct inode dir, in;
 	int r = dentry_check_name(req->entry);
 
-	(void)txn;
 	if (!r)
 		r = op_load_dir(env, req->parent, &dir);
 	if (!r)
@@ -21,18 +20,17 @@ int op_lookup(struct op_env *env, const struct msg_lookup_req *req, struct msg_l
 	return r == -ENOENT ? 0 : r; /* attr.ino 0: there is no such name */
 }
 
-int op_getattr(struct op_env *env, const struct msg_getattr_req *req, struct msg_getattr_rep *rep, struct txn *txn)
+int op_getattr(struct op_env *env, const struct msg_getattr_req *req, struct msg_getattr_rep *rep)
 {
 	struct inode in;
 	int r = inode_load(env->store, req->ino, &in);
 
-	(void)txn;
 	if (!r)
 		inode_to_attr(&in, &rep->attr);
 	return r;
 }
 
-int op_readlink(struct op_env *env, const struct msg_readlink_req *req, struct msg_readlink_rep *rep, struct txn *txn)
+int op_readlink(struct op_env *env, const struct msg_readlink_req *req, struct msg_readlink_rep *rep)
 {
 	struct meta *m = store_meta(env->store);
 	struct meta_key k;
@@ -42,7 +40,6 @@ int op_readlink(struct op_env *env, const struct msg_readlink_req *req, struct m
 	size_t vlen;
 	int r = inode_load(env->store, req->ino, &in);
 
-	(void)txn;
 	if (r < 0)
 		return r;
 	if (!S_ISLNK(in.mode))
@@ -95,12 +92,11 @@ static int clip_to_tree(struct op_env *env, uint64_t ino, struct msg_statfs_rep 
 	return 0;
 }
 
-int op_statfs(struct op_env *env, const struct msg_statfs_req *req, struct msg_statfs_rep *rep, struct txn *txn)
+int op_statfs(struct op_env *env, const struct msg_statfs_req *req, struct msg_statfs_rep *rep)
 {
 	struct room_left left;
 	int r = room_space(&env->room, env->store, &left);
 
-	(void)txn;
 	if (r < 0)
 		return r;
 	rep->bsize = 4096;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Limits: set by root, read by everybody as far as it concerns him. */
+/* quota_set: root sets limits. */
 #include <string.h>
 
 #include "fs/op_impl.h"
@@ -75,22 +75,4 @@ int op_quota_set(struct op_env *env, const struct msg_quota_set_req *req, struct
 		return set_tree(env, q->path, req->set, &to, txn, &rep->id);
 	quota_set(&txn->charges, (enum quota_type)q->type, q->id, req->set, &to);
 	return 0;
-}
-
-/* A worker makes the answers: quota_io.c. */
-int op_quota_list(struct op_env *env, const struct msg_quota_list_req *req, struct msg_quota_list_rep *rep, struct txn *txn)
-{
-	(void)env;
-	(void)req;
-	(void)rep;
-	(void)txn;
-	return 0;
-}
-
-int op_quota_check(struct op_env *env, const struct msg_quota_check_req *req, struct msg_quota_check_rep *rep, struct txn *txn)
-{
-	(void)env;
-	(void)rep;
-	(void)txn;
-	return req->cred.uid ? -EPERM : 0;
 }

@@ -120,8 +120,8 @@ static int check(struct op_env *env, const struct msg_rename_req *req, const str
 		r = check_replace(rn);
 	if (!r && inode_is_dir(&rn->moved) && rn->to_dir->nlink >= INODE_LINK_MAX)
 		r = -EMLINK;
-	if (!r && !rn->has_present)
-		room_take(&env->room, !req->cred.uid, ROOM_META);
+	if (rn->has_present)
+		env->room.taken = 0;
 	return r;
 }
 

@@ -29,7 +29,7 @@ static int load_value(struct op_env *env, uint64_t ino, const char *name, void *
 	return r == -ENOENT ? -ENODATA : r;
 }
 
-int op_getxattr(struct op_env *env, const struct msg_getxattr_req *req, struct msg_getxattr_rep *rep, struct txn *txn)
+int op_getxattr(struct op_env *env, const struct msg_getxattr_req *req, struct msg_getxattr_rep *rep)
 {
 	_cleanup_free_ void *val = NULL;
 	struct inode in;
@@ -37,7 +37,6 @@ int op_getxattr(struct op_env *env, const struct msg_getxattr_req *req, struct m
 	size_t vlen;
 	int r = check_name(req->attr_name);
 
-	(void)txn;
 	if (!r)
 		r = inode_load(env->store, req->ino, &in);
 	if (!r)
@@ -98,7 +97,6 @@ int op_setxattr(struct op_env *env, const struct msg_setxattr_req *req, struct m
 		return r;
 	in.nr_xattrs += (uint32_t)r;
 	add_bytes(&in, (r ? strlen(req->attr_name) : 0) + req->value.len, old_len);
-	room_take(&env->room, req->flags & SETXATTR_ROOT, ROOM_META + req->value.len);
 	meta_key_xattr(&k, req->ino, req->attr_name);
 	r = batch_put(&txn->meta, k.b, k.len, req->value.len ? req->value.p : "", req->value.len);
 	inode_touch(&in, env->now_ns);
@@ -183,13 +181,12 @@ static int put_name(void *ctx, const struct batch_item *x)
 	return 0;
 }
 
-int op_listxattr(struct op_env *env, const struct msg_listxattr_req *req, struct msg_listxattr_rep *rep, struct txn *txn)
+int op_listxattr(struct op_env *env, const struct msg_listxattr_req *req, struct msg_listxattr_rep *rep)
 {
 	size_t start = env->scratch->len;
 	struct inode in;
 	int r = inode_load(env->store, req->ino, &in);
 
-	(void)txn;
 	if (!r && in.nr_xattrs)
 		r = op_each_xattr(env, req->ino, put_name, env->scratch);
 	if (!r)

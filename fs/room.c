@@ -5,13 +5,6 @@
 
 #include "cfsd/store.h"
 
-void room_take(struct room *room, bool root, uint64_t bytes)
-{
-	room->root = root;
-	/* fallocate(2) may ask for more than there are numbers. */
-	room->taken = room->taken + bytes < bytes ? UINT64_MAX : room->taken + bytes;
-}
-
 static uint64_t less(uint64_t from, uint64_t n)
 {
 	return from > n ? from - n : 0;
@@ -47,7 +40,7 @@ int room_space(const struct room *room, struct store *s, struct room_left *ret_l
 	return 0;
 }
 
-int room_settle(const struct room *room, struct store *s)
+int room_settle(const struct room *room, struct store *s, bool root)
 {
 	struct room_left left;
 	int r;
@@ -55,5 +48,5 @@ int room_settle(const struct room *room, struct store *s)
 	if (!room->taken)
 		return 0;
 	r = room_space(room, s, &left);
-	return r < 0 ? r : (room->root ? left.free : left.users) < room->taken ? -ENOSPC : 0;
+	return r < 0 ? r : (root ? left.free : left.users) < room->taken ? -ENOSPC : 0;
 }

@@ -2,8 +2,10 @@
 /*
  * Who may store how much: the one place that decides about room.
  *
- * An operation says what it takes, at most, while it makes its txn (room_take()); op_execute() asks once, when the whole
- * change is known and nothing of it has happened. What frees room, and overwriting what is there, takes none, so both go
+ * An operation's row says what it takes at most, and its function lowers that where it knows better. op_execute() asks once,
+ * when the whole change is known and nothing of it has happened.
+ *
+ * What frees room, and overwriting what is there, takes none, so both go
  * on when the disk is full; their metadata has a reserve (store_space()). A part of the rest is root's alone, who has to
  * put things right when users have filled everything.
  */
@@ -38,13 +40,11 @@ struct room {
 	/* All but `users`: here, and on every member that a commit waits for. NULL: in the store alone. */
 	int (*space)(void *ctx, struct room_left *ret_left);
 	void *ctx;
-	uint64_t taken; /* by the operation under way, */
-	bool root;	/* which is root's */
+	uint64_t taken; /* by the operation under way */
 };
 
-void room_take(struct room *room, bool root, uint64_t bytes);
 int room_space(const struct room *room, struct store *s, struct room_left *ret_left);
 /* 0, or -ENOSPC: not all that was taken fits. */
-int room_settle(const struct room *room, struct store *s);
+int room_settle(const struct room *room, struct store *s, bool root);
 
 #endif

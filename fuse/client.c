@@ -329,6 +329,7 @@ static void step(struct client *cl, const struct core_event *ev, const void *rep
 void client_submit(struct client *cl, struct client_op *op)
 {
 	op->client = cl;
+	op->core.change = op_is_change(op->type);
 	step(cl, &(struct core_event){ .kind = CORE_EV_SUBMIT, .op = &op->core }, NULL);
 }
 

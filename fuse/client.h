@@ -11,6 +11,7 @@
 #include <uv.h>
 
 #include "cluster/config.h"
+#include "fs/op_row.h"
 #include "fuse/client_core.h"
 #include "wire/rpc.h"
 
@@ -24,7 +25,7 @@ struct fstree;
  * answer (REP borrowed until it returns), or -EINTR (client_interrupt), or -EIO (soft mount); nothing else.
  */
 struct client_op {
-	struct core_op core; /* core.change set by the owner */
+	struct core_op core;
 	enum msg_type type;
 	void *req;
 	void (*done)(struct client_op *op, int status, const void *rep);

@@ -44,7 +44,7 @@ static void ask_size(void *ctx, uint64_t ino)
 	if (!rq)
 		return;
 	rq->msg.getattr.ino = ino;
-	request_call(rq, MSG_getattr, false, size_known);
+	request_call(rq, MSG_getattr, size_known);
 }
 
 static void on_opened(struct fstree *t, const struct msg_session_open_rep *rep)

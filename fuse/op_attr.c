@@ -67,7 +67,7 @@ static void getattr_go(struct request *rq)
 		return;
 	}
 	rq->msg.getattr.ino = rq->ino;
-	request_call(rq, MSG_getattr, false, getattr_done);
+	request_call(rq, MSG_getattr, getattr_done);
 }
 
 void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino)
@@ -139,7 +139,7 @@ void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set
 	msg->size = (uint64_t)st->st_size;
 	msg->atime = nsec_of(st->st_atim);
 	msg->mtime = nsec_of(st->st_mtim);
-	request_call(rq, MSG_setattr, true, setattr_done);
+	request_call(rq, MSG_setattr, setattr_done);
 }
 
 static void statfs_done(struct request *rq, int status, const void *rep)
@@ -162,5 +162,5 @@ void fuse_op_statfs(fuse_req_t req, fuse_ino_t ino)
 		return;
 	rq->soft_ms = FSTREE_PATIENCE_MS;
 	rq->msg.statfs.ino = rq->ino;
-	request_call(rq, MSG_statfs, false, statfs_done);
+	request_call(rq, MSG_statfs, statfs_done);
 }

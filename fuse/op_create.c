@@ -76,7 +76,7 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 						  .entry = rq->name,
 						  .mode = mode | S_IFREG,
 						  .flags = fi->flags & O_EXCL ? CREATE_EXCL : 0 };
-	request_call(rq, MSG_create, true, create_done);
+	request_call(rq, MSG_create, create_done);
 }
 
 static void mknod_done(struct request *rq, int status, const void *rep_)
@@ -103,7 +103,7 @@ void fuse_op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t m
 	rq->msg.mknod = (struct msg_mknod_req){
 		.cred = request_cred(rq), .parent = rq->ino, .entry = rq->name, .mode = mode, .rdev = rdev
 	};
-	request_call(rq, MSG_mknod, true, mknod_done);
+	request_call(rq, MSG_mknod, mknod_done);
 }
 
 void fuse_op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode)
@@ -137,7 +137,7 @@ void fuse_op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, cons
 	rq->msg.symlink = (struct msg_symlink_req){
 		.cred = request_cred(rq), .parent = rq->ino, .entry = rq->name, .target = rq->buf
 	};
-	request_call(rq, MSG_symlink, true, symlink_done);
+	request_call(rq, MSG_symlink, symlink_done);
 }
 
 static void link_done(struct request *rq, int status, const void *rep_)
@@ -161,5 +161,5 @@ void fuse_op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char 
 	rq->msg.link = (struct msg_link_req){
 		.cred = request_cred(rq), .ino = fstree_ino(ino), .parent = rq->ino, .entry = rq->name
 	};
-	request_call(rq, MSG_link, true, link_done);
+	request_call(rq, MSG_link, link_done);
 }

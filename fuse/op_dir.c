@@ -179,7 +179,7 @@ static void go_on(struct request *rq, struct dirh *d)
 	rq->handle = d;
 	strcpy(rq->name, dirh_last_name(d));
 	rq->msg.readdir = (struct msg_readdir_req){ .ino = d->ino, .after = rq->name, .max_bytes = PIECE_BYTES };
-	request_call(rq, MSG_readdir, false, piece_done);
+	request_call(rq, MSG_readdir, piece_done);
 }
 
 static int add_cached(void *ctx, const char *name, uint64_t ino, uint32_t mode)

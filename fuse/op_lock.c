@@ -254,7 +254,7 @@ void lock_go(struct request *rq)
 	if (!(msg->flags & LOCK_TEST) && (msg->lock.type == FILELOCK_NONE || msg->lock.kind == FILELOCK_WHOLE))
 		filelocks_put(rq->t->locks, &none, 0);
 	msg->id = ++rq->t->last_lock;
-	request_call(rq, MSG_lock, false, lock_done);
+	request_call(rq, MSG_lock, lock_done);
 }
 
 /* ---- waiting no more ---- */
@@ -268,7 +268,7 @@ static void lock_interrupted(struct request *rq)
 	cancel = request_own(rq->t, 0);
 	if (cancel) {
 		cancel->msg.lock_cancel.id = rq->msg.lock.id;
-		request_call(cancel, MSG_lock_cancel, false, request_ignore);
+		request_call(cancel, MSG_lock_cancel, request_ignore);
 	}
 	/* Not under way: it ends now, and the one above finds nothing. */
 	client_interrupt(rq->t->client, &rq->op);
@@ -527,18 +527,10 @@ static bool are_lost(struct fstree *t, uint64_t ino)
 
 int locks_refuse(struct fstree *t, const struct client_op *op)
 {
-	const struct request *rq = (const void *)((const char *)op - offsetof(struct request, op));
+	const struct op_needs needs = op_needs(op->type, op->req);
 
-	switch ((int)op->type) {
-	case MSG_read:
-	case MSG_write:
-	case MSG_lock:
-		return are_lost(t, rq->ino) ? -EIO : 0;
-	case MSG_fallocate:
-		return are_lost(t, rq->msg.fallocate.ino) ? -EIO : 0;
-	case MSG_copy_range:
-		return are_lost(t, rq->msg.copy_range.from) || are_lost(t, rq->msg.copy_range.ino) ? -EIO : 0;
-	default:
-		return 0;
-	}
+	for (size_t i = 0; needs.under_locks && i < OP_INODES_MAX && needs.inodes[i].ino; i++)
+		if (are_lost(t, needs.inodes[i].ino))
+			return -EIO;
+	return 0;
 }

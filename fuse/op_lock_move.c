@@ -92,7 +92,7 @@ static int moved(struct fstree *t, uint64_t move)
 	if (!rq)
 		return -ENOMEM;
 	rq->msg.lock_moved.move = move;
-	request_call(rq, MSG_lock_moved, false, request_ignore);
+	request_call(rq, MSG_lock_moved, request_ignore);
 	return 0;
 }
 

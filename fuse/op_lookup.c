@@ -93,7 +93,7 @@ void fuse_op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	rq->ino = dir;
 	rq->msg.lookup.parent = dir;
 	rq->msg.lookup.entry = rq->name;
-	request_call(rq, MSG_lookup, false, lookup_done);
+	request_call(rq, MSG_lookup, lookup_done);
 }
 
 void fuse_op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)

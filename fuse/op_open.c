@@ -87,7 +87,7 @@ static bool release_hold(struct fstree *t, struct vnode *in)
 	in->locks.yours = 0; /* the server takes it that we have no more to do with the file */
 	cache_released(t->cache, in->ino);
 	vnode_unhold(t->vnodes, in);
-	request_call(rq, MSG_release, false, release_done);
+	request_call(rq, MSG_release, release_done);
 	return true;
 }
 
@@ -257,7 +257,7 @@ static void open_go(struct request *rq, struct vnode *in)
 		in->state = VNODE_OPENING;
 		rq->msg.open.ino = in->ino;
 		rq->msg.open.flags = open_flags(rq->fi.flags);
-		request_call(rq, MSG_open, false, open_done);
+		request_call(rq, MSG_open, open_done);
 		break;
 	}
 }

@@ -88,7 +88,7 @@ void fuse_op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
 		.entry = rq->name,
 		.shared = look_back(rq, rq->ino, name),
 	};
-	request_call(rq, MSG_unlink, true, unlink_done);
+	request_call(rq, MSG_unlink, unlink_done);
 }
 
 void fuse_op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -104,7 +104,7 @@ void fuse_op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name)
 		.entry = rq->name,
 		.shared = look_back(rq, rq->ino, name),
 	};
-	request_call(rq, MSG_rmdir, true, rmdir_done);
+	request_call(rq, MSG_rmdir, rmdir_done);
 }
 
 /* A plain rename that did something: all of it is known. */
@@ -186,5 +186,5 @@ void fuse_op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_in
 	};
 	cache_name_changing(rq->t->cache, rq->ino, name);
 	name_goes(rq->t, rq->msg.rename.new_parent, new_name);
-	request_call(rq, MSG_rename, true, rename_done);
+	request_call(rq, MSG_rename, rename_done);
 }

@@ -40,7 +40,7 @@ void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t s
 	rq->size = size;
 	rq->msg.getxattr.ino = rq->ino;
 	rq->msg.getxattr.attr_name = rq->name;
-	request_call(rq, MSG_getxattr, false, getxattr_done);
+	request_call(rq, MSG_getxattr, getxattr_done);
 }
 
 /* The inode's ctime changed, and the reply does not say to what. */
@@ -72,7 +72,7 @@ void fuse_op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const ch
 	rq->msg.setxattr.attr_name = rq->name;
 	rq->msg.setxattr.flags = (uint32_t)flags | (request_cred(rq).uid ? 0 : SETXATTR_ROOT);
 	rq->msg.setxattr.value = (struct wire_blob){ rq->buf, (uint32_t)size };
-	request_call(rq, MSG_setxattr, true, changed_done);
+	request_call(rq, MSG_setxattr, changed_done);
 }
 
 static void listxattr_done(struct request *rq, int status, const void *rep_)
@@ -93,7 +93,7 @@ void fuse_op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 		return;
 	rq->size = size;
 	rq->msg.listxattr.ino = rq->ino;
-	request_call(rq, MSG_listxattr, false, listxattr_done);
+	request_call(rq, MSG_listxattr, listxattr_done);
 }
 
 void fuse_op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
@@ -109,5 +109,5 @@ void fuse_op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 		return;
 	rq->msg.removexattr.ino = rq->ino;
 	rq->msg.removexattr.attr_name = rq->name;
-	request_call(rq, MSG_removexattr, true, changed_done);
+	request_call(rq, MSG_removexattr, changed_done);
 }

@@ -141,84 +141,25 @@ static void note_changed(struct request *rq, uint64_t ino)
 /* What a sync has to cover: the inode, or the directories whose names changed. */
 static void note_change(struct request *rq)
 {
-	switch ((int)rq->op.type) {
-	case MSG_setattr:
-		note_changed(rq, rq->msg.setattr.ino);
-		break;
-	case MSG_write:
-		note_changed(rq, rq->msg.write.ino);
-		break;
-	case MSG_fallocate:
-		note_changed(rq, rq->msg.fallocate.ino);
-		break;
-	case MSG_copy_range:
-		note_changed(rq, rq->msg.copy_range.ino);
-		break;
-	case MSG_setxattr:
-		note_changed(rq, rq->msg.setxattr.ino);
-		break;
-	case MSG_removexattr:
-		note_changed(rq, rq->msg.removexattr.ino);
-		break;
-	case MSG_create:
-		note_changed(rq, rq->msg.create.parent);
-		break;
-	case MSG_mknod:
-		note_changed(rq, rq->msg.mknod.parent);
-		break;
-	case MSG_symlink:
-		note_changed(rq, rq->msg.symlink.parent);
-		break;
-	case MSG_link:
-		note_changed(rq, rq->msg.link.ino);
-		note_changed(rq, rq->msg.link.parent);
-		break;
-	case MSG_unlink:
-		note_changed(rq, rq->msg.unlink.parent);
-		break;
-	case MSG_rmdir:
-		note_changed(rq, rq->msg.rmdir.parent);
-		break;
-	case MSG_rename:
-		note_changed(rq, rq->msg.rename.parent);
-		note_changed(rq, rq->msg.rename.new_parent);
-		break;
-	}
-}
+	const struct op_needs needs = op_needs(rq->op.type, &rq->msg);
 
-static struct wire_cred *cred_of(struct request *rq)
-{
-	switch ((int)rq->op.type) {
-	case MSG_setattr:
-		return &rq->msg.setattr.cred;
-	case MSG_create:
-		return &rq->msg.create.cred;
-	case MSG_mknod:
-		return &rq->msg.mknod.cred;
-	case MSG_symlink:
-		return &rq->msg.symlink.cred;
-	case MSG_link:
-		return &rq->msg.link.cred;
-	case MSG_unlink:
-		return &rq->msg.unlink.cred;
-	case MSG_rmdir:
-		return &rq->msg.rmdir.cred;
-	case MSG_rename:
-		return &rq->msg.rename.cred;
-	default:
-		return NULL;
-	}
+	for (size_t i = 0; i < OP_INODES_MAX; i++)
+		if (needs.inodes[i].tokens & TOKEN_ATTR)
+			note_changed(rq, needs.inodes[i].ino);
+	for (size_t i = 0; i < OP_NAMES_MAX && needs.names[i].parent; i++)
+		note_changed(rq, needs.names[i].parent);
 }
 
 /* The server refused what the kernel had allowed: groups or capabilities, or things have changed. True: asked again. */
 static bool asked_with_proof(struct request *rq, int status)
 {
-	struct wire_cred *cred = status == -EPERM || status == -EACCES ? cred_of(rq) : NULL;
+	bool refused = status == -EPERM || status == -EACCES;
+	struct wire_cred *cred = refused ? (struct wire_cred *)op_needs(rq->op.type, &rq->msg).cred : NULL;
 
 	if (!cred || !cred->uid || cred->proof.len || caller_proof(request_thread(rq), &cred->proof) < 0)
 		return false;
 	rq->proof = (void *)cred->proof.p;
-	request_call(rq, rq->op.type, rq->op.core.change, rq->done);
+	request_call(rq, rq->op.type, rq->done);
 	return true;
 }
 
@@ -235,10 +176,9 @@ static void on_done(struct client_op *op, int status, const void *rep)
 	rq->done(rq, status, rep);
 }
 
-void request_call(struct request *rq, enum msg_type type, bool change, request_done done)
+void request_call(struct request *rq, enum msg_type type, request_done done)
 {
 	memset(&rq->op, 0, sizeof(rq->op));
-	rq->op.core.change = change;
 	rq->op.core.soft_ms = rq->soft_ms;
 	rq->op.core.ident = rq->unique & ~CHANNEL_AGAIN;
 	rq->op.core.again = rq->unique & CHANNEL_AGAIN;
@@ -249,7 +189,7 @@ void request_call(struct request *rq, enum msg_type type, bool change, request_d
 	rq->stamp = cache_stamp(rq->t->cache);
 	if (rq->freq)
 		fuse_req_interrupt_func(rq->freq, on_interrupt, rq);
-	if (change && rq->t->snaps && rq->t->change_waits(rq))
+	if (op_is_change(type) && rq->t->snaps && rq->t->change_waits(rq))
 		return;
 	/* May end the operation, and with it the request. */
 	client_submit(rq->t->client, &rq->op);

@@ -40,36 +40,7 @@ struct request {
 	struct fuse_file_info fi;
 	char name[WIRE_NAME_MAX + 1], new_name[WIRE_NAME_MAX + 1];
 
-	union {
-		struct msg_lookup_req lookup;
-		struct msg_getattr_req getattr;
-		struct msg_setattr_req setattr;
-		struct msg_create_req create;
-		struct msg_mknod_req mknod;
-		struct msg_symlink_req symlink;
-		struct msg_link_req link;
-		struct msg_unlink_req unlink;
-		struct msg_rmdir_req rmdir;
-		struct msg_rename_req rename;
-		struct msg_readlink_req readlink;
-		struct msg_open_req open;
-		struct msg_release_req release;
-		struct msg_read_req read;
-		struct msg_write_req write;
-		struct msg_seek_req seek;
-		struct msg_fsync_req fsync;
-		struct msg_readdir_req readdir;
-		struct msg_statfs_req statfs;
-		struct msg_getxattr_req getxattr;
-		struct msg_setxattr_req setxattr;
-		struct msg_listxattr_req listxattr;
-		struct msg_removexattr_req removexattr;
-		struct msg_fallocate_req fallocate;
-		struct msg_copy_range_req copy_range;
-		struct msg_lock_req lock;
-		struct msg_lock_cancel_req lock_cancel;
-		struct msg_lock_moved_req lock_moved;
-	} msg;
+	union op_request msg;
 };
 
 /* For what the kernel asks about INO. NULL: it was answered with an error. */
@@ -86,7 +57,7 @@ void request_ignore(struct request *rq, int status, const void *rep);
 struct wire_cred request_cred(const struct request *rq);
 /* The caller's number as a thread; 0 when it has none here. */
 uint32_t request_thread(const struct request *rq);
-/* Sends rq->msg to the server. CHANGE: it alters the filesystem and must happen exactly once. */
-void request_call(struct request *rq, enum msg_type type, bool change, request_done done);
+/* Sends rq->msg to the server. A change happens exactly once. */
+void request_call(struct request *rq, enum msg_type type, request_done done);
 
 #endif

@@ -125,7 +125,7 @@ static void host_op_done(struct client_op *op, int status, const void *rep)
 	free(h);
 }
 
-static void host_file_op(void *ctx, uint32_t fs, enum msg_type type, bool change, void *req, rpc_done done, void *done_ctx)
+static void host_file_op(void *ctx, uint32_t fs, enum msg_type type, void *req, rpc_done done, void *done_ctx)
 {
 	struct fstree *t = NULL;
 	int r = fstree_get(ctx, fs, &t);
@@ -136,8 +136,7 @@ static void host_file_op(void *ctx, uint32_t fs, enum msg_type type, bool change
 		return;
 	}
 	*h = (struct host_op){ .op = { .type = type, .req = req, .done = host_op_done }, .done = done, .ctx = done_ctx };
-	h->op.core.change = change;
-	h->op.core.soft_ms = change ? 0 : PATIENCE_MS;
+	h->op.core.soft_ms = op_is_change(type) ? 0 : PATIENCE_MS;
 	client_submit(t->client, &h->op);
 }
 

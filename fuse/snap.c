@@ -66,29 +66,12 @@ struct damage {
 	struct snap_range range;
 };
 
-static struct damage damage_at(uint64_t ino, uint64_t off, uint64_t len)
-{
-	return (struct damage){ ino, { off, off + len } };
-}
-
 static struct damage damage_of(const struct request *rq)
 {
-	const struct msg_setattr_req *set = &rq->msg.setattr;
-	const struct msg_write_req *w = &rq->msg.write;
-	const struct msg_fallocate_req *f = &rq->msg.fallocate;
+	const struct op_needs needs = op_needs(rq->op.type, &rq->msg);
+	const struct op_bytes *b = &needs.bytes;
 
-	switch ((int)rq->op.type) {
-	case MSG_write:
-		return damage_at(w->ino, w->off, w->flags & WRITE_APPEND ? 0 : w->data.len);
-	case MSG_fallocate:
-		return damage_at(f->ino, f->off, f->mode ? f->len : 0);
-	case MSG_copy_range:
-		return damage_at(rq->msg.copy_range.ino, rq->msg.copy_range.off, rq->msg.copy_range.len);
-	case MSG_setattr:
-		return (struct damage){ set->ino, set->valid & SETATTR_SIZE ? snap_tail(set->size) : SNAP_NOTHING };
-	default:
-		return (struct damage){ 0 };
-	}
+	return (struct damage){ b->ino, needs.cuts ? snap_tail(b->off) : (struct snap_range){ b->off, b->off + b->len } };
 }
 
 static bool must_wait(const struct snap *s, const struct request *rq)
@@ -111,24 +94,6 @@ static bool snaps_hold(struct request *rq)
 	return true;
 }
 
-/* The server's number for it. A request that did nothing gets 0: its reply has the number of somebody else's change. */
-static uint64_t change_of(const struct request *rq, const void *rep)
-{
-	const struct msg_copy_range_rep *c = rep;
-	const struct msg_write_rep *w = rep;
-
-	switch ((int)rq->op.type) {
-	case MSG_write:
-		return w->written && w->off < w->attr.size ? w->attr.change : 0;
-	case MSG_fallocate:
-		return ((const struct msg_fallocate_rep *)rep)->attr.change;
-	case MSG_copy_range:
-		return c->copied ? c->attr.change : 0;
-	default:
-		return rq->msg.setattr.valid ? ((const struct msg_setattr_rep *)rep)->attr.change : 0;
-	}
-}
-
 static void note_harmless(struct fstree *t, uint64_t ino)
 {
 	struct snap *s = find(t, ino);
@@ -137,43 +102,27 @@ static void note_harmless(struct fstree *t, uint64_t ino)
 		snap_harmless(&s->core);
 }
 
-/* The server counts changes of a file's names and extended attributes, too. */
-static void note_metadata(const struct request *rq, const void *rep)
+static void note_done(const struct request *rq, const void *rep)
 {
-	const struct msg_rename_rep *renamed = rep;
+	const struct op_outcome o = op_outcome(rq->op.type, &rq->msg, rep);
+	struct damage d = damage_of(rq);
+	struct snap *s = find(rq->t, d.ino);
 
-	switch ((int)rq->op.type) {
-	case MSG_setxattr:
-		note_harmless(rq->t, rq->msg.setxattr.ino);
-		break;
-	case MSG_removexattr:
-		note_harmless(rq->t, rq->msg.removexattr.ino);
-		break;
-	case MSG_link:
-		note_harmless(rq->t, rq->msg.link.ino);
-		break;
-	case MSG_unlink:
-		note_harmless(rq->t, ((const struct msg_unlink_rep *)rep)->ino);
-		break;
-	case MSG_rename:
-		if (renamed->replaced == renamed->attr.ino)
-			break;
-		note_harmless(rq->t, renamed->attr.ino);
-		note_harmless(rq->t, renamed->replaced);
-		break;
-	}
+	/* The reply to a request that did nothing has the number of somebody else's change. */
+	if (o.idle)
+		return;
+	/* The server counts changes of a file's names and extended attributes, too. */
+	note_harmless(rq->t, o.touched[0]);
+	note_harmless(rq->t, o.touched[1]);
+	/* One that was on its way before the copy began has not waited for anything. */
+	if (s && (rq->snap == s || d.range.off == d.range.end))
+		snap_harmless_at(&s->core, o.file->change);
 }
 
 static void snaps_answered(struct request *rq, int status, const void *rep)
 {
-	struct damage d = damage_of(rq);
-	struct snap *s = find(rq->t, d.ino);
-
 	if (!status)
-		note_metadata(rq, rep);
-	/* One that was on its way before the copy began has not waited for anything. */
-	if (!status && s && (rq->snap == s || d.range.off == d.range.end))
-		snap_harmless_at(&s->core, change_of(rq, rep));
+		note_done(rq, rep);
 	if (rq->snap && !--rq->snap->nr_changes)
 		wake(rq->snap, 0);
 	rq->snap = NULL;
@@ -228,7 +177,7 @@ static void ask_moment(struct snap *s)
 	if (!rq)
 		return;
 	rq->msg.getattr.ino = s->ino;
-	request_call(rq, MSG_getattr, false, moment_known);
+	request_call(rq, MSG_getattr, moment_known);
 }
 
 static void piece_copied(struct request *rq, int status, const void *rep_)
@@ -262,7 +211,7 @@ static void copy_piece(struct snap *s, struct snap_range wanted)
 							  .ino = s->copy.to,
 							  .off = r.off,
 							  .len = r.end - r.off };
-	request_call(rq, MSG_copy_range, true, piece_copied);
+	request_call(rq, MSG_copy_range, piece_copied);
 }
 
 static void call_next(struct snap *s)

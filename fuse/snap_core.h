@@ -25,7 +25,6 @@ struct snap_range {
 };
 
 #define SNAP_ALL ((struct snap_range){ 0, UINT64_MAX })
-#define SNAP_NOTHING ((struct snap_range){ 0, 0 })
 
 /* All zero at first. */
 struct snap_core {

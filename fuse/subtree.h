@@ -72,11 +72,11 @@ struct subtree_host {
 	   before return. */
 	void (*node_conn)(void *ctx, uint32_t node_id, subtree_conn_done done, void *done_ctx);
 	/*
-	 * A file operation (page 0x02xx) on filesystem FS, by whoever serves it; CHANGE: it alters something, exactly once. REQ,
+	 * A file operation (page 0x02xx) on filesystem FS, by whoever serves it. A change happens exactly once. REQ,
 	 * its ophdr in front, and all it borrows stay until DONE, which may be called before return. Without a server a change
 	 * waits; anything else ends with -EIO after some seconds.
 	 */
-	void (*file_op)(void *ctx, uint32_t fs, enum msg_type type, bool change, void *req, rpc_done done, void *done_ctx);
+	void (*file_op)(void *ctx, uint32_t fs, enum msg_type type, void *req, rpc_done done, void *done_ctx);
 	/* Groups and capabilities of a thread that waits for an answer, for cred.proof; the caller frees the bytes. */
 	int (*proof)(uint32_t thread, struct wire_blob *ret_proof);
 };

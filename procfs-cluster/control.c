@@ -246,7 +246,7 @@ static void ask(struct control *c, const struct tree_node *node, uint32_t uid)
 		break;
 	case TREE_FS_QUOTA:
 		c->quota.cred.uid = uid;
-		h->file_op(h->ctx, node->cpid, MSG_quota_set, true, &c->quota, fs_answered, c);
+		h->file_op(h->ctx, node->cpid, MSG_quota_set, &c->quota, fs_answered, c);
 		break;
 	default:
 		locate(c->fs->locator, node->cpid, 0, located, c);

@@ -50,7 +50,7 @@ static void ask(struct show *s)
 {
 	const struct subtree_host *h = s->fs->host;
 
-	h->file_op(h->ctx, s->node.cpid, MSG_quota_list, false, &s->req.quota_list, listed, s);
+	h->file_op(h->ctx, s->node.cpid, MSG_quota_list, &s->req.quota_list, listed, s);
 }
 
 void show_quota(struct show *s)
@@ -78,5 +78,5 @@ void show_quota_check(struct show *s)
 	const struct subtree_host *h = s->fs->host;
 
 	s->req.quota_check = (struct msg_quota_check_req){ .cred = { .uid = s->uid, .gid = s->gid } };
-	h->file_op(h->ctx, s->node.cpid, MSG_quota_check, false, &s->req.quota_check, checked, s);
+	h->file_op(h->ctx, s->node.cpid, MSG_quota_check, &s->req.quota_check, checked, s);
 }

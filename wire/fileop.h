@@ -25,7 +25,7 @@ enum { CREATE_EXCL = 1 << 0 };
  */
 
 /* open.flags: how the file may be used; decides nothing but cache tokens */
-enum { OPEN_READ = 1 << 0, OPEN_WRITE = 1 << 1, OPEN_TRUNC = 1 << 2 };
+enum { OPEN_READ = 1 << 0, OPEN_WRITE = 1 << 1 };
 
 /* write.flags */
 enum {

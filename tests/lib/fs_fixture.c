@@ -112,7 +112,8 @@ int fs_fixture_run(struct fs_fixture *f, enum msg_type type, const void *req, vo
 	r = op_execute(&env, type, req, rep, &f->txn);
 	cr_assert(r <= 0);
 	cr_assert(!r || txn_is_empty(&f->txn), "an operation that fails leaves the txn empty");
-	cr_assert(op_is_change(type, req) || txn_is_empty(&f->txn), "a read changes nothing");
+	cr_assert(op_is_change(type) || txn_is_empty(&f->txn), "a read changes nothing");
+	cr_assert_leq(env.room.taken, op_needs(type, req).room, "its row says what it takes at most");
 	apply(f);
 	return r;
 }

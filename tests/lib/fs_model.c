@@ -630,12 +630,8 @@ MODEL(open)
 
 	if (!n)
 		return -ESTALE;
-	if (is_dir(n) && q->flags & (OPEN_WRITE | OPEN_TRUNC))
+	if (is_dir(n) && q->flags & OPEN_WRITE)
 		return -EISDIR;
-	if (q->flags & OPEN_TRUNC && S_ISREG(n->a.mode)) {
-		model_set_size(n, 0);
-		model_touch_content(m, n);
-	}
 	p->attr = n->a;
 	return 0;
 }

@@ -153,7 +153,7 @@ static const char *some_xattr(struct fs_random *g)
 #define NEW(name, ...) (ret_req->name = (struct msg_##name##_req){ __VA_ARGS__ }, MSG_##name)
 #define FILLED(name, fill) (ret_req->name = (struct msg_##name##_req){ 0 }, fill(g, &ret_req->name), MSG_##name)
 
-static enum msg_type some_name_change(struct fs_random *g, union fs_request *ret_req)
+static enum msg_type some_name_change(struct fs_random *g, union op_request *ret_req)
 {
 	switch (fs_random_below(g, 19)) {
 	case 0 ... 3:
@@ -176,7 +176,7 @@ static enum msg_type some_name_change(struct fs_random *g, union fs_request *ret
 	}
 }
 
-static enum msg_type some_file_change(struct fs_random *g, union fs_request *ret_req)
+static enum msg_type some_file_change(struct fs_random *g, union op_request *ret_req)
 {
 	switch (fs_random_below(g, 12)) {
 	case 0 ... 3:
@@ -188,7 +188,7 @@ static enum msg_type some_file_change(struct fs_random *g, union fs_request *ret
 	case 5 ... 6:
 		return FILLED(setattr, some_setattr);
 	case 7:
-		return NEW(open, .ino = some_ino(g), .flags = (uint32_t)fs_random_below(g, 8));
+		return NEW(open, .ino = some_ino(g), .flags = (uint32_t)fs_random_below(g, 4));
 	case 8:
 		return NEW(setxattr, .ino = some_ino(g), .attr_name = some_xattr(g), .flags = (uint32_t)fs_random_below(g, 4),
 			   .value = { g->bytes, (uint32_t)fs_random_below(g, chance(g, 10) ? FS_RANDOM_WRITE_MAX : 200) });
@@ -197,7 +197,7 @@ static enum msg_type some_file_change(struct fs_random *g, union fs_request *ret
 	}
 }
 
-static enum msg_type some_question(struct fs_random *g, union fs_request *ret_req)
+static enum msg_type some_question(struct fs_random *g, union op_request *ret_req)
 {
 	switch (fs_random_below(g, 8)) {
 	case 0:
@@ -220,7 +220,7 @@ static enum msg_type some_question(struct fs_random *g, union fs_request *ret_re
 	}
 }
 
-enum msg_type fs_random_request(struct fs_random *g, union fs_request *ret_req)
+enum msg_type fs_random_request(struct fs_random *g, union op_request *ret_req)
 {
 	uint64_t kind = fs_random_below(g, 100);
 
@@ -229,7 +229,7 @@ enum msg_type fs_random_request(struct fs_random *g, union fs_request *ret_req)
 	return kind < 75 ? some_file_change(g, ret_req) : some_question(g, ret_req);
 }
 
-void fs_random_note(struct fs_random *g, enum msg_type type, int status, const union fs_reply *rep)
+void fs_random_note(struct fs_random *g, enum msg_type type, int status, const union op_reply *rep)
 {
 	uint64_t ino = 0;
 

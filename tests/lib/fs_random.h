@@ -5,6 +5,7 @@
 
 #include <stdint.h>
 
+#include "fs/op_row.h"
 #include "wire/message.h"
 
 #define FS_RANDOM_WRITE_MAX 9000
@@ -19,24 +20,11 @@ struct fs_random {
 	uint8_t bytes[FS_RANDOM_WRITE_MAX];
 };
 
-/* Room for any request of fs/ops.def, and for any reply. */
-union fs_request {
-	struct wire_ophdr h; /* the first field of all of them */
-#define OP(name, change) struct msg_##name##_req name;
-#include "fs/ops.def"
-#undef OP
-};
-union fs_reply {
-#define OP(name, change) struct msg_##name##_rep name;
-#include "fs/ops.def"
-#undef OP
-};
-
 /* 0 <= result < n */
 uint64_t fs_random_below(struct fs_random *g, uint64_t n);
 /* The next request, without header; it points into G. */
-enum msg_type fs_random_request(struct fs_random *g, union fs_request *ret_req);
+enum msg_type fs_random_request(struct fs_random *g, union op_request *ret_req);
 /* What came of it, so that the next ones meet it. */
-void fs_random_note(struct fs_random *g, enum msg_type type, int status, const union fs_reply *rep);
+void fs_random_note(struct fs_random *g, enum msg_type type, int status, const union op_reply *rep);
 
 #endif

@@ -271,7 +271,7 @@ static bool got_file_op(struct sim_node *n, struct net_request *rq)
 	if (!n->files->serving || h->epoch != n->files->epoch || !node_lease_valid(n) ||
 	    !session_speaks(n->files->sessions, h->session, rq->conn))
 		net_reply(n->sim->net, rq, -EREMCHG, NULL);
-	else if (op_is_change(rq->info->number, rq->msg))
+	else if (op_is_change(rq->info->number))
 		got_change(n, rq, h);
 	else
 		got_read(n, rq);

@@ -302,8 +302,6 @@ Test(op_conflict, of_every_change)
 	CONFLICTS(copy_range, 1, .from = f, .ino = f);
 	cr_conflict(f, data | TOKEN_STORE);
 	CONFLICTS(open, 0, .ino = f, .flags = OPEN_WRITE);
-	CONFLICTS(open, 1, .ino = f, .flags = OPEN_WRITE | OPEN_TRUNC);
-	cr_conflict(f, data);
 	CONFLICTS(setxattr, 1, .ino = f);
 	cr_conflict(f, TOKEN_ATTR);
 	CONFLICTS(removexattr, 1, .ino = f);

@@ -397,20 +397,6 @@ Test(op_io, data_stamp_is_the_last_change_of_data)
 	cr_assert_eq(inode_of(file).stamp.epoch, 2);
 }
 
-Test(op_io, truncation_when_opened)
-{
-	struct msg_open_rep o;
-
-	cr_assert_eq(write_at(0, "abc", 0, NULL), 0);
-	cr_assert_eq(FS_RUN(&fx, open, &o, .ino = file, .flags = OPEN_READ | OPEN_WRITE), 0);
-	cr_assert_eq(o.attr.size, 3);
-	cr_assert(!op_is_change(MSG_open, &(struct msg_open_req){ .flags = OPEN_WRITE }));
-	cr_assert(op_is_change(MSG_open, &(struct msg_open_req){ .flags = OPEN_WRITE | OPEN_TRUNC }));
-	cr_assert_eq(FS_RUN(&fx, open, &o, .ino = file, .flags = OPEN_WRITE | OPEN_TRUNC), 0);
-	cr_assert_eq(o.attr.size, 0);
-	cr_content(0, "", 0);
-}
-
 Test(op_io, set_id_bits)
 {
 	struct msg_setattr_rep s;
@@ -657,7 +643,7 @@ Test(op_io, unknown_operation)
 	struct msg_getattr_rep rep;
 
 	cr_assert_eq(fs_fixture_run(&fx, MSG_ping, &(struct msg_ping_req){ 0 }, &rep), -ENOSYS);
-	cr_assert(!op_is_change(MSG_ping, NULL));
+	cr_assert(!op_is_change(MSG_ping));
 }
 
 Test(op_full, reserved_room_is_there)

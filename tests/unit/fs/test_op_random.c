@@ -77,8 +77,8 @@ static void change_quotas(struct both *b)
 
 static void step(struct both *b)
 {
-	union fs_request req;
-	union fs_reply real, expected;
+	union op_request req;
+	union op_reply real, expected;
 	enum msg_type type;
 	int r, e;
 
@@ -128,14 +128,14 @@ static void run(struct both *b, uint64_t seed, uint64_t steps)
 static bool is_generated(enum msg_type type)
 {
 	return type != MSG_release && type != MSG_fsync && type != MSG_statfs && type != MSG_quota_set && type != MSG_quota_list &&
-	       type != MSG_quota_check;
+	       type != MSG_quota_check && type < MSG_lock;
 }
 
 /* CFS_OP_SEEDS=N: more than the usual 100,000 operations, 5,000 a seed. */
 Test(op_random, same_as_the_model)
 {
 	static const enum msg_type all[] = {
-#define OP(name, change) MSG_##name,
+#define OP(name, ...) MSG_##name,
 #include "fs/ops.def"
 #undef OP
 	};
@@ -325,8 +325,8 @@ Test(op_random, killed_while_applying)
 		b.model = fs_model_new(b.fx.now_ns);
 		for (b.step = 0; b.step < 1000; b.step++) {
 			struct op_env env = fs_fixture_env(&b.fx);
-			union fs_request req;
-			union fs_reply real, expected;
+			union op_request req;
+			union op_reply real, expected;
 			enum msg_type type = fs_random_request(&b.g, &req);
 
 			b.fx.scratch.len = 0;

@@ -10,9 +10,9 @@
 #include "cfsd/store.h"
 #include "common/bytes.h"
 #include "fs/meta_key.h"
+#include "fs/op.h"
 #include "fs/promise.h"
 #include "fs/quota.h"
-#include "fs/quota_list.h"
 #include "fs/store_keys.h"
 #include "tests/lib/mem.h"
 
@@ -608,6 +608,14 @@ Test(quota, grace_can_be_given_anew)
 	world_release(&w);
 }
 
+static int list(struct store *s, const struct wire_cred *cred, uint64_t from, struct wire_writer *out, struct msg_quota_list_rep *rep)
+{
+	struct op_env env = { .store = s, .scratch = out };
+
+	*rep = (struct msg_quota_list_rep){ 0 };
+	return op_execute(&env, MSG_quota_list, &(struct msg_quota_list_req){ .cred = *cred, .from = from }, rep, NULL);
+}
+
 /* Every row once, in as many answers as it takes; and to others than root only what is theirs. */
 Test(quota, list)
 {
@@ -632,7 +640,7 @@ Test(quota, list)
 		struct wire_quota row;
 
 		out.len = 0;
-		cr_assert_eq(quota_list(w.server, &root, 0, rep.next, &out, &rep), 0);
+		cr_assert_eq(list(w.server, &root, rep.next, &out, &rep), 0);
 		for (r = (struct wire_reader){ out.buf, out.buf + out.len }; r.p < r.end; rows++) {
 			cr_assert_eq(wire_get_quota(&r, &row), 0);
 			cr_assert(row.id == rows + !w.of_root || row.type != QUOTA_USER, "%u comes as number %u", row.id, rows);
@@ -642,7 +650,7 @@ Test(quota, list)
 	cr_expect_eq(rows, USERS + 4 + 2 * w.of_root);
 	cr_expect_gt(answers, 1);
 	out.len = 0;
-	cr_assert_eq(quota_list(w.server, &user, 0, 0, &out, &rep), 0);
+	cr_assert_eq(list(w.server, &user, 0, &out, &rep), 0);
 	for (struct wire_reader r = { out.buf, out.buf + out.len }; r.p < r.end; of_user++) {
 		struct wire_quota row;
 

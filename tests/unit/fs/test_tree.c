@@ -252,8 +252,8 @@ Test(tree, random_histories)
 
 		fx.linked_across = true;
 		for (int i = 0; i < 3000; i++) {
-			union fs_request req;
-			union fs_reply rep;
+			union op_request req;
+			union op_reply rep;
 			enum msg_type type = fs_random_request(&g, &req);
 			uint64_t dir = g.dirs[fs_random_below(&g, FS_RANDOM_DIRS)];
 			int r = fs_fixture_run(&fx, type, &req, &rep);

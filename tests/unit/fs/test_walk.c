@@ -162,8 +162,8 @@ Test(walk, old_files_are_measured)
 static void use(struct fs_fixture *f, struct fs_random *g, int n)
 {
 	while (n--) {
-		union fs_request req;
-		union fs_reply rep;
+		union op_request req;
+		union op_reply rep;
 		enum msg_type type = fs_random_request(g, &req);
 
 		fs_random_note(g, type, fs_fixture_run(f, type, &req, &rep), &rep);

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "fs/quota_list.h"
-
+/*
+ * quota_list and quota_check: what people are told of usage and limits. Both read much, so a worker runs them: to name a tree its
+ * parents' names are looked through, and a check reads all inodes.
+ */
 #include <errno.h>
 #include <string.h>
 
 #include "fs/caller.h"
 #include "fs/dentry.h"
 #include "fs/meta_key.h"
+#include "fs/op_impl.h"
 #include "fs/recount.h"
 #include "fs/walk.h"
 
@@ -160,9 +163,10 @@ static int fill_progress(struct store *s, struct msg_quota_list_rep *rep)
 	return 0;
 }
 
-int quota_list(struct store *s, const struct wire_cred *cred, uint64_t served_ms, uint64_t from, struct wire_writer *rows,
-	       struct msg_quota_list_rep *ret_rep)
+int op_quota_list(struct op_env *env, const struct msg_quota_list_req *req, struct msg_quota_list_rep *rep)
 {
+	struct wire_writer *rows = env->scratch;
+	struct store *s = env->store;
 	struct meta *m = store_meta(s);
 	struct batch_item item;
 	struct meta_iter *it;
@@ -172,9 +176,8 @@ int quota_list(struct store *s, const struct wire_cred *cred, uint64_t served_ms
 	uint32_t id;
 	int r;
 
-	meta_key_quota(&k, (unsigned)(from >> 32), (uint32_t)from);
-	ret_rep->next = 0;
-	r = fill_progress(s, ret_rep);
+	meta_key_quota(&k, (unsigned)(req->from >> 32), (uint32_t)req->from);
+	r = fill_progress(s, rep);
 	if (!r)
 		r = m->ops->iter_new(m, k.b, k.len, &it);
 	if (r < 0)
@@ -185,17 +188,18 @@ int quota_list(struct store *s, const struct wire_cred *cred, uint64_t served_ms
 			break;
 		}
 		if (rows->len >= ROWS_MAX) {
-			ret_rep->next = (uint64_t)type << 32 | id;
+			rep->next = (uint64_t)type << 32 | id;
 			r = 0;
 			break;
 		}
 		r = quota_decode(item.val, item.vlen, &q);
 		if (!r)
-			r = list_row(s, cred, served_ms, type, id, &q, rows);
+			r = list_row(s, &req->cred, env->served_ms, type, id, &q, rows);
 		if (r < 0)
 			break;
 	}
 	m->ops->iter_free(it);
+	rep->rows = (struct wire_blob){ rows->buf, (uint32_t)rows->len };
 	return r;
 }
 
@@ -212,8 +216,11 @@ static int add_wrong(void *ctx, enum quota_type type, uint32_t id, const struct 
 	return r < 0 ? r : put_row(rows, type, id, "", counted, 0);
 }
 
-int quota_check(struct store *s, struct wire_writer *rows, struct msg_quota_check_rep *ret_rep)
+int op_quota_check(struct op_env *env, const struct msg_quota_check_req *req, struct msg_quota_check_rep *rep)
 {
-	ret_rep->inodes = store_nr_inodes(s);
-	return recount(store_meta(s), add_wrong, rows);
+	int r = req->cred.uid ? -EPERM : recount(store_meta(env->store), add_wrong, env->scratch);
+
+	rep->inodes = store_nr_inodes(env->store);
+	rep->rows = (struct wire_blob){ env->scratch->buf, (uint32_t)env->scratch->len };
+	return r;
 }

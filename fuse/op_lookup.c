@@ -34,7 +34,7 @@ static void cross(struct request *rq, uint32_t fs)
 	} else {
 		rq->soft_ms = FSTREE_PATIENCE_MS;
 		rq->msg.getattr.ino = FUSE_ROOT_ID;
-		request_call(rq, MSG_getattr, false, root_known);
+		request_call(rq, MSG_getattr, root_known);
 	}
 }
 

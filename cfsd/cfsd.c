@@ -99,23 +99,12 @@ static void want(void *ctx, uint32_t fs, uint64_t expected, uint32_t node, void 
 
 /* ---- events of the cluster ---- */
 
-static void keep_config(struct cfsd *d, const struct config *c)
-{
-	struct config *copy = malloc(sizeof(*copy));
-
-	if (!copy)
-		return; /* the next one will do */
-	*copy = *c;
-	free(d->config);
-	d->config = copy;
-	doors_set_config(d->rpc, copy);
-}
-
 static void on_config(void *ctx, const struct config *c)
 {
 	struct cfsd *d = ctx;
 
-	keep_config(d, c);
+	config_set(&d->config, c);
+	doors_set_config(d->rpc, &d->config);
 	if (d->files)
 		file_service_config(d->files, c);
 }
@@ -149,7 +138,7 @@ static int start_listening(struct cfsd *d)
 	r = rpc_new(&d->loop, &self, d->tls, &d->rpc);
 	if (r < 0)
 		return r;
-	rpc_set_gate(d->rpc, config_gate, NULL);
+	doors_guard(d->rpc, NULL);
 	r = rpc_listen(d->rpc, d->id.host, port, NULL);
 	if (r < 0)
 		log_error("cfsd", "cannot listen on %s port %u: %s", d->id.host, port, strerror(-r));
@@ -207,7 +196,7 @@ void cfsd_run(struct cfsd *d)
 {
 	uv_run(&d->loop, UV_RUN_DEFAULT);
 	tls_identity_free(d->tls);
-	free(d->config);
+	config_unref(d->config);
 	log_info("cfsd", "stopped");
 }
 

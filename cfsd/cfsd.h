@@ -22,7 +22,7 @@ struct cfsd {
 	struct rpc *rpc;
 	struct cluster *cluster;
 	struct file_service *files;
-	struct config *config; /* the newest; NULL: none yet */
+	const struct config *config; /* the newest; NULL: none yet */
 };
 
 /* 0, or -errno with the reason logged: then the process has to end. */

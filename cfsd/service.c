@@ -280,17 +280,9 @@ static void volume_config(struct file_service *svc, const struct config_fs *fs)
 
 void file_service_config(struct file_service *svc, const struct config *c)
 {
-	struct config *copy = malloc(sizeof(*copy));
-
-	if (!copy) {
-		log_error("fs", "no memory for a new configuration");
-		return;
-	}
-	*copy = *c;
-	free(svc->config);
-	svc->config = copy;
-	for (size_t i = 0; i < copy->nr_fs; i++)
-		volume_config(svc, &copy->fs[i]);
+	config_set(&svc->config, c);
+	for (size_t i = 0; i < c->nr_fs; i++)
+		volume_config(svc, &c->fs[i]);
 	wish_config(svc);
 }
 
@@ -610,7 +602,7 @@ static void handle_closed(uv_handle_t *h)
 
 	if (--svc->open_handles)
 		return;
-	free(svc->config);
+	config_unref(svc->config);
 	free(svc->ops);
 	free(svc);
 }

@@ -177,7 +177,7 @@ struct volume {
 struct file_service {
 	struct file_service_conf conf;
 	struct file_service_host host;
-	struct config *config; /* NULL before the first */
+	const struct config *config; /* NULL before the first */
 	struct volume *volumes;
 	uv_timer_t tick;
 	uv_check_t after_poll;

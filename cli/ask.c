@@ -12,34 +12,34 @@ struct once_peer cli_peer(const struct config_node *n, unsigned port_offset)
 	return (struct once_peer){ n->host, (uint16_t)(n->port + port_offset), config_key_is_known(n) ? n->key : NULL };
 }
 
-/* This node first. */
-static size_t peers_of(const struct cli_node *n, unsigned port_offset, bool self_too, struct once_peer *ret)
+/* The nodes share the time of a question: with more of them none would have enough to be reached. */
+enum { ASKED_MAX = 16 };
+
+/* This node first, then the voters: if the cluster works, most of those are up. */
+static int ask_any(const struct cli_node *n, unsigned port_offset, bool self_too, enum msg_type type, const void *req,
+		   uint32_t timeout_ms, void **ret_rep)
 {
+	struct once_peer peers[ASKED_MAX];
 	size_t nr = 0;
 
 	if (self_too)
-		ret[nr++] = (struct once_peer){ n->id.host, (uint16_t)(n->id.port + port_offset) };
-	for (size_t i = 0; i < n->config.nr_nodes; i++)
-		if (n->config.nodes[i].id != n->id.id)
-			ret[nr++] = cli_peer(&n->config.nodes[i], port_offset);
-	return nr;
+		peers[nr++] = (struct once_peer){ n->id.host, (uint16_t)(n->id.port + port_offset) };
+	for (int voter = 1; voter >= 0; voter--)
+		for (size_t i = 0; i < n->config->nr_nodes && nr < ASKED_MAX; i++)
+			if (n->config->nodes[i].id != n->id.id && n->config->nodes[i].voter == voter)
+				peers[nr++] = cli_peer(&n->config->nodes[i], port_offset);
+	return once_call(peers, nr, &n->self, n->tls, type, req, timeout_ms, ret_rep);
 }
 
 int cli_ask_as(const struct cli_node *n, bool self_too, enum msg_type type, const void *req, uint32_t timeout_ms,
 	       void **ret_rep)
 {
-	struct once_peer peers[CONFIG_NODES_MAX + 1];
-	size_t nr = peers_of(n, PORT_CLUSTER, self_too, peers);
-
-	return once_call(peers, nr, &n->self, n->tls, type, req, timeout_ms, ret_rep);
+	return ask_any(n, PORT_CLUSTER, self_too, type, req, timeout_ms, ret_rep);
 }
 
 int cli_ask_files(const struct cli_node *n, enum msg_type type, const void *req, uint32_t timeout_ms, void **ret_rep)
 {
-	struct once_peer peers[CONFIG_NODES_MAX + 1];
-	size_t nr = peers_of(n, PORT_FILES, true, peers);
-
-	return once_call(peers, nr, &n->self, n->tls, type, req, timeout_ms, ret_rep);
+	return ask_any(n, PORT_FILES, true, type, req, timeout_ms, ret_rep);
 }
 
 void cli_explain(const char *verb, const struct cli_node *n, int err)
@@ -49,7 +49,7 @@ void cli_explain(const char *verb, const struct cli_node *n, int err)
 	case -ETIMEDOUT:
 	case -ENETUNREACH:
 		fprintf(stderr, "cfs %s: cfsd does not answer on this machine (node %s)%s: %s\n", verb, n->id.name,
-			n->config.nr_nodes > 1 ? ", nor on any other node of the cluster" : "", strerror(-err));
+			n->config->nr_nodes > 1 ? ", nor on any other node of the cluster" : "", strerror(-err));
 		break;
 	case -EHOSTUNREACH:
 		fprintf(stderr, "cfs %s: cluster %s has no quorum now, or none of its nodes can be reached: see cfs status\n", verb,

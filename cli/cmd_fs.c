@@ -44,7 +44,7 @@ static int refresh(struct cli_node *n)
 /* What NODE knows of the filesystem; NULL: it does not answer. free() it. */
 static struct msg_fs_stat_rep *ask_stat(const struct cli_node *n, uint32_t node, uint32_t fs)
 {
-	const struct config_node *cn = config_node_by_id(&n->config, node);
+	const struct config_node *cn = config_node_by_id(n->config, node);
 	struct once_peer peer;
 	void *rep = NULL;
 
@@ -58,7 +58,7 @@ static struct msg_fs_stat_rep *ask_stat(const struct cli_node *n, uint32_t node,
 
 static const char *name_of(const struct cli_node *n, uint32_t id)
 {
-	const struct config_node *cn = config_node_by_id(&n->config, id);
+	const struct config_node *cn = config_node_by_id(n->config, id);
 
 	return cn ? cn->name : "-";
 }
@@ -121,8 +121,8 @@ static int list(struct cli_node *n, const struct args *a)
 
 	if (!a->json)
 		printf("%-10s %-10s %-10s %-18s %-8s %9s %9s\n", "NAME", "PATH", "SERVER", "IN-SYNC", "WANTED", "USED", "SIZE");
-	for (size_t i = 0; i < n->config.nr_fs; i++) {
-		const struct config_fs *fs = &n->config.fs[i];
+	for (size_t i = 0; i < n->config->nr_fs; i++) {
+		const struct config_fs *fs = &n->config->fs[i];
 		_cleanup_free_ struct msg_fs_stat_rep *st = ask_stat(n, fs->server, fs->id);
 
 		if (a->json)
@@ -152,7 +152,7 @@ static int refused(const struct cli_node *n, const struct config_fs *fs, const c
 /* What has to happen before it serves. */
 static void announce(const struct cli_node *n, const struct config_fs *fs, const char *node)
 {
-	const struct config_node *to = config_node_by_name(&n->config, node);
+	const struct config_node *to = config_node_by_name(n->config, node);
 
 	if (config_fs_in_sync(fs, to->id))
 		printf("%s: %s has a copy in sync; moving from %s\n", fs->name, node, name_of(n, fs->server));
@@ -192,13 +192,13 @@ static void report(const struct cli_node *n, const struct config_fs *fs, uint32_
 
 static int follow(struct cli_node *n, uint32_t id, uint32_t node)
 {
-	const struct config_fs *fs = config_fs_by_id(&n->config, id);
+	const struct config_fs *fs = config_fs_by_id(n->config, id);
 	uint32_t was = fs->server;
 
 	for (unsigned ms = 0;; ms += LOOK_MS) {
 		int r = refresh(n);
 
-		fs = r < 0 ? NULL : config_fs_by_id(&n->config, id);
+		fs = r < 0 ? NULL : config_fs_by_id(n->config, id);
 		if (fs && fs->server == node) {
 			report(n, fs, was);
 			return 0;
@@ -216,7 +216,7 @@ static int follow(struct cli_node *n, uint32_t id, uint32_t node)
 
 static int move(struct cli_node *n, const struct args *a)
 {
-	const struct config_fs *fs = config_fs_by_name(&n->config, a->words[1]);
+	const struct config_fs *fs = config_fs_by_name(n->config, a->words[1]);
 	const struct config_node *to = a->cancel ? NULL : cli_node_find("fs", n, a->words[2]);
 	struct msg_fs_want_req req = { 0 };
 	int r;

@@ -96,10 +96,10 @@ static void explain(int r, const struct args *a, const struct node_identity *id)
 	case -ENETUNREACH:
 		fprintf(stderr, "cfs join: %s cannot be reached: %s\n", a->where, strerror(-r));
 		break;
-	case -ENOSPC:
-		fprintf(stderr, "cfs join: there is no room: the disk of %s is full, or the cluster has %d nodes, which is the most\n",
-			state_dir_choose(NULL), CONFIG_NODES_MAX);
+	case -EOVERFLOW:
+		fprintf(stderr, "cfs join: the cluster has given out all its node ids (those of removed nodes are not used again)\n");
 		break;
+	case -ENOSPC:
 	case -EACCES:
 	case -EROFS:
 	case -ENOENT:

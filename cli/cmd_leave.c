@@ -48,7 +48,7 @@ int cmd_leave(int argc, char **argv)
 		  NULL);
 	if (cli_node_load("leave", &n) < 0)
 		return 1;
-	if (n.config.nr_nodes == 1)
+	if (n.config->nr_nodes == 1)
 		fprintf(stderr, "cfs leave: %s is the only node of cluster %s: to give all of it up, end cfsd and remove %s; chattr -i /cluster makes that an ordinary directory\n",
 			n.id.name, n.id.cluster_name, n.state_dir);
 	else if (lock_state(n.state_dir) == 0 && !cli_is_mounted("leave"))

@@ -16,9 +16,9 @@ enum { STATUS_MS = 4000 };
 
 /* Without a quorum nobody knows how the nodes are, nor who leads: then it counts who answers us. */
 struct view {
-	struct config config;
+	const struct config *config;
 	uint32_t leader; /* without a quorum: who leads, by the word of too few */
-	bool quorum, answers[CONFIG_NODES_MAX];
+	bool quorum, *answers;
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -38,7 +38,7 @@ static const char *name_of(const struct config *c, uint32_t id)
 
 static const char *state_of(const struct view *v, size_t node)
 {
-	return v->quorum ? node_state_name(v->config.nodes[node].state) : v->answers[node] ? "UP" : "NO ANSWER";
+	return v->quorum ? node_state_name(v->config->nodes[node].state) : v->answers[node] ? "UP" : "NO ANSWER";
 }
 
 static json_t *names(const struct config *c, const uint32_t *ids, size_t nr)
@@ -52,7 +52,7 @@ static json_t *names(const struct config *c, const uint32_t *ids, size_t nr)
 
 static void print_json(const struct view *v)
 {
-	const struct config *c = &v->config;
+	const struct config *c = v->config;
 	json_t *nodes = json_array(), *filesystems = json_array(), *all;
 
 	for (size_t i = 0; i < c->nr_nodes; i++) {
@@ -104,9 +104,9 @@ static void print_full(const struct config *c)
 
 static void print_silent_voters(const struct view *v)
 {
-	for (size_t i = 0; i < v->config.nr_nodes; i++)
-		if (v->config.nodes[i].voter && !v->answers[i])
-			printf(" %s", v->config.nodes[i].name);
+	for (size_t i = 0; i < v->config->nr_nodes; i++)
+		if (v->config->nodes[i].voter && !v->answers[i])
+			printf(" %s", v->config->nodes[i].name);
 }
 
 /* What it means, and what to do. */
@@ -114,9 +114,9 @@ static void print_no_quorum(const struct view *v)
 {
 	size_t voters = 0, there = 0;
 
-	for (size_t i = 0; i < v->config.nr_nodes; i++) {
-		voters += v->config.nodes[i].voter;
-		there += v->config.nodes[i].voter && v->answers[i];
+	for (size_t i = 0; i < v->config->nr_nodes; i++) {
+		voters += v->config->nodes[i].voter;
+		there += v->config->nodes[i].voter && v->answers[i];
 	}
 	printf("\nNO QUORUM: %zu of %zu voting nodes answer, and more than half of them must. Until then all who use the cluster's files wait, and nodes can neither join nor be removed. Nothing is lost.\n",
 	       there, voters);
@@ -139,7 +139,7 @@ static void print_stranded(const struct view *v)
 
 static void print_words(const struct view *v)
 {
-	const struct config *c = &v->config;
+	const struct config *c = v->config;
 	const char *name = name_of(c, v->leader);
 
 	if (v->quorum)
@@ -187,7 +187,7 @@ static int ask(struct cli_node *n, struct view *v)
 	r = config_decode(rep->config.p, rep->config.len, &v->config);
 	free(rep);
 	if (!r && !v->quorum)
-		r = cli_reach(n, &v->config, v->answers);
+		r = cli_reach(n, v->config, &v->answers);
 	if (r < 0)
 		fprintf(stderr, "cfs status: the answer cannot be used: %s\n", strerror(-r));
 	return r;
@@ -207,6 +207,8 @@ int cmd_status(int argc, char **argv)
 	r = ask(&n, v);
 	if (!r)
 		(json ? print_json : print_words)(v);
+	config_unref(v->config);
+	free(v->answers);
 	cli_node_release(&n);
 	return r < 0;
 }

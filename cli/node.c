@@ -69,11 +69,12 @@ void cli_node_release(struct cli_node *node)
 {
 	tls_identity_free(node->tls);
 	node->tls = NULL;
+	config_set(&node->config, NULL);
 }
 
 const struct config_node *cli_node_find(const char *verb, const struct cli_node *node, const char *name)
 {
-	const struct config_node *n = config_node_called(&node->config, name);
+	const struct config_node *n = config_node_called(node->config, name);
 
 	if (!n)
 		fprintf(stderr, "cfs %s: there is no node %s; cfs status has their names\n", verb, name);

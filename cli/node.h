@@ -13,7 +13,7 @@
 struct cli_node {
 	const char *state_dir;
 	struct node_identity id;
-	struct config config;
+	const struct config *config;
 	struct tls_identity *tls;
 	struct rpc_self self; /* role client */
 };

@@ -1,9 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/reach.h"
 
+#include <errno.h>
 #include <uv.h>
 
-enum { REACH_MS = 1000 };
+#include "cluster/doors.h"
+#include "common/cleanup.h"
+
+enum { REACH_MS = 1000, AT_ONCE = 256 /* well below the usual limit of open files */ };
 
 struct trial {
 	size_t *nr_waiting;
@@ -28,27 +32,30 @@ static void down(void *ctx, struct rpc_conn *conn, int err)
 	--*t->nr_waiting;
 }
 
-int cli_reach(const struct cli_node *n, struct config *c, bool ret_answers[CONFIG_NODES_MAX])
+int cli_reach(const struct cli_node *n, const struct config *c, bool **ret_answers)
 {
 	static const struct rpc_conn_events events = { up, down };
-	struct trial trials[CONFIG_NODES_MAX] = { 0 };
+	_cleanup_free_ struct trial *trials = calloc(c->nr_nodes, sizeof(*trials));
+	_cleanup_free_ bool *answers = calloc(c->nr_nodes, sizeof(*answers));
 	size_t nr_waiting = 0;
 	struct rpc_conn *conn;
 	struct rpc *rpc;
 	uv_loop_t loop;
-	int r = uv_loop_init(&loop);
+	int r = trials && answers ? uv_loop_init(&loop) : -ENOMEM;
 
 	if (r < 0)
 		return r;
 	r = rpc_new(&loop, &n->self, n->tls, &rpc);
 	if (!r)
-		rpc_set_gate(rpc, config_gate, c);
+		doors_guard(rpc, &c);
 	for (size_t i = 0; !r && i < c->nr_nodes; i++) {
 		trials[i].nr_waiting = &nr_waiting;
 		if (rpc_connect(rpc, c->nodes[i].host, c->nodes[i].port, REACH_MS, &events, &trials[i], &conn) < 0)
 			continue;
 		rpc_conn_expect(conn, c->nodes[i].id);
 		nr_waiting++;
+		while (nr_waiting == AT_ONCE)
+			uv_run(&loop, UV_RUN_ONCE);
 	}
 	while (nr_waiting)
 		uv_run(&loop, UV_RUN_ONCE);
@@ -57,6 +64,8 @@ int cli_reach(const struct cli_node *n, struct config *c, bool ret_answers[CONFI
 	uv_run(&loop, UV_RUN_DEFAULT);
 	uv_loop_close(&loop);
 	for (size_t i = 0; i < c->nr_nodes; i++)
-		ret_answers[i] = trials[i].answers;
+		answers[i] = trials[i].answers;
+	if (!r)
+		*ret_answers = TAKE_PTR(answers);
 	return r;
 }

@@ -7,7 +7,7 @@
 
 #include "cli/node.h"
 
-/* ret_answers[i]: c->nodes[i] answers this machine. Takes a second when one does not. 0 or -errno. */
-int cli_reach(const struct cli_node *n, struct config *c, bool ret_answers[CONFIG_NODES_MAX]);
+/* answers[i]: c->nodes[i] answers this machine; for the caller to free(). Takes a second when one does not. 0 or -errno. */
+int cli_reach(const struct cli_node *n, const struct config *c, bool **ret_answers);
 
 #endif

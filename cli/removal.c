@@ -52,20 +52,16 @@ static void explain(const char *verb, const struct cli_node *n, const struct con
 }
 
 /* The configuration as it is now, NULL when nobody tells. */
-static struct config *ask_config(const struct cli_node *n)
+static const struct config *ask_config(const struct cli_node *n)
 {
 	struct msg_status_rep *rep;
-	struct config *c;
+	const struct config *c = NULL;
 	void *p;
 
 	if (cli_ask_as(n, true, MSG_status, &(struct msg_status_req){}, ASK_MS, &p) < 0)
 		return NULL;
 	rep = p;
-	c = malloc(sizeof(*c));
-	if (c && config_decode(rep->config.p, rep->config.len, c) < 0) {
-		free(c);
-		c = NULL;
-	}
+	config_decode(rep->config.p, rep->config.len, &c);
 	free(rep);
 	return c;
 }
@@ -73,10 +69,10 @@ static struct config *ask_config(const struct cli_node *n)
 /* One that has just died still counts as up for a moment; one that answers is not dead. */
 static bool is_alive(const struct cli_node *n, uint32_t id)
 {
-	_cleanup_free_ struct config *c = ask_config(n);
-	bool answers[CONFIG_NODES_MAX] = { 0 };
+	_cleanup_config_ const struct config *c = ask_config(n);
+	_cleanup_free_ bool *answers = NULL;
 
-	if (!c || cli_reach(n, c, answers) < 0)
+	if (!c || cli_reach(n, c, &answers) < 0)
 		return false;
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		if (c->nodes[i].id == id)
@@ -87,7 +83,7 @@ static bool is_alive(const struct cli_node *n, uint32_t id)
 int cli_remove_node(const char *verb, const struct cli_node *n, uint32_t id, const char *name)
 {
 	struct msg_node_remove_req req = { id };
-	struct config *c;
+	const struct config *c;
 	int r = -EAGAIN;
 
 	for (int i = 0; i < TRIES; i++) {
@@ -107,7 +103,7 @@ int cli_remove_node(const char *verb, const struct cli_node *n, uint32_t id, con
 	if (r < 0) {
 		c = ask_config(n);
 		explain(verb, n, c, id, name, r);
-		free(c);
+		config_unref(c);
 	}
 	return r < 0;
 }

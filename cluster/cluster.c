@@ -18,6 +18,7 @@
 
 #include "cluster/doors.h"
 #include "cluster/internal.h"
+#include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/worker.h"
@@ -50,10 +51,15 @@ void cluster_unref(struct cluster *cl)
 	if (atomic_fetch_sub(&cl->refs, 1) != 1)
 		return;
 	tls_identity_free(cl->tls);
-	pthread_mutex_destroy(&cl->pos_lock);
+	pthread_mutex_destroy(&cl->lock);
 	uv_sem_destroy(&cl->started);
-	free(cl->config);
-	free(cl->applied);
+	config_unref(cl->config);
+	config_unref(cl->applied);
+	lease_leader_release(&cl->lease_leader);
+	lease_node_release(&cl->lease_node);
+	links_free(cl);
+	free(cl->leases);
+	free(cl->pos);
 	free(cl->state_dir);
 	free(cl->tls_dir);
 	free(cl);
@@ -169,7 +175,7 @@ static int listen_at(struct cluster *cl)
 	if (r < 0)
 		return r;
 	rpc_on_accept(cl->rpc, &links_accept_events, cl);
-	doors_set_config(cl->rpc, cl->config);
+	doors_set_config(cl->rpc, &cl->config);
 	raft_io_serve(cl);
 	propose_serve(cl);
 	heartbeat_serve(cl);
@@ -243,7 +249,9 @@ static int load(struct cluster *cl)
 		r = raft_io_open(cl);
 	if (r < 0)
 		return r;
-	r = config_recall(cl->state_dir, &cl->id, cl->config);
+	r = config_recall(cl->state_dir, &cl->id, &cl->config);
+	if (r == -ENOMEM)
+		return r;
 	if (r < 0)
 		log_warn("cluster", "%s/config cannot be used (%s): asking the voters that `node` names", cl->state_dir,
 			 strerror(-r));
@@ -262,6 +270,18 @@ struct fs_change {
 	int status;
 };
 
+/* Whoever holds the lock while the cluster thread waits for it runs at that thread's priority, so load delays no heartbeat. */
+static void lock_init(pthread_mutex_t *lock)
+{
+	pthread_mutexattr_t attr;
+
+	pthread_mutexattr_init(&attr);
+	pthread_mutexattr_setprotocol(&attr, PTHREAD_PRIO_INHERIT);
+	if (pthread_mutex_init(lock, &attr))
+		pthread_mutex_init(lock, NULL);
+	pthread_mutexattr_destroy(&attr);
+}
+
 static struct cluster *make(const struct cluster_conf *conf)
 {
 	struct cluster *cl = calloc(1, sizeof(*cl));
@@ -269,11 +289,11 @@ static struct cluster *make(const struct cluster_conf *conf)
 	if (!cl)
 		return NULL;
 	atomic_init(&cl->refs, 1);
-	pthread_mutex_init(&cl->pos_lock, NULL);
+	lock_init(&cl->lock);
 	uv_sem_init(&cl->started, 0);
 	cl->times = conf->times.heartbeat_ms ? conf->times : (struct cluster_times)CLUSTER_TIMES_DEFAULT;
-	cl->config = calloc(1, sizeof(*cl->config));
-	cl->applied = calloc(1, sizeof(*cl->applied));
+	cl->config = config_new();
+	cl->applied = config_new();
 	cl->state_dir = strdup(conf->state_dir);
 	if (asprintf(&cl->tls_dir, "%s/tls", conf->state_dir) < 0)
 		cl->tls_dir = NULL;
@@ -373,32 +393,29 @@ const struct node_identity *cluster_identity(const struct cluster *cl)
 	return &cl->id;
 }
 
+static uint64_t lease_end(struct cluster *cl, uint32_t fs, uint64_t epoch)
+{
+	LOCK_SCOPE(&cl->lock);
+	const struct cluster_lease *l = BY_ID_FIND(cl->leases, cl->nr_leases, fs);
+
+	return l && l->epoch == epoch ? l->until_ms : 0;
+}
+
 bool cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch)
 {
-	for (size_t i = 0; i < CONFIG_FS_MAX; i++) {
-		uint64_t until;
+	uint64_t until = lease_end(cl, fs, epoch);
 
-		if (atomic_load(&cl->lease[i].fs) != fs || atomic_load(&cl->lease[i].epoch) != epoch)
-			continue;
-		until = atomic_load(&cl->lease[i].until_ms);
-		/* The end is of this epoch, or the epoch has changed by now (heartbeat_publish). */
-		return atomic_load(&cl->lease[i].epoch) == epoch && cluster_now_ms() < until;
-	}
-	return false;
+	/* The clock is read last, because the lock may have taken time. */
+	return cluster_now_ms() < until;
 }
 
 void cluster_report_position(struct cluster *cl, const struct lease_position *pos)
 {
-	LOCK_SCOPE(&cl->pos_lock);
-	size_t i = 0;
+	LOCK_SCOPE(&cl->lock);
+	struct lease_position *known = BY_ID_ADD(cl->pos, cl->nr_pos, pos->fs);
 
-	while (i < cl->nr_pos && cl->pos[i].fs != pos->fs)
-		i++;
-	if (i == CONFIG_FS_MAX)
-		return;
-	if (i == cl->nr_pos)
-		cl->nr_pos++;
-	cl->pos[i] = *pos;
+	if (known)
+		*known = *pos;
 }
 
 static void change_told(void *arg)

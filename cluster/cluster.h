@@ -26,7 +26,7 @@ struct cluster_conf {
 };
 
 struct cluster_events {
-	/* A newer configuration (borrowed until return). The first comes soon after start, from disk. */
+	/* A newer configuration (config_ref() keeps it). The first comes soon after start, from disk. */
 	void (*config)(void *ctx, const struct config *c);
 	/* The lease on FS has begun, or was lost (expired, or the epoch moved on): ask cluster_lease_valid(), and serve or stop. */
 	void (*lease)(void *ctx, uint32_t fs);

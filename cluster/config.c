@@ -1,22 +1,111 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The configuration's lookups and its bytes (disk, snapshots, wire). Pure, no state, any thread. */
+/* The configuration's life, its lookups and its bytes (disk, snapshots, wire). Pure, no state, any thread. */
 #include "cluster/config.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/by_id.h"
 #include "common/bytes.h"
 
-/* First field of the bytes; raised when the layout changes, refused when higher. 2: tokens with node and key, 4: wishes. */
-enum { CONFIG_FORMAT = 4 };
+/* First field of the bytes; raised when the layout changes, refused when higher. 2: tokens with node and key, 4: wishes,
+   5: pid_bits. */
+enum { CONFIG_FORMAT = 5 };
+
+/* An entry takes hardly more bytes than it does memory; the quarter is for that and for all the rest. */
+static_assert(CONFIG_NODES_MAX * sizeof(struct config_node) + CONFIG_FS_MAX * sizeof(struct config_fs) < WIRE_BLOB_MAX / 4 * 3,
+	      "a configuration travels in one blob");
+static_assert(CONFIG_NODES_MAX == INT32_MAX >> CONFIG_PID_BITS_MIN, "cluster pids limit the ids of nodes");
+
+struct config *config_new(void)
+{
+	struct config *c = calloc(1, sizeof(*c));
+
+	if (c) {
+		c->refs = 1;
+		c->pid_bits = CONFIG_PID_BITS_MAX;
+	}
+	return c;
+}
+
+static void *copy_list(const void *v, size_t len)
+{
+	void *copy = len ? malloc(len) : NULL;
+
+	return copy ? memcpy(copy, v, len) : NULL;
+}
+
+struct config *config_copy(const struct config *c)
+{
+	/* Other threads may be counting, so refs is not read. */
+	const size_t from = offsetof(struct config, version);
+	struct config *copy = config_new();
+
+	if (!copy)
+		return NULL;
+	memcpy((char *)copy + from, (const char *)c + from, sizeof(*c) - from);
+	copy->nodes = copy_list(c->nodes, c->nr_nodes * sizeof(*c->nodes));
+	copy->fs = copy_list(c->fs, c->nr_fs * sizeof(*c->fs));
+	if ((c->nr_nodes && !copy->nodes) || (c->nr_fs && !copy->fs)) {
+		config_unref(copy);
+		return NULL;
+	}
+	return copy;
+}
+
+struct config_node *config_add_node(struct config *c, uint32_t id)
+{
+	return BY_ID_ADD(c->nodes, c->nr_nodes, id);
+}
+
+struct config_fs *config_add_fs(struct config *c, uint32_t id)
+{
+	return BY_ID_ADD(c->fs, c->nr_fs, id);
+}
+
+const struct config *config_ref(const struct config *c)
+{
+	if (c)
+		__atomic_add_fetch(&((struct config *)c)->refs, 1, __ATOMIC_RELAXED);
+	return c;
+}
+
+void config_unref(const struct config *c)
+{
+	struct config *own = (struct config *)c;
+
+	if (!own || __atomic_sub_fetch(&own->refs, 1, __ATOMIC_ACQ_REL))
+		return;
+	free(own->nodes);
+	free(own->fs);
+	free(own);
+}
+
+void config_set(const struct config **slot, const struct config *c)
+{
+	const struct config *old = *slot;
+
+	*slot = config_ref(c);
+	config_unref(old);
+}
+
+void config_unref_p(void *slot)
+{
+	config_unref(*(const struct config **)slot);
+}
+
+/* ---- lookups ---- */
+
+uint32_t config_max_node_id(const struct config *c)
+{
+	return (uint32_t)INT32_MAX >> c->pid_bits;
+}
 
 const struct config_node *config_node_by_id(const struct config *c, uint32_t id)
 {
-	for (size_t i = 0; i < c->nr_nodes; i++)
-		if (c->nodes[i].id == id)
-			return &c->nodes[i];
-	return NULL;
+	return BY_ID_FIND(c->nodes, c->nr_nodes, id);
 }
 
 const struct config_node *config_node_by_name(const struct config *c, const char *name)
@@ -41,10 +130,7 @@ const struct config_node *config_node_called(const struct config *c, const char 
 
 const struct config_fs *config_fs_by_id(const struct config *c, uint32_t id)
 {
-	for (size_t i = 0; i < c->nr_fs; i++)
-		if (c->fs[i].id == id)
-			return &c->fs[i];
-	return NULL;
+	return BY_ID_FIND(c->fs, c->nr_fs, id);
 }
 
 const struct config_fs *config_fs_by_name(const struct config *c, const char *name)
@@ -67,9 +153,8 @@ bool config_key_is_known(const struct config_node *n)
 	return memcmp(n->key, none, sizeof(none)) != 0;
 }
 
-int config_gate(void *config, uint32_t node, const uint8_t key[32])
+int config_gate(const struct config *c, uint32_t node, const uint8_t key[32])
 {
-	const struct config *c = config;
 	const struct config_node *n = c ? config_node_by_id(c, node) : NULL;
 
 	if (!n)
@@ -120,13 +205,6 @@ bool node_state_may_follow(enum node_state from, enum node_state to)
 	return (size_t)from < ARRAY_LEN(next) && (size_t)to < ARRAY_LEN(next) && next[from] & 1u << to;
 }
 
-static int compare_ids(const void *a, const void *b)
-{
-	uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
-
-	return x < y ? -1 : x > y;
-}
-
 int config_ids_set(uint32_t *ids, size_t *nr_ids, size_t max, const uint32_t *from, size_t nr_from)
 {
 	uint32_t sorted[WIRE_U32S_MAX];
@@ -136,7 +214,7 @@ int config_ids_set(uint32_t *ids, size_t *nr_ids, size_t max, const uint32_t *fr
 		return -E2BIG;
 	if (nr_from)
 		memcpy(sorted, from, nr_from * sizeof(*from));
-	qsort(sorted, nr_from, sizeof(*sorted), compare_ids);
+	BY_ID_SORT(sorted, nr_from);
 	for (size_t i = 0; i < nr_from; i++)
 		if (!i || sorted[i] != sorted[i - 1])
 			sorted[n++] = sorted[i];
@@ -232,6 +310,7 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 	}
 	for (size_t i = 0; i < c->nr_fs; i++)
 		put_u32(&w, c->fs[i].want);
+	put_u8(&w, c->pid_bits);
 	if (w.err) {
 		int r = w.err;
 
@@ -318,12 +397,12 @@ static int get_token(struct wire_reader *r, uint32_t format, struct config_token
 	return wire_get_u32(r, &t->node) < 0 ? -EBADMSG : get_sha256(r, t->key);
 }
 
-/* A count of things that follow, at most MAX. */
+/* A count of things that follow, at most MAX. Each takes 16 bytes or more, so a short message cannot make us allocate much. */
 static int get_count(struct wire_reader *r, size_t max, size_t *ret)
 {
 	uint32_t n;
 
-	if (wire_get_u32(r, &n) < 0 || n > max)
+	if (wire_get_u32(r, &n) < 0 || n > max || n > (size_t)(r->end - r->p) / 16)
 		return -EBADMSG;
 	*ret = n;
 	return 0;
@@ -356,15 +435,28 @@ static int get_since_4(struct wire_reader *r, struct config *c)
 	return 0;
 }
 
+static int get_since_5(struct wire_reader *r, struct config *c)
+{
+	if (wire_get_u8(r, &c->pid_bits) < 0 || c->pid_bits < CONFIG_PID_BITS_MIN || c->pid_bits > CONFIG_PID_BITS_MAX)
+		return -EBADMSG;
+	return 0;
+}
+
 static int get_lists(struct wire_reader *r, uint32_t format, struct config *c)
 {
 	if (get_count(r, CONFIG_NODES_MAX, &c->nr_nodes) < 0)
 		return -EBADMSG;
+	c->nodes = calloc(c->nr_nodes, sizeof(*c->nodes));
+	if (c->nr_nodes && !c->nodes)
+		return -ENOMEM;
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		if (get_node(r, &c->nodes[i]) < 0)
 			return -EBADMSG;
 	if (get_count(r, CONFIG_FS_MAX, &c->nr_fs) < 0)
 		return -EBADMSG;
+	c->fs = calloc(c->nr_fs, sizeof(*c->fs));
+	if (c->nr_fs && !c->fs)
+		return -ENOMEM;
 	for (size_t i = 0; i < c->nr_fs; i++)
 		if (get_fs(r, &c->fs[i]) < 0)
 			return -EBADMSG;
@@ -375,30 +467,33 @@ static int get_lists(struct wire_reader *r, uint32_t format, struct config *c)
 			return -EBADMSG;
 	if (format < 3)
 		return end_dates(c);
-	return get_since_3(r, c) < 0 ? -EBADMSG : format < 4 ? 0 : get_since_4(r, c);
+	if (get_since_3(r, c) < 0 || (format >= 4 && get_since_4(r, c) < 0))
+		return -EBADMSG;
+	return format >= 5 ? get_since_5(r, c) : 0;
 }
 
-int config_decode(const void *buf, size_t len, struct config *ret_c)
+int config_decode(const void *buf, size_t len, const struct config **slot)
 {
 	struct wire_reader r = { buf, (const uint8_t *)buf + len };
-	struct config *c;
+	_cleanup_config_ struct config *c = config_new();
 	uint32_t format;
-	int e = -EBADMSG;
+	int e;
 
 	if (wire_get_u32(&r, &format) < 0 || !format)
 		return -EBADMSG;
 	if (format > CONFIG_FORMAT)
 		return -EPROTONOSUPPORT;
-	/* Decoded aside: the caller's copy changes only when everything was right. */
-	c = calloc(1, sizeof(*c));
 	if (!c)
 		return -ENOMEM;
-	if (wire_get_u64(&r, &c->version) == 0 && wire_get_u64(&r, &c->cluster_id) == 0 &&
-	    get_text(&r, c->name, sizeof(c->name)) == 0 && wire_get_u32(&r, &c->next_node_id) == 0 &&
-	    get_lists(&r, format, c) == 0 && r.p == r.end) {
-		*ret_c = *c;
-		e = 0;
-	}
-	free(c);
-	return e;
+	if (wire_get_u64(&r, &c->version) < 0 || wire_get_u64(&r, &c->cluster_id) < 0 ||
+	    get_text(&r, c->name, sizeof(c->name)) < 0 || wire_get_u32(&r, &c->next_node_id) < 0)
+		return -EBADMSG;
+	e = get_lists(&r, format, c);
+	if (e < 0)
+		return e;
+	/* Older versions did not keep the nodes sorted. */
+	if (r.p != r.end || !BY_ID_SORT(c->nodes, c->nr_nodes) || !BY_ID_SORT(c->fs, c->nr_fs))
+		return -EBADMSG;
+	config_set(slot, c);
+	return 0;
 }

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The cluster's configuration: the state that the quorum agrees on. Small, slow-changing, held by every node.
+ * The cluster's configuration: the state that the quorum agrees on. Slow-changing, held by every node.
+ *
+ * Who makes one (config_new, config_copy) may change it until it is handed on. From then on it is const and counted: whoever
+ * wants to keep it takes a reference, on any thread, and nobody copies it.
  *
  * Pure core: config_apply() is the state machine of the raft log; the same commands in the same order give the same
  * bytes (config_encode) everywhere. What depends on time (token expiry) carries the time in the command.
@@ -14,14 +17,17 @@
 
 #include "wire/message.h"
 
-#define CONFIG_NODES_MAX 64
-#define CONFIG_FS_MAX 16
+/* With so many a configuration still fits into one message. Nothing is sized by these two. */
+#define CONFIG_NODES_MAX 32767u
+#define CONFIG_FS_MAX 4095u
+/* Bits of a cluster pid that hold the local pid (cluster/cpid.h); the rest of 31 hold the node's id. */
+#define CONFIG_PID_BITS_MIN 16u
+#define CONFIG_PID_BITS_MAX 22u
 #define CONFIG_MEMBERS_MAX 8
 #define CONFIG_TOKENS_MAX 64
 #define CONFIG_NAME_MAX 64
 #define CONFIG_ADDRESS_MAX 64
 #define CONFIG_COPIES 3	      /* as many nodes are made members of a filesystem by themselves */
-#define CONFIG_NODE_ID_MAX 0xfffffu
 
 /* Node states and their legal changes are OpenSSI's (clusternode_setinfo(3ssi)). Values are wire and disk format. */
 enum node_state {
@@ -76,23 +82,41 @@ struct config_token {
 };
 
 struct config {
+	unsigned refs;
 	uint64_t version; /* raft index of the last change */
 	uint64_t cluster_id;
 	char name[CONFIG_NAME_MAX];
 	uint32_t next_node_id;
+	uint8_t pid_bits; /* fixed when the cluster is made */
 	/*
 	 * Seconds, as the leaders' monotonic clocks have counted them one after the other: what ends after some time, ends by
 	 * this. No date is in it, so nodes need not agree about the date. It stands still while there is no quorum.
 	 */
 	uint64_t clock;
-	struct config_node nodes[CONFIG_NODES_MAX];
+	struct config_node *nodes; /* sorted by id */
 	size_t nr_nodes;
-	struct config_fs fs[CONFIG_FS_MAX];
+	struct config_fs *fs; /* sorted by id */
 	size_t nr_fs;
 	struct config_token tokens[CONFIG_TOKENS_MAX];
 	size_t nr_tokens;
 };
 
+/* An empty one, or one like C, with one reference. NULL: no memory. */
+struct config *config_new(void);
+struct config *config_copy(const struct config *c);
+/* The entry of ID, all zero but for that if it is new. Pointers to other entries become invalid. NULL: no memory. */
+struct config_node *config_add_node(struct config *c, uint32_t id);
+struct config_fs *config_add_fs(struct config *c, uint32_t id);
+
+const struct config *config_ref(const struct config *c);
+void config_unref(const struct config *c);
+/* A SLOT holds a reference, or NULL. It gives that up and takes one to C. */
+void config_set(const struct config **slot, const struct config *c);
+void config_unref_p(void *slot);
+#define _cleanup_config_ __attribute__((cleanup(config_unref_p)))
+
+/* The greatest id that a node can get: its cluster pids must be positive 31-bit numbers. */
+uint32_t config_max_node_id(const struct config *c);
 const struct config_node *config_node_by_id(const struct config *c, uint32_t id);
 const struct config_node *config_node_by_name(const struct config *c, const char *name);
 /* What a user calls a node: its name, or else its number. */
@@ -110,10 +134,10 @@ bool config_node_was_removed(const struct config *c, uint32_t id);
 bool config_key_is_known(const struct config_node *n);
 /*
  * Whether the one who has proved to be NODE, with the public key of that SHA-256, belongs to the cluster: 0; -EKEYREVOKED: the
- * node was removed; -EKEYREJECTED: it has another key; -EAGAIN: the configuration does not have it, and may be too old. An
- * rpc_gate; CONFIG is a struct config, NULL: none yet.
+ * node was removed; -EKEYREJECTED: it has another key; -EAGAIN: the configuration does not have it, and may be too old. C may be
+ * NULL: there is none yet. cluster/doors.h makes an rpc ask this.
  */
-int config_gate(void *config, uint32_t node, const uint8_t key[32]);
+int config_gate(const struct config *c, uint32_t node, const uint8_t key[32]);
 /* What node_join of this token and key would say at NOW: 0, -EKEYREJECTED: unknown token, -EKEYEXPIRED. */
 int config_token_check(const struct config *c, const uint8_t sha256[32], const uint8_t key[32], uint64_t now);
 /* Sets the lists from ids in any order, sorted and without doubles; -E2BIG. */
@@ -121,8 +145,8 @@ int config_ids_set(uint32_t *ids, size_t *nr_ids, size_t max, const uint32_t *fr
 
 /* malloc'ed bytes of the whole configuration, versioned; 0 or -ENOMEM. */
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len);
-/* -EBADMSG for torn bytes, -EPROTONOSUPPORT for a newer format. */
-int config_decode(const void *buf, size_t len, struct config *ret_c);
+/* Replaces what SLOT holds, on success only. -EBADMSG for torn bytes, -EPROTONOSUPPORT for a newer format. */
+int config_decode(const void *buf, size_t len, const struct config **slot);
 
 /* The commands: numbers, structs (struct cmd_<name>) and codecs expand from commands.def. */
 #define F(type, field) wire_##type field;
@@ -148,7 +172,8 @@ int config_cmd_decode(const void *buf, size_t len, enum config_cmd type, void *r
 int config_cmd_type(const void *buf, size_t len);
 /*
  * Applies the command of log entry INDEX. Positive or 0: done (commands.def says what a positive result is), C->version
- * is INDEX. Negative errno: refused, C is unchanged; the same on every node. -EBADMSG for a torn command.
+ * is INDEX. Negative errno: refused, C is unchanged; the same on every node. -EBADMSG for a torn command. Only -ENOMEM
+ * is this node's own result, so the log cannot be applied beyond it.
  */
 int config_apply(struct config *c, const void *cmd, size_t len, uint64_t index);
 

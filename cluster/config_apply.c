@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cluster/config.h"
+#include "common/by_id.h"
 #include "common/bytes.h"
 
 /* A used or expired token is remembered this long, so that its use is refused with the right reason. */
@@ -50,7 +51,16 @@ bool config_node_name_is_good(const char *name)
 
 static int apply_bootstrap(struct config *c, const struct cmd_bootstrap *cmd)
 {
-	return c->cluster_id ? -EEXIST : config_decode(cmd->config.p, cmd->config.len, c);
+	_cleanup_config_ const struct config *first = NULL;
+	struct config empty = *c;
+	int r = c->cluster_id ? -EEXIST : config_decode(cmd->config.p, cmd->config.len, &first);
+
+	if (r < 0)
+		return r;
+	/* Nobody else has a reference to either, so they can change places. */
+	*c = *first;
+	*(struct config *)first = empty;
+	return 0;
 }
 
 static struct config_token *token_find(struct config *c, const struct wire_blob *sha256)
@@ -107,20 +117,24 @@ int config_token_check(const struct config *c, const uint8_t sha256[32], const u
 /* Checks, then adds it, in the place of one that never came up: its own of an earlier try, or another of this name. */
 static int add_node(struct config *c, const char *name, const char *host, uint16_t port, struct config_node *earlier)
 {
-	struct config_node *same = node_of_name(c, name), *n = earlier ? earlier : same;
+	struct config_node *same = node_of_name(c, name), *n;
+	uint32_t id = earlier ? earlier->id : c->next_node_id, replaced = same && !earlier ? same->id : 0;
 
 	if (!name_is_good(name, sizeof(n->name)) || !name_is_good(host, sizeof(n->host)) || !port)
 		return -EINVAL;
 	if (same && same != earlier && (earlier || same->state != NODE_NEVERUP))
 		return -EEXIST;
-	if ((!n && c->nr_nodes == CONFIG_NODES_MAX) || (!earlier && c->next_node_id > CONFIG_NODE_ID_MAX))
-		return -ENOSPC;
+	if (id > config_max_node_id(c))
+		return -EOVERFLOW;
+	n = config_add_node(c, id);
 	if (!n)
-		n = &c->nodes[c->nr_nodes++];
-	*n = (struct config_node){ .id = earlier ? earlier->id : c->next_node_id++, .port = port, .state = NODE_NEVERUP };
+		return -ENOMEM;
+	*n = (struct config_node){ .id = id, .port = port, .state = NODE_NEVERUP };
 	strcpy(n->name, name);
 	strcpy(n->host, host);
-	return (int)n->id;
+	c->next_node_id += !earlier;
+	BY_ID_REMOVE(c->nodes, c->nr_nodes, replaced);
+	return (int)id;
 }
 
 static int apply_node_add(struct config *c, const struct cmd_node_add *cmd)
@@ -213,9 +227,7 @@ static int apply_node_remove(struct config *c, const struct cmd_node_remove *cmd
 	/* Whoever has the machine may have kept some. */
 	for (size_t i = 0; i < c->nr_tokens; i++)
 		c->tokens[i].used = true;
-	/* The order of nodes is the same everywhere, and stays. */
-	memmove(n, n + 1, (size_t)(&c->nodes[c->nr_nodes] - (n + 1)) * sizeof(*n));
-	c->nodes[--c->nr_nodes] = (struct config_node){ 0 };
+	BY_ID_REMOVE(c->nodes, c->nr_nodes, cmd->node);
 	return 0;
 }
 
@@ -261,7 +273,9 @@ static int apply_fs_create(struct config *c, const struct cmd_fs_create *cmd)
 	}
 	if (c->nr_fs == CONFIG_FS_MAX)
 		return -ENOSPC;
-	fs = &c->fs[c->nr_fs++];
+	fs = config_add_fs(c, id);
+	if (!fs)
+		return -ENOMEM;
 	*fs = (struct config_fs){ .id = id, .epoch = 1, .server = cmd->server, .nr_members = 1, .nr_in_sync = 1 };
 	strcpy(fs->name, cmd->fs_name);
 	strcpy(fs->path, cmd->path);

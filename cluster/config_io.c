@@ -13,13 +13,15 @@
 #include "common/log.h"
 #include "common/worker.h"
 
-enum { POLL_AGAIN_MS = 50, POLL_TIMEOUT_MS = CLUSTER_POLL_HOLD_MS + 500, MAX_POLLS = 1024 };
+enum { POLL_AGAIN_MS = 50, POLL_TIMEOUT_MS = CLUSTER_POLL_HOLD_MS + 500 };
+/* So many questions may wait here. A voter has some from every node: of its cfsd and of its mounts. */
+enum { POLLS = 1024, POLLS_PER_NODE = 8 };
 
 /* ---- the user, and the file ---- */
 
 struct news {
 	struct cluster *cl;
-	struct config config;
+	const struct config *config;
 };
 
 static struct news *news_new(struct cluster *cl)
@@ -31,14 +33,14 @@ static struct news *news_new(struct cluster *cl)
 		return NULL;
 	}
 	n->cl = cluster_ref(cl);
-	n->config = *cl->config;
+	n->config = config_ref(cl->config);
 	return n;
 }
 
 static void news_drop(struct news *n)
 {
-	if (n)
-		cluster_unref(n->cl);
+	config_unref(n->config);
+	cluster_unref(n->cl);
 	free(n);
 }
 
@@ -46,7 +48,7 @@ static void news_drop(struct news *n)
 static void store_news(void *arg)
 {
 	struct news *n = arg;
-	int r = config_keep(n->cl->state_dir, &n->config);
+	int r = config_keep(n->cl->state_dir, n->config);
 
 	if (r < 0)
 		log_warn("cluster", "%s: the configuration cannot be kept: %s", n->cl->state_dir, strerror(-r));
@@ -59,7 +61,7 @@ static void news_letter(void *arg)
 	struct news *n = arg;
 
 	if (!n->cl->stopped && n->cl->events->config)
-		n->cl->events->config(n->cl->ctx, &n->config);
+		n->cl->events->config(n->cl->ctx, n->config);
 	news_drop(n);
 }
 
@@ -119,11 +121,11 @@ static void serve_config_get(void *ctx, struct rpc_conn *conn, struct rpc_req *r
 	struct cluster *cl = ctx;
 	const struct msg_config_get_req *req = msg;
 	struct poll *p = malloc(sizeof(*p)), *q;
-	int nr;
+	size_t nr;
 
 	(void)conn;
 	DL_COUNT(cl->polls, q, nr);
-	if (!p || nr >= MAX_POLLS) {
+	if (!p || nr >= POLLS + POLLS_PER_NODE * cl->config->nr_nodes) {
 		free(p);
 		rpc_reply(rq, -EAGAIN, NULL);
 		return;
@@ -139,31 +141,29 @@ void config_adopt(struct cluster *cl, const struct config *c)
 {
 	if (c->version <= cl->config->version || c->cluster_id != cl->id.cluster_id)
 		return;
-	*cl->config = *c;
+	config_set(&cl->config, c);
 	cl->made_voter &= !cluster_votes_by_configuration(cl);
 	cluster_note_voters(cl);
 	heartbeat_publish(cl);
 	heartbeat_hurry(cl, 0);
 	config_tell(cl);
 	keep(cl);
-	doors_set_config(cl->rpc, cl->config);
+	doors_set_config(cl->rpc, &cl->config);
 	answer_polls(cl, 0);
 }
 
 void config_adopt_bytes(struct cluster *cl, const struct wire_blob *b)
 {
-	struct config *c;
+	_cleanup_config_ const struct config *c = NULL;
 	int r;
 
 	if (!b->len)
 		return;
-	c = malloc(sizeof(*c));
-	r = c ? config_decode(b->p, b->len, c) : -ENOMEM;
+	r = config_decode(b->p, b->len, &c);
 	if (!r)
 		config_adopt(cl, c);
 	else
 		log_warn("cluster", "a configuration from another node cannot be read: %s", strerror(-r));
-	free(c);
 }
 
 /* ---- asking ---- */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cluster/internal.h"
+#include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 
@@ -24,17 +25,15 @@ struct beat {
 
 void heartbeat_publish(struct cluster *cl)
 {
-	for (size_t i = 0; i < CONFIG_FS_MAX; i++) {
-		const struct config_fs *fs = i < cl->config->nr_fs ? &cl->config->fs[i] : NULL;
-		uint64_t until = fs ? lease_node_until(&cl->lease_node, cl->config, fs->id) : 0;
+	LOCK_SCOPE(&cl->lock);
 
-		/* A reader that sees the new epoch or filesystem sees no old end: it goes first. */
-		if (!fs || atomic_load(&cl->lease[i].epoch) != fs->epoch || atomic_load(&cl->lease[i].fs) != fs->id) {
-			atomic_store(&cl->lease[i].until_ms, 0);
-			atomic_store(&cl->lease[i].fs, fs ? fs->id : 0);
-			atomic_store(&cl->lease[i].epoch, fs ? fs->epoch : 0);
-		}
-		atomic_store(&cl->lease[i].until_ms, until);
+	for (size_t i = 0; i < cl->lease_node.nr_held; i++) {
+		uint32_t id = cl->lease_node.held[i].fs;
+		const struct config_fs *fs = config_fs_by_id(cl->config, id);
+		struct cluster_lease *l = BY_ID_ADD(cl->leases, cl->nr_leases, id);
+
+		if (l)
+			*l = (struct cluster_lease){ id, fs ? fs->epoch : 0, lease_node_until(&cl->lease_node, cl->config, id) };
 	}
 }
 
@@ -55,20 +54,18 @@ static void news_letter(void *arg)
 
 static void tell_news(struct cluster *cl, uint64_t now)
 {
-	uint32_t fs[CONFIG_FS_MAX];
-	size_t nr = lease_node_news(&cl->lease_node, cl->config, now, fs);
+	uint32_t fs;
 
-	for (size_t i = 0; i < nr; i++) {
+	while ((fs = lease_node_news(&cl->lease_node, cl->config, now))) {
 		struct news *n = malloc(sizeof(*n));
-
-		const struct config_fs *f = config_fs_by_id(cl->config, fs[i]);
+		const struct config_fs *f = config_fs_by_id(cl->config, fs);
 
 		/* Not when another one was named, as a rule by us. */
-		if (!cl->leaving && f && f->server == cl->id.id && now >= lease_node_until(&cl->lease_node, cl->config, fs[i]))
-			log_warn("lease", "node %u may not serve filesystem %u any more", cl->id.id, fs[i]);
+		if (!cl->leaving && f && f->server == cl->id.id && now >= lease_node_until(&cl->lease_node, cl->config, fs))
+			log_warn("lease", "node %u may not serve filesystem %u any more", cl->id.id, fs);
 		if (!n)
 			continue; /* cluster_lease_valid() says it, too */
-		*n = (struct news){ cluster_ref(cl), fs[i] };
+		*n = (struct news){ cluster_ref(cl), fs };
 		mailbox_post(cl->user_mb, news_letter, n);
 	}
 }
@@ -91,7 +88,7 @@ static void beat_done(void *ctx, int status, const void *msg)
 	struct beat *b = ctx;
 	struct cluster *cl = b->cl;
 	const struct msg_heartbeat_rep *rep = msg;
-	struct lease_grant grants[CONFIG_FS_MAX];
+	_cleanup_free_ struct lease_grant *grants = NULL;
 	size_t nr;
 
 	if (status)
@@ -105,17 +102,21 @@ static void beat_done(void *ctx, int status, const void *msg)
 		else
 			config_fetch(cl);
 		cl->goodbye_said |= b->leaving;
-		if (!lease_unpack_grants(&rep->grants, grants, &nr))
+		if (!lease_unpack_grants(&rep->grants, &grants, &nr))
 			granted(cl, b, grants, nr);
 	}
 	free(b);
 }
 
-static size_t copy_positions(struct cluster *cl, struct lease_position *ret)
+/* For the caller to free(). Without memory the heartbeat goes out without them. */
+static size_t copy_positions(struct cluster *cl, struct lease_position **ret)
 {
-	LOCK_SCOPE(&cl->pos_lock);
+	LOCK_SCOPE(&cl->lock);
+	struct lease_position *copy = cl->nr_pos ? calloc(cl->nr_pos, sizeof(*copy)) : NULL;
 
-	memcpy(ret, cl->pos, cl->nr_pos * sizeof(*ret));
+	if (!copy)
+		return 0;
+	*ret = memcpy(copy, cl->pos, cl->nr_pos * sizeof(*copy));
 	return cl->nr_pos;
 }
 
@@ -165,9 +166,9 @@ static void send_to_others(struct cluster *cl, const struct msg_heartbeat_req *r
 
 void heartbeat_send(struct cluster *cl)
 {
-	struct lease_position pos[CONFIG_FS_MAX];
-	uint8_t packed[CONFIG_FS_MAX * LEASE_POSITION_LEN];
-	size_t nr = copy_positions(cl, pos);
+	_cleanup_free_ struct lease_position *pos = NULL;
+	_cleanup_free_ uint8_t *packed = NULL;
+	size_t nr = copy_positions(cl, &pos);
 	struct msg_heartbeat_req req = { .leaving = cl->leaving, .config_version = cl->config->version };
 	struct beat now = { cl, cluster_now_ms(), 0, cl->leaving };
 
@@ -180,7 +181,8 @@ void heartbeat_send(struct cluster *cl)
 		granted(cl, &now, out.grants, out.nr_grants);
 		return;
 	}
-	req.positions = lease_pack_positions(pos, nr, packed);
+	packed = calloc(nr, LEASE_POSITION_LEN);
+	req.positions = lease_pack_positions(pos, packed ? nr : 0, packed);
 	send_to_others(cl, &req);
 }
 
@@ -285,15 +287,16 @@ static void serve(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const vo
 	struct cluster *cl = ctx;
 	const struct msg_heartbeat_req *req = msg;
 	struct msg_heartbeat_rep rep = { .leader = cluster_leader_to_tell(cl), .config_version = cl->config->version };
-	struct lease_position pos[CONFIG_FS_MAX];
-	uint8_t packed[CONFIG_FS_MAX * LEASE_GRANT_LEN];
+	_cleanup_free_ struct lease_position *pos = NULL;
+	_cleanup_free_ uint8_t *packed = NULL;
 	struct lease_actions out = { 0 };
 	size_t nr;
-	int r = lease_unpack_positions(&req->positions, pos, &nr);
+	int r = lease_unpack_positions(&req->positions, &pos, &nr);
 
 	if (!r && cl->lease_leader.leading)
 		answer(cl, rpc_conn_peer(conn)->node_id, req->leaving, pos, nr, &out);
-	rep.grants = lease_pack_grants(out.grants, out.nr_grants, packed);
+	packed = calloc(out.nr_grants, LEASE_GRANT_LEN);
+	rep.grants = lease_pack_grants(out.grants, packed ? out.nr_grants : 0, packed);
 	/* One that leaves is not made to wait for the tick. */
 	if (!r && req->leaving)
 		cl->lead_tick_ms = 0;

@@ -20,11 +20,11 @@ enum {
 	CLUSTER_LEAD_TICK_MS = 40,   /* the leader's duties */
 	CLUSTER_POLL_HOLD_MS = 2000, /* how long config_get waits for news */
 	CLUSTER_PROPOSE_MS = 3000,   /* how long a proposal looks for a quorum */
-	CLUSTER_LINKS_MAX = CONFIG_NODES_MAX,
 };
 
 /* A connection we keep to another node. */
 struct link {
+	struct link *next;
 	struct cluster *cl;
 	uint32_t node; /* 0: slot is free */
 	struct rpc_conn *conn;
@@ -79,13 +79,14 @@ struct cluster {
 	void *ctx;
 	bool stopped;
 
-	/* any thread */
-	struct {
-		_Atomic uint32_t fs;
-		_Atomic uint64_t epoch, until_ms;
-	} lease[CONFIG_FS_MAX]; /* written by the cluster thread; until goes to 0 before epoch changes */
-	pthread_mutex_t pos_lock;
-	struct lease_position pos[CONFIG_FS_MAX];
+	/* any thread, under the lock; both by filesystem (common/by_id.h) */
+	pthread_mutex_t lock;
+	struct cluster_lease {
+		uint32_t fs;
+		uint64_t epoch, until_ms;
+	} *leases;
+	size_t nr_leases;
+	struct lease_position *pos;
 	size_t nr_pos;
 
 	/* the cluster thread */
@@ -97,8 +98,8 @@ struct cluster {
 	struct tls_identity *tls;
 	struct rpc *rpc;
 	uv_timer_t tick, raft_timer, heartbeat_timer;
-	struct config *config;	/* the newest known */
-	struct config *applied; /* the state machine of the log */
+	const struct config *config; /* the newest known */
+	struct config *applied; /* the state machine of the log; never handed on */
 
 	struct raft_store *store;
 	struct raft_core *core;
@@ -109,7 +110,7 @@ struct cluster {
 	uint64_t disk_first, disk_last;	   /* entries in the store */
 	struct proposal *proposals;
 
-	struct link links[CLUSTER_LINKS_MAX];
+	struct link *links; /* kept to the end, for calls under way point to them; free ones are used again */
 	uint64_t next_seq; /* of accepted connections */
 
 	struct worker *worker;
@@ -126,7 +127,7 @@ struct cluster {
 	uint64_t log_leader_ms; /* when the log last knew who leads */
 	uint64_t sure_ms;	/* when this node last knew it by any means */
 	bool told_stranded;
-	uint32_t ask_next;
+	struct link *asked; /* last, while nobody was known to lead */
 	uint64_t leader_heard_ms;
 	uint64_t lead_tick_ms, ca_key_ms;
 
@@ -191,6 +192,7 @@ struct rpc_conn *link_conn(struct cluster *cl, uint32_t node);
 struct link *link_to_ask(struct cluster *cl);
 void links_tick(struct cluster *cl, uint64_t now);
 void links_stop(struct cluster *cl);
+void links_free(struct cluster *cl);
 extern const struct rpc_conn_events links_accept_events;
 
 /* ---- heartbeat.c ---- */

@@ -72,7 +72,7 @@ struct lease_peer {
 	bool heard;	   /* a heartbeat came since we lead */
 	bool leaving;	   /* it said goodbye and has no lease */
 	uint64_t heard_ms; /* when it was last answered; when we began to lead, if not heard yet */
-	struct lease_position pos[CONFIG_FS_MAX];
+	struct lease_position *pos; /* common/by_id.h */
 	size_t nr_pos;
 	enum node_state proposed; /* state asked for, and when */
 	uint64_t proposed_ms;
@@ -87,14 +87,16 @@ struct lease_leader {
 	uint64_t last_ms;	/* of the last event: a gap means that we stood still */
 	uint64_t since_ms;	/* nothing is taken away before since_ms + lease_ms + margin_ms */
 	uint64_t no_grant_until_ms;
-	struct lease_peer peers[CONFIG_NODES_MAX];
+	struct lease_peer *peers; /* common/by_id.h */
 	size_t nr_peers;
 	struct lease_taking {
 		uint32_t fs;
 		uint64_t epoch;	      /* taken away from the server of this epoch: no grants on it */
 		uint64_t members_ms;  /* when a change of members was proposed */
-	} taking[CONFIG_FS_MAX];
+	} *taking; /* common/by_id.h */
 	size_t nr_taking;
+	struct lease_grant *grants; /* what lease_actions borrows */
+	size_t max_grants;
 };
 
 enum lease_event_type {
@@ -122,7 +124,7 @@ struct lease_event {
 #define LEASE_VOTERS_MAX 7
 
 struct lease_actions {
-	struct lease_grant grants[CONFIG_FS_MAX]; /* for the answer to a heartbeat */
+	const struct lease_grant *grants; /* for the answer to a heartbeat; borrowed until the next step */
 	size_t nr_grants;
 	struct wire_writer proposals[LEASE_PROPOSALS_MAX]; /* commands for the log; freed by lease_actions_release() */
 	size_t nr_proposals;
@@ -131,6 +133,7 @@ struct lease_actions {
 };
 
 void lease_leader_init(struct lease_leader *l, uint32_t self, const struct cluster_times *times, unsigned breaks);
+void lease_leader_release(struct lease_leader *l);
 /* C: the configuration as applied by the leader. OUT is overwritten. */
 void lease_leader_step(struct lease_leader *l, const struct lease_event *ev, const struct config *c,
 		       struct lease_actions *out);
@@ -149,11 +152,12 @@ struct lease_node {
 		uint64_t until_ms; /* exclusive */
 		uint64_t ahead_epoch, ahead_until_ms; /* granted at an epoch that we may not know yet */
 		bool reported;	   /* valid at the last lease_node_news() */
-	} held[CONFIG_FS_MAX];
+	} *held; /* common/by_id.h */
 	size_t nr_held;
 };
 
 void lease_node_init(struct lease_node *n, uint32_t self, const struct cluster_times *times);
+void lease_node_release(struct lease_node *n);
 /* The answer to the heartbeat sent at SENT_MS. */
 void lease_node_granted(struct lease_node *n, uint64_t sent_ms, const struct lease_grant *grants, size_t nr_grants);
 /* Gives all up (goodbye). */
@@ -165,18 +169,18 @@ void lease_node_drop(struct lease_node *n);
 bool lease_node_valid(const struct lease_node *n, const struct config *c, uint32_t fs, uint64_t epoch, uint64_t now_ms);
 /* Until when it may (0: not now); what cluster_lease_valid() is answered from. */
 uint64_t lease_node_until(const struct lease_node *n, const struct config *c, uint32_t fs);
-/* Filesystems whose lease has begun or ended since the last call; the count. */
-size_t lease_node_news(struct lease_node *n, const struct config *c, uint64_t now_ms, uint32_t ret_fs[CONFIG_FS_MAX]);
+/* A filesystem whose lease has begun or ended since it was last named here; 0: there is no further one. */
+uint32_t lease_node_news(struct lease_node *n, const struct config *c, uint64_t now_ms);
 
 /* ---- on the wire: lease_wire.c ---- */
 
 enum { LEASE_POSITION_LEN = 30, LEASE_GRANT_LEN = 12 };
 
-/* Into BUF, CONFIG_FS_MAX entries long; the blob borrows it. */
+/* Into BUF, NR entries long; the blob borrows it. */
 struct wire_blob lease_pack_positions(const struct lease_position *pos, size_t nr, uint8_t *buf);
 struct wire_blob lease_pack_grants(const struct lease_grant *grants, size_t nr, uint8_t *buf);
-/* 0 and up to CONFIG_FS_MAX entries, or -EBADMSG. */
-int lease_unpack_positions(const struct wire_blob *b, struct lease_position *ret, size_t *ret_nr);
-int lease_unpack_grants(const struct wire_blob *b, struct lease_grant *ret, size_t *ret_nr);
+/* 0 and the entries, for the caller to free(); -EBADMSG, -ENOMEM. */
+int lease_unpack_positions(const struct wire_blob *b, struct lease_position **ret, size_t *ret_nr);
+int lease_unpack_grants(const struct wire_blob *b, struct lease_grant **ret, size_t *ret_nr);
 
 #endif

@@ -3,10 +3,11 @@
  * The leader's duties, as lease.h states the rules: grants in answer to heartbeats; on each tick whatever has to change,
  * as commands for the log. What was proposed is not proposed again until the configuration shows it or a while passed.
  */
-#include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/lease.h"
+#include "common/by_id.h"
 #include "common/bytes.h"
 
 enum {
@@ -19,6 +20,15 @@ void lease_leader_init(struct lease_leader *l, uint32_t self, const struct clust
 	*l = (struct lease_leader){ .times = *times, .breaks = breaks, .self = self };
 }
 
+void lease_leader_release(struct lease_leader *l)
+{
+	for (size_t i = 0; i < l->nr_peers; i++)
+		free(l->peers[i].pos);
+	free(l->peers);
+	free(l->taking);
+	free(l->grants);
+}
+
 void lease_actions_release(struct lease_actions *a)
 {
 	for (size_t i = 0; i < a->nr_proposals; i++)
@@ -28,31 +38,18 @@ void lease_actions_release(struct lease_actions *a)
 
 static struct lease_peer *peer_find(const struct lease_leader *l, uint32_t id)
 {
-	for (size_t i = 0; i < l->nr_peers; i++)
-		if (l->peers[i].id == id)
-			return (struct lease_peer *)&l->peers[i];
-	return NULL;
+	return BY_ID_FIND(l->peers, l->nr_peers, id);
 }
 
+/* NULL without memory, here and below: what cannot be noted is neither granted nor proposed. */
 static struct lease_peer *peer_get(struct lease_leader *l, uint32_t id)
 {
-	struct lease_peer *p = peer_find(l, id);
-
-	if (p || l->nr_peers == CONFIG_NODES_MAX)
-		return p;
-	p = &l->peers[l->nr_peers++];
-	*p = (struct lease_peer){ .id = id };
-	return p;
+	return BY_ID_ADD(l->peers, l->nr_peers, id);
 }
 
 static struct lease_taking *taking_get(struct lease_leader *l, uint32_t fs)
 {
-	for (size_t i = 0; i < l->nr_taking; i++)
-		if (l->taking[i].fs == fs)
-			return &l->taking[i];
-	assert(l->nr_taking < CONFIG_FS_MAX); /* as many as filesystems in the configuration */
-	l->taking[l->nr_taking] = (struct lease_taking){ .fs = fs };
-	return &l->taking[l->nr_taking++];
+	return BY_ID_ADD(l->taking, l->nr_taking, fs);
 }
 
 static uint32_t lease_and_margin(const struct lease_leader *l)
@@ -97,6 +94,35 @@ static bool propose(struct lease_actions *out, enum config_cmd type, const void 
 
 /* ---- heartbeats ---- */
 
+static void note_positions(struct lease_peer *p, const struct lease_position *pos, size_t nr)
+{
+	if (nr > p->nr_pos) {
+		free(p->pos);
+		p->pos = calloc(nr, sizeof(*pos));
+	}
+	p->nr_pos = p->pos ? nr : 0;
+	if (p->nr_pos)
+		memcpy(p->pos, pos, nr * sizeof(*pos));
+	BY_ID_SORT(p->pos, p->nr_pos);
+}
+
+static void grant(struct lease_leader *l, const struct config *c, uint32_t node, struct lease_actions *out)
+{
+	if (c->nr_fs > l->max_grants) {
+		free(l->grants);
+		l->grants = calloc(c->nr_fs, sizeof(*l->grants));
+		l->max_grants = l->grants ? c->nr_fs : 0;
+	}
+	for (size_t i = 0; l->grants && i < c->nr_fs; i++) {
+		const struct config_fs *fs = &c->fs[i];
+		const struct lease_taking *t = fs->server == node ? taking_get(l, fs->id) : NULL;
+
+		if (t && t->epoch != fs->epoch)
+			l->grants[out->nr_grants++] = (struct lease_grant){ fs->id, fs->epoch };
+	}
+	out->grants = l->grants;
+}
+
 static void heartbeat(struct lease_leader *l, const struct lease_event *ev, const struct config *c,
 		      struct lease_actions *out)
 {
@@ -107,17 +133,9 @@ static void heartbeat(struct lease_leader *l, const struct lease_event *ev, cons
 	p->heard = true;
 	p->leaving = ev->leaving;
 	p->heard_ms = ev->now_ms;
-	p->nr_pos = ev->nr_pos < CONFIG_FS_MAX ? ev->nr_pos : CONFIG_FS_MAX;
-	if (p->nr_pos)
-		memcpy(p->pos, ev->pos, p->nr_pos * sizeof(*p->pos));
-	if (p->leaving || !ev->sure || ev->now_ms < l->no_grant_until_ms)
-		return;
-	for (size_t i = 0; i < c->nr_fs; i++) {
-		const struct config_fs *fs = &c->fs[i];
-
-		if (fs->server == ev->node && taking_get(l, fs->id)->epoch != fs->epoch)
-			out->grants[out->nr_grants++] = (struct lease_grant){ fs->id, fs->epoch };
-	}
+	note_positions(p, ev->pos, ev->nr_pos);
+	if (!p->leaving && ev->sure && ev->now_ms >= l->no_grant_until_ms)
+		grant(l, c, ev->node, out);
 }
 
 /* ---- taking over ---- */
@@ -127,10 +145,7 @@ static const struct lease_position *said(const struct lease_leader *l, uint32_t 
 {
 	const struct lease_peer *p = peer_find(l, node);
 
-	for (size_t i = 0; p && i < p->nr_pos; i++)
-		if (p->pos[i].fs == fs)
-			return &p->pos[i];
-	return NULL;
+	return p ? BY_ID_FIND(p->pos, p->nr_pos, fs) : NULL;
 }
 
 /* It said that its copy is not whole, under this configuration: that stays so until the epoch moves on. */
@@ -193,7 +208,7 @@ static uint32_t pick_survivor(const struct lease_leader *l, const struct config_
 			best = pos;
 		}
 	}
-	/* Alone it does not need us (cfsd/repl.h). */
+	/* A server that is the only one in sync recovers by itself (cfsd/repl.h), so nothing is proposed. */
 	return fs->nr_in_sync == 1 && server == fs->server ? 0 : server;
 }
 
@@ -205,7 +220,7 @@ static void take_over(struct lease_leader *l, const struct config_fs *fs, uint64
 
 	if (l->breaks & LEASE_BREAK_NO_WAIT)
 		over = !lease_leader_alive(l, fs->server, now + l->times.lease_ms);
-	if (!over || t->epoch == fs->epoch)
+	if (!over || !t || t->epoch == fs->epoch)
 		return;
 	cmd.server = pick_server(l, fs, now, &cmd.in_sync);
 	if (!cmd.server) {
@@ -272,7 +287,7 @@ static void keep_members(struct lease_leader *l, const struct config_fs *fs, con
 	uint32_t more = pick_member(l, fs, c, now);
 	bool done = false;
 
-	if (t->members_ms && now < t->members_ms + RETRY_MS)
+	if (!t || (t->members_ms && now < t->members_ms + RETRY_MS))
 		return;
 	if (more) {
 		memcpy(set.members.v, fs->members, fs->nr_members * sizeof(*fs->members));
@@ -437,12 +452,12 @@ static bool is_replaced(const struct lease_leader *l, const struct lease_event *
 static void choose_voters(const struct lease_leader *l, const struct lease_event *ev, const struct config *c,
 			  struct lease_actions *out)
 {
-	uint32_t spare[CONFIG_NODES_MAX];
+	uint32_t spare[LEASE_VOTERS_MAX];
 	size_t nr_spare = 0, used = 0, known = 0, gone = 0, wanted;
 
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		known += c->nodes[i].state != NODE_NEVERUP;
-		if (!votes(ev, c->nodes[i].id) && is_up(l, &c->nodes[i], ev->now_ms))
+		if (nr_spare < LEASE_VOTERS_MAX && !votes(ev, c->nodes[i].id) && is_up(l, &c->nodes[i], ev->now_ms))
 			spare[nr_spare++] = c->nodes[i].id;
 	}
 	wanted = voters_wanted(known);
@@ -470,10 +485,11 @@ static void choose_voters(const struct lease_leader *l, const struct lease_event
 
 static void tick(struct lease_leader *l, const struct lease_event *ev, const struct config *c, struct lease_actions *out)
 {
-	for (size_t i = 0; i < c->nr_fs; i++) {
+	/* A tick has room for few proposals, and users wait for these. */
+	for (size_t i = 0; i < c->nr_fs; i++)
 		take_over(l, &c->fs[i], ev->now_ms, out);
+	for (size_t i = 0; i < c->nr_fs; i++)
 		keep_members(l, &c->fs[i], c, ev->now_ms, out);
-	}
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		watch_state(l, &c->nodes[i], ev->now_ms, out);
 		mirror_voter(l, &c->nodes[i], ev, out);
@@ -486,6 +502,7 @@ static void lead(struct lease_leader *l, uint64_t now)
 {
 	struct lease_leader fresh = { .times = l->times, .breaks = l->breaks, .self = l->self };
 
+	lease_leader_release(l);
 	*l = fresh;
 	l->leading = true;
 	l->since_ms = l->last_ms = now;
@@ -494,6 +511,7 @@ static void lead(struct lease_leader *l, uint64_t now)
 void lease_leader_step(struct lease_leader *l, const struct lease_event *ev, const struct config *c,
 		       struct lease_actions *out)
 {
+	out->grants = NULL;
 	out->nr_grants = out->nr_proposals = out->nr_voters = 0;
 	if (ev->type == LEASE_LEAD) {
 		lead(l, ev->now_ms);

@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The node's side of leases (lease.h). The table is small and walked. */
+/* The node's side of leases (lease.h). */
+#include <stdlib.h>
+
 #include "cluster/lease.h"
+#include "common/by_id.h"
 
 void lease_node_init(struct lease_node *n, uint32_t self, const struct cluster_times *times)
 {
 	*n = (struct lease_node){ .self = self, .lease_ms = times->lease_ms };
 }
 
-static struct lease_held *held_of(const struct lease_node *n, uint32_t fs)
+void lease_node_release(struct lease_node *n)
 {
-	for (size_t i = 0; i < n->nr_held; i++)
-		if (n->held[i].fs == fs)
-			return (struct lease_held *)&n->held[i];
-	return NULL;
+	free(n->held);
 }
 
 static void extend(uint64_t *until, uint64_t to)
@@ -42,14 +42,12 @@ static void granted(struct lease_held *h, uint64_t epoch, uint64_t until)
 void lease_node_granted(struct lease_node *n, uint64_t sent_ms, const struct lease_grant *grants, size_t nr_grants)
 {
 	for (size_t i = 0; i < nr_grants; i++) {
-		struct lease_held *h = held_of(n, grants[i].fs);
+		struct lease_held *h = BY_ID_ADD(n->held, n->nr_held, grants[i].fs);
 
-		if (!h && n->nr_held == CONFIG_FS_MAX)
+		if (!h)
 			continue;
-		if (!h) {
-			h = &n->held[n->nr_held++];
-			*h = (struct lease_held){ .fs = grants[i].fs, .epoch = grants[i].epoch };
-		}
+		if (!h->epoch)
+			h->epoch = grants[i].epoch;
 		granted(h, grants[i].epoch, sent_ms + n->lease_ms);
 	}
 }
@@ -63,7 +61,7 @@ void lease_node_drop(struct lease_node *n)
 uint64_t lease_node_until(const struct lease_node *n, const struct config *c, uint32_t fs)
 {
 	const struct config_fs *f = config_fs_by_id(c, fs);
-	const struct lease_held *h = held_of(n, fs);
+	const struct lease_held *h = BY_ID_FIND(n->held, n->nr_held, fs);
 	uint64_t until = 0;
 
 	if (!f || !h || f->server != n->self)
@@ -83,17 +81,16 @@ bool lease_node_valid(const struct lease_node *n, const struct config *c, uint32
 	return f && f->epoch == epoch && now_ms < lease_node_until(n, c, fs);
 }
 
-size_t lease_node_news(struct lease_node *n, const struct config *c, uint64_t now_ms, uint32_t ret_fs[CONFIG_FS_MAX])
+uint32_t lease_node_news(struct lease_node *n, const struct config *c, uint64_t now_ms)
 {
-	size_t nr = 0;
-
 	for (size_t i = 0; i < n->nr_held; i++) {
 		struct lease_held *h = &n->held[i];
 		bool valid = now_ms < lease_node_until(n, c, h->fs);
 
-		if (h->reported != valid)
-			ret_fs[nr++] = h->fs;
-		h->reported = valid;
+		if (h->reported != valid) {
+			h->reported = valid;
+			return h->fs;
+		}
 	}
-	return nr;
+	return 0;
 }

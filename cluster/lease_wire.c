@@ -4,6 +4,7 @@
 
 #include "cluster/lease.h"
 #include "common/bytes.h"
+#include "common/cleanup.h"
 
 static int count(const struct wire_blob *b, size_t len, size_t *ret_nr)
 {
@@ -28,25 +29,30 @@ struct wire_blob lease_pack_positions(const struct lease_position *pos, size_t n
 	return (struct wire_blob){ buf, (uint32_t)(nr * LEASE_POSITION_LEN) };
 }
 
-int lease_unpack_positions(const struct wire_blob *b, struct lease_position *ret, size_t *ret_nr)
+int lease_unpack_positions(const struct wire_blob *b, struct lease_position **ret, size_t *ret_nr)
 {
+	_cleanup_free_ struct lease_position *v = NULL;
 	size_t nr;
 	int r = count(b, LEASE_POSITION_LEN, &nr);
 
 	if (r < 0)
 		return r;
+	v = calloc(nr, sizeof(*v));
+	if (nr && !v)
+		return -ENOMEM;
 	for (size_t i = 0; i < nr; i++) {
 		const uint8_t *p = (const uint8_t *)b->p + i * LEASE_POSITION_LEN;
 
 		if (p[28] > LEASE_COPY_NONE || p[29] > 1)
 			return -EBADMSG;
-		ret[i] = (struct lease_position){ .fs = get_le32(p),
-						  .epoch = get_le64(p + 4),
-						  .lsn = get_le64(p + 12),
-						  .at = get_le64(p + 20),
-						  .copy = (enum lease_copy)p[28],
-						  .full = p[29] };
+		v[i] = (struct lease_position){ .fs = get_le32(p),
+						.epoch = get_le64(p + 4),
+						.lsn = get_le64(p + 12),
+						.at = get_le64(p + 20),
+						.copy = (enum lease_copy)p[28],
+						.full = p[29] };
 	}
+	*ret = TAKE_PTR(v);
 	*ret_nr = nr;
 	return 0;
 }
@@ -60,18 +66,23 @@ struct wire_blob lease_pack_grants(const struct lease_grant *grants, size_t nr, 
 	return (struct wire_blob){ buf, (uint32_t)(nr * LEASE_GRANT_LEN) };
 }
 
-int lease_unpack_grants(const struct wire_blob *b, struct lease_grant *ret, size_t *ret_nr)
+int lease_unpack_grants(const struct wire_blob *b, struct lease_grant **ret, size_t *ret_nr)
 {
+	_cleanup_free_ struct lease_grant *v = NULL;
 	size_t nr;
 	int r = count(b, LEASE_GRANT_LEN, &nr);
 
 	if (r < 0)
 		return r;
+	v = calloc(nr, sizeof(*v));
+	if (nr && !v)
+		return -ENOMEM;
 	for (size_t i = 0; i < nr; i++) {
 		const uint8_t *p = (const uint8_t *)b->p + i * LEASE_GRANT_LEN;
 
-		ret[i] = (struct lease_grant){ get_le32(p), get_le64(p + 4) };
+		v[i] = (struct lease_grant){ get_le32(p), get_le64(p + 4) };
 	}
+	*ret = TAKE_PTR(v);
 	*ret_nr = nr;
 	return 0;
 }

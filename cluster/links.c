@@ -5,7 +5,9 @@
  * on those that they dialled. Cluster thread only.
  */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
 #include "cluster/internal.h"
 #include "common/log.h"
@@ -15,10 +17,10 @@ enum { BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 500, DIAL_TIMEOUT_MS = 500 };
 
 static struct link *find(struct cluster *cl, uint32_t node)
 {
-	for (size_t i = 0; i < CLUSTER_LINKS_MAX; i++)
-		if (cl->links[i].node == node)
-			return &cl->links[i];
-	return NULL;
+	struct link *l;
+
+	LL_SEARCH_SCALAR(cl->links, l, node, node);
+	return l;
 }
 
 struct link *link_of(struct cluster *cl, uint32_t node)
@@ -28,8 +30,13 @@ struct link *link_of(struct cluster *cl, uint32_t node)
 	if (l || !node)
 		return node ? l : NULL;
 	l = find(cl, 0);
-	if (l)
-		*l = (struct link){ .cl = cl, .node = node, .backoff_ms = BACKOFF_MIN_MS };
+	if (!l) {
+		l = calloc(1, sizeof(*l));
+		if (!l)
+			return NULL;
+		LL_APPEND(cl->links, l);
+	}
+	*l = (struct link){ .next = l->next, .cl = cl, .node = node, .backoff_ms = BACKOFF_MIN_MS };
 	return l;
 }
 
@@ -45,8 +52,8 @@ struct link *link_to_ask(struct cluster *cl)
 	uint32_t leader = cluster_leader(cl);
 	struct link *l = leader ? find(cl, leader) : NULL;
 
-	for (size_t i = 0; i < CLUSTER_LINKS_MAX && !(l && l->up); i++)
-		l = &cl->links[cl->ask_next++ % CLUSTER_LINKS_MAX];
+	for (const struct link *turn = cl->links; turn && !(l && l->up); turn = turn->next)
+		l = cl->asked = cl->asked && cl->asked->next ? cl->asked->next : cl->links;
 	return l && l->up ? l : NULL;
 }
 
@@ -100,40 +107,50 @@ static void dial(struct cluster *cl, struct link *l, uint64_t now)
 	rpc_conn_expect(l->conn, l->node);
 }
 
-/* Ids are not used again: what is left of nodes that were removed must not fill the table. */
+/* Ids are not used again: what is left of nodes that were removed must not pile up. */
 static void forget_removed(struct cluster *cl)
 {
-	for (size_t i = 0; i < CLUSTER_LINKS_MAX; i++) {
-		struct link *l = &cl->links[i];
-
+	for (struct link *l = cl->links; l; l = l->next) {
 		if (!config_node_was_removed(cl->config, l->node))
 			continue;
 		rpc_conn_close(l->conn);
-		*l = (struct link){ 0 };
+		*l = (struct link){ .next = l->next, .cl = cl };
 	}
+}
+
+static void keep_up(struct cluster *cl, uint32_t node, uint64_t now)
+{
+	struct link *l = node == cl->id.id ? NULL : link_of(cl, node);
+
+	if (l)
+		dial(cl, l, now);
 }
 
 void links_tick(struct cluster *cl, uint64_t now)
 {
-	uint32_t ids[CONFIG_NODES_MAX + RAFT_CORE_SERVERS_MAX];
-	size_t n = raft_core_servers(cl->core, ids);
+	uint32_t servers[RAFT_CORE_SERVERS_MAX];
+	size_t nr = raft_core_servers(cl->core, servers);
 
 	forget_removed(cl);
+	for (size_t i = 0; i < nr; i++)
+		keep_up(cl, servers[i], now);
 	for (size_t i = 0; i < cl->config->nr_nodes; i++)
 		if (cl->config->nodes[i].voter)
-			ids[n++] = cl->config->nodes[i].id;
-	for (size_t i = 0; i < n; i++) {
-		struct link *l = ids[i] == cl->id.id ? NULL : link_of(cl, ids[i]);
-
-		if (l)
-			dial(cl, l, now);
-	}
+			keep_up(cl, cl->config->nodes[i].id, now);
 }
 
 void links_stop(struct cluster *cl)
 {
-	for (size_t i = 0; i < CLUSTER_LINKS_MAX; i++)
-		cl->links[i].up = false;
+	for (struct link *l = cl->links; l; l = l->next)
+		l->up = false;
+}
+
+void links_free(struct cluster *cl)
+{
+	struct link *l, *next;
+
+	LL_FOREACH_SAFE(cl->links, l, next)
+		free(l);
 }
 
 /* ---- accepted connections ---- */

@@ -166,24 +166,36 @@ static void write_actions(struct cluster *cl, const struct raft_actions *acts)
 
 /* ---- actions ---- */
 
+/* A node that went on without a part of the log would differ from the others for ever. */
+static void cannot_apply(const struct raft_action *a, const char *what, int err)
+{
+	log_error("cluster", "the %s at %llu cannot be read: %s", what, (unsigned long long)a->index, strerror(-err));
+	abort();
+}
+
 static void apply(struct cluster *cl, const struct raft_action *a)
 {
 	int r = config_apply(cl->applied, a->data, a->len, a->index);
+	bool is_news = r >= 0 && a->index > cl->config->version;
+	_cleanup_config_ const struct config *c = is_news ? config_copy(cl->applied) : NULL;
 
+	if (r == -ENOMEM || (is_news && !c))
+		cannot_apply(a, "entry", -ENOMEM);
 	propose_applied(cl, a->index, a->term, r);
-	if (r >= 0)
-		config_adopt(cl, cl->applied);
+	if (is_news)
+		config_adopt(cl, c);
 }
 
 static void restore(struct cluster *cl, const struct raft_action *a)
 {
-	int r = config_decode(a->data, a->len, cl->applied);
+	_cleanup_config_ const struct config *c = NULL;
+	int r = config_decode(a->data, a->len, &c);
 
-	if (r < 0) {
-		log_error("cluster", "the snapshot at %llu cannot be read: %s", (unsigned long long)a->index, strerror(-r));
-		abort();
-	}
-	config_adopt(cl, cl->applied);
+	config_unref(cl->applied);
+	cl->applied = r < 0 ? NULL : config_copy(c);
+	if (!cl->applied)
+		cannot_apply(a, "snapshot", r < 0 ? r : -ENOMEM);
+	config_adopt(cl, c);
 }
 
 static void act(struct cluster *cl, struct raft_action *a, bool *want_state)

@@ -80,7 +80,7 @@ static int parse_voters(const json_t *list, struct node_identity *id)
 		json_int_t port = json_integer_value(json_object_get(j, "port"));
 		struct node_voter *v = &id->voters[i];
 
-		if (i == NODE_VOTERS_MAX || number < 1 || number > CONFIG_NODE_ID_MAX || port < 1 || port > UINT16_MAX ||
+		if (i == NODE_VOTERS_MAX || number < 1 || number > CONFIG_NODES_MAX || port < 1 || port > UINT16_MAX ||
 		    get_text(j, "host", v->host, sizeof(v->host)) < 0 || get_key(j, v->key) < 0)
 			return -EBADMSG;
 		v->id = (uint32_t)number;
@@ -100,7 +100,7 @@ static int parse_identity(const json_t *j, struct node_identity *ret_id)
 
 	if (format > NODE_FORMAT)
 		return -EPROTONOSUPPORT;
-	if (format < 1 || number < 1 || number > CONFIG_NODE_ID_MAX || port < 1 || port > UINT16_MAX ||
+	if (format < 1 || number < 1 || number > CONFIG_NODES_MAX || port < 1 || port > UINT16_MAX ||
 	    get_text(j, "cluster", cluster, sizeof(cluster)) < 0 || get_text(j, "name", id.name, sizeof(id.name)) < 0 ||
 	    get_text(j, "cluster_name", id.cluster_name, sizeof(id.cluster_name)) < 0 ||
 	    get_text(j, "host", id.host, sizeof(id.host)) < 0 || parse_voters(json_object_get(j, "voters"), &id) < 0)
@@ -185,13 +185,13 @@ bool node_identity_set_voters(struct node_identity *id, const struct config *c)
 
 /* ---- config ---- */
 
-int config_file_load(const char *state_dir, struct config *ret_c)
+int config_file_load(const char *state_dir, const struct config **slot)
 {
 	_cleanup_free_ char *buf = NULL;
 	size_t len;
-	int r = file_load(state_dir, "config", FILE_MAX, &buf, &len);
+	int r = file_load(state_dir, "config", WIRE_BLOB_MAX, &buf, &len);
 
-	return r < 0 ? r : config_decode(buf, len, ret_c);
+	return r < 0 ? r : config_decode(buf, len, slot);
 }
 
 int config_file_store(const char *state_dir, const struct config *c)
@@ -213,15 +213,17 @@ int config_keep(const char *state_dir, const struct config *c)
 	return r < 0 || !node_identity_set_voters(&id, c) ? r : node_identity_store(state_dir, &id);
 }
 
-static struct config_node *put_node(struct config *c, uint32_t id, const char *host, uint16_t port, bool voter)
+static int put_node(struct config *c, const struct node_voter *v, bool votes)
 {
-	struct config_node *n = &c->nodes[c->nr_nodes++];
+	struct config_node *n = config_add_node(c, v->id);
 
-	n->id = id;
-	n->port = port;
-	n->voter = voter;
-	strcpy(n->host, host);
-	return n;
+	if (!n)
+		return -ENOMEM;
+	n->port = v->port;
+	n->voter = votes;
+	strcpy(n->host, v->host);
+	memcpy(n->key, v->key, sizeof(n->key));
+	return 0;
 }
 
 /* Of this node's certificate; zeros when there is none that can be read. */
@@ -233,21 +235,36 @@ static void own_key(const char *state_dir, uint8_t ret_key[32])
 		memset(ret_key, 0, 32);
 }
 
-int config_recall(const char *state_dir, const struct node_identity *id, struct config *ret_c)
+/* A configuration that has this node and nothing else; NULL: no memory. */
+static struct config *config_of_self(const char *state_dir, const struct node_identity *id)
 {
-	int r = config_file_load(state_dir, ret_c);
+	_cleanup_config_ struct config *c = config_new();
+	struct node_voter self = { .id = id->id, .port = id->port };
+
+	strcpy(self.host, id->host);
+	own_key(state_dir, self.key);
+	if (!c || put_node(c, &self, false) < 0)
+		return NULL;
+	c->cluster_id = id->cluster_id;
+	strcpy(c->name, id->cluster_name);
+	return TAKE_PTR(c);
+}
+
+int config_recall(const char *state_dir, const struct node_identity *id, const struct config **slot)
+{
+	_cleanup_config_ struct config *c = NULL;
+	int r = config_file_load(state_dir, slot);
 
 	if (!r)
 		return 0;
-	*ret_c = (struct config){ .cluster_id = id->cluster_id, .version = id->version ? id->version - 1 : 0 };
-	strcpy(ret_c->name, id->cluster_name);
-	for (size_t i = 0; i < id->nr_voters; i++) {
-		const struct node_voter *v = &id->voters[i];
-
-		memcpy(put_node(ret_c, v->id, v->host, v->port, true)->key, v->key, sizeof(v->key));
-	}
-	if (!config_node_by_id(ret_c, id->id))
-		own_key(state_dir, put_node(ret_c, id->id, id->host, id->port, false)->key);
+	c = config_of_self(state_dir, id);
+	if (!c)
+		return -ENOMEM;
+	c->version = id->version ? id->version - 1 : 0;
+	for (size_t i = 0; i < id->nr_voters; i++)
+		if (put_node(c, &id->voters[i], true) < 0)
+			return -ENOMEM;
+	config_set(slot, c);
 	return r;
 }
 
@@ -303,19 +320,19 @@ static int write_log(const char *dir, const struct config *c)
 	return r;
 }
 
-static void first_config(const char *state_dir, const struct node_identity *id, struct config *c)
+static struct config *first_config(const char *state_dir, const struct node_identity *id)
 {
-	struct config_node *n = &c->nodes[0];
-	struct config_fs *fs = &c->fs[0];
+	_cleanup_config_ struct config *c = config_of_self(state_dir, id);
+	struct config_fs *fs = c ? config_add_fs(c, 1) : NULL;
 
-	*c = (struct config){ .cluster_id = id->cluster_id, .next_node_id = 2, .nr_nodes = 1, .nr_fs = 1 };
-	strcpy(c->name, id->cluster_name);
-	*n = (struct config_node){ .id = 1, .port = id->port, .state = NODE_NEVERUP, .voter = true };
-	strcpy(n->name, id->name);
-	strcpy(n->host, id->host);
-	own_key(state_dir, n->key);
+	if (!fs)
+		return NULL;
+	c->next_node_id = 2;
+	c->nodes[0].voter = true;
+	strcpy(c->nodes[0].name, id->name);
 	*fs = (struct config_fs){ .id = 1, .name = "root", .path = "/", .epoch = 1, .server = 1, .nr_members = 1, .nr_in_sync = 1 };
 	fs->members[0] = fs->in_sync[0] = 1;
+	return TAKE_PTR(c);
 }
 
 static int make_certificate(const char *tls, const struct node_identity *id)
@@ -340,10 +357,10 @@ int state_dir_make(const char *state_dir)
 int state_dir_init(const char *state_dir, struct node_identity *id)
 {
 	_cleanup_free_ char *tls = path_of(state_dir, "tls"), *cluster = path_of(state_dir, "cluster");
-	_cleanup_free_ struct config *c = calloc(1, sizeof(*c));
+	_cleanup_config_ struct config *c = NULL;
 	int r = state_dir_is_free(state_dir);
 
-	if (!tls || !cluster || !c)
+	if (!tls || !cluster)
 		return -ENOMEM;
 	if (r < 0)
 		return r;
@@ -356,7 +373,9 @@ int state_dir_init(const char *state_dir, struct node_identity *id)
 	r = make_certificate(tls, id);
 	if (r < 0)
 		return r;
-	first_config(state_dir, id, c);
+	c = first_config(state_dir, id);
+	if (!c)
+		return -ENOMEM;
 	node_identity_set_voters(id, c);
 	r = write_log(cluster, c);
 	if (!r)

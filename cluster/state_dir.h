@@ -50,17 +50,17 @@ int state_dir_make(const char *state_dir);
 /* -ENOENT: neither init nor join was done; -EPROTONOSUPPORT: of a newer version; -EBADMSG: damaged. */
 int node_identity_load(const char *state_dir, struct node_identity *ret_id);
 int node_identity_store(const char *state_dir, const struct node_identity *id);
-/* -ENOENT: none yet. -EBADMSG, -EPROTONOSUPPORT. */
-int config_file_load(const char *state_dir, struct config *ret_c);
+/* As config_decode(). -ENOENT: none yet. -EBADMSG, -EPROTONOSUPPORT. */
+int config_file_load(const char *state_dir, const struct config **slot);
 int config_file_store(const char *state_dir, const struct config *c);
 /* The same, and `node` is told who votes by C when that has changed. */
 int config_keep(const char *state_dir, const struct config *c);
 /*
  * What to begin with: the configuration on file or, when that cannot be used, one that has only the voters that ID knows and
  * this node, to ask them. It is just older than the one they are of: what the log goes through before that must not replace
- * it, for the voters would refuse each other. 0, or why the file cannot be used.
+ * it, for the voters would refuse each other. 0, or why the file cannot be used. Only without memory SLOT stays as it was.
  */
-int config_recall(const char *state_dir, const struct node_identity *id, struct config *ret_c);
+int config_recall(const char *state_dir, const struct node_identity *id, const struct config **slot);
 /* ID's voters become C's. True: they were others. */
 bool node_identity_set_voters(struct node_identity *id, const struct config *c);
 

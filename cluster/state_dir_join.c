@@ -70,8 +70,8 @@ static int check_certificate(const char *tls, const struct join_token *t)
 static int keep(const char *state_dir, const char *tls, const struct join_token *t, const struct msg_join_rep *rep,
 		struct node_identity *id)
 {
-	_cleanup_free_ struct config *c = malloc(sizeof(*c));
-	int r = c ? config_decode(rep->config.p, rep->config.len, c) : -ENOMEM;
+	_cleanup_config_ const struct config *c = NULL;
+	int r = config_decode(rep->config.p, rep->config.len, &c);
 
 	if (r < 0)
 		return r;

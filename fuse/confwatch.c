@@ -11,7 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/doors.h"
 #include "cluster/voices.h"
+#include "common/by_id.h"
 #include "common/log.h"
 #include "wire/errors.h"
 
@@ -37,12 +39,12 @@ struct attempt {
 
 struct confwatch {
 	struct rpc *rpc;
-	struct config config;
+	const struct config *config;
 	struct voices voices;
 	struct confwatch_events events;
 	void *ctx;
 	struct poller pollers[POLLERS];
-	struct attempt attempts[CONFIG_NODES_MAX];
+	struct attempt *attempts; /* common/by_id.h */
 	size_t nr_attempts;
 	uint32_t own_node, last_node;
 	int nr_open; /* timers to be closed */
@@ -51,17 +53,13 @@ struct confwatch {
 
 static void note(struct confwatch *w, uint32_t node, int err)
 {
-	/* Not when it is the other one whom the configuration has no more. */
-	if (err == -EKEYREVOKED && config_node_by_id(&w->config, node))
+	struct attempt *a = BY_ID_ADD(w->attempts, w->nr_attempts, node);
+
+	if (a)
+		a->err = err;
+	/* The same error comes when we refuse a node that was removed; the configuration tells the two apart. */
+	if (err == -EKEYREVOKED && config_node_by_id(w->config, node))
 		w->events.removed(w->ctx);
-	for (size_t i = 0; i < w->nr_attempts; i++) {
-		if (w->attempts[i].node == node) {
-			w->attempts[i].err = err;
-			return;
-		}
-	}
-	if (w->nr_attempts < CONFIG_NODES_MAX)
-		w->attempts[w->nr_attempts++] = (struct attempt){ node, err };
 }
 
 static bool is_polled(const struct confwatch *w, uint32_t node)
@@ -75,7 +73,7 @@ static bool is_polled(const struct confwatch *w, uint32_t node)
 /* The next one whose word counts, round the configuration, that nobody asks; 0: none. */
 static uint32_t choose(struct confwatch *w)
 {
-	const struct config *c = &w->config;
+	const struct config *c = w->config;
 	size_t start = 0;
 
 	if (!w->last_node && config_node_by_id(c, w->own_node))
@@ -114,18 +112,17 @@ static void ask(struct poller *p);
 static void take_config(struct confwatch *w, uint32_t from, const struct wire_blob *blob)
 {
 	bool is_believed = voices_give(&w->voices, from, blob) || from == w->own_node;
-	struct config *c = malloc(sizeof(*c));
-	int r = c ? config_decode(blob->p, blob->len, c) : -ENOMEM;
+	_cleanup_config_ const struct config *c = NULL;
+	int r = config_decode(blob->p, blob->len, &c);
 
 	if (r < 0) {
 		log_warn("config", "cannot use the configuration received: %s", strerror(-r));
-	} else if (is_believed && c->version > w->config.version &&
-		   (!w->config.cluster_id || c->cluster_id == w->config.cluster_id)) {
-		w->config = *c;
+	} else if (is_believed && c->version > w->config->version &&
+		   (!w->config->cluster_id || c->cluster_id == w->config->cluster_id)) {
+		config_set(&w->config, c);
 		voices_of_config(&w->voices, w->own_node, c);
 		w->events.changed(w->ctx);
 	}
-	free(c);
 }
 
 static void on_answer(void *ctx, int status, const void *rep_)
@@ -150,7 +147,7 @@ static void on_answer(void *ctx, int status, const void *rep_)
 
 static void ask(struct poller *p)
 {
-	uint64_t version = p->owner->config.version;
+	uint64_t version = p->owner->config->version;
 	struct msg_config_get_req req = { .known = p->known > version ? p->known : version };
 	int r = rpc_call(p->conn, MSG_config_get, &req, POLL_MS, on_answer, p);
 
@@ -191,7 +188,7 @@ static void start(struct poller *p)
 	uv_timer_stop(&p->retry);
 	p->known = 0;
 	p->node = choose(w);
-	n = config_node_by_id(&w->config, p->node);
+	n = config_node_by_id(w->config, p->node);
 	if (!n) {
 		pause_poller(p, 0);
 		return;
@@ -223,12 +220,12 @@ int confwatch_new(uv_loop_t *loop, struct rpc *rpc, uint32_t own_node, const str
 	if (!w)
 		return -ENOMEM;
 	w->rpc = rpc;
-	w->config = *config;
+	w->config = config_ref(config);
 	voices_of_config(&w->voices, own_node, config);
 	w->events = *events;
 	w->ctx = ctx;
 	w->own_node = own_node;
-	rpc_set_gate(rpc, config_gate, &w->config);
+	doors_guard(rpc, &w->config);
 	for (size_t i = 0; i < POLLERS; i++) {
 		struct poller *p = &w->pollers[i];
 
@@ -246,8 +243,11 @@ static void timer_closed(uv_handle_t *h)
 {
 	struct confwatch *w = ((struct poller *)h->data)->owner;
 
-	if (--w->nr_open == 0)
-		free(w);
+	if (--w->nr_open)
+		return;
+	config_unref(w->config);
+	free(w->attempts);
+	free(w);
 }
 
 void confwatch_free(struct confwatch *w)
@@ -255,7 +255,7 @@ void confwatch_free(struct confwatch *w)
 	if (!w)
 		return;
 	w->closing = true;
-	rpc_set_gate(w->rpc, config_gate, NULL);
+	doors_guard(w->rpc, NULL);
 	for (size_t i = 0; i < POLLERS; i++) {
 		struct poller *p = &w->pollers[i];
 
@@ -267,7 +267,7 @@ void confwatch_free(struct confwatch *w)
 
 const struct config *confwatch_config(const struct confwatch *w)
 {
-	return &w->config;
+	return w->config;
 }
 
 void confwatch_describe(const struct confwatch *w, char *buf, size_t len)
@@ -275,13 +275,11 @@ void confwatch_describe(const struct confwatch *w, char *buf, size_t len)
 	size_t n = 0;
 
 	buf[0] = '\0';
-	for (size_t i = 0; i < w->config.nr_nodes && n < len; i++) {
-		const struct config_node *cn = &w->config.nodes[i];
-		const char *what = "no answer";
+	for (size_t i = 0; i < w->config->nr_nodes && n < len; i++) {
+		const struct config_node *cn = &w->config->nodes[i];
+		const struct attempt *a = BY_ID_FIND(w->attempts, w->nr_attempts, cn->id);
+		const char *what = !a ? "no answer" : a->err ? wire_error_text(a->err) : "answers";
 
-		for (size_t k = 0; k < w->nr_attempts; k++)
-			if (w->attempts[k].node == cn->id)
-				what = w->attempts[k].err ? wire_error_text(w->attempts[k].err) : "answers";
 		n += (size_t)snprintf(buf + n, len - n, "%s%s %s:%u: %s", n ? ", " : "", cn->name, cn->host,
 				      cn->port, what);
 	}

@@ -20,7 +20,7 @@ struct confwatch_events {
 	void (*removed)(void *ctx);
 };
 
-/* Starts from CONFIG (copied), asks over RPC. 0 or -ENOMEM. */
+/* Starts from CONFIG, asks over RPC. 0 or -ENOMEM. */
 int confwatch_new(uv_loop_t *loop, struct rpc *rpc, uint32_t own_node, const struct config *config,
 		  const struct confwatch_events *events, void *ctx, struct confwatch **ret_watch);
 void confwatch_free(struct confwatch *w);

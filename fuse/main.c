@@ -32,7 +32,7 @@ struct program {
 	char dir[PATH_MAX]; /* canonical */
 	struct node_identity identity;
 	struct tls_identity *tls;
-	struct config config;
+	const struct config *config;
 	uint32_t alone; /* the id of options.fs */
 	int fs_fd, proc_fd, kept_fd;
 };
@@ -58,7 +58,8 @@ static const char *load_identity(struct program *p, char *text, size_t len)
 	}
 	/* Whatever it is: this node's own daemon, or a voter, knows the rest. */
 	config_recall(state_dir, &p->identity, &p->config);
-	return NULL;
+	snprintf(text, len, "%s/config: %s", state_dir, strerror(ENOMEM));
+	return p->config ? NULL : text;
 }
 
 /* A message, or NULL. */
@@ -80,7 +81,7 @@ static const char *find_dir(struct program *p, char *text, size_t len)
 /* A message, or NULL. */
 static const char *find_fs(struct program *p, char *text, size_t len)
 {
-	const struct config_fs *fs = config_fs_by_name(&p->config, p->options.fs);
+	const struct config_fs *fs = config_fs_by_name(p->config, p->options.fs);
 
 	p->alone = fs ? fs->id : 0;
 	if (fs || !*p->options.fs)
@@ -109,7 +110,7 @@ static int usage(const struct options *o, int r, const char *error)
 static int run_daemon(struct program *p, const char *held)
 {
 	struct serve_conf conf = {
-		.dir = p->dir, .soft_ms = p->options.soft_ms, .identity = &p->identity, .config = &p->config, .tls = p->tls
+		.dir = p->dir, .soft_ms = p->options.soft_ms, .identity = &p->identity, .config = p->config, .tls = p->tls
 	};
 	int kept_fd, r = -EINVAL;
 
@@ -232,6 +233,7 @@ int main(int argc, char **argv)
 		r = r < 0 ? EXIT_MOUNT : 0;
 	}
 	tls_identity_free(p->tls);
+	config_unref(p->config);
 	options_release(&p->options);
 	free(p);
 	return r;

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "cluster/cpid.h"
+#include "cluster/doors.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "migrate/chan.h"
@@ -291,12 +292,12 @@ int deputy_load(struct deputy *d)
 	return r ? r : config_file_load(d->state_dir, &d->config);
 }
 
-static int load_config(const char *state_dir, struct config *ret_config)
+static int load_config(const char *state_dir, const struct config **slot)
 {
 	int r;
 
 	deputy_be_root(true);
-	r = config_file_load(state_dir, ret_config);
+	r = config_file_load(state_dir, slot);
 	deputy_be_root(false);
 	return r;
 }
@@ -308,7 +309,7 @@ static int connect_cluster(struct deputy *d)
 	uv_loop_init(&d->loop);
 	r = rpc_new(&d->loop, &d->self, d->tls, &d->rpc);
 	if (!r)
-		rpc_set_gate(d->rpc, config_gate, &d->config);
+		doors_guard(d->rpc, &d->config);
 	return r;
 }
 

@@ -38,7 +38,7 @@ struct deputy {
 	bool over;    /* nor is the process, nor its children */
 	uv_loop_t loop;
 	struct node_identity id;
-	struct config config;
+	const struct config *config;
 	struct rpc_self self;
 	struct tls_identity *tls;
 	struct rpc *rpc;

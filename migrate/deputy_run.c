@@ -288,7 +288,7 @@ static void started(struct deputy *d, int status, const struct msg_job_start_rep
 
 static int find_node(struct deputy *d, struct asked *a, uint32_t *ret_node)
 {
-	const struct config_node *n = *a->order.node ? config_node_called(&d->config, a->order.node) : config_node_by_id(&d->config, d->id.id);
+	const struct config_node *n = *a->order.node ? config_node_called(d->config, a->order.node) : config_node_by_id(d->config, d->id.id);
 
 	if (!n)
 		return refuse(a, -ENODEV, "there is no node %s; cfs status has their names", a->order.node);
@@ -300,7 +300,7 @@ static int find_node(struct deputy *d, struct asked *a, uint32_t *ret_node)
 
 static int ask(struct deputy *d, struct asked *a, uint32_t node, void **ret_rep)
 {
-	const struct config_node *n = config_node_by_id(&d->config, node);
+	const struct config_node *n = config_node_by_id(d->config, node);
 	struct once_peer peer = { n->host, (uint16_t)(n->port + PORT_MIGRATE) };
 	int r = once_call(&peer, 1, &d->self, d->tls, (enum msg_type)a->order.type, &a->msg, MOVE_TIMEOUT_MS, ret_rep);
 

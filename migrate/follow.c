@@ -87,16 +87,13 @@ static void look_later(struct follow *f, uint32_t node)
 /* We may live for months: nodes come, go and get other addresses. */
 static void read_config(struct follow *f)
 {
-	_cleanup_free_ struct config *c = malloc(sizeof(*c));
-
-	if (c && f->conf.load_config(f->conf.state_dir, c) == 0)
-		*f->conf.config = *c;
+	f->conf.load_config(f->conf.state_dir, f->conf.config);
 }
 
 /* The next node that is up; one that holds no trace of the job says so at once. */
 static uint32_t next_node(const struct follow *f)
 {
-	const struct config *c = f->conf.config;
+	const struct config *c = *f->conf.config;
 	size_t at = 0;
 
 	for (size_t i = 0; i < c->nr_nodes; i++)
@@ -112,7 +109,7 @@ static void not_reached(struct follow *f, int err)
 	char text[1024];
 
 	read_config(f);
-	n = config_node_by_id(f->conf.config, f->at);
+	n = config_node_by_id(*f->conf.config, f->at);
 	if (err != -ECONNREFUSED && n && n->state == NODE_UP && uv_now(f->conf.loop) < f->start_by) {
 		look_later(f, f->at);
 		return;
@@ -189,7 +186,7 @@ static const struct rpc_conn_events conn_events = { .up = conn_up, .down = conn_
 
 static void look_at(struct follow *f, uint32_t node)
 {
-	const struct config_node *n = config_node_by_id(f->conf.config, node);
+	const struct config_node *n = config_node_by_id(*f->conf.config, node);
 
 	conn_drop(f);
 	f->at = node;

@@ -41,8 +41,8 @@ struct follow_conf {
 	uv_loop_t *loop;
 	struct rpc *rpc;
 	const char *state_dir;
-	struct config *config; /* of the cluster; read anew from STATE_DIR, by LOAD_CONFIG, whenever the job has to be looked for */
-	int (*load_config)(const char *state_dir, struct config *ret_config);
+	const struct config **config; /* of the cluster; read anew from STATE_DIR, by LOAD_CONFIG, whenever the job has to be looked for */
+	int (*load_config)(const char *state_dir, const struct config **slot);
 	int fd[3];	       /* where the job's standard streams begin and end; -1: it has no such stream of ours */
 	int typed;	       /* what is typed at its terminal, when that is not its standard input; -1 */
 	const struct follow_events *events;

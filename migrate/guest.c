@@ -428,8 +428,8 @@ static void announce_to(struct service *svc, uint32_t to, const char *id, uint32
 
 void guest_announce(struct service *svc, const char *id, uint32_t home, uint32_t node, const uint32_t *cpids, size_t nr)
 {
-	for (size_t i = 0; i < svc->config.nr_nodes; i++) {
-		const struct config_node *n = &svc->config.nodes[i];
+	for (size_t i = 0; i < svc->config->nr_nodes; i++) {
+		const struct config_node *n = &svc->config->nodes[i];
 
 		if (n->id == svc->conf.node_id || n->id == node || n->state != NODE_UP)
 			continue;

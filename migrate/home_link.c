@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cluster/doors.h"
 #include "cluster/state_dir.h"
 #include "common/cleanup.h"
 #include "migrate/home.h"
@@ -26,7 +27,7 @@ struct home_link {
 	uv_loop_t loop;
 	uv_timer_t tick; /* runs while somebody waits, and while home is away */
 	struct node_identity id;
-	struct config config;
+	const struct config *config;
 	struct tls_identity *tls;
 	struct rpc *rpc;
 	struct rpc_conn *conn; /* NULL: none */
@@ -88,7 +89,7 @@ static int load_identity(struct home_link *l)
 	if (!r)
 		r = rpc_new(&l->loop, &self, l->tls, &l->rpc);
 	if (!r)
-		rpc_set_gate(l->rpc, config_gate, &l->config);
+		doors_guard(l->rpc, &l->config);
 	return r;
 }
 
@@ -100,7 +101,7 @@ static void on_tick(uv_timer_t *t)
 
 	if ((!l->rpc && load_identity(l)) || config_recall(l->state_dir, &l->id, &l->config) < 0)
 		return;
-	n = config_node_by_id(&l->config, l->origin->node);
+	n = config_node_by_id(l->config, l->origin->node);
 	if (n && !l->conn && !rpc_connect(l->rpc, n->host, (uint16_t)(n->port + PORT_MIGRATE), CONNECT_MS, &events, l, &l->conn))
 		rpc_conn_expect(l->conn, n->id);
 }
@@ -119,7 +120,7 @@ static void answered(void *ctx, int status, const void *rep)
 
 static uint64_t patience_ms(const struct home_link *l, enum msg_type type, const void *req)
 {
-	const struct config_node *n = config_node_by_id(&l->config, l->origin->node);
+	const struct config_node *n = l->config ? config_node_by_id(l->config, l->origin->node) : NULL;
 
 	if (!n || n->state == NODE_DOWN)
 		return DOWN_MS;
@@ -187,6 +188,7 @@ void home_link_free(struct home_link *l)
 	uv_run(&l->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&l->loop);
 	tls_identity_free(l->tls);
+	config_unref(l->config);
 	wire_writer_release(&l->data);
 	free(l);
 }

@@ -203,8 +203,7 @@ struct service {
 	struct rpc *rpc;
 	struct service_conf conf;
 	char images_dir[128], jobs_dir[128]; /* below the run directory: sun_path is short */
-	struct config config;
-	bool have_config;
+	const struct config *config;
 	struct rpc_conn *cfsd; /* this node's; NULL: not connected */
 	struct guard guards[GUARDS_MAX];
 	size_t nr_guards;

@@ -256,7 +256,7 @@ static void read_directory(uv_work_t *w)
 
 	snprintf(tls, sizeof(tls), "%s/tls", l->svc->conf.state_dir);
 	r = saved_open(l->req->dir, &reader, tls, &l->saved, &head, &node, key);
-	if (!r && config_gate(&l->svc->config, node, key))
+	if (!r && config_gate(l->svc->config, node, key))
 		refuse(l, -EKEYREVOKED, "%.800s: the node that saved it is no member any more", l->req->dir);
 	if (!r && sscanf(head, "pid %u saved %*d user %u", &l->cpid, &user) != 2)
 		r = -EBADMSG;
@@ -467,7 +467,7 @@ static void on_load(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 {
 	const struct msg_job_load_req *req = msg;
 	struct service *svc = ctx;
-	const struct config_node *n = *req->node ? config_node_called(&svc->config, req->node) : service_node(svc, svc->conf.node_id);
+	const struct config_node *n = *req->node ? config_node_called(svc->config, req->node) : service_node(svc, svc->conf.node_id);
 	struct load *l = calloc(1, sizeof(*l));
 
 	(void)conn;

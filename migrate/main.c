@@ -38,7 +38,7 @@ struct daemon {
 	char programs[4096];
 	bool criu_patched;
 	struct rpc_conn *cfsd; /* where the configuration comes from; NULL: not connected */
-	struct config *config; /* the newest; NULL: none yet */
+	const struct config *config; /* the newest; NULL: none yet */
 	uv_timer_t retry;
 	uv_signal_t term;
 };
@@ -50,31 +50,24 @@ static void ask_config(struct daemon *d);
 
 static void retry_later(struct daemon *d);
 
-/* C is taken. */
-static void use_config(struct daemon *d, struct config *c)
+static void use_config(struct daemon *d)
 {
-	service_set_config(d->svc, c);
-	free(d->config);
-	d->config = c;
-	doors_set_config(d->rpc, c);
+	service_set_config(d->svc, d->config);
+	doors_set_config(d->rpc, &d->config);
 }
 
 static void got_config(void *ctx, int status, const void *msg)
 {
 	const struct msg_config_get_rep *rep = msg;
 	struct daemon *d = ctx;
-	struct config *c;
 
 	if (status) {
 		if (d->cfsd && rpc_conn_is_up(d->cfsd))
 			retry_later(d);
 		return;
 	}
-	c = malloc(sizeof(*c));
-	if (c && rep->config.len && config_decode(rep->config.p, rep->config.len, c) == 0)
-		use_config(d, c);
-	else
-		free(c);
+	if (rep->config.len && config_decode(rep->config.p, rep->config.len, &d->config) == 0)
+		use_config(d);
 	ask_config(d);
 }
 
@@ -131,12 +124,10 @@ static void connect_cfsd(struct daemon *d)
 /* There is always one: without, cfsd would not be believed that it is ours. */
 static int recall_config(struct daemon *d)
 {
-	struct config *c = malloc(sizeof(*c));
-
-	if (!c)
+	config_recall(d->state_dir, &d->id, &d->config);
+	if (!d->config)
 		return -ENOMEM;
-	config_recall(d->state_dir, &d->id, c);
-	use_config(d, c);
+	doors_set_config(d->rpc, &d->config);
 	return 0;
 }
 
@@ -170,7 +161,7 @@ static int start_rpc(struct daemon *d)
 	self = (struct rpc_self){ .cluster_id = d->id.cluster_id, .node_id = d->id.id, .role = RPC_ROLE_NODE, .node_name = d->id.name };
 	r = rpc_new(&d->loop, &self, tls, &d->rpc);
 	if (!r)
-		rpc_set_gate(d->rpc, config_gate, NULL);
+		doors_guard(d->rpc, NULL);
 	if (!r)
 		r = rpc_listen(d->rpc, d->id.host, (uint16_t)(d->id.port + PORT_MIGRATE), NULL);
 	if (r)
@@ -186,6 +177,7 @@ static int start_service(struct daemon *d)
 		.programs = d->programs,
 		.cfs_type = d->cfs_type,
 		.node_id = d->id.id,
+		.config = d->config,
 		.criu_patched = d->criu_patched,
 	};
 	int r = find_programs(d);
@@ -290,7 +282,7 @@ int main(int argc, char **argv)
 	uv_signal_init(&d->loop, &d->term);
 	d->retry.data = d;
 	uv_signal_start(&d->term, on_term, SIGTERM);
-	if (start_rpc(d) || start_service(d) || recall_config(d))
+	if (start_rpc(d) || recall_config(d) || start_service(d))
 		return 1;
 	connect_cfsd(d);
 	log_info("migrate", "listens on %s port %u", d->id.host, d->id.port + PORT_MIGRATE);

@@ -12,6 +12,7 @@
 #include <sys/random.h>
 #include <sys/stat.h>
 
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "migrate/digest.h"
 #include "migrate/criu_log.h"
@@ -34,7 +35,7 @@ struct place {
 
 const struct config_node *service_node(struct service *svc, uint32_t id)
 {
-	return config_node_by_id(&svc->config, id);
+	return config_node_by_id(svc->config, id);
 }
 
 const char *service_node_name(struct service *svc, uint32_t id)
@@ -179,7 +180,7 @@ static const struct config_node *named_node(struct service *svc, const char *nam
 {
 	if (!strcmp(name, "home"))
 		return service_node(svc, p->guest ? p->guest->job.home : svc->conf.node_id);
-	return config_node_called(&svc->config, name);
+	return config_node_called(svc->config, name);
 }
 
 static void goto_done(void *ctx, int error, const char *reason)
@@ -396,6 +397,7 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 		free(svc);
 		return r;
 	}
+	svc->config = config_ref(TAKE_PTR(svc->conf.config));
 	quorum_handle(svc, MSG_goto, on_goto);
 	rpc_handle(rpc, MSG_cantmove, on_cantmove, svc);
 	rpc_handle(rpc, MSG_where, on_where, svc);
@@ -418,8 +420,7 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 
 void service_set_config(struct service *svc, const struct config *config)
 {
-	svc->config = *config;
-	svc->have_config = true;
+	config_set(&svc->config, config);
 }
 
 void service_set_cfsd(struct service *svc, struct rpc_conn *conn)

@@ -20,6 +20,7 @@ struct service_conf {
 	const char *programs;	 /* the directory of cfs-job and cfs-deputy */
 	const char *cfs_type;	 /* "fuse.cfs" */
 	uint32_t node_id;
+	const struct config *config; /* to begin with */
 	bool criu_patched; /* criu_check_version() found nothing wrong: without it nothing moves */
 };
 

@@ -233,7 +233,7 @@ static void act_tell(struct source *s)
 {
 	if (s->telling || s->save)
 		return;
-	if (source_verdict(s->state) == MOVE_COMMIT && config_node_was_removed(&s->svc->config, s->p.target)) {
+	if (source_verdict(s->state) == MOVE_COMMIT && config_node_was_removed(s->svc->config, s->p.target)) {
 		source_fail(s, -EHOSTDOWN, "the node it moved to was lost, and the process with it");
 		source_feed(s, SOURCE_LOST);
 		return;

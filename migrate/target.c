@@ -487,7 +487,7 @@ static void act_ask(struct target *t)
 		return;
 	if (!t->held_at)
 		t->held_at = uv_hrtime();
-	if (config_node_was_removed(&t->svc->config, t->source)) {
+	if (config_node_was_removed(t->svc->config, t->source)) {
 		log_info("migrate", "process %u goes on here: its node was removed, and the original with it", t->cpid);
 		target_feed(t, TARGET_COMMIT);
 		return;

@@ -100,8 +100,7 @@ struct question {
 	uint32_t node; /* being asked */
 	unsigned hops;
 	int status; /* what to say when nobody knows */
-	uint32_t others[CONFIG_NODES_MAX];
-	size_t nr_others, next_other;
+	uint32_t other; /* EVERYWHERE: whose turn it was last */
 	locate_done done;
 	void *ctx;
 };
@@ -148,14 +147,13 @@ static void ask_next(struct question *q, int status)
 	if (q->search == AT_BIRTH && unreachable) {
 		q->search = EVERYWHERE;
 		q->status = -EHOSTUNREACH;
-		q->nr_others = nodes_to_ask(q->locator->nodes, q->others);
 	} else if (q->search == AT_BIRTH) {
 		end(q, status, NULL);
 		return;
 	}
-	while (q->next_other < q->nr_others)
-		if (q->others[q->next_other++] != cpid_node(q->req.cpid)) {
-			ask(q, q->others[q->next_other - 1]);
+	while ((q->other = nodes_next(q->locator->nodes, q->other)))
+		if (q->other != cpid_node(q->req.cpid)) {
+			ask(q, q->other);
 			return;
 		}
 	end(q, q->status, NULL);

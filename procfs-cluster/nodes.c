@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/by_id.h"
 #include "common/log.h"
 #include "procfs-cluster/aggregate.h"
 #include "procfs-cluster/scan.h"
@@ -33,7 +34,7 @@ struct nodes {
 	struct remote *remote;
 	long ticks_per_s;
 	size_t nr;
-	struct node_info *info[CONFIG_NODES_MAX];
+	struct node_info *info; /* common/by_id.h */
 };
 
 int nodes_new(const struct subtree_host *host, struct remote *remote, struct nodes **ret_n)
@@ -53,27 +54,17 @@ void nodes_free(struct nodes *n)
 {
 	if (!n)
 		return;
-	for (size_t i = 0; i < n->nr; i++) {
+	for (size_t i = 0; i < n->nr; i++)
 		for (size_t k = 0; k < NODE_FILE_NR; k++)
-			free(n->info[i]->files[k].p);
-		free(n->info[i]);
-	}
+			free(n->info[i].files[k].p);
+	free(n->info);
 	free(n);
 }
 
-/* NULL without memory, or when there are more nodes than a configuration can have. */
+/* Borrowed until the next call; NULL without memory. */
 static struct node_info *get_info(struct nodes *n, uint32_t id)
 {
-	for (size_t i = 0; i < n->nr; i++)
-		if (n->info[i]->id == id)
-			return n->info[i];
-	if (n->nr == CONFIG_NODES_MAX)
-		return NULL;
-	n->info[n->nr] = calloc(1, sizeof(**n->info));
-	if (!n->info[n->nr])
-		return NULL;
-	n->info[n->nr]->id = id;
-	return n->info[n->nr++];
+	return BY_ID_ADD(n->info, n->nr, id);
 }
 
 static bool state_answers(enum node_state state)
@@ -81,24 +72,18 @@ static bool state_answers(enum node_state state)
 	return state == NODE_UP || state == NODE_SHUTDOWN || state == NODE_GOINGDOWN || state == NODE_COMINGUP;
 }
 
-size_t nodes_to_ask(struct nodes *n, uint32_t ids[CONFIG_NODES_MAX])
+uint32_t nodes_next(struct nodes *n, uint32_t after)
 {
 	const struct config *c = n->host->config(n->host->ctx);
-	uint64_t now = uv_now(n->host->loop);
-	size_t nr = 0;
+	const struct config_node *last = c ? config_node_by_id(c, after) : NULL;
 
-	for (size_t i = 0; c && i < c->nr_nodes; i++) {
-		const struct node_info *info = get_info(n, c->nodes[i].id);
+	for (size_t i = last ? (size_t)(last - c->nodes) : 0; c && i < c->nr_nodes; i++) {
+		uint32_t id = c->nodes[i].id;
 
-		if (!state_answers(c->nodes[i].state) || !info || info->silent_until_ms > now)
-			continue;
-		/* insertion keeps them sorted; a configuration is nearly so */
-		size_t at = nr++;
-		for (; at && ids[at - 1] > info->id; at--)
-			ids[at] = ids[at - 1];
-		ids[at] = info->id;
+		if (id > after && state_answers(c->nodes[i].state) && get_info(n, id) && !nodes_is_silent(n, id))
+			return id;
 	}
-	return nr;
+	return 0;
 }
 
 void nodes_heard(struct nodes *n, uint32_t id, int status)
@@ -223,25 +208,23 @@ static bool is_fresh(struct nodes *n, uint32_t id, uint32_t mask)
 void nodes_fetch(struct nodes *n, uint32_t mask, uint32_t only, nodes_done done, void *ctx)
 {
 	struct fetch *f = malloc(sizeof(*f));
-	uint32_t ids[CONFIG_NODES_MAX];
-	size_t nr = nodes_to_ask(n, ids);
 
 	if (!f) {
 		done(ctx);
 		return;
 	}
 	*f = (struct fetch){ .nodes = n, .pending = 1, .done = done, .ctx = ctx, .req.node_files = mask };
-	for (size_t i = 0; i < nr; i++) {
+	for (uint32_t id = nodes_next(n, 0); id; id = nodes_next(n, id)) {
 		struct fetch_one *one;
 
-		if ((only && ids[i] != only) || is_fresh(n, ids[i], mask))
+		if ((only && id != only) || is_fresh(n, id, mask))
 			continue;
 		one = malloc(sizeof(*one));
 		if (!one)
 			continue;
-		*one = (struct fetch_one){ f, ids[i] };
+		*one = (struct fetch_one){ f, id };
 		f->pending++;
-		remote_call(n->remote, ids[i], MSG_proc_scan, &f->req, NODES_TIMEOUT_MS, fetched, one);
+		remote_call(n->remote, id, MSG_proc_scan, &f->req, NODES_TIMEOUT_MS, fetched, one);
 	}
 	fetch_unref(f);
 }
@@ -273,19 +256,17 @@ int64_t nodes_ticks(struct nodes *n, uint32_t id)
 	if (!first)
 		return 0;
 	for (size_t i = 0; i < n->nr; i++)
-		if (n->info[i]->btime && !n->info[i]->silent_until_ms && n->info[i]->btime < first)
-			first = n->info[i]->btime;
+		if (n->info[i].btime && !n->info[i].silent_until_ms && n->info[i].btime < first)
+			first = n->info[i].btime;
 	return (int64_t)(info->btime - first) * n->ticks_per_s;
 }
 
 unsigned nodes_first_cpu(struct nodes *n, uint32_t id)
 {
-	uint32_t ids[CONFIG_NODES_MAX];
-	size_t nr = nodes_to_ask(n, ids);
 	unsigned first = 0;
 
 	/* As they are joined into the cluster's stat: by ascending id. */
-	for (size_t i = 0; i < nr && ids[i] < id; i++)
-		first += get_info(n, ids[i])->cpus;
+	for (uint32_t other = nodes_next(n, 0); other && other < id; other = nodes_next(n, other))
+		first += get_info(n, other)->cpus;
 	return first;
 }

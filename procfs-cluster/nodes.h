@@ -21,8 +21,9 @@ struct nodes;
 int nodes_new(const struct subtree_host *host, struct remote *remote, struct nodes **ret_n);
 void nodes_free(struct nodes *n);
 
-/* Ids of the nodes to ask, ascending: those whose state says that they run, and that were not silent just now. */
-size_t nodes_to_ask(struct nodes *n, uint32_t ids[CONFIG_NODES_MAX]);
+/* The next node to ask by ascending id, the first when AFTER is 0: its state says that it runs, and it was not silent just now.
+   0: there is no further one. */
+uint32_t nodes_next(struct nodes *n, uint32_t after);
 /* What a call to the node ended with; says once in the log when one falls silent or is heard again. */
 void nodes_heard(struct nodes *n, uint32_t id, int status);
 

@@ -180,8 +180,6 @@ static uint32_t wanted_files(const struct scans *s)
 int scans_open(struct scans *s, uint32_t caller, scans_done done, void *ctx)
 {
 	struct scan *scan = calloc(1, sizeof(*scan));
-	uint32_t ids[CONFIG_NODES_MAX];
-	size_t nr = nodes_to_ask(s->nodes, ids);
 	int r = scan ? snapshot_new(&scan->snapshot) : -ENOMEM;
 
 	if (r < 0) {
@@ -196,15 +194,15 @@ int scans_open(struct scans *s, uint32_t caller, scans_done done, void *ctx)
 	scan->done = done;
 	scan->ctx = ctx;
 	DL_APPEND(s->open, scan);
-	for (size_t i = 0; i < nr; i++) {
+	for (uint32_t id = nodes_next(s->nodes, 0); id; id = nodes_next(s->nodes, id)) {
 		struct part *part = malloc(sizeof(*part));
 
 		if (!part)
 			continue;
-		*part = (struct part){ .scan = scan, .node = ids[i] };
+		*part = (struct part){ .scan = scan, .node = id };
 		part->req = (struct msg_proc_scan_req){ .files = scan->files, .node_files = 1u << NODE_FILE_stat };
 		scan->pending++;
-		remote_call(s->remote, ids[i], MSG_proc_scan, &part->req, NODES_TIMEOUT_MS, part_answered, part);
+		remote_call(s->remote, id, MSG_proc_scan, &part->req, NODES_TIMEOUT_MS, part_answered, part);
 	}
 	scan_unref(scan);
 	return 0;

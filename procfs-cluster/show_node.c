@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "cluster/cpid.h"
+#include "common/cleanup.h"
 #include "procfs-cluster/aggregate.h"
 #include "procfs-cluster/procdir.h"
 #include "procfs-cluster/show.h"
@@ -13,16 +14,20 @@
 /* Parts by ascending node id; for version the reader's node comes first. */
 static void joined_fetched(void *ctx)
 {
-	struct aggregate_part parts[CONFIG_NODES_MAX + 1];
-	uint32_t ids[CONFIG_NODES_MAX];
 	struct show *s = ctx;
+	const struct config *c = s->fs->host->config(s->fs->host->ctx);
+	_cleanup_free_ struct aggregate_part *parts = calloc(1 + (c ? c->nr_nodes : 0), sizeof(*parts));
 	unsigned file = s->entry->arg;
-	size_t nr_ids = nodes_to_ask(s->fs->nodes, ids), nr = 0;
+	size_t nr = 0;
 
+	if (!parts) {
+		show_end(s, -ENOMEM);
+		return;
+	}
 	if (file == NODE_FILE_version && nodes_file(s->fs->nodes, s->fs->host->node_id, file, &parts[nr].text))
 		nr++;
-	for (size_t i = 0; i < nr_ids; i++)
-		if (nodes_file(s->fs->nodes, ids[i], file, &parts[nr].text))
+	for (uint32_t id = nodes_next(s->fs->nodes, 0); id; id = nodes_next(s->fs->nodes, id))
+		if (nodes_file(s->fs->nodes, id, file, &parts[nr].text))
 			nr++;
 	show_end(s, nr ? aggregate_of(file)(parts, nr, &s->out) : -EHOSTUNREACH);
 }

@@ -124,7 +124,8 @@ static void direct(struct tcp_listener *l)
 
 	if (prog && !uv_tcp_getsockname(&l->queues[0].handle, (struct sockaddr *)&own, &len) &&
 	    !uv_fileno((uv_handle_t *)&l->queues[0].handle, &fd)) {
-		for (size_t i = 0; i < t->nr_neighbours; i++)
+		/* The kernel takes no longer filter: nodes beyond that wait with the strangers. */
+		for (size_t i = 0; i < t->nr_neighbours && n + HOST_MAX < BPF_MAXINSNS; i++)
 			if (t->neighbours[i].ss_family == own.ss_family)
 				n += put_host(prog + n, &t->neighbours[i], 1 + (unsigned)i % (QUEUES - 1));
 		prog[n++] = (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, 0);

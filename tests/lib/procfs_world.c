@@ -109,6 +109,7 @@ void world_init(struct world *w, unsigned nr, unsigned nr_silent)
 	uv_loop_init(&w->loop);
 	w->nr = nr;
 	snprintf(w->config.name, sizeof(w->config.name), "test");
+	w->config.nodes = w->config_nodes;
 	w->config.nr_nodes = nr;
 	for (uint32_t id = 1; id <= nr; id++) {
 		struct world_node *n = &w->nodes[id];

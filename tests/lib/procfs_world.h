@@ -29,6 +29,7 @@ struct world {
 	struct rpc *client;
 	struct rpc_self client_self;
 	struct config config; /* all UP */
+	struct config_node config_nodes[WORLD_NODES_MAX];
 	struct subtree_host host;
 };
 

@@ -85,10 +85,12 @@ static void want(void *ctx, uint32_t fs, uint64_t expected, uint32_t node, void 
 
 static void publish(struct world *w)
 {
-	w->config.version++;
+	_cleanup_config_ struct config *c = config_copy(&w->config);
+
+	c->version = ++w->config.version;
 	for (int i = 1; i <= NODES; i++)
 		if (w->nodes[i].svc)
-			file_service_config(w->nodes[i].svc, &w->config);
+			file_service_config(w->nodes[i].svc, c);
 }
 
 void set_in_sync(struct world *w, const uint32_t *in_sync, size_t n, uint32_t server)
@@ -171,7 +173,7 @@ struct world *world_new(size_t nr_members, size_t nr_in_sync)
 	static const uint32_t ids[] = { 1, 2, 3 };
 	struct rpc_self self = { CLUSTER, 9, RPC_ROLE_CLIENT, "client" };
 	struct world *w = calloc(1, sizeof(*w));
-	struct config_fs *f = &w->config.fs[0];
+	struct config_fs *f = &w->config_fs;
 	/* Of their own, so that nobody takes one while its node is down. */
 	uint16_t port = ports_find(NODES + 1, 1);
 
@@ -182,8 +184,7 @@ struct world *world_new(size_t nr_members, size_t nr_in_sync)
 	uv_timer_init(&w->loop, &w->timer);
 	uv_timer_start(&w->timer, wake, 10, 10);
 	cr_assert_eq(rpc_new(&w->loop, &self, NULL, &w->client), 0);
-	w->config.nr_fs = 1;
-	w->config.nr_nodes = NODES;
+	w->config = (struct config){ .nodes = w->config_nodes, .nr_nodes = NODES, .fs = f, .nr_fs = 1 };
 	*f = (struct config_fs){ .id = FS, .name = "root", .path = "/", .epoch = 1, .server = 1, .nr_members = nr_members,
 				 .nr_in_sync = nr_in_sync };
 	memcpy(f->members, ids, sizeof(ids));

@@ -45,7 +45,9 @@ struct change {
 struct world {
 	uv_loop_t loop;
 	uv_timer_t timer;
-	struct config config;
+	struct config config; /* tests change it; the nodes get copies */
+	struct config_node config_nodes[NODES];
+	struct config_fs config_fs;
 	struct node nodes[NODES + 1]; /* by id */
 	struct change changes[16];
 	size_t nr_changes;

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 
 #include "cluster/state_dir.h"
+#include "common/by_id.h"
 #include "wire/rpc.h"
 #include "wire/tls.h"
 
@@ -72,17 +73,17 @@ static int make_node(const char *ca, const char *dir, const struct config_node *
 	return r;
 }
 
-static int remove_node(struct config *c, uint32_t id, const char *dir)
+static int remove_node(uint32_t id, const char *dir)
 {
-	size_t kept = 0;
-	int r = config_file_load(dir, c);
+	_cleanup_config_ const struct config *old = NULL;
+	int r = config_file_load(dir, &old);
+	_cleanup_config_ struct config *c = r ? NULL : config_copy(old);
 
-	for (size_t i = 0; !r && i < c->nr_nodes; i++)
-		if (c->nodes[i].id != id)
-			c->nodes[kept++] = c->nodes[i];
-	c->nr_nodes = kept;
+	if (!c)
+		return r ? r : -ENOMEM;
+	BY_ID_REMOVE(c->nodes, c->nr_nodes, id);
 	c->version++;
-	return r ? r : config_file_store(dir, c);
+	return config_file_store(dir, c);
 }
 
 static void serve_status(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -118,26 +119,22 @@ static int serve(const char *dir)
 
 int main(int argc, char **argv)
 {
-	struct config *c = calloc(1, sizeof(*c));
+	_cleanup_config_ struct config *c = config_new();
 	char ca[4096];
 	int r;
 
-	if (argc == 4 && c && !strcmp(argv[1], "--remove")) {
-		r = remove_node(c, (uint32_t)atoi(argv[2]), argv[3]);
-		free(c);
-		return r ? 1 : 0;
-	}
+	if (argc == 4 && !strcmp(argv[1], "--remove"))
+		return remove_node((uint32_t)atoi(argv[2]), argv[3]) ? 1 : 0;
 	if (argc == 3 && !strcmp(argv[1], "--serve"))
 		return serve(argv[2]) ? 1 : 0;
-	if (argc < 2 || argc > CONFIG_NODES_MAX || !c)
+	if (argc < 2 || !c)
 		return 2;
 	c->version = 1;
 	c->cluster_id = 0x6366732d74657374;
 	snprintf(c->name, sizeof(c->name), "test");
 	for (int i = 1; i < argc; i++) {
-		struct config_node *n = &c->nodes[c->nr_nodes++];
+		struct config_node *n = config_add_node(c, (uint32_t)i);
 
-		n->id = (uint32_t)i;
 		n->port = CLUSTER_PORT_DEFAULT;
 		n->state = NODE_UP;
 		snprintf(n->name, sizeof(n->name), "node%d", i);
@@ -151,6 +148,5 @@ int main(int argc, char **argv)
 		r = make_node(ca, argv[i], &c->nodes[i - 1], c);
 	if (r)
 		fprintf(stderr, "cluster_state: %s\n", strerror(-r));
-	free(c);
 	return r ? 1 : 0;
 }

@@ -23,7 +23,7 @@ struct race {
 	uv_loop_t loop;
 	struct mailbox *mb;
 	struct cluster *cl;
-	struct config config;
+	const struct config *config;
 	uv_timer_t timer;
 	bool changing;
 	int changes;
@@ -36,7 +36,7 @@ static void on_config(void *ctx, const struct config *c)
 {
 	struct race *r = ctx;
 
-	r->config = *c;
+	config_set(&r->config, c);
 	atomic_store(&r->epoch, c->fs[0].epoch);
 }
 
@@ -78,9 +78,9 @@ static void on_timer(uv_timer_t *t)
 	if (r->changes == CHANGES && atomic_load(&r->valid) > 0) {
 		uv_close((uv_handle_t *)t, NULL);
 		uv_stop(&r->loop);
-	} else if (r->changes < CHANGES && !r->changing && r->config.nr_fs) {
+	} else if (r->changes < CHANGES && !r->changing && r->config) {
 		r->changing = true;
-		cluster_fs_change(r->cl, 1, r->config.fs[0].epoch, 1, &self, 1, changed, r);
+		cluster_fs_change(r->cl, 1, r->config->fs[0].epoch, 1, &self, 1, changed, r);
 	}
 }
 
@@ -107,6 +107,7 @@ static void run(const char *dir)
 	mailbox_free(r->mb);
 	uv_run(&r->loop, UV_RUN_DEFAULT);
 	assert(uv_loop_close(&r->loop) == 0);
+	config_unref(r->config);
 	free(r);
 }
 

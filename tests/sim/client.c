@@ -27,7 +27,7 @@ struct sim_client {
 	uint32_t proc;
 	uint64_t session, values;
 	struct client_core core;
-	struct config config;
+	const struct config *config;
 	struct net_conn *server, *watch;
 	uint32_t watch_node;
 	uint64_t conn_number; /* answers on an earlier connection are not for us */
@@ -330,15 +330,15 @@ static void got_config(void *ctx, int status, const void *rep)
 {
 	struct sim_client *c = ctx;
 	const struct msg_config_get_rep *m = rep;
-	struct config got;
+	_cleanup_config_ const struct config *got = NULL;
 	const struct config_fs *fs;
 	struct core_event ev = { .kind = CORE_EV_CONFIG };
 
 	c->asking = false;
-	if (status || config_decode(m->config.p, m->config.len, &got) || got.version <= c->config.version)
+	if (status || config_decode(m->config.p, m->config.len, &got) || (c->config && got->version <= c->config->version))
 		return;
-	c->config = got;
-	fs = config_fs_by_id(&c->config, SIM_FS);
+	config_set(&c->config, got);
+	fs = config_fs_by_id(c->config, SIM_FS);
 	if (!fs)
 		return;
 	ev.server = fs->server;
@@ -429,6 +429,7 @@ void sim_client_free(struct sim_client *c)
 		}
 	if (c)
 		free(c->dirty);
+	config_unref(c->config);
 	free(c);
 }
 

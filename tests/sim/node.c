@@ -146,5 +146,9 @@ void node_free(struct sim_node *n)
 	raft_disk_free(n->disk);
 	n->meta->ops->close(n->meta);
 	n->data->ops->close(n->data);
+	config_unref(n->config);
+	config_unref(n->view);
+	lease_leader_release(&n->leader);
+	lease_node_release(&n->lease);
 	free(n);
 }

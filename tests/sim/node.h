@@ -46,8 +46,8 @@ struct sim_node {
 	struct raft_core *rc;
 	uint64_t hard_pending; /* number of the hard state whose sync messages wait for; 0 none */
 	struct raft_actions outbox;
-	struct config config;  /* as applied by consensus here */
-	struct config view;    /* the newest known, also from answers */
+	struct config *config; /* as applied by consensus here */
+	const struct config *view; /* the newest known, also from answers */
 	struct lease_leader leader;
 	struct lease_node lease;
 	bool leading, lease_valid;

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "common/cleanup.h"
 #include "tests/sim/node.h"
 
 static const struct cluster_times times = CLUSTER_TIMES_DEFAULT;
@@ -17,9 +18,10 @@ static void timer(struct sim_node *n);
 
 static void take_view(struct sim_node *n, const struct config *c)
 {
-	if (c->version <= n->view.version)
+	if (c->version <= n->view->version)
 		return;
-	n->view = *c;
+	config_unref(n->view);
+	n->view = config_copy(c);
 	node_files_config(n);
 }
 
@@ -30,7 +32,7 @@ static void reply_proposal(struct sim_node *n, struct net_request *rq, int resul
 	size_t len = 0;
 
 	if (result >= 0) {
-		int r = config_encode(&n->config, &buf, &len);
+		int r = config_encode(n->config, &buf, &len);
 
 		assert(!r);
 		rep = (struct msg_propose_rep){ .result = (uint32_t)result, .config = { buf, (uint32_t)len } };
@@ -51,12 +53,12 @@ static void end_proposal(struct sim_node *n, struct proposal *p, int result)
 
 static void applied(struct sim_node *n, const struct raft_action *a)
 {
-	int result = config_apply(&n->config, a->data, a->len, a->index);
+	int result = config_apply(n->config, a->data, a->len, a->index);
 	struct proposal *p, *next;
 
 	world_log(&n->sim->world, n->id, "apply %llu: command %d -> %d", (unsigned long long)a->index,
 		  config_cmd_type(a->data, a->len), result);
-	take_view(n, &n->config);
+	take_view(n, n->config);
 	DL_FOREACH_SAFE(n->proposals, p, next)
 		if (p->index == a->index)
 			end_proposal(n, p, p->term == a->term ? result : -EHOSTUNREACH);
@@ -64,12 +66,13 @@ static void applied(struct sim_node *n, const struct raft_action *a)
 
 static void restore(struct sim_node *n, const struct raft_action *a)
 {
-	struct config c;
+	_cleanup_config_ const struct config *c = NULL;
 	int r = config_decode(a->data, a->len, &c);
 
 	assert(!r);
-	n->config = c;
-	take_view(n, &n->config);
+	config_unref(n->config);
+	n->config = config_copy(c);
+	take_view(n, n->config);
 }
 
 /* ---- consensus ---- */
@@ -119,7 +122,7 @@ static void lead(struct sim_node *n, bool leading)
 
 	n->leading = leading;
 	world_log(&n->sim->world, n->id, leading ? "leads" : "follows");
-	lease_leader_step(&n->leader, &ev, &n->config, &out);
+	lease_leader_step(&n->leader, &ev, n->config, &out);
 	lease_actions_release(&out);
 	if (leading)
 		return;
@@ -132,7 +135,7 @@ static void answer_state(struct sim_node *n)
 	struct raft_core_event ev = { .kind = RAFT_EV_STATE };
 	void *buf;
 	size_t len;
-	int r = config_encode(&n->config, &buf, &len);
+	int r = config_encode(n->config, &buf, &len);
 
 	assert(!r);
 	ev.data = buf;
@@ -245,10 +248,10 @@ static void remote_proposed(void *ctx, int status, const void *rep)
 {
 	struct remote_proposal *rp = ctx;
 	const struct msg_propose_rep *m = rep;
-	struct config c;
+	_cleanup_config_ const struct config *c = NULL;
 
 	if (!status && !config_decode(m->config.p, m->config.len, &c))
-		take_view(rp->n, &c);
+		take_view(rp->n, c);
 	rp->done(rp->n, status == -ECONNRESET || status == -ETIMEDOUT || status == -EREMCHG || status == -ECANCELED ?
 				-EHOSTUNREACH :
 				status);
@@ -302,7 +305,7 @@ static void hear(struct sim_node *n, uint32_t from, const struct lease_position 
 				  .pos = pos,
 				  .nr_pos = nr_pos };
 
-	lease_leader_step(&n->leader, &ev, &n->config, out);
+	lease_leader_step(&n->leader, &ev, n->config, out);
 	propose_all(n, out);
 }
 
@@ -315,13 +318,13 @@ static void beat_answered(void *ctx, int status, const void *rep)
 {
 	struct beat *b = ctx;
 	const struct msg_heartbeat_rep *m = rep;
-	struct lease_grant g[CONFIG_FS_MAX];
+	_cleanup_free_ struct lease_grant *g = NULL;
 	size_t nr;
 
 	if (!status) {
 		if (m->leader)
 			b->n->leader_hint = m->leader;
-		lease_unpack_grants(&m->grants, g, &nr);
+		lease_unpack_grants(&m->grants, &g, &nr);
 		lease_node_granted(&b->n->lease, b->sent_ms, g, nr);
 	}
 	free(b);
@@ -330,7 +333,7 @@ static void beat_answered(void *ctx, int status, const void *rep)
 static void send_beat(struct sim_node *n, uint32_t to, const struct lease_position *pos, size_t nr_pos)
 {
 	uint8_t buf[LEASE_POSITION_LEN];
-	struct msg_heartbeat_req m = { .config_version = n->config.version,
+	struct msg_heartbeat_req m = { .config_version = n->config->version,
 				       .positions = lease_pack_positions(pos, nr_pos, buf) };
 	struct beat *b;
 
@@ -379,7 +382,7 @@ static bool is_longer(struct wire_logpos a, struct wire_logpos b)
 static void check_choice(struct sim_node *leader, const struct wire_writer *w)
 {
 	struct sim *s = leader->sim;
-	const struct config_fs *fs = config_fs_by_id(&leader->config, SIM_FS);
+	const struct config_fs *fs = config_fs_by_id(leader->config, SIM_FS);
 	struct cmd_fs_change cmd;
 
 	if (config_cmd_decode(w->buf, w->len, CMD_fs_change, &cmd) < 0 || cmd.expected != fs->epoch)
@@ -412,7 +415,7 @@ static void lease_tick(struct sim_node *n)
 
 		ev.sure = raft_core_leads(n->rc, ev.now_ms);
 		ev.nr_voters = raft_core_voters(n->rc, true, voters);
-		lease_leader_step(&n->leader, &ev, &n->config, &out);
+		lease_leader_step(&n->leader, &ev, n->config, &out);
 		for (size_t i = 0; i < out.nr_proposals; i++)
 			check_choice(n, &out.proposals[i]);
 		propose_all(n, &out);
@@ -427,11 +430,11 @@ static void lease_tick(struct sim_node *n)
 
 bool node_lease_valid(struct sim_node *n)
 {
-	const struct config_fs *fs = config_fs_by_id(&n->view, SIM_FS);
+	const struct config_fs *fs = config_fs_by_id(n->view, SIM_FS);
 
 	if (n->sim->conf.breaks & SIM_BREAK_NO_LEASE)
 		return fs && fs->server == n->id;
-	return fs && lease_node_valid(&n->lease, &n->view, SIM_FS, fs->epoch, node_clock(n));
+	return fs && lease_node_valid(&n->lease, n->view, SIM_FS, fs->epoch, node_clock(n));
 }
 
 static void lease_watch(struct sim_node *n)
@@ -445,9 +448,9 @@ static void lease_watch(struct sim_node *n)
 static void got_heartbeat(struct sim_node *n, struct net_request *rq)
 {
 	const struct msg_heartbeat_req *m = rq->msg;
-	struct msg_heartbeat_rep rep = { .leader = raft_core_leader(n->rc), .config_version = n->config.version };
-	struct lease_position pos[CONFIG_FS_MAX];
-	uint8_t buf[CONFIG_FS_MAX * LEASE_GRANT_LEN];
+	struct msg_heartbeat_rep rep = { .leader = raft_core_leader(n->rc), .config_version = n->config->version };
+	_cleanup_free_ struct lease_position *pos = NULL;
+	uint8_t buf[LEASE_GRANT_LEN];
 	struct lease_actions out;
 	size_t nr;
 
@@ -457,7 +460,7 @@ static void got_heartbeat(struct sim_node *n, struct net_request *rq)
 		net_reply(n->sim->net, rq, 0, &rep);
 		return;
 	}
-	lease_unpack_positions(&m->positions, pos, &nr);
+	lease_unpack_positions(&m->positions, &pos, &nr);
 	hear(n, rq->from, pos, nr, &out);
 	rep.leader = n->id;
 	rep.grants = lease_pack_grants(out.grants, out.nr_grants, buf);
@@ -556,13 +559,17 @@ void node_cluster_start(struct sim_node *n)
 	struct raft_actions acts;
 	int r;
 
-	memset(&n->config, 0, sizeof(n->config));
-	memset(&n->view, 0, sizeof(n->view));
+	config_unref(n->config);
+	n->config = config_new();
+	config_unref(n->view);
+	n->view = config_new();
 	memset(n->raft_serial, 0, sizeof(n->raft_serial));
 	n->hard_pending = 0;
 	n->leading = n->lease_valid = false;
 	n->leader_hint = 0;
 	raft_actions_init(&n->outbox);
+	lease_leader_release(&n->leader);
+	lease_node_release(&n->lease);
 	lease_leader_init(&n->leader, n->id, &times, breaks);
 	lease_node_init(&n->lease, n->id, &times);
 	raft_disk_attach(n->disk, &disk_events, n);

@@ -290,11 +290,11 @@ bool node_files_request(struct sim_node *n, struct net_request *rq)
 			got_session_open(n, rq);
 		return true;
 	case MSG_config_get: {
-		struct msg_config_get_rep rep = { .version = n->view.version };
+		struct msg_config_get_rep rep = { .version = n->view->version };
 		void *buf;
 		size_t len;
 
-		config_encode(&n->view, &buf, &len);
+		config_encode(n->view, &buf, &len);
 		rep.config = (struct wire_blob){ buf, (uint32_t)len };
 		net_reply(n->sim->net, rq, 0, &rep);
 		free(buf);
@@ -335,7 +335,7 @@ void files_stop_serving(struct sim_node *n)
 
 void node_files_config(struct sim_node *n)
 {
-	struct repl_event ev = { .type = REPL_EV_CONFIG, .fs = config_fs_by_id(&n->view, SIM_FS) };
+	struct repl_event ev = { .type = REPL_EV_CONFIG, .fs = config_fs_by_id(n->view, SIM_FS) };
 
 	if (n->files && ev.fs)
 		files_repl(n, &ev);

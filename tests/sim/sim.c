@@ -25,13 +25,16 @@ void sim_fail(struct sim *s, const char *fmt, ...)
 	world_log(&s->world, 0, "FAILED: %s", s->why);
 }
 
-void sim_first_config(struct config *ret_c)
+struct config *sim_first_config(void)
 {
-	struct config_fs *fs = &ret_c->fs[0];
+	struct config *c = config_new();
+	struct config_fs *fs = config_add_fs(c, SIM_FS);
 
-	*ret_c = (struct config){ .cluster_id = 1, .name = "sim", .next_node_id = SIM_NODES + 1 };
+	c->cluster_id = 1;
+	c->next_node_id = SIM_NODES + 1;
+	strcpy(c->name, "sim");
 	for (uint32_t i = 0; i < SIM_NODES; i++) {
-		struct config_node *n = &ret_c->nodes[ret_c->nr_nodes++];
+		struct config_node *n = config_add_node(c, i + 1);
 
 		n->id = i + 1;
 		snprintf(n->name, sizeof(n->name), "node%u", i + 1);
@@ -47,7 +50,7 @@ void sim_first_config(struct config *ret_c)
 	strcpy(fs->path, "/");
 	fs->epoch = 1;
 	fs->server = 1;
-	ret_c->nr_fs = 1;
+	return c;
 }
 
 /* ---- faults ---- */
@@ -162,10 +165,10 @@ static bool idle(const struct sim *s)
 /* Every node knows the newest configuration, and in it everyone is in sync. */
 static bool whole(const struct sim *s)
 {
-	const struct config_fs *first = config_fs_by_id(&s->nodes[1]->view, SIM_FS);
+	const struct config_fs *first = config_fs_by_id(s->nodes[1]->view, SIM_FS);
 
 	for (uint32_t i = 1; i <= SIM_NODES; i++) {
-		const struct config_fs *fs = config_fs_by_id(&s->nodes[i]->view, SIM_FS);
+		const struct config_fs *fs = config_fs_by_id(s->nodes[i]->view, SIM_FS);
 
 		if (!fs || fs->epoch != first->epoch || fs->nr_in_sync != SIM_NODES)
 			return false;
@@ -207,7 +210,7 @@ static bool same_content(struct meta *a, struct meta *b)
 
 static void check_end(struct sim *s)
 {
-	uint32_t server = config_fs_by_id(&s->nodes[1]->view, SIM_FS)->server;
+	uint32_t server = config_fs_by_id(s->nodes[1]->view, SIM_FS)->server;
 
 	if (!idle(s))
 		sim_fail(s, "clients still wait after the calm");
@@ -241,17 +244,16 @@ static void calm_down(struct sim *s)
 
 static void build(struct sim *s)
 {
-	struct config c;
+	_cleanup_config_ struct config *c = sim_first_config();
 	struct net_faults faults = { .reset = (uint32_t)world_between(&s->world, 0, 3000),
 				     .slow = (uint32_t)world_between(&s->world, 0, 50000),
 				     .slow_max_us = world_between(&s->world, 1 * MS, 300 * MS) };
 
-	sim_first_config(&c);
 	net_init(&s->world, &s->net);
 	net_set_faults(s->net, &faults);
 	check_new(s, &s->check);
 	for (uint32_t i = 1; i <= SIM_NODES; i++)
-		s->nodes[i] = node_new(s, i, &c);
+		s->nodes[i] = node_new(s, i, c);
 	for (uint32_t i = 1; i <= SIM_NODES; i++)
 		node_start(s->nodes[i]);
 	s->nr_clients = world_between(&s->world, 1, 3);

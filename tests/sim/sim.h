@@ -55,7 +55,7 @@ struct sim {
 };
 
 /* Three nodes and the root filesystem, in sync on all of them. */
-void sim_first_config(struct config *ret_c);
+struct config *sim_first_config(void);
 /* Runs one seed. True when nothing was wrong; else SIM_WHY says what. */
 bool sim_run(const struct sim_conf *conf, char *ret_why, size_t len);
 /* Something is not as it must be: the run ends here. */

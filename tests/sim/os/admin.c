@@ -77,7 +77,7 @@ static void ask(uv_timer_t *t)
 	a->req = (struct msg_fs_want_req){ .fs = SIM_FS,
 					   .node = world_chance(w, 100000) ? 0 : (uint32_t)world_between(w, 1, SIM_NODES),
 					   .wait = world_chance(w, 500000) };
-	a->epoch = r->config.fs[0].epoch;
+	a->epoch = r->config->fs[0].epoch;
 	rpc_connect(a->rpc, at->host, FILES_PORT, CONNECT_MS, &events, a, &a->conn);
 	uv_timer_start(t, begin, world_between(w, 100, r->scenario.wish_us / MS), 0);
 }
@@ -85,7 +85,7 @@ static void ask(uv_timer_t *t)
 static void admin_main(void *arg)
 {
 	struct admin *a = arg;
-	struct rpc_self self = { a->run->config.cluster_id, a->p.node_id, RPC_ROLE_CLIENT, "admin" };
+	struct rpc_self self = { a->run->config->cluster_id, a->p.node_id, RPC_ROLE_CLIENT, "admin" };
 	int r = uv_loop_init(&a->loop);
 
 	if (!r)

@@ -192,14 +192,14 @@ static void slow_mount(struct run *r)
 
 static void kill_one(struct run *r, struct node *source)
 {
-	const struct config_fs *fs = &r->config.fs[0];
+	const struct config_fs *fs = &r->config->fs[0];
 
 	kill_node(world_chance(&r->sim.world, 500000) ? source : r->nodes[(fs->want ? fs->want : fs->server) - 1]);
 }
 
 static void slow_down(struct run *r, uint32_t source)
 {
-	const struct config_fs *fs = &r->config.fs[0];
+	const struct config_fs *fs = &r->config->fs[0];
 
 	if (fs->want && fs->want != source)
 		links_cut(r->links, source, fs->want, true);

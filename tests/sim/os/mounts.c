@@ -36,7 +36,7 @@ static void mount_main(void *arg)
 	struct machine *m = arg;
 	struct mount_conf conf = { .loop = &m->loop,
 				   .self = &m->self,
-				   .config = &m->run->config,
+				   .config = m->run->config,
 				   .name = m->name,
 				   .dir = "/cluster",
 				   .gone = gone,
@@ -74,7 +74,7 @@ void machine_start(struct run *r, unsigned i)
 	m->run = r;
 	m->number = i;
 	snprintf(m->name, sizeof(m->name), "mount%u", i + 1);
-	m->self = (struct rpc_self){ r->config.cluster_id, at->p.node_id, RPC_ROLE_CLIENT, m->name };
+	m->self = (struct rpc_self){ r->config->cluster_id, at->p.node_id, RPC_ROLE_CLIENT, m->name };
 	m->p = (struct process){ .w = &r->sim.world, .links = r->links, .node_id = at->p.node_id, .host = at->host };
 	m->p.kernel = kernel_new(&m->p, SIM_CLIENT(i), r->scenario.busy, mounted, m);
 	m->daemon = m->p;

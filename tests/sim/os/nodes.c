@@ -18,8 +18,8 @@ void __wrap_file_service_config(struct file_service *svc, const struct config *c
 	const struct config_fs *fs = &c->fs[0];
 	struct node *n = (struct node *)os_self;
 
-	if (c->version > n->run->config.version)
-		n->run->config = *c;
+	if (c->version > n->run->config->version)
+		config_set(&n->run->config, c);
 	if (fs->epoch > n->run->named[fs->server])
 		n->run->named[fs->server] = fs->epoch;
 	__real_file_service_config(svc, c);
@@ -75,7 +75,7 @@ static void cfsd_main(void *arg)
 	int r;
 
 	if (!n->disk->root->names) {
-		state_install(n->dir, n->p.node_id, &n->run->config);
+		state_install(n->dir, n->p.node_id, n->run->config);
 		n->disk->sync_us = world_between(n->p.w, 100, 3 * MS);
 	}
 	n->cfsd.state_dir = n->dir;
@@ -151,5 +151,5 @@ void node_boot(struct run *r, unsigned i, struct node *was)
 
 struct node *node_server(struct run *r)
 {
-	return r->nodes[r->config.fs[0].server - 1];
+	return r->nodes[r->config->fs[0].server - 1];
 }

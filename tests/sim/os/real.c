@@ -66,8 +66,8 @@ static void build(struct run *r, bool moves)
 
 	r->scenario = moves ? choose_moves(w) : choose(w);
 	r->links = links_new(w);
-	sim_first_config(&r->config);
-	r->config.fs[0].nr_in_sync = 1; /* the others join, as after `cfs init` */
+	r->config = sim_first_config();
+	r->config->fs[0].nr_in_sync = 1; /* the others join, as after `cfs init` */
 	programs_init(r);
 	if (r->scenario.names)
 		oracle_start(&r->sim);

@@ -76,7 +76,7 @@ struct run {
 	struct sim sim; /* for the checker: the world, and what it found */
 	struct scenario scenario;
 	struct links *links;
-	struct config config; /* the newest that a node told of */
+	const struct config *config; /* the newest that a node told of */
 	uint64_t named[SIM_NODES + 1]; /* as server: at which epoch last, by node */
 	struct node *nodes[SIM_NODES];
 	struct machine *machines[MACHINES_MAX];

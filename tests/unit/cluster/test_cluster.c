@@ -31,7 +31,11 @@ enum { NODES = 4 };
 struct view {
 	pid_t pid;
 	uint64_t config_seq; /* odd while config is being written */
-	struct config config;
+	struct config_bytes {
+		size_t len;
+		uint8_t p[8192];
+	} config;
+	uint64_t epoch; /* of filesystem 1 */
 	volatile int lease;	/* may serve filesystem 1 */
 	volatile int nr_lost, nr_news, start_status, stop;
 	volatile int change, change_status; /* asked: 1; done: 2 */
@@ -97,11 +101,18 @@ static const char *dir_of(uint32_t id)
 static void on_config(void *ctx, const struct config *c)
 {
 	struct view *v = ctx;
+	void *buf;
+	size_t len;
 
+	if (config_encode(c, &buf, &len) < 0 || len > sizeof(v->config.p))
+		abort();
 	__atomic_add_fetch(&v->config_seq, 1, __ATOMIC_SEQ_CST);
-	v->config = *c;
+	memcpy(v->config.p, buf, len);
+	v->config.len = len;
 	__atomic_add_fetch(&v->config_seq, 1, __ATOMIC_SEQ_CST);
+	v->epoch = c->nr_fs ? c->fs[0].epoch : 0;
 	v->nr_news++;
+	free(buf);
 }
 
 static void on_lost(void *ctx, uint32_t fs)
@@ -127,11 +138,10 @@ struct node {
 static void on_timer(uv_timer_t *t)
 {
 	struct node *n = t->data;
-	const struct config_fs *fs = config_fs_by_id(&n->v->config, 1);
 
-	n->v->lease = fs && cluster_lease_valid(n->cl, 1, fs->epoch);
+	n->v->lease = cluster_lease_valid(n->cl, 1, n->v->epoch);
 	if (n->v->lsn)
-		cluster_report_position(n->cl, &(struct lease_position){ 1, fs ? fs->epoch : 0, n->v->lsn });
+		cluster_report_position(n->cl, &(struct lease_position){ 1, n->v->epoch, n->v->lsn });
 	if (n->v->change == 1) {
 		n->v->change = 0;
 		cluster_fs_change(n->cl, 1, n->v->change_expected, n->v->change_server, n->v->change_in_sync, n->v->change_nr,
@@ -195,16 +205,18 @@ static void kill_node(uint32_t id)
 	wait_node(id);
 }
 
-static struct config see(uint32_t id)
+/* Borrowed until the next call. */
+static const struct config *see(uint32_t id)
 {
-	struct config c;
+	static const struct config none, *seen;
+	struct config_bytes b;
 	uint64_t seq;
 
 	do {
 		seq = __atomic_load_n(&views[id].config_seq, __ATOMIC_SEQ_CST);
-		memcpy(&c, &views[id].config, sizeof(c));
+		memcpy(&b, &views[id].config, sizeof(b));
 	} while (seq % 2 || seq != __atomic_load_n(&views[id].config_seq, __ATOMIC_SEQ_CST));
-	return c;
+	return config_decode(b.p, b.len, &seen) < 0 ? &none : seen;
 }
 
 #define WAIT(what, ms)                                                              \
@@ -217,25 +229,27 @@ static struct config see(uint32_t id)
 
 static bool node_is(uint32_t who_sees, uint32_t id, enum node_state s)
 {
-	struct config c = see(who_sees);
-	const struct config_node *n = config_node_by_id(&c, id);
+	const struct config *c = see(who_sees);
+	const struct config_node *n = config_node_by_id(c, id);
 
 	return n && n->state == s;
 }
 
 static size_t voters(uint32_t who_sees)
 {
-	struct config c = see(who_sees);
+	const struct config *c = see(who_sees);
 	size_t n = 0;
 
-	for (size_t i = 0; i < c.nr_nodes; i++)
-		n += c.nodes[i].voter;
+	for (size_t i = 0; i < c->nr_nodes; i++)
+		n += c->nodes[i].voter;
 	return n;
 }
 
 static struct config_fs root_of(uint32_t who_sees)
 {
-	return see(who_sees).fs[0];
+	const struct config_fs *fs = config_fs_by_id(see(who_sees), 1);
+
+	return fs ? *fs : (struct config_fs){ 0 };
 }
 
 /* As node ID, to node AT. */
@@ -423,7 +437,7 @@ Test(cluster, a_join_whose_answer_was_lost_is_answered_again)
 	cr_assert_eq(again.id, first.id);
 	start_node(2);
 	WAIT(node_is(1, 2, NODE_UP), 3000);
-	cr_assert_eq(see(1).nr_nodes, 2);
+	cr_assert_eq(see(1)->nr_nodes, 2);
 }
 
 /* Joins as node ID in a process of its own. */
@@ -465,7 +479,7 @@ Test(cluster, a_disk_that_stands_still_under_keys_and_configuration_costs_no_lea
 	make_fifo(1, "config.new", config);
 	WAIT(views[1].lease, 2000);
 	joiner = join_aside(2, 1, token);
-	WAIT(see(1).nr_nodes == 2, 2000);
+	WAIT(see(1)->nr_nodes == 2, 2000);
 	for (uint64_t end = now_ms() + 1200; now_ms() < end; pause_ms(1))
 		cr_assert(views[1].lease, "it serves on");
 	cr_assert_eq(waitpid(joiner, &status, WNOHANG), 0, "the certificate waits for the key");
@@ -618,8 +632,8 @@ static void two_in_sync(void)
 
 static bool votes(uint32_t who_sees, uint32_t id)
 {
-	struct config c = see(who_sees);
-	const struct config_node *n = config_node_by_id(&c, id);
+	const struct config *c = see(who_sees);
+	const struct config_node *n = config_node_by_id(c, id);
 
 	return n && n->voter;
 }
@@ -725,14 +739,14 @@ Test(cluster, a_removed_node_votes_no_more_and_is_refused_with_its_good_certific
 	cr_assert_eq(change(1, 2, 1, 2, (uint32_t[]){ 1, 2 }), 0);
 	cr_assert_eq(remove_node(2, 2, 3), 0);
 	cr_assert_eq(remove_node(1, 1, 3), 0, "it is done");
-	WAIT(see(1).nr_nodes == 2 && root_of(1).nr_members == 2, 1000);
+	WAIT(see(1)->nr_nodes == 2 && root_of(1).nr_members == 2, 1000);
 	WAIT(voters(1) == 1 && voters(2) == 1, 5000);
 	cr_assert_eq(call_at(3, 1, MSG_status, &(struct msg_status_req){}, &rep), -EKEYREVOKED);
 	/* It comes back, does not know, and disturbs nobody. */
 	start_node(3);
 	for (uint64_t end = now_ms() + 1500; now_ms() < end; pause_ms(2))
 		cr_assert(views[1].lease);
-	cr_assert_eq(see(1).nr_nodes, 2);
+	cr_assert_eq(see(1)->nr_nodes, 2);
 	cr_assert_eq(call_at(3, 2, MSG_status, &(struct msg_status_req){}, &rep), -EKEYREVOKED);
 	kill_node(2);
 	pause_ms(1000);
@@ -787,27 +801,29 @@ static void usurp(uint32_t id, uint32_t prey)
 	struct raft_core_snapshot s = { .index = USURPED, .term = 1000, .conf_index = USURPED };
 	struct raft_job *job = raft_job_new();
 	struct raft_store *st;
-	struct config c;
+	_cleanup_config_ const struct config *old = NULL;
+	_cleanup_config_ struct config *c = NULL;
 	void *members, *state;
 	size_t members_len, state_len;
 	char dir[192], command[256];
 
-	cr_assert_eq(config_file_load(dir_of(id), &c), 0);
-	c.version = USURPED;
-	for (size_t i = 0; i < c.nr_nodes; i++) {
-		c.nodes[i].voter = c.nodes[i].id == id;
-		c.nodes[i].state = c.nodes[i].id == id || c.nodes[i].id == prey ? NODE_UP : NODE_DOWN;
+	cr_assert_eq(config_file_load(dir_of(id), &old), 0);
+	c = config_copy(old);
+	c->version = USURPED;
+	for (size_t i = 0; i < c->nr_nodes; i++) {
+		c->nodes[i].voter = c->nodes[i].id == id;
+		c->nodes[i].state = c->nodes[i].id == id || c->nodes[i].id == prey ? NODE_UP : NODE_DOWN;
 	}
-	c.fs[0].server = c.fs[0].in_sync[0] = id;
-	c.fs[0].in_sync[1] = prey;
-	c.fs[0].nr_in_sync = 2;
-	c.fs[0].epoch = USURPED;
-	cr_assert_eq(config_file_store(dir_of(id), &c), 0);
+	c->fs[0].server = c->fs[0].in_sync[0] = id;
+	c->fs[0].in_sync[1] = prey;
+	c->fs[0].nr_in_sync = 2;
+	c->fs[0].epoch = USURPED;
+	cr_assert_eq(config_file_store(dir_of(id), c), 0);
 	snprintf(dir, sizeof(dir), "%s/cluster", dir_of(id));
 	snprintf(command, sizeof(command), "rm -r %s", dir);
 	cr_assert_eq(system(command), 0);
 	cr_assert_eq(raft_core_bootstrap(&id, 1, &members, &members_len), 0);
-	cr_assert_eq(config_encode(&c, &state, &state_len), 0);
+	cr_assert_eq(config_encode(c, &state, &state_len), 0);
 	s.conf = (struct wire_blob){ members, (uint32_t)members_len };
 	s.state = (struct wire_blob){ state, (uint32_t)state_len };
 	raft_job_hard_state(job, s.term, 0);
@@ -841,20 +857,20 @@ Test(cluster, a_removed_voter_deceives_nobody_who_is_alone_with_it)
 	start_node(4);
 	WAIT(node_is(3, 4, NODE_UP), 4000);
 	for (uint64_t end = now_ms() + 3000; now_ms() < end; pause_ms(20)) {
-		cr_assert_lt(see(4).version, USURPED);
+		cr_assert_lt(see(4)->version, USURPED);
 		cr_assert_not(has_quorum(4));
 	}
 	/* Nor by way of the consensus: it ends, and would leave its vote to node 4. */
 	views[3].lsn = views[4].lsn = 1;
 	views[3].stop = 1;
 	wait_node(3);
-	cr_assert_lt(see(4).version, USURPED);
+	cr_assert_lt(see(4)->version, USURPED);
 	cr_assert_not(has_quorum(4));
 	cr_assert_not(views[4].lease);
 	start_node(1);
 	start_node(2);
 	wait_quorum(4);
-	cr_assert_eq(see(4).nr_nodes, 3);
+	cr_assert_eq(see(4)->nr_nodes, 3);
 }
 
 Test(cluster, a_node_that_was_away_while_most_voters_went_says_so)
@@ -885,10 +901,10 @@ Test(cluster, a_connection_of_a_removed_node_is_closed)
 	cr_assert_eq(remove_node(1, 1, 2), 0);
 	start_node(2);
 	pause_ms(1000);
-	cr_assert_eq(see(1).nr_nodes, 1);
+	cr_assert_eq(see(1)->nr_nodes, 1);
 	make_token(1, token, sizeof(token));
 	cr_assert_eq(join(3, 1, token), 0);
-	cr_assert_eq(see(1).nodes[1].id, 3, "ids are not used again");
+	cr_assert_eq(see(1)->nodes[1].id, 3, "ids are not used again");
 }
 
 Test(cluster, what_only_the_leader_decides_cannot_be_proposed)
@@ -912,7 +928,7 @@ Test(cluster, what_only_the_leader_decides_cannot_be_proposed)
 		cr_assert_eq(call_as_node(2, 1, MSG_propose, &req), -EPERM, "%zu", i);
 		wire_writer_release(&w);
 	}
-	cr_assert_eq(see(1).nr_nodes, 2);
+	cr_assert_eq(see(1)->nr_nodes, 2);
 	cr_assert_eq(root_of(1).epoch, 1);
 }
 

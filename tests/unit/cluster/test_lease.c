@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cluster/lease.h"
@@ -10,7 +11,7 @@
 static const struct cluster_times times = CLUSTER_TIMES_DEFAULT;
 
 struct bench {
-	struct config c;
+	struct config *c;
 	struct lease_leader l;
 	struct lease_actions out;
 	uint64_t now, index;
@@ -19,6 +20,15 @@ struct bench {
 	bool hold; /* proposals wait in out */
 };
 
+static void bench_release(struct bench *b)
+{
+	config_unref(b->c);
+	lease_leader_release(&b->l);
+	lease_actions_release(&b->out);
+}
+#define _cleanup_bench_ __attribute__((cleanup(bench_release)))
+#define _cleanup_node_ __attribute__((cleanup(lease_node_release)))
+
 static int apply(struct bench *b, enum config_cmd type, const void *cmd)
 {
 	struct wire_writer w;
@@ -26,7 +36,7 @@ static int apply(struct bench *b, enum config_cmd type, const void *cmd)
 
 	wire_writer_init(&w);
 	cr_assert_eq(config_cmd_encode(&w, type, cmd), 0);
-	r = config_apply(&b->c, w.buf, w.len, ++b->index);
+	r = config_apply(b->c, w.buf, w.len, ++b->index);
 	wire_writer_release(&w);
 	return r;
 }
@@ -37,9 +47,9 @@ static void add_nodes(struct bench *b, uint32_t nr, enum node_state state)
 	for (uint32_t i = 1; i <= nr; i++) {
 		char name[8];
 
-		snprintf(name, sizeof(name), "n%u", b->c.next_node_id);
+		snprintf(name, sizeof(name), "n%u", b->c->next_node_id);
 		cr_assert_gt(APPLY(b, node_add, .node_name = name, .host = "h", .port = 1), 0);
-		b->c.nodes[b->c.nr_nodes - 1].state = state;
+		b->c->nodes[b->c->nr_nodes - 1].state = state;
 	}
 }
 
@@ -48,9 +58,10 @@ static void setup(struct bench *b, uint32_t nr, unsigned breaks)
 {
 	struct wire_u32s all = { 0 };
 
-	memset(b, 0, sizeof(*b));
-	b->c.cluster_id = 1;
-	b->c.next_node_id = 1;
+	bench_release(b);
+	*b = (struct bench){ .c = config_new() };
+	b->c->cluster_id = 1;
+	b->c->next_node_id = 1;
 	add_nodes(b, nr, NODE_UP);
 	for (uint32_t i = 1; i <= nr && i <= 3; i++)
 		all.v[all.n++] = i;
@@ -60,24 +71,24 @@ static void setup(struct bench *b, uint32_t nr, unsigned breaks)
 	b->now = 10000;
 	b->voters[0] = 1;
 	b->nr_voters = 1;
-	b->c.nodes[0].voter = true;
+	b->c->nodes[0].voter = true;
 	lease_leader_init(&b->l, 1, &times, breaks);
-	lease_leader_step(&b->l, &(struct lease_event){ LEASE_LEAD, b->now }, &b->c, &b->out);
+	lease_leader_step(&b->l, &(struct lease_event){ LEASE_LEAD, b->now }, b->c, &b->out);
 }
 
 static void step(struct bench *b, struct lease_event *ev)
 {
 	lease_actions_release(&b->out);
 	ev->now_ms = b->now;
-	lease_leader_step(&b->l, ev, &b->c, &b->out);
+	lease_leader_step(&b->l, ev, b->c, &b->out);
 	for (size_t i = 0; i < b->out.nr_proposals && !b->hold; i++)
-		cr_assert_geq(config_apply(&b->c, b->out.proposals[i].buf, b->out.proposals[i].len, ++b->index), 0);
+		cr_assert_geq(config_apply(b->c, b->out.proposals[i].buf, b->out.proposals[i].len, ++b->index), 0);
 }
 
 /* A heartbeat with a position; the number of grants. */
 static size_t beat_at(struct bench *b, uint32_t node, uint64_t lsn)
 {
-	struct lease_position pos = { 1, b->c.fs[0].epoch, lsn };
+	struct lease_position pos = { 1, b->c->fs[0].epoch, lsn };
 
 	step(b, &(struct lease_event){ LEASE_HEARTBEAT, .sure = true, .node = node, .pos = &pos, .nr_pos = 1 });
 	return b->out.nr_grants;
@@ -107,12 +118,12 @@ enum { N1 = 1 << 1, N2 = 1 << 2, N3 = 1 << 3, N4 = 1 << 4, N5 = 1 << 5 };
 
 static enum node_state state_of(struct bench *b, uint32_t id)
 {
-	return config_node_by_id(&b->c, id)->state;
+	return config_node_by_id(b->c, id)->state;
 }
 
 Test(lease, only_the_server_gets_a_grant_and_only_from_a_sure_leader)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 	struct lease_event unsure = { LEASE_HEARTBEAT, .node = 1 };
 
 	setup(&b, 3, 0);
@@ -129,7 +140,7 @@ Test(lease, only_the_server_gets_a_grant_and_only_from_a_sure_leader)
 
 Test(lease, nothing_happens_while_all_are_well)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	b.nr_voters = 3;
@@ -138,12 +149,12 @@ Test(lease, nothing_happens_while_all_are_well)
 	b.index = 0;
 	run(&b, 10000, N1 | N2 | N3);
 	cr_assert_eq(b.index, 0, "no proposals");
-	cr_assert_eq(b.c.fs[0].epoch, 2);
+	cr_assert_eq(b.c->fs[0].epoch, 2);
 }
 
 Test(lease, a_dead_server_is_replaced_after_its_lease_and_not_before)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 	uint64_t died;
 
 	setup(&b, 3, 0);
@@ -151,24 +162,24 @@ Test(lease, a_dead_server_is_replaced_after_its_lease_and_not_before)
 	died = b.now - 100; /* its last heartbeat */
 	run(&b, 500, N2 | N3);
 	cr_assert_eq(b.now, died + 600);
-	cr_assert_eq(b.c.fs[0].server, 1, "lease and margin are not over");
+	cr_assert_eq(b.c->fs[0].server, 1, "lease and margin are not over");
 	run(&b, 50, N2 | N3);
-	cr_assert_eq(b.c.fs[0].epoch, 3);
-	cr_assert_eq(b.c.fs[0].server, 2);
-	cr_assert_eq(b.c.fs[0].nr_in_sync, 2, "the dead one left the in-sync set");
-	cr_assert_not(config_fs_in_sync(&b.c.fs[0], 1));
-	cr_assert(config_fs_is_member(&b.c.fs[0], 1), "it may come back");
+	cr_assert_eq(b.c->fs[0].epoch, 3);
+	cr_assert_eq(b.c->fs[0].server, 2);
+	cr_assert_eq(b.c->fs[0].nr_in_sync, 2, "the dead one left the in-sync set");
+	cr_assert_not(config_fs_in_sync(&b.c->fs[0], 1));
+	cr_assert(config_fs_is_member(&b.c->fs[0], 1), "it may come back");
 	run(&b, 500, N2 | N3);
 	cr_assert_eq(state_of(&b, 1), NODE_DOWN);
 	cr_assert_eq(beat(&b, 2), 1);
 	run(&b, 500, N1 | N2 | N3);
 	cr_assert_eq(state_of(&b, 1), NODE_UP);
-	cr_assert_eq(b.c.fs[0].server, 2);
+	cr_assert_eq(b.c->fs[0].server, 2);
 }
 
 Test(lease, the_longest_log_is_promoted)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	for (int i = 0; i < 20; i++, b.now += 50) {
@@ -176,13 +187,13 @@ Test(lease, the_longest_log_is_promoted)
 		beat_at(&b, 3, 11);
 		tick(&b);
 	}
-	cr_assert_eq(b.c.fs[0].server, 3);
+	cr_assert_eq(b.c->fs[0].server, 3);
 }
 
 Test(lease, a_member_without_a_position_is_never_promoted)
 {
 	struct lease_event none = { LEASE_HEARTBEAT, .sure = true };
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	for (int i = 0; i < 20; i++, b.now += 50) {
@@ -192,30 +203,28 @@ Test(lease, a_member_without_a_position_is_never_promoted)
 		step(&b, &none);
 		tick(&b);
 	}
-	cr_assert_eq(b.c.fs[0].server, 1);
-	cr_assert_eq(b.c.fs[0].epoch, 2, "unavailable, as long as nobody has a whole copy");
+	cr_assert_eq(b.c->fs[0].server, 1);
+	cr_assert_eq(b.c->fs[0].epoch, 2, "unavailable, as long as nobody has a whole copy");
 	beat_at(&b, 3, 11);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].server, 3);
-	lease_actions_release(&b.out);
+	cr_assert_eq(b.c->fs[0].server, 3);
 }
 
 Test(lease, a_full_disk_is_in_the_configuration)
 {
 	struct lease_position pos = { .fs = 1, .epoch = 2, .lsn = 10, .at = 2, .full = true };
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	run(&b, 1000, N1 | N2 | N3);
 	step(&b, &(struct lease_event){ LEASE_HEARTBEAT, .sure = true, .node = 3, .pos = &pos, .nr_pos = 1 });
 	tick(&b);
-	cr_assert(b.c.nodes[2].disk_full && !b.c.nodes[0].disk_full);
+	cr_assert(b.c->nodes[2].disk_full && !b.c->nodes[0].disk_full);
 	b.now += 600;
 	pos.full = false;
 	step(&b, &(struct lease_event){ LEASE_HEARTBEAT, .sure = true, .node = 3, .pos = &pos, .nr_pos = 1 });
 	tick(&b);
-	cr_assert_not(b.c.nodes[2].disk_full);
-	lease_actions_release(&b.out);
+	cr_assert_not(b.c->nodes[2].disk_full);
 }
 
 /* ---- lost writes ---- */
@@ -223,87 +232,83 @@ Test(lease, a_full_disk_is_in_the_configuration)
 /* NODE says what its copy is worth, at the epoch of the record. */
 static void say(struct bench *b, uint32_t node, uint64_t lsn, enum lease_copy copy)
 {
-	struct lease_position pos = { .fs = 1, .epoch = 2, .lsn = lsn, .at = b->c.fs[0].epoch, .copy = copy };
+	struct lease_position pos = { .fs = 1, .epoch = 2, .lsn = lsn, .at = b->c->fs[0].epoch, .copy = copy };
 
 	step(b, &(struct lease_event){ LEASE_HEARTBEAT, .sure = true, .node = node, .pos = &pos, .nr_pos = 1 });
 }
 
 Test(lease, a_server_that_is_not_whole_is_replaced_at_once)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	run(&b, 1000, N1 | N2 | N3);
 	say(&b, 1, 20, LEASE_COPY_SURVIVED);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].server, 2, "others are whole, however long its own may be");
-	cr_assert_eq(b.c.fs[0].nr_in_sync, 2);
+	cr_assert_eq(b.c->fs[0].server, 2, "others are whole, however long its own may be");
+	cr_assert_eq(b.c->fs[0].nr_in_sync, 2);
 	say(&b, 2, 1, LEASE_COPY_NONE);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].server, 3);
-	cr_assert_eq(b.c.fs[0].nr_in_sync, 1);
-	lease_actions_release(&b.out);
+	cr_assert_eq(b.c->fs[0].server, 3);
+	cr_assert_eq(b.c->fs[0].nr_in_sync, 1);
 }
 
 Test(lease, when_all_lost_power_the_longest_copy_serves_alone)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	say(&b, 1, 10, LEASE_COPY_SURVIVED);
 	say(&b, 2, 12, LEASE_COPY_SURVIVED);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].epoch, 2, "the third may be whole");
+	cr_assert_eq(b.c->fs[0].epoch, 2, "the third may be whole");
 	say(&b, 3, 11, LEASE_COPY_SURVIVED);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].epoch, 3);
-	cr_assert_eq(b.c.fs[0].server, 2);
-	cr_assert_eq(b.c.fs[0].nr_in_sync, 1);
+	cr_assert_eq(b.c->fs[0].epoch, 3);
+	cr_assert_eq(b.c->fs[0].server, 2);
+	cr_assert_eq(b.c->fs[0].nr_in_sync, 1);
 	say(&b, 1, 10, LEASE_COPY_SURVIVED);
 	say(&b, 2, 12, LEASE_COPY_SURVIVED);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].epoch, 3, "alone it helps itself");
+	cr_assert_eq(b.c->fs[0].epoch, 3, "alone it helps itself");
 	cr_assert_eq(beat(&b, 2), 1, "with its lease");
-	lease_actions_release(&b.out);
 }
 
 Test(lease, a_whole_copy_wins_however_short)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	say(&b, 1, 10, LEASE_COPY_SURVIVED);
 	say(&b, 2, 12, LEASE_COPY_SURVIVED);
 	say(&b, 3, 9, LEASE_COPY_WHOLE);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].server, 3);
-	cr_assert_eq(b.c.fs[0].nr_in_sync, 1, "the others copy from it");
-	lease_actions_release(&b.out);
+	cr_assert_eq(b.c->fs[0].server, 3);
+	cr_assert_eq(b.c->fs[0].nr_in_sync, 1, "the others copy from it");
 }
 
 Test(lease, a_copy_that_is_none_is_never_chosen)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	say(&b, 1, 10, LEASE_COPY_SURVIVED);
 	say(&b, 2, 12, LEASE_COPY_NONE);
 	say(&b, 3, 11, LEASE_COPY_NONE);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].server, 1);
-	cr_assert_eq(b.c.fs[0].epoch, 3, "it is told to go on alone");
+	cr_assert_eq(b.c->fs[0].server, 1);
+	cr_assert_eq(b.c->fs[0].epoch, 3, "it is told to go on alone");
 	lease_actions_release(&b.out);
 	setup(&b, 3, 0);
 	for (uint32_t i = 1; i <= 3; i++)
 		say(&b, i, 10, LEASE_COPY_NONE);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].epoch, 2);
-	lease_actions_release(&b.out);
+	cr_assert_eq(b.c->fs[0].epoch, 2);
 }
 
 Test(lease, what_was_said_under_another_epoch_does_not_count)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 	struct lease_position old = { .fs = 1, .epoch = 2, .lsn = 11, .at = 1, .copy = LEASE_COPY_SURVIVED };
 
 	setup(&b, 3, 0);
@@ -311,13 +316,12 @@ Test(lease, what_was_said_under_another_epoch_does_not_count)
 	say(&b, 2, 12, LEASE_COPY_SURVIVED);
 	step(&b, &(struct lease_event){ LEASE_HEARTBEAT, .sure = true, .node = 3, .pos = &old, .nr_pos = 1 });
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].epoch, 2, "it may have become whole since");
-	lease_actions_release(&b.out);
+	cr_assert_eq(b.c->fs[0].epoch, 2, "it may have become whole since");
 }
 
 Test(lease, the_dead_are_waited_for_when_nobody_is_whole)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	run(&b, 1000, N1 | N2 | N3);
@@ -326,106 +330,105 @@ Test(lease, the_dead_are_waited_for_when_nobody_is_whole)
 		say(&b, 3, 11, LEASE_COPY_SURVIVED);
 		tick(&b);
 	}
-	cr_assert_eq(b.c.fs[0].epoch, 2, "node 1 may be whole");
+	cr_assert_eq(b.c->fs[0].epoch, 2, "node 1 may be whole");
 	beat_at(&b, 1, 10);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].epoch, 2, "and it is, and serves");
+	cr_assert_eq(b.c->fs[0].epoch, 2, "and it is, and serves");
 	cr_assert_eq(beat_at(&b, 1, 10), 1);
-	lease_actions_release(&b.out);
 }
 
 Test(lease, broken_rules_after_a_loss_of_power)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, LEASE_BREAK_SURVIVOR_SHORTEST);
 	for (uint32_t i = 1; i <= 3; i++)
 		say(&b, i, 10 + i, LEASE_COPY_SURVIVED);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].server, 1);
+	cr_assert_eq(b.c->fs[0].server, 1);
 	lease_actions_release(&b.out);
 	setup(&b, 3, LEASE_BREAK_SURVIVOR_EARLY);
 	say(&b, 1, 10, LEASE_COPY_SURVIVED);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].nr_in_sync, 1);
-	lease_actions_release(&b.out);
+	cr_assert_eq(b.c->fs[0].nr_in_sync, 1);
 }
 
 Test(lease, positions_and_grants_on_the_wire)
 {
 	struct lease_position pos[] = { { 1, 2, 3, 4, LEASE_COPY_SURVIVED }, { 5, 6, 7, 8, LEASE_COPY_WHOLE } };
-	struct lease_grant grants[] = { { 1, 2 }, { 3, 4 } }, g[CONFIG_FS_MAX];
-	uint8_t buf[CONFIG_FS_MAX * LEASE_POSITION_LEN];
-	struct lease_position p[CONFIG_FS_MAX];
+	struct lease_grant grants[] = { { 1, 2 }, { 3, 4 } }, *g;
+	uint8_t buf[2 * LEASE_POSITION_LEN];
+	struct lease_position *p;
 	struct wire_blob b = lease_pack_positions(pos, 2, buf);
 	size_t n;
 
-	cr_assert_eq(lease_unpack_positions(&b, p, &n), 0);
+	cr_assert_eq(lease_unpack_positions(&b, &p, &n), 0);
 	cr_assert_eq(n, 2);
 	cr_assert(p[0].fs == 1 && p[0].epoch == 2 && p[0].lsn == 3 && p[0].at == 4 && p[0].copy == LEASE_COPY_SURVIVED);
 	cr_assert(p[1].fs == 5 && p[1].copy == LEASE_COPY_WHOLE);
 	buf[LEASE_POSITION_LEN - 2] = 3;
-	cr_assert_eq(lease_unpack_positions(&b, p, &n), -EBADMSG, "of a later version");
+	cr_assert_eq(lease_unpack_positions(&b, &p, &n), -EBADMSG, "of a later version");
 	b.len--;
-	cr_assert_eq(lease_unpack_positions(&b, p, &n), -EBADMSG);
+	cr_assert_eq(lease_unpack_positions(&b, &p, &n), -EBADMSG);
 	b = lease_pack_grants(grants, 2, buf);
-	cr_assert_eq(lease_unpack_grants(&b, g, &n), 0);
+	cr_assert_eq(lease_unpack_grants(&b, &g, &n), 0);
 	cr_assert(n == 2 && g[1].fs == 3 && g[1].epoch == 4);
 	b.len = (CONFIG_FS_MAX + 1) * LEASE_GRANT_LEN;
-	cr_assert_eq(lease_unpack_grants(&b, g, &n), -EBADMSG, "too many");
+	cr_assert_eq(lease_unpack_grants(&b, &g, &n), -EBADMSG, "too many");
+	free(p);
+	free(g);
 }
 
 Test(lease, a_member_that_is_not_in_sync_is_never_promoted)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 	struct wire_u32s one = { 1, { 1 } };
 
 	setup(&b, 3, 0);
 	cr_assert_eq(APPLY(&b, fs_change, 1, 2, 1, one, 0), 0);
 	run(&b, 5000, N2 | N3);
-	cr_assert_eq(b.c.fs[0].server, 1);
-	cr_assert_eq(b.c.fs[0].epoch, 3, "unavailable");
+	cr_assert_eq(b.c->fs[0].server, 1);
+	cr_assert_eq(b.c->fs[0].epoch, 3, "unavailable");
 	run(&b, 500, N1 | N2 | N3);
 	cr_assert_eq(beat(&b, 1), 1, "and back with its only copy");
 }
 
 Test(lease, the_broken_rule_promotes_a_stale_standby)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 	struct wire_u32s one = { 1, { 1 } };
 
 	setup(&b, 3, LEASE_BREAK_PROMOTE_STALE);
 	cr_assert_eq(APPLY(&b, fs_change, 1, 2, 1, one, 0), 0);
 	run(&b, 2000, N2 | N3);
-	cr_assert_eq(b.c.fs[0].server, 2);
+	cr_assert_eq(b.c->fs[0].server, 2);
 }
 
 Test(lease, the_broken_rule_does_not_wait)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, LEASE_BREAK_NO_WAIT);
 	run(&b, 1000, N1 | N2 | N3);
 	run(&b, 250, N2 | N3);
-	cr_assert_eq(b.c.fs[0].server, 2);
+	cr_assert_eq(b.c->fs[0].server, 2);
 }
 
 Test(lease, a_new_leader_waits_for_the_leases_of_the_old_one)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	run(&b, 600, N2 | N3);
-	cr_assert_eq(b.c.fs[0].server, 1, "the old leader may have answered node 1 just before");
+	cr_assert_eq(b.c->fs[0].server, 1, "the old leader may have answered node 1 just before");
 	cr_assert_eq(state_of(&b, 1), NODE_UP);
 	run(&b, 50, N2 | N3);
-	cr_assert_eq(b.c.fs[0].server, 2);
-	lease_actions_release(&b.out);
+	cr_assert_eq(b.c->fs[0].server, 2);
 }
 
 Test(lease, no_grant_while_a_promotion_is_under_way)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 	struct wire_writer cmd;
 
 	setup(&b, 3, 0);
@@ -441,23 +444,22 @@ Test(lease, no_grant_while_a_promotion_is_under_way)
 	tick(&b);
 	for (size_t i = 0; i < b.out.nr_proposals; i++)
 		cr_assert_neq(config_cmd_type(b.out.proposals[i].buf, b.out.proposals[i].len), CMD_fs_change);
-	cr_assert_eq(config_apply(&b.c, cmd.buf, cmd.len, ++b.index), 0);
+	cr_assert_eq(config_apply(b.c, cmd.buf, cmd.len, ++b.index), 0);
 	cr_assert_eq(beat(&b, 1), 0);
 	cr_assert_eq(beat(&b, 2), 1);
 	wire_writer_release(&cmd);
-	lease_actions_release(&b.out);
 }
 
 Test(lease, a_leader_that_stood_still_calls_nobody_dead_and_grants_nothing_at_first)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	run(&b, 1000, N1 | N2 | N3);
 	b.now += 5000;
 	cr_assert_eq(beat(&b, 1), 0);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].epoch, 2);
+	cr_assert_eq(b.c->fs[0].epoch, 2);
 	cr_assert_eq(state_of(&b, 2), NODE_UP);
 	run(&b, 300, N1 | N2 | N3);
 	cr_assert_eq(beat(&b, 1), 1);
@@ -465,14 +467,14 @@ Test(lease, a_leader_that_stood_still_calls_nobody_dead_and_grants_nothing_at_fi
 
 Test(lease, a_server_that_says_goodbye_is_replaced_at_once)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	run(&b, 1000, N1 | N2 | N3);
 	step(&b, &(struct lease_event){ LEASE_HEARTBEAT, .sure = true, .node = 1, .leaving = true });
 	cr_assert_eq(b.out.nr_grants, 0);
 	tick(&b);
-	cr_assert_eq(b.c.fs[0].server, 2);
+	cr_assert_eq(b.c->fs[0].server, 2);
 	cr_assert_eq(state_of(&b, 1), NODE_GOINGDOWN);
 	run(&b, 200, N2 | N3);
 	cr_assert_eq(state_of(&b, 1), NODE_DOWN);
@@ -480,7 +482,7 @@ Test(lease, a_server_that_says_goodbye_is_replaced_at_once)
 
 Test(lease, states_follow_a_joining_node)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 1, 0);
 	add_nodes(&b, 1, NODE_NEVERUP);
@@ -495,11 +497,12 @@ Test(lease, states_follow_a_joining_node)
 
 Test(lease, the_wanted_server_gets_a_copy_beyond_three_and_one_leaves_afterwards)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 	struct wire_u32s four = { 4, { 1, 2, 3, 4 } };
-	const struct config_fs *fs = &b.c.fs[0];
+	const struct config_fs *fs;
 
 	setup(&b, 4, 0);
+	fs = &b.c->fs[0];
 	cr_assert_eq(APPLY(&b, fs_want, 1, 2, 4), 0);
 	run(&b, 1000, N1 | N2 | N3);
 	cr_assert_not(config_fs_is_member(fs, 4), "it is down");
@@ -517,11 +520,12 @@ Test(lease, the_wanted_server_gets_a_copy_beyond_three_and_one_leaves_afterwards
 
 Test(lease, a_copy_too_many_stays_until_three_others_are_in_sync)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 	struct wire_u32s four = { 4, { 1, 2, 3, 4 } }, two = { 2, { 1, 4 } };
-	const struct config_fs *fs = &b.c.fs[0];
+	const struct config_fs *fs;
 
 	setup(&b, 4, 0);
+	fs = &b.c->fs[0];
 	cr_assert_eq(APPLY(&b, fs_set_members, 1, 2, four), 0);
 	cr_assert_eq(APPLY(&b, fs_change, 1, 2, 1, two, 0), 0);
 	run(&b, 2000, N1 | N2 | N4);
@@ -532,15 +536,15 @@ Test(lease, a_copy_too_many_stays_until_three_others_are_in_sync)
 
 Test(lease, nodes_become_members_up_to_three_copies)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 1, 0);
 	add_nodes(&b, 4, NODE_UP);
 	run(&b, 3000, N1 | N3 | N4 | N5);
-	cr_assert_eq(b.c.fs[0].nr_members, 3);
-	cr_assert(config_fs_is_member(&b.c.fs[0], 3) && config_fs_is_member(&b.c.fs[0], 4), "the living ones");
-	cr_assert_eq(b.c.fs[0].nr_in_sync, 1, "they pull themselves into sync");
-	cr_assert_eq(b.c.fs[0].epoch, 2, "clients are not disturbed");
+	cr_assert_eq(b.c->fs[0].nr_members, 3);
+	cr_assert(config_fs_is_member(&b.c->fs[0], 3) && config_fs_is_member(&b.c->fs[0], 4), "the living ones");
+	cr_assert_eq(b.c->fs[0].nr_in_sync, 1, "they pull themselves into sync");
+	cr_assert_eq(b.c->fs[0].epoch, 2, "clients are not disturbed");
 }
 
 static void expect_voters(struct bench *b, size_t nr, const uint32_t *ids)
@@ -554,7 +558,7 @@ static void expect_voters(struct bench *b, size_t nr, const uint32_t *ids)
 
 Test(lease, the_number_of_voters_is_odd)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 2, 0);
 	run(&b, 200, N1 | N2);
@@ -565,7 +569,7 @@ Test(lease, the_number_of_voters_is_odd)
 	b.voters[1] = 2; /* half way there */
 	b.nr_voters = 2;
 	expect_voters(&b, 3, (uint32_t[]){ 1, 2, 3 });
-	cr_assert(b.c.nodes[1].voter, "the configuration says so");
+	cr_assert(b.c->nodes[1].voter, "the configuration says so");
 	add_nodes(&b, 1, NODE_UP);
 	b.voters[2] = 3;
 	b.nr_voters = 3;
@@ -578,7 +582,7 @@ Test(lease, the_number_of_voters_is_odd)
 
 Test(lease, a_voter_dead_for_long_is_replaced_when_there_is_another_node)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 4, 0);
 	memcpy(b.voters, (uint32_t[]){ 1, 2, 3 }, 12);
@@ -591,14 +595,14 @@ Test(lease, a_voter_dead_for_long_is_replaced_when_there_is_another_node)
 
 static void remove_node(struct bench *b, uint32_t id)
 {
-	struct config_node *n = (struct config_node *)config_node_by_id(&b->c, id);
+	struct config_node *n = (struct config_node *)config_node_by_id(b->c, id);
 
-	memmove(n, n + 1, (size_t)(&b->c.nodes[b->c.nr_nodes--] - (n + 1)) * sizeof(*n));
+	memmove(n, n + 1, (size_t)(&b->c->nodes[b->c->nr_nodes--] - (n + 1)) * sizeof(*n));
 }
 
 Test(lease, a_removed_voter_is_replaced_by_another_node)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 4, 0);
 	memcpy(b.voters, (uint32_t[]){ 1, 2, 3 }, 12);
@@ -610,7 +614,7 @@ Test(lease, a_removed_voter_is_replaced_by_another_node)
 
 Test(lease, without_another_node_a_removed_voter_goes_first_and_a_living_one_after_it)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 3, 0);
 	memcpy(b.voters, (uint32_t[]){ 1, 2, 3 }, 12);
@@ -624,7 +628,7 @@ Test(lease, without_another_node_a_removed_voter_goes_first_and_a_living_one_aft
 
 Test(lease, of_two_that_could_go_the_dead_one_goes)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 5, 0);
 	memcpy(b.voters, (uint32_t[]){ 1, 2, 3, 4, 5 }, 20);
@@ -644,7 +648,7 @@ static void say_goodbye(struct bench *b, uint32_t id)
 
 Test(lease, the_only_voter_that_ends_is_replaced_by_a_node_that_is_up)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 2, 0);
 	run(&b, 200, N1 | N2);
@@ -661,7 +665,7 @@ Test(lease, the_only_voter_that_ends_is_replaced_by_a_node_that_is_up)
 
 Test(lease, the_vote_stays_with_the_only_copy)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 2, 0);
 	cr_assert_eq(APPLY(&b, fs_change, 1, 2, 1, { 1, { 1 } }, 0), 0);
@@ -672,7 +676,7 @@ Test(lease, the_vote_stays_with_the_only_copy)
 
 Test(lease, of_several_voters_one_may_end_and_keep_its_vote)
 {
-	struct bench b;
+	_cleanup_bench_ struct bench b = { 0 };
 
 	setup(&b, 4, 0);
 	memcpy(b.voters, (uint32_t[]){ 1, 2, 3 }, 12);
@@ -691,85 +695,82 @@ static void grant(struct lease_node *n, uint64_t sent, uint64_t epoch)
 
 Test(lease, a_lease_counts_from_when_the_heartbeat_was_sent)
 {
-	struct bench b;
-	struct lease_node n;
+	_cleanup_bench_ struct bench b = { 0 };
+	_cleanup_node_ struct lease_node n = { 0 };
 
 	setup(&b, 3, 0);
 	lease_node_init(&n, 1, &times);
-	cr_assert_not(lease_node_valid(&n, &b.c, 1, 2, 0));
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 0));
 	grant(&n, 1000, 2);
-	cr_assert(lease_node_valid(&n, &b.c, 1, 2, 1499));
-	cr_assert_not(lease_node_valid(&n, &b.c, 1, 2, 1500));
-	cr_assert_not(lease_node_valid(&n, &b.c, 1, 1, 1400), "an old epoch");
-	cr_assert_not(lease_node_valid(&n, &b.c, 1, 3, 1400), "an epoch not seen yet");
-	cr_assert_not(lease_node_valid(&n, &b.c, 2, 1, 1400), "no such filesystem");
+	cr_assert(lease_node_valid(&n, b.c, 1, 2, 1499));
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1500));
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 1, 1400), "an old epoch");
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 3, 1400), "an epoch not seen yet");
+	cr_assert_not(lease_node_valid(&n, b.c, 2, 1, 1400), "no such filesystem");
 	grant(&n, 900, 2);
-	cr_assert(lease_node_valid(&n, &b.c, 1, 2, 1499), "a late answer does not shorten it");
+	cr_assert(lease_node_valid(&n, b.c, 1, 2, 1499), "a late answer does not shorten it");
 	lease_node_drop(&n);
-	cr_assert_not(lease_node_valid(&n, &b.c, 1, 2, 1001));
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1001));
 }
 
 Test(lease, only_the_recorded_server_may_use_it)
 {
-	struct bench b;
-	struct lease_node n;
+	_cleanup_bench_ struct bench b = { 0 };
+	_cleanup_node_ struct lease_node n = { 0 };
 
 	setup(&b, 3, 0);
 	lease_node_init(&n, 2, &times);
 	grant(&n, 1000, 2);
-	cr_assert_not(lease_node_valid(&n, &b.c, 1, 2, 1100));
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1100));
 }
 
 Test(lease, it_survives_a_change_of_the_in_sync_set_on_both_sides_of_the_news)
 {
-	struct bench b;
-	struct lease_node n;
+	_cleanup_bench_ struct bench b = { 0 };
+	_cleanup_node_ struct lease_node n = { 0 };
 	struct wire_u32s two = { 2, { 1, 2 } };
-	uint32_t news[CONFIG_FS_MAX];
 
 	setup(&b, 3, 0);
 	lease_node_init(&n, 1, &times);
 	grant(&n, 1000, 2);
-	cr_assert_eq(lease_node_news(&n, &b.c, 1100, news), 1);
+	cr_assert_eq(lease_node_news(&n, b.c, 1100), 1);
 	grant(&n, 1100, 3); /* the leader has applied the change, the news is not here yet */
-	cr_assert(lease_node_valid(&n, &b.c, 1, 2, 1200));
-	cr_assert_not(lease_node_valid(&n, &b.c, 1, 2, 1550), "a grant at epoch 3 is none at epoch 2");
+	cr_assert(lease_node_valid(&n, b.c, 1, 2, 1200));
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1550), "a grant at epoch 3 is none at epoch 2");
 	cr_assert_eq(APPLY(&b, fs_change, 1, 2, 1, two, 0), 0);
-	cr_assert(lease_node_valid(&n, &b.c, 1, 3, 1550));
-	cr_assert_not(lease_node_valid(&n, &b.c, 1, 2, 1550));
-	cr_assert_eq(lease_node_news(&n, &b.c, 1550, news), 0);
+	cr_assert(lease_node_valid(&n, b.c, 1, 3, 1550));
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1550));
+	cr_assert_eq(lease_node_news(&n, b.c, 1550), 0);
 	cr_assert_eq(APPLY(&b, fs_change, 1, 3, 1, two, 0), 0);
-	cr_assert(lease_node_valid(&n, &b.c, 1, 4, 1550), "the news came before a grant at the new epoch");
+	cr_assert(lease_node_valid(&n, b.c, 1, 4, 1550), "the news came before a grant at the new epoch");
 	grant(&n, 1500, 4);
 	grant(&n, 1600, 5);
-	cr_assert(lease_node_valid(&n, &b.c, 1, 4, 1580));
+	cr_assert(lease_node_valid(&n, b.c, 1, 4, 1580));
 }
 
 Test(lease, the_begin_and_the_end_of_a_lease_are_told_once)
 {
-	struct bench b;
-	struct lease_node n;
-	uint32_t news[CONFIG_FS_MAX];
+	_cleanup_bench_ struct bench b = { 0 };
+	_cleanup_node_ struct lease_node n = { 0 };
 	struct wire_u32s two = { 2, { 2, 3 } };
 
 	setup(&b, 3, 0);
 	lease_node_init(&n, 1, &times);
 	grant(&n, 1000, 2);
-	cr_assert_eq(lease_node_news(&n, &b.c, 1000, news), 1);
-	cr_assert_eq(lease_node_news(&n, &b.c, 1500, news), 1);
-	cr_assert_eq(news[0], 1);
-	cr_assert_eq(lease_node_news(&n, &b.c, 1501, news), 0);
+	cr_assert_eq(lease_node_news(&n, b.c, 1000), 1);
+	cr_assert_eq(lease_node_news(&n, b.c, 1500), 1);
+	cr_assert_eq(lease_node_news(&n, b.c, 1501), 0);
 	grant(&n, 2000, 2);
-	cr_assert_eq(lease_node_news(&n, &b.c, 2000, news), 1);
+	cr_assert_eq(lease_node_news(&n, b.c, 2000), 1);
 	cr_assert_eq(APPLY(&b, fs_change, 1, 2, 2, two, 0), 0);
-	cr_assert_eq(lease_node_news(&n, &b.c, 2001, news), 1, "another is the server now");
+	cr_assert_eq(lease_node_news(&n, b.c, 2001), 1, "another is the server now");
 }
 
 /* The promise of both sides together: never two servers that both may serve. */
 Test(lease, leader_and_server_agree_at_every_moment)
 {
-	struct bench b;
-	struct lease_node n1, n2;
+	_cleanup_bench_ struct bench b = { 0 };
+	_cleanup_node_ struct lease_node n1 = { 0 }, n2 = { 0 };
 	uint64_t last_valid_1 = 0, first_valid_2 = 0;
 
 	setup(&b, 3, 0);
@@ -782,9 +783,9 @@ Test(lease, leader_and_server_agree_at_every_moment)
 			lease_node_granted(&n2, b.now, b.out.grants, b.out.nr_grants);
 		tick(&b);
 		/* node 1 knows the old record only */
-		if (b.c.fs[0].epoch == 2 ? lease_node_valid(&n1, &b.c, 1, 2, b.now) : b.now < n1.held[0].until_ms)
+		if (b.c->fs[0].epoch == 2 ? lease_node_valid(&n1, b.c, 1, 2, b.now) : b.now < n1.held[0].until_ms)
 			last_valid_1 = b.now;
-		if (!first_valid_2 && lease_node_valid(&n2, &b.c, 1, 3, b.now))
+		if (!first_valid_2 && lease_node_valid(&n2, b.c, 1, 3, b.now))
 			first_valid_2 = b.now;
 	}
 	cr_assert_gt(first_valid_2, last_valid_1);

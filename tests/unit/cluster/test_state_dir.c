@@ -47,7 +47,8 @@ static void write_text(const char *name, const char *text)
 Test(state_dir, init_makes_a_node_that_can_start, .init = make_dir, .fini = remove_dir)
 {
 	struct node_identity id = first, got;
-	struct config c;
+	_cleanup_config_ const struct config *c = NULL;
+	_cleanup_config_ struct config *applied = config_new();
 	struct raft_store *st;
 	const struct raft_core_disk *disk;
 	struct raft_actions a;
@@ -66,8 +67,8 @@ Test(state_dir, init_makes_a_node_that_can_start, .init = make_dir, .fini = remo
 	cr_assert_str_eq(got.host, "10.0.0.1");
 	cr_assert_str_eq(got.cluster_name, "lab");
 	cr_assert_eq(config_file_load(sub, &c), 0);
-	cr_assert_eq(c.fs[0].server, 1);
-	cr_assert_eq(c.nodes[0].state, NODE_NEVERUP);
+	cr_assert_eq(c->fs[0].server, 1);
+	cr_assert_eq(c->nodes[0].state, NODE_NEVERUP);
 	snprintf(path, sizeof(path), "%s/tls", sub);
 	cr_assert_eq(tls_identity_load(path, &tls), 0);
 	tls_identity_free(tls);
@@ -78,11 +79,10 @@ Test(state_dir, init_makes_a_node_that_can_start, .init = make_dir, .fini = remo
 	cr_assert_eq(raft_core_new(&(struct raft_core_conf){ .id = 1, .election_ms = 200, .heartbeat_ms = 40 }, 0, disk, &a, &core), 0);
 	cr_assert(raft_core_is_leader(core), "alone, it leads at once");
 	cr_assert_eq(raft_core_applied(core), 2);
-	c = (struct config){ 0 };
 	for (size_t i = 0; i < a.nr; i++)
 		if (a.v[i].kind == RAFT_ACT_APPLY)
-			cr_assert_eq(config_apply(&c, a.v[i].data, a.v[i].len, a.v[i].index), 0);
-	cr_assert_eq(c.cluster_id, id.cluster_id);
+			cr_assert_eq(config_apply(applied, a.v[i].data, a.v[i].len, a.v[i].index), 0);
+	cr_assert_eq(applied->cluster_id, id.cluster_id);
 	raft_actions_release(&a);
 	raft_core_free(core);
 	raft_store_close(st);
@@ -114,38 +114,39 @@ Test(state_dir, newer_and_damaged_identities, .init = make_dir, .fini = remove_d
 	cr_assert_eq(node_identity_load(sub, &id), -EBADMSG);
 	cr_assert_eq(state_dir_init(sub, &id), -EEXIST, "whatever it is, it is in use");
 	write_text("config", "xx");
-	struct config c;
+	_cleanup_config_ const struct config *c = NULL;
 	cr_assert_eq(config_file_load(sub, &c), -EBADMSG);
 }
 
 Test(state_dir, who_votes_is_known_without_the_configuration, .init = make_dir, .fini = remove_dir)
 {
 	struct node_identity id = first, got;
-	struct config c, hint;
+	_cleanup_config_ const struct config *hint = NULL;
+	_cleanup_config_ struct config *c = NULL;
 
 	cr_assert_eq(state_dir_init(sub, &id), 0);
-	cr_assert_eq(config_recall(sub, &id, &c), 0);
-	c.version = 7;
-	c.nr_nodes = 3;
-	c.nodes[1] = (struct config_node){ .id = 2, .name = "two", .host = "10.0.0.2", .port = 7480, .voter = true, .key = { 1, 0xab } };
-	c.nodes[2] = (struct config_node){ .id = 3, .name = "three", .host = "10.0.0.3", .port = 7480 };
-	cr_assert_eq(config_keep(sub, &c), 0);
+	cr_assert_eq(config_recall(sub, &id, &hint), 0);
+	c = config_copy(hint);
+	c->version = 7;
+	*config_add_node(c, 2) = (struct config_node){ .id = 2, .name = "two", .host = "10.0.0.2", .port = 7480, .voter = true, .key = { 1, 0xab } };
+	*config_add_node(c, 3) = (struct config_node){ .id = 3, .name = "three", .host = "10.0.0.3", .port = 7480 };
+	cr_assert_eq(config_keep(sub, c), 0);
 	write_text("config", "");
 	cr_assert_eq(node_identity_load(sub, &got), 0);
 	cr_assert_eq(config_recall(sub, &got, &hint), -EBADMSG);
-	cr_assert_eq(hint.version, 6, "the one they vote by is newer, what the log has before it is not");
-	cr_assert_eq(hint.cluster_id, id.cluster_id);
-	cr_assert_eq(hint.nr_nodes, 2, "who does not vote need not be known");
-	cr_assert_str_eq(config_node_by_id(&hint, 2)->host, "10.0.0.2");
-	cr_assert(config_node_by_id(&hint, 2)->voter);
-	cr_assert_eq(config_node_by_id(&hint, 2)->port, 7480);
-	cr_assert_eq(config_gate(&hint, 2, c.nodes[1].key), 0);
-	cr_assert_eq(config_gate(&hint, 2, c.nodes[0].key), -EKEYREJECTED);
+	cr_assert_eq(hint->version, 6, "the one they vote by is newer, what the log has before it is not");
+	cr_assert_eq(hint->cluster_id, id.cluster_id);
+	cr_assert_eq(hint->nr_nodes, 2, "who does not vote need not be known");
+	cr_assert_str_eq(config_node_by_id(hint, 2)->host, "10.0.0.2");
+	cr_assert(config_node_by_id(hint, 2)->voter);
+	cr_assert_eq(config_node_by_id(hint, 2)->port, 7480);
+	cr_assert_eq(config_gate(hint, 2, c->nodes[1].key), 0);
+	cr_assert_eq(config_gate(hint, 2, c->nodes[0].key), -EKEYREJECTED);
 	got.id = 3;
 	config_recall(sub, &got, &hint);
-	cr_assert_eq(hint.nr_nodes, 3, "and this node");
-	cr_assert_eq(config_gate(&hint, 3, c.nodes[0].key), 0, "with the key in its directory");
-	cr_assert_eq(config_gate(&hint, 3, c.nodes[1].key), -EKEYREJECTED);
+	cr_assert_eq(hint->nr_nodes, 3, "and this node");
+	cr_assert_eq(config_gate(hint, 3, c->nodes[0].key), 0, "with the key in its directory");
+	cr_assert_eq(config_gate(hint, 3, c->nodes[1].key), -EKEYREJECTED);
 }
 
 Test(state_dir, the_environment_chooses)

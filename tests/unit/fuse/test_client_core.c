@@ -584,11 +584,11 @@ Test(client_core, freshness_counts_from_the_sending)
 	cr_assert(!core_is_fresh(&f.c, f.now));
 	ready(&f, 1, 1, 4);
 	cr_assert(core_is_fresh(&f.c, f.now));
-	f.now += CORE_FRESH_MS;
+	f.now += TIME_FRESH_MS;
 	cr_assert(!core_is_fresh(&f.c, f.now));
 	submit(&f, &op);
 	TAKE(&f);
-	f.now += CORE_FRESH_MS - 1;
+	f.now += TIME_FRESH_MS - 1;
 	reply(&f, &op, 0);
 	core_finished(&f.c);
 	cr_assert(core_is_fresh(&f.c, f.now));

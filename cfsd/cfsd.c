@@ -16,7 +16,7 @@
 #include "common/mailbox.h"
 #include "wire/tls.h"
 
-enum { LEAVE_MS = 1500, FRESH_MS = 100 };
+enum { LEAVE_MS = 1500 };
 
 /* ---- what the file service needs ---- */
 
@@ -210,7 +210,7 @@ static void on_left(void *ctx)
 		d->leaving(d);
 	/* As a rule nothing is served any more (file_service_leave). */
 	if (file_service_stop(d->files))
-		nanosleep(&(struct timespec){ .tv_nsec = FRESH_MS * 1000000L }, NULL);
+		nanosleep(&(struct timespec){ .tv_nsec = TIME_STALE_MS * 1000000L }, NULL);
 	cluster_stop(d->cluster);
 	file_service_free(d->files);
 	d->files = NULL;

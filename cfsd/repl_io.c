@@ -181,7 +181,7 @@ bool repl_io_is_there(struct volume *v, const struct follower *f)
 {
 	const struct config_node *n = config_node_by_id(v->svc->config, f->node);
 
-	return n && n->state == NODE_UP && f->conn && rpc_conn_silence(f->conn) < MEMBER_ANSWER_MS;
+	return n && n->state == NODE_UP && f->conn && rpc_conn_silence(f->conn) < TIME_MEMBER_ANSWER_MS;
 }
 
 void repl_io_listen(struct volume *v)

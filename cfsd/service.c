@@ -22,7 +22,7 @@
 #include "common/log.h"
 #include "common/nsec.h"
 
-enum { TICK_MS = 20, FRESH_MS = 100 /* move.h */, FILE_OPS = 2 /* page of messages.def */, SESSIONS_OF_CONN_MAX = 64 };
+enum { TICK_MS = 20, FILE_OPS = 2 /* page of messages.def */, SESSIONS_OF_CONN_MAX = 64 };
 
 /* The context of a file operation's handler. */
 struct service_op {
@@ -223,9 +223,9 @@ int volume_reopen(struct volume *v, enum store_how how, enum store_how if_damage
 
 static int volume_new(struct file_service *svc, const struct config_fs *fs)
 {
-	struct move_conf mc = { .prepare_ms = 500, .recall_ms = 1000, .fresh_ms = 100, .drain_ms = 100 };
-	struct repl_conf rc = { .self = svc->conf.self, .ack_ms = MEMBER_ANSWER_MS, .slow_ms = MEMBER_SLOW_MS, .attach_ms = 700, .retry_ms = 50,
-				.fresh_ms = 100, .join_lag = 256 };
+	struct move_conf mc = { .prepare_ms = 500, .recall_ms = TIME_REVOKE_MS, .fresh_ms = TIME_STALE_MS, .drain_ms = 100 };
+	struct repl_conf rc = { .self = svc->conf.self, .ack_ms = TIME_MEMBER_ANSWER_MS, .slow_ms = TIME_MEMBER_SLOW_MS,
+				.attach_ms = TIME_ATTACH_MS, .retry_ms = 50, .fresh_ms = TIME_STALE_MS, .join_lag = 256 };
 	struct volume *v = calloc(1, sizeof(*v));
 	uint32_t flags;
 	int r = v ? 0 : -ENOMEM;
@@ -303,7 +303,7 @@ static void report(struct volume *v)
 
 	/* Nothing is known of the configuration yet, so nothing of what the copy is worth. A server that says that its own is
 	   none is replaced at once: not before mounts have stopped to trust what it told them. */
-	if (!repl_epoch(v->repl) || (v->stopped_ms && volume_now_ms(v) < v->stopped_ms + FRESH_MS))
+	if (!repl_epoch(v->repl) || (v->stopped_ms && volume_now_ms(v) < v->stopped_ms + TIME_STALE_MS))
 		return;
 	h->report(h->ctx, &(struct lease_position){ .fs = v->fs,
 						    .epoch = pos.epoch,

@@ -169,7 +169,7 @@ void sync_listen(struct volume *v)
 			struct follower *f = repl_io_follower(v, job->members[i].node);
 
 			if (job->members[i].state == ASKED && f && f->conn && !f->asked)
-				f->asked = call_member(f, v, MSG_ping, &ping, MEMBER_ANSWER_MS, heard) == 0;
+				f->asked = call_member(f, v, MSG_ping, &ping, TIME_MEMBER_ANSWER_MS, heard) == 0;
 		}
 }
 

@@ -60,8 +60,8 @@ static bool is_open(void *ctx, uint64_t ino)
 static int make_sessions(struct volume *v)
 {
 	struct session_conf sc = { .expire_ms = v->svc->conf.expire_ms, .linger_ms = 1000 };
-	struct token_conf tc = { .revoke_ms = 1000, .fresh_ms = 500, .max_grants = 100000 };
-	struct lock_conf lc = { .recall_ms = 1000, .keep_ms = 5000, .quiet = 16 };
+	struct token_conf tc = { .revoke_ms = TIME_REVOKE_MS, .fresh_ms = TIME_SILENCE_MS, .max_grants = 100000 };
+	struct lock_conf lc = { .recall_ms = TIME_REVOKE_MS, .keep_ms = 5000, .quiet = 16 };
 	int r = sessions_new(&sc, let_go, v, &v->sessions);
 
 	if (!r)

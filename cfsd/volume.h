@@ -20,10 +20,6 @@
 #include "fs/meta_key.h"
 #include "fs/op.h"
 
-/* A member that was sent something, and whose machine is not heard of for so long, is let go; later when only the member
-   says nothing. */
-enum { MEMBER_ANSWER_MS = 500, MEMBER_SLOW_MS = 5000 };
-
 struct kept;
 struct late_event;
 struct quota_job;

@@ -27,15 +27,13 @@
 #include <stdint.h>
 
 #include "cluster/config.h"
+#include "cluster/times.h"
 
-/* The times of the protocol, in ms; one place, overridable for tests. */
+/* Of cluster/times.h, unless a test wants others. */
 struct cluster_times {
-	uint32_t heartbeat_ms; /* 100: node -> leader, renews leases */
-	uint32_t lease_ms;     /* 500: a server may serve this long after the heartbeat was sent */
-	uint32_t margin_ms;    /* 100: what the leader waits beyond a lease before it promotes another */
-	uint32_t raft_election_ms, raft_heartbeat_ms; /* 200 / 40 */
+	uint32_t heartbeat_ms, lease_ms, margin_ms, raft_election_ms, raft_heartbeat_ms;
 };
-#define CLUSTER_TIMES_DEFAULT { 100, 500, 100, 200, 40 }
+#define CLUSTER_TIMES_DEFAULT { TIME_HEARTBEAT_MS, TIME_LEASE_MS, TIME_MARGIN_MS, TIME_RAFT_ELECTION_MS, TIME_RAFT_HEARTBEAT_MS }
 
 /* Rules the simulator can break on purpose, to see that it would notice. */
 enum lease_break {

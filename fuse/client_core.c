@@ -451,5 +451,5 @@ bool core_heard_within(const struct client_core *c, uint64_t ms, uint64_t now_ms
 
 bool core_is_fresh(const struct client_core *c, uint64_t now_ms)
 {
-	return core_heard_within(c, CORE_FRESH_MS, now_ms);
+	return core_heard_within(c, TIME_FRESH_MS, now_ms);
 }

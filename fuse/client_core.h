@@ -22,6 +22,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "cluster/times.h"
+
 #define CORE_SLOTS_MAX 256u
 #define CORE_BACKOFF_MIN_MS 20u
 #define CORE_BACKOFF_MAX_MS 200u
@@ -36,10 +38,6 @@
 #define CORE_PROBE_AFTER_MS 500u
 /* On a detour, how often the direct way is tried. */
 #define CORE_DIRECT_MS 5000u
-/* What was cached under tokens may be used this long after the sending of the newest answered request. Less than the
-   100 ms between the end of a server's lease and the promotion of another (margin_ms of cluster/lease.h): a mount that
-   is cut off together with its server may have been answered right before that end. */
-#define CORE_FRESH_MS 80u
 
 enum core_state { CORE_IDLE, CORE_WAIT, CORE_CONNECTING, CORE_OPENING, CORE_READY };
 

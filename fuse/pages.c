@@ -15,7 +15,7 @@
 /* Processes that fault pages in as fast as they are dropped do not keep a revoke for ever; while they do, what they read is current. */
 enum { PASSES_MAX = 100 };
 /* Nor does anything else, but pages being written back: less than the server's patience. */
-enum { LIMIT_MS = 500 };
+enum { LIMIT_MS = TIME_DROP_PAGES_MS };
 
 /* How often is looked whether a write(2) has sent its last part. */
 enum { RECORD_MS = 2, PAUSE_MS = 100 };

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The times of the lease contract, in ms. The leader, a server, its members and the mounts each keep one side of it, by their
+ * own clocks. No answer is ever stale because of the order that is asserted here, so a time of the contract stands nowhere else.
+ */
+#ifndef CFS_CLUSTER_TIMES_H
+#define CFS_CLUSTER_TIMES_H
+
+#include <assert.h>
+
+enum {
+	/* The voters. */
+	TIME_RAFT_HEARTBEAT_MS = 40,
+	TIME_RAFT_ELECTION_MS = 200,
+
+	/* The leader and a server. */
+	TIME_HEARTBEAT_MS = 100, /* a node asks for its leases this often */
+	TIME_LEASE_MS = 500,	 /* a server may serve this long after it sent a heartbeat that was answered */
+	TIME_MARGIN_MS = 100,	 /* the leader waits this long beyond a lease before it promotes another */
+
+	/* A server and its members. */
+	TIME_MEMBER_ANSWER_MS = 500, /* a member that owes an answer is let go when its machine is silent for this long */
+	TIME_MEMBER_SLOW_MS = 5000,  /* or after this long, when only its daemon is */
+	TIME_ATTACH_MS = 700,	     /* a new server waits this long for the in-sync members */
+
+	/* A server and its mounts. */
+	TIME_FRESH_MS = 80,	  /* a mount uses its caches this long after it sent a request that was answered */
+	TIME_STALE_MS = 100,	  /* a server that has stopped waits this long before it lets another begin */
+	TIME_SILENCE_MS = 500,	  /* a server waits this long before it takes the tokens of a mount that it has cut off */
+	TIME_DROP_PAGES_MS = 500, /* a mount tries this long to drop the pages of a file */
+	TIME_REVOKE_MS = 1000,	  /* a mount has this long to answer a revoke or a recall */
+};
+
+static_assert(3 * TIME_RAFT_HEARTBEAT_MS < TIME_RAFT_ELECTION_MS, "two lost messages do not start an election");
+static_assert(3 * TIME_HEARTBEAT_MS < TIME_LEASE_MS, "a lease outlasts two lost heartbeats");
+static_assert(TIME_HEARTBEAT_MS + TIME_RAFT_ELECTION_MS < TIME_LEASE_MS, "a lease outlasts a quick election");
+static_assert(TIME_MEMBER_ANSWER_MS < TIME_MEMBER_SLOW_MS, "a dead member is let go before a slow one");
+static_assert(TIME_MEMBER_ANSWER_MS < TIME_ATTACH_MS, "a member has more time to connect than to answer");
+static_assert(TIME_FRESH_MS < TIME_STALE_MS, "the difference is for clocks that run at different speeds");
+static_assert(TIME_STALE_MS <= TIME_MARGIN_MS, "what was answered at the very end of a lease is stale before another serves");
+static_assert(TIME_STALE_MS <= TIME_SILENCE_MS, "a mount that is cut off stops using its tokens before they are taken");
+static_assert(TIME_DROP_PAGES_MS < TIME_REVOKE_MS, "a busy mount answers before it is cut off");
+
+#endif

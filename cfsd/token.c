@@ -27,15 +27,26 @@ struct grant {
 	bool detached;	  /* the client need not answer: void at the deadline */
 	uint64_t deadline_ms, generation;
 	struct resource *res;
+	struct listed *listed;			   /* what its TOKEN_LISTING stands for */
 	struct grant *prev, *next;		   /* res->grants */
 	struct grant *prev_old, *next_old;	   /* oldest */
+	struct grant *prev_listing, *next_listing; /* listings */
 	struct grant *prev_leaving, *next_leaving; /* leaving, while `leaving` is not 0 */
 	UT_hash_handle hh;
+};
+
+/* An inode in a listing. Files do not know their directories, so this is how a change finds the grant. */
+struct listed {
+	struct grant *g;
+	struct resource *res;
+	struct listed *prev, *next; /* res->listed */
+	struct listed *next_of_grant;
 };
 
 struct resource {
 	uint64_t ino;
 	struct grant *grants;
+	struct listed *listed;
 	size_t waited[NR_BITS]; /* operations that wait for a token of this kind to go */
 	UT_hash_handle hh;
 };
@@ -57,6 +68,8 @@ struct tokens {
 	struct waiter *waiters;
 	const struct waiter *turn; /* whose operation runs now, after its wait */
 	uint64_t generation, now_ms;
+	struct grant *listings; /* those with TOKEN_LISTING, the oldest first */
+	size_t nr_listed;
 };
 
 int tokens_new(const struct token_conf *conf, const struct token_events *events, void *ctx, struct tokens **ret_t)
@@ -99,7 +112,7 @@ static struct resource *resource_get(struct tokens *t, uint64_t ino)
 /* A resource lives while anybody has, or waits for, something of it. */
 static void resource_put(struct tokens *t, struct resource *res)
 {
-	if (res->grants)
+	if (res->grants || res->listed)
 		return;
 	for (unsigned bit = 0; bit < NR_BITS; bit++)
 		if (res->waited[bit])
@@ -117,8 +130,21 @@ static struct grant *grant_find(const struct tokens *t, uint64_t ino, uint64_t s
 	return g;
 }
 
+static void drop_listed(struct tokens *t, struct grant *g)
+{
+	DL_DELETE2(t->listings, g, prev_listing, next_listing);
+	for (struct listed *e; (e = g->listed); free(e)) {
+		g->listed = e->next_of_grant;
+		DL_DELETE(e->res->listed, e);
+		resource_put(t, e->res);
+		t->nr_listed--;
+	}
+}
+
 static void set_tokens(struct tokens *t, struct grant *g, uint32_t tokens)
 {
+	if (g->listed && !(tokens & TOKEN_LISTING))
+		drop_listed(t, g);
 	if ((g->tokens ^ tokens) & TOKEN_STORE)
 		t->events.stores(t->ctx, g->key.ino, tokens & TOKEN_STORE ? g->key.session : 0);
 	g->tokens = tokens;
@@ -209,10 +235,14 @@ static bool conflict_stands(const struct tokens *t, uint64_t session, const stru
 	const struct resource *res = resource_find(t, c->ino);
 	const struct grant *g;
 
-	if (res)
-		DL_FOREACH(res->grants, g)
-			if (g->key.session != session && g->tokens & c->tokens)
-				return true;
+	if (!res)
+		return false;
+	DL_FOREACH(res->grants, g)
+		if (g->key.session != session && g->tokens & c->tokens)
+			return true;
+	for (const struct listed *e = res->listed; e && c->tokens & TOKEN_ATTR; e = e->next)
+		if (e->g->key.session != session)
+			return true;
 	return false;
 }
 
@@ -277,6 +307,9 @@ static void recall_conflicts(struct tokens *t, const struct waiter *w, uint64_t 
 		DL_FOREACH(res->grants, g)
 			if (g->key.session != w->session)
 				recall(t, g, w->c[i].tokens, now_ms);
+		for (struct listed *e = res->listed; e && w->c[i].tokens & TOKEN_ATTR; e = e->next)
+			if (e->g->key.session != w->session)
+				recall(t, e->g, TOKEN_LISTING, now_ms);
 	}
 }
 
@@ -410,6 +443,66 @@ uint32_t token_grant(struct tokens *t, uint64_t session, uint64_t ino, uint32_t 
 	set_tokens(t, g, g->tokens | want);
 	*ret_stamp = (struct token_stamp){ ino, session, g->generation };
 	return want;
+}
+
+static bool add_listed(struct tokens *t, struct grant *g, uint64_t ino)
+{
+	struct resource *res = resource_get(t, ino);
+	struct listed *e;
+
+	if (!res)
+		return false;
+	DL_SEARCH_SCALAR(res->listed, e, g, g);
+	if (e)
+		return true;
+	e = malloc(sizeof(*e));
+	if (!e) {
+		resource_put(t, res);
+		return false;
+	}
+	if (!g->listed)
+		DL_APPEND2(t->listings, g, prev_listing, next_listing);
+	*e = (struct listed){ .g = g, .res = res, .next_of_grant = g->listed };
+	DL_APPEND(res->listed, e);
+	g->listed = e;
+	g->tokens |= TOKEN_LISTING;
+	t->nr_listed++;
+	return true;
+}
+
+/* Listings of N inodes are asked back, the oldest first. */
+static void recall_listings(struct tokens *t, size_t n, uint64_t now_ms)
+{
+	for (struct grant *g = t->listings; g && n; g = g->next_listing) {
+		if (g->leaving & TOKEN_LISTING)
+			continue;
+		for (const struct listed *e = g->listed; e && n; e = e->next_of_grant)
+			n--;
+		recall(t, g, TOKEN_LISTING, now_ms);
+	}
+}
+
+uint32_t token_grant_listing(struct tokens *t, const struct token_stamp *stamp, struct wire_blob entries, uint64_t now_ms)
+{
+	struct grant *g = grant_find(t, stamp->ino, stamp->session);
+	size_t before = t->nr_listed;
+	struct wire_attr attr;
+	const char *name;
+	bool all = true;
+
+	while (all && fileop_next_entry(&entries, &attr, &name) > 0)
+		all = t->nr_listed < t->conf.max_grants && !(waited_for(t, stamp->session, attr.ino, NULL) & TOKEN_ATTR) &&
+		      add_listed(t, g, attr.ino);
+	/* Room is made ahead, so that the next listing finds some. */
+	if (t->nr_listed > t->conf.max_grants / 2)
+		recall_listings(t, t->nr_listed - before + 1, now_ms);
+	return all ? g->tokens & TOKEN_LISTING : 0;
+}
+
+void token_each_listed(const struct tokens *t, uint64_t session, uint64_t dir, void (*fn)(void *ctx, uint64_t session, uint64_t ino))
+{
+	for (const struct listed *e = grant_find(t, dir, session)->listed; e; e = e->next_of_grant)
+		fn(t->ctx, session, e->res->ino);
 }
 
 uint32_t token_still(const struct tokens *t, const struct token_stamp *stamp)

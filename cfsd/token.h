@@ -7,6 +7,9 @@
  * conflicts with the tokens of other sessions: it waits, they are revoked, it runs. Nothing new is granted on what
  * somebody waits for, so revokes end.
  *
+ * TOKEN_LISTING of a directory is TOKEN_ATTR of all the inodes that were listed under it. The first change of one of them takes it
+ * back as a whole, so who has only looked at a directory costs others one revoke, not one for each file.
+ *
  * Reads of contents take turns with changes, for their pages must not be without a token: they wait for another's
  * TOKEN_STORE and behind those who wait for DATA, and are granted it in their turn. But a session that is asked to drop
  * its pages is answered at once: it may be unable to before an outstanding READ is answered. Other requests that change
@@ -32,7 +35,7 @@ struct tokens;
 struct token_conf {
 	uint32_t revoke_ms; /* 1000: to answer a revoke */
 	uint32_t fresh_ms;  /* 500: a client that hears nothing from the server trusts its cache no longer than this */
-	size_t max_grants;  /* 100000: beyond this the oldest are recalled */
+	size_t max_grants;  /* 100000: beyond this the oldest are recalled; listings have as many inodes */
 };
 
 struct token_events {
@@ -60,6 +63,10 @@ void tokens_free(struct tokens *t);
 /* Grants what of WANT may be granted (0 when somebody waits for it, or without memory) and returns it. */
 uint32_t token_grant(struct tokens *t, uint64_t session, uint64_t ino, uint32_t want, uint64_t now_ms,
 		     struct token_stamp *ret_stamp);
+/* Adds TOKEN_LISTING for the ENTRIES of a readdir reply to the grant that was just made, and returns it; or 0. */
+uint32_t token_grant_listing(struct tokens *t, const struct token_stamp *stamp, struct wire_blob entries, uint64_t now_ms);
+/* Calls FN for each inode that SESSION's TOKEN_LISTING of DIR stands for. */
+void token_each_listed(const struct tokens *t, uint64_t session, uint64_t dir, void (*fn)(void *ctx, uint64_t session, uint64_t ino));
 /* Is the grant still the one that was made? A held reply must not bring a token that was revoked meanwhile. */
 uint32_t token_still(const struct tokens *t, const struct token_stamp *stamp);
 

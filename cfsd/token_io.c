@@ -32,6 +32,14 @@ static void revoke_done(void *ctx, int status, const void *rep)
 	free(rv);
 }
 
+/* The session may have told its processes of the inode without asking, up to now. */
+static void note_told(void *ctx, uint64_t session, uint64_t ino)
+{
+	struct volume *v = ctx;
+
+	recent_note(v->told, ino, session, volume_now_ms(v));
+}
+
 static void on_revoke(void *ctx, uint64_t session, uint64_t ino, uint32_t tokens)
 {
 	struct volume *v = ctx;
@@ -41,9 +49,10 @@ static void on_revoke(void *ctx, uint64_t session, uint64_t ino, uint32_t tokens
 
 	if (!conn)
 		return;
-	/* It may have told its processes of the inode without asking, up to now. */
 	if (tokens & TOKEN_ATTR)
-		recent_note(v->told, ino, session, volume_now_ms(v));
+		note_told(v, session, ino);
+	if (tokens & TOKEN_LISTING)
+		token_each_listed(v->tokens, session, ino, note_told);
 	rv = malloc(sizeof(*rv));
 	if (!rv)
 		return;
@@ -150,6 +159,8 @@ int token_io_grant(struct request *r)
 	for (size_t i = 0; i < OP_GRANTS_MAX && g[i].tokens; i++)
 		*g[i].tokens = there && g[i].ino ? token_grant(r->v->tokens, r->session, g[i].ino, g[i].want & kinds, volume_now_ms(r->v),
 						      &r->stamps[i]) : 0;
+	if (outcome.listed && *g[0].tokens)
+		*g[0].tokens |= token_grant_listing(r->v->tokens, &r->stamps[0], *outcome.listed, volume_now_ms(r->v));
 	/* The next server must know who may store before that one does: the reply waits for this record. */
 	return g[0].tokens && *g[0].tokens & TOKEN_STORE ? volume_commit_notes(r->v) : 0;
 }

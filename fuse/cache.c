@@ -16,7 +16,7 @@
 
 #define CONTENT (TOKEN_DATA | TOKEN_STORE)
 
-enum { LOST_ATTR, LOST_DATA, LOST_NAMES, NR_LOST };
+enum { LOST_ATTR, LOST_DATA, LOST_NAMES, LOST_LISTING, NR_LOST };
 
 enum name_state { NAME_ABSENT, NAME_PRESENT, NAME_CHANGING };
 
@@ -41,7 +41,15 @@ struct cnode {
 	uint64_t lost[NR_LOST];
 };
 
+/* Attributes under a directory's TOKEN_LISTING. They have a table of their own, so that a listing evicts nothing that is in use. */
+struct listed {
+	UT_hash_handle hh;
+	struct wire_attr attr;
+	uint64_t dir, stamp;
+};
+
 struct cache {
+	struct listed *listed; /* the oldest first */
 	struct cnode *by_ino, *by_use;
 	size_t nr_inodes, max_inodes, nr_names, max_names;
 	uint64_t stamp, evicted;
@@ -89,8 +97,20 @@ static void evict(struct cache *c, struct cnode *n)
 	free(n);
 }
 
+static void unlist(struct cache *c, uint64_t ino)
+{
+	struct listed *e;
+
+	HASH_FIND(hh, c->listed, &ino, sizeof(ino), e);
+	if (e)
+		HASH_DEL(c->listed, e);
+	free(e);
+}
+
 void cache_clear(struct cache *c)
 {
+	while (c->listed)
+		unlist(c, c->listed->attr.ino);
 	while (c->by_use)
 		evict(c, c->by_use);
 	c->evicted = ++c->stamp;
@@ -142,6 +162,7 @@ static struct cnode *find_or_add(struct cache *c, uint64_t ino)
 		return n;
 	n = calloc(1, sizeof(*n));
 	if (!n) {
+		unlist(c, ino);
 		c->evicted = ++c->stamp;
 		return NULL;
 	}
@@ -158,6 +179,7 @@ static struct cnode *find_or_add(struct cache *c, uint64_t ino)
 
 static void lose_attr(struct cache *c, struct cnode *n)
 {
+	unlist(c, n->ino);
 	n->has_attr = false;
 	n->tokens &= ~(uint32_t)TOKEN_ATTR;
 	n->lost[LOST_ATTR] = ++c->stamp;
@@ -180,6 +202,8 @@ void cache_revoke(struct cache *c, uint64_t ino, uint32_t tokens)
 		lose_attr(c, n);
 	if (tokens & TOKEN_NAMES)
 		lose_names(c, n);
+	if (tokens & TOKEN_LISTING)
+		n->lost[LOST_LISTING] = ++c->stamp;
 	if (tokens & CONTENT) {
 		n->tokens &= ~(uint32_t)CONTENT;
 		n->loose_pages = true;
@@ -193,6 +217,7 @@ void cache_put_attr(struct cache *c, const struct wire_attr *attr, uint32_t toke
 {
 	struct cnode *n = find_or_add(c, attr->ino);
 
+	unlist(c, attr->ino);
 	if (!n)
 		return;
 	if ((tokens & TOKEN_DATA) && n->lost[LOST_DATA] <= stamp)
@@ -207,13 +232,51 @@ void cache_put_attr(struct cache *c, const struct wire_attr *attr, uint32_t toke
 	n->attr = *attr;
 }
 
+static uint64_t lost_at(const struct cache *c, const struct cnode *n, int kind)
+{
+	return n ? n->lost[kind] : c->evicted;
+}
+
+void cache_put_listed(struct cache *c, uint64_t dir, const struct wire_attr *attr, uint64_t stamp)
+{
+	const struct cnode *n = find(c, attr->ino);
+	struct listed *e;
+
+	if (lost_at(c, n, LOST_ATTR) > stamp || (n && (n->has_attr || n->attr.change > attr->change)))
+		return;
+	unlist(c, attr->ino);
+	if (HASH_COUNT(c->listed) >= c->max_inodes)
+		unlist(c, c->listed->attr.ino);
+	e = malloc(sizeof(*e));
+	if (!e)
+		return;
+	*e = (struct listed){ .attr = *attr, .dir = dir, .stamp = stamp };
+	HASH_ADD(hh, c->listed, attr.ino, sizeof(attr->ino), e);
+}
+
+static const struct listed *find_listed(struct cache *c, uint64_t ino)
+{
+	struct listed *e;
+
+	HASH_FIND(hh, c->listed, &ino, sizeof(ino), e);
+	return e && lost_at(c, find(c, e->dir), LOST_LISTING) <= e->stamp ? e : NULL;
+}
+
+uint64_t cache_listed_in(struct cache *c, uint64_t ino)
+{
+	const struct listed *e = find_listed(c, ino);
+
+	return e ? e->dir : 0;
+}
+
 bool cache_get_attr(struct cache *c, uint64_t ino, struct wire_attr *ret_attr)
 {
-	struct cnode *n = find(c, ino);
+	const struct listed *e = find_listed(c, ino);
+	const struct cnode *n = find(c, ino);
 
-	if (!n || !n->has_attr)
+	if (!e && !(n && n->has_attr))
 		return false;
-	*ret_attr = n->attr;
+	*ret_attr = e ? e->attr : n->attr;
 	return true;
 }
 

@@ -36,6 +36,10 @@ void cache_revoke(struct cache *c, uint64_t ino, uint32_t tokens);
 /* ---- attributes ---- */
 /* A reply's attributes and tokens of the inode. Older ones than those known (attr.change) are not kept. */
 void cache_put_attr(struct cache *c, const struct wire_attr *attr, uint32_t tokens, uint64_t stamp);
+/* Attributes that came with TOKEN_LISTING of DIR. */
+void cache_put_listed(struct cache *c, uint64_t dir, const struct wire_attr *attr, uint64_t stamp);
+/* That directory, if they are held only so; else 0. */
+uint64_t cache_listed_in(struct cache *c, uint64_t ino);
 bool cache_get_attr(struct cache *c, uint64_t ino, struct wire_attr *ret_attr);
 /* An own change altered them in a way the reply does not tell. */
 void cache_drop_attr(struct cache *c, uint64_t ino);

@@ -2,11 +2,10 @@
 #include "fuse/dirh.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/bytes.h"
+#include "wire/fileop.h"
 #include "wire/message.h"
 
 void dirh_init(struct dirh *d, uint64_t ino)
@@ -64,42 +63,18 @@ int dirh_add(struct dirh *d, const char *name, uint64_t ino, uint32_t mode)
 	return 0;
 }
 
-static int add_one(struct dirh *d, const uint8_t *p, size_t len)
-{
-	struct wire_reader r = { p, p + len };
-	struct wire_attr attr;
-	int err = wire_get_attr(&r, &attr);
-
-	if (err < 0)
-		return err;
-	/* A name that ends exactly where the entry does. */
-	if (r.p == r.end || r.end - r.p > NAME_MAX + 1 || memchr(r.p, '\0', (size_t)(r.end - r.p)) != r.end - 1 || !*r.p)
-		return -EBADMSG;
-	return dirh_add(d, (const char *)r.p, attr.ino, attr.mode);
-}
-
 int dirh_add_piece(struct dirh *d, const struct wire_blob *entries)
 {
-	const uint8_t *p = entries->p;
-	size_t left = entries->len;
+	struct wire_blob left = *entries;
+	struct wire_attr attr;
+	const char *name;
+	int r;
 
 	d->started = true;
-	while (left) {
-		size_t len;
-		int r;
-
-		if (left < 2)
-			return -EBADMSG;
-		len = get_le16(p);
-		if (len < 2 || len > left)
-			return -EBADMSG;
-		r = add_one(d, p + 2, len - 2);
-		if (r < 0)
-			return r;
-		p += len;
-		left -= len;
-	}
-	return 0;
+	while ((r = fileop_next_entry(&left, &attr, &name)) > 0)
+		if (dirh_add(d, name, attr.ino, attr.mode) < 0)
+			return -ENOMEM;
+	return r;
 }
 
 const char *dirh_name(const struct dirh *d, size_t i)

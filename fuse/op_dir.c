@@ -3,7 +3,8 @@
  * Reading directories. The handle's list is filled from the cache when the whole listing is held, else in pieces from
  * the server as the reader gets there; a listing read to its end under the names token goes into the cache.
  *
- * readdirplus is answered without attributes: kernel timeouts are 0, so they would not save a lookup.
+ * readdirplus is answered without attributes: the kernel would make an inode of every entry, also for who only
+ * wants the names, and each would be a loan to recall (loans.h).
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -141,6 +142,24 @@ static void remember(struct fstree *t, const struct dirh *d)
 	cache_set_complete(t->cache, d->ino, d->stamp);
 }
 
+/*
+ * `ls -l` looks each entry up before it reads on. Far into a long listing they are kept only for such a reader, whom the kernel
+ * shows by asking with readdirplus.
+ */
+static void remember_piece(struct request *rq, const struct dirh *d, const struct msg_readdir_rep *rep)
+{
+	struct wire_blob left = rep->entries;
+	struct wire_attr attr;
+	const char *name;
+
+	if (!(rep->dir_tokens & TOKEN_LISTING) || (d->nr_entries > LISTING_CACHED_MAX && !rq->plus))
+		return;
+	while (fileop_next_entry(&left, &attr, &name) > 0) {
+		cache_put_name(rq->t->cache, d->ino, name, attr.ino, attr.mode, rep->dir_tokens, rq->stamp);
+		cache_put_listed(rq->t->cache, d->ino, &attr, rq->stamp);
+	}
+}
+
 static void go_on(struct request *rq, struct dirh *d);
 
 static void piece_done(struct request *rq, int status, const void *rep_)
@@ -157,6 +176,7 @@ static void piece_done(struct request *rq, int status, const void *rep_)
 		if (!(rep->dir_tokens & TOKEN_NAMES))
 			d->tokens = false;
 		d->eof = rep->eof;
+		remember_piece(rq, d, rep);
 		status = dirh_add_piece(d, &rep->entries);
 		if (status == 0 && !rep->eof && !rep->entries.len)
 			status = -EIO; /* no way forward */

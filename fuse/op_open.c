@@ -130,7 +130,7 @@ static bool may_idle(struct fstree *t, const struct vnode *in)
 {
 	struct wire_attr attr;
 
-	return in->nr_holds == 1 && cache_get_attr(t->cache, in->ino, &attr) && attr.nlink;
+	return in->nr_holds == 1 && cache_get_attr(t->cache, in->ino, &attr) && attr.nlink && !cache_listed_in(t->cache, in->ino);
 }
 
 /* IN may be gone when this returns. */

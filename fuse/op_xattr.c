@@ -31,7 +31,10 @@ void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t s
 	struct request *rq;
 
 	if (!is_stored(name)) {
-		reply_raw_err(req, strncmp(name, "security.", 9) ? -EOPNOTSUPP : -ENODATA);
+		/* `ls -l` asks for the label of every file, until it hears that the filesystem has none. */
+		bool absent = !strncmp(name, "security.", 9) && strcmp(name, "security.selinux");
+
+		reply_raw_err(req, absent ? -ENODATA : -EOPNOTSUPP);
 		return;
 	}
 	rq = request_named(req, ino, name);

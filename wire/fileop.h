@@ -3,6 +3,9 @@
 #ifndef CFS_WIRE_FILEOP_H
 #define CFS_WIRE_FILEOP_H
 
+struct wire_attr;
+struct wire_blob;
+
 /* setattr.valid */
 enum {
 	SETATTR_MODE = 1 << 0,
@@ -49,6 +52,7 @@ enum {
 	TOKEN_DATA = 1 << 1,  /* content of the file */
 	TOKEN_NAMES = 1 << 2, /* names of the directory, present and absent */
 	TOKEN_STORE = 1 << 3, /* with DATA, which nobody else has then: stores through mappings, which nobody hears of */
+	TOKEN_LISTING = 1 << 4, /* of a directory: attributes of the inodes in the readdir replies that brought it */
 };
 
 /* quota.type; and quota.id of the row that has what holds for all of a type that have nothing of their own */
@@ -70,8 +74,11 @@ enum {
 
 /*
  * readdir.entries: a sequence of entries, each  le16 bytes of this entry (these two included), packed attr (types.def), NUL-ended name.
- * Entries carry attributes so that one request serves readdirplus. "." and ".." are not in it.
+ * Entries carry attributes so that `ls -l` needs no further request. "." and ".." are not in it.
+ *
+ * Takes the next one off ENTRIES. 1; 0 at their end; -EBADMSG. The name is borrowed from them.
  */
+int fileop_next_entry(struct wire_blob *entries, struct wire_attr *ret_attr, const char **ret_name);
 
 /* No single change writes more bytes of a file. */
 #define CHANGE_BYTES_MAX (4 << 20)

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 
 #include "cfsd/token.h"
+#include "common/bytes.h"
 
 struct trace {
 	struct {
@@ -432,5 +433,60 @@ Test(token, next_server_does_not_wait_for_the_dead)
 	cr_assert_eq(tr.nr_ready, 1);
 	cr_assert_eq(tr.nr_voided, 1);
 	cr_assert_eq(tr.storer, 0);
+	tokens_free(t);
+}
+
+/* ---- listings ---- */
+
+/* Of directory DIR, with the N inodes from FIRST on. */
+static uint32_t list(struct tokens *t, uint64_t session, uint64_t dir, uint64_t first, size_t n)
+{
+	struct token_stamp st;
+	struct wire_writer w;
+	uint32_t granted;
+
+	wire_writer_init(&w);
+	for (size_t i = 0; i < n; i++) {
+		size_t start = w.len;
+
+		wire_reserve(&w, 2);
+		wire_put_attr(&w, &(struct wire_attr){ .ino = first + i });
+		memcpy(wire_reserve(&w, 2), "x", 2);
+		put_le16(w.buf + start, (uint16_t)(w.len - start));
+	}
+	cr_assert_eq(token_grant(t, session, dir, TOKEN_NAMES, 0, &st), TOKEN_NAMES);
+	granted = token_grant_listing(t, &st, (struct wire_blob){ w.buf, (uint32_t)w.len }, 0);
+	wire_writer_release(&w);
+	return granted;
+}
+
+Test(token, a_listing_is_one_grant_and_one_revoke)
+{
+	struct trace tr;
+	struct tokens *t = tokens(&tr, 100);
+
+	cr_assert_eq(list(t, 1, 10, 20, 30), TOKEN_LISTING);
+	cr_assert_eq(list(t, 1, 10, 20, 30), TOKEN_LISTING, "the same again takes no room");
+	cr_assert_eq(tokens_count(t), 1);
+	cr_assert(token_acquire(t, 1, &(struct op_conflict){ 21, TOKEN_ATTR }, 1, &op1, 0), "one's own");
+	cr_assert(token_acquire(t, 2, &(struct op_conflict){ 21, TOKEN_DATA }, 1, &op1, 0), "contents are not in it");
+	cr_assert(!token_acquire(t, 2, &(struct op_conflict){ 21, TOKEN_ATTR }, 1, &op1, 0));
+	cr_assert(tr.nr_revokes == 1 && tr.revokes[0].ino == 10 && tr.revokes[0].tokens == TOKEN_LISTING);
+	cr_assert_eq(list(t, 3, 10, 21, 5), 0, "somebody waits to change an entry");
+	token_revoked(t, 1, 10, TOKEN_LISTING);
+	cr_assert_eq(tr.nr_ready, 1);
+	cr_assert(token_acquire(t, 2, &(struct op_conflict){ 22, TOKEN_ATTR }, 1, &op2, 0));
+	tokens_free(t);
+}
+
+Test(token, old_listings_make_room_for_new_ones)
+{
+	struct trace tr;
+	struct tokens *t = tokens(&tr, 100);
+
+	cr_assert_eq(list(t, 1, 10, 100, 40), TOKEN_LISTING);
+	cr_assert_eq(list(t, 1, 11, 200, 20), TOKEN_LISTING);
+	cr_assert(tr.nr_revokes == 1 && tr.revokes[0].ino == 10);
+	cr_assert_eq(list(t, 1, 12, 300, 41), 0, "it was not given back yet");
 	tokens_free(t);
 }

@@ -374,3 +374,43 @@ Test(cache, use_keeps)
 	cr_assert_eq(size_of(c, 2), -1, "the oldest");
 	cache_free(c);
 }
+
+static void put_listed(struct cache *c, uint64_t ino, uint64_t stamp)
+{
+	cache_put_listed(c, DIR_INO, &(struct wire_attr){ .ino = ino, .change = 1, .size = 10 }, stamp);
+}
+
+Test(cache, listed_attributes_go_with_the_listing_or_an_own_change)
+{
+	struct cache *c = make();
+	uint64_t stamp = cache_stamp(c);
+
+	for (uint64_t i = 0; i < 3; i++)
+		put_listed(c, FILE_INO + i, stamp);
+	put_attr(c, FILE_INO + 1, 2, 0, stamp);
+	cache_drop_attr(c, FILE_INO + 2);
+	for (uint64_t i = 1; i < 3; i++) {
+		put_listed(c, FILE_INO + i, stamp);
+		cr_assert_eq(size_of(c, FILE_INO + i), -1);
+	}
+	cr_assert_eq(size_of(c, FILE_INO), 10);
+	cr_assert_eq(cache_listed_in(c, FILE_INO), DIR_INO);
+	cache_revoke(c, DIR_INO, TOKEN_LISTING);
+	cr_assert_eq(size_of(c, FILE_INO), -1);
+	put_listed(c, FILE_INO, stamp);
+	cr_assert_eq(size_of(c, FILE_INO), -1, "the revoke has overtaken the reply");
+	cache_free(c);
+}
+
+Test(cache, a_long_listing_evicts_only_its_like)
+{
+	struct cache *c = make();
+
+	put_attr(c, FILE_INO, 1, ALL, cache_stamp(c));
+	for (uint64_t ino = 1000; ino <= 2000; ino++)
+		put_listed(c, ino, cache_stamp(c));
+	cr_assert(cache_pages_granted(c, FILE_INO));
+	cr_assert_eq(size_of(c, 1000), -1);
+	cr_assert_eq(size_of(c, 2000), 10);
+	cache_free(c);
+}

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "wire/fileop.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "common/bytes.h"
+#include "wire/message.h"
+
+int fileop_next_entry(struct wire_blob *entries, struct wire_attr *ret_attr, const char **ret_name)
+{
+	const uint8_t *p = entries->p;
+	uint32_t len = entries->len < 2 ? 0 : get_le16(p);
+	struct wire_reader r;
+
+	if (!entries->len)
+		return 0;
+	if (len < 2 || len > entries->len)
+		return -EBADMSG;
+	r = (struct wire_reader){ p + 2, p + len };
+	if (wire_get_attr(&r, ret_attr) < 0)
+		return -EBADMSG;
+	/* The name ends exactly where the entry does. */
+	if (r.p == r.end || r.end - r.p > WIRE_NAME_MAX + 1 || memchr(r.p, '\0', (size_t)(r.end - r.p)) != r.end - 1 || !*r.p)
+		return -EBADMSG;
+	*ret_name = (const char *)r.p;
+	*entries = (struct wire_blob){ r.end, entries->len - len };
+	return 1;
+}

@@ -625,6 +625,8 @@ int data_file_open(const char *dir, struct data **ret_d)
 	d = calloc(1, sizeof(*d));
 	if (!d)
 		return -ENOMEM;
+	/* A killed process may have made files in any directory. */
+	memset(d->made, 1, sizeof(d->made));
 	d->data.ops = &ops;
 	d->dir = TAKE_FD(fd);
 	d->null = TAKE_FD(null);

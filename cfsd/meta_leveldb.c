@@ -131,6 +131,9 @@ static int sync_logs_before(struct meta_leveldb *m, DIR *d, uint64_t durable, ui
 		if (n && n < newest && n >= durable)
 			r = sync_file(m->dir, e->d_name);
 	}
+	/* LevelDB does not sync the name of a new log. */
+	if (!r && newest > durable && fsync(m->dir) < 0)
+		r = -errno;
 	*ret_newest = newest;
 	return r;
 }

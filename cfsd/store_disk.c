@@ -4,7 +4,6 @@
  * is damaged: repair it, or give it up for a new one.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <ftw.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +12,7 @@
 
 #include "cfsd/store.h"
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "common/ldb_log.h"
 #include "fs/blocks.h"
 #include "fs/content.h"
@@ -32,12 +32,8 @@ static int path_of(const char *dir, const char *what, char **ret_path)
 static int sync_parent(const char *dir)
 {
 	_cleanup_free_ char *path = NULL;
-	_cleanup_close_ int fd = -1;
 
-	if (path_of(dir, "/..", &path) < 0)
-		return -ENOMEM;
-	fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	return fd < 0 || fsync(fd) < 0 ? -errno : 0;
+	return path_of(dir, "/..", &path) < 0 ? -ENOMEM : file_sync_dir(path);
 }
 
 int store_open_disk(const char *dir, struct store **ret_s)

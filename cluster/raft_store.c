@@ -37,6 +37,7 @@ struct loaded {
 struct raft_store {
 	char *dir;
 	leveldb_t *db; /* NULL while it cannot be opened again */
+	uint64_t log;  /* the newest whose name is durable */
 	leveldb_options_t *options;
 	leveldb_readoptions_t *read;
 	leveldb_writeoptions_t *sync;
@@ -106,6 +107,7 @@ static int open_db(struct raft_store *st)
 		r = ldb_mend(st->dir, boot, LDB_SYNCED_ALL);
 	if (r < 0)
 		return r;
+	st->log = 0;
 	st->db = leveldb_open(st->options, st->dir, &err);
 	return failed(err, st->dir);
 }
@@ -389,11 +391,17 @@ static struct raft_job *take_jobs(struct raft_store *st)
 static int write_batch(struct raft_store *st, leveldb_writebatch_t *batch)
 {
 	char *err = NULL;
+	int r;
 
 	if (!st->db)
 		return -EIO;
 	leveldb_write(st->db, st->sync, batch, &err);
-	return failed(err, "writing the raft log");
+	if (err)
+		return failed(err, "writing the raft log");
+	r = ldb_sync_names(st->dir, &st->log);
+	if (r < 0)
+		log_error("cluster", "%s cannot be synced: %s", st->dir, strerror(-r));
+	return r < 0 ? -EIO : 0;
 }
 
 /* After a failed write LevelDB's log may end in the middle of a record, and nothing behind that could be read. */

@@ -95,8 +95,7 @@ static int write_new(const char *path, const void *buf, size_t len, unsigned mod
 	return r;
 }
 
-/* A rename is durable when its directory is. */
-static int sync_dir(const char *dir)
+int file_sync_dir(const char *dir)
 {
 	_cleanup_close_ int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
@@ -118,6 +117,6 @@ int file_replace(const char *dir, const char *name, const void *buf, size_t len,
 	if (r < 0)
 		unlink(tmp);
 	else
-		r = sync_dir(dir);
+		r = file_sync_dir(dir);
 	return r;
 }

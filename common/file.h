@@ -13,6 +13,8 @@ int file_load(const char *dir, const char *name, size_t max, char **ret_text, si
  * returned. Two at a time on one name must not be.
  */
 int file_replace(const char *dir, const char *name, const void *buf, size_t len, unsigned mode);
+/* A name that was made, changed or removed is durable when its directory is. */
+int file_sync_dir(const char *dir);
 /* All of BUF to OFF, or -errno. */
 int file_write_all(int fd, const void *buf, size_t len, uint64_t off);
 

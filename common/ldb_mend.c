@@ -189,6 +189,19 @@ static int find_logs(const char *dir, uint64_t first, struct logs *ret_logs)
 	return r;
 }
 
+int ldb_sync_names(const char *dir, uint64_t *known)
+{
+	struct logs newer = { 0 };
+	int r = find_logs(dir, *known + 1, &newer);
+
+	if (!r && newer.n)
+		r = file_sync_dir(dir);
+	if (!r && newer.n)
+		*known = newer.numbers[newer.n - 1];
+	free(newer.numbers);
+	return r;
+}
+
 struct judge {
 	enum ldb_synced synced;
 	uint64_t boot;

@@ -39,6 +39,8 @@ int __wrap_store_open_disk(const char *dir, struct store **ret_s)
 	int r = __real_store_open_disk(dir, ret_s);
 
 	n->store = r < 0 ? NULL : *ret_s;
+	if (!r)
+		durable_check(dir, *ret_s);
 	if (r < 0 && !n->disk->nr_errors)
 		sim_fail(&n->run->sim, "%s cannot open its copy (%s), and its disk never failed", n->name, strerror(-r));
 	return r;

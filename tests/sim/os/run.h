@@ -103,6 +103,10 @@ void node_stop(struct node *n, void (*ended)(struct node *n));
 void node_kill(struct node *n, uint64_t down_us);
 void node_lose_power(struct node *n, uint64_t down_us);
 
+/* ---- durable.c ---- */
+/* The running node has just opened S. */
+void durable_check(const char *dir, struct store *s);
+
 /* ---- state.c ---- */
 void state_install(const char *dir, uint32_t node, const struct config *c);
 

@@ -64,7 +64,6 @@ static void start_serving(struct repl *r, uint64_t now_ms, bool from_server, str
 	/* One epoch further we were the server before and after: nobody served in between. */
 	bool fresh = !(r->served && (from_server || r->fs.epoch <= r->served_epoch + 1));
 	struct repl_action *a = repl_emit(out, REPL_ACT_START);
-	bool new_epoch = r->fs.epoch > r->served_epoch; /* else only the lease is new, and what was proposed may still succeed */
 
 	a->epoch = r->fs.epoch;
 	a->fresh = fresh;
@@ -75,7 +74,7 @@ static void start_serving(struct repl *r, uint64_t now_ms, bool from_server, str
 		repl_server_stop(r, out);
 	else if (!from_server)
 		repl_server_resume(r, now_ms);
-	repl_server_adopt(r, now_ms, new_epoch);
+	repl_server_adopt(r, now_ms);
 }
 
 /* The recorded server lost writes: alone in sync it goes on with what is left. The lease says that the record is new. */
@@ -130,7 +129,7 @@ static void settle(struct repl *r, uint64_t now_ms, enum config_news news, struc
 	if (is == REPL_SERVER && (was != REPL_SERVER || news == CONFIG_NEW_EPOCH))
 		start_serving(r, now_ms, was == REPL_SERVER, out);
 	else if (recorded && news == CONFIG_SAME_EPOCH)
-		repl_server_adopt(r, now_ms, false);
+		repl_server_adopt(r, now_ms);
 	if (is == REPL_SERVER)
 		repl_server_settle(r, now_ms, out);
 	else if (recorded && (r->broken || r->yields))
@@ -250,12 +249,4 @@ enum lease_copy repl_copy(const struct repl *r)
 	if (!(r->flags & REPL_ATTACH_LOST))
 		return LEASE_COPY_WHOLE;
 	return r->flags & REPL_ATTACH_SURVIVED ? LEASE_COPY_SURVIVED : LEASE_COPY_NONE;
-}
-
-bool repl_waits_for(const struct repl *r, uint32_t node)
-{
-	for (size_t i = 0; i < r->nr_peers; i++)
-		if (r->peers[i].node == node)
-			return r->peers[i].joining || r->peers[i].maybe || config_fs_in_sync(&r->fs, node);
-	return false;
 }

@@ -5,15 +5,22 @@
 
 #include "cfsd/repl.h"
 
-/* What the server knows of another member. */
+/* How the server stands with another member. From FOLLOWING on records are sent to it, from JOINING on commits wait for it. */
+enum repl_peer_state {
+	PEER_AWAY,	/* it has not attached */
+	PEER_DROPPED,	/* it counts as in sync, but is lost, late or diverged: it is to be taken out of the set */
+	PEER_FOLLOWING, /* it is in sync, or catches up */
+	PEER_JOINING,	/* it is nearly level, and is to be added to the set */
+	PEER_SYNCING,	/* it has all that is committed, and was asked to make that durable */
+	PEER_DURABLE,	/* it has done so, and is proposed */
+};
+
 struct repl_peer {
 	uint32_t node;
-	bool following; /* attached; records are sent to it */
-	bool drop;	/* in sync by the record, but lost, late or diverged: to be taken out */
-	bool joining;	/* commits wait for it; it will be proposed when it has everything committed */
-	bool maybe;	/* was in a proposal whose outcome is unknown: commits wait for it */
-	bool syncing;	/* joining: asked to make durable what it has */
-	bool durable;	/* ... and has */
+	enum repl_peer_state state;
+	/* A proposal that expected this epoch added it to the set; 0: none did. That may have succeeded unheard of, so the member
+	   counts as in sync until the next epoch, whatever its state. */
+	uint64_t proposed_at;
 	uint64_t acked;
 	uint64_t deadline_ms; /* to make progress by; 0: nothing is expected of it */
 	uint64_t slow_until_ms; /* the deadline can be put off until then */
@@ -65,8 +72,8 @@ bool repl_same_pos(struct wire_logpos a, struct wire_logpos b);
 void repl_server_resume(struct repl *r, uint64_t now_ms);
 /* Lets every follower go. */
 void repl_server_stop(struct repl *r, struct repl_actions *out);
-/* The configuration moved on (new_epoch: by a compare-and-swap), or serving begins: peers as recorded. */
-void repl_server_adopt(struct repl *r, uint64_t now_ms, bool new_epoch);
+/* The configuration moved on, or serving begins: peers as recorded. */
+void repl_server_adopt(struct repl *r, uint64_t now_ms);
 void repl_server_event(struct repl *r, const struct repl_event *ev, struct repl_actions *out);
 /* Commits what may be committed, proposes what must change. */
 void repl_server_settle(struct repl *r, uint64_t now_ms, struct repl_actions *out);

@@ -14,9 +14,27 @@ static struct repl_peer *peer_of(struct repl *r, uint32_t node)
 	return NULL;
 }
 
+static bool follows(const struct repl_peer *p)
+{
+	return p->state >= PEER_FOLLOWING;
+}
+
+/* Does the record name it as in sync, or may it? */
+static bool counts(const struct repl *r, const struct repl_peer *p)
+{
+	return p->proposed_at == r->fs.epoch || config_fs_in_sync(&r->fs, p->node);
+}
+
+/* Must a commit wait for it? */
 static bool required(const struct repl *r, const struct repl_peer *p)
 {
-	return p->joining || p->maybe || config_fs_in_sync(&r->fs, p->node);
+	return p->state >= PEER_JOINING || counts(r, p);
+}
+
+/* Would it have everything, as far as is known now? */
+static bool is_fit(const struct repl *r, const struct repl_peer *p)
+{
+	return config_fs_in_sync(&r->fs, p->node) && follows(p);
 }
 
 void repl_server_resume(struct repl *r, uint64_t now_ms)
@@ -30,32 +48,29 @@ void repl_server_resume(struct repl *r, uint64_t now_ms)
 void repl_server_stop(struct repl *r, struct repl_actions *out)
 {
 	for (size_t i = 0; i < r->nr_peers; i++)
-		if (r->peers[i].following)
+		if (follows(&r->peers[i]))
 			repl_emit(out, REPL_ACT_DROP)->node = r->peers[i].node;
 	r->nr_peers = 0;
 	r->changing = false;
 }
 
-static void adopt_member(struct repl *r, uint32_t node, const struct repl_peer *old, uint64_t now_ms, bool new_epoch)
+static void adopt_member(struct repl *r, uint32_t node, const struct repl_peer *old, uint64_t now_ms)
 {
 	bool in_sync = config_fs_in_sync(&r->fs, node);
 	struct repl_peer *p = &r->peers[r->nr_peers++];
 
 	*p = old ? *old : (struct repl_peer){ .node = node };
-	/* The outcome of every earlier proposal is in a configuration of a new epoch. */
-	if (new_epoch)
-		p->maybe = false;
-	if (in_sync)
-		p->joining = false;
-	else if (!p->maybe)
-		p->drop = false;
-	if (in_sync && !p->following && !p->drop && !p->deadline_ms)
+	if (in_sync && follows(p))
+		p->state = PEER_FOLLOWING;
+	if (p->state == PEER_DROPPED && !counts(r, p))
+		p->state = PEER_AWAY;
+	if (in_sync && p->state == PEER_AWAY && !p->deadline_ms)
 		p->deadline_ms = now_ms + r->conf.attach_ms;
-	if (!in_sync && !p->joining && !p->maybe)
+	if (!required(r, p))
 		p->deadline_ms = 0;
 }
 
-void repl_server_adopt(struct repl *r, uint64_t now_ms, bool new_epoch)
+void repl_server_adopt(struct repl *r, uint64_t now_ms)
 {
 	struct repl_peer old[CONFIG_MEMBERS_MAX];
 	size_t nr_old = r->nr_peers;
@@ -70,7 +85,7 @@ void repl_server_adopt(struct repl *r, uint64_t now_ms, bool new_epoch)
 		for (size_t k = 0; k < nr_old; k++)
 			if (old[k].node == r->fs.members[i])
 				o = &old[k];
-		adopt_member(r, r->fs.members[i], o, now_ms, new_epoch);
+		adopt_member(r, r->fs.members[i], o, now_ms);
 	}
 	if (r->changing && r->fs.epoch > r->changing_epoch)
 		r->changing = false;
@@ -96,8 +111,7 @@ static void accept_follower(struct repl *r, struct repl_peer *p, enum repl_mode 
 	a->mode = mode;
 	a->pos = pos;
 	a->epoch = r->fs.epoch;
-	p->following = true;
-	p->drop = false;
+	p->state = PEER_FOLLOWING;
 	p->deadline_ms = 0;
 }
 
@@ -111,16 +125,14 @@ static void on_attach(struct repl *r, const struct repl_event *ev, struct repl_a
 		refuse(r, ev->node, p && r->role == REPL_SERVER ? -EAGAIN : -EREMCHG, out);
 		return;
 	}
-	if (ev->status < 0 && (p->drop || !required(r, p))) {
+	if (ev->status < 0 && (p->state == PEER_DROPPED || !required(r, p))) {
 		refuse(r, ev->node, ev->status, out);
 		return;
 	}
-	p->following = false;
-	p->joining = p->syncing = p->durable = false;
 	tail = !(ev->flags & REPL_ATTACH_LOST) && repl_log_follows(r->log, ev->pos);
-	if (!tail && (config_fs_in_sync(&r->fs, p->node) || p->maybe)) {
+	if (!tail && counts(r, p)) {
 		/* It may not touch its copy while it counts as one. */
-		p->drop = true;
+		p->state = PEER_DROPPED;
 		refuse(r, ev->node, -EAGAIN, out);
 		return;
 	}
@@ -147,7 +159,7 @@ static void on_made(struct repl *r, const struct repl_event *ev, struct repl_act
 	for (size_t i = 0; i < r->nr_peers; i++) {
 		struct repl_action *a;
 
-		if (!r->peers[i].following)
+		if (!follows(&r->peers[i]))
 			continue;
 		a = repl_emit(out, REPL_ACT_SEND);
 		a->node = r->peers[i].node;
@@ -161,7 +173,7 @@ static void on_ack(struct repl *r, const struct repl_event *ev)
 	struct repl_peer *p = peer_of(r, ev->node);
 
 	/* A position that is not in our log is no acknowledgement of it. */
-	if (!p || !p->following || ev->pos.lsn <= p->acked || ev->pos.lsn > r->last.lsn)
+	if (!p || !follows(p) || ev->pos.lsn <= p->acked || ev->pos.lsn > r->last.lsn)
 		return;
 	if (repl_log_get(r->log, ev->pos.lsn) && !repl_log_has(r->log, ev->pos))
 		return;
@@ -174,41 +186,40 @@ static void on_heard(struct repl *r, const struct repl_event *ev)
 {
 	struct repl_peer *p = peer_of(r, ev->node);
 
-	if (p && p->following && p->deadline_ms && ev->now_ms + r->conf.ack_ms <= p->slow_until_ms)
+	if (p && follows(p) && p->deadline_ms && ev->now_ms + r->conf.ack_ms <= p->slow_until_ms)
 		p->deadline_ms = ev->now_ms + r->conf.ack_ms;
 }
 
 static void lose(struct repl *r, struct repl_peer *p)
 {
-	p->following = false;
-	p->joining = p->syncing = p->durable = false;
+	p->state = counts(r, p) ? PEER_DROPPED : PEER_AWAY;
 	p->deadline_ms = 0;
-	if (config_fs_in_sync(&r->fs, p->node) || p->maybe)
-		p->drop = true;
+}
+
+static void let_go(struct repl *r, struct repl_peer *p, struct repl_actions *out)
+{
+	repl_emit(out, REPL_ACT_DROP)->node = p->node;
+	lose(r, p);
 }
 
 static void on_synced(struct repl *r, const struct repl_event *ev, struct repl_actions *out)
 {
 	struct repl_peer *p = peer_of(r, ev->node);
 
-	if (!p || !p->syncing)
+	if (!p || p->state != PEER_SYNCING)
 		return;
-	p->syncing = false;
-	p->durable = ev->status == 0;
-	if (p->durable)
-		return;
-	repl_emit(out, REPL_ACT_DROP)->node = p->node;
-	lose(r, p);
+	if (ev->status < 0)
+		let_go(r, p, out);
+	else
+		p->state = PEER_DURABLE;
 }
 
 static void on_full(struct repl *r, uint32_t node, struct repl_actions *out)
 {
 	struct repl_peer *p = peer_of(r, node);
 
-	if (r->role != REPL_SERVER || !p || (!repl_can_spare(r, node) && required(r, p)))
-		return;
-	repl_emit(out, REPL_ACT_DROP)->node = node;
-	lose(r, p);
+	if (r->role == REPL_SERVER && p && (repl_can_spare(r, node) || !required(r, p)))
+		let_go(r, p, out);
 }
 
 static void on_yield(struct repl *r, const struct repl_event *ev)
@@ -287,21 +298,19 @@ static void watch(struct repl *r, uint64_t now_ms, struct repl_actions *out)
 	for (size_t i = 0; i < r->nr_peers; i++) {
 		struct repl_peer *p = &r->peers[i];
 
-		if (p->deadline_ms && now_ms >= p->deadline_ms) {
-			repl_emit(out, REPL_ACT_DROP)->node = p->node;
-			lose(r, p);
-		}
-		if (p->following && !required(r, p) && p->acked && r->last.lsn - p->acked <= r->conf.join_lag)
-			p->joining = true;
+		if (p->deadline_ms && now_ms >= p->deadline_ms)
+			let_go(r, p, out);
+		if (follows(p) && !required(r, p) && p->acked && r->last.lsn - p->acked <= r->conf.join_lag)
+			p->state = PEER_JOINING;
 		/* Whatever is synced from now on is asked of it, too; what was synced so far is committed. */
-		if (p->joining && !p->syncing && !p->durable && p->acked >= r->committed) {
+		if (p->state == PEER_JOINING && p->acked >= r->committed) {
 			struct repl_action *a = repl_emit(out, REPL_ACT_SYNC);
 
 			a->node = p->node;
 			a->pos.lsn = p->acked;
-			p->syncing = true;
+			p->state = PEER_SYNCING;
 		}
-		if (p->following && required(r, p) && p->acked < r->last.lsn && !p->deadline_ms) {
+		if (follows(p) && required(r, p) && p->acked < r->last.lsn && !p->deadline_ms) {
 			p->deadline_ms = now_ms + r->conf.ack_ms;
 			p->slow_until_ms = now_ms + r->conf.slow_ms;
 		}
@@ -334,12 +343,11 @@ static size_t target_set(struct repl *r, uint32_t set[CONFIG_MEMBERS_MAX], bool 
 			set[n++] = r->conf.self;
 			continue;
 		}
-		unsure |= p->maybe;
+		unsure |= p->proposed_at == r->fs.epoch;
 		if (config_fs_in_sync(&r->fs, p->node))
-			in = !p->drop;
+			in = p->state != PEER_DROPPED;
 		else
-			in = p->following && p->joining && p->acked >= r->committed &&
-			     (p->durable || r->conf.broken_join_unsynced);
+			in = p->state >= (r->conf.broken_join_unsynced ? PEER_JOINING : PEER_DURABLE) && p->acked >= r->committed;
 		if (in)
 			set[n++] = p->node;
 	}
@@ -364,7 +372,7 @@ static void reconfigure(struct repl *r, uint64_t now_ms, struct repl_actions *ou
 		struct repl_peer *p = peer_of(r, set[i]);
 
 		if (p && !config_fs_in_sync(&r->fs, p->node))
-			p->maybe = true;
+			p->proposed_at = r->fs.epoch;
 	}
 	propose(r, out, r->conf.self, set, n);
 }
@@ -376,22 +384,21 @@ void repl_server_settle(struct repl *r, uint64_t now_ms, struct repl_actions *ou
 	reconfigure(r, now_ms, out);
 }
 
+bool repl_waits_for(const struct repl *r, uint32_t node)
+{
+	for (size_t i = 0; i < r->nr_peers; i++)
+		if (r->peers[i].node == node)
+			return required(r, &r->peers[i]);
+	return false;
+}
+
 bool repl_can_spare(const struct repl *r, uint32_t node)
 {
 	size_t others = node != r->conf.self;
 
-	for (size_t i = 0; i < r->nr_peers; i++) {
-		const struct repl_peer *p = &r->peers[i];
-
-		others += p->node != node && config_fs_in_sync(&r->fs, p->node) && p->following && !p->drop;
-	}
+	for (size_t i = 0; i < r->nr_peers; i++)
+		others += r->peers[i].node != node && is_fit(r, &r->peers[i]);
 	return others >= 2;
-}
-
-/* Would it have everything, as far as is known now? */
-static bool is_fit(const struct repl *r, const struct repl_peer *p)
-{
-	return config_fs_in_sync(&r->fs, p->node) && p->following && !p->drop;
 }
 
 bool repl_can_hand_over(const struct repl *r, uint32_t node)

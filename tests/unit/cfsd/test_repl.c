@@ -221,6 +221,19 @@ Test(repl, joiner_is_waited_for_before_it_is_proposed)
 	node_end(n);
 }
 
+Test(repl, member_that_joins_again_syncs_again)
+{
+	struct node *n = server_ab();
+
+	attach(n, C, at(1, 10), 0);
+	synced(n, C, 0);
+	config(n, 3, A, "123");
+	config(n, 4, A, "12");
+	cr_assert(find(n, REPL_ACT_SYNC, C), "it was taken out while it followed");
+	cr_assert_null(find(n, REPL_ACT_CHANGE, 0));
+	node_end(n);
+}
+
 Test(repl, joiner_that_cannot_sync_is_let_go)
 {
 	struct node *n = server_ab();

@@ -99,8 +99,10 @@ static void note(struct move *m, const struct move_event *ev)
 		begin(m, ev);
 		break;
 	case MOVE_EV_READY:
-		m->ready |= m->state == MOVE_PREPARE && ev->node == m->node;
-		m->refused = ev->status;
+		if (m->state == MOVE_PREPARE && ev->node == m->node) {
+			m->ready = true;
+			m->refused = ev->status;
+		}
 		break;
 	case MOVE_EV_ASKED:
 		assert(m->state == MOVE_RECALL && m->nr_asked < SESSIONS_MAX);

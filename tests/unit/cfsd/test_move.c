@@ -358,3 +358,15 @@ Test(move, it_ends_whatever_does_not_happen)
 		bench_free(b);
 	}
 }
+
+Test(move, another_member_does_not_answer_for_the_next_server)
+{
+	struct bench *b = bench_new();
+
+	begin(b);
+	tell(b, (struct move_event){ .type = MOVE_EV_READY, .node = NEXT, .status = -EAGAIN });
+	tell(b, (struct move_event){ .type = MOVE_EV_READY, .node = NEXT + 1 });
+	cr_assert_eq(turn(b, 0), MOVE_ACT_END);
+	cr_assert_eq(b->out.v[0].status, -EAGAIN);
+	bench_free(b);
+}

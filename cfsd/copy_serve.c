@@ -4,13 +4,16 @@
  * answers, as any read, when all that the store held then is committed: a copy that ends halfway and is resumed from
  * another server has no bytes, under an older stamp, of a change that the other never had.
  */
+#include "cfsd/copy_serve.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "cfsd/local.h"
-#include "cfsd/volume.h"
+#include "cfsd/reply.h"
 #include "fs/blocks.h"
+#include "fs/inode.h"
 
 enum { PAGE_BYTES = 1 << 20, DATA_BYTES = 1 << 20 };
 
@@ -43,27 +46,22 @@ static int collect_keys(struct volume *v, const struct msg_copy_keys_req *m, str
 	return r < 0 ? r : b->err;
 }
 
-void resync_serve_keys(struct volume *v, struct rpc_req *rq, const struct msg_copy_keys_req *m)
+void copy_serve_keys(struct request *r)
 {
-	struct request *r = request_begin(v, MSG_copy_keys, rq, m);
-	struct msg_copy_keys_rep *rep;
+	const struct msg_copy_keys_req *m = r->msg;
+	struct msg_copy_keys_rep *rep = r->rep;
 	struct batch b;
 	bool eof;
 	int s;
 
-	if (!r) {
-		rpc_reply(rq, -ENOMEM, NULL);
-		return;
-	}
 	batch_init(&b);
-	s = collect_keys(v, m, &b, &eof);
-	r->record = b.buf;
-	rep = r->rep;
+	s = collect_keys(r->v, m, &b, &eof);
+	r->own = b.buf;
 	if (!s) {
 		rep->items = (struct wire_blob){ b.buf, (uint32_t)b.len };
 		rep->eof = eof;
 	}
-	request_finish(r, s);
+	reply_when_committed(r, s);
 }
 
 /* How long the hole is that the file has at OFF; whatever is not known to be one is sent. */
@@ -79,22 +77,17 @@ static uint64_t hole_at(struct store *s, uint64_t ino, uint64_t off)
 	return r == -ENXIO ? in.size - off : r < 0 ? 0 : data - off;
 }
 
-void resync_serve_data(struct volume *v, struct rpc_req *rq, const struct msg_copy_data_req *m)
+void copy_serve_data(struct request *r)
 {
-	struct request *r = request_begin(v, MSG_copy_data, rq, m);
+	const struct msg_copy_data_req *m = r->msg;
 	size_t len = m->len < DATA_BYTES ? m->len : DATA_BYTES;
-	struct msg_copy_data_rep *rep;
+	struct msg_copy_data_rep *rep = r->rep;
 	ssize_t n;
 
-	if (!r) {
-		rpc_reply(rq, -ENOMEM, NULL);
-		return;
-	}
-	r->record = malloc(len ? len : 1);
-	rep = r->rep;
-	rep->skip = hole_at(v->store, m->ino, m->off);
-	n = r->record ? store_read(v->store, m->ino, r->record, len, m->off + rep->skip) : -ENOMEM;
+	r->own = malloc(len ? len : 1);
+	rep->skip = hole_at(r->v->store, m->ino, m->off);
+	n = r->own ? store_read(r->v->store, m->ino, r->own, len, m->off + rep->skip) : -ENOMEM;
 	if (n >= 0)
-		rep->data = (struct wire_blob){ r->record, (uint32_t)n };
-	request_finish(r, n < 0 ? (int)n : 0);
+		rep->data = (struct wire_blob){ r->own, (uint32_t)n };
+	reply_when_committed(r, n < 0 ? (int)n : 0);
 }

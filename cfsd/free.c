@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Now and then, the data of what was removed, truncated or punched away is freed. */
-#include <utlist.h>
+#include "cfsd/free.h"
 
-#include "cfsd/volume.h"
+#include "cfsd/errand.h"
+#include "cfsd/loss.h"
+#include "cfsd/room_io.h"
 
 /* Each time costs a sync: seldom, unless there is little space. */
 enum { FREE_MS = 1000, FREE_SOON_MS = 50 };
@@ -27,7 +29,7 @@ int free_step(struct volume *v, void (*done)(void *ctx, int status), void *ctx)
 
 	if (r <= 0)
 		return r;
-	r = offload(v, step, done, ctx);
+	r = errand_work(v, step, done, ctx);
 	return r < 0 ? r : 1;
 }
 
@@ -79,10 +81,10 @@ static void merge_deleted(struct volume *v)
 		v->deleted = deleted;
 		v->merge_ms = now + MERGE_CALM_MS > v->merge_ms ? now + MERGE_CALM_MS : v->merge_ms;
 	}
-	if (deleted < MERGE_KEYS || now < v->merge_ms || volume_free_here(v) >= MERGE_BELOW)
+	if (deleted < MERGE_KEYS || now < v->merge_ms || room_io_free_here(v) >= MERGE_BELOW)
 		return;
 	v->merge_ms = now;
-	v->freeing = offload(v, merge, merged, v) == 0;
+	v->freeing = errand_work(v, merge, merged, v) == 0;
 }
 
 void free_removed(struct volume *v)
@@ -96,7 +98,7 @@ void free_removed(struct volume *v)
 		merge_deleted(v);
 		return;
 	}
-	soon = volume_free_here(v) < FREE_SOON_BYTES || store_has_many_cuts(v->store);
+	soon = room_io_free_here(v) < FREE_SOON_BYTES || store_has_many_cuts(v->store);
 	if (now < v->freed_ms + (soon ? FREE_SOON_MS : FREE_MS))
 		return;
 	v->freed_ms = now;
@@ -107,46 +109,17 @@ void free_removed(struct volume *v)
 
 /* So long after a file lost its name, or its data was freed here, room may be on its way: others let go of it, and members
    free theirs and tell. */
-enum { LATELY_MS = 2500, PATIENCE_MS = 5000 };
+enum { LATELY_MS = 2500 };
 
 static bool was_lately(uint64_t when_ms, uint64_t now)
 {
 	return when_ms && now < when_ms + LATELY_MS;
 }
 
-bool free_retry(struct request *r)
-{
-	uint64_t now = volume_now_ms(r->v);
-
-	if (!r->no_room_ms)
-		r->no_room_ms = now;
-	if (now >= r->no_room_ms + PATIENCE_MS)
-		return false;
-	r->tried_ms = now;
-	DL_APPEND(r->v->waiting, r);
-	return true;
-}
-
-bool free_wait(struct request *r)
-{
-	struct volume *v = r->v;
-	uint64_t now = volume_now_ms(v);
-
-	return (v->freeing || store_has_removed(v->store) || was_lately(v->freed_ms, now) || was_lately(v->unnamed_ms, now)) &&
-	       free_retry(r);
-}
-
-void free_try_again(struct volume *v)
+bool free_is_coming(const struct volume *v)
 {
 	uint64_t now = volume_now_ms(v);
-	struct request *r;
 
-	/* From the front each time: what one does may end others. */
-	do {
-		DL_FOREACH(v->waiting, r)
-			if (r->tried_ms && r->tried_ms < now)
-				break;
-		if (r)
-			request_ready(r);
-	} while (r);
+	return v->freeing || store_has_removed(v->store) || was_lately(v->freed_ms, now) ||
+	       was_lately(v->serving->unnamed_ms, now);
 }

@@ -5,69 +5,51 @@
  * every mount that has the file open has told its kernel. The same goes for a file that is cut: copy_file_range(2) checks its
  * ranges against the size without asking.
  */
-#include <utlist.h>
+#include "cfsd/grown.h"
 
-#include "cfsd/move.h"
-#include "cfsd/volume.h"
+#include <errno.h>
+
+#include "cfsd/errand.h"
+#include "cfsd/reply.h"
 #include "fs/inode.h"
 
 /* Who takes longer has worse problems: it will be fenced, or is gone. */
 enum { TELL_MS = 500 };
 
-/* Which file R may make longer; 0: none. */
-static uint64_t may_grow(const struct request *r)
+static bool is_other_holder(const struct request *r, uint64_t session)
 {
-	const struct op_needs needs = request_needs(r);
-
-	return needs.resizes ? needs.bytes.ino : 0;
+	return session != r->session && session_holds(r->v->serving->sessions, session, r->needs.bytes.ino);
 }
 
-struct others {
-	const struct request *r;
-	uint64_t ino;
-	bool any;
-};
-
-static void look_for_other(void *ctx, uint64_t id)
+static void look_for_other(void *ctx, uint64_t session)
 {
-	struct others *o = ctx;
+	struct request *r = ctx;
 
-	o->any |= id != o->r->session && session_holds(o->r->v->sessions, id, o->ino);
+	r->watched |= is_other_holder(r, session);
 }
 
 void grown_watch(struct request *r)
 {
-	struct others o = { .r = r, .ino = may_grow(r) };
 	struct inode in;
 
-	if (!o.ino)
-		return;
-	sessions_each(r->v->sessions, look_for_other, &o);
-	r->watched = o.any && !inode_load(r->v->store, o.ino, &in);
+	if (r->needs.resizes)
+		sessions_each(r->v->serving->sessions, look_for_other, r);
+	r->watched = r->watched && !inode_load(r->v->store, r->needs.bytes.ino, &in);
 	r->size = r->watched ? in.size : 0;
 }
 
 void grown_replayed(struct request *r)
 {
-	r->watched = may_grow(r);
+	r->watched = r->needs.resizes;
 	r->size = UINT64_MAX; /* Nobody knows whether it grew, so its last byte may not be the one that was written. */
 }
 
-static void answered(void *ctx, int status, const void *rep)
+/* The status does not matter: a mount that cannot be told has lost its session, and asks anew. */
+static void told(struct volume *v, const struct errand *e, int status, const void *rep)
 {
-	struct request *r = ctx;
-	struct volume *v = r->v;
-
-	(void)status; /* who cannot be told has lost its session, and asks anew */
-	(void)rep;
-	r->nr_told--;
-	if (!r->nr_told && r->rq) {
-		DL_DELETE(v->telling, r);
-		request_reply(r, v->generation == r->generation ? 0 : -EREMCHG);
-	} else if (!r->nr_told) {
-		request_forget(r);
-	}
-	volume_unref(v);
+	(void)v, (void)status, (void)rep;
+	if (--e->r->nr_told == 0)
+		reply_now(e->r, 0);
 }
 
 struct telling {
@@ -75,52 +57,36 @@ struct telling {
 	struct msg_grown_req msg;
 };
 
-static void tell_one(void *ctx, uint64_t id)
+static void tell_one(void *ctx, uint64_t session)
 {
 	struct telling *t = ctx;
-	struct request *r = t->r;
-	struct rpc_conn *conn = (struct rpc_conn *)session_conn(r->v->sessions, id);
+	struct errand e = { .done = told, .session = session, .r = t->r, .timeout_ms = TELL_MS };
 
-	if (id == r->session || !conn || !session_holds(r->v->sessions, id, t->msg.ino))
-		return;
-	if (rpc_call(conn, MSG_grown, &t->msg, TELL_MS, answered, r) < 0)
-		return;
-	r->nr_told++;
-	r->v->refs++;
+	if (is_other_holder(t->r, session) && errand_call(t->r->v, MSG_grown, &t->msg, e) == 0)
+		t->r->nr_told++;
 }
 
 bool grown_tell(struct request *r)
 {
 	struct volume *v = r->v;
-	struct op_outcome o;
-	struct telling t = { .r = r };
+	struct telling t = { r, { .fs = v->fs, .epoch = v->serving->epoch, .ino = r->needs.bytes.ino } };
+	struct op_outcome out;
 
-	if (!r->watched || !v->serving)
+	if (!r->watched || !volume_may_answer(v))
 		return false;
-	r->watched = false;
-	o = request_outcome(r);
-	if (o.file->size == r->size)
+	out = op_outcome(r->kind->type, r->msg, r->rep);
+	if (out.file->size == r->size)
 		return false;
-	/* Committed after what waited for others was handed on: the same goes for this one (grown_refuse()). */
-	if (move_keeps(v->move)) {
-		request_reply(r, -EREMCHG);
+	/* A mount may be unable to tell its kernel before a READ is answered, and that waits for the next server: so does R. */
+	if (move_keeps(v->move.core)) {
+		reply_now(r, -EREMCHG);
 		return true;
 	}
-	t.msg = (struct msg_grown_req){ .fs = v->fs, .epoch = v->epoch, .ino = o.file->ino, .size = o.file->size, .last = o.last };
-	t.msg.ask = o.file->size < r->size;
-	r->generation = v->generation;
-	sessions_each(v->sessions, tell_one, &t);
+	t.msg.size = out.file->size;
+	t.msg.last = out.last;
+	t.msg.ask = out.file->size < r->size;
+	sessions_each(v->serving->sessions, tell_one, &t);
 	if (r->nr_told)
-		DL_APPEND(v->telling, r);
+		request_wait(r, WAIT_MOUNTS);
 	return r->nr_told;
-}
-
-void grown_refuse(struct volume *v)
-{
-	struct request *r, *next;
-
-	DL_FOREACH_SAFE(v->telling, r, next) {
-		DL_DELETE(v->telling, r);
-		request_reply(r, -EREMCHG);
-	}
 }

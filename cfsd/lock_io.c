@@ -3,17 +3,17 @@
  * Locks and the wire: requests of mounts, recalls to them, and the notes of who may hold what (L| keys). What the core
  * (lock.h) wants done is done in its order; only a recall waits until the mount has been sent what it was answered before.
  */
+#include "cfsd/lock_io.h"
+
 #include <errno.h>
-#include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 #include <utlist.h>
 
-#include "cfsd/handover.h"
-#include "cfsd/volume.h"
-#include "common/log.h"
+#include "cfsd/commit.h"
+#include "cfsd/errand.h"
+#include "cfsd/fence.h"
+#include "cfsd/reply.h"
 #include "fs/meta_key.h"
-#include "wire/fileop.h"
 
 /* ---- notes ---- */
 
@@ -22,28 +22,26 @@ static void note(struct volume *v, const struct lock_action *a)
 	struct meta_key k;
 
 	meta_key_lock(&k, a->ino, a->session);
-	volume_note(v, &k, a->may_hold ? "" : NULL, 0);
+	commit_note(v, &k, a->may_hold ? "" : NULL, 0);
 }
 
-int lock_io_restore(struct volume *v, const void *key, size_t klen)
+int lock_io_restore(void *ctx, const void *key, size_t klen, const void *val, size_t vlen)
 {
+	struct volume *v = ctx;
 	uint64_t ino, session;
 
+	(void)val;
+	(void)vlen;
 	if (!meta_key_number(key, klen, META_LOCK, &ino) || !meta_key_lock_session(key, klen, &session))
 		return -EBADMSG;
-	if (session_is_known(v->sessions, session))
-		return lock_restore(v->locks, session, ino, volume_now_ms(v));
-	/* It was forgotten, and the server with it before it came to this. */
+	if (session_is_known(v->serving->sessions, session))
+		return lock_restore(v->serving->locks, session, ino, volume_now_ms(v));
+	/* The server that forgot the session ended before it had removed this note. */
 	note(v, &(struct lock_action){ .ino = ino, .session = session });
 	return 0;
 }
 
 /* ---- recalls ---- */
-
-struct recall {
-	struct volume *v; /* holds a reference */
-	uint64_t generation, session, ino, yours;
-};
 
 static void returned(struct volume *v, uint64_t session, uint64_t ino, uint64_t yours, const struct wire_blob *list)
 {
@@ -53,44 +51,31 @@ static void returned(struct volume *v, uint64_t session, uint64_t ino, uint64_t 
 	/* A broken client: it is fenced, as if it had not answered. */
 	if (filelock_decode(list, &locks, &n) < 0)
 		return;
-	lock_returned(v->locks, session, ino, yours, locks, n, volume_now_ms(v));
+	lock_returned(v->serving->locks, session, ino, yours, locks, n, volume_now_ms(v));
 	free(locks);
 }
 
-static void recall_done(void *ctx, int status, const void *rep_)
+static void recall_done(struct volume *v, const struct errand *e, int status, const void *rep)
 {
-	const struct msg_lock_recall_rep *rep = rep_;
-	struct recall *rc = ctx;
-	struct volume *v = rc->v;
-
-	if (!status && v->locks && v->generation == rc->generation)
-		returned(v, rc->session, rc->ino, rc->yours, &rep->locks);
-	volume_unref(v);
-	free(rc);
+	if (!status)
+		returned(v, e->session, e->ino, e->number, &((const struct msg_lock_recall_rep *)rep)->locks);
 }
 
 /* What does not reach the mount is not answered, and it is fenced. */
 static void recall(struct volume *v, const struct lock_action *a)
 {
-	struct msg_lock_recall_req req = { .fs = v->fs, .epoch = v->epoch, .ino = a->ino };
-	struct rpc_conn *conn = (struct rpc_conn *)session_conn(v->sessions, a->session);
-	struct recall *rc = conn ? malloc(sizeof(*rc)) : NULL;
+	struct msg_lock_recall_req req = { .fs = v->fs, .epoch = v->serving->epoch, .ino = a->ino };
 
-	if (!rc)
-		return;
-	*rc = (struct recall){ v, v->generation, a->session, a->ino, a->yours };
-	if (rpc_call(conn, MSG_lock_recall, &req, 0, recall_done, rc) < 0)
-		free(rc);
-	else
-		v->refs++;
+	errand_call(v, MSG_lock_recall, &req,
+		    (struct errand){ .done = recall_done, .session = a->session, .ino = a->ino, .number = a->yours });
 }
 
 static bool is_owed_an_answer(const struct volume *v, uint64_t session)
 {
 	const struct request *r;
 
-	DL_FOREACH(v->held, r)
-		if (r->session == session && request_needs(r).by == OP_BY_LOCKS)
+	DL_FOREACH(v->queues[WAIT_COMMIT], r)
+		if (r->session == session && r->kind->needs == NEEDS_LOCK)
 			return true;
 	return false;
 }
@@ -101,79 +86,40 @@ static void answer(struct volume *v, const struct lock_action *a)
 {
 	struct request *r = a->op;
 	struct msg_lock_rep *rep = r->rep;
-	int s = volume_commit_notes(v);
+	int s = commit_notes(v);
 
 	rep->yours = a->yours;
 	rep->lock = a->lock;
-	DL_DELETE(v->locking, r);
-	request_finish(r, s < 0 ? s : a->status);
+	reply_when_committed(r, s < 0 ? s : a->status);
 }
 
-static void carry_out(struct volume *v, const struct lock_action *a)
+bool lock_io_step(struct volume *v)
 {
-	switch (a->kind) {
+	const struct lock_action *next = lock_next_action(v->serving->locks);
+	struct lock_action a;
+
+	if (!next || (next->kind == LOCK_RECALL && is_owed_an_answer(v, next->session)))
+		return false;
+	a = *next;
+	lock_action_done(v->serving->locks);
+	switch (a.kind) {
 	case LOCK_NOTE:
-		note(v, a);
+		note(v, &a);
 		break;
 	case LOCK_ANSWER:
-		answer(v, a);
+		answer(v, &a);
 		break;
 	case LOCK_RECALL:
-		recall(v, a);
+		recall(v, &a);
 		break;
 	case LOCK_FENCE:
-		log_warn("lock", "%s: session %016" PRIx64 " did not say which locks it holds: fenced", v->name, a->session);
-		volume_fence(v, a->session);
+		fence_session(v, a.session, "say which locks it holds");
 		break;
 	}
+	return true;
 }
 
-/* Requests that have no answer yet will not get one: their session (0: all) is gone. */
-static void cancel(struct volume *v, uint64_t session)
-{
-	struct request *r, *next;
-
-	DL_FOREACH_SAFE(v->locking, r, next) {
-		if ((session && r->session != session) || !lock_cancel(v->locks, r, volume_now_ms(v)))
-			continue;
-		DL_DELETE(v->locking, r);
-		request_reply(r, -EREMCHG);
-	}
-}
-
-void lock_io_refuse(struct volume *v)
-{
-	if (v->locks)
-		cancel(v, 0);
-}
-
-void lock_io_run(struct volume *v)
-{
-	const struct lock_action *next;
-
-	/* Its start may have failed. */
-	if (!v->locks)
-		return;
-	if (!v->serving)
-		cancel(v, 0);
-	/* A commit may end serving, and then all the others are refused from within it. */
-	while ((next = lock_next_action(v->locks))) {
-		struct lock_action a = *next;
-
-		if (a.kind == LOCK_RECALL && is_owed_an_answer(v, a.session))
-			break;
-		lock_action_done(v->locks);
-		carry_out(v, &a);
-	}
-}
-
-/* ---- sessions ---- */
-
-void lock_io_detach(struct volume *v, uint64_t session)
-{
-	cancel(v, session);
-	lock_detach(v->locks, session, volume_now_ms(v));
-}
+/* ---- what mounts say ---- */
 
 static void put_lost(void *ctx, uint64_t ino)
 {
@@ -188,108 +134,44 @@ int lock_io_attach(struct volume *v, const struct msg_session_open_req *m, struc
 
 	if (s < 0)
 		return s;
-	cancel(v, m->session);
-	lock_attach(v->locks, m->session, locks, n, put_lost, ret_lost, volume_now_ms(v));
+	reply_refuse(v, WAIT_LOCK, m->session);
+	lock_attach(v->serving->locks, m->session, locks, n, put_lost, ret_lost, volume_now_ms(v));
 	free(locks);
 	return ret_lost->err;
 }
 
-void lock_io_released(struct volume *v, uint64_t session, uint64_t ino)
+int lock_io_ask(struct request *r)
 {
-	lock_released(v->locks, session, ino, volume_now_ms(v));
-}
+	const struct msg_lock_req *m = r->msg;
+	struct lock_request lrq = { .lock = m->lock, .wait = m->flags & LOCK_WAIT, .test = m->flags & LOCK_TEST, .op = r };
 
-void lock_io_end(struct volume *v, uint64_t session)
-{
-	cancel(v, session);
-	lock_end(v->locks, session, volume_now_ms(v));
-}
-
-void lock_io_tick(struct volume *v)
-{
-	lock_tick(v->locks, volume_now_ms(v));
-	lock_io_run(v);
-}
-
-/* ---- requests ---- */
-
-/* NULL: it was refused, or is kept for the next server. */
-static struct volume *admit(struct file_service *svc, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
-{
-	const struct wire_ophdr *h = msg;
-	struct volume *v = volume_find(svc, h->fs);
-
-	if (v && move_keep(v, rq))
-		return NULL;
-	if (v && volume_may_serve(v, h->epoch) && session_speaks(v->sessions, h->session, conn))
-		return v;
-	rpc_reply(rq, -EREMCHG, NULL);
-	return NULL;
-}
-
-static void on_lock(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
-{
-	const struct msg_lock_req *m = msg;
-	struct volume *v = admit(ctx, conn, rq, msg);
-	struct lock_request lrq = { .lock = m->lock, .wait = m->flags & LOCK_WAIT, .test = m->flags & LOCK_TEST };
-	struct request *r;
-
-	if (!v)
-		return;
-	if (!filelock_is_valid(&m->lock)) {
-		rpc_reply(rq, -EINVAL, NULL);
-		return;
-	}
-	r = request_begin(v, MSG_lock, rq, m);
-	if (!r) {
-		rpc_reply(rq, -ENOLCK, NULL);
-		return;
-	}
-	r->session = m->h.session;
-	DL_APPEND(v->locking, r);
+	if (!filelock_is_valid(&m->lock))
+		return -EINVAL;
 	if (m->gives_back)
-		returned(v, r->session, m->lock.ino, m->gives_back, &m->locks);
+		returned(r->v, r->session, m->lock.ino, m->gives_back, &m->locks);
 	lrq.lock.session = r->session;
-	lrq.op = r;
-	lock_ask(v->locks, &lrq, volume_now_ms(v));
+	lock_ask(r->v->serving->locks, &lrq, volume_now_ms(r->v));
+	return 0;
 }
 
-static void on_lock_cancel(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+void lock_io_cancel(struct request *r)
 {
-	const struct msg_lock_cancel_req *m = msg;
-	struct volume *v = admit(ctx, conn, rq, msg);
-	struct request *r = NULL;
+	const struct msg_lock_cancel_req *m = r->msg;
+	struct request *asked;
 
-	if (!v)
-		return;
-	DL_FOREACH(v->locking, r)
-		if (r->session == m->h.session && ((const struct msg_lock_req *)r->msg)->id == m->id)
+	DL_FOREACH(r->v->queues[WAIT_LOCK], asked)
+		if (asked->session == r->session && ((const struct msg_lock_req *)asked->msg)->id == m->id)
 			break;
-	if (r && lock_cancel(v->locks, r, volume_now_ms(v))) {
-		DL_DELETE(v->locking, r);
-		request_finish(r, -EINTR);
-	}
-	rpc_reply(rq, 0, NULL);
+	if (asked && lock_cancel(r->v->serving->locks, asked, volume_now_ms(r->v)))
+		reply_when_committed(asked, -EINTR);
+	reply_now(r, 0);
 }
 
-static void on_lock_moved(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+void lock_io_moved(struct request *r)
 {
-	const struct msg_lock_moved_req *m = msg;
-	struct volume *v = admit(ctx, conn, rq, msg);
+	const struct msg_lock_moved_req *m = r->msg;
 
-	if (!v)
-		return;
-	if (!m->move) {
-		rpc_reply(rq, -EINVAL, NULL);
-		return;
-	}
-	lock_moved(v->locks, m->h.session, m->move, volume_now_ms(v));
-	rpc_reply(rq, 0, NULL);
-}
-
-void lock_io_handle(struct file_service *svc)
-{
-	rpc_handle(svc->conf.rpc, MSG_lock_moved, on_lock_moved, svc);
-	rpc_handle(svc->conf.rpc, MSG_lock, on_lock, svc);
-	rpc_handle(svc->conf.rpc, MSG_lock_cancel, on_lock_cancel, svc);
+	if (m->move)
+		lock_moved(r->v->serving->locks, r->session, m->move, volume_now_ms(r->v));
+	reply_now(r, m->move ? 0 : -EINVAL);
 }

@@ -6,12 +6,15 @@
  * takes them for clean then, so no later sync would know. It is given up, and all of it copied anew. A server hands over,
  * and the client's fsync is asked again there. The last copy goes on, but says of nothing any more that it is durable.
  */
+#include "cfsd/loss.h"
+
 #include <errno.h>
 #include <string.h>
 
+#include "cfsd/commit.h"
 #include "cfsd/handover.h"
 #include "cfsd/local.h"
-#include "cfsd/volume.h"
+#include "cfsd/room_io.h"
 #include "common/log.h"
 #include "fs/store_keys.h"
 
@@ -21,36 +24,19 @@ static bool is_loss(int status)
 	return status == -EIO || status == -ENOSPC || status == -EDQUOT;
 }
 
-static void give_up(struct volume *v)
-{
-	v->store_broken = true;
-	volume_step(v, &(struct repl_event){ .type = REPL_EV_BROKEN });
-}
-
-/* For clients that come back, and for the copies to come: what was not synced by now may be gone. */
-static void note_loss(struct volume *v)
-{
-	struct wire_logpos pos = { .epoch = v->epoch, .lsn = store_position(v->store).lsn + 1 };
-
-	txn_clear(&v->txn);
-	if (v->serving && store_keys_put_loss(&v->txn.meta, pos) == 0)
-		volume_commit_txn(v);
-	txn_clear(&v->txn);
-}
-
 /* The server's copy is no good. While it is read and written all the same, everybody is served until the caches have ended. */
 static void serve_no_more(struct volume *v)
 {
-	bool was = move_is_under_way(v) && v->move_leaves;
+	int r = handover_begin(v, 0, true);
 
-	if (move_begin(v, 0, true) == 0) {
-		if (!was)
-			log_warn("fs", "%s: another member serves from here on", v->name);
-	} else if (v->sync_failed && !v->loss_noted && v->serving) {
-		v->loss_noted = true;
-		log_error("fs", "%s: it is the last one: nothing is durable until another member has a copy", v->name);
-		note_loss(v);
-	}
+	if (r > 0)
+		log_warn("fs", "%s: another member serves from here on", v->name);
+	if (r >= 0 || !v->sync_failed || v->loss_noted || !v->serves)
+		return;
+	v->loss_noted = true;
+	log_error("fs", "%s: it is the last one: nothing is durable until another member has a copy", v->name);
+	/* Clients that come back, and the copies to come, learn by this that what was not synced by now may be gone. */
+	commit_txn(v, store_keys_put_loss(&v->txn.meta, commit_env(v).pos));
 }
 
 void loss_hand_over(struct volume *v)
@@ -63,7 +49,7 @@ void loss_hand_over(struct volume *v)
 		serve_no_more(v);
 	} else if (role == REPL_STANDBY || role == REPL_OUT) {
 		log_warn("fs", "%s: this copy is given up, and made anew", v->name);
-		give_up(v);
+		volume_give_up(v);
 	}
 }
 
@@ -79,7 +65,7 @@ void loss_check(struct volume *v, int status)
 	if (repl_role(v->repl) == REPL_SERVER)
 		serve_no_more(v);
 	else
-		give_up(v);
+		volume_give_up(v);
 }
 
 /*
@@ -92,7 +78,7 @@ static bool is_in_the_way(struct volume *v)
 
 	if (role == REPL_NONE)
 		return repl_epoch(v->repl);
-	return role == REPL_OUT && !v->resync && local_is_copying(v->store) && volume_is_full(v);
+	return role == REPL_OUT && !v->resync && local_is_copying(v->store) && room_io_is_full(v);
 }
 
 void loss_free_copy(struct volume *v)
@@ -109,5 +95,5 @@ void loss_free_copy(struct volume *v)
 	volume_reopen(v, STORE_ANEW, STORE_ANEW);
 	if (local_mark_copying(v->store) < 0)
 		log_error("fs", "%s: what is left of it cannot be marked", v->name);
-	give_up(v);
+	volume_give_up(v);
 }

@@ -3,13 +3,16 @@
  * Serving from what is left: this node's copy lost writes and is the only one there is. A worker makes it fit
  * (store_recover()), at a position that no other copy has: all that follow copy everything.
  */
+#include "cfsd/recover.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
+#include "cfsd/errand.h"
 #include "cfsd/local.h"
-#include "cfsd/volume.h"
 #include "common/log.h"
 
 struct recovery {
@@ -42,7 +45,7 @@ static void done(struct volume *v, uint64_t epoch, int status)
 		repl_log_reset(v->log, store_position(v->store));
 	}
 	ev.pos = store_position(v->store);
-	volume_step(v, &ev);
+	volume_post(v, ev);
 }
 
 static void ended(void *ctx, int status)
@@ -65,7 +68,7 @@ void recover_start(struct volume *v, uint64_t epoch)
 		r = volume_reopen(v, STORE_AS_IS, STORE_REPAIRED);
 	if (!r) {
 		*rec = (struct recovery){ v, epoch };
-		r = offload(v, run, ended, rec);
+		r = errand_work(v, run, ended, rec);
 	}
 	if (r < 0) {
 		free(rec);

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Replication of one filesystem on one node: primary-backup with the configuration in the quorum (PacificA, Lin et al.
- * 2008). Pure core: events in, actions out; no clock, socket or store. The shell is repl_io.c + service.c; the
- * simulator drives the same core.
+ * 2008). Pure core: events in, actions out; no clock, socket or store. The shell is drive.c.
  *
  * Rules it keeps:
  *  - A record is committed when every recorded in-sync member has it. Committed is what replies wait for.

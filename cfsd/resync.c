@@ -14,6 +14,8 @@
  * here. So data on its way is never taken for good, nor forgotten when its inode is gone by the next time. A marked store
  * is never served from (repl.h).
  */
+#include "cfsd/resync.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -22,8 +24,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cfsd/errand.h"
+#include "cfsd/follow.h"
+#include "cfsd/free.h"
 #include "cfsd/local.h"
-#include "cfsd/volume.h"
+#include "cfsd/room_io.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
@@ -51,7 +56,6 @@ struct inos {
 
 struct resync {
 	struct volume *v; /* holds a reference while refs > 0 */
-	struct rpc_conn *conn;
 	uint64_t epoch;
 	struct wire_logpos from, spooled;
 	bool over;     /* aborted or complete: late answers are ignored */
@@ -112,23 +116,25 @@ static void end(struct resync *rs)
 static void fail(struct resync *rs, const char *what, int err)
 {
 	struct volume *v = rs->v;
-	uint32_t node = v->source_node;
-	struct rpc_conn *conn = rs->conn;
 
 	if (rs->over)
 		return;
 	log_warn("resync", "%s: %s: %s", v->name, what, wire_error_text(err));
 	end(rs);
-	if (v->source == conn) {
-		v->source = NULL;
-		rpc_conn_close(conn);
-	}
 	/* A disk that is full or fails does not get better by copying round and round: the core takes its time then. */
-	if (err == -ENOSPC || err == -EIO || err == -EDQUOT) {
-		v->store_broken = true;
-		volume_step(v, &(struct repl_event){ .type = REPL_EV_BROKEN });
-	}
-	volume_step(v, &(struct repl_event){ .type = REPL_EV_DETACHED, .node = node });
+	if (err == -ENOSPC || err == -EIO || err == -EDQUOT)
+		volume_give_up(v);
+	follow_fail(v);
+}
+
+/* The connection may have ended a moment ago: the copy is aborted only when the pump has told the core of that. */
+static int ask_server(struct resync *rs, enum msg_type type, const void *req, rpc_done done, void *ctx)
+{
+	struct rpc_conn *conn = rs->v->following.conn;
+	int r = conn ? rpc_call(conn, type, req, CALL_MS, done, ctx) : -ENOTCONN;
+
+	rs->refs += !r;
+	return r;
 }
 
 static void progress(struct resync *rs)
@@ -147,13 +153,11 @@ static void progress(struct resync *rs)
 static int spool_open(struct volume *v, FILE **ret_f)
 {
 	_cleanup_free_ char *path = NULL;
-	mode_t old = umask(077);
 	int fd;
 
 	if (asprintf(&path, "%s/spool.XXXXXX", v->svc->conf.spool_dir) < 0)
 		path = NULL;
 	fd = path ? mkstemp(path) : -1;
-	umask(old);
 	if (fd < 0)
 		return -errno;
 	unlink(path);
@@ -231,7 +235,7 @@ static void complete(struct resync *rs)
 	repl_log_reset(v->log, pos);
 	v->distrust = v->sync_failed = false;
 	end(rs);
-	volume_step(v, &(struct repl_event){ .type = REPL_EV_COPIED, .pos = pos });
+	volume_post(v, (struct repl_event){ .type = REPL_EV_COPIED, .pos = pos });
 }
 
 /*
@@ -251,18 +255,15 @@ static void appends_to_writes(uint8_t *extents, size_t len)
 static int apply_kept(struct resync *rs, struct wire_writer *buf)
 {
 	struct msg_repl_record_req m;
+	struct record rec;
 	int r = spool_read(rs, buf, &m);
 
 	if (r < 0)
 		return r;
 	if (m.extents.len)
 		appends_to_writes(buf->buf + ((const uint8_t *)m.extents.p - buf->buf), m.extents.len);
-	r = store_apply(rs->v->store, &(struct record){ .prev = m.prev,
-							 .pos = m.pos,
-							 .batch = m.batch.p,
-							 .batch_len = m.batch.len,
-							 .extents = m.extents.p,
-							 .extents_len = m.extents.len });
+	rec = follow_record_of(&m);
+	r = store_apply(rs->v->store, &rec);
 	/* To be opened anew before the next copy. */
 	if (r < 0)
 		rs->v->store_broken = true;
@@ -316,7 +317,7 @@ static int sync_everything(struct store *s, void *ctx)
 
 static void finish_copy(struct resync *rs)
 {
-	int r = offload(rs->v, sync_everything, durable, rs);
+	int r = errand_work(rs->v, sync_everything, durable, rs);
 
 	if (r < 0)
 		fail(rs, "the copy cannot be made durable", r);
@@ -346,7 +347,7 @@ static void data_done(void *ctx, int status, const void *msg)
 	if (!status)
 		f->off += rep->skip;
 	if (!status && !is_zero(rep->data.p, rep->data.len))
-		status = volume_free_here(rs->v) < rep->data.len ? -ENOSPC :
+		status = room_io_free_here(rs->v) < rep->data.len ? -ENOSPC :
 				 d->ops->write(d, f->ino, rep->data.p, rep->data.len, f->off);
 	if (status < 0) {
 		fail(rs, "data cannot be fetched", status);
@@ -373,12 +374,10 @@ static void fetch_data(struct fetch *f)
 	struct msg_copy_data_req m = {
 		.fs = rs->v->fs, .epoch = rs->epoch, .ino = f->ino, .off = f->off, .len = DATA_BYTES
 	};
-	int r = rpc_call(rs->conn, MSG_copy_data, &m, CALL_MS, data_done, f);
+	int r = ask_server(rs, MSG_copy_data, &m, data_done, f);
 
 	if (r < 0)
 		fail(rs, "data cannot be fetched", r);
-	else
-		rs->refs++;
 }
 
 static void apply_page(struct resync *rs)
@@ -602,7 +601,7 @@ static void remove_stale(struct resync *rs)
 		next_fetches(rs);
 		return;
 	}
-	r = offload(rs->v, remove_some, removed, rs);
+	r = errand_work(rs->v, remove_some, removed, rs);
 	if (r < 0)
 		fail(rs, "old data cannot be removed", r);
 	else
@@ -631,12 +630,10 @@ static void next_page(struct resync *rs)
 				       .epoch = rs->epoch,
 				       .after = { rs->after, (uint32_t)rs->after_len },
 				       .max_bytes = PAGE_BYTES };
-	int r = rpc_call(rs->conn, MSG_copy_keys, &m, CALL_MS, keys_done, rs);
+	int r = ask_server(rs, MSG_copy_keys, &m, keys_done, rs);
 
 	if (r < 0)
 		fail(rs, "metadata cannot be fetched", r);
-	else
-		rs->refs++;
 }
 
 /* ---- beginning, giving up ---- */
@@ -649,8 +646,8 @@ static bool begins_with_nothing(const struct volume *v)
 {
 	struct wire_logpos loss = store_loss(v->store);
 
-	return v->distrust || store_is_unreadable(v->store) || v->source_loss.epoch != loss.epoch ||
-	       v->source_loss.lsn != loss.lsn;
+	return v->distrust || store_is_unreadable(v->store) || v->following.loss.epoch != loss.epoch ||
+	       v->following.loss.lsn != loss.lsn;
 }
 
 /* What an empty store gets is of this boot, and of the server's history: a copy that is interrupted can go on. */
@@ -662,7 +659,7 @@ static int note_history(struct volume *v)
 
 	batch_init(&b);
 	store_keys_put_format(&b);
-	store_keys_put_loss(&b, v->source_loss);
+	store_keys_put_loss(&b, v->following.loss);
 	r = b.err ? b.err : m->ops->apply(m, b.buf, b.len, false);
 	batch_release(&b);
 	if (!r)
@@ -678,7 +675,7 @@ static int prepare_store(struct volume *v)
 	int r = 0;
 
 	/* To open what is there takes room; to begin with nothing makes some. */
-	if (v->store_broken && !anew && volume_is_full(v))
+	if (v->store_broken && !anew && room_io_is_full(v))
 		return -ENOSPC;
 	if (anew || v->store_broken)
 		r = volume_reopen(v, anew ? STORE_ANEW : STORE_AS_IS, STORE_ANEW);
@@ -721,7 +718,7 @@ static void free_old(struct resync *rs)
 		next_page(rs);
 }
 
-int resync_start(struct volume *v, struct rpc_conn *conn, uint64_t epoch, struct wire_logpos pos)
+int resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 {
 	struct resync *rs = calloc(1, sizeof(*rs));
 	int r = rs ? spool_open(v, &rs->spool) : -ENOMEM;
@@ -742,7 +739,6 @@ int resync_start(struct volume *v, struct rpc_conn *conn, uint64_t epoch, struct
 		return r;
 	}
 	rs->v = v;
-	rs->conn = conn;
 	rs->epoch = epoch;
 	rs->from = rs->spooled = pos;
 	rs->refs = 2;
@@ -753,7 +749,7 @@ int resync_start(struct volume *v, struct rpc_conn *conn, uint64_t epoch, struct
 	rs->slice.data = rs;
 	v->refs++;
 	v->resync = rs;
-	log_info("resync", "%s: copying from node %u at %" PRIu64, v->name, v->source_node, pos.lsn);
+	log_info("resync", "%s: copying from node %u at %" PRIu64, v->name, v->following.node, pos.lsn);
 	free_old(rs);
 	return 0;
 }

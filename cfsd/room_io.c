@@ -4,18 +4,18 @@
  * others want to go on, as long as two are left in it; it comes back when a copy fits there again. With fewer left the
  * filesystem is as full as its fullest copy.
  */
+#include "cfsd/room_io.h"
+
 #include <errno.h>
-#include <string.h>
 
 #include "cfsd/handover.h"
-#include "cfsd/volume.h"
 #include "common/log.h"
 
 enum { LOOK_MS = 500 };
 /* Records on their way are added up only when room may be short. */
 #define PLENTY ((uint64_t)1 << 30)
 
-uint64_t volume_free_here(const struct volume *v)
+uint64_t room_io_free_here(const struct volume *v)
 {
 	uint64_t total, left;
 
@@ -47,13 +47,13 @@ struct fullest {
 
 static struct fullest find_fullest(const struct volume *v)
 {
-	struct fullest least = { v->svc->conf.self, volume_free_here(v), UINT64_MAX };
+	struct fullest least = { v->svc->conf.self, room_io_free_here(v), UINT64_MAX };
 
 	for (size_t i = 0; i < v->nr_followers; i++) {
 		const struct follower *f = &v->followers[i];
 		uint64_t theirs;
 
-		if (!f->conn || !repl_waits_for(v->repl, f->node))
+		if (!repl_waits_for(v->repl, f->node))
 			continue;
 		theirs = free_there(v, f);
 		if (theirs < least.free)
@@ -64,7 +64,7 @@ static struct fullest find_fullest(const struct volume *v)
 	return least;
 }
 
-int volume_space(void *ctx, struct room_left *ret_left)
+int room_io_space(void *ctx, struct room_left *ret_left)
 {
 	const struct volume *v = ctx;
 	struct fullest least;
@@ -95,49 +95,37 @@ static void note_left(struct volume *v, uint32_t node)
 	if (!l && v->nr_left_full < CONFIG_MEMBERS_MAX)
 		l = &v->left_full[v->nr_left_full++];
 	if (l)
-		*l = (struct left_full){ node, volume_free_here(v) };
+		*l = (struct left_full){ node, room_io_free_here(v) };
 }
 
 static void leave(struct volume *v, uint32_t node)
 {
-	const struct config_node *n = config_node_by_id(v->svc->config, node);
-
-	log_warn("fs", "%s: the disk of %s is full: the others go on without its copy", v->name, n ? n->name : "?");
+	log_warn("fs", "%s: the disk of %s is full: the others go on without its copy", v->name, file_service_node(v->svc, node));
 	note_left(v, node);
-	volume_step(v, &(struct repl_event){ .type = REPL_EV_FULL, .node = node });
+	volume_post(v, (struct repl_event){ .type = REPL_EV_FULL, .node = node });
 }
 
-/* This node's disk is the full one. */
-static int leave_here(struct volume *v)
+int room_io_make_way(struct volume *v, uint64_t bytes)
 {
-	bool was = move_is_under_way(v) && v->move_leaves;
-	int r = move_begin(v, 0, true);
+	struct fullest least = find_fullest(v);
+	int r;
 
-	if (!r && !was)
+	if (least.free >= bytes || least.others < bytes + ROOM_WORTH || !repl_can_spare(v->repl, least.node))
+		return 0;
+	if (least.node != v->svc->conf.self) {
+		leave(v, least.node);
+		return 1;
+	}
+	r = handover_begin(v, 0, true);
+	if (r > 0)
 		log_warn("fs", "%s: the disk of this node is full: another one serves, without its copy", v->name);
 	return r < 0 ? 0 : -EREMCHG;
 }
 
-int volume_make_way(struct volume *v, uint64_t bytes)
-{
-	struct fullest least = find_fullest(v);
-	int any = 0;
-
-	while (v->serving && least.free < bytes && least.others >= bytes + ROOM_WORTH &&
-	       repl_can_spare(v->repl, least.node)) {
-		if (least.node == v->svc->conf.self)
-			return leave_here(v);
-		leave(v, least.node);
-		any = 1;
-		least = find_fullest(v);
-	}
-	return v->serving ? any : -EREMCHG;
-}
-
-bool volume_fits(struct volume *v, uint32_t node, uint64_t their_free)
+bool room_io_fits(struct volume *v, uint32_t node, uint64_t their_free)
 {
 	struct left_full *l = find_left(v, node);
-	uint64_t here = volume_free_here(v), gained = l && here > l->here ? here - l->here : 0;
+	uint64_t here = room_io_free_here(v), gained = l && here > l->here ? here - l->here : 0;
 
 	if (!l && their_free < ROOM_LOW)
 		note_left(v, node);
@@ -149,7 +137,7 @@ bool volume_fits(struct volume *v, uint32_t node, uint64_t their_free)
 	return true;
 }
 
-void volume_check_follower(struct volume *v, const struct follower *f)
+void room_io_check_follower(struct volume *v, const struct follower *f)
 {
 	if (!repl_waits_for(v->repl, f->node) && free_there(v, f) < ROOM_LOW)
 		leave(v, f->node);
@@ -161,19 +149,19 @@ static uint64_t free_lately(struct volume *v)
 
 	if (now >= v->looked_ms + LOOK_MS) {
 		v->looked_ms = now;
-		v->free = volume_free_here(v);
+		v->free = room_io_free_here(v);
 	}
 	return v->free;
 }
 
-bool volume_is_full(struct volume *v)
+bool room_io_is_full(struct volume *v)
 {
 	return free_lately(v) < ROOM_LOW;
 }
 
-bool volume_has_news_of_room(struct volume *v)
+bool room_io_has_news(struct volume *v)
 {
-	uint64_t told = v->told_free, here, apart;
+	uint64_t told = v->following.told_free, here, apart;
 
 	if (told == UINT64_MAX)
 		return false;

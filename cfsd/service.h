@@ -41,7 +41,7 @@ struct file_service_conf {
 	const char *spool_dir;	/* for records that arrive while a copy is made; borrowed */
 	uint16_t port_offset;	/* from a node's port in the configuration to its file service: 1 */
 	uint32_t expire_ms;	/* 30000: session.h */
-	uint32_t round_ms;	/* 600000: absence.c; a session goes after so many rounds */
+	uint32_t round_ms;	/* 600000: session_io.c; a session goes after so many rounds */
 	uint32_t rounds_kept;	/* 144 */
 	size_t log_records;	/* 4096: recent records kept for members that were away */
 	size_t log_bytes;	/* 32 MiB */

@@ -65,7 +65,7 @@ int store_open_disk(const char *dir, struct store **ret_s)
 	return r;
 }
 
-/* Of sessions, their replies, locks and promises: what they begin with when a server takes them up (absence.c, lock_io.c). */
+/* Of sessions, their replies, locks and promises: what they begin with when a server takes them up (session_io.c, lock_io.c). */
 static bool is_readable(const struct batch_item *k)
 {
 	struct promise promise;

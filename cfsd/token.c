@@ -66,7 +66,8 @@ struct tokens {
 	struct grant *grants, *oldest, *leaving;
 	struct resource *resources;
 	struct waiter *waiters;
-	const struct waiter *turn; /* whose operation runs now, after its wait */
+	struct waiter *turn; /* whose operation runs now, after its wait */
+	bool stirred;	     /* grants have gone since the waiters were looked through */
 	uint64_t generation, now_ms;
 	struct grant *listings; /* those with TOKEN_LISTING, the oldest first */
 	size_t nr_listed;
@@ -313,27 +314,28 @@ static void recall_conflicts(struct tokens *t, const struct waiter *w, uint64_t 
 	}
 }
 
-static void wake(struct tokens *t)
+void *token_next_ready(struct tokens *t)
 {
 	struct waiter *w;
 
-	/* From the start after each: ready() may have changed everything. */
-	while (t->waiters) {
-		DL_FOREACH(t->waiters, w)
-			if (may_run(t, w->session, w->c, w->n, w))
-				break;
-		if (!w)
+	if (!t->stirred)
+		return NULL;
+	free(t->turn);
+	/* From the start each time: the operation before may have changed everything. */
+	DL_FOREACH(t->waiters, w)
+		if (may_run(t, w->session, w->c, w->n, w))
 			break;
+	t->turn = w;
+	if (w) {
 		DL_DELETE(t->waiters, w);
 		count_waiter(t, w, false);
-		t->turn = w;
-		t->events.ready(t->ctx, w->op);
-		t->turn = NULL;
-		free(w);
+		return w->op;
 	}
+	t->stirred = false;
 	/* What a read was granted in its turn is in the way of those behind it. */
 	DL_FOREACH(t->waiters, w)
 		recall_conflicts(t, w, t->now_ms);
+	return NULL;
 }
 
 /* Only those kinds and inodes that can be taken into account; same inode twice is fine. */
@@ -528,7 +530,7 @@ void token_revoked(struct tokens *t, uint64_t session, uint64_t ino, uint32_t to
 		/* A reply on its way with the old stamp may carry what was just taken back. */
 		g->generation = ++t->generation;
 	}
-	wake(t);
+	t->stirred = true;
 }
 
 void token_released(struct tokens *t, uint64_t session, uint64_t ino)
@@ -551,7 +553,7 @@ void token_attach_session(struct tokens *t, uint64_t session, const uint64_t *op
 		g = grant_find(t, opens[i], session);
 		if (!g || !(g->tokens & TOKEN_STORE))
 			continue;
-		/* Revokes that were sent are lost: wake() asks again for what somebody waits for. */
+		/* Revokes that were sent are lost: token_next_ready() asks again for what somebody waits for. */
 		set_leaving(t, g, 0);
 		set_tokens(t, g, TOKEN_DATA | TOKEN_STORE);
 		g->detached = false;
@@ -560,7 +562,7 @@ void token_attach_session(struct tokens *t, uint64_t session, const uint64_t *op
 	HASH_ITER(hh, t->grants, g, next)
 		if (g->key.session == session && g->generation <= before)
 			grant_free(t, g);
-	wake(t);
+	t->stirred = true;
 }
 
 void token_drop_session(struct tokens *t, uint64_t session)
@@ -627,7 +629,7 @@ void token_tick(struct tokens *t, uint64_t now_ms)
 		void_later(t, session, now_ms + t->conf.fresh_ms);
 		t->events.fenced(t->ctx, session);
 	}
-	wake(t);
+	t->stirred = true;
 }
 
 size_t tokens_count(const struct tokens *t)
@@ -651,5 +653,6 @@ void tokens_free(struct tokens *t)
 		g->tokens = 0; /* Without a word: the notes are for the next server. */
 		grant_free(t, g);
 	}
+	free(t->turn);
 	free(t);
 }

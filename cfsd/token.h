@@ -41,8 +41,6 @@ struct token_conf {
 struct token_events {
 	/* Ask SESSION to drop these tokens of INO; token_revoked() when it has. */
 	void (*revoke)(void *ctx, uint64_t session, uint64_t ino, uint32_t tokens);
-	/* The operation that waited (token_acquire) may run. Not called from within token_acquire(). */
-	void (*ready)(void *ctx, void *op);
 	/* SESSION did not answer in time. */
 	void (*fenced)(void *ctx, uint64_t session);
 	/* From now on SESSION (0: nobody) has TOKEN_STORE of INO. */
@@ -71,10 +69,13 @@ void token_each_listed(const struct tokens *t, uint64_t session, uint64_t dir, v
 uint32_t token_still(const struct tokens *t, const struct token_stamp *stamp);
 
 /*
- * May OP of SESSION (0: nobody's) that conflicts with C[0..n-1] run? true: now. false: later, ready(OP) tells; revokes
+ * May OP of SESSION (0: nobody's) that conflicts with C[0..n-1] run? true: now. false: later, token_next_ready() tells; revokes
  * were sent.
  */
 bool token_acquire(struct tokens *t, uint64_t session, const struct op_conflict *c, size_t n, void *op, uint64_t now_ms);
+/* An operation that has waited and may run now; it has its turn until the next call. To be called, until it gives NULL, after the
+   functions below. */
+void *token_next_ready(struct tokens *t);
 /* OP will not run after all. */
 void token_cancel(struct tokens *t, void *op);
 /* SESSION has dropped them. */

@@ -1,312 +1,286 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * A volume while its node serves it: what was applied, what is committed, who is answered. The order of things:
- *
- *   request_handle -> (tokens) -> op_execute -> volume_commit_txn -> the core -> SEND to members
- *   ... acknowledgements -> the core -> COMMIT -> volume_committed -> replies
- *
- * Only who serves may commit, and nobody from inside the core's actions: README.md, "Who commits when".
- */
-#include <assert.h>
+/* A volume's life, its lease, its clocks and its queue of events. */
+#include "cfsd/volume.h"
+
 #include <errno.h>
-#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
+#include <sys/stat.h>
 #include <utlist.h>
 
-#include "cfsd/handover.h"
-#include "cfsd/volume.h"
+#include "cfsd/local.h"
+#include "cluster/times.h"
 #include "common/log.h"
 #include "common/nsec.h"
-#include "fs/walk.h"
 
-/* So often it is looked whether there is anything to walk through. */
-enum { WALK_LOOK_MS = 500 };
-
-/* ---- sessions and tokens ---- */
-
-static void let_go(void *ctx, uint64_t ino)
+struct volume *volume_find(struct file_service *svc, uint32_t fs)
 {
-	struct volume *v = ctx;
-	uint64_t *more;
+	struct volume *v;
 
-	if (v->nr_reap == v->cap_reap) {
-		size_t cap = v->cap_reap ? 2 * v->cap_reap : 64;
-
-		more = realloc(v->reap, cap * sizeof(*more));
-		if (!more) {
-			/* All leftovers are looked through instead. */
-			v->orphans_due = true;
-			return;
-		}
-		v->reap = more;
-		v->cap_reap = cap;
-	}
-	v->reap[v->nr_reap++] = ino;
+	DL_FOREACH(svc->volumes, v)
+		if (v->fs == fs)
+			return v;
+	return NULL;
 }
 
-bool volume_is_open(struct volume *v, uint64_t ino)
+const char *file_service_node(const struct file_service *svc, uint32_t node)
 {
-	/* One that has not come back yet may hold anything. */
-	return !sessions_settled(v->sessions) || session_is_open(v->sessions, ino);
+	const struct config_node *n = config_node_by_id(svc->config, node);
+
+	return n ? n->name : "?";
 }
 
-static bool is_open(void *ctx, uint64_t ino)
+uint64_t volume_now_ms(const struct volume *v)
 {
-	return volume_is_open(ctx, ino);
+	return uv_now(v->tick.loop);
 }
 
-static int make_sessions(struct volume *v)
+uint64_t volume_clock_ms(const struct volume *v)
 {
-	struct session_conf sc = { .expire_ms = v->svc->conf.expire_ms, .linger_ms = 1000 };
-	struct token_conf tc = { .revoke_ms = TIME_REVOKE_MS, .fresh_ms = TIME_SILENCE_MS, .max_grants = 100000 };
-	struct lock_conf lc = { .recall_ms = TIME_REVOKE_MS, .keep_ms = 5000, .quiet = 16 };
-	int r = sessions_new(&sc, let_go, v, &v->sessions);
-
-	if (!r)
-		r = tokens_new(&tc, &token_io_events, v, &v->tokens);
-	if (!r)
-		r = recent_new(&v->told);
-	if (!r)
-		r = recent_new(&v->refused);
-	if (!r)
-		r = locks_new(&lc, &v->locks);
-	return r;
+	return v->serving->clock_ms + (v->serves ? volume_now_ms(v) - v->serving->clock_since_ms : 0);
 }
 
-void volume_forget(struct volume *v)
+/* ---- events ---- */
+
+/* A timer that is due fires after all that one reading of the sockets has brought, and before anything is sent. */
+void volume_wake(struct volume *v)
 {
-	sessions_free(v->sessions);
-	tokens_free(v->tokens);
-	late_end(&v->late_pages, 0);
-	recent_free(v->told);
-	recent_free(v->refused);
-	v->sessions = NULL;
-	locks_free(v->locks);
-	v->tokens = NULL;
-	v->told = NULL;
-	v->refused = NULL;
-	v->locks = NULL;
-	batch_release(&v->notes);
-	v->nr_reap = 0;
+	if (!v->closed && !uv_is_active((uv_handle_t *)&v->turn))
+		uv_timer_start(&v->turn, v->on_turn, 0, 0);
 }
 
-void volume_fence(struct volume *v, uint64_t session)
+struct volume_event *volume_post(struct volume *v, struct repl_event ev)
 {
-	session_fence(v->sessions, session, volume_now_ms(v));
-	move_session_gone(v, session);
-	token_detach_session(v->tokens, session, volume_now_ms(v));
-	lock_io_detach(v, session);
+	struct volume_event *e = malloc(sizeof(*e));
+
+	if (!e)
+		abort(); /* out of memory: the core may not miss what has happened */
+	*e = (struct volume_event){ .ev = ev };
+	DL_APPEND(v->events, e);
+	volume_wake(v);
+	return e;
 }
 
-int volume_start(struct volume *v, uint64_t epoch, bool fresh)
+void volume_give_up(struct volume *v)
 {
-	int r = 0;
-
-	v->epoch = epoch;
-	if (!fresh && v->sessions) {
-		quota_io_start(v, false);
-		v->serving = true;
-		sync_check(v);
-		return 0;
-	}
-	volume_forget(v);
-	r = make_sessions(v);
-	if (!r)
-		r = volume_restore_sessions(v);
-	if (!r)
-		r = quota_io_start(v, true);
-	if (r < 0) {
-		log_error("fs", "%s: its sessions cannot be read: %s", v->name, strerror(-r));
-		volume_forget(v);
-		return r;
-	}
-	v->generation++;
-	v->first_epoch = epoch;
-	v->committed = repl_committed(v->repl);
-	v->orphans_due = true;
-	v->serving = true;
-	move_started(v);
-	return 0;
+	v->store_broken = true;
+	volume_post(v, (struct repl_event){ .type = REPL_EV_BROKEN });
 }
 
-void volume_refuse_waiting(struct volume *v)
+int volume_apply(struct volume *v, const struct record *rec)
 {
-	struct request *r, *next;
+	int r = store_apply(v->store, rec);
 
-	quota_io_stop(v);
-	sync_stop(v);
-	DL_FOREACH_SAFE(v->waiting, r, next) {
-		token_cancel(v->tokens, r);
-		if (r->change)
-			session_slot_abort(v->sessions, r->session, r->slot);
-		DL_DELETE(v->waiting, r);
-		request_reply(r, -EREMCHG);
-	}
-	grown_refuse(v);
-	lock_io_refuse(v);
-}
-
-void volume_stop(struct volume *v)
-{
-	struct request *r, *next;
-
-	quota_io_stop(v); /* while its clock still runs */
-	v->serving = false;
-	v->stopped_ms = volume_now_ms(v);
-	volume_refuse_waiting(v);
-	DL_FOREACH_SAFE(v->held, r, next) {
-		DL_DELETE(v->held, r);
-		request_reply(r, -EREMCHG);
-	}
-	lock_io_run(v);
-}
-
-/* ---- changes ---- */
-
-void volume_env(struct volume *v, struct wire_writer *scratch, struct op_env *ret_env)
-{
-	*ret_env = (struct op_env){
-		.store = v->store,
-		.pos = { .epoch = v->epoch, .lsn = store_position(v->store).lsn + 1 },
-		.now_ns = nsec_now(),
-		.served_ms = quota_io_clock(v),
-		.is_open = is_open,
-		.is_open_ctx = v,
-		.room = { volume_space, v },
-		.scratch = scratch,
-	};
-}
-
-int volume_commit_txn(struct volume *v)
-{
-	struct wire_logpos prev = store_position(v->store);
-	struct record rec = {
-		.prev = prev,
-		.pos = { .epoch = v->epoch, .lsn = prev.lsn + 1 },
-		.batch = v->txn.meta.buf,
-		.batch_len = v->txn.meta.len,
-		.extents = v->txn.extents.buf,
-		.extents_len = v->txn.extents.len,
-	};
-	struct repl_event ev = { .type = REPL_EV_MADE, .pos = rec.pos };
-	int r;
-
-	/* The lease may have ended since the operation began: in a commit of another that it woke, say. */
-	if (!v->serving || v->stepping) {
-		txn_clear(&v->txn);
-		return -EREMCHG;
-	}
-	r = store_apply(v->store, &rec);
 	if (r < 0) {
 		log_error("fs", "%s: this copy is broken: %s", v->name, strerror(-r));
-		v->store_broken = true;
-		ev.type = REPL_EV_BROKEN;
-		r = -EREMCHG;
-	} else {
-		/* Without memory the log is empty: members will be found missing something, and copy. */
-		repl_log_append(v->log, &rec);
+		volume_give_up(v);
+		return r;
 	}
-	txn_clear(&v->txn);
-	volume_step(v, &ev);
+	/* Without memory the log is empty: members will be found missing something, and copy. */
+	repl_log_append(v->log, rec);
+	return 0;
+}
+
+/* ---- the lease ---- */
+
+static bool has_lease(const struct volume *v)
+{
+	const struct file_service_host *h = &v->svc->host;
+
+	return !v->svc->stopping && h->lease_valid(h->ctx, v->fs, repl_epoch(v->repl));
+}
+
+bool volume_is_ours(const struct volume *v)
+{
+	return repl_config(v->repl)->server == v->svc->conf.self;
+}
+
+void volume_check_lease(struct volume *v)
+{
+	bool was = repl_role(v->repl) == REPL_SERVER;
+
+	if (volume_is_ours(v) && has_lease(v) != was)
+		volume_post(v, (struct repl_event){ .type = REPL_EV_LEASE, .valid = !was });
+}
+
+bool volume_may_answer(const struct volume *v)
+{
+	return v->serves && !v->store_broken && has_lease(v);
+}
+
+/* ---- opening the copy ---- */
+
+/* Of the very first epoch, alone, and empty: the filesystem is to be made. */
+static bool is_to_be_made(const struct volume *v, const struct config_fs *fs)
+{
+	return fs->epoch == 1 && fs->server == v->svc->conf.self && fs->nr_in_sync == 1 &&
+	       !store_is_formatted(v->store) && !local_is_copying(v->store);
+}
+
+static bool is_damage(int status)
+{
+	return status == -EIO || status == -EBADMSG;
+}
+
+/* *ret_damaged: it was, and is what can be read of it; or IF_DAMAGED is STORE_ANEW, and it is empty. */
+static int open_copy(struct volume *v, enum store_how how, enum store_how if_damaged, bool *ret_damaged)
+{
+	struct file_service_host *h = &v->svc->host;
+	int r = h->open_store(h->ctx, v->fs, how, &v->store);
+
+	*ret_damaged = is_damage(r);
+	if (!*ret_damaged)
+		return r;
+	log_error("fs", "%s: this node's copy is damaged%s", v->name,
+		  if_damaged == STORE_ANEW ? "" : ": looking for what can be read of it");
+	return h->open_store(h->ctx, v->fs, if_damaged, &v->store);
+}
+
+/*
+ * R: what became of the repair. With no other copy in sync, what is left has to do; else it is none. That is durable before
+ * anybody asks what this copy is worth.
+ */
+static int settle_damage(struct volume *v, const struct config_fs *fs, int r)
+{
+	struct file_service_host *h = &v->svc->host;
+	bool alone = fs->server == v->svc->conf.self && fs->nr_in_sync == 1;
+
+	if (is_damage(r) && !alone)
+		r = h->open_store(h->ctx, v->fs, STORE_ANEW, &v->store);
+	if (r < 0)
+		return r;
+	return alone && store_is_formatted(v->store) ? local_note_lost(v->store) : local_mark_copying(v->store);
+}
+
+static int open_store(struct volume *v, const struct config_fs *fs, uint32_t *ret_flags)
+{
+	bool lost, damaged;
+	int r = open_copy(v, STORE_AS_IS, STORE_REPAIRED, &damaged);
+
+	if (damaged)
+		r = settle_damage(v, fs, r);
+	if (r < 0)
+		return r;
+	r = local_power_lost(v->store, &lost);
+	if (!r && is_to_be_made(v, fs)) {
+		log_info("fs", "%s: making the filesystem", v->name);
+		r = store_format(v->store, fs->epoch, nsec_now());
+		if (!r)
+			r = store_sync(v->store, 0);
+	}
+	if (r < 0)
+		return r;
+	v->distrust = lost;
+	*ret_flags = 0;
+	if (!lost)
+		r = local_note_opened(v->store);
+	if (local_is_copying(v->store) || !store_is_formatted(v->store))
+		*ret_flags = REPL_ATTACH_LOST;
+	else if (lost)
+		*ret_flags = REPL_ATTACH_LOST | REPL_ATTACH_SURVIVED;
+	if (*ret_flags & REPL_ATTACH_SURVIVED)
+		log_warn("fs", "%s: this node's copy may have lost what was not synced", v->name);
+	else if (*ret_flags && fs->server == v->svc->conf.self)
+		log_error("fs", "%s: this node is the server, but its copy is %s", v->name,
+			  store_is_formatted(v->store) ? "incomplete" : "gone");
 	return r;
 }
 
-void volume_note(struct volume *v, const struct meta_key *k, const void *val, size_t len)
+int volume_reopen(struct volume *v, enum store_how how, enum store_how if_damaged)
 {
-	if ((val ? batch_put(&v->notes, k->b, k->len, val, len) : batch_del(&v->notes, k->b, k->len)) < 0)
-		abort(); /* out of memory: the next server would give away what is held */
-}
-
-int volume_commit_notes(struct volume *v)
-{
-	struct batch *notes = &v->notes;
-	size_t len = notes->len;
+	bool damaged;
 	int r;
 
-	if (!len)
-		return 0;
-	txn_clear(&v->txn);
-	r = batch_append(&v->txn.meta, notes->buf, len);
-	if (!r)
-		r = volume_commit_txn(v);
-	txn_clear(&v->txn);
-	if (r < 0)
-		return -EREMCHG;
-	/* More may have come meanwhile. */
-	notes->len -= len;
-	memmove(notes->buf, notes->buf + len, notes->len);
+	if (v->nr_workers)
+		return -EBUSY;
+	store_close(v->store);
+	v->store = NULL;
+	r = open_copy(v, how, if_damaged, &damaged);
+	if (r < 0) {
+		/* Nothing can be done without; the next start tries again. */
+		log_error("fs", "%s: cannot be opened again: %s", v->name, strerror(-r));
+		abort();
+	}
+	v->store_broken = v->sync_failed = v->loss_noted = false;
 	return 0;
 }
 
-void volume_committed(struct volume *v, uint64_t lsn)
+/* ---- beginning and end ---- */
+
+static void timer_closed(uv_handle_t *timer)
 {
-	struct request *r;
+	struct volume *v = timer->data;
 
-	v->committed = lsn;
-	while ((r = v->held) && r->lsn <= v->committed) {
-		DL_DELETE(v->held, r);
-		request_reply(r, r->status);
-	}
-	sync_check(v);
-}
-
-/* ---- what nobody holds any more ---- */
-
-static void reap_one(struct volume *v, uint64_t ino)
-{
-	struct op_env env;
-	int r;
-
-	if (session_is_open(v->sessions, ino))
-		return;
-	volume_env(v, NULL, &env);
-	r = op_reap(&env, ino, &v->txn);
-	if (r == 0 && !txn_is_empty(&v->txn))
-		r = volume_commit_txn(v);
-	txn_clear(&v->txn);
-	if (r < 0 && r != -ENOENT && r != -EREMCHG)
-		log_error("fs", "%s: inode %" PRIu64 " cannot be freed: %s", v->name, ino, strerror(-r));
-}
-
-static int note_orphan(void *ctx, uint64_t ino)
-{
-	let_go(ctx, ino);
-	return 0;
-}
-
-void volume_reap(struct volume *v)
-{
-	if (v->serving)
-		volume_count_absence(v);
-	if (!v->serving || (!v->nr_reap && !v->orphans_due) || !sessions_settled(v->sessions))
-		return;
-	if (v->orphans_due) {
-		v->orphans_due = false;
-		op_orphans(v->store, note_orphan, v);
-	}
-	while (v->serving && v->nr_reap)
-		reap_one(v, v->reap[--v->nr_reap]);
-}
-
-/* ---- what is to be done to many inodes ---- */
-
-void volume_walk(struct volume *v)
-{
-	uint64_t now = volume_now_ms(v);
-	struct op_env env;
-	int r;
-
-	if (!v->serving || now < v->walk_at_ms)
-		return;
-	volume_env(v, NULL, &env);
-	txn_clear(&v->txn);
-	r = walk_step(&env, &v->txn);
-	if (r > 0)
-		volume_commit_txn(v);
+	if (timer == (uv_handle_t *)&v->tick)
+		uv_close((uv_handle_t *)&v->turn, timer_closed);
 	else
-		v->walk_at_ms = now + WALK_LOOK_MS;
+		free(v);
+}
+
+void volume_unref(struct volume *v)
+{
+	struct volume_event *e, *next;
+
+	if (--v->refs)
+		return;
+	DL_FOREACH_SAFE(v->events, e, next)
+		free(e);
+	repl_free(v->repl);
+	repl_log_free(v->log);
+	move_free(v->move.core);
+	store_close(v->store);
+	txn_release(&v->txn);
+	uv_close((uv_handle_t *)&v->tick, timer_closed);
+}
+
+int volume_new(struct file_service *svc, const struct config_fs *fs, uv_timer_cb on_turn, struct volume **ret_v)
+{
+	struct move_conf mc = { .prepare_ms = 500, .recall_ms = TIME_REVOKE_MS, .fresh_ms = TIME_STALE_MS, .drain_ms = 100 };
+	struct repl_conf rc = { .self = svc->conf.self, .ack_ms = TIME_MEMBER_ANSWER_MS, .slow_ms = TIME_MEMBER_SLOW_MS,
+				.attach_ms = TIME_ATTACH_MS, .retry_ms = 50, .fresh_ms = TIME_STALE_MS, .join_lag = 256 };
+	struct volume *v = calloc(1, sizeof(*v));
+	uint32_t flags;
+	int r = v ? 0 : -ENOMEM;
+
 	if (r < 0)
-		log_error("fs", "%s: inodes cannot be counted for quotas: %s", v->name, strerror(-r));
+		return r;
+	*v = (struct volume){ .svc = svc, .fs = fs->id, .refs = 1, .on_turn = on_turn };
+	uv_timer_init(svc->conf.loop, &v->tick);
+	uv_timer_init(svc->conf.loop, &v->turn);
+	v->tick.data = v->turn.data = v;
+	snprintf(v->name, sizeof(v->name), "%s", fs->name);
+	txn_init(&v->txn);
+	r = open_store(v, fs, &flags);
+	if (!r)
+		r = move_new(&mc, &v->move.core);
+	if (!r)
+		r = repl_log_new(svc->conf.log_records, svc->conf.log_bytes, &v->log);
+	if (!r) {
+		repl_log_reset(v->log, store_position(v->store));
+		r = repl_new(&rc, v->log, flags, &v->repl);
+	}
+	if (r < 0) {
+		volume_unref(v);
+		return r;
+	}
+	DL_APPEND(svc->volumes, v);
+	*ret_v = v;
+	return 0;
+}
+
+void volume_close(struct volume *v)
+{
+	v->closed = true;
+	uv_timer_stop(&v->tick);
+	uv_timer_stop(&v->turn);
+	/* Whatever workers still do, the store may be closed as synced: they only sync, too. */
+	if (repl_copy(v->repl) == LEASE_COPY_WHOLE && !v->store_broken && !v->distrust) {
+		if (store_sync(v->store, 0) == 0)
+			local_note_closed(v->store);
+		else
+			local_note_lost(v->store);
+	}
+	DL_DELETE(v->svc->volumes, v);
+	volume_unref(v);
 }

@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Who wants another node to serve: an administrator, whose wish is in the configuration until it is fulfilled; or this node,
- * because it is about to end.
- */
+/* An administrator wants another node to serve, and asks how it stands. His wish is in the configuration until it is fulfilled. */
+#include "cfsd/wish.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <utlist.h>
 
 #include "cfsd/handover.h"
+#include "cfsd/resync.h"
 
 /* Somebody waits until NODE serves FS. */
 struct wish {
@@ -20,47 +19,6 @@ struct wish {
 	bool waits, again, recorded;
 	struct wish *prev, *next;
 };
-
-void wish_check(struct volume *v)
-{
-	uint32_t want = repl_config(v->repl)->want;
-
-	/* Withdrawn, or another one is wanted by now. */
-	if (move_is_under_way(v) && !v->move_leaves && want != move_target(v->move))
-		move_cancel(v);
-	if (v->serving && want && !move_is_under_way(v) && volume_now_ms(v) >= v->move_at_ms &&
-	    repl_can_hand_over(v->repl, want))
-		move_begin(v, want, false);
-}
-
-/* ---- the node ends ---- */
-
-void file_service_leave(struct file_service *svc, uint32_t ms, void (*left)(void *ctx), void *ctx)
-{
-	svc->leaving = true;
-	svc->leave_until_ms = uv_now(svc->conf.loop) + ms;
-	svc->left = left;
-	svc->left_ctx = ctx;
-}
-
-void wish_check_leaving(struct file_service *svc)
-{
-	void (*left)(void *ctx) = svc->left;
-	bool any = false;
-	struct volume *v;
-
-	if (!left)
-		return;
-	/* What nobody else can serve ends with us. */
-	DL_FOREACH(svc->volumes, v)
-		any |= move_is_under_way(v) || (v->serving && move_begin(v, 0, true) == 0);
-	if (any && uv_now(svc->conf.loop) < svc->leave_until_ms)
-		return;
-	svc->left = NULL;
-	left(svc->left_ctx);
-}
-
-/* ---- wishes of administrators ---- */
 
 static void answer(struct wish *w, int status)
 {
@@ -152,13 +110,6 @@ static void on_fs_want(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 
 /* ---- how it is ---- */
 
-static const char *name_of(const struct file_service *svc, uint32_t node)
-{
-	const struct config_node *n = config_node_by_id(svc->config, node);
-
-	return n ? n->name : "?";
-}
-
 /* Why the node that shall serve does not yet. */
 static void explain_wish(const struct file_service *svc, const struct volume *v, const struct config_fs *fs, char *buf, size_t size)
 {
@@ -171,9 +122,9 @@ static void explain_wish(const struct file_service *svc, const struct volume *v,
 		why = "it is about to get a copy";
 	else if (!config_fs_in_sync(fs, fs->want))
 		why = "its copy is being made";
-	else if (v && !move_is_under_way(v) && v->move_status == -ETIMEDOUT)
+	else if (v && !handover_is_under_way(v) && v->move.status == -ETIMEDOUT)
 		why = "something was too slow, it is tried again";
-	snprintf(buf, size, ", %s shall: %s", name_of(svc, fs->want), why);
+	snprintf(buf, size, ", %s shall: %s", file_service_node(svc, fs->want), why);
 }
 
 /* The configuration names a server also while there is no quorum that would let it serve. Whether another one does only that one
@@ -189,7 +140,7 @@ static const char *describe_server(const struct file_service *svc, const struct 
 
 static void describe(const struct file_service *svc, const struct volume *v, const struct config_fs *fs, char *buf, size_t size)
 {
-	size_t len = fs->server ? (size_t)snprintf(buf, size, "%s %s", name_of(svc, fs->server), describe_server(svc, v, fs)) :
+	size_t len = fs->server ? (size_t)snprintf(buf, size, "%s %s", file_service_node(svc, fs->server), describe_server(svc, v, fs)) :
 				  (size_t)snprintf(buf, size, "nobody serves");
 
 	if (fs->want)
@@ -217,7 +168,7 @@ static void on_fs_stat(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	if (v && v->store && !store_space(v->store, &rep.size, &left)) {
 		rep.used = rep.size > left ? rep.size - left : 0;
 		rep.copied = resync_bytes(v);
-		rep.pause_ms = v->move_pause_ms;
+		rep.pause_ms = v->move.pause_ms;
 	}
 	rpc_reply(rq, 0, &rep);
 }

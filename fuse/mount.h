@@ -12,7 +12,6 @@
 #include "fuse/inval.h"
 #include "wire/rpc.h"
 
-#define MOUNT_MAX_IO (1u << 20)
 
 /* The kernel's numbers of inodes have more than st_ino: which one of several it is for a directory (walk.h). */
 #define MOUNT_NUMBER_SHIFT (JUNCTION_INO_BITS + JUNCTION_FS_BITS)

@@ -34,7 +34,7 @@ static struct stat proc_stat(const struct mount *m)
 static void ll_init(void *userdata, struct fuse_conn_info *conn)
 {
 	(void)userdata;
-	channel_negotiate(conn, MOUNT_MAX_IO);
+	channel_negotiate(conn, FILE_IO_MAX);
 }
 
 static void ll_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)

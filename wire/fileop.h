@@ -83,4 +83,7 @@ int fileop_next_entry(struct wire_blob *entries, struct wire_attr *ret_attr, con
 /* No single change writes more bytes of a file. */
 #define CHANGE_BYTES_MAX (4 << 20)
 
+/* A read or a write has at most so many bytes. */
+#define FILE_IO_MAX (1u << 20)
+
 #endif

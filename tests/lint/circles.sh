@@ -13,8 +13,6 @@ cfsd/repl cfsd/repl_member cfsd/repl_server
 '
 # These are no objects, and are being untied.
 objects+='
-cfsd/absence cfsd/copy_serve cfsd/free cfsd/grown cfsd/kept cfsd/lock_io cfsd/loss cfsd/move_io cfsd/offload cfsd/quota_io cfsd/recover cfsd/repl_io cfsd/request cfsd/resync cfsd/room_io cfsd/service cfsd/sync cfsd/token_io cfsd/volume cfsd/wish
-
 cfsd/store cfsd/store_copy cfsd/store_redo fs/inode fs/promise fs/quota fs/quota_row fs/txn
 
 '

@@ -25,11 +25,11 @@ void __wrap_file_service_config(struct file_service *svc, const struct config *c
 	__real_file_service_config(svc, c);
 }
 
-int __real_resync_start(struct volume *v, struct rpc_conn *conn, uint64_t epoch, struct wire_logpos pos);
-int __wrap_resync_start(struct volume *v, struct rpc_conn *conn, uint64_t epoch, struct wire_logpos pos)
+int __real_resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos);
+int __wrap_resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 {
 	((struct node *)os_self)->run->nr_copies++;
-	return __real_resync_start(v, conn, epoch, pos);
+	return __real_resync_start(v, epoch, pos);
 }
 
 int __real_store_open_disk(const char *dir, struct store **ret_s);

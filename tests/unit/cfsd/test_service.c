@@ -33,7 +33,7 @@ static void cr_all_answered(struct world *w)
 {
 	const struct volume *v = server_of(w);
 
-	cr_assert_eq(v->committed, store_position(v->store).lsn);
+	cr_assert_eq(v->serving->committed, store_position(v->store).lsn);
 	cr_assert_eq(v->nr_requests, 0);
 }
 
@@ -56,7 +56,7 @@ Test(service, one_node_serves)
 	cr_assert(l.tokens & TOKEN_ATTR);
 	cr_assert(l.dir_tokens & TOKEN_NAMES);
 	cr_assert_eq(create_at(c, next(c), "a", NULL), -EEXIST);
-	cr_assert_eq(sessions_count(server_of(w)->sessions), 1);
+	cr_assert_eq(sessions_count(server_of(w)->serving->sessions), 1);
 	cr_all_answered(w);
 	world_free(w);
 }

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cfsd/volume.h"
+#include "cfsd/commit.h"
 #include "fs/meta_key.h"
 #include "tests/lib/service_world.h"
 
@@ -81,7 +81,7 @@ Test(service_commit, locks_when_the_lease_ends)
 	const struct volume *v = volume_find(w->nodes[1].svc, FS);
 
 	ask_many(c, 6);
-	UNTIL(w, v->held && v->locking);
+	UNTIL(w, v->queues[WAIT_COMMIT] && v->queues[WAIT_LOCK]);
 	w->nodes[1].leased = false;
 	for (unsigned i = 0; i < 6; i++) {
 		UNTIL(w, asked[i].done);
@@ -89,7 +89,7 @@ Test(service_commit, locks_when_the_lease_ends)
 	}
 	/* What was decided meanwhile is known to the next server all the same, before anybody hears of it. */
 	w->nodes[1].leased = true;
-	UNTIL(w, v->serving);
+	UNTIL(w, v->serves);
 	ask(c, SECOND, 2000, 6);
 	UNTIL(w, asked[6].done);
 	cr_assert_eq(asked[6].status, 0);
@@ -192,7 +192,7 @@ Test(service_commit, mount_that_comes_back_and_wakes_a_slow_write)
 	meta_key_session(&k, FIRST);
 	txn_clear(&v->txn);
 	cr_assert_eq(batch_del(&v->txn.meta, k.b, k.len), 0);
-	cr_assert_eq(volume_commit_txn(v), 0);
+	cr_assert_eq(commit_txn(v, 0), 0);
 	slow_down(&w->nodes[1]);
 	cr_assert_eq(rpc_call(a->conn, MSG_session_open, &req, 0, call_done, &opened), 0);
 	UNTIL(w, written.done && opened.done);

@@ -26,11 +26,12 @@ static void on_revoke(void *ctx, uint64_t session, uint64_t ino, uint32_t tokens
 	tr->revokes[tr->nr_revokes++].tokens = tokens;
 }
 
-static void on_ready(void *ctx, void *op)
+static void pump(struct tokens *t, struct trace *tr)
 {
-	struct trace *tr = ctx;
+	void *op;
 
-	tr->ready[tr->nr_ready++] = op;
+	while ((op = token_next_ready(t)))
+		tr->ready[tr->nr_ready++] = op;
 }
 
 static void on_fenced(void *ctx, uint64_t session)
@@ -58,7 +59,7 @@ static void on_voided(void *ctx, uint64_t session, uint64_t ino)
 static struct tokens *tokens(struct trace *tr, size_t max)
 {
 	struct token_conf conf = { .revoke_ms = 1000, .fresh_ms = 500, .max_grants = max };
-	struct token_events events = { on_revoke, on_ready, on_fenced, on_stores, on_voided };
+	struct token_events events = { on_revoke, on_fenced, on_stores, on_voided };
 	struct tokens *t;
 
 	*tr = (struct trace){ 0 };
@@ -106,10 +107,13 @@ Test(token, change_waits_until_all_have_dropped)
 	cr_assert_eq(tr.revokes[0].tokens, TOKEN_ATTR);
 	cr_assert_eq(tr.revokes[1].tokens, TOKEN_ATTR | TOKEN_DATA);
 	token_revoked(t, 2, 10, TOKEN_ATTR);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 0);
 	token_revoked(t, 3, 10, TOKEN_ATTR);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 0);
 	token_revoked(t, 3, 10, TOKEN_DATA);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 1);
 	cr_assert_eq(tr.ready[0], &op1);
 	cr_assert_eq(tokens_count(t), 1, "3 keeps its names");
@@ -128,6 +132,7 @@ Test(token, nothing_is_granted_while_somebody_waits)
 	cr_assert_eq(grant(t, 3, 10, TOKEN_ATTR | TOKEN_DATA), TOKEN_DATA, "that kind nobody waits for");
 	cr_assert_eq(grant(t, 2, 10, TOKEN_DATA), 0, "not to one that is giving back");
 	token_revoked(t, 2, 10, TOKEN_ATTR);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 1);
 	cr_assert_eq(grant(t, 3, 10, TOKEN_ATTR), TOKEN_ATTR, "over");
 	tokens_free(t);
@@ -145,8 +150,10 @@ Test(token, each_token_is_asked_back_once)
 	cr_assert_eq(tr.nr_revokes, 2);
 	cr_assert_eq(tr.revokes[1].tokens, TOKEN_DATA);
 	token_revoked(t, 2, 10, TOKEN_ATTR);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 1);
 	token_revoked(t, 2, 10, TOKEN_DATA);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 2);
 	cr_assert_eq(tr.ready[1], &op2);
 	cr_assert_eq(tokens_count(t), 0);
@@ -163,8 +170,10 @@ Test(token, several_inodes_of_one_operation)
 	grant(t, 2, 11, TOKEN_ATTR);
 	cr_assert_not(token_acquire(t, 1, c, 3, &op1, 0));
 	token_revoked(t, 2, 10, TOKEN_NAMES);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 0);
 	token_revoked(t, 2, 11, TOKEN_ATTR);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 1);
 	tokens_free(t);
 }
@@ -180,15 +189,20 @@ Test(token, silent_session_is_fenced_and_then_outwaited)
 	grant(t, 3, 10, TOKEN_ATTR);
 	token_acquire(t, 1, &c, 1, &op1, 0);
 	token_revoked(t, 3, 10, TOKEN_ATTR);
+	pump(t, &tr);
 	token_tick(t, 999);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_fenced, 0);
 	token_tick(t, 1000);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_fenced, 1);
 	cr_assert_eq(tr.fenced[0], 2);
 	cr_assert_eq(tr.nr_ready, 0, "it may still trust its cache");
 	token_tick(t, 1499);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 0);
 	token_tick(t, 1500);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 1);
 	cr_assert_eq(tr.nr_fenced, 1);
 	cr_assert_eq(tokens_count(t), 0, "of every inode");
@@ -206,8 +220,10 @@ Test(token, session_without_connection_is_outwaited)
 	cr_assert_not(token_acquire(t, 1, &c, 1, &op1, 200));
 	cr_assert_eq(tr.nr_revokes, 0, "nobody to ask");
 	token_tick(t, 599);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 0);
 	token_tick(t, 600);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 1);
 	cr_assert_eq(tr.nr_fenced, 0);
 	tokens_free(t);
@@ -223,9 +239,11 @@ Test(token, session_that_attaches_anew_has_nothing)
 	grant(t, 2, 12, TOKEN_ATTR);
 	token_acquire(t, 1, &c, 1, &op1, 0);
 	token_drop_session(t, 2);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 1);
 	cr_assert_eq(tokens_count(t), 0);
 	token_revoked(t, 2, 10, TOKEN_ATTR);
+	pump(t, &tr);
 	tokens_free(t);
 }
 
@@ -241,6 +259,7 @@ Test(token, held_reply_does_not_bring_back_what_was_revoked)
 	token_acquire(t, 1, &c, 1, &op1, 0);
 	cr_assert_eq(token_still(t, &before), 0, "being taken back");
 	token_revoked(t, 2, 10, TOKEN_ATTR);
+	pump(t, &tr);
 	cr_assert_eq(token_still(t, &before), 0);
 	token_grant(t, 2, 10, TOKEN_ATTR, 0, &after);
 	cr_assert_eq(token_still(t, &before), 0, "an older reply, an older state");
@@ -259,6 +278,7 @@ Test(token, cancelled_operation_is_not_called)
 	token_cancel(t, &op1);
 	cr_assert_eq(grant(t, 3, 10, TOKEN_ATTR), TOKEN_ATTR, "nobody waits any more");
 	token_revoked(t, 2, 10, TOKEN_ATTR);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 0);
 	tokens_free(t);
 }
@@ -279,9 +299,11 @@ Test(token, stores_are_exclusive)
 	cr_assert(token_acquire(t, 2, &reading, 1, &op1, 0), "readers do not mind each other");
 	cr_assert_eq(grant(t, 2, 10, CONTENT), TOKEN_DATA, "nobody may store while others read");
 	token_drop_session(t, 2);
+	pump(t, &tr);
 	cr_assert(!token_acquire(t, 2, &storing, 1, &op1, 0));
 	cr_assert_eq(tr.revokes[0].tokens, TOKEN_DATA);
 	token_revoked(t, 1, 10, TOKEN_DATA);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 1);
 	cr_assert_eq(grant(t, 2, 10, CONTENT), CONTENT);
 	cr_assert_eq(grant(t, 1, 10, CONTENT), 0);
@@ -290,34 +312,22 @@ Test(token, stores_are_exclusive)
 	tokens_free(t);
 }
 
-static struct tokens *granted_to_ready;
-
-/* As the service does: what runs is granted what it wants. */
-static void on_ready_grant(void *ctx, void *op)
-{
-	on_ready(ctx, op);
-	if (op == &op1)
-		cr_assert_eq(grant(granted_to_ready, 1, 10, TOKEN_DATA), TOKEN_DATA, "it was its turn");
-}
-
 Test(token, reads_and_changes_take_turns)
 {
-	struct token_conf conf = { .revoke_ms = 1000, .fresh_ms = 500, .max_grants = 100 };
-	struct token_events events = { on_revoke, on_ready_grant, on_fenced, on_stores, on_voided };
-	struct trace tr = { 0 };
-	struct tokens *t;
+	struct trace tr;
+	struct tokens *t = tokens(&tr, 100);
 
-	cr_assert_eq(tokens_new(&conf, &events, &tr, &t), 0);
-	granted_to_ready = t;
 	grant(t, 2, 10, CONTENT);
 	cr_assert(!token_acquire(t, 1, &reading, 1, &op1, 0));
 	cr_assert(!token_acquire(t, 3, &writing, 1, &op2, 0));
 	token_revoked(t, 2, 10, CONTENT);
-	cr_assert_eq(tr.nr_ready, 1, "the change waits again: for the reader");
-	cr_assert_eq(tr.ready[0], &op1);
+	cr_assert_eq(token_next_ready(t), &op1);
+	cr_assert(token_acquire(t, 1, &reading, 1, &op1, 0), "it asks again, and is not put behind the change");
+	cr_assert_eq(grant(t, 1, 10, TOKEN_DATA), TOKEN_DATA, "it is its turn");
+	cr_assert_null(token_next_ready(t), "the change waits again: for the reader");
 	cr_assert_eq(tr.revokes[1].session, 1);
 	token_revoked(t, 1, 10, TOKEN_DATA);
-	cr_assert_eq(tr.ready[1], &op2);
+	cr_assert_eq(token_next_ready(t), &op2);
 	tokens_free(t);
 }
 
@@ -346,10 +356,12 @@ Test(token, a_record_is_finished_first)
 	for (uint64_t now = 900; now < 5000; now += 900) {
 		cr_assert(token_acquire(t, 1, &appending, 1, &op1, now), "the next part");
 		token_tick(t, now);
+		pump(t, &tr);
 	}
 	cr_assert_eq(tr.nr_fenced, 0, "it is at work");
 	cr_assert_eq(tr.nr_ready, 0);
 	token_revoked(t, 1, 10, CONTENT);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 1);
 	tokens_free(t);
 }
@@ -366,6 +378,7 @@ Test(token, oldest_is_recalled_when_there_are_too_many)
 	cr_assert_eq(tr.revokes[0].ino, 10);
 	cr_assert_eq(grant(t, 1, 11, TOKEN_DATA), TOKEN_DATA, "more on a known grant costs nothing");
 	token_revoked(t, 1, 10, TOKEN_ATTR);
+	pump(t, &tr);
 	cr_assert_eq(grant(t, 2, 12, TOKEN_ATTR), TOKEN_ATTR);
 	cr_assert_eq(tokens_count(t), 2);
 	tokens_free(t);
@@ -411,10 +424,12 @@ Test(token, next_server_asks_who_may_have_stored)
 	cr_assert_eq(token_restore(t, 2, 11, 0), 0);
 	cr_assert_not(token_acquire(t, 1, &a_read, 1, &op1, 0));
 	token_attach_session(t, 2, opens, 1);
+	pump(t, &tr);
 	cr_assert_eq(tokens_count(t), 1, "the other file was closed meanwhile");
 	cr_assert_eq(tr.nr_revokes, 1);
 	cr_assert_eq(tr.nr_ready, 0);
 	token_revoked(t, 2, 10, tr.revokes[0].tokens);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 1);
 	tokens_free(t);
 }
@@ -428,8 +443,10 @@ Test(token, next_server_does_not_wait_for_the_dead)
 	cr_assert_eq(token_restore(t, 2, 10, 0), 0);
 	cr_assert_not(token_acquire(t, 1, &a_read, 1, &op1, 0));
 	token_tick(t, 1499);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 0);
 	token_tick(t, 1500);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 1);
 	cr_assert_eq(tr.nr_voided, 1);
 	cr_assert_eq(tr.storer, 0);
@@ -474,6 +491,7 @@ Test(token, a_listing_is_one_grant_and_one_revoke)
 	cr_assert(tr.nr_revokes == 1 && tr.revokes[0].ino == 10 && tr.revokes[0].tokens == TOKEN_LISTING);
 	cr_assert_eq(list(t, 3, 10, 21, 5), 0, "somebody waits to change an entry");
 	token_revoked(t, 1, 10, TOKEN_LISTING);
+	pump(t, &tr);
 	cr_assert_eq(tr.nr_ready, 1);
 	cr_assert(token_acquire(t, 2, &(struct op_conflict){ 22, TOKEN_ATTR }, 1, &op2, 0));
 	tokens_free(t);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * What the store knows of sessions: C|session -> for how many rounds of service its client has been away, le32, and in the highest byte
+ * Sessions are opened, closed, and kept in the store.
+ *
+ * What the store knows of them: C|session -> for how many rounds of service its client has been away, le32, and in the highest byte
  * how much of the first half minute (SESSION_PARTS); and R|session|slot, the reply records. After a day of service without its client a session is forgotten.
  *
  * Rounds are counted by whoever serves, by its monotonic clock, and go on where the server before has left them. So no
@@ -10,15 +12,22 @@
  * A mount that ended without a word leaves its session: after half a minute it has a first round, and holds nothing open any more. When all places are taken, the one whose client has been away for
  * longest goes before its day is over, if it holds nothing open any more.
  */
+#include "cfsd/session_io.h"
+
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "cfsd/commit.h"
 #include "cfsd/handover.h"
-#include "cfsd/volume.h"
+#include "cfsd/lock_io.h"
+#include "cfsd/move_io.h"
+#include "cfsd/reply.h"
+#include "cfsd/token_io.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "fs/inode.h"
 #include "fs/meta_key.h"
 #include "fs/promise.h"
 
@@ -88,7 +97,8 @@ static int noted(struct volume *v, uint64_t id, uint32_t *ret_rounds)
 	return r == 0 && len == ABSENCE_LEN;
 }
 
-int volume_note_session(struct volume *v, uint64_t id)
+/* Adds to v->txn, if there is need, that a session's client is here. */
+static int note_here(struct volume *v, uint64_t id)
 {
 	uint32_t rounds;
 	int r = noted(v, id, &rounds);
@@ -112,37 +122,35 @@ static int forget(struct volume *v, uint64_t id)
 	}
 	if (!r)
 		r = promise_end(v->store, &v->txn, id);
-	return r < 0 ? r : quota_settle(v->store, quota_io_clock(v), &v->txn, true, NULL);
+	return r < 0 ? r : quota_settle(v->store, volume_clock_ms(v), &v->txn, true, NULL);
 }
 
-int volume_end_session(struct volume *v, uint64_t id)
+/* Ends one for good, here and in the store. 0 or -errno: it is as it was. */
+static int end_session(struct volume *v, uint64_t id)
 {
-	int r;
+	int r = commit_txn(v, forget(v, id));
 
-	txn_clear(&v->txn);
-	r = forget(v, id);
-	if (!r)
-		r = volume_commit_txn(v);
 	if (r < 0)
 		return r;
-	lock_io_end(v, id);
+	reply_refuse(v, WAIT_LOCK, id);
+	lock_end(v->serving->locks, id, volume_now_ms(v));
 	token_io_not_away(v, id);
-	late_end(&v->late_pages, id);
-	session_close(v->sessions, id);
-	move_session_ended(v, id);
-	/* Last: operations that waited for them run now. */
-	token_drop_session(v->tokens, id);
+	late_end(&v->serving->late_pages, id);
+	session_close(v->serving->sessions, id);
+	handover_tell(v, (struct move_event){ .type = MOVE_EV_CLEAN, .session = id });
+	token_drop_session(v->serving->tokens, id);
 	return 0;
 }
 
-int volume_make_place(struct volume *v)
+/* As many are known as may be: one whose client is away, if there is one, makes room. */
+static int make_place(struct volume *v)
 {
-	uint64_t id = session_longest_away(v->sessions);
+	uint64_t id = session_longest_away(v->serving->sessions);
 
 	if (!id)
 		return -ENFILE;
 	log_info("fs", "%s: session %016" PRIx64 " makes room for another mount, its own has been away for long", v->name, id);
-	return volume_end_session(v, id);
+	return end_session(v, id);
 }
 
 static int restore_session(void *ctx, const void *key, size_t klen, const void *val, size_t vlen)
@@ -152,10 +160,10 @@ static int restore_session(void *ctx, const void *key, size_t klen, const void *
 
 	if (!meta_key_number(key, klen, META_SESSION, &id) || vlen < ABSENCE_LEN)
 		return -EBADMSG;
-	return session_restore(v->sessions, id, away_ms, parts(val, vlen), volume_now_ms(v));
+	return session_restore(v->serving->sessions, id, away_ms, parts(val, vlen), volume_now_ms(v));
 }
 
-/* le64 seq, and the reply (request.c). */
+/* le64 seq, and the reply (replay.h). */
 static int restore_slot(void *ctx, const void *key, size_t klen, const void *val, size_t vlen)
 {
 	struct volume *v = ctx;
@@ -164,30 +172,22 @@ static int restore_slot(void *ctx, const void *key, size_t klen, const void *val
 
 	if (!meta_key_number(key, klen, META_REPLY, &id) || !meta_key_slot(key, klen, &slot) || vlen < 8)
 		return -EBADMSG;
-	session_restore_slot(v->sessions, id, slot, get_le64(val));
+	session_restore_slot(v->serving->sessions, id, slot, get_le64(val));
 	return 0;
 }
 
-/* L|ino|session: it may hold locks of the file. */
-static int restore_lock(void *ctx, const void *key, size_t klen, const void *val, size_t vlen)
-{
-	(void)val;
-	(void)vlen;
-	return lock_io_restore(ctx, key, klen);
-}
-
-int volume_restore_sessions(struct volume *v)
+int session_io_restore(struct volume *v)
 {
 	int r = each_key(v, META_SESSION, restore_session, v);
 
-	v->round_at_ms = volume_now_ms(v) + v->svc->conf.round_ms;
+	v->serving->round_at_ms = volume_now_ms(v) + v->svc->conf.round_ms;
 	if (!r)
 		r = each_key(v, META_REPLY, restore_slot, v);
 	if (!r)
 		r = each_key(v, META_MAPPED, token_io_restore, v);
 	if (!r)
 		r = each_key(v, META_LATE, token_io_restore_late, v);
-	return r < 0 ? r : each_key(v, META_LOCK, restore_lock, v);
+	return r < 0 ? r : each_key(v, META_LOCK, lock_io_restore, v);
 }
 
 /* What a round finds; those that are left for the next one have waited for a day. */
@@ -206,7 +206,7 @@ static int count_round(void *ctx, const void *key, size_t klen, const void *val,
 
 	if (!meta_key_number(key, klen, META_SESSION, &id))
 		return 0;
-	if (session_conn(v->sessions, id))
+	if (session_conn(v->serving->sessions, id))
 		return rounds ? note(v, id, 0) : 0;
 	if (rounds < v->svc->conf.rounds_kept)
 		return note(v, id, rounds + 1);
@@ -222,29 +222,95 @@ static void note_expired(struct volume *v)
 	unsigned waited;
 	uint64_t id;
 
-	txn_clear(&v->txn);
-	while ((id = session_note_awaited(v->sessions, volume_now_ms(v), &waited)))
+	while ((id = session_note_awaited(v->serving->sessions, volume_now_ms(v), &waited)))
 		note(v, id, waited << PARTS_SHIFT);
-	while ((id = session_note_expired(v->sessions)))
+	while ((id = session_note_expired(v->serving->sessions)))
 		if (noted(v, id, &rounds) > 0 && !(rounds & ROUNDS_MASK))
 			note(v, id, 1);
-	if (!txn_error(&v->txn) && !txn_is_empty(&v->txn))
-		volume_commit_txn(v);
-	txn_clear(&v->txn);
+	commit_txn(v, 0);
 }
 
-void volume_count_absence(struct volume *v)
+void session_io_tick(struct volume *v)
 {
 	struct round round = { .v = v };
 
+	session_tick(v->serving->sessions, volume_now_ms(v));
 	note_expired(v);
-	if (volume_now_ms(v) < v->round_at_ms)
+	if (volume_now_ms(v) < v->serving->round_at_ms)
 		return;
-	v->round_at_ms = volume_now_ms(v) + v->svc->conf.round_ms;
-	txn_clear(&v->txn);
-	if (each_key(v, META_SESSION, count_round, &round) >= 0 && !txn_error(&v->txn) && !txn_is_empty(&v->txn))
-		volume_commit_txn(v);
-	txn_clear(&v->txn);
-	for (size_t i = 0; i < round.nr_over && v->serving; i++)
-		volume_end_session(v, round.over[i]);
+	v->serving->round_at_ms = volume_now_ms(v) + v->svc->conf.round_ms;
+	commit_txn(v, each_key(v, META_SESSION, count_round, &round));
+	for (size_t i = 0; i < round.nr_over; i++)
+		end_session(v, round.over[i]);
+}
+
+/* ---- what mounts say ---- */
+
+static int decode_opens(const struct wire_blob *b, uint64_t **ret_opens, size_t *ret_n)
+{
+	size_t n = b->len / 8;
+	uint64_t *opens;
+
+	if (b->len % 8)
+		return -EINVAL;
+	opens = malloc(b->len ? b->len : 1);
+	if (!opens)
+		return -ENOMEM;
+	for (size_t i = 0; i < n; i++)
+		opens[i] = get_le64((const uint8_t *)b->p + 8 * i);
+	*ret_opens = opens;
+	*ret_n = n;
+	return 0;
+}
+
+static int attach(struct volume *v, struct rpc_conn *conn, const struct msg_session_open_req *m)
+{
+	uint64_t *opens;
+	size_t n;
+	int s = decode_opens(&m->opens, &opens, &n);
+
+	if (s < 0)
+		return s;
+	s = session_attach(v->serving->sessions, m->session, conn, opens, n);
+	if (s == -ENFILE) {
+		s = make_place(v);
+		if (!s)
+			s = session_attach(v->serving->sessions, m->session, conn, opens, n);
+	}
+	if (s >= 0)
+		token_attach_session(v->serving->tokens, m->session, opens, n);
+	free(opens);
+	if (s < 0)
+		return s;
+	token_io_not_away(v, m->session);
+	move_io_session_came(v, m->session);
+	return commit_txn(v, note_here(v, m->session));
+}
+
+void session_io_open(struct request *r)
+{
+	struct msg_session_open_rep *rep = r->rep;
+	struct volume *v = r->v;
+	int s = attach(v, rpc_req_conn(r->rq), r->msg);
+
+	if (!s)
+		s = lock_io_attach(v, r->msg, &r->scratch);
+	*rep = (struct msg_session_open_rep){ .epoch = v->serving->epoch,
+					      .slots = SESSION_SLOTS,
+					      .root_ino = INODE_ROOT,
+					      .max_io = FILE_IO_MAX,
+					      .max_opens = SESSION_OPENS_MAX,
+					      .loss = store_loss(v->store),
+					      .lost = { r->scratch.buf, (uint32_t)r->scratch.len } };
+	reply_when_committed(r, s);
+}
+
+void session_io_close(struct request *r)
+{
+	const struct msg_session_close_req *m = r->msg;
+
+	if (session_speaks(r->v->serving->sessions, m->session, rpc_req_conn(r->rq)))
+		reply_when_committed(r, end_session(r->v, m->session));
+	else
+		request_refuse(r, -EREMCHG);
 }

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* A file operation takes effect: on the store, on what its session holds, and on the tokens; all as its row of ops.def says. */
+#include "cfsd/operation.h"
+
+#include "cfsd/grown.h"
+#include "cfsd/quota_io.h"
+#include "cfsd/replay.h"
+#include "cfsd/reply.h"
+#include "cfsd/sync.h"
+#include "cfsd/token_io.h"
+
+static void release(struct volume *v, uint64_t session, uint64_t ino)
+{
+	struct serving *s = v->serving;
+
+	session_release(s->sessions, session, ino);
+	if (session_holds(s->sessions, session, ino))
+		return;
+	lock_released(s->locks, session, ino, volume_now_ms(v));
+	token_released(s->tokens, session, ino);
+	late_released(&s->late_pages, session, ino);
+}
+
+static int take_effect(struct request *r)
+{
+	struct op_outcome out = op_outcome(r->kind->type, r->msg, r->rep);
+	struct volume *v = r->v;
+	int s = out.opens ? session_hold(v->serving->sessions, r->session, out.opens) : 0;
+
+	/* A change that changes nothing (a file renamed to itself) needs no record: that is found out again if it comes again. */
+	if (!s && r->has_slot && !txn_is_empty(&v->txn)) {
+		grown_watch(r);
+		s = replay_commit(r);
+		if (s < 0 && out.opens)
+			session_release(v->serving->sessions, r->session, out.opens);
+	}
+	txn_clear(&v->txn);
+	if (s < 0)
+		return s;
+	if (out.told)
+		recent_note(v->serving->told, out.told, r->session, volume_now_ms(v));
+	late_note(v->serving->late_pages, r->session, r->kind->type, r->msg, r->rep);
+	if (r->needs.closes)
+		release(v, r->session, r->needs.closes);
+	return token_io_grant(r);
+}
+
+void operation_run(struct request *r)
+{
+	int s = r->needs.by == OP_BY_WORKER ? quota_io_answer(r) : take_effect(r);
+
+	if (s < 0 || r->needs.by == OP_BY_VIEW)
+		reply_when_committed(r, s);
+	else if (r->needs.by == OP_BY_SYNC)
+		sync_start(r);
+}

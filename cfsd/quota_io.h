@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#ifndef CFS_CFSD_QUOTA_IO_H
+#define CFS_CFSD_QUOTA_IO_H
+
+#include "cfsd/request.h"
+
+/* Notes the filesystem's own clock from time to time. */
+void quota_io_tick(struct volume *v);
+/* A request has been over ID's limit since SINCE_MS. Is something of the same user, group or tree about to go? */
+bool quota_io_is_coming(struct volume *v, const struct quota_id *id, uint64_t since_ms);
+/* A request is about to be refused by ID's limit. */
+void quota_io_refused(struct volume *v, const struct quota_id *id);
+/* A worker runs R's operation, and R is answered then. 0 or -errno: neither happens. */
+int quota_io_answer(struct request *r);
+
+#endif

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/replay.h"
+
+#include <errno.h>
+
+#include "cfsd/commit.h"
+#include "cfsd/grown.h"
+#include "cfsd/reply.h"
+#include "common/bytes.h"
+#include "fs/meta_key.h"
+
+enum { RECORD_HEADER = 10 };
+
+int replay_commit(struct request *r)
+{
+	const struct msg_info *info = msg_info((uint16_t)r->kind->type);
+	const struct wire_ophdr *h = r->msg;
+	struct wire_writer w;
+	struct meta_key k;
+	int s;
+
+	wire_writer_init(&w);
+	wire_put_u64(&w, &h->seq);
+	wire_put_u16(&w, &info->number);
+	info->encode_rep(&w, r->rep);
+	meta_key_reply(&k, h->session, h->slot);
+	s = commit_txn(r->v, w.err ? w.err : batch_put(&r->v->txn.meta, k.b, k.len, w.buf, w.len));
+	wire_writer_release(&w);
+	if (!s) {
+		session_slot_done(r->v->serving->sessions, h->session, h->slot);
+		r->has_slot = false;
+	}
+	return s;
+}
+
+static int load_record(struct request *r)
+{
+	const struct wire_ophdr *h = r->msg;
+	struct meta *m = store_meta(r->v->store);
+	struct wire_reader rd;
+	struct meta_key k;
+	size_t len;
+	int s;
+
+	meta_key_reply(&k, h->session, h->slot);
+	s = m->ops->get(m, k.b, k.len, &r->own, &len);
+	if (s < 0)
+		return s;
+	if (len < RECORD_HEADER || get_le64(r->own) != h->seq)
+		return -EBADMSG;
+	/* Only a broken client uses the same slot and seq for something else. */
+	if (get_le16((uint8_t *)r->own + 8) != r->kind->type)
+		return -EINVAL;
+	rd = (struct wire_reader){ (uint8_t *)r->own + RECORD_HEADER, (uint8_t *)r->own + len };
+	return msg_info((uint16_t)r->kind->type)->decode_rep(&rd, r->rep);
+}
+
+static int replay(struct request *r)
+{
+	struct op_outcome out;
+	int s = load_record(r);
+
+	if (s < 0)
+		return s;
+	out = op_outcome(r->kind->type, r->msg, r->rep);
+	if (out.misfit)
+		return -EINVAL;
+	grown_replayed(r);
+	return out.opens ? session_hold(r->v->serving->sessions, r->session, out.opens) : 0;
+}
+
+/* If the same change waits in that queue, it keeps its place and gets R's message: the old one's sender is gone. */
+static void swap_with_waiting(struct request *r, enum request_wait wait)
+{
+	const struct wire_ophdr *h = r->msg;
+	struct rpc_req *rq = r->rq;
+
+	for (struct request *old = r->v->queues[wait]; old; old = old->next) {
+		const struct wire_ophdr *was = old->msg;
+
+		if (old->kind != r->kind || !old->has_slot || was->session != h->session || was->slot != h->slot)
+			continue;
+		r->rq = old->rq;
+		old->rq = rq;
+		old->msg = r->msg;
+		old->needs = r->needs;
+		return;
+	}
+}
+
+bool replay_is_new(struct request *r)
+{
+	const struct wire_ophdr *h = r->msg;
+	enum session_slot_state state;
+	int s = session_slot_begin(r->v->serving->sessions, h->session, h->slot, h->seq, &state);
+
+	if (s < 0) {
+		reply_now(r, s);
+		return false;
+	}
+	if (state == SESSION_NEW) {
+		r->has_slot = true;
+	} else if (state == SESSION_REPLIED) {
+		reply_when_committed(r, replay(r));
+	} else {
+		swap_with_waiting(r, WAIT_TOKENS);
+		swap_with_waiting(r, WAIT_ROOM);
+		request_refuse(r, -EREMCHG);
+	}
+	return state == SESSION_NEW;
+}

@@ -10,51 +10,42 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/resource.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/bytes.h"
 #include "common/log.h"
+#include "tests/sim/os/breaks.h"
 #include "tests/sim/os/real.h"
 #include "tests/sim/raft_sim.h"
 #include "tests/sim/sim.h"
 
 enum { JOBS_MAX = 256 };
 
-struct args {
-	uint64_t first, last;
-	unsigned breaks;
-	uint32_t guards_off;
-	unsigned jobs;
-	bool trace, expect, raft, real, moves;
-	const char *rule; /* to be broken */
-	uint64_t real_breaks;
-	uint64_t storm_s;
+/* In memory that all workers share. */
+struct totals {
+	_Atomic uint64_t seeds, virtual_us, calls;
 };
 
-static const struct {
-	const char *name;
-	unsigned bit;
-} rules[] = {
-	{ "ack-early", SIM_BREAK_ACK_EARLY },
-	{ "promote-stale", SIM_BREAK_PROMOTE_STALE },
-	{ "no-reply-record", SIM_BREAK_NO_REPLY_RECORD },
-	{ "no-lease-wait", SIM_BREAK_NO_WAIT },
-	{ "dirty-read", SIM_BREAK_DIRTY_READ },
-	{ "no-lease", SIM_BREAK_NO_LEASE },
-	{ "trust-lost", SIM_BREAK_TRUST_LOST },
-	{ "survivor-early", SIM_BREAK_SURVIVOR_EARLY },
-	{ "survivor-shortest", SIM_BREAK_SURVIVOR_SHORTEST },
-	{ "join-unsynced", SIM_BREAK_JOIN_UNSYNCED },
+struct args {
+	uint64_t first, last;
+	uint32_t guards_off;
+	unsigned jobs;
+	bool trace, expect, raft;
+	const char *scenario, *rule_scenario;
+	uint64_t storm_s;
+	struct totals *totals;
 };
 
 static const struct argp_option options[] = {
 	{ "seed", 's', "N", 0, "run one seed", 0 },
 	{ "seeds", 'S', "A-B", 0, "run these seeds", 0 },
 	{ "raft", 'r', NULL, 0, "only consensus, with changing membership", 0 },
-	{ "real", 'R', NULL, 0, "the product's own daemons and mounts, on simulated machines", 0 },
-	{ "moves", 'm', NULL, 0, "with --real: the server changes all the time, and somebody is struck each time", 0 },
-	{ "break", 'b', "RULE", 0, "break a rule of sim.h, or with --real of os/breaks.def: ack-early, trust-lost, ...", 0 },
+	{ "scenario", 'c', "KIND[/WORK]", 0, "this one of os/scenarios.c instead of the seed's own", 0 },
+	{ "break", 'b', "RULE", 0, "break a rule, in the scenario that shows it unless another is given", 0 },
+	{ "rules", 'l', NULL, 0, "list the rules that can be broken", 0 },
 	{ "guard-off", 'g', "N", 0, "switch guard GN of the consensus core off", 0 },
 	{ "expect-failure", 'x', NULL, 0, "succeed when something is found, at the first", 0 },
 	{ "storm", 't', "SECONDS", 0, "how long faults strike (virtual time; default 10)", 0 },
@@ -62,18 +53,6 @@ static const struct argp_option options[] = {
 	{ "jobs", 'j', "N", 0, "processes at once (default: cores)", 0 },
 	{ 0 },
 };
-
-static error_t find_rule(struct args *a, struct argp_state *state)
-{
-	for (size_t i = 0; !a->real && i < ARRAY_LEN(rules); i++)
-		if (!strcmp(rules[i].name, a->rule))
-			a->breaks = rules[i].bit;
-	if (a->real)
-		a->real_breaks = real_rule(a->rule);
-	if (!a->breaks && !a->real_breaks)
-		argp_error(state, "no such rule: %s", a->rule);
-	return 0;
-}
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
@@ -91,16 +70,22 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		a->raft = true;
 		return 0;
 	case 'b':
-		a->rule = arg;
+		a->rule_scenario = breaks_set(arg);
+		if (!a->rule_scenario)
+			argp_error(state, "no such rule: %s (--rules lists them)", arg);
 		return 0;
-	case 'R':
-		a->real = true;
-		return 0;
-	case 'm':
-		a->moves = true;
+	case 'l':
+		breaks_list();
+		exit(0);
+	case 'c':
+		a->scenario = arg;
 		return 0;
 	case ARGP_KEY_END:
-		return a->rule ? find_rule(a, state) : 0;
+		if (!a->scenario)
+			a->scenario = a->rule_scenario;
+		if (a->scenario && !scenario_exists(a->scenario))
+			argp_error(state, "no such scenario: %s (tests/sim/README.md lists them)", a->scenario);
+		return 0;
 	case 'g':
 		a->guards_off |= RAFT_GUARD(strtoul(arg, NULL, 10));
 		return 0;
@@ -124,19 +109,19 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 static bool run_seed(const struct args *a, uint64_t seed)
 {
 	struct sim_conf conf = { .seed = seed,
-				 .breaks = a->breaks,
+				 .scenario = a->scenario,
 				 .guards_off = a->guards_off,
 				 .trace = a->trace ? stdout : NULL,
 				 .storm_us = a->storm_s * 1000 * MS,
 				 .calm_us = 30 * 1000 * MS };
-	struct real_conf real = { seed, a->real_breaks, a->moves, conf.trace, conf.storm_us };
-	char why[256];
-	bool ok = a->real   ? real_run(&real, why, sizeof(why)) :
-		  a->raft ? raft_sim_run(&conf, why, sizeof(why)) :
-			    sim_run(&conf, why, sizeof(why));
+	struct sim_result result;
+	bool ok = a->raft ? raft_sim_run(&conf, &result) : real_run(&conf, &result);
 
+	a->totals->seeds++;
+	a->totals->virtual_us += result.virtual_us;
+	a->totals->calls += result.nr_calls;
 	if (!ok)
-		printf("seed %" PRIu64 ": %s\n", seed, why);
+		printf("seed %" PRIu64 ": %s\n", seed, result.why);
 	return ok;
 }
 
@@ -200,6 +185,26 @@ static int run_all(const struct args *a)
 	return found;
 }
 
+static double seconds(struct timeval t)
+{
+	return (double)t.tv_sec + (double)t.tv_usec / 1e6;
+}
+
+/* On standard error, so that what a seed prints is the same each time. */
+static void print_speed(const struct totals *t, struct timeval began)
+{
+	double seeds = (double)t->seeds, virtual_s = (double)t->virtual_us / 1e6, cpu_s;
+	struct rusage self, children;
+	struct timeval now;
+
+	gettimeofday(&now, NULL);
+	getrusage(RUSAGE_SELF, &self);
+	getrusage(RUSAGE_CHILDREN, &children);
+	cpu_s = seconds(self.ru_utime) + seconds(self.ru_stime) + seconds(children.ru_utime) + seconds(children.ru_stime);
+	fprintf(stderr, "%.0f virtual seconds per real second; a seed: %.1f virtual s, %.0f calls, %.1f ms of processor time\n",
+		virtual_s / (seconds(now) - seconds(began)), virtual_s / seeds, (double)t->calls / seeds, 1000 * cpu_s / seeds);
+}
+
 int main(int argc, char **argv)
 {
 	static const struct argp argp = {
@@ -207,9 +212,18 @@ int main(int argc, char **argv)
 	};
 	long cores = sysconf(_SC_NPROCESSORS_ONLN);
 	struct args a = { .first = 1, .last = 100, .jobs = cores > 0 ? (unsigned)cores : 1, .storm_s = 10 };
+	struct timeval began;
 	int found;
 
 	argp_parse(&argp, argc, argv, 0, NULL, &a);
+	a.totals = mmap(NULL, sizeof(*a.totals), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	if (a.totals == MAP_FAILED) {
+		perror("mmap");
+		return 2;
+	}
+	/* A trace shall go up to the assertion that ends it. */
+	setlinebuf(stdout);
+	gettimeofday(&began, NULL);
 	log_set_level(LOG_LEVEL_ERROR);
 	if (a.jobs < 1 || a.first == a.last)
 		a.jobs = 1;
@@ -217,5 +231,7 @@ int main(int argc, char **argv)
 		a.jobs = JOBS_MAX;
 	found = a.jobs == 1 ? worker(&a, 0) : run_all(&a);
 	printf("seeds %" PRIu64 "-%" PRIu64 ": %s\n", a.first, a.last, found ? "FOUND" : "nothing found");
+	if (!a.expect)
+		print_speed(a.totals, began);
 	return a.expect && found < 2 ? !found : found;
 }

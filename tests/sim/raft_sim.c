@@ -599,7 +599,7 @@ static void build(struct group *g)
 	g->nr_want = 3;
 }
 
-bool raft_sim_run(const struct sim_conf *conf, char *ret_why, size_t len)
+bool raft_sim_run(const struct sim_conf *conf, struct sim_result *ret_result)
 {
 	struct group *g = calloc(1, sizeof(*g));
 	bool ok;
@@ -615,7 +615,8 @@ bool raft_sim_run(const struct sim_conf *conf, char *ret_why, size_t len)
 	if (!g->failed)
 		calm_down(g);
 	ok = !g->failed;
-	snprintf(ret_why, len, "%s", g->why);
+	*ret_result = (struct sim_result){ .virtual_us = g->world.now };
+	snprintf(ret_result->why, sizeof(ret_result->why), "%s", g->why);
 	for (uint32_t i = 1; i <= g->n; i++)
 		if (g->servers[i]->up)
 			stop(g->servers[i]);

@@ -10,6 +10,6 @@
 #include "cluster/raft_core.h"
 #include "tests/sim/sim.h"
 
-bool raft_sim_run(const struct sim_conf *conf, char *ret_why, size_t len);
+bool raft_sim_run(const struct sim_conf *conf, struct sim_result *ret_result);
 
 #endif

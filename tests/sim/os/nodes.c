@@ -56,7 +56,7 @@ void __wrap_leveldb_options_set_write_buffer_size(leveldb_options_t *o, size_t s
 bool __real_cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch);
 bool __wrap_cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch)
 {
-	return breaks_no_lease() || __real_cluster_lease_valid(cl, fs, epoch);
+	return breaks_on(NO_LEASE) || __real_cluster_lease_valid(cl, fs, epoch);
 }
 
 /* ---- its life ---- */

@@ -8,69 +8,73 @@
 
 #include <assert.h>
 #include <signal.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "tests/sim/os/breaks.h"
-#include "tests/sim/os/oracle.h"
+#include "tests/sim/oracle/oracle.h"
 #include "tests/sim/os/run.h"
 
-enum { CALM_MS = 8000, PAUSE_MS = 100 };
+enum { PAUSE_MS = 100 };
 
-static struct scenario choose_moves(struct world *w)
+void sim_fail(struct sim *s, const char *fmt, ...)
 {
-	struct scenario sc = { .names = world_chance(w, 300000),
-			       .nr_machines = MACHINES_MAX,
-			       .moves = true,
-			       .wish_us = 600 * MS,
-			       .ambush = (enum ambush)world_between(w, AMBUSH_NONE, AMBUSH_SLOW),
-			       .pause_us = 50 * MS };
+	va_list ap;
 
-	/* Who serves shall not stay in sync, now and then: then nobody has to ask it any more. */
-	if (sc.ambush && sc.ambush != AMBUSH_SLOW) {
-		sc.stops = sc.names;
-		sc.disks = !sc.names && world_chance(w, 500000);
+	if (s->failed)
+		return;
+	s->failed = true;
+	va_start(ap, fmt);
+	vsnprintf(s->why, sizeof(s->why), fmt, ap);
+	va_end(ap);
+	world_log(&s->world, 0, "FAILED: %s", s->why);
+}
+
+/* Three nodes and the root filesystem. */
+static struct config *first_config(void)
+{
+	struct config *c = config_new();
+	struct config_fs *fs = config_add_fs(c, SIM_FS);
+
+	c->cluster_id = 1;
+	c->next_node_id = SIM_NODES + 1;
+	strcpy(c->name, "sim");
+	for (uint32_t i = 0; i < SIM_NODES; i++) {
+		struct config_node *n = config_add_node(c, i + 1);
+
+		snprintf(n->name, sizeof(n->name), "node%u", i + 1);
+		snprintf(n->host, sizeof(n->host), "10.0.0.%u", i + 1);
+		n->port = 7480;
+		n->state = NODE_UP;
+		n->voter = true;
+		fs->members[fs->nr_members++] = n->id;
 	}
-	sc.busy = world_chance(w, 200000);
-	return sc;
+	strcpy(fs->name, "root");
+	strcpy(fs->path, "/");
+	fs->epoch = 1;
+	fs->server = fs->in_sync[fs->nr_in_sync++] = 1; /* the others join, as after `cfs init` */
+	return c;
 }
 
-static struct scenario choose(struct world *w)
+static void start_oracle(struct run *r)
 {
-	struct scenario sc = { .names = world_chance(w, 500000),
-			       .nr_machines = (unsigned)world_between(w, 2, MACHINES_MAX),
-			       .kills = world_chance(w, 500000),
-			       .cuts = world_chance(w, 300000),
-			       .freezes = world_chance(w, 300000),
-			       .moves = world_chance(w, 700000),
-			       .stops = world_chance(w, 400000),
-			       .wish_us = 2500 * MS,
-			       .pause_us = world_chance(w, 500000) ? 100 * MS : 20 * MS };
+	const struct scenario *sc = &r->scenario;
+	enum losses losses = sc->power || sc->disks || sc->full ? LOSSES_UNSYNCED : LOSSES_NONE;
 
-	/* What was not synced may be lost with it: only the oracle knows what that is. */
-	sc.power = sc.kills && sc.names && world_chance(w, 500000);
-	sc.disks = !sc.names && world_chance(w, 300000);
-	sc.quotas = !sc.names && world_chance(w, 300000);
-	sc.busy = world_chance(w, 200000);
-	if ((sc.moves || sc.stops || sc.disks) && world_chance(w, 500000))
-		sc.ambush = (enum ambush)world_between(w, AMBUSH_KILL, AMBUSH_MOUNT);
-	return sc;
+	oracle_start(&r->sim, sc->plot == PLOT_BLACKOUT ? LOSSES_LEAST : losses, sc->disks || sc->full, sc->full);
 }
 
-static void build(struct run *r, bool moves)
+static void build(struct run *r)
 {
 	struct world *w = &r->sim.world;
 
-	r->scenario = moves ? choose_moves(w) : choose(w);
 	r->links = links_new(w);
-	r->config = sim_first_config();
-	r->config->fs[0].nr_in_sync = 1; /* the others join, as after `cfs init` */
+	r->config = first_config();
 	programs_init(r);
-	if (r->scenario.names)
-		oracle_start(&r->sim);
+	start_oracle(r);
 	for (unsigned i = 0; i < SIM_NODES; i++)
 		node_boot(r, i, NULL);
 	for (unsigned i = 0; i < r->scenario.nr_machines; i++)
@@ -78,32 +82,54 @@ static void build(struct run *r, bool moves)
 	faults_start(r);
 	if (r->scenario.moves)
 		admin_start(r);
+	if (r->scenario.plot)
+		plot_start(r);
 }
 
 /* Nothing strikes but wishes. */
 static bool is_quiet(const struct scenario *sc)
 {
-	return !sc->kills && !sc->stops && !sc->cuts && !sc->freezes && !sc->disks && (!sc->ambush || sc->ambush == AMBUSH_SLOW);
+	return !sc->plot && !sc->kills && !sc->stops && !sc->cuts && !sc->freezes && !sc->disks && (!sc->ambush || sc->ambush == AMBUSH_SLOW);
 }
 
-/* All come together. Names are looked at when the last record is where it belongs. */
+bool run_is_whole(const struct run *r)
+{
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		if (!r->sim.world.procs[i + 1].up || r->nodes[i]->ended || !r->nodes[i]->is_in_sync)
+			return false;
+	return r->config->fs[0].nr_in_sync == SIM_NODES;
+}
+
+static bool is_together(const struct run *r)
+{
+	if (!programs_are_over(r) || !run_is_whole(r))
+		return false;
+	for (unsigned i = 1; i < SIM_NODES; i++)
+		if (store_position(r->nodes[i]->store).lsn != store_position(r->nodes[0]->store).lsn)
+			return false;
+	return true;
+}
+
+/* Twice in a row, so that no store is in the middle of a record. */
 static void calm_down(struct run *r)
 {
 	struct world *w = &r->sim.world;
-	uint64_t until = w->now + CALM_MS * MS;
+	uint64_t until = w->now + r->sim.conf.calm_us;
 
 	faults_heal(r);
-	while (w->now < until && (r->scenario.names || r->scenario.quotas || !programs_are_over(r)))
-		world_run(w, w->now + 100 * MS);
+	for (unsigned calm = 0; calm < 2 && w->now < until && !r->sim.failed; calm = is_together(r) ? calm + 1 : 0)
+		world_run(w, w->now + 50 * MS);
 	if (!programs_are_over(r))
 		sim_fail(&r->sim, "a program still waits for an answer");
+	else if (!is_together(r))
+		sim_fail(&r->sim, "the nodes do not come into sync again");
 }
 
 /* That another node serves costs nobody a copy, and programs a moment. */
 static void check_moves(struct run *r)
 {
 	/* At his limit a user waits for what he has just removed (session_linger()). */
-	bool waits = r->scenario.busy || r->scenario.ambush || r->scenario.quotas;
+	bool waits = r->scenario.busy || r->scenario.ambush || r->scenario.work == WORK_QUOTAS;
 
 	if (r->nr_copies >= SIM_NODES)
 		sim_fail(&r->sim, "a copy was made anew, and nothing had happened to the old one");
@@ -117,11 +143,11 @@ static void check_moves(struct run *r)
 	}
 }
 
-static void run(struct run *r, bool moves)
+static void run(struct run *r)
 {
 	struct world *w = &r->sim.world;
 
-	build(r, moves);
+	build(r);
 	while (!r->sim.failed && w->now < r->sim.conf.storm_us)
 		world_run(w, w->now + 100 * MS);
 	r->over = true;
@@ -132,51 +158,46 @@ static void run(struct run *r, bool moves)
 	if (is_quiet(&r->scenario))
 		check_moves(r);
 	calm_down(r);
-	if (r->scenario.quotas && !r->sim.failed)
-		quotas_check(r);
 	/* The last server has the history that counts. */
-	if (r->scenario.names && !r->sim.failed)
-		oracle_check(node_server(r)->store);
+	if (!r->sim.failed)
+		oracle_check(store_position(node_server(r)->store));
+	for (unsigned i = 0; i < SIM_NODES && !r->sim.failed; i++)
+		oracle_check_copy(i + 1, r->nodes[i]->store);
 }
 
-/* Memory that the child leaves its words in. */
-static char *shared(size_t len)
-{
-	char *p = mmap(NULL, len, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-
-	assert(p != MAP_FAILED);
-	return p;
-}
-
-static void child(const struct real_conf *conf, char *why, size_t len)
+static void child(const struct sim_conf *conf, struct sim_result *result)
 {
 	struct run *r = calloc(1, sizeof(*r));
 
 	assert(r);
-	r->sim.conf.storm_us = conf->storm_us;
+	r->sim.conf = *conf;
 	world_init(&r->sim.world, conf->seed, conf->trace);
-	breaks_set(conf->breaks);
-	run(r, conf->moves);
-	snprintf(why, len, "%s", r->sim.why);
+	r->scenario = scenario_choose(&r->sim.world, conf->scenario);
+	run(r);
+	*result = (struct sim_result){ .virtual_us = r->sim.world.now, .nr_calls = r->nr_calls };
+	snprintf(result->why, sizeof(result->why), "%s: %s", r->scenario.name, r->sim.why);
 	fflush(stdout);
 	_exit(r->sim.failed);
 }
 
-bool real_run(const struct real_conf *conf, char *ret_why, size_t len)
+bool real_run(const struct sim_conf *conf, struct sim_result *ret_result)
 {
-	char *why = shared(len);
+	struct sim_result *shared = mmap(NULL, sizeof(*shared), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	int status;
 	pid_t pid;
 
+	assert(shared != MAP_FAILED);
 	fflush(stdout);
 	pid = fork();
 	assert(pid >= 0);
 	if (!pid)
-		child(conf, why, len);
+		child(conf, shared);
 	waitpid(pid, &status, 0);
-	snprintf(ret_why, len, "%s", why);
-	munmap(why, len);
+	*ret_result = *shared;
+	munmap(shared, sizeof(*shared));
 	if (WIFSIGNALED(status))
-		snprintf(ret_why, len, "ended by signal %d (%s)", WTERMSIG(status), strsignal(WTERMSIG(status)));
-	return !status;
+		snprintf(ret_result->why, sizeof(ret_result->why), "ended by signal %d (%s)", WTERMSIG(status), strsignal(WTERMSIG(status)));
+	else if (!ret_result->why[0])
+		snprintf(ret_result->why, sizeof(ret_result->why), "ended early, with status %d", WEXITSTATUS(status));
+	return !status && ret_result->virtual_us;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* One run and what it is made of: shared by real.c, nodes.c, mounts.c, faults.c and programs.c. */
+/* One run and what it is made of: nodes, machines, faults and programs. */
 #ifndef CFS_TESTS_SIM_OS_RUN_H
 #define CFS_TESTS_SIM_OS_RUN_H
 
@@ -13,7 +13,7 @@
 #include "tests/sim/os/real.h"
 #include "tests/sim/sim.h"
 
-enum { MACHINES_MAX = 3, QUOTA_USERS = 2, QUOTA_FIRST_USER = 1001 };
+enum { MACHINES_MAX = 3 };
 
 struct run;
 
@@ -28,6 +28,7 @@ struct node {
 	char dir[32];	     /* where that is mounted */
 	unsigned nr_errors;  /* of the disk, when this daemon began */
 	unsigned next_steps; /* the next daemon meets this one's doom after so many */
+	bool is_in_sync; /* it serves or stands by, with a whole copy */
 	void (*ended)(struct node *n); /* by itself */
 };
 
@@ -52,10 +53,30 @@ enum ambush {
 	AMBUSH_SLOW,  /* what the server sends to the next one takes long: that is nothing to lose a copy for */
 };
 
+/* Faults in a fixed order (plots.c). The looker is a machine whose programs change nothing meanwhile. */
+enum plot {
+	PLOT_NONE,
+	PLOT_FAILOVER,	/* the server dies with records or answers that have reached nobody */
+	PLOT_LATECOMER, /* it dies, and the looker is late at the next one */
+	PLOT_ISLAND,	/* it is cut off together with the looker, and replaced */
+	PLOT_FAREWELL,	/* it hands over and ends; it or the looker does not hear that another one serves */
+	PLOT_LAGGARD,	/* it dies while a member is alive and not in sync */
+	PLOT_EXILE,	/* the looker is away for longer than its locks are kept */
+	PLOT_TEARS,	/* connections break, and the server does not notice */
+	PLOT_BROWNOUT,	/* two nodes lose power, and the third is away with a whole copy */
+	PLOT_BLACKOUT,	/* all lose power at once */
+	PLOT_REJOIN,	/* the copy that has just come into sync is the last to lose power */
+};
+
+/* What programs do (tests/sim/programs). */
+enum work { WORK_FILES, WORK_NAMES, WORK_CONTENTS, WORK_QUOTAS, WORK_LOCKS, WORK_MAPPED };
+
 /* What a seed is about. */
 struct scenario {
+	char name[32];
+	enum work work;
+	enum plot plot;
 	unsigned nr_machines;
-	bool names;   /* names come and go, each answer checked by the oracle; else contents, checked at once */
 	bool kills;   /* of daemons of nodes */
 	bool power;   /* is lost */
 	bool cuts;    /* of the network */
@@ -65,7 +86,6 @@ struct scenario {
 	bool disks;   /* fail now and then when something is to be made durable */
 	bool full;    /* disks are, now and then */
 	bool crashes; /* of mount daemons: their holder starts another */
-	bool quotas;  /* users fill what they may have, instead of the above; names is false */
 	bool busy;    /* machines: programs get to their answers late */
 	enum ambush ambush;
 	uint64_t wish_us;  /* between two wishes, at most */
@@ -82,13 +102,13 @@ struct run {
 	struct machine *machines[MACHINES_MAX];
 	struct programs *programs;
 	unsigned nr_calls; /* of programs that were answered */
-	bool quotas_are_set;
-	unsigned nr_refused; /* changes, by them */
 	unsigned nr_copies; /* that nodes began to make */
 	uint64_t hurry_until; /* programs hardly rest: something is wrong now, or never */
 	bool learning; /* only the looker is in a hurry yet, to know much */
 	bool late; /* the ambush: mounts were told already */
 	const struct machine *looker; /* and those here only look, at what they know. A change would wait, and all behind it */
+	uint64_t looks_until; /* they do so without a hurry, too */
+	bool all_look; /* and so do those of the other machines */
 	bool over; /* programs end, nothing strikes any more */
 };
 
@@ -130,10 +150,18 @@ void faults_heal(struct run *r);
 /* ---- admin.c ---- */
 void admin_start(struct run *r);
 
-/* ---- quotas.c ---- */
-/* The mount is there. */
-void quotas_start(struct machine *m);
-void quotas_check(struct run *r);
+/* ---- real.c ---- */
+/* All nodes run and are in sync. */
+bool run_is_whole(const struct run *r);
+
+/* ---- scenarios.c ---- */
+/* WANTED: as for --scenario, or NULL. */
+struct scenario scenario_choose(struct world *w, const char *wanted);
+
+/* ---- plots.c ---- */
+void plot_start(struct run *r);
+/* The server is about to ask for another one to be named. */
+void plot_server_yields(struct run *r);
 
 /* ---- programs.c ---- */
 void programs_init(struct run *r);

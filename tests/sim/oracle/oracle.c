@@ -1,0 +1,224 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "tests/sim/oracle/oracle.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "common/bytes.h"
+#include "fs/batch.h"
+#include "fs/meta_key.h"
+#include "fuse/request.h"
+#include "tests/sim/oracle/survey.h"
+#include "tests/sim/os/os.h"
+#include "tests/sim/os/wraps.h"
+
+/* A reply record: le64 seq, le16 message number, the reply (cfsd/LAYOUT.md). */
+enum { REPLY_TYPE_AT = 8, REPLY_AT = 10 };
+
+static struct history *history;
+static enum losses losses;
+static struct call *calling[PROGRAMS_MAX];
+static struct sent {
+	uint64_t session, seq;
+	uint32_t slot;
+	struct call *call;
+} sent[HISTORY_MAX];
+static size_t nr_sent;
+/* By node. */
+static struct wire_logpos survived[SIM_NODES + 1];
+static struct state *recovering[SIM_NODES + 1];
+
+void oracle_start(struct sim *s, enum losses allowed, bool disks_fail, bool disks_fill)
+{
+	history = history_new(s);
+	history->disks_fail = disks_fail;
+	history->disks_fill = disks_fill;
+	losses = allowed;
+}
+
+/* ---- programs ---- */
+
+struct call *oracle_call(struct call c)
+{
+	c.uid = task_user();
+	return calling[task_tag() - PROGRAM_FIRST_PID] = history_call(history, &c);
+}
+
+void oracle_answer(struct call *c, int result)
+{
+	calling[task_tag() - PROGRAM_FIRST_PID] = NULL;
+	history_answer(history, c, result < 0 ? result : 0);
+}
+
+void oracle_also(const struct call *c, struct call told)
+{
+	told.machine = c->machine;
+	told.called = c->called;
+	told.part_of = c;
+	history_answer(history, history_call(history, &told), 0);
+}
+
+/* ---- mounts ---- */
+
+static bool is_modelled(enum msg_type type)
+{
+	return type == MSG_create || type == MSG_mknod || type == MSG_link || type == MSG_unlink || type == MSG_rmdir ||
+	       type == MSG_rename || type == MSG_write || type == MSG_setattr;
+}
+
+int __real_rpc_call(struct rpc_conn *conn, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done, void *ctx);
+int __wrap_rpc_call(struct rpc_conn *conn, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done, void *ctx)
+{
+	if (is_modelled(type)) {
+		const struct request *rq = (const void *)((const char *)ctx - offsetof(struct request, op));
+		uint32_t program = request_thread(rq) - PROGRAM_FIRST_PID;
+		const struct wire_ophdr *h = req;
+
+		assert(nr_sent < HISTORY_MAX && program < PROGRAMS_MAX);
+		sent[nr_sent++] = (struct sent){ h->session, h->seq, h->slot, calling[program] };
+	}
+	return __real_rpc_call(conn, type, req, timeout_ms, done, ctx);
+}
+
+/* ---- servers ---- */
+
+static uint64_t inode_made(const uint8_t *record, size_t len)
+{
+	struct wire_reader rd = { record + REPLY_AT, record + len };
+	uint16_t type = get_le16(record + REPLY_TYPE_AT);
+	struct msg_create_rep file;
+	struct msg_mknod_rep dir;
+
+	if (type == MSG_create && !msg_info(type)->decode_rep(&rd, &file))
+		return file.attr.ino;
+	return type == MSG_mknod && !msg_info(type)->decode_rep(&rd, &dir) ? dir.attr.ino : 0;
+}
+
+/* The reply record of a change is in the change's batch, under the session and slot that asked for it. */
+static void note_reply(struct state *s, const struct batch_item *it)
+{
+	uint64_t session;
+	uint32_t slot;
+
+	if (!meta_key_number(it->key, it->klen, META_REPLY, &session) || !meta_key_slot(it->key, it->klen, &slot) ||
+	    !is_modelled(get_le16((const uint8_t *)it->val + REPLY_TYPE_AT)))
+		return;
+	for (size_t i = nr_sent; i-- > 0;) {
+		if (sent[i].session != session || sent[i].slot != slot || sent[i].seq != get_le64(it->val))
+			continue;
+		if (sent[i].call)
+			history_execute(history, s, sent[i].call, inode_made(it->val, it->vlen));
+		return;
+	}
+	sim_fail(history->sim, "a change was carried out that nobody asked for");
+}
+
+/* When an inode without a name goes is the server's choice. If that is too early, a program gets ESTALE. */
+static void note_removal(struct state *s, const struct batch_item *it)
+{
+	struct model *m;
+	uint64_t ino;
+
+	if (!meta_key_number(it->key, it->klen, META_INODE, &ino) || !model_find(s->model, ino))
+		return;
+	world_log(os_self->w, os_self->proc, "inode %" PRIu64 " is freed", ino);
+	s->model = m = model_copy(s->model);
+	model_edit(m, ino)->freed = true;
+}
+
+/* No record leads to the position of a store that was just formatted. */
+static struct state *state_at(struct wire_logpos pos)
+{
+	struct state *s = history_find(history, pos);
+
+	if (!s && pos.lsn > 1)
+		sim_fail(history->sim, "a store is at %" PRIu64 ".%" PRIu64 ", which nobody made", pos.epoch, pos.lsn);
+	return s ? s : history->states[0];
+}
+
+static void note_record(const struct record *rec)
+{
+	struct state *s = history_add(history, state_at(rec->prev), rec->pos);
+	struct batch_item it;
+
+	s->maker = os_self->node_id;
+	world_log(os_self->w, os_self->proc, "record %" PRIu64 ".%" PRIu64, rec->pos.epoch, rec->pos.lsn);
+	for (size_t at = 0; batch_next(rec->batch, rec->batch_len, &at, &it) > 0;)
+		if (it.val)
+			note_reply(s, &it);
+		else
+			note_removal(s, &it);
+}
+
+int __real_store_apply(struct store *s, const struct record *rec);
+/*
+ * The first who applies a record has made it. It is noted beforehand, because a server that is killed in the middle may have
+ * it afterwards. If it has not, it may make another one at that position.
+ */
+int __wrap_store_apply(struct store *s, const struct record *rec)
+{
+	struct state *known = history_find(history, rec->pos);
+
+	if (!known || known->maker == os_self->node_id)
+		note_record(rec);
+	else
+		known->maker = 0;
+	return __real_store_apply(s, rec);
+}
+
+void oracle_survived(struct wire_logpos pos)
+{
+	survived[os_self->node_id] = pos;
+}
+
+static void check_choice(uint32_t node, struct wire_logpos pos)
+{
+	if (losses == LOSSES_NONE)
+		sim_fail(history->sim, "node%u goes on with a copy that lost writes, and there is a whole one", node);
+	for (uint32_t i = 1; i <= SIM_NODES && losses == LOSSES_LEAST; i++)
+		if (position_is_later(survived[i], pos))
+			sim_fail(history->sim, "node%u goes on with its copy, and that of node%u is longer", node, i);
+}
+
+int __real_store_recover(struct store *s, uint64_t epoch);
+int __wrap_store_recover(struct store *s, uint64_t epoch)
+{
+	struct wire_logpos pos = store_position(s);
+	uint32_t node = os_self->node_id;
+	struct state *left;
+	int r;
+
+	check_choice(node, pos);
+	/* A recovery that was killed may have moved the position on already. */
+	if (!recovering[node] || history_find(history, pos))
+		recovering[node] = state_at(pos);
+	r = __real_store_recover(s, epoch);
+	if (r < 0)
+		return r;
+	world_log(os_self->w, os_self->proc, "recovered from %" PRIu64 ".%" PRIu64, pos.epoch, pos.lsn);
+	left = history_add(history, recovering[node], store_position(s));
+	left->recovered = true;
+	os_self->is_watched = true;
+	left->model = survey_recovered(history->sim, node, s, left->model);
+	os_self->is_watched = false;
+	recovering[node] = NULL;
+	return r;
+}
+
+/* ---- the end ---- */
+
+void oracle_check(struct wire_logpos last)
+{
+	history_draw_line(history, state_at(last));
+	if (!history->sim->failed)
+		history_check_answers(history);
+	if (!history->sim->failed)
+		history_check_losses(history);
+}
+
+void oracle_check_copy(uint32_t node, struct store *s)
+{
+	survey_whole(history->sim, node, s, state_at(store_position(s))->model);
+}

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "tests/sim/oracle/survey.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "fs/content.h"
+#include "fs/dentry.h"
+#include "fs/inode.h"
+#include "fs/recount.h"
+
+static bool has_entries_of(struct store *s, const struct model_inode *dir)
+{
+	for (unsigned name = 0; name < NAMES; name++) {
+		struct dentry de = { 0 };
+		int r = dentry_load(s, dir->ino, name_text(name), &de);
+
+		if ((r < 0 && r != -ENOENT) || de.ino != dir->entries[name])
+			return false;
+	}
+	return true;
+}
+
+/* Reads the cells of FOUND from the store, and compares the rest. Returns what is wrong, or NULL. */
+static const char *read_inode(struct store *s, struct model_inode *found)
+{
+	static uint8_t buf[FILE_CELLS * CELL_BYTES];
+	struct op_env env = { .store = s };
+	struct inode in;
+
+	if (inode_load(s, found->ino, &in) < 0)
+		return "is missing";
+	if (in.mode != (found->mode | (found->is_dir ? S_IFDIR : S_IFREG)) || in.nlink != found->nlink || in.uid != found->uid)
+		return "has another mode, owner or count of links";
+	if (found->is_dir)
+		return has_entries_of(s, found) ? NULL : "has other entries";
+	if (in.size != found->size * CELL_BYTES || in.blocks != (unsigned)__builtin_popcount(found->blocks))
+		return "has another size or count of blocks";
+	if (content_read(&env, &in, buf, in.size, 0) < 0)
+		return "cannot be read";
+	cells_parse(buf, found->size, found->cells);
+	return NULL;
+}
+
+static int miscounted(void *sim, enum quota_type type, uint32_t id, const struct quota *row, const struct quota *counted)
+{
+	sim_fail(sim, "quota %d of %u: %" PRIu64 " blocks, %" PRIu64 " inodes; there are %" PRIu64 ", %" PRIu64, type, id,
+		 row->blocks.used, row->inodes.used, counted->blocks.used, counted->inodes.used);
+	return -EBADMSG;
+}
+
+const struct model *survey_recovered(struct sim *sim, uint32_t node, struct store *s, const struct model *m)
+{
+	struct model *found = model_copy(m);
+
+	for (size_t i = 0; i < m->nr; i++) {
+		const struct model_inode *in = m->inodes[i];
+		const char *wrong = in->freed && !in->nlink ? NULL : read_inode(s, model_edit(found, in->ino));
+
+		if (wrong)
+			sim_fail(sim, "inode %" PRIu64 " %s on node%u", in->ino, wrong, node);
+	}
+	if (recount(store_meta(s), miscounted, sim) < 0)
+		sim_fail(sim, "the quotas of node%u cannot be checked", node);
+	return found;
+}
+
+void survey_whole(struct sim *sim, uint32_t node, struct store *s, const struct model *m)
+{
+	const struct model *found = survey_recovered(sim, node, s, m);
+
+	for (size_t i = 0; i < m->nr; i++)
+		if (memcmp(found->inodes[i]->cells, m->inodes[i]->cells, sizeof(m->inodes[i]->cells)))
+			sim_fail(sim, "inode %" PRIu64 " has other contents on node%u", m->inodes[i]->ino, node);
+}

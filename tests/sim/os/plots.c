@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Plots: faults in an order that chance would rarely find. Each is a few steps, begins when all nodes are in sync, and is
+ * played again until the run is over. A step waits for a state of the cluster, not for a time, so plots outlast changes of the product.
+ */
+#include "tests/sim/os/run.h"
+
+enum { FIRST_MS = 1200, LOOK_MS = 2 };
+
+/* Returns the milliseconds until the next step, or NOT_YET to be asked again. */
+typedef int (*step_fn)(struct run *r);
+enum { NOT_YET = -1, STEPS_MAX = 8 };
+
+/* The parts as they were dealt when the plot began, by node number. */
+static uint32_t server, standby, third;
+static unsigned step;
+static step_fn at_yield; /* is taken at the very moment at which the server asks for another one to be named */
+
+static int between(struct run *r, unsigned lo, unsigned hi)
+{
+	return (int)world_between(&r->sim.world, lo, hi);
+}
+
+static uint64_t down_us(struct run *r)
+{
+	return world_between(&r->sim.world, 10 * MS, 300 * MS);
+}
+
+static const struct config_fs *fs_of(const struct run *r)
+{
+	return &r->config->fs[0];
+}
+
+static int hurry(struct run *r, int ms)
+{
+	r->hurry_until = r->sim.world.now + (unsigned)ms * MS;
+	return ms;
+}
+
+static void cut_both(struct run *r, uint32_t a, uint32_t b)
+{
+	links_cut(r->links, a, b, true);
+	links_cut(r->links, b, a, true);
+}
+
+/* ---- steps ---- */
+
+static int await_whole(struct run *r)
+{
+	return run_is_whole(r) ? 0 : NOT_YET;
+}
+
+static int deal(struct run *r)
+{
+	if (!run_is_whole(r))
+		return NOT_YET;
+	server = fs_of(r)->server;
+	standby = (server + (uint32_t)between(r, 0, 1)) % SIM_NODES + 1;
+	third = 1 + 2 + 3 - server - standby;
+	r->looker = r->machines[between(r, 0, r->scenario.nr_machines - 1)];
+	return 0;
+}
+
+static int work(struct run *r)
+{
+	return hurry(r, between(r, 20, 60));
+}
+
+static int heal(struct run *r)
+{
+	faults_heal(r);
+	return 0;
+}
+
+/* What the server sends gets no further: its records, to one standby or both, or its answers. */
+static int muffle_server(struct run *r)
+{
+	int how = between(r, 0, 3);
+
+	links_cut(r->links, server, standby, how > 0);
+	links_cut(r->links, server, third, how > 1);
+	for (unsigned i = 0; !how && i < r->scenario.nr_machines; i++)
+		links_cut(r->links, server, SIM_CLIENT(i), true);
+	return work(r);
+}
+
+/* What it had sent is held up until another one serves. */
+static int kill_server(struct run *r)
+{
+	node_kill(r->nodes[server - 1], 700 * MS + down_us(r));
+	return 0;
+}
+
+static int await_successor(struct run *r)
+{
+	return fs_of(r)->server == server && !r->sim.world.procs[server].up ? NOT_YET : 0;
+}
+
+/* The looker comes late to the next server, with its open files and locks. */
+static int delay_looker(struct run *r)
+{
+	cut_both(r, r->looker->daemon.proc, standby);
+	cut_both(r, r->looker->daemon.proc, third);
+	r->looks_until = r->sim.world.now + 1500 * MS;
+	return 0;
+}
+
+static int go_on(struct run *r)
+{
+	return between(r, 200, 500);
+}
+
+/* Changes of the other mounts would reach the server and hold up its answers to the looker. */
+static int maroon_server(struct run *r)
+{
+	for (uint32_t p = 1; p <= SIM_NODES + r->scenario.nr_machines; p++)
+		if (p != server && p != r->looker->daemon.proc)
+			cut_both(r, server, p);
+	return 0;
+}
+
+static int keep_others_off(struct run *r)
+{
+	for (unsigned i = 0; i < r->scenario.nr_machines; i++)
+		if (r->machines[i] != r->looker)
+			links_cut(r->links, SIM_CLIENT(i), server, true);
+	return work(r);
+}
+
+static int await_other_server(struct run *r)
+{
+	return fs_of(r)->server == server ? NOT_YET : hurry(r, 150);
+}
+
+static int kill_standby(struct run *r)
+{
+	node_kill(r->nodes[standby - 1], 300 * MS + down_us(r));
+	return 0;
+}
+
+static int shun_standby(struct run *r)
+{
+	cut_both(r, server, standby);
+	return 0;
+}
+
+static int await_dropped(struct run *r)
+{
+	return config_fs_in_sync(fs_of(r), standby) && config_fs_in_sync(fs_of(r), server) ? NOT_YET : hurry(r, 100);
+}
+
+static int darken_others(struct run *r)
+{
+	node_lose_power(r->nodes[server - 1], down_us(r));
+	node_lose_power(r->nodes[third - 1], down_us(r));
+	return 0;
+}
+
+static int darken_standby(struct run *r)
+{
+	node_lose_power(r->nodes[standby - 1], down_us(r));
+	return 0;
+}
+
+static int await_standby_alone(struct run *r)
+{
+	return fs_of(r)->nr_in_sync == 1 || run_is_whole(r) ? 0 : NOT_YET;
+}
+
+/* Its memory outlasts it, so it has the only whole copy. */
+static int kill_standby_for_long(struct run *r)
+{
+	node_kill(r->nodes[standby - 1], 1500 * MS + down_us(r));
+	return 0;
+}
+
+static int exile_looker(struct run *r)
+{
+	for (uint32_t p = 1; p <= SIM_NODES; p++) {
+		cut_both(r, r->looker->daemon.proc, p);
+		links_tear(r->links, p, r->looker->daemon.proc);
+	}
+	r->looks_until = r->sim.world.now + 6500 * MS;
+	return 6500;
+}
+
+/* A connection of the server breaks while requests and answers are on their way. */
+static int tear(struct run *r)
+{
+	uint32_t other = (uint32_t)between(r, 1, SIM_NODES + r->scenario.nr_machines);
+
+	links_tear(r->links, other, server);
+	return hurry(r, 10);
+}
+
+static void start_again(struct node *n)
+{
+	node_kill(n, down_us(n->run));
+}
+
+/* One mount is slow to drop what it has, so the looker has time to learn more. No change is under way that would hold up answers. */
+static int stop_server(struct run *r)
+{
+	r->machines[r->looker == r->machines[0]]->daemon.frozen_until = r->sim.world.now + (unsigned)between(r, 10, 40) * MS;
+	r->all_look = true;
+	hurry(r, 100);
+	node_stop(r->nodes[server - 1], start_again);
+	return 0;
+}
+
+/* What the server asks for is heard, and neither it nor the looker learns what became of it. */
+static int deafen_server(struct run *r)
+{
+	links_cut(r->links, standby, server, true);
+	links_cut(r->links, third, server, true);
+	for (unsigned i = 0; i < r->scenario.nr_machines; i++)
+		links_cut(r->links, SIM_CLIENT(i), server, r->machines[i] != r->looker);
+	return delay_looker(r);
+}
+
+static int lose_looker(struct run *r)
+{
+	cut_both(r, r->looker->daemon.proc, server);
+	return delay_looker(r);
+}
+
+static int lie_in_wait(struct run *r)
+{
+	at_yield = between(r, 0, 1) ? deafen_server : lose_looker;
+	return 0;
+}
+
+void plot_server_yields(struct run *r)
+{
+	if (at_yield && !r->over)
+		at_yield(r);
+	at_yield = NULL;
+	r->all_look = false;
+}
+
+static const step_fn plots[][STEPS_MAX + 1] = {
+	[PLOT_FAILOVER] = { work, muffle_server, kill_server, await_successor, heal },
+	[PLOT_LATECOMER] = { work, delay_looker, kill_server, await_successor, go_on, work, heal },
+	[PLOT_ISLAND] = { delay_looker, keep_others_off, maroon_server, await_other_server, go_on, heal },
+	[PLOT_FAREWELL] = { lie_in_wait, stop_server, await_other_server, heal, go_on, go_on, go_on },
+	[PLOT_LAGGARD] = { shun_standby, await_dropped, kill_server, await_successor, heal },
+	[PLOT_REJOIN] = { kill_standby, await_dropped, await_whole, darken_others, await_standby_alone, darken_standby },
+	[PLOT_BLACKOUT] = { work, darken_others, darken_standby },
+	[PLOT_BROWNOUT] = { work, darken_others, kill_standby_for_long },
+	[PLOT_EXILE] = { work, exile_looker, heal },
+	[PLOT_TEARS] = { work, tear, go_on },
+};
+
+static void play(void *arg)
+{
+	struct run *r = arg;
+	int ms = 0;
+
+	if (r->over)
+		return;
+	while (!ms) {
+		step_fn fn = step ? plots[r->scenario.plot][step - 1] : deal;
+
+		ms = fn ? fn(r) : go_on(r);
+		if (ms == NOT_YET)
+			break;
+		world_log(&r->sim.world, 0, "plot: step %u is done", step);
+		step = fn ? step + 1 : 0;
+	}
+	world_after(&r->sim.world, 0, (ms == NOT_YET ? LOOK_MS : (unsigned)ms) * MS, play, r, NULL);
+}
+
+void plot_start(struct run *r)
+{
+	world_after(&r->sim.world, 0, FIRST_MS * MS, play, r, NULL);
+}

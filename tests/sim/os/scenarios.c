@@ -1,0 +1,107 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What a seed is about: what its programs do, and what strikes them. */
+#include <string.h>
+
+#include "common/bytes.h"
+#include "tests/sim/os/run.h"
+
+/* Anything, at any time. */
+static void choose_storm(struct world *w, struct scenario *sc)
+{
+	sc->kills = world_chance(w, 500000);
+	sc->cuts = world_chance(w, 300000);
+	sc->freezes = world_chance(w, 300000);
+	sc->moves = world_chance(w, 700000);
+	sc->stops = world_chance(w, 400000);
+	sc->wish_us = 2500 * MS;
+	/* Programs with mappings expect to find all that was written. */
+	sc->power = sc->kills && sc->work != WORK_MAPPED && world_chance(w, 500000);
+	sc->disks = !sc->power && world_chance(w, 200000);
+	if ((sc->moves || sc->stops || sc->disks) && world_chance(w, 300000))
+		sc->ambush = (enum ambush)world_between(w, AMBUSH_KILL, AMBUSH_MOUNT);
+}
+
+/* The server changes all the time, and each time somebody who takes part is struck. */
+static void choose_moves(struct world *w, struct scenario *sc)
+{
+	sc->nr_machines = MACHINES_MAX;
+	sc->moves = true;
+	sc->wish_us = 600 * MS;
+	/* Who serves shall not stay in sync, now and then: then nobody has to ask it any more. */
+	if (sc->ambush && sc->ambush != AMBUSH_SLOW) {
+		sc->stops = world_chance(w, 400000);
+		sc->disks = !sc->stops && world_chance(w, 500000);
+	}
+}
+
+static const struct kind {
+	const char *name;
+	unsigned share; /* of all seeds, in percent */
+	struct scenario given;
+	void (*choose)(struct world *w, struct scenario *sc);
+} kinds[] = {
+	{ "storm", 47, { .plot = PLOT_NONE }, choose_storm },
+	{ "calm", 4, { .plot = PLOT_NONE }, NULL },
+	{ "moves", 3, { .plot = PLOT_NONE }, choose_moves },
+	{ "moves-kill", 3, { .ambush = AMBUSH_KILL }, choose_moves },
+	{ "moves-deaf", 3, { .ambush = AMBUSH_DEAF }, choose_moves },
+	{ "moves-mount", 3, { .ambush = AMBUSH_MOUNT }, choose_moves },
+	{ "moves-slow", 1, { .ambush = AMBUSH_SLOW }, choose_moves },
+	{ "failover", 5, { .plot = PLOT_FAILOVER }, NULL },
+	{ "latecomer", 4, { .plot = PLOT_LATECOMER }, NULL },
+	{ "island", 4, { .plot = PLOT_ISLAND }, NULL },
+	{ "farewell", 3, { .plot = PLOT_FAREWELL }, NULL },
+	{ "laggard", 2, { .plot = PLOT_LAGGARD }, NULL },
+	{ "exile", 2, { .plot = PLOT_EXILE }, NULL },
+	{ "tears", 4, { .plot = PLOT_TEARS }, NULL },
+	{ "brownout", 2, { .plot = PLOT_BROWNOUT }, NULL },
+	{ "blackout", 6, { .plot = PLOT_BLACKOUT, .power = true }, NULL },
+	{ "rejoin", 4, { .plot = PLOT_REJOIN, .power = true }, NULL },
+};
+
+static const char *const works[] = { [WORK_FILES] = "files",   [WORK_NAMES] = "names", [WORK_CONTENTS] = "contents",
+				     [WORK_QUOTAS] = "quotas", [WORK_LOCKS] = "locks", [WORK_MAPPED] = "mapped" };
+
+/* WANTED is KIND, KIND/WORK or /WORK. What it leaves out stays as it is. */
+static bool parse(const char *wanted, size_t *kind, size_t *work)
+{
+	size_t len = strcspn(wanted, "/");
+
+	if (len)
+		for (*kind = 0; *kind < ARRAY_LEN(kinds); ++*kind)
+			if (!strncmp(kinds[*kind].name, wanted, len) && !kinds[*kind].name[len])
+				break;
+	if (wanted[len])
+		for (*work = 0; *work < ARRAY_LEN(works); ++*work)
+			if (!strcmp(works[*work], wanted + len + 1))
+				break;
+	return *kind < ARRAY_LEN(kinds) && *work < ARRAY_LEN(works);
+}
+
+bool scenario_exists(const char *wanted)
+{
+	size_t kind = 0, work = 0;
+
+	return parse(wanted, &kind, &work);
+}
+
+struct scenario scenario_choose(struct world *w, const char *wanted)
+{
+	size_t kind = 0, work = world_between(w, 0, ARRAY_LEN(works) - 1);
+	struct scenario sc;
+
+	for (uint64_t left = world_between(w, 0, 99); left >= kinds[kind].share && kind + 1 < ARRAY_LEN(kinds); kind++)
+		left -= kinds[kind].share;
+	if (wanted)
+		parse(wanted, &kind, &work);
+	sc = kinds[kind].given;
+	sc.work = sc.power && work == WORK_MAPPED ? WORK_CONTENTS : (enum work)work;
+	sc.nr_machines = (unsigned)world_between(w, 2, MACHINES_MAX);
+	sc.busy = world_chance(w, 200000);
+	sc.pause_us = 250 * MS;
+	if (kinds[kind].choose)
+		kinds[kind].choose(w, &sc);
+	snprintf(sc.name, sizeof(sc.name), "%s/%s", kinds[kind].name, works[sc.work]);
+	world_log(w, 0, "scenario %s%s", sc.name, sc.busy ? ", on busy machines" : "");
+	return sc;
+}

@@ -225,6 +225,9 @@ void cache_put_attr(struct cache *c, const struct wire_attr *attr, uint32_t toke
 	/* What a new directory's maker is granted: it is known to be empty. */
 	if ((tokens & TOKEN_NAMES) && n->lost[LOST_NAMES] <= stamp)
 		n->tokens |= TOKEN_NAMES;
+	/* No revoke tells of our own change, so its reply must end what is older, also when it may not be kept itself. */
+	if (n->lost[LOST_ATTR] > stamp && n->has_attr && n->attr.change < attr->change)
+		lose_attr(c, n);
 	if (n->lost[LOST_ATTR] > stamp || (n->has_attr && n->attr.change > attr->change))
 		return;
 	n->has_attr = tokens & TOKEN_ATTR;

@@ -143,6 +143,9 @@ static int add_tree(struct mount *m, uint32_t fs)
 	if (cache_new(CACHE_INODES, CACHE_NAMES, &t->cache) == 0 && vnodes_new(&t->vnodes) == 0 && walks_new(&t->walks) == 0 &&
 	    recent_new(&t->told) == 0 && filelocks_new(&t->locks) == 0)
 		r = vnodes_keep(t->vnodes, m->kept, fs);
+	/* The kernel never looks the root up, but an fsync of it has to know of its changes, too. */
+	if (r == 0)
+		r = vnode_lookup(t->vnodes, FUSE_ROOT_ID);
 	if (r == 0)
 		r = locks_keep(t);
 	if (r == 0)

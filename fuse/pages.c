@@ -22,6 +22,8 @@ enum { RECORD_MS = 2, PAUSE_MS = 100 };
 
 /* How soon is the kernel told again of an inode that it does not have yet. */
 enum { AGAIN_MS = 1 };
+/* A notification that takes longer waits for a page. */
+enum { STUCK_MS = 10 };
 
 /* So long after a revoke its pages are not worth having. */
 enum { CONTENDED_MS = 1000 };
@@ -247,12 +249,30 @@ static void on_told(void *ctx)
 	}
 	if (!g->known && in)
 		in->kernel_size = VNODE_SIZE_UNSURE;
-	g->done(g->ctx);
+	if (g->done)
+		g->done(g->ctx);
 	uv_close((uv_handle_t *)&g->timer, timer_closed);
+}
+
+/* A write(2) here may hold the page and wait for the other mount in turn. Then the server is answered before the kernel knows. */
+static void on_growth_stuck(uv_timer_t *timer)
+{
+	struct growth *g = timer->data;
+	const struct vnode *in = g->m->inval ? vnode_find(g->t->vnodes, g->ino) : NULL;
+
+	if (!in || !g->done)
+		return;
+	if (!in->nr_writes) {
+		uv_timer_start(timer, on_growth_stuck, STUCK_MS, 0);
+		return;
+	}
+	g->done(g->ctx);
+	g->done = NULL;
 }
 
 static void tell_growth(struct growth *g)
 {
+	uv_timer_start(&g->timer, on_growth_stuck, STUCK_MS, 0);
 	inval_grown(g->t->m->inval, fstree_fuse_ino(g->t, g->ino), g->size, g->last, &g->known, on_told, g);
 }
 

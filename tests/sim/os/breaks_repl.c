@@ -133,7 +133,7 @@ void __wrap_lease_leader_step(struct lease_leader *l, const struct lease_event *
 		ev.pos = &reversed;
 	}
 	if (breaks_on(NO_WAIT))
-		l->times.lease_ms = l->times.heartbeat_ms;
+		l->times.margin_ms = 2 * l->times.heartbeat_ms - l->times.lease_ms; /* wraps: it waits for two heartbeats in all */
 	for (uint32_t node = 1; node <= SIM_NODES && c->nr_fs && breaks_on(PROMOTE_STALE); node++)
 		if (!config_fs_in_sync(&c->fs[0], node) && lease_leader_alive(l, node, ev.now_ms))
 			stale = node;

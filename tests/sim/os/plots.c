@@ -5,7 +5,7 @@
  */
 #include "tests/sim/os/run.h"
 
-enum { FIRST_MS = 1200, LOOK_MS = 2 };
+enum { FIRST_MS = 1200, LOOK_MS = 2, PATIENCE_MS = 6000 };
 
 /* Returns the milliseconds until the next step, or NOT_YET to be asked again. */
 typedef int (*step_fn)(struct run *r);
@@ -13,7 +13,7 @@ enum { NOT_YET = -1, STEPS_MAX = 8 };
 
 /* The parts as they were dealt when the plot began, by node number. */
 static uint32_t server, standby, third;
-static unsigned step;
+static unsigned step, waited_ms;
 static step_fn at_yield; /* is taken at the very moment at which the server asks for another one to be named */
 
 static int between(struct run *r, unsigned lo, unsigned hi)
@@ -262,6 +262,9 @@ static void play(void *arg)
 		step_fn fn = step ? plots[r->scenario.plot][step - 1] : deal;
 
 		ms = fn ? fn(r) : go_on(r);
+		waited_ms = ms == NOT_YET ? waited_ms + LOOK_MS : 0;
+		if (waited_ms > PATIENCE_MS)
+			sim_fail(&r->sim, "the cluster does not get to where step %u of the plot waits for it", step);
 		if (ms == NOT_YET)
 			break;
 		world_log(&r->sim.world, 0, "plot: step %u is done", step);

@@ -104,8 +104,6 @@ bool freeing_any(const struct freeing *f)
 
 int freeing_next(struct freeing *f, struct meta *m)
 {
-	int r;
-
 	if (f->what == FREE_NOTHING) {
 		if (!freeing_any(f))
 			return 0;
@@ -115,16 +113,20 @@ int freeing_next(struct freeing *f, struct meta *m)
 	}
 	if (f->what == FREE_REMOVED && f->more)
 		return 1;
-	f->what = FREE_TRIMMED;
-	r = trims_next(&f->trims, m);
-	if (r <= 0)
-		f->what = FREE_NOTHING;
-	return r;
+	if (f->what != FREE_SYNC) {
+		f->what = trims_next(&f->trims) ? FREE_TRIMMED : FREE_SYNC;
+		if (f->what == FREE_TRIMMED || f->trims.nr_cut)
+			return 1;
+	}
+	f->what = FREE_NOTHING;
+	return trims_end(&f->trims, m);
 }
 
 int freeing_step(struct freeing *f, struct meta *m, struct data *d)
 {
 	LOCK_SCOPE(&f->trims.lock);
 
+	if (f->what == FREE_SYNC)
+		return trims_sync(&f->trims, d);
 	return f->what == FREE_REMOVED ? free_removed(f, m, d) : trims_do(&f->trims, d);
 }

@@ -15,7 +15,7 @@
 struct freeing {
 	struct trims trims;
 	atomic_bool removed; /* there may be Z keys */
-	enum { FREE_NOTHING, FREE_REMOVED, FREE_TRIMMED } what;
+	enum { FREE_NOTHING, FREE_REMOVED, FREE_TRIMMED, FREE_SYNC } what;
 	bool more; /* of the removed that it began with */
 };
 

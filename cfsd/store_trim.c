@@ -319,6 +319,7 @@ void trims_begin(struct trims *t)
 	}
 	t->left = HASH_COUNT(t->files);
 	t->many = false;
+	t->nr_cut = 0;
 	t->ino = 0;
 }
 
@@ -352,8 +353,18 @@ static bool pick(struct trims *t, const struct trimmed *f)
 	return false;
 }
 
-/* Out of the list with what is gone. */
-static int forget_gone(struct trims *t, struct meta *m)
+int trims_sync(const struct trims *t, struct data *d)
+{
+	int r = 0;
+
+	if (t->nr_cut > TRIMS_SYNC_MAX)
+		return d->ops->sync(d, 0);
+	for (size_t i = 0; !r && i < t->nr_cut; i++)
+		r = d->ops->sync(d, t->cut[i]);
+	return r;
+}
+
+int trims_end(struct trims *t, struct meta *m)
 {
 	struct trimmed *f, *next;
 	struct batch b;
@@ -376,7 +387,7 @@ static int forget_gone(struct trims *t, struct meta *m)
 	return r;
 }
 
-int trims_next(struct trims *t, struct meta *m)
+bool trims_next(struct trims *t)
 {
 	if (t->ino && t->done)
 		note_done(t);
@@ -384,11 +395,13 @@ int trims_next(struct trims *t, struct meta *m)
 		struct trimmed *f = t->files;
 
 		if (pick(t, f))
-			return 1;
+			return true;
+		t->cut[t->nr_cut++ % TRIMS_SYNC_MAX] = f->ino;
 		HASH_DEL(t->files, f);
 		HASH_ADD(hh, t->files, ino, sizeof(f->ino), f);
 	}
-	return forget_gone(t, m);
+	t->ino = 0; /* so that no write waits for the lock during the sync */
+	return false;
 }
 
 int trims_do(struct trims *t, struct data *d)

@@ -19,10 +19,14 @@
 #include "cfsd/meta.h"
 #include "fs/batch.h"
 
+enum { TRIMS_SYNC_MAX = 64 };
+
 struct trims {
 	struct trimmed *files; /* the LEFT first are to be looked at: something may be due there */
 	size_t left;
 	bool many;
+	uint64_t cut[TRIMS_SYNC_MAX]; /* files that were cut since trims_begin(); with more than fit here, all are synced */
+	size_t nr_cut;
 
 	uint64_t ino;	      /* the piece that a worker cuts */
 	pthread_mutex_t lock; /* held by a worker that frees; guards all below */
@@ -52,10 +56,14 @@ bool trims_are_many(const struct trims *t);
 
 /* What is in the list by now is due when the metadata has been made durable after it. */
 void trims_begin(struct trims *t);
-/* 1: a piece of what is due, for trims_do(). 0: all of it is done, and out of the list. */
-int trims_next(struct trims *t, struct meta *m);
+/* True: there is a piece of what is due, for trims_do(). */
+bool trims_next(struct trims *t);
 /* Lock held. */
 int trims_do(struct trims *t, struct data *d);
+/* A worker's, after the last piece: if a loss of power took a cut back that the list has forgotten, the bytes would be read again. */
+int trims_sync(const struct trims *t, struct data *d);
+/* Then what was cut leaves the list. */
+int trims_end(struct trims *t, struct meta *m);
 
 /* Cuts what is to go from OFF to END at once, few pieces: there is to be room that stays. */
 int trims_do_now(struct trims *t, struct meta *m, struct data *d, uint64_t ino, uint64_t off, uint64_t end);

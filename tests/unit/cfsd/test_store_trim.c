@@ -98,6 +98,27 @@ Test(store_trim, what_was_cut_stays_cut)
 	store_close(s);
 }
 
+Test(store_trim, a_cut_is_durable_before_it_is_forgotten)
+{
+	struct store *s = formatted_store();
+	struct meta *m;
+	struct data *d;
+	struct txn t;
+
+	txn_init(&t);
+	txn_write(&t, 5, 0, "0123456789", 10);
+	txn_punch(&t, 5, 3, 4);
+	cr_assert_eq(apply(s, &t, 3), 0);
+	cr_assert_eq(store_sync(s, 0), 0);
+	cr_assert_eq(store_settle(s), 0);
+	/* Power is lost, and of what was not synced only the metadata is left. */
+	store_detach(s, &m, &d);
+	data_mem_forget(d, NULL, NULL);
+	cr_assert_eq(store_open_in(1, m, d, &s), 0);
+	cr_read(s, 5, "012\0\0\0\0" "789", 10);
+	store_close(s);
+}
+
 Test(store_trim, only_what_is_durable_is_freed)
 {
 	struct store *s = formatted_store();

@@ -41,7 +41,7 @@ struct mount {
 
 	struct rpc *rpc;
 	struct confwatch *watch;
-	struct connpool *pool; /* for /cluster/proc */
+	struct peers *peers; /* for /cluster/proc */
 
 	struct fstree *trees, *by_fs[JUNCTION_FS_MAX + 1]; /* those that were needed so far */
 	size_t nr_closing;    /* of their sessions */

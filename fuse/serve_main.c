@@ -4,6 +4,7 @@
  * there before it starts, so that operations wait for the cluster instead of finding an empty directory. It ends when they
  * are gone: session closed, nothing left behind.
  */
+#include "cluster/peers.h"
 #include "fuse/serve.h"
 
 #include <signal.h>
@@ -17,7 +18,6 @@
 #include "fuse/attach.h"
 #include "fuse/caller.h"
 #include "fuse/confwatch.h"
-#include "fuse/connpool.h"
 #include "fuse/fstree.h"
 #include "fuse/held.h"
 #include "fuse/kept.h"
@@ -108,7 +108,7 @@ static const struct config *host_config(void *ctx)
 
 static void host_node_conn(void *ctx, uint32_t node_id, subtree_conn_done done, void *done_ctx)
 {
-	connpool_get(((struct mount *)ctx)->pool, host_config(ctx), node_id, done, done_ctx);
+	peers_get(((struct mount *)ctx)->peers, config_node_by_id(host_config(ctx), node_id), done, done_ctx);
 }
 
 struct host_op {

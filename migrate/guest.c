@@ -423,7 +423,7 @@ static void announce_to(struct service *svc, uint32_t to, const char *id, uint32
 	}
 	for (size_t i = 0; i < nr; i++)
 		put_le32(a->cpids + 4 * i, cpids[i]);
-	peer_connect(svc, to, announce_ready, a);
+	service_connect(svc, to, announce_ready, a);
 }
 
 void guest_announce(struct service *svc, const char *id, uint32_t home, uint32_t node, const uint32_t *cpids, size_t nr)

@@ -12,6 +12,7 @@
 
 #include "cluster/config.h"
 #include "cluster/jobs.h"
+#include "cluster/peers.h"
 #include "migrate/cgroup.h"
 #include "migrate/jobctl.h"
 #include "migrate/limits.h"
@@ -107,14 +108,6 @@ void home_tick(struct service *svc);
 /* Keeps those that are in use, lets the others go. */
 void holds_update(struct service *svc);
 
-/* ---- peers (peer.c) ---- */
-
-/* A connection to NODE, or a negative errno and NULL: -ENOENT not in the configuration, -EHOSTDOWN, ... */
-typedef void (*peer_ready)(void *ctx, int status, struct rpc_conn *conn);
-/* READY is called once, perhaps before return. */
-void peer_connect(struct service *svc, uint32_t node, peer_ready ready, void *ctx);
-void peers_free(struct service *svc);
-
 /* ---- source (source.c) ---- */
 
 /* The end of a move: error 0, or a negative errno and a sentence. */
@@ -209,7 +202,7 @@ struct service {
 	size_t nr_guards;
 	struct guarded *guarded;
 	struct jobs *registry;
-	struct peer *peers;
+	struct peers *peers;
 	struct guest *guests;
 	struct source *sources;
 	struct target *targets;
@@ -227,6 +220,8 @@ struct service {
 const struct config_node *service_node(struct service *svc, uint32_t id);
 /* The name of a node for messages to users. */
 const char *service_node_name(struct service *svc, uint32_t id);
+/* peers_get() of NODE's cfs-migrated. */
+void service_connect(struct service *svc, uint32_t node, peers_done done, void *ctx);
 uint64_t service_random(void);
 #define LOG_WHERE_MAX 400
 /* Keeps CRIU's log LOG in IMAGES_PATH of a move that failed; RET: " (log: NODE:PATH)", or "" when it cannot. */

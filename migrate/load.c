@@ -302,7 +302,7 @@ static void ready(void *ctx, int status, struct rpc_conn *conn)
 static void ask(struct load *l, enum msg_type type)
 {
 	l->type = type;
-	peer_connect(l->svc, type == MSG_where ? l->svc->conf.node_id : l->target, ready, l);
+	service_connect(l->svc, type == MSG_where ? l->svc->conf.node_id : l->target, ready, l);
 }
 
 static void decide(struct load *l, bool commit)

@@ -24,6 +24,7 @@
 
 #define HOPS_MAX 3
 #define TICK_MS 500
+#define CONNECT_MS 3000
 #define FORWARD_TIMEOUT_MS 0 /* as long as the connection lives: a move of much memory takes its time */
 
 /* Where a process is: here (pid != 0), or perhaps on another node. */
@@ -43,6 +44,11 @@ const char *service_node_name(struct service *svc, uint32_t id)
 	const struct config_node *n = service_node(svc, id);
 
 	return n ? n->name : "an unknown node";
+}
+
+void service_connect(struct service *svc, uint32_t node, peers_done done, void *ctx)
+{
+	peers_get(svc->peers, service_node(svc, node), done, ctx);
 }
 
 uint64_t service_random(void)
@@ -140,7 +146,7 @@ static void forwarded(void *ctx, int status, const void *rep)
 {
 	struct forward *f = ctx;
 
-	if (status == -ENOENT)
+	if (status == -ENXIO)
 		reply_error(f->rq, f->type, -ESRCH, "there is no such process: no node has this number");
 	else if (status)
 		reply_error(f->rq, f->type, status, "the node of the process cannot be reached");
@@ -171,7 +177,7 @@ static void forward(struct service *svc, uint32_t node, struct rpc_req *rq, enum
 	f->rq = rq;
 	f->type = type;
 	memcpy(&f->req, req, size); /* its strings live until the reply */
-	peer_connect(svc, node, forward_ready, f);
+	service_connect(svc, node, forward_ready, f);
 }
 
 /* ---- goto ---- */
@@ -348,6 +354,12 @@ static void accepted_down(void *ctx, struct rpc_conn *conn, int err)
 
 static const struct rpc_conn_events accepted = { .up = accepted_up, .down = accepted_down };
 
+static void dialled_down(void *ctx, uint32_t node, int err)
+{
+	log_debug("migrate", "connection to %s: %s", service_node_name(ctx, node), wire_error_text(err));
+	source_peer_lost(ctx, node);
+}
+
 static void on_tick(uv_timer_t *timer)
 {
 	struct service *svc = timer->data;
@@ -393,6 +405,8 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 		r = jobs_new(conf->state_dir, &svc->registry);
 	if (!r)
 		r = digests_new(&svc->digests);
+	if (!r)
+		r = peers_new(&(struct peers_conf){ rpc, PORT_MIGRATE, CONNECT_MS, dialled_down, svc }, &svc->peers);
 	if (r) {
 		free(svc);
 		return r;

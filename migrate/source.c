@@ -240,7 +240,7 @@ static void act_tell(struct source *s)
 	}
 	s->telling = true;
 	s->pending++;
-	peer_connect(s->svc, s->p.target, tell_ready, s);
+	service_connect(s->svc, s->p.target, tell_ready, s);
 }
 
 static double ms(uint64_t from, uint64_t to)

@@ -357,7 +357,7 @@ void source_files_ask(struct source *s, void (*done)(struct source *s))
 		return;
 	}
 	s->pending++;
-	peer_connect(s->svc, s->p.target, ask_ready, s);
+	service_connect(s->svc, s->p.target, ask_ready, s);
 }
 
 /* ---- before the stop ---- */

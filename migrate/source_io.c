@@ -97,7 +97,7 @@ void source_begin(struct source *s)
 		return;
 	}
 	s->pending++;
-	peer_connect(s->svc, s->p.target, begin_ready, s);
+	service_connect(s->svc, s->p.target, begin_ready, s);
 }
 
 /* ---- the dump ---- */

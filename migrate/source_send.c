@@ -203,7 +203,7 @@ static void send_more(struct source *s)
 	if (!is_sending(s))
 		return;
 	s->pending++;
-	peer_connect(s->svc, s->p.target, send_ready, s);
+	service_connect(s->svc, s->p.target, send_ready, s);
 }
 
 void source_send(struct source *s)

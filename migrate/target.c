@@ -494,7 +494,7 @@ static void act_ask(struct target *t)
 	}
 	t->asking = true;
 	t->pending++;
-	peer_connect(t->svc, t->source, ask_ready, t);
+	service_connect(t->svc, t->source, ask_ready, t);
 }
 
 static void act_resume(struct target *t)

@@ -8,8 +8,8 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <utlist.h>
 
+#include "cluster/peers.h"
 #include "common/log.h"
 #include "wire/errors.h"
 
@@ -18,8 +18,6 @@
 #define CANTMOVE_TIMEOUT_MS 10000u
 
 struct question {
-	struct question *prev, *next; /* while waiting */
-	struct mover *mover;
 	enum msg_type type;
 	uint32_t cpid, uid, writer;
 	char node[256];
@@ -29,11 +27,8 @@ struct question {
 };
 
 struct mover {
-	struct rpc *rpc;
-	char host[64];
-	uint16_t port;
-	struct rpc_conn *conn; /* dialled or up */
-	struct question *waiting;
+	struct peers *peers;
+	struct config_node migrated;
 };
 
 static void answer(struct question *q, int status, const char *text, size_t len)
@@ -66,61 +61,36 @@ static void cantmove_done(void *ctx, int status, const void *rep)
 		answer(q, status, status ? NULL : c->reasons.p, status ? 0 : c->reasons.len);
 }
 
-static void ask(struct question *q)
+static int ask(struct question *q, struct rpc_conn *conn)
 {
-	struct rpc_conn *conn = q->mover->conn;
-	int r;
+	struct msg_goto_req go = { .cpid = q->cpid, .node = q->node, .uid = q->uid, .writer = q->writer, .save = q->save ? q->save : "" };
 
-	if (q->type == MSG_goto) {
-		struct msg_goto_req req = { .cpid = q->cpid, .node = q->node, .uid = q->uid, .writer = q->writer, .save = q->save ? q->save : "" };
-
-		r = rpc_call(conn, MSG_goto, &req, 0, goto_done, q);
-	} else {
-		struct msg_cantmove_req req = { .cpid = q->cpid };
-
-		r = rpc_call(conn, MSG_cantmove, &req, CANTMOVE_TIMEOUT_MS, cantmove_done, q);
-	}
-	if (r < 0)
-		answer(q, r, NULL, 0);
+	if (q->type == MSG_goto)
+		return rpc_call(conn, MSG_goto, &go, 0, goto_done, q);
+	return rpc_call(conn, MSG_cantmove, &(struct msg_cantmove_req){ .cpid = q->cpid }, CANTMOVE_TIMEOUT_MS, cantmove_done, q);
 }
 
-static void on_up(void *ctx, struct rpc_conn *conn)
+static void connected(void *ctx, int status, struct rpc_conn *conn)
 {
-	struct mover *m = ctx;
-	struct question *q, *next;
-
-	(void)conn;
-	DL_FOREACH_SAFE(m->waiting, q, next) {
-		DL_DELETE(m->waiting, q);
-		ask(q);
-	}
-}
-
-static void on_down(void *ctx, struct rpc_conn *conn, int err)
-{
-	struct mover *m = ctx;
-	struct question *q, *next;
-
-	(void)conn;
-	m->conn = NULL;
-	DL_FOREACH_SAFE(m->waiting, q, next) {
-		DL_DELETE(m->waiting, q);
-		answer(q, err, NULL, 0);
-	}
+	if (!status)
+		status = ask(ctx, conn);
+	if (status)
+		answer(ctx, status, NULL, 0);
 }
 
 int mover_new(struct rpc *rpc, const char *host, uint16_t port, struct mover **ret_m)
 {
 	struct mover *m;
 
-	if (strlen(host) >= sizeof(m->host))
+	if (strlen(host) >= sizeof(m->migrated.host))
 		return -EINVAL;
 	m = calloc(1, sizeof(*m));
-	if (!m)
+	if (!m || peers_new(&(struct peers_conf){ .rpc = rpc, .connect_ms = CONNECT_TIMEOUT_MS }, &m->peers) < 0) {
+		free(m);
 		return -ENOMEM;
-	m->rpc = rpc;
-	m->port = port;
-	strcpy(m->host, host);
+	}
+	m->migrated.port = port;
+	strcpy(m->migrated.host, host);
 	*ret_m = m;
 	return 0;
 }
@@ -129,17 +99,13 @@ void mover_free(struct mover *m)
 {
 	if (!m)
 		return;
-	rpc_conn_close(m->conn);
-	m->conn = NULL;
-	on_down(m, NULL, -ECANCELED);
+	peers_free(m->peers);
 	free(m);
 }
 
 static void start(struct mover *m, const struct question *template)
 {
-	static const struct rpc_conn_events events = { on_up, on_down };
 	struct question *q = malloc(sizeof(*q));
-	int r;
 
 	if (!q) {
 		free(template->save);
@@ -147,17 +113,7 @@ static void start(struct mover *m, const struct question *template)
 		return;
 	}
 	*q = *template;
-	q->mover = m;
-	if (m->conn && rpc_conn_is_up(m->conn)) {
-		ask(q);
-		return;
-	}
-	DL_APPEND(m->waiting, q);
-	if (m->conn)
-		return;
-	r = rpc_connect(m->rpc, m->host, m->port, CONNECT_TIMEOUT_MS, &events, m, &m->conn);
-	if (r < 0)
-		on_down(m, NULL, r);
+	peers_get(m->peers, &m->migrated, connected, q);
 }
 
 void mover_goto(struct mover *m, uint32_t cpid, uint32_t uid, uint32_t writer, const char *node, const char *save, mover_done done,

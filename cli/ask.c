@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/cleanup.h"
 #include "wire/errors.h"
 
 struct once_peer cli_peer(const struct config_node *n, unsigned port_offset)
@@ -40,6 +41,19 @@ int cli_ask_as(const struct cli_node *n, bool self_too, enum msg_type type, cons
 int cli_ask_files(const struct cli_node *n, enum msg_type type, const void *req, uint32_t timeout_ms, void **ret_rep)
 {
 	return ask_any(n, PORT_FILES, true, type, req, timeout_ms, ret_rep);
+}
+
+int cli_ask_config(const struct cli_node *n, uint32_t timeout_ms, const struct config **slot, uint32_t *ret_leader)
+{
+	_cleanup_free_ void *p = NULL;
+	int r = cli_ask_as(n, true, MSG_status, &(struct msg_status_req){}, timeout_ms, &p);
+	const struct msg_status_rep *rep = p;
+
+	if (!r)
+		r = config_decode(rep->config.p, rep->config.len, slot);
+	if (!r && ret_leader)
+		*ret_leader = rep->leader;
+	return r < 0 ? r : rep->quorum != 0;
 }
 
 void cli_explain(const char *verb, const struct cli_node *n, int err)

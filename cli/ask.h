@@ -17,6 +17,11 @@ int cli_ask_as(const struct cli_node *n, bool self_too, enum msg_type type, cons
 	       void **ret_rep);
 /* The same of the file service of any node, this one first. */
 int cli_ask_files(const struct cli_node *n, enum msg_type type, const void *req, uint32_t timeout_ms, void **ret_rep);
+/*
+ * The configuration as it is now, into SLOT. 1: who answered hears from the quorum; 0: it does not; or -errno. ret_leader (may be
+ * NULL): as in the message `status`.
+ */
+int cli_ask_config(const struct cli_node *n, uint32_t timeout_ms, const struct config **slot, uint32_t *ret_leader);
 /* Says on stderr why a question was not answered, or that it was refused. */
 void cli_explain(const char *verb, const struct cli_node *n, int err);
 

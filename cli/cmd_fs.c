@@ -29,16 +29,9 @@ struct args {
 /* The configuration as it is now, into N. 0 or -errno. */
 static int refresh(struct cli_node *n)
 {
-	struct msg_status_rep *rep;
-	void *p;
-	int r = cli_ask_as(n, true, MSG_status, &(struct msg_status_req){}, ASK_MS, &p);
+	int r = cli_ask_config(n, ASK_MS, &n->config, NULL);
 
-	if (r < 0)
-		return r;
-	rep = p;
-	r = rep->quorum ? config_decode(rep->config.p, rep->config.len, &n->config) : -EHOSTUNREACH;
-	free(rep);
-	return r;
+	return r < 0 ? r : r ? 0 : -EHOSTUNREACH;
 }
 
 /* What NODE knows of the filesystem; NULL: it does not answer. free() it. */

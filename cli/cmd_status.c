@@ -173,23 +173,16 @@ static void print_words(const struct view *v)
 
 static int ask(struct cli_node *n, struct view *v)
 {
-	struct msg_status_rep *rep;
-	void *p;
-	int r = cli_ask_as(n, true, MSG_status, &(struct msg_status_req){}, STATUS_MS, &p);
+	int r = cli_ask_config(n, STATUS_MS, &v->config, &v->leader);
 
 	if (r < 0) {
 		cli_explain("status", n, r);
 		return r;
 	}
-	rep = p;
-	v->quorum = rep->quorum;
-	v->leader = rep->leader;
-	r = config_decode(rep->config.p, rep->config.len, &v->config);
-	free(rep);
-	if (!r && !v->quorum)
-		r = cli_reach(n, v->config, &v->answers);
+	v->quorum = r;
+	r = v->quorum ? 0 : cli_reach(n, v->config, &v->answers);
 	if (r < 0)
-		fprintf(stderr, "cfs status: the answer cannot be used: %s\n", strerror(-r));
+		fprintf(stderr, "cfs status: the nodes cannot be asked: %s\n", strerror(-r));
 	return r;
 }
 

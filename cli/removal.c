@@ -51,28 +51,13 @@ static void explain(const char *verb, const struct cli_node *n, const struct con
 	}
 }
 
-/* The configuration as it is now, NULL when nobody tells. */
-static const struct config *ask_config(const struct cli_node *n)
-{
-	struct msg_status_rep *rep;
-	const struct config *c = NULL;
-	void *p;
-
-	if (cli_ask_as(n, true, MSG_status, &(struct msg_status_req){}, ASK_MS, &p) < 0)
-		return NULL;
-	rep = p;
-	config_decode(rep->config.p, rep->config.len, &c);
-	free(rep);
-	return c;
-}
-
 /* One that has just died still counts as up for a moment; one that answers is not dead. */
 static bool is_alive(const struct cli_node *n, uint32_t id)
 {
-	_cleanup_config_ const struct config *c = ask_config(n);
+	_cleanup_config_ const struct config *c = NULL;
 	_cleanup_free_ bool *answers = NULL;
 
-	if (!c || cli_reach(n, c, &answers) < 0)
+	if (cli_ask_config(n, ASK_MS, &c, NULL) < 0 || cli_reach(n, c, &answers) < 0)
 		return false;
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		if (c->nodes[i].id == id)
@@ -83,7 +68,7 @@ static bool is_alive(const struct cli_node *n, uint32_t id)
 int cli_remove_node(const char *verb, const struct cli_node *n, uint32_t id, const char *name)
 {
 	struct msg_node_remove_req req = { id };
-	const struct config *c;
+	_cleanup_config_ const struct config *c = NULL;
 	int r = -EAGAIN;
 
 	for (int i = 0; i < TRIES; i++) {
@@ -101,9 +86,8 @@ int cli_remove_node(const char *verb, const struct cli_node *n, uint32_t id, con
 	if (r == -EKEYREVOKED && id == n->id.id)
 		r = 0;
 	if (r < 0) {
-		c = ask_config(n);
+		cli_ask_config(n, ASK_MS, &c, NULL);
 		explain(verb, n, c, id, name, r);
-		config_unref(c);
 	}
 	return r < 0;
 }

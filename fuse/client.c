@@ -13,8 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/confwatch.h"
 #include "common/log.h"
-#include "fuse/confwatch.h"
 #include "wire/errors.h"
 
 #define PROBE_MS 500u

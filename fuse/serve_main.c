@@ -4,6 +4,7 @@
  * there before it starts, so that operations wait for the cluster instead of finding an empty directory. It ends when they
  * are gone: session closed, nothing left behind.
  */
+#include "cluster/confwatch.h"
 #include "cluster/peers.h"
 #include "fuse/serve.h"
 
@@ -17,7 +18,6 @@
 #include "common/log.h"
 #include "fuse/attach.h"
 #include "fuse/caller.h"
-#include "fuse/confwatch.h"
 #include "fuse/fstree.h"
 #include "fuse/held.h"
 #include "fuse/kept.h"

@@ -197,7 +197,6 @@ struct service {
 	struct service_conf conf;
 	char images_dir[128], jobs_dir[128]; /* below the run directory: sun_path is short */
 	const struct config *config;
-	struct rpc_conn *cfsd; /* this node's; NULL: not connected */
 	struct guard guards[GUARDS_MAX];
 	size_t nr_guards;
 	struct guarded *guarded;

@@ -17,6 +17,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "cluster/confwatch.h"
 #include "cluster/doors.h"
 #include "cluster/state_dir.h"
 #include "common/log.h"
@@ -25,9 +26,7 @@
 #include "wire/rpc.h"
 #include "wire/tls.h"
 
-#define RETRY_MS 500
 #define NICE (-10)
-#define CONNECT_TIMEOUT_MS 2000
 
 struct daemon {
 	uv_loop_t loop;
@@ -37,98 +36,27 @@ struct daemon {
 	struct service *svc;
 	char programs[4096];
 	bool criu_patched;
-	struct rpc_conn *cfsd; /* where the configuration comes from; NULL: not connected */
-	const struct config *config; /* the newest; NULL: none yet */
-	uv_timer_t retry;
+	struct confwatch *watch;
 	uv_signal_t term;
 };
 
 /* ---- the configuration: from the files at first, then from cfsd, which answers when there is a newer one ---- */
 
-static void connect_cfsd(struct daemon *d);
-static void ask_config(struct daemon *d);
-
-static void retry_later(struct daemon *d);
-
-static void use_config(struct daemon *d)
-{
-	service_set_config(d->svc, d->config);
-	doors_set_config(d->rpc, &d->config);
-}
-
-static void got_config(void *ctx, int status, const void *msg)
-{
-	const struct msg_config_get_rep *rep = msg;
-	struct daemon *d = ctx;
-
-	if (status) {
-		if (d->cfsd && rpc_conn_is_up(d->cfsd))
-			retry_later(d);
-		return;
-	}
-	if (rep->config.len && config_decode(rep->config.p, rep->config.len, &d->config) == 0)
-		use_config(d);
-	ask_config(d);
-}
-
-static void ask_config(struct daemon *d)
-{
-	struct msg_config_get_req req = { .known = d->config ? d->config->version : 0 };
-
-	if (!d->cfsd || rpc_call(d->cfsd, MSG_config_get, &req, 0, got_config, d))
-		retry_later(d);
-}
-
-static void cfsd_up(void *ctx, struct rpc_conn *conn)
+static void on_config(void *ctx)
 {
 	struct daemon *d = ctx;
 
-	service_set_cfsd(d->svc, conn);
-	ask_config(d);
+	service_follow_config(d->svc);
 }
 
-static void cfsd_down(void *ctx, struct rpc_conn *conn, int err)
+static int watch_config(struct daemon *d)
 {
-	struct daemon *d = ctx;
+	struct confwatch_conf conf = { .loop = &d->loop, .rpc = d->rpc, .own_node = d->id.id, .own_only = true, .changed = on_config, .ctx = d };
+	_cleanup_config_ const struct config *c = NULL;
 
-	(void)conn;
-	(void)err;
-	d->cfsd = NULL;
-	service_set_cfsd(d->svc, NULL);
-	retry_later(d);
-}
-
-static const struct rpc_conn_events cfsd_events = { .up = cfsd_up, .down = cfsd_down };
-
-static void on_retry(uv_timer_t *t)
-{
-	struct daemon *d = t->data;
-
-	if (d->cfsd)
-		ask_config(d);
-	else
-		connect_cfsd(d);
-}
-
-static void retry_later(struct daemon *d)
-{
-	uv_timer_start(&d->retry, on_retry, RETRY_MS, 0);
-}
-
-static void connect_cfsd(struct daemon *d)
-{
-	if (rpc_connect(d->rpc, d->id.host, d->id.port, CONNECT_TIMEOUT_MS, &cfsd_events, d, &d->cfsd))
-		retry_later(d);
-}
-
-/* There is always one: without, cfsd would not be believed that it is ours. */
-static int recall_config(struct daemon *d)
-{
-	config_recall(d->state_dir, &d->id, &d->config);
-	if (!d->config)
-		return -ENOMEM;
-	doors_set_config(d->rpc, &d->config);
-	return 0;
+	/* Even if the file is damaged this has our own key, by which cfsd is recognised. */
+	config_recall(d->state_dir, &d->id, &c);
+	return c ? confwatch_new(&conf, c, &d->watch) : -ENOMEM;
 }
 
 /* ---- start ---- */
@@ -177,7 +105,7 @@ static int start_service(struct daemon *d)
 		.programs = d->programs,
 		.cfs_type = d->cfs_type,
 		.node_id = d->id.id,
-		.config = d->config,
+		.watch = d->watch,
 		.criu_patched = d->criu_patched,
 	};
 	int r = find_programs(d);
@@ -278,13 +206,10 @@ int main(int argc, char **argv)
 	d->criu_patched = check_criu();
 	hold_perf_event();
 	uv_loop_init(&d->loop);
-	uv_timer_init(&d->loop, &d->retry);
 	uv_signal_init(&d->loop, &d->term);
-	d->retry.data = d;
 	uv_signal_start(&d->term, on_term, SIGTERM);
-	if (start_rpc(d) || recall_config(d) || start_service(d))
+	if (start_rpc(d) || watch_config(d) || start_service(d))
 		return 1;
-	connect_cfsd(d);
 	log_info("migrate", "listens on %s port %u", d->id.host, d->id.port + PORT_MIGRATE);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
 	return 0;

@@ -62,7 +62,9 @@ static void answered(void *ctx, int status, const void *msg)
 
 static void ask(struct service *svc, struct guarded *w)
 {
-	w->asked = svc->cfsd && !rpc_call(svc->cfsd, MSG_status, &(struct msg_status_req){}, ASK_TIMEOUT_MS, answered, w);
+	struct rpc_conn *cfsd = confwatch_own_conn(svc->conf.watch);
+
+	w->asked = cfsd && !rpc_call(cfsd, MSG_status, &(struct msg_status_req){}, ASK_TIMEOUT_MS, answered, w);
 }
 
 /* A command of this node: not cfsd, which also passes on what others ask. */

@@ -12,7 +12,7 @@
 #include <sys/random.h>
 #include <sys/stat.h>
 
-#include "common/cleanup.h"
+#include "cluster/doors.h"
 #include "common/log.h"
 #include "migrate/digest.h"
 #include "migrate/criu_log.h"
@@ -411,7 +411,7 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 		free(svc);
 		return r;
 	}
-	svc->config = config_ref(TAKE_PTR(svc->conf.config));
+	service_follow_config(svc);
 	quorum_handle(svc, MSG_goto, on_goto);
 	rpc_handle(rpc, MSG_cantmove, on_cantmove, svc);
 	rpc_handle(rpc, MSG_where, on_where, svc);
@@ -432,12 +432,8 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	return 0;
 }
 
-void service_set_config(struct service *svc, const struct config *config)
+void service_follow_config(struct service *svc)
 {
-	config_set(&svc->config, config);
-}
-
-void service_set_cfsd(struct service *svc, struct rpc_conn *conn)
-{
-	svc->cfsd = conn;
+	config_set(&svc->config, confwatch_config(svc->conf.watch));
+	doors_set_config(svc->rpc, &svc->config);
 }

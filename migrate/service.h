@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "cluster/config.h"
+#include "cluster/confwatch.h"
 #include "wire/rpc.h"
 
 struct service;
@@ -20,15 +20,13 @@ struct service_conf {
 	const char *programs;	 /* the directory of cfs-job and cfs-deputy */
 	const char *cfs_type;	 /* "fuse.cfs" */
 	uint32_t node_id;
-	const struct config *config; /* to begin with */
+	const struct confwatch *watch; /* where the nodes are, and the way to this node's cfsd */
 	bool criu_patched; /* criu_check_version() found nothing wrong: without it nothing moves */
 };
 
 /* Registers its handlers with RPC and takes up what an earlier cfs-migrated left. Strings are borrowed. 0 or -errno. */
 int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *conf, struct service **ret_svc);
-/* A newer configuration: where the nodes are. */
-void service_set_config(struct service *svc, const struct config *config);
-/* The connection to this node's cfsd, which knows whether the quorum is heard; NULL: it is gone. */
-void service_set_cfsd(struct service *svc, struct rpc_conn *conn);
+/* The watch has a newer configuration. */
+void service_follow_config(struct service *svc);
 
 #endif

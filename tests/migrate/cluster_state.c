@@ -94,8 +94,28 @@ static void serve_status(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 	rpc_reply(rq, 0, &(struct msg_status_rep){ .leader = 1, .quorum = 1 });
 }
 
+static void answer_poll(uv_timer_t *t)
+{
+	if (t->data)
+		rpc_reply(t->data, 0, &(struct msg_config_get_rep){ 0 });
+	t->data = NULL;
+}
+
+/* There is never a newer configuration, which cfsd says after a while. */
+static void serve_config_get(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	uv_timer_t *t = ctx;
+
+	(void)conn;
+	(void)msg;
+	answer_poll(t);
+	t->data = rq;
+	uv_timer_start(t, answer_poll, 2000, 0);
+}
+
 static int serve(const char *dir)
 {
+	static uv_timer_t poll;
 	struct tls_identity *tls;
 	struct node_identity id;
 	struct rpc_self self;
@@ -114,6 +134,8 @@ static int serve(const char *dir)
 	if (r)
 		return r;
 	rpc_handle(rpc, MSG_status, serve_status, NULL);
+	uv_timer_init(uv_default_loop(), &poll);
+	rpc_handle(rpc, MSG_config_get, serve_config_get, &poll);
 	return uv_run(uv_default_loop(), UV_RUN_DEFAULT);
 }
 

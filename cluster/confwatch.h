@@ -3,8 +3,8 @@
  * Follows the cluster's configuration from outside the quorum: asks a few nodes at a time, its own first, to answer
  * when there is something newer (config_get). One of them being cut off or slow costs nothing.
  */
-#ifndef CFS_FUSE_CONFWATCH_H
-#define CFS_FUSE_CONFWATCH_H
+#ifndef CFS_CLUSTER_CONFWATCH_H
+#define CFS_CLUSTER_CONFWATCH_H
 
 #include <uv.h>
 
@@ -13,18 +13,25 @@
 
 struct confwatch;
 
-struct confwatch_events {
+struct confwatch_conf {
+	uv_loop_t *loop;
+	struct rpc *rpc; /* from now on it talks only to nodes of the configuration */
+	uint32_t own_node;
+	bool own_only; /* for a program that ends with this node's cfsd: it need not burden the voters */
 	/* There is a newer configuration. */
 	void (*changed)(void *ctx);
-	/* This node was removed from the cluster: nobody will answer it any more. */
+	/* This node was removed from the cluster: nobody will answer it any more. May be NULL. */
 	void (*removed)(void *ctx);
+	void *ctx;
 };
 
-/* Starts from CONFIG, asks over RPC. 0 or -ENOMEM. */
-int confwatch_new(uv_loop_t *loop, struct rpc *rpc, uint32_t own_node, const struct config *config,
-		  const struct confwatch_events *events, void *ctx, struct confwatch **ret_watch);
+/* Starts from CONFIG. 0 or -ENOMEM. */
+int confwatch_new(const struct confwatch_conf *conf, const struct config *config, struct confwatch **ret_watch);
 void confwatch_free(struct confwatch *w);
+/* Borrowed until the loop runs on. */
 const struct config *confwatch_config(const struct confwatch *w);
+/* The connection to the cluster port of this node's cfsd, borrowed likewise; NULL: it is not up. */
+struct rpc_conn *confwatch_own_conn(const struct confwatch *w);
 /* Ask again at once whoever is not being asked. */
 void confwatch_refresh(struct confwatch *w);
 /* Addresses tried and what came of it, as a text list. */

@@ -4,7 +4,7 @@
  * answer goes on to the next one that no other poller is at. They ask this node's own cfsd, which knows whom to believe, and
  * the voters: a configuration that cfsd does not have is believed when a majority of them has it (cluster/voices.h).
  */
-#include "fuse/confwatch.h"
+#include "cluster/confwatch.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -28,7 +28,6 @@ struct poller {
 	uv_timer_t retry;
 	uint32_t node; /* whom it is at; 0: pausing */
 	struct rpc_conn *conn;
-	bool asked;
 	uint64_t known; /* the newest that its node gave, believed or not */
 };
 
@@ -38,15 +37,14 @@ struct attempt {
 };
 
 struct confwatch {
-	struct rpc *rpc;
+	struct confwatch_conf conf;
 	const struct config *config;
 	struct voices voices;
-	struct confwatch_events events;
-	void *ctx;
 	struct poller pollers[POLLERS];
+	size_t nr_pollers;
 	struct attempt *attempts; /* common/by_id.h */
 	size_t nr_attempts;
-	uint32_t own_node, last_node;
+	uint32_t last_node;
 	int nr_open; /* timers to be closed */
 	bool closing;
 };
@@ -58,13 +56,13 @@ static void note(struct confwatch *w, uint32_t node, int err)
 	if (a)
 		a->err = err;
 	/* The same error comes when we refuse a node that was removed; the configuration tells the two apart. */
-	if (err == -EKEYREVOKED && config_node_by_id(w->config, node))
-		w->events.removed(w->ctx);
+	if (err == -EKEYREVOKED && w->conf.removed && config_node_by_id(w->config, node))
+		w->conf.removed(w->conf.ctx);
 }
 
 static bool is_polled(const struct confwatch *w, uint32_t node)
 {
-	for (size_t i = 0; i < POLLERS; i++)
+	for (size_t i = 0; i < w->nr_pollers; i++)
 		if (w->pollers[i].node == node)
 			return true;
 	return false;
@@ -76,15 +74,17 @@ static uint32_t choose(struct confwatch *w)
 	const struct config *c = w->config;
 	size_t start = 0;
 
-	if (!w->last_node && config_node_by_id(c, w->own_node))
-		return w->last_node = w->own_node;
+	if (w->conf.own_only)
+		return w->conf.own_node;
+	if (!w->last_node && config_node_by_id(c, w->conf.own_node))
+		return w->last_node = w->conf.own_node;
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		if (c->nodes[i].id == w->last_node)
 			start = i + 1;
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		const struct config_node *n = &c->nodes[(start + i) % c->nr_nodes];
 
-		if ((n->voter || n->id == w->own_node) && !is_polled(w, n->id))
+		if ((n->voter || n->id == w->conf.own_node) && !is_polled(w, n->id))
 			return w->last_node = n->id;
 	}
 	return 0;
@@ -101,7 +101,6 @@ static void pause_poller(struct poller *p, int err)
 {
 	p->node = 0;
 	p->conn = NULL;
-	p->asked = false;
 	if (!p->owner->closing)
 		uv_timer_start(&p->retry, on_retry, is_refusal(err) ? REFUSED_MS : RETRY_MS, 0);
 }
@@ -111,7 +110,7 @@ static void ask(struct poller *p);
 /* FROM has proved who it is. */
 static void take_config(struct confwatch *w, uint32_t from, const struct wire_blob *blob)
 {
-	bool is_believed = voices_give(&w->voices, from, blob) || from == w->own_node;
+	bool is_believed = voices_give(&w->voices, from, blob) || from == w->conf.own_node;
 	_cleanup_config_ const struct config *c = NULL;
 	int r = config_decode(blob->p, blob->len, &c);
 
@@ -120,8 +119,8 @@ static void take_config(struct confwatch *w, uint32_t from, const struct wire_bl
 	} else if (is_believed && c->version > w->config->version &&
 		   (!w->config->cluster_id || c->cluster_id == w->config->cluster_id)) {
 		config_set(&w->config, c);
-		voices_of_config(&w->voices, w->own_node, c);
-		w->events.changed(w->ctx);
+		voices_of_config(&w->voices, w->conf.own_node, c);
+		w->conf.changed(w->conf.ctx);
 	}
 }
 
@@ -130,7 +129,6 @@ static void on_answer(void *ctx, int status, const void *rep_)
 	const struct msg_config_get_rep *rep = rep_;
 	struct poller *p = ctx;
 
-	p->asked = false;
 	if (p->owner->closing || !p->conn)
 		return;
 	note(p->owner, p->node, status);
@@ -154,9 +152,7 @@ static void ask(struct poller *p)
 	if (r < 0) {
 		rpc_conn_close(p->conn);
 		pause_poller(p, r);
-		return;
 	}
-	p->asked = true;
 }
 
 static void on_up(void *ctx, struct rpc_conn *conn)
@@ -184,7 +180,7 @@ static void start(struct poller *p)
 	const struct config_node *n;
 	int r;
 
-	/* By confwatch_refresh() before its time: it must not strike while this one is under way. */
+	/* confwatch_refresh() comes here before the timer does, which would then start a second connection. */
 	uv_timer_stop(&p->retry);
 	p->known = 0;
 	p->node = choose(w);
@@ -193,7 +189,7 @@ static void start(struct poller *p)
 		pause_poller(p, 0);
 		return;
 	}
-	r = rpc_connect(w->rpc, n->host, n->port, CONNECT_MS, &events, p, &p->conn);
+	r = rpc_connect(w->conf.rpc, n->host, n->port, CONNECT_MS, &events, p, &p->conn);
 	if (r < 0) {
 		note(w, p->node, r);
 		pause_poller(p, r);
@@ -207,30 +203,27 @@ static void on_retry(uv_timer_t *t)
 
 void confwatch_refresh(struct confwatch *w)
 {
-	for (size_t i = 0; i < POLLERS; i++)
+	for (size_t i = 0; i < w->nr_pollers; i++)
 		if (!w->pollers[i].node)
 			start(&w->pollers[i]);
 }
 
-int confwatch_new(uv_loop_t *loop, struct rpc *rpc, uint32_t own_node, const struct config *config,
-		  const struct confwatch_events *events, void *ctx, struct confwatch **ret_watch)
+int confwatch_new(const struct confwatch_conf *conf, const struct config *config, struct confwatch **ret_watch)
 {
 	struct confwatch *w = calloc(1, sizeof(*w));
 
 	if (!w)
 		return -ENOMEM;
-	w->rpc = rpc;
+	w->conf = *conf;
 	w->config = config_ref(config);
-	voices_of_config(&w->voices, own_node, config);
-	w->events = *events;
-	w->ctx = ctx;
-	w->own_node = own_node;
-	doors_guard(rpc, &w->config);
-	for (size_t i = 0; i < POLLERS; i++) {
+	w->nr_pollers = conf->own_only ? 1 : POLLERS;
+	voices_of_config(&w->voices, conf->own_node, config);
+	doors_guard(conf->rpc, &w->config);
+	for (size_t i = 0; i < w->nr_pollers; i++) {
 		struct poller *p = &w->pollers[i];
 
 		p->owner = w;
-		uv_timer_init(loop, &p->retry);
+		uv_timer_init(conf->loop, &p->retry);
 		p->retry.data = p;
 		w->nr_open++;
 		uv_timer_start(&p->retry, on_retry, 0, 0);
@@ -255,8 +248,8 @@ void confwatch_free(struct confwatch *w)
 	if (!w)
 		return;
 	w->closing = true;
-	doors_guard(w->rpc, NULL);
-	for (size_t i = 0; i < POLLERS; i++) {
+	doors_guard(w->conf.rpc, NULL);
+	for (size_t i = 0; i < w->nr_pollers; i++) {
 		struct poller *p = &w->pollers[i];
 
 		rpc_conn_close(p->conn);
@@ -268,6 +261,17 @@ void confwatch_free(struct confwatch *w)
 const struct config *confwatch_config(const struct confwatch *w)
 {
 	return w->config;
+}
+
+struct rpc_conn *confwatch_own_conn(const struct confwatch *w)
+{
+	for (size_t i = 0; i < w->nr_pollers; i++) {
+		struct rpc_conn *conn = w->pollers[i].conn;
+
+		if (conn && rpc_conn_is_up(conn) && rpc_conn_peer(conn)->node_id == w->conf.own_node)
+			return conn;
+	}
+	return NULL;
 }
 
 void confwatch_describe(const struct confwatch *w, char *buf, size_t len)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Broken rules of serving: tokens, sessions, locks, quota, and handing over to another node. */
 #include "cfsd/lock.h"
+#include "cfsd/reply.h"
 #include "cfsd/session.h"
 #include "cfsd/token.h"
 #include "cfsd/volume.h"
@@ -26,12 +27,13 @@ bool __wrap_grown_tell(struct request *r)
 	return !breaks_on(GROWTH_UNTOLD) && __real_grown_tell(r);
 }
 
-int __real_token_io_grant(struct request *r);
-int __wrap_token_io_grant(struct request *r)
+void __real_reply_when_committed(struct request *r, int status);
+void __wrap_reply_when_committed(struct request *r, int status)
 {
-	if (!r->change && breaks_on(DIRTY_READ))
-		r->v->committed = store_position(r->v->store).lsn;
-	return __real_token_io_grant(r);
+	if ((r->kind->type == MSG_lookup || r->kind->type == MSG_getattr || r->kind->type == MSG_read) && breaks_on(DIRTY_READ))
+		reply_now(r, status);
+	else
+		__real_reply_when_committed(r, status);
 }
 
 /* ---- sessions ---- */

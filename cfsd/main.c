@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -207,16 +206,6 @@ static void say_ready(struct program *d)
 	close(d->ready_fd);
 }
 
-static void raise_file_limit(void)
-{
-	struct rlimit lim;
-
-	if (getrlimit(RLIMIT_NOFILE, &lim) == 0) {
-		lim.rlim_cur = lim.rlim_max;
-		setrlimit(RLIMIT_NOFILE, &lim);
-	}
-}
-
 static int run(struct program *d)
 {
 	int r = load_identity(d);
@@ -227,7 +216,7 @@ static int run(struct program *d)
 		r = lock_state(d);
 	if (r < 0)
 		return r;
-	raise_file_limit();
+	daemon_raise_file_limit();
 	r = cfsd_start(&d->cfsd);
 	if (!r)
 		r = start_processes(d);

@@ -4,7 +4,9 @@
  * is fulfilled, and may be ended.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <jansson.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,12 +16,14 @@
 #include "cli/args.h"
 #include "cli/ask.h"
 #include "cli/cmd.h"
+#include "cli/mounted.h"
+#include "cluster/junction.h"
 #include "common/cleanup.h"
 
-enum { ASK_MS = 4000, WANT_MS = 6000, LOOK_MS = 50, STAT_MS = 1000, SHOW_MS = 1000 };
+enum { ASK_MS = 4000, WANT_MS = 6000, LOOK_MS = 50, STAT_MS = 1000, SHOW_MS = 1000, COPIES_MS = 10000 };
 
 struct args {
-	const char *words[3];
+	const char *words[3], *at, *server;
 	unsigned nr_words;
 	bool json, cancel;
 };
@@ -79,9 +83,9 @@ static json_t *names(const struct cli_node *n, const uint32_t *ids, size_t nr)
 	return a;
 }
 
-static json_t *fs_json(const struct cli_node *n, const struct config_fs *fs, const struct msg_fs_stat_rep *st)
+static json_t *fs_json(const struct cli_node *n, const struct config_fs *fs, const char *path, const struct msg_fs_stat_rep *st)
 {
-	json_t *o = json_pack("{s:s, s:s, s:s?, s:o, s:s?, s:I}", "name", fs->name, "path", fs->path, "server",
+	json_t *o = json_pack("{s:s, s:o?, s:s?, s:o, s:s?, s:I}", "name", fs->name, "path", json_string(path), "server",
 			      fs->server ? name_of(n, fs->server) : NULL, "in_sync", names(n, fs->in_sync, fs->nr_in_sync),
 			      "wanted", fs->want ? name_of(n, fs->want) : NULL, "epoch", (json_int_t)fs->epoch);
 
@@ -93,7 +97,7 @@ static json_t *fs_json(const struct cli_node *n, const struct config_fs *fs, con
 	return o;
 }
 
-static void fs_line(const struct cli_node *n, const struct config_fs *fs, const struct msg_fs_stat_rep *st)
+static void fs_line(const struct cli_node *n, const struct config_fs *fs, const char *path, const struct msg_fs_stat_rep *st)
 {
 	char in_sync[512] = "", used[16] = "-", size[16] = "-";
 	size_t len = 0;
@@ -104,7 +108,7 @@ static void fs_line(const struct cli_node *n, const struct config_fs *fs, const 
 		size_text(st->used, used);
 		size_text(st->size, size);
 	}
-	printf("%-10s %-10s %-10s %-18s %-8s %9s %9s\n", fs->name, fs->path, name_of(n, fs->server), in_sync,
+	printf("%-10s %-20s %-10s %-18s %-8s %9s %9s\n", fs->name, path ? path : "-", name_of(n, fs->server), in_sync,
 	       name_of(n, fs->want), used, size);
 }
 
@@ -113,15 +117,17 @@ static int list(struct cli_node *n, const struct args *a)
 	json_t *all = json_array();
 
 	if (!a->json)
-		printf("%-10s %-10s %-10s %-18s %-8s %9s %9s\n", "NAME", "PATH", "SERVER", "IN-SYNC", "WANTED", "USED", "SIZE");
+		printf("%-10s %-20s %-10s %-18s %-8s %9s %9s\n", "NAME", "PATH", "SERVER", "IN-SYNC", "WANTED", "USED", "SIZE");
 	for (size_t i = 0; i < n->config->nr_fs; i++) {
 		const struct config_fs *fs = &n->config->fs[i];
 		_cleanup_free_ struct msg_fs_stat_rep *st = ask_stat(n, fs->server, fs->id);
+		char buf[PATH_MAX];
+		const char *path = fs->id == JUNCTION_ROOT_FS ? "/" : mounted_path(fs->name, buf) == 0 ? buf : NULL;
 
 		if (a->json)
-			json_array_append_new(all, fs_json(n, fs, st));
+			json_array_append_new(all, fs_json(n, fs, path, st));
 		else
-			fs_line(n, fs, st);
+			fs_line(n, fs, path, st);
 	}
 	if (a->json) {
 		json_dumpf(all, stdout, JSON_INDENT(1));
@@ -129,6 +135,137 @@ static int list(struct cli_node *n, const struct args *a)
 	}
 	json_decref(all);
 	return 0;
+}
+
+/* ---- create: first in the configuration, then the junction. Each step can be repeated. ---- */
+
+/* A name has to pass as a mount option, too. */
+#define NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
+
+struct place {
+	int dir;
+	char parent[CONFIG_NAME_MAX]; /* the filesystem that DIR is in */
+	struct junction_ioctl junction;
+};
+
+/* -EALREADY: the filesystem is there. */
+static int open_place(const struct cli_node *n, const struct args *a, struct place *p)
+{
+	const struct config_fs *fs = config_fs_by_name(n->config, a->words[1]);
+	_cleanup_free_ char *head = strdup(a->at), *tail = strdup(a->at);
+	const char *dir = dirname(head);
+	int r = head && tail ? mounted_fs(dir, p->parent) : -ENOMEM;
+	struct stat st;
+
+	if (r < 0)
+		return r;
+	if (!memccpy(p->junction.name, basename(tail), 0, sizeof(p->junction.name)))
+		return -ENAMETOOLONG;
+	p->dir = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (p->dir < 0)
+		return -errno;
+	if (fstatat(p->dir, p->junction.name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+		return errno == ENOENT ? 0 : -errno;
+	return fs && st.st_ino == junction_st_ino(fs->id, 1) ? -EALREADY : -EEXIST;
+}
+
+/* Of the nodes that are up and have room, the one that serves the fewest; NULL after saying that there is none. */
+static const struct config_node *least_busy(const struct config *c)
+{
+	const struct config_node *best = NULL;
+	size_t least = SIZE_MAX;
+
+	for (const struct config_node *node = c->nodes; node < c->nodes + c->nr_nodes; node++) {
+		size_t served = 0;
+
+		for (size_t i = 0; i < c->nr_fs; i++)
+			served += c->fs[i].server == node->id;
+		if (node->state == NODE_UP && !node->disk_full && served < least) {
+			best = node;
+			least = served;
+		}
+	}
+	if (!best)
+		fprintf(stderr, "cfs fs: no node is up and has room for another filesystem: see cfs status\n");
+	return best;
+}
+
+static void say_exists(const char *name)
+{
+	fprintf(stderr, "cfs fs: a filesystem %s exists already, for another place: see cfs fs list\n", name);
+}
+
+/* Its id, or 0 after saying why not. */
+static uint32_t record(const struct cli_node *n, const struct args *a, const char *parent)
+{
+	const struct config_node *server = a->server ? cli_node_find("fs", n, a->server) : least_busy(n->config);
+	const char *name = a->words[1];
+	_cleanup_free_ void *rep = NULL;
+	int r = -EINVAL;
+
+	if (server && server->state != NODE_UP)
+		fprintf(stderr, "cfs fs: %s is down and cannot serve %s: choose another node\n", server->name, name);
+	if (!server || server->state != NODE_UP)
+		return 0;
+	if (*name && strlen(name) < CONFIG_NAME_MAX && !name[strspn(name, NAME_LETTERS)])
+		r = cli_ask_as(n, true, MSG_fs_create, &(struct msg_fs_create_req){ name, parent, server->id }, WANT_MS, &rep);
+	if (r == -EEXIST)
+		say_exists(name);
+	else if (r == -EINVAL)
+		fprintf(stderr, "cfs fs: a filesystem cannot be called \"%s\": use up to %d letters, digits, _ and, after the first, . and -\n",
+			name, CONFIG_NAME_MAX - 1);
+	else if (r == -ENOSPC)
+		fprintf(stderr, "cfs fs: %s is one too many: a cluster has up to %u filesystems\n", name, CONFIG_FS_MAX);
+	else if (r < 0)
+		cli_explain("fs", n, r);
+	return r < 0 ? 0 : ((struct msg_fs_create_rep *)rep)->fs;
+}
+
+/* Waits a moment for its copies, so that what is written to it next survives its server. */
+static void report_made(struct cli_node *n, const struct args *a, uint32_t id)
+{
+	size_t wanted = 0;
+
+	for (size_t i = 0; i < n->config->nr_nodes && wanted < CONFIG_COPIES; i++)
+		wanted += n->config->nodes[i].state == NODE_UP;
+	for (unsigned ms = 0; ms < COPIES_MS && refresh(n) == 0; ms += LOOK_MS) {
+		const struct config_fs *fs = config_fs_by_id(n->config, id);
+
+		if (fs && fs->nr_in_sync >= wanted) {
+			printf("%s is at %s, served by %s\n", fs->name, a->at, name_of(n, fs->server));
+			return;
+		}
+		nanosleep(&(struct timespec){ 0, LOOK_MS * 1000000L }, NULL);
+	}
+	printf("%s is at %s, but does not have all its copies yet: see cfs fs list\n", a->words[1], a->at);
+}
+
+static int create(struct cli_node *n, const struct args *a)
+{
+	struct place p = { .dir = -1 };
+	int r = open_place(n, a, &p);
+	_cleanup_close_ int dir = p.dir;
+
+	if (r == -EALREADY)
+		printf("%s is at %s already\n", a->words[1], a->at);
+	else if (r == -EXDEV)
+		fprintf(stderr, "cfs fs: %s is not in a filesystem of the cluster: name a place below /cluster, which must be mounted\n", a->at);
+	else if (r < 0)
+		fprintf(stderr, "cfs fs: %s: %s: the place must be a new name in a directory that exists\n", a->at, strerror(-r));
+	if (r < 0)
+		return r != -EALREADY;
+	p.junction.fs = record(n, a, p.parent);
+	if (!p.junction.fs)
+		return 1;
+	r = ioctl(dir, JUNCTION_IOCTL_MAKE, &p.junction) < 0 || fsync(dir) < 0 ? -errno : 0;
+	if (r == -EALREADY)
+		say_exists(a->words[1]);
+	else if (r < 0)
+		fprintf(stderr, "cfs fs: %s is made, but cannot appear at %s: %s. Repeat the command, with any place in filesystem %s\n",
+			a->words[1], a->at, strerror(-r), p.parent);
+	else
+		report_made(n, a, p.junction.fs);
+	return r < 0;
 }
 
 /* ---- move ---- */
@@ -239,6 +376,10 @@ static bool is_right(const struct args *a)
 {
 	if (!a->nr_words)
 		return false;
+	if (!strcmp(a->words[0], "create"))
+		return a->nr_words == 2 && a->at && !a->json && !a->cancel;
+	if (a->at || a->server)
+		return false;
 	if (!strcmp(a->words[0], "list"))
 		return a->nr_words == 1 && !a->cancel;
 	return !strcmp(a->words[0], "move") && a->nr_words == (a->cancel ? 2 : 3) && !a->json;
@@ -252,6 +393,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case 'j':
 		a->json = true;
 		return 0;
+	case 'a':
+		a->at = arg;
+		return 0;
+	case 'n':
+		a->server = arg;
+		return 0;
 	case 'c':
 		a->cancel = true;
 		return 0;
@@ -262,7 +409,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_END:
 		if (!is_right(a))
-			argp_error(state, "it is list, move NAME NODE or move NAME --cancel");
+			argp_error(state, "it is list, create NAME --at PATH, move NAME NODE or move NAME --cancel");
 		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
@@ -273,6 +420,8 @@ int cmd_fs(int argc, char **argv)
 {
 	static const struct argp_option options[] = {
 		{ "json", 'j', NULL, 0, "list: as JSON", 0 },
+		{ "at", 'a', "PATH", 0, "create: where it appears, a new name below /cluster", 0 },
+		{ "server", 'n', "NODE", 0, "create: who serves it (default: the node that serves the fewest)", 0 },
 		{ "cancel", 'c', NULL, 0, "move: whichever node was wanted, it is no more", 0 },
 		{ 0 },
 	};
@@ -280,8 +429,8 @@ int cmd_fs(int argc, char **argv)
 	struct cli_node n;
 	int r;
 
-	cli_parse(argc, argv, options, parse, "list\nmove NAME NODE\nmove NAME --cancel",
-		  "Lists the filesystems, or makes another node serve one while it is in use.\v"
+	cli_parse(argc, argv, options, parse, "list\ncreate NAME --at PATH\nmove NAME NODE\nmove NAME --cancel",
+		  "Lists the filesystems, creates one, or makes another node serve one while it is in use.\v"
 		  "A node without a copy gets one first. Once asked for, a move goes on without this command, until it is done or "
 		  "cancelled.",
 		  &a);
@@ -292,7 +441,7 @@ int cmd_fs(int argc, char **argv)
 		cli_explain("fs", &n, r);
 		r = 1;
 	} else {
-		r = strcmp(a.words[0], "list") ? move(&n, &a) : list(&n, &a);
+		r = a.at ? create(&n, &a) : strcmp(a.words[0], "list") ? move(&n, &a) : list(&n, &a);
 	}
 	cli_node_release(&n);
 	return r;

@@ -67,7 +67,7 @@ static void print_json(const struct view *v)
 		const struct config_fs *fs = &c->fs[i];
 
 		json_array_append_new(filesystems,
-				      json_pack("{s:s, s:s, s:s?, s:I, s:o, s:o}", "name", fs->name, "path", fs->path, "server",
+				      json_pack("{s:s, s:s?, s:I, s:o, s:o}", "name", fs->name, "server",
 						name_of(c, fs->server), "epoch", (json_int_t)fs->epoch, "in_sync",
 						names(c, fs->in_sync, fs->nr_in_sync), "members",
 						names(c, fs->members, fs->nr_members)));
@@ -155,12 +155,12 @@ static void print_words(const struct view *v)
 		printf("%-16s %4u %-10s %-24s %s\n", n->name, n->id, state_of(v, i), address,
 		       n->voter ? "yes" : "no");
 	}
-	printf("\n%-16s %-16s %-16s %6s %s\n", "FILESYSTEM", "PATH", "SERVER", "EPOCH", "IN SYNC (OF)");
+	printf("\n%-16s %-16s %6s %s\n", "FILESYSTEM", "SERVER", "EPOCH", "IN SYNC (OF)");
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		const struct config_fs *fs = &c->fs[i];
 		const char *server = name_of(c, fs->server);
 
-		printf("%-16s %-16s %-16s %6llu ", fs->name, fs->path, server ? server : "-", (unsigned long long)fs->epoch);
+		printf("%-16s %-16s %6llu ", fs->name, server ? server : "-", (unsigned long long)fs->epoch);
 		print_names(c, fs->in_sync, fs->nr_in_sync);
 		printf(" (");
 		print_names(c, fs->members, fs->nr_members);

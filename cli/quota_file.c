@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <mntent.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,53 +13,18 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/mounted.h"
 #include "common/cleanup.h"
 
 /* ---- where things are ---- */
 
-/* Is PATH this, or below it? ret_rest: what follows, without slashes in front. */
-static bool is_below(const char *path, const char *dir, const char **ret_rest)
-{
-	size_t len = strlen(dir);
-
-	while (len && dir[len - 1] == '/')
-		len--;
-	if (strncmp(path, dir, len) || (path[len] && path[len] != '/'))
-		return false;
-	*ret_rest = path + len + strspn(path + len, "/");
-	return true;
-}
-
-/* The mount of the cluster's files that PATH is in, or with PROC of its processes. -ENOENT. */
-static int find_mount(bool proc, const char *path, char ret_dir[PATH_MAX])
-{
-	FILE *f = setmntent("/proc/self/mounts", "re");
-	struct mntent *m;
-	size_t best = 0;
-	const char *rest;
-
-	while (f && (m = getmntent(f))) {
-		if (strcmp(m->mnt_type, "fuse.cfs") || !strcmp(m->mnt_fsname, "cfs-proc") != proc ||
-		    (path && !is_below(path, m->mnt_dir, &rest)) || strlen(m->mnt_dir) < best)
-			continue;
-		best = strlen(m->mnt_dir);
-		snprintf(ret_dir, PATH_MAX, "%s", m->mnt_dir);
-	}
-	if (f)
-		endmntent(f);
-	return best ? 0 : -ENOENT;
-}
-
 /* The directory with one for each filesystem. */
 static int find_control(char ret_dir[PATH_MAX])
 {
-	char proc[PATH_MAX];
-	int r = find_mount(true, NULL, proc);
+	int r = mounted_control(ret_dir);
 
 	if (r < 0)
 		fprintf(stderr, "cfs quota: the cluster's files are not mounted on this machine: mount -t fuse.cfs cfs /cluster\n");
-	else if (snprintf(ret_dir, PATH_MAX, "%s/cluster/cfs", proc) >= PATH_MAX)
-		r = -ENAMETOOLONG;
 	return r;
 }
 
@@ -108,32 +72,17 @@ static void unescape(const char *id, char *out, size_t size)
 	out[len] = '\0';
 }
 
-/* Where the filesystem of CONTROL is mounted here, without a slash at the end. */
-static void find_top(const char *control, const char *fs, char ret_dir[2 * PATH_MAX])
+static int name_trees(struct quota_lines *lines, const char *fs)
 {
-	char mount[PATH_MAX] = "", path[2 * PATH_MAX], at[PATH_MAX] = "";
-	FILE *f;
+	char top[2 * PATH_MAX] = "", path[4 * PATH_MAX];
 
-	find_mount(false, NULL, mount);
-	snprintf(path, sizeof(path), "%s/%s/path", control, fs);
-	f = fopen(path, "re");
-	if (f && fgets(at, sizeof(at), f))
-		at[strcspn(at, "\n")] = '\0';
-	if (f)
-		fclose(f);
-	snprintf(ret_dir, 2 * PATH_MAX, "%s%s", mount, strcmp(at, "/") ? at : "");
-}
-
-static int name_trees(struct quota_lines *lines, const char *control, const char *fs)
-{
-	char top[2 * PATH_MAX], path[4 * PATH_MAX];
-
-	find_top(control, fs, top);
 	for (size_t i = 0; i < lines->nr; i++) {
 		struct quota_line *l = &lines->of[i];
 
 		if (strcmp(l->type, "tree") || strcmp(l->fs, fs) || l->path || !strcmp(l->id, "default") || !strcmp(l->id, "-"))
 			continue;
+		if (!*top && mounted_top(fs, top) < 0)
+			snprintf(top, sizeof(top), "%s:", fs);
 		unescape(l->id, path, sizeof(path));
 		if (asprintf(&l->path, strcmp(path, ".") ? "%s/%s" : "%s", top, path) < 0)
 			return -ENOMEM;
@@ -282,7 +231,7 @@ static int read_one(const char *control, const char *fs, struct quota_lines *lin
 	if (!r)
 		fill_in_defaults(lines, fs);
 	if (!r)
-		r = name_trees(lines, control, fs);
+		r = name_trees(lines, fs);
 	return r < 0 ? explain_reading(fs, r) : 0;
 }
 
@@ -386,40 +335,9 @@ static void escape(const char *path, char *out)
 	*out = '\0';
 }
 
-/* The filesystem with the longest path that is above PATH, which begins at the mount point. */
-static int choose_fs(const char *path, char ret_fs[CONFIG_NAME_MAX], const char **ret_rest)
-{
-	char control[PATH_MAX], name[2 * PATH_MAX], at[PATH_MAX];
-	size_t best = 0;
-	struct dirent *e;
-	int r = find_control(control);
-	DIR *d = r ? NULL : opendir(control);
-
-	while (d && (e = readdir(d))) {
-		const char *rest;
-		FILE *f;
-
-		snprintf(name, sizeof(name), "%s/%s/path", control, e->d_name);
-		f = e->d_name[0] == '.' ? NULL : fopen(name, "re");
-		if (f && fgets(at, sizeof(at), f)) {
-			at[strcspn(at, "\n")] = '\0';
-			if (is_below(path, at, &rest) && strlen(at) > best) {
-				best = strlen(at);
-				snprintf(ret_fs, CONFIG_NAME_MAX, "%.63s", e->d_name);
-				*ret_rest = rest;
-			}
-		}
-		if (f)
-			fclose(f);
-	}
-	if (d)
-		closedir(d);
-	return r < 0 ? r : best ? 0 : -ENOENT;
-}
-
 int quota_locate(const char *dir, char ret_fs[CONFIG_NAME_MAX], char ret_path[4 * PATH_MAX])
 {
-	char real[PATH_MAX], mount[PATH_MAX], path[PATH_MAX + 1];
+	char real[PATH_MAX];
 	const char *rest;
 	int r;
 
@@ -428,14 +346,14 @@ int quota_locate(const char *dir, char ret_fs[CONFIG_NAME_MAX], char ret_path[4 
 		fprintf(stderr, "cfs quota: %s: %s\n", dir, strerror(-r));
 		return r;
 	}
-	if (find_mount(false, real, mount) < 0) {
+	r = mounted_fs(real, ret_fs);
+	if (r == 0)
+		r = mounted_below_root(real, &rest);
+	if (r == -EXDEV)
 		fprintf(stderr, "cfs quota: %s is not in a filesystem of the cluster\n", dir);
-		return -EXDEV;
-	}
-	is_below(real, mount, &rest);
-	snprintf(path, sizeof(path), "/%s", rest);
-	r = choose_fs(path, ret_fs, &rest);
-	if (!r)
+	else if (r < 0)
+		fprintf(stderr, "cfs quota: the root of the filesystem that %s is in cannot be found: %s\n", dir, strerror(-r));
+	else
 		escape(*rest ? rest : ".", ret_path);
 	return r;
 }

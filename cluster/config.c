@@ -264,7 +264,7 @@ static void put_fs(struct wire_writer *w, const struct config_fs *fs)
 {
 	put_u32(w, fs->id);
 	put_name(w, fs->name);
-	put_name(w, fs->path);
+	put_name(w, fs->parent);
 	wire_put_u64(w, &fs->epoch);
 	put_u32(w, fs->server);
 	put_ids(w, fs->members, fs->nr_members);
@@ -371,7 +371,7 @@ static int get_node(struct wire_reader *r, struct config_node *n)
 static int get_fs(struct wire_reader *r, struct config_fs *fs)
 {
 	if (wire_get_u32(r, &fs->id) < 0 || get_text(r, fs->name, sizeof(fs->name)) < 0 ||
-	    get_text(r, fs->path, sizeof(fs->path)) < 0 || wire_get_u64(r, &fs->epoch) < 0 ||
+	    get_text(r, fs->parent, sizeof(fs->parent)) < 0 || wire_get_u64(r, &fs->epoch) < 0 ||
 	    wire_get_u32(r, &fs->server) < 0 || get_ids(r, fs->members, &fs->nr_members) < 0 ||
 	    get_ids(r, fs->in_sync, &fs->nr_in_sync) < 0)
 		return -EBADMSG;

@@ -59,7 +59,7 @@ struct config_node {
 struct config_fs {
 	uint32_t id; /* 1 is the root filesystem */
 	char name[CONFIG_NAME_MAX];
-	char path[256]; /* where it appears under the mount point, "/" for the root */
+	char parent[CONFIG_NAME_MAX]; /* name of the one that has its junction (junction.h); "/" for the root */
 	uint64_t epoch;
 	uint32_t server; /* node id; 0 while nobody can serve it */
 	uint32_t members[CONFIG_MEMBERS_MAX]; /* nodes that shall hold a copy, sorted */

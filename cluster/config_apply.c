@@ -257,20 +257,17 @@ static int apply_node_set_voter(struct config *c, const struct cmd_node_set_vote
 
 static int apply_fs_create(struct config *c, const struct cmd_fs_create *cmd)
 {
-	uint32_t id = 1;
+	const struct config_fs *same = config_fs_by_name(c, cmd->fs_name);
+	uint32_t id = c->nr_fs ? c->fs[c->nr_fs - 1].id + 1 : 1;
+	bool has_parent = c->nr_fs ? config_fs_by_name(c, cmd->parent) != NULL : !strcmp(cmd->parent, "/");
 	struct config_fs *fs;
 
-	if (!name_is_good(cmd->fs_name, sizeof(fs->name)) || cmd->path[0] != '/' ||
-	    strlen(cmd->path) >= sizeof(fs->path))
+	if (!name_is_good(cmd->fs_name, sizeof(fs->name)))
 		return -EINVAL;
-	if (!config_node_by_id(c, cmd->server))
+	if (same)
+		return strcmp(same->parent, cmd->parent) ? -EEXIST : (int)same->id;
+	if (!has_parent || !config_node_by_id(c, cmd->server))
 		return -ENOENT;
-	for (size_t i = 0; i < c->nr_fs; i++) {
-		if (!strcmp(c->fs[i].name, cmd->fs_name) || !strcmp(c->fs[i].path, cmd->path))
-			return -EEXIST;
-		if (c->fs[i].id >= id)
-			id = c->fs[i].id + 1;
-	}
 	if (c->nr_fs == CONFIG_FS_MAX)
 		return -ENOSPC;
 	fs = config_add_fs(c, id);
@@ -278,7 +275,7 @@ static int apply_fs_create(struct config *c, const struct cmd_fs_create *cmd)
 		return -ENOMEM;
 	*fs = (struct config_fs){ .id = id, .epoch = 1, .server = cmd->server, .nr_members = 1, .nr_in_sync = 1 };
 	strcpy(fs->name, cmd->fs_name);
-	strcpy(fs->path, cmd->path);
+	strcpy(fs->parent, cmd->parent);
 	fs->members[0] = fs->in_sync[0] = cmd->server;
 	return (int)id;
 }

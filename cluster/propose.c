@@ -252,6 +252,7 @@ static int may_propose(struct cluster *cl, const struct rpc_peer *peer, const st
 		return may_change(cl, peer->node_id, b);
 	case CMD_node_set_key:
 		return may_set_key(peer, b);
+	case CMD_fs_create:
 	case CMD_fs_want:
 	case CMD_node_join:
 	case CMD_node_remove:
@@ -290,7 +291,23 @@ static void serve_propose(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, 
 	rpc_reply(rq, r ? r : -ENOMEM, NULL);
 }
 
+/* ---- from administrators ---- */
+
+static void fs_created(void *rq, int status, uint32_t id)
+{
+	rpc_reply(rq, status, &(struct msg_fs_create_rep){ id });
+}
+
+static void serve_fs_create(void *cl, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_fs_create_req *req = msg;
+
+	(void)conn;
+	propose_cmd(cl, CMD_fs_create, &(struct cmd_fs_create){ req->fs_name, req->parent, req->server }, fs_created, rq);
+}
+
 void propose_serve(struct cluster *cl)
 {
+	rpc_handle(cl->rpc, MSG_fs_create, serve_fs_create, cl);
 	rpc_handle(cl->rpc, MSG_propose, serve_propose, cl);
 }

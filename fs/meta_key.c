@@ -48,6 +48,11 @@ void meta_key_target(struct meta_key *k, uint64_t ino)
 	key_number(k, META_TARGET, ino);
 }
 
+void meta_key_junction(struct meta_key *k, uint32_t fs)
+{
+	key_number(k, META_JUNCTION, fs);
+}
+
 void meta_key_orphan(struct meta_key *k, uint64_t ino)
 {
 	key_number(k, META_ORPHAN, ino);

@@ -16,6 +16,7 @@ enum {
 	META_CONTENT = 'F', /* F ino:be64            contents of a small file */
 	META_TARGET = 'T',  /* T ino:be64            target of a symbolic link */
 	META_XATTR = 'X',   /* X ino:be64 name */
+	META_JUNCTION = 'J', /* J fs:be64            the directory at which that filesystem appears */
 	META_ORPHAN = 'O',  /* O ino:be64            unlinked, still open */
 	META_LOCK = 'L',    /* L ino:be64 session:be64    may hold locks of it */
 	META_MAPPED = 'M',  /* M ino:be64            a session may store into it without a word */
@@ -44,6 +45,7 @@ void meta_key_xattr(struct meta_key *k, uint64_t ino, const char *name);
 void meta_key_inode(struct meta_key *k, uint64_t ino);
 void meta_key_content(struct meta_key *k, uint64_t ino);
 void meta_key_target(struct meta_key *k, uint64_t ino);
+void meta_key_junction(struct meta_key *k, uint32_t fs);
 void meta_key_orphan(struct meta_key *k, uint64_t ino);
 void meta_key_removed(struct meta_key *k, uint64_t ino);
 void meta_key_lock(struct meta_key *k, uint64_t ino, uint64_t session);

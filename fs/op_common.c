@@ -28,6 +28,8 @@ int op_load_parent(struct op_env *env, const struct wire_cred *cred, uint64_t in
 		r = op_load_dir(env, ino, ret_dir);
 	if (!r && !ret_dir->nlink)
 		r = -ENOENT;
+	if (!r && junction_target(ret_dir->mode, ret_dir->rdev))
+		r = -EBUSY;
 	return !r && !caller_may_change_names(cred, ret_dir) ? -EACCES : r;
 }
 
@@ -74,6 +76,8 @@ int op_new_inode(struct op_env *env, const struct inode *dir, const struct wire_
 		.flags = INODE_COUNTED,
 		.project = dir->project,
 	};
+	if (ret_inode->ino > JUNCTION_INO_MAX)
+		return -ENOSPC;
 	/* mkdir(2): below a set-group-ID directory all belongs to its group, and so it goes on below. */
 	if (dir->mode & S_ISGID) {
 		ret_inode->gid = dir->gid;

@@ -5,6 +5,7 @@
 
 #include <errno.h>
 
+#include "cluster/junction.h"
 #include "fs/dentry.h"
 #include "fs/inode.h"
 #include "fs/op.h"
@@ -24,6 +25,8 @@ int op_load_dir(struct op_env *env, uint64_t ino, struct inode *ret_dir);
 int op_load_parent(struct op_env *env, const struct wire_cred *cred, uint64_t ino, const char *name, struct inode *ret_dir);
 /* Entry and inode: -ENOENT; -EIO when the name leads nowhere. */
 int op_load_entry(struct op_env *env, uint64_t parent, const char *name, struct inode *ret_inode);
+/* The path of directory DIR, in env->scratch; for a worker. -EACCES: CRED cannot get there; -ENOENT: it was moved just now. */
+int op_find_path(struct op_env *env, const struct wire_cred *cred, uint64_t dir, const char **ret_path);
 
 /* A new inode in DIR, not yet saved; takes a number. -EPERM: only with proof of CRED's groups. */
 int op_new_inode(struct op_env *env, const struct inode *dir, const struct wire_cred *cred, uint32_t mode, struct txn *txn,

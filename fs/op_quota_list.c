@@ -224,3 +224,14 @@ int op_quota_check(struct op_env *env, const struct msg_quota_check_req *req, st
 	rep->rows = (struct wire_blob){ env->scratch->buf, (uint32_t)env->scratch->len };
 	return r;
 }
+
+int op_find_path(struct op_env *env, const struct wire_cred *cred, uint64_t dir, const char **ret_path)
+{
+	struct path p;
+	int r = find_path(env->store, cred, dir, &p);
+	void *copy = r < 0 ? NULL : wire_reserve(env->scratch, sizeof(p.buf) - p.at);
+
+	if (copy)
+		*ret_path = memcpy(copy, p.buf + p.at, sizeof(p.buf) - p.at);
+	return r < 0 ? r : env->scratch->err;
+}

@@ -111,6 +111,8 @@ static int check(struct op_env *env, const struct msg_rename_req *req, const str
 	/* rename(2): two names of one file, or the same name, stay as they are. */
 	if (rn->has_present && rn->present.ino == rn->moved.ino)
 		return 1;
+	if (junction_target(rn->moved.mode, rn->moved.rdev) || (rn->has_present && junction_target(rn->present.mode, rn->present.rdev)))
+		return -EBUSY;
 	r = check_rights(req, rn);
 	if (!r)
 		r = tree_check_move(env, &rn->from, rn->to_dir);

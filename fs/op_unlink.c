@@ -47,6 +47,8 @@ int op_rmdir(struct op_env *env, const struct msg_rmdir_req *req, struct msg_rmd
 		r = -ENOTDIR;
 	if (!r && !caller_may_remove(&req->cred, &dir, &in))
 		r = -EPERM;
+	if (!r && junction_target(in.mode, in.rdev))
+		r = -EBUSY;
 	if (!r && in.size)
 		r = -ENOTEMPTY;
 	if (r < 0)

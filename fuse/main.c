@@ -123,6 +123,7 @@ static int run_daemon(struct program *p, const char *held)
 	if (r == 0) {
 		/* Not to be looked up: it is we who would be asked. */
 		strcpy(p->dir, kept_head(conf.kept)->dir);
+		daemon_raise_file_limit(); /* Each filesystem that is used takes a connection. */
 		r = serve(&conf);
 	}
 	if (r == 0)

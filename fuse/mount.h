@@ -17,6 +17,8 @@
 #define MOUNT_NUMBER_SHIFT (JUNCTION_INO_BITS + JUNCTION_FS_BITS)
 #define MOUNT_PROC_INO (UINT64_C(1) << 63) /* the link "proc" (ops.c) */
 
+_Static_assert(CONFIG_FS_MAX <= JUNCTION_FS_MAX, "inode numbers can name every filesystem");
+
 /* What it points to stays as long as the mount. */
 struct mount_conf {
 	uv_loop_t *loop;

@@ -163,3 +163,26 @@ void fuse_op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char 
 	};
 	request_call(rq, MSG_link, link_done);
 }
+
+static void junction_done(struct request *rq, int status, const void *rep)
+{
+	(void)rep;
+	cache_revoke(rq->t->cache, rq->ino, TOKEN_ATTR | TOKEN_NAMES);
+	reply_ioctl_end(rq, status, NULL, 0);
+}
+
+void fuse_op_junction(fuse_req_t req, fuse_ino_t parent, const struct junction_ioctl *what, size_t len)
+{
+	struct request *rq = NULL;
+
+	if (len != sizeof(*what) || !memchr(what->name, 0, sizeof(what->name)))
+		reply_raw_err(req, -EINVAL);
+	else if (fuse_req_ctx(req)->uid)
+		reply_raw_err(req, -EPERM);
+	else
+		rq = new_name(req, parent, what->name);
+	if (!rq)
+		return;
+	rq->msg.junction_make = (struct msg_junction_make_req){ .cred = request_cred(rq), .parent = rq->ino, .entry = rq->name, .fs = what->fs };
+	request_call(rq, MSG_junction_make, junction_done);
+}

@@ -142,13 +142,7 @@ static void lock_marked(struct request *rq, int status)
 	struct lock_ioctl_next out = { .move = l->move, .pid = l->pid, .kind = l->kind, .type = l->type, .start = l->start,
 				       .end = l->end };
 
-	if (status < 0) {
-		reply_err(rq, status);
-		return;
-	}
-	reply_ioctl(rq->freq, &out, sizeof(out));
-	rq->freq = NULL;
-	request_free(rq);
+	reply_ioctl_end(rq, status, &out, sizeof(out));
 }
 
 static void finish(struct request *rq, int status)

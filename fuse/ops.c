@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cluster/confwatch.h"
 #include "cluster/snap_ioctl.h"
 #include "fuse/channel.h"
 #include "fuse/reply.h"
@@ -98,10 +99,23 @@ static void ll_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 		fuse_op_rename(req, parent, name, new_parent, new_name, flags);
 }
 
+static void tell_filesystem(fuse_req_t req, fuse_ino_t ino, size_t size)
+{
+	struct request *rq = request_new(req, ino);
+	const struct config_fs *fs = rq ? config_fs_by_id(confwatch_config(rq->t->m->watch), rq->t->fs) : NULL;
+
+	if (fs)
+		reply_xattr(rq, fs->name, strlen(fs->name), size);
+	else if (rq)
+		reply_err(rq, -EAGAIN);
+}
+
 static void ll_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
 	if (ino == MOUNT_PROC_INO)
 		reply_raw_err(req, -ENODATA);
+	else if (!strcmp(name, JUNCTION_XATTR))
+		tell_filesystem(req, ino, size);
 	else
 		fuse_op_getxattr(req, ino, name, size);
 }
@@ -135,7 +149,9 @@ static void ll_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 	(void)arg;
 	(void)flags;
 	(void)out_len;
-	if (cmd == SNAP_IOCTL_BEGIN || cmd == SNAP_IOCTL_STEP)
+	if (cmd == JUNCTION_IOCTL_MAKE)
+		fuse_op_junction(req, ino, in, len);
+	else if (cmd == SNAP_IOCTL_BEGIN || cmd == SNAP_IOCTL_STEP)
 		snaps_ioctl(fstree_of(req, ino), req, fstree_ino(ino), fi->fh, cmd, in, len);
 	else
 		locks_ioctl(fstree_of(req, ino), req, fstree_ino(ino), fi->fh, cmd, in, len);

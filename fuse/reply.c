@@ -203,6 +203,15 @@ void reply_ioctl(fuse_req_t freq, const void *buf, size_t len)
 	fuse_reply_ioctl(freq, 0, buf, len);
 }
 
+void reply_ioctl_end(struct request *rq, int status, const void *buf, size_t len)
+{
+	if (status < 0)
+		reply_raw_err(take(rq), status);
+	else
+		reply_ioctl(take(rq), buf, len);
+	request_free(rq);
+}
+
 void reply_lock(struct request *rq, const struct flock *lock)
 {
 	fuse_reply_lock(take(rq), lock);

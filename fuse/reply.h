@@ -27,6 +27,8 @@ void reply_readlink(struct request *rq, const char *target);
 void reply_statfs(struct request *rq, const struct msg_statfs_rep *rep);
 /* An ioctl(2) that succeeded, and what it returns. */
 void reply_ioctl(fuse_req_t freq, const void *buf, size_t len);
+/* The same for one that became a request, or its error. */
+void reply_ioctl_end(struct request *rq, int status, const void *buf, size_t len);
 void reply_lock(struct request *rq, const struct flock *lock);
 
 #endif

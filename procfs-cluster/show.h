@@ -44,6 +44,7 @@ struct show {
 		struct msg_proc_local_req local;
 		struct msg_quota_list_req quota_list;
 		struct msg_quota_check_req quota_check;
+		struct msg_junction_path_req junction;
 		struct msg_fs_stat_req stat;
 	} req;
 	void *proof; /* what cred.proof of req points to */
@@ -72,6 +73,7 @@ void show_local(struct show *s);
 void show_text(struct show *s);
 void show_quota(struct show *s);
 void show_quota_check(struct show *s);
+void show_fs_path(struct show *s);
 void show_fs_status(struct show *s);
 
 #endif

@@ -85,8 +85,6 @@ static int put_fs(const struct show *s, const struct config *c, struct wire_writ
 
 	if (!f)
 		return -ENOENT;
-	if (s->entry->arg == SHOW_TEXT_FS_PATH)
-		return text_printf(out, "%s\n", f->path);
 	return text_printf(out, "%s\n", f->server ? show_node_name(s->fs, f->server, buf) : "none");
 }
 
@@ -117,7 +115,6 @@ void show_text(struct show *s)
 		r = text_printf(&s->out, "%u\n", s->fs->host->node_id);
 		break;
 	case SHOW_TEXT_FS_SERVER:
-	case SHOW_TEXT_FS_PATH:
 		r = put_fs(s, c, &s->out);
 		break;
 	}

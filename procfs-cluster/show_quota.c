@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Usage and limits of a filesystem, asked of its server on behalf of the reader. */
+/* Usage, limits and path of a filesystem, asked of servers on behalf of the reader. */
 #include <errno.h>
 #include <stdlib.h>
 
+#include "cluster/junction.h"
 #include "procfs-cluster/quota.h"
 #include "procfs-cluster/show.h"
 
@@ -79,4 +80,47 @@ void show_quota_check(struct show *s)
 
 	s->req.quota_check = (struct msg_quota_check_req){ .cred = { .uid = s->uid, .gid = s->gid } };
 	h->file_op(h->ctx, s->node.cpid, MSG_quota_check, &s->req.quota_check, checked, s);
+}
+
+/* ---- the path: each filesystem on the way, from the root down, says where the next one appears in it ---- */
+
+static void descend(struct show *s, uint32_t from);
+
+static void junction_found(void *ctx, int status, const void *rep_)
+{
+	const struct msg_junction_path_rep *rep = rep_;
+	struct show *s = ctx;
+	bool arrived = s->req.junction.fs == s->node.cpid;
+
+	if (!status)
+		status = text_printf(&s->out, "/%s%s", rep->path, arrived ? "\n" : "");
+	if (status || arrived)
+		end(s, status);
+	else
+		descend(s, s->req.junction.fs);
+}
+
+static void descend(struct show *s, uint32_t from)
+{
+	const struct subtree_host *h = s->fs->host;
+	const struct config *c = h->config(h->ctx);
+	const struct config_fs *f;
+
+	for (f = config_fs_by_id(c, s->node.cpid); f && f->id != from; f = config_fs_by_name(c, f->parent))
+		s->req.junction.fs = f->id;
+	if (f)
+		h->file_op(h->ctx, from, MSG_junction_path, &s->req.junction, junction_found, s);
+	else
+		end(s, -ENOENT);
+}
+
+void show_fs_path(struct show *s)
+{
+	bool is_root = s->node.cpid == JUNCTION_ROOT_FS;
+	int r = is_root ? text_printf(&s->out, "/\n") : get_cred(s, &s->req.junction.cred);
+
+	if (r < 0 || is_root)
+		end(s, r);
+	else
+		descend(s, JUNCTION_ROOT_FS);
 }

@@ -53,7 +53,7 @@ static struct config *first_config(void)
 		fs->members[fs->nr_members++] = n->id;
 	}
 	strcpy(fs->name, "root");
-	strcpy(fs->path, "/");
+	strcpy(fs->parent, "/");
 	fs->epoch = 1;
 	fs->server = fs->in_sync[fs->nr_in_sync++] = 1; /* the others join, as after `cfs init` */
 	return c;

@@ -48,7 +48,7 @@ static struct config *make(uint32_t nr)
 		cr_assert_eq(APPLY(c, node_set_state, i, NODE_UP), 0);
 		all.v[all.n++] = i;
 	}
-	cr_assert_eq(APPLY(c, fs_create, .fs_name = "root", .path = "/", .server = 1), 1);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "root", .parent = "/", .server = 1), 1);
 	cr_assert_eq(APPLY(c, fs_set_members, .fs = 1, .expected = 1, .members = all), 0);
 	cr_assert_eq(APPLY(c, fs_change, .fs = 1, .expected = 1, .server = 1, .in_sync = all), 0);
 	return c;
@@ -216,20 +216,21 @@ Test(config, filesystems_have_their_own_name_and_place)
 {
 	_cleanup_config_ struct config *c = make(2);
 
-	cr_assert_eq(APPLY(c, fs_create, .fs_name = "root", .path = "/x", .server = 1), -EEXIST);
-	cr_assert_eq(APPLY(c, fs_create, .fs_name = "x", .path = "/", .server = 1), -EEXIST);
-	cr_assert_eq(APPLY(c, fs_create, .fs_name = "x", .path = "x", .server = 1), -EINVAL);
-	cr_assert_eq(APPLY(c, fs_create, .fs_name = "x", .path = "/x", .server = 9), -ENOENT);
-	cr_assert_eq(APPLY(c, fs_create, .fs_name = "x", .path = "/x", .server = 2), 2);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "root", .parent = "root", .server = 1), -EEXIST);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "x", .parent = "/", .server = 1), -ENOENT);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "x/y", .parent = "root", .server = 1), -EINVAL);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "x", .parent = "root", .server = 9), -ENOENT);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "x", .parent = "root", .server = 2), 2);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "x", .parent = "root", .server = 1), 2, "asked for again");
 	cr_assert_eq(c->fs[1].epoch, 1);
 	cr_assert(config_fs_in_sync(&c->fs[1], 2));
 	for (int i = 2; i < (int)CONFIG_FS_MAX; i++) {
-		char path[16];
+		char name[16];
 
-		snprintf(path, sizeof(path), "/f%d", i);
-		cr_assert_gt(APPLY(c, fs_create, .fs_name = path + 1, .path = path, .server = 1), 0);
+		snprintf(name, sizeof(name), "f%d", i);
+		cr_assert_gt(APPLY(c, fs_create, .fs_name = name, .parent = "root", .server = 1), 0);
 	}
-	cr_assert_eq(APPLY(c, fs_create, .fs_name = "more", .path = "/more", .server = 1), -ENOSPC);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "more", .parent = "root", .server = 1), -ENOSPC);
 }
 
 Test(config, a_wish_lasts_until_it_is_fulfilled_or_its_node_is_gone)
@@ -521,7 +522,7 @@ Test(config, the_last_copy_is_not_removed)
 	_cleanup_config_ struct config *c = make(2);
 	struct wire_u32s one = { 1, { 1 } };
 
-	cr_assert_eq(APPLY(c, fs_create, .fs_name = "x", .path = "/x", .server = 1), 2);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "x", .parent = "root", .server = 1), 2);
 	down(c, 1);
 	cr_assert_eq(APPLY(c, node_remove, 1), -ENOTEMPTY, "root could be taken over, x not");
 	cr_assert_eq(APPLY(c, fs_change, 1, 2, 1, one, 0), 0);

@@ -59,10 +59,10 @@ static struct config *make(void)
 	}
 	for (uint32_t id = 1; id <= MANY; id++) {
 		struct wire_u32s both = { 2, { second_of(id), MANY } };
-		char path[CONFIG_NAME_MAX];
+		char name[CONFIG_NAME_MAX];
 
-		snprintf(path, sizeof(path), "/fs%060u", id);
-		cr_assert_eq(APPLY(c, fs_create, .fs_name = path + 1, .path = path, .server = MANY), (int)id);
+		snprintf(name, sizeof(name), "fs%060u", id);
+		cr_assert_eq(APPLY(c, fs_create, .fs_name = name, .parent = id == 1 ? "/" : c->fs[0].name, .server = MANY), (int)id);
 		cr_assert_eq(APPLY(c, fs_set_members, id, 1, both), 0);
 		cr_assert_eq(APPLY(c, fs_change, id, 1, MANY, both, 0), 0);
 	}

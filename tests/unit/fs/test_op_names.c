@@ -511,3 +511,41 @@ Test(op_names, names_are_unicode_or_not)
 		cr_assert_eq(lookup(INODE_ROOT, names[i]), ino);
 	}
 }
+
+static int make_junction(struct wire_cred cred, uint64_t parent, const char *name, uint32_t fs)
+{
+	struct msg_junction_make_rep rep;
+
+	return FS_RUN(&fx, junction_make, &rep, .h.fs = 1, .cred = cred, .parent = parent, .entry = name, .fs = fs);
+}
+
+Test(op_names, root_makes_one_junction_for_a_filesystem)
+{
+	cr_assert_eq(make_junction(user, INODE_ROOT, "j", 2), -EPERM);
+	cr_assert_eq(make_junction(superuser, INODE_ROOT, "j", 1), -EINVAL);
+	cr_assert_eq(make_junction(superuser, INODE_ROOT, "j", 2), 0);
+	cr_assert_eq(make_junction(superuser, INODE_ROOT, "k", 2), -EALREADY);
+	cr_assert_eq(make_junction(superuser, INODE_ROOT, "j", 3), -EEXIST);
+}
+
+Test(op_names, a_junction_stays_empty_and_moves_only_with_its_parents)
+{
+	uint64_t dir = make_dir(INODE_ROOT, "a");
+	struct msg_junction_path_rep where;
+	struct msg_rename_rep renamed;
+	struct msg_rmdir_rep removed;
+	struct msg_lookup_rep found;
+
+	make_dir(dir, "empty");
+	cr_assert_eq(FS_RUN(&fx, junction_path, &where, .fs = 2), -ENODATA);
+	cr_assert_eq(make_junction(superuser, dir, "j", 2), 0);
+	cr_assert_eq(FS_RUN(&fx, lookup, &found, .parent = dir, .entry = "j"), 0);
+	cr_assert_eq(found.attr.rdev, 2u);
+	cr_assert_eq(create(found.attr.ino, "f", 0600, 0, NULL), -EBUSY);
+	cr_assert_eq(FS_RUN(&fx, rmdir, &removed, .parent = dir, .entry = "j"), -EBUSY);
+	cr_assert_eq(FS_RUN(&fx, rename, &renamed, .parent = dir, .entry = "j", .new_parent = dir, .new_entry = "k"), -EBUSY);
+	cr_assert_eq(FS_RUN(&fx, rename, &renamed, .parent = dir, .entry = "empty", .new_parent = dir, .new_entry = "j"), -EBUSY);
+	cr_assert_eq(FS_RUN(&fx, rename, &renamed, .parent = INODE_ROOT, .entry = "a", .new_parent = INODE_ROOT, .new_entry = "b"), 0);
+	cr_assert_eq(FS_RUN(&fx, junction_path, &where, .fs = 2), 0);
+	cr_assert_str_eq(where.path, "b/j");
+}

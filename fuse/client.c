@@ -246,7 +246,7 @@ static void on_reply(void *ctx, int status, const void *rep)
 static void do_send(struct client *cl, struct client_op *op)
 {
 	struct wire_ophdr *h = op->req; /* every file operation starts with it */
-	int r = cl->conf.events->refuse(cl->conf.tree, op);
+	int r = cl->conf.events->sending(cl->conf.tree, op);
 
 	*h = (struct wire_ophdr){ .fs = cl->conf.fs,
 				  .epoch = cl->core.session_epoch,

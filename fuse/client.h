@@ -30,6 +30,7 @@ struct client_op {
 	void *req;
 	void (*done)(struct client_op *op, int status, const void *rep);
 	struct client *client; /* set by client_submit() */
+	uint64_t sent_losses;  /* 0: not sent yet; else one more than the losses that were known when it first was */
 };
 
 struct client_events {
@@ -40,7 +41,7 @@ struct client_events {
 	/* Appends the inodes held open and the locks, as session_open wants them. */
 	void (*holds)(struct fstree *t, struct wire_writer *opens, struct wire_writer *locks);
 	/* Asked before OP is sent: 0, or an error that ends it: it may not be done any more. */
-	int (*refuse)(struct fstree *t, const struct client_op *op);
+	int (*sending)(struct fstree *t, struct client_op *op);
 };
 
 struct client_conf {

@@ -103,9 +103,17 @@ static void encode_holds(struct fstree *t, struct wire_writer *opens, struct wir
 	locks_encode(t, locks);
 }
 
+/* A write's reply record may survive a loss of power that takes its data, so a change counts from its first sending on. */
+static int on_sending(struct fstree *t, struct client_op *op)
+{
+	if (!op->sent_losses)
+		op->sent_losses = t->kept->nr_losses + 1;
+	return locks_refuse(t, op);
+}
+
 static int open_session(struct fstree *t)
 {
-	static const struct client_events events = { on_opened, on_lost, encode_holds, locks_refuse };
+	static const struct client_events events = { on_opened, on_lost, encode_holds, on_sending };
 	struct client_conf conf = { .loop = t->loop,
 				    .rpc = t->m->rpc,
 				    .watch = t->m->watch,

@@ -135,7 +135,7 @@ static void note_changed(struct request *rq, uint64_t ino)
 	if (!in)
 		return;
 	vnode_keep(rq->t->vnodes, in);
-	vnode_changed(in, rq->t->kept->nr_losses);
+	vnode_changed(in, rq->op.sent_losses - 1);
 }
 
 /* What a sync has to cover: the inode, or the directories whose names changed. */

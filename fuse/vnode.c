@@ -216,7 +216,7 @@ void vnode_forget(struct vnodes *t, uint64_t ino, uint64_t n)
 void vnode_changed(struct vnode *in, uint64_t losses)
 {
 	in->changes++;
-	if (!in->unsynced)
+	if (!in->unsynced || in->unsynced > losses + 1)
 		in->unsynced = losses + 1;
 	if (in->kept)
 		in->kept->unsynced = in->unsynced;

@@ -91,6 +91,7 @@ void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino)
 
 static void setattr_done(struct request *rq, int status, const void *rep_)
 {
+	const struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
 	const struct msg_setattr_rep *rep = rep_;
 
 	if (status < 0) {
@@ -99,7 +100,11 @@ static void setattr_done(struct request *rq, int status, const void *rep_)
 	}
 	cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
 	rq->believed = true;
-	reply_attr(rq, &rep->attr);
+	/* The kernel takes the size in this reply even if it was told a newer one meanwhile, so an open file gets the newest. */
+	if (in && in->nr_opens)
+		getattr_go(rq);
+	else
+		reply_attr(rq, &rep->attr);
 }
 
 static uint32_t setattr_valid(int to_set, bool kill_priv)

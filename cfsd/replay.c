@@ -109,3 +109,29 @@ bool replay_is_new(struct request *r)
 	}
 	return state == SESSION_NEW;
 }
+
+int replay_keep_created(struct volume *v, uint64_t session)
+{
+	struct meta *m = store_meta(v->store);
+	const void *key, *val;
+	struct meta_iter *it;
+	size_t klen, vlen;
+	struct meta_key k;
+	uint64_t id;
+	int s;
+
+	meta_key_reply(&k, session, 0);
+	s = m->ops->iter_new(m, k.b, k.len, &it);
+	if (s < 0)
+		return s;
+	while (s >= 0 && (s = m->ops->iter_next(it, &key, &klen, &val, &vlen)) > 0 && meta_key_number(key, klen, META_REPLY, &id) && id == session) {
+		const uint8_t *p = val;
+		struct msg_create_rep rep;
+
+		if (vlen > RECORD_HEADER && get_le16(p + 8) == MSG_create &&
+		    !msg_info(MSG_create)->decode_rep(&(struct wire_reader){ p + RECORD_HEADER, p + vlen }, &rep))
+			s = session_linger(v->serving->sessions, rep.attr.ino, volume_now_ms(v));
+	}
+	m->ops->iter_free(it);
+	return s < 0 ? s : 0;
+}

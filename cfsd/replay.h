@@ -12,5 +12,10 @@
 bool replay_is_new(struct request *r);
 /* Commits v->txn together with R's reply record. */
 int replay_commit(struct request *r);
+/*
+ * SESSION has come back and said what it has open. That leaves out a file whose create it has yet to ask for again, so
+ * those stay for a moment even if they have lost their names. 0 or -errno.
+ */
+int replay_keep_created(struct volume *v, uint64_t session);
 
 #endif

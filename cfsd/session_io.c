@@ -22,6 +22,7 @@
 #include "cfsd/handover.h"
 #include "cfsd/lock_io.h"
 #include "cfsd/move_io.h"
+#include "cfsd/replay.h"
 #include "cfsd/reply.h"
 #include "cfsd/token_io.h"
 #include "common/bytes.h"
@@ -284,7 +285,8 @@ static int attach(struct volume *v, struct rpc_conn *conn, const struct msg_sess
 		return s;
 	token_io_not_away(v, m->session);
 	move_io_session_came(v, m->session);
-	return commit_txn(v, note_here(v, m->session));
+	s = replay_keep_created(v, m->session);
+	return s < 0 ? s : commit_txn(v, note_here(v, m->session));
 }
 
 void session_io_open(struct request *r)

@@ -17,8 +17,6 @@ int repl_new(const struct repl_conf *conf, const struct repl_log *log, uint32_t 
 	r->conf = *conf;
 	r->log = log;
 	r->flags = flags;
-	if (conf->broken_trust_lost && flags & REPL_ATTACH_SURVIVED)
-		r->flags &= ~(uint32_t)(REPL_ATTACH_LOST | REPL_ATTACH_SURVIVED);
 	r->last = repl_log_last(log);
 	*ret_r = r;
 	return 0;

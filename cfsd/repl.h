@@ -135,9 +135,6 @@ struct repl_conf {
 	uint32_t retry_ms;   /* 50: between attempts to change the configuration, or (growing) to attach */
 	uint32_t fresh_ms;   /* 100: for so long mounts may use what they know of us; before, a broken server names no other */
 	uint32_t join_lag;   /* 256: a follower this many records behind is waited for, to be added */
-	bool broken_ack_early; /* simulator only: commit without asking the standbys */
-	bool broken_join_unsynced; /* simulator only: a member need not make its copy durable to be added */
-	bool broken_trust_lost; /* simulator only: a copy that lost writes is taken for whole */
 };
 
 struct repl;

@@ -284,8 +284,6 @@ static void commit(struct repl *r, struct repl_actions *out)
 	for (size_t i = 0; i < r->nr_peers; i++)
 		if (required(r, &r->peers[i]) && r->peers[i].acked < upto)
 			upto = r->peers[i].acked;
-	if (r->conf.broken_ack_early)
-		upto = r->last.lsn;
 	if (upto <= r->committed)
 		return;
 	r->committed = upto;
@@ -347,7 +345,7 @@ static size_t target_set(struct repl *r, uint32_t set[CONFIG_MEMBERS_MAX], bool 
 		if (config_fs_in_sync(&r->fs, p->node))
 			in = p->state != PEER_DROPPED;
 		else
-			in = p->state >= (r->conf.broken_join_unsynced ? PEER_JOINING : PEER_DURABLE) && p->acked >= r->committed;
+			in = p->state >= PEER_DURABLE && p->acked >= r->committed;
 		if (in)
 			set[n++] = p->node;
 	}

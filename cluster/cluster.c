@@ -334,7 +334,7 @@ int cluster_start(const struct cluster_conf *conf, struct mailbox *mb, const str
 	cl->ctx = ctx;
 	r = load(cl);
 	if (!r) {
-		lease_leader_init(&cl->lease_leader, cl->id.id, &cl->times, 0);
+		lease_leader_init(&cl->lease_leader, cl->id.id, &cl->times);
 		lease_node_init(&cl->lease_node, cl->id.id, &cl->times);
 		/* Before the thread posts newer ones. */
 		if (cl->config->version || cl->config->cluster_id)

@@ -35,14 +35,6 @@ struct cluster_times {
 };
 #define CLUSTER_TIMES_DEFAULT { TIME_HEARTBEAT_MS, TIME_LEASE_MS, TIME_MARGIN_MS, TIME_RAFT_ELECTION_MS, TIME_RAFT_HEARTBEAT_MS }
 
-/* Rules the simulator can break on purpose, to see that it would notice. */
-enum lease_break {
-	LEASE_BREAK_PROMOTE_STALE = 1 << 0, /* promotes any living member, in sync or not */
-	LEASE_BREAK_NO_WAIT = 1 << 1,	    /* promotes without waiting for the old lease to end */
-	LEASE_BREAK_SURVIVOR_EARLY = 1 << 2, /* after a loss of power does not wait for all in-sync members */
-	LEASE_BREAK_SURVIVOR_SHORTEST = 1 << 3, /* chooses the shortest copy then */
-};
-
 /* What a node says of its copy of a filesystem. Wire format. */
 enum lease_copy {
 	LEASE_COPY_WHOLE = 0,	 /* has everything up to its position */
@@ -79,7 +71,6 @@ struct lease_peer {
 
 struct lease_leader {
 	struct cluster_times times;
-	unsigned breaks; /* enum lease_break */
 	uint32_t self;
 	bool leading;
 	uint64_t last_ms;	/* of the last event: a gap means that we stood still */
@@ -130,7 +121,7 @@ struct lease_actions {
 	size_t nr_voters;
 };
 
-void lease_leader_init(struct lease_leader *l, uint32_t self, const struct cluster_times *times, unsigned breaks);
+void lease_leader_init(struct lease_leader *l, uint32_t self, const struct cluster_times *times);
 void lease_leader_release(struct lease_leader *l);
 /* C: the configuration as applied by the leader. OUT is overwritten. */
 void lease_leader_step(struct lease_leader *l, const struct lease_event *ev, const struct config *c,

@@ -15,9 +15,9 @@ enum {
 	REPLACE_VOTER_MS = 30000, /* a voter dead this long is replaced when another node is there */
 };
 
-void lease_leader_init(struct lease_leader *l, uint32_t self, const struct cluster_times *times, unsigned breaks)
+void lease_leader_init(struct lease_leader *l, uint32_t self, const struct cluster_times *times)
 {
-	*l = (struct lease_leader){ .times = *times, .breaks = breaks, .self = self };
+	*l = (struct lease_leader){ .times = *times, .self = self };
 }
 
 void lease_leader_release(struct lease_leader *l)
@@ -165,7 +165,6 @@ static bool is_longer(const struct lease_position *a, const struct lease_positio
 static uint32_t pick_server(const struct lease_leader *l, const struct config_fs *fs, uint64_t now,
 			    struct wire_u32s *in_sync)
 {
-	bool stale_too = l->breaks & LEASE_BREAK_PROMOTE_STALE;
 	const struct lease_position *best = NULL;
 	uint32_t server = 0;
 
@@ -176,7 +175,7 @@ static uint32_t pick_server(const struct lease_leader *l, const struct config_fs
 
 		if (id == fs->server || !lease_leader_alive(l, id, now) || is_lost(l, fs, id))
 			continue;
-		if (!config_fs_in_sync(fs, id) && !stale_too)
+		if (!config_fs_in_sync(fs, id))
 			continue;
 		in_sync->v[in_sync->n++] = id;
 		if (pos && pos->copy == LEASE_COPY_WHOLE && (!server || is_longer(pos, best))) {
@@ -190,7 +189,6 @@ static uint32_t pick_server(const struct lease_leader *l, const struct config_fs
 /* The longest of the copies that survived, when no in-sync one is whole and all have said so; else 0. */
 static uint32_t pick_survivor(const struct lease_leader *l, const struct config_fs *fs, uint64_t now)
 {
-	bool shortest = l->breaks & LEASE_BREAK_SURVIVOR_SHORTEST;
 	const struct lease_position *best = NULL;
 	uint32_t server = 0;
 
@@ -198,12 +196,9 @@ static uint32_t pick_survivor(const struct lease_leader *l, const struct config_
 		uint32_t id = fs->in_sync[i];
 		const struct lease_position *pos = said(l, id, fs->id);
 
-		if (!lease_leader_alive(l, id, now) || !is_lost(l, fs, id)) {
-			if (l->breaks & LEASE_BREAK_SURVIVOR_EARLY)
-				continue;
+		if (!lease_leader_alive(l, id, now) || !is_lost(l, fs, id))
 			return 0;
-		}
-		if (pos->copy == LEASE_COPY_SURVIVED && (!server || is_longer(pos, best) != shortest)) {
+		if (pos->copy == LEASE_COPY_SURVIVED && (!server || is_longer(pos, best))) {
 			server = id;
 			best = pos;
 		}
@@ -218,8 +213,6 @@ static void take_over(struct lease_leader *l, const struct config_fs *fs, uint64
 	struct cmd_fs_change cmd = { .fs = fs->id, .expected = fs->epoch };
 	bool over = lease_over(l, fs->server, now) || is_lost(l, fs, fs->server);
 
-	if (l->breaks & LEASE_BREAK_NO_WAIT)
-		over = !lease_leader_alive(l, fs->server, now + l->times.lease_ms);
 	if (!over || !t || t->epoch == fs->epoch)
 		return;
 	cmd.server = pick_server(l, fs, now, &cmd.in_sync);
@@ -229,7 +222,6 @@ static void take_over(struct lease_leader *l, const struct config_fs *fs, uint64
 	}
 	if (!cmd.server)
 		return; /* the last in-sync copy is away: unavailable, never a stale one */
-	cmd.force = (l->breaks & LEASE_BREAK_PROMOTE_STALE) != 0;
 	if (propose(out, CMD_fs_change, &cmd))
 		t->epoch = fs->epoch;
 }
@@ -500,7 +492,7 @@ static void tick(struct lease_leader *l, const struct lease_event *ev, const str
 
 static void lead(struct lease_leader *l, uint64_t now)
 {
-	struct lease_leader fresh = { .times = l->times, .breaks = l->breaks, .self = l->self };
+	struct lease_leader fresh = { .times = l->times, .self = l->self };
 
 	lease_leader_release(l);
 	*l = fresh;

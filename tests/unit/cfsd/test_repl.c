@@ -70,19 +70,6 @@ Test(repl, commit_waits_for_every_in_sync_member)
 	node_end(n);
 }
 
-Test(repl, broken_rule_acks_early)
-{
-	struct repl_conf conf = { .self = A, .ack_ms = 500, .slow_ms = 5000, .attach_ms = 700, .retry_ms = 50, .broken_ack_early = true };
-	struct node *n = server_ab();
-
-	repl_free(n->r);
-	cr_assert_eq(repl_new(&conf, n->log, 0, &n->r), 0);
-	config(n, 2, A, "12");
-	lease(n, true);
-	cr_assert_eq(committed_by(n), 10, "without B");
-	node_end(n);
-}
-
 Test(repl, lost_standby_is_dropped_before_anything_commits)
 {
 	struct node *n = server_ab();

@@ -54,7 +54,7 @@ static void add_nodes(struct bench *b, uint32_t nr, enum node_state state)
 }
 
 /* NR nodes that are UP, the root filesystem on node 1, all in sync; node 1 leads since 1000 ms before now. */
-static void setup(struct bench *b, uint32_t nr, unsigned breaks)
+static void setup(struct bench *b, uint32_t nr)
 {
 	struct wire_u32s all = { 0 };
 
@@ -72,7 +72,7 @@ static void setup(struct bench *b, uint32_t nr, unsigned breaks)
 	b->voters[0] = 1;
 	b->nr_voters = 1;
 	b->c->nodes[0].voter = true;
-	lease_leader_init(&b->l, 1, &times, breaks);
+	lease_leader_init(&b->l, 1, &times);
 	lease_leader_step(&b->l, &(struct lease_event){ LEASE_LEAD, b->now }, b->c, &b->out);
 }
 
@@ -126,7 +126,7 @@ Test(lease, only_the_server_gets_a_grant_and_only_from_a_sure_leader)
 	_cleanup_bench_ struct bench b = { 0 };
 	struct lease_event unsure = { LEASE_HEARTBEAT, .node = 1 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	cr_assert_eq(beat(&b, 1), 1);
 	cr_assert_eq(b.out.grants[0].fs, 1);
 	cr_assert_eq(b.out.grants[0].epoch, 2);
@@ -142,7 +142,7 @@ Test(lease, nothing_happens_while_all_are_well)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	b.nr_voters = 3;
 	memcpy(b.voters, (uint32_t[]){ 1, 2, 3 }, 12);
 	run(&b, 300, N1 | N2 | N3);
@@ -157,7 +157,7 @@ Test(lease, a_dead_server_is_replaced_after_its_lease_and_not_before)
 	_cleanup_bench_ struct bench b = { 0 };
 	uint64_t died;
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	run(&b, 1000, N1 | N2 | N3);
 	died = b.now - 100; /* its last heartbeat */
 	run(&b, 500, N2 | N3);
@@ -181,7 +181,7 @@ Test(lease, the_longest_log_is_promoted)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	for (int i = 0; i < 20; i++, b.now += 50) {
 		beat_at(&b, 2, 10);
 		beat_at(&b, 3, 11);
@@ -195,7 +195,7 @@ Test(lease, a_member_without_a_position_is_never_promoted)
 	struct lease_event none = { LEASE_HEARTBEAT, .sure = true };
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	for (int i = 0; i < 20; i++, b.now += 50) {
 		none.node = 2;
 		step(&b, &none);
@@ -215,7 +215,7 @@ Test(lease, a_full_disk_is_in_the_configuration)
 	struct lease_position pos = { .fs = 1, .epoch = 2, .lsn = 10, .at = 2, .full = true };
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	run(&b, 1000, N1 | N2 | N3);
 	step(&b, &(struct lease_event){ LEASE_HEARTBEAT, .sure = true, .node = 3, .pos = &pos, .nr_pos = 1 });
 	tick(&b);
@@ -241,7 +241,7 @@ Test(lease, a_server_that_is_not_whole_is_replaced_at_once)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	run(&b, 1000, N1 | N2 | N3);
 	say(&b, 1, 20, LEASE_COPY_SURVIVED);
 	tick(&b);
@@ -257,7 +257,7 @@ Test(lease, when_all_lost_power_the_longest_copy_serves_alone)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	say(&b, 1, 10, LEASE_COPY_SURVIVED);
 	say(&b, 2, 12, LEASE_COPY_SURVIVED);
 	tick(&b);
@@ -278,7 +278,7 @@ Test(lease, a_whole_copy_wins_however_short)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	say(&b, 1, 10, LEASE_COPY_SURVIVED);
 	say(&b, 2, 12, LEASE_COPY_SURVIVED);
 	say(&b, 3, 9, LEASE_COPY_WHOLE);
@@ -291,7 +291,7 @@ Test(lease, a_copy_that_is_none_is_never_chosen)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	say(&b, 1, 10, LEASE_COPY_SURVIVED);
 	say(&b, 2, 12, LEASE_COPY_NONE);
 	say(&b, 3, 11, LEASE_COPY_NONE);
@@ -299,7 +299,7 @@ Test(lease, a_copy_that_is_none_is_never_chosen)
 	cr_assert_eq(b.c->fs[0].server, 1);
 	cr_assert_eq(b.c->fs[0].epoch, 3, "it is told to go on alone");
 	lease_actions_release(&b.out);
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	for (uint32_t i = 1; i <= 3; i++)
 		say(&b, i, 10, LEASE_COPY_NONE);
 	tick(&b);
@@ -311,7 +311,7 @@ Test(lease, what_was_said_under_another_epoch_does_not_count)
 	_cleanup_bench_ struct bench b = { 0 };
 	struct lease_position old = { .fs = 1, .epoch = 2, .lsn = 11, .at = 1, .copy = LEASE_COPY_SURVIVED };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	say(&b, 1, 10, LEASE_COPY_SURVIVED);
 	say(&b, 2, 12, LEASE_COPY_SURVIVED);
 	step(&b, &(struct lease_event){ LEASE_HEARTBEAT, .sure = true, .node = 3, .pos = &old, .nr_pos = 1 });
@@ -323,7 +323,7 @@ Test(lease, the_dead_are_waited_for_when_nobody_is_whole)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	run(&b, 1000, N1 | N2 | N3);
 	for (int i = 0; i < 100; i++, b.now += 50) {
 		say(&b, 2, 12, LEASE_COPY_SURVIVED);
@@ -335,22 +335,6 @@ Test(lease, the_dead_are_waited_for_when_nobody_is_whole)
 	tick(&b);
 	cr_assert_eq(b.c->fs[0].epoch, 2, "and it is, and serves");
 	cr_assert_eq(beat_at(&b, 1, 10), 1);
-}
-
-Test(lease, broken_rules_after_a_loss_of_power)
-{
-	_cleanup_bench_ struct bench b = { 0 };
-
-	setup(&b, 3, LEASE_BREAK_SURVIVOR_SHORTEST);
-	for (uint32_t i = 1; i <= 3; i++)
-		say(&b, i, 10 + i, LEASE_COPY_SURVIVED);
-	tick(&b);
-	cr_assert_eq(b.c->fs[0].server, 1);
-	lease_actions_release(&b.out);
-	setup(&b, 3, LEASE_BREAK_SURVIVOR_EARLY);
-	say(&b, 1, 10, LEASE_COPY_SURVIVED);
-	tick(&b);
-	cr_assert_eq(b.c->fs[0].nr_in_sync, 1);
 }
 
 Test(lease, positions_and_grants_on_the_wire)
@@ -384,7 +368,7 @@ Test(lease, a_member_that_is_not_in_sync_is_never_promoted)
 	_cleanup_bench_ struct bench b = { 0 };
 	struct wire_u32s one = { 1, { 1 } };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	cr_assert_eq(APPLY(&b, fs_change, 1, 2, 1, one, 0), 0);
 	run(&b, 5000, N2 | N3);
 	cr_assert_eq(b.c->fs[0].server, 1);
@@ -393,32 +377,11 @@ Test(lease, a_member_that_is_not_in_sync_is_never_promoted)
 	cr_assert_eq(beat(&b, 1), 1, "and back with its only copy");
 }
 
-Test(lease, the_broken_rule_promotes_a_stale_standby)
-{
-	_cleanup_bench_ struct bench b = { 0 };
-	struct wire_u32s one = { 1, { 1 } };
-
-	setup(&b, 3, LEASE_BREAK_PROMOTE_STALE);
-	cr_assert_eq(APPLY(&b, fs_change, 1, 2, 1, one, 0), 0);
-	run(&b, 2000, N2 | N3);
-	cr_assert_eq(b.c->fs[0].server, 2);
-}
-
-Test(lease, the_broken_rule_does_not_wait)
-{
-	_cleanup_bench_ struct bench b = { 0 };
-
-	setup(&b, 3, LEASE_BREAK_NO_WAIT);
-	run(&b, 1000, N1 | N2 | N3);
-	run(&b, 250, N2 | N3);
-	cr_assert_eq(b.c->fs[0].server, 2);
-}
-
 Test(lease, a_new_leader_waits_for_the_leases_of_the_old_one)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	run(&b, 600, N2 | N3);
 	cr_assert_eq(b.c->fs[0].server, 1, "the old leader may have answered node 1 just before");
 	cr_assert_eq(state_of(&b, 1), NODE_UP);
@@ -431,7 +394,7 @@ Test(lease, no_grant_while_a_promotion_is_under_way)
 	_cleanup_bench_ struct bench b = { 0 };
 	struct wire_writer cmd;
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	run(&b, 600, N2 | N3);
 	b.hold = true;
 	tick(&b);
@@ -454,7 +417,7 @@ Test(lease, a_leader_that_stood_still_calls_nobody_dead_and_grants_nothing_at_fi
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	run(&b, 1000, N1 | N2 | N3);
 	b.now += 5000;
 	cr_assert_eq(beat(&b, 1), 0);
@@ -469,7 +432,7 @@ Test(lease, a_server_that_says_goodbye_is_replaced_at_once)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	run(&b, 1000, N1 | N2 | N3);
 	step(&b, &(struct lease_event){ LEASE_HEARTBEAT, .sure = true, .node = 1, .leaving = true });
 	cr_assert_eq(b.out.nr_grants, 0);
@@ -484,7 +447,7 @@ Test(lease, states_follow_a_joining_node)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 1, 0);
+	setup(&b, 1);
 	add_nodes(&b, 1, NODE_NEVERUP);
 	run(&b, 2000, N1);
 	cr_assert_eq(state_of(&b, 2), NODE_NEVERUP, "never heard is not dead");
@@ -501,7 +464,7 @@ Test(lease, the_wanted_server_gets_a_copy_beyond_three_and_one_leaves_afterwards
 	struct wire_u32s four = { 4, { 1, 2, 3, 4 } };
 	const struct config_fs *fs;
 
-	setup(&b, 4, 0);
+	setup(&b, 4);
 	fs = &b.c->fs[0];
 	cr_assert_eq(APPLY(&b, fs_want, 1, 2, 4), 0);
 	run(&b, 1000, N1 | N2 | N3);
@@ -524,7 +487,7 @@ Test(lease, a_copy_too_many_stays_until_three_others_are_in_sync)
 	struct wire_u32s four = { 4, { 1, 2, 3, 4 } }, two = { 2, { 1, 4 } };
 	const struct config_fs *fs;
 
-	setup(&b, 4, 0);
+	setup(&b, 4);
 	fs = &b.c->fs[0];
 	cr_assert_eq(APPLY(&b, fs_set_members, 1, 2, four), 0);
 	cr_assert_eq(APPLY(&b, fs_change, 1, 2, 1, two, 0), 0);
@@ -538,7 +501,7 @@ Test(lease, nodes_become_members_up_to_three_copies)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 1, 0);
+	setup(&b, 1);
 	add_nodes(&b, 4, NODE_UP);
 	run(&b, 3000, N1 | N3 | N4 | N5);
 	cr_assert_eq(b.c->fs[0].nr_members, 3);
@@ -560,7 +523,7 @@ Test(lease, the_number_of_voters_is_odd)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 2, 0);
+	setup(&b, 2);
 	run(&b, 200, N1 | N2);
 	expect_voters(&b, 1, (uint32_t[]){ 1 });
 	add_nodes(&b, 1, NODE_UP);
@@ -584,7 +547,7 @@ Test(lease, a_voter_dead_for_long_is_replaced_when_there_is_another_node)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 4, 0);
+	setup(&b, 4);
 	memcpy(b.voters, (uint32_t[]){ 1, 2, 3 }, 12);
 	b.nr_voters = 3;
 	run(&b, 20000, N1 | N2 | N4);
@@ -604,7 +567,7 @@ Test(lease, a_removed_voter_is_replaced_by_another_node)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 4, 0);
+	setup(&b, 4);
 	memcpy(b.voters, (uint32_t[]){ 1, 2, 3 }, 12);
 	b.nr_voters = 3;
 	run(&b, 2000, N1 | N2 | N4);
@@ -616,7 +579,7 @@ Test(lease, without_another_node_a_removed_voter_goes_first_and_a_living_one_aft
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	memcpy(b.voters, (uint32_t[]){ 1, 2, 3 }, 12);
 	b.nr_voters = 3;
 	run(&b, 2000, N1 | N2);
@@ -630,7 +593,7 @@ Test(lease, of_two_that_could_go_the_dead_one_goes)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 5, 0);
+	setup(&b, 5);
 	memcpy(b.voters, (uint32_t[]){ 1, 2, 3, 4, 5 }, 20);
 	b.nr_voters = 5;
 	run(&b, 2000, N1 | N3 | N4);
@@ -650,7 +613,7 @@ Test(lease, the_only_voter_that_ends_is_replaced_by_a_node_that_is_up)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 2, 0);
+	setup(&b, 2);
 	run(&b, 200, N1 | N2);
 	say_goodbye(&b, 1);
 	expect_voters(&b, 1, (uint32_t[]){ 2 });
@@ -667,7 +630,7 @@ Test(lease, the_vote_stays_with_the_only_copy)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 2, 0);
+	setup(&b, 2);
 	cr_assert_eq(APPLY(&b, fs_change, 1, 2, 1, { 1, { 1 } }, 0), 0);
 	run(&b, 200, N1 | N2);
 	say_goodbye(&b, 1);
@@ -678,7 +641,7 @@ Test(lease, of_several_voters_one_may_end_and_keep_its_vote)
 {
 	_cleanup_bench_ struct bench b = { 0 };
 
-	setup(&b, 4, 0);
+	setup(&b, 4);
 	memcpy(b.voters, (uint32_t[]){ 1, 2, 3 }, 12);
 	b.nr_voters = 3;
 	run(&b, 200, N1 | N2 | N3 | N4);
@@ -698,7 +661,7 @@ Test(lease, a_lease_counts_from_when_the_heartbeat_was_sent)
 	_cleanup_bench_ struct bench b = { 0 };
 	_cleanup_node_ struct lease_node n = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	lease_node_init(&n, 1, &times);
 	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 0));
 	grant(&n, 1000, 2);
@@ -718,7 +681,7 @@ Test(lease, only_the_recorded_server_may_use_it)
 	_cleanup_bench_ struct bench b = { 0 };
 	_cleanup_node_ struct lease_node n = { 0 };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	lease_node_init(&n, 2, &times);
 	grant(&n, 1000, 2);
 	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1100));
@@ -730,7 +693,7 @@ Test(lease, it_survives_a_change_of_the_in_sync_set_on_both_sides_of_the_news)
 	_cleanup_node_ struct lease_node n = { 0 };
 	struct wire_u32s two = { 2, { 1, 2 } };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	lease_node_init(&n, 1, &times);
 	grant(&n, 1000, 2);
 	cr_assert_eq(lease_node_news(&n, b.c, 1100), 1);
@@ -754,7 +717,7 @@ Test(lease, the_begin_and_the_end_of_a_lease_are_told_once)
 	_cleanup_node_ struct lease_node n = { 0 };
 	struct wire_u32s two = { 2, { 2, 3 } };
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	lease_node_init(&n, 1, &times);
 	grant(&n, 1000, 2);
 	cr_assert_eq(lease_node_news(&n, b.c, 1000), 1);
@@ -773,7 +736,7 @@ Test(lease, leader_and_server_agree_at_every_moment)
 	_cleanup_node_ struct lease_node n1 = { 0 }, n2 = { 0 };
 	uint64_t last_valid_1 = 0, first_valid_2 = 0;
 
-	setup(&b, 3, 0);
+	setup(&b, 3);
 	lease_node_init(&n1, 1, &times);
 	lease_node_init(&n2, 2, &times);
 	for (uint64_t end = b.now + 5000; b.now < end; b.now += 10) {

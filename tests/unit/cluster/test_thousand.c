@@ -216,7 +216,7 @@ Test(thousand, the_server_of_all_filesystems_dies)
 	b.now = 10000;
 	for (uint32_t id = 1; id <= MANY; id++)
 		lease_node_init(&b.nodes[id], id, &times);
-	lease_leader_init(&b.leader, 1, &times, 0);
+	lease_leader_init(&b.leader, 1, &times);
 	lease_leader_step(&b.leader, &(struct lease_event){ LEASE_LEAD, b.now }, b.c, &out);
 	run(&b, 200, MANY);
 	for (uint32_t fs = 1; fs <= MANY; fs++) {

@@ -83,12 +83,12 @@ int store_repair_disk(const char *dir);
 /* DIR is free for a new one. What was there is removed by the second call, which any thread may make: it takes its time. */
 int store_give_up_disk(const char *dir);
 void store_remove_given_up(const char *dir);
-/* Takes META and DATA over (tests, simulator). */
+/* Takes META and DATA over (tests). */
 int store_open(struct meta *meta, struct data *data, struct store **ret_s);
 /* The same in BOOT (ldb_boot()): what a redo slot of another one says is not believed. */
 int store_open_in(uint64_t boot, struct meta *meta, struct data *data, struct store **ret_s);
 void store_close(struct store *s);
-/* Ends the store and gives its parts back (a crash and restart in the simulator). */
+/* Ends the store and gives its parts back (a crash and restart in tests). */
 void store_detach(struct store *s, struct meta **ret_meta, struct data **ret_data);
 /* For one who replaces metadata and data below the store (resync): before, so that the last record is not completed over
    newer data when the store is opened again; and after, to read position and counters again. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * How the mount stays in touch with the server of one filesystem: pure core. No clock, socket or memory allocation;
- * client.c drives it, and so can a simulator.
+ * client.c drives it.
  *
  * Life of an operation: submitted -> queued -> sent -> (answered | bounced -> queued again ...) -> finished.
  * An operation that was bounced (the connection went down, or the server is not the server any more) goes out again

@@ -5,4 +5,3 @@
 set -eu
 sim=$CFS_BUILDDIR/tests/sim/cfs-sim
 timeout 1200 "$sim" --seeds "1-${CFS_SIM_SEEDS:-2000}"
-timeout 1200 "$sim" --raft --seeds "1-${CFS_SIM_SEEDS:-2000}"

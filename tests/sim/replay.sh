@@ -2,10 +2,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # A seed replays exactly: two runs print the same trace, another seed prints another.
-set -eu
+set -eu -o pipefail
 sim=$CFS_BUILDDIR/tests/sim/cfs-sim
-a=$(timeout 1200 "$sim" --seed 7 --trace | sha256sum)
-b=$(timeout 1200 "$sim" --seed 7 --trace | sha256sum)
-c=$(timeout 1200 "$sim" --seed 8 --trace | sha256sum)
-[ "$a" = "$b" ] || { echo "seed 7 ran differently the second time"; exit 1; }
-[ "$a" != "$c" ] || { echo "seeds 7 and 8 are the same"; exit 1; }
+last=
+for seed in 1 2 3 4 5 6; do
+	a=$(timeout 1200 "$sim" --seed $seed --trace | grep '^\[' | sha256sum)
+	b=$(timeout 1200 "$sim" --seed $seed --trace | grep '^\[' | sha256sum)
+	[ "$a" = "$b" ] || { echo "seed $seed ran differently the second time"; exit 1; }
+	[ "$a" != "$last" ] || { echo "seed $seed is the same as the one before"; exit 1; }
+	last=$a
+done

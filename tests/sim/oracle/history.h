@@ -33,7 +33,7 @@ struct state {
 struct history {
 	struct sim *sim;
 	uint64_t ticks;	 /* count calls, answers and states, so that no two are at the same time */
-	bool disks_fail; /* then an fsync may, too */
+	bool disks_fail; /* then a call may, too */
 	bool disks_fill; /* then any change may be refused */
 	size_t nr_calls, nr_answers, nr_states, nr_line;
 	struct call *calls[HISTORY_MAX], *answers[HISTORY_MAX]; /* in the order of calling, and of answering */

@@ -2,7 +2,6 @@
 #include "tests/sim/net.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -14,19 +13,8 @@ struct net_conn {
 	bool told_up[2];     /* that end was told `up` and not yet `down` */
 	bool doomed;	     /* nothing arrives any more */
 	uint64_t arrival[2]; /* when the last message towards end i arrives: in order */
-	unsigned refs;	     /* events, requests and calls that point here */
+	unsigned refs;	     /* events and messages that point here */
 	struct net_conn *prev, *next;
-};
-
-struct pending {
-	struct net_conn *conn;
-	uint32_t from, incarnation;
-	uint64_t id;
-	const struct msg_info *info;
-	net_done done;
-	void *ctx;
-	void (*drop)(void *ctx);
-	struct pending *prev, *next;
 };
 
 struct endpoint {
@@ -40,7 +28,6 @@ struct net {
 	struct endpoint ep[WORLD_PROCS_MAX];
 	bool cut[WORLD_PROCS_MAX][WORLD_PROCS_MAX];
 	struct net_conn *conns;
-	struct pending *calls;
 	uint64_t ids;
 };
 
@@ -48,10 +35,7 @@ struct net {
 struct flight {
 	struct net_conn *conn;
 	int end;
-	uint64_t id;
 	const struct msg_info *info;
-	bool reply;
-	int status;
 	void *buf;
 	size_t len;
 };
@@ -89,34 +73,6 @@ static struct flight *flight_new(struct net_conn *c, int end)
 	return f;
 }
 
-/* Its caller is dead. */
-static void pending_drop(struct net *n, struct pending *p)
-{
-	DL_DELETE(n->calls, p);
-	if (p->drop)
-		p->drop(p->ctx);
-	conn_unref(p->conn);
-	free(p);
-}
-
-static void end_calls(struct net *n, struct net_conn *c, uint32_t from, int status)
-{
-	struct pending *p, *next, *mine = NULL;
-
-	DL_FOREACH_SAFE(n->calls, p, next) {
-		if (p->conn != c || p->from != from)
-			continue;
-		DL_DELETE(n->calls, p);
-		DL_APPEND(mine, p);
-	}
-	DL_FOREACH_SAFE(mine, p, next) {
-		DL_DELETE(mine, p);
-		p->done(p->ctx, status, NULL);
-		conn_unref(p->conn);
-		free(p);
-	}
-}
-
 static void tell_down(void *arg)
 {
 	struct flight *f = arg;
@@ -126,7 +82,6 @@ static void tell_down(void *arg)
 
 	if (c->told_up[f->end]) {
 		c->told_up[f->end] = false;
-		end_calls(n, c, proc, -ECONNRESET);
 		n->ep[proc].ev->down(n->ep[proc].ctx, c, c->end[!f->end]);
 		conn_unref(c);
 	}
@@ -176,28 +131,6 @@ static void launch(struct flight *f)
 	world_after(n->w, to, delay, arrive, f, flight_drop);
 }
 
-static void arrive_reply(struct net *n, struct flight *f)
-{
-	struct pending *p;
-	struct wire_reader r = { f->buf, (uint8_t *)f->buf + f->len };
-	void *rep = NULL;
-
-	DL_FOREACH(n->calls, p)
-		if (p->id == f->id && p->from == f->conn->end[f->end])
-			break;
-	if (!p)
-		return;
-	DL_DELETE(n->calls, p);
-	if (!f->status) {
-		rep = calloc(1, p->info->rep_size + 1);
-		assert(rep && !p->info->decode_rep(&r, rep));
-	}
-	p->done(p->ctx, f->status, rep);
-	free(rep);
-	conn_unref(p->conn);
-	free(p);
-}
-
 static void arrive_request(struct net *n, struct flight *f)
 {
 	struct endpoint *ep = &n->ep[f->conn->end[f->end]];
@@ -208,7 +141,6 @@ static void arrive_request(struct net *n, struct flight *f)
 	*rq = (struct net_request){ .conn = f->conn,
 				    .from = f->conn->end[!f->end],
 				    .to = f->conn->end[f->end],
-				    .id = f->id,
 				    .info = f->info,
 				    .buf = f->buf,
 				    .msg = calloc(1, f->info->req_size + 1) };
@@ -224,12 +156,8 @@ static void arrive(void *arg)
 	struct net *n = f->conn->net;
 
 	/* A doomed connection still delivers what was already in the kernel; a closed end takes nothing. */
-	if (f->conn->told_up[f->end]) {
-		if (f->reply)
-			arrive_reply(n, f);
-		else
-			arrive_request(n, f);
-	}
+	if (f->conn->told_up[f->end])
+		arrive_request(n, f);
 	flight_drop(f);
 }
 
@@ -284,20 +212,6 @@ struct net_conn *net_connect(struct net *n, uint32_t from, uint32_t to)
 	return c;
 }
 
-void net_close(struct net *n, struct net_conn *c, uint32_t by)
-{
-	int e = end_of(c, by);
-
-	c->refs++;
-	if (c->told_up[e]) {
-		c->told_up[e] = false;
-		end_calls(n, c, by, -ECANCELED);
-		conn_unref(c);
-	}
-	doom(c, true);
-	conn_unref(c);
-}
-
 bool net_conn_is_up(const struct net_conn *c, uint32_t proc)
 {
 	return c->told_up[end_of(c, proc)];
@@ -320,53 +234,6 @@ static void encode(struct flight *f, msg_encode fn, const void *msg)
 	f->len = w.len;
 }
 
-static void timed_out(void *arg)
-{
-	struct flight *f = arg;
-	struct net *n = f->conn->net;
-	struct pending *p;
-
-	DL_FOREACH(n->calls, p)
-		if (p->id == f->id)
-			break;
-	if (p) {
-		DL_DELETE(n->calls, p);
-		p->done(p->ctx, -ETIMEDOUT, NULL);
-		conn_unref(p->conn);
-		free(p);
-	}
-	flight_drop(f);
-}
-
-void net_call(struct net *n, struct net_conn *c, uint32_t from, enum msg_type type, const void *req,
-	      uint64_t timeout_us, net_done done, void *ctx, void (*drop)(void *ctx))
-{
-	struct flight *f = flight_new(c, !end_of(c, from));
-	struct pending *p = calloc(1, sizeof(*p));
-
-	assert(p && c->told_up[end_of(c, from)]);
-	f->info = msg_info((uint16_t)type);
-	f->id = ++n->ids;
-	*p = (struct pending){ .conn = c,
-			       .from = from,
-			       .incarnation = n->w->procs[from].incarnation,
-			       .id = f->id,
-			       .info = f->info,
-			       .done = done,
-			       .ctx = ctx,
-			       .drop = drop };
-	c->refs++;
-	DL_APPEND(n->calls, p);
-	if (timeout_us) {
-		struct flight *t = flight_new(c, 0);
-
-		t->id = f->id;
-		world_after(n->w, from, timeout_us, timed_out, t, flight_drop);
-	}
-	encode(f, f->info->encode_req, req);
-	launch(f);
-}
-
 void net_send(struct net *n, struct net_conn *c, uint32_t from, enum msg_type type, const void *msg)
 {
 	struct flight *f = flight_new(c, !end_of(c, from));
@@ -386,38 +253,6 @@ void net_request_free(struct net *n, struct net_request *rq)
 	free(rq);
 }
 
-void net_reply_bytes(struct net *n, struct net_request *rq, int status, const void *buf, size_t len)
-{
-	struct net_conn *c = rq->conn;
-
-	if (rq->id && c->told_up[end_of(c, rq->to)]) {
-		struct flight *f = flight_new(c, !end_of(c, rq->to));
-
-		f->reply = true;
-		f->id = rq->id;
-		f->status = status;
-		f->buf = malloc(len + 1);
-		f->len = len;
-		assert(f->buf);
-		if (len)
-			memcpy(f->buf, buf, len);
-		launch(f);
-	}
-	net_request_free(n, rq);
-}
-
-void net_reply(struct net *n, struct net_request *rq, int status, const void *rep)
-{
-	struct wire_writer w;
-
-	wire_writer_init(&w);
-	if (!status && rep)
-		rq->info->encode_rep(&w, rep);
-	assert(!w.err);
-	net_reply_bytes(n, rq, status, w.buf, w.len);
-	wire_writer_release(&w);
-}
-
 void net_init(struct world *w, struct net **ret_net)
 {
 	struct net *n = calloc(1, sizeof(*n));
@@ -429,10 +264,6 @@ void net_init(struct world *w, struct net **ret_net)
 
 void net_free(struct net *n)
 {
-	struct pending *p, *np;
-
-	DL_FOREACH_SAFE(n->calls, p, np)
-		pending_drop(n, p);
 	/* What is left are the ends that were up to the last. */
 	for (struct net_conn *c = n->conns, *next; c; c = next) {
 		next = c->next;
@@ -451,14 +282,9 @@ void net_attach(struct net *n, uint32_t proc, const struct net_events *ev, void 
 	n->ep[proc] = (struct endpoint){ ev, ctx };
 }
 
-/* The kernel of a dead process resets its connections; its pending calls die with it. Call before world_kill(). */
+/* The kernel of a dead process resets its connections. Call before world_kill(). */
 void net_kill(struct net *n, uint32_t proc)
 {
-	struct pending *p, *np;
-
-	DL_FOREACH_SAFE(n->calls, p, np)
-		if (p->from == proc)
-			pending_drop(n, p);
 	for (struct net_conn *c = n->conns, *next; c; c = next) {
 		next = c->next;
 		if (c->end[0] != proc && c->end[1] != proc)

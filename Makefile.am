@@ -34,8 +34,6 @@ cfs_archives = \
 	fuse/libcfsfuse.a \
 	cfsd/libcfsd.a \
 	fs/libfs.a \
-	cfsd/libcfsd.a \
-	fs/libfs.a \
 	cluster/libcluster.a \
 	wire/libwire.a \
 	common/libcommon.a

@@ -18,7 +18,7 @@ bool commit_is_open(void *ctx, uint64_t ino)
 struct op_env commit_env(struct volume *v)
 {
 	return (struct op_env){
-		.store = v->store,
+		.view = store_view(v->store),
 		.pos = { .epoch = v->serving->epoch, .lsn = store_position(v->store).lsn + 1 },
 		.now_ns = nsec_now(),
 		.served_ms = volume_clock_ms(v),

@@ -69,11 +69,11 @@ static uint64_t hole_at(struct store *s, uint64_t ino, uint64_t off)
 {
 	struct inode in;
 	uint64_t data;
-	int r = inode_load(s, ino, &in);
+	int r = inode_load(store_view(s), ino, &in);
 
 	if (r < 0 || !in.nr_holes || off >= in.size)
 		return 0;
-	r = blocks_seek(s, &in, off, false, &data);
+	r = blocks_seek(store_view(s), &in, off, false, &data);
 	return r == -ENXIO ? in.size - off : r < 0 ? 0 : data - off;
 }
 

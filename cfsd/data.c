@@ -3,14 +3,14 @@
 
 enum { COPY_PIECE = 1 << 16 };
 
-static uint64_t span(struct data *d, uint64_t ino, uint64_t off, uint64_t end)
+uint64_t data_span(struct data *d, uint64_t ino, uint64_t off, uint64_t end)
 {
 	return d->ops->span ? d->ops->span(d, ino, off, end) : end;
 }
 
 int data_free_some(struct data *d, uint64_t ino, uint64_t off, uint64_t end)
 {
-	uint64_t to = span(d, ino, off, end);
+	uint64_t to = data_span(d, ino, off, end);
 	int r;
 
 	if (to == UINT64_MAX)
@@ -21,7 +21,7 @@ int data_free_some(struct data *d, uint64_t ino, uint64_t off, uint64_t end)
 
 int data_remove_some(struct data *d, uint64_t ino)
 {
-	uint64_t to = span(d, ino, 0, UINT64_MAX);
+	uint64_t to = data_span(d, ino, 0, UINT64_MAX);
 	int r;
 
 	if (to == UINT64_MAX)

@@ -56,6 +56,7 @@ struct data {
 	atomic_bool unreadable; /* something could not be read: damaged */
 };
 
+uint64_t data_span(struct data *d, uint64_t ino, uint64_t off, uint64_t end);
 /* Frees OFF..END (UINT64_MAX: the file ends at OFF then), or removes the file, in steps of a moment: 1, call it again. */
 int data_free_some(struct data *d, uint64_t ino, uint64_t off, uint64_t end);
 int data_remove_some(struct data *d, uint64_t ino);

@@ -34,7 +34,7 @@ void grown_watch(struct request *r)
 
 	if (r->needs.resizes)
 		sessions_each(r->v->serving->sessions, look_for_other, r);
-	r->watched = r->watched && !inode_load(r->v->store, r->needs.bytes.ino, &in);
+	r->watched = r->watched && !inode_load(store_view(r->v->store), r->needs.bytes.ino, &in);
 	r->size = r->watched ? in.size : 0;
 }
 

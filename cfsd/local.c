@@ -7,7 +7,6 @@
 
 #include "common/boot.h"
 #include "common/cleanup.h"
-#include "fs/meta_key.h"
 #include "fs/store_keys.h"
 
 #define COPYING "copying"
@@ -22,70 +21,49 @@ bool local_is_key(const void *key, size_t klen)
 	       meta_key_number(key, klen, META_TRIMMED, &ino);
 }
 
-static int apply(struct store *s, struct batch *b, bool sync)
+static int commit_and_reload(struct store *s, const struct batch *b, bool sync)
 {
-	struct meta *m = store_meta(s);
-	int r = b->err;
+	int r = meta_commit(store_meta(s), b, sync);
 
-	if (!r)
-		r = m->ops->apply(m, b->buf, b->len, sync);
-	batch_release(b);
-	return r;
+	return r < 0 ? r : store_reload(s);
 }
 
 int local_mark_copying(struct store *s)
 {
-	struct meta_key k;
-	struct batch b;
-	int r;
+	BATCH_SCOPE(b);
 
-	batch_init(&b);
-	meta_key_system(&k, COPYING);
-	batch_put(&b, k.b, k.len, "1", 1);
+	batch_put_key(&b, KEY_SYSTEM(COPYING), "1", 1);
 	/* Whatever page the copy ends with, it can be opened. */
 	store_keys_put_position(&b, (struct wire_logpos){ 0 });
-	store_keys_put_counters(&b, &(struct store_counters){ 0 });
-	r = apply(s, &b, true);
-	return r < 0 ? r : store_reload(s);
+	store_keys_put_counters(&b, &(struct fs_counters){ 0 });
+	return commit_and_reload(s, &b, true);
 }
 
 int local_mark_whole(struct store *s, struct wire_logpos pos)
 {
-	struct meta_key k;
-	struct batch b;
-	int r;
+	BATCH_SCOPE(b);
 
-	batch_init(&b);
-	meta_key_system(&k, COPYING);
-	batch_del(&b, k.b, k.len);
+	batch_del_key(&b, KEY_SYSTEM(COPYING));
 	store_keys_put_position(&b, pos);
-	r = apply(s, &b, true);
-	return r < 0 ? r : store_reload(s);
+	return commit_and_reload(s, &b, true);
 }
 
 int local_set_position(struct store *s, struct wire_logpos pos)
 {
-	struct batch b;
-	int r;
+	BATCH_SCOPE(b);
 
-	batch_init(&b);
 	store_keys_put_position(&b, pos);
-	r = apply(s, &b, false);
-	return r < 0 ? r : store_reload(s);
+	return commit_and_reload(s, &b, false);
 }
 
 static bool has(struct store *s, const char *what, char *ret_val, size_t size)
 {
-	_cleanup_free_ void *val = NULL;
-	struct meta *m = store_meta(s);
-	struct meta_key k;
-	size_t len;
+	VIEW_VALUE(val);
 
-	meta_key_system(&k, what);
-	if (m->ops->get(m, k.b, k.len, &val, &len) < 0 || len > size)
+	if (view_get(store_view(s), KEY_SYSTEM(what), &val) < 0 || val.len > size)
 		return false;
 	memset(ret_val, 0, size);
-	memcpy(ret_val, val, len);
+	memcpy(ret_val, val.p, val.len);
 	return true;
 }
 
@@ -109,13 +87,10 @@ int local_power_lost(struct store *s, bool *ret_lost)
 
 static int note_boot(struct store *s, const char id[BOOT_ID_LEN])
 {
-	struct meta_key k;
-	struct batch b;
+	BATCH_SCOPE(b);
 
-	batch_init(&b);
-	meta_key_system(&k, BOOT);
-	batch_put(&b, k.b, k.len, id, BOOT_ID_LEN);
-	return apply(s, &b, true);
+	batch_put_key(&b, KEY_SYSTEM(BOOT), id, BOOT_ID_LEN);
+	return meta_commit(store_meta(s), &b, true);
 }
 
 int local_note_opened(struct store *s)
@@ -135,11 +110,8 @@ int local_note_lost(struct store *s)
 
 int local_note_closed(struct store *s)
 {
-	struct meta_key k;
-	struct batch b;
+	BATCH_SCOPE(b);
 
-	batch_init(&b);
-	meta_key_system(&k, BOOT);
-	batch_del(&b, k.b, k.len);
-	return apply(s, &b, true);
+	batch_del_key(&b, KEY_SYSTEM(BOOT));
+	return meta_commit(store_meta(s), &b, true);
 }

@@ -19,10 +19,7 @@
 
 static void note(struct volume *v, const struct lock_action *a)
 {
-	struct meta_key k;
-
-	meta_key_lock(&k, a->ino, a->session);
-	commit_note(v, &k, a->may_hold ? "" : NULL, 0);
+	commit_note(v, KEY_LOCK(a->ino, a->session), a->may_hold ? "" : NULL, 0);
 }
 
 int lock_io_restore(void *ctx, const void *key, size_t klen, const void *val, size_t vlen)

@@ -11,8 +11,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "fs/view.h"
+
 struct meta;
-struct meta_iter;
 
 struct meta_ops {
 	/* Value malloc'ed for the caller. -ENOENT, -EIO, -ENOMEM. */
@@ -37,6 +38,11 @@ struct meta {
 	const struct meta_ops *ops;
 	atomic_bool unreadable; /* something could not be read: damaged */
 };
+
+/* A view that has the keys and no files. */
+struct fs_view meta_view(struct meta *m);
+/* Applies B, unless it has failed or is empty. */
+int meta_commit(struct meta *m, const struct batch *b, bool sync);
 
 /* DIR is created. -EIO, -EBADMSG: damaged, with the reason logged. */
 int meta_leveldb_open(const char *dir, struct meta **ret_m);

@@ -20,7 +20,7 @@ enum { CLOCK_LOOK_MS = 1000 };
 
 static void note_clock(struct volume *v, uint64_t after_ms)
 {
-	commit_txn(v, quota_note_clock(v->store, volume_clock_ms(v), after_ms, &v->txn));
+	commit_txn(v, quota_note_clock(store_view(v->store), volume_clock_ms(v), after_ms, &v->txn));
 }
 
 void quota_io_tick(struct volume *v)
@@ -55,7 +55,7 @@ static int about_to_go(void *ctx, uint64_t ino)
 	struct look *l = ctx;
 	struct inode in;
 
-	if (inode_load(l->v->store, ino, &in) < 0 || !is_charged_to(&in, l->id))
+	if (inode_load(store_view(l->v->store), ino, &in) < 0 || !is_charged_to(&in, l->id))
 		return 0;
 	return l->lately || !sessions_settled(l->v->serving->sessions) || session_only_lingers(l->v->serving->sessions, ino);
 }
@@ -78,7 +78,7 @@ bool quota_io_is_coming(struct volume *v, const struct quota_id *id, uint64_t si
 	uint64_t now = volume_now_ms(v);
 	struct look l = { v, id, now < since_ms + RELEASE_MS && now < v->serving->unnamed_ms + RELEASE_MS };
 
-	return op_orphans(v->store, about_to_go, &l) > 0;
+	return op_orphans(store_view(v->store), about_to_go, &l) > 0;
 }
 
 /* ---- what takes long ---- */
@@ -93,7 +93,7 @@ static int run_job(struct store *s, void *ctx)
 {
 	struct request *r = ctx;
 	const struct quota_job *j = r->own;
-	struct op_env env = { .store = s, .served_ms = j->clock_ms, .scratch = &r->scratch };
+	struct op_env env = { .view = store_view(s), .served_ms = j->clock_ms, .scratch = &r->scratch };
 	struct wire_reader rd = { j->message.buf, j->message.buf + j->message.len };
 	union op_request req;
 	int status = msg_info((uint16_t)r->kind->type)->decode_req(&rd, &req);

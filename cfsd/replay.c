@@ -16,15 +16,13 @@ int replay_commit(struct request *r)
 	const struct msg_info *info = msg_info((uint16_t)r->kind->type);
 	const struct wire_ophdr *h = r->msg;
 	struct wire_writer w;
-	struct meta_key k;
 	int s;
 
 	wire_writer_init(&w);
 	wire_put_u64(&w, &h->seq);
 	wire_put_u16(&w, &info->number);
 	info->encode_rep(&w, r->rep);
-	meta_key_reply(&k, h->session, h->slot);
-	s = commit_txn(r->v, w.err ? w.err : batch_put(&r->v->txn.meta, k.b, k.len, w.buf, w.len));
+	s = commit_txn(r->v, w.err ? w.err : batch_put_key(&r->v->txn.meta, KEY_REPLY(h->session, h->slot), w.buf, w.len));
 	wire_writer_release(&w);
 	if (!s) {
 		session_slot_done(r->v->serving->sessions, h->session, h->slot);
@@ -42,7 +40,7 @@ static int load_record(struct request *r)
 	size_t len;
 	int s;
 
-	meta_key_reply(&k, h->session, h->slot);
+	k = *KEY_REPLY(h->session, h->slot);
 	s = m->ops->get(m, k.b, k.len, &r->own, &len);
 	if (s < 0)
 		return s;
@@ -120,7 +118,7 @@ int replay_keep_created(struct volume *v, uint64_t session)
 	uint64_t id;
 	int s;
 
-	meta_key_reply(&k, session, 0);
+	k = *KEY_REPLY(session, 0);
 	s = m->ops->iter_new(m, k.b, k.len, &it);
 	if (s < 0)
 		return s;

@@ -32,7 +32,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
-#include "fs/extent.h"
+#include "fs/txn.h"
 #include "fs/inode.h"
 #include "fs/meta_key.h"
 #include "fs/store_keys.h"
@@ -437,7 +437,8 @@ static int want_data(struct resync *rs, struct inode *in)
 	if (r < 0)
 		return r;
 	in->stamp = (struct wire_logpos){ .epoch = NO_STAMP };
-	return inode_save(&rs->unsure, in);
+	inode_save(&rs->unsure, in);
+	return txn_error(&rs->unsure);
 }
 
 /* Is our data of the inode what their key says? OURS may be NULL. */

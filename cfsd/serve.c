@@ -94,7 +94,7 @@ void serve_tick(struct volume *v)
 	commit_notes(v);
 	if (s->orphans_due && sessions_settled(s->sessions)) {
 		s->orphans_due = false;
-		op_orphans(v->store, note_orphan, s);
+		op_orphans(store_view(v->store), note_orphan, s);
 	}
 	if (now >= s->walk_at_ms)
 		walk(v);
@@ -144,7 +144,7 @@ static int make_cores(struct volume *v)
 static int start_fresh(struct volume *v, uint64_t epoch)
 {
 	struct store_served served;
-	int r = store_keys_load_served(store_meta(v->store), &served);
+	int r = store_keys_load_served(store_view(v->store), &served);
 
 	serve_forget(v);
 	if (r < 0)

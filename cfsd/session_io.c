@@ -73,12 +73,10 @@ static unsigned parts(const void *val, size_t vlen)
 
 static int note(struct volume *v, uint64_t id, uint32_t rounds)
 {
-	struct meta_key k;
 	uint8_t val[ABSENCE_LEN];
 
-	meta_key_session(&k, id);
 	put_le32(val, rounds);
-	return batch_put(&v->txn.meta, k.b, k.len, val, sizeof(val));
+	return batch_put_key(&v->txn.meta, KEY_SESSION(id), val, sizeof(val));
 }
 
 /* What the store says of its absence, all of it: 1, 0: nothing, or -errno. */
@@ -90,7 +88,7 @@ static int noted(struct volume *v, uint64_t id, uint32_t *ret_rounds)
 	size_t len;
 	int r;
 
-	meta_key_session(&k, id);
+	k = *KEY_SESSION(id);
 	r = m->ops->get(m, k.b, k.len, &val, &len);
 	if (r < 0 && r != -ENOENT)
 		return r;
@@ -112,18 +110,15 @@ static int note_here(struct volume *v, uint64_t id)
 /* Into v->txn: that it, its reply records and what it was promised are gone. */
 static int forget(struct volume *v, uint64_t id)
 {
-	struct meta_key k;
 	int r;
 
-	meta_key_session(&k, id);
-	r = batch_del(&v->txn.meta, k.b, k.len);
+	r = batch_del_key(&v->txn.meta, KEY_SESSION(id));
 	for (uint32_t slot = 0; !r && slot < SESSION_SLOTS; slot++) {
-		meta_key_reply(&k, id, slot);
-		r = batch_del(&v->txn.meta, k.b, k.len);
+		r = batch_del_key(&v->txn.meta, KEY_REPLY(id, slot));
 	}
 	if (!r)
-		r = promise_end(v->store, &v->txn, id);
-	return r < 0 ? r : quota_settle(v->store, volume_clock_ms(v), &v->txn, true, NULL);
+		r = promise_end(store_view(v->store), &v->txn, id);
+	return r < 0 ? r : quota_settle(store_view(v->store), volume_clock_ms(v), &v->txn, true, NULL);
 }
 
 /* Ends one for good, here and in the store. 0 or -errno: it is as it was. */

@@ -7,7 +7,6 @@
  */
 #include "cfsd/store.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -15,15 +14,11 @@
 #include <sys/stat.h>
 #include <uthash.h>
 
-#include "cfsd/store_copy.h"
 #include "cfsd/store_free.h"
 #include "cfsd/store_redo.h"
 #include "common/cleanup.h"
 #include "common/fault.h"
-#include "fs/dentry.h"
-#include "fs/extent.h"
 #include "fs/inode.h"
-#include "fs/meta_key.h"
 #include "fs/store_keys.h"
 
 /* More than can have been made since anything was durable. */
@@ -41,7 +36,7 @@ struct store {
 	struct meta *meta;
 	struct data *data;
 	struct wire_logpos pos;
-	struct store_counters counters;
+	struct fs_view view;
 	struct wire_logpos loss;
 	bool formatted;
 	int broken; /* the errno that ended this copy */
@@ -93,28 +88,14 @@ struct wire_logpos store_position(const struct store *s)
 	return s->pos;
 }
 
-uint64_t store_next_ino(const struct store *s)
-{
-	return s->counters.next_ino;
-}
-
-uint64_t store_nr_inodes(const struct store *s)
-{
-	return s->counters.nr_inodes;
-}
-
 /* From here on it may hold what the version that made it does not know; and what that did not count is to be. */
 static int raise_format(struct meta *m)
 {
-	struct batch b;
-	int r;
+	BATCH_SCOPE(b);
 
-	batch_init(&b);
 	store_keys_put_format(&b);
 	store_keys_put_count(&b, &(struct store_count){ .next = INODE_ROOT });
-	r = b.err ? b.err : m->ops->apply(m, b.buf, b.len, true);
-	batch_release(&b);
-	return r;
+	return meta_commit(m, &b, true);
 }
 
 struct wire_logpos store_loss(const struct store *s)
@@ -125,7 +106,7 @@ struct wire_logpos store_loss(const struct store *s)
 static int load(struct store *s)
 {
 	struct store_keys st;
-	int r = store_keys_load(s->meta, &st);
+	int r = store_keys_load(&s->view, &st);
 
 	if (!r && st.older)
 		r = raise_format(s->meta);
@@ -133,9 +114,9 @@ static int load(struct store *s)
 		return r;
 	s->formatted = st.formatted;
 	s->pos = st.pos;
-	s->counters = st.counters;
+	s->view.counters = st.counters;
 	s->loss = st.loss;
-	return freeing_load(&s->freeing, s->meta);
+	return freeing_load(&s->freeing, &s->view);
 }
 
 int store_reload(struct store *s)
@@ -172,12 +153,11 @@ static int change_data(struct store *s, const struct extent *e)
 	case EXTENT_APPEND:
 		return d->ops->write(d, e->ino, e->bytes, e->len, e->off);
 	case EXTENT_COPY:
-		return store_copy(&s->freeing.trims, d, e);
+		return trims_copy(&s->freeing.trims, d, e);
 	case EXTENT_TRUNCATE:
 	case EXTENT_PUNCH:
-		return 0; /* store_free_step() */
 	case EXTENT_REMOVE:
-		return 0; /* that, too */
+		return 0; /* store_free_step() */
 	case EXTENT_RESERVE:
 		r = trims_do_now(&s->freeing.trims, s->meta, d, e->ino, e->off, e->off + e->len);
 		return r < 0 ? r : d->ops->reserve(d, e->ino, e->off, e->len);
@@ -210,6 +190,81 @@ static int apply_extents(struct store *s, const void *buf, size_t len, bool appe
 	return r;
 }
 
+/* ---- the view ---- */
+
+ssize_t store_read(struct store *s, uint64_t ino, void *buf, size_t len, uint64_t off)
+{
+	ssize_t n = s->data->ops->read(s->data, ino, buf, len, off);
+
+	if (n > 0)
+		trims_mask(&s->freeing.trims, ino, buf, (size_t)n, off);
+	return n;
+}
+
+static ssize_t view_read(void *files, uint64_t ino, void *buf, size_t len, uint64_t off)
+{
+	return store_read(files, ino, buf, len, off);
+}
+
+static int view_room(void *files, uint64_t *ret_total, uint64_t *ret_free)
+{
+	return store_space(files, ret_total, ret_free);
+}
+
+static int view_check(void *files, uint64_t ino, uint64_t off, uint64_t len)
+{
+	struct data *d = store_data(files);
+
+	return d->ops->check ? d->ops->check(d, ino, off, len) : 0;
+}
+
+static bool view_shares(void *files, uint64_t ino)
+{
+	struct data *d = store_data(files);
+
+	return d->ops->shares && d->ops->shares(d, ino);
+}
+
+static bool view_is_scattered(void *files, uint64_t ino, uint64_t off, uint64_t end)
+{
+	return data_span(store_data(files), ino, off, end) < end;
+}
+
+static int view_seek(void *files, uint64_t ino, uint64_t off, bool hole, uint64_t *ret_off)
+{
+	struct store *s = files;
+	struct data *d = s->data;
+	uint64_t at = off, cut, end;
+	int r = d->ops->seek(d, ino, at, hole, &at);
+
+	while (!r && trims_find(&s->freeing.trims, ino, hole ? off : at, &cut, &end)) {
+		if (hole && cut < at)
+			at = cut > off ? cut : off;
+		if (hole || cut > at)
+			break;
+		r = end == UINT64_MAX ? -ENXIO : d->ops->seek(d, ino, end, false, &at);
+	}
+	if (!r)
+		*ret_off = at;
+	return r;
+}
+
+static void make_view(struct store *s)
+{
+	static const struct fs_disk disk = { view_check, view_shares, view_is_scattered, view_seek };
+
+	s->view = meta_view(s->meta);
+	s->view.files = s;
+	s->view.read = view_read;
+	s->view.room = view_room;
+	s->view.disk = &disk;
+}
+
+const struct fs_view *store_view(const struct store *s)
+{
+	return &s->view;
+}
+
 /* ---- after a crash ---- */
 
 static int redo_again(void *ctx, const void *extents, size_t len)
@@ -222,7 +277,7 @@ static int trim(struct store *s, uint64_t ino)
 {
 	struct data *d = s->data;
 	struct inode in;
-	int r = inode_load(s, ino, &in);
+	int r = inode_load(&s->view, ino, &in);
 
 	if (r < 0 && r != -ESTALE)
 		return r;
@@ -260,7 +315,7 @@ int store_open_in(uint64_t boot, struct meta *meta, struct data *data, struct st
 	s->freeing.removed = true;
 	trims_init(&s->freeing.trims);
 	s->others_unsynced = true;
-	batch_init(&s->scratch);
+	make_view(s);
 	pthread_mutex_init(&s->lock, NULL);
 	r = load(s);
 	if (!r)
@@ -308,7 +363,7 @@ void store_close(struct store *s)
 }
 
 /* Everything in it can be decoded; *counters and *loss are what it leaves them at. */
-static int check_record(const struct record *rec, struct store_counters *counters, struct wire_logpos *loss)
+static int check_record(const struct record *rec, struct fs_counters *counters, struct wire_logpos *loss)
 {
 	struct batch_item b;
 	struct extent e;
@@ -334,7 +389,6 @@ static int note_extent(struct store *s, const struct extent *e)
 {
 	struct trims *t = &s->freeing.trims;
 	struct batch *b = &s->scratch;
-	struct meta_key k;
 
 	switch (e->kind) {
 	case EXTENT_WRITE:
@@ -350,8 +404,7 @@ static int note_extent(struct store *s, const struct extent *e)
 	case EXTENT_REMOVE:
 		break;
 	}
-	meta_key_removed(&k, e->ino);
-	batch_put(b, k.b, k.len, "", 0);
+	batch_put_key(b, KEY_REMOVED(e->ino), "", 0);
 	return trims_forget(t, e->ino, b);
 }
 
@@ -404,7 +457,7 @@ static int apply_checked(struct store *s, const struct record *rec)
 
 int store_apply(struct store *s, const struct record *rec)
 {
-	struct store_counters counters = s->counters;
+	struct fs_counters counters = s->view.counters;
 	struct wire_logpos loss = s->loss;
 	int r;
 
@@ -423,7 +476,7 @@ int store_apply(struct store *s, const struct record *rec)
 	if (r < 0)
 		return s->broken = r;
 	s->pos = rec->pos;
-	s->counters = counters;
+	s->view.counters = counters;
 	s->loss = loss;
 	s->formatted = true;
 	return 0;
@@ -431,7 +484,7 @@ int store_apply(struct store *s, const struct record *rec)
 
 int store_format(struct store *s, uint64_t epoch, uint64_t now_ns)
 {
-	struct store_counters counters = { .next_ino = INODE_ROOT + 1, .nr_inodes = 1 };
+	struct fs_counters counters = { .next_ino = INODE_ROOT + 1, .nr_inodes = 1 };
 	struct inode root = {
 		.ino = INODE_ROOT,
 		.mode = S_IFDIR | 0755,
@@ -451,7 +504,7 @@ int store_format(struct store *s, uint64_t epoch, uint64_t now_ns)
 		return -EEXIST;
 	txn_init(&t);
 	inode_save(&t, &root);
-	quota_settle(s, 0, &t, true, NULL);
+	quota_settle(&s->view, 0, &t, true, NULL);
 	store_keys_put_format(&t.meta);
 	store_keys_put_counters(&t.meta, &counters);
 	r = txn_error(&t);
@@ -565,33 +618,6 @@ int store_settle(struct store *s)
 	return r;
 }
 
-ssize_t store_read(struct store *s, uint64_t ino, void *buf, size_t len, uint64_t off)
-{
-	ssize_t n = s->data->ops->read(s->data, ino, buf, len, off);
-
-	if (n > 0)
-		trims_mask(&s->freeing.trims, ino, buf, (size_t)n, off);
-	return n;
-}
-
-int store_seek(struct store *s, uint64_t ino, uint64_t off, bool hole, uint64_t *ret_off)
-{
-	struct data *d = s->data;
-	uint64_t at = off, cut, end;
-	int r = d->ops->seek(d, ino, at, hole, &at);
-
-	while (!r && trims_find(&s->freeing.trims, ino, hole ? off : at, &cut, &end)) {
-		if (hole && cut < at)
-			at = cut > off ? cut : off;
-		if (hole || cut > at)
-			break;
-		r = end == UINT64_MAX ? -ENXIO : d->ops->seek(d, ino, end, false, &at);
-	}
-	if (!r)
-		*ret_off = at;
-	return r;
-}
-
 /* ---- after lost writes ---- */
 
 /* The backing file of an inode, as it may be after any of the last changes was lost or was not. */
@@ -602,7 +628,7 @@ static int recover_file(struct store *s, const struct data_item *f)
 
 	if (!f->ino)
 		return 0; /* the redo slots */
-	r = inode_load(s, f->ino, &in);
+	r = inode_load(&s->view, f->ino, &in);
 	if (r < 0 && r != -ESTALE)
 		return r;
 	if (r < 0 || !S_ISREG(in.mode) || in.layout == INODE_INLINE)
@@ -624,19 +650,15 @@ static int recover_data(struct store *s)
 int store_recover(struct store *s, uint64_t epoch)
 {
 	struct wire_logpos pos = { .epoch = epoch, .lsn = s->pos.lsn + SKIPPED };
-	struct store_counters counters = s->counters;
-	struct batch b;
+	struct fs_counters counters = s->view.counters;
+	BATCH_SCOPE(b);
 	int r = recover_data(s);
 
 	counters.next_ino += SKIPPED;
-	batch_init(&b);
 	store_keys_put_counters(&b, &counters);
 	store_keys_put_loss(&b, pos);
 	store_keys_put_position(&b, pos);
 	if (!r)
-		r = b.err;
-	if (!r)
-		r = s->meta->ops->apply(s->meta, b.buf, b.len, true);
-	batch_release(&b);
+		r = meta_commit(s->meta, &b, true);
 	return r < 0 ? r : store_reload(s);
 }

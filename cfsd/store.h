@@ -19,44 +19,8 @@
 
 #include "cfsd/data.h"
 #include "cfsd/meta.h"
-#include "fs/batch.h"
-#include "fs/quota.h"
+#include "fs/txn.h"
 #include "wire/message.h"
-
-enum extent_kind {
-	EXTENT_WRITE = 1,
-	EXTENT_TRUNCATE = 2,
-	EXTENT_REMOVE = 3,
-	EXTENT_PUNCH = 4,
-	EXTENT_APPEND = 5,
-	EXTENT_RESERVE = 6,
-	EXTENT_COPY = 7,
-};
-
-struct txn {
-	struct batch meta;
-	struct quota_charges charges; /* not in the batch before quota_settle() */
-	struct wire_writer extents; /* encoded: u8 kind, u64 ino, u64 off, u64 len, and more; fs/extent.h */
-};
-
-void txn_init(struct txn *t);
-void txn_release(struct txn *t);
-/* Empty again, memory kept. */
-void txn_clear(struct txn *t);
-/* 0, or why something could not be added. */
-int txn_error(const struct txn *t);
-bool txn_is_empty(const struct txn *t);
-int txn_write(struct txn *t, uint64_t ino, uint64_t off, const void *buf, size_t len);
-/* Where nothing can be seen before the batch is applied: at or beyond the inode's size, or in a file not in use yet. */
-int txn_append(struct txn *t, uint64_t ino, uint64_t off, const void *buf, size_t len);
-int txn_truncate(struct txn *t, uint64_t ino, uint64_t size);
-int txn_punch(struct txn *t, uint64_t ino, uint64_t off, uint64_t len);
-/* Room for what will be written there: what is there stays. */
-int txn_reserve(struct txn *t, uint64_t ino, uint64_t off, uint64_t len);
-int txn_remove(struct txn *t, uint64_t ino);
-/* What backing file FROM has there, below its inode's size, also becomes contents of INO: as it is when the record is applied. Within
-   one file the two ranges are apart. */
-int txn_copy(struct txn *t, uint64_t ino, uint64_t off, uint64_t from, uint64_t from_off, uint64_t len);
 
 /* What is logged, sent and applied. Borrowed bytes. */
 struct record {
@@ -80,6 +44,8 @@ enum store_how {
 int store_open_disk(const char *dir, struct store **ret_s);
 /* After it, a damaged one can be opened as far as it can be read. Reads all metadata. */
 int store_repair_disk(const char *dir);
+/* One step of that: FN says what is to be put right among the keys, and that is made durable. */
+int store_mend(struct meta *m, int (*fn)(const struct fs_view *view, struct txn *txn));
 /* DIR is free for a new one. What was there is removed by the second call, which any thread may make: it takes its time. */
 int store_give_up_disk(const char *dir);
 void store_remove_given_up(const char *dir);
@@ -95,6 +61,8 @@ void store_detach(struct store *s, struct meta **ret_meta, struct data **ret_dat
 int store_reload(struct store *s);
 /* Something of this copy could not be read, so no more is to be believed of it than must be. */
 bool store_is_unreadable(const struct store *s);
+/* What operations see of it. Any thread may read its keys. */
+const struct fs_view *store_view(const struct store *s);
 struct meta *store_meta(struct store *s);
 struct data *store_data(struct store *s);
 
@@ -109,13 +77,8 @@ struct wire_logpos store_position(const struct store *s);
 /* rec->prev must be the position, else -ESTALE; -EBADMSG: not a record; nothing is done then. -ENOSPC, -EIO, -ENOMEM:
    the copy is broken from here on, every later call fails the same way. */
 int store_apply(struct store *s, const struct record *rec);
-/* The number the next new inode gets, and how many there are. */
-uint64_t store_next_ino(const struct store *s);
-uint64_t store_nr_inodes(const struct store *s);
 /* As data's read(); but what was truncated or punched away reads as zeros also while it is still there. */
 ssize_t store_read(struct store *s, uint64_t ino, void *buf, size_t len, uint64_t off);
-/* And as its seek(). */
-int store_seek(struct store *s, uint64_t ino, uint64_t off, bool hole, uint64_t *ret_off);
 /* Is there data left of what was removed, truncated, punched? */
 bool store_has_removed(const struct store *s);
 /* So much in one file that every change of it takes long. */

@@ -6,11 +6,8 @@
 #ifndef CFS_CFSD_STORE_COPY_H
 #define CFS_CFSD_STORE_COPY_H
 
-#include "cfsd/store_trim.h"
-#include "fs/extent.h"
+#include "cfsd/store.h"
 
-/* E is a COPY. What is in T, and what is behind the end of a backing file, is copied as zeros. */
-int store_copy(const struct trims *t, struct data *d, const struct extent *e);
 /* Adds EXTENTS, those of the last record that S has applied, to TXN: what was copied as WRITEs. */
 int store_copies_to_writes(struct store *s, const void *extents, size_t len, struct txn *txn);
 

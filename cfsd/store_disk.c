@@ -16,7 +16,6 @@
 #include "common/ldb_log.h"
 #include "fs/blocks.h"
 #include "fs/content.h"
-#include "fs/meta_key.h"
 #include "fs/promise.h"
 #include "fs/recount.h"
 
@@ -91,24 +90,25 @@ static bool is_readable(const struct batch_item *k)
  * LevelDB's repair takes over what is in its log whatever the checksums say. A file that is torn is an error for who opens it; a
  * session that is would be one for everybody, whenever a server starts.
  */
-static int drop_unreadable(struct meta *m)
+static int drop_unreadable(const struct fs_view *view, struct txn *txn)
 {
-	struct batch_item k;
-	struct meta_iter *it;
-	struct batch b;
-	int r = m->ops->iter_new(m, "", 0, &it);
+	VIEW_SCAN(s, view, KEY_KIND(0), VIEW_TO_END);
 
-	if (r < 0)
-		return r;
-	batch_init(&b);
-	while ((r = m->ops->iter_next(it, &k.key, &k.klen, &k.val, &k.vlen)) > 0)
-		if (k.klen && !is_readable(&k))
-			batch_del(&b, k.key, k.klen);
-	m->ops->iter_free(it);
-	r = r < 0 ? r : b.err;
-	if (!r && b.len)
-		r = m->ops->apply(m, b.buf, b.len, true);
-	batch_release(&b);
+	while (view_next(&s))
+		if (!is_readable(&s.at))
+			batch_del(&txn->meta, s.at.key, s.at.klen);
+	return s.err;
+}
+
+int store_mend(struct meta *m, int (*fn)(const struct fs_view *view, struct txn *txn))
+{
+	const struct fs_view view = meta_view(m);
+	struct txn txn = { 0 };
+	int r = fn(&view, &txn);
+
+	if (!r)
+		r = meta_commit(m, &txn.meta, true);
+	txn_release(&txn);
 	return r;
 }
 
@@ -124,13 +124,13 @@ int store_repair_disk(const char *dir)
 		r = meta_leveldb_open(meta_dir, &m);
 	if (r < 0)
 		return r;
-	r = drop_unreadable(m);
+	r = store_mend(m, drop_unreadable);
 	if (!r)
-		r = content_mark_lost(m);
+		r = store_mend(m, content_mark_lost);
 	if (!r)
-		r = blocks_repair(m);
+		r = store_mend(m, blocks_repair);
 	if (!r)
-		r = recount_repair(m);
+		r = store_mend(m, recount_repair);
 	m->ops->close(m);
 	return r;
 }

@@ -4,7 +4,6 @@
 #include <time.h>
 
 #include "common/cleanup.h"
-#include "fs/meta_key.h"
 
 /* So much in one step: it costs a sync, and whoever waits for the worker waits so long. */
 enum { STEP_FILES = 4096, STEP_MS = 100 };
@@ -20,25 +19,14 @@ static int64_t now_ms(void)
 /* The first Z keys as they are now, as a batch that deletes them. */
 static int removed_list(struct freeing *f, struct meta *m, struct batch *b)
 {
-	static const char kind = META_REMOVED;
-	const void *key, *val;
-	struct meta_iter *it;
-	size_t klen, vlen, n = 0;
-	uint64_t ino;
-	int r;
+	const struct fs_view view = meta_view(m);
+	VIEW_SCAN(s, &view, KEY_REMOVED(0), VIEW_SAME_KIND);
+	size_t n;
 
-	atomic_store(&f->removed, false);
-	r = m->ops->iter_new(m, &kind, 1, &it);
-	if (r < 0)
-		return r;
-	while (n < STEP_FILES && (r = m->ops->iter_next(it, &key, &klen, &val, &vlen)) > 0 &&
-	       meta_key_number(key, klen, META_REMOVED, &ino)) {
-		batch_del(b, key, klen);
-		n++;
-	}
-	m->ops->iter_free(it);
+	for (n = 0; n < STEP_FILES && view_next(&s) && s.number; n++)
+		s.err = batch_del(b, s.at.key, s.at.klen);
 	f->more = n == STEP_FILES;
-	return r < 0 ? r : b->err;
+	return s.err;
 }
 
 /* Their files, as many as there is time for; the keys of those that are gone into DONE. */
@@ -67,34 +55,32 @@ static int remove_files(struct freeing *f, struct data *d, const struct batch *k
 
 static int free_removed(struct freeing *f, struct meta *m, struct data *d)
 {
-	struct batch keys, done;
+	BATCH_SCOPE(keys);
+	BATCH_SCOPE(done);
 	int r;
 
-	batch_init(&keys);
-	batch_init(&done);
+	atomic_store(&f->removed, false);
 	r = removed_list(f, m, &keys);
 	/* An empty batch, made durable, makes all before it durable. */
 	if (!r)
 		r = m->ops->apply(m, NULL, 0, true);
 	if (!r)
 		r = remove_files(f, d, &keys, &done);
-	if (!r && done.len)
-		r = m->ops->apply(m, done.buf, done.len, false);
+	if (!r)
+		r = meta_commit(m, &done, false);
 	f->more |= r < 0;
 	if (f->more)
 		atomic_store(&f->removed, true);
-	batch_release(&keys);
-	batch_release(&done);
 	return r;
 }
 
-int freeing_load(struct freeing *f, struct meta *m)
+int freeing_load(struct freeing *f, const struct fs_view *view)
 {
 	/* Who makes a copy fit again does not wait for a worker's last step. */
 	LOCK_SCOPE(&f->trims.lock);
 
 	f->what = FREE_NOTHING;
-	return trims_load(&f->trims, m);
+	return trims_load(&f->trims, view);
 }
 
 bool freeing_any(const struct freeing *f)

@@ -20,7 +20,7 @@ struct freeing {
 };
 
 /* Reads what there is. */
-int freeing_load(struct freeing *f, struct meta *m);
+int freeing_load(struct freeing *f, const struct fs_view *view);
 /* Is anything left, or being freed? */
 bool freeing_any(const struct freeing *f);
 /* Store's thread, while no worker frees: 1 there is a step to do, 0 all is freed that was there when it began, -errno. */

@@ -8,7 +8,6 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "fs/extent.h"
 
 enum { SLOTS = 2, HEADER = 40, BUFFER_KEEP = 64 << 10 };
 #define MAGIC 0x31302d6f64657263u

@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <uthash.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "fs/meta_key.h"
 
 enum { RANGE_LEN = 16, MANY = 256 };
 
@@ -81,16 +81,13 @@ void trims_release(struct trims *t)
 
 static int forget(struct trims *t, struct trimmed *f, struct batch *b)
 {
-	struct meta_key k;
-
-	meta_key_trimmed(&k, f->ino);
+	batch_del_key(b, KEY_TRIMMED(f->ino));
 	drop(t, f);
-	return batch_del(b, k.b, k.len);
+	return b->err;
 }
 
 static int save(struct trims *t, struct trimmed *f, struct batch *b)
 {
-	struct meta_key k;
 	uint8_t *val;
 	int r;
 
@@ -104,8 +101,7 @@ static int save(struct trims *t, struct trimmed *f, struct batch *b)
 		put_le64(val + i * RANGE_LEN, f->v[i].off);
 		put_le64(val + i * RANGE_LEN + 8, f->v[i].end);
 	}
-	meta_key_trimmed(&k, f->ino);
-	r = batch_put(b, k.b, k.len, val, f->n * RANGE_LEN);
+	r = batch_put_key(b, KEY_TRIMMED(f->ino), val, f->n * RANGE_LEN);
 	free(val);
 	return r;
 }
@@ -125,48 +121,25 @@ static int load(struct trims *t, uint64_t ino, const uint8_t *val, size_t vlen)
 	return 0;
 }
 
-int trims_load(struct trims *t, struct meta *m)
+int trims_load(struct trims *t, const struct fs_view *view)
 {
-	static const char kind = META_TRIMMED;
-	const void *key, *val;
-	struct meta_iter *it;
-	size_t klen, vlen;
-	uint64_t ino;
-	int r;
+	VIEW_SCAN(s, view, KEY_TRIMMED(0), VIEW_SAME_KIND);
 
 	drop_all(t);
-	r = m->ops->iter_new(m, &kind, 1, &it);
-	if (r < 0)
-		return r;
-	while ((r = m->ops->iter_next(it, &key, &klen, &val, &vlen)) > 0 &&
-	       meta_key_number(key, klen, META_TRIMMED, &ino)) {
-		r = load(t, ino, val, vlen);
-		if (r < 0)
-			break;
-	}
-	m->ops->iter_free(it);
-	return r < 0 ? r : 0;
+	while (view_next(&s) && s.number)
+		s.err = load(t, s.number, s.at.val, s.at.vlen);
+	return s.err;
 }
 
 /* ---- the list ---- */
 
-static uint64_t min(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
-static uint64_t max(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 /* X without what is not in off .. end. */
 static struct range part(struct range x, uint64_t off, uint64_t end)
 {
-	x.off = max(x.off, off);
-	x.end = min(x.end, end);
-	x.due = max(x.due, off);
-	x.due_end = max(x.due, min(x.due_end, end));
+	x.off = MAX(x.off, off);
+	x.end = MIN(x.end, end);
+	x.due = MAX(x.due, off);
+	x.due_end = MAX(x.due, MIN(x.due_end, end));
 	return x;
 }
 
@@ -175,8 +148,8 @@ static struct range joined(struct range x, struct range y)
 {
 	bool more = y.due_end - y.due > x.due_end - x.due;
 
-	return (struct range){ .off = min(x.off, y.off),
-			       .end = max(x.end, y.end),
+	return (struct range){ .off = MIN(x.off, y.off),
+			       .end = MAX(x.end, y.end),
 			       .due = more ? y.due : x.due,
 			       .due_end = more ? y.due_end : x.due_end };
 }
@@ -233,7 +206,7 @@ static void spare(struct trims *t, uint64_t off, uint64_t end)
 	if (end < t->end)
 		t->off = end;
 	else
-		t->end = max(t->off, off);
+		t->end = MAX(t->off, off);
 }
 
 int trims_written(struct trims *t, uint64_t ino, uint64_t off, uint64_t end, struct batch *b)
@@ -286,6 +259,36 @@ bool trims_find(const struct trims *t, uint64_t ino, uint64_t off, uint64_t *ret
 		return true;
 	}
 	return false;
+}
+
+/* As if they had been written: the room stays the file's. */
+static int put_zeros(struct data *d, uint64_t ino, uint64_t off, uint64_t len)
+{
+	int r = len ? d->ops->punch(d, ino, off, len) : 0;
+
+	return r < 0 || !len ? r : d->ops->reserve(d, ino, off, len);
+}
+
+int trims_copy(const struct trims *t, struct data *d, const struct extent *e)
+{
+	uint64_t n;
+
+	for (uint64_t done = 0; done < e->len; done += n) {
+		uint64_t at = e->from_off + done, cut = UINT64_MAX, end = UINT64_MAX;
+		ssize_t copied = 0;
+		int r;
+
+		trims_find(t, e->from, at, &cut, &end);
+		n = MIN(e->len - done, (cut > at ? cut : end) - at);
+		if (cut > at)
+			copied = data_copy(d, e->from, at, e->ino, e->off + done, (size_t)n);
+		if (copied < 0)
+			return (int)copied;
+		r = put_zeros(d, e->ino, e->off + done + (uint64_t)copied, n - (uint64_t)copied);
+		if (r < 0)
+			return r;
+	}
+	return 0;
 }
 
 bool trims_has_end(const struct trims *t, uint64_t ino, uint64_t off)
@@ -367,10 +370,9 @@ int trims_sync(const struct trims *t, struct data *d)
 int trims_end(struct trims *t, struct meta *m)
 {
 	struct trimmed *f, *next;
-	struct batch b;
+	BATCH_SCOPE(b);
 	int r = 0;
 
-	batch_init(&b);
 	HASH_ITER(hh, t->files, f, next) {
 		size_t n = 0, before = f->n;
 
@@ -381,10 +383,7 @@ int trims_end(struct trims *t, struct meta *m)
 		if (!r && n < before)
 			r = save(t, f, &b);
 	}
-	if (!r && b.len)
-		r = m->ops->apply(m, b.buf, b.len, false);
-	batch_release(&b);
-	return r;
+	return r < 0 ? r : meta_commit(m, &b, false);
 }
 
 bool trims_next(struct trims *t)
@@ -415,22 +414,18 @@ int trims_do(struct trims *t, struct data *d)
 int trims_do_now(struct trims *t, struct meta *m, struct data *d, uint64_t ino, uint64_t off, uint64_t end)
 {
 	const struct trimmed *f = find(t, ino);
-	struct batch b;
+	BATCH_SCOPE(b);
 	int r = 0;
 
 	if (t->ino == ino)
 		spare(t, off, end);
 	for (size_t i = 0; !r && f && i < f->n; i++) {
-		uint64_t from = max(f->v[i].off, off), to = min(f->v[i].end, end);
+		uint64_t from = MAX(f->v[i].off, off), to = MIN(f->v[i].end, end);
 
 		if (from < to)
 			r = d->ops->punch(d, ino, from, to - from);
 	}
-	batch_init(&b);
 	if (!r)
 		r = trims_written(t, ino, off, end, &b);
-	if (!r && b.len)
-		r = m->ops->apply(m, b.buf, b.len, false);
-	batch_release(&b);
-	return r;
+	return r < 0 ? r : meta_commit(m, &b, false);
 }

@@ -17,7 +17,7 @@
 
 #include "cfsd/data.h"
 #include "cfsd/meta.h"
-#include "fs/batch.h"
+#include "fs/txn.h"
 
 enum { TRIMS_SYNC_MAX = 64 };
 
@@ -36,7 +36,7 @@ struct trims {
 
 void trims_init(struct trims *t);
 void trims_release(struct trims *t);
-int trims_load(struct trims *t, struct meta *m);
+int trims_load(struct trims *t, const struct fs_view *view);
 
 /* All add to B what a record changes in the list. END UINT64_MAX: to the end of the file. */
 int trims_cut(struct trims *t, uint64_t ino, uint64_t off, uint64_t end, struct batch *b);
@@ -46,6 +46,8 @@ int trims_forget(struct trims *t, uint64_t ino, struct batch *b);
 
 /* Zeros for what is to go of the LEN bytes at OFF. */
 void trims_mask(const struct trims *t, uint64_t ino, void *buf, size_t len, uint64_t off);
+/* Carries out a COPY. What is to go, and what is behind the end of the backing file, is copied as zeros. */
+int trims_copy(const struct trims *t, struct data *d, const struct extent *e);
 /* The first range of it that ends behind OFF. */
 bool trims_find(const struct trims *t, uint64_t ino, uint64_t off, uint64_t *ret_off, uint64_t *ret_end);
 /* Does all from OFF on go? */

@@ -49,12 +49,10 @@ static void on_fenced(void *ctx, uint64_t session)
 
 static void on_stores(void *ctx, uint64_t ino, uint64_t session)
 {
-	struct meta_key k;
 	uint8_t val[8];
 
-	meta_key_mapped(&k, ino);
 	put_le64(val, session);
-	commit_note(ctx, &k, session ? val : NULL, sizeof(val));
+	commit_note(ctx, KEY_MAPPED(ino), session ? val : NULL, sizeof(val));
 }
 
 int token_io_restore(void *ctx, const void *key, size_t klen, const void *val, size_t vlen)
@@ -75,19 +73,14 @@ int token_io_restore(void *ctx, const void *key, size_t klen, const void *val, s
 static void on_voided(void *ctx, uint64_t session, uint64_t ino)
 {
 	struct volume *v = ctx;
-	struct meta_key k;
 
 	late_begin(&v->serving->late_pages, session, ino, false);
-	meta_key_late(&k, ino, session);
-	commit_note(v, &k, "", 0);
+	commit_note(v, KEY_LATE(ino, session), "", 0);
 }
 
 static void forget_late(void *ctx, uint64_t session, uint64_t ino)
 {
-	struct meta_key k;
-
-	meta_key_late(&k, ino, session);
-	commit_note(ctx, &k, NULL, 0);
+	commit_note(ctx, KEY_LATE(ino, session), NULL, 0);
 }
 
 void token_io_not_away(struct volume *v, uint64_t session)

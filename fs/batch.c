@@ -72,6 +72,16 @@ int batch_del(struct batch *b, const void *key, size_t klen)
 	return put_item(b, ITEM_DEL, key, klen, NULL, 0);
 }
 
+int batch_put_key(struct batch *b, const struct meta_key *k, const void *val, size_t vlen)
+{
+	return batch_put(b, k->b, k->len, val, vlen);
+}
+
+int batch_del_key(struct batch *b, const struct meta_key *k)
+{
+	return batch_del(b, k->b, k->len);
+}
+
 int batch_append(struct batch *b, const void *buf, size_t len)
 {
 	uint8_t *p = len ? reserve(b, len) : NULL;

@@ -6,8 +6,7 @@
 #ifndef CFS_FS_BATCH_H
 #define CFS_FS_BATCH_H
 
-#include <stddef.h>
-#include <stdint.h>
+#include "fs/meta_key.h"
 
 struct batch {
 	uint8_t *buf;
@@ -17,9 +16,13 @@ struct batch {
 
 void batch_init(struct batch *b);
 void batch_release(struct batch *b);
+/* An empty one that is released at the end of its scope. */
+#define BATCH_SCOPE(name) __attribute__((cleanup(batch_release))) struct batch name = { 0 }
 /* A later put or del of the same key wins. */
 int batch_put(struct batch *b, const void *key, size_t klen, const void *val, size_t vlen);
 int batch_del(struct batch *b, const void *key, size_t klen);
+int batch_put_key(struct batch *b, const struct meta_key *k, const void *val, size_t vlen);
+int batch_del_key(struct batch *b, const struct meta_key *k);
 /* Adds the items of another batch's encoded bytes, unchecked. */
 int batch_append(struct batch *b, const void *buf, size_t len);
 

@@ -2,27 +2,15 @@
 #include "fs/blocks.h"
 
 #include <errno.h>
-#include <stdlib.h>
-#include <uthash.h>
+#include <sys/param.h>
 
 #include "common/bytes.h"
-#include "fs/meta_key.h"
 #include "fs/store_keys.h"
 
 /* From block `first` up to `end`, not included. */
 struct range {
 	uint64_t first, end;
 };
-
-static uint64_t min(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
-static uint64_t max(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
 
 static uint64_t length(struct range r)
 {
@@ -31,7 +19,7 @@ static uint64_t length(struct range r)
 
 static struct range common(struct range a, struct range b)
 {
-	return (struct range){ max(a.first, b.first), min(a.end, b.end) };
+	return (struct range){ MAX(a.first, b.first), MIN(a.end, b.end) };
 }
 
 /* ---- keys ---- */
@@ -46,71 +34,46 @@ bool blocks_hole_decode(const void *key, size_t klen, const void *val, size_t vl
 	return true;
 }
 
-static int put(struct txn *txn, struct inode *in, struct range hole)
+static void put(struct txn *txn, struct inode *in, struct range hole)
 {
-	struct meta_key k;
 	uint8_t val[8];
 
 	if (!length(hole))
-		return 0;
+		return;
 	in->nr_holes++;
 	put_le64(val, hole.first);
-	meta_key_hole(&k, in->ino, hole.end);
-	return batch_put(&txn->meta, k.b, k.len, val, sizeof(val));
+	batch_put_key(&txn->meta, KEY_HOLE(in->ino, hole.end), val, sizeof(val));
 }
 
-static int del(struct txn *txn, struct inode *in, struct range hole)
+static void del(struct txn *txn, struct inode *in, struct range hole)
 {
-	struct meta_key k;
-
 	in->nr_holes--;
-	meta_key_hole(&k, in->ino, hole.end);
-	return batch_del(&txn->meta, k.b, k.len);
+	batch_del_key(&txn->meta, KEY_HOLE(in->ino, hole.end));
 }
 
-/* The holes that end at FROM or behind it. */
-static int holes_open(struct store *s, const struct inode *in, uint64_t from, struct meta_iter **ret_it)
+static bool at_hole(struct view_scan *s, struct range *ret_hole)
 {
-	struct meta *m = store_meta(s);
-	struct meta_key k;
-
-	meta_key_hole(&k, in->ino, from);
-	return m->ops->iter_new(m, k.b, k.len, ret_it);
+	return blocks_hole_decode(s->at.key, s->at.klen, s->at.val, s->at.vlen, &s->number, &ret_hole->first, &ret_hole->end);
 }
 
-/* 1, 0: no more, -errno. */
-static int holes_next(struct store *s, const struct inode *in, struct meta_iter *it, struct range *ret_hole)
+/* The first hole that ends at FROM or behind it. 1, 0: there is none, -errno. */
+static int hole_from(const struct fs_view *view, const struct inode *in, uint64_t from, struct range *ret_hole)
 {
-	const void *key, *val;
-	size_t klen, vlen;
-	uint64_t ino;
-	int r = store_meta(s)->ops->iter_next(it, &key, &klen, &val, &vlen);
+	if (!in->nr_holes)
+		return 0;
+	VIEW_SCAN(s, view, KEY_HOLE(in->ino, from), VIEW_SAME_NUMBER);
 
-	if (r <= 0)
-		return r;
-	return blocks_hole_decode(key, klen, val, vlen, &ino, &ret_hole->first, &ret_hole->end) && ino == in->ino;
-}
-
-/* The first hole that ends at FROM or behind it. 0: there is none. */
-static int hole_from(struct store *s, const struct inode *in, uint64_t from, struct range *ret_hole)
-{
-	struct meta_iter *it;
-	int r = in->nr_holes ? holes_open(s, in, from, &it) : 0;
-
-	if (r < 0 || !in->nr_holes)
-		return r;
-	r = holes_next(s, in, it, ret_hole);
-	store_meta(s)->ops->iter_free(it);
-	return r;
+	if (view_next(&s))
+		return at_hole(&s, ret_hole);
+	return s.err < 0 ? s.err : 0;
 }
 
 /* ---- changes ---- */
 
 /* Takes what is in RANGE out of HOLE. What is left of it can be two: if that is one too many, the shorter one is written, too. */
-static int fill_one(struct txn *txn, struct inode *in, struct range hole, struct range range)
+static void fill_one(struct txn *txn, struct inode *in, struct range hole, struct range range)
 {
-	struct range left = { hole.first, min(hole.end, range.first) }, right = { max(hole.first, range.end), hole.end };
-	int r;
+	struct range left = { hole.first, MIN(hole.end, range.first) }, right = { MAX(hole.first, range.end), hole.end };
 
 	if (length(left) && length(right) && in->nr_holes >= BLOCKS_HOLES_MAX) {
 		if (length(left) < length(right))
@@ -119,129 +82,115 @@ static int fill_one(struct txn *txn, struct inode *in, struct range hole, struct
 			right.first = right.end;
 	}
 	in->blocks += length(hole) - length(left) - length(right);
-	r = del(txn, in, hole);
-	if (!r)
-		r = put(txn, in, left);
-	return r < 0 ? r : put(txn, in, right);
+	del(txn, in, hole);
+	put(txn, in, left);
+	put(txn, in, right);
 }
 
 /* No holes in RANGE. */
-static int fill(struct store *s, struct inode *in, struct range range, struct txn *txn)
+static int fill(const struct fs_view *view, struct inode *in, struct range range, struct txn *txn)
 {
-	struct meta_iter *it;
-	struct range hole;
-	int r;
-
 	if (!in->nr_holes || !length(range))
 		return 0;
-	r = holes_open(s, in, range.first + 1, &it);
-	if (r < 0)
-		return r;
-	while ((r = holes_next(s, in, it, &hole)) > 0 && hole.first < range.end) {
-		r = fill_one(txn, in, hole, range);
-		if (r < 0)
-			break;
-	}
-	store_meta(s)->ops->iter_free(it);
-	return r < 0 ? r : 0;
+	VIEW_SCAN(s, view, KEY_HOLE(in->ino, range.first + 1), VIEW_SAME_NUMBER);
+	struct range hole;
+
+	while (view_next(&s) && at_hole(&s, &hole) && hole.first < range.end)
+		fill_one(txn, in, hole, range);
+	return s.err;
 }
 
 /* RANGE, which counts as written now, is a hole, one with those that it touches. */
-static int dig(struct store *s, struct inode *in, struct range range, struct txn *txn)
+static int dig(const struct fs_view *view, struct inode *in, struct range range, struct txn *txn)
 {
 	struct range all = range, hole;
-	struct meta_iter *it;
-	int r;
 
-	if (!length(range))
-		return 0;
 	in->blocks -= length(range);
-	if (!in->nr_holes)
-		return put(txn, in, range);
-	r = holes_open(s, in, range.first, &it);
-	if (r < 0)
-		return r;
-	while ((r = holes_next(s, in, it, &hole)) > 0 && hole.first <= range.end) {
-		in->blocks += length(common(hole, range)); /* were none before */
-		all = (struct range){ min(all.first, hole.first), max(all.end, hole.end) };
-		r = del(txn, in, hole);
-		if (r < 0)
-			break;
+	if (in->nr_holes && length(range)) {
+		VIEW_SCAN(s, view, KEY_HOLE(in->ino, range.first), VIEW_SAME_NUMBER);
+
+		while (view_next(&s) && at_hole(&s, &hole) && hole.first <= range.end) {
+			in->blocks += length(common(hole, range)); /* These did not count before. */
+			all = (struct range){ MIN(all.first, hole.first), MAX(all.end, hole.end) };
+			del(txn, in, hole);
+		}
+		if (s.err)
+			return s.err;
 	}
-	store_meta(s)->ops->iter_free(it);
-	return r < 0 ? r : put(txn, in, all);
+	put(txn, in, all);
+	return 0;
 }
 
 /* The file gets longer, by a hole. When it has too many, the first one makes place: that one can be found. */
-static int extend(struct store *s, struct inode *in, uint64_t end, struct txn *txn)
+static int extend(const struct fs_view *view, struct inode *in, uint64_t end, struct txn *txn)
 {
 	struct range range = { blocks_of(in->size), end }, first, last;
-	int r = in->nr_holes >= BLOCKS_HOLES_MAX && length(range) ? hole_from(s, in, range.first, &last) : 1;
+	int r = in->nr_holes >= BLOCKS_HOLES_MAX && length(range) ? hole_from(view, in, range.first, &last) : 1;
 
 	if (!r) {
-		r = hole_from(s, in, 0, &first);
+		r = hole_from(view, in, 0, &first);
 		if (r > 0)
-			r = fill_one(txn, in, first, first);
+			fill_one(txn, in, first, first);
 	}
 	in->blocks += length(range);
-	return r < 0 ? r : dig(s, in, range, txn);
+	return r < 0 ? r : dig(view, in, range, txn);
 }
 
-int blocks_fill(struct store *s, struct inode *in, uint64_t off, uint64_t len, struct txn *txn)
+int blocks_fill(const struct fs_view *view, struct inode *in, uint64_t off, uint64_t len, struct txn *txn)
 {
 	struct range range = { off / BLOCK_SIZE, blocks_of(off + len) };
 	uint64_t size = blocks_of(in->size);
 
 	if (range.end > size)
-		in->blocks += range.end - max(range.first, size);
-	return range.first > size ? extend(s, in, range.first, txn) :
-				    fill(s, in, (struct range){ range.first, min(range.end, size) }, txn);
+		in->blocks += range.end - MAX(range.first, size);
+	return range.first > size ? extend(view, in, range.first, txn) :
+				    fill(view, in, (struct range){ range.first, MIN(range.end, size) }, txn);
 }
 
-int blocks_resize(struct store *s, struct inode *in, uint64_t size, struct txn *txn)
+int blocks_resize(const struct fs_view *view, struct inode *in, uint64_t size, struct txn *txn)
 {
 	struct range cut = { blocks_of(size), blocks_of(in->size) };
 	int r;
 
 	if (cut.first > cut.end)
-		return extend(s, in, cut.first, txn);
-	r = fill(s, in, cut, txn);
+		return extend(view, in, cut.first, txn);
+	r = fill(view, in, cut, txn);
 	in->blocks -= length(cut);
 	return r;
 }
 
-int blocks_punch(struct store *s, struct inode *in, uint64_t off, uint64_t len, struct txn *txn)
+int blocks_punch(const struct fs_view *view, struct inode *in, uint64_t off, uint64_t len, struct txn *txn)
 {
-	struct range range = { blocks_of(off), min((off + len) / BLOCK_SIZE, blocks_of(in->size)) }, near;
+	struct range range = { blocks_of(off), MIN((off + len) / BLOCK_SIZE, blocks_of(in->size)) }, near;
 	int r = 1;
 
 	if (in->nr_holes >= BLOCKS_HOLES_MAX) {
-		r = hole_from(s, in, range.first, &near);
+		r = hole_from(view, in, range.first, &near);
 		r = r > 0 && near.first > range.end ? 0 : r;
 	}
-	return r <= 0 ? r : dig(s, in, range, txn);
+	return r <= 0 ? r : dig(view, in, range, txn);
 }
 
-int blocks_forget_holes(struct store *s, struct inode *in, struct txn *txn)
+int blocks_forget_holes(const struct fs_view *view, struct inode *in, struct txn *txn)
 {
-	return fill(s, in, (struct range){ 0, blocks_of(in->size) }, txn);
+	return fill(view, in, (struct range){ 0, blocks_of(in->size) }, txn);
 }
 
-int blocks_note_hole(struct inode *in, uint64_t first, uint64_t end, struct txn *txn)
+void blocks_note_hole(struct inode *in, uint64_t first, uint64_t end, struct txn *txn)
 {
 	struct range hole = { first, end };
 
 	if (in->nr_holes >= BLOCKS_HOLES_MAX)
-		return 0;
+		return;
 	in->blocks -= length(hole);
-	return put(txn, in, hole);
+	put(txn, in, hole);
 }
 
-int blocks_seek(struct store *s, const struct inode *in, uint64_t off, bool hole, uint64_t *ret_off)
+int blocks_seek(const struct fs_view *view, const struct inode *in, uint64_t off, bool hole, uint64_t *ret_off)
 {
 	uint64_t block = off / BLOCK_SIZE, found;
 	struct range next;
-	int r = hole_from(s, in, block + 1, &next);
+	int r = hole_from(view, in, block + 1, &next);
 
 	if (r < 0)
 		return r;
@@ -253,118 +202,57 @@ int blocks_seek(struct store *s, const struct inode *in, uint64_t off, bool hole
 		found = next.first > block ? off : next.end * BLOCK_SIZE;
 	if (!hole && found >= in->size)
 		return -ENXIO;
-	*ret_off = min(found, in->size);
+	*ret_off = MIN(found, in->size);
 	return 0;
 }
 
 /* ---- after a repair ---- */
 
-/* What the E keys say of a file. */
-struct sum {
-	uint64_t ino, empty, end;
-	uint32_t nr;
-	bool fits; /* the inode, which says the same */
-	UT_hash_handle hh;
-};
-
-/* One key after another: sums up holes, then looks at inodes. */
-struct repair {
-	struct sum *sums;
-	struct txn txn;
-};
-
-static int add_hole(struct repair *rp, uint64_t ino, struct range hole)
+/* Do the E keys say what the inode says? 1, 0 or -errno. */
+static int holes_fit(const struct fs_view *view, const struct inode *in, uint64_t all)
 {
-	struct sum *s;
+	VIEW_SCAN(s, view, KEY_HOLE(in->ino, 0), VIEW_SAME_NUMBER);
+	struct range hole = { 0 };
+	uint64_t nr = 0, empty = 0;
 
-	HASH_FIND(hh, rp->sums, &ino, sizeof(ino), s);
-	if (!s) {
-		s = calloc(1, sizeof(*s));
-		if (!s)
-			return -ENOMEM;
-		s->ino = ino;
-		HASH_ADD(hh, rp->sums, ino, sizeof(s->ino), s);
+	for (; view_next(&s); nr++) {
+		if (!at_hole(&s, &hole))
+			return 0;
+		empty += length(hole);
 	}
-	s->nr++;
-	s->empty += length(hole);
-	s->end = hole.end;
-	return 0;
+	return s.err ? s.err : nr == in->nr_holes && hole.end <= all && in->blocks == all - empty;
 }
 
-static int check_inode(struct repair *rp, struct inode *in)
+static int repair_inode(const struct fs_view *view, struct inode *in, struct txn *txn)
 {
 	uint64_t all = S_ISREG(in->mode) ? blocks_of(in->size) : 0;
-	struct sum none = { 0 }, *s;
+	int r = holes_fit(view, in, all);
 
-	HASH_FIND(hh, rp->sums, &in->ino, sizeof(in->ino), s);
-	s = s ? s : &none;
-	s->fits = s->nr == in->nr_holes && s->end <= all && in->blocks == all - s->empty;
-	if (s->fits)
-		return 0;
+	if (r)
+		return r < 0 ? r : 0;
 	in->nr_holes = 0;
 	in->blocks = all;
 	in->flags &= ~(uint32_t)INODE_COUNTED;
-	return inode_save(&rp->txn, in);
+	inode_save(txn, in);
+	store_keys_put_count(&txn->meta, &(struct store_count){ .next = INODE_ROOT });
+	return view_delete_all(view, KEY_OF(META_HOLE, in->ino), &txn->meta);
 }
 
-/* DROP: takes away the holes that fit no inode. */
-static int repair_key(struct repair *rp, const struct batch_item *it, bool drop)
+int blocks_repair(const struct fs_view *view, struct txn *txn)
 {
-	struct range hole;
+	VIEW_SCAN(inodes, view, KEY_INODE(0), VIEW_SAME_KIND);
+	VIEW_SCAN(holes, view, KEY_HOLE(0, 0), VIEW_SAME_KIND);
 	struct inode in;
-	struct sum *s;
-	uint64_t ino;
 
-	if (blocks_hole_decode(it->key, it->klen, it->val, it->vlen, &ino, &hole.first, &hole.end)) {
-		if (!drop)
-			return add_hole(rp, ino, hole);
-		HASH_FIND(hh, rp->sums, &ino, sizeof(ino), s);
-		return s->fits ? 0 : batch_del(&rp->txn.meta, it->key, it->klen);
+	while (view_next(&inodes))
+		if (!inode_decode(inodes.number, inodes.at.val, inodes.at.vlen, &in))
+			inodes.err = repair_inode(view, &in, txn);
+	/* The holes of an inode that is lost or torn go with it. */
+	while (view_next(&holes)) {
+		int r = inode_load(view, holes.number, &in);
+
+		if (r == -ESTALE || r == -EBADMSG)
+			batch_del(&txn->meta, holes.at.key, holes.at.klen);
 	}
-	if (drop || !meta_key_number(it->key, it->klen, META_INODE, &ino) || inode_decode(ino, it->val, it->vlen, &in) < 0)
-		return 0;
-	return check_inode(rp, &in);
-}
-
-/* Holes come before inodes: E is before I. */
-static int repair_keys(struct repair *rp, struct meta *m, bool drop)
-{
-	static const char from = META_HOLE;
-	const char last = drop ? META_HOLE : META_INODE;
-	struct meta_iter *iter;
-	struct batch_item it;
-	int r = m->ops->iter_new(m, &from, 1, &iter);
-
-	if (r < 0)
-		return r;
-	while ((r = m->ops->iter_next(iter, &it.key, &it.klen, &it.val, &it.vlen)) > 0 && *(const char *)it.key <= last) {
-		r = repair_key(rp, &it, drop);
-		if (r < 0)
-			break;
-	}
-	m->ops->iter_free(iter);
-	return r < 0 ? r : 0;
-}
-
-int blocks_repair(struct meta *m)
-{
-	struct repair rp = { 0 };
-	int r;
-
-	txn_init(&rp.txn);
-	r = repair_keys(&rp, m, false);
-	if (!r)
-		r = repair_keys(&rp, m, true);
-	if (!r && rp.txn.meta.len) {
-		r = store_keys_put_count(&rp.txn.meta, &(struct store_count){ .next = INODE_ROOT });
-		r = r < 0 ? r : m->ops->apply(m, rp.txn.meta.buf, rp.txn.meta.len, true);
-	}
-	while (rp.sums) {
-		struct sum *s = rp.sums;
-
-		HASH_DEL(rp.sums, s);
-		free(s);
-	}
-	txn_release(&rp.txn);
-	return r;
+	return inodes.err ? inodes.err : holes.err;
 }

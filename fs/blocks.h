@@ -28,23 +28,23 @@ static inline uint64_t blocks_of(uint64_t bytes)
  * once for each inode in a txn.
  */
 /* LEN bytes at OFF have something in them from now on, LEN > 0. */
-int blocks_fill(struct store *s, struct inode *in, uint64_t off, uint64_t len, struct txn *txn);
-int blocks_resize(struct store *s, struct inode *in, uint64_t size, struct txn *txn);
+int blocks_fill(const struct fs_view *view, struct inode *in, uint64_t off, uint64_t len, struct txn *txn);
+int blocks_resize(const struct fs_view *view, struct inode *in, uint64_t size, struct txn *txn);
 /* Of LEN bytes at OFF, whole blocks become a hole. */
-int blocks_punch(struct store *s, struct inode *in, uint64_t off, uint64_t len, struct txn *txn);
+int blocks_punch(const struct fs_view *view, struct inode *in, uint64_t off, uint64_t len, struct txn *txn);
 
 /* For a file whose holes were never noted: first it is taken for one without, then each is told, in order and apart. */
-int blocks_forget_holes(struct store *s, struct inode *in, struct txn *txn);
-int blocks_note_hole(struct inode *in, uint64_t first, uint64_t end, struct txn *txn);
+int blocks_forget_holes(const struct fs_view *view, struct inode *in, struct txn *txn);
+void blocks_note_hole(struct inode *in, uint64_t first, uint64_t end, struct txn *txn);
 
 /* lseek(2) from OFF, below the size: SEEK_HOLE or SEEK_DATA. -ENXIO: only a hole up to the end. */
-int blocks_seek(struct store *s, const struct inode *in, uint64_t off, bool hole, uint64_t *ret_off);
+int blocks_seek(const struct fs_view *view, const struct inode *in, uint64_t off, bool hole, uint64_t *ret_off);
 
 /*
  * After a repair of the metadata: files whose holes are not what the inode says are taken for files without any, and counted anew
- * (walk.h). With nobody else at the store.
+ * (walk.h).
  */
-int blocks_repair(struct meta *m);
+int blocks_repair(const struct fs_view *view, struct txn *txn);
 
 /* A hole of inode INO, as its key and value say, in blocks; false: that is another key. */
 bool blocks_hole_decode(const void *key, size_t klen, const void *val, size_t vlen, uint64_t *ret_ino, uint64_t *ret_first,

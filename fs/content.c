@@ -2,12 +2,10 @@
 #include "fs/content.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-#include "common/cleanup.h"
 #include "fs/blocks.h"
-#include "fs/meta_key.h"
 
 /* Of a key F that says that what was there is lost. */
 enum { LOST_LEN = CONTENT_HEAD + 1 };
@@ -24,29 +22,19 @@ static bool has_file(const struct inode *in)
 	return in->layout != INODE_INLINE;
 }
 
-static uint64_t min64(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 /* How many of LEN bytes at OFF are in the head. */
 static size_t in_head(const struct inode *in, uint64_t off, uint64_t len)
 {
-	return has_head(in) && off < CONTENT_HEAD ? (size_t)min64(len, CONTENT_HEAD - off) : 0;
+	return has_head(in) && off < CONTENT_HEAD ? (size_t)MIN(len, CONTENT_HEAD - off) : 0;
 }
 
 /* What the key F holds, with room up to CONTENT_HEAD, zeros behind. *ret_len 0: there is no key. */
 static int load(const struct op_env *env, const struct inode *in, uint8_t ret_bytes[CONTENT_HEAD], size_t *ret_len)
 {
-	struct meta *m = store_meta(env->store);
-	_cleanup_free_ void *val = NULL;
-	struct meta_key k;
-	size_t len = 0;
-	int r = 0;
+	VIEW_VALUE(val);
+	int r = in->size ? view_get(env->view, KEY_CONTENT(in->ino), &val) : 0;
+	size_t len = val.len;
 
-	meta_key_content(&k, in->ino);
-	if (in->size)
-		r = m->ops->get(m, k.b, k.len, &val, &len);
 	if (r < 0 && r != -ENOENT)
 		return r;
 	if (len == LOST_LEN)
@@ -54,7 +42,7 @@ static int load(const struct op_env *env, const struct inode *in, uint8_t ret_by
 	if (len > CONTENT_HEAD || len > in->size)
 		return -EBADMSG;
 	if (len)
-		memcpy(ret_bytes, val, len);
+		memcpy(ret_bytes, val.p, len);
 	memset(ret_bytes + len, 0, CONTENT_HEAD - len);
 	*ret_len = len;
 	return 0;
@@ -63,10 +51,7 @@ static int load(const struct op_env *env, const struct inode *in, uint8_t ret_by
 /* LEN 0: no key. */
 static int save(struct txn *txn, const struct inode *in, const void *bytes, size_t len)
 {
-	struct meta_key k;
-
-	meta_key_content(&k, in->ino);
-	return len ? batch_put(&txn->meta, k.b, k.len, bytes, len) : batch_del(&txn->meta, k.b, k.len);
+	return len ? batch_put_key(&txn->meta, KEY_CONTENT(in->ino), bytes, len) : batch_del_key(&txn->meta, KEY_CONTENT(in->ino));
 }
 
 static int read_head(struct op_env *env, const struct inode *in, void *buf, size_t len, uint64_t off)
@@ -87,7 +72,7 @@ int content_read(struct op_env *env, const struct inode *in, void *buf, size_t l
 	int r = done ? read_head(env, in, buf, done, off) : 0;
 
 	if (!r && done < len && has_file(in))
-		n = store_read(env->store, in->ino, (uint8_t *)buf + done, len - done, off + done);
+		n = env->view->read(env->view->files, in->ino, (uint8_t *)buf + done, len - done, off + done);
 	if (r < 0 || n < 0)
 		return r < 0 ? r : (int)n;
 	done += (size_t)n;
@@ -129,7 +114,7 @@ static int put(struct op_env *env, struct inode *in, const void *buf, size_t hav
 	uint64_t end = off + len;
 	bool fresh = !has_file(in) && end > CONTENT_HEAD;
 	size_t head;
-	int r = blocks_fill(env->store, in, off, len, txn);
+	int r = blocks_fill(env->view, in, off, len, txn);
 
 	if (!r && fresh)
 		r = begin_file(env, in);
@@ -159,13 +144,12 @@ int content_copy(struct op_env *env, const struct inode *from, uint64_t from_off
 		 struct txn *txn)
 {
 	size_t theirs = in_head(from, from_off, len), ours = in_head(in, off, len), have = theirs > ours ? theirs : ours;
-	struct data *d = store_data(env->store);
 	uint8_t bytes[CONTENT_HEAD];
 	int r = content_read(env, from, bytes, have, from_off);
 
 	/* To be found out before the record is made: a copy that cannot apply it is lost. */
-	if (!r && have < len && d->ops->check)
-		r = d->ops->check(d, from->ino, from_off + have, len - have);
+	if (!r && have < len && env->view->disk)
+		r = env->view->disk->check(env->view->files, from->ino, from_off + have, len - have);
 	if (!r)
 		r = put(env, in, bytes, have, len, off, txn);
 	return r < 0 || have == len ? r : txn_copy(txn, in->ino, off + have, from->ino, from_off + have, len - have);
@@ -184,7 +168,7 @@ static int shrink_head(struct op_env *env, const struct inode *in, uint64_t size
 
 int content_set_size(struct op_env *env, struct inode *in, uint64_t size, struct txn *txn)
 {
-	int r = blocks_resize(env->store, in, size, txn);
+	int r = blocks_resize(env->view, in, size, txn);
 
 	if (!size)
 		in->flags &= ~(uint32_t)INODE_SHARES;
@@ -203,7 +187,7 @@ int content_set_size(struct op_env *env, struct inode *in, uint64_t size, struct
 int content_reserve(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn)
 {
 	uint64_t end = off + len;
-	int r = blocks_fill(env->store, in, off, len, txn);
+	int r = blocks_fill(env->view, in, off, len, txn);
 
 	if (!r && !has_file(in) && end > CONTENT_HEAD)
 		r = begin_file(env, in);
@@ -224,7 +208,7 @@ static int punch_head(struct op_env *env, const struct inode *in, size_t off, si
 
 	if (r < 0 || off >= have)
 		return r;
-	memset(bytes + off, 0, min64(len, have - off));
+	memset(bytes + off, 0, MIN(len, have - off));
 	return save(txn, in, bytes, have);
 }
 
@@ -235,8 +219,8 @@ int content_punch(struct op_env *env, struct inode *in, uint64_t off, uint64_t l
 
 	if (off >= in->size)
 		return 0;
-	r = blocks_punch(env->store, in, off, len, txn);
-	len = min64(len, in->size - off);
+	r = blocks_punch(env->view, in, off, len, txn);
+	len = MIN(len, in->size - off);
 	head = in_head(in, off, len);
 	in->stamp = env->pos;
 	if (!r && head)
@@ -248,7 +232,7 @@ int content_punch(struct op_env *env, struct inode *in, uint64_t off, uint64_t l
 
 int content_free(struct op_env *env, struct inode *in, struct txn *txn)
 {
-	int r = blocks_resize(env->store, in, 0, txn);
+	int r = blocks_resize(env->view, in, 0, txn);
 
 	if (!r && has_head(in) && in->size)
 		r = save(txn, in, NULL, 0);
@@ -257,27 +241,23 @@ int content_free(struct op_env *env, struct inode *in, struct txn *txn)
 }
 
 /* What has something in it from block AT on, up to *ret_end, not included. -ENXIO: nothing. */
-static int next_blocks(struct store *s, const struct inode *in, uint64_t at, uint64_t *ret_first, uint64_t *ret_end)
+static int next_blocks(const struct fs_view *view, const struct inode *in, uint64_t at, uint64_t *ret_first, uint64_t *ret_end)
 {
-	struct meta *m = store_meta(s);
 	uint64_t off = at * BLOCK_SIZE, hole;
-	_cleanup_free_ void *head = NULL;
-	struct meta_key k;
-	size_t len;
+	VIEW_VALUE(head);
 	int r;
 
 	if (!at && has_head(in)) {
-		meta_key_content(&k, in->ino);
-		r = m->ops->get(m, k.b, k.len, &head, &len);
+		r = view_get(view, KEY_CONTENT(in->ino), &head);
 		*ret_first = 0;
 		*ret_end = 1;
 		if (r != -ENOENT)
 			return r;
 		off = CONTENT_HEAD;
 	}
-	r = has_file(in) ? store_seek(s, in->ino, off, false, &off) : -ENXIO;
+	r = has_file(in) ? view->disk->seek(view->files, in->ino, off, false, &off) : -ENXIO;
 	if (!r)
-		r = store_seek(s, in->ino, off, true, &hole);
+		r = view->disk->seek(view->files, in->ino, off, true, &hole);
 	if (r < 0)
 		return r;
 	*ret_first = off / BLOCK_SIZE;
@@ -285,62 +265,39 @@ static int next_blocks(struct store *s, const struct inode *in, uint64_t at, uin
 	return 0;
 }
 
-int content_measure(struct store *s, struct inode *in, struct txn *txn)
+int content_measure(const struct fs_view *view, struct inode *in, struct txn *txn)
 {
 	uint64_t at = 0, first = 0, end = 0, all = blocks_of(in->size);
-	int r = blocks_forget_holes(s, in, txn);
+	int r = blocks_forget_holes(view, in, txn);
 
-	while (!r && at < all) {
-		r = next_blocks(s, in, at, &first, &end);
+	while (!r && view->disk && at < all) {
+		r = next_blocks(view, in, at, &first, &end);
 		if (r == -ENXIO || (!r && first > all)) {
 			first = end = all;
 			r = 0;
 		}
 		if (!r && first > at)
-			r = blocks_note_hole(in, at, first, txn);
+			blocks_note_hole(in, at, first, txn);
 		at = end;
 	}
 	return r;
 }
 
-/* Of one that never had a beginning nothing was lost, but that cannot be told any more. */
-static int mark_if_lost(struct meta *m, uint64_t ino, const void *val, size_t vlen, struct batch *b)
+/* A file that never had a beginning has lost nothing, but that cannot be told any more. */
+int content_mark_lost(const struct fs_view *view, struct txn *txn)
 {
 	static const uint8_t nothing[LOST_LEN];
-	_cleanup_free_ void *have = NULL;
-	struct meta_key k;
+	VIEW_SCAN(s, view, KEY_INODE(0), VIEW_SAME_KIND);
 	struct inode in;
-	size_t len;
-	int r = inode_decode(ino, val, vlen, &in);
 
-	if (r < 0 || !S_ISREG(in.mode) || !has_head(&in) || !in.size)
-		return 0;
-	meta_key_content(&k, ino);
-	r = m->ops->get(m, k.b, k.len, &have, &len);
-	return r == -ENOENT ? batch_put(b, k.b, k.len, nothing, sizeof(nothing)) : r;
-}
+	while (view_next(&s)) {
+		VIEW_VALUE(head);
 
-int content_mark_lost(struct meta *m)
-{
-	static const char kind = META_INODE;
-	const void *key, *val;
-	struct meta_iter *it;
-	size_t klen, vlen;
-	struct batch b;
-	uint64_t ino;
-	int r = m->ops->iter_new(m, &kind, 1, &it);
-
-	if (r < 0)
-		return r;
-	batch_init(&b);
-	while ((r = m->ops->iter_next(it, &key, &klen, &val, &vlen)) > 0 && meta_key_number(key, klen, META_INODE, &ino)) {
-		r = mark_if_lost(m, ino, val, vlen, &b);
-		if (r < 0)
-			break;
+		if (inode_decode(s.number, s.at.val, s.at.vlen, &in) < 0 || !S_ISREG(in.mode) || !has_head(&in) || !in.size)
+			continue;
+		s.err = view_get(view, KEY_CONTENT(in.ino), &head);
+		if (s.err == -ENOENT)
+			s.err = save(txn, &in, nothing, sizeof(nothing));
 	}
-	m->ops->iter_free(it);
-	if (r >= 0)
-		r = m->ops->apply(m, b.buf, b.len, true);
-	batch_release(&b);
-	return r;
+	return s.err;
 }

@@ -32,10 +32,10 @@ int content_punch(struct op_env *env, struct inode *in, uint64_t off, uint64_t l
 int content_free(struct op_env *env, struct inode *in, struct txn *txn);
 
 /* Finds and notes the holes of a file that has none noted, from where its contents are. */
-int content_measure(struct store *s, struct inode *in, struct txn *txn);
+int content_measure(const struct fs_view *view, struct inode *in, struct txn *txn);
 
 /* After a repair of the metadata: files whose beginning may have been lost give EIO there until that is written anew, and
    no zeros. */
-int content_mark_lost(struct meta *m);
+int content_mark_lost(const struct fs_view *view, struct txn *txn);
 
 #endif

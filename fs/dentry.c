@@ -5,8 +5,7 @@
 #include <string.h>
 
 #include "common/bytes.h"
-#include "common/cleanup.h"
-#include "fs/meta_key.h"
+#include "wire/codec.h"
 
 /* Value: u8 version, le64 ino, u8 type. */
 enum { DENTRY_VERSION = 1, DENTRY_LEN = 10 };
@@ -30,34 +29,24 @@ int dentry_decode(const void *val, size_t vlen, struct dentry *ret_dentry)
 	return 0;
 }
 
-int dentry_load(struct store *s, uint64_t parent, const char *name, struct dentry *ret_dentry)
+int dentry_load(const struct fs_view *view, uint64_t parent, const char *name, struct dentry *ret_dentry)
 {
-	struct meta *m = store_meta(s);
-	_cleanup_free_ void *val = NULL;
-	struct meta_key k;
-	size_t vlen;
-	int r;
+	VIEW_VALUE(val);
+	int r = view_get(view, KEY_DENTRY(parent, name), &val);
 
-	meta_key_dentry(&k, parent, name);
-	r = m->ops->get(m, k.b, k.len, &val, &vlen);
-	return r < 0 ? r : dentry_decode(val, vlen, ret_dentry);
+	return r < 0 ? r : dentry_decode(val.p, val.len, ret_dentry);
 }
 
-int dentry_save(struct txn *txn, uint64_t parent, const char *name, uint64_t ino, uint32_t mode)
+void dentry_save(struct txn *txn, uint64_t parent, const char *name, uint64_t ino, uint32_t mode)
 {
 	uint8_t val[DENTRY_LEN] = { DENTRY_VERSION };
-	struct meta_key k;
 
 	put_le64(val + 1, ino);
 	val[9] = (uint8_t)(mode >> 12);
-	meta_key_dentry(&k, parent, name);
-	return batch_put(&txn->meta, k.b, k.len, val, sizeof(val));
+	batch_put_key(&txn->meta, KEY_DENTRY(parent, name), val, sizeof(val));
 }
 
-int dentry_delete(struct txn *txn, uint64_t parent, const char *name)
+void dentry_delete(struct txn *txn, uint64_t parent, const char *name)
 {
-	struct meta_key k;
-
-	meta_key_dentry(&k, parent, name);
-	return batch_del(&txn->meta, k.b, k.len);
+	batch_del_key(&txn->meta, KEY_DENTRY(parent, name));
 }

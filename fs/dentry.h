@@ -3,9 +3,7 @@
 #ifndef CFS_FS_DENTRY_H
 #define CFS_FS_DENTRY_H
 
-#include <stdint.h>
-
-#include "cfsd/store.h"
+#include "fs/txn.h"
 
 struct dentry {
 	uint64_t ino;
@@ -15,9 +13,9 @@ struct dentry {
 /* Can it be the name of an entry? -EINVAL: empty, ".", "..", or with a slash; -ENAMETOOLONG. */
 int dentry_check_name(const char *name);
 /* -ENOENT, -EBADMSG, -EPROTONOSUPPORT. The name was checked. */
-int dentry_load(struct store *s, uint64_t parent, const char *name, struct dentry *ret_dentry);
+int dentry_load(const struct fs_view *view, uint64_t parent, const char *name, struct dentry *ret_dentry);
 int dentry_decode(const void *val, size_t vlen, struct dentry *ret_dentry);
-int dentry_save(struct txn *txn, uint64_t parent, const char *name, uint64_t ino, uint32_t mode);
-int dentry_delete(struct txn *txn, uint64_t parent, const char *name);
+void dentry_save(struct txn *txn, uint64_t parent, const char *name, uint64_t ino, uint32_t mode);
+void dentry_delete(struct txn *txn, uint64_t parent, const char *name);
 
 #endif

@@ -4,9 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "common/cleanup.h"
 #include "fs/blocks.h"
-#include "fs/meta_key.h"
 
 enum { INODE_VERSION = 2 };
 
@@ -35,17 +33,6 @@ static int get_more(struct wire_reader *r, struct inode_more *ret_more)
 	memcpy(more.bytes, r->p, at);
 	r->p += at;
 	*ret_more = more;
-	return 0;
-}
-
-static int put_more(struct wire_writer *w, const struct inode_more *more)
-{
-	uint8_t *p = wire_reserve(w, 1u + more->len);
-
-	if (!p)
-		return w->err;
-	p[0] = more->nr;
-	memcpy(p + 1, more->bytes, more->len);
 	return 0;
 }
 
@@ -125,43 +112,34 @@ int inode_decode(uint64_t ino, const void *val, size_t vlen, struct inode *ret_i
 	return 0;
 }
 
-int inode_load(struct store *s, uint64_t ino, struct inode *ret_inode)
+int inode_load(const struct fs_view *view, uint64_t ino, struct inode *ret_inode)
 {
-	struct meta *m = store_meta(s);
-	_cleanup_free_ void *val = NULL;
-	struct meta_key k;
-	size_t vlen;
-	int r;
+	VIEW_VALUE(val);
+	int r = view_get(view, KEY_INODE(ino), &val);
 
-	meta_key_inode(&k, ino);
-	r = m->ops->get(m, k.b, k.len, &val, &vlen);
 	if (r < 0)
 		return r == -ENOENT ? -ESTALE : r;
-	return inode_decode(ino, val, vlen, ret_inode);
+	return inode_decode(ino, val.p, val.len, ret_inode);
 }
 
-int inode_save(struct txn *txn, struct inode *in)
+void inode_save(struct txn *txn, struct inode *in)
 {
-	struct wire_writer w;
-	struct meta_key k;
-	uint8_t version = INODE_VERSION;
-	int err;
+	const uint8_t version = INODE_VERSION;
+	struct wire_writer w = { 0 };
 
-	wire_writer_init(&w);
-	err = wire_put_u8(&w, &version);
-#define F(type, field) err = err ? err : wire_put_##type(&w, &in->field);
+	wire_put_u8(&w, &version);
+#define F(type, field) wire_put_##type(&w, &in->field);
 	INODE_FIELDS
 	INODE_FIELDS_2
 #undef F
-	err = err ? err : put_more(&w, &in->more);
-	meta_key_inode(&k, in->ino);
-	if (!err)
-		err = batch_put(&txn->meta, k.b, k.len, w.buf, w.len);
+	wire_put_u8(&w, &in->more.nr);
+	if (wire_put_bytes(&w, in->more.bytes, in->more.len) < 0)
+		txn->meta.err = w.err;
+	batch_put_key(&txn->meta, KEY_INODE(in->ino), w.buf, w.len);
 	wire_writer_release(&w);
 	charge(txn, &in->was, -1);
 	note_charge(in);
 	charge(txn, &in->was, 1);
-	return err;
 }
 
 void inode_to_attr(const struct inode *in, struct wire_attr *ret_attr)

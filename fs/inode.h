@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <sys/stat.h>
 
-#include "cfsd/store.h"
+#include "fs/txn.h"
 #include "wire/message.h"
 
 enum {
@@ -64,9 +64,9 @@ struct inode {
 };
 
 /* -ESTALE: there is no such inode (any more); -EBADMSG torn, -EPROTONOSUPPORT written by a newer version. */
-int inode_load(struct store *s, uint64_t ino, struct inode *ret_inode);
+int inode_load(const struct fs_view *view, uint64_t ino, struct inode *ret_inode);
 /* Charges what has changed since it was loaded, or saved last. */
-int inode_save(struct txn *txn, struct inode *in);
+void inode_save(struct txn *txn, struct inode *in);
 /* The inode goes, and what it was charged for with it. */
 void inode_uncharge(struct txn *txn, struct inode *in);
 int inode_decode(uint64_t ino, const void *val, size_t vlen, struct inode *ret_inode);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Keys of the metadata store. LAYOUT.md says what is behind each; a new kind of key is a letter here, a builder, and
+ * Keys of the metadata store. LAYOUT.md says what is behind each; a new kind of key is a letter here, a KEY_ macro, and
  * its line there. Numbers are big-endian so that iteration is in numeric order.
  */
 #ifndef CFS_FS_META_KEY_H
@@ -36,31 +36,39 @@ enum {
 
 struct meta_key {
 	size_t len;
-	uint8_t b[META_KEY_MAX];
+	uint8_t b[META_KEY_MAX + 1]; /* meta_key_behind() needs one more */
 };
 
-/* NAME is at most 255 bytes. An empty name gives the prefix of all names of the directory (of all xattrs). */
-void meta_key_dentry(struct meta_key *k, uint64_t parent, const char *name);
-void meta_key_xattr(struct meta_key *k, uint64_t ino, const char *name);
-void meta_key_inode(struct meta_key *k, uint64_t ino);
-void meta_key_content(struct meta_key *k, uint64_t ino);
-void meta_key_target(struct meta_key *k, uint64_t ino);
-void meta_key_junction(struct meta_key *k, uint32_t fs);
-void meta_key_orphan(struct meta_key *k, uint64_t ino);
-void meta_key_removed(struct meta_key *k, uint64_t ino);
-void meta_key_lock(struct meta_key *k, uint64_t ino, uint64_t session);
-void meta_key_mapped(struct meta_key *k, uint64_t ino);
-void meta_key_late(struct meta_key *k, uint64_t ino, uint64_t session);
-void meta_key_walk(struct meta_key *k, uint64_t ino);
-void meta_key_trimmed(struct meta_key *k, uint64_t ino);
-void meta_key_hole(struct meta_key *k, uint64_t ino, uint64_t end);
-void meta_key_reply(struct meta_key *k, uint64_t session, uint32_t slot);
-void meta_key_session(struct meta_key *k, uint64_t session);
-/* TYPE: enum quota_type. */
-void meta_key_quota(struct meta_key *k, unsigned type, uint32_t id);
-void meta_key_promise(struct meta_key *k, uint64_t session, unsigned type, uint32_t id);
+/* Each is a pointer to a key that lasts until the end of the enclosing block. A name has at most 255 bytes. */
+#define KEY_DENTRY(parent, name) meta_key_add_name(KEY_OF(META_DENTRY, parent), name)
+#define KEY_XATTR(ino, name) meta_key_add_name(KEY_OF(META_XATTR, ino), name)
+#define KEY_INODE(ino) KEY_OF(META_INODE, ino)
+#define KEY_CONTENT(ino) KEY_OF(META_CONTENT, ino)
+#define KEY_TARGET(ino) KEY_OF(META_TARGET, ino)
+#define KEY_ORPHAN(ino) KEY_OF(META_ORPHAN, ino)
+#define KEY_REMOVED(ino) KEY_OF(META_REMOVED, ino)
+#define KEY_MAPPED(ino) KEY_OF(META_MAPPED, ino)
+#define KEY_WALK(ino) KEY_OF(META_WALK, ino)
+#define KEY_TRIMMED(ino) KEY_OF(META_TRIMMED, ino)
+#define KEY_HOLE(ino, end) meta_key_add(KEY_OF(META_HOLE, ino), end, 8)
+#define KEY_LOCK(ino, session) meta_key_add(KEY_OF(META_LOCK, ino), session, 8)
+#define KEY_LATE(ino, session) meta_key_add(KEY_OF(META_LATE, ino), session, 8)
+#define KEY_JUNCTION(fs) KEY_OF(META_JUNCTION, fs)
+#define KEY_SESSION(session) KEY_OF(META_SESSION, session)
+#define KEY_REPLY(session, slot) meta_key_add(KEY_OF(META_REPLY, session), slot, 4)
+#define KEY_QUOTA(type, id) meta_key_add(meta_key_add(KEY_KIND(META_QUOTA), type, 1), id, 4)
+#define KEY_PROMISE(session, type, id) meta_key_add(meta_key_add(KEY_OF(META_PROMISE, session), type, 1), id, 4)
 /* WHAT: see fs/store_keys.h and cfsd/local.c. */
-void meta_key_system(struct meta_key *k, const char *what);
+#define KEY_SYSTEM(what) meta_key_add_name(KEY_KIND(META_SYSTEM), what)
+
+#define KEY_KIND(kind) (&(struct meta_key){ 1, { kind } })
+#define KEY_OF(kind, number) meta_key_add(KEY_KIND(kind), number, 8)
+/* These append to K and return it. */
+struct meta_key *meta_key_add(struct meta_key *k, uint64_t number, size_t bytes);
+struct meta_key *meta_key_add_name(struct meta_key *k, const char *name);
+/* It becomes the smallest key that is larger. */
+struct meta_key *meta_key_behind(struct meta_key *k);
+
 bool meta_key_is_system(const void *key, size_t klen, const char *what);
 
 /* The number behind the letter KIND (inode, session, parent); false when the key is of another kind or too short. */

@@ -22,7 +22,7 @@ static uint64_t named(struct op_env *env, const struct op_name *name)
 {
 	struct dentry de;
 
-	if (dentry_check_name(name->entry) < 0 || dentry_load(env->store, name->parent, name->entry, &de) < 0)
+	if (dentry_check_name(name->entry) < 0 || dentry_load(env->view, name->parent, name->entry, &de) < 0)
 		return 0;
 	return de.ino;
 }
@@ -77,11 +77,9 @@ int op_execute(struct op_env *env, enum msg_type type, const void *req, void *re
 	/* Quota comes before room: who is over his limit is told so on a full disk, too. */
 	txn->charges.session = env->session;
 	if (!r)
-		r = quota_settle(env->store, env->served_ms, txn, !needs.quota, &env->refused);
+		r = quota_settle(env->view, env->served_ms, txn, !needs.quota, &env->refused);
 	if (!r)
-		r = txn_error(txn);
-	if (!r)
-		r = room_settle(&env->room, env->store, needs.root);
+		r = room_settle(&env->room, env->view, needs.root);
 	if (r < 0)
 		txn_clear(txn);
 	return r;

@@ -1,21 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * File operations: request + store -> reply + txn. Pure but for reading the store: no clock, no socket, no session.
- * One file per operation family (op_*.c). An operation that fails leaves the txn empty and returns a negative errno.
- * The caller (the file service, or the simulator) adds the reply record, replicates the txn and then replies.
+ * File operations: request + view -> reply + txn. They know no clock, socket, session or store. An operation that fails leaves
+ * the txn empty and returns a negative errno. The server adds the reply record, replicates the txn and then replies.
  */
 #ifndef CFS_FS_OP_H
 #define CFS_FS_OP_H
 
-#include "cfsd/store.h"
 #include "fs/op_row.h"
 #include "fs/room.h"
+#include "fs/txn.h"
 
 /* Is an unlinked inode still held open by some session? Provided by the session part. */
 typedef bool (*op_is_open)(void *ctx, uint64_t ino);
 
 struct op_env {
-	struct store *store;
+	const struct fs_view *view;
 	uint64_t session;	/* whose request it is; 0: nobody's */
 	struct wire_logpos pos; /* the position a change made now will have */
 	uint64_t now_ns;	/* realtime */
@@ -24,7 +23,7 @@ struct op_env {
 	void *is_open_ctx;
 	struct room room;
 	struct quota_id refused; /* by -EDQUOT */
-	struct wire_writer *scratch; /* borrowed reply bytes (names, data, entries) live here until the reply is sent */
+	struct wire_writer *scratch; /* empty at first; the reply borrows its bytes (names, data, entries) from here */
 };
 
 /* The tokens that other clients must give up before the operation runs, by the names as they are now. */
@@ -34,6 +33,6 @@ int op_execute(struct op_env *env, enum msg_type type, const void *req, void *re
 /* The last holder let an unlinked inode go: frees it. Also run for leftovers after recovery. */
 int op_reap(struct op_env *env, uint64_t ino, struct txn *txn);
 /* Unlinked inodes still kept (O| keys): calls fn for each, until it returns something else than 0: that is the result, too. */
-int op_orphans(struct store *s, int (*fn)(void *ctx, uint64_t ino), void *ctx);
+int op_orphans(const struct fs_view *view, int (*fn)(void *ctx, uint64_t ino), void *ctx);
 
 #endif

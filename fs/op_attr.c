@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* setattr. */
 #include "fs/caller.h"
+#include "fs/content.h"
 #include "fs/op_impl.h"
 
-static int check_size(const struct inode *in)
+static int set_size(struct op_env *env, struct inode *in, uint64_t size, struct txn *txn)
 {
-	if (inode_is_dir(in))
-		return -EISDIR;
-	return S_ISREG(in->mode) ? 0 : -EINVAL;
+	if (!S_ISREG(in->mode))
+		return inode_is_dir(in) ? -EISDIR : -EINVAL;
+	return size > INODE_SIZE_MAX ? -EFBIG : content_set_size(env, in, size, txn);
 }
 
 /* utimensat(2): a given time is taken as it is, "now" is the time of the change. */
@@ -55,7 +56,7 @@ int op_setattr(struct op_env *env, const struct msg_setattr_req *req, struct msg
 {
 	struct inode in;
 	uint32_t mode = 0;
-	int r = inode_load(env->store, req->ino, &in);
+	int r = inode_load(env->view, req->ino, &in);
 	bool member = !r && caller_in_group(&req->cred, &in);
 
 	if (!r)
@@ -63,9 +64,7 @@ int op_setattr(struct op_env *env, const struct msg_setattr_req *req, struct msg
 	if (!r && req->valid & SETATTR_MODE)
 		r = new_mode(req, &in, &mode);
 	if (!r && req->valid & SETATTR_SIZE)
-		r = check_size(&in);
-	if (!r && req->valid & SETATTR_SIZE)
-		r = op_set_size(env, &in, req->size, txn);
+		r = set_size(env, &in, req->size, txn);
 	if (r < 0)
 		return r;
 	if (req->valid) {
@@ -82,9 +81,8 @@ int op_setattr(struct op_env *env, const struct msg_setattr_req *req, struct msg
 		else
 			inode_touch(&in, env->now_ns);
 		set_times(env, req, &in);
-		r = inode_save(txn, &in);
+		inode_save(txn, &in);
 	}
-	if (!r)
-		inode_to_attr(&in, &rep->attr);
-	return r;
+	inode_to_attr(&in, &rep->attr);
+	return 0;
 }

@@ -2,14 +2,13 @@
 /* Steps that several operations have in common. */
 #include "fs/caller.h"
 #include "fs/content.h"
-#include "fs/meta_key.h"
 #include "fs/op_impl.h"
 #include "fs/store_keys.h"
 
 int op_load_dir(struct op_env *env, uint64_t ino, struct inode *ret_dir)
 {
 	struct inode dir;
-	int r = inode_load(env->store, ino, &dir);
+	int r = inode_load(env->view, ino, &dir);
 
 	/* Removed, with all its names: whoever still has it open, or works in it, finds it empty. */
 	if (r < 0)
@@ -36,32 +35,41 @@ int op_load_parent(struct op_env *env, const struct wire_cred *cred, uint64_t in
 int op_load_entry(struct op_env *env, uint64_t parent, const char *name, struct inode *ret_inode)
 {
 	struct dentry de;
-	int r = dentry_load(env->store, parent, name, &de);
+	int r = dentry_load(env->view, parent, name, &de);
 
 	if (!r)
-		r = inode_load(env->store, de.ino, ret_inode);
+		r = inode_load(env->view, de.ino, ret_inode);
 	return r == -ESTALE ? -EIO : r;
 }
 
-static int save_counters(struct op_env *env, uint64_t made, uint64_t freed, struct txn *txn)
+static void save_counters(struct op_env *env, uint64_t made, uint64_t freed, struct txn *txn)
 {
-	struct store_counters c = {
-		.next_ino = store_next_ino(env->store) + made,
-		.nr_inodes = store_nr_inodes(env->store) + made - freed,
+	struct fs_counters c = {
+		.next_ino = env->view->counters.next_ino + made,
+		.nr_inodes = env->view->counters.nr_inodes + made - freed,
 	};
 
-	return store_keys_put_counters(&txn->meta, &c);
+	store_keys_put_counters(&txn->meta, &c);
+}
+
+int op_load_free_name(struct op_env *env, const struct wire_cred *cred, uint64_t parent, const char *name,
+		      struct inode *ret_dir)
+{
+	struct dentry de;
+	int r = op_load_parent(env, cred, parent, name, ret_dir);
+
+	if (r < 0)
+		return r;
+	r = dentry_load(env->view, parent, name, &de);
+	return !r ? -EEXIST : r == -ENOENT ? 0 : r;
 }
 
 int op_new_inode(struct op_env *env, const struct inode *dir, const struct wire_cred *cred, uint32_t mode, struct txn *txn,
 		 struct inode *ret_inode)
 {
-	int r = save_counters(env, 1, 0, txn);
-
-	if (r < 0)
-		return r;
+	save_counters(env, 1, 0, txn);
 	*ret_inode = (struct inode){
-		.ino = store_next_ino(env->store),
+		.ino = env->view->counters.next_ino,
 		.mode = mode,
 		.nlink = S_ISDIR(mode) ? 2 : 1,
 		.uid = cred->uid,
@@ -91,57 +99,35 @@ int op_new_inode(struct op_env *env, const struct inode *dir, const struct wire_
 	return cred->proof.len ? 0 : -EPERM;
 }
 
-int op_add_new(struct op_env *env, struct inode *dir, const char *name, struct inode *in, struct txn *txn)
+void op_add_new(struct op_env *env, struct inode *dir, const char *name, struct inode *in, struct txn *txn)
 {
-	int r = dentry_save(txn, dir->ino, name, in->ino, in->mode);
-
-	if (!r)
-		r = inode_save(txn, in);
+	dentry_save(txn, dir->ino, name, in->ino, in->mode);
+	inode_save(txn, in);
 	inode_touch_content(dir, env->now_ns);
 	dir->size++;
-	return r < 0 ? r : inode_save(txn, dir);
-}
-
-static int delete_xattr(void *ctx, const struct batch_item *x)
-{
-	return batch_del(ctx, x->key, x->klen);
+	inode_save(txn, dir);
 }
 
 int op_free_inode(struct op_env *env, struct inode *in, struct txn *txn)
 {
-	struct meta_key k;
-	int r = in->nr_xattrs ? op_each_xattr(env, in->ino, delete_xattr, &txn->meta) : 0;
+	int r = in->nr_xattrs ? view_delete_all(env->view, KEY_OF(META_XATTR, in->ino), &txn->meta) : 0;
 
 	inode_uncharge(txn, in);
-	meta_key_inode(&k, in->ino);
-	if (!r)
-		r = batch_del(&txn->meta, k.b, k.len);
-	if (!r && S_ISLNK(in->mode)) {
-		meta_key_target(&k, in->ino);
-		r = batch_del(&txn->meta, k.b, k.len);
-	}
-	if (!r && S_ISREG(in->mode))
-		r = content_free(env, in, txn);
-	return r < 0 ? r : save_counters(env, 0, 1, txn);
+	batch_del_key(&txn->meta, KEY_INODE(in->ino));
+	if (S_ISLNK(in->mode))
+		batch_del_key(&txn->meta, KEY_TARGET(in->ino));
+	save_counters(env, 0, 1, txn);
+	return !r && S_ISREG(in->mode) ? content_free(env, in, txn) : r;
 }
 
 int op_drop_link(struct op_env *env, struct inode *in, struct txn *txn)
 {
-	struct meta_key k;
-	int r = 0;
-
 	inode_touch(in, env->now_ns);
 	in->nlink = inode_is_dir(in) ? 0 : in->nlink - 1;
 	if (!in->nlink && !(env->is_open && env->is_open(env->is_open_ctx, in->ino)))
 		return op_free_inode(env, in, txn);
-	if (!in->nlink) {
-		meta_key_orphan(&k, in->ino);
-		r = batch_put(&txn->meta, k.b, k.len, NULL, 0);
-	}
-	return r < 0 ? r : inode_save(txn, in);
-}
-
-int op_set_size(struct op_env *env, struct inode *in, uint64_t size, struct txn *txn)
-{
-	return size > INODE_SIZE_MAX ? -EFBIG : content_set_size(env, in, size, txn);
+	if (!in->nlink)
+		batch_put_key(&txn->meta, KEY_ORPHAN(in->ino), NULL, 0);
+	inode_save(txn, in);
+	return 0;
 }

@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* create, mknod, symlink: new inodes. */
+/* create, mknod, symlink, link: new names. */
 #include <string.h>
 
-#include "fs/meta_key.h"
 #include "fs/op_impl.h"
 #include "fs/tree.h"
 
@@ -20,26 +19,13 @@ int op_create(struct op_env *env, const struct msg_create_req *req, struct msg_c
 		rep->made = 1;
 		r = op_new_inode(env, &dir, &req->cred, S_IFREG | (req->mode & 07777), txn, &in);
 		if (!r)
-			r = op_add_new(env, &dir, req->entry, &in, txn);
+			op_add_new(env, &dir, req->entry, &in, txn);
 	}
 	if (r < 0)
 		return r;
 	inode_to_attr(&in, &rep->attr);
 	inode_to_attr(&dir, &rep->dir_attr);
 	return 0;
-}
-
-/* The name must be free. */
-static int load_free_name(struct op_env *env, const struct wire_cred *cred, uint64_t parent, const char *name,
-			  struct inode *ret_dir)
-{
-	struct dentry de;
-	int r = op_load_parent(env, cred, parent, name, ret_dir);
-
-	if (r < 0)
-		return r;
-	r = dentry_load(env->store, parent, name, &de);
-	return !r ? -EEXIST : r == -ENOENT ? 0 : r;
 }
 
 int op_mknod(struct op_env *env, const struct msg_mknod_req *req, struct msg_mknod_rep *rep, struct txn *txn)
@@ -50,7 +36,7 @@ int op_mknod(struct op_env *env, const struct msg_mknod_req *req, struct msg_mkn
 
 	if (!S_ISREG(mode) && !S_ISDIR(mode) && !S_ISFIFO(mode) && !S_ISSOCK(mode) && !S_ISCHR(mode) && !S_ISBLK(mode))
 		return -EINVAL;
-	r = load_free_name(env, &req->cred, req->parent, req->entry, &dir);
+	r = op_load_free_name(env, &req->cred, req->parent, req->entry, &dir);
 	if (!r && S_ISDIR(mode) && dir.nlink >= INODE_LINK_MAX)
 		r = -EMLINK;
 	if (!r)
@@ -61,9 +47,7 @@ int op_mknod(struct op_env *env, const struct msg_mknod_req *req, struct msg_mkn
 		in.rdev = req->rdev;
 	if (S_ISDIR(mode))
 		dir.nlink++;
-	r = op_add_new(env, &dir, req->entry, &in, txn);
-	if (r < 0)
-		return r;
+	op_add_new(env, &dir, req->entry, &in, txn);
 	inode_to_attr(&in, &rep->attr);
 	inode_to_attr(&dir, &rep->dir_attr);
 	return 0;
@@ -73,25 +57,20 @@ int op_symlink(struct op_env *env, const struct msg_symlink_req *req, struct msg
 {
 	size_t len = req->target ? strlen(req->target) : 0;
 	struct inode dir, in;
-	struct meta_key k;
 	int r;
 
 	if (!len)
 		return -ENOENT;
 	if (len > WIRE_STR_MAX)
 		return -ENAMETOOLONG;
-	r = load_free_name(env, &req->cred, req->parent, req->entry, &dir);
+	r = op_load_free_name(env, &req->cred, req->parent, req->entry, &dir);
 	if (!r)
 		r = op_new_inode(env, &dir, &req->cred, S_IFLNK | 0777, txn, &in);
 	if (r < 0)
 		return r;
 	in.size = len;
-	meta_key_target(&k, in.ino);
-	r = batch_put(&txn->meta, k.b, k.len, req->target, len);
-	if (!r)
-		r = op_add_new(env, &dir, req->entry, &in, txn);
-	if (r < 0)
-		return r;
+	batch_put_key(&txn->meta, KEY_TARGET(in.ino), req->target, len);
+	op_add_new(env, &dir, req->entry, &in, txn);
 	inode_to_attr(&in, &rep->attr);
 	inode_to_attr(&dir, &rep->dir_attr);
 	return 0;
@@ -100,13 +79,13 @@ int op_symlink(struct op_env *env, const struct msg_symlink_req *req, struct msg
 int op_link(struct op_env *env, const struct msg_link_req *req, struct msg_link_rep *rep, struct txn *txn)
 {
 	struct inode dir, in;
-	int r = inode_load(env->store, req->ino, &in);
+	int r = inode_load(env->view, req->ino, &in);
 
 	if (r < 0)
 		return r == -ESTALE ? -ENOENT : r;
 	if (inode_is_dir(&in))
 		return -EPERM;
-	r = load_free_name(env, &req->cred, req->parent, req->entry, &dir);
+	r = op_load_free_name(env, &req->cred, req->parent, req->entry, &dir);
 	if (!r && !in.nlink)
 		r = -ENOENT; /* an orphan does not come back */
 	if (!r && in.nlink >= INODE_LINK_MAX)
@@ -119,9 +98,7 @@ int op_link(struct op_env *env, const struct msg_link_req *req, struct msg_link_
 		return r;
 	in.nlink++;
 	inode_touch(&in, env->now_ns);
-	r = op_add_new(env, &dir, req->entry, &in, txn);
-	if (r < 0)
-		return r;
+	op_add_new(env, &dir, req->entry, &in, txn);
 	inode_to_attr(&in, &rep->attr);
 	inode_to_attr(&dir, &rep->dir_attr);
 	return 0;

@@ -28,21 +28,23 @@ int op_load_entry(struct op_env *env, uint64_t parent, const char *name, struct 
 /* The path of directory DIR, in env->scratch; for a worker. -EACCES: CRED cannot get there; -ENOENT: it was moved just now. */
 int op_find_path(struct op_env *env, const struct wire_cred *cred, uint64_t dir, const char **ret_path);
 
-/* A new inode in DIR, not yet saved; takes a number. -EPERM: only with proof of CRED's groups. */
+/* As op_load_parent(), for a name that has to be free: -EEXIST. */
+int op_load_free_name(struct op_env *env, const struct wire_cred *cred, uint64_t parent, const char *name,
+		      struct inode *ret_dir);
+/* A new inode in DIR, not yet saved; it takes a number. -EPERM: only with proof of CRED's groups. */
 int op_new_inode(struct op_env *env, const struct inode *dir, const struct wire_cred *cred, uint32_t mode, struct txn *txn,
 		 struct inode *ret_inode);
-/* Puts IN into DIR under NAME and saves both: the common end of create, mknod and symlink. */
-int op_add_new(struct op_env *env, struct inode *dir, const char *name, struct inode *in, struct txn *txn);
+/* Puts IN into DIR under NAME and saves both. */
+void op_add_new(struct op_env *env, struct inode *dir, const char *name, struct inode *in, struct txn *txn);
 /* One name less (for a directory: the name). The inode goes with the last one, or becomes an orphan while it is open. */
 int op_drop_link(struct op_env *env, struct inode *in, struct txn *txn);
 /* Removes all there is of an inode. */
 int op_free_inode(struct op_env *env, struct inode *in, struct txn *txn);
-/* Calls FN for each extended attribute of INO, until it fails. 0 or its -errno. */
-typedef int (*op_xattr_fn)(void *ctx, const struct batch_item *x);
-int op_each_xattr(struct op_env *env, uint64_t ino, op_xattr_fn fn, void *ctx);
-/* Adds up the extended attributes of an inode that is not counted yet. */
-int op_measure_xattrs(struct op_env *env, struct inode *in);
-/* A regular file's size. -EFBIG. Times are the caller's. */
-int op_set_size(struct op_env *env, struct inode *in, uint64_t size, struct txn *txn);
+
+/* All that the operation has put into env->scratch. */
+static inline struct wire_blob op_scratch(const struct op_env *env)
+{
+	return (struct wire_blob){ env->scratch->buf, (uint32_t)env->scratch->len };
+}
 
 #endif

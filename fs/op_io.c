@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* open, read, seek, write, fsync, fallocate, copy_file_range. Who has what open is the session part's business. */
 #include <fcntl.h>
-#include <string.h>
+#include <sys/param.h>
 
 #include "fs/blocks.h"
 #include "fs/caller.h"
@@ -11,15 +11,10 @@
 /* In one record: the loop stands still for that, here and at the members. */
 enum { COPY_MAX = CHANGE_BYTES_MAX };
 
-static uint64_t min(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
-
 /* What a read of anything but a regular file answers. */
 static int load_file(struct op_env *env, uint64_t ino, struct inode *ret_inode)
 {
-	int r = inode_load(env->store, ino, ret_inode);
+	int r = inode_load(env->view, ino, ret_inode);
 
 	if (r < 0)
 		return r;
@@ -31,7 +26,7 @@ static int load_file(struct op_env *env, uint64_t ino, struct inode *ret_inode)
 int op_open(struct op_env *env, const struct msg_open_req *req, struct msg_open_rep *rep)
 {
 	struct inode in;
-	int r = inode_load(env->store, req->ino, &in);
+	int r = inode_load(env->view, req->ino, &in);
 
 	if (!r && inode_is_dir(&in) && req->flags & OPEN_WRITE)
 		r = -EISDIR;
@@ -73,7 +68,7 @@ int op_seek(struct op_env *env, const struct msg_seek_req *req, struct msg_seek_
 	if (r < 0)
 		return r;
 	if (!req->whole)
-		return blocks_seek(env->store, &in, req->off, req->hole, &rep->off);
+		return blocks_seek(env->view, &in, req->off, req->hole, &rep->off);
 	rep->off = req->hole ? in.size : req->off;
 	return 0;
 }
@@ -89,10 +84,18 @@ static void take_room(struct op_env *env, const struct inode *before, const stru
 	env->room.taken = takes ? len + ROOM_META : 0;
 }
 
+static void save_written(struct op_env *env, struct inode *in, const struct wire_cred *cred, bool kill_priv, struct txn *txn)
+{
+	if (kill_priv)
+		inode_kill_priv(in, caller_in_group(cred, in));
+	inode_touch_content(in, env->now_ns);
+	inode_save(txn, in);
+}
+
 /* So many of the LEN bytes at OFF are below the end. */
 static uint64_t within(const struct inode *in, uint64_t off, uint64_t len)
 {
-	return off < in->size ? min(len, in->size - off) : 0;
+	return off < in->size ? MIN(len, in->size - off) : 0;
 }
 
 int op_write(struct op_env *env, const struct msg_write_req *req, struct msg_write_rep *rep, struct txn *txn)
@@ -118,10 +121,7 @@ int op_write(struct op_env *env, const struct msg_write_req *req, struct msg_wri
 		if (r < 0)
 			return r;
 		take_room(env, &before, &in, len);
-		if (req->flags & WRITE_KILL_PRIV)
-			inode_kill_priv(&in, caller_in_group(&req->cred, &in));
-		inode_touch_content(&in, env->now_ns);
-		r = inode_save(txn, &in);
+		save_written(env, &in, &req->cred, req->flags & WRITE_KILL_PRIV, txn);
 	}
 	rep->written = req->flags & WRITE_PAGES ? req->data.len : (uint32_t)len;
 	inode_to_attr(&in, &rep->attr);
@@ -133,7 +133,7 @@ int op_fsync(struct op_env *env, const struct msg_fsync_req *req, struct msg_fsy
 	struct inode in;
 
 	(void)rep;
-	return req->ino ? inode_load(env->store, req->ino, &in) : 0;
+	return req->ino ? inode_load(env->view, req->ino, &in) : 0;
 }
 
 /*
@@ -142,11 +142,10 @@ int op_fsync(struct op_env *env, const struct msg_fsync_req *req, struct msg_fsy
  */
 static int reserve(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn)
 {
-	struct data *d = store_data(env->store);
 	struct inode before = *in;
 	int r;
 
-	if (d->ops->span && d->ops->span(d, in->ino, off, off + len) < off + len)
+	if (env->view->disk && env->view->disk->is_scattered(env->view->files, in->ino, off, off + len))
 		return -EOPNOTSUPP;
 	r = content_reserve(env, in, off, len, txn);
 	if (in->flags & INODE_COUNTED)
@@ -158,7 +157,7 @@ static int reserve(struct op_env *env, struct inode *in, uint64_t off, uint64_t 
 int op_fallocate(struct op_env *env, const struct msg_fallocate_req *req, struct msg_fallocate_rep *rep, struct txn *txn)
 {
 	struct inode in;
-	int r = inode_load(env->store, req->ino, &in);
+	int r = inode_load(env->view, req->ino, &in);
 
 	if (r < 0)
 		return r;
@@ -177,14 +176,10 @@ int op_fallocate(struct op_env *env, const struct msg_fallocate_req *req, struct
 		r = reserve(env, &in, req->off, req->len, txn);
 	if (r < 0)
 		return r;
-	/* As write(2), but here the kernel does not say whether the caller may keep them. */
-	if (req->cred.uid)
-		inode_kill_priv(&in, caller_in_group(&req->cred, &in));
-	inode_touch_content(&in, env->now_ns);
-	r = inode_save(txn, &in);
-	if (!r)
-		inode_to_attr(&in, &rep->attr);
-	return r;
+	/* Here the kernel does not say whether the caller may keep the set-id bits, so only root does. */
+	save_written(env, &in, &req->cred, req->cred.uid, txn);
+	inode_to_attr(&in, &rep->attr);
+	return 0;
 }
 
 /* ---- copy_file_range(2): contents do not leave the servers, nor pass between them ---- */
@@ -200,14 +195,14 @@ struct copying {
 static int cut_piece(struct op_env *env, struct copying *c)
 {
 	uint64_t end = c->from.size;
-	int r = blocks_seek(env->store, &c->from, c->from_off, false, &end);
+	int r = blocks_seek(env->view, &c->from, c->from_off, false, &end);
 
 	c->hole = r == -ENXIO || (!r && end > c->from_off);
 	if (!r && !c->hole)
-		r = blocks_seek(env->store, &c->from, c->from_off, true, &end);
-	c->len = min(c->len, end - c->from_off);
+		r = blocks_seek(env->view, &c->from, c->from_off, true, &end);
+	c->len = MIN(c->len, end - c->from_off);
 	if (!c->hole)
-		c->len = min(c->len, COPY_MAX);
+		c->len = MIN(c->len, COPY_MAX);
 	return r == -ENXIO ? 0 : r;
 }
 
@@ -217,21 +212,19 @@ static int copy_hole(struct op_env *env, struct copying *c, struct txn *txn)
 	env->room.taken = 0;
 	if (c->off >= c->to.size)
 		return content_set_size(env, &c->to, c->off + c->len, txn);
-	c->len = min(c->len, c->to.size - c->off);
+	c->len = MIN(c->len, c->to.size - c->off);
 	return content_punch(env, &c->to, c->off, c->len, txn);
 }
 
-static int note_sharing(struct op_env *env, struct copying *c, struct txn *txn)
+static void note_sharing(struct op_env *env, struct copying *c, struct txn *txn)
 {
-	struct data *d = store_data(env->store);
-
-	if (!d->ops->shares || !d->ops->shares(d, c->from.ino))
-		return 0;
+	if (!env->view->disk || !env->view->disk->shares(env->view->files, c->from.ino))
+		return;
 	c->to.flags |= INODE_SHARES;
 	if (c->from.ino == c->to.ino || c->from.flags & INODE_SHARES)
-		return 0;
+		return;
 	c->from.flags |= INODE_SHARES;
-	return inode_save(txn, &c->from);
+	inode_save(txn, &c->from);
 }
 
 static int copy_data(struct op_env *env, struct copying *c, struct txn *txn, uint8_t *ret_last)
@@ -242,7 +235,7 @@ static int copy_data(struct op_env *env, struct copying *c, struct txn *txn, uin
 	if (!r)
 		r = content_copy(env, &c->from, c->from_off, &c->to, c->off, c->len, txn);
 	if (!r)
-		r = note_sharing(env, c, txn);
+		note_sharing(env, c, txn);
 	take_room(env, &before, &c->to, c->len);
 	return r;
 }
@@ -260,7 +253,7 @@ static int load(struct op_env *env, const struct msg_copy_range_req *req, struct
 	c.len = within(&c.from, c.from_off, c.len);
 	if (c.len && c.off >= INODE_SIZE_MAX)
 		return -EFBIG;
-	c.len = min(c.len, INODE_SIZE_MAX - c.off);
+	c.len = MIN(c.len, INODE_SIZE_MAX - c.off);
 	if (c.len && req->from == req->ino && c.off < c.from_off + c.len && c.from_off < c.off + c.len)
 		return -EINVAL;
 	*ret_c = c;
@@ -278,11 +271,8 @@ int op_copy_range(struct op_env *env, const struct msg_copy_range_req *req, stru
 			r = c.hole ? copy_hole(env, &c, txn) : copy_data(env, &c, txn, &rep->last);
 		if (r < 0)
 			return r;
-		/* As fallocate(2): the kernel does not say whether the caller may keep them. */
-		if (req->cred.uid)
-			inode_kill_priv(&c.to, caller_in_group(&req->cred, &c.to));
-		inode_touch_content(&c.to, env->now_ns);
-		r = inode_save(txn, &c.to);
+		/* The set-id bits go as with fallocate(2). */
+		save_written(env, &c.to, &req->cred, req->cred.uid, txn);
 	}
 	if (r < 0)
 		return r;

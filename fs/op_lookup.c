@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* lookup, getattr, readlink, statfs. */
-#include <stdlib.h>
-#include <string.h>
-
-#include "fs/meta_key.h"
 #include "fs/op_impl.h"
 
 int op_lookup(struct op_env *env, const struct msg_lookup_req *req, struct msg_lookup_rep *rep)
@@ -23,7 +19,7 @@ int op_lookup(struct op_env *env, const struct msg_lookup_req *req, struct msg_l
 int op_getattr(struct op_env *env, const struct msg_getattr_req *req, struct msg_getattr_rep *rep)
 {
 	struct inode in;
-	int r = inode_load(env->store, req->ino, &in);
+	int r = inode_load(env->view, req->ino, &in);
 
 	if (!r)
 		inode_to_attr(&in, &rep->attr);
@@ -32,29 +28,20 @@ int op_getattr(struct op_env *env, const struct msg_getattr_req *req, struct msg
 
 int op_readlink(struct op_env *env, const struct msg_readlink_req *req, struct msg_readlink_rep *rep)
 {
-	struct meta *m = store_meta(env->store);
-	struct meta_key k;
+	VIEW_VALUE(val);
 	struct inode in;
-	void *val = NULL;
-	uint8_t *copy;
-	size_t vlen;
-	int r = inode_load(env->store, req->ino, &in);
+	int r = inode_load(env->view, req->ino, &in);
 
 	if (r < 0)
 		return r;
 	if (!S_ISLNK(in.mode))
 		return -EINVAL;
-	meta_key_target(&k, req->ino);
-	r = m->ops->get(m, k.b, k.len, &val, &vlen);
+	r = view_get(env->view, KEY_TARGET(req->ino), &val);
 	if (r < 0)
 		return r == -ENOENT ? -EIO : r;
-	copy = wire_reserve(env->scratch, vlen + 1);
-	if (copy) {
-		memcpy(copy, val, vlen);
-		copy[vlen] = 0;
-		rep->target = (const char *)copy;
-	}
-	free(val);
+	wire_put_bytes(env->scratch, val.p, val.len);
+	wire_put_bytes(env->scratch, "", 1);
+	rep->target = op_scratch(env).p;
 	return env->scratch->err;
 }
 
@@ -74,14 +61,14 @@ static int clip_to_tree(struct op_env *env, uint64_t ino, struct msg_statfs_rep 
 {
 	struct quota defaults, q;
 	struct inode in;
-	int r = inode_load(env->store, ino, &in);
+	int r = inode_load(env->view, ino, &in);
 
 	/* It may be asked by a number that is gone: then of the whole filesystem. */
 	if (r < 0 || !in.project)
 		return r == -ESTALE ? 0 : r;
-	r = quota_load(env->store, QUOTA_TREE, QUOTA_DEFAULT, &defaults);
+	r = quota_load(env->view, QUOTA_TREE, QUOTA_DEFAULT, &defaults);
 	if (!r)
-		r = quota_load(env->store, QUOTA_TREE, in.project, &q);
+		r = quota_load(env->view, QUOTA_TREE, in.project, &q);
 	if (r < 0)
 		return r;
 	quota_add_defaults(in.project, &defaults, &q);
@@ -95,7 +82,7 @@ static int clip_to_tree(struct op_env *env, uint64_t ino, struct msg_statfs_rep 
 int op_statfs(struct op_env *env, const struct msg_statfs_req *req, struct msg_statfs_rep *rep)
 {
 	struct room_left left;
-	int r = room_space(&env->room, env->store, &left);
+	int r = room_space(&env->room, env->view, &left);
 
 	if (r < 0)
 		return r;
@@ -105,7 +92,7 @@ int op_statfs(struct op_env *env, const struct msg_statfs_req *req, struct msg_s
 	rep->bavail = left.users / rep->bsize;
 	/* Inodes take only space, so there can be as many as there is space for. */
 	rep->ffree = rep->bfree;
-	rep->files = store_nr_inodes(env->store) + rep->ffree;
+	rep->files = env->view->counters.nr_inodes + rep->ffree;
 	rep->namelen = WIRE_NAME_MAX;
 	return clip_to_tree(env, req->ino, rep);
 }

@@ -43,7 +43,7 @@ static int set_tree(struct op_env *env, const char *path, uint32_t set, const st
 	int r = find_dir(env, path, &dir);
 
 	if (!r && dir.project)
-		r = quota_load(env->store, QUOTA_TREE, dir.project, &q);
+		r = quota_load(env->view, QUOTA_TREE, dir.project, &q);
 	if (r < 0)
 		return r;
 	if (q.dir != dir.ino)

@@ -8,9 +8,9 @@
 
 #include "fs/caller.h"
 #include "fs/dentry.h"
-#include "fs/meta_key.h"
 #include "fs/op_impl.h"
 #include "fs/recount.h"
+#include "fs/store_keys.h"
 #include "fs/walk.h"
 
 /* An answer has about so much, and the rest is asked for. */
@@ -36,53 +36,35 @@ static int prepend(struct path *p, const char *name, size_t len)
 }
 
 /* Puts the name of the directory INO in PARENT in front. There is no other way to it than to look at all. */
-static int prepend_name(struct store *s, uint64_t parent, uint64_t ino, struct path *p)
+static int prepend_name(const struct fs_view *view, uint64_t parent, uint64_t ino, struct path *p)
 {
-	struct meta *m = store_meta(s);
-	struct batch_item item;
-	struct meta_iter *it;
-	struct meta_key from;
+	VIEW_SCAN(s, view, KEY_DENTRY(parent, ""), VIEW_SAME_NUMBER);
 	struct dentry de;
-	uint64_t at;
-	int r;
+	size_t len;
 
-	meta_key_dentry(&from, parent, "");
-	r = m->ops->iter_new(m, from.b, from.len, &it);
-	if (r < 0)
-		return r;
-	while ((r = m->ops->iter_next(it, &item.key, &item.klen, &item.val, &item.vlen)) > 0) {
-		const char *name;
-		size_t len;
+	while (view_next(&s)) {
+		const char *name = meta_key_name(s.at.key, s.at.klen, &len);
 
-		if (!meta_key_number(item.key, item.klen, META_DENTRY, &at) || at != parent) {
-			r = 0;
-			break;
-		}
-		if (dentry_decode(item.val, item.vlen, &de) < 0 || de.ino != ino)
-			continue;
-		name = meta_key_name(item.key, item.klen, &len);
-		r = prepend(p, name, len);
-		m->ops->iter_free(it);
-		return r;
+		if (!dentry_decode(s.at.val, s.at.vlen, &de) && de.ino == ino)
+			return prepend(p, name, len);
 	}
-	m->ops->iter_free(it);
-	return r < 0 ? r : -ENOENT; /* it was moved just now, or removed */
+	return s.err ? s.err : -ENOENT; /* it was moved just now, or removed */
 }
 
 /* -EACCES: CRED cannot enter it; -ENOENT: it has no name any more. */
-static int find_path(struct store *s, const struct wire_cred *cred, uint64_t dir, struct path *p)
+static int find_path(const struct fs_view *view, const struct wire_cred *cred, uint64_t dir, struct path *p)
 {
 	struct inode in;
-	int r = inode_load(s, dir, &in);
+	int r = inode_load(view, dir, &in);
 
 	p->at = sizeof(p->buf) - 1;
 	p->buf[p->at] = '\0';
 	while (!r && in.ino != INODE_ROOT) {
 		if (!caller_may_enter(cred, &in))
 			return -EACCES;
-		r = in.nlink ? prepend_name(s, in.parent, in.ino, p) : -ENOENT;
+		r = in.nlink ? prepend_name(view, in.parent, in.ino, p) : -ENOENT;
 		if (!r)
-			r = inode_load(s, in.parent, &in);
+			r = inode_load(view, in.parent, &in);
 	}
 	/* The root directory has no name, and an empty path is that of a removed tree. */
 	if (!r && !p->buf[p->at])
@@ -128,7 +110,7 @@ static bool may_know(const struct wire_cred *cred, enum quota_type type, uint32_
 	       (type == QUOTA_USER ? id == cred->uid : caller_is_member(cred, id));
 }
 
-static int list_row(struct store *s, const struct wire_cred *cred, uint64_t now_ms, enum quota_type type, uint32_t id,
+static int list_row(const struct fs_view *view, const struct wire_cred *cred, uint64_t now_ms, enum quota_type type, uint32_t id,
 		    const struct quota *q, struct wire_writer *rows)
 {
 	struct path p = { .at = sizeof(p.buf) - 1 };
@@ -137,7 +119,7 @@ static int list_row(struct store *s, const struct wire_cred *cred, uint64_t now_
 	if (!may_know(cred, type, id))
 		return 0;
 	if (type == QUOTA_TREE && id != QUOTA_DEFAULT)
-		r = find_path(s, cred, q->dir, &p);
+		r = find_path(view, cred, q->dir, &p);
 	/* Removed: that something of it is still there is root's to know. */
 	if (r == -EACCES || ((r == -ENOENT || r == -ENAMETOOLONG) && cred->uid))
 		return 0;
@@ -150,10 +132,10 @@ static int list_row(struct store *s, const struct wire_cred *cred, uint64_t now_
 }
 
 /* How far the walks are (walk.h). */
-static int fill_progress(struct store *s, struct msg_quota_list_rep *rep)
+static int fill_progress(const struct fs_view *view, struct msg_quota_list_rep *rep)
 {
 	struct walk_progress p;
-	int r = walk_progress(store_meta(s), &p);
+	int r = walk_progress(view, &p);
 
 	if (r < 0)
 		return r;
@@ -165,42 +147,24 @@ static int fill_progress(struct store *s, struct msg_quota_list_rep *rep)
 
 int op_quota_list(struct op_env *env, const struct msg_quota_list_req *req, struct msg_quota_list_rep *rep)
 {
-	struct wire_writer *rows = env->scratch;
-	struct store *s = env->store;
-	struct meta *m = store_meta(s);
-	struct batch_item item;
-	struct meta_iter *it;
-	struct meta_key k;
+	/* The progress is read first: rows that are said to be complete must not be older than that. */
+	int r = fill_progress(env->view, rep);
+	VIEW_SCAN(s, env->view, KEY_QUOTA(req->from >> 32, (uint32_t)req->from), VIEW_SAME_KIND);
 	struct quota q;
 	unsigned type;
 	uint32_t id;
-	int r;
 
-	meta_key_quota(&k, (unsigned)(req->from >> 32), (uint32_t)req->from);
-	r = fill_progress(s, rep);
-	if (!r)
-		r = m->ops->iter_new(m, k.b, k.len, &it);
-	if (r < 0)
-		return r;
-	while ((r = m->ops->iter_next(it, &item.key, &item.klen, &item.val, &item.vlen)) > 0) {
-		if (!meta_key_quota_id(item.key, item.klen, &type, &id)) {
-			r = 0;
-			break;
-		}
-		if (rows->len >= ROWS_MAX) {
+	while (!r && view_next(&s) && meta_key_quota_id(s.at.key, s.at.klen, &type, &id)) {
+		if (env->scratch->len >= ROWS_MAX) {
 			rep->next = (uint64_t)type << 32 | id;
-			r = 0;
 			break;
 		}
-		r = quota_decode(item.val, item.vlen, &q);
+		r = quota_decode(s.at.val, s.at.vlen, &q);
 		if (!r)
-			r = list_row(s, &req->cred, env->served_ms, type, id, &q, rows);
-		if (r < 0)
-			break;
+			r = list_row(env->view, &req->cred, env->served_ms, type, id, &q, env->scratch);
 	}
-	m->ops->iter_free(it);
-	rep->rows = (struct wire_blob){ rows->buf, (uint32_t)rows->len };
-	return r;
+	rep->rows = op_scratch(env);
+	return r < 0 ? r : s.err;
 }
 
 /* ---- adding up ---- */
@@ -218,17 +182,22 @@ static int add_wrong(void *ctx, enum quota_type type, uint32_t id, const struct 
 
 int op_quota_check(struct op_env *env, const struct msg_quota_check_req *req, struct msg_quota_check_rep *rep)
 {
-	int r = req->cred.uid ? -EPERM : recount(store_meta(env->store), add_wrong, env->scratch);
+	/* The view's counters change while a worker looks at them, so it reads their key. */
+	struct store_keys keys;
+	int r = req->cred.uid ? -EPERM : store_keys_load(env->view, &keys);
 
-	rep->inodes = store_nr_inodes(env->store);
-	rep->rows = (struct wire_blob){ env->scratch->buf, (uint32_t)env->scratch->len };
+	if (r < 0)
+		return r;
+	r = recount(env->view, add_wrong, env->scratch);
+	rep->inodes = keys.counters.nr_inodes;
+	rep->rows = op_scratch(env);
 	return r;
 }
 
 int op_find_path(struct op_env *env, const struct wire_cred *cred, uint64_t dir, const char **ret_path)
 {
 	struct path p;
-	int r = find_path(env->store, cred, dir, &p);
+	int r = find_path(env->view, cred, dir, &p);
 	void *copy = r < 0 ? NULL : wire_reserve(env->scratch, sizeof(p.buf) - p.at);
 
 	if (copy)

@@ -27,7 +27,7 @@ static int is_above(struct op_env *env, uint64_t ino, uint64_t dir)
 			return 1;
 		if (dir == INODE_ROOT)
 			return 0;
-		r = inode_load(env->store, dir, &in);
+		r = inode_load(env->view, dir, &in);
 		if (r < 0)
 			return r;
 		dir = in.parent;
@@ -127,66 +127,51 @@ static int check(struct op_env *env, const struct msg_rename_req *req, const str
 	return r;
 }
 
-/* IN goes from one directory to another: whose subdirectory it is. */
-static void change_parent(struct inode *in, struct inode *from, struct inode *to)
+/* IN leaves the directory FROM, and has NAME in TO. */
+static int move(struct op_env *env, struct inode *in, struct inode *from, struct inode *to, const char *name, struct txn *txn)
 {
-	if (!inode_is_dir(in))
-		return;
-	from->nlink--;
-	to->nlink++;
-	in->parent = to->ino;
+	int r = tree_adopt(env, to, in, txn);
+
+	if (inode_is_dir(in)) {
+		from->nlink--;
+		to->nlink++;
+		in->parent = to->ino;
+	}
+	dentry_save(txn, to->ino, name, in->ino, in->mode);
+	inode_touch(in, env->now_ns);
+	inode_save(txn, in);
+	return r;
 }
 
-static int save_dirs(struct op_env *env, struct rename *rn, struct txn *txn)
+/* What becomes of the old name, and of what has the new one. */
+static int make_way(struct op_env *env, const struct msg_rename_req *req, struct rename *rn, struct txn *txn)
 {
-	int r;
-
-	inode_touch_content(&rn->from, env->now_ns);
-	r = inode_save(txn, &rn->from);
-	if (r < 0 || rn->to_dir == &rn->from)
-		return r;
-	inode_touch_content(rn->to_dir, env->now_ns);
-	return inode_save(txn, rn->to_dir);
-}
-
-static int exchange(struct op_env *env, const struct msg_rename_req *req, struct rename *rn, struct txn *txn)
-{
-	int r = dentry_save(txn, req->parent, req->entry, rn->present.ino, rn->present.mode);
-
-	change_parent(&rn->present, rn->to_dir, &rn->from);
-	inode_touch(&rn->present, env->now_ns);
-	if (!r)
-		r = tree_adopt(env, &rn->from, &rn->present, txn);
-	return r < 0 ? r : inode_save(txn, &rn->present);
-}
-
-static int replace(struct op_env *env, const struct msg_rename_req *req, struct rename *rn, struct txn *txn)
-{
-	int r = dentry_delete(txn, req->parent, req->entry);
-
+	if (req->flags & RENAME_EXCHANGE)
+		return move(env, &rn->present, rn->to_dir, &rn->from, req->entry, txn);
+	dentry_delete(txn, req->parent, req->entry);
 	rn->from.size--;
 	if (!rn->has_present) {
 		rn->to_dir->size++;
-		return r;
+		return 0;
 	}
 	if (inode_is_dir(&rn->present))
 		rn->to_dir->nlink--;
-	return r < 0 ? r : op_drop_link(env, &rn->present, txn);
+	return op_drop_link(env, &rn->present, txn);
 }
 
 static int change(struct op_env *env, const struct msg_rename_req *req, struct rename *rn, struct txn *txn)
 {
-	int r = req->flags & RENAME_EXCHANGE ? exchange(env, req, rn, txn) : replace(env, req, rn, txn);
+	int r = make_way(env, req, rn, txn);
 
 	if (!r)
-		r = dentry_save(txn, req->new_parent, req->new_entry, rn->moved.ino, rn->moved.mode);
-	change_parent(&rn->moved, &rn->from, rn->to_dir);
-	inode_touch(&rn->moved, env->now_ns);
-	if (!r)
-		r = tree_adopt(env, rn->to_dir, &rn->moved, txn);
-	if (!r)
-		r = inode_save(txn, &rn->moved);
-	return r < 0 ? r : save_dirs(env, rn, txn);
+		r = move(env, &rn->moved, &rn->from, rn->to_dir, req->new_entry, txn);
+	inode_touch_content(&rn->from, env->now_ns);
+	inode_save(txn, &rn->from);
+	if (rn->to_dir != &rn->from) {
+		inode_touch_content(rn->to_dir, env->now_ns);
+		inode_save(txn, rn->to_dir);
+	}
+	return r;
 }
 
 int op_rename(struct op_env *env, const struct msg_rename_req *req, struct msg_rename_rep *rep, struct txn *txn)

@@ -4,10 +4,8 @@
 
 #include <errno.h>
 
-#include "cfsd/store.h"
 #include "common/bytes.h"
-#include "common/cleanup.h"
-#include "fs/meta_key.h"
+#include "fs/txn.h"
 
 enum { ROW_LEN = 16 };
 
@@ -21,40 +19,33 @@ int promise_decode(const void *val, size_t vlen, struct promise *ret_promise)
 	return 0;
 }
 
-int promise_load(struct store *s, uint64_t session, enum quota_type type, uint32_t id, struct promise *ret_promise)
+int promise_load(const struct fs_view *view, uint64_t session, enum quota_type type, uint32_t id, struct promise *ret_promise)
 {
-	struct meta *m = store_meta(s);
-	_cleanup_free_ void *val = NULL;
-	struct meta_key k;
-	size_t len;
-	int r;
+	VIEW_VALUE(val);
+	int r = view_get(view, KEY_PROMISE(session, type, id), &val);
 
-	meta_key_promise(&k, session, type, id);
-	r = m->ops->get(m, k.b, k.len, &val, &len);
 	if (r == -ENOENT) {
 		*ret_promise = (struct promise){ 0 };
 		return 0;
 	}
-	return r < 0 ? r : promise_decode(val, len, ret_promise);
+	return r < 0 ? r : promise_decode(val.p, val.len, ret_promise);
 }
 
 static int save(struct txn *txn, uint64_t session, enum quota_type type, uint32_t id, const struct promise *p)
 {
 	uint8_t val[ROW_LEN];
-	struct meta_key k;
 
-	meta_key_promise(&k, session, type, id);
 	if (!p->blocks && !p->inodes)
-		return batch_del(&txn->meta, k.b, k.len);
+		return batch_del_key(&txn->meta, KEY_PROMISE(session, type, id));
 	put_le64(val, p->blocks);
 	put_le64(val + 8, p->inodes);
-	return batch_put(&txn->meta, k.b, k.len, val, sizeof(val));
+	return batch_put_key(&txn->meta, KEY_PROMISE(session, type, id), val, sizeof(val));
 }
 
-int promise_set(struct store *s, struct txn *txn, uint64_t session, enum quota_type type, uint32_t id, const struct promise *to)
+int promise_set(const struct fs_view *view, struct txn *txn, uint64_t session, enum quota_type type, uint32_t id, const struct promise *to)
 {
 	struct promise p;
-	int r = promise_load(s, session, type, id, &p);
+	int r = promise_load(view, session, type, id, &p);
 
 	if (r < 0)
 		return r;
@@ -70,11 +61,11 @@ static uint64_t covered(uint64_t promised, int64_t used)
 	return (uint64_t)used < promised ? (uint64_t)used : promised;
 }
 
-int promise_use(struct store *s, struct txn *txn, uint64_t session, struct quota_charge *c)
+int promise_use(const struct fs_view *view, struct txn *txn, uint64_t session, struct quota_charge *c)
 {
 	struct promise p;
 	uint64_t blocks, inodes;
-	int r = promise_load(s, session, c->type, c->id, &p);
+	int r = promise_load(view, session, c->type, c->id, &p);
 
 	blocks = r < 0 ? 0 : covered(p.blocks, c->blocks);
 	inodes = r < 0 ? 0 : covered(p.inodes, c->inodes);
@@ -98,28 +89,11 @@ static int give_back(struct txn *txn, const struct batch_item *it)
 	return batch_del(&txn->meta, it->key, it->klen);
 }
 
-int promise_end(struct store *s, struct txn *txn, uint64_t session)
+int promise_end(const struct fs_view *view, struct txn *txn, uint64_t session)
 {
-	struct meta *m = store_meta(s);
-	struct batch_item it;
-	struct meta_iter *iter;
-	struct meta_key from;
-	uint64_t whose;
-	int r;
+	VIEW_SCAN(s, view, KEY_OF(META_PROMISE, session), VIEW_SAME_NUMBER);
 
-	meta_key_promise(&from, session, 0, 0);
-	r = m->ops->iter_new(m, from.b, from.len, &iter);
-	if (r < 0)
-		return r;
-	while ((r = m->ops->iter_next(iter, &it.key, &it.klen, &it.val, &it.vlen)) > 0) {
-		if (!meta_key_number(it.key, it.klen, META_PROMISE, &whose) || whose != session) {
-			r = 0;
-			break;
-		}
-		r = give_back(txn, &it);
-		if (r < 0)
-			break;
-	}
-	m->ops->iter_free(iter);
-	return r;
+	while (view_next(&s))
+		s.err = give_back(txn, &s.at);
+	return s.err;
 }

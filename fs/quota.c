@@ -1,91 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What a txn charges, and what that makes of the rows. */
+/* What a txn's charges make of the rows. */
 #include "fs/quota.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
-#include "cfsd/store.h"
 #include "fs/promise.h"
 #include "fs/store_keys.h"
-
-/* ---- charges ---- */
-
-void quota_charges_release(struct quota_charges *c)
-{
-	free(c->of);
-	*c = (struct quota_charges){ 0 };
-}
-
-void quota_charges_clear(struct quota_charges *c)
-{
-	c->nr = 0;
-	c->err = 0;
-	c->session = 0;
-}
-
-/* NULL: no memory, noted. */
-static struct quota_charge *charge_of(struct quota_charges *c, enum quota_type type, uint32_t id)
-{
-	enum { STEP = 12 };
-	struct quota_charge *more;
-
-	for (size_t i = 0; i < c->nr; i++)
-		if (c->of[i].type == type && c->of[i].id == id)
-			return &c->of[i];
-	if (c->nr == c->cap) {
-		more = realloc(c->of, (c->cap + STEP) * sizeof(*more));
-		if (!more) {
-			c->err = -ENOMEM;
-			return NULL;
-		}
-		c->of = more;
-		c->cap += STEP;
-	}
-	c->of[c->nr] = (struct quota_charge){ .type = type, .id = id };
-	return &c->of[c->nr++];
-}
-
-void quota_charge(struct quota_charges *c, enum quota_type type, uint32_t id, int64_t blocks, int64_t inodes)
-{
-	struct quota_charge *of;
-
-	if ((type == QUOTA_TREE && !id) || (!blocks && !inodes))
-		return;
-	of = charge_of(c, type, id);
-	if (!of)
-		return;
-	of->blocks += blocks;
-	of->inodes += inodes;
-}
-
-void quota_charge_promise(struct quota_charges *c, enum quota_type type, uint32_t id, int64_t blocks, int64_t inodes)
-{
-	struct quota_charge *of = charge_of(c, type, id);
-
-	if (!of)
-		return;
-	of->promised_blocks += blocks;
-	of->promised_inodes += inodes;
-}
-
-void quota_set(struct quota_charges *c, enum quota_type type, uint32_t id, uint32_t set, const struct quota *to)
-{
-	struct quota_charge *of = charge_of(c, type, id);
-
-	if (!of)
-		return;
-	/* Who begins a tree says where, and then perhaps sets its limits. */
-	of->set |= set;
-	if (!(set & QUOTA_SET_DIR)) {
-		of->to.blocks = to->blocks;
-		of->to.inodes = to->inodes;
-	} else {
-		of->to = *to;
-	}
-}
-
-/* ---- settling ---- */
+#include "fs/txn.h"
 
 /* What one of the two amounts of a row does: use and promises change by so much, and its fields SET become TO's. */
 struct step {
@@ -145,14 +66,14 @@ static void settle_defaults(const struct quota_charge *c, struct quota *q)
 }
 
 /* ret_over: by how much the number of exceeded soft limits changes. */
-static int settle_row(struct store *s, uint64_t now_ms, const struct quota_charge *c, bool force, struct quota *q, int *ret_over)
+static int settle_row(const struct fs_view *view, uint64_t now_ms, const struct quota_charge *c, bool force, struct quota *q, int *ret_over)
 {
 	struct quota defaults, may;
 	struct step blocks = { c->blocks, c->promised_blocks, c->set, &c->to.blocks, now_ms, QUOTA_GRACE_MS, force };
 	struct step inodes = { c->inodes,      c->promised_inodes, c->set >> QUOTA_SET_INODES,
 			       &c->to.inodes, now_ms,		   QUOTA_GRACE_MS,
 			       force };
-	int before = nr_over(q), r = quota_load(s, c->type, QUOTA_DEFAULT, &defaults);
+	int before = nr_over(q), r = quota_load(view, c->type, QUOTA_DEFAULT, &defaults);
 
 	quota_set_limits(q, c->set, &c->to);
 	if (c->set & QUOTA_SET_DIR)
@@ -177,10 +98,10 @@ static int settle_row(struct store *s, uint64_t now_ms, const struct quota_charg
 }
 
 /* OVER more soft limits are exceeded than before. What was noted of the clock must not be older than the grace that begins. */
-static int note_graces(struct store *s, uint64_t now_ms, int over, struct txn *txn)
+static int note_graces(const struct fs_view *view, uint64_t now_ms, int over, struct txn *txn)
 {
 	struct store_served served;
-	int r = store_keys_load_served(store_meta(s), &served);
+	int r = store_keys_load_served(view, &served);
 
 	if (r < 0)
 		return r;
@@ -189,10 +110,10 @@ static int note_graces(struct store *s, uint64_t now_ms, int over, struct txn *t
 	return store_keys_put_served(&txn->meta, &served);
 }
 
-int quota_note_clock(struct store *s, uint64_t served_ms, uint64_t after_ms, struct txn *txn)
+int quota_note_clock(const struct fs_view *view, uint64_t served_ms, uint64_t after_ms, struct txn *txn)
 {
 	struct store_served served;
-	int r = store_keys_load_served(store_meta(s), &served);
+	int r = store_keys_load_served(view, &served);
 
 	if (r < 0 || !served.nr_graces || served_ms < served.ms + after_ms)
 		return r;
@@ -200,7 +121,7 @@ int quota_note_clock(struct store *s, uint64_t served_ms, uint64_t after_ms, str
 	return store_keys_put_served(&txn->meta, &served);
 }
 
-int quota_settle(struct store *s, uint64_t served_ms, struct txn *txn, bool force, struct quota_id *ret_refused)
+int quota_settle(const struct fs_view *view, uint64_t served_ms, struct txn *txn, bool force, struct quota_id *ret_refused)
 {
 	struct quota_charges *charges = &txn->charges;
 	int over = 0, r = charges->err;
@@ -211,18 +132,18 @@ int quota_settle(struct store *s, uint64_t served_ms, struct txn *txn, bool forc
 
 		if (!c->blocks && !c->inodes && !c->promised_blocks && !c->promised_inodes && !c->set)
 			continue;
-		r = quota_load(s, c->type, c->id, &q);
+		r = quota_load(view, c->type, c->id, &q);
 		if (!r && charges->session && (q.blocks.promised || q.inodes.promised))
-			r = promise_use(s, txn, charges->session, c);
+			r = promise_use(view, txn, charges->session, c);
 		if (!r)
-			r = settle_row(s, served_ms, c, force, &q, &over);
+			r = settle_row(view, served_ms, c, force, &q, &over);
 		if (!r)
 			r = quota_save(txn, c->type, c->id, &q);
 		if (r == -EDQUOT && ret_refused)
 			*ret_refused = (struct quota_id){ c->type, c->id };
 	}
 	if (!r && over)
-		r = note_graces(s, served_ms, over, txn);
+		r = note_graces(view, served_ms, over, txn);
 	quota_charges_clear(charges);
-	return r;
+	return r < 0 ? r : txn_error(txn);
 }

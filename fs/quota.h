@@ -10,8 +10,6 @@
  * A soft limit may be exceeded for a while (grace). That ends at a moment of the filesystem's own clock, which counts how long
  * it has been served, by all servers together: no machine's date is compared with another's, and time in which nobody could
  * have removed anything does not count.
- *
- * Pure but for reading the store.
  */
 #ifndef CFS_FS_QUOTA_H
 #define CFS_FS_QUOTA_H
@@ -20,9 +18,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "fs/view.h"
 #include "wire/fileop.h"
 
-struct store;
 struct txn;
 
 /* How long a soft limit may be exceeded when nothing else is said. */
@@ -69,7 +67,6 @@ struct quota_charges {
 	uint64_t session; /* who does it, and uses up first what it was promised; 0: nobody who was promised anything */
 };
 
-void quota_charges_release(struct quota_charges *c);
 /* Empty again, memory kept. */
 void quota_charges_clear(struct quota_charges *c);
 /* Differences add up. Tree 0 is no tree. */
@@ -84,20 +81,21 @@ void quota_set_limits(struct quota *q, uint32_t set, const struct quota *to);
 
 /*
  * Puts what TXN charges into its batch, and forgets the charges. -EDQUOT: something rises beyond its limit, and not FORCE;
- * ret_refused (may be NULL) tells what. SERVED_MS: now, by the filesystem's clock.
+ * ret_refused (may be NULL) tells what. SERVED_MS: now, by the filesystem's clock. As the last step of every change it also
+ * returns txn_error().
  */
-int quota_settle(struct store *s, uint64_t served_ms, struct txn *txn, bool force, struct quota_id *ret_refused);
+int quota_settle(const struct fs_view *view, uint64_t served_ms, struct txn *txn, bool force, struct quota_id *ret_refused);
 /*
  * While a soft limit is exceeded the clock is noted now and then, for the next server to go on from: a failover gives back at
  * most QUOTA_NOTE_MS of a grace. Puts it into TXN when the last note is AFTER_MS old.
  */
 #define QUOTA_NOTE_MS ((uint64_t)10000)
-int quota_note_clock(struct store *s, uint64_t served_ms, uint64_t after_ms, struct txn *txn);
+int quota_note_clock(const struct fs_view *view, uint64_t served_ms, uint64_t after_ms, struct txn *txn);
 
 /* ---- rows: quota_row.c ---- */
 
 /* Zeros when there is none. */
-int quota_load(struct store *s, enum quota_type type, uint32_t id, struct quota *ret_quota);
+int quota_load(const struct fs_view *view, enum quota_type type, uint32_t id, struct quota *ret_quota);
 /* A row that says nothing is removed, and that of a tree without inodes. */
 int quota_save(struct txn *txn, enum quota_type type, uint32_t id, const struct quota *q);
 int quota_decode(const void *val, size_t vlen, struct quota *ret_quota);

@@ -2,11 +2,9 @@
 /* Rows of usage and limits: u8 version, then of blocks and of inodes le64 used, promised, soft, hard, until_ms; le64 dir. */
 #include <errno.h>
 
-#include "cfsd/store.h"
 #include "common/bytes.h"
-#include "common/cleanup.h"
-#include "fs/meta_key.h"
 #include "fs/quota.h"
+#include "fs/txn.h"
 
 enum { ROW_VERSION = 1, AMOUNT_LEN = 5 * 8, ROW_LEN = 1 + 2 * AMOUNT_LEN + 8 };
 
@@ -38,21 +36,16 @@ int quota_decode(const void *val, size_t vlen, struct quota *ret_quota)
 	return 0;
 }
 
-int quota_load(struct store *s, enum quota_type type, uint32_t id, struct quota *ret_quota)
+int quota_load(const struct fs_view *view, enum quota_type type, uint32_t id, struct quota *ret_quota)
 {
-	struct meta *m = store_meta(s);
-	_cleanup_free_ void *val = NULL;
-	struct meta_key k;
-	size_t len;
-	int r;
+	VIEW_VALUE(val);
+	int r = view_get(view, KEY_QUOTA(type, id), &val);
 
-	meta_key_quota(&k, type, id);
-	r = m->ops->get(m, k.b, k.len, &val, &len);
 	if (r == -ENOENT) {
 		*ret_quota = (struct quota){ 0 };
 		return 0;
 	}
-	return r < 0 ? r : quota_decode(val, len, ret_quota);
+	return r < 0 ? r : quota_decode(val.p, val.len, ret_quota);
 }
 
 static bool is_zero(const struct quota_amount *a)
@@ -64,18 +57,16 @@ int quota_save(struct txn *txn, enum quota_type type, uint32_t id, const struct 
 {
 	const struct quota promises = { .blocks.promised = q->blocks.promised, .inodes.promised = q->inodes.promised };
 	uint8_t val[ROW_LEN] = { ROW_VERSION };
-	struct meta_key k;
 
 	/* The limits of a tree go with its directory, which counts as long as it is there; what was promised is still given back. */
 	if (type == QUOTA_TREE && id != QUOTA_DEFAULT && !q->inodes.used)
 		q = &promises;
-	meta_key_quota(&k, type, id);
 	if (is_zero(&q->blocks) && is_zero(&q->inodes))
-		return batch_del(&txn->meta, k.b, k.len);
+		return batch_del_key(&txn->meta, KEY_QUOTA(type, id));
 	put_amount(val + 1, &q->blocks);
 	put_amount(val + 1 + AMOUNT_LEN, &q->inodes);
 	put_le64(val + 1 + 2 * AMOUNT_LEN, q->dir);
-	return batch_put(&txn->meta, k.b, k.len, val, sizeof(val));
+	return batch_put_key(&txn->meta, KEY_QUOTA(type, id), val, sizeof(val));
 }
 
 static uint64_t limit(uint64_t own, uint64_t by_default)

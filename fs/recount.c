@@ -7,7 +7,6 @@
 #include <uthash.h>
 
 #include "fs/inode.h"
-#include "fs/meta_key.h"
 #include "fs/promise.h"
 
 struct sum_id {
@@ -114,29 +113,15 @@ static int look(struct sum **sums, const struct batch_item *it, recount_fn fn, v
 	return r < 0 ? r : compare_row(sums, of, &row, fn, ctx);
 }
 
-static int read_all(struct meta *m, struct sum **sums, recount_fn fn, void *ctx)
+int recount(const struct fs_view *view, recount_fn fn, void *ctx)
 {
-	static const char from = META_PROMISE;
-	struct meta_iter *iter;
-	struct batch_item it;
-	int r = m->ops->iter_new(m, &from, 1, &iter);
-
-	if (r < 0)
-		return r;
-	while ((r = m->ops->iter_next(iter, &it.key, &it.klen, &it.val, &it.vlen)) > 0) {
-		r = look(sums, &it, fn, ctx);
-		if (r < 0 || *(const char *)it.key > META_QUOTA)
-			break;
-	}
-	m->ops->iter_free(iter);
-	return r;
-}
-
-int recount(struct meta *m, recount_fn fn, void *ctx)
-{
+	VIEW_SCAN(scan, view, KEY_KIND(META_PROMISE), VIEW_TO_END);
 	struct sum *sums = NULL;
-	int r = read_all(m, &sums, fn, ctx);
+	int r;
 
+	while (view_next(&scan) && *(const uint8_t *)scan.at.key <= META_QUOTA)
+		scan.err = look(&sums, &scan.at, fn, ctx);
+	r = scan.err;
 	/* Those that are left have no row. */
 	while (sums) {
 		struct sum *s = sums;
@@ -160,15 +145,7 @@ static int put_right(void *ctx, enum quota_type type, uint32_t id, const struct 
 	return quota_save(ctx, type, id, &q);
 }
 
-int recount_repair(struct meta *m)
+int recount_repair(const struct fs_view *view, struct txn *txn)
 {
-	struct txn txn;
-	int r;
-
-	txn_init(&txn);
-	r = recount(m, put_right, &txn);
-	if (!r)
-		r = m->ops->apply(m, txn.meta.buf, txn.meta.len, true);
-	txn_release(&txn);
-	return r;
+	return recount(view, put_right, txn);
 }

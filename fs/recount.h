@@ -6,15 +6,14 @@
 #ifndef CFS_FS_RECOUNT_H
 #define CFS_FS_RECOUNT_H
 
-#include "cfsd/meta.h"
 #include "fs/quota.h"
 
 /* A row (zeros: there is none), and what inodes and promises sum up to. 0, or -errno, which ends it. */
 typedef int (*recount_fn)(void *ctx, enum quota_type type, uint32_t id, const struct quota *row, const struct quota *counted);
 
 /* Calls FN for every row that is wrong. Reads all inodes, at one moment; any thread may do so. */
-int recount(struct meta *m, recount_fn fn, void *ctx);
-/* Writes the rows anew that are wrong. With nobody else at the store. */
-int recount_repair(struct meta *m);
+int recount(const struct fs_view *view, recount_fn fn, void *ctx);
+/* Writes the rows anew that are wrong. */
+int recount_repair(const struct fs_view *view, struct txn *txn);
 
 #endif

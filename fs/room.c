@@ -3,8 +3,6 @@
 
 #include <errno.h>
 
-#include "cfsd/store.h"
-
 static uint64_t less(uint64_t from, uint64_t n)
 {
 	return from > n ? from - n : 0;
@@ -26,10 +24,10 @@ static uint64_t users_part(const struct room_left *l)
 	return all_stay > one_goes ? all_stay : one_goes;
 }
 
-int room_space(const struct room *room, struct store *s, struct room_left *ret_left)
+int room_space(const struct room *room, const struct fs_view *view, struct room_left *ret_left)
 {
 	struct room_left left = { 0 };
-	int r = room->space ? room->space(room->ctx, &left) : store_space(s, &left.total, &left.here);
+	int r = room->space ? room->space(room->ctx, &left) : view->room(view->files, &left.total, &left.here);
 
 	if (r < 0)
 		return r;
@@ -40,13 +38,13 @@ int room_space(const struct room *room, struct store *s, struct room_left *ret_l
 	return 0;
 }
 
-int room_settle(const struct room *room, struct store *s, bool root)
+int room_settle(const struct room *room, const struct fs_view *view, bool root)
 {
 	struct room_left left;
 	int r;
 
 	if (!room->taken)
 		return 0;
-	r = room_space(room, s, &left);
+	r = room_space(room, view, &left);
 	return r < 0 ? r : (root ? left.free : left.users) < room->taken ? -ENOSPC : 0;
 }

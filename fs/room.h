@@ -12,10 +12,7 @@
 #ifndef CFS_FS_ROOM_H
 #define CFS_FS_ROOM_H
 
-#include <stdbool.h>
-#include <stdint.h>
-
-struct store;
+#include "fs/view.h"
 
 /* What one new name, inode or attribute may cost on disk, generously: with less than that nothing is made. */
 #define ROOM_META ((uint64_t)64 << 10)
@@ -37,14 +34,14 @@ struct room_left {
 };
 
 struct room {
-	/* All but `users`: here, and on every member that a commit waits for. NULL: in the store alone. */
+	/* All but `users`: here, and on every member that a commit waits for. NULL: as the view says. */
 	int (*space)(void *ctx, struct room_left *ret_left);
 	void *ctx;
 	uint64_t taken; /* by the operation under way */
 };
 
-int room_space(const struct room *room, struct store *s, struct room_left *ret_left);
+int room_space(const struct room *room, const struct fs_view *view, struct room_left *ret_left);
 /* 0, or -ENOSPC: not all that was taken fits. */
-int room_settle(const struct room *room, struct store *s, bool root);
+int room_settle(const struct room *room, const struct fs_view *view, bool root);
 
 #endif

@@ -6,8 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "cfsd/meta.h"
-#include "fs/batch.h"
+#include "fs/view.h"
 #include "wire/message.h"
 
 #define STORE_KEY_FORMAT "format"	   /* version of the layout */
@@ -16,11 +15,6 @@
 #define STORE_KEY_COUNT "count"	   /* how far inodes of an older version have been counted */
 #define STORE_KEY_SERVED "served"	   /* the filesystem's own clock */
 #define STORE_KEY_LOSS "loss"	   /* the record that says that acknowledged changes before it may be missing */
-
-struct store_counters {
-	uint64_t next_ino;  /* never goes back: numbers are not reused */
-	uint64_t nr_inodes; /* existing ones, orphans included */
-};
 
 /* For how long it has been served, as last noted, and how many soft limits are exceeded: only for them that matters. */
 struct store_served {
@@ -36,22 +30,22 @@ struct store_keys {
 	bool formatted;
 	bool older; /* made by an older version, whose layout is part of ours: to be marked by store_keys_put_format() */
 	struct wire_logpos pos;
-	struct store_counters counters;
+	struct fs_counters counters;
 	struct wire_logpos loss; /* zeros: nothing was ever lost */
 };
 
 /* An empty store gives zeros. -EPROTONOSUPPORT: a newer version's, -EBADMSG: torn. */
-int store_keys_load(struct meta *m, struct store_keys *ret_state);
+int store_keys_load(const struct fs_view *view, struct store_keys *ret_state);
 int store_keys_put_format(struct batch *b);
 int store_keys_put_position(struct batch *b, struct wire_logpos pos);
-int store_keys_put_counters(struct batch *b, const struct store_counters *c);
+int store_keys_put_counters(struct batch *b, const struct fs_counters *c);
 int store_keys_put_loss(struct batch *b, struct wire_logpos pos);
 int store_keys_put_count(struct batch *b, const struct store_count *c);
-int store_keys_load_count(struct meta *m, struct store_count *ret_c);
+int store_keys_load_count(const struct fs_view *view, struct store_count *ret_c);
 int store_keys_put_served(struct batch *b, const struct store_served *served);
 /* Zeros as long as nothing was noted. */
-int store_keys_load_served(struct meta *m, struct store_served *ret_served);
+int store_keys_load_served(const struct fs_view *view, struct store_served *ret_served);
 int store_keys_loss_decode(const void *val, size_t vlen, struct wire_logpos *ret_pos);
-int store_keys_counters_decode(const void *val, size_t vlen, struct store_counters *ret_c);
+int store_keys_counters_decode(const void *val, size_t vlen, struct fs_counters *ret_c);
 
 #endif

@@ -4,8 +4,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "fs/meta_key.h"
-
 enum { DEPTH_LIMIT = 1 << 16 };
 
 /* 1, 0 or -errno. */
@@ -16,40 +14,28 @@ static int begins_tree(struct op_env *env, const struct inode *dir)
 
 	if (!inode_is_dir(dir) || !dir->project)
 		return 0;
-	r = quota_load(env->store, QUOTA_TREE, dir->project, &q);
+	r = quota_load(env->view, QUOTA_TREE, dir->project, &q);
 	return r < 0 ? r : q.dir == dir->ino;
 }
 
 /* What is in DIR is to be looked through, from the start. */
 static int put_walk(struct txn *txn, const struct inode *dir)
 {
-	struct meta_key k;
-
-	meta_key_walk(&k, dir->ino);
-	return batch_put(&txn->meta, k.b, k.len, "", 0);
+	return batch_put_key(&txn->meta, KEY_WALK(dir->ino), "", 0);
 }
 
-int tree_next_walk(struct meta *m, uint64_t *ret_dir, char ret_done[WIRE_NAME_MAX + 1])
+int tree_next_walk(const struct fs_view *view, uint64_t *ret_dir, char ret_done[WIRE_NAME_MAX + 1])
 {
-	static const char kind = META_WALK;
-	const void *key, *val;
-	struct meta_iter *it;
-	size_t klen, vlen;
-	int r = m->ops->iter_new(m, &kind, 1, &it);
+	VIEW_SCAN(s, view, KEY_WALK(0), VIEW_SAME_KIND);
 
-	if (r < 0)
-		return r;
-	r = m->ops->iter_next(it, &key, &klen, &val, &vlen);
-	if (r > 0 && !meta_key_number(key, klen, META_WALK, ret_dir))
-		r = 0;
-	if (r > 0 && vlen > WIRE_NAME_MAX)
-		r = -EBADMSG;
-	if (r > 0) {
-		memcpy(ret_done, val, vlen);
-		ret_done[vlen] = '\0';
-	}
-	m->ops->iter_free(it);
-	return r;
+	if (!view_next(&s) || !s.number)
+		return s.err;
+	if (s.at.vlen > WIRE_NAME_MAX)
+		return -EBADMSG;
+	*ret_dir = s.number;
+	memcpy(ret_done, s.at.val, s.at.vlen);
+	ret_done[s.at.vlen] = '\0';
+	return 1;
 }
 
 /* Is any tree beginning or ending? 1, 0 or -errno. */
@@ -58,7 +44,7 @@ static int is_walking(struct op_env *env)
 	char done[WIRE_NAME_MAX + 1];
 	uint64_t dir;
 
-	return tree_next_walk(store_meta(env->store), &dir, done);
+	return tree_next_walk(env->view, &dir, done);
 }
 
 /* ---- beginning and ending ---- */
@@ -66,33 +52,21 @@ static int is_walking(struct op_env *env)
 /* The lowest that no tree has: one that is removed has its row until the last file of it is closed. */
 static int free_number(struct op_env *env, uint32_t *ret_id)
 {
-	struct meta *m = store_meta(env->store);
-	const void *key, *val;
-	struct meta_iter *it;
-	size_t klen, vlen;
-	struct meta_key k;
+	VIEW_SCAN(s, env->view, KEY_QUOTA(QUOTA_TREE, 1), VIEW_SAME_KIND);
 	uint32_t id = 1, taken;
 	unsigned type;
-	int r;
 
-	meta_key_quota(&k, QUOTA_TREE, id);
-	r = m->ops->iter_new(m, k.b, k.len, &it);
-	if (r < 0)
-		return r;
-	while ((r = m->ops->iter_next(it, &key, &klen, &val, &vlen)) > 0 && meta_key_quota_id(key, klen, &type, &taken) &&
-	       type == QUOTA_TREE && taken == id)
+	while (view_next(&s) && meta_key_quota_id(s.at.key, s.at.klen, &type, &taken) && type == QUOTA_TREE && taken == id)
 		id++;
-	m->ops->iter_free(it);
 	*ret_id = id;
-	return r < 0 ? r : id == QUOTA_DEFAULT ? -ENOSPC : 0;
+	return id == QUOTA_DEFAULT ? -ENOSPC : s.err;
 }
 
 static int change_tree(struct inode *dir, uint32_t id, struct txn *txn)
 {
-	int r = put_walk(txn, dir);
-
 	dir->project = id;
-	return r < 0 ? r : inode_save(txn, dir);
+	inode_save(txn, dir);
+	return put_walk(txn, dir);
 }
 
 int tree_begin(struct op_env *env, struct inode *dir, struct txn *txn, uint32_t *ret_id)
@@ -119,7 +93,7 @@ int tree_end(struct op_env *env, struct inode *dir, struct txn *txn)
 		return r < 0 ? r : -ENOENT;
 	/* The root has nothing around it. */
 	if (dir->parent != dir->ino)
-		r = inode_load(env->store, dir->parent, &parent);
+		r = inode_load(env->view, dir->parent, &parent);
 	if (r < 0)
 		return r;
 	quota_set(&txn->charges, QUOTA_TREE, dir->project, QUOTA_SET_DIR | limits | limits << QUOTA_SET_INODES, &(struct quota){ 0 });
@@ -140,7 +114,7 @@ static int tree_of(struct op_env *env, const struct inode *dir, uint32_t *ret_id
 			*ret_id = r ? at.project : 0;
 			return r < 0 ? r : 0;
 		}
-		r = inode_load(env->store, at.parent, &at);
+		r = inode_load(env->view, at.parent, &at);
 		if (r < 0)
 			return r;
 	}

@@ -27,6 +27,6 @@ int tree_check_link(struct op_env *env, const struct inode *in, const struct ino
 int tree_adopt(struct op_env *env, const struct inode *dir, struct inode *in, struct txn *txn);
 
 /* A directory of which not everything has been told: only names up to DONE, in their order. 1, 0: there is none, -errno. */
-int tree_next_walk(struct meta *m, uint64_t *ret_dir, char ret_done[WIRE_NAME_MAX + 1]);
+int tree_next_walk(const struct fs_view *view, uint64_t *ret_dir, char ret_done[WIRE_NAME_MAX + 1]);
 
 #endif

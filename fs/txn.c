@@ -3,24 +3,24 @@
  * Building a change. Extent: u8 kind, le64 ino, le64 off, le64 len, then the bytes when it is a WRITE or APPEND, or le64 inode and le64
  * offset of where they come from when it is a COPY.
  */
-#include <string.h>
+#include "fs/txn.h"
 
-#include "cfsd/store.h"
+#include <errno.h>
+#include <stdlib.h>
+
 #include "common/bytes.h"
-#include "fs/extent.h"
 
 void txn_init(struct txn *t)
 {
-	batch_init(&t->meta);
-	t->charges = (struct quota_charges){ 0 };
-	wire_writer_init(&t->extents);
+	*t = (struct txn){ 0 };
 }
 
 void txn_release(struct txn *t)
 {
 	batch_release(&t->meta);
-	quota_charges_release(&t->charges);
+	free(t->charges.of);
 	wire_writer_release(&t->extents);
+	txn_init(t);
 }
 
 void txn_clear(struct txn *t)

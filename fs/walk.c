@@ -6,8 +6,6 @@
 
 #include "fs/content.h"
 #include "fs/dentry.h"
-#include "fs/meta_key.h"
-#include "fs/op_impl.h"
 #include "fs/store_keys.h"
 #include "fs/tree.h"
 
@@ -21,60 +19,60 @@ static bool is_enough(unsigned nr, const struct txn *txn)
 
 /* ---- counting ---- */
 
-static int count(struct op_env *env, struct inode *in, struct txn *txn)
+static int measure_xattrs(struct op_env *env, struct inode *in)
 {
-	int r;
+	VIEW_SCAN(s, env->view, KEY_XATTR(in->ino, ""), VIEW_SAME_NUMBER);
+	size_t len;
 
-	if (in->flags & INODE_COUNTED)
-		return 0;
+	in->xattr_bytes = 0;
+	while (view_next(&s)) {
+		meta_key_name(s.at.key, s.at.klen, &len);
+		in->xattr_bytes += (uint32_t)(len + s.at.vlen);
+	}
+	return s.err;
+}
+
+static int save_counted(struct op_env *env, struct inode *in, struct txn *txn)
+{
+	bool is_new = !(in->flags & INODE_COUNTED);
+	int r = is_new && in->nr_xattrs ? measure_xattrs(env, in) : 0;
+
+	if (!r && is_new && S_ISREG(in->mode))
+		r = content_measure(env->view, in, txn);
 	in->flags |= INODE_COUNTED;
-	r = in->nr_xattrs ? op_measure_xattrs(env, in) : 0;
-	return r < 0 || !S_ISREG(in->mode) ? r : content_measure(env->store, in, txn);
+	inode_save(txn, in);
+	return r;
 }
 
 /* From c->next on. */
 static int count_some(struct op_env *env, struct store_count *c, struct txn *txn)
 {
-	struct meta *m = store_meta(env->store);
-	struct batch_item it;
-	struct meta_iter *iter;
-	struct meta_key from;
+	VIEW_SCAN(s, env->view, KEY_INODE(c->next), VIEW_SAME_KIND);
 	struct inode in;
-	int r;
 
-	meta_key_inode(&from, c->next);
-	r = m->ops->iter_new(m, from.b, from.len, &iter);
-	if (r < 0)
-		return r;
 	for (unsigned n = 0; !is_enough(n, txn); n++) {
-		r = m->ops->iter_next(iter, &it.key, &it.klen, &it.val, &it.vlen);
-		if (r <= 0 || !meta_key_number(it.key, it.klen, META_INODE, &c->next) || c->next >= c->end) {
+		if (!view_next(&s) || !s.number || s.number >= c->end) {
 			c->next = c->end;
 			break;
 		}
-		/* One that nobody can read nobody can use. */
-		if (inode_decode(c->next++, it.val, it.vlen, &in) < 0 || in.flags & INODE_COUNTED)
-			continue;
-		r = count(env, &in, txn);
-		if (!r)
-			r = inode_save(txn, &in);
-		if (r < 0)
-			break;
+		c->next = s.number + 1;
+		/* An inode that cannot be decoded is passed over: nobody can use it. */
+		if (!inode_decode(s.number, s.at.val, s.at.vlen, &in) && !(in.flags & INODE_COUNTED))
+			s.err = save_counted(env, &in, txn);
 	}
-	m->ops->iter_free(iter);
-	return r < 0 ? r : 0;
+	return s.err;
 }
 
 static int count_step(struct op_env *env, struct txn *txn)
 {
 	struct store_count c;
-	int r = store_keys_load_count(store_meta(env->store), &c);
+	int r = store_keys_load_count(env->view, &c);
 
 	if (r < 0 || !c.next)
 		return r;
 	/* What is made from now on is counted by who makes it. */
 	if (!c.end)
-		c.end = store_next_ino(env->store);
+		c.end = env->view->counters.next_ino;
 	r = count_some(env, &c, txn);
 	if (!r)
 		r = store_keys_put_count(&txn->meta, &c);
@@ -94,71 +92,57 @@ struct listing {
 static int tell(struct op_env *env, const struct inode *dir, const struct dentry *de, struct txn *txn)
 {
 	struct inode in;
-	int r = inode_load(env->store, de->ino, &in);
+	int r = inode_load(env->view, de->ino, &in);
 
 	if (r < 0 || in.project == dir->project)
 		return r;
 	r = tree_adopt(env, dir, &in, txn);
 	if (!r)
-		r = count(env, &in, txn);
-	if (!r)
-		r = inode_save(txn, &in);
+		r = save_counted(env, &in, txn);
 	return r < 0 ? r : !inode_is_dir(&in) && in.nlink > 1;
 }
 
 static int list_some(struct op_env *env, struct listing *l, struct txn *txn)
 {
-	struct meta *m = store_meta(env->store);
-	struct batch_item it;
-	struct meta_iter *iter;
-	struct meta_key from;
+	VIEW_SCAN(s, env->view, meta_key_behind(KEY_DENTRY(l->dir.ino, l->done)), VIEW_SAME_NUMBER);
 	struct dentry de;
-	uint64_t parent;
+	const char *name;
 	size_t len;
-	int r;
+	int r = 0;
 
-	meta_key_dentry(&from, l->dir.ino, l->done);
-	r = m->ops->iter_new(m, from.b, from.len, &iter);
-	if (r < 0)
-		return r;
 	for (unsigned n = 0; !r && !is_enough(n, txn); n++) {
-		const char *name;
-
-		r = m->ops->iter_next(iter, &it.key, &it.klen, &it.val, &it.vlen);
-		l->all = !r || (r > 0 && (!meta_key_number(it.key, it.klen, META_DENTRY, &parent) || parent != l->dir.ino));
-		if (r < 0 || l->all)
-			break;
-		name = meta_key_name(it.key, it.klen, &len);
-		r = 0;
-		if (len == strlen(l->done) && !memcmp(name, l->done, len))
-			continue;
+		if (!view_next(&s)) {
+			l->all = !s.err;
+			return s.err;
+		}
+		name = meta_key_name(s.at.key, s.at.klen, &len);
 		memcpy(l->done, name, len);
 		l->done[len] = '\0';
-		r = dentry_decode(it.val, it.vlen, &de);
+		r = dentry_decode(s.at.val, s.at.vlen, &de);
 		if (!r)
 			r = tell(env, &l->dir, &de, txn);
 	}
-	m->ops->iter_free(iter);
 	return r < 0 ? r : 0;
 }
 
 static int tree_step(struct op_env *env, struct txn *txn)
 {
 	struct listing l = { 0 };
-	struct meta_key k;
-	int r = tree_next_walk(store_meta(env->store), &l.dir.ino, l.done);
+	int r = tree_next_walk(env->view, &l.dir.ino, l.done);
 
 	if (r <= 0)
 		return r;
-	meta_key_walk(&k, l.dir.ino);
-	r = inode_load(env->store, l.dir.ino, &l.dir);
+	r = inode_load(env->view, l.dir.ino, &l.dir);
 	l.all = r == -ESTALE; /* removed meanwhile */
 	if (!r)
 		r = list_some(env, &l, txn);
 	if (r < 0 && !l.all)
 		return r;
-	r = l.all ? batch_del(&txn->meta, k.b, k.len) : batch_put(&txn->meta, k.b, k.len, l.done, strlen(l.done));
-	return r < 0 ? r : 1;
+	if (l.all)
+		batch_del_key(&txn->meta, KEY_WALK(l.dir.ino));
+	else
+		batch_put_key(&txn->meta, KEY_WALK(l.dir.ino), l.done, strlen(l.done));
+	return 1;
 }
 
 /* ---- both ---- */
@@ -170,7 +154,7 @@ int walk_step(struct op_env *env, struct txn *txn)
 	if (!r)
 		r = tree_step(env, txn);
 	if (r > 0) {
-		int s = quota_settle(env->store, env->served_ms, txn, true, NULL);
+		int s = quota_settle(env->view, env->served_ms, txn, true, NULL);
 
 		r = s < 0 ? s : r;
 	}
@@ -179,12 +163,12 @@ int walk_step(struct op_env *env, struct txn *txn)
 	return r;
 }
 
-int walk_progress(struct meta *m, struct walk_progress *ret_progress)
+int walk_progress(const struct fs_view *view, struct walk_progress *ret_progress)
 {
 	char done[WIRE_NAME_MAX + 1];
 	struct store_count c;
 	uint64_t dir;
-	int trees = tree_next_walk(m, &dir, done), r = store_keys_load_count(m, &c);
+	int trees = tree_next_walk(view, &dir, done), r = store_keys_load_count(view, &c);
 
 	if (trees < 0 || r < 0)
 		return trees < 0 ? trees : r;

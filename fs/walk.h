@@ -19,6 +19,6 @@ struct walk_progress {
 	uint64_t counted, of; /* inode numbers; 0, 0: all are */
 	bool trees;	      /* one begins, or ends */
 };
-int walk_progress(struct meta *m, struct walk_progress *ret_progress);
+int walk_progress(const struct fs_view *view, struct walk_progress *ret_progress);
 
 #endif

@@ -60,6 +60,15 @@ uint8_t *wire_reserve(struct wire_writer *w, size_t len)
 	return p;
 }
 
+int wire_put_bytes(struct wire_writer *w, const void *bytes, size_t len)
+{
+	uint8_t *p = wire_reserve(w, len);
+
+	if (p && len)
+		memcpy(p, bytes, len);
+	return w->err;
+}
+
 int wire_put_u8(struct wire_writer *w, const uint8_t *v)
 {
 	uint8_t *p = wire_reserve(w, sizeof(*v));

@@ -40,6 +40,7 @@ void wire_writer_release(struct wire_writer *w);
 uint8_t *wire_reserve(struct wire_writer *w, size_t len);
 
 /* All put functions return 0 or the writer's error; all get functions 0 or -EBADMSG, and write only on success. */
+int wire_put_bytes(struct wire_writer *w, const void *bytes, size_t len); /* without their length */
 int wire_put_u8(struct wire_writer *w, const uint8_t *v);
 int wire_put_u16(struct wire_writer *w, const uint16_t *v);
 int wire_put_u32(struct wire_writer *w, const uint32_t *v);

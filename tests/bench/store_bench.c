@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "cfsd/store.h"
 #include "fs/inode.h"
 #include "fs/op.h"
 #include "tests/lib/mem.h"
@@ -42,7 +43,7 @@ static void run(struct bench *b, enum msg_type type, const void *req, void *rep)
 {
 	struct wire_logpos prev = store_position(b->store);
 	struct op_env env = {
-		.store = b->store,
+		.view = store_view(b->store),
 		.pos = { 1, prev.lsn + 1 },
 		.now_ns = clock_ns(CLOCK_REALTIME),
 		.scratch = &b->scratch,

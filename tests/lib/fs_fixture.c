@@ -42,6 +42,12 @@ void fs_fixture_init(struct fs_fixture *f, uint64_t capacity)
 	f->standby = mem_store(capacity);
 	cr_assert_eq(store_format(f->store, f->epoch, f->now_ns), 0);
 	cr_assert_eq(store_format(f->standby, f->epoch, f->now_ns), 0);
+	f->plain = plain_view_new(store_view(f->store));
+}
+
+void fs_fixture_store_only(struct fs_fixture *f)
+{
+	plain_view_free(TAKE_PTR(f->plain));
 }
 
 void fs_fixture_init_disk(struct fs_fixture *f, const char *dir)
@@ -55,6 +61,7 @@ void fs_fixture_release(struct fs_fixture *f)
 {
 	store_close(f->store);
 	store_close(f->standby);
+	plain_view_free(f->plain);
 	wire_writer_release(&f->scratch);
 	txn_release(&f->txn);
 }
@@ -73,7 +80,7 @@ struct op_env fs_fixture_env(struct fs_fixture *f)
 {
 	f->now_ns += 1000;
 	return (struct op_env){
-		.store = f->store,
+		.view = store_view(f->store),
 		.pos = { f->epoch, store_position(f->store).lsn + 1 },
 		.now_ns = f->now_ns,
 		.is_open = is_open,
@@ -99,6 +106,33 @@ static void apply(struct fs_fixture *f)
 	cr_assert_eq(store_apply(f->store, &rec), 0);
 	if (f->standby)
 		cr_assert_eq(store_apply(f->standby, &rec), 0);
+	if (f->plain)
+		plain_view_take(f->plain, &f->txn);
+}
+
+#define SAME_BYTES(a, b) ((a).len == (b).len && (!(a).len || !memcmp((a).buf, (b).buf, (a).len)))
+
+/* Over the store it has given STATUS, REP and f->txn. */
+static void run_plain(struct fs_fixture *f, struct op_env env, enum msg_type type, const void *req, int status, const void *rep)
+{
+	const struct msg_info *info = msg_info((uint16_t)type);
+	struct wire_writer scratch = { 0 }, ours = { 0 }, theirs = { 0 };
+	struct txn txn = { 0 };
+	union op_reply reply;
+
+	memset(&reply, 0, sizeof(reply));
+	env.view = &f->plain->view;
+	env.scratch = &scratch;
+	cr_assert_eq(store_space(f->store, &f->plain->total, &f->plain->free), 0);
+	cr_assert_eq(op_execute(&env, type, req, &reply, &txn), status, "%s: another status without a store", info->name);
+	cr_assert(status || (!info->encode_rep(&ours, &reply) && !info->encode_rep(&theirs, rep)));
+	cr_assert(SAME_BYTES(ours, theirs), "%s: another reply without a store", info->name);
+	cr_assert(SAME_BYTES(txn.meta, f->txn.meta) && SAME_BYTES(txn.extents, f->txn.extents), "%s: other records without a store",
+		  info->name);
+	wire_writer_release(&scratch);
+	wire_writer_release(&ours);
+	wire_writer_release(&theirs);
+	txn_release(&txn);
 }
 
 int fs_fixture_run(struct fs_fixture *f, enum msg_type type, const void *req, void *rep)
@@ -114,6 +148,8 @@ int fs_fixture_run(struct fs_fixture *f, enum msg_type type, const void *req, vo
 	cr_assert(!r || txn_is_empty(&f->txn), "an operation that fails leaves the txn empty");
 	cr_assert(op_is_change(type) || txn_is_empty(&f->txn), "a read changes nothing");
 	cr_assert_leq(env.room.taken, op_needs(type, req).room, "its row says what it takes at most");
+	if (f->plain)
+		run_plain(f, env, type, req, r, rep);
 	apply(f);
 	return r;
 }
@@ -148,13 +184,13 @@ int fs_fixture_tree(struct fs_fixture *f, uint64_t ino, bool end)
 	struct op_env env = fs_fixture_env(f);
 	struct inode dir;
 	uint32_t id = 0;
-	int r = inode_load(f->store, ino, &dir);
+	int r = inode_load(store_view(f->store), ino, &dir);
 
 	txn_clear(&f->txn);
 	if (!r)
 		r = end ? tree_end(&env, &dir, &f->txn) : tree_begin(&env, &dir, &f->txn, &id);
 	if (!r)
-		r = quota_settle(f->store, env.served_ms, &f->txn, true, NULL);
+		r = quota_settle(store_view(f->store), env.served_ms, &f->txn, true, NULL);
 	if (r < 0)
 		return r;
 	apply(f);
@@ -166,7 +202,7 @@ void fs_fixture_limit(struct fs_fixture *f, enum quota_type type, uint32_t id, u
 	txn_clear(&f->txn);
 	quota_set(&f->txn.charges, type, id, QUOTA_SET_HARD | QUOTA_SET_HARD << QUOTA_SET_INODES,
 		  &(struct quota){ .blocks.hard = blocks, .inodes.hard = inodes });
-	cr_assert_eq(quota_settle(f->store, 0, &f->txn, true, NULL), 0);
+	cr_assert_eq(quota_settle(store_view(f->store), 0, &f->txn, true, NULL), 0);
 	apply(f);
 }
 
@@ -244,11 +280,11 @@ static void check_tree(struct fs_fixture *f, uint64_t parent, const struct inode
 	struct inode dir;
 	struct quota q;
 
-	cr_assert_eq(inode_load(f->store, parent, &dir), 0);
+	cr_assert_eq(inode_load(store_view(f->store), parent, &dir), 0);
 	if (in->project == dir.project || (!inode_is_dir(in) && (in->nlink > 1 || f->linked_across)))
 		return;
-	cr_assert_eq(walk_progress(store_meta(f->store), &p), 0);
-	cr_assert_eq(quota_load(f->store, QUOTA_TREE, in->project, &q), 0);
+	cr_assert_eq(walk_progress(store_view(f->store), &p), 0);
+	cr_assert_eq(quota_load(store_view(f->store), QUOTA_TREE, in->project, &q), 0);
 	cr_assert(p.trees || q.dir == in->ino, "inode %lu is in tree %u, its directory %lu in %u", in->ino, in->project, parent,
 		  dir.project);
 }
@@ -265,7 +301,7 @@ static void count_key(struct fs_fixture *f, struct counts *of, uint64_t nr, cons
 		cr_assert_lt(ino, nr);
 		cr_assert_eq(dentry_decode(k->val, k->vlen, &de), 0);
 		cr_assert_lt(de.ino, nr);
-		cr_assert_eq(inode_load(f->store, de.ino, &in), 0, "the name leads nowhere");
+		cr_assert_eq(inode_load(store_view(f->store), de.ino, &in), 0, "the name leads nowhere");
 		cr_assert_eq(in.mode >> 12, de.type);
 		cr_assert(!inode_is_dir(&in) || in.parent == ino);
 		check_tree(f, ino, &in);
@@ -314,7 +350,7 @@ static void check_counts(struct fs_fixture *f, const struct counts *c, uint64_t 
 {
 	struct inode in;
 
-	if (inode_load(f->store, ino, &in) < 0) {
+	if (inode_load(store_view(f->store), ino, &in) < 0) {
 		struct data *d = store_data(f->store);
 
 		cr_assert(!c->names && !c->entries && !c->xattrs && !c->orphan && !c->target && !c->content && !c->holes,
@@ -348,7 +384,7 @@ static int miscounted(void *ctx, enum quota_type type, uint32_t id, const struct
 void fs_fixture_check_keys(struct fs_fixture *f)
 {
 	struct meta *m = store_meta(f->store);
-	uint64_t nr = store_next_ino(f->store), inodes = 0, ino;
+	uint64_t nr = store_view(f->store)->counters.next_ino, inodes = 0, ino;
 	struct counts *of = calloc(nr, sizeof(*of));
 	struct batch_item k;
 	struct meta_iter *it;
@@ -362,8 +398,8 @@ void fs_fixture_check_keys(struct fs_fixture *f)
 		inodes += meta_key_number(k.key, k.klen, META_INODE, &ino);
 	}
 	m->ops->iter_free(it);
-	cr_assert_eq(inodes, store_nr_inodes(f->store));
-	cr_assert_eq(recount(m, miscounted, NULL), 0);
+	cr_assert_eq(inodes, store_view(f->store)->counters.nr_inodes);
+	cr_assert_eq(recount(store_view(f->store), miscounted, NULL), 0);
 	for (ino = 1; ino < nr; ino++)
 		check_counts(f, &of[ino], ino);
 	free(of);

@@ -2,14 +2,19 @@
 /*
  * A filesystem on memory stores for tests: requests in, replies out, and a standby that applies every record, too.
  * No session, no replication: a request is executed and applied at once.
+ *
+ * Every request also runs over a view that is no store, and has to give the same status, reply and records there.
  */
 #ifndef CFS_TESTS_LIB_FS_FIXTURE_H
 #define CFS_TESTS_LIB_FS_FIXTURE_H
 
+#include "cfsd/store.h"
 #include "fs/op.h"
+#include "tests/lib/plain_view.h"
 
 struct fs_fixture {
 	struct store *store, *standby;
+	struct plain_view *plain;
 	struct wire_writer scratch;
 	struct txn txn;	 /* the last one, as it was applied */
 	uint64_t now_ns; /* advances by 1000 with each request; tests may turn it back */
@@ -20,9 +25,11 @@ struct fs_fixture {
 
 /* CAPACITY: bytes of file data. Criterion assertions inside: for tests only. */
 void fs_fixture_init(struct fs_fixture *f, uint64_t capacity);
-/* The same on a disk store in DIR, without standby. */
+/* The same on a disk store in DIR, without standby and plain view. */
 void fs_fixture_init_disk(struct fs_fixture *f, const char *dir);
 void fs_fixture_release(struct fs_fixture *f);
+/* For a test that changes the store behind the back of the operations: the plain view could not follow. */
+void fs_fixture_store_only(struct fs_fixture *f);
 /* *REP is cleared, and valid until the next call. */
 int fs_fixture_run(struct fs_fixture *f, enum msg_type type, const void *req, void *rep);
 int fs_fixture_reap(struct fs_fixture *f, uint64_t ino);

@@ -11,11 +11,6 @@ cd "${CFS_SRCDIR:-$(dirname "$0")/../..}" || exit 2
 objects='
 cfsd/repl cfsd/repl_member cfsd/repl_server
 '
-# These are no objects, and are being untied.
-objects+='
-cfsd/store cfsd/store_copy cfsd/store_redo fs/inode fs/promise fs/quota fs/quota_row fs/txn
-
-'
 
 shopt -s nullglob
 sources=(cfsd/*.c fuse/*.c fs/*.c)

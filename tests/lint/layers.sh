@@ -22,8 +22,6 @@ while IFS=: read -r file line folder header; do
 	from=${file%%/*}
 	[[ -n ${allowed[$folder]:-} ]] || continue
 	[[ " ${allowed[$from]} " == *" $folder "* ]] && continue
-	# The operations still read the store itself.
-	[[ $from/$header == fs/store.h || $from/$header == fs/meta.h ]] && continue
 	# The seam that /cluster/proc is put into the mount through.
 	[[ $from/$header == procfs-cluster/subtree.h ]] && continue
 	[[ $file == */main.c || $file == */*_main.c ]] && [[ $folder != cli ]] && continue

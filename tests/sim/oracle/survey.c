@@ -15,7 +15,7 @@ static bool has_entries_of(struct store *s, const struct model_inode *dir)
 {
 	for (unsigned name = 0; name < NAMES; name++) {
 		struct dentry de = { 0 };
-		int r = dentry_load(s, dir->ino, name_text(name), &de);
+		int r = dentry_load(store_view(s), dir->ino, name_text(name), &de);
 
 		if ((r < 0 && r != -ENOENT) || de.ino != dir->entries[name])
 			return false;
@@ -27,10 +27,10 @@ static bool has_entries_of(struct store *s, const struct model_inode *dir)
 static const char *read_inode(struct store *s, struct model_inode *found)
 {
 	static uint8_t buf[FILE_CELLS * CELL_BYTES];
-	struct op_env env = { .store = s };
+	struct op_env env = { .view = store_view(s) };
 	struct inode in;
 
-	if (inode_load(s, found->ino, &in) < 0)
+	if (inode_load(store_view(s), found->ino, &in) < 0)
 		return "is missing";
 	if (in.mode != (found->mode | (found->is_dir ? S_IFDIR : S_IFREG)) || in.nlink != found->nlink || in.uid != found->uid)
 		return "has another mode, owner or count of links";
@@ -62,7 +62,7 @@ const struct model *survey_recovered(struct sim *sim, uint32_t node, struct stor
 		if (wrong)
 			sim_fail(sim, "inode %" PRIu64 " %s on node%u", in->ino, wrong, node);
 	}
-	if (recount(store_meta(s), miscounted, sim) < 0)
+	if (recount(store_view(s), miscounted, sim) < 0)
 		sim_fail(sim, "the quotas of node%u cannot be checked", node);
 	return found;
 }

@@ -140,8 +140,8 @@ int __wrap_quota_save(struct txn *txn, enum quota_type type, uint32_t id, const 
 	return __real_quota_save(txn, type, id, &row);
 }
 
-int __real_quota_settle(struct store *s, uint64_t served_ms, struct txn *txn, bool force, struct quota_id *ret_refused);
-int __wrap_quota_settle(struct store *s, uint64_t served_ms, struct txn *txn, bool force, struct quota_id *ret_refused)
+int __real_quota_settle(const struct fs_view *s, uint64_t served_ms, struct txn *txn, bool force, struct quota_id *ret_refused);
+int __wrap_quota_settle(const struct fs_view *s, uint64_t served_ms, struct txn *txn, bool force, struct quota_id *ret_refused)
 {
 	return __real_quota_settle(s, served_ms, txn, force || breaks_on(QUOTA_IGNORED), ret_refused);
 }

@@ -116,7 +116,7 @@ static void fill_by_names(void)
 		snprintf(name, sizeof(name), "%lu", i);
 		cr_assert_eq(FS_RUN(&fx, unlink, &u, .parent = INODE_ROOT, .entry = name), 0, "%lu", i);
 	}
-	cr_assert_eq(store_nr_inodes(fx.store), 1);
+	cr_assert_eq(store_view(fx.store)->counters.nr_inodes, 1);
 	/* LevelDB gives the room back when it has merged its tables, not at once. */
 	r = create("f", &ino);
 	cr_assert(!r || r == -ENOSPC);

@@ -22,12 +22,10 @@ static struct store *a_store(void)
 /* As another boot would have left it. */
 static void pretend_boot(struct store *s)
 {
-	struct meta_key k;
 	struct batch b;
 
 	batch_init(&b);
-	meta_key_system(&k, "boot");
-	batch_put(&b, k.b, k.len, "00000000-0000-0000-0000-000000000000", 36);
+	batch_put_key(&b, KEY_SYSTEM("boot"), "00000000-0000-0000-0000-000000000000", 36);
 	cr_assert_eq(store_meta(s)->ops->apply(store_meta(s), b.buf, b.len, true), 0);
 	batch_release(&b);
 }
@@ -86,15 +84,15 @@ Test(local, its_keys_are_not_for_others)
 	struct meta_key k;
 
 	for (int i = 0; i < 3; i++) {
-		meta_key_system(&k, own[i]);
+		k = *KEY_SYSTEM(own[i]);
 		cr_assert(local_is_key(k.b, k.len), "%s", own[i]);
 	}
 	for (int i = 0; i < 3; i++) {
-		meta_key_system(&k, shared[i]);
+		k = *KEY_SYSTEM(shared[i]);
 		cr_assert_not(local_is_key(k.b, k.len), "%s", shared[i]);
 	}
-	meta_key_inode(&k, 1);
+	k = *KEY_INODE(1);
 	cr_assert_not(local_is_key(k.b, k.len));
-	meta_key_removed(&k, 1);
+	k = *KEY_REMOVED(1);
 	cr_assert(local_is_key(k.b, k.len));
 }

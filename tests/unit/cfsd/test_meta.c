@@ -298,14 +298,14 @@ Test(meta_key, order_is_numeric)
 {
 	struct meta_key a, b;
 
-	meta_key_dentry(&a, 255, "zz");
-	meta_key_dentry(&b, 256, "");
+	a = *KEY_DENTRY(255, "zz");
+	b = *KEY_DENTRY(256, "");
 	cr_assert_lt(memcmp(a.b, b.b, 9), 0);
-	meta_key_inode(&a, 1);
-	meta_key_inode(&b, UINT64_MAX);
+	a = *KEY_INODE(1);
+	b = *KEY_INODE(UINT64_MAX);
 	cr_assert_lt(memcmp(a.b, b.b, 9), 0);
-	meta_key_reply(&a, 7, 255);
-	meta_key_reply(&b, 7, 256);
+	a = *KEY_REPLY(7, 255);
+	b = *KEY_REPLY(7, 256);
 	cr_assert_lt(memcmp(a.b, b.b, 13), 0);
 }
 
@@ -317,7 +317,7 @@ Test(meta_key, parts_come_back)
 	size_t len;
 	const char *name;
 
-	meta_key_xattr(&k, 0x0102030405060708, "user.a");
+	k = *KEY_XATTR(0x0102030405060708, "user.a");
 	cr_assert(meta_key_number(k.b, k.len, META_XATTR, &n));
 	cr_assert_eq(n, 0x0102030405060708);
 	cr_assert_eq(k.b[1], 1);
@@ -326,17 +326,17 @@ Test(meta_key, parts_come_back)
 	cr_assert(!meta_key_number(k.b, k.len, META_DENTRY, &n));
 	cr_assert(!meta_key_number(k.b, 8, META_XATTR, &n));
 	cr_assert(!meta_key_slot(k.b, k.len, &slot));
-	meta_key_reply(&k, 5, 6);
+	k = *KEY_REPLY(5, 6);
 	cr_assert(meta_key_slot(k.b, k.len, &slot));
 	cr_assert_eq(slot, 6);
 	cr_assert(meta_key_number(k.b, k.len, META_REPLY, &n) && n == 5);
-	meta_key_session(&k, 9);
+	k = *KEY_SESSION(9);
 	cr_assert(meta_key_number(k.b, k.len, META_SESSION, &n) && n == 9);
-	meta_key_orphan(&k, 10);
+	k = *KEY_ORPHAN(10);
 	cr_assert(meta_key_number(k.b, k.len, META_ORPHAN, &n) && n == 10);
-	meta_key_target(&k, 11);
+	k = *KEY_TARGET(11);
 	cr_assert(meta_key_number(k.b, k.len, META_TARGET, &n) && n == 11);
-	meta_key_system(&k, "lsn");
+	k = *KEY_SYSTEM("lsn");
 	cr_assert(meta_key_is_system(k.b, k.len, "lsn"));
 	cr_assert(!meta_key_is_system(k.b, k.len, "ls"));
 	cr_assert(!meta_key_is_system(k.b, k.len, "lsm"));

@@ -158,7 +158,7 @@ static int absence_of(struct world *w, uint64_t session)
 	size_t len;
 	int r;
 
-	meta_key_session(&k, session);
+	k = *KEY_SESSION(session);
 	r = m->ops->get(m, k.b, k.len, &val, &len);
 	if (r < 0)
 		return r;

@@ -67,7 +67,7 @@ static bool is_noted(struct node *n, uint64_t session, uint64_t ino)
 	size_t len;
 	int r;
 
-	meta_key_lock(&k, ino, session);
+	k = *KEY_LOCK(ino, session);
 	r = m->ops->get(m, k.b, k.len, &val, &len);
 	if (!r)
 		free(val);
@@ -186,12 +186,10 @@ Test(service_commit, mount_that_comes_back_and_wakes_a_slow_write)
 	struct call written = { 0 }, opened = { 0 };
 	struct rpc_req *revoke = write_that_waits(w, a, b, &written);
 	struct volume *v = volume_find(w->nodes[1].svc, FS);
-	struct meta_key k;
 
 	/* So that there is something to note when it comes. */
-	meta_key_session(&k, FIRST);
 	txn_clear(&v->txn);
-	cr_assert_eq(batch_del(&v->txn.meta, k.b, k.len), 0);
+	cr_assert_eq(batch_del_key(&v->txn.meta, KEY_SESSION(FIRST)), 0);
 	cr_assert_eq(commit_txn(v, 0), 0);
 	slow_down(&w->nodes[1]);
 	cr_assert_eq(rpc_call(a->conn, MSG_session_open, &req, 0, call_done, &opened), 0);

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "cfsd/store.h"
-#include "fs/extent.h"
+#include "fs/txn.h"
 #include "fs/inode.h"
 #include "fs/meta_key.h"
 #include "fs/store_keys.h"
@@ -54,13 +54,13 @@ Test(store, format_makes_the_root)
 	cr_assert(store_is_formatted(s));
 	cr_assert_eq(store_position(s).epoch, 3);
 	cr_assert_eq(store_position(s).lsn, 1);
-	cr_assert_eq(inode_load(s, INODE_ROOT, &root), 0);
+	cr_assert_eq(inode_load(store_view(s), INODE_ROOT, &root), 0);
 	cr_assert(inode_is_dir(&root));
 	cr_assert_eq(root.nlink, 2);
 	cr_assert_eq(root.mode & 07777, 0755);
 	cr_assert_eq(root.mtime, 1000);
-	cr_assert_eq(store_next_ino(s), 2);
-	cr_assert_eq(store_nr_inodes(s), 1);
+	cr_assert_eq(store_view(s)->counters.next_ino, 2);
+	cr_assert_eq(store_view(s)->counters.nr_inodes, 1);
 	cr_assert_eq(store_format(s, 4, 1000), -EEXIST);
 	store_close(s);
 }
@@ -161,7 +161,7 @@ Test(store, position_is_in_the_batch)
 	cr_assert_eq(store_open(m, d, &s), 0);
 	cr_assert_eq(store_position(s).epoch, 7);
 	cr_assert_eq(store_position(s).lsn, 2);
-	cr_assert_eq(store_next_ino(s), 2);
+	cr_assert_eq(store_view(s)->counters.next_ino, 2);
 	store_close(s);
 }
 
@@ -268,19 +268,17 @@ static void make_file(struct store *s, uint64_t ino, const char *text)
 	struct txn t;
 
 	txn_init(&t);
-	cr_assert_eq(inode_save(&t, &in), 0);
+	inode_save(&t, &in);
 	txn_write(&t, ino, 0, text, strlen(text));
 	cr_assert_eq(apply(s, &t, store_position(s).epoch), 0);
 }
 
 static void remove_file(struct store *s, uint64_t ino)
 {
-	struct meta_key k;
 	struct txn t;
 
 	txn_init(&t);
-	meta_key_inode(&k, ino);
-	batch_del(&t.meta, k.b, k.len);
+	batch_del_key(&t.meta, KEY_INODE(ino));
 	txn_remove(&t, ino);
 	cr_assert_eq(apply(s, &t, 3), 0);
 }
@@ -326,7 +324,7 @@ Test(store, recovered_copy_fits_together)
 	cr_assert_eq(store_recover(s, 9), 0);
 	cr_data(s, 5, "synced");
 	cr_data(s, 6, "");
-	cr_assert_gt(store_next_ino(s), (uint64_t)1 << 32, "nobody gets a number that a client may know");
+	cr_assert_gt(store_view(s)->counters.next_ino, (uint64_t)1 << 32, "nobody gets a number that a client may know");
 	cr_assert_eq(store_position(s).epoch, 9);
 	cr_assert_gt(store_position(s).lsn, at.lsn + 1000000, "nor a position that a member may have");
 	cr_assert_eq(store_loss(s).lsn, store_position(s).lsn);
@@ -460,7 +458,7 @@ static void arm_append_fault(void)
 /* A file with contents in a backing file. */
 static void put_file(struct txn *t, uint64_t ino, uint64_t size)
 {
-	cr_assert_eq(inode_save(t, &(struct inode){ .ino = ino, .mode = S_IFREG, .nlink = 1, .size = size }), 0);
+	inode_save(t, &(struct inode){ .ino = ino, .mode = S_IFREG, .nlink = 1, .size = size });
 }
 
 /* A process killed between the appends of a record and its metadata: opening takes them back. */
@@ -580,7 +578,7 @@ static void system_value(struct store *s, const char *what, const void *val, siz
 	struct meta_key k;
 	struct batch b;
 
-	meta_key_system(&k, what);
+	k = *KEY_SYSTEM(what);
 	batch_init(&b);
 	if (val)
 		batch_put(&b, k.b, k.len, val, vlen);
@@ -632,7 +630,7 @@ Test(store, older_format_is_raised)
 	system_value(s, STORE_KEY_FORMAT, first, sizeof(first));
 	cr_assert_eq(open_again(&s), 0);
 	m = store_meta(s);
-	meta_key_system(&k, STORE_KEY_FORMAT);
+	k = *KEY_SYSTEM(STORE_KEY_FORMAT);
 	cr_assert_eq(m->ops->get(m, k.b, k.len, &val, &len), 0);
 	cr_assert(len == 5 && !memcmp(val, "\0\4\0\0\0", 5));
 	free(val);

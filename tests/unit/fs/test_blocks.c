@@ -132,7 +132,7 @@ Test(blocks, same_as_the_kernel)
 			cr_assert_eq((uint64_t)st.st_size, p.attr.size);
 			cr_assert_eq((uint64_t)st.st_blocks, p.attr.blocks, "seed %lu step %d: %lu blocks, expected %ld", seed, i,
 				     p.attr.blocks, (long)st.st_blocks);
-			cr_assert_eq(inode_load(p.fx.store, p.ino, &in), 0);
+			cr_assert_eq(inode_load(store_view(p.fx.store), p.ino, &in), 0);
 			most = in.nr_holes > most ? in.nr_holes : most;
 			if (p.seeks) {
 				check_seek(&p, false);
@@ -165,7 +165,7 @@ Test(blocks, holes_have_a_limit)
 	begin(&p, 1);
 	truncate_to(&p, most * 2 * BLOCK_SIZE);
 	write_comb(&p, 0, most + more);
-	cr_assert_eq(inode_load(p.fx.store, p.ino, &in), 0);
+	cr_assert_eq(inode_load(store_view(p.fx.store), p.ino, &in), 0);
 	cr_assert_eq(in.nr_holes, most);
 	cr_assert_eq(in.blocks, most + 2 * more);
 	cr_assert_eq(FS_RUN(&p.fx, fallocate, &rep, .ino = p.ino, .mode = PUNCH, .off = BLOCK_SIZE, .len = BLOCK_SIZE), 0);

@@ -131,7 +131,7 @@ Test(layout, system)
 	cr_item(&b, "53666f726d6174", "0004000000");
 	store_keys_put_position(&b, (struct wire_logpos){ 2, 3 });
 	cr_item(&b, "536c736e", "0102000000000000000300000000000000");
-	store_keys_put_counters(&b, &(struct store_counters){ 4, 5 });
+	store_keys_put_counters(&b, &(struct fs_counters){ 4, 5 });
 	cr_item(&b, "536e6578745f696e6f", "0104000000000000000500000000000000");
 	batch_release(&b);
 }

@@ -104,6 +104,19 @@ Test(op_dir, readdir_in_order_and_in_pieces)
 	cr_assert_eq(FS_RUN(&fx, readdir, &rep, .ino = INODE_ROOT, .max_bytes = 20), -EINVAL);
 }
 
+Test(op_dir, readdir_goes_on_behind_the_longest_name)
+{
+	char longest[WIRE_NAME_MAX + 1] = "", names[512], last[256];
+	struct msg_readdir_rep rep;
+
+	memset(longest, 'a', WIRE_NAME_MAX);
+	make(INODE_ROOT, longest, S_IFREG | 0600);
+	make(INODE_ROOT, "b", S_IFREG | 0600);
+	cr_assert_eq(FS_RUN(&fx, readdir, &rep, .ino = INODE_ROOT, .after = longest, .max_bytes = 4096), 0);
+	unpack(&rep, names, last);
+	cr_assert_str_eq(names, "b ");
+}
+
 /* The keys of the next directory follow at once. */
 Test(op_dir, readdir_stays_in_its_directory)
 {
@@ -356,8 +369,9 @@ Test(op_dir, torn_and_newer_values)
 	size_t ilen, nlen;
 	uint64_t f = make(INODE_ROOT, "f", S_IFREG | 0600);
 
+	fs_fixture_store_only(&fx);
 	for (size_t i = 0; i < 4; i++) {
-		meta_key_inode(&k, f);
+		k = *KEY_INODE(f);
 		cr_assert_eq(m->ops->get(m, k.b, k.len, &inode, &ilen), 0);
 		batch_init(&b);
 		batch_put(&b, k.b, k.len, cases[i].val, cases[i].len);
@@ -365,7 +379,7 @@ Test(op_dir, torn_and_newer_values)
 		cr_assert_eq(FS_RUN(&fx, getattr, &a, .ino = f), cases[i].err, "inode %zu", i);
 		b.len = 0;
 		batch_put(&b, k.b, k.len, inode, ilen);
-		meta_key_dentry(&k, INODE_ROOT, "f");
+		k = *KEY_DENTRY(INODE_ROOT, "f");
 		cr_assert_eq(m->ops->get(m, k.b, k.len, &name, &nlen), 0);
 		batch_put(&b, k.b, k.len, cases[i].val, cases[i].len);
 		cr_assert_eq(m->ops->apply(m, b.buf, b.len, false), 0);
@@ -378,7 +392,7 @@ Test(op_dir, torn_and_newer_values)
 		free(name);
 	}
 	/* A name that leads to an inode that is not there. */
-	meta_key_inode(&k, f);
+	k = *KEY_INODE(f);
 	cr_assert_eq(m->ops->get(m, k.b, k.len, &inode, &ilen), 0);
 	batch_init(&b);
 	batch_del(&b, k.b, k.len);

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "fs/content.h"
-#include "fs/extent.h"
+#include "fs/txn.h"
 #include "fs/meta_key.h"
 #include "tests/lib/fs_fixture.h"
 
@@ -49,7 +49,7 @@ static struct inode inode_of(uint64_t ino)
 {
 	struct inode in;
 
-	cr_assert_eq(inode_load(fx.store, ino, &in), 0);
+	cr_assert_eq(inode_load(store_view(fx.store), ino, &in), 0);
 	return in;
 }
 
@@ -132,23 +132,22 @@ Test(op_io, lost_contents_are_an_error_until_they_are_written)
 {
 	struct meta *m = store_meta(fx.store);
 	struct msg_read_rep rep;
-	struct meta_key k;
 	struct batch b;
 
 	cr_assert_eq(write_at(0, "small", 0, NULL), 0);
+	fs_fixture_store_only(&fx);
 	batch_init(&b);
-	meta_key_content(&k, file);
-	batch_del(&b, k.b, k.len);
+	batch_del_key(&b, KEY_CONTENT(file));
 	cr_assert_eq(m->ops->apply(m, b.buf, b.len, false), 0);
 	batch_release(&b);
 	cr_content(0, "\0\0\0\0\0", 5);
-	cr_assert_eq(content_mark_lost(m), 0);
+	cr_assert_eq(store_mend(m, content_mark_lost), 0);
 	cr_assert_eq(FS_RUN(&fx, read, &rep, .ino = file, .off = 0, .len = 5), -EIO);
 	cr_assert_eq(write_at(2, "x", 0, NULL), -EIO);
 	cr_assert_eq(set_size(0), 0);
 	cr_assert_eq(write_at(0, "again", 0, NULL), 0);
 	cr_content(0, "again", 5);
-	cr_assert_eq(content_mark_lost(m), 0);
+	cr_assert_eq(store_mend(m, content_mark_lost), 0);
 	cr_content(0, "again", 5);
 }
 
@@ -593,6 +592,7 @@ Test(op_io, what_cannot_be_read_is_not_copied)
 	uint64_t to = make("copy", S_IFREG | 0644);
 	struct msg_copy_range_rep rep;
 
+	fs_fixture_store_only(&fx);
 	cr_assert_eq(write_at(50000, "x", 0, NULL), 0);
 	bad.check = damaged;
 	d->ops = &bad;
@@ -743,6 +743,7 @@ Test(op_full, what_is_shared_takes_room)
 	uint64_t to;
 
 	fs_fixture_init(&fx, 512 << 10);
+	fs_fixture_store_only(&fx);
 	d = store_data(fx.store);
 	ops = *d->ops;
 	file = make("file", S_IFREG | 0644);

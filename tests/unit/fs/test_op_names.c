@@ -363,7 +363,7 @@ static void set_nlink(uint64_t ino, uint32_t nlink)
 	struct txn t;
 
 	txn_init(&t);
-	cr_assert_eq(inode_load(fx.store, ino, &in), 0);
+	cr_assert_eq(inode_load(store_view(fx.store), ino, &in), 0);
 	in.nlink = nlink;
 	inode_save(&t, &in);
 	for (size_t i = 0; i < 2; i++)
@@ -372,6 +372,7 @@ static void set_nlink(uint64_t ino, uint32_t nlink)
 								    .batch = t.meta.buf,
 								    .batch_len = t.meta.len }),
 			     0);
+	plain_view_take(fx.plain, &t);
 	txn_release(&t);
 }
 
@@ -445,16 +446,16 @@ Test(op_names, unlinked_while_open)
 	cr_assert_eq(FS_RUN(&fx, read, &rd, .ino = a.ino, .len = 10), 0);
 	cr_assert_arr_eq(rd.data.p, "abcdef", 6);
 	cr_assert_eq(link_name(a.ino, INODE_ROOT, "back"), -ENOENT);
-	cr_assert_eq(op_orphans(fx.store, count_orphan, &sum), 0);
+	cr_assert_eq(op_orphans(store_view(fx.store), count_orphan, &sum), 0);
 	cr_assert_eq(sum, a.ino);
 	fx.open_inos[0] = 0;
 	cr_assert_eq(fs_fixture_reap(&fx, a.ino), 0);
 	cr_assert_eq(fs_fixture_reap(&fx, a.ino), -ENOENT);
 	cr_assert_eq(fs_fixture_reap(&fx, INODE_ROOT), -ENOENT, "not an orphan");
 	sum = 0;
-	cr_assert_eq(op_orphans(fx.store, count_orphan, &sum), 0);
+	cr_assert_eq(op_orphans(store_view(fx.store), count_orphan, &sum), 0);
 	cr_assert_eq(sum, 0);
-	cr_assert_eq(store_nr_inodes(fx.store), 1);
+	cr_assert_eq(store_view(fx.store)->counters.nr_inodes, 1);
 	struct data *d = store_data(fx.store);
 
 	cr_assert_neq(d->ops->blocks(d, a.ino), 0, "power could be lost now");
@@ -485,7 +486,7 @@ Test(op_names, numbers_are_not_used_again)
 	cr_assert_eq(unlink_name(INODE_ROOT, "a"), 0);
 	b = make(INODE_ROOT, "a", S_IFREG | 0600);
 	cr_assert_gt(b, a);
-	cr_assert_eq(store_nr_inodes(fx.store), 2);
+	cr_assert_eq(store_view(fx.store)->counters.nr_inodes, 2);
 }
 
 Test(op_names, change_times_grow_when_the_clock_does_not)

@@ -60,7 +60,7 @@ static void change_quotas(struct both *b)
 	bool end = fs_random_below(&b->g, 2);
 	int r;
 
-	cr_assert_eq(quota_load(b->fx.store, type, id, &q), 0);
+	cr_assert_eq(quota_load(store_view(b->fx.store), type, id, &q), 0);
 	if (type != QUOTA_TREE || q.dir) {
 		fs_fixture_limit(&b->fx, type, id, blocks, blocks / 3);
 		fs_model_limit(b->model, type, id, blocks, blocks / 3);
@@ -103,7 +103,7 @@ static void step(struct both *b)
 static void check_all(struct both *b)
 {
 	cr_assert_eq(fs_model_verify(b->model, run_real, &b->fx, true), 0, "seed %lu step %lu", b->seed, b->step);
-	cr_assert_eq(fs_model_nodes(b->model), store_nr_inodes(b->fx.store), "seed %lu step %lu", b->seed, b->step);
+	cr_assert_eq(fs_model_nodes(b->model), store_view(b->fx.store)->counters.nr_inodes, "seed %lu step %lu", b->seed, b->step);
 	fs_fixture_check_keys(&b->fx);
 	if (b->fx.standby)
 		fs_fixture_check_standby(&b->fx);
@@ -124,11 +124,11 @@ static void run(struct both *b, uint64_t seed, uint64_t steps)
 	fs_fixture_release(&b->fx);
 }
 
-/* The others say nothing here, or have a model of their own (test_quota.c). */
+/* The others say nothing here, or have tests of their own (test_quota.c, test_op_names.c). */
 static bool is_generated(enum msg_type type)
 {
 	return type != MSG_release && type != MSG_fsync && type != MSG_statfs && type != MSG_quota_set && type != MSG_quota_list &&
-	       type != MSG_quota_check && type < MSG_lock;
+	       type != MSG_quota_check && type != MSG_junction_make && type != MSG_junction_path && type < MSG_lock;
 }
 
 /* CFS_OP_SEEDS=N: more than the usual 100,000 operations, 5,000 a seed. */
@@ -232,6 +232,13 @@ static int mortal_remove(struct data *d, uint64_t ino)
 	return mortal_change(m) ? -EIO : m->inner->ops->remove(m->inner, ino);
 }
 
+static int mortal_sync(struct data *d, uint64_t ino)
+{
+	struct mortal *m = (struct mortal *)d;
+
+	return m->inner->ops->sync(m->inner, ino);
+}
+
 static uint64_t mortal_blocks(struct data *d, uint64_t ino)
 {
 	struct mortal *m = (struct mortal *)d;
@@ -260,6 +267,7 @@ static const struct data_ops mortal_ops = {
 	.punch = mortal_punch,
 	.reserve = mortal_reserve,
 	.remove = mortal_remove,
+	.sync = mortal_sync,
 	.blocks = mortal_blocks,
 	.space = mortal_space,
 	.close = mortal_close,
@@ -321,6 +329,7 @@ Test(op_random, killed_while_applying)
 		fs_fixture_init(&b.fx, 256 << 20);
 		store_close(b.fx.standby);
 		b.fx.standby = NULL;
+		fs_fixture_store_only(&b.fx);
 		make_mortal(&b.fx, &m);
 		b.model = fs_model_new(b.fx.now_ns);
 		for (b.step = 0; b.step < 1000; b.step++) {

@@ -139,7 +139,7 @@ Test(op_rename, directories_take_their_links_along)
 	cr_assert_eq(move(dir_a, "sub", dir_b, "sub", 0), 0);
 	cr_assert_eq(attr_of(dir_a).nlink, 2);
 	cr_assert_eq(attr_of(dir_b).nlink, 3);
-	cr_assert_eq(inode_load(fx.store, sub, &in), 0);
+	cr_assert_eq(inode_load(store_view(fx.store), sub, &in), 0);
 	cr_assert_eq(in.parent, dir_b);
 	cr_assert_neq(lookup(sub, "x"), 0);
 }
@@ -187,7 +187,7 @@ Test(op_rename, exchange)
 	cr_assert_eq(attr_of(dir_a).nlink, 3);
 	cr_assert_eq(attr_of(dir_b).nlink, 2);
 	cr_assert_eq(attr_of(dir_a).size, 1);
-	cr_assert_eq(inode_load(fx.store, other, &in), 0);
+	cr_assert_eq(inode_load(store_view(fx.store), other, &in), 0);
 	cr_assert_eq(in.parent, dir_a);
 	make(dir_a, "g", S_IFREG | 0600);
 	cr_assert_eq(move(dir_a, "g", dir_a, "f", RENAME_EXCHANGE), 0, "within one directory");

@@ -48,7 +48,7 @@ static void world_init(struct world *w)
 	cr_assert_eq(store_format(w->server, 1, 1), 0);
 	cr_assert_eq(store_format(w->standby, 1, 1), 0);
 	txn_init(&w->txn);
-	cr_assert_eq(quota_load(w->server, QUOTA_USER, 0, &root), 0);
+	cr_assert_eq(quota_load(store_view(w->server), QUOTA_USER, 0, &root), 0);
 	w->of_root = root.inodes.used;
 }
 
@@ -93,7 +93,7 @@ static void fail_over(struct world *w)
 	store_close(w->server);
 	w->server = w->standby;
 	w->standby = copy_of(w->server);
-	cr_assert_eq(store_keys_load_served(store_meta(w->server), &served), 0);
+	cr_assert_eq(store_keys_load_served(store_view(w->server), &served), 0);
 	cr_assert(!served.nr_graces || (served.ms <= w->clock && served.ms + QUOTA_NOTE_MS + 1000 > w->clock),
 		  "noted %lu, it was %lu", served.ms, w->clock);
 	w->clock = served.ms;
@@ -107,7 +107,7 @@ static bool was_answered(struct world *w)
 	size_t len;
 	int r;
 
-	meta_key_reply(&k, 1, 0);
+	k = *KEY_REPLY(1, 0);
 	r = m->ops->get(m, k.b, k.len, &val, &len);
 	if (r == 0)
 		r = get_le64(val) == w->seq;
@@ -138,14 +138,13 @@ static int fill(struct world *w, const struct quota_charges *charges, const stru
 		w->txn.charges.session = charges->session;
 		return 0;
 	}
-	return grant->end ? promise_end(w->server, &w->txn, charges->session) :
-			    promise_set(w->server, &w->txn, charges->session, grant->type, grant->id, &grant->to);
+	return grant->end ? promise_end(store_view(w->server), &w->txn, charges->session) :
+			    promise_set(store_view(w->server), &w->txn, charges->session, grant->type, grant->id, &grant->to);
 }
 
 /* What is charged, or granted, is done by whichever server, once: the client repeats its request until it is answered. */
 static int request(struct world *w, const struct quota_charges *charges, const struct grant *grant, bool force, enum fate fate)
 {
-	struct meta_key k;
 	uint8_t seq[8];
 
 	w->seq++;
@@ -155,11 +154,10 @@ static int request(struct world *w, const struct quota_charges *charges, const s
 
 		txn_clear(&w->txn);
 		cr_assert_eq(fill(w, charges, grant), 0);
-		r = quota_settle(w->server, w->clock, &w->txn, force, NULL);
+		r = quota_settle(store_view(w->server), w->clock, &w->txn, force, NULL);
 		if (r < 0)
 			return r;
-		meta_key_reply(&k, 1, 0);
-		batch_put(&w->txn.meta, k.b, k.len, seq, sizeof(seq));
+		batch_put_key(&w->txn.meta, KEY_REPLY(1, 0), seq, sizeof(seq));
 		apply(w->server, &w->txn);
 		if (fate != DIES_BEFORE)
 			apply(w->standby, &w->txn);
@@ -175,7 +173,7 @@ static void pass_time(struct world *w, uint64_t ms)
 {
 	w->clock += ms;
 	txn_clear(&w->txn);
-	cr_assert_eq(quota_note_clock(w->server, w->clock, QUOTA_NOTE_MS, &w->txn), 0);
+	cr_assert_eq(quota_note_clock(store_view(w->server), w->clock, QUOTA_NOTE_MS, &w->txn), 0);
 	if (txn_is_empty(&w->txn))
 		return;
 	apply(w->server, &w->txn);
@@ -342,7 +340,7 @@ static void check_row(struct world *w, const struct model *m, unsigned type, uin
 	const struct rule *r = m->rules[type][id];
 	struct quota q;
 
-	cr_assert_eq(quota_load(w->server, type, id, &q), 0);
+	cr_assert_eq(quota_load(store_view(w->server), type, id, &q), 0);
 	if (type == QUOTA_TREE && !id)
 		return;
 	cr_assert_eq(q.blocks.used, used(m->files, type, id, 0));
@@ -362,7 +360,7 @@ static void check(struct world *w, const struct model *m)
 	for (unsigned type = 0; type < QUOTA_TYPES; type++)
 		for (uint32_t id = 0; id < IDS; id++)
 			check_row(w, m, type, id, &graces);
-	cr_assert_eq(store_keys_load_served(store_meta(w->server), &served), 0);
+	cr_assert_eq(store_keys_load_served(store_view(w->server), &served), 0);
 	cr_assert_eq(served.nr_graces, graces);
 }
 
@@ -381,7 +379,7 @@ static void set_limits(struct world *w, struct model *m, enum fate fate)
 		return;
 	quota_set(&c, type, id < IDS ? id : QUOTA_DEFAULT, set | set << QUOTA_SET_INODES, &to);
 	cr_assert_eq(request(w, &c, NULL, true, fate), 0);
-	quota_charges_release(&c);
+	free(c.of);
 	m->rules[type][id][0] = (struct rule){ to.blocks.soft, to.blocks.hard, m->rules[type][id][0].until };
 	m->rules[type][id][1] = (struct rule){ to.inodes.soft, to.inodes.hard, m->rules[type][id][1].until };
 	for (unsigned what = 0; id < IDS && what < 2; what++) {
@@ -467,7 +465,7 @@ static void step(struct world *w, struct model *m)
 	cr_assert_eq(r, e, "%d, expected %d", r, e);
 	m->refused += r == -EDQUOT;
 	m->passed += r == 0;
-	quota_charges_release(&c);
+	free(c.of);
 }
 
 Test(quota, same_as_adding_up_every_file)
@@ -485,7 +483,7 @@ Test(quota, same_as_adding_up_every_file)
 		for (unsigned type = 0; type < QUOTA_TYPES; type++)
 			quota_set(&c, type, QUOTA_DEFAULT, set, &grace);
 		cr_assert_eq(request(&w, &c, NULL, true, LIVES), 0);
-		quota_charges_release(&c);
+		free(c.of);
 		for (int i = 0; i < STEPS; i++) {
 			step(&w, &m);
 			check(&w, &m);
@@ -510,7 +508,7 @@ static int charge(struct world *w, uint32_t user, int64_t blocks, int64_t inodes
 
 	quota_charge(&c, QUOTA_USER, user, blocks, inodes);
 	r = request(w, &c, NULL, false, LIVES);
-	quota_charges_release(&c);
+	free(c.of);
 	return r;
 }
 
@@ -520,7 +518,7 @@ static void limit(struct world *w, uint32_t user, uint32_t set, struct quota to)
 
 	quota_set(&c, QUOTA_USER, user, set, &to);
 	cr_assert_eq(request(w, &c, NULL, true, LIVES), 0);
-	quota_charges_release(&c);
+	free(c.of);
 }
 
 Test(quota, to_the_block)
@@ -566,7 +564,7 @@ Test(quota, what_is_promised_is_gone_for_others)
 	cr_expect_eq(request(&w, &of_one, &g, true, LIVES), 0);
 	cr_expect_eq(charge(&w, 7, 11, 0), -EDQUOT);
 	cr_expect_eq(charge(&w, 7, 10, 0), 0);
-	quota_charges_release(&of_one);
+	free(of_one.of);
 	world_release(&w);
 }
 
@@ -595,7 +593,7 @@ Test(quota, grace_can_be_given_anew)
 	world_init(&w);
 	limit(&w, 7, QUOTA_SET_SOFT, (struct quota){ .blocks.soft = 10 });
 	cr_expect_eq(charge(&w, 7, 11, 0), 0);
-	cr_assert_eq(quota_load(w.server, QUOTA_USER, 7, &q), 0);
+	cr_assert_eq(quota_load(store_view(w.server), QUOTA_USER, 7, &q), 0);
 	cr_expect_eq(q.blocks.until_ms, w.clock + QUOTA_GRACE_MS);
 	pass_time(&w, QUOTA_GRACE_MS);
 	cr_expect_eq(charge(&w, 7, 1, 0), -EDQUOT);
@@ -610,7 +608,7 @@ Test(quota, grace_can_be_given_anew)
 
 static int list(struct store *s, const struct wire_cred *cred, uint64_t from, struct wire_writer *out, struct msg_quota_list_rep *rep)
 {
-	struct op_env env = { .store = s, .scratch = out };
+	struct op_env env = { .view = store_view(s), .scratch = out };
 
 	*rep = (struct msg_quota_list_rep){ 0 };
 	return op_execute(&env, MSG_quota_list, &(struct msg_quota_list_req){ .cred = *cred, .from = from }, rep, NULL);
@@ -671,7 +669,7 @@ Test(quota, leaves_nothing_behind)
 	size_t len;
 
 	world_init(&w);
-	meta_key_quota(&k, QUOTA_USER, 7);
+	k = *KEY_QUOTA(QUOTA_USER, 7);
 	cr_expect_eq(charge(&w, 7, 10, 1), 0);
 	cr_expect_eq(store_meta(w.server)->ops->get(store_meta(w.server), k.b, k.len, &val, &len), 0);
 	free(val);

@@ -64,7 +64,7 @@ static uint32_t tree_of(uint64_t ino)
 {
 	struct inode in;
 
-	cr_assert_eq(inode_load(fx.store, ino, &in), 0);
+	cr_assert_eq(inode_load(store_view(fx.store), ino, &in), 0);
 	return in.project;
 }
 
@@ -80,7 +80,7 @@ static struct quota usage(uint32_t id)
 {
 	struct quota q;
 
-	cr_assert_eq(quota_load(fx.store, QUOTA_TREE, id, &q), 0);
+	cr_assert_eq(quota_load(store_view(fx.store), QUOTA_TREE, id, &q), 0);
 	return q;
 }
 

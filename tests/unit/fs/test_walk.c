@@ -29,7 +29,6 @@ static void make_old(struct store **s)
 	struct meta *m = store_meta(*s);
 	struct batch_item it;
 	struct meta_iter *iter;
-	struct meta_key k;
 	struct batch b;
 	uint64_t ino;
 
@@ -47,8 +46,7 @@ static void make_old(struct store **s)
 		}
 	}
 	m->ops->iter_free(iter);
-	meta_key_system(&k, STORE_KEY_FORMAT);
-	batch_put(&b, k.b, k.len, "\0\3\0\0\0", 5);
+	batch_put_key(&b, KEY_SYSTEM(STORE_KEY_FORMAT), "\0\3\0\0\0", 5);
 	cr_assert_eq(m->ops->apply(m, b.buf, b.len, true), 0);
 	batch_release(&b);
 	reopen(s);
@@ -91,7 +89,7 @@ static struct inode inode_of(struct store *s, uint64_t ino)
 {
 	struct inode in;
 
-	cr_assert_eq(inode_load(s, ino, &in), 0);
+	cr_assert_eq(inode_load(store_view(s), ino, &in), 0);
 	return in;
 }
 
@@ -123,7 +121,7 @@ static void count_all(struct fs_fixture *f)
 
 	while (fs_fixture_walk(f))
 		;
-	cr_assert_eq(walk_progress(store_meta(f->store), &p), 0);
+	cr_assert_eq(walk_progress(store_view(f->store), &p), 0);
 	cr_assert(!p.counted && !p.of && !p.trees);
 }
 
@@ -136,13 +134,14 @@ Test(walk, old_files_are_measured)
 	uint64_t last;
 
 	fs_fixture_init(&f, 64 << 20);
+	fs_fixture_store_only(&f);
 	last = fill(&f);
 	for (uint64_t ino = 1; ino <= last; ino++)
 		before[ino] = inode_of(f.store, ino);
 	make_old(&f.store);
 	make_old(&f.standby);
 	cr_assert_eq(inode_of(f.store, last).blocks, 49, "as without holes");
-	cr_assert_eq(quota_load(f.store, QUOTA_USER, 5, &user), 0);
+	cr_assert_eq(quota_load(store_view(f.store), QUOTA_USER, 5, &user), 0);
 	cr_assert_eq(user.inodes.used, 0);
 	count_all(&f);
 	for (uint64_t ino = 1; ino <= last; ino++) {
@@ -152,7 +151,7 @@ Test(walk, old_files_are_measured)
 			  ino, in.blocks, in.nr_holes, before[ino].blocks, before[ino].nr_holes);
 		cr_assert_eq(in.change, before[ino].change);
 	}
-	cr_assert_eq(quota_load(f.store, QUOTA_USER, 5, &user), 0);
+	cr_assert_eq(quota_load(store_view(f.store), QUOTA_USER, 5, &user), 0);
 	cr_assert(user.inodes.used == 1 && user.blocks.used == before[last].blocks);
 	fs_fixture_check_keys(&f);
 	fs_fixture_check_standby(&f);
@@ -179,6 +178,7 @@ Test(walk, counted_while_in_use)
 		int steps = 0;
 
 		fs_fixture_init(&f, 256 << 20);
+		fs_fixture_store_only(&f);
 		use(&f, &g, 8000);
 		make_old(&f.store);
 		make_old(&f.standby);
@@ -192,10 +192,10 @@ Test(walk, counted_while_in_use)
 		cr_assert_gt(steps, 2);
 		fs_fixture_check_keys(&f);
 		fs_fixture_check_standby(&f);
-		for (uint64_t ino = 1; ino < store_next_ino(f.store); ino++) {
+		for (uint64_t ino = 1; ino < store_view(f.store)->counters.next_ino; ino++) {
 			struct inode in;
 
-			cr_assert(inode_load(f.store, ino, &in) < 0 || in.flags & INODE_COUNTED, "seed %lu: inode %lu", seed, ino);
+			cr_assert(inode_load(store_view(f.store), ino, &in) < 0 || in.flags & INODE_COUNTED, "seed %lu: inode %lu", seed, ino);
 		}
 		fs_fixture_release(&f);
 	}
@@ -227,12 +227,13 @@ Test(walk, counted_anew_after_a_repair)
 		struct fs_fixture f;
 
 		fs_fixture_init(&f, 256 << 20);
+		fs_fixture_store_only(&f);
 		store_close(f.standby);
 		f.standby = NULL;
 		use(&f, &g, 3000);
 		lose_some(f.store, &g);
-		cr_assert_eq(blocks_repair(store_meta(f.store)), 0);
-		cr_assert_eq(recount_repair(store_meta(f.store)), 0);
+		cr_assert_eq(store_mend(store_meta(f.store), blocks_repair), 0);
+		cr_assert_eq(store_mend(store_meta(f.store), recount_repair), 0);
 		reopen(&f.store);
 		fs_fixture_check_keys(&f);
 		use(&f, &g, 100);

@@ -7,6 +7,7 @@
 #include "cfsd/grown.h"
 #include "cfsd/reply.h"
 #include "common/bytes.h"
+#include "fs/inode.h"
 #include "fs/meta_key.h"
 
 enum { RECORD_HEADER = 10 };
@@ -53,6 +54,16 @@ static int load_record(struct request *r)
 	return msg_info((uint16_t)r->kind->type)->decode_rep(&rd, r->rep);
 }
 
+/* The mount did not have the file open meanwhile, so nobody has told it that the file has grown. */
+static int open_created(struct request *r, struct msg_create_rep *rep)
+{
+	struct inode in;
+
+	if (!inode_load(store_view(r->v->store), rep->attr.ino, &in))
+		inode_to_attr(&in, &rep->attr);
+	return session_hold(r->v->serving->sessions, r->session, rep->attr.ino);
+}
+
 static int replay(struct request *r)
 {
 	struct op_outcome out;
@@ -64,7 +75,7 @@ static int replay(struct request *r)
 	if (out.misfit)
 		return -EINVAL;
 	grown_replayed(r);
-	return out.opens ? session_hold(r->v->serving->sessions, r->session, out.opens) : 0;
+	return out.opens ? open_created(r, r->rep) : 0; /* no other change opens */
 }
 
 /* If the same change waits in that queue, it keeps its place and gets R's message: the old one's sender is gone. */

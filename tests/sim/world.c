@@ -74,32 +74,25 @@ static bool before(const struct world_event *a, const struct world_event *b)
 
 static void sift_up(struct world_event *h, size_t i)
 {
-	while (i && before(&h[i], &h[(i - 1) / 2])) {
-		struct world_event t = h[i];
+	struct world_event e = h[i];
 
+	for (; i && before(&e, &h[(i - 1) / 2]); i = (i - 1) / 2)
 		h[i] = h[(i - 1) / 2];
-		h[(i - 1) / 2] = t;
-		i = (i - 1) / 2;
-	}
+	h[i] = e;
 }
 
 static void sift_down(struct world_event *h, size_t n)
 {
-	for (size_t i = 0;;) {
-		size_t c = 2 * i + 1;
-		struct world_event t;
+	struct world_event e = h[0];
+	size_t i = 0;
 
-		if (c >= n)
-			return;
-		if (c + 1 < n && before(&h[c + 1], &h[c]))
-			c++;
-		if (!before(&h[c], &h[i]))
-			return;
-		t = h[i];
+	for (size_t c = 1; c < n; i = c, c = 2 * c + 1) {
+		c += c + 1 < n && before(&h[c + 1], &h[c]);
+		if (!before(&h[c], &e))
+			break;
 		h[i] = h[c];
-		h[c] = t;
-		i = c;
 	}
+	h[i] = e;
 }
 
 void world_after(struct world *w, uint32_t proc, uint64_t delay_us, world_fn fn, void *arg, world_fn drop)

@@ -123,6 +123,9 @@ void history_draw_line(struct history *h, struct state *last)
 	for (size_t i = 1; i < h->nr_states; i++) {
 		struct state *s = h->states[i];
 
+		/* A node may recover by a configuration that is out of date: then nothing comes of it. */
+		if (s->recovered && !state_follows(last, s))
+			continue;
 		if (s->recovered) {
 			draw_stretch(h, first, latest);
 			first = latest = s;

@@ -121,6 +121,8 @@ static void calm_down(struct run *r)
 		world_run(w, w->now + 50 * MS);
 	if (!programs_are_over(r))
 		sim_fail(&r->sim, "a program still waits for an answer");
+	else if (!r->nr_calls)
+		sim_fail(&r->sim, "no program got an answer");
 	else if (!is_together(r))
 		sim_fail(&r->sim, "the nodes do not come into sync again");
 }
@@ -151,8 +153,6 @@ static void run(struct run *r)
 	while (!r->sim.failed && w->now < r->sim.conf.storm_us)
 		world_run(w, w->now + 100 * MS);
 	r->over = true;
-	if (!r->nr_calls)
-		sim_fail(&r->sim, "no program got an answer");
 	if (r->sim.failed)
 		return;
 	if (is_quiet(&r->scenario))

@@ -8,7 +8,7 @@
 
 #include "tests/sim/programs/program.h"
 
-enum { HURRY_US = 4000, BURST_MS = 30, BURST_PPM = 4000 /* of ticks */ };
+enum { HURRY_US = 4000, BURST_MS = 30, BURST_PPM = 4000 /* of ticks */, CALLS_AT_FIRST = 200, CALLS_PER_S = 70 };
 
 struct programs {
 	struct program v[PROGRAMS_MAX];
@@ -31,13 +31,19 @@ bool program_only_looks(const struct program *p)
 	return p->run->all_look || ((is_struck(p) || p->w->now < p->run->looks_until) && p->run->looker == p->m);
 }
 
+/* Where something strikes all the time, a seed would cost many times as much as the others. */
+static bool is_spendthrift(const struct program *p)
+{
+	return p->run->nr_calls > CALLS_AT_FIRST + p->w->now * CALLS_PER_S / (1000 * MS);
+}
+
 void program_rest(struct program *p)
 {
 	p->run->nr_calls++;
 	if (world_chance(p->w, 30000))
 		kernel_shrink(p->k);
 	if (is_in_a_hurry(p)) {
-		task_sleep(world_between(p->w, 10, HURRY_US));
+		task_sleep(world_between(p->w, 10, is_spendthrift(p) ? 10 * HURRY_US : HURRY_US));
 		return;
 	}
 	p->rests_until = p->w->now + world_between(p->w, 0, p->run->scenario.pause_us);

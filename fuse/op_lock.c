@@ -212,7 +212,8 @@ static void lock_done(struct request *rq, int status, const void *rep_)
 	const struct msg_lock_req *msg = &rq->msg.lock;
 	const struct msg_lock_rep *rep = rep_;
 
-	if (!status && rep->yours && in) {
+	/* The release of a closed file follows its unlock, and takes back whatever the server has said to that. */
+	if (!status && rep->yours && in && (rq->freq || msg->lock.type != FILELOCK_NONE)) {
 		in->locks.yours = rep->yours;
 		in->locks.opening = rq->t->nr_openings;
 		lock_go(rq);

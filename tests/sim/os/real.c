@@ -121,8 +121,6 @@ static void calm_down(struct run *r)
 		world_run(w, w->now + 50 * MS);
 	if (!programs_are_over(r))
 		sim_fail(&r->sim, "a program still waits for an answer");
-	else if (!r->nr_calls)
-		sim_fail(&r->sim, "no program got an answer");
 	else if (!is_together(r))
 		sim_fail(&r->sim, "the nodes do not come into sync again");
 }

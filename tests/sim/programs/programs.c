@@ -76,7 +76,7 @@ void programs_init(struct run *r)
 
 bool programs_are_over(const struct run *r)
 {
-	return !r->programs->nr_running;
+	return r->programs->nr == 2 * r->scenario.nr_machines && !r->programs->nr_running;
 }
 
 static void program_main(void *arg)

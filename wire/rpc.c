@@ -106,7 +106,7 @@ static void before_sleep(uv_prepare_t *prepare)
 		else if (conn->tell_up)
 			rpc_conn_tell_up(conn);
 		else
-			rpc->transport->ops->flush(conn->stream);
+			conn->ops->flush(conn->stream);
 	}
 	uv_unref((uv_handle_t *)prepare);
 }
@@ -137,7 +137,7 @@ void rpc_complete_all(struct rpc_conn *conn, int status)
 /* A body that would wait for a slow link is packed meanwhile. */
 static void pack_if_it_pays(struct rpc_conn *conn, struct wire_writer *w, size_t start, struct frame_header *h)
 {
-	const struct transport_ops *ops = conn->rpc->transport->ops;
+	const struct transport_ops *ops = conn->ops;
 	size_t raw = w->len - start;
 	uint64_t begun;
 
@@ -152,7 +152,7 @@ static void pack_if_it_pays(struct rpc_conn *conn, struct wire_writer *w, size_t
 static int send_frame(struct rpc_conn *conn, enum frame_kind kind, const struct msg_info *info, uint64_t id,
 		      const void *msg)
 {
-	const struct transport_ops *ops = conn->rpc->transport->ops;
+	const struct transport_ops *ops = conn->ops;
 	struct frame_header h = { .version = WIRE_VERSION, .kind = (uint8_t)kind, .type = info->number, .id = id };
 	struct wire_writer *w = ops->out(conn->stream);
 	size_t start;
@@ -256,7 +256,7 @@ static void received_reply(struct rpc_conn *conn, struct frame *frame)
 void rpc_send_reply(struct rpc_conn *conn, const struct msg_info *info, uint16_t type, uint64_t id, int status,
 		    const void *rep)
 {
-	const struct transport_ops *ops = conn->rpc->transport->ops;
+	const struct transport_ops *ops = conn->ops;
 	struct frame_header h = { .version = WIRE_VERSION, .kind = FRAME_REPLY, .type = type, .id = id };
 	struct wire_writer *w = ops->out(conn->stream);
 	size_t start = frame_begin(w);
@@ -449,6 +449,8 @@ void rpc_received(struct rpc_conn *conn, struct frame *frame)
 {
 	if (frame->h.version != WIRE_VERSION) {
 		rpc_conn_other_version(conn, &frame->h);
+	} else if (rpc_branch_takes(conn, frame)) {
+		return;
 	} else if (frame->h.kind == FRAME_REQUEST) {
 		received_request(conn, frame);
 		return;
@@ -507,6 +509,7 @@ int rpc_new(uv_loop_t *loop, const struct rpc_self *self, struct tls_identity *t
 	ignore_sigpipe();
 	rpc->loop = loop;
 	rpc->self = *self;
+	rpc->tls = tls;
 	rpc->timer_due = UINT64_MAX;
 	rpc->new_timeout_ms = RPC_NEW_TIMEOUT_MS;
 	rpc->refs = 3;

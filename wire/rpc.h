@@ -18,6 +18,7 @@
 
 #include "wire/message.h"
 
+struct mailbox;
 struct rpc;
 struct rpc_conn;
 struct rpc_req;
@@ -65,6 +66,19 @@ struct rpc_conn_events {
 int rpc_new(uv_loop_t *loop, const struct rpc_self *self, struct tls_identity *tls, struct rpc **ret_rpc);
 /* Closes everything (pending calls end with -ECANCELED, no `down` events); memory goes when the loop has run. */
 void rpc_free(struct rpc *rpc);
+
+/*
+ * An rpc for another thread's LOOP, which shares the connections that TRUNK accepts: it gets the messages that the router gives it,
+ * and sees each such connection as one that it has accepted itself. Who closes one closes it for all. What it dials is its own.
+ *
+ * Called on the trunk's thread, before LOOP runs. To end it: take the router away; have its thread free it and then MAILBOX,
+ * while the trunk's thread waits; then empty TRUNK_MAILBOX.
+ */
+int rpc_branch_new(struct rpc *trunk, struct mailbox *trunk_mailbox, uv_loop_t *loop, struct mailbox *mailbox,
+		   struct rpc **ret_rpc);
+/* Which branch gets this message; NULL: the trunk. TYPE and BODY are as they came, unchecked. */
+typedef struct rpc *(*rpc_router)(void *ctx, uint16_t type, const uint8_t *body, size_t len);
+void rpc_set_router(struct rpc *trunk, rpc_router router, void *ctx);
 
 /* HANDLER serves messages of this number (enum msg_type). A message without handler is answered with -ENOSYS. */
 void rpc_handle(struct rpc *rpc, enum msg_type type, rpc_handler handler, void *ctx);

@@ -41,10 +41,11 @@ static struct newcomers *crowd_of(struct rpc *rpc, const struct stream *s)
 bool rpc_conn_is_told_of(struct rpc_conn *conn)
 {
 	struct rpc *rpc = conn->rpc;
-	struct complaints *c = &rpc->complaints[crowd_of(rpc, conn->stream) == &rpc->neighbours];
+	struct complaints *c;
 
 	if (!rpc_conn_is_newcomer(conn))
 		return true;
+	c = &rpc->complaints[crowd_of(rpc, conn->stream) == &rpc->neighbours];
 	if (uv_now(rpc->loop) >= c->until_ms) {
 		if (c->nr_untold)
 			log_warn("wire", "%u connections more were refused before hello", c->nr_untold);
@@ -69,6 +70,7 @@ static void detach(struct rpc_conn *conn)
 	struct rpc_req *rq, *next;
 
 	DL_DELETE(rpc->conns, conn);
+	rpc_end_twins(conn);
 	leave_crowd(conn);
 	if (!conn->dialled)
 		rpc->nr_accepted--;
@@ -92,7 +94,7 @@ void rpc_conn_close(struct rpc_conn *conn)
 	if (conn->state == CONN_OVER)
 		return;
 	detach(conn);
-	conn->rpc->transport->ops->close(conn->stream);
+	conn->ops->close(conn->stream);
 	rpc_complete_all(conn, -ECANCELED);
 }
 
@@ -101,7 +103,7 @@ void rpc_conn_drop(struct rpc_conn *conn)
 	bool tell = conn->dialled || conn->state == CONN_UP;
 
 	detach(conn);
-	conn->rpc->transport->ops->close(conn->stream);
+	conn->ops->close(conn->stream);
 	rpc_complete_all(conn, conn->err == -ETIMEDOUT ? -ETIMEDOUT : -ECONNRESET);
 	if (tell && conn->events.down && !conn->rpc->freed)
 		conn->events.down(conn->ctx, conn, conn->err);
@@ -239,7 +241,7 @@ void rpc_conn_restart(struct rpc_conn *conn)
 
 	conn->restart = false;
 	conn->state = CONN_OPENING;
-	r = conn->rpc->transport->ops->restart(conn->stream);
+	r = conn->ops->restart(conn->stream);
 	if (r < 0)
 		rpc_conn_fail(conn, r);
 }
@@ -261,7 +263,7 @@ static void relayed(void *ctx, int status)
 void rpc_relay(struct rpc_req *rq, const char *host, uint16_t port)
 {
 	struct rpc_conn *conn = rq->conn;
-	int r = conn ? conn->rpc->transport->ops->relay(conn->stream, host, port, relayed, rq) : -ECANCELED;
+	int r = conn ? conn->ops->relay(conn->stream, host, port, relayed, rq) : -ECANCELED;
 
 	if (r < 0)
 		rpc_reply(rq, r, NULL);
@@ -313,7 +315,7 @@ static void stream_open(void *ctx)
 	struct rpc_conn *conn = ctx;
 
 	conn->state = CONN_NEW;
-	conn->is_proven = conn->rpc->transport->ops->proven_node(conn->stream, &conn->proven, conn->peer.key);
+	conn->is_proven = conn->ops->proven_node(conn->stream, &conn->proven, conn->peer.key);
 	if (!conn->dialled)
 		return;
 	if (conn->rpc->self.role == RPC_ROLE_NONE)
@@ -403,6 +405,7 @@ static struct rpc_conn *conn_new(struct rpc *rpc, bool dialled, uint32_t timeout
 	if (!conn)
 		return NULL;
 	conn->rpc = rpc;
+	conn->ops = rpc->transport->ops;
 	conn->dialled = dialled;
 	conn->setup.expired = setup_expired;
 	frame_parser_init(&conn->parser, RPC_NEW_FRAME_MAX);
@@ -579,12 +582,12 @@ void *rpc_conn_data(const struct rpc_conn *conn)
 
 size_t rpc_conn_backlog(const struct rpc_conn *conn)
 {
-	return conn->rpc->transport->ops->backlog(conn->stream);
+	return conn->ops->backlog(conn->stream);
 }
 
 uint32_t rpc_conn_silence(const struct rpc_conn *conn)
 {
-	const struct transport_ops *ops = conn->rpc->transport->ops;
+	const struct transport_ops *ops = conn->ops;
 
 	return ops->silence ? ops->silence(conn->stream) : UINT32_MAX;
 }

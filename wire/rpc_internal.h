@@ -70,6 +70,15 @@ struct rpc {
 	uv_prepare_t prepare;
 	unsigned refs; /* itself, two handles, connections until closed */
 	bool freed;    /* by the user: no events any more */
+
+	/* of a trunk (rpc_branch.c) */
+	struct tls_identity *tls;
+	rpc_router router;
+	void *router_ctx;
+	unsigned nr_branches;
+	/* of a branch */
+	unsigned number;
+	struct mailbox *mailbox, *trunk_mailbox;
 };
 
 enum rpc_conn_state {
@@ -94,6 +103,8 @@ struct rpc_conn {
 	struct rpc_due setup; /* first member; until up */
 	struct rpc *rpc;
 	struct stream *stream;
+	const struct transport_ops *ops; /* of the stream */
+	struct rpc_twin *twins;		 /* at the branches that share it */
 	enum rpc_conn_state state;
 	bool dialled, is_dirty, complained;
 	int err; /* to be dropped, and why */
@@ -149,6 +160,12 @@ void rpc_complete_all(struct rpc_conn *conn, int status);
 /* One that was made ahead, now the caller's; NULL: there is none. */
 struct rpc_conn *rpc_take_ahead(struct rpc *rpc, const char *host, uint16_t port, uint32_t timeout_ms);
 void rpc_ahead_is_up(struct rpc_conn *conn);
+
+/* ---- rpc_branch.c ---- */
+/* True: the frame is a branch's, and is taken. */
+bool rpc_branch_takes(struct rpc_conn *real, struct frame *frame);
+/* The connection is over. */
+void rpc_end_twins(struct rpc_conn *real);
 
 /* ---- rpc_conn.c ---- */
 /* rpc_connect() by a connection of its own. */

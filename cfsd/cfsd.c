@@ -9,19 +9,20 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#include "cfsd/service.h"
+#include "cfsd/lanes.h"
 #include "cluster/cluster.h"
 #include "cluster/doors.h"
 #include "common/log.h"
 #include "common/mailbox.h"
 #include "wire/tls.h"
 
-enum { LEAVE_MS = 1500 };
+enum { LEAVE_MS = 1500, ROOT_FS = 1, THREADS_MAX = 8 };
 
 /* ---- what the file service needs ---- */
 
 struct removal {
 	uv_work_t work;
+	uv_loop_t *loop;
 	char dir[4096];
 };
 
@@ -36,7 +37,15 @@ static void removed(uv_work_t *work, int cancelled)
 	free(work->data);
 }
 
-/* Also what an earlier process did not get done. */
+static void queue_removal(void *arg)
+{
+	struct removal *rm = arg;
+
+	if (uv_queue_work(rm->loop, &rm->work, remove_given_up, removed) < 0)
+		free(rm);
+}
+
+/* Removes also what an earlier process did not get to. It is called on any lane's thread. */
 static void clean_up(struct cfsd *d, const char *dir)
 {
 	struct removal *rm = calloc(1, sizeof(*rm));
@@ -45,7 +54,8 @@ static void clean_up(struct cfsd *d, const char *dir)
 		return;
 	strcpy(rm->dir, dir);
 	rm->work.data = rm;
-	if (uv_queue_work(&d->loop, &rm->work, remove_given_up, removed) < 0)
+	rm->loop = &d->loop;
+	if (mailbox_post(d->mailbox, queue_removal, rm) < 0)
 		free(rm);
 }
 
@@ -106,7 +116,7 @@ static void on_config(void *ctx, const struct config *c)
 	config_set(&d->config, c);
 	doors_set_config(d->rpc, &d->config);
 	if (d->files)
-		file_service_config(d->files, c);
+		lanes_config(d->files, c);
 }
 
 static void on_lease(void *ctx, uint32_t fs)
@@ -114,7 +124,7 @@ static void on_lease(void *ctx, uint32_t fs)
 	struct cfsd *d = ctx;
 
 	if (d->files)
-		file_service_lease(d->files, fs);
+		lanes_lease(d->files, fs);
 }
 
 /* ---- start ---- */
@@ -174,7 +184,7 @@ static int start_files(struct cfsd *d)
 		.log_bytes = 32 << 20,
 	};
 
-	return file_service_new(&conf, &host, &d->files);
+	return lanes_new(&(struct lanes_conf){ .service = conf, .direct_fs = ROOT_FS, .max_threads = THREADS_MAX }, &host, &d->files);
 }
 
 int cfsd_start(struct cfsd *d)
@@ -208,11 +218,11 @@ static void on_left(void *ctx)
 
 	if (d->leaving)
 		d->leaving(d);
-	/* As a rule nothing is served any more (file_service_leave). */
-	if (file_service_stop(d->files))
+	/* As a rule nothing is served any more (lanes_leave). */
+	if (lanes_stop(d->files))
 		nanosleep(&(struct timespec){ .tv_nsec = TIME_STALE_MS * 1000000L }, NULL);
 	cluster_stop(d->cluster);
-	file_service_free(d->files);
+	lanes_free(d->files);
 	d->files = NULL;
 	rpc_free(d->rpc);
 	mailbox_free(d->mailbox);
@@ -220,5 +230,5 @@ static void on_left(void *ctx)
 
 void cfsd_stop(struct cfsd *d)
 {
-	file_service_leave(d->files, LEAVE_MS, on_left, d);
+	lanes_leave(d->files, LEAVE_MS, on_left, d);
 }

@@ -21,7 +21,7 @@ struct cfsd {
 	struct tls_identity *tls;
 	struct rpc *rpc;
 	struct cluster *cluster;
-	struct file_service *files;
+	struct lanes *files;
 	const struct config *config; /* the newest; NULL: none yet */
 };
 

@@ -56,6 +56,11 @@ static struct message_kind kind_of(uint16_t number)
 	return (struct message_kind){ .type = number >> 8 == FILE_OPS ? number : 0, .needs = NEEDS_ROW, .run = operation_run };
 }
 
+bool file_service_needs_copy(uint16_t type)
+{
+	return kind_of(type).type || type == MSG_fs_stat;
+}
+
 static void on_message(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct service_door *door = ctx;
@@ -129,7 +134,8 @@ void file_service_config(struct file_service *svc, const struct config *c)
 {
 	config_set(&svc->config, c);
 	for (size_t i = 0; i < c->nr_fs; i++)
-		volume_config(svc, &c->fs[i]);
+		if (!svc->conf.takes || svc->conf.takes(svc->host.ctx, c->fs[i].id))
+			volume_config(svc, &c->fs[i]);
 	wish_config(svc);
 }
 

@@ -45,7 +45,11 @@ struct file_service_conf {
 	uint32_t rounds_kept;	/* 144 */
 	size_t log_records;	/* 4096: recent records kept for members that were away */
 	size_t log_bytes;	/* 32 MiB */
+	bool (*takes)(void *host_ctx, uint32_t fs); /* false: another service of this node has that one; NULL: there is no other */
 };
+
+/* Does this message begin with the number of a filesystem, and belong to the service that has the copy of it? */
+bool file_service_needs_copy(uint16_t type);
 
 /* 0 or -ENOMEM. Serves nothing before it has a configuration. */
 int file_service_new(const struct file_service_conf *conf, const struct file_service_host *host,

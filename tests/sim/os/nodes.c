@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cfsd/lanes.h"
 #include "cfsd/volume.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
@@ -23,6 +24,19 @@ void __wrap_file_service_config(struct file_service *svc, const struct config *c
 	if (fs->epoch > n->run->named[fs->server])
 		n->run->named[fs->server] = fs->epoch;
 	__real_file_service_config(svc, c);
+}
+
+/* At some starts the filesystem is served as further ones are: on a thread of its own. */
+int __real_lanes_new(const struct lanes_conf *conf, const struct file_service_host *host, struct lanes **ret_all);
+int __wrap_lanes_new(const struct lanes_conf *conf, const struct file_service_host *host, struct lanes **ret_all)
+{
+	struct lanes_conf c = *conf;
+
+	if (world_chance(os_self->w, 200000)) {
+		world_log(os_self->w, os_self->proc, "the filesystem gets a thread");
+		c.direct_fs = 0;
+	}
+	return __real_lanes_new(&c, host, ret_all);
 }
 
 int __real_resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos);

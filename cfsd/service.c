@@ -21,7 +21,7 @@
 #include "cfsd/wish.h"
 #include "common/log.h"
 
-enum { FILE_OPS = 2 /* page of messages.def */, LEAVE_LOOK_MS = 20 };
+enum { FILE_OPS = 2 /* page of messages.def */, LEAVE_LOOK_MS = 20, REOPEN_MS = 1000 };
 
 /* Each begins with the number of its filesystem. Every other message of the page FILE_OPS is a row of ops.def. */
 static const struct message_kind kinds[] = {
@@ -118,6 +118,13 @@ static int open_doors(struct file_service *svc)
 
 /* ---- news of the cluster ---- */
 
+static void try_again(uv_timer_t *timer)
+{
+	struct file_service *svc = timer->data;
+
+	file_service_config(svc, svc->config);
+}
+
 static void volume_config(struct file_service *svc, const struct config_fs *fs)
 {
 	struct volume *v = volume_find(svc, fs->id);
@@ -126,6 +133,9 @@ static void volume_config(struct file_service *svc, const struct config_fs *fs)
 	if (r < 0)
 		log_error("fs", "%s: its copy cannot be opened: %s", fs->name,
 			  r == -EPROTONOSUPPORT ? "a newer version of CFS wrote it; install that version" : strerror(-r));
+	/* Room comes back without the configuration changing. Another try at a damaged copy would only repair it once more. */
+	if (r < 0 && r != -EPROTONOSUPPORT && r != -EBADMSG && !svc->leaving)
+		uv_timer_start(&svc->timer, try_again, REOPEN_MS, 0);
 	if (v)
 		drive_config(v, fs);
 }
@@ -162,8 +172,8 @@ int file_service_new(const struct file_service_conf *conf, const struct file_ser
 		free(svc);
 		return -ENOMEM;
 	}
-	uv_timer_init(conf->loop, &svc->leave_timer);
-	svc->leave_timer.data = svc;
+	uv_timer_init(conf->loop, &svc->timer);
+	svc->timer.data = svc;
 	*ret_svc = svc;
 	return 0;
 }
@@ -188,7 +198,7 @@ void file_service_leave(struct file_service *svc, uint32_t ms, void (*left)(void
 	svc->leave_until_ms = uv_now(svc->conf.loop) + ms;
 	svc->left = left;
 	svc->left_ctx = ctx;
-	uv_timer_start(&svc->leave_timer, check_leaving, 0, LEAVE_LOOK_MS);
+	uv_timer_start(&svc->timer, check_leaving, 0, LEAVE_LOOK_MS);
 }
 
 bool file_service_stop(struct file_service *svc)
@@ -222,5 +232,5 @@ void file_service_free(struct file_service *svc)
 		drive_end(svc->volumes);
 	wish_refuse_all(svc);
 	rpc_on_accept(svc->conf.rpc, &(struct rpc_conn_events){ NULL, NULL }, NULL);
-	uv_close((uv_handle_t *)&svc->leave_timer, handle_closed);
+	uv_close((uv_handle_t *)&svc->timer, handle_closed);
 }

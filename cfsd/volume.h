@@ -167,7 +167,7 @@ struct file_service {
 	struct wish *wishes;	    /* of those who wait until they are fulfilled */
 	bool stopping;
 	bool leaving; /* cfsd is about to end: others shall serve */
-	uv_timer_t leave_timer;
+	uv_timer_t timer; /* looks whether they do; before that, tries again to open copies */
 	uint64_t leave_until_ms;
 	void (*left)(void *ctx);
 	void *left_ctx;

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "cfsd/commit.h"
 #include "fs/meta_key.h"
@@ -284,5 +286,30 @@ Test(service_commit, mounts_that_ended_without_a_word_make_room, .timeout = 60)
 	node_up(w, 1);
 	client_open(here, NULL, 0);
 	cr_assert_eq(create_at(here, next(here), "f", NULL), 0);
+	world_free(w);
+}
+
+Test(service_commit, copy_that_cannot_be_opened_is_tried_again)
+{
+	struct world *w = world_new(1, 1);
+
+	cr_assert_eq(rmdir(w->dir), 0);
+	cr_assert_eq(symlink("/dev/null", w->dir), 0);
+	node_up(w, 1);
+	cr_assert_null(volume_find(w->nodes[1].svc, FS));
+	cr_assert_eq(unlink(w->dir), 0);
+	cr_assert_eq(mkdir(w->dir, 0700), 0);
+	UNTIL(w, volume_find(w->nodes[1].svc, FS));
+	world_free(w);
+}
+
+Test(service_commit, clock_of_soft_limits_goes_on_at_a_new_epoch)
+{
+	struct world *w = world_of(1);
+	const struct volume *v = volume_find(w->nodes[1].svc, FS);
+
+	UNTIL(w, volume_clock_ms(v) >= 50);
+	set_in_sync(w, (const uint32_t[]){ 1 }, 1, 1);
+	cr_assert_geq(volume_clock_ms(v), 50);
 	world_free(w);
 }

@@ -321,12 +321,13 @@ void *token_next_ready(struct tokens *t)
 	if (!t->stirred)
 		return NULL;
 	free(t->turn);
+	t->turn = NULL;
 	/* From the start each time: the operation before may have changed everything. */
 	DL_FOREACH(t->waiters, w)
 		if (may_run(t, w->session, w->c, w->n, w))
 			break;
-	t->turn = w;
 	if (w) {
+		t->turn = w;
 		DL_DELETE(t->waiters, w);
 		count_waiter(t, w, false);
 		return w->op;

@@ -10,8 +10,6 @@
 
 #include "tests/sim/os/kernel_impl.h"
 
-enum { JIFFIES = 250 };
-
 /* ---- time and attributes ---- */
 
 static uint64_t jiffies(const struct kernel *k)
@@ -40,6 +38,7 @@ void attr_set(struct kernel *k, struct inode *in, const struct fuse_attr *a, uin
 	in->version = ++k->version;
 	in->attr = *a;
 	in->attr_until = until;
+	in->old_times = false;
 }
 
 /* K2: what was asked before something newer was known is thrown away. */
@@ -63,13 +62,21 @@ void attr_invalidate(struct kernel *k, struct inode *in)
 	in->version = ++k->version;
 }
 
+/* K5: a reply that is under way is still believed. */
+void dir_changed(struct inode *dir)
+{
+	dir->old_times = true;
+	if (dir->k->old)
+		dir->attr_until = 0;
+}
+
 int attr_get(struct kernel *k, struct inode *in, struct fuse_attr *ret_attr)
 {
 	struct fuse_getattr_in arg = { 0 };
 	struct fuse_attr_out out = { .attr = in->attr };
 	uint64_t asked = k->version;
 
-	if (in->attr_until < jiffies(k)) {
+	if (in->attr_until < jiffies(k) || in->old_times) {
 		int r = ASK(k, FUSE_GETATTR, in->nodeid, &out, sizeof(out), PART(arg));
 
 		if (r < 0)
@@ -84,7 +91,7 @@ int attr_refresh(struct kernel *k, struct inode *in)
 {
 	struct fuse_attr attr;
 
-	return attr_get(k, in, &attr);
+	return in->attr_until < jiffies(k) ? attr_get(k, in, &attr) : 0;
 }
 
 /* ---- inodes ---- */
@@ -160,12 +167,12 @@ void name_drop(struct inode *dir, const char *name)
 	free(d);
 }
 
-void name_set(struct inode *dir, const char *name, struct inode *in, uint64_t until, uint64_t epoch)
+void name_set(struct inode *dir, const char *name, struct inode *in, uint64_t until)
 {
 	struct dentry *d = malloc(sizeof(*d));
 
 	assert(d);
-	*d = (struct dentry){ .inode = inode_ref(in), .until = until, .epoch = epoch };
+	*d = (struct dentry){ .inode = inode_ref(in), .until = until, .number = ++dir->k->last_name };
 	snprintf(d->name, sizeof(d->name), "%s", name);
 	name_drop(dir, name);
 	DL_APPEND(dir->names, d);
@@ -175,21 +182,36 @@ void name_move(struct inode *dir, const char *name, struct inode *to_dir, const 
 {
 	const struct dentry *d = find_name(dir, name);
 
-	if (d)
-		name_set(to_dir, to, d->inode, d->until, d->epoch);
-	else
-		name_drop(to_dir, to);
+	name_drop(to_dir, to);
+	if (!d)
+		return;
+	name_set(to_dir, to, d->inode, d->until);
+	find_name(to_dir, to)->number = d->number;
 	name_drop(dir, name);
+}
+
+int name_expire(struct inode *dir, const char *name)
+{
+	struct dentry *d;
+
+	rwsem_write(&dir->sem);
+	d = find_name(dir, name);
+	if (d) {
+		d->until = 0;
+		dir_changed(dir);
+	}
+	rwsem_up(&dir->sem);
+	return d ? 0 : -ENOENT;
 }
 
 static bool is_good(const struct kernel *k, const struct dentry *d)
 {
-	return d && d->until >= jiffies(k) && d->epoch == k->epoch;
+	return d && d->until >= jiffies(k);
 }
 
 int name_look_up(struct kernel *k, struct inode *dir, const char *name, bool fresh, struct inode **ret_in)
 {
-	uint64_t asked = k->version, epoch = k->epoch;
+	uint64_t asked = k->version;
 	struct dentry *d = find_name(dir, name);
 	struct fuse_entry_out out;
 	int r;
@@ -202,19 +224,50 @@ int name_look_up(struct kernel *k, struct inode *dir, const char *name, bool fre
 	if (r < 0 && r != -ENOENT)
 		return r;
 	*ret_in = r < 0 || !out.nodeid ? NULL : inode_of_entry(k, &out, asked);
-	name_set(dir, name, *ret_in, r < 0 ? 0 : valid_until(k, out.entry_valid, out.entry_valid_nsec), epoch);
+	name_set(dir, name, *ret_in, r < 0 ? 0 : valid_until(k, out.entry_valid, out.entry_valid_nsec));
 	return *ret_in ? 0 : -ENOENT;
 }
 
-/* default_permissions: the directory's mode must be known (K5). A name that is good needs no lock. */
+/* K3: without the directory's lock, so the name may have been moved when the reply is taken. Gives a reference, or NULL. */
+static struct inode *revalidate(struct kernel *k, struct inode *dir, const struct dentry *known)
+{
+	_cleanup_inode_ struct inode *was = inode_ref(known->inode), *in = NULL;
+	uint64_t asked = k->version, number = known->number;
+	struct fuse_entry_out out;
+	struct dentry *d = NULL;
+
+	if (ASK(k, FUSE_LOOKUP, dir->nodeid, &out, sizeof(out), PART_NAME(known->name)) >= 0 && out.nodeid) {
+		struct fuse_forget_in forget = { 1 };
+
+		if (out.nodeid == was->nodeid)
+			in = inode_of_entry(k, &out, asked);
+		else if (!k->aborted)
+			kernel_queue(k, FUSE_FORGET, out.nodeid, (struct part[]){ PART(forget), { 0 } }, NULL);
+	}
+	DL_FOREACH(k->inodes, dir) {
+		DL_SEARCH_SCALAR(dir->names, d, number, number);
+		if (d)
+			break;
+	}
+	if (d && in)
+		d->until = valid_until(k, out.entry_valid, out.entry_valid_nsec);
+	else if (d)
+		name_drop(dir, d->name);
+	return inode_ref(in);
+}
+
+/* default_permissions: the directory's mode must be known (K5). A name that is known needs no lock. */
 int path_walk(struct kernel *k, struct inode *dir, const char *name, bool fresh, struct inode **ret_in)
 {
 	int r = attr_refresh(k, dir);
+	const struct dentry *d = find_name(dir, name);
 
 	if (r < 0)
 		return r;
-	if (!fresh && is_good(k, find_name(dir, name)))
+	if (!fresh && is_good(k, d))
 		return name_look_up(k, dir, name, false, ret_in);
+	if (d && d->inode && (*ret_in = revalidate(k, dir, d)))
+		return 0;
 	rwsem_read(&dir->sem);
 	r = name_look_up(k, dir, name, fresh, ret_in);
 	rwsem_up(&dir->sem);
@@ -235,7 +288,10 @@ void kernel_shrink(struct kernel *k)
 void kernel_look(struct kernel *k, uint64_t nodeid)
 {
 	_cleanup_inode_ struct inode *in = inode_ref(cached_inode(k, nodeid));
+	struct fuse_attr attr;
 
-	if (in && !attr_refresh(k, k->root))
-		attr_refresh(k, in);
+	if (!in || attr_refresh(k, k->root) < 0)
+		return;
+	in->old_times = true; /* AT_STATX_FORCE_SYNC */
+	attr_get(k, in, &attr);
 }

@@ -50,6 +50,7 @@ struct inode {
 	bool resizing;	      /* a call here changes the size: attributes of other replies are ignored (K2) */
 	struct fuse_attr attr;
 	uint64_t attr_until; /* jiffies; 0: ask */
+	bool old_times;	     /* stat(2) has to ask; reads and checks of permission need not */
 	uint64_t version;    /* of the attributes (K2) */
 	struct rwsem sem;
 	struct page *pages[PAGES];
@@ -60,7 +61,8 @@ struct dentry {
 	struct dentry *prev, *next;
 	char name[NAME_BYTES];
 	struct inode *inode; /* NULL: known to be absent */
-	uint64_t until, epoch;
+	uint64_t until;
+	uint64_t number; /* stays when it is renamed */
 };
 
 struct open_file {
@@ -89,9 +91,11 @@ struct kernel {
 	void (*mounted)(void *ctx);
 	void *ctx;
 	bool aborted, auto_inval;
+	bool old;	   /* K5, K13 */
 	uint32_t late_ppm; /* of threads that get to their reply late */
-	uint64_t unique, version, epoch, longest_us;
+	uint64_t unique, version, last_name, longest_us;
 	struct request *queue, *processing; /* not read yet; read, not answered */
+	struct request *answered;	    /* and not taken by their threads yet */
 	struct inode *inodes, *root;
 	struct rwsem renames; /* between two directories */
 	struct open_file fds[FDS];
@@ -129,6 +133,7 @@ static inline void inode_unrefp(struct inode **in)
 
 void attr_set(struct kernel *k, struct inode *in, const struct fuse_attr *a, uint64_t until);
 void attr_invalidate(struct kernel *k, struct inode *in);
+void dir_changed(struct inode *dir);
 /* Good attributes, asked for when they are not. */
 int attr_refresh(struct kernel *k, struct inode *in);
 /* The same for stat(2), which tells what the reply said even if the inode ignores it. */
@@ -138,7 +143,9 @@ void cached_pages_drop(struct inode *in, uint64_t first, uint64_t last);
 /* Until when what came with a timeout of S and NS is good (K1). */
 uint64_t valid_until(const struct kernel *k, uint64_t s, uint32_t ns);
 
-void name_set(struct inode *dir, const char *name, struct inode *in, uint64_t until, uint64_t epoch);
+void name_set(struct inode *dir, const char *name, struct inode *in, uint64_t until);
+/* K13 */
+int name_expire(struct inode *dir, const char *name);
 void name_drop(struct inode *dir, const char *name);
 /* The name keeps its timeout. */
 void name_move(struct inode *dir, const char *name, struct inode *to_dir, const char *to);

@@ -118,7 +118,7 @@ static int ask_read(struct kernel *k, const struct open_file *f, void *buf, unsi
 	struct fuse_read_in arg = { .fh = f->fh, .offset = off, .size = len, .flags = (uint32_t)f->flags };
 	int r = ASK(k, FUSE_READ, f->inode->nodeid, buf, len, PART(arg));
 
-	f->inode->attr_until = 0; /* atime */
+	f->inode->old_times = true; /* atime */
 	return r;
 }
 

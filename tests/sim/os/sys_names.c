@@ -90,12 +90,12 @@ static int begin_change(struct kernel *k, struct inode *dir)
 }
 
 /* The attributes of a reply that makes a name are always believed. Returns a reference. */
-static struct inode *name_made(struct kernel *k, struct inode *dir, const char *name, const struct fuse_entry_out *e, uint64_t epoch)
+static struct inode *name_made(struct kernel *k, struct inode *dir, const char *name, const struct fuse_entry_out *e)
 {
 	struct inode *in = inode_of_entry(k, e, UINT64_MAX);
 
-	name_set(dir, name, in, valid_until(k, e->entry_valid, e->entry_valid_nsec), epoch);
-	attr_invalidate(k, dir); /* K5 */
+	name_set(dir, name, in, valid_until(k, e->entry_valid, e->entry_valid_nsec));
+	dir_changed(dir);
 	return in;
 }
 
@@ -107,12 +107,11 @@ static int create(struct kernel *k, struct inode *dir, const char *name, int fla
 		struct fuse_entry_out e;
 		struct fuse_open_out o;
 	} out;
-	uint64_t epoch = k->epoch;
 	int r = ASK(k, FUSE_CREATE, dir->nodeid, &out, sizeof(out), PART(arg), PART_NAME(name));
 
 	if (r < 0)
 		return r;
-	in = name_made(k, dir, name, &out.e, epoch);
+	in = name_made(k, dir, name, &out.e);
 	return file_opened(k, in, &out.o, flags);
 }
 
@@ -144,7 +143,6 @@ static int ask_for_name(struct kernel *k, struct inode *dir, const char *name, s
 {
 	struct fuse_link_in link = { .oldnodeid = linked ? linked->nodeid : 0 };
 	struct fuse_mkdir_in mkdir = { .mode = 0777 };
-	uint64_t epoch = k->epoch;
 	struct fuse_entry_out out;
 	int r;
 
@@ -155,7 +153,7 @@ static int ask_for_name(struct kernel *k, struct inode *dir, const char *name, s
 		r = ASK(k, FUSE_MKDIR, dir->nodeid, &out, sizeof(out), PART(mkdir), PART_NAME(name));
 	}
 	if (r >= 0)
-		inode_unref(name_made(k, dir, name, &out, epoch));
+		inode_unref(name_made(k, dir, name, &out));
 	if (linked)
 		rwsem_up(&linked->sem);
 	return r < 0 ? r : 0;
@@ -170,7 +168,7 @@ static int make_name(struct kernel *k, struct inode *dir, const char *name, stru
 	if (r < 0)
 		return r;
 	r = name_look_up(k, dir, name, true, &in);
-	if (r == -ENOENT)
+	if (r == -ENOENT && !(r = attr_refresh(k, dir)))
 		r = ask_for_name(k, dir, name, linked);
 	rwsem_up(&dir->sem);
 	return in ? -EEXIST : r;
@@ -197,10 +195,12 @@ static int remove_name(struct kernel *k, struct inode *dir, const char *name, ui
 		return r;
 	r = name_look_up(k, dir, name, again, &in);
 	if (!r)
+		r = attr_refresh(k, dir); /* the right to change it is checked under its lock */
+	if (!r)
 		r = ASK(k, opcode, dir->nodeid, NULL, 0, PART_NAME(name));
 	if (!r) {
 		attr_invalidate(k, in);
-		attr_invalidate(k, dir);
+		dir_changed(dir);
 	}
 	if (in && (!r || r == -ENOENT))
 		name_drop(dir, name);
@@ -242,11 +242,11 @@ static int rename_locked(struct kernel *k, struct place from, struct place to, u
 	if (r < 0)
 		return r;
 	name_move(from.dir, from.name, to.dir, to.name);
-	attr_invalidate(k, in);
+	in->old_times = true;
 	if (target)
 		attr_invalidate(k, target);
-	attr_invalidate(k, from.dir);
-	attr_invalidate(k, to.dir);
+	dir_changed(from.dir);
+	dir_changed(to.dir);
 	return 0;
 }
 

@@ -34,6 +34,7 @@ struct request {
 	bool believed; /* nothing makes the kernel ignore the attributes in the reply */
 	bool told;     /* the kernel was told the file's size in advance */
 	bool in_pages; /* a write(2) through the kernel's pages, one of which it may hold */
+	struct request *readers; /* of those pages, who wait for it */
 	void *handle;
 	void *buf; /* owned, freed with the request */
 	void *proof; /* the same: what cred.proof of the message points to */

@@ -43,12 +43,15 @@ struct vnode {
 	uint32_t nr_mappable; /* of those the ones through which memory can be stored into */
 	uint32_t nr_io;	   /* reads and writes under way at the server */
 	uint32_t nr_writes; /* of them write(2)s that may hold a page of the kernel */
+	struct request *writing; /* the latest of those, or NULL */
 	struct revoke *revoke; /* of its contents, to be answered: pages.c */
 	uint64_t nr_revoked;   /* those that were */
 	uint64_t revoked_ms;   /* when others wanted them last; 0: never */
 	uint64_t nr_loose;     /* times that the kernel may have got pages without a token */
 	bool dropping;	       /* the notifier is at its pages */
 	uint64_t kernel_size;  /* of the file, as the kernel has it, or VNODE_SIZE_UNSURE */
+	uint64_t kernel_change; /* of the attributes that it was told last */
+	uint64_t notified_ms;	/* when a loan of them was ended last; 0: never */
 	struct vnode_record {
 		bool goes_on;	 /* a write(2) appends in parts, and may send more */
 		bool under_way;	 /* one is at the server */

@@ -25,6 +25,7 @@ enum {
 
 	/* A server and its mounts. */
 	TIME_FRESH_MS = 80,	  /* a mount uses its caches this long after it sent a request that was answered */
+	TIME_LATE_MS = 60,	  /* where its mount cannot wait for it, a woken thread takes a reply within this time (fuse/loans.h) */
 	TIME_STALE_MS = 100,	  /* a server that has stopped waits this long before it lets another begin */
 	TIME_SILENCE_MS = 500,	  /* a server waits this long before it takes the tokens of a mount that it has cut off */
 	TIME_DROP_PAGES_MS = 500, /* a mount tries this long to drop the pages of a file */
@@ -39,6 +40,7 @@ static_assert(TIME_MEMBER_ANSWER_MS < TIME_ATTACH_MS, "a member has more time to
 static_assert(TIME_FRESH_MS < TIME_STALE_MS, "the difference is for clocks that run at different speeds");
 static_assert(TIME_STALE_MS <= TIME_MARGIN_MS, "what was answered at the very end of a lease is stale before another serves");
 static_assert(TIME_STALE_MS <= TIME_SILENCE_MS, "a mount that is cut off stops using its tokens before they are taken");
+static_assert(TIME_FRESH_MS + TIME_LATE_MS <= TIME_SILENCE_MS, "so does the kernel of a mount whose daemon is stopped");
 static_assert(TIME_DROP_PAGES_MS < TIME_REVOKE_MS, "a busy mount answers before it is cut off");
 
 #endif

@@ -53,6 +53,8 @@ struct cache {
 	struct cnode *by_ino, *by_use;
 	size_t nr_inodes, max_inodes, nr_names, max_names;
 	uint64_t stamp, evicted;
+	cache_changed_fn changed;
+	void *ctx;
 };
 
 int cache_new(size_t max_inodes, size_t max_names, struct cache **ret_cache)
@@ -105,6 +107,19 @@ static void unlist(struct cache *c, uint64_t ino)
 	if (e)
 		HASH_DEL(c->listed, e);
 	free(e);
+}
+
+void cache_watch(struct cache *c, cache_changed_fn changed, void *ctx)
+{
+	c->changed = changed;
+	c->ctx = ctx;
+}
+
+static void outdate(struct cache *c, uint64_t ino, uint64_t change)
+{
+	unlist(c, ino);
+	if (c->changed)
+		c->changed(c->ctx, ino, change);
 }
 
 void cache_clear(struct cache *c)
@@ -162,7 +177,7 @@ static struct cnode *find_or_add(struct cache *c, uint64_t ino)
 		return n;
 	n = calloc(1, sizeof(*n));
 	if (!n) {
-		unlist(c, ino);
+		outdate(c, ino, UINT64_MAX);
 		c->evicted = ++c->stamp;
 		return NULL;
 	}
@@ -179,7 +194,7 @@ static struct cnode *find_or_add(struct cache *c, uint64_t ino)
 
 static void lose_attr(struct cache *c, struct cnode *n)
 {
-	unlist(c, n->ino);
+	outdate(c, n->ino, UINT64_MAX);
 	n->has_attr = false;
 	n->tokens &= ~(uint32_t)TOKEN_ATTR;
 	n->lost[LOST_ATTR] = ++c->stamp;
@@ -217,7 +232,7 @@ void cache_put_attr(struct cache *c, const struct wire_attr *attr, uint32_t toke
 {
 	struct cnode *n = find_or_add(c, attr->ino);
 
-	unlist(c, attr->ino);
+	outdate(c, attr->ino, attr->change);
 	if (!n)
 		return;
 	if ((tokens & TOKEN_DATA) && n->lost[LOST_DATA] <= stamp)

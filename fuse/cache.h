@@ -34,6 +34,9 @@ uint64_t cache_stamp(const struct cache *c);
 void cache_revoke(struct cache *c, uint64_t ino, uint32_t tokens);
 
 /* ---- attributes ---- */
+/* CHANGED hears of every count of changes that a reply tells, kept or not, and UINT64_MAX when attributes are dropped. */
+typedef void (*cache_changed_fn)(void *ctx, uint64_t ino, uint64_t change);
+void cache_watch(struct cache *c, cache_changed_fn changed, void *ctx);
 /* A reply's attributes and tokens of the inode. Older ones than those known (attr.change) are not kept. */
 void cache_put_attr(struct cache *c, const struct wire_attr *attr, uint32_t tokens, uint64_t stamp);
 /* Attributes that came with TOKEN_LISTING of DIR. */

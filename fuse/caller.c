@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
+#include <unistd.h>
 
 #include "common/bytes.h"
 
@@ -149,4 +151,58 @@ uint64_t caller_writes(uint32_t thread)
 	free(line);
 	fclose(f);
 	return calls + 1;
+}
+
+/* The letter of ps(1); 0: cannot be told. Reading `stat` would wait for a thread in execve(2), which may wait for us. */
+static char state_of(uint32_t thread)
+{
+	FILE *f = open_of(thread, "status");
+	char line[256], state = 0;
+
+	if (!f)
+		return errno == ENOENT || errno == ESRCH ? 'X' : 0;
+	while (fgets(line, sizeof(line), f) && sscanf(line, "State: %c", &state) != 1)
+		;
+	fclose(f);
+	return state;
+}
+
+/* Nanoseconds on a processor, plus one; 0: cannot be told. */
+static uint64_t time_of(uint32_t thread)
+{
+	FILE *f = open_of(thread, "schedstat");
+	uint64_t ns;
+	int n;
+
+	if (!f)
+		return 0;
+	n = fscanf(f, "%" SCNu64, &ns);
+	fclose(f);
+	return n == 1 ? ns + 1 : 0;
+}
+
+/* The reply made it runnable. So it has gone on if it sleeps again, or has run a hundred times as long as a reply takes. */
+bool caller_went_on(uint32_t thread, bool may_sleep, uint64_t *mark)
+{
+	enum { ENOUGH_NS = 500000 };
+	char state = state_of(thread);
+	uint64_t ns;
+
+	if (state && state != 'R' && !(state == 'D' && may_sleep))
+		return true;
+	ns = time_of(thread);
+	if (!*mark)
+		*mark = ns;
+	return ns >= *mark + ENOUGH_NS;
+}
+
+uint64_t caller_tick_ns(void)
+{
+	struct timespec tick;
+	char self[16] = "";
+
+	/* The /proc of another namespace shows other threads under the numbers that requests have. */
+	if (readlink("/proc/self", self, sizeof(self) - 1) < 0 || atoi(self) != getpid() || !time_of((uint32_t)getpid()))
+		return 0;
+	return clock_getres(CLOCK_MONOTONIC_COARSE, &tick) < 0 ? 0 : (uint64_t)tick.tv_nsec;
 }

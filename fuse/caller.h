@@ -3,6 +3,7 @@
 #ifndef CFS_FUSE_CALLER_H
 #define CFS_FUSE_CALLER_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "wire/codec.h"
@@ -18,5 +19,13 @@ int caller_argument(uint32_t thread, unsigned int nr, unsigned long *ret_value);
 
 /* How many calls of write(2) the thread has come back from; one that is under way is not counted. 0: cannot be told. */
 uint64_t caller_writes(uint32_t thread);
+
+/*
+ * THREAD was woken by a reply: has it dealt with it? MAY_SLEEP: it needs memory for that. MARK is 0 for the first question about
+ * a reply, and is kept between them.
+ */
+bool caller_went_on(uint32_t thread, bool may_sleep, uint64_t *mark);
+/* How long a tick of the kernel is; 0 when /proc cannot answer caller_went_on(). */
+uint64_t caller_tick_ns(void);
 
 #endif

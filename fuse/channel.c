@@ -12,10 +12,16 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "common/fault.h"
+#include "common/log.h"
+
 #define BURST 64
 /* Of flags2; in no header yet that we build with. */
 #ifndef FUSE_DIRECT_IO_ALLOW_MMAP
 #define FUSE_DIRECT_IO_ALLOW_MMAP (UINT64_C(1) << 36)
+#endif
+#ifndef FUSE_HAS_EXPIRE_ONLY
+#define FUSE_HAS_EXPIRE_ONLY (UINT64_C(1) << 35)
 #endif
 #ifndef FUSE_NOTIFY_RESEND_CODE
 #define FUSE_NOTIFY_RESEND_CODE 7 /* FUSE_NOTIFY_RESEND, newer than our headers */
@@ -30,6 +36,8 @@ struct channel {
 	uint64_t processing;  /* unique of the request libfuse has in hand; 0: none */
 	uint64_t init_unique; /* of an INIT whose reply is to be amended; 0: none */
 	uint64_t init_flags;  /* what it offers that libfuse does not know, and we want */
+	uint32_t opcode;      /* of the request in hand */
+	bool expires_names;
 	bool is_gone;
 	bool replay; /* the next thing read is the kernel's first request, from memory */
 	bool behind; /* an earlier daemon's requests are still coming */
@@ -70,6 +78,8 @@ static void note_init(struct channel *ch, const void *buf, size_t len)
 	ch->init_flags = init->flags & FUSE_HANDLE_KILLPRIV_V2;
 	if (init->flags & FUSE_INIT_EXT)
 		ch->init_flags |= (uint64_t)init->flags2 << 32 & FUSE_DIRECT_IO_ALLOW_MMAP;
+	if (init->flags & FUSE_INIT_EXT && (uint64_t)init->flags2 << 32 & FUSE_HAS_EXPIRE_ONLY)
+		ch->expires_names = !fault_hit(FAULT_kernel_expires);
 	if (!kept || kept->len || len > sizeof(kept->bytes))
 		return;
 	memcpy(kept->bytes, buf, len);
@@ -156,7 +166,9 @@ static int take_one(struct channel *ch)
 		if (ch->conf.caught_up)
 			ch->conf.caught_up(ch->conf.user);
 	}
+	log_debug("channel", "request %u of thread %u", in->opcode, in->pid);
 	ch->processing = in->unique;
+	ch->opcode = in->opcode;
 	fuse_session_process_buf(ch->se, &ch->buf);
 	ch->processing = 0;
 	return n;
@@ -221,6 +233,17 @@ void *channel_keep_data(struct channel *ch, const void *data, size_t size, const
 bool channel_maps_direct(const struct channel *ch)
 {
 	return ch->init_flags & FUSE_DIRECT_IO_ALLOW_MMAP;
+}
+
+bool channel_expires_names(const struct channel *ch)
+{
+	return ch->expires_names;
+}
+
+bool channel_caller_waits(const struct channel *ch)
+{
+	return ch->processing && ch->opcode != FUSE_READ && ch->opcode != FUSE_WRITE && ch->opcode != FUSE_RELEASE &&
+	       ch->opcode != FUSE_RELEASEDIR;
 }
 
 bool channel_kills_priv(const struct channel *ch)

@@ -58,5 +58,9 @@ void *channel_keep_data(struct channel *ch, const void *data, size_t size, const
 bool channel_kills_priv(const struct channel *ch);
 /* Can files of direct I/O be mapped shared (FUSE_DIRECT_IO_ALLOW_MMAP)? */
 bool channel_maps_direct(const struct channel *ch);
+/* Can a name be made to expire without being taken out of the kernel's tree (FUSE_EXPIRE_ONLY)? */
+bool channel_expires_names(const struct channel *ch);
+/* Is the request being processed of a kind that is never sent in the background? Then it is its thread's latest. */
+bool channel_caller_waits(const struct channel *ch);
 
 #endif

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "cluster/confwatch.h"
+#include "cluster/times.h"
 #include "common/log.h"
 #include "wire/errors.h"
 
@@ -28,6 +29,7 @@ struct client {
 	struct rpc_conn *trial; /* only to see whether the server can be reached directly */
 	uint32_t last_between;	/* by way of whom the last detour went */
 	uint64_t conn_count; /* tells calls of this connection from those of earlier ones */
+	uint64_t open_at;    /* session_open is held back until then; 0: it is not */
 	int last_err;	     /* logged once each */
 	bool closing;
 
@@ -213,6 +215,15 @@ static void do_session_open(struct client *cl, uint64_t epoch, uint32_t wait_ms)
 	}
 }
 
+static void open_when_ready(struct client *cl, uint64_t epoch, uint32_t wait_ms)
+{
+	uint64_t ms = cl->conf.events->not_ready(cl->conf.tree);
+
+	cl->open_at = ms ? uv_now(cl->conf.loop) + ms : 0;
+	if (!ms)
+		do_session_open(cl, epoch, wait_ms);
+}
+
 static void on_probe(void *ctx, int status, const void *rep)
 {
 	struct client *cl = side_call_end(ctx);
@@ -253,6 +264,7 @@ static void do_send(struct client *cl, struct client_op *op)
 				  .session = cl->conf.session,
 				  .slot = op->core.slot,
 				  .seq = op->core.seq };
+	log_debug("client", "message %#x for filesystem %u", op->type, cl->conf.fs);
 	if (!r)
 		r = rpc_call(cl->conn, op->type, op->req, 0, on_reply, op);
 	if (r < 0)
@@ -263,13 +275,19 @@ static void do_send(struct client *cl, struct client_op *op)
 
 static void on_tick(uv_timer_t *t)
 {
-	step(t->data, &(struct core_event){ .kind = CORE_EV_TICK }, NULL);
+	struct client *cl = t->data;
+
+	if (cl->open_at && cl->core.state == CORE_OPENING && !cl->closing)
+		open_when_ready(cl, cl->core.epoch, cl->core.open_ms);
+	step(cl, &(struct core_event){ .kind = CORE_EV_TICK }, NULL);
 }
 
 static void arm(struct client *cl)
 {
 	uint64_t at = core_deadline(&cl->core), now = uv_now(cl->conf.loop);
 
+	if (cl->open_at && cl->core.state == CORE_OPENING && cl->open_at < at)
+		at = cl->open_at;
 	if (at == UINT64_MAX)
 		uv_timer_stop(&cl->tick);
 	else
@@ -293,7 +311,7 @@ static void carry_out(struct client *cl, const struct core_update *u, const void
 	if (u->flags & CORE_CONNECT)
 		do_connect(cl, u->node, u->detour, u->connect_ms);
 	if ((u->flags & CORE_OPEN) && cl->core.state == CORE_OPENING)
-		do_session_open(cl, u->epoch, u->open_ms);
+		open_when_ready(cl, u->epoch, u->open_ms);
 	if (u->flags & CORE_OPENED) {
 		const struct msg_session_open_rep *opened = rep;
 
@@ -347,6 +365,11 @@ void client_interrupt(struct client *cl, struct client_op *op)
 bool client_is_fresh(struct client *cl)
 {
 	return core_is_fresh(&cl->core, uv_now(cl->conf.loop));
+}
+
+uint32_t client_fresh_for(struct client *cl)
+{
+	return client_is_fresh(cl) ? (uint32_t)(cl->core.fresh_ms + TIME_FRESH_MS - uv_now(cl->conf.loop)) : 0;
 }
 
 bool client_heard_within(struct client *cl, uint64_t ms)

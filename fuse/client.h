@@ -42,6 +42,8 @@ struct client_events {
 	void (*holds)(struct fstree *t, struct wire_writer *opens, struct wire_writer *locks);
 	/* Asked before OP is sent: 0, or an error that ends it: it may not be done any more. */
 	int (*sending)(struct fstree *t, struct client_op *op);
+	/* Asked before session_open is sent: 0, or after how many milliseconds to ask again. */
+	uint64_t (*not_ready)(struct fstree *t);
 };
 
 struct client_conf {
@@ -73,6 +75,8 @@ void client_caught_up(struct client *cl);
 void client_interrupt(struct client *cl, struct client_op *op);
 /* May what is cached under tokens be used now? */
 bool client_is_fresh(struct client *cl);
+/* For how many more milliseconds? */
+uint32_t client_fresh_for(struct client *cl);
 /* Is the session open, and was the newest answered request sent within the last MS? */
 bool client_heard_within(struct client *cl, uint64_t ms);
 uint64_t client_session(const struct client *cl);

@@ -7,6 +7,7 @@
 
 #include "common/log.h"
 #include "fuse/kept.h"
+#include "fuse/lend.h"
 #include "fuse/ops.h"
 #include "fuse/pages.h"
 #include "fuse/request.h"
@@ -94,6 +95,7 @@ static void on_lost(struct fstree *t)
 	if (t->m->inval)
 		vnodes_for_each_open(t->vnodes, invalidate_open, t);
 	cache_clear(t->cache);
+	lend_wind_up(t);
 	uv_timer_start(&t->silence, on_silence, SILENCE_MS, 0);
 }
 
@@ -113,7 +115,7 @@ static int on_sending(struct fstree *t, struct client_op *op)
 
 static int open_session(struct fstree *t)
 {
-	static const struct client_events events = { on_opened, on_lost, encode_holds, on_sending };
+	static const struct client_events events = { on_opened, on_lost, encode_holds, on_sending, lend_wind_up };
 	struct client_conf conf = { .loop = t->loop,
 				    .rpc = t->m->rpc,
 				    .watch = t->m->watch,
@@ -157,6 +159,8 @@ static int add_tree(struct mount *m, uint32_t fs)
 	if (r == 0)
 		r = locks_keep(t);
 	if (r == 0)
+		r = lend_start(t);
+	if (r == 0)
 		r = open_session(t);
 	if (r < 0) {
 		fstree_free(t);
@@ -188,6 +192,7 @@ static void timer_closed(uv_handle_t *h)
 void fstree_free(struct fstree *t)
 {
 	client_free(t->client);
+	lend_stop(t);
 	snaps_release(t);
 	cache_free(t->cache);
 	vnodes_free(t->vnodes);

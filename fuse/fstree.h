@@ -30,9 +30,10 @@ struct fstree {
 	uv_timer_t silence;   /* runs while there is none */
 
 	struct cache *cache;
+	struct lender *lender; /* what the kernel caches of that (lend.h) */
 	struct vnodes *vnodes;
 	struct walks *walks;
-	struct recent *told;	     /* which thread was told of an inode lately, by a name of it */
+	struct recent *told;	     /* which thread was told of an inode lately, by a name of it; ~ino: others changed names in it */
 	struct wire_attr root;	     /* as it was seen last, for those who only pass through (op_attr.c) */
 	bool root_guessed;	     /* the kernel was given that for want of a server, and may still go by it */
 	struct msg_statfs_rep space; /* the last answer; bsize 0: none yet */

@@ -10,12 +10,14 @@
 #define FUSE_USE_VERSION 314
 #include <errno.h>
 #include <fuse_lowlevel.h>
+#include <linux/fuse.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -23,10 +25,14 @@
 #include "fuse/attach.h"
 
 enum { PAGE_BYTES = 4096, THREADS_MAX = 32 };
+/* Names are dealt with by a few threads only: each may wait long for a directory, and pages must not wait behind them. */
+enum { NAME_LANES = 4 };
 
 struct item {
 	struct item *next;
 	uint64_t ino;
+	const char *name; /* to expire in DIR; INO is its lane then */
+	uint64_t dir;
 	bool asks;
 	char *unmount; /* instead of an inode */
 	uint64_t size; /* 0: its pages are dropped; else it has become so long */
@@ -101,8 +107,26 @@ static void store_end(struct inval *iv, struct item *it)
 		fuse_lowlevel_notify_inval_inode(iv->se, it->ino, (off_t)it->size - 1, 1);
 }
 
+/* Versions of libfuse disagree about the function for this, and older headers lack the flag. */
+static void expire_name(struct inval *iv, const struct item *it)
+{
+	struct {
+		uint64_t parent;
+		uint32_t namelen, flags;
+	} arg = { it->dir, (uint32_t)strlen(it->name), 1 /* FUSE_EXPIRE_ONLY */ };
+	struct fuse_out_header h = { .len = (uint32_t)(sizeof(h) + sizeof(arg)) + arg.namelen + 1, .error = FUSE_NOTIFY_INVAL_ENTRY };
+	struct iovec iov[] = { { &h, sizeof(h) }, { &arg, sizeof(arg) }, { (void *)it->name, arg.namelen + 1 } };
+
+	if (writev(fuse_session_fd(iv->se), iov, 3) < 0 && errno != ENOENT)
+		log_debug("inval", "the name %s did not expire: %s", it->name, strerror(errno));
+}
+
 static void carry_out(struct inval *iv, struct item *it)
 {
+	if (it->name) {
+		expire_name(iv, it);
+		return;
+	}
 	if (it->asks) {
 		attach_look(iv->dir, it->ino);
 		return;
@@ -242,6 +266,22 @@ static void tell(struct inval *iv, const struct item *what)
 void inval_pages(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx)
 {
 	tell(iv, &(struct item){ .ino = fuse_ino, .done = done, .ctx = ctx });
+}
+
+void inval_attr(struct inval *iv, uint64_t fuse_ino)
+{
+	fuse_lowlevel_notify_inval_inode(iv->se, fuse_ino, -1, 0);
+}
+
+int inval_name(struct inval *iv, uint64_t fuse_dir, const char *name, mailbox_fn done, void *ctx)
+{
+	struct item *it = malloc(sizeof(*it));
+
+	if (!it)
+		return -ENOMEM;
+	*it = (struct item){ .ino = UINT64_MAX - fuse_dir % NAME_LANES, .name = name, .dir = fuse_dir, .done = done, .ctx = ctx };
+	push(iv, it);
+	return 0;
 }
 
 void inval_grown(struct inval *iv, uint64_t fuse_ino, uint64_t size, uint8_t last, bool *ret_known, mailbox_fn done, void *ctx)

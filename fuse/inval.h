@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The notifier: the only threads that tell the kernel to drop what it caches. A notification can block until a request
+ * The notifier: the threads that tell the kernel to drop what it caches. A notification can block until a request
  * of the same inode is answered, so it must never come from the thread that answers, and never be sent under a lock.
  */
 #ifndef CFS_FUSE_INVAL_H
@@ -20,6 +20,10 @@ int inval_new(struct fuse_session *se, const char *dir, struct mailbox *mb, stru
 void inval_free(struct inval *iv);
 /* Drops the pages and attributes of the inode, dirty pages written back first; then DONE (may be NULL). */
 void inval_pages(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx);
+/* Drops the attributes alone. This one never blocks, so it is sent at once, from the caller's thread. */
+void inval_attr(struct inval *iv, uint64_t fuse_ino);
+/* The kernel shall look NAME up before it uses it again; then DONE, until which NAME stays. 0 or -ENOMEM. */
+int inval_name(struct inval *iv, uint64_t fuse_dir, const char *name, mailbox_fn done, void *ctx);
 /*
  * The file ends at SIZE now, further on than the kernel knows; LAST is its last byte. Then DONE. Not RET_KNOWN: the kernel has no
  * such inode, or not yet.

@@ -5,6 +5,7 @@
 
 #include "common/nsec.h"
 #include "fuse/channel.h"
+#include "fuse/lend.h"
 #include "fuse/ops.h"
 #include "fuse/pages.h"
 #include "fuse/reply.h"
@@ -74,6 +75,7 @@ void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino)
 {
 	struct request *rq = request_new(req, ino);
 	struct vnode *in;
+	int r;
 
 	if (!rq)
 		return;
@@ -86,7 +88,11 @@ void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino)
 		rq->soft_ms = 1; /* when the session is lost it has other things to do */
 	else if (rq->ino == FUSE_ROOT_ID && fuse_req_ctx(req)->uid == 0)
 		rq->soft_ms = FSTREE_PATIENCE_MS;
-	getattr_go(rq);
+	r = rq->believed ? 0 : lend_enter(rq->t, rq->ino, kernel_told, rq);
+	if (r < 0)
+		reply_err(rq, r);
+	else if (!r)
+		getattr_go(rq);
 }
 
 static void setattr_done(struct request *rq, int status, const void *rep_)

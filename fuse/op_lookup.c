@@ -46,7 +46,7 @@ static void tell(struct request *rq, uint64_t dir, const struct wire_attr *attr)
 
 	walk_told(t->walks, thread, dir, rq->name, attr ? attr->ino : 0);
 	if (!attr) {
-		reply_err(rq, -ENOENT);
+		reply_no_entry(rq);
 		return;
 	}
 	recent_note(t->told, attr->ino, thread, uv_now(t->loop));

@@ -68,11 +68,16 @@ enum { WALK_MS = 1000 };
 /* Notes what the caller saw under the name that goes. True: others did, too, and may be about to use it. */
 static bool look_back(struct request *rq, uint64_t dir, const char *name)
 {
-	uint64_t now = uv_now(rq->t->loop);
+	uint64_t now = uv_now(rq->t->loop), since = now > WALK_MS ? now - WALK_MS : 0;
 	uint32_t thread = request_thread(rq);
 
 	rq->seen = walk_seen(rq->t->walks, thread, dir, name);
-	return rq->seen && recent_others(rq->t->told, rq->seen, thread, now > WALK_MS ? now - WALK_MS : 0);
+	/*
+	 * Who came by a lent name was not seen. He gets ESTALE and looks again, and is seen then. But the kernel does that only once,
+	 * and where other nodes make names he needs it for that (walk_refused()).
+	 */
+	return rq->seen && (recent_others(rq->t->told, rq->seen, thread, since) ||
+			    (walk_all_know(rq->t->walks, dir, name) && recent_others(rq->t->told, ~dir, UINT64_MAX, since)));
 }
 
 void fuse_op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -127,6 +132,7 @@ static void has_place(struct fstree *t, uint64_t ino, fuse_ino_t dir, const char
 {
 	struct vnode *in = vnode_find(t->vnodes, ino);
 
+	walk_told_all(t->walks, fstree_ino(dir), name, ino); /* the timeout moves along */
 	if (in)
 		walk_place_set(&in->place, dir, name);
 }

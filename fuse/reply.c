@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * Timeouts of names and attributes are 0: the kernel asks for each use and is answered from the daemon's memory while
- * a token is held, so a revoke needs no word to the kernel about names.
- */
+/* Whether a name or attributes get a timeout is decided by lend.h, right before the reply is written. */
 #include "fuse/reply.h"
 
 #include <assert.h>
@@ -11,8 +8,10 @@
 #include <sys/stat.h>
 
 #include "common/nsec.h"
+#include "fuse/lend.h"
 
 #define BLOCK_SIZE 4096
+#define OVERTAKEN_MS 5000 /* so long after a notification, requests from before it may still be answered */
 
 static fuse_req_t take(struct request *rq)
 {
@@ -62,15 +61,19 @@ static void fill_stat(const struct fstree *t, const struct wire_attr *attr, stru
 }
 
 /*
- * Before the reply goes out: right after it the kernel may ask more. What is not open gets no notifications, which make the kernel
- * ignore replies.
+ * Before the reply goes out: right after it the kernel may ask more. Notifications make the kernel ignore replies; what is not
+ * open gets them only when a loan ends.
  */
 static void note_size(const struct fstree *t, const struct wire_attr *attr, bool believed)
 {
 	struct vnode *in = vnode_find(t->vnodes, attr->ino);
 
-	if (in && in->kernel_size != attr->size)
-		in->kernel_size = believed || !in->nr_opens ? attr->size : VNODE_SIZE_UNSURE;
+	if (!in)
+		return;
+	in->kernel_change = attr->change;
+	believed |= !in->nr_opens && (!in->notified_ms || uv_now(t->loop) >= in->notified_ms + OVERTAKEN_MS);
+	if (in->kernel_size != attr->size)
+		in->kernel_size = believed ? attr->size : VNODE_SIZE_UNSURE;
 }
 
 static void fill_entry(const struct fstree *t, const struct wire_attr *attr, struct fuse_entry_param *ret_e)
@@ -102,19 +105,31 @@ void reply_entry(struct request *rq, const struct wire_attr *attr)
 	}
 	if (S_ISDIR(attr->mode))
 		e.ino |= dir_number(rq, attr);
+	e.entry_timeout = lend_name(rq, attr);
 	note_size(t, attr, false);
+	e.attr_timeout = lend_attr(rq, attr, e.ino);
 	if (fuse_reply_entry(take(rq), &e) < 0)
 		vnode_forget(t->vnodes, attr->ino, 1);
+	request_free(rq);
+}
+
+void reply_no_entry(struct request *rq)
+{
+	const struct fuse_entry_param e = { .entry_timeout = lend_name(rq, NULL) };
+
+	fuse_reply_entry(take(rq), &e);
 	request_free(rq);
 }
 
 void reply_attr(struct request *rq, const struct wire_attr *attr)
 {
 	struct stat st;
+	double timeout;
 
 	fill_stat(rq->t, attr, &st);
 	note_size(rq->t, attr, rq->believed);
-	fuse_reply_attr(take(rq), &st, 0);
+	timeout = lend_attr(rq, attr, rq->parent);
+	fuse_reply_attr(take(rq), &st, timeout);
 	request_free(rq);
 }
 
@@ -137,7 +152,9 @@ bool reply_create(struct request *rq, const struct wire_attr *attr)
 		reply_err(rq, -ENOMEM);
 		return false;
 	}
+	e.entry_timeout = lend_name(rq, attr);
 	note_size(t, attr, true);
+	e.attr_timeout = lend_attr(rq, attr, e.ino);
 	ok = fuse_reply_create(take(rq), &e, &rq->fi) == 0;
 	if (!ok)
 		vnode_forget(t->vnodes, attr->ino, 1);

@@ -14,6 +14,8 @@ void reply_err(struct request *rq, int status);
 void reply_raw_err(fuse_req_t freq, int status);
 /* A name's inode; the kernel holds one more lookup of it. */
 void reply_entry(struct request *rq, const struct wire_attr *attr);
+/* There is no such name. */
+void reply_no_entry(struct request *rq);
 void reply_attr(struct request *rq, const struct wire_attr *attr);
 /* An opened file or directory as rq->fi says. False: the kernel has given up on it, it is not open. */
 bool reply_open(struct request *rq);

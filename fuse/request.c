@@ -13,6 +13,7 @@
 #include "common/cleanup.h"
 #include "fuse/caller.h"
 #include "fuse/channel.h"
+#include "fuse/lend.h"
 
 #define FREE_REQUESTS_MAX 64
 
@@ -47,6 +48,7 @@ struct request *request_new(fuse_req_t freq, fuse_ino_t ino)
 	rq->freq = freq;
 	rq->parent = ino;
 	rq->unique = channel_unique(t->m->channel);
+	lend_heard(rq);
 	return rq;
 }
 
@@ -169,6 +171,8 @@ static void on_done(struct client_op *op, int status, const void *rep)
 
 	if (op->core.change && rq->t->snaps)
 		rq->t->change_answered(rq, status, rep);
+	if (op->core.change)
+		lend_change_ends(rq, status, rep);
 	if (asked_with_proof(rq, status))
 		return;
 	if (!status && op->core.change)
@@ -187,6 +191,10 @@ void request_call(struct request *rq, enum msg_type type, request_done done)
 	rq->op.done = on_done;
 	rq->done = done;
 	rq->stamp = cache_stamp(rq->t->cache);
+	if (op_is_change(type) && lend_change_begins(rq) < 0) {
+		done(rq, -ENOMEM, NULL);
+		return;
+	}
 	if (rq->freq)
 		fuse_req_interrupt_func(rq->freq, on_interrupt, rq);
 	if (op_is_change(type) && rq->t->snaps && rq->t->change_waits(rq))

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "fuse/lend.h"
 #include "fuse/ops.h"
 #include "fuse/pages.h"
 #include "fuse/snap.h"
@@ -21,12 +22,22 @@ static void answer(void *rq)
 	rpc_reply(rq, 0, NULL);
 }
 
+/* The kernel's loans end first, and then the message is handled as if it had just come. */
+static void again(void *rq)
+{
+	rpc_req_again(rq);
+}
+
 static void on_revoke(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
 {
 	const struct msg_revoke_req *msg = msg_;
 	struct fstree *t = served_over(m, conn, msg->fs);
 	struct vnode *in = t ? vnode_find(t->vnodes, msg->ino) : NULL;
 
+	if (t && lend_recall(t, msg->ino, msg->tokens, again, rq))
+		return;
+	if (t && msg->tokens & TOKEN_NAMES)
+		recent_note(t->told, ~msg->ino, 0, uv_now(t->loop));
 	if (t) {
 		cache_revoke(t->cache, msg->ino, msg->tokens);
 		fuse_op_let_go(t, msg->ino);
@@ -70,7 +81,7 @@ static void on_recall(void *m, struct rpc_conn *conn, struct rpc_req *rq, const 
 {
 	const struct msg_recall_req *msg = msg_;
 	struct fstree *t = served_over(m, conn, msg->fs);
-	struct recall *rc = t ? malloc(sizeof(*rc)) : NULL;
+	struct recall *rc = t && !lend_recall_all(t, again, rq) ? malloc(sizeof(*rc)) : NULL;
 
 	if (!t)
 		answer(rq);

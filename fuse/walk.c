@@ -14,13 +14,16 @@ struct entry {
 	uint64_t dir, name;
 };
 
+struct told {
+	struct entry at;
+	uint64_t ino;
+	uint64_t order;
+};
+
 struct walk {
 	uint32_t thread;
 	/* A rename looks two names up before it asks. */
-	struct {
-		struct entry at;
-		uint64_t ino;
-	} told[2];
+	struct told told[2];
 	struct entry refused;
 	uint64_t refused_ms;
 	struct wire_attr found; /* ino 0: nothing was refused */
@@ -28,6 +31,8 @@ struct walk {
 
 struct walks {
 	struct walk places[PLACES];
+	struct told to_all[PLACES]; /* by walk_hash() */
+	uint64_t order;
 };
 
 int walks_new(struct walks **ret_w)
@@ -53,6 +58,11 @@ static struct entry entry_of(uint64_t dir, const char *name)
 	for (; *name; name++)
 		h = (h ^ (uint8_t)*name) * 0x100000001b3u;
 	return (struct entry){ dir, h };
+}
+
+uint64_t walk_hash(uint64_t dir, const char *name)
+{
+	return entry_of(dir, name).name + dir;
 }
 
 static bool is_same(struct entry a, struct entry b)
@@ -87,19 +97,29 @@ void walk_told(struct walks *w, uint32_t thread, uint64_t dir, const char *name,
 		return;
 	if (!is_same(k->told[0].at, at))
 		k->told[1] = k->told[0];
-	k->told[0].at = at;
-	k->told[0].ino = ino;
+	k->told[0] = (struct told){ at, ino, ++w->order };
+}
+
+void walk_told_all(struct walks *w, uint64_t dir, const char *name, uint64_t ino)
+{
+	w->to_all[walk_hash(dir, name) % PLACES] = (struct told){ entry_of(dir, name), ino, ++w->order };
+}
+
+bool walk_all_know(const struct walks *w, uint64_t dir, const char *name)
+{
+	return is_same(w->to_all[walk_hash(dir, name) % PLACES].at, entry_of(dir, name));
 }
 
 uint64_t walk_seen(const struct walks *w, uint32_t thread, uint64_t dir, const char *name)
 {
+	const struct told *last = walk_all_know(w, dir, name) ? &w->to_all[walk_hash(dir, name) % PLACES] : NULL;
 	const struct walk *k = find(w, thread);
 	struct entry at = entry_of(dir, name);
 
 	for (size_t i = 0; k && i < 2; i++)
-		if (is_same(k->told[i].at, at))
-			return k->told[i].ino;
-	return 0;
+		if (is_same(k->told[i].at, at) && (!last || k->told[i].order > last->order))
+			last = &k->told[i];
+	return last ? last->ino : 0;
 }
 
 void walk_refused(struct walks *w, uint32_t thread, uint64_t dir, const char *name, const struct wire_attr *found,

@@ -17,10 +17,15 @@ struct walks;
 /* 0 or -ENOMEM. */
 int walks_new(struct walks **ret_w);
 void walks_free(struct walks *w);
+/* For tables by name. */
+uint64_t walk_hash(uint64_t dir, const char *name);
 
 /* THREAD (0: not known, as it lives in a foreign pid namespace) was told that NAME in DIR is INO; 0: that there is none. */
 void walk_told(struct walks *w, uint32_t thread, uint64_t dir, const char *name, uint64_t ino);
-/* What it was told; 0 also when that is forgotten. The kernel keeps other threads of the mount from changing the name. */
+/* The kernel has the name with a timeout, so every thread may find it without a look-up. */
+void walk_told_all(struct walks *w, uint64_t dir, const char *name, uint64_t ino);
+bool walk_all_know(const struct walks *w, uint64_t dir, const char *name);
+/* What it was told last; 0 also when that is forgotten. The kernel keeps other threads of the mount from changing the name. */
 uint64_t walk_seen(const struct walks *w, uint32_t thread, uint64_t dir, const char *name);
 
 /*

@@ -31,7 +31,7 @@ enum move_state { MOVE_NONE, MOVE_PREPARE, MOVE_RECALL, MOVE_DRAIN, MOVE_SWITCH 
 struct move_conf {
 	uint32_t prepare_ms; /* 500: for the next server to answer */
 	uint32_t recall_ms;  /* 1000: for a mount; longer than one takes to write back what it must (fuse/pages.c) */
-	uint32_t fresh_ms;   /* TIME_STALE_MS */
+	uint32_t fresh_ms;   /* TIME_STALE_MS, and TIME_LATE_MS for a kernel whose daemon cannot end its timeouts */
 	uint32_t drain_ms;   /* 100: twice as long at each further try, up to 1600 */
 };
 

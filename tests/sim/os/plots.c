@@ -238,6 +238,39 @@ void plot_server_yields(struct run *r)
 	r->all_look = false;
 }
 
+/* Nothing changes, so the kernels are lent all that their programs look at. */
+static int look_around(struct run *r)
+{
+	r->all_look = true;
+	return hurry(r, 20);
+}
+
+static int change_again(struct run *r)
+{
+	r->all_look = r->looker_changes = false;
+	return 0;
+}
+
+static int freeze_looker(struct run *r)
+{
+	r->looks_until = r->machines[r->looker->number]->daemon.frozen_until = r->sim.world.now + 1800 * MS;
+	return 1800;
+}
+
+static int kill_looker(struct run *r)
+{
+	r->looks_until = r->sim.world.now + 60 * MS;
+	machine_kill_daemon(r->machines[r->looker->number], 1 * MS);
+	return hurry(r, 60);
+}
+
+static int hold_answers(struct run *r)
+{
+	r->looker_changes = true;
+	links_cut(r->links, server, r->looker->daemon.proc, true);
+	return hurry(r, 30);
+}
+
 static const step_fn plots[][STEPS_MAX + 1] = {
 	[PLOT_FAILOVER] = { work, muffle_server, kill_server, await_successor, heal },
 	[PLOT_LATECOMER] = { work, delay_looker, kill_server, await_successor, go_on, work, heal },
@@ -248,6 +281,9 @@ static const step_fn plots[][STEPS_MAX + 1] = {
 	[PLOT_BLACKOUT] = { work, darken_others, darken_standby },
 	[PLOT_BROWNOUT] = { work, darken_others, kill_standby_for_long },
 	[PLOT_EXILE] = { work, exile_looker, heal },
+	[PLOT_COMA] = { look_around, change_again, freeze_looker },
+	[PLOT_HEIR] = { look_around, change_again, kill_looker, go_on },
+	[PLOT_ECHO] = { look_around, hold_answers, heal, change_again, go_on },
 	[PLOT_TEARS] = { work, tear, go_on },
 };
 

@@ -63,13 +63,16 @@ enum plot {
 	PLOT_LAGGARD,	/* it dies while a member is alive and not in sync */
 	PLOT_EXILE,	/* the looker is away for longer than its locks are kept */
 	PLOT_TEARS,	/* connections break, and the server does not notice */
+	PLOT_COMA,	/* the looker's daemon stands still for longer than the server waits, and its programs go on */
+	PLOT_HEIR,	/* its daemon is killed while the kernel holds much, and another follows at once */
+	PLOT_ECHO,	/* others see the looker's changes long before it has the answers */
 	PLOT_BROWNOUT,	/* two nodes lose power, and the third is away with a whole copy */
 	PLOT_BLACKOUT,	/* all lose power at once */
 	PLOT_REJOIN,	/* the copy that has just come into sync is the last to lose power */
 };
 
 /* What programs do (tests/sim/programs). */
-enum work { WORK_FILES, WORK_NAMES, WORK_CONTENTS, WORK_QUOTAS, WORK_LOCKS, WORK_MAPPED };
+enum work { WORK_FILES, WORK_NAMES, WORK_CONTENTS, WORK_QUOTAS, WORK_LOCKS, WORK_MAPPED, WORK_LOOKS };
 
 /* What a seed is about. */
 struct scenario {
@@ -109,6 +112,7 @@ struct run {
 	const struct machine *looker; /* and those here only look, at what they know. A change would wait, and all behind it */
 	uint64_t looks_until; /* they do so without a hurry, too */
 	bool all_look; /* and so do those of the other machines */
+	bool looker_changes; /* even then: it removes names */
 	bool over; /* programs end, nothing strikes any more */
 };
 

@@ -40,7 +40,7 @@ static const struct kind {
 	struct scenario given;
 	void (*choose)(struct world *w, struct scenario *sc);
 } kinds[] = {
-	{ "storm", 47, { .plot = PLOT_NONE }, choose_storm },
+	{ "storm", 44, { .plot = PLOT_NONE }, choose_storm },
 	{ "calm", 4, { .plot = PLOT_NONE }, NULL },
 	{ "moves", 3, { .plot = PLOT_NONE }, choose_moves },
 	{ "moves-kill", 3, { .ambush = AMBUSH_KILL }, choose_moves },
@@ -54,13 +54,17 @@ static const struct kind {
 	{ "laggard", 2, { .plot = PLOT_LAGGARD }, NULL },
 	{ "exile", 2, { .plot = PLOT_EXILE }, NULL },
 	{ "tears", 4, { .plot = PLOT_TEARS }, NULL },
+	{ "coma", 1, { .plot = PLOT_COMA }, NULL },
+	{ "heir", 1, { .plot = PLOT_HEIR }, NULL },
+	{ "echo", 1, { .plot = PLOT_ECHO }, NULL },
 	{ "brownout", 2, { .plot = PLOT_BROWNOUT }, NULL },
 	{ "blackout", 6, { .plot = PLOT_BLACKOUT, .power = true }, NULL },
 	{ "rejoin", 4, { .plot = PLOT_REJOIN, .power = true }, NULL },
 };
 
 static const char *const works[] = { [WORK_FILES] = "files",   [WORK_NAMES] = "names", [WORK_CONTENTS] = "contents",
-				     [WORK_QUOTAS] = "quotas", [WORK_LOCKS] = "locks", [WORK_MAPPED] = "mapped" };
+				     [WORK_QUOTAS] = "quotas", [WORK_LOCKS] = "locks", [WORK_MAPPED] = "mapped",
+				     [WORK_LOOKS] = "looks" };
 
 /* WANTED is KIND, KIND/WORK or /WORK. What it leaves out stays as it is. */
 static bool parse(const char *wanted, size_t *kind, size_t *work)
@@ -97,8 +101,8 @@ struct scenario scenario_choose(struct world *w, const char *wanted)
 	sc = kinds[kind].given;
 	sc.work = sc.power && work == WORK_MAPPED ? WORK_CONTENTS : (enum work)work;
 	sc.nr_machines = (unsigned)world_between(w, 2, MACHINES_MAX);
-	sc.busy = world_chance(w, 200000);
-	sc.pause_us = 250 * MS;
+	sc.busy = world_chance(w, sc.work == WORK_LOOKS ? 500000 : 200000);
+	sc.pause_us = (sc.work == WORK_LOOKS ? 60 : 250) * MS;
 	if (kinds[kind].choose)
 		kinds[kind].choose(w, &sc);
 	snprintf(sc.name, sizeof(sc.name), "%s/%s", kinds[kind].name, works[sc.work]);

@@ -31,9 +31,11 @@ static int pick_dir(struct user *u)
 
 static unsigned pick_name(struct user *u, bool of_dir)
 {
+	enum work work = u->p->run->scenario.work;
+
 	if (of_dir)
 		return FILE_NAMES + pick(u, NAMES - FILE_NAMES);
-	return pick(u, u->p->run->scenario.work == WORK_CONTENTS ? 2 : FILE_NAMES);
+	return pick(u, work == WORK_CONTENTS || work == WORK_LOOKS ? 2 : FILE_NAMES);
 }
 
 static struct call *begin(struct user *u, enum call_kind kind, int fd, struct call c)
@@ -103,10 +105,9 @@ static void take_attr(struct call *c, const struct fuse_attr *a)
 		c->count = a->size % CELL_BYTES ? CELL_GARBAGE : (unsigned)(a->size / CELL_BYTES);
 }
 
-static void do_stat(struct user *u)
+static void stat_name(struct user *u, int at, unsigned name)
 {
-	int at = pick_dir(u);
-	struct call *c = begin(u, CALL_LOOKUP, at, (struct call){ .name = pick_name(u, !pick(u, 4)) }), stat = { .kind = CALL_STAT };
+	struct call *c = begin(u, CALL_LOOKUP, at, (struct call){ .name = name }), stat = { .kind = CALL_STAT };
 	struct fuse_attr a = { 0 };
 	int r = sys_stat(u->k, at, name_text(c->name), &a);
 
@@ -115,6 +116,13 @@ static void do_stat(struct user *u)
 	take_attr(&stat, &a);
 	if (!r)
 		oracle_also(c, stat);
+}
+
+static void do_stat(struct user *u)
+{
+	int at = pick_dir(u);
+
+	stat_name(u, at, pick_name(u, !pick(u, 4)));
 }
 
 static void listed(void *ctx, const char *text, uint64_t ino)
@@ -323,6 +331,11 @@ static unsigned weight(const struct user *u, const struct action *a)
 	if ((a->traits & CHANGES && program_only_looks(u->p)) || (a->traits & NEEDS_FILE && u->fd < 0) ||
 	    (a->traits & READS && u->flags == O_WRONLY) || (a->traits & WRITES && u->flags == O_RDONLY))
 		return 0;
+	if (u->p->run->looker_changes && u->p->run->looker == u->p->m)
+		return a->fn == do_unlink;
+	/* Kernels are lent only what is looked at more often than it changes. */
+	if (work == WORK_LOOKS)
+		return (a->fn == do_stat ? 8 : a->traits & CHANGES ? 1 : 2) * (a->of_names + a->of_contents / 4);
 	return (work == WORK_CONTENTS ? 0 : a->of_names) + (work == WORK_NAMES ? 0 : a->of_contents);
 }
 
@@ -347,4 +360,15 @@ void use_files(struct program *p)
 		program_rest(p);
 	}
 	close_file(&u);
+}
+
+/* While its kernel has the name it asks nobody, so it goes on when all others wait. */
+void watch_name(struct program *p)
+{
+	struct user u = { .p = p, .k = p->k };
+
+	while (!p->run->over) {
+		stat_name(&u, SYS_ROOT, 0);
+		program_rest(p);
+	}
 }

@@ -30,6 +30,7 @@ static inline unsigned program_pick(struct program *p, unsigned n)
 }
 
 /* files.c */
+void watch_name(struct program *p);
 void use_files(struct program *p);
 /* quotas.c */
 void use_quota(struct program *p);

@@ -28,6 +28,8 @@ static bool is_in_a_hurry(const struct program *p)
 
 bool program_only_looks(const struct program *p)
 {
+	if (p->run->looker_changes && p->run->looker == p->m)
+		return false;
 	return p->run->all_look || ((is_struck(p) || p->w->now < p->run->looks_until) && p->run->looker == p->m);
 }
 
@@ -94,6 +96,7 @@ void programs_start(struct machine *m)
 		[WORK_FILES] = { use_files, use_files },    [WORK_NAMES] = { use_files, use_files },
 		[WORK_CONTENTS] = { use_files, use_files }, [WORK_QUOTAS] = { use_quota, use_quota },
 		[WORK_LOCKS] = { use_locks, use_locks },    [WORK_MAPPED] = { use_held_files, use_growing_files },
+		[WORK_LOOKS] = { use_files, watch_name },
 	};
 	struct programs *all = m->run->programs;
 

@@ -211,14 +211,14 @@ double lend_name(struct request *rq, const struct wire_attr *attr)
 {
 	struct fstree *t = fstree_of(rq->freq, rq->parent);
 	const struct vnode *in = attr ? vnode_find(rq->t->vnodes, attr->ino) : NULL;
-	uint64_t dir = fstree_ino(rq->parent), hash = walk_hash(dir, rq->name), ino = 0;
+	uint64_t dir = fstree_ino(rq->parent), ino = 0;
 	double timeout;
 
 	if (cache_get_name(t->cache, dir, rq->name, &ino) == CACHE_UNKNOWN || !leads_to(t, ino, rq, attr) ||
-	    t->lender->nr_changing[hash % PLACES])
+	    lend_is_changing(t, dir, rq->name))
 		return 0;
 	/* By the token for the attributes the server knows that somebody here may be on the way to the inode. */
-	if (attr ? !is_held(rq->t, in, attr) || drops_pages(in, attr) : !is_missed_again(t->lender, hash))
+	if (attr ? !is_held(rq->t, in, attr) || drops_pages(in, attr) : !is_missed_again(t->lender, walk_hash(dir, rq->name)))
 		return 0;
 	timeout = lend(t, rq, &(struct loan_id){ dir, rq->parent, rq->name }, (struct loan_terms){ 0 });
 	if (timeout > 0)
@@ -257,6 +257,11 @@ int lend_change_begins(struct request *rq)
 		ld->nr_changing[walk_hash(names[i].ino, names[i].name) % PLACES]++;
 	arm(ld);
 	return r;
+}
+
+bool lend_is_changing(const struct fstree *t, uint64_t dir, const char *name)
+{
+	return t->lender->nr_changing[walk_hash(dir, name) % PLACES];
 }
 
 static bool grants_names(const struct request *rq, const void *rep, uint64_t dir)

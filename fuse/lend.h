@@ -21,6 +21,8 @@ double lend_name(struct request *rq, const struct wire_attr *attr);
 /* A change is about to be sent (0 or -ENOMEM), and has ended. */
 int lend_change_begins(struct request *rq);
 void lend_change_ends(struct request *rq, int status, const void *rep);
+/* May one of NAME be under way? The cache forgets that with a revoke, and can learn the old name again meanwhile. */
+bool lend_is_changing(const struct fstree *t, uint64_t dir, const char *name);
 
 /* These three return 0 when the caller may go on, 1 when GO(CTX) will tell him to, or -ENOMEM. */
 /* TOKENS of INO are taken back. */

@@ -2,6 +2,7 @@
 /* Names to inodes. Answered from memory when the directory's names and the inode's attributes are held. */
 #include <errno.h>
 
+#include "fuse/lend.h"
 #include "fuse/ops.h"
 #include "fuse/reply.h"
 
@@ -84,7 +85,7 @@ void fuse_op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 		tell(rq, dir, &attr);
 		return;
 	}
-	if (fstree_cache_usable(rq->t))
+	if (fstree_cache_usable(rq->t) && !lend_is_changing(rq->t, dir, name))
 		known = cache_get_name(rq->t->cache, dir, name, &ino);
 	if (known == CACHE_ABSENT || (known == CACHE_PRESENT && cache_get_attr(rq->t->cache, ino, &attr))) {
 		tell(rq, dir, known == CACHE_PRESENT ? &attr : NULL);

@@ -7,7 +7,7 @@
  * earliest place that fits, which leaves the most room to those after it.
  *
  * One exception is the kernel's: to programs of the same machine a change shows at some moment of its system call, which need not
- * be the moment at which other machines see it. Pages have new data before the daemon, names and attributes after the server.
+ * be the moment at which other machines see it. Pages have new data before the daemon, attributes after the server.
  * And while it changes a file, a kernel takes no news of that file's size and pages: its readers may find an old end, and pages as
  * they were when the change began (DESIGN.md, "Known weaknesses").
  */
@@ -62,6 +62,9 @@ static bool fits(const struct history *h, size_t place, const struct call *c)
 /* Does it fit when the changes that its neighbours have under way are left out? */
 static bool fits_before_neighbours(const struct history *h, const struct call *c)
 {
+	/* The mount makes a look-up wait for the change of its name (fuse/loans.h, L5). */
+	if (c->kind == CALL_LOOKUP)
+		return false;
 	for (size_t at = c->earliest; at && (!changes_inode(h, at, c->ino) || is_neighbour(c, h->line[at]->call)); at--)
 		if (changes_inode(h, at, c->ino) && fits(h, at - 1, c))
 			return true;

@@ -135,6 +135,40 @@ static void run_plain(struct fs_fixture *f, struct op_env env, enum msg_type typ
 	txn_release(&txn);
 }
 
+/* Which tokens become wrong when the record is applied, and of which inode. */
+static uint32_t outdated_by(const struct fs_view *view, const struct batch_item *k, uint64_t *ret_ino)
+{
+	struct inode was, is;
+
+	if (meta_key_number(k->key, k->klen, META_DENTRY, ret_ino))
+		return TOKEN_NAMES;
+	if (!meta_key_number(k->key, k->klen, META_INODE, ret_ino) || inode_load(view, *ret_ino, &was) < 0)
+		return 0;
+	if (!k->val)
+		return TOKEN_ATTR;
+	cr_assert_eq(inode_decode(*ret_ino, k->val, k->vlen, &is), 0);
+	if (S_ISREG(is.mode) && (is.size != was.size || is.stamp.lsn != was.stamp.lsn))
+		return TOKEN_ATTR | TOKEN_DATA;
+	return is.change != was.change ? TOKEN_ATTR : 0;
+}
+
+static void check_conflicts(struct fs_fixture *f, struct op_env *env, enum msg_type type, const void *req)
+{
+	struct op_conflict c[OP_CONFLICTS_MAX];
+	size_t n = op_conflicts(env, type, req, c), pos = 0;
+	struct batch_item k;
+	uint64_t ino = 0;
+
+	while (batch_next(f->txn.meta.buf, f->txn.meta.len, &pos, &k) > 0) {
+		uint32_t left = outdated_by(env->view, &k, &ino);
+
+		for (size_t i = 0; i < n; i++)
+			if (c[i].ino == ino)
+				left &= ~c[i].tokens;
+		cr_assert(!left, "%s changes inode %lu, but its row leaves others the tokens %#x", msg_info((uint16_t)type)->name, ino, left);
+	}
+}
+
 int fs_fixture_run(struct fs_fixture *f, enum msg_type type, const void *req, void *rep)
 {
 	struct op_env env = fs_fixture_env(f);
@@ -148,6 +182,7 @@ int fs_fixture_run(struct fs_fixture *f, enum msg_type type, const void *req, vo
 	cr_assert(!r || txn_is_empty(&f->txn), "an operation that fails leaves the txn empty");
 	cr_assert(op_is_change(type) || txn_is_empty(&f->txn), "a read changes nothing");
 	cr_assert_leq(env.room.taken, op_needs(type, req).room, "its row says what it takes at most");
+	check_conflicts(f, &env, type, req);
 	if (f->plain)
 		run_plain(f, env, type, req, r, rep);
 	apply(f);

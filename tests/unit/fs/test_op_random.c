@@ -23,7 +23,7 @@ struct both {
 	uint64_t seed, step;
 	bool quotas;
 	uint64_t refused;	/* by quotas */
-	uint64_t succeeded[32]; /* by the low bits of the message's number */
+	uint64_t succeeded[256]; /* by the low bits of the message's number */
 };
 
 static int run_real(void *ctx, enum msg_type type, const void *req, void *rep)
@@ -95,7 +95,7 @@ static void step(struct both *b)
 	cr_assert(r < 0 || fs_model_same_reply(type, &real, &expected, true), "seed %lu step %lu: reply of %s", b->seed,
 		  b->step, msg_info((uint16_t)type)->name);
 	if (!r)
-		b->succeeded[type % 32]++;
+		b->succeeded[type % 256]++;
 	b->refused += r == -EDQUOT;
 	fs_random_note(&b->g, type, r, &real);
 }
@@ -152,8 +152,8 @@ Test(op_random, same_as_the_model)
 	/* A generator that only makes errors would prove nothing. */
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
 		if (is_generated(all[i]))
-			cr_expect_gt(b.succeeded[all[i] % 32], 50, "%s: %lu", msg_info((uint16_t)all[i])->name,
-				     b.succeeded[all[i] % 32]);
+			cr_expect_gt(b.succeeded[all[i] % 256], 50, "%s: %lu", msg_info((uint16_t)all[i])->name,
+				     b.succeeded[all[i] % 256]);
 }
 
 Test(op_random, same_as_the_model_on_disk)

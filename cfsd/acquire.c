@@ -156,7 +156,7 @@ bool acquire(struct request *r)
 
 	if (!r->admitted && !admit(r))
 		return false;
-	if (r->kind->needs == NEEDS_LOCK)
+	if (r->needs.by == OP_BY_LOCKS)
 		return acquire_lock(r);
 	if (r->kind->needs != NEEDS_ROW)
 		return true;

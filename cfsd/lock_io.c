@@ -72,7 +72,7 @@ static bool is_owed_an_answer(const struct volume *v, uint64_t session)
 	const struct request *r;
 
 	DL_FOREACH(v->queues[WAIT_COMMIT], r)
-		if (r->session == session && r->kind->needs == NEEDS_LOCK)
+		if (r->session == session && r->needs.by == OP_BY_LOCKS)
 			return true;
 	return false;
 }

@@ -35,14 +35,11 @@ int replay_commit(struct request *r)
 static int load_record(struct request *r)
 {
 	const struct wire_ophdr *h = r->msg;
-	struct meta *m = store_meta(r->v->store);
+	const struct fs_view *view = store_view(r->v->store);
 	struct wire_reader rd;
-	struct meta_key k;
 	size_t len;
-	int s;
+	int s = view->get(view->keys, KEY_REPLY(h->session, h->slot), &r->own, &len);
 
-	k = *KEY_REPLY(h->session, h->slot);
-	s = m->ops->get(m, k.b, k.len, &r->own, &len);
 	if (s < 0)
 		return s;
 	if (len < RECORD_HEADER || get_le64(r->own) != h->seq)
@@ -119,28 +116,26 @@ bool replay_is_new(struct request *r)
 	return state == SESSION_NEW;
 }
 
+static uint64_t opened_by(const uint8_t *record, size_t len)
+{
+	static const union op_request unknown;
+	uint16_t type = len > RECORD_HEADER ? get_le16(record + 8) : 0;
+	union op_reply rep;
+
+	if (!op_is_change(type) || msg_info(type)->decode_rep(&(struct wire_reader){ record + RECORD_HEADER, record + len }, &rep) < 0)
+		return 0;
+	return op_outcome(type, &unknown, &rep).opens;
+}
+
 int replay_keep_created(struct volume *v, uint64_t session)
 {
-	struct meta *m = store_meta(v->store);
-	const void *key, *val;
-	struct meta_iter *it;
-	size_t klen, vlen;
-	struct meta_key k;
-	uint64_t id;
-	int s;
+	VIEW_SCAN(s, store_view(v->store), KEY_REPLY(session, 0), VIEW_SAME_NUMBER);
 
-	k = *KEY_REPLY(session, 0);
-	s = m->ops->iter_new(m, k.b, k.len, &it);
-	if (s < 0)
-		return s;
-	while (s >= 0 && (s = m->ops->iter_next(it, &key, &klen, &val, &vlen)) > 0 && meta_key_number(key, klen, META_REPLY, &id) && id == session) {
-		const uint8_t *p = val;
-		struct msg_create_rep rep;
+	while (view_next(&s)) {
+		uint64_t ino = opened_by(s.at.val, s.at.vlen);
 
-		if (vlen > RECORD_HEADER && get_le16(p + 8) == MSG_create &&
-		    !msg_info(MSG_create)->decode_rep(&(struct wire_reader){ p + RECORD_HEADER, p + vlen }, &rep))
-			s = session_linger(v->serving->sessions, rep.attr.ino, volume_now_ms(v));
+		if (ino)
+			s.err = session_linger(v->serving->sessions, ino, volume_now_ms(v));
 	}
-	m->ops->iter_free(it);
-	return s < 0 ? s : 0;
+	return s.err;
 }

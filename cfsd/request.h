@@ -10,8 +10,7 @@ enum request_needs {
 	NEEDS_SERVER,	 /* this node serves */
 	NEEDS_ADMISSION, /* and does not drain for a move */
 	NEEDS_SESSION,	 /* the connection speaks for the session in the message's ophdr */
-	NEEDS_LOCK,
-	NEEDS_ROW, /* what its row of ops.def says: a slot, tokens, room and quota */
+	NEEDS_ROW,	 /* what its row of ops.def says: a slot, tokens, room and quota */
 };
 
 /* A row of the table in service.c. A message is either a request, which passes acquire() and is `run`, or `handle`d as it comes. */

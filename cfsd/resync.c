@@ -654,15 +654,12 @@ static bool begins_with_nothing(const struct volume *v)
 /* What an empty store gets is of this boot, and of the server's history: a copy that is interrupted can go on. */
 static int note_history(struct volume *v)
 {
-	struct meta *m = store_meta(v->store);
-	struct batch b;
+	BATCH_SCOPE(b);
 	int r;
 
-	batch_init(&b);
 	store_keys_put_format(&b);
 	store_keys_put_loss(&b, v->following.loss);
-	r = b.err ? b.err : m->ops->apply(m, b.buf, b.len, false);
-	batch_release(&b);
+	r = meta_commit(store_meta(v->store), &b, false);
 	if (!r)
 		r = local_note_opened(v->store);
 	if (!r)

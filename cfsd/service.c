@@ -27,7 +27,7 @@ enum { FILE_OPS = 2 /* page of messages.def */, LEAVE_LOOK_MS = 20, REOPEN_MS = 
 static const struct message_kind kinds[] = {
 	{ .type = MSG_session_open, .needs = NEEDS_ADMISSION, .run = session_io_open },
 	{ .type = MSG_session_close, .needs = NEEDS_ADMISSION, .run = session_io_close },
-	{ .type = MSG_lock, .needs = NEEDS_LOCK },
+	{ .type = MSG_lock, .needs = NEEDS_SESSION },
 	{ .type = MSG_lock_cancel, .needs = NEEDS_SESSION, .run = lock_io_cancel },
 	{ .type = MSG_lock_moved, .needs = NEEDS_SESSION, .run = lock_io_moved },
 	{ .type = MSG_repl_attach, .needs = NEEDS_SERVER, .run = follower_attach },

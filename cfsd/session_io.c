@@ -37,27 +37,14 @@ enum { ABSENCE_LEN = 4, PARTS_SHIFT = 24 };
 
 typedef int (*key_fn)(void *ctx, const void *key, size_t klen, const void *val, size_t vlen);
 
-static int each_key(struct volume *v, char kind, key_fn fn, void *ctx)
+static int each_key(struct volume *v, uint8_t kind, key_fn fn, void *ctx)
 {
-	struct meta *m = store_meta(v->store);
-	const void *key, *val;
-	struct meta_iter *it;
-	size_t klen, vlen;
-	int r = m->ops->iter_new(m, &kind, 1, &it);
+	VIEW_SCAN(s, store_view(v->store), KEY_KIND(kind), VIEW_SAME_KIND);
+	int r = 0;
 
-	if (r < 0)
-		return r;
-	while ((r = m->ops->iter_next(it, &key, &klen, &val, &vlen)) > 0) {
-		if (*(const char *)key != kind) {
-			r = 0;
-			break;
-		}
-		r = fn(ctx, key, klen, val, vlen);
-		if (r < 0)
-			break;
-	}
-	m->ops->iter_free(it);
-	return r;
+	while (r >= 0 && view_next(&s))
+		r = fn(ctx, s.at.key, s.at.klen, s.at.val, s.at.vlen);
+	return r < 0 ? r : s.err;
 }
 
 /* Layout 2 and older had a date there, of 8 bytes: it counts from now on. */
@@ -82,18 +69,13 @@ static int note(struct volume *v, uint64_t id, uint32_t rounds)
 /* What the store says of its absence, all of it: 1, 0: nothing, or -errno. */
 static int noted(struct volume *v, uint64_t id, uint32_t *ret_rounds)
 {
-	struct meta *m = store_meta(v->store);
-	_cleanup_free_ void *val = NULL;
-	struct meta_key k;
-	size_t len;
-	int r;
+	VIEW_VALUE(val);
+	int r = view_get(store_view(v->store), KEY_SESSION(id), &val);
 
-	k = *KEY_SESSION(id);
-	r = m->ops->get(m, k.b, k.len, &val, &len);
 	if (r < 0 && r != -ENOENT)
 		return r;
-	*ret_rounds = r == 0 && len == ABSENCE_LEN ? get_le32(val) : 0;
-	return r == 0 && len == ABSENCE_LEN;
+	*ret_rounds = val.len == ABSENCE_LEN ? get_le32(val.p) : 0;
+	return val.len == ABSENCE_LEN;
 }
 
 /* Adds to v->txn, if there is need, that a session's client is here. */
@@ -110,14 +92,11 @@ static int note_here(struct volume *v, uint64_t id)
 /* Into v->txn: that it, its reply records and what it was promised are gone. */
 static int forget(struct volume *v, uint64_t id)
 {
-	int r;
+	int r = promise_end(store_view(v->store), &v->txn, id);
 
-	r = batch_del_key(&v->txn.meta, KEY_SESSION(id));
-	for (uint32_t slot = 0; !r && slot < SESSION_SLOTS; slot++) {
-		r = batch_del_key(&v->txn.meta, KEY_REPLY(id, slot));
-	}
-	if (!r)
-		r = promise_end(store_view(v->store), &v->txn, id);
+	batch_del_key(&v->txn.meta, KEY_SESSION(id));
+	for (uint32_t slot = 0; slot < SESSION_SLOTS; slot++)
+		batch_del_key(&v->txn.meta, KEY_REPLY(id, slot));
 	return r < 0 ? r : quota_settle(store_view(v->store), volume_clock_ms(v), &v->txn, true, NULL);
 }
 

@@ -74,7 +74,7 @@ struct op_grant {
 struct op_outcome {
 	struct op_grant grants[OP_GRANTS_MAX]; /* unused ones are last, and have no field */
 	const struct wire_blob *listed;	       /* entries for which the first grant may also bring TOKEN_LISTING */
-	uint64_t opens;			       /* the session holds this inode once more */
+	uint64_t opens;			       /* the session holds this inode once more; of a change, the reply alone says so */
 	uint64_t told;			       /* a name led the caller to this inode, so he may come by its number next */
 	struct op_bytes bytes;		       /* what it really wrote, where the request could not say */
 	const struct wire_attr *file;	       /* the file of op_needs.bytes after a change */

@@ -2,6 +2,8 @@
 /* Does what an operation's row says: finds its conflicts, runs its function, settles its quota and room. */
 #include "fs/op.h"
 
+#include <assert.h>
+
 #include "fs/op_impl.h"
 
 /* Each inode is in the list once. Returns the new length. */
@@ -13,6 +15,7 @@ static size_t add_conflict(struct op_conflict *list, size_t n, struct op_conflic
 			return n;
 		}
 	}
+	assert(n < OP_CONFLICTS_MAX);
 	list[n] = c;
 	return n + 1;
 }

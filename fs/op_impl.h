@@ -25,9 +25,6 @@ int op_load_dir(struct op_env *env, uint64_t ino, struct inode *ret_dir);
 int op_load_parent(struct op_env *env, const struct wire_cred *cred, uint64_t ino, const char *name, struct inode *ret_dir);
 /* Entry and inode: -ENOENT; -EIO when the name leads nowhere. */
 int op_load_entry(struct op_env *env, uint64_t parent, const char *name, struct inode *ret_inode);
-/* The path of directory DIR, in env->scratch; for a worker. -EACCES: CRED cannot get there; -ENOENT: it was moved just now. */
-int op_find_path(struct op_env *env, const struct wire_cred *cred, uint64_t dir, const char **ret_path);
-
 /* As op_load_parent(), for a name that has to be free: -EEXIST. */
 int op_load_free_name(struct op_env *env, const struct wire_cred *cred, uint64_t parent, const char *name,
 		      struct inode *ret_dir);

@@ -2,6 +2,7 @@
 /* The places where other filesystems appear (cluster/junction.h). Key J finds the one of a filesystem, and keeps it the only one. */
 #include "common/bytes.h"
 #include "fs/op_impl.h"
+#include "fs/path.h"
 
 /* -ENODATA: FS has none. */
 static int find_junction(struct op_env *env, uint32_t fs, uint64_t *ret_ino)
@@ -54,8 +55,14 @@ int op_junction_make(struct op_env *env, const struct msg_junction_make_req *req
 
 int op_junction_path(struct op_env *env, const struct msg_junction_path_req *req, struct msg_junction_path_rep *rep)
 {
+	struct path p;
 	uint64_t ino = 0;
 	int r = find_junction(env, req->fs, &ino);
 
-	return r < 0 ? r : op_find_path(env, &req->cred, ino, &rep->path);
+	if (!r)
+		r = path_find(env->view, &req->cred, ino, &p);
+	if (!r)
+		r = wire_put_bytes(env->scratch, p.buf + p.at, sizeof(p.buf) - p.at);
+	rep->path = op_scratch(env).p;
+	return r;
 }

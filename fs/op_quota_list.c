@@ -7,70 +7,14 @@
 #include <string.h>
 
 #include "fs/caller.h"
-#include "fs/dentry.h"
 #include "fs/op_impl.h"
+#include "fs/path.h"
 #include "fs/recount.h"
 #include "fs/store_keys.h"
 #include "fs/walk.h"
 
 /* An answer has about so much, and the rest is asked for. */
 enum { ROWS_MAX = 1 << 20 };
-
-/* ---- where a tree begins ---- */
-
-/* A path that is made from its end. */
-struct path {
-	char buf[WIRE_STR_MAX + 1];
-	size_t at;
-};
-
-static int prepend(struct path *p, const char *name, size_t len)
-{
-	if (len + 1 > p->at)
-		return -ENAMETOOLONG;
-	if (p->buf[p->at])
-		p->buf[--p->at] = '/';
-	p->at -= len;
-	memcpy(p->buf + p->at, name, len);
-	return 0;
-}
-
-/* Puts the name of the directory INO in PARENT in front. There is no other way to it than to look at all. */
-static int prepend_name(const struct fs_view *view, uint64_t parent, uint64_t ino, struct path *p)
-{
-	VIEW_SCAN(s, view, KEY_DENTRY(parent, ""), VIEW_SAME_NUMBER);
-	struct dentry de;
-	size_t len;
-
-	while (view_next(&s)) {
-		const char *name = meta_key_name(s.at.key, s.at.klen, &len);
-
-		if (!dentry_decode(s.at.val, s.at.vlen, &de) && de.ino == ino)
-			return prepend(p, name, len);
-	}
-	return s.err ? s.err : -ENOENT; /* it was moved just now, or removed */
-}
-
-/* -EACCES: CRED cannot enter it; -ENOENT: it has no name any more. */
-static int find_path(const struct fs_view *view, const struct wire_cred *cred, uint64_t dir, struct path *p)
-{
-	struct inode in;
-	int r = inode_load(view, dir, &in);
-
-	p->at = sizeof(p->buf) - 1;
-	p->buf[p->at] = '\0';
-	while (!r && in.ino != INODE_ROOT) {
-		if (!caller_may_enter(cred, &in))
-			return -EACCES;
-		r = in.nlink ? prepend_name(view, in.parent, in.ino, p) : -ENOENT;
-		if (!r)
-			r = inode_load(view, in.parent, &in);
-	}
-	/* The root directory has no name, and an empty path is that of a removed tree. */
-	if (!r && !p->buf[p->at])
-		r = prepend(p, ".", 1);
-	return r == -ESTALE ? -ENOENT : r;
-}
 
 /* ---- rows ---- */
 
@@ -119,7 +63,7 @@ static int list_row(const struct fs_view *view, const struct wire_cred *cred, ui
 	if (!may_know(cred, type, id))
 		return 0;
 	if (type == QUOTA_TREE && id != QUOTA_DEFAULT)
-		r = find_path(view, cred, q->dir, &p);
+		r = path_find(view, cred, q->dir, &p);
 	/* Removed: that something of it is still there is root's to know. */
 	if (r == -EACCES || ((r == -ENOENT || r == -ENAMETOOLONG) && cred->uid))
 		return 0;
@@ -192,15 +136,4 @@ int op_quota_check(struct op_env *env, const struct msg_quota_check_req *req, st
 	rep->inodes = keys.counters.nr_inodes;
 	rep->rows = op_scratch(env);
 	return r;
-}
-
-int op_find_path(struct op_env *env, const struct wire_cred *cred, uint64_t dir, const char **ret_path)
-{
-	struct path p;
-	int r = find_path(env->view, cred, dir, &p);
-	void *copy = r < 0 ? NULL : wire_reserve(env->scratch, sizeof(p.buf) - p.at);
-
-	if (copy)
-		*ret_path = memcpy(copy, p.buf + p.at, sizeof(p.buf) - p.at);
-	return r < 0 ? r : env->scratch->err;
 }

@@ -27,6 +27,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cluster/process.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "migrate/chan.h"
@@ -490,7 +491,7 @@ static int signal_group(pid_t group, int signo, uint32_t by)
 		if (pid <= 1 || getpgid(pid) != group)
 			continue;
 		/* SIGCONT may go to all of one's session. */
-		if (signo != SIGCONT && !rights_may_signal(by, pid))
+		if (signo != SIGCONT && process_may_signal("/proc", pid, by) < 0)
 			r = r ? -EPERM : 0;
 		else if (kill(pid, signo) == 0)
 			r = 0;
@@ -520,7 +521,7 @@ static int signal_root(const struct jobd *j, int signo, const int64_t *from)
 	info.si_pid = (pid_t)from[0];
 	info.si_uid = (uid_t)from[1];
 	info.si_value.sival_ptr = (void *)(uintptr_t)from[2];
-	if (!r && !rights_may_signal((uint32_t)from[3], j->root))
+	if (!r && process_may_signal("/proc", j->root, (uint32_t)from[3]) < 0)
 		r = -EPERM;
 	return !r && syscall(SYS_rt_sigqueueinfo, j->root, signo, &info) ? -errno : r;
 }

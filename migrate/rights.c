@@ -93,13 +93,6 @@ int rights_of_user(pid_t pid, struct rights *ret_rights)
 	return r;
 }
 
-bool rights_may_signal(uint32_t uid, pid_t pid)
-{
-	struct ids ids;
-
-	return !uid || (!read_ids(pid, &ids) && (uid == ids.uid[0] || uid == ids.uid[2]));
-}
-
 uint32_t rights_owner(pid_t pid)
 {
 	struct ids ids;

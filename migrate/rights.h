@@ -20,9 +20,7 @@ int rights_of(pid_t pid, struct rights *ret_rights);
 int rights_of_plain(pid_t pid, uint32_t uid, struct rights *ret_rights);
 /* Those of the user who runs it, also while it is a program that sets its user. */
 int rights_of_user(pid_t pid, struct rights *ret_rights);
-/* May UID signal PID (kill(2))? */
-bool rights_may_signal(uint32_t uid, pid_t pid);
-/* Whose it is to them: its real user. UINT32_MAX: it is gone. */
+/* Whose it is: its real user. UINT32_MAX: it is gone. */
 uint32_t rights_owner(pid_t pid);
 bool rights_equal(const struct rights *a, const struct rights *b);
 

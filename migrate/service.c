@@ -13,13 +13,13 @@
 #include <sys/stat.h>
 
 #include "cluster/doors.h"
+#include "cluster/process.h"
 #include "common/log.h"
 #include "migrate/digest.h"
 #include "migrate/criu_log.h"
 #include "migrate/images.h"
 #include "migrate/internal.h"
 #include "migrate/order.h"
-#include "migrate/rights.h"
 #include "wire/errors.h"
 
 #define HOPS_MAX 3
@@ -76,37 +76,24 @@ void service_keep_log(struct service *svc, const char *images_path, const char *
 		snprintf(ret_where, LOG_WHERE_MAX, " (log: %s:%s/%s)", service_node_name(svc, svc->conf.node_id), dir, name);
 }
 
-static void place_local(struct service *svc, pid_t pid, struct place *ret)
-{
-	struct tree_proc proc;
-
-	if (pid <= 0 || tree_proc_read(pid, &proc))
-		return;
-	ret->pid = pid;
-	ret->guest = guest_by_pidns(svc, tree_namespace(pid, "pid"));
-	ret->node = svc->conf.node_id;
-}
-
 /* A plain pid is one of this node's, and stays the name of who has left: it becomes a cluster pid. -ESRCH: nowhere that we know of. */
 static int locate(struct service *svc, uint32_t *cpid, struct place *ret)
 {
-	struct place p = { 0 };
+	struct guest *guest = NULL;
+	struct process_place at;
+	struct tree_proc proc;
 
 	if (!cpid_is_cluster(*cpid))
 		*cpid = cpid_make(svc->conf.node_id, *cpid);
-	p.pid = guest_find_cpid(svc, *cpid, &p.guest);
 	jobs_refresh(svc->registry);
-	if (p.pid)
-		p.node = svc->conf.node_id;
-	else if ((p.node = jobs_away_node(svc->registry, *cpid)) != 0)
-		;
-	else if (cpid_node(*cpid) != svc->conf.node_id)
-		p.node = cpid_node(*cpid);
-	else
-		place_local(svc, (pid_t)cpid_pid(*cpid), &p);
-	if (!p.node)
-		return -ESRCH;
-	*ret = p;
+	at = process_find(svc->registry, svc->conf.node_id, *cpid, (uint32_t)guest_find_cpid(svc, *cpid, &guest));
+	if (at.node == svc->conf.node_id && !guest) {
+		if (!at.pid || tree_proc_read((pid_t)at.pid, &proc))
+			return -ESRCH;
+		/* ps(1) of this node shows the processes of jobs by such pids, so users name them that way. */
+		guest = guest_by_pidns(svc, tree_namespace((pid_t)at.pid, "pid"));
+	}
+	*ret = (struct place){ (pid_t)at.pid, guest, at.node };
 	return 0;
 }
 
@@ -201,7 +188,7 @@ static void goto_here(struct service *svc, struct rpc_req *rq, const struct msg_
 	char text[REASON_MAX];
 
 	/* Who may kill it may move it. */
-	if (!rights_may_signal(req->uid, p->pid)) {
+	if (process_may_signal("/proc", p->pid, req->uid) < 0) {
 		reply_error(rq, MSG_goto, -EPERM, "only root and its owner may move it");
 	} else if (*req->save) {
 		params.cpid = cpid_of(svc, p);

@@ -14,6 +14,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "cluster/process.h"
 #include "common/cleanup.h"
 #include "procfs-cluster/files.h"
 #include "procfs-cluster/local_internal.h"
@@ -164,12 +165,9 @@ int local_map(struct local *l, struct pidmap *ret_map)
 /* The pid of a process that is here; 0 when it is not. */
 uint32_t local_find(struct local *l, const struct pidmap *map, uint32_t cpid)
 {
-	uint32_t pid = pidmap_pid(map, cpid);
+	uint32_t pid = pidmap_pid(map, l->jobs, cpid);
 	char path[16];
 
-	/* What has the number of one that left is not it. */
-	if (!pidmap_guest(map, pid) && jobs_away_node(l->jobs, cpid))
-		return 0;
 	snprintf(path, sizeof(path), "%u", pid);
 	return pid && faccessat(l->proc_fd, path, F_OK, 0) == 0 ? pid : 0;
 }
@@ -247,7 +245,7 @@ static bool is_elsewhere(const struct local *l, struct pidmap *map, uint32_t pid
 {
 	uint32_t cpid = pidmap_cpid(map, pid);
 
-	return pidmap_pid(map, cpid) != pid || (!pidmap_guest(map, pid) && jobs_away_node(l->jobs, cpid));
+	return pidmap_pid(map, l->jobs, cpid) != pid;
 }
 
 int local_scan(struct local *l, uint32_t files, uint32_t after, size_t max_bytes, struct wire_writer *out,
@@ -305,7 +303,7 @@ int local_where(struct local *l, uint32_t cpid, struct local_place *ret_place)
 		return r;
 	pid = local_find(l, &map, cpid);
 	pidmap_release(&map);
-	/* The pid of one that left may have been taken by another. */
+	/* A job that comes back is restored before that is decided; until then it counts as where it was. */
 	node = jobs_away_node(l->jobs, cpid);
 	if (node && node != l->node) {
 		*ret_place = (struct local_place){ .node = node };
@@ -384,20 +382,16 @@ int local_resolve(struct local *l, uint32_t pid, uint32_t caller, uint32_t *ret_
 int local_may_signal(struct local *l, uint32_t cpid, uint32_t uid, uint32_t *ret_pid)
 {
 	struct pidmap map;
-	uint32_t uids[4], pid;
+	uint32_t pid;
 	int r = local_map(l, &map);
 
 	if (r < 0)
 		return r;
 	pid = local_find(l, &map, cpid);
 	pidmap_release(&map);
-	r = pid ? read_status(l, pid) : -ESRCH;
+	r = pid ? process_may_signal(l->proc_dir, (pid_t)pid, uid) : -ESRCH;
 	if (r < 0)
 		return r;
-	if (!status_uids(local_text(&l->raw), uids))
-		return -EBADMSG;
-	if (uid && uid != uids[0] && uid != uids[2])
-		return -EPERM;
 	*ret_pid = pid;
 	return 0;
 }
@@ -482,7 +476,7 @@ int local_job(struct local *l, uint32_t cpid, uint32_t *ret_home, uint32_t *ret_
 
 	if (r < 0)
 		return r;
-	g = pidmap_guest(&map, pidmap_pid(&map, cpid));
+	g = pidmap_guest(&map, pidmap_pid(&map, l->jobs, cpid));
 	job = g ? jobs_by_pidns(l->jobs, g->pidns) : NULL;
 	if (job) {
 		*ret_home = job->home;

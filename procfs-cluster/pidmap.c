@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "cluster/cpid.h"
+#include "cluster/process.h"
 
 void pidmap_init(struct pidmap *m, uint32_t node)
 {
@@ -60,15 +60,16 @@ uint32_t pidmap_cpid(void *ctx, uint32_t pid)
 	return g ? g->cpid : cpid_make(m->node, pid);
 }
 
-uint32_t pidmap_pid(const struct pidmap *m, uint32_t cpid)
+uint32_t pidmap_pid(const struct pidmap *m, const struct jobs *jobs, uint32_t cpid)
 {
-	for (size_t i = 0; i < m->nr; i++)
+	uint32_t guest = 0, pid;
+
+	for (size_t i = 0; i < m->nr && !guest; i++)
 		if (m->guests[i].cpid == cpid && !m->guests[i].is_parent)
-			return m->guests[i].pid;
+			guest = m->guests[i].pid;
+	pid = process_find(jobs, m->node, cpid, guest).pid;
 	/* A guest's pid is not a second name of it. */
-	if (cpid_node(cpid) != m->node || pidmap_guest(m, cpid_pid(cpid)))
-		return 0;
-	return cpid_pid(cpid);
+	return guest || !pidmap_guest(m, pid) ? pid : 0;
 }
 
 const struct pidmap_guest *pidmap_in_ns(const struct pidmap *m, uint64_t pidns, uint32_t nspid)

@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct jobs;
+
 struct pidmap_guest {
 	uint32_t pid, cpid, nspid;
 	uint64_t pidns;
@@ -32,7 +34,7 @@ void pidmap_sort(struct pidmap *m);
 uint32_t pidmap_cpid(void *ctx, uint32_t pid);
 const struct pidmap_guest *pidmap_guest(const struct pidmap *m, uint32_t pid);
 /* The pid that would have this cluster pid here; 0 when none can. It may not exist. */
-uint32_t pidmap_pid(const struct pidmap *m, uint32_t cpid);
+uint32_t pidmap_pid(const struct pidmap *m, const struct jobs *jobs, uint32_t cpid);
 /* The guest with NSPID in the namespace, NULL when there is none. */
 const struct pidmap_guest *pidmap_in_ns(const struct pidmap *m, uint64_t pidns, uint32_t nspid);
 

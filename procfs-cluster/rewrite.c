@@ -194,11 +194,6 @@ static bool status_ids(struct text in, const char *key, uint32_t ret_ids[4])
 	return true;
 }
 
-bool status_uids(struct text in, uint32_t ret_uids[4])
-{
-	return status_ids(in, "Uid:", ret_uids);
-}
-
 bool status_is_only_of(struct text in, uint32_t uid, uint32_t gid)
 {
 	uint32_t u[4], g[4];

@@ -39,8 +39,6 @@ bool status_nspid(struct text in, uint32_t *ret_nspid, unsigned *ret_depth);
 /* From status: is a signal waiting to be taken that ends or interrupts (not one that is ignored by default, as
    SIGCHLD, nor blocked or ignored by the process)? */
 bool status_is_signalled(struct text in);
-/* status' Uid line: real, effective, saved, filesystem. */
-bool status_uids(struct text in, uint32_t ret_uids[4]);
 /* By status: all its users and groups are these (but for the filesystem's), and it has no capabilities. */
 bool status_is_only_of(struct text in, uint32_t uid, uint32_t gid);
 

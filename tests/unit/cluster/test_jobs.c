@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cluster/jobs.h"
+#include "cluster/process.h"
+#include "common/file.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -203,4 +205,37 @@ Test(jobs, root_must_exist)
 	struct job job = { .root = 4194304 };
 
 	cr_assert_eq(job_identify(&job), -ESRCH);
+}
+
+static bool is_at(struct process_place p, uint32_t node, uint32_t pid)
+{
+	return p.node == node && p.pid == pid;
+}
+
+Test(jobs, a_process_is_a_guest_or_has_left_or_is_where_it_was_born)
+{
+	uint32_t left = cpid_make(2, 50);
+	struct jobs *jobs;
+
+	cr_assert_eq(away_write(dir, &(struct away){ "2-1", 3, 1, &left }), 0);
+	cr_assert_eq(jobs_new(dir, &jobs), 0);
+	cr_assert_geq(jobs_refresh(jobs), 0);
+	cr_assert(is_at(process_find(jobs, 2, left, 900), 2, 900));
+	cr_assert(is_at(process_find(jobs, 2, left, 0), 3, 0));
+	cr_assert(is_at(process_find(jobs, 2, cpid_make(2, 51), 0), 2, 51));
+	cr_assert(is_at(process_find(jobs, 2, cpid_make(1, 51), 0), 1, 0));
+	jobs_free(jobs);
+}
+
+Test(jobs, root_and_the_real_and_saved_user_may_signal)
+{
+	static const char status[] = "Name:\tUid: 5 5 5 5\nUid:\t1\t2\t3\t4\n";
+	char path[128];
+
+	snprintf(path, sizeof(path), "%s/7", dir);
+	cr_assert_eq(mkdir(path, 0700), 0);
+	cr_assert_eq(file_replace(path, "status", status, sizeof(status) - 1, 0600), 0);
+	for (uint32_t uid = 0; uid <= 5; uid++)
+		cr_assert_eq(process_may_signal(dir, 7, uid), uid <= 1 || uid == 3 ? 0 : -EPERM, "user %u", uid);
+	cr_assert_eq(process_may_signal(dir, 8, 1), -ESRCH);
 }

@@ -3,7 +3,22 @@
 
 #include <criterion/criterion.h>
 
-#include "cluster/cpid.h"
+#include "cluster/jobs.h"
+
+/* Never read: nobody has left. */
+static struct jobs *jobs;
+
+static void setup(void)
+{
+	cr_assert_eq(jobs_new("/nonexistent", &jobs), 0);
+}
+
+static void teardown(void)
+{
+	jobs_free(jobs);
+}
+
+TestSuite(pidmap, .init = setup, .fini = teardown);
 
 Test(pidmap, without_guests_it_is_arithmetic)
 {
@@ -12,8 +27,8 @@ Test(pidmap, without_guests_it_is_arithmetic)
 	pidmap_init(&m, 3);
 	pidmap_sort(&m);
 	cr_assert_eq(pidmap_cpid(&m, 77), cpid_make(3, 77));
-	cr_assert_eq(pidmap_pid(&m, cpid_make(3, 77)), 77u);
-	cr_assert_eq(pidmap_pid(&m, cpid_make(2, 77)), 0u);
+	cr_assert_eq(pidmap_pid(&m, jobs, cpid_make(3, 77)), 77u);
+	cr_assert_eq(pidmap_pid(&m, jobs, cpid_make(2, 77)), 0u);
 	cr_assert_null(pidmap_guest(&m, 77));
 	pidmap_release(&m);
 }
@@ -35,9 +50,9 @@ Test(pidmap, guests_have_one_name)
 	cr_assert_eq(pidmap_cpid(&m, 900), cpid_make(1, 50));
 	cr_assert_eq(pidmap_cpid(&m, 12), cpid_make(1, 51));
 	cr_assert_eq(pidmap_cpid(&m, 13), cpid_make(3, 13));
-	cr_assert_eq(pidmap_pid(&m, cpid_make(1, 50)), 900u);
-	cr_assert_eq(pidmap_pid(&m, cpid_make(3, 900)), 0u, "the guest's own pid is no second name of it");
-	cr_assert_eq(pidmap_pid(&m, cpid_make(3, 901)), 901u);
+	cr_assert_eq(pidmap_pid(&m, jobs, cpid_make(1, 50)), 900u);
+	cr_assert_eq(pidmap_pid(&m, jobs, cpid_make(3, 900)), 0u, "the guest's own pid is no second name of it");
+	cr_assert_eq(pidmap_pid(&m, jobs, cpid_make(3, 901)), 901u);
 	cr_assert_eq(pidmap_in_ns(&m, 4026531836, 51)->pid, 12u);
 	cr_assert_null(pidmap_in_ns(&m, 4026531836, 52));
 	cr_assert_null(pidmap_in_ns(&m, 4026531837, 51));
@@ -54,6 +69,6 @@ Test(pidmap, who_has_a_parents_number_is_not_he)
 	cr_assert_eq(pidmap_add(&m, &parent), 0);
 	pidmap_sort(&m);
 	cr_assert_eq(pidmap_cpid(&m, 900), cpid_make(3, 50), "his child's line in the list names the one at home");
-	cr_assert_eq(pidmap_pid(&m, cpid_make(3, 50)), 50u, "and whoever looks for that one finds him");
+	cr_assert_eq(pidmap_pid(&m, jobs, cpid_make(3, 50)), 50u, "and whoever looks for that one finds him");
 	pidmap_release(&m);
 }

@@ -83,7 +83,7 @@ Test(rewrite, status)
 				  "PPid:\t1040\nTracerPid:\t0\nUid:\t1\t2\t3\t4\nNStgid:\t1042\t7\nNSpid:\t1042\t7\n"
 				  "NSpgid:\t1042\t7\nNSsid:\t1041\t0\nVmPeak:\t    8124 kB\n";
 	struct wire_writer w;
-	uint32_t uids[4], nspid;
+	uint32_t nspid;
 	unsigned depth;
 
 	wire_writer_init(&w);
@@ -98,9 +98,6 @@ Test(rewrite, status)
 	cr_assert(nspid == 7 && depth == 2);
 	cr_assert(!status_nspid(text_str("Name:\tx\n"), &nspid, &depth));
 	cr_assert(!status_nspid(text_str("NSpid:\n"), &nspid, &depth));
-	cr_assert(status_uids(text_str(in), uids));
-	cr_assert(uids[0] == 1 && uids[1] == 2 && uids[2] == 3 && uids[3] == 4);
-	cr_assert(!status_uids(text_str("Uid:\t1\t2\n"), uids));
 }
 
 Test(rewrite, fields_by_their_manual_number)

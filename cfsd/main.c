@@ -15,7 +15,7 @@
 #include "cfsd/child.h"
 #include "common/daemon.h"
 #include "common/log.h"
-#include "procfs-cluster/service.h"
+#include "procfs-cluster/node/service.h"
 
 enum { STOP_MS = 5000 };
 

@@ -21,7 +21,7 @@
 #include "fuse/fstree.h"
 #include "fuse/held.h"
 #include "fuse/kept.h"
-#include "procfs-cluster/client.h"
+#include "procfs-cluster/mount/client.h"
 
 #ifndef PR_SET_IO_FLUSHER
 #define PR_SET_IO_FLUSHER 57

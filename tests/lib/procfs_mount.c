@@ -16,8 +16,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "procfs-cluster/client.h"
-#include "procfs-cluster/service.h"
+#include "procfs-cluster/mount/client.h"
+#include "procfs-cluster/node/service.h"
 #include "tests/lib/procfs_world.h"
 #include "wire/errors.h"
 #include "wire/rpc_internal.h"

@@ -30,4 +30,10 @@ while IFS=: read -r file line folder header; do
 done < <(grep -rnE '^#[ ]*include "[a-z-]+/' --include='*.[ch]' --include='*.def' \
 	common wire cluster fs cfsd fuse procfs-cluster migrate cli 2>/dev/null |
 	sed -E 's|^([^:]+):([0-9]+):.*include "([a-z-]+)/([^"]*)".*|\1:\2:\3:\4|')
+# The two halves of /cluster/proc are in different programs.
+if grep -rn '^#include "procfs-cluster/node/' procfs-cluster --exclude-dir=node ||
+	grep -rn '^#include "procfs-cluster/mount/' procfs-cluster --exclude-dir=mount; then
+	echo "procfs-cluster: what node/ and mount/ both need belongs in the folder above them"
+	bad=1
+fi
 exit "$bad"

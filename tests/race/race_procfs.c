@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "cluster/cpid.h"
-#include "procfs-cluster/remote.h"
-#include "procfs-cluster/service.h"
+#include "procfs-cluster/mount/remote.h"
+#include "procfs-cluster/node/service.h"
 #include "tests/lib/procfs_world.h"
 
 enum { ROUNDS = 5, CALLS = 60 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Against the real /proc, with processes of our own; in a pid namespace of their own when root. */
-#include "procfs-cluster/local.h"
+#include "procfs-cluster/node/local.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/pidmap.h"
+#include "procfs-cluster/node/pidmap.h"
 
 #include <criterion/criterion.h>
 

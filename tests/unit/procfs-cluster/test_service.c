@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The service on this machine's /proc, asked over rpc; node 2 stands in for cfs-migrated. */
-#include "procfs-cluster/service.h"
+#include "procfs-cluster/node/service.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -12,7 +12,7 @@
 
 #include "cluster/cpid.h"
 #include "procfs-cluster/files.h"
-#include "procfs-cluster/remote.h"
+#include "procfs-cluster/mount/remote.h"
 #include "procfs-cluster/scan.h"
 #include "tests/lib/procfs_world.h"
 #include "wire/errors.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/turns.h"
+#include "procfs-cluster/mount/turns.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -7,8 +7,8 @@
 #ifndef CFS_PROCFS_LOCATE_H
 #define CFS_PROCFS_LOCATE_H
 
-#include "procfs-cluster/nodes.h"
-#include "procfs-cluster/snapshot.h"
+#include "procfs-cluster/mount/nodes.h"
+#include "procfs-cluster/mount/snapshot.h"
 
 struct locator;
 

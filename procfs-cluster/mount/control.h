@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #include "cluster/config.h"
-#include "procfs-cluster/show.h"
+#include "procfs-cluster/mount/show.h"
 
 struct control;
 

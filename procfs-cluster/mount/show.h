@@ -6,9 +6,9 @@
 #ifndef CFS_PROCFS_SHOW_H
 #define CFS_PROCFS_SHOW_H
 
-#include "procfs-cluster/locate.h"
-#include "procfs-cluster/scans.h"
-#include "procfs-cluster/tree.h"
+#include "procfs-cluster/mount/locate.h"
+#include "procfs-cluster/mount/scans.h"
+#include "procfs-cluster/mount/tree.h"
 #include "wire/message.h"
 
 /* Everything of one mount's /cluster/proc. */

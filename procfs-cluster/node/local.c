@@ -17,7 +17,7 @@
 #include "cluster/process.h"
 #include "common/cleanup.h"
 #include "procfs-cluster/files.h"
-#include "procfs-cluster/local_internal.h"
+#include "procfs-cluster/node/local_internal.h"
 #include "procfs-cluster/procdir.h"
 
 /* A file of a scan that is larger is left out of it; who wants it reads it alone. */

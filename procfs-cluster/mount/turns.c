@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A user's clock runs ahead of the time by what was made for him; while it is ahead he waits. */
-#include "procfs-cluster/turns.h"
+#include "procfs-cluster/mount/turns.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/tree.h"
+#include "procfs-cluster/mount/tree.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "procfs-cluster/show.h"
+#include "procfs-cluster/mount/show.h"
 
 #define ROOT_INO 1 /* FUSE_ROOT_ID */
 #define INO_BIT (UINT64_C(1) << 63)
@@ -15,7 +15,7 @@
 static const struct tree_entry entries[] = {
 #define TREE(id_, parent_, name_, mode_, maker, arg_) \
 	[TREE_##id_] = { TREE_##id_, TREE_##parent_, name_, mode_, show_##maker, arg_ },
-#include "procfs-cluster/tree.def"
+#include "procfs-cluster/mount/tree.def"
 #undef TREE
 };
 

@@ -3,7 +3,7 @@
  * Life of a question: waiting (for the connection) -> asked (the rpc has it) -> done. A connection that fails ends the
  * waiting ones with its error; the next question dials again.
  */
-#include "procfs-cluster/mover.h"
+#include "procfs-cluster/node/mover.h"
 
 #include <errno.h>
 #include <stdlib.h>

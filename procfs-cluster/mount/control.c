@@ -3,7 +3,7 @@
  * Life of a write about a process: located -> asked -> done; once more from the start when the process had just left. About a
  * filesystem: asked -> done.
  */
-#include "procfs-cluster/control.h"
+#include "procfs-cluster/mount/control.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -14,7 +14,7 @@
 
 #include "cluster/cpid.h"
 #include "procfs-cluster/affinity.h"
-#include "procfs-cluster/quota.h"
+#include "procfs-cluster/mount/quota.h"
 
 enum { LEAVING_MS = 20, LEAVING_TRIES = 1500 };
 

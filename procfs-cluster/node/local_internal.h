@@ -4,8 +4,8 @@
 #define CFS_PROCFS_LOCAL_INTERNAL_H
 
 #include "cluster/jobs.h"
-#include "procfs-cluster/local.h"
-#include "procfs-cluster/pidmap.h"
+#include "procfs-cluster/node/local.h"
+#include "procfs-cluster/node/pidmap.h"
 #include "procfs-cluster/rewrite.h"
 #include "procfs-cluster/scan.h"
 

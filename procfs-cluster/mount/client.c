@@ -3,7 +3,7 @@
  * The subtree's operations on names. Inode numbers say everything (tree.h), so there is no inode table and nothing to
  * forget. Names and attributes of a process are valid for a second, fixed ones for long.
  */
-#include "procfs-cluster/client.h"
+#include "procfs-cluster/mount/client.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,9 +11,9 @@
 #include <unistd.h>
 
 #include "cluster/cpid.h"
-#include "procfs-cluster/dir.h"
-#include "procfs-cluster/file.h"
-#include "procfs-cluster/show.h"
+#include "procfs-cluster/mount/dir.h"
+#include "procfs-cluster/mount/file.h"
+#include "procfs-cluster/mount/show.h"
 
 #define IDENT_AGE_MS 1000u
 #define LOCAL_TIMEOUT_MS 2000u

@@ -7,7 +7,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "procfs-cluster/files.h"
-#include "procfs-cluster/local_internal.h"
+#include "procfs-cluster/node/local_internal.h"
 #include "procfs-cluster/procdir.h"
 
 /* A process with more threads than fit is left out of scans; its threads are read one by one. */

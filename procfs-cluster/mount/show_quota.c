@@ -4,8 +4,8 @@
 #include <stdlib.h>
 
 #include "cluster/junction.h"
-#include "procfs-cluster/quota.h"
-#include "procfs-cluster/show.h"
+#include "procfs-cluster/mount/quota.h"
+#include "procfs-cluster/mount/show.h"
 
 static void end(struct show *s, int status)
 {

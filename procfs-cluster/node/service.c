@@ -3,7 +3,7 @@
  * Life of a request: handler (loop) -> run (worker) -> finish (loop): reply, or for what cfs-migrated decides, ask it
  * and reply when it answers. The request's message stays valid until the reply, so the worker reads it in place.
  */
-#include "procfs-cluster/service.h"
+#include "procfs-cluster/node/service.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -15,8 +15,8 @@
 #include "common/bytes.h"
 #include "common/worker.h"
 #include "procfs-cluster/files.h"
-#include "procfs-cluster/local.h"
-#include "procfs-cluster/mover.h"
+#include "procfs-cluster/node/local.h"
+#include "procfs-cluster/node/mover.h"
 #include "procfs-cluster/text.h"
 #include "wire/message.h"
 #include "wire/rpc.h"

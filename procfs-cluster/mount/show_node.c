@@ -5,9 +5,9 @@
 
 #include "cluster/cpid.h"
 #include "common/cleanup.h"
-#include "procfs-cluster/aggregate.h"
+#include "procfs-cluster/mount/aggregate.h"
+#include "procfs-cluster/mount/show.h"
 #include "procfs-cluster/procdir.h"
-#include "procfs-cluster/show.h"
 
 #define LOCAL_FILE_MAX (1u << 20)
 

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "procfs-cluster/local_internal.h"
+#include "procfs-cluster/node/local_internal.h"
 #include "procfs-cluster/procdir.h"
 
 /* What the user namespace FD is in, whose owner *RET_OWNER is; FD is closed. Negative: it cannot be told. */

@@ -35,7 +35,7 @@ enum show_control_arg { SHOW_CONTROL_CANTMOVE, SHOW_CONTROL_HOME, SHOW_CONTROL_N
 
 enum tree_id {
 #define TREE(id, parent, name, mode, show, arg) TREE_##id,
-#include "procfs-cluster/tree.def"
+#include "procfs-cluster/mount/tree.def"
 #undef TREE
 	TREE_NR
 };

@@ -4,7 +4,7 @@
 #define CFS_PROCFS_DIR_H
 
 #include "fuse/subtree.h"
-#include "procfs-cluster/show.h"
+#include "procfs-cluster/mount/show.h"
 
 /* Seconds the kernel may go by a name or attributes: those in the table, those of a process. */
 #define TREE_FIXED_TIMEOUT 3600.0

@@ -3,7 +3,7 @@
  * Files are like the kernel's: size 0, read to the end, the content made at open, and again when it is read from the start
  * once more (top keeps stat open and goes back), else the same until close; direct I/O, nothing cached.
  */
-#include "procfs-cluster/file.h"
+#include "procfs-cluster/mount/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,11 +13,11 @@
 #include <utlist.h>
 
 #include "common/share.h"
-#include "procfs-cluster/control.h"
+#include "procfs-cluster/mount/control.h"
+#include "procfs-cluster/mount/show.h"
+#include "procfs-cluster/mount/turns.h"
 #include "procfs-cluster/procdir.h"
 #include "procfs-cluster/rewrite.h"
-#include "procfs-cluster/show.h"
-#include "procfs-cluster/turns.h"
 
 /* Bytes of contents that are open at once, all users together; each has a share. */
 enum { HELD_MAX = 256 << 20 };

@@ -5,7 +5,7 @@
  *
  * Offsets: 1 "." 2 ".." then the fixed names, then the numbers.
  */
-#include "procfs-cluster/dir.h"
+#include "procfs-cluster/mount/dir.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -9,9 +9,9 @@
 #include <string.h>
 
 #include "cluster/cpid.h"
+#include "procfs-cluster/mount/show.h"
 #include "procfs-cluster/rewrite.h"
 #include "procfs-cluster/scan.h"
-#include "procfs-cluster/show.h"
 
 #define READ_TIMEOUT_MS 5000u
 /* How old an answer to "where is it?" may be: a wrong one costs one more question. */

@@ -20,11 +20,11 @@ enum { LEAVING_MS = 20, LEAVING_TRIES = 1500 };
 
 struct control {
 	struct procfs *fs;
+	enum tree_id id;
 	struct msg_proc_control_req req;
 	struct msg_fs_want_req want;
-	char target[CONFIG_NAME_MAX];
 	struct msg_quota_set_req quota;
-	char path[WIRE_STR_MAX + 1]; /* for quota, checkpoint and affinity */
+	char argument[WIRE_STR_MAX + 1]; /* of req; the path of quota */
 	bool again;
 	uv_timer_t retry; /* its data: set when it was begun */
 	unsigned tries;
@@ -98,27 +98,53 @@ int control_parse_nice(const char *buf, size_t len, char ret_number[CONFIG_NAME_
 	return 0;
 }
 
+/* ---- the parsers of controls.def: each fills c->argument ---- */
+
+static int parse_node(struct control *c, const char *buf, size_t len)
+{
+	return control_parse_goto(c->fs->host->config(c->fs->host->ctx), buf, len, c->argument);
+}
+
+static int parse_signal(struct control *c, const char *buf, size_t len)
+{
+	return control_parse_signal(buf, len, c->argument);
+}
+
+static int parse_nice(struct control *c, const char *buf, size_t len)
+{
+	return control_parse_nice(buf, len, c->argument);
+}
+
 /* One line is the whole path, with its blanks. */
-static int parse_directory(const char *buf, size_t len, char *ret_path, size_t size)
+static int parse_directory(struct control *c, const char *buf, size_t len)
 {
 	if (len && buf[len - 1] == '\n')
 		len--;
-	if (!len || len >= size || buf[0] != '/' || memchr(buf, '\n', len) || memchr(buf, 0, len))
+	if (!len || len >= sizeof(c->argument) || buf[0] != '/' || memchr(buf, '\n', len) || memchr(buf, 0, len))
 		return -EINVAL;
-	memcpy(ret_path, buf, len);
-	ret_path[len] = '\0';
+	memcpy(c->argument, buf, len);
+	c->argument[len] = '\0';
 	return 0;
 }
 
-static int parse_affinity(const char *buf, size_t len, char ret_text[AFFINITY_TEXT_MAX])
+static int parse_affinity(struct control *c, const char *buf, size_t len)
 {
 	struct affinity a;
 	int r = affinity_parse(buf, len, &a);
 
 	if (!r)
-		affinity_format(&a, ret_text);
+		affinity_format(&a, c->argument);
 	return r;
 }
+
+#define parse_none NULL
+static int (*const parsers[TREE_NR])(struct control *c, const char *buf, size_t len) = {
+#define CONTROL(id, name, mode, show, parse, read, write) [TREE_##id] = parse_##parse,
+#include "procfs-cluster/controls.def"
+#undef CONTROL
+};
+
+/* ---- about a process ---- */
 
 static void closed(uv_handle_t *h)
 {
@@ -167,7 +193,7 @@ static void answered(void *ctx, int status, const void *rep)
 	if (status == -ESRCH && !c->again) {
 		c->again = true;
 		locate(c->fs->locator, c->req.cpid, 0, located, c);
-	} else if (status == -EAGAIN && !strcmp(c->req.verb, "signal")) {
+	} else if (status == -EAGAIN && c->id == TREE_SIGNAL) {
 		wait_for_it(c);
 	} else {
 		end(c, status);
@@ -200,8 +226,8 @@ static void fs_answered(void *ctx, int status, const void *rep)
 /* The name of a node. That it is down is an answer here, where the caller is told by the errno alone. */
 static int parse_server(const struct config *config, const struct tree_node *node, const char *buf, size_t len, struct control *c)
 {
-	int r = control_parse_goto(config, buf, len, c->target);
-	const struct config_node *n = r ? NULL : config_node_by_name(config, c->target);
+	int r = control_parse_goto(config, buf, len, c->argument);
+	const struct config_node *n = r ? NULL : config_node_by_name(config, c->argument);
 
 	if (r == -EHOSTUNREACH)
 		return -EHOSTDOWN;
@@ -216,22 +242,12 @@ static int parse_server(const struct config *config, const struct tree_node *nod
 static int parse(struct control *c, const struct tree_node *node, const struct config *config, const char *buf, size_t len)
 {
 	switch ((int)node->id) {
-	case TREE_GOTO:
-		return control_parse_goto(config, buf, len, c->target);
-	case TREE_CHECKPOINT:
-		return parse_directory(buf, len, c->path, sizeof(c->path));
-	case TREE_NICE:
-		return control_parse_nice(buf, len, c->target);
-	case TREE_AFFINITY:
-		return parse_affinity(buf, len, c->path);
-	case TREE_SIGNAL:
-		return control_parse_signal(buf, len, c->target);
 	case TREE_FS_SERVER:
 		return parse_server(config, node, buf, len, c);
 	case TREE_FS_QUOTA:
-		return quota_text_parse(text_of(buf, len), c->path, &c->quota);
+		return quota_text_parse(text_of(buf, len), c->argument, &c->quota);
 	default:
-		return -EACCES;
+		return parsers[node->id] ? parsers[node->id](c, buf, len) : -EACCES;
 	}
 }
 
@@ -257,19 +273,19 @@ void control_write(struct procfs *fs, const struct tree_node *node, uint32_t uid
 		   size_t len, control_done done, void *ctx, struct control **ret_c)
 {
 	const struct config *config = fs->host->config(fs->host->ctx);
-	struct control *c = calloc(1, sizeof(*c));
-	int r = c ? parse(c, node, config, buf, len) : -ENOMEM;
+	struct control *c = malloc(sizeof(*c));
+	int r;
 
+	if (c)
+		*c = (struct control){ .fs = fs, .id = node->id, .done = done, .ctx = ctx };
+	r = c ? parse(c, node, config, buf, len) : -ENOMEM;
 	*ret_c = NULL;
 	if (r < 0) {
 		free(c);
 		done(ctx, r);
 		return;
 	}
-	c->fs = fs;
-	c->done = done;
-	c->ctx = ctx;
-	c->req = (struct msg_proc_control_req){ .cpid = node->cpid, .uid = uid, .verb = tree_entry(node->id)->name, .argument = *c->path ? c->path : c->target };
+	c->req = (struct msg_proc_control_req){ .cpid = node->cpid, .uid = uid, .verb = tree_entry(node->id)->name, .argument = c->argument };
 	c->req.writer = cpid_make(fs->host->node_id, writer);
 	*ret_c = c;
 	ask(c, node, uid);

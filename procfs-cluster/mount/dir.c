@@ -56,7 +56,7 @@ void dir_entry_param(const struct tree_node *node, const struct ident *id, struc
 	ret->attr.st_atim = ret->attr.st_mtim = ret->attr.st_ctim = now;
 	if (process) {
 		/* Who may signal it, its user, may move it, dumpable or not. */
-		bool control = node->id == TREE_CANTMOVE || (S_ISREG(e->mode) && e->mode & 0222);
+		bool control = tree_is_control(node->id) && e->mode != (S_IFREG | 0444);
 
 		ret->attr.st_uid = private && !control ? id->file_uid : id->uid;
 		ret->attr.st_gid = private && !control ? id->file_gid : id->gid;

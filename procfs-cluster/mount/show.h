@@ -65,6 +65,7 @@ void show_below(struct show *s);
 void show_thread(struct show *s);
 void show_where(struct show *s);
 void show_goto(struct show *s);
+void show_home(struct show *s);
 void show_control(struct show *s);
 void show_self(struct show *s);
 void show_joined(struct show *s);

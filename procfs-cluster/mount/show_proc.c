@@ -373,17 +373,15 @@ void show_goto(struct show *s)
 	ask_number(s, "nmigs");
 }
 
+void show_home(struct show *s)
+{
+	ask_number(s, "home");
+}
+
 void show_control(struct show *s)
 {
-	switch (s->entry->arg) {
-	case SHOW_CONTROL_HOME:
-		ask_number(s, "home");
-		return;
-	case SHOW_CONTROL_NMIGS:
-	default:
-		snprintf(s->path, sizeof(s->path), "%s", s->entry->name);
-		read_alone(s);
-	}
+	snprintf(s->path, sizeof(s->path), "%s", s->entry->name);
+	read_alone(s);
 }
 
 /* ---- who asks ---- */

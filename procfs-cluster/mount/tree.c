@@ -92,6 +92,17 @@ bool tree_is_process(enum tree_id id)
 	return id == TREE_PID;
 }
 
+bool tree_is_control(enum tree_id id)
+{
+	static const bool controls[TREE_NR] = {
+#define CONTROL(id, name, mode, show, parse, read, write) [TREE_##id] = true,
+#include "procfs-cluster/controls.def"
+#undef CONTROL
+	};
+
+	return controls[id];
+}
+
 int tree_number(const char *name, uint32_t *ret)
 {
 	uint64_t v = 0;

@@ -20,7 +20,7 @@
 
 #include "procfs-cluster/files.h"
 
-/* arguments of show_text() and show_control() */
+/* arguments of show_text() */
 enum show_text_arg {
 	SHOW_TEXT_MOUNTS,
 	SHOW_TEXT_PID_MAX,
@@ -30,8 +30,6 @@ enum show_text_arg {
 	SHOW_TEXT_NODENUM,
 	SHOW_TEXT_FS_SERVER,
 };
-
-enum show_control_arg { SHOW_CONTROL_CANTMOVE, SHOW_CONTROL_HOME, SHOW_CONTROL_NMIGS, SHOW_CONTROL_AFFINITY };
 
 enum tree_id {
 #define TREE(id, parent, name, mode, show, arg) TREE_##id,
@@ -78,6 +76,8 @@ const struct tree_entry *tree_child_of_many(enum tree_id parent);
 const struct tree_entry *tree_child_at(enum tree_id parent, size_t index);
 /* True for what belongs to a process. */
 bool tree_is_process(enum tree_id id);
+/* True for a row of controls.def. */
+bool tree_is_control(enum tree_id id);
 /* A decimal number as names have it: no sign, no leading zero. -ENOENT otherwise. */
 int tree_number(const char *name, uint32_t *ret);
 /* The path of a file below the tree's root, from the table's fixed names. */

@@ -6,16 +6,11 @@
 #include "procfs-cluster/node/service.h"
 
 #include <errno.h>
-#include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include "cluster/cpid.h"
 #include "common/bytes.h"
 #include "common/worker.h"
-#include "procfs-cluster/files.h"
-#include "procfs-cluster/node/local.h"
+#include "procfs-cluster/node/controls.h"
 #include "procfs-cluster/node/mover.h"
 #include "procfs-cluster/text.h"
 #include "wire/message.h"
@@ -44,7 +39,7 @@ struct task {
 	task_fn run;	 /* on the worker */
 	task_fn finish;	 /* on the loop; ends in task_reply() */
 	int status;
-	bool is_brief; /* of cantmove: the reasons without what they name */
+	enum controls_rest rest;
 	struct wire_writer data, node;
 	union {
 		struct msg_proc_scan_rep scan;
@@ -132,70 +127,15 @@ static void handle_scan(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, co
 
 /* ---- proc_read ---- */
 
-/* Files about moving that are no file of the kernel's. -ENOENT: none of them. */
-static int read_job_file(struct local *l, const struct msg_proc_read_req *m, struct wire_writer *out)
+static void take_result(struct task *t, int r)
 {
-	uint32_t home = cpid_node(m->cpid), moves = 0;
-	struct local_place place;
-	bool is_home = !strcmp(m->path, "home");
-	int r;
-
-	if (!is_home && strcmp(m->path, "nmigs"))
-		return -ENOENT;
-	r = local_where(l, m->cpid, &place);
-	if (!r && !place.pid)
-		r = -ESRCH;
-	if (r < 0)
-		return r;
-	r = local_job(l, m->cpid, &home, &moves);
-	if (r < 0 && r != -ENOENT)
-		return r;
-	return text_printf(out, "%u\n", is_home ? home : moves);
-}
-
-/* Who may move it may know why it cannot, but of its files only who may look into it. */
-static void cantmove_run(struct task *t)
-{
-	const struct msg_proc_read_req *m = t->msg;
-	struct local_place place;
-	uint32_t pid;
-
-	t->status = local_where(t->service->local, m->cpid, &place);
-	if (!t->status)
-		t->status = place.pid ? local_may_signal(t->service->local, m->cpid, m->uid, &pid) : -ESRCH;
-	if (t->status == -EPERM)
-		t->status = -EACCES;
-	if (!t->status)
-		t->is_brief = !proc_may_trace(m->uid, m->gid, place.file_uid, place.file_gid);
-}
-
-static int read_affinity(struct local *l, uint32_t cpid, struct wire_writer *out)
-{
-	char text[AFFINITY_TEXT_MAX];
-	struct affinity a;
-	int r = local_affinity(l, cpid, &a);
-
-	if (r < 0)
-		return r;
-	affinity_format(&a, text);
-	return text_printf(out, "%s\n", text);
+	t->status = r < 0 ? r : 0;
+	t->rest = r < 0 ? CONTROLS_DONE : (enum controls_rest)r;
 }
 
 static void read_run(struct task *t)
 {
-	const struct msg_proc_read_req *m = t->msg;
-
-	if (!strcmp(m->path, "cantmove")) {
-		cantmove_run(t);
-		return;
-	}
-	if (!strcmp(m->path, "affinity")) {
-		t->status = read_affinity(t->service->local, m->cpid, &t->data);
-		return;
-	}
-	t->status = read_job_file(t->service->local, m, &t->data);
-	if (t->status == -ENOENT)
-		t->status = local_read(t->service->local, m->cpid, m->uid, m->gid, m->path, &t->data);
+	take_result(t, controls_read(t->service->local, t->msg, &t->data));
 }
 
 static int put_first_words(struct text reasons, struct wire_writer *out)
@@ -216,7 +156,7 @@ static void cantmove_answered(void *ctx, int status, const char *text, size_t le
 	struct task *t = ctx;
 
 	t->status = status;
-	if (!status && t->is_brief) {
+	if (!status && t->rest == CONTROLS_BRIEF_REASONS) {
 		t->status = put_first_words(text_of(text, len), &t->data);
 		rep.data = writer_blob(&t->data);
 	}
@@ -228,7 +168,7 @@ static void read_finish(struct task *t)
 	const struct msg_proc_read_req *m = t->msg;
 	struct msg_proc_read_rep rep = { .data = writer_blob(&t->data) };
 
-	if (!t->status && !strcmp(m->path, "cantmove"))
+	if (t->rest != CONTROLS_DONE)
 		mover_cantmove(t->service->mover, m->cpid, cantmove_answered, t);
 	else
 		task_reply(t, &rep);
@@ -286,63 +226,9 @@ static void handle_local(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 
 /* ---- proc_control ---- */
 
-static bool is_checkpoint(const struct msg_proc_control_req *m)
-{
-	return !strcmp(m->verb, "checkpoint");
-}
-
-static int signal_process(struct local *l, const struct msg_proc_control_req *m)
-{
-	struct text t = text_of(m->argument, strlen(m->argument));
-	uint64_t signo;
-
-	if (!text_u64(t, &signo) || signo >= NSIG)
-		return -EINVAL;
-	return local_signal(l, m->cpid, m->uid, (int)signo, m->writer);
-}
-
-static int renice_process(struct local *l, const struct msg_proc_control_req *m)
-{
-	return local_renice(l, m->cpid, m->uid, atoi(m->argument));
-}
-
-static int set_affinity(struct local *l, const struct msg_proc_control_req *m)
-{
-	struct affinity a;
-	int r = affinity_parse(m->argument, strlen(m->argument), &a);
-
-	return r < 0 ? r : local_set_affinity(l, m->cpid, m->uid, &a);
-}
-
-/* What is done here and at once; the rest is cfs-migrated's. */
-static const struct {
-	const char *verb;
-	int (*run)(struct local *l, const struct msg_proc_control_req *m);
-} own_verbs[] = {
-	{ "signal", signal_process },
-	{ "nice", renice_process },
-	{ "affinity", set_affinity },
-};
-
-static size_t own_verb(const struct msg_proc_control_req *m)
-{
-	size_t i = 0;
-
-	while (i < ARRAY_LEN(own_verbs) && strcmp(m->verb, own_verbs[i].verb))
-		i++;
-	return i;
-}
-
 static void control_run(struct task *t)
 {
-	const struct msg_proc_control_req *m = t->msg;
-	size_t own = own_verb(m);
-	uint32_t pid;
-
-	if (own < ARRAY_LEN(own_verbs))
-		t->status = own_verbs[own].run(t->service->local, m);
-	else
-		t->status = strcmp(m->verb, "goto") && !is_checkpoint(m) ? -EOPNOTSUPP : local_may_signal(t->service->local, m->cpid, m->uid, &pid);
+	take_result(t, controls_write(t->service->local, t->msg));
 }
 
 static void control_done(void *ctx, int status, const char *text, size_t len)
@@ -359,11 +245,12 @@ static void control_finish(struct task *t)
 {
 	const struct msg_proc_control_req *m = t->msg;
 
-	if (t->status || own_verb(m) < ARRAY_LEN(own_verbs))
-		task_reply(t, NULL);
+	if (t->rest == CONTROLS_MOVE)
+		mover_goto(t->service->mover, m->cpid, m->uid, m->writer, m->argument, NULL, control_done, t);
+	else if (t->rest == CONTROLS_SAVE)
+		mover_goto(t->service->mover, m->cpid, m->uid, m->writer, "", m->argument, control_done, t);
 	else
-		mover_goto(t->service->mover, m->cpid, m->uid, m->writer, is_checkpoint(m) ? "" : m->argument,
-			   is_checkpoint(m) ? m->argument : NULL, control_done, t);
+		task_reply(t, NULL);
 }
 
 static void handle_control(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)

@@ -137,18 +137,6 @@ static int add_node(struct config *c, const char *name, const char *host, uint16
 	return (int)id;
 }
 
-static int apply_node_add(struct config *c, const struct cmd_node_add *cmd)
-{
-	struct config_token *token = NULL;
-	int r = cmd->token.len ? token_take(c, &cmd->token, cmd->now, &token) : 0;
-
-	if (!r)
-		r = add_node(c, cmd->node_name, cmd->host, cmd->port, NULL);
-	if (r > 0 && token)
-		token->used = true;
-	return r;
-}
-
 static bool address_is_taken(const struct config *c, const char *host, uint16_t port)
 {
 	for (size_t i = 0; i < c->nr_nodes; i++) {

@@ -43,7 +43,7 @@ static struct config *make(uint32_t nr)
 	for (uint32_t i = 1; i <= nr; i++) {
 		char name[] = { 'n', (char)('0' + i), 0 };
 
-		cr_assert_eq(APPLY(c, node_add, .node_name = name, .host = "10.0.0.1", .port = 7480), (int)i);
+		cr_assert_eq(configs_join(c, name, "10.0.0.1", (uint16_t)(7479 + i)), (int)i);
 		cr_assert_eq(APPLY(c, node_set_state, i, NODE_COMINGUP), 0);
 		cr_assert_eq(APPLY(c, node_set_state, i, NODE_UP), 0);
 		all.v[all.n++] = i;
@@ -139,14 +139,14 @@ Test(config, node_names_and_addresses_are_checked)
 
 	memset(longname, 'x', sizeof(longname) - 1);
 	longname[sizeof(longname) - 1] = 0;
-	cr_assert_eq(APPLY(c, node_add, .node_name = "n1", .host = "h", .port = 1), -EEXIST);
-	cr_assert_eq(APPLY(c, node_add, .node_name = "", .host = "h", .port = 1), -EINVAL);
-	cr_assert_eq(APPLY(c, node_add, .node_name = "a b", .host = "h", .port = 1), -EINVAL);
-	cr_assert_eq(APPLY(c, node_add, .node_name = "a/b", .host = "h", .port = 1), -EINVAL);
-	cr_assert_eq(APPLY(c, node_add, .node_name = "..", .host = "h", .port = 1), -EINVAL);
-	cr_assert_eq(APPLY(c, node_add, .node_name = longname, .host = "h", .port = 1), -EINVAL);
-	cr_assert_eq(APPLY(c, node_add, .node_name = "b", .host = "", .port = 1), -EINVAL);
-	cr_assert_eq(APPLY(c, node_add, .node_name = "b", .host = "h", .port = 0), -EINVAL);
+	cr_assert_eq(configs_join(c, "n1", "h", 1), -EEXIST);
+	cr_assert_eq(configs_join(c, "", "h", 1), -EINVAL);
+	cr_assert_eq(configs_join(c, "a b", "h", 1), -EINVAL);
+	cr_assert_eq(configs_join(c, "a/b", "h", 1), -EINVAL);
+	cr_assert_eq(configs_join(c, "..", "h", 1), -EINVAL);
+	cr_assert_eq(configs_join(c, longname, "h", 1), -EINVAL);
+	cr_assert_eq(configs_join(c, "b", "", 1), -EINVAL);
+	cr_assert_eq(configs_join(c, "b", "h", 0), -EINVAL);
 	cr_assert_eq(APPLY(c, node_set_voter, 1, 1), 0);
 	cr_assert(c->nodes[0].voter);
 	cr_assert_eq(APPLY(c, node_set_voter, 9, 1), -ENOENT);
@@ -167,8 +167,8 @@ Test(config, a_node_that_never_came_up_may_join_again_under_a_new_id)
 {
 	_cleanup_config_ struct config *c = make(1);
 
-	cr_assert_eq(APPLY(c, node_add, .node_name = "b", .host = "h", .port = 1), 2);
-	cr_assert_eq(APPLY(c, node_add, .node_name = "b", .host = "i", .port = 1), 3);
+	cr_assert_eq(configs_join(c, "b", "h", 1), 2);
+	cr_assert_eq(configs_join(c, "b", "i", 1), 3);
 	cr_assert_eq(c->nr_nodes, 2);
 	cr_assert_null(config_node_by_id(c, 2));
 	cr_assert_str_eq(config_node_by_name(c, "b")->host, "i");
@@ -182,9 +182,9 @@ Test(config, cluster_full)
 		char name[16];
 
 		snprintf(name, sizeof(name), "m%d", i);
-		cr_assert_gt(APPLY(c, node_add, .node_name = name, .host = "h", .port = 1), 0);
+		cr_assert_gt(configs_join(c, name, "h", 1), 0);
 	}
-	cr_assert_eq(APPLY(c, node_add, .node_name = "more", .host = "h", .port = 1), -EOVERFLOW);
+	cr_assert_eq(configs_join(c, "more", "h", 1), -EOVERFLOW);
 }
 
 Test(config, only_the_legal_changes_of_node_state)
@@ -330,11 +330,11 @@ Test(config, a_token_is_good_once_and_for_its_time)
 	cr_assert_eq(join_as(c, "n2", 1, 90, 100), -EKEYEXPIRED, "too late");
 	cr_assert_eq(join_as(c, "joined", 1, 90, 99), 2);
 	cr_assert_eq(join_as(c, "n2", 1, 91, 99), -EKEYEXPIRED, "a second time");
-	cr_assert_eq(APPLY(c, node_add, "n2", "h", 1, sha(1), 50), -EKEYEXPIRED);
-	cr_assert_eq(APPLY(c, node_add, "n2", "h", 1, sha(9), 50), -EKEYREJECTED);
-	cr_assert_eq(APPLY(c, node_add, "n1", "h", 1, sha(2), 50), -EEXIST);
-	cr_assert_eq(APPLY(c, node_add, "n2", "h", 1, sha(2), 50), 3, "a refused join leaves the token good");
-	cr_assert_eq(APPLY(c, node_add, "n3", "h", 1, sha(2), 50), -EKEYEXPIRED);
+	cr_assert_eq(join_as(c, "n2", 1, 72, 50), -EKEYEXPIRED);
+	cr_assert_eq(join_as(c, "n2", 9, 72, 50), -EKEYREJECTED);
+	cr_assert_eq(join_as(c, "n1", 2, 71, 50), -EEXIST);
+	cr_assert_eq(join_as(c, "n2", 2, 72, 50), 3, "a refused join leaves the token good");
+	cr_assert_eq(join_as(c, "n3", 2, 73, 50), -EKEYEXPIRED);
 }
 
 Test(config, the_clock_only_goes_on)
@@ -514,7 +514,7 @@ Test(config, a_node_that_is_down_is_removed_and_known_to_be_gone)
 	cr_assert_not(config_node_was_removed(c, 2));
 	cr_assert_not(config_node_was_removed(c, 4), "not given out yet, as far as this configuration knows");
 	cr_assert_not(config_node_was_removed(c, 0));
-	cr_assert_eq(APPLY(c, node_add, .node_name = "n3", .host = "h", .port = 1), 4, "a new number for an old name");
+	cr_assert_eq(configs_join(c, "n3", "h", 1), 4, "a new number for an old name");
 }
 
 Test(config, the_last_copy_is_not_removed)
@@ -534,8 +534,8 @@ Test(config, a_join_that_was_never_finished_can_be_removed)
 {
 	_cleanup_config_ struct config *c = make(2);
 
-	cr_assert_eq(APPLY(c, node_add, .node_name = "n3", .host = "h", .port = 1), 3);
-	cr_assert_eq(APPLY(c, node_add, .node_name = "n4", .host = "h", .port = 1), 4);
+	cr_assert_eq(configs_join(c, "n3", "h", 1), 3);
+	cr_assert_eq(configs_join(c, "n4", "h", 1), 4);
 	cr_assert_eq(APPLY(c, node_remove, 3), 0);
 	cr_assert_eq(c->nr_nodes, 3);
 	cr_assert_str_eq(c->nodes[2].name, "n4");

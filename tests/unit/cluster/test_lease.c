@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cluster/lease.h"
+#include "tests/lib/configs.h"
 
 static const struct cluster_times times = CLUSTER_TIMES_DEFAULT;
 
@@ -48,7 +49,7 @@ static void add_nodes(struct bench *b, uint32_t nr, enum node_state state)
 		char name[8];
 
 		snprintf(name, sizeof(name), "n%u", b->c->next_node_id);
-		cr_assert_gt(APPLY(b, node_add, .node_name = name, .host = "h", .port = 1), 0);
+		cr_assert_gt(configs_join(b->c, name, name, 1), 0);
 		b->c->nodes[b->c->nr_nodes - 1].state = state;
 	}
 }

@@ -5,8 +5,8 @@
  *
  * The only place where the parts meet: identity and configuration (cluster/), connections (wire/), the service.
  */
+#include <argp.h>
 #include <errno.h>
-#include <getopt.h>
 #include <linux/perf_event.h>
 #include <signal.h>
 #include <stdio.h>
@@ -155,36 +155,36 @@ static void on_term(uv_signal_t *s, int signo)
 	uv_stop(s->loop);
 }
 
-static void usage(FILE *out)
+const char *argp_program_version = "cfs-migrated (" PACKAGE_NAME ") " PACKAGE_VERSION;
+
+static error_t parse_option(int key, char *arg, struct argp_state *state)
 {
-	fprintf(out, "usage: cfs-migrated [--state DIR] [--run DIR] [--cfs-type FSTYPE]\n");
+	struct daemon *d = state->input;
+
+	switch (key) {
+	case 's': d->state_dir = arg; return 0;
+	case 'r': d->run_dir = arg; return 0;
+	case 't': d->cfs_type = arg; return 0;
+	default: return ARGP_ERR_UNKNOWN;
+	}
 }
 
-static int parse(int argc, char **argv, struct daemon *d)
+static void parse_options(int argc, char **argv, struct daemon *d)
 {
-	static const struct option options[] = {
-		{ "state", required_argument, NULL, 's' },
-		{ "run", required_argument, NULL, 'r' },
-		{ "cfs-type", required_argument, NULL, 't' },
-		{ "help", no_argument, NULL, 'h' },
+	static const struct argp_option options[] = {
+		{ "state-dir", 's', "DIR", 0, "State of this node (default $CFS_STATE_DIR, or " STATE_DIR_DEFAULT ")", 0 },
+		{ "run-dir", 'r', "DIR", 0, "Sockets of jobs and images of processes (default /run/cfs)", 0 },
+		{ "cfs-type", 't', "TYPE", 0, "Mounts of this type are the same on all nodes (default fuse.cfs)", 0 },
 		{ 0 },
 	};
-	const char *state = NULL;
-	int c;
+	static const struct argp argp = {
+		.options = options, .parser = parse_option, .doc = "Moves processes between nodes; cfsd starts it.\vSee cfs-migrated(8)."
+	};
 
 	d->run_dir = "/run/cfs";
 	d->cfs_type = "fuse.cfs";
-	while ((c = getopt_long(argc, argv, "", options, NULL)) != -1) {
-		switch (c) {
-		case 's': state = optarg; break;
-		case 'r': d->run_dir = optarg; break;
-		case 't': d->cfs_type = optarg; break;
-		case 'h': usage(stdout); exit(0);
-		default: usage(stderr); return -EINVAL;
-		}
-	}
-	d->state_dir = state_dir_choose(state);
-	return optind == argc ? 0 : -EINVAL;
+	argp_parse(&argp, argc, argv, 0, NULL, d);
+	d->state_dir = state_dir_choose(d->state_dir);
 }
 
 int main(int argc, char **argv)
@@ -192,8 +192,9 @@ int main(int argc, char **argv)
 	struct daemon *d = calloc(1, sizeof(*d));
 	int r;
 
-	if (!d || parse(argc, argv, d))
-		return 2;
+	if (!d)
+		return 1;
+	parse_options(argc, argv, d);
 	signal(SIGPIPE, SIG_IGN);
 	/* While we work something stands still. CRIU and cfs-job inherit it; what they start has its own. */
 	setpriority(PRIO_PROCESS, 0, NICE);

@@ -15,6 +15,7 @@
 #include "procfs-cluster/mount/remote.h"
 #include "procfs-cluster/scan.h"
 #include "tests/lib/procfs_world.h"
+#include "tests/lib/tmpdir.h"
 #include "wire/errors.h"
 #include "writer.h"
 
@@ -259,18 +260,36 @@ Test(service, without_migrated)
 	cr_assert_eq(read_file("comm").status, 0);
 }
 
+/* A /proc that has this process alone, so that a scan takes the same time whatever else runs on the machine. */
+static void serve_only_self(const char *proc_dir)
+{
+	struct proc_service_conf conf = { .node_id = 1, .state_dir = dir, .proc_dir = proc_dir, .migrated_host = "127.0.0.1" };
+	char path[128];
+
+	snprintf(path, sizeof(path), "%s/self", proc_dir);
+	cr_assert_eq(symlink("/proc/self", path), 0);
+	snprintf(path, sizeof(path), "%s/%d", proc_dir, getpid());
+	cr_assert_eq(symlink("/proc/self", path), 0);
+	proc_service_free(service);
+	cr_assert_eq(proc_service_new(&w.loop, w.nodes[1].rpc, &conf, &service), 0);
+}
+
 Test(service, freed_while_asked)
 {
+	struct tmpdir proc;
 	struct msg_proc_scan_req req = { .files = 0xff };
 	struct outcome o[20] = { 0 };
 
-	call(MSG_proc_local, &(struct msg_proc_local_req){ .caller = (uint32_t)getpid() }, local_done);
+	tmpdir_make(&proc);
+	serve_only_self(proc.path);
+	cr_assert_eq(call(MSG_proc_scan, &req, scan_done).a, 1u);
 	for (size_t i = 0; i < 20; i++)
 		remote_call(r, 1, MSG_proc_scan, &req, 5000, done, &o[i]);
 	for (int i = 0; i < 5; i++)
 		uv_run(&w.loop, UV_RUN_ONCE);
 	proc_service_free(service);
 	service = NULL;
+	tmpdir_remove(&proc);
 	for (size_t i = 0; i < 20; i++) {
 		world_run(&w, &o[i].done, 3000);
 		cr_assert_eq(o[i].done, 1);

@@ -23,13 +23,13 @@ uint64_t tree_ino(const struct tree_node *n)
 {
 	if (n->id == TREE_ROOT)
 		return ROOT_INO;
-	return INO_BIT | (uint64_t)(n->cpid & 0x7fffffff) << 32 | (n->plain ? PLAIN_BIT : 0) | (uint64_t)n->id << 24 |
-	       (n->number & TREE_NUMBER_MAX);
+	return INO_BIT | (uint64_t)(n->cpid & 0x7fffffff) << 32 | (n->plain ? PLAIN_BIT : 0) | (uint64_t)(n->id & 0x7f) << 24 |
+	       (uint64_t)(n->id >> 7) << 23 | (n->number & TREE_NUMBER_MAX);
 }
 
 int tree_node_of(uint64_t ino, struct tree_node *ret)
 {
-	unsigned id = ino >> 24 & 0x7f;
+	unsigned id = (unsigned)((ino >> 24 & 0x7f) | (ino >> 23 & 1) << 7);
 
 	if (ino == ROOT_INO) {
 		*ret = (struct tree_node){ .id = TREE_ROOT };

@@ -8,8 +8,9 @@
  *   bit 63     set
  *   62..32     cluster pid; node id below nodes/, number of the filesystem below cluster/cfs/
  *   31         reached by a plain pid: a directory of its own, for the kernel gives a directory one name only
- *   30..24     row of tree.def
- *   23..0      descriptor, or the pid part of a thread's cluster pid
+ *   30..24     row of tree.def: its lower seven bits
+ *   23         its eighth
+ *   22..0      descriptor, or the pid part of a thread's cluster pid
  */
 #ifndef CFS_PROCFS_TREE_H
 #define CFS_PROCFS_TREE_H
@@ -38,9 +39,9 @@ enum tree_id {
 	TREE_NR
 };
 
-_Static_assert(TREE_NR <= 128, "a row has 7 bits in an inode number");
+_Static_assert(TREE_NR <= 256, "a row has 8 bits in an inode number");
 
-#define TREE_NUMBER_MAX ((1u << 24) - 1)
+#define TREE_NUMBER_MAX ((1u << 23) - 1)
 
 struct show;
 typedef void (*show_fn)(struct show *s);

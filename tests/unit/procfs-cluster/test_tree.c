@@ -35,7 +35,7 @@ Test(tree, foreign_inode_numbers_are_stale)
 	struct tree_node n = { TREE_PID, false, 5, 0 };
 
 	cr_assert_eq(tree_node_of(2, &n), -ESTALE);
-	cr_assert_eq(tree_node_of(UINT64_C(1) << 63 | UINT64_C(127) << 24, &n), TREE_NR == 128 ? 0 : -ESTALE);
+	cr_assert_eq(tree_node_of(UINT64_C(1) << 63 | UINT64_C(255) << 23, &n), -ESTALE);
 	cr_assert_eq(n.cpid, 5u);
 }
 

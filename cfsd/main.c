@@ -13,11 +13,12 @@
 
 #include "cfsd/cfsd.h"
 #include "cfsd/child.h"
+#include "cluster/pid_max.h"
 #include "common/daemon.h"
 #include "common/log.h"
 #include "procfs-cluster/node/service.h"
 
-enum { STOP_MS = 5000 };
+enum { STOP_MS = 5000, PID_MAX_LOOK_MS = 1000 };
 
 struct program {
 	struct cfsd cfsd; /* first */
@@ -25,7 +26,7 @@ struct program {
 	int ready_fd; /* whoever started us waits for a byte; -1: nobody */
 	int lock_fd;
 	uv_signal_t term, intr;
-	uv_timer_t patience;
+	uv_timer_t patience, pid_max;
 	struct proc_service *procs;
 	struct child *migrated;
 	bool is_stopping;
@@ -115,10 +116,44 @@ static int lock_state(struct program *d)
 	return -EBUSY;
 }
 
+/* Every process of this node must have a cluster pid. */
+static int fit_pids(const struct node_identity *id)
+{
+	char why[PID_MAX_WHY_LEN];
+	int r;
+
+	if (id->id > (uint32_t)INT32_MAX >> id->pid_bits) {
+		log_error("cfsd", "this is node %u, but the pids of cluster %s have room for %d nodes: it takes a cluster made by "
+			  "`cfs init --max-nodes`", id->id, id->cluster_name, INT32_MAX >> id->pid_bits);
+		return -EOVERFLOW;
+	}
+	r = pid_max_lower("/proc", id->pid_bits);
+	if (r < 0) {
+		log_error("cfsd", "kernel.pid_max cannot be lowered (%s): set it to %u or less", strerror(-r), 1u << id->pid_bits);
+		return r;
+	}
+	if (r)
+		log_info("cfsd", "kernel.pid_max is now %u, as the pids of cluster %s need it", 1u << id->pid_bits, id->cluster_name);
+	if (pid_max_all_fit("/proc", id->pid_bits, why))
+		return 0;
+	log_error("cfsd", "%s", why);
+	return -ERANGE;
+}
+
+/* Distributions raise the limit whenever they apply their settings again, for instance at an upgrade. */
+static void keep_pid_max(uv_timer_t *t)
+{
+	const struct node_identity *id = t->data;
+
+	if (pid_max_lower("/proc", id->pid_bits) > 0)
+		log_warn("cfsd", "kernel.pid_max was raised, and is %u again: see who sets it in sysctl.d(5)", 1u << id->pid_bits);
+}
+
 static int start_processes(struct program *d)
 {
 	struct proc_service_conf conf = {
 		.node_id = d->cfsd.id.id,
+		.pid_bits = d->cfsd.id.pid_bits,
 		.state_dir = d->cfsd.state_dir,
 		.migrated_host = d->cfsd.id.host,
 		.migrated_port = (uint16_t)(d->cfsd.id.port + PORT_MIGRATE),
@@ -127,6 +162,9 @@ static int start_processes(struct program *d)
 
 	if (r < 0)
 		return r;
+	uv_timer_init(&d->cfsd.loop, &d->pid_max);
+	d->pid_max.data = &d->cfsd.id;
+	uv_timer_start(&d->pid_max, keep_pid_max, PID_MAX_LOOK_MS, PID_MAX_LOOK_MS);
 	/* It finds the state by the same means as we. */
 	setenv(STATE_DIR_ENV, d->cfsd.state_dir, 1);
 	r = child_start(&d->cfsd.loop, "cfs-migrated", "migrate", &d->migrated);
@@ -152,6 +190,7 @@ static void on_leaving(struct cfsd *cfsd)
 	uv_unref((uv_handle_t *)&d->patience);
 	child_stop(d->migrated);
 	proc_service_free(d->procs);
+	uv_close((uv_handle_t *)&d->pid_max, NULL);
 	uv_close((uv_handle_t *)&d->term, NULL);
 	uv_close((uv_handle_t *)&d->intr, NULL);
 }
@@ -214,6 +253,8 @@ static int run(struct program *d)
 		r = state_dir_make(d->cfsd.state_dir);
 	if (!r)
 		r = lock_state(d);
+	if (!r)
+		r = fit_pids(&d->cfsd.id);
 	if (r < 0)
 		return r;
 	daemon_raise_file_limit();

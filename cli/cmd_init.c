@@ -2,19 +2,24 @@
 /* cfs init: the first node of a new cluster. */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/args.h"
 #include "cli/cmd.h"
 #include "cli/mount_point.h"
+#include "cluster/cpid.h"
+#include "cluster/pid_max.h"
 
 struct args {
 	const char *name, *cluster, *address;
+	unsigned long max_nodes;
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct args *a = state->input;
+	char *end;
 
 	switch (key) {
 	case 'n':
@@ -25,6 +30,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case 'a':
 		a->address = arg;
+		return 0;
+	case 'm':
+		a->max_nodes = strtoul(arg, &end, 10);
+		if (*end || a->max_nodes < 1 || a->max_nodes > CONFIG_NODES_MAX)
+			argp_error(state, "--max-nodes %s: say a number from 1 to %u", arg, CONFIG_NODES_MAX);
 		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
@@ -43,12 +53,25 @@ static const char *reason(int r)
 	}
 }
 
+/* Refused now, the number can still be chosen otherwise. */
+static int choose_pid_bits(uint32_t max_nodes, struct node_identity *id)
+{
+	char why[PID_MAX_WHY_LEN];
+
+	id->pid_bits = (uint8_t)cpid_bits_for(max_nodes);
+	if (pid_max_all_fit("/proc", id->pid_bits, why))
+		return 0;
+	fprintf(stderr, "cfs init: --max-nodes %u: %s\n", max_nodes, why);
+	return -ERANGE;
+}
+
 int cmd_init(int argc, char **argv)
 {
 	static const struct argp_option options[] = {
 		{ "name", 'n', "NAME", 0, "The node's name [the host's]", 0 },
 		{ "cluster", 'c', "NAME", 0, "The cluster's name [cfs]", 0 },
 		{ "address", 'a', "HOST[:PORT]", 0, "Where other nodes reach this one [its first address, port 7480]", 0 },
+		{ "max-nodes", 'm', "N", 0, "How many nodes may ever join; more leave fewer pids to each [511]", 0 },
 		{ 0 },
 	};
 	struct args a = { .cluster = "cfs" };
@@ -66,7 +89,7 @@ int cmd_init(int argc, char **argv)
 	strcpy(id.cluster_name, a.cluster);
 	id.id = 1;
 	r = state_dir_is_free(state_dir_choose(NULL));
-	if (!r && cli_address_check("init", &id) < 0)
+	if (!r && (cli_address_check("init", &id) < 0 || choose_pid_bits((uint32_t)a.max_nodes, &id) < 0))
 		return 1;
 	if (!r)
 		r = state_dir_init(state_dir_choose(NULL), &id);
@@ -75,6 +98,8 @@ int cmd_init(int argc, char **argv)
 		return 1;
 	}
 	cli_mount_point_protect("init");
+	if (a.max_nodes)
+		printf("There is room for %d nodes; cfsd keeps kernel.pid_max at %u or less on each.\n", INT32_MAX >> id.pid_bits, 1u << id.pid_bits);
 	printf("%s is the first node of cluster %s, at %s port %u. Now start cfsd.\n", id.name, id.cluster_name, id.host, id.port);
 	return 0;
 }

@@ -7,6 +7,7 @@
 #include "cli/args.h"
 #include "cli/cmd.h"
 #include "cli/mount_point.h"
+#include "cluster/pid_max.h"
 #include "cluster/token.h"
 #include "wire/errors.h"
 
@@ -97,7 +98,7 @@ static void explain(int r, const struct args *a, const struct node_identity *id)
 		fprintf(stderr, "cfs join: %s cannot be reached: %s\n", a->where, strerror(-r));
 		break;
 	case -EOVERFLOW:
-		fprintf(stderr, "cfs join: the cluster has given out all its node ids (those of removed nodes are not used again)\n");
+		fprintf(stderr, "cfs join: the cluster has given out all its node ids (those of removed nodes are not used again): more need a new cluster, see --max-nodes in cfs(1)\n");
 		break;
 	case -ENOSPC:
 	case -EACCES:
@@ -132,6 +133,7 @@ int cmd_join(int argc, char **argv)
 	struct node_identity id;
 	char host[256];
 	uint16_t port;
+	char why[PID_MAX_WHY_LEN];
 	int r;
 
 	cli_parse(argc, argv, options, parse, "HOST[:PORT] TOKEN",
@@ -155,5 +157,7 @@ int cmd_join(int argc, char **argv)
 	}
 	cli_mount_point_protect("join");
 	printf("%s is node %u of cluster %s. Now start cfsd.\n", id.name, id.id, id.cluster_name);
+	if (!pid_max_all_fit("/proc", id.pid_bits, why))
+		fprintf(stderr, "cfs join: cfsd will not start yet: %s\n", why);
 	return 0;
 }

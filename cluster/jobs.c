@@ -58,14 +58,14 @@ bool job_is_parent(const struct job *job, uint32_t nspid)
 	return job->parent.cpid && job->parent.nspid == nspid;
 }
 
-uint32_t job_cpid(const struct job *job, uint32_t node, uint32_t nspid, uint32_t host_pid)
+uint32_t job_cpid(const struct job *job, unsigned pid_bits, uint32_t node, uint32_t nspid, uint32_t host_pid)
 {
 	if (job_is_parent(job, nspid))
 		return job->parent.cpid;
 	for (size_t i = 0; i < job->nr_pids; i++)
 		if (job->pids[i].nspid == nspid)
 			return job->pids[i].cpid;
-	return cpid_make(node, host_pid);
+	return cpid_make(pid_bits, node, host_pid);
 }
 
 /* Field 22 of stat; the command name in between may hold anything, so count from its last bracket. */

@@ -63,7 +63,7 @@ void job_release(struct job *job);
 void away_release(struct away *away);
 
 /* The cluster pid of the job's process NSPID, which has HOST_PID on this node NODE. */
-uint32_t job_cpid(const struct job *job, uint32_t node, uint32_t nspid, uint32_t host_pid);
+uint32_t job_cpid(const struct job *job, unsigned pid_bits, uint32_t node, uint32_t nspid, uint32_t host_pid);
 /* Has NSPID only the number of one who is elsewhere? */
 bool job_is_parent(const struct job *job, uint32_t nspid);
 /* Fills root_start and pidns of a job whose root is set. 0, -ESRCH, or -errno. */

@@ -9,17 +9,18 @@
 
 #include "common/cleanup.h"
 
-struct process_place process_find(const struct jobs *jobs, uint32_t self, uint32_t cpid, uint32_t guest_pid)
+struct process_place process_find(const struct jobs *jobs, unsigned pid_bits, uint32_t self, uint32_t cpid, uint32_t guest_pid)
 {
-	uint32_t birth = cpid_node(cpid), went_to;
+	uint32_t birth = cpid_node(pid_bits, cpid), went_to;
 
-	if (guest_pid)
+	/* All whose pids do not fit have the cluster pid 0, so that names none of them. */
+	if (guest_pid && cpid)
 		return (struct process_place){ self, guest_pid };
 	/* What has the pid of one that left is its stub or a later process, so the pid is looked at last. */
 	went_to = jobs_away_node(jobs, cpid);
 	if (went_to)
 		return (struct process_place){ went_to, 0 };
-	return (struct process_place){ birth, birth == self ? cpid_pid(cpid) : 0 };
+	return (struct process_place){ birth, birth == self ? cpid_pid(pid_bits, cpid) : 0 };
 }
 
 int process_may_signal(const char *proc_dir, pid_t pid, uint32_t uid)

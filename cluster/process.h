@@ -14,7 +14,7 @@ struct process_place {
 };
 
 /* SELF: this node. GUEST_PID: the process of a job here that has this cluster pid (job_cpid()); 0: none has. */
-struct process_place process_find(const struct jobs *jobs, uint32_t self, uint32_t cpid, uint32_t guest_pid);
+struct process_place process_find(const struct jobs *jobs, unsigned pid_bits, uint32_t self, uint32_t cpid, uint32_t guest_pid);
 /* May UID signal PID of the /proc at PROC_DIR (kill(2))? Then it may also move, save and renice it. 0, -EPERM, -ESRCH, -errno. */
 int process_may_signal(const char *proc_dir, pid_t pid, uint32_t uid);
 

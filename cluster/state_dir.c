@@ -2,6 +2,7 @@
 /* The files of the state directory (state_dir.h). Blocking; at start, by commands and by the worker. */
 #include "cluster/state_dir.h"
 
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -14,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/cpid.h"
 #include "cluster/raft_store.h"
 #include "common/cleanup.h"
 #include "common/file.h"
@@ -36,6 +38,13 @@ static char *path_of(const char *dir, const char *name)
 }
 
 /* ---- node ---- */
+
+static_assert(CONFIG_PID_BITS_MAX == CPID_BITS_ALL, "both say what a cluster has that was not told otherwise");
+
+static uint8_t pid_bits_of(const struct node_identity *id)
+{
+	return id->pid_bits ? id->pid_bits : CPID_BITS_ALL;
+}
 
 static int get_text(const json_t *j, const char *key, char *ret, size_t size)
 {
@@ -96,6 +105,8 @@ static int parse_identity(const json_t *j, struct node_identity *ret_id)
 	json_int_t format = json_integer_value(json_object_get(j, "format"));
 	json_int_t number = json_integer_value(json_object_get(j, "id"));
 	json_int_t port = json_integer_value(json_object_get(j, "port"));
+	const json_t *said_bits = json_object_get(j, "pid_bits"); /* earlier versions wrote none */
+	json_int_t bits = said_bits ? json_integer_value(said_bits) : CPID_BITS_ALL;
 	char cluster[17], *end;
 
 	if (format > NODE_FORMAT)
@@ -107,8 +118,9 @@ static int parse_identity(const json_t *j, struct node_identity *ret_id)
 		return -EBADMSG;
 	id.version = (uint64_t)json_integer_value(json_object_get(j, "version"));
 	id.cluster_id = strtoull(cluster, &end, 16);
-	if (!id.cluster_id || *end)
+	if (!id.cluster_id || *end || bits < CONFIG_PID_BITS_MIN || bits > CONFIG_PID_BITS_MAX)
 		return -EBADMSG;
+	id.pid_bits = (uint8_t)bits;
 	id.id = (uint32_t)number;
 	id.port = (uint16_t)port;
 	*ret_id = id;
@@ -150,9 +162,9 @@ int node_identity_store(const char *state_dir, const struct node_identity *id)
 	json_t *j;
 
 	snprintf(cluster, sizeof(cluster), "%016" PRIx64, id->cluster_id);
-	j = json_pack("{s:i, s:s, s:s, s:i, s:s, s:s, s:i, s:I, s:o}", "format", NODE_FORMAT, "cluster", cluster, "cluster_name",
+	j = json_pack("{s:i, s:s, s:s, s:i, s:s, s:s, s:i, s:i, s:I, s:o}", "format", NODE_FORMAT, "cluster", cluster, "cluster_name",
 		      id->cluster_name, "id", (int)id->id, "name", id->name, "host", id->host, "port", (int)id->port,
-		      "version", (json_int_t)id->version, "voters", pack_voters(id));
+		      "pid_bits", (int)pid_bits_of(id), "version", (json_int_t)id->version, "voters", pack_voters(id));
 	text = j ? json_dumps(j, JSON_INDENT(1)) : NULL;
 	json_decref(j);
 	return text ? file_replace(state_dir, "node", text, strlen(text), 0644) : -ENOMEM;
@@ -246,6 +258,7 @@ static struct config *config_of_self(const char *state_dir, const struct node_id
 	if (!c || put_node(c, &self, false) < 0)
 		return NULL;
 	c->cluster_id = id->cluster_id;
+	c->pid_bits = pid_bits_of(id);
 	strcpy(c->name, id->cluster_name);
 	return TAKE_PTR(c);
 }

@@ -4,7 +4,7 @@
  * program beside it (mounts, commands). Blocking file access.
  *
  *   node     identity, JSON: {"format":1,"cluster":"<16 hex digits>","cluster_name":..,"id":..,"name":..,"host":..,"port":..,
- *            "version":..,"voters":[{"id":..,"host":..,"port":..,"key":"<64 hex digits>"}]}: who votes, as the last known configuration says
+ *            "pid_bits":..,"version":..,"voters":[{"id":..,"host":..,"port":..,"key":"<64 hex digits>"}]}: who votes, as the last known configuration says
  *   config   the last known configuration (config_encode), written whole and renamed
  *   tls/     wire/tls.h
  *   cluster/ raft_store.h
@@ -35,6 +35,7 @@ struct node_identity {
 	char name[CONFIG_NAME_MAX];
 	char host[CONFIG_ADDRESS_MAX]; /* numeric; where this node listens and is reached */
 	uint16_t port;		       /* base port */
+	uint8_t pid_bits; /* the cluster's (cluster/cpid.h); 0 is stored as CPID_BITS_ALL */
 	uint64_t version; /* of the configuration by which they vote: */
 	struct node_voter voters[NODE_VOTERS_MAX];
 	size_t nr_voters;

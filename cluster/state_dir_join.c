@@ -77,6 +77,7 @@ static int keep(const char *state_dir, const char *tls, const struct join_token 
 		return r;
 	id->cluster_id = rep->cluster_id;
 	id->id = rep->node_id;
+	id->pid_bits = c->pid_bits;
 	strcpy(id->cluster_name, c->name);
 	node_identity_set_voters(id, c);
 	r = file_replace(tls, "ca.crt", rep->ca_cert.p, rep->ca_cert.len, 0644);

@@ -152,6 +152,7 @@ static int start_procfs(struct daemon *d)
 
 	d->host = (struct subtree_host){ .loop = &d->loop,
 					 .node_id = d->conf->identity->id,
+					 .pid_bits = d->conf->identity->pid_bits,
 					 .ctx = &d->mount,
 					 .config = host_config,
 					 .node_conn = host_node_conn,

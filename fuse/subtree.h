@@ -65,6 +65,7 @@ typedef void (*subtree_conn_done)(void *ctx, int status, struct rpc_conn *conn);
 struct subtree_host {
 	uv_loop_t *loop;
 	uint32_t node_id; /* of this node: "the reader's node" */
+	unsigned pid_bits; /* cluster/cpid.h */
 	void *ctx;
 	/* The newest configuration known; borrowed until the loop runs on. Never NULL once requests arrive. */
 	const struct config *(*config)(void *ctx);

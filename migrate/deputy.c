@@ -178,7 +178,7 @@ static void pass_on(struct deputy *d, const struct signalfd_siginfo *si)
 	if (si->ssi_code == SI_KERNEL || si->ssi_signo == SIGCONT || (d->started && ends(si->ssi_signo)))
 		req.whom = JOB_TO_GROUP;
 	else if (si->ssi_pid)
-		req.pid = cpid_make(d->id.id, si->ssi_pid);
+		req.pid = cpid_make(d->id.pid_bits, d->id.id, si->ssi_pid);
 	follow_signal(d->follow, &req);
 }
 

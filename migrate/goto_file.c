@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cluster/cpid.h"
 #include "common/bytes.h"
 
 bool goto_file_is(const char *path)
@@ -35,7 +34,7 @@ bool goto_file_of(const char *path, const struct tree *t, const uint8_t *pids, s
 	const char *at = number_of(path);
 	unsigned long pid = at ? strtoul(at, NULL, 10) : 0;
 
-	if (!pid || cpid_is_cluster((uint32_t)pid) || strlen(path) >= GOTO_PATH_MAX - 16)
+	if (!pid || strlen(path) >= GOTO_PATH_MAX - 16)
 		return false;
 	for (size_t i = 0; i < t->nr; i++) {
 		if ((unsigned long)t->procs[i].nspid != pid && (unsigned long)t->procs[i].pid != pid)

@@ -127,7 +127,7 @@ int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t mov
 		return -ENOMEM;
 	g->job.home = home;
 	snprintf(program, sizeof(program), "%s/cfs-job", svc->conf.programs);
-	r = jobctl_spawn(program, g->sock, moves > 0, &pid);
+	r = jobctl_spawn(program, g->sock, moves > 0, svc->conf.pid_bits, &pid);
 	if (!r) {
 		give_cgroup(g, pid);
 		r = jobctl_connect(svc->loop, g->sock, pid, guest_down, g, &g->jc);
@@ -193,7 +193,7 @@ static pid_t find_in_guest(struct guest *g, uint32_t cpid)
 	if (tree_read(&t, g->job.root) == 0)
 		for (size_t i = 1; i < t.nr && !found; i++)
 			if (!job_is_parent(&g->job, (uint32_t)t.procs[i].nspid) &&
-			    job_cpid(&g->job, g->svc->conf.node_id, (uint32_t)t.procs[i].nspid, (uint32_t)t.procs[i].pid) == cpid)
+			    job_cpid(&g->job, g->svc->conf.pid_bits, g->svc->conf.node_id, (uint32_t)t.procs[i].nspid, (uint32_t)t.procs[i].pid) == cpid)
 				found = t.procs[i].pid;
 	tree_release(&t);
 	return found;

@@ -27,10 +27,10 @@ struct hold {
 static void want(void *ctx, uint32_t cpid)
 {
 	struct service *svc = ctx;
-	uint32_t pid = cpid_pid(cpid);
+	uint32_t pid = cpid_pid(svc->conf.pid_bits, cpid);
 	struct hold *h;
 
-	if (cpid_node(cpid) != svc->conf.node_id)
+	if (cpid_node(svc->conf.pid_bits, cpid) != svc->conf.node_id)
 		return;
 	HASH_FIND(hh, svc->holds, &pid, sizeof(pid), h);
 	if (!h) {

@@ -17,6 +17,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "cluster/pid_max.h"
 #include "common/cleanup.h"
 
 #define LISTENER_FD 3
@@ -72,10 +73,13 @@ static int open_listener(const char *path)
 }
 
 /* Between clone and exec: other threads of ours do not exist here, so nothing that takes a lock. */
-static void child_exec(const char *program, const char *path, bool has_moved, int listener)
+static void child_exec(const char *program, const char *path, bool has_moved, unsigned pid_bits, int listener)
 {
 	sigset_t none;
 
+	/* A new pid namespace may have a limit of its own, and a greater pid in it would be taken for a cluster pid. */
+	if (pid_max_lower("/proc", pid_bits) < 0)
+		_exit(126);
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 	if (listener == LISTENER_FD) {
@@ -91,7 +95,7 @@ static void child_exec(const char *program, const char *path, bool has_moved, in
 	_exit(127);
 }
 
-int jobctl_spawn(const char *program, const char *sock_path, bool has_moved, pid_t *ret_pid)
+int jobctl_spawn(const char *program, const char *sock_path, bool has_moved, unsigned pid_bits, pid_t *ret_pid)
 {
 	_cleanup_close_ int listener = open_listener(sock_path);
 	struct clone_args args = { .flags = CLONE_NEWPID | CLONE_NEWNS, .exit_signal = SIGCHLD };
@@ -103,7 +107,7 @@ int jobctl_spawn(const char *program, const char *sock_path, bool has_moved, pid
 	if (pid < 0)
 		return -errno;
 	if (pid == 0)
-		child_exec(program, sock_path, has_moved, listener);
+		child_exec(program, sock_path, has_moved, pid_bits, listener);
 	*ret_pid = pid;
 	return 0;
 }

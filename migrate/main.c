@@ -105,6 +105,7 @@ static int start_service(struct daemon *d)
 		.programs = d->programs,
 		.cfs_type = d->cfs_type,
 		.node_id = d->id.id,
+		.pid_bits = d->id.pid_bits,
 		.watch = d->watch,
 		.criu_patched = d->criu_patched,
 	};

@@ -116,7 +116,7 @@ static void started(void *ctx, int status, const struct job_packet *rep, int fd)
 		return;
 	}
 	/* cfs-job gave it the same number in both namespaces; or, when it could not, we name it by its own. */
-	cpid = cpid_make(c->svc->conf.node_id, (uint32_t)rep->arg[0]);
+	cpid = cpid_make(c->svc->conf.pid_bits, c->svc->conf.node_id, (uint32_t)rep->arg[0]);
 	r = started_as(g, (pid_t)rep->arg[0], cpid);
 	if (r) {
 		guest_kill(g);

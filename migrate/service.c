@@ -83,10 +83,10 @@ static int locate(struct service *svc, uint32_t *cpid, struct place *ret)
 	struct process_place at;
 	struct tree_proc proc;
 
-	if (!cpid_is_cluster(*cpid))
-		*cpid = cpid_make(svc->conf.node_id, *cpid);
+	if (!cpid_is_cluster(svc->conf.pid_bits, *cpid))
+		*cpid = cpid_make(svc->conf.pid_bits, svc->conf.node_id, *cpid);
 	jobs_refresh(svc->registry);
-	at = process_find(svc->registry, svc->conf.node_id, *cpid, (uint32_t)guest_find_cpid(svc, *cpid, &guest));
+	at = process_find(svc->registry, svc->conf.pid_bits, svc->conf.node_id, *cpid, (uint32_t)guest_find_cpid(svc, *cpid, &guest));
 	if (at.node == svc->conf.node_id && !guest) {
 		if (!at.pid || tree_proc_read((pid_t)at.pid, &proc))
 			return -ESRCH;
@@ -102,8 +102,8 @@ static uint32_t cpid_of(struct service *svc, const struct place *p)
 	struct tree_proc proc;
 
 	if (p->guest && tree_proc_read(p->pid, &proc) == 0)
-		return job_cpid(&p->guest->job, svc->conf.node_id, (uint32_t)proc.nspid, (uint32_t)p->pid);
-	return cpid_make(svc->conf.node_id, (uint32_t)p->pid);
+		return job_cpid(&p->guest->job, svc->conf.pid_bits, svc->conf.node_id, (uint32_t)proc.nspid, (uint32_t)p->pid);
+	return cpid_make(svc->conf.pid_bits, svc->conf.node_id, (uint32_t)p->pid);
 }
 
 /* ---- passing on ---- */
@@ -204,7 +204,7 @@ static void goto_here(struct service *svc, struct rpc_req *rq, const struct msg_
 		reply_error(rq, MSG_goto, -EHOSTUNREACH, text);
 	} else {
 		params.cpid = cpid_of(svc, p);
-		params.writer = cpid_node(req->writer) == svc->conf.node_id ? (pid_t)cpid_pid(req->writer) : 0;
+		params.writer = cpid_node(svc->conf.pid_bits, req->writer) == svc->conf.node_id ? (pid_t)cpid_pid(svc->conf.pid_bits, req->writer) : 0;
 		params.target = n->id;
 		params.dry = req->dry;
 		source_start(svc, &params, goto_done, rq);

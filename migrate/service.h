@@ -20,6 +20,7 @@ struct service_conf {
 	const char *programs;	 /* the directory of cfs-job and cfs-deputy */
 	const char *cfs_type;	 /* "fuse.cfs" */
 	uint32_t node_id;
+	unsigned pid_bits; /* cluster/cpid.h */
 	const struct confwatch *watch; /* where the nodes are, and the way to this node's cfsd */
 	bool criu_patched; /* criu_check_version() found nothing wrong: without it nothing moves */
 };

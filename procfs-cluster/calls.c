@@ -22,6 +22,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cluster/cpid.h"
 #include "common/cleanup.h"
 #include "procfs-cluster/affinity.h"
 
@@ -32,8 +33,6 @@
 #else
 #define ARCH 0 /* none: nothing is asked */
 #endif
-
-#define CPID_FIRST (1u << 22) /* cluster/cpid.h: of node 1; no pid of a node is so large */
 
 /* Which argument names a process. That of pidfd_send_signal() is a descriptor, and looked at each time. */
 enum { ANY = -1 };
@@ -54,7 +53,7 @@ static const struct {
 #define ARG(i) (offsetof(struct seccomp_data, args) + 8u * (unsigned)(i) + (__BYTE_ORDER__ == __ORDER_BIG_ENDIAN__ ? 4 : 0))
 
 /* The descriptor by which the calls are heard of, or -errno. */
-static int install_filter(void)
+static int install_filter(unsigned pid_bits)
 {
 	enum { NR = sizeof(calls) / sizeof(calls[0]) };
 	struct sock_filter f[4 + 6 * NR];
@@ -72,7 +71,7 @@ static int install_filter(void)
 		f[n++] = JUMP(BPF_JEQ, calls[i].nr, 0, any ? 1 : 4);
 		if (!any) {
 			f[n++] = LOAD(ARG(calls[i].arg));
-			f[n++] = JUMP(BPF_JGE, CPID_FIRST, 0, 2);
+			f[n++] = JUMP(BPF_JGE, cpid_make(pid_bits, 1, 0), 0, 2);
 			f[n++] = JUMP(BPF_JGE, 1u << 31, 1, 0); /* negative: a group, or all */
 		}
 		f[n++] = STATEMENT(BPF_RET | BPF_K, SECCOMP_RET_USER_NOTIF);
@@ -87,6 +86,7 @@ static int install_filter(void)
 
 struct answerer {
 	int node_proc, listener;
+	unsigned pid_bits;
 	const struct seccomp_notif *req;
 	bool is_ours; /* false: the kernel shall answer */
 };
@@ -220,7 +220,7 @@ static long signal_by_file(struct answerer *a)
 		name = strrchr(link, '/');
 	}
 	cpid = name ? strtoul(name + 1, NULL, 10) : 0;
-	if (cpid < CPID_FIRST) {
+	if (cpid < cpid_make(a->pid_bits, 1, 0)) {
 		a->is_ours = false; /* a pidfd of the kernel's */
 		return 0;
 	}
@@ -288,10 +288,10 @@ static void answer_one(struct answerer *a)
 }
 
 /* Each call has a process of its own: one may wait for its node, or for the end of a move, and the others not with it. */
-static void answer_all(int node_proc, int listener)
+static void answer_all(int node_proc, int listener, unsigned pid_bits)
 {
 	struct seccomp_notif_sizes sizes = { 0 };
-	struct answerer a = { .node_proc = node_proc, .listener = listener, .is_ours = true };
+	struct answerer a = { .node_proc = node_proc, .listener = listener, .pid_bits = pid_bits, .is_ours = true };
 	struct seccomp_notif *req;
 
 	syscall(SYS_seccomp, SECCOMP_GET_NOTIF_SIZES, 0, &sizes);
@@ -342,7 +342,7 @@ static int receive_fd(int sock)
 }
 
 /* A child of nobody's: a program that waits for all its children must not find one that it has not made. */
-static void be_beside(int node_proc, int sock)
+static void be_beside(int node_proc, int sock, unsigned pid_bits)
 {
 	int listener;
 
@@ -358,13 +358,24 @@ static void be_beside(int node_proc, int sock)
 	listener = receive_fd(4);
 	close(4);
 	if (listener >= 0)
-		answer_all(3, listener);
+		answer_all(3, listener, pid_bits);
 	_exit(0);
+}
+
+/* The mount of an earlier version has no such file, and its cluster had no choice. */
+static unsigned read_pid_bits(void)
+{
+	_cleanup_close_ int fd = open("/proc/cluster/pid_bits", O_RDONLY | O_CLOEXEC);
+	char text[8] = "";
+	unsigned long bits = fd >= 0 && read(fd, text, sizeof(text) - 1) > 0 ? strtoul(text, NULL, 10) : 0;
+
+	return bits && bits < CPID_BITS_ALL ? (unsigned)bits : CPID_BITS_ALL;
 }
 
 int calls_reach_the_cluster(int node_proc)
 {
 	_cleanup_close_ int ours = -1, theirs = -1, listener = -1;
+	unsigned pid_bits = read_pid_bits();
 	int pair[2];
 	pid_t pid;
 
@@ -374,9 +385,9 @@ int calls_reach_the_cluster(int node_proc)
 	theirs = pair[1];
 	pid = fork();
 	if (pid == 0)
-		be_beside(node_proc, theirs);
+		be_beside(node_proc, theirs, pid_bits);
 	if (pid < 0 || waitpid(pid, NULL, 0) != pid)
 		return -errno;
-	listener = install_filter();
+	listener = install_filter(pid_bits);
 	return listener < 0 ? listener : send_fd(ours, listener);
 }

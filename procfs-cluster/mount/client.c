@@ -131,13 +131,13 @@ static void lookup_number(struct procfs *fs, fuse_req_t req, const struct tree_n
 
 	if (tree_number(name, &number) < 0) {
 		reply_no_entry(req, true);
-	} else if (e->id == TREE_PID && !cpid_is_cluster(number)) {
+	} else if (e->id == TREE_PID && !cpid_is_cluster(fs->host->pid_bits, number)) {
 		lookup_plain(fs, req, number);
 	} else if (e->id == TREE_PID) {
 		node.cpid = number;
 		answer_node(fs, req, &node, false);
 	} else {
-		node.number = e->id == TREE_TID ? cpid_pid(number) : number;
+		node.number = e->id == TREE_TID ? cpid_pid(fs->host->pid_bits, number) : number;
 		if (node.number > TREE_NUMBER_MAX)
 			fuse_reply_err(req, ENOENT);
 		else

@@ -286,7 +286,7 @@ void control_write(struct procfs *fs, const struct tree_node *node, uint32_t uid
 		return;
 	}
 	c->req = (struct msg_proc_control_req){ .cpid = node->cpid, .uid = uid, .verb = tree_entry(node->id)->name, .argument = c->argument };
-	c->req.writer = cpid_make(fs->host->node_id, writer);
+	c->req.writer = cpid_make(fs->host->pid_bits, fs->host->node_id, writer);
 	*ret_c = c;
 	ask(c, node, uid);
 }

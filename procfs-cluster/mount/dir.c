@@ -253,7 +253,7 @@ static void looked_up(void *ctx, int status)
 	if (!status)
 		status = take_numbers(d);
 	for (size_t i = 0; i < d->nr_numbers && !status; i++) {
-		uint32_t n = d->node.id == TREE_TID ? cpid_pid(d->numbers[i]) : d->numbers[i];
+		uint32_t n = d->node.id == TREE_TID ? cpid_pid(d->fs->host->pid_bits, d->numbers[i]) : d->numbers[i];
 
 		if (n == d->node.number) {
 			dir_entry_param(&d->node, &d->id, &e);
@@ -325,7 +325,7 @@ static bool entry_at(const struct dir *d, size_t index, struct listed_entry *ret
 	if (e->id == TREE_PID || e->id == TREE_NODE || e->id == TREE_FS)
 		node.cpid = d->numbers[index];
 	else
-		node.number = e->id == TREE_TID ? cpid_pid(d->numbers[index]) : d->numbers[index];
+		node.number = e->id == TREE_TID ? cpid_pid(d->fs->host->pid_bits, d->numbers[index]) : d->numbers[index];
 	*ret = (struct listed_entry){ node, "" };
 	name_of(d->fs, e->id, d->numbers[index], ret->name);
 	return true;

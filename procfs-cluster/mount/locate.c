@@ -97,6 +97,7 @@ struct question {
 	struct locator *locator;
 	struct msg_proc_where_req req;
 	enum search search;
+	uint32_t birth; /* its node of birth */
 	uint32_t node; /* being asked */
 	unsigned hops;
 	int status; /* what to say when nobody knows */
@@ -140,7 +141,7 @@ static void ask_next(struct question *q, int status)
 	if (q->search == AT_LAST_PLACE) {
 		q->search = AT_BIRTH;
 		q->hops = 0;
-		ask(q, cpid_node(q->req.cpid));
+		ask(q, q->birth);
 		return;
 	}
 	/* Who was born there and is not known there is gone. Only a node that is down cannot say so. */
@@ -152,7 +153,7 @@ static void ask_next(struct question *q, int status)
 		return;
 	}
 	while ((q->other = nodes_next(q->locator->nodes, q->other)))
-		if (q->other != cpid_node(q->req.cpid)) {
+		if (q->other != q->birth) {
 			ask(q, q->other);
 			return;
 		}
@@ -180,7 +181,7 @@ static void answered(void *ctx, int status, const void *rep)
 void locate(struct locator *l, uint32_t cpid, uint32_t max_age_ms, locate_done done, void *ctx)
 {
 	struct known *k = find(l, cpid);
-	uint32_t first = k ? k->id.node : cpid_node(cpid);
+	uint32_t birth = cpid_node(l->host->pid_bits, cpid), first = k ? k->id.node : birth;
 	struct question *q;
 
 	if (k && k->at_ms && max_age_ms && uv_now(l->host->loop) - k->at_ms < max_age_ms) {
@@ -194,7 +195,7 @@ void locate(struct locator *l, uint32_t cpid, uint32_t max_age_ms, locate_done d
 		done(ctx, first ? -ENOMEM : -ESRCH, NULL);
 		return;
 	}
-	*q = (struct question){ .locator = l, .req.cpid = cpid, .done = done, .ctx = ctx };
-	q->search = first == cpid_node(cpid) ? AT_BIRTH : AT_LAST_PLACE;
+	*q = (struct question){ .locator = l, .req.cpid = cpid, .birth = birth, .done = done, .ctx = ctx };
+	q->search = first == birth ? AT_BIRTH : AT_LAST_PLACE;
 	ask(q, first);
 }

@@ -75,7 +75,7 @@ static uint32_t pid_max(const struct config *c)
 
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		top = c->nodes[i].id > top ? c->nodes[i].id : top;
-	return (top < CPID_NODE_MAX ? cpid_make(top + 1, 0) : INT32_MAX);
+	return (top < config_max_node_id(c) ? cpid_make(c->pid_bits, top + 1, 0) : INT32_MAX);
 }
 
 static int put_fs(const struct show *s, const struct config *c, struct wire_writer *out)
@@ -110,6 +110,9 @@ void show_text(struct show *s)
 		break;
 	case SHOW_TEXT_MEMBERS:
 		put_members(c, &s->out);
+		break;
+	case SHOW_TEXT_PID_BITS:
+		r = text_printf(&s->out, "%u\n", s->fs->host->pid_bits);
 		break;
 	case SHOW_TEXT_NODENUM:
 		r = text_printf(&s->out, "%u\n", s->fs->host->node_id);

@@ -250,12 +250,12 @@ void show_below(struct show *s)
 	read_alone(s);
 }
 
-static bool find_thread(struct text records, uint32_t number, struct scan_proc *ret)
+static bool find_thread(const struct show *s, struct text records, struct scan_proc *ret)
 {
 	struct wire_reader r = { (const uint8_t *)records.p, (const uint8_t *)records.end };
 
 	while (scan_get(&r, ret) > 0)
-		if (cpid_pid(ret->cpid) == number)
+		if (cpid_pid(s->fs->host->pid_bits, ret->cpid) == s->node.number)
 			return true;
 	return false;
 }
@@ -265,7 +265,7 @@ static void threads_known(void *ctx, int status, struct text records)
 	struct scan_proc thread;
 	struct show *s = ctx;
 
-	if (!status && find_thread(records, s->node.number, &thread)) {
+	if (!status && find_thread(s, records, &thread)) {
 		/* The one thread's files are the process's (of stat, times of threads that have ended are in them). */
 		if (!thread.nr_files) {
 			scans_read(s->fs->scans, s->caller, s->node.cpid, s->entry->arg, scanned, s);

@@ -34,6 +34,7 @@ int local_new(const struct local_conf *conf, struct local **ret_local)
 	wire_writer_init(&l->cooked);
 	wire_writer_init(&l->thread);
 	l->node = conf->node_id;
+	l->pid_bits = conf->pid_bits;
 	l->proc_fd = open(conf->proc_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	l->proc_dir = strdup(conf->proc_dir);
 	r = l->proc_fd < 0 ? -errno : !l->proc_dir ? -ENOMEM : procdir_inode(l->proc_fd, "self/ns/user", &l->user_ns);
@@ -114,7 +115,7 @@ static int add_guest(struct local *l, struct pidmap *m, uint32_t pid)
 	snprintf(path, sizeof(path), "%u/status", pid);
 	if (local_raw(l, path) < 0 || !status_nspid(local_text(&l->raw), &g.nspid, &depth))
 		return 0;
-	g.cpid = job_cpid(job, l->node, g.nspid, pid);
+	g.cpid = job_cpid(job, l->pid_bits, l->node, g.nspid, pid);
 	g.is_parent = job_is_parent(job, g.nspid);
 	return pidmap_add(m, &g);
 }
@@ -132,7 +133,7 @@ static int look(struct local *l, uint32_t **ret_pids, size_t *ret_nr, struct pid
 	r = procdir_numbers(l->proc_fd, ".", &pids, &nr);
 	if (r < 0)
 		return r;
-	pidmap_init(&map, l->node);
+	pidmap_init(&map, l->pid_bits, l->node);
 	for (size_t i = 0; i < nr && !r && jobs_count(l->jobs); i++)
 		r = add_guest(l, &map, pids[i]);
 	if (r < 0) {
@@ -158,7 +159,7 @@ int local_map(struct local *l, struct pidmap *ret_map)
 		return r;
 	if (jobs_count(l->jobs))
 		return look(l, &pids, &nr, ret_map);
-	pidmap_init(ret_map, l->node);
+	pidmap_init(ret_map, l->pid_bits, l->node);
 	return 0;
 }
 
@@ -365,9 +366,9 @@ int local_resolve(struct local *l, uint32_t pid, uint32_t caller, uint32_t *ret_
 			r = status_number(local_text(&l->raw), "Tgid:", &of_pid);
 		if (!r)
 			cpid = tid = pidmap_cpid(&map, of_pid);
-		else if (r == -ESRCH && pid && jobs_away_node(l->jobs, cpid_make(l->node, pid))) {
+		else if (r == -ESRCH && pid && jobs_away_node(l->jobs, cpid_make(l->pid_bits, l->node, pid))) {
 			/* one of the node's own that left, and nobody has taken its pid */
-			cpid = tid = cpid_make(l->node, pid);
+			cpid = tid = cpid_make(l->pid_bits, l->node, pid);
 			r = 0;
 		}
 	}

@@ -21,6 +21,7 @@ struct local_conf {
 	const char *proc_dir;  /* "/proc" of the node's pid namespace; another one in tests */
 	const char *state_dir; /* for cluster/jobs.h */
 	uint32_t node_id;
+	unsigned pid_bits; /* cluster/cpid.h */
 };
 
 /* Where a process is, as proc_where says. */

@@ -84,11 +84,11 @@ uint32_t local_thread_cpid(struct local *l, const struct pidmap *map, uint32_t p
 	char path[64];
 
 	if (!job)
-		return cpid_make(l->node, tid);
+		return cpid_make(l->pid_bits, l->node, tid);
 	snprintf(path, sizeof(path), "%u/task/%u/status", pid, tid);
 	if (local_raw(l, path) < 0 || !status_nspid(local_text(&l->raw), &nstid, &depth))
-		return cpid_make(l->node, tid);
-	return job_cpid(job, l->node, nstid, tid);
+		return cpid_make(l->pid_bits, l->node, tid);
+	return job_cpid(job, l->pid_bits, l->node, nstid, tid);
 }
 
 /* A map that knows one thread more. */
@@ -177,7 +177,7 @@ static int find_thread(struct local *l, struct pidmap *map, uint32_t pid, uint32
 	for (size_t i = 0; i < nr && !r; i++) {
 		uint32_t cpid = local_thread_cpid(l, map, pid, tids[i]);
 
-		if (cpid_pid(cpid) == cpid_pid(number)) {
+		if (cpid_pid(l->pid_bits, cpid) == cpid_pid(l->pid_bits, number)) {
 			*ret = (struct thread_map){ map, tids[i], cpid };
 			return 0;
 		}

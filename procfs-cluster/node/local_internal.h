@@ -15,6 +15,7 @@ struct local {
 	int proc_fd;
 	char *proc_dir;
 	uint32_t node;
+	unsigned pid_bits;
 	uint64_t user_ns; /* the node's */
 	struct jobs *jobs;
 	struct wire_writer raw;	   /* a file as the kernel has it */

@@ -6,15 +6,15 @@
 
 #include "cluster/process.h"
 
-void pidmap_init(struct pidmap *m, uint32_t node)
+void pidmap_init(struct pidmap *m, unsigned pid_bits, uint32_t node)
 {
-	*m = (struct pidmap){ .node = node };
+	*m = (struct pidmap){ .pid_bits = pid_bits, .node = node };
 }
 
 void pidmap_release(struct pidmap *m)
 {
 	free(m->guests);
-	pidmap_init(m, m->node);
+	pidmap_init(m, m->pid_bits, m->node);
 }
 
 int pidmap_add(struct pidmap *m, const struct pidmap_guest *g)
@@ -57,7 +57,7 @@ uint32_t pidmap_cpid(void *ctx, uint32_t pid)
 	const struct pidmap *m = ctx;
 	const struct pidmap_guest *g = pidmap_guest(m, pid);
 
-	return g ? g->cpid : cpid_make(m->node, pid);
+	return g ? g->cpid : cpid_make(m->pid_bits, m->node, pid);
 }
 
 uint32_t pidmap_pid(const struct pidmap *m, const struct jobs *jobs, uint32_t cpid)
@@ -67,7 +67,7 @@ uint32_t pidmap_pid(const struct pidmap *m, const struct jobs *jobs, uint32_t cp
 	for (size_t i = 0; i < m->nr && !guest; i++)
 		if (m->guests[i].cpid == cpid && !m->guests[i].is_parent)
 			guest = m->guests[i].pid;
-	pid = process_find(jobs, m->node, cpid, guest).pid;
+	pid = process_find(jobs, m->pid_bits, m->node, cpid, guest).pid;
 	/* A guest's pid is not a second name of it. */
 	return guest || !pidmap_guest(m, pid) ? pid : 0;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Pids of the node <-> cluster pids, at one moment. Only processes of jobs (in a pid namespace of their own) are in the
- * table; everybody else is node << 22 | pid.
+ * table; everybody else is named by cpid_make().
  */
 #ifndef CFS_PROCFS_PIDMAP_H
 #define CFS_PROCFS_PIDMAP_H
@@ -20,11 +20,12 @@ struct pidmap_guest {
 
 struct pidmap {
 	uint32_t node;
+	unsigned pid_bits;
 	size_t nr, cap;
 	struct pidmap_guest *guests; /* by ascending pid */
 };
 
-void pidmap_init(struct pidmap *m, uint32_t node);
+void pidmap_init(struct pidmap *m, unsigned pid_bits, uint32_t node);
 void pidmap_release(struct pidmap *m);
 /* Guests come in any order; pidmap_sort() before the first look-up. */
 int pidmap_add(struct pidmap *m, const struct pidmap_guest *g);

@@ -271,7 +271,7 @@ static const struct {
 
 int proc_service_new(uv_loop_t *loop, struct rpc *rpc, const struct proc_service_conf *conf, struct proc_service **ret)
 {
-	struct local_conf local = { conf->proc_dir ? conf->proc_dir : "/proc", conf->state_dir, conf->node_id };
+	struct local_conf local = { conf->proc_dir ? conf->proc_dir : "/proc", conf->state_dir, conf->node_id, conf->pid_bits };
 	struct proc_service *s = calloc(1, sizeof(*s));
 	int r;
 

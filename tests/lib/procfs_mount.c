@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/cpid.h"
 #include "procfs-cluster/mount/client.h"
 #include "procfs-cluster/node/service.h"
 #include "tests/lib/procfs_world.h"
@@ -115,7 +116,7 @@ static void start_services(struct fixture *f, unsigned nr, const char *state_dir
 {
 	for (uint32_t id = 1; id <= nr; id++) {
 		struct world_node *n = &f->world.nodes[id];
-		struct proc_service_conf conf = { .node_id = id, .state_dir = state_dir, .migrated_host = "127.0.0.1" };
+		struct proc_service_conf conf = { .node_id = id, .pid_bits = CPID_BITS_ALL, .state_dir = state_dir, .migrated_host = "127.0.0.1" };
 		int r;
 
 		conf.migrated_port = n->port;

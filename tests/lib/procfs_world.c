@@ -9,6 +9,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "cluster/cpid.h"
+
 struct world_waiter {
 	struct world_waiter *next;
 	subtree_conn_done done;
@@ -110,6 +112,7 @@ void world_init(struct world *w, unsigned nr, unsigned nr_silent)
 	w->nr = nr;
 	snprintf(w->config.name, sizeof(w->config.name), "test");
 	w->config.nodes = w->config_nodes;
+	w->config.pid_bits = CPID_BITS_ALL;
 	w->config.nr_nodes = nr;
 	for (uint32_t id = 1; id <= nr; id++) {
 		struct world_node *n = &w->nodes[id];
@@ -128,7 +131,7 @@ void world_init(struct world *w, unsigned nr, unsigned nr_silent)
 	w->client_self = (struct rpc_self){ 1, 1, RPC_ROLE_CLIENT, "node1" };
 	if (rpc_new(&w->loop, &w->client_self, NULL, &w->client) < 0)
 		errx(1, "no client");
-	w->host = (struct subtree_host){ &w->loop, 1, w, get_config, node_conn };
+	w->host = (struct subtree_host){ &w->loop, 1, CPID_BITS_ALL, w, get_config, node_conn };
 }
 
 void world_disconnect(struct world *w)

@@ -39,8 +39,8 @@ static void run(struct world *w, const int *left)
 static void ask(struct world *w, struct remote *r, struct call calls[CALLS], int *left)
 {
 	static const struct msg_proc_scan_req scan = { .files = 0xf, .node_files = 0x7f };
-	const struct msg_proc_read_req gone = { .cpid = cpid_make(1, 4194303), .path = "stat" };
-	const struct msg_proc_read_req self = { .cpid = cpid_make(1, (uint32_t)getpid()), .path = "maps" };
+	const struct msg_proc_read_req gone = { .cpid = cpid_make(CPID_BITS_ALL, 1, 4194303), .path = "stat" };
+	const struct msg_proc_read_req self = { .cpid = cpid_make(CPID_BITS_ALL, 1, (uint32_t)getpid()), .path = "maps" };
 
 	*left = CALLS;
 	for (int i = 0; i < CALLS; i++) {
@@ -56,7 +56,7 @@ static void ask(struct world *w, struct remote *r, struct call calls[CALLS], int
 int main(void)
 {
 	struct world *w = malloc(sizeof(*w));
-	struct proc_service_conf conf = { .node_id = 1, .migrated_host = "127.0.0.1", .migrated_port = 1 };
+	struct proc_service_conf conf = { .node_id = 1, .pid_bits = CPID_BITS_ALL, .migrated_host = "127.0.0.1", .migrated_port = 1 };
 	char dir[] = "/tmp/cfs-race-XXXXXX";
 	struct proc_service *service;
 	struct call calls[CALLS];

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cluster/jobs.h"
+#include "cluster/pid_max.h"
 #include "cluster/process.h"
 #include "common/file.h"
 
@@ -51,24 +52,24 @@ static struct job own_job(struct job_pid *pids, size_t nr)
 
 Test(jobs, cpid_is_node_and_pid)
 {
-	cr_assert_eq(cpid_make(3, 4194303), 16777215u);
-	cr_assert_eq(cpid_node(cpid_make(511, 5)), 511u);
-	cr_assert_eq(cpid_pid(cpid_make(511, 5)), 5u);
-	cr_assert(cpid_make(CPID_NODE_MAX, CPID_PID_MAX - 1) <= INT32_MAX);
-	cr_assert(!cpid_is_cluster(4194303));
-	cr_assert(cpid_is_cluster(cpid_make(1, 1)));
+	cr_assert_eq(cpid_make(CPID_BITS_ALL, 3, 4194303), 16777215u);
+	cr_assert_eq(cpid_node(CPID_BITS_ALL, cpid_make(CPID_BITS_ALL, 511, 5)), 511u);
+	cr_assert_eq(cpid_pid(CPID_BITS_ALL, cpid_make(CPID_BITS_ALL, 511, 5)), 5u);
+	cr_assert(cpid_make(CPID_BITS_ALL, 511, 4194303) <= INT32_MAX);
+	cr_assert(!cpid_is_cluster(CPID_BITS_ALL, 4194303));
+	cr_assert(cpid_is_cluster(CPID_BITS_ALL, cpid_make(CPID_BITS_ALL, 1, 1)));
 }
 
 Test(jobs, job_goes_through_the_file)
 {
-	struct job_pid pids[] = { { 100, cpid_make(1, 100) }, { 101, cpid_make(2, 7) } };
+	struct job_pid pids[] = { { 100, cpid_make(CPID_BITS_ALL, 1, 100) }, { 101, cpid_make(CPID_BITS_ALL, 2, 7) } };
 	struct job job = own_job(pids, 2), got;
 
-	job.parent = (struct job_pid){ 99, cpid_make(1, 99) };
+	job.parent = (struct job_pid){ 99, cpid_make(CPID_BITS_ALL, 1, 99) };
 	cr_assert_eq(job_write(dir, &job), 0);
 	cr_assert_eq(job_read(dir, "1-77", &got), 0);
 	cr_assert(job_is_parent(&got, 99) && !job_is_parent(&got, 100) && !job_is_parent(&got, 0));
-	cr_assert_eq(job_cpid(&got, 2, 99, 4711), cpid_make(1, 99));
+	cr_assert_eq(job_cpid(&got, CPID_BITS_ALL, 2, 99, 4711), cpid_make(CPID_BITS_ALL, 1, 99));
 	cr_assert_str_eq(got.id, "1-77");
 	cr_assert_eq(got.home, 1u);
 	cr_assert_eq(got.moves, 3u);
@@ -77,7 +78,7 @@ Test(jobs, job_goes_through_the_file)
 	cr_assert_eq(got.pidns, job.pidns);
 	cr_assert_eq(got.nr_pids, 2u);
 	cr_assert_eq(got.pids[1].nspid, 101u);
-	cr_assert_eq(got.pids[1].cpid, cpid_make(2, 7));
+	cr_assert_eq(got.pids[1].cpid, cpid_make(CPID_BITS_ALL, 2, 7));
 	job_release(&got);
 	cr_assert_eq(job_remove(dir, "1-77"), 0);
 	cr_assert_eq(job_remove(dir, "1-77"), 0);
@@ -86,11 +87,11 @@ Test(jobs, job_goes_through_the_file)
 
 Test(jobs, cpid_of_mapped_and_of_born_here)
 {
-	struct job_pid pids[] = { { 100, cpid_make(1, 100) } };
+	struct job_pid pids[] = { { 100, cpid_make(CPID_BITS_ALL, 1, 100) } };
 	struct job job = own_job(pids, 1);
 
-	cr_assert_eq(job_cpid(&job, 2, 100, 5555), cpid_make(1, 100));
-	cr_assert_eq(job_cpid(&job, 2, 102, 5556), cpid_make(2, 5556));
+	cr_assert_eq(job_cpid(&job, CPID_BITS_ALL, 2, 100, 5555), cpid_make(CPID_BITS_ALL, 1, 100));
+	cr_assert_eq(job_cpid(&job, CPID_BITS_ALL, 2, 102, 5556), cpid_make(CPID_BITS_ALL, 2, 5556));
 }
 
 Test(jobs, ids_cannot_leave_the_directory)
@@ -116,7 +117,7 @@ static void add_cpid(void *ctx, uint32_t cpid)
 
 Test(jobs, reader_sees_every_change)
 {
-	uint32_t cpids[] = { cpid_make(1, 10), cpid_make(1, 11) };
+	uint32_t cpids[] = { cpid_make(CPID_BITS_ALL, 1, 10), cpid_make(CPID_BITS_ALL, 1, 11) };
 	struct away away = { .id = "1-10", .node = 3, .nr_cpids = 2, .cpids = cpids };
 	uint32_t sum = 0;
 	struct job job = own_job(NULL, 0);
@@ -214,16 +215,16 @@ static bool is_at(struct process_place p, uint32_t node, uint32_t pid)
 
 Test(jobs, a_process_is_a_guest_or_has_left_or_is_where_it_was_born)
 {
-	uint32_t left = cpid_make(2, 50);
+	uint32_t left = cpid_make(CPID_BITS_ALL, 2, 50);
 	struct jobs *jobs;
 
 	cr_assert_eq(away_write(dir, &(struct away){ "2-1", 3, 1, &left }), 0);
 	cr_assert_eq(jobs_new(dir, &jobs), 0);
 	cr_assert_geq(jobs_refresh(jobs), 0);
-	cr_assert(is_at(process_find(jobs, 2, left, 900), 2, 900));
-	cr_assert(is_at(process_find(jobs, 2, left, 0), 3, 0));
-	cr_assert(is_at(process_find(jobs, 2, cpid_make(2, 51), 0), 2, 51));
-	cr_assert(is_at(process_find(jobs, 2, cpid_make(1, 51), 0), 1, 0));
+	cr_assert(is_at(process_find(jobs, CPID_BITS_ALL, 2, left, 900), 2, 900));
+	cr_assert(is_at(process_find(jobs, CPID_BITS_ALL, 2, left, 0), 3, 0));
+	cr_assert(is_at(process_find(jobs, CPID_BITS_ALL, 2, cpid_make(CPID_BITS_ALL, 2, 51), 0), 2, 51));
+	cr_assert(is_at(process_find(jobs, CPID_BITS_ALL, 2, cpid_make(CPID_BITS_ALL, 1, 51), 0), 1, 0));
 	jobs_free(jobs);
 }
 
@@ -238,4 +239,34 @@ Test(jobs, root_and_the_real_and_saved_user_may_signal)
 	for (uint32_t uid = 0; uid <= 5; uid++)
 		cr_assert_eq(process_may_signal(dir, 7, uid), uid <= 1 || uid == 3 ? 0 : -EPERM, "user %u", uid);
 	cr_assert_eq(process_may_signal(dir, 8, 1), -ESRCH);
+}
+
+Test(jobs, more_nodes_leave_fewer_bits_to_the_pid)
+{
+	static const uint32_t nodes_and_bits[][2] = { { 1, 22 }, { 511, 22 }, { 512, 21 }, { 1023, 21 }, { 1024, 20 }, { 32767, 16 } };
+
+	for (size_t i = 0; i < sizeof(nodes_and_bits) / sizeof(*nodes_and_bits); i++) {
+		uint32_t node = nodes_and_bits[i][0], bits = cpid_bits_for(node), pid = (1u << bits) - 1;
+		uint32_t cpid = cpid_make(bits, node, pid);
+
+		cr_assert_eq(bits, nodes_and_bits[i][1]);
+		cr_assert(cpid <= INT32_MAX && cpid_node(bits, cpid) == node && cpid_pid(bits, cpid) == pid);
+		cr_assert_eq(cpid_make(bits, node, pid + 2), 0u, "it must not get the name of pid 1");
+	}
+}
+
+/* In a directory that only looks like /proc. */
+Test(jobs, pid_max_is_lowered_but_never_raised_and_threads_count)
+{
+	char cmd[256], why[PID_MAX_WHY_LEN];
+
+	snprintf(cmd, sizeof(cmd), "cd %s && mkdir -p sys/kernel 7/task/7 7/task/65536 && echo 4194304 >sys/kernel/pid_max", dir);
+	cr_assert_eq(system(cmd), 0);
+	cr_assert(pid_max_all_fit(dir, 17, why));
+	cr_assert_not(pid_max_all_fit(dir, 16, why));
+	cr_assert(strstr(why, "pid 65536 runs"), "%s", why);
+	cr_assert_eq(pid_max_lower(dir, 17), 1);
+	cr_assert_eq(pid_max_lower(dir, 18), 0);
+	cr_assert_eq(pid_max_lower(dir, 17), 0);
+	cr_assert_eq(pid_max_lower(dir, 16), 1);
 }

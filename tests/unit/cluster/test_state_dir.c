@@ -157,3 +157,19 @@ Test(state_dir, the_environment_chooses)
 	cr_assert_str_eq(state_dir_choose(NULL), "/x");
 	cr_assert_str_eq(state_dir_choose("/y"), "/y");
 }
+
+Test(state_dir, the_bits_of_pids_outlive_the_configuration_and_were_22, .init = make_dir, .fini = remove_dir)
+{
+	_cleanup_config_ const struct config *c = NULL;
+	struct node_identity id = first, got;
+
+	id.pid_bits = 18;
+	cr_assert_eq(state_dir_init(sub, &id), 0);
+	write_text("config", "");
+	cr_assert_eq(node_identity_load(sub, &got), 0);
+	cr_assert_eq(config_recall(sub, &got, &c), -EBADMSG);
+	cr_assert_eq(c->pid_bits, 18);
+	write_text("node", "{\"format\":1,\"cluster\":\"1\",\"cluster_name\":\"c\",\"id\":1,\"name\":\"n\",\"host\":\"h\",\"port\":1}");
+	cr_assert_eq(node_identity_load(sub, &got), 0);
+	cr_assert_eq(got.pid_bits, 22);
+}

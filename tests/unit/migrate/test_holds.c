@@ -25,6 +25,7 @@ static void begin(struct fixture *f)
 	f->svc = calloc(1, sizeof(*f->svc));
 	cr_assert(mkdtemp(f->dir) && f->svc);
 	f->svc->conf.node_id = NODE;
+	f->svc->conf.pid_bits = CPID_BITS_ALL;
 	cr_assert_eq(jobs_new(f->dir, &f->svc->registry), 0);
 }
 
@@ -88,7 +89,7 @@ static void went(struct fixture *f, const char *id, uint32_t *cpids, size_t nr)
 Test(holds, a_number_is_kept_while_its_process_is_elsewhere, .timeout = 20)
 {
 	pid_t ours = free_pid(), foreign = free_pid();
-	uint32_t cpids[] = { cpid_make(NODE, (uint32_t)ours), cpid_make(NODE + 1, (uint32_t)foreign) };
+	uint32_t cpids[] = { cpid_make(CPID_BITS_ALL, NODE, (uint32_t)ours), cpid_make(CPID_BITS_ALL, NODE + 1, (uint32_t)foreign) };
 	struct fixture f;
 
 	begin(&f);
@@ -113,7 +114,7 @@ Test(holds, the_original_has_it_as_long_as_it_is_there, .timeout = 20)
 	pid = fork();
 	if (pid == 0)
 		_exit(0);
-	cpid = cpid_make(NODE, (uint32_t)pid);
+	cpid = cpid_make(CPID_BITS_ALL, NODE, (uint32_t)pid);
 	went(&f, "5-1", &cpid, 1);
 	cr_expect(strcmp(comm_of(pid), "cfs-moved"), "nobody has waited for it yet");
 	cr_assert_eq(waitpid(pid, NULL, 0), pid);
@@ -127,7 +128,7 @@ Test(holds, the_original_has_it_as_long_as_it_is_there, .timeout = 20)
 Test(holds, one_that_is_back_under_another_number_keeps_its_own, .timeout = 20)
 {
 	pid_t pid = free_pid();
-	struct job_pid pids[] = { { 7, cpid_make(NODE, (uint32_t)pid) } };
+	struct job_pid pids[] = { { 7, cpid_make(CPID_BITS_ALL, NODE, (uint32_t)pid) } };
 	struct guest g = { .job = { .pids = pids, .nr_pids = 1 } };
 	struct fixture f;
 

@@ -147,7 +147,7 @@ static void done(void *ctx, int status)
 
 static int write_to(enum tree_id id, const char *text)
 {
-	struct tree_node node = { .id = id, .cpid = cpid_make(1, 7) };
+	struct tree_node node = { .id = id, .cpid = cpid_make(CPID_BITS_ALL, 1, 7) };
 	struct outcome o = { 0 };
 	struct control *c;
 
@@ -213,7 +213,7 @@ Test(control, tells_why_not)
 
 Test(control, a_writer_that_does_not_wait)
 {
-	struct tree_node node = { .id = TREE_GOTO, .cpid = cpid_make(1, 7) };
+	struct tree_node node = { .id = TREE_GOTO, .cpid = cpid_make(CPID_BITS_ALL, 1, 7) };
 	struct outcome o = { 0 };
 	struct control *c;
 
@@ -242,7 +242,7 @@ Test(control, a_filesystem_gets_another_server)
 {
 	rpc_handle(w.nodes[1].rpc, MSG_fs_want, handle_want, NULL);
 	cr_assert_eq(write_to(TREE_FS_SERVER, "node2\n"), 0);
-	cr_assert(wish.fs == cpid_make(1, 7) && wish.node == 2 && wish.wait, "the number of the row");
+	cr_assert(wish.fs == cpid_make(CPID_BITS_ALL, 1, 7) && wish.node == 2 && wish.wait, "the number of the row");
 	answer = -ECANCELED;
 	cr_assert_eq(write_to(TREE_FS_SERVER, "node1\n"), -ECANCELED);
 	wish.node = 0;

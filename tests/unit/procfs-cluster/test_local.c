@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Against the real /proc, with processes of our own; in a pid namespace of their own when root. */
+#include "cluster/cpid.h"
 #include "procfs-cluster/node/local.h"
 
 #include <criterion/criterion.h>
@@ -32,7 +33,7 @@ static struct wire_writer w;
 
 static void setup(void)
 {
-	struct local_conf conf = { .proc_dir = "/proc", .state_dir = dir, .node_id = NODE };
+	struct local_conf conf = { .proc_dir = "/proc", .state_dir = dir, .node_id = NODE, .pid_bits = CPID_BITS_ALL };
 
 	strcpy(dir, "/tmp/cfs-local-XXXXXX");
 	cr_assert(mkdtemp(dir));
@@ -54,7 +55,7 @@ TestSuite(local, .init = setup, .fini = teardown);
 
 static uint32_t self(void)
 {
-	return cpid_make(NODE, (uint32_t)getpid());
+	return cpid_make(CPID_BITS_ALL, NODE, (uint32_t)getpid());
 }
 
 /* The record of CPID in the writer; false when there is none. */
@@ -95,9 +96,9 @@ Test(local, scan_has_this_process)
 	cr_assert_eq(p.pid, (uint32_t)getpid());
 	cr_assert_eq(p.uid, geteuid());
 	cr_assert_eq(p.nr_files, 3u, "maps is no file for scans");
-	cr_assert_eq(field_number(p.files[0].text, 4), cpid_make(NODE, (uint32_t)getppid()));
+	cr_assert_eq(field_number(p.files[0].text, 4), cpid_make(CPID_BITS_ALL, NODE, (uint32_t)getppid()));
 	cr_assert_gt(text_len(p.files[1].text), 0u);
-	cr_assert(find_record(cpid_make(NODE, 1), &p));
+	cr_assert(find_record(cpid_make(CPID_BITS_ALL, NODE, 1), &p));
 }
 
 Test(local, scan_in_pieces_is_the_same)
@@ -135,7 +136,7 @@ Test(local, errors_are_part_of_a_scan)
 		_exit(0);
 	cr_assert_eq(waitid(P_PID, (id_t)zombie, NULL, WEXITED | WNOWAIT), 0);
 	cr_assert_eq(local_scan(l, 1u << PROC_FILE_environ | 1u << PROC_FILE_comm, 0, 1 << 20, &w, &next), 0);
-	cr_assert(find_record(cpid_make(NODE, (uint32_t)zombie), &p));
+	cr_assert(find_record(cpid_make(CPID_BITS_ALL, NODE, (uint32_t)zombie), &p));
 	cr_assert_eq(p.nr_files, 2u);
 	cr_assert_eq(p.files[1].number, PROC_FILE_environ);
 	cr_assert(p.files[1].state == SCAN_GONE || text_len(p.files[1].text) == 0);
@@ -237,7 +238,7 @@ static bool shows_its_stack(pid_t pid, uint32_t uid, uint32_t gid)
 	struct text start;
 
 	w.len = 0;
-	cr_assert_eq(local_read(l, cpid_make(NODE, (uint32_t)pid), uid, gid, "stat", &w), 0);
+	cr_assert_eq(local_read(l, cpid_make(CPID_BITS_ALL, NODE, (uint32_t)pid), uid, gid, "stat", &w), 0);
 	cr_assert(stat_field(text_of(w.buf, w.len), 28, &start));
 	return !text_is(start, "0");
 }
@@ -350,7 +351,7 @@ static void compare_with_kernel(const char *what, void (*becomes)(uint32_t user)
 	}
 	waitpid(reader, &theirs, 0);
 	w.len = 0;
-	ours = local_read(l, cpid_make(NODE, (uint32_t)pid), user, user, "environ", &w);
+	ours = local_read(l, cpid_make(CPID_BITS_ALL, NODE, (uint32_t)pid), user, user, "environ", &w);
 	cr_expect_eq(ours, WEXITSTATUS(theirs) ? 0 : -EACCES, "%s: %d, the kernel says %s", what, ours,
 		     WEXITSTATUS(theirs) ? "yes" : "no");
 	cr_assert_eq(write(fds[0], "x", 1), 1);
@@ -373,9 +374,9 @@ Test(local, the_absent)
 {
 	struct local_place place;
 
-	cr_assert_eq(local_read(l, cpid_make(NODE, 4194303), 0, 0, "stat", &w), -ESRCH);
-	cr_assert_eq(local_read(l, cpid_make(NODE + 1, (uint32_t)getpid()), 0, 0, "stat", &w), -ESRCH);
-	cr_assert_eq(local_where(l, cpid_make(NODE, 4194303), &place), -ESRCH);
+	cr_assert_eq(local_read(l, cpid_make(CPID_BITS_ALL, NODE, 4194303), 0, 0, "stat", &w), -ESRCH);
+	cr_assert_eq(local_read(l, cpid_make(CPID_BITS_ALL, NODE + 1, (uint32_t)getpid()), 0, 0, "stat", &w), -ESRCH);
+	cr_assert_eq(local_where(l, cpid_make(CPID_BITS_ALL, NODE, 4194303), &place), -ESRCH);
 	cr_assert_eq(local_where(l, self(), &place), 0);
 	cr_assert_eq(place.node, NODE);
 	cr_assert_eq(place.pid, (uint32_t)getpid());
@@ -399,7 +400,7 @@ Test(local, the_departed)
 
 Test(local, a_plain_pid_follows_the_departed)
 {
-	uint32_t left = cpid_make(NODE, 4194303), cpid, tid;
+	uint32_t left = cpid_make(CPID_BITS_ALL, NODE, 4194303), cpid, tid;
 	struct away away = { .id = "3-2", .node = 2, .nr_cpids = 1, .cpids = &left };
 
 	cr_assert_eq(local_resolve(l, 4194303, (uint32_t)getpid(), &cpid, &tid), -ESRCH);
@@ -427,13 +428,13 @@ Test(local, threads)
 		usleep(1000);
 	cr_assert_eq(local_read(l, self(), 0, 0, "task", &w), 0);
 	cr_assert_eq((uint32_t)atoi((char *)w.buf), self());
-	snprintf(path, sizeof(path), "task/%u/stat", cpid_make(NODE, (uint32_t)tid));
+	snprintf(path, sizeof(path), "task/%u/stat", cpid_make(CPID_BITS_ALL, NODE, (uint32_t)tid));
 	w.len = 0;
 	cr_assert_eq(local_read(l, self(), 0, 0, path, &w), 0);
-	cr_assert_eq((uint32_t)atoi(writer_str(&w)), cpid_make(NODE, (uint32_t)tid));
+	cr_assert_eq((uint32_t)atoi(writer_str(&w)), cpid_make(CPID_BITS_ALL, NODE, (uint32_t)tid));
 	cr_assert_eq(local_resolve(l, 0, (uint32_t)tid, &cpid, &tcpid), 0);
 	cr_assert_eq(cpid, self());
-	cr_assert_eq(tcpid, cpid_make(NODE, (uint32_t)tid));
+	cr_assert_eq(tcpid, cpid_make(CPID_BITS_ALL, NODE, (uint32_t)tid));
 }
 
 /* How many threads of CPID a scan finds, and the record of the last. */
@@ -466,8 +467,8 @@ Test(local, scans_have_the_files_of_threads)
 		pause();
 		_exit(0);
 	}
-	cr_assert_eq(scan_threads(cpid_make(NODE, (uint32_t)child), &t), 1u);
-	cr_assert(t.cpid == cpid_make(NODE, (uint32_t)child) && !t.nr_files, "of the only thread they are the process's");
+	cr_assert_eq(scan_threads(cpid_make(CPID_BITS_ALL, NODE, (uint32_t)child), &t), 1u);
+	cr_assert(t.cpid == cpid_make(CPID_BITS_ALL, NODE, (uint32_t)child) && !t.nr_files, "of the only thread they are the process's");
 	kill(child, SIGKILL);
 	waitpid(child, NULL, 0);
 	before = scan_threads(self(), &t); /* Criterion has some */
@@ -475,11 +476,11 @@ Test(local, scans_have_the_files_of_threads)
 	while (!tid)
 		usleep(1000);
 	cr_assert_eq(scan_threads(self(), &t), before + 1);
-	cr_assert_eq(t.cpid, cpid_make(NODE, (uint32_t)tid));
+	cr_assert_eq(t.cpid, cpid_make(CPID_BITS_ALL, NODE, (uint32_t)tid));
 	cr_assert_eq(t.nr_files, 2u);
 	cr_assert_eq(t.files[0].number, PROC_FILE_stat);
 	cr_assert_eq((uint32_t)atoi(t.files[0].text.p), t.cpid);
-	cr_assert_eq(field_number(t.files[0].text, 4), cpid_make(NODE, (uint32_t)getppid()));
+	cr_assert_eq(field_number(t.files[0].text, 4), cpid_make(CPID_BITS_ALL, NODE, (uint32_t)getppid()));
 	cr_assert_eq(t.files[1].number, PROC_FILE_status);
 	cr_assert_eq(memcmp(t.files[1].text.p, "Name:", 5), 0);
 }
@@ -505,7 +506,7 @@ Test(local, plain_pids)
 	cr_assert_eq(local_resolve(l, 0, (uint32_t)getpid(), &cpid, &tid), 0);
 	cr_assert(cpid == self() && tid == self());
 	cr_assert_eq(local_resolve(l, 1, (uint32_t)getpid(), &cpid, &tid), 0);
-	cr_assert_eq(cpid, cpid_make(NODE, 1));
+	cr_assert_eq(cpid, cpid_make(CPID_BITS_ALL, NODE, 1));
 	cr_assert_eq(local_resolve(l, 4194303, (uint32_t)getpid(), &cpid, &tid), -ESRCH);
 	cr_assert_eq(local_resolve(l, 1, 4194303, &cpid, &tid), 0, "the caller may be gone already");
 	cr_assert_eq(local_resolve(l, 0, 4194303, &cpid, &tid), -ESRCH);
@@ -519,7 +520,7 @@ Test(local, signals)
 	cr_assert_eq(pid, (uint32_t)getpid());
 	cr_assert_eq(local_may_signal(l, self(), getuid(), &pid), 0);
 	cr_assert_eq(local_may_signal(l, self(), getuid() + 1, &pid), -EPERM);
-	cr_assert_eq(local_may_signal(l, cpid_make(NODE, 4194303), 0, &pid), -ESRCH);
+	cr_assert_eq(local_may_signal(l, cpid_make(CPID_BITS_ALL, NODE, 4194303), 0, &pid), -ESRCH);
 }
 
 Test(local, who_may_be_how_nice)
@@ -531,7 +532,7 @@ Test(local, who_may_be_how_nice)
 		pause();
 		_exit(0);
 	}
-	cpid = cpid_make(NODE, (uint32_t)pid);
+	cpid = cpid_make(CPID_BITS_ALL, NODE, (uint32_t)pid);
 	cr_expect_eq(local_renice(l, cpid, 0, 7), 0);
 	cr_expect_eq(getpriority(PRIO_PROCESS, (id_t)pid), 7);
 	cr_expect_eq(local_renice(l, cpid, getuid() + 1, 9), -EPERM);
@@ -554,7 +555,7 @@ Test(local, which_processors_it_may_use)
 		pause();
 		_exit(0);
 	}
-	cpid = cpid_make(NODE, (uint32_t)pid);
+	cpid = cpid_make(CPID_BITS_ALL, NODE, (uint32_t)pid);
 	cr_assert_eq(local_affinity(l, cpid, &all), 0);
 	cr_assert_eq(sched_getaffinity(pid, sizeof(set), &set), 0);
 	cr_expect_arr_eq(&all, &set, sizeof(set));
@@ -603,7 +604,7 @@ static pid_t start_job(int *ret_fd)
 
 Test(local, guests_have_their_own_names)
 {
-	struct job_pid map = { .cpid = cpid_make(1, 4711) };
+	struct job_pid map = { .cpid = cpid_make(CPID_BITS_ALL, 1, 4711) };
 	struct job job = { .id = "1-4711", .home = 1, .moves = 2, .nr_pids = 1, .pids = &map };
 	uint32_t cpid, tid, home, moves, next, host_child;
 	struct local_place place;
@@ -623,14 +624,14 @@ Test(local, guests_have_their_own_names)
 	cr_assert_eq(place.node, NODE);
 	host_child = place.pid;
 	cr_assert_neq(host_child, (uint32_t)child);
-	cr_assert_eq(local_where(l, cpid_make(NODE, host_child), &place), -ESRCH);
+	cr_assert_eq(local_where(l, cpid_make(CPID_BITS_ALL, NODE, host_child), &place), -ESRCH);
 
 	cr_assert_eq(local_scan(l, 1u << PROC_FILE_stat | 1u << PROC_FILE_status, 0, 1 << 20, &w, &next), 0);
 	cr_assert(find_record(map.cpid, &p));
 	cr_assert_eq(p.pid, host_child);
 	cr_assert_eq((uint32_t)atoi(p.files[0].text.p), map.cpid);
-	cr_assert_eq(field_number(p.files[0].text, 4), cpid_make(NODE, (uint32_t)job.root));
-	cr_assert(!find_record(cpid_make(NODE, host_child), &p));
+	cr_assert_eq(field_number(p.files[0].text, 4), cpid_make(CPID_BITS_ALL, NODE, (uint32_t)job.root));
+	cr_assert(!find_record(cpid_make(CPID_BITS_ALL, NODE, host_child), &p));
 
 	/* inside the job its plain pid means itself */
 	cr_assert_eq(local_resolve(l, (uint32_t)child, host_child, &cpid, &tid), 0);
@@ -639,7 +640,7 @@ Test(local, guests_have_their_own_names)
 	cr_assert_eq(cpid, map.cpid);
 	cr_assert_eq(tid, map.cpid);
 	cr_assert_eq(local_resolve(l, 1, host_child, &cpid, &tid), 0);
-	cr_assert_eq(cpid, cpid_make(NODE, (uint32_t)job.root), "born here: named after the node");
+	cr_assert_eq(cpid, cpid_make(CPID_BITS_ALL, NODE, (uint32_t)job.root), "born here: named after the node");
 	cr_assert_eq(local_resolve(l, 3999999, host_child, &cpid, &tid), -ESRCH);
 
 	cr_assert_eq(local_job(l, map.cpid, &home, &moves), 0);

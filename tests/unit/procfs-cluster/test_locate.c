@@ -20,7 +20,7 @@ static unsigned asked[NR + 1];
 
 static void handle_where(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
-	uint32_t id = (uint32_t)(uintptr_t)ctx, pid = cpid_pid(((const struct msg_proc_where_req *)msg)->cpid);
+	uint32_t id = (uint32_t)(uintptr_t)ctx, pid = cpid_pid(CPID_BITS_ALL, ((const struct msg_proc_where_req *)msg)->cpid);
 	struct msg_proc_where_rep rep = { .node = place[id][pid] };
 
 	(void)conn;
@@ -81,7 +81,7 @@ Test(locate, at_its_birth_node)
 	struct outcome o;
 
 	place[2][7] = 2;
-	o = find(cpid_make(2, 7), 0);
+	o = find(cpid_make(CPID_BITS_ALL, 2, 7), 0);
 	cr_assert_eq(o.status, 0);
 	cr_assert(o.id.node == 2 && o.id.pid == 1007 && o.id.uid == 1 && o.id.gid == 2 && o.id.file_uid == 3);
 	cr_assert_eq(asked[1] + asked[3] + asked[4], 0u);
@@ -92,20 +92,20 @@ Test(locate, follows_the_moves)
 	place[1][7] = 2;
 	place[2][7] = 3;
 	place[3][7] = 3;
-	cr_assert_eq(find(cpid_make(1, 7), 0).id.node, 3u);
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 1, 7), 0).id.node, 3u);
 	/* the next question goes straight there */
-	cr_assert_eq(find(cpid_make(1, 7), 0).id.node, 3u);
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 1, 7), 0).id.node, 3u);
 	cr_assert(asked[1] == 1 && asked[2] == 1 && asked[3] == 2);
 }
 
 Test(locate, remembers_for_as_long_as_one_likes)
 {
 	place[2][7] = 2;
-	find(cpid_make(2, 7), 0);
-	cr_assert_eq(find(cpid_make(2, 7), 1000).id.pid, 1007u);
+	find(cpid_make(CPID_BITS_ALL, 2, 7), 0);
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 2, 7), 1000).id.pid, 1007u);
 	cr_assert_eq(asked[2], 1u);
-	locate_forget(l, cpid_make(2, 7));
-	find(cpid_make(2, 7), 1000);
+	locate_forget(l, cpid_make(CPID_BITS_ALL, 2, 7));
+	find(cpid_make(CPID_BITS_ALL, 2, 7), 1000);
 	cr_assert_eq(asked[2], 2u);
 }
 
@@ -113,19 +113,19 @@ Test(locate, went_home_from_where_it_was_last_seen)
 {
 	place[1][7] = 2;
 	place[2][7] = 2;
-	find(cpid_make(1, 7), 0);
+	find(cpid_make(CPID_BITS_ALL, 1, 7), 0);
 	place[2][7] = 0;
 	place[1][7] = 1;
-	cr_assert_eq(find(cpid_make(1, 7), 0).id.node, 1u);
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 1, 7), 0).id.node, 1u);
 }
 
 Test(locate, gone)
 {
-	cr_assert_eq(find(cpid_make(2, 7), 0).status, -ESRCH);
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 2, 7), 0).status, -ESRCH);
 	place[2][7] = 2;
-	find(cpid_make(2, 7), 0);
+	find(cpid_make(CPID_BITS_ALL, 2, 7), 0);
 	place[2][7] = 0;
-	cr_assert_eq(find(cpid_make(2, 7), 0).status, -ESRCH);
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 2, 7), 0).status, -ESRCH);
 	cr_assert_eq(find(77, 0).status, -ESRCH, "a plain pid has no birth node");
 }
 
@@ -133,7 +133,7 @@ Test(locate, nodes_that_point_at_each_other)
 {
 	place[1][7] = 2;
 	place[2][7] = 1;
-	cr_assert_eq(find(cpid_make(1, 7), 0).status, -ESRCH);
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 1, 7), 0).status, -ESRCH);
 	cr_assert_lt(asked[1] + asked[2], 20u);
 }
 
@@ -142,21 +142,21 @@ Test(locate, of_a_node_that_is_down)
 	struct outcome o;
 
 	place[4][7] = 4;
-	o = find(cpid_make(5, 7), 0);
+	o = find(cpid_make(CPID_BITS_ALL, 5, 7), 0);
 	cr_assert_eq(o.status, 0);
 	cr_assert_eq(o.id.node, 4u);
-	cr_assert_eq(find(cpid_make(5, 8), 0).status, -EHOSTUNREACH, "it may be there and not be seen");
-	cr_assert_eq(find(cpid_make(77, 8), 0).status, -EHOSTUNREACH);
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 5, 8), 0).status, -EHOSTUNREACH, "it may be there and not be seen");
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 77, 8), 0).status, -EHOSTUNREACH);
 }
 
 Test(locate, a_lost_node_is_waited_for_once)
 {
 	uint64_t before;
 
-	cr_assert_eq(find(cpid_make(5, 8), 0).status, -EHOSTUNREACH);
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 5, 8), 0).status, -EHOSTUNREACH);
 	before = uv_hrtime();
 	for (uint32_t pid = 1; pid < 10; pid++)
-		cr_assert_eq(find(cpid_make(5, pid), 0).status, -EHOSTUNREACH);
+		cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 5, pid), 0).status, -EHOSTUNREACH);
 	cr_assert_lt(uv_hrtime() - before, 500000000u);
 	cr_assert(nodes_is_silent(nodes, 5));
 	nodes_heard(nodes, 5, 0);
@@ -174,6 +174,6 @@ Test(locate, a_silent_node_is_asked_once_a_second)
 	place[4][7] = 4;
 	usleep(1100000);
 	uv_update_time(&w.loop);
-	cr_assert_eq(find(cpid_make(4, 7), 0).status, 0);
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 4, 7), 0).status, 0);
 	cr_assert(!nodes_is_silent(nodes, 4));
 }

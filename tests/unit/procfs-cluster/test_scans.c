@@ -30,7 +30,7 @@ static uint32_t me;
 /* Every process has pid 1..4; the last one's environ is too large for scans. */
 static void put_process(struct wire_writer *out, uint32_t node, uint32_t pid, uint32_t files)
 {
-	struct scan_proc p = { .cpid = cpid_make(node, pid), .pid = pid };
+	struct scan_proc p = { .cpid = cpid_make(CPID_BITS_ALL, node, pid), .pid = pid };
 	char texts[2][32];
 
 	snprintf(texts[0], sizeof(texts[0]), "stat %u", pid);
@@ -158,7 +158,7 @@ Test(scans, all_nodes_that_answer_one_request_each)
 	cr_assert_eq(o.count, 2u * PER_NODE);
 	cr_assert(asked[1] == 1 && asked[2] == 1);
 	cr_assert_eq(pieces[1], PER_NODE);
-	cr_assert_str_eq(read_file(cpid_make(2, 3), PROC_FILE_stat).text, "stat 3");
+	cr_assert_str_eq(read_file(cpid_make(CPID_BITS_ALL, 2, 3), PROC_FILE_stat).text, "stat 3");
 	cr_assert_eq(asked[2], 1u, "what is read comes from the scan");
 	cr_assert_eq(nodes_ticks(nodes, 2), 3 * sysconf(_SC_CLK_TCK));
 	cr_assert_eq(nodes_ticks(nodes, 1), 0);
@@ -185,7 +185,7 @@ Test(scans, a_kind_is_fetched_for_all_at_once)
 
 	asked[1] = asked[2] = 0;
 	for (uint32_t pid = 1; pid <= 3; pid++)
-		scans_read(s, me, cpid_make(1, pid), PROC_FILE_environ, was_read, &o[pid - 1]);
+		scans_read(s, me, cpid_make(CPID_BITS_ALL, 1, pid), PROC_FILE_environ, was_read, &o[pid - 1]);
 	world_run(&w, &o[0].done, 3000);
 	cr_assert(o[0].done == 1 && o[1].done == 1 && o[2].done == 1);
 	cr_assert_eq(o[0].status, -EACCES);
@@ -193,13 +193,13 @@ Test(scans, a_kind_is_fetched_for_all_at_once)
 	cr_assert(asked[1] == 1 && asked[2] == 0);
 	cr_assert_eq(files_asked[1], 1u << PROC_FILE_environ);
 	/* the one that is too large is to be read alone, and does not make everything be fetched again */
-	cr_assert_eq(read_file(cpid_make(1, 4), PROC_FILE_environ).status, -EAGAIN);
+	cr_assert_eq(read_file(cpid_make(CPID_BITS_ALL, 1, 4), PROC_FILE_environ).status, -EAGAIN);
 	cr_assert_eq(asked[1], 1u);
 	scans_close(opened.scan);
 	/* next time it comes along */
 	opened = open_dir();
 	cr_assert(files_asked[1] & 1u << PROC_FILE_environ);
-	cr_assert_str_eq(read_file(cpid_make(2, 2), PROC_FILE_environ).text, "environ 2");
+	cr_assert_str_eq(read_file(cpid_make(CPID_BITS_ALL, 2, 2), PROC_FILE_environ).text, "environ 2");
 	scans_close(opened.scan);
 }
 
@@ -209,12 +209,12 @@ Test(scans, a_node_lost_between_costs_one_wait)
 	uint64_t before;
 
 	mute = true;
-	cr_assert_eq(read_file(cpid_make(2, 1), PROC_FILE_environ).status, -ESRCH);
+	cr_assert_eq(read_file(cpid_make(CPID_BITS_ALL, 2, 1), PROC_FILE_environ).status, -ESRCH);
 	before = uv_hrtime();
 	for (uint32_t pid = 1; pid <= PER_NODE; pid++)
-		cr_assert_eq(read_file(cpid_make(2, pid), PROC_FILE_environ).status, -ESRCH);
+		cr_assert_eq(read_file(cpid_make(CPID_BITS_ALL, 2, pid), PROC_FILE_environ).status, -ESRCH);
 	cr_assert_lt(uv_hrtime() - before, 300000000u);
-	cr_assert_str_eq(read_file(cpid_make(2, 3), PROC_FILE_stat).text, "stat 3", "what is here is given");
+	cr_assert_str_eq(read_file(cpid_make(CPID_BITS_ALL, 2, 3), PROC_FILE_stat).text, "stat 3", "what is here is given");
 	scans_close(o.scan);
 }
 
@@ -222,15 +222,15 @@ Test(scans, only_who_scanned_goes_by_it)
 {
 	struct opened o = open_dir();
 
-	cr_assert_not_null(scans_find(s, me, cpid_make(1, 1)));
-	cr_assert_null(scans_find(s, 1, cpid_make(1, 1)));
-	cr_assert_null(scans_find(s, 4194303, cpid_make(1, 1)));
-	cr_assert_null(scans_find(s, me, cpid_make(1, 99)));
-	cr_assert_eq(read_file(cpid_make(1, 1), PROC_FILE_maps).status, -EAGAIN);
+	cr_assert_not_null(scans_find(s, me, cpid_make(CPID_BITS_ALL, 1, 1)));
+	cr_assert_null(scans_find(s, 1, cpid_make(CPID_BITS_ALL, 1, 1)));
+	cr_assert_null(scans_find(s, 4194303, cpid_make(CPID_BITS_ALL, 1, 1)));
+	cr_assert_null(scans_find(s, me, cpid_make(CPID_BITS_ALL, 1, 99)));
+	cr_assert_eq(read_file(cpid_make(CPID_BITS_ALL, 1, 1), PROC_FILE_maps).status, -EAGAIN);
 	scans_close(o.scan);
-	cr_assert_not_null(scans_find(s, me, cpid_make(1, 1)), "for a second more");
+	cr_assert_not_null(scans_find(s, me, cpid_make(CPID_BITS_ALL, 1, 1)), "for a second more");
 	scans_expire(s);
-	cr_assert_null(scans_find(s, me, cpid_make(1, 1)));
+	cr_assert_null(scans_find(s, me, cpid_make(CPID_BITS_ALL, 1, 1)));
 }
 
 Test(scans, closed_before_it_is_done)
@@ -239,7 +239,7 @@ Test(scans, closed_before_it_is_done)
 	struct snapshot_proc *p;
 
 	cr_assert_eq(scans_open(s, me, scanned, &o), 0);
-	p = scans_find(s, me, cpid_make(1, 1));
+	p = scans_find(s, me, cpid_make(CPID_BITS_ALL, 1, 1));
 	cr_assert_null(p, "not before it is complete");
 	world_run(&w, &o.done, 1500);
 	cr_assert_eq(o.done, 1);

@@ -48,7 +48,7 @@ static void handle_cantmove(void *ctx, struct rpc_conn *conn, struct rpc_req *rq
 
 static void setup(void)
 {
-	struct proc_service_conf conf = { .node_id = 1, .state_dir = dir, .migrated_host = "127.0.0.1" };
+	struct proc_service_conf conf = { .node_id = 1, .pid_bits = CPID_BITS_ALL, .state_dir = dir, .migrated_host = "127.0.0.1" };
 
 	strcpy(dir, "/tmp/cfs-service-XXXXXX");
 	cr_assert(mkdtemp(dir));
@@ -137,7 +137,7 @@ static struct outcome call(enum msg_type type, const void *req, rpc_done fn)
 
 static uint32_t self(void)
 {
-	return cpid_make(1, (uint32_t)getpid());
+	return cpid_make(CPID_BITS_ALL, 1, (uint32_t)getpid());
 }
 
 static struct outcome read_file(const char *path)
@@ -187,7 +187,7 @@ Test(service, what_is_in_the_way_is_for_who_may_look_into_it)
 
 Test(service, the_absent)
 {
-	struct msg_proc_read_req req = { .cpid = cpid_make(1, 4194303), .path = "comm" };
+	struct msg_proc_read_req req = { .cpid = cpid_make(CPID_BITS_ALL, 1, 4194303), .path = "comm" };
 	static const char *const paths[] = { "comm", "home", "cantmove" };
 
 	for (size_t i = 0; i < 3; i++) {
@@ -263,7 +263,7 @@ Test(service, without_migrated)
 /* A /proc that has this process alone, so that a scan takes the same time whatever else runs on the machine. */
 static void serve_only_self(const char *proc_dir)
 {
-	struct proc_service_conf conf = { .node_id = 1, .state_dir = dir, .proc_dir = proc_dir, .migrated_host = "127.0.0.1" };
+	struct proc_service_conf conf = { .node_id = 1, .pid_bits = CPID_BITS_ALL, .state_dir = dir, .proc_dir = proc_dir, .migrated_host = "127.0.0.1" };
 	char path[128];
 
 	snprintf(path, sizeof(path), "%s/self", proc_dir);

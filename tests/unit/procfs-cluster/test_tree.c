@@ -18,7 +18,7 @@ Test(tree, inode_numbers_say_everything)
 	cr_assert_eq(root.id, TREE_ROOT);
 	for (unsigned id = TREE_ROOT + 1; id < TREE_NR; id++)
 		for (int plain = 0; plain < 2; plain++) {
-			struct tree_node n = { id, plain, cpid_make(CPID_NODE_MAX, CPID_PID_MAX - 1), TREE_NUMBER_MAX }, got;
+			struct tree_node n = { id, plain, cpid_make(CPID_BITS_ALL, 511, 4194303), TREE_NUMBER_MAX }, got;
 			uint64_t ino = tree_ino(&n);
 
 			cr_assert(ino >> 63);

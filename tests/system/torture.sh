@@ -5,6 +5,7 @@
 #
 #   torture.sh [--minutes M] [--seed S] [--nodes N] [--fault NAME]...   default: half a minute, 3 nodes, all faults
 #
+# The first three nodes' programs have a filesystem each, with three servers; they meet in the root filesystem.
 # Each program keeps a diary outside of the cluster (tests/lib/diary.py).  What was acknowledged must be there, each change
 # once; after a loss of power of all nodes what was synced.  No call fails, none takes a minute, and what one node was told
 # another has written, it reads.  The seed decides which faults come when; what they meet depends on the machine.
@@ -31,6 +32,7 @@ diary=$CFS_SRCDIR/tests/lib/diary.py
 out=$(mktemp -d -p /var/tmp)	# every node sees it, and no fault touches it
 mkdir "$out/meet"
 mapfile -t nodes < <(seq -f 'node%g' "$count")
+filesystems=(root)
 declare -A workers=() met=()
 RANDOM=$seed
 
@@ -63,9 +65,21 @@ pick_other() # VARIABLE NODE
 pause() { sleep "$((RANDOM % $1)).$((RANDOM % 10))"; }	# up to $1 seconds
 
 ask_any() { local n; for n in "${nodes[@]}"; do ON_LIMIT=10 says "$n" "$1" 2>/dev/null && return; done; return 1; }
-server() { ask_any "f['server']"; }
+server() { ask_any "[f['server'] for f in s['filesystems'] if f['name'] == '$1'][0]"; }	# FILESYSTEM
 leader() { ask_any "s['leader']"; }
-in_sync() { [[ $(ask_any 'len(f["in_sync"])') == "$copies" ]]; }
+in_sync() { [[ $(ask_any '{len(f["in_sync"]) for f in s["filesystems"]}') == "{$copies}" ]]; }
+
+# Failovers gather the filesystems on few nodes: each gets a server of its own again.
+spread()
+{
+	local i
+	eventually 120 "all copies are in sync" in_sync
+	[[ $(ask_any 'len({f["server"] for f in s["filesystems"]})') != "${#filesystems[@]}" ]] || return 0
+	step "the filesystems are spread"
+	for i in "${!filesystems[@]}"; do
+		eventually 120 "${nodes[i]} serves ${filesystems[i]}" on node1 cfs fs move "${filesystems[i]}" "${nodes[i]}" >/dev/null
+	done
+}
 
 # ---- the programs ------------------------------------------------------------------------------
 
@@ -123,7 +137,7 @@ wait_jobs()
 	done
 }
 
-fault_server() { local n; n=$(server); step "kill $n, which serves"; kill_nodes "$n"; }
+fault_server() { local n fs; pick fs "${filesystems[@]}"; n=$(server "$fs"); step "kill $n, which serves $fs"; kill_nodes "$n"; }
 fault_kill() { local n; pick n "${nodes[@]}"; step "kill $n"; kill_nodes "$n"; }
 fault_two()
 {
@@ -135,8 +149,9 @@ fault_two()
 }
 fault_server_and_leader()
 {
-	local both
-	both=$(printf '%s\n' "$(server)" "$(leader)" | sort -u | xargs)
+	local both fs
+	pick fs "${filesystems[@]}"
+	both=$(printf '%s\n' "$(server "$fs")" "$(leader)" | sort -u | xargs)
 	step "kill $both: server and leader"
 	# shellcheck disable=SC2086
 	kill_nodes $both
@@ -187,11 +202,12 @@ fault_link()
 # Not a fault, but none may find it at a bad moment: it goes on while the next one strikes.
 fault_move()
 {
-	local n from
+	local n from fs
+	pick fs "${filesystems[@]}"
 	pick n "${nodes[@]}"
 	pick_other from "$n"
-	step "$n shall serve"
-	on "$from" timeout -s KILL 0.5 cfs fs move root "$n" >/dev/null 2>&1 || true
+	step "$n shall serve $fs"
+	on "$from" timeout -s KILL 0.5 cfs fs move "$fs" "$n" >/dev/null 2>&1 || true
 }
 
 fault_mount()
@@ -271,7 +287,12 @@ main()
 	step "seed $seed, $count nodes, $minutes minutes"
 	lab up "$count" --disk ext4:512m
 	eventually 60 "all copies are in sync" in_sync
-	for n in "${nodes[@]}"; do on "$n" mkdir "/cluster/$n"; start_worker "$n"; done
+	for n in "${nodes[@]:1:2}"; do
+		filesystems+=("fs${n#node}")
+		on node1 cfs fs create "${filesystems[-1]}" --at "/cluster/$n"
+	done
+	eventually 60 "all copies are in sync" in_sync
+	for n in "${nodes[@]}"; do on "$n" mkdir -p "/cluster/$n"; start_worker "$n"; done
 	end=$((SECONDS + $(awk -v m="$minutes" 'BEGIN { print int(m * 60) }')))
 	while ((SECONDS < end)); do
 		pause 3
@@ -280,7 +301,7 @@ main()
 		"fault_$fault"
 		met[$fault]=$((${met[$fault]:-0} + 1))
 		all_go_on
-		((RANDOM % 2)) || eventually 120 "all copies are in sync" in_sync
+		((RANDOM % 2)) || spread
 	done
 	eventually 120 "all copies are in sync" in_sync
 	for n in "${nodes[@]}"; do signal_worker "$n" TERM || { cat "$out"/*.err >&2; fail "the program on $n"; }; done

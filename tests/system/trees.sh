@@ -20,6 +20,9 @@ eventually 60 "three copies are in sync" copies_in_sync node1 3
 step "made where all have seen that there is nothing"
 on node1 mkdir /cluster/old /cluster/empty
 for n in node1 node2; do on $n sh -c 'ls /cluster/old; ! test -e /cluster/old/home'; done
+# The first attempt gets only half way, for its directory is gone.
+must_fail "Repeat the command" on node1 sh -c 'mkdir /cluster/gone && cd /cluster/gone && rmdir ../gone && cfs fs create home --at home'
+must_be "the paths" "$(listed 'f["path"]')" "/ None"
 on node1 cfs fs create home --at /cluster/old/home
 on node2 cfs fs create data --at /cluster/old/home/data/
 for n in node1 node2; do
@@ -95,6 +98,7 @@ on node1 cfs migrate "$pid" node2
 works_on node2
 on node1 cfs checkpoint "$pid" $home/saved
 on node1 kill "$pid"
+eventually 30 "it has ended at home, too" on node1 test ! -e "/proc/$pid"
 on node3 flock $home/f flock $data/f true
 on node3 sh -c "setsid -f cfs restart $home/saved </dev/null >/tmp/restart.log 2>&1"
 eventually 30 "it is restarted" wrote node3

@@ -11,6 +11,7 @@
 
 #define COPYING "copying"
 #define BOOT "boot"
+static const char repaired[BOOT_ID_LEN] = "repaired";
 
 bool local_is_key(const void *key, size_t klen)
 {
@@ -85,12 +86,12 @@ int local_power_lost(struct store *s, bool *ret_lost)
 	return 0;
 }
 
-static int note_boot(struct store *s, const char id[BOOT_ID_LEN])
+static int note_boot(struct meta *m, const char id[BOOT_ID_LEN])
 {
 	BATCH_SCOPE(b);
 
 	batch_put_key(&b, KEY_SYSTEM(BOOT), id, BOOT_ID_LEN);
-	return meta_commit(store_meta(s), &b, true);
+	return meta_commit(m, &b, true);
 }
 
 int local_note_opened(struct store *s)
@@ -98,14 +99,26 @@ int local_note_opened(struct store *s)
 	char now[BOOT_ID_LEN];
 	int r = boot_id(now);
 
-	return r < 0 ? r : note_boot(s, now);
+	return r < 0 ? r : note_boot(store_meta(s), now);
 }
 
 int local_note_lost(struct store *s)
 {
 	static const char no_boot[BOOT_ID_LEN];
 
-	return note_boot(s, no_boot);
+	return note_boot(store_meta(s), no_boot);
+}
+
+int local_note_repaired(struct meta *m)
+{
+	return note_boot(m, repaired);
+}
+
+bool local_is_repaired(struct store *s)
+{
+	char boot[BOOT_ID_LEN];
+
+	return has(s, BOOT, boot, sizeof(boot)) && !memcmp(boot, repaired, sizeof(boot));
 }
 
 int local_note_closed(struct store *s)

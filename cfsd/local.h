@@ -27,6 +27,9 @@ int local_set_position(struct store *s, struct wire_logpos pos);
 int local_power_lost(struct store *s, bool *ret_lost);
 /* Writes were lost though the machine did not go down (a failed sync): from the next start on as after a loss of power. */
 int local_note_lost(struct store *s);
+/* The same, and worse: a repair may have left out anything, also what was synced. */
+int local_note_repaired(struct meta *m);
+bool local_is_repaired(struct store *s);
 /* The copy is in use from here on, in this boot; dealt with. */
 int local_note_opened(struct store *s);
 /* Everything is synced, nothing will be changed any more. */

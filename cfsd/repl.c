@@ -243,7 +243,7 @@ uint64_t repl_committed(const struct repl *r)
 enum lease_copy repl_copy(const struct repl *r)
 {
 	if (r->broken || r->copying)
-		return LEASE_COPY_NONE;
+		return r->left_over ? LEASE_COPY_BROKEN : LEASE_COPY_NONE;
 	if (!(r->flags & REPL_ATTACH_LOST))
 		return LEASE_COPY_WHOLE;
 	return r->flags & REPL_ATTACH_SURVIVED ? LEASE_COPY_SURVIVED : LEASE_COPY_NONE;

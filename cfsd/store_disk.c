@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cfsd/local.h"
 #include "cfsd/store.h"
 #include "common/cleanup.h"
 #include "common/file.h"
@@ -18,6 +19,9 @@
 #include "fs/content.h"
 #include "fs/promise.h"
 #include "fs/recount.h"
+
+/* While this file is there the store counts as damaged: half repaired, it could be opened and would look whole. */
+#define REPAIRING "repairing"
 
 static int path_of(const char *dir, const char *what, char **ret_path)
 {
@@ -37,7 +41,7 @@ static int sync_parent(const char *dir)
 
 int store_open_disk(const char *dir, struct store **ret_s)
 {
-	_cleanup_free_ char *meta_dir = NULL, *data_dir = NULL;
+	_cleanup_free_ char *meta_dir = NULL, *data_dir = NULL, *mark = NULL;
 	struct meta *meta = NULL;
 	struct data *data = NULL;
 	uint64_t boot;
@@ -47,6 +51,10 @@ int store_open_disk(const char *dir, struct store **ret_s)
 		r = path_of(dir, "/meta", &meta_dir);
 	if (!r)
 		r = path_of(dir, "/data", &data_dir);
+	if (!r)
+		r = path_of(dir, "/" REPAIRING, &mark);
+	if (!r && access(mark, F_OK) == 0)
+		r = -EBADMSG;
 	if (!r && mkdir(dir, 0700) == 0)
 		r = sync_parent(dir);
 	else if (!r && errno != EEXIST)
@@ -114,25 +122,31 @@ int store_mend(struct meta *m, int (*fn)(const struct fs_view *view, struct txn 
 
 int store_repair_disk(const char *dir)
 {
-	_cleanup_free_ char *meta_dir = NULL;
+	_cleanup_free_ char *meta_dir = NULL, *mark = NULL;
 	struct meta *m;
 	int r = path_of(dir, "/meta", &meta_dir);
 
+	if (!r)
+		r = path_of(dir, "/" REPAIRING, &mark);
+	if (!r)
+		r = file_replace(dir, REPAIRING, "", 0, 0600);
 	if (!r)
 		r = meta_leveldb_repair(meta_dir);
 	if (!r)
 		r = meta_leveldb_open(meta_dir, &m);
 	if (r < 0)
 		return r;
-	r = store_mend(m, drop_unreadable);
+	r = local_note_repaired(m);
 	if (!r)
-		r = store_mend(m, content_mark_lost);
+		r = store_mend(m, drop_unreadable);
 	if (!r)
 		r = store_mend(m, blocks_repair);
 	if (!r)
+		r = store_mend(m, content_mark_lost);
+	if (!r)
 		r = store_mend(m, recount_repair);
 	m->ops->close(m);
-	return r;
+	return r < 0 ? r : unlink(mark) < 0 ? -errno : file_sync_dir(dir);
 }
 
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 #include <utlist.h>
 
 #include "cfsd/local.h"
@@ -137,10 +138,7 @@ static int open_copy(struct volume *v, enum store_how how, enum store_how if_dam
 	return h->open_store(h->ctx, v->fs, if_damaged, &v->store);
 }
 
-/*
- * R: what became of the repair. With no other copy in sync, what is left has to do; else it is none. That is durable before
- * anybody asks what this copy is worth.
- */
+/* R: what became of the repair. A copy of which nothing is left is marked, or it could be taken for a filesystem yet to be made. */
 static int settle_damage(struct volume *v, const struct config_fs *fs, int r)
 {
 	struct file_service_host *h = &v->svc->host;
@@ -148,9 +146,7 @@ static int settle_damage(struct volume *v, const struct config_fs *fs, int r)
 
 	if (is_damage(r) && !alone)
 		r = h->open_store(h->ctx, v->fs, STORE_ANEW, &v->store);
-	if (r < 0)
-		return r;
-	return alone && store_is_formatted(v->store) ? local_note_lost(v->store) : local_mark_copying(v->store);
+	return r < 0 || store_is_formatted(v->store) ? r : local_mark_copying(v->store);
 }
 
 static int open_store(struct volume *v, const struct config_fs *fs, uint32_t *ret_flags)
@@ -200,7 +196,7 @@ int volume_reopen(struct volume *v, enum store_how how, enum store_how if_damage
 	if (r < 0) {
 		/* Nothing can be done without; the next start tries again. */
 		log_error("fs", "%s: cannot be opened again: %s", v->name, strerror(-r));
-		abort();
+		_exit(1);
 	}
 	v->store_broken = v->sync_failed = v->loss_noted = false;
 	return 0;
@@ -257,7 +253,11 @@ int volume_new(struct file_service *svc, const struct config_fs *fs, uv_timer_cb
 	if (!r)
 		r = repl_log_new(svc->conf.log_records, svc->conf.log_bytes, &v->log);
 	if (!r) {
-		repl_log_reset(v->log, store_position(v->store));
+		/* A repaired copy is the last choice of all. Whether there is another, the configuration on file may not know. */
+		if (local_is_repaired(v->store))
+			volume_give_up(v);
+		else
+			repl_log_reset(v->log, store_position(v->store));
 		r = repl_new(&rc, v->log, flags, &v->repl);
 	}
 	if (r < 0) {

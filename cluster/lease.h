@@ -39,7 +39,8 @@ struct cluster_times {
 enum lease_copy {
 	LEASE_COPY_WHOLE = 0,	 /* has everything up to its position */
 	LEASE_COPY_SURVIVED = 1, /* was whole until writes were lost (power, a failed sync): has what was synced */
-	LEASE_COPY_NONE = 2,	 /* empty, half copied, broken */
+	LEASE_COPY_NONE = 2,	 /* empty, half copied */
+	LEASE_COPY_BROKEN = 3,	 /* its disk failed or was full: given up, unless there is nothing better */
 };
 
 struct lease_position {

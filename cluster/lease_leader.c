@@ -158,6 +158,9 @@ static bool is_lost(const struct lease_leader *l, const struct config_fs *fs, ui
 
 static bool is_longer(const struct lease_position *a, const struct lease_position *b)
 {
+	/* How much can be read of a broken copy is not known: any other counts as longer. */
+	if (a->copy != b->copy)
+		return b->copy == LEASE_COPY_BROKEN;
 	return a->epoch != b->epoch ? a->epoch > b->epoch : a->lsn > b->lsn;
 }
 
@@ -198,7 +201,7 @@ static uint32_t pick_survivor(const struct lease_leader *l, const struct config_
 
 		if (!lease_leader_alive(l, id, now) || !is_lost(l, fs, id))
 			return 0;
-		if (pos->copy == LEASE_COPY_SURVIVED && (!server || is_longer(pos, best))) {
+		if (pos->copy != LEASE_COPY_NONE && (!server || is_longer(pos, best))) {
 			server = id;
 			best = pos;
 		}

@@ -43,7 +43,7 @@ int lease_unpack_positions(const struct wire_blob *b, struct lease_position **re
 	for (size_t i = 0; i < nr; i++) {
 		const uint8_t *p = (const uint8_t *)b->p + i * LEASE_POSITION_LEN;
 
-		if (p[28] > LEASE_COPY_NONE || p[29] > 1)
+		if (p[28] > LEASE_COPY_BROKEN || p[29] > 1)
 			return -EBADMSG;
 		v[i] = (struct lease_position){ .fs = get_le32(p),
 						.epoch = get_le64(p + 4),

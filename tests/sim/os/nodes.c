@@ -85,6 +85,15 @@ static void give_up(struct node *n, const char *why)
 	node_kill(n, RESTART_MS * MS);
 }
 
+void __real__exit(int status);
+void __wrap__exit(int status)
+{
+	if (!os_self)
+		__real__exit(status);
+	give_up((struct node *)os_self, "exit");
+	task_wait();
+}
+
 static void cfsd_main(void *arg)
 {
 	struct node *n = arg;

@@ -208,7 +208,7 @@ Test(repl, copy_that_breaks_while_it_is_named_the_last_goes_on_with_what_is_left
 	struct node *n = standby_of_a();
 
 	step(n, (struct repl_event){ .type = REPL_EV_BROKEN });
-	cr_assert_eq(repl_copy(n->r), LEASE_COPY_NONE);
+	cr_assert_eq(repl_copy(n->r), LEASE_COPY_BROKEN);
 	config(n, repl_epoch(n->r) + 1, B, "2");
 	cr_assert_eq(repl_copy(n->r), LEASE_COPY_SURVIVED);
 	lease(n, true);

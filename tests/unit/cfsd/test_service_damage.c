@@ -139,10 +139,29 @@ Test(damage, a_member_with_a_damaged_log_copies_anew)
 	node_down(w, 2);
 	flip_bits(&w->nodes[2], "*.log", 50);
 	node_up(w, 2);
-	UNTIL(w, w->nodes[2].said.copy == LEASE_COPY_NONE);
+	UNTIL(w, w->nodes[2].said.copy == LEASE_COPY_BROKEN);
 	UNTIL(w, w->nodes[2].said.copy == LEASE_COPY_WHOLE && nr_in_sync(w) == 3);
 	set_in_sync(w, (uint32_t[]){ 1, 2, 3 }, 3, 2);
 	client_open(c, NULL, 0);
+	cr_assert_eq(check_files(c), 0);
+	world_free(w);
+}
+
+/* Its daemon was killed right after the repair. Later it turns out to be the only one. */
+Test(damage, a_repaired_copy_is_not_whole_and_better_than_none)
+{
+	struct world *w = world_of(2);
+	struct client *c = client_new(w, 100);
+
+	make_files(c);
+	node_down(w, 2);
+	node_down(w, 1);
+	cr_assert_eq(store_repair_disk(w->nodes[2].dir), 0);
+	node_up(w, 2);
+	UNTIL(w, w->nodes[2].said.copy == LEASE_COPY_BROKEN);
+	set_in_sync(w, (uint32_t[]){ 2 }, 1, 2);
+	client_open(c, NULL, 0);
+	cr_assert_gt(c->loss.lsn, 0, "clients are told");
 	cr_assert_eq(check_files(c), 0);
 	world_free(w);
 }

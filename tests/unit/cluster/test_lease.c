@@ -288,6 +288,25 @@ Test(lease, a_whole_copy_wins_however_short)
 	cr_assert_eq(b.c->fs[0].nr_in_sync, 1, "the others copy from it");
 }
 
+Test(lease, a_broken_copy_is_chosen_when_there_is_no_better)
+{
+	_cleanup_bench_ struct bench a = { 0 }, b = { 0 };
+
+	setup(&a, 3);
+	say(&a, 1, 12, LEASE_COPY_BROKEN);
+	say(&a, 2, 10, LEASE_COPY_SURVIVED);
+	say(&a, 3, 11, LEASE_COPY_BROKEN);
+	tick(&a);
+	cr_assert_eq(a.c->fs[0].server, 2);
+	setup(&b, 3);
+	say(&b, 1, 10, LEASE_COPY_BROKEN);
+	say(&b, 2, 12, LEASE_COPY_NONE);
+	say(&b, 3, 11, LEASE_COPY_BROKEN);
+	tick(&b);
+	cr_assert_eq(b.c->fs[0].server, 3);
+	cr_assert_eq(b.c->fs[0].nr_in_sync, 1);
+}
+
 Test(lease, a_copy_that_is_none_is_never_chosen)
 {
 	_cleanup_bench_ struct bench b = { 0 };
@@ -351,7 +370,7 @@ Test(lease, positions_and_grants_on_the_wire)
 	cr_assert_eq(n, 2);
 	cr_assert(p[0].fs == 1 && p[0].epoch == 2 && p[0].lsn == 3 && p[0].at == 4 && p[0].copy == LEASE_COPY_SURVIVED);
 	cr_assert(p[1].fs == 5 && p[1].copy == LEASE_COPY_WHOLE);
-	buf[LEASE_POSITION_LEN - 2] = 3;
+	buf[LEASE_POSITION_LEN - 2] = LEASE_COPY_BROKEN + 1;
 	cr_assert_eq(lease_unpack_positions(&b, &p, &n), -EBADMSG, "of a later version");
 	b.len--;
 	cr_assert_eq(lease_unpack_positions(&b, &p, &n), -EBADMSG);

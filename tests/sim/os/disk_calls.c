@@ -482,6 +482,15 @@ static void take_time(const struct disk *d)
 		task_sleep(world_between(d->w, 1, d->sync_us / 2));
 }
 
+static bool is_left_out(const struct disk_file *f)
+{
+	if (f->is_dir)
+		return breaks_on(DIRECTORY_UNSYNCED);
+	if (strstr(f->path, "/data/"))
+		return breaks_on(DATA_UNSYNCED);
+	return breaks_on(VOTE_UNSYNCED) && strstr(f->path, "/cluster/") && strstr(f->path, ".log");
+}
+
 /* It has its effect at one moment in the middle: what another thread writes after that is not durable when it returns. */
 static int sync_file(struct disk_file *f, bool whole_disk)
 {
@@ -493,7 +502,7 @@ static int sync_file(struct disk_file *f, bool whole_disk)
 	effect = r < 0 ? disk_sync_in_vain : disk_sync;
 	if (whole_disk)
 		disk_walk(r < 0 ? f : f->disk->root, effect);
-	else
+	else if (!is_left_out(f))
 		effect(f);
 	take_time(f->disk);
 	return r < 0 ? fail(EIO) : 0;

@@ -154,7 +154,7 @@ int __wrap_store_sync(struct store *s, uint64_t ino)
 	unsigned generation = c->generation;
 	bool counts = !local_is_copying(s);
 	struct backing *seen = look_at(c, ino);
-	int r = __real_store_sync(s, ino);
+	int r = breaks_on(SYNC_IN_VAIN) ? 0 : __real_store_sync(s, ino);
 
 	if (r < 0 || !counts || generation != c->generation)
 		return r;

@@ -10,7 +10,7 @@
 #include "common/bytes.h"
 #include "tests/sim/os/run.h"
 
-enum { FIRST_MS = 1500 };
+enum { FIRST_MS = 1500, OFTEN = 4 };
 
 static uint64_t between(struct run *r, uint64_t lo, uint64_t hi)
 {
@@ -150,6 +150,7 @@ static const struct mishap {
 struct series {
 	struct run *run;
 	const struct mishap *kind;
+	uint64_t most_us;
 };
 
 static void strike(void *arg)
@@ -159,22 +160,23 @@ static void strike(void *arg)
 	if (s->run->over)
 		return;
 	s->kind->strike(s->run);
-	world_after(&s->run->sim.world, 0, between(s->run, 1, s->kind->most_ms * MS), strike, s, NULL);
+	world_after(&s->run->sim.world, 0, between(s->run, 1, s->most_us), strike, s, NULL);
 }
 
 void mishaps_start(struct run *r)
 {
 	for (const struct mishap *m = mishaps; m < mishaps + ARRAY_LEN(mishaps); m++) {
 		bool allowed = m->allowed == ALWAYS || *(const bool *)((const char *)&r->scenario + m->allowed);
+		bool named = r->scenario.mishap && !strcmp(r->scenario.mishap, m->name);
 		struct series *s;
 
-		if (!allowed || between(r, 1, 100) > m->percent)
+		if (!named && (!allowed || between(r, 1, 100) > m->percent))
 			continue;
 		s = malloc(sizeof(*s));
 		assert(s);
-		*s = (struct series){ r, m };
+		*s = (struct series){ r, m, m->most_ms * MS / (named ? OFTEN : 1) };
 		world_log(&r->sim.world, 0, "mishap: %s", m->name);
-		world_after(&r->sim.world, 0, between(r, FIRST_MS * MS, (FIRST_MS + m->most_ms) * MS), strike, s, NULL);
+		world_after(&r->sim.world, 0, FIRST_MS * MS + between(r, 0, s->most_us), strike, s, NULL);
 	}
 }
 

@@ -70,7 +70,14 @@ void __wrap_leveldb_options_set_write_buffer_size(leveldb_options_t *o, size_t s
 bool __real_cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch);
 bool __wrap_cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch)
 {
-	return breaks_on(NO_LEASE) || __real_cluster_lease_valid(cl, fs, epoch);
+	int64_t *offset_us = &os_self->w->procs[os_self->proc].clock_offset_us;
+	int64_t set_back_us = breaks_on(WALL_CLOCK_LEASE) && os_self->wall_error_us < 0 ? -os_self->wall_error_us % *offset_us : 0;
+	bool valid;
+
+	*offset_us -= set_back_us;
+	valid = breaks_on(NO_LEASE) || __real_cluster_lease_valid(cl, fs, epoch);
+	*offset_us += set_back_us;
+	return valid;
 }
 
 /* ---- its life ---- */

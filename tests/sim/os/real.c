@@ -89,6 +89,8 @@ static void build(struct run *r)
 /* Nothing strikes but wishes. */
 static bool is_quiet(const struct scenario *sc)
 {
+	if (sc->mishap || sc->full || sc->crashes)
+		return false;
 	return !sc->plot && !sc->kills && !sc->stops && !sc->cuts && !sc->freezes && !sc->disks && (!sc->ambush || sc->ambush == AMBUSH_SLOW);
 }
 

@@ -90,6 +90,7 @@ struct scenario {
 	bool full;    /* disks are, now and then */
 	bool crashes; /* of mount daemons: their holder starts another */
 	bool busy;    /* machines: programs get to their answers late */
+	const char *mishap; /* this row of mishaps.c strikes, and more often than it does by chance; may be NULL */
 	enum ambush ambush;
 	uint64_t wish_us;  /* between two wishes, at most */
 	uint64_t pause_us; /* of a program between two calls, at most */

@@ -17,6 +17,8 @@ static void choose_storm(struct world *w, struct scenario *sc)
 	/* Programs with mappings expect to find all that was written. */
 	sc->power = sc->kills && sc->work != WORK_MAPPED && world_chance(w, 500000);
 	sc->disks = !sc->power && world_chance(w, 200000);
+	sc->full = sc->work != WORK_MAPPED && world_chance(w, 100000);
+	sc->crashes = world_chance(w, 200000);
 	if ((sc->moves || sc->stops || sc->disks) && world_chance(w, 300000))
 		sc->ambush = (enum ambush)world_between(w, AMBUSH_KILL, AMBUSH_MOUNT);
 }
@@ -40,8 +42,16 @@ static const struct kind {
 	struct scenario given;
 	void (*choose)(struct world *w, struct scenario *sc);
 } kinds[] = {
-	{ "storm", 44, { .plot = PLOT_NONE }, choose_storm },
+	{ "storm", 30, { .plot = PLOT_NONE }, choose_storm },
 	{ "calm", 4, { .plot = PLOT_NONE }, NULL },
+	{ "node-crashes", 2, { .mishap = "node-dies-at-work" }, NULL },
+	{ "flicker", 3, { .mishap = "node-dies-at-work", .power = true }, NULL },
+	{ "mount-crashes", 2, { .mishap = "mount-dies-at-work", .crashes = true }, NULL },
+	{ "slow-disks", 1, { .mishap = "slow-disk" }, NULL },
+	{ "full-disks", 2, { .mishap = "full-disk", .full = true }, NULL },
+	{ "failing-disks", 2, { .mishap = "failing-disk", .disks = true }, NULL },
+	{ "torn-connections", 1, { .mishap = "torn-connection" }, NULL },
+	{ "clock-jumps", 1, { .mishap = "clock-jumps" }, NULL },
 	{ "moves", 3, { .plot = PLOT_NONE }, choose_moves },
 	{ "moves-kill", 3, { .ambush = AMBUSH_KILL }, choose_moves },
 	{ "moves-deaf", 3, { .ambush = AMBUSH_DEAF }, choose_moves },
@@ -99,7 +109,7 @@ struct scenario scenario_choose(struct world *w, const char *wanted)
 	if (wanted)
 		parse(wanted, &kind, &work);
 	sc = kinds[kind].given;
-	sc.work = sc.power && work == WORK_MAPPED ? WORK_CONTENTS : (enum work)work;
+	sc.work = (sc.power || sc.full || sc.disks) && work == WORK_MAPPED ? WORK_CONTENTS : (enum work)work;
 	sc.nr_machines = (unsigned)world_between(w, 2, MACHINES_MAX);
 	sc.busy = world_chance(w, sc.work == WORK_LOOKS ? 500000 : 200000);
 	sc.pause_us = (sc.work == WORK_LOOKS ? 60 : 250) * MS;

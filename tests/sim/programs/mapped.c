@@ -46,7 +46,8 @@ static void open_files(struct program *p, const char *kind, int fd[FILES])
 static int look(struct program *p, int fd, void *buf, unsigned len, unsigned off, const char **ret_how)
 {
 	const struct scenario *sc = &p->run->scenario;
-	bool mapped = !sc->cuts && !sc->freezes && !sc->kills && !sc->ambush && !sc->plot && world_chance(p->w, 500000);
+	bool mapped = !sc->cuts && !sc->freezes && !sc->kills && !sc->ambush && !sc->plot && !sc->mishap && !sc->crashes &&
+		      world_chance(p->w, 500000);
 
 	*ret_how = mapped ? "loads" : "reads";
 	return mapped ? sys_peek(p->k, fd, buf, len, off) : sys_read(p->k, fd, buf, len, off);

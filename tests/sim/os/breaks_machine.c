@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Broken rules that only the faults of mishaps.c show. Those about syncs and clocks are where the calls are answered:
+ * disk_calls.c, durable.c, nodes.c.
+ */
+#include "cfsd/store_redo.h"
+#include "common/file.h"
+#include "common/ldb_log.h"
+#include "fuse/client_core.h"
+#include "tests/sim/os/breaks.h"
+#include "tests/sim/os/wraps.h"
+
+int __real_ldb_mend(const char *dir, uint64_t boot, enum ldb_synced synced);
+int __wrap_ldb_mend(const char *dir, uint64_t boot, enum ldb_synced synced)
+{
+	return breaks_on(LOG_GAP_KEPT) ? 0 : __real_ldb_mend(dir, boot, synced);
+}
+
+int __real_redo_recover(struct redo *redo, struct data *d, struct wire_logpos pos, redo_fn again, redo_fn undo, void *ctx);
+int __wrap_redo_recover(struct redo *redo, struct data *d, struct wire_logpos pos, redo_fn again, redo_fn undo, void *ctx)
+{
+	return breaks_on(NO_REDO) ? 0 : __real_redo_recover(redo, d, pos, again, undo, ctx);
+}
+
+int __real_file_write_all(int fd, const void *buf, size_t len, uint64_t off);
+int __wrap_file_write_all(int fd, const void *buf, size_t len, uint64_t off)
+{
+	int r = __real_file_write_all(fd, buf, len, off);
+
+	return breaks_on(WRITE_ERROR_IGNORED) ? 0 : r;
+}
+
+void __real_core_inherit(struct client_core *c, struct core_slot *slots);
+void __wrap_core_inherit(struct client_core *c, struct core_slot *slots)
+{
+	for (size_t i = 0; breaks_on(RESENT_AS_NEW) && i < CORE_SLOTS_MAX; i++)
+		slots[i].ident = 0;
+	__real_core_inherit(c, slots);
+}

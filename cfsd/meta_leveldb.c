@@ -80,10 +80,13 @@ static int error_number(const char *err)
 static int error_take(struct meta_leveldb *m, const char *what, char *err)
 {
 	int r = err ? error_number(err) : 0;
+	bool refused;
 
 	if (!err)
 		return 0;
-	if (r != -EIO || !atomic_exchange(&m->meta.unreadable, true))
+	/* A write that the disk refused has damaged nothing: a repair for that could only lose something. */
+	refused = !strcmp(what, "writing") && strstr(err, ".log: ");
+	if (r != -EIO || refused || !atomic_exchange(&m->meta.unreadable, true))
 		log_error("meta", "%s: %s: %s", m->path, what, err);
 	leveldb_free(err);
 	return r;

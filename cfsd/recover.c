@@ -62,9 +62,9 @@ void recover_start(struct volume *v, uint64_t epoch)
 	int r = rec ? 0 : -ENOMEM;
 
 	/* It broke while it was served from, or an earlier attempt failed. */
-	if (!r && store_is_unreadable(v->store))
+	if (!r && atomic_load(&store_meta(v->store)->unreadable))
 		r = volume_reopen(v, STORE_REPAIRED, STORE_REPAIRED);
-	else if (!r && v->store_broken)
+	else if (!r && (v->store_broken || store_is_unreadable(v->store)))
 		r = volume_reopen(v, STORE_AS_IS, STORE_REPAIRED);
 	if (!r) {
 		*rec = (struct recovery){ v, epoch };

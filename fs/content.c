@@ -283,7 +283,7 @@ int content_measure(const struct fs_view *view, struct inode *in, struct txn *tx
 	return r;
 }
 
-/* A file that never had a beginning has lost nothing, but that cannot be told any more. */
+/* A file that begins with a hole has lost nothing. After blocks_repair() its holes can be believed. */
 int content_mark_lost(const struct fs_view *view, struct txn *txn)
 {
 	static const uint8_t nothing[LOST_LEN];
@@ -291,9 +291,12 @@ int content_mark_lost(const struct fs_view *view, struct txn *txn)
 	struct inode in;
 
 	while (view_next(&s)) {
+		uint64_t hole = 1;
 		VIEW_VALUE(head);
 
 		if (inode_decode(s.number, s.at.val, s.at.vlen, &in) < 0 || !S_ISREG(in.mode) || !has_head(&in) || !in.size)
+			continue;
+		if (!blocks_seek(view, &in, 0, true, &hole) && !hole)
 			continue;
 		s.err = view_get(view, KEY_CONTENT(in.ino), &head);
 		if (s.err == -ENOENT)

@@ -80,7 +80,7 @@ static void recover(struct repl *r, uint64_t now_ms, struct repl_actions *out)
 {
 	if (!r->lease || r->fence_epoch > r->fs.epoch || r->fs.nr_in_sync > 1 || repl_copy(r) != LEASE_COPY_SURVIVED)
 		return;
-	if (r->recovering || now_ms < r->recover_at_ms)
+	if (r->recovering || now_ms < r->recover_at_ms || now_ms < r->change_at_ms)
 		return;
 	r->recovering = true;
 	repl_emit(out, REPL_ACT_RECOVER)->epoch = r->fs.epoch;
@@ -89,11 +89,15 @@ static void recover(struct repl *r, uint64_t now_ms, struct repl_actions *out)
 static void on_recovered(struct repl *r, const struct repl_event *ev)
 {
 	r->recovering = false;
-	r->recover_at_ms = ev->now_ms + 100 * r->conf.retry_ms;
+	/* A worker that still has the store is done soon; a disk that fails is not well soon. */
+	r->recover_at_ms = ev->now_ms + (ev->status == -EBUSY ? 1 : 100) * r->conf.retry_ms;
 	if (ev->status < 0 || r->role != REPL_FENCED || ev->epoch != r->fs.epoch)
 		return;
 	r->flags = 0;
 	r->last = ev->pos;
+	/* Sessions begin anew, also if this process has served them: only so do their mounts hear of the loss. */
+	r->served = false;
+	r->committed = 0;
 }
 
 /* With no other in sync, what is left of a broken copy when it is opened again has to do: recover(). It may have broken while

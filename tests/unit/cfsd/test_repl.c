@@ -446,6 +446,25 @@ Test(repl, broken_server_hands_over)
 
 enum { SURVIVED = REPL_ATTACH_LOST | REPL_ATTACH_SURVIVED };
 
+Test(repl, last_copy_that_broke_starts_fresh_when_no_mount_trusts_it_any_more)
+{
+	struct node *n = node_at(A, at(3, 10), 0);
+
+	config(n, 4, A, "1");
+	lease(n, true);
+	step(n, (struct repl_event){ .type = REPL_EV_BROKEN });
+	cr_assert_null(find(n, REPL_ACT_RECOVER, 0));
+	tick(n, 100);
+	cr_assert(find(n, REPL_ACT_RECOVER, 0));
+	step(n, (struct repl_event){ .type = REPL_EV_RECOVERED, .epoch = 4, .status = -EBUSY });
+	tick(n, 50);
+	cr_assert(find(n, REPL_ACT_RECOVER, 0));
+	repl_log_reset(n->log, at(4, 1000));
+	step(n, (struct repl_event){ .type = REPL_EV_RECOVERED, .epoch = 4, .pos = at(4, 1000) });
+	cr_assert(find(n, REPL_ACT_START, 0)->fresh);
+	node_end(n);
+}
+
 Test(repl, copy_that_lost_writes_serves_only_alone_and_recovered)
 {
 	struct node *n = node_at(A, at(3, 10), SURVIVED);
@@ -500,6 +519,7 @@ Test(repl, the_last_copy_that_breaks_goes_on_with_what_is_left)
 	cr_assert_eq(repl_role(n->r), REPL_SERVER);
 	step(n, (struct repl_event){ .type = REPL_EV_BROKEN });
 	cr_assert(find(n, REPL_ACT_STOP, 0));
+	tick(n, 100);
 	cr_assert_eq(find(n, REPL_ACT_RECOVER, 0)->epoch, 5);
 	repl_log_reset(n->log, at(5, 1000));
 	step(n, (struct repl_event){ .type = REPL_EV_RECOVERED, .epoch = 5, .pos = at(5, 1000) });

@@ -306,6 +306,15 @@ static void find_slot(struct client_core *c, struct core_op *op)
 	}
 }
 
+/* The kernel hears of the change that is just ending only after OP. Until then it may ask the next daemon for it again. */
+static void hold_slot(struct client_core *c, struct core_op *op)
+{
+	if (op->change || !op->ident || !c->ending || c->ending->ident != op->ident)
+		return;
+	op->holds = c->ending;
+	c->ending = NULL;
+}
+
 void core_step(struct client_core *c, const struct core_event *ev, uint64_t now_ms, struct core_update *ret_update)
 {
 	struct core_update u = { 0 };
@@ -343,6 +352,7 @@ void core_step(struct client_core *c, const struct core_event *ev, uint64_t now_
 		/* At once: others may want the slot when no more such changes come. */
 		if (ev->op->change && ev->op->again)
 			find_slot(c, ev->op);
+		hold_slot(c, ev->op);
 		enqueue(c, ev->op);
 		break;
 	case CORE_EV_REPLY:
@@ -418,7 +428,7 @@ struct core_op *core_finished(struct client_core *c)
 
 	if (c->ending)
 		c->ending->busy = false;
-	c->ending = op && op->has_slot ? &c->slots[op->slot] : NULL;
+	c->ending = !op ? NULL : op->has_slot ? &c->slots[op->slot] : op->holds;
 	if (op)
 		DL_DELETE(c->finished, op);
 	return op;

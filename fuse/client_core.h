@@ -61,6 +61,7 @@ struct core_op {
 	uint64_t soft_ms; /* for how long there may be no server until it fails; 0: as all of the mount */
 	uint64_t ident;	  /* for a change: the kernel's number of the request; 0: none */
 	uint32_t slot;
+	struct core_slot *holds; /* of the change that this one completes the answer to */
 	bool change; /* needs a slot */
 	bool again;  /* the kernel asks a second time: an earlier daemon may have sent it */
 	bool has_slot;

@@ -712,6 +712,27 @@ Test(client_core, what_the_kernel_asks_for_again_keeps_its_number)
 	cr_assert(other.slot == done.slot && other.seq > done.seq);
 }
 
+Test(client_core, a_slot_is_held_while_its_answer_is_completed)
+{
+	struct core_op change = { .change = true, .ident = 10 }, look = { .ident = 10 };
+	struct fixture f;
+
+	init(&f, 0);
+	ready(&f, 1, 1, 2);
+	submit(&f, &change);
+	cr_assert_eq(TAKE(&f), &change);
+	reply(&f, &change, 0);
+	cr_assert_eq(core_finished(&f.c), &change);
+	submit(&f, &look);
+	cr_assert_null(core_finished(&f.c));
+	cr_assert_eq(TAKE(&f), &look);
+	reply(&f, &look, 0);
+	cr_assert_eq(core_finished(&f.c), &look);
+	cr_assert(f.c.slots[change.slot].busy);
+	cr_assert_null(core_finished(&f.c));
+	cr_assert(!f.c.slots[change.slot].busy);
+}
+
 Test(client_core, slots_of_the_dead_are_free_when_all_was_asked_again)
 {
 	struct core_op sent = { .change = true, .ident = 10 }, next = { .change = true, .ident = 12 };

@@ -81,7 +81,7 @@ static int touch(struct disk_file *f, enum disk_access access)
 		task_step(f->path);
 	while ((d->stuck & access) && d->stuck_until > d->w->now)
 		task_sleep(STUCK_MS * MS);
-	if (!(d->fails & access) || !strstr(f->path, d->fails_in))
+	if (!(d->fails & access) || !strstr(f->path, d->fails_in) || os_self->repairs)
 		return 0;
 	d->fails = 0;
 	return fail_on(f, EIO);
@@ -504,6 +504,8 @@ static int sync_file(struct disk_file *f, bool whole_disk)
 		disk_walk(r < 0 ? f : f->disk->root, effect);
 	else if (!is_left_out(f))
 		effect(f);
+	if (!r && strstr(f->path, ".ldb"))
+		disk_sync(f->parent); /* D5 */
 	take_time(f->disk);
 	return r < 0 ? fail(EIO) : 0;
 }

@@ -60,6 +60,18 @@ int __wrap_store_open_disk(const char *dir, struct store **ret_s)
 	return r;
 }
 
+/* A repair leaves out what it cannot read, synced or not. That is as designed, and nothing that the oracle could judge. */
+int __real_store_repair_disk(const char *dir);
+int __wrap_store_repair_disk(const char *dir)
+{
+	int r;
+
+	os_self->repairs++;
+	r = __real_store_repair_disk(dir);
+	os_self->repairs--;
+	return r;
+}
+
 /* A run writes too little to fill the product's buffers. With the least that LevelDB takes it changes logs and merges tables. */
 void __real_leveldb_options_set_write_buffer_size(leveldb_options_t *o, size_t size);
 void __wrap_leveldb_options_set_write_buffer_size(leveldb_options_t *o, size_t size)

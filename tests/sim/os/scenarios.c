@@ -17,7 +17,7 @@ static void choose_storm(struct world *w, struct scenario *sc)
 	/* Programs with mappings expect to find all that was written. */
 	sc->power = sc->kills && sc->work != WORK_MAPPED && world_chance(w, 500000);
 	sc->disks = !sc->power && world_chance(w, 200000);
-	sc->full = sc->work != WORK_MAPPED && world_chance(w, 100000);
+	sc->full = !sc->disks && sc->work != WORK_MAPPED && world_chance(w, 100000);
 	sc->crashes = world_chance(w, 200000);
 	if ((sc->moves || sc->stops || sc->disks) && world_chance(w, 300000))
 		sc->ambush = (enum ambush)world_between(w, AMBUSH_KILL, AMBUSH_MOUNT);

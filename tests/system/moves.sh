@@ -120,10 +120,11 @@ start_programs()
 	on node1 setsid -f bash /cluster/m/home "${kinds[@]}" >/dev/null 2>&1 </dev/null
 }
 
-# When something went wrong: what the shell was told, and what they said last.
+# When something went wrong: what the shell was told, what they said last, and what they wait for.
 tell_ends()
 {
-	local status=$?
+	local status=$? n
+	[[ $status == 0 ]] || for n in "${nodes[@]}"; do on "$n" ps -eHo pid,stat,etimes,time,wchan:24,args --width 160 || true; done
 	# shellcheck disable=SC2016
 	[[ $status == 0 ]] || on node2 sh -c 'cd /cluster/m && cat ended; for f in *.err */hs_err*; do ! test -s "$f" || tail -vn 15 "$f"; done' || true
 	return "$status"

@@ -2,15 +2,15 @@
 /*
  * Sessions are opened, closed, and kept in the store.
  *
- * What the store knows of them: C|session -> for how many rounds of service its client has been away, le32, and in the highest byte
- * how much of the first half minute (SESSION_PARTS); and R|session|slot, the reply records. After a day of service without its client a session is forgotten.
+ * R|session|slot are the reply records. C|session says for how many rounds of service its client has been away, le32, and in the
+ * highest byte for how much of the first half minute (SESSION_PARTS). After a day of service without its client it is forgotten.
  *
  * Rounds are counted by whoever serves, by its monotonic clock, and go on where the server before has left them. So no
  * date is compared with another machine's, and time in which nobody could have come back does not count. A failover
  * takes back less than a round.
  *
- * A mount that ended without a word leaves its session: after half a minute it has a first round, and holds nothing open any more. When all places are taken, the one whose client has been away for
- * longest goes before its day is over, if it holds nothing open any more.
+ * A mount that ended without a word leaves its session: after half a minute it has a first round, and holds nothing open any more.
+ * When all places are taken, the one of these whose client has been away for longest goes before its day is over.
  */
 #include "cfsd/session_io.h"
 

@@ -110,19 +110,21 @@ const struct token_events token_io_events = { on_revoke, on_fenced, on_stores, o
 
 int token_io_grant(struct request *r)
 {
+	struct volume *v = r->v;
+	struct tokens *tokens = v->serving->tokens;
+	uint64_t now = volume_now_ms(v);
 	const struct op_outcome outcome = op_outcome(r->kind->type, r->msg, r->rep);
 	const struct op_grant *g = outcome.grants;
 	/* A session that lost its connection while the operation waited gets nothing: it could not be taken back. */
-	bool there = session_conn(r->v->serving->sessions, r->session);
+	bool there = session_conn(v->serving->sessions, r->session);
 	/* During a move no reply brings tokens (reply.c), but its pages are there for a moment all the same, and others must
 	   ask for them. */
-	uint32_t kinds = move_grants(r->v->move.core) ? UINT32_MAX : TOKEN_DATA | TOKEN_STORE;
+	uint32_t kinds = move_grants(v->move.core) ? UINT32_MAX : TOKEN_DATA | TOKEN_STORE;
 
 	for (size_t i = 0; i < OP_GRANTS_MAX && g[i].tokens; i++)
-		*g[i].tokens = there && g[i].ino ? token_grant(r->v->serving->tokens, r->session, g[i].ino, g[i].want & kinds, volume_now_ms(r->v),
-						      &r->stamps[i]) : 0;
+		*g[i].tokens = there && g[i].ino ? token_grant(tokens, r->session, g[i].ino, g[i].want & kinds, now, &r->stamps[i]) : 0;
 	if (outcome.listed && *g[0].tokens)
-		*g[0].tokens |= token_grant_listing(r->v->serving->tokens, &r->stamps[0], *outcome.listed, volume_now_ms(r->v));
+		*g[0].tokens |= token_grant_listing(tokens, &r->stamps[0], *outcome.listed, now);
 	/* The next server must know who may store before that one does: the reply waits for this record. */
-	return g[0].tokens && *g[0].tokens & TOKEN_STORE ? commit_notes(r->v) : 0;
+	return g[0].tokens && *g[0].tokens & TOKEN_STORE ? commit_notes(v) : 0;
 }

@@ -199,6 +199,7 @@ bool volume_is_ours(const struct volume *v);
 uint64_t volume_now_ms(const struct volume *v);
 /* The filesystem's own clock, which runs only while it is served. */
 uint64_t volume_clock_ms(const struct volume *v);
+/* Its name, for messages. */
 const char *file_service_node(const struct file_service *svc, uint32_t node);
 
 #endif

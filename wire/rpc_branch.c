@@ -272,7 +272,7 @@ bool rpc_branch_takes(struct rpc_conn *real, struct frame *frame)
 		return false;
 	if (!t)
 		t = twin_new(real, branch);
-	if (t && (t->bytes_in += len) <= RPC_HELD_BYTES_MAX) {
+	if (t && atomic_fetch_add(&t->bytes_in, len) <= RPC_HELD_BYTES_MAX) {
 		post(t->branch->mailbox, t, (struct letter){ .fn = twin_received, .data = frame, .len = len });
 		return true;
 	}

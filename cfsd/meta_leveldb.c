@@ -53,6 +53,7 @@ struct meta_leveldb {
 	int dir;
 	size_t write_buffer;
 	uint64_t boot;
+	atomic_int failed;     /* -errno of the first write that did */
 	atomic_size_t deleted; /* keys, since all was merged */
 	pthread_mutex_t lock;	  /* guards what follows */
 	struct ldb_place durable; /* what is before it in the logs */
@@ -85,7 +86,7 @@ static int error_take(struct meta_leveldb *m, const char *what, char *err)
 	if (!err)
 		return 0;
 	/* A write that the disk refused has damaged nothing: a repair for that could only lose something. */
-	refused = !strcmp(what, "writing") && strstr(err, ".log: ");
+	refused = !strcmp(what, "writing") && strstr(err, strerror(EIO));
 	if (r != -EIO || refused || !atomic_exchange(&m->meta.unreadable, true))
 		log_error("meta", "%s: %s: %s", m->path, what, err);
 	leveldb_free(err);
@@ -218,11 +219,16 @@ static int ldb_apply(struct meta *meta, const void *batch, size_t len, bool sync
 		deleted += !b.val;
 	}
 	atomic_fetch_add(&m->deleted, deleted);
+	/* LevelDB would go on behind a record that is cut short, where nothing can be read again. */
+	if (!r)
+		r = atomic_load(&m->failed);
 	if (!r && sync)
 		begun = begin_sync(m);
 	if (!r) {
 		leveldb_write(m->db, sync ? m->write_sync : m->write, wb, &err);
 		r = error_take(m, "writing", err);
+		if (r < 0)
+			atomic_store(&m->failed, r);
 	}
 	leveldb_writebatch_destroy(wb);
 	return !r && sync ? end_sync(m, begun) : r;

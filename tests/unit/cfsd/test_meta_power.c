@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -267,5 +268,23 @@ Test(meta_power, no_descriptor_is_no_damage, .init = make_dir, .fini = remove_di
 	cr_assert_not(m->unreadable);
 	cr_assert_eq(m->ops->get(m, "k000", 4, &val, &len), 0);
 	free(val);
+	m->ops->close(m);
+}
+
+Test(meta_power, nothing_is_written_behind_a_write_that_failed, .init = make_dir, .fini = remove_dir)
+{
+	struct rlimit limit;
+	struct meta *m;
+
+	signal(SIGXFSZ, SIG_IGN);
+	cr_assert_eq(meta_leveldb_open(dir.path, &m), 0);
+	getrlimit(RLIMIT_FSIZE, &limit);
+	setrlimit(RLIMIT_FSIZE, &(struct rlimit){ 10, limit.rlim_max });
+	cr_assert_lt(m->ops->apply(m, NULL, 0, false), 0);
+	setrlimit(RLIMIT_FSIZE, &limit);
+	cr_assert_lt(m->ops->apply(m, NULL, 0, true), 0, "it could not be read again");
+	m->ops->close(m);
+	cr_assert_eq(meta_leveldb_open(dir.path, &m), 0);
+	put_key(m, 1);
 	m->ops->close(m);
 }

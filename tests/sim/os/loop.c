@@ -17,6 +17,7 @@ struct ready {
 struct loop {
 	struct process *p;
 	struct task *thread; /* that is in uv_run() */
+	bool stops;
 	bool asleep;	     /* there: may be woken */
 	uint64_t now_ms, wake_at, timer_ids;
 	uv_timer_t *timers[MAX];
@@ -153,7 +154,7 @@ static void sleep_until_due(struct loop *l)
 	uv_timer_t *t = first_timer(l);
 
 	l->wake_at = UINT64_MAX;
-	if (l->closing || l->ready)
+	if (l->closing || l->ready || l->stops)
 		wake(l, 0);
 	else if (t)
 		wake(l, us_until(l, t->timeout));
@@ -168,7 +169,7 @@ int uv_run(uv_loop_t *loop, uv_run_mode mode)
 
 	assert(mode == UV_RUN_DEFAULT);
 	l->thread = os_task;
-	while (l->holds > 0) {
+	while (l->holds > 0 && !l->stops) {
 		uv_update_time(loop);
 		run_timers(l);
 		for (unsigned i = 0; i < l->nr_prepares; i++)
@@ -179,7 +180,13 @@ int uv_run(uv_loop_t *loop, uv_run_mode mode)
 			l->checks[i]->check_cb(l->checks[i]);
 		run_closing(l);
 	}
+	l->stops = false;
 	return 0;
+}
+
+void uv_stop(uv_loop_t *loop)
+{
+	of(loop)->stops = true;
 }
 
 int uv_loop_init(uv_loop_t *loop)

@@ -14,9 +14,9 @@ static void mounted(void *ctx)
 	programs_start(ctx);
 }
 
-static void gone(void *user)
+static void gone(void *mount)
 {
-	(void)user;
+	mount_shutdown(mount);
 }
 
 static void removed(void *m)
@@ -49,6 +49,9 @@ static void mount_main(void *arg)
 	must(kept_new(m->kept_fd, &conf.kept));
 	must(mount_start(&m->mount, &conf));
 	uv_run(&m->loop, UV_RUN_DEFAULT);
+	mount_release(&m->mount);
+	uv_run(&m->loop, UV_RUN_DEFAULT);
+	process_kill(&m->daemon);
 }
 
 static void start_daemon(void *arg)

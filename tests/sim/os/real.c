@@ -18,7 +18,7 @@
 #include "tests/sim/oracle/oracle.h"
 #include "tests/sim/os/run.h"
 
-enum { PAUSE_MS = 100 };
+enum { PAUSE_MS = 100, END_MS = 6500 /* cfsd's time to hand over, and its patience after that */ };
 
 void sim_fail(struct sim *s, const char *fmt, ...)
 {
@@ -145,6 +145,32 @@ static void check_moves(struct run *r)
 	}
 }
 
+static void stay_down(struct node *n)
+{
+	process_kill(&n->p);
+}
+
+static void await_end(struct run *r, const struct process *p, const char *name)
+{
+	for (uint64_t until = p->w->now + END_MS * MS; p->w->procs[p->proc].up && p->w->now < until;)
+		world_run(p->w, p->w->now + 10 * MS);
+	if (p->w->procs[p->proc].up)
+		sim_fail(&r->sim, "%s does not end", name);
+}
+
+/* The mounts go, with all that programs have left open, and then the nodes get SIGTERM. Every daemon has to end by itself. */
+static void shut_down(struct run *r)
+{
+	for (unsigned i = 0; i < r->scenario.nr_machines; i++) {
+		kernel_abort(r->machines[i]->p.kernel);
+		await_end(r, &r->machines[i]->daemon, r->machines[i]->name);
+	}
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		node_stop(r->nodes[i], stay_down);
+	for (unsigned i = 0; i < SIM_NODES; i++)
+		await_end(r, &r->nodes[i]->p, r->nodes[i]->name);
+}
+
 static void run(struct run *r)
 {
 	struct world *w = &r->sim.world;
@@ -163,6 +189,8 @@ static void run(struct run *r)
 		oracle_check(store_position(node_server(r)->store));
 	for (unsigned i = 0; i < SIM_NODES && !r->sim.failed; i++)
 		oracle_check_copy(i + 1, r->nodes[i]->store);
+	if (!r->sim.failed && world_chance(w, 200000))
+		shut_down(r);
 }
 
 static void child(const struct sim_conf *conf, struct sim_result *result)

@@ -11,7 +11,7 @@
 #include "fs/meta_key.h"
 #include "fuse/request.h"
 #include "tests/sim/oracle/survey.h"
-#include "tests/sim/os/os.h"
+#include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
 /* A reply record: le64 seq, le16 message number, the reply (cfsd/LAYOUT.md). */
@@ -128,6 +128,15 @@ static void note_removal(struct state *s, const struct batch_item *it)
 	model_edit(m, ino)->freed = true;
 }
 
+/* It is a directory in the root, under a name that the model does not have. */
+static void note_junction(struct state *s)
+{
+	struct model *m = model_copy(s->model);
+
+	model_edit(m, FUSE_ROOT_ID)->nlink++;
+	s->model = m;
+}
+
 /* No record leads to the position of a store that was just formatted. */
 static struct state *state_at(struct wire_logpos pos)
 {
@@ -146,7 +155,9 @@ static void note_record(const struct record *rec)
 	s->maker = os_self->node_id;
 	world_log(os_self->w, os_self->proc, "record %" PRIu64 ".%" PRIu64, rec->pos.epoch, rec->pos.lsn);
 	for (size_t at = 0; batch_next(rec->batch, rec->batch_len, &at, &it) > 0;)
-		if (it.val)
+		if (*(const char *)it.key == META_JUNCTION)
+			note_junction(s);
+		else if (it.val)
 			note_reply(s, &it);
 		else
 			note_removal(s, &it);
@@ -161,6 +172,8 @@ int __wrap_store_apply(struct store *s, const struct record *rec)
 {
 	struct state *known = history_find(history, rec->pos);
 
+	if (s != ((struct node *)os_self)->store)
+		return __real_store_apply(s, rec);
 	if (!known || known->maker == os_self->node_id)
 		note_record(rec);
 	else

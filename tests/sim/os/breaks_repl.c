@@ -97,7 +97,8 @@ void __wrap_repl_step(struct repl *r, const struct repl_event *ev, struct repl_a
 		repl_emit(out, REPL_ACT_COMMIT)->pos.lsn = r->committed = r->last.lsn;
 	if (breaks_on(JOIN_UNSYNCED))
 		skip_syncs(r, ev->now_ms, out);
-	((struct node *)os_self)->is_in_sync = repl_copy(r) == LEASE_COPY_WHOLE && (r->role == REPL_SERVER || r->role == REPL_STANDBY);
+	if (r->fs.id == SIM_FS)
+		((struct node *)os_self)->is_in_sync = repl_copy(r) == LEASE_COPY_WHOLE && (r->role == REPL_SERVER || r->role == REPL_STANDBY);
 }
 
 /* ---- the leader, who is told lies ---- */

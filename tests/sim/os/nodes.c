@@ -42,7 +42,7 @@ int __wrap_lanes_new(const struct lanes_conf *conf, const struct file_service_ho
 int __real_resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos);
 int __wrap_resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 {
-	((struct node *)os_self)->run->nr_copies++;
+	((struct node *)os_self)->run->nr_copies += v->fs == SIM_FS;
 	return __real_resync_start(v, epoch, pos);
 }
 
@@ -52,7 +52,8 @@ int __wrap_store_open_disk(const char *dir, struct store **ret_s)
 	struct node *n = (struct node *)os_self;
 	int r = __real_store_open_disk(dir, ret_s);
 
-	n->store = r < 0 ? NULL : *ret_s;
+	if (atoi(strrchr(dir, '/') + 1) == SIM_FS)
+		n->store = r < 0 ? NULL : *ret_s;
 	if (!r)
 		durable_check(dir, *ret_s);
 	if (r < 0 && !n->disk->nr_errors)

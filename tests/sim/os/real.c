@@ -59,6 +59,18 @@ static struct config *first_config(void)
 	return c;
 }
 
+/* As `cfs fs create` records it. A program makes its junction. */
+static void add_second_fs(struct config *c)
+{
+	struct config_fs *fs = config_add_fs(c, SECOND_FS);
+
+	*fs = c->fs[0];
+	fs->id = SECOND_FS;
+	strcpy(fs->name, "second");
+	strcpy(fs->parent, "root");
+	fs->server = fs->in_sync[0] = 2;
+}
+
 static void start_oracle(struct run *r)
 {
 	const struct scenario *sc = &r->scenario;
@@ -70,9 +82,12 @@ static void start_oracle(struct run *r)
 static void build(struct run *r)
 {
 	struct world *w = &r->sim.world;
+	struct config *c = first_config();
 
+	if (r->scenario.second_fs)
+		add_second_fs(c);
+	r->config = c;
 	r->links = links_new(w);
-	r->config = first_config();
 	programs_init(r);
 	start_oracle(r);
 	for (unsigned i = 0; i < SIM_NODES; i++)
@@ -104,7 +119,7 @@ bool run_is_whole(const struct run *r)
 
 static bool is_together(const struct run *r)
 {
-	if (!programs_are_over(r) || !run_is_whole(r))
+	if (!programs_are_over(r) || !run_is_whole(r) || r->config->fs[r->config->nr_fs - 1].nr_in_sync < SIM_NODES)
 		return false;
 	for (unsigned i = 1; i < SIM_NODES; i++)
 		if (store_position(r->nodes[i]->store).lsn != store_position(r->nodes[0]->store).lsn)

@@ -13,7 +13,7 @@
 #include "tests/sim/os/real.h"
 #include "tests/sim/sim.h"
 
-enum { MACHINES_MAX = 3 };
+enum { MACHINES_MAX = 3, SECOND_FS = SIM_FS + 1 };
 
 struct run;
 
@@ -23,7 +23,7 @@ struct node {
 	struct run *run;
 	char name[16], host[16];
 	struct cfsd cfsd;
-	struct store *store; /* as last opened */
+	struct store *store; /* of the root filesystem, as last opened */
 	struct disk *disk;
 	char dir[32];	     /* where that is mounted */
 	unsigned nr_errors;  /* of the disk, when this daemon began */
@@ -89,6 +89,7 @@ struct scenario {
 	bool disks;   /* fail now and then when something is to be made durable */
 	bool full;    /* disks are, now and then */
 	bool crashes; /* of mount daemons: their holder starts another */
+	bool second_fs; /* below the root, on another server. Only its programs judge it, not the oracle */
 	bool busy;    /* machines: programs get to their answers late */
 	const char *mishap; /* this row of mishaps.c strikes, and more often than it does by chance; may be NULL */
 	enum ambush ambush;

@@ -115,6 +115,7 @@ struct scenario scenario_choose(struct world *w, const char *wanted)
 	sc.pause_us = (sc.work == WORK_LOOKS ? 60 : 250) * MS;
 	if (kinds[kind].choose)
 		kinds[kind].choose(w, &sc);
+	sc.second_fs = sc.work == WORK_MAPPED && !sc.plot && !sc.disks && world_chance(w, 600000);
 	snprintf(sc.name, sizeof(sc.name), "%s/%s", kinds[kind].name, works[sc.work]);
 	world_log(w, 0, "scenario %s%s", sc.name, sc.busy ? ", on busy machines" : "");
 	return sc;

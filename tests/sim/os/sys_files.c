@@ -242,6 +242,15 @@ int sys_fsync(struct kernel *k, int fd)
 	return r;
 }
 
+int sys_ioctl(struct kernel *k, int fd, unsigned cmd, const void *buf, unsigned len)
+{
+	struct fuse_ioctl_in arg = { .fh = k->fds[fd].fh, .cmd = cmd, .in_size = len };
+	struct fuse_ioctl_out out;
+	int r = ASK(k, FUSE_IOCTL, k->fds[fd].inode->nodeid, &out, sizeof(out), PART(arg), { buf, len });
+
+	return r < 0 ? r : out.result;
+}
+
 /* ---- locks: the kernel keeps none itself ---- */
 
 int sys_setlk(struct kernel *k, int fd, uint32_t type, uint64_t first, uint64_t last, bool wait)

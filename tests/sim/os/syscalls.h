@@ -42,6 +42,8 @@ int sys_fsync(struct kernel *k, int fd);
 /* fcntl(2) with F_SETLK or F_SETLKW, for the calling task as a process. TYPE is F_RDLCK, F_WRLCK or F_UNLCK. */
 int sys_setlk(struct kernel *k, int fd, uint32_t type, uint64_t first, uint64_t last, bool wait);
 int sys_flock(struct kernel *k, int fd, uint32_t type, bool wait);
+/* One that only takes something. */
+int sys_ioctl(struct kernel *k, int fd, unsigned cmd, const void *buf, unsigned len);
 int sys_close(struct kernel *k, int fd);
 
 #endif

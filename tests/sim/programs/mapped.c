@@ -3,9 +3,11 @@
  * Programs that hold files open and look at them through mappings, too. Each file has one writer, who announces outside of the
  * filesystem what he has written when his system call has returned. So a reader knows at once what he must find.
  */
+#include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 
+#include "cluster/junction.h"
 #include "tests/sim/programs/program.h"
 
 enum { FILES = 4, GROW_MAX = 16000 };
@@ -13,11 +15,26 @@ enum { FILES = 4, GROW_MAX = 16000 };
 static uint64_t written[FILES]; /* to held file I */
 static uint64_t grown[FILES];	/* how long growing file I is */
 
-static int open_patiently(struct program *p, const char *name, int flags)
+/* All programs try to make its junction, and one succeeds. */
+static int open_second_fs(struct program *p)
+{
+	static const struct junction_ioctl junction = { SECOND_FS, "second" };
+	int r = sys_opendir(p->k, SYS_ROOT, ".");
+
+	if (r >= 0)
+		r = sys_ioctl(p->k, r, JUNCTION_IOCTL_MAKE, &junction, sizeof(junction));
+	if (!r || r == -EALREADY)
+		r = sys_opendir(p->k, SYS_ROOT, junction.name);
+	if (r < 0)
+		sim_fail(&p->run->sim, "%s does not get into the second filesystem: error %d", p->m->name, -r);
+	return r < 0 ? SYS_ROOT : r;
+}
+
+static int open_patiently(struct program *p, int dir, const char *name, int flags)
 {
 	int fd;
 
-	while ((fd = sys_open(p->k, SYS_ROOT, name, flags)) < 0)
+	while ((fd = sys_open(p->k, dir, name, flags)) < 0)
 		program_rest(p);
 	return fd;
 }
@@ -31,11 +48,14 @@ static bool is_writer(const struct program *p, unsigned file)
 /* For reading alone now and then: those never need a token for stores. */
 static void open_files(struct program *p, const char *kind, int fd[FILES])
 {
+	int dirs[2] = { SYS_ROOT, p->run->scenario.second_fs ? open_second_fs(p) : SYS_ROOT };
+
 	for (unsigned i = 0; i < FILES; i++) {
 		char name[16];
 
 		snprintf(name, sizeof(name), "%s%u", kind, i);
-		fd[i] = open_patiently(p, name, (is_writer(p, i) || world_chance(p->w, 500000) ? O_RDWR : O_RDONLY) | O_CREAT);
+		fd[i] = open_patiently(p, dirs[i / 2], name,
+				       (is_writer(p, i) || world_chance(p->w, 500000) ? O_RDWR : O_RDONLY) | O_CREAT);
 	}
 }
 

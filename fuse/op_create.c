@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fuse/lend.h"
 #include "fuse/ops.h"
 #include "fuse/reply.h"
 #include "wire/fileop.h"
@@ -164,11 +165,21 @@ void fuse_op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char 
 	request_call(rq, MSG_link, link_done);
 }
 
+static void junction_shows(void *rq)
+{
+	reply_ioctl_end(rq, 0, NULL, 0);
+}
+
+/* The kernel does not know that an ioctl has made a name, so it is told as if another mount had. */
 static void junction_done(struct request *rq, int status, const void *rep)
 {
+	int r;
+
 	(void)rep;
-	cache_revoke(rq->t->cache, rq->ino, TOKEN_ATTR | TOKEN_NAMES);
-	reply_ioctl_end(rq, status, NULL, 0);
+	cache_name_unknown(rq->t->cache, rq->ino, rq->name);
+	r = status < 0 ? status : lend_recall(rq->t, rq->ino, TOKEN_ATTR | TOKEN_NAMES, junction_shows, rq);
+	if (r <= 0)
+		reply_ioctl_end(rq, r, NULL, 0);
 }
 
 void fuse_op_junction(fuse_req_t req, fuse_ino_t parent, const struct junction_ioctl *what, size_t len)

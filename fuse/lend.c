@@ -127,16 +127,11 @@ static void end_name(void *ctx, const struct loan_id *id, uint64_t ticket)
 
 /* ---- lending ---- */
 
-static uint32_t thread_of(const struct request *rq)
-{
-	return rq->freq ? (uint32_t)fuse_req_ctx(rq->freq)->pid : 0;
-}
-
 void lend_heard(struct request *rq)
 {
 	if (!channel_caller_waits(rq->t->m->channel))
 		return;
-	loans_heard(rq->t->lender->loans, thread_of(rq));
+	loans_heard(rq->t->lender->loans, request_thread(rq));
 	arm(rq->t->lender);
 }
 
@@ -147,7 +142,7 @@ static double lend(struct fstree *t, const struct request *rq, const struct loan
 	bool lent;
 
 	uv_update_time(t->loop);
-	terms.thread = thread_of(rq);
+	terms.thread = request_thread(rq);
 	terms.ms = client_fresh_for(t->client);
 	if (!ld->tick_ns || terms.ms < LEFT_MIN_MS)
 		return 0;
@@ -171,7 +166,7 @@ double lend_attr(struct request *rq, const struct wire_attr *attr, fuse_ino_t nu
 	struct fstree *t = rq->t;
 	const struct vnode *in = vnode_find(t->vnodes, attr->ino);
 
-	if (!is_held(t, in, attr) || inval_is_asking(t->m->inval, thread_of(rq)))
+	if (!is_held(t, in, attr) || inval_is_asking(t->m->inval, request_thread(rq)))
 		return 0;
 	/* While the pages or the size of an open file are being put right, each read(2) has to ask (pages.h). */
 	if (in && (in->dropping || in->revoke || (in->nr_opens && in->kernel_size != attr->size)))
@@ -251,7 +246,7 @@ int lend_change_begins(struct request *rq)
 	struct lender *ld = rq->t->lender;
 	struct loan_id names[OP_NAMES_MAX];
 	size_t n = changed_names(rq, names);
-	int r = n ? loans_change_begins(ld->loans, thread_of(rq), names, n) : 0;
+	int r = n ? loans_change_begins(ld->loans, request_thread(rq), names, n) : 0;
 
 	for (size_t i = 0; i < n && !r; i++)
 		ld->nr_changing[walk_hash(names[i].ino, names[i].name) % PLACES]++;
@@ -287,7 +282,7 @@ void lend_change_ends(struct request *rq, int status, const void *rep)
 		ld->nr_changing[walk_hash(names[i].ino, names[i].name) % PLACES]--;
 		granted &= status < 0 || grants_names(rq, rep, names[i].ino);
 	}
-	loans_change_ends(ld->loans, thread_of(rq), granted);
+	loans_change_ends(ld->loans, request_thread(rq), granted);
 	arm(ld);
 }
 

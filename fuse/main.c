@@ -16,6 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/state_dir.h"
 #include "common/daemon.h"
 #include "common/log.h"
 #include "fuse/attach.h"
@@ -23,6 +24,7 @@
 #include "fuse/kept.h"
 #include "fuse/options.h"
 #include "fuse/serve.h"
+#include "wire/tls.h"
 
 #define EXIT_USAGE 1
 #define EXIT_MOUNT 32
@@ -109,22 +111,24 @@ static int usage(const struct options *o, int r, const char *error)
 /* Started by cfs-holder: the descriptors are in the environment. */
 static int run_daemon(struct program *p, const char *held)
 {
-	struct serve_conf conf = {
-		.dir = p->dir, .soft_ms = p->options.soft_ms, .identity = &p->identity, .config = p->config, .tls = p->tls
-	};
-	int kept_fd, r = -EINVAL;
+	const struct node_identity *id = &p->identity;
+	struct rpc_self self = { .cluster_id = id->cluster_id, .node_id = id->id, .role = RPC_ROLE_CLIENT, .node_name = id->name };
+	char name[WIRE_NAME_MAX + 1];
+	struct mount_conf conf = { .self = &self, .tls = p->tls, .config = p->config, .name = name, .dir = p->dir, .soft_ms = p->options.soft_ms };
+	int proc_fd, kept_fd, r = -EINVAL;
 
-	if (sscanf(held, "%d,%d,%d", &conf.fs_fd, &conf.proc_fd, &kept_fd) == 3) {
+	if (sscanf(held, "%d,%d,%d", &conf.fd, &proc_fd, &kept_fd) == 3) {
 		unsetenv(HELD_ENV);
 		for (int i = 0; i < 3; i++)
-			fcntl((int[]){ conf.fs_fd, conf.proc_fd, kept_fd }[i], F_SETFD, FD_CLOEXEC);
+			fcntl((int[]){ conf.fd, proc_fd, kept_fd }[i], F_SETFD, FD_CLOEXEC);
 		r = kept_new(kept_fd, &conf.kept);
 	}
 	if (r == 0) {
 		/* Not to be looked up: it is we who would be asked. */
 		strcpy(p->dir, kept_head(conf.kept)->dir);
 		daemon_raise_file_limit(); /* Each filesystem that is used takes a connection. */
-		r = serve(&conf);
+		snprintf(name, sizeof(name), "%s:%.190s", id->name, p->dir);
+		r = serve(&conf, proc_fd, id->pid_bits);
 	}
 	if (r == 0)
 		kept_free(conf.kept);

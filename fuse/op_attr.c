@@ -95,15 +95,11 @@ void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino)
 		getattr_go(rq);
 }
 
-static void setattr_done(struct request *rq, int status, const void *rep_)
+static void setattr_done(struct request *rq, const void *rep_)
 {
 	const struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
 	const struct msg_setattr_rep *rep = rep_;
 
-	if (status < 0) {
-		reply_err(rq, status);
-		return;
-	}
 	cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
 	rq->believed = true;
 	/* The kernel takes the size in this reply even if it was told a newer one meanwhile, so an open file gets the newest. */
@@ -150,7 +146,7 @@ void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set
 	msg->size = (uint64_t)st->st_size;
 	msg->atime = nsec_of(st->st_atim);
 	msg->mtime = nsec_of(st->st_mtim);
-	request_call(rq, MSG_setattr, setattr_done);
+	reply_after(rq, MSG_setattr, setattr_done);
 }
 
 static void statfs_done(struct request *rq, int status, const void *rep)

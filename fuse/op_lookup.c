@@ -57,15 +57,11 @@ static void tell(struct request *rq, uint64_t dir, const struct wire_attr *attr)
 		reply_entry(rq, attr);
 }
 
-static void lookup_done(struct request *rq, int status, const void *rep_)
+static void lookup_done(struct request *rq, const void *rep_)
 {
 	const struct msg_lookup_rep *rep = rep_;
 	struct cache *c = rq->t->cache;
 
-	if (status < 0) {
-		reply_err(rq, status);
-		return;
-	}
 	cache_put_name(c, rq->ino, rq->name, rep->attr.ino, rep->attr.mode, rep->dir_tokens, rq->stamp);
 	if (rep->attr.ino)
 		cache_put_attr(c, &rep->attr, rep->tokens, rq->stamp);
@@ -94,7 +90,7 @@ void fuse_op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	rq->ino = dir;
 	rq->msg.lookup.parent = dir;
 	rq->msg.lookup.entry = rq->name;
-	request_call(rq, MSG_lookup, lookup_done);
+	reply_after(rq, MSG_lookup, lookup_done);
 }
 
 void fuse_op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)

@@ -16,14 +16,11 @@ static bool is_stored(const char *name)
 	return !strncmp(name, "user.", 5) || !strncmp(name, "trusted.", 8);
 }
 
-static void getxattr_done(struct request *rq, int status, const void *rep_)
+static void getxattr_done(struct request *rq, const void *rep_)
 {
 	const struct msg_getxattr_rep *rep = rep_;
 
-	if (status < 0)
-		reply_err(rq, status);
-	else
-		reply_xattr(rq, rep->value.p, rep->value.len, rq->size);
+	reply_xattr(rq, rep->value.p, rep->value.len, rq->size);
 }
 
 void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
@@ -43,7 +40,7 @@ void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t s
 	rq->size = size;
 	rq->msg.getxattr.ino = rq->ino;
 	rq->msg.getxattr.attr_name = rq->name;
-	request_call(rq, MSG_getxattr, getxattr_done);
+	reply_after(rq, MSG_getxattr, getxattr_done);
 }
 
 /* The inode's ctime changed, and the reply does not say to what. */
@@ -78,14 +75,11 @@ void fuse_op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const ch
 	request_call(rq, MSG_setxattr, changed_done);
 }
 
-static void listxattr_done(struct request *rq, int status, const void *rep_)
+static void listxattr_done(struct request *rq, const void *rep_)
 {
 	const struct msg_listxattr_rep *rep = rep_;
 
-	if (status < 0)
-		reply_err(rq, status);
-	else
-		reply_xattr(rq, rep->names.p, rep->names.len, rq->size);
+	reply_xattr(rq, rep->names.p, rep->names.len, rq->size);
 }
 
 void fuse_op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
@@ -96,7 +90,7 @@ void fuse_op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 		return;
 	rq->size = size;
 	rq->msg.listxattr.ino = rq->ino;
-	request_call(rq, MSG_listxattr, listxattr_done);
+	reply_after(rq, MSG_listxattr, listxattr_done);
 }
 
 void fuse_op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)

@@ -76,13 +76,6 @@ static void note_size(const struct fstree *t, const struct wire_attr *attr, bool
 		in->kernel_size = believed ? attr->size : VNODE_SIZE_UNSURE;
 }
 
-static void fill_entry(const struct fstree *t, const struct wire_attr *attr, struct fuse_entry_param *ret_e)
-{
-	memset(ret_e, 0, sizeof(*ret_e));
-	ret_e->ino = fstree_fuse_ino(t, attr->ino);
-	fill_stat(t, attr, &ret_e->attr);
-}
-
 /* Which number the kernel is to use for a directory that is looked up or made. */
 static uint64_t dir_number(struct request *rq, const struct wire_attr *attr)
 {
@@ -93,24 +86,33 @@ static uint64_t dir_number(struct request *rq, const struct wire_attr *attr)
 	return (uint64_t)in->place.number << MOUNT_NUMBER_SHIFT;
 }
 
-void reply_entry(struct request *rq, const struct wire_attr *attr)
+/* OPENED: as rq->fi says. False: the kernel has not got it. */
+static bool give_entry(struct request *rq, const struct wire_attr *attr, bool opened)
 {
 	struct fstree *t = rq->t;
-	struct fuse_entry_param e;
+	struct fuse_entry_param e = { .ino = fstree_fuse_ino(t, attr->ino) };
+	bool ok;
 
-	fill_entry(t, attr, &e);
+	fill_stat(t, attr, &e.attr);
 	if (vnode_lookup(t->vnodes, attr->ino) < 0) {
 		reply_err(rq, -ENOMEM);
-		return;
+		return false;
 	}
 	if (S_ISDIR(attr->mode))
 		e.ino |= dir_number(rq, attr);
 	e.entry_timeout = lend_name(rq, attr);
-	note_size(t, attr, false);
+	note_size(t, attr, opened);
 	e.attr_timeout = lend_attr(rq, attr, e.ino);
-	if (fuse_reply_entry(take(rq), &e) < 0)
+	ok = (opened ? fuse_reply_create(take(rq), &e, &rq->fi) : fuse_reply_entry(take(rq), &e)) == 0;
+	if (!ok)
 		vnode_forget(t->vnodes, attr->ino, 1);
 	request_free(rq);
+	return ok;
+}
+
+void reply_entry(struct request *rq, const struct wire_attr *attr)
+{
+	give_entry(rq, attr, false);
 }
 
 void reply_no_entry(struct request *rq)
@@ -143,23 +145,7 @@ bool reply_open(struct request *rq)
 
 bool reply_create(struct request *rq, const struct wire_attr *attr)
 {
-	struct fstree *t = rq->t;
-	struct fuse_entry_param e;
-	bool ok;
-
-	fill_entry(t, attr, &e);
-	if (vnode_lookup(t->vnodes, attr->ino) < 0) {
-		reply_err(rq, -ENOMEM);
-		return false;
-	}
-	e.entry_timeout = lend_name(rq, attr);
-	note_size(t, attr, true);
-	e.attr_timeout = lend_attr(rq, attr, e.ino);
-	ok = fuse_reply_create(take(rq), &e, &rq->fi) == 0;
-	if (!ok)
-		vnode_forget(t->vnodes, attr->ino, 1);
-	request_free(rq);
-	return ok;
+	return give_entry(rq, attr, true);
 }
 
 void reply_lseek(struct request *rq, uint64_t off)
@@ -233,4 +219,18 @@ void reply_lock(struct request *rq, const struct flock *lock)
 {
 	fuse_reply_lock(take(rq), lock);
 	request_free(rq);
+}
+
+static void on_answer(struct request *rq, int status, const void *rep)
+{
+	if (status < 0)
+		reply_err(rq, status);
+	else
+		rq->succeeded(rq, rep);
+}
+
+void reply_after(struct request *rq, enum msg_type type, void (*succeeded)(struct request *rq, const void *rep))
+{
+	rq->succeeded = succeeded;
+	request_call(rq, type, on_answer);
 }

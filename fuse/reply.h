@@ -33,4 +33,7 @@ void reply_ioctl(fuse_req_t freq, const void *buf, size_t len);
 void reply_ioctl_end(struct request *rq, int status, const void *buf, size_t len);
 void reply_lock(struct request *rq, const struct flock *lock);
 
+/* As request_call(), but an error goes straight to the kernel. */
+void reply_after(struct request *rq, enum msg_type type, void (*succeeded)(struct request *rq, const void *rep));
+
 #endif

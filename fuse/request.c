@@ -93,11 +93,6 @@ struct wire_cred request_cred(const struct request *rq)
 	return (struct wire_cred){ .uid = ctx->uid, .gid = ctx->gid };
 }
 
-uint32_t request_thread(const struct request *rq)
-{
-	return rq->freq ? (uint32_t)fuse_req_ctx(rq->freq)->pid : 0;
-}
-
 /* Is SIGKILL pending for thread PID? The kernel turns every fatal signal into it; others must not end a request. */
 static bool is_being_killed(pid_t pid)
 {

@@ -17,6 +17,7 @@ struct request {
 	struct fstree *t;
 	fuse_req_t freq; /* NULL: answered, or never had one (the mount's own) */
 	request_done done;
+	void (*succeeded)(struct request *rq, const void *rep); /* reply_after() */
 	void (*interrupted)(struct request *rq); /* its caller got a signal; NULL: only SIGKILL counts */
 	uint64_t unique; /* the kernel's number of it (channel.h); 0: the mount's own */
 	uint64_t stamp; /* of the cache, when the call was made */
@@ -57,7 +58,10 @@ void request_ignore(struct request *rq, int status, const void *rep);
 /* The caller's effective ids. When they turn out not to be enough for the server, the rest follows by itself. */
 struct wire_cred request_cred(const struct request *rq);
 /* The caller's number as a thread; 0 when it has none here. */
-uint32_t request_thread(const struct request *rq);
+static inline uint32_t request_thread(const struct request *rq)
+{
+	return rq->freq ? (uint32_t)fuse_req_ctx(rq->freq)->pid : 0;
+}
 /* Sends rq->msg to the server. A change happens exactly once. */
 void request_call(struct request *rq, enum msg_type type, request_done done);
 

@@ -1,20 +1,19 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The daemon behind a mount: the session with the filesystem's server, and /cluster/proc, on one loop. The mounts are
+ * The daemon behind a mount: the sessions with the filesystems' servers, and /cluster/proc, on one loop. The mounts are
  * there before it starts, so that operations wait for the cluster instead of finding an empty directory. It ends when they
  * are gone: session closed, nothing left behind.
  */
-#include "cluster/confwatch.h"
-#include "cluster/peers.h"
 #include "fuse/serve.h"
 
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "cluster/confwatch.h"
+#include "cluster/peers.h"
 #include "common/log.h"
 #include "fuse/attach.h"
 #include "fuse/caller.h"
@@ -31,10 +30,6 @@
 
 struct daemon {
 	struct mount mount; /* first: its callbacks get it */
-	const struct serve_conf *conf;
-	struct rpc_self self;
-	char mount_name[512];
-
 	uv_loop_t loop;
 	uv_signal_t signals[3];
 	struct subtree_host host;
@@ -58,8 +53,8 @@ static void on_fs_gone(void *user)
 {
 	struct daemon *d = user;
 
-	log_info("mount", "%s is unmounted", d->conf->dir);
-	attach_remove_proc(kept_head(d->conf->kept)->proc_dir);
+	log_info("mount", "%s is unmounted", d->mount.conf.dir);
+	attach_remove_proc(kept_head(d->mount.kept)->proc_dir);
 	mount_gone(d);
 }
 
@@ -75,8 +70,8 @@ static void on_removed(void *user)
 {
 	struct daemon *d = user;
 
-	log_error("mount", "this node was removed from the cluster: %s is of no more use, unmount it", d->conf->dir);
-	attach_remove_proc(kept_head(d->conf->kept)->proc_dir);
+	log_error("mount", "this node was removed from the cluster: %s is of no more use, unmount it", d->mount.conf.dir);
+	attach_remove_proc(kept_head(d->mount.kept)->proc_dir);
 	_exit(HELD_OVER);
 }
 
@@ -86,7 +81,7 @@ static void on_signal(uv_signal_t *s, int number)
 
 	/* cfs-holder starts what is installed by now, and the kernel asks that for what we leave. */
 	if (number == SIGHUP) {
-		log_info("mount", "making place for another daemon of %s", d->conf->dir);
+		log_info("mount", "making place for another daemon of %s", d->mount.conf.dir);
 		_exit(HELD_AGAIN);
 	}
 	if (d->ending) {
@@ -94,9 +89,9 @@ static void on_signal(uv_signal_t *s, int number)
 		return;
 	}
 	/* Who still uses the mount keeps it, and this process, alive; the next signal does not wait for them. */
-	log_info("mount", "%s: unmounting %s", strsignal(number), d->conf->dir);
+	log_info("mount", "%s: unmounting %s", strsignal(number), d->mount.conf.dir);
 	d->ending = true;
-	inval_unmount(d->mount.inval, d->conf->dir);
+	inval_unmount(d->mount.inval, d->mount.conf.dir);
 }
 
 /* ---- what /cluster/proc gets ---- */
@@ -140,53 +135,30 @@ static void host_file_op(void *ctx, uint32_t fs, enum msg_type type, void *req, 
 	client_submit(t->client, &h->op);
 }
 
-static int start_procfs(struct daemon *d)
+static int start_procfs(struct daemon *d, int fd, unsigned pid_bits)
 {
 	struct channel_conf conf = { .loop = &d->loop,
-				     .fd = d->conf->proc_fd,
-				     .ops = subtree_table(),
+				     .fd = fd,
+				     .ops = &d->proc.ops,
 				     .user = &d->proc,
 				     .gone = on_proc_gone,
-				     .init = &kept_head(d->conf->kept)->proc_init };
+				     .init = &kept_head(d->mount.kept)->proc_init };
 	int r;
 
 	d->host = (struct subtree_host){ .loop = &d->loop,
-					 .node_id = d->conf->identity->id,
-					 .pid_bits = d->conf->identity->pid_bits,
+					 .node_id = d->mount.conf.self->node_id,
+					 .pid_bits = pid_bits,
 					 .ctx = &d->mount,
 					 .config = host_config,
 					 .node_conn = host_node_conn,
 					 .file_op = host_file_op,
 					 .proof = caller_proof };
 	r = procfs_new(&d->host, &d->procfs, &d->proc);
-	d->nr_mounts++;
+	subtree_complete(&d->proc.ops);
 	return r < 0 ? r : channel_new(&conf, &d->proc.channel);
 }
 
 /* ---- start ---- */
-
-static int start_mount(struct daemon *d)
-{
-	const struct node_identity *id = d->conf->identity;
-	struct mount_conf conf = { .loop = &d->loop,
-				   .self = &d->self,
-				   .tls = d->conf->tls,
-				   .config = d->conf->config,
-				   .name = d->mount_name,
-				   .dir = d->conf->dir,
-				   .fd = d->conf->fs_fd,
-				   .soft_ms = d->conf->soft_ms,
-				   .kept = d->conf->kept,
-				   .gone = on_fs_gone,
-				   .removed = on_removed };
-
-	d->self = (struct rpc_self){
-		.cluster_id = id->cluster_id, .node_id = id->id, .role = RPC_ROLE_CLIENT, .node_name = id->name
-	};
-	snprintf(d->mount_name, sizeof(d->mount_name), "%s:%.200s", id->name, d->conf->dir);
-	d->nr_mounts++;
-	return mount_start(&d->mount, &conf);
-}
 
 static void start_signals(struct daemon *d)
 {
@@ -212,7 +184,7 @@ static void tear_down(struct daemon *d)
 	uv_loop_close(&d->loop);
 }
 
-int serve(const struct serve_conf *conf)
+int serve(struct mount_conf *conf, int proc_fd, unsigned pid_bits)
 {
 	bool again = kept_head(conf->kept)->fs_init.len;
 	struct daemon *d = calloc(1, sizeof(*d));
@@ -221,11 +193,14 @@ int serve(const struct serve_conf *conf)
 	/* Memory needed to write pages back must not wait for pages to be written back through us. */
 	prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);
 	if (r == 0) {
-		d->conf = conf;
-		r = start_mount(d);
+		d->nr_mounts = 2;
+		conf->loop = &d->loop;
+		conf->gone = on_fs_gone;
+		conf->removed = on_removed;
+		r = mount_start(&d->mount, conf);
 	}
 	if (r == 0)
-		r = start_procfs(d);
+		r = start_procfs(d, proc_fd, pid_bits);
 	if (r < 0) {
 		log_error("mount", "%s cannot be served: %s", conf->dir, strerror(-r));
 		return r; /* the process ends with it */

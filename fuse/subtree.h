@@ -25,34 +25,20 @@
 #include "cluster/config.h"
 #include "wire/rpc.h"
 
-/* As in struct fuse_lowlevel_ops, with the subtree's context in front. */
-struct subtree_ops {
-	void (*lookup)(void *ctx, fuse_req_t req, fuse_ino_t parent, const char *name);
-	void (*getattr)(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-	void (*setattr)(void *ctx, fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi);
-	void (*readlink)(void *ctx, fuse_req_t req, fuse_ino_t ino);
-	void (*open)(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-	void (*read)(void *ctx, fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
-	void (*write)(void *ctx, fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
-		      struct fuse_file_info *fi);
-	void (*release)(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-	void (*opendir)(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-	void (*readdir)(void *ctx, fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
-	void (*readdirplus)(void *ctx, fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
-	void (*releasedir)(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-	void (*statfs)(void *ctx, fuse_req_t req, fuse_ino_t ino);
-};
-
-struct channel;
-
+/* The userdata of its session. */
 struct subtree {
 	struct channel *channel; /* first, for channel.h */
-	const struct subtree_ops *ops;
+	struct fuse_lowlevel_ops ops;
 	void *ctx;
 };
 
-/* The table for libfuse; its userdata is a struct subtree. */
-const struct fuse_lowlevel_ops *subtree_table(void);
+static inline void *subtree_ctx(fuse_req_t req)
+{
+	return ((struct subtree *)fuse_req_userdata(req))->ctx;
+}
+
+/* Adds to the subtree's own operations the start of the session, and EPERM for all that would make or remove a name. */
+void subtree_complete(struct fuse_lowlevel_ops *ops);
 
 /*
  * STATUS 0 and a connection that is up, or a negative errno (-ENXIO: no such node in the configuration, or what the

@@ -159,9 +159,9 @@ static void lookup_named(struct procfs *fs, fuse_req_t req, enum tree_id id, con
 		fuse_reply_err(req, ENOENT);
 }
 
-static void op_lookup(void *ctx, fuse_req_t req, fuse_ino_t parent_ino, const char *name)
+static void op_lookup(fuse_req_t req, fuse_ino_t parent_ino, const char *name)
 {
-	struct procfs *fs = ctx;
+	struct procfs *fs = subtree_ctx(req);
 	struct tree_node parent, node;
 	const struct tree_entry *e;
 
@@ -182,7 +182,7 @@ static void op_lookup(void *ctx, fuse_req_t req, fuse_ino_t parent_ino, const ch
 	}
 }
 
-static void op_getattr(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct tree_node node;
 
@@ -190,11 +190,11 @@ static void op_getattr(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_fi
 	if (tree_node_of(ino, &node) < 0)
 		fuse_reply_err(req, ESTALE);
 	else
-		answer_node(ctx, req, &node, true);
+		answer_node(subtree_ctx(req), req, &node, true);
 }
 
 /* Opening a control file with > truncates it, which changes nothing. */
-static void op_setattr(void *ctx, fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
+static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *attr, int to_set, struct fuse_file_info *fi)
 {
 	struct tree_node node;
 
@@ -207,21 +207,20 @@ static void op_setattr(void *ctx, fuse_req_t req, fuse_ino_t ino, struct stat *a
 	else if (!(tree_entry(node.id)->mode & 0222))
 		fuse_reply_err(req, EACCES);
 	else
-		answer_node(ctx, req, &node, true);
+		answer_node(subtree_ctx(req), req, &node, true);
 }
 
 /* ---- the whole ---- */
 
-static void op_statfs(void *ctx, fuse_req_t req, fuse_ino_t ino)
+static void op_statfs(fuse_req_t req, fuse_ino_t ino)
 {
 	struct statvfs st = { .f_bsize = 4096, .f_frsize = 4096, .f_namemax = 255 };
 
-	(void)ctx;
 	(void)ino;
 	fuse_reply_statfs(req, &st);
 }
 
-static const struct subtree_ops procfs_ops = {
+static const struct fuse_lowlevel_ops procfs_ops = {
 	.lookup = op_lookup,
 	.getattr = op_getattr,
 	.setattr = op_setattr,
@@ -260,7 +259,7 @@ int procfs_new(const struct subtree_host *host, struct procfs **ret_fs, struct s
 		procfs_free(fs);
 		return r;
 	}
-	*ret_subtree = (struct subtree){ .ops = &procfs_ops, .ctx = fs };
+	*ret_subtree = (struct subtree){ .ops = procfs_ops, .ctx = fs };
 	*ret_fs = fs;
 	return 0;
 }

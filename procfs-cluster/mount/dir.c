@@ -237,9 +237,9 @@ static void collect(struct procfs *fs, fuse_req_t req, fuse_ino_t ino, const str
 		reply_opened(d);
 }
 
-void dir_open(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+void dir_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	collect(ctx, req, ino, fi, (struct reading){ 0 });
+	collect(subtree_ctx(req), req, ino, fi, (struct reading){ 0 });
 }
 
 /* ---- a name in fd or task ---- */
@@ -386,19 +386,19 @@ static void read_or_collect(struct procfs *fs, fuse_req_t req, fuse_ino_t ino, c
 		collect(fs, req, ino, fi, reading);
 }
 
-void dir_read(void *ctx, fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+void dir_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
-	read_or_collect(ctx, req, ino, fi, (struct reading){ size, off, false });
+	read_or_collect(subtree_ctx(req), req, ino, fi, (struct reading){ size, off, false });
 }
 
-void dir_readplus(void *ctx, fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+void dir_readplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
-	read_or_collect(ctx, req, ino, fi, (struct reading){ size, off, true });
+	read_or_collect(subtree_ctx(req), req, ino, fi, (struct reading){ size, off, true });
 }
 
-void dir_release(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+void dir_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct procfs *fs = ctx;
+	struct procfs *fs = subtree_ctx(req);
 	struct dir *d;
 
 	(void)ino;

@@ -16,10 +16,10 @@ void dir_entry_param(const struct tree_node *node, const struct ident *id, struc
 /* Answers the lookup of a descriptor or thread: whether it is there is seen in the listing of its directory. */
 void dir_lookup_below(struct procfs *fs, fuse_req_t req, const struct tree_node *node);
 
-/* Operations of struct subtree_ops; CTX is the procfs. */
-void dir_open(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
-void dir_read(void *ctx, fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
-void dir_readplus(void *ctx, fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
-void dir_release(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+/* Operations of libfuse; subtree_ctx() is the procfs. */
+void dir_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
+void dir_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
+void dir_readplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
+void dir_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 
 #endif

@@ -265,9 +265,9 @@ static void file_shown(void *ctx, int status)
 		reply_open(f);
 }
 
-void file_open(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+void file_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct file *f = file_new(ctx, req, ino, file_shown);
+	struct file *f = file_new(subtree_ctx(req), req, ino, file_shown);
 
 	if (!f)
 		return;
@@ -307,13 +307,13 @@ static void file_shown_again(void *ctx, int status)
 	}
 }
 
-void file_read(void *ctx, fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
+void file_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
-	struct file *f = file_find(ctx, fi->fh);
+	struct file *f = file_find(subtree_ctx(req), fi->fh);
 	size_t at = off < 0 ? 0 : (size_t)off;
 
 	if (!f) {
-		f = file_new(ctx, req, ino, file_shown_again);
+		f = file_new(subtree_ctx(req), req, ino, file_shown_again);
 		if (!f)
 			return;
 		file_add(f, fi->fh);
@@ -331,9 +331,9 @@ void file_read(void *ctx, fuse_req_t req, fuse_ino_t ino, size_t size, off_t off
 	make_content(f, refuse_read);
 }
 
-void file_release(void *ctx, fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+void file_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	struct procfs *fs = ctx;
+	struct procfs *fs = subtree_ctx(req);
 	struct file *f = file_find(fs, fi->fh);
 
 	(void)ino;
@@ -357,9 +357,9 @@ static void link_shown(void *ctx, int status)
 	file_free(f);
 }
 
-void file_readlink(void *ctx, fuse_req_t req, fuse_ino_t ino)
+void file_readlink(fuse_req_t req, fuse_ino_t ino)
 {
-	struct file *f = file_new(ctx, req, ino, link_shown);
+	struct file *f = file_new(subtree_ctx(req), req, ino, link_shown);
 
 	if (f)
 		show_start(&f->show);
@@ -435,10 +435,10 @@ static void write_interrupted(fuse_req_t req, void *data)
 	uv_timer_start(&w->timer, look_at_writer, 0, SIGNALLED_MS);
 }
 
-void file_write(void *ctx, fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
+void file_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
 		     struct fuse_file_info *fi)
 {
-	struct procfs *fs = ctx;
+	struct procfs *fs = subtree_ctx(req);
 	struct written *w = calloc(1, sizeof(*w));
 	struct tree_node node;
 	int r = tree_node_of(ino, &node);

@@ -153,7 +153,8 @@ static void mount_tree(struct fixture *f, const char *dir)
 	if (fuse_opt_add_arg(&args, "procfs_mount") ||
 	    fuse_opt_add_arg(&args, "-ofsname=procfs_mount,default_permissions,allow_other"))
 		errx(1, "no memory");
-	f->session = fuse_session_new(&args, subtree_table(), sizeof(struct fuse_lowlevel_ops), &f->subtree);
+	subtree_complete(&f->subtree.ops);
+	f->session = fuse_session_new(&args, &f->subtree.ops, sizeof(struct fuse_lowlevel_ops), &f->subtree);
 	if (!f->session || fuse_session_mount(f->session, dir) < 0)
 		errx(1, "cannot mount %s", dir);
 	fuse_opt_free_args(&args);

@@ -131,7 +131,7 @@ static bool acquire_room(struct request *r, struct op_env *env)
 {
 	struct volume *v = r->v;
 	enum msg_type type = r->kind->type;
-	int s = late_refuses(v->serving->late_pages, r->session, type, r->msg) ? -EIO : op_execute(env, type, r->msg, r->rep, &v->txn);
+	int s = late_refuses(v->serving->late_pages, r->session, &r->needs) ? -EIO : op_execute(env, type, r->msg, r->rep, &v->txn);
 	int way = s == -ENOSPC ? room_io_make_way(v, env->room.taken) : 0;
 
 	if (s >= 0)

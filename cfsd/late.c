@@ -7,7 +7,6 @@
 #include <utlist.h>
 
 #include "cluster/filelock.h"
-#include "fs/op_row.h"
 
 enum { OTHERS = 1, LATECOMER = 2 };
 
@@ -97,33 +96,23 @@ void late_each(struct late *table, uint64_t session, void (*fn)(void *ctx, uint6
 			fn(ctx, session, f->ino);
 }
 
-bool late_refuses(struct late *table, uint64_t session, enum msg_type type, const void *req)
+bool late_refuses(struct late *table, uint64_t session, const struct op_needs *needs)
 {
-	const struct op_needs needs = op_needs(type, req);
-	const struct latecomer *l = needs.pages ? find(file_of(table, needs.bytes.ino), session) : NULL;
-	struct wire_filelock pages = range(needs.bytes.ino, needs.bytes.off, needs.bytes.len);
+	const struct latecomer *l = needs->pages ? find(file_of(table, needs->bytes.ino), session) : NULL;
+	struct wire_filelock pages = range(needs->bytes.ino, needs->bytes.off, needs->bytes.len);
 
 	pages.session = LATECOMER;
 	return l && filelocks_conflict(l->changed, &pages);
 }
 
-static struct wire_filelock touched_by(enum msg_type type, const void *req, const void *rep)
-{
-	struct op_bytes b = op_outcome(type, req, rep).bytes;
-
-	if (!b.ino)
-		b = op_needs(type, req).bytes;
-	return range(b.ino, b.off, b.len);
-}
-
 /* What the latecomer reads or changes itself, its kernel has as it is now. */
-void late_note(struct late *table, uint64_t session, enum msg_type type, const void *req, const void *rep)
+void late_note(struct late *table, uint64_t session, const struct op_bytes *b, bool changed)
 {
-	struct wire_filelock bytes = table ? touched_by(type, req, rep) : range(0, 0, 0);
+	struct wire_filelock bytes = range(b->ino, b->off, b->len);
 	const struct late *f = file_of(table, bytes.ino);
 
 	for (struct latecomer *l = f ? f->who : NULL; l; l = l->next) {
-		if (l->session != session && !op_is_change(type))
+		if (l->session != session && !changed)
 			continue;
 		bytes.type = l->session == session ? FILELOCK_NONE : FILELOCK_EXCLUSIVE;
 		if (filelocks_put(l->changed, &bytes, 0) < 0)

@@ -9,7 +9,7 @@
 
 #include <stdbool.h>
 
-#include "wire/message.h"
+#include "fs/op_row.h"
 
 /* A table is a pointer to one of these, NULL when it is empty. */
 struct late;
@@ -22,8 +22,8 @@ void late_end(struct late **table, uint64_t session);
 /* Calls FN for each file that SESSION is late with. */
 void late_each(struct late *table, uint64_t session, void (*fn)(void *ctx, uint64_t session, uint64_t ino), void *ctx);
 /* Would this request of SESSION write old pages over newer bytes? */
-bool late_refuses(struct late *table, uint64_t session, enum msg_type type, const void *req);
-/* A request of SESSION was carried out. */
-void late_note(struct late *table, uint64_t session, enum msg_type type, const void *req, const void *rep);
+bool late_refuses(struct late *table, uint64_t session, const struct op_needs *needs);
+/* SESSION has read these bytes, or CHANGED them. */
+void late_note(struct late *table, uint64_t session, const struct op_bytes *b, bool changed);
 
 #endif

@@ -39,7 +39,7 @@ static int take_effect(struct request *r)
 		return s;
 	if (out.told)
 		recent_note(v->serving->told, out.told, r->session, volume_now_ms(v));
-	late_note(v->serving->late_pages, r->session, r->kind->type, r->msg, r->rep);
+	late_note(v->serving->late_pages, r->session, out.bytes.ino ? &out.bytes : &r->needs.bytes, op_is_change(r->kind->type));
 	if (r->needs.closes)
 		release(v, r->session, r->needs.closes);
 	return token_io_grant(r);

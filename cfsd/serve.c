@@ -56,7 +56,14 @@ bool serve_reap(struct volume *v)
 	uint64_t ino;
 	int r;
 
-	if (!v->serves || !s->nr_reap || !sessions_settled(s->sessions))
+	if (!v->serves || (!s->nr_reap && !s->orphans_due) || !sessions_settled(s->sessions))
+		return false;
+	/* Leftovers go before the next request runs, which a quota might refuse because of them. */
+	if (s->orphans_due) {
+		s->orphans_due = false;
+		op_orphans(store_view(v->store), note_orphan, s);
+	}
+	if (!s->nr_reap)
 		return false;
 	ino = s->reap[--s->nr_reap];
 	env = commit_env(v);
@@ -92,10 +99,6 @@ void serve_tick(struct volume *v)
 	token_tick(s->tokens, now);
 	lock_tick(s->locks, now);
 	commit_notes(v);
-	if (s->orphans_due && sessions_settled(s->sessions)) {
-		s->orphans_due = false;
-		op_orphans(store_view(v->store), note_orphan, s);
-	}
 	if (now >= s->walk_at_ms)
 		walk(v);
 	quota_io_tick(v);

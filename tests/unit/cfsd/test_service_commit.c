@@ -313,3 +313,20 @@ Test(service_commit, clock_of_soft_limits_goes_on_at_a_new_epoch)
 	cr_assert_geq(volume_clock_ms(v), 50);
 	world_free(w);
 }
+
+/* Else it would count against a quota, and nothing would say that it is about to go. */
+Test(service_commit, leftover_goes_before_the_last_mount_is_served_again)
+{
+	struct world *w = world_of(2);
+	struct client *c = client_new(w, FIRST);
+	struct msg_getattr_rep at;
+	uint64_t ino;
+
+	cr_assert_eq(create_at(c, next(c), "f", &ino), 0);
+	cr_assert_eq(unlink_name(c, "f"), 0);
+	cr_assert_eq(getattr(c, ino, &at), 0, "it is open");
+	fail_over(w);
+	client_open(c, NULL, 0);
+	cr_assert_neq(getattr(c, ino, &at), 0);
+	world_free(w);
+}

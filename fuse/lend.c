@@ -20,7 +20,7 @@ enum { SPARE_MS = 5, LEFT_MIN_MS = TIME_LATE_MS - (TIME_STALE_MS - TIME_FRESH_MS
 static_assert(TIME_FRESH_MS + LOANS_LOOK_MS + SPARE_MS < TIME_STALE_MS, "the end of freshness is noticed in time");
 static_assert(LOANS_LIMIT_MS + TIME_DROP_PAGES_MS < TIME_REVOKE_MS, "loans and pages are ended one after the other");
 
-enum { PLACES = 509, NS_PER_MS = 1000000 };
+enum { PLACES = 509, WALK_MS = 1000, NS_PER_MS = 1000000 };
 
 struct lender {
 	struct fstree *t;
@@ -30,6 +30,7 @@ struct lender {
 	uint64_t tick_ns;	     /* the kernel's; 0: nothing is lent */
 	uint64_t inherited_until_ms; /* so long an earlier daemon's loans may last */
 	/* By walk_hash(). */
+	struct recent *dirs;	      /* which directory a name has led to */
 	uint64_t missed[PLACES];      /* names that were not found */
 	uint32_t nr_changing[PLACES]; /* our changes of names that are at the server */
 };
@@ -202,18 +203,29 @@ static bool leads_to(struct fstree *t, uint64_t ino, const struct request *rq, c
 	return cache_get_attr(t->cache, ino, &junction) && junction_target(junction.mode, junction.rdev) == rq->t->fs;
 }
 
+/* An rmdir(2) may still be on its way with the directory that had the name before, and walk_seen() has to tell that one. */
+static bool was_other_dir(struct lender *ld, uint64_t hash, const struct wire_attr *attr)
+{
+	uint64_t now = uv_now(ld->t->loop);
+
+	if (attr && S_ISDIR(attr->mode))
+		recent_note(ld->dirs, hash, attr->ino, now);
+	return recent_others(ld->dirs, hash, attr ? attr->ino : 0, now > WALK_MS ? now - WALK_MS : 0);
+}
+
 double lend_name(struct request *rq, const struct wire_attr *attr)
 {
 	struct fstree *t = fstree_of(rq->freq, rq->parent);
 	const struct vnode *in = attr ? vnode_find(rq->t->vnodes, attr->ino) : NULL;
-	uint64_t dir = fstree_ino(rq->parent), ino = 0;
+	uint64_t dir = fstree_ino(rq->parent), hash = walk_hash(dir, rq->name), ino = 0;
 	double timeout;
 
-	if (cache_get_name(t->cache, dir, rq->name, &ino) == CACHE_UNKNOWN || !leads_to(t, ino, rq, attr) ||
-	    lend_is_changing(t, dir, rq->name))
+	if (was_other_dir(t->lender, hash, attr) || lend_is_changing(t, dir, rq->name))
+		return 0;
+	if (cache_get_name(t->cache, dir, rq->name, &ino) == CACHE_UNKNOWN || !leads_to(t, ino, rq, attr))
 		return 0;
 	/* By the token for the attributes the server knows that somebody here may be on the way to the inode. */
-	if (attr ? !is_held(rq->t, in, attr) || drops_pages(in, attr) : !is_missed_again(t->lender, walk_hash(dir, rq->name)))
+	if (attr ? !is_held(rq->t, in, attr) || drops_pages(in, attr) : !is_missed_again(t->lender, hash))
 		return 0;
 	timeout = lend(t, rq, &(struct loan_id){ dir, rq->parent, rq->name }, (struct loan_terms){ 0 });
 	if (timeout > 0)
@@ -332,7 +344,10 @@ int lend_start(struct fstree *t)
 	static const struct loans_host host = { now_ms, went_on, end_attr, end_name };
 	struct lender *ld = calloc(1, sizeof(*ld));
 
-	if (!ld || loans_new(&host, ld, &ld->loans) < 0) {
+	if (!ld)
+		return -ENOMEM;
+	if (recent_new(&ld->dirs) < 0 || loans_new(&host, ld, &ld->loans) < 0) {
+		recent_free(ld->dirs);
 		free(ld);
 		return -ENOMEM;
 	}
@@ -359,6 +374,7 @@ void lend_stop(struct fstree *t)
 	if (!t->lender)
 		return;
 	cache_watch(t->cache, NULL, NULL);
+	recent_free(t->lender->dirs);
 	for (struct loans_waiter *w = loans_free(t->lender->loans), *next; w; w = next) {
 		next = w->next;
 		free(w);

@@ -15,7 +15,7 @@
 #include "wire/fileop.h"
 
 /* L6: waiting for recalls takes at most a twentieth of the time. */
-enum { BAR_FACTOR = 20, BAR_MIN_MS = 10, BAR_SHUT_MS = 200, BAR_MAX_MS = 2000, BAR_PLACES = 1021 };
+enum { BAR_FACTOR = 20, BAR_MIN_MS = 10, BAR_SHUT_MS = 200, BAR_PEACE_MS = 50, BAR_MAX_MS = 2000, BAR_PLACES = 1021 };
 /* The kernel's ticks can come late, so a loan is remembered a little longer than it should last. */
 enum { SLACK_MS = 20 };
 /* A reply lends a name and attributes; renames can add other names. */
@@ -355,6 +355,9 @@ bool loans_recall(struct loans *l, uint64_t ino, uint32_t tokens)
 	bool any = false;
 	struct loan *n;
 
+	/* L6: to lend again in the middle of the same fight would cost the same again. */
+	if (l->barred_until_ms[ino % BAR_PLACES] > now_ms(l) + BAR_SHUT_MS)
+		bar(l, ino, BAR_SHUT_MS + BAR_PEACE_MS);
 	for (n = a ? a->loans : NULL; n; n = n->next) {
 		if (!(tokens & (*n->name ? TOKEN_NAMES : TOKEN_ATTR)))
 			continue;

@@ -13,7 +13,8 @@
  *  L4 After that moment the directory is shut. The kernel checks the permission to search a directory before it uses a name in
  *     it, so it has to ask for the attributes, and the answer waits until the recalled names have ended.
  *  L5 A directory is also shut while this mount changes a lent name in it: other nodes see the change before our kernel does.
- *  L6 What had to be recalled is not lent again for a while, the longer the more it cost.
+ *  L6 What had to be recalled is not lent again for a while, the longer the more it cost; if that was much, not before
+ *     others have stopped changing it.
  */
 #ifndef CFS_FUSE_LOANS_H
 #define CFS_FUSE_LOANS_H

@@ -42,3 +42,15 @@ Test(caller, nobody)
 
 	cr_assert_lt(caller_proof(0, &proof), 0);
 }
+
+Test(caller, a_runnable_thread_has_gone_on_only_when_it_has_run, .timeout = 60)
+{
+	uint64_t mark = 0;
+
+	if (!caller_tick_ns())
+		cr_skip_test("this /proc cannot tell");
+	cr_assert(!caller_went_on((uint32_t)gettid(), false, &mark));
+	while (!caller_went_on((uint32_t)gettid(), false, &mark))
+		;
+	cr_assert(caller_went_on(INT32_MAX, false, &(uint64_t){ 0 }), "there is no such thread");
+}

@@ -201,3 +201,15 @@ Test(loans, a_notification_from_before_a_rename_does_not_count)
 	loans_name_ended(l, &names[1], ticket);
 	cr_assert(loans_is_shut(l, OTHER_DIR));
 }
+
+Test(loans, what_was_dear_to_recall_is_not_lent_while_others_go_on_changing_it)
+{
+	lend(names);
+	for (int i = 0; i < 500; i++) {
+		loans_recall(l, DIR_INO, TOKEN_NAMES);
+		pass(10);
+		cr_assert(!lend(names));
+	}
+	pass(300);
+	cr_assert(lend(names));
+}

@@ -89,3 +89,17 @@ Test(walk, directory_that_was_moved_elsewhere)
 	walk_place_lives(&p);
 	cr_assert_eq(p.number, 2);
 }
+
+Test(walk, a_lent_name_is_seen_without_a_look_up)
+{
+	struct walks *all;
+
+	cr_assert_eq(walks_new(&all), 0);
+	walk_told(all, 5, 1, "x", 10);
+	walk_told_all(all, 1, "x", 11);
+	cr_assert_eq(walk_seen(all, 5, 1, "x"), 11);
+	walk_told(all, 5, 1, "x", 12);
+	cr_assert_eq(walk_seen(all, 5, 1, "x"), 12);
+	cr_assert_eq(walk_seen(all, 6, 1, "x"), 11);
+	walks_free(all);
+}

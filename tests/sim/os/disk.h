@@ -48,7 +48,8 @@ struct disk {
 	uint64_t stuck_until; /* whoever accesses it in one of the ways in `stuck` waits until then */
 	unsigned stuck;
 	unsigned fails;	      /* the next access of one of these kinds gets EIO, */
-	const char *fails_in; /* if the path contains this */
+	const char *fails_in; /* if the path contains this, */
+	unsigned fails_after; /* but so many succeed first */
 
 	unsigned nr_errors; /* EIO and ENOSPC that it has answered */
 };

@@ -83,6 +83,10 @@ static int touch(struct disk_file *f, enum disk_access access)
 		task_sleep(STUCK_MS * MS);
 	if (!(d->fails & access) || !strstr(f->path, d->fails_in) || os_self->repairs)
 		return 0;
+	if (d->fails_after) {
+		d->fails_after--;
+		return 0;
+	}
 	d->fails = 0;
 	return fail_on(f, EIO);
 }

@@ -71,6 +71,7 @@ static void fail_disk(struct run *r)
 	struct disk *d = some_node(r)->disk;
 
 	d->fails = (unsigned)between(r, 1, DISK_READ | DISK_WRITE | DISK_SYNC);
+	d->fails_after = (unsigned)between(r, 0, 6); /* or it would always be the first write of a record */
 	d->fails_in = places[between(r, 0, ARRAY_LEN(places) - 1)];
 }
 

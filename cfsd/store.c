@@ -18,6 +18,7 @@
 #include "cfsd/store_redo.h"
 #include "common/cleanup.h"
 #include "common/fault.h"
+#include "fs/blocks.h"
 #include "fs/inode.h"
 #include "fs/store_keys.h"
 
@@ -620,6 +621,25 @@ int store_settle(struct store *s)
 
 /* ---- after lost writes ---- */
 
+/* A write that is lost may have left its data in a hole. It would be read here, and left out of every copy. */
+static int empty_holes(struct store *s, const struct inode *in)
+{
+	uint64_t hole, end = 0;
+	int r = 0;
+
+	while (!r && in->nr_holes && end < in->size) {
+		r = blocks_seek(&s->view, in, end, true, &hole);
+		if (r < 0 || hole >= in->size)
+			break;
+		r = blocks_seek(&s->view, in, hole, false, &end);
+		if (r == -ENXIO)
+			end = in->size;
+		if (!r || r == -ENXIO)
+			r = s->data->ops->punch(s->data, in->ino, hole, end - hole);
+	}
+	return r;
+}
+
 /* The backing file of an inode, as it may be after any of the last changes was lost or was not. */
 static int recover_file(struct store *s, const struct data_item *f)
 {
@@ -633,7 +653,8 @@ static int recover_file(struct store *s, const struct data_item *f)
 		return r;
 	if (r < 0 || !S_ISREG(in.mode) || in.layout == INODE_INLINE)
 		return s->data->ops->remove(s->data, f->ino);
-	return f->size > in.size ? s->data->ops->truncate(s->data, f->ino, in.size) : 0;
+	r = f->size > in.size ? s->data->ops->truncate(s->data, f->ino, in.size) : 0;
+	return r < 0 ? r : empty_holes(s, &in);
 }
 
 static int recover_data(struct store *s)

@@ -61,7 +61,9 @@ static void check_contents(struct history *h, const struct state *r, const struc
 	const struct model_inode *kept = model_find(r->parent->model, left->ino);
 
 	for (unsigned i = 0; i < left->size; i++)
-		if (left->cells[i] != kept->cells[i] && !may_be_left(h, r, left, i) && !is_uncovered(h, r, left, i))
+		if (left->cells[i] && !(left->blocks & 1u << i / PAGE_CELLS))
+			sim_fail(h->sim, "inode %" PRIu64 " was recovered with data in a hole", left->ino);
+		else if (left->cells[i] != kept->cells[i] && !may_be_left(h, r, left, i) && !is_uncovered(h, r, left, i))
 			sim_fail(h->sim, "cell %u of inode %" PRIu64 " was recovered as %u, which it has not been since it was synced", i,
 				 left->ino, left->cells[i]);
 }

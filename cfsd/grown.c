@@ -41,7 +41,7 @@ void grown_watch(struct request *r)
 void grown_replayed(struct request *r)
 {
 	r->watched = r->needs.resizes;
-	r->size = UINT64_MAX; /* Nobody knows whether it grew, so its last byte may not be the one that was written. */
+	r->size = UINT64_MAX; /* Nobody knows whether it grew. */
 }
 
 /* The status does not matter: a mount that cannot be told has lost its session, and asks anew. */
@@ -83,7 +83,6 @@ bool grown_tell(struct request *r)
 		return true;
 	}
 	t.msg.size = out.file->size;
-	t.msg.last = out.last;
 	t.msg.ask = out.file->size < r->size;
 	sessions_each(v->serving->sessions, tell_one, &t);
 	if (r->nr_told)

@@ -227,13 +227,11 @@ static void note_sharing(struct op_env *env, struct copying *c, struct txn *txn)
 	inode_save(txn, &c->from);
 }
 
-static int copy_data(struct op_env *env, struct copying *c, struct txn *txn, uint8_t *ret_last)
+static int copy_data(struct op_env *env, struct copying *c, struct txn *txn)
 {
 	struct inode before = c->to;
-	int r = content_read(env, &c->from, ret_last, 1, c->from_off + c->len - 1);
+	int r = content_copy(env, &c->from, c->from_off, &c->to, c->off, c->len, txn);
 
-	if (!r)
-		r = content_copy(env, &c->from, c->from_off, &c->to, c->off, c->len, txn);
 	if (!r)
 		note_sharing(env, c, txn);
 	take_room(env, &before, &c->to, c->len);
@@ -268,7 +266,7 @@ int op_copy_range(struct op_env *env, const struct msg_copy_range_req *req, stru
 	if (!r && c.len) {
 		r = cut_piece(env, &c);
 		if (!r)
-			r = c.hole ? copy_hole(env, &c, txn) : copy_data(env, &c, txn, &rep->last);
+			r = c.hole ? copy_hole(env, &c, txn) : copy_data(env, &c, txn);
 		if (r < 0)
 			return r;
 		/* The set-id bits go as with fallocate(2). */

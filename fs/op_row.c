@@ -22,11 +22,6 @@
 /* Who makes something is likely to fill it. */
 #define GRANT_NEW GRANT(tokens, p->attr.ino, S_ISDIR(p->attr.mode) ? OF_DIR : S_ISREG(p->attr.mode) ? OF_FILE : TOKEN_ATTR)
 
-static uint8_t last_of(const struct wire_blob *data, uint32_t written)
-{
-	return written && written <= data->len ? ((const uint8_t *)data->p)[written - 1] : 0;
-}
-
 /* ---- the columns ---- */
 
 #define FIELDS(...) { __VA_ARGS__ }

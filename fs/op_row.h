@@ -78,7 +78,6 @@ struct op_outcome {
 	uint64_t told;			       /* a name led the caller to this inode, so he may come by its number next */
 	struct op_bytes bytes;		       /* what it really wrote, where the request could not say */
 	const struct wire_attr *file;	       /* the file of op_needs.bytes after a change */
-	uint8_t last;			       /* the last byte that it wrote */
 	bool idle;			       /* it changed nothing after all */
 	bool misfit;			       /* the reply cannot be one to this request */
 	uint64_t touched[2];		       /* files whose names or extended attributes it changed */

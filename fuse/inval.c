@@ -24,7 +24,7 @@
 #include "common/log.h"
 #include "fuse/attach.h"
 
-enum { PAGE_BYTES = 4096, THREADS_MAX = 32 };
+enum { THREADS_MAX = 32 };
 /* Names are dealt with by a few threads only: each may wait long for a directory, and pages must not wait behind them. */
 enum { NAME_LANES = 4 };
 
@@ -36,7 +36,6 @@ struct item {
 	bool asks;
 	char *unmount; /* instead of an inode */
 	uint64_t size; /* 0: its pages are dropped; else it has become so long */
-	uint8_t last;  /* byte then */
 	bool *ret_known;
 	mailbox_fn done;
 	void *ctx;
@@ -94,17 +93,17 @@ static struct item *next_item(struct notifier *n)
 }
 
 /*
- * Of what the daemon can say only content raises the size that the kernel knows, so it is given the last byte. In a page of
- * its own that makes the whole page good in the kernel's eyes, without a token: dropped at once.
+ * Of what the daemon can say only content raises the size that the kernel knows. But any byte that we gave it could be older than
+ * what a process here has put into the page meanwhile. So the byte cannot be read: the kernel sets the size first, fails with EFAULT,
+ * and leaves the page as it is (fuse_notify_store(); tests/lib/sharing.c would notice a kernel that does otherwise).
  */
 static void store_end(struct inval *iv, struct item *it)
 {
-	struct fuse_bufvec buf = FUSE_BUFVEC_INIT(1);
+	struct fuse_notify_store_out arg = { .nodeid = it->ino, .offset = it->size - 1, .size = 1 };
+	struct fuse_out_header head = { .len = sizeof(head) + sizeof(arg) + 1, .error = FUSE_NOTIFY_STORE };
+	struct iovec iov[] = { { &head, sizeof(head) }, { &arg, sizeof(arg) }, { NULL, 1 } };
 
-	buf.buf[0].mem = &it->last;
-	*it->ret_known = fuse_lowlevel_notify_store(iv->se, it->ino, (off_t)it->size - 1, &buf, 0) != -ENOENT;
-	if ((it->size - 1) % PAGE_BYTES == 0)
-		fuse_lowlevel_notify_inval_inode(iv->se, it->ino, (off_t)it->size - 1, 1);
+	*it->ret_known = writev(fuse_session_fd(iv->se), iov, 3) >= 0 || errno != ENOENT;
 }
 
 /* Versions of libfuse disagree about the function for this, and older headers lack the flag. */
@@ -284,10 +283,10 @@ int inval_name(struct inval *iv, uint64_t fuse_dir, const char *name, mailbox_fn
 	return 0;
 }
 
-void inval_grown(struct inval *iv, uint64_t fuse_ino, uint64_t size, uint8_t last, bool *ret_known, mailbox_fn done, void *ctx)
+void inval_grown(struct inval *iv, uint64_t fuse_ino, uint64_t size, bool *ret_known, mailbox_fn done, void *ctx)
 {
 	*ret_known = false;
-	tell(iv, &(struct item){ .ino = fuse_ino, .size = size, .last = last, .ret_known = ret_known, .done = done, .ctx = ctx });
+	tell(iv, &(struct item){ .ino = fuse_ino, .size = size, .ret_known = ret_known, .done = done, .ctx = ctx });
 }
 
 void inval_ask(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx)

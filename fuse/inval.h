@@ -25,10 +25,10 @@ void inval_attr(struct inval *iv, uint64_t fuse_ino);
 /* The kernel shall look NAME up before it uses it again; then DONE, until which NAME stays. 0 or -ENOMEM. */
 int inval_name(struct inval *iv, uint64_t fuse_dir, const char *name, mailbox_fn done, void *ctx);
 /*
- * The file ends at SIZE now, further on than the kernel knows; LAST is its last byte. Then DONE. Not RET_KNOWN: the kernel has no
+ * The file ends at SIZE now, further on than the kernel knows. Then DONE. Not RET_KNOWN: the kernel has no
  * such inode, or not yet.
  */
-void inval_grown(struct inval *iv, uint64_t fuse_ino, uint64_t size, uint8_t last, bool *ret_known, mailbox_fn done, void *ctx);
+void inval_grown(struct inval *iv, uint64_t fuse_ino, uint64_t size, bool *ret_known, mailbox_fn done, void *ctx);
 /*
  * Makes the kernel ask for the inode's attributes. The answer it believes: what overtakes that to others, and makes the kernel
  * ignore it, comes from this thread alone. Then DONE.

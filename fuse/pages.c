@@ -52,7 +52,6 @@ struct growth {
 	struct mount *m;
 	struct fstree *t;
 	uint64_t ino, size, since_ms;
-	uint8_t last;
 	bool known;
 	mailbox_fn done;
 	void *ctx;
@@ -273,10 +272,10 @@ static void on_growth_stuck(uv_timer_t *timer)
 static void tell_growth(struct growth *g)
 {
 	uv_timer_start(&g->timer, on_growth_stuck, STUCK_MS, 0);
-	inval_grown(g->t->m->inval, fstree_fuse_ino(g->t, g->ino), g->size, g->last, &g->known, on_told, g);
+	inval_grown(g->t->m->inval, fstree_fuse_ino(g->t, g->ino), g->size, &g->known, on_told, g);
 }
 
-void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, uint8_t last, mailbox_fn done, void *ctx)
+void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn done, void *ctx)
 {
 	struct growth *g = t->m->inval ? malloc(sizeof(*g)) : NULL;
 
@@ -285,7 +284,7 @@ void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, uint8_t last
 		return;
 	}
 	*g = (struct growth){
-		.m = t->m, .t = t, .ino = in->ino, .size = size, .since_ms = uv_now(t->loop), .last = last, .done = done, .ctx = ctx
+		.m = t->m, .t = t, .ino = in->ino, .size = size, .since_ms = uv_now(t->loop), .done = done, .ctx = ctx
 	};
 	uv_timer_init(t->loop, &g->timer);
 	g->timer.data = g;

@@ -23,7 +23,7 @@ void pages_write_begins(struct vnode *in);
 /* Do others change its contents just now? */
 bool pages_contended(const struct fstree *t, const struct vnode *in);
 /* The file has become longer at the server. DONE: the kernel knows. */
-void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, uint8_t last, mailbox_fn done, void *ctx);
+void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn done, void *ctx);
 /*
  * The server says that the file has SIZE bytes. A reply does not always make the kernel believe it: that to an open has no
  * size, and the kernel ignores one to what it asked before a notification, and goes by the size it has. So that one is made right

@@ -104,7 +104,7 @@ bool fs_model_same_reply(enum msg_type type, const void *a, const void *b, bool 
 	case MSG_copy_range: {
 		const struct msg_copy_range_rep *x = a, *y = b;
 
-		return x->copied == y->copied && x->last == y->last && same_attr(&x->attr, &y->attr, times);
+		return x->copied == y->copied && same_attr(&x->attr, &y->attr, times);
 	}
 	case MSG_readdir: {
 		const struct msg_readdir_rep *x = a, *y = b;

@@ -187,7 +187,6 @@ IO(copy_range)
 		model_touch_content(m, n);
 	}
 	p->copied = len;
-	p->last = len ? n->bytes[q->off + len - 1] : 0;
 	p->attr = n->a;
 	return 0;
 }

@@ -538,11 +538,11 @@ Test(op_io, copies_are_made_at_each_copy)
 
 	cr_assert_eq(write_at(0, "small", 0, NULL), 0);
 	cr_assert_eq(copy_range(file, 1, to, 0, 1000, &rep), 0);
-	cr_assert(rep.copied == 4 && rep.last == 'l' && rep.attr.size == 4 && rep.attr.ino == to);
+	cr_assert(rep.copied == 4 && rep.attr.size == 4 && rep.attr.ino == to);
 	cr_assert_eq(fx.txn.extents.len, 0);
 	cr_assert_eq(write_at(CONTENT_HEAD - 1, "large", 0, NULL), 0);
 	cr_assert_eq(copy_range(file, 0, to, 0, UINT64_MAX, &rep), 0);
-	cr_assert(rep.copied == CONTENT_HEAD + 4 && rep.last == 'e');
+	cr_assert(rep.copied == CONTENT_HEAD + 4);
 	cr_assert_eq(extent_next(fx.txn.extents.buf, fx.txn.extents.len, &pos, &e), 1);
 	cr_assert(e.kind == EXTENT_COPY && e.ino == to && e.from == file && e.off == CONTENT_HEAD && e.len == 4);
 	cr_assert_eq(pos, fx.txn.extents.len);

@@ -300,10 +300,11 @@ static int file_truncate(struct data *data, uint64_t ino, uint64_t size)
 	return r;
 }
 
-/* For filesystems without hole punching. */
+/* For filesystems without hole punching. What reads as zeros is left alone, for it may take no room yet. */
 static int zero_range(int fd, uint64_t off, uint64_t len)
 {
 	static const uint8_t zeros[65536];
+	uint8_t there[sizeof(zeros)];
 	struct stat st;
 
 	if (fstat(fd, &st) < 0)
@@ -314,7 +315,8 @@ static int zero_range(int fd, uint64_t off, uint64_t len)
 		len = (uint64_t)st.st_size - off;
 	for (uint64_t done = 0; done < len;) {
 		size_t n = len - done < sizeof(zeros) ? (size_t)(len - done) : sizeof(zeros);
-		int r = file_write_all(fd, zeros, n, off + done);
+		bool is_zero = pread(fd, there, n, (off_t)(off + done)) == (ssize_t)n && !memcmp(there, zeros, n);
+		int r = is_zero ? 0 : file_write_all(fd, zeros, n, off + done);
 
 		if (r < 0)
 			return r;

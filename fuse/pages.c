@@ -24,6 +24,8 @@ enum { RECORD_MS = 2, PAUSE_MS = 100 };
 enum { AGAIN_MS = 1 };
 /* A notification that takes longer waits for a page. */
 enum { STUCK_MS = 10 };
+/* So often the kernel is made to ask for a size while readers keep it from believing the answer. */
+enum { ASKS_MAX = 3 };
 
 /* So long after a revoke its pages are not worth having. */
 enum { CONTENDED_MS = 1000 };
@@ -292,10 +294,40 @@ void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn d
 	tell_growth(g);
 }
 
+struct asking {
+	struct fstree *t;
+	uint64_t ino;
+	uint32_t nr_ends, passes;
+	mailbox_fn go;
+	void *ctx;
+};
+
+/* A short READ makes the kernel ignore even the notifier's question, and one beyond the end leaves it with too large a size. */
+static void on_asked(void *ctx)
+{
+	struct asking *a = ctx;
+	struct vnode *in = a->t->m->inval ? vnode_find(a->t->vnodes, a->ino) : NULL;
+
+	if (in && in->nr_ends != a->nr_ends) {
+		in->kernel_size = VNODE_SIZE_UNSURE;
+		a->nr_ends = in->nr_ends;
+		if (++a->passes < ASKS_MAX) {
+			inval_ask(a->t->m->inval, fstree_fuse_ino(a->t, a->ino), on_asked, a);
+			return;
+		}
+	}
+	if (a->go)
+		a->go(a->ctx);
+	free(a);
+}
+
 bool pages_tell_size(struct fstree *t, const struct vnode *in, uint64_t size, mailbox_fn go, void *ctx)
 {
-	if (size == in->kernel_size || !t->m->inval)
+	struct asking *a = size == in->kernel_size || !t->m->inval ? NULL : malloc(sizeof(*a));
+
+	if (!a)
 		return false;
-	inval_ask(t->m->inval, fstree_fuse_ino(t, in->ino), go, ctx);
+	*a = (struct asking){ .t = t, .ino = in->ino, .nr_ends = in->nr_ends, .go = go, .ctx = ctx };
+	inval_ask(t->m->inval, fstree_fuse_ino(t, in->ino), on_asked, a);
 	return true;
 }

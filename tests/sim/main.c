@@ -122,7 +122,8 @@ static bool run_seed(const struct args *a, uint64_t seed)
 	a->totals->calls += result.nr_calls;
 	if (!ok)
 		printf("seed %" PRIu64 ": %s\n", seed, result.why);
-	return ok;
+	/* A seed that crashed has no time. It does not show that a broken rule would be noticed. */
+	return ok || (a->expect && !a->raft && !result.virtual_us);
 }
 
 /* Worker J of the jobs takes every jobs'th seed. Exit: 0 nothing found, 1 found. */

@@ -224,6 +224,22 @@ static int lose_looker(struct run *r)
 	return delay_looker(r);
 }
 
+static int let_all_look(struct run *r)
+{
+	r->all_look = true;
+	return hurry(r, 60);
+}
+
+/* The server knows at once that the looker is gone, and the looker does not. */
+static int desert_looker(struct run *r)
+{
+	lose_looker(r);
+	links_tear(r->links, server, r->looker->daemon.proc);
+	hurry(r, 100);
+	node_stop(r->nodes[server - 1], start_again);
+	return 0;
+}
+
 static int lie_in_wait(struct run *r)
 {
 	at_yield = between(r, 0, 1) ? deafen_server : lose_looker;
@@ -276,8 +292,10 @@ static const step_fn plots[][STEPS_MAX + 1] = {
 	[PLOT_LATECOMER] = { work, delay_looker, kill_server, await_successor, go_on, work, heal },
 	[PLOT_ISLAND] = { delay_looker, keep_others_off, maroon_server, await_other_server, go_on, heal },
 	[PLOT_FAREWELL] = { lie_in_wait, stop_server, await_other_server, heal, go_on, go_on, go_on },
+	[PLOT_DESERTION] = { let_all_look, desert_looker, await_other_server, heal, go_on, go_on, go_on },
 	[PLOT_LAGGARD] = { shun_standby, await_dropped, kill_server, await_successor, heal },
 	[PLOT_REJOIN] = { kill_standby, await_dropped, await_whole, darken_others, await_standby_alone, darken_standby },
+	[PLOT_CASCADE] = { work, darken_others, await_standby_alone, darken_standby },
 	[PLOT_BLACKOUT] = { work, darken_others, darken_standby },
 	[PLOT_BROWNOUT] = { work, darken_others, kill_standby_for_long },
 	[PLOT_EXILE] = { work, exile_looker, heal },

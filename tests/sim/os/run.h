@@ -60,6 +60,7 @@ enum plot {
 	PLOT_LATECOMER, /* it dies, and the looker is late at the next one */
 	PLOT_ISLAND,	/* it is cut off together with the looker, and replaced */
 	PLOT_FAREWELL,	/* it hands over and ends; it or the looker does not hear that another one serves */
+	PLOT_DESERTION, /* it hands over just after it has lost the looker */
 	PLOT_LAGGARD,	/* it dies while a member is alive and not in sync */
 	PLOT_EXILE,	/* the looker is away for longer than its locks are kept */
 	PLOT_TEARS,	/* connections break, and the server does not notice */
@@ -68,6 +69,7 @@ enum plot {
 	PLOT_ECHO,	/* others see the looker's changes long before it has the answers */
 	PLOT_BROWNOUT,	/* two nodes lose power, and the third is away with a whole copy */
 	PLOT_BLACKOUT,	/* all lose power at once */
+	PLOT_CASCADE,	/* a standby is the last to lose power */
 	PLOT_REJOIN,	/* the copy that has just come into sync is the last to lose power */
 };
 

@@ -60,7 +60,8 @@ static const struct kind {
 	{ "failover", 5, { .plot = PLOT_FAILOVER }, NULL },
 	{ "latecomer", 4, { .plot = PLOT_LATECOMER }, NULL },
 	{ "island", 4, { .plot = PLOT_ISLAND }, NULL },
-	{ "farewell", 3, { .plot = PLOT_FAREWELL }, NULL },
+	{ "desertion", 1, { .plot = PLOT_DESERTION }, NULL },
+	{ "farewell", 2, { .plot = PLOT_FAREWELL }, NULL },
 	{ "laggard", 2, { .plot = PLOT_LAGGARD }, NULL },
 	{ "exile", 2, { .plot = PLOT_EXILE }, NULL },
 	{ "tears", 4, { .plot = PLOT_TEARS }, NULL },
@@ -69,7 +70,8 @@ static const struct kind {
 	{ "echo", 1, { .plot = PLOT_ECHO }, NULL },
 	{ "brownout", 2, { .plot = PLOT_BROWNOUT }, NULL },
 	{ "blackout", 6, { .plot = PLOT_BLACKOUT, .power = true }, NULL },
-	{ "rejoin", 4, { .plot = PLOT_REJOIN, .power = true }, NULL },
+	{ "cascade", 2, { .plot = PLOT_CASCADE, .power = true }, NULL },
+	{ "rejoin", 2, { .plot = PLOT_REJOIN, .power = true }, NULL },
 };
 
 static const char *const works[] = { [WORK_FILES] = "files",   [WORK_NAMES] = "names", [WORK_CONTENTS] = "contents",

@@ -180,9 +180,10 @@ void name_set(struct inode *dir, const char *name, struct inode *in, uint64_t un
 
 void name_move(struct inode *dir, const char *name, struct inode *to_dir, const char *to)
 {
-	const struct dentry *d = find_name(dir, name);
+	const struct dentry *d;
 
-	name_drop(to_dir, to);
+	name_drop(to_dir, to); /* which may be the same name */
+	d = find_name(dir, name);
 	if (!d)
 		return;
 	name_set(to_dir, to, d->inode, d->until);

@@ -10,6 +10,7 @@
 #include "cli/ask.h"
 #include "cli/cmd.h"
 #include "cli/reach.h"
+#include "cluster/junction.h"
 #include "common/cleanup.h"
 
 enum { STATUS_MS = 4000 };
@@ -65,9 +66,10 @@ static void print_json(const struct view *v)
 	}
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		const struct config_fs *fs = &c->fs[i];
+		const char *path = fs->id == JUNCTION_ROOT_FS ? "/" : NULL; /* Only servers know the others': cfs fs list asks them. */
 
 		json_array_append_new(filesystems,
-				      json_pack("{s:s, s:s?, s:I, s:o, s:o}", "name", fs->name, "server",
+				      json_pack("{s:s, s:s?, s:s?, s:I, s:o, s:o}", "name", fs->name, "path", path, "server",
 						name_of(c, fs->server), "epoch", (json_int_t)fs->epoch, "in_sync",
 						names(c, fs->in_sync, fs->nr_in_sync), "members",
 						names(c, fs->members, fs->nr_members)));

@@ -90,10 +90,27 @@ static bool fits_unheeded(const struct history *h, const struct call *c)
 	return at < c->earliest;
 }
 
+/* A listing of several parts is of no single moment, as POSIX allows: each name has to be as it was at some moment of it. */
+static bool fits_name_by_name(const struct history *h, const struct call *c)
+{
+	unsigned fitted = 0;
+
+	for (size_t at = c->earliest; at < h->nr_line && h->line[at]->made < c->answered; at++) {
+		const struct model_inode *dir = model_find(h->line[at]->model, c->ino);
+
+		for (unsigned name = 0; dir && name < NAMES; name++)
+			if (dir->entries[name] == c->ret_entries[name])
+				fitted |= 1u << name;
+	}
+	return fitted == (1u << NAMES) - 1;
+}
+
 static bool place_look(const struct history *h, struct call *c)
 {
 	c->place = c->earliest;
 	if (is_excused(h, c) || fits(h, c->place, c) || fits_before_neighbours(h, c) || fits_unheeded(h, c))
+		return true;
+	if (c->is_resumed && !c->status && fits_name_by_name(h, c))
 		return true;
 	while (++c->place < h->nr_line && h->line[c->place]->made < c->answered)
 		if (fits(h, c->place, c))

@@ -48,6 +48,7 @@ struct call {
 
 	int status;
 	uint64_t ret_ino, ret_entries[NAMES];
+	bool is_resumed; /* a listing that one mount daemon began and another ended */
 	uint16_t ret_cells[PAGE_CELLS];
 	unsigned ret_nlink;
 

@@ -141,12 +141,14 @@ static void use_dir(struct user *u, enum call_kind kind)
 	int at = pick_dir(u);
 	struct call *c = begin(u, kind, at, (struct call){ 0 });
 	int fd = sys_opendir(u->k, at, ".");
+	uint64_t daemon = u->p->m->mount.started;
 
 	if (fd < 0) {
 		oracle_answer(c, fd);
 		return;
 	}
 	oracle_answer(c, kind == CALL_LIST ? sys_readdir(u->k, fd, listed, c) : sys_fsync(u->k, fd));
+	c->is_resumed = kind == CALL_LIST && daemon != u->p->m->mount.started;
 	sys_close(u->k, fd);
 }
 

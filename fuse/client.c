@@ -331,13 +331,18 @@ static void carry_out(struct client *cl, const struct core_update *u, const void
 static void step(struct client *cl, const struct core_event *ev, const void *rep)
 {
 	struct core_update u;
+	struct core_slot *outer;
 	struct core_op *op;
 
 	core_step(&cl->core, ev, uv_now(cl->conf.loop), &u);
 	if (u.flags)
 		carry_out(cl, &u, rep);
+	/* A done() may ask for something else before it has answered the kernel. Its change keeps its slot until it returns. */
+	outer = cl->core.ending;
+	cl->core.ending = NULL;
 	while ((op = core_finished(&cl->core)))
 		op_of(op)->done(op_of(op), op->status, op == ev->op ? rep : NULL);
+	cl->core.ending = outer;
 	while ((op = core_take(&cl->core, uv_now(cl->conf.loop))))
 		do_send(cl, op_of(op));
 	if (!cl->closing)

@@ -17,6 +17,7 @@
 #include "cli/ask.h"
 #include "cli/cmd.h"
 #include "cli/mounted.h"
+#include "cli/printable.h"
 #include "cluster/junction.h"
 #include "common/cleanup.h"
 
@@ -117,12 +118,12 @@ static int list(struct cli_node *n, const struct args *a)
 	json_t *all = json_array();
 
 	if (!a->json)
-		printf("%-10s %-20s %-10s %-18s %-8s %9s %9s\n", "NAME", "PATH", "SERVER", "IN-SYNC", "WANTED", "USED", "SIZE");
+		printf("%-10s %-20s %-10s %-18s %-8s %9s %9s\n", "NAME", "PATH", "SERVER", "IN-SYNC", "WANTED", "DISK-USED", "DISK-SIZE");
 	for (size_t i = 0; i < n->config->nr_fs; i++) {
 		const struct config_fs *fs = &n->config->fs[i];
 		_cleanup_free_ struct msg_fs_stat_rep *st = ask_stat(n, fs->server, fs->id);
-		char buf[PATH_MAX];
-		const char *path = fs->id == JUNCTION_ROOT_FS ? "/" : mounted_path(fs->name, buf) == 0 ? buf : NULL;
+		char raw[PATH_MAX], buf[4 * PATH_MAX];
+		const char *path = fs->id == JUNCTION_ROOT_FS ? "/" : mounted_path(fs->name, raw) ? NULL : printable(raw, buf, sizeof(buf));
 
 		if (a->json)
 			json_array_append_new(all, fs_json(n, fs, path, st));

@@ -207,7 +207,10 @@ static void print_result(const struct args *a, const struct quota_line *l)
 	char used[UNITS_LEN], files[UNITS_LEN], limit[UNITS_LEN];
 	const struct quota_sum *b = &l->bytes, *f = &l->files;
 
-	printf("%s: ", a->who ? a->who : "default");
+	if (strcmp(a->type, "tree"))
+		printf("%s in filesystem %s: ", a->who ? a->who : "default", a->fs_name);
+	else
+		printf("%s: ", a->who);
 	if (!l->id && !strcmp(a->type, "tree")) {
 		printf("no limit any more\n");
 		return;

@@ -9,24 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/printable.h"
 #include "cli/units.h"
 
 enum { NAME_LEN = 4 * 3 * PATH_MAX }; /* a mount point, a filesystem and a tree, all escaped */
-
-/* Users name directories: neither a terminal nor JSON can take every byte. Those are written as in /proc/mounts, and so is a backslash then. */
-static const char *printable(const char *text, char *buf, size_t size)
-{
-	json_t *utf8 = json_string(text);
-	bool is_plain = utf8;
-	size_t len = 0;
-
-	json_decref(utf8);
-	for (const unsigned char *p = (const unsigned char *)text; *p && len + 5 <= size; p++) {
-		is_plain &= *p >= ' ' && *p != 0x7f && (*p != 0xc2 || p[1] >= 0xa0);
-		len += (size_t)sprintf(buf + len, *p < ' ' || *p >= 0x7f || *p == '\\' ? "\\%03o" : "%c", *p);
-	}
-	return is_plain ? text : buf;
-}
 
 static const char *name_of(const struct quota_line *l)
 {

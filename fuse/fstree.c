@@ -101,6 +101,7 @@ static void on_lost(struct fstree *t)
 
 static void encode_holds(struct fstree *t, struct wire_writer *opens, struct wire_writer *locks)
 {
+	fuse_op_forget_idle(t);
 	vnodes_encode_holds(t->vnodes, opens);
 	locks_encode(t, locks);
 }

@@ -74,6 +74,27 @@ static void idle_remove(struct fstree *t, struct vnode *in)
 	DL_DELETE(t->idle, in);
 }
 
+static void end_hold(struct fstree *t, struct vnode *in)
+{
+	idle_remove(t, in);
+	in->locks.yours = 0; /* the server takes it that we have no more to do with the file */
+	cache_released(t->cache, in->ino);
+	vnode_unhold(t->vnodes, in);
+}
+
+void fuse_op_forget_idle(struct fstree *t)
+{
+	struct vnode *in;
+
+	while ((in = t->idle)) {
+		do
+			end_hold(t, in);
+		while (in->nr_holds);
+		in->state = VNODE_CLOSED;
+		vnode_settle(t->vnodes, in);
+	}
+}
+
 /* Gives one hold back. False: no memory, nothing is done. */
 static bool release_hold(struct fstree *t, struct vnode *in)
 {
@@ -81,12 +102,9 @@ static bool release_hold(struct fstree *t, struct vnode *in)
 
 	if (!rq)
 		return false;
-	idle_remove(t, in);
 	rq->msg.release.ino = in->ino;
 	in->state = VNODE_CLOSING;
-	in->locks.yours = 0; /* the server takes it that we have no more to do with the file */
-	cache_released(t->cache, in->ino);
-	vnode_unhold(t->vnodes, in);
+	end_hold(t, in);
 	request_call(rq, MSG_release, release_done);
 	return true;
 }

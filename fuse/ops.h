@@ -56,6 +56,8 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void fuse_op_adopt_open(struct request *rq, const struct wire_attr *attr);
 /* If nobody has INO open, the server shall not hold it any more. True: it is being told. */
 bool fuse_op_let_go(struct fstree *t, uint64_t ino);
+/* A session that opens anew holds only what is open: without tokens it would not hear that the name of an idle file goes. */
+void fuse_op_forget_idle(struct fstree *t);
 /* op_lock.c */
 void fuse_op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *fl);
 void fuse_op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *fl, int wait);

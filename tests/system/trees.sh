@@ -37,7 +37,9 @@ must_fail "not in a filesystem of the cluster" on node1 cfs fs create more --at 
 must_fail "cannot be called" on node1 cfs fs create a/b --at /cluster/more
 
 step "a parent is renamed"
-on node2 mv /cluster/old /cluster/new
+on node2 mv /cluster/old $'/cluster/\e[31m'
+[[ $(on node1 cfs fs list) == *' /\033[31m/home '* ]] || fail "a name reaches the terminal as it is"
+on node2 mv $'/cluster/\e[31m' /cluster/new
 home=/cluster/new/home data=/cluster/new/home/data
 must_be "the paths" "$(listed 'f["path"]')" "/ /new/home /new/home/data"
 must_fail "No such file" on node1 ls /cluster/old/home
@@ -59,6 +61,11 @@ on node1 sh -c "mkdir -m 777 $home/small && cfs quota set --tree $home/small 1M 
 must_fail "quota exceeded" as_nobody node2 cp /cluster/f $home/small
 must_be "the size" "$(on node2 df -m --output=size $data | tail -n 1 | tr -dc 0-9)" 64
 [[ $(on node2 cfs quota report) == *" $home/small "* ]] || fail "the report has not the tree's path"
+
+step "what was closed before a move, and is removed after it, counts no more"
+on node1 sh -c "rm $home/small/f; head -c 900k /dev/zero >$home/small/first; cfs fs move home node3"
+on node2 sh -c "rm $home/small/first; head -c 900k /dev/zero >$home/small/second"
+on node1 cfs fs move home node2
 
 step "one alone"
 on node3 mkdir /tmp/home

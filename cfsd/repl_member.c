@@ -104,7 +104,8 @@ static void on_record(struct repl *r, const struct repl_event *ev, struct repl_a
 		a->epoch = r->fs.epoch;
 		return;
 	}
-	if (r->broken)
+	/* A copy counts as broken until it has been made anew, and for that it needs every record since the copying began. */
+	if (r->broken && !r->copying)
 		return;
 	if (r->copying && repl_same_pos(ev->prev, r->spooled)) {
 		r->spooled = ev->pos;

@@ -203,6 +203,23 @@ Test(repl, broken_standby_leaves_and_copies_later)
 	node_end(n);
 }
 
+Test(repl, broken_copy_spools_while_it_is_made_anew)
+{
+	struct node *n = standby_of_a();
+
+	step(n, (struct repl_event){ .type = REPL_EV_BROKEN });
+	config(n, 3, A, "1");
+	tick(n, 5000);
+	attached(n, 0, REPL_MODE_COPY, at(3, 20));
+	cr_assert(find(n, REPL_ACT_COPY, A));
+	record(n, A, 3, at(3, 20), at(3, 21));
+	cr_assert(find(n, REPL_ACT_SPOOL, 0));
+	repl_log_reset(n->log, at(3, 21));
+	step(n, (struct repl_event){ .type = REPL_EV_COPIED, .pos = at(3, 21) });
+	cr_assert_eq(find(n, REPL_ACT_ACK, A)->pos.lsn, 21);
+	node_end(n);
+}
+
 Test(repl, copy_that_breaks_while_it_is_named_the_last_goes_on_with_what_is_left)
 {
 	struct node *n = standby_of_a();

@@ -58,7 +58,7 @@ void cluster_unref(struct cluster *cl)
 	lease_leader_release(&cl->lease_leader);
 	lease_node_release(&cl->lease_node);
 	links_free(cl);
-	free(cl->leases);
+	heartbeat_free(cl);
 	free(cl->pos);
 	free(cl->state_dir);
 	free(cl->tls_dir);
@@ -393,19 +393,11 @@ const struct node_identity *cluster_identity(const struct cluster *cl)
 	return &cl->id;
 }
 
-static uint64_t lease_end(struct cluster *cl, uint32_t fs, uint64_t epoch)
-{
-	LOCK_SCOPE(&cl->lock);
-	const struct cluster_lease *l = BY_ID_FIND(cl->leases, cl->nr_leases, fs);
-
-	return l && l->epoch == epoch ? l->until_ms : 0;
-}
-
 bool cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch)
 {
-	uint64_t until = lease_end(cl, fs, epoch);
+	uint64_t until = heartbeat_lease_end(cl, fs, epoch);
 
-	/* The clock is read last, because the lock may have taken time. */
+	/* The clock is read last, because this thread may have been held up meanwhile. */
 	return cluster_now_ms() < until;
 }
 

@@ -8,7 +8,6 @@
 #include <string.h>
 
 #include "cluster/internal.h"
-#include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 
@@ -23,17 +22,64 @@ struct beat {
 
 /* ---- what other threads see ---- */
 
+static struct cluster_lease *find_lease(struct cluster *cl, uint32_t fs)
+{
+	struct cluster_lease *l = cl->leases[fs % CLUSTER_LEASE_CHAINS];
+
+	while (l && l->fs != fs)
+		l = l->next;
+	return l;
+}
+
+static void publish_lease(struct cluster *cl, uint32_t fs, uint64_t epoch, uint64_t until_ms)
+{
+	struct cluster_lease *l = find_lease(cl, fs);
+
+	if (!l) {
+		l = calloc(1, sizeof(*l));
+		if (!l)
+			return; /* the filesystem is not served before the next heartbeat */
+		l->fs = fs;
+		l->next = cl->leases[fs % CLUSTER_LEASE_CHAINS];
+		cl->leases[fs % CLUSTER_LEASE_CHAINS] = l;
+	}
+	/* The old epoch's time goes first, so no reader finds it under the new epoch. */
+	if (l->epoch != epoch) {
+		l->until_ms = 0;
+		l->epoch = epoch;
+	}
+	l->until_ms = until_ms;
+}
+
 void heartbeat_publish(struct cluster *cl)
 {
-	LOCK_SCOPE(&cl->lock);
-
 	for (size_t i = 0; i < cl->lease_node.nr_held; i++) {
 		uint32_t id = cl->lease_node.held[i].fs;
 		const struct config_fs *fs = config_fs_by_id(cl->config, id);
-		struct cluster_lease *l = BY_ID_ADD(cl->leases, cl->nr_leases, id);
 
-		if (l)
-			*l = (struct cluster_lease){ id, fs ? fs->epoch : 0, lease_node_until(&cl->lease_node, cl->config, id) };
+		publish_lease(cl, id, fs ? fs->epoch : 0, lease_node_until(&cl->lease_node, cl->config, id));
+	}
+}
+
+uint64_t heartbeat_lease_end(struct cluster *cl, uint32_t fs, uint64_t epoch)
+{
+	struct cluster_lease *l = find_lease(cl, fs);
+	uint64_t until_ms;
+
+	if (!l || l->epoch != epoch)
+		return 0;
+	until_ms = l->until_ms;
+	/* An epoch never comes back: if it is still the same, the time belongs to it. */
+	return l->epoch == epoch ? until_ms : 0;
+}
+
+void heartbeat_free(struct cluster *cl)
+{
+	for (size_t i = 0; i < CLUSTER_LEASE_CHAINS; i++) {
+		for (struct cluster_lease *l = cl->leases[i], *next; l; l = next) {
+			next = l->next;
+			free(l);
+		}
 	}
 }
 

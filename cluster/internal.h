@@ -67,6 +67,8 @@ struct poll {
 	uint64_t known, until_ms;
 };
 
+enum { CLUSTER_LEASE_CHAINS = 256 };
+
 struct cluster {
 	atomic_int refs; /* the user, the thread, letters on their way to the user */
 	struct node_identity id;
@@ -79,13 +81,15 @@ struct cluster {
 	void *ctx;
 	bool stopped;
 
-	/* any thread, under the lock; both by filesystem (common/by_id.h) */
-	pthread_mutex_t lock;
+	/* Any thread reads these without a lock. Only the cluster thread writes, and it never moves or removes an entry. */
 	struct cluster_lease {
 		uint32_t fs;
-		uint64_t epoch, until_ms;
-	} *leases;
-	size_t nr_leases;
+		_Atomic uint64_t epoch, until_ms;
+		struct cluster_lease *next;
+	} *_Atomic leases[CLUSTER_LEASE_CHAINS]; /* hashed by filesystem */
+
+	/* any thread, under the lock; by filesystem (common/by_id.h) */
+	pthread_mutex_t lock;
 	struct lease_position *pos;
 	size_t nr_pos;
 
@@ -201,6 +205,9 @@ void heartbeat_lead(struct cluster *cl, bool leads);
 void heartbeat_tick(struct cluster *cl, uint64_t now);
 /* The leases, as any thread may ask for them. */
 void heartbeat_publish(struct cluster *cl);
+/* [any thread] When the published lease on FS at EPOCH ends; 0: there is none. */
+uint64_t heartbeat_lease_end(struct cluster *cl, uint32_t fs, uint64_t epoch);
+void heartbeat_free(struct cluster *cl);
 /* If this node waits for a lease the next one goes out in MS. */
 void heartbeat_hurry(struct cluster *cl, uint32_t ms);
 /* Sends one now; LEAVING says goodbye. */

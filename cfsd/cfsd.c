@@ -16,7 +16,7 @@
 #include "common/mailbox.h"
 #include "wire/tls.h"
 
-enum { LEAVE_MS = 1500, ROOT_FS = 1, THREADS_MAX = 8 };
+enum { LEAVE_MS = 1500, ROOT_FS = 1 };
 
 /* ---- what the file service needs ---- */
 
@@ -184,7 +184,7 @@ static int start_files(struct cfsd *d)
 		.log_bytes = 32 << 20,
 	};
 
-	return lanes_new(&(struct lanes_conf){ .service = conf, .direct_fs = ROOT_FS, .max_threads = THREADS_MAX }, &host, &d->files);
+	return lanes_new(&(struct lanes_conf){ .service = conf, .direct_fs = ROOT_FS, .max_threads = CFSD_LANES - 1 }, &host, &d->files);
 }
 
 int cfsd_start(struct cfsd *d)

@@ -10,6 +10,9 @@
 
 #include "cluster/state_dir.h"
 
+/* At most so many loops serve filesystems: the main one, and threads (lanes.h). */
+enum { CFSD_LANES = 9 };
+
 struct cfsd {
 	/* Set by the caller: */
 	const char *state_dir;

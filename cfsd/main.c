@@ -3,6 +3,7 @@
 #include <argp.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,7 +19,7 @@
 #include "common/log.h"
 #include "procfs-cluster/node/service.h"
 
-enum { STOP_MS = 5000, PID_MAX_LOOK_MS = 1000 };
+enum { STOP_MS = 5000, STUCK_MS = 30000, PID_MAX_LOOK_MS = 1000 };
 
 struct program {
 	struct cfsd cfsd; /* first */
@@ -149,6 +150,38 @@ static void keep_pid_max(uv_timer_t *t)
 		log_warn("cfsd", "kernel.pid_max was raised, and is %u again: see who sets it in sysctl.d(5)", 1u << id->pid_bits);
 }
 
+static void no_work(uv_work_t *work)
+{
+	(void)work;
+}
+
+/*
+ * All lanes share libuv's workers, so there are two for each: a long job on every lane still leaves as many for fsync. libuv takes
+ * their number only from the environment, at the first job. The variable goes again after that, or children would inherit it.
+ */
+static int start_workers(void)
+{
+	static const char variable[] = "UV_THREADPOOL_SIZE";
+	char number[16];
+	uv_loop_t loop;
+	uv_work_t work;
+	int r;
+
+	if (getenv(variable))
+		return 0;
+	snprintf(number, sizeof(number), "%d", 2 * CFSD_LANES);
+	r = setenv(variable, number, 1) < 0 ? -errno : uv_loop_init(&loop);
+	if (r < 0) {
+		log_error("cfsd", "its workers cannot start: %s", strerror(-r));
+		return r;
+	}
+	uv_queue_work(&loop, &work, no_work, NULL);
+	uv_run(&loop, UV_RUN_DEFAULT);
+	uv_loop_close(&loop);
+	unsetenv(variable);
+	return 0;
+}
+
 static int start_processes(struct program *d)
 {
 	struct proc_service_conf conf = {
@@ -182,6 +215,18 @@ static void on_patience_end(uv_timer_t *t)
 	_exit(1);
 }
 
+/*
+ * No timer fires while the loop waits for a lane, so a thread limits the whole stop. It waits much longer than the timer: a lane may
+ * only be syncing to a busy disk, and a copy that was not closed counts as having lost writes after the next boot.
+ */
+static void *watch_stop(void *arg)
+{
+	(void)arg;
+	uv_sleep(STUCK_MS);
+	log_error("cfsd", "not stopped after %d s, a disk may hang: leaving anyway", STUCK_MS / 1000);
+	_exit(1);
+}
+
 static void on_leaving(struct cfsd *cfsd)
 {
 	struct program *d = (struct program *)cfsd;
@@ -198,11 +243,14 @@ static void on_leaving(struct cfsd *cfsd)
 static void on_signal(uv_signal_t *s, int signo)
 {
 	struct program *d = s->data;
+	pthread_t watcher;
 
 	if (d->is_stopping)
 		return;
 	d->is_stopping = true;
 	log_info("cfsd", "%s: stopping", strsignal(signo));
+	if (pthread_create(&watcher, NULL, watch_stop, NULL) == 0)
+		pthread_detach(watcher);
 	cfsd_stop(&d->cfsd);
 }
 
@@ -255,6 +303,8 @@ static int run(struct program *d)
 		r = lock_state(d);
 	if (!r)
 		r = fit_pids(&d->cfsd.id);
+	if (!r)
+		r = start_workers();
 	if (r < 0)
 		return r;
 	daemon_raise_file_limit();

@@ -157,7 +157,7 @@ static bool next_event(struct volume *v)
 	DL_DELETE(v->events, e);
 	e->ev.now_ms = volume_now_ms(v);
 	repl_step(v->repl, &e->ev, &out);
-	for (size_t i = 0; i < out.n; i++)
+	for (size_t i = 0; i < out.n && v->store; i++)
 		if (run_action(v, &out.v[i], e) < 0)
 			break;
 	free(e);
@@ -194,13 +194,37 @@ static bool next_request(struct volume *v)
 	return true;
 }
 
-static void pump(struct volume *v)
+static bool next_job(struct volume *v)
+{
+	return next_event(v) || serve_reap(v) || next_answer(v) || next_request(v) || (v->serving && lock_io_step(v));
+}
+
+static void halt(struct volume *v)
+{
+	serve_stop(v);
+	request_retry_all(v, WAIT_MOVE);
+	while (v->queues[WAIT_TURN])
+		request_refuse(v->queues[WAIT_TURN], -EREMCHG);
+	resync_abort(v);
+	follow_end(v);
+	serve_forget(v);
+	volume_halt(v);
+}
+
+/* False: the volume has lost its store and is halted, so the caller must leave it alone. */
+static bool pump(struct volume *v)
 {
 	assert(!v->pumping);
 	v->pumping = true;
-	while (next_event(v) || serve_reap(v) || next_answer(v) || next_request(v) || (v->serving && lock_io_step(v)))
+	while (v->store && next_job(v))
 		;
 	v->pumping = false;
+	if (v->store)
+		return true;
+	while (v->nr_followers)
+		follower_drop(v, v->followers[0].node);
+	halt(v);
+	return false;
 }
 
 /* ---- the loop ---- */
@@ -212,7 +236,8 @@ static void on_turn(uv_timer_t *timer)
 
 	do {
 		move_io_check_kept(v);
-		pump(v);
+		if (!pump(v))
+			return;
 		sync_check(v);
 	} while (move_io_step(v));
 	follow_send_ack(v);
@@ -250,7 +275,8 @@ static void on_tick(uv_timer_t *timer)
 	struct volume *v = timer->data;
 
 	for (size_t i = 0; i < sizeof(chores) / sizeof(chores[0]); i++) {
-		pump(v);
+		if (!pump(v))
+			return;
 		chores[i](v);
 	}
 	on_turn(&v->turn);
@@ -291,7 +317,11 @@ void drive_message(struct volume *v, const struct message_kind *kind, struct rpc
 	struct request *r;
 
 	/* Answers that came just before it have only been noted so far. */
-	pump(v);
+	if (!pump(v)) {
+		if (rq)
+			rpc_reply(rq, -EREMCHG, NULL);
+		return;
+	}
 	if (kind->handle) {
 		kind->handle(v, conn, rq, msg);
 	} else if ((r = request_begin(v, kind, rq, msg))) {
@@ -303,11 +333,6 @@ void drive_message(struct volume *v, const struct message_kind *kind, struct rpc
 
 void drive_end(struct volume *v)
 {
-	serve_stop(v);
-	while (v->queues[WAIT_MOVE])
-		request_refuse(v->queues[WAIT_MOVE], -EREMCHG);
-	resync_abort(v);
-	follow_end(v);
-	serve_forget(v);
+	halt(v);
 	volume_close(v);
 }

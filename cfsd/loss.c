@@ -92,7 +92,8 @@ void loss_free_copy(struct volume *v)
 	log_info("fs", "%s: what this node has of it %s: freed", v->name,
 		 repl_role(v->repl) == REPL_NONE ? "is not needed any more" : "has no room to become a copy");
 	v->is_gone = true;
-	volume_reopen(v, STORE_ANEW, STORE_ANEW);
+	if (volume_reopen(v, STORE_ANEW, STORE_ANEW) < 0)
+		return;
 	if (local_mark_copying(v->store) < 0)
 		log_error("fs", "%s: what is left of it cannot be marked", v->name);
 	volume_give_up(v);

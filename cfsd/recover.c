@@ -34,7 +34,7 @@ static void done(struct volume *v, uint64_t epoch, int status)
 	struct repl_event ev = { .type = REPL_EV_RECOVERED, .epoch = epoch, .status = status };
 
 	v->recovering = false;
-	if (v->closed)
+	if (v->closed || !v->store)
 		return;
 	if (status < 0) {
 		log_error("fs", "%s: what is left cannot be served from: %s", v->name, strerror(-status));

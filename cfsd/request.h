@@ -5,7 +5,7 @@
 
 #include "cfsd/volume.h"
 
-/* What acquire() sees to before a request runs. Each includes those before it, but the last two exclude each other. */
+/* What acquire() sees to before a request runs. Each includes those before it. */
 enum request_needs {
 	NEEDS_SERVER,	 /* this node serves */
 	NEEDS_ADMISSION, /* and does not drain for a move */

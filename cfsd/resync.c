@@ -339,10 +339,11 @@ static void data_done(void *ctx, int status, const void *msg)
 	struct fetch *f = ctx;
 	struct resync *rs = f->rs;
 	const struct msg_copy_data_rep *rep = msg;
-	struct data *d = store_data(rs->v->store);
+	struct data *d;
 
 	if (rs->over)
 		goto out;
+	d = store_data(rs->v->store);
 	/* Holes stay holes. */
 	if (!status)
 		f->off += rep->skip;

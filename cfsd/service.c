@@ -19,9 +19,10 @@
 #include "cfsd/session_io.h"
 #include "cfsd/sync.h"
 #include "cfsd/wish.h"
+#include "common/by_id.h"
 #include "common/log.h"
 
-enum { FILE_OPS = 2 /* page of messages.def */, LEAVE_LOOK_MS = 20, REOPEN_MS = 1000 };
+enum { FILE_OPS = 2 /* page of messages.def */, LEAVE_LOOK_MS = 20 };
 
 /* Each begins with the number of its filesystem. Every other message of the page FILE_OPS is a row of ops.def. */
 static const struct message_kind kinds[] = {
@@ -116,29 +117,78 @@ static int open_doors(struct file_service *svc)
 	return 0;
 }
 
-/* ---- news of the cluster ---- */
+/* ---- copies that cannot be opened ---- */
 
-static void try_again(uv_timer_t *timer)
+/* The pause doubles with every failure. It grows longest on a failing disk, where each try is a repair that holds up the loop. */
+enum { RETRY_FIRST_MS = 500, RETRY_MAX_MS = 4000, RETRY_REPAIR_MAX_MS = 600000, RETRY_FORGET_MS = 3600000 };
+
+/* It outlasts a success, because a copy may open well and fail again a moment later. */
+struct retry {
+	uint32_t fs, pause_ms;
+	uint64_t at_ms; /* the copy is not opened before, */
+	uint64_t epoch; /* unless this has passed: then there may be another copy to make it anew from */
+};
+
+static void retry_later(struct file_service *svc, const struct config_fs *fs, int err)
 {
-	struct file_service *svc = timer->data;
+	struct retry *t = BY_ID_ADD(svc->retries, svc->nr_retries, fs->id);
+	uint32_t max_ms = err == -EIO ? RETRY_REPAIR_MAX_MS : RETRY_MAX_MS;
+	uint64_t now;
 
-	file_service_config(svc, svc->config);
+	log_error("fs", "%s: its copy cannot be opened: %s", fs->name,
+		  err == -EPROTONOSUPPORT ? "a newer version of CFS wrote it; install that version" : strerror(-err));
+	if (!t)
+		return; /* the next configuration tries again */
+	uv_update_time(svc->conf.loop);
+	now = uv_now(svc->conf.loop);
+	if (!t->pause_ms || (now > t->at_ms && now - t->at_ms > RETRY_FORGET_MS))
+		t->pause_ms = RETRY_FIRST_MS;
+	else
+		t->pause_ms = 2 * t->pause_ms < max_ms ? 2 * t->pause_ms : max_ms;
+	t->epoch = fs->epoch;
+	/* Room comes back and a disk may recover, but waiting does not change what is written on it. */
+	t->at_ms = err == -EPROTONOSUPPORT || err == -EBADMSG ? UINT64_MAX : now + t->pause_ms;
+}
+
+static bool is_to_be_opened(struct file_service *svc, const struct config_fs *fs)
+{
+	const struct retry *t = BY_ID_FIND(svc->retries, svc->nr_retries, fs->id);
+
+	return config_fs_is_member(fs, svc->conf.self) && (!t || t->epoch != fs->epoch || uv_now(svc->conf.loop) >= t->at_ms);
 }
 
 static void volume_config(struct file_service *svc, const struct config_fs *fs)
 {
 	struct volume *v = volume_find(svc, fs->id);
-	int r = !v && config_fs_is_member(fs, svc->conf.self) ? drive_start(svc, fs, &v) : 0;
+	int r = !v && is_to_be_opened(svc, fs) ? drive_start(svc, fs, &v) : 0;
 
 	if (r < 0)
-		log_error("fs", "%s: its copy cannot be opened: %s", fs->name,
-			  r == -EPROTONOSUPPORT ? "a newer version of CFS wrote it; install that version" : strerror(-r));
-	/* Room comes back without the configuration changing. Another try at a damaged copy would only repair it once more. */
-	if (r < 0 && r != -EPROTONOSUPPORT && r != -EBADMSG && !svc->leaving)
-		uv_timer_start(&svc->timer, try_again, REOPEN_MS, 0);
+		retry_later(svc, fs, r);
 	if (v)
 		drive_config(v, fs);
 }
+
+static void try_again(uv_timer_t *timer)
+{
+	struct file_service *svc = timer->data;
+	struct volume *v, *next;
+
+	DL_FOREACH_SAFE(svc->volumes, v, next) {
+		/* The host's answer to a change still needs the volume. */
+		if (v->store || v->changing)
+			continue;
+		retry_later(svc, repl_config(v->repl), v->reopen_error);
+		drive_end(v);
+	}
+	for (size_t i = 0; i < svc->nr_retries; i++) {
+		const struct config_fs *fs = config_fs_by_id(svc->config, svc->retries[i].fs);
+
+		if (fs && !volume_find(svc, fs->id))
+			volume_config(svc, fs);
+	}
+}
+
+/* ---- news of the cluster ---- */
 
 void file_service_config(struct file_service *svc, const struct config *c)
 {
@@ -174,6 +224,7 @@ int file_service_new(const struct file_service_conf *conf, const struct file_ser
 	}
 	uv_timer_init(conf->loop, &svc->timer);
 	svc->timer.data = svc;
+	uv_timer_start(&svc->timer, try_again, RETRY_FIRST_MS, RETRY_FIRST_MS);
 	*ret_svc = svc;
 	return 0;
 }
@@ -219,6 +270,7 @@ static void handle_closed(uv_handle_t *h)
 	struct file_service *svc = h->data;
 
 	config_unref(svc->config);
+	free(svc->retries);
 	free(svc->doors);
 	free(svc);
 }

@@ -54,7 +54,7 @@ bool file_service_needs_copy(uint16_t type);
 /* 0 or -ENOMEM. Serves nothing before it has a configuration. */
 int file_service_new(const struct file_service_conf *conf, const struct file_service_host *host,
 		     struct file_service **ret_svc);
-/* A newer configuration; copied. */
+/* A newer configuration. The service keeps a reference, so C may not change any more. */
 void file_service_config(struct file_service *svc, const struct config *c);
 /* The lease on FS has begun or ended: serves it, or stops at once. */
 void file_service_lease(struct file_service *svc, uint32_t fs);

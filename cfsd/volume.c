@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 #include <utlist.h>
 
 #include "cfsd/local.h"
@@ -194,9 +193,8 @@ int volume_reopen(struct volume *v, enum store_how how, enum store_how if_damage
 	v->store = NULL;
 	r = open_copy(v, how, if_damaged, &damaged);
 	if (r < 0) {
-		/* Nothing can be done without; the next start tries again. */
-		log_error("fs", "%s: cannot be opened again: %s", v->name, strerror(-r));
-		_exit(1);
+		v->reopen_error = r;
+		return r;
 	}
 	v->store_broken = v->sync_failed = v->loss_noted = false;
 	return 0;
@@ -269,13 +267,18 @@ int volume_new(struct file_service *svc, const struct config_fs *fs, uv_timer_cb
 	return 0;
 }
 
-void volume_close(struct volume *v)
+void volume_halt(struct volume *v)
 {
 	v->closed = true;
 	uv_timer_stop(&v->tick);
 	uv_timer_stop(&v->turn);
+}
+
+void volume_close(struct volume *v)
+{
+	volume_halt(v);
 	/* Whatever workers still do, the store may be closed as synced: they only sync, too. */
-	if (repl_copy(v->repl) == LEASE_COPY_WHOLE && !v->store_broken && !v->distrust) {
+	if (v->store && repl_copy(v->repl) == LEASE_COPY_WHOLE && !v->store_broken && !v->distrust) {
 		if (store_sync(v->store, 0) == 0)
 			local_note_closed(v->store);
 		else

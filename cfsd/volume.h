@@ -118,7 +118,8 @@ struct volume {
 	uv_timer_cb on_turn;
 
 	/* the copy */
-	struct store *store;
+	struct store *store; /* NULL: volume_reopen() has failed, */
+	int reopen_error;    /* for this reason */
 	struct txn txn;	     /* the next record; empty between two jobs of the pump */
 	bool store_broken;   /* store_apply() failed: nothing more can be applied before it is opened anew */
 	bool distrust;	     /* writes were lost (power, a failed sync): data stamps prove nothing */
@@ -165,6 +166,8 @@ struct file_service {
 	struct volume *volumes;
 	struct service_door *doors; /* contexts of the handlers */
 	struct wish *wishes;	    /* of those who wait until they are fulfilled */
+	struct retry *retries;	    /* of copies that could not be opened, by filesystem */
+	size_t nr_retries;
 	bool stopping;
 	bool leaving; /* cfsd is about to end: others shall serve */
 	uv_timer_t timer; /* looks whether they do; before that, tries again to open copies */
@@ -175,11 +178,14 @@ struct file_service {
 
 /* Opens the copy. ON_TURN is called for volume_wake(). */
 int volume_new(struct file_service *svc, const struct config_fs *fs, uv_timer_cb on_turn, struct volume **ret_v);
+/* Its timers stop, and answers to its errands are ignored. */
+void volume_halt(struct volume *v);
 /* Takes it out of the service; the store is closed with the last reference. */
 void volume_close(struct volume *v);
 void volume_unref(struct volume *v);
 struct volume *volume_find(struct file_service *svc, uint32_t fs);
-/* Closes the store and opens it as HOW says, or as IF_DAMAGED does. -EBUSY while workers use it. */
+/* Closes the store and opens it as HOW says, or as IF_DAMAGED does. -EBUSY while workers use it. After any other error there
+   is no store: the caller returns to the pump, which halts the volume, and the service makes a new one later. */
 int volume_reopen(struct volume *v, enum store_how how, enum store_how if_damaged);
 
 /* There is something to do: the pump runs before the loop sleeps. */

@@ -22,6 +22,9 @@ static int open_store(void *ctx, uint32_t fs, enum store_how how, struct store *
 	struct data *data;
 
 	(void)fs;
+	n->nr_repairs += how == STORE_REPAIRED;
+	if (n->open_error)
+		return n->open_error;
 	if (!n->capacity) {
 		int r = how == STORE_REPAIRED ? store_repair_disk(n->dir) : how == STORE_ANEW ? store_give_up_disk(n->dir) : 0;
 

@@ -27,6 +27,8 @@ struct node {
 	bool leased;
 	uint64_t capacity; /* 0: the store is on disk */
 	struct store *store; /* as last opened; the service's */
+	int open_error;	     /* not 0: the store cannot be opened */
+	unsigned nr_repairs; /* that were asked for */
 	struct data_ops bad_disk;
 	const struct data_ops *good_disk;
 	struct wire_logpos pos;

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cfsd/volume.h"
 #include "common/cleanup.h"
 #include "tests/lib/service_world.h"
 
@@ -240,5 +241,66 @@ Test(damage, what_a_repair_leaves_out_is_no_zeros)
 	}
 	cr_assert_gt(right, FILES / 4);
 	cr_assert_lt(right, FILES);
+	world_free(w);
+}
+
+Test(damage, a_repair_that_failed_is_not_repeated_for_every_configuration)
+{
+	struct world *w = world_new(1, 1);
+
+	w->nodes[1].open_error = -EBADMSG;
+	for (uint32_t id = 1; id <= NODES; id++)
+		node_up(w, id);
+	cr_assert_eq(w->nodes[1].nr_repairs, 1);
+	set_in_sync(w, (uint32_t[]){ 1 }, 1, 1);
+	cr_assert_eq(w->nodes[1].nr_repairs, 2, "but for a new epoch");
+	world_free(w);
+}
+
+Test(damage, repairs_on_a_failing_disk_become_rarer)
+{
+	struct world *w = world_new(1, 1);
+	uint64_t third_ms;
+
+	w->nodes[1].open_error = -EIO;
+	node_up(w, 1);
+	UNTIL(w, w->nodes[1].nr_repairs == 3);
+	third_ms = uv_now(&w->loop);
+	UNTIL(w, w->nodes[1].nr_repairs == 4);
+	cr_assert_gt(uv_now(&w->loop), third_ms + 1200);
+	world_free(w);
+}
+
+Test(damage, a_last_copy_that_cannot_be_opened_again_is_served_when_it_can)
+{
+	struct world *w = world_of(1);
+	struct client *c = client_new(w, 100);
+	struct node *n = &w->nodes[1];
+
+	make_files(c);
+	n->open_error = -EMFILE;
+	volume_give_up(volume_find(n->svc, FS));
+	UNTIL(w, read_file(c, 0) == -EREMCHG && !volume_find(n->svc, FS));
+	n->open_error = 0;
+	UNTIL(w, volume_find(n->svc, FS));
+	client_open(c, NULL, 0);
+	cr_assert_eq(check_files(c), 0);
+	world_free(w);
+}
+
+Test(damage, a_member_that_cannot_begin_anew_does_so_later)
+{
+	struct world *w = world_of(2);
+	struct node *n = &w->nodes[2];
+
+	cr_assert_eq(local_mark_copying(n->store), 0);
+	node_down(w, 2);
+	node_up(w, 2);
+	volume_find(n->svc, FS)->distrust = true;
+	n->open_error = -EMFILE;
+	UNTIL(w, !volume_find(n->svc, FS));
+	cr_assert_eq(nr_in_sync(w), 1);
+	n->open_error = 0;
+	UNTIL(w, nr_in_sync(w) == 2);
 	world_free(w);
 }

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cfsd/local.h"
+#include "cfsd/copy_state.h"
 #include "cfsd/reply.h"
 #include "fs/blocks.h"
 #include "fs/inode.h"
@@ -34,7 +34,7 @@ static int collect_keys(struct volume *v, const struct msg_copy_keys_req *m, str
 	if (r < 0)
 		return r;
 	while ((r = meta->ops->iter_next(it, &key, &klen, &val, &vlen)) > 0) {
-		if (local_is_key(key, klen) || same_key(key, klen, &m->after))
+		if (copy_state_is_key(key, klen) || same_key(key, klen, &m->after))
 			continue;
 		if (b->len && b->len + klen + vlen > max)
 			break;

@@ -12,8 +12,8 @@
 #include <string.h>
 
 #include "cfsd/commit.h"
+#include "cfsd/copy_state.h"
 #include "cfsd/handover.h"
-#include "cfsd/local.h"
 #include "cfsd/room_io.h"
 #include "common/log.h"
 #include "fs/store_keys.h"
@@ -60,7 +60,7 @@ void loss_check(struct volume *v, int status)
 	log_error("fs", "%s: this copy cannot be made durable: %s", v->name, strerror(-status));
 	v->distrust = true;
 	v->sync_failed = true;
-	if (local_note_lost(v->store) < 0)
+	if (copy_state_note_lost(v->store) < 0)
 		log_error("fs", "%s: nor can that be noted: do not restart this node before another has a copy", v->name);
 	if (repl_role(v->repl) == REPL_SERVER)
 		serve_no_more(v);
@@ -78,7 +78,7 @@ static bool is_in_the_way(struct volume *v)
 
 	if (role == REPL_NONE)
 		return repl_epoch(v->repl);
-	return role == REPL_OUT && !v->resync && local_is_copying(v->store) && room_io_is_full(v);
+	return role == REPL_OUT && !v->resync && copy_state_is_copying(v->store) && room_io_is_full(v);
 }
 
 void loss_free_copy(struct volume *v)
@@ -94,7 +94,7 @@ void loss_free_copy(struct volume *v)
 	v->is_gone = true;
 	if (volume_reopen(v, STORE_ANEW, STORE_ANEW) < 0)
 		return;
-	if (local_mark_copying(v->store) < 0)
+	if (copy_state_mark_copying(v->store) < 0)
 		log_error("fs", "%s: what is left of it cannot be marked", v->name);
 	volume_give_up(v);
 }

@@ -11,8 +11,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cfsd/copy_state.h"
 #include "cfsd/errand.h"
-#include "cfsd/local.h"
 #include "common/log.h"
 
 struct recovery {
@@ -26,7 +26,7 @@ static int run(struct store *s, void *ctx)
 	int r = store_recover(s, rec->epoch);
 
 	/* The last step: until then another start does all of it again. */
-	return r < 0 ? r : local_note_opened(s);
+	return r < 0 ? r : copy_state_note_opened(s);
 }
 
 static void done(struct volume *v, uint64_t epoch, int status)

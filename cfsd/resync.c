@@ -24,10 +24,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cfsd/copy_state.h"
 #include "cfsd/errand.h"
 #include "cfsd/follow.h"
 #include "cfsd/free.h"
-#include "cfsd/local.h"
 #include "cfsd/room_io.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -221,10 +221,10 @@ static void complete(struct resync *rs)
 {
 	struct volume *v = rs->v;
 	struct wire_logpos pos = rs->spooled;
-	int r = local_note_opened(v->store);
+	int r = copy_state_note_opened(v->store);
 
 	if (!r)
-		r = local_mark_whole(v->store, pos);
+		r = copy_state_mark_whole(v->store, pos);
 	if (r < 0) {
 		fail(rs, "the copy cannot be marked whole", r);
 		return;
@@ -297,7 +297,7 @@ static void durable(void *ctx, int status)
 
 	if (!rs->over) {
 		if (!status)
-			status = local_set_position(rs->v->store, rs->from);
+			status = copy_state_set_position(rs->v->store, rs->from);
 		if (status < 0)
 			fail(rs, "the copy cannot be made durable", status);
 		else
@@ -478,7 +478,7 @@ static int drop_key(struct resync *rs, const void *key, size_t klen)
 	uint64_t ino;
 	int r = 0;
 
-	if (local_is_key(key, klen))
+	if (copy_state_is_key(key, klen))
 		return 0;
 	if (meta_key_number(key, klen, META_INODE, &ino))
 		r = inos_add(&rs->stale, ino);
@@ -662,7 +662,7 @@ static int note_history(struct volume *v)
 	store_keys_put_loss(&b, v->following.loss);
 	r = meta_commit(store_meta(v->store), &b, false);
 	if (!r)
-		r = local_note_opened(v->store);
+		r = copy_state_note_opened(v->store);
 	if (!r)
 		v->distrust = false;
 	return r < 0 ? r : store_reload(v->store);
@@ -679,7 +679,7 @@ static int prepare_store(struct volume *v)
 	if (anew || v->store_broken)
 		r = volume_reopen(v, anew ? STORE_ANEW : STORE_AS_IS, STORE_ANEW);
 	if (!r)
-		r = local_mark_copying(v->store);
+		r = copy_state_mark_copying(v->store);
 	if (!r && anew)
 		r = note_history(v);
 	/* Once LevelDB could not write, if only while it merged, it takes nothing more until it is opened again. */

@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cfsd/local.h"
+#include "cfsd/copy_state.h"
 #include "cfsd/store.h"
 #include "common/cleanup.h"
 #include "common/file.h"
@@ -136,7 +136,7 @@ int store_repair_disk(const char *dir)
 		r = meta_leveldb_open(meta_dir, &m);
 	if (r < 0)
 		return r;
-	r = local_note_repaired(m);
+	r = copy_state_note_repaired(m);
 	if (!r)
 		r = store_mend(m, drop_unreadable);
 	if (!r)

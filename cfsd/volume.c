@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <utlist.h>
 
-#include "cfsd/local.h"
+#include "cfsd/copy_state.h"
 #include "cluster/times.h"
 #include "common/log.h"
 #include "common/nsec.h"
@@ -115,7 +115,7 @@ bool volume_may_answer(const struct volume *v)
 static bool is_to_be_made(const struct volume *v, const struct config_fs *fs)
 {
 	return fs->epoch == 1 && fs->server == v->svc->conf.self && fs->nr_in_sync == 1 &&
-	       !store_is_formatted(v->store) && !local_is_copying(v->store);
+	       !store_is_formatted(v->store) && !copy_state_is_copying(v->store);
 }
 
 static bool is_damage(int status)
@@ -145,7 +145,7 @@ static int settle_damage(struct volume *v, const struct config_fs *fs, int r)
 
 	if (is_damage(r) && !alone)
 		r = h->open_store(h->ctx, v->fs, STORE_ANEW, &v->store);
-	return r < 0 || store_is_formatted(v->store) ? r : local_mark_copying(v->store);
+	return r < 0 || store_is_formatted(v->store) ? r : copy_state_mark_copying(v->store);
 }
 
 static int open_store(struct volume *v, const struct config_fs *fs, uint32_t *ret_flags)
@@ -157,7 +157,7 @@ static int open_store(struct volume *v, const struct config_fs *fs, uint32_t *re
 		r = settle_damage(v, fs, r);
 	if (r < 0)
 		return r;
-	r = local_power_lost(v->store, &lost);
+	r = copy_state_power_lost(v->store, &lost);
 	if (!r && is_to_be_made(v, fs)) {
 		log_info("fs", "%s: making the filesystem", v->name);
 		r = store_format(v->store, fs->epoch, nsec_now());
@@ -169,8 +169,8 @@ static int open_store(struct volume *v, const struct config_fs *fs, uint32_t *re
 	v->distrust = lost;
 	*ret_flags = 0;
 	if (!lost)
-		r = local_note_opened(v->store);
-	if (local_is_copying(v->store) || !store_is_formatted(v->store))
+		r = copy_state_note_opened(v->store);
+	if (copy_state_is_copying(v->store) || !store_is_formatted(v->store))
 		*ret_flags = REPL_ATTACH_LOST;
 	else if (lost)
 		*ret_flags = REPL_ATTACH_LOST | REPL_ATTACH_SURVIVED;
@@ -252,7 +252,7 @@ int volume_new(struct file_service *svc, const struct config_fs *fs, uv_timer_cb
 		r = repl_log_new(svc->conf.log_records, svc->conf.log_bytes, &v->log);
 	if (!r) {
 		/* A repaired copy is the last choice of all. Whether there is another, the configuration on file may not know. */
-		if (local_is_repaired(v->store))
+		if (copy_state_is_repaired(v->store))
 			volume_give_up(v);
 		else
 			repl_log_reset(v->log, store_position(v->store));
@@ -280,9 +280,9 @@ void volume_close(struct volume *v)
 	/* Whatever workers still do, the store may be closed as synced: they only sync, too. */
 	if (v->store && repl_copy(v->repl) == LEASE_COPY_WHOLE && !v->store_broken && !v->distrust) {
 		if (store_sync(v->store, 0) == 0)
-			local_note_closed(v->store);
+			copy_state_note_closed(v->store);
 		else
-			local_note_lost(v->store);
+			copy_state_note_lost(v->store);
 	}
 	DL_DELETE(v->svc->volumes, v);
 	volume_unref(v);

@@ -58,7 +58,7 @@ struct meta_key {
 #define KEY_REPLY(session, slot) meta_key_add(KEY_OF(META_REPLY, session), slot, 4)
 #define KEY_QUOTA(type, id) meta_key_add(meta_key_add(KEY_KIND(META_QUOTA), type, 1), id, 4)
 #define KEY_PROMISE(session, type, id) meta_key_add(meta_key_add(KEY_OF(META_PROMISE, session), type, 1), id, 4)
-/* WHAT: see fs/store_keys.h and cfsd/local.c. */
+/* WHAT: see fs/store_keys.h and cfsd/copy_state.c. */
 #define KEY_SYSTEM(what) meta_key_add_name(KEY_KIND(META_SYSTEM), what)
 
 #define KEY_KIND(kind) (&(struct meta_key){ 1, { kind } })

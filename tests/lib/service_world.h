@@ -8,7 +8,7 @@
 
 #include <criterion/criterion.h>
 
-#include "cfsd/local.h"
+#include "cfsd/copy_state.h"
 #include "cfsd/service.h"
 #include "common/bytes.h"
 #include "wire/fileop.h"

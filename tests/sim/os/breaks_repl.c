@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Broken rules of replication and of leases. The wraps of the core also tell the run what each copy is worth. */
-#include "cfsd/local.h"
+#include "cfsd/copy_state.h"
 #include "cfsd/repl_internal.h"
 #include "cluster/lease.h"
 #include "tests/sim/oracle/oracle.h"
@@ -14,10 +14,10 @@ static uint64_t yielded_ms[SIM_NODES + 1]; /* by node: when another one was aske
 
 /* ---- copies that lost writes ---- */
 
-int __real_local_power_lost(struct store *s, bool *ret_lost);
-int __wrap_local_power_lost(struct store *s, bool *ret_lost)
+int __real_copy_state_power_lost(struct store *s, bool *ret_lost);
+int __wrap_copy_state_power_lost(struct store *s, bool *ret_lost)
 {
-	int r = __real_local_power_lost(s, ret_lost);
+	int r = __real_copy_state_power_lost(s, ret_lost);
 
 	*ret_lost = *ret_lost && !breaks_on(POWER_UNNOTICED);
 	return r;

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "cfsd/local.h"
+#include "cfsd/copy_state.h"
 #include "cfsd/store_redo.h"
 #include "cluster/raft_store.h"
 #include "fs/txn.h"
@@ -103,11 +103,11 @@ static void release(struct copy *c)
 	c->files = NULL;
 }
 
-int __real_local_mark_copying(struct store *s);
-int __wrap_local_mark_copying(struct store *s)
+int __real_copy_state_mark_copying(struct store *s);
+int __wrap_copy_state_mark_copying(struct store *s)
 {
 	release(copy_of(store_data(s)));
-	return __real_local_mark_copying(s);
+	return __real_copy_state_mark_copying(s);
 }
 
 int __real_store_give_up_disk(const char *dir);
@@ -152,7 +152,7 @@ int __wrap_store_sync(struct store *s, uint64_t ino)
 	struct copy *c = copy_of(store_data(s));
 	uint64_t lsn = store_position(s).lsn;
 	unsigned generation = c->generation;
-	bool counts = !local_is_copying(s);
+	bool counts = !copy_state_is_copying(s);
 	struct backing *seen = look_at(c, ino);
 	int r = breaks_on(SYNC_IN_VAIN) ? 0 : __real_store_sync(s, ino);
 

@@ -355,7 +355,7 @@ static void lose_power(struct world *w, uint32_t id)
 	struct store *s;
 
 	cr_assert_eq(store_open_disk(w->nodes[id].dir, &s), 0);
-	cr_assert_eq(local_note_lost(s), 0);
+	cr_assert_eq(copy_state_note_lost(s), 0);
 	store_close(s);
 }
 

@@ -293,7 +293,7 @@ Test(damage, a_member_that_cannot_begin_anew_does_so_later)
 	struct world *w = world_of(2);
 	struct node *n = &w->nodes[2];
 
-	cr_assert_eq(local_mark_copying(n->store), 0);
+	cr_assert_eq(copy_state_mark_copying(n->store), 0);
 	node_down(w, 2);
 	node_up(w, 2);
 	volume_find(n->svc, FS)->distrust = true;

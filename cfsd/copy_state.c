@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* See local.h. Marks that must hold after a power loss are written with a sync. */
-#include "cfsd/local.h"
+/* See copy_state.h. Marks that must hold after a power loss are written with a sync. */
+#include "cfsd/copy_state.h"
 
 #include <errno.h>
 #include <string.h>
@@ -13,7 +13,7 @@
 #define BOOT "boot"
 static const char repaired[BOOT_ID_LEN] = "repaired";
 
-bool local_is_key(const void *key, size_t klen)
+bool copy_state_is_key(const void *key, size_t klen)
 {
 	uint64_t ino;
 
@@ -29,7 +29,7 @@ static int commit_and_reload(struct store *s, const struct batch *b, bool sync)
 	return r < 0 ? r : store_reload(s);
 }
 
-int local_mark_copying(struct store *s)
+int copy_state_mark_copying(struct store *s)
 {
 	BATCH_SCOPE(b);
 
@@ -40,7 +40,7 @@ int local_mark_copying(struct store *s)
 	return commit_and_reload(s, &b, true);
 }
 
-int local_mark_whole(struct store *s, struct wire_logpos pos)
+int copy_state_mark_whole(struct store *s, struct wire_logpos pos)
 {
 	BATCH_SCOPE(b);
 
@@ -49,7 +49,7 @@ int local_mark_whole(struct store *s, struct wire_logpos pos)
 	return commit_and_reload(s, &b, true);
 }
 
-int local_set_position(struct store *s, struct wire_logpos pos)
+int copy_state_set_position(struct store *s, struct wire_logpos pos)
 {
 	BATCH_SCOPE(b);
 
@@ -68,14 +68,14 @@ static bool has(struct store *s, const char *what, char *ret_val, size_t size)
 	return true;
 }
 
-bool local_is_copying(struct store *s)
+bool copy_state_is_copying(struct store *s)
 {
 	char val[1];
 
 	return has(s, COPYING, val, sizeof(val));
 }
 
-int local_power_lost(struct store *s, bool *ret_lost)
+int copy_state_power_lost(struct store *s, bool *ret_lost)
 {
 	char now[BOOT_ID_LEN], then[BOOT_ID_LEN];
 	int r = boot_id(now);
@@ -94,7 +94,7 @@ static int note_boot(struct meta *m, const char id[BOOT_ID_LEN])
 	return meta_commit(m, &b, true);
 }
 
-int local_note_opened(struct store *s)
+int copy_state_note_opened(struct store *s)
 {
 	char now[BOOT_ID_LEN];
 	int r = boot_id(now);
@@ -102,26 +102,26 @@ int local_note_opened(struct store *s)
 	return r < 0 ? r : note_boot(store_meta(s), now);
 }
 
-int local_note_lost(struct store *s)
+int copy_state_note_lost(struct store *s)
 {
 	static const char no_boot[BOOT_ID_LEN];
 
 	return note_boot(store_meta(s), no_boot);
 }
 
-int local_note_repaired(struct meta *m)
+int copy_state_note_repaired(struct meta *m)
 {
 	return note_boot(m, repaired);
 }
 
-bool local_is_repaired(struct store *s)
+bool copy_state_is_repaired(struct store *s)
 {
 	char boot[BOOT_ID_LEN];
 
 	return has(s, BOOT, boot, sizeof(boot)) && !memcmp(boot, repaired, sizeof(boot));
 }
 
-int local_note_closed(struct store *s)
+int copy_state_note_closed(struct store *s)
 {
 	BATCH_SCOPE(b);
 

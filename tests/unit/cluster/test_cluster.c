@@ -909,13 +909,13 @@ Test(cluster, a_connection_of_a_removed_node_is_closed)
 
 Test(cluster, what_only_the_leader_decides_cannot_be_proposed)
 {
-	const struct cmd_node_join add = { .node_name = "sneaky", .host = "127.0.0.1", .port = 1 };
+	const struct cmd_node_set_state state = { 1, NODE_DOWN };
 	const struct cmd_node_set_voter vote = { 2, 1 };
 	struct cmd_fs_change force = { .fs = 1, .expected = 1, .server = 2, .in_sync = { 1, { 2 } }, .force = 1 };
 	const struct {
 		enum config_cmd type;
 		const void *cmd;
-	} bad[] = { { CMD_node_join, &add }, { CMD_node_set_voter, &vote }, { CMD_fs_change, &force } };
+	} bad[] = { { CMD_node_set_state, &state }, { CMD_node_set_voter, &vote }, { CMD_fs_change, &force } };
 
 	grow(2);
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {

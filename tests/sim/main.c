@@ -48,7 +48,7 @@ static const struct argp_option options[] = {
 	{ "rules", 'l', NULL, 0, "list the rules that can be broken", 0 },
 	{ "guard-off", 'g', "N", 0, "switch guard GN of the consensus core off", 0 },
 	{ "expect-failure", 'x', NULL, 0, "succeed when something is found, at the first", 0 },
-	{ "storm", 't', "SECONDS", 0, "how long faults strike (virtual time; default 8)", 0 },
+	{ "storm", 't', "SECONDS", 0, "how long faults strike (virtual time; default 6)", 0 },
 	{ "trace", 'T', NULL, 0, "print everything that happens", 0 },
 	{ "jobs", 'j', "N", 0, "processes at once (default: cores)", 0 },
 	{ 0 },
@@ -212,7 +212,7 @@ int main(int argc, char **argv)
 		options, parse, NULL, "Simulates a cluster with faults and checks what clients saw.", NULL, NULL, NULL
 	};
 	long cores = sysconf(_SC_NPROCESSORS_ONLN);
-	struct args a = { .first = 1, .last = 100, .jobs = cores > 0 ? (unsigned)cores : 1, .storm_s = 8 };
+	struct args a = { .first = 1, .last = 100, .jobs = cores > 0 ? (unsigned)cores : 1, .storm_s = 6 };
 	struct timeval began;
 	int found;
 

@@ -5,7 +5,7 @@
  */
 #include "tests/sim/os/run.h"
 
-enum { FIRST_MS = 1200, LOOK_MS = 2, PATIENCE_MS = 6000 };
+enum { FIRST_MS = 1200, LOOK_MS = 2, PATIENCE_MS = 4000, EXILE_MS = 6500 };
 
 /* Returns the milliseconds until the next step, or NOT_YET to be asked again. */
 typedef int (*step_fn)(struct run *r);
@@ -180,8 +180,8 @@ static int exile_looker(struct run *r)
 		cut_both(r, r->looker->daemon.proc, p);
 		links_tear(r->links, p, r->looker->daemon.proc);
 	}
-	r->looks_until = r->sim.world.now + 6500 * MS;
-	return 6500;
+	r->looks_until = r->sim.world.now + EXILE_MS * MS;
+	return EXILE_MS;
 }
 
 /* A connection of the server breaks while requests and answers are on their way. */
@@ -329,5 +329,8 @@ static void play(void *arg)
 
 void plot_start(struct run *r)
 {
+	/* It is longer than the usual storm. */
+	if (r->scenario.plot == PLOT_EXILE)
+		r->sim.conf.storm_us += 2000 * MS;
 	world_after(&r->sim.world, 0, FIRST_MS * MS, play, r, NULL);
 }

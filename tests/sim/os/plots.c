@@ -119,6 +119,13 @@ static int maroon_server(struct run *r)
 	return 0;
 }
 
+/* Its lease must end all the same. */
+static int set_clock_back(struct run *r)
+{
+	r->nodes[server - 1]->p.wall_error_us -= between(r, 0, 5000) * 1000;
+	return 0;
+}
+
 static int keep_others_off(struct run *r)
 {
 	for (unsigned i = 0; i < r->scenario.nr_machines; i++)
@@ -290,7 +297,7 @@ static int hold_answers(struct run *r)
 static const step_fn plots[][STEPS_MAX + 1] = {
 	[PLOT_FAILOVER] = { work, muffle_server, kill_server, await_successor, heal },
 	[PLOT_LATECOMER] = { work, delay_looker, kill_server, await_successor, go_on, work, heal },
-	[PLOT_ISLAND] = { delay_looker, keep_others_off, maroon_server, await_other_server, go_on, heal },
+	[PLOT_ISLAND] = { delay_looker, keep_others_off, maroon_server, set_clock_back, await_other_server, go_on, heal },
 	[PLOT_FAREWELL] = { lie_in_wait, stop_server, await_other_server, heal, go_on, go_on, go_on },
 	[PLOT_DESERTION] = { let_all_look, desert_looker, await_other_server, heal, go_on, go_on, go_on },
 	[PLOT_LAGGARD] = { shun_standby, await_dropped, kill_server, await_successor, heal },

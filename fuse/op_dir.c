@@ -54,23 +54,24 @@ static void drop_dirh(struct fstree *t, struct dirh *d)
 void fuse_op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct request *rq = request_new(req, ino);
-	struct kept_dir *k = rq ? kept_add(rq->t->m->kept, KEPT_DIR, rq->t->fs) : NULL;
+	struct fstree *t = fstree_of(req, ino);
+	struct kept_dir *k = rq ? kept_add(t->m->kept, KEPT_DIR, t->fs) : NULL;
 	struct dirh *d;
 
 	if (k)
 		k->ino = fstree_ino(ino);
-	d = k ? make_dirh(rq->t, k) : NULL;
+	d = k ? make_dirh(t, k) : NULL;
 	if (!d) {
 		if (k)
-			kept_drop(rq->t->m->kept, KEPT_DIR, k);
+			kept_drop(t->m->kept, KEPT_DIR, k);
 		if (rq)
 			reply_err(rq, k ? -ENOMEM : -ENFILE);
 		return;
 	}
 	rq->fi = *fi;
-	rq->fi.fh = kept_number(rq->t->m->kept, KEPT_DIR, k);
+	rq->fi.fh = kept_number(t->m->kept, KEPT_DIR, k);
 	if (!reply_open(rq))
-		drop_dirh(rq->t, d);
+		drop_dirh(t, d);
 }
 
 void fuse_op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A locked list, and threads as they are needed. The lock is held for list work only.
+ * Each tree has a crew: a list, and threads as they are needed. All threads of a tree without a server may be blocked, so trees
+ * share none. The lock is held for list work only.
  *
  * What is about one inode is done in order, other inodes do not wait for it: a notification may wait for a READ, that for another mount's pages,
  * and that mount in the same way for ours of another file.
@@ -20,11 +21,12 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include "cluster/junction.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "fuse/attach.h"
 
-enum { THREADS_MAX = 32 };
+enum { THREADS_MAX = 32 }; /* of a crew */
 /* Names are dealt with by a few threads only: each may wait long for a directory, and pages must not wait behind them. */
 enum { NAME_LANES = 4 };
 
@@ -43,6 +45,7 @@ struct item {
 
 struct notifier {
 	struct inval *iv;
+	struct crew *crew;
 	pthread_t thread;
 	_Atomic uint32_t number; /* of the thread, as requests have it */
 	uint64_t ino;		 /* that it is at, under the lock; 0: none */
@@ -50,21 +53,26 @@ struct notifier {
 	pthread_cond_t wake;
 };
 
+struct crew {
+	struct crew *next;
+	size_t nr_threads;	   /* the loop's */
+	struct item *head, **tail; /* under the lock */
+	struct notifier threads[THREADS_MAX];
+};
+
 struct inval {
 	struct fuse_session *se;
 	const char *dir;
 	struct mailbox *mb;
-	size_t nr_threads; /* the loop's */
-	pthread_mutex_t lock; /* guards what follows */
-	struct item *head, **tail;
-	struct notifier threads[THREADS_MAX];
-	bool stop;
+	struct crew *crews, *by_fs[JUNCTION_FS_MAX + 1]; /* the loop's */
+	pthread_mutex_t lock;
+	bool stop; /* under the lock */
 };
 
-static bool is_at_work(const struct inval *iv, uint64_t ino)
+static bool is_at_work(const struct crew *c, uint64_t ino)
 {
 	for (size_t i = 0; i < THREADS_MAX && ino; i++)
-		if (iv->threads[i].ino == ino)
+		if (c->threads[i].ino == ino)
 			return true;
 	return false;
 }
@@ -73,19 +81,20 @@ static bool is_at_work(const struct inval *iv, uint64_t ino)
 static struct item *next_item(struct notifier *n)
 {
 	struct inval *iv = n->iv;
+	struct crew *c = n->crew;
 	LOCK_SCOPE(&iv->lock);
 
 	for (n->ino = 0; !iv->stop; pthread_cond_wait(&n->wake, &iv->lock)) {
-		struct item **at = &iv->head, *it;
+		struct item **at = &c->head, *it;
 
-		while ((it = *at) && is_at_work(iv, it->ino))
+		while ((it = *at) && is_at_work(c, it->ino))
 			at = &it->next;
 		n->sleeps = !it;
 		if (!it)
 			continue;
 		*at = it->next;
 		if (!*at)
-			iv->tail = at;
+			c->tail = at;
 		n->ino = it->ino;
 		return it;
 	}
@@ -164,21 +173,50 @@ static void *run(void *arg)
 	return NULL;
 }
 
-static int add_thread(struct inval *iv)
+static int add_thread(struct inval *iv, struct crew *c)
 {
-	struct notifier *n = &iv->threads[iv->nr_threads];
+	struct notifier *n = &c->threads[c->nr_threads];
 	sigset_t all, old;
 	int r;
 
 	n->iv = iv;
+	n->crew = c;
 	pthread_cond_init(&n->wake, NULL);
 	/* Signals are the loop's. */
 	sigfillset(&all);
 	pthread_sigmask(SIG_SETMASK, &all, &old);
 	r = pthread_create(&n->thread, NULL, run, n);
 	pthread_sigmask(SIG_SETMASK, &old, NULL);
-	iv->nr_threads += !r;
+	c->nr_threads += !r;
 	return -r;
+}
+
+static int add_crew(struct inval *iv, uint32_t fs)
+{
+	struct crew *c = calloc(1, sizeof(*c));
+	int r;
+
+	if (!c)
+		return -ENOMEM;
+	c->tail = &c->head;
+	r = add_thread(iv, c);
+	if (r < 0) {
+		free(c);
+		return r;
+	}
+	c->next = iv->crews;
+	iv->crews = iv->by_fs[fs] = c;
+	return 0;
+}
+
+/* A tree that cannot get a crew shares the first one from then on, which keeps its notifications in order. */
+static struct crew *crew_of(struct inval *iv, uint64_t fuse_ino)
+{
+	uint32_t fs = junction_fs_of(fuse_ino);
+
+	if (!iv->by_fs[fs] && add_crew(iv, fs) < 0)
+		iv->by_fs[fs] = iv->by_fs[JUNCTION_ROOT_FS];
+	return iv->by_fs[fs];
 }
 
 int inval_new(struct fuse_session *se, const char *dir, struct mailbox *mb, struct inval **ret_inval)
@@ -191,15 +229,28 @@ int inval_new(struct fuse_session *se, const char *dir, struct mailbox *mb, stru
 	iv->se = se;
 	iv->dir = dir;
 	iv->mb = mb;
-	iv->tail = &iv->head;
 	pthread_mutex_init(&iv->lock, NULL);
-	r = add_thread(iv);
+	r = add_crew(iv, JUNCTION_ROOT_FS);
 	if (r) {
 		free(iv);
 		return r;
 	}
 	*ret_inval = iv;
 	return 0;
+}
+
+static void crew_free(struct crew *c)
+{
+	for (struct notifier *n = c->threads; n < c->threads + c->nr_threads; n++) {
+		pthread_cond_signal(&n->wake);
+		pthread_join(n->thread, NULL);
+		pthread_cond_destroy(&n->wake);
+	}
+	for (struct item *it = c->head, *next; it; it = next) {
+		next = it->next;
+		item_free(it);
+	}
+	free(c);
 }
 
 void inval_free(struct inval *iv)
@@ -210,28 +261,21 @@ void inval_free(struct inval *iv)
 		LOCK_SCOPE(&iv->lock);
 		iv->stop = true;
 	}
-	for (struct notifier *n = iv->threads; n < iv->threads + iv->nr_threads; n++) {
-		pthread_cond_signal(&n->wake);
-		pthread_join(n->thread, NULL);
-		pthread_cond_destroy(&n->wake);
-	}
-	for (struct item *it = iv->head, *next; it; it = next) {
-		next = it->next;
-		item_free(it);
-	}
+	for (struct crew *c; (c = iv->crews); crew_free(c))
+		iv->crews = c->next;
 	pthread_mutex_destroy(&iv->lock);
 	free(iv);
 }
 
 /* False: all threads are busy with other inodes. */
-static bool hand_over(struct inval *iv, struct item *it)
+static bool hand_over(struct inval *iv, struct crew *c, struct item *it)
 {
 	LOCK_SCOPE(&iv->lock);
-	*iv->tail = it;
-	iv->tail = &it->next;
-	if (is_at_work(iv, it->ino))
+	*c->tail = it;
+	c->tail = &it->next;
+	if (is_at_work(c, it->ino))
 		return true;
-	for (struct notifier *n = iv->threads; n < iv->threads + iv->nr_threads; n++) {
+	for (struct notifier *n = c->threads; n < c->threads + c->nr_threads; n++) {
 		if (!n->sleeps)
 			continue;
 		n->sleeps = false;
@@ -243,9 +287,11 @@ static bool hand_over(struct inval *iv, struct item *it)
 
 static void push(struct inval *iv, struct item *it)
 {
+	struct crew *c = crew_of(iv, it->name ? it->dir : it->ino);
+
 	/* Without one more thread it only has to wait. */
-	if (!hand_over(iv, it) && iv->nr_threads < THREADS_MAX)
-		add_thread(iv);
+	if (!hand_over(iv, c, it) && c->nr_threads < THREADS_MAX)
+		add_thread(iv, c);
 }
 
 static void tell(struct inval *iv, const struct item *what)
@@ -296,9 +342,10 @@ void inval_ask(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx)
 
 bool inval_is_asking(struct inval *iv, uint32_t thread)
 {
-	for (size_t i = 0; iv && thread && i < iv->nr_threads; i++)
-		if (iv->threads[i].number == thread)
-			return true;
+	for (const struct crew *c = iv && thread ? iv->crews : NULL; c; c = c->next)
+		for (size_t i = 0; i < c->nr_threads; i++)
+			if (c->threads[i].number == thread)
+				return true;
 	return false;
 }
 

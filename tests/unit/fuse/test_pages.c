@@ -29,7 +29,9 @@ int fuse_lowlevel_notify_store(struct fuse_session *se, fuse_ino_t ino, off_t of
 
 int fuse_lowlevel_notify_inval_inode(struct fuse_session *se, fuse_ino_t ino, off_t off, off_t len)
 {
-	(void)se, (void)ino, (void)off, (void)len;
+	(void)se, (void)off, (void)len;
+	if (junction_fs_of(ino) != t.fs)
+		return 0;
 	pthread_mutex_lock(&page);
 	pthread_mutex_unlock(&page);
 	return 0;
@@ -118,4 +120,17 @@ Test(pages, second_revoke_does_not_answer_the_first)
 	run_until_done(2);
 	cr_assert_eq(nr_done, 2);
 	cr_assert_null(in->revoke);
+}
+
+Test(pages, a_tree_does_not_wait_for_the_notifications_of_another)
+{
+	enum { FILES = 100 };
+
+	pthread_mutex_lock(&page);
+	for (uint64_t i = 0; i < FILES; i++)
+		inval_pages(m.inval, fstree_fuse_ino(&t, INO + i), done, NULL);
+	inval_pages(m.inval, junction_st_ino(t.fs + 1, INO), done, NULL);
+	run_until_done(1);
+	pthread_mutex_unlock(&page);
+	run_until_done(FILES + 1);
 }

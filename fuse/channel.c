@@ -16,6 +16,11 @@
 #include "common/log.h"
 
 #define BURST 64
+/*
+ * The kernel counts read-ahead, write-back and asynchronous I/O for the whole mount, so what waits in a tree without a server must
+ * leave room for the others. A waiting read costs the daemon little, but a write up to 1 MiB, which forbids many more.
+ */
+#define BACKGROUND_MAX 512
 /* Of flags2; in no header yet that we build with. */
 #ifndef FUSE_DIRECT_IO_ALLOW_MMAP
 #define FUSE_DIRECT_IO_ALLOW_MMAP (UINT64_C(1) << 36)
@@ -62,8 +67,8 @@ void channel_negotiate(struct fuse_conn_info *conn, uint32_t max_io)
 				       FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_ASYNC_DIO);
 	conn->max_write = max_io;
 	conn->max_readahead = max_io;
-	conn->max_background = 64;
-	conn->congestion_threshold = 48;
+	conn->max_background = BACKGROUND_MAX;
+	conn->congestion_threshold = BACKGROUND_MAX * 3 / 4;
 }
 
 /* ---- what libfuse reads and writes through ---- */

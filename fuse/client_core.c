@@ -208,6 +208,7 @@ static void on_reply(struct client_core *c, struct core_op *op, int status, uint
 {
 	assert(op->state == CORE_OP_SENT);
 	DL_DELETE(c->sent, op);
+	c->sent_bytes[op->change] -= op->bytes;
 	if (!core_status_bounces(status)) {
 		c->heard_ms = now_ms;
 		if (op->session == c->session && op->sent_ms > c->fresh_ms)
@@ -406,7 +407,7 @@ struct core_op *core_take(struct client_core *c, uint64_t now_ms)
 	if (c->state != CORE_READY)
 		return NULL;
 	DL_FOREACH(c->queue, op) {
-		if (take_slot(c, op))
+		if ((!op->bytes || c->sent_bytes[op->change] < CORE_WINDOW_BYTES) && take_slot(c, op))
 			break;
 	}
 	if (!op)
@@ -419,6 +420,7 @@ struct core_op *core_take(struct client_core *c, uint64_t now_ms)
 	if (!c->sent)
 		c->heard_ms = now_ms;
 	DL_APPEND(c->sent, op);
+	c->sent_bytes[op->change] += op->bytes;
 	return op;
 }
 

@@ -25,6 +25,8 @@
 #include "cluster/times.h"
 
 #define CORE_SLOTS_MAX 256u
+/* So much of contents may be under way in each direction. More waits here, for a connection with too long a backlog is ended. */
+#define CORE_WINDOW_BYTES (48u << 20)
 #define CORE_BACKOFF_MIN_MS 20u
 #define CORE_BACKOFF_MAX_MS 200u
 /* So long an answer to session_open is waited for; twice as long each time that it did not come: a server that is busy has
@@ -51,7 +53,7 @@ struct core_slot {
 
 enum core_op_state { CORE_OP_NEW, CORE_OP_QUEUED, CORE_OP_SENT, CORE_OP_FINISHED };
 
-/* The core's part of an operation; embedded by its owner, all zero at first but for `change`, `ident`, `again` and `soft_ms`. */
+/* The core's part of an operation; embedded by its owner, all zero at first but for `change`, `bytes`, `ident`, `again` and `soft_ms`. */
 struct core_op {
 	struct core_op *prev, *next; /* in one of the core's lists */
 	uint64_t number;	     /* order of submission */
@@ -60,6 +62,7 @@ struct core_op {
 	uint64_t seq;	  /* 0 for operations that change nothing */
 	uint64_t soft_ms; /* for how long there may be no server until it fails; 0: as all of the mount */
 	uint64_t ident;	  /* for a change: the kernel's number of the request; 0: none */
+	uint32_t bytes;	  /* of contents that it reads or writes */
 	uint32_t slot;
 	struct core_slot *holds; /* of the change that this one completes the answer to */
 	bool change; /* needs a slot */
@@ -132,6 +135,7 @@ struct client_core {
 
 	uint64_t last_number;
 	struct core_op *queue, *sent, *finished; /* utlist; queue and sent in order of number */
+	uint64_t sent_bytes[2];			 /* of reads, and of changes */
 
 	uint32_t nr_slots;
 	struct core_slot *slots, own_slots[CORE_SLOTS_MAX];

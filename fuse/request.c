@@ -181,6 +181,7 @@ void request_call(struct request *rq, enum msg_type type, request_done done)
 	rq->op.core.soft_ms = rq->soft_ms;
 	rq->op.core.ident = rq->unique & ~CHANNEL_AGAIN;
 	rq->op.core.again = rq->unique & CHANNEL_AGAIN;
+	rq->op.core.bytes = rq->bytes;
 	rq->op.type = type;
 	rq->op.req = &rq->msg;
 	rq->op.done = on_done;

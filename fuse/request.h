@@ -14,6 +14,7 @@ typedef void (*request_done)(struct request *rq, int status, const void *rep);
 
 struct request {
 	struct client_op op;
+	uint32_t bytes; /* of contents that it carries, for the window of client_core.h */
 	struct fstree *t;
 	fuse_req_t freq; /* NULL: answered, or never had one (the mount's own) */
 	request_done done;

@@ -754,3 +754,21 @@ Test(client_core, slots_of_the_dead_are_free_when_all_was_asked_again)
 	cr_assert_eq(TAKE(&f), &next);
 	cr_assert_eq(next.seq, sent.seq + 1);
 }
+
+Test(client_core, contents_beyond_the_window_wait_and_hold_up_nothing_else)
+{
+	struct core_op ops[] = { { .bytes = CORE_WINDOW_BYTES }, { .bytes = 1 }, { .bytes = 1, .change = true }, { 0 } };
+	struct client_core core;
+	struct core_update update;
+
+	core_init(&core, 0);
+	core_step(&core, &(struct core_event){ .kind = CORE_EV_CONFIG, .server = 1, .epoch = 1 }, 1, &update);
+	core_step(&core, &(struct core_event){ .kind = CORE_EV_UP }, 1, &update);
+	core_step(&core, &(struct core_event){ .kind = CORE_EV_OPENED, .epoch = 1, .slots = 1 }, 1, &update);
+	for (size_t i = 0; i < 4; i++) {
+		core_step(&core, &(struct core_event){ .kind = CORE_EV_SUBMIT, .op = &ops[i] }, 1, &update);
+		cr_assert_eq(core_take(&core, 1), i == 1 ? NULL : &ops[i]);
+	}
+	core_step(&core, &(struct core_event){ .kind = CORE_EV_REPLY, .op = &ops[0] }, 1, &update);
+	cr_assert_eq(core_take(&core, 1), &ops[1]);
+}

@@ -145,9 +145,11 @@ static int add_tree(struct mount *m, uint32_t fs)
 	if (!t)
 		return r;
 	*t = (struct fstree){ .m = m, .loop = m->loop, .fs = fs, .kept = kept_next(m->kept, KEPT_TREE, fs, NULL) };
-	if (!t->kept)
+	if (t->kept)
+		fstree_note_guess(t); /* The earlier daemon may have made one. */
+	else
 		t->kept = kept_add(m->kept, KEPT_TREE, fs); /* There is room for one of each. */
-	t->root = (struct wire_attr){ .ino = FUSE_ROOT_ID, .mode = S_IFDIR | (m->top ? 0700 : 0755), .nlink = 2 };
+	t->root = (struct wire_attr){ .ino = FUSE_ROOT_ID, .mode = S_IFDIR | 0700, .nlink = 2 };
 	uv_timer_init(t->loop, &t->idle_timer);
 	uv_timer_init(t->loop, &t->silence);
 	t->idle_timer.data = t->silence.data = t;

@@ -36,6 +36,8 @@ struct fstree {
 	struct recent *told;	     /* which thread was told of an inode lately, by a name of it; ~ino: others changed names in it */
 	struct wire_attr root;	     /* as it was seen last, for those who only pass through (op_attr.c) */
 	bool root_guessed;	     /* the kernel was given that for want of a server, and may still go by it */
+	bool root_corrected;	     /* the notifier was given the truth since */
+	uint64_t nr_guesses;
 	struct msg_statfs_rep space; /* the last answer; bsize 0: none yet */
 	uint64_t warn_at_ms;	     /* the log does not hear of lost stores again before that */
 
@@ -85,6 +87,14 @@ static inline uint64_t fstree_ino(fuse_ino_t ino)
 static inline fuse_ino_t fstree_fuse_ino(const struct fstree *t, uint64_t ino)
 {
 	return ino == FUSE_ROOT_ID && t == t->m->top ? ino : junction_st_ino(t->fs, ino);
+}
+
+/* The kernel gets t->root though no server stands for it. */
+static inline void fstree_note_guess(struct fstree *t)
+{
+	t->root_guessed = true;
+	t->root_corrected = false;
+	t->nr_guesses++;
 }
 
 /* May the cache be answered from now? */

@@ -18,18 +18,46 @@ static void kernel_told(void *ctx)
 	getattr_go(ctx);
 }
 
+static void root_asked(void *ctx)
+{
+	struct request *rq = ctx;
+
+	if (rq->t->root_corrected && rq->guesses_at_ask == rq->t->nr_guesses)
+		rq->t->root_guessed = false;
+	getattr_go(rq);
+}
+
+/*
+ * The kernel ignores a reply that a guess has overtaken, and would check the caller's rights by the guess. So the notifier has it
+ * ask anew first. If the notifier cannot find the mount, ESTALE makes the caller walk his path again.
+ */
+static void answer_after_guess(struct request *rq, const struct wire_attr *attr)
+{
+	struct fstree *t = rq->t;
+
+	if (rq->believed) {
+		t->root_corrected = true;
+		reply_attr(rq, attr);
+	} else if (rq->guesses_at_ask != t->nr_guesses && t->m->inval) {
+		rq->guesses_at_ask = t->nr_guesses;
+		inval_ask(t->m->inval, fstree_fuse_ino(t, attr->ino), root_asked, rq);
+	} else if (rq->guesses_at_start != t->nr_guesses) {
+		reply_err(rq, -ESTALE);
+	} else {
+		reply_attr(rq, attr);
+	}
+}
+
 static void answer(struct request *rq, const struct wire_attr *attr)
 {
 	struct vnode *in = vnode_find(rq->t->vnodes, attr->ino);
 	bool tell = in && in->nr_opens && S_ISREG(attr->mode) && !rq->believed && !rq->told;
-	bool guessed = attr->ino == FUSE_ROOT_ID && rq->t->root_guessed && !rq->told && rq->t->m->inval;
 
 	rq->told = true;
-	if (guessed && rq->believed)
-		rq->t->root_guessed = false;
-	/* The kernel ignores a reply that a guess has overtaken, and would check the caller's rights by the guess. */
-	if (guessed && !rq->believed)
-		inval_ask(rq->t->m->inval, fstree_fuse_ino(rq->t, attr->ino), kernel_told, rq);
+	if (attr->ino == FUSE_ROOT_ID)
+		rq->t->root = *attr;
+	if (attr->ino == FUSE_ROOT_ID && rq->t->root_guessed)
+		answer_after_guess(rq, attr);
 	else if (!tell || !pages_tell_size(rq->t, in, attr->size, kernel_told, rq))
 		reply_attr(rq, attr);
 }
@@ -40,7 +68,7 @@ static void getattr_done(struct request *rq, int status, const void *rep_)
 	struct wire_attr removed;
 
 	if (status == -EIO && rq->soft_ms && rq->ino == FUSE_ROOT_ID) {
-		rq->t->root_guessed = rq->t != rq->t->m->top;
+		fstree_note_guess(rq->t);
 		reply_attr(rq, &rq->t->root);
 		return;
 	}
@@ -53,8 +81,6 @@ static void getattr_done(struct request *rq, int status, const void *rep_)
 		reply_err(rq, status);
 		return;
 	}
-	if (rep->attr.ino == FUSE_ROOT_ID)
-		rq->t->root = rep->attr;
 	cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
 	answer(rq, &rep->attr);
 }
@@ -83,6 +109,7 @@ void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino)
 	if (in)
 		in->place.moved_by = 0;
 	walk_arrived(rq->t->walks, request_thread(rq), rq->ino);
+	rq->guesses_at_start = rq->t->nr_guesses;
 	rq->believed = inval_is_asking(rq->t->m->inval, request_thread(rq));
 	if (rq->believed)
 		rq->soft_ms = 1; /* when the session is lost it has other things to do */
@@ -101,6 +128,8 @@ static void setattr_done(struct request *rq, const void *rep_)
 	const struct msg_setattr_rep *rep = rep_;
 
 	cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
+	if (rep->attr.ino == FUSE_ROOT_ID)
+		rq->t->root = rep->attr;
 	rq->believed = true;
 	/* The kernel takes the size in this reply even if it was told a newer one meanwhile, so an open file gets the newest. */
 	if (in && in->nr_opens)

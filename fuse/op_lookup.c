@@ -18,7 +18,7 @@ static void root_known(struct request *rq, int status, const void *rep_)
 		rq->t->root = rep->attr;
 		cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
 	} else {
-		rq->t->root_guessed = true; /* Who wants to enter asks for the attributes next, and waits there. */
+		fstree_note_guess(rq->t); /* Who wants to enter asks for the attributes next, and waits there. */
 	}
 	reply_entry(rq, &rq->t->root);
 }

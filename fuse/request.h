@@ -32,6 +32,7 @@ struct request {
 	uint64_t seen; /* what the caller's kernel found under a name that is to go */
 	uint64_t size, off;
 	uint64_t soft_ms; /* how long the call may wait for a server; 0: as all of the mount */
+	uint64_t guesses_at_start, guesses_at_ask; /* GETATTR: the tree's count when it came, and when it last had the notifier ask */
 	bool plus;
 	bool believed; /* nothing makes the kernel ignore the attributes in the reply */
 	bool told;     /* the kernel was told the file's size in advance */

@@ -123,3 +123,17 @@ kill -0 $waiting || fail "it was listed without a server"
 for n in node1 node2 node3; do on $n rm /var/lib/cfs/fs/4; done
 wait $waiting
 wait
+
+step "what root is told without a server neither gives nor takes a right"
+for n in node1 node2 node3; do on $n pkill -STOP -x cfsd; done
+on node2 sh -ec 'for fs in home data; do mkdir /tmp/only-$fs; mount -t fuse.cfs -o fs=$fs cfs /tmp/only-$fs; done'
+as_nobody node2 ls /tmp/only-home &
+allowed=$!
+must_fail "Permission denied" as_nobody node2 ls /tmp/only-data &
+refused=$!
+both_wait() { [[ $(on node2 pgrep -cx ls) == 2 ]]; }
+eventually 30 "both users wait" both_wait
+on node2 stat /tmp/only-home /tmp/only-data /cluster/proc/
+for n in node1 node2 node3; do on $n pkill -CONT -x cfsd; done
+wait $allowed || fail "an open directory was not listed"
+wait $refused || fail "a closed directory was listed"

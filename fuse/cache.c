@@ -38,6 +38,7 @@ struct cnode {
 	struct wire_attr attr;
 	struct cname *names;
 	size_t nr_changing;
+	uint64_t complete_at; /* the stamp of the last listing */
 	uint64_t lost[NR_LOST];
 };
 
@@ -443,8 +444,10 @@ void cache_set_complete(struct cache *c, uint64_t dir, uint64_t stamp)
 {
 	struct cnode *n = find(c, dir);
 
-	if (n && (n->tokens & TOKEN_NAMES) && n->lost[LOST_NAMES] <= stamp)
+	if (n && (n->tokens & TOKEN_NAMES) && n->lost[LOST_NAMES] <= stamp) {
 		n->complete = true;
+		n->complete_at = stamp;
+	}
 }
 
 static int by_name(const struct cname *a, const struct cname *b)
@@ -459,6 +462,9 @@ int cache_list(struct cache *c, uint64_t dir, cache_entry_fn fn, void *ctx)
 	int r;
 
 	if (!n || !n->complete || n->nr_changing)
+		return 0;
+	/* One readdir brings all attributes back. With the names alone, `ls -l` would ask the server for each entry. */
+	if (n->lost[LOST_LISTING] > n->complete_at)
 		return 0;
 	HASH_SRT(hh, n->names, by_name);
 	HASH_ITER(hh, n->names, e, tmp) {

@@ -73,7 +73,7 @@ void cache_put_names_token(struct cache *c, uint64_t dir, uint64_t stamp);
 void cache_set_complete(struct cache *c, uint64_t dir, uint64_t stamp);
 typedef int (*cache_entry_fn)(void *ctx, const char *name, uint64_t ino, uint32_t mode);
 /* 1 and every name given to FN, in the server's order, for a reader may go on there after any of them; 0 when the listing
-   is not known, or FN's negative error. */
+   is not known or has lost its attributes, or FN's negative error. */
 int cache_list(struct cache *c, uint64_t dir, cache_entry_fn fn, void *ctx);
 
 /* ---- the kernel's pages of a file ---- */

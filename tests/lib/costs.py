@@ -84,6 +84,17 @@ def unlink(d, _):
 def ls_l(d, there):
     for i in range(ENTRIES):
         os.mknod(f"{there}/{i}")
+    return cost_of_ls_l(d)
+
+
+def ls_l_after_write(d, there):
+    ls_l(d, there)
+    create(f"{there}/1", b"x")  # ls looks at the first one twice, and the name of a changed file is not lent at once.
+    begin_anew(d)
+    return cost_of_ls_l(d)
+
+
+def cost_of_ls_l(d):
     os.chdir(d)
     os.stat(".")
     requests, messages = cost(lambda: subprocess.run(["ls", "-l"], stdout=subprocess.DEVNULL, check=True))
@@ -111,3 +122,4 @@ expect(open_read_close, "LOOKUP OPEN READ FLUSH", "lookup open read")
 expect(create_close, "GETATTR LOOKUP CREATE FLUSH", "create")
 expect(unlink, "GETATTR LOOKUP UNLINK", "unlink")
 expect(ls_l, "LOOKUP " * ENTRIES, "readdir")
+expect(ls_l_after_write, "LOOKUP " * ENTRIES, "readdir")

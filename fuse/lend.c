@@ -20,6 +20,9 @@ enum { SPARE_MS = 5, LEFT_MIN_MS = TIME_LATE_MS - (TIME_STALE_MS - TIME_FRESH_MS
 static_assert(TIME_FRESH_MS + LOANS_LOOK_MS + SPARE_MS < TIME_STALE_MS, "the end of freshness is noticed in time");
 static_assert(LOANS_LIMIT_MS + TIME_DROP_PAGES_MS < TIME_REVOKE_MS, "loans and pages are ended one after the other");
 
+/* With less freshness than this, the next look of the timer could be too late to renew it before lending stops. */
+enum { RENEW_MS = LEFT_MIN_MS + LOANS_LOOK_MS + SPARE_MS };
+
 enum { PLACES = 509, WALK_MS = 1000, NS_PER_MS = 1000000 };
 
 struct lender {
@@ -29,6 +32,9 @@ struct lender {
 	uint64_t due_ms;	     /* of the timer; UINT64_MAX: it is off */
 	uint64_t tick_ns;	     /* the kernel's; 0: nothing is lent */
 	uint64_t inherited_until_ms; /* so long an earlier daemon's loans may last */
+	uint64_t used_until_ms;	     /* so long the tree counts as being in use */
+	struct client_op renewal;    /* under way while it has a request */
+	struct msg_statfs_req question;
 	/* By walk_hash(). */
 	struct recent *dirs;	      /* which directory a name has led to */
 	uint64_t missed[PLACES];      /* names that were not found */
@@ -64,10 +70,31 @@ static void arm(struct lender *ld)
 {
 	uint64_t ms = loans_next_turn(ld->loans), now = uv_now(ld->t->loop);
 
+	if (ms > LOANS_LOOK_MS && now < ld->used_until_ms)
+		ms = LOANS_LOOK_MS;
 	if (ms == UINT64_MAX || now + ms >= ld->due_ms)
 		return;
 	ld->due_ms = now + ms;
 	uv_timer_start(&ld->timer, on_timer, ms, 0);
+}
+
+static void on_renewed(struct client_op *op, int status, const void *rep)
+{
+	(void)status;
+	(void)rep;
+	op->req = NULL;
+}
+
+/* Answers from memory do not renew the freshness. Any answer of the server does, and statfs takes no token from anybody. */
+static void keep_fresh(struct lender *ld)
+{
+	uint32_t left = client_fresh_for(ld->t->client);
+
+	if (!left || left >= RENEW_MS || ld->renewal.req)
+		return;
+	ld->question.ino = FUSE_ROOT_ID;
+	ld->renewal = (struct client_op){ .type = MSG_statfs, .req = &ld->question, .done = on_renewed };
+	client_submit(ld->t->client, &ld->renewal);
 }
 
 static void on_timer(uv_timer_t *timer)
@@ -75,6 +102,8 @@ static void on_timer(uv_timer_t *timer)
 	struct lender *ld = timer->data;
 	uint64_t now = now_ms(ld);
 
+	if (now < ld->used_until_ms)
+		keep_fresh(ld);
 	loans_turn(ld->loans);
 	if (!client_is_fresh(ld->t->client))
 		loans_recall_all(ld->loans, now + SPARE_MS);
@@ -132,6 +161,7 @@ void lend_heard(struct request *rq)
 {
 	if (!channel_caller_waits(rq->t->m->channel))
 		return;
+	rq->t->lender->used_until_ms = uv_now(rq->t->loop) + TIME_FRESH_MS;
 	loans_heard(rq->t->lender->loans, request_thread(rq));
 	arm(rq->t->lender);
 }

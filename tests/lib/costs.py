@@ -13,7 +13,7 @@ import time
 REQUESTS = {1: "LOOKUP", 3: "GETATTR", 10: "UNLINK", 14: "OPEN", 15: "READ", 22: "GETXATTR", 25: "FLUSH", 35: "CREATE"}
 UNAWAITED = {2, 18, 29, 42}  # FORGET, RELEASE, RELEASEDIR, BATCH_FORGET
 MESSAGES = {0x202: "lookup", 0x203: "getattr", 0x205: "create", 0x209: "unlink", 0x20d: "open", 0x20f: "read", 0x212: "readdir"}
-RELEASE = 0x20e
+BACKGROUND = {0x20e, 0x213}  # release, and the statfs that keeps the mount fresh
 ENTRIES, TRIES = 40, 200
 
 log, here, elsewhere = open(sys.argv[1]), sys.argv[2], sys.argv[3]
@@ -26,7 +26,7 @@ def cost(call):
     requests = [int(n) for n in re.findall(r"channel: request (\d+)", text)]
     messages = [int(n, 16) for n in re.findall(r"client: message (\w+)", text)]
     return ([REQUESTS.get(n, str(n)) for n in requests if n not in UNAWAITED],
-            [MESSAGES.get(n, hex(n)) for n in messages if n != RELEASE])
+            [MESSAGES.get(n, hex(n)) for n in messages if n not in BACKGROUND])
 
 
 def create(path, contents=b""):
@@ -103,6 +103,19 @@ def cost_of_ls_l(d):
     return requests if len(others) > 8 else [r for r in requests if r == "LOOKUP"], messages
 
 
+def stat_again_for_long(d, _):
+    """Nothing here needs the server, for several times the mount's freshness. Four of five files have to meet the figure."""
+    for i in range(ENTRIES):
+        os.mknod(f"{d}/{i}")
+    begin_anew(d)
+    costs = []
+    for i in range(ENTRIES):
+        time.sleep(0.006)
+        os.stat(f"{d}/{i}")
+        costs.append(cost(lambda: os.stat(f"{d}/{i}")))
+    return sorted(costs)[ENTRIES * 4 // 5]
+
+
 def expect(case, requests, messages):
     for i in range(TRIES):
         name = f"{case.__name__}.{i}"
@@ -117,6 +130,7 @@ def expect(case, requests, messages):
 
 # FLUSH is how the kernel tells that a process's locks end, so every close(2) has one.
 expect(stat_again, "", "")
+expect(stat_again_for_long, "", "")
 expect(miss_again, "", "")
 expect(open_read_close, "LOOKUP OPEN READ FLUSH", "lookup open read")
 expect(create_close, "GETATTR LOOKUP CREATE FLUSH", "create")

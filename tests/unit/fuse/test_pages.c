@@ -4,12 +4,16 @@
 
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <linux/fuse.h>
 #include <pthread.h>
 #include <stdatomic.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <unistd.h>
 
 #include "wire/fileop.h"
 
-enum { INO = 7, TRIES = 3 };
+enum { INO = 7, TRIES = 3, KERNEL_FD = -7 };
 
 static uv_loop_t loop;
 static struct mount m;
@@ -19,12 +23,19 @@ static unsigned nr_done;
 static _Atomic unsigned nr_stores, nr_unknown; /* so often the kernel has no such inode */
 static pthread_mutex_t page = PTHREAD_MUTEX_INITIALIZER; /* a READ holds it */
 
-int fuse_lowlevel_notify_store(struct fuse_session *se, fuse_ino_t ino, off_t off, struct fuse_bufvec *buf,
-			       enum fuse_buf_copy_flags flags)
+int fuse_session_fd(struct fuse_session *se)
 {
-	(void)se, (void)off, (void)buf, (void)flags;
-	cr_assert_eq(ino, INO);
-	return nr_stores++ < nr_unknown ? -ENOENT : 0;
+	(void)se;
+	return KERNEL_FD;
+}
+
+ssize_t writev(int fd, const struct iovec *iov, int count)
+{
+	if (fd != KERNEL_FD)
+		return syscall(SYS_writev, fd, iov, count);
+	cr_assert_eq(((const struct fuse_notify_store_out *)iov[1].iov_base)->nodeid, INO);
+	errno = nr_stores++ < nr_unknown ? ENOENT : EFAULT;
+	return -1;
 }
 
 int fuse_lowlevel_notify_inval_inode(struct fuse_session *se, fuse_ino_t ino, off_t off, off_t len)
@@ -89,7 +100,7 @@ static void run_until_done(unsigned n)
 Test(pages, growth_is_told_until_the_kernel_knows_the_file)
 {
 	nr_unknown = TRIES;
-	pages_grown(&t, in, 8, 'x', done, NULL);
+	pages_grown(&t, in, 8, done, NULL);
 	run_until_done(1);
 	cr_assert_eq(nr_stores, TRIES + 1);
 	cr_assert_eq(in->kernel_size, 8);
@@ -102,7 +113,7 @@ Test(pages, growth_of_what_the_kernel_forgot_is_told_once)
 	in->nr_io = 1;
 	vnode_forget(t.vnodes, INO, 1);
 	nr_unknown = UINT32_MAX;
-	pages_grown(&t, in, 8, 'x', done, NULL);
+	pages_grown(&t, in, 8, done, NULL);
 	run_until_done(1);
 	cr_assert_eq(nr_stores, 1);
 	cr_assert_eq(in->kernel_size, VNODE_SIZE_UNSURE);

@@ -127,13 +127,13 @@ wait
 step "what root is told without a server neither gives nor takes a right"
 for n in node1 node2 node3; do on $n pkill -STOP -x cfsd; done
 on node2 sh -ec 'for fs in home data; do mkdir /tmp/only-$fs; mount -t fuse.cfs -o fs=$fs cfs /tmp/only-$fs; done'
-as_nobody node2 ls /tmp/only-home &
+as_nobody node2 sh -c ': </tmp/only-home' &
 allowed=$!
-must_fail "Permission denied" as_nobody node2 ls /tmp/only-data &
+must_fail "Permission denied" as_nobody node2 sh -c ': </tmp/only-data' &
 refused=$!
-both_wait() { [[ $(on node2 pgrep -cx ls) == 2 ]]; }
+both_wait() { [[ $(on node2 pgrep -cu 65534) == 2 ]]; }
 eventually 30 "both users wait" both_wait
 on node2 stat /tmp/only-home /tmp/only-data /cluster/proc/
 for n in node1 node2 node3; do on $n pkill -CONT -x cfsd; done
-wait $allowed || fail "an open directory was not listed"
-wait $refused || fail "a closed directory was listed"
+wait $allowed || fail "a public directory was not opened"
+wait $refused || fail "a private directory was opened"

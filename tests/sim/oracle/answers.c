@@ -43,6 +43,17 @@ static bool fits_early_pages(const struct history *h, const struct model *m, con
 	return true;
 }
 
+/* The call had found an inode under its name, and a loss of power took that before it was through. */
+static bool fits_lost_inode(const struct history *h, size_t place, const struct call *c)
+{
+	const struct model_inode *dir;
+
+	if (c->status != -ESTALE || (c->kind != CALL_LOOKUP && c->kind != CALL_OPEN) || !h->line[place]->recovered)
+		return false;
+	dir = model_find(h->line[place - 1]->model, c->ino);
+	return place > c->earliest && dir && dir->entries[c->name] && !model_find(h->line[place]->model, dir->entries[c->name]);
+}
+
 /* Errors that have their reason outside of the model. */
 static bool is_excused(const struct history *h, const struct call *c)
 {
@@ -56,7 +67,7 @@ static bool fits(const struct history *h, size_t place, const struct call *c)
 {
 	const struct model *m = h->line[place]->model;
 
-	return model_fits(m, c) || fits_early_pages(h, m, c);
+	return model_fits(m, c) || fits_early_pages(h, m, c) || fits_lost_inode(h, place, c);
 }
 
 /* Does it fit when the changes that its neighbours have under way are left out? */

@@ -24,7 +24,7 @@ enum { RECORD_MS = 2, PAUSE_MS = 100 };
 enum { AGAIN_MS = 1 };
 /* A notification that takes longer waits for a page. */
 enum { STUCK_MS = 10 };
-/* So often the kernel is made to ask for a size while readers keep it from believing the answer. */
+/* So often the kernel is made to ask for a size while programs keep it from believing the answer. */
 enum { ASKS_MAX = 3 };
 
 /* So long after a revoke its pages are not worth having. */
@@ -297,20 +297,20 @@ void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn d
 struct asking {
 	struct fstree *t;
 	uint64_t ino;
-	uint32_t nr_ends, passes;
+	uint32_t nr_upsets, passes;
 	mailbox_fn go;
 	void *ctx;
 };
 
-/* A short READ makes the kernel ignore even the notifier's question, and one beyond the end leaves it with too large a size. */
+/* A WRITE or a short READ makes the kernel ignore even the answer to the notifier, and it may keep too large a size. */
 static void on_asked(void *ctx)
 {
 	struct asking *a = ctx;
 	struct vnode *in = a->t->m->inval ? vnode_find(a->t->vnodes, a->ino) : NULL;
 
-	if (in && in->nr_ends != a->nr_ends) {
+	if (in && (in->nr_upsets != a->nr_upsets || in->nr_writes)) {
 		in->kernel_size = VNODE_SIZE_UNSURE;
-		a->nr_ends = in->nr_ends;
+		a->nr_upsets = in->nr_upsets;
 		if (++a->passes < ASKS_MAX) {
 			inval_ask(a->t->m->inval, fstree_fuse_ino(a->t, a->ino), on_asked, a);
 			return;
@@ -327,7 +327,7 @@ bool pages_tell_size(struct fstree *t, const struct vnode *in, uint64_t size, ma
 
 	if (!a)
 		return false;
-	*a = (struct asking){ .t = t, .ino = in->ino, .nr_ends = in->nr_ends, .go = go, .ctx = ctx };
+	*a = (struct asking){ .t = t, .ino = in->ino, .nr_upsets = in->nr_upsets, .go = go, .ctx = ctx };
 	inval_ask(t->m->inval, fstree_fuse_ino(t, in->ino), on_asked, a);
 	return true;
 }

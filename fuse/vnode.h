@@ -49,7 +49,7 @@ struct vnode {
 	uint64_t revoked_ms;   /* when others wanted them last; 0: never */
 	uint64_t nr_loose;     /* times that the kernel may have got pages without a token */
 	bool dropping;	       /* the notifier is at its pages */
-	uint32_t nr_ends;      /* short READs, from which the kernel may have taken a size */
+	uint32_t nr_upsets;    /* replies to WRITEs and short READs: the kernel ignores attributes asked for before */
 	uint64_t kernel_size;  /* of the file, as the kernel has it, or VNODE_SIZE_UNSURE */
 	uint64_t kernel_change; /* of the attributes that it was told last */
 	uint64_t notified_ms;	/* when a loan of them was ended last; 0: never */

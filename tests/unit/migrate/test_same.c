@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cluster/process.h"
 #include "migrate/digest.h"
 #include "migrate/files.h"
 #include "migrate/rights.h"
@@ -258,7 +259,7 @@ Test(rights, only_those_of_one_user)
 		cr_expect_eq(read(ready[0], &c, 1), 0);
 		close(ready[0]);
 		cr_expect_eq(rights_of_plain(pid, 1000, &rights), cases[i].r, "case %zu", i);
-		cr_expect_eq(rights_may_signal(1000, pid), cases[i].uid == 1000);
+		cr_expect_eq(process_may_signal("/proc", pid, 1000), cases[i].uid == 1000 ? 0 : -EPERM);
 		cr_expect_eq(rights_owner(pid), cases[i].uid);
 		kill(pid, SIGKILL);
 		waitpid(pid, NULL, 0);

@@ -95,7 +95,7 @@ Test(holds, a_number_is_kept_while_its_process_is_elsewhere, .timeout = 20)
 	begin(&f);
 	went(&f, "5-1", cpids, 2);
 	cr_expect(is_kept(ours));
-	cr_expect_str_eq(comm_of(foreign), "", "another node's number");
+	cr_expect_eq(waitpid(foreign, NULL, WNOHANG | __WALL), -1, "another node's number");
 	holds_update(f.svc);
 	cr_expect(is_kept(ours));
 	cr_assert_eq(away_remove(f.dir, "5-1"), 0);

@@ -204,6 +204,7 @@ int filelocks_keep(struct filelocks *t, const struct filelock_memory *mem)
 
 	assert(!t->files && !t->spare && mem->size >= sizeof(*e));
 	t->mem = *mem;
+	t->shares.whole = mem->shares;
 	while ((e = mem->next(mem->ctx, e))) {
 		if (e->l.type == FILELOCK_NONE) {
 			add_spare(t, e);

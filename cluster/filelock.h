@@ -36,6 +36,7 @@ struct filelock_memory {
 	void (*drop)(void *ctx, void *record);
 	void *(*next)(void *ctx, const void *record); /* NULL: the first; no more */
 	void *ctx;
+	struct shares *shares; /* of all tables that use this memory */
 };
 
 /* For a new table: it has the locks that MEM tells of, and keeps them there. */

@@ -22,6 +22,8 @@ bool share_may_take(const struct shares *s, uint32_t uid, uint32_t nr)
 	const struct share *u = find(s, uid);
 	uint32_t left = s->max > s->nr ? s->max - s->nr : 0;
 
+	if (s->whole && !share_may_take(s->whole, uid, nr))
+		return false;
 	if (!s->max || !uid)
 		return !s->max || nr <= left;
 	return left > s->max / 16 && nr <= left && (u ? u->nr : 0) <= left - nr;
@@ -31,6 +33,8 @@ void share_take(struct shares *s, uint32_t uid, uint32_t nr)
 {
 	struct share *u = find(s, uid);
 
+	if (s->whole)
+		share_take(s->whole, uid, nr);
 	s->nr += nr;
 	if (!u) {
 		u = calloc(1, sizeof(*u));
@@ -46,6 +50,8 @@ void share_give_back(struct shares *s, uint32_t uid, uint32_t nr)
 {
 	struct share *u = find(s, uid);
 
+	if (s->whole)
+		share_give_back(s->whole, uid, nr);
 	s->nr -= nr;
 	if (!u || (u->nr -= nr))
 		return;

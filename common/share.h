@@ -16,6 +16,7 @@ struct shares {
 	uint32_t max; /* 0: no limit */
 	uint32_t nr;
 	struct share *users; /* those who have any */
+	struct shares *whole; /* What is taken here is taken of that, too; may be NULL. */
 };
 
 /* May this user have NR more? */

@@ -24,7 +24,7 @@ static const struct {
 } tables[KEPT_KINDS] = {
 	[KEPT_TREE] = { sizeof(struct kept_tree), JUNCTION_FS_MAX },
 	[KEPT_INODE] = { sizeof(struct kept_inode), 1 << 18 },
-	[KEPT_DIR] = { sizeof(struct kept_dir), 1 << 14 },
+	[KEPT_DIR] = { sizeof(struct kept_dir), 1 << 15 },
 	[KEPT_LOCK] = { KEPT_LOCK_SIZE, 1 << 18 },
 	[KEPT_LOCK_USER] = { KEPT_LOCK_SIZE, 1 << 18 },
 };
@@ -37,6 +37,7 @@ struct shared {
 struct kept {
 	struct shared *mem;
 	uint8_t *tables[KEPT_KINDS];
+	struct shares shares[KEPT_KINDS];
 	struct {
 		uint32_t *numbers; /* free records below the top */
 		size_t nr, cap;
@@ -106,6 +107,7 @@ static int map(struct kept *k, int fd)
 	at = align(sizeof(struct shared));
 	for (enum kept_kind i = 0; i < KEPT_KINDS; i++) {
 		k->tables[i] = (uint8_t *)k->mem + at;
+		k->shares[i].max = tables[i].max;
 		at += align(step(i) * tables[i].max);
 	}
 	return 0;
@@ -127,6 +129,9 @@ int kept_new(int fd, struct kept **ret_k)
 		return r;
 	}
 	k->mem->head.format = FORMAT;
+	/* Directories are taken up only when they are read again, so they are counted here. */
+	for (const struct kept_dir *d = NULL; (d = kept_next(k, KEPT_DIR, 0, d));)
+		share_take(&k->shares[KEPT_DIR], d->uid, 1);
 	*ret_k = k;
 	return 0;
 }
@@ -137,14 +142,21 @@ void kept_free(struct kept *k)
 		return;
 	if (k->mem)
 		munmap(k->mem, total());
-	for (enum kept_kind i = 0; i < KEPT_KINDS; i++)
+	for (enum kept_kind i = 0; i < KEPT_KINDS; i++) {
 		free(k->free[i].numbers);
+		shares_release(&k->shares[i]);
+	}
 	free(k);
 }
 
 struct kept_head *kept_head(struct kept *k)
 {
 	return &k->mem->head;
+}
+
+struct shares *kept_shares(struct kept *k, enum kept_kind kind)
+{
+	return &k->shares[kind];
 }
 
 void *kept_add(struct kept *k, enum kept_kind kind, uint32_t fs)

@@ -15,6 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/share.h"
 #include "fuse/channel.h"
 #include "fuse/client_core.h"
 #include "wire/message.h"
@@ -55,6 +56,7 @@ struct dirh;
 
 struct kept_dir {
 	uint64_t ino;
+	uint32_t uid;	   /* who opened it */
 	uint64_t daemon;   /* mount.started of the one whose memory D is in */
 	struct dirh *d;
 	struct kept_place {
@@ -71,6 +73,8 @@ int kept_new(int fd, struct kept **ret_k);
 void kept_free(struct kept *k);
 struct kept_head *kept_head(struct kept *k);
 
+/* Who has how many records of a table, in all filesystems. Those who add and drop them count them here. */
+struct shares *kept_shares(struct kept *k, enum kept_kind kind);
 /* A record, all zero; NULL: there are too many. */
 void *kept_add(struct kept *k, enum kept_kind kind, uint32_t fs);
 void kept_drop(struct kept *k, enum kept_kind kind, void *record);

@@ -44,9 +44,29 @@ static struct dirh *find_dirh(struct fstree *t, uint64_t fh)
 	return !k || k->daemon == t->m->started ? (k ? k->d : NULL) : make_dirh(t, k);
 }
 
+/* NULL: the user has had his share. */
+static struct kept_dir *add_record(struct fstree *t, uint64_t ino, uint32_t uid)
+{
+	struct shares *shares = kept_shares(t->m->kept, KEPT_DIR);
+	struct kept_dir *k = share_may_take(shares, uid, 1) ? kept_add(t->m->kept, KEPT_DIR, t->fs) : NULL;
+
+	if (!k)
+		return NULL;
+	k->ino = ino;
+	k->uid = uid;
+	share_take(shares, uid, 1);
+	return k;
+}
+
+static void drop_record(struct fstree *t, struct kept_dir *k)
+{
+	share_give_back(kept_shares(t->m->kept, KEPT_DIR), k->uid, 1);
+	kept_drop(t->m->kept, KEPT_DIR, k);
+}
+
 static void drop_dirh(struct fstree *t, struct dirh *d)
 {
-	kept_drop(t->m->kept, KEPT_DIR, d->kept);
+	drop_record(t, d->kept);
 	dirh_release(d);
 	free(d);
 }
@@ -55,15 +75,12 @@ void fuse_op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct request *rq = request_new(req, ino);
 	struct fstree *t = fstree_of(req, ino);
-	struct kept_dir *k = rq ? kept_add(t->m->kept, KEPT_DIR, t->fs) : NULL;
-	struct dirh *d;
+	struct kept_dir *k = rq ? add_record(t, rq->ino, request_cred(rq).uid) : NULL;
+	struct dirh *d = k ? make_dirh(t, k) : NULL;
 
-	if (k)
-		k->ino = fstree_ino(ino);
-	d = k ? make_dirh(t, k) : NULL;
 	if (!d) {
 		if (k)
-			kept_drop(t->m->kept, KEPT_DIR, k);
+			drop_record(t, k);
 		if (rq)
 			reply_err(rq, k ? -ENOMEM : -ENFILE);
 		return;

@@ -456,12 +456,12 @@ static void *next_record(void *ctx, const void *record)
 
 int locks_keep(struct fstree *t)
 {
-	struct filelock_memory mem = { KEPT_LOCK_SIZE, add_record, drop_record, next_record, t };
+	struct filelock_memory mem = { KEPT_LOCK_SIZE, add_record, drop_record, next_record, t, kept_shares(t->m->kept, KEPT_LOCK) };
 	struct lock_user *u = NULL;
 	struct vnode *in;
 
 	filelocks_set_max(t->locks, LOCKS_MAX);
-	t->lock_users.max = LOCKS_MAX;
+	t->lock_users = (struct shares){ .max = LOCKS_MAX, .whole = kept_shares(t->m->kept, KEPT_LOCK_USER) };
 	while ((u = kept_next(t->m->kept, KEPT_LOCK_USER, t->fs, u))) {
 		in = vnode_find(t->vnodes, u->ino);
 		if (!in)

@@ -112,6 +112,7 @@ int vnodes_keep(struct vnodes *t, struct kept *kept, uint32_t fs)
 	struct vnode *in;
 
 	t->kept = kept;
+	t->held.whole = kept_shares(kept, KEPT_INODE);
 	t->fs = fs;
 	for (struct kept_inode *k = NULL; (k = kept_next(kept, KEPT_INODE, t->fs, k));) {
 		in = vnode_find_or_add(t, k->ino);

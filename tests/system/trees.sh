@@ -67,6 +67,26 @@ on node1 sh -c "rm $home/small/f; head -c 900k /dev/zero >$home/small/first; cfs
 on node2 sh -c "rm $home/small/first; head -c 900k /dev/zero >$home/small/second"
 on node1 cfs fs move home node2
 
+step "a user who opens directories without end leaves some for others"
+on node2 python3 - <<-END
+	import errno, os, resource
+	resource.setrlimit(resource.RLIMIT_NOFILE, (1024, 1024))
+	os.seteuid(65534)
+	while True:  # Each process keeps what it has opened, and its child goes on.
+	    try:
+	        os.open("$home", os.O_DIRECTORY)
+	    except OSError as e:
+	        if e.errno == errno.ENFILE:
+	            break
+	        assert e.errno == errno.EMFILE
+	        if os.fork():
+	            os._exit(bool(os.wait()[1]))
+	        os.closerange(3, 1024)
+	os.seteuid(0)
+	os.seteuid(65533)
+	os.listdir("/cluster")
+END
+
 step "one alone"
 on node3 mkdir /tmp/home
 must_fail "knows no filesystem hom" on node3 mount -t fuse.cfs -o fs=hom cfs /tmp/home

@@ -98,6 +98,28 @@ Test(kept, there_is_an_end)
 	kept_free(k);
 }
 
+Test(kept, a_user_has_one_share_of_all_filesystems)
+{
+	struct vnodes *t[2];
+	struct kept *k;
+
+	cr_assert_eq(kept_new(-1, &k), 0);
+	kept_shares(k, KEPT_INODE)->max = 100;
+	for (uint32_t i = 0; i < 2; i++) {
+		cr_assert_eq(vnodes_new(&t[i]), 0);
+		cr_assert_eq(vnodes_keep(t[i], k, 1 + i), 0);
+	}
+	for (uint64_t ino = 1; ino <= 50; ino++)
+		vnode_hold(t[0], vnode_find_or_add(t[0], ino), 1000);
+	cr_expect_not(vnodes_may_hold(t[1], 1000));
+	cr_expect(vnodes_may_hold(t[1], 1001));
+	vnode_unhold(t[0], vnode_find(t[0], 1));
+	cr_expect(vnodes_may_hold(t[1], 1000));
+	vnodes_free(t[0]);
+	vnodes_free(t[1]);
+	kept_free(k);
+}
+
 Test(kept, open_files_stay_open_and_held)
 {
 	struct wire_writer holds;

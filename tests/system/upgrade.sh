@@ -92,7 +92,8 @@ sums node3 >"$out/before"
 stop_all
 get_programs "$out/older"
 lab start node1 --no-mount || true
-refuses() { lab log node1 | tail -n 20 | grep "cannot be opened"; }
+# They stumble over the configuration or over a copy, whichever has a newer format.
+refuses() { lab log node1 | tail -n 20 | grep -E "cannot be (used|opened).*Protocol not supported"; }
 eventually 20 "it says so" refuses
 
 step "and have harmed nothing"

@@ -186,6 +186,13 @@ int sys_link(struct kernel *k, int fd, int at, const char *name)
 
 /* ---- names that go ---- */
 
+/* A file that loses a name is locked meanwhile (vfs_unlink(), vfs_rename()), so no link(2) of this machine crosses that. */
+static void lock_file(struct inode *in, void (*take_or_give)(struct rwsem *s))
+{
+	if (in && !S_ISDIR(in->attr.mode))
+		take_or_give(&in->sem);
+}
+
 static int remove_name(struct kernel *k, struct inode *dir, const char *name, uint32_t opcode, bool again)
 {
 	_cleanup_inode_ struct inode *in = NULL;
@@ -196,8 +203,11 @@ static int remove_name(struct kernel *k, struct inode *dir, const char *name, ui
 	r = name_look_up(k, dir, name, again, &in);
 	if (!r)
 		r = attr_refresh(k, dir); /* the right to change it is checked under its lock */
-	if (!r)
+	if (!r) {
+		lock_file(in, rwsem_write);
 		r = ASK(k, opcode, dir->nodeid, NULL, 0, PART_NAME(name));
+		lock_file(in, rwsem_up);
+	}
 	if (!r) {
 		attr_invalidate(k, in);
 		dir_changed(dir);
@@ -238,7 +248,9 @@ static int rename_locked(struct kernel *k, struct place from, struct place to, u
 		*ret_same = in->attr.ino;
 		return 0;
 	}
+	lock_file(target, rwsem_write);
 	r = ASK(k, FUSE_RENAME, from.dir->nodeid, NULL, 0, PART(arg), PART_NAME(from.name), PART_NAME(to.name));
+	lock_file(target, rwsem_up);
 	if (r < 0)
 		return r;
 	name_move(from.dir, from.name, to.dir, to.name);

@@ -412,7 +412,8 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct fstree *t = fstree_of(req, ino);
 	struct vnode *in = vnode_find(t->vnodes, fstree_ino(ino));
 	struct lock_user u;
-	bool any = false;
+	/* A daemon that was killed may have taken the user out, and not told the server. */
+	bool any = in && channel_unique(t->m->channel) & CHANNEL_AGAIN;
 
 	while (in && user_take(t, in, 0, fi->lock_owner, &u))
 		any = true;

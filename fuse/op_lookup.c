@@ -68,29 +68,49 @@ static void lookup_done(struct request *rq, const void *rep_)
 	tell(rq, rq->ino, rep->attr.ino ? &rep->attr : NULL);
 }
 
-void fuse_op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+static void look_up(struct request *rq)
 {
-	struct request *rq = request_named(req, parent, name);
-	uint64_t dir = fstree_ino(parent), ino;
 	enum cache_answer known = CACHE_UNKNOWN;
+	uint64_t dir = rq->ino, ino;
 	struct wire_attr attr;
 
-	if (!rq)
-		return;
-	if (walk_found(rq->t->walks, request_thread(rq), dir, name, uv_now(rq->t->loop), &attr)) {
-		tell(rq, dir, &attr);
-		return;
-	}
-	if (fstree_cache_usable(rq->t) && !lend_is_changing(rq->t, dir, name))
-		known = cache_get_name(rq->t->cache, dir, name, &ino);
+	if (fstree_cache_usable(rq->t) && !lend_is_changing(rq->t, dir, rq->name))
+		known = cache_get_name(rq->t->cache, dir, rq->name, &ino);
 	if (known == CACHE_ABSENT || (known == CACHE_PRESENT && cache_get_attr(rq->t->cache, ino, &attr))) {
 		tell(rq, dir, known == CACHE_PRESENT ? &attr : NULL);
 		return;
 	}
-	rq->ino = dir;
 	rq->msg.lookup.parent = dir;
 	rq->msg.lookup.entry = rq->name;
 	reply_after(rq, MSG_lookup, lookup_done);
+}
+
+/* What the first attempt found is kept for a moment only. If the second comes after that, it goes by what has the name now. */
+static void found_checked(struct request *rq, int status, const void *rep)
+{
+	if (status == 0) {
+		tell(rq, rq->ino, &((const struct msg_getattr_rep *)rep)->attr);
+		return;
+	}
+	walk_arrived(rq->t->walks, request_thread(rq), rq->msg.getattr.ino);
+	look_up(rq);
+}
+
+void fuse_op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+{
+	struct request *rq = request_named(req, parent, name);
+	struct wire_attr found;
+
+	if (!rq)
+		return;
+	if (!walk_found(rq->t->walks, request_thread(rq), rq->ino, name, uv_now(rq->t->loop), &found)) {
+		look_up(rq);
+	} else if (!S_ISREG(found.mode)) {
+		tell(rq, rq->ino, &found);
+	} else {
+		rq->msg.getattr.ino = found.ino;
+		request_call(rq, MSG_getattr, found_checked);
+	}
 }
 
 void fuse_op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets)

@@ -29,9 +29,14 @@ static const struct {
 	[KEPT_LOCK_USER] = { KEPT_LOCK_SIZE, 1 << 18 },
 };
 
+enum { FORGOTTEN_MAX = 65536 };
+
 struct shared {
 	struct kept_head head;
 	uint32_t tops[KEPT_KINDS]; /* records beyond were never used */
+	struct forgotten {
+		uint64_t st_ino, unsynced;
+	} forgotten[FORGOTTEN_MAX];
 };
 
 struct kept {
@@ -210,4 +215,23 @@ void *kept_by_number(struct kept *k, enum kept_kind kind, uint64_t number)
 		return NULL;
 	r = record_at(k, kind, (uint32_t)number - 1);
 	return r->fs ? r->data : NULL;
+}
+
+/* All filesystems count their inodes from 1, so each begins at another place, by the golden ratio. */
+static struct forgotten *place_of(struct kept *k, uint32_t fs, uint64_t ino)
+{
+	return &k->mem->forgotten[(ino + (fs - 1) * 40503u) % FORGOTTEN_MAX];
+}
+
+void kept_note_unsynced(struct kept *k, uint32_t fs, uint64_t ino, uint64_t unsynced)
+{
+	if (unsynced || kept_unsynced(k, fs, ino))
+		*place_of(k, fs, ino) = (struct forgotten){ junction_st_ino(fs, ino), unsynced };
+}
+
+uint64_t kept_unsynced(struct kept *k, uint32_t fs, uint64_t ino)
+{
+	const struct forgotten *f = place_of(k, fs, ino);
+
+	return f->st_ino == junction_st_ino(fs, ino) ? f->unsynced : 0;
 }

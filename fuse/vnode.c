@@ -15,15 +15,8 @@ struct entry {
 	UT_hash_handle hh;
 };
 
-/* A place for each of so many numbers: who comes later to a place takes it. */
-enum { FORGOTTEN_MAX = 65536 };
-
 struct vnodes {
 	struct entry *by_ino;
-	/* What the kernel has forgotten and nobody synced: fsync is often asked for by who opens the file again. */
-	struct forgotten {
-		uint64_t ino, unsynced;
-	} *forgotten;
 	struct shares held; /* for whom the server holds how many */
 	struct kept *kept; /* NULL: none */
 	uint32_t fs;
@@ -33,12 +26,8 @@ int vnodes_new(struct vnodes **ret_table)
 {
 	struct vnodes *t = calloc(1, sizeof(*t));
 
-	if (t)
-		t->forgotten = calloc(FORGOTTEN_MAX, sizeof(*t->forgotten));
-	if (!t || !t->forgotten) {
-		free(t);
+	if (!t)
 		return -ENOMEM;
-	}
 	*ret_table = t;
 	return 0;
 }
@@ -55,7 +44,6 @@ void vnodes_free(struct vnodes *t)
 		free(e);
 	}
 	shares_release(&t->held);
-	free(t->forgotten);
 	free(t);
 }
 
@@ -65,11 +53,6 @@ struct vnode *vnode_find(struct vnodes *t, uint64_t ino)
 
 	HASH_FIND(hh, t->by_ino, &ino, sizeof(ino), e);
 	return e ? &e->in : NULL;
-}
-
-static struct forgotten *place_of(struct vnodes *t, uint64_t ino)
-{
-	return &t->forgotten[ino % FORGOTTEN_MAX];
 }
 
 struct vnode *vnode_find_or_add(struct vnodes *t, uint64_t ino)
@@ -83,8 +66,7 @@ struct vnode *vnode_find_or_add(struct vnodes *t, uint64_t ino)
 	if (!e)
 		return NULL;
 	e->in.ino = ino;
-	if (place_of(t, ino)->ino == ino)
-		e->in.unsynced = place_of(t, ino)->unsynced;
+	e->in.unsynced = t->kept ? kept_unsynced(t->kept, t->fs, ino) : 0;
 	HASH_ADD(hh, t->by_ino, in.ino, sizeof(e->in.ino), e);
 	return &e->in;
 }
@@ -96,10 +78,10 @@ void vnode_settle(struct vnodes *t, struct vnode *in)
 	if (in->nr_lookups || in->nr_opens || in->nr_io || in->waiters || in->dropping || in->revoke ||
 	    in->state != VNODE_CLOSED)
 		return;
+	if (t->kept)
+		kept_note_unsynced(t->kept, t->fs, in->ino, in->unsynced);
 	if (in->kept)
 		kept_drop(t->kept, KEPT_INODE, in->kept);
-	if (in->unsynced || place_of(t, in->ino)->ino == in->ino)
-		*place_of(t, in->ino) = (struct forgotten){ in->ino, in->unsynced };
 	HASH_DEL(t->by_ino, e);
 	free(e->in.attr);
 	free(e);
@@ -141,6 +123,7 @@ bool vnode_keep(struct vnodes *t, struct vnode *in)
 	if (!in->kept)
 		return false;
 	in->kept->ino = in->ino;
+	in->kept->unsynced = in->unsynced;
 	return true;
 }
 

@@ -141,6 +141,9 @@ Test(kept, open_files_stay_open_and_held)
 	vnode_file_closed(in);
 	vnode_file_closed(in);
 	vnode_changed(in, 4); /* 11: closed, and not synced */
+	in = vnode_find_or_add(t, 20);
+	vnode_changed(in, 4);
+	vnode_settle(t, in); /* 20: forgotten, too */
 	vnodes_free(t);
 	kept_free(k);
 
@@ -152,6 +155,7 @@ Test(kept, open_files_stay_open_and_held)
 	in = vnode_find(t, 11);
 	cr_assert_eq(in->nr_opens, 0u);
 	cr_assert_eq(vnode_synced(in, in->changes, 5), -EIO, "a loss since is told");
+	cr_assert_eq(vnode_synced(vnode_find_or_add(t, 20), 0, 5), -EIO);
 	wire_writer_init(&holds);
 	vnodes_encode_holds(t, &holds);
 	cr_assert_eq(holds.len, 16u, "one hold for each that is open");

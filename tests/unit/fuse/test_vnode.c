@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "common/bytes.h"
+#include "fuse/kept.h"
 
 Test(vnode, lives_while_something_holds_it)
 {
@@ -73,9 +74,12 @@ Test(vnode, what_is_not_synced_and_lost_is_told_once)
 Test(vnode, what_is_not_synced_outlives_the_kernels_interest)
 {
 	struct vnodes *t;
+	struct kept *k;
 	struct vnode *in;
 
+	cr_assert_eq(kept_new(-1, &k), 0);
 	cr_assert_eq(vnodes_new(&t), 0);
+	cr_assert_eq(vnodes_keep(t, k, 1), 0);
 	vnode_lookup(t, 5);
 	vnode_changed(vnode_find(t, 5), 1);
 	vnode_forget(t, 5, 1);
@@ -86,6 +90,7 @@ Test(vnode, what_is_not_synced_outlives_the_kernels_interest)
 	vnode_lookup(t, 5);
 	cr_assert_eq(vnode_synced(vnode_find(t, 5), 0, 2), 0, "told");
 	vnodes_free(t);
+	kept_free(k);
 }
 
 /* Number of times INO is in the list. */

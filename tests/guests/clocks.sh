@@ -31,7 +31,9 @@ sleep 2
 guests kill node1
 guests boot node1
 guests start node1
-must_be "the server" "$(server)" node2
+# Two nodes have a quorum only now, and the new leader waits for leases to end before it names a server.
+is_served_by() { [[ $(server) == "$1" ]]; }
+eventually 30 "node2 serves" is_served_by node2
 in_guest node1 touch /cluster/work/stop
 wait "$worker" || fail "$(cat "$out")"
 step "   $(tr '\n' ' ' <"$out")"

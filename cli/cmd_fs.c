@@ -18,6 +18,7 @@
 #include "cli/cmd.h"
 #include "cli/mounted.h"
 #include "cli/printable.h"
+#include "cli/units.h"
 #include "cluster/junction.h"
 #include "common/cleanup.h"
 
@@ -61,18 +62,6 @@ static const char *name_of(const struct cli_node *n, uint32_t id)
 	return cn ? cn->name : "-";
 }
 
-static const char *size_text(uint64_t bytes, char buf[16])
-{
-	static const char units[] = "KMGTP";
-	double v = (double)bytes / 1024;
-	size_t u = 0;
-
-	for (; v >= 1024 && units[u + 1]; u++)
-		v /= 1024;
-	snprintf(buf, 16, "%.1f %ciB", v, units[u]);
-	return buf;
-}
-
 /* ---- list ---- */
 
 static json_t *names(const struct cli_node *n, const uint32_t *ids, size_t nr)
@@ -100,14 +89,14 @@ static json_t *fs_json(const struct cli_node *n, const struct config_fs *fs, con
 
 static void fs_line(const struct cli_node *n, const struct config_fs *fs, const char *path, const struct msg_fs_stat_rep *st)
 {
-	char in_sync[512] = "", used[16] = "-", size[16] = "-";
+	char in_sync[512] = "", used[UNITS_LEN] = "-", size[UNITS_LEN] = "-";
 	size_t len = 0;
 
 	for (size_t i = 0; i < fs->nr_in_sync && len < sizeof(in_sync); i++)
 		len += (size_t)snprintf(in_sync + len, sizeof(in_sync) - len, "%s%s", i ? "," : "", name_of(n, fs->in_sync[i]));
 	if (st) {
-		size_text(st->used, used);
-		size_text(st->size, size);
+		units_size(st->used, used);
+		units_size(st->size, size);
 	}
 	printf("%-10s %-20s %-10s %-18s %-8s %9s %9s\n", fs->name, path ? path : "-", name_of(n, fs->server), in_sync,
 	       name_of(n, fs->want), used, size);
@@ -298,10 +287,10 @@ static void show_progress(const struct cli_node *n, const struct config_fs *fs)
 {
 	_cleanup_free_ struct msg_fs_stat_rep *there = ask_stat(n, fs->want, fs->id), *here = ask_stat(n, fs->server, fs->id);
 	static char last[600];
-	char line[600] = "", copied[16];
+	char line[600] = "", copied[UNITS_LEN];
 
 	if (here && there && there->copied)
-		snprintf(line, sizeof(line), "%.500s: %s copied", here->status, size_text(there->copied, copied));
+		snprintf(line, sizeof(line), "%.500s: %s copied", here->status, units_size(there->copied, copied));
 	else if (here)
 		snprintf(line, sizeof(line), "%.500s", here->status);
 	if (!*line || !strcmp(line, last))

@@ -20,12 +20,12 @@
 #include "cfsd/replay.h"
 #include "cfsd/reply.h"
 #include "cfsd/room_io.h"
+#include "cluster/times.h"
 
 enum {
 	REQUESTS_MAX = 100000,
 	EARLY_MS = 150,	    /* a request waits so long for this node's lease */
 	PATIENCE_MS = 5000, /* and so long for room or quota */
-	WALK_MS = 1000,	    /* so long after it was told of an inode a client may be on the way to it */
 };
 
 static bool waits(struct request *r, enum request_wait wait)
@@ -111,7 +111,7 @@ static bool is_wanted(void *ctx, uint64_t ino)
 {
 	struct request *r = ctx;
 	struct serving *s = r->v->serving;
-	uint64_t now = volume_now_ms(r->v), since = now > WALK_MS ? now - WALK_MS : 0;
+	uint64_t now = volume_now_ms(r->v), since = now > TIME_WALK_MS ? now - TIME_WALK_MS : 0;
 
 	s->unnamed_ms = now;
 	if (r->needs.shared || recent_others(s->told, ino, r->session, since))

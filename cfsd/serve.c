@@ -128,7 +128,7 @@ void serve_forget(struct volume *v)
 
 static int make_cores(struct volume *v)
 {
-	struct session_conf sc = { .expire_ms = v->svc->conf.expire_ms, .linger_ms = 1000 };
+	struct session_conf sc = { .expire_ms = v->svc->conf.expire_ms, .linger_ms = TIME_WALK_MS };
 	struct token_conf tc = { .revoke_ms = TIME_REVOKE_MS, .fresh_ms = TIME_SILENCE_MS, .max_grants = 100000 };
 	struct lock_conf lc = { .recall_ms = TIME_REVOKE_MS, .keep_ms = 5000, .quiet = 16 };
 	int r = sessions_new(&sc, let_go, v->serving, &v->serving->sessions);

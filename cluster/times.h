@@ -30,6 +30,7 @@ enum {
 	TIME_SILENCE_MS = 500,	  /* a server waits this long before it takes the tokens of a mount that it has cut off */
 	TIME_DROP_PAGES_MS = 500, /* a mount tries this long to drop the pages of a file */
 	TIME_REVOKE_MS = 1000,	  /* a mount has this long to answer a revoke or a recall */
+	TIME_WALK_MS = 1000,	  /* this long after a look-up has told of an inode, a system call may be on its way to it */
 };
 
 static_assert(3 * TIME_RAFT_HEARTBEAT_MS < TIME_RAFT_ELECTION_MS, "two lost messages do not start an election");

@@ -23,7 +23,7 @@ static_assert(LOANS_LIMIT_MS + TIME_DROP_PAGES_MS < TIME_REVOKE_MS, "loans and p
 /* With less freshness than this, the next look of the timer could be too late to renew it before lending stops. */
 enum { RENEW_MS = LEFT_MIN_MS + LOANS_LOOK_MS + SPARE_MS };
 
-enum { PLACES = 509, WALK_MS = 1000, NS_PER_MS = 1000000 };
+enum { PLACES = 509, NS_PER_MS = 1000000 };
 
 struct lender {
 	struct fstree *t;
@@ -240,7 +240,7 @@ static bool was_other_dir(struct lender *ld, uint64_t hash, const struct wire_at
 
 	if (attr && S_ISDIR(attr->mode))
 		recent_note(ld->dirs, hash, attr->ino, now);
-	return recent_others(ld->dirs, hash, attr ? attr->ino : 0, now > WALK_MS ? now - WALK_MS : 0);
+	return recent_others(ld->dirs, hash, attr ? attr->ino : 0, now > TIME_WALK_MS ? now - TIME_WALK_MS : 0);
 }
 
 double lend_name(struct request *rq, const struct wire_attr *attr)

@@ -40,12 +40,12 @@ static void cross(struct request *rq, uint32_t fs)
 }
 
 /* The caller goes on with the inode's number, or without one. */
-static void tell(struct request *rq, uint64_t dir, const struct wire_attr *attr)
+static void tell(struct request *rq, const struct wire_attr *attr)
 {
 	struct fstree *t = rq->t;
 	uint32_t thread = request_thread(rq);
 
-	walk_told(t->walks, thread, dir, rq->name, attr ? attr->ino : 0);
+	walk_told(t->walks, thread, rq->ino, rq->name, attr ? attr->ino : 0);
 	if (!attr) {
 		reply_no_entry(rq);
 		return;
@@ -65,7 +65,7 @@ static void lookup_done(struct request *rq, const void *rep_)
 	cache_put_name(c, rq->ino, rq->name, rep->attr.ino, rep->attr.mode, rep->dir_tokens, rq->stamp);
 	if (rep->attr.ino)
 		cache_put_attr(c, &rep->attr, rep->tokens, rq->stamp);
-	tell(rq, rq->ino, rep->attr.ino ? &rep->attr : NULL);
+	tell(rq, rep->attr.ino ? &rep->attr : NULL);
 }
 
 static void look_up(struct request *rq)
@@ -77,7 +77,7 @@ static void look_up(struct request *rq)
 	if (fstree_cache_usable(rq->t) && !lend_is_changing(rq->t, dir, rq->name))
 		known = cache_get_name(rq->t->cache, dir, rq->name, &ino);
 	if (known == CACHE_ABSENT || (known == CACHE_PRESENT && cache_get_attr(rq->t->cache, ino, &attr))) {
-		tell(rq, dir, known == CACHE_PRESENT ? &attr : NULL);
+		tell(rq, known == CACHE_PRESENT ? &attr : NULL);
 		return;
 	}
 	rq->msg.lookup.parent = dir;
@@ -89,7 +89,7 @@ static void look_up(struct request *rq)
 static void found_checked(struct request *rq, int status, const void *rep)
 {
 	if (status == 0) {
-		tell(rq, rq->ino, &((const struct msg_getattr_rep *)rep)->attr);
+		tell(rq, &((const struct msg_getattr_rep *)rep)->attr);
 		return;
 	}
 	walk_arrived(rq->t->walks, request_thread(rq), rq->msg.getattr.ino);
@@ -106,7 +106,7 @@ void fuse_op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	if (!walk_found(rq->t->walks, request_thread(rq), rq->ino, name, uv_now(rq->t->loop), &found)) {
 		look_up(rq);
 	} else if (!S_ISREG(found.mode)) {
-		tell(rq, rq->ino, &found);
+		tell(rq, &found);
 	} else {
 		rq->msg.getattr.ino = found.ino;
 		request_call(rq, MSG_getattr, found_checked);

@@ -4,6 +4,7 @@
 #include <linux/fs.h>
 #include <string.h>
 
+#include "cluster/times.h"
 #include "fuse/ops.h"
 #include "fuse/reply.h"
 
@@ -62,13 +63,10 @@ static void name_goes(struct fstree *t, uint64_t dir, const char *name)
 	cache_name_changing(t->cache, dir, name);
 }
 
-/* How long a system call takes to use what a look-up told it. */
-enum { WALK_MS = 1000 };
-
 /* Notes what the caller saw under the name that goes. True: others did, too, and may be about to use it. */
 static bool look_back(struct request *rq, uint64_t dir, const char *name)
 {
-	uint64_t now = uv_now(rq->t->loop), since = now > WALK_MS ? now - WALK_MS : 0;
+	uint64_t now = uv_now(rq->t->loop), since = now > TIME_WALK_MS ? now - TIME_WALK_MS : 0;
 	uint32_t thread = request_thread(rq);
 
 	rq->seen = walk_seen(rq->t->walks, thread, dir, name);

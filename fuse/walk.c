@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 /* The second walk follows at once. But it asks the server for each directory on the way, and that may be busy. */
-enum { PLACES = 4096, AGAIN_MS = 1000, WALK_MS = 10000 };
+enum { PLACES = 4096, AGAIN_MS = 1000, FOUND_MS = 10000 };
 
 struct entry {
 	uint64_t dir, name;
@@ -139,7 +139,7 @@ bool walk_found(struct walks *w, uint32_t thread, uint64_t dir, const char *name
 {
 	const struct walk *k = find(w, thread);
 
-	if (!k || !k->found.ino || now_ms >= k->refused_ms + WALK_MS || !is_same(k->refused, entry_of(dir, name)))
+	if (!k || !k->found.ino || now_ms >= k->refused_ms + FOUND_MS || !is_same(k->refused, entry_of(dir, name)))
 		return false;
 	*ret_found = k->found;
 	/* Of a directory the kernel asks nothing more before it refuses it. */

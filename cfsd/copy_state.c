@@ -19,7 +19,7 @@ bool copy_state_is_key(const void *key, size_t klen)
 
 	return meta_key_is_system(key, klen, STORE_KEY_POSITION) || meta_key_is_system(key, klen, COPYING) ||
 	       meta_key_is_system(key, klen, BOOT) || meta_key_number(key, klen, META_REMOVED, &ino) ||
-	       meta_key_number(key, klen, META_TRIMMED, &ino);
+	       meta_key_number(key, klen, META_TRIMMED, &ino) || meta_key_number(key, klen, META_REWRITTEN, &ino);
 }
 
 static int commit_and_reload(struct store *s, const struct batch *b, bool sync)

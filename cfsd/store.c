@@ -122,9 +122,14 @@ static int load(struct store *s)
 
 int store_reload(struct store *s)
 {
+	struct rewrites *w = &s->freeing.rewrites;
 	int r = redo_forget(s->data);
 
-	return r < 0 ? r : load(s);
+	if (!r)
+		r = rewrites_settle(w, s->meta, s->data, 0);
+	if (!r)
+		r = load(s);
+	return r < 0 ? r : rewrites_open(w, s->meta, s->data, s->pos.lsn);
 }
 
 static int note_unsynced(struct store *s, uint64_t ino)
@@ -312,7 +317,7 @@ int store_open_in(uint64_t boot, struct meta *meta, struct data *data, struct st
 		return -ENOMEM;
 	s->meta = meta;
 	s->data = data;
-	s->redo.boot = boot;
+	s->redo.boot = s->freeing.rewrites.boot = boot;
 	s->freeing.removed = true;
 	trims_init(&s->freeing.trims);
 	s->others_unsynced = true;
@@ -321,6 +326,8 @@ int store_open_in(uint64_t boot, struct meta *meta, struct data *data, struct st
 	r = load(s);
 	if (!r)
 		r = redo_recover(&s->redo, s->data, s->pos, redo_again, redo_undo, s);
+	if (!r)
+		r = rewrites_open(&s->freeing.rewrites, meta, data, s->pos.lsn);
 	if (r < 0) {
 		store_detach(s, &meta, &data);
 		return r;
@@ -417,6 +424,7 @@ static int note_extents(struct store *s, const struct record *rec, bool *ret_rem
 	int r;
 
 	while ((r = extent_next(rec->extents, rec->extents_len, &pos, &e)) > 0) {
+		rewrites_note(&s->freeing.rewrites, &s->freeing.trims, &e, rec->pos.lsn, &s->scratch);
 		r = note_extent(s, &e);
 		if (r < 0)
 			return r;
@@ -477,6 +485,7 @@ int store_apply(struct store *s, const struct record *rec)
 	if (r < 0)
 		return s->broken = r;
 	s->pos = rec->pos;
+	s->freeing.rewrites.written = rec->pos.lsn;
 	s->view.counters = counters;
 	s->loss = loss;
 	s->formatted = true;
@@ -576,6 +585,8 @@ int store_sync(struct store *s, uint64_t ino)
 {
 	int r = ino ? s->data->ops->sync(s->data, ino) : sync_data(s);
 
+	if (!r)
+		r = rewrites_settle(&s->freeing.rewrites, s->meta, s->data, ino);
 	/* An empty batch, made durable, makes all before it durable. */
 	return r < 0 ? r : s->meta->ops->apply(s->meta, NULL, 0, true);
 }

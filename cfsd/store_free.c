@@ -60,7 +60,9 @@ static int free_removed(struct freeing *f, struct meta *m, struct data *d)
 	int r;
 
 	atomic_store(&f->removed, false);
-	r = removed_list(f, m, &keys);
+	r = rewrites_settle(&f->rewrites, m, d, 0);
+	if (!r)
+		r = removed_list(f, m, &keys);
 	/* An empty batch, made durable, makes all before it durable. */
 	if (!r)
 		r = m->ops->apply(m, NULL, 0, true);
@@ -85,7 +87,7 @@ int freeing_load(struct freeing *f, const struct fs_view *view)
 
 bool freeing_any(const struct freeing *f)
 {
-	return f->what != FREE_NOTHING || atomic_load(&f->removed) || trims_any(&f->trims);
+	return f->what != FREE_NOTHING || atomic_load(&f->removed) || trims_any(&f->trims) || rewrites_any(&f->rewrites);
 }
 
 int freeing_next(struct freeing *f, struct meta *m)

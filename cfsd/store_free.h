@@ -10,10 +10,11 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-#include "cfsd/store_trim.h"
+#include "cfsd/store_rewrite.h"
 
 struct freeing {
 	struct trims trims;
+	struct rewrites rewrites;
 	atomic_bool removed; /* there may be Z keys */
 	enum { FREE_NOTHING, FREE_REMOVED, FREE_TRIMMED, FREE_SYNC } what;
 	bool more; /* of the removed that it began with */

@@ -30,6 +30,7 @@ enum {
 	META_WALK = 'W',    /* W ino:be64            what is in the directory may have another tree's number */
 	META_REMOVED = 'Z', /* Z ino:be64            its data is to be removed; of one copy, not transferred */
 	META_TRIMMED = 'H', /* H ino:be64            parts of its data are to go; of one copy, not transferred */
+	META_REWRITTEN = 'V', /* V ino:be64 lsn:be64 off:be64   such a part was written again; of one copy, not transferred */
 };
 
 #define META_KEY_MAX (1 + 8 + 255)
@@ -50,6 +51,7 @@ struct meta_key {
 #define KEY_MAPPED(ino) KEY_OF(META_MAPPED, ino)
 #define KEY_WALK(ino) KEY_OF(META_WALK, ino)
 #define KEY_TRIMMED(ino) KEY_OF(META_TRIMMED, ino)
+#define KEY_REWRITTEN(ino, lsn, off) meta_key_add(meta_key_add(KEY_OF(META_REWRITTEN, ino), lsn, 8), off, 8)
 #define KEY_HOLE(ino, end) meta_key_add(KEY_OF(META_HOLE, ino), end, 8)
 #define KEY_LOCK(ino, session) meta_key_add(KEY_OF(META_LOCK, ino), session, 8)
 #define KEY_LATE(ino, session) meta_key_add(KEY_OF(META_LATE, ino), session, 8)

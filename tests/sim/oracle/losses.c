@@ -39,23 +39,6 @@ static bool may_be_left(const struct history *h, const struct state *r, const st
 	return false;
 }
 
-/*
- * A known weakness (DESIGN.md): what was truncated stays in the backing file for a while, also after an fsync. When a later write
- * to the same place is lost and its metadata is not, the old cell shows instead of zeros.
- */
-static bool is_uncovered(const struct history *h, const struct state *r, const struct model_inode *left, unsigned cell)
-{
-	const struct state *synced = last_synced(h, r, left->ino);
-	const struct model_inode *in = model_find(synced->model, left->ino);
-
-	if (!in || in->cells[cell] || !model_find(r->parent->model, left->ino)->cells[cell])
-		return false;
-	for (size_t i = 0; i < synced->index; i++)
-		if ((in = model_find(h->states[i]->model, left->ino)) && in->cells[cell] == left->cells[cell])
-			return true;
-	return false;
-}
-
 static void check_contents(struct history *h, const struct state *r, const struct model_inode *left)
 {
 	const struct model_inode *kept = model_find(r->parent->model, left->ino);
@@ -63,7 +46,7 @@ static void check_contents(struct history *h, const struct state *r, const struc
 	for (unsigned i = 0; i < left->size; i++)
 		if (left->cells[i] && !(left->blocks & 1u << i / PAGE_CELLS))
 			sim_fail(h->sim, "inode %" PRIu64 " was recovered with data in a hole", left->ino);
-		else if (left->cells[i] != kept->cells[i] && !may_be_left(h, r, left, i) && !is_uncovered(h, r, left, i))
+		else if (left->cells[i] != kept->cells[i] && !may_be_left(h, r, left, i))
 			sim_fail(h->sim, "cell %u of inode %" PRIu64 " was recovered as %u, which it has not been since it was synced", i,
 				 left->ino, left->cells[i]);
 }

@@ -4,6 +4,7 @@
  * disk_calls.c, durable.c, nodes.c.
  */
 #include "cfsd/store_redo.h"
+#include "cfsd/store_rewrite.h"
 #include "common/file.h"
 #include "common/ldb_log.h"
 #include "fuse/client_core.h"
@@ -36,4 +37,11 @@ void __wrap_core_inherit(struct client_core *c, struct core_slot *slots)
 	for (size_t i = 0; breaks_on(RESENT_AS_NEW) && i < CORE_SLOTS_MAX; i++)
 		slots[i].ident = 0;
 	__real_core_inherit(c, slots);
+}
+
+void __real_rewrites_note(struct rewrites *w, const struct trims *t, const struct extent *e, uint64_t lsn, struct batch *b);
+void __wrap_rewrites_note(struct rewrites *w, const struct trims *t, const struct extent *e, uint64_t lsn, struct batch *b)
+{
+	if (!breaks_on(CUT_UNCOVERED))
+		__real_rewrites_note(w, t, e, lsn, b);
 }

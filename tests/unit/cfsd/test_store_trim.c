@@ -211,3 +211,60 @@ Test(store_trim, many_holes_in_one_file)
 	cr_assert_arr_eq(buf, want, sizeof(buf));
 	store_close(s);
 }
+
+/* Power is lost: of the metadata nothing is gone, of the data all since its last sync. */
+static struct store *lose_data(struct store *s)
+{
+	struct meta *m;
+	struct data *d;
+
+	store_detach(s, &m, &d);
+	data_mem_forget(d, NULL, NULL);
+	cr_assert_eq(store_open_in(99, m, d, &s), 0);
+	return s;
+}
+
+static struct store *write_over_a_synced_cut(void)
+{
+	struct store *s = formatted_store();
+	struct txn t;
+
+	txn_init(&t);
+	txn_write(&t, 5, 0, "0123456789", 10);
+	txn_truncate(&t, 5, 2);
+	cr_assert_eq(apply(s, &t, 3), 0);
+	cr_assert_eq(store_sync(s, 5), 0);
+	txn_init(&t);
+	txn_write(&t, 5, 1, "new", 3);
+	cr_assert_eq(apply(s, &t, 3), 0);
+	return s;
+}
+
+Test(store_trim, a_lost_write_uncovers_nothing_that_was_cut)
+{
+	struct store *s = lose_data(write_over_a_synced_cut());
+
+	cr_read(s, 5, "01\0\0\0\0\0\0\0\0", 10);
+	store_close(s);
+}
+
+Test(store_trim, a_write_over_a_cut_outlives_the_daemon_and_once_synced_the_power)
+{
+	struct store *s = reopen(write_over_a_synced_cut());
+
+	cr_read(s, 5, "0new\0\0\0\0\0\0", 10);
+	cr_assert_eq(store_sync(s, 5), 0);
+	s = lose_data(s);
+	cr_read(s, 5, "0new\0\0\0\0\0\0", 10);
+	store_close(s);
+}
+
+Test(store_trim, a_write_over_a_cut_is_soon_synced_by_itself)
+{
+	struct store *s = write_over_a_synced_cut();
+
+	cr_assert_eq(store_settle(s), 0);
+	s = lose_data(s);
+	cr_data(s, 5, "0new");
+	store_close(s);
+}

@@ -230,6 +230,19 @@ static void report_made(struct cli_node *n, const struct args *a, uint32_t id)
 	printf("%s is at %s, but does not have all its copies yet: see cfs fs list\n", a->words[1], a->at);
 }
 
+/* A command that is repeated succeeds, unless it wants another server. */
+static int report_there(const struct cli_node *n, const struct args *a)
+{
+	const char *server = name_of(n, config_fs_by_name(n->config, a->words[1])->server);
+
+	if (a->server && strcmp(a->server, server)) {
+		fprintf(stderr, "cfs fs: %s is at %s already, and served by %s: cfs fs move changes that\n", a->words[1], a->at, server);
+		return 1;
+	}
+	printf("%s is at %s already\n", a->words[1], a->at);
+	return 0;
+}
+
 static int create(struct cli_node *n, const struct args *a)
 {
 	struct place p = { .dir = -1 };
@@ -237,13 +250,13 @@ static int create(struct cli_node *n, const struct args *a)
 	_cleanup_close_ int dir = p.dir;
 
 	if (r == -EALREADY)
-		printf("%s is at %s already\n", a->words[1], a->at);
-	else if (r == -EXDEV)
+		return report_there(n, a);
+	if (r == -EXDEV)
 		fprintf(stderr, "cfs fs: %s is not in a filesystem of the cluster: name a place below /cluster, which must be mounted\n", a->at);
 	else if (r < 0)
-		fprintf(stderr, "cfs fs: %s: %s: the place must be a new name in a directory that exists\n", a->at, strerror(-r));
+		fprintf(stderr, "cfs fs: %s: %s: the place must be a new name in a directory below /cluster\n", a->at, strerror(-r));
 	if (r < 0)
-		return r != -EALREADY;
+		return 1;
 	p.junction.fs = record(n, a, p.parent);
 	if (!p.junction.fs)
 		return 1;
@@ -362,17 +375,25 @@ static int move(struct cli_node *n, const struct args *a)
 
 /* ---- words ---- */
 
-static bool is_right(const struct args *a)
+static void check_words(const struct args *a, const struct argp_state *state)
 {
-	if (!a->nr_words)
-		return false;
-	if (!strcmp(a->words[0], "create"))
-		return a->nr_words == 2 && a->at && !a->json && !a->cancel;
-	if (a->at || a->server)
-		return false;
-	if (!strcmp(a->words[0], "list"))
-		return a->nr_words == 1 && !a->cancel;
-	return !strcmp(a->words[0], "move") && a->nr_words == (a->cancel ? 2 : 3) && !a->json;
+	const char *verb = a->nr_words ? a->words[0] : "";
+	bool creates = !strcmp(verb, "create"), lists = !strcmp(verb, "list"), moves = !strcmp(verb, "move");
+
+	if (!creates && !lists && !moves)
+		argp_error(state, "%s%s: it is list, create or move", verb, *verb ? " is unknown" : "say what to do");
+	if (!creates && (a->at || a->server))
+		argp_error(state, "%s is for create, not for %s", a->at ? "--at" : "--server", verb);
+	if (!lists && a->json)
+		argp_error(state, "--json is for list, not for %s", verb);
+	if (!moves && a->cancel)
+		argp_error(state, "--cancel is for move, not for %s", verb);
+	if (creates && (a->nr_words != 2 || !a->at || !*a->at))
+		argp_error(state, "create needs a name and a place: create NAME --at /cluster/PATH");
+	if (lists && a->nr_words != 1)
+		argp_error(state, "%s is too much: list shows all filesystems", a->words[1]);
+	if (moves && a->nr_words != (a->cancel ? 2 : 3))
+		argp_error(state, "move needs a filesystem and either a node or --cancel: move NAME NODE");
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -398,8 +419,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		a->words[a->nr_words++] = arg;
 		return 0;
 	case ARGP_KEY_END:
-		if (!is_right(a))
-			argp_error(state, "it is list, create NAME --at PATH, move NAME NODE or move NAME --cancel");
+		check_words(a, state);
 		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;

@@ -142,12 +142,20 @@ static int find_id(const char *type, const char *who, char *buf, size_t size)
 /* Fills id and fs_name. */
 static int resolve(struct args *a)
 {
+	int r;
+
 	snprintf(a->fs_name, sizeof(a->fs_name), "%s", a->fs ? a->fs : "root");
 	if (!a->who) {
 		snprintf(a->id, sizeof(a->id), "default");
 		return 0;
 	}
-	return strcmp(a->type, "tree") ? find_id(a->type, a->who, a->id, sizeof(a->id)) : quota_locate(a->who, a->fs_name, a->id);
+	if (strcmp(a->type, "tree"))
+		return find_id(a->type, a->who, a->id, sizeof(a->id));
+	r = quota_locate(a->who, a->fs_name, a->id);
+	if (r < 0 || !a->fs || !strcmp(a->fs, a->fs_name))
+		return r;
+	fprintf(stderr, "cfs quota: %s is in filesystem %s, not in %s: leave --fs out\n", a->who, a->fs_name, a->fs);
+	return -EXDEV;
 }
 
 /* ---- set, grace ---- */

@@ -62,6 +62,8 @@ static int compare(const void *a, const void *b)
 	const struct quota_line *x = a, *y = b;
 	double p = fullness(x), q = fullness(y);
 
+	if (strcmp(x->fs, y->fs))
+		return strcmp(x->fs, y->fs);
 	if (p != q)
 		return p < q ? 1 : -1;
 	return (x->bytes.used < y->bytes.used) - (x->bytes.used > y->bytes.used);
@@ -145,7 +147,7 @@ void quota_show_table(const struct quota_lines *l)
 	puts("");
 	for (size_t i = 0; i < l->nr; i++) {
 		if (several && (!i || strcmp(l->of[i].fs, l->of[i - 1].fs)))
-			printf("%s:\n", l->of[i].fs);
+			printf("filesystem %s:\n", l->of[i].fs);
 		print_line(&l->of[i], width, file_limits);
 	}
 	if (l->counting)

@@ -34,6 +34,9 @@ must_fail "exists already" on node1 cfs fs create home --at /cluster/again
 must_fail "exists already" on node1 cfs fs create data --at /cluster/again
 must_fail "File exists" on node1 cfs fs create more --at /cluster/empty
 must_fail "not in a filesystem of the cluster" on node1 cfs fs create more --at /tmp/more
+must_fail "served by node2" on node1 cfs fs create home --at /cluster/old/home --server node1
+must_fail "needs a name and a place" on node1 cfs fs create more
+must_fail "destroy is unknown" on node1 cfs fs destroy home
 must_fail "cannot be called" on node1 cfs fs create a/b --at /cluster/more
 
 step "a parent is renamed"
@@ -61,6 +64,8 @@ on node1 sh -c "mkdir -m 777 $home/small && cfs quota set --tree $home/small 1M 
 must_fail "quota exceeded" as_nobody node2 cp /cluster/f $home/small
 must_be "the size" "$(on node2 df -m --output=size $data | tail -n 1 | tr -dc 0-9)" 64
 [[ $(on node2 cfs quota report) == *" $home/small "* ]] || fail "the report has not the tree's path"
+must_be "the report's headings" "$(on node2 cfs quota report | grep ':$' | xargs)" "filesystem data: filesystem home: filesystem root:"
+must_fail "is in filesystem data, not in home" on node1 cfs quota set --fs home --tree $data 1M
 
 step "what was closed before a move, and is removed after it, counts no more"
 on node1 sh -c "rm $home/small/f; head -c 900k /dev/zero >$home/small/first; cfs fs move home node3"

@@ -2,7 +2,7 @@
 /*
  * The one way in. Whatever a request has to wait for before it can run, it waits for here, in this order:
  *
- *   a server, while the filesystem moves -> its slot -> a lock, or: tokens -> room and quota
+ *   a server, while the filesystem moves -> its slot -> a lock, or: tokens -> owners, room and quota
  *
  * A request that has waited asks for its tokens again, since its names may stand for other inodes by then. Each step returns
  * whether the request goes on.
@@ -20,6 +20,7 @@
 #include "cfsd/replay.h"
 #include "cfsd/reply.h"
 #include "cfsd/room_io.h"
+#include "cfsd/tenure_io.h"
 #include "cluster/times.h"
 
 enum {
@@ -79,7 +80,7 @@ static bool admit(struct request *r)
 		return true;
 	r->session = ((const struct wire_ophdr *)r->msg)->session;
 	/* Epochs of ours that only changed the in-sync set are all the same to a client. */
-	if (epoch_of(r) < v->serving->first_epoch || !session_speaks(v->serving->sessions, r->session, conn))
+	if (epoch_of(r) < v->serving->first_epoch || !session_speaks(v->serving->sessions, r->session, conn) || tenure_io_overtakes(r))
 		return refused(r, -EREMCHG);
 	/* The client asks again later. Locks are exempt, since it may take one of those to let the others go on. */
 	if (r->kind->needs == NEEDS_ROW && v->nr_requests > REQUESTS_MAX)
@@ -126,18 +127,30 @@ static bool is_patient(struct request *r)
 	return volume_now_ms(r->v) < r->no_room_ms + PATIENCE_MS;
 }
 
-/* What an operation takes is known when its txn is made. That changes nothing yet, so it can be made again after a wait. */
+/* Who owns inodes may have used or freed room and quota that the server does not know of. */
+static bool needs_owners(struct request *r, const struct op_env *env, int status)
+{
+	if (tenure_io_recall_met(r->v))
+		return true;
+	return status == -EDQUOT ? tenure_io_recall_all(r, true) : status >= 0 && tenure_io_recall_for_room(r, env->room.taken);
+}
+
+/* What an operation takes and meets is known when its txn is made. That changes nothing yet, so it can be made again after a wait. */
 static bool acquire_room(struct request *r, struct op_env *env)
 {
 	struct volume *v = r->v;
 	enum msg_type type = r->kind->type;
 	int s = late_refuses(v->serving->late_pages, r->session, &r->needs) ? -EIO : op_execute(env, type, r->msg, r->rep, &v->txn);
-	int way = s == -ENOSPC ? room_io_make_way(v, env->room.taken) : 0;
+	bool owned = needs_owners(r, env, s);
+	int way = s == -ENOSPC && !owned ? room_io_make_way(v, env->room.taken) : 0;
 
-	if (s >= 0)
+	if (s >= 0 && !owned)
 		return true;
+	txn_clear(&v->txn);
 	memset(r->rep, 0, msg_info((uint16_t)type)->rep_size);
 	r->scratch.len = 0;
+	if (owned)
+		return waits(r, WAIT_OWNERS);
 	if (way > 0)
 		return waits(r, WAIT_TURN);
 	if (s == -ENOSPC && !way && is_patient(r) && free_is_coming(v))
@@ -160,8 +173,11 @@ bool acquire(struct request *r)
 		return acquire_lock(r);
 	if (r->kind->needs != NEEDS_ROW)
 		return true;
+	if (r->needs.whole && tenure_io_recall_all(r, false))
+		return waits(r, WAIT_OWNERS);
 	env = commit_env(r->v);
-	env.session = r->session;
+	/* A mount ships before it asks about what it owns. But it would not know of a change that was made here. */
+	r->v->serving->reader = op_is_change(r->kind->type) ? 0 : r->session;
 	env.scratch = &r->scratch;
 	env.is_open = is_wanted;
 	env.is_open_ctx = r;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cfsd/room_io.h"
+#include "fs/inode.h"
 #include "common/nsec.h"
 
 bool commit_is_open(void *ctx, uint64_t ino)
@@ -15,10 +16,32 @@ bool commit_is_open(void *ctx, uint64_t ino)
 	return !sessions_settled(sessions) || session_is_open(sessions, ino);
 }
 
+/* The mark of a tenure that has ended goes with the inode's next change. */
+static int admit(void *ctx, struct inode *in)
+{
+	struct serving *s = ctx;
+	struct tenure *t = tenure_alive(&s->tenures, in->owner);
+
+	if (!t)
+		in->owner = 0;
+	if (!t || t->session == s->reader)
+		return 0;
+	s->met = t;
+	s->met_ino = in->ino;
+	return -EBUSY;
+}
+
 struct op_env commit_env(struct volume *v)
 {
+	struct serving *s = v->serving;
+
+	s->view = *store_view(v->store);
+	s->view.admit = admit;
+	s->view.owners = s;
+	s->reader = 0;
+	s->met = NULL;
 	return (struct op_env){
-		.view = store_view(v->store),
+		.view = &s->view,
 		.pos = { .epoch = v->serving->epoch, .lsn = store_position(v->store).lsn + 1 },
 		.now_ns = nsec_now(),
 		.served_ms = volume_clock_ms(v),
@@ -62,12 +85,17 @@ void commit_note(struct volume *v, const struct meta_key *k, const void *val, si
 		abort(); /* out of memory: the next server would give away what is held */
 }
 
-int commit_notes(struct volume *v)
+int commit_with_notes(struct volume *v, int built)
 {
 	struct batch *notes = &v->serving->notes;
+	int r = commit_txn(v, built < 0 ? built : batch_append(&v->txn.meta, notes->buf, notes->len));
 
-	if (notes->len && commit_txn(v, batch_append(&v->txn.meta, notes->buf, notes->len)) < 0)
-		return -EREMCHG;
-	notes->len = 0;
-	return 0;
+	if (!r)
+		notes->len = 0;
+	return r;
+}
+
+int commit_notes(struct volume *v)
+{
+	return v->serving->notes.len && commit_with_notes(v, 0) < 0 ? -EREMCHG : 0;
 }

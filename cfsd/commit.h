@@ -17,6 +17,8 @@ int commit_txn(struct volume *v, int built);
 void commit_note(struct volume *v, const struct meta_key *k, const void *val, size_t len);
 /* Comes before an answer that relies on a note. -EREMCHG: they cannot be committed now, and stay. */
 int commit_notes(struct volume *v);
+/* As commit_txn(), with the notes in the same record. */
+int commit_with_notes(struct volume *v, int built);
 /* Does any session have INO open, as far as is known yet? CTX: the volume. */
 bool commit_is_open(void *ctx, uint64_t ino);
 

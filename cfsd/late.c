@@ -37,6 +37,11 @@ static struct late *file_of(struct late *table, uint64_t ino)
 	return f;
 }
 
+bool late_any(struct late *table, uint64_t ino)
+{
+	return file_of(table, ino);
+}
+
 static struct latecomer *find(const struct late *f, uint64_t session)
 {
 	struct latecomer *l = NULL;

@@ -21,6 +21,8 @@ void late_released(struct late **table, uint64_t session, uint64_t ino);
 void late_end(struct late **table, uint64_t session);
 /* Calls FN for each file that SESSION is late with. */
 void late_each(struct late *table, uint64_t session, void (*fn)(void *ctx, uint64_t session, uint64_t ino), void *ctx);
+/* Is anybody late with INO? */
+bool late_any(struct late *table, uint64_t ino);
 /* Would this request of SESSION write old pages over newer bytes? */
 bool late_refuses(struct late *table, uint64_t session, const struct op_needs *needs);
 /* SESSION has read these bytes, or CHANGED them. */

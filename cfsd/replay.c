@@ -110,6 +110,7 @@ bool replay_is_new(struct request *r)
 		reply_when_committed(r, replay(r));
 	} else {
 		swap_with_waiting(r, WAIT_TOKENS);
+		swap_with_waiting(r, WAIT_OWNERS);
 		swap_with_waiting(r, WAIT_ROOM);
 		request_refuse(r, -EREMCHG);
 	}

@@ -12,6 +12,7 @@
 #include "cfsd/quota_io.h"
 #include "cfsd/reply.h"
 #include "cfsd/session_io.h"
+#include "cfsd/tenure_io.h"
 #include "cfsd/token_io.h"
 #include "cluster/times.h"
 #include "common/log.h"
@@ -68,7 +69,8 @@ bool serve_reap(struct volume *v)
 	ino = s->reap[--s->nr_reap];
 	env = commit_env(v);
 	r = session_is_open(s->sessions, ino) ? 0 : commit_txn(v, op_reap(&env, ino, &v->txn));
-	if (r < 0 && r != -ENOENT && r != -EREMCHG)
+	/* An owner frees its orphans by itself. */
+	if (r < 0 && r != -ENOENT && r != -EREMCHG && !s->met)
 		log_error("fs", "%s: inode %" PRIu64 " cannot be freed: %s", v->name, ino, strerror(-r));
 	return true;
 }
@@ -97,6 +99,7 @@ void serve_tick(struct volume *v)
 		return;
 	session_io_tick(v);
 	token_tick(s->tokens, now);
+	tenure_io_tick(v);
 	lock_tick(s->locks, now);
 	commit_notes(v);
 	if (now >= s->walk_at_ms)
@@ -115,6 +118,7 @@ void serve_forget(struct volume *v)
 		return;
 	sessions_free(s->sessions);
 	tokens_free(s->tokens);
+	tenures_release(&s->tenures);
 	locks_free(s->locks);
 	late_end(&s->late_pages, 0);
 	recent_free(s->told);

@@ -18,6 +18,7 @@
 #include "cfsd/operation.h"
 #include "cfsd/session_io.h"
 #include "cfsd/sync.h"
+#include "cfsd/tenure_io.h"
 #include "cfsd/wish.h"
 #include "common/by_id.h"
 #include "common/log.h"
@@ -31,6 +32,8 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_lock, .needs = NEEDS_SESSION },
 	{ .type = MSG_lock_cancel, .needs = NEEDS_SESSION, .run = lock_io_cancel },
 	{ .type = MSG_lock_moved, .needs = NEEDS_SESSION, .run = lock_io_moved },
+	{ .type = MSG_take, .needs = NEEDS_SESSION, .run = tenure_io_take },
+	{ .type = MSG_ship, .needs = NEEDS_SESSION, .run = tenure_io_ship },
 	{ .type = MSG_repl_attach, .needs = NEEDS_SERVER, .run = follower_attach },
 	{ .type = MSG_copy_keys, .needs = NEEDS_SERVER, .run = copy_serve_keys },
 	{ .type = MSG_copy_data, .needs = NEEDS_SERVER, .run = copy_serve_data },

@@ -462,6 +462,14 @@ bool session_is_open(const struct sessions *s, uint64_t ino)
 	return hold_of(&s->open, ino) != NULL;
 }
 
+bool session_is_alone(const struct sessions *s, uint64_t id, uint64_t ino)
+{
+	const struct session *ses = find(s, id);
+	const struct hold *all = hold_of(&s->open, ino), *own = ses ? hold_of(&ses->holds, ino) : NULL;
+
+	return !all || (own && own->count == all->count);
+}
+
 bool session_only_lingers(const struct sessions *s, uint64_t ino)
 {
 	const struct hold *h = hold_of(&s->open, ino);

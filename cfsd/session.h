@@ -98,6 +98,8 @@ void session_release(struct sessions *s, uint64_t id, uint64_t ino);
 bool session_holds(const struct sessions *s, uint64_t id, uint64_t ino);
 /* Does any session? */
 bool session_is_open(const struct sessions *s, uint64_t ino);
+/* Does nobody else hold it, nor does it linger? */
+bool session_is_alone(const struct sessions *s, uint64_t id, uint64_t ino);
 /* Does nobody hold it but session_linger()? */
 bool session_only_lingers(const struct sessions *s, uint64_t ino);
 /*

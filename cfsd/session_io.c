@@ -24,6 +24,7 @@
 #include "cfsd/move_io.h"
 #include "cfsd/replay.h"
 #include "cfsd/reply.h"
+#include "cfsd/tenure_io.h"
 #include "cfsd/token_io.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -95,6 +96,7 @@ static int forget(struct volume *v, uint64_t id)
 	int r = promise_end(store_view(v->store), &v->txn, id);
 
 	batch_del_key(&v->txn.meta, KEY_SESSION(id));
+	batch_del_key(&v->txn.meta, KEY_TENURE(id));
 	for (uint32_t slot = 0; slot < SESSION_SLOTS; slot++)
 		batch_del_key(&v->txn.meta, KEY_REPLY(id, slot));
 	return r < 0 ? r : quota_settle(store_view(v->store), volume_clock_ms(v), &v->txn, true, NULL);
@@ -114,6 +116,7 @@ static int end_session(struct volume *v, uint64_t id)
 	session_close(v->serving->sessions, id);
 	handover_tell(v, (struct move_event){ .type = MOVE_EV_CLEAN, .session = id });
 	token_drop_session(v->serving->tokens, id);
+	tenure_io_forget(v, id);
 	return 0;
 }
 
@@ -158,6 +161,8 @@ int session_io_restore(struct volume *v)
 	v->serving->round_at_ms = volume_now_ms(v) + v->svc->conf.round_ms;
 	if (!r)
 		r = each_key(v, META_REPLY, restore_slot, v);
+	if (!r)
+		r = each_key(v, META_TENURE, tenure_io_restore, v);
 	if (!r)
 		r = each_key(v, META_MAPPED, token_io_restore, v);
 	if (!r)
@@ -278,6 +283,8 @@ void session_io_open(struct request *r)
 					      .max_opens = SESSION_OPENS_MAX,
 					      .loss = store_loss(v->store),
 					      .lost = { r->scratch.buf, (uint32_t)r->scratch.len } };
+	if (!s)
+		tenure_io_attach(v, ((const struct msg_session_open_req *)r->msg)->session, rep);
 	reply_when_committed(r, s);
 }
 

@@ -12,6 +12,7 @@
 
 #include "cfsd/copy_state.h"
 #include "cfsd/store.h"
+#include "cfsd/tenure.h"
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/ldb_log.h"
@@ -85,6 +86,7 @@ static bool is_readable(const struct batch_item *k)
 	case META_REPLY:
 		return meta_key_number(k->key, k->klen, META_REPLY, &number) && meta_key_slot(k->key, k->klen, &slot) &&
 		       k->vlen >= sizeof(uint64_t);
+	case META_TENURE: return meta_key_number(k->key, k->klen, META_TENURE, &number) && k->vlen == TENURE_VALUE_LEN;
 	case META_LATE:
 	case META_LOCK: return meta_key_lock_session(k->key, k->klen, &number);
 	case META_MAPPED: return meta_key_number(k->key, k->klen, META_MAPPED, &number) && k->vlen == sizeof(uint64_t);

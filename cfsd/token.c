@@ -12,7 +12,7 @@
 #include <uthash.h>
 #include <utlist.h>
 
-enum { NR_BITS = 4, CONFLICTS_MAX = 4 };
+enum { NR_BITS = 4, OF_ONE_INODE = (1 << NR_BITS) - 1, CONFLICTS_MAX = 4 };
 
 struct resource;
 
@@ -418,6 +418,20 @@ static uint32_t not_excluded(const struct tokens *t, uint64_t session, uint64_t 
 	return want & TOKEN_DATA ? want : want & ~(uint32_t)TOKEN_STORE;
 }
 
+/* One out for each that would come in. True: there are too many. */
+static bool make_place(struct tokens *t, uint64_t now_ms)
+{
+	struct grant *old = t->oldest;
+
+	if (HASH_COUNT(t->grants) < t->conf.max_grants)
+		return false;
+	while (old && old->leaving)
+		old = old->next_old;
+	if (old)
+		recall(t, old, old->tokens, now_ms);
+	return true;
+}
+
 uint32_t token_grant(struct tokens *t, uint64_t session, uint64_t ino, uint32_t want, uint64_t now_ms,
 		     struct token_stamp *ret_stamp)
 {
@@ -429,16 +443,8 @@ uint32_t token_grant(struct tokens *t, uint64_t session, uint64_t ino, uint32_t 
 		want = 0;
 	if (!want)
 		return 0;
-	if (!g && HASH_COUNT(t->grants) >= t->conf.max_grants) {
-		struct grant *old = t->oldest;
-
-		/* One out for each that would come in. */
-		while (old && old->leaving)
-			old = old->next_old;
-		if (old)
-			recall(t, old, old->tokens, now_ms);
+	if (!g && make_place(t, now_ms))
 		return 0;
-	}
 	if (!g)
 		g = grant_new(t, ino, session);
 	if (!g)
@@ -446,6 +452,28 @@ uint32_t token_grant(struct tokens *t, uint64_t session, uint64_t ino, uint32_t 
 	set_tokens(t, g, g->tokens | want);
 	*ret_stamp = (struct token_stamp){ ino, session, g->generation };
 	return want;
+}
+
+void token_adopt(struct tokens *t, uint64_t session, uint64_t ino, uint32_t tokens, uint64_t now_ms)
+{
+	struct grant *g = grant_find(t, ino, session);
+
+	tokens &= OF_ONE_INODE;
+	if (!tokens)
+		return;
+	if (!g) {
+		make_place(t, now_ms);
+		g = grant_new(t, ino, session);
+	}
+	if (!g)
+		abort(); /* out of memory: the mount would go on with what others change */
+	set_tokens(t, g, g->tokens | tokens);
+	t->stirred = true;
+}
+
+bool token_is_alone(const struct tokens *t, uint64_t session, uint64_t ino)
+{
+	return !conflict_stands(t, session, &(struct op_conflict){ ino, OF_ONE_INODE, 0 }) && !waited_for(t, session, ino, NULL);
 }
 
 static bool add_listed(struct tokens *t, struct grant *g, uint64_t ino)

@@ -61,6 +61,10 @@ void tokens_free(struct tokens *t);
 /* Grants what of WANT may be granted (0 when somebody waits for it, or without memory) and returns it. */
 uint32_t token_grant(struct tokens *t, uint64_t session, uint64_t ino, uint32_t want, uint64_t now_ms,
 		     struct token_stamp *ret_stamp);
+/* SESSION has owned INO and given itself TOKENS of it: they count as granted. */
+void token_adopt(struct tokens *t, uint64_t session, uint64_t ino, uint32_t tokens, uint64_t now_ms);
+/* Does no other session have a token of INO, or wait for one? */
+bool token_is_alone(const struct tokens *t, uint64_t session, uint64_t ino);
 /* Adds TOKEN_LISTING for the ENTRIES of a readdir reply to the grant that was just made, and returns it; or 0. */
 uint32_t token_grant_listing(struct tokens *t, const struct token_stamp *stamp, struct wire_blob entries, uint64_t now_ms);
 /* Calls FN for each inode that SESSION's TOKEN_LISTING of DIR stands for. */

@@ -13,6 +13,7 @@
 #include "cfsd/repl.h"
 #include "cfsd/service.h"
 #include "cfsd/session.h"
+#include "cfsd/tenure.h"
 #include "cfsd/token.h"
 #include "common/recent.h"
 
@@ -22,6 +23,7 @@ enum request_wait {
 	/* acquire() lets it wait */
 	WAIT_MOVE,   /* until it is clear who serves */
 	WAIT_TOKENS, /* until other mounts have dropped what it conflicts with */
+	WAIT_OWNERS, /* until other mounts have shipped and given back what it needs (tenure_io.h) */
 	WAIT_LOCK,
 	WAIT_ROOM, /* until the next tick: room or quota is about to be given back */
 	WAIT_TURN, /* only for the pump */
@@ -40,6 +42,12 @@ struct serving {
 	struct sessions *sessions;
 	struct tokens *tokens;
 	struct locks *locks;
+	struct tenures tenures;
+	struct fs_view view;	/* the store's, but it refuses owned inodes (commit_env()) */
+	uint64_t reader;	/* unless this session owns them */
+	struct tenure *met;	/* who owns the one that it refused, */
+	uint64_t met_ino;	/* and which */
+	uint64_t ticked_ms, ticked_lsn; /* when the tenures' clock was looked at last, and what has to be committed for it to go on */
 	struct late *late_pages;
 	struct recent *refused; /* which quotas refused something lately: it was logged */
 	struct recent *told;	/* which session was told of an inode lately, by a name of it */

@@ -67,6 +67,7 @@ struct config_fs {
 	uint32_t in_sync[CONFIG_MEMBERS_MAX]; /* subset that holds every acknowledged operation, sorted */
 	size_t nr_in_sync;
 	uint32_t want; /* node that an administrator wants to serve; 0: whoever does */
+	bool ack_copies; /* every change is on all copies before its call returns: mounts own nothing (fs/own.h) */
 };
 
 /*

@@ -30,6 +30,8 @@ enum {
 	TIME_SILENCE_MS = 500,	  /* a server waits this long before it takes the tokens of a mount that it has cut off */
 	TIME_DROP_PAGES_MS = 500, /* a mount tries this long to drop the pages of a file */
 	TIME_REVOKE_MS = 1000,	  /* a mount has this long to answer a revoke or a recall */
+	TIME_OWNER_DOWN_MS = 1500, /* who needs what a mount owns waits this long for it to connect again, if its node is down */
+	TIME_OWNER_AWAY_MS = 5000, /* and this long if its node is up: its daemon may be starting again */
 	TIME_WALK_MS = 1000,	  /* this long after a look-up has told of an inode, a system call may be on its way to it */
 };
 
@@ -42,6 +44,7 @@ static_assert(TIME_FRESH_MS < TIME_STALE_MS, "the difference is for clocks that 
 static_assert(TIME_STALE_MS <= TIME_MARGIN_MS, "what was answered at the very end of a lease is stale before another serves");
 static_assert(TIME_STALE_MS <= TIME_SILENCE_MS, "a mount that is cut off stops using its tokens before they are taken");
 static_assert(TIME_FRESH_MS + TIME_LATE_MS <= TIME_SILENCE_MS, "so does the kernel of a mount whose daemon is stopped");
+static_assert(TIME_SILENCE_MS <= TIME_OWNER_DOWN_MS, "a mount has stopped changing what it owns before that is taken from it");
 static_assert(TIME_DROP_PAGES_MS < TIME_REVOKE_MS, "a busy mount answers before it is cut off");
 
 #endif

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "common/bytes.h"
 #include "fs/blocks.h"
 
 enum { INODE_VERSION = 2 };
@@ -12,7 +13,32 @@ enum { INODE_VERSION = 2 };
  * Optional fields: u8 number of them, then of each u8 tag, u8 length and its bytes. What has a tag below MORE_NEEDED must be
  * understood by who changes the inode; others are kept as they are.
  */
-enum { MORE_NEEDED = 128 };
+enum { MORE_NEEDED = 128, MORE_OWNER = 128, OWNER_LEN = 2 + sizeof(uint64_t) };
+
+/* It is the first one, if it is there. */
+static void get_owner(struct inode *in)
+{
+	struct inode_more *m = &in->more;
+
+	if (!m->nr || m->bytes[0] != MORE_OWNER || m->bytes[1] != sizeof(in->owner))
+		return;
+	in->owner = get_le64(m->bytes + 2);
+	m->nr--;
+	m->len -= OWNER_LEN;
+	memmove(m->bytes, m->bytes + OWNER_LEN, m->len);
+}
+
+static void put_more(struct wire_writer *w, const struct inode *in)
+{
+	const uint8_t nr = (uint8_t)(in->more.nr + !!in->owner);
+
+	wire_put_u8(w, &nr);
+	if (in->owner) {
+		wire_put_bytes(w, (uint8_t[]){ MORE_OWNER, sizeof(in->owner) }, 2);
+		wire_put_u64(w, &in->owner);
+	}
+	wire_put_bytes(w, in->more.bytes, in->more.len);
+}
 
 static int get_more(struct wire_reader *r, struct inode_more *ret_more)
 {
@@ -107,6 +133,7 @@ int inode_decode(uint64_t ino, const void *val, size_t vlen, struct inode *ret_i
 		return err;
 	if (err < 0 || r.p != r.end || !version)
 		return -EBADMSG;
+	get_owner(&in);
 	note_charge(&in);
 	*ret_inode = in;
 	return 0;
@@ -119,7 +146,8 @@ int inode_load(const struct fs_view *view, uint64_t ino, struct inode *ret_inode
 
 	if (r < 0)
 		return r == -ENOENT ? -ESTALE : r;
-	return inode_decode(ino, val.p, val.len, ret_inode);
+	r = inode_decode(ino, val.p, val.len, ret_inode);
+	return !r && ret_inode->owner && view->admit ? view->admit(view->owners, ret_inode) : r;
 }
 
 void inode_save(struct txn *txn, struct inode *in)
@@ -132,8 +160,8 @@ void inode_save(struct txn *txn, struct inode *in)
 	INODE_FIELDS
 	INODE_FIELDS_2
 #undef F
-	wire_put_u8(&w, &in->more.nr);
-	if (wire_put_bytes(&w, in->more.bytes, in->more.len) < 0)
+	put_more(&w, in);
+	if (w.err)
 		txn->meta.err = w.err;
 	batch_put_key(&txn->meta, KEY_INODE(in->ino), w.buf, w.len);
 	wire_writer_release(&w);

@@ -57,7 +57,8 @@ struct inode {
 		uint32_t uid, gid, project;
 		uint64_t blocks;
 	} was;
-	/* Optional fields as they are stored, which this version has none of: kept as they are. */
+	uint64_t owner; /* the tenure that took it last (own.h), an optional field; 0: none */
+	/* Optional fields that this version does not know, as they are stored. */
 	struct inode_more {
 		uint8_t nr, len, bytes[INODE_MORE_MAX];
 	} more;

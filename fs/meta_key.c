@@ -60,6 +60,14 @@ bool meta_key_quota_id(const void *key, size_t klen, unsigned *ret_type, uint32_
 	return true;
 }
 
+uint64_t meta_key_inode(const void *key, size_t klen)
+{
+	static const char kinds[] = { META_INODE, META_DENTRY, META_CONTENT, META_TARGET, META_XATTR, META_ORPHAN, META_HOLE };
+	const uint8_t *k = key;
+
+	return klen > sizeof(uint64_t) && klen <= META_KEY_MAX && memchr(kinds, k[0], sizeof(kinds)) ? get_be64(k + 1) : 0;
+}
+
 bool meta_key_is_system(const void *key, size_t klen, const char *what)
 {
 	const uint8_t *k = key;

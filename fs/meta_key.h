@@ -23,6 +23,7 @@ enum {
 	META_LATE = 'P',    /* P ino:be64 session:be64    is away with pages of it that others may have overtaken */
 	META_REPLY = 'R',   /* R session:be64 slot:be32   (value: the session part's) */
 	META_SESSION = 'C', /* C session:be64             (value: the session part's) */
+	META_TENURE = 'U',  /* U session:be64             (value: cfsd/tenure_io.c) */
 	META_SYSTEM = 'S',  /* S text */
 	META_QUOTA = 'Q',   /* Q type:u8 id:be32           usage and limits */
 	META_PROMISE = 'G', /* G session:be64 type:u8 id:be32   what a session may use without asking */
@@ -57,6 +58,7 @@ struct meta_key {
 #define KEY_LATE(ino, session) meta_key_add(KEY_OF(META_LATE, ino), session, 8)
 #define KEY_JUNCTION(fs) KEY_OF(META_JUNCTION, fs)
 #define KEY_SESSION(session) KEY_OF(META_SESSION, session)
+#define KEY_TENURE(session) KEY_OF(META_TENURE, session)
 #define KEY_REPLY(session, slot) meta_key_add(KEY_OF(META_REPLY, session), slot, 4)
 #define KEY_QUOTA(type, id) meta_key_add(meta_key_add(KEY_KIND(META_QUOTA), type, 1), id, 4)
 #define KEY_PROMISE(session, type, id) meta_key_add(meta_key_add(KEY_OF(META_PROMISE, session), type, 1), id, 4)
@@ -71,6 +73,8 @@ struct meta_key *meta_key_add_name(struct meta_key *k, const char *name);
 /* It becomes the smallest key that is larger. */
 struct meta_key *meta_key_behind(struct meta_key *k);
 
+/* The inode that a key is a part of, as a name is of its directory; 0: it is of another kind. */
+uint64_t meta_key_inode(const void *key, size_t klen);
 bool meta_key_is_system(const void *key, size_t klen, const char *what);
 
 /* The number behind the letter KIND (inode, session, parent); false when the key is of another kind or too short. */

@@ -50,7 +50,7 @@ size_t op_conflicts(struct op_env *env, enum msg_type type, const void *req, str
 	return n;
 }
 
-static int call_function(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn)
+int op_run(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn)
 {
 	switch ((int)type) {
 #define CALL_READS(name) op_##name(env, req, rep)
@@ -71,10 +71,10 @@ int op_execute(struct op_env *env, enum msg_type type, const void *req, void *re
 	int r;
 
 	if (!op_is_change(type))
-		return call_function(env, type, req, rep, NULL);
+		return op_run(env, type, req, rep, NULL);
 	needs = op_needs(type, req);
 	env->room.taken = needs.room;
-	r = call_function(env, type, req, rep, txn);
+	r = op_run(env, type, req, rep, txn);
 	if (r < 0 || txn_is_empty(txn))
 		env->room.taken = 0;
 	/* Quota comes before room: who is over his limit is told so on a full disk, too. */

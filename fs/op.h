@@ -15,7 +15,8 @@ typedef bool (*op_is_open)(void *ctx, uint64_t ino);
 
 struct op_env {
 	const struct fs_view *view;
-	uint64_t session;	/* whose request it is; 0: nobody's */
+	uint64_t session;	/* whose promises it may use; 0: nobody's */
+	uint64_t tenure;	/* who owns the inodes that are made (own.h); 0: nobody */
 	struct wire_logpos pos; /* the position a change made now will have */
 	uint64_t now_ns;	/* realtime */
 	uint64_t served_ms;	/* the filesystem's own clock, fs/quota.h */
@@ -30,6 +31,10 @@ struct op_env {
 size_t op_conflicts(struct op_env *env, enum msg_type type, const void *req, struct op_conflict ret[OP_CONFLICTS_MAX]);
 /* Fills *REP, which the caller has zeroed. Only a change needs TXN. -ENOSYS: the message has no row. */
 int op_execute(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn);
+/* The same without quota and room, which are the caller's to see to: the charges are left in TXN, also after an error. */
+int op_run(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn);
+/* What op_reap() does, in the same way. */
+int op_free_orphan(struct op_env *env, uint64_t ino, struct txn *txn);
 /* The last holder let an unlinked inode go: frees it. Also run for leftovers after recovery. */
 int op_reap(struct op_env *env, uint64_t ino, struct txn *txn);
 /* Unlinked inodes still kept (O| keys): calls fn for each, until it returns something else than 0: that is the result, too. */

@@ -83,6 +83,7 @@ int op_new_inode(struct op_env *env, const struct inode *dir, const struct wire_
 		.layout = S_ISREG(mode) ? INODE_INLINE : 0,
 		.flags = INODE_COUNTED,
 		.project = dir->project,
+		.owner = env->tenure,
 	};
 	if (ret_inode->ino > JUNCTION_INO_MAX)
 		return -ENOSPC;

@@ -41,7 +41,7 @@ int op_rmdir(struct op_env *env, const struct msg_rmdir_req *req, struct msg_rmd
 	return remove_name(env, &req->cred, req->parent, req->entry, true, txn, &rep->ino, &rep->dir_attr);
 }
 
-int op_reap(struct op_env *env, uint64_t ino, struct txn *txn)
+int op_free_orphan(struct op_env *env, uint64_t ino, struct txn *txn)
 {
 	struct inode in;
 	int r = inode_load(env->view, ino, &in);
@@ -51,7 +51,13 @@ int op_reap(struct op_env *env, uint64_t ino, struct txn *txn)
 	if (r < 0)
 		return r == -ESTALE ? -ENOENT : r;
 	batch_del_key(&txn->meta, KEY_ORPHAN(ino));
-	r = op_free_inode(env, &in, txn);
+	return op_free_inode(env, &in, txn);
+}
+
+int op_reap(struct op_env *env, uint64_t ino, struct txn *txn)
+{
+	int r = op_free_orphan(env, ino, txn);
+
 	if (!r)
 		r = quota_settle(env->view, env->served_ms, txn, true, NULL);
 	if (r < 0)

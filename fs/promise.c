@@ -31,15 +31,20 @@ int promise_load(const struct fs_view *view, uint64_t session, enum quota_type t
 	return r < 0 ? r : promise_decode(val.p, val.len, ret_promise);
 }
 
-static int save(struct txn *txn, uint64_t session, enum quota_type type, uint32_t id, const struct promise *p)
+int promise_put(struct batch *b, uint64_t session, enum quota_type type, uint32_t id, const struct promise *p)
 {
 	uint8_t val[ROW_LEN];
 
-	if (!p->blocks && !p->inodes)
-		return batch_del_key(&txn->meta, KEY_PROMISE(session, type, id));
 	put_le64(val, p->blocks);
 	put_le64(val + 8, p->inodes);
-	return batch_put_key(&txn->meta, KEY_PROMISE(session, type, id), val, sizeof(val));
+	return batch_put_key(b, KEY_PROMISE(session, type, id), val, sizeof(val));
+}
+
+static int save(struct txn *txn, uint64_t session, enum quota_type type, uint32_t id, const struct promise *p)
+{
+	if (!p->blocks && !p->inodes)
+		return batch_del_key(&txn->meta, KEY_PROMISE(session, type, id));
+	return promise_put(&txn->meta, session, type, id, p);
 }
 
 int promise_set(const struct fs_view *view, struct txn *txn, uint64_t session, enum quota_type type, uint32_t id, const struct promise *to)

@@ -13,6 +13,8 @@ struct promise {
 	uint64_t blocks, inodes;
 };
 
+/* As the value of KEY_PROMISE(SESSION, TYPE, ID). */
+int promise_put(struct batch *b, uint64_t session, enum quota_type type, uint32_t id, const struct promise *p);
 int promise_decode(const void *val, size_t vlen, struct promise *ret_promise);
 /* Zeros when there is none. */
 int promise_load(const struct fs_view *view, uint64_t session, enum quota_type type, uint32_t id, struct promise *ret_promise);

@@ -100,6 +100,20 @@ int txn_copy(struct txn *t, uint64_t ino, uint64_t off, uint64_t from, uint64_t 
 	return 0;
 }
 
+int txn_add_extent(struct txn *t, const struct extent *e)
+{
+	return put_extent(t, e->kind, e->ino, e->off, e->bytes, e->len);
+}
+
+int txn_extend(struct txn *t, size_t at, const void *buf, size_t len)
+{
+	int r = wire_put_bytes(&t->extents, buf, len);
+
+	if (!r)
+		put_le64(t->extents.buf + at + 17, t->extents.len - at - EXTENT_HEADER);
+	return r;
+}
+
 /* What follows the header of E, with LEFT bytes to the end. */
 static int take_rest(struct extent *e, const uint8_t *p, size_t left, size_t *pos)
 {

@@ -57,6 +57,11 @@ struct extent {
 	uint64_t from, from_off; /* COPY */
 };
 
+/* Any but a COPY. */
+int txn_add_extent(struct txn *t, const struct extent *e);
+/* The last extent, a WRITE or APPEND that begins at AT of the encoded ones, gets more bytes. */
+int txn_extend(struct txn *t, size_t at, const void *buf, size_t len);
+
 /* Steps through encoded extents from *pos (0 at first): 1 an extent, 0 end, -EBADMSG torn. */
 int extent_next(const void *buf, size_t len, size_t *pos, struct extent *ret_extent);
 

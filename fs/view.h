@@ -11,6 +11,7 @@
 #include "common/cleanup.h"
 #include "fs/batch.h"
 
+struct inode;
 struct meta_iter;
 
 struct fs_counters {
@@ -34,6 +35,10 @@ struct fs_view {
 	ssize_t (*read)(void *files, uint64_t ino, void *buf, size_t len, uint64_t off);
 	int (*room)(void *files, uint64_t *ret_total, uint64_t *ret_free);
 	const struct fs_disk *disk; /* NULL: the files are on none */
+
+	/* Sees each inode with an owner that is loaded (own.h). It may find that there is none any more, or refuse it. NULL: nobody asks. */
+	int (*admit)(void *owners, struct inode *in);
+	void *owners;
 };
 
 /* Questions that only a disk raises. */

@@ -55,6 +55,19 @@ enum {
 	TOKEN_LISTING = 1 << 4, /* of a directory: attributes of the inodes in the readdir replies that brought it */
 };
 
+/* ship.flags */
+enum {
+	SHIP_LAST = 1 << 0,    /* the tenure ends with it; such a ship has only handovers */
+	SHIP_GUESSED = 1 << 1, /* its handovers may name inodes that are not the tenure's: those do not count */
+};
+
+/* handover.flags */
+enum {
+	HANDOVER_HELD = 1 << 0,	   /* the session has it open */
+	HANDOVER_LINGERS = 1 << 1, /* it has no name, and somebody may be on the way to it */
+	HANDOVER_GIVEN = 1 << 2,   /* it is not owned any more */
+};
+
 /* quota.type; and quota.id of the row that has what holds for all of a type that have nothing of their own */
 enum quota_type { QUOTA_USER, QUOTA_GROUP, QUOTA_TREE };
 #define QUOTA_TYPES 3

@@ -30,6 +30,7 @@ struct client {
 	uint32_t last_between;	/* by way of whom the last detour went */
 	uint64_t conn_count; /* tells calls of this connection from those of earlier ones */
 	uint64_t open_at;    /* session_open is held back until then; 0: it is not */
+	uint64_t last_ship;
 	int last_err;	     /* logged once each */
 	bool closing;
 
@@ -254,16 +255,25 @@ static void on_reply(void *ctx, int status, const void *rep)
 		step(cl, &(struct core_event){ .kind = CORE_EV_REPLY, .op = &op->core, .status = status }, rep);
 }
 
+int client_check(struct client *cl, struct client_op *op)
+{
+	return op->refusal ? op->refusal : cl->conf.events->sending(cl->conf.tree, op);
+}
+
 static void do_send(struct client *cl, struct client_op *op)
 {
 	struct wire_ophdr *h = op->req; /* every file operation starts with it */
-	int r = cl->conf.events->sending(cl->conf.tree, op);
+	int r = client_check(cl, op);
 
+	/* This answer is not the server's, so it must not renew the freshness. */
+	if (r < 0)
+		op->core.sent_ms = 0;
 	*h = (struct wire_ophdr){ .fs = cl->conf.fs,
 				  .epoch = cl->core.session_epoch,
 				  .session = cl->conf.session,
 				  .slot = op->core.slot,
-				  .seq = op->core.seq };
+				  .seq = op->core.seq,
+				  .after = op->after };
 	log_debug("client", "message %#x for filesystem %u", op->type, cl->conf.fs);
 	if (!r)
 		r = rpc_call(cl->conn, op->type, op->req, 0, on_reply, op);
@@ -349,11 +359,33 @@ static void step(struct client *cl, const struct core_event *ev, const void *rep
 		arm(cl);
 }
 
-void client_submit(struct client *cl, struct client_op *op)
+void client_submit_ship(struct client *cl, struct client_op *op, uint64_t number)
 {
 	op->client = cl;
 	op->core.change = op_is_change(op->type);
+	op->after = cl->last_ship;
+	cl->last_ship = number;
 	step(cl, &(struct core_event){ .kind = CORE_EV_SUBMIT, .op = &op->core }, NULL);
+}
+
+void client_submit(struct client *cl, struct client_op *op)
+{
+	client_submit_ship(cl, op, cl->last_ship);
+}
+
+void client_follow_ship(struct client *cl, uint64_t number)
+{
+	cl->last_ship = number;
+}
+
+uint64_t client_last_ship(const struct client *cl)
+{
+	return cl->last_ship;
+}
+
+bool client_is_open(const struct client *cl)
+{
+	return cl->core.state == CORE_READY;
 }
 
 void client_caught_up(struct client *cl)

@@ -30,6 +30,8 @@ struct client_op {
 	void *req;
 	void (*done)(struct client_op *op, int status, const void *rep);
 	struct client *client; /* set by client_submit() */
+	uint64_t after;	       /* the same: the last ship before it (ships.h) */
+	int refusal;	       /* not 0: it is not sent any more, and ends with this instead */
 	uint64_t sent_losses;  /* 0: not sent yet; else one more than the losses that were known when it first was */
 };
 
@@ -68,11 +70,18 @@ void client_shutdown(struct client *cl, void (*done)(void *ctx), void *ctx);
 void client_free(struct client *cl);
 
 void client_submit(struct client *cl, struct client_op *op);
+/* What is submitted from now on must not overtake the ship NUMBER; or OP, which is that one. */
+void client_follow_ship(struct client *cl, uint64_t number);
+void client_submit_ship(struct client *cl, struct client_op *op, uint64_t number);
+uint64_t client_last_ship(const struct client *cl);
+/* OP is about to take effect: 0, or the error that ends it instead (`refusal`, and `sending` of the events). */
+int client_check(struct client *cl, struct client_op *op);
 /* All that the kernel had asked an earlier daemon for was submitted. */
 void client_caught_up(struct client *cl);
 /* Whoever wants OP is interrupted, by SIGKILL unless it is a lock: it ends with -EINTR now, or when it would have to be
    sent again. */
 void client_interrupt(struct client *cl, struct client_op *op);
+bool client_is_open(const struct client *cl);
 /* May what is cached under tokens be used now? */
 bool client_is_fresh(struct client *cl);
 /* For how many more milliseconds? */

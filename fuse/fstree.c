@@ -10,6 +10,8 @@
 #include "fuse/lend.h"
 #include "fuse/ops.h"
 #include "fuse/pages.h"
+#include "fuse/ships.h"
+#include "fuse/tenure.h"
 #include "fuse/request.h"
 #include "fuse/snap.h"
 
@@ -56,6 +58,7 @@ static void on_opened(struct fstree *t, const struct msg_session_open_rep *rep)
 		log_warn("mount", "the servers lost what was not durable: changes that were not synced may be gone");
 		k->nr_losses++;
 	}
+	ships_opened(t, rep);
 	k->loss = rep->loss;
 	k->was_open = true;
 	t->nr_openings++;
@@ -91,6 +94,7 @@ void fstree_caught_up(struct fstree *t)
 
 static void on_lost(struct fstree *t)
 {
+	tenure_give_up(t);
 	/* Whoever has a file mapped would otherwise go on with pages that others may change unnoticed. */
 	if (t->m->inval)
 		vnodes_for_each_open(t->vnodes, invalidate_open, t);
@@ -109,9 +113,11 @@ static void encode_holds(struct fstree *t, struct wire_writer *opens, struct wir
 /* A write's reply record may survive a loss of power that takes its data, so a change counts from its first sending on. */
 static int on_sending(struct fstree *t, struct client_op *op)
 {
+	int r = locks_refuse(t, op);
+
 	if (!op->sent_losses)
 		op->sent_losses = t->kept->nr_losses + 1;
-	return locks_refuse(t, op);
+	return r < 0 ? r : ships_refuse(t, op);
 }
 
 static int open_session(struct fstree *t)
@@ -165,6 +171,8 @@ static int add_tree(struct mount *m, uint32_t fs)
 		r = lend_start(t);
 	if (r == 0)
 		r = open_session(t);
+	if (r == 0)
+		r = tenure_start(t);
 	if (r < 0) {
 		fstree_free(t);
 		return r;
@@ -195,6 +203,7 @@ static void timer_closed(uv_handle_t *h)
 void fstree_free(struct fstree *t)
 {
 	client_free(t->client);
+	tenure_stop(t);
 	lend_stop(t);
 	snaps_release(t);
 	cache_free(t->cache);

@@ -29,6 +29,8 @@ struct fstree {
 	uint64_t nr_openings; /* of the session */
 	uv_timer_t silence;   /* runs while there is none */
 
+	struct tenure *tenure; /* what it owns (tenure.h), */
+	struct ships *ships;   /* and has changed of that (ships.h) */
 	struct cache *cache;
 	struct lender *lender; /* what the kernel caches of that (lend.h) */
 	struct vnodes *vnodes;

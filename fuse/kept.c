@@ -11,8 +11,9 @@
 #include <unistd.h>
 
 #include "cluster/junction.h"
+#include "fuse/cargo.h"
 
-#define FORMAT UINT64_C(0x4346534b00000002) /* "CFSK", 2: to be raised when anything in kept.h changes */
+#define FORMAT UINT64_C(0x4346534b00000003) /* "CFSK", 3: to be raised when anything in kept.h changes */
 
 struct record {
 	uint64_t fs; /* 0: the record is free */
@@ -21,12 +22,14 @@ struct record {
 
 static const struct {
 	uint32_t size, max;
+	uint32_t uncleared; /* bytes at the end of a record */
 } tables[KEPT_KINDS] = {
 	[KEPT_TREE] = { sizeof(struct kept_tree), JUNCTION_FS_MAX },
 	[KEPT_INODE] = { sizeof(struct kept_inode), 1 << 18 },
 	[KEPT_DIR] = { sizeof(struct kept_dir), 1 << 15 },
 	[KEPT_LOCK] = { KEPT_LOCK_SIZE, 1 << 18 },
 	[KEPT_LOCK_USER] = { KEPT_LOCK_SIZE, 1 << 18 },
+	[KEPT_CARGO] = { sizeof(struct cargo), 8 * OWN_SHIPS_MAX, sizeof(struct cargo) - offsetof(struct cargo, keys) },
 };
 
 enum { FORGOTTEN_MAX = 65536 };
@@ -174,7 +177,7 @@ void *kept_add(struct kept *k, enum kept_kind kind, uint32_t fs)
 		r = record_at(k, kind, k->mem->tops[kind]++);
 	else
 		return NULL;
-	memset(r->data, 0, tables[kind].size);
+	memset(r->data, 0, tables[kind].size - tables[kind].uncleared);
 	__atomic_store_n(&r->fs, fs, __ATOMIC_RELEASE);
 	return r->data;
 }
@@ -187,6 +190,16 @@ void kept_drop(struct kept *k, enum kept_kind kind, void *data)
 	__atomic_store_n(&r->fs, 0, __ATOMIC_RELEASE);
 	/* Without memory for the note the next daemon finds it. */
 	(void)note_free(k, kind, (uint32_t)(kept_number(k, kind, data) - 1));
+}
+
+void kept_shrink(struct kept *k, enum kept_kind kind)
+{
+	for (size_t i = 0; i < k->free[kind].nr; i++) {
+		size_t at = step(kind) * k->free[kind].numbers[i], from = align(at), to = (at + step(kind)) / 4096 * 4096;
+
+		if (from < to)
+			madvise(k->tables[kind] + from, to - from, MADV_REMOVE);
+	}
 }
 
 void *kept_next(struct kept *k, enum kept_kind kind, uint32_t fs, const void *data)

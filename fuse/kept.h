@@ -16,11 +16,20 @@
 #include <stdint.h>
 
 #include "common/share.h"
+#include "fs/op_row.h"
 #include "fuse/channel.h"
 #include "fuse/client_core.h"
 #include "wire/message.h"
 
 struct kept;
+
+/* What a change was answered with that the mount has made by itself (ships.h). It is answered at once, so the last few are enough. */
+enum { KEPT_ANSWERS = 8 };
+struct kept_answer {
+	uint64_t unique;	/* the kernel's number of the request; 0: none */
+	uint64_t ship, lengths; /* of the cargo with the change in it */
+	union op_reply rep;
+};
 
 /* The session with the server of one filesystem. */
 struct kept_tree {
@@ -29,6 +38,9 @@ struct kept_tree {
 	struct wire_logpos loss; /* the last one that the server told of */
 	uint64_t nr_losses;	 /* since we are mounted */
 	bool was_open;
+	uint64_t tenure; /* from before its first take until its last ship is answered; else 0 */
+	uint64_t nr_tenures, last_ship, nr_answers;
+	struct kept_answer answers[KEPT_ANSWERS];
 };
 
 /* One of each. Zero at first. */
@@ -40,7 +52,7 @@ struct kept_head {
 };
 
 /* Tables of records. Each record belongs to one filesystem. */
-enum kept_kind { KEPT_TREE, KEPT_INODE, KEPT_DIR, KEPT_LOCK, KEPT_LOCK_USER, KEPT_KINDS };
+enum kept_kind { KEPT_TREE, KEPT_INODE, KEPT_DIR, KEPT_LOCK, KEPT_LOCK_USER, KEPT_CARGO, KEPT_KINDS };
 
 struct kept_inode {
 	uint64_t ino;
@@ -75,9 +87,11 @@ struct kept_head *kept_head(struct kept *k);
 
 /* Who has how many records of a table, in all filesystems. Those who add and drop them count them here. */
 struct shares *kept_shares(struct kept *k, enum kept_kind kind);
-/* A record, all zero; NULL: there are too many. */
+/* A record, all zero or, of a cargo, empty; NULL: there are too many. */
 void *kept_add(struct kept *k, enum kept_kind kind, uint32_t fs);
 void kept_drop(struct kept *k, enum kept_kind kind, void *record);
+/* Gives the memory of free records back, which is worth it for large ones. */
+void kept_shrink(struct kept *k, enum kept_kind kind);
 /* The first of FS (0: of any), or the next after RECORD. NULL: no more. */
 void *kept_next(struct kept *k, enum kept_kind kind, uint32_t fs, const void *record);
 uint32_t kept_fs(const void *record);

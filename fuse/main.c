@@ -114,7 +114,8 @@ static int run_daemon(struct program *p, const char *held)
 	const struct node_identity *id = &p->identity;
 	struct rpc_self self = { .cluster_id = id->cluster_id, .node_id = id->id, .role = RPC_ROLE_CLIENT, .node_name = id->name };
 	char name[WIRE_NAME_MAX + 1];
-	struct mount_conf conf = { .self = &self, .tls = p->tls, .config = p->config, .name = name, .dir = p->dir, .soft_ms = p->options.soft_ms };
+	struct mount_conf conf = { .self = &self, .tls = p->tls, .config = p->config, .name = name, .dir = p->dir,
+				   .soft_ms = p->options.soft_ms, .ack_copies = p->options.ack_copies };
 	int proc_fd, kept_fd, r = -EINVAL;
 
 	if (sscanf(held, "%d,%d,%d", &conf.fd, &proc_fd, &kept_fd) == 3) {

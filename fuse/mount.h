@@ -29,6 +29,7 @@ struct mount_conf {
 	const char *dir;
 	int fd;		   /* /dev/fuse */
 	uint64_t soft_ms;  /* 0: hard */
+	bool ack_copies;   /* it owns nothing: a change is on all copies before its call returns */
 	struct kept *kept; /* an earlier daemon may have left something there */
 	void (*gone)(void *mount);    /* it was unmounted */
 	void (*removed)(void *mount); /* this node was removed from the cluster: nothing will ever be answered */
@@ -66,7 +67,7 @@ static inline struct mount *mount_of(fuse_req_t req)
 
 /* Begins to serve, or goes on. 0, or -errno: then the process has to end. */
 int mount_start(struct mount *m, const struct mount_conf *conf);
-/* Ends the sessions at their servers, for a second at most, and then stops the loop. */
+/* Ships what it has changed, however long that takes, ends the sessions at their servers, for a second at most, and then stops the loop. */
 void mount_shutdown(struct mount *m);
 /* M stays until the loop has run. */
 void mount_release(struct mount *m);

@@ -16,7 +16,7 @@
 const char options_usage[] =
 	"usage: mount.fuse.cfs SOURCE DIR [-sfnv] [-o OPTION,...]\n"
 	"       mount.fuse.cfs --help | --version\n"
-	"options: fs=NAME state_dir=DIR log=FILE hard soft[=SECONDS] foreground\n"
+	"options: fs=NAME state_dir=DIR log=FILE hard soft[=SECONDS] ack=node|copies foreground\n"
 	"         and those of every filesystem: ro rw nosuid nodev noexec noatime ...\n";
 
 /* Options that are flags of mount(2), or that say nothing to a helper (SET and CLEAR 0). */
@@ -129,6 +129,10 @@ static int parse_option(const struct parse *p, const char *opt)
 	if ((v = value_of(opt, "fs"))) {
 		if (!*v || !memccpy(o->fs, v, 0, sizeof(o->fs)))
 			r = complain(p, "not the name of a filesystem", opt);
+	} else if ((v = value_of(opt, "ack"))) {
+		o->ack_copies = !strcmp(v, "copies");
+		if (!o->ack_copies && strcmp(v, "node"))
+			r = complain(p, "ack is node or copies", opt);
 	} else if (!strcmp(opt, "hard")) {
 		o->soft_ms = 0;
 	} else if (!strcmp(opt, "soft") || (v = value_of(opt, "soft"))) {

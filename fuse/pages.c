@@ -139,7 +139,7 @@ static void on_dropped(void *ctx)
 	bool all = in->nr_loose == n->loose;
 
 	free(n);
-	in->dropping = false;
+	in->dropping = in->void_pages = false;
 	if (all)
 		cache_pages_dropped(t->cache, in->ino);
 	if (in->revoke && (all || ++in->revoke->passes == PASSES_MAX))

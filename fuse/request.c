@@ -14,6 +14,7 @@
 #include "fuse/caller.h"
 #include "fuse/channel.h"
 #include "fuse/lend.h"
+#include "fuse/tenure.h"
 
 #define FREE_REQUESTS_MAX 64
 
@@ -182,6 +183,7 @@ void request_call(struct request *rq, enum msg_type type, request_done done)
 	rq->op.core.ident = rq->unique & ~CHANNEL_AGAIN;
 	rq->op.core.again = rq->unique & CHANNEL_AGAIN;
 	rq->op.core.bytes = rq->bytes;
+	rq->op.core.change = op_is_change(type);
 	rq->op.type = type;
 	rq->op.req = &rq->msg;
 	rq->op.done = on_done;
@@ -193,8 +195,6 @@ void request_call(struct request *rq, enum msg_type type, request_done done)
 	}
 	if (rq->freq)
 		fuse_req_interrupt_func(rq->freq, on_interrupt, rq);
-	if (op_is_change(type) && rq->t->snaps && rq->t->change_waits(rq))
-		return;
 	/* May end the operation, and with it the request. */
-	client_submit(rq->t->client, &rq->op);
+	tenure_submit(rq);
 }

@@ -24,6 +24,8 @@ struct request {
 	uint64_t stamp; /* of the cache, when the call was made */
 	uint64_t revoked; /* in->nr_revoked then */
 	struct request *next; /* in a list of those who wait for the same thing, or of free ones */
+	uint64_t came_ms, asked; /* tenure.c: when the call was made; what it has had asked for last, */
+	uint32_t nr_takes;	 /* and how often */
 	struct snap *snap; /* the copy that knows of this change (snap.c) */
 
 	/* What operations remember. */
@@ -64,7 +66,7 @@ static inline uint32_t request_thread(const struct request *rq)
 {
 	return rq->freq ? (uint32_t)fuse_req_ctx(rq->freq)->pid : 0;
 }
-/* Sends rq->msg to the server. A change happens exactly once. */
+/* Has rq->msg answered, by the server or from what the mount owns (tenure.h); DONE may come before this returns. A change happens exactly once. */
 void request_call(struct request *rq, enum msg_type type, request_done done);
 
 #endif

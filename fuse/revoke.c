@@ -7,6 +7,7 @@
 #include "fuse/ops.h"
 #include "fuse/pages.h"
 #include "fuse/snap.h"
+#include "fuse/tenure.h"
 #include "wire/fileop.h"
 
 /* NULL for a connection that we have left: everything granted there was dropped then. */
@@ -32,7 +33,7 @@ static void on_revoke(void *m, struct rpc_conn *conn, struct rpc_req *rq, const 
 {
 	const struct msg_revoke_req *msg = msg_;
 	struct fstree *t = served_over(m, conn, msg->fs);
-	struct vnode *in = t ? vnode_find(t->vnodes, msg->ino) : NULL;
+	struct vnode *in = NULL;
 
 	if (t && lend_recall(t, msg->ino, msg->tokens, again, rq))
 		return;
@@ -41,6 +42,8 @@ static void on_revoke(void *m, struct rpc_conn *conn, struct rpc_req *rq, const 
 	if (t) {
 		cache_revoke(t->cache, msg->ino, msg->tokens);
 		fuse_op_let_go(t, msg->ino);
+		in = vnode_find(t->vnodes, msg->ino);
+		tenure_note_revoke(in);
 	}
 	if (msg->tokens & TOKEN_DATA && in)
 		pages_revoke(t, in, msg->tokens, answer, rq);
@@ -81,8 +84,11 @@ static void on_recall(void *m, struct rpc_conn *conn, struct rpc_req *rq, const 
 {
 	const struct msg_recall_req *msg = msg_;
 	struct fstree *t = served_over(m, conn, msg->fs);
-	struct recall *rc = t && !lend_recall_all(t, again, rq) ? malloc(sizeof(*rc)) : NULL;
+	struct recall *rc;
 
+	if (t)
+		tenure_give_up(t);
+	rc = t && !lend_recall_all(t, again, rq) ? malloc(sizeof(*rc)) : NULL;
 	if (!t)
 		answer(rq);
 	/* Without memory it is as if we had not heard. */
@@ -93,6 +99,14 @@ static void on_recall(void *m, struct rpc_conn *conn, struct rpc_req *rq, const 
 	vnodes_for_each_open(t->vnodes, drop_one, rc);
 	cache_clear(t->cache);
 	one_dropped(rc);
+}
+
+static void on_tenure_recall(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
+{
+	const struct msg_tenure_recall_req *msg = msg_;
+	struct fstree *t = served_over(m, conn, msg->fs);
+
+	rpc_reply(rq, t ? tenure_recalled(t, msg->tenure, msg->ino) : 0, NULL);
 }
 
 static void on_lock_recall(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
@@ -124,6 +138,7 @@ void revoke_listen(struct mount *m)
 {
 	rpc_handle(m->rpc, MSG_revoke, on_revoke, m);
 	rpc_handle(m->rpc, MSG_recall, on_recall, m);
+	rpc_handle(m->rpc, MSG_tenure_recall, on_tenure_recall, m);
 	rpc_handle(m->rpc, MSG_lock_recall, on_lock_recall, m);
 	rpc_handle(m->rpc, MSG_grown, on_grown, m);
 }

@@ -18,6 +18,7 @@
 #include "fuse/channel.h"
 #include "fuse/reply.h"
 #include "fuse/snap_core.h"
+#include "fuse/tenure.h"
 #include "wire/fileop.h"
 
 struct snap {
@@ -315,6 +316,8 @@ static int begin(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh, co
 	s->copy.to = to;
 	uv_timer_init(t->loop, &s->timer);
 	s->timer.data = s;
+	/* The server counts the changes that the copy has to keep track of, so all of them are made there. */
+	tenure_give_up(t);
 	LL_PREPEND(t->snaps, s);
 	t->change_waits = snaps_hold;
 	t->change_answered = snaps_answered;

@@ -10,6 +10,10 @@
 #include "common/share.h"
 #include "fuse/kept.h"
 
+/* Values of `unsynced` that no count of losses reaches. */
+#define LOST UINT64_MAX
+#define LOST_AND_TOLD (LOST - 1)
+
 struct entry {
 	struct vnode in; /* first: entries are found from it */
 	UT_hash_handle hh;
@@ -197,13 +201,37 @@ void vnode_forget(struct vnodes *t, uint64_t ino, uint64_t n)
 	vnode_settle(t, in);
 }
 
+static void set_unsynced(struct vnode *in, uint64_t unsynced)
+{
+	in->unsynced = unsynced;
+	if (in->kept)
+		in->kept->unsynced = unsynced;
+}
+
 void vnode_changed(struct vnode *in, uint64_t losses)
 {
 	in->changes++;
-	if (!in->unsynced || in->unsynced > losses + 1)
-		in->unsynced = losses + 1;
-	if (in->kept)
-		in->kept->unsynced = in->unsynced;
+	if (!in->unsynced || (in->unsynced > losses + 1 && in->unsynced < LOST_AND_TOLD))
+		set_unsynced(in, losses + 1);
+}
+
+void vnode_lost(struct vnodes *t, uint64_t ino)
+{
+	struct vnode *in = vnode_find_or_add(t, ino);
+
+	if (!in)
+		return;
+	vnode_keep(t, in);
+	set_unsynced(in, LOST);
+	vnode_settle(t, in);
+}
+
+int vnode_tell_loss(struct vnode *in)
+{
+	if (in->unsynced != LOST)
+		return 0;
+	set_unsynced(in, LOST_AND_TOLD);
+	return -EIO;
 }
 
 int vnode_synced(struct vnode *in, uint64_t changes, uint64_t losses)
@@ -212,9 +240,7 @@ int vnode_synced(struct vnode *in, uint64_t changes, uint64_t losses)
 
 	/* What was changed meanwhile is not covered: it stays unsynced, since when is not known any better. */
 	if (lost || in->changes == changes)
-		in->unsynced = 0;
-	if (in->kept)
-		in->kept->unsynced = in->unsynced;
+		set_unsynced(in, 0);
 	return lost ? -EIO : 0;
 }
 

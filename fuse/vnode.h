@@ -48,6 +48,7 @@ struct vnode {
 	uint64_t nr_revoked;   /* those that were */
 	uint64_t revoked_ms;   /* when others wanted them last; 0: never */
 	uint64_t nr_loose;     /* times that the kernel may have got pages without a token */
+	bool void_pages;       /* what it writes back of them now is refused (ships.c) */
 	bool dropping;	       /* the notifier is at its pages */
 	uint32_t nr_upsets;    /* replies to WRITEs and short READs: the kernel ignores attributes asked for before */
 	uint64_t kernel_size;  /* of the file, as the kernel has it, or VNODE_SIZE_UNSURE */
@@ -63,6 +64,8 @@ struct vnode {
 	enum vnode_state state;
 	uint64_t changes;  /* counts those that were answered */
 	uint64_t unsynced; /* 0: none; else of those not synced the first came after so many losses, less one */
+	int streak;	   /* changes at the server in a row, which make it worth owning (tenure.h); */
+	uint64_t streak_ms; /* when the last one was */
 	uint32_t nr_holds;	 /* that the server counts for us; a release under way is taken off already */
 	struct vnode_locks locks;
 	struct walk_place place; /* directories: where the kernel has it */
@@ -116,6 +119,10 @@ void vnode_locks_lost(struct vnode *in, bool lost);
  * unless tens of thousands of others were forgotten since.
  */
 void vnode_changed(struct vnode *in, uint64_t losses);
+/* Changes of INO that were answered here never reached the server. The next sync says so, and so does the next vnode_tell_loss(). */
+void vnode_lost(struct vnodes *t, uint64_t ino);
+/* 0 or -EIO. */
+int vnode_tell_loss(struct vnode *in);
 /* A sync has succeeded that was asked for when in->changes was CHANGES. 0, or -EIO: some of them may be lost. */
 int vnode_synced(struct vnode *in, uint64_t changes, uint64_t losses);
 

@@ -39,6 +39,7 @@ static void mount_main(void *arg)
 				   .config = m->run->config,
 				   .name = m->name,
 				   .dir = "/cluster",
+				   .ack_copies = true,
 				   .gone = gone,
 				   .removed = removed };
 

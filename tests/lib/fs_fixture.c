@@ -89,7 +89,7 @@ struct op_env fs_fixture_env(struct fs_fixture *f)
 	};
 }
 
-static void apply(struct fs_fixture *f)
+void fs_fixture_apply(struct fs_fixture *f)
 {
 	struct wire_logpos prev = store_position(f->store);
 	struct record rec = {
@@ -185,7 +185,7 @@ int fs_fixture_run(struct fs_fixture *f, enum msg_type type, const void *req, vo
 	check_conflicts(f, &env, type, req);
 	if (f->plain)
 		run_plain(f, env, type, req, r, rep);
-	apply(f);
+	fs_fixture_apply(f);
 	return r;
 }
 
@@ -197,7 +197,7 @@ int fs_fixture_reap(struct fs_fixture *f, uint64_t ino)
 	txn_clear(&f->txn);
 	r = op_reap(&env, ino, &f->txn);
 	cr_assert(!r || txn_is_empty(&f->txn));
-	apply(f);
+	fs_fixture_apply(f);
 	return r;
 }
 
@@ -210,7 +210,7 @@ int fs_fixture_walk(struct fs_fixture *f)
 	r = walk_step(&env, &f->txn);
 	cr_assert_geq(r, 0);
 	cr_assert(r || txn_is_empty(&f->txn));
-	apply(f);
+	fs_fixture_apply(f);
 	return r;
 }
 
@@ -228,7 +228,7 @@ int fs_fixture_tree(struct fs_fixture *f, uint64_t ino, bool end)
 		r = quota_settle(store_view(f->store), env.served_ms, &f->txn, true, NULL);
 	if (r < 0)
 		return r;
-	apply(f);
+	fs_fixture_apply(f);
 	return (int)id;
 }
 
@@ -238,7 +238,7 @@ void fs_fixture_limit(struct fs_fixture *f, enum quota_type type, uint32_t id, u
 	quota_set(&f->txn.charges, type, id, QUOTA_SET_HARD | QUOTA_SET_HARD << QUOTA_SET_INODES,
 		  &(struct quota){ .blocks.hard = blocks, .inodes.hard = inodes });
 	cr_assert_eq(quota_settle(store_view(f->store), 0, &f->txn, true, NULL), 0);
-	apply(f);
+	fs_fixture_apply(f);
 }
 
 /* Zeros where the backing file has ended. */

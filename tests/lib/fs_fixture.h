@@ -39,6 +39,8 @@ int fs_fixture_walk(struct fs_fixture *f);
 int fs_fixture_tree(struct fs_fixture *f, uint64_t dir, bool end);
 void fs_fixture_limit(struct fs_fixture *f, enum quota_type type, uint32_t id, uint64_t blocks, uint64_t inodes);
 struct op_env fs_fixture_env(struct fs_fixture *f);
+/* f->txn becomes the next record. */
+void fs_fixture_apply(struct fs_fixture *f);
 /* The standby has the same keys, values and file contents, byte for byte. */
 void fs_fixture_check_standby(struct fs_fixture *f);
 

@@ -16,6 +16,7 @@
 #include "cfsd/child.h"
 #include "cluster/pid_max.h"
 #include "common/daemon.h"
+#include "common/heap.h"
 #include "common/log.h"
 #include "procfs-cluster/node/service.h"
 
@@ -30,6 +31,7 @@ struct program {
 	uv_timer_t patience, pid_max;
 	struct proc_service *procs;
 	struct child *migrated;
+	struct heap heap;
 	bool is_stopping;
 };
 
@@ -195,6 +197,7 @@ static int start_processes(struct program *d)
 
 	if (r < 0)
 		return r;
+	heap_keep(&d->heap, &d->cfsd.loop);
 	uv_timer_init(&d->cfsd.loop, &d->pid_max);
 	d->pid_max.data = &d->cfsd.id;
 	uv_timer_start(&d->pid_max, keep_pid_max, PID_MAX_LOOK_MS, PID_MAX_LOOK_MS);
@@ -235,6 +238,7 @@ static void on_leaving(struct cfsd *cfsd)
 	uv_unref((uv_handle_t *)&d->patience);
 	child_stop(d->migrated);
 	proc_service_free(d->procs);
+	heap_release(&d->heap);
 	uv_close((uv_handle_t *)&d->pid_max, NULL);
 	uv_close((uv_handle_t *)&d->term, NULL);
 	uv_close((uv_handle_t *)&d->intr, NULL);

@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -217,9 +216,6 @@ int main(int argc, char **argv)
 		return EXIT_MOUNT;
 	if (!held)
 		close_range(3, ~0u, 0);
-	/* Buffers of large reads and writes go back to the system when they are freed, instead of raising the threshold. */
-	mallopt(M_MMAP_THRESHOLD, 256 << 10);
-	mallopt(M_TRIM_THRESHOLD, 1 << 20);
 	r = options_parse(&p->options, argc, argv, text, sizeof(text));
 	if (r < 0 || p->options.help || p->options.version)
 		return usage(&p->options, r, text);

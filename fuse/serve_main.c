@@ -14,6 +14,7 @@
 
 #include "cluster/confwatch.h"
 #include "cluster/peers.h"
+#include "common/heap.h"
 #include "common/log.h"
 #include "fuse/attach.h"
 #include "fuse/caller.h"
@@ -32,6 +33,7 @@ struct daemon {
 	struct mount mount; /* first: its callbacks get it */
 	uv_loop_t loop;
 	uv_signal_t signals[3];
+	struct heap heap;
 	struct subtree_host host;
 	struct procfs *procfs;
 	struct subtree proc;
@@ -178,6 +180,7 @@ static void tear_down(struct daemon *d)
 	channel_free(d->proc.channel);
 	mount_release(&d->mount);
 	procfs_free(d->procfs);
+	heap_release(&d->heap);
 	for (int i = 0; i < 3; i++)
 		uv_close((uv_handle_t *)&d->signals[i], NULL);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
@@ -206,6 +209,7 @@ int serve(struct mount_conf *conf, int proc_fd, unsigned pid_bits)
 		return r; /* the process ends with it */
 	}
 	start_signals(d);
+	heap_keep(&d->heap, &d->loop);
 	log_info("mount", again ? "going on with %s" : "%s is mounted", conf->dir);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
 	tear_down(d);

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "common/heap.h"
+
+#include <malloc.h>
+#include <sys/resource.h>
+
+/* Larger than a message with contents, and than all that are under way on one connection. */
+enum { MAPPED_FROM = 16 << 20, KEPT_MAX = 64 << 20 };
+/* Idle is who has used less than a twentieth of the time since the last look. A megabyte is worth giving back. */
+enum { LOOK_MS = 400, IDLE_US = LOOK_MS * 1000 / 20, FAULTS_MIN = 256 };
+
+static uint64_t us_of(struct timeval tv)
+{
+	return (uint64_t)tv.tv_sec * 1000000 + (uint64_t)tv.tv_usec;
+}
+
+static void look(uv_timer_t *timer)
+{
+	struct heap *h = timer->data;
+	uint64_t before = h->cpu_us;
+	struct rusage ru;
+
+	if (getrusage(RUSAGE_SELF, &ru) < 0)
+		return;
+	h->cpu_us = us_of(ru.ru_utime) + us_of(ru.ru_stime);
+	if (h->cpu_us - before >= IDLE_US || ru.ru_minflt - h->faults < FAULTS_MIN)
+		return;
+	h->faults = ru.ru_minflt;
+	malloc_trim(0);
+}
+
+void heap_keep(struct heap *h, uv_loop_t *loop)
+{
+	mallopt(M_MMAP_THRESHOLD, MAPPED_FROM);
+	mallopt(M_TRIM_THRESHOLD, KEPT_MAX);
+	*h = (struct heap){ 0 };
+	uv_timer_init(loop, &h->timer);
+	h->timer.data = h;
+	uv_timer_start(&h->timer, look, LOOK_MS, LOOK_MS);
+}
+
+void heap_release(struct heap *h)
+{
+	uv_close((uv_handle_t *)&h->timer, NULL);
+}

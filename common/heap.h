@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Memory that a daemon frees stays its own while it is busy, and goes back to the system when it is idle. By itself malloc gives
+ * large buffers back at once, and to fault one in again costs more than to encrypt it.
+ */
+#ifndef CFS_COMMON_HEAP_H
+#define CFS_COMMON_HEAP_H
+
+#include <stdint.h>
+#include <uv.h>
+
+struct heap {
+	uv_timer_t timer;
+	uint64_t cpu_us; /* that the process had used at the last look */
+	long faults;	 /* that it had had when memory was given back last */
+};
+
+/* For the whole process. */
+void heap_keep(struct heap *h, uv_loop_t *loop);
+/* H stays until the loop has run. */
+void heap_release(struct heap *h);
+
+#endif

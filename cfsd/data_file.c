@@ -35,6 +35,8 @@
 enum { OPEN_MAX_FILES = 256, PATH_LEN = 32 };
 /* So many pieces of a file are freed in a moment, also by a disk that is told of each (mount option discard). */
 enum { SPAN_PIECES = 16 };
+/* stream_out(): a write of so much is a large piece, and so much of a file's end stays in memory. */
+enum { STREAM_PIECE = 256 << 10, STREAM_KEPT = 8 << 20 };
 
 /* The reserve keeps LevelDB going when the disk is full: merging tables takes room before it gives some back. */
 #define RESERVE_MIN ((uint64_t)16 << 20)
@@ -228,6 +230,19 @@ static int file_seek(struct data *data, uint64_t ino, uint64_t off, bool hole, u
 	return r;
 }
 
+/*
+ * A long file that is written in large pieces goes to the disk as it comes, and leaves memory soon after. Its fsync then has little left
+ * to do, and it pushes nothing out of the cache. Both calls are advice: a write that fails is still told to the next sync.
+ */
+static void stream_out(int fd, uint64_t off, uint64_t len)
+{
+	if (len < STREAM_PIECE || off < STREAM_KEPT)
+		return;
+	sync_file_range(fd, (off_t)off, (off_t)len, SYNC_FILE_RANGE_WRITE);
+	if (off >= 2 * STREAM_KEPT)
+		posix_fadvise(fd, (off_t)(off - 2 * STREAM_KEPT), (off_t)(STREAM_KEPT + len), POSIX_FADV_DONTNEED);
+}
+
 static int file_write(struct data *data, uint64_t ino, const void *buf, size_t len, uint64_t off)
 {
 	struct data_file *d = (struct data_file *)data;
@@ -237,6 +252,8 @@ static int file_write(struct data *data, uint64_t ino, const void *buf, size_t l
 	if (r < 0)
 		return r;
 	r = file_write_all(f->fd, buf, len, off);
+	if (!r && ino)
+		stream_out(f->fd, off, len);
 	file_put(d, f);
 	LOCK_SCOPE(&d->lock);
 	d->written += len;

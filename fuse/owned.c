@@ -13,6 +13,7 @@
 #include "fs/dentry.h"
 #include "fs/inode.h"
 #include "fs/promise.h"
+#include "fs/store_keys.h"
 
 /* To end a tenure costs a moment for each inode, and to add a name a moment for each that follows it. */
 enum { INODES_MAX = 32768, BYTES_MAX = 64 << 20, CREDITS_MAX = 256 };
@@ -448,11 +449,12 @@ int owned_take(struct owned *o, const struct msg_take_req *req, const struct msg
 
 static bool makes_inode(const struct owned *o, const struct txn *txn)
 {
+	struct fs_counters after;
 	struct batch_item it;
 
 	for (size_t at = 0; batch_next(txn->meta.buf, txn->meta.len, &at, &it) > 0;)
-		if (*(const char *)it.key == META_INODE && !owned_find(o, meta_key_inode(it.key, it.klen)))
-			return true;
+		if (meta_key_is_system(it.key, it.klen, STORE_KEY_NEXT_INO) && !store_keys_counters_decode(it.val, it.vlen, &after))
+			return after.next_ino != owned_next_ino(o);
 	return false;
 }
 

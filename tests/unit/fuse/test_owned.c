@@ -363,6 +363,23 @@ Test(owned, quota_is_used_to_the_last_block_and_no_further)
 	pair_end(p);
 }
 
+/* The number behind the mount's last one is somebody's, and can be that of an inode which it owns. */
+Test(owned, no_number_is_used_beyond_those_that_were_given)
+{
+	struct pair *p = pair_new(6);
+	uint64_t dir = make_dir(p);
+	struct op_env env = { .scratch = &p->scratch };
+	struct owned_lack lack;
+	union op_reply rep;
+
+	cr_assert_eq(RUN(p, create, .parent = dir, .entry = "a", .mode = 0644), 0);
+	owned_use_numbers(p->o, dir, dir);
+	txn_clear(&p->txn);
+	owned_run(p->o, &env, MSG_create, &(struct msg_create_req){ .parent = dir, .entry = "b" }, &rep, &p->txn, &lack);
+	cr_assert_eq(lack.what, LACKS_NUMBERS);
+	pair_end(p);
+}
+
 Test(owned, a_ship_changes_nothing_that_is_not_its_tenures)
 {
 	struct pair *p = pair_new(5);

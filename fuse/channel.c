@@ -6,6 +6,7 @@
 #include "fuse/channel.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/fuse.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,6 +39,8 @@ struct channel {
 	struct fuse_session *se;
 	uv_poll_t poll;
 	struct fuse_buf buf;
+	channel_watcher watcher;
+	void *watcher_ctx;
 	uint64_t processing;  /* unique of the request libfuse has in hand; 0: none */
 	uint64_t init_unique; /* of an INIT whose reply is to be amended; 0: none */
 	uint64_t init_flags;  /* what it offers that libfuse does not know, and we want */
@@ -158,6 +161,44 @@ static bool is_late(const struct fuse_in_header *in)
 	       in->opcode == FUSE_INTERRUPT;
 }
 
+void channel_watch(struct channel *ch, channel_watcher watcher, void *ctx)
+{
+	ch->watcher = watcher;
+	ch->watcher_ctx = ctx;
+}
+
+/*
+ * With its lock held, execve(2) closes files and ends mappings, but walks no path. And it takes the lock only when the other
+ * threads are gone, which one that waits for our answer is not. Reads and direct writes may be sent in the background.
+ */
+static void tell_watcher(const struct channel *ch, const struct fuse_in_header *in)
+{
+	const struct fuse_write_in *wr = (const void *)(in + 1);
+	const struct fuse_read_in *rd = (const void *)(in + 1);
+	struct channel_request rq = { .thread = in->pid };
+
+	switch (in->opcode) {
+	case FUSE_READ:
+		rq.bytes = rd->size;
+		break;
+	case FUSE_WRITE:
+		rq.bytes = wr->size;
+		rq.outside_exec = !(wr->write_flags & FUSE_WRITE_CACHE) && !(wr->flags & O_DIRECT);
+		break;
+	case FUSE_LOOKUP:
+	case FUSE_GETATTR:
+	case FUSE_OPEN:
+	case FUSE_OPENDIR:
+	case FUSE_UNLINK:
+	case FUSE_RMDIR:
+		rq.outside_exec = true;
+		break;
+	default:
+		break;
+	}
+	ch->watcher(ch->watcher_ctx, &rq);
+}
+
 static int take_one(struct channel *ch)
 {
 	const struct fuse_in_header *in;
@@ -172,6 +213,8 @@ static int take_one(struct channel *ch)
 			ch->conf.caught_up(ch->conf.user);
 	}
 	log_debug("channel", "request %u of thread %u", in->opcode, in->pid);
+	if (ch->watcher)
+		tell_watcher(ch, in);
 	ch->processing = in->unique;
 	ch->opcode = in->opcode;
 	fuse_session_process_buf(ch->se, &ch->buf);

@@ -38,11 +38,21 @@ struct channel_conf {
 	void (*caught_up)(void *user);
 };
 
+/* What a watcher is told of each request, before it is processed. */
+struct channel_request {
+	uint32_t thread;   /* 0: not known */
+	uint32_t bytes;	   /* of contents to be read or written */
+	bool outside_exec; /* Until it is answered, the thread's process cannot be in the locked part of execve(2). */
+};
+
+typedef void (*channel_watcher)(void *ctx, const struct channel_request *rq);
+
 /* Begins to serve, or goes on. 0 or -errno; -EOPNOTSUPP: this kernel does not say again what an earlier daemon had heard. */
 int channel_new(const struct channel_conf *conf, struct channel **ret_ch);
 /* Stops serving and frees; the kernel's side ends with it. NULL is fine. */
 void channel_free(struct channel *ch);
 struct fuse_session *channel_session(struct channel *ch);
+void channel_watch(struct channel *ch, channel_watcher watcher, void *ctx);
 /* For .init of the operations: what all our mounts want of the kernel. */
 void channel_negotiate(struct fuse_conn_info *conn, uint32_t max_io);
 

@@ -16,6 +16,7 @@
 #include "cluster/peers.h"
 #include "common/heap.h"
 #include "common/log.h"
+#include "fuse/affinity.h"
 #include "fuse/attach.h"
 #include "fuse/caller.h"
 #include "fuse/fstree.h"
@@ -37,6 +38,7 @@ struct daemon {
 	struct subtree_host host;
 	struct procfs *procfs;
 	struct subtree proc;
+	struct affinity *affinity;
 	int nr_mounts;
 	bool ending;
 };
@@ -181,6 +183,7 @@ static void tear_down(struct daemon *d)
 	mount_release(&d->mount);
 	procfs_free(d->procfs);
 	heap_release(&d->heap);
+	affinity_free(d->affinity);
 	for (int i = 0; i < 3; i++)
 		uv_close((uv_handle_t *)&d->signals[i], NULL);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
@@ -204,10 +207,13 @@ int serve(struct mount_conf *conf, int proc_fd, unsigned pid_bits)
 	}
 	if (r == 0)
 		r = start_procfs(d, proc_fd, pid_bits);
+	if (r == 0)
+		r = affinity_new(&d->loop, &d->affinity);
 	if (r < 0) {
 		log_error("mount", "%s cannot be served: %s", conf->dir, strerror(-r));
 		return r; /* the process ends with it */
 	}
+	channel_watch(d->mount.channel, affinity_request, d->affinity);
 	start_signals(d);
 	heap_keep(&d->heap, &d->loop);
 	log_info("mount", again ? "going on with %s" : "%s is mounted", conf->dir);

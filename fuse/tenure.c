@@ -64,6 +64,11 @@ static struct owned_inode *find(const struct tenure *te, uint64_t ino)
 	return te->owned ? owned_find(te->owned, ino) : NULL;
 }
 
+bool tenure_owns(const struct fstree *t, uint64_t ino)
+{
+	return find(t->tenure, ino);
+}
+
 /* ---- what is worth owning (O7) ---- */
 
 static void set_back(struct vnode *in, int streak)

@@ -24,6 +24,7 @@ void tenure_stop(struct fstree *t);
 
 /* As client_submit() for rq->op. */
 void tenure_submit(struct request *rq);
+bool tenure_owns(const struct fstree *t, uint64_t ino);
 /* Ships all and owns nothing any more, if there is a tenure. */
 void tenure_give_up(struct fstree *t);
 /* The same, and then DONE(CTX) when the server has it all. 0, or -ENOMEM: DONE is not called. */

@@ -281,6 +281,17 @@ static const struct listed *find_listed(struct cache *c, uint64_t ino)
 	return e && lost_at(c, find(c, e->dir), LOST_LISTING) <= e->stamp ? e : NULL;
 }
 
+void cache_put_entries(struct cache *c, uint64_t dir, struct wire_blob entries, uint32_t dir_tokens, uint64_t stamp)
+{
+	struct wire_attr attr;
+	const char *name;
+
+	while (dir_tokens & TOKEN_LISTING && fileop_next_entry(&entries, &attr, &name) > 0) {
+		cache_put_name(c, dir, name, attr.ino, attr.mode, dir_tokens, stamp);
+		cache_put_listed(c, dir, &attr, stamp);
+	}
+}
+
 uint64_t cache_listed_in(struct cache *c, uint64_t ino)
 {
 	const struct listed *e = find_listed(c, ino);

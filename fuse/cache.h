@@ -41,6 +41,8 @@ void cache_watch(struct cache *c, cache_changed_fn changed, void *ctx);
 void cache_put_attr(struct cache *c, const struct wire_attr *attr, uint32_t tokens, uint64_t stamp);
 /* Attributes that came with TOKEN_LISTING of DIR. */
 void cache_put_listed(struct cache *c, uint64_t dir, const struct wire_attr *attr, uint64_t stamp);
+/* The same for all ENTRIES of a readdir reply, and their names. */
+void cache_put_entries(struct cache *c, uint64_t dir, struct wire_blob entries, uint32_t dir_tokens, uint64_t stamp);
 /* That directory, if they are held only so; else 0. */
 uint64_t cache_listed_in(struct cache *c, uint64_t ino);
 bool cache_get_attr(struct cache *c, uint64_t ino, struct wire_attr *ret_attr);

@@ -15,7 +15,6 @@
 #include "fuse/kept.h"
 #include "fuse/ops.h"
 #include "fuse/reply.h"
-#include "wire/fileop.h"
 
 #define PIECE_BYTES (128u << 10)
 #define LISTING_CACHED_MAX 8192u /* entries; longer ones are not worth a copy in the cache */
@@ -166,16 +165,8 @@ static void remember(struct fstree *t, const struct dirh *d)
  */
 static void remember_piece(struct request *rq, const struct dirh *d, const struct msg_readdir_rep *rep)
 {
-	struct wire_blob left = rep->entries;
-	struct wire_attr attr;
-	const char *name;
-
-	if (!(rep->dir_tokens & TOKEN_LISTING) || (d->nr_entries > LISTING_CACHED_MAX && !rq->plus))
-		return;
-	while (fileop_next_entry(&left, &attr, &name) > 0) {
-		cache_put_name(rq->t->cache, d->ino, name, attr.ino, attr.mode, rep->dir_tokens, rq->stamp);
-		cache_put_listed(rq->t->cache, d->ino, &attr, rq->stamp);
-	}
+	if (d->nr_entries <= LISTING_CACHED_MAX || rq->plus)
+		cache_put_entries(rq->t->cache, d->ino, rep->entries, rep->dir_tokens, rq->stamp);
 }
 
 static void go_on(struct request *rq, struct dirh *d);

@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Names to inodes. Answered from memory when the directory's names and the inode's attributes are held. */
 #include <errno.h>
+#include <string.h>
 
 #include "fuse/lend.h"
 #include "fuse/ops.h"
 #include "fuse/reply.h"
+#include "fuse/tenure.h"
+
+enum { ENTRY_BYTES = 128 }; /* of a readdir reply, with a name of common length */
 
 static void root_known(struct request *rq, int status, const void *rep_)
 {
@@ -57,15 +61,55 @@ static void tell(struct request *rq, const struct wire_attr *attr)
 		reply_entry(rq, attr);
 }
 
+static void stretch_done(struct request *rq, int status, const void *rep_)
+{
+	struct vnode *dir = vnode_find(rq->t->vnodes, rq->ino);
+	const struct msg_readdir_rep *rep = rep_;
+
+	if (!status)
+		cache_put_entries(rq->t->cache, rq->ino, rep->entries, rep->dir_tokens, rq->stamp);
+	if (dir)
+		ahead_done(&dir->ahead, !status && rep->dir_tokens & TOKEN_LISTING);
+	request_free(rq);
+}
+
+/* The request for the entries that follow the name which the server has just found, if they are worth it (ahead.h); else NULL. */
+static struct request *next_stretch(const struct request *found)
+{
+	struct fstree *t = found->t;
+	struct vnode *dir = tenure_owns(t, found->ino) ? NULL : vnode_find(t->vnodes, found->ino);
+	unsigned entries = dir ? ahead_miss(&dir->ahead) : 0;
+	struct request *rq = entries ? request_own(t, dir->ino) : NULL;
+
+	if (rq) {
+		strcpy(rq->name, found->name);
+		rq->msg.readdir = (struct msg_readdir_req){ .ino = dir->ino, .after = rq->name, .max_bytes = entries * ENTRY_BYTES };
+	} else if (entries) {
+		ahead_done(&dir->ahead, false);
+	}
+	return rq;
+}
+
 static void lookup_done(struct request *rq, const void *rep_)
 {
 	const struct msg_lookup_rep *rep = rep_;
+	struct request *stretch = rep->attr.ino ? next_stretch(rq) : NULL;
 	struct cache *c = rq->t->cache;
 
 	cache_put_name(c, rq->ino, rq->name, rep->attr.ino, rep->attr.mode, rep->dir_tokens, rq->stamp);
 	if (rep->attr.ino)
 		cache_put_attr(c, &rep->attr, rep->tokens, rq->stamp);
 	tell(rq, rep->attr.ino ? &rep->attr : NULL);
+	if (stretch)
+		request_call(stretch, MSG_readdir, stretch_done);
+}
+
+static void note_hit(struct fstree *t, uint64_t dir)
+{
+	struct vnode *in = vnode_find(t->vnodes, dir);
+
+	if (in)
+		ahead_hit(&in->ahead);
 }
 
 static void look_up(struct request *rq)
@@ -77,6 +121,7 @@ static void look_up(struct request *rq)
 	if (fstree_cache_usable(rq->t) && !lend_is_changing(rq->t, dir, rq->name))
 		known = cache_get_name(rq->t->cache, dir, rq->name, &ino);
 	if (known == CACHE_ABSENT || (known == CACHE_PRESENT && cache_get_attr(rq->t->cache, ino, &attr))) {
+		note_hit(rq->t, dir);
 		tell(rq, known == CACHE_PRESENT ? &attr : NULL);
 		return;
 	}

@@ -45,6 +45,8 @@ static void on_revoke(void *m, struct rpc_conn *conn, struct rpc_req *rq, const 
 		in = vnode_find(t->vnodes, msg->ino);
 		tenure_note_revoke(in);
 	}
+	if (in)
+		ahead_revoked(&in->ahead);
 	if (msg->tokens & TOKEN_DATA && in)
 		pages_revoke(t, in, msg->tokens, answer, rq);
 	else

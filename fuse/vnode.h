@@ -15,6 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "fuse/ahead.h"
 #include "fuse/walk.h"
 #include "wire/message.h"
 
@@ -69,6 +70,7 @@ struct vnode {
 	uint32_t nr_holds;	 /* that the server counts for us; a release under way is taken off already */
 	struct vnode_locks locks;
 	struct walk_place place; /* directories: where the kernel has it */
+	struct ahead ahead;	 /* directories */
 	struct wire_attr *attr;	 /* directories: as the kernel was told last; may be NULL */
 	struct kept_inode *kept; /* what of it outlives the daemon (kept.h); NULL: nothing yet */
 	struct request *waiters; /* opens to go on with when the state settles */

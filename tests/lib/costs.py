@@ -103,6 +103,15 @@ def cost_of_ls_l(d):
     return requests if len(others) > 8 else [r for r in requests if r == "LOOKUP"], messages
 
 
+def stat_in_order(d, there):
+    """Nobody has listed the directory. The look-up that follows the question for the next entries may be too early for the answer."""
+    for i in range(ENTRIES):
+        os.mknod(f"{there}/{i:03}")
+    begin_anew(d)
+    _, messages = cost(lambda: [os.stat(f"{d}/{i:03}") for i in range(ENTRIES * 3 // 4)])
+    return [], messages if messages.count("lookup") > 5 else messages[:5]
+
+
 def stat_again_for_long(d, _):
     """Nothing here needs the server, for several times the mount's freshness. Four of five files have to meet the figure."""
     for i in range(ENTRIES):
@@ -135,5 +144,6 @@ expect(miss_again, "", "")
 expect(open_read_close, "LOOKUP OPEN READ FLUSH", "lookup open read")
 expect(create_close, "GETATTR LOOKUP CREATE FLUSH", "create")
 expect(unlink, "GETATTR LOOKUP UNLINK", "unlink")
+expect(stat_in_order, "", "lookup lookup lookup lookup readdir")
 expect(ls_l, "LOOKUP " * ENTRIES, "readdir")
 expect(ls_l_after_write, "LOOKUP " * ENTRIES, "readdir")

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "fuse/ahead.h"
+
+#include <sys/param.h>
+
+/* MISSES also allows for the look-ups that were on their way with a stretch. */
+enum { MISSES = 4, PAUSE = 128, ENTRIES_FIRST = 32, ENTRIES_MAX = 512, USED_ONE_IN = 8 };
+
+static void ahead_pause(struct ahead *a)
+{
+	*a = (struct ahead){ .misses = -PAUSE, .under_way = a->under_way };
+}
+
+void ahead_hit(struct ahead *a)
+{
+	if (a->hits < ENTRIES_MAX)
+		a->hits++;
+}
+
+unsigned ahead_miss(struct ahead *a)
+{
+	if (a->under_way || ++a->misses < MISSES)
+		return 0;
+	if (a->hits < a->entries / USED_ONE_IN) {
+		ahead_pause(a);
+		return 0;
+	}
+	*a = (struct ahead){ .entries = (uint16_t)MIN(MAX(4 * a->entries, ENTRIES_FIRST), ENTRIES_MAX), .under_way = true };
+	return a->entries;
+}
+
+void ahead_done(struct ahead *a, bool kept)
+{
+	a->under_way = false;
+	if (!kept)
+		ahead_pause(a);
+}
+
+void ahead_revoked(struct ahead *a)
+{
+	if (a->entries)
+		ahead_pause(a);
+}

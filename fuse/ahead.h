@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * When to fetch the next entries of a directory for a program that looks them up one after the other without having listed it, as git
+ * status and make do; Lustre calls it statahead. Pure.
+ *
+ * The stretch grows while it is used. One that was fetched in vain costs the server time, and other mounts a revoke, so a long pause follows.
+ */
+#ifndef CFS_FUSE_AHEAD_H
+#define CFS_FUSE_AHEAD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Of one directory; all zero at first. */
+struct ahead {
+	int16_t misses;	  /* since the last stretch; less than 0 in a pause */
+	uint16_t hits;	  /* since then */
+	uint16_t entries; /* that it was to have; 0: there was none */
+	bool under_way;
+};
+
+/* A name was found in memory. */
+void ahead_hit(struct ahead *a);
+/* The server had to be asked for a name, and had it. Returns how many entries behind it are to be fetched now, or 0. */
+unsigned ahead_miss(struct ahead *a);
+/* The stretch has come. KEPT: with the tokens to keep it. */
+void ahead_done(struct ahead *a, bool kept);
+/* Another mount changes the directory or something in it. */
+void ahead_revoked(struct ahead *a);
+
+#endif

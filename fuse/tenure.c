@@ -342,7 +342,8 @@ static bool asks_for(struct tenure *te, struct request *rq, const struct op_need
 	if (lack.what == LACKS_SERVER || !find_name(te, rq, needs, lack, &name))
 		return false;
 	question = walk_hash(name.parent, name.entry) + lack.what;
-	if (rq->asked == question || rq->nr_takes == TAKES_MAX)
+	/* Every ship that arrives wakes those who wait, so the answer may just not be here yet. */
+	if (!te->take.req && (rq->asked == question || rq->nr_takes == TAKES_MAX))
 		return false;
 	wait_here(te, rq);
 	if (te->take.req)

@@ -186,6 +186,7 @@ void inode_to_attr(const struct inode *in, struct wire_attr *ret_attr)
 		.ctime = in->ctime,
 		.btime = in->btime,
 		.change = in->change,
+		.has_xattrs = in->nr_xattrs > 0,
 	};
 }
 

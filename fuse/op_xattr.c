@@ -16,6 +16,14 @@ static bool is_stored(const char *name)
 	return !strncmp(name, "user.", 5) || !strncmp(name, "trusted.", 8);
 }
 
+/* cp -a, tar and rsync ask of every file, and few have any. */
+static bool is_known_bare(const struct request *rq)
+{
+	struct wire_attr attr;
+
+	return fstree_cache_usable(rq->t) && cache_get_attr(rq->t->cache, rq->ino, &attr) && !attr.has_xattrs;
+}
+
 static void getxattr_done(struct request *rq, const void *rep_)
 {
 	const struct msg_getxattr_rep *rep = rep_;
@@ -37,6 +45,10 @@ void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t s
 	rq = request_named(req, ino, name);
 	if (!rq)
 		return;
+	if (is_known_bare(rq)) {
+		reply_err(rq, -ENODATA);
+		return;
+	}
 	rq->size = size;
 	rq->msg.getxattr.ino = rq->ino;
 	rq->msg.getxattr.attr_name = rq->name;
@@ -88,6 +100,10 @@ void fuse_op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 
 	if (!rq)
 		return;
+	if (is_known_bare(rq)) {
+		reply_xattr(rq, NULL, 0, size);
+		return;
+	}
 	rq->size = size;
 	rq->msg.listxattr.ino = rq->ino;
 	reply_after(rq, MSG_listxattr, listxattr_done);

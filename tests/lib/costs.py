@@ -112,6 +112,13 @@ def stat_in_order(d, there):
     return [], messages if messages.count("lookup") > 5 else messages[:5]
 
 
+def list_no_xattrs(d, there):
+    create(f"{there}/f")
+    begin_anew(d)
+    os.stat(f"{d}/f")
+    return [], cost(lambda: os.listxattr(f"{d}/f"))[1]
+
+
 def stat_again_for_long(d, _):
     """Nothing here needs the server, for several times the mount's freshness. Four of five files have to meet the figure."""
     for i in range(ENTRIES):
@@ -145,5 +152,6 @@ expect(open_read_close, "LOOKUP OPEN READ FLUSH", "lookup open read")
 expect(create_close, "GETATTR LOOKUP CREATE FLUSH", "create")
 expect(unlink, "GETATTR LOOKUP UNLINK", "unlink")
 expect(stat_in_order, "", "lookup lookup lookup lookup readdir")
+expect(list_no_xattrs, "", "")
 expect(ls_l, "LOOKUP " * ENTRIES, "readdir")
 expect(ls_l_after_write, "LOOKUP " * ENTRIES, "readdir")

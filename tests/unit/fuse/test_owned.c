@@ -178,12 +178,11 @@ static void compare_inode(struct pair *p, uint64_t ino, const struct batch_item 
 	struct wire_attr a, b;
 	struct inode in;
 
-	memset(&a, 0, sizeof(a));
 	cr_assert_eq(inode_decode(ino, want->val, want->vlen, &in), 0);
 	inode_to_attr(&in, &a);
 	cr_assert_eq(inode_decode(ino, have->p, have->len, &in), 0);
 	inode_to_attr(&in, &b);
-	cr_assert(!memcmp(&a, &b, sizeof(a)), "inode %lu", ino);
+	cr_assert(!memcmp(&a, &b, offsetof(struct wire_attr, has_xattrs)) && a.has_xattrs == b.has_xattrs, "inode %lu", ino);
 	if (!S_ISREG(in.mode))
 		return;
 	cr_assert_eq(FS_RUN(&p->plain, read, &x, .ino = ino, .len = FILE_IO_MAX), 0);

@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The filesystems that compare measures. All are mounted in nodes of a lab, and end with it."""
+import os
+import subprocess
+
+from harness import NODES
+
+SERVER, CLIENT, OTHER = NODES
+SERVER_ADDRESS = "10.99.0.1"
+COPIES = len(NODES)
+
+
+class Column:
+    """A filesystem that is mounted at `root` on CLIENT, and on OTHER too if it `is_shared`."""
+
+    is_shared = True
+    prefix = []  # This goes before each measured command.
+
+    def __init__(self, name, lab, work, about):
+        self.name, self.lab, self.about = name, lab, about
+        self.root = f"/run/{name}"
+        self.disk = work / name
+        self.prepared = set()
+
+    def sh(self, script, node=CLIENT, timeout=120):
+        return self.lab.node(node, *self.prefix, "bash", "-ec", script, timeout=timeout,
+                             stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, start_new_session=True)
+
+    def daemon(self, command, node=CLIENT):
+        """Runs a command that leaves a process behind, which must not keep our pipes open."""
+        log = f"/var/log/{self.name}.log"
+        self.sh(f"{{ {command}; }} >>{log} 2>&1 || {{ tail -n 5 {log} >&2; exit 1; }}", node)
+
+    def until(self, condition, node=CLIENT):
+        self.sh(f"until {condition}; do ((SECONDS < 60)); sleep 0.2; done", node)
+
+    def start(self):
+        self.disk.mkdir()
+        self.start_servers()
+        for node in [CLIENT, OTHER] if self.is_shared else [CLIENT]:
+            self.sh(f"mkdir -p {self.root}", node)
+            self.mount(node)
+
+    def start_servers(self):
+        pass
+
+    def mount(self, node):
+        raise NotImplementedError
+
+    def remount(self):
+        """The new daemon remembers nothing. It has found its servers when this returns."""
+        self.sh(f"umount -R {self.root}")
+        self.mount(CLIENT)
+        self.sh(f"stat -f {self.root}; ls {self.root}")
+
+    def before_turn(self):
+        pass
+
+
+class Local(Column):
+    def mount(self, node):
+        self.sh(f"mount --bind {self.disk} {self.root}", node)
+
+
+class Passthrough(Column):
+    is_shared = False
+
+    def __init__(self, name, lab, work, program, pinned):
+        self.options = "-s -o cache=always" if pinned else ""
+        if pinned:
+            self.prefix = ["taskset", "-c", max(os.sched_getaffinity(0))]
+        super().__init__(name, lab, work, f"passthrough_ll {self.options}, with its callers on one processor" if pinned
+                         else "passthrough_ll with its defaults")
+        self.program = program
+
+    def mount(self, node):
+        self.daemon("ulimit -n 1048576 || ulimit -n hard; "
+                    f"{self.program} {self.options} -o allow_other,source={self.disk} {self.root}", node)
+
+    def before_turn(self):
+        """It holds a descriptor for each inode that the kernel knows, and would run out of them."""
+        self.remount()
+
+
+class Cfs(Column):
+    def __init__(self, name, lab, work, about):
+        super().__init__(name, lab, work, about)
+        self.root = "/cluster"
+
+    def start(self):
+        self.until(f"cfs status --json | tr -d ' \\n' | grep -qE '\"in_sync\":\\[(\"[^\"]*\",?){{{COPIES}}}\\]'")
+
+    def mount(self, node):
+        self.daemon("mount -t fuse.cfs cfs /cluster", node)
+
+
+class MooseFs(Column):
+    """Its defaults, with a master on SERVER and a chunk server on each node."""
+
+    def __init__(self, name, lab, work, files):
+        super().__init__(name, lab, work, "MooseFS")
+        self.files = files
+
+    def start_server(self, program, node, settings):
+        home = self.disk / f"{program}-{node}"
+        home.mkdir(exist_ok=True)
+        settings = dict(settings, WORKING_USER="root", WORKING_GROUP="root", DATA_PATH=home)
+        (home / "cfg").write_text("".join(f"{key} = {value}\n" for key, value in settings.items()))
+        self.daemon(f"{self.files}/usr/sbin/{program} -c {home}/cfg start", node)
+
+    def start_servers(self):
+        home = self.disk / f"mfsmaster-{SERVER}"
+        home.mkdir()
+        (home / "metadata.mfs").write_bytes((self.files / "var/lib/mfs/metadata.mfs.empty").read_bytes())
+        (home / "exports").write_text("* / rw,alldirs,admin,maproot=0:0\n")
+        self.start_server("mfsmaster", SERVER, {"EXPORTS_FILENAME": home / "exports"})
+        for node in NODES:
+            chunks = self.disk / f"chunks-{node}"
+            chunks.mkdir()
+            chunks.with_suffix(".cfg").write_text(f"{chunks}\n")
+            self.start_server("mfschunkserver", node,
+                              {"MASTER_HOST": SERVER_ADDRESS, "HDD_CONF_FILENAME": chunks.with_suffix(".cfg")})
+
+    def start(self):
+        super().start()
+        tools, probe = f"{self.files}/usr/bin", f"{self.root}/probe"
+        self.sh(f"{tools}/mfscreatesclass -M {self.root} -K '{COPIES}*' bench; {tools}/mfssetsclass bench {self.root}")
+        self.until(f"rm -f {probe}; echo x >{probe} && [ $({tools}/mfsfileinfo {probe} | grep -c VALID) = {COPIES} ]")
+        version = self.sh(f"{self.files}/usr/sbin/mfsmaster -v").split()[1]
+        self.about = f"MooseFS {version}, {COPIES} copies of contents, which fsync does not flush, and one of metadata"
+
+    def mount(self, node):
+        self.daemon(f"LD_LIBRARY_PATH=$(echo {self.files}/usr/lib/*-linux-*) "
+                    f"{self.files}/usr/bin/mfsmount -H {SERVER_ADDRESS} {self.root}", node)
+
+
+class GlusterFs(Column):
+    """Its defaults, with one replicated volume that has a brick on each node."""
+
+    def __init__(self, name, lab, work, files):
+        super().__init__(name, lab, work, "GlusterFS")
+        self.files = files
+
+    def start_servers(self):
+        for node in NODES:
+            # Its paths are compiled in, so its files appear in the node where they would be installed.
+            self.sh(f"cd {self.files}; for d in usr/sbin usr/lib/*-linux-*; do "
+                    "mount -t overlay -o lowerdir=/$d:$PWD/$d glusterfs /$d; done; "
+                    f"mkdir -p /etc/glusterfs /var/log/glusterfs {self.disk}/{node}; "
+                    f"sed 's|/var/lib/glusterd|{self.disk}/{node}/state|' etc/glusterfs/glusterd.vol "
+                    ">/etc/glusterfs/glusterd.vol", node)
+            self.daemon("glusterd", node)
+        addresses = {node: f"10.99.0.{i + 1}" for i, node in enumerate(NODES)}
+        bricks = " ".join(f"{address}:{self.disk}/{node}/brick" for node, address in addresses.items())
+        for node in CLIENT, OTHER:
+            self.until(f"gluster peer probe {addresses[node]}", SERVER)
+        self.until(f"gluster --mode=script volume create bench replica {COPIES} {bricks} force", SERVER)
+        self.sh("gluster --mode=script volume start bench", SERVER)
+        self.about = f"GlusterFS {self.sh('glusterfs --version').split()[1]}, {COPIES} copies"
+
+    def mount(self, node):
+        self.daemon(f"glusterfs --volfile-server={SERVER_ADDRESS} --volfile-id=bench {self.root}", node)
+
+
+PEERS = {"moosefs": MooseFs, "glusterfs": GlusterFs}

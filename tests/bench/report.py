@@ -1,0 +1,133 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The result of compare as tables, as a picture, and judged against the goals."""
+import html
+import statistics
+
+QUIET = 0.1  # Others may use so much of one processor.
+COLOURS = ["#999999", "#e69f00", "#f0e442", "#0072b2", "#56b4e9", "#009e73", "#cc79a7", "#d55e00"]
+SMALL = ["create", "create_4k", "mkdir", "rename", "unlink", "read_4k"]
+BEFORE = "the first --also"
+
+# Each is (rows, the column that CFS is held against, must, aim): how many times as fast CFS has to be.
+GOALS = [
+    ([f"{op}.1" for op in SMALL], "passthrough", 1.5, 2.5),
+    ([f"{op}.1" for op in SMALL], "pinned", 0.7, None),
+    ([f"{op}.1" for op in SMALL], "moosefs", 3, None),
+    ([f"{op}.8" for op in SMALL], "passthrough", 1, 1.5),
+    ([f"{op}.8" for op in SMALL], "moosefs", 2, None),
+    (["stat.cold", "ls.cold"], "passthrough", 1, 1.5),
+    (["untar", "cp", "rm", "git.clone"], "passthrough", 1 / 1.5, 1),
+    (["rand_write.1", "rand_write.16"], "moosefs", 1.5, 3),
+    (["fsync_4k"], "moosefs", 1, 1.5),
+    (["seq_write"], "moosefs", 0.8, 1.5),
+    (["seq_read.cold"], "moosefs", 1, 1.5),
+    (["two.turns", "two.writer", "two.looker"], BEFORE, 1, 2),
+]
+STAT_WARM_MORE_US = 0.7
+
+
+def is_time(row):
+    return row["unit"] in ("s", "us")
+
+
+def median(row, column, field="value"):
+    values = [s[field] for s in row["samples"].get(column, {}).values() if field in s]
+    return statistics.median(values) if values else None
+
+
+def pairs(row, column, field="value"):
+    """The figures of CFS and of that column, round by round."""
+    ours, theirs = row["samples"].get("cfs", {}), row["samples"].get(column, {})
+    return [(ours[n][field], theirs[n][field]) for n in ours if n in theirs]
+
+
+def figure(value):
+    if value is None:
+        return "-"
+    if value >= 1e4:
+        return f"{value / 1e3:.0f}k" if value >= 1e5 else f"{value / 1e3:.1f}k"
+    return f"{value:.0f}" if value >= 100 else f"{value:.3g}"
+
+
+def judge_ratio(row, column, must, aim):
+    ratios = [b / a if is_time(row) else a / b for a, b in pairs(row, column)]
+    goal = {"row": row["title"], "against": column, "must": f"{must:.2g} x", "aim": f"{aim:.2g} x" if aim else "-"}
+    if not ratios:
+        return dict(goal, measured="-", range="-", verdict="not measured")
+    ratio = statistics.median(ratios)
+    return dict(goal, measured=f"{ratio:.2f} x", range=f"{min(ratios):.2f} to {max(ratios):.2f}",
+                verdict="aim" if aim and ratio >= aim else "must" if ratio >= must else "MISSED")
+
+
+def judge_stat_warm(row):
+    more = [a - b for a, b in pairs(row, "local", "p50_us")]
+    goal = {"row": row["title"], "against": "local", "must": f"+{STAT_WARM_MORE_US} us", "aim": "-"}
+    if not more:
+        return dict(goal, measured="-", range="-", verdict="not measured")
+    return dict(goal, measured=f"{statistics.median(more):+.2f} us", range=f"{min(more):+.2f} to {max(more):+.2f}",
+                verdict="must" if statistics.median(more) <= STAT_WARM_MORE_US else "MISSED")
+
+
+def judge(result):
+    rows, before = result["rows"], result["before"] or BEFORE
+    goals = [judge_ratio(rows[key], before if column == BEFORE else column, must, aim)
+             for keys, column, must, aim in GOALS for key in keys if key in rows]
+    return goals + ([judge_stat_warm(rows["stat.warm"])] if "stat.warm" in rows else [])
+
+
+def table(lines):
+    """It is Markdown, and readable as it is."""
+    widths = [max(len(line[i]) for line in lines) for i in range(len(lines[0]))]
+    lines = [lines[0], ["-" * w for w in widths], *lines[1:]]
+    return "".join("| " + " | ".join(c.rjust(w) if i else c.ljust(w) for i, (c, w) in enumerate(zip(line, widths))) + " |\n"
+                   for line in lines)
+
+
+def quietness(result):
+    turns = result["turns"]
+    others = sum(t["others_s"] for t in turns) / max(sum(t["seconds"] for t in turns), 1e-3)
+    noisy = [t for t in turns if t["others_s"] > QUIET * t["seconds"] + 0.1]
+    text = f"others used {max(others, 0):.0%} of a processor, and disturbed {len(noisy)} of {len(turns)} turns."
+    if others > QUIET or len(noisy) > len(turns) / 10:
+        return f"THE MACHINE WAS NOT QUIET, THESE ARE NO FIGURES: {text}"
+    return f"The machine was quiet: {text}"
+
+
+def text(result):
+    columns, rows = list(result["columns"]), result["rows"].values()
+    rates = [[f'{r["title"]}, {r["unit"]}', *(figure(median(r, c)) for c in columns)] for r in rows]
+    latencies = [[r["title"], *(f'{figure(median(r, c, "p50_us"))} / {figure(median(r, c, "p99_us"))}' for c in columns)]
+                 for r in rows if any(median(r, c, "p50_us") for c in columns)]
+    fields = ["row", "against", "measured", "range", "must", "aim", "verdict"]
+    parts = [f'`{result["command"]}`\n{result["machine"]}; rounds: {result["rounds"]}; {result["seconds"]:.0f} s.\n',
+             "".join(f"* {name}: {about}\n" for name, about in result["columns"].items()),
+             table([["medians of the rounds", *columns], *rates])]
+    if latencies:
+        parts.append(table([["one call, median / p99, us", *columns], *latencies]))
+    if result["failures"]:
+        parts.append("".join(f"* FAILED: {failure}\n" for failure in result["failures"]))
+    if result["goals"]:
+        parts.append(table([["how many times as fast CFS is", *fields[1:]], *([g[f] for f in fields] for g in result["goals"])]))
+    return "\n".join([*parts, quietness(result) + "\n"])
+
+
+def svg(result):
+    """A panel for each row. A bar is a speed, as a share of the best one that is not the local disk's."""
+    columns, rows = list(result["columns"]), list(result["rows"].values())
+    per_line, width, bar = 3, 400, 210
+    height = 30 + 14 * len(columns)
+    shapes = [f'<text x="10" y="18">{html.escape(quietness(result))} Longer is faster; the local bar is cut off.</text>']
+    for n, row in enumerate(rows):
+        x, y = 10 + n % per_line * width, 45 + n // per_line * height
+        values = {c: median(row, c) for c in columns}
+        speeds = {c: 1 / v if is_time(row) else v for c, v in values.items() if v}
+        best = max((s for c, s in speeds.items() if c != "local"), default=1)
+        shapes.append(f'<text x="{x}" y="{y}" font-weight="bold">{html.escape(row["title"])}, {row["unit"]}</text>')
+        for i, column in enumerate(columns):
+            top, length = y + 5 + 14 * i, min(speeds.get(column, 0) / best, 1.15) * bar
+            shapes.append(f'<text x="{x}" y="{top + 10}">{column}</text>'
+                          f'<rect x="{x + 80}" y="{top}" width="{length:.1f}" height="12" fill="{COLOURS[i % len(COLOURS)]}"/>'
+                          f'<text x="{x + 84 + length:.1f}" y="{top + 10}">{figure(values[column])}</text>')
+    size = f'width="{per_line * width}" height="{40 + -(-len(rows) // per_line) * height}"'
+    return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" {size} font-family="sans-serif" font-size="11">',
+                      f'<rect {size} fill="white"/>', *shapes, "</svg>\n"])

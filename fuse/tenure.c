@@ -8,6 +8,7 @@
 #include <sys/param.h>
 #include <utlist.h>
 
+#include "cluster/confwatch.h"
 #include "cluster/times.h"
 #include "common/nsec.h"
 #include "fs/own.h"
@@ -19,6 +20,8 @@ enum { IDLE_MS = 2000, LOOK_MS = 250 };
 /* O7: an inode is asked for when its streak of changes at the server is so long, and these set the streak back. */
 enum { STREAK_DIR = 2, STREAK_FILE = 4, STREAK_MS = 1000 };
 enum { AFTER_REVOKE = -4, AFTER_GIVING = -32, AFTER_REFUSAL = -64, AFTER_RECALL = -256 };
+/* When so many tenures in a row were refused, it is hardly because of the inodes: the disks may be short of room. The mount pauses then. */
+enum { REFUSALS_MAX = 4, REFUSED_MS = 250 };
 /* A rename may need two directories, two names, numbers and quota. */
 enum { TAKES_MAX = 8, FIRST_INODES = 32 };
 
@@ -33,6 +36,8 @@ struct tenure {
 	struct fstree *t;
 	struct owned *owned; /* NULL: there is no tenure, or its last ship is under way */
 	bool begun;	     /* the server has said that it knows it */
+	unsigned nr_refusals; /* of tenures, in a row */
+	uint64_t begin_at_ms;
 	uint64_t used_ms;
 	uint64_t freed_in; /* the ship that tells the server of the inode that was freed last */
 	bool has_orphans;
@@ -128,7 +133,11 @@ static uint64_t subject_to_take(const struct tenure *te, const struct op_needs *
 
 static bool may_begin(const struct fstree *t)
 {
-	return !t->kept->tenure && !t->m->conf.ack_copies && !t->m->nr_closing && !t->snaps && client_is_open(t->client);
+	const struct config_fs *fs = config_fs_by_id(confwatch_config(t->m->watch), t->fs);
+
+	if (t->m->conf.ack_copies || !fs || fs->ack_copies || uv_now(t->loop) < t->tenure->begin_at_ms)
+		return false;
+	return !t->kept->tenure && !t->m->nr_closing && !t->snaps && client_is_open(t->client);
 }
 
 /* No inode may bear its number from an earlier one. The session's is random, and the count is spread over all bits. */
@@ -282,11 +291,14 @@ static void on_taken(struct client_op *op, int status, const void *rep)
 		return;
 	if (!status) {
 		te->begun = true;
+		te->nr_refusals = 0;
 		if (owned_take(te->owned, &te->question, rep) < 0)
 			tenure_give_up(te->t);
 	} else if (status == -EBUSY && !te->begun) {
 		forget(te);
 		te->t->kept->tenure = 0;
+		if (++te->nr_refusals >= REFUSALS_MAX)
+			te->begin_at_ms = uv_now(te->t->loop) + REFUSED_MS;
 	} else if (!te->begun) {
 		tenure_give_up(te->t);
 	}

@@ -34,6 +34,7 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_lock_moved, .needs = NEEDS_SESSION, .run = lock_io_moved },
 	{ .type = MSG_take, .needs = NEEDS_SESSION, .run = tenure_io_take },
 	{ .type = MSG_ship, .needs = NEEDS_SESSION, .run = tenure_io_ship },
+	{ .type = MSG_fs_unowned, .needs = NEEDS_SERVER, .run = tenure_io_unowned },
 	{ .type = MSG_repl_attach, .needs = NEEDS_SERVER, .run = follower_attach },
 	{ .type = MSG_copy_keys, .needs = NEEDS_SERVER, .run = copy_serve_keys },
 	{ .type = MSG_copy_data, .needs = NEEDS_SERVER, .run = copy_serve_data },

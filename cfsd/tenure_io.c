@@ -194,6 +194,12 @@ void tenure_io_tick(struct volume *v)
 	}
 }
 
+/* The tick recalls them. */
+void tenure_io_unowned(struct request *r)
+{
+	reply_when_committed(r, repl_config(r->v->repl)->ack_copies && !tenures_count(&r->v->serving->tenures) ? 0 : -EBUSY);
+}
+
 /* ---- what mounts say ---- */
 
 void tenure_io_attach(struct volume *v, uint64_t session, struct msg_session_open_rep *rep)

@@ -7,6 +7,7 @@
 
 void tenure_io_take(struct request *r);
 void tenure_io_ship(struct request *r);
+void tenure_io_unowned(struct request *r);
 
 /* Has a ship of R's session that was sent before it not been applied yet? */
 bool tenure_io_overtakes(const struct request *r);

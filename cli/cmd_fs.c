@@ -22,7 +22,7 @@
 #include "cluster/junction.h"
 #include "common/cleanup.h"
 
-enum { ASK_MS = 4000, WANT_MS = 6000, LOOK_MS = 50, STAT_MS = 1000, SHOW_MS = 1000, COPIES_MS = 10000 };
+enum { ASK_MS = 4000, WANT_MS = 6000, LOOK_MS = 50, STAT_MS = 1000, SHOW_MS = 1000, COPIES_MS = 10000, OWNERS_MS = 30000 };
 
 struct args {
 	const char *words[3], *at, *server;
@@ -62,6 +62,16 @@ static const char *name_of(const struct cli_node *n, uint32_t id)
 	return cn ? cn->name : "-";
 }
 
+/* The one that the words name; NULL after saying that there is none. */
+static const struct config_fs *find_fs(const struct cli_node *n, const struct args *a)
+{
+	const struct config_fs *fs = config_fs_by_name(n->config, a->words[1]);
+
+	if (!fs)
+		fprintf(stderr, "cfs fs: there is no filesystem %s; cfs fs list has their names\n", a->words[1]);
+	return fs;
+}
+
 /* ---- list ---- */
 
 static json_t *names(const struct cli_node *n, const uint32_t *ids, size_t nr)
@@ -73,11 +83,16 @@ static json_t *names(const struct cli_node *n, const uint32_t *ids, size_t nr)
 	return a;
 }
 
+static const char *ack_of(const struct config_fs *fs)
+{
+	return fs->ack_copies ? "copies" : "node";
+}
+
 static json_t *fs_json(const struct cli_node *n, const struct config_fs *fs, const char *path, const struct msg_fs_stat_rep *st)
 {
-	json_t *o = json_pack("{s:s, s:o?, s:s?, s:o, s:s?, s:I}", "name", fs->name, "path", json_string(path), "server",
+	json_t *o = json_pack("{s:s, s:o?, s:s?, s:o, s:s?, s:s, s:I}", "name", fs->name, "path", json_string(path), "server",
 			      fs->server ? name_of(n, fs->server) : NULL, "in_sync", names(n, fs->in_sync, fs->nr_in_sync),
-			      "wanted", fs->want ? name_of(n, fs->want) : NULL, "epoch", (json_int_t)fs->epoch);
+			      "wanted", fs->want ? name_of(n, fs->want) : NULL, "ack", ack_of(fs), "epoch", (json_int_t)fs->epoch);
 
 	if (st) {
 		json_object_set_new(o, "used", json_integer((json_int_t)st->used));
@@ -98,8 +113,8 @@ static void fs_line(const struct cli_node *n, const struct config_fs *fs, const 
 		units_size(st->used, used);
 		units_size(st->size, size);
 	}
-	printf("%-10s %-20s %-10s %-18s %-8s %9s %9s\n", fs->name, path ? path : "-", name_of(n, fs->server), in_sync,
-	       name_of(n, fs->want), used, size);
+	printf("%-10s %-20s %-10s %-18s %-8s %-6s %9s %9s\n", fs->name, path ? path : "-", name_of(n, fs->server), in_sync,
+	       name_of(n, fs->want), ack_of(fs), used, size);
 }
 
 static int list(struct cli_node *n, const struct args *a)
@@ -107,7 +122,8 @@ static int list(struct cli_node *n, const struct args *a)
 	json_t *all = json_array();
 
 	if (!a->json)
-		printf("%-10s %-20s %-10s %-18s %-8s %9s %9s\n", "NAME", "PATH", "SERVER", "IN-SYNC", "WANTED", "DISK-USED", "DISK-SIZE");
+		printf("%-10s %-20s %-10s %-18s %-8s %-6s %9s %9s\n", "NAME", "PATH", "SERVER", "IN-SYNC", "WANTED", "ACK", "DISK-USED",
+		       "DISK-SIZE");
 	for (size_t i = 0; i < n->config->nr_fs; i++) {
 		const struct config_fs *fs = &n->config->fs[i];
 		_cleanup_free_ struct msg_fs_stat_rep *st = ask_stat(n, fs->server, fs->id);
@@ -349,13 +365,11 @@ static int follow(struct cli_node *n, uint32_t id, uint32_t node)
 
 static int move(struct cli_node *n, const struct args *a)
 {
-	const struct config_fs *fs = config_fs_by_name(n->config, a->words[1]);
+	const struct config_fs *fs = find_fs(n, a);
 	const struct config_node *to = a->cancel ? NULL : cli_node_find("fs", n, a->words[2]);
 	struct msg_fs_want_req req = { 0 };
 	int r;
 
-	if (!fs)
-		fprintf(stderr, "cfs fs: there is no filesystem %s; cfs fs list has their names\n", a->words[1]);
 	if (!fs || (!a->cancel && !to))
 		return 1;
 	req.fs = fs->id;
@@ -373,15 +387,64 @@ static int move(struct cli_node *n, const struct args *a)
 	return 0;
 }
 
+/* ---- set ---- */
+
+static bool is_unowned(const struct cli_node *n, const struct config_fs *fs)
+{
+	const struct config_node *server = config_node_by_id(n->config, fs->server);
+	struct once_peer peer;
+
+	if (!server)
+		return false;
+	peer = cli_peer(server, PORT_FILES);
+	return once_call(&peer, 1, &n->self, n->tls, MSG_fs_unowned, &(struct msg_fs_unowned_req){ fs->id, fs->epoch }, STAT_MS, NULL) == 0;
+}
+
+/* The server recalls what mounts own as soon as it has the new configuration. */
+static bool wait_for_owners(struct cli_node *n, uint32_t id)
+{
+	for (uint64_t end_ns = uv_hrtime() + OWNERS_MS * UINT64_C(1000000); uv_hrtime() < end_ns; refresh(n)) {
+		const struct config_fs *fs = config_fs_by_id(n->config, id);
+
+		if (fs && is_unowned(n, fs))
+			return true;
+		nanosleep(&(struct timespec){ 0, LOOK_MS * 1000000L }, NULL);
+	}
+	return false;
+}
+
+static int set(struct cli_node *n, const struct args *a)
+{
+	const struct config_fs *fs = find_fs(n, a);
+	struct msg_fs_set_ack_req req = { .fs = fs ? fs->id : 0, .copies = !strcmp(a->words[2], "ack=copies") };
+	int r;
+
+	if (!fs)
+		return 1;
+	r = cli_ask_as(n, true, MSG_fs_set_ack, &req, WANT_MS, NULL);
+	if (r < 0) {
+		cli_explain("fs", n, r);
+		return 1;
+	}
+	if (req.copies && !wait_for_owners(n, req.fs)) {
+		fprintf(stderr, "cfs fs: %s has ack=copies now, but its server has not said that all mounts keep to it: see cfs status, "
+				"and repeat the command\n", a->words[1]);
+		return 1;
+	}
+	printf("%s: %s\n", a->words[1], req.copies ? "every change is on all copies before its call returns" :
+						    "changes may stay on their node for some milliseconds after their call");
+	return 0;
+}
+
 /* ---- words ---- */
 
 static void check_words(const struct args *a, const struct argp_state *state)
 {
 	const char *verb = a->nr_words ? a->words[0] : "";
-	bool creates = !strcmp(verb, "create"), lists = !strcmp(verb, "list"), moves = !strcmp(verb, "move");
+	bool creates = !strcmp(verb, "create"), lists = !strcmp(verb, "list"), moves = !strcmp(verb, "move"), sets = !strcmp(verb, "set");
 
-	if (!creates && !lists && !moves)
-		argp_error(state, "%s%s: it is list, create or move", verb, *verb ? " is unknown" : "say what to do");
+	if (!creates && !lists && !moves && !sets)
+		argp_error(state, "%s%s: it is list, create, move or set", verb, *verb ? " is unknown" : "say what to do");
 	if (!creates && (a->at || a->server))
 		argp_error(state, "%s is for create, not for %s", a->at ? "--at" : "--server", verb);
 	if (!lists && a->json)
@@ -394,6 +457,10 @@ static void check_words(const struct args *a, const struct argp_state *state)
 		argp_error(state, "%s is too much: list shows all filesystems", a->words[1]);
 	if (moves && a->nr_words != (a->cancel ? 2 : 3))
 		argp_error(state, "move needs a filesystem and either a node or --cancel: move NAME NODE");
+	if (sets && a->nr_words != 3)
+		argp_error(state, "set needs a filesystem and a setting: set NAME ack=copies, or ack=node");
+	else if (sets && strcmp(a->words[2], "ack=copies") && strcmp(a->words[2], "ack=node"))
+		argp_error(state, "%s cannot be set: it is ack=copies or ack=node", a->words[2]);
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -439,10 +506,12 @@ int cmd_fs(int argc, char **argv)
 	struct cli_node n;
 	int r;
 
-	cli_parse(argc, argv, options, parse, "list\ncreate NAME --at PATH\nmove NAME NODE\nmove NAME --cancel",
-		  "Lists the filesystems, creates one, or makes another node serve one while it is in use.\v"
+	cli_parse(argc, argv, options, parse, "list\ncreate NAME --at PATH\nmove NAME NODE\nmove NAME --cancel\nset NAME ack=copies|node",
+		  "Lists the filesystems, creates one, makes another node serve one while it is in use, or sets what one promises.\v"
 		  "A node without a copy gets one first. Once asked for, a move goes on without this command, until it is done or "
-		  "cancelled.",
+		  "cancelled.\n\n"
+		  "With ack=node, the default, the death of a node may cost the last milliseconds of what its own programs changed and did not "
+		  "sync. With ack=copies every change is on all copies before its call returns, which is slower.",
 		  &a);
 	if (cli_node_load("fs", &n) < 0)
 		return 1;
@@ -451,7 +520,7 @@ int cmd_fs(int argc, char **argv)
 		cli_explain("fs", &n, r);
 		r = 1;
 	} else {
-		r = a.at ? create(&n, &a) : strcmp(a.words[0], "list") ? move(&n, &a) : list(&n, &a);
+		r = a.at ? create(&n, &a) : !strcmp(a.words[0], "list") ? list(&n, &a) : !strcmp(a.words[0], "set") ? set(&n, &a) : move(&n, &a);
 	}
 	cli_node_release(&n);
 	return r;

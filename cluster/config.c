@@ -11,8 +11,8 @@
 #include "common/bytes.h"
 
 /* First field of the bytes; raised when the layout changes, refused when higher. 2: tokens with node and key, 4: wishes,
-   5: pid_bits. */
-enum { CONFIG_FORMAT = 5 };
+   5: pid_bits, 6: ack_copies. */
+enum { CONFIG_FORMAT = 6 };
 
 /* An entry takes hardly more bytes than it does memory; the quarter is for that and for all the rest. */
 static_assert(CONFIG_NODES_MAX * sizeof(struct config_node) + CONFIG_FS_MAX * sizeof(struct config_fs) < WIRE_BLOB_MAX / 4 * 3,
@@ -311,6 +311,8 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 	for (size_t i = 0; i < c->nr_fs; i++)
 		put_u32(&w, c->fs[i].want);
 	put_u8(&w, c->pid_bits);
+	for (size_t i = 0; i < c->nr_fs; i++)
+		put_u8(&w, c->fs[i].ack_copies);
 	if (w.err) {
 		int r = w.err;
 
@@ -442,6 +444,14 @@ static int get_since_5(struct wire_reader *r, struct config *c)
 	return 0;
 }
 
+static int get_since_6(struct wire_reader *r, struct config *c)
+{
+	for (size_t i = 0; i < c->nr_fs; i++)
+		if (get_flag(r, &c->fs[i].ack_copies) < 0)
+			return -EBADMSG;
+	return 0;
+}
+
 static int get_lists(struct wire_reader *r, uint32_t format, struct config *c)
 {
 	if (get_count(r, CONFIG_NODES_MAX, &c->nr_nodes) < 0)
@@ -467,9 +477,9 @@ static int get_lists(struct wire_reader *r, uint32_t format, struct config *c)
 			return -EBADMSG;
 	if (format < 3)
 		return end_dates(c);
-	if (get_since_3(r, c) < 0 || (format >= 4 && get_since_4(r, c) < 0))
+	if (get_since_3(r, c) < 0 || (format >= 4 && get_since_4(r, c) < 0) || (format >= 5 && get_since_5(r, c) < 0))
 		return -EBADMSG;
-	return format >= 5 ? get_since_5(r, c) : 0;
+	return format >= 6 ? get_since_6(r, c) : 0;
 }
 
 int config_decode(const void *buf, size_t len, const struct config **slot)

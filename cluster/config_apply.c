@@ -308,6 +308,16 @@ static int apply_fs_want(struct config *c, const struct cmd_fs_want *cmd)
 	return 0;
 }
 
+static int apply_fs_set_ack(struct config *c, const struct cmd_fs_set_ack *cmd)
+{
+	struct config_fs *fs = fs_of(c, cmd->fs);
+
+	if (!fs)
+		return -ENOENT;
+	fs->ack_copies = cmd->copies;
+	return 0;
+}
+
 static int apply_fs_drop_member(struct config *c, const struct cmd_fs_drop_member *cmd)
 {
 	struct config_fs *fs = fs_of(c, cmd->fs);

@@ -253,6 +253,7 @@ static int may_propose(struct cluster *cl, const struct rpc_peer *peer, const st
 	case CMD_node_set_key:
 		return may_set_key(peer, b);
 	case CMD_fs_create:
+	case CMD_fs_set_ack:
 	case CMD_fs_want:
 	case CMD_node_join:
 	case CMD_node_remove:
@@ -306,8 +307,23 @@ static void serve_fs_create(void *cl, struct rpc_conn *conn, struct rpc_req *rq,
 	propose_cmd(cl, CMD_fs_create, &(struct cmd_fs_create){ req->fs_name, req->parent, req->server }, fs_created, rq);
 }
 
+static void ack_is_set(void *rq, int status, uint32_t result)
+{
+	(void)result;
+	rpc_reply(rq, status, NULL);
+}
+
+static void serve_fs_set_ack(void *cl, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_fs_set_ack_req *req = msg;
+
+	(void)conn;
+	propose_cmd(cl, CMD_fs_set_ack, &(struct cmd_fs_set_ack){ req->fs, req->copies }, ack_is_set, rq);
+}
+
 void propose_serve(struct cluster *cl)
 {
+	rpc_handle(cl->rpc, MSG_fs_set_ack, serve_fs_set_ack, cl);
 	rpc_handle(cl->rpc, MSG_fs_create, serve_fs_create, cl);
 	rpc_handle(cl->rpc, MSG_propose, serve_propose, cl);
 }

@@ -74,7 +74,7 @@ Test(config, bytes_round_trip_and_every_truncation_is_refused)
 	cr_assert_eq(d->fs[0].epoch, 2);
 	buf = realloc(buf, len + 1);
 	cr_assert_eq(config_decode(buf, len + 1, &d), -EBADMSG, "trailing bytes");
-	((uint8_t *)buf)[0] = 6;
+	((uint8_t *)buf)[0] = 7;
 	cr_assert_eq(config_decode(buf, len, &d), -EPROTONOSUPPORT, "a newer format");
 	free(buf);
 	free(again);
@@ -231,6 +231,27 @@ Test(config, filesystems_have_their_own_name_and_place)
 		cr_assert_gt(APPLY(c, fs_create, .fs_name = name, .parent = "root", .server = 1), 0);
 	}
 	cr_assert_eq(APPLY(c, fs_create, .fs_name = "more", .parent = "root", .server = 1), -ENOSPC);
+}
+
+Test(config, ack_is_kept_until_it_is_set_again)
+{
+	_cleanup_config_ struct config *c = make(3);
+	_cleanup_config_ const struct config *d = NULL;
+	struct wire_u32s all = { 3, { 1, 2, 3 } };
+	size_t len;
+	void *buf;
+
+	cr_assert_eq(APPLY(c, fs_set_ack, 9, 1), -ENOENT);
+	cr_assert_eq(APPLY(c, fs_set_ack, 1, 1), 0);
+	cr_assert(c->fs[0].ack_copies && c->fs[0].epoch == 2, "clients are not disturbed");
+	cr_assert_eq(APPLY(c, fs_change, 1, 2, 2, all, 0), 0);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "x", .parent = "root", .server = 1), 2);
+	cr_assert_eq(config_encode(c, &buf, &len), 0);
+	cr_assert_eq(config_decode(buf, len, &d), 0);
+	cr_assert(d->fs[0].ack_copies && !d->fs[1].ack_copies);
+	cr_assert_eq(APPLY(c, fs_set_ack, 1, 0), 0);
+	cr_assert_not(c->fs[0].ack_copies);
+	free(buf);
 }
 
 Test(config, a_wish_lasts_until_it_is_fulfilled_or_its_node_is_gone)
@@ -418,13 +439,19 @@ Test(config, what_an_older_version_wrote_can_be_read)
 	_cleanup_config_ struct config *c = make(2);
 	_cleanup_config_ const struct config *d = NULL;
 	void *buf;
-	size_t len, since_4 = 1 + sizeof(uint32_t), since_3 = since_4 + sizeof(uint64_t) + 2 * (1 + sizeof(uint32_t) + 32), extra = since_3 + sizeof(uint32_t) + sizeof(uint32_t) + 32;
+	size_t len, since_5 = 2, since_4 = since_5 + sizeof(uint32_t), since_3 = since_4 + sizeof(uint64_t) + 2 * (1 + sizeof(uint32_t) + 32), extra = since_3 + sizeof(uint32_t) + sizeof(uint32_t) + 32;
 
 	cr_assert_eq(APPLY(c, token_add, sha(1), 50, 1), 0);
+	cr_assert_eq(APPLY(c, fs_set_ack, 1, 1), 0);
 	cr_assert_eq(config_encode(c, &buf, &len), 0);
+	/* Format 5 has no ack_copies. */
+	((uint8_t *)buf)[0] = 5;
+	cr_assert_eq(config_decode(buf, len, &d), -EBADMSG);
+	cr_assert_eq(config_decode(buf, len - 1, &d), 0);
+	cr_assert_not(d->fs[0].ack_copies);
 	/* Format 4 has no pid_bits. */
 	((uint8_t *)buf)[0] = 4;
-	cr_assert_eq(config_decode(buf, len - 1, &d), 0);
+	cr_assert_eq(config_decode(buf, len - since_5, &d), 0);
 	cr_assert_eq(d->pid_bits, 22);
 	/* Format 3 has no wishes. */
 	((uint8_t *)buf)[0] = 3;

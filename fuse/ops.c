@@ -6,10 +6,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cluster/barrier.h"
 #include "cluster/confwatch.h"
 #include "cluster/snap_ioctl.h"
 #include "fuse/channel.h"
 #include "fuse/reply.h"
+#include "fuse/settle.h"
 #include "fuse/snap.h"
 
 /*
@@ -116,6 +118,10 @@ static void ll_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 		reply_raw_err(req, -ENODATA);
 	else if (!strcmp(name, JUNCTION_XATTR))
 		tell_filesystem(req, ino, size);
+	else if (!strcmp(name, BARRIER_XATTR))
+		settle_op_barrier(req, size);
+	else if (!strcmp(name, BARRIER_OWNED_XATTR))
+		settle_op_owned(req, ino, size);
 	else
 		fuse_op_getxattr(req, ino, name, size);
 }

@@ -33,6 +33,7 @@ struct ships {
 	struct wire_writer handovers; /* the same */
 	struct ship *under_way;	      /* by their numbers */
 	size_t nr_cargoes;
+	uint64_t nr_lost;
 	uint64_t lost_first, lost_last; /* numbers of the ships that were lost last; 0: none */
 };
 
@@ -65,9 +66,15 @@ static void lose(struct ship *sh, const char *why)
 	for (size_t at = 0; batch_next(sh->packed.keys.p, sh->packed.keys.len, &at, &it) > 0;)
 		if (*(const char *)it.key == META_INODE)
 			note_lost_inode(sh->t, meta_key_inode(it.key, it.klen));
+	s->nr_lost++;
 	if (sh->msg.number > s->lost_last)
 		s->lost_first = sh->msg.number;
 	s->lost_last = UINT64_MAX; /* until the session opens again */
+}
+
+uint64_t ships_nr_lost(const struct fstree *t)
+{
+	return t->ships->nr_lost;
 }
 
 int ships_refuse(struct fstree *t, const struct client_op *op)
@@ -160,6 +167,16 @@ void ships_send_last(struct fstree *t, void (*add)(struct fstree *t))
 	if (add)
 		add(t);
 	launch(t->ships, NULL, SHIP_LAST);
+}
+
+bool ships_owe(const struct fstree *t, uint64_t number)
+{
+	const struct ships *s = t->ships;
+
+	for (const struct ship *sh = s->under_way; sh && sh->msg.number <= number; sh = sh->next)
+		if (sh->cargo)
+			return true;
+	return s->loading && s->loading->number <= number;
 }
 
 /* ---- loading ---- */

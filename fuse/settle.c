@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Barriers are rare, and may be given up while their ships are still under way. So each looks for itself, by a timer. */
+#include "fuse/settle.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "cluster/barrier.h"
+#include "fuse/reply.h"
+#include "fuse/ships.h"
+#include "fuse/tenure.h"
+
+enum { LOOK_MS = 1 };
+
+struct settling {
+	struct mount *m;
+	void (*done)(void *ctx, int status);
+	void *ctx;
+	uv_timer_t timer;
+	uint64_t until_ms;
+	struct settling *next;
+	size_t nr_marks;
+	struct settle_mark {
+		struct fstree *t;
+		uint64_t last_ship, nr_lost;
+	} marks[];
+};
+
+static void timer_closed(uv_handle_t *h)
+{
+	free(h->data);
+}
+
+static void end(struct settling *s, int status)
+{
+	LL_DELETE(s->m->settlings, s);
+	uv_close((uv_handle_t *)&s->timer, timer_closed);
+	s->done(s->ctx, status);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+	struct settling *s = timer->data;
+	bool waits = false, lost = false;
+
+	for (const struct settle_mark *k = s->marks; k < s->marks + s->nr_marks; k++) {
+		waits |= ships_owe(k->t, k->last_ship);
+		lost |= ships_nr_lost(k->t) != k->nr_lost;
+	}
+	if (!waits || uv_now(s->m->loop) >= s->until_ms)
+		end(s, waits ? -ETIMEDOUT : lost ? -EIO : 0);
+}
+
+int settle_all(struct mount *m, void (*done)(void *ctx, int status), void *ctx)
+{
+	struct settling *s;
+	struct fstree *t;
+	size_t n;
+
+	LL_COUNT(m->trees, t, n);
+	s = malloc(sizeof(*s) + n * sizeof(s->marks[0]));
+	if (!s)
+		return -ENOMEM;
+	*s = (struct settling){ .m = m, .done = done, .ctx = ctx, .until_ms = uv_now(m->loop) + BARRIER_MS };
+	LL_FOREACH(m->trees, t) {
+		s->marks[s->nr_marks++] = (struct settle_mark){ t, t->kept->last_ship, ships_nr_lost(t) };
+		tenure_give_up(t);
+	}
+	uv_timer_init(m->loop, &s->timer);
+	s->timer.data = s;
+	uv_timer_start(&s->timer, on_timer, 0, LOOK_MS);
+	LL_PREPEND(m->settlings, s);
+	return 0;
+}
+
+void settle_stop(struct mount *m)
+{
+	while (m->settlings)
+		end(m->settlings, -ESHUTDOWN);
+}
+
+static void tell_size(void *req, int status)
+{
+	if (status < 0)
+		reply_raw_err(req, status);
+	else
+		fuse_reply_xattr(req, 0);
+}
+
+static void tell_value(void *req, int status)
+{
+	if (status < 0)
+		reply_raw_err(req, status);
+	else
+		fuse_reply_buf(req, NULL, 0);
+}
+
+void settle_op_barrier(fuse_req_t req, size_t size)
+{
+	int r = fuse_req_ctx(req)->uid ? -EPERM : settle_all(mount_of(req), size ? tell_value : tell_size, req);
+
+	if (r < 0)
+		reply_raw_err(req, r);
+}
+
+void settle_op_owned(fuse_req_t req, fuse_ino_t ino, size_t size)
+{
+	struct request *rq = request_new(req, ino);
+
+	if (rq)
+		reply_xattr(rq, tenure_owns(rq->t, rq->ino) ? "1" : "0", 1, size);
+}

@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The mount's side of cluster/barrier.h. */
+#ifndef CFS_FUSE_SETTLE_H
+#define CFS_FUSE_SETTLE_H
+
+#include "fuse/mount.h"
+
+/* Ends the tenures of all trees, and then calls DONE once, from the loop, with a status as of BARRIER_XATTR. 0, or -ENOMEM: it does not. */
+int settle_all(struct mount *m, void (*done)(void *ctx, int status), void *ctx);
+/* Those that still wait end with -ESHUTDOWN. */
+void settle_stop(struct mount *m);
+
+/* getxattr(2) of the two names. */
+void settle_op_barrier(fuse_req_t req, size_t size);
+void settle_op_owned(fuse_req_t req, fuse_ino_t ino, size_t size);
+
+#endif

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * umount.fuse.cfs DIR [OPTION...]: what umount(8) runs. The kernel unmounts without waiting for the daemon, and the machine may be switched off
+ * right afterwards. So this waits until the copies have all that the mount has changed, and then leaves the rest to umount(8).
+ */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cluster/barrier.h"
+
+enum { EXIT_USAGE = 1, EXIT_SYSTEM = 2, EXIT_UNMOUNT = 32 };
+
+/* umount(8) gives each option as a word of its own. Who says one of these does not want to wait. */
+static bool is_in_a_hurry(char **options)
+{
+	for (; *options; options++)
+		if (!strcmp(*options, "-l") || !strcmp(*options, "-f"))
+			return true;
+	return false;
+}
+
+static bool may_unmount(const char *dir)
+{
+	int r = barrier_mount(dir);
+
+	if (r == -ETIMEDOUT)
+		fprintf(stderr, "umount: %s: some changes have not left this node, for the cluster does not answer: see cfs status. "
+				"After umount -l they are still sent, unless this machine stops first\n", dir);
+	else if (r < 0)
+		fprintf(stderr, "umount: %s: some changes that had not left this node are lost: see the log of the mount\n", dir);
+	return r != -ETIMEDOUT;
+}
+
+int main(int argc, char **argv)
+{
+	char **args;
+
+	if (argc < 2 || argv[1][0] == '-') {
+		fputs("usage: umount DIR, which runs this program: see mount.fuse.cfs(8)\n", stderr);
+		return EXIT_USAGE;
+	}
+	if (!is_in_a_hurry(argv + 2) && !may_unmount(argv[1]))
+		return EXIT_UNMOUNT;
+	args = calloc((size_t)argc + 3, sizeof(*args));
+	if (args) {
+		/* It is to run no helper, and the path is canonical: to look at it could mean to wait for a server. */
+		memcpy(args, (const char *[]){ "umount", "-i", "-c" }, 3 * sizeof(*args));
+		memcpy(args + 3, argv + 1, (size_t)(argc - 1) * sizeof(*args));
+		execv("/bin/umount", args);
+	}
+	fprintf(stderr, "umount.fuse.cfs: cannot run /bin/umount: %s\n", strerror(errno));
+	free(args);
+	return EXIT_SYSTEM;
+}

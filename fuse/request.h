@@ -39,6 +39,7 @@ struct request {
 	bool believed; /* nothing makes the kernel ignore the attributes in the reply */
 	bool told;     /* the kernel was told the file's size in advance */
 	bool in_pages; /* a write(2) through the kernel's pages, one of which it may hold */
+	bool durable;  /* a write that is synced before it is answered */
 	struct request *readers; /* of those pages, who wait for it */
 	void *handle;
 	void *buf; /* owned, freed with the request */

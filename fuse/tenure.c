@@ -547,6 +547,9 @@ static bool may_run(struct tenure *te, const struct request *rq, const struct op
 	/* An earlier daemon may have sent it, and only the server knows. */
 	if (rq->op.core.again)
 		return false;
+	/* Its answer comes late, and only a slot remembers for so long that it was done. */
+	if (rq->durable)
+		return false;
 	while (n && find(te, subjects[n - 1]))
 		n--;
 	return !n || (subject_to_take(te, needs) && (te->owned || (!rq->nr_takes && may_begin(te->t) && !begin(te))));

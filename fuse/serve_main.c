@@ -6,6 +6,7 @@
  */
 #include "fuse/serve.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +23,8 @@
 #include "fuse/fstree.h"
 #include "fuse/held.h"
 #include "fuse/kept.h"
+#include "fuse/settle.h"
+#include "fuse/tenure.h"
 #include "procfs-cluster/mount/client.h"
 
 #ifndef PR_SET_IO_FLUSHER
@@ -79,6 +82,17 @@ static void on_removed(void *user)
 	_exit(HELD_OVER);
 }
 
+static void on_last_ships(void *ctx, int status)
+{
+	struct daemon *d = ctx;
+
+	if (status == -ESHUTDOWN)
+		return;
+	if (status == -ETIMEDOUT)
+		log_error("mount", "changes below %s that have not left this node are lost: the cluster does not answer", d->mount.conf.dir);
+	uv_stop(&d->loop);
+}
+
 static void on_signal(uv_signal_t *s, int number)
 {
 	struct daemon *d = s->data;
@@ -88,10 +102,15 @@ static void on_signal(uv_signal_t *s, int number)
 		log_info("mount", "making place for another daemon of %s", d->mount.conf.dir);
 		_exit(HELD_AGAIN);
 	}
+	/* The machine may be about to stop, and who is killed then must have nothing left to send. */
+	d->mount.conf.ack_copies = true;
 	if (d->ending) {
-		uv_stop(&d->loop);
+		if (settle_all(&d->mount, on_last_ships, d) < 0)
+			uv_stop(&d->loop);
 		return;
 	}
+	for (struct fstree *t = d->mount.trees; t; t = t->next)
+		tenure_give_up(t);
 	/* Who still uses the mount keeps it, and this process, alive; the next signal does not wait for them. */
 	log_info("mount", "%s: unmounting %s", strsignal(number), d->mount.conf.dir);
 	d->ending = true;

@@ -12,6 +12,7 @@
 #include "cli/mount_point.h"
 #include "cli/node.h"
 #include "cli/removal.h"
+#include "cluster/barrier.h"
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
@@ -37,6 +38,16 @@ static int lock_state(const char *state_dir)
 	return -EBUSY;
 }
 
+/* The cluster takes nothing from a node that has left. */
+static bool mounts_are_through(void)
+{
+	if (barrier_daemons_end())
+		return true;
+	fprintf(stderr, "cfs leave: a mount that was unmounted is still in use, or has changes that it cannot send: see cfs status. "
+			"To give those up, kill its cfs-holder and then its mount.fuse.cfs\n");
+	return false;
+}
+
 int cmd_leave(int argc, char **argv)
 {
 	struct cli_node n;
@@ -51,7 +62,7 @@ int cmd_leave(int argc, char **argv)
 	if (n.config->nr_nodes == 1)
 		fprintf(stderr, "cfs leave: %s is the only node of cluster %s: to give all of it up, end cfsd and remove %s; chattr -i /cluster makes that an ordinary directory\n",
 			n.id.name, n.id.cluster_name, n.state_dir);
-	else if (lock_state(n.state_dir) == 0 && !cli_is_mounted("leave"))
+	else if (lock_state(n.state_dir) == 0 && !cli_is_mounted("leave") && mounts_are_through())
 		status = cli_remove_node("leave", &n, n.id.id, n.id.name);
 	if (!status) {
 		cli_mount_point_release("leave");

@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/barrier.h"
 #include "cluster/state_dir.h"
 #include "common/daemon.h"
 #include "common/log.h"
@@ -191,6 +192,8 @@ static int start(struct program *p, int argc, char **argv)
 	}
 	if (r < 0)
 		return r;
+	/* The holder and its daemons inherit it. Without it only `cfs leave` would not wait for them. */
+	barrier_enlist();
 	held_signals(SIG_BLOCK);
 	if (!p->options.foreground)
 		child = fork();

@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/barrier.h"
 #include "common/cleanup.h"
 #include "common/fault.h"
 #include "migrate/filelocks.h"
@@ -110,7 +111,7 @@ static void syncfs_of(int dir, const char *name)
 		syncfs(fd);
 }
 
-/* Dirty pages of shared mappings are the only thing a write-through mount can still owe. */
+/* Dirty pages of shared mappings go to the mount. */
 static void sync_files(const struct source *s, const struct plan_devs *cfs)
 {
 	uint64_t done = 0;
@@ -135,6 +136,16 @@ static void sync_files(const struct source *s, const struct plan_devs *cfs)
 	}
 }
 
+/* What the tree has done must outlive this node, as the tree will. It may have done so anywhere, so all mounts are waited for. */
+static void wait_for_mounts(struct source *s, const struct plan_devs *cfs)
+{
+	int r = cfs->nr ? barrier_all(s->svc->conf.cfs_type) : 0;
+
+	if (r < 0)
+		reasons_add(&s->reasons, "unsent: changes to the cluster's files %s",
+			    r == -ETIMEDOUT ? "cannot leave this node now, see cfs status" : "were lost, see the log of the mount");
+}
+
 /* [worker] Nothing changes any more: what came between the plan and the stop (a child that left the tree with one of its pipes,
    say) is found now. */
 static void sync_and_look_again(uv_work_t *work)
@@ -144,6 +155,7 @@ static void sync_and_look_again(uv_work_t *work)
 
 	plan_devs_read(s->p.root, s->svc->conf.cfs_type, &cfs);
 	sync_files(s, &cfs);
+	wait_for_mounts(s, &cfs);
 	if (plan_check(&s->conf, &s->tree, &s->reasons))
 		reasons_add(&s->reasons, "unknown: the stopped processes cannot be read");
 	filelocks_dump(&s->tree, &cfs, s->rec.move, s->images_path, &s->reasons);

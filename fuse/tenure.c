@@ -104,25 +104,32 @@ static int streak_of(const struct fstree *t, const struct vnode *in)
 	return in->streak > 0 && uv_now(t->loop) > in->streak_ms + STREAK_MS ? 0 : in->streak;
 }
 
-/* Who has a tenure already is at work in a tree, and the next directory is likely to be his as well. */
-static bool is_worth_taking(const struct tenure *te, uint64_t ino)
+/*
+ * Who has a tenure already is at work in a tree, and the next directory is likely to be his as well. BESIDE_OWNED: the change names an
+ * owned inode, too, which would have to be given back for it.
+ */
+static bool is_worth_taking(const struct tenure *te, uint64_t ino, bool beside_owned)
 {
 	const struct vnode *in = vnode_find(te->t->vnodes, ino);
 
 	if (!in || ino == INODE_ROOT)
 		return false;
-	return streak_of(te->t, in) >= (!in->attr ? STREAK_FILE : te->begun ? 0 : STREAK_DIR);
+	return streak_of(te->t, in) >= (beside_owned ? AFTER_GIVING : !in->attr ? STREAK_FILE : te->begun ? 0 : STREAK_DIR);
 }
 
 /* The first subject that is not owned, if all such are worth it; else 0. */
 static uint64_t subject_to_take(const struct tenure *te, const struct op_needs *needs)
 {
 	uint64_t subjects[OP_NAMES_MAX + OP_INODES_MAX], first = 0;
+	size_t n = subjects_of(needs, subjects);
+	bool any_owned = false;
 
-	for (size_t i = subjects_of(needs, subjects); i-- > 0;) {
+	for (size_t i = 0; i < n; i++)
+		any_owned |= tenure_owns(te->t, subjects[i]);
+	for (size_t i = n; i-- > 0;) {
 		if (find(te, subjects[i]))
 			continue;
-		if (!is_worth_taking(te, subjects[i]))
+		if (!is_worth_taking(te, subjects[i], any_owned))
 			return 0;
 		first = subjects[i];
 	}

@@ -3,20 +3,23 @@
 #
 # Real daemons, programs on every node, and everything that can break, at random.
 #
-#   torture.sh [--minutes M] [--seed S] [--nodes N] [--fault NAME]...   default: half a minute, 3 nodes, all faults
+#   torture.sh [--minutes M] [--seed S] [--nodes N] [--ack copies] [--fault NAME]...   default: half a minute, 3 nodes, all faults
 #
 # The first three nodes' programs have a filesystem each, with three servers; they meet in the root filesystem.
 # Each program keeps a diary outside of the cluster (tests/lib/diary.py).  What was acknowledged must be there, each change
 # once; after a loss of power of all nodes what was synced.  No call fails, none takes a minute, and what one node was told
-# another has written, it reads.  The seed decides which faults come when; what they meet depends on the machine.
+# another has written, it reads.  The exception is a program whose own node dies, or is cut off or stands still for over a second: it may
+# get errors then, and is left with a clean beginning of what it did, in which is all that was synced or seen by others.  With --ack copies
+# there is no exception.  The seed decides which faults come when; what they meet depends on the machine.
 . "$(dirname "$0")/../lib/functions.sh"
 
-minutes=0.5 seed=$RANDOM count=3 faults=()
+minutes=0.5 seed=$RANDOM count=3 ack=node faults=()
 while [[ $# -gt 0 ]]; do
 	case $1 in
 	--minutes) minutes=$2 ;;
 	--seed) seed=$2 ;;
 	--nodes) count=$2 ;;
+	--ack) ack=$2 ;;
 	--fault) faults+=("$2") ;;
 	*) echo "torture.sh: $1 is unknown" >&2; exit 2 ;;
 	esac
@@ -41,7 +44,10 @@ summary()
 	local fault
 	step "faults:$(for fault in "${!met[@]}"; do printf ' %s %s' "${met[$fault]}" "${fault//_/ }"; done | sort)"
 	find "$out" -name '*.out' -exec cat {} + | awk '{ calls += $3 } $8 >= most { most = $8; longest = $0 } END { print calls + 0 " calls were answered; " longest }'
+	step "the programs owned their folders for $(owned_share) % of their calls, and lost $(cat "$out"/*.out 2>/dev/null | awk '{ n += $(NF - 2) } END { print n + 0 }') changes"
 }
+
+owned_share() { find "$out" -name '*.out' -exec cat {} + | awk '{ owned += $(NF - 6); looks += $(NF - 4) } END { print looks ? int(100 * owned / looks) : 0 }'; }
 
 torture_cleanup()
 {
@@ -83,7 +89,7 @@ spread()
 
 # ---- the programs ------------------------------------------------------------------------------
 
-start_worker() # NODE [--lost]
+start_worker() # NODE [--lost | --died]
 {
 	"$CFS_SRCDIR/tests/lab" exec "$1" -- "$diary" work "/cluster/$1" "$out/$1.diary" --meet "$out/meet" --seed "$RANDOM" "${@:2}" \
 		>>"$out/$1.out" 2>>"$out/$1.err" </dev/null &
@@ -113,6 +119,46 @@ all_go_on()
 		before=$(written "$out/$n.diary")
 		eventually 60 "the program on $n goes on" has_moved "$out/$n.diary" "$before"
 	done
+}
+
+# These nodes may be fenced from now on, until all_are_back.
+may_lose() # NODE...
+{
+	local n
+	[[ $ack == node ]] || return 0
+	for n; do : >"$out/meet/$n.away"; done
+}
+
+is_back() { workers_are_well; [[ ! -e $out/meet/$1.back ]]; }
+all_are_back()
+{
+	local n
+	for n in "${nodes[@]}"; do
+		[[ -e $out/meet/$n.away ]] || continue
+		: >"$out/meet/$n.back"
+		eventually 60 "the program on $n is back" is_back "$n"
+	done
+}
+
+# A mount leaves alone for a while what it had to give back, so the fault before may still be in the way.
+owns_soon() # NODE SECONDS
+{
+	on "$1" timeout "$2" python3 -c 'import os, sys, time
+while not all(os.getxattr(d, "system.cfs.owned") == b"1" for d in sys.argv[1:]):
+    time.sleep(0.02)' "/cluster/$1/a" "/cluster/$1/b"
+}
+pick_owner() # VARIABLE
+{
+	pick "$1" "${nodes[@]}"
+	[[ $ack == copies ]] || owns_soon "${!1}" 5 || true
+}
+
+# Another node needs what NODE owns.  It may be unable to get it, when there is no quorum.
+needed_by_another() # NODE
+{
+	local other
+	pick_other other "$1"
+	on "$other" timeout -s KILL 15 ls "/cluster/$1/a" >/dev/null 2>&1 || true
 }
 
 # ---- the faults --------------------------------------------------------------------------------
@@ -173,6 +219,7 @@ fault_freeze()
 	local n
 	pick n "${nodes[@]}"
 	step "stop everything on $n, and let it go on"
+	may_lose "$n"
 	lab freeze "$n"
 	pause 4
 	lab thaw "$n"
@@ -183,6 +230,7 @@ fault_cut()
 	local n
 	pick n "${nodes[@]}"
 	step "cut $n off"
+	may_lose "$n"
 	lab cut "$n"
 	pause 8
 	lab heal "$n"
@@ -194,6 +242,7 @@ fault_link()
 	pick a "${nodes[@]}"
 	pick_other b "$a"
 	step "cut the link between $a and $b"
+	may_lose "$a" "$b"
 	lab cut "$a" "$b"
 	pause 8
 	lab heal "$a" "$b"
@@ -213,9 +262,43 @@ fault_move()
 fault_mount()
 {
 	local n
-	pick n "${nodes[@]}"
-	step "kill the mount on $n"
-	on "$n" pkill -KILL -x mount.fuse.cfs
+	pick_owner n
+	step "kill the mount's daemon on $n"
+	on "$n" sh -c 'pkill -KILL -x mount.fuse.cfs && for pause; do sleep "$pause"; pkill -KILL -x mount.fuse.cfs || true; done' \
+		sh "0.0$((RANDOM % 10))" "0.$((RANDOM % 10))"
+}
+
+# The daemon stands still first, so that it sends nothing more and the program hears of no error.
+fault_client()
+{
+	local n
+	pick_owner n
+	step "$n dies, with its mount and its program"
+	may_lose "$n"
+	on "$n" pkill -STOP -x mount.fuse.cfs
+	disown "${workers[$n]}"
+	on "$n" pkill -KILL -f "^python3 $diary work"
+	lab kill "$n"
+	eventually 30 "the program on $n ends" on "$n" sh -c '! pgrep -x python3 >/dev/null'
+	((RANDOM % 2)) || needed_by_another "$n"
+	lab start "$n"
+	if [[ $ack == node ]]; then start_worker "$n" --died; else start_worker "$n"; fi
+}
+
+fault_fence()
+{
+	local n how
+	pick_owner n
+	pick how cut freeze STOP
+	step "$n is away ($how) until another has taken what it owns"
+	may_lose "$n"
+	if [[ $how == STOP ]]; then on "$n" pkill -STOP -x mount.fuse.cfs; else lab "$how" "$n"; fi
+	needed_by_another "$n"
+	case $how in
+	cut) lab heal "$n" ;;
+	freeze) lab thaw "$n" ;;
+	STOP) on "$n" pkill -CONT -x mount.fuse.cfs ;;
+	esac
 }
 
 # One copy loses what was not synced; the others have it.
@@ -225,6 +308,7 @@ fault_power()
 	eventually 120 "all copies are in sync" in_sync
 	pick n "${nodes[@]}"
 	step "$n loses power"
+	may_lose "$n"	# It stands still while the lab works on its disk.
 	lab lose-power "$n" --seed "$RANDOM"
 	pause 4
 	lab start "$n"
@@ -264,7 +348,7 @@ check_counter()
 {
 	local value least most
 	value=$((10#$(on node1 cat /cluster/counter || echo 0)))
-	least=$(cat "$out"/meet/*.count | tr -dc + | wc -c)
+	least=$(sed -s 's/[?+]*!//g' "$out"/meet/*.count | tr -dc + | wc -c)
 	most=$(cat "$out"/meet/*.count | tr -dc '?' | wc -c)
 	step "the counter under a lock: $value, $least were acknowledged, $most begun"
 	((least <= value && value <= most)) || fail "the counter is wrong"
@@ -292,7 +376,12 @@ main()
 		on node1 cfs fs create "${filesystems[-1]}" --at "/cluster/$n"
 	done
 	eventually 60 "all copies are in sync" in_sync
+	for n in "${filesystems[@]}"; do on node1 cfs fs set "$n" "ack=$ack" >/dev/null; done
 	for n in "${nodes[@]}"; do on "$n" mkdir -p "/cluster/$n"; start_worker "$n"; done
+	for n in "${nodes[@]}"; do
+		eventually 60 "the program on $n has begun" test -e "$out/meet/$n.1"
+		[[ $ack == copies ]] || owns_soon "$n" 50 || fail "the program on $n owns nothing"
+	done
 	end=$((SECONDS + $(awk -v m="$minutes" 'BEGIN { print int(m * 60) }')))
 	while ((SECONDS < end)); do
 		pause 3
@@ -300,6 +389,7 @@ main()
 		pick fault "${faults[@]}"
 		"fault_$fault"
 		met[$fault]=$((${met[$fault]:-0} + 1))
+		all_are_back
 		all_go_on
 		((RANDOM % 2)) || spread
 	done
@@ -307,6 +397,7 @@ main()
 	for n in "${nodes[@]}"; do signal_worker "$n" TERM || { cat "$out"/*.err >&2; fail "the program on $n"; }; done
 	check_counter
 	check_diaries
+	[[ $ack == node ]] || must_be "the share of what was owned" "$(owned_share)" 0
 }
 
 main

@@ -35,7 +35,7 @@ FOLDERS = ("a", "b")
 PATHS = [f"{folder}/{n}" for folder in FOLDERS for n in range(8)]
 # Others read the first all the time.  The second is in a folder that the mount owns, and whoever reads it ends that: so they do it seldom.
 BOARDS = ("told", "a/told")
-LISTENS_PER_PEEK = 200
+LISTENS_PER_PEEK = 1000
 HOLE = 0
 OPS_PER_SYNC = 300
 FENCED_AFTER = 1    # seconds: a mount that loses changes has taken none for so long

@@ -26,7 +26,7 @@ enum { JOBS_MAX = 256 };
 
 /* In memory that all workers share. */
 struct totals {
-	_Atomic uint64_t seeds, virtual_us, calls;
+	_Atomic uint64_t seeds, virtual_us, calls, changes, local, lost;
 };
 
 struct args {
@@ -114,12 +114,15 @@ static bool run_seed(const struct args *a, uint64_t seed)
 				 .trace = a->trace ? stdout : NULL,
 				 .storm_us = a->storm_s * 1000 * MS,
 				 .calm_us = 30 * 1000 * MS };
-	struct sim_result result;
+	struct sim_result result = { 0 };
 	bool ok = a->raft ? raft_sim_run(&conf, &result) : real_run(&conf, &result);
 
 	a->totals->seeds++;
 	a->totals->virtual_us += result.virtual_us;
 	a->totals->calls += result.nr_calls;
+	a->totals->changes += result.changes.all;
+	a->totals->local += result.changes.local;
+	a->totals->lost += result.changes.lost;
 	if (!ok)
 		printf("seed %" PRIu64 ": %s\n", seed, result.why);
 	/* A seed that crashed has no time. It does not show that a broken rule would be noticed. */
@@ -204,6 +207,9 @@ static void print_speed(const struct totals *t, struct timeval began)
 	cpu_s = seconds(self.ru_utime) + seconds(self.ru_stime) + seconds(children.ru_utime) + seconds(children.ru_stime);
 	fprintf(stderr, "%.0f virtual seconds per real second; a seed: %.1f virtual s, %.0f calls, %.1f ms of processor time\n",
 		virtual_s / (seconds(now) - seconds(began)), virtual_s / seeds, (double)t->calls / seeds, 1000 * cpu_s / seeds);
+	if (t->changes)
+		fprintf(stderr, "%" PRIu64 " changes; mounts made %" PRIu64 " of them by themselves, and lost %" PRIu64 " of those\n",
+			(uint64_t)t->changes, (uint64_t)t->local, (uint64_t)t->lost);
 }
 
 int main(int argc, char **argv)

@@ -6,6 +6,7 @@
 #include "tests/sim/world.h"
 
 #define SIM_NODES 3
+#define SIM_MACHINES_MAX 3
 #define SIM_CLIENT(i) (SIM_NODES + 1 + (i)) /* process number of mount i; nodes are 1.. */
 #define SIM_FS 1u
 
@@ -17,14 +18,21 @@ struct sim_conf {
 	uint64_t storm_us, calm_us; /* how long faults strike, how long the cluster then has to come together */
 };
 
+/* Of calls that changed something: all, those that a mount carried out by itself, and those of them that were lost. */
+struct sim_changes {
+	uint64_t all, local, lost;
+};
+
 struct sim_result {
 	uint64_t virtual_us, nr_calls;
+	struct sim_changes changes;
 	char why[400]; /* it failed */
 };
 
 struct sim {
 	struct sim_conf conf;
 	struct world world;
+	struct sim_changes changes;
 	bool failed;
 	char why[320];
 };

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Linearizability (Herlihy & Wing 1990): every call has a place in the line at which the model gives its answer, and a call
+ * Linearizability (Herlihy & Wing 1990): every call has a place among the moments at which the model gives its answer, and a call
  * that began after another was answered has no earlier place than that one.
  *
  * The order of changes is known, so nothing is searched. A change is where it was carried out. Any other call gets the
@@ -23,7 +23,7 @@ static bool is_neighbour(const struct call *c, const struct call *change)
 
 static bool changes_inode(const struct history *h, size_t place, uint64_t ino)
 {
-	return model_find(h->line[place]->model, ino) != model_find(h->line[place - 1]->model, ino);
+	return model_find(h->moments[place].model, ino) != model_find(h->moments[place - 1].model, ino);
 }
 
 /* Does a read fit but for cells that a neighbour is just writing? */
@@ -43,15 +43,15 @@ static bool fits_early_pages(const struct history *h, const struct model *m, con
 	return true;
 }
 
-/* The call had found an inode under its name, and a loss of power took that before it was through. */
+/* The call had found an inode under its name, and a loss took that before it was through. */
 static bool fits_lost_inode(const struct history *h, size_t place, const struct call *c)
 {
 	const struct model_inode *dir;
 
-	if (c->status != -ESTALE || (c->kind != CALL_LOOKUP && c->kind != CALL_OPEN) || !h->line[place]->recovered)
+	if (c->status != -ESTALE || (c->kind != CALL_LOOKUP && c->kind != CALL_OPEN) || !h->moments[place].takes_back)
 		return false;
-	dir = model_find(h->line[place - 1]->model, c->ino);
-	return place > c->earliest && dir && dir->entries[c->name] && !model_find(h->line[place]->model, dir->entries[c->name]);
+	dir = model_find(h->moments[place - 1].model, c->ino);
+	return place > c->earliest && dir && dir->entries[c->name] && !model_find(h->moments[place].model, dir->entries[c->name]);
 }
 
 /* Errors that have their reason outside of the model. */
@@ -60,12 +60,12 @@ static bool is_excused(const struct history *h, const struct call *c)
 	if (c->status == -ENOSPC)
 		return h->disks_fill && c->kind >= CALL_FSYNC;
 	/* What the last copy cannot read is an error of the program. losses.c judges an fsync that fails. */
-	return c->status == -EIO && (h->disks_fail || c->kind == CALL_FSYNC);
+	return c->status == -EIO && (h->disks_fail || c->kind == CALL_FSYNC || history_explains_eio(h, c));
 }
 
 static bool fits(const struct history *h, size_t place, const struct call *c)
 {
-	const struct model *m = h->line[place]->model;
+	const struct model *m = h->moments[place].model;
 
 	return model_fits(m, c) || fits_early_pages(h, m, c) || fits_lost_inode(h, place, c);
 }
@@ -76,7 +76,7 @@ static bool fits_before_neighbours(const struct history *h, const struct call *c
 	/* The mount makes a look-up wait for the change of its name (fuse/loans.h, L5). */
 	if (c->kind == CALL_LOOKUP)
 		return false;
-	for (size_t at = c->earliest; at && (!changes_inode(h, at, c->ino) || is_neighbour(c, h->line[at]->call)); at--)
+	for (size_t at = c->earliest; at && (!changes_inode(h, at, c->ino) || is_neighbour(c, h->moments[at].call)); at--)
 		if (changes_inode(h, at, c->ino) && fits(h, at - 1, c))
 			return true;
 	return false;
@@ -106,8 +106,8 @@ static bool fits_name_by_name(const struct history *h, const struct call *c)
 {
 	unsigned fitted = 0;
 
-	for (size_t at = c->earliest; at < h->nr_line && h->line[at]->made < c->answered; at++) {
-		const struct model_inode *dir = model_find(h->line[at]->model, c->ino);
+	for (size_t at = c->earliest; at < h->nr_moments && h->moments[at].made < c->answered; at++) {
+		const struct model_inode *dir = model_find(h->moments[at].model, c->ino);
 
 		for (unsigned name = 0; dir && name < NAMES; name++)
 			if (dir->entries[name] == c->ret_entries[name])
@@ -123,7 +123,7 @@ static bool place_look(const struct history *h, struct call *c)
 		return true;
 	if (c->is_resumed && !c->status && fits_name_by_name(h, c))
 		return true;
-	while (++c->place < h->nr_line && h->line[c->place]->made < c->answered)
+	while (++c->place < h->nr_moments && h->moments[c->place].made < c->answered)
 		if (fits(h, c->place, c))
 			return true;
 	return false;
@@ -142,8 +142,14 @@ static void place(struct history *h, struct call *c)
 {
 	const struct state *done = execution_of(c);
 
+	if (c->local && !c->status) {
+		c->place = c->local->moment;
+		if (c->ret_ino && c->ret_ino != c->local->made)
+			sim_fail(h->sim, "%s has made another inode", call_text(c));
+		return;
+	}
 	if (done) {
-		c->place = done->place;
+		c->place = h->line[done->place]->moment;
 		return;
 	}
 	if (!place_look(h, c))

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct history *history_new(struct sim *s)
 {
@@ -53,6 +54,8 @@ struct state *history_add(struct history *h, struct state *parent, struct wire_l
 	*s = (struct state){
 		.parent = parent, .model = parent ? parent->model : model_new(), .pos = pos, .made = ++h->ticks, .index = h->nr_states
 	};
+	if (parent)
+		memcpy(s->tenures, parent->tenures, sizeof(s->tenures));
 	return h->states[h->nr_states++] = s;
 }
 
@@ -72,6 +75,7 @@ void history_execute(struct history *h, struct state *s, struct call *c, uint64_
 	s->call = c;
 	s->before = c->done;
 	c->done = s;
+	s->made_ino = made;
 }
 
 bool position_is_later(struct wire_logpos a, struct wire_logpos b)

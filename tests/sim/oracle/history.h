@@ -6,7 +6,10 @@
  * not commit. A recovery after a loss of power is a state, too: its parent is the last one that the disk had kept.
  *
  * The line is the states that were in force, one after the other: the branch that was served, up to a loss of power; then
- * the recovery, and the branch that grew from it. Answers are judged by the line.
+ * the recovery, and the branch that grew from it.
+ *
+ * What a mount changes of its own is in force at once, and becomes a state only when its ship does. So answers are judged by the
+ * moments: the line with each such change where it really happened (moments.c).
  */
 #ifndef CFS_TESTS_SIM_ORACLE_HISTORY_H
 #define CFS_TESTS_SIM_ORACLE_HISTORY_H
@@ -17,17 +20,59 @@
 
 enum { HISTORY_MAX = CELL_GARBAGE - 1 }; /* calls, and states */
 
+/* What a store says of a machine's session. */
+struct stored_tenure {
+	uint64_t id; /* 0: it has none */
+	uint64_t shipped;
+};
+
 struct state {
 	struct state *parent;
 	const struct model *model;
 	struct call *call;    /* that led to it; NULL: none that the model knows of */
+	uint64_t made_ino;    /* by that call, or 0 */
 	struct state *before; /* what was made of the same call earlier */
 	bool recovered;
+	bool is_shipped; /* a mount has made this change earlier */
+	bool voids;	 /* a tenure ends here, and not by its last ship */
+	struct stored_tenure tenures[SIM_MACHINES_MAX];
 	struct wire_logpos pos;
 	uint32_t maker;	 /* the node, until another one has the record, too */
 	uint64_t made;	 /* tick */
 	size_t index;	 /* in states */
 	size_t place;	 /* in the line; 0: the beginning, or not in it */
+	size_t moment;	 /* at which it became the servers' */
+};
+
+/* What a mount has done to inodes that it owns. */
+struct local_change {
+	struct call *call;    /* NULL: none that the model knows of */
+	uint64_t made, freed; /* inodes, or 0 */
+	unsigned machine;     /* from 0 on */
+	uint64_t tenure, ship;
+	uint64_t tick;
+
+	/* These are known when the moments are. */
+	size_t moment;
+	uint64_t touched[MODEL_TOUCHED_MAX];
+	size_t nr_touched;
+	const struct state *stored; /* the first of the line that has its ship */
+	const struct state *lost;   /* the one with which it was taken back */
+};
+
+struct moment {
+	const struct model *model;
+	const struct call *call; /* that led to it, or NULL */
+	uint64_t made_ino;	 /* by that call, or 0 */
+	uint64_t made;		 /* tick */
+	bool takes_back;	 /* changes are lost here */
+	size_t stored;		 /* where the servers are in the line */
+};
+
+/* A mount has opened its session, and has heard what became of its tenure. */
+struct opening {
+	uint32_t machine; /* as in a call */
+	uint64_t tick;
 };
 
 struct history {
@@ -35,9 +80,13 @@ struct history {
 	uint64_t ticks;	 /* count calls, answers and states, so that no two are at the same time */
 	bool disks_fail; /* then a call may, too */
 	bool disks_fill; /* then any change may be refused */
-	size_t nr_calls, nr_answers, nr_states, nr_line;
+	bool mounts_stray; /* then one may be away for so long that its tenure is voided */
+	size_t nr_calls, nr_answers, nr_states, nr_line, nr_locals, nr_moments, nr_openings;
 	struct call *calls[HISTORY_MAX], *answers[HISTORY_MAX]; /* in the order of calling, and of answering */
 	struct state *states[HISTORY_MAX], *line[HISTORY_MAX];
+	struct local_change locals[HISTORY_MAX]; /* in the order of their ticks */
+	struct moment moments[HISTORY_MAX];
+	struct opening openings[HISTORY_MAX];
 };
 
 struct history *history_new(struct sim *s);
@@ -56,7 +105,10 @@ bool position_is_later(struct wire_logpos a, struct wire_logpos b);
 
 /* At the end, in this order. LAST is the state that is served then. */
 void history_draw_line(struct history *h, struct state *last);
+void history_draw_moments(struct history *h);  /* moments.c */
 void history_check_answers(struct history *h); /* answers.c */
 void history_check_losses(struct history *h);  /* losses.c */
+/* Has the machine of C lost changes of its own for which C may fail with EIO? (losses.c) */
+bool history_explains_eio(const struct history *h, const struct call *c);
 
 #endif

@@ -5,11 +5,29 @@
  * - The metadata is that of one moment at or after the last fsync of anything.
  * - Each cell of a file is as it was at the file's last fsync, or as it was written since.
  * - A machine whose change is lost hears of it: its next fsync of the inode fails. Without a loss or a bad disk none does.
+ *
+ * And what the end of a tenure may take, of which moments.c has seen that it is the end of what its mount did:
+ *
+ * - Nothing that the mount had changed before an fsync of anything that succeeded.
+ * - The machine's next fsync of the inode fails, and so does its next write, unless a read has.
+ * - Else only those of its changes fail that were waiting behind what is lost.
  */
 #include <errno.h>
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "tests/sim/oracle/history.h"
+
+/* In the line. It is what the servers had when the fsync C began, and all that its own mount had changed by then. */
+static size_t covered_by(const struct history *h, const struct call *c)
+{
+	size_t place = h->moments[c->earliest].stored;
+
+	for (const struct local_change *l = h->locals; l < h->locals + h->nr_locals && l->tick < c->called; l++)
+		if (SIM_CLIENT(l->machine) == c->machine && l->stored && l->stored->made < c->answered)
+			place = MAX(place, l->stored->place);
+	return place;
+}
 
 /* The newest state in which INO (0: the metadata) was durable before the recovery R. An earlier recovery made all durable. */
 static const struct state *last_synced(const struct history *h, const struct state *r, uint64_t ino)
@@ -21,8 +39,8 @@ static const struct state *last_synced(const struct history *h, const struct sta
 	for (size_t i = 0; i < h->nr_answers && h->answers[i]->answered < r->made; i++) {
 		const struct call *c = h->answers[i];
 
-		if (c->kind == CALL_FSYNC && !c->status && (!ino || c->ino == ino) && c->earliest > place)
-			place = c->earliest;
+		if (c->kind == CALL_FSYNC && !c->status && (!ino || c->ino == ino))
+			place = MAX(place, covered_by(h, c));
 	}
 	return h->line[place];
 }
@@ -98,9 +116,66 @@ static void check_recovery(struct history *h, const struct state *r)
 	for (size_t at = r->place - 1; at && !h->line[at]->recovered; at--) {
 		const struct call *c = h->line[at]->call;
 
-		if (c && !c->status && c->place == at && has_taken(r, h->line[at]))
+		if (c && !c->status && (c->local || c->place == h->line[at]->moment) && has_taken(r, h->line[at]))
 			check_told(h, c);
 	}
+}
+
+/* ---- what mounts had not shipped ---- */
+
+/* When the machine heard of what happened at the tick SINCE. */
+static uint64_t heard_at(const struct history *h, uint32_t machine, uint64_t since)
+{
+	for (const struct opening *o = h->openings; o < h->openings + h->nr_openings; o++)
+		if (o->machine == machine && o->tick > since)
+			return o->tick;
+	return UINT64_MAX;
+}
+
+static bool has_touched(const struct local_change *l, uint64_t ino)
+{
+	for (size_t i = 0; i < l->nr_touched; i++)
+		if (l->touched[i] == ino)
+			return true;
+	return false;
+}
+
+bool history_explains_eio(const struct history *h, const struct call *c)
+{
+	bool uses_inode = c->kind == CALL_SIZE || c->kind == CALL_FSYNC || c->kind == CALL_TRUNCATE || call_writes(c);
+
+	for (const struct local_change *l = h->locals; l < h->locals + h->nr_locals; l++) {
+		if (!l->lost || SIM_CLIENT(l->machine) != c->machine || l->lost->made > c->answered)
+			continue;
+		if ((uses_inode && has_touched(l, c->ino)) || (c->kind >= CALL_CREATE && c->called < heard_at(h, c->machine, l->lost->made)))
+			return true;
+	}
+	return false;
+}
+
+/* No fsync of the machine went through while L was only in its memory, and no write before somebody there was told. */
+static void check_unshipped(struct history *h, const struct local_change *l)
+{
+	const struct call *lost = l->call;
+	uint64_t told = UINT64_MAX;
+
+	for (size_t i = 0; i < h->nr_calls; i++) {
+		const struct call *c = h->calls[i];
+
+		if (c->machine == lost->machine && c->ino == lost->ino && c->status == -EIO && c->answered > l->lost->made)
+			told = MIN(told, c->called);
+	}
+	for (size_t i = lost->number; i < h->nr_calls; i++) {
+		const struct call *c = h->calls[i];
+
+		if (c->machine != lost->machine || c->status || c->called < lost->answered)
+			continue;
+		if (c->kind == CALL_FSYNC && c->answered < l->lost->made)
+			sim_fail(h->sim, "%s is lost, and the fsync after it, call %u, succeeded", call_text(lost), c->number);
+		if (call_writes(c) && c->ino == lost->ino && c->called > l->lost->made && c->answered < told)
+			sim_fail(h->sim, "%s is lost, and the next write, call %u, succeeded", call_text(lost), c->number);
+	}
+	check_told(h, lost);
 }
 
 void history_check_losses(struct history *h)
@@ -114,7 +189,10 @@ void history_check_losses(struct history *h)
 		if (first_loss == UINT64_MAX)
 			first_loss = h->line[at]->made;
 	}
+	for (const struct local_change *l = h->locals; l < h->locals + h->nr_locals; l++)
+		if (l->lost && !l->stored && l->call && !l->call->status)
+			check_unshipped(h, l);
 	for (size_t i = 0; i < h->nr_answers && h->answers[i]->answered < first_loss && !h->disks_fail; i++)
-		if (h->answers[i]->status == -EIO)
+		if (h->answers[i]->status == -EIO && !history_explains_eio(h, h->answers[i]))
 			sim_fail(h->sim, "%s failed, and nothing was lost", call_text(h->answers[i]));
 }

@@ -8,7 +8,7 @@
 
 #include "common/bytes.h"
 
-const struct model_usage model_limits[QUOTA_USERS] = { { 6, 6 }, { 3, 4 } };
+struct model_usage model_limits[QUOTA_USERS] = { { 6, 6 }, { 3, 4 } };
 
 /* ---- inodes ---- */
 
@@ -60,6 +60,52 @@ struct model_inode *model_edit(struct model *m, uint64_t ino)
 
 	m->inodes[index_of(m, ino)] = in;
 	return in;
+}
+
+static void insert(struct model *m, const struct model_inode *in)
+{
+	size_t i = index_of(m, in->ino);
+
+	memmove(m->inodes + i + 1, m->inodes + i, (m->nr++ - i) * sizeof(m->inodes[0]));
+	m->inodes[i] = in;
+}
+
+const struct model *model_with(const struct model *m, uint64_t ino, const struct model_inode *in)
+{
+	struct model *copy = model_copy(m);
+	size_t i = index_of(m, ino);
+
+	if (model_find(m, ino))
+		memmove(copy->inodes + i, copy->inodes + i + 1, (--copy->nr - i) * sizeof(m->inodes[0]));
+	if (in)
+		insert(copy, in);
+	return copy;
+}
+
+const struct model *model_without_charge(const struct model *m, uint64_t ino)
+{
+	struct model *copy;
+
+	if (!model_find(m, ino))
+		return m;
+	copy = model_copy(m);
+	model_edit(copy, ino)->freed = true;
+	return copy;
+}
+
+size_t model_touched(const struct model *before, const struct model *after, uint64_t ret_inos[MODEL_TOUCHED_MAX])
+{
+	size_t n = 0;
+
+	for (size_t i = 0, j = 0; before != after && j < after->nr; j++) {
+		const struct model_inode *old = i < before->nr && before->inodes[i]->ino == after->inodes[j]->ino ? before->inodes[i++] : NULL;
+
+		if (old == after->inodes[j])
+			continue;
+		assert(n < MODEL_TOUCHED_MAX);
+		ret_inos[n++] = after->inodes[j]->ino;
+	}
+	return n;
 }
 
 const struct model *model_new(void)
@@ -214,7 +260,7 @@ static void make_inode(struct model *m, const struct call *c, uint64_t ino)
 	bool is_dir = c->kind == CALL_MKDIR;
 	struct model_inode *in = inode_copy(&(struct model_inode){ .ino = ino, .uid = c->uid, .mode = is_dir ? 0777 : 0666, .is_dir = is_dir });
 
-	m->inodes[m->nr++] = in;
+	insert(m, in);
 	add_name(m, c->ino, c->name, in);
 }
 
@@ -269,7 +315,7 @@ const struct model *model_apply(const struct model *m, const struct call *c, uin
 	static const int errors[] = { ESTALE, ENOENT, EEXIST, ENOTEMPTY, EINVAL, EDQUOT };
 	struct model *next;
 
-	if (c->kind < CALL_CREATE || renames_nothing(m, c) || (makes_inode(c) && index_of(m, made) < m->nr))
+	if (c->kind < CALL_CREATE || renames_nothing(m, c) || (makes_inode(c) && model_find(m, made)))
 		return NULL;
 	for (size_t i = 0; i < ARRAY_LEN(errors); i++)
 		if (is_reason(m, c, errors[i]))

@@ -12,8 +12,8 @@
 
 enum { MODEL_ROOT = 1, QUOTA_USERS = 2, QUOTA_FIRST_USER = 1001 };
 
-/* Programs run as these users only after the limits are set. */
-extern const struct model_usage {
+/* Programs run as these users only after the limits are set, and these stay as they are from then on. */
+extern struct model_usage {
 	unsigned blocks, inodes;
 } model_limits[QUOTA_USERS];
 
@@ -41,6 +41,15 @@ const struct model_inode *model_find(const struct model *m, uint64_t ino);
 /* A copy to be changed, and in it a copy of an inode. */
 struct model *model_copy(const struct model *m);
 struct model_inode *model_edit(struct model *m, uint64_t ino);
+/* A copy in which INO is IN; NULL: is not. */
+const struct model *model_with(const struct model *m, uint64_t ino, const struct model_inode *in);
+/* A copy in which nobody is charged for INO any more; M, if it has no such inode. */
+const struct model *model_without_charge(const struct model *m, uint64_t ino);
+
+/* No change touches more inodes. */
+enum { MODEL_TOUCHED_MAX = 4 };
+/* Those that are new or changed in AFTER, which one change or record has made of BEFORE. Returns how many. */
+size_t model_touched(const struct model *before, const struct model *after, uint64_t ret_inos[MODEL_TOUCHED_MAX]);
 
 /* The model after the change C; MADE is the number for a new inode. NULL: C had to be refused. */
 const struct model *model_apply(const struct model *m, const struct call *c, uint64_t made);

@@ -10,6 +10,7 @@
 #include "fs/batch.h"
 #include "fs/meta_key.h"
 #include "fuse/request.h"
+#include "tests/sim/oracle/owners.h"
 #include "tests/sim/oracle/survey.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
@@ -30,12 +31,16 @@ static size_t nr_sent;
 static struct wire_logpos survived[SIM_NODES + 1];
 static struct state *recovering[SIM_NODES + 1];
 
-void oracle_start(struct sim *s, enum losses allowed, bool disks_fail, bool disks_fill)
+static struct call *call_of(const struct request *rq);
+
+void oracle_start(struct sim *s, struct excuses excuses)
 {
 	history = history_new(s);
-	history->disks_fail = disks_fail;
-	history->disks_fill = disks_fill;
-	losses = allowed;
+	history->disks_fail = excuses.disks_fail;
+	history->disks_fill = excuses.disks_fill;
+	history->mounts_stray = excuses.mounts_stray;
+	losses = excuses.losses;
+	owners_start(history, call_of);
 }
 
 /* ---- programs ---- */
@@ -68,16 +73,25 @@ static bool is_modelled(enum msg_type type)
 	       type == MSG_rename || type == MSG_write || type == MSG_setattr;
 }
 
+static struct call *call_of(const struct request *rq)
+{
+	uint32_t program = request_thread(rq) - PROGRAM_FIRST_PID;
+
+	if (!is_modelled(rq->op.type))
+		return NULL;
+	assert(program < PROGRAMS_MAX);
+	return calling[program];
+}
+
 int __real_rpc_call(struct rpc_conn *conn, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done, void *ctx);
 int __wrap_rpc_call(struct rpc_conn *conn, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done, void *ctx)
 {
 	if (is_modelled(type)) {
 		const struct request *rq = (const void *)((const char *)ctx - offsetof(struct request, op));
-		uint32_t program = request_thread(rq) - PROGRAM_FIRST_PID;
 		const struct wire_ophdr *h = req;
 
-		assert(nr_sent < HISTORY_MAX && program < PROGRAMS_MAX);
-		sent[nr_sent++] = (struct sent){ h->session, h->seq, h->slot, calling[program] };
+		assert(nr_sent < HISTORY_MAX);
+		sent[nr_sent++] = (struct sent){ h->session, h->seq, h->slot, call_of(rq) };
 	}
 	return __real_rpc_call(conn, type, req, timeout_ms, done, ctx);
 }
@@ -118,14 +132,12 @@ static void note_reply(struct state *s, const struct batch_item *it)
 /* When an inode without a name goes is the server's choice. If that is too early, a program gets ESTALE. */
 static void note_removal(struct state *s, const struct batch_item *it)
 {
-	struct model *m;
 	uint64_t ino;
 
 	if (!meta_key_number(it->key, it->klen, META_INODE, &ino) || !model_find(s->model, ino))
 		return;
 	world_log(os_self->w, os_self->proc, "inode %" PRIu64 " is freed", ino);
-	s->model = m = model_copy(s->model);
-	model_edit(m, ino)->freed = true;
+	s->model = model_without_charge(s->model, ino);
 }
 
 /* It is a directory in the root, under a name that the model does not have. */
@@ -152,9 +164,13 @@ static void note_record(const struct record *rec)
 	struct state *s = history_add(history, state_at(rec->prev), rec->pos);
 	struct batch_item it;
 
-	s->maker = os_self->node_id;
 	world_log(os_self->w, os_self->proc, "record %" PRIu64 ".%" PRIu64, rec->pos.epoch, rec->pos.lsn);
 	for (size_t at = 0; batch_next(rec->batch, rec->batch_len, &at, &it) > 0;)
+		if (*(const char *)it.key == META_TENURE)
+			s = owners_note_key(s, &it);
+	s->maker = os_self->node_id;
+	/* What a ship does is known from its mount. Its keys are judged by what is read later, and by the surveys. */
+	for (size_t at = 0; !s->is_shipped && batch_next(rec->batch, rec->batch_len, &at, &it) > 0;)
 		if (*(const char *)it.key == META_JUNCTION)
 			note_junction(s);
 		else if (it.val)
@@ -222,9 +238,16 @@ int __wrap_store_recover(struct store *s, uint64_t epoch)
 
 /* ---- the end ---- */
 
+bool oracle_awaits_ships(struct wire_logpos last)
+{
+	return owners_have_more(state_at(last));
+}
+
 void oracle_check(struct wire_logpos last)
 {
 	history_draw_line(history, state_at(last));
+	if (!history->sim->failed)
+		history_draw_moments(history);
 	if (!history->sim->failed)
 		history_check_answers(history);
 	if (!history->sim->failed)

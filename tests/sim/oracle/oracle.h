@@ -19,8 +19,14 @@ enum losses {
 	LOSSES_UNSYNCED /* anything that was not synced may go */
 };
 
+/* What the faults of a seed justify. */
+struct excuses {
+	enum losses losses;
+	bool disks_fail, disks_fill, mounts_stray; /* as in struct history */
+};
+
 /* From here on all that servers and mounts do is noted. */
-void oracle_start(struct sim *s, enum losses losses, bool disks_fail, bool disks_fill);
+void oracle_start(struct sim *s, struct excuses excuses);
 /* The running program is about to make the call C. Returns the oracle's copy, for the results. */
 struct call *oracle_call(struct call c);
 /* Its system call has returned RESULT. */
@@ -30,6 +36,8 @@ void oracle_also(const struct call *c, struct call told);
 /* The running node has found its copy at POS, having lost writes. */
 void oracle_survived(struct wire_logpos pos);
 
+/* Has a mount changed something that a server at LAST has still to get? */
+bool oracle_awaits_ships(struct wire_logpos last);
 /* At the end: the last server is at LAST. */
 void oracle_check(struct wire_logpos last);
 void oracle_check_copy(uint32_t node, struct store *s);

@@ -7,7 +7,9 @@
 
 #include "fuse/attach.h"
 #include "fuse/kept.h"
+#include "fuse/tenure.h"
 #include "tests/sim/os/run.h"
+#include "tests/sim/os/wraps.h"
 
 static void mounted(void *ctx)
 {
@@ -31,6 +33,33 @@ static void must(int r)
 	(void)r;
 }
 
+/* ---- what is worth owning is a guess (fuse/tenure.h, O7), so any other guess must be as safe ---- */
+
+static void make_worthwhile(struct fstree *t, uint64_t ino)
+{
+	struct vnode *in = vnode_find(t->vnodes, ino);
+
+	if (!in)
+		return;
+	in->streak = 100;
+	in->streak_ms = uv_now(t->loop);
+}
+
+void __real_tenure_submit(struct request *rq);
+void __wrap_tenure_submit(struct request *rq)
+{
+	const struct machine *m = (const void *)((const char *)rq->t->m - offsetof(struct machine, mount));
+	const struct op_needs needs = op_needs(rq->op.type, &rq->msg);
+
+	if (m->run->scenario.eager && rq->op.core.change) {
+		make_worthwhile(rq->t, needs.inodes[0].ino);
+		make_worthwhile(rq->t, needs.names[0].parent);
+	}
+	__real_tenure_submit(rq);
+}
+
+/* ---- the daemon ---- */
+
 static void mount_main(void *arg)
 {
 	struct machine *m = arg;
@@ -39,7 +68,7 @@ static void mount_main(void *arg)
 				   .config = m->run->config,
 				   .name = m->name,
 				   .dir = "/cluster",
-				   .ack_copies = true,
+				   .ack_copies = m->run->scenario.ack_copies >> m->number & 1,
 				   .gone = gone,
 				   .removed = removed };
 

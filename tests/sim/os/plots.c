@@ -5,7 +5,7 @@
  */
 #include "tests/sim/os/run.h"
 
-enum { FIRST_MS = 1200, LOOK_MS = 2, PATIENCE_MS = 4000, EXILE_MS = 6500 };
+enum { FIRST_MS = 1200, LOOK_MS = 2, PATIENCE_MS = 4000, EXILE_MS = 6500, EVICTION_MS = 1900 };
 
 /* Returns the milliseconds until the next step, or NOT_YET to be asked again. */
 typedef int (*step_fn)(struct run *r);
@@ -294,6 +294,29 @@ static int hold_answers(struct run *r)
 	return hurry(r, 30);
 }
 
+/* It does not notice at once, so it changes a little more. Or its daemon stands still with what it has just changed. */
+static int strand_looker(struct run *r)
+{
+	if (!between(r, 0, 3))
+		r->machines[r->looker->number]->daemon.frozen_until = r->sim.world.now + EVICTION_MS * MS;
+	for (uint32_t p = 1; p <= SIM_NODES; p++)
+		cut_both(r, r->looker->daemon.proc, p);
+	return work(r);
+}
+
+static int visit_looker(struct run *r)
+{
+	r->all_visit = true;
+	hurry(r, 30);
+	return EVICTION_MS - between(r, 0, 500);
+}
+
+static int leave_looker(struct run *r)
+{
+	r->all_visit = false;
+	return heal(r);
+}
+
 static const step_fn plots[][STEPS_MAX + 1] = {
 	[PLOT_FAILOVER] = { work, muffle_server, kill_server, await_successor, heal },
 	[PLOT_LATECOMER] = { work, delay_looker, kill_server, await_successor, go_on, work, heal },
@@ -309,6 +332,7 @@ static const step_fn plots[][STEPS_MAX + 1] = {
 	[PLOT_COMA] = { look_around, change_again, freeze_looker },
 	[PLOT_HEIR] = { look_around, change_again, kill_looker, go_on },
 	[PLOT_ECHO] = { look_around, hold_answers, heal, change_again, go_on },
+	[PLOT_EVICTION] = { work, strand_looker, visit_looker, leave_looker, go_on, work, go_on },
 	[PLOT_TEARS] = { work, tear, go_on },
 };
 

@@ -71,12 +71,26 @@ static void add_second_fs(struct config *c)
 	fs->server = fs->in_sync[0] = 2;
 }
 
+/* Servers that die or hand over, connections that tear and disks that are slow cost no tenure; nor does a daemon that is started again. */
+static bool mounts_stray(const struct scenario *sc)
+{
+	if (sc->plot == PLOT_EXILE || sc->plot == PLOT_COMA || sc->plot == PLOT_EVICTION)
+		return true;
+	/* A mount has less time while its node is down. */
+	if (sc->crashes && (sc->kills || sc->stops || sc->ambush))
+		return true;
+	return sc->cuts || sc->freezes || sc->ambush == AMBUSH_DEAF || sc->ambush == AMBUSH_MOUNT;
+}
+
 static void start_oracle(struct run *r)
 {
 	const struct scenario *sc = &r->scenario;
 	enum losses losses = sc->power || sc->disks || sc->full ? LOSSES_UNSYNCED : LOSSES_NONE;
 
-	oracle_start(&r->sim, sc->plot == PLOT_BLACKOUT ? LOSSES_LEAST : losses, sc->disks || sc->full, sc->full);
+	oracle_start(&r->sim, (struct excuses){ .losses = sc->plot == PLOT_BLACKOUT ? LOSSES_LEAST : losses,
+						.disks_fail = sc->disks || sc->full,
+						.disks_fill = sc->full,
+						.mounts_stray = mounts_stray(sc) });
 }
 
 static void build(struct run *r)
@@ -124,7 +138,7 @@ static bool is_together(const struct run *r)
 	for (unsigned i = 1; i < SIM_NODES; i++)
 		if (store_position(r->nodes[i]->store).lsn != store_position(r->nodes[0]->store).lsn)
 			return false;
-	return true;
+	return !oracle_awaits_ships(store_position(r->nodes[0]->store));
 }
 
 /* Twice in a row, so that no store is in the middle of a record. */
@@ -138,6 +152,8 @@ static void calm_down(struct run *r)
 		world_run(w, w->now + 50 * MS);
 	if (!programs_are_over(r))
 		sim_fail(&r->sim, "a program still waits for an answer");
+	else if (run_is_whole(r) && oracle_awaits_ships(store_position(node_server(r)->store)))
+		sim_fail(&r->sim, "what a mount has changed does not reach the servers");
 	else if (!is_together(r))
 		sim_fail(&r->sim, "the nodes do not come into sync again");
 }
@@ -146,7 +162,7 @@ static void calm_down(struct run *r)
 static void check_moves(struct run *r)
 {
 	/* At his limit a user waits for what he has just removed (session_linger()). */
-	bool waits = r->scenario.busy || r->scenario.ambush || r->scenario.work == WORK_QUOTAS;
+	bool waits = r->scenario.busy || r->scenario.ambush || r->scenario.work == WORK_QUOTAS || r->scenario.work == WORK_TENANTS;
 
 	if (r->nr_copies >= SIM_NODES)
 		sim_fail(&r->sim, "a copy was made anew, and nothing had happened to the old one");
@@ -217,7 +233,7 @@ static void child(const struct sim_conf *conf, struct sim_result *result)
 	world_init(&r->sim.world, conf->seed, conf->trace);
 	r->scenario = scenario_choose(&r->sim.world, conf->scenario);
 	run(r);
-	*result = (struct sim_result){ .virtual_us = r->sim.world.now, .nr_calls = r->nr_calls };
+	*result = (struct sim_result){ .virtual_us = r->sim.world.now, .nr_calls = r->nr_calls, .changes = r->sim.changes };
 	snprintf(result->why, sizeof(result->why), "%s: %s", r->scenario.name, r->sim.why);
 	fflush(stdout);
 	_exit(r->sim.failed);

@@ -13,7 +13,7 @@
 #include "tests/sim/os/real.h"
 #include "tests/sim/sim.h"
 
-enum { MACHINES_MAX = 3, SECOND_FS = SIM_FS + 1 };
+enum { MACHINES_MAX = SIM_MACHINES_MAX, SECOND_FS = SIM_FS + 1 };
 
 struct run;
 
@@ -67,6 +67,7 @@ enum plot {
 	PLOT_COMA,	/* the looker's daemon stands still for longer than the server waits, and its programs go on */
 	PLOT_HEIR,	/* its daemon is killed while the kernel holds much, and another follows at once */
 	PLOT_ECHO,	/* others see the looker's changes long before it has the answers */
+	PLOT_EVICTION,	/* the looker is cut off in the middle of its changes, and the others need what it owns */
 	PLOT_BROWNOUT,	/* two nodes lose power, and the third is away with a whole copy */
 	PLOT_BLACKOUT,	/* all lose power at once */
 	PLOT_CASCADE,	/* a standby is the last to lose power */
@@ -74,7 +75,7 @@ enum plot {
 };
 
 /* What programs do (tests/sim/programs). */
-enum work { WORK_FILES, WORK_NAMES, WORK_CONTENTS, WORK_QUOTAS, WORK_LOCKS, WORK_MAPPED, WORK_LOOKS };
+enum work { WORK_FILES, WORK_NAMES, WORK_CONTENTS, WORK_QUOTAS, WORK_LOCKS, WORK_MAPPED, WORK_LOOKS, WORK_OWNERS, WORK_TENANTS };
 
 /* What a seed is about. */
 struct scenario {
@@ -93,6 +94,8 @@ struct scenario {
 	bool crashes; /* of mount daemons: their holder starts another */
 	bool second_fs; /* below the root, on another server. Only its programs judge it, not the oracle */
 	bool busy;    /* machines: programs get to their answers late */
+	unsigned ack_copies; /* a bit for each machine that is mounted so, and owns nothing */
+	bool eager;   /* mounts ask to own whatever they change, however that went before */
 	const char *mishap; /* this row of mishaps.c strikes, and more often than it does by chance; may be NULL */
 	enum ambush ambush;
 	uint64_t wish_us;  /* between two wishes, at most */
@@ -117,6 +120,7 @@ struct run {
 	uint64_t looks_until; /* they do so without a hurry, too */
 	bool all_look; /* and so do those of the other machines */
 	bool looker_changes; /* even then: it removes names */
+	bool all_visit; /* owners work in the directory of the looker */
 	bool over; /* programs end, nothing strikes any more */
 };
 

@@ -36,13 +36,26 @@ static void choose_moves(struct world *w, struct scenario *sc)
 	}
 }
 
+/* The works that are about owning have two homes. */
+static void choose_owning(struct world *w, struct scenario *sc)
+{
+	if (sc->work != WORK_OWNERS && sc->work != WORK_TENANTS) {
+		sc->ack_copies = world_chance(w, 300000) ? (unsigned)world_between(w, 1, (1 << MACHINES_MAX) - 1) : 0;
+		sc->eager = world_chance(w, 300000);
+		return;
+	}
+	sc->nr_machines = 2;
+	sc->eager = world_chance(w, 800000);
+	sc->pause_us = 500 * MS;
+}
+
 static const struct kind {
 	const char *name;
 	unsigned share; /* of all seeds, in percent */
 	struct scenario given;
 	void (*choose)(struct world *w, struct scenario *sc);
 } kinds[] = {
-	{ "storm", 30, { .plot = PLOT_NONE }, choose_storm },
+	{ "storm", 28, { .plot = PLOT_NONE }, choose_storm },
 	{ "calm", 4, { .plot = PLOT_NONE }, NULL },
 	{ "node-crashes", 2, { .mishap = "node-dies-at-work" }, NULL },
 	{ "flicker", 3, { .mishap = "node-dies-at-work", .power = true }, NULL },
@@ -68,6 +81,7 @@ static const struct kind {
 	{ "coma", 1, { .plot = PLOT_COMA }, NULL },
 	{ "heir", 1, { .plot = PLOT_HEIR }, NULL },
 	{ "echo", 1, { .plot = PLOT_ECHO }, NULL },
+	{ "eviction", 2, { .plot = PLOT_EVICTION }, NULL },
 	{ "brownout", 2, { .plot = PLOT_BROWNOUT }, NULL },
 	{ "blackout", 6, { .plot = PLOT_BLACKOUT, .power = true }, NULL },
 	{ "cascade", 2, { .plot = PLOT_CASCADE, .power = true }, NULL },
@@ -76,7 +90,7 @@ static const struct kind {
 
 static const char *const works[] = { [WORK_FILES] = "files",   [WORK_NAMES] = "names", [WORK_CONTENTS] = "contents",
 				     [WORK_QUOTAS] = "quotas", [WORK_LOCKS] = "locks", [WORK_MAPPED] = "mapped",
-				     [WORK_LOOKS] = "looks" };
+				     [WORK_LOOKS] = "looks",   [WORK_OWNERS] = "owners", [WORK_TENANTS] = "tenants" };
 
 /* WANTED is KIND, KIND/WORK or /WORK. What it leaves out stays as it is. */
 static bool parse(const char *wanted, size_t *kind, size_t *work)
@@ -115,10 +129,11 @@ struct scenario scenario_choose(struct world *w, const char *wanted)
 	sc.nr_machines = (unsigned)world_between(w, 2, MACHINES_MAX);
 	sc.busy = world_chance(w, sc.work == WORK_LOOKS ? 500000 : 200000);
 	sc.pause_us = (sc.work == WORK_LOOKS ? 60 : 250) * MS;
+	choose_owning(w, &sc);
 	if (kinds[kind].choose)
 		kinds[kind].choose(w, &sc);
 	sc.second_fs = sc.work == WORK_MAPPED && !sc.plot && !sc.disks && world_chance(w, 600000);
 	snprintf(sc.name, sizeof(sc.name), "%s/%s", kinds[kind].name, works[sc.work]);
-	world_log(w, 0, "scenario %s%s", sc.name, sc.busy ? ", on busy machines" : "");
+	world_log(w, 0, "scenario %s%s%s", sc.name, sc.busy ? ", on busy machines" : "", sc.eager ? ", with eager mounts" : "");
 	return sc;
 }

@@ -14,7 +14,8 @@ enum { USED_CELLS = 3 * PAGE_CELLS, APPEND_CELLS = 4 };
 struct user {
 	struct program *p;
 	struct kernel *k;
-	int dir;       /* that it works in besides the root; may be the root, too */
+	int top;       /* the root, or a home */
+	int dir;       /* that it works in besides that one; may be the root, too */
 	int fd, flags; /* its open file; -1: none */
 	uint8_t buf[2 * PAGE_CELLS * CELL_BYTES];
 };
@@ -26,7 +27,7 @@ static unsigned pick(struct user *u, unsigned n)
 
 static int pick_dir(struct user *u)
 {
-	return pick(u, 2) ? u->dir : SYS_ROOT;
+	return pick(u, 2) ? u->dir : u->top;
 }
 
 static unsigned pick_name(struct user *u, bool of_dir)
@@ -82,17 +83,30 @@ static void do_create(struct user *u)
 		open_as(u, CALL_OPEN, O_CREAT);
 }
 
-static void do_chdir(struct user *u)
+static int open_dir(struct user *u, int at, unsigned name)
 {
-	int at = pick_dir(u);
-	struct call *c = begin(u, CALL_LOOKUP, at, (struct call){ .name = pick_name(u, true) });
+	struct call *c = begin(u, CALL_LOOKUP, at, (struct call){ .name = name });
 	int fd = sys_opendir(u->k, at, name_text(c->name));
 
 	c->ret_ino = fd < 0 ? 0 : sys_ino(u->k, fd);
 	oracle_answer(c, fd);
-	if (u->dir != SYS_ROOT)
+	return fd;
+}
+
+static void leave_dir(struct user *u)
+{
+	if (u->dir != SYS_ROOT && u->dir != u->top)
 		sys_close(u->k, u->dir);
-	u->dir = fd < 0 ? SYS_ROOT : fd;
+	u->dir = u->top;
+}
+
+static void do_chdir(struct user *u)
+{
+	int at = pick_dir(u), fd = open_dir(u, at, pick_name(u, true));
+
+	leave_dir(u);
+	if (fd >= 0)
+		u->dir = fd;
 }
 
 /* ---- names ---- */
@@ -355,10 +369,91 @@ static const struct action *pick_action(struct user *u)
 
 void use_files(struct program *p)
 {
-	struct user u = { .p = p, .k = p->k, .dir = SYS_ROOT, .fd = -1 };
+	struct user u = { .p = p, .k = p->k, .top = SYS_ROOT, .dir = SYS_ROOT, .fd = -1 };
 
 	while (!p->run->over) {
 		pick_action(&u)->fn(&u);
+		program_rest(p);
+	}
+	close_file(&u);
+}
+
+/* ---- homes: each of two machines has a directory in the root that the others seldom come to, so that it gets to own things ---- */
+
+enum { HOMES = NAMES - FILE_NAMES, VISIT_PPM = 60000, OUTING_PPM = 60000 };
+
+/* The root, if it cannot be had. */
+static int open_home(struct user *u, unsigned home)
+{
+	int fd = open_dir(u, SYS_ROOT, FILE_NAMES + home);
+	struct call *c;
+
+	if (fd == -ENOENT) {
+		c = begin(u, CALL_MKDIR, SYS_ROOT, (struct call){ .name = FILE_NAMES + home });
+		oracle_answer(c, sys_mkdir(u->k, SYS_ROOT, name_text(c->name)));
+		fd = open_dir(u, SYS_ROOT, FILE_NAMES + home);
+	}
+	return fd < 0 ? SYS_ROOT : fd;
+}
+
+/* A third machine works in the root. */
+static unsigned pick_home(struct user *u)
+{
+	const struct program *p = u->p;
+
+	if (p->run->all_visit)
+		return p->run->looker->number;
+	return world_chance(p->w, VISIT_PPM) ? pick(u, HOMES) : p->m->number;
+}
+
+/* Has it gone, by a loss or by somebody in the root? */
+static bool is_gone(struct user *u, int fd)
+{
+	struct call *c = begin(u, CALL_STAT, fd, (struct call){ 0 });
+	struct fuse_attr a = { 0 };
+	int r = sys_fstat(u->k, fd, &a);
+
+	take_attr(c, &a);
+	oracle_answer(c, r);
+	return r < 0 || !a.nlink;
+}
+
+static void enter_home(struct user *u, int homes[HOMES], unsigned home)
+{
+	int *fd = home < HOMES ? &homes[home] : &(int){ SYS_ROOT };
+
+	if (*fd != u->top)
+		leave_dir(u);
+	if (*fd != SYS_ROOT && !pick(u, 8) && is_gone(u, *fd)) {
+		leave_dir(u);
+		sys_close(u->k, *fd);
+		*fd = SYS_ROOT;
+	}
+	if (*fd == SYS_ROOT && home < HOMES)
+		*fd = open_home(u, home);
+	if (u->dir == u->top)
+		u->dir = *fd;
+	u->top = *fd;
+}
+
+void use_homes(struct program *p)
+{
+	struct user u = { .p = p, .k = p->k, .top = SYS_ROOT, .dir = SYS_ROOT, .fd = -1 };
+	int homes[HOMES] = { SYS_ROOT, SYS_ROOT };
+
+	while (!p->run->over) {
+		enter_home(&u, homes, pick_home(&u));
+		/* What moves between the root and a home has to be given back first. */
+		if (world_chance(p->w, OUTING_PPM)) {
+			leave_dir(&u);
+			u.dir = SYS_ROOT;
+		}
+		for (unsigned left = program_burst(p); left; left--) {
+			pick_action(&u)->fn(&u);
+			program_breathe(p);
+		}
+		if (u.dir == SYS_ROOT)
+			leave_dir(&u);
 		program_rest(p);
 	}
 	close_file(&u);

@@ -121,7 +121,7 @@ static int lock_once(struct program *p, struct holder *h, int fd)
 static void check_error(struct program *p, int r)
 {
 	const struct scenario *sc = &p->run->scenario;
-	bool loses = sc->power || sc->disks, is_away = sc->cuts || sc->freezes || sc->ambush || sc->plot == PLOT_EXILE;
+	bool loses = sc->power || sc->disks, is_away = sc->cuts || sc->freezes || sc->ambush || sc->plot == PLOT_EXILE || sc->plot == PLOT_EVICTION;
 
 	if (r < 0 && !(r == -EIO && (loses || is_away)) && !(r == -ESTALE && loses) && !(r == -ENOSPC && sc->full))
 		sim_fail(&p->run->sim, "program %u cannot use its locked file: %s", p->number, strerror(-r));

@@ -20,6 +20,9 @@ struct program {
 
 /* Between two calls. */
 void program_rest(struct program *p);
+/* How many calls it is to make before it rests again, and the moment between two of those. */
+unsigned program_burst(struct program *p);
+void program_breathe(struct program *p);
 /* It is to change nothing now: a change would wait, and it could not look at what its machine has cached. */
 bool program_only_looks(const struct program *p);
 
@@ -32,6 +35,7 @@ static inline unsigned program_pick(struct program *p, unsigned n)
 /* files.c */
 void watch_name(struct program *p);
 void use_files(struct program *p);
+void use_homes(struct program *p);
 /* quotas.c */
 void use_quota(struct program *p);
 /* locks.c */

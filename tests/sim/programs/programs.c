@@ -28,6 +28,9 @@ static bool is_in_a_hurry(const struct program *p)
 
 bool program_only_looks(const struct program *p)
 {
+	/* An owner's changes do not wait. */
+	if (p->run->scenario.work == WORK_OWNERS || p->run->scenario.work == WORK_TENANTS)
+		return false;
 	if (p->run->looker_changes && p->run->looker == p->m)
 		return false;
 	return p->run->all_look || ((is_struck(p) || p->w->now < p->run->looks_until) && p->run->looker == p->m);
@@ -51,6 +54,17 @@ void program_rest(struct program *p)
 	p->rests_until = p->w->now + world_between(p->w, 0, p->run->scenario.pause_us);
 	p->resting = os_task;
 	task_wait();
+}
+
+unsigned program_burst(struct program *p)
+{
+	return 1 + program_pick(p, is_in_a_hurry(p) ? 3 : 12);
+}
+
+void program_breathe(struct program *p)
+{
+	p->run->nr_calls++;
+	task_sleep(world_between(p->w, 10, 600));
 }
 
 static void tick(void *arg)
@@ -96,7 +110,8 @@ void programs_start(struct machine *m)
 		[WORK_FILES] = { use_files, use_files },    [WORK_NAMES] = { use_files, use_files },
 		[WORK_CONTENTS] = { use_files, use_files }, [WORK_QUOTAS] = { use_quota, use_quota },
 		[WORK_LOCKS] = { use_locks, use_locks },    [WORK_MAPPED] = { use_held_files, use_growing_files },
-		[WORK_LOOKS] = { use_files, watch_name },
+		[WORK_LOOKS] = { use_files, watch_name },   [WORK_OWNERS] = { use_homes, use_homes },
+		[WORK_TENANTS] = { use_quota, use_quota },
 	};
 	struct programs *all = m->run->programs;
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The programs of files.c, run by users whose limits are tight. The model knows the limits, and so which changes are refused. */
-#include "fs/quota.h"
+#include <string.h>
 
+#include "fs/quota.h"
 #include "tests/sim/programs/program.h"
 
 static struct wish {
@@ -57,10 +58,19 @@ static bool set_limits(struct program *p)
 
 void use_quota(struct program *p)
 {
+	/* A mount is promised only a part of what is left. */
+	static const struct model_usage of_tenants[QUOTA_USERS] = { { 8, 8 }, { 12, 10 } };
+	bool is_tenant = p->run->scenario.work == WORK_TENANTS;
+
+	if (is_tenant)
+		memcpy(model_limits, of_tenants, sizeof(of_tenants));
 	if (!p->number)
 		limits_are_set = set_limits(p);
 	while (!limits_are_set && !p->run->over)
 		program_rest(p);
 	task_set_user(QUOTA_FIRST_USER + p->number % QUOTA_USERS);
-	use_files(p);
+	if (is_tenant)
+		use_homes(p);
+	else
+		use_files(p);
 }

@@ -80,7 +80,7 @@ uint64_t ships_nr_lost(const struct fstree *t)
 int ships_refuse(struct fstree *t, const struct client_op *op)
 {
 	const struct op_needs needs = op_needs(op->type, op->req);
-	struct vnode *in = needs.bytes.ino ? vnode_find(t->vnodes, needs.bytes.ino) : NULL;
+	struct vnode *in = needs.bytes.len || needs.resizes ? vnode_find(t->vnodes, needs.bytes.ino) : NULL;
 	const struct ships *s = t->ships;
 
 	if (op->core.change && s->lost_first && op->after >= s->lost_first && op->after <= s->lost_last)

@@ -26,7 +26,7 @@ struct lingering {
 struct session {
 	uint64_t id;
 	const void *conn;     /* NULL: detached */
-	bool awaited;	      /* restored, has not attached since */
+	bool awaited;	      /* restored, or session_await(); has not attached since */
 	bool expired;	      /* holds nothing until it attaches again */
 	bool noted;	      /* the store says so, too */
 	unsigned parts;	      /* of the time until then that the store knows of */
@@ -293,6 +293,16 @@ void session_fence(struct sessions *s, uint64_t id, uint64_t now_ms)
 
 	if (ses && ses->conn)
 		detach(s, ses, now_ms);
+}
+
+void session_await(struct sessions *s, uint64_t id)
+{
+	struct session *ses = find(s, id);
+
+	if (!ses || ses->conn || ses->expired || ses->awaited)
+		return;
+	ses->awaited = true;
+	s->nr_awaited++;
 }
 
 void session_tick(struct sessions *s, uint64_t now_ms)

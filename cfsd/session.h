@@ -61,6 +61,8 @@ void session_detach(struct sessions *s, const void *conn, uint64_t now_ms);
 int session_close(struct sessions *s, uint64_t id);
 /* Puts it out though its connection lives (a revoke was not answered): it has to attach again. */
 void session_fence(struct sessions *s, uint64_t id, uint64_t now_ms);
+/* It may hold open what it has never said. If it is away, that is as after session_restore(). */
+void session_await(struct sessions *s, uint64_t id);
 /* Expires what is due. */
 void session_tick(struct sessions *s, uint64_t now_ms);
 /* One that has expired and was not named here since; 0: none. The next server shall not wait for it again. */
@@ -108,7 +110,7 @@ bool session_only_lingers(const struct sessions *s, uint64_t ino);
  */
 int session_linger(struct sessions *s, uint64_t ino, uint64_t now_ms);
 
-/* Has every restored session attached or expired? Before, an orphan may be held by one that has not said so yet. */
+/* Has every restored or awaited session attached or expired? Before, an orphan may be held by one that has not said so yet. */
 bool sessions_settled(const struct sessions *s);
 size_t sessions_count(const struct sessions *s); /* attached ones */
 

@@ -170,6 +170,8 @@ static void judge(struct volume *v, struct tenure *t)
 	case TENURE_VOID:
 		log_warn("fs", "%s: what session %016" PRIx64 " of %s owned is taken from it: changes that it has not sent are lost", v->name,
 			 t->session, file_service_node(v->svc, t->node));
+		/* What its mount has opened by itself was never handed over. */
+		session_await(v->serving->sessions, t->session);
 		end(v, t, t->shipped);
 		break;
 	}

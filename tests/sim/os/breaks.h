@@ -21,4 +21,8 @@ bool breaks_on(enum rule rule);
 /* One line for each, on standard output. */
 void breaks_list(void);
 
+struct request;
+/* A mount's SUBMIT(RQ), with the rules that are broken there. */
+void breaks_submit(struct request *rq, void (*submit)(struct request *rq));
+
 #endif

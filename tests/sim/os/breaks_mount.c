@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Broken rules of a mount. */
 #include "fuse/cache.h"
+#include "fuse/cargo.h"
 #include "fuse/client.h"
 #include "fuse/fstree.h"
 #include "fuse/inval.h"
+#include "fuse/request.h"
+#include "fuse/ships.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/wraps.h"
 
@@ -39,4 +42,67 @@ int __real_locks_refuse(struct fstree *t, const struct client_op *op);
 int __wrap_locks_refuse(struct fstree *t, const struct client_op *op)
 {
 	return breaks_on(LOST_LOCK_USED) ? 0 : __real_locks_refuse(t, op);
+}
+
+/* ---- what it owns ---- */
+
+static bool overtakes; /* the request that is just being submitted */
+
+void breaks_submit(struct request *rq, void (*submit)(struct request *rq))
+{
+	overtakes = (rq->op.type == MSG_read && breaks_on(CHANGES_OVERTAKEN)) || (rq->op.type == MSG_fsync && breaks_on(FSYNC_UNSHIPPED));
+	submit(rq);
+	overtakes = false;
+}
+
+void __real_ships_send(struct fstree *t);
+void __wrap_ships_send(struct fstree *t)
+{
+	if (!overtakes)
+		__real_ships_send(t);
+}
+
+void __real_ships_hand_over(struct fstree *t, const struct wire_handover *h);
+void __wrap_ships_hand_over(struct fstree *t, const struct wire_handover *h)
+{
+	struct wire_handover told = *h;
+
+	if (breaks_on(HOLDS_KEPT))
+		told.flags &= (uint8_t)~HANDOVER_HELD;
+	__real_ships_hand_over(t, &told);
+}
+
+/* Names come first. */
+int __real_cargo_pack(const struct cargo *c, struct cargo_packed *ret_p);
+int __wrap_cargo_pack(const struct cargo *c, struct cargo_packed *ret_p)
+{
+	int r = __real_cargo_pack(c, ret_p);
+	struct wire_blob *keys = &ret_p->keys;
+	struct batch_item it;
+	size_t at = 0;
+
+	if (!r && breaks_on(SHIP_PARTIAL) && batch_next(keys->p, keys->len, &at, &it) > 0 && *(const char *)it.key == META_DENTRY)
+		*keys = (struct wire_blob){ (const uint8_t *)keys->p + at, (uint32_t)(keys->len - at) };
+	return r;
+}
+
+bool __real_client_heard_within(struct client *cl, uint64_t ms);
+bool __wrap_client_heard_within(struct client *cl, uint64_t ms)
+{
+	return breaks_on(STALE_OWNER) || __real_client_heard_within(cl, ms);
+}
+
+int __real_ships_start(struct fstree *t, void (*arrived)(struct fstree *t));
+int __wrap_ships_start(struct fstree *t, void (*arrived)(struct fstree *t))
+{
+	for (void *c; breaks_on(CARGO_FORGOTTEN) && (c = kept_next(t->m->kept, KEPT_CARGO, t->fs, NULL));)
+		kept_drop(t->m->kept, KEPT_CARGO, c);
+	return __real_ships_start(t, arrived);
+}
+
+void __real_vnode_lost(struct vnodes *t, uint64_t ino);
+void __wrap_vnode_lost(struct vnodes *t, uint64_t ino)
+{
+	if (!breaks_on(VOID_UNTOLD))
+		__real_vnode_lost(t, ino);
 }

@@ -8,6 +8,7 @@
 #include "fuse/attach.h"
 #include "fuse/kept.h"
 #include "fuse/tenure.h"
+#include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
@@ -55,7 +56,7 @@ void __wrap_tenure_submit(struct request *rq)
 		make_worthwhile(rq->t, needs.inodes[0].ino);
 		make_worthwhile(rq->t, needs.names[0].parent);
 	}
-	__real_tenure_submit(rq);
+	breaks_submit(rq, __real_tenure_submit);
 }
 
 /* ---- the daemon ---- */

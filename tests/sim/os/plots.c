@@ -297,6 +297,7 @@ static int hold_answers(struct run *r)
 /* It does not notice at once, so it changes a little more. Or its daemon stands still with what it has just changed. */
 static int strand_looker(struct run *r)
 {
+	r->looker_writes = between(r, 0, 1);
 	if (!between(r, 0, 3))
 		r->machines[r->looker->number]->daemon.frozen_until = r->sim.world.now + EVICTION_MS * MS;
 	for (uint32_t p = 1; p <= SIM_NODES; p++)
@@ -313,7 +314,7 @@ static int visit_looker(struct run *r)
 
 static int leave_looker(struct run *r)
 {
-	r->all_visit = false;
+	r->all_visit = r->looker_writes = false;
 	return heal(r);
 }
 

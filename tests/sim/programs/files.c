@@ -436,24 +436,32 @@ static void enter_home(struct user *u, int homes[HOMES], unsigned home)
 	u->top = *fd;
 }
 
+static void work_at_home(struct user *u, int homes[HOMES])
+{
+	enter_home(u, homes, pick_home(u));
+	/* What moves between the root and a home has to be given back first. */
+	if (world_chance(u->p->w, OUTING_PPM)) {
+		leave_dir(u);
+		u->dir = SYS_ROOT;
+	}
+	for (unsigned left = program_burst(u->p); left; left--) {
+		pick_action(u)->fn(u);
+		program_breathe(u->p);
+	}
+	if (u->dir == SYS_ROOT)
+		leave_dir(u);
+}
+
 void use_homes(struct program *p)
 {
 	struct user u = { .p = p, .k = p->k, .top = SYS_ROOT, .dir = SYS_ROOT, .fd = -1 };
 	int homes[HOMES] = { SYS_ROOT, SYS_ROOT };
 
 	while (!p->run->over) {
-		enter_home(&u, homes, pick_home(&u));
-		/* What moves between the root and a home has to be given back first. */
-		if (world_chance(p->w, OUTING_PPM)) {
-			leave_dir(&u);
-			u.dir = SYS_ROOT;
-		}
-		for (unsigned left = program_burst(p); left; left--) {
-			pick_action(&u)->fn(&u);
-			program_breathe(p);
-		}
-		if (u.dir == SYS_ROOT)
-			leave_dir(&u);
+		if (!p->run->looker_writes || p->run->looker != p->m)
+			work_at_home(&u, homes);
+		else if (u.fd >= 0 && (u.flags == O_RDWR || u.flags == O_WRONLY))
+			do_write(&u);
 		program_rest(p);
 	}
 	close_file(&u);

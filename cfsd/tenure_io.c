@@ -234,12 +234,16 @@ static bool is_free(void *ctx, const struct inode *in)
 	return inode_is_dir(in) || (sessions_settled(s->sessions) && session_is_alone(s->sessions, r->session, in->ino));
 }
 
-static bool may_take(struct request *r, const struct tenure *t, uint64_t id)
+static bool may_take(struct request *r, const struct tenure *t, const struct msg_take_req *m)
 {
 	struct volume *v = r->v;
+	uint64_t id = m->tenure;
 
 	if (t->id)
 		return t->id == id && !t->recalled && t->mount == TENURE_HERE;
+	/* It is run again, and the last ship of its tenure has come between. */
+	if (m->h.after < t->shipped)
+		return false;
 	for (const struct request *w = v->queues[WAIT_OWNERS]; w; w = w->next)
 		if (w->bars_tenures)
 			return false;
@@ -274,7 +278,7 @@ void tenure_io_take(struct request *r)
 {
 	struct tenure *t = tenure_find_or_add(&r->v->serving->tenures, r->session);
 
-	reply_when_committed(r, !t ? -ENOMEM : may_take(r, t, ((const struct msg_take_req *)r->msg)->tenure) ? take(r, t) : -EBUSY);
+	reply_when_committed(r, !t ? -ENOMEM : may_take(r, t, r->msg) ? take(r, t) : -EBUSY);
 }
 
 /* From here on the usual revokes end what the mount and its kernel cache of these inodes. */

@@ -203,14 +203,19 @@ static void torn(void *arg)
 	unref(s);
 }
 
-/* The other end of S hears after so long that the connection is gone. */
+/* S hears after so long that its connection is gone. */
+static void tell_torn(struct stream *s, uint64_t delay_us)
+{
+	struct process *p = of(s->loop);
+
+	s->refs++;
+	if (p->w->procs[p->proc].up)
+		loop_post(s->loop, delay_us, torn, s);
+}
+
 static void abandon(struct stream *s, uint64_t delay_us)
 {
-	struct process *other = of(s->peer->loop);
-
-	s->peer->refs++;
-	if (other->w->procs[other->proc].up)
-		loop_post(s->peer->loop, delay_us, torn, s->peer);
+	tell_torn(s->peer, delay_us);
 	s->peer->peer = NULL;
 	s->peer = NULL;
 }
@@ -224,14 +229,17 @@ static void tear(struct stream *s, uint64_t here_us, uint64_t there_us)
 
 void links_lose_power(struct links *n, uint32_t proc, uint64_t down_us)
 {
+	uint64_t delay_us = down_us < KEEPALIVE_MS * MS ? down_us : KEEPALIVE_MS * MS;
 	struct stream *s;
 
 	DL_FOREACH(n->streams, s) {
 		if (of(s->loop)->proc != proc)
 			continue;
-		s->stuck = NULL;
 		if (s->peer)
-			abandon(s, down_us < KEEPALIVE_MS * MS ? down_us : KEEPALIVE_MS * MS);
+			abandon(s, delay_us);
+		else if (s->stuck) /* It was closed behind a cut, and the other end does not know that yet. */
+			tell_torn(s->stuck->to, delay_us);
+		s->stuck = NULL;
 	}
 }
 

@@ -294,12 +294,15 @@ static int hold_answers(struct run *r)
 	return hurry(r, 30);
 }
 
-/* It does not notice at once, so it changes a little more. Or its daemon stands still with what it has just changed. */
+/* It does not notice at once, and changes a little more. Or its daemon stands still, and is asked for more before it goes on. */
 static int strand_looker(struct run *r)
 {
-	r->looker_writes = between(r, 0, 1);
-	if (!between(r, 0, 3))
-		r->machines[r->looker->number]->daemon.frozen_until = r->sim.world.now + EVICTION_MS * MS;
+	uint64_t end = r->sim.world.now + EVICTION_MS * MS;
+
+	if (between(r, 0, 1)) {
+		r->machines[r->looker->number]->daemon.frozen_until = end;
+		r->looker_writes_from = end - 200 * MS;
+	}
 	for (uint32_t p = 1; p <= SIM_NODES; p++)
 		cut_both(r, r->looker->daemon.proc, p);
 	return work(r);
@@ -309,12 +312,13 @@ static int visit_looker(struct run *r)
 {
 	r->all_visit = true;
 	hurry(r, 30);
-	return EVICTION_MS - between(r, 0, 500);
+	return EVICTION_MS - between(r, 0, 300);
 }
 
 static int leave_looker(struct run *r)
 {
-	r->all_visit = r->looker_writes = false;
+	r->all_visit = false;
+	r->looker_writes_from = 0;
 	return heal(r);
 }
 

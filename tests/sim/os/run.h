@@ -121,7 +121,7 @@ struct run {
 	bool all_look; /* and so do those of the other machines */
 	bool looker_changes; /* even then: it removes names */
 	bool all_visit; /* owners work in the directory of the looker */
-	bool looker_writes; /* its owners do nothing else, so they need no server */
+	uint64_t looker_writes_from; /* not 0: its owners rest until then, and only write afterwards, for which they need no server */
 	bool over; /* programs end, nothing strikes any more */
 };
 

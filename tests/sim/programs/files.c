@@ -458,9 +458,9 @@ void use_homes(struct program *p)
 	int homes[HOMES] = { SYS_ROOT, SYS_ROOT };
 
 	while (!p->run->over) {
-		if (!p->run->looker_writes || p->run->looker != p->m)
+		if (!p->run->looker_writes_from || p->run->looker != p->m)
 			work_at_home(&u, homes);
-		else if (u.fd >= 0 && (u.flags == O_RDWR || u.flags == O_WRONLY))
+		else if (p->w->now > p->run->looker_writes_from && u.fd >= 0 && (u.flags == O_RDWR || u.flags == O_WRONLY))
 			do_write(&u);
 		program_rest(p);
 	}

@@ -50,6 +50,16 @@ void __wrap_tenure_io_ship(struct request *r)
 	__real_tenure_io_ship(r);
 }
 
+void __real_tenure_io_take(struct request *r);
+void __wrap_tenure_io_take(struct request *r)
+{
+	struct tenure *t = tenure_of(&r->v->serving->tenures, r->session);
+
+	if (t && !t->id && breaks_on(TAKE_AGAIN))
+		t->shipped = 0;
+	__real_tenure_io_take(r);
+}
+
 /* The record says that it has ended, and nobody waits for it any more. Its mount finds it again. */
 static uint64_t voided_session, voided_id;
 

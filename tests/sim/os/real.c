@@ -218,6 +218,8 @@ static void run(struct run *r)
 	/* The last server has the history that counts. */
 	if (!r->sim.failed)
 		oracle_check(store_position(node_server(r)->store));
+	if (is_quiet(&r->scenario) && r->scenario.work == WORK_OWNERS && r->scenario.eager && !r->sim.changes.local)
+		sim_fail(&r->sim, "no mount has changed anything by itself, so nothing was shown about owners");
 	for (unsigned i = 0; i < SIM_NODES && !r->sim.failed; i++)
 		oracle_check_copy(i + 1, r->nodes[i]->store);
 	if (!r->sim.failed && world_chance(w, 200000))

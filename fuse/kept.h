@@ -99,7 +99,7 @@ uint32_t kept_fs(const void *record);
 uint64_t kept_number(struct kept *k, enum kept_kind kind, const void *record);
 void *kept_by_number(struct kept *k, enum kept_kind kind, uint64_t number);
 
-/* `unsynced` of inodes that the kernel has forgotten: fsync is often asked for by who opens the file again. Newer notes push older ones out. */
+/* `unsynced` of inodes that have no record, or that the kernel has forgotten: fsync is often asked for by who opens the file again. Newer notes push older ones out. */
 void kept_note_unsynced(struct kept *k, uint32_t fs, uint64_t ino, uint64_t unsynced);
 uint64_t kept_unsynced(struct kept *k, uint32_t fs, uint64_t ino);
 

@@ -1,26 +1,47 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A hash by number; an entry lives while the kernel or the server's idea of it needs one. */
+/*
+ * A hash by number; an entry lives while the kernel or the server's idea of it needs one.
+ *
+ * The kernel remembers as many inodes as its memory holds, and nothing happens to most of them. So only those used lately are awake,
+ * in a list that a hand goes round as in the clock algorithm. A file that it finds unused twice becomes a small `sleeper`; a
+ * directory only leaves the list. Both give up their record in kept.h, and wake when they are looked for.
+ */
 #include "fuse/vnode.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <uthash.h>
+#include <utlist.h>
 
 #include "common/share.h"
+#include "common/table.h"
 #include "fuse/kept.h"
 
 /* Values of `unsynced` that no count of losses reaches. */
 #define LOST UINT64_MAX
 #define LOST_AND_TOLD (LOST - 1)
 
+/* So many steps the hand makes for each that wakes, while more than VNODES_AWAKE are. */
+enum { HAND_STEPS = 4 };
+
 struct entry {
-	struct vnode in; /* first: entries are found from it */
-	UT_hash_handle hh;
+	struct table_link link;
+	struct entry *prev, *next; /* while it is awake; else `prev` is NULL */
+	bool used;		   /* since the hand came by */
+	struct vnode in;
+};
+
+/* What still counts of a file that is only known. */
+struct sleeper {
+	struct table_link link;
+	uint64_t nr_lookups, kernel_size, kernel_change, notified_ms, unsynced;
 };
 
 struct vnodes {
-	struct entry *by_ino;
+	struct table entries, sleepers;
+	struct entry *awake; /* from the hand on */
+	size_t nr_awake;
+	unsigned nr_walks;  /* through that list, during which the hand stands still */
 	struct shares held; /* for whom the server holds how many */
 	struct kept *kept; /* NULL: none */
 	uint32_t fs;
@@ -36,59 +57,140 @@ int vnodes_new(struct vnodes **ret_table)
 	return 0;
 }
 
+static void entry_free(void *record)
+{
+	struct entry *e = record;
+
+	free(e->in.attr);
+	free(e);
+}
+
 void vnodes_free(struct vnodes *t)
 {
-	struct entry *e, *tmp;
-
 	if (!t)
 		return;
-	HASH_ITER(hh, t->by_ino, e, tmp) {
-		HASH_DEL(t->by_ino, e);
-		free(e->in.attr);
-		free(e);
-	}
+	table_drain(&t->entries, entry_free);
+	table_drain(&t->sleepers, free);
 	shares_release(&t->held);
 	free(t);
 }
 
+static bool is_busy(const struct vnode *in)
+{
+	return in->nr_opens || in->nr_io || in->waiters || in->dropping || in->revoke || in->state != VNODE_CLOSED;
+}
+
+static void leave_list(struct vnodes *t, struct entry *e)
+{
+	if (t->kept)
+		kept_note_unsynced(t->kept, t->fs, e->in.ino, e->in.unsynced);
+	if (e->in.kept)
+		kept_drop(t->kept, KEPT_INODE, e->in.kept);
+	e->in.kept = NULL;
+	if (!e->prev)
+		return;
+	DL_DELETE(t->awake, e);
+	e->prev = NULL;
+	t->nr_awake--;
+}
+
+static void put_to_sleep(struct vnodes *t, struct entry *e)
+{
+	const struct vnode *in = &e->in;
+	struct sleeper *s = in->attr || in->place.dir || in->place.number ? NULL : malloc(sizeof(*s));
+
+	leave_list(t, e);
+	if (!s)
+		return;
+	*s = (struct sleeper){ { 0 }, in->nr_lookups, in->kernel_size, in->kernel_change, in->notified_ms, in->unsynced };
+	table_add(&t->sleepers, &s->link, in->ino);
+	table_remove(&t->entries, &e->link);
+	entry_free(e);
+}
+
+static void move_hand(struct vnodes *t)
+{
+	for (int i = 0; i < HAND_STEPS && t->nr_awake > VNODES_AWAKE && !t->nr_walks; i++) {
+		struct entry *e = t->awake;
+
+		if (!e->used && !is_busy(&e->in) && !e->in.locks.users && !e->in.locks.lost) {
+			put_to_sleep(t, e);
+			continue;
+		}
+		e->used = false;
+		DL_DELETE(t->awake, e);
+		DL_APPEND(t->awake, e);
+	}
+}
+
+static struct vnode *use(struct vnodes *t, struct entry *e)
+{
+	e->used = true;
+	if (!e->prev) {
+		move_hand(t);
+		DL_APPEND(t->awake, e);
+		t->nr_awake++;
+	}
+	return &e->in;
+}
+
+/* NULL when out of memory. */
+static struct vnode *add(struct vnodes *t, uint64_t ino)
+{
+	struct entry *e = calloc(1, sizeof(*e));
+
+	if (!e)
+		return NULL;
+	e->in.ino = ino;
+	table_add(&t->entries, &e->link, ino);
+	return use(t, e);
+}
+
+static struct vnode *wake(struct vnodes *t, struct sleeper *s)
+{
+	struct vnode *in = add(t, s->link.key);
+
+	if (!in)
+		abort(); /* out of memory: the next daemon goes on, and knows that it does not know */
+	in->nr_lookups = s->nr_lookups;
+	in->kernel_size = s->kernel_size;
+	in->kernel_change = s->kernel_change;
+	in->notified_ms = s->notified_ms;
+	in->unsynced = s->unsynced;
+	table_remove(&t->sleepers, &s->link);
+	free(s);
+	return in;
+}
+
 struct vnode *vnode_find(struct vnodes *t, uint64_t ino)
 {
-	struct entry *e;
+	struct entry *e = table_find(&t->entries, ino);
+	struct sleeper *s = e ? NULL : table_find(&t->sleepers, ino);
 
-	HASH_FIND(hh, t->by_ino, &ino, sizeof(ino), e);
-	return e ? &e->in : NULL;
+	return e ? use(t, e) : s ? wake(t, s) : NULL;
 }
 
 struct vnode *vnode_find_or_add(struct vnodes *t, uint64_t ino)
 {
 	struct vnode *in = vnode_find(t, ino);
-	struct entry *e;
 
 	if (in)
 		return in;
-	e = calloc(1, sizeof(*e));
-	if (!e)
-		return NULL;
-	e->in.ino = ino;
-	e->in.unsynced = t->kept ? kept_unsynced(t->kept, t->fs, ino) : 0;
-	HASH_ADD(hh, t->by_ino, in.ino, sizeof(e->in.ino), e);
-	return &e->in;
+	in = add(t, ino);
+	if (in && t->kept)
+		in->unsynced = kept_unsynced(t->kept, t->fs, ino);
+	return in;
 }
 
 void vnode_settle(struct vnodes *t, struct vnode *in)
 {
-	struct entry *e = (struct entry *)in;
+	struct entry *e = (struct entry *)((char *)in - offsetof(struct entry, in));
 
-	if (in->nr_lookups || in->nr_opens || in->nr_io || in->waiters || in->dropping || in->revoke ||
-	    in->state != VNODE_CLOSED)
+	if (in->nr_lookups || is_busy(in))
 		return;
-	if (t->kept)
-		kept_note_unsynced(t->kept, t->fs, in->ino, in->unsynced);
-	if (in->kept)
-		kept_drop(t->kept, KEPT_INODE, in->kept);
-	HASH_DEL(t->by_ino, e);
-	free(e->in.attr);
-	free(e);
+	leave_list(t, e);
+	table_remove(&t->entries, &e->link);
+	entry_free(e);
 }
 
 /* ---- what outlives the daemon ---- */
@@ -246,9 +348,7 @@ int vnode_synced(struct vnode *in, uint64_t changes, uint64_t losses)
 
 void vnodes_encode_holds(struct vnodes *t, struct wire_writer *w)
 {
-	struct entry *e, *tmp;
-
-	HASH_ITER(hh, t->by_ino, e, tmp) {
+	for (const struct entry *e = t->awake; e; e = e->next) {
 		/* A release that is under way is going to take its one off. */
 		uint32_t n = e->in.nr_holds + (e->in.state == VNODE_CLOSING);
 
@@ -261,14 +361,16 @@ void vnodes_for_each_open(struct vnodes *t, void (*fn)(void *ctx, uint64_t ino),
 {
 	struct entry *e, *tmp;
 
-	HASH_ITER(hh, t->by_ino, e, tmp)
+	t->nr_walks++;
+	DL_FOREACH_SAFE(t->awake, e, tmp)
 		if (e->in.nr_opens)
 			fn(ctx, e->in.ino);
+	t->nr_walks--;
 }
 
 size_t vnodes_count(const struct vnodes *t)
 {
-	return HASH_COUNT(t->by_ino);
+	return t->entries.nr + t->sleepers.nr;
 }
 
 /* ---- who has how many ---- */

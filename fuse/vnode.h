@@ -36,6 +36,9 @@ struct vnode_locks {
 
 #define VNODE_SIZE_UNSURE UINT64_MAX
 
+/* So many are kept whole at least; of the others only those in use are. */
+enum { VNODES_AWAKE = 8192 };
+
 struct vnode {
 	uint64_t ino;
 	uint32_t holder; /* the user for whom it is held, while nr_holds is not 0 */
@@ -85,7 +88,11 @@ void vnodes_free(struct vnodes *t);
    open, and held at the server by the session that goes on. */
 int vnodes_keep(struct vnodes *t, struct kept *kept, uint32_t fs);
 
-/* NULL when the table does not have it. Borrowed until vnode_settle(). */
+/*
+ * NULL when the table does not have it. Borrowed until vnode_settle() or the end of the loop's turn, unless it is open or something of it
+ * is under way. When thousands of others have been used since, a file that is merely known keeps only its count of lookups,
+ * `unsynced`, and what the kernel was told.
+ */
 struct vnode *vnode_find(struct vnodes *t, uint64_t ino);
 /* NULL when out of memory. */
 struct vnode *vnode_find_or_add(struct vnodes *t, uint64_t ino);
@@ -118,7 +125,7 @@ void vnode_locks_lost(struct vnode *in, bool lost);
 /*
  * Changes that the server answered and nobody synced since are lost when all servers lose power; LOSSES counts how often
  * that happened. Whoever asks for a sync next must hear of it, once; also when the kernel forgot the inode in between,
- * unless tens of thousands of others were forgotten since.
+ * or the daemon was started again, unless tens of thousands of others were changed since.
  */
 void vnode_changed(struct vnode *in, uint64_t losses);
 /* Changes of INO that were answered here never reached the server. The next sync says so, and so does the next vnode_tell_loss(). */

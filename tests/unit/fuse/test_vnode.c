@@ -204,3 +204,45 @@ Test(vnode, removed_directory)
 	cr_assert_not(vnode_removed_dir(t, 5, &got));
 	vnodes_free(t);
 }
+
+/* Records of kept.h are fewer than the inodes that a kernel remembers. */
+Test(vnode, any_number_may_be_changed_and_remembered)
+{
+	enum { FILE_INO = 5, DIR_INO, OPEN_INO, MANY = 300000 };
+	struct wire_attr dir = { .ino = DIR_INO, .mode = 040755 };
+	uint64_t sum = 0;
+	struct vnodes *t;
+	struct kept *k;
+	struct vnode *in;
+	bool room = true;
+
+	cr_assert_eq(kept_new(-1, &k), 0);
+	cr_assert_eq(vnodes_new(&t), 0);
+	cr_assert_eq(vnodes_keep(t, k, 1), 0);
+	vnode_lookup(t, FILE_INO);
+	vnode_lookup(t, FILE_INO);
+	vnode_find(t, FILE_INO)->kernel_size = 77;
+	vnode_changed(vnode_find(t, FILE_INO), 1);
+	vnode_lookup(t, DIR_INO);
+	vnode_note_dir(t, &dir);
+	in = vnode_find_or_add(t, OPEN_INO);
+	in->nr_opens = 1;
+	for (uint64_t ino = 100; ino < 100 + MANY; ino++) {
+		vnode_lookup(t, ino);
+		room &= vnode_keep(t, vnode_find(t, ino));
+		vnode_changed(vnode_find(t, ino), 2);
+	}
+	cr_assert(room);
+	cr_assert_eq(vnodes_count(t), MANY + 3);
+	cr_assert_eq(vnode_find(t, OPEN_INO), in, "what is open stays where it is");
+	vnodes_for_each_open(t, count, &sum);
+	cr_assert_eq(sum, OPEN_INO);
+	cr_assert(vnode_removed_dir(t, DIR_INO, &dir));
+	in = vnode_find(t, FILE_INO);
+	cr_assert(in->nr_lookups == 2 && in->kernel_size == 77);
+	cr_assert_eq(vnode_synced(in, in->changes, 2), -EIO);
+	vnode_forget(t, 100, 1);
+	cr_assert_null(vnode_find(t, 100));
+	vnodes_free(t);
+	kept_free(k);
+}

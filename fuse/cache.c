@@ -3,56 +3,78 @@
  * One node per inode, in a hash and in a list by use. lost[k] is the stamp at which what token k covers was last taken
  * away: replies to requests with an older stamp are not kept. A node that is evicted leaves its stamps in the cache's
  * `evicted`, where new nodes start from, so forgetting never makes an overtaken reply acceptable.
+ *
+ * There may be a million nodes, or names of one directory, and no call may look at all of them. What is dropped as a whole is only
+ * moved to a list of garbage, of which sweep() frees a little whenever something is added.
  */
 #include "fuse/cache.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <uthash.h>
+#include <sys/param.h>
 #include <utlist.h>
 
+#include "common/table.h"
+#include "fuse/walk.h"
 #include "wire/fileop.h"
 
 #define CONTENT (TOKEN_DATA | TOKEN_STORE)
 
-enum { LOST_ATTR, LOST_DATA, LOST_NAMES, LOST_LISTING, NR_LOST };
+/* No inode has both contents and names. */
+enum { LOST_ATTR, LOST_DATA, LOST_NAMES = LOST_DATA, NR_LOST };
+enum { SWEPT_BY_ADDING = 2 };
+/* A long name counts once more for so many bytes. */
+enum { NAME_BYTES = 48 };
 
 enum name_state { NAME_ABSENT, NAME_PRESENT, NAME_CHANGING };
 
 struct cname {
-	UT_hash_handle hh;
+	struct table_link link; /* by walk_hash() */
+	struct cname *prev, *next;
 	uint64_t ino;
-	uint32_t mode;
-	enum name_state state;
+	uint16_t mode;
+	uint8_t state;
 	char name[];
 };
 
-struct cnode {
-	UT_hash_handle hh;
-	struct cnode *prev, *next; /* by use, latest first */
-	uint64_t ino;
-	uint32_t tokens;
-	bool has_attr, complete;
-	bool loose_pages; /* the kernel may have some that came without a token, or under one that is gone */
-	struct wire_attr attr;
+/* What only directories need. */
+struct cdir {
+	struct table by_name;
 	struct cname *names;
-	size_t nr_changing;
+	struct cdir *prev, *next; /* by use, latest first, while `prev` is not NULL; all that have names are in this list */
+	size_t weight, nr_changing;
+	bool complete, unsorted;
 	uint64_t complete_at; /* the stamp of the last listing */
+	uint64_t lost_listing;
+};
+
+struct cnode {
+	struct table_link link;
+	struct cnode *prev, *next; /* by use, latest first */
+	struct wire_attr attr;
 	uint64_t lost[NR_LOST];
+	struct cdir *dir;
+	uint32_t tokens;
+	bool has_attr;
+	bool loose_pages; /* the kernel may have some that came without a token, or under one that is gone */
 };
 
 /* Attributes under a directory's TOKEN_LISTING. They have a table of their own, so that a listing evicts nothing that is in use. */
 struct listed {
-	UT_hash_handle hh;
+	struct table_link link;
+	struct listed *prev, *next; /* the oldest first */
 	struct wire_attr attr;
 	uint64_t dir, stamp;
 };
 
 struct cache {
-	struct listed *listed; /* the oldest first */
-	struct cnode *by_ino, *by_use;
-	size_t nr_inodes, max_inodes, nr_names, max_names;
+	struct table by_ino, listed_by_ino;
+	struct cnode *by_use, *dead_nodes;
+	struct listed *listed, *dead_listed;
+	struct cdir *dirs;
+	struct cname *dead_names;
+	size_t max_inodes, nr_names, max_names;
 	uint64_t stamp, evicted;
 	cache_changed_fn changed;
 	void *ctx;
@@ -70,44 +92,98 @@ int cache_new(size_t max_inodes, size_t max_names, struct cache **ret_cache)
 	return 0;
 }
 
-static void name_free(struct cache *c, struct cnode *n, struct cname *e)
+static size_t weight_of(const struct cname *e)
+{
+	return 1 + strlen(e->name) / NAME_BYTES;
+}
+
+static void name_free(struct cache *c, struct cdir *d, struct cname *e)
 {
 	if (e->state == NAME_CHANGING)
-		n->nr_changing--;
-	HASH_DEL(n->names, e);
-	c->nr_names--;
+		d->nr_changing--;
+	table_remove(&d->by_name, &e->link);
+	DL_DELETE(d->names, e);
+	d->weight -= weight_of(e);
+	c->nr_names -= weight_of(e);
 	free(e);
 }
 
-static void drop_names(struct cache *c, struct cnode *n)
+static void bury_names(struct cache *c, struct cdir *d)
 {
-	struct cname *e, *tmp;
+	table_release(&d->by_name);
+	DL_CONCAT(c->dead_names, d->names);
+	*d = (struct cdir){ .lost_listing = d->lost_listing };
+}
 
-	n->complete = false;
-	HASH_ITER(hh, n->names, e, tmp)
-		name_free(c, n, e);
+/* D may be NULL. */
+static void drop_names(struct cache *c, struct cdir *d)
+{
+	if (!d)
+		return;
+	if (d->prev)
+		DL_DELETE(c->dirs, d);
+	c->nr_names -= d->weight;
+	bury_names(c, d);
+}
+
+/* False: there is no garbage. */
+static bool sweep_one_of_each(struct cache *c)
+{
+	struct cnode *n = c->dead_nodes;
+	struct cname *e = c->dead_names;
+	struct listed *l = c->dead_listed;
+
+	if (e)
+		DL_DELETE(c->dead_names, e);
+	if (l)
+		DL_DELETE(c->dead_listed, l);
+	if (n)
+		DL_DELETE(c->dead_nodes, n);
+	if (n && n->dir) {
+		bury_names(c, n->dir);
+		free(n->dir);
+	}
+	free(n);
+	free(e);
+	free(l);
+	return c->dead_nodes || c->dead_names || c->dead_listed;
+}
+
+static void sweep(struct cache *c, size_t n)
+{
+	while (n-- && sweep_one_of_each(c))
+		;
 }
 
 static void evict(struct cache *c, struct cnode *n)
 {
 	for (int k = 0; k < NR_LOST; k++)
-		if (n->lost[k] > c->evicted)
-			c->evicted = n->lost[k];
-	drop_names(c, n);
-	HASH_DEL(c->by_ino, n);
+		c->evicted = MAX(c->evicted, n->lost[k]);
+	if (n->dir)
+		c->evicted = MAX(c->evicted, n->dir->lost_listing);
+	drop_names(c, n->dir);
+	table_remove(&c->by_ino, &n->link);
 	DL_DELETE(c->by_use, n);
-	c->nr_inodes--;
+	free(n->dir);
 	free(n);
 }
 
 static void unlist(struct cache *c, uint64_t ino)
 {
-	struct listed *e;
+	struct listed *e = table_find(&c->listed_by_ino, ino);
 
-	HASH_FIND(hh, c->listed, &ino, sizeof(ino), e);
-	if (e)
-		HASH_DEL(c->listed, e);
+	if (!e)
+		return;
+	table_remove(&c->listed_by_ino, &e->link);
+	DL_DELETE(c->listed, e);
 	free(e);
+}
+
+/* Listed attributes may take the room that inodes leave, and a small share of their own. */
+static void shrink_listed(struct cache *c)
+{
+	while (c->listed && c->listed_by_ino.nr + c->by_ino.nr > c->max_inodes + MAX(c->max_inodes / 32, 1))
+		unlist(c, c->listed->link.key);
 }
 
 void cache_watch(struct cache *c, cache_changed_fn changed, void *ctx)
@@ -125,10 +201,14 @@ static void outdate(struct cache *c, uint64_t ino, uint64_t change)
 
 void cache_clear(struct cache *c)
 {
-	while (c->listed)
-		unlist(c, c->listed->attr.ino);
-	while (c->by_use)
-		evict(c, c->by_use);
+	DL_CONCAT(c->dead_nodes, c->by_use);
+	DL_CONCAT(c->dead_listed, c->listed);
+	c->by_use = NULL;
+	c->listed = NULL;
+	c->dirs = NULL;
+	table_release(&c->by_ino);
+	table_release(&c->listed_by_ino);
+	c->nr_names = 0;
 	c->evicted = ++c->stamp;
 }
 
@@ -137,6 +217,7 @@ void cache_free(struct cache *c)
 	if (!c)
 		return;
 	cache_clear(c);
+	sweep(c, SIZE_MAX);
 	free(c);
 }
 
@@ -147,9 +228,8 @@ uint64_t cache_stamp(const struct cache *c)
 
 static struct cnode *find(struct cache *c, uint64_t ino)
 {
-	struct cnode *n;
+	struct cnode *n = table_find(&c->by_ino, ino);
 
-	HASH_FIND(hh, c->by_ino, &ino, sizeof(ino), n);
 	if (n && n != c->by_use) {
 		DL_DELETE(c->by_use, n);
 		DL_PREPEND(c->by_use, n);
@@ -157,16 +237,12 @@ static struct cnode *find(struct cache *c, uint64_t ino)
 	return n;
 }
 
-/* Makes room for what was just added to KEEP. */
+/* Makes room for KEEP, which was just added. */
 static void shrink(struct cache *c, const struct cnode *keep)
 {
-	while (c->nr_inodes > c->max_inodes || c->nr_names > c->max_names) {
-		struct cnode *last = c->by_use->prev;
-
-		if (last == keep)
-			break;
-		evict(c, last);
-	}
+	while (c->by_ino.nr > c->max_inodes && c->by_use->prev != keep)
+		evict(c, c->by_use->prev);
+	shrink_listed(c);
 }
 
 /* NULL when out of memory: then nothing of what is under way may be kept. */
@@ -176,26 +252,31 @@ static struct cnode *find_or_add(struct cache *c, uint64_t ino)
 
 	if (n)
 		return n;
-	n = calloc(1, sizeof(*n));
+	sweep(c, SWEPT_BY_ADDING);
+	n = malloc(sizeof(*n));
 	if (!n) {
 		outdate(c, ino, UINT64_MAX);
 		c->evicted = ++c->stamp;
 		return NULL;
 	}
-	n->ino = ino;
-	n->loose_pages = true;
-	for (int k = 0; k < NR_LOST; k++)
-		n->lost[k] = c->evicted;
-	HASH_ADD(hh, c->by_ino, ino, sizeof(n->ino), n);
+	*n = (struct cnode){ .lost = { c->evicted, c->evicted }, .loose_pages = true };
+	table_add(&c->by_ino, &n->link, ino);
 	DL_PREPEND(c->by_use, n);
-	c->nr_inodes++;
 	shrink(c, n);
 	return n;
 }
 
+/* NULL when out of memory. */
+static struct cdir *dir_of(struct cache *c, struct cnode *n)
+{
+	if (!n->dir && (n->dir = calloc(1, sizeof(*n->dir))))
+		n->dir->lost_listing = c->evicted;
+	return n->dir;
+}
+
 static void lose_attr(struct cache *c, struct cnode *n)
 {
-	outdate(c, n->ino, UINT64_MAX);
+	outdate(c, n->link.key, UINT64_MAX);
 	n->has_attr = false;
 	n->tokens &= ~(uint32_t)TOKEN_ATTR;
 	n->lost[LOST_ATTR] = ++c->stamp;
@@ -203,7 +284,7 @@ static void lose_attr(struct cache *c, struct cnode *n)
 
 static void lose_names(struct cache *c, struct cnode *n)
 {
-	drop_names(c, n);
+	drop_names(c, n->dir);
 	n->tokens &= ~(uint32_t)TOKEN_NAMES;
 	n->lost[LOST_NAMES] = ++c->stamp;
 }
@@ -219,12 +300,26 @@ void cache_revoke(struct cache *c, uint64_t ino, uint32_t tokens)
 	if (tokens & TOKEN_NAMES)
 		lose_names(c, n);
 	if (tokens & TOKEN_LISTING)
-		n->lost[LOST_LISTING] = ++c->stamp;
+		*(dir_of(c, n) ? &n->dir->lost_listing : &c->evicted) = ++c->stamp;
 	if (tokens & CONTENT) {
 		n->tokens &= ~(uint32_t)CONTENT;
 		n->loose_pages = true;
 		n->lost[LOST_DATA] = ++c->stamp;
 	}
+}
+
+void cache_forget(struct cache *c, uint64_t ino, uint32_t tokens)
+{
+	struct cnode *n = table_find(&c->by_ino, ino);
+
+	if (!n) {
+		outdate(c, ino, UINT64_MAX);
+		c->evicted = ++c->stamp;
+		return;
+	}
+	cache_revoke(c, ino, tokens);
+	if (!n->tokens)
+		evict(c, n);
 }
 
 /* ---- attributes ---- */
@@ -251,34 +346,30 @@ void cache_put_attr(struct cache *c, const struct wire_attr *attr, uint32_t toke
 	n->attr = *attr;
 }
 
-static uint64_t lost_at(const struct cache *c, const struct cnode *n, int kind)
-{
-	return n ? n->lost[kind] : c->evicted;
-}
-
 void cache_put_listed(struct cache *c, uint64_t dir, const struct wire_attr *attr, uint64_t stamp)
 {
 	const struct cnode *n = find(c, attr->ino);
 	struct listed *e;
 
-	if (lost_at(c, n, LOST_ATTR) > stamp || (n && (n->has_attr || n->attr.change > attr->change)))
+	if ((n ? n->lost[LOST_ATTR] : c->evicted) > stamp || (n && (n->has_attr || n->attr.change > attr->change)))
 		return;
 	unlist(c, attr->ino);
-	if (HASH_COUNT(c->listed) >= c->max_inodes)
-		unlist(c, c->listed->attr.ino);
+	sweep(c, SWEPT_BY_ADDING);
 	e = malloc(sizeof(*e));
 	if (!e)
 		return;
 	*e = (struct listed){ .attr = *attr, .dir = dir, .stamp = stamp };
-	HASH_ADD(hh, c->listed, attr.ino, sizeof(attr->ino), e);
+	table_add(&c->listed_by_ino, &e->link, attr->ino);
+	DL_APPEND(c->listed, e);
+	shrink_listed(c);
 }
 
 static const struct listed *find_listed(struct cache *c, uint64_t ino)
 {
-	struct listed *e;
+	const struct listed *e = table_find(&c->listed_by_ino, ino);
+	const struct cnode *n = e ? find(c, e->dir) : NULL;
 
-	HASH_FIND(hh, c->listed, &ino, sizeof(ino), e);
-	return e && lost_at(c, find(c, e->dir), LOST_LISTING) <= e->stamp ? e : NULL;
+	return e && (n && n->dir ? n->dir->lost_listing : c->evicted) <= e->stamp ? e : NULL;
 }
 
 void cache_put_entries(struct cache *c, uint64_t dir, struct wire_blob entries, uint32_t dir_tokens, uint64_t stamp)
@@ -320,42 +411,76 @@ void cache_drop_attr(struct cache *c, uint64_t ino)
 
 /* ---- names ---- */
 
-static struct cname *name_find(struct cnode *n, const char *name)
+static void use_dir(struct cache *c, struct cdir *d)
 {
+	if (d == c->dirs)
+		return;
+	if (d->prev)
+		DL_DELETE(c->dirs, d);
+	DL_PREPEND(c->dirs, d);
+}
+
+static struct cname *name_find(struct cache *c, const struct cnode *n, const char *name)
+{
+	if (!n->dir || !n->dir->names)
+		return NULL;
+	use_dir(c, n->dir);
+	TABLE_EACH(&n->dir->by_name, walk_hash(0, name), struct cname, e)
+		if (!strcmp(e->name, name))
+			return e;
+	return NULL;
+}
+
+/* NULL when out of memory. */
+static struct cname *name_add(struct cache *c, struct cdir *d, const char *name)
+{
+	size_t size = strlen(name) + 1;
 	struct cname *e;
 
-	HASH_FIND_STR(n->names, name, e);
+	sweep(c, SWEPT_BY_ADDING);
+	e = malloc(MAX(offsetof(struct cname, name) + size, sizeof(*e)));
+	if (!e)
+		return NULL;
+	e->state = NAME_ABSENT;
+	memcpy(e->name, name, size);
+	table_add(&d->by_name, &e->link, walk_hash(0, name));
+	d->unsorted |= d->names && strcmp(d->names->prev->name, name) > 0;
+	DL_APPEND(d->names, e);
+	use_dir(c, d);
+	d->weight += weight_of(e);
+	c->nr_names += weight_of(e);
 	return e;
 }
 
-/* Out of memory loses the names, not the truth. */
+/* Out of memory loses the names, not the truth. So does one directory of more names than all may have. */
 static void name_set(struct cache *c, struct cnode *n, const char *name, enum name_state state, uint64_t ino,
 		     uint32_t mode)
 {
-	struct cname *e = name_find(n, name);
+	struct cname *e = name_find(c, n, name);
 
-	if (!e) {
-		size_t len = strlen(name);
-
-		e = calloc(1, sizeof(*e) + len + 1);
-		if (!e) {
-			lose_names(c, n);
-			return;
-		}
-		memcpy(e->name, name, len + 1);
-		HASH_ADD_KEYPTR(hh, n->names, e->name, len, e);
-		c->nr_names++;
-	} else if (e->state == NAME_CHANGING) {
-		n->nr_changing--;
+	if (state == NAME_ABSENT && n->dir && n->dir->complete) {
+		if (e)
+			name_free(c, n->dir, e);
+		return;
 	}
-	e->state = state;
+	if (!e && dir_of(c, n))
+		e = name_add(c, n->dir, name);
+	if (!e || n->dir->weight > c->max_names) {
+		lose_names(c, n);
+		return;
+	}
+	n->dir->nr_changing -= e->state == NAME_CHANGING;
+	n->dir->nr_changing += state == NAME_CHANGING;
+	e->state = (uint8_t)state;
 	e->ino = ino;
-	e->mode = mode;
-	if (state == NAME_CHANGING)
-		n->nr_changing++;
-	shrink(c, n);
-	if (c->nr_names > c->max_names) /* one directory of more names than all may have */
-		drop_names(c, n);
+	e->mode = (uint16_t)mode;
+	/* A name of ours that is changing stays unknown, so its directory has another turn. */
+	for (struct cdir *d; c->nr_names > c->max_names && (d = c->dirs->prev) != n->dir;) {
+		if (d->nr_changing)
+			use_dir(c, d);
+		else
+			drop_names(c, d);
+	}
 }
 
 void cache_put_name(struct cache *c, uint64_t dir, const char *name, uint64_t ino, uint32_t mode, uint32_t dir_tokens,
@@ -370,7 +495,7 @@ void cache_put_name(struct cache *c, uint64_t dir, const char *name, uint64_t in
 	if (!n || n->lost[LOST_NAMES] > stamp)
 		return;
 	n->tokens |= TOKEN_NAMES;
-	e = name_find(n, name);
+	e = name_find(c, n, name);
 	if (e && e->state == NAME_CHANGING)
 		return;
 	name_set(c, n, name, ino ? NAME_PRESENT : NAME_ABSENT, ino, mode);
@@ -379,12 +504,12 @@ void cache_put_name(struct cache *c, uint64_t dir, const char *name, uint64_t in
 enum cache_answer cache_get_name(struct cache *c, uint64_t dir, const char *name, uint64_t *ret_ino)
 {
 	struct cnode *n = find(c, dir);
-	struct cname *e = n ? name_find(n, name) : NULL;
+	struct cname *e = n ? name_find(c, n, name) : NULL;
 
 	if (!n)
 		return CACHE_UNKNOWN;
 	if (!e)
-		return n->complete ? CACHE_ABSENT : CACHE_UNKNOWN;
+		return n->dir && n->dir->complete ? CACHE_ABSENT : CACHE_UNKNOWN;
 	if (e->state == NAME_CHANGING)
 		return CACHE_UNKNOWN;
 	if (e->state == NAME_ABSENT)
@@ -408,10 +533,11 @@ void cache_name_unknown(struct cache *c, uint64_t dir, const char *name)
 
 	if (!n)
 		return;
-	e = name_find(n, name);
+	e = name_find(c, n, name);
 	if (e)
-		name_free(c, n, e);
-	n->complete = false;
+		name_free(c, n->dir, e);
+	if (n->dir)
+		n->dir->complete = false;
 	n->lost[LOST_NAMES] = ++c->stamp;
 	lose_attr(c, n);
 }
@@ -455,9 +581,9 @@ void cache_set_complete(struct cache *c, uint64_t dir, uint64_t stamp)
 {
 	struct cnode *n = find(c, dir);
 
-	if (n && (n->tokens & TOKEN_NAMES) && n->lost[LOST_NAMES] <= stamp) {
-		n->complete = true;
-		n->complete_at = stamp;
+	if (n && (n->tokens & TOKEN_NAMES) && n->lost[LOST_NAMES] <= stamp && dir_of(c, n)) {
+		n->dir->complete = true;
+		n->dir->complete_at = stamp;
 	}
 }
 
@@ -469,16 +595,18 @@ static int by_name(const struct cname *a, const struct cname *b)
 int cache_list(struct cache *c, uint64_t dir, cache_entry_fn fn, void *ctx)
 {
 	struct cnode *n = find(c, dir);
-	struct cname *e, *tmp;
+	struct cdir *d = n ? n->dir : NULL;
 	int r;
 
-	if (!n || !n->complete || n->nr_changing)
+	if (!d || !d->complete || d->nr_changing || d->by_name.nr > CACHE_LISTING_MAX)
 		return 0;
 	/* One readdir brings all attributes back. With the names alone, `ls -l` would ask the server for each entry. */
-	if (n->lost[LOST_LISTING] > n->complete_at)
+	if (d->lost_listing > d->complete_at)
 		return 0;
-	HASH_SRT(hh, n->names, by_name);
-	HASH_ITER(hh, n->names, e, tmp) {
+	if (d->unsorted)
+		DL_SORT(d->names, by_name);
+	d->unsorted = false;
+	for (const struct cname *e = d->names; e; e = e->next) {
 		if (e->state != NAME_PRESENT)
 			continue;
 		r = fn(ctx, e->name, e->ino, e->mode);
@@ -536,7 +664,7 @@ bool cache_pages_filled(struct cache *c, uint64_t ino, uint32_t tokens, uint64_t
 
 size_t cache_nr_inodes(const struct cache *c)
 {
-	return c->nr_inodes;
+	return c->by_ino.nr;
 }
 
 size_t cache_nr_names(const struct cache *c)

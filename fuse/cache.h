@@ -9,8 +9,9 @@
  *    takes a stamp when it is sent, and a reply is kept only if nothing of its inode was lost since that stamp.
  *  - Own changes: cache_name_changing() before sending (what it touches is unknown from here on), cache_names_changed()
  *    or cache_name_unknown() with the reply.
- *  - Bounded: the least recently used inodes are forgotten. Tokens of forgotten ones stay granted; a revoke of them
- *    finds nothing, which is fine.
+ *  - Bounded: the least recently used inodes are forgotten, and the names of the least recently used directories. Tokens of
+ *    forgotten ones stay granted until the server wants room; a revoke of them finds nothing, which is fine.
+ *  - No call takes longer for there being much in it, but cache_free().
  */
 #ifndef CFS_FUSE_CACHE_H
 #define CFS_FUSE_CACHE_H
@@ -23,7 +24,10 @@
 
 struct cache;
 
-/* Limits: inodes, and names of all directories together. 0 or -ENOMEM. */
+/* A longer listing is not given from memory: it would be sorted and copied in one go. */
+enum { CACHE_LISTING_MAX = 32768 };
+
+/* Limits: inodes, of 170 bytes each, and names of all directories together, of about 80; a long one counts as several. 0 or -ENOMEM. */
 int cache_new(size_t max_inodes, size_t max_names, struct cache **ret_cache);
 void cache_free(struct cache *c);
 /* Forgets everything; replies to what was sent before are not kept. */
@@ -32,6 +36,8 @@ void cache_clear(struct cache *c);
 uint64_t cache_stamp(const struct cache *c);
 /* The server takes TOKENS (TOKEN_*) of INO back. */
 void cache_revoke(struct cache *c, uint64_t ino, uint32_t tokens);
+/* The same because it has granted too many: nothing is kept of the inode that would push out what is in use. */
+void cache_forget(struct cache *c, uint64_t ino, uint32_t tokens);
 
 /* ---- attributes ---- */
 /* CHANGED hears of every count of changes that a reply tells, kept or not, and UINT64_MAX when attributes are dropped. */
@@ -75,7 +81,7 @@ void cache_put_names_token(struct cache *c, uint64_t dir, uint64_t stamp);
 void cache_set_complete(struct cache *c, uint64_t dir, uint64_t stamp);
 typedef int (*cache_entry_fn)(void *ctx, const char *name, uint64_t ino, uint32_t mode);
 /* 1 and every name given to FN, in the server's order, for a reader may go on there after any of them; 0 when the listing
-   is not known or has lost its attributes, or FN's negative error. */
+   is not known, too long or has lost its attributes, or FN's negative error. */
 int cache_list(struct cache *c, uint64_t dir, cache_entry_fn fn, void *ctx);
 
 /* ---- the kernel's pages of a file ---- */

@@ -15,7 +15,8 @@
 #include "fuse/request.h"
 #include "fuse/snap.h"
 
-enum { CACHE_INODES = 16384, CACHE_NAMES = 65536 };
+/* A directory of a million files fits, with the way to it. That takes 270 MB, and only when so much was used. */
+enum { CACHE_INODES = 1 << 20, CACHE_NAMES = 1 << 20 };
 
 /* No server for longer than another takes to take over: then the log says, once, whom we wait for. */
 enum { SILENCE_MS = 5000 };

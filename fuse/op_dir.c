@@ -17,7 +17,6 @@
 #include "fuse/reply.h"
 
 #define PIECE_BYTES (128u << 10)
-#define LISTING_CACHED_MAX 8192u /* entries; longer ones are not worth a copy in the cache */
 #define REPLY_MAX (256u << 10)
 
 /* ---- handles: the kernel has a record's number, which says the same to the next daemon ---- */
@@ -149,7 +148,7 @@ static void answer(struct request *rq, const struct dirh *d)
 
 static void remember(struct fstree *t, const struct dirh *d)
 {
-	if (!d->tokens || d->first || d->nr_entries > LISTING_CACHED_MAX)
+	if (!d->tokens || d->first || d->nr_entries > CACHE_LISTING_MAX)
 		return;
 	for (size_t i = d->nr_local; i < d->nr_entries; i++)
 		cache_put_name(t->cache, d->ino, dirh_name(d, i), d->entries[i].ino, d->entries[i].mode, TOKEN_NAMES,
@@ -165,7 +164,7 @@ static void remember(struct fstree *t, const struct dirh *d)
  */
 static void remember_piece(struct request *rq, const struct dirh *d, const struct msg_readdir_rep *rep)
 {
-	if (d->nr_entries <= LISTING_CACHED_MAX || rq->plus)
+	if (d->nr_entries <= CACHE_LISTING_MAX || rq->plus)
 		cache_put_entries(rq->t->cache, d->ino, rep->entries, rep->dir_tokens, rq->stamp);
 }
 

@@ -414,3 +414,78 @@ Test(cache, a_long_listing_evicts_only_its_like)
 	cr_assert_eq(size_of(c, 2000), 10);
 	cache_free(c);
 }
+
+/* N names of DIR, in the opposite of the server's order. */
+static void put_names(struct cache *c, uint64_t dir, int n, uint64_t stamp)
+{
+	char name[16];
+
+	while (n--) {
+		snprintf(name, sizeof(name), "n%06d", n);
+		cache_put_name(c, dir, name, 7, S_IFREG, TOKEN_NAMES, stamp);
+	}
+}
+
+Test(cache, names_push_out_names_only)
+{
+	struct cache *c = make();
+
+	put_attr(c, FILE_INO, 1, ALL, cache_stamp(c));
+	put_names(c, DIR_INO, 60, cache_stamp(c));
+	cache_set_complete(c, DIR_INO, cache_stamp(c));
+	put_names(c, DIR_INO + 1, 60, cache_stamp(c));
+	cr_assert_eq(cache_nr_names(c), 60);
+	cr_assert_eq(get(c, "n000001"), CACHE_UNKNOWN);
+	cr_assert_eq(size_of(c, FILE_INO), 10);
+	cache_free(c);
+}
+
+Test(cache, a_listing_that_does_not_fit_is_not_complete)
+{
+	struct cache *c = make();
+	uint64_t stamp = cache_stamp(c);
+
+	put_names(c, DIR_INO, 150, stamp);
+	cache_put_names_token(c, DIR_INO, stamp);
+	cache_set_complete(c, DIR_INO, stamp);
+	cr_assert_eq(get(c, "n000149"), CACHE_UNKNOWN);
+	cache_free(c);
+}
+
+Test(cache, a_long_listing_answers_for_names_but_is_not_copied)
+{
+	struct cache *c;
+
+	cr_assert_eq(cache_new(100, 2 * CACHE_LISTING_MAX, &c), 0);
+	put_names(c, DIR_INO, CACHE_LISTING_MAX + 1, cache_stamp(c));
+	cache_set_complete(c, DIR_INO, cache_stamp(c));
+	cr_assert_eq(get(c, "n000001"), CACHE_PRESENT);
+	changed(c, "n000001", 0, ALL, cache_stamp(c));
+	cr_assert_eq(get(c, "n000001"), CACHE_ABSENT);
+	cr_assert_eq(cache_nr_names(c), CACHE_LISTING_MAX, "what is absent from a whole listing takes no room");
+	put(c, "more", 7);
+	cr_assert_eq(cache_list(c, DIR_INO, NULL, NULL), 0);
+	cache_clear(c);
+	cr_assert_eq(cache_nr_names(c), 0);
+	put(c, "more", 7);
+	cr_assert_eq(get(c, "n000002"), CACHE_UNKNOWN);
+	cache_free(c);
+}
+
+Test(cache, what_the_server_wants_room_for_leaves_nothing_but_overtakes)
+{
+	struct cache *c = make();
+	uint64_t sent = cache_stamp(c);
+
+	put_attr(c, FILE_INO, 1, ALL, sent);
+	cache_forget(c, FILE_INO, ALL);
+	cr_assert_eq(cache_nr_inodes(c), 0);
+	put_attr(c, FILE_INO, 1, ALL, sent);
+	cr_assert_eq(size_of(c, FILE_INO), -1);
+
+	sent = cache_stamp(c);
+	cache_forget(c, FILE_INO + 1, ALL);
+	put_attr(c, FILE_INO + 1, 1, ALL, sent);
+	cr_assert_eq(size_of(c, FILE_INO + 1), -1, "also one that was not known");
+	cache_free(c);
+}

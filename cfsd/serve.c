@@ -21,6 +21,8 @@
 
 /* So often it is looked whether there is anything to walk through. */
 enum { WALK_LOOK_MS = 500 };
+/* 200 MB when grants and listings are as many as they get in ordinary use, and 300 MB at most (token.h). */
+enum { GRANTS_MAX = 1 << 21 };
 
 /* ---- what nobody holds any more ---- */
 
@@ -117,7 +119,7 @@ void serve_forget(struct volume *v)
 	if (!s)
 		return;
 	sessions_free(s->sessions);
-	tokens_free(s->tokens);
+	token_io_free(v, s->tokens);
 	tenures_release(&s->tenures);
 	locks_free(s->locks);
 	late_end(&s->late_pages, 0);
@@ -133,7 +135,7 @@ void serve_forget(struct volume *v)
 static int make_cores(struct volume *v)
 {
 	struct session_conf sc = { .expire_ms = v->svc->conf.expire_ms, .linger_ms = TIME_WALK_MS };
-	struct token_conf tc = { .revoke_ms = TIME_REVOKE_MS, .fresh_ms = TIME_SILENCE_MS, .max_grants = 100000 };
+	struct token_conf tc = { .revoke_ms = TIME_REVOKE_MS, .fresh_ms = TIME_SILENCE_MS, .max_grants = GRANTS_MAX };
 	struct lock_conf lc = { .recall_ms = TIME_REVOKE_MS, .keep_ms = 5000, .quiet = 16 };
 	int r = sessions_new(&sc, let_go, v->serving, &v->serving->sessions);
 

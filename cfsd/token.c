@@ -1,60 +1,73 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Grants by (inode, session), resources by inode with their grants, waiting operations in the order they came. The
- * list `oldest` has every grant by age; `leaving` those that are being taken back.
+ * Grants, entries of listings and what is waited for are in tables by inode; waiting operations are in a list, in the order they came.
+ *
+ * There may be millions of grants, and no call may look at all of them. So what happens to a session happens to its `holder`, and
+ * likewise to a `listing` as a whole. What has ended in that way stays in the tables, where it counts for nothing, until sweep() gets to it.
  */
 #include "cfsd/token.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
-#include <uthash.h>
+#include <sys/param.h>
 #include <utlist.h>
 
+#include "common/table.h"
+
 enum { NR_BITS = 4, OF_ONE_INODE = (1 << NR_BITS) - 1, CONFLICTS_MAX = 4 };
+/* So much of what has ended is freed with each tick, and with each thing that is added. */
+enum { SWEPT_BY_TICK = 8192, SWEPT_BY_ADDING = 2 };
 
-struct resource;
+/* The lists of a holder. Only the last one can be long: TOKEN_STORE needs an open file. */
+enum shelf { LEAVING, STORING, RESTING, NR_SHELVES };
 
-struct grant_key {
-	uint64_t ino, session;
+/* The grants that a session has got since it last attached or was detached. */
+struct holder {
+	struct table_link link; /* by session, until it has ended */
+	struct holder *prev, *next;
+	struct grant *grants[NR_SHELVES]; /* the oldest first */
+	size_t nr_grants, nr_leaving;
+	bool detached; /* the client need not answer: all is void at void_ms */
+	bool ended;    /* it is detached then, too */
+	uint64_t void_ms;
 };
 
 struct grant {
-	struct grant_key key;
-	uint32_t tokens;
-	uint32_t leaving; /* those of them that were asked back, or are void at the deadline */
-	bool detached;	  /* the client need not answer: void at the deadline */
+	struct table_link link; /* by inode */
+	struct holder *holder;
+	struct grant *prev, *next;
+	struct listing *listing; /* what its TOKEN_LISTING stands for */
 	uint64_t deadline_ms, generation;
-	struct resource *res;
-	struct listed *listed;			   /* what its TOKEN_LISTING stands for */
-	struct grant *prev, *next;		   /* res->grants */
-	struct grant *prev_old, *next_old;	   /* oldest */
-	struct grant *prev_listing, *next_listing; /* listings */
-	struct grant *prev_leaving, *next_leaving; /* leaving, while `leaving` is not 0 */
-	UT_hash_handle hh;
+	uint8_t tokens;
+	uint8_t leaving; /* those of them that were asked back, */
+	uint8_t adopted; /* and of these the ones that were handed over since: the answer may be older than that */
+	uint8_t batched; /* what was asked for in the batch of that number */
+	uint32_t batch;
+};
+
+struct listing {
+	struct grant *g; /* NULL: it has ended */
+	struct listing *prev, *next;
+	struct listed *entries;
+	size_t nr;
 };
 
 /* An inode in a listing. Files do not know their directories, so this is how a change finds the grant. */
 struct listed {
-	struct grant *g;
-	struct resource *res;
-	struct listed *prev, *next; /* res->listed */
-	struct listed *next_of_grant;
-};
-
-struct resource {
-	uint64_t ino;
-	struct grant *grants;
-	struct listed *listed;
-	size_t waited[NR_BITS]; /* operations that wait for a token of this kind to go */
-	UT_hash_handle hh;
+	struct table_link link;
+	struct listing *listing;
+	struct listed *next;
 };
 
 struct waiter {
 	void *op;
-	uint64_t session;
+	uint64_t session, number;
 	struct op_conflict c[CONFLICTS_MAX];
+	struct wait {
+		struct table_link link;
+		const struct waiter *w;
+	} waits[CONFLICTS_MAX];
 	size_t n;
 	struct waiter *prev, *next;
 };
@@ -63,14 +76,15 @@ struct tokens {
 	struct token_conf conf;
 	struct token_events events;
 	void *ctx;
-	struct grant *grants, *oldest, *leaving;
-	struct resource *resources;
+	struct table grants, listed, waits, by_session;
+	struct holder *holders, *ended_holders;
+	struct listing *listings, *ended_listings; /* the oldest first */
+	size_t nr_grants, nr_leaving, nr_listed;   /* of those that have not ended */
 	struct waiter *waiters;
 	struct waiter *turn; /* whose operation runs now, after its wait */
 	bool stirred;	     /* grants have gone since the waiters were looked through */
 	uint64_t generation, now_ms;
-	struct grant *listings; /* those with TOKEN_LISTING, the oldest first */
-	size_t nr_listed;
+	uint32_t last_batch;
 };
 
 int tokens_new(const struct token_conf *conf, const struct token_events *events, void *ctx, struct tokens **ret_t)
@@ -86,114 +100,180 @@ int tokens_new(const struct token_conf *conf, const struct token_events *events,
 	return 0;
 }
 
-/* ---- resources and grants ---- */
+/* ---- holders and grants ---- */
 
-static struct resource *resource_find(const struct tokens *t, uint64_t ino)
+static uint64_t session_of(const struct grant *g)
 {
-	struct resource *res;
-
-	HASH_FIND(hh, t->resources, &ino, sizeof(ino), res);
-	return res;
+	return g->holder->link.key;
 }
 
-static struct resource *resource_get(struct tokens *t, uint64_t ino)
+/* G may be NULL. */
+static bool is_of_another(const struct grant *g, uint64_t session)
 {
-	struct resource *res = resource_find(t, ino);
-
-	if (res)
-		return res;
-	res = calloc(1, sizeof(*res));
-	if (!res)
-		return NULL;
-	res->ino = ino;
-	HASH_ADD(hh, t->resources, ino, sizeof(res->ino), res);
-	return res;
+	return g && !g->holder->ended && session_of(g) != session;
 }
 
-/* A resource lives while anybody has, or waits for, something of it. */
-static void resource_put(struct tokens *t, struct resource *res)
+/* The tokens that were asked back, or are void at a deadline. */
+static uint32_t going(const struct grant *g)
 {
-	if (res->grants || res->listed)
-		return;
-	for (unsigned bit = 0; bit < NR_BITS; bit++)
-		if (res->waited[bit])
-			return;
-	HASH_DEL(t->resources, res);
-	free(res);
+	return g->holder->detached ? g->tokens : g->leaving;
 }
 
 static struct grant *grant_find(const struct tokens *t, uint64_t ino, uint64_t session)
 {
-	struct grant_key key = { ino, session };
-	struct grant *g;
-
-	HASH_FIND(hh, t->grants, &key, sizeof(key), g);
-	return g;
+	TABLE_EACH(&t->grants, ino, struct grant, g)
+		if (!g->holder->ended && session_of(g) == session)
+			return g;
+	return NULL;
 }
 
-static void drop_listed(struct tokens *t, struct grant *g)
+/* The one whose grants are void at VOID_MS; 0: the one that is attached. NULL: no memory. */
+static struct holder *holder_find_or_add(struct tokens *t, uint64_t session, uint64_t void_ms)
 {
-	DL_DELETE2(t->listings, g, prev_listing, next_listing);
-	for (struct listed *e; (e = g->listed); free(e)) {
-		g->listed = e->next_of_grant;
-		DL_DELETE(e->res->listed, e);
-		resource_put(t, e->res);
-		t->nr_listed--;
-	}
+	struct holder *added;
+
+	TABLE_EACH(&t->by_session, session, struct holder, h)
+		if (h->void_ms == void_ms)
+			return h;
+	added = malloc(sizeof(*added));
+	if (!added)
+		return NULL;
+	*added = (struct holder){ .detached = void_ms, .void_ms = void_ms };
+	table_add(&t->by_session, &added->link, session);
+	DL_APPEND(t->holders, added);
+	return added;
 }
 
-static void set_tokens(struct tokens *t, struct grant *g, uint32_t tokens)
+static struct grant **shelf_of(const struct grant *g)
 {
-	if (g->listed && !(tokens & TOKEN_LISTING))
-		drop_listed(t, g);
-	if ((g->tokens ^ tokens) & TOKEN_STORE)
-		t->events.stores(t->ctx, g->key.ino, tokens & TOKEN_STORE ? g->key.session : 0);
-	g->tokens = tokens;
+	return &g->holder->grants[g->leaving ? LEAVING : g->tokens & TOKEN_STORE ? STORING : RESTING];
+}
+
+static void shelve(struct tokens *t, struct grant *g)
+{
+	struct grant **shelf = shelf_of(g);
+
+	DL_APPEND(*shelf, g);
+	g->holder->nr_grants++;
+	g->holder->nr_leaving += !!g->leaving;
+	t->nr_grants++;
+	t->nr_leaving += !!g->leaving;
+}
+
+static void unshelve(struct tokens *t, struct grant *g)
+{
+	struct grant **shelf = shelf_of(g);
+
+	DL_DELETE(*shelf, g);
+	g->holder->nr_grants--;
+	g->holder->nr_leaving -= !!g->leaving;
+	t->nr_grants--;
+	t->nr_leaving -= !!g->leaving;
+}
+
+static void end_listing(struct tokens *t, struct grant *g)
+{
+	struct listing *l = g->listing;
+
+	if (!l)
+		return;
+	g->listing = NULL;
+	l->g = NULL;
+	t->nr_listed -= l->nr;
+	DL_DELETE(t->listings, l);
+	DL_APPEND(t->ended_listings, l);
+}
+
+/* This also makes it the youngest of its holder. */
+static void set_tokens(struct tokens *t, struct grant *g, uint32_t tokens, uint32_t leaving)
+{
+	bool stores_changed = (g->tokens ^ tokens) & TOKEN_STORE;
+
+	if (!(tokens & TOKEN_LISTING))
+		end_listing(t, g);
+	unshelve(t, g);
+	g->tokens = (uint8_t)tokens;
+	g->leaving = (uint8_t)leaving;
+	g->adopted &= g->leaving;
+	g->batched &= g->leaving;
+	shelve(t, g);
+	if (stores_changed)
+		t->events.stores(t->ctx, g->link.key, tokens & TOKEN_STORE ? session_of(g) : 0);
 }
 
 static void grant_free(struct tokens *t, struct grant *g)
 {
-	struct resource *res = g->res;
-
-	set_tokens(t, g, 0);
-	HASH_DEL(t->grants, g);
-	DL_DELETE(res->grants, g);
-	DL_DELETE2(t->oldest, g, prev_old, next_old);
-	if (g->leaving)
-		DL_DELETE2(t->leaving, g, prev_leaving, next_leaving);
+	set_tokens(t, g, 0, 0);
+	unshelve(t, g);
+	table_remove(&t->grants, &g->link);
 	free(g);
-	resource_put(t, res);
 }
 
-static struct grant *grant_new(struct tokens *t, uint64_t ino, uint64_t session)
+static void sweep_listing(struct tokens *t, struct listing *l)
 {
-	struct resource *res = resource_get(t, ino);
-	struct grant *g = res ? calloc(1, sizeof(*g)) : NULL;
+	struct listed *e = l->entries;
 
-	if (!g) {
-		if (res)
-			resource_put(t, res);
-		return NULL;
+	if (e) {
+		l->entries = e->next;
+		table_remove(&t->listed, &e->link);
+		free(e);
+	} else {
+		DL_DELETE(t->ended_listings, l);
+		free(l);
 	}
-	g->key = (struct grant_key){ ino, session };
-	g->res = res;
-	g->generation = ++t->generation;
-	HASH_ADD(hh, t->grants, key, sizeof(g->key), g);
-	DL_APPEND(res->grants, g);
-	DL_APPEND2(t->oldest, g, prev_old, next_old);
+}
+
+static void sweep_holder(struct tokens *t, struct holder *h)
+{
+	struct grant *g = h->grants[RESTING];
+
+	if (g) {
+		end_listing(t, g);
+		DL_DELETE(h->grants[RESTING], g);
+		table_remove(&t->grants, &g->link);
+		free(g);
+	} else {
+		DL_DELETE(t->ended_holders, h);
+		free(h);
+	}
+}
+
+static void sweep(struct tokens *t, size_t n)
+{
+	for (; n && (t->ended_listings || t->ended_holders); n--) {
+		if (t->ended_listings)
+			sweep_listing(t, t->ended_listings);
+		if (t->ended_holders)
+			sweep_holder(t, t->ended_holders);
+	}
+}
+
+static struct grant *grant_new(struct tokens *t, uint64_t ino, uint64_t session, uint64_t void_ms)
+{
+	struct holder *h = holder_find_or_add(t, session, void_ms);
+	struct grant *g;
+
+	sweep(t, SWEPT_BY_ADDING);
+	g = h ? malloc(sizeof(*g)) : NULL;
+	if (!g)
+		return NULL;
+	*g = (struct grant){ .holder = h, .generation = ++t->generation };
+	table_add(&t->grants, &g->link, ino);
+	shelve(t, g);
 	return g;
 }
 
-static void set_leaving(struct tokens *t, struct grant *g, uint32_t tokens)
+static void set_asked(struct tokens *t, struct grant *g, uint32_t ask, uint64_t now_ms)
 {
-	if (!g->leaving && tokens)
-		DL_APPEND2(t->leaving, g, prev_leaving, next_leaving);
-	if (g->leaving && !tokens)
-		DL_DELETE2(t->leaving, g, prev_leaving, next_leaving);
-	g->leaving = tokens;
+	if (!g->leaving)
+		g->deadline_ms = now_ms + t->conf.revoke_ms;
+	set_tokens(t, g, g->tokens, g->leaving | ask);
 }
 
-/* Asks the client for those of TOKENS that were not asked for yet. Pages that may be stored into go as a whole. */
+/*
+ * Asks the client for those of TOKENS that were not asked for yet. Pages that may be stored into go as a whole, so what was adopted in
+ * the middle of a revoke is asked for when that is over.
+ */
 static void recall(struct tokens *t, struct grant *g, uint32_t tokens, uint64_t now_ms)
 {
 	uint32_t ask = g->tokens & tokens;
@@ -202,47 +282,29 @@ static void recall(struct tokens *t, struct grant *g, uint32_t tokens, uint64_t 
 		ask |= TOKEN_DATA;
 	if (ask & TOKEN_DATA)
 		ask |= g->tokens & TOKEN_STORE;
-	ask &= ~g->leaving;
-	if (!ask || g->detached)
+	ask &= ~going(g);
+	if (!ask || g->holder->detached || g->adopted)
 		return;
-	if (!g->leaving)
-		g->deadline_ms = now_ms + t->conf.revoke_ms;
-	set_leaving(t, g, g->leaving | ask);
-	t->events.revoke(t->ctx, g->key.session, g->key.ino, ask);
+	set_asked(t, g, ask, now_ms);
+	t->events.revoke(t->ctx, session_of(g), g->link.key, ask);
 }
 
 /* ---- waiting ---- */
 
-static void count_waiter(struct tokens *t, const struct waiter *w, bool comes)
+static void end_wait(struct tokens *t, struct waiter *w)
 {
-	for (size_t i = 0; i < w->n; i++) {
-		struct resource *res = resource_find(t, w->c[i].ino);
-
-		for (unsigned bit = 0; bit < NR_BITS; bit++) {
-			if (!(w->c[i].tokens & 1u << bit))
-				continue;
-			if (comes)
-				res->waited[bit]++;
-			else
-				res->waited[bit]--;
-		}
-		if (!comes)
-			resource_put(t, res);
-	}
+	DL_DELETE(t->waiters, w);
+	for (size_t i = 0; i < w->n; i++)
+		table_remove(&t->waits, &w->waits[i].link);
 }
 
 static bool conflict_stands(const struct tokens *t, uint64_t session, const struct op_conflict *c)
 {
-	const struct resource *res = resource_find(t, c->ino);
-	const struct grant *g;
-
-	if (!res)
-		return false;
-	DL_FOREACH(res->grants, g)
-		if (g->key.session != session && g->tokens & c->tokens)
+	TABLE_EACH(&t->grants, c->ino, const struct grant, g)
+		if (is_of_another(g, session) && g->tokens & c->tokens)
 			return true;
-	for (const struct listed *e = res->listed; e && c->tokens & TOKEN_ATTR; e = e->next)
-		if (e->g->key.session != session)
+	TABLE_EACH(&t->listed, c->ino, const struct listed, e)
+		if (c->tokens & TOKEN_ATTR && is_of_another(e->listing->g, session))
 			return true;
 	return false;
 }
@@ -250,19 +312,16 @@ static bool conflict_stands(const struct tokens *t, uint64_t session, const stru
 /* What others wait for to go of INO, those only that came before UPTO (NULL: all). */
 static uint32_t waited_for(const struct tokens *t, uint64_t session, uint64_t ino, const struct waiter *upto)
 {
-	const struct resource *res = resource_find(t, ino);
-	const struct waiter *w;
 	uint32_t tokens = 0;
 
-	for (unsigned bit = 0; res && bit < NR_BITS; bit++)
-		tokens |= res->waited[bit] ? 1u << bit : 0;
-	if (!tokens)
-		return 0;
-	tokens = 0;
-	for (w = t->waiters; w && w != upto; w = w->next)
-		for (size_t i = 0; w->session != session && i < w->n; i++)
-			if (w->c[i].ino == ino)
-				tokens |= w->c[i].tokens;
+	TABLE_EACH(&t->waits, ino, const struct wait, wait) {
+		const struct waiter *w = wait->w;
+
+		if (upto && w->number >= upto->number)
+			break;
+		if (w->session != session)
+			tokens |= w->c[wait - w->waits].tokens;
+	}
 	return tokens;
 }
 
@@ -275,7 +334,7 @@ static bool must_go_first(const struct tokens *t, uint64_t session, const struct
 	const struct grant *g = grant_find(t, c->ino, session);
 	bool change = c->tokens & TOKEN_ATTR;
 
-	return c->wants && g && g->leaving & (uint32_t)(change ? TOKEN_STORE : TOKEN_DATA);
+	return c->wants && g && going(g) & (uint32_t)(change ? TOKEN_STORE : TOKEN_DATA);
 }
 
 /* What the operation whose turn it is has waited for: it gets that, though others wait behind it. */
@@ -302,15 +361,12 @@ static bool may_run(const struct tokens *t, uint64_t session, const struct op_co
 static void recall_conflicts(struct tokens *t, const struct waiter *w, uint64_t now_ms)
 {
 	for (size_t i = 0; i < w->n; i++) {
-		struct resource *res = resource_find(t, w->c[i].ino);
-		struct grant *g;
-
-		DL_FOREACH(res->grants, g)
-			if (g->key.session != w->session)
+		TABLE_EACH(&t->grants, w->c[i].ino, struct grant, g)
+			if (is_of_another(g, w->session))
 				recall(t, g, w->c[i].tokens, now_ms);
-		for (struct listed *e = res->listed; e && w->c[i].tokens & TOKEN_ATTR; e = e->next)
-			if (e->g->key.session != w->session)
-				recall(t, e->g, TOKEN_LISTING, now_ms);
+		TABLE_EACH(&t->listed, w->c[i].ino, struct listed, e)
+			if (w->c[i].tokens & TOKEN_ATTR && is_of_another(e->listing->g, w->session))
+				recall(t, e->listing->g, TOKEN_LISTING, now_ms);
 	}
 }
 
@@ -328,8 +384,7 @@ void *token_next_ready(struct tokens *t)
 			break;
 	if (w) {
 		t->turn = w;
-		DL_DELETE(t->waiters, w);
-		count_waiter(t, w, false);
+		end_wait(t, w);
 		return w->op;
 	}
 	t->stirred = false;
@@ -339,27 +394,21 @@ void *token_next_ready(struct tokens *t)
 	return NULL;
 }
 
-/* Only those kinds and inodes that can be taken into account; same inode twice is fine. */
-static struct waiter *waiter_new(struct tokens *t, uint64_t session, const struct op_conflict *c, size_t n, void *op)
+/* The same inode may be there twice. */
+static struct waiter *begin_wait(struct tokens *t, uint64_t session, const struct op_conflict *c, size_t n, void *op)
 {
-	struct waiter *w = calloc(1, sizeof(*w));
+	struct waiter *w = malloc(sizeof(*w));
 
 	assert(n <= CONFLICTS_MAX);
 	if (!w)
-		return NULL;
-	w->op = op;
-	w->session = session;
-	for (; w->n < n; w->n++) {
-		struct waiter upto = *w;
-
-		w->c[w->n] = c[w->n];
-		if (!resource_get(t, c[w->n].ino)) {
-			for (size_t i = 0; i < upto.n; i++)
-				resource_put(t, resource_find(t, upto.c[i].ino));
-			free(w);
-			return NULL;
-		}
+		abort(); /* out of memory: neither running nor forgetting it would be right */
+	*w = (struct waiter){ .op = op, .session = session, .number = ++t->generation, .n = n };
+	for (size_t i = 0; i < n; i++) {
+		w->c[i] = c[i];
+		w->waits[i].w = w;
+		table_add(&t->waits, &w->waits[i].link, c[i].ino);
 	}
+	DL_APPEND(t->waiters, w);
 	return w;
 }
 
@@ -368,25 +417,18 @@ static void note_progress(struct tokens *t, uint64_t session, const struct op_co
 {
 	struct grant *g = grant_find(t, c->ino, session);
 
-	if (g && c->tokens & TOKEN_ATTR && !g->detached && g->leaving & TOKEN_STORE)
+	if (g && c->tokens & TOKEN_ATTR && g->leaving & TOKEN_STORE)
 		g->deadline_ms = t->now_ms + t->conf.revoke_ms;
 }
 
 bool token_acquire(struct tokens *t, uint64_t session, const struct op_conflict *c, size_t n, void *op, uint64_t now_ms)
 {
-	struct waiter *w;
-
 	t->now_ms = now_ms;
 	for (size_t i = 0; i < n; i++)
 		note_progress(t, session, &c[i]);
 	if (may_run(t, session, c, n, NULL))
 		return true;
-	w = waiter_new(t, session, c, n, op);
-	if (!w)
-		abort(); /* out of memory: neither running nor forgetting it would be right */
-	DL_APPEND(t->waiters, w);
-	count_waiter(t, w, true);
-	recall_conflicts(t, w, now_ms);
+	recall_conflicts(t, begin_wait(t, session, c, n, op), now_ms);
 	return false;
 }
 
@@ -397,8 +439,7 @@ void token_cancel(struct tokens *t, void *op)
 	DL_FOREACH_SAFE(t->waiters, w, next) {
 		if (w->op != op)
 			continue;
-		DL_DELETE(t->waiters, w);
-		count_waiter(t, w, false);
+		end_wait(t, w);
 		free(w);
 	}
 }
@@ -408,28 +449,50 @@ void token_cancel(struct tokens *t, void *op)
 /* Contents are either shared, or with one who may store into them. */
 static uint32_t not_excluded(const struct tokens *t, uint64_t session, uint64_t ino, uint32_t want)
 {
-	const struct resource *res = resource_find(t, ino);
-	const struct grant *g;
-
-	if (res)
-		DL_FOREACH(res->grants, g)
-			if (g->key.session != session && g->tokens & TOKEN_DATA)
-				want &= ~(uint32_t)(g->tokens & TOKEN_STORE ? TOKEN_DATA | TOKEN_STORE : TOKEN_STORE);
+	TABLE_EACH(&t->grants, ino, const struct grant, g)
+		if (is_of_another(g, session) && g->tokens & TOKEN_DATA)
+			want &= ~(uint32_t)(g->tokens & TOKEN_STORE ? TOKEN_DATA | TOKEN_STORE : TOKEN_STORE);
 	return want & TOKEN_DATA ? want : want & ~(uint32_t)TOKEN_STORE;
 }
 
-/* One out for each that would come in. True: there are too many. */
+/* TOKEN_STORE is never in a batch: to write its pages back can take longer than the others may be waited for. */
+static void recall_oldest(struct tokens *t, struct holder *h, uint64_t now_ms)
+{
+	struct token_batch batch = { .session = h->link.key, .number = ++t->last_batch };
+	size_t max = MIN(t->conf.max_grants / 16, TOKEN_BATCH_MAX);
+	struct grant *g = h->grants[h->grants[RESTING] ? RESTING : STORING];
+
+	if (max < 2 || !h->grants[RESTING]) {
+		recall(t, g, g->tokens, now_ms);
+		return;
+	}
+	for (; batch.nr < max && (g = h->grants[RESTING]); batch.nr++) {
+		batch.of[batch.nr] = (struct wire_handover){ .ino = g->link.key, .tokens = g->tokens };
+		set_asked(t, g, g->tokens, now_ms);
+		g->batched = g->tokens;
+		g->batch = batch.number;
+	}
+	t->events.revoke_batch(t->ctx, &batch);
+}
+
+/* Room is made ahead, at the cost of who has the most. True: there are too many all the same. */
 static bool make_place(struct tokens *t, uint64_t now_ms)
 {
-	struct grant *old = t->oldest;
+	size_t usual = t->conf.max_grants - t->conf.max_grants / 4, staying = 0, most = 0;
+	struct holder *richest = NULL;
 
-	if (HASH_COUNT(t->grants) < t->conf.max_grants)
-		return false;
-	while (old && old->leaving)
-		old = old->next_old;
-	if (old)
-		recall(t, old, old->tokens, now_ms);
-	return true;
+	for (struct holder *h = t->nr_grants - t->nr_leaving < usual ? NULL : t->holders; h; h = h->next) {
+		size_t nr = h->detached ? 0 : h->nr_grants - h->nr_leaving;
+
+		staying += nr;
+		if (nr > most) {
+			most = nr;
+			richest = h;
+		}
+	}
+	if (richest && staying >= usual)
+		recall_oldest(t, richest, now_ms);
+	return t->nr_grants >= t->conf.max_grants;
 }
 
 uint32_t token_grant(struct tokens *t, uint64_t session, uint64_t ino, uint32_t want, uint64_t now_ms,
@@ -439,17 +502,17 @@ uint32_t token_grant(struct tokens *t, uint64_t session, uint64_t ino, uint32_t 
 
 	want &= ~waited_for(t, session, ino, NULL) | due(t, session, ino);
 	want = not_excluded(t, session, ino, want);
-	if (g && (g->leaving || g->detached))
+	if (g && going(g))
 		want = 0;
 	if (!want)
 		return 0;
 	if (!g && make_place(t, now_ms))
 		return 0;
 	if (!g)
-		g = grant_new(t, ino, session);
+		g = grant_new(t, ino, session, 0);
 	if (!g)
 		return 0;
-	set_tokens(t, g, g->tokens | want);
+	set_tokens(t, g, g->tokens | want, 0);
 	*ret_stamp = (struct token_stamp){ ino, session, g->generation };
 	return want;
 }
@@ -463,11 +526,12 @@ void token_adopt(struct tokens *t, uint64_t session, uint64_t ino, uint32_t toke
 		return;
 	if (!g) {
 		make_place(t, now_ms);
-		g = grant_new(t, ino, session);
+		g = grant_new(t, ino, session, 0);
 	}
 	if (!g)
 		abort(); /* out of memory: the mount would go on with what others change */
-	set_tokens(t, g, g->tokens | tokens);
+	g->adopted |= (uint8_t)tokens;
+	set_tokens(t, g, g->tokens | tokens, g->leaving);
 	t->stirred = true;
 }
 
@@ -476,47 +540,53 @@ bool token_is_alone(const struct tokens *t, uint64_t session, uint64_t ino)
 	return !conflict_stands(t, session, &(struct op_conflict){ ino, OF_ONE_INODE, 0 }) && !waited_for(t, session, ino, NULL);
 }
 
+static bool begin_listing(struct tokens *t, struct grant *g)
+{
+	g->listing = calloc(1, sizeof(*g->listing));
+	if (!g->listing)
+		return false;
+	g->listing->g = g;
+	g->tokens |= TOKEN_LISTING;
+	DL_APPEND(t->listings, g->listing);
+	return true;
+}
+
 static bool add_listed(struct tokens *t, struct grant *g, uint64_t ino)
 {
-	struct resource *res = resource_get(t, ino);
-	struct listed *e;
+	struct listed *added;
 
-	if (!res)
+	sweep(t, SWEPT_BY_ADDING);
+	if (!g->listing && !begin_listing(t, g))
 		return false;
-	DL_SEARCH_SCALAR(res->listed, e, g, g);
-	if (e)
-		return true;
-	e = malloc(sizeof(*e));
-	if (!e) {
-		resource_put(t, res);
+	TABLE_EACH(&t->listed, ino, const struct listed, e)
+		if (e->listing == g->listing)
+			return true;
+	added = malloc(sizeof(*added));
+	if (!added)
 		return false;
-	}
-	if (!g->listed)
-		DL_APPEND2(t->listings, g, prev_listing, next_listing);
-	*e = (struct listed){ .g = g, .res = res, .next_of_grant = g->listed };
-	DL_APPEND(res->listed, e);
-	g->listed = e;
-	g->tokens |= TOKEN_LISTING;
+	table_add(&t->listed, &added->link, ino);
+	added->listing = g->listing;
+	LL_PREPEND(g->listing->entries, added);
+	g->listing->nr++;
 	t->nr_listed++;
 	return true;
 }
 
-/* Listings of N inodes are asked back, the oldest first. */
+/* Listings of N inodes are asked back, the oldest first. Those of a session that is gone go by themselves. */
 static void recall_listings(struct tokens *t, size_t n, uint64_t now_ms)
 {
-	for (struct grant *g = t->listings; g && n; g = g->next_listing) {
-		if (g->leaving & TOKEN_LISTING)
+	for (struct listing *l = t->listings; l && n; l = l->next) {
+		if (l->g->leaving & TOKEN_LISTING)
 			continue;
-		for (const struct listed *e = g->listed; e && n; e = e->next_of_grant)
-			n--;
-		recall(t, g, TOKEN_LISTING, now_ms);
+		n -= MIN(n, l->nr);
+		recall(t, l->g, TOKEN_LISTING, now_ms);
 	}
 }
 
 uint32_t token_grant_listing(struct tokens *t, const struct token_stamp *stamp, struct wire_blob entries, uint64_t now_ms)
 {
 	struct grant *g = grant_find(t, stamp->ino, stamp->session);
-	size_t before = t->nr_listed;
+	size_t before = g->listing ? g->listing->nr : 0;
 	struct wire_attr attr;
 	const char *name;
 	bool all = true;
@@ -526,33 +596,33 @@ uint32_t token_grant_listing(struct tokens *t, const struct token_stamp *stamp, 
 		      add_listed(t, g, attr.ino);
 	/* Room is made ahead, so that the next listing finds some. */
 	if (t->nr_listed > t->conf.max_grants / 2)
-		recall_listings(t, t->nr_listed - before + 1, now_ms);
+		recall_listings(t, (g->listing ? g->listing->nr : 0) - before + 1, now_ms);
 	return all ? g->tokens & TOKEN_LISTING : 0;
 }
 
-void token_each_listed(const struct tokens *t, uint64_t session, uint64_t dir, void (*fn)(void *ctx, uint64_t session, uint64_t ino))
+bool token_each_listed(const struct tokens *t, uint64_t session, uint64_t dir, void (*fn)(void *ctx, uint64_t session, uint64_t ino))
 {
-	for (const struct listed *e = grant_find(t, dir, session)->listed; e; e = e->next_of_grant)
-		fn(t->ctx, session, e->res->ino);
+	const struct listing *l = grant_find(t, dir, session)->listing;
+
+	if (l->nr > TOKEN_EACH_MAX)
+		return false;
+	for (const struct listed *e = l->entries; e; e = e->next)
+		fn(t->ctx, session, e->link.key);
+	return true;
 }
 
 uint32_t token_still(const struct tokens *t, const struct token_stamp *stamp)
 {
 	const struct grant *g = grant_find(t, stamp->ino, stamp->session);
 
-	return g && g->generation == stamp->generation && !g->detached ? g->tokens & ~g->leaving : 0;
+	return g && g->generation == stamp->generation ? g->tokens & ~going(g) : 0;
 }
 
 /* ---- taking back ---- */
 
-void token_revoked(struct tokens *t, uint64_t session, uint64_t ino, uint32_t tokens)
+static void take_back(struct tokens *t, struct grant *g, uint32_t tokens)
 {
-	struct grant *g = grant_find(t, ino, session);
-
-	if (!g)
-		return;
-	set_tokens(t, g, g->tokens & ~(g->leaving & tokens));
-	set_leaving(t, g, g->leaving & ~tokens);
+	set_tokens(t, g, g->tokens & ~(going(g) & tokens & ~(uint32_t)g->adopted), g->leaving & ~tokens);
 	if (!g->tokens) {
 		grant_free(t, g);
 	} else {
@@ -562,35 +632,77 @@ void token_revoked(struct tokens *t, uint64_t session, uint64_t ino, uint32_t to
 	t->stirred = true;
 }
 
+void token_revoked(struct tokens *t, uint64_t session, uint64_t ino, uint32_t tokens)
+{
+	struct grant *g = grant_find(t, ino, session);
+
+	if (g)
+		take_back(t, g, tokens);
+}
+
+void token_batch_revoked(struct tokens *t, uint64_t session, uint32_t number)
+{
+	struct grant *g, *next;
+
+	TABLE_EACH(&t->by_session, session, struct holder, h)
+		DL_FOREACH_SAFE(h->grants[LEAVING], g, next)
+			if (g->batched && g->batch == number)
+				take_back(t, g, g->batched);
+}
+
 void token_released(struct tokens *t, uint64_t session, uint64_t ino)
 {
 	struct grant *g = grant_find(t, ino, session);
 
 	/* What is being taken back goes with the answer; for nothing else anybody waits. */
-	if (g && !(g->leaving & TOKEN_STORE))
-		set_tokens(t, g, g->tokens & ~(uint32_t)TOKEN_STORE);
+	if (!g || going(g) & TOKEN_STORE)
+		return;
+	set_tokens(t, g, g->tokens & ~(uint32_t)TOKEN_STORE, g->leaving);
+	if (!g->tokens)
+		grant_free(t, g);
 }
 
 /* ---- sessions that come and go ---- */
 
+/* VOIDED: the session has not said that it has dropped them. */
+static void end_holder(struct tokens *t, struct holder *h, bool voided)
+{
+	for (struct grant *g; (g = h->grants[LEAVING]) || (g = h->grants[STORING]); grant_free(t, g))
+		if (voided && g->tokens & TOKEN_STORE)
+			t->events.voided(t->ctx, h->link.key, g->link.key);
+	h->ended = h->detached = true;
+	t->nr_grants -= h->nr_grants;
+	table_remove(&t->by_session, &h->link);
+	DL_DELETE(t->holders, h);
+	DL_APPEND(t->ended_holders, h);
+}
+
+/* Revokes that were sent are lost: token_next_ready() asks again for what somebody waits for. */
+static void keep_contents(struct tokens *t, struct grant *g)
+{
+	struct holder *h = holder_find_or_add(t, session_of(g), 0);
+
+	if (!h)
+		abort(); /* out of memory: others would not see what was stored */
+	set_tokens(t, g, TOKEN_DATA | TOKEN_STORE, 0);
+	unshelve(t, g);
+	g->holder = h;
+	g->generation = ++t->generation;
+	shelve(t, g);
+}
+
 void token_attach_session(struct tokens *t, uint64_t session, const uint64_t *opens, size_t nr_opens)
 {
-	uint64_t before = t->generation;
-	struct grant *g, *next;
-
+	token_detach_session(t, session, t->now_ms);
 	for (size_t i = 0; i < nr_opens; i++) {
-		g = grant_find(t, opens[i], session);
-		if (!g || !(g->tokens & TOKEN_STORE))
-			continue;
-		/* Revokes that were sent are lost: token_next_ready() asks again for what somebody waits for. */
-		set_leaving(t, g, 0);
-		set_tokens(t, g, TOKEN_DATA | TOKEN_STORE);
-		g->detached = false;
-		g->generation = ++t->generation;
+		struct grant *g = grant_find(t, opens[i], session);
+
+		if (g && g->tokens & TOKEN_STORE)
+			keep_contents(t, g);
 	}
-	HASH_ITER(hh, t->grants, g, next)
-		if (g->key.session == session && g->generation <= before)
-			grant_free(t, g);
+	/* The one that has just been made is the last. */
+	for (struct holder *h; (h = table_find(&t->by_session, session)) && h->detached;)
+		end_holder(t, h, false);
 	t->stirred = true;
 }
 
@@ -599,89 +711,88 @@ void token_drop_session(struct tokens *t, uint64_t session)
 	token_attach_session(t, session, NULL, 0);
 }
 
-static void detach(struct tokens *t, struct grant *g, uint64_t void_ms)
-{
-	g->detached = true;
-	g->deadline_ms = void_ms;
-	set_leaving(t, g, g->tokens);
-}
-
 int token_restore(struct tokens *t, uint64_t session, uint64_t ino, uint64_t now_ms)
 {
-	struct grant *g = grant_new(t, ino, session);
+	struct grant *g = grant_new(t, ino, session, now_ms + t->conf.revoke_ms + t->conf.fresh_ms);
 
 	if (!g)
 		return -ENOMEM;
+	unshelve(t, g);
 	g->tokens = TOKEN_DATA | TOKEN_STORE;
-	detach(t, g, now_ms + t->conf.revoke_ms + t->conf.fresh_ms);
+	shelve(t, g);
 	return 0;
-}
-
-static void void_later(struct tokens *t, uint64_t session, uint64_t at_ms)
-{
-	struct grant *g, *next;
-
-	HASH_ITER(hh, t->grants, g, next)
-		if (g->key.session == session && !g->detached)
-			detach(t, g, at_ms);
 }
 
 void token_detach_session(struct tokens *t, uint64_t session, uint64_t now_ms)
 {
-	void_later(t, session, now_ms + t->conf.fresh_ms);
+	TABLE_EACH(&t->by_session, session, struct holder, h) {
+		if (!h->detached)
+			h->void_ms = now_ms + t->conf.fresh_ms;
+		h->detached = true;
+	}
 }
 
-static struct grant *overdue(const struct tokens *t, uint64_t now_ms)
+static bool is_overdue(const struct holder *h, uint64_t now_ms)
 {
-	struct grant *g;
-
-	DL_FOREACH2(t->leaving, g, next_leaving)
+	if (h->detached)
+		return now_ms >= h->void_ms;
+	for (const struct grant *g = h->grants[LEAVING]; g; g = g->next)
 		if (now_ms >= g->deadline_ms)
-			return g;
-	return NULL;
+			return true;
+	return false;
+}
+
+static struct holder *overdue(const struct tokens *t, uint64_t now_ms)
+{
+	struct holder *h = t->holders;
+
+	while (h && !is_overdue(h, now_ms))
+		h = h->next;
+	return h;
 }
 
 void token_tick(struct tokens *t, uint64_t now_ms)
 {
-	struct grant *g;
-
 	t->now_ms = now_ms;
-	while ((g = overdue(t, now_ms))) {
-		uint64_t session = g->key.session;
-
-		if (g->detached) {
-			if (g->tokens & TOKEN_STORE)
-				t->events.voided(t->ctx, session, g->key.ino);
-			grant_free(t, g);
+	for (struct holder *h; (h = overdue(t, now_ms));) {
+		if (h->detached) {
+			end_holder(t, h, true);
 			continue;
 		}
-		void_later(t, session, now_ms + t->conf.fresh_ms);
-		t->events.fenced(t->ctx, session);
+		token_detach_session(t, h->link.key, now_ms);
+		t->events.fenced(t->ctx, h->link.key);
 	}
+	sweep(t, SWEPT_BY_TICK);
 	t->stirred = true;
 }
 
 size_t tokens_count(const struct tokens *t)
 {
-	return HASH_COUNT(t->grants);
+	return t->nr_grants;
 }
 
+size_t tokens_nr_records(const struct tokens *t)
+{
+	return t->grants.nr + t->listed.nr;
+}
+
+/* Without a word: the notes are for the next server. */
 void tokens_free(struct tokens *t)
 {
-	struct waiter *w, *wnext;
-	struct grant *g, *gnext;
-
 	if (!t)
 		return;
-	DL_FOREACH_SAFE(t->waiters, w, wnext) {
-		DL_DELETE(t->waiters, w);
-		count_waiter(t, w, false);
-		free(w);
-	}
-	HASH_ITER(hh, t->grants, g, gnext) {
-		g->tokens = 0; /* Without a word: the notes are for the next server. */
-		grant_free(t, g);
-	}
+	DL_CONCAT(t->holders, t->ended_holders);
+	DL_CONCAT(t->listings, t->ended_listings);
+	for (struct holder *h; (h = t->holders); free(h))
+		t->holders = h->next;
+	for (struct listing *l; (l = t->listings); free(l))
+		t->listings = l->next;
+	for (struct waiter *w; (w = t->waiters); free(w))
+		t->waiters = w->next;
+	table_drain(&t->grants, free);
+	table_drain(&t->listed, free);
+	table_release(&t->waits);
+	table_release(&t->by_session);
 	free(t->turn);
 	free(t);
 }

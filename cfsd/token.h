@@ -18,6 +18,9 @@
  * A session that does not answer in time is reported, for the caller to fence it. Tokens of a session that is fenced or
  * without connection are void fresh_ms later.
  *
+ * Memory is bounded. From three quarters of max_grants on, the session that has the most is asked for its oldest, in batches; a grant
+ * is refused only when the last quarter is used up before the answers come. No call takes longer for there being many grants.
+ *
  * A client that loses its server drops what it caches, but it cannot drop what was stored into its pages before some server has
  * taken that. So TOKEN_STORE alone outlives a connection, and a server: the caller notes who has it (`stores`).
  */
@@ -35,7 +38,17 @@ struct tokens;
 struct token_conf {
 	uint32_t revoke_ms; /* 1000: to answer a revoke */
 	uint32_t fresh_ms;  /* 500: a client that hears nothing from the server trusts its cache no longer than this */
-	size_t max_grants;  /* 100000: beyond this the oldest are recalled; listings have as many inodes */
+	size_t max_grants;  /* of 88 bytes each; listings have as many inodes, of 56 */
+};
+
+enum { TOKEN_BATCH_MAX = 1024, TOKEN_EACH_MAX = 32768 };
+
+/* Tokens of several inodes, none of them TOKEN_STORE. */
+struct token_batch {
+	uint64_t session;
+	uint32_t number;
+	size_t nr;
+	struct wire_handover of[TOKEN_BATCH_MAX];
 };
 
 struct token_events {
@@ -47,6 +60,8 @@ struct token_events {
 	void (*stores)(void *ctx, uint64_t ino, uint64_t session);
 	/* SESSION loses it without having answered: its pages may still come. */
 	void (*voided)(void *ctx, uint64_t session, uint64_t ino);
+	/* As `revoke` for each of them; token_batch_revoked() when all are dropped. */
+	void (*revoke_batch)(void *ctx, const struct token_batch *batch);
 };
 
 /* A grant at the time of a reply, to be checked when the reply goes out. */
@@ -55,7 +70,7 @@ struct token_stamp {
 };
 
 int tokens_new(const struct token_conf *conf, const struct token_events *events, void *ctx, struct tokens **ret_t);
-/* Waiting operations are forgotten without being called. */
+/* Waiting operations are forgotten without being called. No event is told, so any thread may do it; it takes long for many records. */
 void tokens_free(struct tokens *t);
 
 /* Grants what of WANT may be granted (0 when somebody waits for it, or without memory) and returns it. */
@@ -67,8 +82,8 @@ void token_adopt(struct tokens *t, uint64_t session, uint64_t ino, uint32_t toke
 bool token_is_alone(const struct tokens *t, uint64_t session, uint64_t ino);
 /* Adds TOKEN_LISTING for the ENTRIES of a readdir reply to the grant that was just made, and returns it; or 0. */
 uint32_t token_grant_listing(struct tokens *t, const struct token_stamp *stamp, struct wire_blob entries, uint64_t now_ms);
-/* Calls FN for each inode that SESSION's TOKEN_LISTING of DIR stands for. */
-void token_each_listed(const struct tokens *t, uint64_t session, uint64_t dir, void (*fn)(void *ctx, uint64_t session, uint64_t ino));
+/* Calls FN for each inode that SESSION's TOKEN_LISTING of DIR stands for. False: they are more than TOKEN_EACH_MAX, and it is not called. */
+bool token_each_listed(const struct tokens *t, uint64_t session, uint64_t dir, void (*fn)(void *ctx, uint64_t session, uint64_t ino));
 /* Is the grant still the one that was made? A held reply must not bring a token that was revoked meanwhile. */
 uint32_t token_still(const struct tokens *t, const struct token_stamp *stamp);
 
@@ -84,6 +99,7 @@ void *token_next_ready(struct tokens *t);
 void token_cancel(struct tokens *t, void *op);
 /* SESSION has dropped them. */
 void token_revoked(struct tokens *t, uint64_t session, uint64_t ino, uint32_t tokens);
+void token_batch_revoked(struct tokens *t, uint64_t session, uint32_t number);
 /* SESSION has INO open no more, so it cannot store into it. It keeps its other tokens. */
 void token_released(struct tokens *t, uint64_t session, uint64_t ino);
 /* An earlier server noted that SESSION has TOKEN_STORE of INO. It has as long to come as to answer a revoke. 0 or -ENOMEM. */
@@ -96,5 +112,7 @@ void token_drop_session(struct tokens *t, uint64_t session);
 void token_detach_session(struct tokens *t, uint64_t session, uint64_t now_ms);
 void token_tick(struct tokens *t, uint64_t now_ms);
 size_t tokens_count(const struct tokens *t);
+/* Grants and listed inodes in memory, with those that have ended and are not freed yet. */
+size_t tokens_nr_records(const struct tokens *t);
 
 #endif

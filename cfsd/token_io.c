@@ -3,12 +3,15 @@
 #include "cfsd/token_io.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 #include "cfsd/commit.h"
 #include "cfsd/errand.h"
 #include "cfsd/fence.h"
 #include "common/bytes.h"
 #include "fs/meta_key.h"
+
+enum { FREED_ON_LOOP_MAX = 32768 };
 
 /* ---- revokes ---- */
 
@@ -28,16 +31,44 @@ static void note_told(void *ctx, uint64_t session, uint64_t ino)
 	recent_note(v->serving->told, ino, session, volume_now_ms(v));
 }
 
+static void note_all_told(struct volume *v, uint64_t session, uint64_t ino, uint32_t tokens)
+{
+	if (tokens & TOKEN_ATTR)
+		note_told(v, session, ino);
+	if (tokens & TOKEN_LISTING && !token_each_listed(v->serving->tokens, session, ino, note_told))
+		recent_note_all(v->serving->told, session, volume_now_ms(v));
+}
+
 static void on_revoke(void *ctx, uint64_t session, uint64_t ino, uint32_t tokens)
 {
 	struct volume *v = ctx;
 	struct msg_revoke_req req = { .fs = v->fs, .epoch = v->serving->epoch, .ino = ino, .tokens = tokens };
 
-	if (tokens & TOKEN_ATTR)
-		note_told(v, session, ino);
-	if (tokens & TOKEN_LISTING)
-		token_each_listed(v->serving->tokens, session, ino, note_told);
+	note_all_told(v, session, ino, tokens);
 	errand_call(v, MSG_revoke, &req, (struct errand){ .done = revoke_done, .session = session, .ino = ino, .number = tokens });
+}
+
+static void batch_done(struct volume *v, const struct errand *e, int status, const void *rep)
+{
+	(void)rep;
+	/* One that answers with an error has not understood, and meets the deadline, too. */
+	if (!status)
+		token_batch_revoked(v->serving->tokens, e->session, (uint32_t)e->number);
+}
+
+static void on_revoke_batch(void *ctx, const struct token_batch *b)
+{
+	__attribute__((cleanup(wire_writer_release))) struct wire_writer w = { 0 };
+	struct volume *v = ctx;
+	struct msg_revoke_batch_req req = { .fs = v->fs, .epoch = v->serving->epoch };
+
+	for (size_t i = 0; i < b->nr; i++) {
+		note_all_told(v, b->session, b->of[i].ino, b->of[i].tokens);
+		wire_put_handover(&w, &b->of[i]);
+	}
+	req.tokens = (struct wire_blob){ w.buf, (uint32_t)w.len };
+	if (!w.err)
+		errand_call(v, MSG_revoke_batch, &req, (struct errand){ .done = batch_done, .session = b->session, .number = b->number });
 }
 
 static void on_fenced(void *ctx, uint64_t session)
@@ -104,7 +135,33 @@ int token_io_restore_late(void *ctx, const void *key, size_t klen, const void *v
 	return 0;
 }
 
-const struct token_events token_io_events = { on_revoke, on_fenced, on_stores, on_voided };
+const struct token_events token_io_events = { on_revoke, on_fenced, on_stores, on_voided, on_revoke_batch };
+
+/* ---- the end ---- */
+
+static void free_tokens(uv_work_t *work)
+{
+	tokens_free(work->data);
+}
+
+static void tokens_freed(uv_work_t *work, int cancelled)
+{
+	if (cancelled)
+		free_tokens(work);
+	free(work);
+}
+
+void token_io_free(struct volume *v, struct tokens *tokens)
+{
+	uv_work_t *work = tokens && tokens_nr_records(tokens) > FREED_ON_LOOP_MAX ? malloc(sizeof(*work)) : NULL;
+
+	if (work)
+		work->data = tokens;
+	if (work && uv_queue_work(v->svc->conf.loop, work, free_tokens, tokens_freed) == 0)
+		return;
+	free(work);
+	tokens_free(tokens);
+}
 
 /* ---- grants ---- */
 

@@ -12,5 +12,7 @@ int token_io_restore(void *ctx, const void *key, size_t klen, const void *val, s
 int token_io_restore_late(void *ctx, const void *key, size_t klen, const void *val, size_t vlen);
 /* SESSION is here again, or has ended: no later server gets its old pages. */
 void token_io_not_away(struct volume *v, uint64_t session);
+/* As tokens_free(), but many are freed by a worker. */
+void token_io_free(struct volume *v, struct tokens *tokens);
 
 #endif

@@ -37,13 +37,22 @@ static unsigned int place_of(uint64_t thing)
 	return (unsigned int)(thing * 0x9e3779b97f4a7c15u >> (64 - PLACES_LOG2));
 }
 
-void recent_note(struct recent *r, uint64_t thing, uint64_t who, uint64_t now_ms)
+static void note(struct place *p, uint64_t who, uint64_t now_ms)
 {
-	struct place *p = &r->places[place_of(thing)];
-
 	if (p->last.who != who)
 		p->other = p->last;
 	p->last = (struct use){ who, now_ms };
+}
+
+void recent_note(struct recent *r, uint64_t thing, uint64_t who, uint64_t now_ms)
+{
+	note(&r->places[place_of(thing)], who, now_ms);
+}
+
+void recent_note_all(struct recent *r, uint64_t who, uint64_t now_ms)
+{
+	for (size_t i = 0; i < 1 << PLACES_LOG2; i++)
+		note(&r->places[i], who, now_ms);
 }
 
 bool recent_others(const struct recent *r, uint64_t thing, uint64_t who, uint64_t since_ms)

@@ -15,6 +15,8 @@ struct recent;
 int recent_new(struct recent **ret_r);
 void recent_free(struct recent *r);
 void recent_note(struct recent *r, uint64_t thing, uint64_t who, uint64_t now_ms);
+/* WHO may have used anything. */
+void recent_note_all(struct recent *r, uint64_t who, uint64_t now_ms);
 /* Has anybody but WHO used it at or after SINCE_MS? */
 bool recent_others(const struct recent *r, uint64_t thing, uint64_t who, uint64_t since_ms);
 

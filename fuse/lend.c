@@ -9,6 +9,7 @@
 #include "cluster/times.h"
 #include "common/log.h"
 #include "fs/op_row.h"
+#include "fs/own.h"
 #include "fuse/caller.h"
 #include "fuse/loans.h"
 
@@ -345,6 +346,16 @@ static int wait_if(struct lender *ld, bool must, uint64_t dir, mailbox_fn go, vo
 int lend_recall(struct fstree *t, uint64_t ino, uint32_t tokens, mailbox_fn go, void *ctx)
 {
 	return wait_if(t->lender, loans_recall(t->lender->loans, ino, tokens), 0, go, ctx);
+}
+
+int lend_recall_batch(struct fstree *t, struct wire_blob batch, mailbox_fn go, void *ctx)
+{
+	struct wire_handover h;
+	bool must = false;
+
+	while (own_next_handover(&batch, &h) > 0)
+		must |= loans_recall(t->lender->loans, h.ino, h.tokens);
+	return wait_if(t->lender, must, 0, go, ctx);
 }
 
 int lend_recall_all(struct fstree *t, mailbox_fn go, void *ctx)

@@ -24,9 +24,11 @@ void lend_change_ends(struct request *rq, int status, const void *rep);
 /* May one of NAME be under way? The cache forgets that with a revoke, and can learn the old name again meanwhile. */
 bool lend_is_changing(const struct fstree *t, uint64_t dir, const char *name);
 
-/* These three return 0 when the caller may go on, 1 when GO(CTX) will tell him to, or -ENOMEM. */
+/* These four return 0 when the caller may go on, 1 when GO(CTX) will tell him to, or -ENOMEM. */
 /* TOKENS of INO are taken back. */
 int lend_recall(struct fstree *t, uint64_t ino, uint32_t tokens, mailbox_fn go, void *ctx);
+/* BATCH: packed handovers, as in revoke_batch. */
+int lend_recall_batch(struct fstree *t, struct wire_blob batch, mailbox_fn go, void *ctx);
 int lend_recall_all(struct fstree *t, mailbox_fn go, void *ctx);
 /* The kernel asks for the attributes of INO, and may use names in it afterwards. */
 int lend_enter(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx);

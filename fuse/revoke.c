@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "fs/own.h"
 #include "fuse/lend.h"
 #include "fuse/ops.h"
 #include "fuse/pages.h"
@@ -53,7 +54,7 @@ static void on_revoke(void *m, struct rpc_conn *conn, struct rpc_req *rq, const 
 		answer(rq);
 }
 
-/* Everything is taken back, for another node is about to serve. */
+/* The tokens of many inodes are taken back. */
 struct recall {
 	struct fstree *t;
 	struct rpc_req *rq;
@@ -70,6 +71,41 @@ static void one_dropped(void *ctx)
 	free(rc);
 }
 
+static void forget(struct recall *rc, uint64_t ino, uint32_t tokens)
+{
+	struct fstree *t = rc->t;
+	struct vnode *in;
+
+	if (tokens & TOKEN_NAMES)
+		recent_note(t->told, ~ino, 0, uv_now(t->loop));
+	cache_forget(t->cache, ino, tokens);
+	fuse_op_let_go(t, ino);
+	in = tokens & TOKEN_DATA ? vnode_find(t->vnodes, ino) : NULL;
+	if (!in)
+		return;
+	rc->nr_left++;
+	pages_revoke(t, in, tokens, one_dropped, rc);
+}
+
+static void on_revoke_batch(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
+{
+	const struct msg_revoke_batch_req *msg = msg_;
+	struct fstree *t = served_over(m, conn, msg->fs);
+	struct wire_blob left = msg->tokens;
+	struct recall *rc = t && !lend_recall_batch(t, left, again, rq) ? malloc(sizeof(*rc)) : NULL;
+	struct wire_handover h;
+
+	if (!t)
+		answer(rq);
+	/* Without memory it is as if we had not heard. */
+	if (!rc)
+		return;
+	*rc = (struct recall){ t, rq, 1 };
+	while (own_next_handover(&left, &h) > 0)
+		forget(rc, h.ino, h.tokens);
+	one_dropped(rc);
+}
+
 static void drop_one(void *ctx, uint64_t ino)
 {
 	struct recall *rc = ctx;
@@ -82,6 +118,7 @@ static void drop_one(void *ctx, uint64_t ino)
 	pages_revoke(rc->t, in, TOKEN_DATA | TOKEN_STORE, one_dropped, rc);
 }
 
+/* Everything is taken back, for another node is about to serve. */
 static void on_recall(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
 {
 	const struct msg_recall_req *msg = msg_;
@@ -139,6 +176,7 @@ static void on_grown(void *m, struct rpc_conn *conn, struct rpc_req *rq, const v
 void revoke_listen(struct mount *m)
 {
 	rpc_handle(m->rpc, MSG_revoke, on_revoke, m);
+	rpc_handle(m->rpc, MSG_revoke_batch, on_revoke_batch, m);
 	rpc_handle(m->rpc, MSG_recall, on_recall, m);
 	rpc_handle(m->rpc, MSG_tenure_recall, on_tenure_recall, m);
 	rpc_handle(m->rpc, MSG_lock_recall, on_lock_recall, m);

@@ -15,6 +15,8 @@ struct trace {
 	uint64_t fenced[32];
 	size_t nr_fenced, nr_voided;
 	uint64_t storer; /* as noted of inode 10 */
+	struct token_batch batch; /* the last one */
+	size_t nr_batches;
 };
 
 static void on_revoke(void *ctx, uint64_t session, uint64_t ino, uint32_t tokens)
@@ -56,10 +58,18 @@ static void on_voided(void *ctx, uint64_t session, uint64_t ino)
 	((struct trace *)ctx)->nr_voided++;
 }
 
+static void on_revoke_batch(void *ctx, const struct token_batch *batch)
+{
+	struct trace *tr = ctx;
+
+	tr->batch = *batch;
+	tr->nr_batches++;
+}
+
 static struct tokens *tokens(struct trace *tr, size_t max)
 {
 	struct token_conf conf = { .revoke_ms = 1000, .fresh_ms = 500, .max_grants = max };
-	struct token_events events = { on_revoke, on_fenced, on_stores, on_voided };
+	struct token_events events = { on_revoke, on_fenced, on_stores, on_voided, on_revoke_batch };
 	struct tokens *t;
 
 	*tr = (struct trace){ 0 };
@@ -506,5 +516,93 @@ Test(token, old_listings_make_room_for_new_ones)
 	cr_assert_eq(list(t, 1, 11, 200, 20), TOKEN_LISTING);
 	cr_assert(tr.nr_revokes == 1 && tr.revokes[0].ino == 10);
 	cr_assert_eq(list(t, 1, 12, 300, 41), 0, "it was not given back yet");
+	tokens_free(t);
+}
+
+/* ---- many ---- */
+
+/* Of the N inodes from FIRST on. Returns how many were granted. */
+static size_t grant_many(struct tokens *t, uint64_t session, uint64_t first, size_t n)
+{
+	size_t granted = 0;
+
+	for (size_t i = 0; i < n; i++)
+		granted += !!grant(t, session, first + i, TOKEN_ATTR | TOKEN_DATA);
+	return granted;
+}
+
+Test(token, a_client_that_answers_is_never_refused)
+{
+	struct trace tr;
+	struct tokens *t = tokens(&tr, 1600);
+
+	grant(t, 2, 9, TOKEN_ATTR);
+	grant(t, 1, 10, CONTENT);
+	for (uint64_t first = 100; first < 20100; first += 50) {
+		cr_assert_eq(grant_many(t, 1, first, 50), 50);
+		token_batch_revoked(t, 1, tr.batch.number);
+		cr_assert_leq(tokens_count(t), 1200);
+	}
+	cr_assert(tr.batch.session == 1 && tr.batch.nr == 100 && tr.nr_batches < 200);
+	cr_assert_eq(tr.nr_revokes, 0);
+	cr_assert_not(token_is_alone(t, 1, 9), "who has few keeps them");
+	cr_assert_eq(tr.storer, 1, "what may be stored into is in no batch");
+	cr_assert(token_is_alone(t, 2, 100) && !token_is_alone(t, 2, 20099), "the oldest went");
+	tokens_free(t);
+}
+
+Test(token, a_batch_is_waited_for_like_any_revoke)
+{
+	struct trace tr;
+	struct tokens *t = tokens(&tr, 1600);
+
+	cr_assert_eq(grant_many(t, 1, 10, 1201), 1201);
+	cr_assert(tr.nr_batches == 1 && tr.batch.of[0].ino == 10 && tr.batch.of[0].tokens == (TOKEN_ATTR | TOKEN_DATA));
+	cr_assert_not(token_acquire(t, 2, &writing, 1, &op1, 0));
+	token_batch_revoked(t, 1, tr.batch.number + 1);
+	cr_assert_null(token_next_ready(t));
+	token_batch_revoked(t, 1, tr.batch.number);
+	cr_assert_eq(token_next_ready(t), &op1);
+	cr_assert_eq(tr.nr_revokes, 0);
+
+	cr_assert_eq(grant_many(t, 1, 10000, 1000), 1600 - 1101, "without answers the bound holds");
+	token_tick(t, 1000);
+	cr_assert_eq(tr.nr_fenced, 1);
+	tokens_free(t);
+}
+
+Test(token, what_is_handed_over_during_a_batch_outlasts_its_answer)
+{
+	struct trace tr;
+	struct tokens *t = tokens(&tr, 1600);
+
+	grant_many(t, 1, 10, 1201);
+	token_adopt(t, 1, 10, CONTENT, 0);
+	cr_assert_not(token_acquire(t, 2, &writing, 1, &op1, 0));
+	token_batch_revoked(t, 1, tr.batch.number);
+	cr_assert_null(token_next_ready(t));
+	cr_assert(tr.nr_revokes == 1 && tr.revokes[0].tokens == CONTENT, "pages go as a whole");
+	token_revoked(t, 1, 10, CONTENT);
+	cr_assert_eq(token_next_ready(t), &op1);
+	tokens_free(t);
+}
+
+Test(token, what_a_session_had_counts_no_more_before_it_is_freed)
+{
+	struct trace tr;
+	struct tokens *t = tokens(&tr, 1 << 20);
+
+	cr_assert_eq(list(t, 1, 5, 100000, TOKEN_EACH_MAX + 1), TOKEN_LISTING);
+	cr_assert_not(token_each_listed(t, 1, 5, NULL));
+	grant_many(t, 1, 10, 50000);
+	token_attach_session(t, 1, NULL, 0);
+	cr_assert_eq(tokens_count(t), 0);
+	cr_assert_gt(tokens_nr_records(t), 80000);
+	cr_assert(token_is_alone(t, 2, 40000) && token_is_alone(t, 2, 100001));
+	cr_assert_eq(grant(t, 1, 40000, TOKEN_ATTR), TOKEN_ATTR);
+	for (uint64_t now = 0; now < 20; now++)
+		token_tick(t, now);
+	cr_assert_eq(tokens_nr_records(t), 1);
+	cr_assert_not(token_is_alone(t, 2, 40000));
 	tokens_free(t);
 }

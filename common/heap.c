@@ -33,6 +33,8 @@ void heap_keep(struct heap *h, uv_loop_t *loop)
 {
 	mallopt(M_MMAP_THRESHOLD, MAPPED_FROM);
 	mallopt(M_TRIM_THRESHOLD, KEPT_MAX);
+	/* Small pieces are merged as they are freed. By itself malloc does that later, for a million of them in one go. */
+	mallopt(M_MXFAST, 0);
 	*h = (struct heap){ 0 };
 	uv_timer_init(loop, &h->timer);
 	h->timer.data = h;

@@ -57,6 +57,7 @@ struct cnode {
 	struct cdir *dir;
 	uint32_t tokens;
 	bool has_attr;
+	bool dropped;	  /* by cache_drop_attr(), and not told again: most of these have been removed */
 	bool loose_pages; /* the kernel may have some that came without a token, or under one that is gone */
 };
 
@@ -70,11 +71,11 @@ struct listed {
 
 struct cache {
 	struct table by_ino, listed_by_ino;
-	struct cnode *by_use, *dead_nodes;
+	struct cnode *by_use, *dropped, *dead_nodes;
 	struct listed *listed, *dead_listed;
 	struct cdir *dirs;
 	struct cname *dead_names;
-	size_t max_inodes, nr_names, max_names;
+	size_t nr_dropped, max_inodes, nr_names, max_names;
 	uint64_t stamp, evicted;
 	cache_changed_fn changed;
 	void *ctx;
@@ -155,6 +156,24 @@ static void sweep(struct cache *c, size_t n)
 		;
 }
 
+static void leave_list(struct cache *c, struct cnode *n)
+{
+	struct cnode **list = n->dropped ? &c->dropped : &c->by_use;
+
+	DL_DELETE(*list, n);
+	c->nr_dropped -= n->dropped;
+}
+
+static void put_first(struct cache *c, struct cnode *n, bool dropped)
+{
+	struct cnode **list = dropped ? &c->dropped : &c->by_use;
+
+	leave_list(c, n);
+	n->dropped = dropped;
+	DL_PREPEND(*list, n);
+	c->nr_dropped += dropped;
+}
+
 static void evict(struct cache *c, struct cnode *n)
 {
 	for (int k = 0; k < NR_LOST; k++)
@@ -163,7 +182,7 @@ static void evict(struct cache *c, struct cnode *n)
 		c->evicted = MAX(c->evicted, n->dir->lost_listing);
 	drop_names(c, n->dir);
 	table_remove(&c->by_ino, &n->link);
-	DL_DELETE(c->by_use, n);
+	leave_list(c, n);
 	free(n->dir);
 	free(n);
 }
@@ -202,13 +221,14 @@ static void outdate(struct cache *c, uint64_t ino, uint64_t change)
 void cache_clear(struct cache *c)
 {
 	DL_CONCAT(c->dead_nodes, c->by_use);
+	DL_CONCAT(c->dead_nodes, c->dropped);
 	DL_CONCAT(c->dead_listed, c->listed);
-	c->by_use = NULL;
+	c->by_use = c->dropped = NULL;
 	c->listed = NULL;
 	c->dirs = NULL;
 	table_release(&c->by_ino);
 	table_release(&c->listed_by_ino);
-	c->nr_names = 0;
+	c->nr_dropped = c->nr_names = 0;
 	c->evicted = ++c->stamp;
 }
 
@@ -230,18 +250,16 @@ static struct cnode *find(struct cache *c, uint64_t ino)
 {
 	struct cnode *n = table_find(&c->by_ino, ino);
 
-	if (n && n != c->by_use) {
-		DL_DELETE(c->by_use, n);
-		DL_PREPEND(c->by_use, n);
-	}
+	if (n && n != c->by_use)
+		put_first(c, n, n->dropped);
 	return n;
 }
 
 /* Makes room for KEEP, which was just added. */
 static void shrink(struct cache *c, const struct cnode *keep)
 {
-	while (c->by_ino.nr > c->max_inodes && c->by_use->prev != keep)
-		evict(c, c->by_use->prev);
+	if (c->by_ino.nr > c->max_inodes)
+		evict(c, c->by_use->prev != keep ? c->by_use->prev : c->dropped->prev);
 	shrink_listed(c);
 }
 
@@ -344,6 +362,8 @@ void cache_put_attr(struct cache *c, const struct wire_attr *attr, uint32_t toke
 	n->has_attr = tokens & TOKEN_ATTR;
 	n->tokens = (n->tokens & ~(uint32_t)TOKEN_ATTR) | (tokens & TOKEN_ATTR);
 	n->attr = *attr;
+	if (n->dropped)
+		put_first(c, n, false);
 }
 
 void cache_put_listed(struct cache *c, uint64_t dir, const struct wire_attr *attr, uint64_t stamp)
@@ -405,8 +425,12 @@ void cache_drop_attr(struct cache *c, uint64_t ino)
 {
 	struct cnode *n = find_or_add(c, ino);
 
-	if (n)
-		lose_attr(c, n);
+	if (!n)
+		return;
+	lose_attr(c, n);
+	put_first(c, n, true);
+	if (c->nr_dropped > CACHE_DROPPED_MAX)
+		evict(c, c->dropped->prev);
 }
 
 /* ---- names ---- */

@@ -26,6 +26,8 @@ struct cache;
 
 /* A longer listing is not given from memory: it would be sorted and copied in one go. */
 enum { CACHE_LISTING_MAX = 32768 };
+/* Only so many stay of the inodes whose attributes were dropped and not asked for again, lest removed files fill the cache. */
+enum { CACHE_DROPPED_MAX = 16384 };
 
 /* Limits: inodes, of 170 bytes each, and names of all directories together, of about 80; a long one counts as several. 0 or -ENOMEM. */
 int cache_new(size_t max_inodes, size_t max_names, struct cache **ret_cache);

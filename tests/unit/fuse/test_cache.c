@@ -489,3 +489,19 @@ Test(cache, what_the_server_wants_room_for_leaves_nothing_but_overtakes)
 	cr_assert_eq(size_of(c, FILE_INO + 1), -1, "also one that was not known");
 	cache_free(c);
 }
+
+Test(cache, removed_files_do_not_fill_it)
+{
+	struct cache *c;
+
+	cr_assert_eq(cache_new(1 << 20, 100, &c), 0);
+	cache_drop_attr(c, FILE_INO);
+	put_attr(c, FILE_INO, 1, ALL, cache_stamp(c));
+	for (uint64_t ino = 100; ino < 100 + 2 * CACHE_DROPPED_MAX; ino++) {
+		put_attr(c, ino, 1, ALL, cache_stamp(c));
+		cache_drop_attr(c, ino);
+	}
+	cr_assert_eq(cache_nr_inodes(c), CACHE_DROPPED_MAX + 1);
+	cr_assert_eq(size_of(c, FILE_INO), 10);
+	cache_free(c);
+}

@@ -9,6 +9,7 @@
 #include "fuse/ops.h"
 #include "fuse/pages.h"
 #include "fuse/reply.h"
+#include "fuse/settle.h"
 #include "wire/fileop.h"
 
 static void getattr_go(struct request *rq);
@@ -190,13 +191,27 @@ static void statfs_done(struct request *rq, int status, const void *rep)
 		reply_err(rq, status);
 }
 
+static void statfs_go(void *ctx, int status)
+{
+	struct request *rq = ctx;
+
+	if (status == -ESHUTDOWN) {
+		reply_err(rq, status);
+		return;
+	}
+	rq->soft_ms = FSTREE_PATIENCE_MS;
+	rq->msg.statfs.ino = rq->ino;
+	request_call(rq, MSG_statfs, statfs_done);
+}
+
+/*
+ * Given a mount point and no option, umount(8) goes by statfs(2) alone, and does not find its helper (umount_main.c). This request is all
+ * that the mount hears before it is gone, so it waits for the ships of all trees, as long as df(1) can be made to.
+ */
 void fuse_op_statfs(fuse_req_t req, fuse_ino_t ino)
 {
 	struct request *rq = request_new(req, ino == MOUNT_PROC_INO ? FUSE_ROOT_ID : ino);
 
-	if (!rq)
-		return;
-	rq->soft_ms = FSTREE_PATIENCE_MS;
-	rq->msg.statfs.ino = rq->ino;
-	request_call(rq, MSG_statfs, statfs_done);
+	if (rq && (ino != FUSE_ROOT_ID || fuse_req_ctx(req)->uid || settle_ships(rq->t->m, FSTREE_PATIENCE_MS, statfs_go, rq) < 0))
+		statfs_go(rq, 0);
 }

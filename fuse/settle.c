@@ -52,7 +52,8 @@ static void on_timer(uv_timer_t *timer)
 		end(s, waits ? -ETIMEDOUT : lost ? -EIO : 0);
 }
 
-int settle_all(struct mount *m, void (*done)(void *ctx, int status), void *ctx)
+/* SEND gets the ships of a tree under way. */
+static int begin(struct mount *m, void (*send)(struct fstree *t), uint32_t ms, void (*done)(void *ctx, int status), void *ctx)
 {
 	struct settling *s;
 	struct fstree *t;
@@ -62,16 +63,26 @@ int settle_all(struct mount *m, void (*done)(void *ctx, int status), void *ctx)
 	s = malloc(sizeof(*s) + n * sizeof(s->marks[0]));
 	if (!s)
 		return -ENOMEM;
-	*s = (struct settling){ .m = m, .done = done, .ctx = ctx, .until_ms = uv_now(m->loop) + BARRIER_MS };
+	*s = (struct settling){ .m = m, .done = done, .ctx = ctx, .until_ms = uv_now(m->loop) + ms };
 	LL_FOREACH(m->trees, t) {
 		s->marks[s->nr_marks++] = (struct settle_mark){ t, t->kept->last_ship, ships_nr_lost(t) };
-		tenure_give_up(t);
+		send(t);
 	}
 	uv_timer_init(m->loop, &s->timer);
 	s->timer.data = s;
 	uv_timer_start(&s->timer, on_timer, 0, LOOK_MS);
 	LL_PREPEND(m->settlings, s);
 	return 0;
+}
+
+int settle_all(struct mount *m, void (*done)(void *ctx, int status), void *ctx)
+{
+	return begin(m, tenure_give_up, BARRIER_MS, done, ctx);
+}
+
+int settle_ships(struct mount *m, uint32_t ms, void (*done)(void *ctx, int status), void *ctx)
+{
+	return begin(m, ships_send, ms, done, ctx);
 }
 
 void settle_stop(struct mount *m)

@@ -7,6 +7,8 @@
 
 /* Ends the tenures of all trees, and then calls DONE once, from the loop, with a status as of BARRIER_XATTR. 0, or -ENOMEM: it does not. */
 int settle_all(struct mount *m, void (*done)(void *ctx, int status), void *ctx);
+/* The same, but the tenures go on, and it waits for MS at most. */
+int settle_ships(struct mount *m, uint32_t ms, void (*done)(void *ctx, int status), void *ctx);
 /* Those that still wait end with -ESHUTDOWN. */
 void settle_stop(struct mount *m);
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """owned.py CASE HERE ELSEWHERE LOG: what a mount does with what it owns, for tests/system/owned.sh.
 
-HERE is a directory of the mount that is tried, ELSEWHERE the same by another mount, and LOG the first one's, at the level debug.
+HERE is a directory of the mount that is tried, which is in /run, ELSEWHERE the same by another mount, and LOG the first one's, at the level debug.
 A busy machine can end a tenure at any moment by letting it lie idle, so what needs one is tried several times.
 """
 import collections
@@ -19,7 +19,7 @@ TAKE, SHIP, FSYNC, CREATE, STATFS = 0x220, 0x221, 0x211, 0x205, 0x213
 TRIES = 8
 
 case, here, elsewhere, log = sys.argv[1], sys.argv[2], sys.argv[3], open(sys.argv[4], errors="replace")
-mount = os.path.dirname(here)
+mount = "/".join(here.split("/")[:3])
 
 
 def put(path, contents=b""):
@@ -77,7 +77,7 @@ def pid_of(*pattern):
 
 def daemon():
     """None: there is none just now."""
-    found = subprocess.run(["pgrep", "-nf", f"^[^ ]*/mount.fuse.cfs .*{mount}"], stdout=subprocess.PIPE, check=False).stdout
+    found = subprocess.run(["pgrep", "-nf", f"^[^ ]*/mount.fuse.cfs .*{mount}.log"], stdout=subprocess.PIPE, check=False).stdout
     return int(found) if found else None
 
 
@@ -323,12 +323,11 @@ def sync_writes():
 
 
 def waits_for_copies(begin):
-    """This node's copy stands still, so no ship is answered until it goes on, or has been left out a second later."""
+    """This node's copy stands still, so no ship is answered until it goes on, or has been left out a second later. HERE is not in the
+    mount's top filesystem, whose ships any question to its server would wait for."""
     copy = pid_of("-x", "cfsd")
     for d, there in new_dirs(1):
-        put(f"{d}/before")
         os.statvfs(d)
-        os.mknod(f"{d}/first")
         os.kill(copy, signal.SIGSTOP)
         stopped = time.monotonic()
         try:
@@ -339,12 +338,15 @@ def waits_for_copies(begin):
         finally:
             os.kill(copy, signal.SIGCONT)
         assert process.wait() == 0 and not early, "it has not waited"
-        subprocess.run(["pkill", "-KILL", "-f", f"cfs-holder .*{mount}|^[^ ]*/mount.fuse.cfs .*{mount}"], check=False)
+        subprocess.run(["pkill", "-KILL", "-f", f"^[^ ]*/(cfs-holder|mount.fuse.cfs) .*{mount}.log"], check=False)
         assert get(f"{there}/last") == b"word"
 
 
 def umount():
-    # Without -c it would ask the server for the size of the filesystem first, and wait for that.
+    waits_for_copies(lambda: subprocess.Popen(["umount", mount]))
+
+
+def umount_by_helper():
     waits_for_copies(lambda: subprocess.Popen(["umount", "-c", mount]))
 
 

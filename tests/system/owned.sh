@@ -20,9 +20,9 @@ owned_cleanup()
 }
 
 mount_as() { on node2 env CFS_LOG=debug sh -c 'mkdir "$0" && mount -t fuse.cfs -o "log=$0.log$1" cfs "$0"' "/run/$1" "${2:+,$2}"; }	# NAME [OPTION]
-try() # CASE [MOUNT]
+try() # CASE [MOUNT [DIRECTORY]]
 {
-	on node2 python3 "$lib/owned.py" "$1" "/run/${2:-owner}/t" /cluster/t "/run/${2:-owner}.log" || fail "the case $1"
+	on node2 python3 "$lib/owned.py" "$1" "/run/${2:-owner}/${3:-t}" "/cluster/${3:-t}" "/run/${2:-owner}.log" || fail "the case $1"
 }
 
 lab up 3
@@ -61,9 +61,10 @@ try sync_writes
 step "goto, umount and SIGTERM wait for the copies"
 try goto
 try barrier_is_roots
-for how in umount terminated; do
+on node1 cfs fs create other --at /cluster/other --server node1
+for how in umount umount_by_helper terminated; do
 	mount_as $how
-	try $how $how
+	try $how $how other
 done
 
 step "the daemon is killed again and again"

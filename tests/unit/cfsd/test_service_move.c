@@ -228,3 +228,27 @@ Test(service_move, the_only_one_just_ends)
 	cr_assert_eq(server(w), 1u);
 	world_free(w);
 }
+
+static int unowned(struct client *c)
+{
+	return call(c, MSG_fs_unowned, &(struct msg_fs_unowned_req){ FS, c->w->config.fs[0].epoch }, NULL, 0);
+}
+
+Test(service_move, ack_copies_is_in_force_when_the_last_tenure_has_ended)
+{
+	struct world *w = world_of(3);
+	struct client *c = client_new(w, 100);
+	struct msg_take_req take = { .h = hdr(c, 0, 0), .tenure = 7, .entry = "" };
+	struct msg_ship_req last = { .h = take.h, .tenure = 7, .number = 1, .flags = SHIP_LAST };
+
+	cr_assert_eq(unowned(c), -EBUSY, "a tenure could begin");
+	cr_assert_eq(call(c, MSG_take, &take, NULL, 0), 0);
+	w->config.fs[0].ack_copies = true;
+	set_in_sync(w, (uint32_t[]){ 1, 2, 3 }, 3, 1);
+	cr_assert_eq(unowned(c), -EBUSY);
+	cr_assert_eq(call(c, MSG_ship, &last, NULL, 0), 0);
+	cr_assert_eq(unowned(c), 0);
+	take.tenure = 9;
+	cr_assert_eq(call(c, MSG_take, &take, NULL, 0), -EBUSY);
+	world_free(w);
+}

@@ -161,7 +161,7 @@ static int add_tree(struct mount *m, uint32_t fs)
 	uv_timer_init(t->loop, &t->silence);
 	t->idle_timer.data = t->silence.data = t;
 	if (cache_new(CACHE_INODES, CACHE_NAMES, &t->cache) == 0 && vnodes_new(&t->vnodes) == 0 && walks_new(&t->walks) == 0 &&
-	    recent_new(&t->told) == 0 && filelocks_new(&t->locks) == 0)
+	    recent_new(&t->told) == 0 && recent_new(&t->stirred) == 0 && filelocks_new(&t->locks) == 0)
 		r = vnodes_keep(t->vnodes, m->kept, fs);
 	/* The kernel never looks the root up, but an fsync of it has to know of its changes, too. */
 	if (r == 0)
@@ -211,6 +211,7 @@ void fstree_free(struct fstree *t)
 	vnodes_free(t->vnodes);
 	walks_free(t->walks);
 	recent_free(t->told);
+	recent_free(t->stirred);
 	filelocks_free(t->locks);
 	shares_release(&t->lock_users);
 	uv_close((uv_handle_t *)&t->idle_timer, timer_closed);

@@ -35,7 +35,8 @@ struct fstree {
 	struct lender *lender; /* what the kernel caches of that (lend.h) */
 	struct vnodes *vnodes;
 	struct walks *walks;
-	struct recent *told;	     /* which thread was told of an inode lately, by a name of it; ~ino: others changed names in it */
+	struct recent *told;	     /* which thread was told of an inode lately, by a name of it */
+	struct recent *stirred;	     /* in which directories other mounts have changed names lately */
 	struct wire_attr root;	     /* as it was seen last, for those who only pass through (op_attr.c) */
 	bool root_guessed;	     /* the kernel was given that for want of a server, and may still go by it */
 	bool root_corrected;	     /* the notifier was given the truth since */

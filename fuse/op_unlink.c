@@ -75,7 +75,7 @@ static bool look_back(struct request *rq, uint64_t dir, const char *name)
 	 * and where other nodes make names he needs it for that (walk_refused()).
 	 */
 	return rq->seen && (recent_others(rq->t->told, rq->seen, thread, since) ||
-			    (walk_all_know(rq->t->walks, dir, name) && recent_others(rq->t->told, ~dir, UINT64_MAX, since)));
+			    (walk_all_know(rq->t->walks, dir, name) && recent_others(rq->t->stirred, dir, UINT64_MAX, since)));
 }
 
 void fuse_op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)

@@ -39,7 +39,7 @@ static void on_revoke(void *m, struct rpc_conn *conn, struct rpc_req *rq, const 
 	if (t && lend_recall(t, msg->ino, msg->tokens, again, rq))
 		return;
 	if (t && msg->tokens & TOKEN_NAMES)
-		recent_note(t->told, ~msg->ino, 0, uv_now(t->loop));
+		recent_note(t->stirred, msg->ino, 0, uv_now(t->loop));
 	if (t) {
 		cache_revoke(t->cache, msg->ino, msg->tokens);
 		fuse_op_let_go(t, msg->ino);

@@ -205,6 +205,30 @@ static void slow_down(struct run *r, uint32_t source)
 		links_cut(r->links, source, fs->want, true);
 }
 
+static void reach_mounts(void *arg)
+{
+	struct node *source = arg;
+
+	for (unsigned i = 0; i < source->run->scenario.nr_machines; i++)
+		links_cut(source->run->links, source->p.proc, SIM_CLIENT(i), false);
+}
+
+static void split(struct node *source)
+{
+	struct run *r = source->run;
+	struct world *w = &r->sim.world;
+
+	world_log(w, source->p.proc, "no node hears another");
+	for (uint32_t p = 1; p <= SIM_NODES; p++)
+		cut_ways(r, p, 0, false);
+	for (unsigned i = 0; i < r->scenario.nr_machines; i++)
+		links_cut(r->links, source->p.proc, SIM_CLIENT(i), true);
+	r->hurry_until = w->now + HURRY_MS * MS;
+	/* Its lease ends while it waits for the last ships to be committed. */
+	world_after(w, 0, world_between(w, 300 * MS, 450 * MS), reach_mounts, source, NULL);
+	world_after(w, 0, world_between(w, 500 * MS, 900 * MS), heal, r, NULL);
+}
+
 static void ambush(void *arg)
 {
 	struct node *source = arg;
@@ -245,8 +269,12 @@ int __wrap_fault_hit(enum fault_point point)
 	}
 	if (point == FAULT_fs_move_recall && n->run->learning)
 		slow_mount(n->run);
-	if (world_chance(w, 300000))
+	if (n->run->scenario.ambush == AMBUSH_SPLIT) {
+		if (point == FAULT_fs_move_recall && !n->run->over)
+			split(n);
+	} else if (world_chance(w, 300000)) {
 		world_after(w, 0, world_between(w, 1, world_chance(w, 500000) ? 300 : 5 * MS), ambush, n, NULL);
+	}
 	return 0;
 }
 

@@ -51,6 +51,7 @@ enum ambush {
 	AMBUSH_DEAF,  /* the server hears no other node any more, a mount none but the server */
 	AMBUSH_MOUNT, /* a mount is cut off */
 	AMBUSH_SLOW,  /* what the server sends to the next one takes long: that is nothing to lose a copy for */
+	AMBUSH_SPLIT, /* no node hears another from the recall on, which reaches the mounts late: the move fails with much uncommitted */
 };
 
 /* Faults in a fixed order (plots.c). The looker is a machine whose programs change nothing meanwhile. */

@@ -30,7 +30,7 @@ static void choose_moves(struct world *w, struct scenario *sc)
 	sc->moves = true;
 	sc->wish_us = 600 * MS;
 	/* Who serves shall not stay in sync, now and then: then nobody has to ask it any more. */
-	if (sc->ambush && sc->ambush != AMBUSH_SLOW) {
+	if (sc->ambush && sc->ambush < AMBUSH_SLOW) {
 		sc->stops = world_chance(w, 400000);
 		sc->disks = !sc->stops && world_chance(w, 500000);
 	}
@@ -55,7 +55,7 @@ static const struct kind {
 	struct scenario given;
 	void (*choose)(struct world *w, struct scenario *sc);
 } kinds[] = {
-	{ "storm", 28, { .plot = PLOT_NONE }, choose_storm },
+	{ "storm", 27, { .plot = PLOT_NONE }, choose_storm },
 	{ "calm", 4, { .plot = PLOT_NONE }, NULL },
 	{ "node-crashes", 2, { .mishap = "node-dies-at-work" }, NULL },
 	{ "flicker", 3, { .mishap = "node-dies-at-work", .power = true }, NULL },
@@ -70,6 +70,7 @@ static const struct kind {
 	{ "moves-deaf", 3, { .ambush = AMBUSH_DEAF }, choose_moves },
 	{ "moves-mount", 3, { .ambush = AMBUSH_MOUNT }, choose_moves },
 	{ "moves-slow", 1, { .ambush = AMBUSH_SLOW }, choose_moves },
+	{ "moves-split", 1, { .ambush = AMBUSH_SPLIT }, choose_moves },
 	{ "failover", 5, { .plot = PLOT_FAILOVER }, NULL },
 	{ "latecomer", 4, { .plot = PLOT_LATECOMER }, NULL },
 	{ "island", 4, { .plot = PLOT_ISLAND }, NULL },

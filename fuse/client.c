@@ -246,11 +246,19 @@ static void do_probe(struct client *cl)
 	}
 }
 
+/* A session_open that was sent behind OP, and before its answer came, has replaced what OP was given at the server. */
+static bool is_outdated(const struct client *cl, const struct client_op *op)
+{
+	return (cl->core.state == CORE_OPENING || op->core.session != cl->core.session) && op_needs(op->type, op->req).restated;
+}
+
 static void on_reply(void *ctx, int status, const void *rep)
 {
 	struct client_op *op = ctx;
 	struct client *cl = op->client;
 
+	if (!status && is_outdated(cl, op))
+		status = -EREMCHG;
 	if (!cl->closing)
 		step(cl, &(struct core_event){ .kind = CORE_EV_REPLY, .op = &op->core, .status = status }, rep);
 }

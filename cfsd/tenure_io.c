@@ -350,8 +350,11 @@ void tenure_io_ship(struct request *r)
 	 */
 	if (!s || s == -EREMCHG || (store_is_unreadable(v->store) && handover_is_under_way(v)))
 		return;
-	if (was_alive)
+	/* The end is recorded before the mount can hear of it, or the next server would wait for ships that it has dropped. */
+	if (was_alive) {
 		t->mount = TENURE_OUTLIVED;
+		judge(v, t);
+	}
 	if (was_alive || has_cargo)
 		fence_session(v, session, "send a ship that fits");
 }

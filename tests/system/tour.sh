@@ -87,7 +87,19 @@ same_tree()
 		{ head "$work/diff"; fail "names or modes of $2 differ, seen from $1"; }
 }
 
-unpack() { on "$1" sh -c "mkdir $2 && tar -xf - -C $2 --strip-components=1 --no-same-owner" <"$TARBALL.tar"; }
+unpack_input() { on "$1" sh -c "mkdir $2 && tar -xf - -C $2 --strip-components=1 --no-same-owner"; }
+unpack() { unpack_input "$@" <"$TARBALL.tar"; }
+
+# The archive in small pieces, and never its last tenth, until the FILE is there: at full speed the unpack is over before anything can happen to it.
+trickle_until() # FILE
+{
+	local piece=$(($(stat -c %s "$TARBALL.tar") / 500)) sent=0
+	until [[ -e $1 || ! -d ${1%/*} ]]; do
+		((sent++ >= 450)) || dd bs="$piece" count=1 status=none
+		sleep 0.03
+	done
+	cat
+} <"$TARBALL.tar"
 
 # ---- steps -------------------------------------------------------------------------------------
 
@@ -235,7 +247,7 @@ step_failover()
 	tell "A second unpack on ${nodes[0]}; ${nodes[1]} appends and fsyncs a record at a time; $server serves."
 	ON_LIMIT=300 on "${nodes[1]}" "$BIN/recorder" /cluster/records 20 >"$work/records" 2>"$work/record-errors" &
 	rec=$!
-	ON_LIMIT=300 unpack "${nodes[0]}" /cluster/two 2>"$work/unpack-errors" &
+	trickle_until "$work/killed" | ON_LIMIT=300 unpack_input "${nodes[0]}" /cluster/two 2>"$work/unpack-errors" &
 	pid=$!
 	eventually 60 "a tenth of the files is there" unpacked "${nodes[1]}" 10
 	move_server "${nodes[1]}"
@@ -243,6 +255,7 @@ step_failover()
 	eventually 60 "a fifth of the files is there" unpacked "${nodes[1]}" 5
 	from=$(date +%s%N)
 	lab kill "$server"
+	touch "$work/killed"
 	tell "Killed the file server, $server, in the middle of it."
 	wait "$pid" || { cat "$work/unpack-errors"; fail "the second unpack"; }
 	tell "The unpack went on and ended without an error; ${nodes[1]} checks it."

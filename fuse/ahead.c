@@ -8,7 +8,7 @@ enum { MISSES = 4, PAUSE = 128, ENTRIES_FIRST = 32, ENTRIES_MAX = 512, USED_ONE_
 
 static void ahead_pause(struct ahead *a)
 {
-	*a = (struct ahead){ .misses = -PAUSE, .under_way = a->under_way };
+	*a = (struct ahead){ .misses = -PAUSE, .under_way = a->under_way, .overtaken = a->overtaken };
 }
 
 void ahead_hit(struct ahead *a)
@@ -29,11 +29,19 @@ unsigned ahead_miss(struct ahead *a)
 	return a->entries;
 }
 
-void ahead_done(struct ahead *a, bool kept)
+void ahead_changed(struct ahead *a)
 {
+	a->overtaken = true;
+}
+
+bool ahead_done(struct ahead *a, bool granted)
+{
+	bool kept = granted && a->under_way && !a->overtaken;
+
 	a->under_way = false;
 	if (!kept)
 		ahead_pause(a);
+	return kept;
 }
 
 void ahead_revoked(struct ahead *a)

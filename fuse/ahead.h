@@ -17,14 +17,20 @@ struct ahead {
 	uint16_t hits;	  /* since then */
 	uint16_t entries; /* that it was to have; 0: there was none */
 	bool under_way;
+	bool overtaken; /* by a change of this mount */
 };
 
 /* A name was found in memory. */
 void ahead_hit(struct ahead *a);
 /* The server had to be asked for a name, and had it. Returns how many entries behind it are to be fetched now, or 0. */
 unsigned ahead_miss(struct ahead *a);
-/* The stretch has come. KEPT: with the tokens to keep it. */
-void ahead_done(struct ahead *a, bool kept);
+/*
+ * A name has been changed from here. The kernel keeps that apart from its own listings, but knows nothing of a stretch, which may be
+ * answered from a state without it.
+ */
+void ahead_changed(struct ahead *a);
+/* The stretch has come. GRANTED: with the tokens to keep it. Returns whether it may be kept. */
+bool ahead_done(struct ahead *a, bool granted);
 /* Another mount changes the directory or something in it. */
 void ahead_revoked(struct ahead *a);
 

@@ -66,10 +66,10 @@ static void stretch_done(struct request *rq, int status, const void *rep_)
 	struct vnode *dir = vnode_find(rq->t->vnodes, rq->ino);
 	const struct msg_readdir_rep *rep = rep_;
 
-	if (!status)
+	if (dir && ahead_done(&dir->ahead, !status && rep->dir_tokens & TOKEN_LISTING))
 		cache_put_entries(rq->t->cache, rq->ino, rep->entries, rep->dir_tokens, rq->stamp);
 	if (dir)
-		ahead_done(&dir->ahead, !status && rep->dir_tokens & TOKEN_LISTING);
+		vnode_settle(rq->t->vnodes, dir);
 	request_free(rq);
 }
 

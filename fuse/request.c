@@ -132,6 +132,7 @@ static void note_changed(struct request *rq, uint64_t ino)
 
 	if (!in)
 		return;
+	ahead_changed(&in->ahead);
 	vnode_keep(rq->t->vnodes, in);
 	vnode_changed(in, rq->op.sent_losses - 1);
 }

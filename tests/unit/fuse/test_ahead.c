@@ -53,6 +53,22 @@ Test(ahead, what_cannot_be_kept_is_seldom_fetched)
 	cr_assert_lt(look_up(&(struct ahead){ 0 }, 10000, 1, false).stretches, 100);
 }
 
+Test(ahead, a_stretch_that_an_own_change_has_overtaken_is_not_kept)
+{
+	struct ahead a = { 0 };
+
+	ahead_changed(&a);
+	while (!ahead_miss(&a))
+		;
+	cr_assert(ahead_done(&a, true));
+	a = (struct ahead){ 0 };
+	while (!ahead_miss(&a))
+		;
+	ahead_changed(&a);
+	ahead_revoked(&a);
+	cr_assert(!ahead_done(&a, true));
+}
+
 Test(ahead, one_stretch_is_under_way_at_most)
 {
 	struct ahead a = { 0 };

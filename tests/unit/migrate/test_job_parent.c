@@ -7,10 +7,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* One that nobody has just now. */
+/* One that nobody has just now, that the kernel is far from giving out, and that a test beside this one does not choose. */
 static pid_t free_number(void)
 {
-	pid_t n = 31000;
+	pid_t n = 1000 + (getpid() + 15000) % 30000;
 
 	while (kill(n, 0) == 0)
 		n++;

@@ -92,24 +92,25 @@ int attach_proc(const char *dir, char *path, size_t len, int *ret_fd)
 /* What a handle of a FUSE inode consists of: the kernel's FILEID_INO64_GEN. */
 enum { HANDLE_TYPE = 0x81, HANDLE_WORDS = 3 };
 
-void attach_look(const char *dir, uint64_t ino)
+uint64_t attach_look(const char *dir, uint64_t ino, bool anew)
 {
 	const uint32_t id[HANDLE_WORDS] = { (uint32_t)(ino >> 32), (uint32_t)ino };
 	union {
 		struct file_handle h;
 		uint32_t room[sizeof(struct file_handle) / 4 + HANDLE_WORDS];
 	} u = { .h = { .handle_bytes = sizeof(id), .handle_type = HANDLE_TYPE } };
-	struct statx st;
+	struct statx st = { 0 };
 	int fd;
 
 	memcpy(u.h.f_handle, id, sizeof(id));
 	if (unshare(CLONE_FS) < 0 || chdir(dir) < 0)
-		return;
+		return 0;
 	fd = open_by_handle_at(AT_FDCWD, &u.h, O_PATH | O_CLOEXEC);
 	if (fd >= 0) {
-		statx(fd, "", AT_EMPTY_PATH | AT_STATX_FORCE_SYNC, STATX_SIZE, &st);
+		statx(fd, "", AT_EMPTY_PATH | (anew ? AT_STATX_FORCE_SYNC : AT_STATX_DONT_SYNC), STATX_SIZE, &st);
 		close(fd);
 	}
 	if (chdir("/") < 0)
 		log_warn("mount", "%s stays in use: %s", dir, strerror(errno));
+	return st.stx_size;
 }

@@ -17,8 +17,11 @@ int attach_fs(const char *source, const char *dir, unsigned long flags, int *ret
 int attach_proc(const char *dir, char *path, size_t len, int *ret_fd);
 /* Takes the second away again. */
 void attach_remove_proc(const char *path);
-/* Makes the kernel ask for the attributes of the filesystem's inode INO, which it knows; for a thread that may wait for the answer. */
-void attach_look(const char *dir, uint64_t ino);
+/*
+ * The size that the kernel has for the filesystem's inode INO, or 0 if it does not tell. ANEW makes it ask for the attributes first.
+ * Either way this is for a thread that may wait for the loop.
+ */
+uint64_t attach_look(const char *dir, uint64_t ino, bool anew);
 
 /* Is the cluster's filesystem mounted on DIR, and nothing over it? */
 bool attach_is_mounted(const char *dir);

@@ -4,7 +4,7 @@
  * share none. The lock is held for list work only.
  *
  * What is about one inode is done in order, other inodes do not wait for it: a notification may wait for a READ, that for another mount's pages,
- * and that mount in the same way for ours of another file.
+ * and that mount in the same way for ours of another file. What a READ itself waits for therefore has crews of its own.
  */
 #include "fuse/inval.h"
 
@@ -36,6 +36,7 @@ struct item {
 	const char *name; /* to expire in DIR; INO is its lane then */
 	uint64_t dir;
 	bool asks;
+	uint64_t *ret_size; /* It only peeks. */
 	char *unmount; /* instead of an inode */
 	uint64_t size; /* 0: its pages are dropped; else it has become so long */
 	bool *ret_known;
@@ -64,7 +65,7 @@ struct inval {
 	struct fuse_session *se;
 	const char *dir;
 	struct mailbox *mb;
-	struct crew *crews, *by_fs[JUNCTION_FS_MAX + 1]; /* the loop's */
+	struct crew *crews, *by_fs[JUNCTION_FS_MAX + 1], *askers, *peekers; /* the loop's */
 	pthread_mutex_t lock;
 	bool stop; /* under the lock */
 };
@@ -136,7 +137,11 @@ static void carry_out(struct inval *iv, struct item *it)
 		return;
 	}
 	if (it->asks) {
-		attach_look(iv->dir, it->ino);
+		attach_look(iv->dir, it->ino, true);
+		return;
+	}
+	if (it->ret_size) {
+		*it->ret_size = attach_look(iv->dir, it->ino, false);
 		return;
 	}
 	if (it->unmount) {
@@ -191,7 +196,7 @@ static int add_thread(struct inval *iv, struct crew *c)
 	return -r;
 }
 
-static int add_crew(struct inval *iv, uint32_t fs)
+static int add_crew(struct inval *iv, struct crew **ret_crew)
 {
 	struct crew *c = calloc(1, sizeof(*c));
 	int r;
@@ -205,18 +210,21 @@ static int add_crew(struct inval *iv, uint32_t fs)
 		return r;
 	}
 	c->next = iv->crews;
-	iv->crews = iv->by_fs[fs] = c;
+	iv->crews = *ret_crew = c;
 	return 0;
 }
 
-/* A tree that cannot get a crew shares the first one from then on, which keeps its notifications in order. */
+/* Who cannot get a crew shares the first one from then on, which keeps its notifications in order. */
+static struct crew *crew_at(struct inval *iv, struct crew **place)
+{
+	if (!*place && add_crew(iv, place) < 0)
+		*place = iv->by_fs[JUNCTION_ROOT_FS];
+	return *place;
+}
+
 static struct crew *crew_of(struct inval *iv, uint64_t fuse_ino)
 {
-	uint32_t fs = junction_fs_of(fuse_ino);
-
-	if (!iv->by_fs[fs] && add_crew(iv, fs) < 0)
-		iv->by_fs[fs] = iv->by_fs[JUNCTION_ROOT_FS];
-	return iv->by_fs[fs];
+	return crew_at(iv, &iv->by_fs[junction_fs_of(fuse_ino)]);
 }
 
 int inval_new(struct fuse_session *se, const char *dir, struct mailbox *mb, struct inval **ret_inval)
@@ -230,7 +238,7 @@ int inval_new(struct fuse_session *se, const char *dir, struct mailbox *mb, stru
 	iv->dir = dir;
 	iv->mb = mb;
 	pthread_mutex_init(&iv->lock, NULL);
-	r = add_crew(iv, JUNCTION_ROOT_FS);
+	r = add_crew(iv, &iv->by_fs[JUNCTION_ROOT_FS]);
 	if (r) {
 		free(iv);
 		return r;
@@ -285,16 +293,14 @@ static bool hand_over(struct inval *iv, struct crew *c, struct item *it)
 	return false;
 }
 
-static void push(struct inval *iv, struct item *it)
+static void push(struct inval *iv, struct crew *c, struct item *it)
 {
-	struct crew *c = crew_of(iv, it->name ? it->dir : it->ino);
-
 	/* Without one more thread it only has to wait. */
 	if (!hand_over(iv, c, it) && c->nr_threads < THREADS_MAX)
 		add_thread(iv, c);
 }
 
-static void tell(struct inval *iv, const struct item *what)
+static void give(struct inval *iv, struct crew *c, const struct item *what)
 {
 	struct item *it = calloc(1, sizeof(*it));
 
@@ -305,7 +311,12 @@ static void tell(struct inval *iv, const struct item *what)
 		return;
 	}
 	*it = *what;
-	push(iv, it);
+	push(iv, c, it);
+}
+
+static void tell(struct inval *iv, const struct item *what)
+{
+	give(iv, crew_of(iv, what->ino), what);
 }
 
 void inval_pages(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx)
@@ -325,7 +336,7 @@ int inval_name(struct inval *iv, uint64_t fuse_dir, const char *name, mailbox_fn
 	if (!it)
 		return -ENOMEM;
 	*it = (struct item){ .ino = UINT64_MAX - fuse_dir % NAME_LANES, .name = name, .dir = fuse_dir, .done = done, .ctx = ctx };
-	push(iv, it);
+	push(iv, crew_of(iv, fuse_dir), it);
 	return 0;
 }
 
@@ -338,6 +349,17 @@ void inval_grown(struct inval *iv, uint64_t fuse_ino, uint64_t size, bool *ret_k
 void inval_ask(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx)
 {
 	tell(iv, &(struct item){ .ino = fuse_ino, .asks = true, .done = done, .ctx = ctx });
+}
+
+void inval_ask_now(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx)
+{
+	give(iv, crew_at(iv, &iv->askers), &(struct item){ .ino = fuse_ino, .asks = true, .done = done, .ctx = ctx });
+}
+
+void inval_peek(struct inval *iv, uint64_t fuse_ino, uint64_t *ret_size, mailbox_fn done, void *ctx)
+{
+	*ret_size = 0;
+	give(iv, crew_at(iv, &iv->peekers), &(struct item){ .ino = fuse_ino, .ret_size = ret_size, .done = done, .ctx = ctx });
 }
 
 bool inval_is_asking(struct inval *iv, uint32_t thread)
@@ -357,7 +379,7 @@ void inval_unmount(struct inval *iv, const char *dir)
 		return;
 	it->unmount = strdup(dir);
 	if (it->unmount)
-		push(iv, it);
+		push(iv, crew_of(iv, 0), it);
 	else
 		free(it);
 }

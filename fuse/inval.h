@@ -34,7 +34,14 @@ void inval_grown(struct inval *iv, uint64_t fuse_ino, uint64_t size, bool *ret_k
  * ignore it, comes from this thread alone. Then DONE.
  */
 void inval_ask(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx);
-/* Is it this that THREAD asks for? Nothing may be waited for then. */
+/*
+ * The same out of turn, for an inode whose notifications may wait for a READ. They can overtake the answer, and DONE may wait for
+ * that READ as well.
+ */
+void inval_ask_now(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx);
+/* Finds out, out of turn and without waiting for a page, which size the kernel has now; 0 if it does not tell. Then DONE. */
+void inval_peek(struct inval *iv, uint64_t fuse_ino, uint64_t *ret_size, mailbox_fn done, void *ctx);
+/* Is it one of these that THREAD asks for? Nothing may be waited for then. */
 bool inval_is_asking(struct inval *iv, uint32_t thread);
 /* Detaches the mount point: from here because it may write back pages, which the loop has to serve. */
 void inval_unmount(struct inval *iv, const char *dir);

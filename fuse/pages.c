@@ -7,6 +7,7 @@
 #include "fuse/pages.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "fuse/caller.h"
 #include "fuse/inval.h"
@@ -26,6 +27,8 @@ enum { AGAIN_MS = 1 };
 enum { STUCK_MS = 10 };
 /* So often the kernel is made to ask for a size while programs keep it from believing the answer. */
 enum { ASKS_MAX = 3 };
+/* So often a READ finds that the kernel still has too large a size before it is answered all the same. A revoke may wait for it. */
+enum { CUTS_MAX = 100 };
 
 /* So long after a revoke its pages are not worth having. */
 enum { CONTENDED_MS = 1000 };
@@ -316,18 +319,97 @@ static void on_asked(void *ctx)
 			return;
 		}
 	}
+	if (in && in->nr_asks)
+		in->nr_asks--;
 	if (a->go)
 		a->go(a->ctx);
 	free(a);
 }
 
-bool pages_tell_size(struct fstree *t, const struct vnode *in, uint64_t size, mailbox_fn go, void *ctx)
+bool pages_tell_size(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn go, void *ctx)
 {
 	struct asking *a = size == in->kernel_size || !t->m->inval ? NULL : malloc(sizeof(*a));
 
 	if (!a)
 		return false;
 	*a = (struct asking){ .t = t, .ino = in->ino, .nr_upsets = in->nr_upsets, .go = go, .ctx = ctx };
+	in->nr_asks++;
 	inval_ask(t->m->inval, fstree_fuse_ino(t, in->ino), on_asked, a);
+	return true;
+}
+
+/* A READ that waits until the kernel knows that the file was cut. */
+struct cut {
+	struct mount *m;
+	fuse_ino_t number;
+	struct pages_end *end;
+	mailbox_fn go;
+	void *ctx;
+	uv_timer_t timer;
+};
+
+/* A notification may have overtaken the answer. */
+static void on_asked_now(void *ctx)
+{
+	struct notice *n = ctx;
+	struct vnode *in = vnode_find(n->t->vnodes, n->ino);
+
+	free(n);
+	if (!in)
+		return;
+	in->cutting = false;
+	in->kernel_size = VNODE_SIZE_UNSURE;
+	in->nr_upsets++;
+}
+
+/* The kernel takes the new size and then waits for the pages behind it, so nobody waits for the end of this question. */
+static void ask_now(struct fstree *t, struct vnode *in)
+{
+	struct notice *n = in->cutting ? NULL : malloc(sizeof(*n));
+
+	if (!n)
+		return;
+	*n = (struct notice){ .t = t, .ino = in->ino };
+	in->cutting = true;
+	inval_ask_now(t->m->inval, fstree_fuse_ino(t, in->ino), on_asked_now, n);
+}
+
+static void on_peeked(void *ctx)
+{
+	struct cut *c = ctx;
+
+	uv_close((uv_handle_t *)&c->timer, timer_closed);
+	if (c->m->inval)
+		c->go(c->ctx);
+}
+
+static void on_cut_timer(uv_timer_t *timer)
+{
+	struct cut *c = timer->data;
+
+	if (!is_over(c->m, timer))
+		inval_peek(c->m->inval, c->number, &c->end->size, on_peeked, c);
+}
+
+static bool may_be_longer(const struct vnode *in, const struct pages_end *end, uint64_t size)
+{
+	if (end->passes)
+		return size < end->size;
+	/* While the notifier asks, its thread may not have got to the answer that kernel_size is from. */
+	return size < MAX(end->size, in->kernel_size) || in->nr_asks || in->cutting;
+}
+
+bool pages_cut(struct fstree *t, struct vnode *in, uint64_t size, struct pages_end *end, mailbox_fn go, void *ctx)
+{
+	struct cut *c = t->m->inval && end->passes < CUTS_MAX && may_be_longer(in, end, size) ? malloc(sizeof(*c)) : NULL;
+
+	if (!c)
+		return false;
+	*c = (struct cut){ .m = t->m, .number = fstree_fuse_ino(t, in->ino), .end = end, .go = go, .ctx = ctx };
+	uv_timer_init(t->loop, &c->timer);
+	c->timer.data = c;
+	if (end->passes)
+		ask_now(t, in);
+	uv_timer_start(&c->timer, on_cut_timer, end->passes++ ? AGAIN_MS : 0, 0);
 	return true;
 }

@@ -29,6 +29,19 @@ void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn d
  * size, and the kernel ignores one to what it asked before a notification, and goes by the size it has. So that one is made right
  * first, by a question that no notification can overtake. GO(CTX) then. False: it is right, GO is not called.
  */
-bool pages_tell_size(struct fstree *t, const struct vnode *in, uint64_t size, mailbox_fn go, void *ctx);
+bool pages_tell_size(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn go, void *ctx);
+
+/* What a READ knows of the size that its kernel goes by. */
+struct pages_end {
+	uint64_t size;	 /* It is in->kernel_size when the READ comes, and later what the kernel itself has said. */
+	uint32_t passes; /* So often the kernel was asked. */
+};
+
+/*
+ * The server's answer to a READ ends with the file, at SIZE. The kernel fills the rest of the pages with zeros, and if a notification has
+ * overtaken the READ it also keeps the size that it has: up to there programs would get the zeros. So that size is made right first.
+ * GO(CTX) then, and the READ is to be sent again. False: the answer may be given.
+ */
+bool pages_cut(struct fstree *t, struct vnode *in, uint64_t size, struct pages_end *end, mailbox_fn go, void *ctx);
 
 #endif

@@ -9,6 +9,7 @@
 #define CFS_FUSE_REQUEST_H
 
 #include "fuse/fstree.h"
+#include "fuse/pages.h"
 
 typedef void (*request_done)(struct request *rq, int status, const void *rep);
 
@@ -23,6 +24,7 @@ struct request {
 	uint64_t unique; /* the kernel's number of it (channel.h); 0: the mount's own */
 	uint64_t stamp; /* of the cache, when the call was made */
 	uint64_t revoked; /* in->nr_revoked then */
+	struct pages_end end; /* READ */
 	struct request *next; /* in a list of those who wait for the same thing, or of free ones */
 	uint64_t came_ms, asked; /* tenure.c: when the call was made; what it has had asked for last, */
 	uint32_t nr_takes;	 /* and how often */

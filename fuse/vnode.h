@@ -54,6 +54,8 @@ struct vnode {
 	uint64_t nr_loose;     /* times that the kernel may have got pages without a token */
 	bool void_pages;       /* what it writes back of them now is refused (ships.c) */
 	bool dropping;	       /* the notifier is at its pages */
+	bool cutting;	       /* it has the kernel ask for the size out of turn */
+	uint32_t nr_asks;      /* times that it has the kernel ask, under way */
 	uint32_t nr_upsets;    /* replies to WRITEs and short READs: the kernel ignores attributes asked for before */
 	uint64_t kernel_size;  /* of the file, as the kernel has it, or VNODE_SIZE_UNSURE */
 	uint64_t kernel_change; /* of the attributes that it was told last */

@@ -228,14 +228,17 @@ pid_t __wrap_gettid(void)
 	return INT32_MAX;
 }
 
-void __wrap_attach_look(const char *dir, uint64_t ino)
+uint64_t __wrap_attach_look(const char *dir, uint64_t ino, bool anew)
 {
+	uint64_t size;
+
 	(void)dir;
 	task_set_tag((uint32_t)gettid());
 	task_enter_kernel();
-	kernel_look(os_self->kernel, ino);
+	size = kernel_look(os_self->kernel, ino, anew);
 	task_leave_kernel();
 	task_set_tag(0);
+	return size;
 }
 
 int __wrap_umount2(const char *target, int flags)

@@ -160,8 +160,9 @@ static int add_tree(struct mount *m, uint32_t fs)
 	uv_timer_init(t->loop, &t->idle_timer);
 	uv_timer_init(t->loop, &t->silence);
 	t->idle_timer.data = t->silence.data = t;
-	if (cache_new(CACHE_INODES, CACHE_NAMES, &t->cache) == 0 && vnodes_new(&t->vnodes) == 0 && walks_new(&t->walks) == 0 &&
-	    recent_new(&t->told) == 0 && recent_new(&t->stirred) == 0 && filelocks_new(&t->locks) == 0)
+	if (cache_new(CACHE_INODES, CACHE_NAMES, &t->cache) == 0 && vnodes_new(&t->vnodes) == 0 &&
+	    walks_new(&kept_head(m->kept)->refusals, fs, &t->walks) == 0 && recent_new(&t->told) == 0 &&
+	    recent_new(&t->stirred) == 0 && filelocks_new(&t->locks) == 0)
 		r = vnodes_keep(t->vnodes, m->kept, fs);
 	/* The kernel never looks the root up, but an fsync of it has to know of its changes, too. */
 	if (r == 0)

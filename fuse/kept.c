@@ -13,7 +13,7 @@
 #include "cluster/junction.h"
 #include "fuse/cargo.h"
 
-#define FORMAT UINT64_C(0x4346534b00000003) /* "CFSK", 3: to be raised when anything in kept.h changes */
+#define FORMAT UINT64_C(0x4346534b00000004) /* "CFSK", 4: to be raised when anything in kept.h changes */
 
 struct record {
 	uint64_t fs; /* 0: the record is free */

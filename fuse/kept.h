@@ -19,6 +19,7 @@
 #include "fs/op_row.h"
 #include "fuse/channel.h"
 #include "fuse/client_core.h"
+#include "fuse/walk.h"
 #include "wire/message.h"
 
 struct kept;
@@ -49,6 +50,7 @@ struct kept_head {
 	uint32_t alone;	 /* the one filesystem that is mounted; 0: all are */
 	struct channel_init fs_init, proc_init;
 	char dir[PATH_MAX], proc_dir[PATH_MAX]; /* where the mounts are (attach.h) */
+	struct walk_refusals refusals;
 };
 
 /* Tables of records. Each record belongs to one filesystem. */

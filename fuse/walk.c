@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 /* The second walk follows at once. But it asks the server for each directory on the way, and that may be busy. */
-enum { PLACES = 4096, AGAIN_MS = 1000, FOUND_MS = 10000 };
+enum { PLACES = WALK_PLACES, AGAIN_MS = 1000, FOUND_MS = 10000 };
 
 struct entry {
 	uint64_t dir, name;
@@ -24,23 +24,24 @@ struct walk {
 	uint32_t thread;
 	/* A rename looks two names up before it asks. */
 	struct told told[2];
-	struct entry refused;
-	uint64_t refused_ms;
-	struct wire_attr found; /* ino 0: nothing was refused */
 };
 
 struct walks {
 	struct walk places[PLACES];
 	struct told to_all[PLACES]; /* by walk_hash() */
 	uint64_t order;
+	struct walk_refusals *refusals;
+	uint32_t fs;
 };
 
-int walks_new(struct walks **ret_w)
+int walks_new(struct walk_refusals *refusals, uint32_t fs, struct walks **ret_w)
 {
 	struct walks *w = calloc(1, sizeof(*w));
 
 	if (!w)
 		return -ENOMEM;
+	w->refusals = refusals;
+	w->fs = fs;
 	*ret_w = w;
 	return 0;
 }
@@ -125,21 +126,23 @@ uint64_t walk_seen(const struct walks *w, uint32_t thread, uint64_t dir, const c
 void walk_refused(struct walks *w, uint32_t thread, uint64_t dir, const char *name, const struct wire_attr *found,
 		  uint64_t now_ms)
 {
-	struct walk *k = find_or_take(w, thread);
+	if (thread)
+		w->refusals->places[thread % PLACES] = (struct walk_refusal){ thread, w->fs, dir, entry_of(dir, name).name, now_ms, *found };
+}
 
-	if (!k)
-		return;
-	k->refused = entry_of(dir, name);
-	k->refused_ms = now_ms;
-	k->found = *found;
+static struct walk_refusal *refusal_of(struct walks *w, uint32_t thread)
+{
+	struct walk_refusal *k = &w->refusals->places[thread % PLACES];
+
+	return k->found.ino && k->thread == thread && k->fs == w->fs ? k : NULL;
 }
 
 bool walk_found(struct walks *w, uint32_t thread, uint64_t dir, const char *name, uint64_t now_ms,
 		struct wire_attr *ret_found)
 {
-	const struct walk *k = find(w, thread);
+	const struct walk_refusal *k = refusal_of(w, thread);
 
-	if (!k || !k->found.ino || now_ms >= k->refused_ms + FOUND_MS || !is_same(k->refused, entry_of(dir, name)))
+	if (!k || now_ms >= k->at_ms + FOUND_MS || !is_same((struct entry){ k->dir, k->name }, entry_of(dir, name)))
 		return false;
 	*ret_found = k->found;
 	/* Of a directory the kernel asks nothing more before it refuses it. */
@@ -150,10 +153,10 @@ bool walk_found(struct walks *w, uint32_t thread, uint64_t dir, const char *name
 
 void walk_arrived(struct walks *w, uint32_t thread, uint64_t ino)
 {
-	const struct walk *k = find(w, thread);
+	struct walk_refusal *k = refusal_of(w, thread);
 
 	if (k && k->found.ino == ino)
-		w->places[thread % PLACES].found.ino = 0;
+		k->found.ino = 0;
 }
 
 static void renumber(struct walk_place *p)

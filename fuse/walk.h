@@ -14,8 +14,19 @@
 
 struct walks;
 
-/* 0 or -ENOMEM. */
-int walks_new(struct walks **ret_w);
+enum { WALK_PLACES = 4096 };
+
+/* The opens that were sent round (walk_refused()), of all trees. The daemon may die between the two attempts, so these are kept (kept.h). */
+struct walk_refusals {
+	struct walk_refusal {
+		uint32_t thread, fs;
+		uint64_t dir, name, at_ms;
+		struct wire_attr found; /* Its number is 0 when nothing was refused. */
+	} places[WALK_PLACES];
+};
+
+/* For the tree of FS. REFUSALS is borrowed. 0 or -ENOMEM. */
+int walks_new(struct walk_refusals *refusals, uint32_t fs, struct walks **ret_w);
 void walks_free(struct walks *w);
 /* For tables by name. */
 uint64_t walk_hash(uint64_t dir, const char *name);

@@ -4,11 +4,12 @@
 
 #include "fuse/walk.h"
 
+static struct walk_refusals refusals;
 static struct walks *w;
 
 static void setup(void)
 {
-	cr_assert_eq(walks_new(&w), 0);
+	cr_assert_eq(walks_new(&refusals, 1, &w), 0);
 }
 
 static void teardown(void)
@@ -64,6 +65,20 @@ Test(walk, second_attempt)
 	cr_assert_not(walk_found(w, 5, 1, "a", 10100, &got), "it never came");
 }
 
+Test(walk, the_next_daemon_knows_what_was_refused)
+{
+	struct wire_attr found = { .ino = 10, .mode = S_IFREG }, got;
+
+	walk_refused(w, 5, 1, "a", &found, 100);
+	walks_free(w);
+	cr_assert_eq(walks_new(&refusals, 2, &w), 0);
+	cr_assert_not(walk_found(w, 5, 1, "a", 200, &got), "that is another filesystem");
+	walks_free(w);
+	cr_assert_eq(walks_new(&refusals, 1, &w), 0);
+	cr_assert(walk_found(w, 5, 1, "a", 200, &got));
+	cr_assert_eq(got.ino, 10);
+}
+
 /* mv of a directory that another node has moved: the kernel's first look-up fails, inside of it. */
 Test(walk, directory_that_was_moved_elsewhere)
 {
@@ -94,7 +109,7 @@ Test(walk, a_lent_name_is_seen_without_a_look_up)
 {
 	struct walks *all;
 
-	cr_assert_eq(walks_new(&all), 0);
+	cr_assert_eq(walks_new(&refusals, 1, &all), 0);
 	walk_told(all, 5, 1, "x", 10);
 	walk_told_all(all, 1, "x", 11);
 	cr_assert_eq(walk_seen(all, 5, 1, "x"), 11);

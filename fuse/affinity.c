@@ -6,15 +6,16 @@
 #include "fuse/affinity.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <sched.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
-#include "common/cleanup.h"
 #include "common/log.h"
 #include "fuse/affinity_core.h"
+#include "fuse/caller.h"
 
 /* This is the number of a field in proc_pid_stat(5). The real-time priority is the next. */
 #define STAT_PROCESSOR 39
@@ -27,27 +28,12 @@ struct affinity {
 	cpu_set_t home; /* While it is bound: where it may run otherwise. */
 };
 
-static int read_of(uint32_t thread, const char *file, char *text, size_t size)
-{
-	_cleanup_close_ int fd = -1;
-	char path[64];
-	ssize_t n;
-
-	snprintf(path, sizeof(path), "/proc/%" PRIu32 "/task/%" PRIu32 "/%s", thread, thread, file);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	n = fd < 0 ? -1 : read(fd, text, size - 1);
-	if (n < 0)
-		return -errno;
-	text[n] = 0;
-	return 0;
-}
-
 static struct affinity_times times_of(uint32_t thread)
 {
 	struct affinity_times t;
 	char text[96];
 
-	if (read_of(thread, "schedstat", text, sizeof(text)) < 0 || sscanf(text, "%" SCNu64 " %" SCNu64, &t.ran_ns, &t.waited_ns) != 2)
+	if (caller_read(thread, "schedstat", text, sizeof(text)) < 0 || sscanf(text, "%" SCNu64 " %" SCNu64, &t.ran_ns, &t.waited_ns) != 2)
 		return (struct affinity_times){ 0 };
 	return t;
 }
@@ -58,7 +44,7 @@ static int cpu_of(uint32_t thread)
 	char text[1024], *p;
 	int cpu, priority;
 
-	if (read_of(thread, "stat", text, sizeof(text)) < 0)
+	if (caller_read(thread, "stat", text, sizeof(text)) < 0)
 		return AFFINITY_FREE;
 	p = strrchr(text, ')');
 	for (int field = 2; p && field < STAT_PROCESSOR; field++)

@@ -6,7 +6,9 @@
 #include "fuse/caller.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/bytes.h"
+#include "common/cleanup.h"
 
 static void put(struct wire_writer *w, uint32_t v)
 {
@@ -116,17 +119,39 @@ int caller_proof(uint32_t thread, struct wire_blob *ret_proof)
 	return 0;
 }
 
+int caller_read(uint32_t thread, const char *file, char *text, size_t size)
+{
+	_cleanup_close_ int fd = -1;
+	char path[64];
+	ssize_t n;
+
+	snprintf(path, sizeof(path), "/proc/%" PRIu32 "/task/%" PRIu32 "/%s", thread, thread, file);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	n = fd < 0 ? -1 : read(fd, text, size - 1);
+	if (n < 0)
+		return -errno;
+	text[n] = 0;
+	return 0;
+}
+
+/* What follows TAG, with which a line other than the first begins; "" if there is no such line. */
+static const char *field_of(const char *text, const char *tag)
+{
+	const char *at = strstr(text, tag);
+
+	return at ? at + strlen(tag) : "";
+}
+
 int caller_argument(uint32_t thread, unsigned int nr, unsigned long *ret_value)
 {
 	unsigned long args[6];
-	FILE *f = open_of(thread, "syscall");
-	int n;
+	char text[256];
+	int n = caller_read(thread, "syscall", text, sizeof(text));
 
-	if (!f)
-		return -errno;
+	if (n < 0)
+		return n;
 	/* "running" when it is in none. */
-	n = fscanf(f, "%*d %lx %lx %lx %lx %lx %lx", &args[0], &args[1], &args[2], &args[3], &args[4], &args[5]);
-	fclose(f);
+	n = sscanf(text, "%*d %lx %lx %lx %lx %lx %lx", &args[0], &args[1], &args[2], &args[3], &args[4], &args[5]);
 	if (n <= (int)nr || nr >= 6)
 		return -ENODATA;
 	*ret_value = args[nr];
@@ -135,50 +160,39 @@ int caller_argument(uint32_t thread, unsigned int nr, unsigned long *ret_value)
 
 uint64_t caller_writes(uint32_t thread)
 {
-	uint64_t calls = 0;
-	char *line = NULL;
-	size_t size = 0;
-	char file[32];
-	FILE *f;
+	char text[256];
 
-	snprintf(file, sizeof(file), "task/%" PRIu32 "/io", thread);
-	f = open_of(thread, file);
-	if (!f)
-		return 0;
-	while (getline(&line, &size, f) > 0)
-		if (sscanf(line, "syscw: %" SCNu64, &calls) == 1)
-			break;
-	free(line);
-	fclose(f);
-	return calls + 1;
+	return caller_read(thread, "io", text, sizeof(text)) < 0 ? 0 : strtoull(field_of(text, "\nsyscw:"), NULL, 10) + 1;
+}
+
+bool caller_is_killed(uint32_t thread)
+{
+	char text[4096];
+	uint64_t pending;
+
+	if (caller_read(thread, "status", text, sizeof(text)) < 0)
+		return false;
+	pending = strtoull(field_of(text, "\nSigPnd:"), NULL, 16) | strtoull(field_of(text, "\nShdPnd:"), NULL, 16);
+	return pending & 1u << (SIGKILL - 1);
 }
 
 /* The letter of ps(1); 0: cannot be told. Reading `stat` would wait for a thread in execve(2), which may wait for us. */
 static char state_of(uint32_t thread)
 {
-	FILE *f = open_of(thread, "status");
-	char line[256], state = 0;
+	char text[256];
+	int r = caller_read(thread, "status", text, sizeof(text));
 
-	if (!f)
-		return errno == ENOENT || errno == ESRCH ? 'X' : 0;
-	while (fgets(line, sizeof(line), f) && sscanf(line, "State: %c", &state) != 1)
-		;
-	fclose(f);
-	return state;
+	if (r < 0)
+		return r == -ENOENT || r == -ESRCH ? 'X' : 0;
+	return *field_of(text, "\nState:\t");
 }
 
 /* Nanoseconds on a processor, plus one; 0: cannot be told. */
 static uint64_t time_of(uint32_t thread)
 {
-	FILE *f = open_of(thread, "schedstat");
-	uint64_t ns;
-	int n;
+	char text[96];
 
-	if (!f)
-		return 0;
-	n = fscanf(f, "%" SCNu64, &ns);
-	fclose(f);
-	return n == 1 ? ns + 1 : 0;
+	return caller_read(thread, "schedstat", text, sizeof(text)) < 0 ? 0 : strtoull(text, NULL, 10) + 1;
 }
 
 /* The reply made it runnable. So it has gone on if it sleeps again, or has run a hundred times as long as a reply takes. */

@@ -14,6 +14,12 @@
  */
 int caller_proof(uint32_t thread, struct wire_blob *ret_proof);
 
+/* The beginning of a thread's FILE in /proc, as a string of at most SIZE bytes. 0 or -errno. */
+int caller_read(uint32_t thread, const char *file, char *text, size_t size);
+
+/* Is SIGKILL pending for it? The kernel turns every fatal signal into that one. */
+bool caller_is_killed(uint32_t thread);
+
 /* Argument NR of the system call that THREAD waits in. 0, or -errno: it is not known, or waits in none. */
 int caller_argument(uint32_t thread, unsigned int nr, unsigned long *ret_value);
 

@@ -4,13 +4,9 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
-#include "common/cleanup.h"
 #include "fuse/caller.h"
 #include "fuse/channel.h"
 #include "fuse/lend.h"
@@ -94,35 +90,13 @@ struct wire_cred request_cred(const struct request *rq)
 	return (struct wire_cred){ .uid = ctx->uid, .gid = ctx->gid };
 }
 
-/* Is SIGKILL pending for thread PID? The kernel turns every fatal signal into it; others must not end a request. */
-static bool is_being_killed(pid_t pid)
-{
-	char path[64], text[4096];
-	_cleanup_close_ int fd = -1;
-	ssize_t n;
-
-	snprintf(path, sizeof(path), "/proc/%d/status", (int)pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	n = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
-	if (n < 0)
-		return false;
-	text[n] = '\0';
-	for (const char *tag = "SigPnd:\0ShdPnd:\0"; *tag; tag += strlen(tag) + 1) {
-		const char *at = strstr(text, tag);
-
-		if (at && (strtoull(at + strlen(tag), NULL, 16) & (1u << (9 - 1))))
-			return true;
-	}
-	return false;
-}
-
 static void on_interrupt(fuse_req_t freq, void *data)
 {
 	struct request *rq = data;
 
 	if (rq->interrupted)
 		rq->interrupted(rq);
-	else if (is_being_killed(fuse_req_ctx(freq)->pid))
+	else if (caller_is_killed((uint32_t)fuse_req_ctx(freq)->pid))
 		client_interrupt(rq->t->client, &rq->op);
 }
 

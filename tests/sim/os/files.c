@@ -132,11 +132,16 @@ int __wrap_open(const char *path, int flags, ...)
 		return __real_open(path, flags, 0600);
 	if (!strcmp(path, "/dev/fuse"))
 		return file_new(FUSE);
+	/* Of a thread only its signals are known. */
+	if (strstr(path, "/task/") && !strstr(path, "/status")) {
+		errno = ENOENT;
+		return -1;
+	}
 	fd = file_new(TEXT);
 	if (!strcmp(path, "/proc/sys/kernel/random/boot_id"))
 		snprintf(file_of(fd)->text, 64, "%08x-%027u", os_self->boots, 0);
 	else if (!strncmp(path, "/proc/", 6) && strstr(path, "/status"))
-		snprintf(file_of(fd)->text, 64, "SigPnd:\t%016x\n",
+		snprintf(file_of(fd)->text, 64, "Name:\tprogram\nSigPnd:\t%016x\n",
 			 kernel_is_killed(os_self->kernel, atoi(path + 6)) ? 1u << 8 : 0);
 	else if (strcmp(path, "/dev/null"))
 		abort();

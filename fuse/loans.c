@@ -18,6 +18,8 @@
 enum { BAR_FACTOR = 20, BAR_MIN_MS = 10, BAR_SHUT_MS = 200, BAR_PEACE_MS = 50, BAR_MAX_MS = 2000, BAR_PLACES = 1021 };
 /* The kernel's ticks can come late, so a loan is remembered a little longer than it should last. */
 enum { SLACK_MS = 20 };
+/* While nothing is recalled, loans that have run out are looked for only so often. */
+enum { SWEEP_MS = 40 };
 /* A reply lends a name and attributes; renames can add other names. */
 enum { TAKEN_MAX = 4 };
 
@@ -65,7 +67,7 @@ struct loans {
 	struct loans_waiter *waiters;
 	size_t nr_recalled_attrs, nr_recalled_names;
 	size_t nr_recallers; /* waiters without a directory: nothing is lent until they have dropped their tokens */
-	uint64_t all_shut_ms, last_ticket;
+	uint64_t all_shut_ms, sweep_ms, last_ticket;
 	uint64_t barred_until_ms[BAR_PLACES]; /* inodes share places */
 };
 
@@ -339,6 +341,9 @@ void loans_turn(struct loans *l)
 
 	HASH_ITER(hh, l->takers, t, next_taker)
 		look_at(l, t, now);
+	if (!l->nr_recalled_attrs && !l->nr_recalled_names && now < l->sweep_ms)
+		return;
+	l->sweep_ms = now + SWEEP_MS;
 	HASH_ITER(hh, l->loans, n, next)
 		advance(l, n, now);
 }

@@ -10,8 +10,11 @@
 #include "common/log.h"
 #include "fuse/cargo.h"
 
-/* So long a change waits for company. A ship costs three machines as much as a dozen changes cost this one. */
-enum { GATHER_MS = 4 };
+/*
+ * So long a change waits for company, and so many times that if the company keeps coming. A ship costs three machines as much as a
+ * dozen changes cost this one.
+ */
+enum { GATHER_MS = 4, GATHERS_MAX = 3, COMPANY = 8 };
 /* Not even a soft mount gives a ship up: its programs were answered. */
 #define NEVER_MS (UINT64_MAX / 2)
 
@@ -31,6 +34,7 @@ struct ships {
 	uv_timer_t timer;
 	struct cargo *loading;	      /* of the next ship; NULL: none yet */
 	struct wire_writer handovers; /* the same */
+	unsigned nr_gathers, nr_loaded; /* So often it has waited, and so many changes have come in the last wait. */
 	struct ship *under_way;	      /* by their numbers */
 	size_t nr_cargoes;
 	uint64_t nr_lost;
@@ -62,7 +66,8 @@ static void lose(struct ship *sh, const char *why)
 
 	if (!sh->cargo)
 		return;
-	log_warn("mount", "changes below %s that had not left this node are lost, in filesystem %u: %s", sh->t->m->conf.dir, sh->t->fs, why);
+	if (s->lost_last != UINT64_MAX)
+		log_warn("mount", "changes below %s that had not left this node are lost, in filesystem %u: %s", sh->t->m->conf.dir, sh->t->fs, why);
 	for (size_t at = 0; batch_next(sh->packed.keys.p, sh->packed.keys.len, &at, &it) > 0;)
 		if (*(const char *)it.key == META_INODE)
 			note_lost_inode(sh->t, meta_key_inode(it.key, it.klen));
@@ -183,7 +188,12 @@ bool ships_owe(const struct fstree *t, uint64_t number)
 
 static void on_timer(uv_timer_t *timer)
 {
-	ships_send(((struct ships *)timer->data)->t);
+	struct ships *s = timer->data;
+	bool busy = s->nr_loaded >= COMPANY;
+
+	s->nr_loaded = 0;
+	if (!busy || ++s->nr_gathers == GATHERS_MAX)
+		ships_send(s->t);
 }
 
 int ships_make_room(struct fstree *t, const struct txn *txn, uint64_t first_ino, uint64_t end_ino)
@@ -205,7 +215,8 @@ int ships_make_room(struct fstree *t, const struct txn *txn, uint64_t first_ino,
 	s->loading->number = ++t->kept->last_ship;
 	s->loading->first_ino = first_ino;
 	s->loading->end_ino = end_ino;
-	uv_timer_start(&s->timer, on_timer, GATHER_MS, 0);
+	s->nr_gathers = s->nr_loaded = 0;
+	uv_timer_start(&s->timer, on_timer, GATHER_MS, GATHER_MS);
 	return 1;
 }
 
@@ -225,6 +236,7 @@ void ships_load(struct fstree *t, const struct txn *txn, const struct kept_answe
 		__atomic_store_n(&k->unique, answer->unique, __ATOMIC_RELEASE);
 	}
 	cargo_add(c, txn);
+	t->ships->nr_loaded++;
 }
 
 void ships_send_if_full(struct fstree *t)

@@ -496,7 +496,7 @@ int owned_reap(struct owned *o, uint64_t ino, struct txn *txn)
 	return r < 0 ? r : txn_error(txn);
 }
 
-int owned_apply(struct owned *o, const struct txn *txn)
+int owned_apply(struct owned *o, const struct txn *txn, uint64_t ship)
 {
 	struct owned_inode *in;
 	struct batch_item it;
@@ -512,6 +512,7 @@ int owned_apply(struct owned *o, const struct txn *txn)
 		in = find_or_add(o, ino, true);
 		if (!in || set_key(o, in, &it) < 0)
 			return -ENOMEM;
+		in->ship = ship;
 		in->nr_changes += is_name(it.key);
 		if (*(const char *)it.key == META_INODE && !it.val)
 			freed = ino;

@@ -20,6 +20,7 @@ struct owned_inode {
 	uint32_t granted;   /* tokens that the mount has given its cache, and the server does not know of */
 	bool held;	    /* it is open here, and the server does not know that either */
 	uint64_t linger_ms; /* it has no name, and stays until then for who is on the way to it */
+	uint64_t ship;	    /* It carries the last change. */
 	uint32_t nr_changes; /* of a directory's names, since some of them were asked for */
 
 	struct owned_key **keys; /* in their order */
@@ -73,7 +74,7 @@ int owned_run(struct owned *o, struct op_env *env, enum msg_type type, const voi
 int owned_reap(struct owned *o, uint64_t ino, struct txn *txn);
 /* After LACKS_QUOTA: what TXN needs, as a take asks for it. */
 int owned_needed_quota(const struct owned *o, const struct txn *txn, struct batch *b);
-/* TXN has happened. 1: it has freed an inode; 0; or -ENOMEM: O is of no more use. */
-int owned_apply(struct owned *o, const struct txn *txn);
+/* TXN has happened, and will leave with SHIP. 1: it has freed an inode; 0; or -ENOMEM: O is of no more use. */
+int owned_apply(struct owned *o, const struct txn *txn, uint64_t ship);
 
 #endif

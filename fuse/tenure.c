@@ -262,24 +262,34 @@ static void prepare_change(struct tenure *te, const struct request *rq, const st
 	}
 }
 
-/* The server ends locks and TOKEN_STORE with the last hold, so it has to know of that one. */
-static void prepare_read(struct tenure *te, const struct op_needs *needs)
+/* The server ends locks and TOKEN_STORE with the last hold, so it has to know of that one. True: it is told with the next ship. */
+static bool prepare_read(struct tenure *te, const struct op_needs *needs)
 {
 	struct owned_inode *in = find(te, needs->inodes[0].ino);
+	bool tells = in && (needs->by == OP_BY_LOCKS || needs->inodes[0].wants & TOKEN_STORE);
 
-	if (in && (needs->by == OP_BY_LOCKS || needs->inodes[0].wants & TOKEN_STORE))
+	if (tells)
 		hand_over(te->t, in, 0, 0);
+	return tells;
 }
 
-/* APART: it is about an inode that is not owned, unless that was until it was freed. */
+/* Has all that was changed here of the inode that is lacking left already? Of one that is not owned it has, unless it was freed. */
+static bool is_apart(const struct tenure *te, struct owned_lack lack)
+{
+	const struct owned_inode *in = lack.what == LACKS_SERVER ? find(te, lack.ino) : NULL;
+
+	return lack.what == LACKS_INODE || (in && in->ship <= client_last_ship(te->t->client));
+}
+
+/* APART: if it changes nothing, the changes that have not left do not concern it. */
 static void ask_server(struct tenure *te, struct request *rq, const struct op_needs *needs, bool apart)
 {
 	struct fstree *t = te->t;
 
 	if (rq->op.core.change)
 		prepare_change(te, rq, needs);
-	else
-		prepare_read(te, needs);
+	else if (prepare_read(te, needs))
+		apart = false;
 	if (!apart || rq->op.core.change || needs->lists || te->freed_in > client_last_ship(t->client))
 		ships_send(t); /* O3 */
 	if (!rq->op.core.change || !t->snaps || !t->change_waits(rq))
@@ -420,7 +430,7 @@ static int commit(struct tenure *te, const struct kept_answer *answer)
 	if (r <= 0)
 		return r;
 	ships_load(te->t, &te->txn, answer);
-	r = owned_apply(te->owned, &te->txn);
+	r = owned_apply(te->owned, &te->txn, client_last_ship(te->t->client) + 1);
 	if (r < 0)
 		abort(); /* out of memory: the next daemon ships it, and answers the kernel */
 	if (r)
@@ -576,7 +586,7 @@ static void route(struct tenure *te, struct request *rq)
 		return;
 	for (size_t i = rq->nr_takes ? subjects_of(&needs, subjects) : 0; i-- > 0;)
 		set_back(vnode_find(te->t->vnodes, subjects[i]), AFTER_REFUSAL);
-	ask_server(te, rq, &needs, needs.closes || lack.what == LACKS_INODE);
+	ask_server(te, rq, &needs, needs.closes || is_apart(te, lack));
 }
 
 void tenure_submit(struct request *rq)

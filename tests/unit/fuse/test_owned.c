@@ -139,7 +139,7 @@ static bool run_here(struct pair *p, enum msg_type type, const void *req, union 
 		return !lack.what;
 	cr_assert(cargo_with(p->cargo, &p->txn));
 	cargo_add(p->cargo, &p->txn);
-	cr_assert_geq(owned_apply(p->o, &p->txn), 0);
+	cr_assert_geq(owned_apply(p->o, &p->txn, 1), 0);
 	p->nr_local++;
 	return true;
 }

@@ -208,6 +208,7 @@ void fstree_free(struct fstree *t)
 	tenure_stop(t);
 	lend_stop(t);
 	snaps_release(t);
+	early_release(t);
 	cache_free(t->cache);
 	vnodes_free(t->vnodes);
 	walks_free(t->walks);

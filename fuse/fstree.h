@@ -9,6 +9,7 @@
 #include "fuse/cache.h"
 #include "fuse/client.h"
 #include "fuse/kept.h"
+#include "fuse/early.h"
 #include "fuse/mount.h"
 #include "fuse/vnode.h"
 
@@ -48,6 +49,8 @@ struct fstree {
 	struct vnode *idle;
 	size_t nr_idle;
 	uv_timer_t idle_timer;
+
+	struct early early[EARLY_PLACES];
 
 	/* op_lock.c */
 	struct filelocks *locks; /* held here */
@@ -104,6 +107,12 @@ static inline void fstree_note_guess(struct fstree *t)
 static inline bool fstree_cache_usable(struct fstree *t)
 {
 	return client_is_fresh(t->client);
+}
+
+/* The attributes of INO, if they may be answered from memory now. */
+static inline bool fstree_cached_attr(struct fstree *t, uint64_t ino, struct wire_attr *ret_attr)
+{
+	return fstree_cache_usable(t) && cache_get_attr(t->cache, ino, ret_attr);
 }
 
 #endif

@@ -90,7 +90,7 @@ static void getattr_go(struct request *rq)
 {
 	struct wire_attr attr;
 
-	if (fstree_cache_usable(rq->t) && cache_get_attr(rq->t->cache, rq->ino, &attr)) {
+	if (fstree_cached_attr(rq->t, rq->ino, &attr)) {
 		answer(rq, &attr);
 		return;
 	}

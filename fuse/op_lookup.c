@@ -34,7 +34,7 @@ static void cross(struct request *rq, uint32_t fs)
 
 	if (r < 0) {
 		reply_err(rq, r);
-	} else if (fstree_cache_usable(rq->t) && cache_get_attr(rq->t->cache, FUSE_ROOT_ID, &rq->t->root)) {
+	} else if (fstree_cached_attr(rq->t, FUSE_ROOT_ID, &rq->t->root)) {
 		reply_entry(rq, &rq->t->root);
 	} else {
 		rq->soft_ms = FSTREE_PATIENCE_MS;

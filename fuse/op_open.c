@@ -259,6 +259,21 @@ static void open_done(struct request *rq, int status, const void *rep_)
 	drop_open(t, in);
 }
 
+static void ask_open(struct request *rq, struct vnode *in)
+{
+	bool reads = (rq->fi.flags & (O_ACCMODE | O_DIRECT)) == O_RDONLY;
+	struct fstree *t = rq->t;
+
+	in->state = VNODE_OPENING;
+	rq->msg.open.ino = in->ino;
+	rq->msg.open.flags = open_flags(rq->fi.flags);
+	add_open(t, in); /* The answer may come at once, and IN has to outlive it. */
+	request_call(rq, MSG_open, open_done);
+	if (reads && in->state == VNODE_OPENING)
+		early_ask(t, in);
+	drop_open(t, in);
+}
+
 /* Answers when the server holds the inode, else asks, or waits for what is under way. Counted in nr_opens by now. */
 static void open_go(struct request *rq, struct vnode *in)
 {
@@ -272,10 +287,7 @@ static void open_go(struct request *rq, struct vnode *in)
 		answer_open(rq, in, NULL);
 		break;
 	case VNODE_CLOSED:
-		in->state = VNODE_OPENING;
-		rq->msg.open.ino = in->ino;
-		rq->msg.open.flags = open_flags(rq->fi.flags);
-		request_call(rq, MSG_open, open_done);
+		ask_open(rq, in);
 		break;
 	}
 }

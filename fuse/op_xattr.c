@@ -21,7 +21,7 @@ static bool is_known_bare(const struct request *rq)
 {
 	struct wire_attr attr;
 
-	return fstree_cache_usable(rq->t) && cache_get_attr(rq->t->cache, rq->ino, &attr) && !attr.has_xattrs;
+	return fstree_cached_attr(rq->t, rq->ino, &attr) && !attr.has_xattrs;
 }
 
 static void getxattr_done(struct request *rq, const void *rep_)

@@ -68,6 +68,13 @@ def open_read_close(d, there):
     return cost(lambda: read(f"{d}/f"))
 
 
+def open_alone(d, there):
+    """The contents of a small file are asked for with the open, and so the read of open_read_close has nothing to wait for."""
+    create(f"{there}/f", bytes(4096))
+    begin_anew(d)
+    return cost(lambda: os.close(os.open(f"{d}/f", os.O_RDONLY)))
+
+
 def create_close(d, _):
     create(f"{d}/before")
     return cost(lambda: create(f"{d}/f"))
@@ -149,6 +156,7 @@ expect(stat_again, "", "")
 expect(stat_again_for_long, "", "")
 expect(miss_again, "", "")
 expect(open_read_close, "LOOKUP OPEN READ FLUSH", "lookup open read")
+expect(open_alone, "LOOKUP OPEN FLUSH", "lookup open read")
 expect(create_close, "GETATTR LOOKUP CREATE FLUSH", "create")
 expect(unlink, "GETATTR LOOKUP UNLINK", "unlink")
 expect(stat_in_order, "", "lookup lookup lookup lookup readdir")

@@ -44,6 +44,19 @@ int __wrap_locks_refuse(struct fstree *t, const struct client_op *op)
 	return breaks_on(LOST_LOCK_USED) ? 0 : __real_locks_refuse(t, op);
 }
 
+bool __real_early_answers(struct request *rq, request_done done);
+bool __wrap_early_answers(struct request *rq, request_done done)
+{
+	struct early *e = &rq->t->early[rq->ino % EARLY_PLACES];
+	struct wire_attr attr;
+
+	if (breaks_on(EARLY_UNCHECKED) && cache_get_attr(rq->t->cache, rq->ino, &attr)) {
+		e->change = attr.change;
+		e->stamp = cache_stamp(rq->t->cache);
+	}
+	return __real_early_answers(rq, done);
+}
+
 /* ---- what it owns ---- */
 
 static bool overtakes; /* the request that is just being submitted */

@@ -14,8 +14,6 @@
 #include "cluster/state_dir.h"
 #include "common/cleanup.h"
 
-#define MOUNT_POINT "/cluster"
-
 static int set_immutable(bool on)
 {
 	_cleanup_close_ int fd = open(MOUNT_POINT, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

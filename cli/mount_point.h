@@ -8,6 +8,8 @@
 
 #include <stdbool.h>
 
+#define MOUNT_POINT "/cluster"
+
 /* Makes it when it is missing, and immutable. Says so on stderr when that cannot be done. Nothing is done for a node whose
    state is not in the default place: it is somebody's second, or a test's. */
 void cli_mount_point_protect(const char *verb);

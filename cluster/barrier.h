@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * A mount may have changes that have not left its node yet (fs/own.h). This is how other programs of the node wait for those, and what
- * they and the mount agree on. The extended attributes are of every file; they are not listed, and no server is asked for them.
+ * they and the mount agree on. The extended attributes are of every file; they are not listed, and no server keeps them.
  */
 #ifndef CFS_CLUSTER_BARRIER_H
 #define CFS_CLUSTER_BARRIER_H
@@ -16,6 +16,8 @@
  */
 #define BARRIER_XATTR "system.cfs.settled"
 enum { BARRIER_MS = 10000 };
+/* For anybody. It is empty, too, and reading it is an fsync(2) of everything in the filesystems that the mount has used. */
+#define BARRIER_SYNC_XATTR "system.cfs.synced"
 
 /* 0, -ETIMEDOUT or -EIO. What is no living mount of the cluster has nothing to wait for. */
 int barrier_mount(const char *dir);

@@ -115,6 +115,42 @@ void settle_op_barrier(fuse_req_t req, size_t size)
 		reply_raw_err(req, r);
 }
 
+static uint64_t nr_losses(const struct fstree *t)
+{
+	return t->kept->nr_losses + ships_nr_lost(t);
+}
+
+static void sync_tree(struct request *rq, struct fstree *t);
+
+static void tree_synced(struct request *rq, int status, const void *rep)
+{
+	(void)rep;
+	if (status < 0 || nr_losses(rq->t) != rq->off)
+		reply_err(rq, status ? status : -EIO);
+	else if (rq->t->next)
+		sync_tree(rq, rq->t->next);
+	else
+		reply_xattr(rq, "", 0, rq->size);
+}
+
+static void sync_tree(struct request *rq, struct fstree *t)
+{
+	rq->t = t;
+	rq->off = nr_losses(t);
+	rq->msg.fsync = (struct msg_fsync_req){ .ino = 0 };
+	request_call(rq, MSG_fsync, tree_synced);
+}
+
+void settle_op_sync(fuse_req_t req, fuse_ino_t ino, size_t size)
+{
+	struct request *rq = request_new(req, ino);
+
+	if (!rq)
+		return;
+	rq->size = size;
+	sync_tree(rq, rq->t->m->trees);
+}
+
 void settle_op_owned(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
 	struct request *rq = request_new(req, ino);

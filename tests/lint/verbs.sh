@@ -52,7 +52,7 @@ is 0 "$cfs" --help
 is 0 "$cfs" --version
 is 2 "$cfs"
 is 2 "$cfs" no-such-verb
-for args in "status extra" "token extra" "leave extra" "remove" "remove a b" "join a" "join a b c" "migrate 1" "migrate x node" \
+for args in "status extra" "token extra" "leave extra" "sync a b" "remove" "remove a b" "join a" "join a b c" "migrate 1" "migrate x node" \
 	"migrate -1 node" "run" "run --node" "fs" "fs list x" "fs move root" "fs move root a b" "fs move root a --cancel" "fs drop root" \
 	"fs set root" "fs set root ack=disk" "fs set root ack=node --json" \
 	"quota" "quota set" "quota set 10G" "quota nothing" "quota show 1" "quota set --user 1 x" "quota grace" \
@@ -62,6 +62,7 @@ for args in "status extra" "token extra" "leave extra" "remove" "remove a b" "jo
 done
 is 1 "$cfs" status
 is 1 "$cfs" leave
+is 1 "$cfs" sync /
 is 1 "$cfs" remove node1
 is 125 "$cfs" run true
 exit "$bad"

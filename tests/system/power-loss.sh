@@ -130,10 +130,13 @@ no_configuration()
 	local epoch
 	step "the configuration is damaged on all nodes"
 	epoch=$(says node1 'f["epoch"]')
+	# The same loss of power shows that cfs sync is as good as an fsync of each file.
+	on node2 sh -c 'mkdir /cluster/all && for n in 1 10 100 100000; do seq $n >/cluster/all/$n; done && cfs sync'
 	lab lose-power "${nodes[@]}" --seed 0
 	for n in "${nodes[@]}"; do on "$n" sh -c ': >/var/lib/cfs/config'; done
 	start_all "$epoch"
 	for n in "${nodes[@]}"; do on "$n" test -s /var/lib/cfs/config || fail "$n has no configuration on file"; done
+	on node3 sh -c 'for n in 1 10 100 100000; do seq $n | cmp - /cluster/all/$n || exit; done' || fail "cfs sync has left something out"
 }
 
 up() # FILESYSTEM

@@ -125,10 +125,8 @@ static bool went_on(void *ctx, uint32_t thread, bool first, uint64_t *mark)
 static void end_attr(void *ctx, const struct loan_id *id)
 {
 	struct fstree *t = ((struct lender *)ctx)->t;
-	struct vnode *in = vnode_find(t->vnodes, id->ino);
 
-	if (in)
-		in->notified_ms = uv_now(t->loop);
+	vnode_notified(t->vnodes, id->ino, uv_now(t->loop));
 	inval_attr(t->m->inval, id->number);
 }
 
@@ -221,7 +219,7 @@ static bool is_missed_again(struct lender *ld, uint64_t hash)
 /* The kernel drops the pages of a file that has changed before it notes the name's timeout, and that can take any time. */
 static bool drops_pages(const struct vnode *in, const struct wire_attr *attr)
 {
-	return S_ISREG(attr->mode) && in->nr_lookups > 1 && in->kernel_change != attr->change;
+	return S_ISREG(attr->mode) && vnode_was_known(in) && in->kernel_change != attr->change;
 }
 
 /* Does a name of INO in the tree T lead to what the reply says? That of a junction leads to the root of another tree. */

@@ -102,13 +102,14 @@ static void on_interrupt(fuse_req_t freq, void *data)
 
 static void note_changed(struct request *rq, uint64_t ino)
 {
-	struct vnode *in = vnode_find(rq->t->vnodes, ino);
+	struct vnode *in = vnode_find_or_add(rq->t->vnodes, ino);
 
 	if (!in)
 		return;
 	ahead_changed(&in->ahead);
 	vnode_keep(rq->t->vnodes, in);
 	vnode_changed(in, rq->op.sent_losses - 1);
+	vnode_settle(rq->t->vnodes, in);
 }
 
 /* What a sync has to cover: the inode, or the directories whose names changed. */

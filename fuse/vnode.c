@@ -5,11 +5,15 @@
  * The kernel remembers as many inodes as its memory holds, and nothing happens to most of them. So only those used lately are awake,
  * in a list that a hand goes round as in the clock algorithm. A file that it finds unused twice becomes a small `sleeper`; a
  * directory only leaves the list. Both give up their record in kept.h, and wake when they are looked for.
+ *
+ * Of too many sleepers the oldest is dropped. The kernel is not told, for that would take names out of its tree. What stays of all
+ * dropped ones together is their highest number and their latest notification, and a file up to that number begins as `uncounted`.
  */
 #include "fuse/vnode.h"
 
 #include <errno.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <utlist.h>
 
@@ -34,13 +38,19 @@ struct entry {
 /* What still counts of a file that is only known. */
 struct sleeper {
 	struct table_link link;
-	uint64_t nr_lookups, kernel_size, kernel_change, notified_ms, unsynced;
+	struct sleeper *prev, *next;
+	uint64_t kernel_size, kernel_change, notified_ms, unsynced;
+	uint64_t nr_lookups : 63, uncounted : 1;
 };
 
 struct vnodes {
 	struct table entries, sleepers;
 	struct entry *awake; /* from the hand on */
 	size_t nr_awake;
+	struct sleeper *asleep; /* the oldest first */
+	struct {
+		uint64_t ino, notified_ms;
+	} dropped; /* the highest of each */
 	unsigned nr_walks;  /* through that list, during which the hand stands still */
 	struct shares held; /* for whom the server holds how many */
 	struct kept *kept; /* NULL: none */
@@ -94,6 +104,30 @@ static void leave_list(struct vnodes *t, struct entry *e)
 	t->nr_awake--;
 }
 
+static void sleeper_free(struct vnodes *t, struct sleeper *s)
+{
+	table_remove(&t->sleepers, &s->link);
+	DL_DELETE(t->asleep, s);
+	free(s);
+}
+
+/* The kernel may still have INO, and nothing is kept of it. */
+static void note_dropped(struct vnodes *t, uint64_t ino, uint64_t notified_ms)
+{
+	t->dropped.ino = MAX(t->dropped.ino, ino);
+	t->dropped.notified_ms = MAX(t->dropped.notified_ms, notified_ms);
+}
+
+static void drop_oldest(struct vnodes *t)
+{
+	struct sleeper *s = t->asleep;
+
+	if (t->kept)
+		kept_note_unsynced(t->kept, t->fs, s->link.key, s->unsynced);
+	note_dropped(t, s->link.key, s->notified_ms);
+	sleeper_free(t, s);
+}
+
 static void put_to_sleep(struct vnodes *t, struct entry *e)
 {
 	const struct vnode *in = &e->in;
@@ -102,10 +136,18 @@ static void put_to_sleep(struct vnodes *t, struct entry *e)
 	leave_list(t, e);
 	if (!s)
 		return;
-	*s = (struct sleeper){ { 0 }, in->nr_lookups, in->kernel_size, in->kernel_change, in->notified_ms, in->unsynced };
+	*s = (struct sleeper){ .kernel_size = in->kernel_size,
+			       .kernel_change = in->kernel_change,
+			       .notified_ms = in->notified_ms,
+			       .unsynced = in->unsynced,
+			       .nr_lookups = in->nr_lookups & INT64_MAX,
+			       .uncounted = in->uncounted };
 	table_add(&t->sleepers, &s->link, in->ino);
+	DL_APPEND(t->asleep, s);
 	table_remove(&t->entries, &e->link);
 	entry_free(e);
+	if (t->sleepers.nr > VNODES_ASLEEP)
+		drop_oldest(t);
 }
 
 static void move_hand(struct vnodes *t)
@@ -146,19 +188,22 @@ static struct vnode *add(struct vnodes *t, uint64_t ino)
 	return use(t, e);
 }
 
-static struct vnode *wake(struct vnodes *t, struct sleeper *s)
+static struct vnode *wake(struct vnodes *t, struct sleeper *sleeper)
 {
-	struct vnode *in = add(t, s->link.key);
+	const struct sleeper s = *sleeper;
+	struct vnode *in;
 
+	/* This comes first, because to add one may drop others. */
+	sleeper_free(t, sleeper);
+	in = add(t, s.link.key);
 	if (!in)
 		abort(); /* out of memory: the next daemon goes on, and knows that it does not know */
-	in->nr_lookups = s->nr_lookups;
-	in->kernel_size = s->kernel_size;
-	in->kernel_change = s->kernel_change;
-	in->notified_ms = s->notified_ms;
-	in->unsynced = s->unsynced;
-	table_remove(&t->sleepers, &s->link);
-	free(s);
+	in->nr_lookups = s.nr_lookups;
+	in->uncounted = s.uncounted;
+	in->kernel_size = s.kernel_size;
+	in->kernel_change = s.kernel_change;
+	in->notified_ms = s.notified_ms;
+	in->unsynced = s.unsynced;
 	return in;
 }
 
@@ -179,6 +224,12 @@ struct vnode *vnode_find_or_add(struct vnodes *t, uint64_t ino)
 	in = add(t, ino);
 	if (in && t->kept)
 		in->unsynced = kept_unsynced(t->kept, t->fs, ino);
+	if (in && ino <= t->dropped.ino) {
+		in->uncounted = true;
+		in->kernel_size = VNODE_SIZE_UNSURE;
+		in->kernel_change = UINT64_MAX;
+		in->notified_ms = t->dropped.notified_ms;
+	}
 	return in;
 }
 
@@ -188,6 +239,8 @@ void vnode_settle(struct vnodes *t, struct vnode *in)
 
 	if (in->nr_lookups || is_busy(in))
 		return;
+	if (in->uncounted)
+		note_dropped(t, in->ino, in->notified_ms);
 	leave_list(t, e);
 	table_remove(&t->entries, &e->link);
 	entry_free(e);
@@ -301,6 +354,16 @@ void vnode_forget(struct vnodes *t, uint64_t ino, uint64_t n)
 		return;
 	in->nr_lookups -= n < in->nr_lookups ? n : in->nr_lookups;
 	vnode_settle(t, in);
+}
+
+void vnode_notified(struct vnodes *t, uint64_t ino, uint64_t now_ms)
+{
+	struct vnode *in = vnode_find(t, ino);
+
+	if (in)
+		in->notified_ms = now_ms;
+	else if (ino <= t->dropped.ino)
+		note_dropped(t, ino, now_ms);
 }
 
 static void set_unsynced(struct vnode *in, uint64_t unsynced)

@@ -38,10 +38,13 @@ struct vnode_locks {
 
 /* So many are kept whole at least; of the others only those in use are. */
 enum { VNODES_AWAKE = 8192 };
+/* Of so many more files a little is kept, and of the rest nothing. */
+enum { VNODES_ASLEEP = 300000 };
 
 struct vnode {
 	uint64_t ino;
 	uint32_t holder; /* the user for whom it is held, while nr_holds is not 0 */
+	bool uncounted;	 /* the kernel may have more references than nr_lookups says, from long ago */
 	uint64_t nr_lookups;
 	uint32_t nr_opens; /* files open here, and opens under way */
 	uint32_t nr_mappable; /* of those the ones through which memory can be stored into */
@@ -93,7 +96,7 @@ int vnodes_keep(struct vnodes *t, struct kept *kept, uint32_t fs);
 /*
  * NULL when the table does not have it. Borrowed until vnode_settle() or the end of the loop's turn, unless it is open or something of it
  * is under way. When thousands of others have been used since, a file that is merely known keeps only its count of lookups,
- * `unsynced`, and what the kernel was told.
+ * `unsynced`, and what the kernel was told. After VNODES_ASLEEP others the table does not have it, although the kernel may.
  */
 struct vnode *vnode_find(struct vnodes *t, uint64_t ino);
 /* NULL when out of memory. */
@@ -109,6 +112,13 @@ void vnode_note_dir(struct vnodes *t, const struct wire_attr *attr);
 bool vnode_removed_dir(struct vnodes *t, uint64_t ino, struct wire_attr *ret_attr);
 /* The kernel gave N references back. */
 void vnode_forget(struct vnodes *t, uint64_t ino, uint64_t n);
+/* The kernel is told that its attributes of INO have ended. */
+void vnode_notified(struct vnodes *t, uint64_t ino, uint64_t now_ms);
+/* May the kernel have had the inode before the reference that it is just getting? */
+static inline bool vnode_was_known(const struct vnode *in)
+{
+	return in->nr_lookups > 1 || in->uncounted;
+}
 
 /* Begins to note what IN has. False: there is no room. */
 bool vnode_keep(struct vnodes *t, struct vnode *in);

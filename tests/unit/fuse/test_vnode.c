@@ -246,3 +246,64 @@ Test(vnode, any_number_may_be_changed_and_remembered)
 	vnodes_free(t);
 	kept_free(k);
 }
+
+static void look_up_many(struct vnodes *t, uint64_t first, uint64_t n)
+{
+	for (uint64_t ino = first; ino < first + n; ino++)
+		vnode_lookup(t, ino);
+}
+
+enum { TOO_MANY = VNODES_ASLEEP + 4 * VNODES_AWAKE };
+
+Test(vnode, what_the_kernel_remembers_takes_bounded_memory)
+{
+	struct vnodes *t;
+
+	cr_assert_eq(vnodes_new(&t), 0);
+	look_up_many(t, 100, TOO_MANY);
+	cr_assert_leq(vnodes_count(t), VNODES_ASLEEP + 2 * VNODES_AWAKE);
+	/* The oldest sleeper is among these, and its waking drops one. */
+	for (uint64_t ino = 100; ino < 100 + 5 * VNODES_AWAKE; ino++)
+		vnode_forget(t, ino, 0);
+	for (uint64_t ino = 100; ino < 100 + TOO_MANY; ino++)
+		vnode_forget(t, ino, 1);
+	cr_assert_eq(vnodes_count(t), 0);
+	vnodes_free(t);
+}
+
+Test(vnode, of_a_dropped_file_the_worst_is_assumed)
+{
+	enum { DROPPED = 5, ALSO_DROPPED, NEW = 1 << 30 };
+	struct vnodes *t;
+	struct kept *k;
+	struct vnode *in;
+
+	cr_assert_eq(kept_new(-1, &k), 0);
+	cr_assert_eq(vnodes_new(&t), 0);
+	cr_assert_eq(vnodes_keep(t, k, 1), 0);
+	look_up_many(t, DROPPED, 2);
+	vnode_changed(vnode_find(t, DROPPED), 1);
+	vnode_notified(t, DROPPED, 1000);
+	look_up_many(t, 100, TOO_MANY);
+	cr_assert_null(vnode_find(t, DROPPED));
+
+	vnode_lookup(t, DROPPED);
+	in = vnode_find(t, DROPPED);
+	cr_assert(vnode_was_known(in));
+	cr_assert(in->kernel_size == VNODE_SIZE_UNSURE && in->notified_ms == 1000);
+	cr_assert_eq(vnode_synced(in, in->changes, 2), -EIO);
+	look_up_many(t, 100, 4 * VNODES_AWAKE);
+	cr_assert(vnode_was_known(vnode_find(t, DROPPED)), "also after a sleep");
+
+	vnode_notified(t, ALSO_DROPPED, 2000);
+	cr_assert_eq(vnode_find_or_add(t, ALSO_DROPPED)->notified_ms, 2000);
+	vnode_notified(t, DROPPED, 3000);
+	vnode_forget(t, DROPPED, 1);
+	cr_assert_eq(vnode_find_or_add(t, DROPPED)->notified_ms, 3000, "the kernel has one more reference");
+
+	vnode_lookup(t, NEW);
+	in = vnode_find(t, NEW);
+	cr_assert(!vnode_was_known(in) && !in->notified_ms);
+	vnodes_free(t);
+	kept_free(k);
+}

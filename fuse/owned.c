@@ -545,9 +545,18 @@ int owned_new(uint64_t tenure, struct owned **ret_o)
 	return 0;
 }
 
+struct owned *owned_free_some(struct owned *o, size_t n)
+{
+	while (o && o->inodes) {
+		if (!n--)
+			return o;
+		owned_give_back(o, o->inodes);
+	}
+	free(o);
+	return NULL;
+}
+
 void owned_free(struct owned *o)
 {
-	while (o && o->inodes)
-		owned_give_back(o, o->inodes);
-	free(o);
+	owned_free_some(o, SIZE_MAX);
 }

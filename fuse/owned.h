@@ -44,6 +44,8 @@ struct owned_lack {
 /* 0 or -ENOMEM. */
 int owned_new(uint64_t tenure, struct owned **ret_o);
 void owned_free(struct owned *o);
+/* The same in steps, each of at most N inodes. Returns O while something is left, and that is good for nothing else. */
+struct owned *owned_free_some(struct owned *o, size_t n);
 
 /* NULL: it is not owned. */
 struct owned_inode *owned_find(const struct owned *o, uint64_t ino);

@@ -24,6 +24,8 @@ enum { AFTER_REVOKE = -4, AFTER_GIVING = -32, AFTER_REFUSAL = -64, AFTER_RECALL 
 enum { REFUSALS_MAX = 4, REFUSED_MS = 250 };
 /* A rename may need two directories, two names, numbers and quota. */
 enum { TAKES_MAX = 8, FIRST_INODES = 32 };
+/* To free all that a full tenure had would keep the loop for tens of milliseconds, and the next malloc() for as long again. */
+enum { SWEPT_INODES = 256, SWEEP_MS = 1 };
 
 struct settler {
 	mailbox_fn done;
@@ -35,6 +37,7 @@ struct settler {
 struct tenure {
 	struct fstree *t;
 	struct owned *owned; /* NULL: there is no tenure, or its last ship is under way */
+	struct owned *ended; /* what is not freed yet of the last one */
 	bool begun;	     /* the server has said that it knows it */
 	unsigned nr_refusals; /* of tenures, in a row */
 	uint64_t begin_at_ms;
@@ -167,7 +170,8 @@ static void forget(struct tenure *te)
 {
 	te->next_ino = owned_next_ino(te->owned);
 	te->end_ino = te->next_ino + owned_numbers_left(te->owned);
-	owned_free(te->owned);
+	owned_free(te->ended);
+	te->ended = owned_free_some(te->owned, SWEPT_INODES);
 	te->owned = NULL;
 	te->begun = te->has_orphans = false;
 	te->take.refusal = -ESTALE; /* It must not begin the tenure anew. */
@@ -650,8 +654,9 @@ static void on_timer(uv_timer_t *timer)
 	}
 	if (!te->waiting && now >= te->used_ms + IDLE_MS)
 		tenure_give_up(t);
-	if (te->owned && !uv_is_active((uv_handle_t *)timer))
-		uv_timer_start(timer, on_timer, LOOK_MS, 0);
+	te->ended = owned_free_some(te->ended, SWEPT_INODES);
+	if ((te->owned || te->ended) && !uv_is_active((uv_handle_t *)timer))
+		uv_timer_start(timer, on_timer, te->ended ? SWEEP_MS : LOOK_MS, 0);
 }
 
 /* ---- life ---- */
@@ -676,6 +681,7 @@ static void timer_closed(uv_handle_t *h)
 	for (struct settler *s; (s = te->settlers); free(s))
 		te->settlers = s->next;
 	owned_free(te->owned);
+	owned_free(te->ended);
 	txn_release(&te->txn);
 	batch_release(&te->quotas);
 	free(te);

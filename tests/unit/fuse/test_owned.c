@@ -397,3 +397,22 @@ Test(owned, a_ship_changes_nothing_that_is_not_its_tenures)
 	txn_release(&packed.own);
 	pair_end(p);
 }
+
+Test(owned, is_freed_in_steps)
+{
+	struct pair *p = pair_new(7);
+	uint64_t dir = make_dir(p);
+	size_t nr_inodes = 0, nr_steps = 1;
+	union op_reply rep;
+
+	for (char name[] = "a"; *name <= 'z'; ++*name)
+		cr_assert_eq(RUN(p, create, .parent = dir, .entry = name, .mode = 0644), 0);
+	for (struct owned_inode *in = NULL; (in = owned_next(p->o, in));)
+		nr_inodes++;
+	cr_assert_gt(nr_inodes, 26);
+	while (owned_free_some(p->o, 5))
+		nr_steps++;
+	cr_assert_eq(nr_steps, (nr_inodes + 4) / 5);
+	cr_assert_eq(owned_new(p->tenure, &p->o), 0);
+	pair_end(p);
+}

@@ -37,6 +37,7 @@ static int take_effect(struct request *r)
 	txn_clear(&v->txn);
 	if (s < 0)
 		return s;
+	r->counted = out.opens || r->needs.closes;
 	if (out.told)
 		recent_note(v->serving->told, out.told, r->session, volume_now_ms(v));
 	late_note(v->serving->late_pages, r->session, out.bytes.ino ? &out.bytes : &r->needs.bytes, op_is_change(r->kind->type));

@@ -72,6 +72,7 @@ static int replay(struct request *r)
 	if (out.misfit)
 		return -EINVAL;
 	grown_replayed(r);
+	r->counted = out.opens;
 	return out.opens ? open_created(r, r->rep) : 0; /* no other change opens */
 }
 

@@ -25,7 +25,7 @@ void reply_now(struct request *r, int status)
 	if (!status)
 		check_tokens(r);
 	request_free_slot(r);
-	if (status == -EREMCHG && handover_is_under_way(r->v)) {
+	if (status == -EREMCHG && handover_is_under_way(r->v) && !r->counted) {
 		/* The mount could only ask again until it hears who serves. Should the move fail, the message begins anew here. */
 		struct request *again = request_begin(r->v, r->kind, r->rq, r->msg);
 
@@ -67,6 +67,21 @@ void reply_refuse(struct volume *v, enum request_wait wait, uint64_t session)
 		/* A lock that cannot be cancelled is decided, and its answer is among the core's actions. */
 		if (wait != WAIT_LOCK || lock_cancel(v->serving->locks, r, volume_now_ms(v)))
 			reply_now(r, -EREMCHG);
+	}
+}
+
+void reply_refuse_restated(struct volume *v, uint64_t session)
+{
+	struct request *r, *next;
+
+	for (enum request_wait wait = WAIT_MOVE; wait <= WAIT_TURN; wait++) {
+		DL_FOREACH_SAFE(v->queues[wait], r, next) {
+			if (wait == WAIT_LOCK || !r->needs.restated || ((const struct wire_ophdr *)r->msg)->session != session)
+				continue;
+			if (wait == WAIT_TOKENS)
+				token_cancel(v->serving->tokens, r);
+			request_refuse(r, -EREMCHG);
+		}
 	}
 }
 

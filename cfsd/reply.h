@@ -13,5 +13,7 @@ void reply_now(struct request *r, int status);
 void reply_refuse(struct volume *v, enum request_wait wait, uint64_t session);
 /* The same for all that wait for others: for mounts, locks, room, disks or workers. */
 void reply_refuse_waiting(struct volume *v);
+/* SESSION has just said what it holds. What it asked before and would change that is not carried out. Locks see to their own queue. */
+void reply_refuse_restated(struct volume *v, uint64_t session);
 
 #endif

@@ -30,6 +30,7 @@ struct request {
 	struct op_needs needs;
 	uint64_t session;
 	bool admitted, has_slot;
+	bool counted;	   /* it has given its session a hold or taken one, which no slot keeps from happening twice */
 	bool bars_tenures; /* in WAIT_OWNERS: it waits for all of them */
 	enum request_wait wait;
 	uint64_t until_ms;   /* of WAIT_MOVE */

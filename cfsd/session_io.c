@@ -262,6 +262,7 @@ static int attach(struct volume *v, struct rpc_conn *conn, const struct msg_sess
 	free(opens);
 	if (s < 0)
 		return s;
+	reply_refuse_restated(v, m->session);
 	token_io_not_away(v, m->session);
 	move_io_session_came(v, m->session);
 	s = replay_keep_created(v, m->session);

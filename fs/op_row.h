@@ -55,7 +55,7 @@ struct op_needs {
 	bool remote;		      /* a mount cannot answer it, whatever it owns (own.h) */
 	bool whole;		      /* it reads or limits all inodes, so nobody may own any */
 	bool lists;		      /* its reply tells of inodes that the request does not name */
-	bool restated;		      /* it gives the session a hold or a lock, which the next session_open has to name again */
+	bool restated;		      /* it changes the session's holds or locks, which every session_open states anew */
 	bool shared;		      /* processes of the caller's node may be on their way to the inode that loses its name */
 	bool under_locks;	      /* it must fail when its mount has lost the locks of one of `inodes` */
 	struct op_bytes bytes;	      /* contents that it reads or, if it is a change, may destroy */

@@ -902,6 +902,36 @@ Test(service, who_waited_for_tokens_looks_again)
 	world_free(w);
 }
 
+/* The mount asks for it again under the new opening, and counts one hold. */
+Test(service, create_that_waited_across_an_opening_holds_once)
+{
+	struct world *w = world_of(1);
+	struct msg_create_req req = { .parent = 1, .entry = "b", .mode = 0100644, .flags = CREATE_EXCL };
+	struct msg_getattr_rep got;
+	struct call made = { 0 };
+	struct client *c, *d;
+	uint64_t ino;
+
+	two_clients(w);
+	c = the_clients[0];
+	d = the_clients[1];
+	cr_assert_eq(create_at(d, next(d), "a", NULL), 0);
+	d->ignore_revokes = true;
+	req.h = hdr(c, 0, next(c));
+	cr_assert_eq(rpc_call(c->conn, MSG_create, &req, 0, call_done, &made), 0);
+	UNTIL(w, d->ignored);
+	client_open(c, NULL, 0);
+	d->ignore_revokes = false;
+	rpc_reply(d->ignored, 0, NULL);
+	d->ignored = NULL;
+	cr_assert_eq(getattr(d, 1, &got), 0);
+	cr_assert_eq(create_at(c, req.h.seq, "b", &ino), 0);
+	cr_assert_eq(release(c, ino), 0);
+	cr_assert_eq(unlink_name(c, "b"), 0);
+	UNTIL(w, getattr(c, ino, &got) == -ESTALE);
+	world_free(w);
+}
+
 /* Unlinked while another client is on the way to it by its number. */
 Test(service, inode_that_was_just_looked_up_stays_a_moment)
 {

@@ -460,11 +460,12 @@ void session_release(struct sessions *s, uint64_t id, uint64_t ino)
 		s->let_go(s->ctx, ino);
 }
 
-bool session_holds(const struct sessions *s, uint64_t id, uint64_t ino)
+uint64_t session_holds(const struct sessions *s, uint64_t id, uint64_t ino)
 {
 	const struct session *ses = find(s, id);
+	const struct hold *h = ses ? hold_of(&ses->holds, ino) : NULL;
 
-	return ses && hold_of(&ses->holds, ino);
+	return h ? h->count : 0;
 }
 
 bool session_is_open(const struct sessions *s, uint64_t ino)

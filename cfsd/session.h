@@ -97,7 +97,8 @@ void session_slot_abort(struct sessions *s, uint64_t id, uint32_t slot);
 int session_hold(struct sessions *s, uint64_t id, uint64_t ino);
 /* One hold less; more releases than holds are harmless. */
 void session_release(struct sessions *s, uint64_t id, uint64_t ino);
-bool session_holds(const struct sessions *s, uint64_t id, uint64_t ino);
+/* How often it does. */
+uint64_t session_holds(const struct sessions *s, uint64_t id, uint64_t ino);
 /* Does any session? */
 bool session_is_open(const struct sessions *s, uint64_t ino);
 /* Does nobody else hold it, nor does it linger? */

@@ -24,6 +24,8 @@ void __wrap_file_service_config(struct file_service *svc, const struct config *c
 	if (fs->epoch > n->run->named[fs->server])
 		n->run->named[fs->server] = fs->epoch;
 	__real_file_service_config(svc, c);
+	if (volume_find(svc, SIM_FS))
+		n->service = svc;
 }
 
 /* At some starts the filesystem is served as further ones are: on a thread of its own. */

@@ -3,7 +3,9 @@
  * Plots: faults in an order that chance would rarely find. Each is a few steps, begins when all nodes are in sync, and is
  * played again until the run is over. A step waits for a state of the cluster, not for a time, so plots outlast changes of the product.
  */
+#include "cfsd/session.h"
 #include "tests/sim/os/run.h"
+#include "tests/sim/os/wraps.h"
 
 enum { FIRST_MS = 1200, LOOK_MS = 2, PATIENCE_MS = 4000, EXILE_MS = 6500, EVICTION_MS = 1900 };
 
@@ -14,6 +16,7 @@ enum { NOT_YET = -1, STEPS_MAX = 8 };
 /* The parts as they were dealt when the plot began, by node number. */
 static uint32_t server, standby, third;
 static unsigned step, waited_ms;
+static uint64_t doubts_until;
 static step_fn at_yield; /* is taken at the very moment at which the server asks for another one to be named */
 
 static int between(struct run *r, unsigned lo, unsigned hi)
@@ -200,6 +203,21 @@ static int tear(struct run *r)
 	return hurry(r, 10);
 }
 
+/* For a moment the server sends some requests away, as it does with those of a fenced mount, and goes on with the others. */
+static int doubt_sessions(struct run *r)
+{
+	doubts_until = r->sim.world.now + 40 * MS;
+	return hurry(r, between(r, 100, 200));
+}
+
+bool __real_session_speaks(const struct sessions *s, uint64_t id, const void *conn);
+bool __wrap_session_speaks(const struct sessions *s, uint64_t id, const void *conn)
+{
+	struct world *w = os_self->w;
+
+	return !(w->now < doubts_until && world_chance(w, 300000)) && __real_session_speaks(s, id, conn);
+}
+
 static void start_again(struct node *n)
 {
 	node_kill(n, down_us(n->run));
@@ -339,6 +357,7 @@ static const step_fn plots[][STEPS_MAX + 1] = {
 	[PLOT_ECHO] = { look_around, hold_answers, heal, change_again, go_on },
 	[PLOT_EVICTION] = { work, strand_looker, visit_looker, leave_looker, go_on, work, go_on },
 	[PLOT_TEARS] = { work, tear, go_on },
+	[PLOT_RELAPSE] = { work, shun_standby, doubt_sessions, heal },
 };
 
 static void play(void *arg)

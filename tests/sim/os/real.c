@@ -222,6 +222,7 @@ static void run(struct run *r)
 		sim_fail(&r->sim, "no mount has changed anything by itself, so nothing was shown about owners");
 	for (unsigned i = 0; i < SIM_NODES && !r->sim.failed; i++)
 		oracle_check_copy(i + 1, r->nodes[i]->store);
+	leftovers_check(r);
 	if (!r->sim.failed && world_chance(w, 200000))
 		shut_down(r);
 }

@@ -24,6 +24,7 @@ struct node {
 	char name[16], host[16];
 	struct cfsd cfsd;
 	struct store *store; /* of the root filesystem, as last opened */
+	struct file_service *service; /* that has that copy; NULL: none has yet */
 	struct disk *disk;
 	char dir[32];	     /* where that is mounted */
 	unsigned nr_errors;  /* of the disk, when this daemon began */
@@ -65,6 +66,7 @@ enum plot {
 	PLOT_LAGGARD,	/* it dies while a member is alive and not in sync */
 	PLOT_EXILE,	/* the looker is away for longer than its locks are kept */
 	PLOT_TEARS,	/* connections break, and the server does not notice */
+	PLOT_RELAPSE,	/* mounts open their sessions again while answers to what they asked before still wait for a commit */
 	PLOT_COMA,	/* the looker's daemon stands still for longer than the server waits, and its programs go on */
 	PLOT_HEIR,	/* its daemon is killed while the kernel holds much, and another follows at once */
 	PLOT_ECHO,	/* others see the looker's changes long before it has the answers */
@@ -163,6 +165,10 @@ void faults_heal(struct run *r);
 
 /* ---- admin.c ---- */
 void admin_start(struct run *r);
+
+/* ---- leftovers.c ---- */
+/* All is calm. Waits until no orphan is left and no hold that its mount does not know of, or fails. */
+void leftovers_check(struct run *r);
 
 /* ---- real.c ---- */
 /* All nodes run and are in sync. */

@@ -252,3 +252,27 @@ Test(service_move, ack_copies_is_in_force_when_the_last_tenure_has_ended)
 	cr_assert_eq(call(c, MSG_take, &take, NULL, 0), -EBUSY);
 	world_free(w);
 }
+
+/* The mount drops its ships when it hears of the refusal, so no server may wait for them afterwards. */
+Test(service_move, a_tenure_has_ended_when_its_ship_is_refused)
+{
+	struct world *w = world_of(3);
+	struct client *c = client_new(w, 100);
+	struct msg_take_req take = { .h = hdr(c, 0, 0), .tenure = 7, .entry = "" };
+	struct msg_ship_req ship = { .h = take.h, .tenure = 7, .number = 1, .batch = { "no batch", 8 } };
+	struct msg_session_open_req open = { .fs = FS, .session = 100, .client = "test", .epoch = c->epoch };
+	struct msg_session_open_rep opened;
+
+	cr_assert_eq(call(c, MSG_take, &take, NULL, 0), 0);
+	cr_assert_eq(call(c, MSG_session_open, &open, &opened, sizeof(opened)), 0);
+	cr_assert_eq(opened.tenure, 7);
+	cr_assert_eq(call(c, MSG_ship, &ship, NULL, 0), -EBADMSG);
+	ship = (struct msg_ship_req){ .h = take.h, .tenure = 7, .number = 2 };
+	cr_assert_eq(call(c, MSG_ship, &ship, NULL, 0), -EREMCHG, "what follows is not applied");
+	fail_over(w);
+	client_open(c, NULL, 0);
+	open.epoch = c->epoch;
+	cr_assert_eq(call(c, MSG_session_open, &open, &opened, sizeof(opened)), 0);
+	cr_assert(!opened.tenure && !opened.shipped);
+	world_free(w);
+}

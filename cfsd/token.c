@@ -455,11 +455,16 @@ static uint32_t not_excluded(const struct tokens *t, uint64_t session, uint64_t 
 	return want & TOKEN_DATA ? want : want & ~(uint32_t)TOKEN_STORE;
 }
 
+static size_t batch_size(const struct tokens *t)
+{
+	return MIN(t->conf.max_grants / 16, TOKEN_BATCH_MAX);
+}
+
 /* TOKEN_STORE is never in a batch: to write its pages back can take longer than the others may be waited for. */
 static void recall_oldest(struct tokens *t, struct holder *h, uint64_t now_ms)
 {
 	struct token_batch batch = { .session = h->link.key, .number = ++t->last_batch };
-	size_t max = MIN(t->conf.max_grants / 16, TOKEN_BATCH_MAX);
+	size_t max = batch_size(t);
 	struct grant *g = h->grants[h->grants[RESTING] ? RESTING : STORING];
 
 	if (max < 2 || !h->grants[RESTING]) {
@@ -473,6 +478,12 @@ static void recall_oldest(struct tokens *t, struct holder *h, uint64_t now_ms)
 		g->batch = batch.number;
 	}
 	t->events.revoke_batch(t->ctx, &batch);
+}
+
+/* The end of a tenure brings the grants of dozens of batches at once. Sent together, they would keep the mount from its programs. */
+static bool may_wait_for_answer(const struct tokens *t, const struct holder *h)
+{
+	return batch_size(t) >= 2 && h->nr_leaving >= batch_size(t) && t->nr_grants < t->conf.max_grants;
 }
 
 /* Room is made ahead, at the cost of who has the most. True: there are too many all the same. */
@@ -490,7 +501,7 @@ static bool make_place(struct tokens *t, uint64_t now_ms)
 			richest = h;
 		}
 	}
-	if (richest && staying >= usual)
+	if (richest && staying >= usual && !may_wait_for_answer(t, richest))
 		recall_oldest(t, richest, now_ms);
 	return t->nr_grants >= t->conf.max_grants;
 }
@@ -648,6 +659,7 @@ void token_batch_revoked(struct tokens *t, uint64_t session, uint32_t number)
 		DL_FOREACH_SAFE(h->grants[LEAVING], g, next)
 			if (g->batched && g->batch == number)
 				take_back(t, g, g->batched);
+	make_place(t, t->now_ms);
 }
 
 void token_released(struct tokens *t, uint64_t session, uint64_t ino)

@@ -18,8 +18,8 @@
  * A session that does not answer in time is reported, for the caller to fence it. Tokens of a session that is fenced or
  * without connection are void fresh_ms later.
  *
- * Memory is bounded. From three quarters of max_grants on, the session that has the most is asked for its oldest, in batches; a grant
- * is refused only when the last quarter is used up before the answers come. No call takes longer for there being many grants.
+ * Memory is bounded. From three quarters of max_grants on, the session that has the most is asked for its oldest, one batch after the
+ * other; a grant is refused only when the last quarter is used up before the answers come. No call takes longer for there being many grants.
  *
  * A client that loses its server drops what it caches, but it cannot drop what was stored into its pages before some server has
  * taken that. So TOKEN_STORE alone outlives a connection, and a server: the caller notes who has it (`stores`).

@@ -571,6 +571,24 @@ Test(token, a_batch_is_waited_for_like_any_revoke)
 	tokens_free(t);
 }
 
+Test(token, much_that_is_handed_over_at_once_makes_room_batch_by_batch)
+{
+	struct trace tr;
+	struct tokens *t = tokens(&tr, 1600);
+
+	for (uint64_t ino = 10; ino < 10 + 1550; ino++)
+		token_adopt(t, 1, ino, TOKEN_ATTR, 0);
+	for (unsigned i = 1; i <= 4; i++) {
+		cr_assert_eq(tr.nr_batches, i);
+		token_batch_revoked(t, 1, tr.batch.number);
+	}
+	cr_assert(tr.nr_batches == 4 && tokens_count(t) == 1150);
+	for (uint64_t ino = 2000; ino < 2000 + 500; ino++)
+		token_adopt(t, 1, ino, TOKEN_ATTR, 0);
+	cr_assert_gt(tr.nr_batches, 5, "beyond the bound no answer is waited for");
+	tokens_free(t);
+}
+
 Test(token, what_is_handed_over_during_a_batch_outlasts_its_answer)
 {
 	struct trace tr;

@@ -81,6 +81,11 @@ def daemon():
     return int(found) if found else None
 
 
+def sleeper():
+    return subprocess.Popen(["sleep", "60"], cwd="/", start_new_session=True,
+                            stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+
+
 def all_kinds(d, rounds=30):
     for i in range(rounds):
         os.mkdir(f"{d}/d{i}")
@@ -271,9 +276,13 @@ def until_told():
 
 
 def fenced():
-    """The daemon has to be stopped before its next ship, which is a matter of milliseconds."""
+    """The daemon has to be stopped before its next ship, which is a matter of milliseconds. A process that is to move meanwhile waits
+    for that ship, and has to stay when it is lost."""
     pid = daemon()
     for d, there in new_dirs():
+        process = sleeper()
+        # It is started ahead, because a child has to close the open files, which takes the daemon.
+        move = subprocess.Popen(["sh", "-c", f"read now; cfs migrate {process.pid} node3"], stdin=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         fd, kept, nameless = (os.open(f"{d}/{name}", os.O_CREAT | os.O_RDWR) for name in ("f", "kept", "nameless"))
         os.unlink(f"{d}/nameless")
         for each in fd, kept, nameless:
@@ -283,16 +292,21 @@ def fenced():
         os.pwrite(fd, b"unsent", 0)
         os.kill(pid, signal.SIGSTOP)
         try:
+            os.write(move.stdin.fileno(), b"now\n")
             found = get(f"{there}/f")
             append(f"{there}/f", b", theirs")
             put(f"{there}/new")
             time.sleep(0.2)
         finally:
             os.kill(pid, signal.SIGCONT)
+        refusal = move.communicate()[1]
+        stayed = get(f"/proc/{process.pid}/comm") == b"sleep\n"
+        process.kill()
         if found == b"unsent":
             assert os.pread(fd, 99, 0) == b"unsent, theirs"
             continue
         assert found == b"synced", found
+        assert move.returncode and "changes to the cluster's files were lost" in refusal and stayed, refusal
         assert os.path.exists(f"{d}/new")
         assert fails(errno.EIO, os.pwrite, fd, b"S", 0), "the loss is not told"
         assert os.pread(fd, 99, 0) == b"synced, theirs"
@@ -360,8 +374,7 @@ def terminated():
 
 def goto():
     """The process that moves has nothing to do with the directory, so only the barrier ends the tenure this soon."""
-    process = subprocess.Popen(["sleep", "60"], cwd="/", start_new_session=True,
-                               stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    process = sleeper()
     try:
         for d, _ in new_dirs(1):
             subprocess.run(["cfs", "migrate", str(process.pid), "node3"], check=True)

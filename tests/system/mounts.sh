@@ -93,7 +93,14 @@ on node3 pkill -TERM -x cfsd
 eventually 10 "cfsd has ended" on node3 sh -c '! pgrep -x cfsd'
 must_fail "umount /cluster first" on node3 cfs leave
 on node3 umount /cluster
-on node3 cfs leave
+# Another mount is out of sight and still in use. What it changes while `cfs leave` waits has to arrive.
+# shellcheck disable=SC2016
+on node3 sh -ec 'mkdir /run/last; mount -t fuse.cfs cfs /run/last; mkdir /run/last/words; cd /run/last/words; umount -l /run/last
+	(cd /; exec cfs leave) &
+	sleep 0.5
+	for i in 1 2 3 4 5 6 7 8; do echo $i >$i; done
+	cd /; wait $!' || fail "cfs leave has not waited for the mount"
+must_be "its last changes" "$(on node1 sh -c 'cat /cluster/words/*' | xargs)" "1 2 3 4 5 6 7 8"
 on node3 touch /cluster/mine || fail "/cluster is not an ordinary directory after leaving"
 
 step "a mount of a node that is no more of the cluster gives errors"

@@ -30,7 +30,7 @@ typedef bool (*own_is_free)(void *ctx, const struct inode *in);
 int own_take(struct op_env *env, const struct msg_take_req *req, struct msg_take_rep *rep, own_is_free is_free, void *ctx, struct txn *txn);
 /*
  * The record of a ship. Quota and the count of inodes are worked out here, from the inodes as they were and as they come. -ESTALE: it
- * has an inode that is not its tenure's. After an error TXN is to be cleared.
+ * has something of an inode that is not its tenure's. The inodes have to come in the order of their numbers. After an error TXN is to be cleared.
  */
 int own_ship(struct op_env *env, const struct msg_ship_req *req, struct txn *txn);
 /* Takes the next one off HANDOVERS. 1; 0 at their end; -EBADMSG. */

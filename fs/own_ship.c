@@ -1,10 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * A ship becomes a record. Its keys are taken as they come, without a look at what they replace: nobody else can have changed them.
- * Only inodes are read, to see that they are the tenure's and to charge what they have gained.
+ * Only inodes are read, to see that they are the tenure's and to charge what they have gained. Every operation saves the inodes of which it
+ * changes anything, so all other keys and extents have to belong to inodes that the ship has.
  */
 #include <errno.h>
+#include <stdlib.h>
+#include <string.h>
 
+#include "fs/dentry.h"
 #include "fs/own.h"
 #include "fs/store_keys.h"
 
@@ -18,6 +22,7 @@ struct unloading {
 	struct fs_counters counters;
 	uint64_t given[GIVEN_MAX]; /* inodes that are to lose their mark, and have not yet */
 	size_t nr_given;
+	struct wire_writer inodes; /* The numbers of those that the ship has, as in their keys and in that order. */
 };
 
 int own_next_handover(struct wire_blob *handovers, struct wire_handover *ret_h)
@@ -88,7 +93,51 @@ static int unload_inode(struct unloading *u, uint64_t ino, const struct batch_it
 	return 0;
 }
 
-static int unload_keys(struct unloading *u)
+/* An inode that came twice would be charged twice. */
+static int unload_inodes(struct unloading *u)
+{
+	struct batch_item it;
+	uint64_t last = 0;
+	int r;
+
+	for (size_t at = 0; (r = batch_next(u->req->batch.p, u->req->batch.len, &at, &it)) > 0;) {
+		uint64_t ino;
+
+		if (!meta_key_number(it.key, it.klen, META_INODE, &ino))
+			continue;
+		if (ino <= last || it.klen != KEY_INODE(ino)->len)
+			return -EBADMSG;
+		last = ino;
+		r = wire_put_bytes(&u->inodes, (const uint8_t *)it.key + 1, sizeof(ino));
+		r = r < 0 ? r : unload_inode(u, ino, &it);
+		if (r < 0)
+			break;
+	}
+	return r;
+}
+
+static int by_number(const void *a, const void *b)
+{
+	return memcmp(a, b, sizeof(uint64_t));
+}
+
+static bool has_inode(const struct unloading *u, uint64_t ino)
+{
+	return u->inodes.len && bsearch(KEY_INODE(ino)->b + 1, u->inodes.buf, u->inodes.len / sizeof(ino), sizeof(ino), by_number);
+}
+
+static bool is_bad_name(const struct batch_item *it)
+{
+	char name[META_KEY_MAX];
+	size_t len;
+	const char *bytes = meta_key_name(it->key, it->klen, &len);
+
+	memcpy(name, bytes, len);
+	name[len] = 0;
+	return strlen(name) != len || dentry_check_name(name) < 0;
+}
+
+static int unload_other_keys(struct unloading *u)
 {
 	struct batch_item it;
 	int r;
@@ -96,11 +145,11 @@ static int unload_keys(struct unloading *u)
 	for (size_t at = 0, from = 0; (r = batch_next(u->req->batch.p, u->req->batch.len, &at, &it)) > 0; from = at) {
 		uint64_t ino = meta_key_inode(it.key, it.klen);
 
-		if (!ino)
+		if (!ino || (*(const char *)it.key == META_DENTRY && is_bad_name(&it)))
 			return -EBADMSG;
-		if (*(const char *)it.key == META_INODE)
-			r = unload_inode(u, ino, &it);
-		else
+		if (!has_inode(u, ino))
+			return -ESTALE;
+		if (*(const char *)it.key != META_INODE)
 			r = batch_append(&u->txn->meta, (const uint8_t *)u->req->batch.p + from, at - from);
 		if (r < 0)
 			break;
@@ -124,7 +173,7 @@ static int unmark_given(struct unloading *u)
 	return 0;
 }
 
-/* A copy that cannot apply a record is given up, so nothing that is torn may get so far. */
+/* A copy that cannot apply a record is given up, so nothing that is torn or too large for a disk may get so far. */
 static int unload_extents(struct unloading *u)
 {
 	const struct wire_blob *extents = &u->req->extents;
@@ -132,9 +181,12 @@ static int unload_extents(struct unloading *u)
 	size_t at = 0;
 	int r;
 
-	while ((r = extent_next(extents->p, extents->len, &at, &e)) > 0)
-		if (e.kind == EXTENT_COPY || e.kind == EXTENT_RESERVE)
+	while ((r = extent_next(extents->p, extents->len, &at, &e)) > 0) {
+		if (e.kind == EXTENT_COPY || e.kind == EXTENT_RESERVE || e.off + e.len > INODE_SIZE_MAX)
 			return -EBADMSG;
+		if (!has_inode(u, e.ino))
+			return -ESTALE;
+	}
 	return r < 0 || !extents->len ? r : wire_put_bytes(&u->txn->extents, extents->p, extents->len);
 }
 
@@ -144,11 +196,14 @@ int own_ship(struct op_env *env, const struct msg_ship_req *req, struct txn *txn
 	int r = find_given(&u);
 
 	if (!r)
-		r = unload_keys(&u);
+		r = unload_inodes(&u);
+	if (!r)
+		r = unload_other_keys(&u);
 	if (!r)
 		r = unmark_given(&u);
 	if (!r)
 		r = unload_extents(&u);
+	wire_writer_release(&u.inodes);
 	if (r < 0)
 		return r;
 	if (u.counters.nr_inodes != env->view->counters.nr_inodes)

@@ -398,6 +398,51 @@ Test(owned, a_ship_changes_nothing_that_is_not_its_tenures)
 	pair_end(p);
 }
 
+/* What the server says to a good ship that has what is in EXTRA as well. EXTRA is cleared. */
+static int ship_with(struct pair *p, const struct cargo_packed *good, struct txn *extra)
+{
+	struct msg_ship_req req = { .tenure = p->tenure, .extents = { extra->extents.buf, (uint32_t)extra->extents.len } };
+	struct op_env env = server_env(p);
+	BATCH_SCOPE(keys);
+	int r;
+
+	batch_append(&keys, good->keys.p, good->keys.len);
+	batch_append(&keys, extra->meta.buf, extra->meta.len);
+	req.batch = (struct wire_blob){ keys.buf, (uint32_t)keys.len };
+	r = own_ship(&env, &req, &p->server.txn);
+	txn_clear(extra);
+	return r;
+}
+
+Test(owned, a_ship_that_no_mount_would_send_is_refused)
+{
+	struct pair *p = pair_new(5);
+	uint64_t dir = make_dir(p);
+	struct cargo_packed good;
+	struct txn x = { 0 };
+	union op_reply rep;
+
+	cr_assert_eq(RUN(p, setattr, .ino = dir, .valid = SETATTR_MODE, .mode = 0700), 0);
+	cr_assert_eq(cargo_pack(p->cargo, &good), 0);
+	batch_del_key(&x.meta, KEY_DENTRY(dir, "name"));
+	cr_assert_eq(ship_with(p, &good, &x), 0);
+	batch_del_key(&x.meta, KEY_DENTRY(INODE_ROOT, "name"));
+	cr_assert_eq(ship_with(p, &good, &x), -ESTALE, "a name in a directory that it does not own");
+	txn_remove(&x, INODE_ROOT);
+	cr_assert_eq(ship_with(p, &good, &x), -ESTALE, "contents of an inode that it does not own");
+	txn_write(&x, dir, INODE_SIZE_MAX, "x", 1);
+	cr_assert_eq(ship_with(p, &good, &x), -EBADMSG, "a write that a disk may refuse");
+	batch_del_key(&x.meta, KEY_DENTRY(dir, "a/b"));
+	cr_assert_eq(ship_with(p, &good, &x), -EBADMSG, "a name with a slash");
+	batch_del_key(&x.meta, KEY_INODE(dir));
+	cr_assert_eq(ship_with(p, &good, &x), -EBADMSG, "an inode for the second time");
+	batch_del_key(&x.meta, meta_key_add_name(KEY_INODE(dir + 1), "x"));
+	cr_assert_eq(ship_with(p, &good, &x), -EBADMSG, "a key that only begins like that of an inode");
+	txn_release(&x);
+	txn_release(&good.own);
+	pair_end(p);
+}
+
 Test(owned, is_freed_in_steps)
 {
 	struct pair *p = pair_new(7);

@@ -48,6 +48,7 @@ void tenure_begin(struct tenures *ts, struct tenure *t, uint64_t id)
 {
 	t->id = id;
 	t->limited = t->recalled = false;
+	t->nr_renewals = 0;
 	t->mount = TENURE_HERE;
 	HASH_ADD(by_id, ts->alive, id, sizeof(t->id), t);
 }
@@ -96,6 +97,9 @@ void tenure_note(struct tenures *ts, uint64_t session, enum tenure_mount mount)
 	if (!t || t->mount == TENURE_OUTLIVED)
 		return;
 	t->mount = mount;
+	if (t->recalled && t->nr_renewals == TENURE_RENEWALS_MAX)
+		return;
+	t->nr_renewals += t->recalled;
 	t->since_ms = ts->clock_ms;
 }
 

@@ -15,6 +15,8 @@
 #include <uthash.h>
 
 enum { TENURE_VALUE_LEN = 36 }; /* of its key in the store */
+/* A mount has far fewer ships under way when it is recalled. One that sends more does not keep others waiting by that. */
+enum { TENURE_RENEWALS_MAX = 64 };
 
 /* Of a session that has ever had one. */
 struct tenure {
@@ -31,6 +33,7 @@ struct tenure {
 		TENURE_OUTLIVED, /* records were lost since it began, so its ships fit no more */
 	} mount;
 	uint64_t since_ms; /* it was recalled, was heard of after that, or went away */
+	unsigned nr_renewals; /* So often that time has begun anew since the recall. */
 	UT_hash_handle by_session, by_id;
 };
 

@@ -60,6 +60,16 @@ Test(tenure, one_whose_ships_keep_coming_is_not_silent)
 	expect_after(TIME_REVOKE_MS, true, TENURE_FENCE);
 }
 
+Test(tenure, ships_without_end_do_not_keep_it)
+{
+	tenure_recall(&ts, t);
+	for (int i = 0; i < TENURE_RENEWALS_MAX + 2; i++) {
+		tenures_tick(&ts, TIME_REVOKE_MS - 1);
+		tenure_note(&ts, SESSION, TENURE_HERE);
+	}
+	cr_assert_eq(tenure_judge(&ts, t, true), TENURE_FENCE);
+}
+
 Test(tenure, a_daemon_has_time_to_start_again_while_its_node_is_up)
 {
 	tenure_recall(&ts, t);

@@ -4,7 +4,8 @@
  * share none. The lock is held for list work only.
  *
  * What is about one inode is done in order, other inodes do not wait for it: a notification may wait for a READ, that for another mount's pages,
- * and that mount in the same way for ours of another file. What a READ itself waits for therefore has crews of its own.
+ * and that mount in the same way for ours of another file. What a READ itself waits for therefore has two crews of its own. That is rare and
+ * has a limit of time, so these two serve all trees.
  */
 #include "fuse/inval.h"
 
@@ -36,7 +37,7 @@ struct item {
 	const char *name; /* to expire in DIR; INO is its lane then */
 	uint64_t dir;
 	bool asks;
-	uint64_t *ret_size; /* It only peeks. */
+	uint64_t *ret_size; /* If this is set, the kernel's size is only read into it. */
 	char *unmount; /* instead of an inode */
 	uint64_t size; /* 0: its pages are dropped; else it has become so long */
 	bool *ret_known;

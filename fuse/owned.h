@@ -20,7 +20,7 @@ struct owned_inode {
 	uint32_t granted;   /* tokens that the mount has given its cache, and the server does not know of */
 	bool held;	    /* it is open here, and the server does not know that either */
 	uint64_t linger_ms; /* it has no name, and stays until then for who is on the way to it */
-	uint64_t ship;	    /* It carries the last change. */
+	uint64_t ship;	    /* The number of the ship that has its last change. */
 	uint32_t nr_changes; /* of a directory's names, since some of them were asked for */
 
 	struct owned_key **keys; /* in their order */

@@ -6,9 +6,11 @@
  */
 #include "fuse/pages.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/log.h"
 #include "fuse/caller.h"
 #include "fuse/inval.h"
 #include "wire/fileop.h"
@@ -156,7 +158,7 @@ static void start(struct fstree *t, struct vnode *in)
 {
 	struct notice *n;
 
-	if (in->dropping)
+	if (in->dropping || !t->m->inval)
 		return;
 	n = malloc(sizeof(*n));
 	if (!n) {
@@ -171,8 +173,7 @@ static void start(struct fstree *t, struct vnode *in)
 void pages_drop(struct fstree *t, struct vnode *in)
 {
 	in->nr_loose++;
-	if (t->m->inval)
-		start(t, in);
+	start(t, in);
 }
 
 void pages_revoke(struct fstree *t, struct vnode *in, uint32_t tokens, mailbox_fn done, void *ctx)
@@ -357,7 +358,7 @@ static void on_asked_now(void *ctx)
 	free(n);
 	if (!in)
 		return;
-	in->cutting = false;
+	in->asking_now = false;
 	in->kernel_size = VNODE_SIZE_UNSURE;
 	in->nr_upsets++;
 }
@@ -365,12 +366,12 @@ static void on_asked_now(void *ctx)
 /* The kernel takes the new size and then waits for the pages behind it, so nobody waits for the end of this question. */
 static void ask_now(struct fstree *t, struct vnode *in)
 {
-	struct notice *n = in->cutting ? NULL : malloc(sizeof(*n));
+	struct notice *n = in->asking_now ? NULL : malloc(sizeof(*n));
 
 	if (!n)
 		return;
 	*n = (struct notice){ .t = t, .ino = in->ino };
-	in->cutting = true;
+	in->asking_now = true;
 	inval_ask_now(t->m->inval, fstree_fuse_ino(t, in->ino), on_asked_now, n);
 }
 
@@ -396,13 +397,15 @@ static bool may_be_longer(const struct vnode *in, const struct pages_end *end, u
 	if (end->passes)
 		return size < end->size;
 	/* While the notifier asks, its thread may not have got to the answer that kernel_size is from. */
-	return size < MAX(end->size, in->kernel_size) || in->nr_asks || in->cutting;
+	return size < MAX(end->size, in->kernel_size) || in->nr_asks || in->asking_now;
 }
 
 bool pages_cut(struct fstree *t, struct vnode *in, uint64_t size, struct pages_end *end, mailbox_fn go, void *ctx)
 {
 	struct cut *c = t->m->inval && end->passes < CUTS_MAX && may_be_longer(in, end, size) ? malloc(sizeof(*c)) : NULL;
 
+	if (end->passes == CUTS_MAX && size < end->size)
+		log_warn("mount", "the kernel does not learn that inode %" PRIu64 " of filesystem %u was cut: a reader may get zeros", in->ino, t->fs);
 	if (!c)
 		return false;
 	*c = (struct cut){ .m = t->m, .number = fstree_fuse_ino(t, in->ino), .end = end, .go = go, .ctx = ctx };

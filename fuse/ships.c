@@ -34,7 +34,8 @@ struct ships {
 	uv_timer_t timer;
 	struct cargo *loading;	      /* of the next ship; NULL: none yet */
 	struct wire_writer handovers; /* the same */
-	unsigned nr_gathers, nr_loaded; /* So often it has waited, and so many changes have come in the last wait. */
+	unsigned nr_gathers;	      /* So often the next ship has waited GATHER_MS, */
+	unsigned nr_loaded;	      /* and so many changes have come in the current wait. */
 	struct ship *under_way;	      /* by their numbers */
 	size_t nr_cargoes;
 	uint64_t nr_lost;

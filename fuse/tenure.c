@@ -266,7 +266,7 @@ static void prepare_change(struct tenure *te, const struct request *rq, const st
 	}
 }
 
-/* The server ends locks and TOKEN_STORE with the last hold, so it has to know of that one. True: it is told with the next ship. */
+/* The server ends locks and TOKEN_STORE with the last hold, so it has to know of that one. True: the next ship may tell it. */
 static bool prepare_read(struct tenure *te, const struct op_needs *needs)
 {
 	struct owned_inode *in = find(te, needs->inodes[0].ino);
@@ -277,7 +277,7 @@ static bool prepare_read(struct tenure *te, const struct op_needs *needs)
 	return tells;
 }
 
-/* Has all that was changed here of the inode that is lacking left already? Of one that is not owned it has, unless it was freed. */
+/* True: no change that is still here concerns the inode that the server is needed for. Freed inodes are covered by `freed_in`. */
 static bool is_apart(const struct tenure *te, struct owned_lack lack)
 {
 	const struct owned_inode *in = lack.what == LACKS_SERVER ? find(te, lack.ino) : NULL;

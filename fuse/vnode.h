@@ -48,7 +48,7 @@ struct vnode {
 	uint64_t nr_lookups;
 	uint32_t nr_opens; /* files open here, and opens under way */
 	uint32_t nr_mappable; /* of those the ones through which memory can be stored into */
-	uint32_t nr_io;	   /* reads and writes under way at the server */
+	uint32_t nr_io;	   /* reads and writes under way */
 	uint32_t nr_writes; /* of them write(2)s that may hold a page of the kernel */
 	struct request *writing; /* the latest of those, or NULL */
 	struct revoke *revoke; /* of its contents, to be answered: pages.c */
@@ -57,8 +57,8 @@ struct vnode {
 	uint64_t nr_loose;     /* times that the kernel may have got pages without a token */
 	bool void_pages;       /* what it writes back of them now is refused (ships.c) */
 	bool dropping;	       /* the notifier is at its pages */
-	bool cutting;	       /* it has the kernel ask for the size out of turn */
-	uint32_t nr_asks;      /* times that it has the kernel ask, under way */
+	bool asking_now;       /* An inval_ask_now() is under way. */
+	uint32_t nr_asks;      /* So many inval_ask() are. */
 	uint32_t nr_upsets;    /* replies to WRITEs and short READs: the kernel ignores attributes asked for before */
 	uint64_t kernel_size;  /* of the file, as the kernel has it, or VNODE_SIZE_UNSURE */
 	uint64_t kernel_change; /* of the attributes that it was told last */

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 /* The second walk follows at once. But it asks the server for each directory on the way, and that may be busy. */
-enum { PLACES = WALK_PLACES, AGAIN_MS = 1000, FOUND_MS = 10000 };
+enum { AGAIN_MS = 1000, FOUND_MS = 10000 };
 
 struct entry {
 	uint64_t dir, name;
@@ -27,8 +27,8 @@ struct walk {
 };
 
 struct walks {
-	struct walk places[PLACES];
-	struct told to_all[PLACES]; /* by walk_hash() */
+	struct walk places[WALK_PLACES];
+	struct told to_all[WALK_PLACES]; /* by walk_hash() */
 	uint64_t order;
 	struct walk_refusals *refusals;
 	uint32_t fs;
@@ -73,14 +73,14 @@ static bool is_same(struct entry a, struct entry b)
 
 static const struct walk *find(const struct walks *w, uint32_t thread)
 {
-	const struct walk *k = &w->places[thread % PLACES];
+	const struct walk *k = &w->places[thread % WALK_PLACES];
 
 	return thread && k->thread == thread ? k : NULL;
 }
 
 static struct walk *find_or_take(struct walks *w, uint32_t thread)
 {
-	struct walk *k = &w->places[thread % PLACES];
+	struct walk *k = &w->places[thread % WALK_PLACES];
 
 	if (!thread)
 		return NULL;
@@ -103,17 +103,17 @@ void walk_told(struct walks *w, uint32_t thread, uint64_t dir, const char *name,
 
 void walk_told_all(struct walks *w, uint64_t dir, const char *name, uint64_t ino)
 {
-	w->to_all[walk_hash(dir, name) % PLACES] = (struct told){ entry_of(dir, name), ino, ++w->order };
+	w->to_all[walk_hash(dir, name) % WALK_PLACES] = (struct told){ entry_of(dir, name), ino, ++w->order };
 }
 
 bool walk_all_know(const struct walks *w, uint64_t dir, const char *name)
 {
-	return is_same(w->to_all[walk_hash(dir, name) % PLACES].at, entry_of(dir, name));
+	return is_same(w->to_all[walk_hash(dir, name) % WALK_PLACES].at, entry_of(dir, name));
 }
 
 uint64_t walk_seen(const struct walks *w, uint32_t thread, uint64_t dir, const char *name)
 {
-	const struct told *last = walk_all_know(w, dir, name) ? &w->to_all[walk_hash(dir, name) % PLACES] : NULL;
+	const struct told *last = walk_all_know(w, dir, name) ? &w->to_all[walk_hash(dir, name) % WALK_PLACES] : NULL;
 	const struct walk *k = find(w, thread);
 	struct entry at = entry_of(dir, name);
 
@@ -127,12 +127,12 @@ void walk_refused(struct walks *w, uint32_t thread, uint64_t dir, const char *na
 		  uint64_t now_ms)
 {
 	if (thread)
-		w->refusals->places[thread % PLACES] = (struct walk_refusal){ thread, w->fs, dir, entry_of(dir, name).name, now_ms, *found };
+		w->refusals->places[thread % WALK_PLACES] = (struct walk_refusal){ thread, w->fs, dir, entry_of(dir, name).name, now_ms, *found };
 }
 
 static struct walk_refusal *refusal_of(struct walks *w, uint32_t thread)
 {
-	struct walk_refusal *k = &w->refusals->places[thread % PLACES];
+	struct walk_refusal *k = &w->refusals->places[thread % WALK_PLACES];
 
 	return k->found.ino && k->thread == thread && k->fs == w->fs ? k : NULL;
 }

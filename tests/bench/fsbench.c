@@ -4,9 +4,9 @@
  * until its time is over, and prints one JSON object: per operation count, per second, p50 and p99 in microseconds.
  * tests/bench/quick and tests/bench/compare run it on each filesystem in turn within one run, so that only ratios matter.
  *
- * Threads share the count. Each has a directory of its own for small files; the large file is one for all. An operation that
- * makes files begins a new set of them, on which the following ones work. Before the first, the set is what an earlier run
- * has made first.
+ * Threads share the count. Each has a directory of its own for small files; the large file is one for all, or with -o one for
+ * each, since the kernel lets the fsyncs of one file take turns. An operation that makes files begins a new set of them, on which
+ * the following ones work. Before the first, the set is what an earlier run has made first.
  *
  * Two of these programs on two nodes talk through descriptors 3 (to the other) and 4 (from it).
  */
@@ -52,7 +52,7 @@ struct bench {
 	const char *dir;
 	int count, nr_threads, file_mib;
 	double seconds;
-	bool settles;
+	bool settles, is_large_own;
 	const struct op *op;
 	int nr_sets;
 	const char *suffix;
@@ -306,7 +306,7 @@ static void *work(void *arg)
 	struct worker *w = arg;
 	const struct op *op = w->b->op;
 
-	snprintf(w->path, sizeof(w->path), "%s/large", w->b->dir);
+	snprintf(w->path, sizeof(w->path), "%s/large", w->b->is_large_own ? w->dir : w->b->dir);
 	w->fd = op->open_flags ? open(w->path, op->open_flags, 0644) : -1;
 	w->error = op->open_flags ? checked(w->fd) : 0;
 	w->at = 0;
@@ -413,8 +413,9 @@ static void worker_init(struct worker *w, struct bench *b, int number, bool has_
 
 static int usage(void)
 {
-	fprintf(stderr, "usage: fsbench [-t THREADS] [-s SECONDS] [-m MIB_OF_LARGE_FILE] [-f] DIR [COUNT [OPERATION...]]\n"
-			"-f: fsync the directory after each operation, outside of its time\noperations:");
+	fprintf(stderr, "usage: fsbench [-t THREADS] [-s SECONDS] [-m MIB_OF_LARGE_FILE] [-f] [-o] DIR [COUNT [OPERATION...]]\n"
+			"-f: fsync the directory after each operation, outside of its time\n"
+			"-o: each thread has a large file of its own\noperations:");
 	for (size_t i = 0; i < sizeof(ops) / sizeof(*ops); i++)
 		fprintf(stderr, " %s", ops[i].name);
 	fprintf(stderr, "\n");
@@ -429,7 +430,7 @@ int main(int argc, char **argv)
 	struct worker *workers;
 	int r = 0;
 
-	for (int c; (c = getopt(argc, argv, "t:s:m:f")) != -1;) {
+	for (int c; (c = getopt(argc, argv, "t:s:m:fo")) != -1;) {
 		if (c == 't')
 			b.nr_threads = atoi(optarg);
 		else if (c == 's')
@@ -438,6 +439,8 @@ int main(int argc, char **argv)
 			b.file_mib = atoi(optarg);
 		else if (c == 'f')
 			b.settles = true;
+		else if (c == 'o')
+			b.is_large_own = true;
 		else
 			return usage();
 	}

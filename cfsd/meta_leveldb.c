@@ -23,6 +23,7 @@
 #include "common/cleanup.h"
 #include "common/ldb_log.h"
 #include "common/log.h"
+#include "common/rounds.h"
 #include "fs/batch.h"
 
 /*
@@ -48,14 +49,15 @@ struct meta_leveldb {
 	leveldb_cache_t *cache;
 	leveldb_filterpolicy_t *bloom;
 	leveldb_readoptions_t *read;
-	leveldb_writeoptions_t *write, *write_sync;
+	leveldb_writeoptions_t *write;
 	char *path;
 	int dir;
 	size_t write_buffer;
 	uint64_t boot;
 	atomic_int failed;     /* -errno of the first write that did */
 	atomic_size_t deleted; /* keys, since all was merged */
-	pthread_mutex_t lock;	  /* guards what follows */
+	struct rounds syncs;
+	pthread_mutex_t lock;	  /* is held while a batch is written, and guards what follows */
 	struct ldb_place durable; /* what is before it in the logs */
 	size_t unmarked;	  /* bytes since the last mark */
 };
@@ -109,87 +111,104 @@ static int ldb_get(struct meta *meta, const void *key, size_t klen, void **ret_v
 	return 0;
 }
 
-static int sync_file(int dir, const char *name)
+/* A mark that pointed into a batch would make the loss of that batch look like damage. */
+static int size_between_batches(struct meta_leveldb *m, int fd, uint64_t *ret_size)
 {
-	_cleanup_close_ int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
-
-	if (fd < 0)
-		return errno == ENOENT ? 0 : -errno; /* gone: its table is durable */
-	return fdatasync(fd) < 0 ? -errno : 0;
-}
-
-/* Those that LevelDB has finished with; *ret_newest: the one it writes to. */
-static int sync_logs_before(struct meta_leveldb *m, DIR *d, uint64_t durable, uint64_t *ret_newest)
-{
-	uint64_t newest = 0, n;
-	const struct dirent *e;
-	int r = 0;
-
-	while ((e = readdir(d))) {
-		n = ldb_log_number(e->d_name);
-		newest = n > newest ? n : newest;
-	}
-	rewinddir(d);
-	while (!r && (e = readdir(d))) {
-		n = ldb_log_number(e->d_name);
-		if (n && n < newest && n >= durable)
-			r = sync_file(m->dir, e->d_name);
-	}
-	/* LevelDB does not sync the name of a new log. */
-	if (!r && newest > durable && fsync(m->dir) < 0)
-		r = -errno;
-	*ret_newest = newest;
-	return r;
-}
-
-/*
- * A synced write of LevelDB's syncs the newest log only. What was written without a sync before it may be in an older
- * one, until that has become a table. BEGUN: where the log ended before that write.
- */
-static int end_sync(struct meta_leveldb *m, struct ldb_place begun)
-{
-	int fd = openat(m->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), r;
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
-	uint64_t newest = 0;
-
-	if (d) {
-		r = sync_logs_before(m, d, begun.log, &newest);
-		closedir(d);
-	} else {
-		r = -errno;
-		if (fd >= 0)
-			close(fd);
-	}
-	if (r < 0) {
-		log_error("meta", "%s: syncing older logs: %s", m->path, strerror(-r));
-		return r;
-	}
-	if (newest > begun.log)
-		begun = (struct ldb_place){ newest, 0 };
 	LOCK_SCOPE(&m->lock);
-	if (begun.log > m->durable.log || (begun.log == m->durable.log && begun.at > m->durable.at))
-		m->durable = begun;
+	struct stat st;
+
+	if (fstat(fd, &st) < 0)
+		return -errno;
+	*ret_size = (uint64_t)st.st_size;
 	return 0;
 }
 
-static struct ldb_place begin_sync(struct meta_leveldb *m)
+/* Makes LOG->log durable, and says in LOG->at how far. One that is gone has become a table, which is durable. */
+static int sync_log(struct meta_leveldb *m, struct ldb_place *log)
 {
-	LOCK_SCOPE(&m->lock);
-	struct ldb_place p = m->durable;
 	char name[32];
-	struct stat st;
+	int r;
 
-	snprintf(name, sizeof(name), "%06" PRIu64 ".log", p.log);
-	if (fstatat(m->dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0)
-		p.at = (uint64_t)st.st_size;
-	return p;
+	snprintf(name, sizeof(name), "%06" PRIu64 ".log", log->log);
+	_cleanup_close_ int fd = openat(m->dir, name, O_RDONLY | O_CLOEXEC);
+
+	if (fd < 0)
+		return errno == ENOENT ? 0 : -errno;
+	r = size_between_batches(m, fd, &log->at);
+	if (r < 0 || fdatasync(fd) == 0)
+		return r;
+	/* The kernel tells only once of pages that it has lost, and nothing can be read behind them. */
+	r = error_number(strerror(errno));
+	atomic_store(&m->failed, r);
+	return r;
+}
+
+/* Those that LevelDB has finished with matter until they have become tables. */
+static int sync_logs_before(struct meta_leveldb *m, DIR *d, uint64_t from, uint64_t newest)
+{
+	const struct dirent *e;
+	int r = 0;
+
+	rewinddir(d);
+	while (!r && (e = readdir(d))) {
+		struct ldb_place older = { .log = ldb_log_number(e->d_name) };
+
+		if (older.log && older.log < newest && older.log >= from)
+			r = sync_log(m, &older);
+	}
+	/* LevelDB does not sync the name of a new log. */
+	return !r && fsync(m->dir) < 0 ? -errno : r;
+}
+
+/* Moves *DURABLE on to the end of the newest log. */
+static int sync_logs_in(struct meta_leveldb *m, DIR *d, struct ldb_place *durable)
+{
+	uint64_t from = durable->log;
+	const struct dirent *e;
+	int r;
+
+	while ((e = readdir(d)))
+		if (ldb_log_number(e->d_name) > durable->log)
+			*durable = (struct ldb_place){ .log = ldb_log_number(e->d_name) };
+	r = durable->log > from ? sync_logs_before(m, d, from, durable->log) : 0;
+	return r < 0 ? r : sync_log(m, durable);
+}
+
+/*
+ * Makes all that was written durable. LevelDB hands every batch to the kernel at once, so its own synced write is not needed. That
+ * would sync the newest log only, and stop all other writes meanwhile, which are those of the loop.
+ *
+ * This is a round of `syncs`, so nobody else changes `durable`.
+ */
+static int sync_logs(void *ctx)
+{
+	struct meta_leveldb *m = ctx;
+	struct ldb_place durable = m->durable;
+	int r = atomic_load(&m->failed), fd;
+	DIR *d;
+
+	if (r < 0)
+		return r;
+	fd = openat(m->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	d = fd < 0 ? NULL : fdopendir(fd);
+	r = d ? sync_logs_in(m, d, &durable) : -errno;
+	if (d)
+		closedir(d);
+	else if (fd >= 0)
+		close(fd);
+	if (r < 0) {
+		log_error("meta", "%s: syncing the logs: %s", m->path, strerror(-r));
+		return r;
+	}
+	LOCK_SCOPE(&m->lock);
+	m->durable = durable;
+	return 0;
 }
 
 /* Every page of the log shall say how far it was durable: which one is lost, nobody knows. */
 static void put_mark(struct meta_leveldb *m, leveldb_writebatch_t *wb, size_t len)
 {
 	char mark[LDB_MARK_LEN];
-	LOCK_SCOPE(&m->lock);
 
 	m->unmarked += len;
 	if (m->unmarked < MARK_BYTES)
@@ -199,14 +218,13 @@ static void put_mark(struct meta_leveldb *m, leveldb_writebatch_t *wb, size_t le
 	leveldb_writebatch_delete(wb, mark, sizeof(mark));
 }
 
-static int ldb_apply(struct meta *meta, const void *batch, size_t len, bool sync)
+static int write_batch(struct meta_leveldb *m, const void *batch, size_t len)
 {
-	struct meta_leveldb *m = (struct meta_leveldb *)meta;
+	LOCK_SCOPE(&m->lock);
 	leveldb_writebatch_t *wb = leveldb_writebatch_create();
 	struct batch_item b;
 	char *err = NULL;
 	size_t pos = 0;
-	struct ldb_place begun = { 0 };
 	size_t deleted = 0;
 	int r;
 
@@ -222,16 +240,22 @@ static int ldb_apply(struct meta *meta, const void *batch, size_t len, bool sync
 	/* LevelDB would go on behind a record that is cut short, where nothing can be read again. */
 	if (!r)
 		r = atomic_load(&m->failed);
-	if (!r && sync)
-		begun = begin_sync(m);
 	if (!r) {
-		leveldb_write(m->db, sync ? m->write_sync : m->write, wb, &err);
+		leveldb_write(m->db, m->write, wb, &err);
 		r = error_take(m, "writing", err);
 		if (r < 0)
 			atomic_store(&m->failed, r);
 	}
 	leveldb_writebatch_destroy(wb);
-	return !r && sync ? end_sync(m, begun) : r;
+	return r;
+}
+
+static int ldb_apply(struct meta *meta, const void *batch, size_t len, bool sync)
+{
+	struct meta_leveldb *m = (struct meta_leveldb *)meta;
+	int r = len || !sync ? write_batch(m, batch, len) : 0;
+
+	return !r && sync ? rounds_join(&m->syncs, sync_logs, m) : r;
 }
 
 static int ldb_iter_new(struct meta *meta, const void *from, size_t flen, struct meta_iter **ret_it)
@@ -285,9 +309,9 @@ static void ldb_close(struct meta *meta)
 	leveldb_filterpolicy_destroy(m->bloom);
 	leveldb_readoptions_destroy(m->read);
 	leveldb_writeoptions_destroy(m->write);
-	leveldb_writeoptions_destroy(m->write_sync);
 	if (m->dir >= 0)
 		close(m->dir);
+	rounds_release(&m->syncs);
 	pthread_mutex_destroy(&m->lock);
 	free(m->path);
 	free(m);
@@ -346,8 +370,6 @@ static void set_options(struct meta_leveldb *m, const char *dir)
 	m->read = leveldb_readoptions_create();
 	leveldb_readoptions_set_verify_checksums(m->read, 1);
 	m->write = leveldb_writeoptions_create();
-	m->write_sync = leveldb_writeoptions_create();
-	leveldb_writeoptions_set_sync(m->write_sync, 1);
 }
 
 static int make(const char *dir, struct meta_leveldb **ret_m)
@@ -359,6 +381,7 @@ static int make(const char *dir, struct meta_leveldb **ret_m)
 		return -ENOMEM;
 	m->dir = -1;
 	m->unmarked = MARK_BYTES;
+	rounds_init(&m->syncs);
 	pthread_mutex_init(&m->lock, NULL);
 	m->path = strdup(dir);
 	set_options(m, dir);
@@ -403,7 +426,7 @@ int meta_leveldb_open(const char *dir, struct meta **ret_m)
 	}
 	/* Which log it writes to. */
 	if (!r)
-		r = end_sync(m, m->durable);
+		r = rounds_join(&m->syncs, sync_logs, m);
 	if (r < 0)
 		ldb_close(&m->meta);
 	else

@@ -143,6 +143,16 @@ int __wrap_pthread_cond_signal(pthread_cond_t *c)
 	return 0;
 }
 
+int __real_pthread_cond_broadcast(pthread_cond_t *c);
+int __wrap_pthread_cond_broadcast(pthread_cond_t *c)
+{
+	if (!os_self)
+		return __real_pthread_cond_broadcast(c);
+	while (*(struct sleeper **)c)
+		cond_signal((struct sleeper **)c);
+	return 0;
+}
+
 /* LevelDB's are std::condition_variable, which is all zeros at first. A std::unique_lock begins with its mutex. */
 void __wrap__ZNSt18condition_variable4waitERSt11unique_lockISt5mutexE(struct sleeper **c, pthread_mutex_t **lock)
 {

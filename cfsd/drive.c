@@ -113,7 +113,7 @@ static int run_action(struct volume *v, const struct repl_action *a, const struc
 		break;
 	case REPL_ACT_APPLY:
 		rec = follow_record_of(e->record);
-		return volume_apply(v, &rec);
+		return volume_apply_soon(v, &rec);
 	case REPL_ACT_SPOOL:
 		return resync_spool(v, e->record);
 	case REPL_ACT_ACK:
@@ -212,7 +212,7 @@ static void halt(struct volume *v)
 }
 
 /* False: the volume has lost its store and is halted, so the caller must leave it alone. */
-static bool pump(struct volume *v)
+static bool run_jobs(struct volume *v)
 {
 	assert(!v->pumping);
 	v->pumping = true;
@@ -225,6 +225,12 @@ static bool pump(struct volume *v)
 		follower_drop(v, v->followers[0].node);
 	halt(v);
 	return false;
+}
+
+static bool pump(struct volume *v)
+{
+	volume_catch_up(v);
+	return run_jobs(v);
 }
 
 /* ---- the loop ---- */
@@ -316,8 +322,10 @@ void drive_message(struct volume *v, const struct message_kind *kind, struct rpc
 {
 	struct request *r;
 
+	if (kind->type != MSG_repl_record)
+		volume_catch_up(v);
 	/* Answers that came just before it have only been noted so far. */
-	if (!pump(v)) {
+	if (!run_jobs(v)) {
 		if (rq)
 			rpc_reply(rq, -EREMCHG, NULL);
 		return;
@@ -328,11 +336,12 @@ void drive_message(struct volume *v, const struct message_kind *kind, struct rpc
 		volume_check_lease(v);
 		request_wait(r, WAIT_TURN);
 	}
-	pump(v);
+	run_jobs(v);
 }
 
 void drive_end(struct volume *v)
 {
+	volume_catch_up(v);
 	halt(v);
 	volume_close(v);
 }

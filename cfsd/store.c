@@ -464,7 +464,7 @@ static int apply_checked(struct store *s, const struct record *rec)
 	return r;
 }
 
-int store_apply(struct store *s, const struct record *rec)
+static int apply_records(struct store *s, const struct record *rec, size_t nr)
 {
 	struct fs_counters counters = s->view.counters;
 	struct wire_logpos loss = s->loss;
@@ -474,7 +474,7 @@ int store_apply(struct store *s, const struct record *rec)
 		return s->broken;
 	if (rec->prev.epoch != s->pos.epoch || rec->prev.lsn != s->pos.lsn)
 		return -ESTALE;
-	if (rec->pos.lsn != rec->prev.lsn + 1 || rec->pos.epoch < rec->prev.epoch)
+	if (rec->pos.lsn != rec->prev.lsn + nr || rec->pos.epoch < rec->prev.epoch)
 		return -EBADMSG;
 	r = check_record(rec, &counters, &loss);
 	if (!r)
@@ -490,6 +490,18 @@ int store_apply(struct store *s, const struct record *rec)
 	s->loss = loss;
 	s->formatted = true;
 	return 0;
+}
+
+int store_apply(struct store *s, const struct record *rec)
+{
+	return apply_records(s, rec, 1);
+}
+
+int store_apply_joined(struct store *s, const struct joined *j)
+{
+	struct record rec = { .prev = j->prev, .pos = j->pos, .batch = j->batch.buf, .batch_len = j->batch.len };
+
+	return j->batch.err ? j->batch.err : apply_records(s, &rec, j->nr);
 }
 
 int store_format(struct store *s, uint64_t epoch, uint64_t now_ns)

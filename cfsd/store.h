@@ -31,6 +31,13 @@ struct record {
 	size_t extents_len;
 };
 
+/* NR records that follow each other and have no extents, with their batches one behind the other. */
+struct joined {
+	struct wire_logpos prev, pos;
+	size_t nr;
+	struct batch batch;
+};
+
 struct store; /* owns meta and data */
 
 /* How one who owns the disk is asked for a store. */
@@ -77,6 +84,8 @@ struct wire_logpos store_position(const struct store *s);
 /* rec->prev must be the position, else -ESTALE; -EBADMSG: not a record; nothing is done then. -ENOSPC, -EIO, -ENOMEM:
    the copy is broken from here on, every later call fails the same way. */
 int store_apply(struct store *s, const struct record *rec);
+/* The same for all of them or none, with one write. */
+int store_apply_joined(struct store *s, const struct joined *j);
 /* As data's read(); but what was truncated or punched away reads as zeros also while it is still there. */
 ssize_t store_read(struct store *s, uint64_t ino, void *buf, size_t len, uint64_t off);
 /* Is there data left of what was removed, truncated, punched? */

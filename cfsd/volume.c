@@ -14,6 +14,9 @@
 #include "common/log.h"
 #include "common/nsec.h"
 
+/* Beyond so many bytes of records, one write more or less does not show. */
+enum { JOINED_MAX = 64 << 10 };
+
 struct volume *volume_find(struct file_service *svc, uint32_t fs)
 {
 	struct volume *v;
@@ -50,7 +53,7 @@ void volume_wake(struct volume *v)
 		uv_timer_start(&v->turn, v->on_turn, 0, 0);
 }
 
-struct volume_event *volume_post(struct volume *v, struct repl_event ev)
+static struct volume_event *queue_event(struct volume *v, struct repl_event ev)
 {
 	struct volume_event *e = malloc(sizeof(*e));
 
@@ -62,22 +65,69 @@ struct volume_event *volume_post(struct volume *v, struct repl_event ev)
 	return e;
 }
 
+struct volume_event *volume_post(struct volume *v, struct repl_event ev)
+{
+	/* The core takes what it was given for applied. Should that fail, it hears so before it decides anything else. */
+	if (ev.type != REPL_EV_RECORD)
+		volume_catch_up(v);
+	return queue_event(v, ev);
+}
+
+/* ---- records ---- */
+
 void volume_give_up(struct volume *v)
 {
 	v->store_broken = true;
 	volume_post(v, (struct repl_event){ .type = REPL_EV_BROKEN });
 }
 
+static int apply_failed(struct volume *v, int err)
+{
+	log_error("fs", "%s: this copy is broken: %s", v->name, strerror(-err));
+	v->store_broken = true;
+	queue_event(v, (struct repl_event){ .type = REPL_EV_BROKEN });
+	return err;
+}
+
 int volume_apply(struct volume *v, const struct record *rec)
 {
 	int r = store_apply(v->store, rec);
 
-	if (r < 0) {
-		log_error("fs", "%s: this copy is broken: %s", v->name, strerror(-r));
-		volume_give_up(v);
-		return r;
-	}
+	if (r < 0)
+		return apply_failed(v, r);
 	/* Without memory the log is empty: members will be found missing something, and copy. */
+	repl_log_append(v->log, rec);
+	return 0;
+}
+
+int volume_catch_up(struct volume *v)
+{
+	struct joined *j = &v->joined;
+	int r = j->nr ? store_apply_joined(v->store, j) : 0;
+
+	j->nr = j->batch.len = 0;
+	j->batch.err = 0;
+	if (!r)
+		return 0;
+	v->following.ack_pos = j->prev;
+	repl_log_reset(v->log, j->prev);
+	return apply_failed(v, r);
+}
+
+/* What a record does to files has its order with its batch, and a redo slot of its own. So only those without are joined. */
+int volume_apply_soon(struct volume *v, const struct record *rec)
+{
+	struct joined *j = &v->joined;
+
+	if (rec->extents_len || j->batch.len + rec->batch_len > JOINED_MAX) {
+		int r = volume_catch_up(v);
+
+		return r < 0 ? r : volume_apply(v, rec);
+	}
+	if (!j->nr++)
+		j->prev = rec->prev;
+	j->pos = rec->pos;
+	batch_append(&j->batch, rec->batch, rec->batch_len);
 	repl_log_append(v->log, rec);
 	return 0;
 }
@@ -225,6 +275,7 @@ void volume_unref(struct volume *v)
 	move_free(v->move.core);
 	store_close(v->store);
 	txn_release(&v->txn);
+	batch_release(&v->joined.batch);
 	uv_close((uv_handle_t *)&v->tick, timer_closed);
 }
 

@@ -129,6 +129,7 @@ struct volume {
 	struct store *store; /* NULL: volume_reopen() has failed, */
 	int reopen_error;    /* for this reason */
 	struct txn txn;	     /* the next record; empty between two jobs of the pump */
+	struct joined joined; /* A member has these in its log and not yet in its store (volume_apply_soon()). */
 	bool store_broken;   /* store_apply() failed: nothing more can be applied before it is opened anew */
 	bool distrust;	     /* writes were lost (power, a failed sync): data stamps prove nothing */
 	bool sync_failed;    /* and yet served from, until another one serves: nothing that is asked to be durable is */
@@ -198,10 +199,16 @@ int volume_reopen(struct volume *v, enum store_how how, enum store_how if_damage
 
 /* There is something to do: the pump runs before the loop sleeps. */
 void volume_wake(struct volume *v);
-/* Queues an event for the replication core. Nothing happens before the caller has returned to the pump, or to the loop. */
+/* Queues an event for the replication core. It hears of it not before the caller has returned to the pump, or to the loop. */
 struct volume_event *volume_post(struct volume *v, struct repl_event ev);
 /* Applies REC to the store and appends it to the log. If that fails the copy is given up. */
 int volume_apply(struct volume *v, const struct record *rec);
+/*
+ * The same for a member, but small records that have come together reach the store together. That is at the latest with
+ * volume_catch_up(), which comes before anything but the next record: before the pump, any other event, and the acknowledgement.
+ */
+int volume_apply_soon(struct volume *v, const struct record *rec);
+int volume_catch_up(struct volume *v);
 void volume_give_up(struct volume *v);
 
 /* Asks for the lease again, and posts an event when it has ended or is back. */

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "cfsd/volume.h"
 #include "common/bytes.h"
 #include "fs/batch.h"
 #include "fs/meta_key.h"
@@ -195,6 +196,17 @@ int __wrap_store_apply(struct store *s, const struct record *rec)
 	else
 		known->maker = 0;
 	return __real_store_apply(s, rec);
+}
+
+int __real_volume_apply_soon(struct volume *v, const struct record *rec);
+/* A standby's records may reach its store joined, and then do not pass store_apply(). */
+int __wrap_volume_apply_soon(struct volume *v, const struct record *rec)
+{
+	struct state *known = history_find(history, rec->pos);
+
+	if (known && v->store == ((struct node *)os_self)->store)
+		known->maker = 0;
+	return __real_volume_apply_soon(v, rec);
 }
 
 void oracle_survived(struct wire_logpos pos)

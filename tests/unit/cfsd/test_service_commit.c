@@ -238,6 +238,86 @@ Test(service_commit, change_that_outlasts_the_lease)
 	world_free(w);
 }
 
+/* ---- changes that come together ---- */
+
+enum { TOGETHER = 16 };
+
+static unsigned nr_writes;
+static int write_error;
+
+static int apply_counted(struct meta *m, const void *buf, size_t len, bool sync)
+{
+	nr_writes += len > 0;
+	return write_error ? write_error : disk->apply(m, buf, len, sync);
+}
+
+static void watch_writes(struct node *n)
+{
+	slow_down(n);
+	slow_disk.apply = apply_counted;
+}
+
+static void create_together(struct client *c)
+{
+	for (uint32_t i = 0; i < TOGETHER; i++) {
+		char name[] = { (char)('a' + i), 0 };
+		struct msg_create_req req = { .h = hdr(c, i, 1), .parent = 1, .entry = name, .mode = S_IFREG | 0644 };
+
+		cr_assert_eq(rpc_call(c->conn, MSG_create, &req, 0, call_done, &asked[i]), 0);
+	}
+}
+
+Test(service_commit, changes_that_come_together_are_one_write_at_a_standby)
+{
+	struct world *w = world_of(2);
+	struct client *c = client_new(w, FIRST);
+	struct msg_lookup_rep found;
+
+	watch_writes(&w->nodes[2]);
+	create_together(c);
+	UNTIL(w, asked[TOGETHER - 1].done);
+	cr_assert_eq(nr_writes, 1);
+	cr_assert_eq(store_position(w->nodes[2].store).lsn, store_position(w->nodes[1].store).lsn);
+	fail_over(w);
+	client_open(c, NULL, 0);
+	for (unsigned i = 0; i < TOGETHER; i++) {
+		cr_assert_eq(asked[i].status, 0);
+		cr_assert(lookup(c, (char[]){ (char)('a' + i), 0 }, &found) == 0 && found.attr.ino);
+	}
+	world_free(w);
+}
+
+Test(service_commit, changes_that_a_standby_could_not_write_are_not_acknowledged)
+{
+	struct world *w = world_of(2);
+	struct client *c = client_new(w, FIRST);
+	const struct volume *v = volume_find(w->nodes[1].svc, FS);
+	uint64_t committed = v->serving->committed;
+
+	watch_writes(&w->nodes[2]);
+	write_error = -ENOSPC;
+	w->hold_changes = true;
+	create_together(c);
+	UNTIL(w, w->nr_changes);
+	cr_assert_eq(v->serving->committed, committed, "the standby is in the in-sync set still");
+	cr_assert_eq(volume_find(w->nodes[2].svc, FS)->following.ack_pos.lsn, committed);
+	w->hold_changes = false;
+	UNTIL(w, asked[TOGETHER - 1].done);
+	cr_assert(asked[0].status == 0 && nr_in_sync(w) == 1);
+	world_free(w);
+}
+
+Test(service_commit, fsync_finds_the_changes_that_came_with_it_in_the_store)
+{
+	struct world *w = world_of(2);
+	struct client *c = client_new(w, FIRST);
+
+	create_together(c);
+	cr_assert_eq(fsync_ino(c, 0), 0);
+	cr_assert_eq(nr_in_sync(w), 2);
+	world_free(w);
+}
+
 /* ---- clients ---- */
 
 Test(service_commit, change_that_comes_again_with_less_data)

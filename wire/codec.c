@@ -60,6 +60,17 @@ uint8_t *wire_reserve(struct wire_writer *w, size_t len)
 	return p;
 }
 
+int wire_fill_gap(struct wire_writer *w, const struct wire_gap *gap)
+{
+	size_t behind = w->len - gap->at;
+
+	if (gap->bytes.len && wire_reserve(w, gap->bytes.len)) {
+		memmove(w->buf + gap->at + gap->bytes.len, w->buf + gap->at, behind);
+		memcpy(w->buf + gap->at, gap->bytes.p, gap->bytes.len);
+	}
+	return w->err;
+}
+
 int wire_put_bytes(struct wire_writer *w, const void *bytes, size_t len)
 {
 	uint8_t *p = wire_reserve(w, len);
@@ -150,6 +161,12 @@ int wire_put_blob(struct wire_writer *w, const struct wire_blob *v)
 
 	if (v->len > WIRE_BLOB_MAX)
 		return fail(w, -EMSGSIZE);
+	if (w->gap && v->len >= WIRE_GAP_MIN) {
+		if (!wire_put_u32(w, &v->len))
+			*w->gap = (struct wire_gap){ w->len, *v };
+		w->gap = NULL;
+		return w->err;
+	}
 	p = wire_reserve(w, 4 + (size_t)v->len);
 	if (p) {
 		put_le32(p, v->len);

@@ -11,6 +11,7 @@
 #define WIRE_STR_MAX 4095u
 #define WIRE_BLOB_MAX (16u << 20)
 #define WIRE_U32S_MAX 64u
+#define WIRE_GAP_MIN (64u << 10)
 
 struct wire_blob {
 	const void *p;
@@ -22,11 +23,18 @@ struct wire_u32s {
 	uint32_t v[WIRE_U32S_MAX];
 };
 
+/* The bytes of a blob that were left where they are. They belong at offset AT of a writer. */
+struct wire_gap {
+	size_t at;
+	struct wire_blob bytes;
+};
+
 /* A growing buffer; release with wire_writer_release(). */
 struct wire_writer {
 	uint8_t *buf;
 	size_t len, cap;
 	int err; /* 0, -ENOMEM or -EMSGSIZE; sticky */
+	struct wire_gap *gap; /* If this is set, the next blob of WIRE_GAP_MIN or more is noted there and not copied. That unsets it. */
 };
 
 /* A cursor over borrowed bytes. */
@@ -38,6 +46,8 @@ void wire_writer_init(struct wire_writer *w);
 void wire_writer_release(struct wire_writer *w);
 /* Room for LEN more bytes, already counted in; NULL when the writer failed. */
 uint8_t *wire_reserve(struct wire_writer *w, size_t len);
+/* Copies the bytes of GAP to their place, and moves what is behind it. 0 or the writer's error. */
+int wire_fill_gap(struct wire_writer *w, const struct wire_gap *gap);
 
 /* All put functions return 0 or the writer's error; all get functions 0 or -EBADMSG, and write only on success. */
 int wire_put_bytes(struct wire_writer *w, const void *bytes, size_t len); /* without their length */

@@ -122,13 +122,13 @@ size_t frame_begin(struct wire_writer *w)
 	return start;
 }
 
-int frame_end(struct wire_writer *w, size_t start, struct frame_header *h)
+int frame_end_with_gap(struct wire_writer *w, size_t start, size_t gap_len, struct frame_header *h)
 {
 	int err = w->err;
 	size_t body;
 
 	if (!err) {
-		body = w->len - start - FRAME_HEADER_LEN;
+		body = w->len - start - FRAME_HEADER_LEN + gap_len;
 		if (body <= WIRE_FRAME_MAX) {
 			h->length = (uint32_t)body;
 			frame_header_encode(h, w->buf + start);
@@ -139,4 +139,9 @@ int frame_end(struct wire_writer *w, size_t start, struct frame_header *h)
 	w->err = 0;
 	w->len = start;
 	return err;
+}
+
+int frame_end(struct wire_writer *w, size_t start, struct frame_header *h)
+{
+	return frame_end_with_gap(w, start, 0, h);
 }

@@ -64,5 +64,7 @@ size_t frame_begin(struct wire_writer *w);
  * as it was before frame_begin(), and good again.
  */
 int frame_end(struct wire_writer *w, size_t start, struct frame_header *h);
+/* The same for a body of which GAP_LEN bytes are not in W (struct wire_gap). */
+int frame_end_with_gap(struct wire_writer *w, size_t start, size_t gap_len, struct frame_header *h);
 
 #endif

@@ -2,10 +2,11 @@
 /*
  * Requests, replies, pending calls. Loop thread only.
  *
- * Nothing is sent from inside a call of the user: frames are encoded into the stream's buffer and the connection is
+ * A call of the user does not send its frame: frames are encoded into the stream's buffer and the connection is
  * marked dirty; just before the loop sleeps (uv_prepare) all dirty connections are flushed, so what one turn of the
  * loop has to say to a peer goes out together. Connections that failed are dropped at the same place, therefore no
- * event comes from inside a call of the user.
+ * event comes from inside a call of the user. Only a large blob may begin to leave at once, behind the frames before it, which
+ * saves a copy of it; the end of its frame waits like any other.
  */
 #include "wire/rpc.h"
 
@@ -134,19 +135,40 @@ void rpc_complete_all(struct rpc_conn *conn, int status)
 		call_finish(conn->calls, status, NULL);
 }
 
-/* A body that would wait for a slow link is packed meanwhile. */
-static void pack_if_it_pays(struct rpc_conn *conn, struct wire_writer *w, size_t start, struct frame_header *h)
+/* A body that would wait for a slow link is packed meanwhile. For that it has to be whole. */
+static void pack_if_it_pays(struct rpc_conn *conn, struct wire_writer *w, size_t start, struct wire_gap *gap, struct frame_header *h)
 {
 	const struct transport_ops *ops = conn->ops;
-	size_t raw = w->len - start;
+	size_t raw = w->len - start + gap->bytes.len;
 	uint64_t begun;
 
 	if (w->err || raw < PACK_MIN || !ops->pace || !rpc_conn_is_up(conn) ||
-	    !pack_pays(&conn->gauge, ops->pace(conn->stream)))
+	    !pack_pays(&conn->gauge, ops->pace(conn->stream)) || wire_fill_gap(w, gap) < 0)
 		return;
+	gap->bytes.len = 0;
 	begun = uv_hrtime();
 	h->packed = pack_body(conn->rpc->packer, w, start);
 	pack_measured(&conn->gauge, raw, w->len - start, uv_hrtime() - begun);
+}
+
+/* Appends a frame to what the stream has to send. Without ENCODE it has no body. */
+static int put_frame(struct rpc_conn *conn, struct frame_header *h, int (*encode)(struct wire_writer *w, const void *msg), const void *msg)
+{
+	const struct transport_ops *ops = conn->ops;
+	struct wire_writer *w = ops->out(conn->stream);
+	size_t start = frame_begin(w);
+	struct wire_gap gap = { 0 };
+	int r;
+
+	w->gap = ops->fill ? &gap : NULL;
+	if (encode)
+		encode(w, msg);
+	w->gap = NULL;
+	pack_if_it_pays(conn, w, start, &gap, h);
+	r = frame_end_with_gap(w, start, gap.bytes.len, h);
+	if (!r && gap.bytes.len)
+		ops->fill(conn->stream, &gap);
+	return r;
 }
 
 static int send_frame(struct rpc_conn *conn, enum frame_kind kind, const struct msg_info *info, uint64_t id,
@@ -154,16 +176,11 @@ static int send_frame(struct rpc_conn *conn, enum frame_kind kind, const struct 
 {
 	const struct transport_ops *ops = conn->ops;
 	struct frame_header h = { .version = WIRE_VERSION, .kind = (uint8_t)kind, .type = info->number, .id = id };
-	struct wire_writer *w = ops->out(conn->stream);
-	size_t start;
 	int r;
 
 	if (ops->backlog(conn->stream) > RPC_CALL_BACKLOG_MAX)
 		return -ENOBUFS;
-	start = frame_begin(w);
-	info->encode_req(w, msg);
-	pack_if_it_pays(conn, w, start, &h);
-	r = frame_end(w, start, &h);
+	r = put_frame(conn, &h, info->encode_req, msg);
 	if (!r)
 		rpc_mark_dirty(conn);
 	return r;
@@ -258,17 +275,12 @@ void rpc_send_reply(struct rpc_conn *conn, const struct msg_info *info, uint16_t
 {
 	const struct transport_ops *ops = conn->ops;
 	struct frame_header h = { .version = WIRE_VERSION, .kind = FRAME_REPLY, .type = type, .id = id };
-	struct wire_writer *w = ops->out(conn->stream);
-	size_t start = frame_begin(w);
+	bool has_body = !status && info->rep_size;
 	int r;
 
+	assert(rep || !has_body);
 	h.status = wire_status_from_errno(status);
-	if (!status && info->rep_size) {
-		assert(rep);
-		info->encode_rep(w, rep);
-		pack_if_it_pays(conn, w, start, &h);
-	}
-	r = frame_end(w, start, &h);
+	r = put_frame(conn, &h, has_body ? info->encode_rep : NULL, rep);
 	if (r == -EMSGSIZE) {
 		log_error("wire", "%s: reply to %s is too large", conn->peer.address, info->name);
 		rpc_send_reply(conn, info, type, id, r, NULL);

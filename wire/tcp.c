@@ -127,6 +127,7 @@ static const struct transport_ops tcp_ops = {
 	.relay = tcp_relay,
 	.restart = tcp_stream_restart,
 	.out = out,
+	.fill = tcp_stream_fill,
 	.flush = tcp_stream_flush,
 	.backlog = tcp_stream_backlog,
 	.pace = tcp_stream_pace,

@@ -34,6 +34,7 @@ struct stream {
 	struct tls_stream *tls;
 	struct wire_writer plain, wire, sending;
 	size_t plain_done; /* of it, in `wire` already */
+	int fill_error;	   /* A frame is torn, so nothing more may be sent. */
 	uint64_t pace; /* of the link, bytes a second */
 	bool is_silent; /* accepted, and not a byte has come: there is no TLS yet */
 	bool neighbour;
@@ -52,6 +53,7 @@ int tcp_stream_new(struct tcp *t, bool server, struct stream **ret_s);
 void tcp_stream_start(struct stream *s);
 /* Nothing comes any more; tells the user once. */
 void tcp_stream_end(struct stream *s, int err, const char *reason);
+void tcp_stream_fill(struct stream *s, const struct wire_gap *gap);
 void tcp_stream_flush(struct stream *s);
 void tcp_stream_close(struct stream *s);
 size_t tcp_stream_backlog(const struct stream *s);

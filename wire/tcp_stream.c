@@ -5,8 +5,9 @@
  * Sending: rpc appends frames to `plain`. A flush turns slices of it into `wire` (encrypted, or as they are) and gives
  * these to the kernel; what the kernel does not take waits in `sending`, under one uv_write, and `plain` grows meanwhile,
  * so that many small messages become one record and one system call. `sending` is not touched until it was taken: `wire`
- * may grow at any time, by what TLS answers of its own accord. Receiving: ciphertext comes into one buffer shared by all
- * streams of the loop and is decrypted straight into the frame at hand.
+ * may grow at any time, by what TLS answers of its own accord. A large blob passes `plain` by, for as long as the kernel takes it.
+ *
+ * Receiving: ciphertext comes into one buffer shared by all streams of the loop and is decrypted straight into the frame at hand.
  *
  * Memory: a stream lives until libuv has closed its handle, whatever happens inside its events.
  */
@@ -15,12 +16,14 @@
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "wire/tcp_internal.h"
 #include "wire/tcp_pace.h"
 
 enum {
 	SLICE_SIZE = 256 << 10, /* encrypted at once: bounds `wire`, fits the cache */
+	RECORD_SIZE = 16 << 10, /* the most that TLS puts into one */
 	DIRECT_MIN = 16 << 10,	/* plain: from here on received without a copy */
 	KEEP_CAP = 1 << 20,	/* an idle stream keeps no larger buffer */
 	KEEPALIVE_IDLE_S = 5,
@@ -76,10 +79,12 @@ static ssize_t try_write(struct stream *s, uint8_t *p, size_t len)
 	return r == UV_EAGAIN ? 0 : r;
 }
 
-/* What has been sent leaves the front once it is more than what is left: amortized, every byte moves at most once. */
-static void plain_advance(struct stream *s, size_t n)
+/*
+ * What has been sent leaves the front once it is more than what is left: amortized, every byte moves at most once. None does while the
+ * kernel takes them.
+ */
+static void compact_plain(struct stream *s)
 {
-	s->plain_done += n;
 	if (s->plain_done == s->plain.len) {
 		empty(&s->plain);
 		s->plain_done = 0;
@@ -90,29 +95,23 @@ static void plain_advance(struct stream *s, size_t n)
 	}
 }
 
+static int put_on_wire(struct stream *s, const uint8_t *p, size_t len)
+{
+	return s->tls ? tls_stream_write(s->tls, p, len) : wire_put_bytes(&s->wire, p, len);
+}
+
 /* Moves the next slice of `plain` into `wire`. 1, 0 when there is nothing (to say yet), or -errno. */
 static int fill_wire(struct stream *s)
 {
-	size_t n = s->plain.len - s->plain_done;
-	int r = 0;
+	size_t n = MIN(s->plain.len - s->plain_done, SLICE_SIZE);
+	int r;
 
 	if (!n || !s->secured)
 		return 0;
-	if (n > SLICE_SIZE)
-		n = SLICE_SIZE;
-	if (s->tls) {
-		r = tls_stream_write(s->tls, s->plain.buf + s->plain_done, n);
-	} else {
-		uint8_t *p = wire_reserve(&s->wire, n);
-
-		if (p)
-			memcpy(p, s->plain.buf + s->plain_done, n);
-		else
-			r = -ENOMEM;
-	}
+	r = put_on_wire(s, s->plain.buf + s->plain_done, n);
 	if (r < 0)
 		return r;
-	plain_advance(s, n);
+	s->plain_done += n;
 	return 1;
 }
 
@@ -134,18 +133,11 @@ static int write_rest(struct stream *s, size_t n)
 	return r;
 }
 
-/* One step of sending: 1 go on, 0 nothing to do or the kernel is full, -errno. */
-static int flush_step(struct stream *s)
+/* 1: the kernel has taken all of `wire`; 0: it is full; or -errno. */
+static int send_wire(struct stream *s)
 {
-	ssize_t n;
-	int r;
+	ssize_t n = try_write(s, s->wire.buf, s->wire.len);
 
-	if (!s->wire.len) {
-		r = fill_wire(s);
-		if (r <= 0)
-			return r;
-	}
-	n = try_write(s, s->wire.buf, s->wire.len);
 	if (n < 0)
 		return (int)n;
 	if ((size_t)n < s->wire.len)
@@ -154,14 +146,52 @@ static int flush_step(struct stream *s)
 	return 1;
 }
 
+/* One step of sending: 1 go on, 0 nothing to do or the kernel is full, -errno. */
+static int flush_step(struct stream *s)
+{
+	int r = s->fill_error ? s->fill_error : s->wire.len ? 1 : fill_wire(s);
+
+	return r > 0 ? send_wire(s) : r;
+}
+
 void tcp_stream_flush(struct stream *s)
 {
 	int r = 1;
 
 	while (r > 0 && !s->write_pending && !s->ended)
 		r = flush_step(s);
+	compact_plain(s);
 	if (r < 0)
 		tcp_stream_end(s, r, uv_strerror(r));
+}
+
+/* Sends `plain` up to GAP, and then of its bytes what the kernel takes. GAP is what is left of it afterwards. */
+static int send_from_source(struct stream *s, struct wire_gap *gap)
+{
+	int r = put_on_wire(s, s->plain.buf + s->plain_done, gap->at - s->plain_done);
+
+	s->plain_done = gap->at;
+	while (r >= 0 && !s->write_pending && gap->bytes.len > RECORD_SIZE) {
+		uint32_t n = MIN((gap->bytes.len - 1) / RECORD_SIZE * RECORD_SIZE, SLICE_SIZE);
+
+		r = put_on_wire(s, gap->bytes.p, n);
+		if (!r)
+			r = send_wire(s);
+		gap->bytes = (struct wire_blob){ (const uint8_t *)gap->bytes.p + n, gap->bytes.len - n };
+	}
+	return r;
+}
+
+void tcp_stream_fill(struct stream *s, const struct wire_gap *gap)
+{
+	bool may_send = s->secured && !s->write_pending && !s->ended && !s->closing && !s->fill_error;
+	struct wire_gap left = *gap;
+	int r = may_send && gap->at - s->plain_done <= SLICE_SIZE ? send_from_source(s, &left) : 0;
+
+	if (r >= 0)
+		r = wire_fill_gap(&s->plain, &left);
+	if (r < 0 && !s->fill_error)
+		s->fill_error = r;
 }
 
 size_t tcp_stream_backlog(const struct stream *s)

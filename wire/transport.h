@@ -59,6 +59,11 @@ struct transport_ops {
 	int (*restart)(struct stream *s);
 	/* What is appended here is sent by the next flush. Valid as long as the stream; only ever append. */
 	struct wire_writer *(*out)(struct stream *s);
+	/*
+	 * As wire_fill_gap() on `out`, but what comes before the gap, and all of it but its end, may be sent at once and so need no copy.
+	 * No event comes from it: a failure ends the stream at the next flush. NULL where that would save nothing.
+	 */
+	void (*fill)(struct stream *s, const struct wire_gap *gap);
 	void (*flush)(struct stream *s);
 	/* Bytes not yet taken by the layer below. */
 	size_t (*backlog)(const struct stream *s);

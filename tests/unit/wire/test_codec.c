@@ -189,6 +189,22 @@ Test(codec, an_empty_blob_may_have_no_bytes)
 	wire_writer_release(&w);
 }
 
+Test(codec, a_gap_that_is_filled_gives_the_same_bytes)
+{
+	static uint8_t first[WIRE_GAP_MIN] = { 1, 2, 3 }, second[WIRE_GAP_MIN] = { 4, 5, 6 };
+	const struct wire_blob blobs[] = { { second, WIRE_GAP_MIN - 1 }, { first, sizeof(first) }, { second, sizeof(second) } };
+	struct wire_gap gap = { 0 };
+	struct wire_writer whole = { 0 }, w = { .gap = &gap };
+
+	for (size_t i = 0; i < 3; i++)
+		cr_assert(!wire_put_blob(&whole, &blobs[i]) && !wire_put_blob(&w, &blobs[i]));
+	cr_assert(gap.bytes.p == first && w.len == whole.len - sizeof(first), "only the first large one is left out");
+	cr_assert_eq(wire_fill_gap(&w, &gap), 0);
+	cr_assert(w.len == whole.len && !memcmp(w.buf, whole.buf, w.len));
+	wire_writer_release(&whole);
+	wire_writer_release(&w);
+}
+
 Test(codec, number_lists_have_a_limit)
 {
 	struct wire_u32s v = { .n = WIRE_U32S_MAX + 1 }, back;

@@ -404,6 +404,97 @@ Test(rpc, big_blobs_go_through_beside_small_calls)
 	free(bytes);
 }
 
+/* The extents of a ship have fields before and behind them. CTX is what was sent. */
+static void take_ship(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_ship_req *req = msg;
+
+	(void)conn;
+	cr_assert(req->extents.len == req->number && !memcmp(req->extents.p, ctx, req->number));
+	cr_assert(req->handovers.len == 4 && !memcmp(req->handovers.p, "tail", 4));
+	rpc_reply(rq, 0, NULL);
+}
+
+static void count_done(void *ctx, int status, const void *rep)
+{
+	(void)rep;
+	cr_assert_eq(status, 0);
+	++*(unsigned *)ctx;
+}
+
+/* The caller's bytes are his again when the call has returned. */
+static void send_ship(struct rpc_conn *conn, const uint8_t *bytes, uint32_t len, unsigned *nr_done)
+{
+	uint8_t *copy = memcpy(malloc(len), bytes, len);
+	struct msg_ship_req req = { .number = len, .extents = { copy, len }, .handovers = { "tail", 4 } };
+
+	cr_assert_eq(rpc_call(conn, MSG_ship, &req, 0, count_done, nr_done), 0);
+	explicit_bzero(copy, len);
+	free(copy);
+}
+
+Test(rpc, a_large_blob_is_not_queued_while_the_kernel_takes_it)
+{
+	static uint8_t bytes[2 * WIRE_GAP_MIN];
+	struct rpc_conn *conn = dial(&net);
+	unsigned nr_done = 0;
+
+	fill_unpackable(bytes, sizeof(bytes));
+	conn->gauge = (struct pack_gauge){ .speed = 1, .per_mill = 1000 };
+	rpc_handle(net.server.rpc, MSG_ship, take_ship, bytes);
+	send_ship(conn, bytes, sizeof(bytes), &nr_done);
+	cr_assert_lt(conn->ops->out(conn->stream)->len, (size_t)WIRE_GAP_MIN / 2);
+	cr_assert_gt(rpc_conn_backlog(conn), 0u, "the end of the frame waits for the loop");
+	cr_assert(run_until(&net, &nr_done, 1));
+}
+
+Test(rpc, large_blobs_arrive_whole_however_much_of_them_the_kernel_takes)
+{
+	static const uint32_t sizes[] = { WIRE_GAP_MIN, WIRE_GAP_MIN + 1, (256 << 10) + 1, 1 << 20, 8 << 20, 70000, 1 << 20 };
+	static uint8_t bytes[8 << 20];
+	struct rpc_conn *conn = dial(&net);
+	unsigned nr_done = 0, nr_sent = 0;
+
+	fill_unpackable(bytes, sizeof(bytes));
+	conn->gauge = (struct pack_gauge){ .speed = 1, .per_mill = 1000 };
+	rpc_handle(net.server.rpc, MSG_ship, take_ship, bytes);
+	for (int round = 0; round < 2; round++) {
+		for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++, nr_sent++)
+			send_ship(conn, bytes, sizes[i], &nr_done);
+		cr_assert(run_until(&net, &nr_done, nr_sent - 2));
+	}
+	cr_assert(run_until(&net, &nr_done, nr_sent));
+}
+
+static uint64_t link_rate;
+
+static uint64_t given_pace(struct stream *s)
+{
+	(void)s;
+	return link_rate;
+}
+
+Test(rpc, a_large_blob_is_packed_on_a_slow_link_only)
+{
+	static uint8_t bytes[WIRE_GAP_MIN];
+	static struct transport_ops ops;
+	struct rpc_conn *conn = dial(&net);
+	unsigned nr_done = 0;
+
+	ops = *conn->ops;
+	ops.pace = given_pace;
+	conn->ops = &ops;
+	rpc_handle(net.server.rpc, MSG_ship, take_ship, bytes);
+	link_rate = 1000;
+	send_ship(conn, bytes, sizeof(bytes), &nr_done);
+	cr_assert_lt(rpc_conn_backlog(conn), 1000u);
+	cr_assert(run_until(&net, &nr_done, 1));
+	link_rate = UINT64_MAX;
+	send_ship(conn, bytes, sizeof(bytes), &nr_done);
+	cr_assert_gt(rpc_conn_backlog(conn), 1000u);
+	cr_assert(run_until(&net, &nr_done, 2));
+}
+
 static void give_blob(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_read_req *req = msg;

@@ -352,13 +352,16 @@ Test(newcomers, unanswered_requests_have_a_limit)
 	free(kept);
 }
 
+/* A peer that does not read is a slow link, so zeros would be packed to almost nothing. */
 static void serve_much(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
-	static char zeros[8 << 20];
+	static char noise[8 << 20];
 
 	(void)conn, (void)msg;
+	for (size_t i = 0; !*(unsigned *)ctx && i < sizeof(noise); i++)
+		noise[i] = (char)random();
 	++*(unsigned *)ctx;
-	rpc_reply(rq, 0, &(struct msg_listxattr_rep){ .names = { zeros, sizeof(zeros) } });
+	rpc_reply(rq, 0, &(struct msg_listxattr_rep){ .names = { noise, sizeof(noise) } });
 }
 
 Test(newcomers, replies_that_are_not_taken_have_a_limit)

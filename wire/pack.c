@@ -10,7 +10,7 @@
 
 enum {
 	LEVEL = 1,	  /* a link that is slower than this level is fast is slower than the others, too */
-	RETRY_EVERY = 64, /* bodies; what a connection carries changes */
+	RETRY_PART = 64,  /* What a connection carries changes. Tries in vain may take this part of the time that the link does. */
 	SMOOTHING = 4,
 	LENGTH_SIZE = 4	  /* of the unpacked body, before the packed one */
 };
@@ -33,7 +33,7 @@ bool pack_pays(struct pack_gauge *g, uint64_t link)
 		return true;
 	}
 	/* Where even a body that shrinks to nothing would not be worth it, there is nothing to try. */
-	if (link >= g->speed || ++g->passed_over < RETRY_EVERY)
+	if (link >= g->speed || ++g->passed_over * g->speed < RETRY_PART * link)
 		return false;
 	g->passed_over = 0;
 	return true;

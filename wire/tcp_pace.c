@@ -7,6 +7,19 @@
 #include <stddef.h>
 #include <sys/socket.h>
 
+enum { FALL = 4 }; /* One sample takes at most this part of the pace away. */
+
+/*
+ * No link delivers more than it can, but it delivers less whenever one of its ends waits for a processor, or has nothing more to send.
+ * So a high sample is believed at once, and low ones only when they keep coming.
+ */
+uint64_t tcp_pace_next(uint64_t pace, uint64_t sample, bool had_no_more)
+{
+	uint64_t least = had_no_more ? pace : pace - pace / FALL;
+
+	return sample > least ? sample : least;
+}
+
 void tcp_pace_look(int fd, uint64_t *pace)
 {
 	struct tcp_info info = { 0 };
@@ -15,9 +28,7 @@ void tcp_pace_look(int fd, uint64_t *pace)
 	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0 ||
 	    len < offsetof(struct tcp_info, tcpi_delivery_rate) + sizeof(info.tcpi_delivery_rate))
 		return;
-	/* With nothing more to send, what was delivered is less than what the link can do. */
-	if (!info.tcpi_delivery_rate_app_limited || info.tcpi_delivery_rate > *pace)
-		*pace = info.tcpi_delivery_rate;
+	*pace = tcp_pace_next(*pace, info.tcpi_delivery_rate, info.tcpi_delivery_rate_app_limited);
 }
 
 uint32_t tcp_silence_ms(int fd)

@@ -2,8 +2,11 @@
 #ifndef CFS_WIRE_TCP_PACE_H
 #define CFS_WIRE_TCP_PACE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
+/* What a link is taken to carry after the kernel has measured SAMPLE, in bytes a second. This is pure. */
+uint64_t tcp_pace_next(uint64_t pace, uint64_t sample, bool had_no_more);
 /* Brings *PACE, the bytes a second that the link of a socket takes, up to date by what the kernel has measured. */
 void tcp_pace_look(int fd, uint64_t *pace);
 /* How long nothing came from the other end's kernel, which owes an acknowledgement. 0: it owes none. */

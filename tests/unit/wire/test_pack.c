@@ -7,6 +7,7 @@
 
 #include "common/bytes.h"
 #include "wire/pack.h"
+#include "wire/tcp_pace.h"
 
 enum { MB = 1000000, BODY = 256 << 10 };
 
@@ -29,10 +30,26 @@ Test(pack, is_tried_again_when_content_did_not_shrink)
 
 	pack_measured(&g, 400 * MB, 400 * MB, 1000000000);
 	for (int i = 0; i < 640; i++)
-		tries += pack_pays(&g, 10 * MB);
-	cr_expect_eq(tries, 10u);
+		tries += pack_pays(&g, 200 * MB);
+	cr_expect_eq(tries, 20u, "each takes half as long as a body on the link");
+	for (int i = 0; i < 640; i++)
+		cr_expect(pack_pays(&g, 5 * MB), "beside this link a try costs next to nothing");
 	for (int i = 0; i < 640; i++)
 		cr_expect(!pack_pays(&g, 500 * MB), "no content makes it worth it on this link");
+}
+
+Test(pack, a_fast_link_is_not_taken_for_slow_after_a_hiccup)
+{
+	uint64_t pace = tcp_pace_next(0, 1000 * MB, true);
+
+	cr_expect_eq(pace, 1000u * MB);
+	cr_expect_eq(tcp_pace_next(pace, MB, true), pace, "there was no more to send");
+	for (int i = 0; i < 2; i++)
+		pace = tcp_pace_next(pace, 10 * MB, false);
+	cr_expect_gt(pace, 500u * MB);
+	for (int i = 0; i < 15; i++)
+		pace = tcp_pace_next(pace, 10 * MB, false);
+	cr_expect_eq(pace, 10u * MB, "it has become slow");
 }
 
 static struct wire_writer w;

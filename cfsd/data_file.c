@@ -41,6 +41,12 @@ enum { STREAM_PIECE = 256 << 10, STREAM_KEPT = 8 << 20 };
 /* The reserve keeps LevelDB going when the disk is full: merging tables takes room before it gives some back. */
 #define RESERVE_MIN ((uint64_t)16 << 20)
 #define RESERVE_MAX ((uint64_t)1 << 30)
+/*
+ * When the disk runs short of inodes, each that is left counts for so many bytes. Room then dwindles as it does when bytes run out, and
+ * all that is kept free for owners (tenure_io.c), for root and for LevelDB is kept in inodes as well.
+ */
+#define BYTES_PER_INODE ((uint64_t)16 << 10)
+#define INODES_FEW ((uint64_t)1 << 18)
 /* How long the last answer of statvfs(3) is used. */
 #define SPACE_BYTES ((uint64_t)4 << 20)
 #define SPACE_MS 100
@@ -84,6 +90,7 @@ static int file_open_fd(struct data_file *d, uint64_t ino, bool create)
 	if (fd >= 0 || errno != ENOENT || !create)
 		return fd < 0 ? -errno : fd;
 	d->made[ino & 0xff]++;
+	d->written += BYTES_PER_INODE;
 	fd = openat(d->dir, path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd < 0 && errno == ENOENT) {
 		path[2] = 0;
@@ -572,11 +579,11 @@ static int ask_space(struct data_file *d, int64_t now)
 		return -errno;
 	d->total = (uint64_t)st.f_blocks * st.f_frsize;
 	avail = (uint64_t)st.f_bavail * st.f_frsize;
+	if (st.f_favail < INODES_FEW && st.f_favail < st.f_files / 2 && avail > st.f_favail * BYTES_PER_INODE)
+		avail = st.f_favail * BYTES_PER_INODE;
 	reserve = d->total / 20;
 	reserve = reserve < RESERVE_MIN ? RESERVE_MIN : reserve > RESERVE_MAX ? RESERVE_MAX : reserve;
 	d->free = avail > reserve ? avail - reserve : 0;
-	if (st.f_files && st.f_favail < OPEN_MAX_FILES)
-		d->free = 0;
 	d->written = 0;
 	d->asked_ms = now;
 	return 0;

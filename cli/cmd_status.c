@@ -99,7 +99,7 @@ static void print_full(const struct config *c)
 		if (c->nodes[i].disk_full)
 			printf("%s %s", nr++ ? "," : "\nDISK FULL:", c->nodes[i].name);
 	if (nr)
-		printf(". The cluster's files need room below %s there: remove some of them, or make the disk larger; nothing of CFS itself may be removed. %s\n",
+		printf(". The cluster's files need room and inodes below %s there: remove some of them, or make the disk larger; nothing of CFS itself may be removed. %s\n",
 		       state_dir_choose(NULL), nr < c->nr_nodes ? "Others go on without these copies while two are in sync; else nothing new can be written." :
 								  "Until then nothing new can be written.");
 }

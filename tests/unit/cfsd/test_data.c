@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #include "cfsd/data.h"
 #include "tests/lib/mem.h"
@@ -399,4 +400,40 @@ Test(data_file, sync_beside_changes)
 	cr_assert_eq(s.failed, 0);
 	s.data->ops->close(s.data);
 	tmpdir_remove(&dir);
+}
+
+/* Only the test below sets this, in a process of its own. */
+static uint64_t free_inodes = UINT64_MAX;
+
+int fstatvfs(int fd, struct statvfs *st)
+{
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+	if (free_inodes == UINT64_MAX)
+		return statvfs(path, st);
+	*st = (struct statvfs){ .f_frsize = MIB, .f_blocks = 1000, .f_bavail = 900, .f_files = 64000, .f_favail = free_inodes };
+	return 0;
+}
+
+static uint64_t space_with(uint64_t inodes)
+{
+	uint64_t total, left;
+	struct tmpdir dir;
+	struct data *d;
+
+	free_inodes = inodes;
+	tmpdir_make(&dir);
+	cr_assert_eq(data_file_open(dir.path, &d), 0);
+	cr_assert_eq(d->ops->space(d, &total, &left), 0);
+	d->ops->close(d);
+	tmpdir_remove(&dir);
+	return left;
+}
+
+Test(data_inodes, space_dwindles_with_them)
+{
+	cr_assert_eq(space_with(40000), 850 * MIB);
+	cr_assert_eq(space_with(6400), 50 * MIB, "what is promised in bytes has to be there in inodes");
+	cr_assert_eq(space_with(3000), 0, "the reserve has inodes, too");
 }

@@ -451,6 +451,8 @@ static void check_words(const struct args *a, const struct argp_state *state)
 		argp_error(state, "--json is for list, not for %s", verb);
 	if (!moves && a->cancel)
 		argp_error(state, "--cancel is for move, not for %s", verb);
+	if (creates && a->nr_words > 2)
+		argp_error(state, "%s is too much: create takes one name, and cfs fs set changes settings afterwards", a->words[2]);
 	if (creates && (a->nr_words != 2 || !a->at || !*a->at))
 		argp_error(state, "create needs a name and a place: create NAME --at /cluster/PATH");
 	if (lists && a->nr_words != 1)
@@ -481,9 +483,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		a->cancel = true;
 		return 0;
 	case ARGP_KEY_ARG:
-		if (a->nr_words == 3)
-			argp_error(state, "%s is too much", arg);
-		a->words[a->nr_words++] = arg;
+		if (a->nr_words < 3)
+			a->words[a->nr_words] = arg;
+		a->nr_words++;
 		return 0;
 	case ARGP_KEY_END:
 		check_words(a, state);

@@ -10,6 +10,8 @@
 
 /* "1" while this mount owns the inode, else "0". */
 #define BARRIER_OWNED_XATTR "system.cfs.owned"
+/* "node" or "copies": which rule holds for changes to the file through this mount, by the mount's option and the filesystem's setting. */
+#define BARRIER_ACK_XATTR "system.cfs.ack"
 /*
  * For root. Reading it ends all tenures of the mount, and returns when all that the mount had changed by then is on all copies. It is
  * empty. ETIMEDOUT: that is not so after BARRIER_MS, and the mount goes on trying; EIO: some changes were lost meanwhile.

@@ -122,6 +122,8 @@ static void ll_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 		settle_op_barrier(req, size);
 	else if (!strcmp(name, BARRIER_SYNC_XATTR))
 		settle_op_sync(req, ino, size);
+	else if (!strcmp(name, BARRIER_ACK_XATTR))
+		settle_op_ack(req, ino, size);
 	else if (!strcmp(name, BARRIER_OWNED_XATTR))
 		settle_op_owned(req, ino, size);
 	else

@@ -129,6 +129,8 @@ static int parse_option(const struct parse *p, const char *opt)
 	if ((v = value_of(opt, "fs"))) {
 		if (!*v || !memccpy(o->fs, v, 0, sizeof(o->fs)))
 			r = complain(p, "not the name of a filesystem", opt);
+	} else if (!strcmp(opt, "ack")) {
+		r = complain(p, "it needs a value, ack=node or ack=copies", opt);
 	} else if ((v = value_of(opt, "ack"))) {
 		o->ack_copies = !strcmp(v, "copies");
 		if (!o->ack_copies && strcmp(v, "node"))

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <utlist.h>
 
 #include "cluster/barrier.h"
@@ -149,6 +150,15 @@ void settle_op_sync(fuse_req_t req, fuse_ino_t ino, size_t size)
 		return;
 	rq->size = size;
 	sync_tree(rq, rq->t->m->trees);
+}
+
+void settle_op_ack(fuse_req_t req, fuse_ino_t ino, size_t size)
+{
+	struct request *rq = request_new(req, ino);
+	const char *ack = rq && tenure_is_allowed(rq->t) ? "node" : "copies";
+
+	if (rq)
+		reply_xattr(rq, ack, strlen(ack), size);
 }
 
 void settle_op_owned(fuse_req_t req, fuse_ino_t ino, size_t size)

@@ -12,9 +12,10 @@ int settle_ships(struct mount *m, uint32_t ms, void (*done)(void *ctx, int statu
 /* Those that still wait end with -ESHUTDOWN. */
 void settle_stop(struct mount *m);
 
-/* getxattr(2) of the three names. */
+/* getxattr(2) of the four names. */
 void settle_op_barrier(fuse_req_t req, size_t size);
 void settle_op_sync(fuse_req_t req, fuse_ino_t ino, size_t size);
+void settle_op_ack(fuse_req_t req, fuse_ino_t ino, size_t size);
 void settle_op_owned(fuse_req_t req, fuse_ino_t ino, size_t size);
 
 #endif

@@ -141,11 +141,16 @@ static uint64_t subject_to_take(const struct tenure *te, const struct op_needs *
 
 /* ---- beginning and end ---- */
 
-static bool may_begin(const struct fstree *t)
+bool tenure_is_allowed(const struct fstree *t)
 {
 	const struct config_fs *fs = config_fs_by_id(confwatch_config(t->m->watch), t->fs);
 
-	if (t->m->conf.ack_copies || !fs || fs->ack_copies || uv_now(t->loop) < t->tenure->begin_at_ms)
+	return !t->m->conf.ack_copies && fs && !fs->ack_copies;
+}
+
+static bool may_begin(const struct fstree *t)
+{
+	if (!tenure_is_allowed(t) || uv_now(t->loop) < t->tenure->begin_at_ms)
 		return false;
 	return !t->kept->tenure && !t->m->nr_closing && !t->snaps && client_is_open(t->client);
 }

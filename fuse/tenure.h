@@ -24,6 +24,8 @@ void tenure_stop(struct fstree *t);
 
 /* As client_submit() for rq->op. */
 void tenure_submit(struct request *rq);
+/* False: the mount or the filesystem has ack=copies. */
+bool tenure_is_allowed(const struct fstree *t);
 bool tenure_owns(const struct fstree *t, uint64_t ino);
 /* Ships all and owns nothing any more, if there is a tenure. */
 void tenure_give_up(struct fstree *t);

@@ -55,6 +55,8 @@ on node3 cfs fs set root ack=node
 step "and of a mount"
 mount_as careful ack=copies
 try owns_nothing careful
+ack_at() { on node2 python3 -c 'import os, sys; os.setuid(1001); print(os.getxattr(sys.argv[1], "system.cfs.ack").decode())' "$1"; }
+must_be "the rule that a user is told" "$(ack_at /cluster) $(ack_at /run/careful)" "node copies"
 
 step "O_SYNC and O_DSYNC"
 try sync_writes

@@ -11,9 +11,14 @@
 #include "fuse/reply.h"
 #include "wire/fileop.h"
 
+static bool is_trusted(const char *name)
+{
+	return !strncmp(name, "trusted.", 8);
+}
+
 static bool is_stored(const char *name)
 {
-	return !strncmp(name, "user.", 5) || !strncmp(name, "trusted.", 8);
+	return !strncmp(name, "user.", 5) || is_trusted(name);
 }
 
 /* cp -a, tar and rsync ask of every file, and few have any. */
@@ -87,11 +92,25 @@ void fuse_op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const ch
 	request_call(rq, MSG_setxattr, changed_done);
 }
 
+/* The kernel keeps users from the values of trusted attributes, but leaves it to the filesystem to hide their names. */
 static void listxattr_done(struct request *rq, const void *rep_)
 {
 	const struct msg_listxattr_rep *rep = rep_;
+	const char *name = rep->names.p;
+	char *shown = rq->buf = malloc(rep->names.len + 1);
+	size_t len = 0;
 
-	reply_xattr(rq, rep->names.p, rep->names.len, rq->size);
+	if (!shown) {
+		reply_err(rq, -ENOMEM);
+		return;
+	}
+	for (size_t left = rep->names.len, n; left && (n = strnlen(name, left) + 1) <= left; name += n, left -= n) {
+		if (request_cred(rq).uid && is_trusted(name))
+			continue;
+		memcpy(shown + len, name, n);
+		len += n;
+	}
+	reply_xattr(rq, shown, len, rq->size);
 }
 
 void fuse_op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)

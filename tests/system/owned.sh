@@ -58,6 +58,13 @@ try owns_nothing careful
 ack_at() { on node2 python3 -c 'import os, sys; os.setuid(1001); print(os.getxattr(sys.argv[1], "system.cfs.ack").decode())' "$1"; }
 must_be "the rule that a user is told" "$(ack_at /cluster) $(ack_at /run/careful)" "node copies"
 
+step "a user does not see the names of trusted attributes"
+on node2 python3 -c 'import os
+for name in "trusted.a", "user.b": os.setxattr("/cluster/busy/1", name, b"x")
+assert os.listxattr("/cluster/busy/1") == ["trusted.a", "user.b"]
+os.setuid(1001)
+assert os.listxattr("/cluster/busy/1") == ["user.b"]'
+
 step "O_SYNC and O_DSYNC"
 try sync_writes
 step "goto, umount and SIGTERM wait for the copies"

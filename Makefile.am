@@ -38,7 +38,7 @@ cfs_archives = \
 	wire/libwire.a \
 	common/libcommon.a
 cfs_libs = $(RAFT_LIBS) $(LEVELDB_LIBS) $(UV_LIBS) $(OPENSSL_LIBS) $(ZSTD_LIBS) $(JANSSON_LIBS) \
-	$(FUSE_LIBS) $(PROTOBUF_C_LIBS)
+	$(FUSE_LIBS) $(PROTOBUF_C_LIBS) $(URCU_LIBS)
 cfs_ldadd = $(cfs_archives) $(cfs_libs) -lm
 
 # In EXTRA_DIST it would be taken for the target of that name, and all tests be run.

@@ -19,6 +19,8 @@ struct data_item {
 struct data_ops {
 	/* Bytes read (short only at the end of the backing file; the caller zero-fills up to the inode's size), -errno. */
 	ssize_t (*read)(struct data *d, uint64_t ino, void *buf, size_t len, uint64_t off);
+	/* The same, or -EAGAIN if it would have to wait for the disk. NULL: it never has to. */
+	ssize_t (*read_now)(struct data *d, uint64_t ino, void *buf, size_t len, uint64_t off);
 	/* 0, -EIO: can it be read there? Brings it into memory, too. NULL: it can. */
 	int (*check)(struct data *d, uint64_t ino, uint64_t off, uint64_t len);
 	/* The first byte from OFF on that was written, or (HOLE) was not, into ret_off; -ENXIO: none up to the end of the backing

@@ -3,7 +3,7 @@
  * File contents in backing files: DIR/<low byte of the inode number, hex>/<inode number, 16 hex digits>. A file that was
  * never written has none.
  *
- * Threads: reads and writes come from the store's thread; workers sync, and free what nobody reads any more. The lock guards
+ * Threads: writes come from the store's thread, reads from any; workers sync, and free what nobody reads any more. The lock guards
  * the table of open files and the numbers beside it. Under it files are looked up, opened, made and unlinked; all that may
  * take long runs without it, the reference keeps the descriptor open meanwhile: reading, writing, syncing, cutting, and the
  * close that frees a file without a name.
@@ -23,6 +23,7 @@
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 #include <uthash.h>
@@ -175,7 +176,15 @@ static void note_unreadable(struct data *data, uint64_t ino, uint64_t off, int e
 		log_error("data", "the backing file of inode %" PRIu64 " cannot be read at %" PRIu64 ": %s", ino, off, strerror(-err));
 }
 
-static ssize_t file_read(struct data *data, uint64_t ino, void *buf, size_t len, uint64_t off)
+/* Where the filesystem cannot tell what is in memory, it waits as pread(2) does. */
+static ssize_t pread_now(int fd, void *buf, size_t len, off_t off)
+{
+	ssize_t n = preadv2(fd, &(struct iovec){ buf, len }, 1, off, RWF_NOWAIT);
+
+	return n < 0 && errno == EOPNOTSUPP ? pread(fd, buf, len, off) : n;
+}
+
+static ssize_t read_all(struct data *data, uint64_t ino, void *buf, size_t len, uint64_t off, bool now)
 {
 	struct data_file *d = (struct data_file *)data;
 	struct open_file *f;
@@ -186,7 +195,7 @@ static ssize_t file_read(struct data *data, uint64_t ino, void *buf, size_t len,
 	if (r < 0)
 		return r == -ENOENT ? 0 : r;
 	while (done < len) {
-		n = pread(f->fd, (uint8_t *)buf + done, len - done, (off_t)(off + done));
+		n = (now ? pread_now : pread)(f->fd, (uint8_t *)buf + done, len - done, (off_t)(off + done));
 		if (n < 0 && errno == EINTR)
 			continue;
 		if (n <= 0)
@@ -195,9 +204,19 @@ static ssize_t file_read(struct data *data, uint64_t ino, void *buf, size_t len,
 	}
 	r = n < 0 ? -errno : 0;
 	file_put(d, f);
-	if (r < 0)
+	if (r < 0 && !(now && r == -EAGAIN))
 		note_unreadable(data, ino, off + done, r);
 	return r < 0 ? r : (ssize_t)done;
+}
+
+static ssize_t file_read(struct data *data, uint64_t ino, void *buf, size_t len, uint64_t off)
+{
+	return read_all(data, ino, buf, len, off, false);
+}
+
+static ssize_t file_read_now(struct data *data, uint64_t ino, void *buf, size_t len, uint64_t off)
+{
+	return read_all(data, ino, buf, len, off, true);
 }
 
 /* The contents go nowhere, and are not copied for that. */
@@ -623,6 +642,7 @@ int data_file_open(const char *dir, struct data **ret_d)
 {
 	static const struct data_ops ops = {
 		.seek = file_seek, .read = file_read,
+		.read_now = file_read_now,
 		.check = file_check,
 		.write = file_write,
 		.copy = file_copy,

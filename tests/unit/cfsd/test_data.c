@@ -2,6 +2,7 @@
 /* Both data stores behave the same. */
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -9,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "cfsd/data.h"
 #include "tests/lib/mem.h"
@@ -436,4 +438,34 @@ Test(data_inodes, space_dwindles_with_them)
 	cr_assert_eq(space_with(40000), 850 * MIB);
 	cr_assert_eq(space_with(6400), 50 * MIB, "what is promised in bytes has to be there in inodes");
 	cr_assert_eq(space_with(3000), 0, "the reserve has inodes, too");
+}
+
+Test(data_file, what_is_not_in_memory_is_not_waited_for)
+{
+	char path[128], buf[8];
+	struct tmpdir dir;
+	struct data *d;
+	ssize_t n = 0;
+	int fd;
+
+	tmpdir_make(&dir);
+	cr_assert_eq(data_file_open(dir.path, &d), 0);
+	cr_assert_eq(d->ops->write(d, 7, "abc", 3, 0), 0);
+	cr_assert_eq(d->ops->read_now(d, 7, buf, sizeof(buf), 0), 3);
+	cr_assert_eq(d->ops->sync(d, 7), 0);
+	snprintf(path, sizeof(path), "%s/07/0000000000000007", dir.path);
+	fd = open(path, O_RDONLY);
+	cr_assert_geq(fd, 0);
+	/* A fast disk may be through before the kernel looks again. */
+	for (int i = 0; i < 100 && n != -EAGAIN; i++) {
+		posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+		n = d->ops->read_now(d, 7, buf, sizeof(buf), 0);
+	}
+	close(fd);
+	cr_assert_not(d->unreadable);
+	cr_bytes(d, 7, 0, "abc", 3);
+	d->ops->close(d);
+	tmpdir_remove(&dir);
+	if (n != -EAGAIN)
+		cr_skip_test("this filesystem does not tell what is in memory");
 }

@@ -207,6 +207,13 @@ ssize_t store_read(struct store *s, uint64_t ino, void *buf, size_t len, uint64_
 	return n;
 }
 
+bool store_has_cuts(const struct store *s, uint64_t ino)
+{
+	uint64_t off, end;
+
+	return trims_find(&s->freeing.trims, ino, 0, &off, &end);
+}
+
 static ssize_t view_read(void *files, uint64_t ino, void *buf, size_t len, uint64_t off)
 {
 	return store_read(files, ino, buf, len, off);

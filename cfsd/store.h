@@ -88,6 +88,8 @@ int store_apply(struct store *s, const struct record *rec);
 int store_apply_joined(struct store *s, const struct joined *j);
 /* As data's read(); but what was truncated or punched away reads as zeros also while it is still there. */
 ssize_t store_read(struct store *s, uint64_t ino, void *buf, size_t len, uint64_t off);
+/* Has INO such bytes? If not, data's read() gives what store_read() does, until a record touches the inode. */
+bool store_has_cuts(const struct store *s, uint64_t ino);
 /* Is there data left of what was removed, truncated, punched? */
 bool store_has_removed(const struct store *s);
 /* So much in one file that every change of it takes long. */

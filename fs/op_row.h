@@ -56,6 +56,7 @@ struct op_needs {
 	bool whole;		      /* it reads or limits all inodes, so nobody may own any */
 	bool lists;		      /* its reply tells of inodes that the request does not name */
 	bool restated;		      /* it changes the session's holds or locks, which every session_open states anew */
+	bool local;		      /* it only reads: keys of single inodes, whoever owns them, and `bytes`; so any thread may run it */
 	bool shared;		      /* processes of the caller's node may be on their way to the inode that loses its name */
 	bool under_locks;	      /* it must fail when its mount has lost the locks of one of `inodes` */
 	struct op_bytes bytes;	      /* contents that it reads or, if it is a change, may destroy */

@@ -2,7 +2,7 @@
 /*
  * The one way in. Whatever a request has to wait for before it can run, it waits for here, in this order:
  *
- *   a server, while the filesystem moves -> its slot -> a lock, or: tokens -> owners, room and quota
+ *   a server, while the filesystem moves -> its slot -> a lock, or: tokens -> a reader -> owners, room and quota
  *
  * A request that has waited asks for its tokens again, since its names may stand for other inodes by then. Each step returns
  * whether the request goes on.
@@ -17,6 +17,7 @@
 #include "cfsd/handover.h"
 #include "cfsd/lock_io.h"
 #include "cfsd/quota_io.h"
+#include "cfsd/reading_io.h"
 #include "cfsd/replay.h"
 #include "cfsd/reply.h"
 #include "cfsd/room_io.h"
@@ -105,6 +106,13 @@ static bool acquire_tokens(struct request *r, struct op_env *env)
 	return token_acquire(r->v->serving->tokens, r->session, c, n, r, volume_now_ms(r->v)) || waits(r, WAIT_TOKENS);
 }
 
+/* ---- a reader ---- */
+
+static bool acquire_reader(struct request *r)
+{
+	return !reading_io_begin(r) || waits(r, WAIT_READER);
+}
+
 /* ---- room and quota ---- */
 
 /* INO loses its last name: does it have to stay for somebody? */
@@ -140,7 +148,7 @@ static bool acquire_room(struct request *r, struct op_env *env)
 {
 	struct volume *v = r->v;
 	enum msg_type type = r->kind->type;
-	int s = late_refuses(v->serving->late_pages, r->session, &r->needs) ? -EIO : op_execute(env, type, r->msg, r->rep, &v->txn);
+	int s = late_refuses(v->serving->late_pages, r->session, &r->needs) ? -EIO : reading_io_execute(r, env);
 	bool owned = needs_owners(r, env, s);
 	int way = s == -ENOSPC && !owned ? room_io_make_way(v, env->room.taken) : 0;
 
@@ -181,5 +189,5 @@ bool acquire(struct request *r)
 	env.scratch = &r->scratch;
 	env.is_open = is_wanted;
 	env.is_open_ctx = r;
-	return acquire_tokens(r, &env) && (r->needs.by == OP_BY_WORKER || acquire_room(r, &env));
+	return acquire_tokens(r, &env) && (r->needs.by == OP_BY_WORKER || (acquire_reader(r) && acquire_room(r, &env)));
 }

@@ -182,6 +182,8 @@ static int start_files(struct cfsd *d)
 		.rounds_kept = 144,
 		.log_records = 4096,
 		.log_bytes = 32 << 20,
+		.readers = d->readers,
+		.cache_bytes = 16 << 20,
 	};
 
 	return lanes_new(&(struct lanes_conf){ .service = conf, .direct_fs = ROOT_FS, .max_threads = CFSD_LANES - 1 }, &host, &d->files);

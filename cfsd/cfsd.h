@@ -12,11 +12,14 @@
 
 /* At most so many loops serve filesystems: the main one, and threads (lanes.h). */
 enum { CFSD_LANES = 9 };
+/* Threads that read for each of them, unless the administrator says otherwise. They wait for the disk more than they compute. */
+enum { CFSD_READERS = 8, CFSD_READERS_MAX = 64 };
 
 struct cfsd {
 	/* Set by the caller: */
 	const char *state_dir;
 	struct node_identity id;
+	unsigned readers;
 	void (*leaving)(struct cfsd *d); /* others serve now: whatever else uses rpc or loop has to end; may be NULL */
 
 	uv_loop_t loop;

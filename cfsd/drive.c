@@ -246,6 +246,7 @@ static void on_turn(uv_timer_t *timer)
 			return;
 		sync_check(v);
 	} while (move_io_step(v));
+	v->nr_in_turn = 0;
 	follow_send_ack(v);
 	uv_timer_stop(&v->turn);
 }

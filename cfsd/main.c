@@ -39,11 +39,12 @@ struct program {
 
 const char *argp_program_version = "cfsd (" PACKAGE_NAME ") " PACKAGE_VERSION;
 
-enum { OPT_FOREGROUND = 'f', OPT_STATE = 's', OPT_LOG = 'l' };
+enum { OPT_FOREGROUND = 'f', OPT_STATE = 's', OPT_LOG = 'l', OPT_READERS = 'r' };
 
 static const struct argp_option options[] = {
 	{ "state-dir", OPT_STATE, "DIR", 0, "State of this node (default $CFS_STATE_DIR, or " STATE_DIR_DEFAULT ")", 0 },
 	{ "log-level", OPT_LOG, "LEVEL", 0, "error, warn, info (default) or debug", 0 },
+	{ "readers", OPT_READERS, "N", 0, "Threads that read for a filesystem, at most (default 8)", 0 },
 	{ "foreground", OPT_FOREGROUND, NULL, 0, "Stay in the foreground, messages on standard error", 0 },
 	{ 0 },
 };
@@ -61,6 +62,17 @@ static int set_level(const char *name)
 	return -EINVAL;
 }
 
+static int set_readers(struct cfsd *d, const char *text)
+{
+	char *end;
+	unsigned long n = strtoul(text, &end, 10);
+
+	if (end == text || *end || n > CFSD_READERS_MAX)
+		return -EINVAL;
+	d->readers = (unsigned)n;
+	return 0;
+}
+
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct program *d = state->input;
@@ -72,6 +84,13 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPT_LOG:
 		if (set_level(arg) < 0)
 			argp_error(state, "unknown log level '%s'", arg);
+		return 0;
+	case ARGP_KEY_INIT:
+		d->cfsd.readers = CFSD_READERS;
+		return 0;
+	case OPT_READERS:
+		if (set_readers(&d->cfsd, arg) < 0)
+			argp_error(state, "the number of readers must be from 0 to %d, not '%s'", CFSD_READERS_MAX, arg);
 		return 0;
 	case OPT_FOREGROUND:
 		d->foreground = true;

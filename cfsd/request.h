@@ -33,8 +33,10 @@ struct request {
 	bool counted;	   /* it has given its session a hold or taken one, which no slot keeps from happening twice */
 	bool bars_tenures; /* in WAIT_OWNERS: it waits for all of them */
 	enum request_wait wait;
-	uint64_t until_ms;   /* of WAIT_MOVE */
+	uint64_t until_ms;   /* of WAIT_MOVE and WAIT_READER */
 	uint64_t no_room_ms; /* when there was no room or quota for it first */
+	bool was_read;
+	struct reading *reading; /* that has filled `rep`, and is not accepted yet; freed with it */
 
 	int status;
 	void *rep;

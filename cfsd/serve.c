@@ -10,6 +10,7 @@
 #include "cfsd/lock_io.h"
 #include "cfsd/move_io.h"
 #include "cfsd/quota_io.h"
+#include "cfsd/reading_io.h"
 #include "cfsd/reply.h"
 #include "cfsd/session_io.h"
 #include "cfsd/tenure_io.h"
@@ -100,6 +101,7 @@ void serve_tick(struct volume *v)
 	if (!v->serves)
 		return;
 	session_io_tick(v);
+	reading_io_tick(v);
 	token_tick(s->tokens, now);
 	tenure_io_tick(v);
 	lock_tick(s->locks, now);
@@ -178,8 +180,10 @@ int serve_start(struct volume *v, uint64_t epoch, bool fresh)
 		volume_give_up(v);
 		return r;
 	}
-	if (!v->serves)
+	if (!v->serves) {
 		v->serving->clock_since_ms = volume_now_ms(v);
+		v->era = reading_tables_begin(v->svc->tables);
+	}
 	v->serving->epoch = epoch;
 	v->serves = true;
 	return 0;
@@ -191,6 +195,7 @@ void serve_stop(struct volume *v)
 		return;
 	v->serving->clock_ms = volume_clock_ms(v);
 	v->serves = false;
+	v->era = 0;
 	v->stopped_ms = volume_now_ms(v);
 	reply_refuse_waiting(v);
 	reply_refuse(v, WAIT_COMMIT, 0);

@@ -16,6 +16,7 @@
 #include "cfsd/lock_io.h"
 #include "cfsd/move_io.h"
 #include "cfsd/operation.h"
+#include "cfsd/readers.h"
 #include "cfsd/session_io.h"
 #include "cfsd/sync.h"
 #include "cfsd/tenure_io.h"
@@ -217,14 +218,22 @@ int file_service_new(const struct file_service_conf *conf, const struct file_ser
 		     struct file_service **ret_svc)
 {
 	struct file_service *svc = calloc(1, sizeof(*svc));
+	int r;
 
 	if (!svc)
 		return -ENOMEM;
 	svc->conf = *conf;
 	svc->host = *host;
-	if (open_doors(svc) < 0) {
+	r = reading_tables_new(conf->cache_bytes, &svc->tables);
+	if (!r)
+		r = readers_new(conf->loop, conf->readers, &svc->readers);
+	if (!r)
+		r = open_doors(svc);
+	if (r < 0) {
+		readers_free(svc->readers);
+		reading_tables_free(svc->tables);
 		free(svc);
-		return -ENOMEM;
+		return r;
 	}
 	uv_timer_init(conf->loop, &svc->timer);
 	svc->timer.data = svc;
@@ -286,6 +295,8 @@ void file_service_free(struct file_service *svc)
 	svc->stopping = true;
 	while (svc->volumes)
 		drive_end(svc->volumes);
+	readers_free(svc->readers);
+	reading_tables_free(svc->tables);
 	wish_refuse_all(svc);
 	rpc_on_accept(svc->conf.rpc, &(struct rpc_conn_events){ NULL, NULL }, NULL);
 	uv_close((uv_handle_t *)&svc->timer, handle_closed);

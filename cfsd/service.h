@@ -3,8 +3,9 @@
  * The file service of a node: serves 0x02xx to clients for the filesystems it is the server of, follows the servers of
  * the others it is a member of, brings its copies into sync.
  *
- * Everything runs on one loop's thread; waits for the disk's durability are in libuv's workers. What it needs of the
- * cluster and of the disk comes through struct file_service_host, so that tests can give it a cluster of their own.
+ * Everything runs on one loop's thread; waits for the disk's durability are in libuv's workers, and costly reads in threads
+ * of its own. What it needs of the cluster and of the disk comes through struct file_service_host, so that tests can give it a
+ * cluster of their own.
  */
 #ifndef CFS_CFSD_SERVICE_H
 #define CFS_CFSD_SERVICE_H
@@ -45,13 +46,15 @@ struct file_service_conf {
 	uint32_t rounds_kept;	/* 144 */
 	size_t log_records;	/* 4096: recent records kept for members that were away */
 	size_t log_bytes;	/* 32 MiB */
+	unsigned readers;	/* threads, at most (reading.h); 0: the loop reads everything */
+	size_t cache_bytes;	/* 16 MiB: of keys that were read lately */
 	bool (*takes)(void *host_ctx, uint32_t fs); /* false: another service of this node has that one; NULL: there is no other */
 };
 
 /* Does this message begin with the number of a filesystem, and belong to the service that has the copy of it? */
 bool file_service_needs_copy(uint16_t type);
 
-/* 0 or -ENOMEM. Serves nothing before it has a configuration. */
+/* 0 or -errno. Serves nothing before it has a configuration. */
 int file_service_new(const struct file_service_conf *conf, const struct file_service_host *host,
 		     struct file_service **ret_svc);
 /* A newer configuration. The service keeps a reference, so C may not change any more. */
@@ -64,8 +67,8 @@ void file_service_leave(struct file_service *svc, uint32_t ms, void (*left)(void
    for 100 ms mounts may still use what this one told them. */
 bool file_service_stop(struct file_service *svc);
 /*
- * Stops and closes the stores, the last when the workers are done; memory goes when the loop has run. The host is not
- * called any more and may not call back for changes under way (stop the cluster first); the rpc must still be there.
+ * Stops, waits for the readers, and closes the stores, the last when the workers are done; memory goes when the loop has run.
+ * The host is not called any more and may not call back for changes under way (stop the cluster first); the rpc must still be there.
  */
 void file_service_free(struct file_service *svc);
 

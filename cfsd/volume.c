@@ -93,6 +93,8 @@ int volume_apply(struct volume *v, const struct record *rec)
 {
 	int r = store_apply(v->store, rec);
 
+	if (v->era)
+		reading_tables_note(v->svc->tables, v->era, rec);
 	if (r < 0)
 		return apply_failed(v, r);
 	/* Without memory the log is empty: members will be found missing something, and copy. */

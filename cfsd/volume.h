@@ -10,6 +10,7 @@
 #include "cfsd/late.h"
 #include "cfsd/lock.h"
 #include "cfsd/move.h"
+#include "cfsd/reading.h"
 #include "cfsd/repl.h"
 #include "cfsd/service.h"
 #include "cfsd/session.h"
@@ -26,6 +27,7 @@ enum request_wait {
 	WAIT_OWNERS, /* until other mounts have shipped and given back what it needs (tenure_io.h) */
 	WAIT_LOCK,
 	WAIT_ROOM, /* until the next tick: room or quota is about to be given back */
+	WAIT_READER, /* until another thread has read for it (reading_io.h) */
 	WAIT_TURN, /* only for the pump */
 	/* it has run, and its answer waits */
 	WAIT_DISKS,  /* sync.c */
@@ -146,6 +148,11 @@ struct volume {
 	uint64_t merge_ms;   /* when the metadata may be merged next, or when that began */
 	struct resync *resync; /* it is being made anew */
 
+	/* reading (reading_io.h) */
+	uint64_t era;	     /* of the service's tables, for as long as it serves without a break; else 0 */
+	unsigned nr_away;    /* requests that readers have */
+	unsigned nr_in_turn; /* requests that were read in this turn of the loop */
+
 	/* replication */
 	struct repl_log *log;
 	struct repl *repl;
@@ -173,6 +180,8 @@ struct file_service {
 	struct file_service_host host;
 	const struct config *config; /* NULL before the first */
 	struct volume *volumes;
+	struct reading_tables *tables;
+	struct readers *readers;
 	struct service_door *doors; /* contexts of the handlers */
 	struct wish *wishes;	    /* of those who wait until they are fulfilled */
 	struct retry *retries;	    /* of copies that could not be opened, by filesystem */

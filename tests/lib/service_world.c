@@ -141,7 +141,7 @@ void node_up(struct world *w, uint32_t id)
 	struct rpc_self self = { CLUSTER, id, RPC_ROLE_NODE, n->name };
 	struct file_service_host host = { open_store, lease_valid, report, change, want, n };
 	struct file_service_conf conf = { .loop = &w->loop, .self = id, .spool_dir = w->dir, .expire_ms = 400, .round_ms = w->round_ms, .rounds_kept = 8,
-					  .log_records = 64, .log_bytes = 1 << 20 };
+					  .log_records = 64, .log_bytes = 1 << 20, .readers = 2, .cache_bytes = 1 << 16 };
 
 	/* A worker of the service that was here before may still have its store. */
 	for (int i = 0; i < 100 && w->loop.active_reqs.count; i++)

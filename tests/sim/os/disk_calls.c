@@ -13,6 +13,7 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "tests/sim/os/breaks.h"
@@ -350,6 +351,17 @@ ssize_t __wrap_pread(int fd, void *buf, size_t len, off_t off)
 	struct disk_file *f = descriptor(fd)->file;
 
 	return touch(f, DISK_READ) < 0 ? -1 : (ssize_t)disk_read(f, buf, len, (uint64_t)off);
+}
+
+/* Any page may be out of memory, and all are that the disk is stuck on. */
+ssize_t __wrap_preadv2(int fd, const struct iovec *v, int n, off_t off, int flags)
+{
+	const struct disk *d = descriptor(fd)->file->disk;
+
+	assert(n == 1 && flags == RWF_NOWAIT);
+	if ((d->stuck & DISK_READ && d->stuck_until > d->w->now) || world_chance(d->w, 300000))
+		return fail(EAGAIN);
+	return __wrap_pread(fd, v->iov_base, v->iov_len, off);
 }
 
 /* A page at a time: a write can end in the middle, and so can its process. */

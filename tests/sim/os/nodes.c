@@ -34,6 +34,8 @@ int __wrap_lanes_new(const struct lanes_conf *conf, const struct file_service_ho
 {
 	struct lanes_conf c = *conf;
 
+	/* A run reads too little to fill the product's cache of keys. */
+	c.service.cache_bytes = (size_t)1 << world_between(os_self->w, 8, 15);
 	if (world_chance(os_self->w, 200000)) {
 		world_log(os_self->w, os_self->proc, "the filesystem gets a thread");
 		c.direct_fs = 0;
@@ -126,6 +128,7 @@ static void cfsd_main(void *arg)
 		n->disk->sync_us = world_between(n->p.w, 100, 3 * MS);
 	}
 	n->cfsd.state_dir = n->dir;
+	n->cfsd.readers = (unsigned)world_between(n->p.w, 0, 4);
 	r = node_identity_load(n->dir, &n->cfsd.id);
 	if (!r)
 		r = cfsd_start(&n->cfsd);

@@ -16,6 +16,7 @@
 #include "common/log.h"
 #include "fuse/affinity_core.h"
 #include "fuse/caller.h"
+#include "fuse/giveway.h"
 
 /* This is the number of a field in proc_pid_stat(5). The real-time priority is the next. */
 #define STAT_PROCESSOR 39
@@ -23,6 +24,7 @@
 struct affinity {
 	struct affinity_core core;
 	uv_timer_t timer;
+	struct giveway *giveway; /* It may be NULL. */
 	uint32_t self;	/* The loop's thread; 0 if /proc has other numbers for threads than requests have. */
 	int cpu;	/* The thread is bound to it, or is AFFINITY_FREE. */
 	cpu_set_t home; /* While it is bound: where it may run otherwise. */
@@ -54,13 +56,14 @@ static int cpu_of(uint32_t thread)
 	return cpu;
 }
 
-/* A new thread would inherit the one processor. From now on it gets SET; with NULL it inherits again. */
+/* A new thread would inherit the one processor, and the policy of giving way. From now on it gets SET; with NULL it inherits again. */
 static void set_for_new_threads(const cpu_set_t *set)
 {
 	pthread_attr_t attr;
 
 	if (pthread_getattr_default_np(&attr))
 		return;
+	pthread_attr_setinheritsched(&attr, set && sched_getscheduler(0) == SCHED_OTHER ? PTHREAD_EXPLICIT_SCHED : PTHREAD_INHERIT_SCHED);
 	if (!pthread_attr_setaffinity_np(&attr, set ? sizeof(*set) : 0, set ? set : &(cpu_set_t){ 0 }))
 		pthread_setattr_default_np(&attr);
 	pthread_attr_destroy(&attr);
@@ -86,6 +89,7 @@ static void obey(struct affinity *f)
 
 	if (cpu == f->cpu)
 		return;
+	giveway_end(f->giveway);
 	learn_home(f);
 	set = f->home;
 	if (cpu == AFFINITY_FREE) {
@@ -128,6 +132,8 @@ void affinity_request(void *ctx, const struct channel_request *rq)
 		cpu = AFFINITY_FREE;
 	affinity_core_found(&f->core, cpu, now_ms);
 	obey(f);
+	if (affinity_core_gives_way(&f->core))
+		giveway_for(f->giveway, AFFINITY_WAY_MS);
 }
 
 int affinity_new(uv_loop_t *loop, struct affinity **ret_f)
@@ -141,6 +147,7 @@ int affinity_new(uv_loop_t *loop, struct affinity **ret_f)
 	f->cpu = AFFINITY_FREE;
 	if (readlink("/proc/self", self, sizeof(self) - 1) > 0 && atoi(self) == getpid())
 		f->self = (uint32_t)gettid();
+	f->giveway = giveway_new();
 	uv_timer_init(loop, &f->timer);
 	uv_unref((uv_handle_t *)&f->timer);
 	f->timer.data = f;
@@ -159,5 +166,6 @@ void affinity_free(struct affinity *f)
 		return;
 	affinity_core_init(&f->core);
 	obey(f);
+	giveway_free(f->giveway);
 	uv_close((uv_handle_t *)&f->timer, timer_closed);
 }

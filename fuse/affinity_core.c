@@ -45,9 +45,9 @@ bool affinity_core_request(struct affinity_core *c, uint32_t thread, uint32_t by
 		c->streak = c->nr_escapes = 0;
 		c->nr_changes++;
 	}
-	if (c->streak < AFFINITY_STREAK)
+	if (c->streak < AFFINITY_ALONE)
 		c->streak++;
-	return c->streak == AFFINITY_STREAK && now_ms >= c->next_look_ms;
+	return c->streak >= AFFINITY_STREAK && now_ms >= c->next_look_ms;
 }
 
 void affinity_core_found(struct affinity_core *c, int cpu, uint64_t now_ms)
@@ -67,6 +67,11 @@ void affinity_core_found(struct affinity_core *c, int cpu, uint64_t now_ms)
 	/* Where idle processors are quick to wake, the scheduler moves the caller to one whenever the loop wakes it. */
 	if (c->nr_escapes == AFFINITY_ESCAPES)
 		rest(c, now_ms);
+}
+
+bool affinity_core_gives_way(const struct affinity_core *c)
+{
+	return c->cpu != AFFINITY_FREE && c->streak == AFFINITY_ALONE;
 }
 
 static uint64_t beyond(uint64_t a, uint64_t b)

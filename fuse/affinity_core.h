@@ -12,6 +12,8 @@
 
 #define AFFINITY_FREE (-1)
 #define AFFINITY_STREAK 16              /* So many requests in a row make a thread worth following. */
+#define AFFINITY_ALONE 64               /* After so many in a row nobody else is likely to ask soon, and the loop gives way to it. */
+#define AFFINITY_WAY_MS 6               /* So long it does that after each look, and so long others may have to wait for it. */
 #define AFFINITY_LOOK_MS 4              /* So often it is looked up where that thread runs. */
 #define AFFINITY_TICK_MS 20             /* So often it is judged whether following still pays. */
 #define AFFINITY_BULK_BYTES (64u << 10) /* The work on so much data is better done beside the caller. */
@@ -46,6 +48,8 @@ void affinity_core_init(struct affinity_core *c);
 bool affinity_core_request(struct affinity_core *c, uint32_t thread, uint32_t bytes, uint64_t now_ms);
 /* That thread runs on CPU. AFFINITY_FREE says that this is not known, or that the loop must not go there. */
 void affinity_core_found(struct affinity_core *c, int cpu, uint64_t now_ms);
+/* After affinity_core_found(): shall the loop give way (giveway.h) for AFFINITY_WAY_MS? */
+bool affinity_core_gives_way(const struct affinity_core *c);
 /* Is due every AFFINITY_TICK_MS while the loop is not free. The caller's times are those of c->thread, and 0 if it is gone. */
 void affinity_core_tick(struct affinity_core *c, const struct affinity_sample *s);
 

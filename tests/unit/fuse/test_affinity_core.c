@@ -152,3 +152,13 @@ Test(affinity_core, lets_go_where_it_must_not_follow)
 	cr_assert_eq(ask(7, AFFINITY_FREE, 100, 0), 1);
 	cr_assert_eq(c.cpu, AFFINITY_FREE);
 }
+
+Test(affinity_core, gives_way_only_to_one_who_has_long_been_alone)
+{
+	ask(7, 1, AFFINITY_ALONE - 1, 0);
+	cr_assert_not(affinity_core_gives_way(&c));
+	ask(7, 1, 1, 0);
+	cr_assert(affinity_core_gives_way(&c));
+	ask(8, 1, 1, 0);
+	cr_assert_not(affinity_core_gives_way(&c));
+}

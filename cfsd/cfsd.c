@@ -183,6 +183,7 @@ static int start_files(struct cfsd *d)
 		.log_records = 4096,
 		.log_bytes = 32 << 20,
 		.readers = d->readers,
+		.cramped = d->cramped,
 		.cache_bytes = 16 << 20,
 	};
 

@@ -20,6 +20,7 @@ struct cfsd {
 	const char *state_dir;
 	struct node_identity id;
 	unsigned readers;
+	bool cramped; /* as in struct reading_load */
 	void (*leaving)(struct cfsd *d); /* others serve now: whatever else uses rpc or loop has to end; may be NULL */
 
 	uv_loop_t loop;

@@ -14,6 +14,7 @@
 
 #include "cfsd/cfsd.h"
 #include "cfsd/child.h"
+#include "cfsd/reading.h"
 #include "cluster/pid_max.h"
 #include "common/daemon.h"
 #include "common/heap.h"
@@ -87,6 +88,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case ARGP_KEY_INIT:
 		d->cfsd.readers = CFSD_READERS;
+		d->cfsd.cramped = uv_available_parallelism() < READING_PROCESSORS;
 		return 0;
 	case OPT_READERS:
 		if (set_readers(&d->cfsd, arg) < 0)

@@ -50,7 +50,7 @@ enum reading_cost reading_limit(const struct reading_load *load)
 {
 	if (!load->readers || load->away >= READING_AWAY_MAX)
 		return READING_DISK;
-	return load->away + load->in_turn < READING_CROWD ? READING_WORK : READING_CHEAP;
+	return load->cramped || load->away + load->in_turn < READING_CROWD ? READING_WORK : READING_CHEAP;
 }
 
 /* ---- the tables ---- */

@@ -23,10 +23,13 @@ enum reading_cost {
 
 struct reading_load {
 	unsigned readers; /* threads there may be */
+	bool cramped;	  /* the machine has no processor to spare for them, so they only help by waiting for the disk */
 	unsigned away;	  /* readings that they have */
 	unsigned in_turn; /* readings that this turn of the loop has brought before */
 };
 
+/* With fewer processors readers took a third to a half off the look-ups in a second (tests/bench/RESULTS.md). */
+enum { READING_PROCESSORS = 4 };
 enum { READING_CROWD = 3, READING_AWAY_MAX = 128 };
 
 /* The most that the loop does by itself. What costs more goes to a reader. */

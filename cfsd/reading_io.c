@@ -110,7 +110,7 @@ static bool hand_over(struct request *r)
 bool reading_io_begin(struct request *r)
 {
 	struct volume *v = r->v;
-	struct reading_load load = { .readers = v->svc->conf.readers, .away = v->nr_away, .in_turn = v->nr_in_turn };
+	struct reading_load load = { .readers = v->svc->conf.readers, .cramped = v->svc->conf.cramped, .away = v->nr_away, .in_turn = v->nr_in_turn };
 
 	if (!r->needs.local || r->was_read)
 		return false;

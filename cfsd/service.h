@@ -47,6 +47,7 @@ struct file_service_conf {
 	size_t log_records;	/* 4096: recent records kept for members that were away */
 	size_t log_bytes;	/* 32 MiB */
 	unsigned readers;	/* threads, at most (reading.h); 0: the loop reads everything */
+	bool cramped;		/* as in struct reading_load */
 	size_t cache_bytes;	/* 16 MiB: of keys that were read lately */
 	bool (*takes)(void *host_ctx, uint32_t fs); /* false: another service of this node has that one; NULL: there is no other */
 };

@@ -88,6 +88,7 @@ Test(reading, the_loop_hands_over_only_what_pays)
 	cr_assert_eq(reading_limit(&(struct reading_load){ .readers = 4, .in_turn = READING_CROWD }), READING_CHEAP);
 	cr_assert_eq(reading_limit(&(struct reading_load){ .readers = 4, .away = READING_CROWD }), READING_CHEAP);
 	cr_assert_eq(reading_limit(&(struct reading_load){ .readers = 4, .away = READING_AWAY_MAX }), READING_DISK);
+	cr_assert_eq(reading_limit(&(struct reading_load){ .readers = 4, .cramped = true, .in_turn = READING_CROWD }), READING_WORK);
 	cr_assert_eq(reading_limit(&(struct reading_load){ .in_turn = READING_CROWD }), READING_DISK);
 }
 

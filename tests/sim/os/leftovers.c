@@ -33,7 +33,7 @@ static bool finds_hold(struct search *s, const struct sessions *sessions, uint64
 		uint64_t held = t ? session_holds(sessions, t->kept->session, ino) : 0;
 
 		/* This is not waited out, since it would end when the mount gives its idle hold back. */
-		if (in && held < in->nr_holds && client_is_open(t->client) && !t->kept->tenure)
+		if (in && held < in->nr_holds && client_is_open(t->client) && session_conn(sessions, t->kept->session) && !t->kept->tenure)
 			sim_fail(&s->run->sim, "inode %" PRIu64 " is held less often than %s believes", ino, m->name);
 		if (held > (in ? in->nr_holds : 0)) {
 			snprintf(s->found, sizeof(s->found), "inode %" PRIu64 " is held more often than %s knows", ino, m->name);

@@ -15,11 +15,14 @@ struct move {
 	uint32_t node;
 	bool told, ready, cancelled; /* PREPARE was done, and answered */
 	int refused;		     /* and how */
-	uint64_t until_ms;	     /* of the state */
+	uint64_t until_ms;	     /* of the state; in RECALL each session has its own */
+	uint64_t now_ms;	     /* of the last event */
 	uint64_t fresh_until_ms;     /* somebody who does not hear us may use what he knows */
 	uint64_t epoch;		     /* SWITCH: what was asked to change */
 	unsigned tries;		     /* that ended in DRAIN, one after the other */
-	uint64_t asked[SESSIONS_MAX];
+	struct asked {
+		uint64_t session, until_ms;
+	} asked[SESSIONS_MAX];
 	size_t nr_asked;
 };
 
@@ -51,7 +54,10 @@ uint32_t move_target(const struct move *m)
 
 uint64_t move_silent(const struct move *m)
 {
-	return m->nr_asked ? m->asked[0] : 0;
+	for (size_t i = 0; i < m->nr_asked; i++)
+		if (m->now_ms >= m->asked[i].until_ms)
+			return m->asked[i].session;
+	return 0;
 }
 
 bool move_grants(const struct move *m)
@@ -62,7 +68,7 @@ bool move_grants(const struct move *m)
 static bool is_asked(const struct move *m, uint64_t session)
 {
 	for (size_t i = 0; i < m->nr_asked; i++)
-		if (m->asked[i] == session)
+		if (m->asked[i].session == session)
 			return true;
 	return false;
 }
@@ -88,7 +94,7 @@ static void begin(struct move *m, const struct move_event *ev)
 static void answered(struct move *m, uint64_t session)
 {
 	for (size_t i = 0; i < m->nr_asked; i++)
-		if (m->asked[i] == session)
+		if (m->asked[i].session == session)
 			m->asked[i--] = m->asked[--m->nr_asked];
 }
 
@@ -106,7 +112,7 @@ static void note(struct move *m, const struct move_event *ev)
 		break;
 	case MOVE_EV_ASKED:
 		assert(m->state == MOVE_RECALL && m->nr_asked < SESSIONS_MAX);
-		m->asked[m->nr_asked++] = ev->session;
+		m->asked[m->nr_asked++] = (struct asked){ ev->session, ev->now_ms + m->conf.recall_ms };
 		break;
 	case MOVE_EV_GONE:
 		/* Counted from here: it was fenced first, so nothing it asked later was answered. Who has answered the recall has
@@ -159,7 +165,7 @@ static void prepare(struct move *m, const struct move_event *ev, struct move_act
 	} else if (m->ready && m->refused < 0) {
 		end(m, out, m->refused);
 	} else if (m->ready) {
-		enter(m, out, MOVE_RECALL, ev->now_ms + m->conf.recall_ms, MOVE_ACT_RECALL);
+		enter(m, out, MOVE_RECALL, UINT64_MAX, MOVE_ACT_RECALL);
 	} else if (ev->now_ms >= m->until_ms) {
 		end(m, out, -ETIMEDOUT);
 	}
@@ -169,7 +175,7 @@ static void recall(struct move *m, const struct move_event *ev, struct move_acti
 {
 	unsigned tries = m->tries < TRIES_MAX ? m->tries : TRIES_MAX;
 
-	if (m->nr_asked && ev->now_ms >= m->until_ms)
+	if (move_silent(m))
 		emit(m, out, MOVE_ACT_FENCE, 0);
 	else if (!m->nr_asked && ev->now_ms >= m->fresh_until_ms)
 		enter(m, out, MOVE_DRAIN, ev->now_ms + (m->conf.drain_ms << tries), MOVE_ACT_DRAIN);
@@ -211,6 +217,7 @@ void move_step(struct move *m, const struct move_event *ev, struct move_actions 
 {
 	if (out)
 		out->n = 0;
+	m->now_ms = ev->now_ms;
 	note(m, ev);
 	if (ev->type == MOVE_EV_TURN)
 		turn(m, ev, out);

@@ -87,7 +87,7 @@ void move_step(struct move *m, const struct move_event *ev, struct move_actions 
 enum move_state move_state(const struct move *m);
 /* Who shall serve; 0: nothing moves. */
 uint32_t move_target(const struct move *m);
-/* One that was asked and has not answered; 0: none. */
+/* One that was asked and has not answered in its time; 0: none. */
 uint64_t move_silent(const struct move *m);
 /* May a reply bring tokens? */
 bool move_grants(const struct move *m);

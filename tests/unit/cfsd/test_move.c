@@ -109,6 +109,22 @@ Test(move, recall_then_drain_then_switch)
 	bench_free(b);
 }
 
+/* If he were fenced at once, two mounts that came back by turns would keep the move from ending. */
+Test(move, who_comes_back_has_time_to_answer)
+{
+	struct bench *b = bench_new();
+
+	recall(b);
+	cr_assert_eq(turn(b, RECALL), MOVE_ACT_FENCE);
+	gone(b, A);
+	gone(b, B);
+	tell(b, (struct move_event){ .type = MOVE_EV_ASKED, .session = B });
+	cr_assert_eq(turn(b, RECALL - 1), -1);
+	clean(b, B);
+	cr_assert_eq(turn(b, 0), MOVE_ACT_DRAIN);
+	bench_free(b);
+}
+
 Test(move, who_does_not_answer_is_fenced_and_waited_for)
 {
 	struct bench *b = bench_new();

@@ -44,6 +44,10 @@ static bool set_limits(struct program *p)
 	int root, r;
 
 	oracle_answer(c, sys_fchmod(p->k, SYS_ROOT, c->mode));
+	while (!p->w->procs[p->m->daemon.proc].up && !p->run->over)
+		task_sleep(5 * MS);
+	if (p->run->over)
+		return false;
 	loop_post(&p->m->loop, 1, ask_for_limits, p->m);
 	for (unsigned i = 0; i < QUOTA_USERS; i++)
 		while (!wishes[i].granted && !p->run->over)

@@ -400,9 +400,15 @@ static bool may_be_longer(const struct vnode *in, const struct pages_end *end, u
 	return size < MAX(end->size, in->kernel_size) || in->nr_asks || in->asking_now;
 }
 
+/* An own truncation is answered when the other kernels know, and one of those may wait for a write that waits for the READ's page. */
+static bool may_wait(const struct vnode *in, const struct pages_end *end)
+{
+	return end->passes < CUTS_MAX && !(in->truncating && in->revoke);
+}
+
 bool pages_cut(struct fstree *t, struct vnode *in, uint64_t size, struct pages_end *end, mailbox_fn go, void *ctx)
 {
-	struct cut *c = t->m->inval && end->passes < CUTS_MAX && may_be_longer(in, end, size) ? malloc(sizeof(*c)) : NULL;
+	struct cut *c = t->m->inval && may_wait(in, end) && may_be_longer(in, end, size) ? malloc(sizeof(*c)) : NULL;
 
 	if (end->passes == CUTS_MAX && size < end->size)
 		log_warn("mount", "the kernel does not learn that inode %" PRIu64 " of filesystem %u was cut: a reader may get zeros", in->ino, t->fs);

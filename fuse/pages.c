@@ -281,7 +281,16 @@ static void tell_growth(struct growth *g)
 	inval_grown(g->t->m->inval, fstree_fuse_ino(g->t, g->ino), g->size, &g->known, on_told, g);
 }
 
-void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn done, void *ctx)
+/* The question waits for pages as the notice of growth does, so it needs the same way out. */
+static void tell_cut(struct growth *g, struct vnode *in)
+{
+	g->known = true;
+	uv_timer_start(&g->timer, on_growth_stuck, STUCK_MS, 0);
+	if (!pages_tell_size(g->t, in, g->size, on_told, g))
+		on_told(g);
+}
+
+void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, bool may_be_cut, mailbox_fn done, void *ctx)
 {
 	struct growth *g = t->m->inval ? malloc(sizeof(*g)) : NULL;
 
@@ -294,6 +303,10 @@ void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn d
 	};
 	uv_timer_init(t->loop, &g->timer);
 	g->timer.data = g;
+	if (may_be_cut) {
+		tell_cut(g, in);
+		return;
+	}
 	vnode_reaches(in, size);
 	tell_growth(g);
 }
@@ -400,15 +413,9 @@ static bool may_be_longer(const struct vnode *in, const struct pages_end *end, u
 	return size < MAX(end->size, in->kernel_size) || in->nr_asks || in->asking_now;
 }
 
-/* An own truncation is answered when the other kernels know, and one of those may wait for a write that waits for the READ's page. */
-static bool may_wait(const struct vnode *in, const struct pages_end *end)
-{
-	return end->passes < CUTS_MAX && !(in->truncating && in->revoke);
-}
-
 bool pages_cut(struct fstree *t, struct vnode *in, uint64_t size, struct pages_end *end, mailbox_fn go, void *ctx)
 {
-	struct cut *c = t->m->inval && may_wait(in, end) && may_be_longer(in, end, size) ? malloc(sizeof(*c)) : NULL;
+	struct cut *c = t->m->inval && end->passes < CUTS_MAX && may_be_longer(in, end, size) ? malloc(sizeof(*c)) : NULL;
 
 	if (end->passes == CUTS_MAX && size < end->size)
 		log_warn("mount", "the kernel does not learn that inode %" PRIu64 " of filesystem %u was cut: a reader may get zeros", in->ino, t->fs);

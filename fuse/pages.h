@@ -22,8 +22,8 @@ void pages_drop(struct fstree *t, struct vnode *in);
 void pages_write_begins(struct vnode *in);
 /* Do others change its contents just now? */
 bool pages_contended(const struct fstree *t, const struct vnode *in);
-/* The file has become longer at the server. DONE: the kernel knows. */
-void pages_grown(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn done, void *ctx);
+/* The file has become longer at the server, or MAY_BE_CUT. DONE: the kernel knows, or cannot be told before a write(2) here has ended. */
+void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, bool may_be_cut, mailbox_fn done, void *ctx);
 /*
  * The server says that the file has SIZE bytes. A reply does not always make the kernel believe it: that to an open has no
  * size, and the kernel ignores one to what it asked before a notification, and goes by the size it has. So that one is made right

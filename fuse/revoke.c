@@ -167,9 +167,9 @@ static void on_grown(void *m, struct rpc_conn *conn, struct rpc_req *rq, const v
 
 	if (t && !msg->ask)
 		snaps_grown(t, msg->ino);
-	if (in && !msg->ask)
-		pages_grown(t, in, msg->size, answer, rq);
-	else if (!in || !pages_tell_size(t, in, msg->size, answer, rq))
+	if (in)
+		pages_resized(t, in, msg->size, msg->ask, answer, rq);
+	else
 		answer(rq);
 }
 

@@ -100,7 +100,7 @@ static void run_until_done(unsigned n)
 Test(pages, growth_is_told_until_the_kernel_knows_the_file)
 {
 	nr_unknown = TRIES;
-	pages_grown(&t, in, 8, done, NULL);
+	pages_resized(&t, in, 8, false, done, NULL);
 	run_until_done(1);
 	cr_assert_eq(nr_stores, TRIES + 1);
 	cr_assert_eq(in->kernel_size, 8);
@@ -113,7 +113,7 @@ Test(pages, growth_of_what_the_kernel_forgot_is_told_once)
 	in->nr_io = 1;
 	vnode_forget(t.vnodes, INO, 1);
 	nr_unknown = UINT32_MAX;
-	pages_grown(&t, in, 8, done, NULL);
+	pages_resized(&t, in, 8, false, done, NULL);
 	run_until_done(1);
 	cr_assert_eq(nr_stores, 1);
 	cr_assert_eq(in->kernel_size, VNODE_SIZE_UNSURE);

@@ -109,7 +109,8 @@ static int open_db(struct raft_store *st)
 		return r;
 	st->log = 0;
 	st->db = leveldb_open(st->options, st->dir, &err);
-	return failed(err, st->dir);
+	/* A killed process may have left a write that it had not synced. It counts from now on, and so must the table that it went into. */
+	return err ? failed(err, st->dir) : ldb_sync_names(st->dir, &st->log);
 }
 
 int raft_store_open(const char *dir, struct raft_store **ret_st)

@@ -40,8 +40,8 @@ enum ldb_synced {
  */
 int ldb_mend(const char *dir, uint64_t boot, enum ldb_synced synced);
 /*
- * LevelDB syncs neither the name of a new log nor the rename of CURRENT when it opens. After a synced write this does, if the
- * newest log is another than *KNOWN (0 after opening), and notes it there. 0 or -errno.
+ * LevelDB syncs neither the name of a new log nor the rename of CURRENT when it opens. After that and after a synced write this does,
+ * if the newest log is another than *KNOWN (0 after opening), and notes it there. 0 or -errno.
  */
 int ldb_sync_names(const char *dir, uint64_t *known);
 

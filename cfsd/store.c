@@ -624,8 +624,14 @@ bool store_has_many_cuts(const struct store *s)
 
 int store_free_next(struct store *s)
 {
-	int r = s->broken ? s->broken : freeing_next(&s->freeing, s->meta);
+	bool begins_to_cut = s->freeing.what == FREE_NOTHING && trims_any(&s->freeing.trims);
+	int r = s->broken;
 
+	/* The last record is complete. If it were done again after a kill, it could write what it has cut off itself, and nothing would cut that. */
+	if (!r && begins_to_cut)
+		r = redo_forget(s->data);
+	if (!r)
+		r = freeing_next(&s->freeing, s->meta);
 	/* The list and its keys may differ now. */
 	if (r < 0)
 		s->broken = r;

@@ -139,7 +139,8 @@ int redo_forget(struct data *d)
 
 	for (uint64_t off = 0; off < SLOTS * SLOT_SIZE; off += SLOT_SIZE) {
 		ssize_t n = d->ops->read(d, 0, head, sizeof(head), off);
-		int r = n > 0 ? slot_forget(d, off) : (int)n;
+		/* A slot that was never written may be a hole, and the disk full. */
+		int r = n < 0 ? (int)n : n == HEADER && get_le64(head) ? slot_forget(d, off) : 0;
 
 		if (r < 0)
 			return r;

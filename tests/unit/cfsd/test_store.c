@@ -554,6 +554,23 @@ Test(store, redo_of_a_record_that_did_not_happen)
 	store_close(s);
 }
 
+/* A ship can write to a file and then truncate it. */
+Test(store, redo_does_not_bring_back_what_its_record_has_cut)
+{
+	struct store *s = formatted_store();
+	struct txn t;
+
+	txn_init(&t);
+	txn_write(&t, 5, 0, "kept, and cut", 13);
+	txn_truncate(&t, 5, 4);
+	cr_assert_eq(apply(s, &t, 3), 0);
+	while (store_free_next(s) > 0)
+		cr_assert_eq(store_free_step(s), 0);
+	s = reopen_mem(s, NULL);
+	cr_data(s, 5, "kept");
+	store_close(s);
+}
+
 /* A copy of newer data is made below the store: opening it again must not put the last record's data over that. */
 Test(store, redo_is_forgotten_when_the_store_is_replaced)
 {

@@ -33,6 +33,7 @@ struct state {
 	uint64_t made_ino;    /* by that call, or 0 */
 	struct state *before; /* what was made of the same call earlier */
 	bool recovered;
+	bool notes_loss; /* a server cannot rule out that records are missing, which ends all tenures as a recovery does */
 	bool is_shipped; /* a mount has made this change earlier */
 	bool voids;	 /* a tenure ends here, and not by its last ship */
 	struct stored_tenure tenures[SIM_MACHINES_MAX];

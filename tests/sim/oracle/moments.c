@@ -184,6 +184,8 @@ static void add_state(struct drawing *d, struct state *s)
 		add_recovery(d, s);
 	else if (!s->is_shipped)
 		add_record(d, s);
+	if (s->notes_loss && d->h->disks_fail)
+		d->recovered = d->h->nr_moments;
 	for (unsigned machine = 0; !s->recovered && machine < SIM_MACHINES_MAX; machine++)
 		if (s->parent->tenures[machine].id && !s->tenures[machine].id)
 			end_tenure(d, s, machine);

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "fs/store_keys.h"
 #include "tests/sim/oracle/oracle.h"
 
 #include <assert.h>
@@ -169,6 +170,8 @@ static void note_record(const struct record *rec)
 	for (size_t at = 0; batch_next(rec->batch, rec->batch_len, &at, &it) > 0;)
 		if (*(const char *)it.key == META_TENURE)
 			s = owners_note_key(s, &it);
+		else if (meta_key_is_system(it.key, it.klen, STORE_KEY_LOSS))
+			s->notes_loss = true;
 	s->maker = os_self->node_id;
 	/* What a ship does is known from its mount. Its keys are judged by what is read later, and by the surveys. */
 	for (size_t at = 0; !s->is_shipped && batch_next(rec->batch, rec->batch_len, &at, &it) > 0;)

@@ -123,11 +123,17 @@ void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino)
 		getattr_go(rq);
 }
 
-static void setattr_done(struct request *rq, const void *rep_)
+static void setattr_done(struct request *rq, int status, const void *rep_)
 {
-	const struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
+	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
 	const struct msg_setattr_rep *rep = rep_;
 
+	if (in)
+		in->truncating = false;
+	if (status < 0) {
+		reply_err(rq, status);
+		return;
+	}
 	cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
 	if (rep->attr.ino == FUSE_ROOT_ID)
 		rq->t->root = rep->attr;
@@ -161,6 +167,7 @@ static uint32_t setattr_valid(int to_set, bool kill_priv)
 void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set, struct fuse_file_info *fi)
 {
 	struct request *rq = request_new(req, ino);
+	struct vnode *in = rq ? vnode_find(rq->t->vnodes, rq->ino) : NULL;
 	struct msg_setattr_req *msg;
 
 	(void)fi;
@@ -176,7 +183,9 @@ void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set
 	msg->size = (uint64_t)st->st_size;
 	msg->atime = nsec_of(st->st_atim);
 	msg->mtime = nsec_of(st->st_mtim);
-	reply_after(rq, MSG_setattr, setattr_done);
+	if (in)
+		in->truncating = msg->valid & SETATTR_SIZE;
+	request_call(rq, MSG_setattr, setattr_done);
 }
 
 static void statfs_done(struct request *rq, int status, const void *rep)

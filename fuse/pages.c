@@ -31,6 +31,8 @@ enum { STUCK_MS = 10 };
 enum { ASKS_MAX = 3 };
 /* So often a READ finds that the kernel still has too large a size before it is answered all the same. A revoke may wait for it. */
 enum { CUTS_MAX = 100 };
+/* A truncation by a program here keeps the kernel from taking any size, and its answer may wait for that revoke. */
+enum { CUTS_BESIDE_OWN = 8 };
 
 /* So long after a revoke its pages are not worth having. */
 enum { CONTENDED_MS = 1000 };
@@ -415,7 +417,8 @@ static bool may_be_longer(const struct vnode *in, const struct pages_end *end, u
 
 bool pages_cut(struct fstree *t, struct vnode *in, uint64_t size, struct pages_end *end, mailbox_fn go, void *ctx)
 {
-	struct cut *c = t->m->inval && end->passes < CUTS_MAX && may_be_longer(in, end, size) ? malloc(sizeof(*c)) : NULL;
+	bool may_wait = end->passes < (in->truncating ? CUTS_BESIDE_OWN : CUTS_MAX);
+	struct cut *c = t->m->inval && may_wait && may_be_longer(in, end, size) ? malloc(sizeof(*c)) : NULL;
 
 	if (end->passes == CUTS_MAX && size < end->size)
 		log_warn("mount", "the kernel does not learn that inode %" PRIu64 " of filesystem %u was cut: a reader may get zeros", in->ino, t->fs);

@@ -57,6 +57,7 @@ struct vnode {
 	uint64_t nr_loose;     /* times that the kernel may have got pages without a token */
 	bool void_pages;       /* what it writes back of them now is refused (ships.c) */
 	bool dropping;	       /* the notifier is at its pages */
+	bool truncating;       /* A program here waits for that, and its kernel takes no size from anybody else meanwhile. */
 	bool asking_now;       /* An inval_ask_now() is under way. */
 	uint32_t nr_asks;      /* So many inval_ask() are. */
 	uint32_t nr_upsets;    /* replies to WRITEs and short READs: the kernel ignores attributes asked for before */

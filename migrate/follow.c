@@ -68,6 +68,7 @@ struct follow {
 static void look_at(struct follow *f, uint32_t node);
 static void read_more(struct follow *f);
 static void write_more(struct input *in);
+static void tell_size(struct follow *f);
 
 /* ---- where the job is ---- */
 
@@ -152,8 +153,11 @@ static void conn_drop(struct follow *f)
 	nothing_under_way(f);
 }
 
+/* The size goes first, for what is typed may ask for it; and it goes to every node anew, for the last may have got it after the job had left. */
 static void exchange(struct follow *f)
 {
+	f->size_changed = f->rows != 0;
+	tell_size(f);
 	read_more(f);
 	for (int i = 0; i < JOB_INPUTS; i++)
 		write_more(&f->in[i]);

@@ -64,10 +64,16 @@ static void look_later(struct terminal *t)
 	uv_timer_start(&t->look, on_look, LOOK_MS, 0);
 }
 
-void terminal_look(struct terminal *t)
+static void look_at_size(struct terminal *t)
 {
 	struct winsize size;
 
+	if (ioctl(t->conf.tty, TIOCGWINSZ, &size) == 0 && size.ws_row)
+		t->conf.resized(t->conf.ctx, size.ws_row, size.ws_col);
+}
+
+void terminal_look(struct terminal *t)
+{
 	if (!is_in_front(t)) {
 		look_later(t);
 		return;
@@ -77,8 +83,7 @@ void terminal_look(struct terminal *t)
 		apply(t);
 	}
 	uv_poll_start(&t->poll, UV_READABLE, on_typed);
-	if (ioctl(t->conf.tty, TIOCGWINSZ, &size) == 0 && size.ws_row)
-		t->conf.resized(t->conf.ctx, size.ws_row, size.ws_col);
+	look_at_size(t);
 }
 
 /* The end of the input is a character of the job's terminal, too. */
@@ -107,6 +112,8 @@ static void on_typed(uv_poll_t *p, int status, int events)
 		return;
 	}
 	n = read_typed(t, buf, sizeof(buf));
+	/* SIGWINCH comes by way of the stub, so keys that were typed after it can be here first. */
+	look_at_size(t);
 	if (n > 0 && write(t->input, buf, (size_t)n) == n)
 		return;
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))

@@ -12,6 +12,7 @@ import os
 import pty
 import re
 import select
+import signal
 import struct
 import subprocess
 import sys
@@ -78,6 +79,24 @@ def lines(s):
     s.type("five\n", "]\r\n")
     s.type("\x04")
     s.type("echo $?\n")
+
+
+def resized(s):
+    """What is typed after a window has got another size finds that size, though the deputy hears of all at once, and late."""
+    s.type("python3 size.py\n", "size.py\r\n")
+    s.go("python3 size.py", "node2")
+    s.type("one\n", "]\r\n")
+    deputies = subprocess.run(["pgrep", "-nx", "cfs-deputy"], stdout=subprocess.PIPE).stdout.split() if MOVES else []
+    for pid in deputies:
+        os.kill(int(pid), signal.SIGSTOP)
+    s.go("python3 size.py", "node3")
+    s.resize(50, 132)
+    os.write(s.master, b"two\n")
+    time.sleep(0.1)
+    for pid in deputies:
+        os.kill(int(pid), signal.SIGCONT)
+    s.until("]\r\n")
+    s.type("\x04")
 
 
 def interrupted(s):
@@ -167,6 +186,8 @@ def shell(s):
 
 with open("/cluster/w/lines.sh", "w") as script:
     script.write('while read -r l; do echo "[$l, $(stty size)]"; done\nexit 7\n')
+with open("/cluster/w/size.py", "w") as script:
+    script.write('import os, sys\nfor line in sys.stdin:\n    print("[%s, %d %d]" % (line.strip(), *os.get_terminal_size(0)))\n')
 with open("/cluster/w/pager.py", "w") as script:
     script.write('import os, sys\nkeys = open(os.ttyname(1))\nprint(sys.stdin.read())\n'
                  'for _ in range(2):\n    print("key? ", end="", flush=True)\n    print(keys.readline())\n')

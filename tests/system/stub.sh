@@ -231,7 +231,7 @@ wait $!
 cmp got sent && echo "the same"
 END
 
-scenes="lines interrupted background python pipeline pager members"
+scenes="lines resized interrupted background python pipeline pager members"
 if on node1 sh -c 'command -v vi' >/dev/null; then scenes+=" editor"; else step "   without an editor: there is no vi"; fi
 step "a process that ends while it moves, or right after"
 on node1 bash -c 'cd /cluster; for ((i = 0; i < 20; i++)); do

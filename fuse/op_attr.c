@@ -128,8 +128,6 @@ static void setattr_done(struct request *rq, int status, const void *rep_)
 	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
 	const struct msg_setattr_rep *rep = rep_;
 
-	if (in)
-		in->truncating = false;
 	if (status < 0) {
 		reply_err(rq, status);
 		return;
@@ -167,7 +165,6 @@ static uint32_t setattr_valid(int to_set, bool kill_priv)
 void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set, struct fuse_file_info *fi)
 {
 	struct request *rq = request_new(req, ino);
-	struct vnode *in = rq ? vnode_find(rq->t->vnodes, rq->ino) : NULL;
 	struct msg_setattr_req *msg;
 
 	(void)fi;
@@ -183,8 +180,6 @@ void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set
 	msg->size = (uint64_t)st->st_size;
 	msg->atime = nsec_of(st->st_atim);
 	msg->mtime = nsec_of(st->st_mtim);
-	if (in)
-		in->truncating = msg->valid & SETATTR_SIZE;
 	request_call(rq, MSG_setattr, setattr_done);
 }
 

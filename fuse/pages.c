@@ -31,8 +31,8 @@ enum { STUCK_MS = 10 };
 enum { ASKS_MAX = 3 };
 /* So often a READ finds that the kernel still has too large a size before it is answered all the same. A revoke may wait for it. */
 enum { CUTS_MAX = 100 };
-/* A truncation by a program here keeps the kernel from taking any size, and its answer may wait for that revoke. */
-enum { CUTS_BESIDE_OWN = 8 };
+/* A kernel that has ignored so many answers in a row takes no size at all: a program here truncates or writes, and may wait for the READ. */
+enum { IGNORED_MAX = 5 };
 
 /* So long after a revoke its pages are not worth having. */
 enum { CONTENDED_MS = 1000 };
@@ -364,7 +364,7 @@ struct cut {
 	uv_timer_t timer;
 };
 
-/* A notification may have overtaken the answer. */
+/* The kernel may have ignored the answer: had it taken a smaller size, the question would still wait for the pages of the READ. */
 static void on_asked_now(void *ctx)
 {
 	struct notice *n = ctx;
@@ -374,6 +374,7 @@ static void on_asked_now(void *ctx)
 	if (!in)
 		return;
 	in->asking_now = false;
+	in->nr_asked_now++;
 	in->kernel_size = VNODE_SIZE_UNSURE;
 	in->nr_upsets++;
 }
@@ -417,11 +418,17 @@ static bool may_be_longer(const struct vnode *in, const struct pages_end *end, u
 
 bool pages_cut(struct fstree *t, struct vnode *in, uint64_t size, struct pages_end *end, mailbox_fn go, void *ctx)
 {
-	bool may_wait = end->passes < (in->truncating ? CUTS_BESIDE_OWN : CUTS_MAX);
-	struct cut *c = t->m->inval && may_wait && may_be_longer(in, end, size) ? malloc(sizeof(*c)) : NULL;
+	struct cut *c;
 
-	if (end->passes == CUTS_MAX && size < end->size)
+	if (!end->passes)
+		end->asked = in->nr_asked_now;
+	if (!t->m->inval || !may_be_longer(in, end, size))
+		return false;
+	if (end->passes == CUTS_MAX || (uint8_t)(in->nr_asked_now - end->asked) >= IGNORED_MAX) {
 		log_warn("mount", "the kernel does not learn that inode %" PRIu64 " of filesystem %u was cut: a reader may get zeros", in->ino, t->fs);
+		return false;
+	}
+	c = malloc(sizeof(*c));
 	if (!c)
 		return false;
 	*c = (struct cut){ .m = t->m, .number = fstree_fuse_ino(t, in->ino), .end = end, .go = go, .ctx = ctx };

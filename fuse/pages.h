@@ -35,6 +35,7 @@ bool pages_tell_size(struct fstree *t, struct vnode *in, uint64_t size, mailbox_
 struct pages_end {
 	uint64_t size;	 /* It is in->kernel_size when the READ comes, and later what the kernel itself has said. */
 	uint32_t passes; /* So often the kernel was asked. */
+	uint8_t asked;	 /* It is in->nr_asked_now before the first pass. */
 };
 
 /*

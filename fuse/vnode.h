@@ -57,8 +57,8 @@ struct vnode {
 	uint64_t nr_loose;     /* times that the kernel may have got pages without a token */
 	bool void_pages;       /* what it writes back of them now is refused (ships.c) */
 	bool dropping;	       /* the notifier is at its pages */
-	bool truncating;       /* A program here waits for that, and its kernel takes no size from anybody else meanwhile. */
 	bool asking_now;       /* An inval_ask_now() is under way. */
+	uint8_t nr_asked_now;  /* So many of them have ended; only differences count. */
 	uint32_t nr_asks;      /* So many inval_ask() are. */
 	uint32_t nr_upsets;    /* replies to WRITEs and short READs: the kernel ignores attributes asked for before */
 	uint64_t kernel_size;  /* of the file, as the kernel has it, or VNODE_SIZE_UNSURE */

@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <signal.h>
 #include <stdlib.h>
 
 #include "common/mailbox.h"
@@ -86,4 +87,16 @@ int worker_do(struct worker *w, worker_fn fn, void *arg)
 int worker_back(struct worker *w, worker_fn fn, void *arg)
 {
 	return mailbox_post(w->back, fn, arg);
+}
+
+int worker_start_plain(void *(*run)(void *arg), void *arg, pthread_t *ret_thread)
+{
+	sigset_t all, old;
+	int r;
+
+	sigfillset(&all);
+	pthread_sigmask(SIG_SETMASK, &all, &old);
+	r = pthread_create(ret_thread, NULL, run, arg);
+	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	return -r;
 }

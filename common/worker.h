@@ -7,6 +7,7 @@
 #ifndef CFS_COMMON_WORKER_H
 #define CFS_COMMON_WORKER_H
 
+#include <pthread.h>
 #include <uv.h>
 
 struct worker;
@@ -21,5 +22,8 @@ void worker_free(struct worker *w);
 /* Queues fn(arg) for the worker's thread; worker_back() queues it, from there, for the loop's. 0 or -ENOMEM. */
 int worker_do(struct worker *w, worker_fn fn, void *arg);
 int worker_back(struct worker *w, worker_fn fn, void *arg);
+
+/* Starts a thread without a loop, which gets no signals: those are for the thread that has one. 0 or -errno. */
+int worker_start_plain(void *(*run)(void *arg), void *arg, pthread_t *ret_thread);
 
 #endif

@@ -4,12 +4,13 @@
 
 #include <pthread.h>
 #include <sched.h>
-#include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
+
+#include "common/worker.h"
 
 struct giveway {
 	pid_t thread;
@@ -52,20 +53,12 @@ static bool is_allowed(void)
 	bool works = false;
 	pthread_t thread;
 
-	return sched_getscheduler(0) == SCHED_OTHER && !pthread_create(&thread, NULL, try_both, &works) && !pthread_join(thread, NULL) && works;
+	return sched_getscheduler(0) == SCHED_OTHER && !worker_start_plain(try_both, &works, &thread) && !pthread_join(thread, NULL) && works;
 }
 
 static bool start_guard(struct giveway *g)
 {
-	sigset_t all, old;
-	bool started;
-
-	/* Signals are the loop's. */
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &old);
-	started = is_allowed() && !pthread_create(&g->guard, NULL, guard, g);
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
-	return started;
+	return is_allowed() && !worker_start_plain(guard, g, &g->guard);
 }
 
 struct giveway *giveway_new(void)

@@ -14,7 +14,6 @@
 #include <fuse_lowlevel.h>
 #include <linux/fuse.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,6 +24,7 @@
 #include "cluster/junction.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "common/worker.h"
 #include "fuse/attach.h"
 
 enum { THREADS_MAX = 32 }; /* of a crew */
@@ -182,19 +182,14 @@ static void *run(void *arg)
 static int add_thread(struct inval *iv, struct crew *c)
 {
 	struct notifier *n = &c->threads[c->nr_threads];
-	sigset_t all, old;
 	int r;
 
 	n->iv = iv;
 	n->crew = c;
 	pthread_cond_init(&n->wake, NULL);
-	/* Signals are the loop's. */
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &old);
-	r = pthread_create(&n->thread, NULL, run, n);
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	r = worker_start_plain(run, n, &n->thread);
 	c->nr_threads += !r;
-	return -r;
+	return r;
 }
 
 static int add_crew(struct inval *iv, struct crew **ret_crew)

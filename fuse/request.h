@@ -38,7 +38,7 @@ struct request {
 	uint64_t soft_ms; /* how long the call may wait for a server; 0: as all of the mount */
 	uint64_t guesses_at_start, guesses_at_ask; /* GETATTR: the tree's count when it came, and when it last had the notifier ask */
 	bool plus;
-	bool believed; /* The notifier asks. Nothing makes the kernel ignore the reply, or pages.c will doubt the size afterwards. */
+	bool believed; /* The notifier asks, or it is a SETATTR. Nothing makes the kernel ignore the reply, or pages.c will doubt the size afterwards. */
 	bool told;     /* the kernel was told the file's size in advance */
 	bool in_pages; /* a write(2) through the kernel's pages, one of which it may hold */
 	bool durable;  /* a write that is synced before it is answered */

@@ -222,7 +222,7 @@ int ships_make_room(struct fstree *t, const struct txn *txn, uint64_t first_ino,
 }
 
 /* The answer comes first, and says by the cargo's lengths whether its change followed. */
-void ships_load(struct fstree *t, const struct txn *txn, const struct kept_answer *answer)
+uint64_t ships_load(struct fstree *t, const struct txn *txn, const struct kept_answer *answer)
 {
 	struct cargo *c = t->ships->loading;
 
@@ -238,6 +238,7 @@ void ships_load(struct fstree *t, const struct txn *txn, const struct kept_answe
 	}
 	cargo_add(c, txn);
 	t->ships->nr_loaded++;
+	return c->number;
 }
 
 void ships_send_if_full(struct fstree *t)

@@ -25,8 +25,8 @@ void ships_stop(struct fstree *t);
  * can have ended the tenure. Inodes are made from FIRST_INO up to END_INO.
  */
 int ships_make_room(struct fstree *t, const struct txn *txn, uint64_t first_ino, uint64_t end_ino);
-/* There is. ANSWER (may be NULL) is noted in the same step, for a daemon that is asked again. */
-void ships_load(struct fstree *t, const struct txn *txn, const struct kept_answer *answer);
+/* There is. ANSWER (may be NULL) is noted in the same step, for a daemon that is asked again. Returns the number of its ship. */
+uint64_t ships_load(struct fstree *t, const struct txn *txn, const struct kept_answer *answer);
 /* What an earlier daemon has answered to this request of the kernel, or was about to; NULL: it has not run it. */
 const struct kept_answer *ships_answered(const struct fstree *t, uint64_t unique);
 /* With the next ship. */

@@ -431,19 +431,19 @@ static bool is_wanted(void *ctx, uint64_t ino)
 /* O2. 1: te->txn has happened; else as ships_make_room(), or -ESTALE: the tenure has ended meanwhile. */
 static int commit(struct tenure *te, const struct kept_answer *answer)
 {
-	uint64_t next = owned_next_ino(te->owned), end = next + owned_numbers_left(te->owned);
+	uint64_t next = owned_next_ino(te->owned), end = next + owned_numbers_left(te->owned), ship;
 	int r = ships_make_room(te->t, &te->txn, next, end);
 
 	if (r == -EAGAIN)
 		r = te->owned ? ships_make_room(te->t, &te->txn, next, end) : -ESTALE;
 	if (r <= 0)
 		return r;
-	ships_load(te->t, &te->txn, answer);
-	r = owned_apply(te->owned, &te->txn, client_last_ship(te->t->client) + 1);
+	ship = ships_load(te->t, &te->txn, answer);
+	r = owned_apply(te->owned, &te->txn, ship);
 	if (r < 0)
 		abort(); /* out of memory: the next daemon ships it, and answers the kernel */
 	if (r)
-		te->freed_in = client_last_ship(te->t->client) + 1;
+		te->freed_in = ship;
 	return 1;
 }
 

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "fs/store_keys.h"
 #include "tests/sim/oracle/oracle.h"
 
 #include <assert.h>
@@ -11,6 +10,7 @@
 #include "common/bytes.h"
 #include "fs/batch.h"
 #include "fs/meta_key.h"
+#include "fs/store_keys.h"
 #include "fuse/request.h"
 #include "tests/sim/oracle/owners.h"
 #include "tests/sim/oracle/survey.h"

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "cfsd/data.h"
@@ -446,6 +447,7 @@ Test(data_file, what_is_not_in_memory_is_not_waited_for)
 	struct tmpdir dir;
 	struct data *d;
 	ssize_t n = 0;
+	bool tells = false;
 	int fd;
 
 	tmpdir_make(&dir);
@@ -461,11 +463,16 @@ Test(data_file, what_is_not_in_memory_is_not_waited_for)
 		posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
 		n = d->ops->read_now(d, 7, buf, sizeof(buf), 0);
 	}
+	for (int i = 0; i < 10 && !tells; i++) {
+		posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+		tells = preadv2(fd, &(struct iovec){ buf, sizeof(buf) }, 1, 0, RWF_NOWAIT) < 0 && errno == EAGAIN;
+	}
 	close(fd);
 	cr_assert_not(d->unreadable);
 	cr_bytes(d, 7, 0, "abc", 3);
 	d->ops->close(d);
 	tmpdir_remove(&dir);
-	if (n != -EAGAIN)
+	if (n != -EAGAIN && !tells)
 		cr_skip_test("this filesystem does not tell what is in memory");
+	cr_assert_eq(n, -EAGAIN);
 }

@@ -126,6 +126,8 @@ static void sync_tree(struct request *rq, struct fstree *t);
 static void tree_synced(struct request *rq, int status, const void *rep)
 {
 	(void)rep;
+	if (!status)
+		rq->t->nr_losses_told = nr_losses(rq->t);
 	if (status < 0 || nr_losses(rq->t) != rq->off)
 		reply_err(rq, status ? status : -EIO);
 	else if (rq->t->next)
@@ -134,10 +136,11 @@ static void tree_synced(struct request *rq, int status, const void *rep)
 		reply_xattr(rq, "", 0, rq->size);
 }
 
+/* As syncfs(2) does, it also tells of a loss from before, which no other has told of. */
 static void sync_tree(struct request *rq, struct fstree *t)
 {
 	rq->t = t;
-	rq->off = nr_losses(t);
+	rq->off = t->nr_losses_told;
 	rq->msg.fsync = (struct msg_fsync_req){ .ino = 0 };
 	request_call(rq, MSG_fsync, tree_synced);
 }

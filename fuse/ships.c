@@ -56,8 +56,9 @@ static void note_lost_inode(void *ctx, uint64_t ino)
 {
 	struct fstree *t = ctx;
 
-	vnode_lost(t->vnodes, ino);
-	log_info("mount", "inode %" PRIu64 " of filesystem %u has lost changes", ino, t->fs);
+	if (vnode_lost(t->vnodes, ino))
+		log_warn("mount", "inode %" PRIu64 " has lost changes; find %s -inum %" PRIu64 " names it", junction_st_ino(t->fs, ino),
+			 t->m->conf.dir, junction_st_ino(t->fs, ino));
 }
 
 static void lose(struct ship *sh, const char *why)

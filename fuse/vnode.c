@@ -380,15 +380,18 @@ void vnode_changed(struct vnode *in, uint64_t losses)
 		set_unsynced(in, losses + 1);
 }
 
-void vnode_lost(struct vnodes *t, uint64_t ino)
+bool vnode_lost(struct vnodes *t, uint64_t ino)
 {
 	struct vnode *in = vnode_find_or_add(t, ino);
+	bool news = !in || in->unsynced != LOST;
 
 	if (!in)
-		return;
+		return news;
 	vnode_keep(t, in);
 	set_unsynced(in, LOST);
+	in->fill_refused = false;
 	vnode_settle(t, in);
+	return news;
 }
 
 int vnode_tell_loss(struct vnode *in)
@@ -397,6 +400,15 @@ int vnode_tell_loss(struct vnode *in)
 		return 0;
 	set_unsynced(in, LOST_AND_TOLD);
 	return -EIO;
+}
+
+void vnode_fill_refused(struct vnode *in, bool one_page)
+{
+	if (in->unsynced != LOST_AND_TOLD)
+		return;
+	in->fill_refused = !(in->fill_refused && one_page);
+	if (in->fill_refused)
+		set_unsynced(in, LOST);
 }
 
 int vnode_synced(struct vnode *in, uint64_t changes, uint64_t losses)

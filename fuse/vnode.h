@@ -56,6 +56,7 @@ struct vnode {
 	uint64_t revoked_ms;   /* when others wanted them last; 0: never */
 	uint64_t nr_loose;     /* times that the kernel may have got pages without a token */
 	bool void_pages;       /* what it writes back of them now is refused (ships.c) */
+	bool fill_refused;     /* A READ into its pages was told of a loss, which no program has heard of yet. */
 	bool dropping;	       /* the notifier is at its pages */
 	bool asking_now;       /* An inval_ask_now() is under way. */
 	uint8_t nr_asked_now;  /* So many of them have ended; only differences count. */
@@ -141,10 +142,12 @@ void vnode_locks_lost(struct vnode *in, bool lost);
  * or the daemon was started again, unless tens of thousands of others were changed since.
  */
 void vnode_changed(struct vnode *in, uint64_t losses);
-/* Changes of INO that were answered here never reached the server. The next sync says so, and so does the next vnode_tell_loss(). */
-void vnode_lost(struct vnodes *t, uint64_t ino);
+/* Changes of INO that were answered here never reached the server. The next sync says so, and so does the next vnode_tell_loss(). True: that is news. */
+bool vnode_lost(struct vnodes *t, uint64_t ino);
 /* 0 or -EIO. */
 int vnode_tell_loss(struct vnode *in);
+/* A READ into the kernel's pages has got EIO. The kernel keeps that of a read ahead to itself and asks again for ONE_PAGE: until then a loss is not told. */
+void vnode_fill_refused(struct vnode *in, bool one_page);
 /* A sync has succeeded that was asked for when in->changes was CHANGES. 0, or -EIO: some of them may be lost. */
 int vnode_synced(struct vnode *in, uint64_t changes, uint64_t losses);
 

@@ -288,7 +288,10 @@ def fenced():
         for each in fd, kept, nameless:
             os.write(each, b"synced")
             os.fsync(each)
+        put(f"{d}/closed", b"synced")
+        os.getxattr(d, "system.cfs.synced")
         log.read()
+        append(f"{d}/closed", b", unsent")
         os.pwrite(fd, b"unsent", 0)
         os.kill(pid, signal.SIGSTOP)
         try:
@@ -313,6 +316,11 @@ def fenced():
         os.pwrite(fd, b"S", 0)
         assert fails(errno.EIO, os.fsync, fd) and not fails(errno.EIO, os.fsync, fd)
         assert get(f"{there}/f") == b"Synced, theirs"
+        if get(f"{there}/closed") == b"synced":
+            assert fails(errno.EIO, get, f"{d}/closed"), "a reader is not told"
+            assert get(f"{d}/closed") == b"synced"
+        assert fails(errno.EIO, os.getxattr, d, "system.cfs.synced"), "cfs sync is not told"
+        os.getxattr(d, "system.cfs.synced")
         for each in kept, nameless:
             assert os.pread(each, 99, 0) == b"synced"
             os.fsync(each)

@@ -110,6 +110,13 @@ static void make_do(struct repl *r)
 	r->flags = REPL_ATTACH_LOST | REPL_ATTACH_SURVIVED;
 }
 
+/* A copy that was named though it was not in sync has lost writes, as after a loss of power; recover() gives it a later position. */
+static void own_up_to_staleness(struct repl *r)
+{
+	if (r->fs.server == r->conf.self && r->last.epoch < r->fs.stale_epoch && repl_copy(r) == LEASE_COPY_WHOLE)
+		r->flags = REPL_ATTACH_LOST | REPL_ATTACH_SURVIVED;
+}
+
 /* Brings role, peers and source in line with configuration, lease and fences. */
 static void settle(struct repl *r, uint64_t now_ms, enum config_news news, struct repl_actions *out)
 {
@@ -117,6 +124,7 @@ static void settle(struct repl *r, uint64_t now_ms, enum config_news news, struc
 	bool recorded;
 
 	make_do(r);
+	own_up_to_staleness(r);
 	is = r->role = role_now(r);
 	recorded = is == REPL_SERVER || is == REPL_FENCED;
 	if (was == REPL_SERVER && is != REPL_SERVER)

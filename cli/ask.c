@@ -15,6 +15,7 @@ struct once_peer cli_peer(const struct config_node *n, unsigned port_offset)
 
 /* The nodes share the time of a question: with more of them none would have enough to be reached. */
 enum { ASKED_MAX = 16 };
+enum { ORDER_MS = 6000 };
 
 /* This node first, then the voters: if the cluster works, most of those are up. */
 static int ask_any(const struct cli_node *n, unsigned port_offset, bool self_too, enum msg_type type, const void *req,
@@ -36,6 +37,20 @@ int cli_ask_as(const struct cli_node *n, bool self_too, enum msg_type type, cons
 	       void **ret_rep)
 {
 	return ask_any(n, PORT_CLUSTER, self_too, type, req, timeout_ms, ret_rep);
+}
+
+int cli_order(const struct cli_node *n, enum config_cmd type, const void *cmd)
+{
+	_cleanup_free_ void *rep = NULL;
+	struct wire_writer w;
+	int r;
+
+	wire_writer_init(&w);
+	r = config_cmd_encode(&w, type, cmd);
+	if (!r)
+		r = cli_ask_as(n, true, MSG_order, &(struct msg_order_req){ { w.buf, (uint32_t)w.len } }, ORDER_MS, &rep);
+	wire_writer_release(&w);
+	return r < 0 ? r : (int)((struct msg_order_rep *)rep)->result;
 }
 
 int cli_ask_files(const struct cli_node *n, enum msg_type type, const void *req, uint32_t timeout_ms, void **ret_rep)

@@ -15,7 +15,9 @@ int cli_ask(const char *verb, enum msg_type type, const void *req, uint32_t time
 /* The same for a node that is loaded, in silence; SELF_TOO: this node is asked, too. */
 int cli_ask_as(const struct cli_node *n, bool self_too, enum msg_type type, const void *req, uint32_t timeout_ms,
 	       void **ret_rep);
-/* The same of the file service of any node, this one first. */
+/* Has the cluster carry out CMD, a struct cmd_<name> of TYPE. Its result, which is not negative, or -errno, in silence. */
+int cli_order(const struct cli_node *n, enum config_cmd type, const void *cmd);
+/* As cli_ask_as(), of the file service of any node, this one first. */
 int cli_ask_files(const struct cli_node *n, enum msg_type type, const void *req, uint32_t timeout_ms, void **ret_rep);
 /*
  * The configuration as it is now, into SLOT. 1: who answered hears from the quorum; 0: it does not; or -errno. ret_leader (may be

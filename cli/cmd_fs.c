@@ -206,7 +206,6 @@ static uint32_t record(const struct cli_node *n, const struct args *a, const cha
 {
 	const struct config_node *server = a->server ? cli_node_find("fs", n, a->server) : least_busy(n->config);
 	const char *name = a->words[1];
-	_cleanup_free_ void *rep = NULL;
 	int r = -EINVAL;
 
 	if (server && server->state != NODE_UP)
@@ -214,7 +213,7 @@ static uint32_t record(const struct cli_node *n, const struct args *a, const cha
 	if (!server || server->state != NODE_UP)
 		return 0;
 	if (*name && strlen(name) < CONFIG_NAME_MAX && !name[strspn(name, NAME_LETTERS)])
-		r = cli_ask_as(n, true, MSG_fs_create, &(struct msg_fs_create_req){ name, parent, server->id }, WANT_MS, &rep);
+		r = cli_order(n, CMD_fs_make, &(struct cmd_fs_make){ name, parent, server->id, .copies = CONFIG_COPIES });
 	if (r == -EEXIST)
 		say_exists(name);
 	else if (r == -EINVAL)
@@ -224,7 +223,7 @@ static uint32_t record(const struct cli_node *n, const struct args *a, const cha
 		fprintf(stderr, "cfs fs: %s is one too many: a cluster has up to %u filesystems\n", name, CONFIG_FS_MAX);
 	else if (r < 0)
 		cli_explain("fs", n, r);
-	return r < 0 ? 0 : ((struct msg_fs_create_rep *)rep)->fs;
+	return r < 0 ? 0 : (uint32_t)r;
 }
 
 /* Waits a moment for its copies, so that what is written to it next survives its server. */
@@ -416,12 +415,12 @@ static bool wait_for_owners(struct cli_node *n, uint32_t id)
 static int set(struct cli_node *n, const struct args *a)
 {
 	const struct config_fs *fs = find_fs(n, a);
-	struct msg_fs_set_ack_req req = { .fs = fs ? fs->id : 0, .copies = !strcmp(a->words[2], "ack=copies") };
+	struct cmd_fs_set_ack req = { .fs = fs ? fs->id : 0, .copies = !strcmp(a->words[2], "ack=copies") };
 	int r;
 
 	if (!fs)
 		return 1;
-	r = cli_ask_as(n, true, MSG_fs_set_ack, &req, WANT_MS, NULL);
+	r = cli_order(n, CMD_fs_set_ack, &req);
 	if (r < 0) {
 		cli_explain("fs", n, r);
 		return 1;

@@ -408,6 +408,16 @@ void cluster_report_position(struct cluster *cl, const struct lease_position *po
 
 	if (known)
 		*known = *pos;
+	if (!pos->at)
+		BY_ID_REMOVE(cl->pos, cl->nr_pos, pos->fs);
+}
+
+bool cluster_is_current(struct cluster *cl, uint64_t version)
+{
+	uint64_t current = cl->current_version;
+
+	cl->current_wanted = true;
+	return current && version >= current;
 }
 
 static void change_told(void *arg)

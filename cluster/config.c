@@ -11,8 +11,8 @@
 #include "common/bytes.h"
 
 /* First field of the bytes; raised when the layout changes, refused when higher. 2: tokens with node and key, 4: wishes,
-   5: pid_bits, 6: ack_copies. */
-enum { CONFIG_FORMAT = 6 };
+   5: pid_bits, 6: ack_copies, 7: placement. */
+enum { CONFIG_FORMAT = 7 };
 
 /* An entry takes hardly more bytes than it does memory; the quarter is for that and for all the rest. */
 static_assert(CONFIG_NODES_MAX * sizeof(struct config_node) + CONFIG_FS_MAX * sizeof(struct config_fs) < WIRE_BLOB_MAX / 4 * 3,
@@ -180,6 +180,39 @@ bool config_fs_is_member(const struct config_fs *fs, uint32_t node)
 	return has_id(fs->members, fs->nr_members, node);
 }
 
+bool config_node_stores(const struct config *c, uint32_t node)
+{
+	const struct config_node *n = config_node_by_id(c, node);
+
+	return n && n->use == NODE_STORES;
+}
+
+size_t config_nr_stores(const struct config *c)
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; i < c->nr_nodes; i++)
+		nr += c->nodes[i].use == NODE_STORES && c->nodes[i].state != NODE_NEVERUP;
+	return nr;
+}
+
+bool config_fs_is_leaving(const struct config *c, const struct config_fs *fs, uint32_t node)
+{
+	return config_fs_is_member(fs, node) && (has_id(fs->leaving, fs->nr_leaving, node) || !config_node_stores(c, node));
+}
+
+bool config_fs_was_destroyed(const struct config *c, uint32_t id)
+{
+	return id && id <= c->last_fs_id && !config_fs_by_id(c, id);
+}
+
+const char *node_use_name(enum node_use use)
+{
+	static const char *const names[] = { "stores", "drained", "witness", "given up" };
+
+	return (size_t)use < ARRAY_LEN(names) ? names[use] : "unknown";
+}
+
 const char *node_state_name(enum node_state s)
 {
 	static const char *const names[] = { "NEVERUP",	  "COMINGUP", "UP",	  "SHUTDOWN",
@@ -282,6 +315,21 @@ static void put_token(struct wire_writer *w, const struct config_token *t)
 	wire_put_blob(w, &key);
 }
 
+static void put_since_7(struct wire_writer *w, const struct config *c)
+{
+	put_u32(w, c->last_fs_id);
+	put_u8(w, c->auto_balance);
+	put_u8(w, c->cluster_quota);
+	for (size_t i = 0; i < c->nr_nodes; i++)
+		put_u8(w, (uint8_t)c->nodes[i].use);
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
+		put_u8(w, fs->copies);
+		put_ids(w, fs->leaving, fs->nr_leaving);
+		wire_put_u64(w, &fs->rate);
+		wire_put_u64(w, &fs->stale_epoch);
+	}
+}
+
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
 	struct wire_writer w;
@@ -313,6 +361,7 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 	put_u8(&w, c->pid_bits);
 	for (size_t i = 0; i < c->nr_fs; i++)
 		put_u8(&w, c->fs[i].ack_copies);
+	put_since_7(&w, c);
 	if (w.err) {
 		int r = w.err;
 
@@ -377,6 +426,7 @@ static int get_fs(struct wire_reader *r, struct config_fs *fs)
 	    wire_get_u32(r, &fs->server) < 0 || get_ids(r, fs->members, &fs->nr_members) < 0 ||
 	    get_ids(r, fs->in_sync, &fs->nr_in_sync) < 0)
 		return -EBADMSG;
+	fs->copies = CONFIG_COPIES;
 	return fs->id ? 0 : -EBADMSG;
 }
 
@@ -452,6 +502,27 @@ static int get_since_6(struct wire_reader *r, struct config *c)
 	return 0;
 }
 
+static int get_since_7(struct wire_reader *r, struct config *c)
+{
+	uint8_t use;
+
+	if (wire_get_u32(r, &c->last_fs_id) < 0 || get_flag(r, &c->auto_balance) < 0 || get_flag(r, &c->cluster_quota) < 0)
+		return -EBADMSG;
+	for (size_t i = 0; i < c->nr_nodes; i++) {
+		if (wire_get_u8(r, &use) < 0 || use > NODE_GIVEN_UP)
+			return -EBADMSG;
+		c->nodes[i].use = use;
+	}
+	for (size_t i = 0; i < c->nr_fs; i++) {
+		struct config_fs *fs = &c->fs[i];
+
+		if (wire_get_u8(r, &fs->copies) < 0 || fs->copies > CONFIG_MEMBERS_MAX || get_ids(r, fs->leaving, &fs->nr_leaving) < 0 ||
+		    wire_get_u64(r, &fs->rate) < 0 || wire_get_u64(r, &fs->stale_epoch) < 0)
+			return -EBADMSG;
+	}
+	return 0;
+}
+
 static int get_lists(struct wire_reader *r, uint32_t format, struct config *c)
 {
 	if (get_count(r, CONFIG_NODES_MAX, &c->nr_nodes) < 0)
@@ -479,7 +550,9 @@ static int get_lists(struct wire_reader *r, uint32_t format, struct config *c)
 		return end_dates(c);
 	if (get_since_3(r, c) < 0 || (format >= 4 && get_since_4(r, c) < 0) || (format >= 5 && get_since_5(r, c) < 0))
 		return -EBADMSG;
-	return format >= 6 ? get_since_6(r, c) : 0;
+	if (format >= 6 && get_since_6(r, c) < 0)
+		return -EBADMSG;
+	return format >= 7 ? get_since_7(r, c) : 0;
 }
 
 int config_decode(const void *buf, size_t len, const struct config **slot)

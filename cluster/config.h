@@ -27,7 +27,7 @@
 #define CONFIG_TOKENS_MAX 64
 #define CONFIG_NAME_MAX 64
 #define CONFIG_ADDRESS_MAX 64
-#define CONFIG_COPIES 3	      /* as many nodes are made members of a filesystem by themselves */
+#define CONFIG_COPIES 3 /* of a filesystem, unless another number is asked for */
 
 /* Node states and their legal changes are OpenSSI's (clusternode_setinfo(3ssi)). Values are wire and disk format. */
 enum node_state {
@@ -39,6 +39,14 @@ enum node_state {
 	NODE_KCLEANUP = 5,
 	NODE_UCLEANUP = 6,
 	NODE_DOWN = 7,
+};
+
+/* What an administrator wants a node for. All but the first have no copies, or are losing them. Values are wire and disk format. */
+enum node_use {
+	NODE_STORES = 0,
+	NODE_DRAINED = 1,
+	NODE_WITNESS = 2,  /* It is there to vote. */
+	NODE_GIVEN_UP = 3, /* While it is down nobody waits for its copies (lease.h). */
 };
 
 /* Added to a node's base port. */
@@ -53,6 +61,7 @@ struct config_node {
 	bool voter;
 	bool disk_full; /* no room for copies of filesystems there */
 	uint8_t key[32]; /* SHA-256 of its public key; zeros: not known, of a cluster that an older version made */
+	enum node_use use;
 };
 
 /* One filesystem: PacificA's configuration. Changed only by compare-and-swap on epoch. */
@@ -68,7 +77,14 @@ struct config_fs {
 	size_t nr_in_sync;
 	uint32_t want; /* node that an administrator wants to serve; 0: whoever does */
 	bool ack_copies; /* every change is on all copies before its call returns: mounts own nothing (fs/own.h) */
+	uint8_t copies;	 /* So many members it shall have, if there are as many nodes (placement.h); 0: it has none of ours. */
+	uint32_t leaving[CONFIG_MEMBERS_MAX]; /* members whose copy goes as soon as that is safe, sorted */
+	size_t nr_leaving;
+	uint64_t rate;	      /* bytes in a second at which a copy is made; 0: by default; CONFIG_RATE_ANY */
+	uint64_t stale_epoch; /* At this one a copy that was not in sync was named as server; 0: never. */
 };
+
+#define CONFIG_RATE_ANY UINT64_MAX
 
 /*
  * A join token: only its hash is kept; a used one stays a while, so that its second use is told from a wrong token, and
@@ -100,6 +116,9 @@ struct config {
 	size_t nr_fs;
 	struct config_token tokens[CONFIG_TOKENS_MAX];
 	size_t nr_tokens;
+	uint32_t last_fs_id; /* the highest that was given out, unless a filesystem has a higher one; ids are never reused */
+	bool auto_balance;   /* The leader does by itself what balance.h proposes. */
+	bool cluster_quota;  /* A limit for the whole cluster has been set, so servers have to ask for their shares. */
 };
 
 /* An empty one, or one like C, with one reference. NULL: no memory. */
@@ -128,6 +147,15 @@ const struct config_fs *config_fs_by_id(const struct config *c, uint32_t id);
 const struct config_fs *config_fs_by_name(const struct config *c, const char *name);
 bool config_fs_in_sync(const struct config_fs *fs, uint32_t node);
 bool config_fs_is_member(const struct config_fs *fs, uint32_t node);
+/* Is the copy of that member about to go, because it was asked to or because its node shall have none? */
+bool config_fs_is_leaving(const struct config *c, const struct config_fs *fs, uint32_t node);
+/* May that node be given copies? */
+bool config_node_stores(const struct config *c, uint32_t node);
+/* So many may, of those that have ever been up. */
+size_t config_nr_stores(const struct config *c);
+/* An id that was given out and is not there any more. */
+bool config_fs_was_destroyed(const struct config *c, uint32_t id);
+const char *node_use_name(enum node_use use);
 const char *node_state_name(enum node_state s);
 bool node_state_may_follow(enum node_state from, enum node_state to);
 /* An id that was given out and is not there any more. One that C is too old to know is not: ids only grow. */

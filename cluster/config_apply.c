@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The state machine of the log: one apply_<name>() per row of commands.def. Each checks everything first and changes C
+ * The state machine of the log: one apply_<name>() per row of commands.def; those about filesystems are in
+ * config_apply_fs.c. Each checks everything first and changes C
  * only when it will succeed. Pure: the same commands in the same order give the same bytes on every node.
  */
+#include "cluster/config_apply.h"
+
 #include <errno.h>
 #include <string.h>
 
-#include "cluster/config.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 
@@ -23,13 +25,7 @@ static struct config_node *node_of_name(struct config *c, const char *name)
 	return (struct config_node *)config_node_by_name(c, name);
 }
 
-static struct config_fs *fs_of(struct config *c, uint32_t id)
-{
-	return (struct config_fs *)config_fs_by_id(c, id);
-}
-
-/* A name that fits, is not empty, and can stand in a path and in a terminal. */
-static bool name_is_good(const char *s, size_t size)
+bool apply_name_is_good(const char *s, size_t size)
 {
 	size_t len = strlen(s);
 
@@ -45,11 +41,11 @@ static bool name_is_good(const char *s, size_t size)
 bool config_node_name_is_good(const char *name)
 {
 	/* A number would be taken for a node's id, and a list of names is divided by commas. */
-	return name_is_good(name, CONFIG_NAME_MAX) && strcmp(name, "home") && strcmp(name, "none") && !strchr(name, ',') &&
+	return apply_name_is_good(name, CONFIG_NAME_MAX) && strcmp(name, "home") && strcmp(name, "none") && !strchr(name, ',') &&
 	       strspn(name, "0123456789") < strlen(name);
 }
 
-static int apply_bootstrap(struct config *c, const struct cmd_bootstrap *cmd)
+int apply_bootstrap(struct config *c, const struct cmd_bootstrap *cmd)
 {
 	_cleanup_config_ const struct config *first = NULL;
 	struct config empty = *c;
@@ -78,7 +74,7 @@ static void move_clock(struct config *c, uint64_t now)
 		c->clock = now;
 }
 
-static int apply_clock(struct config *c, const struct cmd_clock *cmd)
+int apply_clock(struct config *c, const struct cmd_clock *cmd)
 {
 	move_clock(c, cmd->now);
 	return 0;
@@ -120,7 +116,7 @@ static int add_node(struct config *c, const char *name, const char *host, uint16
 	struct config_node *same = node_of_name(c, name), *n;
 	uint32_t id = earlier ? earlier->id : c->next_node_id, replaced = same && !earlier ? same->id : 0;
 
-	if (!name_is_good(name, sizeof(n->name)) || !name_is_good(host, sizeof(n->host)) || !port)
+	if (!apply_name_is_good(name, sizeof(n->name)) || !apply_name_is_good(host, sizeof(n->host)) || !port)
 		return -EINVAL;
 	if (same && same != earlier && (earlier || same->state != NODE_NEVERUP))
 		return -EEXIST;
@@ -148,7 +144,7 @@ static bool address_is_taken(const struct config *c, const char *host, uint16_t 
 	return false;
 }
 
-static int apply_node_join(struct config *c, const struct cmd_node_join *cmd)
+int apply_node_join(struct config *c, const struct cmd_node_join *cmd)
 {
 	struct config_token *token = token_find(c, &cmd->token);
 	struct config_node *earlier;
@@ -182,19 +178,7 @@ static int may_lose(const struct config_fs *fs, uint32_t node)
 	return !counts ? 0 : fs->nr_in_sync > 1 ? -EAGAIN : -ENOTEMPTY;
 }
 
-static void take_out(struct config_fs *fs, uint32_t node)
-{
-	size_t kept = 0;
-
-	for (size_t i = 0; i < fs->nr_members; i++)
-		if (fs->members[i] != node)
-			fs->members[kept++] = fs->members[i];
-	fs->nr_members = kept;
-	if (fs->want == node)
-		fs->want = 0;
-}
-
-static int apply_node_remove(struct config *c, const struct cmd_node_remove *cmd)
+int apply_node_remove(struct config *c, const struct cmd_node_remove *cmd)
 {
 	struct config_node *n = node_of(c, cmd->node);
 	int r = 0;
@@ -211,7 +195,7 @@ static int apply_node_remove(struct config *c, const struct cmd_node_remove *cmd
 	if (r < 0)
 		return r;
 	for (size_t i = 0; i < c->nr_fs; i++)
-		take_out(&c->fs[i], n->id);
+		apply_take_out(&c->fs[i], n->id);
 	/* Whoever has the machine may have kept some. */
 	for (size_t i = 0; i < c->nr_tokens; i++)
 		c->tokens[i].used = true;
@@ -219,7 +203,7 @@ static int apply_node_remove(struct config *c, const struct cmd_node_remove *cmd
 	return 0;
 }
 
-static int apply_node_set_state(struct config *c, const struct cmd_node_set_state *cmd)
+int apply_node_set_state(struct config *c, const struct cmd_node_set_state *cmd)
 {
 	struct config_node *n = node_of(c, cmd->node);
 
@@ -231,7 +215,7 @@ static int apply_node_set_state(struct config *c, const struct cmd_node_set_stat
 	return 0;
 }
 
-static int apply_node_set_voter(struct config *c, const struct cmd_node_set_voter *cmd)
+int apply_node_set_voter(struct config *c, const struct cmd_node_set_voter *cmd)
 {
 	struct config_node *n = node_of(c, cmd->node);
 
@@ -243,102 +227,7 @@ static int apply_node_set_voter(struct config *c, const struct cmd_node_set_vote
 	return 0;
 }
 
-static int apply_fs_create(struct config *c, const struct cmd_fs_create *cmd)
-{
-	const struct config_fs *same = config_fs_by_name(c, cmd->fs_name);
-	uint32_t id = c->nr_fs ? c->fs[c->nr_fs - 1].id + 1 : 1;
-	bool has_parent = c->nr_fs ? config_fs_by_name(c, cmd->parent) != NULL : !strcmp(cmd->parent, "/");
-	struct config_fs *fs;
-
-	if (!name_is_good(cmd->fs_name, sizeof(fs->name)))
-		return -EINVAL;
-	if (same)
-		return strcmp(same->parent, cmd->parent) ? -EEXIST : (int)same->id;
-	if (!has_parent || !config_node_by_id(c, cmd->server))
-		return -ENOENT;
-	if (c->nr_fs == CONFIG_FS_MAX)
-		return -ENOSPC;
-	fs = config_add_fs(c, id);
-	if (!fs)
-		return -ENOMEM;
-	*fs = (struct config_fs){ .id = id, .epoch = 1, .server = cmd->server, .nr_members = 1, .nr_in_sync = 1 };
-	strcpy(fs->name, cmd->fs_name);
-	strcpy(fs->parent, cmd->parent);
-	fs->members[0] = fs->in_sync[0] = cmd->server;
-	return (int)id;
-}
-
-static int apply_fs_change(struct config *c, const struct cmd_fs_change *cmd)
-{
-	struct config_fs *fs = fs_of(c, cmd->fs);
-	struct config_fs new;
-
-	if (!fs)
-		return -ENOENT;
-	if (fs->epoch != cmd->expected)
-		return -EAGAIN;
-	new = *fs;
-	if (config_ids_set(new.in_sync, &new.nr_in_sync, CONFIG_MEMBERS_MAX, cmd->in_sync.v, cmd->in_sync.n) < 0)
-		return -EINVAL;
-	for (size_t i = 0; i < new.nr_in_sync; i++)
-		if (!config_fs_is_member(fs, new.in_sync[i]))
-			return -EINVAL;
-	if (!config_fs_in_sync(&new, cmd->server))
-		return -EINVAL;
-	/* Only one that held every acknowledged operation may take over. */
-	if (cmd->server != fs->server && !config_fs_in_sync(fs, cmd->server) && !cmd->force)
-		return -EINVAL;
-	new.server = cmd->server;
-	if (new.want == new.server)
-		new.want = 0;
-	new.epoch++;
-	*fs = new;
-	return 0;
-}
-
-static int apply_fs_want(struct config *c, const struct cmd_fs_want *cmd)
-{
-	struct config_fs *fs = fs_of(c, cmd->fs);
-
-	if (!fs || (cmd->node && !config_node_by_id(c, cmd->node)))
-		return -ENOENT;
-	if (fs->epoch != cmd->expected)
-		return -EAGAIN;
-	fs->want = cmd->node == fs->server ? 0 : cmd->node;
-	return 0;
-}
-
-static int apply_fs_set_ack(struct config *c, const struct cmd_fs_set_ack *cmd)
-{
-	struct config_fs *fs = fs_of(c, cmd->fs);
-
-	if (!fs)
-		return -ENOENT;
-	fs->ack_copies = cmd->copies;
-	return 0;
-}
-
-static int apply_fs_drop_member(struct config *c, const struct cmd_fs_drop_member *cmd)
-{
-	struct config_fs *fs = fs_of(c, cmd->fs);
-	size_t kept = 0;
-
-	if (!fs)
-		return -ENOENT;
-	if (fs->epoch != cmd->expected)
-		return -EAGAIN;
-	if (cmd->node == fs->server || cmd->node == fs->want || !config_fs_is_member(fs, cmd->node))
-		return -EINVAL;
-	for (size_t i = 0; i < fs->nr_in_sync; i++)
-		if (fs->in_sync[i] != cmd->node)
-			fs->in_sync[kept++] = fs->in_sync[i];
-	fs->nr_in_sync = kept;
-	take_out(fs, cmd->node);
-	fs->epoch++;
-	return 0;
-}
-
-static int apply_node_set_disk_full(struct config *c, const struct cmd_node_set_disk_full *cmd)
+int apply_node_set_disk_full(struct config *c, const struct cmd_node_set_disk_full *cmd)
 {
 	struct config_node *n = node_of(c, cmd->node);
 
@@ -348,7 +237,53 @@ static int apply_node_set_disk_full(struct config *c, const struct cmd_node_set_
 	return 0;
 }
 
-static int apply_node_set_key(struct config *c, const struct cmd_node_set_key *cmd)
+static bool is_only_member(const struct config *c, uint32_t node)
+{
+	for (size_t i = 0; i < c->nr_fs; i++)
+		if (c->fs[i].nr_members == 1 && c->fs[i].members[0] == node)
+			return true;
+	return false;
+}
+
+int apply_node_set_use(struct config *c, const struct cmd_node_set_use *cmd)
+{
+	struct config_node *n = node_of(c, cmd->node);
+
+	if (!n)
+		return -ENOENT;
+	if (cmd->use > NODE_GIVEN_UP)
+		return -EINVAL;
+	if (cmd->use == NODE_GIVEN_UP && n->state != NODE_DOWN && n->state != NODE_NEVERUP)
+		return -EBUSY;
+	if (cmd->use == NODE_GIVEN_UP && is_only_member(c, n->id))
+		return -ENOTEMPTY;
+	if (cmd->use != NODE_STORES && n->use == NODE_STORES && n->state != NODE_NEVERUP && config_nr_stores(c) == 1)
+		return -ENOSPC;
+	n->use = cmd->use;
+	for (size_t i = 0; i < c->nr_fs && n->use != NODE_STORES; i++)
+		if (c->fs[i].want == n->id)
+			c->fs[i].want = 0;
+	return 0;
+}
+
+int apply_auto_balance(struct config *c, const struct cmd_auto_balance *cmd)
+{
+	c->auto_balance = cmd->on;
+	return 0;
+}
+
+int apply_cluster_quota(struct config *c, const struct cmd_cluster_quota *cmd)
+{
+	c->cluster_quota |= cmd->on != 0;
+	return 0;
+}
+
+int apply_catch_up(struct config *c, const struct cmd_catch_up *cmd)
+{
+	return config_node_by_id(c, cmd->node) ? 0 : -ENOENT;
+}
+
+int apply_node_set_key(struct config *c, const struct cmd_node_set_key *cmd)
 {
 	struct config_node *n = node_of(c, cmd->node);
 
@@ -362,29 +297,7 @@ static int apply_node_set_key(struct config *c, const struct cmd_node_set_key *c
 	return 0;
 }
 
-static int apply_fs_set_members(struct config *c, const struct cmd_fs_set_members *cmd)
-{
-	struct config_fs *fs = fs_of(c, cmd->fs);
-	struct config_fs new;
-
-	if (!fs)
-		return -ENOENT;
-	if (fs->epoch != cmd->expected)
-		return -EAGAIN;
-	new = *fs;
-	if (config_ids_set(new.members, &new.nr_members, CONFIG_MEMBERS_MAX, cmd->members.v, cmd->members.n) < 0)
-		return -EINVAL;
-	for (size_t i = 0; i < new.nr_members; i++)
-		if (!config_node_by_id(c, new.members[i]))
-			return -ENOENT;
-	for (size_t i = 0; i < fs->nr_in_sync; i++)
-		if (!config_fs_is_member(&new, fs->in_sync[i]))
-			return -EINVAL;
-	*fs = new;
-	return 0;
-}
-
-static int apply_token_add(struct config *c, const struct cmd_token_add *cmd)
+int apply_token_add(struct config *c, const struct cmd_token_add *cmd)
 {
 	struct config_token *t;
 	size_t kept = 0;

@@ -217,8 +217,25 @@ static void poll_leader(struct cluster *cl, uint64_t now)
 		cl->polling = true;
 }
 
+static void caught_up(void *ctx, int status, uint32_t result)
+{
+	struct cluster *cl = ctx;
+
+	(void)result;
+	cl->catching_up = false;
+	if (status < 0)
+		return;
+	cl->current_version = cl->config->version;
+	config_tell(cl);
+}
+
 void config_poll_tick(struct cluster *cl, uint64_t now)
 {
+	/* Only the log can tell: a leader that stood still may answer heartbeats with what it knew. */
+	if (cl->current_wanted && !cl->current_version && !cl->catching_up && cluster_has_quorum(cl)) {
+		cl->catching_up = true;
+		propose_cmd(cl, CMD_catch_up, &(struct cmd_catch_up){ cl->id.id }, caught_up, cl);
+	}
 	poll_leader(cl, now);
 	answer_polls(cl, now);
 }

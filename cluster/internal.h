@@ -88,6 +88,11 @@ struct cluster {
 		struct cluster_lease *next;
 	} *_Atomic leases[CLUSTER_LEASE_CHAINS]; /* hashed by filesystem */
 
+	/* Any thread asks whether the configuration is the newest; the cluster thread answers with a version that has been (0: none yet). */
+	atomic_bool current_wanted;
+	_Atomic uint64_t current_version;
+	bool catching_up;
+
 	/* any thread, under the lock; by filesystem (common/by_id.h) */
 	pthread_mutex_t lock;
 	struct lease_position *pos;

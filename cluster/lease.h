@@ -16,6 +16,8 @@
  * - Only when every in-sync member is alive and has said, at this very epoch, that its copy is not whole, what was synced
  *   has to do: the longest copy that was whole before writes were lost (power) serves, alone in the in-sync set. Such a
  *   copy cannot become whole again before the epoch moves on, so what was said stays true until the compare-and-swap.
+ * - A dead node that an administrator has given up is not waited for. When all in-sync members are such, the longest copy
+ *   of a living member serves though it is stale, and treats what it lacks as lost (stale_epoch).
  *
  * The node's side: a lease is valid until lease_ms after the heartbeat that it answers was *sent*.
  */

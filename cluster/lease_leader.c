@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cluster/lease.h"
+#include "cluster/placement.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 
@@ -159,7 +160,7 @@ static bool is_lost(const struct lease_leader *l, const struct config_fs *fs, ui
 static bool is_longer(const struct lease_position *a, const struct lease_position *b)
 {
 	/* How much can be read of a broken copy is not known: any other counts as longer. */
-	if (a->copy != b->copy)
+	if ((a->copy == LEASE_COPY_BROKEN) != (b->copy == LEASE_COPY_BROKEN))
 		return b->copy == LEASE_COPY_BROKEN;
 	return a->epoch != b->epoch ? a->epoch > b->epoch : a->lsn > b->lsn;
 }
@@ -189,8 +190,15 @@ static uint32_t pick_server(const struct lease_leader *l, const struct config_fs
 	return server;
 }
 
+static bool is_given_up(const struct lease_leader *l, const struct config *c, uint32_t node, uint64_t now)
+{
+	const struct config_node *n = config_node_by_id(c, node);
+
+	return n && n->use == NODE_GIVEN_UP && lease_over(l, node, now);
+}
+
 /* The longest of the copies that survived, when no in-sync one is whole and all have said so; else 0. */
-static uint32_t pick_survivor(const struct lease_leader *l, const struct config_fs *fs, uint64_t now)
+static uint32_t pick_survivor(const struct lease_leader *l, const struct config *c, const struct config_fs *fs, uint64_t now)
 {
 	const struct lease_position *best = NULL;
 	uint32_t server = 0;
@@ -199,6 +207,8 @@ static uint32_t pick_survivor(const struct lease_leader *l, const struct config_
 		uint32_t id = fs->in_sync[i];
 		const struct lease_position *pos = said(l, id, fs->id);
 
+		if (is_given_up(l, c, id, now))
+			continue;
 		if (!lease_leader_alive(l, id, now) || !is_lost(l, fs, id))
 			return 0;
 		if (pos->copy != LEASE_COPY_NONE && (!server || is_longer(pos, best))) {
@@ -210,7 +220,31 @@ static uint32_t pick_survivor(const struct lease_leader *l, const struct config_
 	return fs->nr_in_sync == 1 && server == fs->server ? 0 : server;
 }
 
-static void take_over(struct lease_leader *l, const struct config_fs *fs, uint64_t now, struct lease_actions *out)
+/* The longest copy of a living member, when all in-sync ones are given up; else 0. Without a server none of them changes. */
+static uint32_t pick_stale(const struct lease_leader *l, const struct config *c, const struct config_fs *fs, uint64_t now)
+{
+	const struct lease_position *best = NULL;
+	uint32_t server = 0;
+
+	for (size_t i = 0; i < fs->nr_members; i++) {
+		uint32_t id = fs->members[i];
+		const struct lease_position *pos = said(l, id, fs->id);
+
+		if (config_fs_in_sync(fs, id) && !is_given_up(l, c, id, now))
+			return 0;
+		if (lease_over(l, id, now))
+			continue;
+		if (!pos || pos->at != fs->epoch)
+			return 0;
+		if (pos->copy != LEASE_COPY_NONE && (!server || is_longer(pos, best))) {
+			server = id;
+			best = pos;
+		}
+	}
+	return server;
+}
+
+static void take_over(struct lease_leader *l, const struct config *c, const struct config_fs *fs, uint64_t now, struct lease_actions *out)
 {
 	struct lease_taking *t = taking_get(l, fs->id);
 	struct cmd_fs_change cmd = { .fs = fs->id, .expected = fs->epoch };
@@ -220,7 +254,10 @@ static void take_over(struct lease_leader *l, const struct config_fs *fs, uint64
 		return;
 	cmd.server = pick_server(l, fs, now, &cmd.in_sync);
 	if (!cmd.server) {
-		cmd.server = pick_survivor(l, fs, now);
+		cmd.server = pick_survivor(l, c, fs, now);
+		cmd.force = !cmd.server;
+		if (cmd.force)
+			cmd.server = pick_stale(l, c, fs, now);
 		cmd.in_sync = (struct wire_u32s){ .n = 1, .v = { cmd.server } };
 	}
 	if (!cmd.server)
@@ -236,63 +273,46 @@ static bool is_up(const struct lease_leader *l, const struct config_node *n, uin
 	return n->state == NODE_UP && lease_leader_alive(l, n->id, now);
 }
 
-/* Who shall hold a copy, too; 0: nobody. The one that is to serve does so beside all others. */
-static uint32_t pick_member(const struct lease_leader *l, const struct config_fs *fs, const struct config *c, uint64_t now)
-{
-	const struct config_node *wanted = config_node_by_id(c, fs->want);
+struct moment {
+	const struct lease_leader *l;
+	uint64_t now;
+};
 
-	if (fs->nr_members == CONFIG_MEMBERS_MAX)
-		return 0;
-	if (wanted && !config_fs_is_member(fs, wanted->id) && is_up(l, wanted, now))
-		return wanted->id;
-	for (size_t i = 0; fs->nr_members < CONFIG_COPIES && i < c->nr_nodes; i++)
-		if (is_up(l, &c->nodes[i], now) && !config_fs_is_member(fs, c->nodes[i].id))
-			return c->nodes[i].id;
-	return 0;
+static bool looks_up(const void *ctx, const struct config_node *n)
+{
+	const struct moment *m = ctx;
+
+	return is_up(m->l, n, m->now);
 }
 
-/* Whose copy is one too many, once the wish is fulfilled or withdrawn; 0: nobody's. */
-static uint32_t pick_spare(const struct lease_leader *l, const struct config_fs *fs, uint64_t now)
+static bool looks_whole(const void *ctx, const struct config_fs *fs, uint32_t node)
 {
-	uint32_t spare = 0;
+	const struct moment *m = ctx;
+	const struct lease_position *pos = said(m->l, node, fs->id);
 
-	if (fs->nr_members <= CONFIG_COPIES || fs->want)
-		return 0;
-	for (size_t i = 0; i < fs->nr_members; i++) {
-		uint32_t id = fs->members[i];
+	return lease_leader_alive(m->l, node, m->now) && pos && pos->copy == LEASE_COPY_WHOLE;
+}
 
-		if (id == fs->server)
-			continue;
-		if (!config_fs_in_sync(fs, id) && (!spare || !lease_leader_alive(l, id, now)))
-			spare = id;
+static bool propose_step(const struct config_fs *fs, struct placement_step step, struct lease_actions *out)
+{
+	switch (step.what) {
+	case PLACEMENT_ADD:
+		return propose(out, CMD_fs_add_member, &(struct cmd_fs_add_member){ fs->id, step.node });
+	case PLACEMENT_SERVE:
+		return propose(out, CMD_fs_want, &(struct cmd_fs_want){ fs->id, fs->epoch, step.node });
+	case PLACEMENT_DROP:
+		return propose(out, CMD_fs_drop_member, &(struct cmd_fs_drop_member){ fs->id, fs->epoch, step.node });
+	case PLACEMENT_STAY:
+		break;
 	}
-	for (size_t i = 0; !spare && fs->nr_in_sync > CONFIG_COPIES && i < fs->nr_in_sync; i++)
-		if (fs->in_sync[fs->nr_in_sync - 1 - i] != fs->server)
-			spare = fs->in_sync[fs->nr_in_sync - 1 - i];
-	return spare;
+	return false;
 }
 
-/* Up to CONFIG_COPIES nodes hold a copy, and the one that is wanted; who is added pulls itself into sync. */
-static void keep_members(struct lease_leader *l, const struct config_fs *fs, const struct config *c, uint64_t now,
-			 struct lease_actions *out)
+static void keep_members(struct lease_leader *l, struct placement *p, const struct config_fs *fs, uint64_t now, struct lease_actions *out)
 {
 	struct lease_taking *t = taking_get(l, fs->id);
-	struct cmd_fs_set_members set = { .fs = fs->id, .expected = fs->epoch };
-	struct cmd_fs_drop_member drop = { .fs = fs->id, .expected = fs->epoch, .node = pick_spare(l, fs, now) };
-	uint32_t more = pick_member(l, fs, c, now);
-	bool done = false;
 
-	if (!t || (t->members_ms && now < t->members_ms + RETRY_MS))
-		return;
-	if (more) {
-		memcpy(set.members.v, fs->members, fs->nr_members * sizeof(*fs->members));
-		set.members.n = (uint32_t)fs->nr_members;
-		set.members.v[set.members.n++] = more;
-		done = propose(out, CMD_fs_set_members, &set);
-	} else if (drop.node) {
-		done = propose(out, CMD_fs_drop_member, &drop);
-	}
-	if (done)
+	if (t && (!t->members_ms || now >= t->members_ms + RETRY_MS) && propose_step(fs, placement_next(p, fs), out))
 		t->members_ms = now;
 }
 
@@ -365,13 +385,13 @@ static void mirror_voter(struct lease_leader *l, const struct config_node *n, co
 		p->voter_proposed_ms = ev->now_ms;
 }
 
-/* What the node said last; of one that is away the last known stays. */
-static void mirror_disk(struct lease_leader *l, const struct config_node *n, uint64_t now, struct lease_actions *out)
+/* What the node said last; of one that is away the last known stays. One without copies says nothing, and may be tried again. */
+static void mirror_disk(struct lease_leader *l, const struct config_node *n, bool has_copies, uint64_t now, struct lease_actions *out)
 {
 	struct lease_peer *p = peer_get(l, n->id);
 	struct cmd_node_set_disk_full cmd = { .node = n->id };
 
-	if (!p || !p->heard || !p->nr_pos)
+	if (!p || !p->heard || (has_copies && !p->nr_pos))
 		return;
 	for (size_t i = 0; i < p->nr_pos; i++)
 		cmd.full |= p->pos[i].full;
@@ -444,17 +464,26 @@ static bool is_replaced(const struct lease_leader *l, const struct lease_event *
 	return !config_node_by_id(c, id) || is_long_dead(l, id, ev->now_ms);
 }
 
+/* Adds to the NR of SPARE those that could vote and do not: the WITNESSES, which are there for that, or the others. */
+static size_t list_spare(const struct lease_leader *l, const struct lease_event *ev, const struct config *c, bool witnesses,
+			 uint32_t spare[LEASE_VOTERS_MAX], size_t nr)
+{
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes && nr < LEASE_VOTERS_MAX; n++)
+		if ((n->use == NODE_WITNESS) == witnesses && !votes(ev, n->id) && is_up(l, n, ev->now_ms))
+			spare[nr++] = n->id;
+	return nr;
+}
+
 static void choose_voters(const struct lease_leader *l, const struct lease_event *ev, const struct config *c,
 			  struct lease_actions *out)
 {
 	uint32_t spare[LEASE_VOTERS_MAX];
-	size_t nr_spare = 0, used = 0, known = 0, gone = 0, wanted;
+	size_t nr_spare, used = 0, known = 0, gone = 0, wanted;
 
-	for (size_t i = 0; i < c->nr_nodes; i++) {
+	for (size_t i = 0; i < c->nr_nodes; i++)
 		known += c->nodes[i].state != NODE_NEVERUP;
-		if (nr_spare < LEASE_VOTERS_MAX && !votes(ev, c->nodes[i].id) && is_up(l, &c->nodes[i], ev->now_ms))
-			spare[nr_spare++] = c->nodes[i].id;
-	}
+	nr_spare = list_spare(l, ev, c, true, spare, 0);
+	nr_spare = list_spare(l, ev, c, false, spare, nr_spare);
 	wanted = voters_wanted(known);
 	for (size_t i = 0; i < ev->nr_voters && out->nr_voters < LEASE_VOTERS_MAX; i++) {
 		uint32_t id = ev->voters[i];
@@ -480,17 +509,22 @@ static void choose_voters(const struct lease_leader *l, const struct lease_event
 
 static void tick(struct lease_leader *l, const struct lease_event *ev, const struct config *c, struct lease_actions *out)
 {
+	struct moment m = { l, ev->now_ms };
+	struct placement p;
+	bool known = placement_init(&p, c, looks_up, looks_whole, &m) == 0;
+
 	/* A tick has room for few proposals, and users wait for these. */
 	for (size_t i = 0; i < c->nr_fs; i++)
-		take_over(l, &c->fs[i], ev->now_ms, out);
-	for (size_t i = 0; i < c->nr_fs; i++)
-		keep_members(l, &c->fs[i], c, ev->now_ms, out);
+		take_over(l, c, &c->fs[i], ev->now_ms, out);
+	for (size_t i = 0; known && i < c->nr_fs && out->nr_proposals < LEASE_PROPOSALS_MAX; i++)
+		keep_members(l, &p, &c->fs[i], ev->now_ms, out);
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		watch_state(l, &c->nodes[i], ev->now_ms, out);
 		mirror_voter(l, &c->nodes[i], ev, out);
-		mirror_disk(l, &c->nodes[i], ev->now_ms, out);
+		mirror_disk(l, &c->nodes[i], !known || p.nodes[i].copies, ev->now_ms, out);
 	}
 	choose_voters(l, ev, c, out);
+	placement_release(&p);
 }
 
 static void lead(struct lease_leader *l, uint64_t now)

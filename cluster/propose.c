@@ -242,6 +242,25 @@ static int may_set_key(const struct rpc_peer *peer, const struct wire_blob *b)
 		       0 : -EPERM;
 }
 
+static bool is_an_order(const struct wire_blob *b)
+{
+	switch (config_cmd_type(b->p, b->len)) {
+	case CMD_auto_balance:
+	case CMD_cluster_quota:
+	case CMD_fs_destroy:
+	case CMD_fs_make:
+	case CMD_fs_place:
+	case CMD_fs_rename:
+	case CMD_fs_set_ack:
+	case CMD_fs_set_copies:
+	case CMD_fs_set_rate:
+	case CMD_node_set_use:
+		return b->len <= COMMAND_MAX;
+	default:
+		return false;
+	}
+}
+
 /* What the leader decides by itself does not come this way. */
 static int may_propose(struct cluster *cl, const struct rpc_peer *peer, const struct wire_blob *b)
 {
@@ -252,15 +271,14 @@ static int may_propose(struct cluster *cl, const struct rpc_peer *peer, const st
 		return may_change(cl, peer->node_id, b);
 	case CMD_node_set_key:
 		return may_set_key(peer, b);
-	case CMD_fs_create:
-	case CMD_fs_set_ack:
+	case CMD_catch_up:
 	case CMD_fs_want:
 	case CMD_node_join:
 	case CMD_node_remove:
 	case CMD_token_add:
 		return 0;
 	default:
-		return -EPERM;
+		return is_an_order(b) ? 0 : -EPERM;
 	}
 }
 
@@ -294,36 +312,24 @@ static void serve_propose(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, 
 
 /* ---- from administrators ---- */
 
-static void fs_created(void *rq, int status, uint32_t id)
+static void order_done(void *rq, int status, uint32_t result)
 {
-	rpc_reply(rq, status, &(struct msg_fs_create_rep){ id });
+	rpc_reply(rq, status, &(struct msg_order_rep){ result });
 }
 
-static void serve_fs_create(void *cl, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+static void serve_order(void *cl, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
-	const struct msg_fs_create_req *req = msg;
+	const struct msg_order_req *req = msg;
 
 	(void)conn;
-	propose_cmd(cl, CMD_fs_create, &(struct cmd_fs_create){ req->fs_name, req->parent, req->server }, fs_created, rq);
-}
-
-static void ack_is_set(void *rq, int status, uint32_t result)
-{
-	(void)result;
-	rpc_reply(rq, status, NULL);
-}
-
-static void serve_fs_set_ack(void *cl, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
-{
-	const struct msg_fs_set_ack_req *req = msg;
-
-	(void)conn;
-	propose_cmd(cl, CMD_fs_set_ack, &(struct cmd_fs_set_ack){ req->fs, req->copies }, ack_is_set, rq);
+	if (is_an_order(&req->command))
+		propose(cl, req->command.p, req->command.len, order_done, rq);
+	else
+		rpc_reply(rq, -EPERM, NULL);
 }
 
 void propose_serve(struct cluster *cl)
 {
-	rpc_handle(cl->rpc, MSG_fs_set_ack, serve_fs_set_ack, cl);
-	rpc_handle(cl->rpc, MSG_fs_create, serve_fs_create, cl);
+	rpc_handle(cl->rpc, MSG_order, serve_order, cl);
 	rpc_handle(cl->rpc, MSG_propose, serve_propose, cl);
 }

@@ -345,6 +345,7 @@ static struct config *first_config(const char *state_dir, const struct node_iden
 	strcpy(c->nodes[0].name, id->name);
 	*fs = (struct config_fs){ .id = 1, .name = "root", .parent = "/", .epoch = 1, .server = 1, .nr_members = 1, .nr_in_sync = 1 };
 	fs->members[0] = fs->in_sync[0] = 1;
+	fs->copies = CONFIG_COPIES;
 	return TAKE_PTR(c);
 }
 

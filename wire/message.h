@@ -13,7 +13,7 @@
 
 #include "wire/codec.h"
 
-#define WIRE_VERSION 6
+#define WIRE_VERSION 7
 #define WIRE_FRAME_MAX (17u << 20) /* largest frame: one 16 MiB blob and its company */
 
 /* Field types. */

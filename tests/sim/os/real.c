@@ -55,6 +55,7 @@ static struct config *first_config(void)
 	strcpy(fs->name, "root");
 	strcpy(fs->parent, "/");
 	fs->epoch = 1;
+	fs->copies = SIM_NODES;
 	fs->server = fs->in_sync[fs->nr_in_sync++] = 1; /* the others join, as after `cfs init` */
 	return c;
 }

@@ -74,7 +74,7 @@ Test(config, bytes_round_trip_and_every_truncation_is_refused)
 	cr_assert_eq(d->fs[0].epoch, 2);
 	buf = realloc(buf, len + 1);
 	cr_assert_eq(config_decode(buf, len + 1, &d), -EBADMSG, "trailing bytes");
-	((uint8_t *)buf)[0] = 7;
+	((uint8_t *)buf)[0] = 8;
 	cr_assert_eq(config_decode(buf, len, &d), -EPROTONOSUPPORT, "a newer format");
 	free(buf);
 	free(again);
@@ -444,6 +444,12 @@ Test(config, what_an_older_version_wrote_can_be_read)
 	cr_assert_eq(APPLY(c, token_add, sha(1), 50, 1), 0);
 	cr_assert_eq(APPLY(c, fs_set_ack, 1, 1), 0);
 	cr_assert_eq(config_encode(c, &buf, &len), 0);
+	/* Format 6 ends before all about placement. */
+	((uint8_t *)buf)[0] = 6;
+	cr_assert_eq(config_decode(buf, len, &d), -EBADMSG);
+	while (len && config_decode(buf, len, &d) < 0)
+		len--;
+	cr_assert(d && d->fs[0].ack_copies && d->fs[0].copies == CONFIG_COPIES && d->nodes[1].use == NODE_STORES);
 	/* Format 5 has no ack_copies. */
 	((uint8_t *)buf)[0] = 5;
 	cr_assert_eq(config_decode(buf, len, &d), -EBADMSG);

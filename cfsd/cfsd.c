@@ -2,6 +2,7 @@
 /* Start order: certificate, listening, file service, cluster. Stop order: others serve, goodbye to the cluster, stores closed. */
 #include "cfsd/cfsd.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 #include "cfsd/lanes.h"
 #include "cluster/cluster.h"
 #include "cluster/doors.h"
+#include "common/by_id.h"
 #include "common/log.h"
 #include "common/mailbox.h"
 #include "wire/tls.h"
@@ -78,6 +80,24 @@ static int open_store(void *ctx, uint32_t fs, enum store_how how, struct store *
 	return r < 0 ? r : store_open_disk(path, ret_s);
 }
 
+static int discard_store(void *ctx, uint32_t fs)
+{
+	struct cfsd *d = ctx;
+	char path[4096];
+	int r;
+
+	snprintf(path, sizeof(path), "%s/fs/%u", d->state_dir, fs);
+	r = store_give_up_disk(path);
+	if (!r)
+		clean_up(d, path);
+	return r;
+}
+
+static bool is_current(void *ctx, uint64_t version)
+{
+	return cluster_is_current(((struct cfsd *)ctx)->cluster, version);
+}
+
 static bool lease_valid(void *ctx, uint32_t fs, uint64_t epoch)
 {
 	struct cfsd *d = ctx;
@@ -107,6 +127,41 @@ static void want(void *ctx, uint32_t fs, uint64_t expected, uint32_t node, void 
 	cluster_fs_want(d->cluster, fs, expected, node, done, done_ctx);
 }
 
+/* ---- copies that were dropped, or destroyed, while this node was away ---- */
+
+static void find_leftovers(struct cfsd *d)
+{
+	char path[4096];
+	DIR *dir;
+
+	snprintf(path, sizeof(path), "%s/fs", d->state_dir);
+	dir = opendir(path);
+	for (struct dirent *e; dir && (e = readdir(dir));) {
+		unsigned long id = strtoul(e->d_name, NULL, 10);
+
+		if (id && id <= CONFIG_FS_MAX)
+			(void)BY_ID_ADD(d->leftovers, d->nr_leftovers, (uint32_t)id);
+	}
+	if (dir)
+		closedir(dir);
+}
+
+/* Once this node is a member, the copy is the file service's to remove. */
+static void discard_leftovers(struct cfsd *d, const struct config *c)
+{
+	for (size_t i = d->nr_leftovers; i-- > 0;) {
+		uint32_t id = d->leftovers[i];
+		const struct config_fs *fs = config_fs_by_id(c, id);
+
+		if (!fs || !config_fs_is_member(fs, d->id.id)) {
+			if ((!fs && !config_fs_was_destroyed(c, id)) || !is_current(d, c->version) || discard_store(d, id) < 0)
+				continue;
+			log_info("fs", "this node's copy of filesystem %u is not needed any more, and is removed", id);
+		}
+		BY_ID_REMOVE(d->leftovers, d->nr_leftovers, id);
+	}
+}
+
 /* ---- events of the cluster ---- */
 
 static void on_config(void *ctx, const struct config *c)
@@ -115,8 +170,10 @@ static void on_config(void *ctx, const struct config *c)
 
 	config_set(&d->config, c);
 	doors_set_config(d->rpc, &d->config);
-	if (d->files)
-		lanes_config(d->files, c);
+	if (!d->files)
+		return;
+	lanes_config(d->files, c);
+	discard_leftovers(d, c);
 }
 
 static void on_lease(void *ctx, uint32_t fs)
@@ -170,7 +227,7 @@ static int start_cluster(struct cfsd *d)
 
 static int start_files(struct cfsd *d)
 {
-	struct file_service_host host = { open_store, lease_valid, report, change, want, d };
+	struct file_service_host host = { open_store, lease_valid, report, change, want, d, is_current, discard_store };
 	struct file_service_conf conf = {
 		.loop = &d->loop,
 		.rpc = d->rpc,
@@ -201,6 +258,7 @@ int cfsd_start(struct cfsd *d)
 	/* Before the cluster's part has anything to say, as that this node was removed. */
 	log_info("cfsd", "starts as node %s (%u) of cluster %s, %s ports %u to %u", d->id.name, d->id.id, d->id.cluster_name,
 		 d->id.host, d->id.port, d->id.port + PORT_MIGRATE);
+	find_leftovers(d);
 	r = start_files(d);
 	return r < 0 ? r : start_cluster(d);
 }
@@ -210,6 +268,7 @@ void cfsd_run(struct cfsd *d)
 	uv_run(&d->loop, UV_RUN_DEFAULT);
 	tls_identity_free(d->tls);
 	config_unref(d->config);
+	free(d->leftovers);
 	log_info("cfsd", "stopped");
 }
 

@@ -29,6 +29,8 @@ struct cfsd {
 	struct rpc *rpc;
 	struct cluster *cluster;
 	struct lanes *files;
+	uint32_t *leftovers; /* filesystems of which the disk had a copy at the start, and this node has not been a member since */
+	size_t nr_leftovers;
 	const struct config *config; /* the newest; NULL: none yet */
 };
 

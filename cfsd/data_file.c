@@ -239,6 +239,17 @@ static int file_check(struct data *data, uint64_t ino, uint64_t off, uint64_t le
 	return r;
 }
 
+static void file_uncache(struct data *data, uint64_t ino, uint64_t off, uint64_t len)
+{
+	struct data_file *d = (struct data_file *)data;
+	struct open_file *f;
+
+	if (file_get(d, ino, false, &f) < 0)
+		return;
+	posix_fadvise(f->fd, (off_t)off, (off_t)len, POSIX_FADV_DONTNEED);
+	file_put(d, f);
+}
+
 static int file_seek(struct data *data, uint64_t ino, uint64_t off, bool hole, uint64_t *ret_off)
 {
 	struct data_file *d = (struct data_file *)data;
@@ -644,6 +655,7 @@ int data_file_open(const char *dir, struct data **ret_d)
 		.seek = file_seek, .read = file_read,
 		.read_now = file_read_now,
 		.check = file_check,
+		.uncache = file_uncache,
 		.write = file_write,
 		.copy = file_copy,
 		.shares = file_shares,

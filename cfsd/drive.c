@@ -29,6 +29,7 @@
 #include "cfsd/room_io.h"
 #include "cfsd/serve.h"
 #include "cfsd/sync.h"
+#include "cfsd/usage_io.h"
 #include "cluster/times.h"
 #include "common/fault.h"
 #include "common/log.h"
@@ -265,7 +266,8 @@ static void report(struct volume *v)
 						    .lsn = pos.lsn,
 						    .at = repl_epoch(v->repl),
 						    .copy = repl_copy(v->repl),
-						    .full = room_io_is_full(v) });
+						    .full = room_io_is_full(v),
+						    .usage = usage_io_now(v) });
 }
 
 static void tick_core(struct volume *v)
@@ -313,6 +315,7 @@ void drive_lease(struct volume *v)
 void drive_config(struct volume *v, const struct config_fs *fs)
 {
 	volume_post(v, (struct repl_event){ .type = REPL_EV_CONFIG, .fs = fs });
+	snprintf(v->name, sizeof(v->name), "%s", fs->name);
 	pump(v);
 	if (volume_is_ours(v) && !v->serves)
 		fault_hit(FAULT_fs_move_named);
@@ -334,10 +337,22 @@ void drive_message(struct volume *v, const struct message_kind *kind, struct rpc
 	if (kind->handle) {
 		kind->handle(v, conn, rq, msg);
 	} else if ((r = request_begin(v, kind, rq, msg))) {
+		if (kind->needs >= NEEDS_SESSION)
+			meter_count(&v->meter, rpc_conn_peer(conn)->node_id);
 		volume_check_lease(v);
 		request_wait(r, WAIT_TURN);
 	}
 	run_jobs(v);
+}
+
+void drive_discard(struct volume *v)
+{
+	volume_catch_up(v);
+	while (v->nr_followers)
+		follower_drop(v, v->followers[0].node);
+	halt(v);
+	store_close(TAKE_PTR(v->store));
+	volume_close(v);
 }
 
 void drive_end(struct volume *v)

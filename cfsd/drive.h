@@ -11,5 +11,7 @@ void drive_config(struct volume *v, const struct config_fs *fs);
 void drive_lease(struct volume *v);
 void drive_message(struct volume *v, const struct message_kind *kind, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);
 void drive_end(struct volume *v);
+/* The same while the service goes on, for a volume that no worker uses: its store is closed at once, and not made durable. */
+void drive_discard(struct volume *v);
 
 #endif

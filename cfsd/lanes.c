@@ -83,6 +83,16 @@ static void report(void *ctx, const struct lease_position *pos)
 	host_of(ctx)->report(host_of(ctx)->ctx, pos);
 }
 
+static bool is_current(void *ctx, uint64_t version)
+{
+	return host_of(ctx)->is_current && host_of(ctx)->is_current(host_of(ctx)->ctx, version);
+}
+
+static int discard_store(void *ctx, uint32_t fs)
+{
+	return host_of(ctx)->discard_store(host_of(ctx)->ctx, fs);
+}
+
 /* Only the first lane gets fs_want. */
 static void want(void *ctx, uint32_t fs, uint64_t expected, uint32_t node, void (*done)(void *done_ctx, int status), void *done_ctx)
 {
@@ -149,7 +159,7 @@ static void change(void *ctx, uint32_t fs, uint64_t expected, uint32_t server, c
 
 static int start_service(struct lane *l, uv_loop_t *loop, struct rpc *rpc)
 {
-	struct file_service_host host = { open_store, lease_valid, report, change, want, l };
+	struct file_service_host host = { open_store, lease_valid, report, change, want, l, is_current, discard_store };
 	struct file_service_conf conf = l->all->conf.service;
 
 	conf.loop = loop;

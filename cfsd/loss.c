@@ -69,16 +69,12 @@ void loss_check(struct volume *v, int status)
 }
 
 /*
- * Of no member; or half of one that the disk had no room for. What it has of files that are gone meanwhile stays until it is whole, and so
+ * Half of a copy that the disk had no room for. What it has of files that are gone meanwhile stays until it is whole, and so
  * may keep it from ever becoming that.
  */
 static bool is_in_the_way(struct volume *v)
 {
-	enum repl_role role = repl_role(v->repl);
-
-	if (role == REPL_NONE)
-		return repl_epoch(v->repl);
-	return role == REPL_OUT && !v->resync && copy_state_is_copying(v->store) && room_io_is_full(v);
+	return repl_role(v->repl) == REPL_OUT && !v->resync && copy_state_is_copying(v->store) && room_io_is_full(v);
 }
 
 void loss_free_copy(struct volume *v)
@@ -89,8 +85,7 @@ void loss_free_copy(struct volume *v)
 		v->is_gone &= useless;
 		return;
 	}
-	log_info("fs", "%s: what this node has of it %s: freed", v->name,
-		 repl_role(v->repl) == REPL_NONE ? "is not needed any more" : "has no room to become a copy");
+	log_info("fs", "%s: what this node has of it has no room to become a copy: freed", v->name);
 	v->is_gone = true;
 	if (volume_reopen(v, STORE_ANEW, STORE_ANEW) < 0)
 		return;

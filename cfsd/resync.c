@@ -13,6 +13,8 @@
  * page's inodes whose data is to be fetched are first written with a stamp of no record, and with theirs when the data is
  * here. So data on its way is never taken for good, nor forgotten when its inode is gone by the next time. A marked store
  * is never served from (repl.h).
+ *
+ * The data of a page is read back from the disk before its stamps are written, and all keys before the copy counts (verify.h).
  */
 #include "cfsd/resync.h"
 
@@ -21,6 +23,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -29,6 +32,7 @@
 #include "cfsd/follow.h"
 #include "cfsd/free.h"
 #include "cfsd/room_io.h"
+#include "cfsd/verify.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
@@ -40,13 +44,16 @@
 
 enum { PAGE_BYTES = 1 << 20, DATA_BYTES = 1 << 20, CALL_MS = 10000, FETCHES = 8, APPLY_SLICE = 64, REMOVES = 256 };
 
+/* Bytes in a second, unless the filesystem has a rate of its own or hangs on one copy. Who was slower may catch up for so long. */
+enum { RATE_DEFAULT = 100 << 20, BURST_US = 100000 };
+
 /* The epoch of no record: equal to nobody's stamp. */
 #define NO_STAMP UINT64_MAX
 
 struct fetch {
 	struct resync *rs;
 	uint64_t ino, off;
-	bool busy;
+	bool busy, paused;
 };
 
 struct inos {
@@ -74,8 +81,11 @@ struct resync {
 	struct fetch fetches[FETCHES];
 	unsigned nr_busy;
 
+	struct verify verify;
+	uint64_t due_us; /* Nothing more is asked for before then. */
+
 	uv_timer_t slice;
-	uint64_t keys, files, bytes, started_ms, logged_ms;
+	uint64_t key_bytes, keys, files, bytes, started_ms, logged_ms;
 };
 
 static void next_page(struct resync *rs);
@@ -93,6 +103,7 @@ static void unref(struct resync *rs)
 	txn_release(&rs->unsure);
 	free(rs->fetched.v);
 	free(rs->stale.v);
+	verify_release(&rs->verify);
 	free(rs);
 	volume_unref(v);
 }
@@ -146,6 +157,37 @@ static void progress(struct resync *rs)
 	rs->logged_ms = now;
 	log_info("resync", "%s: %" PRIu64 " keys seen, %" PRIu64 " files and %" PRIu64 " MiB fetched, %" PRIu64
 		 " records waiting", rs->v->name, rs->keys, rs->files, rs->bytes >> 20, rs->nr_spooled - rs->nr_applied);
+}
+
+/* What is there cannot be built on. */
+static void fail_verifying(struct resync *rs, int err)
+{
+	rs->v->distrust = true;
+	fail(rs, err == -EILSEQ ? "this disk does not give back what was written to it" : "the copy cannot be made durable and read back",
+	     err == -EILSEQ ? -EIO : err);
+}
+
+/* ---- the rate ---- */
+
+static void count_bytes(struct resync *rs, size_t len)
+{
+	const struct config_fs *fs = repl_config(rs->v->repl);
+	uint64_t rate = fs->rate ? fs->rate : fs->nr_in_sync > 1 ? RATE_DEFAULT : CONFIG_RATE_ANY;
+	uint64_t now_us = volume_now_ms(rs->v) * 1000;
+
+	rs->due_us = MAX(rs->due_us, now_us - MIN(now_us, BURST_US)) + len * UINT64_C(1000000) / rate;
+}
+
+static void resume(uv_timer_t *timer);
+
+static bool must_pause(struct resync *rs)
+{
+	uint64_t now = volume_now_ms(rs->v);
+
+	if (rs->due_us / 1000 <= now)
+		return false;
+	uv_timer_start(&rs->slice, resume, rs->due_us / 1000 - now, 0);
+	return true;
 }
 
 /* ---- the spool ---- */
@@ -229,7 +271,7 @@ static void complete(struct resync *rs)
 		fail(rs, "the copy cannot be marked whole", r);
 		return;
 	}
-	log_info("resync", "%s: complete at %" PRIu64 ": %" PRIu64 " keys, %" PRIu64 " files and %" PRIu64
+	log_info("resync", "%s: complete at %" PRIu64 ", and verified: %" PRIu64 " keys, %" PRIu64 " files and %" PRIu64
 		 " MiB fetched, %" PRIu64 " records, %" PRIu64 " ms", v->name, pos.lsn, rs->keys, rs->files,
 		 rs->bytes >> 20, rs->nr_applied, volume_now_ms(v) - rs->started_ms);
 	repl_log_reset(v->log, pos);
@@ -296,9 +338,9 @@ static void durable(void *ctx, int status)
 	struct resync *rs = ctx;
 
 	if (!rs->over) {
-		if (!status)
-			status = copy_state_set_position(rs->v->store, rs->from);
 		if (status < 0)
+			fail_verifying(rs, status);
+		else if ((status = copy_state_set_position(rs->v->store, rs->from)) < 0)
 			fail(rs, "the copy cannot be made durable", status);
 		else
 			uv_timer_start(&rs->slice, apply_slice, 0, 0);
@@ -311,8 +353,9 @@ static int sync_everything(struct store *s, void *ctx)
 {
 	int r = store_data(s)->ops->sync(store_data(s), 0);
 
-	(void)ctx;
-	return r < 0 ? r : store_sync(s, 0);
+	if (!r)
+		r = store_sync(s, 0);
+	return r < 0 ? r : verify_keys(&((struct resync *)ctx)->verify, store_meta(s));
 }
 
 static void finish_copy(struct resync *rs)
@@ -334,27 +377,33 @@ static bool is_zero(const uint8_t *p, size_t len)
 
 static void fetch_data(struct fetch *f);
 
+static int write_data(struct fetch *f, const struct wire_blob *data)
+{
+	struct data *d = store_data(f->rs->v->store);
+	int r = room_io_free_here(f->rs->v) < data->len ? -ENOSPC : d->ops->write(d, f->ino, data->p, data->len, f->off);
+
+	return r < 0 ? r : verify_note_data(&f->rs->verify, f->ino, f->off, data->p, data->len);
+}
+
 static void data_done(void *ctx, int status, const void *msg)
 {
 	struct fetch *f = ctx;
 	struct resync *rs = f->rs;
 	const struct msg_copy_data_rep *rep = msg;
-	struct data *d;
 
 	if (rs->over)
 		goto out;
-	d = store_data(rs->v->store);
 	/* Holes stay holes. */
 	if (!status)
 		f->off += rep->skip;
 	if (!status && !is_zero(rep->data.p, rep->data.len))
-		status = room_io_free_here(rs->v) < rep->data.len ? -ENOSPC :
-				 d->ops->write(d, f->ino, rep->data.p, rep->data.len, f->off);
+		status = write_data(f, &rep->data);
 	if (status < 0) {
 		fail(rs, "data cannot be fetched", status);
 		goto out;
 	}
 	rs->bytes += rep->data.len;
+	count_bytes(rs, rep->data.len);
 	progress(rs);
 	f->off += rep->data.len;
 	if (rep->data.len == DATA_BYTES) {
@@ -375,10 +424,26 @@ static void fetch_data(struct fetch *f)
 	struct msg_copy_data_req m = {
 		.fs = rs->v->fs, .epoch = rs->epoch, .ino = f->ino, .off = f->off, .len = DATA_BYTES
 	};
-	int r = ask_server(rs, MSG_copy_data, &m, data_done, f);
+	int r;
 
+	f->paused = must_pause(rs);
+	r = f->paused ? 0 : ask_server(rs, MSG_copy_data, &m, data_done, f);
 	if (r < 0)
 		fail(rs, "data cannot be fetched", r);
+}
+
+/* Either fetches wait or the next page does: the timer runs only for one who has paused, and he holds up the page. */
+static void resume(uv_timer_t *timer)
+{
+	struct resync *rs = timer->data;
+
+	if (!rs->nr_busy) {
+		next_page(rs);
+		return;
+	}
+	for (size_t i = 0; i < FETCHES && !rs->over; i++)
+		if (rs->fetches[i].paused)
+			fetch_data(&rs->fetches[i]);
 }
 
 static void apply_page(struct resync *rs)
@@ -396,6 +461,39 @@ static void apply_page(struct resync *rs)
 		next_page(rs);
 }
 
+static int verify_some(struct store *s, void *ctx)
+{
+	return verify_data(&((struct resync *)ctx)->verify, store_data(s));
+}
+
+static void verify_page(struct resync *rs);
+
+static void verified(void *ctx, int status)
+{
+	struct resync *rs = ctx;
+
+	if (!rs->over && status < 0)
+		fail_verifying(rs, status);
+	else if (!rs->over)
+		verify_page(rs);
+	unref(rs);
+}
+
+static void verify_page(struct resync *rs)
+{
+	int r;
+
+	if (!verify_has_data(&rs->verify)) {
+		apply_page(rs);
+		return;
+	}
+	r = errand_work(rs->v, verify_some, verified, rs);
+	if (r < 0)
+		fail(rs, "the copy cannot be read back", r);
+	else
+		rs->refs++;
+}
+
 static void next_fetches(struct resync *rs)
 {
 	for (size_t i = 0; !rs->over && i < FETCHES && rs->fetched.next < rs->fetched.n; i++) {
@@ -408,7 +506,7 @@ static void next_fetches(struct resync *rs)
 		fetch_data(f);
 	}
 	if (!rs->over && !rs->nr_busy)
-		apply_page(rs);
+		verify_page(rs);
 }
 
 /* ---- keys ---- */
@@ -466,6 +564,7 @@ static int take_key(struct resync *rs, const struct batch_item *theirs, const vo
 	int r = 0;
 
 	rs->keys++;
+	verify_note_key(&rs->verify, theirs->key, theirs->klen, theirs->val, theirs->vlen);
 	if (meta_key_number(theirs->key, theirs->klen, META_INODE, &ino))
 		r = check_inode(rs, ino, theirs, ours, ours_len);
 	if (r < 0 || (ours && ours_len == theirs->vlen && !memcmp(ours, theirs->val, ours_len)))
@@ -560,6 +659,8 @@ static int take_page(struct resync *rs, const struct msg_copy_keys_rep *rep)
 	txn_clear(&rs->unsure);
 	rs->fetched.n = rs->fetched.next = rs->stale.n = rs->stale.next = 0;
 	rs->eof = rep->eof;
+	rs->key_bytes += rep->items.len;
+	count_bytes(rs, rep->items.len);
 	r = merge_page(rs, &c, &rep->items);
 	c.m->ops->iter_free(c.it);
 	if (!r && !rs->eof && !rep->items.len)
@@ -632,7 +733,7 @@ static void next_page(struct resync *rs)
 				       .epoch = rs->epoch,
 				       .after = { rs->after, (uint32_t)rs->after_len },
 				       .max_bytes = PAGE_BYTES };
-	int r = ask_server(rs, MSG_copy_keys, &m, keys_done, rs);
+	int r = must_pause(rs) ? 0 : ask_server(rs, MSG_copy_keys, &m, keys_done, rs);
 
 	if (r < 0)
 		fail(rs, "metadata cannot be fetched", r);
@@ -755,7 +856,7 @@ int resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 
 uint64_t resync_bytes(const struct volume *v)
 {
-	return v->resync ? v->resync->bytes : 0;
+	return v->resync ? v->resync->bytes + v->resync->key_bytes : 0;
 }
 
 void resync_abort(struct volume *v)

@@ -173,11 +173,52 @@ static void volume_config(struct file_service *svc, const struct config_fs *fs)
 		drive_config(v, fs);
 }
 
+/* ---- copies that are not needed any more ---- */
+
+/* An old configuration may be from before this node got its copy, which may be the last by now. */
+static bool is_needless(struct file_service *svc, uint32_t id)
+{
+	const struct config_fs *fs = config_fs_by_id(svc->config, id);
+
+	if (fs ? config_fs_is_member(fs, svc->conf.self) : !config_fs_was_destroyed(svc->config, id))
+		return false;
+	return svc->host.is_current && svc->host.is_current(svc->host.ctx, svc->config->version);
+}
+
+/* What cannot be removed now is tried again, as what cannot be opened is. */
+static void discard(struct file_service *svc, uint32_t id)
+{
+	svc->host.report(svc->host.ctx, &(struct lease_position){ .fs = id });
+	if (svc->host.discard_store(svc->host.ctx, id) == 0)
+		BY_ID_REMOVE(svc->retries, svc->nr_retries, id);
+	else
+		(void)BY_ID_ADD(svc->retries, svc->nr_retries, id);
+}
+
+static void discard_needless(struct file_service *svc)
+{
+	struct volume *v, *next;
+
+	for (size_t i = svc->nr_retries; i-- > 0;)
+		if (!volume_find(svc, svc->retries[i].fs) && is_needless(svc, svc->retries[i].fs))
+			discard(svc, svc->retries[i].fs);
+	DL_FOREACH_SAFE(svc->volumes, v, next) {
+		uint32_t id = v->fs;
+
+		if (v->changing || v->nr_workers || !is_needless(svc, id))
+			continue;
+		log_info("fs", "%s: this node's copy is not needed any more, and is removed", v->name);
+		drive_discard(v);
+		discard(svc, id);
+	}
+}
+
 static void try_again(uv_timer_t *timer)
 {
 	struct file_service *svc = timer->data;
 	struct volume *v, *next;
 
+	discard_needless(svc);
 	DL_FOREACH_SAFE(svc->volumes, v, next) {
 		/* The host's answer to a change still needs the volume. */
 		if (v->store || v->changing)

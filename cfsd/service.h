@@ -33,6 +33,10 @@ struct file_service_host {
 	void (*want)(void *ctx, uint32_t fs, uint64_t expected, uint32_t node, void (*done)(void *done_ctx, int status),
 		     void *done_ctx);
 	void *ctx;
+	/* As cluster_is_current(). NULL: no copy is ever discarded. */
+	bool (*is_current)(void *ctx, uint64_t version);
+	/* Removes this node's copy, which is closed. 0 or -errno. */
+	int (*discard_store)(void *ctx, uint32_t fs);
 };
 
 struct file_service_conf {

@@ -9,6 +9,7 @@
 
 #include "cfsd/late.h"
 #include "cfsd/lock.h"
+#include "cfsd/meter.h"
 #include "cfsd/move.h"
 #include "cfsd/reading.h"
 #include "cfsd/repl.h"
@@ -152,6 +153,10 @@ struct volume {
 	uint64_t era;	     /* of the service's tables, for as long as it serves without a break; else 0 */
 	unsigned nr_away;    /* requests that readers have */
 	unsigned nr_in_turn; /* requests that were read in this turn of the loop */
+
+	/* how it is used (usage_io.h) */
+	struct meter meter;
+	uint64_t bytes, bytes_lsn; /* in the filesystem, when its log was so long */
 
 	/* replication */
 	struct repl_log *log;

@@ -9,6 +9,7 @@
 
 #include "cfsd/handover.h"
 #include "cfsd/resync.h"
+#include "cfsd/usage_io.h"
 
 /* Somebody waits until NODE serves FS. */
 struct wish {
@@ -152,7 +153,7 @@ static void on_fs_stat(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	const struct msg_fs_stat_req *m = msg;
 	struct file_service *svc = ctx;
 	const struct config_fs *fs = svc->config ? config_fs_by_id(svc->config, m->fs) : NULL;
-	const struct volume *v = volume_find(svc, m->fs);
+	struct volume *v = volume_find(svc, m->fs);
 	struct msg_fs_stat_rep rep = { 0 };
 	char status[512];
 	uint64_t left;
@@ -168,6 +169,7 @@ static void on_fs_stat(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	if (v && v->store && !store_space(v->store, &rep.size, &left)) {
 		rep.used = rep.size > left ? rep.size - left : 0;
 		rep.copied = resync_bytes(v);
+		rep.usage = usage_io_now(v);
 		rep.pause_ms = v->move.pause_ms;
 	}
 	rpc_reply(rq, 0, &rep);

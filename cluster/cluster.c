@@ -59,6 +59,7 @@ void cluster_unref(struct cluster *cl)
 	lease_node_release(&cl->lease_node);
 	links_free(cl);
 	heartbeat_free(cl);
+	usage_free(cl);
 	free(cl->pos);
 	free(cl->state_dir);
 	free(cl->tls_dir);
@@ -160,6 +161,7 @@ static void on_tick(uv_timer_t *t)
 
 	links_tick(cl, now);
 	heartbeat_tick(cl, now);
+	usage_tick(cl, now);
 	config_poll_tick(cl, now);
 	propose_tick(cl, now);
 	join_tick(cl, now);
@@ -179,6 +181,7 @@ static int listen_at(struct cluster *cl)
 	raft_io_serve(cl);
 	propose_serve(cl);
 	heartbeat_serve(cl);
+	usage_serve(cl);
 	config_serve(cl);
 	join_serve(cl);
 	return rpc_listen(cl->rpc, cl->id.host, cl->id.port, NULL);

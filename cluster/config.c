@@ -324,6 +324,7 @@ static void put_since_7(struct wire_writer *w, const struct config *c)
 		put_u8(w, (uint8_t)c->nodes[i].use);
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
 		put_u8(w, fs->copies);
+		put_u8(w, fs->chosen);
 		put_ids(w, fs->leaving, fs->nr_leaving);
 		wire_put_u64(w, &fs->rate);
 		wire_put_u64(w, &fs->stale_epoch);
@@ -516,8 +517,8 @@ static int get_since_7(struct wire_reader *r, struct config *c)
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		struct config_fs *fs = &c->fs[i];
 
-		if (wire_get_u8(r, &fs->copies) < 0 || fs->copies > CONFIG_MEMBERS_MAX || get_ids(r, fs->leaving, &fs->nr_leaving) < 0 ||
-		    wire_get_u64(r, &fs->rate) < 0 || wire_get_u64(r, &fs->stale_epoch) < 0)
+		if (wire_get_u8(r, &fs->copies) < 0 || fs->copies > CONFIG_MEMBERS_MAX || get_flag(r, &fs->chosen) < 0 ||
+		    get_ids(r, fs->leaving, &fs->nr_leaving) < 0 || wire_get_u64(r, &fs->rate) < 0 || wire_get_u64(r, &fs->stale_epoch) < 0)
 			return -EBADMSG;
 	}
 	return 0;

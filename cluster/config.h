@@ -78,6 +78,7 @@ struct config_fs {
 	uint32_t want; /* node that an administrator wants to serve; 0: whoever does */
 	bool ack_copies; /* every change is on all copies before its call returns: mounts own nothing (fs/own.h) */
 	uint8_t copies;	 /* So many members it shall have, if there are as many nodes (placement.h); 0: it has none of ours. */
+	bool chosen;	 /* An administrator has named its nodes, so balance.h gives it no others. */
 	uint32_t leaving[CONFIG_MEMBERS_MAX]; /* members whose copy goes as soon as that is safe, sorted */
 	size_t nr_leaving;
 	uint64_t rate;	      /* bytes in a second at which a copy is made; 0: by default; CONFIG_RATE_ANY */

@@ -81,6 +81,7 @@ int apply_fs_make(struct config *c, const struct cmd_fs_make *cmd)
 	struct config_fs new = { .epoch = 1, .server = cmd->server, .in_sync = { cmd->server }, .nr_in_sync = 1, .copies = cmd->copies };
 	int r = add_member(c, &new, cmd->server);
 
+	new.chosen = cmd->chosen;
 	for (size_t i = 0; !r && i < cmd->others.n; i++)
 		r = add_member(c, &new, cmd->others.v[i]);
 	if (!r && (new.copies < new.nr_members || new.copies > CONFIG_MEMBERS_MAX))

@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <uv.h>
 
+#include "cluster/balance.h"
 #include "cluster/cluster.h"
 #include "cluster/raft_core.h"
 #include "cluster/raft_store.h"
@@ -140,6 +141,18 @@ struct cluster {
 	uint64_t leader_heard_ms;
 	uint64_t lead_tick_ms, ca_key_ms;
 
+	/* usage.c */
+	uint64_t usage_ms;	/* when it is told next */
+	struct wire_usage disk; /* this node's, as the worker saw it last */
+	bool measuring;
+	struct usage_of {
+		uint32_t node;
+		uint64_t at_ms;
+		struct wire_writer rows;
+	} *usages; /* the leader's; common/by_id.h */
+	size_t nr_usages;
+	struct balancer balancer;
+
 	struct poll *polls;
 	bool polling;
 	uint64_t poll_ms; /* ask again not before */
@@ -218,6 +231,11 @@ void heartbeat_hurry(struct cluster *cl, uint32_t ms);
 /* Sends one now; LEAVING says goodbye. */
 void heartbeat_send(struct cluster *cl);
 void heartbeat_serve(struct cluster *cl);
+
+/* ---- usage.c ---- */
+void usage_tick(struct cluster *cl, uint64_t now);
+void usage_serve(struct cluster *cl);
+void usage_free(struct cluster *cl);
 
 /* ---- config_io.c ---- */
 /* Takes C, which is to be believed, when it is newer: tells everybody who waits. */

@@ -47,5 +47,7 @@ struct junction_ioctl {
 };
 
 #define JUNCTION_IOCTL_MAKE _IOW('c', 0x46, struct junction_ioctl)
+/* Takes it away again. -EINVAL: the name is of something else. */
+#define JUNCTION_IOCTL_REMOVE _IOW('c', 0x47, struct junction_ioctl)
 
 #endif

@@ -51,6 +51,7 @@ struct lease_position {
 	uint64_t at; /* the epoch of the configuration it was said under */
 	enum lease_copy copy;
 	bool full; /* there is no room for more on this disk */
+	struct wire_usage usage; /* fs 0: there is nothing to say. It goes to the leader apart from the rest, and seldom (usage.c). */
 };
 
 struct lease_grant {

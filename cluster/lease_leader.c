@@ -510,7 +510,7 @@ static void choose_voters(const struct lease_leader *l, const struct lease_event
 static void tick(struct lease_leader *l, const struct lease_event *ev, const struct config *c, struct lease_actions *out)
 {
 	struct moment m = { l, ev->now_ms };
-	struct placement p;
+	PLACEMENT_SCOPE(p);
 	bool known = placement_init(&p, c, looks_up, looks_whole, &m) == 0;
 
 	/* A tick has room for few proposals, and users wait for these. */
@@ -524,7 +524,6 @@ static void tick(struct lease_leader *l, const struct lease_event *ev, const str
 		mirror_disk(l, &c->nodes[i], !known || p.nodes[i].copies, ev->now_ms, out);
 	}
 	choose_voters(l, ev, c, out);
-	placement_release(&p);
 }
 
 static void lead(struct lease_leader *l, uint64_t now)

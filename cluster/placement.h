@@ -36,7 +36,9 @@ struct placement_step {
 	uint32_t node;
 };
 
-/* Without the two functions the configuration is believed. 0 or -ENOMEM; it is to be released in both cases. */
+#define PLACEMENT_SCOPE(name) __attribute__((cleanup(placement_release))) struct placement name = { 0 }
+
+/* Without the two functions the configuration is believed. 0 or -ENOMEM. */
 int placement_init(struct placement *p, const struct config *c, bool (*is_up)(const void *ctx, const struct config_node *n),
 		   bool (*is_whole)(const void *ctx, const struct config_fs *fs, uint32_t node), const void *ctx);
 void placement_release(struct placement *p);

@@ -43,5 +43,7 @@ static inline struct wire_blob op_scratch(const struct op_env *env)
 {
 	return (struct wire_blob){ env->scratch->buf, (uint32_t)env->scratch->len };
 }
+/* NAME, which is IN's, leaves DIR. Both are saved. */
+int op_take_name(struct op_env *env, struct inode *dir, const char *name, struct inode *in, struct txn *txn);
 
 #endif

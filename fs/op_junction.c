@@ -53,6 +53,22 @@ int op_junction_make(struct op_env *env, const struct msg_junction_make_req *req
 	return batch_put_key(&txn->meta, KEY_JUNCTION(req->fs), val, sizeof(val));
 }
 
+int op_junction_remove(struct op_env *env, const struct msg_junction_remove_req *req, struct msg_junction_remove_rep *rep, struct txn *txn)
+{
+	struct inode dir, in;
+	int r = req->cred.uid ? -EPERM : op_load_parent(env, &req->cred, req->parent, req->entry, &dir);
+
+	(void)rep;
+	if (!r)
+		r = op_load_entry(env, req->parent, req->entry, &in);
+	if (r)
+		return r;
+	if (!req->fs || junction_target(in.mode, in.rdev) != req->fs)
+		return -EINVAL;
+	batch_del_key(&txn->meta, KEY_JUNCTION(req->fs));
+	return op_take_name(env, &dir, req->entry, &in, txn);
+}
+
 int op_junction_path(struct op_env *env, const struct msg_junction_path_req *req, struct msg_junction_path_rep *rep)
 {
 	struct path p;

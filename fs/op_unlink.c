@@ -3,6 +3,16 @@
 #include "fs/caller.h"
 #include "fs/op_impl.h"
 
+int op_take_name(struct op_env *env, struct inode *dir, const char *name, struct inode *in, struct txn *txn)
+{
+	dentry_delete(txn, dir->ino, name);
+	dir->nlink -= inode_is_dir(in);
+	dir->size--;
+	inode_touch_content(dir, env->now_ns);
+	inode_save(txn, dir);
+	return op_drop_link(env, in, txn);
+}
+
 static int remove_name(struct op_env *env, const struct wire_cred *cred, uint64_t parent, const char *name, bool of_dir,
 		       struct txn *txn, uint64_t *ret_ino, struct wire_attr *ret_dir_attr)
 {
@@ -21,14 +31,10 @@ static int remove_name(struct op_env *env, const struct wire_cred *cred, uint64_
 		return -EBUSY;
 	if (of_dir && in.size)
 		return -ENOTEMPTY;
-	dentry_delete(txn, parent, name);
-	dir.nlink -= of_dir;
-	dir.size--;
-	inode_touch_content(&dir, env->now_ns);
-	inode_save(txn, &dir);
+	r = op_take_name(env, &dir, name, &in, txn);
 	*ret_ino = in.ino;
 	inode_to_attr(&dir, ret_dir_attr);
-	return op_drop_link(env, &in, txn);
+	return r;
 }
 
 int op_unlink(struct op_env *env, const struct msg_unlink_req *req, struct msg_unlink_rep *rep, struct txn *txn)

@@ -437,8 +437,15 @@ void client_follow_config(struct client *cl)
 	if (fs) {
 		ev.server = fs->server;
 		ev.epoch = fs->epoch;
+	} else if (config_fs_was_destroyed(confwatch_config(cl->conf.watch), cl->conf.fs)) {
+		ev.kind = CORE_EV_GONE;
 	}
 	step(cl, &ev, NULL);
+}
+
+bool client_is_gone(const struct client *cl)
+{
+	return cl->core.gone;
 }
 
 bool client_uses(const struct client *cl, const struct rpc_conn *conn)

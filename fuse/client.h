@@ -74,6 +74,8 @@ void client_submit(struct client *cl, struct client_op *op);
 void client_follow_ship(struct client *cl, uint64_t number);
 void client_submit_ship(struct client *cl, struct client_op *op, uint64_t number);
 uint64_t client_last_ship(const struct client *cl);
+/* Was the filesystem destroyed? */
+bool client_is_gone(const struct client *cl);
 /* OP is about to take effect: 0, or the error that ends it instead (`refusal`, and `sending` of the events). */
 int client_check(struct client *cl, struct client_op *op);
 /* All that the kernel had asked an earlier daemon for was submitted. */

@@ -166,14 +166,22 @@ static void on_config(struct client_core *c, const struct core_event *ev, uint64
 	try_now(c, now_ms, u);
 }
 
-/* There is no place for another mount. One that has had a session waits, as for a server. */
-static void refuse(struct client_core *c)
+static void on_gone(struct client_core *c, uint64_t now_ms, struct core_update *u)
+{
+	leave_session(c, now_ms, u);
+	disconnect(c, u);
+	c->gone = true;
+	c->server = 0;
+	c->state = CORE_IDLE;
+}
+
+static void refuse(struct client_core *c, int status)
 {
 	struct core_op *op;
 
-	while (!c->session && (op = c->queue)) {
+	while ((op = c->queue)) {
 		DL_DELETE(c->queue, op);
-		finish(c, op, -ENFILE);
+		finish(c, op, status);
 	}
 }
 
@@ -184,9 +192,10 @@ static void on_opened(struct client_core *c, const struct core_event *ev, uint64
 	if (ev->status == -ETIMEDOUT && c->open_ms < CORE_OPEN_MAX_MS)
 		c->open_ms *= 2;
 	if (ev->status < 0) {
-		if (ev->status == -ENFILE)
-			refuse(c);
-		else if (ev->status != -EREMCHG)
+		/* There is no place for another mount. One that has had a session waits, as for a server. */
+		if (ev->status == -ENFILE && !c->session)
+			refuse(c, -ENFILE);
+		if (ev->status != -ENFILE && ev->status != -EREMCHG)
 			lose_way(c, u);
 		back_off(c, now_ms, u);
 		return;
@@ -326,6 +335,9 @@ void core_step(struct client_core *c, const struct core_event *ev, uint64_t now_
 	case CORE_EV_CONFIG:
 		on_config(c, ev, now_ms, &u);
 		break;
+	case CORE_EV_GONE:
+		on_gone(c, now_ms, &u);
+		break;
 	case CORE_EV_UP:
 		if (c->state == CORE_CONNECTING) {
 			c->conn_up = true;
@@ -377,6 +389,8 @@ void core_step(struct client_core *c, const struct core_event *ev, uint64_t now_
 		on_tick(c, now_ms, &u);
 		break;
 	}
+	if (c->gone)
+		refuse(c, -ESTALE);
 	*ret_update = u;
 }
 

@@ -75,6 +75,7 @@ struct core_op {
 
 enum core_event_kind {
 	CORE_EV_CONFIG,	   /* server (0: none) and epoch from the configuration */
+	CORE_EV_GONE,	   /* the filesystem was destroyed: all operations end with -ESTALE from now on */
 	CORE_EV_UP,	   /* the connection asked for by CORE_CONNECT is up */
 	CORE_EV_DOWN,	   /* it could not be made, or is gone; its calls have ended before */
 	CORE_EV_OPENED,	   /* session_open ended: status, epoch, slots */
@@ -119,6 +120,7 @@ struct client_core {
 	enum core_state state;
 	uint64_t soft_ms; /* 0: wait for ever; else -EIO for what could not be sent for this long */
 
+	bool gone;
 	uint32_t server; /* of the configuration */
 	uint64_t epoch;
 	uint32_t node; /* of the connection or attempt; 0 without */

@@ -26,6 +26,8 @@ static void on_silence(uv_timer_t *timer)
 	struct fstree *t = timer->data;
 	char nodes[1500];
 
+	if (client_is_gone(t->client))
+		return;
 	client_describe(t->client, nodes, sizeof(nodes));
 	log_warn("mount", "%s waits for the cluster, and so does who uses it; cfs status tells more: %s", t->m->conf.dir, nodes);
 }

@@ -170,19 +170,20 @@ static void junction_shows(void *rq)
 	reply_ioctl_end(rq, 0, NULL, 0);
 }
 
-/* The kernel does not know that an ioctl has made a name, so it is told as if another mount had. */
+/* The kernel does not know that an ioctl has made or removed a name, so it is told as if another mount had. */
 static void junction_done(struct request *rq, int status, const void *rep)
 {
 	int r;
 
 	(void)rep;
 	cache_name_unknown(rq->t->cache, rq->ino, rq->name);
+	cache_drop_attr(rq->t->cache, rq->ino);
 	r = status < 0 ? status : lend_recall(rq->t, rq->ino, TOKEN_ATTR | TOKEN_NAMES, junction_shows, rq);
 	if (r <= 0)
 		reply_ioctl_end(rq, r, NULL, 0);
 }
 
-void fuse_op_junction(fuse_req_t req, fuse_ino_t parent, const struct junction_ioctl *what, size_t len)
+void fuse_op_junction(fuse_req_t req, fuse_ino_t parent, bool make, const struct junction_ioctl *what, size_t len)
 {
 	struct request *rq = NULL;
 
@@ -194,6 +195,9 @@ void fuse_op_junction(fuse_req_t req, fuse_ino_t parent, const struct junction_i
 		rq = new_name(req, parent, what->name);
 	if (!rq)
 		return;
-	rq->msg.junction_make = (struct msg_junction_make_req){ .cred = request_cred(rq), .parent = rq->ino, .entry = rq->name, .fs = what->fs };
-	request_call(rq, MSG_junction_make, junction_done);
+	if (make)
+		rq->msg.junction_make = (struct msg_junction_make_req){ .cred = request_cred(rq), rq->ino, rq->name, what->fs };
+	else
+		rq->msg.junction_remove = (struct msg_junction_remove_req){ .cred = request_cred(rq), rq->ino, rq->name, what->fs };
+	request_call(rq, make ? MSG_junction_make : MSG_junction_remove, junction_done);
 }

@@ -159,8 +159,8 @@ static void ll_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 	(void)arg;
 	(void)flags;
 	(void)out_len;
-	if (cmd == JUNCTION_IOCTL_MAKE)
-		fuse_op_junction(req, ino, in, len);
+	if (cmd == JUNCTION_IOCTL_MAKE || cmd == JUNCTION_IOCTL_REMOVE)
+		fuse_op_junction(req, ino, cmd == JUNCTION_IOCTL_MAKE, in, len);
 	else if (cmd == SNAP_IOCTL_BEGIN || cmd == SNAP_IOCTL_STEP)
 		snaps_ioctl(fstree_of(req, ino), req, fstree_ino(ino), fi->fh, cmd, in, len);
 	else

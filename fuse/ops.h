@@ -25,7 +25,7 @@ void fuse_op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t m
 void fuse_op_mkdir(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode);
 void fuse_op_symlink(fuse_req_t req, const char *target, fuse_ino_t parent, const char *name);
 void fuse_op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name);
-void fuse_op_junction(fuse_req_t req, fuse_ino_t parent, const struct junction_ioctl *what, size_t len);
+void fuse_op_junction(fuse_req_t req, fuse_ino_t parent, bool make, const struct junction_ioctl *what, size_t len);
 /* op_unlink.c */
 void fuse_op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name);
 void fuse_op_rmdir(fuse_req_t req, fuse_ino_t parent, const char *name);

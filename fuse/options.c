@@ -16,7 +16,7 @@
 const char options_usage[] =
 	"usage: mount.fuse.cfs SOURCE DIR [-sfnv] [-o OPTION,...]\n"
 	"       mount.fuse.cfs --help | --version\n"
-	"options: fs=NAME state_dir=DIR log=FILE hard soft[=SECONDS] ack=node|copies foreground\n"
+	"options: fs=NAME state_dir=DIR log=FILE hard soft timeo=TENTHS ack=node|copies foreground\n"
 	"         and those of every filesystem: ro rw nosuid nodev noexec noatime ...\n";
 
 /* Options that are flags of mount(2), or that say nothing to a helper (SET and CLEAR 0). */
@@ -142,6 +142,10 @@ static int parse_option(const struct parse *p, const char *opt)
 			r = parse_seconds(p, opt, v, &s);
 		if (r == 0)
 			o->soft_ms = s ? s * UINT64_C(1000) : 1;
+	} else if ((v = value_of(opt, "timeo"))) {
+		/* Tenths of a second, as NFS has it. */
+		r = parse_seconds(p, opt, v, &s) < 0 || !s ? complain(p, "not a number of tenths of a second, from 1 to 86400", opt) : 0;
+		o->timeo_ms = s * UINT64_C(100);
 	} else if (!strcmp(opt, "foreground")) {
 		o->foreground = true;
 	} else if (!strcmp(opt, "remount")) {
@@ -160,6 +164,8 @@ static int parse_list(const struct parse *p, const char *list)
 
 	for (char *opt = copy ? strtok_r(copy, ",", &save) : NULL; opt && r == 0; opt = strtok_r(NULL, ",", &save))
 		r = parse_option(p, opt);
+	if (p->o->soft_ms && p->o->timeo_ms)
+		p->o->soft_ms = p->o->timeo_ms;
 	return r;
 }
 

@@ -14,6 +14,7 @@ struct options {
 	char *state_dir, *log;	     /* owned; NULL: not given */
 	unsigned long flags;	     /* MS_* */
 	uint64_t soft_ms;	     /* 0: hard */
+	uint64_t timeo_ms;	     /* 0: not given. It is soft_ms of a soft mount in the end. */
 	bool ack_copies;
 	bool foreground, fake, sloppy, help, version;
 };

@@ -126,6 +126,10 @@ static void sync_tree(struct request *rq, struct fstree *t);
 static void tree_synced(struct request *rq, int status, const void *rep)
 {
 	(void)rep;
+	if (client_is_gone(rq->t->client)) {
+		status = 0;
+		rq->off = nr_losses(rq->t);
+	}
 	if (!status)
 		rq->t->nr_losses_told = nr_losses(rq->t);
 	if (status < 0 || nr_losses(rq->t) != rq->off)

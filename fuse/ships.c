@@ -122,7 +122,7 @@ static void on_arrival(struct client_op *op, int status, const void *rep)
 	struct fstree *t = sh->t;
 
 	(void)rep;
-	if (status < 0 && !op->refusal)
+	if (status < 0 && !op->refusal && !client_is_gone(t->client))
 		lose(sh, strerror(-status));
 	if (sh->cargo)
 		drop_cargo(t->ships, sh->cargo);

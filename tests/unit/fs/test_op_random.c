@@ -128,7 +128,7 @@ static void run(struct both *b, uint64_t seed, uint64_t steps)
 static bool is_generated(enum msg_type type)
 {
 	return type != MSG_release && type != MSG_fsync && type != MSG_statfs && type != MSG_quota_set && type != MSG_quota_list &&
-	       type != MSG_quota_check && type != MSG_junction_make && type != MSG_junction_path && type < MSG_take;
+	       type != MSG_quota_check && type != MSG_junction_make && type != MSG_junction_path && type < MSG_take; /* junction_remove comes behind that, too */
 }
 
 /* CFS_OP_SEEDS=N: more than the usual 100,000 operations, 5,000 a seed. */

@@ -47,6 +47,11 @@ Test(options, later_wins)
 	cr_assert_eq(o.soft_ms, 0);
 	cr_assert_eq(parse(&o, "a b -o hard,soft=7"), 0);
 	cr_assert_eq(o.soft_ms, 7000);
+	cr_assert_eq(parse(&o, "a b -o timeo=15,soft"), 0);
+	cr_assert_eq(o.soft_ms, 1500);
+	cr_assert_eq(parse(&o, "a b -o timeo=15"), 0);
+	cr_assert_eq(o.soft_ms, 0);
+	cr_assert_eq(parse(&o, "a b -o soft,timeo=0"), -EINVAL);
 	cr_assert_eq(parse(&o, "a b -o soft"), 0);
 	cr_assert_gt(o.soft_ms, 0);
 	cr_assert_eq(parse(&o, "a b -o state_dir=/x,state_dir=/y"), 0);

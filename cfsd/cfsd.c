@@ -127,6 +127,11 @@ static void want(void *ctx, uint32_t fs, uint64_t expected, uint32_t node, void 
 	cluster_fs_want(d->cluster, fs, expected, node, done, done_ctx);
 }
 
+static void order(void *ctx, const struct wire_blob *command, void (*done)(void *done_ctx, int status), void *done_ctx)
+{
+	cluster_order(((struct cfsd *)ctx)->cluster, command, done, done_ctx);
+}
+
 /* ---- copies that were dropped, or destroyed, while this node was away ---- */
 
 static void find_leftovers(struct cfsd *d)
@@ -227,7 +232,7 @@ static int start_cluster(struct cfsd *d)
 
 static int start_files(struct cfsd *d)
 {
-	struct file_service_host host = { open_store, lease_valid, report, change, want, d, is_current, discard_store };
+	struct file_service_host host = { open_store, lease_valid, report, change, want, d, is_current, discard_store, order };
 	struct file_service_conf conf = {
 		.loop = &d->loop,
 		.rpc = d->rpc,

@@ -93,7 +93,12 @@ static int discard_store(void *ctx, uint32_t fs)
 	return host_of(ctx)->discard_store(host_of(ctx)->ctx, fs);
 }
 
-/* Only the first lane gets fs_want. */
+/* Only the first lane gets fs_order and fs_want. */
+static void order(void *ctx, const struct wire_blob *command, void (*done)(void *done_ctx, int status), void *done_ctx)
+{
+	host_of(ctx)->order(host_of(ctx)->ctx, command, done, done_ctx);
+}
+
 static void want(void *ctx, uint32_t fs, uint64_t expected, uint32_t node, void (*done)(void *done_ctx, int status), void *done_ctx)
 {
 	host_of(ctx)->want(host_of(ctx)->ctx, fs, expected, node, done, done_ctx);
@@ -159,7 +164,7 @@ static void change(void *ctx, uint32_t fs, uint64_t expected, uint32_t server, c
 
 static int start_service(struct lane *l, uv_loop_t *loop, struct rpc *rpc)
 {
-	struct file_service_host host = { open_store, lease_valid, report, change, want, l, is_current, discard_store };
+	struct file_service_host host = { open_store, lease_valid, report, change, want, l, is_current, discard_store, order };
 	struct file_service_conf conf = l->all->conf.service;
 
 	conf.loop = loop;

@@ -37,6 +37,8 @@ struct file_service_host {
 	bool (*is_current)(void *ctx, uint64_t version);
 	/* Removes this node's copy, which is closed. 0 or -errno. */
 	int (*discard_store)(void *ctx, uint32_t fs);
+	/* As cluster_order(). */
+	void (*order)(void *ctx, const struct wire_blob *command, void (*done)(void *done_ctx, int status), void *done_ctx);
 };
 
 struct file_service_conf {

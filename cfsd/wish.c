@@ -11,7 +11,7 @@
 #include "cfsd/resync.h"
 #include "cfsd/usage_io.h"
 
-/* Somebody waits until NODE serves FS. */
+/* Somebody waits until NODE serves FS; or, without an FS, for the answer to an order. */
 struct wish {
 	struct file_service *svc;
 	struct rpc_req *rq;
@@ -49,7 +49,8 @@ void wish_config(struct file_service *svc)
 	struct wish *w, *next;
 
 	DL_FOREACH_SAFE(svc->wishes, w, next)
-		check_one(w);
+		if (w->again || w->recorded)
+			check_one(w);
 }
 
 void wish_refuse_all(struct file_service *svc)
@@ -107,6 +108,26 @@ static void on_fs_want(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	*w = (struct wish){ .svc = svc, .rq = rq, .fs = m->fs, .node = m->node, .waits = m->wait };
 	DL_APPEND(svc->wishes, w);
 	propose(w);
+}
+
+static void order_done(void *w, int status)
+{
+	answer(w, status);
+}
+
+static void on_fs_order(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	struct file_service *svc = ctx;
+	struct wish *w = malloc(sizeof(*w));
+
+	(void)conn;
+	if (!w) {
+		rpc_reply(rq, -ENOMEM, NULL);
+		return;
+	}
+	*w = (struct wish){ .svc = svc, .rq = rq };
+	DL_APPEND(svc->wishes, w);
+	svc->host.order(svc->host.ctx, &((const struct msg_fs_order_req *)msg)->command, order_done, w);
 }
 
 /* ---- how it is ---- */
@@ -178,5 +199,6 @@ static void on_fs_stat(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 void wish_handle(struct file_service *svc)
 {
 	rpc_handle(svc->conf.rpc, MSG_fs_want, on_fs_want, svc);
+	rpc_handle(svc->conf.rpc, MSG_fs_order, on_fs_order, svc);
 	rpc_handle(svc->conf.rpc, MSG_fs_stat, on_fs_stat, svc);
 }

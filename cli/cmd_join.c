@@ -3,18 +3,21 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/args.h"
+#include "cli/ask.h"
 #include "cli/cmd.h"
 #include "cli/mount_point.h"
 #include "cluster/pid_max.h"
 #include "cluster/token.h"
 #include "wire/errors.h"
 
-enum { JOIN_MS = 15000 };
+enum { JOIN_MS = 15000, WITNESS_TRIES = 3, WITNESS_PAUSE_US = 300000 };
 
 struct args {
 	const char *name, *address, *where, *token;
+	bool witness;
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -27,6 +30,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case 'a':
 		a->address = arg;
+		return 0;
+	case 'w':
+		a->witness = true;
 		return 0;
 	case ARGP_KEY_ARG:
 		if (state->arg_num > 1)
@@ -122,11 +128,34 @@ static const char *read_token(void)
 	return line;
 }
 
+/* The node is not up yet, so it has not been given a copy. */
+static int become_witness(void)
+{
+	struct cli_node n;
+	int r = cli_node_load("join", &n);
+
+	if (r < 0)
+		return r;
+	/* Those who have not heard of the new node yet refuse it. */
+	for (int i = 0; i < WITNESS_TRIES; i++) {
+		r = cli_order(&n, CMD_node_set_use, &(struct cmd_node_set_use){ n.id.id, NODE_WITNESS });
+		if (r >= 0)
+			break;
+		usleep(WITNESS_PAUSE_US);
+	}
+	if (r < 0)
+		fprintf(stderr, "cfs join: %s has joined, but is no witness yet (%s): say cfs fs witness %s before cfsd is started\n", n.id.name,
+			wire_error_text(r), n.id.name);
+	cli_node_release(&n);
+	return r;
+}
+
 int cmd_join(int argc, char **argv)
 {
 	static const struct argp_option options[] = {
 		{ "name", 'n', "NAME", 0, "The node's name [the host's]", 0 },
 		{ "address", 'a', "HOST[:PORT]", 0, "Where other nodes reach this one [its first address, port 7480]", 0 },
+		{ "witness", 'w', NULL, 0, "It votes, and stores nothing", 0 },
 		{ 0 },
 	};
 	struct args a = { 0 };
@@ -156,7 +185,9 @@ int cmd_join(int argc, char **argv)
 		return 1;
 	}
 	cli_mount_point_protect("join");
-	printf("%s is node %u of cluster %s. Now start cfsd.\n", id.name, id.id, id.cluster_name);
+	if (a.witness && become_witness() < 0)
+		return 1;
+	printf("%s is node %u of cluster %s%s. Now start cfsd.\n", id.name, id.id, id.cluster_name, a.witness ? ", a witness" : "");
 	if (!pid_max_all_fit("/proc", id.pid_bits, why))
 		fprintf(stderr, "cfs join: cfsd will not start yet: %s\n", why);
 	return 0;

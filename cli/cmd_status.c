@@ -59,10 +59,10 @@ static void print_json(const struct view *v)
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		const struct config_node *n = &c->nodes[i];
 
-		json_array_append_new(nodes, json_pack("{s:s, s:i, s:s, s:s, s:i, s:b, s:b}", "name", n->name, "id", (int)n->id,
+		json_array_append_new(nodes, json_pack("{s:s, s:i, s:s, s:s, s:i, s:b, s:b, s:s}", "name", n->name, "id", (int)n->id,
 						       "state", state_of(v, i), "host", n->host, "port",
 						       (int)n->port, "voter", (int)n->voter, "disk_full",
-						       (int)n->disk_full));
+						       (int)n->disk_full, "use", node_use_name(n->use)));
 	}
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		const struct config_fs *fs = &c->fs[i];
@@ -154,8 +154,8 @@ static void print_words(const struct view *v)
 		char address[CONFIG_ADDRESS_MAX + 16];
 
 		snprintf(address, sizeof(address), strchr(n->host, ':') ? "[%s]:%u" : "%s:%u", n->host, n->port);
-		printf("%-16s %4u %-10s %-24s %s\n", n->name, n->id, state_of(v, i), address,
-		       n->voter ? "yes" : "no");
+		printf("%-16s %4u %-10s %-24s %s", n->name, n->id, state_of(v, i), address, n->voter ? "yes" : "no");
+		printf(n->use == NODE_STORES ? "\n" : " (%s)\n", node_use_name(n->use));
 	}
 	printf("\n%-16s %-16s %6s %s\n", "FILESYSTEM", "SERVER", "EPOCH", "IN SYNC (OF)");
 	for (size_t i = 0; i < c->nr_fs; i++) {

@@ -64,15 +64,17 @@ int mounted_path(const char *fs, char ret_path[PATH_MAX])
 	return 0;
 }
 
-int mounted_top(const char *fs, char ret_dir[2 * PATH_MAX])
+int mounted_place(const char *fs, char ret_dir[2 * PATH_MAX])
 {
 	char path[PATH_MAX];
-	int r = find_mount(fs, "", ret_dir, 2 * PATH_MAX);
+	int r = mounted_path(fs, path);
 
-	if (r == 0)
-		return 0;
-	r = mounted_path(fs, path);
 	return r < 0 ? r : find_mount("root", path, ret_dir, 2 * PATH_MAX);
+}
+
+int mounted_top(const char *fs, char ret_dir[2 * PATH_MAX])
+{
+	return find_mount(fs, "", ret_dir, 2 * PATH_MAX) == 0 ? 0 : mounted_place(fs, ret_dir);
 }
 
 int mounted_below_root(const char *path, const char **ret_rest)

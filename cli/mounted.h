@@ -11,7 +11,9 @@
 int mounted_control(char ret_dir[PATH_MAX]);
 /* Where FS appears below the root filesystem. -ENODATA: nowhere yet. */
 int mounted_path(const char *fs, char ret_path[PATH_MAX]);
-/* Where the root of FS is on this machine. */
+/* The same on this machine, in a mount of the whole tree. */
+int mounted_place(const char *fs, char ret_dir[2 * PATH_MAX]);
+/* Where the root of FS is on this machine, in any mount. */
 int mounted_top(const char *fs, char ret_dir[2 * PATH_MAX]);
 /* The filesystem that PATH is in. -EXDEV: none of the cluster's. */
 int mounted_fs(const char *path, char ret_fs[CONFIG_NAME_MAX]);

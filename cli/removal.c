@@ -38,13 +38,13 @@ static void explain(const char *verb, const struct cli_node *n, const struct con
 		fprintf(stderr, "cfs %s: node %s holds the last in-sync copy of filesystem", verb, name);
 		if (c)
 			print_filesystems(c, id, true);
-		fprintf(stderr, ": start it, and remove it when cfs status shows another node in sync\n");
+		fprintf(stderr, ": start it, and remove it when cfs status shows another node in sync; if it will never start again, see cfs fs give-up\n");
 		break;
 	case -EAGAIN:
 		fprintf(stderr, "cfs %s: node %s still counts as an in-sync copy of filesystem", verb, name);
 		if (c)
 			print_filesystems(c, id, false);
-		fprintf(stderr, ": no other node that has one is up to take over\n");
+		fprintf(stderr, ": no other node that has one is up to take over, or all have lost power; if it will never start again, see cfs fs give-up\n");
 		break;
 	default:
 		cli_explain(verb, n, err);

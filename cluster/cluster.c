@@ -267,6 +267,7 @@ struct fs_change {
 	union {
 		struct cmd_fs_change change;
 		struct cmd_fs_want want;
+		struct wire_blob order; /* of type 0; its bytes follow the struct */
 	} cmd;
 	cluster_done done;
 	void *ctx;
@@ -447,10 +448,12 @@ static void change_start(void *arg)
 {
 	struct fs_change *f = arg;
 
-	if (f->cl->store)
+	if (!f->cl->store)
+		change_done(f, -ESHUTDOWN, 0);
+	else if (f->type)
 		propose_cmd(f->cl, f->type, &f->cmd, change_done, f);
 	else
-		change_done(f, -ESHUTDOWN, 0);
+		propose_order(f->cl, &f->cmd.order, change_done, f);
 }
 
 static void post_change(struct fs_change *f)
@@ -471,6 +474,18 @@ void cluster_fs_change(struct cluster *cl, uint32_t fs, uint64_t expected, uint3
 	f->cmd.change = (struct cmd_fs_change){ .fs = fs, .expected = expected, .server = server };
 	f->cmd.change.in_sync.n = (uint32_t)nr_in_sync;
 	memcpy(f->cmd.change.in_sync.v, in_sync, nr_in_sync * sizeof(*in_sync));
+	post_change(f);
+}
+
+void cluster_order(struct cluster *cl, const struct wire_blob *command, cluster_done done, void *ctx)
+{
+	struct fs_change *f = malloc(sizeof(*f) + command->len);
+
+	if (!f)
+		abort();
+	*f = (struct fs_change){ .cl = cluster_ref(cl), .cmd.order = { f + 1, command->len }, .done = done, .ctx = ctx };
+	if (command->len)
+		memcpy(f + 1, command->p, command->len);
 	post_change(f);
 }
 

@@ -66,5 +66,7 @@ void cluster_fs_change(struct cluster *cl, uint32_t fs, uint64_t expected, uint3
 		       size_t nr_in_sync, cluster_done done, void *ctx);
 /* An administrator wants NODE to serve FS (0: whoever does), if its epoch is EXPECTED. */
 void cluster_fs_want(struct cluster *cl, uint32_t fs, uint64_t expected, uint32_t node, cluster_done done, void *ctx);
+/* An administrator's COMMAND, encoded; it is copied. */
+void cluster_order(struct cluster *cl, const struct wire_blob *command, cluster_done done, void *ctx);
 
 #endif

@@ -201,6 +201,15 @@ bool config_fs_is_leaving(const struct config *c, const struct config_fs *fs, ui
 	return config_fs_is_member(fs, node) && (has_id(fs->leaving, fs->nr_leaving, node) || !config_node_stores(c, node));
 }
 
+const char *config_fs_copy_state(const struct config *c, const struct config_fs *fs, uint32_t node)
+{
+	const struct config_node *n = config_node_by_id(c, node);
+
+	if (!n || n->state != NODE_UP)
+		return "down";
+	return node == fs->server ? "serves" : config_fs_in_sync(fs, node) ? "in-sync" : "copying";
+}
+
 bool config_fs_was_destroyed(const struct config *c, uint32_t id)
 {
 	return id && id <= c->last_fs_id && !config_fs_by_id(c, id);

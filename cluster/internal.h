@@ -196,6 +196,8 @@ void raft_io_serve(struct cluster *cl);
 /* ---- propose.c ---- */
 void propose(struct cluster *cl, const void *cmd, size_t len, propose_done done, void *ctx);
 void propose_cmd(struct cluster *cl, enum config_cmd type, const void *cmd, propose_done done, void *ctx);
+/* Only what an administrator may command; else -EPERM. */
+void propose_order(struct cluster *cl, const struct wire_blob *command, propose_done done, void *ctx);
 /* Entry INDEX, TERM was applied with RESULT. */
 void propose_applied(struct cluster *cl, uint64_t index, uint64_t term, int result);
 /* What is in our log may or may not come to pass. */

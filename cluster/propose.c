@@ -312,6 +312,14 @@ static void serve_propose(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, 
 
 /* ---- from administrators ---- */
 
+void propose_order(struct cluster *cl, const struct wire_blob *command, propose_done done, void *ctx)
+{
+	if (is_an_order(command))
+		propose(cl, command->p, command->len, done, ctx);
+	else
+		done(ctx, -EPERM, 0);
+}
+
 static void order_done(void *rq, int status, uint32_t result)
 {
 	rpc_reply(rq, status, &(struct msg_order_rep){ result });
@@ -319,13 +327,8 @@ static void order_done(void *rq, int status, uint32_t result)
 
 static void serve_order(void *cl, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
-	const struct msg_order_req *req = msg;
-
 	(void)conn;
-	if (is_an_order(&req->command))
-		propose(cl, req->command.p, req->command.len, order_done, rq);
-	else
-		rpc_reply(rq, -EPERM, NULL);
+	propose_order(cl, &((const struct msg_order_req *)msg)->command, order_done, rq);
 }
 
 void propose_serve(struct cluster *cl)

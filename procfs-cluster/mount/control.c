@@ -23,8 +23,9 @@ struct control {
 	enum tree_id id;
 	struct msg_proc_control_req req;
 	struct msg_fs_want_req want;
+	struct msg_fs_order_req order;
 	struct msg_quota_set_req quota;
-	char argument[WIRE_STR_MAX + 1]; /* of req; the path of quota */
+	char argument[WIRE_STR_MAX + 1]; /* of req; the path of quota; the bytes of order */
 	bool again;
 	uv_timer_t retry; /* its data: set when it was begun */
 	unsigned tries;
@@ -237,6 +238,43 @@ static int parse_server(const struct config *config, const struct tree_node *nod
 	return 0;
 }
 
+static int encode_order(struct control *c, enum config_cmd type, const void *cmd)
+{
+	struct wire_writer w;
+	int r;
+
+	wire_writer_init(&w);
+	r = config_cmd_encode(&w, type, cmd);
+	if (!r)
+		c->order.command = (struct wire_blob){ memcpy(c->argument, w.buf, w.len), (uint32_t)w.len };
+	wire_writer_release(&w);
+	return r;
+}
+
+/* "add NODE", "remove NODE", or how many. */
+static int parse_copies(const struct config *config, const struct tree_node *node, const char *buf, size_t len, struct control *c)
+{
+	struct text t = text_of(buf, len), line, verb, word = { 0 }, more;
+	char name[CONFIG_NAME_MAX];
+	const struct config_node *n;
+	uint64_t copies;
+
+	if (!text_line(&t, &line) || text_len(t) || !text_word(&line, &verb))
+		return -EINVAL;
+	if (!text_word(&line, &word)) {
+		if (!text_u64(verb, &copies) || copies > CONFIG_MEMBERS_MAX)
+			return -EINVAL;
+		return encode_order(c, CMD_fs_set_copies, &(struct cmd_fs_set_copies){ node->cpid, (uint8_t)copies });
+	}
+	snprintf(name, sizeof(name), "%.*s", (int)text_len(word), word.p);
+	n = text_word(&line, &more) || text_len(word) >= sizeof(name) ? NULL : config_node_called(config, name);
+	if (n && text_is(verb, "remove"))
+		return encode_order(c, CMD_fs_place, &(struct cmd_fs_place){ node->cpid, .remove = n->id });
+	if (!n || !text_is(verb, "add"))
+		return -EINVAL;
+	return n->state == NODE_UP ? encode_order(c, CMD_fs_place, &(struct cmd_fs_place){ node->cpid, .add = n->id }) : -EHOSTDOWN;
+}
+
 /* ---- all ---- */
 
 static int parse(struct control *c, const struct tree_node *node, const struct config *config, const char *buf, size_t len)
@@ -244,6 +282,8 @@ static int parse(struct control *c, const struct tree_node *node, const struct c
 	switch ((int)node->id) {
 	case TREE_FS_SERVER:
 		return parse_server(config, node, buf, len, c);
+	case TREE_FS_COPIES:
+		return parse_copies(config, node, buf, len, c);
 	case TREE_FS_QUOTA:
 		return quota_text_parse(text_of(buf, len), c->argument, &c->quota);
 	default:
@@ -259,6 +299,9 @@ static void ask(struct control *c, const struct tree_node *node, uint32_t uid)
 	switch ((int)node->id) {
 	case TREE_FS_SERVER:
 		remote_call(c->fs->remote, h->node_id, MSG_fs_want, &c->want, 0, fs_answered, c);
+		break;
+	case TREE_FS_COPIES:
+		remote_call(c->fs->remote, h->node_id, MSG_fs_order, &c->order, 0, fs_answered, c);
 		break;
 	case TREE_FS_QUOTA:
 		c->quota.cred.uid = uid;

@@ -76,5 +76,6 @@ void show_quota(struct show *s);
 void show_quota_check(struct show *s);
 void show_fs_path(struct show *s);
 void show_fs_status(struct show *s);
+void show_fs_stats(struct show *s);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Files of nodes, of all of them together, and of the reader's own. */
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "cluster/cpid.h"
@@ -88,6 +89,17 @@ static int put_fs(const struct show *s, const struct config *c, struct wire_writ
 	return text_printf(out, "%s\n", f->server ? show_node_name(s->fs, f->server, buf) : "none");
 }
 
+static int put_copies(const struct show *s, const struct config *c, struct wire_writer *out)
+{
+	const struct config_fs *f = config_fs_by_id(c, s->node.cpid);
+	char buf[16];
+
+	for (size_t i = 0; f && i < f->nr_members; i++)
+		text_printf(out, "%s %s%s\n", show_node_name(s->fs, f->members[i], buf), config_fs_copy_state(c, f, f->members[i]),
+			    config_fs_is_leaving(c, f, f->members[i]) ? " leaving" : "");
+	return f ? out->err : -ENOENT;
+}
+
 void show_text(struct show *s)
 {
 	const struct config *c = s->fs->host->config(s->fs->host->ctx);
@@ -120,6 +132,9 @@ void show_text(struct show *s)
 	case SHOW_TEXT_FS_SERVER:
 		r = put_fs(s, c, &s->out);
 		break;
+	case SHOW_TEXT_FS_COPIES:
+		r = put_copies(s, c, &s->out);
+		break;
 	}
 	show_end(s, r);
 }
@@ -148,7 +163,23 @@ static void server_told(void *ctx, int status, const void *rep_)
 		show_end(s, text_printf(&s->out, "%s\n", rep->status));
 }
 
-void show_fs_status(struct show *s)
+static void stats_told(void *ctx, int status, const void *rep_)
+{
+	const struct msg_fs_stat_rep *rep = rep_;
+	struct show *s = ctx;
+	char buf[16];
+
+	if (status < 0 || !rep->usage.files) {
+		show_end(s, status == -ENOENT ? status : -EHOSTDOWN);
+		return;
+	}
+	text_printf(&s->out, "bytes %" PRIu64 "\nfiles %" PRIu64 "\nrequests_per_second %" PRIu32 "\n", rep->usage.bytes, rep->usage.files, rep->usage.load);
+	text_printf(&s->out, "caller %s\ncaller_percent %u\n", rep->usage.caller ? show_node_name(s->fs, rep->usage.caller, buf) : "none",
+		    rep->usage.caller_percent);
+	show_end(s, text_printf(&s->out, "disk_used %" PRIu64 "\ndisk_size %" PRIu64 "\nepoch %" PRIu64 "\n", rep->used, rep->size, rep->epoch));
+}
+
+static void ask_server(struct show *s, rpc_done done)
 {
 	const struct config_fs *f = config_fs_by_id(s->fs->host->config(s->fs->host->ctx), s->node.cpid);
 
@@ -157,6 +188,15 @@ void show_fs_status(struct show *s)
 		return;
 	}
 	s->req.stat.fs = f->id;
-	remote_call(s->fs->remote, f->server ? f->server : s->fs->host->node_id, MSG_fs_stat, &s->req.stat, STATUS_MS, server_told,
-		    s);
+	remote_call(s->fs->remote, f->server ? f->server : s->fs->host->node_id, MSG_fs_stat, &s->req.stat, STATUS_MS, done, s);
+}
+
+void show_fs_status(struct show *s)
+{
+	ask_server(s, server_told);
+}
+
+void show_fs_stats(struct show *s)
+{
+	ask_server(s, stats_told);
 }

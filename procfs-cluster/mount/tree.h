@@ -31,6 +31,7 @@ enum show_text_arg {
 	SHOW_TEXT_NODENUM,
 	SHOW_TEXT_PID_BITS,
 	SHOW_TEXT_FS_SERVER,
+	SHOW_TEXT_FS_COPIES,
 };
 
 enum tree_id {

@@ -53,8 +53,10 @@ is 0 "$cfs" --version
 is 2 "$cfs"
 is 2 "$cfs" no-such-verb
 for args in "status extra" "token extra" "leave extra" "sync a b" "remove" "remove a b" "join a" "join a b c" "migrate 1" "migrate x node" \
-	"migrate -1 node" "run" "run --node" "fs" "fs list x" "fs move root" "fs move root a b" "fs move root a --cancel" "fs drop root" \
-	"fs set root" "fs set root ack=disk" "fs set root ack=node --json" \
+	"migrate -1 node" "run" "run --node" "fs" "fs list x" "fs move root" "fs move root a --cancel" "fs drop root" \
+	"fs show" "fs rename a" "fs destroy" "fs destroy a b" "fs copies add node1" "fs copies drop a node1" "fs policy always" "fs balance now" \
+	"fs create a --at /x --copies 9" "fs create a --at /x --copies 0" "fs give-up" "fs witness" "fs list --force" "fs set root rate=1" \
+	"drain" "drain a b" "drain a --deadline soon" "fs set root" "fs set root ack=disk" "fs set root ack=node --json" \
 	"quota" "quota set" "quota set 10G" "quota nothing" "quota show 1" "quota set --user 1 x" "quota grace" \
 	"init extra" "init --address not/an.address" "join node: token"; do
 	# shellcheck disable=SC2086  # words

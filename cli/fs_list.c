@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* cfs fs list, show. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/fs.h"
+#include "cli/mounted.h"
+#include "cli/printable.h"
+#include "cli/units.h"
+#include "cluster/junction.h"
+#include "common/cleanup.h"
+
+/* NULL: it is not known. */
+static const char *path_of(const struct config_fs *fs, char buf[4 * PATH_MAX])
+{
+	char raw[PATH_MAX];
+
+	return fs->id == JUNCTION_ROOT_FS ? "/" : mounted_path(fs->name, raw) ? NULL : printable(raw, buf, 4 * PATH_MAX);
+}
+
+static const char *ack_of(const struct config_fs *fs)
+{
+	return fs->ack_copies ? "copies" : "node";
+}
+
+static size_t copies_due(const struct cli_node *n, const struct config_fs *fs)
+{
+	PLACEMENT_SCOPE(p);
+
+	return placement_init(&p, n->config, NULL, NULL, NULL) < 0 ? fs->copies : placement_due(&p, fs);
+}
+
+/* ---- JSON ---- */
+
+static json_t *names(const struct cli_node *n, const uint32_t *ids, size_t nr)
+{
+	json_t *a = json_array();
+
+	for (size_t i = 0; i < nr; i++)
+		json_array_append_new(a, json_string(fs_node_name(n, ids[i])));
+	return a;
+}
+
+static json_t *members_json(const struct cli_node *n, const struct config_fs *fs)
+{
+	json_t *a = json_array();
+
+	for (const uint32_t *id = fs->members; id < fs->members + fs->nr_members; id++)
+		json_array_append_new(a, json_pack("{s:s, s:s, s:b}", "node", fs_node_name(n, *id), "state", config_fs_copy_state(n->config, fs, *id),
+						   "leaving", config_fs_is_leaving(n->config, fs, *id)));
+	return a;
+}
+
+static void add_stat(const struct cli_node *n, json_t *o, const struct msg_fs_stat_rep *st)
+{
+	const struct wire_usage *u = &st->usage;
+
+	json_object_update_new(o, json_pack("{s:I, s:I, s:s}", "used", (json_int_t)st->used, "size", (json_int_t)st->size, "status", st->status));
+	if (u->fs)
+		json_object_update_new(o, json_pack("{s:I, s:I, s:i, s:s?, s:i}", "bytes", (json_int_t)u->bytes, "files", (json_int_t)u->files, "load",
+						    (int)u->load, "caller", u->caller ? fs_node_name(n, u->caller) : NULL, "caller_percent",
+						    u->caller_percent));
+}
+
+static json_t *fs_json(const struct cli_node *n, const struct usages *all, const struct config_fs *fs)
+{
+	_cleanup_free_ struct msg_fs_stat_rep *st = fs_ask_stat(n, fs->server, fs->id);
+	char path[4 * PATH_MAX], waits[FS_LINE_MAX];
+	json_t *o = json_pack("{s:s, s:o?, s:s?, s:o, s:s?, s:s, s:I}", "name", fs->name, "path", json_string(path_of(fs, path)), "server",
+			      fs->server ? fs_node_name(n, fs->server) : NULL, "in_sync", names(n, fs->in_sync, fs->nr_in_sync), "wanted",
+			      fs->want ? fs_node_name(n, fs->want) : NULL, "ack", ack_of(fs), "epoch", (json_int_t)fs->epoch);
+
+	fs_describe(n, all, fs, waits);
+	json_object_update_new(o, json_pack("{s:i, s:i, s:o, s:s?}", "copies", fs->copies, "copies_due", (int)copies_due(n, fs), "members",
+					    members_json(n, fs), "pending", *waits ? waits : NULL));
+	json_object_set_new(o, "rate", !fs->rate ? json_null() : json_integer(fs->rate == CONFIG_RATE_ANY ? 0 : (json_int_t)fs->rate));
+	if (st)
+		add_stat(n, o, st);
+	return o;
+}
+
+/* ---- list ---- */
+
+#define LIST_FORMAT "%-*s %-20s %-10s %-6s %-18s %-6s %9s %7s"
+
+static void fs_line(const struct cli_node *n, const struct usages *all, const struct config_fs *fs, int width)
+{
+	const struct wire_usage *u = usages_find(all, fs->id, fs->server);
+	char in_sync[CONFIG_MEMBERS_MAX * CONFIG_NAME_MAX + 1] = "-", used[UNITS_LEN], files[UNITS_LEN], copies[48];
+	char buf[4 * PATH_MAX], waits[FS_LINE_MAX];
+	const char *path = path_of(fs, buf);
+	size_t len = 0;
+
+	for (size_t i = 0; i < fs->nr_in_sync; i++)
+		len += (size_t)snprintf(in_sync + len, sizeof(in_sync) - len, "%s%s", i ? "," : "", fs_node_name(n, fs->in_sync[i]));
+	snprintf(copies, sizeof(copies), "%zu/%zu", fs->nr_in_sync, copies_due(n, fs));
+	fs_describe(n, all, fs, waits);
+	printf(LIST_FORMAT "%s%s\n", width, fs->name, path ? path : "-", fs_node_name(n, fs->server), copies, in_sync, ack_of(fs),
+	       u ? units_size(u->bytes, used) : "-", u ? units_count(u->files, files) : "-", *waits ? "  " : "", waits);
+}
+
+int fs_list(struct cli_node *n, const struct fs_args *a)
+{
+	const struct config *c = n->config;
+	json_t *list = a->json ? json_array() : NULL;
+	struct usages all;
+	size_t width = 10;
+
+	fs_ask_usages(n, &all);
+	for (size_t i = 0; i < c->nr_fs; i++)
+		width = strlen(c->fs[i].name) > width ? strlen(c->fs[i].name) : width;
+	if (!list)
+		printf(LIST_FORMAT "\n", (int)width, "NAME", "PATH", "SERVER", "COPIES", "IN-SYNC", "ACK", "USED", "FILES");
+	for (size_t i = 0; i < c->nr_fs; i++) {
+		if (list)
+			json_array_append_new(list, fs_json(n, &all, &c->fs[i]));
+		else
+			fs_line(n, &all, &c->fs[i], (int)width);
+	}
+	if (list)
+		fs_print_json(list);
+	free(all.v);
+	return 0;
+}
+
+/* ---- show ---- */
+
+static void show_use(const struct cli_node *n, const struct wire_usage *u)
+{
+	char bytes[UNITS_LEN], files[UNITS_LEN];
+
+	printf("used     %s in %s files and directories\n", units_size(u->bytes, bytes), units_count(u->files, files));
+	printf("load     %u requests a second", u->load);
+	if (u->caller)
+		printf(", %u %% from %s", u->caller_percent, fs_node_name(n, u->caller));
+	puts("");
+}
+
+static void show_copies(const struct cli_node *n, const struct usages *all, const struct config_fs *fs)
+{
+	char used[UNITS_LEN], size[UNITS_LEN];
+
+	printf("copies   %zu in sync, of %u%s\n", fs->nr_in_sync, fs->copies, copies_due(n, fs) < fs->copies ? " once there are nodes enough" : "");
+	for (const uint32_t *id = fs->members; id < fs->members + fs->nr_members; id++) {
+		const struct wire_usage *disk = usages_find(all, 0, *id);
+
+		printf("         %-10s %-8s", fs_node_name(n, *id), config_fs_copy_state(n->config, fs, *id));
+		if (disk && disk->size)
+			printf(" disk %s of %s", units_size(disk->bytes, used), units_size(disk->size, size));
+		puts(config_fs_is_leaving(n->config, fs, *id) ? " (leaving)" : "");
+	}
+	printf("rate     %s%s\n", !fs->rate ? "default" : fs->rate == CONFIG_RATE_ANY ? "none" : units_size(fs->rate, size),
+	       fs->rate && fs->rate != CONFIG_RATE_ANY ? " a second" : "");
+}
+
+static void show_words(const struct cli_node *n, const struct usages *all, const struct config_fs *fs)
+{
+	_cleanup_free_ struct msg_fs_stat_rep *st = fs_ask_stat(n, fs->server, fs->id);
+	char buf[4 * PATH_MAX], waits[FS_LINE_MAX];
+	const char *path = path_of(fs, buf);
+
+	printf("name     %s\npath     %s\n", fs->name, path ? path : "-");
+	if (st)
+		printf("server   %s\n", st->status);
+	else
+		printf("server   %s does not answer\n", fs_node_name(n, fs->server));
+	if (st && st->usage.fs)
+		show_use(n, &st->usage);
+	show_copies(n, all, fs);
+	printf("ack      %s\n", ack_of(fs));
+	fs_describe(n, all, fs, waits);
+	if (*waits)
+		printf("pending  %s\n", waits);
+}
+
+int fs_show(struct cli_node *n, const struct fs_args *a)
+{
+	const struct config_fs *fs = fs_find(n, a->words[0]);
+	struct usages all;
+
+	if (!fs)
+		return 1;
+	fs_ask_usages(n, &all);
+	if (a->json)
+		fs_print_json(fs_json(n, &all, fs));
+	else
+		show_words(n, &all, fs);
+	free(all.v);
+	return 0;
+}

@@ -3,9 +3,10 @@
 #
 # Real daemons, programs on every node, and everything that can break, at random.
 #
-#   torture.sh [--minutes M] [--seed S] [--nodes N] [--ack copies] [--fault NAME]...   default: half a minute, 3 nodes, all faults
+#   torture.sh [--minutes M] [--seed S] [--nodes N] [--filesystems F] [--ack copies] [--fault NAME]...
 #
-# The first three nodes' programs have a filesystem each, with three servers; they meet in the root filesystem.
+# By default: half a minute, 3 nodes, 3 filesystems, all faults. Each filesystem has a program, and they are dealt out to the nodes; all
+# meet in the root filesystem.
 # Each program keeps a diary outside of the cluster (tests/lib/diary.py).  What was acknowledged must be there, each change
 # once; after a loss of power of all nodes what was synced.  No call fails, none takes a minute, and what one node was told
 # another has written, it reads.  The exception is a program whose own node dies, or is cut off or stands still for over a second: it may
@@ -13,12 +14,13 @@
 # there is no exception.  The seed decides which faults come when; what they meet depends on the machine.
 . "$(dirname "$0")/../lib/functions.sh"
 
-minutes=0.5 seed=$RANDOM count=3 ack=node faults=()
+minutes=0.5 seed=$RANDOM count=3 trees=3 ack=node faults=()
 while [[ $# -gt 0 ]]; do
 	case $1 in
 	--minutes) minutes=$2 ;;
 	--seed) seed=$2 ;;
 	--nodes) count=$2 ;;
+	--filesystems) trees=$2 ;;
 	--ack) ack=$2 ;;
 	--fault) faults+=("$2") ;;
 	*) echo "torture.sh: $1 is unknown" >&2; exit 2 ;;
@@ -35,7 +37,11 @@ diary=$CFS_SRCDIR/tests/lib/diary.py
 out=$(mktemp -d -p /var/tmp)	# every node sees it, and no fault touches it
 mkdir "$out/meet"
 mapfile -t nodes < <(seq -f 'node%g' "$count")
-filesystems=(root)
+filesystems=(root) drained='' changed=''
+# Programs and their directories are called as their node is, the further ones with a letter behind: node1, node2, node1b.
+programs=("${nodes[@]}") letters=({a..z})
+for ((i = count; i < trees; i++)); do programs+=("${nodes[i % count]}${letters[i / count]}"); done
+programs_on() { printf '%s\n' "${programs[@]}" | grep -x "$1[a-z]\?"; }	# NODE
 declare -A workers=() met=()
 RANDOM=$seed
 
@@ -73,13 +79,28 @@ pause() { sleep "$((RANDOM % $1)).$((RANDOM % 10))"; }	# up to $1 seconds
 ask_any() { local n; for n in "${nodes[@]}"; do ON_LIMIT=10 says "$n" "$1" 2>/dev/null && return; done; return 1; }
 server() { ask_any "[f['server'] for f in s['filesystems'] if f['name'] == '$1'][0]"; }	# FILESYSTEM
 leader() { ask_any "s['leader']"; }
-in_sync() { [[ $(ask_any '{len(f["in_sync"]) for f in s["filesystems"]}') == "{$copies}" ]]; }
+in_sync() { [[ $(ask_any '{len(f[k]) for f in s["filesystems"] for k in ("in_sync", "members")}') == "{$copies}" ]]; }
+order() { eventually 120 "cfs $*" on node1 cfs "$@" >/dev/null; }
 
-# Failovers gather the filesystems on few nodes: each gets a server of its own again.
+# What the last drain or change of copies has asked for is taken back.
+undo_placing()
+{
+	[[ -z $drained ]] || order drain --undo "$drained" --no-wait
+	[[ -z $changed ]] || order fs set "$changed" "copies=$copies" --no-wait
+	drained='' changed=''
+}
+all_in_sync() { undo_placing; eventually 120 "all copies are in sync" in_sync; }
+
+# Failovers gather the filesystems on few nodes: each gets a server of its own again, or they are balanced.
 spread()
 {
 	local i
-	eventually 120 "all copies are in sync" in_sync
+	all_in_sync
+	if ((${#filesystems[@]} > count)); then
+		step "the filesystems are balanced"
+		order fs balance --apply
+		return
+	fi
 	[[ $(ask_any 'len({f["server"] for f in s["filesystems"]})') != "${#filesystems[@]}" ]] || return 0
 	step "the filesystems are spread"
 	for i in "${!filesystems[@]}"; do
@@ -89,23 +110,23 @@ spread()
 
 # ---- the programs ------------------------------------------------------------------------------
 
-start_worker() # NODE [--lost | --died]
+start_worker() # PROGRAM [--lost | --died]
 {
-	"$CFS_SRCDIR/tests/lab" exec "$1" -- "$diary" work "/cluster/$1" "$out/$1.diary" --meet "$out/meet" --seed "$RANDOM" "${@:2}" \
+	"$CFS_SRCDIR/tests/lab" exec "${1%[a-z]}" -- "$diary" work "/cluster/$1" "$out/$1.diary" --meet "$out/meet" --seed "$RANDOM" "${@:2}" \
 		>>"$out/$1.out" 2>>"$out/$1.err" </dev/null &
 	workers[$1]=$!
 }
 
-signal_worker() # NODE SIGNAL
+signal_worker() # PROGRAM SIGNAL
 {
-	on "$1" pkill "-$2" -f "^python3 $diary work" || true
+	on "${1%[a-z]}" pkill "-$2" -f "^python3 $diary work /cluster/$1 " || true
 	wait "${workers[$1]}" 2>/dev/null || [[ $2 == KILL ]] || return 1
 }
 
 workers_are_well()
 {
 	local n
-	for n in "${nodes[@]}"; do
+	for n in "${programs[@]}"; do
 		kill -0 "${workers[$n]}" 2>/dev/null && [[ ! -s $out/$n.err ]] || { cat "$out"/*.err >&2; fail "the program on $n ended"; }
 	done
 }
@@ -115,7 +136,7 @@ has_moved() { workers_are_well; [[ $(written "$1") != "$2" ]]; }
 all_go_on()
 {
 	local n before
-	for n in "${nodes[@]}"; do
+	for n in "${programs[@]}"; do
 		before=$(written "$out/$n.diary")
 		eventually 60 "the program on $n goes on" has_moved "$out/$n.diary" "$before"
 	done
@@ -124,16 +145,16 @@ all_go_on()
 # These nodes may be fenced from now on, until all_are_back.
 may_lose() # NODE...
 {
-	local n
+	local n p
 	[[ $ack == node ]] || return 0
-	for n; do : >"$out/meet/$n.away"; done
+	for n; do for p in $(programs_on "$n"); do : >"$out/meet/$p.away"; done; done
 }
 
 is_back() { workers_are_well; [[ ! -e $out/meet/$1.back ]]; }
 all_are_back()
 {
 	local n
-	for n in "${nodes[@]}"; do
+	for n in "${programs[@]}"; do
 		[[ -e $out/meet/$n.away ]] || continue
 		: >"$out/meet/$n.back"
 		eventually 60 "the program on $n is back" is_back "$n"
@@ -259,6 +280,28 @@ fault_move()
 	on "$from" timeout -s KILL 0.5 cfs fs move "$fs" "$n" >/dev/null 2>&1 || true
 }
 
+# These two go on while the next ones strike, too. Two copies are left at least.
+fault_drain()
+{
+	undo_placing
+	((count > 2)) || return 0
+	pick drained "${nodes[@]}"
+	step "drain $drained"
+	order drain "$drained" --no-wait
+}
+
+fault_copies()
+{
+	local n how
+	undo_placing
+	((count > 2)) || return 0
+	pick changed "${filesystems[@]}"
+	pick n "${nodes[@]}"
+	how=$(ask_any "'remove' if '$n' in [f for f in s['filesystems'] if f['name'] == '$changed'][0]['members'] else 'add'")
+	step "$how the copy of $changed on $n"
+	order fs copies "$how" "$changed" "$n" --no-wait
+}
+
 fault_mount()
 {
 	local n
@@ -271,18 +314,20 @@ fault_mount()
 # The daemon stands still first, so that it sends nothing more and the program hears of no error.
 fault_client()
 {
-	local n
+	local n p
 	pick_owner n
 	step "$n dies, with its mount and its program"
 	may_lose "$n"
 	on "$n" pkill -STOP -x mount.fuse.cfs
-	disown "${workers[$n]}"
+	for p in $(programs_on "$n"); do disown "${workers[$p]}"; done
 	on "$n" pkill -KILL -f "^python3 $diary work"
 	lab kill "$n"
 	eventually 30 "the program on $n ends" on "$n" sh -c '! pgrep -x python3 >/dev/null'
 	((RANDOM % 2)) || needed_by_another "$n"
 	lab start "$n"
-	if [[ $ack == node ]]; then start_worker "$n" --died; else start_worker "$n"; fi
+	for p in $(programs_on "$n"); do
+		if [[ $ack == node ]]; then start_worker "$p" --died; else start_worker "$p"; fi
+	done
 }
 
 fault_fence()
@@ -305,7 +350,7 @@ fault_fence()
 fault_power()
 {
 	local n
-	eventually 120 "all copies are in sync" in_sync
+	all_in_sync
 	pick n "${nodes[@]}"
 	step "$n loses power"
 	may_lose "$n"	# It stands still while the lab works on its disk.
@@ -318,21 +363,21 @@ fault_power_of_all()
 {
 	local n
 	step "all lose power, with the programs"
-	for n in "${nodes[@]}"; do signal_worker "$n" KILL; done
+	for n in "${programs[@]}"; do signal_worker "$n" KILL; done
 	rm -f "$out"/meet/*
 	lab lose-power "${nodes[@]}" --seed "$RANDOM"
 	for n in "${nodes[@]}"; do lab kill "$n"; done
 	for n in "${nodes[@]}"; do lab start "$n" & done
 	wait_jobs
 	on node1 rm -f /cluster/counter
-	for n in "${nodes[@]}"; do start_worker "$n" --lost; done
+	for n in "${programs[@]}"; do start_worker "$n" --lost; done
 }
 
 # It makes way for the others, where there are enough of them: with fewer copies all is as full as the fullest.
 fault_full()
 {
 	local n
-	eventually 120 "all copies are in sync" in_sync
+	all_in_sync
 	pick n "${nodes[@]}"
 	step "the disk of $n is full"
 	# It fails, and keeps what there was.
@@ -357,8 +402,8 @@ check_counter()
 check_diaries()
 {
 	local n other
-	for n in "${nodes[@]}"; do
-		pick_other other "$n"
+	for n in "${programs[@]}"; do
+		pick_other other "${n%[a-z]}"
 		on "$other" "$diary" verify "/cluster/$n" "$out/$n.diary" || fail "the files of $n, read on $other"
 	done
 }
@@ -368,16 +413,16 @@ main()
 	local end all n fault
 	mapfile -t all < <(declare -F | sed -n 's/^declare -f fault_//p')
 	[[ ${#faults[@]} -gt 0 ]] || faults=("${all[@]}")
-	step "seed $seed, $count nodes, $minutes minutes"
+	step "seed $seed, $count nodes, $trees filesystems, $minutes minutes"
 	lab up "$count" --disk ext4:512m
 	eventually 60 "all copies are in sync" in_sync
-	for n in "${nodes[@]:1:2}"; do
+	for n in "${programs[@]:1:trees - 1}"; do
 		filesystems+=("fs${n#node}")
 		on node1 cfs fs create "${filesystems[-1]}" --at "/cluster/$n"
 	done
 	eventually 60 "all copies are in sync" in_sync
 	for n in "${filesystems[@]}"; do on node1 cfs fs set "$n" "ack=$ack" >/dev/null; done
-	for n in "${nodes[@]}"; do on "$n" mkdir -p "/cluster/$n"; start_worker "$n"; done
+	for n in "${programs[@]}"; do on "${n%[a-z]}" mkdir -p "/cluster/$n"; start_worker "$n"; done
 	for n in "${nodes[@]}"; do
 		eventually 60 "the program on $n has begun" test -e "$out/meet/$n.1"
 		[[ $ack == copies ]] || owns_soon "$n" 50 || fail "the program on $n owns nothing"
@@ -393,8 +438,8 @@ main()
 		all_go_on
 		((RANDOM % 2)) || spread
 	done
-	eventually 120 "all copies are in sync" in_sync
-	for n in "${nodes[@]}"; do signal_worker "$n" TERM || { cat "$out"/*.err >&2; fail "the program on $n"; }; done
+	all_in_sync
+	for n in "${programs[@]}"; do signal_worker "$n" TERM || { cat "$out"/*.err >&2; fail "the program on $n"; }; done
 	check_counter
 	check_diaries
 	[[ $ack == node ]] || must_be "the share of what was owned" "$(owned_share)" 0

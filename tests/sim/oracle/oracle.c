@@ -234,6 +234,8 @@ int __wrap_store_recover(struct store *s, uint64_t epoch)
 	struct state *left;
 	int r;
 
+	if (s != ((struct node *)os_self)->store)
+		return __real_store_recover(s, epoch);
 	check_choice(node, pos);
 	/* A recovery that was killed may have moved the position on already. */
 	if (!recovering[node] || history_find(history, pos))

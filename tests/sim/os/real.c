@@ -112,6 +112,8 @@ static void build(struct run *r)
 	faults_start(r);
 	if (r->scenario.moves)
 		admin_start(r);
+	if (r->scenario.places)
+		placer_start(r);
 	if (r->scenario.plot)
 		plot_start(r);
 }
@@ -119,7 +121,7 @@ static void build(struct run *r)
 /* Nothing strikes but wishes. */
 static bool is_quiet(const struct scenario *sc)
 {
-	if (sc->mishap || sc->full || sc->crashes)
+	if (sc->mishap || sc->full || sc->crashes || sc->places)
 		return false;
 	return !sc->plot && !sc->kills && !sc->stops && !sc->cuts && !sc->freezes && !sc->disks && (!sc->ambush || sc->ambush == AMBUSH_SLOW);
 }
@@ -134,6 +136,8 @@ bool run_is_whole(const struct run *r)
 
 static bool is_together(const struct run *r)
 {
+	if (!placer_is_through(r))
+		return false;
 	if (!programs_are_over(r) || !run_is_whole(r) || r->config->fs[r->config->nr_fs - 1].nr_in_sync < SIM_NODES)
 		return false;
 	for (unsigned i = 1; i < SIM_NODES; i++)
@@ -155,6 +159,8 @@ static void calm_down(struct run *r)
 		sim_fail(&r->sim, "a program still waits for an answer");
 	else if (run_is_whole(r) && oracle_awaits_ships(store_position(node_server(r)->store)))
 		sim_fail(&r->sim, "what a mount has changed does not reach the servers");
+	else if (!placer_is_through(r))
+		sim_fail(&r->sim, "the copies cannot be put back, or those of a destroyed filesystem stay");
 	else if (!is_together(r))
 		sim_fail(&r->sim, "the nodes do not come into sync again");
 }

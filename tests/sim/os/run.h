@@ -91,6 +91,8 @@ struct scenario {
 	bool cuts;    /* of the network */
 	bool freezes; /* of mount daemons */
 	bool moves;   /* another node is to serve, now and then */
+	bool places;  /* copies are added and removed, nodes drained, further filesystems made and destroyed */
+	bool lying_disks; /* keep other bytes of a new copy than they were given, now and then */
 	bool stops;   /* of daemons of nodes, which have others serve before */
 	bool disks;   /* fail now and then when something is to be made durable */
 	bool full;    /* disks are, now and then */
@@ -125,6 +127,7 @@ struct run {
 	bool looker_changes; /* even then: it removes names */
 	bool all_visit; /* owners work in the directory of the looker */
 	uint64_t looker_writes_from; /* not 0: its owners rest until then, and only write afterwards, for which they need no server */
+	bool placed; /* all copies are wanted where they were at first */
 	bool over; /* programs end, nothing strikes any more */
 };
 
@@ -165,6 +168,11 @@ void faults_heal(struct run *r);
 
 /* ---- admin.c ---- */
 void admin_start(struct run *r);
+
+/* ---- placer.c ---- */
+void placer_start(struct run *r);
+/* He has put all back, and nothing is left of what he has destroyed; or there is none. */
+bool placer_is_through(const struct run *r);
 
 /* ---- leftovers.c ---- */
 /* All is calm. Waits until no orphan is left and no hold that its mount does not know of, or fails. */

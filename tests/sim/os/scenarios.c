@@ -36,6 +36,13 @@ static void choose_moves(struct world *w, struct scenario *sc)
 	}
 }
 
+/* A filesystem may have one copy then, so no disk fails or is full: the last copy's ways out of that lose what the oracle cannot judge. */
+static void choose_placing(struct world *w, struct scenario *sc)
+{
+	choose_storm(w, sc);
+	sc->disks = sc->full = false;
+}
+
 /* The works that are about owning have two homes. */
 static void choose_owning(struct world *w, struct scenario *sc)
 {
@@ -55,7 +62,9 @@ static const struct kind {
 	struct scenario given;
 	void (*choose)(struct world *w, struct scenario *sc);
 } kinds[] = {
-	{ "storm", 27, { .plot = PLOT_NONE }, choose_storm },
+	{ "storm", 19, { .plot = PLOT_NONE }, choose_storm },
+	{ "placing", 7, { .places = true }, choose_placing },
+	{ "lying-disks", 1, { .places = true, .lying_disks = true }, NULL },
 	{ "calm", 4, { .plot = PLOT_NONE }, NULL },
 	{ "node-crashes", 2, { .mishap = "node-dies-at-work" }, NULL },
 	{ "flicker", 3, { .mishap = "node-dies-at-work", .power = true }, NULL },
@@ -134,7 +143,7 @@ struct scenario scenario_choose(struct world *w, const char *wanted)
 	choose_owning(w, &sc);
 	if (kinds[kind].choose)
 		kinds[kind].choose(w, &sc);
-	sc.second_fs = sc.work == WORK_MAPPED && !sc.plot && !sc.disks && world_chance(w, 600000);
+	sc.second_fs = sc.work == WORK_MAPPED && !sc.plot && !sc.disks && !sc.lying_disks && world_chance(w, 600000);
 	snprintf(sc.name, sizeof(sc.name), "%s/%s", kinds[kind].name, works[sc.work]);
 	world_log(w, 0, "scenario %s%s%s", sc.name, sc.busy ? ", on busy machines" : "", sc.eager ? ", with eager mounts" : "");
 	return sc;

@@ -357,6 +357,46 @@ Test(lease, the_dead_are_waited_for_when_nobody_is_whole)
 	cr_assert_eq(beat_at(&b, 1, 10), 1);
 }
 
+static void say_for_long(struct bench *b, enum lease_copy second, enum lease_copy third)
+{
+	for (int i = 0; i < 100; i++, b->now += 50) {
+		say(b, 2, 11, second);
+		say(b, 3, 12, third);
+		tick(b);
+	}
+}
+
+Test(lease, a_dead_node_that_is_given_up_is_not_waited_for)
+{
+	_cleanup_bench_ struct bench b = { 0 };
+
+	setup(&b, 3);
+	run(&b, 1000, N1 | N2 | N3);
+	cr_assert_eq(APPLY(&b, node_set_use, 1, NODE_GIVEN_UP), -EBUSY);
+	say_for_long(&b, LEASE_COPY_SURVIVED, LEASE_COPY_SURVIVED);
+	cr_assert_eq(APPLY(&b, node_set_use, 1, NODE_GIVEN_UP), 0);
+	tick(&b);
+	cr_assert(b.c->fs[0].server == 3 && b.c->fs[0].nr_in_sync == 1 && !b.c->fs[0].stale_epoch);
+}
+
+Test(lease, a_stale_copy_serves_only_when_all_in_sync_are_given_up_and_dead)
+{
+	_cleanup_bench_ struct bench b = { 0 };
+	const struct config_fs *fs;
+
+	setup(&b, 3);
+	fs = &b.c->fs[0];
+	cr_assert_eq(APPLY(&b, fs_change, 1, 2, 1, { 1, { 1 } }, 0), 0);
+	say_for_long(&b, LEASE_COPY_WHOLE, LEASE_COPY_NONE);
+	cr_assert_eq(fs->server, 1);
+	cr_assert_eq(APPLY(&b, node_set_use, 1, NODE_GIVEN_UP), 0);
+	cr_assert_eq(beat(&b, 1), 1, "it is back at the last moment");
+	tick(&b);
+	cr_assert_eq(fs->server, 1);
+	say_for_long(&b, LEASE_COPY_WHOLE, LEASE_COPY_NONE);
+	cr_assert(fs->server == 2 && fs->nr_in_sync == 1 && fs->stale_epoch == 4);
+}
+
 Test(lease, positions_and_grants_on_the_wire)
 {
 	struct lease_position pos[] = { { 1, 2, 3, 4, LEASE_COPY_SURVIVED }, { 5, 6, 7, 8, LEASE_COPY_WHOLE } };

@@ -529,6 +529,21 @@ Test(op_names, root_makes_one_junction_for_a_filesystem)
 	cr_assert_eq(make_junction(superuser, INODE_ROOT, "j", 3), -EEXIST);
 }
 
+Test(op_names, root_removes_a_junction_and_nothing_else_so)
+{
+	struct msg_junction_remove_rep rep;
+	struct msg_junction_path_rep where;
+
+	make_dir(INODE_ROOT, "d");
+	cr_assert_eq(make_junction(superuser, INODE_ROOT, "j", 2), 0);
+	cr_assert_eq(FS_RUN(&fx, junction_remove, &rep, .cred = user, .parent = INODE_ROOT, .entry = "j", .fs = 2), -EPERM);
+	cr_assert_eq(FS_RUN(&fx, junction_remove, &rep, .parent = INODE_ROOT, .entry = "j", .fs = 3), -EINVAL);
+	cr_assert_eq(FS_RUN(&fx, junction_remove, &rep, .parent = INODE_ROOT, .entry = "d", .fs = 0), -EINVAL);
+	cr_assert_eq(FS_RUN(&fx, junction_remove, &rep, .parent = INODE_ROOT, .entry = "j", .fs = 2), 0);
+	cr_assert_eq(FS_RUN(&fx, junction_path, &where, .fs = 2), -ENODATA);
+	cr_assert_eq(make_junction(superuser, INODE_ROOT, "k", 2), 0);
+}
+
 Test(op_names, a_junction_stays_empty_and_moves_only_with_its_parents)
 {
 	uint64_t dir = make_dir(INODE_ROOT, "a");

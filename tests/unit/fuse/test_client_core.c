@@ -394,6 +394,26 @@ Test(client_core, a_mount_too_many_says_so)
 	cr_assert_null(core_finished(&f.c));
 }
 
+Test(client_core, nothing_waits_for_a_filesystem_that_was_destroyed)
+{
+	struct core_op sent = { .change = true }, later = { 0 };
+	struct fixture f;
+
+	init(&f, 0);
+	config(&f, 1, 1);
+	step(&f, (struct core_event){ .kind = CORE_EV_UP });
+	opened(&f, 0, 1, 4);
+	submit(&f, &sent);
+	cr_assert_eq(core_take(&f.c, f.now), &sent);
+	step(&f, (struct core_event){ .kind = CORE_EV_GONE });
+	cr_assert_eq(f.u.flags, CORE_LOST | CORE_DISCONNECT);
+	step(&f, (struct core_event){ .kind = CORE_EV_REPLY, .op = &sent, .status = -ECANCELED });
+	submit(&f, &later);
+	cr_assert(core_finished(&f.c) == &sent && core_finished(&f.c) == &later);
+	cr_assert(sent.status == -ESTALE && later.status == -ESTALE);
+	cr_assert_eq(core_deadline(&f.c), UINT64_MAX);
+}
+
 Test(client_core, a_server_that_is_slow_to_connect_to_is_given_more_time)
 {
 	static const struct {

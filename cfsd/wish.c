@@ -191,6 +191,7 @@ static void on_fs_stat(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 		rep.used = rep.size > left ? rep.size - left : 0;
 		rep.copied = resync_bytes(v);
 		rep.usage = usage_io_now(v);
+		rep.has_copy = repl_copy(v->repl) != LEASE_COPY_NONE;
 		rep.pause_ms = v->move.pause_ms;
 	}
 	rpc_reply(rq, 0, &rep);

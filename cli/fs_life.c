@@ -94,14 +94,20 @@ static bool choose_nodes(const struct cli_node *n, const struct fs_args *a, stru
 	_cleanup_free_ char *list = strdup(a->on ? a->on : "");
 	char *rest = list, *name;
 	PLACEMENT_SCOPE(p);
+	size_t named;
 
-	if (a->server && !add_node(n, a->server, &cmd->others))
-		return false;
 	while ((name = strsep(&rest, ",")))
 		if (*name && !add_node(n, name, &cmd->others))
 			return false;
+	named = cmd->others.n;
+	if (a->server && !add_node(n, a->server, &cmd->others))
+		return false;
+	if (named && cmd->others.n > named) {
+		fprintf(stderr, "cfs fs: %s cannot serve without a copy: name it in --on, too\n", a->server);
+		return false;
+	}
 	if (a->server)
-		cmd->server = cmd->others.v[0];
+		cmd->server = config_node_called(n->config, a->server)->id;
 	else if (placement_init(&p, n->config, NULL, NULL, NULL) == 0)
 		cmd->server = placement_first_server(&p, cmd->others.v, cmd->others.n);
 	if (!cmd->server)
@@ -116,7 +122,7 @@ static bool choose_copies(const struct cli_node *n, const struct fs_args *a, str
 	cmd->chosen = a->on != NULL;
 	cmd->copies = (uint8_t)(a->copies ? a->copies : a->on ? cmd->others.n : CONFIG_COPIES);
 	if (cmd->copies < cmd->others.n)
-		fprintf(stderr, "cfs fs: %u nodes are named for %u copies: name fewer, or leave --copies out\n", cmd->others.n, cmd->copies);
+		fprintf(stderr, "cfs fs: %u nodes are named, and --copies is %u: name fewer, or leave it out\n", cmd->others.n, cmd->copies);
 	else if (a->copies > stores)
 		fprintf(stderr, "cfs fs: %u copies need as many nodes that store, and there are %zu: ask for fewer, and raise it later by cfs fs set\n",
 			a->copies, stores);
@@ -165,8 +171,8 @@ static void report_made(struct cli_node *n, const struct fs_args *a, uint32_t id
 	const struct config_fs *fs = fs_wait(n, &(struct fs_wait){ lacks_copies, &id, COPIES_MS }) ? NULL : config_fs_by_id(n->config, id);
 
 	if (fs)
-		printf("%s is at %s, served by %s, with %zu %s\n", fs->name, a->at, fs_node_name(n, fs->server), fs->nr_in_sync,
-		       fs->nr_in_sync == 1 ? "copy" : "copies");
+		printf("%s is at %s, served by %s, with %zu %s%s\n", fs->name, a->at, fs_node_name(n, fs->server), fs->nr_in_sync,
+		       fs->nr_in_sync == 1 ? "copy" : "copies", fs->nr_in_sync < fs->copies ? " until more nodes are there" : "");
 	else
 		printf("%s is at %s, but does not have all its copies yet: see cfs fs list\n", a->words[0], a->at);
 }
@@ -284,7 +290,7 @@ static bool is_empty(const struct cli_node *n, const struct config_fs *fs, const
 		snprintf(text, FS_LINE_MAX, "is empty");
 		return true;
 	}
-	snprintf(text, FS_LINE_MAX, "is not empty (%s in %s files and directories)", units_size(st->usage.bytes, bytes),
+	snprintf(text, FS_LINE_MAX, "is not empty (%s; files and directories: %s)", units_size(st->usage.bytes, bytes),
 		 units_count(st->usage.files - 1, files));
 	return false;
 }

@@ -15,8 +15,9 @@
 static const char *path_of(const struct config_fs *fs, char buf[4 * PATH_MAX])
 {
 	char raw[PATH_MAX];
+	const char *shown = fs->id == JUNCTION_ROOT_FS ? "/" : mounted_path(fs->name, raw) ? NULL : printable(raw, buf, 4 * PATH_MAX);
 
-	return fs->id == JUNCTION_ROOT_FS ? "/" : mounted_path(fs->name, raw) ? NULL : printable(raw, buf, 4 * PATH_MAX);
+	return shown == raw ? strcpy(buf, raw) : shown;
 }
 
 static const char *ack_of(const struct config_fs *fs)
@@ -29,6 +30,16 @@ static size_t copies_due(const struct cli_node *n, const struct config_fs *fs)
 	PLACEMENT_SCOPE(p);
 
 	return placement_init(&p, n->config, NULL, NULL, NULL) < 0 ? fs->copies : placement_due(&p, fs);
+}
+
+/* The last ones in sync stay so when they die. */
+static size_t copies_at_hand(const struct cli_node *n, const struct config_fs *fs)
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; i < fs->nr_in_sync; i++)
+		nr += fs_node_is_up(n, fs->in_sync[i]);
+	return nr;
 }
 
 /* ---- JSON ---- */
@@ -94,7 +105,7 @@ static void fs_line(const struct cli_node *n, const struct usages *all, const st
 
 	for (size_t i = 0; i < fs->nr_in_sync; i++)
 		len += (size_t)snprintf(in_sync + len, sizeof(in_sync) - len, "%s%s", i ? "," : "", fs_node_name(n, fs->in_sync[i]));
-	snprintf(copies, sizeof(copies), "%zu/%zu", fs->nr_in_sync, copies_due(n, fs));
+	snprintf(copies, sizeof(copies), "%zu/%zu", copies_at_hand(n, fs), copies_due(n, fs));
 	fs_describe(n, all, fs, waits);
 	printf(LIST_FORMAT "%s%s\n", width, fs->name, path ? path : "-", fs_node_name(n, fs->server), copies, in_sync, ack_of(fs),
 	       u ? units_size(u->bytes, used) : "-", u ? units_count(u->files, files) : "-", *waits ? "  " : "", waits);
@@ -130,8 +141,8 @@ static void show_use(const struct cli_node *n, const struct wire_usage *u)
 {
 	char bytes[UNITS_LEN], files[UNITS_LEN];
 
-	printf("used     %s in %s files and directories\n", units_size(u->bytes, bytes), units_count(u->files, files));
-	printf("load     %u requests a second", u->load);
+	printf("used     %s\nfiles    %s\n", units_size(u->bytes, bytes), units_count(u->files, files));
+	printf("requests %u a second", u->load);
 	if (u->caller)
 		printf(", %u %% from %s", u->caller_percent, fs_node_name(n, u->caller));
 	puts("");
@@ -141,7 +152,7 @@ static void show_copies(const struct cli_node *n, const struct usages *all, cons
 {
 	char used[UNITS_LEN], size[UNITS_LEN];
 
-	printf("copies   %zu in sync, of %u%s\n", fs->nr_in_sync, fs->copies, copies_due(n, fs) < fs->copies ? " once there are nodes enough" : "");
+	printf("copies   %zu up and in sync, of %u%s\n", copies_at_hand(n, fs), fs->copies, copies_due(n, fs) < fs->copies ? " once there are nodes enough" : "");
 	for (const uint32_t *id = fs->members; id < fs->members + fs->nr_members; id++) {
 		const struct wire_usage *disk = usages_find(all, 0, *id);
 

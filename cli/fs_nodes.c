@@ -8,6 +8,7 @@
 
 #include "cli/fs.h"
 #include "cli/removal.h"
+#include "common/cleanup.h"
 
 enum { GIVE_UP_MS = 30000 };
 
@@ -82,7 +83,7 @@ static int fill(const char *verb, struct cli_node *n, uint32_t id, bool no_wait,
 			fs_node_name(n, id));
 		return 1;
 	}
-	printf("%s stores again, and gets the copies that filesystems lack (%zu so far). cfs fs balance gives it more to do\n", fs_node_name(n, id),
+	printf("%s may have copies again, and has %zu. What has found another place stays there, unless cfs fs balance sees a gain\n", fs_node_name(n, id),
 	       nr_copies_on(n->config, id));
 	return 0;
 }
@@ -119,14 +120,22 @@ int fs_witness(struct cli_node *n, const struct fs_args *a)
 
 /* ---- give-up ---- */
 
-/* Another member, in sync or not as asked; one that is up if there is any. 0: none. */
+/* Of one that does not answer it is not known. */
+static bool may_have_copy(const struct cli_node *n, const struct config_fs *fs, uint32_t node)
+{
+	_cleanup_free_ struct msg_fs_stat_rep *st = fs_ask_stat(n, node, fs->id);
+
+	return !st || st->has_copy;
+}
+
+/* Another member with a copy, in sync or not as asked; one that is up if there is any. 0: none. */
 static uint32_t other_member(const struct cli_node *n, const struct config_fs *fs, uint32_t node, bool in_sync)
 {
 	uint32_t other = 0;
 
-	for (size_t i = 0; i < fs->nr_members; i++)
-		if (fs->members[i] != node && config_fs_in_sync(fs, fs->members[i]) == in_sync && !fs_node_is_up(n, other))
-			other = fs->members[i];
+	for (const uint32_t *id = fs->members; id < fs->members + fs->nr_members; id++)
+		if (*id != node && config_fs_in_sync(fs, *id) == in_sync && !fs_node_is_up(n, other) && may_have_copy(n, fs, *id))
+			other = *id;
 	return other;
 }
 

@@ -22,17 +22,23 @@ static bool is_unowned(const struct cli_node *n, const struct config_fs *fs)
 	return once_call(&peer, 1, &n->self, n->tls, MSG_fs_unowned, &(struct msg_fs_unowned_req){ fs->id, fs->epoch }, FS_STAT_MS, NULL) == 0;
 }
 
+struct owned {
+	const struct cli_node *n;
+	uint32_t fs;
+};
+
+static bool may_be_owned(const struct placement *p, const struct config_fs *fs, const void *ctx)
+{
+	const struct owned *o = ctx;
+
+	(void)p;
+	return fs->id == o->fs && !is_unowned(o->n, fs);
+}
+
 /* The server recalls what mounts own as soon as it has the new configuration. */
 static bool wait_for_owners(struct cli_node *n, uint32_t id)
 {
-	for (uint64_t end_ns = uv_hrtime() + OWNERS_MS * UINT64_C(1000000); uv_hrtime() < end_ns; fs_refresh(n)) {
-		const struct config_fs *fs = config_fs_by_id(n->config, id);
-
-		if (fs && is_unowned(n, fs))
-			return true;
-		fs_pause();
-	}
-	return false;
+	return fs_wait(n, &(struct fs_wait){ may_be_owned, &(struct owned){ n, id }, OWNERS_MS }) == 0;
 }
 
 static bool parse_ack(const char *text, uint64_t *ret_value)

@@ -21,7 +21,7 @@ static void describe_copying(const struct cli_node *n, const struct usages *all,
 	if (got && whole && got->bytes < whole->bytes)
 		snprintf(text, FS_LINE_MAX, "copying to %s: %s of %s", name, units_size(got->bytes, a), units_size(whole->bytes, b));
 	else if (got)
-		snprintf(text, FS_LINE_MAX, "copying to %s: %s, nearly all", name, units_size(got->bytes, a));
+		snprintf(text, FS_LINE_MAX, "copying to %s: %s", name, units_size(got->bytes, a));
 	else if (config_node_by_id(n->config, node)->disk_full)
 		snprintf(text, FS_LINE_MAX, "waits for room on the disk of %s", name);
 	else
@@ -51,6 +51,8 @@ static void describe_unsettled(const struct cli_node *n, const struct usages *al
 		staying += !config_fs_is_leaving(n->config, fs, fs->members[i]);
 	if (!fs_node_is_up(n, fs->server))
 		snprintf(text, FS_LINE_MAX, "waits for its server %s, which is down", fs_node_name(n, fs->server));
+	else if (awaited && !fs_node_is_up(n, awaited) && !fs->want && staying == fs->nr_members)
+		snprintf(text, FS_LINE_MAX, "goes on without its copy on %s, which is down", fs_node_name(n, awaited));
 	else if (awaited && !fs_node_is_up(n, awaited))
 		snprintf(text, FS_LINE_MAX, "waits for %s, which is down", fs_node_name(n, awaited));
 	else if (stale)
@@ -98,6 +100,8 @@ static void word_progress(const struct cli_node *n, const struct config_fs *fs, 
 	fs_ask_usages(n, &all);
 	fs_describe(n, &all, fs, text);
 	free(all.v);
+	if (!*text)
+		strcpy(text, "waits for its server, or for mounts");
 	if (nr > 1)
 		snprintf(line, size, "%zu filesystems to go; %s: %s", nr, fs->name, text);
 	else

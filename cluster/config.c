@@ -207,7 +207,10 @@ const char *config_fs_copy_state(const struct config *c, const struct config_fs 
 
 	if (!n || n->state != NODE_UP)
 		return "down";
-	return node == fs->server ? "serves" : config_fs_in_sync(fs, node) ? "in-sync" : "copying";
+	if (config_fs_in_sync(fs, node))
+		return node == fs->server ? "serves" : "in-sync";
+	n = config_node_by_id(c, fs->server);
+	return n && n->state == NODE_UP ? "copying" : "behind";
 }
 
 bool config_fs_was_destroyed(const struct config *c, uint32_t id)

@@ -150,7 +150,7 @@ bool config_fs_in_sync(const struct config_fs *fs, uint32_t node);
 bool config_fs_is_member(const struct config_fs *fs, uint32_t node);
 /* Is the copy of that member about to go, because it was asked to or because its node shall have none? */
 bool config_fs_is_leaving(const struct config *c, const struct config_fs *fs, uint32_t node);
-/* Of a member, in one word: "serves", "in-sync", "copying" or "down". */
+/* Of a member, in one word: "serves", "in-sync", "copying", "behind" (there is no server to copy from) or "down". */
 const char *config_fs_copy_state(const struct config *c, const struct config_fs *fs, uint32_t node);
 /* May that node be given copies? */
 bool config_node_stores(const struct config *c, uint32_t node);

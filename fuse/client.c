@@ -32,6 +32,7 @@ struct client {
 	uint64_t open_at;    /* session_open is held back until then; 0: it is not */
 	uint64_t last_ship;
 	int last_err;	     /* logged once each */
+	bool told_detour;    /* since the session was open last */
 	bool closing;
 
 	void (*shutdown_done)(void *ctx);
@@ -128,7 +129,9 @@ static void do_connect(struct client *cl, uint32_t node, bool detour, uint32_t c
 
 	cl->conn_count++;
 	if (between) {
-		log_info("client", "%s cannot be reached: trying by way of %s", n ? n->name : "the server", between->name);
+		if (!cl->told_detour)
+			log_info("client", "%s cannot be reached: trying by way of %s", n ? n->name : "the server", between->name);
+		cl->told_detour = true;
 		cl->last_between = between->id;
 		r = rpc_connect_via(cl->conf.rpc, between->host, (uint16_t)(between->port + PORT_FILES), node, connect_ms, &events, cl,
 				    &cl->conn);
@@ -335,6 +338,7 @@ static void carry_out(struct client *cl, const struct core_update *u, const void
 
 		log_info("client", "session of filesystem %u open at node %u, epoch %llu", cl->conf.fs, cl->core.node,
 			 (unsigned long long)opened->epoch);
+		cl->told_detour = false;
 		cl->conf.events->opened(cl->conf.tree, opened);
 	}
 	if ((u->flags & CORE_PROBE) && cl->core.probing)

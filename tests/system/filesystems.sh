@@ -29,7 +29,9 @@ fs create b --at /cluster/b --on node1
 has_copies a node2 node4 || fail "a is elsewhere"
 must_be "the servers" "$(servers)" "node1 node1 node4"
 must_fail "5 copies need as many nodes" fs create c --at /cluster/c --copies 5
-must_fail "2 nodes are named for 1 copies" fs create c --at /cluster/c --copies 1 --on node1,node2
+must_be "the list" "$(fs list | awk '$1 == "a" { print $2, $3, $4, $5 }')" "/a node4 2/2 node2,node4"
+must_fail "cannot serve without a copy" fs create c --at /cluster/c --on node1 --server node2
+must_fail "2 nodes are named, and --copies is 1" fs create c --at /cluster/c --copies 1 --on node1,node2
 on node3 sh -ec 'head -c 24M /dev/urandom >/cluster/a/big; cp /cluster/a/big /tmp/big; echo one >/cluster/b/f; cfs sync'
 on node3 sh -c 'i=0; until [ -e /run/enough ]; do i=$((i + 1)); echo $i >>/cluster/a/log && echo $i >>/cluster/b/log || exit 1; sleep 0.02; done; echo $i >/run/count' &
 writer=$!
@@ -71,8 +73,14 @@ on node2 cfs drain node1
 eventually 10 "node1 removes its copies" stores node1
 must_be "how many copies they have" "$(says node1 '*[len(f["in_sync"]) for f in s["filesystems"]]')" "3 2 2 3"
 must_fail "node1 is drained" fs move a node1
+fs create lone --at /cluster/lone --on node4
 lab kill node4
 eventually 10 "node4 is down" is_state node4 DOWN
+fs copies add lone node3 --no-wait
+eventually 10 "node3 waits for it" on node3 test -d /var/lib/cfs/fs/5
+must_fail "lone has its only copy on node4" fs give-up node4 --yes
+must_fail "has no server that could say" fs destroy lone
+fs destroy lone --force
 must_fail "waits for node4, which is down" on node1 cfs drain node2 --deadline 3s
 on node1 cfs drain --undo node2 --no-wait
 on node1 cfs drain --undo node1

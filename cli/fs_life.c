@@ -147,6 +147,8 @@ static uint32_t record(const struct cli_node *n, const struct fs_args *a, const 
 	r = cli_order(n, CMD_fs_make, &cmd);
 	if (r == -EEXIST)
 		say_exists(cmd.fs_name);
+	else if (r == -ELOOP)
+		fprintf(stderr, "cfs fs: %s has no place, and can get one only in an older filesystem than itself, such as root\n", cmd.fs_name);
 	else if (r == -ENOSPC)
 		fprintf(stderr, "cfs fs: %s is one too many: a cluster makes up to %u filesystems, those that were destroyed included\n", cmd.fs_name,
 			CONFIG_FS_MAX);
@@ -199,6 +201,7 @@ int fs_create(struct cli_node *n, const struct fs_args *a)
 	struct place p = { .dir = -1 };
 	int r = open_place(n, a, &p);
 	_cleanup_close_ int dir = p.dir;
+	bool existed;
 
 	if (r == -EALREADY)
 		return report_there(n, a);
@@ -208,6 +211,7 @@ int fs_create(struct cli_node *n, const struct fs_args *a)
 		fprintf(stderr, "cfs fs: %s: %s: the place must be a new name in a directory below /cluster\n", a->at, strerror(-r));
 	if (r < 0)
 		return 1;
+	existed = config_fs_by_name(n->config, a->words[0]);
 	p.junction.fs = record(n, a, p.parent);
 	if (!p.junction.fs)
 		return 1;
@@ -217,6 +221,8 @@ int fs_create(struct cli_node *n, const struct fs_args *a)
 	else if (r < 0)
 		fprintf(stderr, "cfs fs: %s is made, but cannot appear at %s: %s. Repeat the command, with any place in filesystem %s, or destroy it\n",
 			a->words[0], a->at, strerror(-r), p.parent);
+	else if (existed)
+		printf("%s existed without a place, and is at %s now, with the files and copies that it had\n", a->words[0], a->at);
 	else
 		report_made(n, a, p.junction.fs);
 	return r < 0;
@@ -246,8 +252,11 @@ int fs_rename(struct cli_node *n, const struct fs_args *a)
 
 /* ---- destroy ---- */
 
-static bool stands_alone(const struct config *c, const struct config_fs *fs)
+/* Those in a filesystem whose server is dead could never be destroyed first, for their junctions are out of reach. */
+static bool stands_alone(const struct cli_node *n, const struct config_fs *fs, bool *ret_orphans)
 {
+	const struct config *c = n->config;
+
 	if (fs->id == JUNCTION_ROOT_FS) {
 		fprintf(stderr, "cfs fs: %s is the root filesystem, which cannot be destroyed\n", fs->name);
 		return false;
@@ -255,8 +264,13 @@ static bool stands_alone(const struct config *c, const struct config_fs *fs)
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		if (strcmp(c->fs[i].parent, fs->name))
 			continue;
-		fprintf(stderr, "cfs fs: %s has filesystem %s in it: destroy that one first\n", fs->name, c->fs[i].name);
-		return false;
+		if (fs_node_is_up(n, fs->server)) {
+			fprintf(stderr, "cfs fs: %s has filesystem %s in it: destroy that one first\n", fs->name, c->fs[i].name);
+			return false;
+		}
+		printf("%s is in %s. It keeps its files, but would have no place: cfs fs create %s --at PATH gives it one\n", c->fs[i].name, fs->name,
+		       c->fs[i].name);
+		*ret_orphans = true;
 	}
 	return true;
 }
@@ -331,14 +345,15 @@ int fs_destroy(struct cli_node *n, const struct fs_args *a)
 {
 	const struct config_fs *fs = fs_find(n, a->words[0]);
 	char path[2 * PATH_MAX] = "";
+	bool orphans = false;
 	int r;
 
-	if (!fs || !stands_alone(n->config, fs))
+	if (!fs || !stands_alone(n, fs, &orphans))
 		return 1;
 	r = mounted_place(fs->name, path);
 	if (r < 0 && r != -ENODATA) {
 		fprintf(stderr, "cfs fs: the place of %s cannot be found: %s\n", fs->name,
-			r == -ENODEV ? "mount the cluster on this machine first" : "the filesystems above it need their servers: see cfs fs list");
+			r == -ENODEV ? "mount the cluster on this machine first" : "one above it has no server; if that is for good, destroy that one first");
 		return 1;
 	}
 	if (!may_destroy(n, a, fs, path))
@@ -348,7 +363,7 @@ int fs_destroy(struct cli_node *n, const struct fs_args *a)
 		fprintf(stderr, "cfs fs: %s cannot be taken from %s: %s. Nothing of it is lost\n", fs->name, path, strerror(-r));
 		return 1;
 	}
-	r = cli_order(n, CMD_fs_destroy, &(struct cmd_fs_destroy){ fs->id });
+	r = cli_order(n, CMD_fs_destroy, &(struct cmd_fs_destroy){ fs->id, orphans });
 	if (r < 0) {
 		cli_explain("fs", n, r);
 		fprintf(stderr, "cfs fs: %s has no place any more, but may still exist: repeat the command, or give it a place by cfs fs create\n", fs->name);

@@ -68,7 +68,7 @@ struct config_node {
 struct config_fs {
 	uint32_t id; /* 1 is the root filesystem */
 	char name[CONFIG_NAME_MAX];
-	char parent[CONFIG_NAME_MAX]; /* name of the one that has its junction (junction.h); "/" for the root */
+	char parent[CONFIG_NAME_MAX]; /* name of the one that has its junction (junction.h); "/" for the root; CONFIG_NO_PARENT */
 	uint64_t epoch;
 	uint32_t server; /* node id; 0 while nobody can serve it */
 	uint32_t members[CONFIG_MEMBERS_MAX]; /* nodes that shall hold a copy, sorted */
@@ -86,6 +86,8 @@ struct config_fs {
 };
 
 #define CONFIG_RATE_ANY UINT64_MAX
+/* Its parent was destroyed. No filesystem can have this name. */
+#define CONFIG_NO_PARENT "-"
 
 /*
  * A join token: only its hash is kept; a used one stays a while, so that its second use is told from a wrong token, and

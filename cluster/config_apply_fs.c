@@ -52,6 +52,17 @@ static int add_member(const struct config *c, struct config_fs *fs, uint32_t nod
 	return r;
 }
 
+/* A filesystem is younger than its parent, so none can come below itself. */
+static int adopt(struct config *c, struct config_fs *orphan, const char *name)
+{
+	const struct config_fs *parent = config_fs_by_name(c, name);
+
+	if (!parent || parent->id >= orphan->id)
+		return parent ? -ELOOP : -ENOENT;
+	strcpy(orphan->parent, name);
+	return (int)orphan->id;
+}
+
 int apply_add_fs(struct config *c, const char *name, const char *parent, struct config_fs *new)
 {
 	const struct config_fs *same = config_fs_by_name(c, name);
@@ -60,6 +71,8 @@ int apply_add_fs(struct config *c, const char *name, const char *parent, struct 
 
 	if (!apply_name_is_good(name, sizeof(new->name)))
 		return -EINVAL;
+	if (same && !strcmp(same->parent, CONFIG_NO_PARENT))
+		return adopt(c, fs_of(c, same->id), parent);
 	if (same)
 		return strcmp(same->parent, parent) ? -EEXIST : (int)same->id;
 	if (!has_parent)
@@ -122,9 +135,13 @@ int apply_fs_destroy(struct config *c, const struct cmd_fs_destroy *cmd)
 		return config_fs_was_destroyed(c, cmd->fs) ? 0 : -ENOENT;
 	if (fs->id == JUNCTION_ROOT_FS)
 		return -EPERM;
-	for (size_t i = 0; i < c->nr_fs; i++)
-		if (!strcmp(c->fs[i].parent, fs->name))
+	for (size_t i = 0; i < c->nr_fs; i++) {
+		if (strcmp(c->fs[i].parent, fs->name))
+			continue;
+		if (!cmd->orphans)
 			return -EBUSY;
+		strcpy(c->fs[i].parent, CONFIG_NO_PARENT);
+	}
 	c->last_fs_id = MAX(c->last_fs_id, fs->id);
 	BY_ID_REMOVE(c->fs, c->nr_fs, cmd->fs);
 	return 0;

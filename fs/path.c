@@ -41,9 +41,11 @@ int path_find(const struct fs_view *view, const struct wire_cred *cred, uint64_t
 
 	p->at = sizeof(p->buf) - 1;
 	p->buf[p->at] = '\0';
-	while (!r && in.ino != INODE_ROOT) {
+	while (!r) {
 		if (!caller_may_enter(cred, &in))
 			return -EACCES;
+		if (in.ino == INODE_ROOT)
+			break;
 		r = in.nlink ? prepend_name(view, in.parent, in.ino, p) : -ENOENT;
 		if (!r)
 			r = inode_load(view, in.parent, &in);

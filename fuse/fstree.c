@@ -58,7 +58,7 @@ static void on_opened(struct fstree *t, const struct msg_session_open_rep *rep)
 	struct kept_tree *k = t->kept;
 
 	if (k->was_open && (rep->loss.epoch != k->loss.epoch || rep->loss.lsn != k->loss.lsn)) {
-		log_warn("mount", "the servers lost what was not durable: changes that were not synced may be gone");
+		log_warn("mount", "the servers lost what was not durable in filesystem %u: changes that were not synced may be gone", t->fs);
 		k->nr_losses++;
 	}
 	ships_opened(t, rep);

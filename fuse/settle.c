@@ -125,17 +125,18 @@ static void sync_tree(struct request *rq, struct fstree *t);
 
 static void tree_synced(struct request *rq, int status, const void *rep)
 {
+	struct fstree *t = rq->t;
+
 	(void)rep;
-	if (client_is_gone(rq->t->client)) {
-		status = 0;
-		rq->off = nr_losses(rq->t);
-	}
 	if (!status)
-		rq->t->nr_losses_told = nr_losses(rq->t);
-	if (status < 0 || nr_losses(rq->t) != rq->off)
-		reply_err(rq, status ? status : -EIO);
-	else if (rq->t->next)
-		sync_tree(rq, rq->t->next);
+		t->nr_losses_told = nr_losses(t);
+	/* The other trees are synced all the same. */
+	if (!rq->failure && !client_is_gone(t->client))
+		rq->failure = status ? status : nr_losses(t) != rq->off ? -EIO : 0;
+	if (t->next && status != -EINTR)
+		sync_tree(rq, t->next);
+	else if (rq->failure)
+		reply_err(rq, rq->failure);
 	else
 		reply_xattr(rq, "", 0, rq->size);
 }
@@ -156,6 +157,7 @@ void settle_op_sync(fuse_req_t req, fuse_ino_t ino, size_t size)
 	if (!rq)
 		return;
 	rq->size = size;
+	rq->failure = 0;
 	sync_tree(rq, rq->t->m->trees);
 }
 

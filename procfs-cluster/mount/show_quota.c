@@ -111,7 +111,7 @@ static void descend(struct show *s, uint32_t from)
 	if (f)
 		h->file_op(h->ctx, from, MSG_junction_path, &s->req.junction, junction_found, s);
 	else
-		end(s, -ENOENT);
+		end(s, config_fs_by_id(c, s->node.cpid) ? -ENODATA : -ENOENT);
 }
 
 void show_fs_path(struct show *s)

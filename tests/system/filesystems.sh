@@ -74,6 +74,8 @@ eventually 10 "node1 removes its copies" stores node1
 must_be "how many copies they have" "$(says node1 '*[len(f["in_sync"]) for f in s["filesystems"]]')" "3 2 2 3"
 must_fail "node1 is drained" fs move a node1
 fs create lone --at /cluster/lone --on node4
+fs create kid --at /cluster/lone/kid --on node3
+on node3 sh -c 'echo kept >/cluster/lone/kid/f'
 lab kill node4
 eventually 10 "node4 is down" is_state node4 DOWN
 fs copies add lone node3 --no-wait
@@ -81,6 +83,8 @@ eventually 10 "node3 waits for it" on node3 test -d /var/lib/cfs/fs/5
 must_fail "lone has its only copy on node4" fs give-up node4 --yes
 must_fail "has no server that could say" fs destroy lone
 fs destroy lone --force
+fs create kid --at /cluster/a/kid
+must_be "what was in a filesystem that is destroyed" "$(on node2 cat /cluster/a/kid/f)" kept
 must_fail "waits for node4, which is down" on node1 cfs drain node2 --deadline 3s
 on node1 cfs drain --undo node2 --no-wait
 on node1 cfs drain --undo node1

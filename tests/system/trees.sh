@@ -59,6 +59,10 @@ as_nobody node2 ls $data
 on node1 chmod 700 $data
 must_fail "Permission denied" as_nobody node2 ls $data
 
+on node1 chmod 700 $home
+must_fail "Permission denied" as_nobody node2 cat $control/data/path
+on node1 chmod 755 $home
+
 step "quota, and df"
 on node1 sh -c "mkdir -m 777 $home/small && cfs quota set --tree $home/small 1M && cfs quota set --tree $data 64M"
 must_fail "quota exceeded" as_nobody node2 cp /cluster/f $home/small

@@ -42,6 +42,9 @@ lab start node4
 eventually 30 "there are two copies again" copies_in_sync node1 2
 votes() { [[ $(says node1 'sum(n["voter"] for n in s["nodes"])') == 3 ]]; }
 eventually 30 "three vote" votes
+on node1 cfs fs create second --at /cluster/second
+on node3 cfs sync || on node3 cfs sync
+on node3 touch /cluster/second/f
 lab lose-power node1 node4 --seed 0
 lab kill node1
 lab start node4
@@ -51,3 +54,6 @@ must_fail "Input/output error" on node3 cat /run/soft/f
 must_fail "unless they were synced" on node4 cfs fs give-up node1
 on node4 cfs fs give-up node1 --yes
 must_be "the file" "$(on node3 cat /cluster/f)" newer
+# One call tells of all that the mount has lost.
+must_fail "changes were lost" on node3 cfs sync
+on node3 cfs sync

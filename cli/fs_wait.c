@@ -25,7 +25,7 @@ static void describe_copying(const struct cli_node *n, const struct usages *all,
 	else if (config_node_by_id(n->config, node)->disk_full)
 		snprintf(text, FS_LINE_MAX, "waits for room on the disk of %s", name);
 	else
-		snprintf(text, FS_LINE_MAX, "waits for %s to copy it; if that lasts, its log says why", name);
+		snprintf(text, FS_LINE_MAX, "%s is about to copy it (if this lasts, its log says why)", name);
 }
 
 /* A member that stays and is not in sync, one that is up if there is any; 0: none. */

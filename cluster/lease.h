@@ -85,7 +85,8 @@ struct lease_leader {
 	struct lease_taking {
 		uint32_t fs;
 		uint64_t epoch;	      /* taken away from the server of this epoch: no grants on it */
-		uint64_t members_ms;  /* when a change of members was proposed */
+		uint64_t members_ms;  /* when a change of members was proposed, */
+		size_t nr_members;    /* which were so many */
 	} *taking; /* common/by_id.h */
 	size_t nr_taking;
 	struct lease_grant *grants; /* what lease_actions borrows */

@@ -312,8 +312,12 @@ static void keep_members(struct lease_leader *l, struct placement *p, const stru
 {
 	struct lease_taking *t = taking_get(l, fs->id);
 
-	if (t && (!t->members_ms || now >= t->members_ms + RETRY_MS) && propose_step(fs, placement_next(p, fs), out))
+	if (!t || (t->nr_members == fs->nr_members && now < t->members_ms + RETRY_MS))
+		return;
+	if (propose_step(fs, placement_next(p, fs), out)) {
 		t->members_ms = now;
+		t->nr_members = fs->nr_members;
+	}
 }
 
 /* The state that follows for a node that is alive, leaving or dead; its own when there is nothing to do. */

@@ -11,7 +11,7 @@
 #include "common/bytes.h"
 
 /* First field of the bytes; raised when the layout changes, refused when higher. 2: tokens with node and key, 4: wishes,
-   5: pid_bits, 6: ack_copies, 7: placement. */
+   5: pid_bits, 6: ack_copies, 7: placement, shared filesystems. */
 enum { CONFIG_FORMAT = 7 };
 
 /* An entry takes hardly more bytes than it does memory; the quarter is for that and for all the rest. */
@@ -48,7 +48,8 @@ struct config *config_copy(const struct config *c)
 	memcpy((char *)copy + from, (const char *)c + from, sizeof(*c) - from);
 	copy->nodes = copy_list(c->nodes, c->nr_nodes * sizeof(*c->nodes));
 	copy->fs = copy_list(c->fs, c->nr_fs * sizeof(*c->fs));
-	if ((c->nr_nodes && !copy->nodes) || (c->nr_fs && !copy->fs)) {
+	copy->shared = copy_list(c->shared, c->nr_shared * sizeof(*c->shared));
+	if ((c->nr_nodes && !copy->nodes) || (c->nr_fs && !copy->fs) || (c->nr_shared && !copy->shared)) {
 		config_unref(copy);
 		return NULL;
 	}
@@ -80,6 +81,7 @@ void config_unref(const struct config *c)
 		return;
 	free(own->nodes);
 	free(own->fs);
+	free(own->shared);
 	free(own);
 }
 
@@ -139,6 +141,11 @@ const struct config_fs *config_fs_by_name(const struct config *c, const char *na
 		if (!strcmp(c->fs[i].name, name))
 			return &c->fs[i];
 	return NULL;
+}
+
+const struct config_shared *config_shared_by_fs(const struct config *c, uint32_t fs)
+{
+	return BY_ID_FIND(c->shared, c->nr_shared, fs);
 }
 
 bool config_node_was_removed(const struct config *c, uint32_t id)
@@ -343,6 +350,19 @@ static void put_since_7(struct wire_writer *w, const struct config *c)
 	}
 }
 
+static void put_shared(struct wire_writer *w, const struct config *c)
+{
+	put_u32(w, (uint32_t)c->nr_shared);
+	for (size_t i = 0; i < c->nr_shared; i++) {
+		const struct config_shared *s = &c->shared[i];
+		const char *texts[] = { s->source, s->options, s->before, s->after };
+
+		put_u32(w, s->fs);
+		for (size_t j = 0; j < ARRAY_LEN(texts); j++)
+			wire_put_str(w, &texts[j]);
+	}
+}
+
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
 	struct wire_writer w;
@@ -375,6 +395,7 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 	for (size_t i = 0; i < c->nr_fs; i++)
 		put_u8(&w, c->fs[i].ack_copies);
 	put_since_7(&w, c);
+	put_shared(&w, c);
 	if (w.err) {
 		int r = w.err;
 
@@ -536,6 +557,34 @@ static int get_since_7(struct wire_reader *r, struct config *c)
 	return 0;
 }
 
+static int get_long_text(struct wire_reader *r, char *ret, size_t size)
+{
+	const char *s;
+
+	return wire_get_str(r, &s) < 0 || !memccpy(ret, s, 0, size) ? -EBADMSG : 0;
+}
+
+/* The filesystems are sorted by now. */
+static int get_shared(struct wire_reader *r, struct config *c)
+{
+	uint32_t nr;
+
+	if (wire_get_u32(r, &nr) < 0 || nr > CONFIG_SHARED_MAX)
+		return -EBADMSG;
+	c->shared = calloc(nr, sizeof(*c->shared));
+	if (nr && !c->shared)
+		return -ENOMEM;
+	for (; c->nr_shared < nr; c->nr_shared++) {
+		struct config_shared *s = &c->shared[c->nr_shared];
+
+		if (wire_get_u32(r, &s->fs) < 0 || !config_fs_by_id(c, s->fs) || get_long_text(r, s->source, sizeof(s->source)) < 0 ||
+		    get_long_text(r, s->options, sizeof(s->options)) < 0 || get_long_text(r, s->before, sizeof(s->before)) < 0 ||
+		    get_long_text(r, s->after, sizeof(s->after)) < 0)
+			return -EBADMSG;
+	}
+	return BY_ID_SORT(c->shared, c->nr_shared) ? 0 : -EBADMSG;
+}
+
 static int get_lists(struct wire_reader *r, uint32_t format, struct config *c)
 {
 	if (get_count(r, CONFIG_NODES_MAX, &c->nr_nodes) < 0)
@@ -588,8 +637,11 @@ int config_decode(const void *buf, size_t len, const struct config **slot)
 	if (e < 0)
 		return e;
 	/* Older versions did not keep the nodes sorted. */
-	if (r.p != r.end || !BY_ID_SORT(c->nodes, c->nr_nodes) || !BY_ID_SORT(c->fs, c->nr_fs))
+	if (!BY_ID_SORT(c->nodes, c->nr_nodes) || !BY_ID_SORT(c->fs, c->nr_fs))
 		return -EBADMSG;
+	e = format >= 7 ? get_shared(&r, c) : 0;
+	if (e < 0 || r.p != r.end)
+		return e < 0 ? e : -EBADMSG;
 	config_set(slot, c);
 	return 0;
 }

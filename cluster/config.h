@@ -25,6 +25,7 @@
 #define CONFIG_PID_BITS_MAX 22u
 #define CONFIG_MEMBERS_MAX 8
 #define CONFIG_TOKENS_MAX 64
+#define CONFIG_SHARED_MAX 64 /* Each takes a process on every node. */
 #define CONFIG_NAME_MAX 64
 #define CONFIG_ADDRESS_MAX 64
 #define CONFIG_COPIES 3 /* of a filesystem, unless another number is asked for */
@@ -89,6 +90,14 @@ struct config_fs {
 /* Its parent was destroyed. No filesystem can have this name. */
 #define CONFIG_NO_PARENT "-"
 
+/* Somebody else's filesystem, which every node mounts by itself (shared.h). Its struct config_fs has no members and no copies. */
+struct config_shared {
+	uint32_t fs;
+	char source[512];	      /* TYPE:WHAT */
+	char options[512];	      /* for mount(8) */
+	char before[1024], after[1024]; /* commands of the shell: before it is mounted, and after it is unmounted */
+};
+
 /*
  * A join token: only its hash is kept; a used one stays a while, so that its second use is told from a wrong token, and
  * that who used it can be given the same answer twice.
@@ -117,6 +126,8 @@ struct config {
 	size_t nr_nodes;
 	struct config_fs *fs; /* sorted by id */
 	size_t nr_fs;
+	struct config_shared *shared; /* sorted by fs */
+	size_t nr_shared;
 	struct config_token tokens[CONFIG_TOKENS_MAX];
 	size_t nr_tokens;
 	uint32_t last_fs_id; /* the highest that was given out, unless a filesystem has a higher one; ids are never reused */
@@ -148,6 +159,8 @@ const struct config_node *config_node_called(const struct config *c, const char 
 bool config_node_name_is_good(const char *name);
 const struct config_fs *config_fs_by_id(const struct config *c, uint32_t id);
 const struct config_fs *config_fs_by_name(const struct config *c, const char *name);
+/* NULL: it is one of our own, or there is none. */
+const struct config_shared *config_shared_by_fs(const struct config *c, uint32_t fs);
 bool config_fs_in_sync(const struct config_fs *fs, uint32_t node);
 bool config_fs_is_member(const struct config_fs *fs, uint32_t node);
 /* Is the copy of that member about to go, because it was asked to or because its node shall have none? */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The commands about filesystems, as config_apply.c says. */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -71,6 +72,8 @@ int apply_add_fs(struct config *c, const char *name, const char *parent, struct 
 
 	if (!apply_name_is_good(name, sizeof(new->name)))
 		return -EINVAL;
+	if (same && !same->copies != !new->copies)
+		return -EEXIST;
 	if (same && !strcmp(same->parent, CONFIG_NO_PARENT))
 		return adopt(c, fs_of(c, same->id), parent);
 	if (same)
@@ -105,6 +108,45 @@ int apply_fs_make(struct config *c, const struct cmd_fs_make *cmd)
 int apply_fs_create(struct config *c, const struct cmd_fs_create *cmd)
 {
 	return apply_fs_make(c, &(struct cmd_fs_make){ cmd->fs_name, cmd->parent, cmd->server, .copies = CONFIG_COPIES });
+}
+
+static bool fill_shared(struct config_shared *s, const struct cmd_fs_share *cmd)
+{
+	return memccpy(s->source, cmd->source, 0, sizeof(s->source)) && memccpy(s->options, cmd->options, 0, sizeof(s->options)) &&
+	       memccpy(s->before, cmd->before, 0, sizeof(s->before)) && memccpy(s->after, cmd->after, 0, sizeof(s->after));
+}
+
+/* Places are told apart by their source (shared.h), so no two have the same. */
+static int may_share(const struct config *c, const struct config_shared *new)
+{
+	const struct config_shared *old = config_shared_by_fs(c, new->fs);
+
+	if (new->fs)
+		return old && !memcmp(old, new, sizeof(*new)) ? 0 : -EEXIST;
+	for (size_t i = 0; i < c->nr_shared; i++)
+		if (!strcmp(c->shared[i].source, new->source))
+			return -EADDRINUSE;
+	return c->nr_shared < CONFIG_SHARED_MAX ? 0 : -EMLINK;
+}
+
+int apply_fs_share(struct config *c, const struct cmd_fs_share *cmd)
+{
+	const struct config_fs *same = config_fs_by_name(c, cmd->fs_name);
+	struct config_shared new = { .fs = same ? same->id : 0 }, *bigger;
+	int r = !c->nr_fs ? -ENOENT : fill_shared(&new, cmd) ? may_share(c, &new) : -ENAMETOOLONG;
+
+	if (r < 0)
+		return r;
+	bigger = realloc(c->shared, (c->nr_shared + 1) * sizeof(*bigger));
+	if (!bigger)
+		return -ENOMEM;
+	c->shared = bigger;
+	r = apply_add_fs(c, cmd->fs_name, cmd->parent, &(struct config_fs){ .epoch = 1 });
+	if (r > 0 && !new.fs) {
+		new.fs = (uint32_t)r;
+		c->shared[c->nr_shared++] = new; /* Ids only grow. */
+	}
+	return r;
 }
 
 int apply_fs_rename(struct config *c, const struct cmd_fs_rename *cmd)
@@ -144,6 +186,7 @@ int apply_fs_destroy(struct config *c, const struct cmd_fs_destroy *cmd)
 	}
 	c->last_fs_id = MAX(c->last_fs_id, fs->id);
 	BY_ID_REMOVE(c->fs, c->nr_fs, cmd->fs);
+	BY_ID_REMOVE(c->shared, c->nr_shared, cmd->fs);
 	return 0;
 }
 

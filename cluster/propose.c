@@ -254,6 +254,7 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_fs_set_ack:
 	case CMD_fs_set_copies:
 	case CMD_fs_set_rate:
+	case CMD_fs_share:
 	case CMD_node_set_use:
 		return b->len <= COMMAND_MAX;
 	default:

@@ -608,3 +608,27 @@ Test(config, torn_and_unknown_commands_change_nothing)
 	cr_assert_eq(config_cmd_decode(w.buf, w.len - 1, CMD_fs_change, &cmd), -EBADMSG);
 	wire_writer_release(&w);
 }
+
+Test(config, a_shared_filesystem_is_made_once_and_goes_with_its_name)
+{
+	_cleanup_config_ struct config *c = make(3);
+	_cleanup_config_ const struct config *d = NULL;
+	size_t len;
+	void *buf;
+
+	for (int again = 0; again < 2; again++)
+		cr_assert_eq(APPLY(c, fs_share, "nas", "root", "nfs:a:/b", "ro", "up", "down"), 2);
+	cr_assert_eq(APPLY(c, fs_share, "nas", "root", "nfs:a:/b", "rw", "up", "down"), -EEXIST);
+	cr_assert_eq(APPLY(c, fs_share, "root", "/", "nfs:a:/c", "", "", ""), -EEXIST);
+	cr_assert_eq(APPLY(c, fs_share, "other", "root", "nfs:a:/b", "", "", ""), -EADDRINUSE);
+	cr_assert_eq(APPLY(c, fs_create, "nas", "root", 1), -EEXIST);
+	cr_assert_eq(config_encode(c, &buf, &len), 0);
+	for (size_t cut = 0; cut < len; cut++)
+		cr_assert_eq(config_decode(buf, cut, &d), -EBADMSG);
+	cr_assert_eq(config_decode(buf, len, &d), 0);
+	free(buf);
+	cr_assert_str_eq(config_shared_by_fs(d, 2)->after, "down");
+	cr_assert_eq(config_fs_by_id(d, 2)->copies, 0);
+	cr_assert_eq(APPLY(c, fs_destroy, 2), 0);
+	cr_assert_eq(c->nr_shared, 0);
+}

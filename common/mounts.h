@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The mounts that a process sees, as its mountinfo lists them. No filesystem is asked, so one that hangs does no harm. */
+#ifndef CFS_COMMON_MOUNTS_H
+#define CFS_COMMON_MOUNTS_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct mounts_entry {
+	int id, parent;
+	uint64_t dev;
+	const char *root; /* the directory of the filesystem that is seen at DIR */
+	const char *dir, *type, *source;
+	const char *flags, *options; /* of this mount, and of the filesystem */
+};
+
+struct mounts {
+	struct mounts_entry *v;
+	size_t nr;
+	char *text; /* The entries point into it. */
+};
+
+/* Both return 0 or -errno, and M has to be released either way. PID 0 is the caller. TEXT is malloc'ed, and taken. */
+int mounts_read(struct mounts *m, pid_t pid);
+int mounts_parse(struct mounts *m, char *text);
+void mounts_release(struct mounts *m);
+#define _cleanup_mounts_ __attribute__((cleanup(mounts_release)))
+
+const struct mounts_entry *mounts_by_id(const struct mounts *m, int id);
+/* The last one that was mounted on DIR, or NULL. */
+const struct mounts_entry *mounts_at(const struct mounts *m, const char *dir);
+/* Whether WORD is one of a LIST with commas. */
+bool mounts_has_option(const char *list, const char *word);
+
+#endif

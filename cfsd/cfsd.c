@@ -179,6 +179,8 @@ static void on_config(void *ctx, const struct config *c)
 		return;
 	lanes_config(d->files, c);
 	discard_leftovers(d, c);
+	if (d->configured)
+		d->configured(d);
 }
 
 static void on_lease(void *ctx, uint32_t fs)

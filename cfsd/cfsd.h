@@ -22,6 +22,7 @@ struct cfsd {
 	unsigned readers;
 	bool cramped; /* as in struct reading_load */
 	void (*leaving)(struct cfsd *d); /* others serve now: whatever else uses rpc or loop has to end; may be NULL */
+	void (*configured)(struct cfsd *d); /* there is a newer configuration; may be NULL */
 
 	uv_loop_t loop;
 	struct mailbox *mailbox;

@@ -18,10 +18,10 @@ enum { RESTART_MS = 1000, PATIENCE_MS = 2000 };
 struct child {
 	uv_loop_t *loop;
 	char path[PATH_MAX];
-	char name[64];
+	char name[64], arg[16];
 	uv_process_t process;
 	uv_timer_t timer;
-	bool running, stopping, timer_closed;
+	bool running, finished, stopping, timer_closed;
 };
 
 static void start(struct child *c);
@@ -51,7 +51,8 @@ static void process_closed(uv_handle_t *h)
 
 	c->running = false;
 	if (!c->stopping) {
-		uv_timer_start(&c->timer, restart, RESTART_MS, 0);
+		if (!c->finished)
+			uv_timer_start(&c->timer, restart, RESTART_MS, 0);
 		return;
 	}
 	if (!uv_is_closing((uv_handle_t *)&c->timer))
@@ -63,14 +64,15 @@ static void on_exit_(uv_process_t *p, int64_t status, int sig)
 {
 	struct child *c = p->data;
 
-	if (!c->stopping)
+	c->finished = *c->arg && !status && !sig;
+	if (!c->stopping && !c->finished)
 		log_warn("cfsd", "%s ended (status %lld, signal %d): starting it again", c->name, (long long)status, sig);
 	uv_close((uv_handle_t *)p, process_closed);
 }
 
 static void start(struct child *c)
 {
-	char *args[] = { c->path, NULL };
+	char *args[] = { c->path, *c->arg ? c->arg : NULL, NULL };
 	uv_stdio_container_t stdio[] = {
 		{ .flags = UV_IGNORE },
 		{ .flags = UV_INHERIT_FD, .data.fd = STDOUT_FILENO },
@@ -118,12 +120,18 @@ static bool find(struct child *c, const char *build_dir)
 
 int child_start(uv_loop_t *loop, const char *name, const char *build_dir, struct child **ret_c)
 {
+	return child_start_job(loop, name, build_dir, "", ret_c);
+}
+
+int child_start_job(uv_loop_t *loop, const char *name, const char *build_dir, const char *arg, struct child **ret_c)
+{
 	struct child *c = calloc(1, sizeof(*c));
 
 	if (!c)
 		return -ENOMEM;
 	c->loop = loop;
 	snprintf(c->name, sizeof(c->name), "%s", name);
+	snprintf(c->arg, sizeof(c->arg), "%s", arg);
 	if (!find(c, build_dir)) {
 		free(c);
 		return -ENOENT;

@@ -12,6 +12,8 @@ struct child;
  * it is nowhere (*ret_c is not written); other -errno. One that ends is started again after a second.
  */
 int child_start(uv_loop_t *loop, const char *name, const char *build_dir, struct child **ret_c);
+/* The same with an argument, for one that has a job to finish: after it has ended with status 0 it is not started again. */
+int child_start_job(uv_loop_t *loop, const char *name, const char *build_dir, const char *arg, struct child **ret_c);
 /* SIGTERM, SIGKILL two seconds later; memory goes when the loop has run. NULL is fine. */
 void child_stop(struct child *c);
 

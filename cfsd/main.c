@@ -14,6 +14,7 @@
 
 #include "cfsd/cfsd.h"
 #include "cfsd/child.h"
+#include "cfsd/keepers.h"
 #include "cfsd/reading.h"
 #include "cluster/pid_max.h"
 #include "common/daemon.h"
@@ -32,6 +33,7 @@ struct program {
 	uv_timer_t patience, pid_max;
 	struct proc_service *procs;
 	struct child *migrated;
+	struct keepers keepers;
 	struct heap heap;
 	bool is_stopping;
 };
@@ -218,6 +220,7 @@ static int start_processes(struct program *d)
 
 	if (r < 0)
 		return r;
+	keepers_init(&d->keepers, &d->cfsd.loop, d->cfsd.rpc);
 	heap_keep(&d->heap, &d->cfsd.loop);
 	uv_timer_init(&d->cfsd.loop, &d->pid_max);
 	d->pid_max.data = &d->cfsd.id;
@@ -228,6 +231,11 @@ static int start_processes(struct program *d)
 	if (r == -ENOENT)
 		log_warn("cfsd", "cfs-migrated is not installed: processes cannot be moved to or from this node");
 	return r == -ENOENT ? 0 : r;
+}
+
+static void on_configured(struct cfsd *cfsd)
+{
+	keepers_follow(&((struct program *)cfsd)->keepers, cfsd->config);
 }
 
 /* ---- stop ---- */
@@ -258,6 +266,7 @@ static void on_leaving(struct cfsd *cfsd)
 	uv_timer_start(&d->patience, on_patience_end, STOP_MS, 0);
 	uv_unref((uv_handle_t *)&d->patience);
 	child_stop(d->migrated);
+	keepers_release(&d->keepers);
 	proc_service_free(d->procs);
 	heap_release(&d->heap);
 	uv_close((uv_handle_t *)&d->pid_max, NULL);
@@ -351,7 +360,7 @@ int main(int argc, char **argv)
 	static const struct argp argp = {
 		options, parse, NULL, "The CFS daemon of a node: membership, files, processes.\vSee cfsd(8).", NULL, NULL, NULL
 	};
-	struct program d = { .cfsd.leaving = on_leaving, .lock_fd = -1, .ready_fd = -1 };
+	struct program d = { .cfsd.leaving = on_leaving, .cfsd.configured = on_configured, .lock_fd = -1, .ready_fd = -1 };
 
 	argp_parse(&argp, argc, argv, 0, NULL, &d);
 	d.cfsd.state_dir = state_dir_choose(d.cfsd.state_dir);

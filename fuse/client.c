@@ -438,10 +438,11 @@ void client_follow_config(struct client *cl)
 	const struct config_fs *fs = config_fs_by_id(confwatch_config(cl->conf.watch), cl->conf.fs);
 	struct core_event ev = { .kind = CORE_EV_CONFIG };
 
-	if (fs) {
+	/* A shared one has a tree when its junction was seen before the configuration: ESTALE makes the kernel look again (foreign.h). */
+	if (fs && !config_shared_by_fs(confwatch_config(cl->conf.watch), fs->id)) {
 		ev.server = fs->server;
 		ev.epoch = fs->epoch;
-	} else if (config_fs_was_destroyed(confwatch_config(cl->conf.watch), cl->conf.fs)) {
+	} else if (fs || config_fs_was_destroyed(confwatch_config(cl->conf.watch), cl->conf.fs)) {
 		ev.kind = CORE_EV_GONE;
 	}
 	step(cl, &ev, NULL);

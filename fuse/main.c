@@ -86,6 +86,10 @@ static const char *find_fs(struct program *p, char *text, size_t len)
 	const struct config_fs *fs = config_fs_by_name(p->config, p->options.fs);
 
 	p->alone = fs ? fs->id : 0;
+	if (config_shared_by_fs(p->config, p->alone)) {
+		snprintf(text, len, "%s is a shared filesystem: mount its source, or bind its directory of the cluster's tree", fs->name);
+		return text;
+	}
 	if (fs || !*p->options.fs)
 		return NULL;
 	snprintf(text, len, "this node knows no filesystem %s: cfs fs list has their names, and cfsd must run here to hear of new ones",
@@ -150,6 +154,8 @@ static int attach(struct program *p, struct kept_head *head)
 
 	if (r < 0)
 		return r;
+	/* The places of shared filesystems (cluster/shared.h) must reach the mount namespaces of jobs, whatever the parent mount hands on. */
+	mount(NULL, p->dir, NULL, MS_SHARED, NULL);
 	r = attach_proc(p->dir, head->proc_dir, sizeof(head->proc_dir), &p->proc_fd);
 	if (r < 0)
 		umount2(p->dir, MNT_DETACH);

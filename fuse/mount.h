@@ -57,6 +57,7 @@ struct mount {
 	uint64_t last_fh;
 	struct lock_take *lock_takes; /* processes that are just being moved here */
 	struct settling *settlings;   /* who waits for ships (settle.h) */
+	struct foreign_wait *foreign_waits; /* who waits for a shared filesystem (foreign.h) */
 	struct request *free_requests;
 	size_t nr_free_requests;
 };

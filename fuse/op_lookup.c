@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "fuse/foreign.h"
 #include "fuse/lend.h"
 #include "fuse/ops.h"
 #include "fuse/reply.h"
@@ -55,7 +56,9 @@ static void tell(struct request *rq, const struct wire_attr *attr)
 		return;
 	}
 	recent_note(t->told, attr->ino, thread, uv_now(t->loop));
-	if (junction_target(attr->mode, attr->rdev) && !t->m->alone)
+	if (foreign_is_fs(t->m, junction_target(attr->mode, attr->rdev)) && !t->m->alone)
+		reply_foreign(rq, attr);
+	else if (junction_target(attr->mode, attr->rdev) && !t->m->alone)
 		cross(rq, junction_target(attr->mode, attr->rdev));
 	else
 		reply_entry(rq, attr);

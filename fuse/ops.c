@@ -10,6 +10,7 @@
 #include "cluster/confwatch.h"
 #include "cluster/snap_ioctl.h"
 #include "fuse/channel.h"
+#include "fuse/foreign.h"
 #include "fuse/reply.h"
 #include "fuse/settle.h"
 #include "fuse/snap.h"
@@ -56,12 +57,14 @@ static void ll_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	struct stat st;
 
 	(void)fi;
-	if (ino != MOUNT_PROC_INO) {
+	if (ino == MOUNT_PROC_INO) {
+		st = proc_stat(mount_of(req));
+		fuse_reply_attr(req, &st, PROC_TIMEOUT);
+	} else if (foreign_is(mount_of(req), ino)) {
+		foreign_getattr(req, ino);
+	} else {
 		fuse_op_getattr(req, ino);
-		return;
 	}
-	st = proc_stat(mount_of(req));
-	fuse_reply_attr(req, &st, PROC_TIMEOUT);
 }
 
 static void ll_readlink(fuse_req_t req, fuse_ino_t ino)

@@ -115,6 +115,17 @@ void reply_entry(struct request *rq, const struct wire_attr *attr)
 	give_entry(rq, attr, false);
 }
 
+void reply_foreign(struct request *rq, const struct wire_attr *junction)
+{
+	fuse_ino_t ino = junction_st_ino(junction_target(junction->mode, junction->rdev), FUSE_ROOT_ID);
+	const struct fuse_entry_param e = {
+		.ino = ino, .attr = { .st_ino = ino, .st_mode = S_IFDIR, .st_nlink = 2 }, .entry_timeout = lend_name(rq, junction)
+	};
+
+	fuse_reply_entry(take(rq), &e);
+	request_free(rq);
+}
+
 void reply_no_entry(struct request *rq)
 {
 	const struct fuse_entry_param e = { .entry_timeout = lend_name(rq, NULL) };

@@ -15,6 +15,8 @@ void reply_raw_err(fuse_req_t freq, int status);
 /* A name's inode; the kernel holds one more lookup of it. */
 void reply_entry(struct request *rq, const struct wire_attr *attr);
 /* There is no such name. */
+/* The name is the JUNCTION of a shared filesystem. Its number never changes, or the kernel would drop the mount on it. */
+void reply_foreign(struct request *rq, const struct wire_attr *junction);
 void reply_no_entry(struct request *rq);
 void reply_attr(struct request *rq, const struct wire_attr *attr);
 /* An opened file or directory as rq->fi says. False: the kernel has given up on it, it is not open. */

@@ -20,6 +20,7 @@
 #include "fuse/affinity.h"
 #include "fuse/attach.h"
 #include "fuse/caller.h"
+#include "fuse/foreign.h"
 #include "fuse/fstree.h"
 #include "fuse/held.h"
 #include "fuse/kept.h"
@@ -146,7 +147,7 @@ static void host_op_done(struct client_op *op, int status, const void *rep)
 static void host_file_op(void *ctx, uint32_t fs, enum msg_type type, void *req, rpc_done done, void *done_ctx)
 {
 	struct fstree *t = NULL;
-	int r = fstree_get(ctx, fs, &t);
+	int r = foreign_is_fs(ctx, fs) ? -EOPNOTSUPP : fstree_get(ctx, fs, &t);
 	struct host_op *h = t ? calloc(1, sizeof(*h)) : NULL;
 
 	if (!h) {

@@ -26,6 +26,8 @@ enum file_class file_class_of(const struct held *h, const struct plan_devs *cfs)
 		return FILE_NAMELESS;
 	if (plan_devs_has(cfs, h->dev))
 		return h->nlink ? FILE_CLUSTER : FILE_GONE;
+	if (plan_place_of(cfs, h) && !S_ISCHR(h->mode))
+		return h->nlink ? FILE_FOREIGN : FILE_GONE;
 	if (plan_is_private(cfs, h))
 		return h->nlink ? FILE_PRIVATE : FILE_GONE;
 	/* These are made anew, in the job's own /dev/pts. */
@@ -51,6 +53,11 @@ uint64_t file_name_hash(const char *path)
 uint64_t file_private_hash(const struct held *h)
 {
 	return file_name_hash(h->link) ^ ((uint64_t)h->uid << 32 | h->gid) ^ h->mode * 0x9e3779b97f4a7c15;
+}
+
+uint64_t file_foreign_hash(const struct held *h)
+{
+	return file_private_hash(h) ^ h->ino * 0xc2b2ae3d27d4eb4f;
 }
 
 struct file_use file_use_of(const struct held *h, uint32_t pid, enum file_class class, uint64_t what)

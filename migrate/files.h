@@ -23,6 +23,7 @@ enum file_class {
 	FILE_COMPARED = 5, /* regular files of equal content, directories: as compared before (the number of move_file) */
 	FILE_GOTO = 6,	   /* by which processes are moved (goto_file.h) */
 	FILE_PRIVATE = 7,  /* comes along, or is read at home with its user's rights (file_private_hash()) */
+	FILE_FOREIGN = 8,  /* on a shared filesystem, which may use a number twice: the same inode, name and owner (file_foreign_hash()) */
 };
 
 #define FILE_USE_LEN 32u
@@ -41,6 +42,7 @@ enum file_class file_class_of(const struct held *h, const struct plan_devs *cfs)
 uint64_t file_name_hash(const char *path);
 /* Of name, owner and mode: a user who exchanges a private file for somebody else's does not get that one opened. */
 uint64_t file_private_hash(const struct held *h);
+uint64_t file_foreign_hash(const struct held *h);
 
 /* H as a use of process PID. */
 struct file_use file_use_of(const struct held *h, uint32_t pid, enum file_class class, uint64_t what);

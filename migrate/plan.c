@@ -71,7 +71,9 @@ static int check_fd(void *ctx, const struct held *h)
 		return add_object(c, "tty", 0, h);
 	if (is_private && check_private(c, h))
 		return -ENOMEM;
-	kind = plan_fd_check(h, is_private || plan_devs_has(&c->cfs, h->dev), c->tty, c->reasons);
+	if (plan_place_of(&c->cfs, h))
+		plan_foreign_check(h, c->reasons);
+	kind = plan_fd_check(h, is_private || plan_devs_has(&c->cfs, h->dev) || plan_place_of(&c->cfs, h), c->tty, c->reasons);
 	if (kind != FD_REFUSED)
 		plan_mounts_check(&c->mounts, h, c->reasons);
 	switch (kind) {
@@ -104,7 +106,7 @@ static int check_map(void *ctx, const struct held *h)
 		reasons_add(c->reasons, "sysv-shm map of %d %s", h->pid, h->link);
 	else if (!strncmp(h->link, "/memfd:", 7) || !strncmp(h->link, "/dev/zero", 9))
 		return h->shared ? add_object(c, "shared-memory", BY_INODE | BY_MAP, h) : 0;
-	else if (plan_devs_has(&c->cfs, h->dev))
+	else if (plan_devs_has(&c->cfs, h->dev) || plan_place_of(&c->cfs, h))
 		/* What is written through a mapping of one node is not seen in a mapping of another one. */
 		return written ? add_object(c, "shared-map", BY_MAP, h) : 0;
 	else if (plan_is_private(&c->cfs, h))

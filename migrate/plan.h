@@ -143,6 +143,11 @@ struct plan_devs {
 	size_t nr;
 	uint64_t own[PRIVATE_DIRS]; /* 0: this one is not private */
 	bool has_moved; /* they are a job's own mounts */
+	struct plan_foreign {
+		uint64_t dev;
+		char dir[256];
+	} places[64]; /* of shared filesystems (cluster/shared.h) */
+	size_t nr_places;
 };
 void plan_devs_read(pid_t pid, const char *type, struct plan_devs *ret_devs);
 /* The same with those private directories that a tree takes along only when it works in them. */
@@ -152,5 +157,14 @@ bool plan_devs_has(const struct plan_devs *devs, uint64_t dev);
 bool plan_is_private(const struct plan_devs *devs, const struct held *h);
 /* Is it one of those that cannot be read from home instead? */
 bool plan_must_travel(const struct held *h);
+
+/* plan_foreign.c: files on shared filesystems, which every node has mounted by itself. */
+void plan_places_read(pid_t pid, struct plan_devs *devs);
+/* The place that H is below, or NULL. */
+const struct plan_foreign *plan_place_of(const struct plan_devs *devs, const struct held *h);
+/* Adds a reason when the file of that descriptor is locked: only the cluster's own filesystems can hand a lock over. */
+void plan_foreign_check(const struct held *fd, struct reasons *reasons);
+/* What the stopped TREE has written goes to the servers, where the next node will read it. Adds a reason when it does not. */
+void plan_foreign_sync(const struct tree *tree, const struct plan_devs *devs, struct reasons *reasons);
 
 #endif

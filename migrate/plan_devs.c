@@ -68,6 +68,7 @@ void plan_devs_read(pid_t pid, const char *type, struct plan_devs *ret_devs)
 	}
 	if (f)
 		fclose(f);
+	plan_places_read(pid, ret_devs);
 	ret_devs->has_moved = dirs;
 	for (int i = 0; i < PRIVATE_DIRS; i++)
 		ret_devs->own[i] = (dirs | PRIVATE_ALWAYS) & 1u << i ? dev_of(pid, i) : 0;

@@ -144,6 +144,7 @@ static const struct {
 	{ "eventpoll", MOVE_BOTH },
 	{ "ext-unix-socket", "have it closed, or move a tree that has both ends and does not listen" },
 	{ "fifo", "make it in /tmp, and move a parent of all that have it open" },
+	{ "foreign-lock", "wait until it is unlocked, or put the file on one of the cluster's own filesystems" },
 	{ "gone-file", "wait until it lets go of it, or start it anew" },
 	{ "init", OF_NODE },
 	{ "inotify", MOVE_BOTH },

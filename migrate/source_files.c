@@ -183,6 +183,16 @@ static int compared(struct source_files *f, const struct held *h, uint64_t *ret_
 	return 0;
 }
 
+/* So the target has the shared filesystem in its place before anything is stopped, and before its mounts are made to follow no links. */
+static int ask_for_place(struct source_files *f, const struct plan_foreign *place)
+{
+	struct held dir = { .kind = HELD_CWD, .flags = O_PATH, .mode = S_IFDIR, .dev = place->dev };
+	uint64_t nr;
+
+	strcpy(dir.link, place->dir);
+	return compared(f, &dir, &nr);
+}
+
 static int take(void *ctx, const struct held *h)
 {
 	struct source_files *f = ctx;
@@ -203,8 +213,11 @@ static int take(void *ctx, const struct held *h)
 			refuse(f, h, "local-file", "only root can take files of the kernel along");
 		break;
 	case FILE_PRIVATE: what = file_private_hash(h); break;
+	case FILE_FOREIGN: what = file_foreign_hash(h); break;
 	case FILE_COMPARED: r = compared(f, h, &what); break;
 	}
+	if (!r && plan_place_of(&f->cfs, h))
+		r = ask_for_place(f, plan_place_of(&f->cfs, h));
 	use = file_use_of(h, f->nspid, class, what);
 	return r ? r : file_use_put(&f->uses, &use);
 }

@@ -155,6 +155,7 @@ static void sync_and_look_again(uv_work_t *work)
 
 	plan_devs_read(s->p.root, s->svc->conf.cfs_type, &cfs);
 	sync_files(s, &cfs);
+	plan_foreign_sync(&s->tree, &cfs, &s->reasons);
 	wait_for_mounts(s, &cfs);
 	if (plan_check(&s->conf, &s->tree, &s->reasons))
 		reasons_add(&s->reasons, "unknown: the stopped processes cannot be read");

@@ -246,6 +246,10 @@ static int copy_written(void *ctx, const struct held *h)
 	bool written = (h->flags & O_ACCMODE) != O_RDONLY && !(h->flags & O_PATH) && (h->kind != HELD_MAP || h->shared);
 	int r;
 
+	if (written && S_ISREG(h->mode) && h->nlink && plan_place_of(&sv->cfs, h)) {
+		refuse_for(sv, -EOPNOTSUPP, h->link, "it is written on a shared filesystem, which cannot copy it as of this moment");
+		return -EOPNOTSUPP;
+	}
 	if (!written || !S_ISREG(h->mode) || !h->nlink || !plan_devs_has(&sv->cfs, h->dev))
 		return 0;
 	for (size_t i = 0; i < sv->nr; i++)

@@ -108,6 +108,8 @@ static void refuse_missing(struct question *q, int error)
 
 	if (error == -ELOOP)
 		refuse(q, error, "other-file", "a symbolic link is in its place here");
+	else if (error == -EHOSTDOWN)
+		refuse(q, error, word, "its shared filesystem is not mounted here: see cfs status");
 	else if (error == -EACCES)
 		refuse(q, error, word, "its user may not open it here");
 	else
@@ -271,6 +273,7 @@ static bool is_same(const struct target_files *f, const struct file_use *u, cons
 	case FILE_GONE: return ((uint64_t)h->uid << 32 | h->gid) == u->what;
 	case FILE_DEVICE: return h->rdev == u->what;
 	case FILE_PRIVATE: return file_private_hash(h) == u->what;
+	case FILE_FOREIGN: return file_foreign_hash(h) == u->what;
 	case FILE_KERNEL: return file_name_hash(h->link) == u->what;
 	case FILE_COMPARED: break;
 	}

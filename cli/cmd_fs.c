@@ -16,6 +16,11 @@ static const struct argp_option options[] = {
 	{ "copies", 'k', "N", 0, "create: how many, 1 to 8 (default: 3, or one on each node of --on)", 0 },
 	{ "on", 'o', "NODE,...", 0, "create: who has copies (default: the nodes that have the fewest)", 0 },
 	{ "server", 'n', "NODE", 0, "create: who serves it (default: the node that serves the fewest)", 0 },
+	{ "type", 't', "TYPE", 0, "create: cfs (default), or shared: somebody else's, which every node mounts", 0 },
+	{ "source", 'S', "TYPE:WHAT", 0, "create, shared: what to mount, as nfs:server:/export", 0 },
+	{ "options", 'O', "LIST", 0, "create, shared: options of mount(8), without passwords", 0 },
+	{ "before", 'B', "COMMAND", 0, "create, shared: run on each node before it is mounted", 0 },
+	{ "after", 'E', "COMMAND", 0, "create, shared: run on each node after it is unmounted", 0 },
 	{ "force", 'f', NULL, 0, "destroy: also if it is not empty", 0 },
 	{ "yes", 'y', NULL, 0, "destroy, give-up: do not ask", 0 },
 	{ "cancel", 'c', NULL, 0, "move: whichever node was wanted, it is no more", 0 },
@@ -36,12 +41,27 @@ struct words {
 
 /* ---- what is wrong with the words of a verb, beyond their number ---- */
 
+static void check_type(const struct fs_args *a, const struct argp_state *state)
+{
+	bool is_shared = !strcmp(a->type, "shared");
+
+	if (!is_shared && strcmp(a->type, "cfs"))
+		argp_error(state, "%s is no type: it is cfs or shared; the type of a shared one's mount goes into --source", a->type);
+	if (is_shared && !a->share.source)
+		argp_error(state, "a shared filesystem needs a source: --source TYPE:WHAT, as nfs:server:/export");
+	if (is_shared && (a->copies || a->on || a->server))
+		argp_error(state, "a shared filesystem has no copies and no server here: leave out --copies, --on and --server");
+	if (!is_shared && (a->share.source || *a->share.options || *a->share.before || *a->share.after))
+		argp_error(state, "--source, --options, --before and --after are for --type shared");
+}
+
 static void check_create(struct fs_args *a, const struct argp_state *state)
 {
 	if (!a->at || !*a->at || !a->nr_words)
 		argp_error(state, "create needs a name and a place: create NAME --at /cluster/PATH");
 	if (a->nr_words > 1)
 		argp_error(state, "%s is too much: create takes one name, and cfs fs set changes settings afterwards", a->words[1]);
+	check_type(a, state);
 }
 
 static void check_move(struct fs_args *a, const struct argp_state *state)
@@ -90,7 +110,7 @@ static const struct verb {
 } verbs[] = {
 	{ "list", "", "j", 0, 0, NULL, fs_list },
 	{ "show", " NAME", "j", 1, 1, NULL, fs_show },
-	{ "create", " NAME --at PATH [--copies N] [--on NODE,...]", "akon", 0, UINT_MAX, check_create, fs_create },
+	{ "create", " NAME --at PATH [--copies N] [--on NODE,...]", "akontSOBE", 0, UINT_MAX, check_create, fs_create },
 	{ "rename", " NAME NEW-NAME", "", 2, 2, NULL, fs_rename },
 	{ "destroy", " NAME [--force]", "fy", 1, 1, NULL, fs_destroy },
 	{ "copies", " add|remove NAME NODE", "W", 3, 3, check_copies, fs_copies },
@@ -163,6 +183,20 @@ static bool *flag_of(struct fs_args *a, int key)
 	}
 }
 
+static const char **text_of(struct fs_args *a, int key)
+{
+	switch (key) {
+	case 'a': return &a->at;
+	case 'n': return &a->server;
+	case 't': return &a->type;
+	case 'S': return &a->share.source;
+	case 'O': return &a->share.options;
+	case 'B': return &a->share.before;
+	case 'E': return &a->share.after;
+	default: return NULL;
+	}
+}
+
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct words *w = state->input;
@@ -172,12 +206,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		if (o->key == key && !strchr(w->given, key))
 			w->given[strlen(w->given)] = (char)key;
 	switch (key) {
-	case 'a':
-		w->a.at = arg;
-		return 0;
-	case 'n':
-		w->a.server = arg;
-		return 0;
 	case 'o':
 		add_nodes(w, arg, state);
 		return 0;
@@ -193,9 +221,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		check_words(w, state);
 		return 0;
 	default:
-		if (!flag_of(&w->a, key))
+		if (text_of(&w->a, key))
+			*text_of(&w->a, key) = arg;
+		else if (flag_of(&w->a, key))
+			*flag_of(&w->a, key) = true;
+		else
 			return ARGP_ERR_UNKNOWN;
-		*flag_of(&w->a, key) = true;
 		return 0;
 	}
 }
@@ -203,7 +234,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 int cmd_fs(int argc, char **argv)
 {
 	_cleanup_free_ char **list = calloc((size_t)argc, sizeof(*list));
-	struct words w = { .a.words = list };
+	struct words w = { .a = { .words = list, .type = "cfs", .share = { .options = "", .before = "", .after = "" } } };
 	char usage[1024], *end = usage;
 	struct cli_node n;
 	int r;

@@ -2,9 +2,11 @@
 /* cfs leave: this machine is no more of its cluster. */
 #include <errno.h>
 #include <fcntl.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "cli/args.h"
@@ -13,6 +15,7 @@
 #include "cli/node.h"
 #include "cli/removal.h"
 #include "cluster/barrier.h"
+#include "cluster/shared.h"
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
@@ -48,6 +51,20 @@ static bool mounts_are_through(void)
 	return false;
 }
 
+/* As if it was destroyed: without cfsd nobody would ever do it. */
+static void unmount_shared(void *ctx, uint32_t fs)
+{
+	char path[SHARED_PATH_LEN], program[] = "cfs-shared", id[16];
+	int status;
+	pid_t pid;
+
+	(void)ctx;
+	unlink(shared_path(fs, SHARED_WANTED, path));
+	snprintf(id, sizeof(id), "%u", fs);
+	if (posix_spawnp(&pid, program, NULL, NULL, (char *[]){ program, id, NULL }, environ) || waitpid(pid, &status, 0) < 0 || status)
+		fprintf(stderr, "cfs leave: %s stays mounted, for cfs-shared %s failed: run that, or unmount it\n", shared_path(fs, SHARED_MOUNT, path), id);
+}
+
 int cmd_leave(int argc, char **argv)
 {
 	struct cli_node n;
@@ -65,6 +82,7 @@ int cmd_leave(int argc, char **argv)
 	else if (lock_state(n.state_dir) == 0 && !cli_is_mounted("leave") && mounts_are_through())
 		status = cli_remove_node("leave", &n, n.id.id, n.id.name);
 	if (!status) {
+		shared_for_each(n.id.cluster_id, unmount_shared, NULL);
 		cli_mount_point_release("leave");
 		printf("%s (node %u) has left cluster %s. Remove %s before this machine joins or makes a cluster.\n", n.id.name, n.id.id,
 		       n.id.cluster_name, n.state_dir);

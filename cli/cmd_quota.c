@@ -203,6 +203,8 @@ static int explain(const struct args *a, int err)
 		return 1;
 	if (err == -EPERM || err == -EACCES)
 		return fail(who, "only root sets limits");
+	if (err == -EOPNOTSUPP)
+		return fail(a->fs_name, "it is a shared filesystem, use the tools of its source");
 	if (err == -ENODATA)
 		return fail(who, "no limit begins with this directory");
 	if (err == -EINVAL)

@@ -9,6 +9,7 @@
 #include "cli/args.h"
 #include "cli/ask.h"
 #include "cli/cmd.h"
+#include "cli/drift.h"
 #include "cli/reach.h"
 #include "cluster/junction.h"
 #include "common/cleanup.h"
@@ -20,6 +21,7 @@ struct view {
 	const struct config *config;
 	uint32_t leader; /* without a quorum: who leads, by the word of too few */
 	bool quorum, *answers;
+	json_t *shared; /* of drift_ask() */
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -76,6 +78,7 @@ static void print_json(const struct view *v)
 	}
 	all = json_pack("{s:s, s:s?, s:b, s:I, s:o, s:o}", "cluster", c->name, "leader", v->quorum ? name_of(c, v->leader) : NULL, "quorum",
 			(int)v->quorum, "version", (json_int_t)c->version, "nodes", nodes, "filesystems", filesystems);
+	json_object_set(all, "shared", v->shared);
 	json_dumpf(all, stdout, JSON_INDENT(1));
 	puts("");
 	json_decref(all);
@@ -162,12 +165,15 @@ static void print_words(const struct view *v)
 		const struct config_fs *fs = &c->fs[i];
 		const char *server = name_of(c, fs->server);
 
+		if (config_shared_by_fs(c, fs->id))
+			continue;
 		printf("%-16s %-16s %6llu ", fs->name, server ? server : "-", (unsigned long long)fs->epoch);
 		print_names(c, fs->in_sync, fs->nr_in_sync);
 		printf(" (");
 		print_names(c, fs->members, fs->nr_members);
 		printf(")\n");
 	}
+	drift_print_all(v->shared);
 	print_full(c);
 	if (!v->quorum)
 		(v->leader ? print_stranded : print_no_quorum)(v);
@@ -182,6 +188,7 @@ static int ask(struct cli_node *n, struct view *v)
 		return r;
 	}
 	v->quorum = r;
+	v->shared = drift_ask(n, v->config);
 	r = v->quorum ? 0 : cli_reach(n, v->config, &v->answers);
 	if (r < 0)
 		fprintf(stderr, "cfs status: the nodes cannot be asked: %s\n", strerror(-r));
@@ -204,6 +211,7 @@ int cmd_status(int argc, char **argv)
 		(json ? print_json : print_words)(v);
 	config_unref(v->config);
 	free(v->answers);
+	json_decref(v->shared);
 	cli_node_release(&n);
 	return r < 0;
 }

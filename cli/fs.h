@@ -15,6 +15,8 @@ struct fs_args {
 	char **words; /* behind the verb */
 	unsigned nr_words;
 	const char *at, *server, *on;
+	const char *type;
+	struct cmd_fs_share share; /* its texts; source is NULL unless it is a shared one */
 	unsigned copies; /* 0: not given */
 	bool json, cancel, force, yes, no_wait, apply, undo;
 };
@@ -30,6 +32,8 @@ const char *fs_node_name(const struct cli_node *n, uint32_t id);
 bool fs_node_is_up(const struct cli_node *n, uint32_t id);
 /* NULL after saying that there is none. */
 const struct config_fs *fs_find(const struct cli_node *n, const char *name);
+/* The same for one that has a server and copies. */
+const struct config_fs *fs_find_own(const struct cli_node *n, const char *name);
 /* The same for a node that is to get a copy, which must be up and be one that stores. */
 const struct config_node *fs_find_store(const struct cli_node *n, const char *name);
 /* Asks on the terminal, and wants WORD typed. */
@@ -51,6 +55,14 @@ struct fs_wait {
 int fs_wait(struct cli_node *n, const struct fs_wait *w);
 /* Until the filesystem of this id is as it was asked for, or gone. */
 int fs_wait_settled(struct cli_node *n, uint32_t id, uint64_t limit_ms);
+
+/* ---- fs_shared.c: others' filesystems (cluster/shared.h) ---- */
+/* Puts it into the configuration, with a place in the open directory DIR of filesystem PARENT. Its id, or 0 after saying why not. */
+uint32_t fs_shared_record(const struct cli_node *n, const struct fs_args *a, const char *parent, int dir);
+/* Waits until each node has mounted it or has failed to. Returns the exit status. */
+int fs_shared_report(struct cli_node *n, const struct fs_args *a);
+/* What `show` says behind name and path. */
+void fs_shared_show(const struct cli_node *n, const struct config_fs *fs);
 
 /* ---- the verbs ---- */
 int fs_list(struct cli_node *n, const struct fs_args *a); /* fs_list.c */

@@ -69,6 +69,17 @@ const struct config_fs *fs_find(const struct cli_node *n, const char *name)
 	return fs;
 }
 
+const struct config_fs *fs_find_own(const struct cli_node *n, const char *name)
+{
+	const struct config_fs *fs = fs_find(n, name);
+
+	if (!fs || !config_shared_by_fs(n->config, fs->id))
+		return fs;
+	fprintf(stderr, "cfs fs: %s is a shared filesystem, which every node mounts by itself: it has no server, copies or settings here; "
+			"use the tools of its source\n", name);
+	return NULL;
+}
+
 const struct config_node *fs_find_store(const struct cli_node *n, const char *name)
 {
 	const struct config_node *node = cli_node_find("fs", n, name);

@@ -52,6 +52,18 @@ static bool check_name(const char *name)
 
 /* ---- create ---- */
 
+/* The servers are asked: the place of a shared filesystem shows its source, which may hang. */
+static bool is_shared_at(const struct config *c, const struct config_fs *fs, const char *dir, const char *name)
+{
+	_cleanup_free_ char *real = fs && config_shared_by_fs(c, fs->id) ? realpath(dir, NULL) : NULL;
+	char path[2 * PATH_MAX], *slash;
+
+	if (!real || mounted_place(fs->name, path) < 0 || !(slash = strrchr(path, '/')))
+		return false;
+	*slash = 0;
+	return !strcmp(path, real) && !strcmp(slash + 1, name);
+}
+
 /* -EALREADY: the filesystem is there. */
 static int open_place(const struct cli_node *n, const struct fs_args *a, struct place *p)
 {
@@ -68,6 +80,8 @@ static int open_place(const struct cli_node *n, const struct fs_args *a, struct 
 	p->dir = open_writable(dir);
 	if (p->dir < 0)
 		return p->dir;
+	if (is_shared_at(n->config, fs, dir, p->junction.name))
+		return -EALREADY;
 	if (fstatat(p->dir, p->junction.name, &st, AT_SYMLINK_NOFOLLOW) < 0)
 		return errno == ENOENT ? 0 : -errno;
 	return fs && st.st_ino == junction_st_ino(fs->id, 1) ? -EALREADY : -EEXIST;
@@ -142,7 +156,7 @@ static uint32_t record(const struct cli_node *n, const struct fs_args *a, const 
 	struct cmd_fs_make cmd = { .fs_name = a->words[0], .parent = parent };
 	int r;
 
-	if (!check_name(cmd.fs_name) || !choose_nodes(n, a, &cmd) || !choose_copies(n, a, &cmd))
+	if (!choose_nodes(n, a, &cmd) || !choose_copies(n, a, &cmd))
 		return 0;
 	r = cli_order(n, CMD_fs_make, &cmd);
 	if (r == -EEXIST)
@@ -184,6 +198,8 @@ static int report_there(const struct cli_node *n, const struct fs_args *a)
 {
 	const char *server = fs_node_name(n, config_fs_by_name(n->config, a->words[0])->server);
 
+	if (!fs_find_own(n, a->words[0]))
+		return 1;
 	if (a->server && strcmp(a->server, server)) {
 		fprintf(stderr, "cfs fs: %s is at %s already, and served by %s: cfs fs move changes that\n", a->words[0], a->at, server);
 		return 1;
@@ -203,16 +219,18 @@ int fs_create(struct cli_node *n, const struct fs_args *a)
 	_cleanup_close_ int dir = p.dir;
 	bool existed;
 
+	if (r == -EALREADY && a->share.source)
+		return !fs_shared_record(n, a, p.parent, dir) || fs_shared_report(n, a);
 	if (r == -EALREADY)
 		return report_there(n, a);
 	if (r == -EXDEV)
 		fprintf(stderr, "cfs fs: %s is not in a filesystem of the cluster: name a place below /cluster, which must be mounted\n", a->at);
 	else if (r < 0)
 		fprintf(stderr, "cfs fs: %s: %s: the place must be a new name in a directory below /cluster\n", a->at, strerror(-r));
-	if (r < 0)
+	if (r < 0 || !check_name(a->words[0]))
 		return 1;
 	existed = config_fs_by_name(n->config, a->words[0]);
-	p.junction.fs = record(n, a, p.parent);
+	p.junction.fs = a->share.source ? fs_shared_record(n, a, p.parent, dir) : record(n, a, p.parent);
 	if (!p.junction.fs)
 		return 1;
 	r = ioctl(dir, JUNCTION_IOCTL_MAKE, &p.junction) < 0 || fsync(dir) < 0 ? -errno : 0;
@@ -221,6 +239,8 @@ int fs_create(struct cli_node *n, const struct fs_args *a)
 	else if (r < 0)
 		fprintf(stderr, "cfs fs: %s is made, but cannot appear at %s: %s. Repeat the command, with any place in filesystem %s, or destroy it\n",
 			a->words[0], a->at, strerror(-r), p.parent);
+	else if (a->share.source)
+		return fs_shared_report(n, a);
 	else if (existed)
 		printf("%s existed without a place, and is at %s now, with the files and copies that it had\n", a->words[0], a->at);
 	else
@@ -325,6 +345,12 @@ static bool may_destroy(const struct cli_node *n, const struct fs_args *a, const
 	return fs_confirm(question, fs->name) && (a->force || may_destroy(n, &(struct fs_args){ .yes = true }, fs, path));
 }
 
+/* Nothing is lost with it, so it need not be empty. */
+static bool may_unshare(const struct fs_args *a, const struct config_fs *fs)
+{
+	return a->yes || !isatty(STDIN_FILENO) || fs_confirm("It will be unmounted on all nodes. Its files stay where they are.", fs->name);
+}
+
 static int remove_junction(const struct config_fs *fs, char *path)
 {
 	struct junction_ioctl junction = { .fs = fs->id };
@@ -356,7 +382,7 @@ int fs_destroy(struct cli_node *n, const struct fs_args *a)
 			r == -ENODEV ? "mount the cluster on this machine first" : "one above it has no server; if that is for good, destroy that one first");
 		return 1;
 	}
-	if (!may_destroy(n, a, fs, path))
+	if (!(fs->copies ? may_destroy(n, a, fs, path) : may_unshare(a, fs)))
 		return 1;
 	r = *path ? remove_junction(fs, path) : 0;
 	if (r < 0) {
@@ -369,6 +395,6 @@ int fs_destroy(struct cli_node *n, const struct fs_args *a)
 		fprintf(stderr, "cfs fs: %s has no place any more, but may still exist: repeat the command, or give it a place by cfs fs create\n", fs->name);
 		return 1;
 	}
-	printf("%s is destroyed\n", fs->name);
+	printf("%s is destroyed%s\n", fs->name, fs->copies ? "" : ": the nodes unmount it, and leave its files alone");
 	return 0;
 }

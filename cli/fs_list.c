@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/drift.h"
 #include "cli/fs.h"
 #include "cli/mounted.h"
 #include "cli/printable.h"
@@ -74,7 +75,8 @@ static void add_stat(const struct cli_node *n, json_t *o, const struct msg_fs_st
 						    u->caller_percent));
 }
 
-static json_t *fs_json(const struct cli_node *n, const struct usages *all, const struct config_fs *fs)
+/* SHARED is of drift_ask(). */
+static json_t *fs_json(const struct cli_node *n, const struct usages *all, const json_t *shared, const struct config_fs *fs)
 {
 	_cleanup_free_ struct msg_fs_stat_rep *st = fs_ask_stat(n, fs->server, fs->id);
 	char path[4 * PATH_MAX], waits[FS_LINE_MAX];
@@ -88,6 +90,8 @@ static json_t *fs_json(const struct cli_node *n, const struct usages *all, const
 	json_object_set_new(o, "rate", !fs->rate ? json_null() : json_integer(fs->rate == CONFIG_RATE_ANY ? 0 : (json_int_t)fs->rate));
 	if (st)
 		add_stat(n, o, st);
+	json_object_set_new(o, "type", json_string(fs->copies ? "cfs" : "shared"));
+	json_object_update(o, json_object_get(shared, fs->name));
 	return o;
 }
 
@@ -111,10 +115,19 @@ static void fs_line(const struct cli_node *n, const struct usages *all, const st
 	       u ? units_size(u->bytes, used) : "-", u ? units_count(u->files, files) : "-", *waits ? "  " : "", waits);
 }
 
+static void shared_line(const struct config_fs *fs, const struct config_shared *s, int width)
+{
+	char buf[4 * PATH_MAX], source[4 * sizeof(s->source)];
+	const char *path = path_of(fs, buf);
+
+	printf(LIST_FORMAT "  shared: %s\n", width, fs->name, path ? path : "-", "-", "-", "-", "-", "-", "-",
+	       printable(s->source, source, sizeof(source)));
+}
+
 int fs_list(struct cli_node *n, const struct fs_args *a)
 {
 	const struct config *c = n->config;
-	json_t *list = a->json ? json_array() : NULL;
+	json_t *list = a->json ? json_array() : NULL, *shared = a->json ? drift_ask(n, c) : NULL;
 	struct usages all;
 	size_t width = 10;
 
@@ -125,12 +138,15 @@ int fs_list(struct cli_node *n, const struct fs_args *a)
 		printf(LIST_FORMAT "\n", (int)width, "NAME", "PATH", "SERVER", "COPIES", "IN-SYNC", "ACK", "USED", "FILES");
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		if (list)
-			json_array_append_new(list, fs_json(n, &all, &c->fs[i]));
+			json_array_append_new(list, fs_json(n, &all, shared, &c->fs[i]));
+		else if (config_shared_by_fs(c, c->fs[i].id))
+			shared_line(&c->fs[i], config_shared_by_fs(c, c->fs[i].id), (int)width);
 		else
 			fs_line(n, &all, &c->fs[i], (int)width);
 	}
 	if (list)
 		fs_print_json(list);
+	json_decref(shared);
 	free(all.v);
 	return 0;
 }
@@ -172,6 +188,10 @@ static void show_words(const struct cli_node *n, const struct usages *all, const
 	const char *path = path_of(fs, buf);
 
 	printf("name     %s\npath     %s\n", fs->name, path ? path : "-");
+	if (!fs->copies) {
+		fs_shared_show(n, fs);
+		return;
+	}
 	if (st)
 		printf("server   %s\n", st->status);
 	else
@@ -188,15 +208,17 @@ static void show_words(const struct cli_node *n, const struct usages *all, const
 int fs_show(struct cli_node *n, const struct fs_args *a)
 {
 	const struct config_fs *fs = fs_find(n, a->words[0]);
+	json_t *shared = fs && a->json && !fs->copies ? drift_ask(n, n->config) : NULL;
 	struct usages all;
 
 	if (!fs)
 		return 1;
 	fs_ask_usages(n, &all);
 	if (a->json)
-		fs_print_json(fs_json(n, &all, fs));
+		fs_print_json(fs_json(n, &all, shared, fs));
 	else
 		show_words(n, &all, fs);
+	json_decref(shared);
 	free(all.v);
 	return 0;
 }

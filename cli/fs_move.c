@@ -97,7 +97,7 @@ int fs_move(struct cli_node *n, const struct fs_args *a)
 	int status = 0;
 
 	for (size_t i = 0; i < nr; i++)
-		if (!fs_find(n, a->words[i]))
+		if (!fs_find_own(n, a->words[i]))
 			return 1;
 	if (!m || (!a->cancel && !(to = cli_node_find("fs", n, a->words[nr]))))
 		return 1;
@@ -170,7 +170,7 @@ static int place(struct cli_node *n, const struct config_fs *fs, struct cmd_fs_p
 
 int fs_copies(struct cli_node *n, const struct fs_args *a)
 {
-	const struct config_fs *fs = fs_find(n, a->words[1]);
+	const struct config_fs *fs = fs_find_own(n, a->words[1]);
 	bool adds = !strcmp(a->words[0], "add");
 	const struct config_node *node = !fs ? NULL : adds ? fs_find_store(n, a->words[2]) : cli_node_find("fs", n, a->words[2]);
 

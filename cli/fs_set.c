@@ -134,7 +134,7 @@ bool fs_setting_is_good(const char *text)
 
 int fs_set(struct cli_node *n, const struct fs_args *a)
 {
-	const struct config_fs *fs = fs_find(n, a->words[0]);
+	const struct config_fs *fs = fs_find_own(n, a->words[0]);
 	uint32_t id = fs ? fs->id : 0;
 	int r = !fs;
 

@@ -200,11 +200,13 @@ static int explain_reading(const char *fs, int r)
 		fprintf(stderr, "cfs quota: what is used of %s cannot be told: %s\n", fs,
 			r == -EIO    ? "its server does not answer, cfs status tells more" :
 			r == -EACCES ? "only root adds everything up" :
+			r == -EOPNOTSUPP ? "it is a shared filesystem, ask the tools of its source" :
 				       strerror(-r));
 	return r;
 }
 
-static int read_one(const char *control, const char *fs, struct quota_lines *lines)
+/* A shared filesystem has no quota of ours, which is an error only if it IS_NAMED. */
+static int read_one(const char *control, const char *fs, bool is_named, struct quota_lines *lines)
 {
 	char path[2 * PATH_MAX];
 	_cleanup_free_ char *text = NULL;
@@ -224,7 +226,7 @@ static int read_one(const char *control, const char *fs, struct quota_lines *lin
 			r = add_line(lines, fs, text);
 	}
 	if (!r && ferror(f))
-		r = -EIO;
+		r = errno == EOPNOTSUPP ? -EOPNOTSUPP : -EIO;
 	if (f)
 		fclose(f);
 	watch_end(watch);
@@ -232,7 +234,7 @@ static int read_one(const char *control, const char *fs, struct quota_lines *lin
 		fill_in_defaults(lines, fs);
 	if (!r)
 		r = name_trees(lines, fs);
-	return r < 0 ? explain_reading(fs, r) : 0;
+	return r < 0 && (is_named || r != -EOPNOTSUPP) ? explain_reading(fs, r) : 0;
 }
 
 int quota_read(const char *fs, struct quota_lines *ret_lines)
@@ -244,12 +246,12 @@ int quota_read(const char *fs, struct quota_lines *ret_lines)
 	DIR *d = r || fs ? NULL : opendir(control);
 
 	if (!r && fs)
-		r = read_one(control, fs, &lines);
+		r = read_one(control, fs, true, &lines);
 	else if (!r && !d)
 		r = -errno;
 	while (!r && d && (e = readdir(d)))
 		if (e->d_name[0] != '.')
-			r = read_one(control, e->d_name, &lines);
+			r = read_one(control, e->d_name, false, &lines);
 	if (d)
 		closedir(d);
 	if (r < 0)

@@ -10,61 +10,99 @@
 enum { REACH_MS = 1000, AT_ONCE = 256 /* well below the usual limit of open files */ };
 
 struct trial {
-	size_t *nr_waiting;
-	bool answers;
+	const struct cli_round *round; /* without a request it is enough that the connection comes up */
+	size_t node, *nr_waiting;
+	struct rpc_conn *conn;
+	bool is_over;
 };
+
+static void finish(struct trial *t)
+{
+	if (!t->is_over)
+		--*t->nr_waiting;
+	t->is_over = true;
+}
+
+static void replied(void *ctx, int status, const void *rep)
+{
+	struct trial *t = ctx;
+
+	finish(t);
+	if (status < 0)
+		return;
+	t->round->answered(t->round->ctx, t->node, rep);
+	rpc_conn_close(t->conn);
+}
 
 static void up(void *ctx, struct rpc_conn *conn)
 {
 	struct trial *t = ctx;
+	int r = t->round->req ? rpc_call(conn, t->round->type, t->round->req, t->round->timeout_ms, replied, t) : 0;
 
-	t->answers = true;
-	--*t->nr_waiting;
-	rpc_conn_close(conn);
+	if (r < 0 || !t->round->req)
+		replied(t, r, NULL);
 }
 
 static void down(void *ctx, struct rpc_conn *conn, int err)
 {
-	struct trial *t = ctx;
-
 	(void)conn;
 	(void)err;
-	--*t->nr_waiting;
+	finish(ctx);
 }
 
-int cli_reach(const struct cli_node *n, const struct config *c, bool **ret_answers)
+static void try_all(uv_loop_t *loop, struct rpc *rpc, const struct config *c, const struct cli_round *round, struct trial *trials)
 {
 	static const struct rpc_conn_events events = { up, down };
-	_cleanup_free_ struct trial *trials = calloc(c->nr_nodes, sizeof(*trials));
-	_cleanup_free_ bool *answers = calloc(c->nr_nodes, sizeof(*answers));
 	size_t nr_waiting = 0;
-	struct rpc_conn *conn;
+
+	for (size_t i = 0; i < c->nr_nodes; i++) {
+		const struct config_node *node = &c->nodes[i];
+		struct trial *t = &trials[i];
+
+		*t = (struct trial){ .round = round, .node = i, .nr_waiting = &nr_waiting };
+		if ((round->req && node->state != NODE_UP) ||
+		    rpc_connect(rpc, node->host, (uint16_t)(node->port + round->port_offset), round->timeout_ms, &events, t, &t->conn) < 0)
+			continue;
+		rpc_conn_expect(t->conn, node->id);
+		nr_waiting++;
+		while (nr_waiting == AT_ONCE)
+			uv_run(loop, UV_RUN_ONCE);
+	}
+	while (nr_waiting)
+		uv_run(loop, UV_RUN_ONCE);
+}
+
+int cli_ask_round(const struct cli_node *n, const struct config *c, const struct cli_round *round)
+{
+	_cleanup_free_ struct trial *trials = calloc(c->nr_nodes, sizeof(*trials));
 	struct rpc *rpc;
 	uv_loop_t loop;
-	int r = trials && answers ? uv_loop_init(&loop) : -ENOMEM;
+	int r = trials ? uv_loop_init(&loop) : -ENOMEM;
 
 	if (r < 0)
 		return r;
 	r = rpc_new(&loop, &n->self, n->tls, &rpc);
-	if (!r)
+	if (!r) {
 		doors_guard(rpc, &c);
-	for (size_t i = 0; !r && i < c->nr_nodes; i++) {
-		trials[i].nr_waiting = &nr_waiting;
-		if (rpc_connect(rpc, c->nodes[i].host, c->nodes[i].port, REACH_MS, &events, &trials[i], &conn) < 0)
-			continue;
-		rpc_conn_expect(conn, c->nodes[i].id);
-		nr_waiting++;
-		while (nr_waiting == AT_ONCE)
-			uv_run(&loop, UV_RUN_ONCE);
-	}
-	while (nr_waiting)
-		uv_run(&loop, UV_RUN_ONCE);
-	if (!r)
+		try_all(&loop, rpc, c, round, trials);
 		rpc_free(rpc);
+	}
 	uv_run(&loop, UV_RUN_DEFAULT);
 	uv_loop_close(&loop);
-	for (size_t i = 0; i < c->nr_nodes; i++)
-		answers[i] = trials[i].answers;
+	return r;
+}
+
+static void note_answer(void *answers, size_t node, const void *rep)
+{
+	(void)rep;
+	((bool *)answers)[node] = true;
+}
+
+int cli_reach(const struct cli_node *n, const struct config *c, bool **ret_answers)
+{
+	_cleanup_free_ bool *answers = calloc(c->nr_nodes, sizeof(*answers));
+	int r = answers ? cli_ask_round(n, c, &(struct cli_round){ .timeout_ms = REACH_MS, .answered = note_answer, .ctx = answers }) : -ENOMEM;
+
 	if (!r)
 		*ret_answers = TAKE_PTR(answers);
 	return r;

@@ -151,6 +151,9 @@ void follower_attach(struct request *r)
 	struct repl_event ev = { .type = REPL_EV_ATTACH, .node = node, .epoch = m->epoch, .pos = m->pos, .flags = m->flags };
 	struct volume *v = r->v;
 
+	/* This may be an attempt that it has given up, and the other its present one: then it must learn that no records come there. */
+	if (follower_of(v, node) && follower_of(v, node)->conn != conn)
+		follower_drop(v, node);
 	follower_forget(v, node, -ECANCELED);
 	if (v->nr_followers == CONFIG_MEMBERS_MAX) {
 		request_refuse(r, -EREMCHG);

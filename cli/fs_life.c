@@ -224,7 +224,7 @@ int fs_create(struct cli_node *n, const struct fs_args *a)
 	if (r == -EALREADY)
 		return report_there(n, a);
 	if (r == -EXDEV)
-		fprintf(stderr, "cfs fs: %s is not in a filesystem of the cluster: name a place below /cluster, which must be mounted\n", a->at);
+		fprintf(stderr, "cfs fs: %s is not in a filesystem of the cluster: name a place below /cluster, which must be mounted, and outside of shared filesystems\n", a->at);
 	else if (r < 0)
 		fprintf(stderr, "cfs fs: %s: %s: the place must be a new name in a directory below /cluster\n", a->at, strerror(-r));
 	if (r < 0 || !check_name(a->words[0]))

@@ -2,7 +2,7 @@
 /*
  * The one way in. Whatever a request has to wait for before it can run, it waits for here, in this order:
  *
- *   a server, while the filesystem moves -> its slot -> a lock, or: tokens -> a reader -> owners, room and quota
+ *   a server, while the filesystem moves -> its slot -> a lock, or: tokens -> a reader -> owners, room, quota and caps
  *
  * A request that has waited asks for its tokens again, since its names may stand for other inodes by then. Each step returns
  * whether the request goes on.
@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "cfsd/cap_io.h"
 #include "cfsd/commit.h"
 #include "cfsd/free.h"
 #include "cfsd/handover.h"
@@ -26,8 +27,7 @@
 
 enum {
 	REQUESTS_MAX = 100000,
-	EARLY_MS = 150,	    /* a request waits so long for this node's lease */
-	PATIENCE_MS = 5000, /* and so long for room or quota */
+	EARLY_MS = 150, /* a request waits so long for this node's lease */
 };
 
 static bool waits(struct request *r, enum request_wait wait)
@@ -128,13 +128,6 @@ static bool is_wanted(void *ctx, uint64_t ino)
 	return commit_is_open(r->v, ino);
 }
 
-static bool is_patient(struct request *r)
-{
-	if (!r->no_room_ms)
-		r->no_room_ms = volume_now_ms(r->v);
-	return volume_now_ms(r->v) < r->no_room_ms + PATIENCE_MS;
-}
-
 /* Who owns inodes may have used or freed room and quota that the server does not know of. */
 static bool needs_owners(struct request *r, const struct op_env *env, int status)
 {
@@ -143,12 +136,23 @@ static bool needs_owners(struct request *r, const struct op_env *env, int status
 	return status == -EDQUOT ? tenure_io_recall_all(r, true) : status >= 0 && tenure_io_recall_for_room(r, env->room.taken);
 }
 
+/* -EINPROGRESS: it goes beyond a cap, and the root may have more. */
+static int execute(struct request *r, struct op_env *env)
+{
+	int s = late_refuses(r->v->serving->late_pages, r->session, &r->needs) ? -EIO : reading_io_execute(r, env);
+
+	if (s != -EINPROGRESS || !cap_io_refuses(r, &env->lack))
+		return s;
+	env->refused = env->lack.id;
+	return -EDQUOT;
+}
+
 /* What an operation takes and meets is known when its txn is made. That changes nothing yet, so it can be made again after a wait. */
 static bool acquire_room(struct request *r, struct op_env *env)
 {
 	struct volume *v = r->v;
 	enum msg_type type = r->kind->type;
-	int s = late_refuses(v->serving->late_pages, r->session, &r->needs) ? -EIO : reading_io_execute(r, env);
+	int s = execute(r, env);
 	bool owned = needs_owners(r, env, s);
 	int way = s == -ENOSPC && !owned ? room_io_make_way(v, env->room.taken) : 0;
 
@@ -161,10 +165,14 @@ static bool acquire_room(struct request *r, struct op_env *env)
 		return waits(r, WAIT_OWNERS);
 	if (way > 0)
 		return waits(r, WAIT_TURN);
-	if (s == -ENOSPC && !way && is_patient(r) && free_is_coming(v))
+	if (s == -ENOSPC && !way && request_is_patient(r) && free_is_coming(v))
 		return waits(r, WAIT_ROOM);
-	if (s == -EDQUOT && is_patient(r) && quota_io_is_coming(v, &env->refused, r->no_room_ms))
+	if (s == -EDQUOT && request_is_patient(r) && quota_io_is_coming(v, &env->refused, r->no_room_ms))
 		return waits(r, WAIT_ROOM);
+	if (s == -EINPROGRESS) {
+		cap_io_ask(v, &env->lack);
+		return waits(r, WAIT_CAP);
+	}
 	if (s == -EDQUOT)
 		quota_io_refused(v, &env->refused);
 	reply_when_committed(r, way < 0 ? way : s);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cfsd/room_io.h"
+#include "cluster/junction.h"
 #include "fs/inode.h"
 #include "common/nsec.h"
 
@@ -47,6 +48,8 @@ struct op_env commit_env(struct volume *v)
 		.served_ms = volume_clock_ms(v),
 		.is_open = commit_is_open,
 		.is_open_ctx = v,
+		.caps = v->svc->config->cluster_quota ? &s->caps : NULL,
+		.has_pools = v->svc->config->cluster_quota && v->fs == JUNCTION_ROOT_FS,
 		.room = { room_io_space, v },
 	};
 }

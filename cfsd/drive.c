@@ -20,6 +20,7 @@
 #include "cfsd/followers.h"
 #include "cfsd/free.h"
 #include "cfsd/grown.h"
+#include "cfsd/ledger_io.h"
 #include "cfsd/lock_io.h"
 #include "cfsd/loss.h"
 #include "cfsd/move_io.h"
@@ -197,7 +198,8 @@ static bool next_request(struct volume *v)
 
 static bool next_job(struct volume *v)
 {
-	return next_event(v) || serve_reap(v) || next_answer(v) || next_request(v) || (v->serving && lock_io_step(v));
+	return next_event(v) || serve_reap(v) || next_answer(v) || next_request(v) || ledger_io_step(v) ||
+	       (v->serving && lock_io_step(v));
 }
 
 static void halt(struct volume *v)

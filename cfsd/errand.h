@@ -13,6 +13,8 @@ struct errand {
 	struct request *r;
 	uint64_t session, ino, number;
 	uint32_t node;
+	struct quota_id quota;
+	bool of_serving; /* It ends with the serving, as one with a session does. */
 };
 
 /* 0, or -errno: `done` is not called. */

@@ -3,6 +3,7 @@
 #include "cfsd/operation.h"
 
 #include "cfsd/grown.h"
+#include "cfsd/ledger_io.h"
 #include "cfsd/quota_io.h"
 #include "cfsd/replay.h"
 #include "cfsd/reply.h"
@@ -38,6 +39,8 @@ static int take_effect(struct request *r)
 	if (s < 0)
 		return s;
 	r->counted = out.opens || r->needs.closes;
+	if (r->needs.whole)
+		ledger_io_look(v);
 	if (out.told)
 		recent_note(v->serving->told, out.told, r->session, volume_now_ms(v));
 	late_note(v->serving->late_pages, r->session, out.bytes.ino ? &out.bytes : &r->needs.bytes, op_is_change(r->kind->type));

@@ -51,6 +51,15 @@ void request_keep(struct request *r, uint32_t ms)
 	request_wait(r, WAIT_MOVE);
 }
 
+bool request_is_patient(struct request *r)
+{
+	enum { PATIENCE_MS = 5000 };
+
+	if (!r->no_room_ms)
+		r->no_room_ms = volume_now_ms(r->v);
+	return volume_now_ms(r->v) < r->no_room_ms + PATIENCE_MS;
+}
+
 void request_free_slot(struct request *r)
 {
 	if (r->has_slot)

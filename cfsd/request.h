@@ -35,6 +35,7 @@ struct request {
 	enum request_wait wait;
 	uint64_t until_ms;   /* of WAIT_MOVE and WAIT_READER */
 	uint64_t no_room_ms; /* when there was no room or quota for it first */
+	uint64_t ticket;     /* This was the last ask for a cap when it lacked one first. */
 	bool was_read;
 	struct reading *reading; /* that has filled `rep`, and is not accepted yet; freed with it */
 
@@ -62,6 +63,8 @@ void request_wait(struct request *r, enum request_wait wait);
 void request_retry_all(struct volume *v, enum request_wait wait);
 /* R waits until this node serves, and is refused after MS. */
 void request_keep(struct request *r, uint32_t ms);
+/* May R still wait for room or quota that is about to be given back? */
+bool request_is_patient(struct request *r);
 /* R has changed nothing, so the same change may come again. */
 void request_free_slot(struct request *r);
 /* Ends R and leaves the answer to the caller. */

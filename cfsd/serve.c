@@ -6,9 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cfsd/cap_io.h"
 #include "cfsd/commit.h"
+#include "cfsd/ledger_io.h"
 #include "cfsd/lock_io.h"
 #include "cfsd/move_io.h"
+#include "cfsd/peers.h"
 #include "cfsd/quota_io.h"
 #include "cfsd/reading_io.h"
 #include "cfsd/reply.h"
@@ -17,6 +20,7 @@
 #include "cfsd/token_io.h"
 #include "cluster/times.h"
 #include "common/log.h"
+#include "common/nsec.h"
 #include "fs/store_keys.h"
 #include "fs/walk.h"
 
@@ -109,6 +113,8 @@ void serve_tick(struct volume *v)
 	if (now >= s->walk_at_ms)
 		walk(v);
 	quota_io_tick(v);
+	cap_io_tick(v);
+	ledger_io_tick(v);
 	request_retry_all(v, WAIT_ROOM);
 }
 
@@ -120,6 +126,10 @@ void serve_forget(struct volume *v)
 
 	if (!s)
 		return;
+	v->generation++;
+	peers_end(v);
+	caps_release(&s->caps);
+	ledger_release(&s->ledger);
 	sessions_free(s->sessions);
 	token_io_free(v, s->tokens);
 	tenures_release(&s->tenures);
@@ -131,7 +141,6 @@ void serve_forget(struct volume *v)
 	free(s->reap);
 	free(s);
 	v->serving = NULL;
-	v->generation++;
 }
 
 static int make_cores(struct volume *v)
@@ -165,6 +174,7 @@ static int start_fresh(struct volume *v, uint64_t epoch)
 		return -ENOMEM;
 	*v->serving = (struct serving){ .first_epoch = epoch, .clock_ms = served.ms, .orphans_due = true };
 	v->serving->committed = repl_committed(v->repl);
+	v->serving->caps.last_ticket = nsec_now();
 	move_io_started(v);
 	r = make_cores(v);
 	return r < 0 ? r : session_io_restore(v);

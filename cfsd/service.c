@@ -7,12 +7,14 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "cfsd/cap_io.h"
 #include "cfsd/copy_serve.h"
 #include "cfsd/drive.h"
 #include "cfsd/fence.h"
 #include "cfsd/follow.h"
 #include "cfsd/followers.h"
 #include "cfsd/handover.h"
+#include "cfsd/ledger_io.h"
 #include "cfsd/lock_io.h"
 #include "cfsd/move_io.h"
 #include "cfsd/operation.h"
@@ -36,6 +38,8 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_take, .needs = NEEDS_SESSION, .run = tenure_io_take },
 	{ .type = MSG_ship, .needs = NEEDS_SESSION, .run = tenure_io_ship },
 	{ .type = MSG_fs_unowned, .needs = NEEDS_SERVER, .run = tenure_io_unowned },
+	{ .type = MSG_quota_ask, .needs = NEEDS_ADMISSION, .run = ledger_io_ask },
+	{ .type = MSG_quota_recall, .needs = NEEDS_ADMISSION, .run = cap_io_recall },
 	{ .type = MSG_repl_attach, .needs = NEEDS_SERVER, .run = follower_attach },
 	{ .type = MSG_copy_keys, .needs = NEEDS_SERVER, .run = copy_serve_keys },
 	{ .type = MSG_copy_data, .needs = NEEDS_SERVER, .run = copy_serve_data },

@@ -8,6 +8,7 @@
 #define CFS_CFSD_VOLUME_H
 
 #include "cfsd/late.h"
+#include "cfsd/ledger.h"
 #include "cfsd/lock.h"
 #include "cfsd/meter.h"
 #include "cfsd/move.h"
@@ -18,6 +19,7 @@
 #include "cfsd/tenure.h"
 #include "cfsd/token.h"
 #include "common/recent.h"
+#include "fs/cap.h"
 
 /* Every request that is not answered stands in one of these queues, but for the moment in which it runs. */
 enum request_wait {
@@ -28,11 +30,13 @@ enum request_wait {
 	WAIT_OWNERS, /* until other mounts have shipped and given back what it needs (tenure_io.h) */
 	WAIT_LOCK,
 	WAIT_ROOM, /* until the next tick: room or quota is about to be given back */
+	WAIT_CAP,  /* until the root filesystem's server has said how much of a limit of the cluster may be used here (cap_io.h) */
 	WAIT_READER, /* until another thread has read for it (reading_io.h) */
 	WAIT_TURN, /* only for the pump */
 	/* it has run, and its answer waits */
 	WAIT_DISKS,  /* sync.c */
 	WAIT_WORKER, /* quota_io.c */
+	WAIT_LEDGER, /* ledger_io.c */
 	WAIT_MOUNTS, /* grown.c */
 	WAIT_COMMIT,
 	NR_WAITS
@@ -64,6 +68,10 @@ struct serving {
 	uint64_t walk_at_ms;  /* when it is looked again for something to do to many inodes */
 	uint64_t round_at_ms; /* when absent clients are counted again */
 	uint64_t expect_ms;   /* after a planned move the members must be here by then */
+	struct caps caps;
+	uint64_t ask_at_ms;   /* An ask for a cap has failed, and WAIT_CAP is tried again then; 0: none has. */
+	struct ledger ledger; /* Only the root filesystem uses it. */
+	struct peer *peers;
 };
 
 /* Of one attempt to follow the server; each begins with a new one. */

@@ -26,6 +26,7 @@ enum {
 	META_TENURE = 'U',  /* U session:be64             (value: cfsd/tenure_io.c) */
 	META_SYSTEM = 'S',  /* S text */
 	META_QUOTA = 'Q',   /* Q type:u8 id:be32           usage and limits */
+	META_POOL = 'A',    /* A type:u8 id:be32           a limit in the whole cluster, and its shares */
 	META_PROMISE = 'G', /* G session:be64 type:u8 id:be32   what a session may use without asking */
 	META_HOLE = 'E',    /* E ino:be64 end:be64   blocks of a file that have nothing in them */
 	META_WALK = 'W',    /* W ino:be64            what is in the directory may have another tree's number */
@@ -61,6 +62,7 @@ struct meta_key {
 #define KEY_TENURE(session) KEY_OF(META_TENURE, session)
 #define KEY_REPLY(session, slot) meta_key_add(KEY_OF(META_REPLY, session), slot, 4)
 #define KEY_QUOTA(type, id) meta_key_add(meta_key_add(KEY_KIND(META_QUOTA), type, 1), id, 4)
+#define KEY_POOL(type, id) meta_key_add(meta_key_add(KEY_KIND(META_POOL), type, 1), id, 4)
 #define KEY_PROMISE(session, type, id) meta_key_add(meta_key_add(KEY_OF(META_PROMISE, session), type, 1), id, 4)
 /* WHAT: see fs/store_keys.h and cfsd/copy_state.c. */
 #define KEY_SYSTEM(what) meta_key_add_name(KEY_KIND(META_SYSTEM), what)

@@ -65,6 +65,15 @@ int op_run(struct op_env *env, enum msg_type type, const void *req, void *rep, s
 	return -ENOSYS;
 }
 
+/* A limit of this filesystem refuses at once, so the root is not asked for what could not be used. */
+static int settle_quota(struct op_env *env, struct txn *txn, bool force)
+{
+	int lacks = cap_check(env->caps, env->view, &txn->charges, force, &env->lack);
+	int r = lacks < 0 ? lacks : quota_settle(env->view, env->served_ms, txn, force, &env->refused);
+
+	return !r && lacks ? -EINPROGRESS : r;
+}
+
 int op_execute(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn)
 {
 	struct op_needs needs;
@@ -80,7 +89,7 @@ int op_execute(struct op_env *env, enum msg_type type, const void *req, void *re
 	/* Quota comes before room: who is over his limit is told so on a full disk, too. */
 	txn->charges.session = env->session;
 	if (!r)
-		r = quota_settle(env->view, env->served_ms, txn, !needs.quota, &env->refused);
+		r = settle_quota(env, txn, !needs.quota);
 	if (!r)
 		r = room_settle(&env->room, env->view, needs.root);
 	if (r < 0)

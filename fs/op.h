@@ -6,6 +6,7 @@
 #ifndef CFS_FS_OP_H
 #define CFS_FS_OP_H
 
+#include "fs/cap.h"
 #include "fs/op_row.h"
 #include "fs/room.h"
 #include "fs/txn.h"
@@ -24,6 +25,9 @@ struct op_env {
 	void *is_open_ctx;
 	struct room room;
 	struct quota_id refused; /* by -EDQUOT */
+	const struct caps *caps; /* NULL: the cluster has no limits of its own. */
+	struct cap_lack lack;	 /* This is why the result is -EINPROGRESS: a larger cap has to be asked for. */
+	bool has_pools;		 /* The limits of the cluster are kept in this filesystem. */
 	struct wire_writer *scratch; /* empty at first; the reply borrows its bytes (names, data, entries) from here */
 };
 

@@ -57,6 +57,18 @@ static int set_tree(struct op_env *env, const char *path, uint32_t set, const st
 	return r;
 }
 
+/* The server finds the row changed, and has all filesystems counted. */
+static int set_pool(struct op_env *env, struct quota_id id, uint32_t set, const struct quota *to, struct txn *txn)
+{
+	POOL_SCOPE(pool);
+	int r = id.id == QUOTA_DEFAULT ? -EINVAL : !env->has_pools ? -EOPNOTSUPP : pool_load(env->view, id, &pool);
+
+	if (r < 0)
+		return r;
+	pool_set(&pool, set, to, env->pos.lsn, env->served_ms);
+	return pool_save(env->view, env->served_ms, &pool, txn);
+}
+
 int op_quota_set(struct op_env *env, const struct msg_quota_set_req *req, struct msg_quota_set_rep *rep, struct txn *txn)
 {
 	const struct wire_quota *q = &req->quota;
@@ -68,9 +80,11 @@ int op_quota_set(struct op_env *env, const struct msg_quota_set_req *req, struct
 	if (req->cred.uid)
 		return -EPERM;
 	/* Root has no limits, and a tree goes by its path. */
-	if (q->type >= QUOTA_TYPES || !req->set || req->set > QUOTA_SET_ALL || (!q->id && q->type != QUOTA_TREE))
+	if (q->type >= QUOTA_WIRE_TYPES || !req->set || req->set > QUOTA_SET_ALL || (!q->id && q->type != QUOTA_TREE))
 		return -EINVAL;
 	rep->id = q->id;
+	if (q->type >= QUOTA_CLUSTER)
+		return set_pool(env, (struct quota_id){ (enum quota_type)(q->type - QUOTA_CLUSTER), q->id }, req->set, &to, txn);
 	if (q->type == QUOTA_TREE && q->id != QUOTA_DEFAULT)
 		return set_tree(env, q->path, req->set, &to, txn, &rep->id);
 	quota_set(&txn->charges, (enum quota_type)q->type, q->id, req->set, &to);

@@ -75,6 +75,40 @@ static int list_row(const struct fs_view *view, const struct wire_cred *cred, ui
 	return r < 0 && r != -ENOENT ? r : put_row(rows, type, id, r ? "" : p.buf + p.at, q, now_ms);
 }
 
+static struct quota_amount amount_of(const struct pool *p, enum quota_kind kind)
+{
+	const struct pool_limit *l = &p->limits[kind];
+
+	return (struct quota_amount){ .used = pool_sum(p, kind), .soft = l->soft, .hard = l->hard, .until_ms = l->until_ms };
+}
+
+/* What it gives as used is what the filesystems hold of the limit. Only they know how much of that is in use. */
+static int list_pool(struct op_env *env, const struct wire_cred *cred, const struct batch_item *it, uint64_t *ret_next)
+{
+	POOL_SCOPE(p);
+	int r = pool_decode(it, &p);
+	enum quota_type type = (enum quota_type)(QUOTA_CLUSTER + p.id.type);
+	struct quota q = { .blocks = amount_of(&p, QUOTA_BLOCKS), .inodes = amount_of(&p, QUOTA_INODES) };
+
+	if (r < 0 || !may_know(cred, p.id.type, p.id.id))
+		return r;
+	if (env->scratch->len < ROWS_MAX)
+		return put_row(env->scratch, type, p.id.id, p.counted ? "" : QUOTA_PENDING, &q, env->served_ms);
+	*ret_next = (uint64_t)type << 32 | p.id.id;
+	return 0;
+}
+
+/* They come behind the filesystem's own rows. */
+static int list_pools(struct op_env *env, const struct msg_quota_list_req *req, struct msg_quota_list_rep *rep)
+{
+	uint64_t first = (uint64_t)QUOTA_CLUSTER << 32, from = req->from > first ? req->from - first : 0;
+	VIEW_SCAN(s, env->view, KEY_POOL(from >> 32, (uint32_t)from), VIEW_SAME_KIND);
+
+	while (!rep->next && view_next(&s))
+		s.err = list_pool(env, &req->cred, &s.at, &rep->next);
+	return s.err;
+}
+
 /* How far the walks are (walk.h). */
 static int fill_progress(const struct fs_view *view, struct msg_quota_list_rep *rep)
 {
@@ -107,8 +141,10 @@ int op_quota_list(struct op_env *env, const struct msg_quota_list_req *req, stru
 		if (!r)
 			r = list_row(env->view, &req->cred, env->served_ms, type, id, &q, env->scratch);
 	}
+	if (!r)
+		r = s.err ? s.err : list_pools(env, req, rep);
 	rep->rows = op_scratch(env);
-	return r < 0 ? r : s.err;
+	return r;
 }
 
 /* ---- adding up ---- */

@@ -128,6 +128,14 @@ static uint64_t share_of(const struct quota_amount *a, uint64_t usual)
 	return !limit ? QUOTA_UNLIMITED : taken < limit ? MIN(usual, (limit - taken) / PROMISE_PART) : 0;
 }
 
+/* A cap is but a part of what the cluster has left, so half of it may go at once. */
+static uint64_t share_within(const struct quota_amount *a, uint64_t cap, uint64_t usual)
+{
+	uint64_t taken = a->used + a->promised, share = share_of(a, usual);
+
+	return cap == QUOTA_UNLIMITED ? share : MIN(MIN(share, usual), (cap - MIN(cap, taken)) / 2);
+}
+
 static uint64_t if_limited(uint64_t share)
 {
 	return share == QUOTA_UNLIMITED ? 0 : share;
@@ -148,7 +156,8 @@ static int promise_more(struct taking *tk, enum quota_type type, uint32_t id, co
 	if (r < 0)
 		return r;
 	quota_add_defaults(id, &defaults, &q);
-	more = (struct promise){ share_of(&q.blocks, PROMISE_BLOCKS), share_of(&q.inodes, PROMISE_INODES) };
+	more.blocks = share_within(&q.blocks, cap_of(tk->env->caps, (struct quota_id){ type, id }, QUOTA_BLOCKS, false), PROMISE_BLOCKS);
+	more.inodes = share_within(&q.inodes, cap_of(tk->env->caps, (struct quota_id){ type, id }, QUOTA_INODES, false), PROMISE_INODES);
 	if (more.blocks < MAX(needed->blocks, 1) || more.inodes < MAX(needed->inodes, 1))
 		return 0;
 	r = promise_put(tk->keys, 0, type, id, &more);

@@ -97,8 +97,7 @@ static int settle_row(const struct fs_view *view, uint64_t now_ms, const struct 
 	return r;
 }
 
-/* OVER more soft limits are exceeded than before. What was noted of the clock must not be older than the grace that begins. */
-static int note_graces(const struct fs_view *view, uint64_t now_ms, int over, struct txn *txn)
+int quota_note_graces(const struct fs_view *view, uint64_t now_ms, int over, struct txn *txn)
 {
 	struct store_served served;
 	int r = store_keys_load_served(view, &served);
@@ -143,7 +142,7 @@ int quota_settle(const struct fs_view *view, uint64_t served_ms, struct txn *txn
 			*ret_refused = (struct quota_id){ c->type, c->id };
 	}
 	if (!r && over)
-		r = note_graces(view, served_ms, over, txn);
+		r = quota_note_graces(view, served_ms, over, txn);
 	quota_charges_clear(charges);
 	return r < 0 ? r : txn_error(txn);
 }

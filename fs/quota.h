@@ -26,6 +26,9 @@ struct txn;
 /* How long a soft limit may be exceeded when nothing else is said. */
 #define QUOTA_GRACE_MS ((uint64_t)7 * 24 * 3600 * 1000)
 
+enum quota_kind { QUOTA_BLOCKS, QUOTA_INODES };
+#define QUOTA_AMOUNTS 2
+
 /* One of the two things that are counted. */
 struct quota_amount {
 	uint64_t used;
@@ -91,11 +94,15 @@ int quota_settle(const struct fs_view *view, uint64_t served_ms, struct txn *txn
  */
 #define QUOTA_NOTE_MS ((uint64_t)10000)
 int quota_note_clock(const struct fs_view *view, uint64_t served_ms, uint64_t after_ms, struct txn *txn);
+/* OVER more soft limits are exceeded than before. What was noted of the clock must not be older than a grace that begins. */
+int quota_note_graces(const struct fs_view *view, uint64_t now_ms, int over, struct txn *txn);
 
 /* ---- rows: quota_row.c ---- */
 
 /* Zeros when there is none. */
 int quota_load(const struct fs_view *view, enum quota_type type, uint32_t id, struct quota *ret_quota);
+/* What is used and what is promised, together. */
+int quota_load_taken(const struct fs_view *view, struct quota_id id, uint64_t ret_taken[QUOTA_AMOUNTS]);
 /* A row that says nothing is removed, and that of a tree without inodes. */
 int quota_save(struct txn *txn, enum quota_type type, uint32_t id, const struct quota *q);
 int quota_decode(const void *val, size_t vlen, struct quota *ret_quota);

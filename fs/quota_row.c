@@ -48,6 +48,18 @@ int quota_load(const struct fs_view *view, enum quota_type type, uint32_t id, st
 	return r < 0 ? r : quota_decode(val.p, val.len, ret_quota);
 }
 
+int quota_load_taken(const struct fs_view *view, struct quota_id id, uint64_t ret_taken[QUOTA_AMOUNTS])
+{
+	struct quota q;
+	int r = quota_load(view, id.type, id.id, &q);
+
+	if (r < 0)
+		return r;
+	ret_taken[QUOTA_BLOCKS] = q.blocks.used + q.blocks.promised;
+	ret_taken[QUOTA_INODES] = q.inodes.used + q.inodes.promised;
+	return 0;
+}
+
 static bool is_zero(const struct quota_amount *a)
 {
 	return !a->used && !a->promised && !a->soft && !a->hard && !a->until_ms;

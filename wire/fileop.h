@@ -71,6 +71,11 @@ enum {
 /* quota.type; and quota.id of the row that has what holds for all of a type that have nothing of their own */
 enum quota_type { QUOTA_USER, QUOTA_GROUP, QUOTA_TREE };
 #define QUOTA_TYPES 3
+/* In messages this is added to the type of a user or group whose limit holds for the whole cluster. */
+#define QUOTA_CLUSTER QUOTA_TYPES
+#define QUOTA_WIRE_TYPES (QUOTA_CLUSTER + QUOTA_TREE)
+/* This is the path of such a row while not all filesystems have heard of the limit. */
+#define QUOTA_PENDING "pending"
 #define QUOTA_DEFAULT 0xffffffffu
 /* A limit that is none, even where there is one by default; as grace: the soft limit is not exceeded. */
 #define QUOTA_UNLIMITED 0xffffffffffffffffu

@@ -8,7 +8,7 @@
 #include "common/bytes.h"
 #include "wire/fileop.h"
 
-static const char *const types[QUOTA_TYPES] = { "user", "group", "tree" };
+static const char *const types[QUOTA_WIRE_TYPES] = { "user", "group", "tree", "cluster-user", "cluster-group" };
 /* Of a tree that was removed. */
 #define NO_PATH "-"
 #define DEFAULT "default"
@@ -62,7 +62,7 @@ static int next_row(struct wire_reader *r, struct wire_quota *ret_row)
 {
 	if (r->p == r->end)
 		return 0;
-	return wire_get_quota(r, ret_row) < 0 || ret_row->type >= QUOTA_TYPES ? -EBADMSG : 1;
+	return wire_get_quota(r, ret_row) < 0 || ret_row->type >= QUOTA_WIRE_TYPES ? -EBADMSG : 1;
 }
 
 int quota_text_put(struct wire_blob rows, struct wire_writer *out)
@@ -80,6 +80,8 @@ int quota_text_put(struct wire_blob rows, struct wire_writer *out)
 		text_printf(out, " %" PRIu64 " %" PRIu64, q.blocks * QUOTA_BLOCK, q.inodes);
 		put_grace(q.grace_blocks, out);
 		put_grace(q.grace_inodes, out);
+		if (q.type >= QUOTA_CLUSTER && *q.path)
+			text_printf(out, " " QUOTA_PENDING);
 		text_printf(out, "\n");
 	}
 	return more < 0 ? more : out->err;
@@ -131,9 +133,9 @@ static int parse_id(struct text *t, char *path, struct wire_quota *q)
 
 	if (!text_word(t, &type) || !text_word(t, &id))
 		return -EINVAL;
-	for (q->type = 0; q->type < QUOTA_TYPES && !text_is(type, types[q->type]);)
+	for (q->type = 0; q->type < QUOTA_WIRE_TYPES && !text_is(type, types[q->type]);)
 		q->type++;
-	if (q->type == QUOTA_TYPES)
+	if (q->type == QUOTA_WIRE_TYPES)
 		return -EINVAL;
 	if (text_is(id, DEFAULT)) {
 		q->id = QUOTA_DEFAULT;

@@ -10,19 +10,20 @@
 
 #include "cli/args.h"
 #include "cli/cmd.h"
+#include "cli/quota_cluster.h"
 #include "cli/quota_file.h"
 #include "cli/quota_show.h"
 #include "cli/units.h"
 #include "common/cleanup.h"
 
-enum { OPT_SOFT = 0x200, OPT_FILES, OPT_SOFT_FILES, OPT_DEFAULT_USER, OPT_DEFAULT_GROUP, OPT_FS };
+enum { OPT_SOFT = 0x200, OPT_FILES, OPT_SOFT_FILES, OPT_DEFAULT_USER, OPT_DEFAULT_GROUP, OPT_FS, OPT_CLUSTER };
 enum { COUNTING_US = 200000 }; /* how often it is looked whether all is counted */
 
 struct args {
 	const char *action, *value;
 	const char *type, *who; /* who: as typed, NULL: all of the type */
 	const char *soft, *files, *soft_files, *fs;
-	bool json;
+	bool json, cluster;
 	/* resolved */
 	char fs_name[CONFIG_NAME_MAX];
 	char id[4 * PATH_MAX];
@@ -41,6 +42,7 @@ static const struct argp_option options[] = {
 	{ "soft-files", OPT_SOFT_FILES, "LIMIT", 0, "Files, to be exceeded for a while", 2 },
 	{ NULL, 0, NULL, 0, "Others:", 3 },
 	{ "fs", OPT_FS, "NAME", 0, "A filesystem [set, grace, check: root; show, report: all]", 3 },
+	{ "cluster", OPT_CLUSTER, NULL, 0, "All filesystems together, for a user or a group", 3 },
 	{ "json", 'j', NULL, 0, "As JSON: show, report, check", 3 },
 	{ 0 },
 };
@@ -84,6 +86,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case OPT_FS:
 		a->fs = arg;
+		return 0;
+	case OPT_CLUSTER:
+		a->cluster = true;
 		return 0;
 	case 'j':
 		a->json = true;
@@ -144,7 +149,7 @@ static int resolve(struct args *a)
 {
 	int r;
 
-	snprintf(a->fs_name, sizeof(a->fs_name), "%s", a->fs ? a->fs : "root");
+	snprintf(a->fs_name, sizeof(a->fs_name), "%s", a->cluster ? QUOTA_ALL_FS : a->fs ? a->fs : "root");
 	if (!a->who) {
 		snprintf(a->id, sizeof(a->id), "default");
 		return 0;
@@ -217,7 +222,9 @@ static void print_result(const struct args *a, const struct quota_line *l)
 	char used[UNITS_LEN], files[UNITS_LEN], limit[UNITS_LEN];
 	const struct quota_sum *b = &l->bytes, *f = &l->files;
 
-	if (strcmp(a->type, "tree"))
+	if (a->cluster)
+		printf("%s in the whole cluster: ", a->who);
+	else if (strcmp(a->type, "tree"))
 		printf("%s in filesystem %s: ", a->who ? a->who : "default", a->fs_name);
 	else
 		printf("%s: ", a->who);
@@ -245,7 +252,7 @@ static void print_result(const struct args *a, const struct quota_line *l)
 static int read_counted(const struct args *a, struct quota_lines *ret_lines)
 {
 	bool wait = a->type && !strcmp(a->type, "tree") && a->who;
-	int r = quota_read(a->fs_name, ret_lines);
+	int r = a->cluster ? quota_cluster_read(a->type, a->id, ret_lines) : quota_read(a->fs_name, ret_lines);
 
 	while (!r && wait && ret_lines->counting) {
 		quota_lines_release(ret_lines);
@@ -282,12 +289,19 @@ static int say_result(const struct args *a, bool grace)
 		return 1;
 	l = quota_find(&lines, a->fs_name, a->type, a->id);
 	l = l ? l : &none;
-	if (grace)
+	if (l->is_pending)
+		status = fail(a->who, "the limit is set, but not in force until the server of every filesystem has heard of it: see cfs status");
+	else if (grace)
 		status = print_grace(a, l);
 	else
 		print_result(a, l);
 	quota_lines_release(&lines);
 	return status;
+}
+
+static int write_line(const struct args *a, const char *line)
+{
+	return a->cluster ? quota_cluster_write(line) : quota_write(a->fs_name, line);
 }
 
 static int set(struct args *a)
@@ -305,11 +319,11 @@ static int set(struct args *a)
 	r = resolve(a);
 	if (r < 0)
 		return 1;
-	snprintf(line, sizeof(line), "%s %s", a->type, a->id);
+	snprintf(line, sizeof(line), "%s%s %s", a->cluster ? "cluster-" : "", a->type, a->id);
 	if (put_limit(line, a->soft, units_parse_size, size) || put_limit(line, a->value, units_parse_size, size) ||
 	    put_limit(line, a->soft_files, units_parse_count, count) || put_limit(line, a->files, units_parse_count, count))
 		return EXIT_USAGE;
-	r = quota_write(a->fs_name, line);
+	r = write_line(a, line);
 	return r < 0 ? explain(a, r) : say_result(a, false);
 }
 
@@ -329,11 +343,11 @@ static int grace(struct args *a)
 			a->type = types[i];
 			r = resolve(a);
 		}
-		snprintf(line, sizeof(line), "grace %s %s", a->type, a->id);
+		snprintf(line, sizeof(line), "grace %s%s %s", a->cluster ? "cluster-" : "", a->type, a->id);
 		if (put_limit(line, a->value, parse_time, time) ||
 		    put_limit(line, a->files ? a->files : a->value, parse_time, time))
 			return EXIT_USAGE;
-		r = quota_write(a->fs_name, line);
+		r = write_line(a, line);
 		if (r < 0)
 			return explain(a, r);
 	}
@@ -377,7 +391,8 @@ static void select_lines(struct quota_lines *l, const struct args *a, bool all)
 			    all	    ? strcmp(q->id, "default") || has_limits(q) :
 				      is_ours(q);
 
-		if (keep)
+		/* One filesystem alone does not tell what is used of a limit for the cluster. */
+		if (keep && (quota_is_of_cluster(q) ? !a->fs : !a->cluster))
 			l->of[nr++] = *q;
 		else {
 			free(q->id);
@@ -402,6 +417,8 @@ static int show(struct args *a, bool all)
 		quota_add_unused(&lines, a->type, a->id);
 	else if (!a->type && !all)
 		quota_add_unused(&lines, "user", self);
+	if (quota_cluster_sum(&lines, a->cluster) < 0)
+		status = fail(a->action, strerror(ENOMEM));
 	select_lines(&lines, a, all);
 	if (all)
 		quota_sort(&lines);
@@ -435,6 +452,24 @@ static int check(const struct args *a)
 	return 1;
 }
 
+/* 0, or the exit status. */
+static int check_cluster(const struct args *a)
+{
+	bool changes = !strcmp(a->action, "set") || !strcmp(a->action, "grace");
+
+	if (a->fs)
+		return refuse("--cluster", "it is about all filesystems together: leave --fs out");
+	if (!strcmp(a->action, "check"))
+		return refuse("--cluster", "each filesystem is checked by itself: say --fs");
+	if (a->type && !strcmp(a->type, "tree"))
+		return refuse("--cluster", "a tree lies in one filesystem: leave --cluster out");
+	if (a->type && !a->who)
+		return refuse("--cluster", "defaults hold for one filesystem: say --fs, or name a user or group");
+	if (changes && !a->type)
+		return refuse("--cluster", "say whose limit: --user or --group; how long a grace is at first is set without --cluster");
+	return 0;
+}
+
 int cmd_quota(int argc, char **argv)
 {
 	static const char doc[] =
@@ -447,6 +482,8 @@ int cmd_quota(int argc, char **argv)
 	struct args a = { 0 };
 
 	cli_parse(argc, argv, options, parse, "set LIMIT\nshow\nreport\ngrace TIME\ncheck", doc, &a);
+	if (a.cluster && check_cluster(&a))
+		return EXIT_USAGE;
 	if (!strcmp(a.action, "set"))
 		return set(&a);
 	if (!strcmp(a.action, "grace"))

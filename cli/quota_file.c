@@ -97,16 +97,20 @@ static uint64_t number(const char *word)
 
 static int parse_line(const char *fs, char *text, struct quota_line *ret_line)
 {
+	static const char cluster[] = "cluster-";
 	struct quota_line l = { 0 };
 	char *words[10], *save = NULL;
+	bool is_of_cluster;
 
 	for (int i = 0; i < 10; i++) {
 		words[i] = strtok_r(i ? NULL : text, " \n", &save);
 		if (!words[i])
 			return -EBADMSG;
 	}
-	snprintf(l.fs, sizeof(l.fs), "%s", fs);
-	snprintf(l.type, sizeof(l.type), "%s", words[0]);
+	is_of_cluster = !strncmp(words[0], cluster, strlen(cluster));
+	l.is_pending = strtok_r(NULL, " \n", &save);
+	snprintf(l.fs, sizeof(l.fs), "%s", is_of_cluster ? QUOTA_ALL_FS : fs);
+	snprintf(l.type, sizeof(l.type), "%s", words[0] + (is_of_cluster ? strlen(cluster) : 0));
 	l.bytes = (struct quota_sum){ number(words[2]), number(words[3]), number(words[6]), number(words[8]) };
 	l.files = (struct quota_sum){ number(words[4]), number(words[5]), number(words[7]), number(words[9]) };
 	l.id = strdup(words[1]);
@@ -137,6 +141,17 @@ static int add_line(struct quota_lines *lines, const char *fs, char *text)
 		r = parse_line(fs, text, &lines->of[lines->nr]);
 	lines->nr += !r;
 	return r;
+}
+
+int quota_add(struct quota_lines *lines, const struct quota_line *l)
+{
+	char *id = grow(lines) < 0 ? NULL : strdup(l->id);
+
+	if (!id)
+		return -ENOMEM;
+	lines->of[lines->nr] = *l;
+	lines->of[lines->nr++].id = id;
+	return 0;
 }
 
 int quota_add_unused(struct quota_lines *lines, const char *type, const char *id)
@@ -176,10 +191,12 @@ static void fill_in_defaults(struct quota_lines *lines, const char *fs)
 	static const struct quota_line none;
 	const struct quota_line *all = &none;
 
-	for (size_t i = lines->nr; i-- > 0 && !strcmp(lines->of[i].fs, fs);) {
+	for (size_t i = lines->nr; i-- > 0 && (!strcmp(lines->of[i].fs, fs) || quota_is_of_cluster(&lines->of[i]));) {
 		struct quota_line *l = &lines->of[i];
 		bool is_default = !strcmp(l->id, "default"), is_root = !strcmp(l->id, "0");
 
+		if (quota_is_of_cluster(l))
+			continue;
 		if (strcmp(all->type, l->type))
 			all = is_default ? l : &none;
 		add_defaults(&l->bytes, is_default || is_root ? &none.bytes : &all->bytes);

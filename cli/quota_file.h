@@ -17,13 +17,22 @@ struct quota_sum {
 	uint64_t grace_s; /* UINT64_MAX: the soft limit is not exceeded */
 };
 
+/* A line about the whole cluster has this in the place of a filesystem. */
+#define QUOTA_ALL_FS ""
+
 struct quota_line {
 	char fs[CONFIG_NAME_MAX];
 	char type[8];
 	char *id;   /* "default", a number, a tree's path in its filesystem or "-" */
 	char *path; /* of a tree, as one would type it; NULL */
 	struct quota_sum bytes, files;
+	bool is_pending; /* Not all filesystems have heard of this limit for the cluster yet. */
 };
+
+static inline bool quota_is_of_cluster(const struct quota_line *l)
+{
+	return !*l->fs;
+}
 
 struct quota_lines {
 	struct quota_line *of;
@@ -35,6 +44,8 @@ struct quota_lines {
 /* Of the filesystem FS; NULL: of all. 0 or -errno. */
 int quota_read(const char *fs, struct quota_lines *ret_lines);
 void quota_lines_release(struct quota_lines *l);
+/* Appends L with a copy of its id. 0 or -ENOMEM. */
+int quota_add(struct quota_lines *lines, const struct quota_line *l);
 /* Who has used nothing yet has no line: adds one where the defaults hold for him. 0 or -ENOMEM. */
 int quota_add_unused(struct quota_lines *l, const char *type, const char *id);
 /* NULL: there is none. */

@@ -124,7 +124,7 @@ static void print_line(const struct quota_line *l, int width, bool file_limits)
 	print_used(&files, units_count);
 	if (file_limits)
 		print_limits(&files, units_count);
-	printf("%s\n", !is_default && (is_full(&bytes) || is_full(&files)) ? "  FULL" : "");
+	printf("%s%s\n", !is_default && (is_full(&bytes) || is_full(&files)) ? "  FULL" : "", l->is_pending ? "  NOT YET IN FORCE" : "");
 }
 
 void quota_show_table(const struct quota_lines *l)
@@ -146,7 +146,11 @@ void quota_show_table(const struct quota_lines *l)
 		printf(" %9s %9s %6s", "SOFT", "HARD", "GRACE");
 	puts("");
 	for (size_t i = 0; i < l->nr; i++) {
-		if (several && (!i || strcmp(l->of[i].fs, l->of[i - 1].fs)))
+		bool is_first = !i || strcmp(l->of[i].fs, l->of[i - 1].fs);
+
+		if (is_first && quota_is_of_cluster(&l->of[i]))
+			puts("whole cluster:");
+		else if (is_first && several)
 			printf("filesystem %s:\n", l->of[i].fs);
 		print_line(&l->of[i], width, file_limits);
 	}
@@ -184,7 +188,8 @@ void quota_show_json(const struct quota_lines *l)
 		json_t *name = json_string(name_of(q));
 
 		name = name ? name : json_string(printable(name_of(q), buf, sizeof(buf)));
-		json_array_append_new(all, json_pack("{s:s, s:s, s:s, s:o, s:o, s:o}", "filesystem", q->fs, "type", q->type, "id",
+		json_array_append_new(all, json_pack("{s:s?, s:s, s:s, s:o, s:o, s:o}", "filesystem", quota_is_of_cluster(q) ? NULL : q->fs,
+						     "type", q->type, "id",
 						     q->path ? json_string_value(name) : q->id, "name", name, "bytes", pack_sum(&q->bytes), "files",
 						     pack_sum(&q->files)));
 	}

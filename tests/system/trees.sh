@@ -68,7 +68,7 @@ on node1 sh -c "mkdir -m 777 $home/small && cfs quota set --tree $home/small 1M 
 must_fail "quota exceeded" as_nobody node2 cp /cluster/f $home/small
 must_be "the size" "$(on node2 df -m --output=size $data | tail -n 1 | tr -dc 0-9)" 64
 [[ $(on node2 cfs quota report) == *" $home/small "* ]] || fail "the report has not the tree's path"
-must_be "the report's headings" "$(on node2 cfs quota report | grep ':$' | xargs)" "filesystem data: filesystem home: filesystem root:"
+must_be "the report's headings" "$(on node2 cfs quota report | grep ':$' | xargs)" "whole cluster: filesystem data: filesystem home: filesystem root:"
 must_fail "is in filesystem data, not in home" on node1 cfs quota set --fs home --tree $data 1M
 
 step "what was closed before a move, and is removed after it, counts no more"

@@ -234,6 +234,7 @@ int __wrap_store_recover(struct store *s, uint64_t epoch)
 	struct state *left;
 	int r;
 
+	((struct node *)os_self)->run->has_lost = true;
 	if (s != ((struct node *)os_self)->store)
 		return __real_store_recover(s, epoch);
 	check_choice(node, pos);

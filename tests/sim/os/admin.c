@@ -30,7 +30,7 @@ static void answered(void *ctx, int status, const void *rep)
 
 	(void)rep;
 	world_log(&r->sim.world, ADMIN, "node%u is to serve: %d", a->req.node, status);
-	if (!status && a->req.wait && a->req.node && r->named[a->req.node] < a->epoch)
+	if (!status && a->req.fs == SIM_FS && a->req.wait && a->req.node && r->named[a->req.node] < a->epoch)
 		sim_fail(&r->sim, "node%u was said to serve, and was not named", a->req.node);
 }
 
@@ -77,6 +77,8 @@ static void ask(uv_timer_t *t)
 	a->req = (struct msg_fs_want_req){ .fs = SIM_FS,
 					   .node = world_chance(w, 100000) ? 0 : (uint32_t)world_between(w, 1, SIM_NODES),
 					   .wait = world_chance(w, 500000) };
+	if (r->scenario.work == WORK_SPREAD)
+		a->req.fs += (uint32_t)world_between(w, 0, SPREAD_FS - 1);
 	a->epoch = r->config->fs[0].epoch;
 	rpc_connect(a->rpc, at->host, FILES_PORT, CONNECT_MS, &events, a, &a->conn);
 	uv_timer_start(t, begin, world_between(w, 100, r->scenario.wish_us / MS), 0);

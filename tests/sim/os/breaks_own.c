@@ -4,6 +4,7 @@
 #include "cfsd/volume.h"
 #include "fs/promise.h"
 #include "tests/sim/os/breaks.h"
+#include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
 void __real_token_adopt(struct tokens *t, uint64_t session, uint64_t ino, uint32_t tokens, uint64_t now_ms);
@@ -15,6 +16,7 @@ void __wrap_token_adopt(struct tokens *t, uint64_t session, uint64_t ino, uint32
 void __real_session_await(struct sessions *s, uint64_t id);
 void __wrap_session_await(struct sessions *s, uint64_t id)
 {
+	((struct node *)os_self)->run->has_lost = true;
 	if (!breaks_on(HOLDS_VOIDED))
 		__real_session_await(s, id);
 }

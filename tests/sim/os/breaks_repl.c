@@ -3,6 +3,7 @@
 #include "cfsd/copy_state.h"
 #include "cfsd/repl_internal.h"
 #include "cluster/lease.h"
+#include "cfsd/volume.h"
 #include "tests/sim/oracle/oracle.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
@@ -26,9 +27,11 @@ int __wrap_copy_state_power_lost(struct store *s, bool *ret_lost)
 int __real_repl_new(const struct repl_conf *conf, const struct repl_log *log, uint32_t flags, struct repl **ret_r);
 int __wrap_repl_new(const struct repl_conf *conf, const struct repl_log *log, uint32_t flags, struct repl **ret_r)
 {
+	const struct volume *v = (const void *)((const char *)ret_r - offsetof(struct volume, repl));
 	bool survived = flags & REPL_ATTACH_SURVIVED;
 
-	oracle_survived(survived ? repl_log_last(log) : (struct wire_logpos){ 0 });
+	if (v->fs == SIM_FS)
+		oracle_survived(survived ? repl_log_last(log) : (struct wire_logpos){ 0 });
 	return __real_repl_new(conf, log, survived && breaks_on(TRUST_LOST) ? 0 : flags, ret_r);
 }
 

@@ -6,7 +6,7 @@
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
-enum { PATIENCE_MS = 5000 /* STOP_MS of cfsd/main.c */, CUT_MS = 2000, SLOW_MS = 40, HURRY_MS = 80 };
+enum { PATIENCE_MS = 5000 /* STOP_MS of cfsd/main.c */, CUT_MS = 2000, SLOW_MS = 40, HURRY_MS = 80, FIRST_COPIES_MS = 200 };
 
 /* ---- who is to be struck when another node is to serve ---- */
 
@@ -236,7 +236,8 @@ static void ambush(void *arg)
 	struct world *w = &r->sim.world;
 	uint64_t ms = r->scenario.ambush == AMBUSH_SLOW ? SLOW_MS : CUT_MS;
 
-	if (r->over)
+	/* The first server of each filesystem is named, too. That is no move, and with several of them another may have no copy yet. */
+	if (r->over || (r->scenario.work == WORK_SPREAD && w->now < FIRST_COPIES_MS * MS))
 		return;
 	world_log(w, source->p.proc, "struck while another one is to serve: %u", r->scenario.ambush);
 	/* Nothing is committed by who is deaf: what is under way would keep it from handing over. */

@@ -72,6 +72,21 @@ static void add_second_fs(struct config *c)
 	fs->server = fs->in_sync[0] = 2;
 }
 
+/* Each has another server at first, and the cluster has had a limit before. */
+static void add_spread_fs(struct config *c)
+{
+	for (uint32_t i = 1; i < SPREAD_FS; i++) {
+		struct config_fs *fs = config_add_fs(c, SIM_FS + i);
+
+		*fs = c->fs[0];
+		fs->id = SIM_FS + i;
+		snprintf(fs->name, sizeof(fs->name), "fs%u", fs->id);
+		strcpy(fs->parent, "root");
+		fs->server = fs->in_sync[0] = i % SIM_NODES + 1;
+	}
+	c->cluster_quota = true;
+}
+
 /* Servers that die or hand over, connections that tear and disks that are slow cost no tenure; nor does a daemon that is started again. */
 static bool mounts_stray(const struct scenario *sc)
 {
@@ -101,6 +116,8 @@ static void build(struct run *r)
 
 	if (r->scenario.second_fs)
 		add_second_fs(c);
+	if (r->scenario.work == WORK_SPREAD)
+		add_spread_fs(c);
 	r->config = c;
 	r->links = links_new(w);
 	programs_init(r);
@@ -169,7 +186,8 @@ static void calm_down(struct run *r)
 static void check_moves(struct run *r)
 {
 	/* At his limit a user waits for what he has just removed (session_linger()). */
-	bool waits = r->scenario.busy || r->scenario.ambush || r->scenario.work == WORK_QUOTAS || r->scenario.work == WORK_TENANTS;
+	bool waits = r->scenario.busy || r->scenario.ambush || r->scenario.work == WORK_QUOTAS || r->scenario.work == WORK_TENANTS ||
+		     r->scenario.work == WORK_SPREAD;
 
 	if (r->nr_copies >= SIM_NODES)
 		sim_fail(&r->sim, "a copy was made anew, and nothing had happened to the old one");

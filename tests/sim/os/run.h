@@ -13,7 +13,7 @@
 #include "tests/sim/os/real.h"
 #include "tests/sim/sim.h"
 
-enum { MACHINES_MAX = SIM_MACHINES_MAX, SECOND_FS = SIM_FS + 1 };
+enum { MACHINES_MAX = SIM_MACHINES_MAX, SECOND_FS = SIM_FS + 1, SPREAD_FS = 3 /* So many has WORK_SPREAD, with the root. */ };
 
 struct run;
 
@@ -78,7 +78,7 @@ enum plot {
 };
 
 /* What programs do (tests/sim/programs). */
-enum work { WORK_FILES, WORK_NAMES, WORK_CONTENTS, WORK_QUOTAS, WORK_LOCKS, WORK_MAPPED, WORK_LOOKS, WORK_OWNERS, WORK_TENANTS };
+enum work { WORK_FILES, WORK_NAMES, WORK_CONTENTS, WORK_QUOTAS, WORK_LOCKS, WORK_MAPPED, WORK_LOOKS, WORK_OWNERS, WORK_TENANTS, WORK_SPREAD };
 
 /* What a seed is about. */
 struct scenario {
@@ -128,6 +128,7 @@ struct run {
 	bool all_visit; /* owners work in the directory of the looker */
 	uint64_t looker_writes_from; /* not 0: its owners rest until then, and only write afterwards, for which they need no server */
 	bool placed; /* all copies are wanted where they were at first */
+	bool has_lost; /* A tenure was voided, or a copy that lost writes is served: programs no longer know what is stored. */
 	bool over; /* programs end, nothing strikes any more */
 };
 

@@ -101,7 +101,8 @@ static const struct kind {
 
 static const char *const works[] = { [WORK_FILES] = "files",   [WORK_NAMES] = "names", [WORK_CONTENTS] = "contents",
 				     [WORK_QUOTAS] = "quotas", [WORK_LOCKS] = "locks", [WORK_MAPPED] = "mapped",
-				     [WORK_LOOKS] = "looks",   [WORK_OWNERS] = "owners", [WORK_TENANTS] = "tenants" };
+				     [WORK_LOOKS] = "looks",   [WORK_OWNERS] = "owners", [WORK_TENANTS] = "tenants",
+				     [WORK_SPREAD] = "spread" };
 
 /* WANTED is KIND, KIND/WORK or /WORK. What it leaves out stays as it is. */
 static bool parse(const char *wanted, size_t *kind, size_t *work)
@@ -137,6 +138,9 @@ struct scenario scenario_choose(struct world *w, const char *wanted)
 		parse(wanted, &kind, &work);
 	sc = kinds[kind].given;
 	sc.work = (sc.power || sc.full || sc.disks) && work == WORK_MAPPED ? WORK_CONTENTS : (enum work)work;
+	/* That plot waits for a change of the root filesystem, and these programs may all be waiting in others. */
+	if (sc.work == WORK_SPREAD && sc.plot == PLOT_LAGGARD)
+		sc.work = WORK_QUOTAS;
 	sc.nr_machines = (unsigned)world_between(w, 2, MACHINES_MAX);
 	sc.busy = world_chance(w, sc.work == WORK_LOOKS ? 500000 : 200000);
 	sc.pause_us = (sc.work == WORK_LOOKS ? 60 : 250) * MS;

@@ -38,6 +38,8 @@ void use_files(struct program *p);
 void use_homes(struct program *p);
 /* quotas.c */
 void use_quota(struct program *p);
+/* spread.c */
+void use_filesystems(struct program *p);
 /* locks.c */
 void use_locks(struct program *p);
 /* mapped.c */

@@ -111,7 +111,7 @@ void programs_start(struct machine *m)
 		[WORK_CONTENTS] = { use_files, use_files }, [WORK_QUOTAS] = { use_quota, use_quota },
 		[WORK_LOCKS] = { use_locks, use_locks },    [WORK_MAPPED] = { use_held_files, use_growing_files },
 		[WORK_LOOKS] = { use_files, watch_name },   [WORK_OWNERS] = { use_homes, use_homes },
-		[WORK_TENANTS] = { use_quota, use_quota },
+		[WORK_TENANTS] = { use_quota, use_quota },  [WORK_SPREAD] = { use_filesystems, use_filesystems },
 	};
 	struct programs *all = m->run->programs;
 

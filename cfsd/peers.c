@@ -138,13 +138,20 @@ int peers_call(struct volume *v, uint32_t fs, enum msg_type type, const void *re
 	return 0;
 }
 
-/* A connection whose other end has vanished would last for minutes. */
+/* A connection whose other end has vanished would last for minutes. One that was idle looks silent, too, just after a call. */
+static bool has_vanished(const struct peer *p)
+{
+	bool is_due = p->conn && rpc_conn_is_up(p->conn) && volume_now_ms(p->v) >= p->used_ms + CONNECT_MS;
+	uint32_t silence_ms = is_due ? rpc_conn_silence(p->conn) : 0;
+
+	return silence_ms >= CONNECT_MS && silence_ms != UINT32_MAX;
+}
+
 static bool is_of_use(const struct peer *p)
 {
 	const struct config_fs *f = config_fs_by_id(p->v->svc->config, p->fs);
 
-	return f && f->server == p->node && volume_now_ms(p->v) < p->used_ms + IDLE_MS &&
-	       (!p->conn || !rpc_conn_is_up(p->conn) || rpc_conn_silence(p->conn) < CONNECT_MS);
+	return f && f->server == p->node && volume_now_ms(p->v) < p->used_ms + IDLE_MS && !has_vanished(p);
 }
 
 void peers_tick(struct volume *v)

@@ -124,9 +124,13 @@ static void begin_round(struct dealing *d)
 
 	if (!account_begin(d->a, d->pool, volume_now_ms(d->v)))
 		return;
-	for (size_t i = 0; i < c->nr_fs; i++)
-		if (d->a->probed ? d->a->probed == c->fs[i].id : all || pool_has_share(d->pool, c->fs[i].id))
-			recall(d, c->fs[i].id, all);
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
+		/* Somebody else's filesystem has no server here, and counts for no limit. */
+		if (config_shared_by_fs(c, fs->id))
+			continue;
+		if (d->a->probed ? d->a->probed == fs->id : all || pool_has_share(d->pool, fs->id))
+			recall(d, fs->id, all);
+	}
 	d->v->serving->ledger.has_news = true;
 }
 

@@ -236,7 +236,10 @@ static void ambush(void *arg)
 	struct world *w = &r->sim.world;
 	uint64_t ms = r->scenario.ambush == AMBUSH_SLOW ? SLOW_MS : CUT_MS;
 
-	/* The first server of each filesystem is named, too. That is no move, and with several of them another may have no copy yet. */
+	/*
+	 * The first server of each filesystem is named, too. That is no move, and another filesystem may not be made yet: if its
+	 * only disk then fails, cfsd cannot tell the empty copy from a lost one, and does not serve it (settle_damage()).
+	 */
 	if (r->over || (r->scenario.work == WORK_SPREAD && w->now < FIRST_COPIES_MS * MS))
 		return;
 	world_log(w, source->p.proc, "struck while another one is to serve: %u", r->scenario.ambush);

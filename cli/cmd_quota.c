@@ -410,7 +410,7 @@ static int show(struct args *a, bool all)
 
 	if (a->type && resolve(a) < 0)
 		return 1;
-	if (quota_read(a->type && !strcmp(a->type, "tree") && a->who ? a->fs_name : a->fs, &lines) < 0)
+	if (quota_read_answering(a->type && !strcmp(a->type, "tree") && a->who ? a->fs_name : a->fs, &lines) < 0)
 		return 1;
 	snprintf(self, sizeof(self), "%u", geteuid());
 	if (a->who && strcmp(a->type, "tree"))
@@ -422,12 +422,15 @@ static int show(struct args *a, bool all)
 	select_lines(&lines, a, all);
 	if (all)
 		quota_sort(&lines);
-	if (a->who && !lines.nr)
+	if (a->who && !lines.nr && !lines.is_partial)
 		status = fail(a->who, !strcmp(a->type, "tree") ? "no limit begins with this directory" :
 				      geteuid()		       ? "nothing is used, or it is not yours to know" :
 								 "nothing is used, and there is no limit");
 	if (a->json || !status)
 		(a->json ? quota_show_json : quota_show_table)(&lines);
+	fflush(stdout);
+	if (lines.is_partial)
+		status = fail(a->action, "only the filesystems that answer are shown and summed");
 	quota_lines_release(&lines);
 	return status;
 }

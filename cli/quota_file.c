@@ -33,7 +33,7 @@ static int find_control(char ret_dir[PATH_MAX])
 enum { SILENT_S = 2 };
 
 /* Without a server, calls on the mount wait until there is one; a child says so, since we cannot. */
-static pid_t watch_begin(const char *fs)
+static pid_t watch_begin(const char *fs, bool changes)
 {
 	pid_t parent = getpid(), pid = fork();
 
@@ -42,7 +42,8 @@ static pid_t watch_begin(const char *fs)
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	sleep(SILENT_S);
 	if (getppid() == parent)
-		dprintf(STDERR_FILENO, "cfs quota: waiting for the server of %s: see cfs status. What was asked for may still happen after ^C.\n", fs);
+		dprintf(STDERR_FILENO, "cfs quota: waiting for the server of %s: see cfs status.%s\n", fs,
+			changes ? " What was asked for may still happen after ^C." : "");
 	_exit(0);
 }
 
@@ -233,7 +234,7 @@ static int read_one(const char *control, const char *fs, bool is_named, struct q
 	int r;
 
 	snprintf(path, sizeof(path), "%s/%s/quota", control, fs);
-	watch = watch_begin(fs);
+	watch = watch_begin(fs, false);
 	f = fopen(path, "re");
 	r = f ? 0 : -errno;
 	while (!r && getline(&text, &size, f) > 0) {
@@ -254,7 +255,7 @@ static int read_one(const char *control, const char *fs, bool is_named, struct q
 	return r < 0 && (is_named || r != -EOPNOTSUPP) ? explain_reading(fs, r) : 0;
 }
 
-int quota_read(const char *fs, struct quota_lines *ret_lines)
+static int read_lines(const char *fs, bool needs_all, struct quota_lines *ret_lines)
 {
 	struct quota_lines lines = { 0 };
 	char control[PATH_MAX];
@@ -266,9 +267,14 @@ int quota_read(const char *fs, struct quota_lines *ret_lines)
 		r = read_one(control, fs, true, &lines);
 	else if (!r && !d)
 		r = -errno;
-	while (!r && d && (e = readdir(d)))
+	while (!r && d && (e = readdir(d))) {
 		if (e->d_name[0] != '.')
 			r = read_one(control, e->d_name, false, &lines);
+		if (r == -EIO && !needs_all) {
+			lines.is_partial = true;
+			r = 0;
+		}
+	}
 	if (d)
 		closedir(d);
 	if (r < 0)
@@ -276,6 +282,16 @@ int quota_read(const char *fs, struct quota_lines *ret_lines)
 	else
 		*ret_lines = lines;
 	return r;
+}
+
+int quota_read(const char *fs, struct quota_lines *ret_lines)
+{
+	return read_lines(fs, true, ret_lines);
+}
+
+int quota_read_answering(const char *fs, struct quota_lines *ret_lines)
+{
+	return read_lines(fs, false, ret_lines);
 }
 
 void quota_lines_release(struct quota_lines *l)
@@ -334,7 +350,7 @@ int quota_write(const char *fs, const char *line)
 		say_no_fs(fs);
 		return -ENODEV;
 	}
-	watch = watch_begin(fs);
+	watch = watch_begin(fs, true);
 	r = fd < 0 || write(fd, line, strlen(line)) < 0 ? -errno : 0;
 	watch_end(watch);
 	return r;

@@ -39,10 +39,13 @@ struct quota_lines {
 	size_t nr;
 	bool counting;	   /* what is there is still being counted, so sums are too small: */
 	unsigned percent; /* so much of it is; 100: only a tree is beginning, or ending */
+	bool is_partial;  /* The server of some filesystem does not answer, which was said. */
 };
 
 /* Of the filesystem FS; NULL: of all. 0 or -errno. */
 int quota_read(const char *fs, struct quota_lines *ret_lines);
+/* The same, but of all filesystems it leaves out those whose server does not answer. */
+int quota_read_answering(const char *fs, struct quota_lines *ret_lines);
 void quota_lines_release(struct quota_lines *l);
 /* Appends L with a copy of its id. 0 or -ENOMEM. */
 int quota_add(struct quota_lines *lines, const struct quota_line *l);

@@ -94,6 +94,8 @@ sleep 1.5
 kill -0 $waiting || fail "it was decided without the filesystem"
 is_pending() { [[ $(on node2 grep "^cluster-user 1004" /cluster/proc/cluster/cfs/root/quota) == *pending ]]; }
 is_pending || fail "a limit is said to be in force that one filesystem has not heard of"
+! report=$(on node2 cfs quota report) || fail "a report that lacks a filesystem is said to be whole"
+[[ $report == *"filesystem a:"* ]] || fail "one filesystem without a server hides all others"
 lab start node3
 wait $waiting || fail "what fits is refused"
 eventually 10 "the limit is in force" eval '! is_pending'

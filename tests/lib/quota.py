@@ -19,6 +19,7 @@ import sys
 import time
 
 BLOCK = 4096
+OVERTIME_S = 30
 
 
 def blocks(size):
@@ -32,6 +33,7 @@ class Filler:
         self.name = f"{os.uname().nodename}.{seed}"
         self.sizes = {}
         self.made = 0
+        self.refused = set()
 
     def call(self, what, delta, function):
         """True unless it was refused. DELTA: blocks or inodes, a number or what it is when it went well."""
@@ -42,6 +44,7 @@ class Filler:
             if e.errno != errno.EDQUOT:
                 raise
             print(start, time.monotonic(), what, delta, "refused")
+            self.refused.add(what)
             return None
         print(start, time.monotonic(), what, delta, "done")
         return result
@@ -73,6 +76,7 @@ class Filler:
             print(start, end, "blocks", blocks(new) - blocks(old), "done")
         if written < size:
             print(start, end, "blocks", blocks(old + size) - blocks(new), "refused")
+            self.refused.add("blocks")
         self.sizes[path] = new
         os.close(fd)
 
@@ -108,7 +112,8 @@ def fill(folder, uid, seconds, seed):
     os.setuid(int(uid))
     filler = Filler(folder, int(seed))
     end = time.monotonic() + float(seconds)
-    while time.monotonic() < end:
+    # On a busy machine that time may not suffice to reach both limits, without which the judge has nothing to go by.
+    while time.monotonic() < end + (0 if len(filler.refused) == 2 else OVERTIME_S):
         filler.step()
 
 

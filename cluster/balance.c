@@ -120,7 +120,8 @@ static bool can_serve(const struct host *h, const struct guest *g)
 }
 
 /* The caller writes the reason. */
-static struct balance_move *add_move(struct plan *p, int why, const struct guest *g, const struct host *from, const struct host *to)
+static struct balance_move *add_move(struct plan *p, enum balance_why why, const struct guest *g, const struct host *from,
+				     const struct host *to)
 {
 	p->moves[p->nr] = (struct balance_move){ why, g->fs->id, from->n->id, to->n->id };
 	return &p->moves[p->nr++];

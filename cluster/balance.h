@@ -27,7 +27,7 @@ int usages_unpack(const struct wire_blob *rows, struct usages *ret_all);
 const struct wire_usage *usages_find(const struct usages *all, uint32_t fs, uint32_t node);
 
 struct balance_move {
-	enum { BALANCE_DISK, BALANCE_LOCALITY, BALANCE_LOAD } why; /* For the first the copy moves, else the server. */
+	enum balance_why { BALANCE_DISK, BALANCE_LOCALITY, BALANCE_LOAD } why; /* For the first the copy moves, else the server. */
 	uint32_t fs, from, to;
 	char reason[BALANCE_REASON_MAX]; /* one sentence */
 };

@@ -85,7 +85,7 @@ static struct call *call_of(const struct request *rq)
 	return calling[program];
 }
 
-int __real_rpc_call(struct rpc_conn *conn, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done, void *ctx);
+WRAPS(rpc_call);
 int __wrap_rpc_call(struct rpc_conn *conn, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done, void *ctx)
 {
 	if (is_modelled(type)) {
@@ -183,7 +183,7 @@ static void note_record(const struct record *rec)
 			note_removal(s, &it);
 }
 
-int __real_store_apply(struct store *s, const struct record *rec);
+WRAPS(store_apply);
 /*
  * The first who applies a record has made it. It is noted beforehand, because a server that is killed in the middle may have
  * it afterwards. If it has not, it may make another one at that position.
@@ -201,7 +201,7 @@ int __wrap_store_apply(struct store *s, const struct record *rec)
 	return __real_store_apply(s, rec);
 }
 
-int __real_volume_apply_soon(struct volume *v, const struct record *rec);
+WRAPS(volume_apply_soon);
 /* A standby's records may reach its store joined, and then do not pass store_apply(). */
 int __wrap_volume_apply_soon(struct volume *v, const struct record *rec)
 {
@@ -226,7 +226,7 @@ static void check_choice(uint32_t node, struct wire_logpos pos)
 			sim_fail(history->sim, "node%u goes on with its copy, and that of node%u is longer", node, i);
 }
 
-int __real_store_recover(struct store *s, uint64_t epoch);
+WRAPS(store_recover);
 int __wrap_store_recover(struct store *s, uint64_t epoch)
 {
 	struct wire_logpos pos = store_position(s);

@@ -28,7 +28,7 @@ static unsigned own_machine(void)
 	return os_self->proc - SIM_CLIENT(0);
 }
 
-void __real_ships_opened(struct fstree *t, const struct msg_session_open_rep *rep);
+WRAPS(ships_opened);
 void __wrap_ships_opened(struct fstree *t, const struct msg_session_open_rep *rep)
 {
 	if (t->fs == SIM_FS) {
@@ -39,8 +39,7 @@ void __wrap_ships_opened(struct fstree *t, const struct msg_session_open_rep *re
 	__real_ships_opened(t, rep);
 }
 
-int __real_owned_run(struct owned *o, struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn,
-		     struct owned_lack *ret_lack);
+WRAPS(owned_run);
 int __wrap_owned_run(struct owned *o, struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn,
 		     struct owned_lack *ret_lack)
 {
@@ -75,14 +74,14 @@ static void note_call(struct local_change *l, const struct kept_answer *answer)
 		world_log(os_self->w, os_self->proc, "%s is carried out here, for ship %" PRIu64, call_text(l->call), l->ship);
 }
 
-void __real_ships_load(struct fstree *t, const struct txn *txn, const struct kept_answer *answer);
-void __wrap_ships_load(struct fstree *t, const struct txn *txn, const struct kept_answer *answer)
+WRAPS(ships_load);
+uint64_t __wrap_ships_load(struct fstree *t, const struct txn *txn, const struct kept_answer *answer)
 {
 	struct local_change *l = &history->locals[history->nr_locals];
+	uint64_t ship = __real_ships_load(t, txn, answer);
 
-	__real_ships_load(t, txn, answer);
 	if (t->fs != SIM_FS)
-		return;
+		return ship;
 	assert(history->nr_locals < HISTORY_MAX);
 	history->nr_locals++;
 	*l = (struct local_change){ .freed = inode_freed(txn),
@@ -92,6 +91,7 @@ void __wrap_ships_load(struct fstree *t, const struct txn *txn, const struct kep
 				    .tick = ++history->ticks };
 	if (answer)
 		note_call(l, answer);
+	return ship;
 }
 
 /* ---- servers ---- */

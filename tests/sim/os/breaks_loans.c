@@ -22,20 +22,20 @@ bool __wrap_caller_went_on(uint32_t thread, bool may_sleep, uint64_t *mark)
 	return breaks_on(THREAD_UNWAITED) || (kernel_went_on(os_self->kernel, thread) && ((*mark)++ || world_chance(os_self->w, 800000)));
 }
 
-void __real_inval_attr(struct inval *iv, uint64_t ino);
+WRAPS(inval_attr);
 void __wrap_inval_attr(struct inval *iv, uint64_t ino)
 {
 	if (!breaks_on(ATTR_NOT_ENDED))
 		__real_inval_attr(iv, ino);
 }
 
-int __real_inval_name(struct inval *iv, uint64_t dir, const char *name, mailbox_fn done, void *ctx);
+WRAPS(inval_name);
 int __wrap_inval_name(struct inval *iv, uint64_t dir, const char *name, mailbox_fn done, void *ctx)
 {
 	return __real_inval_name(iv, dir, breaks_on(NAME_NOT_ENDED) ? "another" : name, done, ctx);
 }
 
-uint32_t __real_client_fresh_for(struct client *cl);
+WRAPS(client_fresh_for);
 uint32_t __wrap_client_fresh_for(struct client *cl)
 {
 	uint32_t ms = __real_client_fresh_for(cl);
@@ -43,31 +43,31 @@ uint32_t __wrap_client_fresh_for(struct client *cl)
 	return ms && breaks_on(TIMEOUT_TOO_LONG) ? TOO_LONG_MS : ms;
 }
 
-int __real_lend_enter(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx);
+WRAPS(lend_enter);
 int __wrap_lend_enter(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx)
 {
 	return breaks_on(OLD_KERNEL_UNWAITED) && !channel_expires_names(t->m->channel) ? 0 : __real_lend_enter(t, ino, go, ctx);
 }
 
-int __real_loans_change_begins(struct loans *l, uint32_t thread, const struct loan_id *names, size_t n);
+WRAPS(loans_change_begins);
 int __wrap_loans_change_begins(struct loans *l, uint32_t thread, const struct loan_id *names, size_t n)
 {
 	return breaks_on(OWN_CHANGE_UNNOTED) ? 0 : __real_loans_change_begins(l, thread, names, n);
 }
 
-bool __real_loans_recall_all(struct loans *l, uint64_t after_ms);
+WRAPS(loans_recall_all);
 bool __wrap_loans_recall_all(struct loans *l, uint64_t after_ms)
 {
 	return !breaks_on(LOANS_OUTLIVE) && __real_loans_recall_all(l, after_ms);
 }
 
-uint64_t __real_lend_wind_up(struct fstree *t);
+WRAPS(lend_wind_up);
 uint64_t __wrap_lend_wind_up(struct fstree *t)
 {
 	return breaks_on(HEIR_UNWAITED) && !t->nr_openings ? 0 : __real_lend_wind_up(t);
 }
 
-uint32_t __real_token_grant_listing(struct tokens *t, const struct token_stamp *stamp, struct wire_blob entries, uint64_t now_ms);
+WRAPS(token_grant_listing);
 uint32_t __wrap_token_grant_listing(struct tokens *t, const struct token_stamp *stamp, struct wire_blob entries, uint64_t now_ms)
 {
 	struct wire_blob rest = entries;

@@ -11,19 +11,19 @@
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/wraps.h"
 
-int __real_ldb_mend(const char *dir, uint64_t boot, enum ldb_synced synced);
+WRAPS(ldb_mend);
 int __wrap_ldb_mend(const char *dir, uint64_t boot, enum ldb_synced synced)
 {
 	return breaks_on(LOG_GAP_KEPT) ? 0 : __real_ldb_mend(dir, boot, synced);
 }
 
-int __real_redo_recover(struct redo *redo, struct data *d, struct wire_logpos pos, redo_fn again, redo_fn undo, void *ctx);
+WRAPS(redo_recover);
 int __wrap_redo_recover(struct redo *redo, struct data *d, struct wire_logpos pos, redo_fn again, redo_fn undo, void *ctx)
 {
 	return breaks_on(NO_REDO) ? 0 : __real_redo_recover(redo, d, pos, again, undo, ctx);
 }
 
-int __real_file_write_all(int fd, const void *buf, size_t len, uint64_t off);
+WRAPS(file_write_all);
 int __wrap_file_write_all(int fd, const void *buf, size_t len, uint64_t off)
 {
 	int r = __real_file_write_all(fd, buf, len, off);
@@ -31,7 +31,7 @@ int __wrap_file_write_all(int fd, const void *buf, size_t len, uint64_t off)
 	return breaks_on(WRITE_ERROR_IGNORED) ? 0 : r;
 }
 
-void __real_core_inherit(struct client_core *c, struct core_slot *slots);
+WRAPS(core_inherit);
 void __wrap_core_inherit(struct client_core *c, struct core_slot *slots)
 {
 	for (size_t i = 0; breaks_on(RESENT_AS_NEW) && i < CORE_SLOTS_MAX; i++)
@@ -39,7 +39,7 @@ void __wrap_core_inherit(struct client_core *c, struct core_slot *slots)
 	__real_core_inherit(c, slots);
 }
 
-void __real_rewrites_note(struct rewrites *w, const struct trims *t, const struct extent *e, uint64_t lsn, struct batch *b);
+WRAPS(rewrites_note);
 void __wrap_rewrites_note(struct rewrites *w, const struct trims *t, const struct extent *e, uint64_t lsn, struct batch *b)
 {
 	if (!breaks_on(CUT_UNCOVERED))

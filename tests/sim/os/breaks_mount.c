@@ -5,12 +5,13 @@
 #include "fuse/client.h"
 #include "fuse/fstree.h"
 #include "fuse/inval.h"
+#include "fuse/ops.h"
 #include "fuse/request.h"
 #include "fuse/ships.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/wraps.h"
 
-void __real_inval_pages(struct inval *iv, uint64_t ino, mailbox_fn done, void *ctx);
+WRAPS(inval_pages);
 void __wrap_inval_pages(struct inval *iv, uint64_t ino, mailbox_fn done, void *ctx)
 {
 	if (!breaks_on(KERNEL_NOT_TOLD))
@@ -19,32 +20,32 @@ void __wrap_inval_pages(struct inval *iv, uint64_t ino, mailbox_fn done, void *c
 		done(ctx);
 }
 
-void __real_cache_revoke(struct cache *c, uint64_t ino, uint32_t tokens);
+WRAPS(cache_revoke);
 void __wrap_cache_revoke(struct cache *c, uint64_t ino, uint32_t tokens)
 {
 	if (!breaks_on(REVOKE_FORGOTTEN))
 		__real_cache_revoke(c, ino, tokens);
 }
 
-uint64_t __real_cache_stamp(const struct cache *c);
+WRAPS(cache_stamp);
 uint64_t __wrap_cache_stamp(const struct cache *c)
 {
 	return breaks_on(REPLY_OVERTAKEN) ? UINT64_MAX : __real_cache_stamp(c);
 }
 
-bool __real_client_is_fresh(struct client *cl);
+WRAPS(client_is_fresh);
 bool __wrap_client_is_fresh(struct client *cl)
 {
 	return breaks_on(NEVER_STALE) || __real_client_is_fresh(cl);
 }
 
-int __real_locks_refuse(struct fstree *t, const struct client_op *op);
+WRAPS(locks_refuse);
 int __wrap_locks_refuse(struct fstree *t, const struct client_op *op)
 {
 	return breaks_on(LOST_LOCK_USED) ? 0 : __real_locks_refuse(t, op);
 }
 
-bool __real_early_answers(struct request *rq, request_done done);
+WRAPS(early_answers);
 bool __wrap_early_answers(struct request *rq, request_done done)
 {
 	struct early *e = &rq->t->early[rq->ino % EARLY_PLACES];
@@ -68,14 +69,14 @@ void breaks_submit(struct request *rq, void (*submit)(struct request *rq))
 	overtakes = false;
 }
 
-void __real_ships_send(struct fstree *t);
+WRAPS(ships_send);
 void __wrap_ships_send(struct fstree *t)
 {
 	if (!overtakes)
 		__real_ships_send(t);
 }
 
-void __real_ships_hand_over(struct fstree *t, const struct wire_handover *h);
+WRAPS(ships_hand_over);
 void __wrap_ships_hand_over(struct fstree *t, const struct wire_handover *h)
 {
 	struct wire_handover told = *h;
@@ -86,7 +87,7 @@ void __wrap_ships_hand_over(struct fstree *t, const struct wire_handover *h)
 }
 
 /* Names come first. */
-int __real_cargo_pack(const struct cargo *c, struct cargo_packed *ret_p);
+WRAPS(cargo_pack);
 int __wrap_cargo_pack(const struct cargo *c, struct cargo_packed *ret_p)
 {
 	int r = __real_cargo_pack(c, ret_p);
@@ -99,13 +100,13 @@ int __wrap_cargo_pack(const struct cargo *c, struct cargo_packed *ret_p)
 	return r;
 }
 
-bool __real_client_heard_within(struct client *cl, uint64_t ms);
+WRAPS(client_heard_within);
 bool __wrap_client_heard_within(struct client *cl, uint64_t ms)
 {
 	return breaks_on(STALE_OWNER) || __real_client_heard_within(cl, ms);
 }
 
-int __real_ships_start(struct fstree *t, void (*arrived)(struct fstree *t));
+WRAPS(ships_start);
 int __wrap_ships_start(struct fstree *t, void (*arrived)(struct fstree *t))
 {
 	for (void *c; breaks_on(CARGO_FORGOTTEN) && (c = kept_next(t->m->kept, KEPT_CARGO, t->fs, NULL));)
@@ -113,9 +114,8 @@ int __wrap_ships_start(struct fstree *t, void (*arrived)(struct fstree *t))
 	return __real_ships_start(t, arrived);
 }
 
-void __real_vnode_lost(struct vnodes *t, uint64_t ino);
-void __wrap_vnode_lost(struct vnodes *t, uint64_t ino)
+WRAPS(vnode_lost);
+bool __wrap_vnode_lost(struct vnodes *t, uint64_t ino)
 {
-	if (!breaks_on(VOID_UNTOLD))
-		__real_vnode_lost(t, ino);
+	return !breaks_on(VOID_UNTOLD) && __real_vnode_lost(t, ino);
 }

@@ -7,13 +7,13 @@
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
-void __real_token_adopt(struct tokens *t, uint64_t session, uint64_t ino, uint32_t tokens, uint64_t now_ms);
+WRAPS(token_adopt);
 void __wrap_token_adopt(struct tokens *t, uint64_t session, uint64_t ino, uint32_t tokens, uint64_t now_ms)
 {
 	__real_token_adopt(t, session, ino, breaks_on(TOKENS_KEPT) ? 0 : tokens, now_ms);
 }
 
-void __real_session_await(struct sessions *s, uint64_t id);
+WRAPS(session_await);
 void __wrap_session_await(struct sessions *s, uint64_t id)
 {
 	((struct node *)os_self)->run->has_lost = true;
@@ -21,19 +21,19 @@ void __wrap_session_await(struct sessions *s, uint64_t id)
 		__real_session_await(s, id);
 }
 
-int __real_tenure_io_restore(void *v, const void *key, size_t klen, const void *val, size_t vlen);
+WRAPS(tenure_io_restore);
 int __wrap_tenure_io_restore(void *v, const void *key, size_t klen, const void *val, size_t vlen)
 {
 	return breaks_on(OWNER_FORGOTTEN) ? 0 : __real_tenure_io_restore(v, key, klen, val, vlen);
 }
 
-enum tenure_verdict __real_tenure_judge(const struct tenures *ts, const struct tenure *t, bool node_is_up);
+WRAPS(tenure_judge);
 enum tenure_verdict __wrap_tenure_judge(const struct tenures *ts, const struct tenure *t, bool node_is_up)
 {
 	return t->mount == TENURE_AWAY && breaks_on(OWNER_UNAWAITED) ? TENURE_VOID : __real_tenure_judge(ts, t, node_is_up);
 }
 
-int __real_op_execute(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn);
+WRAPS(op_execute);
 int __wrap_op_execute(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn)
 {
 	if (!op_is_change(type) && breaks_on(OWNER_IGNORED))
@@ -41,7 +41,7 @@ int __wrap_op_execute(struct op_env *env, enum msg_type type, const void *req, v
 	return __real_op_execute(env, type, req, rep, txn);
 }
 
-void __real_tenure_io_ship(struct request *r);
+WRAPS(tenure_io_ship);
 void __wrap_tenure_io_ship(struct request *r)
 {
 	struct tenure *t = tenure_of(&r->v->serving->tenures, r->session);
@@ -52,7 +52,7 @@ void __wrap_tenure_io_ship(struct request *r)
 	__real_tenure_io_ship(r);
 }
 
-void __real_tenure_io_take(struct request *r);
+WRAPS(tenure_io_take);
 void __wrap_tenure_io_take(struct request *r)
 {
 	struct tenure *t = tenure_of(&r->v->serving->tenures, r->session);
@@ -65,7 +65,7 @@ void __wrap_tenure_io_take(struct request *r)
 /* The record says that it has ended, and nobody waits for it any more. Its mount finds it again. */
 static uint64_t voided_session, voided_id;
 
-void __real_tenure_end(struct tenures *ts, struct tenure *t);
+WRAPS(tenure_end);
 void __wrap_tenure_end(struct tenures *ts, struct tenure *t)
 {
 	if (t->mount != TENURE_HERE && breaks_on(SHIP_AFTER_VOID)) {
@@ -75,7 +75,7 @@ void __wrap_tenure_end(struct tenures *ts, struct tenure *t)
 	__real_tenure_end(ts, t);
 }
 
-void __real_tenure_io_attach(struct volume *v, uint64_t session, struct msg_session_open_rep *rep);
+WRAPS(tenure_io_attach);
 void __wrap_tenure_io_attach(struct volume *v, uint64_t session, struct msg_session_open_rep *rep)
 {
 	struct tenure *t = tenure_of(&v->serving->tenures, session);
@@ -88,7 +88,7 @@ void __wrap_tenure_io_attach(struct volume *v, uint64_t session, struct msg_sess
 }
 
 /* The mount is told more than the server notes. */
-int __real_promise_put(struct batch *b, uint64_t session, enum quota_type type, uint32_t id, const struct promise *p);
+WRAPS(promise_put);
 int __wrap_promise_put(struct batch *b, uint64_t session, enum quota_type type, uint32_t id, const struct promise *p)
 {
 	static const struct promise any = { QUOTA_UNLIMITED, QUOTA_UNLIMITED };

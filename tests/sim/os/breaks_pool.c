@@ -5,7 +5,7 @@
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/wraps.h"
 
-void __real_cap_recall(struct caps *cs, struct quota_id id, uint64_t waiting);
+WRAPS(cap_recall);
 void __wrap_cap_recall(struct caps *cs, struct quota_id id, uint64_t waiting)
 {
 	const struct cap *c = cap_find(cs, id);
@@ -15,8 +15,7 @@ void __wrap_cap_recall(struct caps *cs, struct quota_id id, uint64_t waiting)
 	__real_cap_recall(cs, id, c && breaks_on(GRANT_OVERTAKEN) ? c->ticket : waiting);
 }
 
-enum ledger_verdict __real_account_judge(const struct account *a, const struct pool *p, bool in_force, const struct pool_ask *ask, uint64_t since,
-					 uint64_t clock_ms);
+WRAPS(account_judge);
 enum ledger_verdict __wrap_account_judge(const struct account *a, const struct pool *p, bool in_force, const struct pool_ask *ask, uint64_t since,
 					 uint64_t clock_ms)
 {

@@ -15,7 +15,7 @@ static uint64_t yielded_ms[SIM_NODES + 1]; /* by node: when another one was aske
 
 /* ---- copies that lost writes ---- */
 
-int __real_copy_state_power_lost(struct store *s, bool *ret_lost);
+WRAPS(copy_state_power_lost);
 int __wrap_copy_state_power_lost(struct store *s, bool *ret_lost)
 {
 	int r = __real_copy_state_power_lost(s, ret_lost);
@@ -24,7 +24,7 @@ int __wrap_copy_state_power_lost(struct store *s, bool *ret_lost)
 	return r;
 }
 
-int __real_repl_new(const struct repl_conf *conf, const struct repl_log *log, uint32_t flags, struct repl **ret_r);
+WRAPS(repl_new);
 int __wrap_repl_new(const struct repl_conf *conf, const struct repl_log *log, uint32_t flags, struct repl **ret_r)
 {
 	const struct volume *v = (const void *)((const char *)ret_r - offsetof(struct volume, repl));
@@ -35,7 +35,7 @@ int __wrap_repl_new(const struct repl_conf *conf, const struct repl_log *log, ui
 	return __real_repl_new(conf, log, survived && breaks_on(TRUST_LOST) ? 0 : flags, ret_r);
 }
 
-struct wire_logpos __real_store_loss(const struct store *s);
+WRAPS(store_loss);
 struct wire_logpos __wrap_store_loss(const struct store *s)
 {
 	bool serves = node_server(((struct node *)os_self)->run)->store == s;
@@ -43,7 +43,7 @@ struct wire_logpos __wrap_store_loss(const struct store *s)
 	return serves && breaks_on(LOSS_UNTOLD) ? (struct wire_logpos){ 0 } : __real_store_loss(s);
 }
 
-bool __real_repl_waits_for(const struct repl *r, uint32_t node);
+WRAPS(repl_waits_for);
 bool __wrap_repl_waits_for(const struct repl *r, uint32_t node)
 {
 	return !breaks_on(SYNC_ALONE) && __real_repl_waits_for(r, node);
@@ -51,7 +51,7 @@ bool __wrap_repl_waits_for(const struct repl *r, uint32_t node)
 
 /* ---- steps of the core ---- */
 
-void __real_repl_step(struct repl *r, const struct repl_event *ev, struct repl_actions *out);
+WRAPS(repl_step);
 
 /* The proposal goes out, and the core knows nothing of it. */
 static void ask_and_serve_on(struct repl *r, const struct repl_event *ev, struct repl_actions *out)
@@ -106,7 +106,7 @@ void __wrap_repl_step(struct repl *r, const struct repl_event *ev, struct repl_a
 
 /* ---- the leader, who is told lies ---- */
 
-void __real_lease_leader_step(struct lease_leader *l, const struct lease_event *ev, const struct config *c, struct lease_actions *out);
+WRAPS(lease_leader_step);
 
 static uint32_t stale; /* while the leader decides: a living member that is not in sync */
 
@@ -145,7 +145,7 @@ void __wrap_lease_leader_step(struct lease_leader *l, const struct lease_event *
 	stale = 0;
 }
 
-int __real_config_cmd_encode(struct wire_writer *w, enum config_cmd type, const void *cmd);
+WRAPS(config_cmd_encode);
 int __wrap_config_cmd_encode(struct wire_writer *w, enum config_cmd type, const void *cmd)
 {
 	struct cmd_fs_change change;

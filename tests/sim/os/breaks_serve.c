@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Broken rules of serving: tokens, sessions, locks, quota, and handing over to another node. */
+#include "cfsd/grown.h"
 #include "cfsd/lock.h"
 #include "cfsd/reply.h"
 #include "cfsd/session.h"
@@ -13,7 +14,7 @@ static bool resent, is_new; /* to the server, and it has charged nobody since */
 
 /* ---- tokens and answers ---- */
 
-bool __real_token_acquire(struct tokens *t, uint64_t session, const struct op_conflict *c, size_t n, void *ctx, uint64_t now);
+WRAPS(token_acquire);
 bool __wrap_token_acquire(struct tokens *t, uint64_t session, const struct op_conflict *c, size_t n, void *ctx, uint64_t now)
 {
 	if (n > 1 && breaks_on(CONFLICT_MISSED))
@@ -21,13 +22,13 @@ bool __wrap_token_acquire(struct tokens *t, uint64_t session, const struct op_co
 	return __real_token_acquire(t, session, c, breaks_on(NO_REVOKE) ? 0 : n, ctx, now);
 }
 
-bool __real_grown_tell(struct request *r);
+WRAPS(grown_tell);
 bool __wrap_grown_tell(struct request *r)
 {
 	return !breaks_on(GROWTH_UNTOLD) && __real_grown_tell(r);
 }
 
-void __real_reply_when_committed(struct request *r, int status);
+WRAPS(reply_when_committed);
 void __wrap_reply_when_committed(struct request *r, int status)
 {
 	if ((r->kind->type == MSG_lookup || r->kind->type == MSG_getattr || r->kind->type == MSG_read) && breaks_on(DIRTY_READ))
@@ -38,7 +39,7 @@ void __wrap_reply_when_committed(struct request *r, int status)
 
 /* ---- sessions ---- */
 
-int __real_session_slot_begin(struct sessions *s, uint64_t id, uint32_t slot, uint64_t seq, enum session_slot_state *ret_state);
+WRAPS(session_slot_begin);
 int __wrap_session_slot_begin(struct sessions *s, uint64_t id, uint32_t slot, uint64_t seq, enum session_slot_state *ret_state)
 {
 	int r = __real_session_slot_begin(s, id, slot, seq, ret_state);
@@ -49,7 +50,7 @@ int __wrap_session_slot_begin(struct sessions *s, uint64_t id, uint32_t slot, ui
 	return r;
 }
 
-void __real_session_restore_slot(struct sessions *s, uint64_t id, uint32_t slot, uint64_t seq);
+WRAPS(session_restore_slot);
 void __wrap_session_restore_slot(struct sessions *s, uint64_t id, uint32_t slot, uint64_t seq)
 {
 	is_new = true;
@@ -57,13 +58,13 @@ void __wrap_session_restore_slot(struct sessions *s, uint64_t id, uint32_t slot,
 		__real_session_restore_slot(s, id, slot, seq);
 }
 
-bool __real_session_is_open(const struct sessions *s, uint64_t ino);
+WRAPS(session_is_open);
 bool __wrap_session_is_open(const struct sessions *s, uint64_t ino)
 {
 	return !breaks_on(OPEN_FILE_FREED) && __real_session_is_open(s, ino);
 }
 
-bool __real_sessions_settled(const struct sessions *s);
+WRAPS(sessions_settled);
 bool __wrap_sessions_settled(const struct sessions *s)
 {
 	return breaks_on(OPENS_UNAWAITED) || __real_sessions_settled(s);
@@ -71,7 +72,7 @@ bool __wrap_sessions_settled(const struct sessions *s)
 
 /* ---- locks ---- */
 
-int __real_lock_restore(struct locks *t, uint64_t session, uint64_t ino, uint64_t now_ms);
+WRAPS(lock_restore);
 int __wrap_lock_restore(struct locks *t, uint64_t session, uint64_t ino, uint64_t now_ms)
 {
 	int r = __real_lock_restore(t, session, ino, now_ms);
@@ -81,8 +82,7 @@ int __wrap_lock_restore(struct locks *t, uint64_t session, uint64_t ino, uint64_
 	return r;
 }
 
-void __real_lock_returned(struct locks *t, uint64_t session, uint64_t ino, uint64_t yours, const struct wire_filelock *locks,
-			  size_t n, uint64_t now_ms);
+WRAPS(lock_returned);
 void __wrap_lock_returned(struct locks *t, uint64_t session, uint64_t ino, uint64_t yours, const struct wire_filelock *locks,
 			  size_t n, uint64_t now_ms)
 {
@@ -101,7 +101,7 @@ static void drop_action(struct move_actions *out, enum move_action_type type)
 	out->n = n;
 }
 
-void __real_move_step(struct move *m, const struct move_event *ev, struct move_actions *out);
+WRAPS(move_step);
 void __wrap_move_step(struct move *m, const struct move_event *event, struct move_actions *out)
 {
 	struct move_event ev = *event;
@@ -114,7 +114,7 @@ void __wrap_move_step(struct move *m, const struct move_event *event, struct mov
 		drop_action(out, MOVE_ACT_RECALL);
 }
 
-bool __real_move_grants(const struct move *m);
+WRAPS(move_grants);
 bool __wrap_move_grants(const struct move *m)
 {
 	return breaks_on(GRANT_AFTER_RECALL) || __real_move_grants(m);
@@ -122,7 +122,7 @@ bool __wrap_move_grants(const struct move *m)
 
 /* ---- quotas ---- */
 
-int __real_quota_save(struct txn *txn, enum quota_type type, uint32_t id, const struct quota *q);
+WRAPS(quota_save);
 int __wrap_quota_save(struct txn *txn, enum quota_type type, uint32_t id, const struct quota *q)
 {
 	struct quota row = *q;
@@ -140,7 +140,7 @@ int __wrap_quota_save(struct txn *txn, enum quota_type type, uint32_t id, const 
 	return __real_quota_save(txn, type, id, &row);
 }
 
-int __real_quota_settle(const struct fs_view *s, uint64_t served_ms, struct txn *txn, bool force, struct quota_id *ret_refused);
+WRAPS(quota_settle);
 int __wrap_quota_settle(const struct fs_view *s, uint64_t served_ms, struct txn *txn, bool force, struct quota_id *ret_refused)
 {
 	return __real_quota_settle(s, served_ms, txn, force || breaks_on(QUOTA_IGNORED), ret_refused);

@@ -13,7 +13,7 @@
 /* Of the day on which all simulations begin. */
 #define EPOCH_US UINT64_C(1700000000000000)
 
-int __real_clock_gettime(clockid_t id, struct timespec *ts);
+WRAPS(clock_gettime);
 int __wrap_clock_gettime(clockid_t id, struct timespec *ts)
 {
 	const struct world_proc *p;
@@ -29,7 +29,7 @@ int __wrap_clock_gettime(clockid_t id, struct timespec *ts)
 	return 0;
 }
 
-int __real_nanosleep(const struct timespec *ts, struct timespec *left);
+WRAPS(nanosleep);
 int __wrap_nanosleep(const struct timespec *ts, struct timespec *left)
 {
 	if (!os_self)
@@ -46,7 +46,7 @@ uint64_t uv_hrtime(void)
 	return (uint64_t)ts.tv_sec * 1000000000 + (uint64_t)ts.tv_nsec;
 }
 
-ssize_t __real_getrandom(void *buf, size_t len, unsigned flags);
+WRAPS(getrandom);
 ssize_t __wrap_getrandom(void *buf, size_t len, unsigned flags)
 {
 	if (!os_self)
@@ -61,7 +61,7 @@ int RAND_bytes(unsigned char *buf, int num)
 	return __wrap_getrandom(buf, (size_t)num, 0) == num;
 }
 
-void __real_log_write(enum log_level level, const char *part, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
+WRAPS(log_write);
 void __wrap_log_write(enum log_level level, const char *part, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* With the world's time and the program's number, in a trace only. */
 void __wrap_log_write(enum log_level level, const char *part, const char *fmt, ...)

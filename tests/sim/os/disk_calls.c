@@ -297,7 +297,7 @@ static int describe(const struct disk_file *f, struct stat *st)
 	return 0;
 }
 
-int __real_fstat(int fd, struct stat *st);
+WRAPS(fstat);
 int __wrap_fstat(int fd, struct stat *st)
 {
 	return disk_has_fd(fd) ? describe(descriptor(fd)->file, st) : __real_fstat(fd, st);
@@ -405,7 +405,7 @@ ssize_t __wrap_sendfile(int null, int fd, off_t *off, size_t len)
 }
 
 /* LevelDB maps its tables, which never change: a copy will do. */
-void *__real_mmap(void *at, size_t len, int prot, int flags, int fd, off_t off);
+WRAPS(mmap);
 void *__wrap_mmap(void *at, size_t len, int prot, int flags, int fd, off_t off)
 {
 	if (!disk_has_fd(fd))
@@ -423,7 +423,7 @@ off_t __wrap_lseek(int fd, off_t off, int whence)
 	return off < 0 ? fail((int)-off) : off;
 }
 
-int __real_ftruncate(int fd, off_t size);
+WRAPS(ftruncate);
 int __wrap_ftruncate(int fd, off_t size)
 {
 	if (!disk_has_fd(fd))

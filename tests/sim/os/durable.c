@@ -103,14 +103,14 @@ static void release(struct copy *c)
 	c->files = NULL;
 }
 
-int __real_copy_state_mark_copying(struct store *s);
+WRAPS(copy_state_mark_copying);
 int __wrap_copy_state_mark_copying(struct store *s)
 {
 	release(copy_of(store_data(s)));
 	return __real_copy_state_mark_copying(s);
 }
 
-int __real_store_give_up_disk(const char *dir);
+WRAPS(store_give_up_disk);
 int __wrap_store_give_up_disk(const char *dir)
 {
 	release(copy_in(dir));
@@ -118,7 +118,7 @@ int __wrap_store_give_up_disk(const char *dir)
 }
 
 /* Every record that changes a backing file passes here first. */
-int __real_redo_save(struct redo *redo, struct data *d, const struct record *rec);
+WRAPS(redo_save);
 int __wrap_redo_save(struct redo *redo, struct data *d, const struct record *rec)
 {
 	struct copy *c = copy_of(d);
@@ -146,7 +146,7 @@ static struct backing *look_at(struct copy *c, uint64_t ino)
 	return seen;
 }
 
-int __real_store_sync(struct store *s, uint64_t ino);
+WRAPS(store_sync);
 int __wrap_store_sync(struct store *s, uint64_t ino)
 {
 	struct copy *c = copy_of(store_data(s));
@@ -199,7 +199,7 @@ struct writing {
 	void *arg;
 };
 
-void __real_raft_job_hard_state(struct raft_job *job, uint64_t term, uint64_t vote);
+WRAPS(raft_job_hard_state);
 void __wrap_raft_job_hard_state(struct raft_job *job, uint64_t term, uint64_t vote)
 {
 	term_asked[os_self->node_id] = term;
@@ -215,7 +215,7 @@ static void written(void *arg)
 	free(wr);
 }
 
-void __real_raft_store_write(struct raft_store *st, struct raft_job *job, mailbox_fn done, void *arg);
+WRAPS(raft_store_write);
 void __wrap_raft_store_write(struct raft_store *st, struct raft_job *job, mailbox_fn done, void *arg)
 {
 	struct writing *wr = malloc(sizeof(*wr));
@@ -225,7 +225,7 @@ void __wrap_raft_store_write(struct raft_store *st, struct raft_job *job, mailbo
 	__real_raft_store_write(st, job, written, wr);
 }
 
-int __real_raft_store_load(struct raft_store *st, const struct raft_core_disk **ret_disk);
+WRAPS(raft_store_load);
 int __wrap_raft_store_load(struct raft_store *st, const struct raft_core_disk **ret_disk)
 {
 	uint64_t owed = term_owed[os_self->node_id];

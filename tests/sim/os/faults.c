@@ -257,7 +257,7 @@ static void ambush(void *arg)
 	world_after(w, 0, world_between(w, ms / 40 * MS, ms * MS), heal, r, NULL);
 }
 
-int __real_fault_hit(enum fault_point point);
+WRAPS(fault_hit);
 int __wrap_fault_hit(enum fault_point point)
 {
 	struct node *n = (struct node *)os_self; /* only nodes come to these points; its process comes first */

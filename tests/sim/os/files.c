@@ -117,10 +117,10 @@ int uv_poll_stop(uv_poll_t *p)
 
 /* ---- system calls ---- */
 
-int __real_open(const char *path, int flags, ...);
-ssize_t __real_read(int fd, void *buf, size_t len);
-ssize_t __real_writev(int fd, const struct iovec *iov, int n);
-int __real_close(int fd);
+WRAPS(open);
+WRAPS(read);
+WRAPS(writev);
+WRAPS(close);
 
 int __wrap_open(const char *path, int flags, ...)
 {

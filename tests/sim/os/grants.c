@@ -44,7 +44,7 @@ static void delay(struct volume *v, const struct errand *e, int status, const vo
 	loop_post(v->svc->conf.loop, world_between(os_self->w, 1, LATE_MS * MS), arrive, g);
 }
 
-int __real_peers_call(struct volume *v, uint32_t fs, enum msg_type type, const void *req, struct errand e);
+WRAPS(peers_call);
 int __wrap_peers_call(struct volume *v, uint32_t fs, enum msg_type type, const void *req, struct errand e)
 {
 	if (type == MSG_quota_ask && world_chance(os_self->w, LATE_PPM)) {

@@ -46,7 +46,7 @@ static void make_worthwhile(struct fstree *t, uint64_t ino)
 	in->streak_ms = uv_now(t->loop);
 }
 
-void __real_tenure_submit(struct request *rq);
+WRAPS(tenure_submit);
 void __wrap_tenure_submit(struct request *rq)
 {
 	const struct machine *m = (const void *)((const char *)rq->t->m - offsetof(struct machine, mount));

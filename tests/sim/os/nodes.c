@@ -8,12 +8,13 @@
 #include <string.h>
 
 #include "cfsd/lanes.h"
+#include "cfsd/resync.h"
 #include "cfsd/volume.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
-void __real_file_service_config(struct file_service *svc, const struct config *c);
+WRAPS(file_service_config);
 void __wrap_file_service_config(struct file_service *svc, const struct config *c)
 {
 	const struct config_fs *fs = &c->fs[0];
@@ -29,7 +30,7 @@ void __wrap_file_service_config(struct file_service *svc, const struct config *c
 }
 
 /* At some starts the filesystem is served as further ones are: on a thread of its own. */
-int __real_lanes_new(const struct lanes_conf *conf, const struct file_service_host *host, struct lanes **ret_all);
+WRAPS(lanes_new);
 int __wrap_lanes_new(const struct lanes_conf *conf, const struct file_service_host *host, struct lanes **ret_all)
 {
 	struct lanes_conf c = *conf;
@@ -43,14 +44,14 @@ int __wrap_lanes_new(const struct lanes_conf *conf, const struct file_service_ho
 	return __real_lanes_new(&c, host, ret_all);
 }
 
-int __real_resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos);
+WRAPS(resync_start);
 int __wrap_resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 {
 	((struct node *)os_self)->run->nr_copies += v->fs == SIM_FS;
 	return __real_resync_start(v, epoch, pos);
 }
 
-int __real_store_open_disk(const char *dir, struct store **ret_s);
+WRAPS(store_open_disk);
 int __wrap_store_open_disk(const char *dir, struct store **ret_s)
 {
 	struct node *n = (struct node *)os_self;
@@ -66,7 +67,7 @@ int __wrap_store_open_disk(const char *dir, struct store **ret_s)
 }
 
 /* A repair leaves out what it cannot read, synced or not. That is as designed, and nothing that the oracle could judge. */
-int __real_store_repair_disk(const char *dir);
+WRAPS(store_repair_disk);
 int __wrap_store_repair_disk(const char *dir)
 {
 	int r;
@@ -78,13 +79,13 @@ int __wrap_store_repair_disk(const char *dir)
 }
 
 /* A run writes too little to fill the product's buffers. With the least that LevelDB takes it changes logs and merges tables. */
-void __real_leveldb_options_set_write_buffer_size(leveldb_options_t *o, size_t size);
+WRAPS(leveldb_options_set_write_buffer_size);
 void __wrap_leveldb_options_set_write_buffer_size(leveldb_options_t *o, size_t size)
 {
 	__real_leveldb_options_set_write_buffer_size(o, world_chance(os_self->w, 500000) ? 0 : size);
 }
 
-bool __real_cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch);
+WRAPS(cluster_lease_valid);
 bool __wrap_cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch)
 {
 	int64_t *offset_us = &os_self->w->procs[os_self->proc].clock_offset_us;
@@ -109,7 +110,7 @@ static void give_up(struct node *n, const char *why)
 	node_kill(n, RESTART_MS * MS);
 }
 
-void __real__exit(int status);
+WRAPS(_exit);
 void __wrap__exit(int status)
 {
 	if (!os_self)

@@ -208,7 +208,7 @@ static void drop_last_copy(struct config *c)
 }
 
 /* The simulation of the consensus alone has no nodes. */
-int __real_config_apply(struct config *c, const void *cmd, size_t len, uint64_t index);
+WRAPS(config_apply);
 int __wrap_config_apply(struct config *c, const void *cmd, size_t len, uint64_t index)
 {
 	_cleanup_config_ const struct config *before = os_self && run_here()->scenario.places ? config_copy(c) : NULL;
@@ -227,7 +227,7 @@ int __wrap_config_apply(struct config *c, const void *cmd, size_t len, uint64_t 
 	return r;
 }
 
-bool __real_config_node_stores(const struct config *c, uint32_t node);
+WRAPS(config_node_stores);
 bool __wrap_config_node_stores(const struct config *c, uint32_t node)
 {
 	const struct config_node *n = config_node_by_id(c, node);
@@ -245,7 +245,7 @@ static size_t copies_owed(const struct config *c, const struct config_fs *fs)
 	return nodes < fs->copies ? nodes : fs->copies;
 }
 
-struct placement_step __real_placement_next(struct placement *p, const struct config_fs *fs);
+WRAPS(placement_next);
 struct placement_step __wrap_placement_next(struct placement *p, const struct config_fs *fs)
 {
 	struct placement_step step = __real_placement_next(p, fs);
@@ -258,7 +258,7 @@ struct placement_step __wrap_placement_next(struct placement *p, const struct co
 	return step;
 }
 
-void __real_drive_discard(struct volume *v);
+WRAPS(drive_discard);
 void __wrap_drive_discard(struct volume *v)
 {
 	struct node *n = (struct node *)os_self;
@@ -274,7 +274,7 @@ void __wrap_drive_discard(struct volume *v)
 }
 
 /* Now and then a disk keeps other bytes of a new copy than it was given, and says nothing. Only the root filesystem has contents here. */
-int __real_verify_note_data(struct verify *vf, uint64_t ino, uint64_t off, const void *buf, size_t len);
+WRAPS(verify_note_data);
 int __wrap_verify_note_data(struct verify *vf, uint64_t ino, uint64_t off, const void *buf, size_t len)
 {
 	struct node *n = (struct node *)os_self;
@@ -291,7 +291,7 @@ int __wrap_verify_note_data(struct verify *vf, uint64_t ino, uint64_t off, const
 	return __real_verify_note_data(vf, ino, off, buf, len);
 }
 
-int __real_verify_data(struct verify *vf, struct data *d);
+WRAPS(verify_data);
 int __wrap_verify_data(struct verify *vf, struct data *d)
 {
 	int r = __real_verify_data(vf, d);

@@ -210,7 +210,7 @@ static int doubt_sessions(struct run *r)
 	return hurry(r, between(r, 100, 200));
 }
 
-bool __real_session_speaks(const struct sessions *s, uint64_t id, const void *conn);
+WRAPS(session_speaks);
 bool __wrap_session_speaks(const struct sessions *s, uint64_t id, const void *conn)
 {
 	struct world *w = os_self->w;

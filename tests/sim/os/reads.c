@@ -10,7 +10,7 @@
 #include "tests/sim/os/os.h"
 #include "tests/sim/os/wraps.h"
 
-enum reading_cost __real_reading_limit(const struct reading_load *load);
+WRAPS(reading_limit);
 enum reading_cost __wrap_reading_limit(const struct reading_load *load)
 {
 	struct reading_load l = *load;
@@ -47,7 +47,7 @@ static void slow_done(void *ctx)
 	free(s);
 }
 
-int __real_readers_do(struct readers *rs, struct readers_job *job);
+WRAPS(readers_do);
 int __wrap_readers_do(struct readers *rs, struct readers_job *job)
 {
 	struct slow_job *s = malloc(sizeof(*s));
@@ -62,7 +62,7 @@ int __wrap_readers_do(struct readers *rs, struct readers_job *job)
 
 /* ---- broken rules ---- */
 
-bool __real_reading_holds(const struct reading *rd, uint64_t era, const struct fs_view *view);
+WRAPS(reading_holds);
 bool __wrap_reading_holds(const struct reading *rd, uint64_t era, const struct fs_view *view)
 {
 	const struct serving *s = view->owners;
@@ -70,7 +70,7 @@ bool __wrap_reading_holds(const struct reading *rd, uint64_t era, const struct f
 	return __real_reading_holds(rd, era, view) || (breaks_on(READING_UNCHECKED) && !s->met);
 }
 
-void __real_key_cache_drop(struct key_cache *c, uint64_t era, const void *key, size_t klen);
+WRAPS(key_cache_drop);
 void __wrap_key_cache_drop(struct key_cache *c, uint64_t era, const void *key, size_t klen)
 {
 	if (!breaks_on(KEY_KEPT))

@@ -25,7 +25,7 @@ static void thread_main(void *arg)
 	s.fn(s.arg);
 }
 
-int __real_pthread_create(pthread_t *t, const pthread_attr_t *a, void *(*fn)(void *), void *arg);
+WRAPS(pthread_create);
 int __wrap_pthread_create(pthread_t *t, const pthread_attr_t *a, void *(*fn)(void *), void *arg)
 {
 	struct starting *s;
@@ -39,7 +39,7 @@ int __wrap_pthread_create(pthread_t *t, const pthread_attr_t *a, void *(*fn)(voi
 	return 0;
 }
 
-int __real_pthread_join(pthread_t t, void **ret);
+WRAPS(pthread_join);
 int __wrap_pthread_join(pthread_t t, void **ret)
 {
 	if (!os_self)
@@ -125,7 +125,7 @@ static void cond_signal(struct sleeper **c)
 	free(s);
 }
 
-int __real_pthread_cond_wait(pthread_cond_t *c, pthread_mutex_t *m);
+WRAPS(pthread_cond_wait);
 int __wrap_pthread_cond_wait(pthread_cond_t *c, pthread_mutex_t *m)
 {
 	if (!os_self)
@@ -134,7 +134,7 @@ int __wrap_pthread_cond_wait(pthread_cond_t *c, pthread_mutex_t *m)
 	return 0;
 }
 
-int __real_pthread_cond_signal(pthread_cond_t *c);
+WRAPS(pthread_cond_signal);
 int __wrap_pthread_cond_signal(pthread_cond_t *c)
 {
 	if (!os_self)
@@ -143,7 +143,7 @@ int __wrap_pthread_cond_signal(pthread_cond_t *c)
 	return 0;
 }
 
-int __real_pthread_cond_broadcast(pthread_cond_t *c);
+WRAPS(pthread_cond_broadcast);
 int __wrap_pthread_cond_broadcast(pthread_cond_t *c)
 {
 	if (!os_self)
@@ -170,7 +170,7 @@ void __wrap__ZNSt18condition_variable10notify_allEv(struct sleeper **c)
 		cond_signal(c);
 }
 
-int __real_pthread_cond_init(pthread_cond_t *c, const pthread_condattr_t *a);
+WRAPS(pthread_cond_init);
 int __wrap_pthread_cond_init(pthread_cond_t *c, const pthread_condattr_t *a)
 {
 	if (!os_self)
@@ -180,7 +180,7 @@ int __wrap_pthread_cond_init(pthread_cond_t *c, const pthread_condattr_t *a)
 	return 0;
 }
 
-int __real_pthread_cond_destroy(pthread_cond_t *c);
+WRAPS(pthread_cond_destroy);
 int __wrap_pthread_cond_destroy(pthread_cond_t *c)
 {
 	if (!os_self)
@@ -191,7 +191,7 @@ int __wrap_pthread_cond_destroy(pthread_cond_t *c)
 
 /* ---- what only makes a real machine faster ---- */
 
-int __real_pthread_setschedparam(pthread_t t, int policy, const struct sched_param *p);
+WRAPS(pthread_setschedparam);
 int __wrap_pthread_setschedparam(pthread_t t, int policy, const struct sched_param *p)
 {
 	if (!os_self)
@@ -200,7 +200,7 @@ int __wrap_pthread_setschedparam(pthread_t t, int policy, const struct sched_par
 	return EPERM;
 }
 
-int __real_pthread_getattr_np(pthread_t t, pthread_attr_t *a);
+WRAPS(pthread_getattr_np);
 int __wrap_pthread_getattr_np(pthread_t t, pthread_attr_t *a)
 {
 	if (!os_self)

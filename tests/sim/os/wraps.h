@@ -9,4 +9,7 @@
 /* Nobody but the linker knows their names. */
 #pragma GCC diagnostic ignored "-Wmissing-prototypes"
 
+/* Declares both with the type of F, so that a wrapper does not compile once F has changed. */
+#define WRAPS(f) __typeof__(f) __real_##f, __wrap_##f
+
 #endif

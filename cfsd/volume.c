@@ -189,12 +189,17 @@ static int open_copy(struct volume *v, enum store_how how, enum store_how if_dam
 	return h->open_store(h->ctx, v->fs, if_damaged, &v->store);
 }
 
-/* R: what became of the repair. A copy of which nothing is left is marked, or it could be taken for a filesystem yet to be made. */
+/*
+ * R: what became of the repair. A copy of which nothing is left is marked, or it could be taken for a filesystem yet to be made.
+ * A configuration from before this process may name others in sync where this copy is the last by now: then it is tried again later.
+ */
 static int settle_damage(struct volume *v, const struct config_fs *fs, int r)
 {
 	struct file_service_host *h = &v->svc->host;
 	bool alone = fs->server == v->svc->conf.self && fs->nr_in_sync == 1;
 
+	if (is_damage(r) && h->is_current && !h->is_current(h->ctx, v->svc->config->version))
+		return -EIO;
 	if (is_damage(r) && !alone)
 		r = h->open_store(h->ctx, v->fs, STORE_ANEW, &v->store);
 	return r < 0 || store_is_formatted(v->store) ? r : copy_state_mark_copying(v->store);

@@ -122,6 +122,8 @@ print("goes on")'; }
 	heard synced
 	heard 'goes on'
 	step "the application was told once"
+	# What node2 wrote last is lost, too.
+	must_fail "changes were lost" on node2 cfs sync
 }
 
 # It is synced now, but a disk can damage anything.

@@ -59,7 +59,8 @@ says() { on "$1" cfs status --json | python3 -c "import json, sys; s = json.load
 copies_in_sync() { [[ $(says "$1" 'len(f["in_sync"])') == "$2" ]]; }	# NODE COUNT
 is_state() { [[ $(says node1 "[n['state'] for n in s['nodes'] if n['name'] == '$1'][0]") == "$2" ]]; }	# NODE STATE
 
-# Takes the lab down when the test ends, however it does; shows where, and the logs, when it failed.
+# Takes the lab down when the test ends, however it does; shows where, and the logs, when it failed. With CFS_KEEP_FAILED=1 the lab
+# of a test that failed stays as it is, for a debugger.
 lab_cleanup()
 {
 	local status=$? command=$BASH_COMMAND lines="${BASH_LINENO[*]:1}" node
@@ -71,6 +72,7 @@ lab_cleanup()
 			echo "--- $node, end of cfsd.log"
 			lab log "$node" 2>/dev/null | tail -n 30 || true
 		done
+		[[ -z ${CFS_KEEP_FAILED:-} ]] || { echo "the lab stays: CFS_LAB=$CFS_LAB tests/lab down"; exit "$status"; }
 	fi
 	lab down || status=1
 	exit "$status"

@@ -58,6 +58,8 @@ static void source_up(void *ctx, struct rpc_conn *conn)
 
 	if (errand_call(v, MSG_repl_attach, &m, (struct errand){ .done = attach_done, .conn = conn, .timeout_ms = ATTACH_MS }) < 0)
 		follow_fail(v);
+	else
+		rpc_conn_be_patient(conn);
 }
 
 static void source_down(void *ctx, struct rpc_conn *conn, int err)
@@ -75,10 +77,12 @@ void follow_begin(struct volume *v, const struct repl_action *a)
 	follow_end(v);
 	v->following = (struct following){ .node = a->node, .attach_flags = a->flags, .told_free = UINT64_MAX };
 	/* A node that has handed over because it ends shall not join the in-sync set again. */
-	if (!n || v->svc->leaving || rpc_connect(v->svc->conf.rpc, n->host, port, CONNECT_MS, &events, v, &v->following.conn) < 0)
+	if (!n || v->svc->leaving || rpc_connect(v->svc->conf.rpc, n->host, port, CONNECT_MS, &events, v, &v->following.conn) < 0) {
 		follow_fail(v);
-	else
-		rpc_conn_expect(v->following.conn, a->node);
+		return;
+	}
+	rpc_conn_expect(v->following.conn, a->node);
+	rpc_conn_be_patient(v->following.conn);
 }
 
 void follow_record(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)

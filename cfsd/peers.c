@@ -91,9 +91,11 @@ static int dial(struct peer *p)
 	if (via)
 		return rpc_connect_via(conf->rpc, n->host, port, p->node, CONNECT_MS, &events, p, &p->conn);
 	r = rpc_connect(conf->rpc, n->host, port, CONNECT_MS, &events, p, &p->conn);
-	if (!r)
-		rpc_conn_expect(p->conn, p->node);
-	return r;
+	if (r < 0)
+		return r;
+	rpc_conn_expect(p->conn, p->node);
+	rpc_conn_be_patient(p->conn);
+	return 0;
 }
 
 static void hang_up(struct peer *p)

@@ -140,6 +140,7 @@ static void do_connect(struct client *cl, uint32_t node, bool detour, uint32_t c
 	}
 	if (r == 0) {
 		rpc_conn_expect(cl->conn, node);
+		rpc_conn_be_patient(cl->conn);
 		return;
 	}
 	cl->conn = NULL;
@@ -216,7 +217,9 @@ static void do_session_open(struct client *cl, uint64_t epoch, uint32_t wait_ms)
 	if (r < 0) {
 		free(sc);
 		step(cl, &(struct core_event){ .kind = CORE_EV_OPENED, .status = r }, NULL);
+		return;
 	}
+	rpc_conn_be_patient(cl->conn);
 }
 
 static void open_when_ready(struct client *cl, uint64_t epoch, uint32_t wait_ms)
@@ -231,10 +234,11 @@ static void open_when_ready(struct client *cl, uint64_t epoch, uint32_t wait_ms)
 static void on_probe(void *ctx, int status, const void *rep)
 {
 	struct client *cl = side_call_end(ctx);
+	bool is_slow = cl && status == -ETIMEDOUT && rpc_conn_is_up(cl->conn) && rpc_conn_machine_answers(cl->conn);
 
 	(void)rep;
 	if (cl)
-		step(cl, &(struct core_event){ .kind = CORE_EV_PROBED, .status = status }, NULL);
+		step(cl, &(struct core_event){ .kind = is_slow ? CORE_EV_SLOW : CORE_EV_PROBED, .status = status }, NULL);
 }
 
 static void do_probe(struct client *cl)

@@ -112,6 +112,7 @@ static void try_now(struct client_core *c, uint64_t now_ms, struct core_update *
 		u->flags |= CORE_REFRESH;
 		return;
 	}
+	c->retry_at = now_ms + CORE_PROBE_AFTER_MS;
 	if (c->conn_up && c->node == c->server) {
 		c->state = CORE_OPENING;
 		u->flags |= CORE_OPEN;
@@ -263,6 +264,11 @@ static void on_tick(struct client_core *c, uint64_t now_ms, struct core_update *
 {
 	if (c->state == CORE_WAIT && now_ms >= c->retry_at)
 		try_now(c, now_ms, u);
+	/* These two wait long for a daemon that stands still, and meanwhile another one may have become the server. */
+	if ((c->state == CORE_CONNECTING || c->state == CORE_OPENING) && now_ms >= c->retry_at) {
+		c->retry_at = now_ms + CORE_PROBE_AFTER_MS;
+		u->flags |= CORE_REFRESH;
+	}
 	if (c->state == CORE_READY && c->sent && !c->probing && now_ms >= c->heard_ms + CORE_PROBE_AFTER_MS) {
 		c->probing = true;
 		u->flags |= CORE_PROBE | CORE_REFRESH;
@@ -295,6 +301,26 @@ static void on_probed(struct client_core *c, int status, uint64_t now_ms, struct
 	}
 	lose_way(c, u);
 	back_off(c, now_ms, u);
+}
+
+/* What was sent comes back only with the end of the connection. */
+static bool is_any_wanted_back(const struct client_core *c, uint64_t now_ms)
+{
+	const struct core_op *op;
+
+	DL_FOREACH(c->sent, op)
+		if (op->given_up || (op->soft_ms ? op->soft_ms < CORE_SLOW_MS : now_ms >= patience_end(c, op)))
+			return true;
+	return false;
+}
+
+/* The way is whole, so the next tick asks again. */
+static void on_slow(struct client_core *c, uint64_t now_ms, struct core_update *u)
+{
+	if (now_ms < c->heard_ms + CORE_SLOW_MS && !is_any_wanted_back(c, now_ms))
+		c->probing = false;
+	else
+		on_probed(c, -ETIMEDOUT, now_ms, u);
 }
 
 static void use_slot(struct core_op *op, struct core_slot *slot, uint32_t i)
@@ -382,6 +408,9 @@ void core_step(struct client_core *c, const struct core_event *ev, uint64_t now_
 	case CORE_EV_PROBED:
 		on_probed(c, ev->status, now_ms, &u);
 		break;
+	case CORE_EV_SLOW:
+		on_slow(c, now_ms, &u);
+		break;
 	case CORE_EV_DIRECT:
 		on_direct(c, now_ms, &u);
 		break;
@@ -455,7 +484,7 @@ uint64_t core_deadline(const struct client_core *c)
 	const struct core_op *op;
 	uint64_t at = UINT64_MAX;
 
-	if (c->state == CORE_WAIT)
+	if (c->state != CORE_IDLE && c->state != CORE_READY)
 		at = c->retry_at;
 	else if (c->state == CORE_READY && c->sent && !c->probing)
 		at = c->heard_ms + CORE_PROBE_AFTER_MS;

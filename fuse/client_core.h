@@ -38,6 +38,8 @@
 #define CORE_CONNECT_MAX_MS 4000u
 /* A server that owes an answer and has sent nothing for this long is asked whether it is there. */
 #define CORE_PROBE_AFTER_MS 500u
+/* A server that is slow keeps its connection for this long: a new one would cost it a handshake, and others their turn. */
+#define CORE_SLOW_MS 15000u
 /* On a detour, how often the direct way is tried. */
 #define CORE_DIRECT_MS 5000u
 
@@ -83,6 +85,7 @@ enum core_event_kind {
 	CORE_EV_REPLY,	   /* the call of op ended with status */
 	CORE_EV_INTERRUPT, /* whoever wants op is being killed */
 	CORE_EV_PROBED,	   /* the ping asked for by CORE_PROBE ended with status */
+	CORE_EV_SLOW,	   /* or it has timed out, though the server's machine has acknowledged it */
 	CORE_EV_DIRECT,	   /* the direct way asked about by CORE_TRY is there */
 	CORE_EV_TICK,
 };

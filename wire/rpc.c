@@ -79,6 +79,24 @@ void rpc_due_remove(struct rpc *rpc, struct rpc_due *due)
 	deadline_remove(&rpc->deadlines, &due->d);
 }
 
+void rpc_conn_be_patient(struct rpc_conn *conn)
+{
+	conn->setup.patient_until_ms = uv_now(conn->rpc->loop) + RPC_PATIENCE_MS;
+	for (struct rpc_call *call = conn->calls; call; call = call->hh.next)
+		call->due.patient_until_ms = conn->setup.patient_until_ms;
+}
+
+bool rpc_conn_machine_answers(const struct rpc_conn *conn)
+{
+	return !conn->is_detour && rpc_conn_silence(conn) < RPC_PATIENCE_LOOK_MS;
+}
+
+bool rpc_due_goes_on(struct rpc_conn *conn, struct rpc_due *due)
+{
+	return uv_now(conn->rpc->loop) < due->patient_until_ms && rpc_conn_machine_answers(conn) &&
+	       rpc_due_add(conn->rpc, due, RPC_PATIENCE_LOOK_MS) == 0;
+}
+
 /* ---- before the loop sleeps ---- */
 
 void rpc_mark_dirty(struct rpc_conn *conn)
@@ -126,7 +144,10 @@ static void call_finish(struct rpc_call *call, int status, const void *rep)
 
 static void call_expired(struct rpc_due *due)
 {
-	call_finish((struct rpc_call *)due, -ETIMEDOUT, NULL);
+	struct rpc_call *call = (struct rpc_call *)due;
+
+	if (!rpc_due_goes_on(call->conn, due))
+		call_finish(call, -ETIMEDOUT, NULL);
 }
 
 void rpc_complete_all(struct rpc_conn *conn, int status)

@@ -115,6 +115,11 @@ void rpc_relay(struct rpc_req *rq, const char *host, uint16_t port);
 /* Right after rpc_connect(): NODE_ID is to be there; if it is another one, `down` follows with -EHOSTUNREACH. Every node of the
    cluster has a good certificate, and addresses change hands. */
 void rpc_conn_expect(struct rpc_conn *conn, uint32_t node_id);
+/*
+ * Right after rpc_connect() or rpc_call(), for a caller that has nobody else to turn to: the timeouts that run now hold only for a
+ * machine that is silent. A daemon that is slow gets up to 15 s, since a new try would only cost it another handshake.
+ */
+void rpc_conn_be_patient(struct rpc_conn *conn);
 /* Ends it: pending calls end with -ECANCELED, `down` is not called. NULL is fine. */
 void rpc_conn_close(struct rpc_conn *conn);
 
@@ -127,6 +132,8 @@ void *rpc_conn_data(const struct rpc_conn *conn);
 size_t rpc_conn_backlog(const struct rpc_conn *conn);
 /* For how many ms the machine at the other end has been owing us a sign of life: not the program, which may wait for its disk. */
 uint32_t rpc_conn_silence(const struct rpc_conn *conn);
+/* It has acknowledged what was sent, so the way there is whole. On a detour that is never known. */
+bool rpc_conn_machine_answers(const struct rpc_conn *conn);
 
 /*
  * Sends a request (struct msg_<name>_req; encoded before return, so everything in it may go). DONE is called exactly

@@ -393,6 +393,8 @@ static void setup_expired(struct rpc_due *due)
 {
 	struct rpc_conn *conn = (struct rpc_conn *)due;
 
+	if (rpc_due_goes_on(conn, due))
+		return;
 	if (!conn->dialled && rpc_conn_is_told_of(conn))
 		log_warn("wire", "%s has said no hello: connection dropped", conn->peer.address);
 	rpc_conn_fail(conn, -ETIMEDOUT);
@@ -523,7 +525,7 @@ int rpc_connect_via(struct rpc *rpc, const char *host, uint16_t port, uint32_t n
 
 	if (!r) {
 		(*ret_conn)->expected = node_id;
-		(*ret_conn)->via = true;
+		(*ret_conn)->via = (*ret_conn)->is_detour = true;
 	}
 	return r;
 }

@@ -20,6 +20,8 @@ enum {
 	RPC_ACCEPTED_MAX = 4096,	  /* accepted connections of one rpc */
 	RPC_NEW_FRAME_MAX = 128 << 10,	  /* largest body before hello */
 	RPC_NEW_TIMEOUT_MS = 20000,	  /* an accepted connection that has not said hello; long enough to join */
+	RPC_PATIENCE_MS = 15000,	  /* with rpc_conn_be_patient(), a daemon whose machine answers */
+	RPC_PATIENCE_LOOK_MS = 250,	  /* meanwhile a machine that owes an answer for this long is gone */
 	RPC_COMPLAIN_MS = 10000,	  /* between two lines about connections displaced, */
 	RPC_COMPLAINTS_MAX = 30,	  /* and lines about what newcomers do wrong in that time */
 	RPC_HELD_MAX = 65536,		  /* unanswered requests of one connection */
@@ -32,6 +34,7 @@ enum {
 struct rpc_due {
 	struct deadline d;
 	void (*expired)(struct rpc_due *due);
+	uint64_t patient_until_ms; /* rpc_conn_be_patient() */
 };
 
 struct rpc_service {
@@ -114,6 +117,7 @@ struct rpc_conn {
 	bool is_proven;	 /* by a certificate: */
 	uint32_t proven; /* node id, 0: it has none */
 	uint32_t expected; /* node id; 0: any */
+	bool is_detour;	   /* by way of another node */
 	bool via;	   /* the one that is dialled is only to give a way to `expected` */
 	bool restart;	   /* and has: before the loop sleeps it begins anew */
 	bool is_ahead;	   /* nobody's yet (rpc_ahead.c) */
@@ -144,6 +148,8 @@ struct rpc_req {
 /* ---- rpc.c ---- */
 void rpc_unref(struct rpc *rpc);
 int rpc_due_add(struct rpc *rpc, struct rpc_due *due, uint32_t timeout_ms);
+/* DUE, of CONN, has expired. True: it was set anew, by rpc_conn_be_patient(). */
+bool rpc_due_goes_on(struct rpc_conn *conn, struct rpc_due *due);
 void rpc_due_remove(struct rpc *rpc, struct rpc_due *due);
 void rpc_mark_dirty(struct rpc_conn *conn);
 /* A whole frame; the frame is taken. */

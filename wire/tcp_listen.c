@@ -2,8 +2,10 @@
 /*
  * Listening, so that who connects without end keeps nobody else waiting. A port has several sockets, each with a queue of
  * its own in the kernel (SO_REUSEPORT), and a filter that says by the address who waits where: the nodes of the cluster share
- * all but the first, which is for strangers. From each queue little is accepted at once and so much a second; a queue that is
- * full drops what comes, and the loop hears nothing of it.
+ * all but the first, which is for strangers. A queue that is full drops what comes, and the loop hears nothing of it.
+ *
+ * Each queue gives at most one connection to a turn of the loop. A handshake costs as much as hundreds of messages, so a turn
+ * with all of them would be so long that those who are connected take the daemon for gone, and dial again.
  */
 #include <errno.h>
 #include <linux/filter.h>
@@ -14,12 +16,12 @@
 #include "common/bytes.h"
 #include "wire/tcp_internal.h"
 
-enum { QUEUES = 16, BACKLOG = 256, ACCEPTS_PER_S = 500, ACCEPTS_AT_ONCE = 32, ACCEPT_PAUSE_MS = 10 };
+enum { QUEUES = 16, BACKLOG = 256, ACCEPT_PAUSE_MS = 2 };
 
 struct queue {
 	uv_tcp_t handle;
-	uv_timer_t pause; /* one waits to be accepted; libuv does not look for more */
-	uint64_t credit, credit_ms; /* accepts that may be made, and when that was counted */
+	uv_timer_t pause; /* runs after each accept */
+	bool has_next;	  /* Until uv_accept() is called libuv holds one connection, and leaves the others to the kernel. */
 	struct tcp_listener *listener;
 };
 
@@ -34,45 +36,21 @@ struct tcp_listener {
 
 /* ---- accepting ---- */
 
-static bool take_credit(struct queue *q)
+static void accept_next(uv_timer_t *pause)
 {
-	uint64_t now = uv_now(q->handle.loop), gained = (now - q->credit_ms) * ACCEPTS_PER_S / 1000;
-
-	if (gained) {
-		q->credit = q->credit + gained < ACCEPTS_AT_ONCE ? q->credit + gained : ACCEPTS_AT_ONCE;
-		q->credit_ms = now;
-	}
-	if (!q->credit)
-		return false;
-	q->credit--;
-	return true;
-}
-
-static void accept_one(uv_stream_t *server, int status);
-
-static void pause_over(uv_timer_t *t)
-{
-	struct queue *q = t->data;
-
-	accept_one((uv_stream_t *)&q->handle, 0);
-}
-
-static void accept_one(uv_stream_t *server, int status)
-{
-	struct queue *q = server->data;
+	struct queue *q = pause->data;
 	struct tcp_listener *l = q->listener;
 	struct sockaddr_storage addr = { 0 };
 	int len = sizeof(addr);
 	struct stream *s;
 
-	if (status < 0)
+	if (!q->has_next)
 		return;
-	/* Until uv_accept() is called libuv holds this one and leaves the others to the kernel. */
-	if (!take_credit(q) || tcp_stream_new(l->tcp, true, &s) < 0) {
-		uv_timer_start(&q->pause, pause_over, ACCEPT_PAUSE_MS, 0);
+	uv_timer_start(pause, accept_next, ACCEPT_PAUSE_MS, 0);
+	if (tcp_stream_new(l->tcp, true, &s) < 0)
 		return;
-	}
-	if (uv_accept(server, (uv_stream_t *)&s->handle) < 0) {
+	q->has_next = false;
+	if (uv_accept((uv_stream_t *)&q->handle, (uv_stream_t *)&s->handle) < 0) {
 		tcp_stream_close(s);
 		return;
 	}
@@ -80,6 +58,17 @@ static void accept_one(uv_stream_t *server, int status)
 	tcp_format_address(&addr, s->address, sizeof(s->address));
 	s->neighbour = q != l->queues;
 	l->accepted(l->ctx, s);
+}
+
+static void somebody_waits(uv_stream_t *server, int status)
+{
+	struct queue *q = server->data;
+
+	if (status < 0)
+		return;
+	q->has_next = true;
+	if (!uv_is_active((uv_handle_t *)&q->pause))
+		accept_next(&q->pause);
 }
 
 /* ---- who waits where ---- */
@@ -183,8 +172,6 @@ static int queue_init(struct tcp_listener *l, struct queue *q, unsigned family)
 	uv_timer_init(l->tcp->loop, &q->pause);
 	q->handle.data = q->pause.data = q;
 	q->listener = l;
-	q->credit = ACCEPTS_AT_ONCE;
-	q->credit_ms = uv_now(l->tcp->loop);
 	l->nr_handles += 2;
 	l->tcp->nr_handles += 2;
 	return 0;
@@ -242,7 +229,7 @@ int tcp_listen(struct transport *base, const char *host, uint16_t port, stream_a
 		direct(l);
 	/* The filter counts them in this order. */
 	for (unsigned i = 0; i < QUEUES && !r; i++)
-		r = uv_listen((uv_stream_t *)&l->queues[i].handle, BACKLOG, accept_one);
+		r = uv_listen((uv_stream_t *)&l->queues[i].handle, BACKLOG, somebody_waits);
 	if (!r) {
 		*ret_port = tcp_format_address(&addr, text, sizeof(text));
 		LL_PREPEND(t->listeners, l);

@@ -14,6 +14,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -270,9 +271,21 @@ static bool answers_pile_up(const struct stream *s)
 	return s->wire.len > ANSWERS_MAX;
 }
 
-/* Only now, for it takes some ten KiB and anybody can connect and say nothing. */
+static bool has_hung_up(const struct stream *s)
+{
+	struct pollfd p = { .events = POLLRDHUP };
+
+	return uv_fileno((const uv_handle_t *)&s->handle, &p.fd) == 0 && poll(&p, 1, 0) > 0;
+}
+
+/*
+ * Only now, for it takes some ten KiB and anybody can connect and say nothing. Who has given up while it waited in the queue gets
+ * no handshake: with those a busy daemon would never come to the ones that are still there.
+ */
 static int answer_first_bytes(struct stream *s)
 {
+	if (has_hung_up(s))
+		return -ECONNRESET;
 	s->is_silent = false;
 	return tls_stream_new(s->tcp->tls, true, &s->wire, &s->tls);
 }

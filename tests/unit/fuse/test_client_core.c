@@ -453,6 +453,75 @@ Test(client_core, connection_that_failed_unseen)
 	cr_assert(op.has_slot);
 }
 
+/* The server owes OP, and its machine has acknowledged a ping that its daemon has not answered. */
+static void is_slow_with(struct fixture *f, struct core_op *op, uint64_t soft_ms)
+{
+	init(f, soft_ms);
+	ready(f, 1, 1, 4);
+	submit(f, op);
+	TAKE(f);
+	f->now += CORE_PROBE_AFTER_MS;
+	tick(f);
+	step(f, (struct core_event){ .kind = CORE_EV_SLOW });
+}
+
+static void is_still_slow(struct fixture *f, uint64_t after_ms)
+{
+	tick(f);
+	cr_assert_eq(f->u.flags, CORE_PROBE | CORE_REFRESH);
+	f->now += after_ms;
+	step(f, (struct core_event){ .kind = CORE_EV_SLOW });
+}
+
+Test(client_core, a_slow_server_keeps_its_connection_but_not_for_ever)
+{
+	struct core_op op = { 0 };
+	struct fixture f;
+
+	is_slow_with(&f, &op, 0);
+	cr_assert_eq(f.u.flags, 0);
+	is_still_slow(&f, CORE_SLOW_MS / 2);
+	cr_assert_eq(f.u.flags, 0);
+	cr_assert_not(core_is_fresh(&f.c, f.now));
+	is_still_slow(&f, CORE_SLOW_MS / 2);
+	cr_assert(f.u.flags & CORE_DISCONNECT);
+}
+
+Test(client_core, a_slow_server_holds_nobody_who_is_killed_or_has_a_time_limit)
+{
+	struct core_op killed = { 0 }, of_soft_mount = { 0 }, soft = { .soft_ms = 2000 };
+	struct fixture f;
+
+	is_slow_with(&f, &killed, 0);
+	step(&f, (struct core_event){ .kind = CORE_EV_INTERRUPT, .op = &killed });
+	is_still_slow(&f, 500);
+	cr_assert(f.u.flags & CORE_DISCONNECT);
+
+	is_slow_with(&f, &of_soft_mount, 3000);
+	cr_assert_eq(f.u.flags, 0);
+	is_still_slow(&f, 3000);
+	cr_assert(f.u.flags & CORE_DISCONNECT);
+
+	is_slow_with(&f, &soft, 0);
+	cr_assert(f.u.flags & CORE_DISCONNECT);
+}
+
+Test(client_core, who_waits_for_a_connection_or_a_session_asks_for_news)
+{
+	struct fixture f;
+
+	init(&f, 0);
+	config(&f, 1, 1);
+	for (int i = 0; i < 4; i++) {
+		if (i == 2)
+			step(&f, (struct core_event){ .kind = CORE_EV_UP });
+		cr_assert_eq(core_deadline(&f.c), f.now + CORE_PROBE_AFTER_MS);
+		f.now += CORE_PROBE_AFTER_MS;
+		tick(&f);
+		cr_assert_eq(f.u.flags, CORE_REFRESH);
+	}
+}
+
 Test(client_core, silent_server_is_probed_and_left)
 {
 	struct core_op op = { 0 }, other = { 0 };

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Two rpc in one loop over loopback, with TLS: calls and everything that can end them. */
+#include <arpa/inet.h>
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <stdio.h>
@@ -23,6 +24,50 @@ static void down(void)
 }
 
 TestSuite(rpc, .init = up, .fini = down, .timeout = 30);
+
+/* A daemon that stands still: the kernel takes its connections, and nobody reads them. */
+static int listen_deaf(uint16_t *ret_port)
+{
+	struct sockaddr_in at = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+	socklen_t len = sizeof(at);
+	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+	cr_assert(!bind(fd, (struct sockaddr *)&at, len) && !listen(fd, 0) && !getsockname(fd, (struct sockaddr *)&at, &len));
+	*ret_port = ntohs(at.sin_port);
+	return fd;
+}
+
+Test(rpc, patience_is_for_a_slow_daemon_and_not_for_a_silent_machine)
+{
+	struct events_seen first = { 0 }, second = { 0 };
+	struct rpc_conn *conn;
+	uint16_t port;
+	int fd = listen_deaf(&port);
+
+	cr_assert_eq(rpc_connect(net.client.rpc, "127.0.0.1", port, 20, &recorder, &first, &conn), 0);
+	rpc_conn_be_patient(conn);
+	/* The queue there has one place, so this one's SYN is dropped. */
+	cr_assert_eq(rpc_connect(net.client.rpc, "127.0.0.1", port, 20, &recorder, &second, &conn), 0);
+	rpc_conn_be_patient(conn);
+	cr_assert(run_until(&net, &second.nr_down, 1));
+	cr_assert_eq(second.err, -ETIMEDOUT);
+	run_for(&net, RPC_PATIENCE_LOOK_MS);
+	cr_assert_eq(first.nr_down, 0u);
+	close(fd);
+	cr_assert(run_until(&net, &first.nr_down, 1));
+}
+
+Test(rpc, a_turn_of_the_loop_accepts_little)
+{
+	struct events_seen seen = { 0 };
+	struct rpc_conn *conn;
+
+	for (int i = 0; i < 30; i++)
+		cr_assert_eq(rpc_connect(net.client.rpc, "127.0.0.1", net.port, 5000, &recorder, &seen, &conn), 0);
+	uv_run(&net.loop, UV_RUN_NOWAIT);
+	cr_assert_leq(net.server.rpc->nr_accepted, 2u);
+	cr_assert(run_until(&net, &seen.nr_up, 30));
+}
 
 Test(rpc, a_call_is_answered)
 {

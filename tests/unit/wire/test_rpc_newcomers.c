@@ -48,8 +48,7 @@ static void crowd(int *fds, unsigned n, unsigned host)
 {
 	for (unsigned i = 0; i < n; i++) {
 		fds[i] = idle_from(host);
-		if (i % 16 == 15)
-			run_for(&net, 35);
+		run_for(&net, 3);
 	}
 	run_for(&net, 20);
 }
@@ -168,9 +167,8 @@ Test(newcomers, who_dials_without_end_waits_in_the_kernel)
 	run_for(&net, 20);
 	accepted = net.server.rpc->strangers.nr;
 	ms = (unsigned)((uv_hrtime() - began) / 1000000);
-	cr_assert(accepted >= 32 && accepted <= 32 + ms / 2 + 10, "%u in %u ms", accepted, ms);
-	run_for(&net, 1000);
-	cr_assert_eq(net.server.rpc->strangers.nr, 250u, "all had their turn");
+	cr_assert(accepted >= 1 && accepted <= 2 + ms / 2, "%u in %u ms", accepted, ms);
+	cr_assert(run_until(&net, &net.server.rpc->strangers.nr, 250), "all had their turn");
 	cr_assert(dial(&net));
 	disperse(fds, 250);
 }

@@ -130,6 +130,8 @@ void net_release(struct net *net)
 static void time_is_over(uv_timer_t *t)
 {
 	*(bool *)t->data = true;
+	/* A timer that is due at the beginning of a turn does not keep that turn from sleeping. */
+	uv_stop(t->loop);
 }
 
 static void run(struct net *net, const unsigned *counter, unsigned value, uint64_t ms)

@@ -43,13 +43,24 @@ static int idle_from(unsigned host)
 	return fd;
 }
 
-/* No faster than they are accepted. */
+/* The same, when the server has accepted it. */
+static int accepted_from(unsigned host)
+{
+	int fd = idle_from(host);
+	struct sockaddr_in own = { 0 };
+	char address[32];
+
+	cr_assert_eq(getsockname(fd, (struct sockaddr *)&own, &(socklen_t){ sizeof(own) }), 0);
+	snprintf(address, sizeof(address), "127.0.0.%u:%u", host, ntohs(own.sin_port));
+	while (!net.server.rpc->conns || strcmp(net.server.rpc->conns->prev->peer.address, address))
+		run_for(&net, 1);
+	return fd;
+}
+
 static void crowd(int *fds, unsigned n, unsigned host)
 {
-	for (unsigned i = 0; i < n; i++) {
-		fds[i] = idle_from(host);
-		run_for(&net, 3);
-	}
+	for (unsigned i = 0; i < n; i++)
+		fds[i] = accepted_from(host);
 	run_for(&net, 20);
 }
 
@@ -237,10 +248,8 @@ Test(newcomers, strangers_take_no_place_of_a_neighbour)
 	silent = idle_from(7);
 	run_for(&net, 20);
 	cr_assert_eq(net.server.rpc->neighbours.nr, 1u);
-	for (unsigned i = 0; i < 2 * NEWCOMERS_MAX; i++) {
-		fds[i] = idle_from(10 + i % 200);
-		run_for(&net, 3);
-	}
+	for (unsigned i = 0; i < 2 * NEWCOMERS_MAX; i++)
+		fds[i] = accepted_from(10 + i % 200);
 	run_for(&net, 50);
 	cr_assert_eq(net.server.rpc->strangers.nr, (unsigned)NEWCOMERS_MAX);
 	cr_assert(is_open(silent));

@@ -144,7 +144,7 @@ static void find_leftovers(struct cfsd *d)
 	for (struct dirent *e; dir && (e = readdir(dir));) {
 		unsigned long id = strtoul(e->d_name, NULL, 10);
 
-		if (id && id <= CONFIG_FS_MAX)
+		if (id && id <= UINT32_MAX)
 			(void)BY_ID_ADD(d->leftovers, d->nr_leftovers, (uint32_t)id);
 	}
 	if (dir)

@@ -164,7 +164,7 @@ static uint32_t record(const struct cli_node *n, const struct fs_args *a, const 
 	else if (r == -ELOOP)
 		fprintf(stderr, "cfs fs: %s has no place, and can get one only in an older filesystem than itself, such as root\n", cmd.fs_name);
 	else if (r == -ENOSPC)
-		fprintf(stderr, "cfs fs: %s is one too many: a cluster makes up to %u filesystems, those that were destroyed included\n", cmd.fs_name,
+		fprintf(stderr, "cfs fs: %s is one too many: a cluster has up to %u filesystems at a time; destroy one first\n", cmd.fs_name,
 			CONFIG_FS_MAX);
 	else if (r < 0)
 		cli_explain("fs", n, r);

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The commands about filesystems, as config_apply.c says. */
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +21,13 @@ static struct config_fs *own_fs_of(struct config *c, uint32_t id)
 	struct config_fs *fs = fs_of(c, id);
 
 	return fs && fs->copies ? fs : NULL;
+}
+
+/* For a command that holds only at the epoch that its sender has seen. */
+static int fs_at_epoch(struct config *c, uint32_t id, uint64_t expected, struct config_fs **ret_fs)
+{
+	*ret_fs = fs_of(c, id);
+	return !*ret_fs ? -ENOENT : (*ret_fs)->epoch != expected ? -EAGAIN : 0;
 }
 
 static void ids_remove(uint32_t *ids, size_t *nr, uint32_t id)
@@ -64,6 +72,22 @@ static int adopt(struct config *c, struct config_fs *orphan, const char *name)
 	return (int)orphan->id;
 }
 
+static_assert(CONFIG_FS_MAX <= JUNCTION_TAGS, "each filesystem can have a tag of its own");
+
+/* The next whose tag is free; 0: there is none. It is also the result of a command, which is an int. */
+static uint32_t next_fs_id(const struct config *c)
+{
+	uint32_t id = MAX(c->last_fs_id, c->nr_fs ? c->fs[c->nr_fs - 1].id : 0);
+	bool taken[JUNCTION_TAGS] = { false };
+
+	for (size_t i = 0; i < c->nr_fs; i++)
+		taken[junction_tag(c->fs[i].id)] = true;
+	while (c->nr_fs < CONFIG_FS_MAX && id < INT32_MAX)
+		if (!taken[junction_tag(++id)])
+			return id;
+	return 0;
+}
+
 int apply_add_fs(struct config *c, const char *name, const char *parent, struct config_fs *new)
 {
 	const struct config_fs *same = config_fs_by_name(c, name);
@@ -80,8 +104,8 @@ int apply_add_fs(struct config *c, const char *name, const char *parent, struct 
 		return strcmp(same->parent, parent) ? -EEXIST : (int)same->id;
 	if (!has_parent)
 		return -ENOENT;
-	new->id = MAX(c->last_fs_id, c->nr_fs ? c->fs[c->nr_fs - 1].id : 0) + 1;
-	if (new->id > CONFIG_FS_MAX)
+	new->id = next_fs_id(c);
+	if (!new->id)
 		return -ENOSPC;
 	fs = config_add_fs(c, new->id);
 	if (!fs)
@@ -194,13 +218,11 @@ int apply_fs_destroy(struct config *c, const struct cmd_fs_destroy *cmd)
 
 int apply_fs_change(struct config *c, const struct cmd_fs_change *cmd)
 {
-	struct config_fs *fs = fs_of(c, cmd->fs);
-	struct config_fs new;
+	struct config_fs *fs, new;
+	int r = fs_at_epoch(c, cmd->fs, cmd->expected, &fs);
 
-	if (!fs)
-		return -ENOENT;
-	if (fs->epoch != cmd->expected)
-		return -EAGAIN;
+	if (r < 0)
+		return r;
 	new = *fs;
 	if (config_ids_set(new.in_sync, &new.nr_in_sync, CONFIG_MEMBERS_MAX, cmd->in_sync.v, cmd->in_sync.n) < 0)
 		return -EINVAL;
@@ -244,13 +266,11 @@ int apply_fs_want(struct config *c, const struct cmd_fs_want *cmd)
 
 int apply_fs_set_members(struct config *c, const struct cmd_fs_set_members *cmd)
 {
-	struct config_fs *fs = fs_of(c, cmd->fs);
-	struct config_fs new;
+	struct config_fs *fs, new;
+	int r = fs_at_epoch(c, cmd->fs, cmd->expected, &fs);
 
-	if (!fs)
-		return -ENOENT;
-	if (fs->epoch != cmd->expected)
-		return -EAGAIN;
+	if (r < 0)
+		return r;
 	new = *fs;
 	if (config_ids_set(new.members, &new.nr_members, CONFIG_MEMBERS_MAX, cmd->members.v, cmd->members.n) < 0)
 		return -EINVAL;
@@ -281,12 +301,11 @@ void apply_take_out(struct config_fs *fs, uint32_t node)
 
 int apply_fs_drop_member(struct config *c, const struct cmd_fs_drop_member *cmd)
 {
-	struct config_fs *fs = fs_of(c, cmd->fs);
+	struct config_fs *fs;
+	int r = fs_at_epoch(c, cmd->fs, cmd->expected, &fs);
 
-	if (!fs)
-		return -ENOENT;
-	if (fs->epoch != cmd->expected)
-		return -EAGAIN;
+	if (r < 0)
+		return r;
 	if (cmd->node == fs->server || cmd->node == fs->want || !config_fs_is_member(fs, cmd->node))
 		return -EINVAL;
 	ids_remove(fs->in_sync, &fs->nr_in_sync, cmd->node);

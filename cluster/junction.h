@@ -15,20 +15,28 @@
 
 #define JUNCTION_ROOT_FS 1u /* the one filesystem that has none */
 
-/* st_ino is the same in every mount: the server's number of the inode, and above it the filesystem's id less one. */
+/*
+ * st_ino is the same in every mount: the server's number of the inode, and above it the filesystem's tag. Ids are never used again,
+ * tags are; but no two filesystems that exist have the same.
+ */
 #define JUNCTION_INO_BITS 44
-#define JUNCTION_FS_BITS 12
+#define JUNCTION_TAG_BITS 12
 #define JUNCTION_INO_MAX ((UINT64_C(1) << JUNCTION_INO_BITS) - 1)
-#define JUNCTION_FS_MAX (1u << JUNCTION_FS_BITS)
+#define JUNCTION_TAGS (1u << JUNCTION_TAG_BITS)
+
+static inline uint32_t junction_tag(uint32_t fs)
+{
+	return (fs - 1) % JUNCTION_TAGS;
+}
 
 static inline uint64_t junction_st_ino(uint32_t fs, uint64_t ino)
 {
-	return (uint64_t)(fs - 1) << JUNCTION_INO_BITS | ino;
+	return (uint64_t)junction_tag(fs) << JUNCTION_INO_BITS | ino;
 }
 
-static inline uint32_t junction_fs_of(uint64_t st_ino)
+static inline uint32_t junction_tag_of(uint64_t st_ino)
 {
-	return (uint32_t)(st_ino >> JUNCTION_INO_BITS) % JUNCTION_FS_MAX + 1;
+	return (uint32_t)(st_ino >> JUNCTION_INO_BITS) % JUNCTION_TAGS;
 }
 
 /* The filesystem that appears at an inode; 0: it is no junction. */

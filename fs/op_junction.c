@@ -26,7 +26,7 @@ static int may_make(struct op_env *env, const struct msg_junction_make_req *req,
 	if (req->cred.uid)
 		return -EPERM;
 	/* A filesystem is younger than its parent, so none can come below itself. */
-	if (req->fs <= req->h.fs || req->fs > JUNCTION_FS_MAX)
+	if (req->fs <= req->h.fs)
 		return -EINVAL;
 	r = find_junction(env, req->fs, &ino);
 	if (r != -ENODATA)

@@ -26,9 +26,19 @@ bool foreign_is_fs(const struct mount *m, uint32_t fs)
 	return config_shared_by_fs(confwatch_config(m->watch), fs);
 }
 
-bool foreign_is(const struct mount *m, fuse_ino_t ino)
+fuse_ino_t foreign_ino(uint32_t fs)
 {
-	return foreign_is_fs(m, junction_fs_of(ino));
+	return junction_st_ino(fs, 0);
+}
+
+uint32_t foreign_fs_of(const struct mount *m, fuse_ino_t ino)
+{
+	const struct config *c = confwatch_config(m->watch);
+
+	for (size_t i = 0; i < c->nr_shared; i++)
+		if (foreign_ino(c->shared[i].fs) == ino)
+			return c->shared[i].fs;
+	return 0;
 }
 
 static bool has_place(const struct mount *m, uint32_t fs)
@@ -87,7 +97,7 @@ void foreign_getattr(fuse_req_t req, fuse_ino_t ino)
 		return;
 	}
 	*w = (struct foreign_wait){
-		.next = m->foreign_waits, .m = m, .req = req, .fs = junction_fs_of(ino), .until_ms = uv_now(m->loop) + PATIENCE_MS
+		.next = m->foreign_waits, .m = m, .req = req, .fs = foreign_fs_of(m, ino), .until_ms = uv_now(m->loop) + PATIENCE_MS
 	};
 	m->foreign_waits = w;
 	uv_timer_init(m->loop, &w->timer);

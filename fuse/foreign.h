@@ -10,8 +10,9 @@
 #include "fuse/mount.h"
 
 bool foreign_is_fs(const struct mount *m, uint32_t fs);
-/* Whether the kernel's INO is such a junction. */
-bool foreign_is(const struct mount *m, fuse_ino_t ino);
+/* The kernel's number for such a junction, which no tree has; and back, or 0. */
+fuse_ino_t foreign_ino(uint32_t fs);
+uint32_t foreign_fs_of(const struct mount *m, fuse_ino_t ino);
 /*
  * Waits for some seconds until the place is there, and answers ESTALE: the kernel then walks the path once more, and so into the
  * source. Else the answer is EHOSTDOWN.

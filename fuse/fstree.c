@@ -4,7 +4,9 @@
 
 #include <openssl/rand.h>
 #include <stdlib.h>
+#include <utlist.h>
 
+#include "cluster/confwatch.h"
 #include "common/log.h"
 #include "fuse/kept.h"
 #include "fuse/lend.h"
@@ -21,15 +23,58 @@ enum { CACHE_INODES = 1 << 20, CACHE_NAMES = 1 << 20 };
 /* No server for longer than another takes to take over: then the log says, once, whom we wait for. */
 enum { SILENCE_MS = 5000 };
 
+static void note_open(void *ctx, uint64_t ino)
+{
+	(void)ino;
+	*(bool *)ctx = true;
+}
+
+static bool is_in_use(struct fstree *t)
+{
+	struct mount *m = t->m;
+	bool is_open = kept_next(m->kept, KEPT_DIR, t->fs, NULL);
+
+	vnodes_for_each_open(t->vnodes, note_open, &is_open);
+	return is_open || t == m->top || t->nr_users || t->nr_idle || t->snaps || kept_next(m->kept, KEPT_CARGO, t->fs, NULL) ||
+	       m->settlings || m->nr_closing || lend_wind_up(t);
+}
+
+/* What the kernel still knows of it belongs to no tree then, and is stale. */
+static void remove_tree(struct fstree *t)
+{
+	struct mount *m = t->m;
+	uint32_t tag = junction_tag(t->fs);
+
+	log_info("mount", "filesystem %u is destroyed, and nothing of it is open here any more", t->fs);
+	LL_DELETE(m->trees, t);
+	LL_DELETE2(m->by_tag[tag], t, below);
+	if (!m->by_tag[tag])
+		inval_dismiss(m->inval, tag);
+	fstree_free(t);
+	kept_drop_fs(m->kept, t->fs);
+}
+
 static void on_silence(uv_timer_t *timer)
 {
 	struct fstree *t = timer->data;
 	char nodes[1500];
 
-	if (client_is_gone(t->client))
+	if (client_is_gone(t->client)) {
+		if (!is_in_use(t))
+			remove_tree(t);
 		return;
+	}
+	if (t->told_silence)
+		return;
+	t->told_silence = true;
 	client_describe(t->client, nodes, sizeof(nodes));
 	log_warn("mount", "%s waits for the cluster, and so does who uses it; cfs status tells more: %s", t->m->conf.dir, nodes);
+}
+
+static void silence_begins(struct fstree *t)
+{
+	t->told_silence = false;
+	uv_timer_start(&t->silence, on_silence, SILENCE_MS, SILENCE_MS);
 }
 
 static void size_known(struct request *rq, int status, const void *rep_)
@@ -103,7 +148,7 @@ static void on_lost(struct fstree *t)
 		vnodes_for_each_open(t->vnodes, invalidate_open, t);
 	cache_clear(t->cache);
 	lend_wind_up(t);
-	uv_timer_start(&t->silence, on_silence, SILENCE_MS, 0);
+	silence_begins(t);
 }
 
 static void encode_holds(struct fstree *t, struct wire_writer *opens, struct wire_writer *locks)
@@ -142,22 +187,38 @@ static int open_session(struct fstree *t)
 	if (!conf.session && RAND_bytes((unsigned char *)&conf.session, sizeof(conf.session)) != 1)
 		return -EIO;
 	t->kept->session = conf.session;
-	uv_timer_start(&t->silence, on_silence, SILENCE_MS, 0);
+	silence_begins(t);
 	return client_new(&conf, &t->client);
 }
 
-static int add_tree(struct mount *m, uint32_t fs)
+int fstree_give_ino(struct fstree *t, uint64_t ino)
+{
+	uint64_t *highest = &kept_head(t->m->kept)->highest[junction_tag(t->fs)];
+
+	if (t->floor + ino > JUNCTION_INO_MAX)
+		return -EOVERFLOW;
+	if (*highest < t->floor + ino)
+		*highest = t->floor + ino;
+	return 0;
+}
+
+static int higher_first(const struct fstree *a, const struct fstree *b)
+{
+	return a->floor > b->floor ? -1 : 1;
+}
+
+static int add_tree(struct mount *m, uint32_t fs, struct kept_tree *k)
 {
 	struct fstree *t = malloc(sizeof(*t));
 	int r = -ENOMEM;
 
 	if (!t)
 		return r;
-	*t = (struct fstree){ .m = m, .loop = m->loop, .fs = fs, .kept = kept_next(m->kept, KEPT_TREE, fs, NULL) };
-	if (t->kept)
+	if (!k->session)
+		k->floor = kept_head(m->kept)->highest[junction_tag(fs)];
+	*t = (struct fstree){ .m = m, .loop = m->loop, .fs = fs, .kept = k, .floor = k->floor };
+	if (k->session)
 		fstree_note_guess(t); /* The earlier daemon may have made one. */
-	else
-		t->kept = kept_add(m->kept, KEPT_TREE, fs); /* There is room for one of each. */
 	t->root = (struct wire_attr){ .ino = FUSE_ROOT_ID, .mode = S_IFDIR | 0700, .nlink = 2 };
 	uv_timer_init(t->loop, &t->idle_timer);
 	uv_timer_init(t->loop, &t->silence);
@@ -166,6 +227,8 @@ static int add_tree(struct mount *m, uint32_t fs)
 	    walks_new(&kept_head(m->kept)->refusals, fs, &t->walks) == 0 && recent_new(&t->told) == 0 &&
 	    recent_new(&t->stirred) == 0 && filelocks_new(&t->locks) == 0)
 		r = vnodes_keep(t->vnodes, m->kept, fs);
+	if (r == 0)
+		r = fstree_give_ino(t, FUSE_ROOT_ID);
 	/* The kernel never looks the root up, but an fsync of it has to know of its changes, too. */
 	if (r == 0)
 		r = vnode_lookup(t->vnodes, FUSE_ROOT_ID);
@@ -181,17 +244,32 @@ static int add_tree(struct mount *m, uint32_t fs)
 		fstree_free(t);
 		return r;
 	}
-	t->next = m->trees;
-	m->trees = m->by_fs[fs] = t;
+	LL_PREPEND(m->trees, t);
+	LL_INSERT_INORDER2(m->by_tag[junction_tag(fs)], t, higher_first, below);
 	return 0;
+}
+
+/* Only the highest tree of a tag can give the kernel new numbers, so none that lives may come below another. */
+static int begin_tree(struct mount *m, uint32_t fs)
+{
+	const struct fstree *highest = m->by_tag[junction_tag(fs)];
+	struct kept_tree *k = kept_next(m->kept, KEPT_TREE, fs, NULL);
+
+	if (!k && m->top && (config_fs_was_destroyed(confwatch_config(m->watch), fs) || (highest && !client_is_gone(highest->client)))) {
+		confwatch_refresh(m->watch);
+		return -ESTALE;
+	}
+	if (!k)
+		k = kept_add(m->kept, KEPT_TREE, fs);
+	return k ? add_tree(m, fs, k) : -ENFILE;
 }
 
 int fstree_get(struct mount *m, uint32_t fs, struct fstree **ret_tree)
 {
-	int r = !fs || fs > JUNCTION_FS_MAX ? -ENXIO : m->by_fs[fs] ? 0 : add_tree(m, fs);
+	int r = !fs ? -ENXIO : fstree_find(m, fs) ? 0 : begin_tree(m, fs);
 
 	if (r == 0)
-		*ret_tree = m->by_fs[fs];
+		*ret_tree = fstree_find(m, fs);
 	return r;
 }
 

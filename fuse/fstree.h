@@ -24,11 +24,19 @@ struct fstree {
 	uv_loop_t *loop;
 	uint32_t fs;
 	struct fstree *next;
+	/*
+	 * The kernel may remember inodes of a destroyed filesystem for ever, and another filesystem gets its tag. So a tree's numbers
+	 * begin above all that were given with that tag: the kernel's is the server's plus this.
+	 */
+	uint64_t floor;
+	struct fstree *below; /* The next with the same tag and a lower floor. Its filesystem is destroyed. */
+	unsigned nr_users;    /* So many requests and notices point here, and keep it from being freed. */
 
 	struct client *client;
 	struct kept_tree *kept;
 	uint64_t nr_openings; /* of the session */
 	uv_timer_t silence;   /* runs while there is none */
+	bool told_silence;
 
 	struct tenure *tenure; /* what it owns (tenure.h), */
 	struct ships *ships;   /* and has changed of that (ships.h) */
@@ -64,7 +72,10 @@ struct fstree {
 	void (*change_answered)(struct request *rq, int status, const void *rep);
 };
 
-/* The tree of FS. The first call opens its session, or goes on with an earlier daemon's. 0 or -errno. */
+/*
+ * The tree of FS. The first call opens its session, or goes on with an earlier daemon's. When the filesystem is destroyed and nothing of it
+ * is open, the tree frees itself. 0 or -errno.
+ */
 int fstree_get(struct mount *m, uint32_t fs, struct fstree **ret_tree);
 /* Right before the mount's rpc is freed. */
 void fstree_free(struct fstree *t);
@@ -74,27 +85,37 @@ void fstree_caught_up(struct fstree *t);
 /* NULL: the mount has no such tree. */
 static inline struct fstree *fstree_find(const struct mount *m, uint32_t fs)
 {
-	return fs <= JUNCTION_FS_MAX ? m->by_fs[fs] : NULL;
+	struct fstree *t = m->by_tag[junction_tag(fs)];
+
+	while (t && t->fs != fs)
+		t = t->below;
+	return t;
 }
 
 /* The tree of the kernel's inode INO, or NULL. What is open always has one. */
 static inline struct fstree *fstree_of(fuse_req_t req, fuse_ino_t ino)
 {
 	const struct mount *m = mount_of(req);
+	struct fstree *t = ino == FUSE_ROOT_ID ? m->top : m->by_tag[junction_tag_of(ino)];
 
-	return ino == FUSE_ROOT_ID ? m->top : ino == MOUNT_PROC_INO ? NULL : m->by_fs[junction_fs_of(ino)];
+	while (t && (ino & JUNCTION_INO_MAX) <= t->floor)
+		t = t->below;
+	return t;
 }
 
 /* The server's number for the kernel's, and back. */
-static inline uint64_t fstree_ino(fuse_ino_t ino)
+static inline uint64_t fstree_ino(const struct fstree *t, fuse_ino_t ino)
 {
-	return ino & JUNCTION_INO_MAX;
+	return (ino & JUNCTION_INO_MAX) - t->floor;
 }
 
 static inline fuse_ino_t fstree_fuse_ino(const struct fstree *t, uint64_t ino)
 {
-	return ino == FUSE_ROOT_ID && t == t->m->top ? ino : junction_st_ino(t->fs, ino);
+	return ino == FUSE_ROOT_ID && t == t->m->top ? ino : junction_st_ino(t->fs, t->floor + ino);
 }
+
+/* The kernel is about to be given INO. 0, or -EOVERFLOW: the filesystems that have had this tag have used its numbers up. */
+int fstree_give_ino(struct fstree *t, uint64_t ino);
 
 /* The kernel gets t->root though no server stands for it. */
 static inline void fstree_note_guess(struct fstree *t)

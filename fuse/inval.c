@@ -20,6 +20,7 @@
 #include <sys/mount.h>
 #include <sys/uio.h>
 #include <unistd.h>
+#include <utlist.h>
 
 #include "cluster/junction.h"
 #include "common/cleanup.h"
@@ -59,6 +60,7 @@ struct crew {
 	struct crew *next;
 	size_t nr_threads;	   /* the loop's */
 	struct item *head, **tail; /* under the lock */
+	bool stop;		   /* under the lock, too */
 	struct notifier threads[THREADS_MAX];
 };
 
@@ -66,9 +68,8 @@ struct inval {
 	struct fuse_session *se;
 	const char *dir;
 	struct mailbox *mb;
-	struct crew *crews, *by_fs[JUNCTION_FS_MAX + 1], *askers, *peekers; /* the loop's */
+	struct crew *crews, *by_tag[JUNCTION_TAGS], *askers, *peekers; /* the loop's */
 	pthread_mutex_t lock;
-	bool stop; /* under the lock */
 };
 
 static bool is_at_work(const struct crew *c, uint64_t ino)
@@ -86,7 +87,7 @@ static struct item *next_item(struct notifier *n)
 	struct crew *c = n->crew;
 	LOCK_SCOPE(&iv->lock);
 
-	for (n->ino = 0; !iv->stop; pthread_cond_wait(&n->wake, &iv->lock)) {
+	for (n->ino = 0; !c->stop; pthread_cond_wait(&n->wake, &iv->lock)) {
 		struct item **at = &c->head, *it;
 
 		while ((it = *at) && is_at_work(c, it->ino))
@@ -214,13 +215,13 @@ static int add_crew(struct inval *iv, struct crew **ret_crew)
 static struct crew *crew_at(struct inval *iv, struct crew **place)
 {
 	if (!*place && add_crew(iv, place) < 0)
-		*place = iv->by_fs[JUNCTION_ROOT_FS];
+		*place = iv->by_tag[0];
 	return *place;
 }
 
 static struct crew *crew_of(struct inval *iv, uint64_t fuse_ino)
 {
-	return crew_at(iv, &iv->by_fs[junction_fs_of(fuse_ino)]);
+	return crew_at(iv, &iv->by_tag[junction_tag_of(fuse_ino)]);
 }
 
 int inval_new(struct fuse_session *se, const char *dir, struct mailbox *mb, struct inval **ret_inval)
@@ -234,7 +235,7 @@ int inval_new(struct fuse_session *se, const char *dir, struct mailbox *mb, stru
 	iv->dir = dir;
 	iv->mb = mb;
 	pthread_mutex_init(&iv->lock, NULL);
-	r = add_crew(iv, &iv->by_fs[JUNCTION_ROOT_FS]);
+	r = add_crew(iv, &iv->by_tag[0]);
 	if (r) {
 		free(iv);
 		return r;
@@ -257,13 +258,36 @@ static void crew_free(struct crew *c)
 	free(c);
 }
 
+/* False: it has work, and goes on. */
+static bool stop_if_idle(struct inval *iv, struct crew *c)
+{
+	LOCK_SCOPE(&iv->lock);
+
+	c->stop = !c->head;
+	for (size_t i = 0; i < c->nr_threads; i++)
+		c->stop &= c->threads[i].sleeps;
+	return c->stop;
+}
+
+void inval_dismiss(struct inval *iv, uint32_t tag)
+{
+	struct crew *c = iv->by_tag[tag];
+
+	if (!c || c == iv->by_tag[0] || !stop_if_idle(iv, c))
+		return;
+	iv->by_tag[tag] = NULL;
+	LL_DELETE(iv->crews, c);
+	crew_free(c);
+}
+
 void inval_free(struct inval *iv)
 {
 	if (!iv)
 		return;
 	{
 		LOCK_SCOPE(&iv->lock);
-		iv->stop = true;
+		for (struct crew *c = iv->crews; c; c = c->next)
+			c->stop = true;
 	}
 	for (struct crew *c; (c = iv->crews); crew_free(c))
 		iv->crews = c->next;

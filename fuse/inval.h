@@ -16,6 +16,8 @@ struct inval;
 
 /* Starts the thread. DIR is where the session is mounted; DONE functions run on MB's loop. 0 or -errno. */
 int inval_new(struct fuse_session *se, const char *dir, struct mailbox *mb, struct inval **ret_inval);
+/* No tree has this tag any more, so the threads that worked for it end. Those that are still at work stay. */
+void inval_dismiss(struct inval *iv, uint32_t tag);
 /* After the mount is gone (else a blocked notification is waited for). What is queued is dropped, its DONE not run. */
 void inval_free(struct inval *iv);
 /* Drops the pages and attributes of the inode, dirty pages written back first; then DONE (may be NULL). */

@@ -10,10 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cluster/junction.h"
 #include "fuse/cargo.h"
 
-#define FORMAT UINT64_C(0x4346534b00000004) /* "CFSK", 4: to be raised when anything in kept.h changes */
+#define FORMAT UINT64_C(0x4346534b00000005) /* "CFSK", 5: to be raised when anything in kept.h changes */
 
 struct record {
 	uint64_t fs; /* 0: the record is free */
@@ -24,7 +23,7 @@ static const struct {
 	uint32_t size, max;
 	uint32_t uncleared; /* bytes at the end of a record */
 } tables[KEPT_KINDS] = {
-	[KEPT_TREE] = { sizeof(struct kept_tree), JUNCTION_FS_MAX },
+	[KEPT_TREE] = { sizeof(struct kept_tree), 2 * JUNCTION_TAGS }, /* Those of destroyed filesystems stay while files are open. */
 	[KEPT_INODE] = { sizeof(struct kept_inode), 1 << 18 },
 	[KEPT_DIR] = { sizeof(struct kept_dir), 1 << 15 },
 	[KEPT_LOCK] = { KEPT_LOCK_SIZE, 1 << 18 },
@@ -38,7 +37,7 @@ struct shared {
 	struct kept_head head;
 	uint32_t tops[KEPT_KINDS]; /* records beyond were never used */
 	struct forgotten {
-		uint64_t st_ino, unsynced;
+		uint64_t fs, ino, unsynced;
 	} forgotten[FORGOTTEN_MAX];
 };
 
@@ -192,6 +191,13 @@ void kept_drop(struct kept *k, enum kept_kind kind, void *data)
 	(void)note_free(k, kind, (uint32_t)(kept_number(k, kind, data) - 1));
 }
 
+void kept_drop_fs(struct kept *k, uint32_t fs)
+{
+	for (enum kept_kind kind = KEPT_KINDS; kind-- > 0;)
+		for (void *record = NULL; (record = kept_next(k, kind, fs, record));)
+			kept_drop(k, kind, record);
+}
+
 void kept_shrink(struct kept *k, enum kept_kind kind)
 {
 	for (size_t i = 0; i < k->free[kind].nr; i++) {
@@ -239,12 +245,12 @@ static struct forgotten *place_of(struct kept *k, uint32_t fs, uint64_t ino)
 void kept_note_unsynced(struct kept *k, uint32_t fs, uint64_t ino, uint64_t unsynced)
 {
 	if (unsynced || kept_unsynced(k, fs, ino))
-		*place_of(k, fs, ino) = (struct forgotten){ junction_st_ino(fs, ino), unsynced };
+		*place_of(k, fs, ino) = (struct forgotten){ fs, ino, unsynced };
 }
 
 uint64_t kept_unsynced(struct kept *k, uint32_t fs, uint64_t ino)
 {
 	const struct forgotten *f = place_of(k, fs, ino);
 
-	return f->st_ino == junction_st_ino(fs, ino) ? f->unsynced : 0;
+	return f->fs == fs && f->ino == ino ? f->unsynced : 0;
 }

@@ -15,6 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cluster/junction.h"
 #include "common/share.h"
 #include "fs/op_row.h"
 #include "fuse/channel.h"
@@ -35,6 +36,7 @@ struct kept_answer {
 /* The session with the server of one filesystem. */
 struct kept_tree {
 	uint64_t session;
+	uint64_t floor; /* as in struct fstree; it counts once there is a session */
 	struct core_slot slots[CORE_SLOTS_MAX];
 	struct wire_logpos loss; /* the last one that the server told of */
 	uint64_t nr_losses;	 /* since we are mounted */
@@ -51,6 +53,7 @@ struct kept_head {
 	struct channel_init fs_init, proc_init;
 	char dir[PATH_MAX], proc_dir[PATH_MAX]; /* where the mounts are (attach.h) */
 	struct walk_refusals refusals;
+	uint64_t highest[JUNCTION_TAGS]; /* of the numbers with that tag that the kernel was ever given, without the tag */
 };
 
 /* Tables of records. Each record belongs to one filesystem. */
@@ -92,6 +95,8 @@ struct shares *kept_shares(struct kept *k, enum kept_kind kind);
 /* A record, all zero or, of a cargo, empty; NULL: there are too many. */
 void *kept_add(struct kept *k, enum kept_kind kind, uint32_t fs);
 void kept_drop(struct kept *k, enum kept_kind kind, void *record);
+/* All records of FS go, its KEPT_TREE last. */
+void kept_drop_fs(struct kept *k, uint32_t fs);
 /* Gives the memory of free records back, which is worth it for large ones. */
 void kept_shrink(struct kept *k, enum kept_kind kind);
 /* The first of FS (0: of any), or the next after RECORD. NULL: no more. */

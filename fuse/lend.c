@@ -136,6 +136,7 @@ static void on_name_ended(void *ctx)
 
 	loans_name_ended(n->ld->loans, &n->id, n->ticket);
 	arm(n->ld);
+	n->ld->t->nr_users--;
 	free(n);
 }
 
@@ -152,6 +153,8 @@ static void end_name(void *ctx, const struct loan_id *id, uint64_t ticket)
 	strcpy(n->name, id->name);
 	if (inval_name(m->inval, id->number, n->name, on_name_ended, n) < 0)
 		free(n);
+	else
+		ld->t->nr_users++;
 }
 
 /* ---- lending ---- */
@@ -246,9 +249,14 @@ double lend_name(struct request *rq, const struct wire_attr *attr)
 {
 	struct fstree *t = fstree_of(rq->freq, rq->parent);
 	const struct vnode *in = attr ? vnode_find(rq->t->vnodes, attr->ino) : NULL;
-	uint64_t dir = fstree_ino(rq->parent), hash = walk_hash(dir, rq->name), ino = 0;
+	uint64_t dir, hash, ino = 0;
 	double timeout;
 
+	/* The directory of a junction can be destroyed with its filesystem while the look-up waits in another tree. */
+	if (!t)
+		return 0;
+	dir = fstree_ino(t, rq->parent);
+	hash = walk_hash(dir, rq->name);
 	if (was_other_dir(t->lender, hash, attr) || lend_is_changing(t, dir, rq->name))
 		return 0;
 	if (cache_get_name(t->cache, dir, rq->name, &ino) == CACHE_UNKNOWN || !leads_to(t, ino, rq, attr))

@@ -12,12 +12,9 @@
 #include "fuse/inval.h"
 #include "wire/rpc.h"
 
-
-/* The kernel's numbers of inodes have more than st_ino: which one of several it is for a directory (walk.h). */
-#define MOUNT_NUMBER_SHIFT (JUNCTION_INO_BITS + JUNCTION_FS_BITS)
+/* The kernel's numbers of inodes are made as st_ino is, with the tree's floor (fstree.h). Above is which of several a directory's is (walk.h). */
+#define MOUNT_NUMBER_SHIFT (JUNCTION_INO_BITS + JUNCTION_TAG_BITS)
 #define MOUNT_PROC_INO (UINT64_C(1) << 63) /* the link "proc" (ops.c) */
-
-_Static_assert(CONFIG_FS_MAX <= JUNCTION_FS_MAX, "inode numbers can name every filesystem");
 
 /* What it points to stays as long as the mount. */
 struct mount_conf {
@@ -46,7 +43,7 @@ struct mount {
 	struct confwatch *watch;
 	struct peers *peers; /* for /cluster/proc */
 
-	struct fstree *trees, *by_fs[JUNCTION_FS_MAX + 1]; /* those that were needed so far */
+	struct fstree *trees, *by_tag[JUNCTION_TAGS]; /* those that were needed so far, until their filesystem is destroyed */
 	size_t nr_closing;    /* of their sessions */
 	bool alone;	      /* junctions lead nowhere */
 	struct fstree *top;   /* whose root is the mount's */

@@ -160,7 +160,7 @@ void fuse_op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char 
 	if (!rq)
 		return;
 	rq->msg.link = (struct msg_link_req){
-		.cred = request_cred(rq), .ino = fstree_ino(ino), .parent = rq->ino, .entry = rq->name
+		.cred = request_cred(rq), .ino = fstree_ino(rq->t, ino), .parent = rq->ino, .entry = rq->name
 	};
 	request_call(rq, MSG_link, link_done);
 }

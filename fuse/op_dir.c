@@ -220,7 +220,7 @@ static uint64_t parent_of(struct fstree *t, uint64_t dir)
 {
 	const struct vnode *in = vnode_find(t->vnodes, dir);
 
-	return fstree_ino(in && in->place.dir && dir != FUSE_ROOT_ID ? in->place.dir : FUSE_ROOT_ID);
+	return in && in->place.dir && dir != FUSE_ROOT_ID ? fstree_ino(t, in->place.dir) : FUSE_ROOT_ID;
 }
 
 /* What is in the list before anything is fetched; all of it, when the cache knows. */

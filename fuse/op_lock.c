@@ -319,7 +319,7 @@ static void written_back(void *rq)
 static void lock_asked(fuse_req_t req, fuse_ino_t ino, uint64_t fh, const struct wire_filelock *l, uint8_t flags)
 {
 	struct fstree *t = fstree_of(req, ino);
-	struct request *rq = lock_new(t, req, fstree_ino(ino), l, flags);
+	struct request *rq = lock_new(t, req, fstree_ino(t, ino), l, flags);
 	struct vnode *in = rq ? vnode_find(t->vnodes, rq->ino) : NULL;
 
 	if (!rq)
@@ -355,7 +355,7 @@ static uint64_t lock_move_of(const struct mount *m, uint32_t thread)
 static struct wire_filelock range_lock(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi, const struct flock *fl)
 {
 	struct fstree *t = fstree_of(req, ino);
-	const struct vnode *in = vnode_find(t->vnodes, fstree_ino(ino));
+	const struct vnode *in = vnode_find(t->vnodes, fstree_ino(t, ino));
 	uint32_t thread = (uint32_t)fuse_req_ctx(req)->pid;
 
 	return (struct wire_filelock){ .owner = fi->lock_owner,
@@ -410,7 +410,7 @@ static void unlock(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t owne
 void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct fstree *t = fstree_of(req, ino);
-	struct vnode *in = vnode_find(t->vnodes, fstree_ino(ino));
+	struct vnode *in = vnode_find(t->vnodes, fstree_ino(t, ino));
 	struct lock_user u;
 	/* A daemon that was killed may have taken the user out, and not told the server. */
 	bool any = in && channel_unique(t->m->channel) & CHANNEL_AGAIN;

@@ -31,11 +31,15 @@ static void root_known(struct request *rq, int status, const void *rep_)
 /* The name is a junction: the request goes on in the tree of FS, and is answered with its root. */
 static void cross(struct request *rq, uint32_t fs)
 {
-	int r = fstree_get(rq->t->m, fs, &rq->t);
+	struct fstree *t;
+	int r = fstree_get(rq->t->m, fs, &t);
 
 	if (r < 0) {
 		reply_err(rq, r);
-	} else if (fstree_cached_attr(rq->t, FUSE_ROOT_ID, &rq->t->root)) {
+		return;
+	}
+	request_move(rq, t);
+	if (fstree_cached_attr(rq->t, FUSE_ROOT_ID, &rq->t->root)) {
 		reply_entry(rq, &rq->t->root);
 	} else {
 		rq->soft_ms = FSTREE_PATIENCE_MS;
@@ -167,7 +171,7 @@ void fuse_op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data 
 		struct fstree *t = fstree_of(req, forgets[i].ino);
 
 		if (t)
-			vnode_forget(t->vnodes, fstree_ino(forgets[i].ino), forgets[i].nlookup);
+			vnode_forget(t->vnodes, fstree_ino(t, forgets[i].ino), forgets[i].nlookup);
 	}
 	fuse_reply_none(req);
 }

@@ -174,9 +174,9 @@ static bool is_mappable(const struct fuse_file_info *fi)
 void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct fstree *t = fstree_of(req, ino);
-	struct vnode *in = vnode_find(t->vnodes, fstree_ino(ino));
+	struct vnode *in = vnode_find(t->vnodes, fstree_ino(t, ino));
 
-	snaps_closed(t, fstree_ino(ino), fi->fh);
+	snaps_closed(t, fstree_ino(t, ino), fi->fh);
 	if (in)
 		fuse_op_unlock_file(t, in, fi->fh);
 	if (in && in->nr_mappable && is_mappable(fi))

@@ -130,7 +130,7 @@ static void has_place(struct fstree *t, uint64_t ino, fuse_ino_t dir, const char
 {
 	struct vnode *in = vnode_find(t->vnodes, ino);
 
-	walk_told_all(t->walks, fstree_ino(dir), name, ino); /* the timeout moves along */
+	walk_told_all(t->walks, fstree_ino(t, dir), name, ino); /* the timeout moves along */
 	if (in)
 		walk_place_set(&in->place, dir, name);
 }
@@ -183,10 +183,10 @@ void fuse_op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_in
 		.cred = request_cred(rq),
 		.parent = rq->ino,
 		.entry = rq->name,
-		.new_parent = fstree_ino(new_parent),
+		.new_parent = fstree_ino(rq->t, new_parent),
 		.new_entry = rq->new_name,
 		.flags = flags,
-		.shared = look_back(rq, fstree_ino(new_parent), new_name),
+		.shared = look_back(rq, fstree_ino(rq->t, new_parent), new_name),
 	};
 	cache_name_changing(rq->t->cache, rq->ino, name);
 	name_goes(rq->t, rq->msg.rename.new_parent, new_name);

@@ -60,7 +60,7 @@ static void ll_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	if (ino == MOUNT_PROC_INO) {
 		st = proc_stat(mount_of(req));
 		fuse_reply_attr(req, &st, PROC_TIMEOUT);
-	} else if (foreign_is(mount_of(req), ino)) {
+	} else if (foreign_fs_of(mount_of(req), ino)) {
 		foreign_getattr(req, ino);
 	} else {
 		fuse_op_getattr(req, ino);
@@ -159,15 +159,17 @@ static void ll_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, 
 static void ll_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg, struct fuse_file_info *fi, unsigned int flags,
 		     const void *in, size_t len, size_t out_len)
 {
+	struct fstree *t = fstree_of(req, ino);
+
 	(void)arg;
 	(void)flags;
 	(void)out_len;
 	if (cmd == JUNCTION_IOCTL_MAKE || cmd == JUNCTION_IOCTL_REMOVE)
 		fuse_op_junction(req, ino, cmd == JUNCTION_IOCTL_MAKE, in, len);
 	else if (cmd == SNAP_IOCTL_BEGIN || cmd == SNAP_IOCTL_STEP)
-		snaps_ioctl(fstree_of(req, ino), req, fstree_ino(ino), fi->fh, cmd, in, len);
+		snaps_ioctl(t, req, fstree_ino(t, ino), fi->fh, cmd, in, len);
 	else
-		locks_ioctl(fstree_of(req, ino), req, fstree_ino(ino), fi->fh, cmd, in, len);
+		locks_ioctl(t, req, fstree_ino(t, ino), fi->fh, cmd, in, len);
 }
 
 const struct fuse_lowlevel_ops ops_table = {

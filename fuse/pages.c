@@ -88,6 +88,7 @@ static void finish(struct vnode *in)
 	for (; rv; rv = earlier) {
 		earlier = rv->earlier;
 		in->nr_revoked++;
+		rv->t->nr_users--;
 		rv->done(rv->ctx);
 		uv_close((uv_handle_t *)&rv->timer, timer_closed);
 	}
@@ -146,6 +147,7 @@ static void on_dropped(void *ctx)
 	bool all = in->nr_loose == n->loose;
 
 	free(n);
+	t->nr_users--;
 	in->dropping = in->void_pages = false;
 	if (all)
 		cache_pages_dropped(t->cache, in->ino);
@@ -169,6 +171,7 @@ static void start(struct fstree *t, struct vnode *in)
 	}
 	*n = (struct notice){ .t = t, .ino = in->ino, .loose = in->nr_loose };
 	in->dropping = true;
+	t->nr_users++;
 	inval_pages(t->m->inval, fstree_fuse_ino(t, in->ino), on_dropped, n);
 }
 
@@ -199,6 +202,7 @@ void pages_revoke(struct fstree *t, struct vnode *in, uint32_t tokens, mailbox_f
 		if (earlier)
 			uv_timer_stop(&earlier->timer);
 		in->revoke = rv;
+		t->nr_users++;
 		uv_timer_init(t->loop, &rv->timer);
 		rv->timer.data = rv;
 		uv_timer_start(&rv->timer, on_timer, LIMIT_MS, 0);
@@ -258,6 +262,7 @@ static void on_told(void *ctx)
 		in->kernel_size = VNODE_SIZE_UNSURE;
 	if (g->done)
 		g->done(g->ctx);
+	g->t->nr_users--;
 	uv_close((uv_handle_t *)&g->timer, timer_closed);
 }
 
@@ -303,6 +308,7 @@ void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, bool may_b
 	*g = (struct growth){
 		.m = t->m, .t = t, .ino = in->ino, .size = size, .since_ms = uv_now(t->loop), .done = done, .ctx = ctx
 	};
+	t->nr_users++;
 	uv_timer_init(t->loop, &g->timer);
 	g->timer.data = g;
 	if (may_be_cut) {
@@ -339,6 +345,7 @@ static void on_asked(void *ctx)
 		in->nr_asks--;
 	if (a->go)
 		a->go(a->ctx);
+	a->t->nr_users--;
 	free(a);
 }
 
@@ -350,6 +357,7 @@ bool pages_tell_size(struct fstree *t, struct vnode *in, uint64_t size, mailbox_
 		return false;
 	*a = (struct asking){ .t = t, .ino = in->ino, .nr_upsets = in->nr_upsets, .go = go, .ctx = ctx };
 	in->nr_asks++;
+	t->nr_users++;
 	inval_ask(t->m->inval, fstree_fuse_ino(t, in->ino), on_asked, a);
 	return true;
 }
@@ -370,6 +378,7 @@ static void on_asked_now(void *ctx)
 	struct notice *n = ctx;
 	struct vnode *in = vnode_find(n->t->vnodes, n->ino);
 
+	n->t->nr_users--;
 	free(n);
 	if (!in)
 		return;
@@ -388,6 +397,7 @@ static void ask_now(struct fstree *t, struct vnode *in)
 		return;
 	*n = (struct notice){ .t = t, .ino = in->ino };
 	in->asking_now = true;
+	t->nr_users++;
 	inval_ask_now(t->m->inval, fstree_fuse_ino(t, in->ino), on_asked_now, n);
 }
 

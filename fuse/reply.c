@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "common/nsec.h"
+#include "fuse/foreign.h"
 #include "fuse/lend.h"
 
 #define BLOCK_SIZE 4096
@@ -91,11 +92,14 @@ static bool give_entry(struct request *rq, const struct wire_attr *attr, bool op
 {
 	struct fstree *t = rq->t;
 	struct fuse_entry_param e = { .ino = fstree_fuse_ino(t, attr->ino) };
+	int r = fstree_give_ino(t, attr->ino);
 	bool ok;
 
 	fill_stat(t, attr, &e.attr);
-	if (vnode_lookup(t->vnodes, attr->ino) < 0) {
-		reply_err(rq, -ENOMEM);
+	if (!r)
+		r = vnode_lookup(t->vnodes, attr->ino);
+	if (r < 0) {
+		reply_err(rq, r);
 		return false;
 	}
 	if (S_ISDIR(attr->mode))
@@ -117,10 +121,10 @@ void reply_entry(struct request *rq, const struct wire_attr *attr)
 
 void reply_foreign(struct request *rq, const struct wire_attr *junction)
 {
-	fuse_ino_t ino = junction_st_ino(junction_target(junction->mode, junction->rdev), FUSE_ROOT_ID);
-	const struct fuse_entry_param e = {
-		.ino = ino, .attr = { .st_ino = ino, .st_mode = S_IFDIR, .st_nlink = 2 }, .entry_timeout = lend_name(rq, junction)
-	};
+	uint32_t fs = junction_target(junction->mode, junction->rdev);
+	const struct fuse_entry_param e = { .ino = foreign_ino(fs),
+					    .attr = { .st_ino = junction_st_ino(fs, FUSE_ROOT_ID), .st_mode = S_IFDIR, .st_nlink = 2 },
+					    .entry_timeout = lend_name(rq, junction) };
 
 	fuse_reply_entry(take(rq), &e);
 	request_free(rq);

@@ -29,14 +29,22 @@ struct request *request_own(struct fstree *t, uint64_t ino)
 		return NULL;
 	}
 	rq->t = t;
+	t->nr_users++;
 	rq->ino = ino;
 	return rq;
+}
+
+void request_move(struct request *rq, struct fstree *t)
+{
+	rq->t->nr_users--;
+	rq->t = t;
+	t->nr_users++;
 }
 
 struct request *request_new(fuse_req_t freq, fuse_ino_t ino)
 {
 	struct fstree *t = fstree_of(freq, ino);
-	struct request *rq = t ? request_own(t, fstree_ino(ino)) : NULL;
+	struct request *rq = t ? request_own(t, fstree_ino(t, ino)) : NULL;
 
 	if (!rq) {
 		fuse_reply_err(freq, t ? ENOMEM : ino == MOUNT_PROC_INO ? EPERM : ESTALE);
@@ -65,6 +73,7 @@ void request_free(struct request *rq)
 	struct mount *m = rq->t->m;
 
 	assert(!rq->freq);
+	rq->t->nr_users--;
 	free(rq->buf);
 	free(rq->proof);
 	if (m->nr_free_requests >= FREE_REQUESTS_MAX) {

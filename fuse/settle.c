@@ -144,7 +144,7 @@ static void tree_synced(struct request *rq, int status, const void *rep)
 /* As syncfs(2) does, it also tells of a loss from before, which no other has told of. */
 static void sync_tree(struct request *rq, struct fstree *t)
 {
-	rq->t = t;
+	request_move(rq, t);
 	rq->off = t->nr_losses_told;
 	rq->msg.fsync = (struct msg_fsync_req){ .ino = 0 };
 	request_call(rq, MSG_fsync, tree_synced);

@@ -231,6 +231,14 @@ Test(config, filesystems_have_their_own_name_and_place)
 		cr_assert_gt(APPLY(c, fs_create, .fs_name = name, .parent = "root", .server = 1), 0);
 	}
 	cr_assert_eq(APPLY(c, fs_create, .fs_name = "more", .parent = "root", .server = 1), -ENOSPC);
+
+	/* Ids go on, and pass over those whose tag is in use. */
+	cr_assert_eq(APPLY(c, fs_destroy, .fs = 7), 0);
+	cr_assert_eq(APPLY(c, fs_destroy, .fs = 9), 0);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "more", .parent = "root", .server = 1), 4096);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "yet", .parent = "root", .server = 1), 4096 + 7);
+	cr_assert_eq(APPLY(c, fs_create, .fs_name = "too-many", .parent = "root", .server = 1), -ENOSPC);
+	cr_assert(config_fs_was_destroyed(c, 7) && !config_fs_was_destroyed(c, 4096 + 7));
 }
 
 Test(config, ack_is_kept_until_it_is_set_again)

@@ -41,7 +41,7 @@ ssize_t writev(int fd, const struct iovec *iov, int count)
 int fuse_lowlevel_notify_inval_inode(struct fuse_session *se, fuse_ino_t ino, off_t off, off_t len)
 {
 	(void)se, (void)off, (void)len;
-	if (junction_fs_of(ino) != t.fs)
+	if (junction_tag_of(ino) != junction_tag(t.fs))
 		return 0;
 	pthread_mutex_lock(&page);
 	pthread_mutex_unlock(&page);

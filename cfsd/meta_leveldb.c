@@ -31,7 +31,12 @@
  * write buffer is taken as it is filled; most of what is written (reply records, directories, files soon removed) is
  * replaced in it before it gets into a table: 16 MiB instead of 4 save a quarter to a half of the CPU time of a change.
  */
-enum { WRITE_BUFFER = 16 << 20, BLOCK_CACHE = 8 << 20, OPEN_FILES = 200, BLOOM_BITS = 10 };
+enum { WRITE_BUFFER = 16 << 20, BLOCK_CACHE = 8 << 20, BLOOM_BITS = 10 };
+/*
+ * Ten million files are some hundred tables, and a read that has to open one first takes three times as long. An open table is
+ * mapped and needs no descriptor; of those that it cannot map LevelDB keeps at most a fifth of the process's limit open.
+ */
+enum { OPEN_FILES = 1000 };
 /*
  * On a small disk, logs and the merging of tables must do with less room: a write buffer is a 1024th of it. LevelDB stops
  * whoever writes when 12 tables of that size wait to be merged; with the logs it stays well below the 20th part of the

@@ -86,6 +86,7 @@ static int discard_store(void *ctx, uint32_t fs)
 	char path[4096];
 	int r;
 
+	cluster_forget_position(d->cluster, fs);
 	snprintf(path, sizeof(path), "%s/fs/%u", d->state_dir, fs);
 	r = store_give_up_disk(path);
 	if (!r)

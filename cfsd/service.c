@@ -192,7 +192,6 @@ static bool is_needless(struct file_service *svc, uint32_t id)
 /* What cannot be removed now is tried again, as what cannot be opened is. */
 static void discard(struct file_service *svc, uint32_t id)
 {
-	svc->host.report(svc->host.ctx, &(struct lease_position){ .fs = id });
 	if (svc->host.discard_store(svc->host.ctx, id) == 0)
 		BY_ID_REMOVE(svc->retries, svc->nr_retries, id);
 	else

@@ -412,8 +412,13 @@ void cluster_report_position(struct cluster *cl, const struct lease_position *po
 
 	if (known)
 		*known = *pos;
-	if (!pos->at)
-		BY_ID_REMOVE(cl->pos, cl->nr_pos, pos->fs);
+}
+
+void cluster_forget_position(struct cluster *cl, uint32_t fs)
+{
+	LOCK_SCOPE(&cl->lock);
+
+	BY_ID_REMOVE(cl->pos, cl->nr_pos, fs);
 }
 
 bool cluster_is_current(struct cluster *cl, uint64_t version)

@@ -51,8 +51,10 @@ const struct node_identity *cluster_identity(const struct cluster *cl);
 /* [any thread] True while this node may serve FS at EPOCH: it is the recorded server and its lease has not run out. */
 bool cluster_lease_valid(struct cluster *cl, uint32_t fs, uint64_t epoch);
 /* [any thread] How far this node's copy has come, and what it is worth; goes out with heartbeats and decides who is
-   promoted. With `at` 0 the node has no copy any more. */
+   promoted. */
 void cluster_report_position(struct cluster *cl, const struct lease_position *pos);
+/* [any thread] This node has no copy of FS any more. */
+void cluster_forget_position(struct cluster *cl, uint32_t fs);
 /*
  * [any thread] Is the configuration of this VERSION at least as new as any that an earlier process here has known? After a crash a node
  * begins with an old one, and passes through those that followed. When that is not known yet it is found out, and the configuration told again.

@@ -157,6 +157,12 @@ static bool is_lost(const struct lease_leader *l, const struct config_fs *fs, ui
 	return pos && pos->copy != LEASE_COPY_WHOLE && pos->at == fs->epoch;
 }
 
+/* Of the copies that were looked at so far; node 0: there was none. */
+struct longest {
+	uint32_t node;
+	const struct lease_position *pos;
+};
+
 static bool is_longer(const struct lease_position *a, const struct lease_position *b)
 {
 	/* How much can be read of a broken copy is not known: any other counts as longer. */
@@ -165,12 +171,17 @@ static bool is_longer(const struct lease_position *a, const struct lease_positio
 	return a->epoch != b->epoch ? a->epoch > b->epoch : a->lsn > b->lsn;
 }
 
+static void keep_longest(struct longest *best, uint32_t node, const struct lease_position *pos)
+{
+	if (pos->copy != LEASE_COPY_NONE && (!best->node || is_longer(pos, best->pos)))
+		*best = (struct longest){ node, pos };
+}
+
 /* The living whole copy with the longest log, 0 when there is none; IN_SYNC becomes the members to stay in sync. */
 static uint32_t pick_server(const struct lease_leader *l, const struct config_fs *fs, uint64_t now,
 			    struct wire_u32s *in_sync)
 {
-	const struct lease_position *best = NULL;
-	uint32_t server = 0;
+	struct longest best = { 0 };
 
 	in_sync->n = 0;
 	for (size_t i = 0; i < fs->nr_members; i++) {
@@ -182,12 +193,10 @@ static uint32_t pick_server(const struct lease_leader *l, const struct config_fs
 		if (!config_fs_in_sync(fs, id))
 			continue;
 		in_sync->v[in_sync->n++] = id;
-		if (pos && pos->copy == LEASE_COPY_WHOLE && (!server || is_longer(pos, best))) {
-			server = id;
-			best = pos;
-		}
+		if (pos && pos->copy == LEASE_COPY_WHOLE)
+			keep_longest(&best, id, pos);
 	}
-	return server;
+	return best.node;
 }
 
 static bool is_given_up(const struct lease_leader *l, const struct config *c, uint32_t node, uint64_t now)
@@ -200,8 +209,7 @@ static bool is_given_up(const struct lease_leader *l, const struct config *c, ui
 /* The longest of the copies that survived, when no in-sync one is whole and all have said so; else 0. */
 static uint32_t pick_survivor(const struct lease_leader *l, const struct config *c, const struct config_fs *fs, uint64_t now)
 {
-	const struct lease_position *best = NULL;
-	uint32_t server = 0;
+	struct longest best = { 0 };
 
 	for (size_t i = 0; i < fs->nr_in_sync; i++) {
 		uint32_t id = fs->in_sync[i];
@@ -211,20 +219,16 @@ static uint32_t pick_survivor(const struct lease_leader *l, const struct config 
 			continue;
 		if (!lease_leader_alive(l, id, now) || !is_lost(l, fs, id))
 			return 0;
-		if (pos->copy != LEASE_COPY_NONE && (!server || is_longer(pos, best))) {
-			server = id;
-			best = pos;
-		}
+		keep_longest(&best, id, pos);
 	}
 	/* A server that is the only one in sync recovers by itself (cfsd/repl.h), so nothing is proposed. */
-	return fs->nr_in_sync == 1 && server == fs->server ? 0 : server;
+	return fs->nr_in_sync == 1 && best.node == fs->server ? 0 : best.node;
 }
 
 /* The longest copy of a living member, when all in-sync ones are given up; else 0. Without a server none of them changes. */
 static uint32_t pick_stale(const struct lease_leader *l, const struct config *c, const struct config_fs *fs, uint64_t now)
 {
-	const struct lease_position *best = NULL;
-	uint32_t server = 0;
+	struct longest best = { 0 };
 
 	for (size_t i = 0; i < fs->nr_members; i++) {
 		uint32_t id = fs->members[i];
@@ -236,12 +240,9 @@ static uint32_t pick_stale(const struct lease_leader *l, const struct config *c,
 			continue;
 		if (!pos || pos->at != fs->epoch)
 			return 0;
-		if (pos->copy != LEASE_COPY_NONE && (!server || is_longer(pos, best))) {
-			server = id;
-			best = pos;
-		}
+		keep_longest(&best, id, pos);
 	}
-	return server;
+	return best.node;
 }
 
 static void take_over(struct lease_leader *l, const struct config *c, const struct config_fs *fs, uint64_t now, struct lease_actions *out)

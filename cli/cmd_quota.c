@@ -169,6 +169,7 @@ static int resolve(struct args *a)
 static int put_limit(char *line, const char *text, int (*unit)(const char *text, uint64_t *ret), const char *example)
 {
 	uint64_t n;
+	int r;
 
 	line += strlen(line);
 	if (!text)
@@ -177,8 +178,8 @@ static int put_limit(char *line, const char *text, int (*unit)(const char *text,
 		strcpy(line, " 0");
 	else if (!strcmp(text, "unlimited"))
 		strcpy(line, " unlimited");
-	else if (unit(text, &n) < 0)
-		return refuse(text, example);
+	else if ((r = unit(text, &n)) < 0)
+		return refuse(text, r == -ERANGE ? "that is too large a number; for no limit say unlimited" : example);
 	else
 		sprintf(line, " %llu", (unsigned long long)n);
 	return 0;

@@ -24,7 +24,7 @@ static int parse(const char *text, const char *units, uint64_t base, uint64_t *r
 	errno = 0;
 	whole = strtoull(text, &end, 10);
 	if (errno)
-		return -EINVAL;
+		return -ERANGE;
 	n = *end == '.' ? strtod(text, &end) : 0;
 	u = *end ? strchr(units, *end & ~0x20) : NULL;
 	for (const char *p = units; u && p <= u; p++)
@@ -36,11 +36,11 @@ static int parse(const char *text, const char *units, uint64_t base, uint64_t *r
 	if (n > 0) {
 		n = ceil(n * (double)unit);
 		if (n >= (double)UINT64_MAX)
-			return -EINVAL;
+			return -ERANGE;
 		*ret = (uint64_t)n;
 		return 0;
 	}
-	return __builtin_mul_overflow(whole, unit, ret) ? -EINVAL : 0;
+	return __builtin_mul_overflow(whole, unit, ret) ? -ERANGE : 0;
 }
 
 int units_parse_size(const char *text, uint64_t *ret_bytes)

@@ -7,7 +7,7 @@
 
 enum { UNITS_LEN = 32 };
 
-/* Bytes: 4096, 10G, 1.5TiB; units are powers of 1024. 0 or -EINVAL, also when it is too large. */
+/* Bytes: 4096, 10G, 1.5TiB; units are powers of 1024. 0, -EINVAL or -ERANGE. */
 int units_parse_size(const char *text, uint64_t *ret_bytes);
 /* 100000, 100k, 1.5M: powers of 1000. */
 int units_parse_count(const char *text, uint64_t *ret_n);

@@ -31,7 +31,9 @@ Test(units, sizes)
 	good(units_parse_size, "1.5k", 1536);
 	good(units_parse_size, "7b", 7);
 	good(units_parse_size, "18446744073709551615", UINT64_MAX);
-	bad(units_parse_size, (const char *const[]){ "", "G", "-1", "1x", "1 G", "1GG", "10iB", "18446744073709551616", "16E", "1.5.2G", "0x10", "99999999E", NULL });
+	bad(units_parse_size, (const char *const[]){ "", "G", "-1", "1x", "1 G", "1GG", "10iB", "1.5.2G", "0x10", NULL });
+	for (const char *const *text = (const char *const[]){ "18446744073709551616", "16E", "16.5E", "99999999T", NULL }; *text; text++)
+		cr_expect_eq(units_parse_size(*text, &(uint64_t){ 0 }), -ERANGE, "%s", *text);
 }
 
 Test(units, counts)

@@ -13,6 +13,7 @@
 #include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <uv.h>
@@ -65,11 +66,22 @@ static const char *name_of(const struct keeper *k)
 
 /* ---- tasks ---- */
 
-static void task_run(const struct keeper *k, keep_task fn, const json_t *spec, struct keep_result *result)
+static void end_with_commands(int signal)
+{
+	(void)signal;
+	kill(0, SIGKILL);
+}
+
+/* It ends with the KEEPER, however that ends: nobody would limit its time any more, and the next keeper would run the same beside it. */
+static void task_run(const struct keeper *k, pid_t keeper, keep_task fn, const json_t *spec, struct keep_result *result)
 {
 	sigset_t none;
 
 	setpgid(0, 0);
+	signal(SIGUSR1, end_with_commands);
+	prctl(PR_SET_PDEATHSIG, SIGUSR1);
+	if (getppid() != keeper)
+		_exit(1);
 	close_range(3, ~0u, 0);
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
@@ -81,12 +93,14 @@ static void task_run(const struct keeper *k, keep_task fn, const json_t *spec, s
 /* Without memory or processes nothing can be kept: cfsd starts another of us a second later. */
 static void task_start(const struct keeper *k, struct task *t, keep_task fn, const json_t *spec)
 {
+	pid_t self = getpid();
+
 	t->result = mmap(NULL, sizeof(*t->result), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (t->result != MAP_FAILED)
 		t->result->status = -ETIMEDOUT;
 	t->pid = t->result == MAP_FAILED ? -1 : fork();
 	if (t->pid == 0)
-		task_run(k, fn, spec, t->result);
+		task_run(k, self, fn, spec, t->result);
 	if (t->pid < 0) {
 		log_error("shared", "%s: no process can be started: %s", name_of(k), strerror(errno));
 		exit(1);

@@ -107,6 +107,9 @@ step "a command that hangs holds up nothing"
 ON_LIMIT=2 share slow bind:/mnt --before 'sleep 999' || true
 status_has "slow on node2: not mounted yet" || fail "it is not shown"
 ON_LIMIT=3 on node2 sh -c 'ls /cluster && echo x >/cluster/x && cat /cluster/new/data/file'
+hanging=$(on node2 pgrep -f '^sleep 999')
+on node2 sh -c 'kill -KILL $(ps -o ppid= -p "$(ps -o pgid= -p "$0" | xargs)")' "$hanging"
+eventually 10 "the command ends with its cfs-shared" on node2 test ! -e "/proc/$hanging"
 on node1 cfs fs destroy slow
 
 step "destroyed, also where no cfsd ran, and its files stay"

@@ -43,7 +43,7 @@ struct channel {
 	void *watcher_ctx;
 	uint64_t processing;  /* unique of the request libfuse has in hand; 0: none */
 	uint64_t init_unique; /* of an INIT whose reply is to be amended; 0: none */
-	uint64_t init_flags;  /* what it offers that libfuse does not know, and we want */
+	uint64_t init_flags;  /* what it offers that we want, and libfuse would not ask for */
 	uint32_t opcode;      /* of the request in hand */
 	bool expires_names;
 	bool is_gone;
@@ -66,8 +66,8 @@ void channel_negotiate(struct fuse_conn_info *conn, uint32_t max_io)
 	conn->want &= ~(unsigned int)(FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_SPLICE_READ |
 				      FUSE_CAP_SPLICE_WRITE | FUSE_CAP_SPLICE_MOVE | FUSE_CAP_WRITEBACK_CACHE |
 				      FUSE_CAP_EXPLICIT_INVAL_DATA);
-	conn->want |= conn->capable & (FUSE_CAP_ASYNC_READ | FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_PARALLEL_DIROPS |
-				       FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_ASYNC_DIO);
+	conn->want |= conn->capable & (FUSE_CAP_ASYNC_READ | FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_READDIRPLUS |
+				       FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_ASYNC_DIO);
 	conn->max_write = max_io;
 	conn->max_readahead = max_io;
 	conn->max_background = BACKGROUND_MAX;
@@ -83,7 +83,7 @@ static void note_init(struct channel *ch, const void *buf, size_t len)
 	struct channel_init *kept = ch->conf.init;
 
 	ch->init_unique = in->unique;
-	ch->init_flags = init->flags & FUSE_HANDLE_KILLPRIV_V2;
+	ch->init_flags = init->flags & (FUSE_HANDLE_KILLPRIV_V2 | FUSE_PARALLEL_DIROPS);
 	if (init->flags & FUSE_INIT_EXT)
 		ch->init_flags |= (uint64_t)init->flags2 << 32 & FUSE_DIRECT_IO_ALLOW_MMAP;
 	if (init->flags & FUSE_INIT_EXT && (uint64_t)init->flags2 << 32 & FUSE_HAS_EXPIRE_ONLY)
@@ -113,7 +113,8 @@ static ssize_t io_read(int fd, void *buf, size_t len, void *userdata)
 
 /*
  * libfuse 3.14 does not know FUSE_HANDLE_KILLPRIV_V2, without which the kernel asks for security.capability at every
- * write, nor that files of direct I/O (those open for appending) can be mapped.
+ * write, nor that files of direct I/O (those open for appending) can be mapped. And 3.14.0 does not hand
+ * FUSE_PARALLEL_DIROPS on, without which look-ups in one directory wait for each other, and cannot be killed meanwhile.
  */
 static void amend_init(const struct channel *ch, struct fuse_init_out *init)
 {

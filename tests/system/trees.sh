@@ -149,6 +149,9 @@ as_nobody node2 ls /cluster/late &
 waiting=$!
 on node2 sh -c "ls -l /cluster && touch /cluster/beside $home/beside"
 kill -0 $waiting || fail "it was listed without a server"
+# Root is let in by a guess, and waits in the look-up itself. The second one there must not wait behind the first, where no signal reaches.
+on node3 sh -c 'cat /cluster/late/one & first=$!; cat /cluster/late/two & second=$!; sleep 8
+	ps -o wchan:30= -p $first,$second; kill -KILL $first $second' | sort -u | xargs | grep -x request_wait_answer || fail "two look-ups in one directory wait for each other"
 for n in node1 node2 node3; do on $n rm /var/lib/cfs/fs/4; done
 wait $waiting
 wait

@@ -74,7 +74,7 @@ static void getattr_done(struct request *rq, int status, const void *rep_)
 		return;
 	}
 	/* Somebody works in it, or has it open: it is there, without a name and empty. */
-	if (status == -ESTALE && vnode_removed_dir(rq->t->vnodes, rq->ino, &removed)) {
+	if (status == -ESTALE && !client_is_gone(rq->t->client) && vnode_removed_dir(rq->t->vnodes, rq->ino, &removed)) {
 		reply_attr(rq, &removed);
 		return;
 	}

@@ -175,8 +175,8 @@ static void piece_done(struct request *rq, int status, const void *rep_)
 	const struct msg_readdir_rep *rep = rep_;
 	struct dirh *d = rq->handle;
 
-	/* A directory that was removed while open has no entries, readdir(3). */
-	if (status == -ENOENT || status == -ESTALE) {
+	/* A directory that was removed while open has no entries, readdir(3). One of a destroyed filesystem must not pass for empty. */
+	if (status == -ENOENT || (status == -ESTALE && !client_is_gone(rq->t->client))) {
 		d->eof = true;
 		d->tokens = false;
 		status = 0;

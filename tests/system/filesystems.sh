@@ -99,11 +99,15 @@ on_terminal no cfs fs destroy inner && fail "it did not ask"
 on_terminal inner cfs fs destroy inner
 on node2 sh -c 'cd /cluster/c; exec 3>f; until [ -e /run/gone ]; do sleep 0.1; done; ! /bin/echo x >&3' 2>&1 | grep -q "Stale file handle" &
 user=$!
-eventually 10 "it is in use" on node1 test -e /cluster/c/f
+on node3 sh -c 'mkdir /cluster/c/dir; cd /cluster/c/dir; touch g; until [ -e /run/gone ]; do sleep 0.1; done; ! ls && ! stat .' &
+inside=$!
+eventually 10 "it is in use" on node1 test -e /cluster/c/f -a -e /cluster/c/dir/g
 must_fail "is not empty" fs destroy d
 fs destroy d --force
 on node2 touch /run/gone
+on node3 touch /run/gone
 wait $user || fail "who used it was not told"
+wait $inside || fail "its directory looks empty, which a backup would believe"
 for n in node1 node2; do must_be "what $n finds" "$(on $n ls /cluster | xargs)" "a b"; done
 on node2 cfs sync
 fs create d --at /cluster/c --on node2

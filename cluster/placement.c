@@ -142,7 +142,13 @@ static uint32_t pick_successor(const struct placement *p, const struct config_fs
 	return best;
 }
 
-/* A stale copy is worth nothing as long as the server's is good. */
+/* It is in sync, or will be again by itself. */
+static bool is_worth_keeping(const struct placement *p, const struct config_fs *fs, uint32_t node)
+{
+	return config_fs_in_sync(fs, node) || (is_up(p, node) && !config_node_by_id(p->c, node)->disk_full);
+}
+
+/* Any other copy is worth nothing as long as the server's is good. */
 static uint32_t pick_leaver(const struct placement *p, const struct config_fs *fs)
 {
 	bool enough = nr_staying(p, fs, true) >= placement_due(p, fs);
@@ -150,7 +156,7 @@ static uint32_t pick_leaver(const struct placement *p, const struct config_fs *f
 	for (size_t i = 0; i < fs->nr_members; i++) {
 		uint32_t id = fs->members[i];
 
-		if (id != fs->server && !stays(p, fs, id) && (config_fs_in_sync(fs, id) ? enough : is_good(p, fs, fs->server)))
+		if (id != fs->server && !stays(p, fs, id) && (is_worth_keeping(p, fs, id) ? enough : is_good(p, fs, fs->server)))
 			return id;
 	}
 	return 0;

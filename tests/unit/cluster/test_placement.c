@@ -393,3 +393,18 @@ Test(balance, steady_loads_come_to_rest)
 		}
 	}
 }
+
+/* A busy node drops out of sync for moments. A drain must not take that moment for leaving the filesystem with one copy. */
+Test(placement, a_copy_that_can_catch_up_stays_while_the_others_are_too_few)
+{
+	_cleanup_config_ struct config *c = make(3, 1, 3);
+
+	c->nodes[2].state = NODE_DOWN;
+	cr_assert_eq(APPLY(c, fs_change, 1, c->fs[0].epoch, 1, { 1, { 1 } }), 0);
+	cr_assert_eq(APPLY(c, node_set_use, 2, NODE_DRAINED), 0);
+	settle(c);
+	cr_assert_eq(members(c, 1), 123);
+	c->nodes[2].state = NODE_UP;
+	settle(c);
+	cr_assert_eq(members(c, 1), 13);
+}

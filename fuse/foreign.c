@@ -26,11 +26,6 @@ bool foreign_is_fs(const struct mount *m, uint32_t fs)
 	return config_shared_by_fs(confwatch_config(m->watch), fs);
 }
 
-fuse_ino_t foreign_ino(uint32_t fs)
-{
-	return junction_st_ino(fs, 0);
-}
-
 uint32_t foreign_fs_of(const struct mount *m, fuse_ino_t ino)
 {
 	const struct config *c = confwatch_config(m->watch);

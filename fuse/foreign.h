@@ -10,8 +10,14 @@
 #include "fuse/mount.h"
 
 bool foreign_is_fs(const struct mount *m, uint32_t fs);
-/* The kernel's number for such a junction, which no tree has; and back, or 0. */
-fuse_ino_t foreign_ino(uint32_t fs);
+
+/* The kernel's number for such a junction, which no tree has. */
+static inline fuse_ino_t foreign_ino(uint32_t fs)
+{
+	return junction_st_ino(fs, 0);
+}
+
+/* The other way round; 0: INO is no such junction. */
 uint32_t foreign_fs_of(const struct mount *m, fuse_ino_t ino);
 /*
  * Waits for some seconds until the place is there, and answers ESTALE: the kernel then walks the path once more, and so into the

@@ -191,17 +191,6 @@ static int open_session(struct fstree *t)
 	return client_new(&conf, &t->client);
 }
 
-int fstree_give_ino(struct fstree *t, uint64_t ino)
-{
-	uint64_t *highest = &kept_head(t->m->kept)->highest[junction_tag(t->fs)];
-
-	if (t->floor + ino > JUNCTION_INO_MAX)
-		return -EOVERFLOW;
-	if (*highest < t->floor + ino)
-		*highest = t->floor + ino;
-	return 0;
-}
-
 static int higher_first(const struct fstree *a, const struct fstree *b)
 {
 	return a->floor > b->floor ? -1 : 1;

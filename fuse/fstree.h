@@ -3,6 +3,8 @@
 #ifndef CFS_FUSE_FSTREE_H
 #define CFS_FUSE_FSTREE_H
 
+#include <errno.h>
+
 #include "cluster/filelock.h"
 #include "common/recent.h"
 #include "common/share.h"
@@ -115,7 +117,16 @@ static inline fuse_ino_t fstree_fuse_ino(const struct fstree *t, uint64_t ino)
 }
 
 /* The kernel is about to be given INO. 0, or -EOVERFLOW: the filesystems that have had this tag have used its numbers up. */
-int fstree_give_ino(struct fstree *t, uint64_t ino);
+static inline int fstree_give_ino(struct fstree *t, uint64_t ino)
+{
+	uint64_t *highest = &kept_head(t->m->kept)->highest[junction_tag(t->fs)];
+
+	if (t->floor + ino > JUNCTION_INO_MAX)
+		return -EOVERFLOW;
+	if (*highest < t->floor + ino)
+		*highest = t->floor + ino;
+	return 0;
+}
 
 /* The kernel gets t->root though no server stands for it. */
 static inline void fstree_note_guess(struct fstree *t)

@@ -103,34 +103,35 @@ void source_begin(struct source *s)
 
 /* ---- the dump ---- */
 
-static void syncfs_of(int dir, const char *name)
+/*
+ * NAME is a link of map_files, whose mode says whether the file was opened for writing. syncfs(2) would also wait for all disks, and take
+ * the news of a loss from who asks next.
+ */
+static void write_back(int dir, const char *name, const struct plan_devs *cfs)
 {
-	_cleanup_close_ int fd = openat(dir, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	_cleanup_close_ int fd = -1;
+	struct stat st;
 
+	if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) || !(st.st_mode & S_IWUSR) || fstatat(dir, name, &st, 0) || !plan_devs_has(cfs, st.st_dev))
+		return;
+	fd = openat(dir, name, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	if (fd >= 0)
-		syncfs(fd);
+		sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
 }
 
 /* Dirty pages of shared mappings go to the mount. */
 static void sync_files(const struct source *s, const struct plan_devs *cfs)
 {
-	uint64_t done = 0;
-
 	for (size_t i = 0; i < s->tree.nr && cfs->nr; i++) {
 		char path[64];
 		struct dirent *e;
-		struct stat st;
 		DIR *d;
 
 		snprintf(path, sizeof(path), "/proc/%d/map_files", s->tree.procs[i].pid);
 		d = opendir(path);
-		while (d && (e = readdir(d))) {
-			if (e->d_name[0] == '.' || fstatat(dirfd(d), e->d_name, &st, 0) || st.st_dev == done ||
-			    !plan_devs_has(cfs, st.st_dev))
-				continue;
-			done = st.st_dev;
-			syncfs_of(dirfd(d), e->d_name);
-		}
+		while (d && (e = readdir(d)))
+			if (e->d_name[0] != '.')
+				write_back(dirfd(d), e->d_name, cfs);
 		if (d)
 			closedir(d);
 	}

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* cfs sync: what syncfs(2) would do, if the kernel told a FUSE daemon of it. */
+/* cfs sync: what syncfs(2) does, also where the kernel does not tell the mount of that. */
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -27,7 +27,7 @@ static const char *reason(int error)
 	case EOPNOTSUPP:
 		return "the cluster's files are not mounted there: see mount.fuse.cfs(8)";
 	case EIO:
-		return "changes were lost since the last cfs sync, or could not be written: see cfs status and the log of the mount";
+		return "changes were lost since the last sync, or could not be written: see cfs status and the log of the mount";
 	default:
 		return strerror(error);
 	}
@@ -39,7 +39,7 @@ int cmd_sync(int argc, char **argv)
 
 	cli_parse(argc, argv, NULL, parse, "[PATH]",
 		  "Returns when all that was changed through this machine's mount of the cluster is on the disks of all copies.\v"
-		  "PATH is any file of the mount [" MOUNT_POINT "]. sync(1) does not do this, for the kernel does not tell the mount of it.",
+		  "PATH is any file of the mount [" MOUNT_POINT "]. On most kernels sync(1) does this only if the mount has the option syncfs.",
 		  &path);
 	if (getxattr(path, BARRIER_SYNC_XATTR, NULL, 0) == 0)
 		return 0;

@@ -13,6 +13,7 @@
 
 #include "cluster/state_dir.h"
 #include "common/cleanup.h"
+#include "common/mounts.h"
 
 static int set_immutable(bool on)
 {
@@ -57,7 +58,7 @@ bool cli_is_mounted(const char *verb)
 	bool found = false;
 
 	while (f && !found && (m = getmntent(f)))
-		found = !strcmp(m->mnt_type, "fuse.cfs") && strcmp(m->mnt_fsname, "cfs-proc");
+		found = mounts_is_type(m->mnt_type, "fuse.cfs") && strcmp(m->mnt_fsname, "cfs-proc");
 	if (found)
 		fprintf(stderr, "cfs %s: the cluster's files are mounted on %s, and could not be reached any more: umount %s first\n",
 			verb, m->mnt_dir, m->mnt_dir);

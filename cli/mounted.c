@@ -11,6 +11,7 @@
 
 #include "cluster/junction.h"
 #include "common/cleanup.h"
+#include "common/mounts.h"
 
 int mounted_fs(const char *path, char ret_fs[CONFIG_NAME_MAX])
 {
@@ -31,7 +32,7 @@ static int find_mount(const char *fs, const char *below, char *ret_dir, size_t s
 	int r = -ENODEV;
 
 	while (r < 0 && f && (m = getmntent(f))) {
-		if (strcmp(m->mnt_type, "fuse.cfs"))
+		if (!mounts_is_type(m->mnt_type, "fuse.cfs"))
 			continue;
 		if (fs ? mounted_fs(m->mnt_dir, name) == 0 && !strcmp(name, fs) : !strcmp(m->mnt_fsname, "cfs-proc"))
 			r = (size_t)snprintf(ret_dir, size, "%s%s", m->mnt_dir, below) < size ? 0 : -ENAMETOOLONG;

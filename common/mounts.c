@@ -105,6 +105,13 @@ const struct mounts_entry *mounts_at(const struct mounts *m, const char *dir)
 	return NULL;
 }
 
+bool mounts_is_type(const char *seen, const char *type)
+{
+	if (!strncmp(seen, "fuseblk.", 8) && !strncmp(type, "fuse.", 5))
+		return !strcmp(seen + 8, type + 5);
+	return !strcmp(seen, type);
+}
+
 bool mounts_has_option(const char *list, const char *word)
 {
 	size_t len = strlen(word);

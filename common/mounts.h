@@ -31,6 +31,8 @@ void mounts_release(struct mounts *m);
 const struct mounts_entry *mounts_by_id(const struct mounts *m, int id);
 /* The last one that was mounted on DIR, or NULL. */
 const struct mounts_entry *mounts_at(const struct mounts *m, const char *dir);
+/* Whether the type SEEN in a mount table is TYPE. A "fuse.NAME" that is mounted on a block device is shown as "fuseblk.NAME". */
+bool mounts_is_type(const char *seen, const char *type);
 /* Whether WORD is one of a LIST with commas. */
 bool mounts_has_option(const char *list, const char *word);
 

@@ -13,12 +13,14 @@
 #include <unistd.h>
 
 #include "common/log.h"
+#include "common/mounts.h"
+#include "fuse/blkdev.h"
 
 #define RUN_DIR "/run/cfs"
 #define PROC_DIR RUN_DIR "/proc"
 #define SAME_NAME_MAX 100 /* mounts on the same directory, in different mount namespaces or on each other */
 
-int attach_fs(const char *source, const char *dir, unsigned long flags, int *ret_fd)
+int attach_fs(const char *source, const char *dir, unsigned long flags, int device, int *ret_fd)
 {
 	int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC | O_NONBLOCK), r;
 	char options[128];
@@ -26,8 +28,11 @@ int attach_fs(const char *source, const char *dir, unsigned long flags, int *ret
 	if (fd < 0)
 		return -errno;
 	snprintf(options, sizeof(options), "fd=%d,rootmode=40000,user_id=0,group_id=0,default_permissions,allow_other", fd);
-	if (mount(source, dir, "fuse.cfs", flags, options) < 0) {
-		r = -errno;
+	if (device >= 0)
+		r = blkdev_mount(device, source, dir, flags, options);
+	else
+		r = mount(source, dir, "fuse.cfs", flags, options) < 0 ? -errno : 0;
+	if (r < 0) {
 		close(fd);
 		return r;
 	}
@@ -43,7 +48,7 @@ bool attach_is_mounted(const char *dir)
 
 	while (f && (m = getmntent(f)))
 		if (!strcmp(m->mnt_dir, dir))
-			found = !strcmp(m->mnt_type, "fuse.cfs");
+			found = mounts_is_type(m->mnt_type, "fuse.cfs");
 	if (f)
 		endmntent(f);
 	return found;
@@ -85,7 +90,7 @@ int attach_proc(const char *dir, char *path, size_t len, int *ret_fd)
 		r = make_place(path);
 	}
 	if (r == 0)
-		r = attach_fs("cfs-proc", path, MS_NOSUID | MS_NODEV | MS_NOEXEC, ret_fd);
+		r = attach_fs("cfs-proc", path, MS_NOSUID | MS_NODEV | MS_NOEXEC, -1, ret_fd);
 	return r;
 }
 

@@ -11,8 +11,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Both return 0 and the descriptor, non-blocking and closed on exec, or -errno. FLAGS: MS_*. */
-int attach_fs(const char *source, const char *dir, unsigned long flags, int *ret_fd);
+/* Both return 0 and the descriptor, non-blocking and closed on exec, or -errno. FLAGS: MS_*. DEVICE is one of blkdev.h, or -1. */
+int attach_fs(const char *source, const char *dir, unsigned long flags, int device, int *ret_fd);
 /* PATH (LEN bytes) is set to where it is, a directory made for it. */
 int attach_proc(const char *dir, char *path, size_t len, int *ret_fd);
 /* Takes the second away again. */

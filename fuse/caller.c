@@ -158,6 +158,14 @@ int caller_argument(uint32_t thread, unsigned int nr, unsigned long *ret_value)
 	return 0;
 }
 
+bool caller_is_in(uint32_t thread, long number)
+{
+	char text[256];
+	long found;
+
+	return !caller_read(thread, "syscall", text, sizeof(text)) && sscanf(text, "%ld", &found) == 1 && found == number;
+}
+
 uint64_t caller_writes(uint32_t thread)
 {
 	char text[256];

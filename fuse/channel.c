@@ -29,6 +29,9 @@
 #ifndef FUSE_HAS_EXPIRE_ONLY
 #define FUSE_HAS_EXPIRE_ONLY (UINT64_C(1) << 35)
 #endif
+#ifndef FUSE_HAS_SYNCFS
+#define FUSE_HAS_SYNCFS (UINT64_C(1) << 43)
+#endif
 #ifndef FUSE_NOTIFY_RESEND_CODE
 #define FUSE_NOTIFY_RESEND_CODE 7 /* FUSE_NOTIFY_RESEND, newer than our headers */
 #endif
@@ -45,6 +48,7 @@ struct channel {
 	uint64_t init_unique; /* of an INIT whose reply is to be amended; 0: none */
 	uint64_t init_flags;  /* what it offers that we want, and libfuse would not ask for */
 	uint32_t opcode;      /* of the request in hand */
+	bool syncs_all;	      /* It has come as FUSE_SYNCFS. */
 	bool expires_names;
 	bool is_gone;
 	bool replay; /* the next thing read is the kernel's first request, from memory */
@@ -85,7 +89,7 @@ static void note_init(struct channel *ch, const void *buf, size_t len)
 	ch->init_unique = in->unique;
 	ch->init_flags = init->flags & (FUSE_HANDLE_KILLPRIV_V2 | FUSE_PARALLEL_DIROPS);
 	if (init->flags & FUSE_INIT_EXT)
-		ch->init_flags |= (uint64_t)init->flags2 << 32 & FUSE_DIRECT_IO_ALLOW_MMAP;
+		ch->init_flags |= (uint64_t)init->flags2 << 32 & (FUSE_DIRECT_IO_ALLOW_MMAP | FUSE_HAS_SYNCFS);
 	if (init->flags & FUSE_INIT_EXT && (uint64_t)init->flags2 << 32 & FUSE_HAS_EXPIRE_ONLY)
 		ch->expires_names = !fault_hit(FAULT_kernel_expires);
 	if (!kept || kept->len || len > sizeof(kept->bytes))
@@ -94,9 +98,18 @@ static void note_init(struct channel *ch, const void *buf, size_t len)
 	__atomic_store_n(&kept->len, (uint32_t)len, __ATOMIC_RELEASE);
 }
 
+/* libfuse would refuse FUSE_SYNCFS, and the kernel would never ask again. That of a directory has the same answer. Returns the new length. */
+static ssize_t make_fsyncdir(struct fuse_in_header *in)
+{
+	in->opcode = FUSE_FSYNCDIR;
+	in->len = sizeof(*in) + sizeof(struct fuse_fsync_in);
+	memset(in + 1, 0, sizeof(struct fuse_fsync_in));
+	return in->len;
+}
+
 static ssize_t io_read(int fd, void *buf, size_t len, void *userdata)
 {
-	const struct fuse_in_header *in = buf;
+	struct fuse_in_header *in = buf;
 	struct channel *ch = channel_of(userdata);
 	ssize_t n;
 
@@ -108,12 +121,13 @@ static ssize_t io_read(int fd, void *buf, size_t len, void *userdata)
 	}
 	if (n >= (ssize_t)(sizeof(*in) + sizeof(struct fuse_init_in)) && in->opcode == FUSE_INIT)
 		note_init(ch, buf, (size_t)n);
-	return n;
+	ch->syncs_all = n >= (ssize_t)sizeof(*in) && in->opcode == FUSE_SYNCFS;
+	return ch->syncs_all ? make_fsyncdir(in) : n;
 }
 
 /*
  * libfuse 3.14 does not know FUSE_HANDLE_KILLPRIV_V2, without which the kernel asks for security.capability at every
- * write, nor that files of direct I/O (those open for appending) can be mapped. And 3.14.0 does not hand
+ * write, nor that files of direct I/O (those open for appending) can be mapped, nor FUSE_HAS_SYNCFS. And 3.14.0 does not hand
  * FUSE_PARALLEL_DIROPS on, without which look-ups in one directory wait for each other, and cannot be killed meanwhile.
  */
 static void amend_init(const struct channel *ch, struct fuse_init_out *init)
@@ -277,6 +291,11 @@ void *channel_keep_data(struct channel *ch, const void *data, size_t size, const
 		*ret_data = own;
 	}
 	return own;
+}
+
+bool channel_syncs_all(const struct channel *ch)
+{
+	return ch->syncs_all;
 }
 
 bool channel_maps_direct(const struct channel *ch)

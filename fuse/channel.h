@@ -66,6 +66,8 @@ uint64_t channel_unique(const struct channel *ch);
 void *channel_keep_data(struct channel *ch, const void *data, size_t size, const void **ret_data);
 /* Does the write or setattr being processed have to take suid and sgid away (FUSE_HANDLE_KILLPRIV_V2)? */
 bool channel_kills_priv(const struct channel *ch);
+/* Does the fsyncdir being processed stand for a sync(2) or syncfs(2)? libfuse 3.14 does not know those. */
+bool channel_syncs_all(const struct channel *ch);
 /* Can files of direct I/O be mapped shared (FUSE_DIRECT_IO_ALLOW_MMAP)? */
 bool channel_maps_direct(const struct channel *ch);
 /* Can a name be made to expire without being taken out of the kernel's tree (FUSE_EXPIRE_ONLY)? */

@@ -12,7 +12,7 @@
 
 #include "fuse/cargo.h"
 
-#define FORMAT UINT64_C(0x4346534b00000005) /* "CFSK", 5: to be raised when anything in kept.h changes */
+#define FORMAT UINT64_C(0x4346534b00000006) /* "CFSK", 6: to be raised when anything in kept.h changes */
 
 struct record {
 	uint64_t fs; /* 0: the record is free */

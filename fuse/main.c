@@ -13,6 +13,7 @@
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "cluster/barrier.h"
@@ -20,6 +21,7 @@
 #include "common/daemon.h"
 #include "common/log.h"
 #include "fuse/attach.h"
+#include "fuse/blkdev.h"
 #include "fuse/held.h"
 #include "fuse/kept.h"
 #include "fuse/options.h"
@@ -37,6 +39,7 @@ struct program {
 	const struct config *config;
 	uint32_t alone; /* the id of options.fs */
 	int fs_fd, proc_fd, kept_fd;
+	int device; /* for the option syncfs; else -1 */
 };
 
 /* Who we are and where the cluster is. A message, or NULL. */
@@ -97,6 +100,21 @@ static const char *find_fs(struct program *p, char *text, size_t len)
 	return text;
 }
 
+/* A message, or NULL. */
+static const char *find_device(struct program *p, char *text, size_t len)
+{
+	struct utsname kernel;
+
+	p->device = -1;
+	if (!p->options.syncfs)
+		return NULL;
+	if (uname(&kernel) == 0 && !blkdev_hears_syncfs(kernel.release))
+		snprintf(text, len, "syncfs needs Linux 6.18 or later, and this is %s: mount without it, and use cfs sync", kernel.release);
+	else if ((p->device = blkdev_new()) < 0)
+		snprintf(text, len, "syncfs needs a loop device: %s; try modprobe loop, or mount without it and use cfs sync", strerror(-p->device));
+	return p->device < 0 ? text : NULL;
+}
+
 static int usage(const struct options *o, int r, const char *error)
 {
 	if (r < 0) {
@@ -150,7 +168,7 @@ static int run_daemon(struct program *p, const char *held)
 /* Both mounts or none. */
 static int attach(struct program *p, struct kept_head *head)
 {
-	int r = attach_fs(p->options.source, p->dir, p->options.flags, &p->fs_fd);
+	int r = attach_fs(p->options.source, p->dir, p->options.flags, p->device, &p->fs_fd);
 
 	if (r < 0)
 		return r;
@@ -229,7 +247,7 @@ int main(int argc, char **argv)
 	if (r < 0 || p->options.help || p->options.version)
 		return usage(&p->options, r, text);
 	if ((!held && find_dir(p, text, sizeof(text))) || load_identity(p, text, sizeof(text)) ||
-	    (!held && find_fs(p, text, sizeof(text)))) {
+	    (!held && (find_fs(p, text, sizeof(text)) || find_device(p, text, sizeof(text))))) {
 		fprintf(stderr, "mount.fuse.cfs: %s\n", text);
 		return EXIT_MOUNT;
 	}

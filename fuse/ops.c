@@ -143,6 +143,14 @@ static void ll_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 		fuse_reply_xattr(req, 0);
 }
 
+static void ll_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
+{
+	if (channel_syncs_all(mount_of(req)->channel))
+		settle_op_syncfs(req, ino);
+	else
+		fuse_op_fsync(req, ino, datasync, fi);
+}
+
 static void ll_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, struct fuse_file_info *from_fi, fuse_ino_t ino, off_t off,
 			       struct fuse_file_info *fi, size_t len, int flags)
 {
@@ -202,7 +210,7 @@ const struct fuse_lowlevel_ops ops_table = {
 	.readdir = fuse_op_readdir,
 	.readdirplus = fuse_op_readdirplus,
 	.releasedir = fuse_op_releasedir,
-	.fsyncdir = fuse_op_fsync,
+	.fsyncdir = ll_fsyncdir,
 	.statfs = fuse_op_statfs,
 	.setxattr = fuse_op_setxattr,
 	.getxattr = ll_getxattr,

@@ -15,7 +15,7 @@ struct options {
 	unsigned long flags;	     /* MS_* */
 	uint64_t soft_ms;	     /* 0: hard */
 	uint64_t timeo_ms;	     /* 0: not given. It is soft_ms of a soft mount in the end. */
-	bool ack_copies;
+	bool ack_copies, syncfs;
 	bool foreground, fake, sloppy, help, version;
 };
 

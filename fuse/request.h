@@ -38,6 +38,8 @@ struct request {
 	uint64_t soft_ms; /* how long the call may wait for a server; 0: as all of the mount */
 	uint64_t guesses_at_start, guesses_at_ask; /* GETATTR: the tree's count when it came, and when it last had the notifier ask */
 	int failure; /* of the first of several calls that failed */
+	uint64_t nr_changes; /* a sync of everything: the tree's count when it was asked for */
+	bool is_syncfs;	     /* That is the kernel's, not `cfs sync`. */
 	bool plus;
 	bool believed; /* The notifier asks, or it is a SETATTR. Nothing makes the kernel ignore the reply, or pages.c will doubt the size afterwards. */
 	bool told;     /* the kernel was told the file's size in advance */

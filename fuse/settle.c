@@ -5,9 +5,11 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <utlist.h>
 
 #include "cluster/barrier.h"
+#include "fuse/caller.h"
 #include "fuse/reply.h"
 #include "fuse/ships.h"
 #include "fuse/tenure.h"
@@ -47,7 +49,7 @@ static void on_timer(uv_timer_t *timer)
 
 	for (const struct settle_mark *k = s->marks; k < s->marks + s->nr_marks; k++) {
 		waits |= ships_owe(k->t, k->last_ship);
-		lost |= ships_nr_lost(k->t) != k->nr_lost;
+		lost |= k->t->kept->nr_lost_ships != k->nr_lost;
 	}
 	if (!waits || uv_now(s->m->loop) >= s->until_ms)
 		end(s, waits ? -ETIMEDOUT : lost ? -EIO : 0);
@@ -66,7 +68,7 @@ static int begin(struct mount *m, void (*send)(struct fstree *t), uint32_t ms, v
 		return -ENOMEM;
 	*s = (struct settling){ .m = m, .done = done, .ctx = ctx, .until_ms = uv_now(m->loop) + ms };
 	LL_FOREACH(m->trees, t) {
-		s->marks[s->nr_marks++] = (struct settle_mark){ t, t->kept->last_ship, ships_nr_lost(t) };
+		s->marks[s->nr_marks++] = (struct settle_mark){ t, t->kept->last_ship, t->kept->nr_lost_ships };
 		send(t);
 	}
 	uv_timer_init(m->loop, &s->timer);
@@ -116,38 +118,69 @@ void settle_op_barrier(fuse_req_t req, size_t size)
 		reply_raw_err(req, r);
 }
 
+/* ---- a sync of everything ---- */
+
 static uint64_t nr_losses(const struct fstree *t)
 {
-	return t->kept->nr_losses + ships_nr_lost(t);
+	return t->kept->nr_losses + t->kept->nr_lost_ships;
 }
 
-static void sync_tree(struct request *rq, struct fstree *t);
+/* sync(2) has no result, so a loss that it has met is still to be told to the next one who can hear it. */
+static bool hears_errors(const struct request *rq)
+{
+	return !rq->is_syncfs || caller_is_in(request_thread(rq), SYS_syncfs);
+}
 
-static void tree_synced(struct request *rq, int status, const void *rep)
+/* As with a local disk, it also tells of a loss from before, which no other has told of. */
+static void note_outcome(struct request *rq, int status)
 {
 	struct fstree *t = rq->t;
 
-	(void)rep;
-	if (!status)
-		t->nr_losses_told = nr_losses(t);
-	/* The other trees are synced all the same. */
+	if (!status && t->nr_synced < rq->nr_changes)
+		t->nr_synced = rq->nr_changes;
+	if (!status && t->kept->nr_told != nr_losses(t) && hears_errors(rq))
+		t->kept->nr_told = nr_losses(t);
 	if (!rq->failure && !client_is_gone(t->client))
 		rq->failure = status ? status : nr_losses(t) != rq->off ? -EIO : 0;
-	if (t->next && status != -EINTR)
-		sync_tree(rq, t->next);
-	else if (rq->failure)
+}
+
+static void sync_trees(struct request *rq, struct fstree *t);
+
+/* After a failure the other trees are synced all the same. */
+static void tree_synced(struct request *rq, int status, const void *rep)
+{
+	(void)rep;
+	note_outcome(rq, status);
+	sync_trees(rq, status == -EINTR ? NULL : rq->t->next);
+}
+
+static void sync_trees(struct request *rq, struct fstree *t)
+{
+	for (; t; t = t->next) {
+		request_move(rq, t);
+		rq->off = t->kept->nr_told;
+		rq->nr_changes = t->nr_changes;
+		if (!rq->is_syncfs || t->nr_synced != t->nr_changes) {
+			rq->msg.fsync = (struct msg_fsync_req){ .ino = 0 };
+			request_call(rq, MSG_fsync, tree_synced);
+			return;
+		}
+		note_outcome(rq, 0);
+	}
+	if (rq->failure || rq->is_syncfs)
 		reply_err(rq, rq->failure);
 	else
 		reply_xattr(rq, "", 0, rq->size);
 }
 
-/* As syncfs(2) does, it also tells of a loss from before, which no other has told of. */
-static void sync_tree(struct request *rq, struct fstree *t)
+void settle_op_syncfs(fuse_req_t req, fuse_ino_t ino)
 {
-	request_move(rq, t);
-	rq->off = t->nr_losses_told;
-	rq->msg.fsync = (struct msg_fsync_req){ .ino = 0 };
-	request_call(rq, MSG_fsync, tree_synced);
+	struct request *rq = request_new(req, ino);
+
+	if (!rq)
+		return;
+	rq->is_syncfs = true;
+	sync_trees(rq, rq->t->m->trees);
 }
 
 void settle_op_sync(fuse_req_t req, fuse_ino_t ino, size_t size)
@@ -157,8 +190,7 @@ void settle_op_sync(fuse_req_t req, fuse_ino_t ino, size_t size)
 	if (!rq)
 		return;
 	rq->size = size;
-	rq->failure = 0;
-	sync_tree(rq, rq->t->m->trees);
+	sync_trees(rq, rq->t->m->trees);
 }
 
 void settle_op_ack(fuse_req_t req, fuse_ino_t ino, size_t size)

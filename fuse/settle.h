@@ -12,6 +12,9 @@ int settle_ships(struct mount *m, uint32_t ms, void (*done)(void *ctx, int statu
 /* Those that still wait end with -ESHUTDOWN. */
 void settle_stop(struct mount *m);
 
+/* sync(2) and syncfs(2). The first comes for every mount of the machine, so only trees with changes that are not durable ask their server. */
+void settle_op_syncfs(fuse_req_t req, fuse_ino_t ino);
+
 /* getxattr(2) of the four names. */
 void settle_op_barrier(fuse_req_t req, size_t size);
 void settle_op_sync(fuse_req_t req, fuse_ino_t ino, size_t size);

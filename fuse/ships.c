@@ -38,7 +38,6 @@ struct ships {
 	unsigned nr_loaded;	      /* and so many changes have come in the current wait. */
 	struct ship *under_way;	      /* by their numbers */
 	size_t nr_cargoes;
-	uint64_t nr_lost;
 	uint64_t lost_first, lost_last; /* numbers of the ships that were lost last; 0: none */
 };
 
@@ -73,15 +72,10 @@ static void lose(struct ship *sh, const char *why)
 	for (size_t at = 0; batch_next(sh->packed.keys.p, sh->packed.keys.len, &at, &it) > 0;)
 		if (*(const char *)it.key == META_INODE)
 			note_lost_inode(sh->t, meta_key_inode(it.key, it.klen));
-	s->nr_lost++;
+	sh->t->kept->nr_lost_ships++;
 	if (sh->msg.number > s->lost_last)
 		s->lost_first = sh->msg.number;
 	s->lost_last = UINT64_MAX; /* until the session opens again */
-}
-
-uint64_t ships_nr_lost(const struct fstree *t)
-{
-	return t->ships->nr_lost;
 }
 
 int ships_refuse(struct fstree *t, const struct client_op *op)

@@ -39,8 +39,6 @@ void ships_send_last(struct fstree *t, void (*add)(struct fstree *t));
 
 /* Are there changes in ship NUMBER or an earlier one that the server has not answered? */
 bool ships_owe(const struct fstree *t, uint64_t number);
-/* How many ships with changes this daemon has lost. */
-uint64_t ships_nr_lost(const struct fstree *t);
 
 /* The session is open, and nothing has been sent under it yet. */
 void ships_opened(struct fstree *t, const struct msg_session_open_rep *rep);

@@ -19,6 +19,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "common/mounts.h"
 
 /* criu/include/magic.h, criu/include/file-lock.h */
 #define IMG_COMMON_MAGIC 0x54564319u
@@ -173,7 +174,7 @@ void filelocks_open(struct filelocks_mounts *m, const char *type)
 	struct mntent *e;
 
 	while (f && (e = getmntent(f)) && m->nr < sizeof(m->fds) / sizeof(m->fds[0])) {
-		int fd = strcmp(e->mnt_type, type) ? -1 : open(e->mnt_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+		int fd = mounts_is_type(e->mnt_type, type) ? open(e->mnt_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
 
 		if (fd >= 0)
 			m->fds[m->nr++] = fd;

@@ -9,6 +9,7 @@
 #include <sys/vfs.h>
 
 #include "common/cleanup.h"
+#include "common/mounts.h"
 #include "migrate/plan.h"
 
 #define ZFS_MAGIC 0x2fc12fc1
@@ -20,7 +21,7 @@ static bool is_of_type(const char *line, const char *type)
 	char fstype[128], source[256], options[512];
 	const char *sep = strstr(line, " - ");
 
-	if (!sep || sscanf(sep, " - %127s %255s %511s", fstype, source, options) != 3 || strcmp(fstype, type))
+	if (!sep || sscanf(sep, " - %127s %255s %511s", fstype, source, options) != 3 || !mounts_is_type(fstype, type))
 		return false;
 	return strncmp(type, "fuse", 4) || (strstr(options, "user_id=0,") && strcmp(source, "cfs-proc"));
 }

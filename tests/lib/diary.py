@@ -324,7 +324,7 @@ class Worker:
         return self.version
 
     def sync(self):
-        # One by one: the kernel does not tell a FUSE daemon of syncfs(2).
+        # One by one: the kernel need not tell the mount of syncfs(2).
         files = {file: path for path, file in self.state.names.items()}
         for path in (*files.values(), *BOARDS, *FOLDERS, "."):
             fsync(f"{self.dir}/{path}")

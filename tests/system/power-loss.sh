@@ -101,7 +101,7 @@ print("goes on")'; }
 
 	heard ready
 	write_synced node2 /cluster/synced 'all of it'
-	on node2 sh -c 'mkdir /cluster/d && for i in 1 2 3; do echo $i >/cluster/d/$i; done; sync -f /cluster'
+	on node2 sh -c 'mkdir /cluster/d && for i in 1 2 3; do echo $i >/cluster/d/$i; done; sync /cluster/d/*'
 	on node2 sh -c 'echo two >/cluster/two'
 	on node2 sync -f /var/lib/cfs
 	on node2 sh -c 'echo three >/cluster/three'

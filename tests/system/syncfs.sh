@@ -1,0 +1,94 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# With the option syncfs, syncfs(2) returns when all that the mount has changed is on the disks of all copies, and tells of what was lost.
+# sync(2) is the same request of the kernel, but for all mounts of the machine, so other tests would take part in it.
+. "$(dirname "$0")/../lib/functions.sh"
+requires_lab
+requires_program python3
+requires_program mkfs.ext4
+printf '6.18\n%s\n' "$(uname -r)" | sort -CV || skip "needs Linux 6.18"
+trap lab_cleanup EXIT
+
+nodes=(node1 node2 node3)
+export CFS_LAB_OPTIONS=syncfs
+serves_after() { [[ $(says node1 'all(len(f["in_sync"]) == 3 for f in s["filesystems"]) and f["epoch"] > '"$1") == True ]]; }
+lose_power()
+{
+	local epoch n pids=()
+	epoch=$(says node1 'f["epoch"]')
+	lab lose-power "${nodes[@]}" --seed 0
+	"$@"
+	for n in "${nodes[@]}"; do
+		lab start "$n" &
+		pids+=($!)
+	done
+	for n in "${pids[@]}"; do wait "$n" || fail "a node does not start"; done
+	eventually 60 "all copies are in sync again" serves_after "$epoch"
+}
+write_all() { on node2 sh -ec 'for d; do mkdir $d; for n in 1 10 100 100000; do seq $n >$d/$n; done; done' sh "$@"; }
+has_all() { on node3 sh -ec 'for d; do for n in 1 10 100 100000; do seq $n | cmp - $d/$n; done; done' sh "$@"; }
+daemon_of() { on "$1" pgrep -x mount.fuse.cfs; }
+has_other_daemon() { [[ $(daemon_of "$1" || echo "$2") != "$2" ]]; }
+disk_sequence() { cat "/sys/dev/block/$1/diskseq"; }
+is_detached() { [[ ! -e /sys/dev/block/$1/loop || $(disk_sequence "$1") != "$2" ]]; }	# Another lab may have it by now.
+device_at() { on "$1" findmnt -rno MAJ:MIN "$2"; }
+
+lab up 3 --disk ext4:320m
+on node1 cfs fs create second --at /cluster/second
+eventually 60 "all copies are in sync" serves_after 0
+must_be "the mount" "$(on node2 findmnt -t fuseblk.cfs -no SOURCE /cluster)" cfs
+
+step "what was synced outlives a loss of power, in all filesystems"
+write_all /cluster/a /cluster/second/a
+# The descriptor is opened first, for that needs a server.
+coproc SYNCER { lab exec node2 -- python3 -uc 'import ctypes, os, sys
+fd = os.open("/cluster", os.O_RDONLY)
+for _ in sys.stdin:
+    print(ctypes.CDLL(None).syncfs(fd))'; }
+syncs() { local line; echo >&"${SYNCER[1]}"; read -r -t 20 line <&"${SYNCER[0]}" && [[ $line == 0 ]] || fail "$1"; }
+syncs "syncfs fails"
+lose_power syncs "syncfs waits for a server, though there is nothing to sync"
+has_all /cluster/a /cluster/second/a || fail "syncfs has left something out"
+on node2 sync -f /cluster 2>/dev/null || true
+
+step "so does what an earlier daemon has changed"
+write_all /cluster/b
+old=$(daemon_of node2)
+on node2 kill -KILL "$old"
+eventually 20 "there is another daemon" has_other_daemon node2 "$old"
+on node2 sync -f /cluster
+write_all /cluster/c
+
+step "what was not synced is lost, and syncfs says so once"
+lose_power true
+has_all /cluster/b || fail "syncfs has left out the changes of the earlier daemon"
+! has_all /cluster/c 2>/dev/null || fail "the loss of power has cost nothing, so it shows nothing"
+on node2 ls /cluster/second >/dev/null
+# A remount syncs as sync(2) does: nobody hears the result.
+on node2 python3 -c 'import ctypes; ctypes.CDLL(None).mount(None, b"/cluster", None, 32 | 1, None)'
+on node2 mount -i -o remount,rw /cluster
+must_fail "Input/output error" on node2 sync -f /cluster
+on node2 sync -f /cluster
+must_fail "Input/output error" on node2 sync /cluster	# The directory itself is told, too.
+
+step "such a mount is the cluster's like any other"
+must_fail "already mounted" on node2 mount -t fuse.cfs cfs /cluster
+on node2 cfs fs destroy second --force
+on node2 test ! -e /cluster/second
+on node2 bash -c 'exec </cluster/a/1 &>/cluster/said; echo node3 >/cluster/proc/$$/goto; hostname; cat'
+must_be "what a process says that has moved" "$(on node1 cat /cluster/said)" $'node3\n1'
+must_fail "plain word" on node2 mount -t fuse.cfs -o syncfs /some/where /mnt
+
+step "its device goes with it"
+on node2 sh -ec 'mkdir /run/m; echo "cfs /run/m fuse.cfs syncfs" >/run/fstab; mount -aT /run/fstab; mount -aT /run/fstab'
+device=$(device_at node2 /run/m)
+sequence=$(disk_sequence "$device")
+on node2 umount -c /run/m
+eventually 10 "the loop device is free" is_detached "$device" "$sequence"
+
+step "and with its mount namespace, when all in that are killed"
+device=$(on node2 unshare --mount sh -ec 'mount -t fuse.cfs -o syncfs cfs /run/m; ls /run/m >/dev/null; findmnt -rno MAJ:MIN /run/m')
+sequence=$(disk_sequence "$device")
+on node2 sh -c 'kill -KILL $(pgrep -nx cfs-holder) $(pgrep -nx mount.fuse.cfs)'
+eventually 10 "the loop device is free" is_detached "$device" "$sequence"

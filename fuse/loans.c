@@ -8,9 +8,10 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <uthash.h>
 #include <utlist.h>
 
+#include "common/table.h"
+#include "fuse/walk.h"
 #include "wire/codec.h"
 #include "wire/fileop.h"
 
@@ -25,16 +26,16 @@ enum { TAKEN_MAX = 4 };
 
 /* The loans of one inode. */
 struct account {
-	UT_hash_handle hh;
-	uint64_t ino;
+	struct table_link link; /* by the inode */
 	struct loan *loans;
 	size_t nr_recalled, nr_changing; /* names */
 	uint64_t shut_ms;		 /* from when on the recalled ones shut it */
 };
 
 struct loan {
-	UT_hash_handle hh;
-	struct loan *prev, *next;
+	struct table_link link;	  /* by walk_hash() */
+	struct loan *prev, *next; /* in its account */
+	struct loan *older, *newer; /* of all */
 	struct account *account;
 	struct taker *changer;
 	uint64_t number; /* 0: the kernel cannot be told, the loan has to run out */
@@ -44,13 +45,14 @@ struct loan {
 	bool recalled, contended;
 	uint64_t recalled_ms;
 	uint64_t ticket; /* of the notification that was sent; 0: none */
-	uint64_t ino;	 /* with the name behind it the key */
+	uint64_t ino;
 	char name[];
 };
 
 /* A thread, and what depends on when it takes its reply. */
 struct taker {
-	UT_hash_handle hh;
+	struct table_link link; /* by the thread */
+	struct taker *prev, *next;
 	uint32_t thread, ms;
 	bool answered, first;
 	uint64_t answered_ms, looked_ms, mark;
@@ -61,8 +63,8 @@ struct taker {
 struct loans {
 	struct loans_host host;
 	void *ctx;
+	struct table by_id, accounts, by_thread;
 	struct loan *loans;
-	struct account *accounts;
 	struct taker *takers;
 	struct loans_waiter *waiters;
 	size_t nr_recalled_attrs, nr_recalled_names;
@@ -91,10 +93,7 @@ static void bar(struct loans *l, uint64_t ino, uint64_t ms)
 
 static struct account *account_find(const struct loans *l, uint64_t ino)
 {
-	struct account *a;
-
-	HASH_FIND(hh, l->accounts, &ino, sizeof(ino), a);
-	return a;
+	return table_find(&l->accounts, ino);
 }
 
 static struct account *account_find_or_add(struct loans *l, uint64_t ino)
@@ -103,27 +102,22 @@ static struct account *account_find_or_add(struct loans *l, uint64_t ino)
 
 	if (a || !(a = calloc(1, sizeof(*a))))
 		return a;
-	a->ino = ino;
-	HASH_ADD(hh, l->accounts, ino, sizeof(a->ino), a);
+	table_add(&l->accounts, &a->link, ino);
 	return a;
 }
 
 static struct loan *loan_find(const struct loans *l, uint64_t ino, const char *name)
 {
-	char key[sizeof(ino) + WIRE_NAME_MAX];
-	size_t len = strnlen(name, WIRE_NAME_MAX);
-	struct loan *n;
-
-	memcpy(key, &ino, sizeof(ino));
-	memcpy(key + sizeof(ino), name, len);
-	HASH_FIND(hh, l->loans, key, sizeof(ino) + len, n);
-	return n;
+	TABLE_EACH(&l->by_id, walk_hash(ino, name), struct loan, n)
+		if (n->ino == ino && !strcmp(n->name, name))
+			return n;
+	return NULL;
 }
 
 static struct loan *loan_find_or_add(struct loans *l, const struct loan_id *id)
 {
 	struct loan *n = loan_find(l, id->ino, id->name);
-	size_t len = strnlen(id->name, WIRE_NAME_MAX);
+	size_t len = strlen(id->name);
 
 	if (n || !(n = calloc(1, sizeof(*n) + len + 1)))
 		return n;
@@ -135,7 +129,8 @@ static struct loan *loan_find_or_add(struct loans *l, const struct loan_id *id)
 	n->ino = id->ino;
 	n->number = id->number;
 	memcpy(n->name, id->name, len);
-	HASH_ADD_KEYPTR(hh, l->loans, (char *)n + offsetof(struct loan, ino), sizeof(n->ino) + len, n);
+	table_add(&l->by_id, &n->link, walk_hash(id->ino, id->name));
+	DL_APPEND2(l->loans, n, older, newer);
 	DL_APPEND(n->account->loans, n);
 	return n;
 }
@@ -162,21 +157,19 @@ static void loan_free(struct loans *l, struct loan *n)
 	} else if (n->recalled) {
 		l->nr_recalled_attrs--;
 	}
-	HASH_DEL(l->loans, n);
+	table_remove(&l->by_id, &n->link);
+	DL_DELETE2(l->loans, n, older, newer);
 	DL_DELETE(a->loans, n);
 	free(n);
 	if (a->loans)
 		return;
-	HASH_DEL(l->accounts, a);
+	table_remove(&l->accounts, &a->link);
 	free(a);
 }
 
 static struct taker *taker_find(const struct loans *l, uint32_t thread)
 {
-	struct taker *t;
-
-	HASH_FIND(hh, l->takers, &thread, sizeof(thread), t);
-	return t;
+	return table_find(&l->by_thread, thread);
 }
 
 static struct taker *taker_find_or_add(struct loans *l, uint32_t thread)
@@ -186,7 +179,8 @@ static struct taker *taker_find_or_add(struct loans *l, uint32_t thread)
 	if (t || !thread || !(t = calloc(1, sizeof(*t))))
 		return t;
 	t->thread = thread;
-	HASH_ADD(hh, l->takers, thread, sizeof(t->thread), t);
+	table_add(&l->by_thread, &t->link, thread);
+	DL_APPEND(l->takers, t);
 	return t;
 }
 
@@ -227,7 +221,8 @@ static void taker_free(struct loans *l, struct taker *t)
 	}
 	drop_changer(t->changed[0]);
 	drop_changer(t->changed[1]);
-	HASH_DEL(l->takers, t);
+	table_remove(&l->by_thread, &t->link);
+	DL_DELETE(l->takers, t);
 	free(t);
 }
 
@@ -339,12 +334,12 @@ void loans_turn(struct loans *l)
 	struct taker *t, *next_taker;
 	struct loan *n, *next;
 
-	HASH_ITER(hh, l->takers, t, next_taker)
+	DL_FOREACH_SAFE(l->takers, t, next_taker)
 		look_at(l, t, now);
 	if (!l->nr_recalled_attrs && !l->nr_recalled_names && now < l->sweep_ms)
 		return;
 	l->sweep_ms = now + SWEEP_MS;
-	HASH_ITER(hh, l->loans, n, next)
+	DL_FOREACH_SAFE2(l->loans, n, next, newer)
 		advance(l, n, now);
 }
 
@@ -369,7 +364,7 @@ bool loans_recall(struct loans *l, uint64_t ino, uint32_t tokens)
 		recall(l, n, shut_ms, true);
 		any = true;
 	}
-	for (n = tokens & TOKEN_LISTING ? l->loans : NULL; n; n = n->hh.next) {
+	for (n = tokens & TOKEN_LISTING ? l->loans : NULL; n; n = n->newer) {
 		if (n->listing != ino)
 			continue;
 		recall(l, n, 0, false);
@@ -382,7 +377,7 @@ bool loans_recall(struct loans *l, uint64_t ino, uint32_t tokens)
 
 bool loans_recall_all(struct loans *l, uint64_t after_ms)
 {
-	for (struct loan *n = l->loans; n; n = n->hh.next)
+	for (struct loan *n = l->loans; n; n = n->newer)
 		if (n->nr_takers || n->until_ms > after_ms)
 			recall(l, n, 0, false);
 	loans_turn(l);
@@ -419,7 +414,7 @@ static void pass_on(struct loans *l, const struct loan *from, struct loan *to)
 	raise_to(&to->until_ms, from->until_ms);
 	if (from->recalled)
 		recall(l, to, 0, false);
-	for (struct taker *t = l->takers; t && from->nr_takers; t = t->hh.next) {
+	for (struct taker *t = l->takers; t && from->nr_takers; t = t->next) {
 		if (!taker_has(t, from) || taker_has(t, to) || taker_gets(t, to))
 			continue;
 		to->number = 0;
@@ -550,6 +545,9 @@ struct loans_waiter *loans_free(struct loans *l)
 		taker_free(l, l->takers);
 	while (l->loans)
 		loan_free(l, l->loans);
+	table_release(&l->by_id);
+	table_release(&l->accounts);
+	table_release(&l->by_thread);
 	free(l);
 	return waiters;
 }

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <utlist.h>
 
 #include "fs/dentry.h"
 #include "fs/inode.h"
@@ -42,7 +43,8 @@ struct meta_iter {
 
 struct owned {
 	uint64_t tenure;
-	struct owned_inode *inodes;
+	struct table by_number;
+	struct owned_inode *inodes; /* the oldest first */
 	size_t bytes;
 	struct fs_view view;
 	uint64_t end_ino; /* of the numbers that view.counters goes through */
@@ -60,10 +62,15 @@ static int compare(const struct owned_key *k, const void *key, size_t klen)
 	return r ? r : (k->klen > klen) - (k->klen < klen);
 }
 
-/* Where the key is or would be. */
+static bool is_name(const void *key)
+{
+	return *(const char *)key == META_DENTRY;
+}
+
+/* Where the key is or would be. Every step is likely to miss the processor's cache, so a directory's own keys are not sought among its names. */
 static size_t place_of(const struct owned_inode *in, const void *key, size_t klen)
 {
-	size_t lo = 0, hi = in->nr_keys;
+	size_t lo = is_name(key) ? 0 : in->nr_names, hi = is_name(key) ? in->nr_names : in->nr_keys;
 
 	while (lo < hi) {
 		size_t mid = (lo + hi) / 2;
@@ -85,11 +92,6 @@ static struct owned_key *key_at(const struct owned_inode *in, size_t at, const v
 static bool is_known_before(const struct owned_inode *in, size_t at)
 {
 	return at ? in->keys[at - 1]->next_known : in->first_known;
-}
-
-static bool is_name(const void *key)
-{
-	return *(const char *)key == META_DENTRY;
 }
 
 static size_t size_of(const struct owned_key *k)
@@ -114,6 +116,7 @@ static int make_place(struct owned_inode *in, size_t at)
 
 static void drop_key(struct owned *o, struct owned_inode *in, size_t at)
 {
+	in->nr_names -= at < in->nr_names;
 	o->bytes -= size_of(in->keys[at]);
 	free(in->keys[at]);
 	memmove(in->keys + at, in->keys + at + 1, (--in->nr_keys - at) * sizeof(*in->keys));
@@ -136,6 +139,7 @@ static int set_key(struct owned *o, struct owned_inode *in, const struct batch_i
 		free(k);
 		return -ENOMEM;
 	}
+	in->nr_names += !old && is_name(it->key);
 	o->bytes -= old ? size_of(old) : 0;
 	if (k != old)
 		free(old);
@@ -157,15 +161,12 @@ static bool has_key(const struct owned_inode *in, const struct meta_key *k)
 
 struct owned_inode *owned_find(const struct owned *o, uint64_t ino)
 {
-	struct owned_inode *in;
-
-	HASH_FIND(hh, o->inodes, &ino, sizeof(ino), in);
-	return in;
+	return table_find(&o->by_number, ino);
 }
 
 struct owned_inode *owned_next(const struct owned *o, const struct owned_inode *in)
 {
-	return in ? in->hh.next : o->inodes;
+	return in ? in->next : o->inodes;
 }
 
 static struct owned_inode *find_or_add(struct owned *o, uint64_t ino, bool names_known)
@@ -176,7 +177,8 @@ static struct owned_inode *find_or_add(struct owned *o, uint64_t ino, bool names
 		return in;
 	in->ino = ino;
 	in->first_known = names_known;
-	HASH_ADD(hh, o->inodes, ino, sizeof(in->ino), in);
+	table_add(&o->by_number, &in->link, ino);
+	DL_APPEND(o->inodes, in);
 	return in;
 }
 
@@ -184,7 +186,8 @@ void owned_give_back(struct owned *o, struct owned_inode *in)
 {
 	while (in->nr_keys)
 		drop_key(o, in, in->nr_keys - 1);
-	HASH_DEL(o->inodes, in);
+	table_remove(&o->by_number, &in->link);
+	DL_DELETE(o->inodes, in);
 	free(in->keys);
 	free(in);
 }
@@ -196,7 +199,7 @@ bool owned_is_orphan(const struct owned_inode *in)
 
 bool owned_is_full(const struct owned *o)
 {
-	return HASH_COUNT(o->inodes) >= INODES_MAX || o->bytes >= BYTES_MAX || o->nr_credits == CREDITS_MAX;
+	return o->by_number.nr >= INODES_MAX || o->bytes >= BYTES_MAX || o->nr_credits == CREDITS_MAX;
 }
 
 uint64_t owned_child(struct owned *o, uint64_t dir, const char *name)
@@ -410,7 +413,7 @@ static int learn_stretch(struct owned *o, struct owned_inode *dir, const struct 
 
 	dir->first_known |= rep->from_start;
 	dir->nr_changes = 0;
-	for (size_t at = place_of(dir, first->b, first->len); !r && at < dir->nr_keys && is_name(dir->keys[at]->bytes); at++) {
+	for (size_t at = place_of(dir, first->b, first->len); !r && at < dir->nr_names; at++) {
 		if (!rep->to_end && compare(dir->keys[at], last->key, last->klen) >= 0)
 			break;
 		dir->keys[at]->next_known = true;
@@ -552,6 +555,8 @@ struct owned *owned_free_some(struct owned *o, size_t n)
 			return o;
 		owned_give_back(o, o->inodes);
 	}
+	if (o)
+		table_release(&o->by_number);
 	free(o);
 	return NULL;
 }

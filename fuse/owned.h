@@ -9,13 +9,14 @@
 #ifndef CFS_FUSE_OWNED_H
 #define CFS_FUSE_OWNED_H
 
-#include <uthash.h>
-
+#include "common/table.h"
 #include "fs/op.h"
 
 struct owned;
 
 struct owned_inode {
+	struct table_link link; /* first */
+	struct owned_inode *prev, *next;
 	uint64_t ino;
 	uint32_t granted;   /* tokens that the mount has given its cache, and the server does not know of */
 	bool held;	    /* it is open here, and the server does not know that either */
@@ -25,8 +26,8 @@ struct owned_inode {
 
 	struct owned_key **keys; /* in their order */
 	size_t nr_keys, cap_keys;
+	size_t nr_names; /* So many of the keys are names, the first ones. */
 	bool first_known; /* no name comes before the first that is here */
-	UT_hash_handle hh;
 };
 
 struct owned_lack {

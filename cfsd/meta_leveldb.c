@@ -57,6 +57,7 @@ struct meta_leveldb {
 	leveldb_writeoptions_t *write;
 	char *path;
 	int dir;
+	DIR *listing; /* of `dir`, which it closes. Only rounds of `syncs` read it. */
 	size_t write_buffer;
 	uint64_t boot;
 	atomic_int failed;     /* -errno of the first write that did */
@@ -149,13 +150,13 @@ static int sync_log(struct meta_leveldb *m, struct ldb_place *log)
 }
 
 /* Those that LevelDB has finished with matter until they have become tables. */
-static int sync_logs_before(struct meta_leveldb *m, DIR *d, uint64_t from, uint64_t newest)
+static int sync_logs_before(struct meta_leveldb *m, uint64_t from, uint64_t newest)
 {
 	const struct dirent *e;
 	int r = 0;
 
-	rewinddir(d);
-	while (!r && (e = readdir(d))) {
+	rewinddir(m->listing);
+	while (!r && (e = readdir(m->listing))) {
 		struct ldb_place older = { .log = ldb_log_number(e->d_name) };
 
 		if (older.log && older.log < newest && older.log >= from)
@@ -166,16 +167,17 @@ static int sync_logs_before(struct meta_leveldb *m, DIR *d, uint64_t from, uint6
 }
 
 /* Moves *DURABLE on to the end of the newest log. */
-static int sync_logs_in(struct meta_leveldb *m, DIR *d, struct ldb_place *durable)
+static int sync_to_end(struct meta_leveldb *m, struct ldb_place *durable)
 {
 	uint64_t from = durable->log;
 	const struct dirent *e;
 	int r;
 
-	while ((e = readdir(d)))
+	rewinddir(m->listing);
+	while ((e = readdir(m->listing)))
 		if (ldb_log_number(e->d_name) > durable->log)
 			*durable = (struct ldb_place){ .log = ldb_log_number(e->d_name) };
-	r = durable->log > from ? sync_logs_before(m, d, from, durable->log) : 0;
+	r = durable->log > from ? sync_logs_before(m, from, durable->log) : 0;
 	return r < 0 ? r : sync_log(m, durable);
 }
 
@@ -189,18 +191,11 @@ static int sync_logs(void *ctx)
 {
 	struct meta_leveldb *m = ctx;
 	struct ldb_place durable = m->durable;
-	int r = atomic_load(&m->failed), fd;
-	DIR *d;
+	int r = atomic_load(&m->failed);
 
 	if (r < 0)
 		return r;
-	fd = openat(m->dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	d = fd < 0 ? NULL : fdopendir(fd);
-	r = d ? sync_logs_in(m, d, &durable) : -errno;
-	if (d)
-		closedir(d);
-	else if (fd >= 0)
-		close(fd);
+	r = sync_to_end(m, &durable);
 	if (r < 0) {
 		log_error("meta", "%s: syncing the logs: %s", m->path, strerror(-r));
 		return r;
@@ -314,7 +309,9 @@ static void ldb_close(struct meta *meta)
 	leveldb_filterpolicy_destroy(m->bloom);
 	leveldb_readoptions_destroy(m->read);
 	leveldb_writeoptions_destroy(m->write);
-	if (m->dir >= 0)
+	if (m->listing)
+		closedir(m->listing);
+	else if (m->dir >= 0)
 		close(m->dir);
 	rounds_release(&m->syncs);
 	pthread_mutex_destroy(&m->lock);
@@ -395,7 +392,8 @@ static int make(const char *dir, struct meta_leveldb **ret_m)
 		r = -errno;
 	if (!r) {
 		m->dir = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-		r = m->dir < 0 ? -errno : 0;
+		m->listing = m->dir < 0 ? NULL : fdopendir(m->dir);
+		r = m->listing ? 0 : -errno;
 	}
 	if (r < 0)
 		ldb_close(&m->meta);

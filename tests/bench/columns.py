@@ -65,11 +65,14 @@ class Local(Column):
 class Passthrough(Column):
     is_shared = False
 
-    def __init__(self, name, lab, work, program, pinned):
-        self.options = "-s -o cache=always" if pinned else ""
-        if pinned:
+    # "strict" makes the kernel ask as often as it has to ask CFS, so it shows what that alone costs.
+    OPTIONS = {"passthrough": "", "pinned": "-s -o cache=always", "strict": "-s -o cache=always,timeout=0.08,default_permissions"}
+
+    def __init__(self, name, lab, work, program):
+        self.options = self.OPTIONS[name]
+        if self.options:
             self.prefix = ["taskset", "-c", max(os.sched_getaffinity(0))]
-        super().__init__(name, lab, work, f"passthrough_ll {self.options}, with its callers on one processor" if pinned
+        super().__init__(name, lab, work, f"passthrough_ll {self.options}, with its callers on one processor" if self.options
                          else "passthrough_ll with its defaults")
         self.program = program
 

@@ -14,6 +14,7 @@ class Column:
     """A filesystem that is mounted at `root` on CLIENT, and on OTHER too if it `is_shared`."""
 
     is_shared = True
+    serves_users = True
     prefix = []  # This goes before each measured command.
 
     def __init__(self, name, lab, work, about):
@@ -70,6 +71,7 @@ class Passthrough(Column):
 
     def __init__(self, name, lab, work, program):
         self.options = self.OPTIONS[name]
+        self.serves_users = "default_permissions" not in self.options  # It makes all files as root.
         if self.options:
             self.prefix = ["taskset", "-c", max(os.sched_getaffinity(0))]
         super().__init__(name, lab, work, f"passthrough_ll {self.options}, with its callers on one processor" if self.options

@@ -205,6 +205,8 @@ def postgres(load, col, data):
 
 def pgbench(load, col, _):
     model, data = load.work / "postgres", f"{col.root}/postgres"
+    if not col.serves_users:
+        return
     if not model.exists():
         col.sh(f"install -d -o 65534 -m 700 {model}; cd /; {AS_NOBODY} {load.postgres}/initdb -N -A trust {model}")
         with postgres(load, col, model) as command:

@@ -158,12 +158,12 @@ int caller_argument(uint32_t thread, unsigned int nr, unsigned long *ret_value)
 	return 0;
 }
 
-bool caller_is_in(uint32_t thread, long number)
+long caller_system_call(uint32_t thread)
 {
 	char text[256];
-	long found;
+	long number = caller_read(thread, "syscall", text, sizeof(text));
 
-	return !caller_read(thread, "syscall", text, sizeof(text)) && sscanf(text, "%ld", &found) == 1 && found == number;
+	return number < 0 || sscanf(text, "%ld", &number) == 1 ? number : -EAGAIN;
 }
 
 uint64_t caller_writes(uint32_t thread)

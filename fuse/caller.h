@@ -23,8 +23,8 @@ bool caller_is_killed(uint32_t thread);
 /* Argument NR of the system call that THREAD waits in. 0, or -errno: it is not known, or waits in none. */
 int caller_argument(uint32_t thread, unsigned int nr, unsigned long *ret_value);
 
-/* Is THREAD known to wait in the system call of this NUMBER? */
-bool caller_is_in(uint32_t thread, long number);
+/* The number of the system call that THREAD waits in. -EAGAIN: it does not wait yet; else it is negative if that is not known. */
+long caller_system_call(uint32_t thread);
 
 /* How many calls of write(2) the thread has come back from; one that is under way is not counted. 0: cannot be told. */
 uint64_t caller_writes(uint32_t thread);

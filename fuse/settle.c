@@ -14,7 +14,8 @@
 #include "fuse/ships.h"
 #include "fuse/tenure.h"
 
-enum { LOOK_MS = 1 };
+/* A caller can lose its processor between asking and waiting, and only of one that waits does /proc tell the system call. */
+enum { LOOK_MS = 1, FALL_ASLEEP_MS = 1000 };
 
 struct settling {
 	struct mount *m;
@@ -22,6 +23,7 @@ struct settling {
 	void *ctx;
 	uv_timer_t timer;
 	uint64_t until_ms;
+	uint32_t thread; /* It is waited for, too, until it sleeps. 0: none is. */
 	struct settling *next;
 	size_t nr_marks;
 	struct settle_mark {
@@ -45,7 +47,7 @@ static void end(struct settling *s, int status)
 static void on_timer(uv_timer_t *timer)
 {
 	struct settling *s = timer->data;
-	bool waits = false, lost = false;
+	bool waits = s->thread && caller_system_call(s->thread) == -EAGAIN, lost = false;
 
 	for (const struct settle_mark *k = s->marks; k < s->marks + s->nr_marks; k++) {
 		waits |= ships_owe(k->t, k->last_ship);
@@ -56,7 +58,7 @@ static void on_timer(uv_timer_t *timer)
 }
 
 /* SEND gets the ships of a tree under way. */
-static int begin(struct mount *m, void (*send)(struct fstree *t), uint32_t ms, void (*done)(void *ctx, int status), void *ctx)
+static int begin(struct mount *m, void (*send)(struct fstree *t), uint32_t thread, uint32_t ms, void (*done)(void *ctx, int status), void *ctx)
 {
 	struct settling *s;
 	struct fstree *t;
@@ -66,7 +68,7 @@ static int begin(struct mount *m, void (*send)(struct fstree *t), uint32_t ms, v
 	s = malloc(sizeof(*s) + n * sizeof(s->marks[0]));
 	if (!s)
 		return -ENOMEM;
-	*s = (struct settling){ .m = m, .done = done, .ctx = ctx, .until_ms = uv_now(m->loop) + ms };
+	*s = (struct settling){ .m = m, .done = done, .ctx = ctx, .until_ms = uv_now(m->loop) + ms, .thread = thread };
 	LL_FOREACH(m->trees, t) {
 		s->marks[s->nr_marks++] = (struct settle_mark){ t, t->kept->last_ship, t->kept->nr_lost_ships };
 		send(t);
@@ -80,12 +82,12 @@ static int begin(struct mount *m, void (*send)(struct fstree *t), uint32_t ms, v
 
 int settle_all(struct mount *m, void (*done)(void *ctx, int status), void *ctx)
 {
-	return begin(m, tenure_give_up, BARRIER_MS, done, ctx);
+	return begin(m, tenure_give_up, 0, BARRIER_MS, done, ctx);
 }
 
 int settle_ships(struct mount *m, uint32_t ms, void (*done)(void *ctx, int status), void *ctx)
 {
-	return begin(m, ships_send, ms, done, ctx);
+	return begin(m, ships_send, 0, ms, done, ctx);
 }
 
 void settle_stop(struct mount *m)
@@ -125,12 +127,6 @@ static uint64_t nr_losses(const struct fstree *t)
 	return t->kept->nr_losses + t->kept->nr_lost_ships;
 }
 
-/* sync(2) has no result, so a loss that it has met is still to be told to the next one who can hear it. */
-static bool hears_errors(const struct request *rq)
-{
-	return !rq->is_syncfs || caller_is_in(request_thread(rq), SYS_syncfs);
-}
-
 /* As with a local disk, it also tells of a loss from before, which no other has told of. */
 static void note_outcome(struct request *rq, int status)
 {
@@ -138,10 +134,30 @@ static void note_outcome(struct request *rq, int status)
 
 	if (!status && t->nr_synced < rq->nr_changes)
 		t->nr_synced = rq->nr_changes;
-	if (!status && t->kept->nr_told != nr_losses(t) && hears_errors(rq))
-		t->kept->nr_told = nr_losses(t);
 	if (!rq->failure && !client_is_gone(t->client))
 		rq->failure = status ? status : nr_losses(t) != rq->off ? -EIO : 0;
+}
+
+/* sync(2) has no result, so a loss that it has met is still to be told to the next one who can hear it. */
+static void tell_of_losses(void *ctx, int status)
+{
+	struct request *rq = ctx;
+
+	(void)status;
+	if (!rq->is_syncfs || caller_system_call(request_thread(rq)) == SYS_syncfs)
+		for (struct fstree *t = rq->t->m->trees; t; t = t->next)
+			t->kept->nr_told = nr_losses(t);
+	reply_err(rq, -EIO);
+}
+
+static void answer_sync(struct request *rq)
+{
+	if (!rq->failure && !rq->is_syncfs)
+		reply_xattr(rq, "", 0, rq->size);
+	else if (rq->failure != -EIO)
+		reply_err(rq, rq->failure);
+	else if (!rq->is_syncfs || begin(rq->t->m, ships_send, request_thread(rq), FALL_ASLEEP_MS, tell_of_losses, rq) < 0)
+		tell_of_losses(rq, 0);
 }
 
 static void sync_trees(struct request *rq, struct fstree *t);
@@ -167,10 +183,7 @@ static void sync_trees(struct request *rq, struct fstree *t)
 		}
 		note_outcome(rq, 0);
 	}
-	if (rq->failure || rq->is_syncfs)
-		reply_err(rq, rq->failure);
-	else
-		reply_xattr(rq, "", 0, rq->size);
+	answer_sync(rq);
 }
 
 void settle_op_syncfs(fuse_req_t req, fuse_ino_t ino)

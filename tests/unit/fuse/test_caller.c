@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <criterion/criterion.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <grp.h>
 #include <linux/capability.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/bytes.h"
@@ -53,4 +56,28 @@ Test(caller, a_runnable_thread_has_gone_on_only_when_it_has_run, .timeout = 60)
 	while (!caller_went_on((uint32_t)gettid(), false, &mark))
 		;
 	cr_assert(caller_went_on(INT32_MAX, false, &(uint64_t){ 0 }), "there is no such thread");
+}
+
+Test(caller, the_system_call_is_known_only_of_who_waits, .timeout = 60)
+{
+	int fds[2];
+	pid_t child;
+
+	cr_assert_eq(pipe2(fds, O_NONBLOCK), 0);
+	child = fork();
+	if (!child) {
+		while (read(fds[0], &(char){ 0 }, 1) < 0)
+			;
+		fcntl(fds[0], F_SETFL, 0);
+		_exit(read(fds[0], &(char){ 0 }, 1) < 0);
+	}
+	cr_expect_eq(caller_system_call((uint32_t)gettid()), SYS_read, "that is how it looks at itself");
+	while (caller_system_call((uint32_t)child) != -EAGAIN)
+		;
+	cr_expect_eq(write(fds[1], "", 1), 1);
+	while (caller_system_call((uint32_t)child) != SYS_read)
+		;
+	cr_expect_eq(write(fds[1], "", 1), 1);
+	cr_assert_eq(waitpid(child, NULL, 0), child);
+	cr_assert_eq(caller_system_call((uint32_t)child), -ENOENT);
 }

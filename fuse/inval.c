@@ -39,7 +39,7 @@ struct item {
 	uint64_t dir;
 	bool asks;
 	uint64_t *ret_size; /* If this is set, the kernel's size is only read into it. */
-	char *unmount; /* instead of an inode */
+	bool unmounts; /* It is about no inode. */
 	uint64_t size; /* 0: its pages are dropped; else it has become so long */
 	bool *ret_known;
 	mailbox_fn done;
@@ -146,9 +146,9 @@ static void carry_out(struct inval *iv, struct item *it)
 		*it->ret_size = attach_look(iv->dir, it->ino, false);
 		return;
 	}
-	if (it->unmount) {
-		if (umount2(it->unmount, MNT_DETACH) < 0)
-			log_warn("inval", "cannot unmount %s: %s", it->unmount, strerror(errno));
+	if (it->unmounts) {
+		if (umount2(iv->dir, MNT_DETACH) < 0)
+			log_warn("inval", "cannot unmount %s: %s", iv->dir, strerror(errno));
 		return;
 	}
 	if (it->size) {
@@ -157,12 +157,6 @@ static void carry_out(struct inval *iv, struct item *it)
 	}
 	/* -ENOENT: the kernel does not have the inode; anything else means the mount is going away. */
 	fuse_lowlevel_notify_inval_inode(iv->se, it->ino, 0, 0);
-}
-
-static void item_free(struct item *it)
-{
-	free(it->unmount);
-	free(it);
 }
 
 static void *run(void *arg)
@@ -175,7 +169,7 @@ static void *run(void *arg)
 		carry_out(iv, it);
 		if (it->done)
 			mailbox_post(iv->mb, it->done, it->ctx);
-		item_free(it);
+		free(it);
 	}
 	return NULL;
 }
@@ -253,7 +247,7 @@ static void crew_free(struct crew *c)
 	}
 	for (struct item *it = c->head, *next; it; it = next) {
 		next = it->next;
-		item_free(it);
+		free(it);
 	}
 	free(c);
 }
@@ -391,15 +385,7 @@ bool inval_is_asking(struct inval *iv, uint32_t thread)
 	return false;
 }
 
-void inval_unmount(struct inval *iv, const char *dir)
+void inval_unmount(struct inval *iv, mailbox_fn done, void *ctx)
 {
-	struct item *it = calloc(1, sizeof(*it));
-
-	if (!it)
-		return;
-	it->unmount = strdup(dir);
-	if (it->unmount)
-		push(iv, crew_of(iv, 0), it);
-	else
-		free(it);
+	tell(iv, &(struct item){ .unmounts = true, .done = done, .ctx = ctx });
 }

@@ -45,7 +45,7 @@ void inval_ask_now(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *c
 void inval_peek(struct inval *iv, uint64_t fuse_ino, uint64_t *ret_size, mailbox_fn done, void *ctx);
 /* Is it one of these that THREAD asks for? Nothing may be waited for then. */
 bool inval_is_asking(struct inval *iv, uint32_t thread);
-/* Detaches the mount point: from here because it may write back pages, which the loop has to serve. */
-void inval_unmount(struct inval *iv, const char *dir);
+/* Detaches the mount point: from here because it may write back pages or wait for the mount's end, which the loop has to serve. */
+void inval_unmount(struct inval *iv, mailbox_fn done, void *ctx);
 
 #endif

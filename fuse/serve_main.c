@@ -44,7 +44,8 @@ struct daemon {
 	struct subtree proc;
 	struct affinity *affinity;
 	int nr_mounts;
-	bool ending;
+	unsigned nr_end_signals;
+	bool has_unmounted; /* by itself, for the first of those */
 };
 
 /* ---- end ---- */
@@ -94,6 +95,21 @@ static void on_last_ships(void *ctx, int status)
 	uv_stop(&d->loop);
 }
 
+/* The unmounting may wait for an answer of the loop, and the loop's end waits for the thread that does it. So a second signal counts only afterwards. */
+static void end_if_urged(struct daemon *d)
+{
+	if (d->has_unmounted && d->nr_end_signals > 1 && settle_all(&d->mount, on_last_ships, d) < 0)
+		uv_stop(&d->loop);
+}
+
+static void on_unmounted(void *ctx)
+{
+	struct daemon *d = ctx;
+
+	d->has_unmounted = true;
+	end_if_urged(d);
+}
+
 static void on_signal(uv_signal_t *s, int number)
 {
 	struct daemon *d = s->data;
@@ -105,17 +121,15 @@ static void on_signal(uv_signal_t *s, int number)
 	}
 	/* The machine may be about to stop, and who is killed then must have nothing left to send. */
 	d->mount.conf.ack_copies = true;
-	if (d->ending) {
-		if (settle_all(&d->mount, on_last_ships, d) < 0)
-			uv_stop(&d->loop);
+	if (d->nr_end_signals++) {
+		end_if_urged(d);
 		return;
 	}
 	for (struct fstree *t = d->mount.trees; t; t = t->next)
 		tenure_give_up(t);
 	/* Who still uses the mount keeps it, and this process, alive; the next signal does not wait for them. */
 	log_info("mount", "%s: unmounting %s", strsignal(number), d->mount.conf.dir);
-	d->ending = true;
-	inval_unmount(d->mount.inval, d->mount.conf.dir);
+	inval_unmount(d->mount.inval, on_unmounted, d);
 }
 
 /* ---- what /cluster/proc gets ---- */

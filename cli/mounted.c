@@ -6,6 +6,7 @@
 #include <mntent.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/statfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -23,6 +24,14 @@ int mounted_fs(const char *path, char ret_fs[CONFIG_NAME_MAX])
 	return 0;
 }
 
+/* That of a daemon that was killed with its holder stays until the next mount on its directory. */
+static bool is_live_proc(const struct mntent *m)
+{
+	struct statfs st;
+
+	return !strcmp(m->mnt_fsname, "cfs-proc") && (statfs(m->mnt_dir, &st) == 0 || errno != ENOTCONN);
+}
+
 /* The first mount that begins in FS; NULL: of the processes. BELOW is appended. */
 static int find_mount(const char *fs, const char *below, char *ret_dir, size_t size)
 {
@@ -34,7 +43,7 @@ static int find_mount(const char *fs, const char *below, char *ret_dir, size_t s
 	while (r < 0 && f && (m = getmntent(f))) {
 		if (!mounts_is_type(m->mnt_type, "fuse.cfs"))
 			continue;
-		if (fs ? mounted_fs(m->mnt_dir, name) == 0 && !strcmp(name, fs) : !strcmp(m->mnt_fsname, "cfs-proc"))
+		if (fs ? mounted_fs(m->mnt_dir, name) == 0 && !strcmp(name, fs) : is_live_proc(m))
 			r = (size_t)snprintf(ret_dir, size, "%s%s", m->mnt_dir, below) < size ? 0 : -ENAMETOOLONG;
 	}
 	if (f)

@@ -64,6 +64,16 @@ for _ in 1 2 3 4 5; do
 	mount_on node1
 done
 
+step "what a killed mount has left behind does not mislead cfs"
+on node1 cfs fs create other --at /cluster/other
+on node1 umount /cluster
+eventually 5 "the daemon ends" no_daemon node1
+on node1 sh -ec 'mkdir /run/dead; mount -t fuse.cfs cfs /run/dead; ls /run/dead/proc/ >/dev/null; pkill -KILL -x "cfs-holder|mount.fuse.cfs"'
+eventually 5 "the daemon is dead" no_daemon node1
+mount_on node1
+on node1 cfs fs destroy other
+on node1 umount /run/dead /run/cfs/proc/run-dead
+
 step "without a server df says what it said last"
 on node1 df /cluster >/dev/null
 for node in node1 node2 node3; do lab kill "$node" cfsd; done

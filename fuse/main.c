@@ -258,7 +258,7 @@ int main(int argc, char **argv)
 	} else {
 		r = start(p, argc, argv);
 		if (r < 0)
-			fprintf(stderr, "mount.fuse.cfs: cannot mount on %s: %s\n", p->dir, strerror(-r));
+			fprintf(stderr, "mount.fuse.cfs: cannot mount on %s%s: %s\n", p->dir, p->options.syncfs ? " with syncfs" : "", strerror(-r));
 		r = r < 0 ? EXIT_MOUNT : 0;
 	}
 	tls_identity_free(p->tls);

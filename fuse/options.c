@@ -207,7 +207,7 @@ int options_parse(struct options *o, int argc, char **argv, char *error, unsigne
 	struct parse p = { o, error, error_len };
 	int c, r;
 
-	*o = (struct options){ 0 };
+	*o = (struct options){ .syncfs = !strcmp(basename(argv[0]), "mount.fuseblk.cfs") };
 	r = parse_letters(o, argc, argv, &p);
 	if (r < 0 || o->help || o->version)
 		return r;

@@ -98,11 +98,17 @@ static void ask_size(void *ctx, uint64_t ino)
 	request_call(rq, MSG_getattr, size_known);
 }
 
+/* A copy as of one moment depends on the changes of others, too. */
+static bool has_something_to_lose(const struct fstree *t)
+{
+	return t->nr_synced != t->nr_changes || t->nr_changing || t->snaps;
+}
+
 static void on_opened(struct fstree *t, const struct msg_session_open_rep *rep)
 {
 	struct kept_tree *k = t->kept;
 
-	if (k->was_open && (rep->loss.epoch != k->loss.epoch || rep->loss.lsn != k->loss.lsn)) {
+	if (k->was_open && (rep->loss.epoch != k->loss.epoch || rep->loss.lsn != k->loss.lsn) && has_something_to_lose(t)) {
 		log_warn("mount", "the servers lost what was not durable in filesystem %u: changes that were not synced may be gone", t->fs);
 		k->nr_losses++;
 	}

@@ -54,6 +54,7 @@ struct fstree {
 	uint64_t nr_guesses;
 	struct msg_statfs_rep space; /* the last answer; bsize 0: none yet */
 	uint64_t nr_changes, nr_synced; /* So many were answered, and so many of them a sync of everything has covered (settle.c). */
+	unsigned nr_changing;		/* So many are not answered yet. */
 	uint64_t warn_at_ms;	     /* the log does not hear of lost stores again before that */
 
 	/* op_open.c: inodes that the server holds though nobody has them open, the oldest first. */

@@ -151,6 +151,7 @@ static void on_done(struct client_op *op, int status, const void *rep)
 {
 	struct request *rq = (struct request *)((char *)op - offsetof(struct request, op));
 
+	rq->t->nr_changing -= op->core.change;
 	if (op->core.change && rq->t->snaps)
 		rq->t->change_answered(rq, status, rep);
 	if (op->core.change)
@@ -179,6 +180,7 @@ void request_call(struct request *rq, enum msg_type type, request_done done)
 		done(rq, -ENOMEM, NULL);
 		return;
 	}
+	rq->t->nr_changing += rq->op.core.change;
 	if (rq->freq)
 		fuse_req_interrupt_func(rq->freq, on_interrupt, rq);
 	/* May end the operation, and with it the request. */

@@ -138,6 +138,12 @@ static void note_outcome(struct request *rq, int status)
 		rq->failure = status ? status : nr_losses(t) != rq->off ? -EIO : 0;
 }
 
+/* No user takes the news away from root. */
+static uint64_t *nr_told_to(const struct request *rq, struct fstree *t)
+{
+	return request_cred(rq).uid ? &t->kept->nr_told : &t->kept->nr_told_root;
+}
+
 /* sync(2) has no result, so a loss that it has met is still to be told to the next one who can hear it. */
 static void tell_of_losses(void *ctx, int status)
 {
@@ -146,7 +152,7 @@ static void tell_of_losses(void *ctx, int status)
 	(void)status;
 	if (!rq->is_syncfs || caller_system_call(request_thread(rq)) == SYS_syncfs)
 		for (struct fstree *t = rq->t->m->trees; t; t = t->next)
-			t->kept->nr_told = nr_losses(t);
+			t->kept->nr_told = *nr_told_to(rq, t) = nr_losses(t);
 	reply_err(rq, -EIO);
 }
 
@@ -174,7 +180,7 @@ static void sync_trees(struct request *rq, struct fstree *t)
 {
 	for (; t; t = t->next) {
 		request_move(rq, t);
-		rq->off = t->kept->nr_told;
+		rq->off = *nr_told_to(rq, t);
 		rq->nr_changes = t->nr_changes;
 		if (!rq->is_syncfs || t->nr_synced != t->nr_changes) {
 			rq->msg.fsync = (struct msg_fsync_req){ .ino = 0 };

@@ -50,7 +50,8 @@ syncs() { local line; echo >&"${SYNCER[1]}"; read -r -t 20 line <&"${SYNCER[0]}"
 syncs "syncfs fails"
 lose_power syncs "syncfs waits for a server, though there is nothing to sync"
 has_all /cluster/a /cluster/second/a || fail "syncfs has left something out"
-on node2 sync -f /cluster 2>/dev/null || true
+on node2 sync /cluster/a/1 /cluster/second/a/1 || fail "fsync tells of a loss, though all was synced"
+on node2 sync -f /cluster || fail "syncfs tells of a loss, though all was synced"
 
 step "so does what an earlier daemon has changed"
 write_all /cluster/b
@@ -68,6 +69,8 @@ on node2 ls /cluster/second >/dev/null
 # A remount syncs as sync(2) does: nobody hears the result.
 on node2 python3 -c 'import ctypes; ctypes.CDLL(None).mount(None, b"/cluster", None, 32 | 1, None)'
 on node2 mount -i -o remount,rw /cluster
+must_fail "Input/output error" on node2 setpriv --reuid 65534 sync -f /cluster
+on node2 setpriv --reuid 65534 sync -f /cluster
 must_fail "Input/output error" on node2 sync -f /cluster
 on node2 sync -f /cluster
 must_fail "Input/output error" on node2 sync /cluster	# The directory itself is told, too.
@@ -78,6 +81,7 @@ on node2 cfs fs destroy second --force
 on node2 test ! -e /cluster/second
 on node2 bash -c 'exec </cluster/a/1 &>/cluster/said; echo node3 >/cluster/proc/$$/goto; hostname; cat'
 must_be "what a process says that has moved" "$(on node1 cat /cluster/said)" $'node3\n1'
+must_fail "cannot be changed" on node2 mount -o remount,ro /cluster
 must_fail "plain word" on node2 mount -t fuse.cfs -o syncfs /some/where /mnt
 
 step "its device goes with it"
@@ -86,6 +90,15 @@ device=$(device_at node2 /run/m)
 sequence=$(disk_sequence "$device")
 on node2 umount -c /run/m
 eventually 10 "the loop device is free" is_detached "$device" "$sequence"
+
+step "also when two signals come at once"
+for _ in 1 2 3 4 5 6 7 8; do
+	on node2 sh -ec 'mount -t fuseblk.cfs cfs /run/m; ls /run/m >/dev/null'
+	device=$(device_at node2 /run/m)
+	sequence=$(disk_sequence "$device")
+	on node2 bash -c 'd=$(pgrep -nx mount.fuse.cfs); kill -STOP $d; kill -TERM $d; kill -INT $d; kill -CONT $d'
+	eventually 10 "the loop device is free" is_detached "$device" "$sequence"
+done
 
 step "and with its mount namespace, when all in that are killed"
 device=$(on node2 unshare --mount sh -ec 'mount -t fuse.cfs -o syncfs cfs /run/m; ls /run/m >/dev/null; findmnt -rno MAJ:MIN /run/m')

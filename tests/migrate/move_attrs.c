@@ -169,6 +169,8 @@ int main(int argc, char **argv)
 	ended = start(5, 0);
 	session = start(6, 1);
 	kill(stopped, SIGSTOP);
+	while (getsid(session) != session && mover_now() < end)
+		usleep(1000);
 	while (mover_goes_on(end)) {
 		check();
 		usleep(5000);

@@ -98,20 +98,23 @@ static void ask_size(void *ctx, uint64_t ino)
 	request_call(rq, MSG_getattr, size_known);
 }
 
-/* A copy as of one moment depends on the changes of others, too. */
-static bool has_something_to_lose(const struct fstree *t)
+/*
+ * Files are told only if something was not synced; a copy as of one moment depends on the changes of others, too. But a node that is
+ * given up, or damage, can take synced changes as well, so a sync of everything tells any mount that has made some.
+ */
+static void note_loss(struct fstree *t)
 {
-	return t->nr_synced != t->nr_changes || t->nr_changing || t->snaps;
+	log_warn("mount", "the servers lost what was not durable in filesystem %u: changes that were not synced may be gone", t->fs);
+	t->kept->nr_losses += t->nr_synced != t->nr_changes || t->nr_changing || t->snaps;
+	t->kept->nr_any_losses += t->nr_changes || t->nr_changing;
 }
 
 static void on_opened(struct fstree *t, const struct msg_session_open_rep *rep)
 {
 	struct kept_tree *k = t->kept;
 
-	if (k->was_open && (rep->loss.epoch != k->loss.epoch || rep->loss.lsn != k->loss.lsn) && has_something_to_lose(t)) {
-		log_warn("mount", "the servers lost what was not durable in filesystem %u: changes that were not synced may be gone", t->fs);
-		k->nr_losses++;
-	}
+	if (k->was_open && (rep->loss.epoch != k->loss.epoch || rep->loss.lsn != k->loss.lsn))
+		note_loss(t);
 	ships_opened(t, rep);
 	k->loss = rep->loss;
 	k->was_open = true;

@@ -39,8 +39,8 @@ struct kept_tree {
 	uint64_t floor; /* as in struct fstree; it counts once there is a session */
 	struct core_slot slots[CORE_SLOTS_MAX];
 	struct wire_logpos loss; /* the last one that the server told of */
-	uint64_t nr_losses;	 /* since we are mounted, of those that could have taken something of ours */
-	uint64_t nr_lost_ships;
+	uint64_t nr_losses;	 /* since we are mounted, of those that met changes which were not synced */
+	uint64_t nr_any_losses, nr_lost_ships; /* The first counts those since our first change. */
 	uint64_t nr_told, nr_told_root; /* So many of both kinds a sync of everything has told anybody of, and root (settle.c). */
 	bool was_open;
 	uint64_t tenure; /* from before its first take until its last ship is answered; else 0 */

@@ -124,7 +124,7 @@ void settle_op_barrier(fuse_req_t req, size_t size)
 
 static uint64_t nr_losses(const struct fstree *t)
 {
-	return t->kept->nr_losses + t->kept->nr_lost_ships;
+	return t->kept->nr_any_losses + t->kept->nr_lost_ships;
 }
 
 /* As with a local disk, it also tells of a loss from before, which no other has told of. */

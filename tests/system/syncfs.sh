@@ -51,7 +51,9 @@ syncs "syncfs fails"
 lose_power syncs "syncfs waits for a server, though there is nothing to sync"
 has_all /cluster/a /cluster/second/a || fail "syncfs has left something out"
 on node2 sync /cluster/a/1 /cluster/second/a/1 || fail "fsync tells of a loss, though all was synced"
-on node2 sync -f /cluster || fail "syncfs tells of a loss, though all was synced"
+on node3 sync -f /cluster || fail "syncfs tells a mount of a loss that has only read"
+# The mount cannot know that the servers have kept what was synced.
+must_fail "Input/output error" on node2 sync -f /cluster
 
 step "so does what an earlier daemon has changed"
 write_all /cluster/b

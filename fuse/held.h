@@ -14,6 +14,9 @@
 #define HELD_OVER 3  /* no other can go on with it */
 #define HELD_AGAIN 4 /* another shall */
 
+/* The holder passes SIGTERM and SIGINT on as this. A shutdown signals both, and the daemon must not take that for a second signal. */
+#define HELD_END SIGUSR1
+
 /*
  * Blocks (SIG_BLOCK) or admits (SIG_UNBLOCK) the signals that end the mount or change its daemon. Each of the three starts the next
  * with them blocked: a daemon that died of SIGTERM before it had a handler would be started again, and the mount would stay.
@@ -26,6 +29,7 @@ static inline void held_signals(int how)
 	sigaddset(&set, SIGTERM);
 	sigaddset(&set, SIGINT);
 	sigaddset(&set, SIGHUP);
+	sigaddset(&set, HELD_END);
 	sigprocmask(how, &set, NULL);
 }
 

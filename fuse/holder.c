@@ -30,7 +30,7 @@ static volatile sig_atomic_t daemon_pid;
 static void pass_on(int number)
 {
 	if (daemon_pid > 0)
-		kill(daemon_pid, number);
+		kill(daemon_pid, number == SIGHUP ? SIGHUP : HELD_END);
 }
 
 static pid_t start(char **argv)

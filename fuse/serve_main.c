@@ -15,6 +15,7 @@
 
 #include "cluster/confwatch.h"
 #include "cluster/peers.h"
+#include "common/bytes.h"
 #include "common/heap.h"
 #include "common/log.h"
 #include "fuse/affinity.h"
@@ -34,17 +35,19 @@
 
 #define PATIENCE_MS 10000 /* so long who reads a file of /cluster/proc waits for a server */
 
+static const int signal_numbers[] = { SIGTERM, SIGINT, SIGHUP, HELD_END };
+
 struct daemon {
 	struct mount mount; /* first: its callbacks get it */
 	uv_loop_t loop;
-	uv_signal_t signals[3];
+	uv_signal_t signals[ARRAY_LEN(signal_numbers)];
 	struct heap heap;
 	struct subtree_host host;
 	struct procfs *procfs;
 	struct subtree proc;
 	struct affinity *affinity;
 	int nr_mounts;
-	unsigned nr_end_signals;
+	unsigned nr_end_signals[2]; /* that it got itself, and that its holder has passed on */
 	bool has_unmounted; /* by itself, for the first of those */
 };
 
@@ -98,7 +101,9 @@ static void on_last_ships(void *ctx, int status)
 /* The unmounting may wait for an answer of the loop, and the loop's end waits for the thread that does it. So a second signal counts only afterwards. */
 static void end_if_urged(struct daemon *d)
 {
-	if (d->has_unmounted && d->nr_end_signals > 1 && settle_all(&d->mount, on_last_ships, d) < 0)
+	bool is_urged = d->nr_end_signals[0] > 1 || d->nr_end_signals[1] > 1;
+
+	if (d->has_unmounted && is_urged && settle_all(&d->mount, on_last_ships, d) < 0)
 		uv_stop(&d->loop);
 }
 
@@ -121,14 +126,15 @@ static void on_signal(uv_signal_t *s, int number)
 	}
 	/* The machine may be about to stop, and who is killed then must have nothing left to send. */
 	d->mount.conf.ack_copies = true;
-	if (d->nr_end_signals++) {
+	d->nr_end_signals[number == HELD_END]++;
+	if (d->nr_end_signals[0] + d->nr_end_signals[1] > 1) {
 		end_if_urged(d);
 		return;
 	}
 	for (struct fstree *t = d->mount.trees; t; t = t->next)
 		tenure_give_up(t);
 	/* Who still uses the mount keeps it, and this process, alive; the next signal does not wait for them. */
-	log_info("mount", "%s: unmounting %s", strsignal(number), d->mount.conf.dir);
+	log_info("mount", "%s: unmounting %s", strsignal(number == HELD_END ? SIGTERM : number), d->mount.conf.dir);
 	inval_unmount(d->mount.inval, on_unmounted, d);
 }
 
@@ -200,12 +206,10 @@ static int start_procfs(struct daemon *d, int fd, unsigned pid_bits)
 
 static void start_signals(struct daemon *d)
 {
-	static const int numbers[] = { SIGTERM, SIGINT, SIGHUP };
-
-	for (int i = 0; i < 3; i++) {
+	for (size_t i = 0; i < ARRAY_LEN(signal_numbers); i++) {
 		uv_signal_init(&d->loop, &d->signals[i]);
 		d->signals[i].data = d;
-		uv_signal_start(&d->signals[i], on_signal, numbers[i]);
+		uv_signal_start(&d->signals[i], on_signal, signal_numbers[i]);
 	}
 	held_signals(SIG_UNBLOCK);
 }
@@ -218,7 +222,7 @@ static void tear_down(struct daemon *d)
 	procfs_free(d->procfs);
 	heap_release(&d->heap);
 	affinity_free(d->affinity);
-	for (int i = 0; i < 3; i++)
+	for (size_t i = 0; i < ARRAY_LEN(signal_numbers); i++)
 		uv_close((uv_handle_t *)&d->signals[i], NULL);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&d->loop);

@@ -64,6 +64,13 @@ for _ in 1 2 3 4 5; do
 	mount_on node1
 done
 
+step "one SIGTERM to all is not a second one: who uses the mount keeps it"
+on node1 bash -ec 'cd /cluster; daemon=$(pgrep -x mount.fuse.cfs); holder=$(pgrep -x cfs-holder)
+	kill $daemon; sleep 0.3; kill $holder; sleep 0.7; ls >/dev/null
+	kill $holder; timeout 10 tail --pid=$holder -f /dev/null' || fail "the mount ends too early, or not at the second signal"
+on node1 umount /run/cfs/proc/cluster
+mount_on node1
+
 step "what a killed mount has left behind does not mislead cfs"
 on node1 cfs fs create other --at /cluster/other
 on node1 umount /cluster

@@ -122,6 +122,8 @@ void affinity_request(void *ctx, const struct channel_request *rq)
 	uint64_t now_ms = uv_now(f->timer.loop);
 	int cpu;
 
+	if (rq->follows_wait)
+		affinity_core_waited(&f->core);
 	/* Reading `stat` waits for a process in execve(2), which may wait for us. */
 	if (!f->self || !affinity_core_request(&f->core, rq->thread, rq->bytes, now_ms) || !rq->outside_exec)
 		return;

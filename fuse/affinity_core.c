@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The loop lets go at once for what the requests show: nobody asks, many ask, or they carry bulk data. It follows again with
- * the next streak. What only trying shows (the processor is busy, the caller leaves it) is followed by a rest, which doubles
- * as long as the attempts fail.
+ * The loop lets go at once for what the requests show: nobody asks, many ask, they carry bulk data, or they wait for the server. It
+ * follows again with the next streak. What only trying shows (the processor is busy, the caller leaves it) is followed by a rest,
+ * which doubles as long as the attempts fail.
  */
 #include "fuse/affinity_core.h"
 
@@ -15,7 +15,7 @@ void affinity_core_init(struct affinity_core *c)
 
 static void begin_period(struct affinity_core *c)
 {
-	c->nr_requests = c->nr_changes = 0;
+	c->nr_requests = c->nr_changes = c->nr_waits = 0;
 	c->bytes = 0;
 }
 
@@ -48,6 +48,12 @@ bool affinity_core_request(struct affinity_core *c, uint32_t thread, uint32_t by
 	if (c->streak < AFFINITY_ALONE)
 		c->streak++;
 	return c->streak >= AFFINITY_STREAK && now_ms >= c->next_look_ms;
+}
+
+void affinity_core_waited(struct affinity_core *c)
+{
+	c->nr_waits++;
+	c->streak -= MIN(c->streak, AFFINITY_WAITS);
 }
 
 void affinity_core_found(struct affinity_core *c, int cpu, uint64_t now_ms)
@@ -93,8 +99,9 @@ static bool requests_suit(const struct affinity_core *c)
 	bool idle = c->nr_requests < AFFINITY_STREAK;
 	bool many = c->nr_changes * AFFINITY_STREAK > c->nr_requests;
 	bool bulk = c->bytes > (uint64_t)c->nr_requests * AFFINITY_BULK_BYTES / 2;
+	bool remote = c->nr_waits * AFFINITY_WAITS > c->nr_requests;
 
-	return !idle && !many && !bulk;
+	return !idle && !many && !bulk && !remote;
 }
 
 void affinity_core_tick(struct affinity_core *c, const struct affinity_sample *s)

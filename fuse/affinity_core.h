@@ -18,6 +18,7 @@
 #define AFFINITY_TICK_MS 20             /* So often it is judged whether following still pays. */
 #define AFFINITY_BULK_BYTES (64u << 10) /* The work on so much data is better done beside the caller. */
 #define AFFINITY_ESCAPES 4              /* A caller that has left so many times in a row is not chased any more. */
+#define AFFINITY_WAITS 4                /* A caller is followed only while less than one of so many requests waits for the server. */
 #define AFFINITY_REST_MIN_MS 40
 #define AFFINITY_REST_MAX_MS 1280
 
@@ -35,7 +36,7 @@ struct affinity_core {
 	int cpu;	 /* Where the loop belongs, or AFFINITY_FREE. */
 	uint32_t thread; /* It made the latest request, */
 	uint32_t streak; /* and so many in a row. */
-	uint32_t nr_requests, nr_changes; /* These count since the last tick; a change is one of the caller. */
+	uint32_t nr_requests, nr_changes, nr_waits; /* These count since the last tick; a change is one of the caller. */
 	uint64_t bytes;
 	uint32_t nr_escapes;
 	uint64_t next_look_ms, rest_ms;
@@ -46,6 +47,8 @@ struct affinity_core {
 void affinity_core_init(struct affinity_core *c);
 /* THREAD (0: not known) asks for something with BYTES of contents. True: affinity_core_found() is wanted. */
 bool affinity_core_request(struct affinity_core *c, uint32_t thread, uint32_t bytes, uint64_t now_ms);
+/* The latest request could not be answered from memory. */
+void affinity_core_waited(struct affinity_core *c);
 /* That thread runs on CPU. AFFINITY_FREE says that this is not known, or that the loop must not go there. */
 void affinity_core_found(struct affinity_core *c, int cpu, uint64_t now_ms);
 /* After affinity_core_found(): shall the loop give way (giveway.h) for AFFINITY_WAY_MS? */

@@ -49,6 +49,7 @@ struct channel {
 	uint64_t init_flags;  /* what it offers that we want, and libfuse would not ask for */
 	uint32_t opcode;      /* of the request in hand */
 	bool syncs_all;	      /* It has come as FUSE_SYNCFS. */
+	bool owes_answer;     /* The latest request needs one, and had none when its handler returned. */
 	bool expires_names;
 	bool is_gone;
 	bool replay; /* the next thing read is the kernel's first request, from memory */
@@ -149,6 +150,8 @@ static ssize_t io_writev(int fd, struct iovec *iov, int count, void *userdata)
 	   node's answer passed on), and the kernel would never ask again for the whole mount. */
 	if (out->unique && out->error == -ENOSYS && out->unique != ch->processing)
 		out->error = -EOPNOTSUPP;
+	if (out->unique && out->unique == ch->processing)
+		ch->owes_answer = false;
 	if (out->unique && out->unique == ch->init_unique && count > 1 &&
 	    iov[1].iov_len >= offsetof(struct fuse_init_out, flags2) + 4) {
 		if (!out->error)
@@ -169,11 +172,15 @@ static void set_gone(struct channel *ch)
 	ch->conf.gone(ch->conf.user);
 }
 
+static bool needs_answer(const struct fuse_in_header *in)
+{
+	return in->opcode != FUSE_FORGET && in->opcode != FUSE_BATCH_FORGET && in->opcode != FUSE_INTERRUPT;
+}
+
 /* Those come before all others, but for what nobody waits for. */
 static bool is_late(const struct fuse_in_header *in)
 {
-	return (in->unique & CHANNEL_AGAIN) || in->opcode == FUSE_FORGET || in->opcode == FUSE_BATCH_FORGET ||
-	       in->opcode == FUSE_INTERRUPT;
+	return (in->unique & CHANNEL_AGAIN) || !needs_answer(in);
 }
 
 void channel_watch(struct channel *ch, channel_watcher watcher, void *ctx)
@@ -190,7 +197,7 @@ static void tell_watcher(const struct channel *ch, const struct fuse_in_header *
 {
 	const struct fuse_write_in *wr = (const void *)(in + 1);
 	const struct fuse_read_in *rd = (const void *)(in + 1);
-	struct channel_request rq = { .thread = in->pid };
+	struct channel_request rq = { .thread = in->pid, .follows_wait = ch->owes_answer };
 
 	switch (in->opcode) {
 	case FUSE_READ:
@@ -232,6 +239,7 @@ static int take_one(struct channel *ch)
 		tell_watcher(ch, in);
 	ch->processing = in->unique;
 	ch->opcode = in->opcode;
+	ch->owes_answer = needs_answer(in);
 	fuse_session_process_buf(ch->se, &ch->buf);
 	ch->processing = 0;
 	return n;

@@ -42,6 +42,7 @@ struct channel_conf {
 struct channel_request {
 	uint32_t thread;   /* 0: not known */
 	uint32_t bytes;	   /* of contents to be read or written */
+	bool follows_wait; /* The request before it could not be answered at once. */
 	bool outside_exec; /* Until it is answered, the thread's process cannot be in the locked part of execve(2). */
 };
 

@@ -162,3 +162,25 @@ Test(affinity_core, gives_way_only_to_one_who_has_long_been_alone)
 	ask(8, 1, 1, 0);
 	cr_assert_not(affinity_core_gives_way(&c));
 }
+
+/* Of COUNT requests one in ONE_IN waits for the server. */
+static void ask_and_wait(int count, int one_in)
+{
+	for (int i = 1; i <= count; i++) {
+		ask(7, 1, 1, 0);
+		if (i % one_in == 0)
+			affinity_core_waited(&c);
+	}
+}
+
+Test(affinity_core, does_not_follow_who_mostly_waits_for_the_server)
+{
+	ask_and_wait(1000, 2);
+	cr_assert_eq(c.cpu, AFFINITY_FREE);
+	ask_and_wait(1000, 2 * AFFINITY_WAITS);
+	tick(0);
+	cr_assert_eq(c.cpu, 1);
+	ask_and_wait(100, 2);
+	tick(0);
+	cr_assert_eq(c.cpu, AFFINITY_FREE);
+}

@@ -4,11 +4,11 @@
 #include <sys/param.h>
 
 /* MISSES also allows for the look-ups that were on their way with a stretch. */
-enum { MISSES = 4, PAUSE = 128, ENTRIES_FIRST = 32, ENTRIES_MAX = 512, USED_ONE_IN = 8 };
+enum { MISSES = 4, PAUSE = 128, ENTRIES_FIRST = 32, ENTRIES_MAX = 512, USED_ONE_IN = 8, TURN_MS = 100 };
 
 static void ahead_pause(struct ahead *a)
 {
-	*a = (struct ahead){ .misses = -PAUSE, .under_way = a->under_way, .overtaken = a->overtaken };
+	*a = (struct ahead){ .misses = -PAUSE, .under_way = a->under_way, .overtaken = a->overtaken, .turn = a->turn };
 }
 
 void ahead_hit(struct ahead *a)
@@ -25,13 +25,13 @@ unsigned ahead_miss(struct ahead *a)
 		ahead_pause(a);
 		return 0;
 	}
-	*a = (struct ahead){ .entries = (uint16_t)MIN(MAX(4 * a->entries, ENTRIES_FIRST), ENTRIES_MAX), .under_way = true };
+	*a = (struct ahead){ .entries = (uint16_t)MIN(MAX(4 * a->entries, ENTRIES_FIRST), ENTRIES_MAX), .under_way = true, .turn = a->turn };
 	return a->entries;
 }
 
 void ahead_changed(struct ahead *a)
 {
-	a->overtaken = true;
+	a->overtaken = a->turn.has_changed = true;
 }
 
 bool ahead_done(struct ahead *a, bool granted)
@@ -48,4 +48,12 @@ void ahead_revoked(struct ahead *a)
 {
 	if (a->entries)
 		ahead_pause(a);
+}
+
+bool ahead_takes_turns(struct ahead *a, uint64_t now_ms)
+{
+	const struct ahead_turn last = a->turn;
+
+	a->turn = (struct ahead_turn){ .since_ms = (uint32_t)now_ms };
+	return last.has_changed && a->turn.since_ms - last.since_ms < TURN_MS;
 }

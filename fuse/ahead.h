@@ -4,6 +4,8 @@
  * status and make do; Lustre calls it statahead. Pure.
  *
  * The stretch grows while it is used. One that was fetched in vain costs the server time, and other mounts a revoke, so a long pause follows.
+ *
+ * Mounts that change a directory by turns fetch its attributes ahead, too: the kernel asks for them before each change.
  */
 #ifndef CFS_FUSE_AHEAD_H
 #define CFS_FUSE_AHEAD_H
@@ -18,6 +20,10 @@ struct ahead {
 	uint16_t entries; /* that it was to have; 0: there was none */
 	bool under_way;
 	bool overtaken; /* by a change of this mount */
+	struct ahead_turn {
+		bool has_changed;  /* This mount has changed a name, */
+		uint32_t since_ms; /* since another one did at this time. It wraps around. */
+	} turn;
 };
 
 /* A name was found in memory. */
@@ -33,5 +39,7 @@ void ahead_changed(struct ahead *a);
 bool ahead_done(struct ahead *a, bool granted);
 /* Another mount changes the directory or something in it. */
 void ahead_revoked(struct ahead *a);
+/* Another mount changes a name. True: the two take turns, so the attributes are to be fetched behind that change. */
+bool ahead_takes_turns(struct ahead *a, uint64_t now_ms);
 
 #endif

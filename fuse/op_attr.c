@@ -98,6 +98,25 @@ static void getattr_go(struct request *rq)
 	request_call(rq, MSG_getattr, getattr_done);
 }
 
+static void came_ahead(struct request *rq, int status, const void *rep_)
+{
+	const struct msg_getattr_rep *rep = rep_;
+
+	if (status == 0)
+		cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
+	request_free(rq);
+}
+
+void fuse_op_getattr_ahead(struct fstree *t, uint64_t ino)
+{
+	struct request *rq = request_own(t, ino);
+
+	if (!rq)
+		return;
+	rq->msg.getattr.ino = ino;
+	request_call(rq, MSG_getattr, came_ahead);
+}
+
 void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino)
 {
 	struct request *rq = request_new(req, ino);

@@ -17,6 +17,8 @@ void fuse_op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data 
 void fuse_op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t n);
 /* op_attr.c */
 void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino);
+/* Has the attributes of INO fetched for the cache. */
+void fuse_op_getattr_ahead(struct fstree *t, uint64_t ino);
 void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set, struct fuse_file_info *fi);
 void fuse_op_statfs(fuse_req_t req, fuse_ino_t ino);
 /* op_create.c */

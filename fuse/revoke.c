@@ -34,24 +34,29 @@ static void on_revoke(void *m, struct rpc_conn *conn, struct rpc_req *rq, const 
 {
 	const struct msg_revoke_req *msg = msg_;
 	struct fstree *t = served_over(m, conn, msg->fs);
+	const uint64_t ino = msg->ino; /* The message goes with its answer. */
 	struct vnode *in = NULL;
+	bool takes_turns;
 
-	if (t && lend_recall(t, msg->ino, msg->tokens, again, rq))
+	if (t && lend_recall(t, ino, msg->tokens, again, rq))
 		return;
 	if (t && msg->tokens & TOKEN_NAMES)
-		recent_note(t->stirred, msg->ino, 0, uv_now(t->loop));
+		recent_note(t->stirred, ino, 0, uv_now(t->loop));
 	if (t) {
-		cache_revoke(t->cache, msg->ino, msg->tokens);
-		fuse_op_let_go(t, msg->ino);
-		in = vnode_find(t->vnodes, msg->ino);
+		cache_revoke(t->cache, ino, msg->tokens);
+		fuse_op_let_go(t, ino);
+		in = vnode_find(t->vnodes, ino);
 		tenure_note_revoke(in);
 	}
 	if (in)
 		ahead_revoked(&in->ahead);
+	takes_turns = in && msg->tokens & TOKEN_NAMES && ahead_takes_turns(&in->ahead, uv_now(t->loop));
 	if (msg->tokens & TOKEN_DATA && in)
 		pages_revoke(t, in, msg->tokens, answer, rq);
 	else
 		answer(rq);
+	if (takes_turns)
+		fuse_op_getattr_ahead(t, ino);
 }
 
 /* The tokens of many inodes are taken back. */

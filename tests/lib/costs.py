@@ -80,6 +80,15 @@ def create_close(d, _):
     return cost(lambda: create(f"{d}/f"))
 
 
+def create_by_turns(d, there):
+    """The directory's attributes have been fetched behind the other's change."""
+    for i in range(3):
+        create(f"{d}/here.{i}")
+        create(f"{there}/there.{i}")
+    time.sleep(0.002)
+    return [], cost(lambda: create(f"{d}/f"))[1]
+
+
 def unlink(d, _):
     create(f"{d}/before")
     create(f"{d}/f")
@@ -158,6 +167,7 @@ expect(miss_again, "", "")
 expect(open_read_close, "LOOKUP OPEN READ FLUSH", "lookup open read")
 expect(open_alone, "LOOKUP OPEN FLUSH", "lookup open read")
 expect(create_close, "GETATTR LOOKUP CREATE FLUSH", "create")
+expect(create_by_turns, "", "lookup create")
 expect(unlink, "GETATTR LOOKUP UNLINK", "unlink")
 expect(stat_in_order, "", "lookup lookup lookup lookup readdir")
 expect(list_no_xattrs, "", "")

@@ -81,3 +81,17 @@ Test(ahead, one_stretch_is_under_way_at_most)
 	ahead_done(&a, true);
 	cr_assert_gt(look_up(&a, 1000, 1, true).stretches, 0);
 }
+
+Test(ahead, mounts_take_turns_while_each_changes_a_name_soon_after_the_other)
+{
+	struct ahead dir = { 0 };
+
+	ahead_changed(&dir);
+	cr_assert_not(ahead_takes_turns(&dir, 5000), "it is the other's first change");
+	ahead_changed(&dir);
+	ahead_done(&dir, false);
+	cr_assert(ahead_takes_turns(&dir, 5002));
+	cr_assert_not(ahead_takes_turns(&dir, 5004), "who only looks would cost the other a revoke for each change");
+	ahead_changed(&dir);
+	cr_assert_not(ahead_takes_turns(&dir, 6000));
+}

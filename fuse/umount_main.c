@@ -4,6 +4,7 @@
  * right afterwards. So this waits until the copies have all that the mount has changed, and then leaves the rest to umount(8).
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,13 +14,29 @@
 
 enum { EXIT_USAGE = 1, EXIT_SYSTEM = 2, EXIT_UNMOUNT = 32 };
 
-/* umount(8) gives each option as a word of its own. Who says one of these does not want to wait. */
-static bool is_in_a_hurry(char **options)
+/* umount(8) gives each option as a word of its own. */
+static bool has_option(char **options, const char *option)
 {
 	for (; *options; options++)
-		if (!strcmp(*options, "-l") || !strcmp(*options, "-f"))
+		if (!strcmp(*options, option))
 			return true;
 	return false;
+}
+
+/*
+ * The last user of a mount on a device (blkdev.h) waits for the daemon, which may be stopped. So a child uses the mount until
+ * this process has ended, and waits in its place. Opening with O_PATH asks the daemon nothing.
+ */
+static void leave_last_user(const char *dir)
+{
+	int root = open(dir, O_PATH | O_CLOEXEC), ends[2];
+	char byte;
+
+	if (root < 0 || pipe(ends) < 0 || fork() != 0)
+		return;
+	close(ends[1]);
+	close_range(STDIN_FILENO, STDERR_FILENO, 0);
+	_exit(chdir("/") < 0 || read(ends[0], &byte, 1) < 0);
 }
 
 static bool may_unmount(const char *dir)
@@ -42,7 +59,9 @@ int main(int argc, char **argv)
 		fputs("usage: umount DIR, which runs this program: see mount.fuse.cfs(8)\n", stderr);
 		return EXIT_USAGE;
 	}
-	if (!is_in_a_hurry(argv + 2) && !may_unmount(argv[1]))
+	if (has_option(argv + 2, "-l"))
+		leave_last_user(argv[1]);
+	else if (!has_option(argv + 2, "-f") && !may_unmount(argv[1]))
 		return EXIT_UNMOUNT;
 	args = calloc((size_t)argc + 3, sizeof(*args));
 	if (args) {

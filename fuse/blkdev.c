@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/loop.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +22,12 @@ enum { TRIES = 100 };
 bool blkdev_hears_syncfs(const char *release)
 {
 	return strverscmp(release, "6.18") >= 0;
+}
+
+/* It becomes the name of a link. */
+bool blkdev_can_show(const char *source)
+{
+	return *source && *source != '.' && !strchr(source, '/') && strlen(source) <= NAME_MAX;
 }
 
 static int take_free(int control, int contents)

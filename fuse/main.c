@@ -39,7 +39,8 @@ struct program {
 	const struct config *config;
 	uint32_t alone; /* the id of options.fs */
 	int fs_fd, proc_fd, kept_fd;
-	int device; /* for the option syncfs; else -1 */
+	int device;	     /* The mount is made on it (blkdev.h), unless it is -1. */
+	char no_device[200]; /* This says why there is none, though one was wanted. */
 };
 
 /* Who we are and where the cluster is. A message, or NULL. */
@@ -104,15 +105,23 @@ static const char *find_fs(struct program *p, char *text, size_t len)
 static const char *find_device(struct program *p, char *text, size_t len)
 {
 	struct utsname kernel;
+	int r;
 
 	p->device = -1;
-	if (!p->options.syncfs)
+	if (p->options.syncfs == SYNCFS_NEVER)
 		return NULL;
 	if (uname(&kernel) == 0 && !blkdev_hears_syncfs(kernel.release))
-		snprintf(text, len, "syncfs needs Linux 6.18 or later, and this is %s: mount without it, and use cfs sync", kernel.release);
-	else if ((p->device = blkdev_new()) < 0)
-		snprintf(text, len, "syncfs needs a loop device: %s; try modprobe loop, or mount without it and use cfs sync", strerror(-p->device));
-	return p->device < 0 ? text : NULL;
+		snprintf(p->no_device, sizeof(p->no_device), "Linux 6.18 or later, and this is %s", kernel.release);
+	else if (!blkdev_can_show(p->options.source))
+		snprintf(p->no_device, sizeof(p->no_device), "a source that is a plain word, such as cfs");
+	else if ((r = blkdev_new()) < 0)
+		snprintf(p->no_device, sizeof(p->no_device), "a loop device (%s; try modprobe loop)", strerror(-r));
+	else
+		p->device = r;
+	if (p->device >= 0 || p->options.syncfs == SYNCFS_IF_POSSIBLE)
+		return NULL;
+	snprintf(text, len, "syncfs needs %s: mount without that option, and use cfs sync", p->no_device);
+	return text;
 }
 
 static int usage(const struct options *o, int r, const char *error)
@@ -170,6 +179,11 @@ static int attach(struct program *p, struct kept_head *head)
 {
 	int r = attach_fs(p->options.source, p->dir, p->options.flags, p->device, &p->fs_fd);
 
+	/* A security policy may allow the one type and not the other. */
+	if (r < 0 && p->device >= 0 && p->options.syncfs == SYNCFS_IF_POSSIBLE) {
+		snprintf(p->no_device, sizeof(p->no_device), "a mount of the type fuseblk (%s)", strerror(-r));
+		r = attach_fs(p->options.source, p->dir, p->options.flags, -1, &p->fs_fd);
+	}
 	if (r < 0)
 		return r;
 	/* The places of shared filesystems (cluster/shared.h) must reach the mount namespaces of jobs, whatever the parent mount hands on. */
@@ -225,6 +239,8 @@ static int start(struct program *p, int argc, char **argv)
 		return 0;
 	if (child == 0 && !p->options.foreground)
 		daemon_detach("mount", p->options.log);
+	if (child == 0 && *p->no_device)
+		log_warn("mount", "use cfs sync for %s: to hear of sync(2) and syncfs(2) it needs %s", p->dir, p->no_device);
 	r = child < 0 ? -errno : become_holder(p, argc, argv);
 	log_error("mount", "cannot run cfs-holder: %s", strerror(-r));
 	attach_remove_proc(kept_head(kept)->proc_dir);
@@ -258,7 +274,8 @@ int main(int argc, char **argv)
 	} else {
 		r = start(p, argc, argv);
 		if (r < 0)
-			fprintf(stderr, "mount.fuse.cfs: cannot mount on %s%s: %s\n", p->dir, p->options.syncfs ? " with syncfs" : "", strerror(-r));
+			fprintf(stderr, "mount.fuse.cfs: cannot mount on %s%s: %s\n", p->dir,
+				p->options.syncfs == SYNCFS_ALWAYS ? " with syncfs" : "", strerror(-r));
 		r = r < 0 ? EXIT_MOUNT : 0;
 	}
 	tls_identity_free(p->tls);

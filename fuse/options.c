@@ -16,7 +16,7 @@
 const char options_usage[] =
 	"usage: mount.fuse.cfs SOURCE DIR [-sfnv] [-o OPTION,...]\n"
 	"       mount.fuse.cfs --help | --version\n"
-	"options: fs=NAME state_dir=DIR log=FILE hard soft timeo=TENTHS ack=node|copies syncfs foreground\n"
+	"options: fs=NAME state_dir=DIR log=FILE hard soft timeo=TENTHS ack=node|copies syncfs nosyncfs foreground\n"
 	"         and those of every filesystem: ro rw nosuid nodev noexec noatime ...\n";
 
 /* Options that are flags of mount(2), or that say nothing to a helper (SET and CLEAR 0). */
@@ -147,7 +147,9 @@ static int parse_option(const struct parse *p, const char *opt)
 		r = parse_seconds(p, opt, v, &s) < 0 || !s ? complain(p, "not a number of tenths of a second, from 1 to 86400", opt) : 0;
 		o->timeo_ms = s * UINT64_C(100);
 	} else if (!strcmp(opt, "syncfs")) {
-		o->syncfs = true;
+		o->syncfs = SYNCFS_ALWAYS;
+	} else if (!strcmp(opt, "nosyncfs")) {
+		o->syncfs = SYNCFS_NEVER;
 	} else if (!strcmp(opt, "foreground")) {
 		o->foreground = true;
 	} else if (!strcmp(opt, "remount")) {
@@ -207,7 +209,7 @@ int options_parse(struct options *o, int argc, char **argv, char *error, unsigne
 	struct parse p = { o, error, error_len };
 	int c, r;
 
-	*o = (struct options){ .syncfs = !strcmp(basename(argv[0]), "mount.fuseblk.cfs") };
+	*o = (struct options){ .syncfs = strcmp(basename(argv[0]), "mount.fuseblk.cfs") ? SYNCFS_IF_POSSIBLE : SYNCFS_ALWAYS };
 	r = parse_letters(o, argc, argv, &p);
 	if (r < 0 || o->help || o->version)
 		return r;
@@ -221,9 +223,6 @@ int options_parse(struct options *o, int argc, char **argv, char *error, unsigne
 		return complain(&p, "wanted", "SOURCE DIR");
 	o->source = argv[optind];
 	o->dir = argv[optind + 1];
-	/* It becomes the name of a link (blkdev.c). */
-	if (o->syncfs && (!*o->source || *o->source == '.' || strchr(o->source, '/')))
-		return complain(&p, "with syncfs the source has to be a plain word, such as cfs", o->source);
 	return 0;
 }
 

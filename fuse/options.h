@@ -8,6 +8,9 @@
 
 #include "cluster/config.h"
 
+/* Whether the mount is made on a device, so that it hears of syncfs(2) (blkdev.h). */
+enum options_syncfs { SYNCFS_IF_POSSIBLE, SYNCFS_ALWAYS, SYNCFS_NEVER };
+
 struct options {
 	char fs[CONFIG_NAME_MAX];    /* to be mounted alone; empty: all */
 	const char *source, *dir;    /* of argv */
@@ -15,7 +18,8 @@ struct options {
 	unsigned long flags;	     /* MS_* */
 	uint64_t soft_ms;	     /* 0: hard */
 	uint64_t timeo_ms;	     /* 0: not given. It is soft_ms of a soft mount in the end. */
-	bool ack_copies, syncfs;
+	enum options_syncfs syncfs;
+	bool ack_copies;
 	bool foreground, fake, sloppy, help, version;
 };
 

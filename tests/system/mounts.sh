@@ -8,7 +8,7 @@ requires_lab
 trap lab_cleanup EXIT
 root=${CFS_LAB_ROOT:-/var/tmp/cfs-lab}
 
-mounts() { on "$1" sh -c 'grep -c " fuse.cfs " /proc/mounts' || true; }
+mounts() { on "$1" sh -c 'grep -cE " fuse(blk)?\.cfs " /proc/mounts' || true; }
 mount_on() { on "$1" mount -t fuse.cfs cfs /cluster; }
 no_daemon() { ! on "$1" pgrep -x mount.fuse.cfs >/dev/null; }
 quickly() # SECONDS COMMAND...: how long it took at most

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# With the option syncfs, syncfs(2) returns when all that the mount has changed is on the disks of all copies, and tells of what was lost.
+# syncfs(2) returns when all that the mount has changed is on the disks of all copies, and tells of what was lost.
 # sync(2) is the same request of the kernel, but for all mounts of the machine, so other tests would take part in it.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
@@ -11,7 +11,6 @@ printf '6.18\n%s\n' "$(uname -r)" | sort -CV || skip "needs Linux 6.18"
 trap lab_cleanup EXIT
 
 nodes=(node1 node2 node3)
-export CFS_LAB_OPTIONS=syncfs
 serves_after() { [[ $(says node1 'all(len(f["in_sync"]) == 3 for f in s["filesystems"]) and f["epoch"] > '"$1") == True ]]; }
 lose_power()
 {
@@ -86,8 +85,26 @@ must_be "what a process says that has moved" "$(on node1 cat /cluster/said)" $'n
 must_fail "cannot be changed" on node2 mount -o remount,ro /cluster
 must_fail "plain word" on node2 mount -t fuse.cfs -o syncfs /some/where /mnt
 
+step "without a device the mount is made all the same, and its log says what is missing"
+on node2 mkdir /run/m
+type_after() { on node2 unshare --mount sh -ec "$1"'; ls /run/m >/dev/null; findmnt -no FSTYPE /run/m; umount /run/m'; }	# COMMANDS
+no_loops='mount --bind /dev/null /dev/loop-control'
+must_be "with nosyncfs" "$(type_after 'mount -t fuse.cfs -o nosyncfs,log=/run/m.log cfs /run/m')" fuse.cfs
+must_be "with a path as the source" "$(type_after 'mount -t fuse.cfs -o log=/run/m.log /some/where /run/m')" fuse.cfs
+must_be "without loop devices" "$(type_after "$no_loops; mount -t fuse.cfs -o log=/run/m.log cfs /run/m")" fuse.cfs
+must_be "the log" "$(on node2 grep -o 'syncfs(2) it needs a [a-z]*' /run/m.log | cut -d' ' -f5 | xargs)" "source loop"
+must_fail "needs a loop device" type_after "$no_loops; mount -t fuse.cfs -o syncfs cfs /run/m"
+
+step "umount -l does not wait for a daemon that is stopped"
+on node2 sh -ec 'mount -t fuse.cfs cfs /run/m; ls /run/m >/dev/null'
+device=$(device_at node2 /run/m)
+sequence=$(disk_sequence "$device")
+on node2 bash -c 'd=$(pgrep -nx mount.fuse.cfs); kill -STOP $d; (sleep 6; kill -CONT $d) &>/dev/null &
+	umount -l /run/m && grep -q stopped /proc/$d/status && kill -CONT $d && kill $!' || fail "it waits"
+eventually 10 "the loop device is free" is_detached "$device" "$sequence"
+
 step "its device goes with it"
-on node2 sh -ec 'mkdir /run/m; echo "cfs /run/m fuse.cfs syncfs" >/run/fstab; mount -aT /run/fstab; mount -aT /run/fstab'
+on node2 sh -ec 'echo "cfs /run/m fuse.cfs defaults" >/run/fstab; mount -aT /run/fstab; mount -aT /run/fstab'
 device=$(device_at node2 /run/m)
 sequence=$(disk_sequence "$device")
 on node2 umount -c /run/m

@@ -13,3 +13,9 @@ Test(blkdev, syncfs_is_heard_from_linux_6_18_on)
 	cr_assert(blkdev_hears_syncfs("7.3-amd64"));
 	cr_assert(blkdev_hears_syncfs("10.0.1"));
 }
+
+Test(blkdev, the_source_is_the_name_of_a_link)
+{
+	cr_assert(blkdev_can_show("cfs") && blkdev_can_show("my cluster"));
+	cr_assert_not(blkdev_can_show("") || blkdev_can_show("..") || blkdev_can_show("node1:/"));
+}

@@ -27,10 +27,10 @@ Test(options, syncfs_is_an_option_or_a_type)
 	char *argv[] = { (char[]){ "/sbin/mount.fuseblk.cfs" }, (char[]){ "cfs" }, (char[]){ "/cluster" }, NULL };
 	struct options o;
 
-	cr_assert(parse(&o, "a/b /cluster") == 0 && !o.syncfs);
-	cr_assert(parse(&o, "cfs /cluster -o syncfs") == 0 && o.syncfs);
-	cr_assert_eq(parse(&o, "a/b /cluster -o syncfs"), -EINVAL);
-	cr_assert(options_parse(&o, 3, argv, error, sizeof(error)) == 0 && o.syncfs);
+	cr_assert(parse(&o, "cfs /cluster") == 0 && o.syncfs == SYNCFS_IF_POSSIBLE);
+	cr_assert(parse(&o, "cfs /cluster -o syncfs") == 0 && o.syncfs == SYNCFS_ALWAYS);
+	cr_assert(parse(&o, "cfs /cluster -o syncfs,nosyncfs") == 0 && o.syncfs == SYNCFS_NEVER);
+	cr_assert(options_parse(&o, 3, argv, error, sizeof(error)) == 0 && o.syncfs == SYNCFS_ALWAYS);
 }
 
 Test(options, as_mount_calls_it)

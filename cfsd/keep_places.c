@@ -101,7 +101,7 @@ static int ask_path(const struct mounts *m, const char *name, char ret_path[PATH
 
 	errno = ENODEV;
 	for (const struct mounts_entry *e = m->v; fd < 0 && e < m->v + m->nr; e++) {
-		if (strcmp(e->source, "cfs-proc") || !mounts_has_option(e->options, "user_id=0"))
+		if (strcmp(e->source, MOUNTS_PROC_SOURCE) || !mounts_has_option(e->options, "user_id=0"))
 			continue;
 		snprintf(file, sizeof(file), "%s/cluster/cfs/%s/path", e->dir, name);
 		fd = open(file, O_RDONLY | O_CLOEXEC);

@@ -58,7 +58,7 @@ bool cli_is_mounted(const char *verb)
 	bool found = false;
 
 	while (f && !found && (m = getmntent(f)))
-		found = mounts_is_type(m->mnt_type, "fuse.cfs") && strcmp(m->mnt_fsname, "cfs-proc");
+		found = mounts_is_files(m->mnt_type, m->mnt_fsname);
 	if (found)
 		fprintf(stderr, "cfs %s: the cluster's files are mounted on %s, and could not be reached any more: umount %s first\n",
 			verb, m->mnt_dir, m->mnt_dir);

@@ -29,23 +29,26 @@ static bool is_live_proc(const struct mntent *m)
 {
 	struct statfs st;
 
-	return !strcmp(m->mnt_fsname, "cfs-proc") && (statfs(m->mnt_dir, &st) == 0 || errno != ENOTCONN);
+	return mounts_is_proc(m->mnt_type, m->mnt_fsname) && (statfs(m->mnt_dir, &st) == 0 || errno != ENOTCONN);
+}
+
+static bool begins_in(const struct mntent *m, const char *fs)
+{
+	char name[CONFIG_NAME_MAX];
+
+	return mounts_is_files(m->mnt_type, m->mnt_fsname) && mounted_fs(m->mnt_dir, name) == 0 && !strcmp(name, fs);
 }
 
 /* The first mount that begins in FS; NULL: of the processes. BELOW is appended. */
 static int find_mount(const char *fs, const char *below, char *ret_dir, size_t size)
 {
 	FILE *f = setmntent("/proc/self/mounts", "re");
-	char name[CONFIG_NAME_MAX];
 	struct mntent *m;
 	int r = -ENODEV;
 
-	while (r < 0 && f && (m = getmntent(f))) {
-		if (!mounts_is_type(m->mnt_type, "fuse.cfs"))
-			continue;
-		if (fs ? mounted_fs(m->mnt_dir, name) == 0 && !strcmp(name, fs) : is_live_proc(m))
+	while (r < 0 && f && (m = getmntent(f)))
+		if (fs ? begins_in(m, fs) : is_live_proc(m))
 			r = (size_t)snprintf(ret_dir, size, "%s%s", m->mnt_dir, below) < size ? 0 : -ENAMETOOLONG;
-	}
 	if (f)
 		endmntent(f);
 	return r;

@@ -25,7 +25,7 @@ int barrier_mount(const char *dir)
 /* Anybody may mount a FUSE filesystem of any type and never answer, but not as root. */
 static bool is_ours(const struct mntent *m, const char *type)
 {
-	return mounts_is_type(m->mnt_type, type) && strstr(m->mnt_opts, "user_id=0,") && strcmp(m->mnt_fsname, "cfs-proc");
+	return mounts_is_type(m->mnt_type, type) && strstr(m->mnt_opts, "user_id=0,") && strcmp(m->mnt_fsname, MOUNTS_PROC_SOURCE);
 }
 
 int barrier_all(const char *type)

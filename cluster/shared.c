@@ -85,7 +85,7 @@ uint32_t shared_source_of(const struct mounts_entry *e)
 /* Anybody may mount a FUSE filesystem and name it as he likes, but not as root. */
 bool shared_is_cluster(const struct mounts_entry *e)
 {
-	return e && mounts_is_type(e->type, "fuse.cfs") && strcmp(e->source, "cfs-proc") && mounts_has_option(e->options, "user_id=0");
+	return e && mounts_is_files(e->type, e->source) && mounts_has_option(e->options, "user_id=0");
 }
 
 bool shared_is_place(const struct mounts *m, const struct mounts_entry *e, const struct mounts_entry *source)

@@ -112,6 +112,16 @@ bool mounts_is_type(const char *seen, const char *type)
 	return !strcmp(seen, type);
 }
 
+bool mounts_is_files(const char *type, const char *source)
+{
+	return mounts_is_type(type, MOUNTS_TYPE) && strcmp(source, MOUNTS_PROC_SOURCE);
+}
+
+bool mounts_is_proc(const char *type, const char *source)
+{
+	return mounts_is_type(type, MOUNTS_TYPE) && !strcmp(source, MOUNTS_PROC_SOURCE);
+}
+
 bool mounts_has_option(const char *list, const char *word)
 {
 	size_t len = strlen(word);

@@ -8,6 +8,9 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#define MOUNTS_TYPE "fuse.cfs"
+#define MOUNTS_PROC_SOURCE "cfs-proc"
+
 struct mounts_entry {
 	int id, parent;
 	uint64_t dev;
@@ -33,6 +36,9 @@ const struct mounts_entry *mounts_by_id(const struct mounts *m, int id);
 const struct mounts_entry *mounts_at(const struct mounts *m, const char *dir);
 /* Whether the type SEEN in a mount table is TYPE. A "fuse.NAME" that is mounted on a block device is shown as "fuseblk.NAME". */
 bool mounts_is_type(const char *seen, const char *type);
+/* Whether a line of a mount table is one of a cluster's files, or of its processes. */
+bool mounts_is_files(const char *type, const char *source);
+bool mounts_is_proc(const char *type, const char *source);
 /* Whether WORD is one of a LIST with commas. */
 bool mounts_has_option(const char *list, const char *word);
 

@@ -31,7 +31,7 @@ int attach_fs(const char *source, const char *dir, unsigned long flags, int devi
 	if (device >= 0)
 		r = blkdev_mount(device, source, dir, flags, options);
 	else
-		r = mount(source, dir, "fuse.cfs", flags, options) < 0 ? -errno : 0;
+		r = mount(source, dir, MOUNTS_TYPE, flags, options) < 0 ? -errno : 0;
 	if (r < 0) {
 		close(fd);
 		return r;
@@ -48,7 +48,7 @@ bool attach_is_mounted(const char *dir)
 
 	while (f && (m = getmntent(f)))
 		if (!strcmp(m->mnt_dir, dir))
-			found = mounts_is_type(m->mnt_type, "fuse.cfs");
+			found = mounts_is_type(m->mnt_type, MOUNTS_TYPE);
 	if (f)
 		endmntent(f);
 	return found;
@@ -90,7 +90,7 @@ int attach_proc(const char *dir, char *path, size_t len, int *ret_fd)
 		r = make_place(path);
 	}
 	if (r == 0)
-		r = attach_fs("cfs-proc", path, MS_NOSUID | MS_NODEV | MS_NOEXEC, -1, ret_fd);
+		r = attach_fs(MOUNTS_PROC_SOURCE, path, MS_NOSUID | MS_NODEV | MS_NOEXEC, -1, ret_fd);
 	return r;
 }
 

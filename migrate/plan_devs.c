@@ -23,7 +23,7 @@ static bool is_of_type(const char *line, const char *type)
 
 	if (!sep || sscanf(sep, " - %127s %255s %511s", fstype, source, options) != 3 || !mounts_is_type(fstype, type))
 		return false;
-	return strncmp(type, "fuse", 4) || (strstr(options, "user_id=0,") && strcmp(source, "cfs-proc"));
+	return strncmp(type, "fuse", 4) || (strstr(options, "user_id=0,") && strcmp(source, MOUNTS_PROC_SOURCE));
 }
 
 /* What other nodes may have, too, as /home over NFS, is not private. */

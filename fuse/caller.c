@@ -142,28 +142,17 @@ static const char *field_of(const char *text, const char *tag)
 	return at ? at + strlen(tag) : "";
 }
 
-int caller_argument(uint32_t thread, unsigned int nr, unsigned long *ret_value)
-{
-	unsigned long args[6];
-	char text[256];
-	int n = caller_read(thread, "syscall", text, sizeof(text));
-
-	if (n < 0)
-		return n;
-	/* "running" when it is in none. */
-	n = sscanf(text, "%*d %lx %lx %lx %lx %lx %lx", &args[0], &args[1], &args[2], &args[3], &args[4], &args[5]);
-	if (n <= (int)nr || nr >= 6)
-		return -ENODATA;
-	*ret_value = args[nr];
-	return 0;
-}
-
-long caller_system_call(uint32_t thread)
+int caller_system_call(uint32_t thread, struct caller_call *ret_call)
 {
 	char text[256];
-	long number = caller_read(thread, "syscall", text, sizeof(text));
+	int r = caller_read(thread, "syscall", text, sizeof(text));
 
-	return number < 0 || sscanf(text, "%ld", &number) == 1 ? number : -EAGAIN;
+	if (r < 0)
+		return r;
+	/* The text is "running" until it waits, and has the number -1 when it waits outside of a system call. */
+	if (sscanf(text, "%ld %lx %lx", &ret_call->number, &ret_call->args[0], &ret_call->args[1]) != 3)
+		return -EAGAIN;
+	return ret_call->number < 0 ? -ENODATA : 0;
 }
 
 uint64_t caller_writes(uint32_t thread)

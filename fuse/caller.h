@@ -20,11 +20,13 @@ int caller_read(uint32_t thread, const char *file, char *text, size_t size);
 /* Is SIGKILL pending for it? The kernel turns every fatal signal into that one. */
 bool caller_is_killed(uint32_t thread);
 
-/* Argument NR of the system call that THREAD waits in. 0, or -errno: it is not known, or waits in none. */
-int caller_argument(uint32_t thread, unsigned int nr, unsigned long *ret_value);
+struct caller_call {
+	long number;
+	unsigned long args[2]; /* the first ones */
+};
 
-/* The number of the system call that THREAD waits in. -EAGAIN: it does not wait yet; else it is negative if that is not known. */
-long caller_system_call(uint32_t thread);
+/* The system call that THREAD waits in. 0 or -errno; -EAGAIN: it does not wait yet. */
+int caller_system_call(uint32_t thread, struct caller_call *ret_call);
 
 /* How many calls of write(2) the thread has come back from; one that is under way is not counted. 0: cannot be told. */
 uint64_t caller_writes(uint32_t thread);

@@ -6,6 +6,8 @@
 #include <signal.h>
 #include <stddef.h>
 
+#include "common/bytes.h"
+
 /* In the daemon's environment: "FS,PROC,KEPT", descriptors that cfs-holder has open, too: /dev/fuse of both mounts
    (attach.h), and memory (kept.h). */
 #define HELD_ENV "CFS_HELD"
@@ -17,19 +19,20 @@
 /* The holder passes SIGTERM and SIGINT on as this. A shutdown signals both, and the daemon must not take that for a second signal. */
 #define HELD_END SIGUSR1
 
+/* These end the mount or change its daemon. */
+static const int held_signal_numbers[] = { SIGTERM, SIGINT, SIGHUP, HELD_END };
+
 /*
- * Blocks (SIG_BLOCK) or admits (SIG_UNBLOCK) the signals that end the mount or change its daemon. Each of the three starts the next
- * with them blocked: a daemon that died of SIGTERM before it had a handler would be started again, and the mount would stay.
+ * Blocks (SIG_BLOCK) or admits (SIG_UNBLOCK) them. Each of the three programs starts the next with them blocked: a daemon that died
+ * of SIGTERM before it had a handler would be started again, and the mount would stay.
  */
 static inline void held_signals(int how)
 {
 	sigset_t set;
 
 	sigemptyset(&set);
-	sigaddset(&set, SIGTERM);
-	sigaddset(&set, SIGINT);
-	sigaddset(&set, SIGHUP);
-	sigaddset(&set, HELD_END);
+	for (size_t i = 0; i < ARRAY_LEN(held_signal_numbers); i++)
+		sigaddset(&set, held_signal_numbers[i]);
 	sigprocmask(how, &set, NULL);
 }
 

@@ -70,13 +70,14 @@ bool lock_is_through(const struct vnode *in, uint64_t fh, const struct wire_file
 static uint8_t range_kind(const struct vnode *in, uint64_t owner, uint32_t thread)
 {
 	const struct lock_user *u;
-	unsigned long cmd;
+	struct caller_call call;
 
 	for (u = in->locks.users; u; u = u->next)
 		if (u->owner == owner && u->kind != FILELOCK_WHOLE)
 			return u->kind;
-	return caller_argument(thread, 1, &cmd) == 0 && cmd >= F_OFD_GETLK && cmd <= F_OFD_SETLKW ? FILELOCK_OPEN_FILE :
-												     FILELOCK_PROCESS;
+	if (caller_system_call(thread, &call) == 0 && call.args[1] >= F_OFD_GETLK && call.args[1] <= F_OFD_SETLKW)
+		return FILELOCK_OPEN_FILE;
+	return FILELOCK_PROCESS;
 }
 
 static bool user_add(struct fstree *t, struct vnode *in, uint64_t fh, const struct wire_filelock *l, uint32_t uid)

@@ -35,12 +35,10 @@
 
 #define PATIENCE_MS 10000 /* so long who reads a file of /cluster/proc waits for a server */
 
-static const int signal_numbers[] = { SIGTERM, SIGINT, SIGHUP, HELD_END };
-
 struct daemon {
 	struct mount mount; /* first: its callbacks get it */
 	uv_loop_t loop;
-	uv_signal_t signals[ARRAY_LEN(signal_numbers)];
+	uv_signal_t signals[ARRAY_LEN(held_signal_numbers)];
 	struct heap heap;
 	struct subtree_host host;
 	struct procfs *procfs;
@@ -206,10 +204,10 @@ static int start_procfs(struct daemon *d, int fd, unsigned pid_bits)
 
 static void start_signals(struct daemon *d)
 {
-	for (size_t i = 0; i < ARRAY_LEN(signal_numbers); i++) {
+	for (size_t i = 0; i < ARRAY_LEN(held_signal_numbers); i++) {
 		uv_signal_init(&d->loop, &d->signals[i]);
 		d->signals[i].data = d;
-		uv_signal_start(&d->signals[i], on_signal, signal_numbers[i]);
+		uv_signal_start(&d->signals[i], on_signal, held_signal_numbers[i]);
 	}
 	held_signals(SIG_UNBLOCK);
 }
@@ -222,7 +220,7 @@ static void tear_down(struct daemon *d)
 	procfs_free(d->procfs);
 	heap_release(&d->heap);
 	affinity_free(d->affinity);
-	for (size_t i = 0; i < ARRAY_LEN(signal_numbers); i++)
+	for (size_t i = 0; i < ARRAY_LEN(held_signal_numbers); i++)
 		uv_close((uv_handle_t *)&d->signals[i], NULL);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&d->loop);

@@ -47,7 +47,7 @@ static void end(struct settling *s, int status)
 static void on_timer(uv_timer_t *timer)
 {
 	struct settling *s = timer->data;
-	bool waits = s->thread && caller_system_call(s->thread) == -EAGAIN, lost = false;
+	bool waits = s->thread && caller_system_call(s->thread, &(struct caller_call){ 0 }) == -EAGAIN, lost = false;
 
 	for (const struct settle_mark *k = s->marks; k < s->marks + s->nr_marks; k++) {
 		waits |= ships_owe(k->t, k->last_ship);
@@ -148,9 +148,10 @@ static uint64_t *nr_told_to(const struct request *rq, struct fstree *t)
 static void tell_of_losses(void *ctx, int status)
 {
 	struct request *rq = ctx;
+	struct caller_call call;
 
 	(void)status;
-	if (!rq->is_syncfs || caller_system_call(request_thread(rq)) == SYS_syncfs)
+	if (!rq->is_syncfs || (caller_system_call(request_thread(rq), &call) == 0 && call.number == SYS_syncfs))
 		for (struct fstree *t = rq->t->m->trees; t; t = t->next)
 			t->kept->nr_told = *nr_told_to(rq, t) = nr_losses(t);
 	reply_err(rq, -EIO);

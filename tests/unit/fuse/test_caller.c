@@ -58,6 +58,14 @@ Test(caller, a_runnable_thread_has_gone_on_only_when_it_has_run, .timeout = 60)
 	cr_assert(caller_went_on(INT32_MAX, false, &(uint64_t){ 0 }), "there is no such thread");
 }
 
+static long system_call_of(uint32_t thread)
+{
+	struct caller_call call;
+	int r = caller_system_call(thread, &call);
+
+	return r < 0 ? r : call.number;
+}
+
 Test(caller, the_system_call_is_known_only_of_who_waits, .timeout = 60)
 {
 	int fds[2];
@@ -71,13 +79,13 @@ Test(caller, the_system_call_is_known_only_of_who_waits, .timeout = 60)
 		fcntl(fds[0], F_SETFL, 0);
 		_exit(read(fds[0], &(char){ 0 }, 1) < 0);
 	}
-	cr_expect_eq(caller_system_call((uint32_t)gettid()), SYS_read, "that is how it looks at itself");
-	while (caller_system_call((uint32_t)child) != -EAGAIN)
+	cr_expect_eq(system_call_of((uint32_t)gettid()), SYS_read, "that is how it looks at itself");
+	while (system_call_of((uint32_t)child) != -EAGAIN)
 		;
 	cr_expect_eq(write(fds[1], "", 1), 1);
-	while (caller_system_call((uint32_t)child) != SYS_read)
+	while (system_call_of((uint32_t)child) != SYS_read)
 		;
 	cr_expect_eq(write(fds[1], "", 1), 1);
 	cr_assert_eq(waitpid(child, NULL, 0), child);
-	cr_assert_eq(caller_system_call((uint32_t)child), -ENOENT);
+	cr_assert_eq(system_call_of((uint32_t)child), -ENOENT);
 }

@@ -59,8 +59,8 @@ static bool is_excused(const struct history *h, const struct call *c)
 {
 	if (c->status == -ENOSPC)
 		return h->disks_fill && c->kind >= CALL_FSYNC;
-	/* What the last copy cannot read is an error of the program. losses.c judges an fsync that fails. */
-	return c->status == -EIO && (h->disks_fail || c->kind == CALL_FSYNC || history_explains_eio(h, c));
+	/* What the last copy cannot read is an error of the program. losses.c judges a sync that fails. */
+	return c->status == -EIO && (h->disks_fail || call_syncs(c) || history_explains_eio(h, c));
 }
 
 static bool fits(const struct history *h, size_t place, const struct call *c)

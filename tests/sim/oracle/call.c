@@ -69,8 +69,8 @@ static void print_details(FILE *f, const struct call *c)
 
 const char *call_text(const struct call *c)
 {
-	static const char *const kinds[] = { "lookup", "list",	 "stat",  "read",   "size",  "fsync",  "create",   "open", "mkdir",
-					     "link",   "unlink", "rmdir", "rename", "write", "append", "truncate", "chmod" };
+	static const char *const kinds[] = { "lookup", "list", "stat",   "read",  "size",   "fsync", "syncfs", "create",   "open",
+					     "mkdir",  "link", "unlink", "rmdir", "rename", "write", "append", "truncate", "chmod" };
 	static char text[200];
 	FILE *f = fmemopen(text, sizeof(text) - 1, "w");
 

@@ -24,6 +24,7 @@ enum call_kind {
 	CALL_READ,   /* count cells of ino from first on, within one page, are ret_cells */
 	CALL_SIZE,   /* ino has from first to first + count cells */
 	CALL_FSYNC,
+	CALL_SYNCFS, /* of all that the machine has changed */
 	/* The rest change something. */
 	CALL_CREATE, /* name in ino: ret_ino */
 	CALL_OPEN,   /* the same without O_EXCL */
@@ -62,6 +63,11 @@ struct call {
 static inline bool call_writes(const struct call *c)
 {
 	return c->kind == CALL_WRITE || c->kind == CALL_APPEND;
+}
+
+static inline bool call_syncs(const struct call *c)
+{
+	return c->kind == CALL_FSYNC || c->kind == CALL_SYNCFS;
 }
 
 /* For people. Good until the next call. */

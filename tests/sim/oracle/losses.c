@@ -4,12 +4,13 @@
  *
  * - The metadata is that of one moment at or after the last fsync of anything.
  * - Each cell of a file is as it was at the file's last fsync, or as it was written since.
- * - A machine whose change is lost hears of it: its next fsync of the inode fails. Without a loss or a bad disk none does.
+ * - Nothing is lost that a machine had changed before a syncfs of its own that succeeded.
+ * - A machine whose change is lost hears of it: its next fsync of the inode fails, and its next syncfs. Without a loss or a bad disk none does.
  *
  * And what the end of a tenure may take, of which moments.c has seen that it is the end of what its mount did:
  *
- * - Nothing that the mount had changed before an fsync of anything that succeeded.
- * - The machine's next fsync of the inode fails, and so does its next write, unless a read has.
+ * - Nothing that the mount had changed before an fsync of anything, or a syncfs, that succeeded.
+ * - The machine's next fsync of the inode fails, and its next syncfs; so does its next write, unless a read has.
  * - Else only those of its changes fail that were waiting behind what is lost.
  */
 #include <errno.h>
@@ -82,27 +83,43 @@ static bool has_taken(const struct state *r, const struct state *s)
 	return false;
 }
 
-static void check_told(struct history *h, const struct call *lost)
+/* Is C a sync of this KIND that is about what CHANGE did? */
+static bool syncs(const struct call *c, enum call_kind kind, const struct call *change)
+{
+	return c->kind == kind && c->machine == change->machine && (kind == CALL_SYNCFS || c->ino == change->ino);
+}
+
+static void check_told_by(struct history *h, enum call_kind kind, const struct call *lost)
 {
 	const struct call *deceived = NULL;
 
 	for (size_t i = lost->number; i < h->nr_calls; i++) {
 		const struct call *c = h->calls[i];
 
-		if (c->kind != CALL_FSYNC || c->machine != lost->machine || c->ino != lost->ino)
-			continue;
-		if (!deceived && !c->status && c->called > lost->answered && c->answered != UINT64_MAX)
+		if (!deceived && syncs(c, kind, lost) && !c->status && c->called > lost->answered && c->answered != UINT64_MAX)
 			deceived = c;
 	}
 	for (size_t i = 0; deceived && i < h->nr_calls; i++) {
 		const struct call *c = h->calls[i];
 
-		if (c->kind == CALL_FSYNC && c->machine == lost->machine && c->ino == lost->ino && c->status == -EIO &&
-		    c->answered > lost->called && c->called < deceived->answered)
+		if (syncs(c, kind, lost) && c->status == -EIO && c->answered > lost->called && c->called < deceived->answered)
 			return;
 	}
 	if (deceived)
-		sim_fail(h->sim, "%s is lost, and the next fsync, call %u, succeeded", call_text(lost), deceived->number);
+		sim_fail(h->sim, "%s is lost, and the next sync, call %u, succeeded", call_text(lost), deceived->number);
+}
+
+/* The change LOST went at the tick WHEN. */
+static void check_told(struct history *h, const struct call *lost, uint64_t when)
+{
+	for (size_t i = lost->number; i < h->nr_calls; i++) {
+		const struct call *c = h->calls[i];
+
+		if (syncs(c, CALL_SYNCFS, lost) && !c->status && c->called > lost->answered && c->answered < when)
+			sim_fail(h->sim, "%s is lost, though the syncfs after it, call %u, had succeeded", call_text(lost), c->number);
+	}
+	check_told_by(h, CALL_FSYNC, lost);
+	check_told_by(h, CALL_SYNCFS, lost);
 }
 
 static void check_recovery(struct history *h, const struct state *r)
@@ -117,7 +134,7 @@ static void check_recovery(struct history *h, const struct state *r)
 		const struct call *c = h->line[at]->call;
 
 		if (c && !c->status && (c->local || c->place == h->line[at]->moment) && has_taken(r, h->line[at]))
-			check_told(h, c);
+			check_told(h, c, r->made);
 	}
 }
 
@@ -147,7 +164,8 @@ bool history_explains_eio(const struct history *h, const struct call *c)
 	for (const struct local_change *l = h->locals; l < h->locals + h->nr_locals; l++) {
 		if (!l->lost || SIM_CLIENT(l->machine) != c->machine || l->lost->made > c->answered)
 			continue;
-		if ((uses_inode && has_touched(l, c->ino)) || (c->kind >= CALL_CREATE && c->called < heard_at(h, c->machine, l->lost->made)))
+		if (c->kind == CALL_SYNCFS || (uses_inode && has_touched(l, c->ino)) ||
+		    (c->kind >= CALL_CREATE && c->called < heard_at(h, c->machine, l->lost->made)))
 			return true;
 	}
 	return false;
@@ -175,7 +193,7 @@ static void check_unshipped(struct history *h, const struct local_change *l)
 		if (call_writes(c) && c->ino == lost->ino && c->called > l->lost->made && c->answered < told)
 			sim_fail(h->sim, "%s is lost, and the next write, call %u, succeeded", call_text(lost), c->number);
 	}
-	check_told(h, lost);
+	check_told(h, lost, l->lost->made);
 }
 
 void history_check_losses(struct history *h)

@@ -351,6 +351,8 @@ bool model_fits(const struct model *m, const struct call *c)
 		return !in->is_dir && in->size >= c->first && in->size <= c->first + c->count;
 	case CALL_FSYNC:
 		return in != &lost_dir;
+	case CALL_SYNCFS:
+		return true;
 	default:
 		return renames_nothing(m, c);
 	}

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Broken rules of what a mount lends to its kernel (fuse/loans.h), and what it learns of threads from /proc. */
+#include <sys/syscall.h>
+
 #include "cfsd/token.h"
+#include "fuse/caller.h"
 #include "fuse/lend.h"
 #include "fuse/loans.h"
 #include "tests/sim/os/breaks.h"
@@ -20,6 +23,14 @@ bool __wrap_caller_went_on(uint32_t thread, bool may_sleep, uint64_t *mark)
 {
 	(void)may_sleep;
 	return breaks_on(THREAD_UNWAITED) || (kernel_went_on(os_self->kernel, thread) && ((*mark)++ || world_chance(os_self->w, 800000)));
+}
+
+/* Programs here never call sync(2), nor lock by an open file with fcntl(2); the mount asks only to tell those apart. */
+int __wrap_caller_system_call(uint32_t thread, struct caller_call *ret_call)
+{
+	(void)thread;
+	*ret_call = (struct caller_call){ .number = SYS_syncfs };
+	return 0;
 }
 
 WRAPS(inval_attr);

@@ -7,6 +7,7 @@
 #include "fuse/inval.h"
 #include "fuse/ops.h"
 #include "fuse/request.h"
+#include "fuse/settle.h"
 #include "fuse/ships.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/wraps.h"
@@ -67,6 +68,15 @@ void breaks_submit(struct request *rq, void (*submit)(struct request *rq))
 	overtakes = (rq->op.type == MSG_read && breaks_on(CHANGES_OVERTAKEN)) || (rq->op.type == MSG_fsync && breaks_on(FSYNC_UNSHIPPED));
 	submit(rq);
 	overtakes = false;
+}
+
+WRAPS(settle_op_syncfs);
+void __wrap_settle_op_syncfs(fuse_req_t req, fuse_ino_t ino)
+{
+	if (breaks_on(SYNCFS_IGNORED))
+		fuse_reply_err(req, 0);
+	else
+		__real_settle_op_syncfs(req, ino);
 }
 
 WRAPS(ships_send);

@@ -242,6 +242,13 @@ int sys_fsync(struct kernel *k, int fd)
 	return r;
 }
 
+int sys_syncfs(struct kernel *k)
+{
+	struct fuse_syncfs_in arg = { 0 };
+
+	return ASK(k, FUSE_SYNCFS, FUSE_ROOT_ID, NULL, 0, PART(arg));
+}
+
 int sys_ioctl(struct kernel *k, int fd, unsigned cmd, const void *buf, unsigned len)
 {
 	struct fuse_ioctl_in arg = { .fh = k->fds[fd].fh, .cmd = cmd, .in_size = len };

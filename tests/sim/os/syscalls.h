@@ -39,6 +39,7 @@ int sys_peek(struct kernel *k, int fd, void *buf, unsigned len, unsigned off);
 int sys_write(struct kernel *k, int fd, const void *buf, unsigned len, unsigned off);
 int sys_ftruncate(struct kernel *k, int fd, unsigned size);
 int sys_fsync(struct kernel *k, int fd);
+int sys_syncfs(struct kernel *k);
 /* fcntl(2) with F_SETLK or F_SETLKW, for the calling task as a process. TYPE is F_RDLCK, F_WRLCK or F_UNLCK. */
 int sys_setlk(struct kernel *k, int fd, uint32_t type, uint64_t first, uint64_t last, bool wait);
 int sys_flock(struct kernel *k, int fd, uint32_t type, bool wait);

@@ -311,6 +311,13 @@ static void do_fsync(struct user *u)
 	oracle_answer(c, sys_fsync(u->k, u->fd));
 }
 
+static void do_syncfs(struct user *u)
+{
+	struct call *c = oracle_call((struct call){ .kind = CALL_SYNCFS, .machine = u->p->m->daemon.proc });
+
+	oracle_answer(c, sys_syncfs(u->k));
+}
+
 /* ---- what to do next ---- */
 
 enum { CHANGES = 1 << 0, NEEDS_FILE = 1 << 1, READS = 1 << 2, WRITES = 1 << 3 };
@@ -338,6 +345,7 @@ static const struct action {
 	{ do_write, CHANGES | NEEDS_FILE | WRITES, 0, 16 },
 	{ do_truncate, CHANGES | NEEDS_FILE | WRITES, 0, 3 },
 	{ do_fsync, CHANGES | NEEDS_FILE, 0, 4 },
+	{ do_syncfs, CHANGES, 1, 1 },
 };
 
 static unsigned weight(const struct user *u, const struct action *a)

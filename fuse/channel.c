@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fuse.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
@@ -245,6 +246,13 @@ static int take_one(struct channel *ch)
 	return n;
 }
 
+static bool is_unmounted(const struct channel *ch)
+{
+	struct pollfd p = { .fd = ch->conf.fd };
+
+	return poll(&p, 1, 0) > 0 && p.revents & POLLERR;
+}
+
 /* Goes on where an earlier daemon was killed. */
 static int take_over(struct channel *ch)
 {
@@ -256,8 +264,8 @@ static int take_over(struct channel *ch)
 	ch->replay = false;
 	if (r > 0 && write(ch->conf.fd, &again, sizeof(again)) < 0)
 		r = errno == EINVAL ? -EOPNOTSUPP : -errno;
-	/* Unmounted meanwhile: that is found by reading. */
-	return r < 0 && r != -ENOTCONN && r != -ENODEV ? r : 0;
+	/* A mount that is gone gives the same EINVAL as an old kernel. Its end is found by reading, as ever. */
+	return r < 0 && !is_unmounted(ch) ? r : 0;
 }
 
 static void on_readable(uv_poll_t *poll, int status, int events)

@@ -119,7 +119,7 @@ bool mounts_is_files(const char *type, const char *source)
 
 bool mounts_is_proc(const char *type, const char *source)
 {
-	return mounts_is_type(type, MOUNTS_TYPE) && !strcmp(source, MOUNTS_PROC_SOURCE);
+	return (!strcmp(type, MOUNTS_PROC_TYPE) || !strcmp(type, MOUNTS_TYPE)) && !strcmp(source, MOUNTS_PROC_SOURCE);
 }
 
 bool mounts_has_option(const char *list, const char *word)

@@ -9,6 +9,8 @@
 #include <sys/types.h>
 
 #define MOUNTS_TYPE "fuse.cfs"
+/* The processes have a type of their own, so that `umount -a -t` does not take them alone. They are known by the source: older mounts have no such type. */
+#define MOUNTS_PROC_TYPE "fuse.cfs-proc"
 #define MOUNTS_PROC_SOURCE "cfs-proc"
 
 struct mounts_entry {

@@ -20,7 +20,8 @@
 #define PROC_DIR RUN_DIR "/proc"
 #define SAME_NAME_MAX 100 /* mounts on the same directory, in different mount namespaces or on each other */
 
-int attach_fs(const char *source, const char *dir, unsigned long flags, int device, int *ret_fd)
+/* On a DEVICE the type is that of blkdev.h. */
+static int attach(const char *source, const char *dir, const char *type, unsigned long flags, int device, int *ret_fd)
 {
 	int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC | O_NONBLOCK), r;
 	char options[128];
@@ -31,13 +32,18 @@ int attach_fs(const char *source, const char *dir, unsigned long flags, int devi
 	if (device >= 0)
 		r = blkdev_mount(device, source, dir, flags, options);
 	else
-		r = mount(source, dir, MOUNTS_TYPE, flags, options) < 0 ? -errno : 0;
+		r = mount(source, dir, type, flags, options) < 0 ? -errno : 0;
 	if (r < 0) {
 		close(fd);
 		return r;
 	}
 	*ret_fd = fd;
 	return 0;
+}
+
+int attach_fs(const char *source, const char *dir, unsigned long flags, int device, int *ret_fd)
+{
+	return attach(source, dir, MOUNTS_TYPE, flags, device, ret_fd);
 }
 
 bool attach_is_mounted(const char *dir)
@@ -90,7 +96,7 @@ int attach_proc(const char *dir, char *path, size_t len, int *ret_fd)
 		r = make_place(path);
 	}
 	if (r == 0)
-		r = attach_fs(MOUNTS_PROC_SOURCE, path, MS_NOSUID | MS_NODEV | MS_NOEXEC, -1, ret_fd);
+		r = attach(MOUNTS_PROC_SOURCE, path, MOUNTS_PROC_TYPE, MS_NOSUID | MS_NODEV | MS_NOEXEC, -1, ret_fd);
 	return r;
 }
 

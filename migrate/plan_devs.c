@@ -14,7 +14,7 @@
 
 #define ZFS_MAGIC 0x2fc12fc1
 
-/* A line of mountinfo. Anybody may mount a FUSE filesystem and name it as he likes, but not as root. /cluster/proc has our type,
+/* A line of mountinfo. Anybody may mount a FUSE filesystem and name it as he likes, but not as root. /cluster/proc may have our type,
    and its files are nowhere twice. */
 static bool is_of_type(const char *line, const char *type)
 {

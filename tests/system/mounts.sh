@@ -8,7 +8,7 @@ requires_lab
 trap lab_cleanup EXIT
 root=${CFS_LAB_ROOT:-/var/tmp/cfs-lab}
 
-mounts() { on "$1" sh -c 'grep -cE " fuse(blk)?\.cfs " /proc/mounts' || true; }
+mounts() { on "$1" sh -c 'grep -cE " fuse(blk)?\.cfs(-proc)? " /proc/mounts' || true; }
 mount_on() { on "$1" mount -t fuse.cfs cfs /cluster; }
 no_daemon() { ! on "$1" pgrep -x mount.fuse.cfs >/dev/null; }
 quickly() # SECONDS COMMAND...: how long it took at most
@@ -80,6 +80,17 @@ eventually 5 "the daemon is dead" no_daemon node1
 mount_on node1
 on node1 cfs fs destroy other
 on node1 umount /run/dead /run/cfs/proc/run-dead
+
+step "the processes are not unmounted by the type of the files, and a daemon goes on without them"
+on node1 sh -ec 'umount -a -t fuse.cfs; ! mountpoint -q /cluster || test -e /cluster/proc/cluster/members' || fail "only the processes are gone"
+on node1 sh -c 'umount -a -t fuse.cfs,fuseblk.cfs'
+eventually 5 "the daemon ends" no_daemon node1
+mount_on node1
+on node1 sh -ec 'ls /cluster/proc/cluster >/dev/null; umount /run/cfs/proc/cluster; daemon=$(pgrep -x mount.fuse.cfs); kill -KILL $daemon
+	tail --pid=$daemon -s 0.1 -f /dev/null; ls /cluster' >/dev/null || fail "the files have gone with them"
+on node1 umount /cluster
+eventually 5 "the daemon ends" no_daemon node1
+mount_on node1
 
 step "without a server df says what it said last"
 on node1 df /cluster >/dev/null

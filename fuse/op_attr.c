@@ -147,6 +147,8 @@ static void setattr_done(struct request *rq, int status, const void *rep_)
 	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
 	const struct msg_setattr_rep *rep = rep_;
 
+	if (in && rq->msg.setattr.valid & SETATTR_SIZE)
+		pages_truncation_ends(rq->t, in, status == 0);
 	if (status < 0) {
 		reply_err(rq, status);
 		return;
@@ -185,6 +187,7 @@ void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set
 {
 	struct request *rq = request_new(req, ino);
 	struct msg_setattr_req *msg;
+	struct vnode *in;
 
 	(void)fi;
 	if (!rq)
@@ -199,6 +202,9 @@ void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set
 	msg->size = (uint64_t)st->st_size;
 	msg->atime = nsec_of(st->st_atim);
 	msg->mtime = nsec_of(st->st_mtim);
+	in = msg->valid & SETATTR_SIZE ? vnode_find_or_add(rq->t->vnodes, rq->ino) : NULL;
+	if (in)
+		pages_truncation_begins(in);
 	request_call(rq, MSG_setattr, setattr_done);
 }
 

@@ -31,7 +31,7 @@ enum { STUCK_MS = 10 };
 enum { ASKS_MAX = 3 };
 /* So often a READ finds that the kernel still has too large a size before it is answered all the same. A revoke may wait for it. */
 enum { CUTS_MAX = 100 };
-/* A kernel that has ignored so many answers in a row takes no size at all: a program here truncates or writes, and may wait for the READ. */
+/* A kernel that has ignored so many answers in a row takes no size at all: a program here writes, and may wait for the READ. */
 enum { IGNORED_MAX = 5 };
 
 /* So long after a revoke its pages are not worth having. */
@@ -232,7 +232,24 @@ void pages_appended(struct fstree *t, struct vnode *in, bool more)
 void pages_write_begins(struct vnode *in)
 {
 	in->nr_writes++;
+	in->truncates_until_ms = 0; /* The two take turns under the inode's lock. */
 	answer(in);
+}
+
+void pages_truncation_begins(struct vnode *in)
+{
+	in->truncates_until_ms = UINT64_MAX;
+}
+
+void pages_truncation_ends(const struct fstree *t, struct vnode *in, bool happened)
+{
+	in->truncates_until_ms = happened ? uv_now(t->loop) + LIMIT_MS : 0;
+}
+
+/* A truncation sets the kernel's size before it needs a page, so a READ may wait for it. But it may be in line behind who revokes. */
+static bool awaits_truncation(const struct fstree *t, const struct vnode *in)
+{
+	return uv_now(t->loop) < in->truncates_until_ms && !in->revoke;
 }
 
 static void tell_growth(struct growth *g);
@@ -365,7 +382,9 @@ bool pages_tell_size(struct fstree *t, struct vnode *in, uint64_t size, mailbox_
 /* A READ that waits until the kernel knows that the file was cut. */
 struct cut {
 	struct mount *m;
-	fuse_ino_t number;
+	struct fstree *t;
+	const struct vnode *in; /* The READ keeps it. */
+	uint64_t size;		/* The server has this one. */
 	struct pages_end *end;
 	mailbox_fn go;
 	void *ctx;
@@ -401,10 +420,16 @@ static void ask_now(struct fstree *t, struct vnode *in)
 	inval_ask_now(t->m->inval, fstree_fuse_ino(t, in->ino), on_asked_now, n);
 }
 
+static void on_cut_timer(uv_timer_t *timer);
+
 static void on_peeked(void *ctx)
 {
 	struct cut *c = ctx;
 
+	if (c->m->inval && c->size < c->end->size && awaits_truncation(c->t, c->in)) {
+		uv_timer_start(&c->timer, on_cut_timer, AGAIN_MS, 0);
+		return;
+	}
 	uv_close((uv_handle_t *)&c->timer, timer_closed);
 	if (c->m->inval)
 		c->go(c->ctx);
@@ -415,15 +440,15 @@ static void on_cut_timer(uv_timer_t *timer)
 	struct cut *c = timer->data;
 
 	if (!is_over(c->m, timer))
-		inval_peek(c->m->inval, c->number, &c->end->size, on_peeked, c);
+		inval_peek(c->m->inval, fstree_fuse_ino(c->t, c->in->ino), &c->end->size, on_peeked, c);
 }
 
-static bool may_be_longer(const struct vnode *in, const struct pages_end *end, uint64_t size)
+static bool may_be_longer(const struct fstree *t, const struct vnode *in, const struct pages_end *end, uint64_t size)
 {
 	if (end->passes)
 		return size < end->size;
 	/* While the notifier asks, its thread may not have got to the answer that kernel_size is from. */
-	return size < MAX(end->size, in->kernel_size) || in->nr_asks || in->asking_now;
+	return size < MAX(end->size, in->kernel_size) || in->nr_asks || in->asking_now || uv_now(t->loop) < in->truncates_until_ms;
 }
 
 bool pages_cut(struct fstree *t, struct vnode *in, uint64_t size, struct pages_end *end, mailbox_fn go, void *ctx)
@@ -432,7 +457,7 @@ bool pages_cut(struct fstree *t, struct vnode *in, uint64_t size, struct pages_e
 
 	if (!end->passes)
 		end->asked = in->nr_asked_now;
-	if (!t->m->inval || !may_be_longer(in, end, size))
+	if (!t->m->inval || !may_be_longer(t, in, end, size))
 		return false;
 	if (end->passes == CUTS_MAX || (uint8_t)(in->nr_asked_now - end->asked) >= IGNORED_MAX) {
 		log_warn("mount", "the kernel does not learn that inode %" PRIu64 " of filesystem %u was cut: a reader may get zeros", in->ino, t->fs);
@@ -441,7 +466,7 @@ bool pages_cut(struct fstree *t, struct vnode *in, uint64_t size, struct pages_e
 	c = malloc(sizeof(*c));
 	if (!c)
 		return false;
-	*c = (struct cut){ .m = t->m, .number = fstree_fuse_ino(t, in->ino), .end = end, .go = go, .ctx = ctx };
+	*c = (struct cut){ .m = t->m, .t = t, .in = in, .size = size, .end = end, .go = go, .ctx = ctx };
 	uv_timer_init(t->loop, &c->timer);
 	c->timer.data = c;
 	if (end->passes)

@@ -64,6 +64,7 @@ struct vnode {
 	uint32_t nr_upsets;    /* replies to WRITEs and short READs: the kernel ignores attributes asked for before */
 	uint64_t kernel_size;  /* of the file, as the kernel has it, or VNODE_SIZE_UNSURE */
 	uint64_t kernel_change; /* of the attributes that it was told last */
+	uint64_t truncates_until_ms; /* So long a program here may be in truncate(2), and the kernel takes no other size. */
 	uint64_t notified_ms;	/* when a loan of them was ended last; 0: never */
 	struct vnode_record {
 		bool goes_on;	 /* a write(2) appends in parts, and may send more */

@@ -147,8 +147,6 @@ static void setattr_done(struct request *rq, int status, const void *rep_)
 	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
 	const struct msg_setattr_rep *rep = rep_;
 
-	if (in && rq->msg.setattr.valid & SETATTR_SIZE)
-		pages_truncation_ends(rq->t, in, status == 0);
 	if (status < 0) {
 		reply_err(rq, status);
 		return;
@@ -203,8 +201,9 @@ void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set
 	msg->atime = nsec_of(st->st_atim);
 	msg->mtime = nsec_of(st->st_mtim);
 	in = msg->valid & SETATTR_SIZE ? vnode_find_or_add(rq->t->vnodes, rq->ino) : NULL;
+	rq->truncates = in;
 	if (in)
-		pages_truncation_begins(in);
+		pages_truncation_begins(in, request_thread(rq));
 	request_call(rq, MSG_setattr, setattr_done);
 }
 

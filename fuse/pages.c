@@ -232,24 +232,27 @@ void pages_appended(struct fstree *t, struct vnode *in, bool more)
 void pages_write_begins(struct vnode *in)
 {
 	in->nr_writes++;
-	in->truncates_until_ms = 0; /* The two take turns under the inode's lock. */
 	answer(in);
 }
 
-void pages_truncation_begins(struct vnode *in)
+void pages_truncation_begins(struct vnode *in, uint32_t thread)
 {
-	in->truncates_until_ms = UINT64_MAX;
+	in->truncation = (struct vnode_truncation){ .under_way = true, .thread = thread };
 }
 
-void pages_truncation_ends(const struct fstree *t, struct vnode *in, bool happened)
+void pages_truncation_ends(const struct fstree *t, struct vnode *in)
 {
-	in->truncates_until_ms = happened ? uv_now(t->loop) + LIMIT_MS : 0;
+	in->truncation.under_way = false;
+	in->truncation.until_ms = uv_now(t->loop) + (in->truncation.thread ? LIMIT_MS : STUCK_MS);
 }
 
-/* A truncation sets the kernel's size before it needs a page, so a READ may wait for it. But it may be in line behind who revokes. */
-static bool awaits_truncation(const struct fstree *t, const struct vnode *in)
+static bool is_truncating(const struct fstree *t, struct vnode *in)
 {
-	return uv_now(t->loop) < in->truncates_until_ms && !in->revoke;
+	struct vnode_truncation *cut = &in->truncation;
+
+	if (cut->until_ms && (uv_now(t->loop) >= cut->until_ms || (cut->thread && caller_went_on(cut->thread, false, &cut->mark))))
+		cut->until_ms = 0;
+	return cut->under_way || cut->until_ms;
 }
 
 static void tell_growth(struct growth *g);
@@ -283,7 +286,10 @@ static void on_told(void *ctx)
 	uv_close((uv_handle_t *)&g->timer, timer_closed);
 }
 
-/* A write(2) here may hold the page and wait for the other mount in turn. Then the server is answered before the kernel knows. */
+/*
+ * A write(2) here may hold the page and wait for the other mount in turn, and so may a READ that waits for a truncation. Then the
+ * server is answered before the kernel knows; the reply to the truncation brings it the newest size.
+ */
 static void on_growth_stuck(uv_timer_t *timer)
 {
 	struct growth *g = timer->data;
@@ -291,7 +297,7 @@ static void on_growth_stuck(uv_timer_t *timer)
 
 	if (!in || !g->done)
 		return;
-	if (!in->nr_writes) {
+	if (!in->nr_writes && !in->truncation.under_way) {
 		uv_timer_start(timer, on_growth_stuck, STUCK_MS, 0);
 		return;
 	}
@@ -383,8 +389,8 @@ bool pages_tell_size(struct fstree *t, struct vnode *in, uint64_t size, mailbox_
 struct cut {
 	struct mount *m;
 	struct fstree *t;
-	const struct vnode *in; /* The READ keeps it. */
-	uint64_t size;		/* The server has this one. */
+	struct vnode *in; /* The READ keeps it. */
+	uint64_t size;	  /* The server has this one. */
 	struct pages_end *end;
 	mailbox_fn go;
 	void *ctx;
@@ -422,11 +428,17 @@ static void ask_now(struct fstree *t, struct vnode *in)
 
 static void on_cut_timer(uv_timer_t *timer);
 
+/*
+ * A truncation sets the kernel's size before it needs a page, so the READ may wait for it. But the truncation may wait for a revoke
+ * whose notification is stuck at the READ. That one is answered: the pages before are dropped, and those behind are beyond the end.
+ */
 static void on_peeked(void *ctx)
 {
 	struct cut *c = ctx;
 
-	if (c->m->inval && c->size < c->end->size && awaits_truncation(c->t, c->in)) {
+	if (c->m->inval && c->size < c->end->size && is_truncating(c->t, c->in)) {
+		if (c->in->revoke && uv_now(c->t->loop) >= c->in->revoke->since_ms + STUCK_MS)
+			answer(c->in);
 		uv_timer_start(&c->timer, on_cut_timer, AGAIN_MS, 0);
 		return;
 	}
@@ -443,12 +455,12 @@ static void on_cut_timer(uv_timer_t *timer)
 		inval_peek(c->m->inval, fstree_fuse_ino(c->t, c->in->ino), &c->end->size, on_peeked, c);
 }
 
-static bool may_be_longer(const struct fstree *t, const struct vnode *in, const struct pages_end *end, uint64_t size)
+static bool may_be_longer(const struct fstree *t, struct vnode *in, const struct pages_end *end, uint64_t size)
 {
 	if (end->passes)
 		return size < end->size;
 	/* While the notifier asks, its thread may not have got to the answer that kernel_size is from. */
-	return size < MAX(end->size, in->kernel_size) || in->nr_asks || in->asking_now || uv_now(t->loop) < in->truncates_until_ms;
+	return size < MAX(end->size, in->kernel_size) || in->nr_asks || in->asking_now || is_truncating(t, in);
 }
 
 bool pages_cut(struct fstree *t, struct vnode *in, uint64_t size, struct pages_end *end, mailbox_fn go, void *ctx)

@@ -20,9 +20,9 @@ void pages_appended(struct fstree *t, struct vnode *in, bool more);
 void pages_drop(struct fstree *t, struct vnode *in);
 /* A write(2) through the page cache begins (in->nr_writes): it may hold a page that the notifier waits for. */
 void pages_write_begins(struct vnode *in);
-/* A truncation of this mount is sent, and is answered. The kernel cuts the file only when the program has taken that answer. */
-void pages_truncation_begins(struct vnode *in);
-void pages_truncation_ends(const struct fstree *t, struct vnode *in, bool happened);
+/* THREAD asks for a truncation, and has just been answered. The kernel cuts the file only when the thread has taken that answer. */
+void pages_truncation_begins(struct vnode *in, uint32_t thread);
+void pages_truncation_ends(const struct fstree *t, struct vnode *in);
 /* Do others change its contents just now? */
 bool pages_contended(const struct fstree *t, const struct vnode *in);
 /* The file has become longer at the server, or MAY_BE_CUT. DONE: the kernel knows, or cannot be told before a write(2) here has ended. */

@@ -10,6 +10,7 @@
 #include "fuse/caller.h"
 #include "fuse/channel.h"
 #include "fuse/lend.h"
+#include "fuse/pages.h"
 #include "fuse/tenure.h"
 
 #define FREE_REQUESTS_MAX 64
@@ -73,6 +74,8 @@ void request_free(struct request *rq)
 	struct mount *m = rq->t->m;
 
 	assert(!rq->freq);
+	if (rq->truncates)
+		pages_truncation_ends(rq->t, vnode_find(rq->t->vnodes, rq->ino));
 	rq->t->nr_users--;
 	free(rq->buf);
 	free(rq->proof);

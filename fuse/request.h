@@ -44,6 +44,7 @@ struct request {
 	bool believed; /* The notifier asks, or it is a SETATTR. Nothing makes the kernel ignore the reply, or pages.c will doubt the size afterwards. */
 	bool told;     /* the kernel was told the file's size in advance */
 	bool in_pages; /* a READ into the kernel's pages; a write(2) through them, one of which it may hold */
+	bool truncates; /* It is a SETATTR that in->truncation is about. */
 	bool durable;  /* a write that is synced before it is answered */
 	struct request *readers; /* of those pages, who wait for it */
 	void *handle;

@@ -88,7 +88,7 @@ void vnodes_free(struct vnodes *t)
 static bool is_busy(const struct vnode *in)
 {
 	return in->nr_opens || in->nr_io || in->waiters || in->dropping || in->revoke || in->ahead.under_way || in->state != VNODE_CLOSED ||
-	       in->truncates_until_ms == UINT64_MAX;
+	       in->truncation.under_way;
 }
 
 static void leave_list(struct vnodes *t, struct entry *e)

@@ -64,7 +64,12 @@ struct vnode {
 	uint32_t nr_upsets;    /* replies to WRITEs and short READs: the kernel ignores attributes asked for before */
 	uint64_t kernel_size;  /* of the file, as the kernel has it, or VNODE_SIZE_UNSURE */
 	uint64_t kernel_change; /* of the attributes that it was told last */
-	uint64_t truncates_until_ms; /* So long a program here may be in truncate(2), and the kernel takes no other size. */
+	struct vnode_truncation {
+		bool under_way;	   /* A SETATTR of the size is not answered yet, and the kernel takes no other size. */
+		uint32_t thread;   /* It has asked for that; 0: it cannot be seen. */
+		uint64_t until_ms; /* So long at most it may not have taken the answer; 0: it has. */
+		uint64_t mark;	   /* This is for caller_went_on(). */
+	} truncation;
 	uint64_t notified_ms;	/* when a loan of them was ended last; 0: never */
 	struct vnode_record {
 		bool goes_on;	 /* a write(2) appends in parts, and may send more */

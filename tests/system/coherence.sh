@@ -40,7 +40,7 @@ on node1 mkdir /cluster/cut
 timeout 60 python3 "$CFS_SRCDIR/tests/lib/cut_reads.py" "$(seen_from node2)/cut" "$(seen_from node3)/cut" "$(mount_pid node3)"
 
 step "a file is read on the node that is just cutting it"
-timeout 60 python3 "$CFS_SRCDIR/tests/lib/own_cut.py" "$(seen_from node2)/cut" "$(seen_from node3)/cut" "$(mount_pid node3)"
+timeout 60 python3 "$CFS_SRCDIR/tests/lib/own_cut.py" "$(seen_from node2)/cut" "$(seen_from node3)/cut" "$(mount_pid node3)" "$(seen_from node1)/cut"
 
 step "the server fails while both look"
 on node1 mkdir /cluster/failing

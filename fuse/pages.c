@@ -72,7 +72,7 @@ static void timer_closed(uv_handle_t *h)
 	free(h->data);
 }
 
-/* The mount is gone, and its trees with it. */
+/* The mount is gone, and its trees with it. The notifier drops what it was asked for then, so who waits for it keeps a timer running. */
 static bool is_over(const struct mount *m, uv_timer_t *timer)
 {
 	if (!m->inval)
@@ -293,14 +293,14 @@ static void on_told(void *ctx)
 static void on_growth_stuck(uv_timer_t *timer)
 {
 	struct growth *g = timer->data;
-	const struct vnode *in = g->m->inval ? vnode_find(g->t->vnodes, g->ino) : NULL;
+	const struct vnode *in;
 
-	if (!in || !g->done)
+	if (is_over(g->m, timer))
 		return;
-	if (!in->nr_writes && !in->truncation.under_way) {
-		uv_timer_start(timer, on_growth_stuck, STUCK_MS, 0);
+	uv_timer_start(timer, on_growth_stuck, STUCK_MS, 0);
+	in = vnode_find(g->t->vnodes, g->ino);
+	if (!in || !g->done || (!in->nr_writes && !in->truncation.under_way))
 		return;
-	}
 	g->done(g->ctx);
 	g->done = NULL;
 }
@@ -447,12 +447,19 @@ static void on_peeked(void *ctx)
 		c->go(c->ctx);
 }
 
+static void watch_for_end(uv_timer_t *timer)
+{
+	is_over(((struct cut *)timer->data)->m, timer);
+}
+
 static void on_cut_timer(uv_timer_t *timer)
 {
 	struct cut *c = timer->data;
 
-	if (!is_over(c->m, timer))
-		inval_peek(c->m->inval, fstree_fuse_ino(c->t, c->in->ino), &c->end->size, on_peeked, c);
+	if (is_over(c->m, timer))
+		return;
+	uv_timer_start(timer, watch_for_end, STUCK_MS, STUCK_MS);
+	inval_peek(c->m->inval, fstree_fuse_ino(c->t, c->in->ino), &c->end->size, on_peeked, c);
 }
 
 static bool may_be_longer(const struct fstree *t, struct vnode *in, const struct pages_end *end, uint64_t size)

@@ -18,9 +18,26 @@ static void detach(struct volume *v, uint64_t session, enum tenure_mount how)
 	handover_tell(v, (struct move_event){ .type = MOVE_EV_GONE, .session = session });
 }
 
+/* A mount that asks for nothing would not find out, and what it holds open would expire. If this does not arrive, the connection ends. */
+static void tell_lost(void *ctx, uint64_t session)
+{
+	struct volume *v = ctx;
+	struct rpc_conn *conn = (struct rpc_conn *)session_conn(v->serving->sessions, session);
+
+	if (conn)
+		rpc_send(conn, MSG_session_lost, &(struct msg_session_lost_req){ .fs = v->fs });
+}
+
+void fence_announce_end(struct volume *v)
+{
+	if (v->serving->sessions)
+		sessions_each(v->serving->sessions, tell_lost, v);
+}
+
 void fence_session(struct volume *v, uint64_t session, const char *what)
 {
 	log_warn("fs", "%s: session %016" PRIx64 " did not %s: fenced", v->name, session, what);
+	tell_lost(v, session);
 	session_fence(v->serving->sessions, session, volume_now_ms(v));
 	detach(v, session, TENURE_FENCED);
 }

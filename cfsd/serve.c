@@ -8,6 +8,7 @@
 
 #include "cfsd/cap_io.h"
 #include "cfsd/commit.h"
+#include "cfsd/fence.h"
 #include "cfsd/ledger_io.h"
 #include "cfsd/lock_io.h"
 #include "cfsd/move_io.h"
@@ -127,6 +128,7 @@ void serve_forget(struct volume *v)
 	if (!s)
 		return;
 	v->generation++;
+	fence_announce_end(v);
 	peers_end(v);
 	caps_release(&s->caps);
 	ledger_release(&s->ledger);

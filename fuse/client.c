@@ -462,6 +462,12 @@ bool client_uses(const struct client *cl, const struct rpc_conn *conn)
 	return conn == cl->conn;
 }
 
+void client_reopen(struct client *cl)
+{
+	if (!cl->closing)
+		step(cl, &(struct core_event){ .kind = CORE_EV_LOST }, NULL);
+}
+
 void client_expect_server(struct client *cl, uint32_t node)
 {
 	const struct config_node *n = config_node_by_id(confwatch_config(cl->conf.watch), node);

@@ -96,6 +96,8 @@ uint64_t client_session(const struct client *cl);
 void client_follow_config(struct client *cl);
 /* Is CONN the way to the server now? */
 bool client_uses(const struct client *cl, const struct rpc_conn *conn);
+/* The server has said that the session is not open there any more. */
+void client_reopen(struct client *cl);
 /* NODE is about to serve: a connection is made in advance. */
 void client_expect_server(struct client *cl, uint32_t node);
 /* Why nothing is reached yet, for a message: who serves, and the nodes asked with their addresses. */

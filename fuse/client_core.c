@@ -384,6 +384,11 @@ void core_step(struct client_core *c, const struct core_event *ev, uint64_t now_
 	case CORE_EV_OPENED:
 		on_opened(c, ev, now_ms, &u);
 		break;
+	case CORE_EV_LOST:
+		/* In any other state the session is about to be opened anyway. */
+		if (c->state == CORE_READY)
+			back_off(c, now_ms, &u);
+		break;
 	case CORE_EV_SUBMIT:
 		assert(ev->op->state == CORE_OP_NEW);
 		ev->op->number = ++c->last_number;

@@ -81,6 +81,7 @@ enum core_event_kind {
 	CORE_EV_UP,	   /* the connection asked for by CORE_CONNECT is up */
 	CORE_EV_DOWN,	   /* it could not be made, or is gone; its calls have ended before */
 	CORE_EV_OPENED,	   /* session_open ended: status, epoch, slots */
+	CORE_EV_LOST,	   /* the server says that the session is not open there any more */
 	CORE_EV_SUBMIT,	   /* op is new */
 	CORE_EV_REPLY,	   /* the call of op ended with status */
 	CORE_EV_INTERRUPT, /* whoever wants op is being killed */

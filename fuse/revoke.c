@@ -178,8 +178,19 @@ static void on_grown(void *m, struct rpc_conn *conn, struct rpc_req *rq, const v
 		answer(rq);
 }
 
+static void on_session_lost(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
+{
+	const struct msg_session_lost_req *msg = msg_;
+	struct fstree *t = served_over(m, conn, msg->fs);
+
+	(void)rq;
+	if (t)
+		client_reopen(t->client);
+}
+
 void revoke_listen(struct mount *m)
 {
+	rpc_handle(m->rpc, MSG_session_lost, on_session_lost, m);
 	rpc_handle(m->rpc, MSG_revoke, on_revoke, m);
 	rpc_handle(m->rpc, MSG_revoke_batch, on_revoke_batch, m);
 	rpc_handle(m->rpc, MSG_recall, on_recall, m);

@@ -42,3 +42,14 @@ for signal in STOP KILL; do
 	on node1 sh -ec 'cd /cluster/stopped; : >$0; sleep 0.1; test -e /run/new/stopped/$0; kill -$0 $1; rm $0
 		(sleep 0.3; kill -CONT $1 2>/dev/null) & test ! -e /run/new/stopped/$0; wait' $signal "$daemon" || fail "after SIG$signal"
 done
+
+# Otherwise the server would free the file after half a minute, and until then none that others remove.
+step "a mount that is fenced comes back though no program asks it for anything"
+another_mount idle
+on node1 bash -ec 'cd /cluster/stopped; echo kept >removed; : >seen; cfs sync .
+	exec 3</run/idle/stopped/removed; rm removed; test ! -s /run/idle/stopped/seen; sleep 0.5
+	openings() { grep -c "session of filesystem 1 open" /run/idle.log; }
+	before=$(openings) daemon=$(pgrep -xn mount.fuse.cfs)
+	kill -STOP $daemon; echo >seen; kill -CONT $daemon
+	for _ in {1..100}; do (($(openings) > before)) || sleep 0.1; done
+	(($(openings) > before)); read -r text <&3; [[ $text == kept ]]' || fail "it has stayed away"

@@ -288,6 +288,29 @@ Test(damage, a_last_copy_that_cannot_be_opened_again_is_served_when_it_can)
 	world_free(w);
 }
 
+static void count(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	(void)conn, (void)rq, (void)msg;
+	++*(int *)ctx;
+}
+
+/* Neither the node nor the epoch changes, so nothing else would make an idle mount come and say what it holds open. */
+Test(damage, the_mounts_of_a_last_copy_are_told_that_it_begins_anew)
+{
+	struct world *w = world_of(1);
+	struct client *c = client_new(w, 100);
+	int nr_told = 0;
+
+	rpc_handle(w->client, MSG_session_lost, count, &nr_told);
+	make_files(c);
+	volume_give_up(volume_find(w->nodes[1].svc, FS));
+	UNTIL(w, nr_told);
+	client_open(c, NULL, 0);
+	cr_assert_eq(check_files(c), 0);
+	cr_assert_eq(nr_told, 1);
+	world_free(w);
+}
+
 Test(damage, a_member_that_cannot_begin_anew_does_so_later)
 {
 	struct world *w = world_of(2);

@@ -302,6 +302,23 @@ Test(client_core, same_server_new_epoch_reopens_on_the_same_connection)
 	cr_assert_eq(TAKE(&f), &b);
 }
 
+Test(client_core, a_lost_session_is_opened_again_with_nothing_to_ask)
+{
+	struct fixture f;
+
+	init(&f, 0);
+	ready(&f, 1, 1, 4);
+	step(&f, (struct core_event){ .kind = CORE_EV_LOST });
+	cr_assert_eq(f.u.flags, CORE_LOST | CORE_REFRESH);
+	f.now = core_deadline(&f.c);
+	tick(&f);
+	cr_assert_eq(f.u.flags, CORE_OPEN);
+	step(&f, (struct core_event){ .kind = CORE_EV_LOST });
+	cr_assert_eq(f.u.flags, 0, "that was said before the server had this opening");
+	opened(&f, 0, 1, 4);
+	cr_assert_eq(f.c.state, CORE_READY);
+}
+
 Test(client_core, newer_configuration_ends_the_pause)
 {
 	struct fixture f;

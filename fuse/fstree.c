@@ -90,12 +90,7 @@ static void size_known(struct request *rq, int status, const void *rep_)
 /* What grew while there was no session nobody has told us. */
 static void ask_size(void *ctx, uint64_t ino)
 {
-	struct request *rq = request_own(ctx, ino);
-
-	if (!rq)
-		return;
-	rq->msg.getattr.ino = ino;
-	request_call(rq, MSG_getattr, size_known);
+	request_own_getattr(ctx, ino, size_known);
 }
 
 /*

@@ -109,12 +109,7 @@ static void came_ahead(struct request *rq, int status, const void *rep_)
 
 void fuse_op_getattr_ahead(struct fstree *t, uint64_t ino)
 {
-	struct request *rq = request_own(t, ino);
-
-	if (!rq)
-		return;
-	rq->msg.getattr.ino = ino;
-	request_call(rq, MSG_getattr, came_ahead);
+	request_own_getattr(t, ino, came_ahead);
 }
 
 void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino)

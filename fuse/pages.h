@@ -25,7 +25,7 @@ void pages_truncation_begins(struct vnode *in, uint32_t thread);
 void pages_truncation_ends(const struct fstree *t, struct vnode *in);
 /* Do others change its contents just now? */
 bool pages_contended(const struct fstree *t, const struct vnode *in);
-/* The file has become longer at the server, or MAY_BE_CUT. DONE: the kernel knows, or cannot be told before a write(2) here has ended. */
+/* The file has become longer at the server, or MAY_BE_CUT. DONE: the kernel knows, or cannot be told before a write(2) or a truncation here has ended. */
 void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, bool may_be_cut, mailbox_fn done, void *ctx);
 /*
  * The server says that the file has SIZE bytes. A reply does not always make the kernel believe it: that to an open has no

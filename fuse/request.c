@@ -35,6 +35,16 @@ struct request *request_own(struct fstree *t, uint64_t ino)
 	return rq;
 }
 
+void request_own_getattr(struct fstree *t, uint64_t ino, request_done done)
+{
+	struct request *rq = request_own(t, ino);
+
+	if (!rq)
+		return;
+	rq->msg.getattr.ino = ino;
+	request_call(rq, MSG_getattr, done);
+}
+
 void request_move(struct request *rq, struct fstree *t)
 {
 	rq->t->nr_users--;

@@ -62,6 +62,8 @@ struct request *request_new(fuse_req_t freq, fuse_ino_t ino);
 struct request *request_named(fuse_req_t freq, fuse_ino_t ino, const char *name);
 /* For what the mount itself asks about the server's inode INO. NULL: no memory. */
 struct request *request_own(struct fstree *t, uint64_t ino);
+/* Such a one that asks for the attributes. Without memory nothing is asked, and DONE is not called. */
+void request_own_getattr(struct fstree *t, uint64_t ino, request_done done);
 /* It goes on in another tree. */
 void request_move(struct request *rq, struct fstree *t);
 /* Ends one of those; reply_*() do it for the others. */

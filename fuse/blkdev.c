@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/fault.h"
 
 /* Others may take the device that the kernel has just called free. */
 enum { TRIES = 100 };
@@ -67,6 +68,9 @@ static int mount_by_link(int device, const char *source, const char *dir, unsign
 	int r;
 
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", device);
+	r = fault_hit(FAULT_blkdev_mount);
+	if (r < 0)
+		return r;
 	if (symlink(path, source) < 0)
 		return -errno;
 	r = mount(source, dir, "fuseblk.cfs", flags, options) < 0 ? -errno : 0;

@@ -10,11 +10,14 @@
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "common/mounts.h"
 #include "fuse/blkdev.h"
+#include "wire/fileop.h"
 
 #define RUN_DIR "/run/cfs"
 #define PROC_DIR RUN_DIR "/proc"
@@ -41,9 +44,32 @@ static int attach(const char *source, const char *dir, const char *type, unsigne
 	return 0;
 }
 
+/*
+ * The answer to INIT can only narrow the kernel's window of 128 KiB, which is a round trip for every eighth of what one READ may carry.
+ * Where /sys cannot be written, as in a container, the window stays as it is.
+ */
+static void widen_read_ahead(const char *dir, bool on_device)
+{
+	_cleanup_mounts_ struct mounts mounts = { 0 };
+	const struct mounts_entry *m = mounts_read(&mounts, 0) < 0 ? NULL : mounts_at(&mounts, dir);
+	_cleanup_close_ int fd = -1;
+	char path[64];
+
+	if (!m)
+		return;
+	snprintf(path, sizeof(path), "/sys/class/bdi/%u:%u%s/read_ahead_kb", major(m->dev), minor(m->dev), on_device ? "-fuseblk" : "");
+	fd = open(path, O_WRONLY | O_CLOEXEC);
+	if (fd >= 0)
+		dprintf(fd, "%u\n", FILE_IO_MAX >> 10);
+}
+
 int attach_fs(const char *source, const char *dir, unsigned long flags, int device, int *ret_fd)
 {
-	return attach(source, dir, MOUNTS_TYPE, flags, device, ret_fd);
+	int r = attach(source, dir, MOUNTS_TYPE, flags, device, ret_fd);
+
+	if (r == 0)
+		widen_read_ahead(dir, device >= 0);
+	return r;
 }
 
 bool attach_is_mounted(const char *dir)

@@ -38,6 +38,16 @@ must_fail "busy" on node1 rm /cluster/proc
 must_fail "not permitted" on node1 chown -h 1 /cluster/proc
 on node1 df /cluster >/dev/null
 
+step "the kernel reads a MiB ahead, on either type of mount"
+on node1 sh -ec 'mkdir /run/plain; mount -t fuse.cfs -o nosyncfs cfs /run/plain
+	for dir in /cluster /run/plain; do
+		ls $dir >/dev/null
+		bdi=/sys/class/bdi/$(mountpoint -d $dir)
+		test ! -d $bdi-fuseblk || bdi=$bdi-fuseblk
+		test "$(cat $bdi/read_ahead_kb)" = 1024
+	done
+	daemon=$(pgrep -xn mount.fuse.cfs); umount /run/plain; timeout 5 tail --pid $daemon -s 0.1 -f /dev/null' || fail "its window is another"
+
 step "one umount takes both away"
 for how in "umount /cluster" "umount -l /cluster" "fusermount -u /cluster" "pkill -TERM -x mount.fuse.cfs"; do
 	must_be "mounts" "$(mounts node1)" 2

@@ -124,7 +124,7 @@ static bool is_wanted(void *ctx, uint64_t ino)
 
 	s->unnamed_ms = now;
 	if (r->needs.shared || recent_others(s->told, ino, r->session, since))
-		session_linger(s->sessions, ino, now);
+		session_linger(s->sessions, ino, volume_patience_ms(r->v));
 	return commit_is_open(r->v, ino);
 }
 

@@ -14,7 +14,7 @@ static void detach(struct volume *v, uint64_t session, enum tenure_mount how)
 	tenure_note(&v->serving->tenures, session, how);
 	token_detach_session(v->serving->tokens, session, volume_now_ms(v));
 	reply_refuse(v, WAIT_LOCK, session);
-	lock_detach(v->serving->locks, session, volume_now_ms(v));
+	lock_detach(v->serving->locks, session, volume_patience_ms(v));
 	handover_tell(v, (struct move_event){ .type = MOVE_EV_GONE, .session = session });
 }
 
@@ -38,7 +38,7 @@ void fence_session(struct volume *v, uint64_t session, const char *what)
 {
 	log_warn("fs", "%s: session %016" PRIx64 " did not %s: fenced", v->name, session, what);
 	tell_lost(v, session);
-	session_fence(v->serving->sessions, session, volume_now_ms(v));
+	session_fence(v->serving->sessions, session, volume_patience_ms(v));
 	detach(v, session, TENURE_FENCED);
 }
 
@@ -48,5 +48,5 @@ void fence_connection(struct volume *v, struct rpc_conn *conn)
 
 	for (size_t n = sessions_of_conn(v->serving->sessions, conn, ids, SESSIONS_OF_CONN_MAX); n > 0; n--)
 		detach(v, ids[n - 1], TENURE_AWAY);
-	session_detach(v->serving->sessions, conn, volume_now_ms(v));
+	session_detach(v->serving->sessions, conn, volume_patience_ms(v));
 }

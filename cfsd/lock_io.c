@@ -32,7 +32,7 @@ int lock_io_restore(void *ctx, const void *key, size_t klen, const void *val, si
 	if (!meta_key_number(key, klen, META_LOCK, &ino) || !meta_key_lock_session(key, klen, &session))
 		return -EBADMSG;
 	if (session_is_known(v->serving->sessions, session))
-		return lock_restore(v->serving->locks, session, ino, volume_now_ms(v));
+		return lock_restore(v->serving->locks, session, ino, volume_patience_ms(v));
 	/* The server that forgot the session ended before it had removed this note. */
 	note(v, &(struct lock_action){ .ino = ino, .session = session });
 	return 0;
@@ -48,7 +48,7 @@ static void returned(struct volume *v, uint64_t session, uint64_t ino, uint64_t 
 	/* A broken client: it is fenced, as if it had not answered. */
 	if (filelock_decode(list, &locks, &n) < 0)
 		return;
-	lock_returned(v->serving->locks, session, ino, yours, locks, n, volume_now_ms(v));
+	lock_returned(v->serving->locks, session, ino, yours, locks, n, volume_patience_ms(v));
 	free(locks);
 }
 
@@ -132,7 +132,7 @@ int lock_io_attach(struct volume *v, const struct msg_session_open_req *m, struc
 	if (s < 0)
 		return s;
 	reply_refuse(v, WAIT_LOCK, m->session);
-	lock_attach(v->serving->locks, m->session, locks, n, put_lost, ret_lost, volume_now_ms(v));
+	lock_attach(v->serving->locks, m->session, locks, n, put_lost, ret_lost, volume_patience_ms(v));
 	free(locks);
 	return ret_lost->err;
 }
@@ -147,7 +147,7 @@ int lock_io_ask(struct request *r)
 	if (m->gives_back)
 		returned(r->v, r->session, m->lock.ino, m->gives_back, &m->locks);
 	lrq.lock.session = r->session;
-	lock_ask(r->v->serving->locks, &lrq, volume_now_ms(r->v));
+	lock_ask(r->v->serving->locks, &lrq, volume_patience_ms(r->v));
 	return 0;
 }
 
@@ -159,7 +159,7 @@ void lock_io_cancel(struct request *r)
 	DL_FOREACH(r->v->queues[WAIT_LOCK], asked)
 		if (asked->session == r->session && ((const struct msg_lock_req *)asked->msg)->id == m->id)
 			break;
-	if (asked && lock_cancel(r->v->serving->locks, asked, volume_now_ms(r->v)))
+	if (asked && lock_cancel(r->v->serving->locks, asked, volume_patience_ms(r->v)))
 		reply_when_committed(asked, -EINTR);
 	reply_now(r, 0);
 }
@@ -169,6 +169,6 @@ void lock_io_moved(struct request *r)
 	const struct msg_lock_moved_req *m = r->msg;
 
 	if (m->move)
-		lock_moved(r->v->serving->locks, r->session, m->move, volume_now_ms(r->v));
+		lock_moved(r->v->serving->locks, r->session, m->move, volume_patience_ms(r->v));
 	reply_now(r, m->move ? 0 : -EINVAL);
 }

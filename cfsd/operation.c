@@ -17,7 +17,7 @@ static void release(struct volume *v, uint64_t session, uint64_t ino)
 	session_release(s->sessions, session, ino);
 	if (session_holds(s->sessions, session, ino))
 		return;
-	lock_released(s->locks, session, ino, volume_now_ms(v));
+	lock_released(s->locks, session, ino, volume_patience_ms(v));
 	token_released(s->tokens, session, ino);
 	late_released(&s->late_pages, session, ino);
 }

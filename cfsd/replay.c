@@ -138,7 +138,7 @@ int replay_keep_created(struct volume *v, uint64_t session)
 		uint64_t ino = opened_by(s.at.val, s.at.vlen);
 
 		if (ino)
-			s.err = session_linger(v->serving->sessions, ino, volume_now_ms(v));
+			s.err = session_linger(v->serving->sessions, ino, volume_patience_ms(v));
 	}
 	return s.err;
 }

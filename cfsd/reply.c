@@ -65,7 +65,7 @@ void reply_refuse(struct volume *v, enum request_wait wait, uint64_t session)
 		if (wait == WAIT_TOKENS)
 			token_cancel(v->serving->tokens, r);
 		/* A lock that cannot be cancelled is decided, and its answer is among the core's actions. */
-		if (wait != WAIT_LOCK || lock_cancel(v->serving->locks, r, volume_now_ms(v)))
+		if (wait != WAIT_LOCK || lock_cancel(v->serving->locks, r, volume_patience_ms(v)))
 			reply_now(r, -EREMCHG);
 	}
 }

@@ -101,15 +101,18 @@ static void walk(struct volume *v)
 void serve_tick(struct volume *v)
 {
 	struct serving *s = v->serving;
-	uint64_t now = volume_now_ms(v);
+	uint64_t now = volume_now_ms(v), waited_ms;
 
 	if (!v->serves)
 		return;
+	waited_ms = volume_patience_ms(v) - s->patience_ms;
+	s->patience_ms += waited_ms;
+	s->ticked_ms = now;
 	session_io_tick(v);
 	reading_io_tick(v);
 	token_tick(s->tokens, now);
-	tenure_io_tick(v);
-	lock_tick(s->locks, now);
+	tenure_io_tick(v, waited_ms);
+	lock_tick(s->locks, s->patience_ms);
 	commit_notes(v);
 	if (now >= s->walk_at_ms)
 		walk(v);

@@ -110,7 +110,7 @@ static int end_session(struct volume *v, uint64_t id)
 	if (r < 0)
 		return r;
 	reply_refuse(v, WAIT_LOCK, id);
-	lock_end(v->serving->locks, id, volume_now_ms(v));
+	lock_end(v->serving->locks, id, volume_patience_ms(v));
 	token_io_not_away(v, id);
 	late_end(&v->serving->late_pages, id);
 	session_close(v->serving->sessions, id);
@@ -138,7 +138,7 @@ static int restore_session(void *ctx, const void *key, size_t klen, const void *
 
 	if (!meta_key_number(key, klen, META_SESSION, &id) || vlen < ABSENCE_LEN)
 		return -EBADMSG;
-	return session_restore(v->serving->sessions, id, away_ms, parts(val, vlen), volume_now_ms(v));
+	return session_restore(v->serving->sessions, id, away_ms, parts(val, vlen), volume_patience_ms(v));
 }
 
 /* le64 seq, and the reply (replay.h). */
@@ -202,7 +202,7 @@ static void note_expired(struct volume *v)
 	unsigned waited;
 	uint64_t id;
 
-	while ((id = session_note_awaited(v->serving->sessions, volume_now_ms(v), &waited)))
+	while ((id = session_note_awaited(v->serving->sessions, volume_patience_ms(v), &waited)))
 		note(v, id, waited << PARTS_SHIFT);
 	while ((id = session_note_expired(v->serving->sessions)))
 		if (noted(v, id, &rounds) > 0 && !(rounds & ROUNDS_MASK))
@@ -214,7 +214,7 @@ void session_io_tick(struct volume *v)
 {
 	struct round round = { .v = v };
 
-	session_tick(v->serving->sessions, volume_now_ms(v));
+	session_tick(v->serving->sessions, volume_patience_ms(v));
 	note_expired(v);
 	if (volume_now_ms(v) < v->serving->round_at_ms)
 		return;

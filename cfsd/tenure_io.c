@@ -7,7 +7,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <sys/param.h>
 
 #include "cfsd/commit.h"
 #include "cfsd/errand.h"
@@ -20,8 +19,6 @@
 #include "fs/own.h"
 #include "fs/promise.h"
 
-/* A tick that comes later than this finds messages waiting which the mounts have sent in time. */
-enum { TICK_MAX_MS = 50 };
 /* What a tenure may take of a disk before a recall stops it. A ship is closed behind the write that fills it. */
 #define ROOM_OF_ONE ((uint64_t)2 * OWN_SHIPS_MAX * (OWN_SHIP_BYTES + FILE_IO_MAX))
 
@@ -177,17 +174,15 @@ static void judge(struct volume *v, struct tenure *t)
 	}
 }
 
-void tenure_io_tick(struct volume *v)
+void tenure_io_tick(struct volume *v, uint64_t waited_ms)
 {
 	struct serving *s = v->serving;
-	uint64_t now = volume_now_ms(v);
 
 	/* While commits are stuck no session is opened and no ship answered. */
 	if (s->committed >= s->ticked_lsn) {
-		tenures_tick(&s->tenures, MIN(now - s->ticked_ms, TICK_MAX_MS));
+		tenures_tick(&s->tenures, waited_ms);
 		s->ticked_lsn = store_position(v->store).lsn;
 	}
-	s->ticked_ms = now;
 	if (tenures_count(&s->tenures) && (!has_room(v, 0) || repl_config(v->repl)->ack_copies))
 		recall_all(v, false);
 	for (struct tenure *t = tenure_next(&s->tenures, NULL), *next; t; t = next) {
@@ -297,7 +292,7 @@ static int adopt(struct volume *v, const struct msg_ship_req *m)
 		if (h.flags & HANDOVER_HELD)
 			session_hold(s->sessions, m->h.session, h.ino);
 		if (h.flags & HANDOVER_LINGERS)
-			session_linger(s->sessions, h.ino, now);
+			session_linger(s->sessions, h.ino, volume_patience_ms(v));
 		token_adopt(s->tokens, m->h.session, h.ino, h.tokens, now);
 	}
 	return r;

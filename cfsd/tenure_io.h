@@ -24,6 +24,7 @@ void tenure_io_attach(struct volume *v, uint64_t session, struct msg_session_ope
 /* It has ended, and its key is gone. */
 void tenure_io_forget(struct volume *v, uint64_t session);
 int tenure_io_restore(void *v, const void *key, size_t klen, const void *val, size_t vlen);
-void tenure_io_tick(struct volume *v);
+/* volume_patience_ms() has gone on by WAITED_MS. */
+void tenure_io_tick(struct volume *v, uint64_t waited_ms);
 
 #endif

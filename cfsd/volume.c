@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <utlist.h>
 
@@ -16,6 +17,8 @@
 
 /* Beyond so many bytes of records, one write more or less does not show. */
 enum { JOINED_MAX = 64 << 10 };
+/* A tick that comes later than this finds messages waiting which the mounts have sent in time. */
+enum { TICK_MAX_MS = 50 };
 
 struct volume *volume_find(struct file_service *svc, uint32_t fs)
 {
@@ -42,6 +45,11 @@ uint64_t volume_now_ms(const struct volume *v)
 uint64_t volume_clock_ms(const struct volume *v)
 {
 	return v->serving->clock_ms + (v->serves ? volume_now_ms(v) - v->serving->clock_since_ms : 0);
+}
+
+uint64_t volume_patience_ms(const struct volume *v)
+{
+	return v->serving->patience_ms + MIN(volume_now_ms(v) - v->serving->ticked_ms, TICK_MAX_MS);
 }
 
 /* ---- events ---- */

@@ -54,7 +54,8 @@ struct serving {
 	uint64_t reader;	/* unless this session owns them */
 	struct tenure *met;	/* who owns the one that it refused, */
 	uint64_t met_ino;	/* and which */
-	uint64_t ticked_ms, ticked_lsn; /* when the tenures' clock was looked at last, and what has to be committed for it to go on */
+	uint64_t patience_ms, ticked_ms; /* volume_patience_ms() showed the first at the second, which was the last tick */
+	uint64_t ticked_lsn;		 /* what has to be committed for the tenures' clock to go on */
 	struct late *late_pages;
 	struct recent *refused; /* which quotas refused something lately: it was logged */
 	struct recent *told;	/* which session was told of an inode lately, by a name of it */
@@ -242,6 +243,11 @@ bool volume_is_ours(const struct volume *v);
 uint64_t volume_now_ms(const struct volume *v);
 /* The filesystem's own clock, which runs only while it is served. */
 uint64_t volume_clock_ms(const struct volume *v);
+/*
+ * The clock by which mounts are waited for: that of sessions, locks and tenures. It stops while the volume is not served or its loop
+ * stands still, for no mount can come back then.
+ */
+uint64_t volume_patience_ms(const struct volume *v);
 /* Its name, for messages. */
 const char *file_service_node(const struct file_service *svc, uint32_t node);
 

@@ -410,3 +410,54 @@ Test(service_commit, leftover_goes_before_the_last_mount_is_served_again)
 	cr_assert_neq(getattr(c, ino, &at), 0);
 	world_free(w);
 }
+
+/* ---- time in which no mount can come back ---- */
+
+/* It is longer than a session is kept here, and than a removed file lingers. */
+enum { OUTAGE_MS = 1300 };
+
+/* C holds a removed file open, loses its connection, and comes back just after the OUTAGE. */
+static void orphan_outlives(void (*outage)(struct world *w))
+{
+	struct world *w = world_of(1);
+	struct client *c = client_new(w, 100), *d = client_new(w, 101);
+	struct volume *v = volume_find(w->nodes[1].svc, FS);
+	struct msg_getattr_rep a;
+	uint64_t ino, until;
+
+	cr_assert_eq(create_at(c, next(c), "a", &ino), 0);
+	cr_assert_eq(unlink_name(d, "a"), 0);
+	rpc_conn_close(TAKE_PTR(c->conn));
+	UNTIL(w, sessions_count(v->serving->sessions) == 1);
+	outage(w);
+	until = uv_now(&w->loop) + 60;
+	UNTIL(w, v->serves && uv_now(&w->loop) >= until);
+	client_open(c, &ino, 1);
+	cr_assert_eq(getattr(c, ino, &a), 0);
+	world_free(w);
+}
+
+static void lose_lease(struct world *w)
+{
+	uint64_t until = uv_now(&w->loop) + OUTAGE_MS;
+
+	w->nodes[1].leased = false;
+	UNTIL(w, uv_now(&w->loop) >= until);
+	w->nodes[1].leased = true;
+}
+
+static void stand_still(struct world *w)
+{
+	usleep(OUTAGE_MS * 1000);
+	uv_update_time(&w->loop);
+}
+
+Test(service_commit, time_without_a_lease_does_not_count_against_a_client)
+{
+	orphan_outlives(lose_lease);
+}
+
+Test(service_commit, time_in_which_the_server_stood_still_does_not_count_against_a_client)
+{
+	orphan_outlives(stand_still);
+}

@@ -138,8 +138,9 @@ static int hold(const char *kind)
 		return icmp_socket();
 	if (!strcmp(kind, "ext-unix-socket"))
 		return bound_socket();
+	/* The parent would not do: it may be the one that is about to end. */
 	if (!strcmp(kind, "pidfd"))
-		return (int)syscall(SYS_pidfd_open, getppid(), 0);
+		return (int)syscall(SYS_pidfd_open, 1, 0);
 	if (!strcmp(kind, "shared-offset"))
 		return open("/etc/passwd", O_RDONLY) < 0 ? -1 : leave_outsider();
 	if (!strcmp(kind, "shared-map"))

@@ -286,6 +286,18 @@ Test(job, outlives_who_started_it, .timeout = 30)
 	end(&f);
 }
 
+static bool is_stopped(pid_t pid)
+{
+	char path[32], state = 0;
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
+	f = fopen(path, "re");
+	cr_assert(f && fscanf(f, "%*d %*s %c", &state) == 1);
+	fclose(f);
+	return state == 'T';
+}
+
 /* Output that nobody has read, and input that the job has not, are what a move must carry. */
 Test(job, leaves_with_what_is_in_its_pipes, .timeout = 30)
 {
@@ -301,6 +313,9 @@ Test(job, leaves_with_what_is_in_its_pipes, .timeout = 30)
 		f.req.arg[0] = 0;
 		cr_assert_eq(ask(&f, JOB_READ, -1), 0);
 	} while (f.rep.len[0] < strlen("before\none\n"));
+	/* A SIGCONT that came before its stop would leave it stopped. */
+	while (!is_stopped(root))
+		usleep(1000);
 	cr_expect_eq(put(&f, "two\n", 4, false), 0);
 	cr_expect_eq(ask(&f, JOB_LEAVE, -1), 0);
 	cr_expect(f.rep.arg[0] && f.rep.arg[1] && f.rep.arg[2], "its pipes");

@@ -32,6 +32,9 @@ error_t new_node_parse(int key, char *arg, struct argp_state *state)
 	case 'm':
 		a->max_nodes = quantity_number(state, "--max-nodes", arg, 1, CONFIG_NODES_MAX);
 		return 0;
+	case 'w':
+		a->witness = true;
+		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
 	}

@@ -26,9 +26,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct new_node *a = state->input;
 
 	switch (key) {
-	case 'w':
-		a->witness = true;
-		return 0;
 	case OPT_NO_CHECK:
 		a->no_check = true;
 		return 0;

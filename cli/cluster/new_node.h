@@ -24,7 +24,7 @@ struct new_node {
 	bool witness, no_check;
 };
 
-/* The argp parser for --name, --address, --cluster and --max-nodes. Its input is a new_node. */
+/* The argp parser for --name, --address, --cluster, --max-nodes and --witness, into a new_node. */
 error_t new_node_parse(int key, char *arg, struct argp_state *state);
 
 /* These three return the command's exit status, and explain a failure on standard error. */

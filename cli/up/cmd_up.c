@@ -37,9 +37,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct new_node *a = state->input;
 
 	switch (key) {
-	case 'w':
-		a->witness = true;
-		return 0;
 	case ARGP_KEY_ARG:
 		if (a->token)
 			usage_error(state,

@@ -1,20 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cfsd/store/store_free.h"
 
-#include <time.h>
-
 #include "common/cleanup.h"
+#include "common/clock.h"
 
 /* So much in one step: it costs a sync, and whoever waits for the worker waits so long. */
 enum { STEP_FILES = 4096, STEP_MS = 100 };
-
-static int64_t now_ms(void)
-{
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec * 1000 + ts.tv_nsec / 1000000;
-}
 
 /* The first Z keys as they are now, as a batch that deletes them. */
 static int removed_list(struct freeing *f, struct meta *m, struct batch *b)
@@ -32,7 +23,7 @@ static int removed_list(struct freeing *f, struct meta *m, struct batch *b)
 /* Their files, as many as there is time for; the keys of those that are gone into DONE. */
 static int remove_files(struct freeing *f, struct data *d, const struct batch *keys, struct batch *done)
 {
-	int64_t until = now_ms() + STEP_MS;
+	uint64_t until = monotonic_ms() + STEP_MS;
 	struct batch_item item;
 	size_t pos = 0;
 	uint64_t ino;
@@ -40,7 +31,7 @@ static int remove_files(struct freeing *f, struct data *d, const struct batch *k
 
 	while ((r = batch_next(keys->buf, keys->len, &pos, &item)) > 0) {
 		meta_key_number(item.key, item.klen, META_REMOVED, &ino);
-		while ((r = data_remove_some(d, ino)) > 0 && now_ms() < until)
+		while ((r = data_remove_some(d, ino)) > 0 && monotonic_ms() < until)
 			;
 		if (r < 0)
 			return r;

@@ -10,6 +10,7 @@
 #include "cli/lib/ask.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/units.h"
+#include "common/clock.h"
 #include "common/escape.h"
 
 enum { CONFIG_MS = 4000, AGAIN_US = 1000000, SPREAD_MS = 10000, SPREAD_AGAIN_US = 50000 };
@@ -52,11 +53,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	default:
 		return ARGP_ERR_UNKNOWN;
 	}
-}
-
-static uint64_t now_ms(void)
-{
-	return uv_hrtime() / 1000000;
 }
 
 /* Asks for the configuration, then each node. -EHOSTUNREACH: there is no quorum. */
@@ -118,11 +114,11 @@ static int check(struct upgrade *u, bool may_wait)
 /* Nodes restart while the command waits, so an error counts only when the time is over. */
 static int await_readiness(struct upgrade *u)
 {
-	uint64_t start_ms = now_ms();
+	uint64_t start_ms = monotonic_ms();
 	int last = 0;
 
 	for (;;) {
-		bool may_wait = (now_ms() - start_ms) / 1000 < u->wait_s;
+		bool may_wait = (monotonic_ms() - start_ms) / 1000 < u->wait_s;
 		int r = check(u, may_wait);
 
 		if (!may_wait || (!r && is_ready(u)))
@@ -145,7 +141,7 @@ static bool all_know_the_level(const struct versions *v)
 static int raise_level(struct upgrade *u)
 {
 	int r = cli_order(&u->node, CMD_level_raise, &(struct cmd_level_raise){ LEVEL_NEWEST });
-	uint64_t until_ms = now_ms() + SPREAD_MS;
+	uint64_t until_ms = monotonic_ms() + SPREAD_MS;
 
 	if (r == -EPERM) {
 		print_error("cfs upgrade: a node has just gone back to an older version: see cfs "
@@ -161,7 +157,7 @@ static int raise_level(struct upgrade *u)
 	u->raised = true;
 	/* A node answers only after it has saved the level, which keeps an old cfsd from starting.
 	 */
-	while ((survey(u) < 0 || !all_know_the_level(&u->versions)) && now_ms() < until_ms)
+	while ((survey(u) < 0 || !all_know_the_level(&u->versions)) && monotonic_ms() < until_ms)
 		usleep(SPREAD_AGAIN_US);
 	return 0;
 }

@@ -7,6 +7,7 @@
 
 #include "cli/fs/fs.h"
 #include "cli/lib/units.h"
+#include "common/clock.h"
 
 enum { SHOW_MS = 1000 };
 
@@ -121,13 +122,13 @@ static void word_progress(const struct cli_node *n, const struct config_fs *fs, 
 
 int fs_wait(struct cli_node *n, const struct fs_wait *w)
 {
-	const uint64_t begin_ms = uv_hrtime() / 1000000;
+	const uint64_t begin_ms = monotonic_ms();
 	char line[2 * FS_LINE_MAX], last[2 * FS_LINE_MAX] = "";
 
 	for (uint64_t show_ms = SHOW_MS;; fs_pause()) {
 		const struct config_fs *fs = NULL;
 		size_t nr = fs_refresh(n) < 0 ? SIZE_MAX : count_pending(n, w, &fs);
-		uint64_t ms = uv_hrtime() / 1000000 - begin_ms;
+		uint64_t ms = monotonic_ms() - begin_ms;
 
 		if (!nr)
 			return 0;

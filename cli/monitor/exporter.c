@@ -9,7 +9,8 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <uv.h>
+
+#include "common/clock.h"
 
 enum { REUSE_MS = 1000, CONNECTIONS_MAX = 256, CONNECTIONS_PER_HOST = 64, IDLE_S = 30 };
 
@@ -20,11 +21,6 @@ struct exporter {
 	struct MHD_Response *metrics; /* counted: a slow client keeps an older one alive */
 	uint64_t made_ms;
 };
-
-static uint64_t now_ms(void)
-{
-	return uv_hrtime() / 1000000;
-}
 
 static struct MHD_Response *make_metrics(const struct exporter *e)
 {
@@ -46,11 +42,11 @@ static struct MHD_Response *make_metrics(const struct exporter *e)
 
 static enum MHD_Result send_metrics(struct exporter *e, struct MHD_Connection *conn)
 {
-	if (!e->metrics || now_ms() - e->made_ms >= REUSE_MS) {
+	if (!e->metrics || monotonic_ms() - e->made_ms >= REUSE_MS) {
 		if (e->metrics)
 			MHD_destroy_response(e->metrics);
 		e->metrics = make_metrics(e);
-		e->made_ms = now_ms();
+		e->made_ms = monotonic_ms();
 	}
 	return e->metrics ? MHD_queue_response(conn, MHD_HTTP_OK, e->metrics) : MHD_NO;
 }

@@ -3,20 +3,15 @@
 #include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include "cli/lib/ask.h"
 #include "cli/up/steps.h"
 #include "cluster/config/address.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/escape.h"
 
 enum { WAIT_MS = 30000, QUIET_MS = 3000, ASK_MS = 5000, PAUSE_US = 100000 };
-
-static uint64_t now_ms(void)
-{
-	return uv_hrtime() / 1000000;
-}
 
 /* 0; -EINPROGRESS: the cluster works, but does not count this node as up; other -errno. */
 static int ask_is_up(struct cli_node *n)
@@ -61,7 +56,7 @@ static void explain(const struct cli_node *n, int err)
 
 int up_invite(void)
 {
-	uint64_t start_ms = now_ms();
+	uint64_t start_ms = monotonic_ms();
 	bool has_told = false;
 	struct cli_node n;
 	int r;
@@ -72,9 +67,9 @@ int up_invite(void)
 		r = ask_is_up(&n);
 		if (!r)
 			r = print_command(&n);
-		if (!r || r == -EKEYREVOKED || now_ms() - start_ms > WAIT_MS)
+		if (!r || r == -EKEYREVOKED || monotonic_ms() - start_ms > WAIT_MS)
 			break;
-		if (!has_told && now_ms() - start_ms > QUIET_MS) {
+		if (!has_told && monotonic_ms() - start_ms > QUIET_MS) {
 			printf("Waiting up to %d s for the cluster...\n", WAIT_MS / 1000);
 			has_told = true;
 		}

@@ -2,20 +2,15 @@
 #include "fuse/request/await.h"
 
 #include <unistd.h>
-#include <uv.h>
 
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "wire/rpc/once.h"
 
 enum { ASK_MS = 1000, PAUSE_MS = 200 };
 
 /* Ordered: the message gives the best answer of any node. */
 enum answer { NO_ANSWER, NO_QUORUM, NO_SERVER, READY };
-
-static uint64_t now_ms(void)
-{
-	return uv_hrtime() / 1000000;
-}
 
 static enum answer ask(const struct await_conf *conf, const struct config_node *node)
 {
@@ -47,7 +42,7 @@ const char *await_cluster(const struct await_conf *conf)
 		[READY] = NULL,
 	};
 	const struct config *c = conf->config;
-	uint64_t end_ms = now_ms() + conf->seconds * UINT64_C(1000);
+	uint64_t end_ms = monotonic_ms() + conf->seconds * UINT64_C(1000);
 	enum answer best = NO_ANSWER;
 	size_t first = 0;
 
@@ -60,7 +55,7 @@ const char *await_cluster(const struct await_conf *conf)
 
 		if (answer > best)
 			best = answer;
-		if (best == READY || now_ms() >= end_ms)
+		if (best == READY || monotonic_ms() >= end_ms)
 			break;
 		if ((asked + 1) % c->nr_nodes == 0)
 			usleep(PAUSE_MS * 1000);

@@ -40,6 +40,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "common/u64_array.h"
 #include "fs/kv/txn.h"
 #include "fs/inode/inode.h"
 #include "fs/kv/meta_key.h"
@@ -62,11 +63,6 @@ struct fetch {
 	bool busy, paused;
 };
 
-struct inos {
-	uint64_t *v;
-	size_t n, cap, next;
-};
-
 struct resync {
 	struct volume *v; /* holds a reference while refs > 0 */
 	uint64_t epoch;
@@ -83,9 +79,10 @@ struct resync {
 	bool eof;
 	struct batch page;  /* what will be applied when the data of its inodes is here */
 	struct txn unsure;  /* these inodes without their stamps, applied before */
-	struct inos fetched, stale; /* of this page: whose data is to be fetched, whose is to go before */
-	struct inos sizes;	    /* of those in `fetched` */
-	struct inos kept;	    /* whose data is here already, as far as the backing file is whole */
+	struct u64_array fetched, stale; /* of this page: whose data is to be fetched, whose is to go before */
+	struct u64_array sizes;		 /* of those in `fetched` */
+	struct u64_array kept;		 /* whose data is here already, as far as the backing file is whole */
+	size_t next_fetched, next_stale, next_kept; /* the first entry of each that is still to do */
 	struct fetch fetches[FETCHES];
 	unsigned nr_busy;
 
@@ -551,13 +548,13 @@ static void verify_page(struct resync *rs)
 
 static void next_fetches(struct resync *rs)
 {
-	for (size_t i = 0; !rs->over && i < FETCHES && rs->fetched.next < rs->fetched.n; i++) {
+	for (size_t i = 0; !rs->over && i < FETCHES && rs->next_fetched < rs->fetched.n; i++) {
 		struct fetch *f = &rs->fetches[i];
 
 		if (f->busy)
 			continue;
-		*f = (struct fetch){ .rs = rs, .ino = rs->fetched.v[rs->fetched.next], .busy = true };
-		f->size = rs->sizes.v[rs->fetched.next++];
+		*f = (struct fetch){ .rs = rs, .ino = rs->fetched.v[rs->next_fetched], .busy = true };
+		f->size = rs->sizes.v[rs->next_fetched++];
 		rs->nr_busy++;
 		fetch_data(f);
 	}
@@ -567,30 +564,15 @@ static void next_fetches(struct resync *rs)
 
 /* ---- keys ---- */
 
-static int inos_add(struct inos *l, uint64_t ino)
-{
-	if (l->n == l->cap) {
-		size_t cap = l->cap ? 2 * l->cap : 256;
-		uint64_t *more = realloc(l->v, cap * sizeof(*more));
-
-		if (!more)
-			return -ENOMEM;
-		l->v = more;
-		l->cap = cap;
-	}
-	l->v[l->n++] = ino;
-	return 0;
-}
-
 static int want_data(struct resync *rs, struct inode *in)
 {
-	int r = inos_add(&rs->fetched, in->ino);
+	int r = u64_array_add(&rs->fetched, in->ino);
 
 	if (!r)
-		r = inos_add(&rs->sizes, in->size);
+		r = u64_array_add(&rs->sizes, in->size);
 	/* What is there is of another time. */
 	if (!r)
-		r = inos_add(&rs->stale, in->ino);
+		r = u64_array_add(&rs->stale, in->ino);
 	if (r < 0)
 		return r;
 	in->stamp = (struct wire_logpos){ .epoch = NO_STAMP };
@@ -601,7 +583,7 @@ static int want_data(struct resync *rs, struct inode *in)
 /* We may have a backing file of the inode, and the server has none. */
 static int drop_data(struct resync *rs, uint64_t ino)
 {
-	int r = inos_add(&rs->stale, ino);
+	int r = u64_array_add(&rs->stale, ino);
 
 	return r < 0 ? r : lengths_replace(store_lengths(rs->v->store), ino, 0, &rs->page);
 }
@@ -618,11 +600,11 @@ static int check_inode(struct resync *rs, uint64_t ino, const struct batch_item 
 	known = ours && inode_decode(ino, ours, ours_len, &us) == 0;
 	/* The data is among the keys; what we have of it in a file was before. */
 	if (them.layout == INODE_INLINE && !ours)
-		return inos_add(&rs->stale, ino);
+		return u64_array_add(&rs->stale, ino);
 	if (them.layout == INODE_INLINE)
 		return !known || us.layout != INODE_INLINE ? drop_data(rs, ino) : 0;
 	if (known && us.stamp.epoch == them.stamp.epoch && us.stamp.lsn == them.stamp.lsn)
-		return inos_add(&rs->kept, ino);
+		return u64_array_add(&rs->kept, ino);
 	return want_data(rs, &them);
 }
 
@@ -731,8 +713,8 @@ static int take_page(struct resync *rs, const struct msg_copy_keys_rep *rep)
 	cursor_next(&c);
 	rs->page.len = 0;
 	txn_clear(&rs->unsure);
-	rs->fetched.n = rs->fetched.next = rs->stale.n = rs->stale.next = 0;
-	rs->sizes.n = rs->kept.n = rs->kept.next = 0;
+	rs->fetched.n = rs->next_fetched = rs->stale.n = rs->next_stale = 0;
+	rs->sizes.n = rs->kept.n = rs->next_kept = 0;
 	rs->eof = rep->eof;
 	rs->key_bytes += rep->items.len;
 	count_bytes(rs, rep->items.len);
@@ -748,12 +730,12 @@ static int take_page(struct resync *rs, const struct msg_copy_keys_rep *rep)
 /* In a worker: a file of many pieces takes its time. One step. */
 static int remove_some(struct store *s, void *ctx)
 {
-	struct inos *stale = &((struct resync *)ctx)->stale;
+	struct resync *rs = ctx;
 	int r = 0;
 
-	for (size_t n = 0; !r && n < REMOVES && stale->next < stale->n; n++) {
-		r = data_remove_some(store_data(s), stale->v[stale->next]);
-		stale->next += !r;
+	for (size_t n = 0; !r && n < REMOVES && rs->next_stale < rs->stale.n; n++) {
+		r = data_remove_some(store_data(s), rs->stale.v[rs->next_stale]);
+		rs->next_stale += !r;
 	}
 	return r < 0 ? r : 0;
 }
@@ -761,11 +743,11 @@ static int remove_some(struct store *s, void *ctx)
 /* In a worker, too. Stops behind a backing file that is too short. */
 static int check_some(struct store *s, void *ctx)
 {
-	struct inos *kept = &((struct resync *)ctx)->kept;
+	struct resync *rs = ctx;
 	int r = 0;
 
-	for (size_t n = 0; !r && n < REMOVES && kept->next < kept->n; n++)
-		r = lengths_verify(store_lengths(s), kept->v[kept->next++]);
+	for (size_t n = 0; !r && n < REMOVES && rs->next_kept < rs->kept.n; n++)
+		r = lengths_verify(store_lengths(s), rs->kept.v[rs->next_kept++]);
 	return r;
 }
 
@@ -776,7 +758,7 @@ static void removed(void *ctx, int status)
 	struct resync *rs = ctx;
 
 	if (!rs->over && status == -ENODATA)
-		status = lengths_save_missing(store_lengths(rs->v->store), rs->kept.v[rs->kept.next - 1]);
+		status = lengths_save_missing(store_lengths(rs->v->store), rs->kept.v[rs->next_kept - 1]);
 	if (!rs->over && status < 0)
 		fail(rs, "old data cannot be checked or removed", status);
 	else if (!rs->over)
@@ -786,10 +768,10 @@ static void removed(void *ctx, int status)
 
 static void remove_stale(struct resync *rs)
 {
-	bool checks = rs->kept.next < rs->kept.n;
+	bool checks = rs->next_kept < rs->kept.n;
 	int r;
 
-	if (!checks && rs->stale.next == rs->stale.n) {
+	if (!checks && rs->next_stale == rs->stale.n) {
 		next_fetches(rs);
 		return;
 	}

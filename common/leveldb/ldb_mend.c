@@ -21,6 +21,7 @@
 #include "common/file.h"
 #include "common/leveldb/ldb_log.h"
 #include "common/log.h"
+#include "common/u64_array.h"
 
 enum { BATCH_HEADER = 12, OP_DELETE = 0 };
 #define FILE_BYTES_MAX ((size_t)2 << 30)
@@ -162,25 +163,9 @@ static int read_manifest(const char *dir, const char *name, uint64_t *first_log,
 
 /* One or two; but an opening that failed leaves one, too, and on a full disk there can be many of those. */
 struct logs {
-	uint64_t *numbers;
-	size_t n, cap;
+	struct u64_array numbers;
 	bool has_older; /* there is also one that is not needed any more */
 };
-
-static int add_log(struct logs *logs, uint64_t number)
-{
-	if (logs->n == logs->cap) {
-		size_t cap = logs->cap ? 2 * logs->cap : 16;
-		uint64_t *more = realloc(logs->numbers, cap * sizeof(*more));
-
-		if (!more)
-			return -ENOMEM;
-		logs->numbers = more;
-		logs->cap = cap;
-	}
-	logs->numbers[logs->n++] = number;
-	return 0;
-}
 
 static int compare(const void *a, const void *b)
 {
@@ -205,12 +190,12 @@ static int find_logs(const char *dir, uint64_t first, struct logs *ret_logs)
 	while (!r && (r = file_next_entry(d, &e)) > 0) {
 		uint64_t n = ldb_log_number(e->d_name);
 
-		r = n && n >= first ? add_log(ret_logs, n) : 0;
+		r = n && n >= first ? u64_array_add(&ret_logs->numbers, n) : 0;
 		ret_logs->has_older |= n && n < first;
 	}
 	closedir(d);
-	if (ret_logs->n)
-		qsort(ret_logs->numbers, ret_logs->n, sizeof(ret_logs->numbers[0]), compare);
+	if (ret_logs->numbers.n)
+		qsort(ret_logs->numbers.v, ret_logs->numbers.n, sizeof(uint64_t), compare);
 	return r;
 }
 
@@ -219,11 +204,11 @@ int ldb_sync_names(const char *dir, uint64_t *known)
 	struct logs newer = { 0 };
 	int r = find_logs(dir, *known + 1, &newer);
 
-	if (!r && newer.n)
+	if (!r && newer.numbers.n)
 		r = file_sync_dir(dir);
-	if (!r && newer.n)
-		*known = newer.numbers[newer.n - 1];
-	free(newer.numbers);
+	if (!r && newer.numbers.n)
+		*known = newer.numbers.v[newer.numbers.n - 1];
+	free(newer.numbers.v);
 	return r;
 }
 
@@ -318,11 +303,11 @@ static int cut_logs(struct ldb_place end, const char *dir, const struct logs *lo
 {
 	int r = 0;
 
-	for (size_t i = logs->n; !r && i > 0 && logs->numbers[i - 1] >= end.log; i--) {
+	for (size_t i = logs->numbers.n; !r && i > 0 && logs->numbers.v[i - 1] >= end.log; i--) {
 		char name[32];
 
-		snprintf(name, sizeof(name), "%06" PRIu64 ".log", logs->numbers[i - 1]);
-		r = cut(dir, name, logs->numbers[i - 1] == end.log ? end.at : 0);
+		snprintf(name, sizeof(name), "%06" PRIu64 ".log", logs->numbers.v[i - 1]);
+		r = cut(dir, name, logs->numbers.v[i - 1] == end.log ? end.at : 0);
 	}
 	return r;
 }
@@ -332,8 +317,8 @@ static int mend_logs(const char *dir, struct judge j, const struct logs *logs)
 	char name[32];
 	int r = 0;
 
-	for (size_t i = 0; !r && i < logs->n; i++)
-		r = see_log(&j, dir, logs->numbers[i]);
+	for (size_t i = 0; !r && i < logs->numbers.n; i++)
+		r = see_log(&j, dir, logs->numbers.v[i]);
 	if (r < 0 || !j.gap)
 		return r;
 	snprintf(name, sizeof(name), "%06" PRIu64 ".log", j.cut.log);
@@ -354,7 +339,7 @@ static int check_first_log(const char *dir, uint64_t first, const struct logs *l
 {
 	char name[32];
 
-	if (!first || logs->has_older || (logs->n && logs->numbers[0] == first))
+	if (!first || logs->has_older || (logs->numbers.n && logs->numbers.v[0] == first))
 		return 0;
 	snprintf(name, sizeof(name), "%06" PRIu64 ".log", first);
 	return missing(dir, name);
@@ -415,7 +400,7 @@ int ldb_mend(const char *dir, uint64_t boot, enum ldb_synced synced)
 		r = mend_logs(dir, (struct judge){ .synced = synced, .boot = boot }, &logs);
 	if (!r && gap != SIZE_MAX)
 		r = cut(dir, name, gap);
-	free(logs.numbers);
+	free(logs.numbers.v);
 	return r;
 }
 
@@ -454,8 +439,8 @@ int ldb_void_damaged_records(const char *dir)
 	struct logs logs = { 0 };
 	int r = find_logs(dir, 0, &logs);
 
-	for (size_t i = 0; !r && i < logs.n; i++)
-		r = void_in_log(dir, logs.numbers[i]);
-	free(logs.numbers);
+	for (size_t i = 0; !r && i < logs.numbers.n; i++)
+		r = void_in_log(dir, logs.numbers.v[i]);
+	free(logs.numbers.v);
 	return r;
 }

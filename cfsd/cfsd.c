@@ -15,6 +15,7 @@
 #include "cluster/client/doors.h"
 #include "cluster/identity/origin.h"
 #include "common/by_id.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "common/mailbox.h"
 #include "wire/tls/tls.h"
@@ -151,7 +152,7 @@ static void find_leftovers(struct cfsd *d)
 	DIR *dir;
 
 	snprintf(path, sizeof(path), "%s/fs", d->state_dir);
-	dir = opendir(path);
+	dir = file_open_dir(path);
 	for (struct dirent *e; dir && (e = readdir(dir));) {
 		unsigned long id = strtoul(e->d_name, NULL, 10);
 

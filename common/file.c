@@ -67,6 +67,20 @@ int file_load(const char *dir, const char *name, size_t max, char **ret_text, si
 	return 0;
 }
 
+DIR *file_open_dir(const char *path)
+{
+	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+
+	if (!dir && fd >= 0) {
+		int err = errno;
+
+		close(fd);
+		errno = err;
+	}
+	return dir;
+}
+
 int file_next_entry(DIR *dir, const struct dirent **ret_entry)
 {
 	const struct dirent *e;

@@ -16,6 +16,11 @@ int file_load(const char *dir, const char *name, size_t max, char **ret_text, si
 int file_replace(const char *dir, const char *name, const void *buf, size_t len, unsigned mode);
 /* A name that was made, changed or removed is durable when its directory is. */
 int file_sync_dir(const char *dir);
+/*
+ * opendir(3) for code that may run beside other threads. ThreadSanitizer sees neither opendir(3)
+ * open a descriptor nor libuv close one, and reports a race when a number is reused.
+ */
+DIR *file_open_dir(const char *path);
 /* readdir(3) that tells an error from the end: 1, 0 at the end, or -errno. */
 int file_next_entry(DIR *dir, const struct dirent **ret_entry);
 /* All of BUF to OFF, or -errno. */

@@ -71,7 +71,7 @@ static int mirror_meta(const char *replica, const char *to, enum store_how how)
 {
 	_cleanup_free_ char *given = file_join(replica, "meta");
 	_cleanup_free_ char *from = given ? realpath(given, NULL) : NULL;
-	DIR *dir = from ? opendir(from) : NULL;
+	DIR *dir = from ? file_open_dir(from) : NULL;
 	const struct dirent *e;
 	int r;
 

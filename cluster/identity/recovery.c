@@ -115,7 +115,7 @@ static int set_unused_replicas_aside(const char *state_dir, const struct config 
 {
 	_cleanup_free_ char *from = file_join(state_dir, "fs");
 	_cleanup_free_ char *to = file_join(state_dir, RECOVERY_UNUSED);
-	DIR *dir = from && to ? opendir(from) : NULL;
+	DIR *dir = from && to ? file_open_dir(from) : NULL;
 	const struct dirent *e;
 	int r;
 

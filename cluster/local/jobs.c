@@ -430,7 +430,7 @@ static int load_away(struct jobs *jobs, const char *id)
 
 static int load_dir(struct jobs *jobs, const char *path, int (*load)(struct jobs *jobs, const char *id))
 {
-	DIR *dir = opendir(path);
+	DIR *dir = file_open_dir(path);
 	struct dirent *d;
 	int r = 0;
 

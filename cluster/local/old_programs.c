@@ -228,7 +228,7 @@ static int check_process(pid_t pid, uint32_t node, unsigned wanted, struct wire_
 
 int old_programs_find(uint32_t node, unsigned wanted, struct wire_writer *found)
 {
-	DIR *dir = opendir("/proc");
+	DIR *dir = file_open_dir("/proc");
 	const struct dirent *entry;
 	int r;
 

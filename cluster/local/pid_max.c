@@ -9,11 +9,12 @@
 
 #include "cluster/local/cpid.h"
 #include "common/cleanup.h"
+#include "common/file.h"
 
 /* A number of more than BITS among the names of PATH or, with THREADS, of the task/ below each; 0: there is none. */
 static unsigned long find_misfit(const char *path, unsigned bits, bool threads)
 {
-	DIR *d = opendir(path);
+	DIR *d = file_open_dir(path);
 	unsigned long found = 0;
 	const struct dirent *e;
 	char below[PATH_MAX];

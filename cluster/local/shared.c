@@ -53,7 +53,7 @@ static bool is_of_other_cluster(uint32_t fs, uint64_t cluster_id)
 
 void shared_for_each(uint64_t cluster_id, void (*fn)(void *ctx, uint32_t fs), void *ctx)
 {
-	DIR *dir = opendir(SHARED_DIR);
+	DIR *dir = file_open_dir(SHARED_DIR);
 
 	for (struct dirent *e; dir && (e = readdir(dir));) {
 		uint32_t fs = (uint32_t)strtoul(e->d_name, NULL, 10);

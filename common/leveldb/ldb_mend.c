@@ -176,17 +176,12 @@ static int compare(const void *a, const void *b)
 
 static int find_logs(const char *dir, uint64_t first, struct logs *ret_logs)
 {
-	/* ThreadSanitizer sees neither opendir(3) open a descriptor nor libuv close one, and would take the two for one. */
-	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	DIR *d = file_open_dir(dir);
 	const struct dirent *e;
-	int r = d ? 0 : -errno;
+	int r = 0;
 
-	if (!d) {
-		if (fd >= 0)
-			close(fd);
-		return r;
-	}
+	if (!d)
+		return -errno;
 	while (!r && (r = file_next_entry(d, &e)) > 0) {
 		uint64_t n = ldb_log_number(e->d_name);
 
@@ -360,7 +355,7 @@ static bool holds_keys(const char *dir, const char *name)
 /* Without CURRENT, LevelDB would begin an empty database and remove the tables that it finds. */
 static int check_is_new(const char *dir)
 {
-	DIR *d = opendir(dir);
+	DIR *d = file_open_dir(dir);
 	const struct dirent *e;
 	int r;
 

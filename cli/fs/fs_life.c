@@ -43,6 +43,18 @@ static int open_writable(const char *dir)
 	return fstatvfs(fd, &st) == 0 && st.f_flag & ST_RDONLY ? -EROFS : TAKE_FD(fd);
 }
 
+/*
+ * Makes or removes a junction, durably. A sync also reports the loss of earlier changes in DIR, once.
+ * The first sync takes that report, so that it does not pass for a failure of this change.
+ */
+static int change_junction(int dir, unsigned long request, const struct junction_ioctl *junction)
+{
+	if (fsync(dir) < 0 && errno == EIO)
+		print_error("cfs fs: warning: earlier changes in the directory that holds %s were not "
+			    "synced and may be lost: see the mount's log\n", junction->name);
+	return ioctl(dir, request, junction) < 0 || fsync(dir) < 0 ? -errno : 0;
+}
+
 static bool check_name(const char *name)
 {
 	if (*name && strlen(name) < CONFIG_NAME_MAX && !name[strspn(name, NAME_LETTERS)] && !strchr(".-", *name))
@@ -243,7 +255,7 @@ int fs_create(struct cli_node *n, const struct fs_args *a)
 	p.junction.fs = a->share.source ? fs_shared_record(n, a, p.parent, dir) : record(n, a, p.parent);
 	if (!p.junction.fs)
 		return 1;
-	r = ioctl(dir, JUNCTION_IOCTL_MAKE, &p.junction) < 0 || fsync(dir) < 0 ? -errno : 0;
+	r = change_junction(dir, JUNCTION_IOCTL_MAKE, &p.junction);
 	if (r == -EALREADY)
 		say_exists(a->words[0]);
 	else if (r < 0)
@@ -378,7 +390,7 @@ static int remove_junction(const struct config_fs *fs, char *path)
 	*slash = '/';
 	if (dir < 0)
 		return dir;
-	return ioctl(dir, JUNCTION_IOCTL_REMOVE, &junction) < 0 || fsync(dir) < 0 ? -errno : 0;
+	return change_junction(dir, JUNCTION_IOCTL_REMOVE, &junction);
 }
 
 int fs_destroy(struct cli_node *n, const struct fs_args *a)

@@ -77,6 +77,7 @@ another_copy() # SEED...
 # Each node's disk was synced at another moment, and has nothing later.
 the_longest()
 {
+	local said
 	# An application that outlives it: its last write is not synced.
 	coproc APP { ON_LIMIT=1800 on node1 python3 -u -c 'import os, sys
 f = os.open("/cluster/app", os.O_CREAT | os.O_WRONLY, 0o644)
@@ -124,6 +125,10 @@ print("goes on")'; }
 	step "the application was told once"
 	# What node2 wrote last is lost, too.
 	must_fail "changes were lost" on node2 cfs sync
+	# That loss in /cluster is no failure of the next command that syncs the directory.
+	said=$(on node2 cfs fs create after --at /cluster/after --copies 1 2>&1) || fail "$said"
+	[[ $said == *"earlier changes"*"after is at /cluster/after"* ]] || fail "$said"
+	on node2 cfs fs destroy after >/dev/null
 }
 
 # It is synced now, but a disk can damage anything.

@@ -40,6 +40,10 @@ on node2 sh -c 'echo before >/cluster/file'
 on node2 cfs run sh -c 'echo started; exec sleep 1000' </dev/null >"$out/job" 2>&1 &
 job=$!
 eventually 30 "the job runs" grep -q started "$out/job"
+on node1 sh -c 'echo $$ >/cluster/pid; exec sleep 1001 </dev/null >/dev/null 2>&1' &
+moved=$!
+eventually 30 "the second job runs" on node1 pgrep -fx "sleep 1001"
+on node1 cfs migrate "$(on node1 cat /cluster/pid)" node2
 must_be "the versions" \
 	"$(says node1 's["level"], s["version_mismatch"], *[(n["version"], n["max_level"]) for n in s["nodes"]]')" \
 	"7 True ('$version', 8) ('0.1.0', 7) ('0.1.0', 7)"
@@ -58,8 +62,9 @@ stop_cfsd node3
 eventually 30 "the obstacles are named" obstacles_are "node2:job node2:mount node3:down"
 must_fail "node2: the mount /cluster runs an old mount.fuse.cfs (pid " on node1 cfs upgrade
 must_fail "node2: the job of process " on node1 cfs upgrade
+must_fail "(cfs-job) uses an old cfs-home (pid " on node1 cfs upgrade
 on node2 pkill -x sleep
-wait "$job" || true
+wait "$job" "$moved" || true
 on node2 umount /cluster
 lab start node2
 eventually 30 "only node3 is in the way" obstacles_are "node3:down"
@@ -72,9 +77,16 @@ on node1 cfs upgrade --force --dry-run
 must_be "the level" "$(says node1 's["level"]')" 7
 must_be "the format of the file node" "$(node_format node1)" 1
 
-step "the raise"
+step "cfs upgrade --wait raises the level when the last old cfsd has stopped"
 token=$(on node1 cfs token --json | python3 -c 'import json, sys; print(json.load(sys.stdin)["token"])')
-on node2 cfs upgrade --force
+lab start node3 --no-mount
+eventually 60 "three replicas are in sync" copies_in_sync node1 3
+on node2 cfs upgrade --force --wait </dev/null >"$out/wait" 2>&1 &
+waiter=$!
+eventually 30 "cfs upgrade waits" grep -qs "waiting for" "$out/wait"
+must_be "the level" "$(says node1 's["level"]')" 7
+stop_cfsd node3
+wait "$waiter" && grep -q "is raised to level 8" "$out/wait" || fail "$(cat "$out/wait")"
 must_be "the level" "$(says node1 's["level"]')" 8
 for node in node1 node2; do must_be "the format on $node" "$(node_format "$node")" 8; done
 [[ $(on node1 cfs upgrade) == *"at level 8 already"* ]] || fail "the second cfs upgrade"

@@ -212,9 +212,12 @@ move moved-by-new node2
 step "cfs upgrade waits for the jobs that have old helpers, and raises the level"
 must_fail "cfs-deputy" on node2 cfs upgrade
 must_be "the level" "$(says node2 's["level"]')" 7
+on node2 cfs upgrade --wait=5m </dev/null >"$out/wait" 2>&1 &
+waiter=$!
+eventually 30 "cfs upgrade waits" grep -qs "waiting for" "$out/wait"
 stop_journal moved-by-old
 stop_journal run-by-old
-on node2 cfs upgrade --wait=5m || fail "the level was not raised"
+wait "$waiter" || fail "the level was not raised: $(cat "$out/wait")"
 has_level_8() { [[ $(says "$1" 's["level"]') == 8 ]]; }
 for node in "${nodes[@]}"; do eventually 30 "$node knows the new level" has_level_8 "$node"; done
 all_go_on

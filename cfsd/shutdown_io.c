@@ -8,8 +8,6 @@
 #include "cluster/client/peers.h"
 #include "common/log.h"
 
-enum { POLL_MS = 200, REPLY_MS = 3000 };
-
 struct shutdown_query {
 	struct shutdown *shutdown;
 	uint32_t node;
@@ -40,22 +38,14 @@ static void on_reply(void *ctx, int status, const void *msg)
 	enum shutdown_phase *phase = &q->shutdown->phases[q->node];
 
 	q->is_pending = false;
-	if (!status)
-		*phase = rep->phase <= PHASE_FINISHED ? (enum shutdown_phase)rep->phase :
-							PHASE_UNKNOWN;
-	else if (status == -ENOSYS) /* an older version cannot tell */
-		*phase = PHASE_RUNNING;
-	else if (status != -ETIMEDOUT)
-		*phase = PHASE_GONE;
-	else if (*phase != PHASE_STOPPING) /* one that stops its programs may only be busy */
-		*phase = PHASE_UNKNOWN;
+	*phase = shutdown_phase_after(*phase, status, status ? 0 : rep->phase);
 }
 
 static void on_connection(void *ctx, int status, struct rpc_conn *conn)
 {
 	if (!status)
 		status = rpc_call(conn, MSG_shutdown_phase, &(struct msg_shutdown_phase_req){},
-				  REPLY_MS, on_reply, ctx);
+				  SHUTDOWN_REPLY_MS, on_reply, ctx);
 	if (status)
 		on_reply(ctx, status, NULL);
 }
@@ -125,7 +115,7 @@ static int prepare_queries(struct shutdown *s)
 {
 	struct peers_conf conf = { .rpc = s->cfsd->rpc,
 				   .port_offset = PORT_FILES,
-				   .connect_ms = REPLY_MS };
+				   .connect_ms = SHUTDOWN_REPLY_MS };
 
 	s->nr_phases = s->cfsd->config->next_node_id;
 	s->phases = calloc(s->nr_phases, sizeof(*s->phases));
@@ -155,7 +145,7 @@ void shutdown_wait(struct shutdown *s, void (*done)(struct cfsd *d))
 	s->start_ms = uv_now(&s->cfsd->loop);
 	uv_timer_init(&s->cfsd->loop, &s->timer);
 	s->timer.data = s;
-	uv_timer_start(&s->timer, on_tick, 0, POLL_MS);
+	uv_timer_start(&s->timer, on_tick, 0, SHUTDOWN_POLL_MS);
 }
 
 void shutdown_end_wait(struct shutdown *s)

@@ -1,6 +1,22 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cfsd/core/shutdown.h"
 
+#include <errno.h>
+
+enum shutdown_phase shutdown_phase_after(enum shutdown_phase before, int status, unsigned answer)
+{
+	switch (status) {
+	case 0:
+		return answer <= PHASE_FINISHED ? (enum shutdown_phase)answer : PHASE_UNKNOWN;
+	case -ENOSYS: /* an older version cannot tell */
+		return PHASE_RUNNING;
+	case -ETIMEDOUT: /* a node that stops its programs may only be busy */
+		return before == PHASE_STOPPING ? PHASE_STOPPING : PHASE_UNKNOWN;
+	default:
+		return PHASE_GONE;
+	}
+}
+
 static enum shutdown_phase phase_of(const struct shutdown_view *v, const struct config_node *n)
 {
 	if (n && n->id == v->self)

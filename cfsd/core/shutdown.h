@@ -28,6 +28,9 @@ enum {
 	SHUTDOWN_STOPPING_MS = 120000, /* more than the 90 s that systemd gives a service */
 };
 
+/* How often a finished node decides and asks, and how long an answer may take. */
+enum { SHUTDOWN_POLL_MS = 200, SHUTDOWN_REPLY_MS = 3000 };
+
 enum shutdown_verdict {
 	SHUTDOWN_WAIT,
 	SHUTDOWN_NOT_NEEDED, /* the running nodes have a quorum and this node's filesystems */
@@ -44,6 +47,8 @@ struct shutdown_view {
 	uint64_t waited_ms;
 };
 
+/* A node's phase after a query has ended with STATUS and, if that is 0, with ANSWER. */
+enum shutdown_phase shutdown_phase_after(enum shutdown_phase before, int status, unsigned answer);
 /* RET_NODE: with SHUTDOWN_WAIT and SHUTDOWN_TIMED_OUT, an unfinished node; otherwise NULL. */
 enum shutdown_verdict shutdown_decide(const struct shutdown_view *v,
 				      const struct config_node **ret_node);

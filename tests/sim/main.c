@@ -20,6 +20,7 @@
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/real.h"
 #include "tests/sim/raft_sim.h"
+#include "tests/sim/shutdown_sim.h"
 #include "tests/sim/sim.h"
 
 enum { JOBS_MAX = 256 };
@@ -33,7 +34,8 @@ struct args {
 	uint64_t first, last;
 	uint32_t guards_off;
 	unsigned jobs;
-	bool trace, expect, raft;
+	bool trace, expect;
+	bool (*run)(const struct sim_conf *conf, struct sim_result *ret_result);
 	const char *scenario, *rule_scenario;
 	uint64_t storm_s;
 	struct totals *totals;
@@ -43,6 +45,7 @@ static const struct argp_option options[] = {
 	{ "seed", 's', "N", 0, "run one seed", 0 },
 	{ "seeds", 'S', "A-B", 0, "run these seeds", 0 },
 	{ "raft", 'r', NULL, 0, "only consensus, with changing membership", 0 },
+	{ "shutdown", 'd', NULL, 0, "only the wait of nodes whose machines power off", 0 },
 	{ "scenario", 'c', "KIND[/WORK]", 0, "this one of os/scenarios.c instead of the seed's own", 0 },
 	{ "break", 'b', "RULE", 0, "break a rule, in the scenario that shows it unless another is given", 0 },
 	{ "rules", 'l', NULL, 0, "list the rules that can be broken", 0 },
@@ -67,7 +70,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			argp_error(state, "not a range: %s", arg);
 		return 0;
 	case 'r':
-		a->raft = true;
+		a->run = raft_sim_run;
+		return 0;
+	case 'd':
+		a->run = shutdown_sim_run;
 		return 0;
 	case 'b':
 		a->rule_scenario = breaks_set(arg);
@@ -115,7 +121,7 @@ static bool run_seed(const struct args *a, uint64_t seed)
 				 .storm_us = a->storm_s * 1000 * MS,
 				 .calm_us = 30 * 1000 * MS };
 	struct sim_result result = { 0 };
-	bool ok = a->raft ? raft_sim_run(&conf, &result) : real_run(&conf, &result);
+	bool ok = a->run(&conf, &result);
 
 	a->totals->seeds++;
 	a->totals->virtual_us += result.virtual_us;
@@ -126,7 +132,7 @@ static bool run_seed(const struct args *a, uint64_t seed)
 	if (!ok)
 		printf("seed %" PRIu64 ": %s\n", seed, result.why);
 	/* A seed that crashed has no time. It does not show that a broken rule would be noticed. */
-	return ok || (a->expect && !a->raft && !result.virtual_us);
+	return ok || (a->expect && a->run == real_run && !result.virtual_us);
 }
 
 /* Worker J of the jobs takes every jobs'th seed. Exit: 0 nothing found, 1 found. */
@@ -218,7 +224,7 @@ int main(int argc, char **argv)
 		options, parse, NULL, "Simulates a cluster with faults and checks what clients saw.", NULL, NULL, NULL
 	};
 	long cores = sysconf(_SC_NPROCESSORS_ONLN);
-	struct args a = { .first = 1, .last = 100, .jobs = cores > 0 ? (unsigned)cores : 1, .storm_s = 6 };
+	struct args a = { .first = 1, .last = 100, .jobs = cores > 0 ? (unsigned)cores : 1, .storm_s = 6, .run = real_run };
 	struct timeval began;
 	int found;
 

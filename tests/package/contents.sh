@@ -24,6 +24,7 @@ done
 ! grep -E '^/(var|etc|opt|cluster|usr/local)/' <<<"$files" || fail "the .deb owns paths that are not its own"
 
 step "the RPM"
+compile_cheaply
 rpm=$(build_package 1 --rpm)
 programs() { grep -E '^/usr/(s?bin|libexec/cfs|lib/cfs)/.' | sort; }
 must_be "the RPM's programs" "$(rpm --dbpath "$PACKAGES/rpmdb" -qlp "$rpm" | programs)" "$(programs <<<"$files")"

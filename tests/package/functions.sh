@@ -44,12 +44,23 @@ requires_packaging()
 	[[ -e $CFS_SRCDIR/.git || -n ${DEBEMAIL:-} ]] || skip "needs a git checkout or DEBEMAIL, for the package's maintainer"
 }
 
-# Prints the file's name. Only the first call compiles.
-build_package() # REVISION [OPTION...]
+# For the builds that test files and not code. They share a cache, so only the first one compiles.
+compile_cheaply()
 {
-	local out
-	out=$("$CFS_SRCDIR/package" --output "$PACKAGES" --revision "$@") || fail "./package said: $out"
-	echo "${out##*$'\n'}"
+	requires_program ccache
+	export CC='ccache gcc' CXX='ccache g++' CFLAGS=-O0 CXXFLAGS=-O0
+	export CCACHE_DIR=$CFS_BUILDDIR/tests/package/ccache CCACHE_MAXSIZE=200M
+}
+
+# Prints the file's name. With $CFS_REUSE_PACKAGES, a package that an earlier test has built is taken as it is.
+build_package() # REVISION [OPTION]
+{
+	local dir=$PACKAGES/$1${2:-} out
+	if [[ -z ${CFS_REUSE_PACKAGES:-} ]] || ! compgen -G "$dir/cfs*" >/dev/null; then
+		rm -rf "$dir"
+		out=$("$CFS_SRCDIR/package" --output "$dir" --revision "$@") || fail "./package said: $out"
+	fi
+	echo "$dir"/cfs*
 }
 
 # The line that `cfs up` on node1 prints for the next machine.

@@ -16,7 +16,7 @@ start_roots 1
 
 step "the installation starts nothing, and CRIU finds its libraries"
 roots install node1 "$first"
-no_daemon_runs() { ! on node1 ps -e -o comm= | grep -Ex 'cfsd|cfs-.*|mount.fuse.cfs' >/dev/null; }
+no_daemon_runs || fail "the installation has started a daemon"
 must_be "cfsd.service" "$(on node1 systemctl is-enabled cfsd || true)" disabled
 on node1 /usr/libexec/cfs/criu --version
 on node1 cfs up

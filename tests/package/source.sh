@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # node1 is installed from the release tarball, and node2 from a git clone. With both source trees
-# deleted, they share files and move a job. $CFLAGS is -O0 unless it is set.
+# deleted, they share files and move a job.
 # shellcheck source=tests/package/functions.sh
 . "$(dirname "$0")/functions.sh"
 requires_root
@@ -10,7 +10,7 @@ requires_program git
 [[ -e $CFS_SRCDIR/.git ]] || skip "needs a git checkout"
 criu=$(sed -n 's/^#define CFS_CRIU_PATH "\(.*\)"/\1/p' "$CFS_BUILDDIR/config.h")
 [[ -x $criu ]] || skip "needs CRIU at $criu"
-export CFLAGS=${CFLAGS:--O0} CXXFLAGS=${CXXFLAGS:--O0}
+compile_cheaply
 work=$CFS_BUILDDIR/tests/package/source
 
 # The commands of docs/install.md, except that the files go to $work/NODE.

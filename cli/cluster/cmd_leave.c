@@ -11,9 +11,11 @@
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/fstab.h"
 #include "cli/lib/mount_point.h"
 #include "cli/lib/node.h"
 #include "cli/lib/removal.h"
+#include "cluster/identity/state_dir.h"
 #include "cluster/local/barrier.h"
 #include "cluster/local/shared.h"
 #include "common/escape.h"
@@ -68,6 +70,25 @@ static void unmount_shared(void *ctx, uint32_t fs)
 			    "command again, or unmount the directory\n", shared_path(fs, SHARED_MOUNT, path), id);
 }
 
+/* A line that cfs up did not write is the administrator's, and stays. */
+static void stop_mounting_at_boot(void)
+{
+	struct fstab_entry entry;
+	bool removed = false;
+	int r = fstab_remove(FSTAB_PATH, &removed);
+
+	if (removed)
+		puts("The line for " MOUNT_POINT " is removed from " FSTAB_PATH ".");
+	if (!r)
+		r = fstab_find(FSTAB_PATH, &entry);
+	if (r < 0)
+		print_error("cfs leave: cannot update " FSTAB_PATH " (%s): remove its line for "
+			    MOUNT_POINT " yourself\n", strerror(-r));
+	else if (entry.state == FSTAB_CFS)
+		print_error("cfs leave: " FSTAB_PATH " has a line for " MOUNT_POINT " that cfs up "
+			    "did not write: remove it yourself\n");
+}
+
 int cmd_leave(int argc, char **argv)
 {
 	struct cli_node n;
@@ -75,7 +96,8 @@ int cmd_leave(int argc, char **argv)
 
 	cli_parse(argc, argv, NULL, parse, "",
 		  "Takes this machine out of its cluster permanently. Unmount the cluster and stop cfsd first.\v"
-		  "Fails while the node holds the last in-sync replica of a filesystem. The state directory remains, but cannot be used again.",
+		  "Fails while the node holds the last in-sync replica of a filesystem. The state directory remains, but cannot be used again. "
+		  "The line that cfs up added to " FSTAB_PATH " is removed.",
 		  NULL);
 	if (cli_node_load("leave", &n) < 0)
 		return 1;
@@ -89,6 +111,8 @@ int cmd_leave(int argc, char **argv)
 	if (!status) {
 		shared_for_each(n.id.cluster_id, unmount_shared, NULL);
 		cli_mount_point_release("leave");
+		if (!strcmp(n.state_dir, STATE_DIR_DEFAULT))
+			stop_mounting_at_boot();
 		printf("%s (node %u) has left cluster %s. Remove %s before this machine joins or makes a cluster.\n", n.id.name, n.id.id,
 		       n.id.cluster_name, n.state_dir);
 	}

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "cli/up/command.h"
-#include "cli/up/fstab.h"
+#include "cli/lib/fstab.h"
 #include "cli/up/steps.h"
 #include "common/cleanup.h"
 #include "common/escape.h"

@@ -9,7 +9,7 @@ trap lab_cleanup EXIT
 
 export ON_LIMIT=120
 token_in() { sed -n 's/^    cfs up //p' <<<"$1"; }
-must_say() { [[ $said == *"$1"* ]] || fail "cfs up said: $said; expected to see: $1"; }
+must_say() { [[ $said == *"$1"* ]] || fail "cfs said: $said; expected to see: $1"; }
 fstab_lines() { on "$1" grep -c ' /cluster ' /etc/fstab || true; }
 must_work() { must_be "the file on $1" "$(on "$1" cat /cluster/greeting)" hello; }
 # Each line of the token becomes an argument that ends in CR.
@@ -108,3 +108,21 @@ must_fail "was removed" on node3 cfs up "$token"
 on node3 find /var/lib/cfs -mindepth 1 -delete
 on node3 cfs up "$token" >/dev/null
 must_work node3
+
+step "cfs leave removes the line that cfs up wrote, and names any other"
+leave() # NODE
+{
+	eventually 20 "all replicas are in sync" copies_in_sync node1 3
+	on "$1" umount -R /cluster
+	lab kill "$1" cfsd cfs-migrated
+	eventually 20 "$1 is down" is_state "$1" DOWN
+	said=$(on "$1" cfs leave 2>&1) || fail "cfs leave said: $said"
+}
+leave node3
+must_say "that cfs up did not write: remove it yourself"
+must_be "the administrator's fstab" "$(on node3 cat /etc/fstab)" "cfs /cluster fuse.cfs noauto,nosyncfs 0 0"
+on node3 sh -c 'find /var/lib/cfs -mindepth 1 -delete; echo "# kept" >/etc/fstab'
+on node3 cfs up "$(on node1 cfs token)" >/dev/null
+leave node3
+must_say "is removed from /etc/fstab"
+must_be "fstab" "$(on node3 cat /etc/fstab)" "# kept"

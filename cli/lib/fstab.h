@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The line for /cluster in fstab(5). */
-#ifndef CFS_CLI_UP_FSTAB_H
-#define CFS_CLI_UP_FSTAB_H
+#ifndef CFS_CLI_LIB_FSTAB_H
+#define CFS_CLI_LIB_FSTAB_H
 
 #include <stdbool.h>
 
@@ -33,5 +33,7 @@ int fstab_find(const char *path, struct fstab_entry *ret_entry);
  * stays one. A crash leaves the old or the new file. 0 or -errno.
  */
 int fstab_add(const char *path);
+/* Removes FSTAB_LINE with the same care. A line that differs from it stays. 0 or -errno. */
+int fstab_remove(const char *path, bool *ret_removed);
 
 #endif

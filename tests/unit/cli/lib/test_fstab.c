@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The line for /cluster in fstab. */
-#include "cli/up/fstab.h"
+#include "cli/lib/fstab.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>
@@ -93,6 +93,21 @@ Test(fstab, text_mode_and_link_are_kept)
 	expect_text("# comment\n/dev/sda1 / ext4 defaults 0 1\n" FSTAB_LINE "\n");
 	cr_assert(lstat("link", &st) == 0 && S_ISLNK(st.st_mode));
 	cr_assert(stat("fstab", &st) == 0 && (st.st_mode & ALLPERMS) == 0640);
+}
+
+Test(fstab, only_the_added_line_is_removed)
+{
+	bool removed;
+
+	cr_assert(fstab_remove("fstab", &removed) == 0 && !removed);
+	cr_assert_neq(access("fstab", F_OK), 0);
+	put("a\n" FSTAB_LINE "\n#" FSTAB_LINE "\n\n" FSTAB_LINE " # mine\n" FSTAB_LINE);
+	cr_assert(fstab_remove("fstab", &removed) == 0 && removed);
+	expect_text("a\n#" FSTAB_LINE "\n\n" FSTAB_LINE " # mine\n");
+	cr_assert(fstab_remove("fstab", &removed) == 0 && !removed);
+	put(FSTAB_LINE "\n");
+	cr_assert(fstab_remove("fstab", &removed) == 0 && removed);
+	expect_text("");
 }
 
 Test(fstab, a_failed_write_leaves_the_old_file_and_no_other)

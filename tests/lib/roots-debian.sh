@@ -57,13 +57,15 @@ base_prepare()
 )
 
 # apt-get of this machine, on a node's list of installed packages and on the cache's own lists and archives.
+# Container images turn off the binary caches of apt, without which each call parses all lists again.
 cached_apt() # ARGUMENT...
 {
 	local apt=$CACHE/$RELEASE/apt
 	apt-get -qq -o APT::Update::Error-Mode=any -o APT::Sandbox::User=root -o "Dir::Etc::SourceList=$(base_dir)/etc/apt/sources.list" \
 		-o Dir::Etc::SourceParts=- -o Dir::Etc::Preferences=/dev/null -o Dir::Etc::PreferencesParts=/dev/null -o Acquire::GzipIndexes=false \
 		-o Acquire::Languages=none -o "Dir::State::Lists=$apt/lists" -o "Dir::State::extended_states=$apt/extended_states" \
-		-o "Dir::State::status=$apt/status" -o "Dir::Cache=$apt" "$@" </dev/null
+		-o "Dir::State::status=$apt/status" -o "Dir::Cache=$apt" \
+		-o Dir::Cache::pkgcache=pkgcache.bin -o Dir::Cache::srcpkgcache=srcpkgcache.bin "$@" </dev/null
 }
 
 apt_fetch() # NODE DEB|PACKAGE...

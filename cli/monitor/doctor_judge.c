@@ -224,7 +224,7 @@ static const struct {
 	unsigned major, minor;
 	const char *lack;
 } releases[] = {
-	{ 6, 1, "CFS is not tested on it" },
+	{ 6, 1, "CFS is not tested" },
 	{ 6, 6, "a file opened with O_APPEND cannot be mapped shared" },
 	{ 6, 9, "mounts do not survive a restart of the mount daemon" },
 	{ 6, 18, "sync and syncfs make nothing durable (use cfs sync)" },
@@ -265,7 +265,8 @@ static void check_release(struct doctor *d, const char *name, const char *releas
 		if (major > releases[i].major ||
 		    (major == releases[i].major && minor >= releases[i].minor))
 			continue;
-		len += (size_t)snprintf(lacks + len, sizeof(lacks) - len, "%s%s", len ? "; " : "",
+		len += (size_t)snprintf(lacks + len, sizeof(lacks) - len, "%sbefore %u.%u, %s",
+					len ? "; " : "", releases[i].major, releases[i].minor,
 					releases[i].lack);
 		snprintf(remedy, sizeof(remedy), "Boot Linux %u.%u or later if you need this.",
 			 releases[i].major, releases[i].minor);

@@ -176,8 +176,9 @@ Test(doctor, kernels)
 	set_fact(0, "kernel", "\"7.0.1\"");
 	cr_expect(finds("kernel", "ok:"));
 	set_fact(0, "kernel", "\"6.12.48+deb13-amd64\"");
-	cr_expect_str_eq(findings("kernel"), "warning: n1 runs Linux 6.12.48+deb13-amd64: sync and "
-					     "syncfs make nothing durable (use cfs sync)\n");
+	cr_expect_str_eq(findings("kernel"),
+			 "warning: n1 runs Linux 6.12.48+deb13-amd64: before 6.18, sync and "
+			 "syncfs make nothing durable (use cfs sync)\n");
 	set_fact(0, "kernel", "\"6.1.0-40-amd64\"");
 	cr_expect(finds("kernel", "O_APPEND") && finds("kernel", "restart of the mount daemon"));
 	cr_expect_not(finds("kernel", "not tested"));

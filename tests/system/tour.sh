@@ -3,12 +3,16 @@
 #
 # A tour of everything on three nodes of this machine, with real programs and real input.  Each step
 # is verified; the exit status is 0 only if every one was.  ./try tour builds and then runs this.
+# With --short the steps are the same, but the source tree is small and bc computes fewer digits.
 . "$(dirname "$0")/../lib/functions.sh"
 
 export CFS_LAB=${CFS_TOUR_LAB:-tour}
 CACHE=${CFS_TOUR_CACHE:-/var/cache/cfs-tour}
 BIN=${CFS_BUILDDIR:-$CFS_SRCDIR/build}/tests/lib
-DIGITS=${CFS_TOUR_DIGITS:-4500}
+SHORT=
+[[ ${1:-} != --short ]] || SHORT=yes
+DIGITS=${CFS_TOUR_DIGITS:-${SHORT:+3000}}
+DIGITS=${DIGITS:-4500}
 export CFS_BUILDDIR=${CFS_BUILDDIR:-$CFS_SRCDIR/build}
 # Those of busybox's programs that are built: a minute's work for two compilers.
 APPLETS='ASH|AWK|BUNZIP2|CAT|CMP|DD|DIFF|ECHO|FIND|GREP|GZIP|HEAD|LS|PATCH|SED|SHA256SUM|SORT|STAT|TAIL|TAR|TEST|UNXZ|VI|WC|XARGS'
@@ -48,13 +52,12 @@ tour_end()
 # ---- input -------------------------------------------------------------------------------------
 
 # A real source package; without an archive in reach, this project's source with the system's headers.
-get_source()
+choose_source()
 {
 	local list
 	list=$(ls "$CACHE"/busybox_*.orig.tar.* 2>/dev/null || true)
 	[[ -n $list ]] || timeout 120 "$CFS_SRCDIR/install-deps" --source busybox "$CACHE" >/dev/null 2>&1 || true
 	list=$(ls "$CACHE"/busybox_*.orig.tar.* 2>/dev/null || true)
-	mkdir "$work/tree"
 	if [[ -n $list ]]; then
 		TARBALL=${list%%$'\n'*}
 		WHAT="the source of busybox"
@@ -71,6 +74,23 @@ get_source()
 		tar -cf "$TARBALL" --transform 's,^,tree/,' -C "$CFS_SRCDIR" --exclude './build' --exclude './build-clang' --exclude ./.git . \
 			-C /usr include
 	fi
+}
+
+# Its build is so short that it is repeated until node1 has seen a compiler.
+choose_small_source()
+{
+	TARBALL=$work/small.tar
+	WHAT="a part of this project's source"
+	BUILD="cd tests/lib && until make -s -B -j2 recorder ticker || exit; test -e $work/compiler-seen; do :; done"
+	TRY='tests/lib/recorder trial 1 >/dev/null && sha256sum configure.ac'
+	SAME='sha256sum configure.ac'
+	tar -cf "$TARBALL" --transform 's,^,tree/,' -C "$CFS_SRCDIR" configure.ac common wire fs tests/lib
+}
+
+get_source()
+{
+	if [[ -n $SHORT ]]; then choose_small_source; else choose_source; fi
+	mkdir "$work/tree"
 	tar -xf "$TARBALL" -C "$work/tree" --strip-components=1
 	(cd "$work/tree" && find . -type f -print0 | sort -z | xargs -0 sha256sum) >"$work/sums"
 	FILES=$(wc -l <"$work/sums")
@@ -103,6 +123,19 @@ trickle_until() # FILE
 
 # ---- steps -------------------------------------------------------------------------------------
 
+# Only the kernel's part of the report: a nearly full disk of this machine does not end the tour.
+step_kernel()
+{
+	local line
+	on node1 cfs doctor --json >"$work/doctor" || true
+	python3 -c '
+import json, sys
+for f in json.load(sys.stdin)["findings"]:
+    if f["check"] == "kernel" and f.get("node") in (None, "node1"):
+        print(f["text"])' <"$work/doctor" >"$work/kernel" || fail "cfs doctor"
+	while IFS= read -r line; do tell "cfs doctor: $line."; done <"$work/kernel"
+}
+
 step_unpack()
 {
 	tell "Unpacking $WHAT, $FILES files, on node1 under /cluster."
@@ -122,6 +155,7 @@ step_build()
 	ON_LIMIT=3000 on node2 sh -c "cd /cluster/one && $BUILD" >"$work/make.log" 2>&1 &
 	pid=$!
 	eventually 120 "node1 sees the compiler running on node2" compilers_seen
+	touch "$work/compiler-seen"
 	tell "node1 sees it with globalview ps: $(awk 'NR == 1 { print $2 ", cluster pid", $1 }' "$work/ps")"
 	wait "$pid" || { tail "$work/make.log"; fail "the build on node2"; }
 	tell "Built in $(seconds "$(ms_since "$from")")."
@@ -245,7 +279,7 @@ step_failover()
 	eventually 60 "all three nodes are in sync" copies_in_sync node1 3
 	mapfile -t nodes < <(printf 'node1\nnode2\nnode3\n' | grep -vx "$server")
 	tell "A second unpack on ${nodes[0]}; ${nodes[1]} appends and fsyncs a record at a time; $server serves."
-	ON_LIMIT=900 on "${nodes[1]}" "$BIN/recorder" /cluster/records 20 >"$work/records" 2>"$work/record-errors" &
+	ON_LIMIT=900 on "${nodes[1]}" "$BIN/recorder" --until "$work/unpacked" /cluster/records >"$work/records" 2>"$work/record-errors" &
 	rec=$!
 	trickle_until "$work/killed" | ON_LIMIT=900 unpack_input "${nodes[0]}" /cluster/two 2>"$work/unpack-errors" &
 	pid=$!
@@ -258,6 +292,7 @@ step_failover()
 	touch "$work/killed"
 	tell "Killed the file server, $server, in the middle of it."
 	wait "$pid" || { cat "$work/unpack-errors"; fail "the second unpack"; }
+	touch "$work/unpacked"
 	tell "The unpack went on and ended without an error; ${nodes[1]} checks it."
 	same_tree "${nodes[1]}" /cluster/two
 	wait "$rec" || { cat "$work/record-errors"; fail "the recorder"; }
@@ -291,6 +326,7 @@ main()
 	TARBALL=$work/source
 	timed "three nodes" lab up 3
 	tell "Three nodes are up, /cluster is mounted on each ($(seconds "$TIMED_MS"))."
+	step_kernel
 	step_unpack
 	step_build
 	(cd "$work" && echo "scale=$DIGITS; 4*a(1)" | bc -ql >pi.txt) &

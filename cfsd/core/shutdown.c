@@ -11,7 +11,8 @@ enum shutdown_phase shutdown_phase_after(enum shutdown_phase before, int status,
 	case -ENOSYS: /* an older version cannot tell */
 		return PHASE_RUNNING;
 	case -ETIMEDOUT: /* a node that stops its programs may only be busy */
-		return before == PHASE_STOPPING ? PHASE_STOPPING : PHASE_UNKNOWN;
+		return before == PHASE_STOPPING || before == PHASE_SILENT ? PHASE_SILENT :
+									    PHASE_UNKNOWN;
 	default:
 		return PHASE_GONE;
 	}
@@ -25,6 +26,8 @@ static enum shutdown_phase phase_of(const struct shutdown_view *v, const struct 
 		return PHASE_GONE;
 	if (v->phases[n->id] == PHASE_UNKNOWN && n->state != NODE_UP)
 		return PHASE_GONE;
+	if (v->phases[n->id] == PHASE_SILENT)
+		return n->state == NODE_DOWN ? PHASE_GONE : PHASE_STOPPING;
 	return v->phases[n->id];
 }
 

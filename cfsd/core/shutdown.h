@@ -19,6 +19,7 @@ enum shutdown_phase {
 	PHASE_FINISHED = 2, /* only cfsd is left, and waits for other nodes */
 	PHASE_UNKNOWN, /* it has not answered yet */
 	PHASE_GONE, /* its cfsd does not run, or cannot be reached */
+	PHASE_SILENT, /* it was stopping, and has not answered since */
 };
 
 /* How long to wait for a node in each phase, from the moment at which this node has finished. */

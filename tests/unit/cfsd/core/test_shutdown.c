@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <string.h>
 
 #include "cfsd/core/shutdown.h"
@@ -125,6 +126,25 @@ Test(shutdown, a_silent_node_counts_only_while_it_is_up)
 	cr_assert_eq(decide("FFU", SHUTDOWN_UNKNOWN_MS), SHUTDOWN_TIMED_OUT);
 	config->nodes[2].state = NODE_DOWN;
 	cr_assert_eq(decide("FFU", 0), SHUTDOWN_ALL_FINISHED);
+}
+
+Test(shutdown, a_stopping_node_that_goes_silent_counts_until_it_is_down)
+{
+	enum shutdown_phase phases[] = { 0, PHASE_FINISHED, PHASE_FINISHED, PHASE_STOPPING };
+	struct shutdown_view view = { NULL, 1, phases, 4, SHUTDOWN_STOPPING_MS - 1 };
+	const struct config_node *node;
+
+	make_cluster("bbb");
+	view.config = config;
+	for (int i = 0; i < 2; i++) {
+		phases[3] = shutdown_phase_after(phases[3], -ETIMEDOUT, 0);
+		cr_assert_eq(shutdown_decide(&view, &node), SHUTDOWN_WAIT);
+	}
+	config->nodes[2].state = NODE_DOWN;
+	cr_assert_eq(shutdown_decide(&view, &node), SHUTDOWN_ALL_FINISHED);
+	/* A node that answers has only lost its lease, and still has changes to write. */
+	phases[3] = shutdown_phase_after(phases[3], 0, PHASE_STOPPING);
+	cr_assert_eq(shutdown_decide(&view, &node), SHUTDOWN_WAIT);
 }
 
 Test(shutdown, nodes_may_join_and_be_removed_meanwhile)

@@ -147,12 +147,32 @@ static const char *gate_reason(int err)
 	}
 }
 
+/* A removed node that still runs tries again every second or two, for as long as it runs. */
+static bool should_log_refusal(struct rpc_conn *conn, uint32_t node_id, int err)
+{
+	uint64_t now = uv_now(conn->rpc->loop);
+	struct refusal *unused = NULL;
+
+	for (size_t i = 0; i < RPC_REFUSALS_MAX; i++) {
+		struct refusal *r = &conn->rpc->refusals[i];
+
+		if (now >= r->until_ms)
+			unused = r;
+		else if (r->node_id == node_id && r->err == err && r->dialled == conn->dialled)
+			return false;
+	}
+	if (!unused || !rpc_conn_is_told_of(conn))
+		return false;
+	*unused = (struct refusal){ node_id, err, conn->dialled, now + RPC_REFUSAL_MS };
+	return true;
+}
+
 static int ask_gate(struct rpc_conn *conn, uint32_t node_id)
 {
 	const struct rpc *rpc = conn->rpc;
 	int r = rpc->gate ? rpc->gate(rpc->gate_ctx, node_id, conn->peer.key) : 0;
 
-	if (r < 0 && rpc_conn_is_told_of(conn))
+	if (r < 0 && should_log_refusal(conn, node_id, r))
 		log_warn("wire", "%s says it is node %u, which is not admitted (%s): connection refused", conn->peer.address,
 			 node_id, gate_reason(r));
 	return r < 0 ? r : rpc_check_level(conn, node_id);

@@ -24,6 +24,8 @@ enum {
 	RPC_PATIENCE_LOOK_MS = 250,	  /* meanwhile a machine that owes an answer for this long is gone */
 	RPC_COMPLAIN_MS = 10000,	  /* between two lines about connections displaced, */
 	RPC_COMPLAINTS_MAX = 30,	  /* and lines about what newcomers do wrong in that time */
+	RPC_REFUSAL_MS = 60000,		  /* between two lines about one node that is not admitted */
+	RPC_REFUSALS_MAX = 32,		  /* such lines about all nodes in that time */
 	RPC_HELD_MAX = 65536,		  /* unanswered requests of one connection */
 	RPC_HELD_BYTES_MAX = 1 << 30,	  /* their bodies */
 	RPC_CALL_BACKLOG_MAX = 64 << 20,  /* rpc_call() and rpc_send() are refused beyond */
@@ -48,6 +50,14 @@ struct complaints {
 	uint64_t until_ms; /* counted anew then */
 };
 
+/* A line in the log about a node that is not admitted. */
+struct refusal {
+	uint32_t node_id;
+	int err;
+	bool dialled;
+	uint64_t until_ms; /* not repeated before */
+};
+
 struct rpc {
 	uv_loop_t *loop;
 	struct rpc_self self;
@@ -63,6 +73,7 @@ struct rpc {
 	unsigned nr_displaced; /* not yet told of */
 	uint64_t complain_ms;  /* not before */
 	struct complaints complaints[2]; /* about strangers, and about neighbours */
+	struct refusal refusals[RPC_REFUSALS_MAX];
 	uint32_t new_timeout_ms; /* RPC_NEW_TIMEOUT_MS; shorter in tests */
 	unsigned level; /* of the cluster */
 	uint64_t level_complain_ms; /* the next line about a peer below it: not before */

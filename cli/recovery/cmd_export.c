@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* cfs export: lists this node's replicas, or finds one and has cfs-export write it. */
 #include <errno.h>
+#include <inttypes.h>
 #include <jansson.h>
 #include <libgen.h>
 #include <signal.h>
@@ -70,20 +71,24 @@ static int load_config(const char *state_dir, const struct config **slot)
 
 /* ---- the list ---- */
 
-static void add_row(json_t *rows, const struct config_fs *fs, enum replica_state state,
-		    bool in_sync)
+static void add_row(json_t *rows, const struct config *c, const struct config_fs *fs,
+		    enum replica_state state, const struct replica_age *age, bool in_sync)
 {
-	char name[ESCAPE_SIZE(CONFIG_NAME_MAX)];
+	char name[ESCAPE_SIZE(CONFIG_NAME_MAX)], date[REPLICA_DATE_SIZE];
 
 	if (rows)
 		json_array_append_new(rows,
-				      json_pack("{s:s, s:i, s:s, s:b}", "name",
+				      json_pack("{s:s, s:i, s:s, s:b, s:o, s:I}", "name",
 						escape_name(fs->name, name, sizeof(name)), "id",
 						(int)fs->id, "replica", replica_state_name(state),
-						"in_sync", in_sync));
+						"in_sync", in_sync, "last_change",
+						age->last_change ? json_integer(age->last_change) :
+								   json_null(),
+						"config_version", (json_int_t)c->version));
 	else
-		printf("%-20s %5u  %-10s  %s\n", escape_name(fs->name, name, sizeof(name)), fs->id,
-		       replica_state_name(state), in_sync ? "yes" : "no");
+		printf("%-20s %5u  %-10s  %-23s  %s\n", escape_name(fs->name, name, sizeof(name)),
+		       fs->id, replica_state_name(state), replica_date(age->last_change, date),
+		       in_sync ? "yes" : "no");
 }
 
 static int list(const char *state_dir, bool json)
@@ -99,19 +104,26 @@ static int list(const char *state_dir, bool json)
 	node_identity_load(state_dir, &id);
 	rows = json ? json_array() : NULL;
 	if (!json)
-		printf("%-20s %5s  %-10s  %s\n", "FILESYSTEM", "ID", "REPLICA", "IN SYNC");
+		printf("%-20s %5s  %-10s  %-23s  %s\n", "FILESYSTEM", "ID", "REPLICA",
+		       "LAST CHANGE", "IN SYNC");
 	for (size_t i = 0; r >= 0 && i < c->nr_fs; i++) {
 		const struct config_fs *fs = &c->fs[i];
+		struct replica_age age;
 
 		if (!fs->copies)
 			continue;
-		r = replica_examine("export", state_dir, fs->id);
+		r = replica_examine("export", state_dir, fs->id, &age);
 		if (r >= 0)
-			add_row(rows, fs, (enum replica_state)r,
+			add_row(rows, c, fs, (enum replica_state)r, &age,
 				r > REPLICA_INCOMPLETE && config_fs_in_sync(fs, id.id));
 	}
 	if (rows && r >= 0 && json_dumpf(rows, stdout, JSON_INDENT(1)) == 0)
 		putchar('\n');
+	if (!json && r >= 0)
+		printf("\nIN SYNC is what this node last knew, at configuration version %" PRIu64
+		       ". Whatever was written\n"
+		       "after it stopped or lost contact is missing here, even if it was synced.\n",
+		       c->version);
 	json_decref(rows);
 	return r < 0;
 }
@@ -134,8 +146,13 @@ static int find_replica(const char *state_dir, const char *name, char ret_dir[PA
 		return -ENOENT;
 	}
 	replica_dir(state_dir, fs->id, ret_dir);
-	if (node_identity_load(state_dir, &id) == 0 && !config_fs_in_sync(fs, id.id) &&
-	    access(ret_dir, F_OK) == 0)
+	if (access(ret_dir, F_OK) < 0 && errno == ENOENT) {
+		print_error("cfs export: this node has no replica of %s: export it on another "
+			    "node. cfs export --list shows the replicas of this one\n",
+			    fs->name);
+		return -ENODATA;
+	}
+	if (node_identity_load(state_dir, &id) == 0 && !config_fs_in_sync(fs, id.id))
 		print_error(
 			"cfs export: this node's replica of %s is stale: another node has later "
 			"changes\n",

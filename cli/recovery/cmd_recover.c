@@ -168,17 +168,20 @@ static int make_plan(struct recover_plan *plan)
 	int r;
 
 	plan->replicas = calloc(old->nr_fs + 1, sizeof(*plan->replicas));
-	for (size_t i = 0; held && plan->replicas && i < old->nr_fs; i++) {
-		r = replica_examine("recover", n->state_dir, old->fs[i].id);
+	plan->ages = calloc(old->nr_fs + 1, sizeof(*plan->ages));
+	if (!held || !plan->replicas || !plan->ages) {
+		explain_plan_error(n, -ENOMEM);
+		return -ENOMEM;
+	}
+	for (size_t i = 0; i < old->nr_fs; i++) {
+		r = replica_examine("recover", n->state_dir, old->fs[i].id, &plan->ages[i]);
 		if (r < 0)
 			return r;
 		plan->replicas[i] = (enum replica_state)r;
 		if (r != REPLICA_ABSENT && r != REPLICA_INCOMPLETE)
 			held[nr_held++] = old->fs[i].id;
 	}
-	r = held && plan->replicas ?
-		    config_recover(old, n->id.id, held, nr_held, &plan->recovered) :
-		    -ENOMEM;
+	r = config_recover(old, n->id.id, held, nr_held, &plan->recovered);
 	if (r < 0)
 		explain_plan_error(n, r);
 	return r;
@@ -250,9 +253,9 @@ static int finish(const char *state_dir)
 			state_dir, strerror(-r));
 		return 1;
 	}
-	printf("The cluster is recovered. Start cfsd (systemctl start cfsd), and add nodes with "
-	       "cfs "
-	       "token:\nuntil then each file has only one replica. Empty the state directory of "
+	printf("The cluster is recovered. Run cfs up: it starts cfsd, and prints the command that "
+	       "adds a node.\n"
+	       "Until you add nodes, each file has only one replica. Empty the state directory of "
 	       "an old node before it joins.\n");
 	return 0;
 }
@@ -319,6 +322,7 @@ int cmd_recover(int argc, char **argv)
 	status = replica_lock("recover", state_dir, false) < 0 ? 1 : recover(&plan, &args);
 	config_unref(plan.recovered);
 	free(plan.replicas);
+	free(plan.ages);
 	free(plan.peers);
 	cli_node_release(&plan.node);
 	return status;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/recovery/recover_plan.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -46,9 +47,10 @@ static void print_absent(const struct recover_plan *plan, const struct config_fs
 }
 
 static void print_replica(const struct recover_plan *plan, const struct config_fs *fs,
-			  enum replica_state state)
+			  enum replica_state state, const struct replica_age *age)
 {
 	bool in_sync = config_fs_in_sync(fs, plan->node.id.id);
+	char date[REPLICA_DATE_SIZE];
 
 	if (!fs->copies) {
 		printf("  %s: external. It loses nothing.\n", fs->name);
@@ -66,8 +68,15 @@ static void print_replica(const struct recover_plan *plan, const struct config_f
 		       "synced ones.\n",
 		       fs->name);
 	else
-		printf("  %s: in sync%s. Changes that were not synced may be lost.\n", fs->name,
+		printf("  %s: in sync when %s last had contact%s. ALL later changes are LOST, even "
+		       "synced ones.\n"
+		       "    Earlier changes that were not synced may be lost.\n",
+		       fs->name, plan->node.id.name,
 		       state == REPLICA_UNSYNCED ? ", but this machine went down" : "");
+	if (age->last_change)
+		printf("    Last change here: %s, epoch %" PRIu64 ", position %" PRIu64 "\n",
+		       replica_date(age->last_change, date), age->position.epoch,
+		       age->position.lsn);
 	if (state == REPLICA_DAMAGED || !in_sync)
 		print_better_replicas(plan, fs);
 }
@@ -79,12 +88,34 @@ static void print_filesystems(const struct recover_plan *plan)
 	for (size_t i = 0; i < old->nr_fs; i++) {
 		const struct config_fs *fs = &plan->recovered->fs[i];
 
-		print_replica(plan, &old->fs[i], plan->replicas[i]);
+		print_replica(plan, &old->fs[i], plan->replicas[i], &plan->ages[i]);
 		if (strcmp(fs->parent, old->fs[i].parent) != 0)
 			printf("    It was inside %s. Attach it again with cfs fs create %s --at "
 			       "PATH\n",
 			       old->fs[i].parent, fs->name);
 	}
+}
+
+static void print_warning(const struct recover_plan *plan)
+{
+	const struct config *old = plan->node.config;
+	const char *name = plan->node.id.name;
+	char date[REPLICA_DATE_SIZE];
+	time_t newest = 0;
+
+	for (size_t i = 0; i < old->nr_fs; i++)
+		if (plan->ages[i].last_change > newest)
+			newest = plan->ages[i].last_change;
+	printf("\nWARNING: %s cannot know whether the cluster went on without it. Its knowledge "
+	       "ends at:\n"
+	       "  last change to a file:  %s\n"
+	       "  configuration version:  %" PRIu64 "\n"
+	       "Everything written after %s stopped or lost contact is LOST, EVEN IF IT WAS "
+	       "SYNCED,\n"
+	       "and so are filesystems created since. If another node survives, run cfs recover "
+	       "--dry-run\n"
+	       "there too, and prefer the node with the higher version and positions.\n",
+	       name, replica_date(newest, date), old->version, name);
 }
 
 void recover_plan_print(const struct recover_plan *plan)
@@ -99,15 +130,13 @@ void recover_plan_print(const struct recover_plan *plan)
 	print_nodes(plan);
 	printf("\nThe filesystems continue from the replicas on %s:\n", id->name);
 	print_filesystems(plan);
-	printf("\nThis is what %s last knew. If the cluster went on without it, all later changes "
-	       "are LOST too.\n",
-	       id->name);
 	if (self->use != NODE_STORES)
-		printf("%s is marked as %s, and will store files again.\n", id->name,
+		printf("\n%s is marked as %s, and will store files again.\n", id->name,
 		       node_use_name(self->use));
 	if (!plan->has_ca_key)
-		printf("%s lacks the key of the certificate authority, so it cannot admit nodes "
+		printf("\n%s lacks the key of the certificate authority, so it cannot admit nodes "
 		       "under the old one.\nThe cluster gets a new one, and cfs restart cannot "
 		       "verify earlier checkpoints.\n",
 		       id->name);
+	print_warning(plan);
 }

@@ -17,6 +17,7 @@ struct recover_plan {
 	bool has_log, has_ca_key;
 	struct recover_peer *peers; /* one for each node of that configuration */
 	enum replica_state *replicas; /* one for each of its filesystems */
+	struct replica_age *ages; /* likewise */
 	struct config *recovered;
 };
 

@@ -11,6 +11,17 @@
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/store_readonly.h"
 #include "common/escape.h"
+#include "fs/inode/inode.h"
+
+const char *replica_date(time_t when, char buf[REPLICA_DATE_SIZE])
+{
+	struct tm tm;
+
+	if (!when || !gmtime_r(&when, &tm) ||
+	    !strftime(buf, REPLICA_DATE_SIZE, "%Y-%m-%d %H:%M:%S UTC", &tm))
+		return "unknown";
+	return buf;
+}
 
 const char *replica_state_name(enum replica_state state)
 {
@@ -59,12 +70,27 @@ void replica_explain(const char *verb, const char *dir, int err)
 			    verb, dir, store_readonly_tmpdir(), strerror(-err));
 }
 
-int replica_examine(const char *verb, const char *state_dir, uint32_t fs)
+/* Every change sets a ctime, and no program can choose its value. */
+static time_t last_change(const struct store *store)
+{
+	uint64_t newest_ns = 0;
+	struct inode in;
+
+	VIEW_SCAN(s, store_view(store), KEY_INODE(0), VIEW_SAME_KIND);
+	while (view_next(&s))
+		if (inode_decode(s.number, s.at.val, s.at.vlen, &in) == 0 && in.ctime > newest_ns)
+			newest_ns = in.ctime;
+	return (time_t)(newest_ns / 1000000000);
+}
+
+int replica_examine(const char *verb, const char *state_dir, uint32_t fs,
+		    struct replica_age *ret_age)
 {
 	struct store_readonly replica;
 	char dir[PATH_MAX];
 	int r;
 
+	*ret_age = (struct replica_age){ 0 };
 	replica_dir(state_dir, fs, dir);
 	r = store_readonly_open(dir, STORE_AS_IS, &replica);
 	if (r == -ENODATA)
@@ -76,6 +102,9 @@ int replica_examine(const char *verb, const char *state_dir, uint32_t fs)
 		return r;
 	}
 	r = (int)replica_state_of(replica.store);
+	if (r > REPLICA_INCOMPLETE)
+		*ret_age = (struct replica_age){ last_change(replica.store),
+						 store_position(replica.store) };
 	store_readonly_close(&replica);
 	return r;
 }

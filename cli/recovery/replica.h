@@ -4,6 +4,7 @@
 #define CFS_CLI_REPLICA_H
 
 #include <limits.h>
+#include <time.h>
 
 #include "cfsd/store/store.h"
 
@@ -15,13 +16,24 @@ enum replica_state {
 	REPLICA_INTACT,
 };
 
+/* How far a replica has come. Unlike the times of its own files, this survives a start of cfsd. */
+struct replica_age {
+	time_t last_change; /* of any file in it; 0: unknown */
+	struct wire_logpos position;
+};
+
+enum { REPLICA_DATE_SIZE = 32 };
+
+/* In UTC, so that the dates of two nodes can be compared. "unknown" for 0. */
+const char *replica_date(time_t when, char buf[REPLICA_DATE_SIZE]);
 /* One word, for listings. */
 const char *replica_state_name(enum replica_state state);
 enum replica_state replica_state_of(struct store *store);
 
 void replica_dir(const char *state_dir, uint32_t fs, char ret_dir[PATH_MAX]);
 /* An enum replica_state, or -errno with the reason on stderr. */
-int replica_examine(const char *verb, const char *state_dir, uint32_t fs);
+int replica_examine(const char *verb, const char *state_dir, uint32_t fs,
+		    struct replica_age *ret_age);
 /* Says on stderr why store_readonly_open() failed for DIR. */
 void replica_explain(const char *verb, const char *dir, int err);
 

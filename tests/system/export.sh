@@ -38,6 +38,7 @@ on node1 python3 -c 'import os, stat; os.mknod("/cluster/socket", stat.S_IFSOCK)
 on node1 cfs sync
 expected=$(tree list /cluster/data)
 large=$(run 'printf %016x $(($(stat -c %i /cluster/data/large) & 0xffffffff))')
+changed=$(run 'find /cluster -xdev -maxdepth 1 ! -name data ! -name proc -printf "%Cs\n" | sort -n | tail -n 1')
 
 step "refusals"
 must_fail "cfsd is running" on node1 cfs export data
@@ -48,8 +49,15 @@ must_fail "no filesystem nothing" on node1 cfs export nothing
 must_fail "holds no replica" on node1 cfs export /tmp
 must_fail "No space left on device" run 'cfs export data >/dev/full'
 must_fail "Broken pipe" run 'cfs export data | head -c 1 >/dev/null'
-must_be "the list" "$(run 'cfs export --list --json' | tr -d ' \n')" \
+must_be "the list" "$(run 'cfs export --list --json' | tr -d ' \n' |
+	sed -E 's/,"last_change":[0-9]{10},"config_version":[1-9][0-9]*//g')" \
 	'[{"name":"root","id":1,"replica":"intact","in_sync":true},{"name":"data","id":2,"replica":"intact","in_sync":true}]'
+said=$(run 'cfs export --list')
+must_say "$(date -ud "@$changed" '+%F %T UTC')  yes"
+must_say "even if it was synced"
+run "mv $state/fs/2 $state/aside"
+must_fail "no replica of data" on node1 cfs export data
+run "mv $state/aside $state/fs/2"
 
 step "after cfsd was killed"
 unpack data || fail "$said"

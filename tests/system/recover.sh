@@ -6,6 +6,7 @@
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 requires_program python3
+requires_program strace
 trap lab_cleanup EXIT
 
 all_in_sync() # NODE COUNT
@@ -40,28 +41,48 @@ lab kill node3 cfsd
 must_fail "needs no recovery" on node3 cfs recover --yes
 lab start node3
 
-step "node2 and node3 are lost"
-for node in node2 node3; do lab kill "$node"; done
+step "node3 is lost, and later node2"
+eventually 30 "all replicas are in sync" all_in_sync node1 3
+lab kill node3
+on node1 sh -ec 'echo late >/cluster/late; cfs sync; cfs token >/dev/null'
+late=$(date -ud "@$(on node1 stat -c %Z /cluster/late)" '+%F %T UTC')
+lab kill node2
+lab kill node1 cfsd
+behind=$(on node3 cfs recover --dry-run)
 for node in node2 node3; do
 	on "$node" sh -ec 'tar -C /var/lib/cfs --exclude=origin -cf /tmp/state.tar .; rm -r /var/lib/cfs/*'
 done
-lab kill node1 cfsd
 plan=$(on node1 cfs recover --dry-run)
-for text in "node2: does not answer" "root: in sync" "  a: in sync" "  b: in sync"; do
+for text in "node2: does not answer" "root: in sync" "  a: in sync" "  b: in sync" \
+	"Last change here: $late"; do
 	[[ $plan == *"$text"* ]] || fail "the plan lacks \"$text\": $plan"
 done
+printf '%s\n' "$behind"
+[[ $behind == *"root: in sync when node3 last had contact"*"EVEN IF IT WAS SYNCED"* ]] ||
+	fail "node3 does not warn of what it has missed"
+version() { sed -n 's/^  configuration version: *//p' <<<"$1"; }
+position() { grep -om 1 'epoch [0-9]*, position [0-9]*$' <<<"$1"; }
+(($(version "$behind") < $(version "$plan"))) || fail "node1's version is not higher: $plan"
+printf '%s\n' "$(position "$behind")" "$(position "$plan")" | sort -CuV ||
+	fail "node1's position is not higher: $plan"
 must_fail "no terminal" on node1 cfs recover
 must_fail "not confirmed" on node1 sh -c 'echo yes | script -qec "cfs recover" /dev/null'
 on node1 test ! -e /var/lib/cfs/recovering
+
+step "killed just before it has recorded its plan, it has changed nothing"
+must_fail "killed by SIGKILL" on node1 strace -f -P /var/lib/cfs/recovering.new \
+	-e inject=fsync,fdatasync:signal=KILL cfs recover --yes
+must_be "the plan" "$(on node1 cfs recover --dry-run)" "$plan"
 
 step "it is killed before each of its steps"
 must_fail "" on node1 sh -c 'echo node1 |
 	CFS_FAULT=recover_step:kill script -qec "cfs recover" /dev/null'
 for ((nth = 2; ; nth++)); do
 	must_fail "cfs recover was interrupted" on node1 cfsd
-	if on node1 env "CFS_FAULT=recover_step:kill:$nth" cfs recover 2>/dev/null; then break; fi
+	if said=$(on node1 env "CFS_FAULT=recover_step:kill:$nth" cfs recover 2>/dev/null); then break; fi
 	((nth < 20)) || fail "cfs recover never finishes"
 done
+[[ $said == *"Run cfs up"* ]] || fail "cfs recover said: $said"
 ((nth > 7)) || fail "cfs recover has only $((nth - 1)) steps"
 must_fail "needs no recovery" on node1 cfs recover --yes
 
@@ -81,6 +102,7 @@ change_is_committed() { on node2 cfs token >/dev/null; }
 eventually 30 "the old nodes change their configuration" change_is_committed
 
 step "they reach the survivor, and are refused"
+healed=$SECONDS
 lab heal node1
 was_told() { on "$1" grep -qs "was removed from the cluster" /tmp/cfsd.log; }
 eventually 30 "node2 is told of its removal" was_told node2
@@ -98,6 +120,10 @@ eventually 30 "three nodes vote" has_voters node1 3
 must_be "the nodes" "$(names node1)" "node1 node4 node2"
 must_be "the filesystems" "$(says node4 '*[f["name"] for f in s["filesystems"]]')" "root a b"
 must_be "the files" "$(sums node2)" "$expected"
+refusals=$(lab log node1 | grep -c "node 3, which is not admitted")
+# One line a minute for each of the three ports.
+((refusals <= 3 * (1 + (SECONDS - healed + 1) / 60))) ||
+	fail "node3's refusal is logged $refusals times"
 
 step "the old node2 returns at the address of the new one"
 lab kill node2

@@ -125,11 +125,15 @@ static bool choose_nodes(const struct cli_node *n, const struct fs_args *a, stru
 
 	while (input_item(&list, &item)) {
 		_cleanup_free_ char *name = strndup(item.p, text_len(item));
+		size_t before = cmd->others.n;
 
 		if (!name)
 			abort();
 		if (!add_node(n, name, &cmd->others))
 			return false;
+		if (cmd->others.n == before)
+			print_error("cfs fs: warning: --on names %s more than once, and a node holds only one "
+				    "replica\n", config_node_called(n->config, name)->name);
 	}
 	named = cmd->others.n;
 	if (a->server && !add_node(n, a->server, &cmd->others))

@@ -57,6 +57,7 @@ write ' NODE1.example.org\r\n' cluster/cfs/a/server
 must_be "the server" "$(on node1 cat /cluster/proc/cluster/cfs/a/server)" node1
 write ' 2\r\n' cluster/cfs/a/copies
 write 'Add NODE2\r\n' cluster/cfs/a/copies
+must_say "names node1 more than once" on node1 cfs fs create twice --at /cluster/twice --on node1,Node1
 must_be "the node of a job" "$(on node1 cfs run --node Node2.example.org hostname)" node2
 must_fail "cfs run --node node2" on node1 cfs run node2 hostname
 must_fail "pid 99999: there is no such process" on node1 cfs migrate 99999 node2

@@ -61,8 +61,9 @@ static int clear_remains(bool joins)
 		return 1;
 	}
 	if (!joins && !was_init && exists(STATE "/tls/node.key")) {
-		print_error("cfs up: this machine has begun to join a cluster: finish with cfs up "
-			    "TOKEN or, to create a new cluster instead, empty " STATE "\n");
+		print_error("cfs up: this machine's last attempt to join a cluster failed or was "
+			    "interrupted: join with cfs up TOKEN or, to create a new cluster "
+			    "instead, empty " STATE "\n");
 		return 1;
 	}
 	if (was_init)

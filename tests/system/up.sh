@@ -45,7 +45,7 @@ must_be "lines in fstab" "$(fstab_lines node1)" 1
 step "a failed join is not taken for the wish for a new cluster"
 token=$(token_in "$said")
 must_fail "has a node node1 already" on node2 cfs up "$token" --name node1
-must_fail "has begun to join" on node2 cfs up
+must_fail "last attempt to join a cluster failed" on node2 cfs up
 
 step "a token in pieces finishes a join whose reply was lost"
 mapfile -t words < <(pieces "$token")

@@ -84,8 +84,8 @@ build_criu() # TARBALL
 
 criu_suites() { echo sid testing "$CODENAME-backports" "$CODENAME" stable-backports stable oldstable experimental; }
 
-# Downloads the tarballs of CRIU that a suite has and that are new enough. A suite that is out of
-# reach or has none is no error.
+# Downloads the tarballs of CRIU that a suite has and that are new enough. Fails, with apt's errors
+# on standard error, if apt cannot use the suite.
 fetch_criu() # SUITE DIRECTORY
 (
 	local version
@@ -95,20 +95,21 @@ fetch_criu() # SUITE DIRECTORY
 	for version in $(apt-cache "${APT[@]}" showsrc --only-source criu | sed -n 's/^Version: //p'); do
 		! at_least "$version" "$CRIU_VERSION" || apt source --tar-only --only-source "criu=$version"
 	done
-) 2>>"$LOG"
+)
 
 # Oldest first: the nearer a version is to the tested one, the better the patches fit.
 criu_tarballs() { find "$1" -maxdepth 1 -name 'criu_*.orig.tar.*' ! -name '*.asc' | sort -V; } # DIRECTORY
 
 build_criu_from_archive()
 {
-	local dir=$STATE/criu/tarballs suite tarball
+	local dir=$STATE/criu/tarballs suite tarball error errors=()
 	say "fetching the source of CRIU $CRIU_VERSION"
 	(find_mirror) || return
 	find_mirror
 	mkdir -p "$dir"
 	for suite in $(criu_suites); do
-		fetch_criu "$suite" "$dir" || true
+		# Some suites do not exist at all times, so an error matters only if no other has CRIU.
+		error=$(fetch_criu "$suite" "$dir" 2>&1) || errors+=("  $suite: ${error%%$'\n'*}")
 		while IFS= read -r tarball; do
 			if [[ $(sha256_of "$tarball") == "$CRIU_SHA256" ]]; then
 				build_criu "$tarball"
@@ -119,7 +120,12 @@ build_criu_from_archive()
 			fi
 		done < <(criu_tarballs "$dir")
 	done
-	say "no suite of Debian has CRIU $CRIU_VERSION"
+	if ((${#errors[@]})); then
+		warn "CRIU $CRIU_VERSION was not found, and apt could not use these suites (all of it in $LOG):"
+		printf '%s\n' "${errors[@]}" >&2
+	else
+		say "no suite of Debian has CRIU $CRIU_VERSION"
+	fi
 	while IFS= read -r tarball; do
 		say "trying ${tarball##*/} instead"
 		! build_criu "$tarball" || return 0

@@ -79,6 +79,7 @@ start_again
 offer sid forged 4.2.1
 said=$(install_from 2>&1) || fail "the installation failed: $said"
 [[ $said == *"does not have the checksum"*"no usable CRIU"*--criu-tarball* ]] || fail "it said: $said"
+[[ $said == *"testing: E: "* && $said != *"no suite"* ]] || fail "apt's error is missing: $said"
 must_be "the version" "$(installed)" ""
 
 step "a tarball of the user; one that cannot be used changes nothing"

@@ -71,7 +71,7 @@ step "two nodes are lost for good"
 roots reset node2 node3
 on node1 systemctl stop cfsd
 on node1 cfs recover --yes
-on node1 systemctl start cfsd
+on node1 cfs up >/dev/null
 must_be "the files on the survivor" "$(checksums node1)" "$sums"
 on node1 sh -c 'echo recovered >/cluster/after'
 

@@ -74,32 +74,33 @@ static uint32_t connect_ms(const struct cli_round *round, const struct config *c
 	return !round->req || c->nodes[node].state == NODE_UP ? round->timeout_ms : 0;
 }
 
-static void try_all(uv_loop_t *loop, struct rpc *rpc, const struct config *c, const struct cli_round *round, struct trial *trials)
+static void try_all(uv_loop_t *loop, struct rpc *rpc, const struct config *c, const struct cli_round *round, struct trial *trials,
+		    size_t *nr_waiting)
 {
 	static const struct rpc_conn_events events = { up, down };
-	size_t nr_waiting = 0;
 
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		const struct config_node *node = &c->nodes[i];
 		struct trial *t = &trials[i];
 		uint32_t ms = connect_ms(round, c, i);
 
-		*t = (struct trial){ .round = round, .node = i, .nr_waiting = &nr_waiting };
+		*t = (struct trial){ .round = round, .node = i, .nr_waiting = nr_waiting };
 		if (!ms ||
 		    rpc_connect(rpc, node->host, (uint16_t)(node->port + round->port_offset), ms, &events, t, &t->conn) < 0)
 			continue;
 		rpc_conn_expect(t->conn, node->id);
-		nr_waiting++;
-		while (nr_waiting == AT_ONCE)
+		++*nr_waiting;
+		while (*nr_waiting == AT_ONCE)
 			uv_run(loop, UV_RUN_ONCE);
 	}
-	while (nr_waiting)
+	while (*nr_waiting)
 		uv_run(loop, UV_RUN_ONCE);
 }
 
 int cli_ask_round(const struct cli_node *n, const struct config *c, const struct cli_round *round)
 {
 	_cleanup_free_ struct trial *trials = calloc(c->nr_nodes, sizeof(*trials));
+	size_t nr_waiting = 0;
 	struct rpc *rpc;
 	uv_loop_t loop;
 	int r = trials ? uv_loop_init(&loop) : -ENOMEM;
@@ -109,7 +110,7 @@ int cli_ask_round(const struct cli_node *n, const struct config *c, const struct
 	r = rpc_new(&loop, &n->self, n->tls, &rpc);
 	if (!r) {
 		doors_guard(rpc, &c);
-		try_all(&loop, rpc, c, round, trials);
+		try_all(&loop, rpc, c, round, trials, &nr_waiting);
 		rpc_free(rpc);
 	}
 	uv_run(&loop, UV_RUN_DEFAULT);

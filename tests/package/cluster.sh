@@ -11,19 +11,6 @@ requires_program python3
 
 nodes=(node1 node2 node3)
 
-add_node() # NODE DEB
-{
-	roots install "$1" "$2" >/dev/null
-	on "$1" sh -c "$(next_line)"
-	on "$1" mountpoint /cluster
-}
-
-wait_until_whole()
-{
-	eventually 60 "three replicas are in sync" copies_in_sync node1 3
-	eventually 60 "the cluster is healthy" is_healthy node1
-}
-
 checksums() { on "$1" sh -c 'cd /cluster && sha256sum data/* second/* job node?'; } # NODE
 
 first=$(build_package 1) second=$(build_package 2)

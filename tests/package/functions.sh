@@ -68,6 +68,19 @@ next_line() { on node1 cfs up | grep -o 'cfs up [^ ]\{20,\}' | tail -n 1; }
 
 is_healthy() { on "$1" cfs status --check >/dev/null; } # NODE
 
+add_node() # NODE DEB
+{
+	roots install "$1" "$2" >/dev/null
+	on "$1" sh -c "$(next_line)"
+	on "$1" mountpoint /cluster
+}
+
+wait_until_whole()
+{
+	eventually 60 "three replicas are in sync" copies_in_sync node1 3
+	eventually 60 "the cluster is healthy" is_healthy node1
+}
+
 # Starts a shell loop that appends to /cluster/NAME until /cluster/stop appears, and prints its pid.
 # systemd starts it, so that it inherits no descriptor of this machine: such a process cannot move.
 start_loop() # NODE NAME SETUP STEP

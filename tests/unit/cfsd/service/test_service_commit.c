@@ -251,8 +251,10 @@ static int apply_counted(struct meta *m, const void *buf, size_t len, bool sync)
 	return write_error ? write_error : disk->apply(m, buf, len, sync);
 }
 
-static void watch_writes(struct node *n)
+static void watch_writes(struct world *w, struct node *n)
 {
+	/* After a resync a timer makes one write of its own, which is none of the test's changes. */
+	UNTIL(w, !store_lacks_lengths(n->store));
 	slow_down(n);
 	slow_disk.apply = apply_counted;
 }
@@ -273,7 +275,7 @@ Test(service_commit, changes_that_come_together_are_one_write_at_a_standby)
 	struct client *c = client_new(w, FIRST);
 	struct msg_lookup_rep found;
 
-	watch_writes(&w->nodes[2]);
+	watch_writes(w, &w->nodes[2]);
 	create_together(c);
 	UNTIL(w, asked[TOGETHER - 1].done);
 	cr_assert_eq(nr_writes, 1);
@@ -294,7 +296,7 @@ Test(service_commit, changes_that_a_standby_could_not_write_are_not_acknowledged
 	const struct volume *v = volume_find(w->nodes[1].svc, FS);
 	uint64_t committed = v->serving->committed;
 
-	watch_writes(&w->nodes[2]);
+	watch_writes(w, &w->nodes[2]);
 	write_error = -ENOSPC;
 	w->hold_changes = true;
 	create_together(c);

@@ -170,6 +170,14 @@ static void resized(void *ctx, uint16_t rows, uint16_t cols)
 		follow_resize(d->follow, rows, cols);
 }
 
+static void hung_up(void *ctx)
+{
+	struct deputy *d = ctx;
+
+	if (!d->plain)
+		follow_hang_up(d->follow);
+}
+
 static const struct follow_events events = {
 	.started = started, .over = over, .group_ended = group_ended, .emptied = emptied,
 	.lost = lost, .stopped = job_stopped, .settings = has_settings, .say = say
@@ -363,7 +371,10 @@ static int take_terminal(const struct deputy *d)
 /* It stays the stub's, too: who looks at the session's processes sees it there. */
 static int open_terminal(struct deputy *d, struct follow_conf *follow)
 {
-	struct terminal_conf conf = { .loop = &d->loop, .tty = take_terminal(d), .plain = d->plain, .member = d->root, .resized = resized, .ctx = d };
+	struct terminal_conf conf = {
+		.loop = &d->loop, .tty = take_terminal(d), .plain = d->plain, .member = d->root,
+		.resized = resized, .hung_up = hung_up, .ctx = d
+	};
 	int input, r;
 
 	r = conf.tty < 0 ? -ENOTTY : terminal_new(&conf, &d->terminal, &input);

@@ -62,6 +62,7 @@ struct follow {
 	uint32_t settings;   /* the number of those we know */
 	uint16_t rows, cols; /* of its terminal */
 	bool size_changed;
+	bool hung_up; /* the terminal at home is: job_tty says so with a size of 0 */
 	bool is_old; /* the answer that is awaited may be of before a SIGCONT, and says nothing of stops */
 	int status;   /* when it is over */
 	bool told;    /* that it is */
@@ -159,7 +160,7 @@ static void conn_drop(struct follow *f)
 /* The size goes first, for what is typed may ask for it; and it goes to every node anew, for the last may have got it after the job had left. */
 static void exchange(struct follow *f)
 {
-	f->size_changed = f->rows != 0;
+	f->size_changed = f->rows != 0 || f->hung_up;
 	tell_size(f);
 	read_more(f);
 	for (int i = 0; i < JOB_INPUTS; i++)
@@ -318,6 +319,13 @@ void follow_resize(struct follow *f, uint16_t rows, uint16_t cols)
 	tell_size(f);
 }
 
+void follow_hang_up(struct follow *f)
+{
+	f->size_changed |= !f->hung_up;
+	f->hung_up = true;
+	follow_resize(f, 0, 0);
+}
+
 static void note_settings(struct follow *f, const struct msg_job_read_rep *rep)
 {
 	if (rep->settings == f->settings)
@@ -387,6 +395,7 @@ static void got_news(void *ctx, int status, const void *msg)
 	if (rep->flags & JOB_EXITED) {
 		job_over(f, (int)rep->status, rep->flags & JOB_EMPTIED);
 	} else if (rep->flags & JOB_GONE) {
+		f->size_changed |= f->hung_up; /* it may have come back to this same node */
 		ask_again(f, rep->node);
 	} else {
 		note_stop(f, rep->stopped);

@@ -63,5 +63,7 @@ void follow_signal(struct follow *f, const struct msg_job_signal_req *sig);
 void follow_forget_fd(struct follow *f, int fd);
 /* The terminal has another size. */
 void follow_resize(struct follow *f, uint16_t rows, uint16_t cols);
+/* The terminal is hung up, so the job's terminal is hung up too, on whichever node it runs. */
+void follow_hang_up(struct follow *f);
 
 #endif

@@ -39,7 +39,9 @@ bool stdio_output_is_busy(const struct stdio_output *o)
 /* The job's pipe will be closed, wherever it is: so its next write ends it by SIGPIPE, or fails, as if it wrote here itself. */
 static void give_up(struct stdio_output *o, int err)
 {
-	o->error = err == EPIPE ? 0 : err;
+	bool is_closed = err == EPIPE || (err == EIO && !o->is_file); /* EIO: a hung-up terminal */
+
+	o->error = is_closed ? 0 : err;
 	o->off = JOB_UNREAD;
 	o->pos = o->len = 0;
 }

@@ -66,8 +66,28 @@ static void look_at_size(struct terminal *t)
 		t->conf.resized(t->conf.ctx, size.ws_row, size.ws_col);
 }
 
+static bool is_hung_up(const struct terminal *t)
+{
+	struct pollfd p = { .fd = t->conf.tty };
+
+	return poll(&p, 1, 0) > 0 && p.revents & POLLHUP;
+}
+
+static void end_input(struct terminal *t)
+{
+	uv_poll_stop(&t->poll);
+	if (t->input >= 0)
+		close(TAKE_FD(t->input));
+}
+
 void terminal_look(struct terminal *t)
 {
+	/* First, because a terminal that is hung up has no foreground group. */
+	if (is_hung_up(t)) {
+		end_input(t);
+		t->conf.hung_up(t->conf.ctx);
+		return;
+	}
 	if (!is_in_front(t)) {
 		look_later(t);
 		return;
@@ -113,8 +133,8 @@ static void on_typed(uv_poll_t *p, int status, int events)
 		return;
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
-	uv_poll_stop(p); /* it is gone */
-	close(TAKE_FD(t->input));
+	end_input(t);
+	terminal_look(t);
 }
 
 int terminal_new(const struct terminal_conf *conf, struct terminal **ret_terminal, int *ret_input)

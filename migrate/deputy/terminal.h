@@ -24,6 +24,7 @@ struct terminal_conf {
 	bool plain; /* the job has no terminal, and the end of its input is the end of a pipe */
 	pid_t member; /* of its session: it is the job's turn while this one's group is in the foreground */
 	void (*resized)(void *ctx, uint16_t rows, uint16_t cols);
+	void (*hung_up)(void *ctx); /* may be called more than once */
 	void *ctx;
 };
 
@@ -31,7 +32,7 @@ struct terminal_conf {
 int terminal_new(const struct terminal_conf *conf, struct terminal **ret_terminal, int *ret_input);
 /* The job has made these settings. */
 void terminal_set(struct terminal *t, const struct wire_blob *settings);
-/* Its size may have changed, or whose turn it is. */
+/* Its size may have changed, or whose turn it is, or it may be hung up. */
 void terminal_look(struct terminal *t);
 
 #endif

@@ -60,7 +60,7 @@ enum job_op {
 	/* Who followed it is gone for good: SIGHUP, as when a terminal is closed (arg 1: none), and nobody is at the other ends of its
 	   pipes. -EBUSY while it moves. */
 	JOB_HANGUP,
-	JOB_TTY, /* arg: rows and columns of its terminal */
+	JOB_TTY, /* arg: rows and columns of its terminal; 0 rows hang it up, or give -EBUSY before the job runs */
 	JOB_LAYERS, /* -> as descriptor its layers (job_private.h); none when it has not moved */
 	JOB_SHOW,   /* They are filled: it gets to see them, above the mount that comes as descriptor. */
 };

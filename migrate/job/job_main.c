@@ -538,11 +538,27 @@ static void do_signal(struct jobd *j)
 	reply_status(j, &j->in, r);
 }
 
+/* The kernel hangs up a pseudo-terminal when the last descriptor of its master is closed. */
+static int hang_up_tty(struct jobd *j)
+{
+	if (j->state == JOB_EMPTY || j->state == JOB_HELD)
+		return -EBUSY;
+	relay_drop_tty(&j->relay);
+	job_tty_close(&j->tty);
+	serve_write(j);
+	return 0;
+}
+
 static void do_tty(struct jobd *j)
 {
-	int r = j->tty.master < 0 ? -ENOTTY : 0;
+	unsigned rows = (unsigned)j->in.arg[0], cols = (unsigned)j->in.arg[1];
+	int r = -ENOTTY;
 
-	reply_status(j, &j->in, r ? r : job_tty_resize(&j->tty, (unsigned)j->in.arg[0], (unsigned)j->in.arg[1]));
+	if (!rows)
+		r = hang_up_tty(j);
+	else if (j->tty.master >= 0)
+		r = job_tty_resize(&j->tty, rows, cols);
+	reply_status(j, &j->in, r);
 }
 
 static void do_hangup(struct jobd *j)

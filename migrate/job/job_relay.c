@@ -168,8 +168,34 @@ static void hang_up(struct relay_in *in)
 	in->ended = true;
 }
 
+static void drop_tty_out(struct relay_out *out)
+{
+	if (!out->tty)
+		return;
+	relay_out_ack(out, JOB_UNREAD);
+	out->tty = NULL;
+}
+
+static void drop_tty_in(struct relay_in *in)
+{
+	if (!in->tty)
+		return;
+	hang_up(in);
+	in->broken = true;
+	in->tty = NULL;
+}
+
+void relay_drop_tty(struct relay *r)
+{
+	drop_tty_out(&r->out);
+	drop_tty_out(&r->err);
+	drop_tty_in(&r->in);
+	drop_tty_in(&r->typed);
+}
+
 void relay_hang_up(struct relay *r)
 {
+	relay_drop_tty(r);
 	relay_out_ack(&r->out, JOB_UNREAD);
 	relay_out_ack(&r->err, JOB_UNREAD);
 	hang_up(&r->in);

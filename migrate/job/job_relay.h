@@ -51,6 +51,8 @@ void relay_release(struct relay *r);
 void relay_in_finish(struct relay_in *in);
 /* Nobody is there any more: closes our ends, drops what was to be read. */
 void relay_hang_up(struct relay *r);
+/* The same for the terminal's streams only. The next move then reports no terminal. */
+void relay_drop_tty(struct relay *r);
 
 /* Makes a pipe; RET_FD is the job's end (the caller's, close-on-exec). 0 or -errno. */
 int relay_in_open(struct relay_in *in, int *ret_fd);

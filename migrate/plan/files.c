@@ -4,6 +4,7 @@
 #include <linux/magic.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/vfs.h>
 
 #include "common/bytes.h"
@@ -68,7 +69,7 @@ struct file_use file_use_of(const struct held *h, uint32_t pid, enum file_class 
 		.class = class,
 		.start = h->kind == HELD_FD ? (uint64_t)h->fd : h->start,
 		.end = h->end,
-		.what = held_is_master(h) ? h->pty + 1 : what,
+		.what = held_is_master(h) ? h->pty + 1 : held_is_hung_up(h) ? minor(h->rdev) + 1 : what,
 	};
 }
 

@@ -94,10 +94,10 @@ unsigned plan_tty_streams(pid_t root)
 	for (int i = 0; i < 3; i++) {
 		snprintf(path, sizeof(path), "/proc/%d/fd/%d", root, i);
 		/* The loop asks this, and must not wait for a file's server, which it may be itself. */
-		if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO, &st))
+		if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO | STATX_NLINK, &st))
 			continue;
 		pipe[i] = S_ISFIFO(st.stx_mode) ? st.stx_ino : 0;
-		if (S_ISCHR(st.stx_mode) && st.stx_rdev_major >= 136 && st.stx_rdev_major <= 143)
+		if (S_ISCHR(st.stx_mode) && st.stx_nlink && st.stx_rdev_major >= 136 && st.stx_rdev_major <= 143)
 			found |= 1u << i;
 	}
 	if (!found)

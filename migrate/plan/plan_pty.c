@@ -98,6 +98,12 @@ static bool leads_inside(const struct objects *o, const struct held *h, uint64_t
 	return rdev == tty;
 }
 
+/* CRIU makes a new terminal with the same number and closes its master. */
+static bool can_be_hung_up_again(const struct held *h)
+{
+	return held_is_hung_up(h) && h->dev == held_devpts(h->pid) && minor(h->rdev) <= NUMBER_MAX;
+}
+
 void objects_check_ptys(struct objects *o, pid_t root, uint64_t tty, struct reasons *reasons)
 {
 	for (size_t i = 0; i < o->nr; i++)
@@ -106,7 +112,8 @@ void objects_check_ptys(struct objects *o, pid_t root, uint64_t tty, struct reas
 	for (size_t i = 0; i < o->nr; i++) {
 		const struct held *h = &o->v[i]->h;
 
-		if (plan_is_pty(h, tty) && !o->v[i]->by && !(is_dev_tty(h) && leads_inside(o, h, tty)))
+		if (plan_is_pty(h, tty) && !o->v[i]->by && !can_be_hung_up_again(h) &&
+		    !(is_dev_tty(h) && leads_inside(o, h, tty)))
 			reasons_add(reasons, "tty fd %d of %d %s", h->fd, h->pid, h->link);
 	}
 }

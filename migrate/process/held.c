@@ -46,6 +46,11 @@ bool held_is_slave(const struct held *h)
 	return S_ISCHR(h->mode) && major(h->rdev) >= 136 && major(h->rdev) <= 143;
 }
 
+bool held_is_hung_up(const struct held *h)
+{
+	return held_is_slave(h) && !h->nlink;
+}
+
 uint64_t held_devpts(pid_t pid)
 {
 	char path[64];

@@ -37,6 +37,8 @@ int held_dup(const struct held *fd);
 /* The two ends of a pseudo-terminal. */
 bool held_is_master(const struct held *h);
 bool held_is_slave(const struct held *h);
+/* A slave whose master was closed. It has no name any more, but keeps its number. */
+bool held_is_hung_up(const struct held *h);
 /* The `dev` of the slaves that PID finds in /dev/pts; 0: it is gone. */
 uint64_t held_devpts(pid_t pid);
 

@@ -7,7 +7,7 @@ Run on node1 by tests/system/terminals.sh.
 import socket
 import subprocess
 
-from shell_jobs import Shell, move, run_scenes, same
+from shell_jobs import Shell, eventually, move, read, run_scenes, same
 
 # Answers each line with its node's name. SETUP may choose other descriptors for that.
 ECHO = """
@@ -19,6 +19,34 @@ while select.select([source], [], []) and (line := os.read(source, 100).strip())
     os.write(sink, b"%s on %s\\n" % (line, socket.gethostname().encode()))
 """
 CLOEXEC = "for fd in 0, 1, 2: os.set_inheritable(fd, False)"
+
+# Ignores SIGHUP. Uses its terminal as USE says, notes the result and its node, and does so again
+# whenever the file "again" appears.
+SURVIVOR = """
+import errno, os, signal, socket, time
+signal.signal(signal.SIGHUP, signal.SIG_IGN)
+os.write(1, b"pid %d.\\n" % os.getpid())
+def reads():
+    try:
+        while os.read(0, 100):
+            pass
+    except OSError as e:  # the kernel gives EIO to a read that the hang-up interrupts
+        assert e.errno == errno.EIO
+    return "end of file" if os.read(0, 100) == b"" else "input"
+def writes():
+    try:
+        while os.write(1, b"."):
+            time.sleep(0.05)
+    except OSError as e:
+        return errno.errorcode[e.errno]
+for _ in range(3):
+    result = {use}()
+    with open("seen", "w") as f:
+        f.write(result + " on " + socket.gethostname())
+    while not os.path.exists("again"):
+        time.sleep(0.02)
+    os.unlink("again")
+"""
 
 
 def start(setup, command="python3 echo.py"):
@@ -92,5 +120,37 @@ def refused_socket():
     same(child.wait(), 0, "status")
 
 
+def outlive_terminal(use, result, command, before, after):
+    """Closes the terminal after moves to the nodes BEFORE, and then moves to the nodes AFTER."""
+    with open("survivor.py", "w") as f:
+        f.write(SURVIVOR.format(use=use))
+    shell = Shell()
+    shell.type(command + "\n")
+    pid = int(shell.expect(r"pid (\d+)\.")[1])
+    move(pid, *before)
+    shell.close()
+    eventually(lambda: read("seen"), f"{result} on {(['node1'] + before)[-1]}", "after the hang-up")
+    for node in after:
+        move(pid, node)
+        open("again", "w").close()
+        eventually(lambda: read("seen"), f"{result} on {node}", "after the next move")
+    open("again", "w").close()
+    eventually(lambda: read(f"/proc/{pid}/cmdline"), "", "the process after its end")
+
+
+def hang_up_ends_input():
+    outlive_terminal("reads", "end of file", "python3 survivor.py", ["node2"], ["node3", "node1"])
+
+
+def hang_up_fails_output():
+    outlive_terminal("writes", "EIO", "python3 survivor.py & disown", ["node2", "node3"],
+                     ["node2", "node3"])
+
+
+def hung_up_before_move():
+    outlive_terminal("writes", "EIO", "python3 survivor.py & disown", [], ["node2", "node3"])
+
+
 run_scenes([close_on_exec, reopened, open_one_way, close_on_exec_pipes, prompt_beside_one_pipe,
-            refused_terminals, refused_socket])
+            refused_terminals, refused_socket, hang_up_ends_input, hang_up_fails_output,
+            hung_up_before_move])

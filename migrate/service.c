@@ -29,6 +29,7 @@
 #include "migrate/move/load.h"
 #include "migrate/move/source.h"
 #include "migrate/move/target.h"
+#include "migrate/move/transfer.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/tree.h"
 #include "migrate/run.h"
@@ -388,6 +389,7 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	target_handlers(svc);
 	away_check_handlers(svc);
 	cpu_check_handlers(svc);
+	transfers_handlers(svc);
 	run_handlers(svc);
 	guest_handlers(svc);
 	home_handlers(svc);

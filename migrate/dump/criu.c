@@ -165,8 +165,29 @@ void criu_free(struct criu *c)
 	uv_close((uv_handle_t *)&c->poll, closed);
 }
 
-static void common_opts(struct criu *c, CriuOpts *o, const char *images_dir, char *log)
+void criu_options_inherit(struct criu_options *o, const char *key, int fd)
 {
+	struct criu_inherit *more = reallocarray(o->inherit, o->nr_inherit + 1, sizeof(*more));
+	char *copy = more ? strdup(key) : NULL;
+
+	if (more)
+		o->inherit = more;
+	if (copy)
+		o->inherit[o->nr_inherit++] = (struct criu_inherit){ copy, fd };
+	else
+		o->error = -ENOMEM;
+}
+
+void criu_options_release(struct criu_options *o)
+{
+	for (size_t i = 0; i < o->nr_inherit; i++)
+		free(o->inherit[i].key);
+	free(o->inherit);
+}
+
+static void common_opts(struct criu *c, CriuOpts *o, const char *images_dir, char *log, const struct criu_options *options)
+{
+	o->has_tcp_established = o->tcp_established = options->tcp_established;
 	snprintf(c->log_path, sizeof(c->log_path), "%s/%s", images_dir, log);
 	o->images_dir_fd = -1;
 	o->images_dir = (char *)(uintptr_t)images_dir;
@@ -186,13 +207,13 @@ static void common_opts(struct criu *c, CriuOpts *o, const char *images_dir, cha
 	o->network_lock = CRIU_NETWORK_LOCK_METHOD__SKIP;
 }
 
-int criu_dump(struct criu *c, const char *images_dir, pid_t pid, bool leave)
+int criu_dump(struct criu *c, const char *images_dir, pid_t pid, bool leave, const struct criu_options *options)
 {
 	CriuOpts o = CRIU_OPTS__INIT;
 	CriuReq req = CRIU_REQ__INIT;
 	char log[] = "dump.log", tmp[] = "/tmp", home[] = "/home", root[] = "/root", *overlays[] = { tmp, home, root };
 
-	common_opts(c, &o, images_dir, log);
+	common_opts(c, &o, images_dir, log, options);
 	/* An overlay cannot say which file a watch of inotify(7) is on, so CRIU has to look for it there. */
 	o.irmap_scan_paths = overlays;
 	o.n_irmap_scan_paths = sizeof(overlays) / sizeof(overlays[0]);
@@ -201,11 +222,13 @@ int criu_dump(struct criu *c, const char *images_dir, pid_t pid, bool leave)
 	o.has_leave_stopped = o.leave_stopped = leave;
 	req.type = CRIU_REQ_TYPE__DUMP;
 	req.opts = &o;
-	return send_req(c, &req);
+	return options->error ? options->error : send_req(c, &req);
 }
 
-int criu_restore(struct criu *c, const char *images_dir, const struct criu_inherit *inherit, size_t nr)
+int criu_restore(struct criu *c, const char *images_dir, const struct criu_options *options)
 {
+	const struct criu_inherit *inherit = options->inherit;
+	size_t nr = options->nr_inherit;
 	_cleanup_free_ InheritFd *fds = calloc(nr + 1, sizeof(*fds));
 	_cleanup_free_ InheritFd **list = calloc(nr + 1, sizeof(*list));
 	CriuOpts o = CRIU_OPTS__INIT;
@@ -214,11 +237,11 @@ int criu_restore(struct criu *c, const char *images_dir, const struct criu_inher
 
 	if (!fds || !list)
 		return -ENOMEM;
-	common_opts(c, &o, images_dir, log);
+	common_opts(c, &o, images_dir, log, options);
 	o.has_rst_sibling = o.rst_sibling = true;
 	for (size_t i = 0; i < nr; i++) {
 		inherit_fd__init(&fds[i]);
-		fds[i].key = (char *)(uintptr_t)inherit[i].key;
+		fds[i].key = inherit[i].key;
 		fds[i].fd = inherit[i].fd;
 		list[i] = &fds[i];
 	}
@@ -226,7 +249,7 @@ int criu_restore(struct criu *c, const char *images_dir, const struct criu_inher
 	o.n_inherit_fd = nr;
 	req.type = CRIU_REQ_TYPE__RESTORE;
 	req.opts = &o;
-	return send_req(c, &req);
+	return options->error ? options->error : send_req(c, &req);
 }
 
 void criu_adopt(struct criu *c)

@@ -39,9 +39,21 @@ struct criu_events {
 };
 
 struct criu_inherit {
-	const char *key; /* "pipe:[4711]" as in /proc/PID/fd */
+	char *key; /* "pipe:[4711]" as in /proc/PID/fd */
 	int fd;		 /* number in CRIU's own descriptor table */
 };
+
+/* What differs from one dump or restore to the next. Init to zero. */
+struct criu_options {
+	struct criu_inherit *inherit;
+	size_t nr_inherit;
+	bool tcp_established;
+	int error; /* -ENOMEM: an addition has failed, so criu_dump() or criu_restore() will */
+};
+
+/* The restore uses FD in place of the file KEY, which is copied. */
+void criu_options_inherit(struct criu_options *o, const char *key, int fd);
+void criu_options_release(struct criu_options *o);
 
 /* Takes SOCK over (also on failure). 0 or -errno. */
 int criu_new(uv_loop_t *loop, int sock, const struct criu_events *events, void *ctx, struct criu **ret_criu);
@@ -50,8 +62,8 @@ void criu_free(struct criu *criu);
 
 /* Both return 0 or -errno and report through the events. IMAGES_DIR is a path that CRIU can open; logs go there. LEAVE: what was dumped
    well is left with a SIGSTOP, and not killed. */
-int criu_dump(struct criu *criu, const char *images_dir, pid_t pid, bool leave);
-int criu_restore(struct criu *criu, const char *images_dir, const struct criu_inherit *inherit, size_t nr_inherit);
+int criu_dump(struct criu *criu, const char *images_dir, pid_t pid, bool leave, const struct criu_options *options);
+int criu_restore(struct criu *criu, const char *images_dir, const struct criu_options *options);
 /* The conversation is one that somebody else began, and CRIU waits at a hook of it. */
 void criu_adopt(struct criu *criu);
 /* Answers the hook CRIU waits at. OK false makes a dump put the processes back, a restore kill them. */

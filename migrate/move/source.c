@@ -52,6 +52,7 @@ void source_refuse(struct source *s, const char *reasons)
 static void source_release(struct source *s)
 {
 	LL_DELETE(s->svc->sources, s);
+	transfers_release_source(s);
 	criu_free(s->criu);
 	source_files_release(s);
 	cleanup_close_p(&s->layers);
@@ -167,6 +168,7 @@ static void act_kill(struct source *s)
 {
 	struct guest *g = its_guest(s);
 
+	transfers_committed(s);
 	if (s->pids)
 		write_away(s);
 	tell_job(s, JOB_LEFT);
@@ -204,6 +206,7 @@ static void put_back(struct source *s)
 
 static void act_thaw(struct source *s)
 {
+	transfers_stay(s);
 	source_send_stop(s);
 	if (s->criu_waits) {
 		/* In a frozen cgroup CRIU could not put it back: it lets the processes execute something. They do not run before it is done. */
@@ -294,6 +297,8 @@ void source_reply(struct source *s)
 
 static void act_reply(struct source *s)
 {
+	if (s->state == SOURCE_FAILED)
+		transfers_stay(s);
 	s->thawed_at = uv_hrtime();
 	if (s->save && !s->error)
 		source_save_finish(s);

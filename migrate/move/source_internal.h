@@ -14,6 +14,7 @@
 #include "migrate/process/tree.h"
 #include "migrate/plan/plan.h"
 #include "migrate/move/record.h"
+#include "migrate/move/transfer.h"
 
 struct source {
 	struct service *svc;
@@ -67,6 +68,7 @@ struct source {
 	uv_work_t sync_work;
 	struct source_files *files; /* NULL: not looked at yet */
 	struct source_save *save;   /* NULL: it moves */
+	struct source_transfers transfers;
 	struct source *next;
 };
 

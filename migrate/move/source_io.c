@@ -34,10 +34,23 @@
 
 /* ---- a place at the target ---- */
 
+static void quiesced(struct source *s)
+{
+	source_feed(s, s->error ? SOURCE_REFUSED : SOURCE_ACCEPTED);
+}
+
+static void prepared(struct source *s)
+{
+	source_stage_run(s, SOURCE_STAGE_QUIESCE, quiesced);
+}
+
 static void compared(struct source *s)
 {
 	s->compared_at = uv_hrtime();
-	source_feed(s, s->error || s->p.dry ? SOURCE_REFUSED : SOURCE_ACCEPTED);
+	if (s->p.dry)
+		source_feed(s, SOURCE_REFUSED);
+	else
+		source_stage_run(s, SOURCE_STAGE_PREPARE, prepared);
 }
 
 static void begun(void *ctx, int status, const void *msg)
@@ -95,6 +108,28 @@ static void begin_ready(void *ctx, int status, struct rpc_conn *conn)
 		begun(s, status, NULL);
 }
 
+static void checked(struct source *s)
+{
+	if (s->error) {
+		source_feed(s, SOURCE_REFUSED);
+	} else if (s->p.save) {
+		source_save_begin(s);
+	} else if (s->state == SOURCE_PREPARING) {
+		s->pending++;
+		service_connect(s->svc, s->p.target, begin_ready, s);
+	}
+}
+
+static void transfers_told(struct source *s, int status)
+{
+	if (status) {
+		s->pending++;
+		begun(s, status, NULL);
+	} else {
+		source_stage_run(s, SOURCE_STAGE_CHECK, checked);
+	}
+}
+
 static void cpu_told(void *ctx, int status, const void *rep)
 {
 	struct source *s = ctx;
@@ -109,8 +144,7 @@ static void cpu_told(void *ctx, int status, const void *rep)
 		begun(s, r, NULL);
 		return;
 	} else if (s->state == SOURCE_PREPARING) {
-		s->pending++;
-		service_connect(s->svc, s->p.target, begin_ready, s);
+		transfers_ask_target(s, transfers_told);
 	}
 	source_unpend(s);
 }
@@ -135,7 +169,7 @@ void source_begin(struct source *s)
 		return;
 	}
 	if (s->p.save) {
-		source_save_begin(s);
+		source_stage_run(s, SOURCE_STAGE_CHECK, checked);
 		return;
 	}
 	s->pending++;
@@ -208,11 +242,16 @@ static void sync_and_look_again(uv_work_t *work)
 		source_private_pack(s);
 }
 
+static void dumped(struct source *s)
+{
+	source_feed(s, s->error ? SOURCE_DUMP_FAILED : SOURCE_DUMPED);
+}
+
 static void looked_again(struct source *s)
 {
 	if (s->state == SOURCE_DUMPING && fault_hit(FAULT_move_source_frozen))
 		source_fail(s, -EIO, "fault point");
-	source_feed(s, s->error ? SOURCE_DUMP_FAILED : SOURCE_DUMPED);
+	source_stage_run(s, SOURCE_STAGE_DUMPED, dumped);
 }
 
 static void synced(uv_work_t *work, int status)
@@ -276,6 +315,14 @@ static void at_post_dump(struct source *s)
 		job_left(s, r, NULL, -1);
 }
 
+static void stopped(struct source *s)
+{
+	if (s->error)
+		source_feed(s, SOURCE_DUMP_FAILED);
+	if (s->criu)
+		criu_ack(s->criu, s->state == SOURCE_DUMPING);
+}
+
 static void criu_hook(void *ctx, enum criu_hook hook, pid_t pid)
 {
 	struct source *s = ctx;
@@ -293,7 +340,10 @@ static void criu_hook(void *ctx, enum criu_hook hook, pid_t pid)
 		s->frozen_at = uv_hrtime();
 	if (hook == CRIU_HOOK_STOPPED && s->from_inside)
 		cgroup_freeze(s->rec.cgroup, false); /* CRIU has them: it lets them execute what it needs */
-	criu_ack(s->criu, true);
+	if (hook == CRIU_HOOK_STOPPED)
+		source_stage_run(s, SOURCE_STAGE_STOPPED, stopped);
+	else
+		criu_ack(s->criu, true);
 }
 
 static void criu_over(void *ctx, int status, const char *reason)
@@ -306,10 +356,14 @@ static const struct criu_events criu_events = { .hook = criu_hook, .done = criu_
 
 static void dump_with(struct source *s, int sock)
 {
+	struct criu_options o = { 0 };
 	int r = criu_new(s->svc->loop, sock, &criu_events, s, &s->criu);
 
 	if (!r)
-		r = criu_dump(s->criu, s->images_path, s->p.guest ? s->tree.procs[0].nspid : s->p.root, !s->whole);
+		r = transfers_dump_options(s, &o);
+	if (!r)
+		r = criu_dump(s->criu, s->images_path, s->p.guest ? s->tree.procs[0].nspid : s->p.root, !s->whole, &o);
+	criu_options_release(&o);
 	if (r) {
 		criu_free(s->criu);
 		s->criu = NULL;

@@ -51,6 +51,7 @@ void target_reply(struct rpc_req **rq, enum msg_type type, int error, const char
 static void target_release(struct target *t)
 {
 	LL_DELETE(t->svc->targets, t);
+	transfers_release_target(t);
 	target_reply(&t->begin_rq, MSG_move_begin, -ECANCELED, t->reason);
 	target_reply(&t->restore_rq, MSG_move_restore, -ECANCELED, t->reason);
 	target_reply(&t->decide_rq, MSG_move_decide, -ESRCH, NULL);
@@ -222,6 +223,20 @@ static void links_off(void *ctx, int status, const struct job_packet *rep, int f
 	target_unpend(t);
 }
 
+/* False: a transfer has failed the restore, or it was given up meanwhile. */
+static bool stage_passed(struct target *t)
+{
+	if (t->reason[0])
+		target_feed(t, TARGET_RESTORE_FAILED);
+	return t->guest && t->state == TARGET_RESTORING;
+}
+
+static void restored(struct target *t)
+{
+	if (stage_passed(t))
+		target_files_check(t, files_checked);
+}
+
 static void criu_hook(void *ctx, enum criu_hook hook, pid_t pid)
 {
 	struct target *t = ctx;
@@ -245,7 +260,7 @@ static void criu_hook(void *ctx, enum criu_hook hook, pid_t pid)
 		}
 		rearm_timers(t->guest);
 		filelocks_stop(&t->mounts, t->move);
-		target_files_check(t, files_checked);
+		target_stage_run(t, TARGET_STAGE_RESTORED, restored);
 		return;
 	}
 	t->pending++;
@@ -259,19 +274,21 @@ static const struct criu_events criu_events = { .hook = criu_hook, .done = criu_
 static void criu_started(void *ctx, int status, const struct job_packet *rep, int fd)
 {
 	struct target *t = ctx;
-	struct criu_inherit inherit[4];
-	size_t nr = 0;
+	struct criu_options o = { 0 };
 	int r = status;
 
 	if (!r && rep->arg[0] >= 0) /* CRIU's names of files have no slash in front */
-		inherit[nr++] = (struct criu_inherit){ t->goto_file.open_as + 1, (int)rep->arg[0] };
+		criu_options_inherit(&o, t->goto_file.open_as + 1, (int)rep->arg[0]);
 	for (int i = 0; i < 3 && t->pipes; i++)
 		if (t->pipes->arg[i] >= 0)
-			inherit[nr++] = (struct criu_inherit){ t->keys[i], (int)t->pipes->arg[i] };
+			criu_options_inherit(&o, t->keys[i], (int)t->pipes->arg[i]);
 	if (!r)
 		r = criu_new(t->svc->loop, fd, &criu_events, t, &t->criu);
 	if (!r)
-		r = criu_restore(t->criu, t->images_path, inherit, nr);
+		r = transfers_restore_options(t, &o);
+	if (!r)
+		r = criu_restore(t->criu, t->images_path, &o);
+	criu_options_release(&o);
 	if (r)
 		fail(t, "cannot start criu", r);
 	target_unpend(t);
@@ -304,19 +321,29 @@ static bool files_go_on(struct target *t, int status)
 }
 
 /* CRIU takes the tree's file locks again: the mounts must know whose they are. */
+static void ready_for_criu(struct target *t)
+{
+	int r;
+
+	if (!stage_passed(t))
+		return;
+	filelocks_take(&t->mounts, t->move, tree_namespace(t->guest->job.root, "pid"));
+	t->pending++;
+	r = ask_for_criu(t);
+	if (r)
+		criu_started(t, r, NULL, -1);
+}
+
 static void files_shown(void *ctx, int status, const struct job_packet *rep, int fd)
 {
 	struct target *t = ctx;
-	int r;
 
 	(void)rep;
 	(void)fd;
 	if (!files_go_on(t, status))
 		return;
-	filelocks_take(&t->mounts, t->move, tree_namespace(t->guest->job.root, "pid"));
-	r = ask_for_criu(t);
-	if (r)
-		criu_started(t, r, NULL, -1);
+	target_stage_run(t, TARGET_STAGE_RESTORE, ready_for_criu);
+	target_unpend(t);
 }
 
 static int show_files(struct target *t)
@@ -452,6 +479,7 @@ static void act_discard(struct target *t)
 {
 	struct guest *g = t->guest;
 
+	transfers_discarded(t);
 	filelocks_stop(&t->mounts, t->move);
 	if (!g)
 		return;
@@ -513,9 +541,8 @@ static void act_ask(struct target *t)
 	service_connect(t->svc, t->source, ask_ready, t);
 }
 
-static void act_resume(struct target *t)
+static void resume(struct target *t)
 {
-	filelocks_moved(&t->mounts, t->move);
 	if (t->criu_waits) {
 		t->criu_waits = false;
 		if (criu_ack(t->criu, true) == 0)
@@ -524,6 +551,12 @@ static void act_resume(struct target *t)
 	/* It had been told before cfs-migrated restarted, and has ended since. */
 	if (t->guest && !t->criu)
 		take_over(t);
+}
+
+static void act_resume(struct target *t)
+{
+	filelocks_moved(&t->mounts, t->move);
+	target_stage_run(t, TARGET_STAGE_RESUME, resume);
 }
 
 static void act(struct target *t, uint32_t action)

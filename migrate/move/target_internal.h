@@ -11,6 +11,7 @@
 #include "migrate/context/move.h"
 #include "migrate/guest/guest.h"
 #include "migrate/move/target.h"
+#include "migrate/move/transfer.h"
 #include "migrate/process/limits.h"
 
 struct target {
@@ -42,10 +43,13 @@ struct target {
 	struct target_files *files; /* NULL: none yet */
 	uint64_t held_at; /* uv_hrtime() when the source was first asked; 0: not yet */
 	bool complained;
+	struct target_transfers transfers;
 	struct target *next;
 };
 
 struct target *target_new(struct service *svc, uint64_t move, uint32_t source, const char *id);
+/* NULL: there is no such move. */
+struct target *target_by_move(struct service *svc, uint64_t move);
 /* Feeds an event. Whoever calls it holds a count in pending. */
 void target_feed(struct target *t, enum target_event event);
 /* A callback that was counted in pending has come: call last in it. */

@@ -14,7 +14,7 @@
 #include "migrate/move/source.h"
 #include "migrate/move/target_internal.h"
 
-static struct target *target_by_move(struct service *svc, uint64_t move)
+struct target *target_by_move(struct service *svc, uint64_t move)
 {
 	struct target *t;
 

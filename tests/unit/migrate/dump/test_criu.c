@@ -194,7 +194,7 @@ Test(criu, dump_asks_for_hooks_and_waits_at_post_dump)
 	CriuReq *req;
 
 	open_world(&w);
-	cr_assert_eq(criu_dump(w.t.criu, "/run/img", 4711, false), 0);
+	cr_assert_eq(criu_dump(w.t.criu, "/run/img", 4711, false, &(struct criu_options){ 0 }), 0);
 	req = receive(&w);
 	cr_assert_not_null(req);
 	cr_expect_eq(req->type, CRIU_REQ_TYPE__DUMP);
@@ -222,14 +222,17 @@ Test(criu, dump_asks_for_hooks_and_waits_at_post_dump)
 
 Test(criu, restore_passes_descriptors_and_learns_the_root)
 {
-	const struct criu_inherit inherit[] = { { "pipe:[12]", 7 }, { "pipe:[13]", 8 } };
+	struct criu_options options = { 0 };
 	char post[] = "post-restore", pre[] = "pre-resume";
 	struct world w;
 	CriuReq *req;
 
 	open_world(&w);
 	w.t.answer = true;
-	cr_assert_eq(criu_restore(w.t.criu, "/run/img", inherit, 2), 0);
+	criu_options_inherit(&options, "pipe:[12]", 7);
+	criu_options_inherit(&options, "pipe:[13]", 8);
+	cr_assert_eq(criu_restore(w.t.criu, "/run/img", &options), 0);
+	criu_options_release(&options);
 	req = receive(&w);
 	cr_assert_not_null(req);
 	cr_expect(req->opts->rst_sibling);
@@ -280,7 +283,7 @@ Test(criu, one_that_has_ended_already_is_heard_to_have_ended)
 	open_world(&w);
 	close(w.far);
 	w.far = -1;
-	cr_assert_eq(criu_restore(w.t.criu, "/images", NULL, 0), 0);
+	cr_assert_eq(criu_restore(w.t.criu, "/images", &(struct criu_options){ 0 }), 0);
 	turn(&w);
 	cr_assert_eq(w.t.ended, 1);
 	cr_assert_str_eq(w.t.reason, "criu ended unexpectedly");

@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/move/transfer.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "migrate/move/source_internal.h"
+#include "migrate/move/target_internal.h"
+
+#define ASK_TIMEOUT_MS 10000
+
+static const struct transfer *const transfers[TRANSFERS_MAX + 1] = {
+#define TRANSFER(number, name) [number] = &name##_transfer,
+#include "migrate/move/transfers.def"
+#undef TRANSFER
+	[TRANSFERS_MAX] = NULL,
+};
+
+#define FOR_EACH_WITH(i, function) \
+	for (int i = 0; i < TRANSFERS_MAX; i++) \
+		if (transfers[i] && transfers[i]->function)
+
+/* ---- which transfers a node has ---- */
+
+static void on_transfers(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	struct msg_move_transfers_rep rep = { 0 };
+
+	(void)ctx;
+	(void)conn;
+	(void)msg;
+	for (int i = 0; i < TRANSFERS_MAX; i++)
+		rep.bits |= (uint64_t)(transfers[i] != NULL) << i;
+	rpc_reply(rq, 0, &rep);
+}
+
+void transfers_handlers(struct service *svc)
+{
+	rpc_handle(svc->rpc, MSG_move_transfers, on_transfers, svc);
+	FOR_EACH_WITH(i, handlers)
+		transfers[i]->handlers(svc);
+}
+
+struct question {
+	struct source *s;
+	void (*next)(struct source *s, int status);
+};
+
+static void answered(void *ctx, int status, const void *msg)
+{
+	const struct msg_move_transfers_rep *rep = msg;
+	struct question q = *(struct question *)ctx;
+
+	free(ctx);
+	q.s->transfers.at_target = status ? 0 : rep->bits;
+	q.next(q.s, status == -ENOSYS ? 0 : status);
+	source_unpend(q.s);
+}
+
+static void ask(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct msg_move_transfers_req req = {};
+
+	if (!status)
+		status = rpc_call(conn, MSG_move_transfers, &req, ASK_TIMEOUT_MS, answered, ctx);
+	if (status)
+		answered(ctx, status, &(struct msg_move_transfers_rep){ 0 });
+}
+
+void transfers_ask_target(struct source *s, void (*next)(struct source *s, int status))
+{
+	struct question *q = malloc(sizeof(*q));
+
+	if (!q) {
+		next(s, -ENOMEM);
+		return;
+	}
+	*q = (struct question){ s, next };
+	s->pending++;
+	service_connect(s->svc, s->p.target, ask, q);
+}
+
+bool transfer_is_at_target(const struct source *s, enum transfer_id id)
+{
+	return s->transfers.at_target >> id & 1;
+}
+
+/* ---- the source ---- */
+
+void source_stage_hold(struct source *s)
+{
+	s->transfers.holds++;
+	s->pending++;
+}
+
+void source_stage_release(struct source *s)
+{
+	if (--s->transfers.holds == 0)
+		s->transfers.next(s);
+	source_unpend(s);
+}
+
+void source_stage_run(struct source *s, enum source_stage stage, void (*next)(struct source *s))
+{
+	s->transfers.next = next;
+	source_stage_hold(s);
+	FOR_EACH_WITH(i, source_stage[stage])
+		if (!s->error && !s->transfers.told_stays)
+			transfers[i]->source_stage[stage](s);
+	source_stage_release(s);
+}
+
+int transfers_dump_options(struct source *s, struct criu_options *o)
+{
+	int r = 0;
+
+	FOR_EACH_WITH(i, dump_options)
+		r = r ? r : transfers[i]->dump_options(s, o);
+	return r;
+}
+
+void transfers_committed(struct source *s)
+{
+	FOR_EACH_WITH(i, committed)
+		transfers[i]->committed(s);
+}
+
+void transfers_stay(struct source *s)
+{
+	if (s->transfers.told_stays)
+		return;
+	s->transfers.told_stays = true;
+	FOR_EACH_WITH(i, stays)
+		transfers[i]->stays(s);
+}
+
+void transfers_release_source(struct source *s)
+{
+	FOR_EACH_WITH(i, source_release)
+		transfers[i]->source_release(s);
+}
+
+/* ---- the target ---- */
+
+void target_stage_hold(struct target *t)
+{
+	t->transfers.holds++;
+	t->pending++;
+}
+
+void target_stage_release(struct target *t)
+{
+	if (--t->transfers.holds == 0)
+		t->transfers.next(t);
+	target_unpend(t);
+}
+
+void target_stage_run(struct target *t, enum target_stage stage, void (*next)(struct target *t))
+{
+	t->transfers.next = next;
+	target_stage_hold(t);
+	FOR_EACH_WITH(i, target_stage[stage])
+		if (t->guest && (stage == TARGET_STAGE_RESUME || !t->reason[0]))
+			transfers[i]->target_stage[stage](t);
+	target_stage_release(t);
+}
+
+int transfers_restore_options(struct target *t, struct criu_options *o)
+{
+	int r = 0;
+
+	FOR_EACH_WITH(i, restore_options)
+		r = r ? r : transfers[i]->restore_options(t, o);
+	return r;
+}
+
+void transfers_discarded(struct target *t)
+{
+	FOR_EACH_WITH(i, discarded)
+		transfers[i]->discarded(t);
+}
+
+void transfers_release_target(struct target *t)
+{
+	FOR_EACH_WITH(i, target_release)
+		transfers[i]->target_release(t);
+}

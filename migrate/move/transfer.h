@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A transfer moves one kind of state that CRIU's images do not carry, such as live sockets. The
+ * source and the target call every transfer of transfers.def at fixed stages of a move. A
+ * transfer sends its data in messages of its own, or writes a file among the images.
+ *
+ * All functions run on the loop, and any of them may be NULL. A stage function that needs time
+ * calls *_stage_hold() before it returns and *_stage_release() later. The move goes on when all
+ * transfers have released the stage. To fail the move, a transfer calls source_fail() or sets the
+ * target's `reason`. The move can also fail for another cause while a stage is held.
+ *
+ * A checkpoint (source.p.save) skips PREPARE and QUIESCE, and ends with `stays`. A restart passes
+ * through the target's stages only.
+ */
+#ifndef CFS_MIGRATE_TRANSFER_H
+#define CFS_MIGRATE_TRANSFER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct criu_options;
+struct service;
+struct source;
+struct target;
+
+enum transfer_id {
+#define TRANSFER(number, name) TRANSFER_##name = (number),
+#include "migrate/move/transfers.def"
+#undef TRANSFER
+	TRANSFERS_MAX = 16,
+};
+
+enum source_stage {
+	SOURCE_STAGE_CHECK, /* before move_begin, and in a dry run too: refuse here if possible */
+	SOURCE_STAGE_PREPARE, /* the target has an empty job, and the tree runs: long work */
+	SOURCE_STAGE_QUIESCE, /* the last moment in which the tree runs */
+	SOURCE_STAGE_STOPPED, /* all threads are stopped, and CRIU has read nothing yet */
+	SOURCE_STAGE_DUMPED, /* the dump is complete: the last moment to add an image */
+	SOURCE_STAGES,
+};
+
+enum target_stage {
+	TARGET_STAGE_RESTORE, /* all images are here and the job has its files; CRIU starts next */
+	TARGET_STAGE_RESTORED, /* the copy is complete and suspended; the vote is next */
+	TARGET_STAGE_RESUME, /* the move is committed, and cannot fail; the copy runs next */
+	TARGET_STAGES,
+};
+
+/*
+ * `committed`, `stays`, TARGET_STAGE_RESUME and `discarded` are also called for a move that a
+ * restarted cfs-migrated has found. The transfer's state is NULL then.
+ */
+struct transfer {
+	void (*handlers)(struct service *svc); /* once, when cfs-migrated starts */
+
+	void (*source_stage[SOURCE_STAGES])(struct source *s);
+	int (*dump_options)(struct source *s, struct criu_options *o); /* 0 or -errno */
+	void (*committed)(struct source *s); /* the original still exists, frozen */
+	void (*stays)(struct source *s); /* the move has failed; the original continues next */
+	void (*source_release)(
+		struct source *s); /* S is freed next; the original is gone or runs */
+
+	void (*target_stage[TARGET_STAGES])(struct target *t);
+	int (*restore_options)(struct target *t, struct criu_options *o); /* 0 or -errno */
+	void (*discarded)(struct target *t); /* the move has failed; the copy is killed next */
+	void (*target_release)(struct target *t); /* T is freed next */
+};
+
+#define TRANSFER(number, name) extern const struct transfer name##_transfer;
+#include "migrate/move/transfers.def"
+#undef TRANSFER
+
+/* The part of a source that belongs to the transfers. */
+struct source_transfers {
+	void *state[TRANSFERS_MAX]; /* each transfer's own */
+	uint64_t at_target; /* the bits of those that the target has */
+	unsigned holds;
+	void (*next)(struct source *s);
+	bool told_stays;
+};
+
+struct target_transfers {
+	void *state[TRANSFERS_MAX];
+	unsigned holds;
+	void (*next)(struct target *t);
+};
+
+/* ---- for a transfer ---- */
+
+/* A node of an older version lacks some. Known from SOURCE_STAGE_CHECK on; false for checkpoints.
+ */
+bool transfer_is_at_target(const struct source *s, enum transfer_id id);
+void source_stage_hold(struct source *s);
+/* May free S. */
+void source_stage_release(struct source *s);
+void target_stage_hold(struct target *t);
+/* May free T. */
+void target_stage_release(struct target *t);
+
+/* ---- for the source and the target ---- */
+
+void transfers_handlers(struct service *svc);
+
+/* Asks which transfers the target has. NEXT gets 0, or the error of the connection. */
+void transfers_ask_target(struct source *s, void (*next)(struct source *s, int status));
+/* Runs a stage, and then NEXT, perhaps before it returns. The caller holds a count in `pending`. */
+void source_stage_run(struct source *s, enum source_stage stage, void (*next)(struct source *s));
+int transfers_dump_options(struct source *s, struct criu_options *o);
+void transfers_committed(struct source *s);
+/* Tells the transfers only the first time. */
+void transfers_stay(struct source *s);
+void transfers_release_source(struct source *s);
+
+void target_stage_run(struct target *t, enum target_stage stage, void (*next)(struct target *t));
+int transfers_restore_options(struct target *t, struct criu_options *o);
+void transfers_discarded(struct target *t);
+void transfers_release_target(struct target *t);
+
+#endif

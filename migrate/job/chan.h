@@ -63,6 +63,7 @@ enum job_op {
 	JOB_TTY, /* arg: rows and columns of its terminal; 0 rows hang it up, or give -EBUSY before the job runs */
 	JOB_LAYERS, /* -> as descriptor its layers (job_private.h); none when it has not moved */
 	JOB_SHOW,   /* They are filled: it gets to see them, above the mount that comes as descriptor. */
+	JOB_NETWORK = 40, /* Enters the network namespace that comes as descriptor. arg: JOB_NET_* (job_net.h). -EBUSY unless it is empty. */
 };
 
 /* Whom a signal is for. Numbers are wire format. */

@@ -34,6 +34,7 @@
 #include "migrate/job/job_exec.h"
 #include "migrate/job/job_group.h"
 #include "migrate/process/job_ipc.h"
+#include "migrate/job/job_net.h"
 #include "migrate/job/job_parent.h"
 #include "migrate/job/job_private.h"
 #include "migrate/job/job_pts.h"
@@ -644,6 +645,7 @@ static void do_request(struct jobd *j, int fd)
 		reply_fd(j, &j->in, 0, j->private.layers);
 		break;
 	case JOB_SHOW: reply_status(j, &j->in, job_private_show(&j->private, fd)); break;
+	case JOB_NETWORK: reply_status(j, &j->in, j->state == JOB_EMPTY ? job_net_enter(fd, (unsigned)j->in.arg[0]) : -EBUSY); break;
 	case JOB_COLLECTED:
 		j->waited = false;
 		reply_status(j, &j->in, 0);

@@ -43,6 +43,7 @@ struct plan_conf source_plan_conf(const struct service_conf *conf, const struct 
 		.pidns = tree_namespace(ns_of, "pid"),
 		.mntns = tree_namespace(ns_of, "mnt"),
 		.ipcns = tree_namespace(ns_of, "ipc"),
+		.netns = tree_namespace(place->job ? place->job : gettid(), "net"),
 		.relay = tree->procs[0].nspid == place->first ? place->job : 0,
 		.pipes = ret_pipes,
 	};

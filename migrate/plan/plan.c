@@ -135,10 +135,12 @@ static int check_map(void *ctx, const struct held *h)
 static void check_namespaces(struct checker *c, pid_t pid)
 {
 	/* Not "time": CRIU restores into one with offsets, so that the monotonic clock goes on. */
-	static const char *const same[] = { "net", "user", "uts", "cgroup" };
-	const char *other[sizeof(same) / sizeof(same[0]) + 3];
+	static const char *const same[] = { "user", "uts", "cgroup" };
+	const char *other[sizeof(same) / sizeof(same[0]) + 4];
 	size_t nr = 0;
 
+	if (tree_namespace(pid, "net") != c->conf->netns)
+		other[nr++] = "net";
 	for (size_t i = 0; i < sizeof(same) / sizeof(same[0]); i++)
 		if (tree_namespace(pid, same[i]) != tree_namespace(getpid(), same[i]))
 			other[nr++] = same[i];

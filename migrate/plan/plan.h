@@ -47,7 +47,7 @@ struct plan_logs {
 
 struct plan_conf {
 	const char *cfs_type; /* "fuse.cfs": what is on a filesystem of this type is there on every node */
-	uint64_t pidns, mntns, ipcns; /* of the job the tree belongs to, or of the node */
+	uint64_t pidns, mntns, ipcns, netns; /* of the job the tree belongs to, or of the node */
 	pid_t relay; /* cfs-job when the tree is a whole job: it may hold the other ends of pipes; 0: nobody may */
 	/*
 	 * Filled in: of the pipes at descriptors 0 to 2 of the first process those that are shared with who stays, their inode numbers. Who

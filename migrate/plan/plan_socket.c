@@ -14,6 +14,7 @@
 
 #include "common/cleanup.h"
 #include "migrate/plan/plan.h"
+#include "migrate/process/netns.h"
 
 struct unix_sock {
 	uint32_t ino, peer;
@@ -61,7 +62,8 @@ static bool take_answer(struct unix_socks *u, const char *buf, size_t len)
 	return true;
 }
 
-static int read_unix(struct unix_socks *u)
+/* The kernel lists only the sockets of one network namespace: here, that of PID. */
+static int read_unix(struct unix_socks *u, pid_t pid)
 {
 	struct {
 		struct nlmsghdr h;
@@ -70,11 +72,14 @@ static int read_unix(struct unix_socks *u)
 		.h = { .nlmsg_len = sizeof(q), .nlmsg_type = SOCK_DIAG_BY_FAMILY, .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP },
 		.req = { .sdiag_family = AF_UNIX, .udiag_states = ~0u, .udiag_show = UDIAG_SHOW_PEER | UDIAG_SHOW_NAME },
 	};
-	_cleanup_close_ int sock = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+	_cleanup_close_ int ns = netns_is_other(pid) ? netns_of(pid) : NETNS_HERE;
+	_cleanup_close_ int sock = netns_socket(ns, AF_NETLINK, SOCK_RAW, NETLINK_SOCK_DIAG);
 	_Alignas(8) char buf[32768];
 	ssize_t n;
 
-	if (sock < 0 || send(sock, &q, sizeof(q), 0) < 0)
+	if (sock < 0)
+		return sock;
+	if (send(sock, &q, sizeof(q), 0) < 0)
 		return -errno;
 	do {
 		n = recv(sock, buf, sizeof(buf), 0);
@@ -204,13 +209,13 @@ int objects_check_sockets(struct objects *o, struct reasons *reasons)
 	struct unix_socks u = { 0 };
 	struct unix_sock *sk, *tmp;
 	size_t nr = o->nr;
-	bool any = false;
+	pid_t holder = 0;
 	int r = 0;
 
-	for (size_t i = 0; i < nr; i++)
-		any = any || is_socket(o->v[i]);
-	if (any)
-		r = read_unix(&u);
+	for (size_t i = 0; i < nr && !holder; i++)
+		holder = is_socket(o->v[i]) ? o->v[i]->h.pid : 0;
+	if (holder)
+		r = read_unix(&u, holder);
 	for (size_t i = 0; i < nr && !r; i++)
 		if (is_socket(o->v[i]))
 			r = take_socket(o, o->v[i], &u, reasons);

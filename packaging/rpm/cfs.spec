@@ -25,7 +25,7 @@ Source0:        cfs-%{version}.tar.xz
 BuildRequires:  gcc gcc-c++ make glibc-static leveldb-devel uthash-devel xxhash-devel /usr/bin/protoc-c
 BuildRequires:  pkgconfig(fuse3) pkgconfig(jansson) pkgconfig(libprotobuf-c) pkgconfig(liburcu-bp)
 BuildRequires:  pkgconfig(libuv) pkgconfig(libzstd) pkgconfig(openssl) pkgconfig(raft) >= 0.22
-BuildRequires:  pkgconfig(libarchive) pkgconfig(libmicrohttpd)
+BuildRequires:  pkgconfig(libarchive) pkgconfig(libmicrohttpd) pkgconfig(libmnl) pkgconfig(libnftables)
 Requires:       fuse3 procps-ng util-linux
 Provides:       bundled(criu)
 

@@ -52,6 +52,7 @@ migrate: cluster wire common
 	migrate/deputy
 	migrate/job
 	migrate/dump
+	migrate/net
 	migrate/plan
 	migrate/localfiles
 	migrate/process

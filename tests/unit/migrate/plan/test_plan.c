@@ -270,6 +270,7 @@ static void child(enum what what, const int pipe_out[2], const int unix_out[2], 
 static void plan_of(enum what what, struct subject *s)
 {
 	struct plan_conf conf = { .cfs_type = "none", .pidns = tree_namespace(getpid(), "pid"), .mntns = tree_namespace(getpid(), "mnt"),
+				  .netns = tree_namespace(getpid(), "net"),
 				  .ipcns = tree_namespace(getpid(), "ipc") };
 	int pipe_out[2], unix_out[2], ready[2];
 	struct common common = share(what);
@@ -389,6 +390,7 @@ static bool waits_in_vfork(pid_t pid)
 Test(plan, a_child_of_vfork_that_lingers_is_named, .timeout = 240)
 {
 	struct plan_conf conf = { .cfs_type = "none", .pidns = tree_namespace(getpid(), "pid"), .mntns = tree_namespace(getpid(), "mnt"),
+				  .netns = tree_namespace(getpid(), "net"),
 				  .ipcns = tree_namespace(getpid(), "ipc") };
 	struct subject s = { .pid = fork() };
 

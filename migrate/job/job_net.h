@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* cfs-job enters a network namespace, and the job's files that describe the network follow. */
+#ifndef CFS_MIGRATE_JOB_NET_H
+#define CFS_MIGRATE_JOB_NET_H
+
+/* flags of JOB_NETWORK */
+enum {
+	/* The node's loopback addresses are out of reach, and so is a resolver that listens there.
+	 */
+	JOB_NET_NO_NODE_LOOPBACK = 1 << 0,
+};
+
+/* 0 or -errno. */
+int job_net_enter(int ns, unsigned flags);
+
+#endif

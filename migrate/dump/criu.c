@@ -178,8 +178,24 @@ void criu_options_inherit(struct criu_options *o, const char *key, int fd)
 		o->error = -ENOMEM;
 }
 
+void criu_options_external(struct criu_options *o, const char *key)
+{
+	char **more = reallocarray(o->external, o->nr_external + 1, sizeof(*more));
+	char *copy = more ? strdup(key) : NULL;
+
+	if (more)
+		o->external = more;
+	if (copy)
+		o->external[o->nr_external++] = copy;
+	else
+		o->error = -ENOMEM;
+}
+
 void criu_options_release(struct criu_options *o)
 {
+	for (size_t i = 0; i < o->nr_external; i++)
+		free(o->external[i]);
+	free(o->external);
 	for (size_t i = 0; i < o->nr_inherit; i++)
 		free(o->inherit[i].key);
 	free(o->inherit);
@@ -188,6 +204,8 @@ void criu_options_release(struct criu_options *o)
 static void common_opts(struct criu *c, CriuOpts *o, const char *images_dir, char *log, const struct criu_options *options)
 {
 	o->has_tcp_established = o->tcp_established = options->tcp_established;
+	o->external = options->external;
+	o->n_external = options->nr_external;
 	snprintf(c->log_path, sizeof(c->log_path), "%s/%s", images_dir, log);
 	o->images_dir_fd = -1;
 	o->images_dir = (char *)(uintptr_t)images_dir;

@@ -47,12 +47,16 @@ struct criu_inherit {
 struct criu_options {
 	struct criu_inherit *inherit;
 	size_t nr_inherit;
+	char **external;
+	size_t nr_external;
 	bool tcp_established;
 	int error; /* -ENOMEM: an addition has failed, so criu_dump() or criu_restore() will */
 };
 
 /* The restore uses FD in place of the file KEY, which is copied. */
 void criu_options_inherit(struct criu_options *o, const char *key, int fd);
+/* As CRIU's --external KEY. KEY is copied. */
+void criu_options_external(struct criu_options *o, const char *key);
 void criu_options_release(struct criu_options *o);
 
 /* Takes SOCK over (also on failure). 0 or -errno. */

@@ -4,7 +4,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/capability.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,7 +29,6 @@ struct checker {
 	struct objects objects;
 	struct plan_devs cfs;
 	uint64_t tty; /* the session's, when the tree's first process has it at one of its standard streams */
-	uint64_t caps;
 	char *locks; /* for plan_locks_check_map() */
 	char cpus[CPUS_MAX]; /* those we may run on */
 	char cgroup[CGROUP_PATH_MAX]; /* of the tree's root */
@@ -157,13 +155,6 @@ static void check_namespaces(struct checker *c, pid_t pid)
 		reasons_add(c->reasons, "namespace %s of %d", other[i], pid);
 }
 
-/* CRIU reads the limits of every task; of another user's that takes this capability. */
-static void check_user(struct checker *c, pid_t pid, unsigned uid)
-{
-	if (uid != geteuid() && !(c->caps & 1ull << CAP_SYS_RESOURCE))
-		reasons_add(c->reasons, "capability CAP_SYS_RESOURCE is missing here to move process %d of user %u", pid, uid);
-}
-
 static void check_status(struct checker *c, pid_t pid)
 {
 	struct proc_status s;
@@ -172,7 +163,6 @@ static void check_status(struct checker *c, pid_t pid)
 		return;
 	if (s.tracer && s.tracer != c->conf->tracer)
 		reasons_add(c->reasons, "ptraced %d by %d", pid, s.tracer);
-	check_user(c, pid, s.uid[PROC_ID_REAL]);
 	if (s.ns_depth && !s.nssid)
 		reasons_add(c->reasons, "session of %d: its leader is outside of its pid namespace", pid);
 }
@@ -290,7 +280,6 @@ static void read_own(struct checker *c)
 	if (proc_load(AT_FDCWD, "/proc/self/status", &text))
 		return;
 	s = proc_status_parse(text_of(text, strlen(text)));
-	c->caps = s.cap_effective;
 	if (s.cpus_allowed.p)
 		snprintf(c->cpus, sizeof(c->cpus), "%.*s", (int)text_len(s.cpus_allowed), s.cpus_allowed.p);
 }

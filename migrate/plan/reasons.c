@@ -133,7 +133,6 @@ void reasons_fold(struct reasons *r)
 static const struct {
 	const char *name, *advice;
 } advices[] = {
-	{ "capability", "start cfsd with that capability" },
 	{ "cgroup", "put the whole tree into one cgroup with a plain name and no io.max" },
 	{ "chroot", "start the program without chroot" },
 	{ "cpu-affinity", "allow it all processors with taskset -a -p" },

@@ -151,8 +151,6 @@ static int hold(const char *kind)
 		return be_traced();
 	if (!strcmp(kind, "vfork"))
 		return pthread_create(&thread, NULL, in_vfork, NULL) ? -1 : 0;
-	if (!strcmp(kind, "capability"))
-		return setgid(65534) || setuid(65534) ? -1 : 0;
 	return strcmp(kind, "zombie-leader") ? -1 : 0;
 }
 

@@ -122,12 +122,8 @@ has_reason() { cantmove=$(on node1 cat "/cluster/proc/$pid/cantmove") && [[ -n $
 counts_on() { [[ $(on node1 cat /cluster/w/count) > "$before" ]]; }
 
 for kind in io_uring device tty socket socket.icmp local-file pidfd shared-offset shared-map ext-unix-socket cpu-affinity ptraced vfork \
-	zombie-leader capability; do
+	zombie-leader; do
 	step "refused: $kind"
-	if [[ $kind == capability ]] && (($((0x$(sed -n 's/CapEff:\t//p' /proc/self/status) >> 24 & 1)))); then
-		step "   the machine has it"
-		continue
-	fi
 	on node1 sh -c "cd /cluster/w && umask 0; rm -f count; : >count; setsid -f $bin/migrate/refuse $kind /cluster/w/count </dev/null >/dev/null 2>&1"
 	eventually 5 "it counts, or has given up" counts_or_ended
 	pid=$(on node1 pgrep -xo refuse) || { step "   not available on this kernel"; continue; }

@@ -85,12 +85,13 @@ struct forward {
 	enum msg_type type;
 	union {
 		struct msg_goto_req go;
+		struct msg_goto_flags_req go_flags;
 		struct msg_cantmove_req cantmove;
 		struct msg_where_req where;
 	} req;
 };
 
-/* The replies of all three begin with the error, and say no more when there is one. */
+/* The replies all begin with the error, and say no more when there is one. */
 static void reply_error(struct rpc_req *rq, enum msg_type type, int error, const char *reason)
 {
 	uint32_t status = wire_status_from_errno(error);
@@ -98,7 +99,12 @@ static void reply_error(struct rpc_req *rq, enum msg_type type, int error, const
 	struct msg_cantmove_rep cantmove = { .error = status, .reasons = { reason, (uint32_t)strlen(reason) } };
 	struct msg_where_rep where = { .error = status };
 
-	rpc_reply(rq, 0, type == MSG_goto ? (const void *)&go : type == MSG_cantmove ? (const void *)&cantmove : (const void *)&where);
+	switch ((int)type) {
+	case MSG_goto: rpc_reply(rq, 0, &go); break;
+	case MSG_goto_flags: rpc_reply(rq, 0, &(struct msg_goto_flags_rep){ .error = status, .reason = reason }); break;
+	case MSG_cantmove: rpc_reply(rq, 0, &cantmove); break;
+	default: rpc_reply(rq, 0, &where);
+	}
 }
 
 static void forwarded(void *ctx, int status, const void *rep)
@@ -153,7 +159,13 @@ static void goto_done(void *ctx, int error, const char *reason)
 	reply_error(ctx, MSG_goto, error, reason);
 }
 
-static void goto_here(struct service *svc, struct rpc_req *rq, const struct msg_goto_req *req, const struct place *p)
+static void goto_flags_done(void *ctx, int error, const char *reason)
+{
+	reply_error(ctx, MSG_goto_flags, error, reason);
+}
+
+static void goto_here(struct service *svc, struct rpc_req *rq, const struct msg_goto_req *req, uint32_t flags, source_done done,
+		      const struct place *p)
 {
 	const struct config_node *n = named_node(svc, req->node, p);
 	struct source_params params = { .root = p->pid, .guest = p->guest, .uid = req->uid };
@@ -161,26 +173,27 @@ static void goto_here(struct service *svc, struct rpc_req *rq, const struct msg_
 
 	/* Who may kill it may move it. */
 	if (process_may_signal("/proc", p->pid, req->uid) < 0) {
-		reply_error(rq, MSG_goto, -EPERM, "only root and its owner may move or save a process");
+		done(rq, -EPERM, "only root and its owner may move or save a process");
 	} else if (*req->save) {
 		params.cpid = cpid_of(svc, p);
 		params.save = req->save;
-		source_start(svc, &params, goto_done, rq);
+		source_start(svc, &params, done, rq);
 	} else if (!n) {
 		char why[NODE_NAME_WHY_MAX];
 
-		reply_error(rq, MSG_goto, -ENOENT, node_name_explain(svc->config, input_of(req->node), why));
+		done(rq, -ENOENT, node_name_explain(svc->config, input_of(req->node), why));
 	} else if (n->id == svc->conf.node_id) {
-		reply_error(rq, MSG_goto, 0, "");
+		done(rq, 0, "");
 	} else if (n->state != NODE_UP) {
 		snprintf(text, sizeof(text), "%s cannot be reached: it is %s", n->name, node_state_name(n->state));
-		reply_error(rq, MSG_goto, -EHOSTUNREACH, text);
+		done(rq, -EHOSTUNREACH, text);
 	} else {
 		params.cpid = cpid_of(svc, p);
 		params.writer = cpid_node(svc->conf.pid_bits, req->writer) == svc->conf.node_id ? (pid_t)cpid_pid(svc->conf.pid_bits, req->writer) : 0;
 		params.target = n->id;
-		params.dry = req->dry;
-		source_start(svc, &params, goto_done, rq);
+		params.dry = flags & GOTO_DRY;
+		params.lazy = flags & GOTO_LAZY;
+		source_start(svc, &params, done, rq);
 	}
 }
 
@@ -222,11 +235,33 @@ static void on_goto(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 		return;
 	}
 	if (p.pid) {
-		goto_here(svc, rq, req, &p);
+		goto_here(svc, rq, req, req->dry ? GOTO_DRY : 0, goto_done, &p);
 		return;
 	}
 	next.hops++;
 	forward(svc, p.node, rq, MSG_goto, &next, sizeof(next), req->hops);
+}
+
+static void on_goto_flags(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_goto_flags_req *req = msg;
+	const struct msg_goto_req go = { .cpid = req->cpid, .node = req->node, .uid = req->by.uid, .writer = req->writer, .save = "" };
+	struct msg_goto_flags_req next = *req;
+	struct service *svc = ctx;
+	struct place p;
+
+	(void)conn;
+	next.hops++;
+	if (req->flags & ~(uint32_t)GOTO_KNOWN)
+		goto_flags_done(rq, -ENOSYS, "");
+	else if (target_held(svc, req->cpid))
+		goto_flags_done(rq, -EBUSY, "the process is being moved already");
+	else if (locate(svc, &next.cpid, &p))
+		goto_flags_done(rq, -ESRCH, "there is no such process");
+	else if (p.pid)
+		goto_here(svc, rq, &go, req->flags, goto_flags_done, &p);
+	else
+		forward(svc, p.node, rq, MSG_goto_flags, &next, sizeof(next), req->hops);
 }
 
 /* ---- cantmove, where ---- */
@@ -383,6 +418,7 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	}
 	service_follow_config(svc);
 	quorum_handle(svc, MSG_goto, on_goto);
+	quorum_handle(svc, MSG_goto_flags, on_goto_flags);
 	rpc_handle(rpc, MSG_cantmove, on_cantmove, svc);
 	rpc_handle(rpc, MSG_where, on_where, svc);
 	rpc_on_accept(rpc, &accepted, svc);

@@ -67,7 +67,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 static int save(struct msg_goto_req *req, const char *dir)
 {
 	req->save = dir;
-	return cli_goto("checkpoint", NULL, req);
+	return cli_goto("checkpoint", NULL, req, 0);
 }
 
 /* ---- again and again ---- */

@@ -6,10 +6,12 @@
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/process/goto.h"
+#include "migrate/deputy/order.h"
 
 struct args {
 	const char *pid, *node;
 	bool force, dry;
+	unsigned flags; /* enum goto_flags */
 };
 
 static const struct argp_option options[] = {
@@ -61,7 +63,7 @@ int cmd_migrate(int argc, char **argv)
 	req.force = a.force;
 	req.dry = a.dry;
 	/* Who waits for a node that is off is known only where it waits. */
-	if (cli_goto("migrate", a.force ? a.node : NULL, &req))
+	if (cli_goto("migrate", a.force ? a.node : NULL, &req, a.flags))
 		return 1;
 	if (a.dry)
 		printf("%s can move to %s\n", a.pid, a.node);

@@ -10,9 +10,9 @@
 #include "common/escape.h"
 #include "common/input.h"
 
-int cli_goto(const char *verb, const char *at, const struct msg_goto_req *req)
+int cli_goto(const char *verb, const char *at, const struct msg_goto_req *req, unsigned flags)
 {
-	const struct order_conf conf = { .verb = verb, .node = at, .type = MSG_goto, .request = req };
+	const struct order_conf conf = { .verb = verb, .node = at, .type = MSG_goto, .request = req, .flags = flags };
 	struct run_answer answer;
 	int sock = order_ask(&conf, &answer);
 

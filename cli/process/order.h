@@ -14,6 +14,7 @@ struct order_conf {
 	enum msg_type type;
 	const void *request; /* of that type */
 	unsigned streams, tty; /* as of struct run_order */
+	unsigned flags; /* of a goto */
 	bool plain, show_pid;
 };
 

@@ -41,7 +41,7 @@ struct service_conf {
 	const struct confwatch *watch; /* where the nodes are, and the way to this node's cfsd */
 };
 
-enum { GUARDS_MAX = 5 };
+enum { GUARDS_MAX = 16 };
 
 /* A handler that was registered with quorum_handle(). */
 struct guard {

@@ -39,6 +39,7 @@ static void refuse(struct service *svc, enum msg_type type, struct rpc_req *rq)
 	case MSG_job_start: rpc_reply(rq, 0, &start); break;
 	case MSG_move_begin: rpc_reply(rq, 0, &begin); break;
 	case MSG_goto: rpc_reply(rq, 0, &go); break;
+	case MSG_goto_flags: rpc_reply(rq, 0, &(struct msg_goto_flags_rep){ .error = error, .reason = reason }); break;
 	default: rpc_reply(rq, -EHOSTUNREACH, NULL);
 	}
 }

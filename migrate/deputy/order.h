@@ -15,11 +15,18 @@
 #define EXIT_LOST 125 /* of cfs run, when it is not the job's that could be told */
 #define ORDER_SIZE_MAX (4u << 20) /* of the request: arguments and environment */
 
+/* Of the message goto_flags: wire format. */
+enum goto_flags {
+	GOTO_DRY = 1 << 0, /* check on both nodes, and move nothing */
+	GOTO_LAZY = 1 << 1, /* resume at once, and fetch the memory afterwards */
+	GOTO_KNOWN = GOTO_DRY | GOTO_LAZY,
+};
+
 struct run_order {
 	uint32_t type;	  /* of the request: job_start, job_load or goto */
 	uint32_t streams; /* bits of the standard streams that come along */
 	uint32_t tty;	  /* of those that carry our terminal's input and output, as of plan_tty_streams() */
-	uint32_t plain;	  /* 1: but the job has none, and what is typed comes through a pipe */
+	uint32_t flags;	  /* of a goto: enum goto_flags; of a job: 1 if it has no terminal, and what is typed comes through a pipe */
 	char node[64];	  /* where the job starts, or whose cfs-migrated is asked to move; "": this one */
 };
 

@@ -8,6 +8,7 @@
 #include "migrate/dump/images.h"
 #include "migrate/context/context.h"
 #include "migrate/context/move.h"
+#include "migrate/context/progress.h"
 #include "migrate/guest/guest.h"
 #include "migrate/move/source.h"
 #include "migrate/process/limits.h"
@@ -69,6 +70,7 @@ struct source {
 	struct source_files *files; /* NULL: not looked at yet */
 	struct source_save *save;   /* NULL: it moves */
 	struct source_transfers transfers;
+	struct move_progress progress;
 	struct source *next;
 };
 

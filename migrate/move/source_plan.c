@@ -16,9 +16,10 @@
 
 struct planning {
 	uv_work_t work;
-	const struct service_conf *conf;
+	struct service *svc;
+	struct source_params params; /* its guest may end meanwhile: `job` finds it again */
+	char job[JOB_ID_MAX];
 	struct plan_place place;
-	pid_t root;
 	char criu_problem[CRIU_PROBLEM_MAX]; /* "": none */
 	struct tree tree;
 	struct reasons reasons;
@@ -57,10 +58,12 @@ static void look(struct planning *p)
 	free(p->reasons.text);
 	p->reasons = (struct reasons){ 0 };
 	p->logs.nr = 0;
-	p->error = tree_read(&p->tree, p->root);
+	depends_release(p->params.depends);
+	p->error = tree_read(&p->tree, p->params.root);
 	if (p->error)
 		return;
-	conf = source_plan_conf(p->conf, &p->place, &p->tree, pipes);
+	conf = source_plan_conf(&p->svc->conf, &p->place, &p->tree, pipes);
+	conf.depends = p->params.depends;
 	conf.logs = &p->logs;
 	if (*p->criu_problem)
 		reasons_add(&p->reasons, "%s", p->criu_problem);
@@ -83,6 +86,9 @@ static void plan_made(uv_work_t *work, int status)
 {
 	struct planning *p = work->data;
 
+	p->params.guest = *p->job ? guest_by_id(p->svc, p->job) : NULL;
+	if (p->params.depends && !status && !p->error)
+		transfers_depends(p->svc, &p->params, &p->tree);
 	p->done(p->ctx, status ? status : p->error, &p->tree, &p->logs, p->reasons.text);
 	tree_release(&p->tree);
 	free(p->reasons.text);
@@ -98,9 +104,10 @@ int source_plan(struct service *svc, const struct source_params *params, source_
 	if (!p)
 		return -ENOMEM;
 	p->work.data = p;
-	p->conf = &svc->conf;
+	p->svc = svc;
+	p->params = *params;
+	snprintf(p->job, sizeof(p->job), "%s", params->guest ? params->guest->job.id : "");
 	p->place = source_place(params->guest);
-	p->root = params->root;
 	snprintf(p->criu_problem, sizeof(p->criu_problem), "%s", problem ? problem : "");
 	p->done = done;
 	p->ctx = ctx;

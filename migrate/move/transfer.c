@@ -85,6 +85,31 @@ bool transfer_is_at_target(const struct source *s, enum transfer_id id)
 	return s->transfers.at_target >> id & 1;
 }
 
+/* ---- what users are shown ---- */
+
+void transfers_depends(struct service *svc, const struct source_params *p, const struct tree *tree)
+{
+	FOR_EACH_WITH(i, depends)
+		transfers[i]->depends(svc, p, tree);
+}
+
+bool transfers_guest_progress(const struct guest *g, struct move_progress *ret)
+{
+	FOR_EACH_WITH(i, guest_progress)
+		if (transfers[i]->guest_progress(g, ret))
+			return true;
+	return false;
+}
+
+uint64_t transfers_unfetched(struct service *svc)
+{
+	uint64_t bytes = 0;
+
+	FOR_EACH_WITH(i, unfetched)
+		bytes += transfers[i]->unfetched(svc);
+	return bytes;
+}
+
 /* ---- the source ---- */
 
 void source_stage_hold(struct source *s)

@@ -19,9 +19,14 @@
 #include <stdint.h>
 
 struct criu_options;
+struct depends;
+struct guest;
+struct move_progress;
 struct service;
 struct source;
+struct source_params;
 struct target;
+struct tree;
 
 enum transfer_id {
 #define TRANSFER(number, name) TRANSFER_##name = (number),
@@ -52,6 +57,17 @@ enum target_stage {
  */
 struct transfer {
 	void (*handlers)(struct service *svc); /* once, when cfs-migrated starts */
+
+	/*
+	 * Adds to P->depends what the plan cannot see (migrate/plan/depends.h). P->dry: what TREE
+	 * will need after this move; else what it needs now, or would need away from home.
+	 */
+	void (*depends)(struct service *svc, const struct source_params *p,
+			const struct tree *tree);
+	/* For a guest that runs here and still fetches state: fills RET and returns true. */
+	bool (*guest_progress)(const struct guest *g, struct move_progress *ret);
+	/* The bytes that trees which have left this node have yet to fetch from it. */
+	uint64_t (*unfetched)(struct service *svc);
 
 	void (*source_stage[SOURCE_STAGES])(struct source *s);
 	int (*dump_options)(struct source *s, struct criu_options *o); /* 0 or -errno */
@@ -100,6 +116,9 @@ void target_stage_release(struct target *t);
 /* ---- for the source and the target ---- */
 
 void transfers_handlers(struct service *svc);
+void transfers_depends(struct service *svc, const struct source_params *p, const struct tree *tree);
+bool transfers_guest_progress(const struct guest *g, struct move_progress *ret);
+uint64_t transfers_unfetched(struct service *svc);
 
 /* Asks which transfers the target has. NEXT gets 0, or the error of the connection. */
 void transfers_ask_target(struct source *s, void (*next)(struct source *s, int status));

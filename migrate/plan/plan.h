@@ -14,6 +14,7 @@
 #include <sys/types.h>
 
 #include "common/mounts.h"
+#include "migrate/plan/depends.h"
 #include "migrate/process/held.h"
 #include "migrate/localfiles/private.h"
 #include "migrate/process/tree.h"
@@ -56,6 +57,7 @@ struct plan_conf {
 	 */
 	uint64_t *pipes;
 	struct plan_logs *logs; /* filled in; NULL: there may be none */
+	struct depends *depends; /* for depends_add(); NULL: not wanted */
 	pid_t tracer; /* CRIU, when it holds the tree stopped: no reason, and what it has open is the tree's; 0: it runs */
 };
 

@@ -31,6 +31,7 @@
 #include "common/log.h"
 #include "common/mounts.h"
 #include "migrate/job/chan.h"
+#include "migrate/job/job_criu_files.h"
 #include "migrate/job/job_exec.h"
 #include "migrate/job/job_group.h"
 #include "migrate/process/job_ipc.h"
@@ -62,6 +63,7 @@ struct jobd {
 	time_t ended_at;  /* now_s() when the state became ENDED or AWAY, 0: not yet */
 	int criu_sock;	  /* our copy of the restore's RPC socket while it is held; -1 */
 	int job_ends[3];  /* the job's ends of its pipes until CRIU has them; -1 */
+	struct job_criu_files criu_files;
 	struct relay relay;
 	struct job_private private;
 	struct job_tty tty; /* when it came from one, or was given one */
@@ -259,6 +261,7 @@ static void criu_child(const struct jobd *j, int sock, int file)
 	for (int i = 0; i < 3; i++)
 		if (j->job_ends[i] >= 0)
 			fcntl(j->job_ends[i], F_SETFD, 0);
+	job_criu_files_pass(&j->criu_files);
 	/* It gives the tree its own session and, when the leader of the tree's stayed behind, its group: that must not be ours. From its
 	   stdin it takes the terminal. */
 	setpgid(0, 0);
@@ -293,6 +296,7 @@ static void do_criu(struct jobd *j)
 		criu_child(j, pair[1], file);
 	close(pair[1]);
 	close_job_ends(j);
+	job_criu_files_close(&j->criu_files);
 	reply_begin(j);
 	j->out.arg[0] = file;
 	reply_fd(j, &j->in, pid < 0 ? -errno : 0, pair[0]);
@@ -304,6 +308,15 @@ static void do_criu(struct jobd *j)
 	} else {
 		close(pair[0]);
 	}
+}
+
+static void do_criu_file(struct jobd *j, int fd)
+{
+	int number = job_criu_files_add(&j->criu_files, fd);
+
+	reply_begin(j);
+	j->out.arg[0] = number;
+	reply_fd(j, &j->in, number < 0 ? number : 0, -1);
 }
 
 static int open_in(struct jobd *j, const struct job_packet *rq)
@@ -625,6 +638,7 @@ static void do_request(struct jobd *j, int fd)
 	case JOB_HELLO: do_hello(j); break;
 	case JOB_KEEP: do_keep(j); break;
 	case JOB_CRIU: do_criu(j); break;
+	case JOB_CRIU_FILE: do_criu_file(j, fd); break;
 	case JOB_PIPES: do_pipes(j); break;
 	case JOB_EXEC: do_exec(j, fd); break;
 	case JOB_RESUMED: do_resumed(j); break;

@@ -14,6 +14,7 @@
 
 #include "common/cleanup.h"
 #include "common/proc.h"
+#include "migrate/plan/plan_inet.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/goto_file.h"
 #include "migrate/process/limits.h"
@@ -355,6 +356,8 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 		r = objects_check_sockets(&c.objects, reasons);
 	if (!r)
 		r = objects_check(&c.objects, conf, tree, reasons);
+	if (!r)
+		r = plan_inet_check(conf, tree, reasons);
 	if (!r)
 		r = plan_ipc_check(conf, tree, reasons);
 	objects_release(&c.objects);

@@ -121,6 +121,8 @@ static const char *socket_protocol(int fd)
 	switch (option_of(fd, SO_PROTOCOL)) {
 	case IPPROTO_TCP: return six ? "tcp6" : "tcp";
 	case IPPROTO_UDP: return six ? "udp6" : "udp";
+	case IPPROTO_MPTCP: return "mptcp";
+	case IPPROTO_SCTP: return "sctp";
 	case IPPROTO_ICMP: return "icmp";
 	case IPPROTO_ICMPV6: return "icmp6";
 	default: return "other";
@@ -163,6 +165,8 @@ static bool check_network(const struct held *h, struct reasons *reasons)
 
 	if (is_unused(fd, protocol, h->uid))
 		return true;
+	if (netns_is_other(h->pid) && (!strncmp(protocol, "tcp", 3) || !strncmp(protocol, "udp", 3)))
+		return true; /* plan_inet.c looks at it */
 	reasons_add(reasons, "socket fd %d of %d %s", h->fd, h->pid, protocol);
 	return false;
 }
@@ -189,6 +193,8 @@ static int take_socket(struct objects *o, struct object *own, const struct unix_
 	struct object *peer;
 
 	HASH_FIND(hh, u->by_ino, &ino, sizeof(ino), sk);
+	if (!sk)
+		strcpy(own->reason, "socket");
 	if (!check_socket(sk, &own->h, reasons)) {
 		own->by = 0;
 		return 0;

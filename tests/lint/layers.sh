@@ -55,6 +55,7 @@ migrate: cluster wire common
 	migrate/net
 	migrate/plan
 	migrate/localfiles
+	migrate/inet
 	migrate/process
 fs: cluster wire common
 	fs/ops

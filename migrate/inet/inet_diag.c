@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/inet/inet_diag.h"
+
+#include <errno.h>
+#include <libmnl/libmnl.h>
+#include <linux/inet_diag.h>
+#include <linux/sock_diag.h>
+#include <string.h>
+
+#include "migrate/process/netns.h"
+
+struct walk {
+	int protocol;
+	inet_entry_fn fn;
+	void *ctx;
+};
+
+int inet_diag_open(int ns)
+{
+	return netns_socket(ns, AF_NETLINK, SOCK_RAW, NETLINK_SOCK_DIAG);
+}
+
+static int read_v6only(const struct nlattr *attr, void *v6only)
+{
+	if (mnl_attr_get_type(attr) == INET_DIAG_SKV6ONLY)
+		*(bool *)v6only = mnl_attr_get_u8(attr);
+	return MNL_CB_OK;
+}
+
+static int read_entry(const struct nlmsghdr *h, void *ctx)
+{
+	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(h);
+	const struct walk *walk = ctx;
+	bool v6only = false;
+	struct inet_entry e = {
+		.key.local = inet_end_make(m->idiag_family, m->id.idiag_src,
+					   ntohs(m->id.idiag_sport)),
+		.key.protocol = (uint8_t)walk->protocol,
+		.state = m->idiag_state,
+		.family = m->idiag_family,
+		.inode = m->idiag_inode,
+		.queued = m->idiag_rqueue,
+	};
+
+	_Static_assert(sizeof(e.id) == sizeof(m->id), "inet_entry.id is a struct inet_diag_sockid");
+	memcpy(e.id, &m->id, sizeof(e.id));
+	if (walk->protocol == IPPROTO_TCP && m->id.idiag_dport && m->idiag_state != TCP_CLOSE)
+		e.key.peer = inet_end_make(e.family, m->id.idiag_dst, ntohs(m->id.idiag_dport));
+	mnl_attr_parse(h, sizeof(*m), read_v6only, &v6only);
+	e.key.is_dual = !v6only && inet_end_family(&e.key.local) == AF_INET6 &&
+			inet_end_is_wildcard(&e.key.local);
+	walk->fn(walk->ctx, &e);
+	return MNL_CB_OK;
+}
+
+static int ask(int diag, uint16_t type, const struct inet_diag_req_v2 *body, struct walk *walk)
+{
+	struct {
+		struct nlmsghdr h;
+		struct inet_diag_req_v2 body;
+	} request = { { sizeof(request), type, NLM_F_REQUEST, 0, 0 }, *body };
+	_Alignas(8) char buf[32768];
+	int r = MNL_CB_OK;
+
+	request.h.nlmsg_flags |= walk ? NLM_F_DUMP : NLM_F_ACK;
+	if (diag < 0)
+		return diag;
+	if (send(diag, &request, sizeof(request), 0) < 0)
+		return -errno;
+	while (r == MNL_CB_OK) {
+		ssize_t n = recv(diag, buf, sizeof(buf), 0);
+
+		r = n < 0 ? MNL_CB_ERROR :
+			    mnl_cb_run(buf, (size_t)n, 0, 0, walk ? read_entry : NULL, walk);
+	}
+	return r == MNL_CB_ERROR ? -errno : 0;
+}
+
+int inet_diag_each(int diag, int protocol, uint32_t states, inet_entry_fn fn, void *ctx)
+{
+	struct walk walk = { protocol, fn, ctx };
+	struct inet_diag_req_v2 body = {
+		.sdiag_family = AF_INET,
+		.sdiag_protocol = (uint8_t)protocol,
+		.idiag_states = states,
+	};
+	int r = ask(diag, SOCK_DIAG_BY_FAMILY, &body, &walk);
+
+	body.sdiag_family = AF_INET6;
+	return r ? r : ask(diag, SOCK_DIAG_BY_FAMILY, &body, &walk);
+}
+
+int inet_diag_destroy(int diag, const struct inet_entry *e)
+{
+	struct inet_diag_req_v2 body = { .sdiag_family = e->family,
+					 .sdiag_protocol = e->key.protocol };
+
+	memcpy(&body.id, e->id, sizeof(body.id));
+	return ask(diag, SOCK_DESTROY, &body, NULL);
+}

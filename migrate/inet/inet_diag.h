@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* All TCP and UDP sockets of a network namespace, as sock_diag(7) lists them. */
+#ifndef CFS_MIGRATE_INET_DIAG_H
+#define CFS_MIGRATE_INET_DIAG_H
+
+#include <netinet/tcp.h>
+
+#include "migrate/inet/inet_key.h"
+
+/* Sets of TCP states. To list connections the kernel reads a table that all namespaces share. */
+#define INET_STATE(state) (1u << (state))
+#define INET_STATE_BOUND INET_STATE(13) /* only bound; Linux lists these from 6.8 on */
+#define INET_STATES_PORTS (INET_STATE(TCP_LISTEN) | INET_STATE_BOUND)
+#define INET_STATES_ALL (~0u)
+
+struct inet_entry {
+	struct inet_key key;
+	uint8_t state; /* TCP_* */
+	uint8_t family; /* of the socket: an IPv6 socket can have IPv4 addresses */
+	uint32_t inode; /* 0: no process has it open */
+	uint32_t queued; /* of a listener: the connections that wait for accept(2) */
+	uint32_t id[12]; /* the kernel's name for it */
+};
+
+typedef void (*inet_entry_fn)(void *ctx, const struct inet_entry *entry);
+
+/* NS is as in netns.h. A descriptor for the other functions, or -errno. */
+int inet_diag_open(int ns);
+/* Calls FN for the sockets of PROTOCOL in STATES. FN must not use DIAG. 0 or -errno. */
+int inet_diag_each(int diag, int protocol, uint32_t states, inet_entry_fn fn, void *ctx);
+/* Closes the socket: its process gets ECONNABORTED. 0 or -errno. */
+int inet_diag_destroy(int diag, const struct inet_entry *entry);
+
+#endif

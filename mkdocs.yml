@@ -45,6 +45,7 @@ nav:
       - Coherence: design/coherence.md
       - Quota: design/quota.md
       - Migration: design/migration.md
+      - Progress of a move: design/progress.md
       - Process list: design/procfs.md
       - Wire protocol: design/wire.md
       - Disk format: design/disk.md

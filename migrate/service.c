@@ -1,8 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/*
- * The messages that anybody may send: goto, cantmove, where. A process is found here, or the question goes on to the
- * node it left to, or was born on.
- */
+/* The start of cfs-migrated's parts, and the requests about a process: goto, cantmove, depends, where. */
 #include "migrate/guest/away_check.h"
 #include "migrate/service.h"
 
@@ -15,6 +12,7 @@
 #include "cluster/client/doors.h"
 #include "cluster/config/node_name.h"
 #include "cluster/local/process.h"
+#include "common/cleanup.h"
 #include "common/input.h"
 #include "common/log.h"
 #include "migrate/move/cpu_check.h"
@@ -28,126 +26,24 @@
 #include "migrate/holds.h"
 #include "migrate/move/load.h"
 #include "migrate/move/source.h"
+#include "migrate/move/source_depends.h"
 #include "migrate/move/target.h"
 #include "migrate/move/transfer.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/tree.h"
+#include "migrate/plan/depends.h"
+#include "migrate/progress.h"
+#include "migrate/route.h"
 #include "migrate/run.h"
 #include "migrate/deputy/order.h"
 #include "wire/errors.h"
 
-#define HOPS_MAX 3
 #define TICK_MS 500
 #define CONNECT_MS 3000
-#define FORWARD_TIMEOUT_MS 0 /* as long as the connection lives: a move of much memory takes its time */
-
-/* Where a process is: here (pid != 0), or perhaps on another node. */
-struct place {
-	pid_t pid;
-	struct guest *guest;
-	uint32_t node;
-};
-
-/* A plain pid is one of this node's, and stays the name of who has left: it becomes a cluster pid. -ESRCH: nowhere that we know of. */
-static int locate(struct service *svc, uint32_t *cpid, struct place *ret)
-{
-	struct guest *guest = NULL;
-	struct process_place at;
-	struct tree_proc proc;
-
-	if (!cpid_is_cluster(svc->conf.pid_bits, *cpid))
-		*cpid = cpid_make(svc->conf.pid_bits, svc->conf.node_id, *cpid);
-	jobs_refresh(svc->registry);
-	at = process_find(svc->registry, svc->conf.pid_bits, svc->conf.node_id, *cpid, (uint32_t)guest_find_cpid(svc, *cpid, &guest));
-	if (at.node == svc->conf.node_id && !guest) {
-		if (!at.pid || tree_proc_read((pid_t)at.pid, &proc))
-			return -ESRCH;
-		/* ps(1) of this node shows the processes of jobs by such pids, so users name them that way. */
-		guest = guest_by_pidns(svc, tree_namespace((pid_t)at.pid, "pid"));
-	}
-	*ret = (struct place){ (pid_t)at.pid, guest, at.node };
-	return 0;
-}
-
-static uint32_t cpid_of(struct service *svc, const struct place *p)
-{
-	struct tree_proc proc;
-
-	if (p->guest && tree_proc_read(p->pid, &proc) == 0)
-		return job_cpid(&p->guest->job, svc->conf.pid_bits, svc->conf.node_id, (uint32_t)proc.nspid, (uint32_t)p->pid);
-	return cpid_make(svc->conf.pid_bits, svc->conf.node_id, (uint32_t)p->pid);
-}
-
-/* ---- passing on ---- */
-
-struct forward {
-	struct rpc_req *rq;
-	enum msg_type type;
-	union {
-		struct msg_goto_req go;
-		struct msg_goto_flags_req go_flags;
-		struct msg_cantmove_req cantmove;
-		struct msg_where_req where;
-	} req;
-};
-
-/* The replies all begin with the error, and say no more when there is one. */
-static void reply_error(struct rpc_req *rq, enum msg_type type, int error, const char *reason)
-{
-	uint32_t status = wire_status_from_errno(error);
-	struct msg_goto_rep go = { .error = status, .reason = reason };
-	struct msg_cantmove_rep cantmove = { .error = status, .reasons = { reason, (uint32_t)strlen(reason) } };
-	struct msg_where_rep where = { .error = status };
-
-	switch ((int)type) {
-	case MSG_goto: rpc_reply(rq, 0, &go); break;
-	case MSG_goto_flags: rpc_reply(rq, 0, &(struct msg_goto_flags_rep){ .error = status, .reason = reason }); break;
-	case MSG_cantmove: rpc_reply(rq, 0, &cantmove); break;
-	default: rpc_reply(rq, 0, &where);
-	}
-}
-
-static void forwarded(void *ctx, int status, const void *rep)
-{
-	struct forward *f = ctx;
-
-	if (status == -ENXIO)
-		reply_error(f->rq, f->type, -ESRCH, "there is no such process: its pid belongs to no node of the cluster");
-	else if (status)
-		reply_error(f->rq, f->type, status, "the node of the process cannot be reached: see cfs status");
-	else
-		rpc_reply(f->rq, 0, rep);
-	free(f);
-}
-
-static void forward_ready(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct forward *f = ctx;
-
-	if (!status)
-		status = rpc_call(conn, f->type, &f->req, FORWARD_TIMEOUT_MS, forwarded, f);
-	if (status)
-		forwarded(f, status, NULL);
-}
-
-static void forward(struct service *svc, uint32_t node, struct rpc_req *rq, enum msg_type type, const void *req, size_t size,
-		    unsigned hops)
-{
-	struct forward *f = hops < HOPS_MAX ? calloc(1, sizeof(*f)) : NULL;
-
-	if (!f) {
-		reply_error(rq, type, hops < HOPS_MAX ? -ENOMEM : -ELOOP, "cannot find the node on which the process runs");
-		return;
-	}
-	f->rq = rq;
-	f->type = type;
-	memcpy(&f->req, req, size); /* its strings live until the reply */
-	service_connect(svc, node, forward_ready, f);
-}
 
 /* ---- goto ---- */
 
-static const struct config_node *named_node(struct service *svc, const char *name, const struct place *p)
+static const struct config_node *named_node(struct service *svc, const char *name, const struct location *p)
 {
 	if (!strcmp(name, "home"))
 		return service_node(svc, p->guest ? p->guest->job.home : svc->conf.node_id);
@@ -156,45 +52,49 @@ static const struct config_node *named_node(struct service *svc, const char *nam
 
 static void goto_done(void *ctx, int error, const char *reason)
 {
-	reply_error(ctx, MSG_goto, error, reason);
+	route_reply(ctx, MSG_goto, error, reason);
 }
 
-static void goto_flags_done(void *ctx, int error, const char *reason)
-{
-	reply_error(ctx, MSG_goto_flags, error, reason);
-}
-
-static void goto_here(struct service *svc, struct rpc_req *rq, const struct msg_goto_req *req, uint32_t flags, source_done done,
-		      const struct place *p)
+/* PARAMS has the flags and `depends`; the rest comes from REQ and P. */
+static void goto_here(struct service *svc, const struct msg_goto_req *req, const struct location *p, struct source_params params,
+		      source_done done, void *ctx)
 {
 	const struct config_node *n = named_node(svc, req->node, p);
-	struct source_params params = { .root = p->pid, .guest = p->guest, .uid = req->uid };
 	char text[REASON_MAX];
 
+	params.root = p->pid;
+	params.guest = p->guest;
+	params.uid = req->uid;
+	params.asker = req->writer;
 	/* Who may kill it may move it. */
 	if (process_may_signal("/proc", p->pid, req->uid) < 0) {
-		done(rq, -EPERM, "only root and its owner may move or save a process");
+		done(ctx, -EPERM, "only root and its owner may move or save a process");
 	} else if (*req->save) {
-		params.cpid = cpid_of(svc, p);
+		params.cpid = route_cpid(svc, p);
 		params.save = req->save;
-		source_start(svc, &params, done, rq);
+		source_start(svc, &params, done, ctx);
 	} else if (!n) {
 		char why[NODE_NAME_WHY_MAX];
 
-		done(rq, -ENOENT, node_name_explain(svc->config, input_of(req->node), why));
+		done(ctx, -ENOENT, node_name_explain(svc->config, input_of(req->node), why));
 	} else if (n->id == svc->conf.node_id) {
-		done(rq, 0, "");
+		done(ctx, 0, "");
 	} else if (n->state != NODE_UP) {
 		snprintf(text, sizeof(text), "%s cannot be reached: it is %s", n->name, node_state_name(n->state));
-		done(rq, -EHOSTUNREACH, text);
+		done(ctx, -EHOSTUNREACH, text);
 	} else {
-		params.cpid = cpid_of(svc, p);
+		params.cpid = route_cpid(svc, p);
 		params.writer = cpid_node(svc->conf.pid_bits, req->writer) == svc->conf.node_id ? (pid_t)cpid_pid(svc->conf.pid_bits, req->writer) : 0;
 		params.target = n->id;
-		params.dry = flags & GOTO_DRY;
-		params.lazy = flags & GOTO_LAZY;
-		source_start(svc, &params, done, rq);
+		source_start(svc, &params, done, ctx);
 	}
+}
+
+static const char *held_reason(struct target *t, char text[REASON_MAX])
+{
+	snprintf(text, REASON_MAX, "the process is suspended until %s confirms the move: start that node, or use "
+		 "--force if it is off for good", target_source_name(t));
+	return text;
 }
 
 /* A copy that waits here for its source's word: only who knows that this will never come may let it run. */
@@ -203,14 +103,12 @@ static void goto_held(struct rpc_req *rq, const struct msg_goto_req *req, struct
 	char text[REASON_MAX];
 
 	if (!req->force) {
-		snprintf(text, sizeof(text), "the process is suspended until %s confirms the move: start that node, or use "
-			 "--force if it is off for good", target_source_name(t));
-		reply_error(rq, MSG_goto, -EBUSY, text);
+		route_reply(rq, MSG_goto, -EBUSY, held_reason(t, text));
 	} else if (req->uid) {
-		reply_error(rq, MSG_goto, -EPERM, "only root may use --force");
+		route_reply(rq, MSG_goto, -EPERM, "only root may use --force");
 	} else {
 		target_force(t);
-		reply_error(rq, MSG_goto, 0, "");
+		route_reply(rq, MSG_goto, 0, "");
 	}
 }
 
@@ -220,48 +118,165 @@ static void on_goto(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 	struct service *svc = ctx;
 	struct msg_goto_req next = *req;
 	struct target *held = target_held(svc, req->cpid);
-	struct place p;
+	struct location p;
 
 	(void)conn;
 	if (held || req->force) {
 		if (held)
 			goto_held(rq, req, held);
 		else
-			reply_error(rq, MSG_goto, -ESRCH, "--force: this node has no suspended migration of that process");
+			route_reply(rq, MSG_goto, -ESRCH, "--force: this node has no suspended migration of that process");
 		return;
 	}
-	if (locate(svc, &next.cpid, &p)) {
-		reply_error(rq, MSG_goto, -ESRCH, "there is no such process");
+	if (route_locate(svc, &next.cpid, &p)) {
+		route_reply(rq, MSG_goto, -ESRCH, "there is no such process");
 		return;
 	}
 	if (p.pid) {
-		goto_here(svc, rq, req, req->dry ? GOTO_DRY : 0, goto_done, &p);
+		goto_here(svc, req, &p, (struct source_params){ .dry = req->dry }, goto_done, rq);
 		return;
 	}
 	next.hops++;
-	forward(svc, p.node, rq, MSG_goto, &next, sizeof(next), req->hops);
+	route_forward(svc, p.node, rq, MSG_goto, &next, sizeof(next), req->hops);
+}
+
+/* A request whose answer lists dependencies. */
+struct listing {
+	struct service *svc;
+	struct rpc_req *rq;
+	struct depends depends;
+	bool is_brief; /* without the details */
+	uint32_t target; /* of a dry run */
+};
+
+static struct listing *listing_new(struct service *svc, struct rpc_req *rq, enum msg_type type)
+{
+	struct listing *l = malloc(sizeof(*l));
+
+	if (l)
+		*l = (struct listing){ .svc = svc, .rq = rq };
+	else
+		route_reply(rq, type, -ENOMEM, "out of memory");
+	return l;
+}
+
+static void listing_reply(struct listing *l, enum msg_type type, int error, const char *reason)
+{
+	_cleanup_free_ char *text = error ? NULL : source_depends_format(l->svc, &l->depends, l->target, l->is_brief);
+	struct wire_blob lines = { text, text ? (uint32_t)strlen(text) : 0 };
+
+	if (!text)
+		route_reply(l->rq, type, error ? error : -ENOMEM, error ? reason : "out of memory");
+	else if (type == MSG_depends)
+		rpc_reply(l->rq, 0, &(struct msg_depends_rep){ .lines = lines });
+	else
+		rpc_reply(l->rq, 0, &(struct msg_goto_flags_rep){ .reason = "", .depends = lines });
+	depends_release(&l->depends);
+	free(l);
+}
+
+static void goto_flags_done(void *ctx, int error, const char *reason)
+{
+	route_reply(ctx, MSG_goto_flags, error, reason);
+}
+
+static void dry_run_done(void *ctx, int error, const char *reason)
+{
+	listing_reply(ctx, MSG_goto_flags, error, reason);
+}
+
+/* The kernel's rule for /proc/PID/fd: the files of a process that is not dumpable belong to root. */
+static bool may_inspect(pid_t pid, const struct wire_cred *by)
+{
+	char path[32];
+	struct stat st;
+
+	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
+	return !by->uid || (!stat(path, &st) && st.st_uid == by->uid && st.st_gid == by->gid);
+}
+
+static void goto_flags_here(struct service *svc, struct rpc_req *rq, const struct msg_goto_flags_req *req, const struct location *p)
+{
+	const struct msg_goto_req go = { .node = req->node, .uid = req->by.uid, .writer = req->writer, .save = "" };
+	struct source_params params = { .dry = req->flags & GOTO_DRY, .lazy = req->flags & GOTO_LAZY };
+	const struct config_node *target = named_node(svc, req->node, p);
+	struct listing *l;
+
+	if (!params.dry) {
+		goto_here(svc, &go, p, params, goto_flags_done, rq);
+		return;
+	}
+	l = listing_new(svc, rq, MSG_goto_flags);
+	if (!l)
+		return;
+	l->is_brief = !may_inspect(p->pid, &req->by);
+	l->target = target ? target->id : 0;
+	params.depends = &l->depends;
+	goto_here(svc, &go, p, params, dry_run_done, l);
 }
 
 static void on_goto_flags(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_goto_flags_req *req = msg;
-	const struct msg_goto_req go = { .cpid = req->cpid, .node = req->node, .uid = req->by.uid, .writer = req->writer, .save = "" };
 	struct msg_goto_flags_req next = *req;
 	struct service *svc = ctx;
-	struct place p;
+	struct target *held = target_held(svc, req->cpid);
+	char text[REASON_MAX];
+	struct location p;
 
 	(void)conn;
 	next.hops++;
 	if (req->flags & ~(uint32_t)GOTO_KNOWN)
 		goto_flags_done(rq, -ENOSYS, "");
-	else if (target_held(svc, req->cpid))
-		goto_flags_done(rq, -EBUSY, "the process is being moved already");
-	else if (locate(svc, &next.cpid, &p))
+	else if (held)
+		goto_flags_done(rq, -EBUSY, held_reason(held, text));
+	else if (route_locate(svc, &next.cpid, &p))
 		goto_flags_done(rq, -ESRCH, "there is no such process");
 	else if (p.pid)
-		goto_here(svc, rq, &go, req->flags, goto_flags_done, &p);
+		goto_flags_here(svc, rq, req, &p);
 	else
-		forward(svc, p.node, rq, MSG_goto_flags, &next, sizeof(next), req->hops);
+		route_forward(svc, p.node, rq, MSG_goto_flags, &next, sizeof(next), req->hops);
+}
+
+/* ---- depends ---- */
+
+static void depends_planned(void *ctx, int error, struct tree *tree, const struct plan_logs *logs, char *reasons)
+{
+	(void)tree;
+	(void)logs;
+	(void)reasons;
+	listing_reply(ctx, MSG_depends, error, "");
+}
+
+static void depends_here(struct service *svc, struct rpc_req *rq, const struct location *p)
+{
+	struct listing *l = listing_new(svc, rq, MSG_depends);
+	struct source_params params = { .root = p->pid, .guest = p->guest };
+	int r;
+
+	if (!l)
+		return;
+	params.depends = &l->depends;
+	r = source_plan(svc, &params, depends_planned, l);
+	if (r)
+		listing_reply(l, MSG_depends, r, "");
+}
+
+static void on_depends(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_depends_req *req = msg;
+	struct msg_depends_req next = *req;
+	struct service *svc = ctx;
+	struct location p;
+
+	(void)conn;
+	next.hops++;
+	if (route_locate(svc, &next.cpid, &p))
+		route_reply(rq, MSG_depends, -ESRCH, "");
+	else if (p.pid)
+		depends_here(svc, rq, &p);
+	else
+		route_forward(svc, p.node, rq, MSG_depends, &next, sizeof(next), req->hops);
 }
 
 /* ---- cantmove, where ---- */
@@ -270,16 +285,16 @@ static void cantmove_planned(void *ctx, int error, struct tree *tree, const stru
 {
 	(void)tree;
 	(void)logs;
-	reply_error(ctx, MSG_cantmove, error, reasons ? reasons : "");
+	route_reply(ctx, MSG_cantmove, error, reasons ? reasons : "");
 }
 
-static void cantmove_here(struct service *svc, struct rpc_req *rq, const struct place *p)
+static void cantmove_here(struct service *svc, struct rpc_req *rq, const struct location *p)
 {
 	struct source_params params = { .root = p->pid, .guest = p->guest };
 	int r = source_plan(svc, &params, cantmove_planned, rq);
 
 	if (r)
-		reply_error(rq, MSG_cantmove, r, "");
+		route_reply(rq, MSG_cantmove, r, "");
 }
 
 static void on_cantmove(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -289,16 +304,16 @@ static void on_cantmove(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, co
 	struct service *svc = ctx;
 	struct target *held = target_held(svc, req->cpid);
 	char text[REASON_MAX];
-	struct place p;
+	struct location p;
 
 	(void)conn;
 	if (held) {
 		snprintf(text, sizeof(text), "held until %s confirms the move: wait for that node\n", target_source_name(held));
-		reply_error(rq, MSG_cantmove, 0, text);
+		route_reply(rq, MSG_cantmove, 0, text);
 		return;
 	}
-	if (locate(svc, &next.cpid, &p)) {
-		reply_error(rq, MSG_cantmove, -ESRCH, "there is no such process");
+	if (route_locate(svc, &next.cpid, &p)) {
+		route_reply(rq, MSG_cantmove, -ESRCH, "there is no such process");
 		return;
 	}
 	if (p.pid) {
@@ -306,7 +321,7 @@ static void on_cantmove(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, co
 		return;
 	}
 	next.hops++;
-	forward(svc, p.node, rq, MSG_cantmove, &next, sizeof(next), req->hops);
+	route_forward(svc, p.node, rq, MSG_cantmove, &next, sizeof(next), req->hops);
 }
 
 static void on_where(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -315,17 +330,17 @@ static void on_where(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 	struct msg_where_req next = *req;
 	struct msg_where_rep rep = { 0 };
 	struct service *svc = ctx;
-	struct place p;
+	struct location p;
 
 	(void)conn;
-	if (locate(svc, &next.cpid, &p)) {
-		reply_error(rq, MSG_where, -ESRCH, "");
+	if (route_locate(svc, &next.cpid, &p)) {
+		route_reply(rq, MSG_where, -ESRCH, "");
 	} else if (p.pid) {
 		rep.node = svc->conf.node_id;
 		rpc_reply(rq, 0, &rep);
 	} else {
 		next.hops++;
-		forward(svc, p.node, rq, MSG_where, &next, sizeof(next), req->hops);
+		route_forward(svc, p.node, rq, MSG_where, &next, sizeof(next), req->hops);
 	}
 }
 
@@ -420,8 +435,10 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	quorum_handle(svc, MSG_goto, on_goto);
 	quorum_handle(svc, MSG_goto_flags, on_goto_flags);
 	rpc_handle(rpc, MSG_cantmove, on_cantmove, svc);
+	rpc_handle(rpc, MSG_depends, on_depends, svc);
 	rpc_handle(rpc, MSG_where, on_where, svc);
 	rpc_on_accept(rpc, &accepted, svc);
+	progress_handlers(svc);
 	target_handlers(svc);
 	away_check_handlers(svc);
 	cpu_check_handlers(svc);

@@ -165,6 +165,13 @@ bool status_is_only_of(struct text in, uint32_t uid, uint32_t gid)
 	return !s.cap_permitted;
 }
 
+bool status_has_signal(struct text in, int signo)
+{
+	struct proc_status s = proc_status_parse(in);
+
+	return (s.sig_pending & ~(s.sig_blocked | s.sig_ignored)) >> (signo - 1) & 1;
+}
+
 bool status_is_signalled(struct text in)
 {
 	static const int harmless[] = { SIGCHLD, SIGCONT, SIGURG, SIGWINCH };

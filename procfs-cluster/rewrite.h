@@ -39,6 +39,8 @@ bool status_nspid(struct text in, uint32_t *ret_nspid, unsigned *ret_depth);
 /* From status: is a signal waiting to be taken that ends or interrupts (not one that is ignored by default, as
    SIGCHLD, nor blocked or ignored by the process)? */
 bool status_is_signalled(struct text in);
+/* The same for one signal. */
+bool status_has_signal(struct text in, int signo);
 /* By status: all its users and groups are these (but for the filesystem's), and it has no capabilities. */
 bool status_is_only_of(struct text in, uint32_t uid, uint32_t gid);
 

@@ -56,7 +56,8 @@ int cmd_drain(int argc, char **argv)
 	cli_parse(argc, argv, options, parse, "NODE",
 		  "Moves all servers and replicas off a node, while the filesystems stay in use.\v"
 		  "A replica is removed only when its replacement is in sync, or when no other "
-		  "node can take it. The node keeps its vote, its mounts and its processes. More: "
+		  "node can take it. The node keeps its vote, its mounts and its processes. "
+		  "The command also waits for memory that lazy moves have left on the node. More: "
 		  "cfs-fs(1).",
 		  &a);
 	if (cli_node_load("drain", &n) < 0)

@@ -7,8 +7,10 @@
 #include <unistd.h>
 
 #include "cli/fs/fs.h"
+#include "cli/fs/lazy_wait.h"
 #include "cli/lib/removal.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/escape.h"
 
 enum { GIVE_UP_MS = 30000 };
@@ -58,6 +60,8 @@ static void announce_leaving(const struct config *c, const struct config_node *n
 
 static int empty(const char *verb, struct cli_node *n, uint32_t id, enum node_use use, bool no_wait, uint64_t limit_s)
 {
+	const uint64_t begin_ms = monotonic_ms();
+
 	announce_leaving(n->config, config_node_by_id(n->config, id));
 	if (no_wait)
 		return 0;
@@ -68,6 +72,8 @@ static int empty(const char *verb, struct cli_node *n, uint32_t id, enum node_us
 			fs_node_name(n, id), nr_copies_on(n->config, id));
 		return 1;
 	}
+	if (use == NODE_DRAINED && lazy_wait(verb, n, id, limit_s ? begin_ms + limit_s * 1000 : 0) < 0)
+		return 1;
 	if (config_node_stores(n->config, id)) {
 		print_error("cfs %s: another command has undone this request: %s stores replicas again\n", verb, fs_node_name(n, id));
 		return 1;

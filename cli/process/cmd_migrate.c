@@ -1,71 +1,230 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* cfs migrate PID NODE: the same as writing NODE into /cluster/proc/PID/goto, without the mount. */
-#include <stdbool.h>
+#include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/process/goto.h"
-#include "migrate/deputy/order.h"
+#include "cli/process/move_wait.h"
+#include "cli/process/order.h"
+#include "common/cleanup.h"
+#include "common/escape.h"
 
 struct args {
-	const char *pid, *node;
-	bool force, dry;
+	const char **pids;
+	int nr_pids;
+	const char *node; /* NULL with --cancel */
 	unsigned flags; /* enum goto_flags */
+	bool force, json;
 };
 
 static const struct argp_option options[] = {
-	{ "force", 'f', NULL, 0, "Resume PID, which an interrupted move left suspended on NODE. "
-				 "Use only if the source node is permanently off", 0 },
-	{ "dry-run", 'n', NULL, 0, "Only check on both nodes whether the process could move, and print the obstacles", 0 },
+	{ "dry-run", 'n', NULL, 0,
+	  "Only check on both nodes whether the process could move. Print the obstacles, or what "
+	  "it would still need from other nodes",
+	  0 },
+	{ "json", 'j', NULL, 0, "With --dry-run: as JSON", 0 },
+	{ "cancel", 'c', NULL, 0, "Cancel the move of PID that is under way", 0 },
+	{ "force", 'f', NULL, 0,
+	  "Resume PID, which an interrupted move left suspended on NODE. Use only if the source "
+	  "node is permanently off",
+	  0 },
 	{ 0 },
 };
+
+static void check_args(struct argp_state *state, struct args *a)
+{
+	if (!a->nr_pids)
+		usage_error(state, "the pid is missing");
+	if (a->flags & GOTO_CANCEL && (a->flags != GOTO_CANCEL || a->force))
+		usage_error(state, "--cancel cannot be combined with other options");
+	if (a->json && !(a->flags & GOTO_DRY))
+		usage_error(state, "--json needs --dry-run");
+	if (a->force && a->flags)
+		usage_error(state, "--force cannot be combined with other options");
+	if (a->flags & GOTO_CANCEL)
+		return;
+	if (a->nr_pids == 1)
+		usage_error(state, "the node is missing");
+	a->node = a->pids[--a->nr_pids];
+}
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct args *a = state->input;
 
 	switch (key) {
+	case 'c':
+		a->flags |= GOTO_CANCEL;
+		return 0;
 	case 'f':
 		a->force = true;
 		return 0;
+	case 'j':
+		a->json = true;
+		return 0;
 	case 'n':
-		a->dry = true;
+		a->flags |= GOTO_DRY;
 		return 0;
 	case ARGP_KEY_ARG:
-		if (state->arg_num > 1)
-			usage_error(state, "unexpected argument %s", arg);
-		*(state->arg_num ? &a->node : &a->pid) = arg;
+		a->pids[a->nr_pids++] = arg;
 		return 0;
 	case ARGP_KEY_END:
-		if (!a->node)
-			usage_error(state, "%s is missing", a->pid ? "the node" : "the pid");
+		check_args(state, a);
 		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
 	}
 }
 
+/* ---- the outcome of a dry run ---- */
+
+static const char *field(const json_t *object, const char *name)
+{
+	return json_string_value(json_object_get(object, name));
+}
+
+static void print_dry_run(const char *pid, const char *node, const struct move_wait *w)
+{
+	const json_t *one;
+	size_t i;
+
+	printf("%s can move to %s\n", pid, node);
+	json_array_foreach(w->depends, i, one)
+		printf("  will depend on %s: %s%s%s\n", field(one, "node"), field(one, "kind"),
+		       *field(one, "detail") ? ", " : "", field(one, "detail"));
+	fflush(stdout);
+	if (w->lacks_depends)
+		print_error("cfs migrate: a node runs an older version of CFS, which cannot list "
+			    "what the process would depend on\n");
+}
+
+static json_t *dry_run_json(uint32_t pid, const char *node, const struct move_wait *w,
+			    struct run_answer *answer)
+{
+	json_t *reasons = json_array();
+	char *rest = answer->reason;
+	const char *line;
+
+	while (answer->error && (line = strsep(&rest, "\n")) && *line)
+		json_array_append_new(reasons, json_string(ESCAPED_PATH(line)));
+	return json_pack("{sI ss sb so sO?}", "pid", (json_int_t)pid, "node", ESCAPED_PATH(node),
+			 "can_move", !answer->error, "reasons", reasons, "depends",
+			 answer->error || w->lacks_depends ? NULL : w->depends);
+}
+
+/* ---- moves ---- */
+
+/* Of several processes, the message must name the one that stays. */
+static void print_refusal(const struct args *a, struct order_conf conf, uint32_t pid,
+			  const struct run_answer *answer)
+{
+	char verb[32];
+
+	snprintf(verb, sizeof(verb), "migrate: pid %u", pid);
+	if (a->nr_pids > 1 && answer->error != -ESRCH)
+		conf.verb = verb;
+	order_print_refusal(&conf, answer);
+}
+
+static void name_move(const struct args *a, int index, char *ret_title, size_t size)
+{
+	if (a->nr_pids > 1)
+		format_line(ret_title, size, "%s to %s (%d of %d)", a->pids[index], a->node,
+			    index + 1, a->nr_pids);
+	else
+		format_line(ret_title, size, "%s to %s", a->pids[index], a->node);
+}
+
+/* Moves or checks one process. RESULTS is the JSON array, or NULL. Returns 0 or -errno. */
+static int migrate_one(const struct args *a, int index, uint32_t pid, json_t *results)
+{
+	const bool is_dry = a->flags & GOTO_DRY;
+	char title[128];
+	struct move_wait w = { .title = is_dry ? NULL : title, .depends = json_array() };
+	const struct msg_goto_req req = { .cpid = pid, .node = a->node, .dry = is_dry, .save = "" };
+	const struct order_conf conf = {
+		.verb = "migrate",
+		.type = MSG_goto,
+		.request = &req,
+		.flags = a->flags,
+		.wait = move_wait,
+		.ctx = &w,
+		.is_quiet = true,
+	};
+	struct run_answer answer;
+	int sock;
+
+	name_move(a, index, title, sizeof(title));
+	sock = order_ask(&conf, &answer);
+	if (sock >= 0)
+		close(sock);
+	if (results)
+		json_array_append_new(results, dry_run_json(pid, a->node, &w, &answer));
+	else if (answer.error && *answer.reason)
+		print_refusal(a, conf, pid, &answer);
+	else if (!answer.error && is_dry)
+		print_dry_run(a->pids[index], a->node, &w);
+	else if (!answer.error && move_wait_was_interrupted())
+		print_error("cfs migrate: it was too late to cancel: %u has moved to %s\n", pid,
+			    a->node);
+	json_decref(w.depends);
+	return answer.error;
+}
+
+static int run_one(const struct args *a, int index, json_t *results)
+{
+	struct msg_goto_req req = { .node = a->node ? a->node : "", .force = a->force, .save = "" };
+	int r = cli_parse_pid("migrate", a->pids[index], &req.cpid);
+
+	if (r < 0)
+		return r;
+	/* Only the node on which a process is suspended knows of it. */
+	if (a->force)
+		return cli_goto("migrate", a->node, &req, 0);
+	if (a->flags & GOTO_CANCEL)
+		return cli_goto("migrate", NULL, &req, GOTO_CANCEL);
+	return migrate_one(a, index, req.cpid, results);
+}
+
 int cmd_migrate(int argc, char **argv)
 {
-	struct msg_goto_req req = { .save = "" };
-	struct args a = { 0 };
+	_cleanup_free_ const char **words = calloc((size_t)argc, sizeof(*words));
+	struct args a = { .pids = words };
+	bool has_failed = false;
+	json_t *results;
+	uint32_t pid;
+	int i;
 
-	cli_parse(argc, argv, options, parse, "PID NODE",
-		  "Moves the process tree of PID (a cluster pid, or a pid of this node) to NODE, "
-		  "or \"home\".\v"
-		  "Returns when the process runs on NODE. If the process cannot move, the command "
-		  "prints the reason and the process continues where it was.",
-		  &a);
-	if (cli_parse_pid("migrate", a.pid, &req.cpid) < 0)
-		return EXIT_USAGE;
-	req.node = a.node;
-	req.force = a.force;
-	req.dry = a.dry;
-	/* Who waits for a node that is off is known only where it waits. */
-	if (cli_goto("migrate", a.force ? a.node : NULL, &req, a.flags))
+	if (!words)
 		return 1;
-	if (a.dry)
-		printf("%s can move to %s\n", a.pid, a.node);
-	return 0;
+	cli_parse(argc, argv, options, parse, "PID... NODE\n--cancel PID...",
+		  "Moves the process tree of each PID (a cluster pid, or a pid of this node) to "
+		  "NODE, or \"home\".\v"
+		  "Returns when the processes run on NODE. If a process cannot move, the command "
+		  "prints the reason and the process continues where it was. "
+		  "On a terminal it shows a progress bar, and ^C cancels the move.",
+		  &a);
+	for (i = 0; i < a.nr_pids; i++)
+		if (cli_parse_pid("migrate", a.pids[i], &pid) < 0)
+			return EXIT_USAGE;
+	if (!a.force && !(a.flags & (GOTO_DRY | GOTO_CANCEL)))
+		move_wait_catch_interrupt();
+	results = a.json ? json_array() : NULL;
+	for (i = 0; i < a.nr_pids && !move_wait_was_interrupted(); i++)
+		has_failed |= run_one(&a, i, results) != 0;
+	if (i < a.nr_pids)
+		print_error("cfs migrate: %s and the pids after it were not moved\n", a.pids[i]);
+	if (move_wait_was_interrupted())
+		move_wait_exit_interrupted();
+	if (results) {
+		json_dumpf(results, stdout, JSON_INDENT(2));
+		putchar('\n');
+		json_decref(results);
+	}
+	return has_failed;
 }

@@ -73,6 +73,8 @@ static int ask_once(const struct order_conf *c, int request, struct run_answer *
 			close(sock);
 		return r == -EPIPE || r == -ECONNRESET ? -EAGAIN : r;
 	}
+	if (c->wait)
+		c->wait(c->ctx, sock);
 	/* That it has not read what we sent is said before what it has answered. */
 	do
 		n = recv(sock, ret_answer, sizeof(*ret_answer), 0);
@@ -128,7 +130,7 @@ static void become_stub(const struct order_conf *c, int sock, const char *progra
 	print_error("cfs %s: cannot execute %s: %s\n", c->verb, program, strerror(errno));
 }
 
-static void print_refusal(const struct order_conf *c, const struct run_answer *a)
+void order_print_refusal(const struct order_conf *c, const struct run_answer *a)
 {
 	char object[32] = "";
 
@@ -146,11 +148,13 @@ int order_ask(const struct order_conf *c, struct run_answer *ret_answer)
 	if (sock >= 0 && !ret_answer->error)
 		return sock;
 	if (sock >= 0) {
-		print_refusal(c, ret_answer);
+		if (!c->is_quiet)
+			order_print_refusal(c, ret_answer);
 		close(sock);
 		return -1;
 	}
 	ret_answer->error = -ECANCELED;
+	ret_answer->reason[0] = 0;
 	if (sock == -ENOENT || sock == -ECONNREFUSED)
 		print_error("cfs %s: cfs-migrated does not answer at " ORDER_RUN_DIR "/" ORDER_SOCKET ": this machine is not a node, or cfsd does not run\n", c->verb);
 	else

@@ -16,10 +16,15 @@ struct order_conf {
 	unsigned streams, tty; /* as of struct run_order */
 	unsigned flags; /* of a goto */
 	bool plain, show_pid;
+	/* May be NULL. Returns when the answer or the end is the next thing to read from SOCK. */
+	void (*wait)(void *ctx, int sock);
+	void *ctx;
+	bool is_quiet; /* the caller shows the reason of a refusal, with order_print_refusal() */
 };
 
 /* Asks. The socket, when the answer is good; else -1, and ANSWER's error, and why is said. */
 int order_ask(const struct order_conf *conf, struct run_answer *ret_answer);
+void order_print_refusal(const struct order_conf *conf, const struct run_answer *answer);
 /* Of a job. Returns only when it could not be started: the exit status, and why is said. */
 int order_job(const struct order_conf *conf);
 

@@ -30,6 +30,7 @@
 #include "migrate/process/cgroup.h"
 #include "migrate/deputy/deputy.h"
 #include "migrate/deputy/deputy_caller.h"
+#include "migrate/deputy/deputy_move.h"
 #include "migrate/process/inherit.h"
 #include "migrate/process/limits.h"
 #include "migrate/deputy/order.h"
@@ -321,24 +322,6 @@ static int ask(struct deputy *d, struct asked *a, uint32_t node, void **ret_rep)
 	return r ? refuse(a, r, "cfs-migrated does not answer on %s: %s", n->name, wire_error_text(r)) : 0;
 }
 
-static int move_with_flags(struct deputy *d, struct asked *a, uint32_t node)
-{
-	const struct msg_goto_req *go = &a->msg.go;
-	const struct msg_goto_flags_req req = { .cpid = go->cpid, .node = go->node, .by = { a->peer.uid, a->peer.gid },
-						.flags = a->order.flags | (go->dry ? GOTO_DRY : 0) };
-	const struct config_node *n = config_node_by_id(d->config, node);
-	struct once_peer peer = { n->host, (uint16_t)(n->port + PORT_MIGRATE) };
-	struct msg_goto_flags_rep *rep;
-	int r = once_call(&peer, 1, &d->self, d->tls, MSG_goto_flags, &req, MOVE_TIMEOUT_MS, (void **)&rep);
-
-	if (r == -ENOSYS || (!r && rep->error == wire_status_from_errno(-ENOSYS)))
-		return refuse(a, -EOPNOTSUPP, "a node runs an older version of CFS, which lacks this option: upgrade it, or move without");
-	if (r)
-		return refuse(a, r, "cfs-migrated does not answer on %s: %s", n->name, wire_error_text(r));
-	answer(d, rep->error ? wire_status_to_errno((uint16_t)rep->error) : 0, 0, rep->reason);
-	exit(0);
-}
-
 static int move(struct deputy *d, struct asked *a, uint32_t node)
 {
 	const char *target = node_name_target(d->config, input_of(a->msg.go.node));
@@ -349,8 +332,8 @@ static int move(struct deputy *d, struct asked *a, uint32_t node)
 	/* The process may be on a node of an earlier release, which knows only exact names. */
 	if (target)
 		a->msg.go.node = target;
-	if (a->order.flags)
-		return move_with_flags(d, a, node);
+	if (!*a->msg.go.save && !a->msg.go.force)
+		exit(deputy_move(d, node, &a->msg.go, a->peer.gid, a->order.flags));
 	r = ask(d, a, node, &out);
 	if (r)
 		return r;

@@ -20,6 +20,7 @@ enum goto_flags {
 	GOTO_DRY = 1 << 0, /* check on both nodes, and move nothing */
 	GOTO_LAZY = 1 << 1, /* resume at once, and fetch the memory afterwards */
 	GOTO_KNOWN = GOTO_DRY | GOTO_LAZY,
+	GOTO_CANCEL = 1 << 30, /* only in an order: cancel the move that is under way */
 };
 
 struct run_order {
@@ -36,5 +37,28 @@ struct run_answer {
 	char stub[1024];   /* cfs-stub */
 	char reason[4096];
 };
+
+/* While it waits for the answer to a goto, the command may send these, a byte each. */
+enum goto_request {
+	GOTO_REQUEST_PROGRESS = 1,
+	GOTO_REQUEST_CANCEL,
+};
+
+enum goto_news_kind {
+	GOTO_NEWS_PROGRESS, /* in answer to GOTO_REQUEST_PROGRESS, unless a node cannot tell */
+	GOTO_NEWS_NO_CANCEL, /* the process's node is too old to cancel a move */
+	GOTO_NEWS_DEPENDENCY, /* with GOTO_DRY: `line` is a line of the message depends */
+	GOTO_NEWS_NO_DEPENDS, /* with GOTO_DRY: a node is too old to list them */
+};
+
+/* Precedes the run_answer. The command tells the two apart by their sizes. */
+struct goto_news {
+	uint32_t kind, round;
+	uint64_t sent, left;
+	char phase[16];
+	char line[4608];
+};
+
+_Static_assert(sizeof(struct goto_news) < sizeof(struct run_answer), "the sizes must differ");
 
 #endif

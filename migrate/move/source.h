@@ -30,6 +30,7 @@ struct source_params {
 	const char *save; /* the directory that it is saved in, and it does not move; NULL: it does.
 			     Until DONE is called */
 	uint32_t uid; /* who wants it moved or saved */
+	uint32_t asker; /* `writer` of the request, on whichever node: a cancel names it */
 };
 
 /* DONE is called once, perhaps before return; when the tree itself waits for it, just before that

@@ -62,7 +62,7 @@ static void begun(void *ctx, int status, const void *msg)
 	if (status) {
 		source_fail(s, -EHOSTUNREACH, "%s cannot be reached: %s", node, wire_error_text(status));
 		source_feed(s, SOURCE_PEER_LOST);
-	} else if (rep->error) {
+	} else if (rep->error || s->error) {
 		source_fail(s, -EOPNOTSUPP, "%s: %s", node, rep->reason);
 		source_feed(s, SOURCE_REFUSED);
 	} else {

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "migrate/plan/plan.h"
+#include "migrate/move/source_depends.h"
 #include "migrate/move/source_internal.h"
 
 #define LOOKS_MAX 2 /* more */
@@ -24,6 +25,7 @@ struct planning {
 	struct tree tree;
 	struct reasons reasons;
 	struct plan_logs logs;
+	uint64_t pipes[3];
 	int error;
 	source_planned done;
 	void *ctx;
@@ -53,7 +55,6 @@ struct plan_conf source_plan_conf(const struct service_conf *conf, const struct 
 static void look(struct planning *p)
 {
 	struct plan_conf conf;
-	uint64_t pipes[3];
 
 	free(p->reasons.text);
 	p->reasons = (struct reasons){ 0 };
@@ -62,12 +63,14 @@ static void look(struct planning *p)
 	p->error = tree_read(&p->tree, p->params.root);
 	if (p->error)
 		return;
-	conf = source_plan_conf(&p->svc->conf, &p->place, &p->tree, pipes);
+	conf = source_plan_conf(&p->svc->conf, &p->place, &p->tree, p->pipes);
 	conf.depends = p->params.depends;
 	conf.logs = &p->logs;
 	if (*p->criu_problem)
 		reasons_add(&p->reasons, "%s", p->criu_problem);
 	p->error = plan_check(&conf, &p->tree, &p->reasons);
+	if (conf.depends)
+		source_depends_add_files(&conf, &p->tree);
 }
 
 /* [worker] A process that is just being born, or ends, has what it will not have in a moment: a reason is one that stays. */
@@ -76,6 +79,8 @@ static void make_plan(uv_work_t *work)
 	struct planning *p = work->data;
 
 	look(p);
+	if (p->params.depends && !p->params.dry)
+		return; /* the reasons are not wanted */
 	for (int i = 0; i < LOOKS_MAX && !p->error && p->reasons.text; i++) {
 		usleep(LOOK_AGAIN_US);
 		look(p);
@@ -88,7 +93,7 @@ static void plan_made(uv_work_t *work, int status)
 
 	p->params.guest = *p->job ? guest_by_id(p->svc, p->job) : NULL;
 	if (p->params.depends && !status && !p->error)
-		transfers_depends(p->svc, &p->params, &p->tree);
+		source_depends_add(p->svc, &p->params, &p->tree, p->pipes);
 	p->done(p->ctx, status ? status : p->error, &p->tree, &p->logs, p->reasons.text);
 	tree_release(&p->tree);
 	free(p->reasons.text);

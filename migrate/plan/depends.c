@@ -46,7 +46,7 @@ void depends_add(struct depends *d, const char *kind, uint32_t node, const char 
 	if (nr_alike < DEPENDS_PER_KIND)
 		append(d, kind, node, detail);
 	else
-		d->v[last].nr_more++;
+		d->v[last].has_more = true;
 }
 
 void depends_release(struct depends *d)

@@ -7,17 +7,18 @@
 #ifndef CFS_MIGRATE_DEPENDS_H
 #define CFS_MIGRATE_DEPENDS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #define DEPENDS_HOME 0 /* in place of a node's id */
-#define DEPENDS_PER_KIND 16 /* further ones are only counted */
+#define DEPENDS_PER_KIND 16 /* further ones are left out */
 
 struct dependency {
 	const char *kind;
 	uint32_t node;
 	char *detail; /* escaped */
-	unsigned nr_more; /* of this kind and node that were left out after this one */
+	bool has_more; /* others of this kind and node were left out */
 };
 
 /* Starts zeroed. */

@@ -21,7 +21,7 @@
 #include "procfs-cluster/mount/quota.h"
 #include "wire/errors.h"
 
-enum { LEAVING_MS = 20, LEAVING_TRIES = 1500 };
+enum { LEAVING_MS = 20, LEAVING_TRIES = 1500, CANCEL_TIMEOUT_MS = 2000 };
 
 struct control {
 	struct procfs *fs;
@@ -38,6 +38,9 @@ struct control {
 	bool again;
 	uv_timer_t retry; /* its data: set when it was begun */
 	unsigned tries;
+	struct msg_proc_control_req cancel;
+	enum { CANCEL_NONE, CANCEL_UNSENT, CANCEL_SENT, CANCEL_TAKEN, CANCEL_IMPOSSIBLE } cancel_state;
+	bool has_ended; /* and is freed when the cancel is answered */
 	control_done done; /* NULL: abandoned */
 	void *ctx;
 };
@@ -156,17 +159,47 @@ static void closed(uv_handle_t *h)
 	free(h->data);
 }
 
+static void release(struct control *c)
+{
+	if (c->retry.data)
+		uv_close((uv_handle_t *)&c->retry, closed);
+	else
+		free(c);
+}
+
 static void end(struct control *c, int status, const char *reason)
 {
 	record(c, status, reason);
 	locate_forget(c->fs->locator, c->req.cpid);
 	scans_expire(c->fs->scans);
 	if (c->done)
-		c->done(c->ctx, status);
-	if (c->retry.data)
-		uv_close((uv_handle_t *)&c->retry, closed);
-	else
-		free(c);
+		c->done(c->ctx, status == -ECANCELED && c->cancel_state != CANCEL_NONE ? -EINTR : status);
+	c->has_ended = true;
+	if (c->cancel_state != CANCEL_SENT)
+		release(c);
+}
+
+static void cancel_answered(void *ctx, int status, const void *rep)
+{
+	struct control *c = ctx;
+
+	(void)rep;
+	/* ENOENT: the cancel may have overtaken the request to move. */
+	c->cancel_state = !status || status == -EALREADY ? CANCEL_TAKEN : status == -ENOENT ? CANCEL_UNSENT : CANCEL_IMPOSSIBLE;
+	if (c->has_ended)
+		release(c);
+}
+
+bool control_cancel(struct control *c)
+{
+	if (c->id != TREE_GOTO || c->cancel_state == CANCEL_IMPOSSIBLE)
+		return false;
+	if (c->node && (c->cancel_state == CANCEL_NONE || c->cancel_state == CANCEL_UNSENT)) {
+		c->cancel = (struct msg_proc_control_req){ c->req.cpid, c->req.uid, c->req.writer, "cancel", "" };
+		c->cancel_state = CANCEL_SENT;
+		remote_call(c->fs->remote, c->node, MSG_proc_control, &c->cancel, CANCEL_TIMEOUT_MS, cancel_answered, c);
+	}
+	return true;
 }
 
 static void located(void *ctx, int status, const struct ident *id);

@@ -3,6 +3,7 @@
 #ifndef CFS_PROCFS_CONTROL_H
 #define CFS_PROCFS_CONTROL_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -32,6 +33,11 @@ int control_parse_goto(const struct config *c, const char *buf, size_t len, char
  */
 void control_write(struct procfs *fs, const struct tree_node *node, uint32_t uid, uint32_t writer, const char *buf,
 		   size_t len, control_done done, void *ctx, struct control **ret_c);
+/*
+ * The writer wants to cancel. Call it repeatedly until DONE is called, with -EINTR or with the outcome of a move that was too far
+ * along. False: this is no move, or its node cannot cancel it.
+ */
+bool control_cancel(struct control *c);
 /* The writer does not wait any more: DONE is not called. What is under way goes on. */
 void control_abandon(struct control *c);
 

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <uthash.h>
@@ -369,6 +370,8 @@ void file_readlink(fuse_req_t req, fuse_ino_t ino)
 
 /* How often an interrupted writer is looked at. */
 #define SIGNALLED_MS 200u
+/* After ^C the writer waits this long for the outcome of its move. It cannot be killed meanwhile. */
+#define CANCEL_LOOKS (10000u / SIGNALLED_MS)
 
 struct written {
 	struct procfs *fs;
@@ -376,6 +379,7 @@ struct written {
 	size_t size;
 	uint32_t caller;
 	struct control *control;
+	unsigned nr_cancels;
 	uv_timer_t timer; /* runs once there was an interrupt */
 };
 
@@ -400,7 +404,7 @@ static void write_done(void *ctx, int status)
 }
 
 /* True too when the writer is gone. */
-static bool is_signalled(const struct procfs *fs, uint32_t tid)
+static bool is_signalled(const struct procfs *fs, uint32_t tid, bool *ret_has_sigint)
 {
 	struct wire_writer status;
 	char path[32];
@@ -409,6 +413,7 @@ static bool is_signalled(const struct procfs *fs, uint32_t tid)
 	wire_writer_init(&status);
 	snprintf(path, sizeof(path), "%u/status", tid);
 	yes = procdir_read(fs->proc_fd, path, 1 << 16, &status) || status_is_signalled(text_of(status.buf, status.len));
+	*ret_has_sigint = status.len && status_has_signal(text_of(status.buf, status.len), SIGINT);
 	wire_writer_release(&status);
 	return yes;
 }
@@ -420,8 +425,11 @@ static bool is_signalled(const struct procfs *fs, uint32_t tid)
 static void look_at_writer(uv_timer_t *timer)
 {
 	struct written *w = timer->data;
+	bool has_sigint;
 
-	if (!is_signalled(w->fs, w->caller))
+	if (!is_signalled(w->fs, w->caller, &has_sigint))
+		return;
+	if (has_sigint && w->nr_cancels++ < CANCEL_LOOKS && control_cancel(w->control))
 		return;
 	control_abandon(w->control);
 	write_end(w, -EINTR);

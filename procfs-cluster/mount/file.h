@@ -17,7 +17,7 @@ void file_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void file_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
 void file_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void file_readlink(fuse_req_t req, fuse_ino_t ino);
-/* Answered when what was asked for is done; a signal that ends or interrupts the writer ends the waiting. */
+/* Answered when what was asked for is done; a signal that ends or interrupts the writer ends the waiting. SIGINT cancels a move. */
 void file_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
 		struct fuse_file_info *fi);
 

@@ -148,8 +148,8 @@ static void read_answered(void *ctx, int status, const void *rep)
 	const struct msg_proc_read_rep *r = rep;
 	struct show *s = ctx;
 
-	/* Of cantmove it is cfs-migrated that may take its time. */
-	if (s->node.id != TREE_CANTMOVE)
+	/* Of these it is cfs-migrated that may take its time. */
+	if (s->node.id != TREE_CANTMOVE && s->node.id != TREE_DEPENDS && s->node.id != TREE_PROGRESS)
 		nodes_heard(s->fs->nodes, s->id.node, status);
 	if (status == -ESRCH && !s->located_again) {
 		s->located_again = true;

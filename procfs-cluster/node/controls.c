@@ -43,18 +43,40 @@ static int read_nmigs(struct local *l, const struct msg_proc_read_req *m, struct
 }
 
 /* Who may move it may know why it cannot, but of its files only who may look into it. */
-static int read_cantmove(struct local *l, const struct msg_proc_read_req *m, struct wire_writer *out)
+static int choose_by_rights(struct local *l, const struct msg_proc_read_req *m, enum controls_rest full, enum controls_rest brief)
 {
 	struct local_place place;
 	uint32_t pid;
 	int r = find_here(l, m->cpid, &place);
 
-	(void)out;
 	if (!r)
 		r = local_may_signal(l, m->cpid, m->uid, &pid);
 	if (r)
 		return r == -EPERM ? -EACCES : r;
-	return proc_may_trace(m->uid, m->gid, place.file_uid, place.file_gid) ? CONTROLS_REASONS : CONTROLS_BRIEF_REASONS;
+	return (int)(proc_may_trace(m->uid, m->gid, place.file_uid, place.file_gid) ? full : brief);
+}
+
+static int read_cantmove(struct local *l, const struct msg_proc_read_req *m, struct wire_writer *out)
+{
+	(void)out;
+	return choose_by_rights(l, m, CONTROLS_REASONS, CONTROLS_BRIEF_REASONS);
+}
+
+static int read_depends(struct local *l, const struct msg_proc_read_req *m, struct wire_writer *out)
+{
+	(void)out;
+	return choose_by_rights(l, m, CONTROLS_DEPENDS, CONTROLS_BRIEF_DEPENDS);
+}
+
+static int read_progress(struct local *l, const struct msg_proc_read_req *m, struct wire_writer *out)
+{
+	struct local_place place;
+	int r = find_here(l, m->cpid, &place);
+
+	(void)out;
+	if (r < 0)
+		return r;
+	return proc_is_hidden(place.hide, PROC_HIDE_FILES, m->uid, m->gid, place.file_uid, place.file_gid) ? -EACCES : CONTROLS_PROGRESS;
 }
 
 static int read_affinity(struct local *l, const struct msg_proc_read_req *m, struct wire_writer *out)
@@ -138,5 +160,6 @@ int controls_write(struct local *l, const struct msg_proc_control_req *m)
 	for (size_t i = 0; i < ARRAY_LEN(controls); i++)
 		if (controls[i].write && !strcmp(m->verb, controls[i].name))
 			return controls[i].write(l, m);
-	return -EOPNOTSUPP;
+	/* No file has this name: the mount sends it when the writer of goto gets SIGINT. cfs-migrated checks the right. */
+	return strcmp(m->verb, "cancel") ? -EOPNOTSUPP : CONTROLS_CANCEL;
 }

@@ -13,6 +13,10 @@ enum controls_rest {
 	CONTROLS_SAVE,		/* into that directory */
 	CONTROLS_REASONS,	/* why it cannot move */
 	CONTROLS_BRIEF_REASONS, /* the same without the files that they name */
+	CONTROLS_DEPENDS,	/* what it needs from other nodes */
+	CONTROLS_BRIEF_DEPENDS, /* only the kinds and the nodes */
+	CONTROLS_PROGRESS,	/* of its move */
+	CONTROLS_CANCEL,	/* the move that the writer has asked for */
 };
 
 /* An enum controls_rest, or -errno. A path that is no control file is read from the kernel. */

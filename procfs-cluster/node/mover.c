@@ -6,6 +6,8 @@
 #include "procfs-cluster/node/mover.h"
 
 #include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,7 +17,7 @@
 
 #define CONNECT_TIMEOUT_MS 2000u
 /* Looking for reasons stops nothing and must not keep a reader for long. */
-#define CANTMOVE_TIMEOUT_MS 10000u
+#define QUESTION_TIMEOUT_MS 10000u
 
 struct question {
 	enum msg_type type;
@@ -53,24 +55,62 @@ static void goto_done(void *ctx, int status, const void *rep)
 	answer(q, status, NULL, 0);
 }
 
-static void cantmove_done(void *ctx, int status, const void *rep)
+static void answer_lines(struct question *q, uint32_t error, struct wire_blob lines)
 {
-	const struct msg_cantmove_rep *c = rep;
+	if (error)
+		answer(q, wire_status_to_errno((uint16_t)error), NULL, 0);
+	else
+		answer(q, 0, lines.p, lines.len);
+}
+
+static void answer_progress(struct question *q, const struct msg_move_progress_rep *p)
+{
+	char text[1024];
+
+	if (!strcmp(p->phase, "none"))
+		snprintf(text, sizeof(text), "phase none\n");
+	else
+		snprintf(text, sizeof(text), "phase %s\nfrom %s\nto %s\nround %" PRIu32 "\nsent %" PRIu64 "\nleft %" PRIu64 "\n", p->phase,
+			 p->from, p->to, p->round, p->sent, p->left);
+	answer_lines(q, p->error, (struct wire_blob){ text, (uint32_t)strlen(text) });
+}
+
+static void question_done(void *ctx, int status, const void *rep)
+{
+	const struct msg_cantmove_rep *cantmove = rep;
+	const struct msg_depends_rep *depends = rep;
+	const struct msg_move_cancel_rep *cancel = rep;
 	struct question *q = ctx;
 
-	if (!status && c->error)
-		answer(q, wire_status_to_errno((uint16_t)c->error), NULL, 0);
+	if (status)
+		answer(q, status, NULL, 0);
+	else if (q->type == MSG_cantmove)
+		answer_lines(q, cantmove->error, cantmove->reasons);
+	else if (q->type == MSG_depends)
+		answer_lines(q, depends->error, depends->lines);
+	else if (q->type == MSG_move_cancel)
+		answer_lines(q, cancel->error, (struct wire_blob){ 0 });
 	else
-		answer(q, status, status ? NULL : c->reasons.p, status ? 0 : c->reasons.len);
+		answer_progress(q, rep);
 }
 
 static int ask(struct question *q, struct rpc_conn *conn)
 {
 	struct msg_goto_req go = { .cpid = q->cpid, .node = q->node, .uid = q->uid, .writer = q->writer, .save = q->save ? q->save : "" };
+	struct msg_move_cancel_req cancel = { .cpid = q->cpid, .uid = q->uid, .writer = q->writer, .own = 1 };
 
-	if (q->type == MSG_goto)
+	switch ((int)q->type) {
+	case MSG_goto:
 		return rpc_call(conn, MSG_goto, &go, 0, goto_done, q);
-	return rpc_call(conn, MSG_cantmove, &(struct msg_cantmove_req){ .cpid = q->cpid }, CANTMOVE_TIMEOUT_MS, cantmove_done, q);
+	case MSG_move_cancel:
+		return rpc_call(conn, q->type, &cancel, QUESTION_TIMEOUT_MS, question_done, q);
+	case MSG_move_progress:
+		return rpc_call(conn, q->type, &(struct msg_move_progress_req){ .cpid = q->cpid }, QUESTION_TIMEOUT_MS, question_done, q);
+	case MSG_depends:
+		return rpc_call(conn, q->type, &(struct msg_depends_req){ .cpid = q->cpid }, QUESTION_TIMEOUT_MS, question_done, q);
+	default:
+		return rpc_call(conn, q->type, &(struct msg_cantmove_req){ .cpid = q->cpid }, QUESTION_TIMEOUT_MS, question_done, q);
+	}
 }
 
 static void connected(void *ctx, int status, struct rpc_conn *conn)
@@ -133,9 +173,12 @@ void mover_goto(struct mover *m, uint32_t cpid, uint32_t uid, uint32_t writer, c
 	start(m, &q);
 }
 
-void mover_cantmove(struct mover *m, uint32_t cpid, mover_done done, void *ctx)
+void mover_read(struct mover *m, enum msg_type type, uint32_t cpid, mover_done done, void *ctx)
 {
-	struct question q = { .type = MSG_cantmove, .cpid = cpid, .done = done, .ctx = ctx };
+	start(m, &(struct question){ .type = type, .cpid = cpid, .done = done, .ctx = ctx });
+}
 
-	start(m, &q);
+void mover_cancel(struct mover *m, uint32_t cpid, uint32_t uid, uint32_t writer, mover_done done, void *ctx)
+{
+	start(m, &(struct question){ .type = MSG_move_cancel, .cpid = cpid, .uid = uid, .writer = writer, .done = done, .ctx = ctx });
 }

@@ -140,26 +140,26 @@ static void read_run(struct task *t)
 	take_result(t, controls_read(t->service->local, t->msg, &t->data));
 }
 
-static int put_first_words(struct text reasons, struct wire_writer *out)
+static int put_first_words(struct text lines, unsigned nr_words, struct wire_writer *out)
 {
 	struct text line, word;
 
-	while (text_line(&reasons, &line))
-		if (text_word(&line, &word)) {
+	while (text_line(&lines, &line))
+		for (unsigned i = 1; i <= nr_words && text_word(&line, &word); i++) {
 			text_put(out, word.p, text_len(word));
-			text_put(out, "\n", 1);
+			text_put(out, i < nr_words ? " " : "\n", 1);
 		}
 	return out->err;
 }
 
-static void cantmove_answered(void *ctx, int status, const char *text, size_t len)
+static void mover_answered(void *ctx, int status, const char *text, size_t len)
 {
 	struct msg_proc_read_rep rep = { .data = { text, (uint32_t)len } };
 	struct task *t = ctx;
 
 	t->status = status;
-	if (!status && t->rest == CONTROLS_BRIEF_REASONS) {
-		t->status = put_first_words(text_of(text, len), &t->data);
+	if (!status && (t->rest == CONTROLS_BRIEF_REASONS || t->rest == CONTROLS_BRIEF_DEPENDS)) {
+		t->status = put_first_words(text_of(text, len), t->rest == CONTROLS_BRIEF_REASONS ? 1 : 2, &t->data);
 		rep.data = writer_blob(&t->data);
 	}
 	task_reply(t, &rep);
@@ -170,10 +170,14 @@ static void read_finish(struct task *t)
 	const struct msg_proc_read_req *m = t->msg;
 	struct msg_proc_read_rep rep = { .data = writer_blob(&t->data) };
 
-	if (t->rest != CONTROLS_DONE)
-		mover_cantmove(t->service->mover, m->cpid, cantmove_answered, t);
-	else
+	if (t->rest == CONTROLS_DONE)
 		task_reply(t, &rep);
+	else if (t->rest == CONTROLS_PROGRESS)
+		mover_read(t->service->mover, MSG_move_progress, m->cpid, mover_answered, t);
+	else if (t->rest == CONTROLS_DEPENDS || t->rest == CONTROLS_BRIEF_DEPENDS)
+		mover_read(t->service->mover, MSG_depends, m->cpid, mover_answered, t);
+	else
+		mover_read(t->service->mover, MSG_cantmove, m->cpid, mover_answered, t);
 }
 
 static void handle_read(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -250,6 +254,8 @@ static void control_pass_on(struct task *t, const struct msg_proc_control_req *m
 		mover_goto(t->service->mover, m->cpid, m->uid, m->writer, m->argument, NULL, done, t);
 	else if (t->rest == CONTROLS_SAVE)
 		mover_goto(t->service->mover, m->cpid, m->uid, m->writer, "", m->argument, done, t);
+	else if (t->rest == CONTROLS_CANCEL)
+		mover_cancel(t->service->mover, m->cpid, m->uid, m->writer, done, t);
 	else
 		done(t, t->status, NULL, 0);
 }

@@ -77,9 +77,9 @@ must_fail "Permission denied" as_nobody cat "$proc/$hidden/cmdline"
 on node2 mount -o remount,hidepid=0 /proc
 
 step "moves"
-must_be "a dry run" "$(on node1 cfs migrate --dry-run "$pid" node3)" "$pid can move to node3"
+must_be "a dry run" "$(on node1 cfs migrate --dry-run "$pid" node3 | sed -n 1p)" "$pid can move to node3"
 must_be "a job that root starts under globalview" "$(on node1 globalview cfs run --node node2 hostname)" node2
-must_be "a dry run under globalview" "$(on node1 globalview cfs migrate --dry-run "$cpid" node3)" "$cpid can move to node3"
+must_be "a dry run under globalview" "$(on node1 globalview cfs migrate --dry-run "$cpid" node3 | sed -n 1p)" "$cpid can move to node3"
 must_be "where, after it" "$(on node1 cat $proc/$cpid/where)" node1
 on node1 bash -c "echo node3 >$proc/$pid/goto" || fail "goto: $(on node1 cat $proc/$cpid/cantmove)"
 for n in 1 2 3; do must_be "where, from node$n" "$(on "node$n" cat $proc/$cpid/where)" node3; done

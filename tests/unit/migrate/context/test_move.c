@@ -25,6 +25,7 @@ struct world {
 	uint32_t src_todo, tgt_todo; /* actions not yet carried out */
 	uint16_t net;
 	uint8_t src_up, tgt_up, src, tgt, src_work, tgt_work, record, orig, copy, crashes;
+	uint8_t cancelled, padding[3]; /* a user was told that the move is cancelled */
 };
 
 struct node {
@@ -197,6 +198,16 @@ static void src_receives(struct explorer *x, struct node *n)
 	}
 }
 
+/* At any moment, also while the record is written. As in progress.c, the verdict afterwards decides what the user is told. */
+static void user_cancels(struct explorer *x, struct node *n)
+{
+	struct world w = n->w;
+
+	src_event(&w, SOURCE_CANCEL);
+	w.cancelled |= w.src != n->w.src && source_verdict(w.src) == MOVE_ABORT;
+	visit(x, n, &w);
+}
+
 static void tgt_receives(struct explorer *x, struct node *n)
 {
 	static const struct {
@@ -271,6 +282,7 @@ static void expand(struct explorer *x, struct node *n)
 		visit(x, n, &w);
 	} else if (w.src_up) {
 		src_completes(x, n);
+		user_cancels(x, n);
 		if (w.src_work != WORK_THAW && w.src_work != WORK_RECORD)
 			src_receives(x, n);
 	}
@@ -333,6 +345,16 @@ static bool none_left(const struct world *w)
 	return w->orig == ORIG_DEAD && w->copy == COPY_NONE;
 }
 
+static bool was_cancelled(const struct world *w)
+{
+	return w->cancelled;
+}
+
+static bool moved_after_cancel(const struct world *w)
+{
+	return w->cancelled && (w->record || w->copy == COPY_RUNS || w->orig == ORIG_DEAD);
+}
+
 static bool proper_end(const struct world *w)
 {
 	return w->src_up && w->tgt_up && !w->src_todo && !w->tgt_todo && !w->src_work &&
@@ -392,6 +414,8 @@ Test(move, exactly_one_runs_whatever_crashes, .timeout = 240)
 	cr_assert_gt(x.tail, 10000, "the exploration is too small to mean anything: %zu", x.tail);
 	cr_expect_eq(count(&x, both_run), 0);
 	cr_expect_eq(count(&x, none_left), 0);
+	cr_expect_gt(count(&x, was_cancelled), 0);
+	cr_expect_eq(count(&x, moved_after_cancel), 0);
 	cr_expect_eq(count_hopeless(&x), 0, "a state from which no proper end can be reached");
 	for (size_t i = 0; i < x.tail; i++)
 		committed += proper_end(&x.queue[i]->w) && x.queue[i]->w.copy == COPY_RUNS;
@@ -457,6 +481,7 @@ Test(move, every_failure_before_the_decision_aborts)
 		{ SOURCE_DUMPING, SOURCE_DUMP_FAILED }, { SOURCE_DUMPING, SOURCE_PEER_LOST },
 		{ SOURCE_SENDING, SOURCE_VOTE_NO },	{ SOURCE_SENDING, SOURCE_PEER_LOST },
 		{ SOURCE_SENDING, SOURCE_DUMP_FAILED }, { SOURCE_DECIDING, SOURCE_RECORD_FAILED },
+		{ SOURCE_DUMPING, SOURCE_CANCEL },	{ SOURCE_SENDING, SOURCE_CANCEL },
 	};
 
 	for (size_t i = 0; i < sizeof(f) / sizeof(f[0]); i++) {
@@ -466,6 +491,25 @@ Test(move, every_failure_before_the_decision_aborts)
 		cr_expect_eq(source_verdict(s), MOVE_ABORT);
 		feed_source(&s, SOURCE_VOTE_YES, 0, SOURCE_ABORTING);
 		feed_source(&s, SOURCE_THAWED, ACT_REPLY, SOURCE_FAILED);
+	}
+}
+
+Test(move, a_cancel_before_the_target_has_answered_is_repeated_after_the_answer)
+{
+	enum source_state s = SOURCE_PREPARING;
+
+	feed_source(&s, SOURCE_CANCEL, ACT_TELL | ACT_REPLY, SOURCE_FAILED);
+	feed_source(&s, SOURCE_REFUSED, ACT_TELL, SOURCE_FAILED);
+}
+
+Test(move, a_cancel_after_the_vote_changes_nothing)
+{
+	static const enum source_state late[] = { SOURCE_DECIDING, SOURCE_COMMITTED, SOURCE_REPLACED, SOURCE_TOLD, SOURCE_DONE };
+
+	for (size_t i = 0; i < sizeof(late) / sizeof(late[0]); i++) {
+		enum source_state s = late[i];
+
+		feed_source(&s, SOURCE_CANCEL, 0, late[i]);
 	}
 }
 

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cli/process/move_wait.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "cli/lib/bar.h"
+#include "common/bytes.h"
+#include "common/escape.h"
+#include "migrate/deputy/order.h"
+
+static volatile sig_atomic_t was_interrupted;
+
+static void on_interrupt(int signo)
+{
+	(void)signo;
+	was_interrupted = 1;
+}
+
+void move_wait_catch_interrupt(void)
+{
+	const struct sigaction action = { .sa_handler = on_interrupt,
+					  .sa_flags = (int)SA_RESETHAND };
+	struct sigaction old;
+
+	if (!sigaction(SIGINT, NULL, &old) && old.sa_handler != SIG_IGN)
+		sigaction(SIGINT, &action, NULL);
+}
+
+bool move_wait_was_interrupted(void)
+{
+	return was_interrupted;
+}
+
+void move_wait_exit_interrupted(void)
+{
+	fflush(stdout);
+	raise(SIGINT);
+	exit(128 + SIGINT);
+}
+
+static void show_progress(const struct move_wait *w, const struct goto_news *news)
+{
+	static const struct {
+		const char *phase, *note;
+	} notes[] = {
+		{ "check", "checking" },  { "copy", "paused" },	  { "restore", "restoring" },
+		{ "commit", "resuming" }, { "abort", "undoing" }, { "fetch", "fetching" },
+	};
+	char note[32] = "";
+
+	if (!strcmp(news->phase, "none") || !w->title || was_interrupted)
+		return;
+	if (!strcmp(news->phase, "precopy"))
+		snprintf(note, sizeof(note), "round %u", news->round);
+	for (size_t i = 0; i < ARRAY_LEN(notes); i++)
+		if (!strcmp(news->phase, notes[i].phase))
+			snprintf(note, sizeof(note), "%s", notes[i].note);
+	bar_show(w->title, news->sent, news->left, note);
+}
+
+static void add_dependency(struct move_wait *w, char *line)
+{
+	const char *kind = strsep(&line, " "), *node = strsep(&line, " ");
+
+	json_array_append_new(w->depends,
+			      json_pack("{ss ss ss}", "kind", kind, "node", node ? node : "",
+					"detail", ESCAPED_PATH(line ? line : "")));
+}
+
+static void take_news(struct move_wait *w, struct goto_news *news)
+{
+	switch (news->kind) {
+	case GOTO_NEWS_PROGRESS:
+		show_progress(w, news);
+		break;
+	case GOTO_NEWS_DEPENDENCY:
+		add_dependency(w, news->line);
+		break;
+	case GOTO_NEWS_NO_DEPENDS:
+		w->lacks_depends = true;
+		break;
+	case GOTO_NEWS_NO_CANCEL:
+		print_error("cfs migrate: the move continues: a node runs an older version of CFS, "
+			    "which cannot cancel it\n");
+		move_wait_exit_interrupted();
+	default:
+		break;
+	}
+}
+
+static void request(int sock, enum goto_request what)
+{
+	send(sock, &(uint8_t){ (uint8_t)what }, 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+/* False: the next packet is the answer, or there is none. */
+static bool read_news(struct move_wait *w, int sock)
+{
+	struct goto_news news;
+	ssize_t size = recv(sock, &news, sizeof(news), MSG_PEEK | MSG_TRUNC);
+
+	/* The deputy has ended without reading a request, and its answer is still there. */
+	if (size < 0 && errno == ECONNRESET)
+		return true;
+	if (size != sizeof(news))
+		return false;
+	if (recv(sock, &news, sizeof(news), 0) == sizeof(news))
+		take_news(w, &news);
+	return true;
+}
+
+void move_wait(void *ctx, int sock)
+{
+	struct pollfd from_deputy = { .fd = sock, .events = POLLIN };
+	struct move_wait *w = ctx;
+	bool has_cancelled = false;
+	int nr_ready;
+
+	do {
+		if (was_interrupted && !has_cancelled) {
+			bar_clear();
+			request(sock, GOTO_REQUEST_CANCEL);
+			has_cancelled = true;
+		}
+		nr_ready = poll(&from_deputy, 1, BAR_INTERVAL_MS);
+		if (!nr_ready && w->title && bar_is_wanted())
+			request(sock, GOTO_REQUEST_PROGRESS);
+	} while (nr_ready <= 0 || read_news(w, sock));
+	bar_clear();
+}

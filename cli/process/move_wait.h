@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What cfs migrate does while it waits for a move: the progress bar, ^C, and a dry run's lines. */
+#ifndef CFS_CLI_MOVE_WAIT_H
+#define CFS_CLI_MOVE_WAIT_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+struct move_wait {
+	const char *title; /* of the bar; NULL: there is none */
+	json_t *depends; /* an array, to which objects with kind, node and detail are added */
+	bool lacks_depends; /* a node is too old to list them */
+};
+
+/* From here on ^C cancels the move that is waited for, and a second ^C ends the program. */
+void move_wait_catch_interrupt(void);
+bool move_wait_was_interrupted(void);
+/* Ends the program by SIGINT, so that a calling shell stops too. */
+void move_wait_exit_interrupted(void) __attribute__((noreturn));
+/* For order_conf.wait; CTX is a struct move_wait. */
+void move_wait(void *ctx, int sock);
+
+#endif

@@ -1,0 +1,127 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/route.h"
+
+#include <errno.h>
+#include <stdalign.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cluster/local/process.h"
+#include "migrate/guest/guest.h"
+#include "migrate/process/tree.h"
+#include "wire/errors.h"
+
+#define HOPS_MAX 3
+/* As long as the connection lives: a move of much memory takes its time. */
+#define FORWARD_TIMEOUT_MS 0
+
+int route_locate(struct service *svc, uint32_t *cpid, struct location *ret)
+{
+	struct guest *guest = NULL;
+	struct process_place at;
+	struct tree_proc proc;
+
+	if (!cpid_is_cluster(svc->conf.pid_bits, *cpid))
+		*cpid = cpid_make(svc->conf.pid_bits, svc->conf.node_id, *cpid);
+	jobs_refresh(svc->registry);
+	at = process_find(svc->registry, svc->conf.pid_bits, svc->conf.node_id, *cpid,
+			  (uint32_t)guest_find_cpid(svc, *cpid, &guest));
+	if (at.node == svc->conf.node_id && !guest) {
+		if (!at.pid || tree_proc_read((pid_t)at.pid, &proc))
+			return -ESRCH;
+		/* ps(1) of this node shows the processes of jobs by such pids, so users name them
+		 * that way. */
+		guest = guest_by_pidns(svc, tree_namespace((pid_t)at.pid, "pid"));
+	}
+	*ret = (struct location){ (pid_t)at.pid, guest, at.node };
+	return 0;
+}
+
+uint32_t route_cpid(struct service *svc, const struct location *p)
+{
+	struct tree_proc proc;
+
+	if (p->guest && tree_proc_read(p->pid, &proc) == 0)
+		return job_cpid(&p->guest->job, svc->conf.pid_bits, svc->conf.node_id,
+				(uint32_t)proc.nspid, (uint32_t)p->pid);
+	return cpid_make(svc->conf.pid_bits, svc->conf.node_id, (uint32_t)p->pid);
+}
+
+void route_reply(struct rpc_req *rq, enum msg_type type, int error, const char *reason)
+{
+	const uint32_t status = wire_status_from_errno(error);
+	const struct wire_blob lines = { reason, (uint32_t)strlen(reason) };
+	const struct msg_move_progress_rep progress = {
+		.error = status, .phase = "", .from = "", .to = ""
+	};
+
+	switch ((int)type) {
+	case MSG_goto:
+		rpc_reply(rq, 0, &(struct msg_goto_rep){ status, reason });
+		break;
+	case MSG_goto_flags:
+		rpc_reply(rq, 0, &(struct msg_goto_flags_rep){ .error = status, .reason = reason });
+		break;
+	case MSG_move_cancel:
+		rpc_reply(rq, 0, &(struct msg_move_cancel_rep){ status, reason });
+		break;
+	case MSG_move_progress:
+		rpc_reply(rq, 0, &progress);
+		break;
+	case MSG_cantmove:
+		rpc_reply(rq, 0, &(struct msg_cantmove_rep){ status, lines });
+		break;
+	case MSG_depends:
+		rpc_reply(rq, 0, &(struct msg_depends_rep){ .error = status });
+		break;
+	default:
+		rpc_reply(rq, 0, &(struct msg_where_rep){ .error = status });
+	}
+}
+
+struct forward {
+	struct rpc_req *rq;
+	enum msg_type type;
+	alignas(max_align_t) char req[];
+};
+
+static void forwarded(void *ctx, int status, const void *rep)
+{
+	struct forward *f = ctx;
+
+	if (status == -ENXIO)
+		route_reply(f->rq, f->type, -ESRCH,
+			    "there is no such process: its pid belongs to no node of the cluster");
+	else if (status)
+		route_reply(f->rq, f->type, status,
+			    "the node of the process cannot be reached: see cfs status");
+	else
+		rpc_reply(f->rq, 0, rep);
+	free(f);
+}
+
+static void forward_ready(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct forward *f = ctx;
+
+	if (!status)
+		status = rpc_call(conn, f->type, f->req, FORWARD_TIMEOUT_MS, forwarded, f);
+	if (status)
+		forwarded(f, status, NULL);
+}
+
+void route_forward(struct service *svc, uint32_t node, struct rpc_req *rq, enum msg_type type,
+		   const void *req, size_t size, unsigned hops)
+{
+	struct forward *f = hops < HOPS_MAX ? calloc(1, sizeof(*f) + size) : NULL;
+
+	if (!f) {
+		route_reply(rq, type, hops < HOPS_MAX ? -ENOMEM : -ELOOP,
+			    "cannot find the node on which the process runs");
+		return;
+	}
+	f->rq = rq;
+	f->type = type;
+	memcpy(f->req, req, size);
+	service_connect(svc, node, forward_ready, f);
+}

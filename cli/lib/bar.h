@@ -10,7 +10,7 @@ enum { BAR_LINE_MAX = 256, BAR_INTERVAL_MS = 200 };
 
 /* False if standard error is no terminal or a dumb one, or if the command is in the background. */
 bool bar_is_wanted(void);
-/* "TITLE [###   ] 50% 1.0 GiB left, NOTE", in fewer than COLUMNS characters. Pure. */
+/* "TITLE [###   ] 50% 1 GiB left, NOTE", in fewer than COLUMNS characters. Pure. */
 void bar_format(const char *title, uint64_t done, uint64_t left, const char *note, unsigned columns,
 		char ret_line[BAR_LINE_MAX]);
 /* Draws or redraws the bar, if one is wanted. DONE and LEFT are bytes. */

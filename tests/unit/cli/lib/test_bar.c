@@ -9,7 +9,7 @@ Test(bar, shows_the_share_and_the_rest)
 	char line[BAR_LINE_MAX];
 
 	bar_format("7 to node2", 1u << 30, 3u << 30, "round 1", 80, line);
-	cr_expect_str_eq(line, "7 to node2 [#####               ]  25% 3.0 GiB left, round 1");
+	cr_expect_str_eq(line, "7 to node2 [#####               ]  25% 3 GiB left, round 1");
 	bar_format("node2", 0, 0, "", 80, line);
 	cr_expect_str_eq(line, "node2 [                    ]   0% 0 B left");
 	bar_format("node2", UINT64_MAX, UINT64_MAX, "", 80, line);

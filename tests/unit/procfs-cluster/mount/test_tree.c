@@ -80,8 +80,16 @@ Test(tree, listing_has_every_fixed_name_once)
 		goto_seen |= !strcmp(e->name, "goto");
 	}
 	cr_assert(goto_seen);
-	cr_assert_eq(n, (size_t)PROC_FILE_NR + 10);
+	cr_assert_eq(n, (size_t)PROC_FILE_NR + 12);
 	cr_assert_null(tree_child_at(TREE_P_fd, 0));
+}
+
+/* A mount keeps its inode numbers when its daemon is replaced by a newer one. */
+Test(tree, added_control_files_come_after_the_released_rows)
+{
+	cr_assert_eq(TREE_CLUSTER_PID_BITS, TREE_NMIGS + 1);
+	cr_assert_gt(TREE_PROGRESS, TREE_CLUSTER_ERRORS);
+	cr_assert(tree_is_control(TREE_DEPENDS));
 }
 
 Test(tree, what_belongs_to_processes)

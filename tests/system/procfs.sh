@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # /cluster/proc with stock programs, without a cluster: tests/lib/procfs_mount, three process services in one process
-# that all read this machine's /proc, and a fourth node that never answers.
+# that all read the same /proc, and a fourth node that never answers.
 . "$(dirname "$0")/../lib/functions.sh"
 
 requires_root
@@ -10,15 +10,20 @@ requires_root
 requires_program ps
 requires_program top
 requires_program /usr/bin/python3
-unshare --mount true 2>/dev/null || skip "needs mount namespaces"
+unshare --pid --fork --mount-proc true 2>/dev/null || skip "needs pid and mount namespaces"
+# The programs read every process three times, so the machine's other processes must stay out.
+# Process 1 cannot be the test itself: it would ignore the signals that end the test.
+if [[ -z ${CFS_OWN_PIDS:-} ]]; then
+	CFS_OWN_PIDS=1 exec unshare --pid --fork --kill-child --mount-proc bash -c 'bash "$0"; exit' "$0"
+fi
 build=${CFS_BUILDDIR:-$CFS_SRCDIR/build}
 PATH=$build/procfs-cluster:$PATH
 
 dir=$(mktemp -d /tmp/cfs-procfs-XXXXXX)
 proc=$dir/mnt/proc
 node=4194304
-naps=9000.$$ # seconds: tells this run's sleepers from those of another
-procs=200 # and those of the machine: some 300 on each node
+naps=9000 # seconds
+procs=200
 sleepers=()
 cleanup()
 {

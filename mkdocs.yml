@@ -46,6 +46,7 @@ nav:
       - Quota: design/quota.md
       - Migration: design/migration.md
       - Progress of a move: design/progress.md
+      - Libraries that travel: design/libraries.md
       - Process list: design/procfs.md
       - Wire protocol: design/wire.md
       - Disk format: design/disk.md

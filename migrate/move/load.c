@@ -26,6 +26,7 @@
 #include "migrate/dump/images.h"
 #include "migrate/context/context.h"
 #include "migrate/context/quorum.h"
+#include "migrate/move/file_offer.h"
 #include "migrate/move/load.h"
 #include "migrate/process/rights.h"
 #include "migrate/dump/saved.h"
@@ -51,6 +52,8 @@ struct load {
 	char job[JOB_ID_MAX], images_path[256];
 	bool decided;
 	struct messages begin, files, restore;
+	struct messages offers; /* none if an older version saved it */
+	bool is_offer_required; /* of the file at hand */
 	char *cpu_history; /* NULL: an older version saved it */
 	struct wire_reader at; /* in files */
 	/* the question that is under way */
@@ -79,6 +82,7 @@ static void load_free(struct load *l)
 	images_remove(l->images_path);
 	free(l->begin.buf);
 	free(l->files.buf);
+	free(l->offers.buf);
 	free(l->restore.buf);
 	free(l->cpu_history);
 	free(l->piece);
@@ -235,6 +239,13 @@ static int make_home(const struct load *l)
 	return r ? r : private_base_write(images, &base.origin, base.files);
 }
 
+static int take_offers(void *ctx, const char *name)
+{
+	struct load *l = ctx;
+
+	return strcmp(name, SAVED_OFFERS) ? 0 : saved_read(&l->saved, name, &l->offers.buf, &l->offers.len);
+}
+
 static int read_all(struct load *l, struct saved *s)
 {
 	void *ctx[] = { l, s };
@@ -246,6 +257,8 @@ static int read_all(struct load *l, struct saved *s)
 		r = saved_read(s, "files", &l->files.buf, &l->files.len);
 	if (!r)
 		r = saved_read(s, "restore", &l->restore.buf, &l->restore.len);
+	if (!r)
+		r = saved_each(s, take_offers, l);
 	if (!r)
 		r = saved_each(s, take_image, ctx);
 	return r ? r : make_home(l);
@@ -374,14 +387,58 @@ static void were_put_back(uv_work_t *w, int status)
 		ask_restore(l);
 }
 
+static void ask_next(struct load *l);
+
+/* [worker] */
+static int open_offered(void *ctx, uint32_t nr)
+{
+	const struct load *l = ctx;
+
+	return file_offer_extract(&l->saved, nr, l->images_path);
+}
+
+static void offered(void *ctx, int status, const char *refusal)
+{
+	struct load *l = ctx;
+	char older[REASON_MAX];
+
+	if (status == -ENOSYS && !l->is_offer_required) {
+		ask(l, MSG_move_file);
+		return;
+	}
+	if (status == -ENOSYS) {
+		file_offer_refuse_older(l->msg.file.path, older);
+		refusal = older;
+	}
+	if (status || refusal)
+		refuse(l, refusal ? -EOPNOTSUPP : status, "%s: %.900s", service_node_name(l->svc, l->target), refusal ? refusal : wire_error_text(status));
+	if (l->error)
+		decide(l, false);
+	else
+		ask_next(l);
+}
+
+static void ask_for_file(struct load *l)
+{
+	struct file_offer offer = { .svc = l->svc, .node = l->target, .open = open_offered, .error = &l->error, .done = offered, .ctx = l };
+
+	l->msg.file.move = l->move;
+	if (!file_offer_find(l->offers.buf, l->offers.len, l->msg.file.nr, &offer.req)) {
+		ask(l, MSG_move_file);
+		return;
+	}
+	offer.req.move = l->move;
+	l->is_offer_required = offer.req.how & OFFER_EXTERNAL;
+	file_offer_send(&offer);
+}
+
 static void ask_next(struct load *l)
 {
 	size_t len;
 	int r = saved_next_message(&l->at, MSG_move_file, &l->msg.file);
 
 	if (r > 0) {
-		l->msg.file.move = l->move;
-		ask(l, MSG_move_file);
+		ask_for_file(l);
 		return;
 	}
 	l->msg.chunk = (struct msg_move_chunk_req){ .move = l->move };

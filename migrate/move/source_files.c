@@ -5,9 +5,12 @@
  *
  * A regular file is read under a lease that is kept until the second look: so what was compared is what the process had
  * when it was stopped. What happens to the file here afterwards does not matter to the copy.
+ *
+ * A file that can travel as a copy (replaced.h) is offered instead, and sent under the same lease.
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,8 +18,13 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/log.h"
+#include "migrate/move/file_copy.h"
+#include "migrate/move/file_offer.h"
 #include "migrate/plan/digest.h"
 #include "migrate/plan/files.h"
+#include "migrate/plan/nscd.h"
+#include "migrate/plan/replaced.h"
 #include "migrate/process/rights.h"
 #include "migrate/dump/saved.h"
 #include "migrate/move/source_internal.h"
@@ -24,6 +32,8 @@
 
 #define ANSWER_TIMEOUT_MS 30000
 #define STOPPED_MAX (32u << 20) /* bytes read of one file while the process stands still */
+#define KEY_SIZE 48
+#define CACHES_MAX 8
 
 /* One thing outside of the cluster's filesystem, as one user has it. */
 struct file {
@@ -33,6 +43,11 @@ struct file {
 	uint64_t dev, ino, size;
 	struct digest digest; /* of a regular file */
 	int fd;		      /* has the lease; -1 */
+	char *name; /* PATH without " (deleted)" */
+	bool may_be_copied;
+	uint8_t how; /* enum offer_how */
+	char key[KEY_SIZE]; /* of OFFER_EXTERNAL; else "" */
+	uint8_t head[NSCD_HEAD_LEN]; /* of OFFER_STAND_IN */
 };
 
 struct source_files {
@@ -44,6 +59,8 @@ struct source_files {
 	size_t nr_rights;
 	struct wire_writer uses;
 	struct reasons reasons;
+	char caches[CACHES_MAX][KEY_SIZE]; /* the keys of nscd's, which a process may map at any time */
+	size_t nr_caches;
 	bool stopped; /* the process stands still */
 	/* the process that is being looked at */
 	const struct rights *now;
@@ -51,7 +68,6 @@ struct source_files {
 	/* the loop's */
 	uv_work_t work;
 	size_t answers; /* still to come */
-	unsigned nr_refused;
 	void (*done)(struct source *s);
 };
 
@@ -65,6 +81,7 @@ void source_files_release(struct source *s)
 		if (f->v[i].fd >= 0)
 			close(f->v[i].fd);
 		free(f->v[i].path);
+		free(f->v[i].name);
 	}
 	for (size_t i = 0; i < f->nr_rights; i++)
 		free(f->rights[i]);
@@ -103,12 +120,43 @@ static void refuse(struct source_files *f, const struct held *h, const char *rea
 	reasons_add(&f->reasons, "%s %s of %d %s: %s", reason, what_is(h), h->pid, h->link, why);
 }
 
-static struct file *find_file(struct source_files *f, const struct held *h)
+/* The name by which CRIU knows an external file. False: there is no such file. */
+static bool key_of(const char *path, char ret_key[KEY_SIZE])
+{
+	struct statx st;
+
+	if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_MNT_ID, &st))
+		return false;
+	snprintf(ret_key, KEY_SIZE, "file[%" PRIx64 ":%" PRIx64 "]", (uint64_t)st.stx_mnt_id, (uint64_t)st.stx_ino);
+	return true;
+}
+
+static void note_cache(void *ctx, const char *path)
+{
+	struct source_files *f = ctx;
+
+	if (f->nr_caches < CACHES_MAX && key_of(path, f->caches[f->nr_caches]))
+		f->nr_caches++;
+}
+
+/* Has CRIU been told that it is external? */
+static bool is_known_key(const struct source_files *f, const char *key)
+{
+	for (size_t i = 0; i < f->nr_caches; i++)
+		if (!strcmp(f->caches[i], key))
+			return true;
+	for (size_t i = 0; i < f->nr; i++)
+		if (!strcmp(f->v[i].key, key))
+			return true;
+	return false;
+}
+
+static struct file *find_file(struct source_files *f, const struct held *h, const char *key)
 {
 	for (size_t i = 0; i < f->nr; i++) {
 		struct file *v = &f->v[i];
 
-		if (v->ino == h->ino && v->dev == h->dev && v->rights == f->now && !strcmp(v->path, h->link) &&
+		if (v->ino == h->ino && v->dev == h->dev && v->rights == f->now && !strcmp(v->path, h->link) && !strcmp(v->key, key) &&
 		    (!S_ISDIR(h->mode) || (v->flags & O_PATH) == (h->flags & O_PATH)))
 			return v;
 	}
@@ -137,13 +185,46 @@ static int read_content(struct source_files *f, const struct held *h, struct fil
 	return r;
 }
 
-static int add_file(struct source_files *f, const struct held *h)
+/* As read_content(). */
+static int read_cache(struct source_files *f, const struct held *h, struct file *v)
+{
+	_cleanup_close_ int fd = -1;
+	char path[128];
+
+	held_path(h, path, sizeof(path));
+	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	if (fd < 0 && errno == ENOENT && !f->stopped)
+		return -ENOENT;
+	if (fd < 0 || pread(fd, v->head, sizeof(v->head), 0) != sizeof(v->head) || !nscd_abandon(v->head)) {
+		refuse(f, h, "local-file", "this cache of nscd has an unknown format: set `shared` to `no` in nscd.conf, and restart the program");
+		return -EPROTO;
+	}
+	v->how |= OFFER_STAND_IN;
+	v->size = NSCD_STAND_IN_SIZE;
+	return 0;
+}
+
+static void note_use(struct file *v, const struct held *h)
+{
+	v->may_be_copied |= v->key[0] || replaced_may_be_copied(h);
+	if (h->kind == HELD_EXE)
+		v->how |= OFFER_PROGRAM;
+}
+
+static int add_file(struct source_files *f, const struct held *h, const char *key)
 {
 	struct file v = {
 		.rights = f->now, .flags = (uint32_t)h->flags, .mode = h->mode, .uid = h->uid, .gid = h->gid,
 		.dev = h->dev, .ino = h->ino, .size = h->size, .fd = -1,
 	};
 
+	if (*key && f->stopped && !is_known_key(f, key)) {
+		refuse(f, h, "busy-file", "it was replaced or opened during the move: try again");
+		return 0;
+	}
+	snprintf(v.key, sizeof(v.key), "%s", key);
+	v.how = *key ? OFFER_EXTERNAL : 0;
+	note_use(&v, h);
 	if (f->nr == f->cap) {
 		size_t cap = f->cap ? 2 * f->cap : 32;
 		struct file *bigger = realloc(f->v, cap * sizeof(*bigger));
@@ -153,30 +234,34 @@ static int add_file(struct source_files *f, const struct held *h)
 		f->v = bigger;
 		f->cap = cap;
 	}
-	if (S_ISREG(h->mode) && read_content(f, h, &v)) {
+	if (S_ISREG(h->mode) && (nscd_is_cache(h) ? read_cache(f, h, &v) : read_content(f, h, &v))) {
 		if (v.fd >= 0)
 			close(v.fd);
 		return 0;
 	}
 	v.path = strdup(h->link);
-	f->v[f->nr] = v;
-	if (!v.path)
-		return -ENOMEM;
-	f->nr++;
-	return 0;
+	v.name = strndup(h->link, *key ? replaced_name_len(h->link) : strlen(h->link));
+	f->v[f->nr++] = v;
+	return v.path && v.name ? 0 : -ENOMEM;
 }
 
 /* The number it was compared under. It may be refused instead: then there is a reason. */
 static int compared(struct source_files *f, const struct held *h, uint64_t *ret_nr)
 {
-	struct file *v = find_file(f, h);
+	char key[KEY_SIZE] = "", path[128];
+	struct file *v;
 	int r;
 
+	held_path(h, path, sizeof(path));
+	if ((replaced_is_unlinked(h) || nscd_is_cache(h)) && !key_of(path, key))
+		return f->stopped ? -errno : 0;
+	v = find_file(f, h, key);
 	if (!v) {
-		r = add_file(f, h);
+		r = add_file(f, h, key);
 		*ret_nr = f->nr - 1;
 		return r;
 	}
+	note_use(v, h);
 	if (v->fd >= 0 && !digest_is_kept(v->fd, &v->digest))
 		refuse(f, h, "busy-file", "a process is writing to it: try again");
 	*ret_nr = (uint64_t)(v - f->v);
@@ -279,27 +364,53 @@ void source_files_look_again(struct source *s)
 		reasons_add(&s->reasons, "unknown: the files of the process cannot be read: %s", strerror(-r));
 	else if (f->reasons.text)
 		reasons_add(&s->reasons, "%.*s", (int)strcspn(f->reasons.text, "\n"), f->reasons.text);
+	for (size_t i = 0; i < f->nr; i++) {
+		struct file *v = &f->v[i];
+
+		if (v->fd < 0)
+			continue;
+		/* A checkpoint reads it later, and one that is new may have to be sent. */
+		if (v->may_be_copied && s->save)
+			fcntl(v->fd, F_SETLEASE, F_UNLCK);
+		else if (!v->may_be_copied || i < f->nr_asked)
+			close(TAKE_FD(v->fd));
+	}
+}
+
+int source_files_dump_options(struct source *s, struct criu_options *o)
+{
+	const struct source_files *f = s->files;
+
+	for (size_t i = 0; i < f->nr_caches; i++)
+		criu_options_external(o, f->caches[i]);
 	for (size_t i = 0; i < f->nr; i++)
-		if (f->v[i].fd >= 0)
-			close(TAKE_FD(f->v[i].fd));
+		if (f->v[i].key[0])
+			criu_options_external(o, f->v[i].key);
+	return 0;
 }
 
 /* ---- asking the target ---- */
 
-static void answered(void *ctx, int status, const void *msg)
+static void got_answer(void *ctx, int status, const char *refusal)
 {
-	const struct msg_move_file_rep *rep = msg;
 	struct source *s = ctx;
 	struct source_files *f = s->files;
 	const char *node = service_node_name(s->svc, s->p.target);
 
 	if (status)
 		source_fail(s, -EHOSTUNREACH, "%s cannot be reached: %s", node, wire_error_text(status));
-	else if (rep->error && f->nr_refused++ == 0)
-		source_fail(s, -EOPNOTSUPP, "%s: %s", node, rep->reason);
+	else if (refusal)
+		source_fail(s, -EOPNOTSUPP, "%s: %s", node, refusal);
 	if (--f->answers == 0)
 		f->done(s);
 	source_unpend(s);
+}
+
+static void answered(void *ctx, int status, const void *msg)
+{
+	const struct msg_move_file_rep *rep = msg;
+
+	got_answer(ctx, status, !status && rep->error ? rep->reason : NULL);
 }
 
 static struct msg_move_file_req request_of(const struct source *s, size_t nr)
@@ -320,6 +431,28 @@ static struct msg_move_file_req request_of(const struct source *s, size_t nr)
 	};
 }
 
+static struct msg_move_file_offer_req offer_of(const struct source *s, size_t nr)
+{
+	const struct file *v = &s->files->v[nr];
+	struct msg_move_file_req file = request_of(s, nr);
+
+	return (struct msg_move_file_offer_req){
+		.move = file.move,
+		.nr = file.nr,
+		.path = v->name,
+		.flags = file.flags,
+		.mode = file.mode,
+		.owner = file.owner,
+		.size = file.size,
+		.digest = file.digest,
+		.user = file.user,
+		.groups = file.groups,
+		.key = v->key[0] ? v->key : v->path,
+		.how = v->how,
+		.head = { v->head, v->how & OFFER_STAND_IN ? NSCD_HEAD_LEN : 0 },
+	};
+}
+
 int source_files_write(const struct source *s, struct wire_writer *w)
 {
 	int r = 0;
@@ -333,10 +466,33 @@ int source_files_write(const struct source *s, struct wire_writer *w)
 	return r;
 }
 
+/* [worker] */
+static int open_offered(void *ctx, uint32_t nr)
+{
+	const struct source *s = ctx;
+	int fd = fcntl(s->files->v[nr].fd, F_DUPFD_CLOEXEC, 0);
+
+	return fd < 0 ? -errno : fd;
+}
+
 static int ask(struct source *s, struct rpc_conn *conn, size_t nr)
 {
 	struct msg_move_file_req req = request_of(s, nr);
+	const struct file *v = &s->files->v[nr];
+	char refusal[REASON_MAX];
 
+	if (v->may_be_copied && transfer_is_at_target(s, TRANSFER_file_copy)) {
+		file_offer_send(&(struct file_offer){
+			.svc = s->svc, .node = s->p.target, .req = offer_of(s, nr), .open = s->p.dry ? NULL : open_offered,
+			.error = &s->error, .done = got_answer, .ctx = s,
+		});
+		return 0;
+	}
+	if (v->key[0]) {
+		file_offer_refuse_older(v->name, refusal);
+		got_answer(s, 0, refusal);
+		return 0;
+	}
 	return rpc_call(conn, MSG_move_file, &req, ANSWER_TIMEOUT_MS, answered, s);
 }
 
@@ -374,6 +530,73 @@ void source_files_ask(struct source *s, void (*done)(struct source *s))
 	service_connect(s->svc, s->p.target, ask_ready, s);
 }
 
+/* ---- [worker] a checkpoint's copies ---- */
+
+static int open_to_read(void *ctx)
+{
+	char path[32];
+	int fd;
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", *(const int *)ctx);
+	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	return fd < 0 ? -errno : fd;
+}
+
+/* The owner of the checkpoint can read the copy, so the file is opened with that user's rights. */
+static int open_unchanged(const struct source_files *f, struct file *v, const struct rights *owner)
+{
+	_cleanup_close_ int fd = owner->uid ? rights_use(owner, open_to_read, &v->fd) : open_to_read(&v->fd);
+	struct digest now;
+	int r = fd < 0 ? fd : digest_get(f->digests, fd, DIGEST_MAX, &now);
+
+	if (r)
+		return r;
+	return memcmp(now.sha256, v->digest.sha256, DIGEST_LEN) ? -ETXTBSY : TAKE_FD(fd);
+}
+
+/* A file that cannot be copied is left out if it has a name: a restart may still find it. */
+static int save_file(struct source *s, size_t nr, struct saved *saved, uint64_t *room, struct wire_writer *offers)
+{
+	struct msg_move_file_offer_req offer = offer_of(s, nr);
+	struct file *v = &s->files->v[nr];
+	_cleanup_close_ int fd = -1;
+	int r = 0;
+
+	offer.how |= OFFER_SAVED;
+	if (!(v->how & OFFER_STAND_IN)) {
+		fd = v->size > *room ? -EFBIG : open_unchanged(s->files, v, &saved->owner);
+		if (fd < 0) {
+			log_warn("migrate", "checkpoint %s has no copy of %s: %s", s->p.save, v->path, strerror(-fd));
+			return v->key[0] ? fd : 0;
+		}
+		*room -= v->size;
+		r = file_offer_save(saved, offer.nr, fd);
+	}
+	return r ? r : saved_put_message(offers, MSG_move_file_offer, &offer);
+}
+
+int source_files_save(struct source *s, struct saved *saved)
+{
+	const struct source_files *f = s->files;
+	uint64_t room = REPLACED_MAX;
+	struct wire_writer offers;
+	int r = 0;
+
+	wire_writer_init(&offers);
+	offers.level = s->svc->config->level;
+	/* Those that exist nowhere else get their room first. */
+	for (size_t i = 0; i < f->nr && !r; i++)
+		if (f->v[i].key[0])
+			r = save_file(s, i, saved, &room, &offers);
+	for (size_t i = 0; i < f->nr && !r; i++)
+		if (!f->v[i].key[0] && f->v[i].may_be_copied)
+			r = save_file(s, i, saved, &room, &offers);
+	if (!r)
+		r = saved_add(saved, SAVED_OFFERS, offers.buf, offers.len);
+	wire_writer_release(&offers);
+	return r;
+}
+
 /* ---- before the stop ---- */
 
 static void look_first(uv_work_t *work)
@@ -382,6 +605,8 @@ static void look_first(uv_work_t *work)
 	struct source_files *f = s->files;
 	int r;
 
+	if (s->save || transfer_is_at_target(s, TRANSFER_file_copy))
+		nscd_each_path(note_cache, f);
 	r = look(s);
 	if (r)
 		reasons_add(&f->reasons, "unknown: the files of the process cannot be read: %s", strerror(-r));

@@ -22,6 +22,7 @@
 #include "migrate/plan/files.h"
 #include "migrate/process/rights.h"
 #include "migrate/dump/saved.h"
+#include "migrate/move/file_copy.h"
 #include "migrate/move/source_internal.h"
 #include "wire/errors.h"
 
@@ -391,6 +392,8 @@ static void write_rest(uv_work_t *w)
 		r = list_copies(sv);
 	if (!r)
 		r = add_images(sv);
+	if (!r)
+		r = source_files_save(s, &sv->saved);
 	snprintf(head, sizeof(head), "pid %u\nsaved %lld\nuser %u\n", s->p.cpid, (long long)time(NULL), s->p.uid);
 	snprintf(tls, sizeof(tls), "%s/tls", s->svc->conf.state_dir);
 	if (!r)

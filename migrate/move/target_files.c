@@ -16,8 +16,11 @@
 
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "migrate/move/file_copy.h"
+#include "migrate/move/file_offer.h"
 #include "migrate/plan/digest.h"
 #include "migrate/plan/files.h"
+#include "migrate/plan/replaced.h"
 #include "migrate/process/rights.h"
 #include "migrate/process/tree.h"
 #include "migrate/move/target_internal.h"
@@ -92,6 +95,9 @@ struct question {
 	struct target *t;
 	struct rpc_req *rq;
 	const struct msg_move_file_req *req; /* lives until the answer */
+	const struct msg_move_file_offer_req *offer; /* the same; NULL: no copy can be had */
+	struct msg_move_file_req offered; /* REQ of an offer */
+	bool needs_copy;
 	pid_t job;
 	struct found found;
 	int error;
@@ -177,6 +183,49 @@ static void look_for(struct question *q, int root)
 	q->found.ino = st.st_ino;
 }
 
+static bool has_directory_of(int root, const char *path)
+{
+	const char *slash = strrchr(path, '/');
+	_cleanup_free_ char *dir = slash ? strndup(path, (size_t)(slash - path) + 1) : NULL;
+	_cleanup_close_ int at = dir ? rights_find(NULL, root, dir, 0) : -1;
+
+	return at >= 0;
+}
+
+/*
+ * An upgrade may have removed a library's name. But without the program or the library's directory the node lacks the package, and the
+ * process would miss the rest of it later.
+ */
+static bool is_other_version(const struct question *q, int root)
+{
+	if (q->error != -ENOENT)
+		return q->error == -ESTALE;
+	return q->offer->how & OFFER_SAVED || (!(q->offer->how & OFFER_PROGRAM) && has_directory_of(root, q->req->path));
+}
+
+/* A file that was unlinked on the source is often still installed here. */
+static bool is_still_installed(struct question *q, int root)
+{
+	struct stat st;
+
+	if (q->offer->how & OFFER_STAND_IN || !replaced_is_installed(q->req->path))
+		return false;
+	look_for(q, root);
+	return !q->error && !fstat(q->found.fd, &st) && has_same_owner(q->req, &st);
+}
+
+static void look_for_offered(struct question *q, int root)
+{
+	if (q->offer->how & OFFER_EXTERNAL) {
+		q->needs_copy = !is_still_installed(q, root);
+	} else {
+		look_for(q, root);
+		q->needs_copy = is_other_version(q, root);
+	}
+	if (q->needs_copy)
+		q->error = 0;
+}
+
 static void look(uv_work_t *work)
 {
 	struct question *q = work->data;
@@ -187,6 +236,8 @@ static void look(uv_work_t *work)
 	root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (root < 0)
 		refuse_missing(q, -errno);
+	else if (q->offer)
+		look_for_offered(q, root);
 	else
 		look_for(q, root);
 }
@@ -210,43 +261,105 @@ static int keep(struct target_files *f, uint32_t nr, const struct found *found)
 	return 0;
 }
 
+/*
+ * Each user of the tree offers a file anew, and the first offer decides what stands for it. Returns whether the source must send the
+ * contents.
+ */
+static bool take_offer(struct question *q)
+{
+	int fd = file_copy_find(q->t, q->offer->key);
+	bool is_first = fd < 0;
+	struct stat st;
+
+	if (is_first && !q->needs_copy && !(q->offer->how & OFFER_EXTERNAL))
+		return false; /* CRIU finds it by its name */
+	if (is_first)
+		fd = file_copy_add(q->t, q->offer, q->needs_copy ? -1 : q->found.fd);
+	if (fd < 0) {
+		refuse(q, fd, "other-file", fd == -EFBIG ? "at most 2 GiB of files can travel as copies: install the same version on the target" :
+							   strerror(-fd));
+		return false;
+	}
+	if (is_first && !q->needs_copy)
+		return false;
+	if (q->found.fd > 0)
+		close(q->found.fd);
+	q->found.fd = fcntl(fd, F_DUPFD_CLOEXEC, 1);
+	if (q->found.fd < 0 || fstat(fd, &st)) {
+		refuse(q, -errno, "other-file", strerror(errno));
+		return false;
+	}
+	q->found.dev = st.st_dev;
+	q->found.ino = st.st_ino;
+	return is_first && !(q->offer->how & OFFER_STAND_IN);
+}
+
+static void answer(struct rpc_req *rq, bool is_offer, int error, const char *reason, bool wanted)
+{
+	uint32_t status = wire_status_from_errno(error);
+
+	if (is_offer)
+		rpc_reply(rq, 0, &(struct msg_move_file_offer_rep){ .error = status, .reason = reason, .wanted = wanted });
+	else
+		rpc_reply(rq, 0, &(struct msg_move_file_rep){ .error = status, .reason = reason });
+}
+
 static void looked(uv_work_t *work, int status)
 {
 	struct question *q = work->data;
 	struct target *t = q->t;
-	struct msg_move_file_rep rep = { 0 };
+	bool wanted = false;
 
 	(void)status;
 	if (!q->error && t->state != TARGET_RECEIVING)
 		refuse(q, -ECANCELED, "unknown", "the move has already ended");
+	if (!q->error && q->offer)
+		wanted = take_offer(q);
 	if (!q->error)
 		q->error = files_of(t) ? keep(t->files, q->req->nr, &q->found) : -ENOMEM;
 	if (q->error && q->found.fd > 0)
 		close(q->found.fd);
-	rep.error = wire_status_from_errno(q->error);
-	rep.reason = q->reason;
-	rpc_reply(q->rq, 0, &rep);
+	answer(q->rq, q->offer, q->error, q->error ? q->reason : "", wanted);
 	free(q);
 	target_unpend(t);
 }
 
-void target_file_compare(struct target *t, struct rpc_req *rq, const struct msg_move_file_req *req)
+/* One of REQ and OFFER is NULL. */
+static void begin_question(struct target *t, struct rpc_req *rq, const struct msg_move_file_req *req, const struct msg_move_file_offer_req *offer)
 {
 	struct question *q = calloc(1, sizeof(*q));
-	struct msg_move_file_rep rep = { .error = wire_status_from_errno(-ENOMEM), .reason = "out of memory" };
 
 	if (!q) {
-		rpc_reply(rq, 0, &rep);
+		answer(rq, offer, -ENOMEM, "out of memory", false);
 		return;
 	}
+	if (offer)
+		q->offered = (struct msg_move_file_req){
+			.nr = offer->nr, .path = offer->path, .flags = offer->flags, .mode = offer->mode, .owner = offer->owner,
+			.size = offer->size, .digest = offer->digest, .user = offer->user, .groups = offer->groups,
+		};
 	q->work.data = q;
 	q->t = t;
 	q->rq = rq;
-	q->req = req;
+	q->req = offer ? &q->offered : req;
+	q->offer = offer;
 	q->job = t->guest->job.root;
 	t->pending++;
 	if (uv_queue_work(t->svc->loop, &q->work, look, looked))
 		looked(&q->work, 0);
+}
+
+void target_file_compare(struct target *t, struct rpc_req *rq, const struct msg_move_file_req *req)
+{
+	begin_question(t, rq, req, NULL);
+}
+
+void target_file_offered(struct target *t, struct rpc_req *rq, const struct msg_move_file_offer_req *offer)
+{
+	if (S_ISREG(offer->mode))
+		begin_question(t, rq, NULL, offer);
+	else
+		rpc_reply(rq, -EINVAL, NULL);
 }
 
 /* ---- [worker] the copy ---- */

@@ -137,6 +137,13 @@ static int take_lease(int fd, bool *ret_leased)
 	return fstatfs(fd, &fs) == 0 && fs.f_type == NFS_SUPER_MAGIC ? 0 : -EAGAIN;
 }
 
+bool digest_has_writer(int fd)
+{
+	bool leased;
+
+	return take_lease(fd, &leased) == -EAGAIN;
+}
+
 int digest_get(struct digests *d, int fd, uint64_t max, struct digest *ret_digest)
 {
 	struct digest new = { 0 };

@@ -30,6 +30,8 @@ void digests_free(struct digests *d);
 /* FD: a regular file, opened for reading only; the lease lives as long as it is open. 0, -EAGAIN: somebody has it open for
    writing; -EFBIG: more than MAX bytes would have to be read; -errno. */
 int digest_get(struct digests *d, int fd, uint64_t max, struct digest *ret_digest);
+/* Does a process have it open for writing? FD is as for digest_get(). */
+bool digest_has_writer(int fd);
 /* Nobody has written to FD since digest_get() gave DIGEST, nor waits to. */
 bool digest_is_kept(int fd, const struct digest *digest);
 

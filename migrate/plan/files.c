@@ -8,6 +8,7 @@
 #include <sys/vfs.h>
 
 #include "common/bytes.h"
+#include "migrate/plan/nscd.h"
 #include "migrate/process/goto_file.h"
 
 static bool is_of_kernel(const struct held *h)
@@ -25,6 +26,8 @@ enum file_class file_class_of(const struct held *h, const struct plan_devs *cfs)
 	/* The names that the kernel gives to memory; nobody can make a file look so. */
 	if (h->link[0] != '/' || !strncmp(h->link, "/memfd:", 7) || !strcmp(h->link, "/dev/zero (deleted)"))
 		return FILE_NAMELESS;
+	if (nscd_is_cache(h))
+		return FILE_COMPARED;
 	if (plan_devs_has(cfs, h->dev))
 		return h->nlink ? FILE_CLUSTER : FILE_GONE;
 	if (plan_place_of(cfs, h) && !S_ISCHR(h->mode))

@@ -15,6 +15,9 @@
 #include "common/cleanup.h"
 #include "common/proc.h"
 #include "migrate/plan/plan_inet.h"
+#include "migrate/plan/files.h"
+#include "migrate/plan/nscd.h"
+#include "migrate/plan/replaced.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/goto_file.h"
 #include "migrate/process/limits.h"
@@ -60,6 +63,11 @@ static int check_private(struct checker *c, const struct held *h)
 	return S_ISREG(h->mode) ? add_object(c, "shared-file", BY_INODE | BY_MAP, h) : 0;
 }
 
+static bool travels_as_copy(const struct checker *c, const struct held *h)
+{
+	return replaced_is_unlinked(h) && file_class_of(h, &c->cfs) == FILE_COMPARED;
+}
+
 static int check_fd(void *ctx, const struct held *h)
 {
 	struct checker *c = ctx;
@@ -80,6 +88,10 @@ static int check_fd(void *ctx, const struct held *h)
 		return -ENOMEM;
 	if (plan_locks_check_fd(c->conf, &c->cfs, h, &c->objects, c->reasons))
 		return -ENOMEM;
+	if (travels_as_copy(c, h)) {
+		replaced_check(h, c->reasons);
+		return add_object(c, "shared-offset", BY_OPEN, h);
+	}
 	if (plan_place_of(&c->cfs, h))
 		plan_foreign_check(h, c->reasons);
 	kind = plan_fd_check(h, is_private || plan_devs_has(&c->cfs, h->dev) || plan_place_of(&c->cfs, h), c->tty, c->reasons);
@@ -110,6 +122,8 @@ static int check_map(void *ctx, const struct held *h)
 	struct checker *c = ctx;
 	bool written = h->shared && h->flags == O_RDWR;
 
+	if (nscd_is_cache(h))
+		return 0;
 	plan_locks_check_map(c->conf, &c->cfs, c->tree, h, &c->locks, c->reasons);
 	if (!strncmp(h->link, "anon_inode:", 11))
 		reasons_add(c->reasons, "device map of %d %s", h->pid, h->link);
@@ -124,10 +138,14 @@ static int check_map(void *ctx, const struct held *h)
 		return h->shared ? check_private(c, h) : 0;
 	else if (!strncmp(h->link, "/dev/", 5) && strncmp(h->link, "/dev/shm/", 9))
 		reasons_add(c->reasons, "device map of %d %s", h->pid, h->link);
+	else if (travels_as_copy(c, h))
+		replaced_check(h, c->reasons);
 	else if (strstr(h->link, " (deleted)"))
 		reasons_add(c->reasons, "gone-file map of %d %s", h->pid, h->link);
 	else if (written)
 		reasons_add(c->reasons, "local-file map of %d %s", h->pid, h->link);
+	else if (h->shared)
+		replaced_check(h, c->reasons);
 	return 0;
 }
 

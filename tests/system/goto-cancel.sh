@@ -135,6 +135,21 @@ on node2 tc qdisc del dev eth0 root
 must_run_on node2
 eventually 30 "node1 discards its copy" has_no_job node1
 
+step "an ordinary user cancels the move of a process of that user"
+pid_of_user=$(start setpriv --reuid 65534 --regid 65534 --clear-groups python3 -c '
+import os, time
+memory = os.urandom(60 << 20)
+open("/tmp/filled", "w").close()
+time.sleep(1000)')
+eventually 30 "the process has filled its memory" on node1 test -e /tmp/filled
+on node1 tc qdisc add dev eth0 root tbf rate 4mbit burst 64k latency 50ms
+start_caller node1 "exec cfs migrate $pid_of_user node3"
+eventually 30 "the move has begun" as_nobody node1 grep -Eq '^sent [1-9]' "/cluster/proc/$pid_of_user/progress"
+as_nobody node1 cfs migrate --cancel "$pid_of_user"
+wait "$caller" && fail "the cancelled command has succeeded"
+on node1 tc qdisc del dev eth0 root
+must_be "the process's node" "$(on node1 cat "/cluster/proc/$pid_of_user/where")" node1
+
 step "several pids; one that fails does not stop the others"
 must_fail "pid 4194303: there is no such process" on node1 cfs migrate "$pid" 4194303 "$other" node3
 must_run_on node3

@@ -65,6 +65,23 @@ on node3 sh -c 'exec </dev/null >/dev/null 2>&1; cd /cluster; cfs run --node nod
 pid=$(cpid_of node2 'sleep 1003')
 eventually 10 "the pipe leads to node3" on node1 grep -qx "pipe node3 standard output" "/cluster/proc/$pid/depends"
 
+step "a user sees the details only of a process that is dumpable"
+on node1 sh -c 'echo text >/tmp/secret; chmod 644 /tmp/secret'
+for dumpable in 0 1; do
+	as_nobody node1 sh -c 'cd /; exec setsid -f python3 -c "$0" 3</tmp/secret </dev/null >/dev/null 2>&1' "
+import ctypes, time
+ctypes.CDLL(None).prctl(4, $dumpable)  # PR_SET_DUMPABLE
+ctypes.CDLL(None).prctl(15, b'dumpable$dumpable')  # PR_SET_NAME
+time.sleep(1000)"
+	eventually 30 "it runs" on node1 pgrep -x "dumpable$dumpable" >/dev/null
+	pid=$((4194304 + $(on node1 pgrep -x "dumpable$dumpable")))
+	expected="file node1"
+	((!dumpable)) || expected+=" /tmp/secret"
+	must_be "its file" "$(as_nobody node2 grep '^file' "/cluster/proc/$pid/depends")" "$expected"
+	must_be "how often a dry run names the file" \
+		"$(as_nobody node2 cfs migrate --dry-run "$pid" node2 | { grep -c /tmp/secret || true; })" "$dumpable"
+done
+
 step "a process that cannot move"
 must_be "its dry run" "$({ dry_run 'r[0]["can_move"], r[0]["reasons"][0].split()[0], r[0]["depends"]' 1 node2 || true; })" "False init None"
 must_fail "init process 1" on node1 cfs migrate --dry-run 1 node2

@@ -22,6 +22,7 @@ nav:
       - Filesystems: filesystems.md
       - Quota: quota.md
       - Processes: processes.md
+      - Addresses of jobs: addresses.md
       - Guarantees: guarantees.md
       - Limits: limits.md
   - Administration:
@@ -45,6 +46,7 @@ nav:
       - Coherence: design/coherence.md
       - Quota: design/quota.md
       - Migration: design/migration.md
+      - Addresses of jobs: design/addresses.md
       - Progress of a move: design/progress.md
       - Libraries that travel: design/libraries.md
       - Process list: design/procfs.md

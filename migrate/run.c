@@ -14,10 +14,12 @@
 #include "migrate/context/context.h"
 #include "migrate/context/jobctl.h"
 #include "migrate/context/quorum.h"
+#include "migrate/guest/address_acquire.h"
 #include "migrate/guest/guest.h"
 #include "migrate/process/limits.h"
 #include "migrate/run.h"
 #include "migrate/job/job_tty.h"
+#include "migrate/job/spec.h"
 #include "wire/errors.h"
 
 /* Longer than a cfs run looks for its job (LOST_MS of cli/process/cmd_run.c), and than it takes it to notice that it must. */
@@ -29,6 +31,9 @@ struct run_call {
 	struct rpc_req *rq;
 	char id[JOB_ID_MAX];
 	const char *limits; /* of job_start, for its cgroup; lives until the answer */
+	bool with_address;  /* the request is job_start_ip */
+	bool has_terminal;
+	int spec;	    /* the encoded job_start, until cfs-job has it; -1 */
 };
 
 static struct run_call *call_new(struct service *svc, struct rpc_req *rq, const char *id)
@@ -39,6 +44,7 @@ static struct run_call *call_new(struct service *svc, struct rpc_req *rq, const 
 		return NULL;
 	c->svc = svc;
 	c->rq = rq;
+	c->spec = -1;
 	snprintf(c->id, sizeof(c->id), "%s", id);
 	return c;
 }
@@ -48,8 +54,10 @@ static struct run_call *call_new(struct service *svc, struct rpc_req *rq, const 
 static void reply_start(struct run_call *c, int error, const char *reason, uint32_t cpid)
 {
 	struct msg_job_start_rep rep = { .error = wire_status_from_errno(error), .reason = reason, .job = c->id, .cpid = cpid };
+	struct msg_job_start_ip_rep with_address = { rep.error, rep.reason, rep.job, rep.cpid };
 
-	rpc_reply(c->rq, 0, &rep);
+	rpc_reply(c->rq, 0, c->with_address ? (const void *)&with_address : &rep);
+	cleanup_close_p(&c->spec);
 	free(c);
 }
 
@@ -102,6 +110,7 @@ static void started(void *ctx, int status, const struct job_packet *rep, int fd)
 	struct run_call *c = ctx;
 	struct guest *g = guest_by_id(c->svc, c->id);
 	char name[LIMIT_NAME_LEN], text[REASON_MAX];
+	const struct guest_address *address;
 	uint32_t cpid;
 	int r = status;
 
@@ -128,7 +137,8 @@ static void started(void *ctx, int status, const struct job_packet *rep, int fd)
 		reply_start(c, r, "cannot record the job on the node that runs it", 0);
 		return;
 	}
-	reply_start(c, 0, "", cpid);
+	address = guest_address_of(g);
+	reply_start(c, 0, address ? JOB_IPS_TEXT(&address->ips) : "", cpid);
 }
 
 /* The request as cfs-job reads it, in memory that can be passed: an environment may be large. */
@@ -165,41 +175,92 @@ static bool may_begin(struct guest *g, const char *limits, char ret_reason[REASO
 	return !r;
 }
 
-static void on_start(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+static void exec_command(struct run_call *c, struct guest *g)
 {
-	struct service *svc = ctx;
 	_cleanup_free_ struct job_packet *p = calloc(1, sizeof(*p));
-	_cleanup_close_ int fd = spec_fd(msg, svc->config->level);
+	_cleanup_close_ int spec = TAKE_FD(c->spec);
+	int r = -ENOMEM;
+
+	if (p) {
+		p->op = JOB_EXEC;
+		p->arg[0] = g->job.root + 1;
+		r = jobctl_call(g->jc, p, spec, started, c);
+	}
+	if (r) {
+		guest_kill(g);
+		reply_not_started(c, r, NULL);
+	}
+}
+
+static void got_address(void *ctx, const char *reason)
+{
+	struct run_call *c = ctx;
+	struct guest *g = guest_by_id(c->svc, c->id);
+	struct guest_address *address = guest_address_of(g);
+
+	if (reason || !address) {
+		if (g)
+			guest_kill(g);
+		reply_start(c, -ECANCELED, reason ? reason : "the job ended before it had its address", 0);
+		return;
+	}
+	guest_address_serve(address);
+	/* It must outlive the node on which cfs run waits. A job without its terminal is of no use. */
+	g->goes_on = !c->has_terminal;
+	exec_command(c, g);
+}
+
+/* ADDRESSES: of job_start_ip; NULL for job_start. */
+static void start(struct service *svc, struct rpc_conn *conn, struct rpc_req *rq, const struct msg_job_start_req *req, const char *addresses)
+{
 	struct run_call *c = call_new(svc, rq, "");
 	struct guest *g = NULL;
 	char reason[REASON_MAX];
-	int r = p && c ? fd : -ENOMEM;
+	int r;
 
 	if (!c) {
 		rpc_reply(rq, -ENOMEM, NULL);
 		return;
 	}
-	c->limits = ((const struct msg_job_start_req *)msg)->limits;
+	c->limits = req->limits;
+	c->with_address = addresses != NULL;
+	c->has_terminal = req->in.kind == STDFD_TTY || req->out.kind == STDFD_TTY || req->err.kind == STDFD_TTY;
+	c->spec = spec_fd(req, svc->config->level);
 	snprintf(c->id, sizeof(c->id), "run-%u-%016llx", svc->conf.node_id, (unsigned long long)service_random());
-	if (r >= 0)
-		r = guest_spawn(svc, c->id, svc->conf.node_id, 0, &g);
-	if (r >= 0 && !may_begin(g, c->limits, reason)) {
+	r = c->spec < 0 ? c->spec : guest_spawn(svc, c->id, svc->conf.node_id, 0, &g);
+	if (r) {
+		reply_not_started(c, r, NULL);
+		return;
+	}
+	if (!may_begin(g, c->limits, reason)) {
 		guest_kill(g);
 		reply_start(c, -ECANCELED, reason, 0);
 		return;
 	}
-	if (r >= 0) {
-		g->reader = conn;
-		g->starting_since = uv_now(svc->loop);
-		p->op = JOB_EXEC;
-		p->arg[0] = g->job.root + 1;
-		r = jobctl_call(g->jc, p, fd, started, c);
-	}
-	if (r < 0) {
-		if (g)
-			guest_kill(g);
-		reply_not_started(c, r, NULL);
-	}
+	g->reader = conn;
+	g->starting_since = uv_now(svc->loop);
+	if (addresses)
+		address_acquire(g, &(struct address_wish){ addresses, req->cred, req->groups }, got_address, c);
+	else
+		exec_command(c, g);
+}
+
+static void on_start(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	start(ctx, conn, rq, msg, NULL);
+}
+
+/* Needs no quorum_handle(): the claim of the address needs the quorum. */
+static void on_start_ip(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_job_start_ip_req *req = msg;
+	struct wire_reader rd = { req->start.p, (const uint8_t *)req->start.p + req->start.len };
+	struct msg_job_start_req inner;
+
+	if (msg_info(MSG_job_start)->decode_req(&rd, &inner))
+		rpc_reply(rq, -EBADMSG, NULL);
+	else
+		start(ctx, conn, rq, &inner, req->addresses);
 }
 
 /* ---- stdio ---- */
@@ -432,6 +493,7 @@ void run_tick(struct service *svc)
 void run_handlers(struct service *svc)
 {
 	quorum_handle(svc, MSG_job_start, on_start);
+	rpc_handle(svc->rpc, MSG_job_start_ip, on_start_ip, svc);
 	rpc_handle(svc->rpc, MSG_job_read, on_read, svc);
 	rpc_handle(svc->rpc, MSG_job_write, on_write, svc);
 	rpc_handle(svc->rpc, MSG_job_signal, on_signal, svc);

@@ -10,19 +10,37 @@
 #include "cli/process/order.h"
 #include "cli/process/run_spec.h"
 #include "common/escape.h"
+#include "common/ip.h"
 #include "migrate/job/spec.h"
 
 struct args {
 	const char *node;
 	bool show_pid, tty;
 	char **command;
+	char addresses[2 * IP_TEXT_MAX]; /* as in job_start_ip; "": none */
 };
+
+static void add_address(struct argp_state *state, const char *text, struct args *a)
+{
+	size_t len = strlen(a->addresses);
+	bool is_auto = !strcmp(text, "auto");
+	struct ip ip, other;
+
+	if (!is_auto && (strchr(text, '/') || ip_parse(text, &ip)))
+		usage_error(state, "--ip %s: give an IPv4 or IPv6 address without a prefix, or auto", text);
+	if (len && (is_auto || ip_parse(a->addresses, &other) || other.family == ip.family))
+		usage_error(state, "--ip %s: give auto alone, or at most one IPv4 and one IPv6 address", text);
+	snprintf(a->addresses + len, sizeof(a->addresses) - len, "%s%s", len ? " " : "", is_auto ? text : IP_TEXT(&ip));
+}
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct args *a = state->input;
 
 	switch (key) {
+	case 'i':
+		add_address(state, arg, a);
+		return 0;
 	case 'n':
 		a->node = arg;
 		return 0;
@@ -46,6 +64,25 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	}
 }
 
+static int order_with_address(const struct order_conf *start, const char *addresses)
+{
+	struct order_conf conf = *start;
+	struct wire_writer w;
+	int status = EXIT_LOST, e;
+
+	wire_writer_init(&w);
+	e = msg_info(MSG_job_start)->encode_req(&w, start->request);
+	conf.type = MSG_job_start_ip;
+	conf.request = &(struct msg_job_start_ip_req){ addresses, { w.buf, (uint32_t)w.len } };
+	conf.show_addresses = !strcmp(addresses, "auto");
+	if (e)
+		print_error("cfs run: %s\n", strerror(-e));
+	else
+		status = order_job(&conf);
+	wire_writer_release(&w);
+	return status;
+}
+
 static int run(const struct args *a)
 {
 	static struct run_spec spec; /* kilobytes of paths */
@@ -65,13 +102,14 @@ static int run(const struct args *a)
 	/* A terminal is read when it is our turn, and stays ours. */
 	conf.plain = conf.streams & 1 && isatty(0);
 	conf.tty |= conf.plain;
-	return order_job(&conf);
+	return *a->addresses ? order_with_address(&conf, a->addresses) : order_job(&conf);
 }
 
 int cmd_run(int argc, char **argv)
 {
 	static const struct argp_option options[] = {
 		{ "node", 'n', "NODE", 0, "The node on which the job starts [this node]", 0 },
+		{ "ip", 'i', "ADDRESS|auto", 0, "Give the job an address of its own, which moves with it; see cfs ip", 0 },
 		{ "tty", 't', NULL, 0, "Connect the job to this terminal", 0 },
 		{ "pid", 'p', NULL, 0, "Print the job's cluster pid on standard error", 0 },
 		{ 0 },

@@ -171,6 +171,8 @@ int order_job(const struct order_conf *c)
 		return a.error == -ENOENT ? 127 : a.error == -EACCES || a.error == -ENOEXEC ? 126 : EXIT_LOST; /* as env(1) */
 	if (c->show_pid)
 		fprintf(stderr, "%u\n", a.cpid);
+	if (c->show_addresses)
+		print_error("cfs %s: the job has the address %s\n", c->verb, a.reason);
 	become_stub(c, sock, a.stub);
 	return EXIT_LOST;
 }

@@ -15,7 +15,7 @@ struct order_conf {
 	const void *request; /* of that type */
 	unsigned streams, tty; /* as of struct run_order */
 	unsigned flags; /* of a goto */
-	bool plain, show_pid;
+	bool plain, show_pid, show_addresses;
 	/* May be NULL. Returns when the answer or the end is the next thing to read from SOCK. */
 	void (*wait)(void *ctx, int sock);
 	void *ctx;

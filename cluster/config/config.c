@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/config/config_address.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 
@@ -46,7 +47,10 @@ struct config *config_copy(const struct config *c)
 	copy->nodes = copy_list(c->nodes, c->nr_nodes * sizeof(*c->nodes));
 	copy->fs = copy_list(c->fs, c->nr_fs * sizeof(*c->fs));
 	copy->shared = copy_list(c->shared, c->nr_shared * sizeof(*c->shared));
-	if ((c->nr_nodes && !copy->nodes) || (c->nr_fs && !copy->fs) || (c->nr_shared && !copy->shared)) {
+	copy->ranges = copy_list(c->ranges, c->nr_ranges * sizeof(*c->ranges));
+	copy->claims = copy_list(c->claims, c->nr_claims * sizeof(*c->claims));
+	if ((c->nr_nodes && !copy->nodes) || (c->nr_fs && !copy->fs) || (c->nr_shared && !copy->shared) ||
+	    (c->nr_ranges && !copy->ranges) || (c->nr_claims && !copy->claims)) {
 		config_unref(copy);
 		return NULL;
 	}
@@ -79,6 +83,8 @@ void config_unref(const struct config *c)
 	free(own->nodes);
 	free(own->fs);
 	free(own->shared);
+	free(own->ranges);
+	free(own->claims);
 	free(own);
 }
 
@@ -351,7 +357,7 @@ static void put_shared(struct wire_writer *w, const struct config *c)
 /*
  * The first field is the format. 2: tokens with node and key, 4: wishes, 5: pid_bits, 6: ack_copies, 7: placement, shared
  * filesystems. From 7 on it is the cluster's level, and all versions must give the same bytes at one level (voices.h compares
- * their hashes). 8 has the layout of 7.
+ * their hashes). 8: the addresses of jobs follow, if there is a range.
  */
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
@@ -386,6 +392,7 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 		put_u8(&w, c->fs[i].ack_copies);
 	put_since_7(&w, c);
 	put_shared(&w, c);
+	config_addresses_put(&w, c);
 	if (w.err) {
 		int r = w.err;
 
@@ -632,6 +639,8 @@ int config_decode(const void *buf, size_t len, const struct config **slot)
 	if (!BY_ID_SORT(c->nodes, c->nr_nodes) || !BY_ID_SORT(c->fs, c->nr_fs))
 		return -EBADMSG;
 	e = format >= 7 ? get_shared(&r, c) : 0;
+	if (e == 0 && format >= CONFIG_ADDRESS_LEVEL)
+		e = config_addresses_get(&r, c);
 	if (e < 0 || r.p != r.end)
 		return e < 0 ? e : -EBADMSG;
 	config_set(slot, c);

@@ -129,6 +129,10 @@ struct config {
 	size_t nr_fs;
 	struct config_shared *shared; /* sorted by fs */
 	size_t nr_shared;
+	struct config_range *ranges; /* config_address.h */
+	size_t nr_ranges;
+	struct config_claim *claims;
+	size_t nr_claims;
 	struct config_token tokens[CONFIG_TOKENS_MAX];
 	size_t nr_tokens;
 	uint32_t last_fs_id; /* the highest that was given out, unless a filesystem has a higher one; ids are never reused */

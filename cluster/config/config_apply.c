@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "cluster/config/config_address.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 
@@ -188,6 +189,7 @@ int apply_node_remove(struct config *c, const struct cmd_node_remove *cmd)
 	for (size_t i = 0; i < c->nr_tokens; i++)
 		c->tokens[i].used = true;
 	BY_ID_REMOVE(c->nodes, c->nr_nodes, cmd->node);
+	config_claims_prune(c);
 	return 0;
 }
 

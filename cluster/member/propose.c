@@ -245,6 +245,8 @@ static int may_set_key(const struct rpc_peer *peer, const struct wire_blob *b)
 static bool is_an_order(const struct wire_blob *b)
 {
 	switch (config_cmd_type(b->p, b->len)) {
+	case CMD_address_claim:
+	case CMD_address_release:
 	case CMD_auto_balance:
 	case CMD_cluster_quota:
 	case CMD_fs_destroy:
@@ -256,6 +258,8 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_fs_set_rate:
 	case CMD_fs_share:
 	case CMD_node_set_use:
+	case CMD_range_remove:
+	case CMD_range_set:
 		return b->len <= COMMAND_MAX;
 	case CMD_level_raise:
 		return level_of_command(b->p, b->len) > LEVEL_FIRST && level_of_command(b->p, b->len) <= LEVEL_NEWEST;

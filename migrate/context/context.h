@@ -21,6 +21,7 @@ struct asking;
 struct digests;
 struct guarded;
 struct guest;
+struct guest_addresses;
 struct guest_events;
 struct hold;
 struct load;
@@ -63,6 +64,7 @@ struct service {
 	struct peers *peers;
 	struct guest *guests;
 	const struct guest_events *guest_events;
+	struct guest_addresses *addresses;
 	struct source *sources;
 	struct target *targets;
 	struct load *loads;

@@ -22,6 +22,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cluster/config/config_address.h"
 #include "cluster/config/node_name.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
@@ -51,6 +52,7 @@ struct asked {
 	struct caller caller;
 	struct wire_u32s groups;
 	uint8_t *request;
+	const char *addresses; /* of job_start_ip, within REQUEST; NULL: none */
 	union {
 		struct msg_job_start_req start;
 		struct msg_job_load_req load;
@@ -164,6 +166,20 @@ static int receive(struct deputy *d, struct asked *a, int *ret_file)
 	return n == 1 + __builtin_popcount(a->order.streams & 7) ? 0 : -EBADMSG;
 }
 
+/* From here on it is an order for the job_start that RD then holds. */
+static int unwrap_start(struct asked *a, struct wire_reader *rd)
+{
+	struct msg_job_start_ip_req outer;
+	int r = msg_info(MSG_job_start_ip)->decode_req(rd, &outer);
+
+	if (r)
+		return r;
+	a->order.type = MSG_job_start;
+	a->addresses = outer.addresses;
+	*rd = (struct wire_reader){ outer.start.p, (const uint8_t *)outer.start.p + outer.start.len };
+	return 0;
+}
+
 /* A copy: he could change it. */
 static int read_request(struct asked *a, int file)
 {
@@ -175,9 +191,11 @@ static int read_request(struct asked *a, int file)
 	a->request = malloc((size_t)st.st_size);
 	if (!a->request || pread(file, a->request, (size_t)st.st_size, 0) != st.st_size)
 		return -EBADMSG;
+	rd = (struct wire_reader){ a->request, a->request + st.st_size };
+	if (a->order.type == MSG_job_start_ip && unwrap_start(a, &rd))
+		return -EBADMSG;
 	if (a->order.type != MSG_job_start && a->order.type != MSG_job_load && a->order.type != MSG_goto)
 		return -EBADMSG;
-	rd = (struct wire_reader){ a->request, a->request + st.st_size };
 	return msg_info((uint16_t)a->order.type)->decode_req(&rd, &a->msg);
 }
 
@@ -374,10 +392,14 @@ static int begin(struct deputy *d, struct asked *a)
 
 	if (!r && a->order.type == MSG_goto)
 		return move(d, a, node);
+	if (!r && a->addresses && d->config->level < CONFIG_ADDRESS_LEVEL)
+		return refuse(a, -EOPNOTSUPP, "--ip needs cluster level %u: see cfs upgrade", CONFIG_ADDRESS_LEVEL);
 	if (!r && a->order.type == MSG_job_load)
 		return load(d, a);
 	if (!r)
 		r = deputy_open(d);
+	if (!r && a->addresses)
+		follow_want_addresses(d->follow, a->addresses);
 	if (!r)
 		follow_start(d->follow, node, &a->msg.start);
 	return r;

@@ -46,6 +46,7 @@ struct input {
 struct follow {
 	struct follow_conf conf;
 	const struct msg_job_start_req *start; /* not answered yet; NULL: there is a job */
+	const char *addresses;		       /* that it shall get; NULL: none */
 	uint64_t start_by;		       /* uv_now() until which its node is tried; 0: it was sent */
 	char job[JOB_ID_MAX];
 	struct rpc_conn *conn; /* to where the job is, or is looked for; NULL: none */
@@ -606,9 +607,31 @@ static void started(void *ctx, int status, const void *msg)
 	exchange(f);
 }
 
+static void started_with_addresses(void *ctx, int status, const void *msg)
+{
+	const struct msg_job_start_ip_rep *rep = msg;
+
+	started(ctx, status, status ? NULL : &(struct msg_job_start_rep){ rep->error, rep->reason, rep->job, rep->cpid });
+}
+
+static int send_start_with_addresses(struct follow *f)
+{
+	struct wire_writer w;
+	int e;
+
+	wire_writer_init(&w);
+	w.level = (*f->conf.config)->level;
+	e = msg_info(MSG_job_start)->encode_req(&w, f->start);
+	if (!e)
+		e = rpc_call(f->conn, MSG_job_start_ip, &(struct msg_job_start_ip_req){ f->addresses, { w.buf, (uint32_t)w.len } }, 2 * START_MS,
+			     started_with_addresses, f);
+	wire_writer_release(&w);
+	return e;
+}
+
 static void send_start(struct follow *f)
 {
-	int e = rpc_call(f->conn, MSG_job_start, f->start, START_MS, started, f);
+	int e = f->addresses ? send_start_with_addresses(f) : rpc_call(f->conn, MSG_job_start, f->start, START_MS, started, f);
 
 	f->start_by = 0;
 	if (e)
@@ -650,6 +673,11 @@ void follow_forget_fd(struct follow *f, int fd)
 	/* No read is under way while output waits for its descriptor. */
 	if (waited)
 		read_more(f);
+}
+
+void follow_want_addresses(struct follow *f, const char *addresses)
+{
+	f->addresses = addresses;
 }
 
 void follow_start(struct follow *f, uint32_t node, const struct msg_job_start_req *start)

@@ -24,7 +24,7 @@ enum goto_flags {
 };
 
 struct run_order {
-	uint32_t type;	  /* of the request: job_start, job_load or goto */
+	uint32_t type;	  /* of the request: job_start, job_start_ip, job_load or goto */
 	uint32_t streams; /* bits of the standard streams that come along */
 	uint32_t tty;	  /* of those that carry our terminal's input and output, as of plan_tty_streams() */
 	uint32_t flags;	  /* of a goto: enum goto_flags; of a job: 1 if it has no terminal, and what is typed comes through a pipe */

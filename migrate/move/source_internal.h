@@ -85,6 +85,7 @@ void source_unpend(struct source *s);
 /* Where a tree is: the cfs-job of its job, 0: on the node itself; and the number that the job's first process has in it. */
 struct plan_place {
 	pid_t job, first;
+	bool has_address;
 };
 struct plan_place source_place(const struct guest *guest);
 /* What the plan must know; RET_PIPES as of struct plan_conf (source_plan.c). */

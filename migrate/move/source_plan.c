@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "migrate/guest/guest_address.h"
 #include "migrate/plan/plan.h"
 #include "migrate/move/source_depends.h"
 #include "migrate/move/source_internal.h"
@@ -33,7 +34,7 @@ struct planning {
 
 struct plan_place source_place(const struct guest *guest)
 {
-	return guest ? (struct plan_place){ .job = guest->job.root, .first = guest->root } : (struct plan_place){ 0 };
+	return guest ? (struct plan_place){ .job = guest->job.root, .first = guest->root, .has_address = guest_has_address(guest) } : (struct plan_place){ 0 };
 }
 
 struct plan_conf source_plan_conf(const struct service_conf *conf, const struct plan_place *place, const struct tree *tree,
@@ -47,6 +48,7 @@ struct plan_conf source_plan_conf(const struct service_conf *conf, const struct 
 		.mntns = tree_namespace(ns_of, "mnt"),
 		.ipcns = tree_namespace(ns_of, "ipc"),
 		.netns = tree_namespace(place->job ? place->job : gettid(), "net"),
+		.has_address = place->has_address,
 		.relay = tree->procs[0].nspid == place->first ? place->job : 0,
 		.pipes = ret_pipes,
 	};

@@ -14,6 +14,7 @@
 
 struct rtnl {
 	struct mnl_socket *sock;
+	int protocol;
 	uint32_t seq;
 	_Alignas(struct nlmsghdr) char request[RTNL_REQUEST_MAX];
 	_Alignas(struct nlmsghdr) char answer[ANSWER_MAX];
@@ -23,15 +24,24 @@ static int open_socket(void *ctx)
 {
 	struct rtnl *rtnl = ctx;
 
-	rtnl->sock = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
+	rtnl->sock = mnl_socket_open2(rtnl->protocol, SOCK_CLOEXEC);
 	return !rtnl->sock || mnl_socket_bind(rtnl->sock, 0, MNL_SOCKET_AUTOPID) ? -errno : 0;
 }
 
 int rtnl_new(int ns, struct rtnl **ret_rtnl)
 {
-	struct rtnl *rtnl = calloc(1, sizeof(*rtnl));
-	int r = rtnl ? netns_run(ns, open_socket, rtnl) : -ENOMEM;
+	return rtnl_new_for(ns, NETLINK_ROUTE, ret_rtnl);
+}
 
+int rtnl_new_for(int ns, int protocol, struct rtnl **ret_rtnl)
+{
+	struct rtnl *rtnl = calloc(1, sizeof(*rtnl));
+	int r;
+
+	if (!rtnl)
+		return -ENOMEM;
+	rtnl->protocol = protocol;
+	r = netns_run(ns, open_socket, rtnl);
 	if (r)
 		rtnl_free(rtnl);
 	else

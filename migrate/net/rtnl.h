@@ -39,6 +39,8 @@ struct rtnl_route {
 
 /* NS is a namespace's descriptor, which the caller keeps, or NETNS_HERE. */
 int rtnl_new(int ns, struct rtnl **ret_rtnl);
+/* The same for another netlink protocol, of which only rtnl_begin() and rtnl_send() know. */
+int rtnl_new_for(int ns, int protocol, struct rtnl **ret_rtnl);
 void rtnl_free(struct rtnl *rtnl);
 void rtnl_free_p(struct rtnl **rtnl);
 #define _cleanup_rtnl_ __attribute__((cleanup(rtnl_free_p)))

@@ -378,6 +378,8 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 		r = plan_inet_check(conf, tree, reasons);
 	if (!r)
 		r = plan_ipc_check(conf, tree, reasons);
+	if (!r)
+		r = plan_address_check(conf, tree, reasons);
 	objects_release(&c.objects);
 	mounts_release(&c.mounts);
 	free(c.locks);

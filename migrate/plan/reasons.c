@@ -133,6 +133,7 @@ void reasons_fold(struct reasons *r)
 static const struct {
 	const char *name, *advice;
 } advices[] = {
+	{ "address", "a job with an address moves only as a whole, so run its programs in the foreground and move its first process" },
 	{ "cgroup", "put the whole tree into one cgroup with a plain name and no io.max" },
 	{ "chroot", "start the program without chroot" },
 	{ "cpu-affinity", "allow it all processors with taskset -a -p" },

@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/net/neighbour.h"
+
+#include <errno.h>
+#include <linux/filter.h>
+#include <net/if_arp.h>
+#include <netinet/icmp6.h>
+#include <netinet/if_ether.h>
+#include <netinet/ip6.h>
+#include <netpacket/packet.h>
+#include <string.h>
+
+#include "common/bytes.h"
+#include "common/cleanup.h"
+#include "migrate/process/netns.h"
+
+#define FRAME_MAX 128
+#define READS_MAX 10000 /* for one look at a busy LAN */
+#define ICMP6_AT (ETH_HLEN + sizeof(struct ip6_hdr))
+#define MLD2_REPORT 143
+#define MLD2_JOIN 4 /* "change to exclude mode", without sources */
+
+static const struct in6_addr all_nodes = { .s6_addr = { 0xff, 2, [15] = 1 } };
+static const struct in6_addr mld_routers = { .s6_addr = { 0xff, 2, [15] = 0x16 } };
+
+struct frame {
+	uint8_t bytes[FRAME_MAX];
+	size_t len;
+};
+
+static void append(struct frame *f, const void *bytes, size_t len)
+{
+	memcpy(f->bytes + f->len, bytes, len);
+	f->len += len;
+}
+
+static void append_ethernet(struct frame *f, const uint8_t *to, const uint8_t *from, uint16_t type)
+{
+	append(f, to, MAC_LEN);
+	append(f, from, MAC_LEN);
+	append(f, &(uint16_t){ htons(type) }, sizeof(type));
+}
+
+static int send_frame(int sock, int link, const struct frame *f)
+{
+	struct sockaddr_ll to = { .sll_family = AF_PACKET, .sll_ifindex = link };
+
+	memcpy(&to.sll_protocol, f->bytes + ETH_HLEN - 2, 2);
+	return sendto(sock, f->bytes, f->len, MSG_DONTWAIT, (struct sockaddr *)&to, sizeof(to)) <
+			       0 ?
+		       -errno :
+		       0;
+}
+
+static int send_arp(int sock, int link, const uint8_t *mac, const uint8_t *sender,
+		    const uint8_t *target)
+{
+	static const uint8_t broadcast[MAC_LEN] = { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff };
+	struct ether_arp arp = { .ea_hdr = { htons(ARPHRD_ETHER), htons(ETH_P_IP), MAC_LEN, 4,
+					     htons(ARPOP_REQUEST) } };
+	struct frame f = { 0 };
+
+	memcpy(arp.arp_sha, mac, MAC_LEN);
+	memcpy(arp.arp_spa, sender, sizeof(arp.arp_spa));
+	memcpy(arp.arp_tpa, target, sizeof(arp.arp_tpa));
+	append_ethernet(&f, broadcast, mac, ETH_P_ARP);
+	append(&f, &arp, sizeof(arp));
+	return send_frame(sock, link, &f);
+}
+
+static uint32_t sum_words(const uint8_t *bytes, size_t len)
+{
+	uint32_t sum = 0;
+
+	for (size_t i = 0; i < len; i += 2)
+		sum += get_be16(bytes + i);
+	return sum;
+}
+
+/* MESSAGE has an even length, and a checksum of 0. */
+static int send_icmp6(int sock, int link, const uint8_t *mac, const void *from,
+		      const struct in6_addr *to, const struct frame *message)
+{
+	static const uint8_t alert[] = { IPPROTO_ICMPV6, 0, IP6OPT_ROUTER_ALERT, 2, 0, 0,
+					 IP6OPT_PADN,	 0 };
+	bool is_mld = message->bytes[0] == MLD2_REPORT;
+	struct ip6_hdr ip = { .ip6_dst = *to };
+	uint8_t group[MAC_LEN] = { 0x33, 0x33 };
+	uint32_t sum = (uint32_t)message->len + IPPROTO_ICMPV6;
+	struct frame f = { 0 };
+
+	ip.ip6_vfc = 6 << 4;
+	ip.ip6_plen = htons((uint16_t)(message->len + (is_mld ? sizeof(alert) : 0)));
+	ip.ip6_nxt = is_mld ? IPPROTO_HOPOPTS : IPPROTO_ICMPV6;
+	ip.ip6_hlim = is_mld ? 1 : 255;
+	memcpy(&ip.ip6_src, from, sizeof(ip.ip6_src));
+	memcpy(group + 2, to->s6_addr + 12, 4);
+	append_ethernet(&f, group, mac, ETH_P_IPV6);
+	append(&f, &ip, sizeof(ip));
+	append(&f, alert, is_mld ? sizeof(alert) : 0);
+	append(&f, message->bytes, message->len);
+
+	sum += sum_words(from, sizeof(*to)) + sum_words(to->s6_addr, sizeof(*to)) +
+	       sum_words(message->bytes, message->len);
+	while (sum >> 16)
+		sum = (sum & 0xffff) + (sum >> 16);
+	put_be16(f.bytes + f.len - message->len + 2, (uint16_t)~sum);
+	return send_frame(sock, link, &f);
+}
+
+/* The multicast group in which others ask for IP. */
+static struct in6_addr solicited_node(const struct ip *ip)
+{
+	struct in6_addr group = { .s6_addr = { 0xff, 2, [11] = 1, 0xff } };
+
+	memcpy(group.s6_addr + 13, ip->bytes + 13, 3);
+	return group;
+}
+
+int neighbour_probe(int sock, const struct rtnl_link *link, const struct ip *ip)
+{
+	struct frame solicit = { { ND_NEIGHBOR_SOLICIT }, sizeof(struct icmp6_hdr) };
+	struct in6_addr group = solicited_node(ip);
+
+	if (ip->family == AF_INET)
+		return send_arp(sock, link->index, link->mac, in6addr_any.s6_addr, ip->bytes);
+	append(&solicit, ip->bytes, sizeof(group));
+	return send_icmp6(sock, link->index, link->mac, &in6addr_any, &group, &solicit);
+}
+
+int neighbour_announce(int sock, int link, const uint8_t mac[MAC_LEN], const struct ip *ip)
+{
+	const uint8_t override = 0x20;
+	struct frame advert = { { ND_NEIGHBOR_ADVERT, [4] = override }, sizeof(struct icmp6_hdr) };
+	struct frame report = { { MLD2_REPORT, [7] = 1, MLD2_JOIN }, sizeof(struct icmp6_hdr) + 4 };
+	struct in6_addr group = solicited_node(ip);
+
+	if (ip->family == AF_INET)
+		return send_arp(sock, link, mac, ip->bytes, ip->bytes);
+	append(&advert, ip->bytes, sizeof(group));
+	append(&advert, (uint8_t[]){ ND_OPT_TARGET_LINKADDR, 1 }, 2);
+	append(&advert, mac, MAC_LEN);
+	/* A switch that snoops MLD sends solicitations only to ports that have reported the group.
+	 */
+	append(&report, &group, sizeof(group));
+	return send_icmp6(sock, link, mac, ip->bytes, &all_nodes, &advert) ?:
+		       send_icmp6(sock, link, mac, &in6addr_any, &mld_routers, &report);
+}
+
+int neighbour_listen(int link, int family)
+{
+	struct sock_filter adverts[] = {
+		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, ETH_HLEN + offsetof(struct ip6_hdr, ip6_nxt)),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, IPPROTO_ICMPV6, 0, 3),
+		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, ICMP6_AT),
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ND_NEIGHBOR_ADVERT, 0, 1),
+		BPF_STMT(BPF_RET | BPF_K, FRAME_MAX),
+		BPF_STMT(BPF_RET | BPF_K, 0),
+	};
+	struct sock_fprog filter = { ARRAY_LEN(adverts), adverts };
+	struct sockaddr_ll at = { .sll_family = AF_PACKET,
+				  .sll_protocol = htons(family == AF_INET ? ETH_P_ARP : ETH_P_IPV6),
+				  .sll_ifindex = link };
+	_cleanup_close_ int sock = netns_socket(NETNS_HERE, AF_PACKET, SOCK_RAW | SOCK_NONBLOCK, 0);
+
+	if (sock < 0)
+		return sock;
+	if (family == AF_INET6 &&
+	    setsockopt(sock, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof(filter)))
+		return -errno;
+	return bind(sock, (struct sockaddr *)&at, sizeof(at)) ? -errno : TAKE_FD(sock);
+}
+
+bool neighbour_answered(int sock, const struct ip *ip, uint8_t ret_mac[MAC_LEN])
+{
+	size_t at = ip->family == AF_INET ? ETH_HLEN + offsetof(struct ether_arp, arp_spa) :
+					    ICMP6_AT + sizeof(struct icmp6_hdr);
+	size_t size = ip_size(ip->family);
+	uint8_t frame[FRAME_MAX];
+	ssize_t n;
+
+	for (int i = 0; i < READS_MAX && (n = recv(sock, frame, sizeof(frame), 0)) >= 0; i++) {
+		if ((size_t)n >= at + size && !memcmp(frame + at, ip->bytes, size)) {
+			memcpy(ret_mac, frame + MAC_LEN, MAC_LEN);
+			return true;
+		}
+	}
+	return false;
+}

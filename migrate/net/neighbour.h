@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* ARP and IPv6 neighbour discovery: does a host have an address, and where is the address now? */
+#ifndef CFS_MIGRATE_NEIGHBOUR_H
+#define CFS_MIGRATE_NEIGHBOUR_H
+
+#include "migrate/net/rtnl.h"
+
+/* A packet socket on the node's link LINK that collects answers to probes for FAMILY, or -errno. */
+int neighbour_listen(int link, int family);
+/* Asks who has IP, without teaching an address to any host (RFC 5227, RFC 4862). 0 or -errno. */
+int neighbour_probe(int sock, const struct rtnl_link *link, const struct ip *ip);
+/* Has a host claimed IP in what SOCK has collected? */
+bool neighbour_answered(int sock, const struct ip *ip, uint8_t ret_mac[MAC_LEN]);
+/* Tells switches and hosts that IP is at MAC, behind LINK of SOCK's namespace. 0 or -errno. */
+int neighbour_announce(int sock, int link, const uint8_t mac[MAC_LEN], const struct ip *ip);
+
+#endif

@@ -1,0 +1,65 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# An echo server and redis move with their addresses, while clients on the LAN and on the nodes check every answer.
+. "$(dirname "$0")/../lib/functions.sh"
+requires_program redis-server
+. "$(dirname "$0")/../lib/addresses.sh"
+
+echo4=10.99.0.100 echo6=fd99::100 redis=10.99.0.101
+move() # ADDRESS NODE
+{
+	on "${ASK:-node1}" cfs migrate "$(holder "$1" pid)" "$2"
+	clients_go_on
+	eventually 5 "$1 is listed on $2" is_held_on "$1" "$2"
+}
+
+lan_up 3
+on node1 cfs ip add 10.99.0.100/31
+on node1 cfs ip add "$echo6"
+start_server "$echo4" 7000 --ip "$echo6" "$peers" serve
+start_server "$redis" 6379 redis-server --save '' --protected-mode no
+
+# A segment of the LAN's clients that is lost in a move stalls them for longer than any deadline.
+on_lan sysctl -qw net.ipv4.tcp_early_retrans=0
+for address in "$echo4" "$echo6" "$redis"; do on_lan ip route add "$address" dev br0 rto_min 110s; done
+kinds=({established,fresh}:{"$echo4","$echo6"} "redis:$redis")
+start_clients lan "${kinds[@]}" lossless:{"$echo4","$echo6"} "single:$echo4" "redis:$redis"{,,,}
+start_clients node1 "${kinds[@]}"
+start_clients node2 "${kinds[@]}"
+clients_go_on
+
+step "they move away, on, and back"
+for node in node2 node3 node1; do
+	move "$echo4" "$node"
+	move "$redis" "$node"
+done
+
+step "moves that are refused after the stop change nothing"
+arm node2 move_target_receiving:fail=28,move_target_restored:fail=5
+for reason in "No space left" "cannot record the restored job"; do
+	must_fail "$reason" on node1 cfs migrate "$(holder "$echo4" pid)" node2
+	clients_go_on
+done
+eventually 5 "node2 has no link of a job" has_no_job_link node2
+move "$echo4" node2
+move "$redis" node2
+eventually 5 "node1 has no link of a job" has_no_job_link node1
+
+step "they need no node that they have left"
+stop_clients node1
+eventually 30 "the files have their replicas" copies_in_sync node2 3
+lab cut node1
+lab kill node1
+on node1 pkill -KILL -x 'cfs-deputy|cfs-stub|cfs'
+export ASK=node2
+clients_go_on
+has_quorum() { on node2 cfs ip list >/dev/null 2>&1 && on node2 touch /cluster/served; }
+eventually 30 "the cluster works without node1" has_quorum
+move "$echo4" node3
+move "$redis" node3
+lab heal node1
+lab start node1
+move "$echo4" node1
+on_lan "$peers" ask "$echo6"
+stop_clients lan node2

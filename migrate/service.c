@@ -28,7 +28,7 @@
 #include "migrate/move/source.h"
 #include "migrate/move/source_depends.h"
 #include "migrate/move/target.h"
-#include "migrate/move/transfer.h"
+#include "migrate/move/transfer_list.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/tree.h"
 #include "migrate/plan/depends.h"
@@ -442,7 +442,7 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	target_handlers(svc);
 	away_check_handlers(svc);
 	cpu_check_handlers(svc);
-	transfers_handlers(svc);
+	transfers_start(svc, transfer_list);
 	run_handlers(svc);
 	guest_handlers(svc);
 	home_handlers(svc);

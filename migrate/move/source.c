@@ -432,6 +432,7 @@ static struct source *source_new(struct service *svc, const struct source_params
 		return NULL;
 	s->svc = svc;
 	s->p = *p;
+	s->transfers.unpend = source_unpend;
 	s->images.fd = s->images.dir = s->layers = s->base_lock = -1;
 	tree_init(&s->tree);
 	LL_PREPEND(svc->sources, s);

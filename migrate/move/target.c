@@ -600,6 +600,7 @@ struct target *target_new(struct service *svc, uint64_t move, uint32_t source, c
 		return NULL;
 	t->svc = svc;
 	t->move = move;
+	t->transfers.unpend = target_unpend;
 	t->source = source;
 	snprintf(t->id, sizeof(t->id), "%s", id);
 	snprintf(t->images_path, sizeof(t->images_path), "%s/in-%016" PRIx64, svc->images_dir, move);

@@ -9,12 +9,7 @@
 
 #define ASK_TIMEOUT_MS 10000
 
-static const struct transfer *const transfers[TRANSFERS_MAX + 1] = {
-#define TRANSFER(number, name) [number] = &name##_transfer,
-#include "migrate/move/transfers.def"
-#undef TRANSFER
-	[TRANSFERS_MAX] = NULL,
-};
+static const struct transfer *const *transfers; /* TRANSFERS_MAX of them */
 
 #define FOR_EACH_WITH(i, function) \
 	for (int i = 0; i < TRANSFERS_MAX; i++) \
@@ -34,8 +29,9 @@ static void on_transfers(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 	rpc_reply(rq, 0, &rep);
 }
 
-void transfers_handlers(struct service *svc)
+void transfers_start(struct service *svc, const struct transfer *const list[TRANSFERS_MAX])
 {
+	transfers = list;
 	rpc_handle(svc->rpc, MSG_move_transfers, on_transfers, svc);
 	FOR_EACH_WITH(i, handlers)
 		transfers[i]->handlers(svc);
@@ -54,7 +50,7 @@ static void answered(void *ctx, int status, const void *msg)
 	free(ctx);
 	q.s->transfers.at_target = status ? 0 : rep->bits;
 	q.next(q.s, status == -ENOSYS ? 0 : status);
-	source_unpend(q.s);
+	q.s->transfers.unpend(q.s);
 }
 
 static void ask(void *ctx, int status, struct rpc_conn *conn)
@@ -122,7 +118,7 @@ void source_stage_release(struct source *s)
 {
 	if (--s->transfers.holds == 0)
 		s->transfers.next(s);
-	source_unpend(s);
+	s->transfers.unpend(s);
 }
 
 void source_stage_run(struct source *s, enum source_stage stage, void (*next)(struct source *s))
@@ -177,7 +173,7 @@ void target_stage_release(struct target *t)
 {
 	if (--t->transfers.holds == 0)
 		t->transfers.next(t);
-	target_unpend(t);
+	t->transfers.unpend(t);
 }
 
 void target_stage_run(struct target *t, enum target_stage stage, void (*next)(struct target *t))

@@ -92,6 +92,7 @@ struct source_transfers {
 	uint64_t at_target; /* the bits of those that the target has */
 	unsigned holds;
 	void (*next)(struct source *s);
+	void (*unpend)(struct source *s); /* drops a count of `pending` */
 	bool told_stays;
 };
 
@@ -99,6 +100,7 @@ struct target_transfers {
 	void *state[TRANSFERS_MAX];
 	unsigned holds;
 	void (*next)(struct target *t);
+	void (*unpend)(struct target *t);
 };
 
 /* ---- for a transfer ---- */
@@ -115,7 +117,8 @@ void target_stage_release(struct target *t);
 
 /* ---- for the source and the target ---- */
 
-void transfers_handlers(struct service *svc);
+/* Before all other functions. LIST must stay valid. */
+void transfers_start(struct service *svc, const struct transfer *const list[TRANSFERS_MAX]);
 void transfers_depends(struct service *svc, const struct source_params *p, const struct tree *tree);
 bool transfers_guest_progress(const struct guest *g, struct move_progress *ret);
 uint64_t transfers_unfetched(struct service *svc);

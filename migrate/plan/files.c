@@ -10,6 +10,7 @@
 #include "common/bytes.h"
 #include "migrate/plan/nscd.h"
 #include "migrate/process/goto_file.h"
+#include "migrate/process/segment.h"
 
 static bool is_of_kernel(const struct held *h)
 {
@@ -24,7 +25,8 @@ static bool is_of_kernel(const struct held *h)
 enum file_class file_class_of(const struct held *h, const struct plan_devs *cfs)
 {
 	/* The names that the kernel gives to memory; nobody can make a file look so. */
-	if (h->link[0] != '/' || !strncmp(h->link, "/memfd:", 7) || !strcmp(h->link, "/dev/zero (deleted)"))
+	if (h->link[0] != '/' || !strncmp(h->link, "/memfd:", 7) || !strcmp(h->link, "/dev/zero (deleted)") ||
+	    (h->kind == HELD_MAP && segment_is_name(h->link)))
 		return FILE_NAMELESS;
 	if (nscd_is_cache(h))
 		return FILE_COMPARED;

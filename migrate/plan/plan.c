@@ -21,8 +21,8 @@
 #include "migrate/process/cgroup.h"
 #include "migrate/process/goto_file.h"
 #include "migrate/process/limits.h"
+#include "migrate/process/segment.h"
 
-#define CPUS_MAX 2560 /* the mask of 8,192 processors, as text */
 #define VFORK_TRIES 20
 
 struct checker {
@@ -34,7 +34,6 @@ struct checker {
 	struct plan_devs cfs;
 	uint64_t tty; /* the session's, when the tree's first process has it at one of its standard streams */
 	char *locks; /* for plan_locks_check_map() */
-	char cpus[CPUS_MAX]; /* those we may run on */
 	char cgroup[CGROUP_PATH_MAX]; /* of the tree's root */
 };
 
@@ -127,8 +126,8 @@ static int check_map(void *ctx, const struct held *h)
 	plan_locks_check_map(c->conf, &c->cfs, c->tree, h, &c->locks, c->reasons);
 	if (!strncmp(h->link, "anon_inode:", 11))
 		reasons_add(c->reasons, "device map of %d %s", h->pid, h->link);
-	else if (!strncmp(h->link, "/SYSV", 5))
-		reasons_add(c->reasons, "sysv-shm map of %d %s", h->pid, h->link);
+	else if (segment_is_name(h->link))
+		return 0; /* plan_ipc_check() decides */
 	else if (!strncmp(h->link, "/memfd:", 7) || !strncmp(h->link, "/dev/zero", 9))
 		return h->shared ? add_object(c, "shared-memory", BY_INODE | BY_MAP, h) : 0;
 	else if (plan_devs_has(&c->cfs, h->dev) || plan_place_of(&c->cfs, h))
@@ -202,45 +201,32 @@ static bool is_in_vfork(pid_t pid, const char *tid)
 	return sscanf(text, "%ld", &nr) == 1 && (nr == SYS_vfork || nr == SYS_clone || nr == SYS_clone3);
 }
 
-/* True when it may not run on the processors that others may: not in CRIU's images, it would be lost. */
-static bool check_thread(struct checker *c, pid_t pid, const char *tid)
+static void check_thread(struct checker *c, pid_t pid, const char *tid)
 {
-	_cleanup_free_ char *text = NULL;
 	struct proc_status s;
-	bool bound;
 	int tries;
 
-	if (proc_status_load(pid, atoi(tid), &s, &text))
-		return false;
-	/* A thread on its way out has none. */
-	bound = s.state != 'Z' && s.state != 'X' && s.cpus_allowed.p && !text_is(s.cpus_allowed, c->cpus);
-	if (s.state != 'D' || c->conf->tracer)
-		return bound;
+	if (proc_status_read_thread(pid, atoi(tid), &s) || s.state != 'D')
+		return;
 	for (tries = 0; tries < VFORK_TRIES && is_in_vfork(pid, tid); tries++)
 		usleep(1000);
 	if (tries == VFORK_TRIES)
 		reasons_add(c->reasons, "vfork of %d: its child has not called exec", pid);
-	return bound;
 }
 
 static void check_threads(struct checker *c, pid_t pid)
 {
-	char path[64], first[24] = "", more[32] = "";
-	unsigned nr_bound = 0;
 	struct dirent *e;
+	char path[64];
 	DIR *d;
 
 	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	d = opendir(path);
+	d = c->conf->tracer ? NULL : opendir(path);
 	while (d && (e = readdir(d)))
-		if (e->d_name[0] != '.' && check_thread(c, pid, e->d_name) && nr_bound++ == 0)
-			snprintf(first, sizeof(first), "%.20s", e->d_name);
+		if (e->d_name[0] != '.')
+			check_thread(c, pid, e->d_name);
 	if (d)
 		closedir(d);
-	if (nr_bound > 1)
-		snprintf(more, sizeof(more), " and %u more", nr_bound - 1);
-	if (nr_bound)
-		reasons_add(c->reasons, "cpu-affinity of thread %s%s of %d", first, more, pid);
 }
 
 /* By its flags: a process on its way out has no executable either, and is no obstacle. */
@@ -289,18 +275,6 @@ static bool check_what(struct checker *c, pid_t pid)
 	if (strstr(link, " (deleted)"))
 		reasons_add(c->reasons, "gone-file cwd of %d %s", pid, link);
 	return true;
-}
-
-static void read_own(struct checker *c)
-{
-	_cleanup_free_ char *text = NULL;
-	struct proc_status s;
-
-	if (proc_load(AT_FDCWD, "/proc/self/status", &text))
-		return;
-	s = proc_status_parse(text_of(text, strlen(text)));
-	if (s.cpus_allowed.p)
-		snprintf(c->cpus, sizeof(c->cpus), "%.*s", (int)text_len(s.cpus_allowed), s.cpus_allowed.p);
 }
 
 /* The main thread has ended, others go on. */
@@ -363,7 +337,6 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 	struct checker c = { .conf = conf, .tree = tree, .reasons = reasons };
 	int r = plan_mounts_read(&c.mounts, tree->procs[0].pid);
 
-	read_own(&c);
 	plan_devs_of_tree(tree, conf->cfs_type, &c.cfs);
 	if (plan_tty_streams(tree->procs[0].pid))
 		c.tty = tree_terminal(tree->procs[0].pid);

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Reasons for System V objects and POSIX message queues that a tree uses, or may use (ipc.h). */
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +17,7 @@
 #include "common/proc.h"
 #include "migrate/process/ipc.h"
 #include "migrate/process/job_ipc.h"
+#include "migrate/process/segment.h"
 #include "migrate/plan/plan.h"
 
 #define SLACK_NS 30000000u /* processes and objects are dated by clocks that tick */
@@ -140,6 +143,87 @@ static void check_uses(const struct tree *tree, time_t since_s, struct ipc_objec
 		check_possible_uses(tree->procs[i].pid, since_s, objects, reasons);
 }
 
+/* A child may have been born since the tree was read. cfs-migrated creates a moved segment. */
+static bool is_outside(const struct tree *tree, pid_t pid)
+{
+	pid_t ancestor = pid;
+
+	while (ancestor > 0 && !tree_has(tree, ancestor))
+		ancestor = tree_parent(ancestor);
+	/* Asked last, because a process that has ended has neither a parent nor a namespace. */
+	return ancestor <= 0 && pid > 0 && pid != getpid() &&
+	       tree_namespace(pid, "ipc") == tree_namespace(tree->procs[0].pid, "ipc");
+}
+
+/* A process that stays and has attached the segment, created it or used it last; 0: none. */
+static pid_t find_outside_user(const struct tree *tree, const struct segment *seg)
+{
+	pid_t user = 0;
+	struct dirent *e;
+	DIR *d = seg->ds.shm_nattch == seg->nr_mappings ? NULL : opendir("/proc");
+
+	while (d && !user && (e = readdir(d))) {
+		pid_t pid = atoi(e->d_name);
+
+		if (is_outside(tree, pid) && segment_is_attached_by(pid, seg->id))
+			user = pid;
+	}
+	if (d)
+		closedir(d);
+	if (user || seg->ds.shm_perm.mode & SHM_DEST)
+		return user;
+	if (is_outside(tree, seg->ds.shm_cpid))
+		return seg->ds.shm_cpid;
+	return is_outside(tree, seg->ds.shm_lpid) ? seg->ds.shm_lpid : 0;
+}
+
+static bool has_huge_pages(const struct segment *seg)
+{
+	_cleanup_close_ int fd = segment_open(seg);
+	struct statfs fs;
+
+	return fd >= 0 && !fstatfs(fd, &fs) && fs.f_type == HUGETLBFS_MAGIC;
+}
+
+/* While the tree runs, its forks and exits change the count of attachments. */
+static void check_segment(const struct plan_conf *conf, const struct tree *tree, time_t since_s,
+			  const struct segment *seg, struct reasons *reasons)
+{
+	pid_t user = find_outside_user(tree, seg);
+
+	if (user)
+		reasons_add(reasons, "sysv-shm id %d is shared with process %d", seg->id, user);
+	else if (conf->tracer && seg->ds.shm_nattch != seg->nr_mappings)
+		reasons_add(reasons, "sysv-shm id %d is shared with an unknown process", seg->id);
+	else if (seg->ds.shm_ctime < since_s && !(seg->ds.shm_perm.mode & SHM_DEST))
+		reasons_add(reasons,
+			    "sysv-shm id %d is older than process %d, so others may need it",
+			    seg->id, tree->procs[0].pid);
+	else if (has_huge_pages(seg))
+		reasons_add(reasons, "sysv-shm id %d has huge pages", seg->id);
+}
+
+/* Takes the segments that the tree has attached out of OBJECTS: they can move. */
+static int check_attached(const struct plan_conf *conf, const struct tree *tree, time_t since_s,
+			  struct ipc_objects *objects, struct reasons *reasons)
+{
+	_cleanup_free_ struct segments *all = malloc(sizeof(*all));
+	int r = all ? segments_of(tree, all) : -ENOMEM;
+	size_t nr = 0;
+
+	if (r == -E2BIG)
+		reasons_add(reasons, "sysv-shm: at most %u segments can move", SEGMENTS_MAX);
+	if (r)
+		return r == -E2BIG ? 0 : r;
+	for (size_t i = 0; i < all->nr; i++)
+		check_segment(conf, tree, since_s, &all->v[i], reasons);
+	for (size_t i = 0; i < objects->nr; i++)
+		if (objects->v[i].kind != IPC_KIND_SHM || !segments_find(all, objects->v[i].id))
+			objects->v[nr++] = objects->v[i];
+	objects->nr = nr;
+	return 0;
+}
+
 int plan_ipc_check(const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons)
 {
 	bool is_isolated = conf->ipcns != tree_namespace(getpid(), "ipc");
@@ -151,6 +235,9 @@ int plan_ipc_check(const struct plan_conf *conf, const struct tree *tree, struct
 	if (tree_namespace(tree->procs[0].pid, "ipc") != conf->ipcns)
 		return 0;
 	r = ipc_list(tree, is_whole, &objects);
+	if (!r && objects.has_attached)
+		r = check_attached(conf, tree, is_whole ? 0 : start_of(&tree->procs[0]), &objects,
+				   reasons);
 	if (!r && is_whole)
 		check_whole_job(&objects, reasons);
 	else if (!r && objects.nr)

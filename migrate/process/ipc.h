@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * System V objects and POSIX message queues belong to an IPC namespace, and do not move. A process
- * knows a System V object only as a number in its memory, so the plan has to go by evidence of use
- * (plan_ipc.c). Where that misses a use, the job's own namespace (job_ipc.h) makes the call fail.
+ * System V objects and POSIX message queues belong to an IPC namespace. Only attached segments move
+ * (segment.h). A process knows any other System V object only as a number in its memory, so the
+ * plan has to go by evidence of use (plan_ipc.c). Where that misses a use, the job's own namespace
+ * (job_ipc.h) makes the call fail.
  */
 #ifndef CFS_MIGRATE_IPC_H
 #define CFS_MIGRATE_IPC_H
@@ -29,11 +30,18 @@ struct ipc_object {
 struct ipc_objects {
 	struct ipc_object *v;
 	size_t nr, cap;
+	bool has_attached; /* some process has attached a segment, perhaps a removed one */
 	char posix_queue[NAME_MAX + 1]; /* the name of one; "": none, or not asked for */
 };
 
 /* ipc_list.c: the objects in the IPC namespace of the tree's root. 0 or -errno. */
 int ipc_list(const struct tree *tree, bool with_posix_queues, struct ipc_objects *objects);
+
+/*
+ * Returns what FN returns, or -errno. FN runs in the IPC namespace of process WHERE, in a thread
+ * that ends afterwards.
+ */
+int ipc_run(pid_t where, int (*fn)(void *ctx), void *ctx);
 
 /* Which calls a program may have made. The first two are bits by enum ipc_kind. */
 enum ipc_calls {

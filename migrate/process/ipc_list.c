@@ -25,8 +25,6 @@ struct listing {
 	const struct tree *tree;
 	struct ipc_objects *objects;
 	bool with_posix_queues;
-	int ns;
-	int error;
 };
 
 static int add(struct ipc_objects *o, struct ipc_object object)
@@ -105,7 +103,8 @@ static int list_segments(const struct listing *l)
 		struct ipc_object o = { .kind = IPC_KIND_SHM };
 
 		o.id = shmctl(i, SHM_STAT_ANY, &u.ds);
-		/* A removed segment lives only in mappings, which the plan sees by itself. */
+		l->objects->has_attached |= o.id >= 0 && u.ds.shm_nattch;
+		/* A removed segment lives only in mappings. */
 		if (o.id < 0 || u.ds.shm_perm.mode & SHM_DEST)
 			continue;
 		o.perm = u.ds.shm_perm;
@@ -137,8 +136,9 @@ static int find_posix_queue(struct ipc_objects *o)
 	return 0;
 }
 
-static int list_all(const struct listing *l)
+static int list_all(void *ctx)
 {
+	const struct listing *l = ctx;
 	int r = list_queues(l);
 
 	r = r ? r : list_semaphores(l);
@@ -146,13 +146,46 @@ static int list_all(const struct listing *l)
 	return r || !l->with_posix_queues ? r : find_posix_queue(l->objects);
 }
 
-/* [its own thread] So that no worker is ever left in a job's namespace. */
-static void *enter_and_list(void *arg)
-{
-	struct listing *l = arg;
+struct visit {
+	int ns; /* -1: the caller's */
+	int (*fn)(void *ctx);
+	void *ctx;
+	int result;
+};
 
-	l->error = setns(l->ns, CLONE_NEWIPC) ? -errno : list_all(l);
+/* [its own thread] So that no worker is ever left in a job's namespace. */
+static void *enter_and_run(void *arg)
+{
+	struct visit *v = arg;
+
+	v->result = v->ns >= 0 && setns(v->ns, CLONE_NEWIPC) ? -errno : v->fn(v->ctx);
 	return NULL;
+}
+
+static bool shares_namespace(pid_t pid)
+{
+	return tree_namespace(pid, "ipc") == tree_namespace(getpid(), "ipc");
+}
+
+int ipc_run(pid_t where, int (*fn)(void *ctx), void *ctx)
+{
+	struct visit v = { .ns = -1, .fn = fn, .ctx = ctx };
+	_cleanup_close_ int ns = -1;
+	pthread_t thread;
+	char path[64];
+	int r;
+
+	if (!shares_namespace(where)) {
+		snprintf(path, sizeof(path), "/proc/%d/ns/ipc", where);
+		v.ns = ns = open(path, O_RDONLY | O_CLOEXEC);
+		if (ns < 0)
+			return errno == ENOENT ? -ESRCH : -errno;
+	}
+	r = pthread_create(&thread, NULL, enter_and_run, &v);
+	if (r)
+		return -r;
+	pthread_join(thread, NULL);
+	return v.result;
 }
 
 int ipc_list(const struct tree *tree, bool with_posix_queues, struct ipc_objects *objects)
@@ -161,20 +194,7 @@ int ipc_list(const struct tree *tree, bool with_posix_queues, struct ipc_objects
 			     .objects = objects,
 			     .with_posix_queues = with_posix_queues };
 	pid_t root = tree->procs[0].pid;
-	_cleanup_close_ int ns = -1;
-	pthread_t thread;
-	char path[64];
-	int r;
+	int r = shares_namespace(root) ? list_all(&l) : ipc_run(root, list_all, &l);
 
-	if (tree_namespace(root, "ipc") == tree_namespace(getpid(), "ipc"))
-		return list_all(&l);
-	snprintf(path, sizeof(path), "/proc/%d/ns/ipc", root);
-	l.ns = ns = open(path, O_RDONLY | O_CLOEXEC);
-	if (ns < 0)
-		return errno == ENOENT ? 0 : -errno; /* the process has ended */
-	r = pthread_create(&thread, NULL, enter_and_list, &l);
-	if (r)
-		return -r;
-	pthread_join(thread, NULL);
-	return l.error;
+	return r == -ESRCH ? 0 : r; /* the process has ended */
 }

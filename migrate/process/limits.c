@@ -22,7 +22,7 @@ enum kind {
 };
 
 /* Not here: what is promised to a group (memory.min), for a move takes along limits and no rights; the processors,
-   which plan.c looks at; devices that no process which moves can have open (rdma, misc). */
+   which move as an affinity; devices that no process which moves can have open (rdma, misc). */
 static const struct limit {
 	const char *name;
 	enum kind kind;

@@ -110,15 +110,6 @@ static int icmp_socket(void)
 	return socket(AF_INET, SOCK_DGRAM, IPPROTO_ICMP);
 }
 
-static int one_cpu(void)
-{
-	cpu_set_t set;
-
-	CPU_ZERO(&set);
-	CPU_SET(0, &set);
-	return sysconf(_SC_NPROCESSORS_ONLN) > 1 ? sched_setaffinity(0, sizeof(set), &set) : -1;
-}
-
 static int hold(const char *kind)
 {
 	char params[256] = { 0 }; /* struct io_uring_params, as large as it may be */
@@ -145,8 +136,6 @@ static int hold(const char *kind)
 		return open("/etc/passwd", O_RDONLY) < 0 ? -1 : leave_outsider();
 	if (!strcmp(kind, "shared-map"))
 		return shared_map();
-	if (!strcmp(kind, "cpu-affinity"))
-		return one_cpu();
 	if (!strcmp(kind, "ptraced"))
 		return be_traced();
 	if (!strcmp(kind, "vfork"))

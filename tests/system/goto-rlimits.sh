@@ -33,3 +33,19 @@ eventually 30 "it has ended" is_gone node2
 on node1 sh -c "cd /cluster/w; exec setsid -f ${as_user[*]} cfs restart --force saved </dev/null >restart.out 2>&1"
 has_its_limits() { runs_on node1 && [[ $(limits_on node1) == "$limits" ]]; }
 eventually 30 "it runs with its limits" has_its_limits
+
+step "a node with lower hard limits"
+pid=$(sleeper node1)
+daemon=$(on node2 pgrep -x cfs-migrated)
+on node2 prlimit --pid "$daemon" --core=0:1024 --sigpending=500:500
+if (($((0x$(on node2 sed -n 's/CapEff:\t//p' "/proc/$daemon/status") >> 24 & 1)))); then
+	on node1 cfs migrate "$pid" node2
+	must_be "its limits, with CAP_SYS_RESOURCE" "$(limits_on node2)" "$limits"
+	exit 0
+fi
+must_fail "node2: rlimit core " on node1 cfs migrate --dry-run "$pid" node2
+must_fail "node2: rlimit core " on node1 cfs migrate "$pid" node2
+must_fail "hard limit core" on node1 cfs restart --force --node node2 /cluster/w/saved
+on node1 "${as_user[@]}" prlimit --pid "$pid" --core=0:1024
+on node1 cfs migrate "$pid" node2
+must_be "the limit that belongs to the node" "$(limits_on node2 | awk '/pending signals/ { print $4, $5 }')" "500 500"

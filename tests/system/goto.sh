@@ -121,7 +121,7 @@ counts_or_ended() { on node1 test -s /cluster/w/count || ended 'setsid|refuse'; 
 has_reason() { cantmove=$(on node1 cat "/cluster/proc/$pid/cantmove") && [[ -n $cantmove ]]; }
 counts_on() { [[ $(on node1 cat /cluster/w/count) > "$before" ]]; }
 
-for kind in io_uring device tty socket socket.icmp local-file pidfd shared-offset shared-map ext-unix-socket cpu-affinity ptraced vfork \
+for kind in io_uring device tty socket socket.icmp local-file pidfd shared-offset shared-map ext-unix-socket ptraced vfork \
 	zombie-leader; do
 	step "refused: $kind"
 	on node1 sh -c "cd /cluster/w && umask 0; rm -f count; : >count; setsid -f $bin/migrate/refuse $kind /cluster/w/count </dev/null >/dev/null 2>&1"

@@ -363,14 +363,14 @@ Test(plan, a_descriptor_of_another_mount_namespace_is_named, .timeout = 240)
 	subject_end(&s);
 }
 
-Test(plan, cpu_affinity_is_named, .timeout = 240)
+Test(plan, cpu_affinity_is_no_reason, .timeout = 240)
 {
 	struct subject s;
 
 	if (sysconf(_SC_NPROCESSORS_ONLN) < 2)
 		cr_skip_test("needs two CPUs");
 	plan_of(ONE_CPU, &s);
-	cr_expect(s.reasons.text && strstr(s.reasons.text, "cpu-affinity of thread"), "%s", s.reasons.text);
+	cr_expect_null(s.reasons.text, "%s", s.reasons.text);
 	subject_end(&s);
 }
 

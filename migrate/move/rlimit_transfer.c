@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* CRIU carries the resource limits. This asks before the stop whether the target can set them. */
+#include <errno.h>
+
+#include "common/bytes.h"
+#include "migrate/move/source_internal.h"
+#include "migrate/process/rlimits.h"
+#include "wire/errors.h"
+
+#define TIMEOUT_MS 10000
+
+static void on_rlimits(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_move_rlimits_req *req = msg;
+	struct rlimits wanted = { 0 };
+	char reason[REASON_MAX] = "";
+
+	(void)ctx;
+	(void)conn;
+	for (size_t i = 0; i < ARRAY_LEN(wanted.hard) && i < req->hard.len / 8; i++)
+		wanted.hard[i] = get_le64((const uint8_t *)req->hard.p + 8 * i);
+	rlimits_can_grant(&wanted, reason, sizeof(reason));
+	rpc_reply(rq, 0, &(struct msg_move_rlimits_rep){ .reason = reason });
+}
+
+static void handlers(struct service *svc)
+{
+	rpc_handle(svc->rpc, MSG_move_rlimits, on_rlimits, svc);
+}
+
+static void answered(void *ctx, int status, const void *msg)
+{
+	const struct msg_move_rlimits_rep *rep = msg;
+	struct source *s = ctx;
+	const char *node = service_node_name(s->svc, s->p.target);
+
+	if (status)
+		source_fail(s, -EHOSTUNREACH, "%s cannot be reached: %s", node,
+			    wire_error_text(status));
+	else if (*rep->reason)
+		source_fail(s, -EOPNOTSUPP, "%s: %s", node, rep->reason);
+	source_stage_release(s);
+}
+
+static void ask(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct source *s = ctx;
+	struct rlimits most = { 0 };
+	uint8_t packed[sizeof(most.hard)];
+	struct msg_move_rlimits_req req = { .hard = { packed, sizeof(packed) } };
+
+	for (size_t i = 0; i < s->tree.nr; i++)
+		rlimits_include(s->tree.procs[i].pid, &most);
+	for (size_t i = 0; i < ARRAY_LEN(most.hard); i++)
+		put_le64(packed + 8 * i, most.hard[i]);
+	if (!status)
+		status = rpc_call(conn, MSG_move_rlimits, &req, TIMEOUT_MS, answered, s);
+	if (status)
+		answered(s, status, NULL);
+}
+
+static void check(struct source *s)
+{
+	if (!transfer_is_at_target(s, TRANSFER_rlimit))
+		return;
+	source_stage_hold(s);
+	service_connect(s->svc, s->p.target, ask, s);
+}
+
+const struct transfer rlimit_transfer = {
+	.handlers = handlers,
+	.source_stage[SOURCE_STAGE_CHECK] = check,
+};

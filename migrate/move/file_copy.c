@@ -182,33 +182,13 @@ int file_copy_add(struct target *t, const struct msg_move_file_offer_req *offer,
 	return c->fd;
 }
 
-/* ---- messages ---- */
-
-static struct target *receiving(struct service *svc, uint64_t move)
+int file_copy_write(struct target *t, const struct msg_move_file_data_req *req)
 {
-	struct target *t = target_by_move(svc, move);
-
-	return t && t->state == TARGET_RECEIVING && t->guest ? t : NULL;
-}
-
-static void on_offer(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
-{
-	const struct msg_move_file_offer_req *req = msg;
-	struct target *t = receiving(ctx, req->move);
-
-	(void)conn;
-	if (t)
-		target_file_offered(t, rq, req);
-	else
-		rpc_reply(rq, -ESTALE, NULL);
-}
-
-static int take_data(const struct copies *all, const struct msg_move_file_data_req *req)
-{
+	const struct copies *all = copies_of(t);
 	struct copy *c;
 	int r;
 
-	LL_SEARCH_SCALAR(all->list, c, nr, req->nr);
+	LL_SEARCH_SCALAR(all ? all->list : NULL, c, nr, req->nr);
 	if (!c || c->writer < 0 || req->off != c->received || req->data.len > c->size - c->received)
 		return -EINVAL;
 	r = file_write_all(c->writer, req->data.p, req->data.len, req->off);
@@ -218,21 +198,6 @@ static int take_data(const struct copies *all, const struct msg_move_file_data_r
 	if (c->received == c->size)
 		close(TAKE_FD(c->writer));
 	return 0;
-}
-
-static void on_data(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
-{
-	const struct msg_move_file_data_req *req = msg;
-	const struct target *t = receiving(ctx, req->move);
-
-	(void)conn;
-	rpc_reply(rq, t && copies_of(t) ? take_data(copies_of(t), req) : -ESTALE, NULL);
-}
-
-static void handlers(struct service *svc)
-{
-	rpc_handle(svc->rpc, MSG_move_file_offer, on_offer, svc);
-	rpc_handle(svc->rpc, MSG_move_file_data, on_data, svc);
 }
 
 /* ---- the restore ---- */
@@ -345,7 +310,6 @@ static int restore_options(struct target *t, struct criu_options *o)
 }
 
 const struct transfer file_copy_transfer = {
-	.handlers = handlers,
 	.dump_options = source_files_dump_options,
 	.target_stage[TARGET_STAGE_RESTORE] = prepare_restore,
 	.restore_options = restore_options,

@@ -21,6 +21,8 @@ int file_copy_find(const struct target *t, const char *key);
  * descriptor, which stays T's; -EFBIG: the copies would exceed REPLACED_MAX; or another -errno.
  */
 int file_copy_add(struct target *t, const struct msg_move_file_offer_req *offer, int fd);
+/* Appends a piece to a new copy. 0 or -errno. */
+int file_copy_write(struct target *t, const struct msg_move_file_data_req *req);
 
 /* ---- target_files.c ---- */
 
@@ -32,7 +34,17 @@ void target_file_offered(struct target *t, struct rpc_req *rq,
 
 /* Names the files that CRIU must not look up. */
 int source_files_dump_options(struct source *s, struct criu_options *o);
-/* [worker] Adds the copies and their offers to a checkpoint. 0 or -errno. */
-int source_files_save(struct source *s, struct saved *saved);
+size_t source_files_count(const struct source *s);
+/* False: file NR cannot travel as a copy. RET_FD stays S's, and is -1 for a stand-in. */
+bool source_files_offer(const struct source *s, size_t nr,
+			struct msg_move_file_offer_req *ret_offer, int *ret_fd);
+
+/* ---- source_save_copies.c ---- */
+
+/*
+ * [worker] Adds the copies and their offers to a checkpoint. 0 or -errno. If the error is about a
+ * file of the tree, *RET_PATH is set to its name.
+ */
+int source_save_copies(const struct source *s, struct saved *saved, const char **ret_path);
 
 #endif

@@ -169,11 +169,15 @@ static const char *saved_name(uint32_t nr, char ret_name[NAME_SIZE])
 int file_offer_save(struct saved *saved, uint32_t nr, int fd)
 {
 	char name[NAME_SIZE];
-	int r = saved_add_file(saved, saved_name(nr, name), fd);
 
-	if (r)
-		saved_remove_file(saved, name);
-	return r;
+	return saved_add_file(saved, saved_name(nr, name), fd);
+}
+
+void file_offer_remove(const struct saved *saved, uint32_t nr)
+{
+	char name[NAME_SIZE];
+
+	saved_remove_file(saved, saved_name(nr, name));
 }
 
 int file_offer_extract(const struct saved *saved, uint32_t nr, const char *dir)

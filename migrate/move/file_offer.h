@@ -40,6 +40,7 @@ void file_offer_refuse_older(const char *path, char ret_reason[REASON_MAX]);
 #define SAVED_OFFERS "offers" /* encoded messages; an older version neither writes nor reads it */
 
 int file_offer_save(struct saved *saved, uint32_t nr, int fd);
+void file_offer_remove(const struct saved *saved, uint32_t nr);
 /* Returns an unnamed file in DIR with the verified contents, or -errno. */
 int file_offer_extract(const struct saved *saved, uint32_t nr, const char *dir);
 /* Finds the offer of file NR among the LEN bytes of SAVED_OFFERS. */

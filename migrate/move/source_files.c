@@ -18,7 +18,6 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "common/log.h"
 #include "migrate/move/file_copy.h"
 #include "migrate/move/file_offer.h"
 #include "migrate/plan/digest.h"
@@ -453,6 +452,18 @@ static struct msg_move_file_offer_req offer_of(const struct source *s, size_t nr
 	};
 }
 
+size_t source_files_count(const struct source *s)
+{
+	return s->files->nr;
+}
+
+bool source_files_offer(const struct source *s, size_t nr, struct msg_move_file_offer_req *ret_offer, int *ret_fd)
+{
+	*ret_offer = offer_of(s, nr);
+	*ret_fd = s->files->v[nr].fd;
+	return s->files->v[nr].may_be_copied;
+}
+
 int source_files_write(const struct source *s, struct wire_writer *w)
 {
 	int r = 0;
@@ -528,73 +539,6 @@ void source_files_ask(struct source *s, void (*done)(struct source *s))
 	}
 	s->pending++;
 	service_connect(s->svc, s->p.target, ask_ready, s);
-}
-
-/* ---- [worker] a checkpoint's copies ---- */
-
-static int open_to_read(void *ctx)
-{
-	char path[32];
-	int fd;
-
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", *(const int *)ctx);
-	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	return fd < 0 ? -errno : fd;
-}
-
-/* The owner of the checkpoint can read the copy, so the file is opened with that user's rights. */
-static int open_unchanged(const struct source_files *f, struct file *v, const struct rights *owner)
-{
-	_cleanup_close_ int fd = owner->uid ? rights_use(owner, open_to_read, &v->fd) : open_to_read(&v->fd);
-	struct digest now;
-	int r = fd < 0 ? fd : digest_get(f->digests, fd, DIGEST_MAX, &now);
-
-	if (r)
-		return r;
-	return memcmp(now.sha256, v->digest.sha256, DIGEST_LEN) ? -ETXTBSY : TAKE_FD(fd);
-}
-
-/* A file that cannot be copied is left out if it has a name: a restart may still find it. */
-static int save_file(struct source *s, size_t nr, struct saved *saved, uint64_t *room, struct wire_writer *offers)
-{
-	struct msg_move_file_offer_req offer = offer_of(s, nr);
-	struct file *v = &s->files->v[nr];
-	_cleanup_close_ int fd = -1;
-	int r = 0;
-
-	offer.how |= OFFER_SAVED;
-	if (!(v->how & OFFER_STAND_IN)) {
-		fd = v->size > *room ? -EFBIG : open_unchanged(s->files, v, &saved->owner);
-		if (fd < 0) {
-			log_warn("migrate", "checkpoint %s has no copy of %s: %s", s->p.save, v->path, strerror(-fd));
-			return v->key[0] ? fd : 0;
-		}
-		*room -= v->size;
-		r = file_offer_save(saved, offer.nr, fd);
-	}
-	return r ? r : saved_put_message(offers, MSG_move_file_offer, &offer);
-}
-
-int source_files_save(struct source *s, struct saved *saved)
-{
-	const struct source_files *f = s->files;
-	uint64_t room = REPLACED_MAX;
-	struct wire_writer offers;
-	int r = 0;
-
-	wire_writer_init(&offers);
-	offers.level = s->svc->config->level;
-	/* Those that exist nowhere else get their room first. */
-	for (size_t i = 0; i < f->nr && !r; i++)
-		if (f->v[i].key[0])
-			r = save_file(s, i, saved, &room, &offers);
-	for (size_t i = 0; i < f->nr && !r; i++)
-		if (!f->v[i].key[0] && f->v[i].may_be_copied)
-			r = save_file(s, i, saved, &room, &offers);
-	if (!r)
-		r = saved_add(saved, SAVED_OFFERS, offers.buf, offers.len);
-	wire_writer_release(&offers);
-	return r;
 }
 
 /* ---- before the stop ---- */

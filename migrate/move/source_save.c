@@ -383,6 +383,7 @@ static void write_rest(uv_work_t *w)
 {
 	struct source *s = w->data;
 	struct source_save *sv = s->save;
+	const char *what = s->p.save;
 	char head[256], tls[4096];
 	int r = finish_copies(sv);
 
@@ -393,13 +394,13 @@ static void write_rest(uv_work_t *w)
 	if (!r)
 		r = add_images(sv);
 	if (!r)
-		r = source_files_save(s, &sv->saved);
+		r = source_save_copies(s, &sv->saved, &what);
 	snprintf(head, sizeof(head), "pid %u\nsaved %lld\nuser %u\n", s->p.cpid, (long long)time(NULL), s->p.uid);
 	snprintf(tls, sizeof(tls), "%s/tls", s->svc->conf.state_dir);
 	if (!r)
 		r = saved_seal(&sv->saved, head, tls);
 	if (r) {
-		refuse(sv, r, s->p.save);
+		refuse(sv, r, what);
 		remove_copies(sv);
 	}
 }

@@ -11,6 +11,7 @@
 #include "common/fault.h"
 #include "migrate/plan/files.h"
 #include "migrate/context/quorum.h"
+#include "migrate/move/file_copy.h"
 #include "migrate/move/source.h"
 #include "migrate/move/target_internal.h"
 
@@ -72,6 +73,27 @@ static void on_file(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 		target_file_compare(t, rq, req);
 	else
 		rpc_reply(rq, -ESTALE, NULL);
+}
+
+static void on_file_offer(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_move_file_offer_req *req = msg;
+	struct target *t = target_by_move(ctx, req->move);
+
+	(void)conn;
+	if (t && t->state == TARGET_RECEIVING && t->guest)
+		target_file_offered(t, rq, req);
+	else
+		rpc_reply(rq, -ESTALE, NULL);
+}
+
+static void on_file_data(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_move_file_data_req *req = msg;
+	struct target *t = target_by_move(ctx, req->move);
+
+	(void)conn;
+	rpc_reply(rq, t && t->state == TARGET_RECEIVING ? file_copy_write(t, req) : -ESTALE, NULL);
 }
 
 static void on_chunk(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -212,6 +234,8 @@ void target_handlers(struct service *svc)
 {
 	quorum_handle(svc, MSG_move_begin, on_begin);
 	rpc_handle(svc->rpc, MSG_move_file, on_file, svc);
+	rpc_handle(svc->rpc, MSG_move_file_offer, on_file_offer, svc);
+	rpc_handle(svc->rpc, MSG_move_file_data, on_file_data, svc);
 	rpc_handle(svc->rpc, MSG_move_chunk, on_chunk, svc);
 	rpc_handle(svc->rpc, MSG_move_restore, on_restore, svc);
 	rpc_handle(svc->rpc, MSG_move_decide, on_decide, svc);

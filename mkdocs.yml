@@ -47,6 +47,7 @@ nav:
       - Quota: design/quota.md
       - Migration: design/migration.md
       - Addresses of jobs: design/addresses.md
+      - Moving memory: design/memory.md
       - Progress of a move: design/progress.md
       - Libraries that travel: design/libraries.md
       - Process list: design/procfs.md

@@ -91,6 +91,13 @@ static json_int_t effective_capabilities(void)
 	return (json_int_t)((uint64_t)data[1].effective << 32 | data[0].effective);
 }
 
+static bool has_userfaultfd(void)
+{
+	_cleanup_close_ int fd = (int)syscall(SYS_userfaultfd, O_CLOEXEC);
+
+	return fd >= 0;
+}
+
 static void gather(uv_work_t *work)
 {
 	struct facts *f = work->data;
@@ -105,6 +112,7 @@ static void gather(uv_work_t *work)
 			  access("/dev/loop-control", F_OK) == 0, "cgroup2", has_cgroup2(),
 			  "capabilities", effective_capabilities(), "disk",
 			  measure_disk(f->state_dir));
+	json_object_set_new(facts, "userfaultfd", json_boolean(has_userfaultfd()));
 	if (criu_problem)
 		json_object_set_new(facts, "criu_problem", safe_string(criu_problem));
 	json_object_set_new(facts, "users", read_accounts("passwd"));

@@ -4,6 +4,7 @@
  *
  *   version, kernel        of CFS; the kernel's release
  *   fuse, loop, cgroup2    whether /dev/fuse, /dev/loop-control and a mount of cgroup v2 exist
+ *   userfaultfd            whether that system call works
  *   capabilities           the effective set of cfsd, as a number
  *   criu_problem           cause and remedy; missing if CRIU is usable
  *   disk                   dir, size, free, inodes, free_inodes; or dir and error

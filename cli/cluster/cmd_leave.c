@@ -2,6 +2,7 @@
 /* cfs leave: this machine is no more of its cluster. */
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,6 +20,7 @@
 #include "cluster/local/barrier.h"
 #include "cluster/local/shared.h"
 #include "common/escape.h"
+#include "migrate/memory/pages.h"
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
@@ -52,6 +54,19 @@ static bool mounts_are_through(void)
 		return true;
 	fprintf(stderr, "cfs leave: a mount that was unmounted is still in use, or has changes that it cannot send: see cfs status. "
 			"To discard the changes, kill its cfs-holder and then its mount.fuse.cfs\n");
+	return false;
+}
+
+/* Only cfs-migrated can serve that memory, and it ends with cfsd. */
+static bool lazy_moves_are_through(void)
+{
+	glob_t loans;
+
+	if (glob("/run/cfs/jobs/*" LOAN_SUFFIX, 0, NULL, &loans))
+		return true;
+	globfree(&loans);
+	fprintf(stderr, "cfs leave: a process that left by a lazy move still needs memory from this node: "
+			"start cfsd at once, and let cfs drain wait for it\n");
 	return false;
 }
 
@@ -106,7 +121,8 @@ int cmd_leave(int argc, char **argv)
 			    "and its files, stop cfsd and delete %s. Then chattr -i /cluster makes "
 			    "/cluster an ordinary directory\n",
 			n.id.name, n.id.cluster_name, n.state_dir);
-	else if (lock_state(n.state_dir) == 0 && !cli_is_mounted("leave") && mounts_are_through())
+	else if (lock_state(n.state_dir) == 0 && lazy_moves_are_through() && !cli_is_mounted("leave") &&
+		 mounts_are_through())
 		status = cli_remove_node("leave", &n, n.id.id, n.id.name);
 	if (!status) {
 		shared_for_each(n.id.cluster_id, unmount_shared, NULL);

@@ -226,6 +226,7 @@ static const struct {
 } releases[] = {
 	{ 6, 1, "CFS is not tested" },
 	{ 6, 6, "a file opened with O_APPEND cannot be mapped shared" },
+	{ 6, 7, "a process that moves away is stopped while all its memory is copied" },
 	{ 6, 9, "mounts do not survive a restart of the mount daemon" },
 	{ 6, 18, "sync and syncfs make nothing durable (use cfs sync)" },
 };
@@ -241,6 +242,9 @@ static const struct {
 	  "Run modprobe loop and mount again, or use cfs sync." },
 	{ "cgroup2", DOCTOR_WARNING, "a mount of cgroup v2, so no process can move there",
 	  "Boot with systemd.unified_cgroup_hierarchy=1, or mount cgroup2 on /sys/fs/cgroup." },
+	{ "userfaultfd", DOCTOR_WARNING,
+	  "userfaultfd, so a process that moves is stopped while all its memory is copied",
+	  "Boot a kernel with CONFIG_USERFAULTFD, or allow the system call in the container." },
 };
 
 static const struct {

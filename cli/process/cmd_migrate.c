@@ -28,6 +28,10 @@ static const struct argp_option options[] = {
 	  "it would still need from other nodes",
 	  0 },
 	{ "json", 'j', NULL, 0, "With --dry-run: as JSON", 0 },
+	{ "lazy", 'l', NULL, 0,
+	  "Resume the process at once, and fetch its memory afterwards. Until that is done it dies "
+	  "if the node that it left does",
+	  0 },
 	{ "cancel", 'c', NULL, 0, "Cancel the move of PID that is under way", 0 },
 	{ "force", 'f', NULL, 0,
 	  "Resume PID, which an interrupted move left suspended on NODE. Use only if the source "
@@ -66,6 +70,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case 'j':
 		a->json = true;
+		return 0;
+	case 'l':
+		a->flags |= GOTO_LAZY;
 		return 0;
 	case 'n':
 		a->flags |= GOTO_DRY;
@@ -172,6 +179,8 @@ static int migrate_one(const struct args *a, int index, uint32_t pid, json_t *re
 	else if (!answer.error && move_wait_was_interrupted())
 		print_error("cfs migrate: it was too late to cancel: %u has moved to %s\n", pid,
 			    a->node);
+	else if (!answer.error && *answer.reason)
+		print_error("cfs migrate: %u has moved, but %s\n", pid, answer.reason);
 	json_decref(w.depends);
 	return answer.error;
 }

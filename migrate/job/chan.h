@@ -63,6 +63,7 @@ enum job_op {
 	JOB_TTY, /* arg: rows and columns of its terminal; 0 rows hang it up, or give -EBUSY before the job runs */
 	JOB_LAYERS, /* -> as descriptor its layers (job_private.h); none when it has not moved */
 	JOB_SHOW,   /* They are filled: it gets to see them, above the mount that comes as descriptor. */
+	JOB_GUARD_PAGES = 32, /* The descriptor is the receiving end of migrate/memory/guard.h. */
 	JOB_NETWORK = 40, /* Enters the network namespace that comes as descriptor. arg: JOB_NET_* (job_net.h). -EBUSY unless it is empty. */
 	JOB_CRIU_FILE = 72, /* The next CRIU inherits the descriptor. -> arg[0]: its number there. */
 };

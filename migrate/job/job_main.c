@@ -36,6 +36,7 @@
 #include "migrate/job/job_group.h"
 #include "migrate/process/job_ipc.h"
 #include "migrate/job/job_net.h"
+#include "migrate/job/job_pages.h"
 #include "migrate/job/job_parent.h"
 #include "migrate/job/job_private.h"
 #include "migrate/job/job_pts.h"
@@ -64,6 +65,7 @@ struct jobd {
 	int criu_sock;	  /* our copy of the restore's RPC socket while it is held; -1 */
 	int job_ends[3];  /* the job's ends of its pipes until CRIU has them; -1 */
 	struct job_criu_files criu_files;
+	int pages_guard;  /* while cfs-pages fills the job's memory; -1 */
 	struct relay relay;
 	struct job_private private;
 	struct job_tty tty; /* when it came from one, or was given one */
@@ -639,6 +641,10 @@ static void do_request(struct jobd *j, int fd)
 	case JOB_KEEP: do_keep(j); break;
 	case JOB_CRIU: do_criu(j); break;
 	case JOB_CRIU_FILE: do_criu_file(j, fd); break;
+	case JOB_GUARD_PAGES:
+		j->pages_guard = TAKE_FD(fd);
+		reply_status(j, &j->in, j->pages_guard < 0 ? -EBADF : 0);
+		break;
 	case JOB_PIPES: do_pipes(j); break;
 	case JOB_EXEC: do_exec(j, fd); break;
 	case JOB_RESUMED: do_resumed(j); break;
@@ -791,12 +797,15 @@ static void run(struct jobd *j)
 			{ .fd = to_push(j, &j->relay.in), .events = POLLOUT },
 			{ .fd = to_push(j, &j->relay.typed), .events = POLLOUT },
 			{ .fd = j->parent.pid ? j->parent.reports : -1, .events = POLLIN },
+			{ .fd = j->pages_guard }, /* only its hang-up */
 		};
 
 		if (poll(p, sizeof(p) / sizeof(p[0]), j->ended_at || j->private.nr_mounts ? 1000 : -1) < 0 && errno != EINTR)
 			return;
 		if (p[1].revents)
 			drain_signals(j);
+		if (p[8].revents)
+			job_pages_ended(TAKE_FD(j->pages_guard), &j->relay);
 		relay_out_pull(&j->relay.out);
 		relay_out_pull(&j->relay.err);
 		note_group(j);
@@ -858,7 +867,7 @@ int main(int argc, char **argv)
 	relay_init(&j->relay);
 	j->tty = JOB_TTY_NONE;
 	j->parent = JOB_PARENT_NONE;
-	j->conn = j->criu_sock = -1;
+	j->conn = j->criu_sock = j->pages_guard = -1;
 	j->job_ends[0] = j->job_ends[1] = j->job_ends[2] = -1;
 	j->path = argv[1];
 	j->sigfd = r ? r : setup_signals();

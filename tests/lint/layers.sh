@@ -51,6 +51,7 @@ migrate: cluster wire common
 	migrate/context
 	migrate/deputy
 	migrate/job
+	migrate/memory
 	migrate/dump
 	migrate/net
 	migrate/plan

@@ -181,6 +181,7 @@ Test(doctor, kernels)
 			 "syncfs make nothing durable (use cfs sync)\n");
 	set_fact(0, "kernel", "\"6.1.0-40-amd64\"");
 	cr_expect(finds("kernel", "O_APPEND") && finds("kernel", "restart of the mount daemon"));
+	cr_expect(finds("kernel", "before 6.7, a process that moves away is stopped"));
 	cr_expect_not(finds("kernel", "not tested"));
 	set_fact(1, "fuse", "false");
 	set_fact(1, "capabilities", "0");

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Which memory areas of a process can travel outside CRIU's images. */
+#ifndef CFS_MIGRATE_AREAS_H
+#define CFS_MIGRATE_AREAS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "migrate/memory/ranges.h"
+
+/* Starts zeroed. */
+struct areas {
+	struct ranges movable; /* private anonymous areas that have pages */
+	/*
+	 * The same, each extended to the nearest mappings that are not anonymous. Registering only
+	 * a part of an area that has just grown would split it, and its next mremap(2) would fail.
+	 */
+	struct ranges around;
+	uint64_t movable_bytes; /* of their pages */
+	uint64_t locked_bytes, shared_bytes; /* of the pages that CRIU has to copy */
+	bool has_aio;
+};
+
+/* Reads /proc/PID/NAME, "maps" or "smaps", which come in parts. 0 or -errno. Blocking. */
+int areas_load(pid_t pid, const char *name, char **ret_text);
+/* SMAPS is the text of /proc/PID/smaps. Returns 0 or -ENOMEM. */
+int areas_parse(const char *smaps, struct areas *a);
+void areas_release(struct areas *a);
+
+#endif

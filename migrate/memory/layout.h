@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Where the memory that a process had at the source lies now. The process may move, unmap and
+ * discard it while it is being filled, and userfaultfd reports each such change. Pure.
+ *
+ * The kernel reports a change after it has made it, so another thread can move an area into a hole
+ * before the hole's own report arrives. Pieces may therefore overlap for a moment: a late report
+ * applies to the oldest piece at an address, and the newest piece is the one that is there.
+ */
+#ifndef CFS_MIGRATE_LAYOUT_H
+#define CFS_MIGRATE_LAYOUT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "migrate/memory/ranges.h"
+
+enum piece_kind {
+	PIECE_ORIGINAL, /* it gets the pages that were at `origin` */
+	PIECE_EMPTY, /* its pages were discarded */
+	PIECE_VACATED, /* it has moved away, and the report of the unmapping is still to come */
+};
+
+struct piece {
+	uint64_t start, end, origin;
+	enum piece_kind kind;
+};
+
+/* The oldest piece first. Starts zeroed. */
+struct layout {
+	struct piece *v;
+	size_t nr, cap;
+	int err; /* sticky -ENOMEM */
+};
+
+/* Everything in AREAS is where it was. */
+void layout_init(struct layout *l, const struct ranges *areas);
+void layout_copy(struct layout *l, const struct layout *from);
+void layout_release(struct layout *l);
+
+void layout_unmap(struct layout *l, uint64_t start, uint64_t end);
+void layout_discard(struct layout *l, uint64_t start, uint64_t end);
+void layout_move(struct layout *l, uint64_t from, uint64_t to, uint64_t len);
+/* False: nothing of the source belongs at ADDRESS. */
+bool layout_origin(const struct layout *l, uint64_t address, uint64_t *ret_origin);
+
+#endif

@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/memory/track.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/userfaultfd.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+
+#include "common/cleanup.h"
+#include "common/unix.h"
+
+/* The kernel's interface, under names of our own: older headers lack it. */
+#define FEATURE_WP_ASYNC (1u << 15)
+#define SCAN_PROTECT 1u
+enum {
+	IS_TRACKED = 1 << 0,
+	IS_WRITTEN = 1 << 1,
+	IS_PRESENT = 1 << 3,
+	IS_SWAPPED = 1 << 4,
+	IS_ZERO_PAGE = 1 << 5,
+	IS_GUARD = 1 << 8, /* Linux 6.15 */
+};
+
+struct scan_region {
+	uint64_t start, end, categories;
+};
+
+struct scan_request {
+	uint64_t size, flags, start, end, walk_end, regions, nr_regions, max_pages;
+	uint64_t inverted, all_of, any_of, returned;
+};
+
+#define SCAN_IOCTL _IOWR('f', 16, struct scan_request)
+#define REGIONS_MAX 512
+
+static int enable(int uffd)
+{
+	struct uffdio_api api = { .api = UFFD_API, .features = FEATURE_WP_ASYNC };
+
+	return ioctl(uffd, UFFDIO_API, &api) ? -errno : 0;
+}
+
+const char *track_kernel_problem(void)
+{
+#ifdef __x86_64__
+	_cleanup_close_ int uffd = (int)syscall(SYS_userfaultfd, O_CLOEXEC | UFFD_USER_MODE_ONLY);
+
+	if (uffd < 0)
+		return "the kernel offers no userfaultfd";
+	return enable(uffd) ? "the kernel is older than Linux 6.7" : NULL;
+#else
+	return "the processor is not x86-64";
+#endif
+}
+
+static int spawn_tracer(const char *program, pid_t pid, pid_t spared, int sock, pid_t *ret_child)
+{
+	char name[] = "cfs-pages", verb[] = "track", process[16], thread[16];
+	char *args[] = { name, verb, process, thread, NULL };
+	posix_spawn_file_actions_t actions;
+	int r = posix_spawn_file_actions_init(&actions);
+
+	if (r)
+		return -r;
+	snprintf(process, sizeof(process), "%d", pid);
+	snprintf(thread, sizeof(thread), "%d", spared);
+	r = posix_spawn_file_actions_adddup2(&actions, sock, STDOUT_FILENO);
+	if (!r)
+		r = posix_spawn(ret_child, program, &actions, NULL, args, environ);
+	posix_spawn_file_actions_destroy(&actions);
+	return -r;
+}
+
+int track_open(const char *program, pid_t pid, pid_t spared)
+{
+	_cleanup_close_ int uffd = -1;
+	int pair[2], status = 0, r;
+	pid_t child = 0;
+	char byte;
+
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+		return -errno;
+	r = spawn_tracer(program, pid, spared, pair[1], &child);
+	while (!r && waitpid(child, &status, 0) < 0 && errno == EINTR)
+		;
+	unix_recv_fds(pair[0], &byte, 1, MSG_DONTWAIT, &uffd, 1);
+	close(pair[0]);
+	close(pair[1]);
+	if (!r && uffd < 0)
+		r = WIFEXITED(status) && WEXITSTATUS(status) ? -WEXITSTATUS(status) : -EIO;
+	if (!r)
+		r = enable(uffd);
+	return r ? r : TAKE_FD(uffd);
+}
+
+void track_register(int uffd, const struct ranges *around)
+{
+	for (size_t i = 0; i < around->nr; i++) {
+		struct uffdio_register reg = {
+			.range = { around->v[i].start, around->v[i].end - around->v[i].start },
+			.mode = UFFDIO_REGISTER_MODE_WP,
+		};
+
+		ioctl(uffd, UFFDIO_REGISTER, &reg);
+	}
+}
+
+/* Adds every region that matches RQ to ALL, and the tracked, unwritten ones to UNWRITTEN. */
+static int scan_range(int pagemap, struct scan_request *rq, struct ranges *all,
+		      struct ranges *unwritten)
+{
+	struct scan_region regions[REGIONS_MAX] = { 0 };
+
+	rq->regions = (uintptr_t)regions;
+	rq->nr_regions = REGIONS_MAX;
+	while (rq->start < rq->end) {
+		int nr = ioctl(pagemap, SCAN_IOCTL, rq);
+
+		if (nr < 0)
+			return -errno;
+		for (const struct scan_region *r = regions; r < regions + nr; r++) {
+			ranges_add(all, r->start, r->end);
+			if (r->categories == IS_TRACKED)
+				ranges_add(unwritten, r->start, r->end);
+		}
+		/* Some kernels leave walk_end too low after a complete walk. */
+		rq->start = nr == REGIONS_MAX ? regions[nr - 1].end : rq->end;
+	}
+	return all->err ? all->err : unwritten->err;
+}
+
+static int scan(int pagemap, struct scan_request rq, const struct ranges *within,
+		struct ranges *all, struct ranges *unwritten)
+{
+	int r = within->err;
+
+	rq.size = sizeof(rq);
+	for (size_t i = 0; i < within->nr && !r; i++) {
+		rq.start = within->v[i].start;
+		rq.end = within->v[i].end;
+		r = scan_range(pagemap, &rq, all, unwritten);
+	}
+	return r;
+}
+
+int track_find_untracked(int pagemap, const struct ranges *within, struct ranges *untracked)
+{
+	struct scan_request rq = { .inverted = IS_TRACKED,
+				   .all_of = IS_TRACKED,
+				   .returned = IS_TRACKED };
+
+	return scan(pagemap, rq, within, untracked, untracked);
+}
+
+static uint64_t guard_category(int pagemap)
+{
+	struct scan_request rq = { .size = sizeof(rq), .all_of = IS_GUARD };
+
+	return ioctl(pagemap, SCAN_IOCTL, &rq) < 0 ? 0 : IS_GUARD;
+}
+
+int track_scan(int pagemap, const struct ranges *within, bool protect, struct ranges *present,
+	       struct ranges *unwritten)
+{
+	uint64_t without = IS_ZERO_PAGE | guard_category(pagemap);
+	/* Protecting an absent page would leave a marker that looks like a page in swap. */
+	struct scan_request rq = { .flags = protect ? SCAN_PROTECT : 0,
+				   .inverted = without,
+				   .all_of = without,
+				   .any_of = IS_PRESENT | IS_SWAPPED,
+				   .returned = IS_TRACKED | IS_WRITTEN };
+
+	return scan(pagemap, rq, within, present, unwritten);
+}

@@ -1,0 +1,66 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# Memory is copied while a tree runs, and every page arrives. Where that cannot be done, the tree
+# moves all the same, and the caller is told why it was stopped.
+. "$(dirname "$0")/../lib/functions.sh"
+. "$(dirname "$0")/../lib/memory.sh"
+requires_lab
+requires_program tc
+trap lab_cleanup EXIT
+
+move() # FROM TO: without a word, and with little in CRIU's images
+{
+	must_be "what the move said" "$(on node1 cfs migrate "$pid" "$2" 2>&1)" ""
+	last_move "$1"
+	(($(image_mb "$1") < 16)) || fail "the memory was copied in the pause"
+}
+
+lab up 3
+
+step "first and later hops, and home again, each before the last one's memory is in place"
+start 48
+move node1 node2
+is_intact
+move node2 node3
+is_intact
+on node1 sh -c "cfs migrate $pid node1 && cfs migrate $pid node2"
+is_intact
+finish
+
+step "a program that writes faster than the link sends"
+start 6 greedy
+slow_link node1 100mbit
+move node1 node2
+fast_link node1
+is_intact
+finish
+
+step "a seccomp filter that forbids userfaultfd"
+start 24 seccomp
+move node1 node2
+is_intact
+finish
+
+step "memory that a device may write, and memory that is shared after a fork"
+for flag in "direct:it uses direct I/O" "forked:are shared between processes"; do
+	start 24 "${flag%%:*}"
+	said=$(on node1 cfs migrate "$pid" node2 2>&1)
+	[[ $said == *"was stopped while memory was copied"*"${flag#*:}"* ]] || fail "the move said: $said"
+	is_intact
+	finish
+done
+
+step "a process that moves itself"
+on node1 sh -c 'cd /; exec python3 -c "
+import os, socket, time
+data = os.urandom(32 << 20)
+before = hash(memoryview(data).tobytes())
+with open(\"/cluster/proc/%d/goto\" % os.getpid(), \"w\") as f:
+    f.write(\"node3\")
+print(socket.gethostname(), before == hash(memoryview(data).tobytes()))" </dev/null 2>&1 | cat >/run/self.out'
+must_be "what it said" "$(on node1 cat /run/self.out)" "node3 True"
+
+for node in node1 node2 node3; do
+	eventually 5 "cfs-pages has ended on $node" has_no_helper "$node"
+done

@@ -1,0 +1,104 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Where the source's memory lies after the events of userfaultfd, in each order that they can have.
+ */
+#include <criterion/criterion.h>
+
+#include "migrate/memory/layout.h"
+
+#define NONE 0
+
+static struct layout l;
+
+/* Two areas: 100 to 200, and 300 to 400. */
+static void set_up(void)
+{
+	struct range v[] = { { 100, 200 }, { 300, 400 } };
+
+	layout_init(&l, &(struct ranges){ .v = v, .nr = 2 });
+}
+
+static void tear_down(void)
+{
+	cr_expect_eq(l.err, 0);
+	layout_release(&l);
+}
+
+TestSuite(layout, .init = set_up, .fini = tear_down);
+
+static uint64_t origin(uint64_t address)
+{
+	uint64_t found = NONE;
+
+	return layout_origin(&l, address, &found) ? found : NONE;
+}
+
+Test(layout, a_part_moves_and_a_part_is_discarded)
+{
+	layout_move(&l, 120, 520, 40);
+	layout_unmap(&l, 120, 160);
+	layout_discard(&l, 530, 540);
+	cr_assert_eq(origin(119), 119);
+	cr_assert_eq(origin(120), NONE);
+	cr_assert_eq(origin(160), 160);
+	cr_assert_eq(origin(529), 129);
+	cr_assert_eq(origin(530), NONE);
+	cr_assert_eq(origin(540), 140);
+	cr_assert_eq(origin(560), NONE);
+}
+
+Test(layout, a_move_replaces_what_was_there)
+{
+	layout_unmap(&l, 300, 400);
+	layout_move(&l, 100, 300, 50);
+	layout_unmap(&l, 100, 150);
+	cr_assert_eq(origin(349), 149);
+	cr_assert_eq(origin(350), NONE);
+}
+
+Test(layout, an_area_moves_into_a_hole_before_the_unmapping_is_reported)
+{
+	layout_move(&l, 300, 100, 100);
+	layout_unmap(&l, 100, 200);
+	layout_unmap(&l, 300, 400);
+	cr_assert_eq(origin(150), 350);
+	cr_assert_eq(l.nr, 1);
+}
+
+Test(layout, an_area_moves_into_a_hole_before_the_move_out_of_it_is_reported)
+{
+	layout_move(&l, 300, 100, 100);
+	layout_move(&l, 100, 500, 100);
+	layout_unmap(&l, 100, 200);
+	layout_unmap(&l, 300, 400);
+	cr_assert_eq(origin(150), 350);
+	cr_assert_eq(origin(550), 150);
+	cr_assert_eq(l.nr, 2);
+}
+
+Test(layout, an_area_passes_through_a_hole_whose_unmapping_is_late)
+{
+	layout_move(&l, 100, 500, 100);
+	layout_move(&l, 300, 100, 100);
+	layout_unmap(&l, 300, 400);
+	cr_assert_eq(origin(150), 350);
+	layout_move(&l, 100, 700, 100);
+	layout_unmap(&l, 100, 200);
+	layout_unmap(&l, 100, 200);
+	cr_assert_eq(origin(550), 150);
+	cr_assert_eq(origin(750), 350);
+	cr_assert_eq(l.nr, 2);
+}
+
+Test(layout, a_child_keeps_the_layout_of_the_fork)
+{
+	struct layout child;
+	uint64_t found;
+
+	layout_discard(&l, 100, 110);
+	layout_copy(&child, &l);
+	layout_unmap(&l, 100, 400);
+	cr_assert_eq(l.nr, 0);
+	cr_assert(!layout_origin(&child, 105, &found));
+	cr_assert(layout_origin(&child, 350, &found) && found == 350);
+	layout_release(&child);
+}

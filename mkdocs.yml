@@ -23,6 +23,7 @@ nav:
       - Quota: quota.md
       - Processes: processes.md
       - Addresses of jobs: addresses.md
+      - Unix sockets: unix-sockets.md
       - Guarantees: guarantees.md
       - Limits: limits.md
   - Administration:
@@ -50,6 +51,7 @@ nav:
       - Moving memory: design/memory.md
       - Progress of a move: design/progress.md
       - Libraries that travel: design/libraries.md
+      - Unix socket relay: design/unix-sockets.md
       - Process list: design/procfs.md
       - Wire protocol: design/wire.md
       - Disk format: design/disk.md

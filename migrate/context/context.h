@@ -28,6 +28,7 @@ struct load;
 struct service;
 struct source;
 struct target;
+struct unix_end;
 struct visitor;
 
 #define REASON_MAX 1024
@@ -71,6 +72,7 @@ struct service {
 	struct hold *holds;
 	uint64_t away_check_at; /* uv_now() of the next one */
 	struct visitor *visitors;
+	struct unix_end *unix_ends;
 	struct digests *digests;
 	struct criu_probe criu;
 	int door_fd;

@@ -29,6 +29,7 @@ struct criu {
 	bool waiting; /* CRIU is at a hook and has no answer yet */
 	bool over;
 	pid_t root;
+	struct criu_options late; /* for the next answer */
 };
 
 static void closed(uv_handle_t *h)
@@ -36,6 +37,7 @@ static void closed(uv_handle_t *h)
 	struct criu *c = h->data;
 
 	close(c->sock);
+	criu_options_release(&c->late);
 	free(c);
 }
 
@@ -275,15 +277,28 @@ void criu_adopt(struct criu *c)
 	c->waiting = true;
 }
 
+void criu_add_external(struct criu *c, const char *key)
+{
+	criu_options_external(&c->late, key);
+}
+
 int criu_ack(struct criu *c, bool ok)
 {
+	CriuOpts late = CRIU_OPTS__INIT;
 	CriuReq req = CRIU_REQ__INIT;
+	int r;
 
 	if (!c->waiting || c->over)
 		return -EINVAL;
 	c->waiting = false;
 	req.type = CRIU_REQ_TYPE__NOTIFY;
 	req.has_notify_success = true;
-	req.notify_success = ok;
-	return send_req(c, &req);
+	req.notify_success = ok && !c->late.error;
+	late.external = c->late.external;
+	late.n_external = c->late.nr_external;
+	req.opts = late.n_external ? &late : NULL;
+	r = send_req(c, &req);
+	criu_options_release(&c->late);
+	c->late = (struct criu_options){ 0 };
+	return r;
 }

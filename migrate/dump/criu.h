@@ -70,6 +70,8 @@ int criu_dump(struct criu *criu, const char *images_dir, pid_t pid, bool leave, 
 int criu_restore(struct criu *criu, const char *images_dir, const struct criu_options *options);
 /* The conversation is one that somebody else began, and CRIU waits at a hook of it. */
 void criu_adopt(struct criu *criu);
+/* At CRIU_HOOK_STOPPED: as criu_options_external(), for what is known only now. It goes with the answer. */
+void criu_add_external(struct criu *criu, const char *key);
 /* Answers the hook CRIU waits at. OK false makes a dump put the processes back, a restore kill them. */
 int criu_ack(struct criu *criu, bool ok);
 

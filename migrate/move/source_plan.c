@@ -44,6 +44,7 @@ struct plan_conf source_plan_conf(const struct service_conf *conf, const struct 
 
 	return (struct plan_conf){
 		.cfs_type = conf->cfs_type,
+		.node = conf->node_id,
 		.pidns = tree_namespace(ns_of, "pid"),
 		.mntns = tree_namespace(ns_of, "mnt"),
 		.ipcns = tree_namespace(ns_of, "ipc"),

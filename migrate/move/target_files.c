@@ -24,6 +24,7 @@
 #include "migrate/process/rights.h"
 #include "migrate/process/tree.h"
 #include "migrate/move/target_internal.h"
+#include "migrate/move/unix_transfer.h"
 #include "wire/errors.h"
 
 #define FILES_MAX 65536u
@@ -365,6 +366,7 @@ void target_file_offered(struct target *t, struct rpc_req *rq, const struct msg_
 /* ---- [worker] the copy ---- */
 
 struct copy {
+	const struct target *t;
 	struct target_files *f;
 	struct wire_blob uses; /* of the process at hand */
 	uint32_t nspid;
@@ -374,7 +376,7 @@ struct copy {
 /* Any other terminal is somebody else's. */
 static bool is_its_terminal(const struct copy *c, const struct held *h)
 {
-	return !(held_is_slave(h) || held_is_master(h)) || h->dev == c->devpts;
+	return !(held_is_slave(h) || held_is_master(h)) || h->dev == c->devpts || unix_transfer_gave(c->t, h);
 }
 
 static bool is_same(const struct target_files *f, const struct file_use *u, const struct held *h)
@@ -409,8 +411,9 @@ static int check(void *ctx, const struct held *h)
 	return -ESTALE;
 }
 
-static int check_copy(struct target_files *f)
+static int check_copy(const struct target *t)
 {
+	struct target_files *f = t->files;
 	struct wire_blob uses = { f->uses, f->uses_len };
 	uint64_t devpts = held_devpts(f->job);
 	struct tree tree;
@@ -420,7 +423,7 @@ static int check_copy(struct target_files *f)
 	r = tree_read(&tree, f->job);
 	plan_devs_read(f->job, f->cfs_type, &f->cfs);
 	for (size_t i = 1; i < tree.nr && !r; i++) {
-		struct copy c = { .f = f, .nspid = (uint32_t)tree.procs[i].nspid, .devpts = devpts };
+		struct copy c = { .t = t, .f = f, .nspid = (uint32_t)tree.procs[i].nspid, .devpts = devpts };
 		pid_t pid = tree.procs[i].pid;
 
 		c.uses = file_uses_of(&uses, c.nspid);
@@ -435,7 +438,7 @@ static int check_copy(struct target_files *f)
 static void check_all(uv_work_t *work)
 {
 	struct target *t = work->data;
-	int r = check_copy(t->files);
+	int r = check_copy(t);
 
 	if (r && !t->files->reasons.text)
 		reasons_add(&t->files->reasons, "unknown: the files of the restored process cannot be read: %s", strerror(-r));

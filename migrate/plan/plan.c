@@ -18,6 +18,7 @@
 #include "migrate/plan/files.h"
 #include "migrate/plan/nscd.h"
 #include "migrate/plan/replaced.h"
+#include "migrate/plan/plan_relay.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/goto_file.h"
 #include "migrate/process/limits.h"
@@ -241,7 +242,7 @@ static bool is_kernel_thread(pid_t pid)
 /* True when it is worth looking further. */
 static bool check_what(struct checker *c, pid_t pid)
 {
-	static const char *const ours[] = { "cfsd", "cfs-migrated", "cfs-job", "cfs-deputy", "cfs-holder", "cfs-home", "mount.fuse.cfs", "criu" };
+	static const char *const ours[] = { "cfsd", "cfs-migrated", "cfs-job", "cfs-deputy", "cfs-holder", "cfs-home", "cfs-unix", "mount.fuse.cfs", "criu" };
 	char path[64], link[4096], *base;
 	ssize_t n;
 
@@ -342,6 +343,8 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 		c.tty = tree_terminal(tree->procs[0].pid);
 	for (size_t i = 0; i < tree->nr && !r; i++)
 		r = check_process(&c, &tree->procs[i], i == 0);
+	if (!r)
+		r = objects_check_relayed(&c.objects, conf, tree->procs[0].pid, reasons);
 	objects_check_ptys(&c.objects, tree->procs[0].pid, c.tty, reasons);
 	if (!r)
 		r = objects_check_sockets(&c.objects, reasons);

@@ -59,6 +59,7 @@ struct plan_conf {
 	uint64_t *pipes;
 	struct plan_logs *logs; /* filled in; NULL: there may be none */
 	struct depends *depends; /* for depends_add(); NULL: not wanted */
+	uint32_t node; /* this one */
 	pid_t tracer; /* CRIU, when it holds the tree stopped: no reason, and what it has open is the tree's; 0: it runs */
 };
 
@@ -111,6 +112,7 @@ struct object {
 	char reason[24]; /* its first word */
 	unsigned by;	 /* 0: no matter any more */
 	bool is_peer;	 /* not ours: the other end of our socket */
+	bool is_relayed; /* a socket of plan_relay.h */
 	struct held h;	 /* whoever of the tree has it */
 	pid_t session;	 /* of BY_SESSION */
 	pid_t other;	 /* stays, and uses it; 0: none */

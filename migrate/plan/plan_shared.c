@@ -20,6 +20,7 @@
 #include "common/unix.h"
 #include "migrate/localfiles/logs.h"
 #include "migrate/plan/plan.h"
+#include "migrate/plan/plan_relay.h"
 
 static int by_place(const void *a, const void *b)
 {
@@ -156,7 +157,7 @@ static void take_use(const struct look *l, uint64_t dev, uint64_t ino, int fd)
 			continue;
 		if (belongs(l->tree, l->pid) || (l->pid == l->conf->relay && !strcmp(o->reason, "pipe")))
 			return;
-		if (is_line(l, o, fd))
+		if (is_line(l, o, fd) || (o->is_relayed && plan_is_relay(l->pid)))
 			return;
 		if (can_part(o, l->pid, fd))
 			continue;

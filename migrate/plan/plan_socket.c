@@ -2,90 +2,18 @@
 /* Sockets: which can move at all, and where the other end of a pair is. */
 #include <errno.h>
 #include <linux/netlink.h>
-#include <linux/sock_diag.h>
-#include <linux/unix_diag.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
-#include <uthash.h>
 
 #include "common/cleanup.h"
 #include "migrate/plan/plan.h"
 #include "migrate/process/netns.h"
-
-struct unix_sock {
-	uint32_t ino, peer;
-	uint8_t state, type;
-	bool named;
-	UT_hash_handle hh;
-};
-
-struct unix_socks {
-	struct unix_sock *by_ino;
-};
-
-enum { STATE_LISTEN = 10 }; /* TCP_LISTEN, which AF_UNIX uses as well */
-
-static void add_unix(struct unix_socks *u, const struct nlmsghdr *h)
-{
-	const struct unix_diag_msg *m = NLMSG_DATA(h);
-	int left = (int)(h->nlmsg_len - NLMSG_LENGTH(sizeof(*m)));
-	struct unix_sock *s = calloc(1, sizeof(*s));
-
-	if (!s)
-		return;
-	s->ino = m->udiag_ino;
-	s->state = m->udiag_state;
-	s->type = m->udiag_type;
-	for (struct nlattr *a = (struct nlattr *)(uintptr_t)(m + 1); left >= (int)sizeof(*a) && a->nla_len >= sizeof(*a) && a->nla_len <= left;
-	     left -= (int)NLA_ALIGN(a->nla_len), a = (struct nlattr *)((char *)a + NLA_ALIGN(a->nla_len)))
-		if (a->nla_type == UNIX_DIAG_PEER && a->nla_len >= sizeof(*a) + 4)
-			memcpy(&s->peer, a + 1, 4);
-		else if (a->nla_type == UNIX_DIAG_NAME)
-			s->named = true;
-	HASH_ADD(hh, u->by_ino, ino, sizeof(s->ino), s);
-}
-
-/* True when there is more to come. */
-static bool take_answer(struct unix_socks *u, const char *buf, size_t len)
-{
-	for (const struct nlmsghdr *h = (const struct nlmsghdr *)(const void *)buf; NLMSG_OK(h, len);
-	     h = NLMSG_NEXT(h, len)) {
-		if (h->nlmsg_type == NLMSG_DONE || h->nlmsg_type == NLMSG_ERROR)
-			return false;
-		if (h->nlmsg_type == SOCK_DIAG_BY_FAMILY)
-			add_unix(u, h);
-	}
-	return true;
-}
-
-/* The kernel lists only the sockets of one network namespace: here, that of PID. */
-static int read_unix(struct unix_socks *u, pid_t pid)
-{
-	struct {
-		struct nlmsghdr h;
-		struct unix_diag_req req;
-	} q = {
-		.h = { .nlmsg_len = sizeof(q), .nlmsg_type = SOCK_DIAG_BY_FAMILY, .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP },
-		.req = { .sdiag_family = AF_UNIX, .udiag_states = ~0u, .udiag_show = UDIAG_SHOW_PEER | UDIAG_SHOW_NAME },
-	};
-	_cleanup_close_ int ns = netns_is_other(pid) ? netns_of(pid) : NETNS_HERE;
-	_cleanup_close_ int sock = netns_socket(ns, AF_NETLINK, SOCK_RAW, NETLINK_SOCK_DIAG);
-	_Alignas(8) char buf[32768];
-	ssize_t n;
-
-	if (sock < 0)
-		return sock;
-	if (send(sock, &q, sizeof(q), 0) < 0)
-		return -errno;
-	do {
-		n = recv(sock, buf, sizeof(buf), 0);
-	} while (n > 0 && take_answer(u, buf, (size_t)n));
-	return n < 0 ? -errno : 0;
-}
+#include "migrate/process/unix_diag.h"
 
 static bool is_socket(const struct object *o)
 {
@@ -176,23 +104,30 @@ static bool check_socket(const struct unix_sock *sk, const struct held *h, struc
 {
 	if (!sk)
 		return check_network(h, reasons);
-	if (sk->state == STATE_LISTEN)
-		reasons_add(reasons, "ext-unix-socket fd %d of %d is listening", h->fd, h->pid);
-	else if (sk->named && sk->type == SOCK_DGRAM && !sk->peer)
-		reasons_add(reasons, "ext-unix-socket fd %d of %d has a name that others may send to", h->fd, h->pid);
-	else
+	if (!sk->named || sk->type != SOCK_DGRAM || sk->peer)
 		return true;
+	reasons_add(reasons, "ext-unix-socket fd %d of %d has a name that others may send datagrams to", h->fd, h->pid);
 	return false;
+}
+
+/* A busy server closes connections all the time. */
+static bool is_closed(const struct held *h)
+{
+	char path[64];
+	struct stat st;
+
+	held_path(h, path, sizeof(path));
+	return stat(path, &st) || st.st_ino != h->ino;
 }
 
 /* One reason is enough for a socket: what has one is not looked for elsewhere. */
 static int take_socket(struct objects *o, struct object *own, const struct unix_socks *u, struct reasons *reasons)
 {
-	uint32_t ino = (uint32_t)own->h.ino;
-	struct unix_sock *sk;
+	const struct unix_sock *sk = unix_socks_find(u, own->h.ino);
 	struct object *peer;
 
-	HASH_FIND(hh, u->by_ino, &ino, sizeof(ino), sk);
+	if (own->is_relayed || (!sk && is_closed(&own->h)))
+		return 0;
 	if (!sk)
 		strcpy(own->reason, "socket");
 	if (!check_socket(sk, &own->h, reasons)) {
@@ -213,7 +148,6 @@ static int take_socket(struct objects *o, struct object *own, const struct unix_
 int objects_check_sockets(struct objects *o, struct reasons *reasons)
 {
 	struct unix_socks u = { 0 };
-	struct unix_sock *sk, *tmp;
 	size_t nr = o->nr;
 	pid_t holder = 0;
 	int r = 0;
@@ -221,14 +155,10 @@ int objects_check_sockets(struct objects *o, struct reasons *reasons)
 	for (size_t i = 0; i < nr && !holder; i++)
 		holder = is_socket(o->v[i]) ? o->v[i]->h.pid : 0;
 	if (holder)
-		r = read_unix(&u, holder);
+		r = unix_socks_read(&u, holder);
 	for (size_t i = 0; i < nr && !r; i++)
 		if (is_socket(o->v[i]))
 			r = take_socket(o, o->v[i], &u, reasons);
-	HASH_ITER(hh, u.by_ino, sk, tmp)
-	{
-		HASH_DEL(u.by_ino, sk);
-		free(sk);
-	}
+	unix_socks_release(&u);
 	return r;
 }

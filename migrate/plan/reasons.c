@@ -134,12 +134,13 @@ static const struct {
 	const char *name, *advice;
 } advices[] = {
 	{ "address", "a job with an address moves only as a whole, so run its programs in the foreground and move its first process" },
+	{ "attached", "detach screen with screen -d, and attach it again after the move" },
 	{ "cgroup", "put the whole tree into one cgroup with a plain name and no io.max" },
 	{ "chroot", "start the program without chroot" },
 	{ "daemon", OF_NODE },
 	{ "eventfd", MOVE_BOTH },
 	{ "eventpoll", MOVE_BOTH },
-	{ "ext-unix-socket", "close it, or move a process tree that has both ends and does not listen" },
+	{ "ext-unix-socket", "wait until it is closed, or move a parent of all processes that use it" },
 	{ "fifo", "create it in /tmp, and move a parent of all processes that have it open" },
 	{ "foreign-lock", "wait until it is unlocked, or put the file on one of the cluster's own filesystems" },
 	{ "gone-file", "wait until the process closes it, or restart the program" },

@@ -110,12 +110,14 @@ def refused_terminals():
         shell.close()
 
 
-def refused_socket():
+def socket_streams():
     ours, theirs = socket.socketpair()
     child = subprocess.Popen(["python3", "-c", ECHO.format(setup=CLOEXEC)],
                              stdin=theirs, stdout=theirs)
     ours.recv(100)
-    assert "ext-unix-socket" in (said := refusal(child.pid)), said
+    move(child.pid, "node2")
+    ours.sendall(b"hello\n")
+    same(ours.recv(100), b"hello on node2\n", "the answer")
     ours.close()
     same(child.wait(), 0, "status")
 
@@ -152,5 +154,5 @@ def hung_up_before_move():
 
 
 run_scenes([close_on_exec, reopened, open_one_way, close_on_exec_pipes, prompt_beside_one_pipe,
-            refused_terminals, refused_socket, hang_up_ends_input, hang_up_fails_output,
+            refused_terminals, socket_streams, hang_up_ends_input, hang_up_fails_output,
             hung_up_before_move])

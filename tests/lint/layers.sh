@@ -50,6 +50,7 @@ migrate: cluster wire common
 	migrate/guest
 	migrate/context
 	migrate/deputy
+	migrate/unix
 	migrate/job
 	migrate/memory
 	migrate/dump

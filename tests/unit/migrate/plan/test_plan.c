@@ -283,6 +283,8 @@ static void plan_of(enum what what, struct subject *s)
 	if (s->pid == 0)
 		child(what, pipe_out, unix_out, ready[1], &common);
 	close(ready[1]);
+	close(unix_out[0]);
+	unix_out[0] = -1;
 	cr_expect_eq(read(ready[0], &c, 1), 0);
 	if (what == MEMFD_MAPPED)
 		munmap(common.map, MAP_LEN);
@@ -313,8 +315,8 @@ Test(plan, processes, .timeout = 240)
 		enum what what;
 		const char *reason;
 	} cases[] = {
-		{ NOTHING, NULL },	 { PIPE_OUT, "pipe fd" },	  { PIPE_WITHIN, NULL },	   { UNIX_OUT, "ext-unix-socket fd" },
-		{ UNIX_WITHIN, NULL },	 { UNIX_LISTEN, "ext-unix-socket" }, { TCP, "socket fd" }, { UNUSED, NULL },	   { LOCAL_FILE, "gone-file fd" },
+		{ NOTHING, NULL },	 { PIPE_OUT, "pipe fd" },	  { PIPE_WITHIN, NULL },	   { UNIX_OUT, NULL },
+		{ UNIX_WITHIN, NULL },	 { UNIX_LISTEN, NULL }, { TCP, "socket fd" }, { UNUSED, NULL },	   { LOCAL_FILE, "gone-file fd" },
 		{ DELETED_CWD, "gone-file cwd" }, { EVENTFD, NULL },		  { PIDFD_OUT, "pidfd fd" },	   { PIDFD_OWN, NULL },
 		{ PIDFD_OUT, "which does not move: move a parent of both\n" },
 		{ UNIX_NAMED, "has a name" },	 { FILE_SHARED, "shared-offset fd" }, { FILE_OWN, NULL },
@@ -334,7 +336,7 @@ Test(plan, processes, .timeout = 240)
 		text = s.reasons.text ? s.reasons.text : "";
 		if (cases[i].reason)
 			cr_expect(strstr(text, cases[i].reason), "case %d: %s", (int)cases[i].what, text);
-		if (cases[i].what == PIPE_OUT || cases[i].what == UNIX_OUT || cases[i].what >= EVENTFD_SHARED)
+		if (cases[i].what == PIPE_OUT || cases[i].what >= EVENTFD_SHARED)
 			cr_expect(strstr(text, us) && (cases[i].what == UNIX_SHARED || strchr(text, '\n') == strrchr(text, '\n')),
 				  "case %d names us, once: %s", (int)cases[i].what, text);
 		if (!cases[i].reason)

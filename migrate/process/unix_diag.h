@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Unix sockets as the kernel lists them: see sock_diag(7). */
+#ifndef CFS_MIGRATE_UNIX_DIAG_H
+#define CFS_MIGRATE_UNIX_DIAG_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+struct unix_sock {
+	uint32_t ino;
+	uint32_t peer; /* 0: there is none, it is closed, or it is not accepted yet */
+	uint32_t waiting, backlog; /* of a listener: the connections to accept, and their limit */
+	uint8_t type;
+	bool listens, connected, named;
+	bool shut_down; /* in both directions, as after the peer was closed */
+};
+
+/* Starts zeroed. */
+struct unix_socks {
+	struct unix_sock *v;
+	size_t nr, cap;
+};
+
+/* Reads those of the network namespaces of PID and of the caller. 0 or -errno. */
+int unix_socks_read(struct unix_socks *u, pid_t pid);
+/* NULL: there is none. */
+const struct unix_sock *unix_socks_find(const struct unix_socks *u, uint64_t ino);
+void unix_socks_release(struct unix_socks *u);
+
+/* One socket of the caller's network namespace. 0, -ENOENT if it is closed, or -errno. */
+int unix_sock_read(uint64_t ino, struct unix_sock *ret_sock);
+
+#endif

@@ -1,0 +1,405 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The loop of a relay's end, and its connection to cfs-migrated. A packet for the other end is le32
+ * generation of the job end, le64 offset, le64 acknowledgement, u8 resend, and the data.
+ */
+#include "migrate/unix/relay.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+
+#include "common/bytes.h"
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "common/log.h"
+#include "common/nsec.h"
+#include "common/unix.h"
+
+enum {
+	PACKET_HEAD = 21,
+	SOON_MS = 5,
+	LOOK_PASSED_MS = 100,
+	LOOK_MS = 500,
+	ORPHAN_MS = 600000, /* after its job has ended, an end waits so long for the home end */
+};
+
+/* The tags of epoll for all that is no channel. */
+static char listener_tag, control_tag;
+
+struct control_packet {
+	struct relay_control head;
+	uint8_t data[RELAY_DATA_MAX];
+};
+
+int relay_watch(struct relay_end *e, int fd, uint32_t events, void *tag)
+{
+	struct epoll_event event = { .events = events, .data.ptr = tag };
+
+	return epoll_ctl(e->epoll, EPOLL_CTL_ADD, fd, &event) ? -errno : 0;
+}
+
+void relay_put(struct relay_end *e, enum frame_type type, uint32_t channel, const void *body,
+	       size_t len)
+{
+	if (!e->peer_is_gone)
+		link_put(&e->link, (uint8_t)type, channel,
+			 (struct wire_blob){ body, (uint32_t)len }, (struct wire_blob){ 0 });
+}
+
+int relay_fail(struct relay_end *e, int error, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	vformat_line(e->reason, sizeof(e->reason), fmt, ap);
+	va_end(ap);
+	return error;
+}
+
+/* ---- to cfs-migrated ---- */
+
+static int send_control(struct relay_end *e, struct iovec *iov, size_t nr)
+{
+	const struct msghdr msg = { .msg_iov = iov, .msg_iovlen = nr };
+
+	return sendmsg(e->control, &msg, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
+}
+
+int relay_reply(struct relay_end *e, int status, const void *data, size_t len)
+{
+	struct relay_control head = { .op = e->request.op,
+				      .move = e->request.move,
+				      .status = status };
+	struct iovec iov[] = { { &head, sizeof(head) }, { (void *)(uintptr_t)data, len } };
+	int r;
+
+	if (status && !e->reason[0])
+		relay_fail(e, status, "%s", strerror(-status));
+	if (status)
+		iov[1] = (struct iovec){ e->reason, strlen(e->reason) };
+	r = send_control(e, iov, 2);
+	e->reason[0] = 0;
+	e->request.op = 0;
+	for (size_t i = 0; i < ARRAY_LEN(e->request_fds); i++) {
+		cleanup_close_p(&e->request_fds[i]);
+		e->request_fds[i] = -1;
+	}
+	return r;
+}
+
+static bool can_send(const struct relay_end *e)
+{
+	return e->state == RELAY_RUNNING && e->control >= 0 && !e->control_is_full &&
+	       !e->peer_is_gone;
+}
+
+static void send_packets(struct relay_end *e)
+{
+	struct link_packet p;
+
+	while (can_send(e) && link_next(&e->link, e->now_ms, &p)) {
+		struct relay_control control = { .op = RELAY_PACKET, .node = e->peer_node };
+		uint8_t head[PACKET_HEAD];
+		struct iovec iov[] = { { &control, sizeof(control) },
+				       { head, sizeof(head) },
+				       { (void *)(uintptr_t)p.data.p, p.data.len } };
+
+		put_le32(head, e->generation);
+		put_le64(head + 4, p.offset);
+		put_le64(head + 12, p.ack);
+		head[20] = p.resend;
+		e->control_is_full = send_control(e, iov, ARRAY_LEN(iov)) != 0;
+		if (!e->control_is_full)
+			link_sent(&e->link, e->now_ms, &p);
+	}
+}
+
+/* ---- from cfs-migrated ---- */
+
+static void lose_peer(struct relay_end *e)
+{
+	if (e->channels && !e->job_ended_ms)
+		log_warn("unix", "the Unix sockets of job %s are closed: the relay on %s is gone",
+			 e->job, e->is_home ? "the job's node" : "the node that they came from");
+	e->peer_is_gone = true;
+	e->is_paused = false;
+	FOREACH_CHANNEL(e, c)
+	c->got_close = true;
+}
+
+static void take_frames(struct relay_end *e)
+{
+	struct link_frame f;
+
+	while (link_take(&e->link, &f)) {
+		if (f.type == FRAME_PAUSE) {
+			e->is_paused = true;
+			relay_put(e, FRAME_PAUSED, 0, NULL, 0);
+		} else if (f.type == FRAME_PAUSED) {
+			e->is_paused = e->pauses && --e->pauses == 0 && e->wants_pause;
+		} else if (f.type == FRAME_RESUME) {
+			e->is_paused = false;
+		} else {
+			channel_take_frame(e, &f);
+		}
+	}
+}
+
+static void take_packet(struct relay_end *e, const struct control_packet *in, size_t len)
+{
+	uint32_t generation = get_le32(in->data);
+	struct link_packet p = {
+		.offset = get_le64(in->data + 4),
+		.ack = get_le64(in->data + 12),
+		.resend = in->data[20],
+		.data = { in->data + PACKET_HEAD, (uint32_t)(len - PACKET_HEAD) },
+	};
+
+	if (len < PACKET_HEAD || e->peer_is_gone || (e->is_home && generation < e->generation))
+		return;
+	/* A job end speaks only after the commit. */
+	if (e->is_home && generation > e->generation) {
+		e->state = RELAY_RUNNING;
+		e->generation = generation;
+		link_restart(&e->link);
+	}
+	if (e->state != RELAY_RUNNING)
+		return;
+	e->peer_node = in->head.node;
+	if (link_receive(&e->link, e->now_ms, &p))
+		lose_peer(e);
+	else
+		take_frames(e);
+	if (e->is_paused) /* A move waits for the acknowledgement. */
+		e->link.ack_at_ms = e->now_ms;
+}
+
+/* HEAD->arg is the node that was tried. */
+static void take_absent(struct relay_end *e, const struct relay_control *head)
+{
+	if (e->state != RELAY_RUNNING || e->peer_is_gone || head->arg != e->peer_node)
+		return;
+	if (head->node)
+		e->peer_node = head->node;
+	else
+		lose_peer(e);
+}
+
+static void take_verdict(struct relay_end *e, const struct relay_control *head)
+{
+	bool commit = head->op == RELAY_COMMIT;
+
+	if (head->move != e->move)
+		return;
+	if (e->state == RELAY_WAITING && commit) {
+		e->state = RELAY_RUNNING;
+		if (!e->is_home)
+			job_end_begin(e);
+	} else if (e->state == RELAY_WAITING || (e->state == RELAY_FROZEN && commit)) {
+		e->state = RELAY_OVER;
+	} else if (!commit && !e->is_home) {
+		handover_resume(e);
+	}
+}
+
+static void start(struct relay_end *e)
+{
+	struct wire_writer reply = { 0 };
+	int r;
+
+	e->node = e->request.node;
+	r = e->is_home ? home_end_start(e) : job_end_start(e, &reply);
+	if (!r)
+		r = reply.err;
+	e->state = relay_reply(e, r, reply.buf, reply.len) || r ? RELAY_OVER : RELAY_WAITING;
+	wire_writer_release(&reply);
+}
+
+static void take_request(struct relay_end *e, const struct relay_control *head, int fds[2])
+{
+	if (e->request.op)
+		relay_reply(e, -ECANCELED, NULL, 0);
+	e->request = *head;
+	e->request_fds[0] = TAKE_FD(fds[0]);
+	e->request_fds[1] = TAKE_FD(fds[1]);
+	if (head->op == (e->is_home ? RELAY_START_HOME : RELAY_START_JOB) &&
+	    e->state == RELAY_NEW) {
+		e->move = head->move;
+		start(e);
+	} else if (e->is_home || e->state != RELAY_RUNNING) {
+		relay_reply(e, -EBUSY, NULL, 0);
+	} else if (head->op == RELAY_PAUSE) {
+		handover_pause(e);
+	} else if (head->op == RELAY_FREEZE) {
+		handover_freeze(e);
+	} else {
+		relay_reply(e, -ENOSYS, NULL, 0);
+	}
+}
+
+/* Only an end that is waiting or frozen can count on a verdict from the next cfs-migrated. */
+static void lose_control(struct relay_end *e)
+{
+	epoll_ctl(e->epoll, EPOLL_CTL_DEL, e->control, NULL);
+	close(TAKE_FD(e->control));
+	if (e->state == RELAY_NEW)
+		e->state = RELAY_OVER;
+	else if (e->state == RELAY_RUNNING && !e->is_home)
+		handover_resume(e);
+}
+
+static void read_control(struct relay_end *e)
+{
+	static struct control_packet in;
+
+	while (e->control >= 0 && e->state != RELAY_OVER) {
+		int fds[2];
+		ssize_t n = unix_recv_fds(e->control, &in, sizeof(in), MSG_DONTWAIT, fds, 2);
+
+		if (n == -EAGAIN)
+			return;
+		/* The last packets of a dead cfs-migrated come after this error. */
+		if (n == -ECONNRESET)
+			continue;
+		if (n < (ssize_t)sizeof(in.head))
+			lose_control(e);
+		else if (in.head.op == RELAY_PACKET)
+			take_packet(e, &in, (size_t)n - sizeof(in.head));
+		else if (in.head.op == RELAY_ABSENT)
+			take_absent(e, &in.head);
+		else if (in.head.op == RELAY_COMMIT || in.head.op == RELAY_ABORT)
+			take_verdict(e, &in.head);
+		else
+			take_request(e, &in.head, fds);
+	}
+}
+
+static void accept_control(struct relay_end *e)
+{
+	int fd = accept4(RELAY_LISTENER_FD, NULL, NULL, SOCK_CLOEXEC), size = RELAY_SOCKET_BUFFER;
+	bool has_user = !e->is_home && e->state != RELAY_NEW;
+
+	if (fd < 0)
+		return;
+	read_control(e);
+	if (e->control >= 0)
+		lose_control(e);
+	/* The replies of a job end need room beside a whole window of packets. */
+	if (has_user)
+		privilege_raise();
+	setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof(size));
+	if (has_user)
+		privilege_drop(e);
+	e->control = fd;
+	e->control_is_full = false;
+	link_restart(&e->link);
+	if (relay_watch(e, fd, EPOLLIN | EPOLLOUT | EPOLLET, &control_tag))
+		lose_control(e);
+}
+
+/* ---- the loop ---- */
+
+static void take_event(struct relay_end *e, const struct epoll_event *event)
+{
+	struct channel *c = event->data.ptr;
+
+	if (event->data.ptr == &listener_tag) {
+		accept_control(e);
+	} else if (event->data.ptr == &control_tag) {
+		e->control_is_full = false;
+		read_control(e);
+	} else if (event->data.ptr == &e->stand_ins) {
+		job_end_give_stand_ins(e);
+	} else if (event->data.ptr == &e->job_pidfd) {
+		e->job_ended_ms = e->now_ms;
+		if (e->state == RELAY_WAITING)
+			e->state = RELAY_OVER;
+		e->look_soon = true;
+	} else {
+		c->can_read |= event->events & (EPOLLIN | EPOLLRDHUP | EPOLLHUP | EPOLLERR);
+		c->can_write |= event->events & (EPOLLOUT | EPOLLHUP | EPOLLERR);
+		c->hung_up |= event->events & (EPOLLHUP | EPOLLERR);
+	}
+}
+
+/* Each channel reads once in a round, so that none starves. True: another round is due. */
+static bool serve_channels(struct relay_end *e)
+{
+	bool may_read = !(e->is_home && e->is_paused) &&
+			(e->peer_is_gone || link_unacked(&e->link) < LINK_WINDOW);
+	bool more = false;
+
+	e->look_soon = false;
+	e->full_listener = 0;
+	FOREACH_CHANNEL(e, c)
+	more |= channel_serve(e, c, may_read);
+	return more;
+}
+
+static bool is_finished(const struct relay_end *e)
+{
+	if (e->job_ended_ms && e->now_ms - e->job_ended_ms > ORPHAN_MS)
+		return true;
+	if (e->channels || e->request.op)
+		return false;
+	return e->peer_is_gone || (!link_unacked(&e->link) && e->link.told == e->link.received);
+}
+
+/* Returns the time until the next round in ms. */
+static int run_round(struct relay_end *e, uint64_t *look_at_ms)
+{
+	uint64_t at;
+	bool more;
+
+	if (e->now_ms >= *look_at_ms) {
+		(e->is_home ? home_end_look : job_end_look)(e);
+		*look_at_ms = e->now_ms + LOOK_MS;
+	}
+	more = serve_channels(e);
+	if (e->request.op)
+		handover_step(e);
+	channels_free_dead(e);
+	send_packets(e);
+	if (e->state == RELAY_RUNNING && is_finished(e))
+		e->state = RELAY_OVER;
+	if (e->nr_passed && *look_at_ms > e->now_ms + LOOK_PASSED_MS)
+		*look_at_ms = e->now_ms + LOOK_PASSED_MS;
+	at = e->look_soon ? e->now_ms + SOON_MS : *look_at_ms;
+	if (can_send(e) && link_deadline(&e->link) < at)
+		at = link_deadline(&e->link);
+	return more || at <= e->now_ms ? 0 : (int)(at - e->now_ms);
+}
+
+static uint64_t clock_ms(void)
+{
+	struct timespec now;
+
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	return nsec_of(now) / 1000000;
+}
+
+int relay_run(struct relay_end *e)
+{
+	uint64_t look_at_ms = 0;
+	int r, timeout_ms = -1;
+
+	e->epoll = epoll_create1(EPOLL_CLOEXEC);
+	r = e->epoll < 0 ? -errno : relay_watch(e, RELAY_LISTENER_FD, EPOLLIN, &listener_tag);
+	while (!r && e->state != RELAY_OVER) {
+		struct epoll_event events[256];
+		int n = epoll_wait(e->epoll, events, ARRAY_LEN(events), timeout_ms);
+
+		e->now_ms = clock_ms();
+		for (int i = 0; i < n; i++)
+			take_event(e, &events[i]);
+		timeout_ms = e->state == RELAY_RUNNING ? run_round(e, &look_at_ms) : -1;
+		r = link_error(&e->link);
+	}
+	FOREACH_CHANNEL(e, c)
+	c->is_dead = true;
+	channels_free_dead(e);
+	link_release(&e->link);
+	return r;
+}

@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * cfs-unix: one end of a relay (docs/design/unix-sockets.md). The home end holds a job's real Unix
+ * sockets, on the node where they were. The job end holds the far sides of their stand-ins, on the
+ * node where the job runs. Each pair of descriptors is a channel.
+ *
+ * Life of an end: waiting for the verdict on the move that made it -> running -> over, when no
+ * channel is left. A job end is frozen for the next move, and a new one continues from its image.
+ * One thread, one epoll loop; all channels are edge-triggered.
+ */
+#ifndef CFS_MIGRATE_UNIX_RELAY_H
+#define CFS_MIGRATE_UNIX_RELAY_H
+
+#include <sys/un.h>
+#include <uthash.h>
+
+#include "migrate/job/job_tty.h"
+#include "migrate/plan/plan_relay.h"
+#include "migrate/process/rights.h"
+#include "migrate/unix/control.h"
+#include "migrate/unix/inbox.h"
+
+enum {
+	CHANNEL_WINDOW = 256 << 10, /* what may wait in the other end's inbox */
+	CHANNEL_CHUNK = 64 << 10, /* of a stream, read at once */
+	CHANNEL_MESSAGE_MAX = 1 << 20,
+	CHANNEL_PASSED_MAX = 16, /* descriptors in one message */
+	CHANNEL_NULL = 0, /* as the id of a passed descriptor: /dev/null */
+};
+
+/* The numbers of the next three enums are wire format. */
+enum frame_type {
+	FRAME_OPEN = 1, /* from home: struct channel_spec */
+	FRAME_DATA, /* blob of passed channels; the bytes */
+	FRAME_CREDIT, /* u64: the offset up to which the data is delivered */
+	FRAME_EOF, /* no more data comes */
+	FRAME_STOP, /* no more data can be delivered */
+	FRAME_CLOSE, /* the sender has dropped the channel: deliver the rest, then close */
+	FRAME_RETURNED, /* to home: the job has the real descriptor again */
+	FRAME_SETTINGS, /* to home: of a terminal (job_tty.h) */
+	FRAME_SIZE, /* from home: u32 rows and columns of a terminal */
+	FRAME_MODE, /* to home: u32 mode of a listener's file */
+	FRAME_PAUSE, /* to home: read and accept nothing */
+	FRAME_PAUSED,
+	FRAME_RESUME,
+	FRAME_RETIRE, /* to home: accept the clients that wait, then close the listener */
+};
+
+enum channel_kind {
+	CHANNEL_LISTENER = 1,
+	CHANNEL_SOCKET,
+	CHANNEL_PIPE, /* at home also a FIFO */
+	CHANNEL_FILE, /* a regular file, for which a pipe stands in */
+	CHANNEL_TERMINAL,
+	CHANNEL_PROCESS, /* a client; the data are the numbers of the signals that it gets */
+};
+
+enum channel_flags {
+	/* Others may read it too, so home takes data out of it only when the job has read that. */
+	CHANNEL_SHARED = 1 << 0,
+	CHANNEL_SIGNALS = 1 << 1, /* a listener whose clients get a CHANNEL_PROCESS */
+	/* A listener whose file only the job could reach. The new socket replaces it for good. */
+	CHANNEL_REPLACED = 1 << 2,
+};
+
+/* What both ends know of a channel. */
+struct channel_spec {
+	uint32_t kind, flags;
+	uint32_t type; /* of a socket: SOCK_STREAM, ... */
+	uint32_t access; /* O_RDONLY, O_WRONLY or O_RDWR */
+	uint32_t listener; /* the channel that accepted it; 0: none */
+	uint32_t process; /* the channel of its client; 0: none */
+	uint32_t number; /* a listener's backlog, a terminal's number, a process's pid */
+	uint32_t mode; /* of a listener's file */
+	uint32_t size; /* of a terminal: rows << 16 | columns */
+	uint32_t real_fd; /* in the home end */
+	uint64_t real_dev, real_ino;
+	struct rights peer; /* of a connection */
+	uint8_t settings[JOB_TTY_SETTINGS];
+	struct sockaddr_un name; /* of a listener */
+	uint32_t name_len;
+	char *path; /* of a listener's file; NULL: it has none */
+};
+
+/* What the job has set on its descriptor. */
+struct fd_options {
+	uint32_t flags, send_buffer;
+	uint64_t receive_timeout_us, send_timeout_us;
+};
+
+/* What a job end has created in the job's view to give a listener its name. */
+struct name_changes {
+	bool is_mounted;
+	bool has_set_aside; /* the file that had the name */
+	uint64_t file_ino; /* of a file to remove; 0: none */
+	unsigned nr_dirs;
+};
+
+struct channel {
+	uint32_t id;
+	struct channel_spec spec;
+	int fd; /* -1: not connected yet, or a listener at the job end */
+	int file; /* O_PATH: the file of the listener; -1 */
+	int given; /* job end: the job's side, until it is handed over; -1 */
+	uint64_t given_dev, given_ino; /* 0 for a connection that the job accepts */
+	struct name_changes changes;
+
+	bool can_read, can_write, hung_up; /* from epoll */
+	bool wants_input; /* false for a terminal that the job has not made raw */
+	bool read_ended, write_failed; /* told by FRAME_EOF and FRAME_STOP */
+	bool got_eof, got_stop, got_close;
+	bool is_shut_down; /* for writing */
+	bool was_reset;
+	bool is_returned; /* job end: the job gets the real descriptor */
+	bool is_dead; /* freed after this round */
+
+	struct inbox inbox;
+	uint64_t credited; /* the last FRAME_CREDIT that was sent */
+	uint64_t sent, credit;
+	UT_hash_handle hh;
+};
+
+enum relay_state { RELAY_NEW, RELAY_WAITING, RELAY_RUNNING, RELAY_FROZEN, RELAY_OVER };
+
+struct relay_end {
+	bool is_home;
+	enum relay_state state;
+	const char *job;
+	uint64_t id; /* the move that created the relay */
+	uint64_t move; /* whose verdict it waits for */
+	uint32_t generation; /* of the job end: the number of the job's moves */
+	uint32_t node, peer_node;
+	struct rights user;
+	pid_t home_pid;
+
+	int epoll, control;
+	bool control_is_full;
+	uint64_t now_ms;
+	struct link link;
+	bool peer_is_gone;
+	bool is_paused; /* home: by FRAME_PAUSE; job end: FRAME_PAUSED has come */
+	bool look_soon; /* a channel waits for something that causes no event */
+
+	struct channel *channels;
+	uint32_t last_id;
+	unsigned nr_passed; /* channels that are no listener and no plain connection */
+
+	/* The job end alone. */
+	int job_pidfd, job_root, job_mounts, job_pids;
+	uint64_t job_ended_ms; /* 0: it runs */
+	uint32_t full_listener; /* its queue had no room in this round */
+	int stand_ins; /* the socket at which CRIU fetches them; -1 */
+	struct relay_control request; /* not answered yet; op 0: none */
+	int request_fds[2];
+	uint64_t request_deadline_ms;
+	unsigned pauses; /* FRAME_PAUSE without their FRAME_PAUSED */
+	bool wants_pause;
+	char reason[512]; /* why the request has failed */
+};
+
+#define FOREACH_CHANNEL(e, c) for (struct channel *c = (e)->channels; c; c = c->hh.next)
+
+/* ---- relay.c: the loop ---- */
+
+/* Serves the relay until it is over. Returns 0 or -errno. */
+int relay_run(struct relay_end *e);
+int relay_watch(struct relay_end *e, int fd, uint32_t events, void *tag);
+void relay_put(struct relay_end *e, enum frame_type type, uint32_t channel, const void *body,
+	       size_t len);
+/* Answers e->request: with e->reason if STATUS is an error, else with DATA. 0 or -errno. */
+int relay_reply(struct relay_end *e, int status, const void *data, size_t len);
+/* Sets e->reason, and returns ERROR. */
+int relay_fail(struct relay_end *e, int error, const char *fmt, ...)
+	__attribute__((format(printf, 3, 4)));
+
+/* ---- channel.c: the life of a channel, and the frames for it ---- */
+
+/* Takes over SPEC->path. NULL: no memory. */
+struct channel *channel_new(struct relay_end *e, uint32_t id, struct channel_spec *spec);
+/* NULL if there is none, or it is dead. */
+struct channel *channel_find(const struct relay_end *e, uint32_t id);
+/* Takes over FD. */
+void channel_attach(struct relay_end *e, struct channel *c, int fd);
+/* Drops it, and tells the other end. */
+void channel_close(struct relay_end *e, struct channel *c);
+/* The same with a log line. */
+void channel_cut(struct relay_end *e, struct channel *c, const char *fmt, ...)
+	__attribute__((format(printf, 3, 4)));
+/* Closes this end's copies of the passed descriptors. */
+void channel_drop_passed(struct relay_end *e, struct wire_blob passed);
+void channel_take_frame(struct relay_end *e, struct link_frame *f);
+void channels_free_dead(struct relay_end *e);
+bool channel_is_connection(const struct channel *c);
+
+/* ---- channel_io.c: data between descriptors and the link ---- */
+
+/* Does what can be done without waiting. True: there may be more to read. */
+bool channel_serve(struct relay_end *e, struct channel *c, bool may_read);
+/* Job end: reads all that the job has written, whatever the window is. */
+void channel_drain(struct relay_end *e, struct channel *c);
+/* Job end: at least as many bytes as the job has not read; 0 if it has read all. */
+uint64_t channel_unread_bound(const struct channel *c);
+/* Home: takes LEN bytes out of a shared descriptor. */
+void channel_consume(struct channel *c, uint64_t len);
+void channel_send_credit(struct relay_end *e, struct channel *c, uint64_t offset);
+/* For descriptions that others use too: returns what to give to nonblocking_end(). */
+int nonblocking_begin(int fd);
+void nonblocking_end(int fd, int flags);
+
+/* ---- home_end.c ---- */
+
+/* RELAY_START_HOME. Drops root's rights for good. 0 or -errno. */
+int home_end_start(struct relay_end *e);
+void home_end_accept(struct relay_end *e, struct channel *listener);
+void home_end_retire(struct relay_end *e, struct channel *listener);
+/* Opens a channel for FD, which a client has passed over VIA. False: VIA was cut. */
+bool home_end_take_passed(struct relay_end *e, struct channel *via, int fd, uint32_t *ret_id);
+/* Tells the job end of terminals whose size has changed. */
+void home_end_look(struct relay_end *e);
+void home_end_set_mode(const struct channel *listener, uint32_t mode);
+void home_end_remove_file(const struct channel *listener);
+
+/* ---- job_end.c ---- */
+
+/* RELAY_START_JOB. Fills TERMINALS for the reply. 0 or -errno. */
+int job_end_start(struct relay_end *e, struct wire_writer *terminals);
+void job_end_give_stand_ins(struct relay_end *e);
+/* The move is committed. */
+void job_end_begin(struct relay_end *e);
+/* FRAME_OPEN has come for C. */
+void job_end_open(struct relay_end *e, struct channel *c);
+void job_end_connect(struct relay_end *e, struct channel *c);
+/* Finds what causes no event: closed listeners, new modes, new terminal settings. */
+void job_end_look(struct relay_end *e);
+void job_end_look_at_terminal(struct relay_end *e, struct channel *c);
+
+/* ---- stand_in.c: what the job gets in place of a real descriptor ---- */
+
+/* Root's rights, for the few calls that need them. */
+void privilege_raise(void);
+void privilege_drop(const struct relay_end *e);
+/* Sets c->fd and c->given; for a process, only c->fd. 0 or -errno. */
+int stand_in_make(struct relay_end *e, struct channel *c);
+/* Connects to the listener C->file or C->spec.name as the real client. A descriptor, or -errno. */
+int stand_in_connect(struct relay_end *e, const struct channel *c);
+
+/* ---- names.c: a listener's name in the job ---- */
+
+/* Needs root's rights and a mount namespace of the caller's own. 0 or -errno. */
+int names_prepare(void);
+/* Sets c->given and c->file. 0 or -errno. */
+int names_listen(struct relay_end *e, struct channel *c);
+/* For a real listener: a job with private directories does not see its file without this. */
+void names_show_real(struct relay_end *e, struct channel *c);
+void names_withdraw(struct relay_end *e, struct channel *c);
+/* The name belongs to the job from now on. */
+void names_keep(struct relay_end *e, struct channel *c);
+/* The O_PATH descriptor of a socket's file, or -errno. Needs root's rights. */
+int names_open_file(int sock);
+
+/* ---- handover.c: the old job end during a move ---- */
+
+void handover_pause(struct relay_end *e);
+void handover_freeze(struct relay_end *e);
+/* Goes on with e->request. */
+void handover_step(struct relay_end *e);
+/* The move is off. */
+void handover_resume(struct relay_end *e);
+
+/* ---- state.c: specs and images ---- */
+
+void spec_encode(const struct channel_spec *spec, struct wire_writer *w);
+int spec_decode(struct wire_reader *rd, struct channel_spec *ret_spec);
+void options_read(int fd, struct fd_options *ret_options);
+void options_apply(int fd, const struct fd_options *o);
+
+/* The job's descriptor of a channel, as the image has it. */
+struct image_fd {
+	uint64_t dev, ino; /* 0: the job holds none */
+	struct fd_options options;
+	bool is_idle; /* nothing is under way, so the real descriptor can replace it */
+};
+
+void image_begin(const struct relay_end *e, const struct link *link, struct wire_writer *w);
+/* UNREAD is that of inbox_save(), and so are the errors. */
+int image_add(const struct channel *c, const struct image_fd *held, uint64_t unread,
+	      struct wire_writer *w);
+/* Both use the directory of e->request, and need root's rights. 0 or -errno. */
+int image_write(const struct relay_end *e, uint32_t home_node, const struct wire_writer *w);
+int image_read(struct relay_end *e,
+	       int (*each)(struct relay_end *e, struct channel *c, const struct image_fd *held));
+/* The file of e->request. 0 or -errno. */
+int request_list_read(const struct relay_end *e, struct relayed_fds *list);
+int request_list_write(const struct relay_end *e, const struct relayed_fds *list);
+
+#endif

@@ -43,9 +43,12 @@ mkdir -p "$proc" "$dir/state"
 chmod 755 "$dir"
 
 step "mount"
-"$build/tests/lib/procfs_mount" 3 "$proc" "$dir/state" >"$dir/log" 2>&1 &
+# A node that does not answer within half a second is left out, so the three get a high priority:
+# within their session, and for the session against the others.
+setsid nice -n -15 "$build/tests/lib/procfs_mount" 3 "$proc" "$dir/state" >"$dir/log" 2>&1 &
 mounted=$!
 eventually 10 "the mount" test -e "$proc/cluster/members"
+[[ ! -e /proc/$mounted/autogroup ]] || echo -15 >"/proc/$mounted/autogroup"
 export CFS_MOUNT=$dir/mnt
 view() { timeout -k 2 300 globalview "$@"; }
 

@@ -22,6 +22,7 @@ nav:
       - Filesystems: filesystems.md
       - Quota: quota.md
       - Processes: processes.md
+      - Network connections: sockets.md
       - Addresses of jobs: addresses.md
       - Unix sockets: unix-sockets.md
       - Guarantees: guarantees.md
@@ -47,6 +48,7 @@ nav:
       - Coherence: design/coherence.md
       - Quota: design/quota.md
       - Migration: design/migration.md
+      - TCP and UDP sockets: design/sockets.md
       - Addresses of jobs: design/addresses.md
       - Moving memory: design/memory.md
       - Progress of a move: design/progress.md

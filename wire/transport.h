@@ -57,6 +57,10 @@ struct transport_ops {
 	int (*relay)(struct stream *s, const char *host, uint16_t port, void (*done)(void *ctx, int status), void *ctx);
 	/* At the one who asked for that: S leads to somebody else now, and nothing is under way. Secured anew, then `open`. */
 	int (*restart)(struct stream *s);
+	/* The socket of S, for another process; -errno. NULL, with `adopt`, where there are no sockets. */
+	int (*descriptor)(const struct stream *s);
+	/* Takes the socket FD, also if it fails, as if a listener had accepted it. 0 or -errno. */
+	int (*adopt)(struct transport *t, int fd, stream_accepted accepted, void *ctx);
 	/* What is appended here is sent by the next flush. Valid as long as the stream; only ever append. */
 	struct wire_writer *(*out)(struct stream *s);
 	/*

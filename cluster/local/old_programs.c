@@ -177,6 +177,7 @@ static const struct program {
 } programs[] = {
 	{ "mount.fuse.cfs", OLD_MOUNT, describe_mount },
 	{ "cfs-deputy", OLD_JOB, describe_job },
+	{ "cfs-forward", OLD_JOB, describe_job },
 	{ "cfs-home", OLD_JOB, describe_job },
 	{ "cfs-migrated", OLD_DAEMON, NULL },
 };

@@ -10,7 +10,9 @@
 /* Sets of TCP states. To list connections the kernel reads a table that all namespaces share. */
 #define INET_STATE(state) (1u << (state))
 #define INET_STATE_BOUND INET_STATE(13) /* only bound; Linux lists these from 6.8 on */
-#define INET_STATES_PORTS (INET_STATE(TCP_LISTEN) | INET_STATE_BOUND)
+#define INET_STATES_CONNECTED \
+	((INET_STATE(TCP_CLOSING + 1) - 1) & \
+	 ~(INET_STATE(TCP_LISTEN) | INET_STATE(TCP_SYN_RECV) | INET_STATE(TCP_TIME_WAIT)))
 #define INET_STATES_ALL (~0u)
 
 struct inet_entry {

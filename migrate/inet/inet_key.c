@@ -76,6 +76,13 @@ bool inet_end_is_link_local(const struct inet_end *end)
 	return end->address[0] == 0xfe && (end->address[1] & 0xc0) == 0x80;
 }
 
+struct inet_key inet_key_port(const struct inet_key *key)
+{
+	return (struct inet_key){ .local = key->local,
+				  .protocol = key->protocol,
+				  .is_dual = key->is_dual };
+}
+
 bool inet_key_covers(const struct inet_key *outer, const struct inet_key *inner)
 {
 	if (outer->protocol != inner->protocol || outer->local.port != inner->local.port)

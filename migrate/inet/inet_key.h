@@ -46,6 +46,8 @@ bool inet_end_is_multicast(const struct inet_end *end);
 /* IPv6 only: such an address means nothing without an interface. */
 bool inet_end_is_link_local(const struct inet_end *end);
 
+/* KEY without its peer. */
+struct inet_key inet_key_port(const struct inet_key *key);
 /* Does a socket bound as OUTER receive everything that is addressed to INNER? Ignores the peers. */
 bool inet_key_covers(const struct inet_key *outer, const struct inet_key *inner);
 bool inet_key_overlaps(const struct inet_key *a, const struct inet_key *b);

@@ -10,8 +10,8 @@
 #include "common/bytes.h"
 
 enum { IP4_LEN = 20, IP6_LEN = 40, TCP_LEN = 20, UDP_LEN = 8, ICMP_LEN = 8, HOP_LIMIT = 64 };
-enum { TCP_SEQ_AT = 4, TCP_FLAGS_AT = 13, TCP_CHECK_AT = 16, TCP_URGENT_AT = 18 };
-enum { TCP_URG = 0x20, TCP_CWR = 0x80 };
+enum { TCP_SEQ_AT = 4, TCP_ACK_AT = 8, TCP_FLAGS_AT = 13, TCP_CHECK_AT = 16, TCP_URGENT_AT = 18 };
+enum { TCP_URG = 0x20, TCP_CWR = 0x80, TCP_TIMESTAMPS_LEN = 12 };
 
 static bool is_v4(const struct inet_packet *p)
 {
@@ -80,6 +80,27 @@ bool inet_packet_is_syn(const struct inet_packet *p)
 {
 	return p->protocol == IPPROTO_TCP && !p->error_type &&
 	       (p->data[TCP_FLAGS_AT] & (INET_SYN | INET_ACK)) == INET_SYN;
+}
+
+bool inet_packet_is_reset(const struct inet_packet *p)
+{
+	return p->protocol == IPPROTO_TCP && !p->error_type && p->data[TCP_FLAGS_AT] & INET_RST;
+}
+
+/* A header with more than the timestamps may have selective acknowledgements. */
+static bool is_plain_ack(const struct inet_packet *p)
+{
+	return p->protocol == IPPROTO_TCP && !p->error_type && p->data[TCP_FLAGS_AT] == INET_ACK &&
+	       p->len == tcp_header_len(p->data) && p->len <= TCP_LEN + TCP_TIMESTAMPS_LEN;
+}
+
+bool inet_packet_supersedes(const struct inet_packet *later, const struct inet_packet *earlier)
+{
+	return is_plain_ack(later) && is_plain_ack(earlier) &&
+	       !memcmp(&later->from, &earlier->from, sizeof(later->from)) &&
+	       !memcmp(&later->to, &earlier->to, sizeof(later->to)) &&
+	       (int32_t)(get_be32(later->data + TCP_ACK_AT) -
+			 get_be32(earlier->data + TCP_ACK_AT)) > 0;
 }
 
 /* ---- reading ---- */

@@ -41,6 +41,9 @@ int inet_packet_parse_transport(struct inet_packet *packet, int protocol, const 
 bool inet_packet_is_intact(const struct inet_packet *packet);
 /* Does it open a TCP connection? */
 bool inet_packet_is_syn(const struct inet_packet *packet);
+bool inet_packet_is_reset(const struct inet_packet *packet);
+/* Are both plain acknowledgements of one connection, of which LATER makes EARLIER needless? */
+bool inet_packet_supersedes(const struct inet_packet *later, const struct inet_packet *earlier);
 /* "Port unreachable" for a UDP socket. The result points into RET_QUOTED. */
 struct inet_packet inet_packet_refusal(const struct inet_end *local, const struct inet_end *peer,
 				       uint8_t ret_quoted[INET_QUOTED_LEN]);

@@ -20,6 +20,7 @@
 #include "migrate/inet/inet_diag.h"
 #include "migrate/inet/inet_lock.h"
 #include "migrate/inet/inet_state.h"
+#include "migrate/move/forward_transfer.h"
 #include "migrate/move/source_internal.h"
 #include "migrate/move/target_internal.h"
 #include "migrate/process/netns.h"
@@ -163,7 +164,6 @@ static void check(struct source *s)
 
 static void start_waiting(struct inet_source *is, uv_timer_cb poll)
 {
-	source_stage_hold(is->s);
 	uv_update_time(is->timer.loop);
 	is->wait_since_ms = uv_now(is->timer.loop);
 	uv_timer_start(&is->timer, poll, POLL_MS, POLL_MS);
@@ -253,12 +253,22 @@ static bool lock(struct inet_source *is, int (*fn)(void *nr, const struct inet_s
 	return !r && nr_listeners;
 }
 
+static void lock_running(struct source *s)
+{
+	if (lock(state_of(s), lock_listener))
+		start_waiting(state_of(s), await_accept);
+	else
+		source_stage_release(s);
+}
+
 static void quiesce(struct source *s)
 {
-	struct inet_source *is = list(s);
+	const struct inet_source *is = list(s);
 
-	if (is && lock(is, lock_listener))
-		start_waiting(is, await_accept);
+	if (!is)
+		return;
+	source_stage_hold(s);
+	forward_before_lock(s, STEP_QUIESCE, &is->sockets, is->diag, lock_running);
 }
 
 static int is_connecting(void *ctx, const struct inet_socket *socket, int fd)
@@ -290,15 +300,17 @@ static void await_connects(uv_timer_t *timer)
 	    inet_sockets_each(&is->sockets, is_connecting, NULL) > 0)
 		return;
 	uv_timer_stop(timer);
-	lock_stopped(is->s);
+	forward_before_lock(is->s, STEP_STOP, &is->sockets, is->diag, lock_stopped);
 }
 
 static void stopped(struct source *s)
 {
 	struct inet_source *is = list(s);
 
-	if (is)
-		start_waiting(is, await_connects);
+	if (!is)
+		return;
+	source_stage_hold(s);
+	start_waiting(is, await_connects);
 }
 
 static int dump_options(struct source *s, struct criu_options *o)
@@ -317,7 +329,7 @@ static void dumped(struct source *s)
 	if (!is->sockets.nr)
 		return;
 	wire_writer_init(&w);
-	r = inet_state_save(&is->sockets, is->ns, elapsed_ms, true, &w);
+	r = inet_state_save(&is->sockets, is->ns, elapsed_ms, !forward_takes_datagrams(s), &w);
 	r = r ? r : images_write(s->images_path, IMAGE, 0, w.buf, w.len);
 	wire_writer_release(&w);
 	if (r)

@@ -242,7 +242,7 @@ static bool is_kernel_thread(pid_t pid)
 /* True when it is worth looking further. */
 static bool check_what(struct checker *c, pid_t pid)
 {
-	static const char *const ours[] = { "cfsd", "cfs-migrated", "cfs-job", "cfs-deputy", "cfs-holder", "cfs-home", "cfs-unix", "mount.fuse.cfs", "criu" };
+	static const char *const ours[] = { "cfsd", "cfs-migrated", "cfs-job", "cfs-deputy", "cfs-forward", "cfs-holder", "cfs-home", "cfs-unix", "mount.fuse.cfs", "criu" };
 	char path[64], link[4096], *base;
 	ssize_t n;
 

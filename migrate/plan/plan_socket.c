@@ -93,7 +93,7 @@ static bool check_network(const struct held *h, struct reasons *reasons)
 
 	if (is_unused(fd, protocol, h->uid))
 		return true;
-	if (netns_is_other(h->pid) && (!strncmp(protocol, "tcp", 3) || !strncmp(protocol, "udp", 3)))
+	if (!strncmp(protocol, "tcp", 3) || !strncmp(protocol, "udp", 3))
 		return true; /* plan_inet.c looks at it */
 	reasons_add(reasons, "socket fd %d of %d %s", h->fd, h->pid, protocol);
 	return false;

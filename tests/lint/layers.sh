@@ -49,6 +49,7 @@ migrate: cluster wire common
 	migrate/move
 	migrate/guest
 	migrate/context
+	migrate/forward
 	migrate/deputy
 	migrate/unix
 	migrate/job

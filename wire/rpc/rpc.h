@@ -121,6 +121,13 @@ int rpc_connect_via(struct rpc *rpc, const char *host, uint16_t port, uint32_t n
 void rpc_connect_ahead(struct rpc *rpc, const char *host, uint16_t port, uint32_t node_id);
 /* Answers RQ, a `relay`, with a way to HOST:PORT; or with a refusal. */
 void rpc_relay(struct rpc_req *rq, const char *host, uint16_t port);
+/* As rpc_connect() to NODE_ID, whose daemon hands the connection over to its process RECIPIENT, which needs no port of its own. */
+int rpc_connect_handed(struct rpc *rpc, const char *host, uint16_t port, uint32_t node_id, uint64_t recipient,
+		       uint32_t timeout_ms, const struct rpc_conn_events *events, void *ctx, struct rpc_conn **ret_conn);
+/* Answers RQ, a `hand_over`, and closes its connection without `down`. Returns the socket for the recipient, or -errno. */
+int rpc_hand_over(struct rpc_req *rq);
+/* The recipient accepts that socket. Takes FD, also if it fails. 0 or -errno. */
+int rpc_adopt(struct rpc *rpc, int fd);
 /* Right after rpc_connect(): NODE_ID is to be there; if it is another one, `down` follows with -EHOSTUNREACH. Every node of the
    cluster has a good certificate, and addresses change hands. */
 void rpc_conn_expect(struct rpc_conn *conn, uint32_t node_id);

@@ -252,7 +252,9 @@ static void relay_done(void *ctx, int status, const void *msg)
 
 static void ask_for_way(struct rpc_conn *conn)
 {
-	int r = rpc_start_call(conn, MSG_relay, &(struct msg_relay_req){ conn->expected }, 0, relay_done, conn);
+	int r = conn->recipient ?
+			rpc_start_call(conn, MSG_hand_over, &(struct msg_hand_over_req){ conn->recipient }, 0, relay_done, conn) :
+			rpc_start_call(conn, MSG_relay, &(struct msg_relay_req){ conn->expected }, 0, relay_done, conn);
 
 	if (r < 0)
 		rpc_conn_fail(conn, r);
@@ -572,6 +574,38 @@ int rpc_connect_via(struct rpc *rpc, const char *host, uint16_t port, uint32_t n
 		(*ret_conn)->via = (*ret_conn)->is_detour = true;
 	}
 	return r;
+}
+
+/* ---- to another process of the node ---- */
+
+int rpc_connect_handed(struct rpc *rpc, const char *host, uint16_t port, uint32_t node_id, uint64_t recipient,
+		       uint32_t timeout_ms, const struct rpc_conn_events *events, void *ctx, struct rpc_conn **ret_conn)
+{
+	int r = rpc_dial(rpc, host, port, timeout_ms, events, ctx, ret_conn);
+
+	if (!r) {
+		(*ret_conn)->expected = node_id;
+		(*ret_conn)->recipient = recipient;
+		(*ret_conn)->via = true;
+	}
+	return r;
+}
+
+int rpc_hand_over(struct rpc_req *rq)
+{
+	struct rpc_conn *conn = rq->conn;
+	int fd = conn && conn->ops->descriptor ? conn->ops->descriptor(conn->stream) : -EOPNOTSUPP;
+
+	rpc_reply(rq, fd < 0 ? fd : 0, NULL);
+	/* At once, because the next bytes that arrive are the other process's. */
+	if (fd >= 0)
+		rpc_conn_close(conn);
+	return fd;
+}
+
+int rpc_adopt(struct rpc *rpc, int fd)
+{
+	return rpc->transport->ops->adopt(rpc->transport, fd, rpc_accepted, rpc);
 }
 
 /* ---- for the user ---- */

@@ -132,6 +132,7 @@ struct rpc_conn {
 	uint32_t expected; /* node id; 0: any */
 	bool is_detour;	   /* by way of another node */
 	bool via;	   /* the one that is dialled is only to give a way to `expected` */
+	uint64_t recipient; /* with `via`: the way leads to this process of the dialled node */
 	bool restart;	   /* and has: before the loop sleeps it begins anew */
 	bool is_ahead;	   /* nobody's yet (rpc_ahead.c) */
 	bool tell_up;	   /* it was up when somebody took it: he is told before the loop sleeps */

@@ -3,9 +3,11 @@
  * The transport over TCP: dialling, addresses. Sockets themselves are in tcp_stream.c. Loop thread only.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "wire/tcp/tcp_internal.h"
 
@@ -88,6 +90,35 @@ static void attach(struct stream *s, const struct stream_events *ev, void *ctx)
 	tcp_stream_start(s);
 }
 
+static int descriptor(const struct stream *s)
+{
+	int fd, r = uv_fileno((const uv_handle_t *)&s->handle, &fd);
+
+	if (r < 0)
+		return r;
+	fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+	return fd < 0 ? -errno : fd;
+}
+
+static int adopt(struct transport *base, int fd, stream_accepted accepted, void *ctx)
+{
+	struct sockaddr_storage addr = { 0 };
+	int len = sizeof(addr);
+	struct stream *s;
+	int r = tcp_stream_new((struct tcp *)base, true, &s);
+
+	if (!r && (r = uv_tcp_open(&s->handle, fd)) < 0)
+		tcp_stream_close(s);
+	if (r < 0) {
+		close(fd);
+		return r;
+	}
+	uv_tcp_getpeername(&s->handle, (struct sockaddr *)&addr, &len);
+	tcp_format_address(&addr, s->address, sizeof(s->address));
+	accepted(ctx, s);
+	return 0;
+}
+
 static struct wire_writer *out(struct stream *s)
 {
 	return &s->plain;
@@ -126,6 +157,8 @@ static const struct transport_ops tcp_ops = {
 	.attach = attach,
 	.relay = tcp_relay,
 	.restart = tcp_stream_restart,
+	.descriptor = descriptor,
+	.adopt = adopt,
 	.out = out,
 	.fill = tcp_stream_fill,
 	.flush = tcp_stream_flush,

@@ -198,7 +198,10 @@ static void hold(enum what what, const int pipe_out[2], const int unix_out[2])
 	case TCP: listen(socket(AF_INET, SOCK_STREAM, 0), 1); break;
 	case UNUSED: cr_expect(socket(AF_INET, SOCK_STREAM, 0) >= 0 && socket(AF_INET6, SOCK_DGRAM, 0) >= 0); break;
 	case UNIX_UNUSED: cr_expect(socket(AF_UNIX, SOCK_STREAM, 0) >= 0 && socket(AF_UNIX, SOCK_DGRAM, 0) >= 0); break;
-	case TCP_BOUND: bind(socket(AF_INET, SOCK_STREAM, 0), &(struct sockaddr){ AF_INET }, sizeof(sa)); break;
+	case TCP_BOUND:
+		p[0] = socket(AF_INET, SOCK_STREAM, 0);
+		cr_assert(!setsockopt(p[0], SOL_SOCKET, SO_BINDTODEVICE, "lo", 3) && !listen(p[0], 1));
+		break;
 	case NETLINK_UNUSED: socket(AF_NETLINK, SOCK_RAW, 0); break;
 	case NETLINK_BOUND: bind(socket(AF_NETLINK, SOCK_RAW, 0), &(struct sockaddr){ AF_NETLINK }, sizeof(sa)); break;
 	case OTHER_MOUNT:
@@ -316,11 +319,11 @@ Test(plan, processes, .timeout = 240)
 		const char *reason;
 	} cases[] = {
 		{ NOTHING, NULL },	 { PIPE_OUT, "pipe fd" },	  { PIPE_WITHIN, NULL },	   { UNIX_OUT, NULL },
-		{ UNIX_WITHIN, NULL },	 { UNIX_LISTEN, NULL }, { TCP, "socket fd" }, { UNUSED, NULL },	   { LOCAL_FILE, "gone-file fd" },
+		{ UNIX_WITHIN, NULL },	 { UNIX_LISTEN, NULL }, { TCP, NULL }, { UNUSED, NULL },	   { LOCAL_FILE, "gone-file fd" },
 		{ DELETED_CWD, "gone-file cwd" }, { EVENTFD, NULL },		  { PIDFD_OUT, "pidfd fd" },	   { PIDFD_OWN, NULL },
 		{ PIDFD_OUT, "which does not move: move a parent of both\n" },
 		{ UNIX_NAMED, "has a name" },	 { FILE_SHARED, "shared-offset fd" }, { FILE_OWN, NULL },
-		{ NO_NEW_PRIVS, NULL },		 { UNIX_UNUSED, NULL },		  { TCP_BOUND, " tcp" },	   { NETLINK_BOUND, " netlink" },
+		{ NO_NEW_PRIVS, NULL },		 { UNIX_UNUSED, NULL },		  { TCP_BOUND, " is bound to a network interface" },	   { NETLINK_BOUND, " netlink" },
 		{ MEMORY_OWN, NULL },		 { MEMFD_OWN, NULL },		  { EVENTFD_SHARED, "eventfd fd" },
 		{ EPOLL_SHARED, "eventpoll fd" }, { UNIX_SHARED, "ext-unix-socket fd" }, { MEMORY_SHARED, "shared-memory map" },
 		{ MEMFD_SHARED, "shared-memory fd" }, { MEMFD_MAPPED, "shared-memory map" },

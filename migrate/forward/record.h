@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * What a cfs-forward needs to start, or to start again after its death: a file in
+ * <state>/migrate/forward. The process holds a lock on its record, and removes it at its end.
+ */
+#ifndef CFS_MIGRATE_FORWARD_RECORD_H
+#define CFS_MIGRATE_FORWARD_RECORD_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "cluster/local/jobs.h"
+
+#define FORWARD_NAME_MAX 32
+
+enum forward_role {
+	FORWARD_GATEWAY = 'g', /* in the network that the job's sockets belong to */
+	FORWARD_TUNNEL = 't', /* beside one stay of the job */
+	FORWARD_RETURN = 'r', /* has no process: the job is about to arrive at its gateway's node */
+};
+
+/* A stay is named by the move that began it, and a gateway by the job's first stay behind it. */
+struct forward_record {
+	enum forward_role role;
+	char job[JOB_ID_MAX];
+	uint64_t gateway;
+	uint64_t stay; /* of a gateway: the latest */
+	uint32_t node; /* of the other end */
+	uint32_t moves; /* the job's, up to that stay */
+	uint32_t uid; /* gateway: the job's user */
+	bool may_bind_low; /* gateway: the job has CAP_NET_BIND_SERVICE */
+	pid_t init; /* the stay's cfs-job; of a gateway: the process that moved */
+	bool is_live; /* that stay's move is committed */
+};
+
+/* Of the record, and of the process's socket in <run>/forward. Returns RET_NAME. */
+const char *forward_name(enum forward_role role, uint64_t id, char ret_name[FORWARD_NAME_MAX]);
+const char *forward_record_name(const struct forward_record *rec, char ret_name[FORWARD_NAME_MAX]);
+
+/* These return 0 or -errno. Only a gateway's record is durable: it outlives a reboot. */
+int forward_record_create(const char *state_dir, const struct forward_record *rec);
+int forward_record_update(const char *state_dir, const struct forward_record *rec);
+int forward_record_read(const char *state_dir, const char *name, struct forward_record *ret_rec);
+void forward_record_remove(const char *state_dir, const struct forward_record *rec);
+/* A descriptor that holds the lock; -EAGAIN while the record's process runs. */
+int forward_record_lock(const char *state_dir, const struct forward_record *rec);
+/* Calls FN for each record until it returns true. Returns whether it has. */
+bool forward_record_each(const char *state_dir,
+			 bool (*fn)(void *ctx, const struct forward_record *rec), void *ctx);
+
+#endif

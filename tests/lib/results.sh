@@ -8,16 +8,17 @@ passed=0 failed=0 skipped=0
 # Counts the results that automake left in these directories, and shows the logs of failed tests.
 collect() # NEWER-THAN DIRECTORY...
 {
-	local trs result before
+	local trs result before skipped_before
 	while IFS= read -r trs; do
-		before=$failed
+		before=$failed skipped_before=$skipped
 		while read -r result; do
 			case $result in
 			PASS | XFAIL) passed=$((passed + 1)) ;;
-			SKIP) skipped=$((skipped + 1)); show_skip "$trs" ;;
+			SKIP) skipped=$((skipped + 1)) ;;
 			*) failed=$((failed + 1)) ;;
 			esac
 		done < <(sed -n 's/^:test-result: *\([A-Z]*\).*/\1/p' "$trs")
+		[[ $skipped == "$skipped_before" ]] || show_skips "${trs%.trs}"
 		[[ $failed == "$before" ]] || show_failed "${trs%.trs}.log"
 	done < <(find "${@:2}" -name '*.trs' -newer "$1" | sort)
 }
@@ -29,9 +30,13 @@ show_failed() # LOG
 	sed -n '/^--- /,$p' "$1" | tail -n 60 | sed 's/^/    /'
 }
 
-show_skip()
+# A line for each reason.
+show_skips() # TEST
 {
-	grep -m 3 -hE '# SKIP|^skipped:' "${1%.trs}.log" | sed 's/^/    skipped: /'
+	local count reason
+	sed -nE 's/^(ok .*# SKIP|skipped:) *//p' "$1.log" | sort | uniq -c | while read -r count reason; do
+		echo "    skipped: $count in ${1#"$top/build/"}: $reason"
+	done
 }
 
 # A stage that is itself one test: a build without warnings, say.

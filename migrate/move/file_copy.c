@@ -310,7 +310,6 @@ static int restore_options(struct target *t, struct criu_options *o)
 }
 
 const struct transfer file_copy_transfer = {
-	.dump_options = source_files_dump_options,
 	.target_stage[TARGET_STAGE_RESTORE] = prepare_restore,
 	.restore_options = restore_options,
 	.target_release = release,

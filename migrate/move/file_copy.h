@@ -33,7 +33,7 @@ void target_file_offered(struct target *t, struct rpc_req *rq,
 /* ---- source_files.c ---- */
 
 /* Names the files that CRIU must not look up. */
-int source_files_dump_options(struct source *s, struct criu_options *o);
+void source_files_dump_options(const struct source *s, struct criu_options *o);
 size_t source_files_count(const struct source *s);
 /* False: file NR cannot travel as a copy. RET_FD stays S's, and is -1 for a stand-in. */
 bool source_files_offer(const struct source *s, size_t nr,

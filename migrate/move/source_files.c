@@ -376,7 +376,7 @@ void source_files_look_again(struct source *s)
 	}
 }
 
-int source_files_dump_options(struct source *s, struct criu_options *o)
+void source_files_dump_options(const struct source *s, struct criu_options *o)
 {
 	const struct source_files *f = s->files;
 
@@ -385,7 +385,6 @@ int source_files_dump_options(struct source *s, struct criu_options *o)
 	for (size_t i = 0; i < f->nr; i++)
 		if (f->v[i].key[0])
 			criu_options_external(o, f->v[i].key);
-	return 0;
 }
 
 /* ---- asking the target ---- */

@@ -21,6 +21,7 @@
 #include "common/cleanup.h"
 #include "common/fault.h"
 #include "migrate/move/cpu_check.h"
+#include "migrate/move/file_copy.h"
 #include "migrate/dump/filelocks.h"
 #include "migrate/plan/plan.h"
 #include "migrate/context/jobctl.h"
@@ -359,6 +360,7 @@ static void dump_with(struct source *s, int sock)
 	struct criu_options o = { 0 };
 	int r = criu_new(s->svc->loop, sock, &criu_events, s, &s->criu);
 
+	source_files_dump_options(s, &o);
 	if (!r)
 		r = transfers_dump_options(s, &o);
 	if (!r)

@@ -151,7 +151,7 @@ static void make_link(struct acquisition *q, struct guest *g)
 		fail_step(q, step, r);
 		return;
 	}
-	r = guest_net_enter(g, ns, JOB_NET_NO_NODE_LOOPBACK, entered, q);
+	r = guest_net_enter(g, ns, JOB_NET_OWN_ADDRESS, entered, q);
 	if (r)
 		entered(q, r, NULL, -1);
 }

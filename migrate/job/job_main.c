@@ -59,6 +59,7 @@ struct jobd {
 	int stopped_by;	  /* the signal, while the root is stopped; 0 */
 	bool exited;	  /* the root has ended, with status */
 	int status;
+	bool has_address; /* JOB_NET_OWN_ADDRESS */
 	bool told_gone;	  /* who follows it knows that nothing more comes */
 	bool children;	  /* there are any */
 	time_t ended_at;  /* now_s() when the state became ENDED or AWAY, 0: not yet */
@@ -584,7 +585,10 @@ static void do_hangup(struct jobd *j)
 	if (r != -EBUSY) {
 		if (!j->in.arg[0])
 			signal_job(j, SIGCONT, 0); /* one that is stopped shall hear of it, too: as the kernel does */
-		relay_hang_up(&j->relay);
+		if (j->has_address && j->in.arg[0])
+			relay_hang_up_input(&j->relay);
+		else
+			relay_hang_up(&j->relay);
 		job_tty_close(&j->tty);
 		j->waited = false;
 	}
@@ -634,6 +638,15 @@ static void do_links(struct jobd *j)
 	reply_status(j, &j->in, r);
 }
 
+static void do_network(struct jobd *j, int ns)
+{
+	int r = j->state == JOB_EMPTY ? job_net_enter(ns, (unsigned)j->in.arg[0]) : -EBUSY;
+
+	if (!r)
+		j->has_address = j->in.arg[0] & JOB_NET_OWN_ADDRESS;
+	reply_status(j, &j->in, r);
+}
+
 static void do_request(struct jobd *j, int fd)
 {
 	switch (j->in.op) {
@@ -665,7 +678,7 @@ static void do_request(struct jobd *j, int fd)
 		reply_fd(j, &j->in, 0, j->private.layers);
 		break;
 	case JOB_SHOW: reply_status(j, &j->in, job_private_show(&j->private, fd)); break;
-	case JOB_NETWORK: reply_status(j, &j->in, j->state == JOB_EMPTY ? job_net_enter(fd, (unsigned)j->in.arg[0]) : -EBUSY); break;
+	case JOB_NETWORK: do_network(j, fd); break;
 	case JOB_COLLECTED:
 		j->waited = false;
 		reply_status(j, &j->in, 0);
@@ -774,9 +787,23 @@ static void drain_signals(struct jobd *j)
 		;
 }
 
-static short out_events(const struct relay_out *o)
+/* A server that logs to a pipe must not die of SIGPIPE when the node of its cfs run is gone. */
+static bool discards_output(const struct jobd *j)
 {
-	return o->fd >= 0 && o->len < RELAY_BUFFER ? POLLIN : 0;
+	return j->has_address && j->state == JOB_RUNNING && !j->waited && !j->exited;
+}
+
+static short out_events(const struct jobd *j, const struct relay_out *o)
+{
+	return o->fd >= 0 && (o->len < RELAY_BUFFER || discards_output(j)) ? POLLIN : 0;
+}
+
+static void pull(const struct jobd *j, struct relay_out *o)
+{
+	if (discards_output(j))
+		relay_out_discard(o);
+	else
+		relay_out_pull(o);
 }
 
 /* Without wanted events a hang-up would still wake us, again and again. */
@@ -792,8 +819,8 @@ static void run(struct jobd *j)
 			{ .fd = j->listener, .events = POLLIN },
 			{ .fd = j->sigfd, .events = POLLIN },
 			{ .fd = j->conn, .events = POLLIN },
-			{ .fd = out_events(&j->relay.out) ? j->relay.out.fd : -1, .events = POLLIN },
-			{ .fd = out_events(&j->relay.err) ? j->relay.err.fd : -1, .events = POLLIN },
+			{ .fd = out_events(j, &j->relay.out) ? j->relay.out.fd : -1, .events = POLLIN },
+			{ .fd = out_events(j, &j->relay.err) ? j->relay.err.fd : -1, .events = POLLIN },
 			{ .fd = to_push(j, &j->relay.in), .events = POLLOUT },
 			{ .fd = to_push(j, &j->relay.typed), .events = POLLOUT },
 			{ .fd = j->parent.pid ? j->parent.reports : -1, .events = POLLIN },
@@ -806,8 +833,8 @@ static void run(struct jobd *j)
 			drain_signals(j);
 		if (p[8].revents)
 			job_pages_ended(TAKE_FD(j->pages_guard), &j->relay);
-		relay_out_pull(&j->relay.out);
-		relay_out_pull(&j->relay.err);
+		pull(j, &j->relay.out);
+		pull(j, &j->relay.err);
 		note_group(j);
 		reap(j);
 		if (p[2].revents)

@@ -81,7 +81,7 @@ int job_net_enter(int ns, unsigned flags)
 	if (r)
 		log_warn("job", "/sys/class/net of a job shows the node's links, not its own: %s",
 			 strerror(-r));
-	r = flags & JOB_NET_NO_NODE_LOOPBACK ? bypass_local_resolver() : 0;
+	r = flags & JOB_NET_OWN_ADDRESS ? bypass_local_resolver() : 0;
 	if (r)
 		log_warn("job", "a job with an address cannot use the name servers of " RESOLV_CONF
 				", which are all on loopback addresses: add another server");

@@ -5,9 +5,8 @@
 
 /* flags of JOB_NETWORK */
 enum {
-	/* The node's loopback addresses are out of reach, and so is a resolver that listens there.
-	 */
-	JOB_NET_NO_NODE_LOOPBACK = 1 << 0,
+	/* The job cannot reach a resolver on the node's loopback, and outlives its cfs run. */
+	JOB_NET_OWN_ADDRESS = 1 << 0,
 };
 
 /* 0 or -errno. */

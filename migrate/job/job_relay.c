@@ -121,6 +121,14 @@ void relay_out_pull(struct relay_out *out)
 		pull_into(out, RELAY_BUFFER - out->len);
 }
 
+void relay_out_discard(struct relay_out *out)
+{
+	uint8_t buf[JOB_STREAM_CHUNK];
+
+	if (out->fd >= 0 && read(out->fd, buf, sizeof(buf)) == 0)
+		close_end(&out->fd);
+}
+
 int relay_out_drain(struct relay_out *out)
 {
 	size_t before;
@@ -200,6 +208,11 @@ void relay_hang_up(struct relay *r)
 	relay_out_ack(&r->err, JOB_UNREAD);
 	hang_up(&r->in);
 	hang_up(&r->typed);
+}
+
+void relay_hang_up_input(struct relay *r)
+{
+	hang_up(&r->in);
 }
 
 void relay_in_finish(struct relay_in *in)

@@ -47,6 +47,10 @@ struct relay {
 
 void relay_init(struct relay *r);
 void relay_release(struct relay *r);
+/* Nobody writes to the job any more. */
+void relay_hang_up_input(struct relay *r);
+/* Empties the pipe. The bytes do not count in the offsets. */
+void relay_out_discard(struct relay_out *out);
 /* Nobody writes any more: what is left is the last. */
 void relay_in_finish(struct relay_in *in);
 /* Nobody is there any more: closes our ends, drops what was to be read. */

@@ -4,6 +4,7 @@
 
 serve                      echoes TCP and UDP on port 7000, on all addresses
 ask ADDRESS                one TCP and one UDP echo; prints the address that the server saw
+slow ADDRESS DIR           lets the server send and close, and reads only when DIR/read exists
 clients DIR KIND:ADDRESS...  run until DIR/stop exists; DIR/rounds has each one's count
 """
 import itertools
@@ -17,6 +18,8 @@ import threading
 import time
 
 PORT = 7000
+CLOSING_PORT = 7001
+CLOSING_BYTES = 100000
 REDIS_PORT = 6379
 PATIENCE_S = 200
 TOTAL_RETRANS_AT = 100  # in struct tcp_info
@@ -29,6 +32,12 @@ class Echo(socketserver.BaseRequestHandler):
             self.request.sendall(data)
 
 
+class SendAndClose(socketserver.BaseRequestHandler):
+    def handle(self):
+        self.request.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 2 * CLOSING_BYTES)
+        self.request.sendall(bytes(CLOSING_BYTES))
+
+
 class Server(socketserver.ThreadingTCPServer):
     address_family = socket.AF_INET6
     request_queue_size = 128
@@ -36,7 +45,8 @@ class Server(socketserver.ThreadingTCPServer):
 
 
 def serve():
-    threading.Thread(target=Server(("::", PORT), Echo).serve_forever, daemon=True).start()
+    for port, handler in ((CLOSING_PORT, SendAndClose), (PORT, Echo)):
+        threading.Thread(target=Server(("::", port), handler).serve_forever, daemon=True).start()
     udp = socket.socket(socket.AF_INET6, socket.SOCK_DGRAM)
     udp.bind(("::", PORT))
     while True:
@@ -72,6 +82,17 @@ def ask(address):
         udp.sendto(b"hello", (address, PORT))
         assert udp.recv(100) == b"hello"
         print(sock.getsockname()[0])
+
+
+def slow(address, directory):
+    sock = socket.socket()
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+    sock.settimeout(PATIENCE_S)
+    sock.connect((address, CLOSING_PORT))
+    while os.path.isdir(directory) and not os.path.exists(f"{directory}/read"):
+        time.sleep(0.05)
+    receive(sock, CLOSING_BYTES)
+    assert not sock.recv(1)
 
 
 # Each kind of client is a generator that yields after each round.
@@ -172,5 +193,7 @@ if sys.argv[1] == "serve":
     serve()
 elif sys.argv[1] == "ask":
     ask(sys.argv[2])
+elif sys.argv[1] == "slow":
+    slow(*sys.argv[2:])
 else:
     clients(sys.argv[2], sys.argv[3:])

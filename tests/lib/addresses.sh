@@ -46,10 +46,14 @@ is_free() { [[ -z $(holder "$1" node) ]]; }
 has_no_job_link() { [[ -z $(on "$1" ip -o link show type macvlan) ]]; }
 listens() { on_lan socat -u /dev/null "TCP:$1:$2,connect-timeout=1" 2>/dev/null; }
 
-# Starts a server on node1 that needs nothing of that node.
+# Starts a server on node1 that needs nothing of that node, as $AS_USER or root.
+# shellcheck disable=SC2016 # for the node's shell
 start_server() # ADDRESS PORT ARGUMENT-OF-CFS-RUN...
 {
-	on node1 sh -c 'cd /cluster; exec setsid -f cfs run "$@" </dev/null >>server.log 2>&1' sh --ip "$1" "${@:3}"
+	local user=${AS_USER:-0}
+	on node1 install -o "$user" /dev/null "/cluster/$1.log"
+	on node1 sh -c 'cd /cluster; exec setsid -f "$@" </dev/null >>"$0.log" 2>&1' "$1" \
+		setpriv --reuid "$user" --regid "$user" --clear-groups cfs run --ip "$1" "${@:3}"
 	eventually 10 "the server listens on $1" listens "$1" "$2"
 	eventually 5 "$1 is listed" is_held_on "$1" node1
 }

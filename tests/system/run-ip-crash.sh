@@ -4,6 +4,7 @@
 # cfs-migrated is killed at each point of the move of a job with an address. Two copies never answer at once, no
 # client gets an error, and only the node that runs the job keeps a link and a claim.
 . "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=tests/lib/addresses.sh
 . "$(dirname "$0")/../lib/addresses.sh"
 
 address=10.99.0.100

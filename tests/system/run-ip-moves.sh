@@ -4,6 +4,7 @@
 # An echo server and redis move with their addresses, while clients on the LAN and on the nodes check every answer.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_program redis-server
+# shellcheck source=tests/lib/addresses.sh
 . "$(dirname "$0")/../lib/addresses.sh"
 
 echo4=10.99.0.100 echo6=fd99::100 redis=10.99.0.101
@@ -15,10 +16,10 @@ move() # ADDRESS NODE
 }
 
 lan_up 3
-on node1 cfs ip add 10.99.0.100/31
+on node1 cfs ip add 10.99.0.100/31 --everybody
 on node1 cfs ip add "$echo6"
 start_server "$echo4" 7000 --ip "$echo6" "$peers" serve
-start_server "$redis" 6379 redis-server --save '' --protected-mode no
+AS_USER=1234 start_server "$redis" 6379 redis-server --save '' --protected-mode no
 
 # A segment of the LAN's clients that is lost in a move stalls them for longer than any deadline.
 on_lan sysctl -qw net.ipv4.tcp_early_retrans=0
@@ -30,10 +31,8 @@ start_clients node2 "${kinds[@]}"
 clients_go_on
 
 step "they move away, on, and back"
-for node in node2 node3 node1; do
-	move "$echo4" "$node"
-	move "$redis" "$node"
-done
+for node in node2 node3 node1; do move "$echo4" "$node"; done
+move "$redis" node2
 
 step "moves that are refused after the stop change nothing"
 arm node2 move_target_receiving:fail=28,move_target_restored:fail=5
@@ -41,9 +40,15 @@ for reason in "No space left" "cannot record the restored job"; do
 	must_fail "$reason" on node1 cfs migrate "$(holder "$echo4" pid)" node2
 	clients_go_on
 done
-eventually 5 "node2 has no link of a job" has_no_job_link node2
+on_lan "$peers" slow "$echo4" "$work" &
+has_closed() { on node1 sh -c 'nsenter --net --target "$(pgrep -of "^python3 .*peers.py serve")" ss -Htnp state fin-wait-1 sport 7001' | grep -qv users:; }
+eventually 5 "the server has closed a connection with unsent data" has_closed
+must_fail "still has data for a slow peer" on node1 cfs migrate "$(holder "$echo4" pid)" node2
+touch "$work/read"
+wait $!
+has_one_job_link() { [[ $(on node2 ip -o link show type macvlan | wc -l) == 1 ]]; }
+eventually 5 "node2 has only the link of redis" has_one_job_link
 move "$echo4" node2
-move "$redis" node2
 eventually 5 "node1 has no link of a job" has_no_job_link node1
 
 step "they need no node that they have left"
@@ -56,10 +61,9 @@ export ASK=node2
 clients_go_on
 has_quorum() { on node2 cfs ip list >/dev/null 2>&1 && on node2 touch /cluster/served; }
 eventually 30 "the cluster works without node1" has_quorum
-move "$echo4" node3
 move "$redis" node3
 lab heal node1
 lab start node1
 move "$echo4" node1
-on_lan "$peers" ask "$echo6"
+on_lan "$peers" ask "$echo6" >/dev/null
 stop_clients lan node2

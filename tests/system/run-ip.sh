@@ -4,6 +4,7 @@
 # cfs ip and cfs run --ip: who gets an address, what the job sees, and when the address is free again.
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=tests/lib/addresses.sh
 . "$(dirname "$0")/../lib/addresses.sh"
 
 as_user=(setpriv --reuid 1234 --regid 1234 --groups 77)

@@ -16,7 +16,9 @@
 #include "cluster/local/cpid.h"
 #include "migrate/process/inherit.h"
 #include "migrate/context/jobctl.h"
+#include "migrate/job/job_net.h"
 #include "migrate/job/spec.h"
+#include "migrate/process/netns.h"
 #include "wire/message.h"
 
 struct fixture {
@@ -246,6 +248,29 @@ Test(job, a_hangup_ends_it_and_who_goes_on_finds_closed_pipes, .timeout = 240)
 	cr_expect_eq(ask(&f, JOB_HANGUP, -1), 0);
 	while (!f.down) /* nobody is owed its status */
 		uv_run(&f.loop, UV_RUN_ONCE);
+	end(&f);
+}
+
+Test(job, one_with_an_address_can_write_after_a_hangup, .timeout = 240)
+{
+	char script[160], done_file[64];
+	struct fixture f;
+	int ns;
+
+	begin(&f);
+	ns = netns_new();
+	f.req.arg[0] = JOB_NET_OWN_ADDRESS;
+	cr_assert_eq(ask(&f, JOB_NETWORK, ns), 0);
+	snprintf(done_file, sizeof(done_file), "%s/done", f.dir);
+	snprintf(script, sizeof(script), "cat; head -c 2000000 /dev/zero && touch %s", done_file);
+	cr_assert_eq(start(&f, script), 0);
+	cr_expect_eq(ask(&f, JOB_NETWORK, ns), -EBUSY);
+	close(ns);
+	f.req.arg[0] = 1;
+	cr_expect_eq(ask(&f, JOB_HANGUP, -1), 0);
+	while (!f.down)
+		uv_run(&f.loop, UV_RUN_ONCE);
+	cr_expect_eq(unlink(done_file), 0);
 	end(&f);
 }
 

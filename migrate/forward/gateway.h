@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The gateway of one job: it runs on the node whose network the job's sockets belong to.
- * gateway.c has the stays and the packets, gateway_ports.c the claims with their shadows, and
- * gateway_move.c the steps of a move.
+ * gateway.c has the packets and the requests, and gateway_move.c the steps of a move. Below them,
+ * gateway_stays.c has the stays, and gateway_ports.c the claims with their shadows.
  */
 #ifndef CFS_MIGRATE_GATEWAY_H
 #define CFS_MIGRATE_GATEWAY_H
@@ -55,7 +55,7 @@ struct gateway {
 	uv_timer_t tick, uncover;
 };
 
-/* ---- gateway.c ---- */
+/* ---- gateway_stays.c ---- */
 struct stay *gateway_stay(const struct gateway *g, uint64_t id);
 struct stay *gateway_add_stay(struct gateway *g, uint64_t id, uint32_t node, uint32_t moves);
 /* Releases its claims, except those that are moving. */

@@ -269,7 +269,7 @@ int network_set_ephemeral(int ns, const struct port_set *ports)
 {
 	_cleanup_free_ char *reserved = NULL;
 	unsigned first = 0, last = 0;
-	char range[16];
+	char range[32];
 	size_t len;
 	FILE *f = open_memstream(&reserved, &len);
 	int r;

@@ -106,14 +106,12 @@ bool guest_check_limits(const struct guest *g, const char *limits, char ret_reas
 
 int guest_limit(struct guest *g, const char *limits, char ret_name[LIMIT_NAME_LEN])
 {
-	char daemons[CGROUP_PATH_MAX + 64];
 	int r;
 
 	if (!g->cgroup[0])
 		return 0;
-	snprintf(daemons, sizeof(daemons), "%.*s/daemons", (int)(strrchr(g->cgroup, '/') - g->cgroup), g->cgroup);
 	snprintf(ret_name, LIMIT_NAME_LEN, "cgroup.procs");
-	r = cgroup_make(daemons, g->job.root);
+	r = cgroup_join_daemons(g->cgroup, g->job.root);
 	return r ? r : limits_write(g->cgroup, limits, ret_name);
 }
 

@@ -15,6 +15,7 @@
 
 void memory_target_handlers(struct service *svc);
 void memory_target_restore(struct target *t);
+int memory_target_criu_started(struct target *t, struct criu_options *o);
 void memory_target_restored(struct target *t);
 void memory_target_release(struct target *t);
 /* False if G's memory is complete. */

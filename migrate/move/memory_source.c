@@ -463,6 +463,7 @@ const struct transfer memory_transfer = {
 	.source_release = release,
 	.target_stage = { [TARGET_STAGE_RESTORE] = memory_target_restore,
 			  [TARGET_STAGE_RESTORED] = memory_target_restored },
+	.restore_options = memory_target_criu_started,
 	.discarded = memory_target_release,
 	.target_release = memory_target_release,
 };

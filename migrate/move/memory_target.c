@@ -315,18 +315,56 @@ void memory_target_restore(struct target *t)
 		fail_on(t, r->error ? r->error : write_stream(r, end, sizeof(end), NULL));
 }
 
-/* Like cfs-job, it must not count against the job's limits. The pages that it holds still do. */
+struct departure {
+	uv_work_t work;
+	char cgroup[CGROUP_PATH_MAX];
+	pid_t job, pages; /* 0: no cfs-pages */
+};
+
+static void leave_cgroup(uv_work_t *work)
+{
+	const struct departure *d = work->data;
+
+	cgroup_join_daemons(d->cgroup, d->job);
+	if (d->pages)
+		cgroup_join_daemons(d->cgroup, d->pages);
+}
+
+static void left_cgroup(uv_work_t *work, int status)
+{
+	(void)status;
+	free(work->data);
+}
+
+/*
+ * CRIU has been started in the job's cgroup. cfs-job and cfs-pages must not count against the job's
+ * limits, though the pages that cfs-pages holds still do. The kernel makes each change of cgroup
+ * wait for all processors, so that happens beside the restore.
+ */
+int memory_target_criu_started(struct target *t, struct criu_options *o)
+{
+	const struct receiver *r = receiver_of(t);
+	struct departure *d;
+
+	(void)o;
+	if (!t->guest || !t->guest->cgroup[0])
+		return 0;
+	d = malloc(sizeof(*d));
+	if (!d)
+		return -ENOMEM;
+	*d = (struct departure){ .work.data = d, .job = t->guest->job.root };
+	memcpy(d->cgroup, t->guest->cgroup, sizeof(d->cgroup));
+	if (r && uv_is_active((const uv_handle_t *)&r->process))
+		d->pages = r->process.pid;
+	return uv_queue_work(t->svc->loop, &d->work, leave_cgroup, left_cgroup);
+}
+
 void memory_target_restored(struct target *t)
 {
 	const struct receiver *r = receiver_of(t);
-	char daemons[CGROUP_PATH_MAX];
 
-	if (!r)
-		return;
-	fail_on(t, r->error);
-	if (t->guest->cgroup[0] && uv_is_active((const uv_handle_t *)&r->process) &&
-	    !cgroup_of(t->guest->job.root, daemons))
-		cgroup_join(daemons, r->process.pid);
+	if (r)
+		fail_on(t, r->error);
 }
 
 void memory_target_release(struct target *t)

@@ -227,6 +227,14 @@ int cgroup_make(const char *dir, pid_t pid)
 	return cgroup_join(dir, pid);
 }
 
+int cgroup_join_daemons(const char *job, pid_t pid)
+{
+	char daemons[CGROUP_PATH_MAX + 16];
+
+	snprintf(daemons, sizeof(daemons), "%.*s/daemons", (int)(strrchr(job, '/') - job), job);
+	return is_inside(daemons, pid) ? 0 : cgroup_make(daemons, pid);
+}
+
 void cgroup_sweep(const char *jobs)
 {
 	DIR *d = opendir(jobs);

@@ -38,6 +38,8 @@ int cgroup_remove(const char *dir);
 int cgroup_jobs(char ret_dir[CGROUP_PATH_MAX]);
 /* Makes DIR below it, with all controllers that are to be had, and moves PID into it. 0 or -errno. */
 int cgroup_make(const char *dir, pid_t pid);
+/* Moves PID out of the cgroup JOB into the one beside it for our own programs. Takes some 10 ms, unless PID is there already. */
+int cgroup_join_daemons(const char *job, pid_t pid);
 /* Removes all below JOBS that are empty. */
 void cgroup_sweep(const char *jobs);
 

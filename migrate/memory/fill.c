@@ -13,6 +13,7 @@
 #include <sched.h>
 #include <stdlib.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <unistd.h>
 #include <utlist.h>
 
@@ -110,17 +111,21 @@ static int copy_into(struct space *s, uint64_t origin, const uint8_t *data, uint
 	return r;
 }
 
-/* Places up to MAX stored pages from ORIGIN on. */
-static int place(struct fill *f, struct intake_process *proc, uint64_t origin, size_t max)
+/* Places some stored pages from ORIGIN on. */
+static int place(struct fill *f, struct intake_process *proc, uint64_t origin, bool is_fault)
 {
 	const uint8_t *data = NULL;
-	size_t nr = store_run(&proc->store, origin, max, &data);
+	size_t nr = store_run(&proc->store, origin, is_fault ? FAULT_PAGES : STEP_PAGES, &data);
 	struct space *s;
 	int r = 0;
 
 	DL_FOREACH(f->spaces, s)
 		if (s->proc == proc && !r)
 			r = copy_into(s, origin, data, nr * PAGE_BYTES);
+	/* The store frees whole chunks, which faults seldom empty. The job may be near its limit.
+	 */
+	if (!r && is_fault)
+		madvise((void *)(uintptr_t)data, nr * PAGE_BYTES, MADV_DONTNEED);
 	for (size_t i = 0; i < nr && !r; i++)
 		r = store_settle(&proc->store, origin + i * PAGE_BYTES);
 	return r;
@@ -165,7 +170,7 @@ static int serve_fault(struct space *s, struct fault *fault)
 		ask_for(s, fault, origin);
 		return -EINPROGRESS;
 	}
-	r = state == PAGE_STORED ? place(s->fill, s->proc, origin, FAULT_PAGES) :
+	r = state == PAGE_STORED ? place(s->fill, s->proc, origin, true) :
 				   give_zeros(s, fault->address);
 	if (!r)
 		ioctl(s->uffd, UFFDIO_WAKE, &range);
@@ -345,7 +350,7 @@ static void on_idle(uv_idle_t *idle)
 			return;
 		}
 		if (store_state(&f->proc->store, f->at) == PAGE_STORED) {
-			r = place(f, f->proc, f->at, STEP_PAGES);
+			r = place(f, f->proc, f->at, false);
 			is_busy = true;
 		}
 	}

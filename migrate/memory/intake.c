@@ -99,7 +99,7 @@ int intake_receive(struct intake *in, int fd)
 {
 	for (;;) {
 		struct intake_process *proc;
-		struct page_list list;
+		struct page_list list = { 0 };
 		int r = receive_list(fd, &list);
 
 		if (r || !list.pid)

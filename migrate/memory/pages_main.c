@@ -157,6 +157,8 @@ static void on_criu(uv_poll_t *poll, int status, int events)
 		uv_poll_stop(poll); /* the restore has failed, and the job is killed next */
 	} else if (pid == RESTORE_FINISHED) {
 		uv_poll_stop(poll);
+		/* The rest of the move comes first, and the job has no higher priority either. */
+		setpriority(PRIO_PROCESS, 0, 0);
 		fill_start(f->fill);
 		if (f->fetch)
 			fetch_start(f->fetch);
@@ -230,13 +232,14 @@ static void start_fetch(struct filler *f, char **args)
 	check(f, fetch_new(&conf, &f->fetch), "read this node's identity");
 }
 
-static int fill(char **args)
+/* LAZY: the three arguments of a lazy move, or NULL. */
+static _Noreturn void fill(const char *images, const char *status_path, char **lazy)
 {
-	static struct filler f = { .guard = { FILL_FD_GUARD_SENDER, FILL_FD_GUARD_RECEIVER } };
+	struct filler f = { .guard = { FILL_FD_GUARD_SENDER, FILL_FD_GUARD_RECEIVER } };
 	struct rlimit files;
 
-	f.images = args[0];
-	f.status_path = args[1];
+	f.images = images;
+	f.status_path = status_path;
 	/* The job ends first, and then we do. */
 	signal(SIGTERM, SIG_IGN);
 	/* Each child that the job forks takes a descriptor. */
@@ -245,8 +248,8 @@ static int fill(char **args)
 	check(&f, uv_loop_init(&f.loop), "start");
 	uv_timer_init(&f.loop, &f.status_timer);
 	f.status_timer.data = &f;
-	if (args[2])
-		start_fetch(&f, args + 2);
+	if (lazy)
+		start_fetch(&f, lazy);
 	watch(&f, &f.stream_poll, FILL_FD_STREAM, on_stream);
 	watch(&f, &f.job_poll, FILL_FD_JOB, on_job_ended);
 	while (!f.is_complete)
@@ -257,7 +260,7 @@ static int fill(char **args)
 	unlink(f.status_path);
 	if (f.fetch)
 		fetch_finish(f.fetch);
-	return 0;
+	_exit(0);
 }
 
 int main(int argc, char **argv)
@@ -270,7 +273,7 @@ int main(int argc, char **argv)
 	if (!strcmp(verb, "keep") && argc > 3)
 		return -keep(argv[2], argv + 3);
 	if (!strcmp(verb, "fill") && (argc == 4 || argc == 7))
-		return -fill(argv + 2);
+		fill(argv[2], argv[3], argc == 7 ? argv + 4 : NULL);
 	fprintf(stderr, "cfs-pages: only cfs-migrated starts this program; see cfs-migrated(8)\n");
 	return 2;
 }

@@ -111,15 +111,15 @@ void track_register(int uffd, const struct ranges *around)
 }
 
 /* Adds every region that matches RQ to ALL, and the tracked, unwritten ones to UNWRITTEN. */
-static int scan_range(int pagemap, struct scan_request *rq, struct ranges *all,
+static int scan_range(int pagemap, struct scan_request rq, struct ranges *all,
 		      struct ranges *unwritten)
 {
 	struct scan_region regions[REGIONS_MAX] = { 0 };
 
-	rq->regions = (uintptr_t)regions;
-	rq->nr_regions = REGIONS_MAX;
-	while (rq->start < rq->end) {
-		int nr = ioctl(pagemap, SCAN_IOCTL, rq);
+	rq.regions = (uintptr_t)regions;
+	rq.nr_regions = REGIONS_MAX;
+	while (rq.start < rq.end) {
+		int nr = ioctl(pagemap, SCAN_IOCTL, &rq);
 
 		if (nr < 0)
 			return -errno;
@@ -129,7 +129,7 @@ static int scan_range(int pagemap, struct scan_request *rq, struct ranges *all,
 				ranges_add(unwritten, r->start, r->end);
 		}
 		/* Some kernels leave walk_end too low after a complete walk. */
-		rq->start = nr == REGIONS_MAX ? regions[nr - 1].end : rq->end;
+		rq.start = nr == REGIONS_MAX ? regions[nr - 1].end : rq.end;
 	}
 	return all->err ? all->err : unwritten->err;
 }
@@ -143,7 +143,7 @@ static int scan(int pagemap, struct scan_request rq, const struct ranges *within
 	for (size_t i = 0; i < within->nr && !r; i++) {
 		rq.start = within->v[i].start;
 		rq.end = within->v[i].end;
-		r = scan_range(pagemap, &rq, all, unwritten);
+		r = scan_range(pagemap, rq, all, unwritten);
 	}
 	return r;
 }

@@ -4,6 +4,7 @@
 # cfs migrate --lazy: the tree runs before its memory has arrived. It survives restarts of the
 # daemons, and is killed with a message when its pages are lost. A slow link keeps the fetch going.
 . "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=tests/lib/memory.sh
 . "$(dirname "$0")/../lib/memory.sh"
 requires_lab
 requires_program tc
@@ -50,7 +51,8 @@ finish
 
 step "a drain of the source waits for it"
 move_lazily
-must_fail "processes still need" on node2 cfs drain --deadline 5s node1
+drain_gives_up() { [[ $(on node2 cfs drain --deadline 2s node1 2>&1) == *"processes still need"* ]]; }
+eventually 10 "only the memory holds the drain up" drain_gives_up
 fast_link node1
 on node2 cfs drain node1
 ! is_fetching || fail "the drain has not waited"
@@ -68,10 +70,11 @@ move_lazily
 on node2 pkill -KILL -x cfs-pages
 dies_with "cfs-pages was killed"
 
-step "it dies when the source is gone"
+step "it dies when the source stays down, which cannot leave the cluster meanwhile"
 move_lazily
-lab cut node1
+lab kill node1
+must_fail "still needs memory from this node" on node1 cfs leave
 has_died() { ! runs_on node2; }
 eventually 30 "it has died" has_died
-lab heal node1
+lab start node1
 dies_with "node1, from which it was moved with --lazy, does not answer"

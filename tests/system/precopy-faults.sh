@@ -3,6 +3,7 @@
 #
 # A move that fails while memory is copied, or later, leaves the original as it was.
 . "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=tests/lib/memory.sh
 . "$(dirname "$0")/../lib/memory.sh"
 requires_lab
 requires_program tc

@@ -4,8 +4,10 @@
 # Memory is copied while a tree runs, and every page arrives. Where that cannot be done, the tree
 # moves all the same, and the caller is told why it was stopped.
 . "$(dirname "$0")/../lib/functions.sh"
+# shellcheck source=tests/lib/memory.sh
 . "$(dirname "$0")/../lib/memory.sh"
 requires_lab
+requires_program setpriv
 requires_program tc
 trap lab_cleanup EXIT
 
@@ -36,8 +38,9 @@ fast_link node1
 is_intact
 finish
 
-step "a seccomp filter that forbids userfaultfd"
-start 24 seccomp
+step "an ordinary user's program, with a seccomp filter that forbids userfaultfd"
+on node1 install "$program" /cluster/
+program="setpriv --reuid 1234 --regid 1234 --clear-groups /cluster/move_memory" start 24 seccomp
 move node1 node2
 is_intact
 finish

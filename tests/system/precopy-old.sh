@@ -1,0 +1,31 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# A node of 19acdda takes no memory outside the images. A tree moves there and back all the same.
+. "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/releases.sh"
+# shellcheck source=tests/lib/memory.sh
+. "$CFS_SRCDIR/tests/lib/memory.sh"
+requires_lab
+out=$(mktemp -d -p /var/tmp)
+trap 'rm -rf "$out"' EXIT
+stage_release 19acdda "$out/old"
+trap 'remove_after_lab "$out"' EXIT
+
+lab up 2 --no-start
+install_programs node2 "$out/old"
+lab start node1
+lab start node2
+
+start 8
+for option in "" --lazy; do
+	step "cfs migrate $option to the old node says why the tree was stopped"
+	# shellcheck disable=SC2086
+	said=$(on node1 cfs migrate $option "$pid" node2 2>&1)
+	[[ $said == *"was stopped while memory was copied, because node2 runs an older version"* ]] ||
+		fail "the move said: $said"
+	is_intact
+	on node1 cfs migrate "$pid" node1
+	is_intact
+done
+finish

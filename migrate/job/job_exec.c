@@ -194,6 +194,7 @@ static struct failure take_streams(const struct msg_job_start_req *spec, int fds
 /* In the child, after the clone. Returns only to report why not. */
 static struct failure child_run(const struct msg_job_start_req *spec, const struct job_tty *tty, int fds[3], char **argv, char **envp)
 {
+	char **node_env = environ;
 	struct failure f;
 	sigset_t none;
 	int r;
@@ -211,7 +212,12 @@ static struct failure child_run(const struct msg_job_start_req *spec, const stru
 	f = take_streams(spec, fds);
 	if (f.error)
 		return f;
-	execvpe(argv[0], argv, envp);
+	/* execvpe() searches the PATH of the caller. The job's comes first, then the node's. */
+	environ = envp;
+	execvp(argv[0], argv);
+	environ = node_env;
+	if (errno == ENOENT)
+		execvpe(argv[0], argv, envp);
 	return (struct failure){ -errno, argv[0] };
 }
 

@@ -97,6 +97,9 @@ step "a slow reader keeps no signal back, and our standard streams stay as they 
 must_be "what the reader saw" "$(on node1 bash -c '{ timeout 200 cfs run sh -c "trap \": >/cluster/w/ended\" TERM; : >/cluster/w/traps; yes" &
 	until [ -e /cluster/w/traps ]; do sleep 0.1; done; sleep 1; kill $!; wait; } | {
 	for i in {1..1200}; do [ -e /cluster/w/ended ] && echo ended && break; sleep 0.1; done; }')" ended
+on node1 sh -c 'mkdir /cluster/w/bin && ln -s /bin/echo /cluster/w/bin/hostname'
+must_be "a program in the job's PATH, and one in the node's" \
+	"$(on node1 sh -c 'cfs=$(command -v cfs); export PATH=/cluster/w/bin; $cfs run hostname own; $cfs run uname -n')" $'own\nnode1'
 must_be "the sum of much output" "$(on node1 bash -c 'cfs run seq 200000 | { sleep 1; md5sum; }')" "$(seq 200000 | md5sum)"
 must_be "O_NONBLOCK of its stdin" "$(sleep 3 | on node1 bash -c 'cfs run true
 	python3 -c "import fcntl, os; print(fcntl.fcntl(0, fcntl.F_GETFL) & os.O_NONBLOCK)"')" 0

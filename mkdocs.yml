@@ -54,6 +54,7 @@ nav:
       - Progress of a move: design/progress.md
       - Libraries that travel: design/libraries.md
       - Unix socket relay: design/unix-sockets.md
+      - Local files: design/local-files.md
       - Process list: design/procfs.md
       - Wire protocol: design/wire.md
       - Disk format: design/disk.md

@@ -19,6 +19,7 @@
 #include "common/log.h"
 #include "common/mounts.h"
 #include "common/unix.h"
+#include "migrate/homefs/homefs.h"
 
 /* criu/include/magic.h, criu/include/file-lock.h */
 #define IMG_COMMON_MAGIC 0x54564319u
@@ -118,6 +119,32 @@ static int dump_fd(struct dump *d, const struct tree_proc *p, int fd, int own)
 	return r;
 }
 
+struct home_locks_dump {
+	struct dump *dump;
+	pid_t nspid;
+};
+
+static int add_home_lock(void *ctx, const struct held *fd, const struct held_lock *lock)
+{
+	const struct home_locks_dump *h = ctx;
+	const struct lock_ioctl_next l = {
+		.kind = lock->is_flock ? FILELOCK_WHOLE : FILELOCK_PROCESS,
+		.type = lock->is_exclusive ? FILELOCK_EXCLUSIVE : FILELOCK_SHARED,
+		.start = lock->start,
+		.end = lock->len ? lock->start + lock->len - 1 : FILELOCK_MAX_END,
+	};
+
+	return add(h->dump, &l, h->nspid, fd->fd);
+}
+
+/* Nor does the kernel keep the locks on the files of a job's home node. */
+static int dump_home_fd(void *ctx, const struct held *fd)
+{
+	const struct home_locks_dump *h = ctx;
+
+	return fd->dev == h->dump->cfs->homefs ? homefs_locks(fd, add_home_lock, ctx) : 0;
+}
+
 static int dump_proc(struct dump *d, const struct tree_proc *p)
 {
 	_cleanup_close_ int pidfd = unix_pidfd_open(p->pid);
@@ -155,9 +182,12 @@ void filelocks_dump(const struct tree *tree, const struct plan_devs *cfs, uint64
 {
 	struct dump d = { .cfs = cfs, .images = images, .move = move, .image = -1 };
 
-	for (size_t i = 0; i < tree->nr && cfs->nr; i++) {
-		int r = dump_proc(&d, &tree->procs[i]);
+	for (size_t i = 0; i < tree->nr; i++) {
+		struct home_locks_dump home = { &d, tree->procs[i].nspid };
+		int r = cfs->nr ? dump_proc(&d, &tree->procs[i]) : 0;
 
+		if (!r && cfs->homefs)
+			r = held_fds(tree->procs[i].pid, dump_home_fd, &home);
 		if (r < 0)
 			reasons_add(reasons, "lock: the file locks of process %d cannot be read: %s", tree->procs[i].nspid, strerror(-r));
 	}

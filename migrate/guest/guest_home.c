@@ -14,6 +14,7 @@
 #include "migrate/context/context.h"
 #include "migrate/guest/guest.h"
 #include "migrate/guest/guest_home.h"
+#include "migrate/homefs/homefs.h"
 
 struct errand {
 	uv_process_t process;
@@ -77,26 +78,50 @@ static int spawn(const struct guest *g, const char *verb, int fuse, guest_given 
 	return r;
 }
 
-/* The overlay above it checks the rights of the job's processes, and home those of its user. */
-int guest_view_home(const struct guest *g)
+static int mount_fuse(const struct guest *g, const char *verb, const char *source, unsigned attrs, bool checks_modes)
 {
 	_cleanup_close_ int fuse = open("/dev/fuse", O_RDWR | O_NONBLOCK | O_CLOEXEC), fs = fuse < 0 ? -1 : fsopen("fuse", FSOPEN_CLOEXEC), view = -1;
 	char num[16];
-	const char *const options[][2] = { { "source", "cfs-home" }, { "fd", num }, { "rootmode", "40000" }, { "user_id", "0" }, { "group_id", "0" } };
+	const char *const options[][2] = { { "source", source }, { "fd", num }, { "rootmode", "40000" }, { "user_id", "0" }, { "group_id", "0" } };
 	int r = fs < 0 ? -1 : fsconfig(fs, FSCONFIG_SET_FLAG, "allow_other", NULL, 0);
 
 	snprintf(num, sizeof(num), "%d", fuse);
 	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]) && !r; i++)
 		r = fsconfig(fs, FSCONFIG_SET_STRING, options[i][0], options[i][1], 0);
+	if (!r && checks_modes)
+		r = fsconfig(fs, FSCONFIG_SET_FLAG, "default_permissions", NULL, 0);
 	if (!r && !fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0))
-		view = fsmount(fs, FSMOUNT_CLOEXEC, MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV);
-	r = view < 0 ? -errno : spawn(g, "view", fuse, NULL, NULL);
+		view = fsmount(fs, FSMOUNT_CLOEXEC, attrs | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV);
+	r = view < 0 ? -errno : spawn(g, verb, fuse, NULL, NULL);
 	return r ? r : TAKE_FD(view);
+}
+
+/* The overlay above it checks the rights of the job's processes, and home those of its user. */
+int guest_view_home(const struct guest *g)
+{
+	return mount_fuse(g, "view", "cfs-home", MOUNT_ATTR_RDONLY, false);
+}
+
+/* Home checks the rights of the job's user. Root's children may be other users, whom this node's kernel must check. */
+int guest_mount_home(const struct guest *g, uint32_t uid)
+{
+	return mount_fuse(g, "files", HOMEFS_SOURCE, 0, uid == 0);
+}
+
+/* A job that is back on the node of its files has no base. */
+static bool has_home(const struct guest *g)
+{
+	return homefs_has(g->layers, PRIVATE_BASE);
+}
+
+static bool has_overlays(const struct guest *g)
+{
+	return has_home(g) && !homefs_has(g->layers, HOMEFS_DIRS);
 }
 
 void guest_continue_logs(const struct guest *g)
 {
-	int r = g->layers < 0 ? 0 : spawn(g, "logs", -1, NULL, NULL);
+	int r = !has_overlays(g) ? 0 : spawn(g, "logs", -1, NULL, NULL);
 
 	if (r)
 		log_warn("migrate", "the log files of job %s are not updated on its home node until it ends: cannot start "
@@ -105,7 +130,7 @@ void guest_continue_logs(const struct guest *g)
 
 void guest_mirror_locks(const struct guest *g)
 {
-	int r = g->layers < 0 ? 0 : spawn(g, "locks", -1, NULL, NULL);
+	int r = !has_overlays(g) ? 0 : spawn(g, "locks", -1, NULL, NULL);
 
 	if (r)
 		log_warn("migrate", "the file locks of job %s do not apply on its home node: cannot start cfs-home: %s",
@@ -114,11 +139,12 @@ void guest_mirror_locks(const struct guest *g)
 
 void guest_give_back(const struct guest *g, bool is_end, guest_given done, void *ctx)
 {
-	int r = g->layers < 0 ? 0 : spawn(g, is_end ? "end" : "return", -1, done, ctx);
+	bool gives = has_home(g);
+	int r = !gives ? 0 : spawn(g, is_end ? "end" : "return", -1, done, ctx);
 
 	if (r)
 		log_error("migrate", "the private files of job %s are not copied back to its home node: cannot start cfs-home: %s",
 			  g->job.id, strerror(-r));
-	if (done && (r || g->layers < 0))
+	if (done && (r || !gives))
 		done(ctx, r, "");
 }

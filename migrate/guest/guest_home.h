@@ -4,12 +4,15 @@
 #define CFS_MIGRATE_GUEST_HOME_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct guest;
 
 /* A mount of its home's files that is nowhere yet, and is served for as long as it exists; or
  * -errno. */
 int guest_view_home(const struct guest *g);
+/* The same for home's data directories (migrate/homefs/homefs.h), which it uses as user UID. */
+int guest_mount_home(const struct guest *g, uint32_t uid);
 /* It has begun to run here (logs.h). */
 void guest_continue_logs(const struct guest *g);
 void guest_mirror_locks(const struct guest *g);

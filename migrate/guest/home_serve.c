@@ -7,6 +7,7 @@
 
 #include "common/cleanup.h"
 #include "common/worker.h"
+#include "migrate/homefs/file_server.h"
 #include "migrate/localfiles/home.h"
 #include "migrate/context/context.h"
 #include "migrate/context/quorum.h"
@@ -24,6 +25,7 @@ struct visitor {
 	int status;
 	bool has_rights;
 	struct home home;
+	struct file_server files;
 	struct visitor *next;
 };
 
@@ -60,6 +62,8 @@ static void work(void *arg)
 
 		v->status = v->home.root < 0 ? v->home.root : rights_become(&(struct rights){ o->uid, o->gid, o->groups });
 		v->has_rights = !v->status;
+	} else if (v->type == MSG_home_file && v->has_rights) {
+		v->status = file_server_answer(&v->files, v->home.root, v->req, &v->home.data);
 	} else {
 		v->status = v->has_rights ? home_answer(&v->home, v->type, v->req, &data) : -EPERM;
 	}
@@ -111,6 +115,7 @@ static void leave(void *arg)
 
 	spool_release(&v->home.spool);
 	home_locks_release(&v->home.locks);
+	file_server_release(&v->files);
 	hand_back(v, mark_over);
 }
 
@@ -142,7 +147,7 @@ void home_tick(struct service *svc)
 
 #define QUESTIONS(X)                                                                    \
 	X(home_look) X(home_list) X(home_read) X(home_write) X(home_put) X(home_append) \
-	X(home_lock) X(home_unlock) X(home_create)
+	X(home_lock) X(home_unlock) X(home_create) X(home_file)
 #define HANDLER(name)                                                                                \
 	static void on_##name(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg) \
 	{                                                                                            \

@@ -65,6 +65,7 @@ enum job_op {
 	JOB_SHOW,   /* They are filled: it gets to see them, above the mount that comes as descriptor. */
 	JOB_GUARD_PAGES = 32, /* The descriptor is the receiving end of migrate/memory/guard.h. */
 	JOB_NETWORK = 40, /* Enters the network namespace that comes as descriptor. arg: JOB_NET_* (job_net.h). -EBUSY unless it is empty. */
+	JOB_DIRS = 64, /* In place of JOB_SHOW: mounts home's data directories, which come as descriptor; without one the job is at home (job_dirs.h). */
 	JOB_CRIU_FILE = 72, /* The next CRIU inherits the descriptor. -> arg[0]: its number there. */
 };
 

@@ -32,6 +32,7 @@
 #include "common/mounts.h"
 #include "migrate/job/chan.h"
 #include "migrate/job/job_criu_files.h"
+#include "migrate/job/job_dirs.h"
 #include "migrate/job/job_exec.h"
 #include "migrate/job/job_group.h"
 #include "migrate/process/job_ipc.h"
@@ -677,6 +678,7 @@ static void do_request(struct jobd *j, int fd)
 		reply_begin(j);
 		reply_fd(j, &j->in, 0, j->private.layers);
 		break;
+	case JOB_DIRS: reply_status(j, &j->in, j->state == JOB_EMPTY ? job_dirs_mount(j->private.layers, fd) : -EBUSY); break;
 	case JOB_SHOW: reply_status(j, &j->in, job_private_show(&j->private, fd)); break;
 	case JOB_NETWORK: do_network(j, fd); break;
 	case JOB_COLLECTED:

@@ -24,11 +24,24 @@ struct merge {
 	struct private_file *changed; /* of those, with the directories above them */
 	struct private_file *dirs;    /* the directories that were put, as home has them; `link` is their path there */
 	struct private_file *kept;    /* what cannot go home, with the directories above it */
-	bool leaves[PRIVATE_DIRS];    /* something there does not go home, and may be what it has removed under another name */
+	bool leaves[PRIVATE_DIRS + 1]; /* something there does not go home, and may be what it has removed under another name */
 	unsigned nr_lines;
 };
 
 static const struct wire_pfile none = { .path = "", .link = "" };
+
+/* All data directories beyond the private ones count as one. */
+static int area_of(const char *path)
+{
+	int dir = private_dir_of(path);
+
+	return dir < 0 ? PRIVATE_DIRS : dir;
+}
+
+static bool decides_conflicts(const struct give_back_conf *conf)
+{
+	return conf->keep || conf->is_reunion;
+}
 
 static bool goes_home(mode_t mode)
 {
@@ -57,7 +70,7 @@ static void say(struct merge *m, const char *fmt, ...)
 {
 	va_list ap;
 
-	if (!m->conf->keep || m->nr_lines++ >= LINES_MAX)
+	if (!decides_conflicts(m->conf) || m->nr_lines++ >= LINES_MAX)
 		return;
 	va_start(ap, fmt);
 	vfprintf(m->conf->say, fmt, ap);
@@ -108,7 +121,7 @@ static int find_changes(struct merge *m)
 	PRIVATE_FOREACH(m->now, e) {
 		if (r || !goes_home(e->f.mode) || !has_changed(m, &e->f))
 			continue;
-		if (private_dir_of(e->f.path) == PRIVATE_SHM)
+		if (private_dir_of(e->f.path) == PRIVATE_SHM && !m->conf->is_return)
 			m->leaves[PRIVATE_SHM] = true;
 		else
 			r = add_with_parents(m, &m->changed, &e->f);
@@ -146,7 +159,7 @@ static int send_contents(const struct merge *m, const struct wire_pfile *f, stru
 /* F goes to PATH at home. -EAGAIN says there that a part of it was lost with a connection. */
 static int put(struct merge *m, const struct wire_pfile *base, const struct wire_pfile *f, const char *path)
 {
-	struct msg_home_put_req req = { .base = base ? *base : none, .now = *f, .beside = !!m->conf->keep };
+	struct msg_home_put_req req = { .base = base ? *base : none, .now = *f, .beside = decides_conflicts(m->conf) };
 	struct wire_pfile home;
 	struct wire_reader rd;
 	int r = -EAGAIN;
@@ -167,6 +180,9 @@ static int put(struct merge *m, const struct wire_pfile *base, const struct wire
 	home.path = f->path;
 	home.sum = req.sum;
 	home.mark = private_mark(f, req.sum);
+	/* The job's descriptors are to follow the file to its other name. */
+	if (m->conf->is_reunion && S_ISREG(f->mode) && strcmp(path, f->path))
+		home.link = path;
 	private_base_note(m->conf->base, &home); /* Without the note it is only sent again. */
 	home.link = path;
 	return S_ISDIR(f->mode) ? private_set(&m->dirs, &home) : 0;
@@ -194,9 +210,6 @@ static int put_into_directory(struct merge *m, struct wire_pfile f)
 
 /* ---- all of them ---- */
 
-#define FOREACH_BACKWARDS(table, e) \
-	for (struct private_file *e = (table) ? ELMT_FROM_HH((table)->hh.tbl, (table)->hh.tbl->tail) : NULL; e; e = e->hh.prev)
-
 /* The logs go first: what has come home under another name of the same file would be appended once more. */
 static int put_all(struct merge *m)
 {
@@ -209,7 +222,8 @@ static int put_all(struct merge *m)
 	PRIVATE_FOREACH(m->changed, e) {
 		int r = private_find(complete, e->f.path) ? 0 : put_into_directory(m, e->f);
 
-		if (r && r != -ECANCELED)
+		/* A reunion is tried again. */
+		if (r && r != -ECANCELED && m->conf->keep)
 			say(m, "/%s is not copied back to the home node: %s\n",
 			    e->f.path, r == -EHOSTUNREACH ? "that node does not answer" : strerror(-r));
 		if (r && add_with_parents(m, &m->kept, &e->f))
@@ -235,11 +249,13 @@ static void remove_all(struct merge *m, enum removal when)
 		struct wire_reader rd;
 		int r;
 
-		if (removal_of(m->now, &e->f) != when || m->leaves[private_dir_of(e->f.path)])
+		if (removal_of(m->now, &e->f) != when || m->leaves[area_of(e->f.path)])
 			continue;
 		r = m->conf->call(m->conf->ctx, MSG_home_put, &req, &rd);
 		if (!r)
 			private_base_note(m->conf->base, &req.now);
+		else if (r == -EHOSTUNREACH && m->conf->ret_is_incomplete)
+			*m->conf->ret_is_incomplete = true;
 		else if (r != -ENOENT && r != -ENOTDIR && r != -ELOOP && r != -EHOSTUNREACH)
 			say(m, "/%s is not removed on the home node: %s\n", e->f.path, strerror(-r));
 	}
@@ -285,6 +301,8 @@ int give_back(const struct give_back_conf *conf)
 	close_directories(&m);
 	if (m.nr_lines > LINES_MAX)
 		fprintf(conf->say, "messages about %u more files are left out\n", m.nr_lines - LINES_MAX);
+	if (m.kept && conf->ret_is_incomplete)
+		*conf->ret_is_incomplete = true;
 	if (!r && m.kept && conf->keep)
 		r = keep_here(&m);
 	private_clear(&m.now);

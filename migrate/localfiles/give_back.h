@@ -23,6 +23,9 @@ struct give_back_conf {
 	void *ctx;
 	/* The directory in which is kept what cannot go home. NULL: the job goes on, and such files and conflicts wait for its end. */
 	const char *keep;
+	bool is_return; /* the job is about to run at home, so its shared memory goes there too */
+	bool is_reunion; /* it goes on with home's files, so conflicts cannot wait */
+	bool *ret_is_incomplete; /* may be NULL; set if a file did not go home */
 	const char *node; /* this one's name */
 	FILE *say;	  /* gets a line for each thing that its user should know */
 };

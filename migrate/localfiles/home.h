@@ -43,5 +43,10 @@ void home_link_free(struct home_link *l);
 int home_link_call(void *ctx, enum msg_type type, const void *req, struct wire_reader *ret_data);
 /* Looks after the connection until FD can be read. */
 void home_link_wait(struct home_link *l, int fd);
+/* The same for at most MAX_MS; it may return earlier. */
+void home_link_wait_for(struct home_link *l, int fd, int max_ms);
+/* Home is known to be away: calls fail at once until it is back. */
+void home_link_give_up(struct home_link *l);
+bool home_link_is_away(const struct home_link *l);
 
 #endif

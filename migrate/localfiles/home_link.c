@@ -18,6 +18,8 @@
 enum { CONNECT_MS = 3000, TICK_MS = 250 };
 /* So long home is waited for; less when the cluster takes it for dead. */
 enum { PATIENCE_MS = 30000, DOWN_MS = 10000 };
+/* For an operation that a living home node has received, such as an fsync(2) of gigabytes. */
+enum { DISK_MS = 600000 };
 /* Home reads a file that has come before it answers, at least so fast. */
 enum { BYTES_PER_MS = 5000 };
 
@@ -124,6 +126,8 @@ static uint64_t patience_ms(const struct home_link *l, enum msg_type type, const
 
 	if (!n || n->state == NODE_DOWN)
 		return DOWN_MS;
+	if (type == MSG_home_file && l->call == SENT)
+		return DISK_MS;
 	return PATIENCE_MS + (type == MSG_home_put ? ((const struct msg_home_put_req *)req)->now.blocks * 512 / BYTES_PER_MS : 0);
 }
 
@@ -160,6 +164,25 @@ void home_link_wait(struct home_link *l, int fd)
 
 		poll(p, 2, timeout_ms);
 	} while (!p[0].revents);
+}
+
+void home_link_wait_for(struct home_link *l, int fd, int max_ms)
+{
+	struct pollfd p[] = { { .fd = fd, .events = POLLIN }, { .fd = uv_backend_fd(&l->loop), .events = POLLIN } };
+	int timeout_ms = uv_run(&l->loop, UV_RUN_NOWAIT) ? uv_backend_timeout(&l->loop) : -1;
+
+	poll(p, 2, timeout_ms < 0 || timeout_ms > max_ms ? max_ms : timeout_ms);
+}
+
+void home_link_give_up(struct home_link *l)
+{
+	l->is_away = true;
+	uv_timer_start(&l->tick, on_tick, 0, TICK_MS);
+}
+
+bool home_link_is_away(const struct home_link *l)
+{
+	return l->is_away;
 }
 
 struct home_link *home_link_new(const char *state_dir, const struct wire_origin *origin)

@@ -24,14 +24,21 @@ const char *const private_dirs[PRIVATE_DIRS] = { "tmp", "dev/shm", "home", "root
 
 /* ---- names ---- */
 
-int private_dir_of(const char *path)
+static bool is_plain(const char *path)
 {
 	for (const char *p = path; p; p = strchr(p, '/')) {
 		size_t len = strcspn(p += *p == '/', "/");
 
 		if (!len || (len == 1 && p[0] == '.') || (len == 2 && p[0] == '.' && p[1] == '.'))
-			return -EINVAL;
+			return false;
 	}
+	return true;
+}
+
+int private_dir_of(const char *path)
+{
+	if (!is_plain(path))
+		return -EINVAL;
 	for (int i = 0; i < PRIVATE_DIRS; i++) {
 		size_t len = strlen(private_dirs[i]);
 
@@ -41,12 +48,26 @@ int private_dir_of(const char *path)
 	return -EINVAL;
 }
 
+size_t private_top_len(const char *path)
+{
+	/* The layers have these for themselves. */
+	static const char *const reserved[] = { "dev", "view", "work-tmp", "work-home", "work-root" };
+	int dir = private_dir_of(path);
+	size_t len = strcspn(path, "/");
+
+	if (dir >= 0)
+		return strlen(private_dirs[dir]);
+	for (size_t i = 0; i < sizeof(reserved) / sizeof(reserved[0]); i++)
+		if (strlen(reserved[i]) == len && !strncmp(path, reserved[i], len))
+			return 0;
+	return len <= NAME_MAX && is_plain(path) ? len : 0;
+}
+
 bool private_parent(const char *path, char ret_parent[PATH_MAX])
 {
-	int dir = private_dir_of(path);
-	size_t len;
+	size_t len = private_top_len(path);
 
-	if (dir < 0 || !strcmp(path, private_dirs[dir]))
+	if (!len || !path[len])
 		return false;
 	len = (size_t)(strrchr(path, '/') - path);
 	memmove(ret_parent, path, len);
@@ -67,13 +88,22 @@ int private_root(pid_t pid)
 int private_open(int root, const char *path, int flags)
 {
 	struct open_how how = { .flags = (unsigned)(flags | O_NOFOLLOW | O_CLOEXEC),
-				.resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV };
-	int nr = private_dir_of(path), fd = -1;
-	_cleanup_close_ int top = nr < 0 ? -1 : openat(root, private_dirs[nr], O_PATH | O_DIRECTORY | O_CLOEXEC);
+				.resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS };
+	size_t len = private_top_len(path);
+	_cleanup_close_ int top = -1;
+	char name[NAME_MAX + 1];
+	int fd = -1;
 
+	if (!len)
+		return -EINVAL;
+	/* An overlay needs one device below it; the other directories are never overlays. */
+	if (private_dir_of(path) >= 0)
+		how.resolve |= RESOLVE_NO_XDEV;
+	snprintf(name, sizeof(name), "%.*s", (int)len, path);
+	top = openat(root, name, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (top < 0)
-		return nr < 0 ? nr : -errno;
-	path += strlen(private_dirs[nr]);
+		return -errno;
+	path += len;
 	/* EAGAIN says that something was renamed just then. */
 	for (int i = 0; i < OPEN_TRIES && fd < 0 && (i == 0 || errno == EAGAIN); i++)
 		fd = (int)syscall(SYS_openat2, top, *path ? path + 1 : ".", &how, sizeof(how));
@@ -355,13 +385,30 @@ static int add_of_layers(void *table, int dir, const char *name, const char *pat
 	return r ? r == -ENOENT ? 0 : r : private_set(table, &v.f);
 }
 
+static int add_tops(int layers, struct private_file **table)
+{
+	int fd = openat(layers, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), r;
+	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	struct dirent *e;
+
+	if (!d) {
+		r = -errno;
+		cleanup_close_p(&fd);
+		return r;
+	}
+	r = add_of_layers(table, layers, private_dirs[PRIVATE_SHM], private_dirs[PRIVATE_SHM]);
+	while (!r && (e = readdir(d)))
+		if (e->d_type == DT_DIR && private_top_len(e->d_name))
+			r = add_of_layers(table, layers, e->d_name, e->d_name);
+	closedir(d);
+	return r;
+}
+
 /* The table is its own queue: what a directory has is added at its end. */
 int private_read_layers(int layers, struct private_file **table)
 {
-	int r = 0;
+	int r = add_tops(layers, table);
 
-	for (int i = 0; i < PRIVATE_DIRS && !r; i++)
-		r = add_of_layers(table, layers, private_dirs[i], private_dirs[i]);
 	PRIVATE_FOREACH(*table, e) {
 		int status = S_ISDIR(e->f.mode) ? private_each(layers, e->f.path, add_of_layers, table) : 0;
 

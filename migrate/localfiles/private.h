@@ -33,11 +33,13 @@ extern const char *const private_dirs[PRIVATE_DIRS];
 
 /* The directory that PATH is, or lies in; -EINVAL: none, or it has "..". */
 int private_dir_of(const char *path);
-/* The directory above PATH. False: PATH is one of private_dirs. The two may be the same buffer. */
+/* The length of the private directory that PATH is or lies in, or else of its top-level directory. 0: no job can have such a path. */
+size_t private_top_len(const char *path);
+/* The directory above PATH. False: PATH is a top (private_top_len()). The two may be the same buffer. */
 bool private_parent(const char *path, char ret_parent[PATH_MAX]);
 /* The root directory of process PID, opened; -errno. */
 int private_root(pid_t pid);
-/* Opens PATH below ROOT. It follows no symbolic link and enters no mount below the private directory. The descriptor or -errno. */
+/* Opens PATH below ROOT. It follows no symbolic link and enters no mount below one of private_dirs. The descriptor or -errno. */
 int private_open(int root, const char *path, int flags);
 /* Opens what AT (O_PATH) names, if that is a regular file. */
 int private_reopen(int at, int flags);
@@ -83,6 +85,9 @@ struct private_file {
 };
 
 #define PRIVATE_FOREACH(table, e) for (struct private_file *e = (table); e; e = e->hh.next)
+
+#define FOREACH_BACKWARDS(table, e) \
+	for (struct private_file *e = (table) ? ELMT_FROM_HH((table)->hh.tbl, (table)->hh.tbl->tail) : NULL; e; e = e->hh.prev)
 
 /* Adds a copy of F in the place of what had its path; a mode of 0 only removes that. 0 or -ENOMEM. */
 int private_set(struct private_file **table, const struct wire_pfile *f);

@@ -76,7 +76,7 @@ int private_base_amend(struct private_base *b, const struct wire_pfile *f)
 
 static int take_version(struct private_base *b, const struct wire_pfile *f)
 {
-	int r = private_dir_of(f->path) < 0 ? -EBADMSG : private_set(&b->files, f);
+	int r = !private_top_len(f->path) ? -EBADMSG : private_set(&b->files, f);
 	struct private_file *e = r ? NULL : entry_of(b, f->path);
 
 	if (e)

@@ -177,7 +177,7 @@ int private_unpack(int root, int archive, mode_t modes)
 	if (all == MAP_FAILED)
 		return len ? -errno : 0;
 	for (rd = (struct wire_reader){ all, all + len }; !r && rd.p < rd.end;)
-		r = wire_get_pfile(&rd, &f) || private_dir_of(f.path) < 0 ? -EBADMSG : get_one(&rd, root, &f, modes);
+		r = wire_get_pfile(&rd, &f) || !private_top_len(f.path) ? -EBADMSG : get_one(&rd, root, &f, modes);
 	munmap(all, len);
 	return r;
 }

@@ -22,6 +22,7 @@
 #include "common/fault.h"
 #include "common/log.h"
 #include "migrate/context/jobctl.h"
+#include "migrate/move/dirs.h"
 #include "migrate/move/load.h"
 #include "migrate/move/target.h"
 #include "migrate/process/cgroup.h"
@@ -391,6 +392,7 @@ int source_final_tree(struct source *s)
 
 	if (!r) {
 		s->conf = source_plan_conf(&s->svc->conf, &place, &s->tree, s->pipes);
+		s->conf.as_copies = source_dirs_of(s)->as_copies;
 		s->conf.tracer = tree_tracer(s->p.root);
 		r = pack_pids(s);
 	}

@@ -31,7 +31,7 @@ void source_depends_add_files(const struct plan_conf *conf, const struct tree *t
 {
 	struct file_walk w = { .depends = conf->depends };
 
-	plan_devs_of_tree(tree, conf->cfs_type, &w.devs);
+	plan_devs_of_tree(tree, conf->cfs_type, false, &w.devs);
 	for (size_t i = 0; i < tree->nr; i++)
 		held_all(tree->procs[i].pid, add_file, &w);
 }

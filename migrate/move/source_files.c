@@ -26,6 +26,7 @@
 #include "migrate/plan/replaced.h"
 #include "migrate/process/rights.h"
 #include "migrate/dump/saved.h"
+#include "migrate/move/dirs.h"
 #include "migrate/move/source_internal.h"
 #include "wire/errors.h"
 
@@ -333,7 +334,7 @@ static int look(struct source *s)
 	struct source_files *f = s->files;
 	int r = 0;
 
-	plan_devs_of_tree(tree, s->svc->conf.cfs_type, &f->cfs);
+	plan_devs_of_tree(tree, s->svc->conf.cfs_type, source_dirs_of(s)->as_copies, &f->cfs);
 	f->uses.len = 0;
 	for (size_t i = 0; i < tree->nr && !r; i++) {
 		pid_t pid = tree->procs[i].pid;

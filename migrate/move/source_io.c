@@ -21,6 +21,7 @@
 #include "common/cleanup.h"
 #include "common/fault.h"
 #include "migrate/move/cpu_check.h"
+#include "migrate/move/dirs.h"
 #include "migrate/move/file_copy.h"
 #include "migrate/dump/filelocks.h"
 #include "migrate/plan/plan.h"
@@ -480,19 +481,10 @@ static int answer_inside(struct source *s)
 	return 0;
 }
 
-void source_dump(struct source *s)
+static void start_dump(struct source *s)
 {
-	int sock = -1, r = s->error ? s->error : make_room(s);
+	int sock = -1, r;
 
-	if (!r)
-		r = plan_append(&s->logs);
-	if (!r && s->from_inside)
-		r = answer_inside(s);
-	if (r) {
-		source_fail(s, r, "cannot prepare the dump of the process: %s", strerror(-r));
-		source_feed(s, SOURCE_DUMP_FAILED);
-		return;
-	}
 	if (s->p.guest) {
 		s->pending++;
 		r = jobctl_op(s->p.guest->jc, JOB_CRIU, CRIU_FOR_DUMP, 0, criu_in_job, s);
@@ -507,4 +499,20 @@ void source_dump(struct source *s)
 		return;
 	}
 	dump_with(s, sock);
+}
+
+void source_dump(struct source *s)
+{
+	int r = s->error ? s->error : make_room(s);
+
+	if (!r)
+		r = plan_append(&s->logs);
+	if (!r && s->from_inside)
+		r = answer_inside(s);
+	if (r) {
+		source_fail(s, r, "cannot prepare the dump of the process: %s", strerror(-r));
+		source_feed(s, SOURCE_DUMP_FAILED);
+		return;
+	}
+	source_dirs_await_commit(s, start_dump);
 }

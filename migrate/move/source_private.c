@@ -3,6 +3,8 @@
  * Which private files go along (private.h). What the tree writes to must. As far as there is room, so does what it only reads, and what its
  * users have made beside that since it began, as gcc's output for the assembler: then it needs its home for neither. From the second move on
  * there is nothing to guess: all of its layers go along, whatever their size, as its other memory does.
+ *
+ * Of the files in data directories (dirs.h) only the names go along. The target copies them when the tree runs again.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +15,9 @@
 
 #include "common/cleanup.h"
 #include "common/nsec.h"
+#include "migrate/homefs/homefs.h"
 #include "migrate/localfiles/logs.h"
+#include "migrate/move/dirs.h"
 #include "migrate/process/rights.h"
 #include "migrate/move/source_internal.h"
 
@@ -25,12 +29,14 @@
 
 struct choice {
 	struct source *s;
+	struct source_dirs *dirs;
 	struct reasons *reasons;
 	int root;
 	struct plan_devs devs;
 	struct rights user;
 	uint64_t since; /* when the tree began, as files are dated */
 	struct private_file *layers, *files; /* what goes along of its layers, and of ROOT */
+	struct private_file *wanted; /* what the target copies from home */
 	uint64_t bytes, max;
 	bool is_first; /* round: what must go along */
 	bool has_all;  /* of the directory at hand */
@@ -40,6 +46,7 @@ static void choice_release(struct choice *c)
 {
 	private_clear(&c->layers);
 	private_clear(&c->files);
+	private_clear(&c->wanted);
 	cleanup_close_p(&c->root);
 }
 
@@ -100,7 +107,7 @@ static int choose_held(void *ctx, const struct held *h)
 	char above[PATH_MAX];
 	int r;
 
-	if (!plan_is_private(&c->devs, h) || is_chosen(c, h->link + 1))
+	if (!plan_is_private(&c->devs, h) || is_chosen(c, h->link + 1) || (c->is_first && plan_stays_at_home(&c->devs, h)))
 		return 0;
 	if (c->is_first ? S_ISREG(h->mode) && can_stay(c, h) : c->bytes + h->size > c->max)
 		return 0;
@@ -205,41 +212,194 @@ static void check_rights(struct choice *c, int root, struct private_file *files)
 	}
 }
 
+/* While home answers, a job that uses its data directories has nothing of its own but /dev/shm. An overlay can have private directories only. */
+static bool is_own(const struct choice *c, const char *path)
+{
+	int dir = private_dir_of(path);
+
+	if (!c->dirs->job || dir == PRIVATE_SHM)
+		return true;
+	return c->dirs->is_offline && (dir >= 0 || !c->dirs->as_copies);
+}
+
+static int keep_own(const struct choice *c, struct private_file **table)
+{
+	_cleanup_files_ struct private_file *all = TAKE_PTR(*table);
+	int r = 0;
+
+	PRIVATE_FOREACH(all, e)
+		if (!r && is_own(c, e->f.path))
+			r = private_set(table, &e->f);
+	return r;
+}
+
+/* The tree has its files from cfs-home, whose copies tell what it has made. */
+static int choose_wanted(struct choice *c)
+{
+	_cleanup_free_ char *list = NULL;
+	int r = homefs_request(c->dirs->job, HOMEFS_IOCTL_WANTED);
+	ssize_t len = r ? r : homefs_load(c->dirs->layers, HOMEFS_WANTED, &list);
+
+	for (const char *p = list; len > 0 && p < list + len && !r; p += strlen(p) + 1) {
+		int dir = private_dir_of(p + 1);
+
+		if (!c->dirs->as_copies)
+			r = private_set(&c->wanted, &(struct wire_pfile){ .path = p + 1, .link = "", .mode = S_IFREG, .opaque = *p == HOMEFS_WANT_WHOLE });
+		else if (dir >= 0 && c->devs.own[dir] && c->bytes <= c->max)
+			r = choose(c, p + 1);
+	}
+	return len < 0 ? (int)len : r;
+}
+
+static int part_wanted(struct choice *c)
+{
+	_cleanup_files_ struct private_file *all = TAKE_PTR(c->files);
+	int r = 0;
+
+	PRIVATE_FOREACH(all, e)
+		r = r ? r : private_set(private_dir_of(e->f.path) == PRIVATE_SHM ? &c->files : &c->wanted, &e->f);
+	return r;
+}
+
 static int choose_all(struct choice *c, struct source *s, struct reasons *reasons)
 {
-	bool has_layers = s->layers >= 0;
+	struct source_dirs *dirs = source_dirs_of(s);
+	bool has_layers = s->layers >= 0, begins_overlay = dirs->job && dirs->as_copies;
 	int r;
 
 	*c = (struct choice){
-		.s = s, .reasons = reasons, .root = private_root(s->p.root), .since = begin_of(&s->tree), .max = s->p.save ? SAVED_MAX : PRIVATE_MAX
+		.s = s, .dirs = dirs, .reasons = reasons, .root = private_root(s->p.root), .since = begin_of(&s->tree), .max = s->p.save ? SAVED_MAX : PRIVATE_MAX
 	};
-	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, &c->devs);
+	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, dirs->as_copies, &c->devs);
 	r = c->root < 0 ? c->root : rights_of_user(s->p.root, &c->user);
 	/* It may have begun a program that made it root since its user asked, and its children would have root's rights at home. */
 	if (!r && !has_layers && s->p.uid && s->p.uid != c->user.uid)
 		r = -EPERM;
 	if (!r && has_layers)
 		r = private_read_layers(s->layers, &c->layers);
+	r = r ? r : keep_own(c, &c->layers);
 	for (int i = 0; i < PRIVATE_DIRS && !r; i++)
 		r = c->devs.own[i] ? choose(c, private_dirs[i]) : 0;
-	if (!r && (!has_layers || s->p.save))
+	if (!r && (!has_layers || s->p.save || begins_overlay))
 		r = choose_all_held(c, true);
 	if (!r && c->bytes > c->max)
 		reasons_add(reasons, "local-file /%s: together with the other private files it is more than %u MB: put it on "
 			    "/cluster",
 			    largest_of(c->files)->path, (unsigned)(c->max >> 20));
-	if (!r && !has_layers && !(r = choose_all_held(c, false)))
+	if (!r && !dirs->as_copies && !dirs->job)
+		r = choose(c, private_dirs[PRIVATE_TMP]);
+	if (!r && (!has_layers || begins_overlay) && !(r = choose_all_held(c, false)))
 		r = choose_born(c);
+	if (!r && dirs->job)
+		r = choose_wanted(c);
+	if (!r && !dirs->as_copies)
+		r = part_wanted(c);
 	check_rights(c, s->layers, c->layers);
 	check_rights(c, c->root, c->files);
 	return r;
 }
 
+/* ---- files that stay at home ---- */
+
+static int grant(const struct choice *c, const struct held *h)
+{
+	struct private_version v;
+	_cleanup_close_ int at = rights_find(&c->dirs->user, c->root, h->link, 0);
+	int r = at < 0 ? at : private_stat(at, "", "", &v);
+
+	if (r || v.f.ino != h->ino || v.f.uid)
+		return -EACCES;
+	data_dirs_grant(&c->dirs->list, v.f.ino, v.f.btime, h->flags & O_ACCMODE);
+	return 0;
+}
+
+/* The copy opens them again, and home does that with the rights of the job's user. */
+static bool user_can_reopen(const struct choice *c, const struct held *h)
+{
+	bool writes = (h->flags & O_ACCMODE) != O_RDONLY && (h->kind != HELD_MAP || h->shared);
+	int want = (writes ? W_OK : 0) | ((h->flags & O_ACCMODE) == O_WRONLY || h->flags & O_PATH || h->kind == HELD_CWD ? 0 : R_OK);
+	_cleanup_close_ int at = -1;
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s", h->link);
+	/* CRIU makes a file without a name anew in its directory. */
+	if (!h->nlink && strrchr(path, '/') != path) {
+		*strrchr(path, '/') = 0;
+		want = W_OK | X_OK;
+	} else if (S_ISREG(h->mode) && h->uid == c->dirs->user.uid) {
+		want = 0;
+	}
+	at = rights_find(&c->dirs->user, c->root, path, want);
+	if (at == -EACCES && h->kind == HELD_FD && S_ISREG(h->mode) && h->nlink)
+		return !grant(c, h);
+	return at != -EACCES && at != -EPERM;
+}
+
+static int check_at_home(void *ctx, const struct held *h)
+{
+	struct choice *c = ctx;
+	_cleanup_close_ int fd = -1;
+
+	if (!plan_stays_at_home(&c->devs, h))
+		return 0;
+	/* The kernel learns only by a lookup that home has given the name to another file, as when it rotates a log. */
+	if (c->dirs->job)
+		cleanup_close_p(&(int){ rights_find(NULL, c->root, h->link, 0) });
+	if (c->dirs->user.uid && !c->dirs->job && !user_can_reopen(c, h))
+		reasons_add(c->reasons, "local-file of %d %s: user %u may not open it again: give that user access, or put it on /cluster",
+			    h->pid, h->link, c->dirs->user.uid);
+	if (h->kind == HELD_FD && S_ISREG(h->mode) && (h->flags & O_ACCMODE) == O_RDWR && !c->dirs->has_database) {
+		fd = held_dup(h);
+		c->dirs->has_database = private_has(fd, 0, "SQLite format 3", 16);
+	}
+	return 0;
+}
+
+static int check_data_dirs(struct choice *c)
+{
+	struct source_dirs *dirs = c->dirs;
+	int r = 0;
+
+	if (!dirs->job)
+		dirs->list = c->devs.data;
+	if (c->s->layers < 0)
+		dirs->user = c->user;
+	if (dirs->list.is_full)
+		reasons_add(c->reasons, "local-file /: the root directory has too many subdirectories: remove some");
+	if (dirs->is_offline && (c->s->layers < 0 || dirs->home == c->s->p.target))
+		reasons_add(c->reasons, "local-file: the job's changes to local files have not reached its home node: see cfs status and this node's log");
+	for (size_t i = 0; i < c->s->tree.nr && !r; i++)
+		r = held_all(c->s->tree.procs[i].pid, check_at_home, c);
+	return r;
+}
+
+/* The first plan did not know that the files travel as copies, to which more is an obstacle. */
+static int plan_as_copies(struct source *s, struct reasons *reasons)
+{
+	struct plan_logs logs = { .nr = 0 };
+	struct plan_conf conf = s->conf;
+	uint64_t pipes[3];
+
+	conf.as_copies = true;
+	conf.pipes = pipes;
+	conf.logs = &logs;
+	return plan_check(&conf, &s->tree, reasons);
+}
+
 void source_private_check(struct source *s, struct reasons *reasons)
 {
+	struct source_dirs *dirs = source_dirs_of(s);
 	struct choice c;
-	int r = choose_all(&c, s, reasons);
+	int r;
 
+	if (dirs->job)
+		homefs_request(dirs->job, HOMEFS_IOCTL_PROBE);
+	dirs->is_offline = homefs_has(dirs->layers, HOMEFS_OFFLINE);
+	r = choose_all(&c, s, reasons);
+	if (!r && !dirs->as_copies)
+		r = check_data_dirs(&c);
+	else if (!r && !c.devs.has_moved && !reasons->text)
+		r = plan_as_copies(s, reasons);
 	if (r)
 		reasons_add(reasons, "unknown: the private files of the process cannot be read: %s", strerror(-r));
 	choice_release(&c);
@@ -250,10 +410,11 @@ static int write_base(const struct choice *c, int images)
 {
 	const struct source *s = c->s;
 	_cleanup_base_ struct private_base base = {
-		.fd = -1, .origin = { .node = s->svc->conf.node_id, .within = s->within, .uid = c->user.uid, .gid = c->user.gid, .groups = c->user.groups }
+		.fd = -1, .origin = { .node = c->dirs->home, .within = s->within, .uid = c->user.uid, .gid = c->user.gid, .groups = c->user.groups }
 	};
 	int r = s->layers < 0 ? 0 : private_base_open(s->layers, &base);
 
+	r = r ? r : keep_own(c, &base.files);
 	PRIVATE_FOREACH(c->files, e)
 		r = r ? r : private_set(&base.files, &e->f);
 	/* The original of a saved process goes on with its logs, and the copy would say it all again. */
@@ -289,7 +450,44 @@ static int pack(struct choice *c)
 			e->f.mode = 0;
 	for (size_t i = 0; i < c->s->tree.nr && !r; i++)
 		r = held_fds(c->s->tree.procs[i].pid, mark_log, c);
+	if (!r && !c->dirs->as_copies)
+		r = homefs_store_wanted(images, &c->wanted);
 	return r ? r : write_base(c, images);
+}
+
+/* Closing a file makes the kernel send its dirty pages, and wait for them. */
+static int flush_mapping(void *ctx, const struct held *h)
+{
+	const struct choice *c = ctx;
+	char path[128];
+	int fd;
+
+	if (!h->shared || h->dev != c->devs.homefs)
+		return 0;
+	held_path(h, path, sizeof(path));
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	return fd >= 0 && close(fd) ? -errno : 0;
+}
+
+/* Brings home up to date. A job that returns takes nothing along: it gets home's own /dev/shm. */
+static int leave_homefs(struct choice *c)
+{
+	const struct source *s = c->s;
+	bool returns = !c->dirs->as_copies && c->dirs->home == s->p.target;
+	int r = 0;
+
+	for (size_t i = 0; i < s->tree.nr && !r; i++)
+		r = held_maps(s->tree.procs[i].pid, flush_mapping, c);
+	if (!r && c->dirs->is_offline != homefs_has(c->dirs->layers, HOMEFS_OFFLINE))
+		reasons_add(c->reasons, "local-file: the job's home node has failed or come back during the move: try again");
+	if (r || !returns || c->reasons->text)
+		return r;
+	r = homefs_request(c->dirs->job, HOMEFS_IOCTL_RETURN);
+	if (r == -EEXIST)
+		reasons_add(c->reasons, "local-file /dev/shm: the home node has another file of the same name as the job, or no space: remove it there");
+	private_clear(&c->layers);
+	private_clear(&c->files);
+	return r == -EEXIST ? 0 : r;
 }
 
 void source_private_pack(struct source *s)
@@ -300,6 +498,8 @@ void source_private_pack(struct source *s)
 	if (s->layers >= 0 && s->base_lock < 0)
 		s->base_lock = private_base_lock(s->layers);
 	r = choose_all(&c, s, &s->reasons);
+	if (!r && c.dirs->job)
+		r = leave_homefs(&c);
 	if (!r && !s->reasons.text)
 		r = s->layers >= 0 && s->base_lock < 0 ? s->base_lock : pack(&c);
 	if (r)

@@ -20,6 +20,7 @@
 #include "common/fault.h"
 #include "common/log.h"
 #include "migrate/move/cpu_check.h"
+#include "migrate/move/dirs.h"
 #include "migrate/dump/images.h"
 #include "migrate/job/spec.h"
 #include "migrate/context/jobctl.h"
@@ -106,7 +107,7 @@ static void resumed(void *ctx, int status, const struct job_packet *rep, int fd)
 	if (t->returns && t->guest)
 		guest_give_back(t->guest, false, arrived, t);
 	else
-		arrived(t, 0, "");
+		target_dirs_await_copies(t, arrived);
 }
 
 /* CRIU has detached: the copy runs. */
@@ -374,11 +375,15 @@ static void prepare_files(uv_work_t *work)
 	_cleanup_close_ int archive = openat(images, PRIVATE_ARCHIVE, O_RDONLY | O_CLOEXEC);
 	_cleanup_base_ struct private_base base = { .fd = -1 };
 	int r = archive < 0 ? -errno : private_base_open(images, &base);
+	enum target_dirs_mode mode = target_dirs_mode(t);
 
-	r = r ? r : private_base_write(layers, &base.origin, base.files);
+	if (!r && mode != DIRS_AT_HOME)
+		r = private_base_write(layers, &base.origin, base.files);
+	if (!r && mode == DIRS_FROM_HOME)
+		r = target_dirs_keep_wanted(images, layers);
 	r = r ? r : keep_cpu_history(images, layers);
 	t->unpacked = r ? r : private_unpack(layers, archive, 07777);
-	t->returns = t->moves > 1 && base.origin.node == t->svc->conf.node_id;
+	t->returns = mode == DIRS_AS_COPIES && t->moves > 1 && base.origin.node == t->svc->conf.node_id;
 	filelocks_open(&t->mounts, t->svc->conf.cfs_type);
 }
 
@@ -386,7 +391,9 @@ static void files_prepared(uv_work_t *work, int status)
 {
 	struct target *t = work->data;
 
-	if (files_go_on(t, status ? status : t->unpacked))
+	if (target_dirs_mode(t) != DIRS_AS_COPIES)
+		files_shown(t, status ? status : t->unpacked, NULL, -1);
+	else if (files_go_on(t, status ? status : t->unpacked))
 		files_go_on(t, show_files(t));
 }
 
@@ -399,6 +406,7 @@ static void got_layers(void *ctx, int status, const struct job_packet *rep, int 
 	if (!files_go_on(t, status))
 		return;
 	t->layers = fcntl(layers, F_DUPFD_CLOEXEC, 0);
+	cleanup_close_p(&t->guest->layers);
 	t->guest->layers = TAKE_FD(layers);
 	t->work.data = t;
 	files_go_on(t, uv_queue_work(t->svc->loop, &t->work, prepare_files, files_prepared));

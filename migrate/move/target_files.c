@@ -381,7 +381,11 @@ static bool is_its_terminal(const struct copy *c, const struct held *h)
 
 static bool is_same(const struct target_files *f, const struct file_use *u, const struct held *h)
 {
-	if (file_class_of(h, &f->cfs) != u->class)
+	/* The job may have got a root directory of its own since the comparison (job_dirs.h). */
+	if (u->class == FILE_COMPARED && S_ISDIR(h->mode) && !strcmp(h->link, "/"))
+		return true;
+	/* Back at home, nothing marks a working directory in /opt as a data directory. */
+	if (u->class != FILE_PRIVATE && file_class_of(h, &f->cfs) != u->class)
 		return false;
 	switch (u->class) {
 	case FILE_NAMELESS:

@@ -2,6 +2,7 @@
 #include "migrate/plan/files.h"
 
 #include <linux/magic.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -58,7 +59,13 @@ uint64_t file_name_hash(const char *path)
 
 uint64_t file_private_hash(const struct held *h)
 {
-	return file_name_hash(h->link) ^ ((uint64_t)h->uid << 32 | h->gid) ^ h->mode * 0x9e3779b97f4a7c15;
+	/* CRIU opens a file under this name if another file has taken its own. */
+	const char *mark = strstr(h->link, ".cr_link (deleted)");
+	char name[sizeof(h->link) + 16];
+
+	snprintf(name, sizeof(name), "%.*s%s", mark ? (int)(mark - h->link) : (int)strlen(h->link),
+		 h->link, mark ? " (deleted)" : "");
+	return file_name_hash(name) ^ ((uint64_t)h->uid << 32 | h->gid) ^ h->mode * 0x9e3779b97f4a7c15;
 }
 
 uint64_t file_foreign_hash(const struct held *h)

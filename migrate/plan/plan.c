@@ -54,6 +54,9 @@ static bool is_bound_to_inode(const struct held *h)
 /* A copy travels, and who stays has the other one: that will do only for those who read, and for logs. */
 static int check_private(struct checker *c, const struct held *h)
 {
+	/* Home's own file is shared as before, except through a mapping. One without a name cannot be found there. */
+	if (plan_stays_at_home(&c->cfs, h))
+		return S_ISREG(h->mode) && (h->kind == HELD_MAP || !h->nlink) ? add_object(c, "shared-file", BY_INODE | BY_MAP, h) : 0;
 	if (h->size > PRIVATE_MAX && S_ISREG(h->mode) && plan_must_travel(h) && !c->cfs.has_moved)
 		reasons_add(c->reasons, "local-file of %d %s: at most %u MB of private files can move, put it on /cluster",
 			    h->pid, h->link,
@@ -338,7 +341,7 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 	struct checker c = { .conf = conf, .tree = tree, .reasons = reasons };
 	int r = plan_mounts_read(&c.mounts, tree->procs[0].pid);
 
-	plan_devs_of_tree(tree, conf->cfs_type, &c.cfs);
+	plan_devs_of_tree(tree, conf->cfs_type, conf->as_copies, &c.cfs);
 	if (plan_tty_streams(tree->procs[0].pid))
 		c.tty = tree_terminal(tree->procs[0].pid);
 	for (size_t i = 0; i < tree->nr && !r; i++)

@@ -14,6 +14,7 @@
 #include <sys/types.h>
 
 #include "common/mounts.h"
+#include "migrate/homefs/data_dirs.h"
 #include "migrate/plan/depends.h"
 #include "migrate/process/held.h"
 #include "migrate/localfiles/private.h"
@@ -60,6 +61,7 @@ struct plan_conf {
 	struct plan_logs *logs; /* filled in; NULL: there may be none */
 	struct depends *depends; /* for depends_add(); NULL: not wanted */
 	uint32_t node; /* this one */
+	bool as_copies; /* the tree's local files travel as copies (migrate/move/dirs.h) */
 	pid_t tracer; /* CRIU, when it holds the tree stopped: no reason, and what it has open is the tree's; 0: it runs */
 };
 
@@ -145,6 +147,8 @@ struct plan_devs {
 	size_t nr;
 	uint64_t own[PRIVATE_DIRS]; /* 0: this one is not private */
 	bool has_moved; /* they are a job's own mounts */
+	struct data_dirs data; /* the directories that it goes on using at home; none if its files travel as copies */
+	uint64_t homefs; /* the device through which it uses them now; 0: they are this node's */
 	struct plan_foreign {
 		uint64_t dev;
 		char dir[256];
@@ -152,10 +156,14 @@ struct plan_devs {
 	size_t nr_places;
 };
 void plan_devs_read(pid_t pid, const char *type, struct plan_devs *ret_devs);
-/* The same with those private directories that a tree takes along only when it works in them. */
-void plan_devs_of_tree(const struct tree *tree, const char *type, struct plan_devs *ret_devs);
+/* The same with those directories that a tree has only when it works in them. AS_COPIES: as in struct plan_conf. */
+void plan_devs_of_tree(const struct tree *tree, const char *type, bool as_copies, struct plan_devs *ret_devs);
 bool plan_devs_has(const struct plan_devs *devs, uint64_t dev);
-/* Is it a file that the tree takes along? (private.h) */
+/* The data directories of a tree that is on the node of its files. Waits for no network filesystem. */
+void plan_data_dirs(const struct tree *tree, struct data_dirs *ret_dirs);
+/* Is it in a data directory, so that the tree goes on using the very file? */
+bool plan_stays_at_home(const struct plan_devs *devs, const struct held *h);
+/* Is it such a file, or one that the tree takes along? (private.h) */
 bool plan_is_private(const struct plan_devs *devs, const struct held *h);
 /* Is it one of those that cannot be read from home instead? */
 bool plan_must_travel(const struct held *h);
@@ -170,6 +178,8 @@ bool plan_is_posix_queue(const struct held *fd);
 /* plan_locks.c: locks that the node's kernel keeps. Adds a reason, or an object. 0 or -ENOMEM. */
 int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *devs,
 			const struct held *fd, struct objects *objects, struct reasons *reasons);
+/* Does a process of TREE hold a write lock of SQLite on a file in a data directory? */
+bool plan_locks_in_transaction(const struct plan_devs *devs, const struct tree *tree);
 /* Another process has locked the file of FD. Does this one wait for the lock, or poll for it? */
 bool plan_locks_may_wait(const struct held *fd);
 /* A mapping keeps the locks of a closed descriptor. *LOCKS caches /proc/locks: NULL, then free. */

@@ -2,12 +2,14 @@
 /* Where the files of a process are: on the cluster's filesystem, in its private directories (private.h), or elsewhere. */
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
 #include "common/cleanup.h"
 #include "common/mounts.h"
+#include "migrate/homefs/homefs.h"
 #include "migrate/plan/plan.h"
 
 #define ZFS_MAGIC 0x2fc12fc1
@@ -37,20 +39,58 @@ static bool is_local(int fd)
 	return found;
 }
 
-static uint64_t dev_of(pid_t pid, int dir)
+static uint64_t dev_of(const struct plan_devs *devs, pid_t pid, int dir)
 {
 	_cleanup_close_ int root = private_root(pid), at = private_open(root, private_dirs[dir], O_PATH);
 	struct stat st;
 
-	return !fstat(at, &st) && (PRIVATE_ALWAYS & 1u << dir || is_local(at)) ? st.st_dev : 0;
+	return !fstat(at, &st) && (PRIVATE_ALWAYS & 1u << dir || st.st_dev == devs->homefs || is_local(at)) ? st.st_dev : 0;
 }
 
-void plan_devs_read(pid_t pid, const char *type, struct plan_devs *ret_devs)
+static bool is_homefs(const struct mounts_entry *e)
+{
+	return !strcmp(e->type, "fuse") && !strcmp(e->source, HOMEFS_SOURCE) && mounts_has_option(e->options, "user_id=0");
+}
+
+static void scan_data_dirs(pid_t pid, const struct mounts *m, struct data_dirs *dirs)
+{
+	_cleanup_close_ int root = private_root(pid);
+
+	data_dirs_scan(dirs, root, m);
+}
+
+static void add_working_dirs(const struct tree *tree, struct data_dirs *dirs)
+{
+	for (size_t i = 0; i < tree->nr; i++) {
+		char path[64], link[PATH_MAX];
+		ssize_t n;
+
+		snprintf(path, sizeof(path), "/proc/%d/cwd", tree->procs[i].pid);
+		n = readlink(path, link, sizeof(link) - 1);
+		link[n > 0 ? n : 0] = 0;
+		if (*link == '/')
+			data_dirs_add_cwd(dirs, link + 1);
+	}
+}
+
+void plan_data_dirs(const struct tree *tree, struct data_dirs *ret_dirs)
+{
+	_cleanup_mounts_ struct mounts m = { 0 };
+
+	*ret_dirs = (struct data_dirs){ 0 };
+	mounts_read(&m, tree->procs[0].pid);
+	scan_data_dirs(tree->procs[0].pid, &m, ret_dirs);
+	add_working_dirs(tree, ret_dirs);
+}
+
+static void read_devs(pid_t pid, const char *type, bool as_copies, struct plan_devs *ret_devs)
 {
 	_cleanup_mounts_ struct mounts m = { 0 };
 	unsigned dirs = 0;
 
 	ret_devs->nr = 0;
+	ret_devs->homefs = 0;
+	ret_devs->data = (struct data_dirs){ 0 };
 	mounts_read(&m, pid); /* A failure leaves the table empty. */
 	for (size_t i = 0; i < m.nr; i++) {
 		const struct mounts_entry *e = &m.v[i];
@@ -59,11 +99,23 @@ void plan_devs_read(pid_t pid, const char *type, struct plan_devs *ret_devs)
 			ret_devs->dev[ret_devs->nr++] = e->dev;
 		if (!strcmp(e->type, "overlay") && !strcmp(e->source, PRIVATE_SOURCE) && private_dir_of(e->dir + 1) >= 0)
 			dirs |= 1u << private_dir_of(e->dir + 1);
+		if (is_homefs(e))
+			ret_devs->homefs = e->dev;
+		if (is_homefs(e) && !as_copies)
+			data_dirs_add(&ret_devs->data, DATA_DIR, e->dir + 1);
 	}
 	plan_places_read(pid, ret_devs);
 	ret_devs->has_moved = dirs;
+	if (!dirs && !as_copies && !ret_devs->homefs)
+		scan_data_dirs(pid, &m, &ret_devs->data);
+	dirs |= ret_devs->data.len ? 1u << PRIVATE_SHM : PRIVATE_ALWAYS;
 	for (int i = 0; i < PRIVATE_DIRS; i++)
-		ret_devs->own[i] = (dirs | PRIVATE_ALWAYS) & 1u << i ? dev_of(pid, i) : 0;
+		ret_devs->own[i] = dirs & 1u << i ? dev_of(ret_devs, pid, i) : 0;
+}
+
+void plan_devs_read(pid_t pid, const char *type, struct plan_devs *ret_devs)
+{
+	read_devs(pid, type, false, ret_devs);
 }
 
 static int dir_of(const struct held *h)
@@ -76,15 +128,17 @@ static int note_work(void *ctx, const struct held *h)
 	struct plan_devs *devs = ctx;
 	int dir = dir_of(h);
 
-	if (dir >= 0 && !devs->own[dir] && (h->kind == HELD_CWD || plan_must_travel(h)) && h->dev == dev_of(h->pid, dir))
+	if (dir >= 0 && !devs->own[dir] && (h->kind == HELD_CWD || plan_must_travel(h)) && h->dev == dev_of(devs, h->pid, dir))
 		devs->own[dir] = h->dev;
 	return 0;
 }
 
-void plan_devs_of_tree(const struct tree *tree, const char *type, struct plan_devs *ret_devs)
+void plan_devs_of_tree(const struct tree *tree, const char *type, bool as_copies, struct plan_devs *ret_devs)
 {
-	plan_devs_read(tree->procs[0].pid, type, ret_devs);
-	for (size_t i = 0; i < tree->nr && !ret_devs->has_moved; i++) {
+	read_devs(tree->procs[0].pid, type, as_copies, ret_devs);
+	if (ret_devs->data.len && !ret_devs->homefs)
+		add_working_dirs(tree, &ret_devs->data);
+	for (size_t i = 0; i < tree->nr && !ret_devs->has_moved && !ret_devs->data.len; i++) {
 		held_paths(tree->procs[i].pid, note_work, ret_devs);
 		held_fds(tree->procs[i].pid, note_work, ret_devs);
 	}
@@ -98,11 +152,26 @@ bool plan_devs_has(const struct plan_devs *devs, uint64_t dev)
 	return false;
 }
 
+/* A program or library that was replaced travels as any other does. CRIU could put it back only where its user may write. */
+static bool is_replaced(const struct held *h)
+{
+	return !h->nlink && S_ISREG(h->mode) && (h->kind == HELD_EXE || (h->kind == HELD_MAP && !h->shared)) && dir_of(h) != PRIVATE_TMP;
+}
+
+bool plan_stays_at_home(const struct plan_devs *devs, const struct held *h)
+{
+	if (h->link[0] != '/' || !h->dev || S_ISCHR(h->mode) || S_ISBLK(h->mode) || is_replaced(h))
+		return false;
+	if (!strncmp(h->link + 1, DATA_NSCD_CACHE "/", sizeof(DATA_NSCD_CACHE)))
+		return false;
+	return data_dirs_contain(&devs->data, h->link + 1) && !plan_devs_has(devs, h->dev) && !plan_place_of(devs, h);
+}
+
 bool plan_is_private(const struct plan_devs *devs, const struct held *h)
 {
 	int dir = dir_of(h);
 
-	return dir >= 0 && h->dev && h->dev == devs->own[dir];
+	return plan_stays_at_home(devs, h) || (dir >= 0 && h->dev && h->dev == devs->own[dir]);
 }
 
 bool plan_must_travel(const struct held *h)

@@ -2,7 +2,8 @@
 /*
  * Locks that the node's kernel keeps: flock(2), POSIX and OFD locks and leases on anything but the
  * regular files of the cluster. CRIU would take them again on the target's file, or on the job's
- * private copy, where they exclude none of the processes that they were taken against.
+ * private copy, where they exclude none of the processes that they were taken against. In a data
+ * directory the copy locks the same file, but only a read lock passes to it without a gap.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -15,14 +16,76 @@
 
 #include "common/cleanup.h"
 #include "common/proc.h"
+#include "migrate/homefs/homefs.h"
 #include "migrate/process/held_locks.h"
 #include "migrate/plan/plan.h"
+
+#define COMMIT_POLLS 2000
+#define COMMIT_POLL_US 200
+
+static int each_lock(const struct plan_devs *devs, const struct held *fd, held_lock_fn fn,
+		     void *ctx)
+{
+	if (devs->homefs && fd->dev == devs->homefs)
+		return homefs_locks(fd, fn, ctx);
+	return held_locks(fd, fn, ctx);
+}
+
+static int is_any(void *ctx, const struct held *fd, const struct held_lock *lock)
+{
+	(void)ctx;
+	(void)fd;
+	(void)lock;
+	return true;
+}
+
+static int is_not_sqlite(void *ctx, const struct held *fd, const struct held_lock *lock)
+{
+	(void)ctx;
+	return lock->is_flock || !sqlite_is_lock(fd->link, lock->start, lock->len);
+}
+
+static int is_transaction(void *ctx, const struct held *fd, const struct held_lock *lock)
+{
+	return lock->is_exclusive && !is_not_sqlite(ctx, fd, lock);
+}
+
+static int is_in_transaction(void *devs, const struct held *fd)
+{
+	return S_ISREG(fd->mode) && plan_stays_at_home(devs, fd) &&
+	       each_lock(devs, fd, is_transaction, NULL);
+}
+
+bool plan_locks_in_transaction(const struct plan_devs *devs, const struct tree *tree)
+{
+	for (size_t i = 0; i < tree->nr; i++)
+		if (held_fds(tree->procs[i].pid, is_in_transaction, (void *)(uintptr_t)devs))
+			return true;
+	return false;
+}
+
+/* The move waits for the end of a transaction, so only one that lasts is a reason. */
+static void check_database(const struct plan_conf *conf, const struct plan_devs *devs,
+			   const struct held *fd, struct reasons *reasons)
+{
+	for (int i = 0; each_lock(devs, fd, is_transaction, NULL); i++) {
+		if (conf->tracer || i == COMMIT_POLLS) {
+			reasons_add(reasons,
+				    "local-lock fd %d of %d %s: SQLite is in a write transaction, "
+				    "or in exclusive locking mode: try again after the commit",
+				    fd->fd, fd->pid, fd->link);
+			return;
+		}
+		usleep(COMMIT_POLL_US);
+	}
+}
 
 static bool is_local(const struct plan_conf *conf, const struct plan_devs *devs,
 		     const struct held *h)
 {
 	/* The private files of a job that has moved are visible only to that job. */
-	if (conf->relay && devs->has_moved && plan_is_private(devs, h))
+	if (conf->relay && (devs->has_moved || (devs->homefs && h->dev != devs->homefs)) &&
+	    plan_is_private(devs, h))
 		return false;
 	if (S_ISREG(h->mode) && plan_devs_has(devs, h->dev))
 		return false;
@@ -58,10 +121,11 @@ static bool has_only_wal_locks(const struct plan_devs *devs, const struct held *
 	bool is_index = len > 4 && !strcmp(fd->link + len - 4, "-shm");
 	char database[sizeof(fd->link)];
 
-	if (!fd->has_advisory_lock || !plan_is_private(devs, fd))
+	if (!plan_is_private(devs, fd))
 		return false;
 	snprintf(database, sizeof(database), "%.*s", (int)(is_index ? len - 4 : len), fd->link);
-	return !held_locks(fd, is_not_routine, &is_index) && is_wal_database(fd->pid, database);
+	return !each_lock(devs, fd, is_not_routine, &is_index) &&
+	       is_wal_database(fd->pid, database);
 }
 
 static int is_watch_of(void *file, const struct held *fd)
@@ -89,6 +153,9 @@ bool plan_locks_may_wait(const struct held *fd)
 int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *devs,
 			const struct held *fd, struct objects *objects, struct reasons *reasons)
 {
+	bool is_through_home = devs->homefs && fd->dev == devs->homefs;
+	bool has_lock = fd->has_lock || (is_through_home && homefs_locks(fd, is_any, NULL));
+	bool has_only_leases = fd->has_lock && !fd->has_advisory_lock;
 	unsigned by;
 
 	/* cfs-home keeps the file open while the home node holds the lock (lock_mirror.h). */
@@ -96,8 +163,13 @@ int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *de
 		return objects_add(objects, "local-lock", BY_INODE, fd) ? 0 : -ENOMEM;
 	if (!is_local(conf, devs, fd) || fd->flags & O_PATH)
 		return 0;
-	if (fd->has_lock && fd->nlink) {
-		if (has_only_wal_locks(devs, fd))
+	if (has_lock && fd->nlink) {
+		if (!has_only_leases && plan_stays_at_home(devs, fd) &&
+		    !each_lock(devs, fd, is_not_sqlite, NULL)) {
+			check_database(conf, devs, fd, reasons);
+			return 0;
+		}
+		if (!has_only_leases && has_only_wal_locks(devs, fd))
 			return 0;
 		reasons_add(reasons, "local-lock fd %d of %d %s", fd->fd, fd->pid, fd->link);
 		return 0;
@@ -108,7 +180,7 @@ int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *de
 	 * The lock of a nameless file matters only to processes that have it open. A process that
 	 * waits for another one's lock would get it at once on the target.
 	 */
-	by = fd->has_lock ? BY_INODE : BY_LOCK;
+	by = has_lock ? BY_INODE : BY_LOCK;
 	return objects_add(objects, "local-lock", by, fd) ? 0 : -ENOMEM;
 }
 

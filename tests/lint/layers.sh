@@ -57,6 +57,7 @@ migrate: cluster wire common
 	migrate/dump
 	migrate/net
 	migrate/plan
+	migrate/homefs
 	migrate/localfiles
 	migrate/inet
 	migrate/process

@@ -1,13 +1,20 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# A lock that a process takes in /tmp after a move is repeated on the file of its home node.
+# A job that has been on a node of 19acdda has an overlay on /tmp. A lock that it takes there is
+# repeated on the file of its home node.
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/releases.sh"
 requires_lab
 requires_program python3
-trap lab_cleanup EXIT
+out=$(mktemp -d -p /var/tmp)	# every node sees it
+trap 'remove_after_lab "$out"' EXIT
+stage_release 19acdda "$out/old"
 
-lab up 2
+lab up 3 --no-start
+install_programs node3 "$out/old"
+for node in node1 node2 node3; do lab start $node; done
+leave() { on node1 cfs migrate "$pid" node3 && on node1 cfs migrate "$pid" node2; }
 on node1 tee /cluster/job.py >/dev/null <<'END'
 """job.py NAME: executes the files NAME.1, NAME.2 and so on as they appear."""
 import fcntl, itertools, os, sys, time
@@ -47,7 +54,7 @@ is_gone() { on node1 test ! -e "$1"; }
 step "on a descriptor that was open before the move"
 start before
 run 'f = open("/tmp/before", "w")'
-on node1 cfs migrate "$pid" node2
+leave
 run 'fcntl.flock(f, fcntl.LOCK_EX)'
 eventually 30 "home holds the lock" is_locked /tmp/before
 ! is_free /tmp/before || fail "a second process got the lock"
@@ -69,7 +76,7 @@ has_said 'successor 0' || fail "the successor found the lock taken"
 
 step "a lock in a directory that only the job has moves with it"
 start paths
-on node1 cfs migrate "$pid" node2
+leave
 run 'os.mkdir("/tmp/own"); own = open("/tmp/own/lock", "w"); fcntl.flock(own, fcntl.LOCK_EX)'
 
 step "by path, on files that home lacks"

@@ -115,7 +115,7 @@ must_be "the sum of the rows at home" "$(on node1 python3 -c 'import sqlite3
 print(*sqlite3.connect("/tmp/sole.db").execute("select sum(a) from t").fetchone())')" 3
 hold wal /tmp/shared.db
 hold wal /tmp/shared.db
-is_refused "/tmp/shared.db is shared with process"
+is_refused "/tmp/shared.db-shm is shared with process"
 hold exclusive /tmp/exclusive.db
 is_refused "local-lock fd 3 of $pid /tmp/exclusive.db: "
 

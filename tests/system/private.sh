@@ -1,8 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# Files in /tmp, /dev/shm and /home: a process that moves takes along what it needs of them and sees the rest at home, and what it
-# changed is there when it is waited for.
+# Files in /tmp, /dev/shm and /home: scripts and programs that move use them as they did at home. local-files.sh has the rule itself.
 . "$(dirname "$0")/../lib/functions.sh"
 
 requires_lab
@@ -55,7 +54,7 @@ old
 /tmp/both /tmp/dir /tmp/dir/b /tmp/dir/sub /tmp/dir/sub/x /tmp/fifo /tmp/link /tmp/log /tmp/new /tmp/old 
 late
 END
-step "what both have changed is there twice, and what somebody else made stays"
+step "what both change is one file, as without a move"
 in_shell '
 	rm -rf /tmp/*; echo 1 >/tmp/ours; echo 1 >/tmp/gone; sleep 0.1
 	bash -c "echo 2 >/tmp/own; until [ -e moved ]; do sleep 0.05; done; echo his >/tmp/new; touch made; until [ -e stop ]; do sleep 0.05; done; echo his >/tmp/ours; echo his >/tmp/own; rm -f /tmp/gone; echo said >&2" >out 2>&1 </dev/null & p=$!
@@ -63,19 +62,14 @@ in_shell '
 	exec 6>>/tmp/hers; echo hers >&6
 	echo node2 >proc/$p/goto || cat proc/$p/cantmove
 	touch moved; until [ -e made ]; do sleep 0.05; done; echo hers >/tmp/new; echo hers >>/tmp/own
-	touch stop; wait $p; echo "status $?"; sort out | sed "s/cfs: process [0-9]*/process/"
+	touch stop; wait $p; echo "status $?"; cat out
 	cd /tmp; grep . *' <<'END'
 status 0
-process, which runs on another node: /tmp/new was changed on the home node too: the process's version is saved as /tmp/new.cfs
-process, which runs on another node: /tmp/own was changed on the home node too: the process's version is saved as /tmp/own.cfs
 said
 hers:hers
 new:hers
-new.cfs:his
 ours:his
-own:2
-own:hers
-own.cfs:his
+own:his
 END
 must_be "what is left in /tmp of node2" "$(on node2 ls /tmp)" ""
 
@@ -201,13 +195,13 @@ with_script() # SCRIPT COMMANDS [WHAT STARTS IT]
 		sleep 0.1; '"${3:-}"' bash /cluster/script >out 2>&1 </dev/null & p=$!; is_at 1; '"$2"
 }
 
-step "what home makes, replaces and removes meanwhile is seen, and what the job never saw stays"
+step "what home makes, replaces and removes meanwhile is seen, also in a directory that the job removed"
 on node1 bash -c 'rm -rf /tmp/*; cd /tmp; echo 1 >replaced; echo 1 >removed; mkdir dir; echo 1 >dir/seen'
 with_script 'cd /tmp; sleep 0.03; mkdir born; echo b >born/f; at 1; cat replaced removed; ls made; rm -r dir; mkdir both; echo j >both/job
 	python3 -c "import os; os.rename(\"born\", \"renamed\")"
 	at 2; until [ -e made ]; do sleep 0.1; done; cat replaced made removed' '
 	to node2; touch go1; is_at 2
-	(cd /tmp; echo longer >x; mv x replaced; rm removed; echo 2 >dir/unseen; mkdir both; echo h >both/home; echo made >x; mv x made)
+	(cd /tmp; echo longer >x; mv x replaced; rm removed; mkdir dir; echo 2 >dir/unseen; echo h >both/home; echo made >x; mv x made)
 	touch go2; wait $p; cat out; cd /tmp; grep -r . | sort' <<'END'
 1
 1
@@ -290,19 +284,20 @@ for n in node1 node2 node3; do on $n umount -l "$home"; done
 
 step "what cannot go along"
 on node1 bash -c 'cd /cluster; exec >/dev/null 2>&1 </dev/null
-	sleep 1001 5>/tmp/shared & echo $! >first
-	(exec 5>>/tmp/shared; exec sleep 1002) &
-	dd if=/dev/zero of=/tmp/large bs=1M count=65; sleep 1003 5>>/tmp/large & echo $! >second'
+	sleep 1001 5>/dev/shm/shared & echo $! >first
+	(exec 5>>/dev/shm/shared; exec sleep 1002) &
+	dd if=/dev/zero of=/dev/shm/large bs=1M count=65; sleep 1003 5>>/dev/shm/large & echo $! >second'
 first=$(on node1 cat /cluster/first) second=$(on node1 cat /cluster/second)
-eventually 5 "it is seen to be shared" on node1 grep -q "^shared-file fd 5 of $first /tmp/shared is shared with process" "/cluster/proc/$first/cantmove"
+eventually 5 "it is seen to be shared" on node1 grep -q "^shared-file fd 5 of $first /dev/shm/shared is shared with process" "/cluster/proc/$first/cantmove"
 eventually 5 "the large one is open" on node1 grep -qx sleep "/proc/$second/comm"
 must_be "the large one" "$(on node1 cat "/cluster/proc/$second/cantmove")" \
-	"local-file of $second /tmp/large: at most 64 MB of private files can move, put it on /cluster"
+	"local-file of $second /dev/shm/large: at most 64 MB of private files can move, put it on /cluster"
 on node1 pkill sleep
 on node1 python3 -c 'import os, sqlite3
-db = sqlite3.connect("/tmp/db"); db.execute("create table t(a)")
+db = sqlite3.connect("/dev/shm/db"); db.execute("create table t(a)")
 print(open(f"/cluster/proc/{os.getpid()}/cantmove").read())' >"$work/said"
-grep -q '^local-file .*/tmp/db: SQLite' "$work/said" || fail "of a database it says: $(cat "$work/said")"
+grep -q '^local-file .*/dev/shm/db: SQLite' "$work/said" || fail "of a database it says: $(cat "$work/said")"
+on node1 rm /dev/shm/shared /dev/shm/large /dev/shm/db
 
 step "a build goes on elsewhere, with the files between the compiler and the assembler"
 on node1 bash -c 'mkdir /cluster/build; cd /cluster/build

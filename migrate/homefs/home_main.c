@@ -1,22 +1,27 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * cfs-home: the line between a job that moved and the files of its home (home.h). Started by cfs-migrated, whose loop must not wait for
- * another node's disk, and which it outlives. The job's layers are at descriptor 3.
+ * cfs-home: the line between a job that moved and the files of its home (home.h). Started by
+ * cfs-migrated, whose loop must not wait for another node's disk, and which it outlives. The job's
+ * layers are at descriptor 3.
  *
- *   cfs-home STATE-DIR NODE VERB JOB FIRST     JOB: the pid of its cfs-job; FIRST: that of its first process in there
+ *   cfs-home STATE-DIR NODE VERB JOB FIRST     JOB: the pid of its cfs-job; FIRST: that of its
+ * first process in there
  *
- *   view     serves the FUSE mount at descriptor 4, for as long as the job has it
- *   logs     continues the logs that it has open
- *   locks    repeats at home the locks that it takes
- *   return   gives back what a job has changed that goes on
- *   end      the same for good; what its user should know is written to descriptor 4
+ *   files    serves home's data directories on the FUSE mount at descriptor 4, for as long as the
+ * job has it view     the same for the lower layer of the overlays, if the job works on copies;
+ * then also these three: logs     continues the logs that it has open locks    repeats at home the
+ * locks that it takes return   gives back what a job has changed that goes on end      the same for
+ * good; what its user should know is written to descriptor 4
  */
 #include <errno.h>
 #include <string.h>
 #include <sys/resource.h>
 
 #include "common/cleanup.h"
+#include "common/daemon.h"
 #include "common/log.h"
+#include "migrate/homefs/homefs.h"
+#include "migrate/homefs/serve.h"
 #include "migrate/localfiles/give_back.h"
 #include "migrate/localfiles/home_view.h"
 #include "migrate/process/job_ipc.h"
@@ -27,18 +32,30 @@
 
 enum { LAYERS_FD = 3, OTHER_FD = 4 };
 
-static int give(struct private_base *base, struct home_link *link, const char *node, pid_t job, bool is_end)
+static int give(struct private_base *base, struct home_link *link, const char *node, pid_t job,
+		bool is_end)
 {
 	const struct give_back_conf conf = {
-		.layers = LAYERS_FD, .base = base, .call = home_link_call, .ctx = link, .keep = is_end ? KEEP_DIR : NULL, .node = node,
+		.layers = LAYERS_FD,
+		.base = base,
+		.call = home_link_call,
+		.ctx = link,
+		.keep = is_end ? KEEP_DIR : NULL,
+		.node = node,
 		.say = fdopen(OTHER_FD, "a"),
 	};
 	int r;
 
 	if (!conf.say)
 		return -errno;
-	if (is_end)
+	if (is_end) {
+		_cleanup_free_ char *notes = NULL;
+
 		job_ipc_report(job, node, conf.say);
+		if (homefs_load(LAYERS_FD, HOMEFS_NOTES, &notes) > 0 &&
+		    !unlinkat(LAYERS_FD, HOMEFS_NOTES, 0))
+			fputs(notes, conf.say);
+	}
 	r = give_back(&conf);
 	fclose(conf.say);
 	return r;
@@ -54,10 +71,12 @@ int main(int argc, char **argv)
 	int r;
 
 	if (argc != 6) {
-		fprintf(stderr, "cfs-home: only cfs-migrated starts this program; see cfs-migrated(8)\n");
+		fprintf(stderr,
+			"cfs-home: only cfs-migrated starts this program; see cfs-migrated(8)\n");
 		return 2;
 	}
 	setpriority(PRIO_PROCESS, 0, 0);
+	daemon_raise_file_limit();
 	link = home_link_new(argv[1], &base.origin);
 	if (!strcmp(argv[3], "end"))
 		lock_mirror_await_release(LAYERS_FD);
@@ -68,6 +87,9 @@ int main(int argc, char **argv)
 		r = link ? private_base_open(LAYERS_FD, &base) : -ENOMEM;
 	if (!r && gives)
 		r = give(&base, link, argv[2], atoi(argv[4]), !strcmp(argv[3], "end"));
+	else if (!r && !strcmp(argv[3], "files"))
+		r = homefs_serve(&(struct homefs_conf){ OTHER_FD, LAYERS_FD, atoi(argv[4]), argv[2],
+							&base.origin, link });
 	else if (!r && !strcmp(argv[3], "logs"))
 		r = logs_serve(atoi(argv[4]), atoi(argv[5]), LAYERS_FD, &base, link);
 	else if (!r && !strcmp(argv[3], "locks"))

@@ -1,0 +1,76 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Executes the file operations of one job (the message home_file) with the rights of the calling
+ * thread. It runs on the home node, and in cfs-home on the job's copies while home is unreachable.
+ * It follows no symbolic link, and opens neither devices nor the kernel's own files.
+ */
+#ifndef CFS_MIGRATE_FILE_SERVER_H
+#define CFS_MIGRATE_FILE_SERVER_H
+
+#include "wire/message.h"
+
+#define FILE_DATA_MAX (1u << 20) /* bytes that one operation reads */
+#define FILE_TIME_NOW UINT64_MAX
+
+/*
+ * Numbers are wire format. An operation acts on the open file `handle`, or on `path` if that is 0.
+ * Its answer is the file's attributes (wire_hattr), and then what follows the arrow.
+ */
+enum file_op {
+	FILE_HELLO = 0, /* closes all files; before it, all others fail with -ENOTCONN */
+	FILE_STAT = 1,
+	FILE_ACCESS = 2, /* mode */
+	FILE_READLINK = 3, /* -> the target */
+	FILE_LIST = 4, /* off, len -> pentries */
+	FILE_STATFS = 5, /* -> 6 numbers */
+	FILE_SETATTR = 6, /* flags: FILE_SET_*; mode, uid, gid, len, atime, mtime */
+	FILE_OPEN = 7, /* off: the new handle; flags; mode: enum file_reopen */
+	FILE_CREATE = 8, /* off: the new handle; flags, mode, uid, gid; len: the umask */
+	FILE_MAKE = 9, /* mode, uid, gid; len: the umask; name: the target of a symbolic link */
+	FILE_LINK = 10, /* name: the new path */
+	FILE_REMOVE = 11, /* flags of unlinkat(2) */
+	FILE_RENAME = 12, /* name: the new path; flags of renameat2(2) */
+	FILE_CLOSE = 13,
+	FILE_READ = 14, /* off, len -> data */
+	FILE_WRITE = 15, /* off, data; flags: O_APPEND -> earlier attributes, offset, length */
+	FILE_SYNC = 16, /* flags 1: only the data */
+	FILE_ALLOCATE = 17, /* mode, off, len */
+	FILE_LOCK = 18, /* mode: F_RDLCK, F_WRLCK or F_UNLCK; off, len; flags 1: flock(2) */
+	FILE_TEST_LOCK = 19, /* mode, off, len -> type, start and length of a conflicting lock */
+	FILE_GETXATTR = 20, /* name -> the value */
+	FILE_LISTXATTR = 21, /* -> the names */
+	FILE_SETXATTR = 22, /* name, data, flags */
+	FILE_REMOVEXATTR = 23, /* name */
+	FILE_OPS,
+};
+
+/* The job had the file open before, perhaps with rights that its user lacks. */
+enum file_reopen {
+	FILE_REOPEN = 1,
+	FILE_REOPEN_GRANTED = 2, /* data_dirs_grant(); len: its inode number; atime: its btime */
+};
+
+enum {
+	FILE_SET_MODE = 1 << 0,
+	FILE_SET_UID = 1 << 1,
+	FILE_SET_GID = 1 << 2,
+	FILE_SET_SIZE = 1 << 3,
+	FILE_SET_ATIME = 1 << 4,
+	FILE_SET_MTIME = 1 << 5,
+};
+
+/* Initialise with zeros. */
+struct file_server {
+	bool is_greeted, is_root;
+	struct served_file *handles;
+};
+
+/* Paths are below ROOT. Replaces the contents of OUT with the answer. 0 or -errno. */
+int file_server_answer(struct file_server *s, int root, const struct msg_home_file_req *req,
+		       struct wire_writer *out);
+/* Takes FD as the open file HANDLE, or closes it. 0 or -errno. */
+int file_server_adopt(struct file_server *s, uint64_t handle, int fd);
+/* Closes all files, which releases their locks. */
+void file_server_release(struct file_server *s);
+
+#endif

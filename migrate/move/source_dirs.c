@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The source's part of dirs.h. source_private.c chooses and packs the files. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/cleanup.h"
+#include "migrate/homefs/homefs.h"
+#include "migrate/move/dirs.h"
+#include "migrate/move/source_internal.h"
+#include "wire/errors.h"
+
+#define MOUNT_TIMEOUT_MS 60000 /* The target may wait for the home node. */
+#define COMMIT_WAIT_NS UINT64_C(5000000000)
+#define RUN_MAX_US 300
+#define FROZEN_POLL_US 100
+
+struct state {
+	struct source_dirs dirs;
+	uv_work_t work;
+	void (*next)(struct source *s);
+	bool is_frozen;
+};
+
+static struct state *state_of(const struct source *s)
+{
+	return s->transfers.state[TRANSFER_dirs];
+}
+
+struct source_dirs *source_dirs_of(const struct source *s)
+{
+	return &state_of(s)->dirs;
+}
+
+/* ---- how the tree has its files now ---- */
+
+static int read_home(int layers, uint32_t *ret_node, struct rights *ret_user)
+{
+	_cleanup_base_ struct private_base base = { .fd = -1 };
+	int r = private_base_open(layers, &base);
+
+	*ret_node = base.origin.node;
+	*ret_user = (struct rights){ base.origin.uid, base.origin.gid, base.origin.groups };
+	return r;
+}
+
+/* Takes LAYERS, which are those of the tree's job, or -1. */
+static int classify(struct source *s, int layers)
+{
+	struct source_dirs *d = source_dirs_of(s);
+	bool has_base = homefs_has(layers, PRIVATE_BASE);
+	int r;
+
+	d->layers = layers;
+	if (has_base && !homefs_has(layers, HOMEFS_DIRS)) {
+		d->as_copies = true;
+		return 0;
+	}
+	s->within[0] = 0;
+	if (!has_base) {
+		cleanup_close_p(&s->layers);
+		s->layers = -1;
+		return 0;
+	}
+	d->job = s->p.guest ? s->p.guest->job.root : 0;
+	r = d->job ? read_home(layers, &d->home, &d->user) : -ESRCH;
+	return r ? r : data_dirs_load(layers, &d->list);
+}
+
+static void got_layers(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	struct source *s = ctx;
+	int r = status ? status : classify(s, fd);
+
+	(void)rep;
+	if (r)
+		source_fail(s, r, "cannot find the local files of the process: %s", strerror(-r));
+	source_stage_release(s);
+}
+
+static void check(struct source *s)
+{
+	struct state *st = calloc(1, sizeof(*st));
+	const struct guest *g = s->p.guest;
+	struct plan_place place = source_place(g);
+	int r;
+
+	if (!st) {
+		source_fail(s, -ENOMEM, "out of memory");
+		return;
+	}
+	s->transfers.state[TRANSFER_dirs] = st;
+	st->dirs.layers = -1;
+	st->dirs.home = s->svc->conf.node_id;
+	/* For the second plan, which a worker makes while the guest may end. */
+	s->conf = source_plan_conf(&s->svc->conf, &place, &s->tree, s->pipes);
+	st->dirs.as_copies = !transfer_is_at_target(s, TRANSFER_dirs);
+	if (!g || !g->job.moves)
+		return;
+	source_stage_hold(s);
+	r = jobctl_op(g->jc, JOB_LAYERS, 0, 0, got_layers, s);
+	if (r)
+		got_layers(s, r, NULL, -1);
+}
+
+/* ---- the target mounts the directories while the tree runs ---- */
+
+static void mounted(void *ctx, int status, const void *msg)
+{
+	const struct msg_move_dirs_rep *rep = msg;
+	struct source *s = ctx;
+	const char *node = service_node_name(s->svc, s->p.target);
+
+	if (status)
+		source_fail(s, -EHOSTUNREACH, "%s cannot be reached: %s", node,
+			    wire_error_text(status));
+	else if (*rep->reason)
+		source_fail(s, -EOPNOTSUPP, "%s: %s", node, rep->reason);
+	source_stage_release(s);
+}
+
+static void ask_to_mount(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct source *s = ctx;
+	const struct source_dirs *d = source_dirs_of(s);
+	struct msg_move_dirs_req req = {
+		.move = s->rec.move,
+		.origin = { d->home, "", d->user.uid, d->user.gid, d->user.groups },
+		.dirs = { d->list.text, (uint32_t)d->list.len },
+		.is_offline = d->is_offline,
+	};
+
+	if (!status)
+		status = rpc_call(conn, MSG_move_dirs, &req, MOUNT_TIMEOUT_MS, mounted, s);
+	if (status)
+		mounted(s, status, NULL);
+}
+
+static void prepare(struct source *s)
+{
+	if (source_dirs_of(s)->as_copies)
+		return;
+	source_stage_hold(s);
+	service_connect(s->svc, s->p.target, ask_to_mount, s);
+}
+
+/* ---- stopping between two transactions ---- */
+
+/* A thread finishes its system call first, which may take a lock. */
+static bool freeze(const char *cgroup, uint64_t end_ns)
+{
+	_cleanup_close_ int events = -1;
+	char path[CGROUP_PATH_MAX + 16], text[256];
+	ssize_t n;
+
+	snprintf(path, sizeof(path), "%s/cgroup.events", cgroup);
+	events = cgroup_freeze(cgroup, true) ? -1 : open(path, O_RDONLY | O_CLOEXEC);
+	while (uv_hrtime() < end_ns && (n = pread(events, text, sizeof(text) - 1, 0)) > 0) {
+		text[n] = 0;
+		if (strstr(text, "frozen 1"))
+			return true;
+		/* The kernel signals a change at most every 10 ms. */
+		usleep(FROZEN_POLL_US);
+	}
+	return false;
+}
+
+/* [worker] A write lock cannot pass to the copy without a gap; read locks can overlap. */
+static void freeze_between_transactions(uv_work_t *work)
+{
+	struct source *s = work->data;
+	uint64_t end = uv_hrtime() + COMMIT_WAIT_NS;
+	struct plan_devs devs;
+	struct tree tree;
+
+	tree_init(&tree);
+	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, false, &devs);
+	/* After the deadline, the plan's second look refuses the move. */
+	while (freeze(s->rec.cgroup, end) && !tree_read(&tree, s->p.root) &&
+	       plan_locks_in_transaction(&devs, &tree)) {
+		cgroup_freeze(s->rec.cgroup, false);
+		usleep((useconds_t)(uv_hrtime() % RUN_MAX_US));
+	}
+	tree_release(&tree);
+}
+
+static void thaw(struct source *s)
+{
+	if (state_of(s) && state_of(s)->is_frozen) {
+		cgroup_freeze(s->rec.cgroup, false);
+		state_of(s)->is_frozen = false;
+	}
+}
+
+static void frozen(uv_work_t *work, int status)
+{
+	struct source *s = work->data;
+
+	(void)status;
+	state_of(s)->is_frozen = true;
+	if (s->state == SOURCE_DUMPING)
+		state_of(s)->next(s);
+	else
+		thaw(s);
+	source_unpend(s);
+}
+
+void source_dirs_await_commit(struct source *s, void (*next)(struct source *s))
+{
+	struct state *st = state_of(s);
+
+	/* A tree that moves itself is frozen already. */
+	if (!st->dirs.has_database || s->from_inside) {
+		next(s);
+		return;
+	}
+	st->next = next;
+	st->work.data = s;
+	s->pending++;
+	if (uv_queue_work(s->svc->loop, &st->work, freeze_between_transactions, frozen))
+		frozen(&st->work, 0);
+}
+
+static void release(struct source *s)
+{
+	if (state_of(s))
+		cleanup_close_p(&state_of(s)->dirs.layers);
+	free(state_of(s));
+}
+
+/* ---- what users are shown ---- */
+
+static void depends(struct service *svc, const struct source_params *p, const struct tree *tree)
+{
+	int layers = p->guest ? p->guest->layers : -1;
+	uint32_t home = svc->conf.node_id;
+	struct data_dirs list = { 0 };
+	struct rights user;
+
+	if (homefs_has(layers, PRIVATE_BASE) && read_home(layers, &home, &user))
+		return;
+	if (homefs_has(layers, HOMEFS_DIRS))
+		data_dirs_load(layers, &list);
+	else if (homefs_has(layers, PRIVATE_BASE))
+		data_dirs_add(&list, DATA_DIR, "tmp");
+	else
+		plan_data_dirs(tree, &list);
+	DATA_DIRS_FOREACH(&list, DATA_DIR, path)
+		depends_add(p->depends, "directory", home, "/%s", path);
+}
+
+const struct transfer dirs_transfer = {
+	.handlers = target_dirs_handlers,
+	.depends = depends,
+	.source_stage = { [SOURCE_STAGE_CHECK] = check,
+			  [SOURCE_STAGE_PREPARE] = prepare,
+			  [SOURCE_STAGE_STOPPED] = thaw },
+	.stays = thaw,
+	.source_release = release,
+	.target_stage = { [TARGET_STAGE_RESUME] = target_dirs_resume },
+	.target_release = target_dirs_release,
+};

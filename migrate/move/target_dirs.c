@@ -1,0 +1,254 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The target's part of dirs.h. */
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "migrate/guest/guest_home.h"
+#include "migrate/homefs/homefs.h"
+#include "migrate/move/dirs.h"
+#include "migrate/move/target_internal.h"
+
+struct state {
+	enum target_dirs_mode mode;
+	struct rpc_req *rq;
+	const struct msg_move_dirs_req *req; /* lives until the answer */
+	struct data_dirs list;
+	uv_work_t work;
+	pid_t job;
+	void (*done)(void *t, int status, const char *said);
+};
+
+static struct state *state_of(const struct target *t)
+{
+	return t->transfers.state[TRANSFER_dirs];
+}
+
+enum target_dirs_mode target_dirs_mode(const struct target *t)
+{
+	return state_of(t) ? state_of(t)->mode : DIRS_AS_COPIES;
+}
+
+/* ---- which directories ---- */
+
+static void except(struct data_dirs *list, const char *path)
+{
+	if (*path == '/' && private_top_len(path + 1) && data_dirs_contain(list, path + 1))
+		data_dirs_add(list, DATA_EXCEPT, path + 1);
+}
+
+static void except_if_present(struct data_dirs *list, const char *path)
+{
+	char real[PATH_MAX];
+
+	if (realpath(path, real))
+		except(list, real);
+}
+
+/* CRIU and the programs of CFS run among the job's mounts, and must be this node's. */
+static int add_exceptions(const struct service_conf *conf, struct data_dirs *list)
+{
+	_cleanup_mounts_ struct mounts m = { 0 };
+	char criu[] = CFS_CRIU_PATH;
+	int r = mounts_read(&m, 0);
+
+	except_if_present(list, conf->state_dir);
+	except_if_present(list, conf->run_dir);
+	except_if_present(list, conf->programs);
+	except_if_present(list, dirname(criu));
+	except_if_present(list, "/" DATA_NSCD_CACHE);
+	for (size_t i = 0; i < m.nr; i++)
+		if (mounts_is_files(m.v[i].type, m.v[i].source) &&
+		    mounts_has_option(m.v[i].options, "user_id=0"))
+			except(list, m.v[i].dir);
+	return r ? r : list->is_full ? -E2BIG : 0;
+}
+
+/* The source's own exceptions mean nothing here. */
+static int take_list(const struct target *t, const struct wire_blob *sent, struct data_dirs *ret)
+{
+	struct data_dirs theirs;
+	int r = data_dirs_parse(&theirs, sent->p, sent->len);
+
+	if (r)
+		return r;
+	DATA_DIRS_FOREACH(&theirs, DATA_DIR, path)
+		data_dirs_add(ret, DATA_DIR, path);
+	DATA_DIRS_FOREACH(&theirs, DATA_LINK, entry)
+		data_dirs_add(ret, DATA_LINK, entry);
+	DATA_DIRS_FOREACH(&theirs, DATA_GRANT, entry)
+		data_dirs_add(ret, DATA_GRANT, entry);
+	return add_exceptions(&t->svc->conf, ret);
+}
+
+/* cfs-job makes up for missing top-level directories only. */
+static const char *find_missing(const struct data_dirs *list)
+{
+	char path[PATH_MAX];
+	struct stat st;
+
+	DATA_DIRS_FOREACH(list, DATA_DIR, dir) {
+		snprintf(path, sizeof(path), "/%s", dir);
+		if (strchr(dir, '/') && (lstat(path, &st) || !S_ISDIR(st.st_mode)))
+			return dir;
+	}
+	return NULL;
+}
+
+/* ---- mounting ---- */
+
+static void answer(struct rpc_req *rq, int error)
+{
+	char reason[REASON_MAX] = "";
+
+	if (error)
+		snprintf(reason, sizeof(reason),
+			 "cannot mount the directories of the home node: %s", strerror(-error));
+	rpc_reply(rq, 0, &(struct msg_move_dirs_rep){ reason });
+}
+
+static void mounted(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	struct target *t = ctx;
+
+	(void)rep;
+	(void)fd;
+	answer(state_of(t)->rq, status);
+	target_unpend(t);
+}
+
+/* The copies are used with the user's rights, so the way to them must be open. */
+static int fill_layers(const struct state *st, int layers)
+{
+	int r = fchmodat(layers, ".", 0711, 0) || mkdirat(layers, "dev/shm", 0700) ? -errno : 0;
+
+	r = r ? r : private_base_write(layers, &st->req->origin, NULL);
+	r = r ? r : homefs_store(layers, HOMEFS_DIRS, st->list.text, st->list.len);
+	r = r ? r : homefs_store(layers, HOMEFS_RESTORING, "", 0);
+	return r || !st->req->is_offline ? r : homefs_store(layers, HOMEFS_OFFLINE, "", 0);
+}
+
+/* Takes LAYERS. */
+static int mount_dirs(struct target *t, int layers)
+{
+	_cleanup_free_ struct job_packet *rq = calloc(1, sizeof(*rq));
+	const struct state *st = state_of(t);
+	_cleanup_close_ int fs = -1;
+
+	if (!rq || !t->guest || t->state != TARGET_RECEIVING) {
+		cleanup_close_p(&layers);
+		return rq ? -ECANCELED : -ENOMEM;
+	}
+	t->guest->layers = layers;
+	if (st->mode == DIRS_FROM_HOME) {
+		int r = fill_layers(st, layers);
+
+		fs = r ? r : guest_mount_home(t->guest, st->req->origin.uid);
+		if (fs < 0)
+			return fs;
+	}
+	rq->op = JOB_DIRS;
+	return jobctl_call(t->guest->jc, rq, fs, mounted, t);
+}
+
+static void got_layers(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	int r = status ? status : mount_dirs(ctx, fd);
+
+	(void)rep;
+	if (r)
+		mounted(ctx, r, NULL, -1);
+}
+
+static void on_dirs(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_move_dirs_req *req = msg;
+	struct target *t = target_by_move(ctx, req->move);
+	char reason[REASON_MAX];
+	struct state *st;
+	int r;
+
+	(void)conn;
+	if (!t || !t->guest || t->state != TARGET_RECEIVING || state_of(t)) {
+		rpc_reply(rq, -ESTALE, NULL);
+		return;
+	}
+	st = t->transfers.state[TRANSFER_dirs] = calloc(1, sizeof(*st));
+	r = st ? take_list(t, &req->dirs, &st->list) : -ENOMEM;
+	if (r) {
+		answer(rq, r);
+		return;
+	}
+	st->mode = req->origin.node == t->svc->conf.node_id ? DIRS_AT_HOME : DIRS_FROM_HOME;
+	if (st->mode == DIRS_FROM_HOME && find_missing(&st->list)) {
+		format_line(reason, sizeof(reason),
+			    "missing-directory /%.600s: it does not exist on the target: create it "
+			    "there, or put it on /cluster",
+			    find_missing(&st->list));
+		rpc_reply(rq, 0, &(struct msg_move_dirs_rep){ reason });
+		return;
+	}
+	st->rq = rq;
+	st->req = req;
+	t->pending++;
+	r = jobctl_op(t->guest->jc, JOB_LAYERS, 0, 0, got_layers, t);
+	if (r)
+		mounted(t, r, NULL, -1);
+}
+
+void target_dirs_handlers(struct service *svc)
+{
+	rpc_handle(svc->rpc, MSG_move_dirs, on_dirs, svc);
+}
+
+/* ---- the job runs ---- */
+
+int target_dirs_keep_wanted(int images, int layers)
+{
+	_cleanup_free_ char *wanted = NULL;
+	ssize_t len = homefs_load(images, HOMEFS_WANTED, &wanted);
+
+	return len < 0 ? (int)len : homefs_store(layers, HOMEFS_WANTED, wanted, (size_t)len);
+}
+
+void target_dirs_resume(struct target *t)
+{
+	if (t->guest->layers >= 0)
+		unlinkat(t->guest->layers, HOMEFS_RESTORING, 0);
+}
+
+/* [worker] */
+static void wait_for_copies(uv_work_t *work)
+{
+	homefs_request(state_of(work->data)->job, HOMEFS_IOCTL_COPIED);
+}
+
+static void copied(uv_work_t *work, int status)
+{
+	state_of(work->data)->done(work->data, status, "");
+}
+
+void target_dirs_await_copies(struct target *t, void (*done)(void *t, int status, const char *said))
+{
+	struct state *st = state_of(t);
+
+	if (target_dirs_mode(t) != DIRS_FROM_HOME || !t->guest) {
+		done(t, 0, "");
+		return;
+	}
+	st->job = t->guest->job.root;
+	st->done = done;
+	st->work.data = t;
+	if (uv_queue_work(t->svc->loop, &st->work, wait_for_copies, copied))
+		done(t, 0, "");
+}
+
+void target_dirs_release(struct target *t)
+{
+	free(state_of(t));
+}

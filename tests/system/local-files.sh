@@ -1,0 +1,121 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# A moved process goes on using the data directories of its home node: its changes are there at
+# once, its locks hold there, and back at home it is an ordinary process.
+. "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/driven.sh"
+requires_lab
+requires_program python3
+trap lab_cleanup EXIT
+lab up 3
+
+for node in node1 node2 node3; do
+	on $node sh -c 'mount -t tmpfs -o mode=755 media /media; mount -t tmpfs -o mode=755 src /usr/src
+		mkdir /var/log/work /usr/src/work
+		for d in /var/log/work /usr/src/work /media /run; do hostname >$d/who; done'
+done
+on node1 sh -c 'truncate -s 100M /var/log/work/log; echo 0 >/var/log/work/doc'
+
+step "directories that it uses by name, although the target has others of those names"
+start_driven main env -C /var/log/work
+does 'log = open("log", "a", buffering=1)'
+[[ $(on node1 cfs migrate --dry-run "$pid" node2) == *"/var"* ]] || fail "--dry-run does not name /var"
+move_to node2
+where='[open(d + "/who").read().strip() for d in (".", "/media", "/run")]'
+gives "$where" "['node1', 'node1', 'node2']"
+
+step "an editor's save is at home when it returns, and so is a line of a large log"
+does 'save("doc.new", "1\n"); os.rename("doc", "doc~"); os.rename("doc.new", "doc"); print("a", file=log)'
+at_home 'cd /var/log/work; cat doc doc~; tail -c 2 log; echo b >>log' $'1\n0\na'
+does 'os.unlink("doc~"); os.mkdir("d"); os.link("doc", "d/hard"); os.symlink("hard", "d/soft")
+os.rename("d", "e"); os.chmod("doc", 0o640); os.setxattr("doc", "user.a", b"x"); print("c", file=log)'
+at_home 'cd /var/log/work; echo *; stat -Lc "%a %h" e/soft; tail -c 6 log; echo 2 >doc' $'doc e log who\n640 2\na\nb\nc'
+gives 'open("doc").read().strip(), os.getxattr("doc", "user.a")' "('2', b'x')"
+must_be "the target's own directory" "$(on node2 ls /var/log/work)" who
+
+step "a log that was rotated at home moves on, and so does a mapping"
+on node1 sh -c 'cd /var/log/work; mv log log.1; touch log'
+does 'f = open("/tmp/map", "w+b"); f.truncate(4096); m = mmap.mmap(f.fileno(), 4096); m[:2] = b"hi"'
+move_to node3
+gives "$where" "['node1', 'node1', 'node3']"
+does 'print("d", file=log); m[2:3] = b"!"; m.flush()'
+at_home 'cd /var/log/work; echo *; tail -c 2 log.1; cat log; head -c 3 /tmp/map' $'doc e log log.1 who\nd\nhi!'
+
+step "locks exclude the processes at home, and wait for them"
+does 'l = open("/tmp/lock", "w"); fcntl.flock(l, fcntl.LOCK_EX); fcntl.lockf(f, fcntl.LOCK_EX, 10, 100)'
+try_range='python3 -c "import fcntl, sys; fcntl.lockf(open(\"/tmp/map\", \"r+\"), fcntl.LOCK_EX | fcntl.LOCK_NB, 1, int(sys.argv[1]))"'
+at_home "flock -n /tmp/lock true; echo \$?; for at in 109 110; do $try_range \$at 2>/dev/null; echo \$?; done" $'1\n1\n0'
+must_fail "local-lock" on node1 cfs migrate "$pid" node2
+does 'fcntl.flock(l, fcntl.LOCK_UN); fcntl.lockf(f, fcntl.LOCK_UN)'
+on node1 sh -c 'exec 5</tmp/lock; flock 5; setsid -f sleep 6000 </dev/null >/dev/null 2>&1'
+gives 'fcntl.flock(l, fcntl.LOCK_EX | fcntl.LOCK_NB)' EAGAIN
+tell $'fcntl.flock(l, fcntl.LOCK_EX)\nl.close()'
+on node1 pkill -fx 'sleep 6000'
+must_be "the waiting request" "$(answer)" None
+
+step "back at home it has the real files, locks and inotify"
+does 'save("/dev/shm/made", "away")'
+move_to home
+has_no_helper() { ! on "$1" pgrep -x cfs-home >/dev/null; }
+for node in node1 node2 node3; do eventually 10 "cfs-home ends on $node" has_no_helper $node; done
+gives '[l for l in open("/proc/self/mounts") if l.startswith(("cfs-private", "cfs-files"))]' "[]"
+gives 'os.fstat(f.fileno()).st_dev' "$(on node1 stat -c %d /tmp/map)"
+does 'save("doc", "3"); save("/dev/shm/made", " and back", "a"); m[:2] = b"ho"; fcntl.flock(f, fcntl.LOCK_EX)
+libc = ctypes.CDLL(None); watch = libc.inotify_init(); libc.inotify_add_watch(watch, b"/media", 0x100)'
+at_home 'cat /var/log/work/doc /dev/shm/made; head -c 3 /tmp/map; flock -n /tmp/map true; echo $?; touch /media/new' "3away and backho!1"
+gives 'b"new" in os.read(watch, 100)' True
+
+step "it leaves again, with a working directory among the system's"
+does 'fcntl.flock(f, fcntl.LOCK_UN); os.chdir("/usr/src/work")'
+move_to node2
+gives "$where" "['node1', 'node1', 'node2']"
+move_to home
+stop_driven
+
+step "the home node serves it with its user's rights"
+on node1 sh -c 'cd /media; echo secret >secret; chmod 600 secret; install -d -o 1000 own; echo >roots'
+user=(setpriv --reuid 1000 --regid 1000 --clear-groups)
+start_driven user "${user[@]}"
+does 'fd = os.open("/media/own/object", os.O_WRONLY | os.O_CREAT, 0o444)'
+move_to node2
+gives 'open("/media/secret")' EACCES
+gives 'save("/media/mine", "")' EACCES
+gives 'os.unlink("/media/roots")' EACCES
+gives 'os.chown("/media/own/object", 0, 0)' EPERM
+does 'os.umask(0o027); save("/media/own/file", ""); os.write(fd, b"more")'
+at_home 'cd /media/own; stat -c "%u %a %s" file object' $'1000 640 0\n1000 444 4'
+stop_driven
+
+step "a log that root has opened for it stays open, and gives no other right"
+start_driven given sh -c 'exec "$@" 5>/media/roots' sh "${user[@]}"
+for node in node2 node3; do
+	move_to $node
+	does 'os.write(5, socket.gethostname().encode())'
+done
+gives 'open("/media/roots", "a")' EACCES
+gives 'open("/proc/self/fd/5", "r+")' EACCES
+at_home 'cat /media/roots' node2node3
+stop_driven
+on node1 mkdir -m 700 /media/closed
+start_driven closed sh -c 'exec "$@" 5>/media/closed/log' sh "${user[@]}"
+must_fail "/media/closed/log: user 1000 may not open it again" on node1 cfs migrate "$pid" node2
+stop_driven
+
+step "a top-level directory that the target lacks"
+# The nodes of a lab share their root directory, so node1 gets one of its own.
+on node1 bash -ec 'mkdir /run/root; mount -t tmpfs -o mode=755 root /run/root; mount --make-unbindable /run/root; cd /
+	for e in *; do
+		if [ -L "$e" ]; then cp -P "$e" /run/root; elif [ -d "$e" ]; then mkdir "/run/root/$e"; mount --rbind "$e" "/run/root/$e"; fi
+	done
+	cd /run/root; mkdir cfs-test-data; echo node1 >cfs-test-data/who; ln -s cfs-test-data cfs-test-link
+	mount --make-private .; pivot_root . .; umount -l .'
+start_driven top env -C /cfs-test-data
+move_to node2
+gives "$where, open('/cfs-test-link/who').read()" "(['node1', 'node1', 'node2'], 'node1\\n')"
+on node2 test ! -e /cfs-test-data
+move_to node3
+does 'save("who", "changed")'
+at_home 'cat /cfs-test-data/who' changed
+move_to home
+stop_driven

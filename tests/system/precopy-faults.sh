@@ -22,7 +22,7 @@ is_sending() { on node2 pgrep -x cfs-pages >/dev/null && ! is_untracked; }
 answers() { on node1 cfs migrate --dry-run "$pid" node2 >/dev/null 2>&1; }
 
 # Each fault strikes once in each cfs-migrated.
-CFS_FAULT=move_source_pages:fail=5:20,move_target_pages:fail=28:60,move_source_frozen:fail=5,move_target_restored:fail=5,move_source_voted:fail=5 \
+CFS_FAULT=move_source_pages:fail=5:20,move_target_pages:fail=28:60,move_source_frozen:fail=5,move_target_restored:fail=5,move_source_voted:fail=5,move_source_decided:kill \
 	lab up 3
 start 16
 
@@ -33,9 +33,10 @@ for reason in "sending to node2 failed: Input/output error" "sending to node2 fa
 	is_untouched
 done
 
-step "the sixth is good"
-on node1 cfs migrate "$pid" node2
+step "the sixth is committed, and completes although the source's cfs-migrated dies then"
+must_fail "does not answer" on node1 cfs migrate "$pid" node2
 is_intact
+runs_on node2 || fail "it does not run on node2"
 finish
 
 start 16

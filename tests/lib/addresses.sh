@@ -16,7 +16,7 @@ declare -A client_pids
 clean_up()
 {
 	local status=$?
-	rm -rf "$work"
+	mv "$work" "$work.old" && rm -rf "$work.old"
 	return "$status"
 }
 trap 'clean_up && : ; lab_cleanup' EXIT

@@ -378,12 +378,20 @@ static int plan_as_copies(struct source *s, struct reasons *reasons)
 {
 	struct plan_logs logs = { .nr = 0 };
 	struct plan_conf conf = s->conf;
+	struct reasons found = { 0 };
 	uint64_t pipes[3];
+	int r;
 
 	conf.as_copies = true;
 	conf.pipes = pipes;
 	conf.logs = &logs;
-	return plan_check(&conf, &s->tree, reasons);
+	r = plan_check(&conf, &s->tree, &found);
+	/* They are the cause of what the comparison has found, such as a file that is being written. */
+	if (found.text) {
+		free(reasons->text);
+		*reasons = found;
+	}
+	return r;
 }
 
 void source_private_check(struct source *s, struct reasons *reasons)
@@ -398,7 +406,7 @@ void source_private_check(struct source *s, struct reasons *reasons)
 	r = choose_all(&c, s, reasons);
 	if (!r && !dirs->as_copies)
 		r = check_data_dirs(&c);
-	else if (!r && !c.devs.has_moved && !reasons->text)
+	else if (!r && !c.devs.has_moved)
 		r = plan_as_copies(s, reasons);
 	if (r)
 		reasons_add(reasons, "unknown: the private files of the process cannot be read: %s", strerror(-r));

@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <uv.h>
 
 #include "common/cleanup.h"
 #include "common/proc.h"
@@ -20,7 +21,7 @@
 #include "migrate/process/held_locks.h"
 #include "migrate/plan/plan.h"
 
-#define COMMIT_POLLS 2000
+#define COMMIT_WAIT_NS 300000000u /* cantmove waits for three plans */
 #define COMMIT_POLL_US 200
 
 static int each_lock(const struct plan_devs *devs, const struct held *fd, held_lock_fn fn,
@@ -68,8 +69,10 @@ bool plan_locks_in_transaction(const struct plan_devs *devs, const struct tree *
 static void check_database(const struct plan_conf *conf, const struct plan_devs *devs,
 			   const struct held *fd, struct reasons *reasons)
 {
-	for (int i = 0; each_lock(devs, fd, is_transaction, NULL); i++) {
-		if (conf->tracer || i == COMMIT_POLLS) {
+	uint64_t end = uv_hrtime() + COMMIT_WAIT_NS;
+
+	while (each_lock(devs, fd, is_transaction, NULL)) {
+		if (conf->tracer || uv_hrtime() > end) {
 			reasons_add(reasons,
 				    "local-lock fd %d of %d %s: SQLite is in a write transaction, "
 				    "or in exclusive locking mode: try again after the commit",

@@ -253,6 +253,9 @@ int names_listen(struct relay_end *e, struct channel *c)
 	if (c->file < 0)
 		return c->file;
 	r = c->spec.path && !is_in_job ? mount_in_job(e, c) : 0;
+	/* screen exits when it finds that its socket has no file. */
+	if (r && c->spec.flags & CHANNEL_SIGNALS)
+		return r;
 	if (r)
 		log_warn("unix",
 			 "the processes of job %s cannot connect to its own socket %s on this "

@@ -167,5 +167,21 @@ def nvim():
     eventually(relays, 0, "the relays")
 
 
+def as_ordinary_user(scene):
+    os.chmod(".", 0o777)
+    if (pid := os.fork()) == 0:
+        os.setgroups([])
+        os.setgid(65534)
+        os.setuid(65534)
+        os.environ.update(HOME=os.getcwd(), SHELL="/bin/sh")
+        scene()
+        os._exit(0)
+    same(os.waitpid(pid, 0)[1], 0, "the status of the user's scene")
+
+
+def users_tmux():
+    as_ordinary_user(tmux)
+
+
 if __name__ == "__main__":
-    run_scenes([ssh_agent, redis, tmux, screen, nvim])
+    run_scenes([ssh_agent, redis, users_tmux, screen, nvim])

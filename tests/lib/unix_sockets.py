@@ -361,6 +361,40 @@ def bound_while_away():
     stop(server, name)
 
 
+def killed():
+    """The clients get an end of file when the job is killed, and the job when its relay is."""
+    name = "/tmp/killed"
+    server = start(name)
+    old = connect(name, "echo")
+    ask(name, "who")
+    move(server.pid, "node2")
+    server.kill()
+    server.wait()
+    same(old.recv(1), b"", "a connection to a killed job")
+    eventually(relays, 0, "the relays")
+
+    ours, theirs = socket.socketpair()
+    child = subprocess.Popen(["cat"], stdin=theirs, stdout=theirs, stderr=subprocess.DEVNULL)
+    ours.sendall(b"x")
+    same(ours.recv(1), b"x", "the echo")
+    move(child.pid, "node2")
+    subprocess.run(["pkill", "-KILL", "-x", "cfs-unix"], check=True)
+    same(child.wait(), 0, "the status of a job that has lost its input")
+
+
+def many_clients():
+    name = "/tmp/many"
+    server = start(name)
+    clients = [connect(name, "echo") for _ in range(200)]
+    for node in TOUR:
+        for i, s in enumerate(clients):
+            s.sendall(b"%4d" % i)
+        move(server.pid, node)
+        for i, s in enumerate(clients):
+            same(receive(s, 4), b"%4d" % i, "the echo")
+    stop(server, name)
+
+
 def keep_busy(stream, packets):
     """For unix-crash.sh: checks the clients at each line of the standard input, until its end."""
     eventually(lambda: answers(packets), True, "the server answers")
@@ -379,4 +413,4 @@ if __name__ == "__main__":
         keep_busy(*sys.argv[2:])
     else:
         run_scenes([listeners, busy_clients, waiting_data, other_user, passed_streams,
-                    socket_as_stdio, refused, bound_while_away])
+                    socket_as_stdio, refused, bound_while_away, killed, many_clients])

@@ -35,7 +35,7 @@ restart() # NODE [CFS_FAULT]
 	before=$(starts "$1")
 	on "$1" pkill -KILL -x cfs-migrated || true
 	eventually 5 "cfs-migrated on $1 has ended" is_dead "$1"
-	on "$1" env CFS_FAULT="${2:-}" setsid -f "$build/migrate/cfs-migrated" --cfs-type "$type" \
+	on "$1" env ${2:+CFS_FAULT="$2"} setsid -f "$build/migrate/cfs-migrated" --cfs-type "$type" \
 		</dev/null >>"$work/migrated.$1" 2>&1
 	eventually 5 "cfs-migrated on $1 is ready" has_started "$1" "$before"
 }
@@ -69,6 +69,22 @@ strike() # POINT FROM TO
 	eventually 10 "it moves to $to" moves_to "$to"
 }
 
+is_stopped() { on "$1" pgrep -x -r T cfs-migrated >/dev/null; }
+cancel() # FROM TO
+{
+	local command
+	step "$1 to $2: cancelled after the restore"
+	restart "$2" move_target_restored:stop
+	moves_to "$2" &
+	command=$!
+	eventually 9 "the target stops" is_stopped "$2"
+	on "$1" "$build/cli/cfs" migrate --cancel "$((4194304 + pid))"
+	is_served_from "$1"
+	on "$2" pkill -CONT -x cfs-migrated
+	! wait "$command" || fail "the cancelled move has succeeded"
+	eventually 10 "it moves to $2" moves_to "$2"
+}
+
 has_no_relay() { [[ -z $(on "$1" find /run/cfs/relays -mindepth 1) ]]; }
 
 lab up 3 --no-start
@@ -89,6 +105,15 @@ for point; do
 	strike "$point" node2 node3
 	strike "$point" node3 node1
 done
+cancel node1 node2
+cancel node2 node3
+step "the link to home is cut for a while, and both daemons restart"
+lab cut node1 node3
+restart node1
+restart node3
+lab heal node1 node3
+is_served_from node3
+eventually 10 "it moves home" moves_to node1
 is_served_from node1
 input=${clients[1]}
 exec {input}>&-

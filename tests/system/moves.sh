@@ -1,19 +1,24 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# Programs of eight kinds, started by a shell on node1, move among three nodes at random while they work, and daemons die, links are cut and
+# Programs of 15 kinds, started by a shell on node1, move among three nodes at random while they work, and daemons die, links are cut and
 # disks are full.
 #
-#   moves.sh [--moves N] [--seed S] [--kind KIND]...      default: 16 moves, all kinds that are installed
+#   moves.sh [--moves N] [--fault-every N] [--seed S] [--kind KIND]...
+#
+# By default there are 20 moves, of all kinds that are installed, and a fault strikes every 10th.
 #
 # Each writes a line for each piece of work, and checks its own results.  In the end there is one of each, no line is missing or there twice, and the
-# shell is told the exit status that each of them chose.
+# shell is told the exit status that each of them chose.  Six kinds are servers (tests/lib/moves-servers.sh): no client of theirs may see an
+# error, and there is one copy of each after every move.
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/moves-servers.sh"
 
-moves=${CFS_MOVES:-16} seed=$RANDOM kinds=()
+moves=${CFS_MOVES:-20} fault_every=10 seed=$RANDOM kinds=()
 while [[ $# -gt 0 ]]; do
 	case $1 in
 	--moves) moves=$2 ;;
+	--fault-every) fault_every=$2 ;;
 	--seed) seed=$2 ;;
 	--kind) kinds+=("$2") ;;
 	*) echo "moves.sh: $1 is unknown" >&2; exit 2 ;;
@@ -26,8 +31,11 @@ requires_lab
 trap 'tell_ends || lab_cleanup; lab_cleanup' EXIT
 RANDOM=$seed
 nodes=(node1 node2 node3)
-declare -A at=() moved=() refused=() met=() needs=(
-	[shell]=sh [pipeline]=awk [make]=gcc [git]=git [xz]=xz [python]=python3 [node]=node [java]=javac)
+all_kinds=(shell pipeline make git xz python node java memory {redis,nginx,postgres}{,-ip})
+servers=()
+declare -A at=() moved=() refused=() remarks=() met=() cluster_pid=() needs=(
+	[shell]=sh [pipeline]=awk [make]=gcc [git]=git [xz]=xz [python]=python3 [node]=node [java]=javac [memory]=python3
+	[redis]=redis-server [nginx]=nginx [postgres]=initdb)
 pick() { printf -v "$1" '%s' "${@:RANDOM % ($# - 1) + 2:1}"; }	# VARIABLE CHOICE...
 
 # ---- the programs: NAME.sh is run in /cluster/m/NAME, until there is a file ../stop, and ends with its status ----
@@ -103,6 +111,25 @@ write_programs()
 		J
 		javac Main.java && exec java -Xmx64m Main
 	END
+	# It writes to its 64 MB while they are pre-copied. A write that a move has lost shows at the next visit to that page.
+	program memory <<-'END'
+		exec python3 -c '
+		import mmap, os, sys, time
+		pages, visit, i = 16384, 0, 0
+		words = memoryview(mmap.mmap(-1, pages * 4096, mmap.MAP_PRIVATE)).cast("q")
+		def visit_pages(count):
+		    global visit
+		    for visit in range(visit + 1, visit + 1 + count):
+		        at = visit * 4099 % pages * 512
+		        assert words[at] == max(visit - pages, 0), (visit, words[at])
+		        words[at] = visit
+		visit_pages(pages)
+		while not os.path.exists("../stop"):
+		    visit_pages(64); i += 1; print(i, flush=True); time.sleep(0.02)
+		visit_pages(pages)
+		sys.exit(49)'
+	END
+	((${#servers[@]} == 0)) || write_servers "${servers[@]}"
 }
 program() { on node1 test ! -d "/cluster/m/$1" || on node1 tee "/cluster/m/$1.sh" >/dev/null; }	# NAME, on stdin
 
@@ -125,23 +152,44 @@ tell_ends()
 	local status=$? n
 	[[ $status == 0 ]] || for n in "${nodes[@]}"; do on "$n" ps -eHo pid,stat,etimes,time,wchan:24,args --width 160 || true; done
 	# shellcheck disable=SC2016
-	[[ $status == 0 ]] || on node2 sh -c 'cd /cluster/m && cat ended; for f in *.err */hs_err*; do ! test -s "$f" || tail -vn 15 "$f"; done' || true
+	[[ $status == 0 ]] || on node2 sh -c 'cd /cluster/m && cat ended; for f in *.err */hs_err* */out; do ! test -s "$f" || tail -vn 15 "$f"; done' || true
 	return "$status"
 }
 
 lines() { on node2 sh -c 'wc -l </cluster/m/'"$1.log" 2>/dev/null || echo 0; }
-has_more() { (($(lines "$1") > $2)); }
-works() { local n; n=$(lines "$1"); eventually 60 "$1 goes on after line $n" has_more "$1" "$n"; }
+has_more() { (($(lines "$1") > $2)) || { no_client_has_failed; false; }; }
+
+work() # KIND...
+{
+	local k log
+	local -A before=()
+	for k; do
+		if is_server "$k"; then
+			eventually 60 "there is one copy of $k" has_one_copy "$k"
+			for log in "${client_nodes[@]/#/$k.}"; do before[$log]=$(lines "$log"); done
+		else
+			before[$k]=$(lines "$k")
+		fi
+	done
+	for log in "${!before[@]}"; do
+		eventually 60 "$log goes on after line ${before[$log]}" has_more "$log" "${before[$log]}"
+	done
+}
+
+find_pid() # KIND
+{
+	if [[ $1 == *-ip ]]; then pid_of_address "$1"; else echo $(((1 << 22) + $(on node1 cat "/cluster/m/$1.pid"))); fi
+}
 
 # ---- what happens to them -----------------------------------------------------------------------
 
 # Why not is only asked for afterwards: what was in the way may be gone.
 move() # KIND NODE
 {
-	local pid said from
-	pid=$(on node1 cat "/cluster/m/$1.pid")
+	local said from
 	pick from "${nodes[@]}"
-	if said=$(on "$from" cfs migrate $(((1 << 22) + pid)) "$2" 2>&1); then
+	if said=$(on "$from" cfs migrate "${cluster_pid[$1]}" "$2" 2>&1); then
+		[[ -z $said ]] || remarks[$said]=$((${remarks[$said]:-0} + 1))
 		moved[$1]=$((${moved[$1]:-0} + 1))
 		return 0
 	fi
@@ -170,12 +218,14 @@ move_about()
 	local i kind node tries deadline fault disturber
 	for ((i = 1; i <= moves; i++)); do
 		pick kind "${kinds[@]}"
+		kind=${kinds[i - 1]:-$kind}	# A short run moves each kind too.
 		at[$kind]=$(((${at[$kind]:-0} + 1 + RANDOM % 2) % 3))
 		node=${nodes[at[$kind]]}
 		disturber=
-		if ((i % 10 == 0)); then
+		if ((i % fault_every == 0)); then
 			pick fault daemon server cut full
 			met[$fault]=$((${met[$fault]:-0} + 1))
+			step "move $i, of $kind to $node, meets the fault: $fault"
 			disturb "$fault" &
 			disturber=$!
 		fi
@@ -186,7 +236,12 @@ move_about()
 			sleep 0.2
 		done
 		time_bound "tries of a move" "$tries" 60
-		[[ -z $disturber ]] || { wait "$disturber"; for kind in "${kinds[@]}"; do works "$kind"; done; }
+		if [[ -n $disturber ]]; then
+			wait "$disturber"
+			work "${kinds[@]}"
+		elif is_server "$kind"; then
+			work "$kind"
+		fi
 		((i % 100 != 0)) || step "$i moves"
 	done
 }
@@ -195,19 +250,22 @@ check_ends()
 {
 	local k
 	on node3 touch /cluster/m/stop
+	for k in "${servers[@]}"; do stop_server "$k"; done
 	eventually 120 "all have ended" on node1 test -s /cluster/m/ended
 	eventually 60 "all have ended" all_ended
 	for k in "${kinds[@]}"; do
+		! is_server "$k" || continue
 		on node2 sh -c 'cat "$1"; wc -l <"$1" | xargs seq | cmp - "$1"' - "/cluster/m/$k.log" >/dev/null || fail "$k: a line is missing, or there twice"
 		step "$k: ${moved[$k]:-0} moves, $(lines "$k") lines"
 	done
-	must_be "how they ended" "$(on node2 sort -k 2 /cluster/m/ended)" "$(statuses)"
+	must_be "how they ended" "$(on node2 sort /cluster/m/ended)" "$(statuses | sort)"
 }
 all_ended() { (($(on node1 cat /cluster/m/ended | wc -l) == ${#kinds[@]})); }
 statuses()
 {
 	local k n=41
-	for k in shell pipeline make git xz python node java; do
+	for k in "${all_kinds[@]}"; do
+		! is_server "$k" || n=0
 		[[ " ${kinds[*]} " != *" $k "* ]] || echo "$k $n"
 		n=$((n + 1))
 	done
@@ -215,18 +273,25 @@ statuses()
 
 main()
 {
-	local k
-	[[ ${#kinds[@]} -gt 0 ]] || kinds=(shell pipeline make git xz python node java)
+	local k needed
+	[[ ${#kinds[@]} -gt 0 ]] || kinds=("${all_kinds[@]}")
 	for k in "${!kinds[@]}"; do
-		command -v "${needs[${kinds[k]}]}" >/dev/null || { step "no ${kinds[k]}: ${needs[${kinds[k]}]} is not installed"; unset "kinds[k]"; }
+		[[ " ${all_kinds[*]} " == *" ${kinds[k]} "* ]] || fail "there is no kind ${kinds[k]}: use some of ${all_kinds[*]}"
+		needed=${needs[${kinds[k]%-ip}]}
+		path_of "$needed" >/dev/null || { step "no ${kinds[k]}: it needs $needed (./install-deps --programs)"; unset "kinds[k]"; }
 	done
 	kinds=("${kinds[@]}")
+	((${#kinds[@]} > 0)) || skip "needs one of the programs"
+	for k in "${kinds[@]}"; do ! is_server "$k" || servers+=("$k"); done
 	step "seed $seed, $moves moves"
 	lab up 3
 	write_programs
 	start_programs
-	for k in "${kinds[@]}"; do works "$k"; done
+	for k in "${servers[@]}"; do start_clients "$k"; done
+	work "${kinds[@]}"
+	for k in "${kinds[@]}"; do cluster_pid[$k]=$(find_pid "$k"); done
 	move_about
+	for k in "${!remarks[@]}"; do step "${remarks[$k]} times with a remark: ${k:0:200}"; done
 	for k in "${!refused[@]}"; do step "${refused[$k]} times not at once: ${k:0:200}"; done
 	step "faults:$(for k in "${!met[@]}"; do printf ' %s %s' "${met[$k]}" "$k"; done)"
 	check_ends

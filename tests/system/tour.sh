@@ -210,6 +210,35 @@ step_move()
 	on node2 sh -c "kill -TERM $ticker 2>/dev/null" || true
 }
 
+client_rounds() { on node3 sh -c 'cat /cluster/web/client.log 2>/dev/null | wc -l'; }
+no_client_error() { ! on node3 cat /cluster/web/client.err 2>/dev/null || fail "a client had an error"; }
+has_more_rounds() { no_client_error; (($(client_rounds) > $1)); }
+client_goes_on() { eventually 30 "the clients get answers" has_more_rounds $(($(client_rounds) + 1)); }
+client_has_ended() { no_client_error; on node3 test -s /cluster/web/client.done; }
+
+step_server()
+{
+	local pid target
+	on node1 sh -c 'mkdir /cluster/web && seq 10000 >/cluster/web/page'
+	pid=$(on node1 sh -c 'cd /cluster/web &&
+		{ setsid python3 -u -m http.server --protocol HTTP/1.1 8000 >log 2>&1 </dev/null & echo $!; }')
+	eventually 30 "the web server listens" on node1 grep -qs Serving /cluster/web/log
+	on node3 setsid -f python3 "$CFS_SRCDIR/tests/lib/clients.py" http 10.99.0.1:8000 /cluster/web/client \
+		</dev/null >/dev/null 2>&1
+	client_goes_on
+	tell "A web server runs on node1. Two clients on node3 stay connected to it; a third connects for each page."
+	for target in node2 node1; do
+		move node1 "$(cluster_pid node1 "$pid")" "$target"
+		client_goes_on
+		tell "Moved the server to $target in $MOVE_MS ms. It answers at the same address, on the same connections."
+	done
+	on node3 touch /cluster/web/stop
+	eventually 30 "the clients end" client_has_ended
+	tell "The clients checked $(on node1 grep -c GET /cluster/web/log) pages and saw no error;" \
+		"the longest wait was $(on node3 cat /cluster/web/client.done) ms."
+	on node1 kill "$pid"
+}
+
 # What somebody types at a terminal of node1, with and without moves in the middle of it.
 step_shell()
 {
@@ -332,6 +361,7 @@ main()
 	(cd "$work" && echo "scale=$DIGITS; 4*a(1)" | bc -ql >pi.txt) &
 	REFERENCE=$!
 	step_move
+	step_server
 	step_shell
 	step_checkpoint
 	step_quota

@@ -155,7 +155,7 @@ int backend_reopen(struct homefs *fs)
 				reopen_on_copy(fs, f);
 		}
 		if (!r && !fs->is_offline)
-			r = locks_retake(fs, n, has_changed);
+			r = fs->recovery->retake_locks(fs, n, has_changed);
 	}
 	return r;
 }
@@ -174,9 +174,9 @@ bool backend_recover(struct homefs *fs)
 	/* A job that is being restored has no copies yet, and its move must fail. */
 	if (!r || fs->is_restoring)
 		return !r;
-	offline_enter(fs);
+	fs->recovery->enter_offline(fs);
 	if (r == -EUCLEAN)
-		offline_try_leave(fs);
+		fs->recovery->try_leave_offline(fs);
 	return !fs->is_offline;
 }
 
@@ -247,6 +247,24 @@ int backend_call_on(struct homefs *fs, struct node *n, struct open_file *f,
 		       !attr_is_same_version(&n->attr, &ret->attr);
 	n->attr = ret->attr;
 	return 0;
+}
+
+int backend_find(struct homefs *fs, const char *path, struct node **ret_node)
+{
+	struct answer a;
+	int r = backend_call(fs, (struct msg_home_file_req){ .op = FILE_STAT, .path = path }, &a);
+
+	/* A file that stayed at home exists, and cannot be read. */
+	if (r == -ENOENT && fs->is_offline) {
+		*ret_node = node_at(fs, path);
+		return *ret_node ? 0 : r;
+	}
+	if (r == -ENOENT)
+		nodes_remove(fs, path);
+	if (r)
+		return r;
+	*ret_node = node_enter(fs, path, &a.attr);
+	return *ret_node ? 0 : -ENOMEM;
 }
 
 void backend_close(struct homefs *fs, struct open_file *f)

@@ -24,19 +24,6 @@ static uint64_t cost_of(const struct wire_hattr *a)
 	return MAX(a->size, PRIVATE_BLOCK);
 }
 
-static void drop_previous(struct homefs *fs)
-{
-	if (fs->previous.is_complete)
-		close(fs->previous.fd);
-	fs->previous.is_complete = false;
-}
-
-static void end_fetch(struct homefs *fs)
-{
-	drop_previous(fs);
-	fs->fetching = NULL;
-}
-
 void copies_abort_fetch(struct homefs *fs)
 {
 	struct node *n = fs->fetching;
@@ -52,18 +39,6 @@ void copies_abort_fetch(struct homefs *fs)
 	n->copy.is_complete = true;
 	fs->previous.is_complete = false;
 	fs->fetching = NULL;
-}
-
-void copy_drop(struct homefs *fs, struct node *n)
-{
-	if (fs->fetching == n)
-		end_fetch(fs);
-	if (n->copy.fd < 0)
-		return;
-	close(n->copy.fd);
-	fs->copy_bytes -= n->copy.cost;
-	fs->nr_copies--;
-	n->copy = (struct copy){ .fd = -1, .due_ms = n->copy.due_ms };
 }
 
 static bool fits(const struct homefs *fs, const struct node *n)
@@ -151,7 +126,7 @@ void copy_write(struct homefs *fs, struct node *n, const struct wire_hattr *befo
 		return;
 	if (fs->fetching == n && fs->previous.is_complete &&
 	    (!len || private_write(&fs->previous.fd, off, data, len)))
-		drop_previous(fs);
+		copies_drop_previous(fs);
 	/* If others have written too, the copy stays the old version for the merge. */
 	if (attr_is_same_version(&c->of, before))
 		c->of = n->attr;
@@ -207,7 +182,7 @@ static void fetch_piece(struct homefs *fs, struct node *n)
 	c->filled += len;
 	c->is_complete = len < PIECE || c->filled >= c->of.size;
 	if (c->is_complete)
-		end_fetch(fs);
+		copies_end_fetch(fs);
 }
 
 static bool begin_next_fetch(struct homefs *fs)
@@ -226,7 +201,7 @@ static bool begin_next_fetch(struct homefs *fs)
 			fs->fetching = n;
 			return true;
 		}
-		drop_previous(fs);
+		copies_drop_previous(fs);
 	}
 	return false;
 }
@@ -236,7 +211,7 @@ static void enter_wanted(struct homefs *fs, const char *path, bool is_whole)
 	struct answer a;
 	struct node *n;
 
-	if (!data_dirs_contain(&fs->dirs, path) || names_find(fs, path, &n))
+	if (!data_dirs_contain(&fs->dirs, path) || backend_find(fs, path, &n))
 		return;
 	n->is_whole |= is_whole;
 	copy_want(fs, n);

@@ -66,7 +66,17 @@ struct open_file {
 	struct open_file *prev, *next;
 };
 
+struct homefs;
+
+/* What backend.c runs when it has lost the connection. These functions use backend.c in turn. */
+struct recovery_ops {
+	int (*retake_locks)(struct homefs *fs, struct node *n, bool has_changed);
+	void (*enter_offline)(struct homefs *fs);
+	void (*try_leave_offline)(struct homefs *fs);
+};
+
 struct homefs {
+	const struct recovery_ops *recovery;
 	struct fuse_session *session;
 	const struct wire_origin *origin;
 	struct home_link *link;
@@ -120,6 +130,14 @@ static inline uint64_t now_ms(void)
 	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 }
 
+/* ---- copy_drop.c ---- */
+
+void copy_drop(struct homefs *fs, struct node *n);
+/* Discards the earlier copy of the file that is being fetched. */
+void copies_drop_previous(struct homefs *fs);
+/* The same, and no file is being fetched afterwards. */
+void copies_end_fetch(struct homefs *fs);
+
 /* ---- nodes.c ---- */
 
 struct node *node_of(fuse_req_t req, fuse_ino_t ino);
@@ -152,6 +170,8 @@ int backend_call(struct homefs *fs, struct msg_home_file_req req, struct answer 
 /* The same on N, through F or another of its open files if there is one. Updates N. */
 int backend_call_on(struct homefs *fs, struct node *n, struct open_file *f,
 		    struct msg_home_file_req req, struct answer *ret);
+/* Asks for PATH and enters it into the table of nodes. */
+int backend_find(struct homefs *fs, const char *path, struct node **ret_node);
 /* Restores the connection, or goes offline. True: home answers. */
 bool backend_recover(struct homefs *fs);
 /* Opens all open files again: at home, or offline on their copies. -EUCLEAN: home lacks one. */
@@ -168,7 +188,6 @@ void copy_begin(struct homefs *fs, struct node *n);
 /* Repeats on the copy a change that turned the version BEFORE into N's. */
 void copy_write(struct homefs *fs, struct node *n, const struct wire_hattr *before, uint64_t off,
 		const void *data, size_t len);
-void copy_drop(struct homefs *fs, struct node *n);
 /* Stops fetching, and goes back to the earlier copy of that file. */
 void copies_abort_fetch(struct homefs *fs);
 /* Marks N and the directories above it as wanted. */
@@ -216,8 +235,6 @@ void names_add_ops(struct fuse_lowlevel_ops *ops);
 void files_add_ops(struct fuse_lowlevel_ops *ops);
 /* 0 or -errno. */
 int names_join(const struct node *dir, const char *name, char ret_path[PATH_MAX]);
-/* Asks for PATH and enters it. 0 or -errno. */
-int names_find(struct homefs *fs, const char *path, struct node **ret_node);
 /* Looks for another name of N beside its old one, as a log has after a rotation. */
 void names_recover(struct homefs *fs, struct node *n);
 /* Counts a lookup of N. */

@@ -69,24 +69,6 @@ static void reply_entry(fuse_req_t req, int status, struct node *n)
 		n->lookups--;
 }
 
-int names_find(struct homefs *fs, const char *path, struct node **ret_node)
-{
-	struct answer a;
-	int r = backend_call(fs, (struct msg_home_file_req){ .op = FILE_STAT, .path = path }, &a);
-
-	/* A file that stayed at home exists, and cannot be read. */
-	if (r == -ENOENT && fs->is_offline) {
-		*ret_node = node_at(fs, path);
-		return *ret_node ? 0 : r;
-	}
-	if (r == -ENOENT)
-		nodes_remove(fs, path);
-	if (r)
-		return r;
-	*ret_node = node_enter(fs, path, &a.attr);
-	return *ret_node ? 0 : -ENOMEM;
-}
-
 /* Only a name lets the file be opened again after a reconnect. */
 void names_recover(struct homefs *fs, struct node *n)
 {
@@ -128,7 +110,7 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	struct node *n = r ? NULL : node_at(fs, path);
 
 	if (!r && !(n && n->is_fixed))
-		r = parent == FUSE_ROOT_ID ? -ENOENT : names_find(fs, path, &n);
+		r = parent == FUSE_ROOT_ID ? -ENOENT : backend_find(fs, path, &n);
 	reply_entry(req, !r && is_hidden(fs, n) ? -ENOENT : r, n);
 }
 

@@ -177,7 +177,13 @@ static int mount_and_run(struct homefs *fs, int fuse)
 
 int homefs_serve(const struct homefs_conf *conf)
 {
+	static const struct recovery_ops recovery = {
+		.retake_locks = locks_retake,
+		.enter_offline = offline_enter,
+		.try_leave_offline = offline_try_leave,
+	};
 	struct homefs fs = {
+		.recovery = &recovery,
 		.origin = conf->origin,
 		.link = conf->link,
 		.node_name = conf->node_name,

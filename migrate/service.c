@@ -28,7 +28,7 @@
 #include "migrate/move/source.h"
 #include "migrate/move/source_depends.h"
 #include "migrate/move/target.h"
-#include "migrate/move/transfer_list.h"
+#include "migrate/transfers/transfer_list.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/tree.h"
 #include "migrate/plan/depends.h"

@@ -12,7 +12,9 @@
 
 struct service;
 struct source;
+struct source_params;
 struct target;
+struct tree;
 
 /* ---- the source (source_dirs.c) ---- */
 
@@ -34,6 +36,14 @@ struct source_dirs *source_dirs_of(const struct source *s);
  */
 void source_dirs_await_commit(struct source *s, void (*next)(struct source *s));
 
+/* For dirs_transfer.c. */
+void source_dirs_depends(struct service *svc, const struct source_params *p,
+			 const struct tree *tree);
+void source_dirs_check(struct source *s);
+void source_dirs_prepare(struct source *s);
+void source_dirs_thaw(struct source *s);
+void source_dirs_release(struct source *s);
+
 /* ---- the target (target_dirs.c) ---- */
 
 enum target_dirs_mode { DIRS_AS_COPIES, DIRS_FROM_HOME, DIRS_AT_HOME };
@@ -45,6 +55,7 @@ int target_dirs_keep_wanted(int images, int layers);
 void target_dirs_await_copies(struct target *t,
 			      void (*done)(void *t, int status, const char *said));
 
+/* For dirs_transfer.c. */
 void target_dirs_handlers(struct service *svc);
 void target_dirs_resume(struct target *t);
 void target_dirs_release(struct target *t);

@@ -79,7 +79,7 @@ static void got_layers(void *ctx, int status, const struct job_packet *rep, int 
 	source_stage_release(s);
 }
 
-static void check(struct source *s)
+void source_dirs_check(struct source *s)
 {
 	struct state *st = calloc(1, sizeof(*st));
 	const struct guest *g = s->p.guest;
@@ -137,7 +137,7 @@ static void ask_to_mount(void *ctx, int status, struct rpc_conn *conn)
 		mounted(s, status, NULL);
 }
 
-static void prepare(struct source *s)
+void source_dirs_prepare(struct source *s)
 {
 	if (source_dirs_of(s)->as_copies)
 		return;
@@ -185,7 +185,7 @@ static void freeze_between_transactions(uv_work_t *work)
 	tree_release(&tree);
 }
 
-static void thaw(struct source *s)
+void source_dirs_thaw(struct source *s)
 {
 	if (state_of(s) && state_of(s)->is_frozen) {
 		cgroup_freeze(s->rec.cgroup, false);
@@ -202,7 +202,7 @@ static void frozen(uv_work_t *work, int status)
 	if (s->state == SOURCE_DUMPING)
 		state_of(s)->next(s);
 	else
-		thaw(s);
+		source_dirs_thaw(s);
 	source_unpend(s);
 }
 
@@ -222,7 +222,7 @@ void source_dirs_await_commit(struct source *s, void (*next)(struct source *s))
 		frozen(&st->work, 0);
 }
 
-static void release(struct source *s)
+void source_dirs_release(struct source *s)
 {
 	if (state_of(s))
 		cleanup_close_p(&state_of(s)->dirs.layers);
@@ -231,7 +231,8 @@ static void release(struct source *s)
 
 /* ---- what users are shown ---- */
 
-static void depends(struct service *svc, const struct source_params *p, const struct tree *tree)
+void source_dirs_depends(struct service *svc, const struct source_params *p,
+			 const struct tree *tree)
 {
 	int layers = p->guest ? p->guest->layers : -1;
 	uint32_t home = svc->conf.node_id;
@@ -249,15 +250,3 @@ static void depends(struct service *svc, const struct source_params *p, const st
 	DATA_DIRS_FOREACH(&list, DATA_DIR, path)
 		depends_add(p->depends, "directory", home, "/%s", path);
 }
-
-const struct transfer dirs_transfer = {
-	.handlers = target_dirs_handlers,
-	.depends = depends,
-	.source_stage = { [SOURCE_STAGE_CHECK] = check,
-			  [SOURCE_STAGE_PREPARE] = prepare,
-			  [SOURCE_STAGE_STOPPED] = thaw },
-	.stays = thaw,
-	.source_release = release,
-	.target_stage = { [TARGET_STAGE_RESUME] = target_dirs_resume },
-	.target_release = target_dirs_release,
-};

@@ -66,6 +66,14 @@ static void target_release(struct target *t)
 	free(t);
 }
 
+struct target *target_by_move(struct service *svc, uint64_t move)
+{
+	struct target *t;
+
+	LL_SEARCH_SCALAR(svc->targets, t, move, move);
+	return t;
+}
+
 void target_unpend(struct target *t)
 {
 	t->pending--;

@@ -24,7 +24,6 @@
 #include "migrate/process/rights.h"
 #include "migrate/process/tree.h"
 #include "migrate/move/target_internal.h"
-#include "migrate/move/unix_transfer.h"
 #include "wire/errors.h"
 
 #define FILES_MAX 65536u
@@ -376,7 +375,7 @@ struct copy {
 /* Any other terminal is somebody else's. */
 static bool is_its_terminal(const struct copy *c, const struct held *h)
 {
-	return !(held_is_slave(h) || held_is_master(h)) || h->dev == c->devpts || unix_transfer_gave(c->t, h);
+	return !(held_is_slave(h) || held_is_master(h)) || h->dev == c->devpts || transfers_gave_terminal(c->t, h);
 }
 
 static bool is_same(const struct target_files *f, const struct file_use *u, const struct held *h)

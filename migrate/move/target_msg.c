@@ -15,14 +15,6 @@
 #include "migrate/move/source.h"
 #include "migrate/move/target_internal.h"
 
-struct target *target_by_move(struct service *svc, uint64_t move)
-{
-	struct target *t;
-
-	LL_SEARCH_SCALAR(svc->targets, t, move, move);
-	return t;
-}
-
 static void refuse_begin(struct rpc_req *rq, int error, const char *reason)
 {
 	target_reply(&rq, MSG_move_begin, error, reason);

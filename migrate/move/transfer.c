@@ -195,6 +195,14 @@ int transfers_restore_options(struct target *t, struct criu_options *o)
 	return r;
 }
 
+bool transfers_gave_terminal(const struct target *t, const struct held *h)
+{
+	FOR_EACH_WITH(i, gave_terminal)
+		if (transfers[i]->gave_terminal(t, h))
+			return true;
+	return false;
+}
+
 void transfers_discarded(struct target *t)
 {
 	FOR_EACH_WITH(i, discarded)

@@ -4,7 +4,7 @@
  * source and the target call every transfer of transfers.def at fixed stages of a move. A
  * transfer sends its data in messages of its own, or writes a file among the images.
  *
- * All functions run on the loop, and any of them may be NULL. A stage function that needs time
+ * Functions run on the loop unless marked, and any may be NULL. A stage function that needs time
  * calls *_stage_hold() before it returns and *_stage_release() later. The move goes on when all
  * transfers have released the stage. To fail the move, a transfer calls source_fail() or sets the
  * target's `reason`. The move can also fail for another cause while a stage is held.
@@ -21,6 +21,7 @@
 struct criu_options;
 struct depends;
 struct guest;
+struct held;
 struct move_progress;
 struct service;
 struct source;
@@ -78,6 +79,8 @@ struct transfer {
 
 	void (*target_stage[TARGET_STAGES])(struct target *t);
 	int (*restore_options)(struct target *t, struct criu_options *o); /* 0 or -errno */
+	/* True if H is a terminal that this transfer has supplied for the restore. Any thread. */
+	bool (*gave_terminal)(const struct target *t, const struct held *h);
 	void (*discarded)(struct target *t); /* the move has failed; the copy is killed next */
 	void (*target_release)(struct target *t); /* T is freed next */
 };
@@ -135,6 +138,7 @@ void transfers_release_source(struct source *s);
 
 void target_stage_run(struct target *t, enum target_stage stage, void (*next)(struct target *t));
 int transfers_restore_options(struct target *t, struct criu_options *o);
+bool transfers_gave_terminal(const struct target *t, const struct held *h);
 void transfers_discarded(struct target *t);
 void transfers_release_target(struct target *t);
 

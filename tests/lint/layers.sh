@@ -46,6 +46,7 @@ procfs-cluster: cluster wire common
 	procfs-cluster
 migrate: cluster wire common
 	migrate
+	migrate/transfers
 	migrate/move
 	migrate/guest
 	migrate/context

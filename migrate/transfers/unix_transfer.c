@@ -7,8 +7,6 @@
  * The ends wait for the verdict, which names the job and the move. So it needs no state here, and a
  * restarted cfs-migrated can give it too.
  */
-#include "migrate/move/unix_transfer.h"
-
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -399,7 +397,8 @@ static int restore_options(struct target *t, struct criu_options *o)
 	return 0;
 }
 
-bool unix_transfer_gave(const struct target *t, const struct held *h)
+/* A client's terminal, which a relay has supplied for the restore. */
+static bool gave_terminal(const struct target *t, const struct held *h)
 {
 	const struct arriving *a = arriving_of(t);
 	const struct relay_terminal wanted = { h->dev, h->ino };
@@ -444,6 +443,7 @@ const struct transfer unix_sockets_transfer = {
 	.source_release = release_source,
 	.target_stage = { [TARGET_STAGE_RESTORE] = restore, [TARGET_STAGE_RESUME] = resume },
 	.restore_options = restore_options,
+	.gave_terminal = gave_terminal,
 	.discarded = discarded,
 	.target_release = release_target,
 };

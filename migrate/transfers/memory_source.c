@@ -15,7 +15,7 @@
 #include "common/log.h"
 #include "migrate/memory/batch.h"
 #include "migrate/memory/track.h"
-#include "migrate/move/memory.h"
+#include "migrate/transfers/memory.h"
 #include "migrate/move/source_internal.h"
 #include "migrate/plan/depends.h"
 #include "wire/errors.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/move/forward_service.h"
+#include "migrate/transfers/forward_service.h"
 
 #include <errno.h>
 #include <stdio.h>

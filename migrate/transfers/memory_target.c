@@ -22,7 +22,7 @@
 #include "common/unix.h"
 #include "migrate/memory/batch.h"
 #include "migrate/memory/guard.h"
-#include "migrate/move/memory.h"
+#include "migrate/transfers/memory.h"
 #include "migrate/move/target_internal.h"
 
 #define STREAM_BUFFER (1 << 20)

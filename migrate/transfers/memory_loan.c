@@ -19,7 +19,7 @@
 #include "common/log.h"
 #include "common/unix.h"
 #include "migrate/memory/batch.h"
-#include "migrate/move/memory.h"
+#include "migrate/transfers/memory.h"
 #include "migrate/move/source_internal.h"
 
 #define ASK_EVERY_MS 2000

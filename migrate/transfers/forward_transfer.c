@@ -3,7 +3,7 @@
  * The transfer that brings packets to the sockets of a moved tree (docs/design/sockets.md). It
  * starts the job's gateway and the tunnel of the new stay, and tells them the steps of the move.
  */
-#include "migrate/move/forward_transfer.h"
+#include "migrate/transfers/forward_transfer.h"
 
 #include <errno.h>
 #include <linux/capability.h>
@@ -15,7 +15,7 @@
 #include "migrate/forward/tap.h"
 #include "migrate/guest/guest_net.h"
 #include "migrate/inet/inet_diag.h"
-#include "migrate/move/forward_service.h"
+#include "migrate/transfers/forward_service.h"
 #include "migrate/move/source_internal.h"
 #include "migrate/move/target_internal.h"
 #include "migrate/process/netns.h"

@@ -20,7 +20,7 @@
 #include "migrate/inet/inet_diag.h"
 #include "migrate/inet/inet_lock.h"
 #include "migrate/inet/inet_state.h"
-#include "migrate/move/forward_transfer.h"
+#include "migrate/transfers/forward_transfer.h"
 #include "migrate/move/source_internal.h"
 #include "migrate/move/target_internal.h"
 #include "migrate/process/netns.h"

@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "cluster/config/config_apply.h"
+#include "common/by_id.h"
 
 struct wire_blob config_ip_blob(const struct ip *ip)
 {
@@ -73,6 +74,12 @@ const struct config_claim *config_claim_of(const struct config *c, const struct 
 }
 
 /* ---- commands ---- */
+
+/* config.c calls this file, so config_node_by_id() would make a call cycle. */
+static bool has_node(const struct config *c, uint32_t id)
+{
+	return BY_ID_FIND(c->nodes, c->nr_nodes, id) != NULL;
+}
 
 static bool is_range(const struct config_range *range)
 {
@@ -141,7 +148,7 @@ int apply_address_claim(struct config *c, const struct cmd_address_claim *cmd)
 
 	if (c->level < CONFIG_ADDRESS_LEVEL)
 		return -EOPNOTSUPP;
-	if (!apply_name_is_good(cmd->job, CONFIG_NAME_MAX) || !config_node_by_id(c, cmd->node))
+	if (!apply_name_is_good(cmd->job, CONFIG_NAME_MAX) || !has_node(c, cmd->node))
 		return -EINVAL;
 	if (!config_range_of(c, &ip))
 		return -EADDRNOTAVAIL;
@@ -183,7 +190,7 @@ void config_claims_prune(struct config *c)
 	size_t kept = 0;
 
 	for (size_t i = 0; i < c->nr_claims; i++)
-		if (config_node_by_id(c, c->claims[i].node))
+		if (has_node(c, c->claims[i].node))
 			c->claims[kept++] = c->claims[i];
 	c->nr_claims = kept;
 }

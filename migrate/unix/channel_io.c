@@ -31,22 +31,6 @@ struct input {
 /* Two, because passed descriptors are read between reading and sending a connection's data. */
 static uint8_t message_buffer[CHANNEL_MESSAGE_MAX], stream_buffer[CHANNEL_CHUNK];
 
-int nonblocking_begin(int fd)
-{
-	int flags = fcntl(fd, F_GETFL);
-
-	if (flags < 0 || flags & O_NONBLOCK)
-		return -1;
-	fcntl(fd, F_SETFL, flags | O_NONBLOCK);
-	return flags;
-}
-
-void nonblocking_end(int fd, int flags)
-{
-	if (flags >= 0)
-		fcntl(fd, F_SETFL, flags);
-}
-
 static int poll_now(int fd)
 {
 	struct pollfd p = { .fd = fd, .events = POLLRDHUP };
@@ -263,7 +247,7 @@ static ssize_t read_once(struct relay_end *e, struct channel *c, struct input *i
 	ssize_t n = read_input(e, c, in);
 
 	if (!e->is_home && c->spec.kind == CHANNEL_TERMINAL)
-		job_end_look_at_terminal(e, c);
+		e->job_end->look_at_terminal(e, c);
 	/* The data that the peer sent before it closed comes after this error. */
 	if (n == -ECONNRESET) {
 		c->was_reset = true;
@@ -299,9 +283,9 @@ static void forward_earlier_changes(struct relay_end *e)
 		return;
 	}
 	FOREACH_CHANNEL(e, c)
-	if (c->spec.kind == CHANNEL_TERMINAL || is_pipe(c))
-		while (may_read_more(e, c) && forward_stream(e, c))
-			;
+		if (c->spec.kind == CHANNEL_TERMINAL || is_pipe(c))
+			while (may_read_more(e, c) && forward_stream(e, c))
+				;
 }
 
 static bool forward(struct relay_end *e, struct channel *c)
@@ -317,7 +301,7 @@ static bool forward(struct relay_end *e, struct channel *c)
 	if (e->nr_passed)
 		forward_earlier_changes(e);
 	if (c->spec.kind == CHANNEL_PROCESS) /* screen shows its state in its socket's mode. */
-		job_end_look(e);
+		e->job_end->look(e);
 	send_input(e, c, &in, (size_t)n);
 	return true;
 }
@@ -512,7 +496,7 @@ bool channel_serve(struct relay_end *e, struct channel *c, bool may_read)
 	if (c->spec.kind == CHANNEL_LISTENER)
 		return serve_listener(e, c, may_read);
 	if (c->fd < 0)
-		job_end_connect(e, c);
+		e->job_end->connect(e, c);
 	if (c->fd < 0)
 		return false;
 	deliver(e, c);

@@ -46,9 +46,9 @@ void handover_resume(struct relay_end *e)
 static bool has_read_all(const struct relay_end *e)
 {
 	FOREACH_CHANNEL(e, c)
-	if (channel_is_connection(c) && !c->is_dead &&
-	    (c->fd < 0 || c->inbox.next || channel_unread_bound(c)))
-		return false;
+		if (channel_is_connection(c) && !c->is_dead &&
+		    (c->fd < 0 || c->inbox.next || channel_unread_bound(c)))
+			return false;
 	return true;
 }
 
@@ -193,7 +193,8 @@ static int check_queue(struct relay_end *e, const struct channel *listener)
 	if (unix_sock_read(listener->given_ino, &sock) || !sock.waiting)
 		return 0;
 	FOREACH_CHANNEL(e, c)
-	ours += c->spec.listener == listener->id && !c->is_dead && c->fd >= 0 && is_unaccepted(c);
+		ours += c->spec.listener == listener->id && !c->is_dead && c->fd >= 0 &&
+			is_unaccepted(c);
 	if (sock.waiting <= ours)
 		return 0;
 	return relay_fail(
@@ -210,8 +211,7 @@ static int save(struct relay_end *e)
 
 	image_begin(e, &e->link, &image);
 	privilege_raise();
-	FOREACH_CHANNEL(e, c)
-	{
+	FOREACH_CHANNEL(e, c) {
 		if (!r && !c->is_dead && c->spec.kind == CHANNEL_LISTENER)
 			r = check_queue(e, c);
 		if (!r && !c->is_dead)
@@ -236,8 +236,7 @@ static void credit_shared(struct relay_end *e)
 
 	request_list_read(e, &list);
 	privilege_raise();
-	FOREACH_CHANNEL(e, c)
-	{
+	FOREACH_CHANNEL(e, c) {
 		bool is_shared = c->spec.kind == CHANNEL_SOCKET && c->spec.flags & CHANNEL_SHARED;
 		const struct relayed_fd *f = is_shared && !c->write_failed ? find_held(&list, c) :
 									     NULL;
@@ -254,8 +253,7 @@ static void credit_shared(struct relay_end *e)
 static void drain_all(struct relay_end *e)
 {
 	job_end_look(e);
-	FOREACH_CHANNEL(e, c)
-	{
+	FOREACH_CHANNEL(e, c) {
 		channel_drain(e, c);
 		/* An event for its end may not have come yet. */
 		if (c->fd >= 0 && poll(&(struct pollfd){ .fd = c->fd }, 1, 0) > 0)
@@ -275,8 +273,8 @@ void handover_freeze(struct relay_end *e)
 static bool is_settled(const struct relay_end *e)
 {
 	FOREACH_CHANNEL(e, c)
-	if (c->sent != c->credit && !c->is_dead && !c->got_close)
-		return false;
+		if (c->sent != c->credit && !c->is_dead && !c->got_close)
+			return false;
 	return !link_unacked(&e->link);
 }
 

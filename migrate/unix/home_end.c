@@ -240,8 +240,8 @@ static uint32_t open_process(struct relay_end *e, pid_t pid)
 	int pidfd;
 
 	FOREACH_CHANNEL(e, c)
-	if (c->spec.kind == CHANNEL_PROCESS && c->spec.number == spec.number && !c->is_dead)
-		return c->id;
+		if (c->spec.kind == CHANNEL_PROCESS && c->spec.number == spec.number && !c->is_dead)
+			return c->id;
 	pidfd = unix_pidfd_open(pid);
 	opened = pidfd < 0 ? NULL : open_channel(e, &spec, pidfd);
 	return opened ? opened->id : 0;
@@ -314,12 +314,11 @@ bool home_end_take_passed(struct relay_end *e, struct channel *via, int fd, uint
 	*ret_id = CHANNEL_NULL;
 	if (!spec.kind) {
 		if (!S_ISCHR(st.st_mode) || st.st_rdev != makedev(1, 3))
-			channel_cut(
-				e, via,
-				"the client passed %s, but only terminals, pipes, Unix stream "
-				"sockets "
-				"and files that are only read or only written reach another node",
-				path);
+			channel_cut(e, via,
+				    "the client passed %s, but only terminals, pipes, Unix "
+				    "stream sockets and files that are only read or only written "
+				    "reach another node",
+				    path);
 		close(fd);
 		return !via->is_dead;
 	}
@@ -336,8 +335,7 @@ bool home_end_take_passed(struct relay_end *e, struct channel *via, int fd, uint
 
 void home_end_look(struct relay_end *e)
 {
-	FOREACH_CHANNEL(e, c)
-	{
+	FOREACH_CHANNEL(e, c) {
 		uint32_t size = c->spec.kind == CHANNEL_TERMINAL ? size_of(c->fd) : 0;
 		uint8_t body[4];
 

@@ -147,8 +147,7 @@ int job_end_start(struct relay_end *e, struct wire_writer *terminals)
 	if (!r)
 		r = image_read(e, restore_channel);
 	privilege_drop(e);
-	FOREACH_CHANNEL(e, c)
-	{
+	FOREACH_CHANNEL(e, c) {
 		struct stat st;
 
 		if (c->spec.kind == CHANNEL_TERMINAL && !fstat(c->given, &st))
@@ -164,8 +163,7 @@ void job_end_give_stand_ins(struct relay_end *e)
 	int r = criu < 0 ? -errno : 0;
 
 	close(TAKE_FD(e->stand_ins));
-	FOREACH_CHANNEL(e, c)
-	{
+	FOREACH_CHANNEL(e, c) {
 		char key[64];
 
 		if (r || c->given < 0)
@@ -193,8 +191,7 @@ static void start_process(struct relay_end *e, struct channel *c)
 
 void job_end_begin(struct relay_end *e)
 {
-	FOREACH_CHANNEL(e, c)
-	{
+	FOREACH_CHANNEL(e, c) {
 		if (c->is_returned)
 			relay_put(e, FRAME_RETURNED, c->id, NULL, 0);
 		else if (c->spec.kind == CHANNEL_PROCESS)
@@ -276,8 +273,7 @@ static void look_at_mode(struct relay_end *e, struct channel *c)
 
 void job_end_look(struct relay_end *e)
 {
-	FOREACH_CHANNEL(e, c)
-	{
+	FOREACH_CHANNEL(e, c) {
 		bool listens = c->spec.kind == CHANNEL_LISTENER;
 		struct unix_sock sock;
 

@@ -132,8 +132,7 @@ static void aside_of(const struct relay_end *e, const struct channel *c, char re
 	snprintf(ret_path, PATH_MAX, "%s.cfs-%" PRIx64, c->spec.path, e->move);
 }
 
-/* Renames the file that has the name, unless a socket is bound to it. A failed move needs it back.
- */
+/* Renames the file that has the name, unless a socket is bound to it. A failed move restores it. */
 static bool set_aside(const struct relay_end *e, struct channel *c)
 {
 	_cleanup_close_ int probe = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);

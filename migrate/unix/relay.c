@@ -6,13 +6,11 @@
 #include "migrate/unix/relay.h"
 
 #include <errno.h>
-#include <stdarg.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "common/escape.h"
 #include "common/log.h"
 #include "common/nsec.h"
 #include "common/unix.h"
@@ -33,61 +31,7 @@ struct control_packet {
 	uint8_t data[RELAY_DATA_MAX];
 };
 
-int relay_watch(struct relay_end *e, int fd, uint32_t events, void *tag)
-{
-	struct epoll_event event = { .events = events, .data.ptr = tag };
-
-	return epoll_ctl(e->epoll, EPOLL_CTL_ADD, fd, &event) ? -errno : 0;
-}
-
-void relay_put(struct relay_end *e, enum frame_type type, uint32_t channel, const void *body,
-	       size_t len)
-{
-	if (!e->peer_is_gone)
-		link_put(&e->link, (uint8_t)type, channel,
-			 (struct wire_blob){ body, (uint32_t)len }, (struct wire_blob){ 0 });
-}
-
-int relay_fail(struct relay_end *e, int error, const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	vformat_line(e->reason, sizeof(e->reason), fmt, ap);
-	va_end(ap);
-	return error;
-}
-
 /* ---- to cfs-migrated ---- */
-
-static int send_control(struct relay_end *e, struct iovec *iov, size_t nr)
-{
-	const struct msghdr msg = { .msg_iov = iov, .msg_iovlen = nr };
-
-	return sendmsg(e->control, &msg, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
-}
-
-int relay_reply(struct relay_end *e, int status, const void *data, size_t len)
-{
-	struct relay_control head = { .op = e->request.op,
-				      .move = e->request.move,
-				      .status = status };
-	struct iovec iov[] = { { &head, sizeof(head) }, { (void *)(uintptr_t)data, len } };
-	int r;
-
-	if (status && !e->reason[0])
-		relay_fail(e, status, "%s", strerror(-status));
-	if (status)
-		iov[1] = (struct iovec){ e->reason, strlen(e->reason) };
-	r = send_control(e, iov, 2);
-	e->reason[0] = 0;
-	e->request.op = 0;
-	for (size_t i = 0; i < ARRAY_LEN(e->request_fds); i++) {
-		cleanup_close_p(&e->request_fds[i]);
-		e->request_fds[i] = -1;
-	}
-	return r;
-}
 
 static bool can_send(const struct relay_end *e)
 {
@@ -110,7 +54,7 @@ static void send_packets(struct relay_end *e)
 		put_le64(head + 4, p.offset);
 		put_le64(head + 12, p.ack);
 		head[20] = p.resend;
-		e->control_is_full = send_control(e, iov, ARRAY_LEN(iov)) != 0;
+		e->control_is_full = relay_send_control(e, iov, ARRAY_LEN(iov)) != 0;
 		if (!e->control_is_full)
 			link_sent(&e->link, e->now_ms, &p);
 	}
@@ -126,7 +70,7 @@ static void lose_peer(struct relay_end *e)
 	e->peer_is_gone = true;
 	e->is_paused = false;
 	FOREACH_CHANNEL(e, c)
-	c->got_close = true;
+		c->got_close = true;
 }
 
 static void take_frames(struct relay_end *e)
@@ -334,7 +278,7 @@ static bool serve_channels(struct relay_end *e)
 	e->look_soon = false;
 	e->full_listener = 0;
 	FOREACH_CHANNEL(e, c)
-	more |= channel_serve(e, c, may_read);
+		more |= channel_serve(e, c, may_read);
 	return more;
 }
 
@@ -382,9 +326,15 @@ static uint64_t clock_ms(void)
 
 int relay_run(struct relay_end *e)
 {
+	static const struct job_end_callbacks job_end = {
+		.connect = job_end_connect,
+		.look = job_end_look,
+		.look_at_terminal = job_end_look_at_terminal,
+	};
 	uint64_t look_at_ms = 0;
 	int r, timeout_ms = -1;
 
+	e->job_end = &job_end;
 	e->epoll = epoll_create1(EPOLL_CLOEXEC);
 	r = e->epoll < 0 ? -errno : relay_watch(e, RELAY_LISTENER_FD, EPOLLIN, &listener_tag);
 	while (!r && e->state != RELAY_OVER) {
@@ -398,7 +348,7 @@ int relay_run(struct relay_end *e)
 		r = link_error(&e->link);
 	}
 	FOREACH_CHANNEL(e, c)
-	c->is_dead = true;
+		c->is_dead = true;
 	channels_free_dead(e);
 	link_release(&e->link);
 	return r;

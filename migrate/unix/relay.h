@@ -11,6 +11,7 @@
 #ifndef CFS_MIGRATE_UNIX_RELAY_H
 #define CFS_MIGRATE_UNIX_RELAY_H
 
+#include <sys/uio.h>
 #include <sys/un.h>
 #include <uthash.h>
 
@@ -122,6 +123,15 @@ struct channel {
 
 enum relay_state { RELAY_NEW, RELAY_WAITING, RELAY_RUNNING, RELAY_FROZEN, RELAY_OVER };
 
+struct relay_end;
+
+/* How channel_io.c notifies job_end.c, which is above it: the job_end_*() of the same names. */
+struct job_end_callbacks {
+	void (*connect)(struct relay_end *e, struct channel *c);
+	void (*look)(struct relay_end *e);
+	void (*look_at_terminal)(struct relay_end *e, struct channel *c);
+};
+
 struct relay_end {
 	bool is_home;
 	enum relay_state state;
@@ -146,6 +156,7 @@ struct relay_end {
 	unsigned nr_passed; /* channels that are no listener and no plain connection */
 
 	/* The job end alone. */
+	const struct job_end_callbacks *job_end;
 	int job_pidfd, job_root, job_mounts, job_pids;
 	uint64_t job_ended_ms; /* 0: it runs */
 	uint32_t full_listener; /* its queue had no room in this round */
@@ -164,16 +175,24 @@ struct relay_end {
 
 /* Serves the relay until it is over. Returns 0 or -errno. */
 int relay_run(struct relay_end *e);
+
+/* ---- end.c: what every part needs ---- */
+
 int relay_watch(struct relay_end *e, int fd, uint32_t events, void *tag);
 void relay_put(struct relay_end *e, enum frame_type type, uint32_t channel, const void *body,
 	       size_t len);
+/* To cfs-migrated, without waiting. 0 or -errno. */
+int relay_send_control(struct relay_end *e, struct iovec *iov, size_t nr);
 /* Answers e->request: with e->reason if STATUS is an error, else with DATA. 0 or -errno. */
 int relay_reply(struct relay_end *e, int status, const void *data, size_t len);
 /* Sets e->reason, and returns ERROR. */
 int relay_fail(struct relay_end *e, int error, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
+/* For descriptions that others use too: returns what to give to nonblocking_end(). */
+int nonblocking_begin(int fd);
+void nonblocking_end(int fd, int flags);
 
-/* ---- channel.c: the life of a channel, and the frames for it ---- */
+/* ---- channel.c: the life of a channel ---- */
 
 /* Takes over SPEC->path. NULL: no memory. */
 struct channel *channel_new(struct relay_end *e, uint32_t id, struct channel_spec *spec);
@@ -188,9 +207,12 @@ void channel_cut(struct relay_end *e, struct channel *c, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 /* Closes this end's copies of the passed descriptors. */
 void channel_drop_passed(struct relay_end *e, struct wire_blob passed);
-void channel_take_frame(struct relay_end *e, struct link_frame *f);
 void channels_free_dead(struct relay_end *e);
 bool channel_is_connection(const struct channel *c);
+
+/* ---- frames.c: the frames for a channel ---- */
+
+void channel_take_frame(struct relay_end *e, struct link_frame *f);
 
 /* ---- channel_io.c: data between descriptors and the link ---- */
 
@@ -203,9 +225,6 @@ uint64_t channel_unread_bound(const struct channel *c);
 /* Home: takes LEN bytes out of a shared descriptor. */
 void channel_consume(struct channel *c, uint64_t len);
 void channel_send_credit(struct relay_end *e, struct channel *c, uint64_t offset);
-/* For descriptions that others use too: returns what to give to nonblocking_end(). */
-int nonblocking_begin(int fd);
-void nonblocking_end(int fd, int flags);
 
 /* ---- home_end.c ---- */
 
@@ -234,11 +253,16 @@ void job_end_connect(struct relay_end *e, struct channel *c);
 void job_end_look(struct relay_end *e);
 void job_end_look_at_terminal(struct relay_end *e, struct channel *c);
 
-/* ---- stand_in.c: what the job gets in place of a real descriptor ---- */
+/* ---- privilege.c: the user of a job end ---- */
 
 /* Root's rights, for the few calls that need them. */
 void privilege_raise(void);
 void privilege_drop(const struct relay_end *e);
+/* Takes the effective user and groups of WHO, until privilege_drop(). */
+void privilege_act_as(const struct rights *who);
+
+/* ---- stand_in.c: what the job gets in place of a real descriptor ---- */
+
 /* Sets c->fd and c->given; for a process, only c->fd. 0 or -errno. */
 int stand_in_make(struct relay_end *e, struct channel *c);
 /* Connects to the listener C->file or C->spec.name as the real client. A descriptor, or -errno. */

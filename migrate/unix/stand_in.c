@@ -6,7 +6,6 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <linux/sched.h>
 #include <poll.h>
 #include <sched.h>
@@ -22,38 +21,9 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "common/log.h"
 #include "migrate/unix/relay.h"
 
 enum { DEVPTS_MAX = 16, TERMINAL_NUMBER_MAX = 1000 };
-
-static void must(int failed)
-{
-	if (!failed)
-		return;
-	log_error("unix", "cfs-unix cannot change its user: %s", strerror(errno));
-	abort();
-}
-
-void privilege_raise(void)
-{
-	must(seteuid(0));
-}
-
-static void act_as(const struct rights *who)
-{
-	privilege_raise();
-	must(setgroups(who->groups.n, who->groups.v) || setegid(who->gid) || seteuid(who->uid));
-}
-
-void privilege_drop(const struct relay_end *e)
-{
-	privilege_raise();
-	must(setgroups(e->user.groups.n, e->user.groups.v) ||
-	     setresgid(e->user.gid, e->user.gid, e->user.gid) ||
-	     setresuid(e->user.uid, e->user.uid, 0));
-	prctl(PR_SET_DUMPABLE, 0);
-}
 
 /* ---- sockets and pipes ---- */
 
@@ -70,7 +40,7 @@ static int make_socket_pair(struct relay_end *e, const struct channel *c, int re
 {
 	int r;
 
-	act_as(&c->spec.peer);
+	privilege_act_as(&c->spec.peer);
 	r = socketpair(AF_UNIX, (int)c->spec.type | SOCK_CLOEXEC, 0, ret_fds) ? -errno : 0;
 	privilege_drop(e);
 	if (!r)
@@ -93,7 +63,7 @@ int stand_in_connect(struct relay_end *e, const struct channel *c)
 		len = sizeof(name);
 	}
 	fit_messages(sock, c->spec.type);
-	act_as(&c->spec.peer);
+	privilege_act_as(&c->spec.peer);
 	setfsuid(0); /* The real socket has checked the client's permission. */
 	r = connect(sock, (struct sockaddr *)&name, len) ? -errno : 0;
 	privilege_drop(e);

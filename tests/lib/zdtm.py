@@ -1,20 +1,24 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""CRIU's own tests, each moved over two hops: zdtm.py CRIU DIRECTORY [TEST...]
+"""CRIU's own tests, each moved over two hops: zdtm.py CRIU DIRECTORY [TEST... | sockets]
 
 Run on node1 of the lab by tests/system/zdtm.sh. DIRECTORY is test/zdtm, built. Of each test the process does something, is moved,
 gets SIGTERM, and then looks whether all is as it was. One line a test: its name, what became of it, why. Capitals fail the run.
 
 A test has to pass, or cantmove has to refuse it for the reasons that zdtm-refused.txt gives. The only excuse is that it does not
 pass a plain dump and restore either. That is tried outside of /cluster, so that a fault of the filesystem excuses nothing.
+CFS does more for sockets than CRIU does, so a test of sockets is only excused if it does not pass unmoved either.
 """
-import ast, contextlib, os, shutil, signal, subprocess, sys, tempfile, time
+import ast, contextlib, os, re, shutil, signal, subprocess, sys, tempfile, threading, time
 from concurrent.futures import ThreadPoolExecutor
 
 LIMIT = 60
 STARTED_MIN = 200
 NODES = "node2", "node3"
 NEED_TMPFILE = {"static/unlink_fstat041"}  # /cluster has no O_TMPFILE, so these run in /tmp.
+SOCKETS = re.compile("sock|/sk-|/scm|standalone_un")
+UNIX = re.compile("unix|/scm|standalone_un|/sockets|dgram|queues|-ext")
+SOCKET_OPTIONS = {"--tcp-established", "--skip-in-flight", "--ext-unix-sk"}  # A move needs no such permission.
 CRIU, TOP, *ONLY = sys.argv[1:]
 
 # This runs in namespaces of its own, where nobody takes the test's pids, ports or pty numbers between the dump and the restore.
@@ -48,9 +52,10 @@ def read(path):
 
 
 def is_for_us(test):
-    """Those that need nothing but a dump and a restore: no options of CRIU, no hooks, no namespace made for them."""
+    """Those that need nothing but a dump and a restore: no options of CRIU, no hooks, no namespace made for them. The hooks of
+    the tests of sockets only compare CRIU's images, and a move keeps those tests in their network."""
     path = f"{TOP}/{test}"
-    if not os.access(path, os.X_OK) or not os.path.exists(path + ".c") or os.path.exists(path + ".hook"):
+    if not os.access(path, os.X_OK) or not os.path.exists(path + ".c"):
         return False
     try:
         desc = ast.literal_eval(open(path + ".desc").read().strip() or "{}")
@@ -59,7 +64,11 @@ def is_for_us(test):
     except ValueError:  # it depends on the machine
         return False
     flags, machine = desc.get("flags", "").split(), os.uname().machine
+    if SOCKETS.search(test):
+        return ("h" in desc.get("flavor", "h").split() and not {"noauto", "reqrst"} & set(flags) and "dopts" not in desc
+                and "has_ipt_legacy" not in desc.get("feature", "") and set(desc.get("opts", "").split()) <= SOCKET_OPTIONS)
     return ("h" in desc.get("flavor", "h").split() and not {"noauto", "crfail", "samens", "reqrst", "pre-dump-notify"} & set(flags)
+            and not os.path.exists(path + ".hook")
             and desc.get("arch", machine) == machine and not any(o in desc for o in ("opts", "ropts", "dopts", "mntns")))
 
 
@@ -97,7 +106,8 @@ def move(test, pid):
             return "refused" if {line.split()[0] for line in why.splitlines()} == LISTED.get(test) else "UNLISTED", why
         code, text = run("cfs", "migrate", str(pid), node)
         if code:
-            return "STAYED", text
+            names = {line.split()[0] for line in text.removeprefix("cfs migrate: ").splitlines()}
+            return "refused" if names | {"at-the-move"} == LISTED.get(test) else "STAYED", text
     return None
 
 
@@ -125,20 +135,32 @@ def passes_plainly(test):
     return code == 0 and "PASS" in read(f"{place}/{name}.out")
 
 
+def passes_unmoved(test):
+    place, name, command = install(test, "/var/log/zdtm")
+    code, _ = run("sh", "-c", command, cwd=place)
+    return code == 0 and end(int(read(f"{place}/{name}.pid"))) and "PASS" in read(f"{place}/{name}.out")
+
+
 def tell(test):
-    start = time.time()
-    what, why = outcome(test)
-    if what.isupper() and what != "LISTED" and not passes_plainly(test):
-        what, why = "excused", f"plain CRIU does not pass it either; {what.lower()}: {why}"
+    passes, excuse, turn = passes_plainly, "plain CRIU does not pass it either", contextlib.nullcontext()
+    if SOCKETS.search(test):
+        passes, excuse, turn = passes_unmoved, "it does not pass unmoved either", ADDRESSES[bool(UNIX.search(test))]
+    with turn:
+        start = time.time()
+        what, why = outcome(test)
+        if what.isupper() and what != "LISTED" and not passes(test):
+            what, why = "excused", f"{excuse}; {what.lower()}: {why}"
     print(f"{test} {what} {time.time() - start:.1f} s {why}".replace("\n", "; "), flush=True)
     return what
 
 
 LISTED, started = read_list(), []
+ADDRESSES = threading.Lock(), threading.Lock()  # Tests of sockets share ports, and abstract names.
 if not passes_plainly("static/env00"):
     sys.exit("plain CRIU does not work here, which would excuse everything")
 shutil.rmtree("/var/log/zdtm")
-tests = ONLY or filter(is_for_us, sorted(f"{suite}/{name}" for suite in ("static", "transition") for name in os.listdir(f"{TOP}/{suite}")))
+tests = filter(is_for_us, sorted(f"{suite}/{name}" for suite in ("static", "transition") for name in os.listdir(f"{TOP}/{suite}")))
+tests = filter(SOCKETS.search, tests) if ONLY == ["sockets"] else ONLY or tests
 with ThreadPoolExecutor(2) as pool:
     results = list(pool.map(tell, tests))
 print(f"sum: {len(started)} started;", ", ".join(f"{results.count(w)} {w}" for w in sorted(set(results))))

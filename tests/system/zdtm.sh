@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# CRIU's own tests, each moved over two hops:  tests/system/zdtm.sh DIRECTORY [static/TEST | transition/TEST]...
+# CRIU's own tests, each moved over two hops:  tests/system/zdtm.sh DIRECTORY [sockets | {static|transition}/TEST...]
 #
 # DIRECTORY: test/zdtm of CRIU's source, built (make -C lib; make -k -C static; make -k -C transition).
 . "$(dirname "$0")/../lib/functions.sh"

@@ -3,7 +3,8 @@
 #
 # An echo server and redis move with their addresses, while clients on the LAN and on the nodes check every answer.
 . "$(dirname "$0")/../lib/functions.sh"
-requires_program redis-server
+. "$CFS_SRCDIR/tests/lib/servers.sh"
+path_of redis-server >/dev/null || skip "needs redis-server (./install-deps --programs)"
 # shellcheck source=tests/lib/addresses.sh
 . "$(dirname "$0")/../lib/addresses.sh"
 
@@ -19,7 +20,7 @@ lan_up 3
 on node1 cfs ip add 10.99.0.100/31 --everybody
 on node1 cfs ip add "$echo6"
 start_server "$echo4" 7000 --ip "$echo6" "$peers" serve
-AS_USER=1234 start_server "$redis" 6379 redis-server --save '' --protected-mode no
+AS_USER=1234 start_server "$redis" 6379 "${with_servers[@]}" redis-server --save '' --protected-mode no
 
 # A segment of the LAN's clients that is lost in a move stalls them for longer than any deadline.
 on_lan sysctl -qw net.ipv4.tcp_early_retrans=0

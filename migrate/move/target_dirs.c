@@ -13,6 +13,7 @@
 #include "migrate/homefs/homefs.h"
 #include "migrate/move/dirs.h"
 #include "migrate/move/target_internal.h"
+#include "migrate/plan/plan.h"
 
 struct state {
 	enum target_dirs_mode mode;
@@ -63,8 +64,7 @@ static int add_exceptions(const struct service_conf *conf, struct data_dirs *lis
 	except_if_present(list, dirname(criu));
 	except_if_present(list, "/" DATA_NSCD_CACHE);
 	for (size_t i = 0; i < m.nr; i++)
-		if (mounts_is_files(m.v[i].type, m.v[i].source) &&
-		    mounts_has_option(m.v[i].options, "user_id=0"))
+		if (plan_is_cluster_mount(&m.v[i], conf->cfs_type))
 			except(list, m.v[i].dir);
 	return r ? r : list->is_full ? -E2BIG : 0;
 }

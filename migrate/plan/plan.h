@@ -161,6 +161,8 @@ void plan_devs_of_tree(const struct tree *tree, const char *type, bool as_copies
 bool plan_devs_has(const struct plan_devs *devs, uint64_t dev);
 /* The data directories of a tree that is on the node of its files. Waits for no network filesystem. */
 void plan_data_dirs(const struct tree *tree, struct data_dirs *ret_dirs);
+/* Is E a mount of the cluster's files, which have the filesystem type TYPE? */
+bool plan_is_cluster_mount(const struct mounts_entry *e, const char *type);
 /* Is it in a data directory, so that the tree goes on using the very file? */
 bool plan_stays_at_home(const struct plan_devs *devs, const struct held *h);
 /* Is it such a file, or one that the tree takes along? (private.h) */

@@ -16,7 +16,7 @@
 
 /* Anybody may mount a FUSE filesystem and name it as he likes, but not as root. /cluster/proc may have our type,
    and its files are nowhere twice. */
-static bool is_of_type(const struct mounts_entry *e, const char *type)
+bool plan_is_cluster_mount(const struct mounts_entry *e, const char *type)
 {
 	if (!mounts_is_type(e->type, type))
 		return false;
@@ -95,7 +95,7 @@ static void read_devs(pid_t pid, const char *type, bool as_copies, struct plan_d
 	for (size_t i = 0; i < m.nr; i++) {
 		const struct mounts_entry *e = &m.v[i];
 
-		if (is_of_type(e, type) && ret_devs->nr < sizeof(ret_devs->dev) / sizeof(ret_devs->dev[0]))
+		if (plan_is_cluster_mount(e, type) && ret_devs->nr < sizeof(ret_devs->dev) / sizeof(ret_devs->dev[0]))
 			ret_devs->dev[ret_devs->nr++] = e->dev;
 		if (!strcmp(e->type, "overlay") && !strcmp(e->source, PRIVATE_SOURCE) && private_dir_of(e->dir + 1) >= 0)
 			dirs |= 1u << private_dir_of(e->dir + 1);

@@ -21,7 +21,7 @@ must_be_escaped() # COMMAND...: run on node1; may fail
 lab up 2
 
 step "the reasons why a process cannot move"
-pid=$(on node1 sh -c 'exec 3>"/var/log/$0"; setsid sleep 1000 >/dev/null 2>&1 </dev/null & echo $!' "$name")
+pid=$(on node1 sh -c 'exec 3>"/run/$0.log"; setsid sleep 1000 >/dev/null 2>&1 </dev/null & echo $!' "$name")
 must_be_escaped cat "/cluster/proc/$pid/cantmove"
 must_be_escaped cfs migrate "$pid" node2
 [[ $(lab log node1) != *$'\033'* && $(lab log node1) != *$'\302\233'* ]] || fail "the log has a control character"

@@ -13,7 +13,8 @@ requires_program findmnt
 build=${CFS_BUILDDIR:-$CFS_SRCDIR/build}
 root=${CFS_LAB_ROOT:-/var/tmp/cfs-lab}
 work=$(mktemp -d /var/tmp/cfs-goto.XXXXXX)
-type=$(findmnt -no FSTYPE -T "$work")
+type=ramfs # which nothing else on a node has
+mount -t "$type" cfs-goto "$work"
 
 clean_up()
 {
@@ -21,7 +22,7 @@ clean_up()
 	trap - EXIT
 	if [[ $status != 0 && $status != 77 ]]; then tail -vn 20 "$work"/migrated.*; fi
 	lab down || status=1
-	rm -rf "$work"
+	umount -l "$work" && rmdir "$work" || status=1
 	exit "$status"
 }
 trap clean_up EXIT

@@ -4,7 +4,7 @@
 # A process that has mapped the cache of nscd moves, and then looks up the users of its new node.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
-nscd=$(PATH=$PATH:/var/lib/cfs-deps/nscd/usr/sbin command -v nscd) || skip "needs nscd (./install-deps)"
+nscd=$(PATH=$PATH:/var/lib/cfs-deps/nscd/usr/sbin command -v nscd) || skip "needs nscd (./install-deps --programs)"
 requires_program perl
 requires_program python3
 requires_program setpriv

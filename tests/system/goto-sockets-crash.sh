@@ -10,7 +10,8 @@ requires_lab
 requires_program findmnt
 build=$CFS_BUILDDIR
 work=$(mktemp -d /var/tmp/cfs-sockets.XXXXXX)
-type=$(findmnt -no FSTYPE -T "$work")
+type=ramfs # which nothing else on a node has
+mount -t "$type" cfs-sockets "$work"
 
 clean_up()
 {
@@ -18,7 +19,7 @@ clean_up()
 	trap - EXIT
 	if [[ $status != 0 && $status != 77 ]]; then tail -vn 20 "$work"/migrated.* "$work"/*.out; fi
 	lab down || status=1
-	rm -rf "$work"
+	umount -l "$work" && rmdir "$work" || status=1
 	exit "$status"
 }
 trap clean_up EXIT

@@ -81,13 +81,13 @@ on node2 pkill -x sleep
 wait "$job" || true
 
 step "more reasons than a message holds: one line a cause"
-begin python3 -c 'import time; f = [open("/var/tmp/%s%d" % ("x" * 100, i), "w") for i in range(82)]; print("ready", flush=True); time.sleep(1000)'
+begin python3 -c 'import time; f = [open("/run/%s%d" % ("x" * 100, i), "w") for i in range(82)]; print("ready", flush=True); time.sleep(1000)'
 eventually 5 "it is ready" is_ready
 pid=$(newest python3)
 said=$(on node1 cfs migrate "$pid" node2 2>&1) && fail "it moved with files of its node"
 must_be "the number of lines" "$(wc -l <<<"$said")" 3
 [[ $said == *"(and 79 more): put it on /cluster" ]] || fail "it said: $said"
-on node1 sh -c 'rm /var/tmp/xxxxx*'
+on node1 sh -c 'rm /run/xxxxx*'
 on node1 pkill -x python3
 eventually 5 "it ends" has_ended node1 python3
 

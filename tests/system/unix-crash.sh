@@ -11,7 +11,8 @@ requires_program python3
 build=${CFS_BUILDDIR:-$CFS_SRCDIR/build}
 root=${CFS_LAB_ROOT:-/var/tmp/cfs-lab}
 work=$(mktemp -d /var/tmp/cfs-unix.XXXXXX)
-type=$(findmnt -no FSTYPE -T "$work")
+type=ramfs # which nothing else on a node has
+mount -t "$type" cfs-unix "$work"
 names=(/run/stream seq:@packets)
 
 clean_up()
@@ -20,7 +21,7 @@ clean_up()
 	trap - EXIT
 	if [[ $status != 0 && $status != 77 ]]; then tail -vn 20 "$work"/migrated.*; fi
 	lab down || status=1
-	rm -rf "$work"
+	umount -l "$work" && rmdir "$work" || status=1
 	exit "$status"
 }
 trap clean_up EXIT

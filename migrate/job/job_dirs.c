@@ -30,6 +30,9 @@ static int clone_all(struct clones *c, const struct data_dirs *dirs, enum data_d
 	DATA_DIRS_FOREACH(dirs, kind, path) {
 		int fd = open_tree(from, path, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_RECURSIVE);
 
+		/* A mount of this node was removed since the list was made. */
+		if (fd < 0 && errno == ENOENT && kind == DATA_EXCEPT)
+			continue;
 		if (fd < 0)
 			return -errno;
 		c->v[c->nr].path = path;

@@ -102,6 +102,14 @@ start_driven closed sh -c 'exec "$@" 5>/media/closed/log' sh "${user[@]}"
 must_fail "/media/closed/log: user 1000 may not open it again" on node1 cfs migrate "$pid" node2
 stop_driven
 
+step "a second mount of the cluster on the target, in a directory that home lacks"
+on node2 sh -c 'mkdir /media/second && mount -t fuse.cfs cfs /media/second'
+start_driven second env -C /var/log/work
+move_to node2
+gives 'os.path.ismount("/media/second"), open("/media/who").read()' "(True, 'node1\\n')"
+stop_driven
+on node2 umount /media/second
+
 step "a top-level directory that the target lacks"
 # The nodes of a lab share their root directory, so node1 gets one of its own.
 on node1 bash -ec 'mkdir /run/root; mount -t tmpfs -o mode=755 root /run/root; mount --make-unbindable /run/root; cd /

@@ -115,7 +115,8 @@ static int copy_into(struct space *s, uint64_t origin, const uint8_t *data, uint
 static int place(struct fill *f, struct intake_process *proc, uint64_t origin, bool is_fault)
 {
 	const uint8_t *data = NULL;
-	size_t nr = store_run(&proc->store, origin, is_fault ? FAULT_PAGES : STEP_PAGES, &data);
+	size_t nr = page_store_run(&proc->store, origin, is_fault ? FAULT_PAGES : STEP_PAGES,
+				   &data);
 	struct space *s;
 	int r = 0;
 
@@ -127,7 +128,7 @@ static int place(struct fill *f, struct intake_process *proc, uint64_t origin, b
 	if (!r && is_fault)
 		madvise((void *)(uintptr_t)data, nr * PAGE_BYTES, MADV_DONTNEED);
 	for (size_t i = 0; i < nr && !r; i++)
-		r = store_settle(&proc->store, origin + i * PAGE_BYTES);
+		r = page_store_settle(&proc->store, origin + i * PAGE_BYTES);
 	return r;
 }
 
@@ -165,7 +166,7 @@ static int serve_fault(struct space *s, struct fault *fault)
 
 	if (layout_origin(&s->layout, fault->address, &origin) &&
 	    ranges_contain(&s->proc->pages, origin))
-		state = store_state(&s->proc->store, origin);
+		state = page_store_state(&s->proc->store, origin);
 	if (state == PAGE_ABSENT) {
 		ask_for(s, fault, origin);
 		return -EINPROGRESS;
@@ -324,7 +325,7 @@ static bool find_work(struct fill *f)
 			if (f->at < pages->v[i].start)
 				f->at = pages->v[i].start;
 			for (; f->at < pages->v[i].end; f->at += PAGE_BYTES)
-				if (store_state(&f->proc->store, f->at) != PAGE_SETTLED)
+				if (page_store_state(&f->proc->store, f->at) != PAGE_SETTLED)
 					return true;
 		}
 	}
@@ -349,7 +350,7 @@ static void on_idle(uv_idle_t *idle)
 			finish(f, 0);
 			return;
 		}
-		if (store_state(&f->proc->store, f->at) == PAGE_STORED) {
+		if (page_store_state(&f->proc->store, f->at) == PAGE_STORED) {
 			r = place(f, f->proc, f->at, false);
 			is_busy = true;
 		}

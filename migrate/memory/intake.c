@@ -14,7 +14,7 @@ void intake_release(struct intake *in)
 	struct intake_process *proc, *next;
 
 	LL_FOREACH_SAFE(in->procs, proc, next) {
-		store_release(&proc->store);
+		page_store_release(&proc->store);
 		ranges_release(&proc->areas);
 		ranges_release(&proc->pages);
 		free(proc);
@@ -84,11 +84,11 @@ static int receive_contents(struct store *store, int fd, const struct page_list 
 
 	for (size_t i = 0; i < list->nr; i++) {
 		if (list->address[i] & BATCH_ZERO) {
-			if (store_settle(store, list->address[i] & ~BATCH_ZERO))
+			if (page_store_settle(store, list->address[i] & ~BATCH_ZERO))
 				return -ENOMEM;
 			continue;
 		}
-		parts[nr] = (struct iovec){ store_put(store, list->address[i]), PAGE_BYTES };
+		parts[nr] = (struct iovec){ page_store_put(store, list->address[i]), PAGE_BYTES };
 		if (!parts[nr++].iov_base)
 			return -ENOMEM;
 	}
@@ -133,7 +133,7 @@ int intake_seal(struct intake *in, const char *images)
 		uint64_t bytes = ranges_bytes(&proc->pages);
 
 		in->total += bytes;
-		in->absent += bytes - store_keep_only(&proc->store, &proc->pages);
+		in->absent += bytes - page_store_keep_only(&proc->store, &proc->pages);
 	}
 	range_table_release(&areas);
 	range_table_release(&pages);
@@ -151,7 +151,7 @@ void intake_list_absent(const struct intake_process *proc, uint64_t *at, uint32_
 		if (*at < pages->v[i].start)
 			*at = pages->v[i].start;
 		for (; *at < pages->v[i].end && ret->nr < max; *at += PAGE_BYTES)
-			if (store_state(&proc->store, *at) == PAGE_ABSENT)
+			if (page_store_state(&proc->store, *at) == PAGE_ABSENT)
 				ret->address[ret->nr++] = *at;
 	}
 }
@@ -161,8 +161,8 @@ static int add_page(struct store *store, uint64_t address, const uint8_t *conten
 	uint8_t *slot;
 
 	if (!contents)
-		return store_settle(store, address);
-	slot = store_put(store, address);
+		return page_store_settle(store, address);
+	slot = page_store_put(store, address);
 	if (slot)
 		memcpy(slot, contents, PAGE_BYTES);
 	return slot ? 0 : -ENOMEM;
@@ -182,7 +182,7 @@ int intake_add_fetched(struct intake *in, const uint8_t *batch, size_t len)
 		bool is_zero = list.address[i] & BATCH_ZERO;
 
 		if (ranges_contain(&proc->pages, address) &&
-		    store_state(&proc->store, address) == PAGE_ABSENT) {
+		    page_store_state(&proc->store, address) == PAGE_ABSENT) {
 			r = add_page(&proc->store, address, is_zero ? NULL : batch);
 			in->absent -= PAGE_BYTES;
 		}

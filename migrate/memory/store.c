@@ -89,7 +89,7 @@ static void drop(struct store *s, uint32_t *entry, enum page_state state)
 	*entry = state;
 }
 
-void store_release(struct store *s)
+void page_store_release(struct store *s)
 {
 	struct store_index *index = s->indexes;
 
@@ -107,7 +107,7 @@ void store_release(struct store *s)
 	*s = (struct store){ 0 };
 }
 
-enum page_state store_state(const struct store *s, uint64_t address)
+enum page_state page_store_state(const struct store *s, uint64_t address)
 {
 	const uint32_t *entry = find_entry(s, address);
 
@@ -116,7 +116,7 @@ enum page_state store_state(const struct store *s, uint64_t address)
 	return *entry >= PAGE_STORED ? PAGE_STORED : (enum page_state)entry[0];
 }
 
-uint8_t *store_put(struct store *s, uint64_t address)
+uint8_t *page_store_put(struct store *s, uint64_t address)
 {
 	uint32_t *entry = make_entry(s, address);
 
@@ -130,7 +130,7 @@ uint8_t *store_put(struct store *s, uint64_t address)
 	return data_of(s, *entry);
 }
 
-int store_settle(struct store *s, uint64_t address)
+int page_store_settle(struct store *s, uint64_t address)
 {
 	uint32_t *entry = make_entry(s, address);
 
@@ -140,7 +140,7 @@ int store_settle(struct store *s, uint64_t address)
 	return 0;
 }
 
-size_t store_run(const struct store *s, uint64_t address, size_t max, const uint8_t **ret_data)
+size_t page_store_run(const struct store *s, uint64_t address, size_t max, const uint8_t **ret_data)
 {
 	size_t nr = 0;
 
@@ -157,7 +157,7 @@ size_t store_run(const struct store *s, uint64_t address, size_t max, const uint
 	return nr;
 }
 
-uint64_t store_keep_only(struct store *s, const struct ranges *wanted)
+uint64_t page_store_keep_only(struct store *s, const struct ranges *wanted)
 {
 	uint64_t bytes = 0;
 

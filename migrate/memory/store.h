@@ -24,15 +24,16 @@ struct store {
 	uint32_t nr_slots; /* that were ever given out */
 };
 
-void store_release(struct store *s);
-enum page_state store_state(const struct store *s, uint64_t address);
+void page_store_release(struct store *s);
+enum page_state page_store_state(const struct store *s, uint64_t address);
 /* Where the page's contents are to be written; NULL without memory. It counts as stored. */
-uint8_t *store_put(struct store *s, uint64_t address);
+uint8_t *page_store_put(struct store *s, uint64_t address);
 /* 0 or -ENOMEM. */
-int store_settle(struct store *s, uint64_t address);
+int page_store_settle(struct store *s, uint64_t address);
 /* The number of stored pages from ADDRESS on, at most MAX, that lie in a row at *RET_DATA. */
-size_t store_run(const struct store *s, uint64_t address, size_t max, const uint8_t **ret_data);
+size_t page_store_run(const struct store *s, uint64_t address, size_t max,
+		      const uint8_t **ret_data);
 /* Forgets the pages that are not in WANTED. Returns the bytes of those that are not absent. */
-uint64_t store_keep_only(struct store *s, const struct ranges *wanted);
+uint64_t page_store_keep_only(struct store *s, const struct ranges *wanted);
 
 #endif

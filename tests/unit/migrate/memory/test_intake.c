@@ -88,9 +88,9 @@ static int stored(size_t nr)
 	const struct store *store = &intake_find(&in, PID)->store;
 	const uint8_t *data;
 
-	if (store_run(store, page(nr), 1, &data))
+	if (page_store_run(store, page(nr), 1, &data))
 		return data[PAGE_BYTES - 1];
-	return store_state(store, page(nr)) == PAGE_ABSENT ? -1 : 0;
+	return page_store_state(store, page(nr)) == PAGE_ABSENT ? -1 : 0;
 }
 
 Test(intake, zeros_are_not_sent_and_a_hole_is_reported)

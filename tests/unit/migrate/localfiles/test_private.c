@@ -158,7 +158,9 @@ static int call(void *ctx, enum msg_type type, const void *req, struct wire_read
 
 static const char *come_back(const char *keep)
 {
-	const struct give_back_conf conf = { w.layers, &w.base, call, NULL, keep, "node2", fmemopen(w.said, sizeof(w.said), "w+") };
+	const struct give_back_conf conf = {
+		.layers = w.layers, .base = &w.base, .call = call, .keep = keep, .node = "node2", .say = fmemopen(w.said, sizeof(w.said), "w+")
+	};
 
 	w.nr_calls = 0;
 	cr_assert_eq(give_back(&conf), 0);

@@ -170,7 +170,7 @@ static struct common share(enum what what)
 
 static int local_file(void)
 {
-	return open("/var/tmp", O_RDWR | O_TMPFILE, 0600);
+	return open("/run/lock", O_RDWR | O_TMPFILE, 0600);
 }
 
 static void hold(enum what what, const int pipe_out[2], const int unix_out[2])

@@ -255,7 +255,8 @@ static const struct {
 	{ CAP_SYS_ADMIN, DOCTOR_PROBLEM, "CAP_SYS_ADMIN, so it cannot start jobs" },
 	{ CAP_SYS_NICE, DOCTOR_WARNING, "CAP_SYS_NICE, so heavy load can cause a failover" },
 	{ CAP_IPC_LOCK, DOCTOR_WARNING, "CAP_IPC_LOCK, so lack of memory can cause a failover" },
-	{ CAP_SYS_RESOURCE, DOCTOR_WARNING, "CAP_SYS_RESOURCE, so a job cannot exceed its hard limits" },
+	{ CAP_SYS_RESOURCE, DOCTOR_WARNING,
+	  "CAP_SYS_RESOURCE, so a job cannot exceed its hard limits" },
 };
 
 static void check_release(struct doctor *d, const char *name, const char *release)

@@ -9,7 +9,6 @@
 #include "migrate/homefs/homefs.h"
 #include "migrate/move/dirs.h"
 #include "migrate/move/source_internal.h"
-#include "wire/errors.h"
 
 #define MOUNT_TIMEOUT_MS 60000 /* The target may wait for the home node. */
 #define COMMIT_WAIT_NS UINT64_C(5000000000)
@@ -110,13 +109,8 @@ static void mounted(void *ctx, int status, const void *msg)
 {
 	const struct msg_move_dirs_rep *rep = msg;
 	struct source *s = ctx;
-	const char *node = service_node_name(s->svc, s->p.target);
 
-	if (status)
-		source_fail(s, -EHOSTUNREACH, "%s cannot be reached: %s", node,
-			    wire_error_text(status));
-	else if (*rep->reason)
-		source_fail(s, -EOPNOTSUPP, "%s: %s", node, rep->reason);
+	transfer_take_answer(s, status, status ? "" : rep->reason);
 	source_stage_release(s);
 }
 

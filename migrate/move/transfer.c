@@ -2,10 +2,10 @@
 #include "migrate/move/transfer.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
 #include "migrate/move/source_internal.h"
 #include "migrate/move/target_internal.h"
+#include "wire/errors.h"
 
 #define ASK_TIMEOUT_MS 10000
 
@@ -37,20 +37,14 @@ void transfers_start(struct service *svc, const struct transfer *const list[TRAN
 		transfers[i]->handlers(svc);
 }
 
-struct question {
-	struct source *s;
-	void (*next)(struct source *s, int status);
-};
-
 static void answered(void *ctx, int status, const void *msg)
 {
 	const struct msg_move_transfers_rep *rep = msg;
-	struct question q = *(struct question *)ctx;
+	struct source *s = ctx;
 
-	free(ctx);
-	q.s->transfers.at_target = status ? 0 : rep->bits;
-	q.next(q.s, status == -ENOSYS ? 0 : status);
-	q.s->transfers.unpend(q.s);
+	s->transfers.at_target = status ? 0 : rep->bits;
+	s->transfers.asked(s, status == -ENOSYS ? 0 : status);
+	s->transfers.unpend(s);
 }
 
 static void ask(void *ctx, int status, struct rpc_conn *conn)
@@ -65,15 +59,20 @@ static void ask(void *ctx, int status, struct rpc_conn *conn)
 
 void transfers_ask_target(struct source *s, void (*next)(struct source *s, int status))
 {
-	struct question *q = malloc(sizeof(*q));
-
-	if (!q) {
-		next(s, -ENOMEM);
-		return;
-	}
-	*q = (struct question){ s, next };
+	s->transfers.asked = next;
 	s->pending++;
-	service_connect(s->svc, s->p.target, ask, q);
+	service_connect(s->svc, s->p.target, ask, s);
+}
+
+void transfer_take_answer(struct source *s, int status, const char *reason)
+{
+	const char *node = service_node_name(s->svc, s->p.target);
+
+	if (status)
+		source_fail(s, -EHOSTUNREACH, "%s cannot be reached: %s", node,
+			    wire_error_text(status));
+	else if (*reason)
+		source_fail(s, -EOPNOTSUPP, "%s: %s", node, reason);
 }
 
 bool transfer_is_at_target(const struct source *s, enum transfer_id id)

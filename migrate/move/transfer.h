@@ -94,6 +94,7 @@ struct source_transfers {
 	void *state[TRANSFERS_MAX]; /* each transfer's own */
 	uint64_t at_target; /* the bits of those that the target has */
 	unsigned holds;
+	void (*asked)(struct source *s, int status); /* of transfers_ask_target() */
 	void (*next)(struct source *s);
 	void (*unpend)(struct source *s); /* drops a count of `pending` */
 	bool told_stays;
@@ -111,6 +112,8 @@ struct target_transfers {
 /* A node of an older version lacks some. Known from SOURCE_STAGE_CHECK on; false for checkpoints.
  */
 bool transfer_is_at_target(const struct source *s, enum transfer_id id);
+/* Fails the move if a call to the target has ended with STATUS, or REASON is not empty. */
+void transfer_take_answer(struct source *s, int status, const char *reason);
 void source_stage_hold(struct source *s);
 /* May free S. */
 void source_stage_release(struct source *s);

@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* CRIU carries the resource limits. This asks before the stop whether the target can set them. */
-#include <errno.h>
-
 #include "common/bytes.h"
 #include "migrate/move/source_internal.h"
 #include "migrate/process/rlimits.h"
-#include "wire/errors.h"
 
 #define TIMEOUT_MS 10000
 
@@ -32,13 +29,8 @@ static void answered(void *ctx, int status, const void *msg)
 {
 	const struct msg_move_rlimits_rep *rep = msg;
 	struct source *s = ctx;
-	const char *node = service_node_name(s->svc, s->p.target);
 
-	if (status)
-		source_fail(s, -EHOSTUNREACH, "%s cannot be reached: %s", node,
-			    wire_error_text(status));
-	else if (*rep->reason)
-		source_fail(s, -EOPNOTSUPP, "%s: %s", node, rep->reason);
+	transfer_take_answer(s, status, status ? "" : rep->reason);
 	source_stage_release(s);
 }
 

@@ -17,7 +17,6 @@
 #include "migrate/move/source_internal.h"
 #include "migrate/move/target_internal.h"
 #include "migrate/process/segment.h"
-#include "wire/errors.h"
 
 #define LIST_NAME "segments.img" /* encoded move_segment requests */
 #define LIST_MAX (64u << 10)
@@ -139,13 +138,8 @@ static void answered(void *ctx, int status, const void *msg)
 	const struct msg_move_segment_rep *rep = msg;
 	struct source *s = ctx;
 	struct state *st = of_source(s);
-	const char *node = service_node_name(s->svc, s->p.target);
 
-	if (status)
-		source_fail(s, -EHOSTUNREACH, "%s cannot be reached: %s", node,
-			    wire_error_text(status));
-	else if (*rep->reason)
-		source_fail(s, -EOPNOTSUPP, "%s: %s", node, rep->reason);
+	transfer_take_answer(s, status, status ? "" : rep->reason);
 	if (!s->error && ++st->nr_done < st->all.nr)
 		service_connect(s->svc, s->p.target, ask_next, s);
 	else

@@ -97,6 +97,11 @@ static void end_area(struct parser *p, const char *flags)
 	const struct area *a = &p->area;
 	uint64_t bytes = a->rss + a->swap;
 
+	if (has_flag(flags, " um")) {
+		p->out->is_being_filled = true;
+		if (has_flag(flags, " wf") || has_flag(flags, " dc"))
+			ranges_add(&p->out->uninherited, a->start, a->end);
+	}
 	/* userfaultfd refuses a droppable area. */
 	if (!a->is_anonymous || has_flag(flags, " dp")) {
 		end_run(p, a->start);
@@ -136,12 +141,13 @@ int areas_parse(const char *smaps, struct areas *a)
 		}
 	}
 	end_run(&p, p.area.end);
-	return a->movable.err ? a->movable.err : a->around.err;
+	return a->movable.err || a->around.err || a->uninherited.err ? -ENOMEM : 0;
 }
 
 void areas_release(struct areas *a)
 {
 	ranges_release(&a->movable);
 	ranges_release(&a->around);
+	ranges_release(&a->uninherited);
 	*a = (struct areas){ 0 };
 }

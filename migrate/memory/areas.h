@@ -20,6 +20,9 @@ struct areas {
 	uint64_t movable_bytes; /* of their pages */
 	uint64_t locked_bytes, shared_bytes; /* of the pages that CRIU has to copy */
 	bool has_aio;
+	/* On the target: areas that cfs-pages fills, and those of them that a fork leaves out. */
+	bool is_being_filled;
+	struct ranges uninherited;
 };
 
 /* Reads /proc/PID/NAME, "maps" or "smaps", which come in parts. 0 or -errno. Blocking. */

@@ -14,9 +14,11 @@
 #include <stdlib.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
 #include <utlist.h>
 
+#include "migrate/memory/job_threads.h"
 #include "migrate/memory/layout.h"
 
 #define STEP_PAGES 64u /* a fault waits for at most one step */
@@ -36,6 +38,7 @@ struct space {
 	struct fill *fill;
 	struct intake_process *proc;
 	struct layout layout;
+	bool is_child; /* it was forked after the move */
 	struct fault *faults;
 	bool is_gone; /* the process has ended or called exec */
 	struct space *prev, *next;
@@ -44,6 +47,7 @@ struct space {
 struct fill {
 	struct fill_conf conf;
 	uv_idle_t idle;
+	void *unreadable; /* a page */
 	struct space *spaces;
 	size_t nr_spaces;
 	bool is_started, is_over;
@@ -58,6 +62,83 @@ static void finish(struct fill *f, int status)
 	f->is_over = true;
 	uv_idle_stop(&f->idle);
 	f->conf.done(f->conf.ctx, status);
+}
+
+/* ---- reports that may have crossed ---- */
+
+/*
+ * Changes nothing, because the copy fails. Returns 0 if the area at ADDRESS is one that we fill,
+ * -EAGAIN while a report is outstanding, -ENOENT, or -ESRCH if the space is gone.
+ */
+static int probe(const struct space *s, uint64_t address)
+{
+	struct uffdio_copy copy = { .dst = address,
+				    .src = (uintptr_t)s->fill->unreadable,
+				    .len = PAGE_BYTES };
+
+	return ioctl(s->uffd, UFFDIO_COPY, &copy) && errno != EFAULT ? -errno : 0;
+}
+
+/* The address of a page of PIECE that is in STATE; 0: none. */
+static uint64_t find_page(const struct space *s, const struct piece *piece, enum page_state state)
+{
+	const struct ranges *pages = &s->proc->pages;
+	uint64_t at = piece->origin, end = at + (piece->end - piece->start);
+
+	for (size_t i = ranges_find(pages, at); i < pages->nr && at < end; i++) {
+		if (at < pages->v[i].start)
+			at = pages->v[i].start;
+		for (; at < pages->v[i].end && at < end; at += PAGE_BYTES)
+			if (page_store_state(&s->proc->store, at) == state)
+				return piece->start + (at - piece->origin);
+	}
+	return 0;
+}
+
+/*
+ * A piece that is still there has the pages that we gave it, whereas an area that has grown over
+ * its place has none. If we gave it none, only a job without threads leaves no doubt.
+ */
+static int resolve_doubt(struct space *s)
+{
+	const struct piece *piece = &s->layout.doubts.v[0];
+	uint64_t placed = find_page(s, piece, PAGE_PLACED);
+	uint64_t missing = find_page(s, piece, PAGE_STORED);
+	struct uffdio_zeropage zero = { .range = { placed, PAGE_BYTES } };
+	int r = 0;
+
+	if (!missing)
+		missing = find_page(s, piece, PAGE_ABSENT);
+	if (missing && placed)
+		r = ioctl(s->uffd, UFFDIO_ZEROPAGE, &zero) ? -errno : 0;
+	else if (missing)
+		r = probe(s, missing);
+	if (r == -ENOENT)
+		r = probe(s, missing) == -EAGAIN ? -EAGAIN : 0; /* a change has just begun */
+	else if (!r && missing && !placed && job_threads_exist(s->fill->conf.job))
+		r = -ENOTUNIQ;
+	if (r && r != -EEXIST)
+		return r;
+	layout_resolve(&s->layout, r == -EEXIST);
+	return layout_error(&s->layout);
+}
+
+/* Comes before each use of the layout. Returns as copy_range() does. */
+static int confirm_layout(struct space *s)
+{
+	int r;
+
+	if (!s->layout.needs_confirming || s->is_gone)
+		return 0;
+	r = probe(s, (uintptr_t)s->fill->unreadable);
+	r = r == -ENOENT ? 0 : r;
+	while (!r && s->layout.doubts.nr)
+		r = resolve_doubt(s);
+	s->is_gone = r == -ESRCH;
+	if (r)
+		return s->is_gone ? 0 : r;
+	layout_confirm(&s->layout);
+	return layout_error(&s->layout);
 }
 
 /* ---- copying ---- */
@@ -95,10 +176,10 @@ static int copy_range(struct space *s, uint64_t to, const uint8_t *data, uint64_
 
 static int copy_into(struct space *s, uint64_t origin, const uint8_t *data, uint64_t len)
 {
-	int r = 0;
+	int r = confirm_layout(s);
 
-	for (size_t i = 0; i < s->layout.nr && !r; i++) {
-		const struct piece *p = &s->layout.v[i];
+	for (size_t i = 0; i < s->layout.pieces.nr && !r; i++) {
+		const struct piece *p = &s->layout.pieces.v[i];
 		uint64_t start = p->origin > origin ? p->origin : origin;
 		uint64_t end = p->origin + (p->end - p->start);
 
@@ -128,7 +209,7 @@ static int place(struct fill *f, struct intake_process *proc, uint64_t origin, b
 	if (!r && is_fault)
 		madvise((void *)(uintptr_t)data, nr * PAGE_BYTES, MADV_DONTNEED);
 	for (size_t i = 0; i < nr && !r; i++)
-		r = page_store_settle(&proc->store, origin + i * PAGE_BYTES);
+		r = page_store_settle(&proc->store, origin + i * PAGE_BYTES, PAGE_PLACED);
 	return r;
 }
 
@@ -160,7 +241,7 @@ static void ask_for(struct space *s, struct fault *fault, uint64_t origin)
 static int serve_fault(struct space *s, struct fault *fault)
 {
 	struct uffdio_range range = { fault->address, PAGE_BYTES };
-	enum page_state state = PAGE_SETTLED;
+	enum page_state state = PAGE_ZERO;
 	uint64_t origin = 0;
 	int r;
 
@@ -180,8 +261,10 @@ static int serve_fault(struct space *s, struct fault *fault)
 
 static int serve_faults(struct space *s)
 {
-	int result = 0;
+	int result = confirm_layout(s);
 
+	if (result)
+		return result;
 	for (struct fault **link = &s->faults, *fault; (fault = *link);) {
 		int r = serve_fault(s, fault);
 
@@ -241,8 +324,8 @@ static int remove_gone(struct fill *f)
 
 static void on_readable(uv_poll_t *poll, int status, int events);
 
-/* PARENT NULL: a restored process. On failure UFFD stays open until the job is dead. */
-static int add_space(struct fill *f, struct intake_process *proc, const struct space *parent,
+/* LAYOUT NULL: a restored process. On failure UFFD stays open until the job is dead. */
+static int add_space(struct fill *f, struct intake_process *proc, const struct layout *layout,
 		     int uffd)
 {
 	int r = guard_add(f->conf.guard, uffd);
@@ -250,7 +333,7 @@ static int add_space(struct fill *f, struct intake_process *proc, const struct s
 
 	if (!s)
 		return r ? r : -ENOMEM;
-	*s = (struct space){ .uffd = uffd, .fill = f, .proc = proc };
+	*s = (struct space){ .uffd = uffd, .fill = f, .proc = proc, .is_child = layout != NULL };
 	r = uv_poll_init(f->conf.loop, &s->poll, uffd);
 	if (r) {
 		free(s);
@@ -259,12 +342,15 @@ static int add_space(struct fill *f, struct intake_process *proc, const struct s
 	s->poll.data = s;
 	DL_APPEND(f->spaces, s);
 	f->nr_spaces++;
-	if (parent)
-		layout_copy(&s->layout, &parent->layout);
+	if (layout)
+		layout_copy(&s->layout, layout);
 	else
 		layout_init(&s->layout, &proc->areas);
-	return s->layout.err ? s->layout.err : uv_poll_start(&s->poll, UV_READABLE, on_readable);
+	r = layout_error(&s->layout);
+	return r ? r : uv_poll_start(&s->poll, UV_READABLE, on_readable);
 }
+
+/* ---- events ---- */
 
 static int take_event(struct space *s, const struct uffd_msg *m)
 {
@@ -278,33 +364,84 @@ static int take_event(struct space *s, const struct uffd_msg *m)
 		fault->address = m->arg.pagefault.address & ~(PAGE_BYTES - 1);
 		LL_APPEND(s->faults, fault);
 		return 0;
-	case UFFD_EVENT_FORK:
-		return add_space(s->fill, s->proc, s, (int)m->arg.fork.ufd);
 	case UFFD_EVENT_REMAP:
 		layout_move(&s->layout, m->arg.remap.from, m->arg.remap.to, m->arg.remap.len);
-		return s->layout.err;
+		break;
 	case UFFD_EVENT_REMOVE:
 		layout_discard(&s->layout, m->arg.remove.start, m->arg.remove.end);
-		return s->layout.err;
+		break;
 	case UFFD_EVENT_UNMAP:
 		layout_unmap(&s->layout, m->arg.remove.start, m->arg.remove.end);
-		return s->layout.err;
+		break;
 	default:
 		return -EPROTO;
 	}
+	return layout_error(&s->layout);
+}
+
+/* 0, -EAGAIN if there is none, or another -errno. */
+static int read_event(const struct space *s, struct uffd_msg *ret)
+{
+	return read(s->uffd, ret, sizeof(*ret)) < 0 ? -errno : 0;
+}
+
+/*
+ * Takes events up to a fork, for which it returns -EMFILE. That event needs a descriptor. If there
+ * is none to be had, the kernel queues it again, and the parent goes on waiting.
+ */
+static int take_events(struct space *s)
+{
+	struct rlimit files;
+	struct uffd_msg m;
+	int r = 0;
+
+	if (getrlimit(RLIMIT_NOFILE, &files) ||
+	    setrlimit(RLIMIT_NOFILE, &(struct rlimit){ 0, files.rlim_max }))
+		return -errno;
+	for (int i = 0; i < EVENTS_MAX && !r; i++) {
+		r = read_event(s, &m);
+		r = r ? r : take_event(s, &m);
+	}
+	setrlimit(RLIMIT_NOFILE, &files);
+	return r;
+}
+
+/*
+ * The kernel does not report MADV_WIPEONFORK and MADV_DONTFORK, so this looks them up while the
+ * parent waits. The events that come first were queued after the fork.
+ */
+static int take_fork(struct space *s)
+{
+	const struct fill_conf *conf = &s->fill->conf;
+	struct ranges uninherited = { 0 };
+	struct layout child;
+	struct uffd_msg m;
+	int r = job_threads_uninherited(conf->job, conf->intake, s->is_child ? 0 : s->proc->pid,
+					&uninherited);
+
+	layout_copy(&child, &s->layout);
+	for (size_t i = 0; i < uninherited.nr; i++)
+		layout_unmap(&child, uninherited.v[i].start, uninherited.v[i].end);
+	while (!r && !(r = read_event(s, &m)) && m.event != UFFD_EVENT_FORK)
+		r = take_event(s, &m);
+	if (!r)
+		r = add_space(s->fill, s->proc, &child, (int)m.arg.fork.ufd);
+	ranges_release(&uninherited);
+	layout_release(&child);
+	return r;
 }
 
 /* Reading an event lets the kernel accept copies again, so all are applied before any fault. */
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-	struct uffd_msg messages[EVENTS_MAX];
 	struct space *s = poll->data;
-	ssize_t len = read(s->uffd, messages, sizeof(messages));
-	int r = len < 0 && errno != EAGAIN ? -errno : status;
+	int r = status ? status : take_events(s);
 
 	(void)events;
-	for (ssize_t i = 0; i < len / (ssize_t)sizeof(*messages) && !r; i++)
-		r = take_event(s, &messages[i]);
+	if (r == -EMFILE)
+		r = take_fork(s);
+	if (r == -EAGAIN)
+		r = 0;
 	if (!r)
 		r = serve_faults(s);
 	if (r == -EAGAIN)
@@ -315,7 +452,14 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 
 /* ---- the background ---- */
 
-/* Moves on to the next page that is not settled. False: there is none. */
+static bool is_missing(const struct intake_process *proc, uint64_t origin)
+{
+	enum page_state state = page_store_state(&proc->store, origin);
+
+	return state == PAGE_ABSENT || state == PAGE_STORED;
+}
+
+/* Moves on to the next page that is missing. False: there is none. */
 static bool find_work(struct fill *f)
 {
 	for (; f->proc; f->proc = f->proc->next, f->at = 0) {
@@ -325,7 +469,7 @@ static bool find_work(struct fill *f)
 			if (f->at < pages->v[i].start)
 				f->at = pages->v[i].start;
 			for (; f->at < pages->v[i].end; f->at += PAGE_BYTES)
-				if (page_store_state(&f->proc->store, f->at) != PAGE_SETTLED)
+				if (is_missing(f->proc, f->at))
 					return true;
 		}
 	}
@@ -369,6 +513,11 @@ struct fill *fill_new(const struct fill_conf *conf)
 
 	if (!f)
 		return NULL;
+	f->unreadable = mmap(NULL, PAGE_BYTES, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	if (f->unreadable == MAP_FAILED) {
+		free(f);
+		return NULL;
+	}
 	f->conf = *conf;
 	f->proc = conf->intake->procs;
 	uv_idle_init(conf->loop, &f->idle);
@@ -387,6 +536,7 @@ void fill_free(struct fill *f)
 
 	DL_FOREACH_SAFE(f->spaces, s, next)
 		remove_space(f, s);
+	munmap(f->unreadable, PAGE_BYTES);
 	uv_close((uv_handle_t *)&f->idle, fill_closed);
 }
 
@@ -397,8 +547,29 @@ int fill_add_process(struct fill *f, uint32_t pid, int uffd)
 	return proc && proc->areas.nr ? add_space(f, proc, NULL, uffd) : -EPROTO;
 }
 
+/* A thread that ends does not wait for a page, and would leave its robust mutexes locked. */
+static int place_exit_pages(struct fill *f, struct intake_process *proc)
+{
+	const struct ranges *pages = &proc->exit_pages;
+	int r = 0;
+
+	for (size_t i = 0; i < pages->nr; i++)
+		for (uint64_t at = pages->v[i].start; at < pages->v[i].end && !r; at += PAGE_BYTES)
+			if (page_store_state(&proc->store, at) == PAGE_STORED)
+				r = place(f, proc, at, true);
+	return r;
+}
+
 void fill_start(struct fill *f)
 {
+	struct intake_process *proc;
+
+	LL_FOREACH(f->conf.intake->procs, proc) {
+		int r = place_exit_pages(f, proc);
+
+		if (r && r != -EAGAIN)
+			finish(f, r);
+	}
 	f->is_started = true;
 	fill_continue(f);
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Puts the pages of an intake into the restored processes through their userfaultfds: those that a
- * process waits for at once, the others in the background. Runs on one loop.
+ * process waits for at once, the others in the background. Runs on one loop, and at times
+ * keeps other threads from opening files.
  */
 #ifndef CFS_MIGRATE_FILL_H
 #define CFS_MIGRATE_FILL_H
@@ -17,9 +18,13 @@ struct fill_conf {
 	uv_loop_t *loop;
 	struct intake *intake; /* sealed */
 	struct guard_queue *guard;
+	pid_t job; /* an ancestor of all processes */
 	/* A process waits for the first of these absent pages. */
 	void (*wanted)(void *ctx, const struct page_list *list);
-	/* STATUS 0: every page is in its place. Called once; the caller then frees the fill. */
+	/*
+	 * STATUS 0: every page is in its place. -ENOTUNIQ: the kernel's reports do not tell where a
+	 * page belongs. Called once; the caller then frees the fill.
+	 */
 	void (*done)(void *ctx, int status);
 	void *ctx;
 };

@@ -17,6 +17,7 @@ void intake_release(struct intake *in)
 		page_store_release(&proc->store);
 		ranges_release(&proc->areas);
 		ranges_release(&proc->pages);
+		ranges_release(&proc->exit_pages);
 		free(proc);
 	}
 	*in = (struct intake){ 0 };
@@ -84,7 +85,7 @@ static int receive_contents(struct store *store, int fd, const struct page_list 
 
 	for (size_t i = 0; i < list->nr; i++) {
 		if (list->address[i] & BATCH_ZERO) {
-			if (page_store_settle(store, list->address[i] & ~BATCH_ZERO))
+			if (page_store_settle(store, list->address[i] & ~BATCH_ZERO, PAGE_ZERO))
 				return -ENOMEM;
 			continue;
 		}
@@ -113,12 +114,14 @@ int intake_receive(struct intake *in, int fd)
 
 int intake_seal(struct intake *in, const char *images)
 {
-	struct range_table areas = { 0 }, pages = { 0 };
+	struct range_table areas = { 0 }, pages = { 0 }, exit_pages = { 0 };
 	struct intake_process *proc;
 	int r = range_table_read(&areas, images, AREAS_FILE);
 
 	if (!r)
 		r = range_table_read(&pages, images, PAGES_FILE);
+	if (!r)
+		r = range_table_read(&exit_pages, images, EXIT_FILE);
 	for (size_t i = 0; i < areas.nr && !r; i++) {
 		proc = get_process(in, areas.rows[i].pid);
 		if (!proc) {
@@ -127,7 +130,8 @@ int intake_seal(struct intake *in, const char *images)
 		}
 		ranges_unite(&proc->areas, &areas.rows[i].ranges);
 		ranges_unite(&proc->pages, range_table_get(&pages, proc->pid));
-		r = proc->areas.err ? proc->areas.err : proc->pages.err;
+		ranges_unite(&proc->exit_pages, range_table_get(&exit_pages, proc->pid));
+		r = proc->areas.err || proc->pages.err || proc->exit_pages.err ? -ENOMEM : 0;
 	}
 	LL_FOREACH(in->procs, proc) {
 		uint64_t bytes = ranges_bytes(&proc->pages);
@@ -137,6 +141,7 @@ int intake_seal(struct intake *in, const char *images)
 	}
 	range_table_release(&areas);
 	range_table_release(&pages);
+	range_table_release(&exit_pages);
 	return r;
 }
 
@@ -161,7 +166,7 @@ static int add_page(struct store *store, uint64_t address, const uint8_t *conten
 	uint8_t *slot;
 
 	if (!contents)
-		return page_store_settle(store, address);
+		return page_store_settle(store, address, PAGE_ZERO);
 	slot = page_store_put(store, address);
 	if (slot)
 		memcpy(slot, contents, PAGE_BYTES);

@@ -15,6 +15,7 @@ struct intake_process {
 	struct store store;
 	struct ranges areas; /* that CRIU has left out */
 	struct ranges pages; /* that existed in them; all others hold zeros */
+	struct ranges exit_pages; /* that the kernel writes when a thread ends */
 	uint64_t fetch_at; /* the pages below it have been asked for */
 	struct intake_process *next;
 };

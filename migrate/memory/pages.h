@@ -5,7 +5,7 @@
  *   cfs-pages track PID SPARED      sends a userfaultfd of PID to its standard output
  *   cfs-pages keep CGROUP PID...    keeps their memory (keep.h) and its own descriptors until it is
  *                                   killed; writes a byte when it is ready, then joins CGROUP
- *   cfs-pages fill IMAGES STATUS [STATE-DIR SOURCE MOVE]
+ *   cfs-pages fill IMAGES STATUS JOB-PID [STATE-DIR SOURCE MOVE]
  *                                   receives a tree's pages and puts them in place; with the last
  *                                   three arguments it fetches the absent ones
  *

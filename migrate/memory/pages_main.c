@@ -62,6 +62,7 @@ struct filler {
 	struct fill *fill;
 	struct fetch *fetch; /* NULL unless the move is lazy */
 	uint32_t source;
+	pid_t job;
 	int criu;
 	uv_poll_t stream_poll, listener_poll, criu_poll, job_poll;
 	uv_timer_t status_timer;
@@ -121,6 +122,10 @@ static void on_filled(void *ctx, int status)
 {
 	struct filler *f = ctx;
 
+	if (status == -ENOTUNIQ)
+		fail_with(f, status,
+			  "it changed its mappings in several threads at once just after the move, "
+			  "and the kernel does not tell in which order");
 	check(f, status, "put a page in its place");
 	f->is_complete = true;
 }
@@ -186,7 +191,13 @@ static void on_listener(uv_poll_t *poll, int status, int events)
 static void on_stream(uv_poll_t *poll, int status, int events)
 {
 	struct filler *f = poll->data;
-	const struct fill_conf conf = { &f->loop, &f->intake, &f->guard, on_wanted, on_filled, f };
+	const struct fill_conf conf = { .loop = &f->loop,
+					.intake = &f->intake,
+					.guard = &f->guard,
+					.job = f->job,
+					.wanted = on_wanted,
+					.done = on_filled,
+					.ctx = f };
 	int r;
 
 	(void)status;
@@ -233,12 +244,13 @@ static void start_fetch(struct filler *f, char **args)
 }
 
 /* LAZY: the three arguments of a lazy move, or NULL. */
-static _Noreturn void fill(const char *images, const char *status_path, char **lazy)
+static _Noreturn void fill(const char *images, const char *status_path, pid_t job, char **lazy)
 {
 	struct filler f = { .guard = { FILL_FD_GUARD_SENDER, FILL_FD_GUARD_RECEIVER } };
 	struct rlimit files;
 
 	f.images = images;
+	f.job = job;
 	f.status_path = status_path;
 	/* The job ends first, and then we do. */
 	signal(SIGTERM, SIG_IGN);
@@ -272,8 +284,8 @@ int main(int argc, char **argv)
 		return -track(pid_of(argv[2]), pid_of(argv[3]));
 	if (!strcmp(verb, "keep") && argc > 3)
 		return -keep(argv[2], argv + 3);
-	if (!strcmp(verb, "fill") && (argc == 4 || argc == 7))
-		fill(argv[2], argv[3], argc == 7 ? argv + 4 : NULL);
+	if (!strcmp(verb, "fill") && (argc == 5 || argc == 8))
+		fill(argv[2], argv[3], pid_of(argv[4]), argc == 8 ? argv + 5 : NULL);
 	fprintf(stderr, "cfs-pages: only cfs-migrated starts this program; see cfs-migrated(8)\n");
 	return 2;
 }

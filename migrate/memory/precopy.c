@@ -3,8 +3,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/kcmp.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/syscall.h>
 
 #include "common/cleanup.h"
 #include "common/proc.h"
@@ -112,8 +114,6 @@ static int scan_running(struct precopy_process *proc, const struct areas *areas)
 
 	if (r)
 		return r;
-	/* Before Linux 6.13, pages keep their protection when mremap(2) moves them here. */
-	ranges_subtract(&proc->current, &untracked);
 	if (untracked.nr)
 		track_register(proc->uffd, &areas->around);
 	r = track_scan(pagemap, &areas->movable, true, &present, &unwritten);
@@ -152,6 +152,19 @@ static bool track(struct precopy *p, struct precopy_process *proc, const struct 
 	if (!areas->has_aio && !unseen_device_writes(proc->id.pid))
 		return true;
 	note(p, proc, areas->movable_bytes, "cannot be tracked: ", "it uses direct I/O");
+	return false;
+}
+
+/*
+ * A child of vfork(2) has its parent's memory until it calls exec. A scan for the child would
+ * protect the pages again, and so hide from the parent's next scan that they were written.
+ */
+static bool shares_tracked_memory(const struct precopy *p, const struct tree_proc *id)
+{
+	for (const struct precopy_process *other = p->procs; other != p->procs + p->nr; other++)
+		if (other->uffd >= 0 && other->id.pid != id->pid &&
+		    !syscall(SYS_kcmp, other->id.pid, id->pid, KCMP_VM, 0, 0))
+			return true;
 	return false;
 }
 
@@ -208,7 +221,7 @@ int precopy_scan(struct precopy *p)
 	tree_init(&tree);
 	r = tree_read(&tree, p->root);
 	for (size_t i = 0; i < tree.nr && !r; i++)
-		if (is_big(tree.procs[i].pid))
+		if (is_big(tree.procs[i].pid) && !shares_tracked_memory(p, &tree.procs[i]))
 			r = scan_process(p, &tree.procs[i]);
 	tree_release(&tree);
 	count_round(p);
@@ -233,18 +246,23 @@ int precopy_write_offer(const struct precopy *p, const char *images)
 	return r ? r : range_table_write(&offer, images, OFFER_FILE);
 }
 
-/* The original ends before the target has fetched its pages, and its end changes a few. */
-static int keep_exit_writes(struct precopy *p, struct precopy_process *proc, const char *images)
+/*
+ * Adds the pages that the end of a thread changes to TABLE. A lazy move sends only these, because
+ * the original ends before the target has fetched the others.
+ */
+static int list_exit_pages(struct precopy *p, struct precopy_process *proc,
+			   const struct range_table *tids, struct range_table *table)
 {
-	_cleanup_table_ struct range_table tids = { 0 };
 	_cleanup_ranges_ struct ranges pages = { 0 };
-	int r = range_table_read(&tids, images, TIDS_FILE);
+	uint32_t pid = (uint32_t)proc->id.nspid;
 
-	unseen_exit_writes(proc->id.pid, proc->mem,
-			   range_table_get(&tids, (uint32_t)proc->id.nspid), &pages);
-	ranges_intersect(&proc->unsent, &pages);
-	p->lent += ranges_bytes(&proc->current) - ranges_bytes(&proc->unsent);
-	return r ? r : proc->unsent.err;
+	unseen_exit_writes(proc->id.pid, proc->mem, range_table_get(tids, pid), &pages);
+	ranges_intersect(&pages, &proc->current);
+	if (p->lazy) {
+		ranges_intersect(&proc->unsent, &pages);
+		p->lent += ranges_bytes(&proc->current) - ranges_bytes(&proc->unsent);
+	}
+	return proc->unsent.err ? proc->unsent.err : range_table_add(table, pid, &pages);
 }
 
 /* AREAS are those that CRIU has left out, whatever was offered. */
@@ -261,9 +279,12 @@ static int scan_stopped(struct precopy_process *proc, const struct ranges *areas
 
 int precopy_scan_last(struct precopy *p, const struct tree *tree, const char *images)
 {
-	_cleanup_table_ struct range_table areas = { 0 }, pages = { 0 };
+	_cleanup_table_ struct range_table areas = { 0 }, tids = { 0 };
+	_cleanup_table_ struct range_table pages = { 0 }, exit_pages = { 0 };
 	int r = range_table_read(&areas, images, AREAS_FILE);
 
+	if (!r && areas.nr)
+		r = range_table_read(&tids, images, TIDS_FILE);
 	clear_round(p);
 	p->is_last_round = true;
 	for (size_t i = 0; i < tree->nr && !r; i++) {
@@ -275,14 +296,15 @@ int precopy_scan_last(struct precopy *p, const struct tree *tree, const char *im
 			continue;
 		proc = get_process(p, &tree->procs[i]);
 		r = proc ? scan_stopped(proc, its) : -ENOMEM;
-		if (!r && p->lazy)
-			r = keep_exit_writes(p, proc, images);
+		if (!r)
+			r = list_exit_pages(p, proc, &tids, &exit_pages);
 		if (!r)
 			r = range_table_add(&pages, pid, &proc->current);
 	}
 	count_round(p);
 	if (!r && pages.nr != areas.nr)
 		r = -ESRCH;
+	r = r ? r : range_table_write(&exit_pages, images, EXIT_FILE);
 	return r ? r : range_table_write(&pages, images, PAGES_FILE);
 }
 

@@ -52,7 +52,7 @@ bool precopy_is_worth_it(const struct tree *tree);
 int precopy_scan(struct precopy *p);
 bool precopy_has_offer(const struct precopy *p);
 int precopy_write_offer(const struct precopy *p, const char *images);
-/* Begins the last round, after the dump of TREE, and writes PAGES_FILE. */
+/* Begins the last round, after the dump of TREE, and writes PAGES_FILE and EXIT_FILE. */
 int precopy_scan_last(struct precopy *p, const struct tree *tree, const char *images);
 /* Reads the round's next batch into BUF (batch.h). Returns its length; 0 at the end. */
 ssize_t precopy_next_batch(struct precopy *p, uint8_t *buf);

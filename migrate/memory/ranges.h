@@ -38,6 +38,7 @@ bool ranges_contain(const struct ranges *r, uint64_t address);
 #define AREAS_FILE "external-areas" /* the areas that it has left out */
 #define TIDS_FILE ".external-tids" /* the words that the kernel clears when a thread ends */
 #define PAGES_FILE "external-pages" /* the pages that exist in the areas that were left out */
+#define EXIT_FILE "external-exit-pages" /* those of them that the end of a thread changes */
 
 struct range_row {
 	uint32_t pid; /* in the process's own pid namespace */

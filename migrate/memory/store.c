@@ -130,13 +130,13 @@ uint8_t *page_store_put(struct store *s, uint64_t address)
 	return data_of(s, *entry);
 }
 
-int page_store_settle(struct store *s, uint64_t address)
+int page_store_settle(struct store *s, uint64_t address, enum page_state state)
 {
 	uint32_t *entry = make_entry(s, address);
 
 	if (!entry)
 		return -ENOMEM;
-	drop(s, entry, PAGE_SETTLED);
+	drop(s, entry, state);
 	return 0;
 }
 

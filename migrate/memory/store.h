@@ -13,7 +13,8 @@
 
 enum page_state {
 	PAGE_ABSENT,
-	PAGE_SETTLED, /* it needs no copying: it holds only zeros, or was placed */
+	PAGE_ZERO, /* it needs no copying */
+	PAGE_PLACED,
 	PAGE_STORED,
 };
 
@@ -28,8 +29,8 @@ void page_store_release(struct store *s);
 enum page_state page_store_state(const struct store *s, uint64_t address);
 /* Where the page's contents are to be written; NULL without memory. It counts as stored. */
 uint8_t *page_store_put(struct store *s, uint64_t address);
-/* 0 or -ENOMEM. */
-int page_store_settle(struct store *s, uint64_t address);
+/* STATE is PAGE_ZERO or PAGE_PLACED. Returns 0 or -ENOMEM. */
+int page_store_settle(struct store *s, uint64_t address, enum page_state state);
 /* The number of stored pages from ADDRESS on, at most MAX, that lie in a row at *RET_DATA. */
 size_t page_store_run(const struct store *s, uint64_t address, size_t max,
 		      const uint8_t **ret_data);

@@ -7,6 +7,7 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -43,19 +44,6 @@ static int enable(int uffd)
 	struct uffdio_api api = { .api = UFFD_API, .features = FEATURE_WP_ASYNC };
 
 	return ioctl(uffd, UFFDIO_API, &api) ? -errno : 0;
-}
-
-const char *track_kernel_problem(void)
-{
-#ifdef __x86_64__
-	_cleanup_close_ int uffd = (int)syscall(SYS_userfaultfd, O_CLOEXEC | UFFD_USER_MODE_ONLY);
-
-	if (uffd < 0)
-		return "the kernel offers no userfaultfd";
-	return enable(uffd) ? "the kernel is older than Linux 6.7" : NULL;
-#else
-	return "the processor is not x86-64";
-#endif
 }
 
 static int spawn_tracer(const char *program, pid_t pid, pid_t spared, int sock, pid_t *ret_child)
@@ -177,3 +165,55 @@ int track_scan(int pagemap, const struct ranges *within, bool protect, struct ra
 
 	return scan(pagemap, rq, within, present, unwritten);
 }
+
+#ifdef __x86_64__
+/*
+ * Before Linux 6.13 a page stays marked as protected when mremap(2) moves it, even after a write.
+ * Some older kernels have the fix, so this tries it out on two PAGES.
+ */
+static bool sees_moved_pages(int uffd, uint8_t *pages)
+{
+	_cleanup_close_ int pagemap = open("/proc/self/pagemap", O_RDONLY | O_CLOEXEC);
+	struct range both = { (uintptr_t)pages, (uintptr_t)pages + 2 * PAGE_BYTES };
+	struct ranges within = { .v = &both, .nr = 1 }, present = { 0 }, unwritten = { 0 };
+	bool sees;
+
+	*pages = 1;
+	track_register(uffd, &within);
+	sees = !track_scan(pagemap, &within, true, &present, &unwritten) &&
+	       mremap(pages, PAGE_BYTES, PAGE_BYTES,
+		      MREMAP_MAYMOVE | MREMAP_FIXED | MREMAP_DONTUNMAP,
+		      pages + PAGE_BYTES) != MAP_FAILED;
+	track_register(uffd, &within);
+	sees = sees && !track_scan(pagemap, &within, true, &present, &unwritten) &&
+	       ranges_bytes(&present) == 2 * PAGE_BYTES && !unwritten.nr;
+	ranges_release(&present);
+	ranges_release(&unwritten);
+	return sees;
+}
+
+const char *track_kernel_problem(void)
+{
+	_cleanup_close_ int uffd = (int)syscall(SYS_userfaultfd, O_CLOEXEC | UFFD_USER_MODE_ONLY);
+	void *pages;
+	bool works;
+
+	if (uffd < 0)
+		return "the kernel offers no userfaultfd";
+	if (enable(uffd))
+		return "the kernel is older than Linux 6.7";
+	pages = mmap(NULL, 2 * PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1,
+		     0);
+	if (pages == MAP_FAILED)
+		return "cfs-migrated is out of memory";
+	works = sees_moved_pages(uffd, pages);
+	munmap(pages, 2 * PAGE_BYTES);
+	return works ? NULL :
+		       "the kernel misses writes to memory after mremap(2), which Linux 6.13 fixes";
+}
+#else
+const char *track_kernel_problem(void)
+{
+	return "the processor is not x86-64";
+}
+#endif

@@ -126,15 +126,10 @@ static int open_descriptors(struct receiver *r, int fds[FILL_FDS])
 static int spawn(struct receiver *r, const int fds[FILL_FDS], bool lazy)
 {
 	const struct target *t = r->t;
-	char program[PATH_MAX], source[16], move[24];
-	const char *args[] = { "cfs-pages",
-			       "fill",
-			       t->images_path,
-			       r->status_path,
-			       lazy ? t->svc->conf.state_dir : NULL,
-			       source,
-			       move,
-			       NULL };
+	char program[PATH_MAX], job[16], source[16], move[24];
+	const char *args[] = { "cfs-pages",    "fill", t->images_path,
+			       r->status_path, job,    lazy ? t->svc->conf.state_dir : NULL,
+			       source,	       move,   NULL };
 	uv_stdio_container_t io[FILL_FDS];
 	uv_process_options_t options = { .file = program,
 					 .args = (char **)(uintptr_t)args,
@@ -148,6 +143,7 @@ static int spawn(struct receiver *r, const int fds[FILL_FDS], bool lazy)
 		io[i] = (uv_stdio_container_t){ fds[i] < 0 ? UV_IGNORE : UV_INHERIT_FD,
 						{ .fd = fds[i] } };
 	snprintf(program, sizeof(program), "%s/cfs-pages", t->svc->conf.programs);
+	snprintf(job, sizeof(job), "%d", t->guest->job.root);
 	snprintf(source, sizeof(source), "%u", t->source);
 	snprintf(move, sizeof(move), "%" PRIx64, t->move);
 	error = uv_spawn(t->svc->loop, &r->process, &options);

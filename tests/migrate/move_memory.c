@@ -2,7 +2,8 @@
 /*
  * move_memory MIB [FLAG...]: two processes with threads that keep changing MIB MiB each, and know
  * what every page must hold. Right after a move, while its memory is still being filled, each one
- * forks, moves, discards and unmaps memory that it has not touched since. Then it checks all pages.
+ * forks, moves, discards, wipes and unmaps memory that it has not touched since, and lets a thread
+ * end with a mutex in such memory. Then it checks all pages.
  *
  * It prints "ready", "checked" after each move and each SIGUSR1, and "PASS" after SIGTERM. Flags:
  *   greedy    writes as fast as it can
@@ -41,6 +42,7 @@ enum {
 	COLD_DISCARDED,
 	COLD_SHRUNK,
 	COLD_FORKED,
+	COLD_WIPED,
 	UNREADABLE,
 	LOCKED,
 	SHARED,
@@ -62,8 +64,9 @@ struct region {
 };
 
 static struct region regions[REGIONS];
-static pthread_mutex_t *robust;
-static atomic_bool ends, wants_check;
+static pthread_mutex_t *robust, *abandoned;
+static pthread_t holder;
+static atomic_bool ends, wants_check, holder_holds, holder_ends;
 static bool is_greedy;
 
 static void must(bool ok, const char *what)
@@ -200,10 +203,41 @@ static void shrink_and_grow(struct region *r)
 	memset(r->versions + half, 0, half * sizeof(*r->versions));
 }
 
+static void *hold_and_end(void *arg)
+{
+	must(!pthread_mutex_lock(abandoned), "locking");
+	holder_holds = true;
+	while (!holder_ends)
+		usleep(5000);
+	return arg;
+}
+
+static void start_holder(void)
+{
+	holder_holds = holder_ends = false;
+	must(!pthread_create(&holder, NULL, hold_and_end, NULL), "a thread");
+	while (!holder_holds)
+		usleep(1000);
+}
+
+/* The kernel marks the mutex, on a page that nothing has touched since the move. */
+static void end_holder(void)
+{
+	holder_ends = true;
+	must(!pthread_join(holder, NULL), "joining");
+	must(pthread_mutex_trylock(abandoned) == EOWNERDEAD, "the abandoned mutex");
+	pthread_mutex_consistent(abandoned);
+	pthread_mutex_unlock(abandoned);
+}
+
 static void disturb_the_fill(void)
 {
+	struct region *wiped = &regions[COLD_WIPED];
 	pid_t child;
 
+	end_holder();
+	start_holder();
+	must(!madvise(wiped->base, SMALL * PAGE, MADV_WIPEONFORK), "madvise");
 	move_region(&regions[COLD_MOVED]);
 	discard(&regions[COLD_DISCARDED], 10, SMALL / 2);
 	shrink_and_grow(&regions[COLD_SHRUNK]);
@@ -213,8 +247,11 @@ static void disturb_the_fill(void)
 		move_region(&regions[COLD_FORKED]);
 		for (int i = COLD_MOVED; i <= COLD_FORKED; i++)
 			check_region(&regions[i]);
+		for (size_t i = 0; i < SMALL * WORDS; i++)
+			must(!wiped->base[i], "a wiped page");
 		_exit(0);
 	}
+	must(!madvise(wiped->base, SMALL * PAGE, MADV_KEEPONFORK), "madvise");
 	must_succeed(child);
 }
 
@@ -241,6 +278,7 @@ static void make_memory(size_t mib)
 	pthread_mutexattr_t attr;
 
 	robust = map(PAGE, RW, PRIVATE);
+	abandoned = map(SMALL * PAGE, RW, PRIVATE);
 	for (int i = 0; i < FIRST_THREAD; i++)
 		make_region(&regions[i], SMALL, i == SHARED ? MAP_SHARED | MAP_ANONYMOUS : PRIVATE);
 	for (int i = FIRST_THREAD; i < REGIONS; i++)
@@ -250,6 +288,7 @@ static void make_memory(size_t mib)
 	pthread_mutexattr_init(&attr);
 	pthread_mutexattr_setrobust(&attr, PTHREAD_MUTEX_ROBUST);
 	pthread_mutex_init(robust, &attr);
+	pthread_mutex_init(abandoned, &attr);
 	pthread_mutex_lock(robust);
 }
 
@@ -271,6 +310,7 @@ static void work(void)
 	for (int i = FIRST_THREAD; i < REGIONS; i++)
 		must(!pthread_create(&regions[i].thread, NULL, keep_writing, &regions[i]),
 		     "a thread");
+	start_holder();
 	printf("ready\n");
 	for (unsigned turn = 0; !ends; turn++) {
 		bool is_new = has_moved();

@@ -66,16 +66,16 @@ static void seal(size_t end)
 {
 	struct range range = { page(0), page(end) };
 	struct range_row row = { PID, { .v = &range, .nr = 1 } };
-	const char *const names[] = { AREAS_FILE, PAGES_FILE };
+	const char *const names[] = { AREAS_FILE, PAGES_FILE, EXIT_FILE };
 	char dir[] = "/tmp/cfs-intake.XXXXXX", path[64];
 
 	cr_assert_eq(write(stream[0], (uint8_t[BATCH_HEAD]){ 0 }, BATCH_HEAD), BATCH_HEAD);
 	cr_assert_eq(intake_receive(&in, stream[1]), 0);
 	cr_assert(mkdtemp(dir));
-	for (int i = 0; i < 2; i++)
+	for (int i = 0; i < 3; i++)
 		cr_assert_eq(range_table_write(&(struct range_table){ &row, 1 }, dir, names[i]), 0);
 	cr_assert_eq(intake_seal(&in, dir), 0);
-	for (int i = 0; i < 2; i++) {
+	for (int i = 0; i < 3; i++) {
 		snprintf(path, sizeof(path), "%s/%s", dir, names[i]);
 		unlink(path);
 	}

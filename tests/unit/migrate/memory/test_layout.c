@@ -19,7 +19,7 @@ static void set_up(void)
 
 static void tear_down(void)
 {
-	cr_expect_eq(l.err, 0);
+	cr_expect_eq(layout_error(&l), 0);
 	layout_release(&l);
 }
 
@@ -61,7 +61,7 @@ Test(layout, an_area_moves_into_a_hole_before_the_unmapping_is_reported)
 	layout_unmap(&l, 100, 200);
 	layout_unmap(&l, 300, 400);
 	cr_assert_eq(origin(150), 350);
-	cr_assert_eq(l.nr, 1);
+	cr_assert_eq(l.pieces.nr, 1);
 }
 
 Test(layout, an_area_moves_into_a_hole_before_the_move_out_of_it_is_reported)
@@ -72,7 +72,7 @@ Test(layout, an_area_moves_into_a_hole_before_the_move_out_of_it_is_reported)
 	layout_unmap(&l, 300, 400);
 	cr_assert_eq(origin(150), 350);
 	cr_assert_eq(origin(550), 150);
-	cr_assert_eq(l.nr, 2);
+	cr_assert_eq(l.pieces.nr, 2);
 }
 
 Test(layout, an_area_passes_through_a_hole_whose_unmapping_is_late)
@@ -86,7 +86,7 @@ Test(layout, an_area_passes_through_a_hole_whose_unmapping_is_late)
 	layout_unmap(&l, 100, 200);
 	cr_assert_eq(origin(550), 150);
 	cr_assert_eq(origin(750), 350);
-	cr_assert_eq(l.nr, 2);
+	cr_assert_eq(l.pieces.nr, 2);
 }
 
 Test(layout, a_child_keeps_the_layout_of_the_fork)
@@ -97,8 +97,91 @@ Test(layout, a_child_keeps_the_layout_of_the_fork)
 	layout_discard(&l, 100, 110);
 	layout_copy(&child, &l);
 	layout_unmap(&l, 100, 400);
-	cr_assert_eq(l.nr, 0);
+	cr_assert_eq(l.pieces.nr, 0);
 	cr_assert(!layout_origin(&child, 105, &found));
 	cr_assert(layout_origin(&child, 350, &found) && found == 350);
 	layout_release(&child);
+}
+
+/* The first area has grown to 260. Its unmapping is reported after the second one has moved in. */
+static void move_into_the_grown_part(void)
+{
+	layout_move(&l, 300, 200, 50);
+	layout_unmap(&l, 300, 350);
+}
+
+Test(layout, a_late_unmapping_of_a_grown_part_is_undone)
+{
+	move_into_the_grown_part();
+	layout_unmap(&l, 100, 260);
+	layout_discard(&l, 240, 250);
+	cr_assert_eq(l.doubts.nr, 1);
+	layout_resolve(&l, true);
+	cr_assert_eq(origin(150), NONE);
+	cr_assert_eq(origin(239), 339);
+	cr_assert_eq(origin(240), NONE);
+}
+
+Test(layout, a_late_move_of_a_grown_part_is_undone)
+{
+	move_into_the_grown_part();
+	layout_move(&l, 100, 500, 160);
+	layout_unmap(&l, 100, 260);
+	cr_assert_eq(l.doubts.nr, 1);
+	layout_resolve(&l, true);
+	cr_assert_eq(origin(599), 199);
+	cr_assert_eq(origin(600), NONE);
+	cr_assert_eq(origin(649), NONE);
+	cr_assert_eq(origin(200), 300);
+	cr_assert_eq(origin(350), 350);
+}
+
+Test(layout, an_area_that_has_just_moved_can_be_unmapped)
+{
+	move_into_the_grown_part();
+	layout_unmap(&l, 200, 250);
+	layout_resolve(&l, false);
+	cr_assert_eq(origin(200), NONE);
+	cr_assert_eq(l.doubts.nr, 0);
+}
+
+Test(layout, shrinking_and_a_confirmed_move_leave_no_doubt)
+{
+	move_into_the_grown_part();
+	layout_unmap(&l, 240, 250);
+	cr_assert_eq(l.doubts.nr, 0);
+	layout_confirm(&l);
+	layout_unmap(&l, 200, 240);
+	cr_assert_eq(l.doubts.nr, 0);
+	cr_assert_eq(origin(200), NONE);
+}
+
+Test(layout, an_area_that_moves_in_ends_the_doubt)
+{
+	move_into_the_grown_part();
+	layout_unmap(&l, 200, 250);
+	layout_move(&l, 350, 190, 80); /* with a part that has grown */
+	cr_assert_eq(l.doubts.nr, 0);
+}
+
+Test(layout, a_discard_spares_an_area_whose_move_is_reported_late)
+{
+	layout_move(&l, 300, 100, 100);
+	layout_unmap(&l, 300, 400);
+	layout_discard(&l, 100, 200);
+	layout_move(&l, 100, 500, 100);
+	layout_unmap(&l, 100, 200);
+	cr_assert_eq(origin(150), NONE);
+	cr_assert_eq(origin(550), 150);
+}
+
+Test(layout, a_move_without_an_unmapping_swallows_no_later_report)
+{
+	layout_move(&l, 100, 500, 100);
+	layout_confirm(&l);
+	layout_move(&l, 300, 100, 100);
+	layout_unmap(&l, 300, 400);
+	layout_confirm(&l);
+	layout_unmap(&l, 100, 200);
+	cr_assert_eq(origin(150), NONE);
 }

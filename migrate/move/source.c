@@ -27,6 +27,7 @@
 #include "migrate/move/target.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/plan/plan.h"
+#include "wire/errors.h"
 
 #define DECIDE_TIMEOUT_MS 10000
 
@@ -48,6 +49,17 @@ void source_refuse(struct source *s, const char *reasons)
 		return;
 	s->error = -EOPNOTSUPP;
 	snprintf(s->reason, sizeof(s->reason), "%s", reasons);
+}
+
+void source_take_answer(struct source *s, int status, const char *reason)
+{
+	const char *node = service_node_name(s->svc, s->p.target);
+
+	if (status)
+		source_fail(s, -EHOSTUNREACH, "%s cannot be reached: %s", node,
+			    wire_error_text(status));
+	else if (*reason)
+		source_fail(s, -EOPNOTSUPP, "%s: %s", node, reason);
 }
 
 static void source_release(struct source *s)

@@ -110,7 +110,7 @@ static void mounted(void *ctx, int status, const void *msg)
 	const struct msg_move_dirs_rep *rep = msg;
 	struct source *s = ctx;
 
-	transfer_take_answer(s, status, status ? "" : rep->reason);
+	source_take_answer(s, status, status ? "" : rep->reason);
 	source_stage_release(s);
 }
 

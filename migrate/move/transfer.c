@@ -5,7 +5,6 @@
 
 #include "migrate/move/source_internal.h"
 #include "migrate/move/target_internal.h"
-#include "wire/errors.h"
 
 #define ASK_TIMEOUT_MS 10000
 
@@ -62,17 +61,6 @@ void transfers_ask_target(struct source *s, void (*next)(struct source *s, int s
 	s->transfers.asked = next;
 	s->pending++;
 	service_connect(s->svc, s->p.target, ask, s);
-}
-
-void transfer_take_answer(struct source *s, int status, const char *reason)
-{
-	const char *node = service_node_name(s->svc, s->p.target);
-
-	if (status)
-		source_fail(s, -EHOSTUNREACH, "%s cannot be reached: %s", node,
-			    wire_error_text(status));
-	else if (*reason)
-		source_fail(s, -EOPNOTSUPP, "%s: %s", node, reason);
 }
 
 bool transfer_is_at_target(const struct source *s, enum transfer_id id)

@@ -112,8 +112,6 @@ struct target_transfers {
 /* A node of an older version lacks some. Known from SOURCE_STAGE_CHECK on; false for checkpoints.
  */
 bool transfer_is_at_target(const struct source *s, enum transfer_id id);
-/* Fails the move if a call to the target has ended with STATUS, or REASON is not empty. */
-void transfer_take_answer(struct source *s, int status, const char *reason);
 void source_stage_hold(struct source *s);
 /* May free S. */
 void source_stage_release(struct source *s);

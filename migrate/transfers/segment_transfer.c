@@ -139,7 +139,7 @@ static void answered(void *ctx, int status, const void *msg)
 	struct source *s = ctx;
 	struct state *st = of_source(s);
 
-	transfer_take_answer(s, status, status ? "" : rep->reason);
+	source_take_answer(s, status, status ? "" : rep->reason);
 	if (!s->error && ++st->nr_done < st->all.nr)
 		service_connect(s->svc, s->p.target, ask_next, s);
 	else

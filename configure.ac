@@ -114,6 +114,15 @@ AS_IF([test ! -r "$LEVELDB_ARCHIVE"],
 AC_SUBST([LEVELDB_ARCHIVE])
 AC_SUBST([LEVELDB_ARCHIVE_LIBS], ["-Wl,--whole-archive,$LEVELDB_ARCHIVE,--no-whole-archive -l:libsnappy.so.1 -lstdc++"])
 
+# gold links a test program in a quarter of the default linker's time. The product does not use it.
+AC_MSG_CHECKING([whether the tests can be linked with gold])
+saved_LDFLAGS=$LDFLAGS
+LDFLAGS="$LDFLAGS -fuse-ld=gold"
+AC_LINK_IFELSE([AC_LANG_PROGRAM()],
+	[AC_MSG_RESULT([yes]); FAST_LDFLAGS=-fuse-ld=gold], [AC_MSG_RESULT([no]); FAST_LDFLAGS=])
+LDFLAGS=$saved_LDFLAGS
+AC_SUBST([FAST_LDFLAGS])
+
 AC_ARG_ENABLE([sanitizer], [AS_HELP_STRING([--enable-sanitizer=asan|tsan|fuzzer],
 	[build everything with ASan+UBSan (asan), TSan (tsan), or ASan+UBSan+libFuzzer (fuzzer, clang)])],
 	[], [enable_sanitizer=no])

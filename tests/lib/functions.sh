@@ -66,15 +66,24 @@ time_bound() # WHAT MEASURED BOUND
 	[[ -z ${CFS_BOUNDS:-} ]] || printf '%s\t%s\t%s\n' "$2" "$3" "$1" >>"$CFS_BOUNDS"
 }
 
+# A probe such as `cfs status` costs a tenth of a second of processor time, which the tests beside
+# this one need. So pause twice as long as the probe took, from 0.1 to 0.7 s, unless time is measured.
+pause_after_probe() # START, in microseconds
+{
+	local tenths=$(((${EPOCHREALTIME//[.,]/} - $1) / 50000))
+	[[ -z ${CFS_BOUNDS:-} ]] || tenths=1
+	sleep "0.$((tenths < 1 ? 1 : tenths > 7 ? 7 : tenths))"
+}
+
 # eventually SECONDS WHAT COMMAND...: until it succeeds. SECONDS is the bound on a quiet machine;
 # the deadline is much later.
 eventually()
 {
-	local bound=$1 what=$2 start=$SECONDS limit=$(($1 * 3 + 60))
+	local bound=$1 what=$2 start=$SECONDS limit=$(($1 * 3 + 60)) began
 	shift 2
-	until "$@"; do
+	until began=${EPOCHREALTIME//[.,]/} && "$@"; do
 		((SECONDS - start < limit)) || fail "not within $limit s: $what"
-		sleep 0.1
+		pause_after_probe "$began"
 	done
 	time_bound "$what" $((SECONDS - start)) "$bound"
 }

@@ -245,9 +245,21 @@ enum { TOGETHER = 16 };
 static unsigned nr_writes;
 static int write_error;
 
+static bool has_dentry(const void *buf, size_t len)
+{
+	struct batch_item item;
+	size_t pos = 0;
+
+	while (batch_next(buf, len, &pos, &item) > 0)
+		if (*(const char *)item.key == META_DENTRY)
+			return true;
+	return false;
+}
+
+/* Counts the writes with the test's changes. On a slow machine the server's timers add others. */
 static int apply_counted(struct meta *m, const void *buf, size_t len, bool sync)
 {
-	nr_writes += len > 0;
+	nr_writes += has_dentry(buf, len);
 	return write_error ? write_error : disk->apply(m, buf, len, sync);
 }
 

@@ -81,6 +81,20 @@ static bool has_node(const struct config *c, uint32_t id)
 	return BY_ID_FIND(c->nodes, c->nr_nodes, id) != NULL;
 }
 
+/* Adds a place to the array that POINTER_TO_V points to, and returns it. NULL: no memory. */
+static void *append(void *pointer_to_v, size_t *nr, size_t size)
+{
+	char *v;
+
+	/* The caller's pointer is of another type, so it is read and written as bytes. */
+	memcpy(&v, pointer_to_v, sizeof(v));
+	v = reallocarray(v, *nr + 1, size);
+	if (!v)
+		return NULL;
+	memcpy(pointer_to_v, &v, sizeof(v));
+	return v + (*nr)++ * size;
+}
+
 static bool is_range(const struct config_range *range)
 {
 	return config_ip_is_usable(&range->first) && config_ip_is_usable(&range->last) &&
@@ -113,12 +127,10 @@ int apply_range_set(struct config *c, const struct cmd_range_set *cmd)
 			return -EEXIST;
 		if (c->nr_ranges == CONFIG_RANGES_MAX)
 			return -EMLINK;
-		range = reallocarray(c->ranges, c->nr_ranges + 1, sizeof(*range));
-		if (!range)
-			return -ENOMEM;
-		c->ranges = range;
-		range += c->nr_ranges++;
+		range = append(&c->ranges, &c->nr_ranges, sizeof(*range));
 	}
+	if (!range)
+		return -ENOMEM;
 	*range = new;
 	return 0;
 }
@@ -154,15 +166,11 @@ int apply_address_claim(struct config *c, const struct cmd_address_claim *cmd)
 		return -EADDRNOTAVAIL;
 	if (any && strcmp(any->job, cmd->job) != 0)
 		return -EADDRINUSE;
-	if (!claim) {
-		if (c->nr_claims == CONFIG_CLAIMS_MAX)
-			return -EMLINK;
-		claim = reallocarray(c->claims, c->nr_claims + 1, sizeof(*claim));
-		if (!claim)
-			return -ENOMEM;
-		c->claims = claim;
-		claim += c->nr_claims++;
-	}
+	if (!claim && c->nr_claims == CONFIG_CLAIMS_MAX)
+		return -EMLINK;
+	claim = claim ? claim : append(&c->claims, &c->nr_claims, sizeof(*claim));
+	if (!claim)
+		return -ENOMEM;
 	*claim = (struct config_claim){ .ip = ip,
 					.node = cmd->node,
 					.cpid = cmd->cpid,

@@ -255,10 +255,10 @@ static int add(const struct cli_node *n, const struct config_range *r)
 	int e;
 
 	if (n->config->level < CONFIG_ADDRESS_LEVEL) {
-		print_error(
-			"cfs ip: addresses for jobs need cluster level %u: install this version "
-			"on all nodes, and run cfs upgrade\n",
-			CONFIG_ADDRESS_LEVEL);
+		print_error("cfs ip: addresses for jobs need cluster level %u: run cfs upgrade "
+			    "once, also on a new cluster; older versions of CFS cannot join "
+			    "after that\n",
+			    CONFIG_ADDRESS_LEVEL);
 		return 1;
 	}
 	e = cli_order(n, CMD_range_set, &cmd);
@@ -329,7 +329,8 @@ int cmd_ip(int argc, char **argv)
 		"which.\v"
 		"RANGE is FIRST-LAST, NETWORK/BITS or one address, IPv4 or IPv6. Choose addresses "
 		"of the nodes' LAN that its DHCP server does not give out. Root may use every "
-		"range. Adding a range again replaces who may use it.",
+		"range. Adding a range again replaces who may use it. Run cfs upgrade once before "
+		"you add the first range, also on a new cluster.",
 		&a);
 	if (cli_node_load("ip", &n) < 0)
 		return 1;

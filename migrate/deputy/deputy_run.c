@@ -393,7 +393,9 @@ static int begin(struct deputy *d, struct asked *a)
 	if (!r && a->order.type == MSG_goto)
 		return move(d, a, node);
 	if (!r && a->addresses && d->config->level < CONFIG_ADDRESS_LEVEL)
-		return refuse(a, -EOPNOTSUPP, "--ip needs cluster level %u: see cfs upgrade", CONFIG_ADDRESS_LEVEL);
+		return refuse(a, -EOPNOTSUPP,
+			      "--ip needs cluster level %u and a range of addresses: root must run cfs upgrade, also on a new cluster, and then cfs ip add RANGE",
+			      CONFIG_ADDRESS_LEVEL);
 	if (!r && a->order.type == MSG_job_load)
 		return load(d, a);
 	if (!r)

@@ -19,6 +19,18 @@ move() # ADDRESS NODE
 lan_up 3
 on node1 cfs ip add 10.99.0.100/31 --everybody
 on node1 cfs ip add "$echo6"
+
+step "a user, who cannot run cfs ip, learns the pid from cfs run and moves the job"
+as_user=(setpriv --reuid 1234 --regid 1234 --clear-groups)
+on node1 install -o 1234 /dev/null /cluster/user.log
+on node1 sh -c 'cd /; exec setsid -f "$@" </dev/null >>/cluster/user.log 2>&1' - "${as_user[@]}" cfs run --pid --ip "$redis" sleep 1000
+eventually 10 "the job runs" is_held_on "$redis" node1
+pid=$(holder "$redis" pid)
+eventually 10 "cfs run prints the pid" on node1 grep -qx "$pid" /cluster/user.log
+must_be "the job's node" "$(on node1 "${as_user[@]}" sh -c "cfs migrate $pid node2 && cat /cluster/proc/$pid/where")" node2
+on node1 "${as_user[@]}" sh -c "echo TERM >/cluster/proc/$pid/signal"
+eventually 10 "the address is free" is_free "$redis"
+
 start_server "$echo4" 7000 --ip "$echo6" "$peers" serve
 AS_USER=1234 start_server "$redis" 6379 "${with_servers[@]}" redis-server --save '' --protected-mode no
 

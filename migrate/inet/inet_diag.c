@@ -20,10 +20,13 @@ int inet_diag_open(int ns)
 	return netns_socket(ns, AF_NETLINK, SOCK_RAW, NETLINK_SOCK_DIAG);
 }
 
-static int read_v6only(const struct nlattr *attr, void *v6only)
+static int read_attribute(const struct nlattr *attr, void *ctx)
 {
-	if (mnl_attr_get_type(attr) == INET_DIAG_SKV6ONLY)
-		*(bool *)v6only = mnl_attr_get_u8(attr);
+	struct inet_entry *e = ctx;
+
+	if (mnl_attr_get_type(attr) == INET_DIAG_SKV6ONLY && mnl_attr_get_u8(attr))
+		e->key.is_dual = false;
+	e->has_md5_keys |= mnl_attr_get_type(attr) == INET_DIAG_MD5SIG;
 	return MNL_CB_OK;
 }
 
@@ -31,7 +34,6 @@ static int read_entry(const struct nlmsghdr *h, void *ctx)
 {
 	const struct inet_diag_msg *m = mnl_nlmsg_get_payload(h);
 	const struct walk *walk = ctx;
-	bool v6only = false;
 	struct inet_entry e = {
 		.key.local = inet_end_make(m->idiag_family, m->id.idiag_src,
 					   ntohs(m->id.idiag_sport)),
@@ -46,9 +48,9 @@ static int read_entry(const struct nlmsghdr *h, void *ctx)
 	memcpy(e.id, &m->id, sizeof(e.id));
 	if (walk->protocol == IPPROTO_TCP && m->id.idiag_dport && m->idiag_state != TCP_CLOSE)
 		e.key.peer = inet_end_make(e.family, m->id.idiag_dst, ntohs(m->id.idiag_dport));
-	mnl_attr_parse(h, sizeof(*m), read_v6only, &v6only);
-	e.key.is_dual = !v6only && inet_end_family(&e.key.local) == AF_INET6 &&
+	e.key.is_dual = inet_end_family(&e.key.local) == AF_INET6 &&
 			inet_end_is_wildcard(&e.key.local);
+	mnl_attr_parse(h, sizeof(*m), read_attribute, &e);
 	walk->fn(walk->ctx, &e);
 	return MNL_CB_OK;
 }
@@ -76,18 +78,29 @@ static int ask(int diag, uint16_t type, const struct inet_diag_req_v2 *body, str
 	return r == MNL_CB_ERROR ? -errno : 0;
 }
 
-int inet_diag_each(int diag, int protocol, uint32_t states, inet_entry_fn fn, void *ctx)
+static int dump(int diag, uint32_t states, uint8_t extensions, struct walk walk)
 {
-	struct walk walk = { protocol, fn, ctx };
 	struct inet_diag_req_v2 body = {
 		.sdiag_family = AF_INET,
-		.sdiag_protocol = (uint8_t)protocol,
+		.sdiag_protocol = (uint8_t)walk.protocol,
+		.idiag_ext = extensions,
 		.idiag_states = states,
 	};
 	int r = ask(diag, SOCK_DIAG_BY_FAMILY, &body, &walk);
 
 	body.sdiag_family = AF_INET6;
 	return r ? r : ask(diag, SOCK_DIAG_BY_FAMILY, &body, &walk);
+}
+
+int inet_diag_each(int diag, int protocol, uint32_t states, inet_entry_fn fn, void *ctx)
+{
+	return dump(diag, states, 0, (struct walk){ protocol, fn, ctx });
+}
+
+int inet_diag_each_detailed(int diag, inet_entry_fn fn, void *ctx)
+{
+	return dump(diag, INET_STATES_CONNECTED | INET_STATE(TCP_LISTEN), 1 << (INET_DIAG_INFO - 1),
+		    (struct walk){ IPPROTO_TCP, fn, ctx });
 }
 
 int inet_diag_destroy(int diag, const struct inet_entry *e)

@@ -20,7 +20,8 @@ struct inet_entry {
 	uint8_t state; /* TCP_* */
 	uint8_t family; /* of the socket: an IPv6 socket can have IPv4 addresses */
 	uint32_t inode; /* 0: no process has it open */
-	uint32_t queued; /* of a listener: the connections that wait for accept(2) */
+	uint32_t queued; /* unread bytes; of a listener: the connections that wait for accept(2) */
+	bool has_md5_keys; /* only from inet_diag_each_detailed() */
 	uint32_t id[12]; /* the kernel's name for it */
 };
 
@@ -30,6 +31,8 @@ typedef void (*inet_entry_fn)(void *ctx, const struct inet_entry *entry);
 int inet_diag_open(int ns);
 /* Calls FN for the sockets of PROTOCOL in STATES. FN must not use DIAG. 0 or -errno. */
 int inet_diag_each(int diag, int protocol, uint32_t states, inet_entry_fn fn, void *ctx);
+/* The same for TCP's listeners and connections. It is slower. */
+int inet_diag_each_detailed(int diag, inet_entry_fn fn, void *ctx);
 /* Closes the socket: its process gets ECONNABORTED. 0 or -errno. */
 int inet_diag_destroy(int diag, const struct inet_entry *entry);
 

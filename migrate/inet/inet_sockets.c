@@ -66,19 +66,23 @@ int inet_socket_open(const struct inet_socket *socket)
 	return TAKE_FD(fd);
 }
 
-static int add(struct inet_sockets *sockets, struct inet_socket *socket)
+static int add(struct inet_sockets *sockets, struct inet_socket *socket, bool with_port)
 {
 	_cleanup_close_ int fd = inet_socket_open(socket);
 	struct stat st;
 
 	if (fd < 0)
 		return fd == -EBADF ? 0 : fd;
-	if (!inet_socket_read(fd, socket) || fstat(fd, &st))
+	if (inet_socket_read(fd, socket) != with_port) {
+		sockets->lacks_some |= socket->key.protocol != 0;
+		return 0;
+	}
+	if (!socket->key.protocol || fstat(fd, &st))
 		return 0;
 	socket->uid = st.st_uid;
 	socket->reuses_address = inet_option_get(fd, SOL_SOCKET, SO_REUSEADDR) > 0;
-	if (!(sockets->nr &
-	      (sockets->nr + 1))) { /* The capacity is one less than a power of two. */
+	/* The capacity is one less than a power of two. */
+	if (!(sockets->nr & (sockets->nr + 1))) {
 		struct inet_socket *v = reallocarray(sockets->v, 2 * sockets->nr + 1, sizeof(*v));
 
 		if (!v)
@@ -89,7 +93,7 @@ static int add(struct inet_sockets *sockets, struct inet_socket *socket)
 	return 0;
 }
 
-static int add_process(struct inet_sockets *sockets, const struct tree_proc *proc)
+static int add_process(struct inet_sockets *sockets, const struct tree_proc *proc, bool with_port)
 {
 	static const char prefix[] = "socket:[";
 	const struct dirent *e;
@@ -110,7 +114,7 @@ static int add_process(struct inet_sockets *sockets, const struct tree_proc *pro
 			continue;
 		socket.fd = (int)strtol(e->d_name, NULL, 10);
 		socket.inode = (uint32_t)strtoul(link + strlen(prefix), NULL, 10);
-		r = add(sockets, &socket);
+		r = add(sockets, &socket, with_port);
 	}
 	closedir(d);
 	return r;
@@ -123,7 +127,7 @@ static int by_inode(const void *a, const void *b)
 	return (x->inode > y->inode) - (x->inode < y->inode);
 }
 
-int inet_sockets_list(struct inet_sockets *sockets, pid_t root)
+static int list(struct inet_sockets *sockets, pid_t root, bool with_port)
 {
 	struct tree tree;
 	size_t nr = 0;
@@ -133,7 +137,7 @@ int inet_sockets_list(struct inet_sockets *sockets, pid_t root)
 	tree_init(&tree);
 	r = tree_read(&tree, root);
 	for (size_t i = 0; !r && i < tree.nr; i++)
-		r = add_process(sockets, &tree.procs[i]);
+		r = add_process(sockets, &tree.procs[i], with_port);
 	tree_release(&tree);
 	if (sockets->nr)
 		qsort(sockets->v, sockets->nr, sizeof(*sockets->v), by_inode);
@@ -144,17 +148,28 @@ int inet_sockets_list(struct inet_sockets *sockets, pid_t root)
 	return r;
 }
 
+int inet_sockets_list(struct inet_sockets *sockets, pid_t root)
+{
+	return list(sockets, root, true);
+}
+
+int inet_sockets_list_unbound(struct inet_sockets *sockets, pid_t root)
+{
+	return list(sockets, root, false);
+}
+
 void inet_sockets_release(struct inet_sockets *sockets)
 {
 	free(sockets->v);
 	*sockets = (struct inet_sockets){ 0 };
 }
 
-bool inet_sockets_has(const struct inet_sockets *sockets, uint32_t inode)
+const struct inet_socket *inet_sockets_find(const struct inet_sockets *sockets, uint32_t inode)
 {
 	const struct inet_socket wanted = { .inode = inode };
 
-	return sockets->nr && bsearch(&wanted, sockets->v, sockets->nr, sizeof(wanted), by_inode);
+	return sockets->nr ? bsearch(&wanted, sockets->v, sockets->nr, sizeof(wanted), by_inode) :
+			     NULL;
 }
 
 int inet_sockets_each(const struct inet_sockets *sockets,

@@ -24,18 +24,22 @@ struct inet_socket {
 struct inet_sockets {
 	struct inet_socket *v;
 	size_t nr;
+	bool lacks_some; /* the tree has TCP or UDP sockets that this list leaves out */
 };
 
-/* Is FD a TCP or UDP socket with a port? Then this fills key and state. */
+/* Is FD a TCP or UDP socket with a port? This fills key and state also if it has no port. */
 bool inet_socket_read(int fd, struct inet_socket *socket);
 /* A descriptor of our own, or -errno; -EBADF if the process has closed the socket. */
 int inet_socket_open(const struct inet_socket *socket);
 
 /* Replaces SOCKETS with those of ROOT and its descendants that have a port. 0 or -errno. */
 int inet_sockets_list(struct inet_sockets *sockets, pid_t root);
+/* The same for those that have no port yet. */
+int inet_sockets_list_unbound(struct inet_sockets *sockets, pid_t root);
 void inet_sockets_release(struct inet_sockets *sockets);
 #define _cleanup_inet_sockets_ __attribute__((cleanup(inet_sockets_release)))
-bool inet_sockets_has(const struct inet_sockets *sockets, uint32_t inode);
+/* NULL if there is none. */
+const struct inet_socket *inet_sockets_find(const struct inet_sockets *sockets, uint32_t inode);
 /* Calls FN with a descriptor of each that is still open. Returns the first error, after all. */
 int inet_sockets_each(const struct inet_sockets *sockets,
 		      int (*fn)(void *ctx, const struct inet_socket *socket, int fd), void *ctx);

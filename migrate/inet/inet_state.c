@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <netinet/udp.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -13,43 +12,10 @@
 #include "common/unix.h"
 #include "migrate/inet/inet_datagram.h"
 #include "migrate/inet/inet_lock.h"
+#include "migrate/inet/inet_options.h"
 #include "migrate/inet/inet_raw.h"
 #include "migrate/process/netns.h"
 #include "migrate/process/tree.h"
-
-/* The position of an option in this table is part of the format: add new ones at the end. */
-static const struct {
-	int level, name;
-} options[] = {
-	{ SOL_SOCKET, SO_REUSEPORT },
-	{ SOL_SOCKET, SO_TIMESTAMP },
-	{ SOL_SOCKET, SO_TIMESTAMPNS },
-	{ SOL_SOCKET, SO_RXQ_OVFL },
-	{ SOL_SOCKET, SO_PEEK_OFF },
-	{ SOL_SOCKET, SO_MAX_PACING_RATE },
-	{ IPPROTO_IP, IP_TOS },
-	{ IPPROTO_IP, IP_PKTINFO },
-	{ IPPROTO_IP, IP_RECVERR },
-	{ IPPROTO_IP, IP_RECVTOS },
-	{ IPPROTO_IP, IP_RECVTTL },
-	{ IPPROTO_IP, IP_RECVORIGDSTADDR },
-	{ IPPROTO_IP, IP_MTU_DISCOVER },
-	{ IPPROTO_IPV6, IPV6_TCLASS },
-	{ IPPROTO_IPV6, IPV6_RECVERR },
-	{ IPPROTO_IPV6, IPV6_RECVTCLASS },
-	{ IPPROTO_IPV6, IPV6_RECVHOPLIMIT },
-	{ IPPROTO_IPV6, IPV6_RECVORIGDSTADDR },
-	{ IPPROTO_IPV6, IPV6_MTU_DISCOVER },
-	{ IPPROTO_TCP, TCP_USER_TIMEOUT },
-	{ IPPROTO_TCP, TCP_DEFER_ACCEPT },
-	{ IPPROTO_TCP, TCP_NOTSENT_LOWAT },
-	{ IPPROTO_TCP, TCP_FASTOPEN },
-	{ IPPROTO_TCP, TCP_INQ },
-	{ IPPROTO_UDP, UDP_SEGMENT },
-	{ IPPROTO_UDP, UDP_GRO },
-};
-
-enum { NR_OPTIONS = sizeof(options) / sizeof(options[0]) };
 
 /* The numbers are part of the format. */
 enum kind { KIND_OTHER = 0, KIND_CONNECTION = 1, KIND_RESET = 2, KIND_REFUSED = 3 };
@@ -59,14 +25,15 @@ struct record {
 	uint8_t kind, reuse_address;
 	uint32_t clock; /* TCP's timestamp at the start of the move */
 	uint32_t send_window;
-	struct wire_u32s options;
+	struct wire_blob options;
 	struct wire_blob packets; /* to be sent to the copy */
 };
 
 /* ---- the source ---- */
 
 struct saving {
-	struct wire_writer *w, packets;
+	struct wire_writer *w, options, packets;
+	struct inet_defaults *defaults;
 	struct inet_raw raw;
 	int ns;
 	uint32_t elapsed_ms;
@@ -157,11 +124,13 @@ static int save_one(void *ctx, const struct inet_socket *socket, int fd)
 {
 	struct saving *s = ctx;
 	struct record rec = { (uint32_t)socket->nspid, (uint32_t)socket->fd, socket->uid,
-			      .reuse_address = socket->reuses_address, .options.n = NR_OPTIONS };
+			      .reuse_address = socket->reuses_address };
+	int r;
 
-	for (size_t i = 0; i < NR_OPTIONS; i++)
-		rec.options.v[i] = (uint32_t)inet_option_get(fd, options[i].level, options[i].name);
-	s->packets.len = 0;
+	s->options.len = s->packets.len = 0;
+	r = inet_options_save(fd, socket->key.peer.port != 0, s->defaults, &s->options);
+	if (r)
+		return r;
 	if (socket->key.protocol == IPPROTO_TCP)
 		save_tcp(s, socket, fd, &rec);
 	else
@@ -173,7 +142,7 @@ static int save_one(void *ctx, const struct inet_socket *socket, int fd)
 	wire_put_u8(s->w, &rec.reuse_address);
 	wire_put_u32(s->w, &rec.clock);
 	wire_put_u32(s->w, &rec.send_window);
-	wire_put_u32s(s->w, &rec.options);
+	wire_put_blob(s->w, &(struct wire_blob){ s->options.buf, (uint32_t)s->options.len });
 	wire_put_blob(s->w, &(struct wire_blob){ s->packets.buf, (uint32_t)s->packets.len });
 	return s->packets.err ? s->packets.err : s->w->err;
 }
@@ -181,11 +150,18 @@ static int save_one(void *ctx, const struct inet_socket *socket, int fd)
 int inet_state_save(const struct inet_sockets *sockets, int ns, uint32_t elapsed_ms,
 		    bool with_datagrams, struct wire_writer *w)
 {
-	struct saving s = { w, .raw = INET_RAW_CLOSED, ns, elapsed_ms, with_datagrams };
+	_cleanup_free_ struct inet_defaults *defaults = inet_defaults_new(ns);
+	struct saving s = {
+		w, .defaults = defaults, INET_RAW_CLOSED, ns, elapsed_ms, with_datagrams
+	};
 	int r;
 
+	if (!defaults)
+		return -ENOMEM;
+	wire_writer_init(&s.options);
 	wire_writer_init(&s.packets);
 	r = inet_sockets_each(sockets, save_one, &s);
+	wire_writer_release(&s.options);
 	wire_writer_release(&s.packets);
 	inet_raw_close(&s.raw);
 	return r;
@@ -197,6 +173,7 @@ struct copy {
 	pid_t job;
 	uint32_t elapsed_ms;
 	struct inet_raw raw;
+	const char *failed_option;
 };
 
 static int get_record(struct wire_reader *r, struct record *rec)
@@ -204,7 +181,7 @@ static int get_record(struct wire_reader *r, struct record *rec)
 	if (wire_get_u32(r, &rec->nspid) || wire_get_u32(r, &rec->fd) ||
 	    wire_get_u32(r, &rec->uid) || wire_get_u8(r, &rec->kind) ||
 	    wire_get_u8(r, &rec->reuse_address) || wire_get_u32(r, &rec->clock) ||
-	    wire_get_u32(r, &rec->send_window) || wire_get_u32s(r, &rec->options) ||
+	    wire_get_u32(r, &rec->send_window) || wire_get_blob(r, &rec->options) ||
 	    wire_get_blob(r, &rec->packets))
 		return -EBADMSG;
 	return 0;
@@ -344,16 +321,12 @@ static int send_packets(struct copy *c, const struct wire_blob *packets)
 
 static int restore_one(struct copy *c, const struct record *rec, int fd)
 {
-	if (fchown(fd, rec->uid, (gid_t)-1))
-		return -errno;
-	/* An option that a socket or a kernel lacks has an error for its value, and cannot be set.
-	 */
-	for (size_t i = 0; i < NR_OPTIONS && i < rec->options.n; i++) {
-		int value = (int)rec->options.v[i];
+	int r = fchown(fd, rec->uid, (gid_t)-1) ?
+			-errno :
+			inet_options_restore(fd, &rec->options, &c->failed_option);
 
-		if (value >= -1 && value != inet_option_get(fd, options[i].level, options[i].name))
-			inet_option_set(fd, options[i].level, options[i].name, value);
-	}
+	if (r)
+		return r;
 	if (rec->kind == KIND_CONNECTION)
 		return hold_connection(fd);
 	if (rec->kind != KIND_OTHER)
@@ -361,12 +334,13 @@ static int restore_one(struct copy *c, const struct record *rec, int fd)
 	return rec->packets.len ? send_packets(c, &rec->packets) : 0;
 }
 
-int inet_state_restore(const struct wire_blob *state, pid_t job)
+int inet_state_restore(const struct wire_blob *state, pid_t job, const char **ret_option)
 {
 	struct copy c = { .job = job, .raw = INET_RAW_CLOSED };
 	int r = each_copy(state, &c, restore_one);
 
 	inet_raw_close(&c.raw);
+	*ret_option = c.failed_option;
 	return r;
 }
 

@@ -20,9 +20,10 @@ int inet_state_save(const struct inet_sockets *sockets, int ns, uint32_t elapsed
 		    bool with_datagrams, struct wire_writer *w);
 /*
  * Gives the STATE to the suspended copy, whose cfs-job is JOB. Its connections then send no new
- * data, and nothing at all when they are closed. 0 or -errno.
+ * data, and nothing at all when they are closed. 0 or -errno. *RET_OPTION is the name of an option
+ * that this node cannot set, or NULL.
  */
-int inet_state_restore(const struct wire_blob *state, pid_t job);
+int inet_state_restore(const struct wire_blob *state, pid_t job, const char **ret_option);
 /* Unlocks the copy's sockets and lets them send. May be repeated. 0 or the first -errno. */
 int inet_state_resume(const struct wire_blob *state, pid_t job, uint32_t elapsed_ms);
 

@@ -2,36 +2,29 @@
 #include "migrate/plan/plan_inet.h"
 
 #include <errno.h>
-#include <netinet/udp.h>
+#include <linux/sock_diag.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 
-#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "migrate/inet/inet_diag.h"
 #include "migrate/inet/inet_lock.h"
+#include "migrate/inet/inet_options.h"
 #include "migrate/inet/inet_sockets.h"
 #include "migrate/process/netns.h"
+
+#define URGENT "has urgent data: try again when the program has read it"
 
 enum { GROUPS_MAX = 256 };
 
 struct checker {
 	struct inet_sockets sockets;
 	struct reasons *reasons;
-	bool has_groups;
+	bool is_stopped, has_groups;
 	size_t nr_groups;
 	struct group_req groups[GROUPS_MAX]; /* that any socket of the namespace has joined */
-};
-
-static const struct {
-	int level, name;
-	const char *what;
-} fixed_options[] = {
-	{ SOL_SOCKET, SO_BINDTOIFINDEX, "is bound to a network interface" },
-	{ SOL_SOCKET, SO_LOCK_FILTER, "has a locked packet filter" },
-	{ SOL_SOCKET, SO_ZEROCOPY, "uses SO_ZEROCOPY" },
-	{ IPPROTO_IP, IP_TRANSPARENT, "is a transparent proxy's" },
-	{ IPPROTO_UDP, UDP_CORK, "is corked" },
 };
 
 static void add_group(struct checker *c, unsigned link, int family, const void *address)
@@ -98,12 +91,18 @@ static bool has_joined_group(struct checker *c, pid_t pid, int fd)
 	return false;
 }
 
-static bool has_upper_layer(int fd)
+/*
+ * The kernel lists keys only for listeners and connections. But it counts them as a socket's memory
+ * for options, as it does a filter.
+ */
+static bool may_hide_keys(const struct inet_socket *s, int fd)
 {
-	char name[16] = "";
-	socklen_t len = sizeof(name);
+	uint32_t memory[SK_MEMINFO_VARS] = { 0 };
+	socklen_t len = sizeof(memory), filter_len = 0;
 
-	return !getsockopt(fd, IPPROTO_TCP, TCP_ULP, name, &len) && len && name[0];
+	return s->key.protocol == IPPROTO_TCP && s->state == TCP_CLOSE &&
+	       !getsockopt(fd, SOL_SOCKET, SO_MEMINFO, memory, &len) && memory[SK_MEMINFO_OPTMEM] &&
+	       !getsockopt(fd, SOL_SOCKET, SO_GET_FILTER, NULL, &filter_len) && !filter_len;
 }
 
 static const char *obstacle(struct checker *c, const struct inet_socket *s, int fd)
@@ -111,18 +110,18 @@ static const char *obstacle(struct checker *c, const struct inet_socket *s, int 
 	union inet_sockaddr sa = { 0 };
 	socklen_t len = sizeof(sa);
 	struct inet_end peer = getpeername(fd, &sa.any, &len) ? s->key.peer : inet_end_of(&sa);
+	struct pollfd urgent = { fd, POLLPRI, 0 };
 
 	if (inet_end_is_link_local(&s->key.local) || inet_end_is_link_local(&peer))
 		return "has a link-local address";
 	if (inet_end_is_multicast(&s->key.local) || inet_end_is_multicast(&peer) ||
 	    (s->key.protocol == IPPROTO_UDP && has_joined_group(c, s->pid, fd)))
 		return "uses multicast";
-	for (size_t i = 0; i < ARRAY_LEN(fixed_options); i++)
-		if (inet_option_get(fd, fixed_options[i].level, fixed_options[i].name) > 0)
-			return fixed_options[i].what;
 	if (inet_has_own_filter(fd))
 		return "has a packet filter";
-	return has_upper_layer(fd) ? "uses the kernel's TLS or another upper layer" : NULL;
+	if (poll(&urgent, 1, 0) > 0 && urgent.revents & POLLPRI && s->key.protocol == IPPROTO_TCP)
+		return URGENT;
+	return inet_options_obstacle(fd) ?: may_hide_keys(s, fd) ? "has TCP-MD5 keys" : NULL;
 }
 
 static void refuse(struct checker *c, const struct inet_socket *s, const char *what)
@@ -144,7 +143,7 @@ static void check_other(void *ctx, const struct inet_entry *other)
 {
 	struct checker *c = ctx;
 
-	if (inet_sockets_has(&c->sockets, other->inode))
+	if (inet_sockets_find(&c->sockets, other->inode))
 		return;
 	for (size_t i = 0; i < c->sockets.nr; i++) {
 		const struct inet_socket *s = &c->sockets.v[i];
@@ -155,27 +154,55 @@ static void check_other(void *ctx, const struct inet_entry *other)
 	}
 }
 
-static int check_ports(struct checker *c, pid_t pid)
+/* CRIU saves as many bytes as FIONREAD counts, which stops at urgent data. A FIN counts one. */
+static bool hides_data(const struct inet_socket *s, const struct inet_entry *e)
+{
+	_cleanup_close_ int fd = e->state != TCP_LISTEN && e->queued > 1 ? inet_socket_open(s) : -1;
+	int readable = 0;
+
+	return fd >= 0 && !ioctl(fd, FIONREAD, &readable) && e->queued > (uint32_t)readable + 1;
+}
+
+static void check_details(void *ctx, const struct inet_entry *e)
+{
+	struct checker *c = ctx;
+	const struct inet_socket *s = inet_sockets_find(&c->sockets, e->inode);
+
+	if (s && e->has_md5_keys)
+		refuse(c, s, "has TCP-MD5 keys");
+	else if (s && c->is_stopped && hides_data(s, e))
+		refuse(c, s, URGENT);
+}
+
+static int check_listed(struct checker *c, pid_t pid)
 {
 	_cleanup_close_ int ns = netns_of(pid), diag = inet_diag_open(ns);
-	int r = inet_diag_each(diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), check_other, c);
+	int r = inet_diag_each_detailed(diag, check_details, c);
 
+	/* While the tree is stopped, sockets of ours hold its ports too. */
+	if (r || c->is_stopped)
+		return r;
+	r = inet_diag_each(diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), check_other, c);
 	return r ? r : inet_diag_each(diag, IPPROTO_UDP, INET_STATES_ALL, check_other, c);
 }
 
 int plan_inet_check(const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons)
 {
 	_cleanup_free_ struct checker *c = calloc(1, sizeof(*c));
-	int r = c ? inet_sockets_list(&c->sockets, tree->procs[0].pid) : -ENOMEM;
+	const pid_t root = tree->procs[0].pid;
+	int r = c ? inet_sockets_list(&c->sockets, root) : -ENOMEM;
 
 	if (!c)
 		return r;
 	c->reasons = reasons;
-	if (!r)
-		r = inet_sockets_each(&c->sockets, check_socket, c);
-	/* While the tree is stopped, sockets of ours hold its ports too. */
-	if (!r && c->sockets.nr && !conf->tracer)
-		r = check_ports(c, tree->procs[0].pid);
+	c->is_stopped = conf->tracer != 0;
+	r = r ? r : inet_sockets_each(&c->sockets, check_socket, c);
+	if (!r && c->sockets.nr)
+		r = check_listed(c, root);
+	if (!r && c->sockets.lacks_some) {
+		r = inet_sockets_list_unbound(&c->sockets, root);
+		r = r ? r : inet_sockets_each(&c->sockets, check_socket, c);
+	}
 	inet_sockets_release(&c->sockets);
 	return r;
 }

@@ -255,7 +255,7 @@ static void add_staying(void *ctx, const struct inet_entry *e)
 	struct listing *l = ctx;
 
 	if (e->key.peer.port && (!l->is_first || port_set_has(&l->ports, e->key.local.port)) &&
-	    !inet_sockets_has(l->sockets, e->inode))
+	    !inet_sockets_find(l->sockets, e->inode))
 		socket_entry_put(l->w, &e->key, SOCKET_STAYING);
 }
 

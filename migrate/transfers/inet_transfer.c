@@ -25,7 +25,7 @@
 #include "migrate/move/target_internal.h"
 #include "migrate/process/netns.h"
 
-#define IMAGE "cfs-inet"
+#define IMAGE "cfs-inet.img"
 #define LOCKS_DIR "locked-sockets"
 
 enum {
@@ -323,22 +323,42 @@ static void dumped(struct source *s)
 {
 	const struct inet_source *is = state_of(s);
 	uint32_t elapsed_ms = (uint32_t)((uv_hrtime() - s->begun_at) / 1000000);
+	_cleanup_inet_sockets_ struct inet_sockets unbound = { 0 };
+	int r = is->sockets.lacks_some ? inet_sockets_list_unbound(&unbound, s->p.root) : 0;
 	struct wire_writer w;
-	int r;
 
-	if (!is->sockets.nr)
+	if (!r && !is->sockets.nr && !unbound.nr)
 		return;
 	wire_writer_init(&w);
-	r = inet_state_save(&is->sockets, is->ns, elapsed_ms, !forward_takes_datagrams(s), &w);
+	r = r ? r :
+		inet_state_save(&is->sockets, is->ns, elapsed_ms, !forward_takes_datagrams(s), &w);
+	r = r ? r : inet_state_save(&unbound, is->ns, elapsed_ms, false, &w);
 	r = r ? r : images_write(s->images_path, IMAGE, 0, w.buf, w.len);
 	wire_writer_release(&w);
 	if (r)
 		source_fail(s, r, "cannot save the sockets of the process: %s", strerror(-r));
 }
 
+/* The kernel tells of such a program only by removing it, so this must wait for the commit. */
+static int report_lost_program(void *ctx, const struct inet_socket *socket, int fd)
+{
+	struct source *s = ctx;
+
+	if (inet_option_set(fd, SOL_SOCKET, SO_DETACH_REUSEPORT_BPF, 0))
+		return 0;
+	snprintf(
+		s->reason, sizeof(s->reason),
+		"socket %s has lost its SO_REUSEPORT program: restart the process if it needs that",
+		INET_KEY_TEXT(&socket->key));
+	log_warn("migrate", "pid %u has moved, but %s", s->p.cpid, s->reason);
+	return 0;
+}
+
 static void committed(struct source *s)
 {
 	note_finish(s->svc, s->rec.move, silence_one);
+	if (state_of(s))
+		inet_sockets_each(&state_of(s)->sockets, report_lost_program, s);
 }
 
 static void stays(struct source *s)
@@ -401,13 +421,19 @@ static void restored(struct target *t)
 {
 	_cleanup_free_ void *bytes = NULL;
 	int r = read_image(t, &bytes);
+	const char *option = NULL;
 
 	if (r == -ENOENT)
 		return;
 	if (r >= 0)
 		r = inet_state_restore(&(struct wire_blob){ bytes, (uint32_t)r },
-				       t->guest->job.root);
-	if (r)
+				       t->guest->job.root, &option);
+	if (option)
+		snprintf(t->reason, sizeof(t->reason),
+			 "socket option %s: this kernel lacks the option or its value, so choose "
+			 "another node",
+			 option);
+	else if (r)
 		snprintf(t->reason, sizeof(t->reason), "cannot restore the sockets: %s",
 			 strerror(-r));
 }

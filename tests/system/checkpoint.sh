@@ -13,7 +13,9 @@ on node1 mkdir /cluster/w /cluster/saved
 
 step "a tree with threads, memory, a file that it writes and one that it reads"
 on node1 tee /cluster/w/work.py >/dev/null <<'END'
-import os, subprocess, sys, threading, time
+import os, socket, subprocess, sys, threading, time
+unbound = socket.socket()
+unbound.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 1234)
 data = open("/cluster/w/input")
 first = data.readline()
 memory = os.urandom(20 << 20)
@@ -37,6 +39,7 @@ was, deadline = ticks[0], time.monotonic() + 60
 while ticks[0] == was and time.monotonic() < deadline:
     time.sleep(0.01)
 right = sum(memory) == total and first + data.readline() == "one\ntwo\n" and ticks[0] > was and child.poll() is None
+right = right and unbound.getsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT) == 1234
 child.kill()
 print("lines", i, "right" if right else "wrong", flush=True)
 sys.exit(6)

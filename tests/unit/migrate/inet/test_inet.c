@@ -2,12 +2,14 @@
 /* Packets, locks and carried state, against the kernel in a network namespace of the test's own. */
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <limits.h>
 #include <poll.h>
 #include <sched.h>
 #include <unistd.h>
 
 #include "common/bytes.h"
 #include "migrate/inet/inet_lock.h"
+#include "migrate/inet/inet_options.h"
 #include "migrate/inet/inet_raw.h"
 #include "migrate/inet/inet_state.h"
 #include "migrate/net/rtnl.h"
@@ -160,6 +162,50 @@ Test(inet, saving_leaves_the_datagrams_in_the_original)
 	wire_writer_release(&w);
 }
 
+Test(inet, options_are_carried_or_named)
+{
+	int from = socket(AF_INET, SOCK_STREAM, 0), to = socket(AF_INET, SOCK_STREAM, 0);
+	struct inet_defaults *defaults = inet_defaults_new(NETNS_HERE);
+	unsigned long rate = ULONG_MAX / 2;
+	const char *failed = NULL;
+	struct wire_writer w;
+	char name[16] = "";
+
+	cr_assert_eq(setsockopt(from, IPPROTO_TCP, TCP_CONGESTION, "reno", 4), 0);
+	cr_assert_eq(setsockopt(from, SOL_SOCKET, SO_MAX_PACING_RATE, &rate, sizeof(rate)), 0);
+	cr_assert_eq(inet_option_set(from, IPPROTO_TCP, TCP_MAXSEG, 1000), 0);
+	wire_writer_init(&w);
+	cr_assert_eq(inet_options_save(from, false, defaults, &w), 0);
+	cr_assert_eq(inet_options_restore(to, &(struct wire_blob){ w.buf, (uint32_t)w.len },
+					  &failed),
+		     0);
+	cr_assert_eq(getsockopt(to, IPPROTO_TCP, TCP_CONGESTION, name, &(socklen_t){ 15 }), 0);
+	cr_assert_str_eq(name, "reno");
+	rate = 0;
+	getsockopt(to, SOL_SOCKET, SO_MAX_PACING_RATE, &rate, &(socklen_t){ sizeof(rate) });
+	cr_assert_eq(rate, ULONG_MAX / 2);
+	cr_assert_eq(inet_option_get(to, IPPROTO_TCP, TCP_MAXSEG), 1000);
+
+	/* A socket of another protocol stands for a kernel that lacks an option. */
+	w.len = 0;
+	to = socket(AF_INET, SOCK_DGRAM, 0);
+	from = socket(AF_INET, SOCK_STREAM, 0);
+	cr_assert_eq(inet_options_save(from, false, defaults, &w), 0);
+	cr_assert_eq(inet_options_restore(to, &(struct wire_blob){ w.buf, (uint32_t)w.len },
+					  &failed),
+		     0);
+	cr_assert_eq(inet_option_set(from, IPPROTO_TCP, TCP_USER_TIMEOUT, 5), 0);
+	cr_assert_eq(inet_options_save(from, false, defaults, &w), 0);
+	cr_assert_lt(inet_options_restore(to, &(struct wire_blob){ w.buf, (uint32_t)w.len },
+					  &failed),
+		     0);
+	cr_assert_str_eq(failed, "TCP_USER_TIMEOUT");
+	wire_writer_release(&w);
+	free(defaults);
+}
+
+static struct plan_conf conf;
+
 /* Closes FD. */
 static void expect_reason(int fd, const char *wanted)
 {
@@ -168,7 +214,7 @@ static void expect_reason(int fd, const char *wanted)
 
 	tree_init(&tree);
 	cr_assert_eq(tree_read(&tree, getpid()), 0);
-	cr_assert_eq(plan_inet_check(&(struct plan_conf){ 0 }, &tree, &reasons), 0);
+	cr_assert_eq(plan_inet_check(&conf, &tree, &reasons), 0);
 	if (wanted)
 		cr_expect(reasons.text && strstr(reasons.text, wanted), "%s: %s", wanted,
 			  reasons.text);
@@ -197,4 +243,62 @@ Test(inet, the_plan_names_what_cannot_move)
 	fd = bound(AF_INET, SOCK_STREAM, 8);
 	cr_assert_eq(inet_option_set(fd, SOL_SOCKET, SO_BINDTOIFINDEX, RTNL_LOOPBACK), 0);
 	expect_reason(fd, "is bound to a network interface");
+	fd = bound(AF_INET6, SOCK_STREAM, 8);
+	cr_assert_eq(inet_option_set(fd, SOL_SOCKET, SO_MARK, 1), 0);
+	expect_reason(fd, "uses SO_MARK");
+	fd = bound(AF_INET, SOCK_DGRAM, 8);
+	cr_assert_eq(setsockopt(fd, IPPROTO_IP, IP_OPTIONS, "\1\1\1\1", 4), 0);
+	expect_reason(fd, "sends IP options");
+	expect_reason(socket(AF_INET6, SOCK_STREAM, 0), NULL);
+	expect_reason(socket(AF_INET6, SOCK_DGRAM, 0), NULL);
+	fd = socket(AF_INET, SOCK_DGRAM, 0);
+	cr_assert_eq(setsockopt(fd, IPPROTO_IP, IP_ADD_MEMBERSHIP, &v4, sizeof(v4)), 0);
+	expect_reason(fd, "udp 0.0.0.0:0 uses multicast");
+}
+
+static int with_key(int fd)
+{
+	struct tcp_md5sig key = { .tcpm_addr.ss_family = AF_INET, .tcpm_keylen = 1 };
+
+	if (setsockopt(fd, IPPROTO_TCP, TCP_MD5SIG, &key, sizeof(key)))
+		cr_skip_test("needs a kernel with TCP-MD5");
+	return fd;
+}
+
+Test(inet, the_plan_finds_md5_keys)
+{
+	int fd;
+
+	enter_namespace();
+	expect_reason(with_key(socket(AF_INET, SOCK_STREAM, 0)), "has TCP-MD5 keys");
+	expect_reason(with_key(bound(AF_INET, SOCK_STREAM, 8)), "has TCP-MD5 keys");
+	fd = with_key(bound(AF_INET, SOCK_STREAM, 8));
+	cr_assert_eq(listen(fd, 1), 0);
+	expect_reason(fd, "has TCP-MD5 keys");
+	fd = bound(AF_INET, SOCK_STREAM, 8);
+	cr_assert_eq(inet_lock(fd, INET_LOCK_ALL), 0);
+	expect_reason(fd, NULL);
+}
+
+Test(inet, the_plan_finds_data_behind_an_urgent_byte)
+{
+	int listener, from, to;
+	char buf[16];
+
+	enter_namespace();
+	listener = bound(AF_INET, SOCK_STREAM, 8);
+	cr_assert_eq(listen(listener, 1), 0);
+	from = bound(AF_INET, SOCK_STREAM, 7);
+	connect_to(from, AF_INET, 8);
+	cr_assert(is_ready(listener, POLLIN, WAIT_MS));
+	to = accept(listener, NULL, NULL);
+	cr_assert(send(from, "ab!", 3, MSG_OOB) == 3 && send(from, "rest", 4, 0) == 4);
+	cr_assert_eq(shutdown(from, SHUT_WR), 0);
+	cr_assert(is_ready(to, POLLRDHUP, WAIT_MS));
+	expect_reason(dup(to), "has urgent data");
+	cr_assert_eq(recv(to, buf, 1, MSG_OOB), 1);
+	conf.tracer = 1;
+	expect_reason(dup(to), "has urgent data");
+	cr_assert(recv(to, buf, sizeof(buf), 0) == 2 && recv(to, buf, 1, 0) == 1);
+	expect_reason(to, NULL);
 }

@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <sys/epoll.h>
-#include <sys/fsuid.h>
 #include <utlist.h>
 
 #include "cluster/client/peers.h"
@@ -281,10 +280,10 @@ static int open_sockets(struct gateway *g)
 {
 	struct forwarder *f = g->f;
 	/* The firewall sees the job's packets as its user's. */
-	uid_t own = (uid_t)setfsuid(f->rec.uid);
+	const struct socket_owner own = socket_owner_set(g->owner);
 	int r = inet_raw_open(&g->raw, NETNS_HERE, 0);
 
-	setfsuid(own);
+	socket_owner_set(own);
 	g->diag = inet_diag_open(NETNS_HERE);
 	g->udp_epoll = epoll_create1(EPOLL_CLOEXEC);
 	r = r ? r : tap_new(&f->loop, from_network, g, &g->tap);
@@ -299,6 +298,7 @@ int gateway_run(struct forwarder *f)
 	int r;
 
 	g->f = f;
+	g->owner = (struct socket_owner){ f->rec.uid, f->rec.gid };
 	g->udp_poll.data = g->flush.data = g->tick.data = g->uncover.data = g;
 	if (!f->rec.may_bind_low)
 		g->claims.lowest_port = (uint16_t)network_setting("ip_unprivileged_port_start",

@@ -40,6 +40,7 @@ struct move {
 
 struct gateway {
 	struct forwarder *f;
+	struct socket_owner owner; /* the job's */
 	struct claims claims;
 	struct stay *stays;
 	uint64_t current; /* the stay in which the job runs */
@@ -65,6 +66,8 @@ void gateway_end_stay(struct gateway *g, struct stay *stay);
 int ports_open_shadow(struct gateway *g, struct claim *c, enum shadow_kind kind);
 /* Takes FD, also if it fails. */
 int ports_add_shadow(struct gateway *g, struct claim *c, int fd);
+/* Prepares the job's own UDP sockets, which are the claim's shadows, once the job has left. */
+void ports_adopt_udp(struct gateway *g, struct claim *c);
 void ports_close_shadows(struct gateway *g, struct claim *c);
 /* Replaces the shadow of a connection by a cover, which lets another socket have the connection. */
 int ports_cover(struct gateway *g, struct claim *c);

@@ -94,9 +94,8 @@ static void finish(struct gateway *g, uint64_t stay)
 		c->stay = stay;
 		for (struct shadow *s = c->shadows; s && m->is_return && !s->is_cover; s = s->next)
 			shadow_share(s->fd, false, g->f->rec.uid);
-		for (struct shadow *s = c->shadows; s && c->key.protocol == IPPROTO_UDP;
-		     s = s->next)
-			shadow_adopt_udp(s->fd);
+		if (c->key.protocol == IPPROTO_UDP && m->from == STAY_HERE)
+			ports_adopt_udp(g, c);
 		ports_watch(g, c, true);
 		if (!gateway_stay(g, stay))
 			ports_release(g, c);
@@ -182,6 +181,7 @@ static int mark_connection(struct gateway *g, const struct inet_key *key, bool m
 	/* A move gives the job no connection from a port that it could not bind. */
 	if (!c && moves && g->move.from != STAY_HERE && (r = ports_grant(g, g->move.from, key)))
 		return r;
+	c = c ? c : claims_find(&g->claims, key);
 	if (c && c->key.peer.port) {
 		c->nr_missed = 0;
 		c->is_moving = moves && c->stay == g->move.from;

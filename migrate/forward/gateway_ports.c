@@ -33,7 +33,31 @@ int ports_add_shadow(struct gateway *g, struct claim *c, int fd)
 
 int ports_open_shadow(struct gateway *g, struct claim *c, enum shadow_kind kind)
 {
-	return ports_add_shadow(g, c, shadow_open(&c->key, kind, g->f->rec.uid));
+	return ports_add_shadow(g, c, shadow_open(&c->key, kind, g->owner));
+}
+
+static void set_reuse(const struct claim *c, bool reuse)
+{
+	for (const struct shadow *s = c->shadows; s; s = s->next)
+		inet_option_set(s->fd, SOL_SOCKET, SO_REUSEADDR, reuse);
+}
+
+void ports_adopt_udp(struct gateway *g, struct claim *c)
+{
+	bool hears_all = false;
+
+	for (const struct shadow *s = c->shadows; s; s = s->next) {
+		union inet_sockaddr peer;
+
+		shadow_adopt_udp(s->fd);
+		hears_all |= getpeername(s->fd, &peer.any, &(socklen_t){ sizeof(peer) }) != 0;
+	}
+	if (hears_all)
+		return;
+	/* The job may connect to another peer. Disconnecting the shadow could free its port. */
+	set_reuse(c, true);
+	ports_open_shadow(g, c, SHADOW_TAKEN_PORT);
+	set_reuse(c, false);
 }
 
 void ports_watch(struct gateway *g, struct claim *c, bool watch)
@@ -71,7 +95,7 @@ static int replace_shadow(struct gateway *g, struct claim *c, int fd)
 
 static int uncover(struct gateway *g, struct claim *c)
 {
-	return replace_shadow(g, c, shadow_open(&c->key, SHADOW_CONNECTION, g->f->rec.uid));
+	return replace_shadow(g, c, shadow_open(&c->key, SHADOW_CONNECTION, g->owner));
 }
 
 static void uncover_all(uv_timer_t *timer)
@@ -92,7 +116,7 @@ int ports_cover(struct gateway *g, struct claim *c)
 
 	if (has_cover(c))
 		return 0;
-	r = replace_shadow(g, c, shadow_open(&port, SHADOW_TAKEN_PORT, 0));
+	r = replace_shadow(g, c, shadow_open(&port, SHADOW_TAKEN_PORT, (struct socket_owner){ 0 }));
 	if (r)
 		return r;
 	c->shadows->is_cover = true;
@@ -143,10 +167,38 @@ static int claim_port(struct gateway *g, uint64_t stay, const struct inet_key *k
 	return 0;
 }
 
+struct new_port {
+	struct claims *claims;
+	const struct claim *claim;
+	int error;
+};
+
+static void leave_connection(void *ctx, const struct inet_entry *e)
+{
+	struct new_port *p = ctx;
+
+	if (e->key.peer.port && claims_find(p->claims, &e->key) == p->claim &&
+	    !claims_add(p->claims, &e->key, STAY_HERE))
+		p->error = -ENOMEM;
+}
+
+/*
+ * An earlier server on this node can still have connections on the port. The job must not get their
+ * packets, which it would answer with a reset.
+ */
+static int leave_connections(struct gateway *g, const struct claim *c)
+{
+	struct new_port p = { &g->claims, c, 0 };
+	int r = inet_diag_each(g->diag, IPPROTO_TCP, INET_STATES_CONNECTED, leave_connection, &p);
+
+	return r ? r : p.error;
+}
+
 int ports_grant(struct gateway *g, uint64_t stay, const struct inet_key *key)
 {
 	const struct inet_key port = inet_key_port(key);
 	struct claim *c, *next;
+	int r;
 
 	if (!claims_may_bind(&g->claims, &port))
 		return -EACCES;
@@ -155,7 +207,10 @@ int ports_grant(struct gateway *g, uint64_t stay, const struct inet_key *key)
 		HASH_ITER(hh, g->claims.by_key, c, next)
 			if (c->stay == stay && !c->key.peer.port && inet_key_covers(&port, &c->key))
 				ports_release(g, c);
-	return claim_port(g, stay, &port, SHADOW_PORT, &c);
+	r = claim_port(g, stay, &port, SHADOW_PORT, &c);
+	if (!r && port.protocol == IPPROTO_TCP && (r = leave_connections(g, c)))
+		ports_release(g, c);
+	return r;
 }
 
 /* The job's kernel has one set of ephemeral ports for both protocols. */

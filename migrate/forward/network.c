@@ -199,9 +199,12 @@ static int add_route(struct rtnl *rtnl, int link, const struct item *item)
 	return rtnl_send(rtnl, NULL, NULL);
 }
 
-/* NEXT_HOP is an address that is reserved for such purposes. Port 0 is for inet_state.c. */
-static int divert_loopback(struct rtnl *rtnl, struct ruleset *rules, int link, const char *family,
-			   const char *next_hop)
+/*
+ * NEXT_HOP is an address that is reserved for such purposes. Port 0 is for inet_state.c. The
+ * gateway forwards nothing to MULTICAST, so a program that sends a datagram there gets an error.
+ */
+static int add_family_rules(struct rtnl *rtnl, struct ruleset *rules, int link, const char *family,
+			    const char *next_hop, const char *multicast)
 {
 	struct item route = { 0 };
 	char commands[512];
@@ -211,8 +214,10 @@ static int divert_loopback(struct rtnl *rtnl, struct ruleset *rules, int link, c
 		 "table %s cfs { chain loopback { type filter hook prerouting priority 0;"
 		 " meta mark %u accept; meta l4proto != tcp meta l4proto != udp accept; th dport 0 "
 		 "accept;"
-		 " socket transparent 0 accept; dup to %s device \"" DEVICE "\"; drop; }; }",
-		 family, INET_RAW_MARK, next_hop);
+		 " socket transparent 0 accept; dup to %s device \"" DEVICE "\"; drop; };"
+		 " chain out { type filter hook output priority 0;"
+		 " meta l4proto udp %s daddr %s drop; }; }",
+		 family, INET_RAW_MARK, next_hop, family, multicast);
 	r = r ? r : add_route(rtnl, link, &route);
 	if (!r && (r = ruleset_apply(rules, commands)))
 		log_error("forward", "cannot set up nftables for a job: %s", ruleset_error(rules));
@@ -226,9 +231,9 @@ static int add_rules(int ns, struct rtnl *rtnl, int link, bool has_v6)
 
 	if (r)
 		return r;
-	r = divert_loopback(rtnl, rules, link, "ip", "192.0.0.8");
+	r = add_family_rules(rtnl, rules, link, "ip", "192.0.0.8", "224.0.0.0/4");
 	if (!r && has_v6)
-		r = divert_loopback(rtnl, rules, link, "ip6", "100::1");
+		r = add_family_rules(rtnl, rules, link, "ip6", "100::1", "ff00::/8");
 	ruleset_free(rules);
 	return r;
 }

@@ -18,7 +18,7 @@
 #define MAGIC "cfs-forward 1 "
 
 /* All records are so long, so that an update is one write to the locked file. */
-enum { RECORD_LEN = 256, NR_NUMBERS = 8 };
+enum { RECORD_LEN = 256, NR_NUMBERS = 9 };
 
 const char *forward_name(enum forward_role role, uint64_t id, char ret_name[FORWARD_NAME_MAX])
 {
@@ -49,9 +49,9 @@ static int write_record(const char *state_dir, const struct forward_record *rec,
 				      0600);
 	int r;
 
-	snprintf(text, sizeof(text), MAGIC "%" PRIu64 " %" PRIu64 " %u %u %u %d %d %d %s\n",
-		 rec->gateway, rec->stay, rec->node, rec->moves, rec->uid, rec->may_bind_low,
-		 rec->init, rec->is_live, rec->job);
+	snprintf(text, sizeof(text), MAGIC "%" PRIu64 " %" PRIu64 " %u %u %u %u %d %d %d %s\n",
+		 rec->gateway, rec->stay, rec->node, rec->moves, rec->uid, rec->gid,
+		 rec->may_bind_low, rec->init, rec->is_live, rec->job);
 	r = fd < 0 ? -errno : file_write_all(fd, text, sizeof(text), 0);
 	return !r && sync && fsync(fd) ? -errno : r;
 }
@@ -96,9 +96,10 @@ int forward_record_read(const char *state_dir, const char *name, struct forward_
 					    (uint32_t)n[2],
 					    (uint32_t)n[3],
 					    (uint32_t)n[4],
-					    n[5],
-					    (pid_t)n[6],
-					    n[7] };
+					    (uint32_t)n[5],
+					    n[6],
+					    (pid_t)n[7],
+					    n[8] };
 	snprintf(ret_rec->job, sizeof(ret_rec->job), "%.*s", (int)strcspn(p, "\n"), p);
 	return 0;
 }

@@ -29,7 +29,7 @@ struct forward_record {
 	uint64_t stay; /* of a gateway: the latest */
 	uint32_t node; /* of the other end */
 	uint32_t moves; /* the job's, up to that stay */
-	uint32_t uid; /* gateway: the job's user */
+	uint32_t uid, gid; /* gateway: the job's user and group */
 	bool may_bind_low; /* gateway: the job has CAP_NET_BIND_SERVICE */
 	pid_t init; /* the stay's cfs-job; of a gateway: the process that moved */
 	bool is_live; /* that stay's move is committed */

@@ -16,12 +16,20 @@
 enum shadow_kind {
 	SHADOW_FREE_PORT, /* only if no socket uses the port, not even in TIME_WAIT */
 	SHADOW_PORT, /* as a server would get it */
-	SHADOW_TAKEN_PORT, /* TCP: beside the job's own sockets, which still exist */
+	SHADOW_TAKEN_PORT, /* beside the job's own sockets; those of UDP need SO_REUSEADDR */
 	SHADOW_CONNECTION, /* TCP: -EADDRNOTAVAIL while the job's own socket exists */
 };
 
-/* The socket belongs to UID, so that the firewall and other sockets take it for that user's. */
-int shadow_open(const struct inet_key *key, enum shadow_kind kind, uid_t uid);
+/* The firewall and other sockets take a socket for that of the user and group that made it. */
+struct socket_owner {
+	uid_t uid;
+	gid_t gid;
+};
+
+/* This thread makes its sockets as OWNER from here on. Returns the owner that it had before. */
+struct socket_owner socket_owner_set(struct socket_owner owner);
+
+int shadow_open(const struct inet_key *key, enum shadow_kind kind, struct socket_owner owner);
 /* Prepares a UDP socket of the job for use as a shadow. 0 or -errno. */
 int shadow_adopt_udp(int fd);
 /* Lets CRIU, which is root, bind the same port; or gives the shadow back to UID. 0 or -errno. */

@@ -29,6 +29,14 @@ static bool is(const struct cmsghdr *c, int level, int type)
 	return c->cmsg_level == level && c->cmsg_type == type;
 }
 
+static uint8_t small_int(struct cmsghdr *c)
+{
+	int value;
+
+	memcpy(&value, CMSG_DATA(c), sizeof(value));
+	return (uint8_t)value;
+}
+
 static void read_control(struct cmsghdr *c, struct inet_packet *p, int *merged_size)
 {
 	struct sock_extended_err error;
@@ -45,6 +53,12 @@ static void read_control(struct cmsghdr *c, struct inet_packet *p, int *merged_s
 	} else if (is(c, IPPROTO_IPV6, IPV6_PKTINFO)) {
 		memcpy(&v6, CMSG_DATA(c), sizeof(v6));
 		p->to = inet_end_make(AF_INET6, &v6.ipi6_addr, p->to.port);
+	} else if (is(c, IPPROTO_IP, IP_TTL) || is(c, IPPROTO_IPV6, IPV6_HOPLIMIT)) {
+		p->hop_limit = small_int(c);
+	} else if (is(c, IPPROTO_IP, IP_TOS)) {
+		p->traffic_class = *CMSG_DATA(c);
+	} else if (is(c, IPPROTO_IPV6, IPV6_TCLASS)) {
+		p->traffic_class = small_int(c);
 	} else if (is(c, IPPROTO_UDP, UDP_GRO)) {
 		memcpy(merged_size, CMSG_DATA(c), sizeof(*merged_size));
 	} else if (is(c, IPPROTO_IP, IP_RECVERR) || is(c, IPPROTO_IPV6, IPV6_RECVERR)) {
@@ -106,7 +120,7 @@ static void add_control(struct msghdr *m, int level, int type, const void *data,
 int inet_datagram_send(int fd, int family, const struct inet_packet *p)
 {
 	struct iovec part = { (void *)(uintptr_t)p->data, p->len };
-	const int traffic_class = p->traffic_class;
+	const int traffic_class = p->traffic_class, hop_limit = p->hop_limit;
 	union control control = { 0 };
 	struct in6_pktinfo v6 = { 0 };
 	struct in_pktinfo v4 = { 0 };
@@ -117,10 +131,14 @@ int inet_datagram_send(int fd, int family, const struct inet_packet *p)
 		memcpy(&v4.ipi_spec_dst, inet_end_bytes(&p->from), sizeof(v4.ipi_spec_dst));
 		add_control(&m, IPPROTO_IP, IP_PKTINFO, &v4, sizeof(v4));
 		add_control(&m, IPPROTO_IP, IP_TOS, &traffic_class, sizeof(traffic_class));
+		if (hop_limit)
+			add_control(&m, IPPROTO_IP, IP_TTL, &hop_limit, sizeof(hop_limit));
 	} else {
 		memcpy(&v6.ipi6_addr, p->from.address, sizeof(v6.ipi6_addr));
 		add_control(&m, IPPROTO_IPV6, IPV6_PKTINFO, &v6, sizeof(v6));
 		add_control(&m, IPPROTO_IPV6, IPV6_TCLASS, &traffic_class, sizeof(traffic_class));
+		if (hop_limit)
+			add_control(&m, IPPROTO_IPV6, IPV6_HOPLIMIT, &hop_limit, sizeof(hop_limit));
 	}
 	return sendmsg(fd, &m, MSG_DONTWAIT | MSG_NOSIGNAL) < 0 ? -errno : 0;
 }

@@ -131,6 +131,7 @@ static int parse_ip(const uint8_t *b, size_t len, struct inet_packet *p)
 		p->from = inet_end_make(AF_INET6, b + 8, 0);
 		p->to = inet_end_make(AF_INET6, b + 24, 0);
 		p->protocol = b[6];
+		p->hop_limit = b[7];
 		p->traffic_class = (uint8_t)(get_be16(b) >> 4);
 		return is_v4(p) ? -EBADMSG : IP6_LEN;
 	}
@@ -143,6 +144,7 @@ static int parse_ip(const uint8_t *b, size_t len, struct inet_packet *p)
 		return -EPROTONOSUPPORT;
 	p->from = inet_end_make(AF_INET, b + 12, 0);
 	p->to = inet_end_make(AF_INET, b + 16, 0);
+	p->hop_limit = b[8];
 	p->protocol = b[9];
 	p->traffic_class = b[1];
 	return header_len;
@@ -242,7 +244,7 @@ static size_t put_ip(uint8_t *h, const struct inet_packet *p, int protocol, size
 		put_be32(h, 6u << 28 | (uint32_t)p->traffic_class << 20);
 		put_be16(h + 4, (uint16_t)len);
 		h[6] = (uint8_t)protocol;
-		h[7] = HOP_LIMIT;
+		h[7] = p->hop_limit ? p->hop_limit : HOP_LIMIT;
 		memcpy(h + 8, p->from.address, 16);
 		memcpy(h + 24, p->to.address, 16);
 		return IP6_LEN;
@@ -252,7 +254,7 @@ static size_t put_ip(uint8_t *h, const struct inet_packet *p, int protocol, size
 	h[1] = p->traffic_class;
 	put_be16(h + 2, (uint16_t)(IP4_LEN + len));
 	put_be16(h + 6, IP_DF);
-	h[8] = HOP_LIMIT;
+	h[8] = p->hop_limit ? p->hop_limit : HOP_LIMIT;
 	h[9] = (uint8_t)protocol;
 	memcpy(h + 12, inet_end_bytes(&p->from), 4);
 	memcpy(h + 16, inet_end_bytes(&p->to), 4);
@@ -345,7 +347,8 @@ bool inet_packet_segment(const struct inet_packet *p, size_t *offset,
 
 int inet_packet_put(struct wire_writer *w, const struct inet_packet *p)
 {
-	const uint8_t small[] = { p->protocol, p->traffic_class, p->error_type, p->error_code };
+	const uint8_t small[] = { p->protocol, p->traffic_class, p->hop_limit, p->error_type,
+				  p->error_code };
 
 	inet_end_put(w, &p->from);
 	inet_end_put(w, &p->to);
@@ -360,8 +363,9 @@ int inet_packet_get(struct wire_reader *r, struct inet_packet *ret_packet)
 	struct wire_blob data;
 
 	if (inet_end_get(r, &p.from) || inet_end_get(r, &p.to) || wire_get_u8(r, &p.protocol) ||
-	    wire_get_u8(r, &p.traffic_class) || wire_get_u8(r, &p.error_type) ||
-	    wire_get_u8(r, &p.error_code) || wire_get_u16(r, &p.size) || wire_get_blob(r, &data))
+	    wire_get_u8(r, &p.traffic_class) || wire_get_u8(r, &p.hop_limit) ||
+	    wire_get_u8(r, &p.error_type) || wire_get_u8(r, &p.error_code) ||
+	    wire_get_u16(r, &p.size) || wire_get_blob(r, &data))
 		return -EBADMSG;
 	p.data = data.p;
 	p.len = data.len;

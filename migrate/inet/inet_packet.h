@@ -21,6 +21,7 @@ struct inet_packet {
 	struct inet_end from, to; /* of an error: as in an answer to the packet that failed */
 	uint8_t protocol; /* IPPROTO_TCP or IPPROTO_UDP */
 	uint8_t traffic_class;
+	uint8_t hop_limit; /* 0: the default */
 	uint8_t error_type, error_code; /* of ICMP or ICMPv6; type 0: this is no error */
 	/* TCP: the most payload that one segment may carry, 0: no limit. An error: the path's MTU.
 	 */

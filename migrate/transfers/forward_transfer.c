@@ -211,6 +211,7 @@ static int start_gateway(struct source *s)
 		return r;
 	snprintf(rec.job, sizeof(rec.job), "%s", s->job);
 	rec.uid = status.uid[PROC_ID_REAL];
+	rec.gid = status.gid[PROC_ID_REAL];
 	rec.may_bind_low = status.cap_permitted >> CAP_NET_BIND_SERVICE & 1;
 	return forward_start(s->svc, &rec);
 }

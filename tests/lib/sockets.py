@@ -9,6 +9,7 @@ program ends when DIR/NAME.stop exists, and prints PASS, or FAIL and the cause a
 clients ask again.
 """
 import argparse
+import ctypes
 import errno
 import os
 import random
@@ -157,8 +158,8 @@ def await_event(s, event):
     assert poll.poll(TIMEOUT * 1000)
 
 
-def connected_pair():
-    with socket.create_server(('127.0.0.1', 0)) as server:
+def connected_pair(port=0):
+    with socket.create_server(('127.0.0.1', port)) as server:
         return socket.create_connection(server.getsockname()), server.accept()[0]
 
 
@@ -178,17 +179,20 @@ def do_arm():
     resetter.close()
     half, closer = connected_pair()
     half.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 654321)
+    half.setsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, b'reno')
+    unbound = socket.socket()
+    unbound.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 123456)
     closer.sendall(b'request')
     closer.shutdown(socket.SHUT_WR)
     for s in refused, udp_refused, reset:
         await_event(s, select.POLLERR)
     await_event(half, select.POLLRDHUP)
-    kept['armed'] = refused, udp_refused, queue, reset, half, closer
+    kept['armed'] = refused, udp_refused, queue, reset, half, closer, unbound
     return 'armed'
 
 
 def do_check():
-    refused, udp_refused, queue, reset, half, closer = kept.pop('armed')
+    refused, udp_refused, queue, reset, half, closer, unbound = kept.pop('armed')
     assert receive(reset, 10) == b'last words'
     errors = [s.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) for s in (refused, udp_refused, reset)]
     assert errors == [errno.ECONNREFUSED, errno.ECONNREFUSED, errno.ECONNRESET], errors
@@ -196,9 +200,65 @@ def do_check():
     assert [queue.recv(20000) for _ in range(3)] == [b'one', b'', b'three' * 2000]
     assert not select.select([queue], [], [], 0)[0], 'a datagram came twice'
     assert half.getsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT) == 654321
+    assert half.getsockopt(socket.IPPROTO_TCP, socket.TCP_CONGESTION, 16).startswith(b'reno')
+    assert unbound.getsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT) == 123456
     assert receive(half, 7) == b'request' and half.recv(1) == b''
     half.sendall(b'reply')
     assert receive(closer, 5) == b'reply'
+    return 'intact'
+
+
+def do_aim(host, port):
+    """Connects one and the same UDP socket, whose TTL is 7."""
+    s = kept.setdefault('aimed', socket_for((host, port), socket.SOCK_DGRAM))
+    s.setsockopt(socket.IPPROTO_IP, socket.IP_TTL, 7)
+    s.connect((host, int(port)))
+    return 'aimed'
+
+
+def do_shoot():
+    try:
+        kept['aimed'].send(b'shot')
+    except OSError as e:
+        return errno.errorcode[e.errno]
+    return kept['aimed'].recv(100)[64:].decode()
+
+
+def do_multicast():
+    with socket.socket(type=socket.SOCK_DGRAM) as s:
+        s.bind(('127.0.0.1', 0))
+        try:
+            return s.sendto(b'?', ('239.1.2.3', CLOSED_PORT))
+        except OSError as e:
+            return errno.errorcode[e.errno]
+
+
+def do_steer():
+    """Makes an unbound socket, and a listener with a program for its SO_REUSEPORT group."""
+    kept['unbound'] = socket.socket()
+    kept['steered'] = socket.create_server(('127.0.0.1', 0), reuse_port=True)
+    return_zero = ctypes.create_string_buffer(struct.pack('HBBI', 6, 0, 0, 0))
+    program = struct.pack('HP', 1, ctypes.addressof(return_zero))
+    kept['steered'].setsockopt(socket.SOL_SOCKET, 51, program)  # SO_ATTACH_REUSEPORT_CBPF
+    return 'steered'
+
+
+def do_owners():
+    return [os.fstat(kept[name].fileno()).st_uid for name in ('unbound', 'steered')]
+
+
+def do_outlive(port):
+    """Keeps a connection on PORT, but not its listener."""
+    kept['outliving'] = connected_pair(int(port))
+    return 'connected'
+
+
+def do_converse():
+    for _ in range(10):
+        for sender, receiver in kept['outliving'], reversed(kept['outliving']):
+            sender.sendall(b'x')
+            assert receive(receiver, 1) == b'x'
+        time.sleep(PACE)
     return 'intact'
 
 

@@ -55,14 +55,29 @@ done
 eventually 10 "nothing is forwarded once the job is home" nothing_is_forwarded node1 node2 node3
 
 step "two jobs of one home, one of them an ordinary user's"
+must_be "the user's answer" "$(tell 7201 aim 10.99.0.3 9)" aimed
 on node1 cfs migrate "$pid" node2
-on node1 cfs migrate "$(pid_of_peer node1 near)" node3
+near=$(pid_of_peer node1 near)
+on node1 cfs migrate "$near" node3
 makes_progress job outside inside
 [[ $(on node1 cat "/cluster/proc/$pid/depends") == *"socket node1 udp [::]:7000"* ]] ||
 	fail "depends says: $(on node1 cat "/cluster/proc/$pid/depends")"
 
 must_be "the user's bind to a privileged port" "$(tell 7201 listen 81)" EACCES
 [[ $(on node1 ss -Htlne 'sport = :7200') == *uid:65534* ]] || fail "the user does not own the port at home"
+
+step "a UDP socket changes its peer, and home's firewall sees its TTL, its user and its group"
+on node1 nft 'table inet f { chain out { type filter hook output priority 0
+	udp dport 7100 ip ttl 7 meta skuid 65534 meta skgid 65534 accept; udp dport 7100 udp length 12 drop; }; }'
+must_be "the user's answer" "$(tell 7201 aim 10.99.0.3 7100)" aimed
+must_be "the echo" "$(tell 7201 shoot)" shot
+must_be "a multicast datagram" "$(tell 7201 multicast)" EPERM
+
+step "the user's sockets are still the user's at home, and the loss of a program is reported"
+must_be "the user's answer" "$(tell 7201 steer)" steered
+said=$(on node1 cfs migrate "$near" node1 2>&1)
+[[ $said == *"has lost its SO_REUSEPORT program"* ]] || fail "the move said: $said"
+must_be "the owners" "$(tell 7201 owners)" "[65534, 65534]"
 
 step "ports that the job opens and closes while it is away"
 greets() { on node3 bash -c 'exec 3<>"/dev/tcp/10.99.0.1/$0" && read -r ip _ <&3 && [[ $ip == 10.99.0.3 ]]' "$1" 2>/dev/null; }
@@ -79,6 +94,12 @@ step "a bind that home cannot grant ends in an error"
 start_peer node1 other --serve 40000
 must_be "the bind" "$(tell 7001 listen 40000)" 40000
 eventually 5 "the program gets the error" answers True lost
+
+step "a new listener does not disturb the connections of an earlier one at home"
+must_be "the other server's answer" "$(tell 40001 outlive 7020)" connected
+eventually 5 "the job listens" answers 7020 listen 7020
+eventually 5 "the new listener is reachable" greets 7020
+must_be "the earlier connection" "$(tell 40001 converse)" intact
 stop_peer other
 
 step "nothing is left after the jobs have ended"

@@ -6,8 +6,10 @@
 
 Two clients keep their connections, and one connects for each request. Each time that all have had
 an answer, a line is added to NAME.log. The first error goes to NAME.err and ends the program. Once
-there is a file `stop` beside these, the longest wait in ms goes to NAME.done.
+there is a file `stop` beside these, the longest wait in ms goes to NAME.done. NAME.waits has the
+start, the client and the length in ms of each long wait, to compare with the logs of the nodes.
 """
+import datetime
 import http.client
 import os
 import pathlib
@@ -21,6 +23,8 @@ import traceback
 PROTOCOL, ADDRESS, NAME = sys.argv[1:]
 STOP = pathlib.Path(NAME).with_name("stop")
 DEADLINE_S = 600
+LONG_WAIT_S = 0.2
+LONG_WAITS = []
 PAGE = "".join(f"{line}\n" for line in range(1, 10001)).encode()  # The output of seq 10000.
 
 
@@ -84,6 +88,12 @@ class Client(threading.Thread):
         self.answers, self.longest_s = 0, 0.0
         self.start()
 
+    def note_wait(self, seconds):
+        self.longest_s = max(self.longest_s, seconds)
+        if seconds > LONG_WAIT_S:
+            start = datetime.datetime.now() - datetime.timedelta(seconds=seconds)
+            LONG_WAITS.append(f"{start.time().isoformat('milliseconds')} {self.key} {1000 * seconds:.0f}\n")
+
     def run(self):
         ask, connection, on_connection = globals()[f"ask_{PROTOCOL}"], None, 0
         while True:
@@ -95,7 +105,7 @@ class Client(threading.Thread):
             if self.reconnects:
                 connection.close()
             self.answers += 1
-            self.longest_s = max(self.longest_s, time.monotonic() - start)
+            self.note_wait(time.monotonic() - start)
             time.sleep(0.3 if self.reconnects else 0.05)
 
 
@@ -117,6 +127,7 @@ def main():
                 time.sleep(0.1)
             rounds += 1
             print(rounds, file=log)
+    pathlib.Path(NAME + ".waits").write_text("".join(LONG_WAITS))
     pathlib.Path(NAME + ".done").write_text(f"{1000 * max(client.longest_s for client in clients):.0f}\n")
     os._exit(0)
 

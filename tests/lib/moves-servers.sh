@@ -114,11 +114,13 @@ has_one_copy() # KIND
 has_ended_well() { no_client_has_failed; on node2 test -s "/cluster/m/$1.done"; }	# CLIENTS
 stop_server() # KIND
 {
-	local node waits=
+	local node since pause waits=
 	for node in "${client_nodes[@]}"; do
 		eventually 60 "the clients of $1 on $node end" has_ended_well "$1.$node"
-		waits+=" $(on node2 cat "/cluster/m/$1.$node.done") ms on $node,"
+		since=$(on node2 sort -k 3,3n "/cluster/m/$1.$node.waits" | sed -n '$s/ .*//p')
+		waits+=" $(on node2 cat "/cluster/m/$1.$node.done") ms on $node${since:+ from $since},"
 	done
-	step "$1: ${moved[$1]:-0} moves, no client error; longest wait${waits%,}"
+	pause=$(logged_moves "$1" | cut -d ' ' -f 1 | sort -n | tail -n 1)
+	step "$1: ${moved[$1]:-0} moves, no client error; longest pause ${pause:-0} ms; longest wait${waits%,}"
 	on node1 sh -c "echo TERM >/cluster/proc/${cluster_pid[$1]}/signal"
 }

@@ -197,6 +197,10 @@ move() # KIND NODE
 	return 1
 }
 
+all_logs() { local n; for n in "${nodes[@]}"; do lab log "$n"; done; }
+# A line for each move of KIND: the pause in ms, and the size of CRIU's images in MB.
+logged_moves() { all_logs | sed -n "s/.*moved pid ${cluster_pid[$1]} to .*: frozen \([0-9]*\) ms, \([0-9]*\) MB.*/\1 \2/p"; }	# KIND
+
 fault_daemon() { local n; pick n "${nodes[@]}"; on "$n" pkill -KILL -x cfs-migrated || true; }
 fault_server() { local n; pick n "${nodes[@]}"; lab kill "$n" cfsd cfs-migrated; sleep "$((RANDOM % 3))"; lab start "$n"; }
 fault_link() { lab cut "$1" "$2"; sleep "$((RANDOM % 4))"; lab heal "$1" "$2"; }
@@ -246,6 +250,22 @@ move_about()
 	done
 }
 
+# Pre-copy keeps the 64 MB of the kind `memory` out of CRIU's images. A move may do without it, but must say why.
+count_precopied() { logged_moves memory | awk '$2 < 32' | wc -l; }
+check_precopy()
+{
+	local tries unexplained
+	for ((tries = 0; $(count_precopied) == 0; tries++)); do
+		((tries < 20)) || fail "no move of memory has used pre-copy: ${!remarks[*]}"
+		at[memory]=$(((${at[memory]:-0} + 1) % 3))
+		move memory "${nodes[at[memory]]}" || sleep 1
+	done
+	unexplained=$(($(logged_moves memory | wc -l) - $(count_precopied) -
+		$(all_logs | awk "/pid ${cluster_pid[memory]} is stopped while memory is copied/" | wc -l)))
+	((unexplained <= 0)) || fail "$unexplained moves of memory did without pre-copy, and did not say why"
+	step "memory: $(count_precopied) of $(logged_moves memory | wc -l) moves used pre-copy"
+}
+
 check_ends()
 {
 	local k
@@ -291,6 +311,7 @@ main()
 	work "${kinds[@]}"
 	for k in "${kinds[@]}"; do cluster_pid[$k]=$(find_pid "$k"); done
 	move_about
+	[[ -z ${cluster_pid[memory]:-} ]] || check_precopy
 	for k in "${!remarks[@]}"; do step "${remarks[$k]} times with a remark: ${k:0:200}"; done
 	for k in "${!refused[@]}"; do step "${refused[$k]} times not at once: ${k:0:200}"; done
 	step "faults:$(for k in "${!met[@]}"; do printf ' %s %s' "${met[$k]}" "$k"; done)"

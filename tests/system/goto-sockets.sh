@@ -78,6 +78,7 @@ must_be "the user's answer" "$(tell 7201 steer)" steered
 said=$(on node1 cfs migrate "$near" node1 2>&1)
 [[ $said == *"has lost its SO_REUSEPORT program"* ]] || fail "the move said: $said"
 must_be "the owners" "$(tell 7201 owners)" "[65534, 65534]"
+must_be "the echo" "$(tell 7201 shoot)" shot
 
 step "ports that the job opens and closes while it is away"
 greets() { on node3 bash -c 'exec 3<>"/dev/tcp/10.99.0.1/$0" && read -r ip _ <&3 && [[ $ip == 10.99.0.3 ]]' "$1" 2>/dev/null; }

@@ -4,41 +4,9 @@
 # cfs-migrated is killed at each point of a move, at the source or at the target.  When it is there again, exactly one copy
 # of the process runs: before the decision the original, after it the copy; and no line of what it writes is missing or
 # there twice.  (The exhaustive version, without real processes, is tests/unit/migrate/context/test_move.)
-#
-# Only cfs-migrated runs here, started by hand so that one of them can have a fault armed; cluster_state stands for cfsd, a
-# local directory that all nodes see for the cluster's filesystem.
 . "$(dirname "$0")/../lib/functions.sh"
-requires_lab
-requires_program findmnt
-build=${CFS_BUILDDIR:-$CFS_SRCDIR/build}
-root=${CFS_LAB_ROOT:-/var/tmp/cfs-lab}
-work=$(mktemp -d /var/tmp/cfs-goto.XXXXXX)
-type=ramfs # which nothing else on a node has
-mount -t "$type" cfs-goto "$work"
+. "$CFS_SRCDIR/tests/lib/migrated-alone.sh"
 
-clean_up()
-{
-	local status=$?
-	trap - EXIT
-	if [[ $status != 0 && $status != 77 ]]; then tail -vn 20 "$work"/migrated.*; fi
-	lab down || status=1
-	umount -l "$work" && rmdir "$work" || status=1
-	exit "$status"
-}
-trap clean_up EXIT
-
-starts() { cat "$work/migrated.$1" 2>/dev/null | grep -c 'listens on' || true; }
-has_started() { (($(starts "$1") > $2)); } # NODE EARLIER-STARTS
-migrated() # NODE [CFS_FAULT]: starts it
-{
-	local before
-	before=$(starts "$1")
-	on "$1" env CFS_FAULT="${2:-}" setsid -f "$build/migrate/cfs-migrated" --cfs-type "$type" \
-		</dev/null >>"$work/migrated.$1" 2>&1
-	eventually 5 "cfs-migrated on $1 is ready" has_started "$1" "$before"
-}
-stop_migrated() { on "$1" sh -c 'pkill -KILL -x cfs-migrated; while pgrep -x cfs-migrated >/dev/null; do sleep 0.05; done' || true; }
-is_dead() { ! on "$1" pgrep -x cfs-migrated >/dev/null; }
 count() { running "$1" -x move_file | wc -l; }
 settled() { (($(count node1) + $(count node2) == 1)); }
 runs_at() { settled && (($(count "$1") == 1)) && grows; }
@@ -55,7 +23,6 @@ is_clean()
 	[[ -z $(on "$1" find /run/cfs/images /run/cfs/jobs -mindepth 1) ]] && ! on "$1" pgrep -x 'cfs-job|criu' >/dev/null &&
 		! on "$1" pgrep -x cfs-deputy >/dev/null
 }
-has_no_record() { [[ -z $(on node1 find /var/lib/cfs/migrate/moves -type f) ]]; }
 is_over() { (($(count node1) + $(count node2) == 0)); }
 
 begin() # starts the process that is moved; it ends when there is a file `moved`
@@ -83,11 +50,10 @@ strike() # POINT NODE WHERE-IT-ENDS
 {
 	local point=$1 node=$2 at=$3 pid
 	step "$node killed at $point: it stays or goes on, on $at"
-	stop_migrated "$node"
-	migrated "$node" "$point:kill"
+	restart_migrated "$node" "$point:kill"
 	begin
 	move_until_fault "$node"
-	migrated "$node"
+	restart_migrated "$node"
 	eventually 10 "one copy runs, on $at" runs_at "$at"
 	finish
 }
@@ -99,7 +65,7 @@ finish() # [NODE...]: where nothing may be left
 	eventually 15 "it ends" is_over
 	must_be "its own verdict" "$(cat "$work/said")" PASS
 	[[ -z $(uniq -d "$work"/log.*) ]] || fail "it did work twice: $(uniq -d "$work"/log.* | head -n 3)"
-	eventually 5 "the record of the move goes" has_no_record
+	eventually 5 "the record of the move goes" has_no_record node1
 	for node in "${@:-node1}" "${@:-node2}"; do
 		eventually 5 "nothing is left on $node" is_clean "$node"
 	done
@@ -107,12 +73,7 @@ finish() # [NODE...]: where nothing may be left
 		fail "a cgroup of the move is left"
 }
 
-lab up 3 --no-start
-"$build/tests/migrate/cluster_state" "$root/$CFS_LAB"/node{1,2,3}/state
-for node in node1 node2 node3; do
-	on "$node" setsid -f "$build/tests/migrate/cluster_state" --serve /var/lib/cfs </dev/null >>"$work/cfsd.$node" 2>&1
-	migrated "$node"
-done
+start_nodes 3
 strike move_source_sending node1 node1
 strike move_target_receiving node2 node1
 strike move_source_frozen node1 node1
@@ -126,10 +87,8 @@ undo()
 {
 	local pid i said
 	step "five moves fail, each at another point, and are undone; the sixth is good"
-	stop_migrated node1
-	stop_migrated node2
-	migrated node1 move_source_sending:fail=5,move_source_frozen:fail=5,move_source_voted:fail=5
-	migrated node2 move_target_receiving:fail=28,move_target_restored:fail=5
+	restart_migrated node1 move_source_sending:fail=5,move_source_frozen:fail=5,move_source_voted:fail=5
+	restart_migrated node2 move_target_receiving:fail=28,move_target_restored:fail=5
 	begin
 	for i in 1 2 3 4 5; do
 		on node1 "$build/cli/cfs" migrate "$pid" node2 2>>"$work/reasons" && fail "move $i said it worked"
@@ -149,8 +108,7 @@ undo
 # The source dies for good after its decision, before it could tell: the copy waits, complete, until somebody knows.
 orphan() # COMMAND...: that resolves it
 {
-	stop_migrated node1
-	migrated node1 move_source_decided:kill
+	restart_migrated node1 move_source_decided:kill
 	begin
 	move_until_fault node1
 	on node1 pkill -KILL -x move_file
@@ -163,13 +121,13 @@ orphan() # COMMAND...: that resolves it
 removed()
 {
 	stop_migrated node2
-	"$build/tests/migrate/cluster_state" --remove 1 "$root/$CFS_LAB/node2/state"
-	migrated node2
+	"$build/tests/migrate/cluster_state" --remove 1 "$lab_dir/node2/state"
+	restart_migrated node2
 }
 step "node1 dies for good after the decision: its copy goes on by cfs migrate --force"
 # shellcheck disable=SC2016 # cpid is known later
 orphan eval 'on node2 "$build/cli/cfs" migrate --force "$cpid" node2'
-migrated node1
+restart_migrated node1
 finish node1	# on node2 its exit status waits for a while for somebody who wants it
 step "the same, and node1 is removed from the cluster"
 orphan removed

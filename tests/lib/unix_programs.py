@@ -122,10 +122,15 @@ def screen():
         eventually(lambda: "Attached" in sh("screen -ls"), True, "screen is attached")
         shell_runs_on(shell, node)
 
+    def leaves_with(message):
+        """screen prints MESSAGE while the terminal is still raw, so the relay would take keys."""
+        shell.expect(message)
+        shell.expect(r"\$ ")
+        is_sane(shell)
+
     def detach():
         shell.type("\x01d")
-        shell.expect("detached from")
-        is_sane(shell)
+        leaves_with("detached from")
         eventually(lambda: "Detached" in sh("screen -ls"), True, "screen is detached")
 
     attach("node1")
@@ -139,8 +144,7 @@ def screen():
         detach()
         attach(node)
     shell.type("exit\r")
-    shell.expect("screen is terminating")
-    is_sane(shell)
+    leaves_with("screen is terminating")
     shell.close()
     eventually(relays, 0, "the relays")
 

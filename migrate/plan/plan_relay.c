@@ -10,11 +10,19 @@
 #include <sys/un.h>
 #include <termios.h>
 
+#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/proc.h"
 #include "migrate/plan/depends.h"
 #include "migrate/plan/plan.h"
 #include "migrate/process/unix_diag.h"
+
+#ifndef SO_PASSPIDFD
+#define SO_PASSPIDFD 76 /* Linux 6.5 */
+#endif
+#ifndef SO_PASSRIGHTS
+#define SO_PASSRIGHTS 83 /* Linux 6.16 */
+#endif
 
 static bool runs(pid_t pid, const char *name)
 {
@@ -231,16 +239,43 @@ static bool has_queued_fds(const struct held *h)
 	return line && strtoul(line + strlen("scm_fds:"), NULL, 10);
 }
 
+/* A stand-in would not have them. */
+static const char *lost_option(int fd)
+{
+	static const struct {
+		int name, usual;
+		const char *reason;
+	} options[] = {
+		{ SO_PASSCRED, 0, "asks for the sender of each message (SO_PASSCRED)" },
+		{ SO_PASSPIDFD, 0, "asks for the sender of each message (SO_PASSPIDFD)" },
+		{ SO_PASSSEC, 0, "asks for the sender of each message (SO_PASSSEC)" },
+		{ SO_PASSRIGHTS, 1, "rejects passed descriptors (SO_PASSRIGHTS)" },
+		{ SO_TIMESTAMP, 0, "asks for the time of each message (SO_TIMESTAMP)" },
+		{ SO_TIMESTAMPNS, 0, "asks for the time of each message (SO_TIMESTAMPNS)" },
+		{ SO_PEEK_OFF, -1, "peeks at an offset (SO_PEEK_OFF)" },
+		{ SO_RCVLOWAT, 1, "has a minimum size for reads (SO_RCVLOWAT)" },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(options); i++) {
+		socklen_t len = sizeof(int);
+		int value;
+
+		if (!getsockopt(fd, SOL_SOCKET, options[i].name, &value, &len) &&
+		    value != options[i].usual)
+			return options[i].reason;
+	}
+	return NULL;
+}
+
 /* What keeps the socket FD from being relayed, or NULL. */
 static const char *obstacle(const struct held *h, int fd, const struct plan_conf *conf)
 {
-	socklen_t len = sizeof(int);
-	int on = 0;
+	const char *option = lost_option(fd);
 
 	if (h->flags & O_ASYNC)
 		return "uses signal-driven I/O (O_ASYNC)";
-	if (!getsockopt(fd, SOL_SOCKET, SO_PASSCRED, &on, &len) && on)
-		return "asks for the sender of each message (SO_PASSCRED)";
+	if (option)
+		return option;
 	/* Those that come while the tree is stopped are relayed, as if they had come later. */
 	return !conf->tracer && has_queued_fds(h) ? "has descriptors waiting in its queue" : NULL;
 }

@@ -341,6 +341,7 @@ def refused():
     for setup, reason in (
         ("s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.bind('')", "send datagrams to"),
         ("s.bind(''); s.listen(); s.setsockopt(1, socket.SO_PASSCRED, 1)", "SO_PASSCRED"),
+        ("s.bind(''); s.listen(); s.setsockopt(1, socket.SO_RCVLOWAT, 8)", "SO_RCVLOWAT"),
     ):
         code = f"import socket; s = socket.socket(socket.AF_UNIX); {setup}; print(flush=True); input()"
         child = subprocess.Popen(["python3", "-c", code], stdin=subprocess.PIPE, stdout=subprocess.PIPE,

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Moves a tree's Unix sockets by relays (docs/design/unix-sockets.md). CRIU leaves these
- * descriptors out of the dump. The job ends that the job has already claim their stand-ins, and one
- * new home end takes the rest. Each writes an image, from which the target starts a job end.
+ * descriptors out of the dump. The job ends that the job has already claim their stand-ins, and new
+ * home ends take the rest, one for each user. Each end writes an image, from which the target
+ * starts a job end.
  *
  * The ends wait for the verdict, which names the job and the move. So it needs no state here, and a
  * restarted cfs-migrated can give it too.
@@ -28,6 +29,7 @@ struct leaving {
 	int error; /* of the worker */
 	int fds[2]; /* of the requests (control.h) */
 	uint64_t last_frozen; /* the ends are frozen one by one, in the order of their relays */
+	unsigned nr_home_ends;
 };
 
 struct arriving {
@@ -163,22 +165,17 @@ static void pause_relays(struct source *s)
 			source_stage_hold(s);
 }
 
-static void home_started(void *ctx, int status, struct wire_blob data)
-{
-	if (status)
-		fail_source(ctx, status, data);
-	source_stage_release(ctx);
-}
+static void start_home_ends(void *ctx, int status, struct wire_blob data);
 
-/* Returns 1 if home_started() follows, 0 if there is nothing to take, or -errno. */
+/* Returns 1 if start_home_ends() follows, 0 if there is nothing to take, or -errno. */
 static int start_home_end(struct source *s)
 {
 	const struct relay_control request = { .op = RELAY_START_HOME,
 					       .move = s->rec.move,
-					       .node = s->svc->conf.node_id,
-					       .arg = (uint32_t)s->p.root };
-	struct unix_end_name name = { .relay = s->rec.move, .node = s->p.target };
+					       .node = s->svc->conf.node_id };
 	struct leaving *l = leaving_of(s);
+	struct unix_end_name name = { .relay = s->rec.move + l->nr_home_ends++,
+				      .node = s->p.target };
 	size_t len = l->list.nr * sizeof(*l->list.v), nr_left = 0;
 	struct unix_end *end;
 	int r;
@@ -192,8 +189,20 @@ static int start_home_end(struct source *s)
 	memcpy(name.job, s->job, sizeof(name.job));
 	r = unix_end_spawn(s->svc, &name, &end);
 	if (!r)
-		r = unix_end_call(end, &request, l->fds, 2, home_started, s);
+		r = unix_end_call(end, &request, l->fds, 2, start_home_ends, s);
 	return r ? r : 1;
+}
+
+static void start_home_ends(void *ctx, int status, struct wire_blob data)
+{
+	struct source *s = ctx;
+
+	if (!status && !is_over(s))
+		status = start_home_end(s);
+	if (status < 0)
+		fail_source(s, status, data);
+	if (status <= 0)
+		source_stage_release(s);
 }
 
 static struct unix_end *next_to_freeze(struct source *s)
@@ -226,10 +235,7 @@ static void frozen(void *ctx, int status, struct wire_blob data)
 		if (!status)
 			return;
 	}
-	if ((!status || status == -ECONNRESET) && !is_over(s))
-		status = start_home_end(s);
-	if (status <= 0)
-		home_started(s, status, data);
+	start_home_ends(s, status == -ECONNRESET ? 0 : status, data);
 }
 
 static void hand_over(struct source *s)

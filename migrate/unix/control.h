@@ -22,8 +22,7 @@ enum relay_op {
 	 * is a file of struct relayed_fd, where the end marks those that it takes care of.
 	 */
 
-	/* Take all unmarked descriptors, and write the image. node: this one; arg: the tree's root.
-	 */
+	/* Take the unmarked descriptors of one user, and write the image. node: this one. */
 	RELAY_START_HOME,
 	/* Read the image, and make stand-ins. node: this one; arg: the pid of cfs-job. The reply
 	   has a struct relay_terminal for each terminal that CRIU gets. */

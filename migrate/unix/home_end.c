@@ -210,21 +210,46 @@ static int become_user(const struct rights *user)
 	return prctl(PR_SET_DUMPABLE, 0) || chdir("/") ? -errno : 0;
 }
 
+/* Takes the descriptors of one user's processes: a tree of root's may have others too. */
+static int take_descriptors(struct relay_end *e, struct relayed_fds *list,
+			    struct wire_writer *image)
+{
+	struct rights user = { 0 };
+	pid_t holder = 0;
+	int r = 0;
+
+	for (size_t i = 0; i < list->nr && !r; i++) {
+		struct relayed_fd *f = &list->v[i];
+
+		if (f->is_taken)
+			continue;
+		if (f->pid != holder && rights_of_user(f->pid, &user))
+			return -ESRCH;
+		if (!holder) {
+			e->user = user;
+			image_begin(e, &e->link, image);
+		}
+		holder = f->pid;
+		f->is_taken = rights_equal(&user, &e->user);
+		if (f->is_taken)
+			r = take_descriptor(e, f, image);
+	}
+	return holder ? r : -ENOENT;
+}
+
 int home_end_start(struct relay_end *e)
 {
 	struct relayed_fds list = { 0 };
 	struct wire_writer image = { 0 };
-	int r = rights_of_user((pid_t)e->request.arg, &e->user);
+	int r = request_list_read(e, &list);
 
 	e->home_pid = getpid();
-	image_begin(e, &e->link, &image);
 	if (!r)
-		r = request_list_read(e, &list);
-	for (size_t i = 0; i < list.nr && !r; i++)
-		if (!list.v[i].is_taken)
-			r = take_descriptor(e, &list.v[i], &image);
+		r = take_descriptors(e, &list, &image);
 	if (!r)
 		r = image_write(e, e->node, &image);
+	if (!r)
+		r = request_list_write(e, &list);
 	wire_writer_release(&image);
 	free(list.v);
 	return r ? r : become_user(&e->user);

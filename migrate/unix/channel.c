@@ -58,8 +58,16 @@ void channel_attach(struct relay_end *e, struct channel *c, int fd)
 		channel_cut(e, c, "%s", strerror(-r));
 }
 
+void channel_stop_waiting(struct relay_end *e, struct channel *c)
+{
+	if (!e->is_home && c->spec.flags & CHANNEL_WAITING)
+		relay_put(e, FRAME_TAKEN, c->spec.listener, NULL, 0);
+	c->spec.flags &= ~(uint32_t)CHANNEL_WAITING;
+}
+
 void channel_close(struct relay_end *e, struct channel *c)
 {
+	channel_stop_waiting(e, c);
 	if (!c->is_dead && !c->got_close)
 		relay_put(e, FRAME_CLOSE, c->id, NULL, 0);
 	c->is_dead = true;

@@ -481,9 +481,11 @@ static bool serve_listener(struct relay_end *e, struct channel *c, bool may_read
 		c->is_dead = true;
 		return false;
 	}
-	if (may_read && c->can_read)
-		home_end_accept(e, c);
-	return may_read && c->can_read;
+	/* Further clients wait in the real queue, so a job that accepts none gets no more data. */
+	if (!may_read || !c->can_read || c->nr_waiting >= LISTENER_WAITING_MAX)
+		return false;
+	home_end_accept(e, c);
+	return c->can_read;
 }
 
 bool channel_serve(struct relay_end *e, struct channel *c, bool may_read)

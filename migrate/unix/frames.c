@@ -108,6 +108,10 @@ void channel_take_frame(struct relay_end *e, struct link_frame *f)
 		take_settings(c, &f->body);
 	else if (f->type == FRAME_SIZE && !wire_get_u32(&f->body, &value))
 		take_size(c, value);
-	else if (f->type == FRAME_MODE && !wire_get_u32(&f->body, &value))
-		home_end_set_mode(c, value);
+	else if (f->type == FRAME_RIGHTS)
+		home_end_set_rights(c, &f->body);
+	else if (f->type == FRAME_UNLINKED)
+		home_end_remove_file(c);
+	else if (f->type == FRAME_TAKEN && c->nr_waiting)
+		c->nr_waiting--;
 }

@@ -17,6 +17,8 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/escape.h"
+#include "common/log.h"
 #include "common/unix.h"
 #include "migrate/localfiles/private.h"
 #include "migrate/unix/relay.h"
@@ -157,6 +159,8 @@ static int describe_listener(struct channel *c, const struct relayed_fd *f)
 	if (c->file < 0 || fstat(c->file, &st))
 		return c->file < 0 ? c->file : -errno;
 	c->spec.mode = st.st_mode & ACCESSPERMS;
+	c->spec.owner = st.st_uid;
+	c->spec.group = st.st_gid;
 	path_of(c->file, path);
 	/* Another relay's stand-in may be mounted at its name. */
 	if (!leads_to(f->pid, path, &st))
@@ -274,9 +278,12 @@ static uint32_t open_process(struct relay_end *e, pid_t pid)
 
 void home_end_accept(struct relay_end *e, struct channel *listener)
 {
-	struct channel_spec spec = { .kind = CHANNEL_SOCKET, .listener = listener->id };
+	struct channel_spec spec = { .kind = CHANNEL_SOCKET,
+				     .flags = CHANNEL_WAITING,
+				     .listener = listener->id };
 	int flags = nonblocking_begin(listener->fd);
 	int fd = accept4(listener->fd, NULL, NULL, SOCK_CLOEXEC);
+	const struct channel *c;
 	pid_t pid;
 
 	nonblocking_end(listener->fd, flags);
@@ -287,7 +294,10 @@ void home_end_accept(struct relay_end *e, struct channel *listener)
 	pid = read_peer(e, fd, &spec.peer);
 	if (listener->spec.flags & CHANNEL_SIGNALS)
 		spec.process = open_process(e, pid);
-	open_channel(e, &spec, fd);
+	c = open_channel(e, &spec, fd);
+	if (!c)
+		return;
+	listener->nr_waiting++;
 }
 
 void home_end_retire(struct relay_end *e, struct channel *listener)
@@ -347,6 +357,13 @@ bool home_end_take_passed(struct relay_end *e, struct channel *via, int fd, uint
 		close(fd);
 		return !via->is_dead;
 	}
+	if (e->nr_passed >= RELAY_PASSED_MAX) {
+		channel_cut(e, via,
+			    "clients have passed more than %d descriptors that are still open",
+			    RELAY_PASSED_MAX);
+		close(fd);
+		return false;
+	}
 	spec.flags = spec.kind == CHANNEL_TERMINAL ? 0 : CHANNEL_SHARED;
 	if (spec.kind == CHANNEL_SOCKET)
 		read_peer(e, fd, &spec.peer);
@@ -375,12 +392,19 @@ void home_end_look(struct relay_end *e)
 
 /* ---- a listener's file ---- */
 
-void home_end_set_mode(const struct channel *listener, uint32_t mode)
+void home_end_set_rights(const struct channel *listener, struct wire_reader *body)
 {
+	uint32_t mode, owner, group;
 	char link[32];
 
+	if (wire_get_u32(body, &mode) || wire_get_u32(body, &owner) || wire_get_u32(body, &group))
+		return;
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", listener->file);
-	chmod(link, mode & ACCESSPERMS);
+	if (chmod(link, mode & ACCESSPERMS) || chown(link, owner, group))
+		log_warn("unix",
+			 "cannot change the owner or mode of the socket %s as its job has: %s",
+			 ESCAPED_PATH(listener->spec.path ? listener->spec.path : ""),
+			 strerror(errno));
 }
 
 /* The job may have been unable to remove it, and a file without its socket is of no use. */

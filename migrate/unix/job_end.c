@@ -27,9 +27,11 @@ static void note_given(struct channel *c)
 static int aim_at_listener(struct relay_end *e, struct channel *c)
 {
 	const struct channel *listener = channel_find(e, c->spec.listener);
+	struct stat st;
 
 	if (!listener)
 		return -ECONNREFUSED;
+	c->listener_ino = fstat(listener->given, &st) ? listener->given_ino : st.st_ino;
 	c->spec.name = listener->spec.name;
 	c->spec.name_len = listener->spec.name_len;
 	if (listener->file < 0)
@@ -80,11 +82,12 @@ static int restore_channel(struct relay_end *e, struct channel *c, const struct 
 	if (c->spec.kind == CHANNEL_PROCESS)
 		return 0; /* CRIU could have a use for its pid: job_end_begin() makes it. */
 	if (!held->ino) {
-		c->is_dead = aim_at_listener(e, c) != 0;
-		if (c->is_dead)
-			relay_put(e, FRAME_CLOSE, c->id, NULL, 0);
+		if (aim_at_listener(e, c))
+			channel_close(e, c);
 		return 0;
 	}
+	if (c->spec.flags & CHANNEL_UNLINKED)
+		free(TAKE_PTR(c->spec.path));
 	if (!held->is_idle || e->node != e->peer_node || !take_real(e, c))
 		r = c->spec.kind == CHANNEL_LISTENER ? listen_again(e, c) : stand_in_make(e, c);
 	if (r)
@@ -212,6 +215,7 @@ void job_end_connect(struct relay_end *e, struct channel *c)
 	int fd = c->spec.listener == e->full_listener ? -EAGAIN : stand_in_connect(e, c);
 
 	if (fd >= 0) {
+		channel_stop_waiting(e, c);
 		channel_attach(e, c, fd);
 		if (c->got_stop)
 			shutdown(fd, SHUT_RD);
@@ -257,18 +261,37 @@ void job_end_look_at_terminal(struct relay_end *e, struct channel *c)
 	relay_put(e, FRAME_SETTINGS, c->id, settings, sizeof(settings));
 }
 
-static void look_at_mode(struct relay_end *e, struct channel *c)
+/* Returns NOW if it is new, else -1, as chown(2) takes it. */
+static uint32_t note_id(uint32_t now, uint32_t *seen, uint32_t *wanted)
 {
-	uint8_t body[4];
+	if (now == *seen)
+		return UINT32_MAX;
+	*seen = *wanted = now;
+	return now;
+}
+
+/* Home repeats what the job does to the file of a listener, since it decides who may connect. */
+static void look_at_file(struct relay_end *e, struct channel *c)
+{
+	uint8_t body[12];
 	struct statx st;
 
-	if (c->file < 0 ||
-	    statx(c->file, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_MODE, &st) ||
-	    (st.stx_mode & ACCESSPERMS) == c->spec.mode)
+	if (c->file < 0 || c->spec.flags & CHANNEL_UNLINKED ||
+	    statx(c->file, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &st))
+		return;
+	if (!st.stx_nlink) {
+		c->spec.flags |= CHANNEL_UNLINKED;
+		relay_put(e, FRAME_UNLINKED, c->id, NULL, 0);
+		return;
+	}
+	if ((st.stx_mode & ACCESSPERMS) == c->spec.mode && st.stx_uid == c->seen_owner &&
+	    st.stx_gid == c->seen_group)
 		return;
 	c->spec.mode = st.stx_mode & ACCESSPERMS;
 	put_le32(body, c->spec.mode);
-	relay_put(e, FRAME_MODE, c->id, body, sizeof(body));
+	put_le32(body + 4, note_id(st.stx_uid, &c->seen_owner, &c->spec.owner));
+	put_le32(body + 8, note_id(st.stx_gid, &c->seen_group, &c->spec.group));
+	relay_put(e, FRAME_RIGHTS, c->id, body, sizeof(body));
 }
 
 void job_end_look(struct relay_end *e)
@@ -282,7 +305,7 @@ void job_end_look(struct relay_end *e)
 		if (c->spec.kind == CHANNEL_TERMINAL)
 			job_end_look_at_terminal(e, c);
 		if (listens)
-			look_at_mode(e, c);
+			look_at_file(e, c);
 		if (!listens && (c->spec.kind != CHANNEL_SOCKET || c->spec.type != SOCK_DGRAM))
 			continue;
 		if (unix_sock_read(c->given_ino, &sock) == -ENOENT) {

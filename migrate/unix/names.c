@@ -231,6 +231,18 @@ static int mount_in_job(struct relay_end *e, struct channel *c)
 	return r;
 }
 
+/* As far as the user may: the job's processes can have other users and groups than its own. */
+static void copy_owner(struct channel *c)
+{
+	struct stat st = { 0 };
+
+	if (!fstat(c->file, &st) && (st.st_uid != c->spec.owner || st.st_gid != c->spec.group) &&
+	    !fchownat(c->file, "", c->spec.owner, c->spec.group, AT_EMPTY_PATH))
+		fstat(c->file, &st);
+	c->seen_owner = st.st_uid;
+	c->seen_group = st.st_gid;
+}
+
 int names_listen(struct relay_end *e, struct channel *c)
 {
 	bool has_file = c->spec.name.sun_path[0], is_in_job;
@@ -251,6 +263,7 @@ int names_listen(struct relay_end *e, struct channel *c)
 	privilege_drop(e);
 	if (c->file < 0)
 		return c->file;
+	copy_owner(c);
 	r = c->spec.path && !is_in_job ? mount_in_job(e, c) : 0;
 	/* screen exits when it finds that its socket has no file. */
 	if (r && c->spec.flags & CHANNEL_SIGNALS)

@@ -26,6 +26,8 @@ enum {
 	CHANNEL_CHUNK = 64 << 10, /* of a stream, read at once */
 	CHANNEL_MESSAGE_MAX = 1 << 20,
 	CHANNEL_PASSED_MAX = 16, /* descriptors in one message */
+	RELAY_PASSED_MAX = 1000, /* passed descriptors that are open */
+	LISTENER_WAITING_MAX = 64, /* accepted at home, and not yet in the stand-in's queue */
 	CHANNEL_NULL = 0, /* as the id of a passed descriptor: /dev/null */
 };
 
@@ -40,11 +42,13 @@ enum frame_type {
 	FRAME_RETURNED, /* to home: the job has the real descriptor again */
 	FRAME_SETTINGS, /* to home: of a terminal (job_tty.h) */
 	FRAME_SIZE, /* from home: u32 rows and columns of a terminal */
-	FRAME_MODE, /* to home: u32 mode of a listener's file */
+	FRAME_RIGHTS, /* to home: u32 mode, owner and group of a listener's file; -1: unchanged */
 	FRAME_PAUSE, /* to home: read and accept nothing */
 	FRAME_PAUSED,
 	FRAME_RESUME,
 	FRAME_RETIRE, /* to home: accept the clients that wait, then close the listener */
+	FRAME_TAKEN, /* to home, for a listener: one of its connections does not wait any more */
+	FRAME_UNLINKED, /* to home: the job has removed a listener's file */
 };
 
 enum channel_kind {
@@ -62,6 +66,8 @@ enum channel_flags {
 	CHANNEL_SIGNALS = 1 << 1, /* a listener whose clients get a CHANNEL_PROCESS */
 	/* A listener whose file only the job could reach. The new socket replaces it for good. */
 	CHANNEL_REPLACED = 1 << 2,
+	CHANNEL_WAITING = 1 << 3, /* a connection for which FRAME_TAKEN is not sent yet */
+	CHANNEL_UNLINKED = 1 << 4, /* a listener whose file the job has removed */
 };
 
 /* What both ends know of a channel. */
@@ -72,7 +78,7 @@ struct channel_spec {
 	uint32_t listener; /* the channel that accepted it; 0: none */
 	uint32_t process; /* the channel of its client; 0: none */
 	uint32_t number; /* a listener's backlog, a terminal's number, a process's pid */
-	uint32_t mode; /* of a listener's file */
+	uint32_t mode, owner, group; /* of a listener's file */
 	uint32_t size; /* of a terminal: rows << 16 | columns */
 	uint32_t real_fd; /* in the home end */
 	uint64_t real_dev, real_ino;
@@ -105,6 +111,12 @@ struct channel {
 	int given; /* job end: the job's side, until it is handed over; -1 */
 	uint64_t given_dev, given_ino; /* 0 for a connection that the job accepts */
 	struct name_changes changes;
+	uint32_t seen_owner, seen_group; /* job end: of `file`, at the last look */
+	uint64_t listener_ino; /* job end: the socket to connect to */
+	unsigned nr_waiting; /* home: a listener's connections without their FRAME_TAKEN */
+	/* Home: what was sent of a shared descriptor. Of a file, only where that began. */
+	uint8_t *peeked;
+	uint64_t peeked_at;
 
 	bool can_read, can_write, hung_up; /* from epoll */
 	bool wants_input; /* false for a terminal that the job has not made raw */
@@ -136,7 +148,7 @@ struct relay_end {
 	bool is_home;
 	enum relay_state state;
 	const char *job;
-	uint64_t id; /* the move that created the relay */
+	uint64_t id; /* from the number of the move that created the relay */
 	uint64_t move; /* whose verdict it waits for */
 	uint32_t generation; /* of the job end: the number of the job's moves */
 	uint32_t node, peer_node;
@@ -205,6 +217,8 @@ void channel_close(struct relay_end *e, struct channel *c);
 /* The same with a log line. */
 void channel_cut(struct relay_end *e, struct channel *c, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
+/* Job end: lets home accept another connection in place of C. */
+void channel_stop_waiting(struct relay_end *e, struct channel *c);
 /* Closes this end's copies of the passed descriptors. */
 void channel_drop_passed(struct relay_end *e, struct wire_blob passed);
 void channels_free_dead(struct relay_end *e);
@@ -236,7 +250,7 @@ void home_end_retire(struct relay_end *e, struct channel *listener);
 bool home_end_take_passed(struct relay_end *e, struct channel *via, int fd, uint32_t *ret_id);
 /* Tells the job end of terminals whose size has changed. */
 void home_end_look(struct relay_end *e);
-void home_end_set_mode(const struct channel *listener, uint32_t mode);
+void home_end_set_rights(const struct channel *listener, struct wire_reader *body);
 void home_end_remove_file(const struct channel *listener);
 
 /* ---- job_end.c ---- */
@@ -249,7 +263,7 @@ void job_end_begin(struct relay_end *e);
 /* FRAME_OPEN has come for C. */
 void job_end_open(struct relay_end *e, struct channel *c);
 void job_end_connect(struct relay_end *e, struct channel *c);
-/* Finds what causes no event: closed listeners, new modes, new terminal settings. */
+/* Finds what causes no event: closed listeners, changes of their files, new terminal settings. */
 void job_end_look(struct relay_end *e);
 void job_end_look_at_terminal(struct relay_end *e, struct channel *c);
 

@@ -21,6 +21,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "migrate/process/unix_diag.h"
 #include "migrate/unix/relay.h"
 
 enum { DEVPTS_MAX = 16, TERMINAL_NUMBER_MAX = 1000 };
@@ -54,6 +55,7 @@ int stand_in_connect(struct relay_end *e, const struct channel *c)
 					  0);
 	struct sockaddr_un name = c->spec.name;
 	socklen_t len = c->spec.name_len;
+	struct unix_sock listener;
 	int r;
 
 	if (sock < 0)
@@ -61,6 +63,8 @@ int stand_in_connect(struct relay_end *e, const struct channel *c)
 	if (c->file >= 0) {
 		snprintf(name.sun_path, sizeof(name.sun_path), "/proc/self/fd/%d", c->file);
 		len = sizeof(name);
+	} else if (unix_sock_read(c->listener_ino, &listener) == -ENOENT) {
+		return -ECONNREFUSED; /* Any user of this node may have the abstract name by now. */
 	}
 	fit_messages(sock, c->spec.type);
 	privilege_act_as(&c->spec.peer);

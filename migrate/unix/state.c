@@ -20,8 +20,8 @@ enum { IMAGE_VERSION = 1, USEC_PER_S = 1000000 };
 #define SPEC_FIELDS(F, s) \
 	F(u32, (s).kind) F(u32, (s).flags) F(u32, (s).type) F(u32, (s).access) \
 	F(u32, (s).listener) F(u32, (s).process) F(u32, (s).number) F(u32, (s).mode) \
-	F(u32, (s).size) F(u32, (s).real_fd) F(u64, (s).real_dev) F(u64, (s).real_ino) \
-	RIGHTS_FIELDS(F, (s).peer)
+	F(u32, (s).owner) F(u32, (s).group) F(u32, (s).size) F(u32, (s).real_fd) \
+	F(u64, (s).real_dev) F(u64, (s).real_ino) RIGHTS_FIELDS(F, (s).peer)
 #define HELD_FIELDS(F, h) \
 	F(u64, (h).dev) F(u64, (h).ino) F(u32, (h).options.flags) F(u32, (h).options.send_buffer) \
 	F(u64, (h).options.receive_timeout_us) F(u64, (h).options.send_timeout_us) \

@@ -10,7 +10,8 @@
 struct unix_sock {
 	uint32_t ino;
 	uint32_t peer; /* 0: there is none, it is closed, or it is not accepted yet */
-	uint32_t waiting, backlog; /* of a listener: the connections to accept, and their limit */
+	uint32_t waiting; /* a listener's connections to accept; a stream's bytes to read */
+	uint32_t backlog; /* of a listener: the limit of `waiting` */
 	uint8_t type;
 	bool listens, connected, named;
 	bool shut_down; /* in both directions, as after the peer was closed */

@@ -83,8 +83,12 @@ void channel_cut(struct relay_end *e, struct channel *c, const char *fmt, ...)
 	va_start(ap, fmt);
 	vformat_line(why, sizeof(why), fmt, ap);
 	va_end(ap);
-	log_warn("unix", "job %s loses a connection to %s: %s", e->job,
-		 path ? ESCAPED_PATH(path) : "a Unix socket", why);
+	if (is_passed(c))
+		log_warn("unix", "job %s loses a standard stream or a passed descriptor: %s",
+			 e->job, why);
+	else
+		log_warn("unix", "job %s loses a connection to %s: %s", e->job,
+			 path ? ESCAPED_PATH(path) : "a Unix socket", why);
 	channel_close(e, c);
 }
 
@@ -115,6 +119,7 @@ static void channel_free(struct relay_end *e, struct channel *c)
 	e->nr_passed -= is_passed(c);
 	HASH_DEL(e->channels, c);
 	inbox_release(&c->inbox);
+	free(c->peeked);
 	free(c->spec.path);
 	free(c);
 }

@@ -10,13 +10,16 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/unix.h"
+#include "migrate/process/unix_diag.h"
 #include "migrate/unix/relay.h"
 
 enum { TERMINAL_BUFFER = 128 << 10 }; /* more than the kernel keeps for a pseudo-terminal */
 
-union passed_fds {
+#define NO_DESCRIPTORS "descriptors cannot be passed over it"
+
+union control {
 	struct cmsghdr head;
-	char room[CMSG_SPACE(CHANNEL_PASSED_MAX * sizeof(int))];
+	char room[CMSG_SPACE(CHANNEL_PASSED_MAX * sizeof(int)) + CMSG_SPACE(sizeof(struct ucred))];
 };
 
 /* What one read gave. */
@@ -26,6 +29,7 @@ struct input {
 	size_t nr_fds;
 	size_t before_fds; /* the bytes that were sent before the descriptors */
 	int flags; /* of recvmsg(2) */
+	struct sender sender;
 };
 
 /* Two, because passed descriptors are read between reading and sending a connection's data. */
@@ -61,30 +65,87 @@ static bool is_read(const struct relay_end *e, const struct channel *c)
 	return c->spec.access != (e->is_home ? O_WRONLY : O_RDONLY);
 }
 
+/* ---- what the job has read ---- */
+
+uint64_t channel_unread_bound(const struct channel *c)
+{
+	if (!inbox_kept(&c->inbox) && c->inbox.first == c->inbox.next)
+		return 0;
+	if (c->spec.kind == CHANNEL_TERMINAL)
+		return TERMINAL_BUFFER;
+	return count_of(c->fd, is_pipe(c) ? FIONREAD : SIOCOUTQ);
+}
+
+static void send_credit(struct relay_end *e, struct channel *c, uint64_t offset)
+{
+	uint8_t body[8];
+
+	if (offset <= c->credited)
+		return;
+	c->credited = offset;
+	put_le64(body, offset);
+	relay_put(e, FRAME_CREDIT, c->id, body, sizeof(body));
+}
+
+/* Home takes out of a shared descriptor what is credited, so only what the job has read counts. */
+static void credit_what_was_read(struct relay_end *e, struct channel *c)
+{
+	struct unix_sock sock = { 0 };
+	uint64_t unread;
+
+	if (c->write_failed || c->inbox.written <= c->credited)
+		return;
+	unread = channel_unread_bound(c);
+	if (is_pipe(c)) {
+		send_credit(e, c, c->inbox.written - unread);
+		e->look_soon |= unread && !c->hung_up;
+		return;
+	}
+	if (unread && unix_sock_read(c->given_ino, &sock))
+		return;
+	/* A close throws away what is unread, and leaves an error here first. */
+	if (!c->was_reset && !(poll_now(c->fd) & POLLERR))
+		send_credit(e, c, c->inbox.written - sock.waiting);
+}
+
 /* ---- reading ---- */
 
+/* Descriptors that are not wanted are closed, and show as MSG_CTRUNC. */
+static void take_fds(struct input *in, const struct cmsghdr *h, bool are_wanted)
+{
+	size_t nr = (h->cmsg_len - CMSG_LEN(0)) / sizeof(int);
+	int fds[sizeof(union control) / sizeof(int)];
+
+	memcpy(fds, CMSG_DATA(h), nr * sizeof(int));
+	if (are_wanted && nr <= CHANNEL_PASSED_MAX) {
+		memcpy(in->fds, fds, nr * sizeof(int));
+		in->nr_fds = nr;
+		return;
+	}
+	in->flags |= MSG_CTRUNC;
+	while (nr)
+		close(fds[--nr]);
+}
+
 /* Reads SIZE bytes at most to offset AT of in->data. */
-static ssize_t receive(const struct channel *c, int flags, struct input *in, size_t at, size_t size)
+static ssize_t receive(const struct relay_end *e, const struct channel *c, int flags,
+		       struct input *in, size_t at, size_t size)
 {
 	struct iovec iov = { in->data + at, size };
-	union passed_fds control;
-	struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
-	ssize_t n;
+	union control control;
+	struct msghdr msg = { .msg_iov = &iov,
+			      .msg_iovlen = 1,
+			      .msg_control = &control,
+			      .msg_controllen = sizeof(control) };
+	ssize_t n = recvmsg(c->fd, &msg, flags | MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
 
-	if (channel_is_connection(c) && !(flags & MSG_PEEK)) {
-		msg.msg_control = &control;
-		msg.msg_controllen = sizeof(control);
-	}
-	n = recvmsg(c->fd, &msg, flags | MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
 	if (n < 0)
 		return -errno;
 	in->flags = msg.msg_flags;
-	for (struct cmsghdr *h = CMSG_FIRSTHDR(&msg); h; h = CMSG_NXTHDR(&msg, h)) {
-		if (h->cmsg_level != SOL_SOCKET || h->cmsg_type != SCM_RIGHTS)
-			continue;
-		in->nr_fds = (h->cmsg_len - CMSG_LEN(0)) / sizeof(int);
-		memcpy(in->fds, CMSG_DATA(h), in->nr_fds * sizeof(int));
-	}
+	in->sender = sender_of(e, c, &msg);
+	for (struct cmsghdr *h = CMSG_FIRSTHDR(&msg); h; h = CMSG_NXTHDR(&msg, h))
+		if (h->cmsg_level == SOL_SOCKET && h->cmsg_type == SCM_RIGHTS)
+			take_fds(in, h, channel_is_connection(c) && !(flags & MSG_PEEK));
 	return n;
 }
 
@@ -92,35 +153,23 @@ static ssize_t receive(const struct channel *c, int flags, struct input *in, siz
  * One read of a stream joins earlier data with the data that has descriptors. The job may read the
  * earlier data with read(2), which would drop them. Only single bytes show where they belong.
  */
-static ssize_t receive_from_client(const struct channel *c, struct input *in)
+static ssize_t receive_from_client(const struct relay_end *e, const struct channel *c,
+				   struct input *in)
 {
-	ssize_t all = receive(c, MSG_PEEK, in, 0, CHANNEL_CHUNK), at = 0, n;
+	ssize_t all = receive(e, c, MSG_PEEK, in, 0, CHANNEL_CHUNK), at = 0, n;
 
 	if (all <= 0)
 		return all;
 	if (!(in->flags & MSG_CTRUNC))
-		return receive(c, 0, in, 0, (size_t)all);
+		return receive(e, c, 0, in, 0, (size_t)all);
 	do {
-		n = receive(c, 0, in, (size_t)at, 1);
+		n = receive(e, c, 0, in, (size_t)at, 1);
 		if (n <= 0)
 			return at ? at : n;
 	} while (++at < all && !in->nr_fds && !(in->flags & MSG_CTRUNC));
 	in->before_fds = in->nr_fds ? (size_t)at - 1 : 0;
 	n = at < all ? recv(c->fd, in->data + at, (size_t)(all - at), MSG_DONTWAIT) : 0;
 	return at + (n > 0 ? n : 0);
-}
-
-static ssize_t peek_pipe(int fd, uint8_t *buf)
-{
-	static int copy[2] = { -1, -1 };
-	ssize_t n;
-
-	if (copy[0] < 0 && pipe2(copy, O_CLOEXEC | O_NONBLOCK))
-		return -errno;
-	n = tee(fd, copy[1], CHANNEL_CHUNK, SPLICE_F_NONBLOCK);
-	if (n > 0)
-		n = read(copy[0], buf, CHANNEL_CHUNK);
-	return n < 0 ? -errno : n;
 }
 
 static ssize_t read_now(int fd, void *buf, size_t size)
@@ -134,38 +183,28 @@ static ssize_t read_now(int fd, void *buf, size_t size)
 	return n;
 }
 
-static ssize_t read_input(const struct relay_end *e, const struct channel *c, struct input *in)
+/* An ordinary read would drop it. */
+static bool has_urgent_data(const struct channel *c)
 {
-	bool peeks = e->is_home && c->spec.flags & CHANNEL_SHARED;
+	return c->spec.kind == CHANNEL_SOCKET && c->spec.type == SOCK_STREAM &&
+	       recv(c->fd, &(char){ 0 }, 1, MSG_OOB | MSG_PEEK | MSG_DONTWAIT) > 0;
+}
+
+static ssize_t read_input(const struct relay_end *e, struct channel *c, struct input *in)
+{
 	ssize_t n;
 
+	in->sender = sender_of(e, c, &(struct msghdr){ 0 });
+	if (e->is_home && c->spec.flags & CHANNEL_SHARED)
+		return shared_peek(c, in->data);
 	if (e->is_home && channel_is_connection(c) && !c->inbox.messages)
-		return receive_from_client(c, in);
+		return receive_from_client(e, c, in);
 	if (is_socket(e, c))
-		return receive(c, peeks ? MSG_PEEK : 0, in, 0,
+		return receive(e, c, 0, in, 0,
 			       c->inbox.messages ? CHANNEL_MESSAGE_MAX : CHANNEL_CHUNK);
-	if (peeks && c->spec.kind == CHANNEL_PIPE)
-		return peek_pipe(c->fd, in->data);
-	if (peeks) {
-		n = pread(c->fd, in->data, CHANNEL_CHUNK, lseek(c->fd, 0, SEEK_CUR));
-		return n < 0 ? -errno : n;
-	}
 	n = read_now(c->fd, in->data, CHANNEL_CHUNK);
 	/* With VMIN 0, a terminal without input gives 0. */
 	return !n && c->spec.kind == CHANNEL_TERMINAL && !c->hung_up ? -EAGAIN : n;
-}
-
-void channel_consume(struct channel *c, uint64_t len)
-{
-	ssize_t n = 1;
-
-	if (c->spec.kind == CHANNEL_FILE) {
-		lseek(c->fd, (off_t)len, SEEK_CUR);
-		return;
-	}
-	for (; len && n > 0; len -= (uint64_t)n)
-		n = c->spec.kind == CHANNEL_SOCKET ? recv(c->fd, stream_buffer, len, MSG_DONTWAIT) :
-						     read_now(c->fd, stream_buffer, len);
 }
 
 /* A read of 0 bytes can also be an empty message. */
@@ -185,7 +224,7 @@ static bool pass_descriptors(struct relay_end *e, struct channel *c, struct inpu
 	if (in->flags & MSG_TRUNC)
 		channel_cut(e, c, "a message is longer than %d bytes", CHANNEL_MESSAGE_MAX);
 	else if (in->flags & MSG_CTRUNC && !channel_is_connection(c))
-		channel_cut(e, c, "descriptors cannot be passed over a standard stream");
+		channel_cut(e, c, NO_DESCRIPTORS);
 	else if (in->flags & MSG_CTRUNC)
 		channel_cut(e, c, "a message has more than %d descriptors", CHANNEL_PASSED_MAX);
 	else if (in->nr_fds && !e->is_home)
@@ -207,19 +246,33 @@ static bool pass_descriptors(struct relay_end *e, struct channel *c, struct inpu
 	return !c->is_dead;
 }
 
+static void put_data(struct relay_end *e, const struct channel *c, const struct inbox_piece *piece)
+{
+	uint8_t head[12 + 4 * CHANNEL_PASSED_MAX];
+
+	put_le32(head, piece->sender.uid);
+	put_le32(head + 4, piece->sender.gid);
+	put_le32(head + 8, piece->passed.len);
+	memcpy(head + 12, piece->passed.p, piece->passed.len);
+	link_put(&e->link, FRAME_DATA, c->id, (struct wire_blob){ head, 12 + piece->passed.len },
+		 piece->data);
+}
+
 static void send_input(struct relay_end *e, struct channel *c, struct input *in, size_t len)
 {
-	uint8_t head[4 + 4 * CHANNEL_PASSED_MAX] = { 0 };
+	uint8_t ids[4 * CHANNEL_PASSED_MAX] = { 0 };
+	struct inbox_piece piece = { { in->data, (uint32_t)in->before_fds },
+				     { ids, 0 },
+				     in->sender };
 
-	if (!pass_descriptors(e, c, in, head + 4) || c->got_stop)
+	if (!pass_descriptors(e, c, in, ids) || c->got_stop)
 		return;
 	if (in->before_fds)
-		link_put(&e->link, FRAME_DATA, c->id, (struct wire_blob){ head, 4 },
-			 (struct wire_blob){ in->data, (uint32_t)in->before_fds });
-	put_le32(head, (uint32_t)(4 * in->nr_fds));
-	link_put(&e->link, FRAME_DATA, c->id,
-		 (struct wire_blob){ head, (uint32_t)(4 + 4 * in->nr_fds) },
-		 (struct wire_blob){ in->data + in->before_fds, (uint32_t)(len - in->before_fds) });
+		put_data(e, c, &piece);
+	piece.data = (struct wire_blob){ in->data + in->before_fds,
+					 (uint32_t)(len - in->before_fds) };
+	piece.passed.len = (uint32_t)(4 * in->nr_fds);
+	put_data(e, c, &piece);
 	c->sent += inbox_cost(&c->inbox, len);
 }
 
@@ -232,20 +285,35 @@ static bool may_read_more(const struct relay_end *e, const struct channel *c)
 	return c->sent - c->credit < CHANNEL_WINDOW;
 }
 
+/* A close must not reach home as a shutdown, which would hit all that share the real socket. */
+static bool job_has_closed(const struct channel *c)
+{
+	struct unix_sock sock;
+
+	return c->given_ino && unix_sock_read(c->given_ino, &sock) == -ENOENT;
+}
+
 static void end_input(struct relay_end *e, struct channel *c)
 {
 	c->read_ended = true;
-	if (c->spec.kind == CHANNEL_SOCKET)
-		relay_put(e, FRAME_EOF, c->id, NULL, 0);
-	else
+	if (c->spec.kind != CHANNEL_SOCKET)
 		channel_close(e, c);
+	else if (job_has_closed(c))
+		c->hung_up = true;
+	else
+		relay_put(e, FRAME_EOF, c->id, NULL, 0);
 }
 
-/* Returns the length, or -EAGAIN if there is nothing to send. */
+/* Returns the length, -ENODATA at the end of the input, or -EAGAIN if there is nothing to send. */
 static ssize_t read_once(struct relay_end *e, struct channel *c, struct input *in)
 {
-	ssize_t n = read_input(e, c, in);
+	ssize_t n;
 
+	if (has_urgent_data(c)) {
+		channel_cut(e, c, "out-of-band data cannot be relayed");
+		return -EAGAIN;
+	}
+	n = read_input(e, c, in);
 	if (!e->is_home && c->spec.kind == CHANNEL_TERMINAL)
 		e->job_end->look_at_terminal(e, c);
 	/* The data that the peer sent before it closed comes after this error. */
@@ -253,12 +321,16 @@ static ssize_t read_once(struct relay_end *e, struct channel *c, struct input *i
 		c->was_reset = true;
 		n = read_input(e, c, in);
 	}
+	if (n >= 0)
+		return !n && is_end(c, in) ? -ENODATA : n;
 	if (n == -EAGAIN)
 		c->can_read = false;
-	else if (n < 0 || (!n && is_end(c, in)))
-		end_input(e, c);
+	else if (n == -EBADMSG && c->spec.kind == CHANNEL_SOCKET)
+		channel_cut(e, c, NO_DESCRIPTORS);
+	else if (n == -EIO && c->spec.kind == CHANNEL_TERMINAL)
+		return -ENODATA;
 	else
-		return n;
+		channel_cut(e, c, "cannot read from it: %s", strerror((int)-n));
 	return -EAGAIN;
 }
 
@@ -267,7 +339,9 @@ static bool forward_stream(struct relay_end *e, struct channel *c)
 	struct input in = { .data = stream_buffer };
 	ssize_t n = read_once(e, c, &in);
 
-	if (n >= 0)
+	if (n == -ENODATA)
+		end_input(e, c);
+	else if (n >= 0)
 		send_input(e, c, &in, (size_t)n);
 	return n >= 0;
 }
@@ -275,6 +349,7 @@ static bool forward_stream(struct relay_end *e, struct channel *c)
 /*
  * A program changes a terminal first, and then tells its peer so. The peer must find the changes
  * when the message arrives: the new size in the job, the last output and the settings at home.
+ * Likewise, the input that the job has read must be gone at home.
  */
 static void forward_earlier_changes(struct relay_end *e)
 {
@@ -282,10 +357,13 @@ static void forward_earlier_changes(struct relay_end *e)
 		home_end_look(e);
 		return;
 	}
-	FOREACH_CHANNEL(e, c)
+	FOREACH_CHANNEL(e, c) {
+		if (c->spec.flags & CHANNEL_SHARED && !c->is_dead)
+			credit_what_was_read(e, c);
 		if (c->spec.kind == CHANNEL_TERMINAL || is_pipe(c))
 			while (may_read_more(e, c) && forward_stream(e, c))
 				;
+	}
 }
 
 static bool forward(struct relay_end *e, struct channel *c)
@@ -296,10 +374,14 @@ static bool forward(struct relay_end *e, struct channel *c)
 	if (!is_socket(e, c))
 		return forward_stream(e, c);
 	n = read_once(e, c, &in);
-	if (n < 0)
+	if (n == -EAGAIN)
 		return false;
 	if (e->nr_passed)
 		forward_earlier_changes(e);
+	if (n == -ENODATA) {
+		end_input(e, c);
+		return false;
+	}
 	if (c->spec.kind == CHANNEL_PROCESS) /* screen shows its state in its socket's mode. */
 		e->job_end->look(e);
 	send_input(e, c, &in, (size_t)n);
@@ -319,10 +401,9 @@ static ssize_t send_piece(struct relay_end *e, struct channel *c, const struct i
 {
 	struct iovec iov = { (void *)(uintptr_t)piece->data.p, piece->data.len };
 	size_t nr_fds = e->is_home ? 0 : piece->passed.len / 4;
-	struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1 };
 	_cleanup_close_ int null = nr_fds ? open("/dev/null", O_RDWR | O_CLOEXEC) : -1;
-	union passed_fds control = { 0 };
-	ssize_t n;
+	union control control = { 0 };
+	struct msghdr msg = { .msg_iov = &iov, .msg_iovlen = 1, .msg_control = &control };
 
 	for (size_t i = 0; i < nr_fds; i++) {
 		uint32_t id = get_le32((const uint8_t *)piece->passed.p + 4 * i);
@@ -335,11 +416,9 @@ static ssize_t send_piece(struct relay_end *e, struct channel *c, const struct i
 		control.head.cmsg_len = CMSG_LEN(nr_fds * sizeof(int));
 		control.head.cmsg_level = SOL_SOCKET;
 		control.head.cmsg_type = SCM_RIGHTS;
-		msg.msg_control = &control;
 		msg.msg_controllen = CMSG_SPACE(nr_fds * sizeof(int));
 	}
-	n = sendmsg(c->fd, &msg, MSG_DONTWAIT | MSG_NOSIGNAL);
-	return n < 0 ? -errno : n;
+	return sender_send(e, c->fd, &msg, piece->sender);
 }
 
 static ssize_t write_piece(struct relay_end *e, struct channel *c, const struct inbox_piece *piece)
@@ -364,14 +443,17 @@ static ssize_t write_piece(struct relay_end *e, struct channel *c, const struct 
 
 static void fail_write(struct relay_end *e, struct channel *c, int error)
 {
+	bool is_closed = error == -EPIPE || error == -ECONNRESET || error == -ECONNREFUSED ||
+			 (error == -EIO && c->spec.kind == CHANNEL_TERMINAL);
+
 	c->write_failed = true;
 	c->was_reset |= error == -ECONNRESET;
-	if (error != -EPIPE && error != -ECONNRESET && error != -ECONNREFUSED && error != -EIO)
+	if (!is_closed)
 		channel_cut(e, c, "cannot write to it: %s", strerror(-error));
-	else if (c->spec.kind == CHANNEL_SOCKET && c->spec.type != SOCK_DGRAM)
-		relay_put(e, FRAME_STOP, c->id, NULL, 0);
-	else
+	else if (c->spec.kind != CHANNEL_SOCKET || c->spec.type == SOCK_DGRAM)
 		c->hung_up = c->read_ended = true;
+	else if (!job_has_closed(c))
+		relay_put(e, FRAME_STOP, c->id, NULL, 0);
 }
 
 static void deliver(struct relay_end *e, struct channel *c)
@@ -397,49 +479,15 @@ static void deliver(struct relay_end *e, struct channel *c)
 	c->is_shut_down = c->got_eof;
 }
 
-uint64_t channel_unread_bound(const struct channel *c)
-{
-	if (!inbox_kept(&c->inbox) && c->inbox.first == c->inbox.next)
-		return 0;
-	if (c->spec.kind == CHANNEL_TERMINAL)
-		return TERMINAL_BUFFER;
-	return count_of(c->fd, is_pipe(c) ? FIONREAD : SIOCOUTQ);
-}
-
-void channel_send_credit(struct relay_end *e, struct channel *c, uint64_t offset)
-{
-	uint8_t body[8];
-
-	if (offset <= c->credited)
-		return;
-	c->credited = offset;
-	put_le64(body, offset);
-	relay_put(e, FRAME_CREDIT, c->id, body, sizeof(body));
-}
-
-/* Home takes out of a shared descriptor what is credited, so only what the job has read counts. */
-static void credit_what_was_read(struct relay_end *e, struct channel *c, uint64_t unread)
-{
-	if (c->write_failed)
-		return;
-	if (is_pipe(c))
-		channel_send_credit(e, c, c->inbox.written - unread);
-	else if (!unread && !c->was_reset && !(poll_now(c->fd) & POLLERR))
-		channel_send_credit(e, c, c->inbox.written);
-	e->look_soon |= unread && is_pipe(c) && !c->hung_up;
-}
-
 /* Returns the bound of what the job has not read. */
 static uint64_t settle(struct relay_end *e, struct channel *c)
 {
 	uint64_t unread = e->is_home ? 0 : channel_unread_bound(c);
 
-	if (!e->is_home && c->spec.flags & CHANNEL_SHARED) {
-		if (c->inbox.written > c->credited)
-			credit_what_was_read(e, c, unread);
-	} else if (e->is_paused || c->inbox.written >= c->credited + CHANNEL_WINDOW / 4) {
-		channel_send_credit(e, c, c->inbox.written);
-	}
+	if (!e->is_home && c->spec.flags & CHANNEL_SHARED)
+		credit_what_was_read(e, c);
+	else if (e->is_paused || c->inbox.written >= c->credited + CHANNEL_WINDOW / 4)
+		send_credit(e, c, c->inbox.written);
 	inbox_trim(&c->inbox, unread);
 	return unread;
 }

@@ -23,7 +23,8 @@ static void take_data(struct relay_end *e, struct channel *c, struct wire_reader
 {
 	struct inbox_piece piece;
 
-	if (wire_get_blob(body, &piece.passed) || piece.passed.len > 4 * CHANNEL_PASSED_MAX) {
+	if (wire_get_u32(body, &piece.sender.uid) || wire_get_u32(body, &piece.sender.gid) ||
+	    wire_get_blob(body, &piece.passed) || piece.passed.len > 4 * CHANNEL_PASSED_MAX) {
 		if (c)
 			channel_cut(e, c, "the other end of the relay sent an invalid frame");
 		return;
@@ -44,7 +45,7 @@ static void take_credit(struct relay_end *e, struct channel *c, uint64_t offset)
 	if (offset <= c->credit || offset > c->sent)
 		return;
 	if (e->is_home && c->spec.flags & CHANNEL_SHARED)
-		channel_consume(c, offset - c->credit);
+		shared_consume(e, c, offset - c->credit);
 	c->credit = offset;
 }
 
@@ -73,10 +74,11 @@ static void take_size(struct channel *c, uint32_t size)
 	ioctl(c->fd, TIOCSWINSZ, &window);
 }
 
-static void take_stop(struct channel *c)
+/* The writer gets EPIPE. A shared socket at home stays as it is, for its other readers. */
+static void take_stop(const struct relay_end *e, struct channel *c)
 {
 	c->got_stop = true;
-	if (channel_is_connection(c) && c->fd >= 0)
+	if (c->fd >= 0 && (!e->is_home || channel_is_connection(c)))
 		shutdown(c->fd, SHUT_RD);
 }
 
@@ -97,7 +99,7 @@ void channel_take_frame(struct relay_end *e, struct link_frame *f)
 	else if (f->type == FRAME_EOF)
 		c->got_eof = true;
 	else if (f->type == FRAME_STOP)
-		take_stop(c);
+		take_stop(e, c);
 	else if (f->type == FRAME_CLOSE)
 		c->got_close = true;
 	else if (f->type == FRAME_RETIRE && c->spec.kind == CHANNEL_LISTENER)

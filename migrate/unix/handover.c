@@ -111,6 +111,16 @@ static bool is_unaccepted(const struct channel *c)
 	return !sock.shut_down || channel_unread_bound(c);
 }
 
+static bool has_pipes(const struct relay_end *e)
+{
+	if (!e->nr_passed)
+		return false;
+	FOREACH_CHANNEL(e, c)
+		if ((c->spec.kind == CHANNEL_PIPE || c->spec.kind == CHANNEL_FILE) && !c->is_dead)
+			return true;
+	return false;
+}
+
 static bool is_idle(const struct relay_end *e, const struct channel *c, uint64_t unread)
 {
 	if (!e->is_paused || link_unacked(&e->link) || c->sent != c->credit || c->got_close)
@@ -121,6 +131,9 @@ static bool is_idle(const struct relay_end *e, const struct channel *c, uint64_t
 		return c->credited == c->inbox.written - unread;
 	/* The target expects a pipe where the job has one, and a process needs the relay. */
 	if (c->spec.kind != CHANNEL_SOCKET && c->spec.kind != CHANNEL_TERMINAL)
+		return false;
+	/* An answer over a real socket would overtake what the job has done to such a pipe. */
+	if (channel_is_connection(c) && has_pipes(e))
 		return false;
 	return !unread && !c->inbox.next;
 }
@@ -229,27 +242,6 @@ static int save(struct relay_end *e)
 
 /* ---- the freeze ---- */
 
-/* Of a shared socket, the job end learns only now how much the job has read. */
-static void credit_shared(struct relay_end *e)
-{
-	struct relayed_fds list = { 0 };
-
-	request_list_read(e, &list);
-	privilege_raise();
-	FOREACH_CHANNEL(e, c) {
-		bool is_shared = c->spec.kind == CHANNEL_SOCKET && c->spec.flags & CHANNEL_SHARED;
-		const struct relayed_fd *f = is_shared && !c->write_failed ? find_held(&list, c) :
-									     NULL;
-		struct image_fd held;
-		int unread = f ? inspect(f, &held) : -1;
-
-		if (unread >= 0)
-			channel_send_credit(e, c, c->inbox.written - (uint64_t)unread);
-	}
-	privilege_drop(e);
-	free(list.v);
-}
-
 static void drain_all(struct relay_end *e)
 {
 	job_end_look(e);
@@ -267,7 +259,6 @@ void handover_freeze(struct relay_end *e)
 	e->move = e->request.move;
 	e->request_deadline_ms = e->now_ms + (e->request.node == e->peer_node ? SETTLE_MS : 0);
 	drain_all(e);
-	credit_shared(e);
 }
 
 static bool is_settled(const struct relay_end *e)

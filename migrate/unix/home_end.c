@@ -298,6 +298,7 @@ void home_end_accept(struct relay_end *e, struct channel *listener)
 	if (!c)
 		return;
 	listener->nr_waiting++;
+	senders_ask(e, c, fd);
 }
 
 void home_end_retire(struct relay_end *e, struct channel *listener)

@@ -8,6 +8,7 @@
 struct inbox_item {
 	struct inbox_item *next;
 	uint32_t len, passed_len;
+	struct sender sender;
 	uint8_t bytes[]; /* the data, then the ids */
 };
 
@@ -41,7 +42,9 @@ int inbox_put(struct inbox *b, const struct inbox_piece *piece)
 
 	if (!item)
 		return -ENOMEM;
-	*item = (struct inbox_item){ .len = piece->data.len, .passed_len = piece->passed.len };
+	*item = (struct inbox_item){ .len = piece->data.len,
+				     .passed_len = piece->passed.len,
+				     .sender = piece->sender };
 	if (item->len)
 		memcpy(item->bytes, piece->data.p, item->len);
 	if (item->passed_len)
@@ -60,6 +63,7 @@ bool inbox_next(const struct inbox *b, struct inbox_piece *ret_piece)
 	if (!item)
 		return false;
 	ret_piece->data = (struct wire_blob){ item->bytes + b->skip, item->len - b->skip };
+	ret_piece->sender = item->sender;
 	/* Descriptors go with the first byte. */
 	ret_piece->passed = (struct wire_blob){ item->bytes + item->len,
 						b->skip ? 0 : item->passed_len };
@@ -126,8 +130,11 @@ int inbox_save(const struct inbox *b, uint64_t unread, struct wire_writer *w)
 			return -EBUSY;
 	wire_put_u64(w, &offset);
 	wire_put_u32(w, &nr);
-	for (const struct inbox_item *item = from; item; item = item->next, skip = 0)
+	for (const struct inbox_item *item = from; item; item = item->next, skip = 0) {
+		wire_put_u32(w, &item->sender.uid);
+		wire_put_u32(w, &item->sender.gid);
 		wire_put_blob(w, &(struct wire_blob){ item->bytes + skip, item->len - skip });
+	}
 	return 0;
 }
 
@@ -139,7 +146,11 @@ int inbox_load(struct inbox *b, struct wire_reader *rd)
 
 	if (wire_get_u64(rd, &b->written) || wire_get_u32(rd, &nr))
 		return -EBADMSG;
-	while (!r && nr--)
-		r = wire_get_blob(rd, &piece.data) ? -EBADMSG : inbox_put(b, &piece);
+	while (!r && nr--) {
+		if (wire_get_u32(rd, &piece.sender.uid) || wire_get_u32(rd, &piece.sender.gid) ||
+		    wire_get_blob(rd, &piece.data))
+			return -EBADMSG;
+		r = inbox_put(b, &piece);
+	}
 	return r;
 }

@@ -26,9 +26,15 @@ struct inbox {
 	uint64_t kept; /* the bytes before `written` that are still here */
 };
 
+/* Who has sent data, as SCM_CREDENTIALS shows it. */
+struct sender {
+	uint32_t uid, gid;
+};
+
 struct inbox_piece {
 	struct wire_blob data;
 	struct wire_blob passed; /* le32 ids of the channels whose descriptors go with the data */
+	struct sender sender;
 };
 
 void inbox_release(struct inbox *b);

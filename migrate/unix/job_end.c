@@ -58,9 +58,11 @@ static bool take_real(struct relay_end *e, struct channel *c)
 	privilege_drop(e);
 	if (c->is_returned && c->spec.kind == CHANNEL_LISTENER)
 		names_show_real(e, c);
-	if (c->is_returned)
-		c->given = TAKE_FD(fd);
-	return c->is_returned;
+	if (!c->is_returned)
+		return false;
+	senders_stop_asking(c, fd);
+	c->given = TAKE_FD(fd);
+	return true;
 }
 
 static int listen_again(struct relay_end *e, struct channel *c)
@@ -97,7 +99,7 @@ static int restore_channel(struct relay_end *e, struct channel *c, const struct 
 	c->given_ino = held->ino;
 	if (c->is_returned || c->spec.kind != CHANNEL_SOCKET)
 		return 0;
-	if (c->read_ended || (c->got_stop && channel_is_connection(c)))
+	if (c->read_ended || c->got_stop)
 		shutdown(c->given, SHUT_WR);
 	if (c->write_failed)
 		shutdown(c->given, SHUT_RD);

@@ -20,7 +20,7 @@ enum {
 	SOON_MS = 5,
 	LOOK_PASSED_MS = 100,
 	LOOK_MS = 500,
-	ORPHAN_MS = 600000, /* after its job has ended, an end waits so long for the home end */
+	ORPHAN_MS = 600000, /* after its job has ended, an end waits so long for a silent peer */
 };
 
 /* The tags of epoll for all that is no channel. */
@@ -64,13 +64,26 @@ static void send_packets(struct relay_end *e)
 
 static void lose_peer(struct relay_end *e)
 {
-	if (e->channels && !e->job_ended_ms)
+	bool has_open = false;
+
+	FOREACH_CHANNEL(e, c) {
+		has_open |= !c->got_close && !c->is_dead;
+		c->got_close = true;
+	}
+	if (has_open && !e->job_ended_ms)
 		log_warn("unix", "the Unix sockets of job %s are closed: the relay on %s is gone",
 			 e->job, e->is_home ? "the job's node" : "the node that they came from");
 	e->peer_is_gone = true;
 	e->is_paused = false;
+}
+
+/* The job cannot have the real sockets any more, so their options are this end's. */
+static void resume_home(struct relay_end *e)
+{
+	e->is_paused = false;
 	FOREACH_CHANNEL(e, c)
-		c->got_close = true;
+		if (!c->is_dead)
+			senders_ask(e, c, c->fd);
 }
 
 static void take_frames(struct relay_end *e)
@@ -84,7 +97,7 @@ static void take_frames(struct relay_end *e)
 		} else if (f.type == FRAME_PAUSED) {
 			e->is_paused = e->pauses && --e->pauses == 0 && e->wants_pause;
 		} else if (f.type == FRAME_RESUME) {
-			e->is_paused = false;
+			resume_home(e);
 		} else {
 			channel_take_frame(e, &f);
 		}
@@ -112,6 +125,7 @@ static void take_packet(struct relay_end *e, const struct control_packet *in, si
 	if (e->state != RELAY_RUNNING)
 		return;
 	e->peer_node = in->head.node;
+	e->heard_ms = e->now_ms;
 	if (link_receive(&e->link, e->now_ms, &p))
 		lose_peer(e);
 	else
@@ -282,10 +296,14 @@ static bool serve_channels(struct relay_end *e)
 	return more;
 }
 
+static bool is_orphan(const struct relay_end *e)
+{
+	return e->job_ended_ms && e->now_ms - e->job_ended_ms > ORPHAN_MS &&
+	       e->now_ms - e->heard_ms > ORPHAN_MS;
+}
+
 static bool is_finished(const struct relay_end *e)
 {
-	if (e->job_ended_ms && e->now_ms - e->job_ended_ms > ORPHAN_MS)
-		return true;
 	if (e->channels || e->request.op)
 		return false;
 	return e->peer_is_gone || (!link_unacked(&e->link) && e->link.told == e->link.received);
@@ -306,8 +324,15 @@ static int run_round(struct relay_end *e, uint64_t *look_at_ms)
 		handover_step(e);
 	channels_free_dead(e);
 	send_packets(e);
-	if (e->state == RELAY_RUNNING && is_finished(e))
+	if (e->state == RELAY_RUNNING && is_finished(e)) {
 		e->state = RELAY_OVER;
+	} else if (e->state == RELAY_RUNNING && is_orphan(e)) {
+		log_warn("unix",
+			 "the last output of job %s to its Unix sockets may be lost: the node that "
+			 "they came from does not answer",
+			 e->job);
+		e->state = RELAY_OVER;
+	}
 	if (e->nr_passed && *look_at_ms > e->now_ms + LOOK_PASSED_MS)
 		*look_at_ms = e->now_ms + LOOK_PASSED_MS;
 	at = e->look_soon ? e->now_ms + SOON_MS : *look_at_ms;

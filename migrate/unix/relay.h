@@ -11,6 +11,7 @@
 #ifndef CFS_MIGRATE_UNIX_RELAY_H
 #define CFS_MIGRATE_UNIX_RELAY_H
 
+#include <sys/socket.h>
 #include <sys/uio.h>
 #include <sys/un.h>
 #include <uthash.h>
@@ -34,7 +35,7 @@ enum {
 /* The numbers of the next three enums are wire format. */
 enum frame_type {
 	FRAME_OPEN = 1, /* from home: struct channel_spec */
-	FRAME_DATA, /* blob of passed channels; the bytes */
+	FRAME_DATA, /* u32 user and group of the sender; blob of passed channels; the bytes */
 	FRAME_CREDIT, /* u64: the offset up to which the data is delivered */
 	FRAME_EOF, /* no more data comes */
 	FRAME_STOP, /* no more data can be delivered */
@@ -159,6 +160,7 @@ struct relay_end {
 	bool control_is_full;
 	uint64_t now_ms;
 	struct link link;
+	uint64_t heard_ms; /* when the last packet came */
 	bool peer_is_gone;
 	bool is_paused; /* home: by FRAME_PAUSE; job end: FRAME_PAUSED has come */
 	bool look_soon; /* a channel waits for something that causes no event */
@@ -236,9 +238,27 @@ bool channel_serve(struct relay_end *e, struct channel *c, bool may_read);
 void channel_drain(struct relay_end *e, struct channel *c);
 /* Job end: at least as many bytes as the job has not read; 0 if it has read all. */
 uint64_t channel_unread_bound(const struct channel *c);
-/* Home: takes LEN bytes out of a shared descriptor. */
-void channel_consume(struct channel *c, uint64_t len);
-void channel_send_credit(struct relay_end *e, struct channel *c, uint64_t offset);
+
+/* ---- shared.c: descriptors at home that other processes may read too ---- */
+
+/* Like read(2) of CHANNEL_CHUNK bytes, but the data stays. The length, or -errno. */
+ssize_t shared_peek(struct channel *c, uint8_t *buf);
+/* The job has read LEN more bytes, so they are taken out. Cuts C if they are not there. */
+void shared_consume(struct relay_end *e, struct channel *c, size_t len);
+
+/* ---- senders.c: who has sent a message ---- */
+
+/* Has the kernel name the sender of all that C receives on SOCK, where that is of use. */
+void senders_ask(const struct relay_end *e, const struct channel *c, int sock);
+/* Undoes that, before the job gets the real socket. */
+void senders_stop_asking(const struct channel *c, int sock);
+/* The sender of MSG, which C has received. */
+struct sender sender_of(const struct relay_end *e, const struct channel *c, struct msghdr *msg);
+/*
+ * Sends MSG in the name of FROM. Its control buffer must have room for a struct ucred after
+ * msg_controllen. The length, or -errno.
+ */
+ssize_t sender_send(const struct relay_end *e, int sock, struct msghdr *msg, struct sender from);
 
 /* ---- home_end.c ---- */
 

@@ -44,9 +44,11 @@ static int make_socket_pair(struct relay_end *e, const struct channel *c, int re
 	privilege_act_as(&c->spec.peer);
 	r = socketpair(AF_UNIX, (int)c->spec.type | SOCK_CLOEXEC, 0, ret_fds) ? -errno : 0;
 	privilege_drop(e);
-	if (!r)
-		fit_messages(ret_fds[0], c->spec.type);
-	return r;
+	if (r)
+		return r;
+	fit_messages(ret_fds[0], c->spec.type);
+	senders_ask(e, c, ret_fds[0]);
+	return 0;
 }
 
 int stand_in_connect(struct relay_end *e, const struct channel *c)
@@ -67,6 +69,7 @@ int stand_in_connect(struct relay_end *e, const struct channel *c)
 		return -ECONNREFUSED; /* Any user of this node may have the abstract name by now. */
 	}
 	fit_messages(sock, c->spec.type);
+	senders_ask(e, c, sock);
 	privilege_act_as(&c->spec.peer);
 	setfsuid(0); /* The real socket has checked the client's permission. */
 	r = connect(sock, (struct sockaddr *)&name, len) ? -errno : 0;

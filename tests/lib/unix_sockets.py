@@ -91,6 +91,7 @@ class Client(threading.Thread):
         self.goes_on()
         self.over.set()
         self.join()
+        self.step = None  # closes its socket: a relay stays for as long as it has data for that
 
 
 def echoes(name, largest):
@@ -253,18 +254,19 @@ def passed_streams():
         socket.send_fds(s, [b"x"], [source, sink])
         os.close(sink)
         copies.append((s, source, result))
+    left = 8
     for node in "node3", "node1", None:
-        for s, _, _ in copies:
+        left -= 2
+        for s, source, _ in copies:
             s.sendall(b"!")
             same(s.recv(1), b".", "the answer")
+            same(unread(source), left, "what the job has left to the client")
         if node:
             move(server.pid, node)
     for s, source, result in copies:
         s.close()
         with open(result) as f:
             same(f.read(), "ABCDEF", "the copy")
-    for _, source, _ in copies[:2]:
-        eventually(lambda: unread(source), 2, "what the job has left to the client")
     move(server.pid, "node2")
     for fds in [os.memfd_create("memory")], [os.eventfd(0)], [0] * 17:
         with connect(name, "echo") as s:
@@ -304,9 +306,10 @@ def socket_as_stdio():
         same((log.recv(9), log.recv(9)), (b"one", b"two"), "the log")
     ours.shutdown(socket.SHUT_WR)
     same(child.wait(), 0, "the child's status")
-    theirs.close()
-    same(ours.recv(1), b"", "the end of its output")
     stop(server, "/tmp/stays")
+    theirs.sendall(b"next")  # the next command's output
+    theirs.close()
+    same(read_all(ours), b"next", "the end of the output")
 
 
 def refused():

@@ -52,6 +52,34 @@ def do_who_later(s):
     do_who(s)
 
 
+def receive_sender(s):
+    """Returns a byte, and the user and group that have sent it. S must have SO_PASSCRED."""
+    data, control, _, _ = s.recvmsg(1, socket.CMSG_SPACE(12))
+    return data, "%d %d" % struct.unpack("3i", control[0][2])[1:] if data else ""
+
+
+def do_senders(s):
+    s.setsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED, 1)
+    s.sendall(b".")
+    while (got := receive_sender(s))[0]:
+        s.sendall(got[1].encode())
+
+
+def do_speak_as(s, uid):
+    if (pid := os.fork()) == 0:
+        os.setgid(int(uid))
+        os.setuid(int(uid))
+        s.recv(1)
+        s.sendall(b"x")
+        os._exit(0)
+    os.waitpid(pid, 0)
+
+
+def do_passcred(s):
+    s.recv(1)
+    s.sendall(b"%d" % s.getsockopt(socket.SOL_SOCKET, socket.SO_PASSCRED))
+
+
 def do_echo(s):
     while data := s.recv(1 << 18):
         s.sendall(data)
@@ -99,6 +127,18 @@ def do_listen(_, name):
 
 def do_chmod(_, name, mode):
     os.chmod(name, int(mode, 8))
+
+
+def do_chown(_, name, uid, gid):
+    os.chown(name, int(uid), int(gid))
+
+
+def do_owner(s, name):
+    s.sendall(b"%d %d" % os.stat(name)[4:6] if os.path.exists(name) else b"none")
+
+
+def do_unlink(_, name):
+    os.unlink(name)
 
 
 def do_close(_, name):

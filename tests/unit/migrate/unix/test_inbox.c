@@ -20,7 +20,8 @@ static void put(const char *text, uint32_t nr_passed)
 {
 	static const uint32_t ids[] = { 7 };
 	const struct inbox_piece piece = { { text, (uint32_t)strlen(text) },
-					   { ids, 4 * nr_passed } };
+					   { ids, 4 * nr_passed },
+					   { (uint8_t)text[0], 5 } };
 
 	cr_assert_eq(inbox_put(&box, &piece), 0);
 }
@@ -71,6 +72,22 @@ Test(inbox, a_stream_continues_at_every_unread_byte)
 	}
 	cr_expect_eq(move(6), -ERANGE);
 	cr_expect_str_eq(rest(&box), "fghi", "saving changes nothing");
+}
+
+Test(inbox, each_piece_keeps_its_sender)
+{
+	struct inbox_piece piece;
+
+	put("abc", 0);
+	put("def", 0);
+	rest(&box);
+	cr_assert_eq(move(4), 0);
+	for (const char *uid = "ad"; *uid; uid++) {
+		cr_assert(inbox_next(&moved, &piece));
+		cr_expect_eq(piece.sender.uid, (uint32_t)*uid);
+		cr_expect_eq(piece.sender.gid, 5);
+		inbox_advance(&moved, piece.data.len);
+	}
 }
 
 Test(inbox, trimming_keeps_what_may_be_unread)

@@ -178,7 +178,8 @@ Test(control, follows_one_that_has_just_left)
 static void back(uv_timer_t *timer)
 {
 	(void)timer;
-	answer = 0;
+	if (asked)
+		answer = 0;
 }
 
 /* It is stopped for a move: what was sent now would not go along. */
@@ -188,7 +189,7 @@ Test(control, a_signal_waits_for_the_end_of_a_move)
 
 	answer = -EAGAIN;
 	uv_timer_init(&w.loop, &timer);
-	uv_timer_start(&timer, back, 50, 0);
+	uv_timer_start(&timer, back, 50, 50);
 	cr_assert_eq(write_to(TREE_SIGNAL, "TERM\n"), 0);
 	cr_assert_gt(asked, 1u);
 	cr_assert_str_eq(verb, "signal");

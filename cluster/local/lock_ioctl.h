@@ -37,5 +37,10 @@ struct lock_ioctl_take {
 #define LOCK_IOCTL_TAKE _IOW('c', 0x41, struct lock_ioctl_take)
 #define LOCK_IOCTL_STOP _IOW('c', 0x42, struct lock_ioctl_take)
 #define LOCK_IOCTL_MOVED _IOW('c', 0x43, struct lock_ioctl_take)
+/*
+ * On any open of a file: the next higher id of a thread that took one of its flock(2) or OFD locks. -ENODATA: no more.
+ * A mapping can keep such a lock after the last descriptor is closed, and LOCK_IOCTL_NEXT cannot name it then.
+ */
+#define LOCK_IOCTL_TAKER _IOWR('c', 0x44, uint32_t)
 
 #endif

@@ -58,6 +58,29 @@ static void next_lock(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t f
 	lock_go(rq);
 }
 
+struct taker_search {
+	uint32_t after, found;
+};
+
+static void note_taker(void *ctx, const struct wire_filelock *l)
+{
+	struct taker_search *s = ctx;
+
+	if (l->kind != FILELOCK_PROCESS && l->pid > s->after && (!s->found || l->pid < s->found))
+		s->found = l->pid;
+}
+
+static void next_taker(struct fstree *t, fuse_req_t req, uint64_t ino, const uint32_t *after)
+{
+	struct taker_search s = { .after = *after };
+
+	filelocks_each(t->locks, ino, note_taker, &s);
+	if (s.found)
+		reply_ioctl(req, &s.found, sizeof(s.found));
+	else
+		reply_raw_err(req, -ENODATA);
+}
+
 /* ---- target ---- */
 
 static int take(struct fstree *t, const struct lock_ioctl_take *what)
@@ -102,7 +125,8 @@ void locks_ioctl(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh, un
 	int r = 0;
 
 	/* The kernel has brought as many bytes as the number says. */
-	if (cmd != LOCK_IOCTL_NEXT && cmd != LOCK_IOCTL_TAKE && cmd != LOCK_IOCTL_STOP && cmd != LOCK_IOCTL_MOVED) {
+	if (cmd != LOCK_IOCTL_NEXT && cmd != LOCK_IOCTL_TAKE && cmd != LOCK_IOCTL_STOP && cmd != LOCK_IOCTL_MOVED &&
+	    cmd != LOCK_IOCTL_TAKER) {
 		reply_raw_err(req, -ENOTTY);
 		return;
 	}
@@ -112,6 +136,10 @@ void locks_ioctl(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh, un
 	}
 	if (cmd == LOCK_IOCTL_NEXT) {
 		next_lock(t, req, ino, fh, in);
+		return;
+	}
+	if (cmd == LOCK_IOCTL_TAKER) {
+		next_taker(t, req, ino, in);
 		return;
 	}
 	if (cmd == LOCK_IOCTL_TAKE)

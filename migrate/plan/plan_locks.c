@@ -11,10 +11,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <uv.h>
 
+#include "cluster/local/lock_ioctl.h"
 #include "common/cleanup.h"
 #include "common/proc.h"
 #include "migrate/homefs/homefs.h"
@@ -213,10 +215,50 @@ static bool is_java_counters(const struct held *map)
 	return !fnmatch("/tmp/hsperfdata_*/[0-9]*", map->link, FNM_PATHNAME);
 }
 
+static bool tree_took_lock(const struct tree *tree, const struct held *map)
+{
+	_cleanup_close_ int fd = -1;
+	uint32_t thread = 0;
+	char path[64];
+
+	held_path(map, path, sizeof(path));
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	while (fd >= 0 && !ioctl(fd, LOCK_IOCTL_TAKER, &thread))
+		if (tree_has(tree, tree_process_of((pid_t)thread)))
+			return true;
+	return false;
+}
+
+static int is_same_file(void *ctx, const struct held *fd)
+{
+	const struct held *file = ctx;
+
+	return fd->dev == file->dev && fd->ino == file->ino;
+}
+
+/* A lock on a file of the cluster moves through a descriptor, so it would be lost without one. */
+static void check_cluster_map(const struct tree *tree, const struct held *map,
+			      struct reasons *reasons)
+{
+	struct held file = *map;
+
+	if (!tree_took_lock(tree, map))
+		return;
+	for (size_t i = 0; i < tree->nr; i++)
+		if (held_fds(tree->procs[i].pid, is_same_file, &file))
+			return;
+	reasons_add(reasons,
+		    "local-lock map of %d %s: only a mapping keeps its lock: "
+		    "try again when the process has unmapped the file",
+		    map->pid, map->link);
+}
+
 void plan_locks_check_map(const struct plan_conf *conf, const struct plan_devs *devs,
 			  const struct tree *tree, const struct held *map, char **locks,
 			  struct reasons *reasons)
 {
+	if (!conf->tracer && S_ISREG(map->mode) && plan_devs_has(devs, map->dev))
+		check_cluster_map(tree, map, reasons);
 	/* Reading /proc/locks waits for an RCU grace period, which a stopped tree should not. */
 	if (conf->tracer || !map->nlink || !plan_is_private(devs, map) ||
 	    !is_local(conf, devs, map) || is_java_counters(map))

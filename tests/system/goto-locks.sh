@@ -127,3 +127,29 @@ on node1 cfs migrate "$pid" node2
 step "a lock that no other process can reach moves"
 hold nameless /tmp/nameless
 on node1 cfs migrate "$pid" node2
+
+# NODE PATH OFFSET: another process holds a lock on that byte.
+is_held()
+{
+	on "$1" python3 -c 'import fcntl, os, struct, sys
+wanted = struct.pack("hhqqi4x", fcntl.F_WRLCK, 0, int(sys.argv[2]), 1, 0)
+found = fcntl.fcntl(os.open(sys.argv[1], os.O_RDWR), fcntl.F_GETLK, wanted)
+sys.exit(struct.unpack("h", found[:2])[0] == fcntl.F_UNLCK)' "$2" "$3"
+}
+
+# The restore opens and closes a mapped file, and each close drops the process's POSIX locks.
+step "SQLite keeps its lock on the file that it has mapped"
+for db in /cluster/mapped.db /tmp/mapped.db; do
+	on node1 touch $db
+	hold wal $db
+	for node in node2 home; do
+		on node1 cfs migrate "$pid" $node
+		is_held node1 $db-shm 128 || fail "$db-shm is not locked after the move to $node"
+	done
+done
+
+step "a lock on /cluster that only a mapping keeps"
+hold mapped /cluster/mapped
+! on node2 flock -n /cluster/mapped true || fail "the mapping does not keep the lock"
+is_refused "local-lock map of $pid /cluster/mapped: only a mapping"
+! on node2 flock -n /cluster/mapped true || fail "a second process got the lock"

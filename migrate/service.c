@@ -333,7 +333,7 @@ static void on_where(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 	struct location p;
 
 	(void)conn;
-	if (route_locate(svc, &next.cpid, &p)) {
+	if (route_locate(svc, &next.cpid, &p) || (p.pid && tree_has_ended(p.pid))) {
 		route_reply(rq, MSG_where, -ESRCH, "");
 	} else if (p.pid) {
 		rep.node = svc->conf.node_id;

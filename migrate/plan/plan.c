@@ -281,16 +281,6 @@ static bool check_what(struct checker *c, pid_t pid)
 	return true;
 }
 
-/* The main thread has ended, others go on. */
-static bool is_zombie_leader(pid_t pid)
-{
-	char path[64];
-	struct stat st;
-
-	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	return stat(path, &st) == 0 && st.st_nlink > 3;
-}
-
 /* The tree goes into one cgroup, and comes back to one when it stays. */
 static void check_cgroup(struct checker *c, pid_t pid)
 {
@@ -320,7 +310,7 @@ static int check_process(struct checker *c, const struct tree_proc *p, bool is_r
 {
 	int r;
 
-	if (p->state == 'Z' && is_zombie_leader(p->pid)) {
+	if (p->state == 'Z' && !tree_has_ended(p->pid)) {
 		reasons_add(c->reasons, "zombie-leader %d: its main thread has ended, others have not", p->pid);
 		return 0;
 	}

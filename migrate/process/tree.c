@@ -46,6 +46,19 @@ int tree_proc_read(pid_t pid, struct tree_proc *ret_proc)
 	return 0;
 }
 
+bool tree_has_ended(pid_t pid)
+{
+	struct proc_stat proc;
+	char path[64];
+	struct stat st;
+
+	if (!proc_stat_read(pid, &proc) && proc.state != 'Z')
+		return false;
+	/* The main thread can be a zombie while other threads run. */
+	snprintf(path, sizeof(path), "/proc/%d/task", pid);
+	return stat(path, &st) || st.st_nlink <= 3;
+}
+
 bool tree_has(const struct tree *t, pid_t pid)
 {
 	for (size_t i = 0; i < t->nr; i++)

@@ -27,6 +27,8 @@ int tree_read(struct tree *t, pid_t root);
 bool tree_has(const struct tree *t, pid_t pid);
 /* Fills one. 0 or -ESRCH. */
 int tree_proc_read(pid_t pid, struct tree_proc *ret_proc);
+/* True if PID is gone, or is a zombie without other threads. */
+bool tree_has_ended(pid_t pid);
 /* Number of the namespace NAME ("pid", "mnt") of PID; 0 when it cannot be read. */
 uint64_t tree_namespace(pid_t pid, const char *name);
 /* The process of thread TID; 0: it is gone. */

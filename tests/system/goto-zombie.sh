@@ -34,3 +34,20 @@ eventually 30 "the job is dead" on node2 grep -q '^State:.Z' "/proc/$job/status"
 on node2 kill -KILL "$daemon"
 eventually 60 "pid $ended is free" is_free "$ended"
 is_reserved "$child" || fail "pid $child of the job that runs is not reserved"
+
+step "a saved process that is a zombie does not prevent its restart"
+on node1 sh -c 'cd /cluster; exec setsid -f sh -c "setsid sleep 1001 & exec sleep 1002" \
+	</dev/null >/dev/null 2>&1'
+eventually 30 "its parent sleeps" on node1 pgrep -fx 'sleep 1002' >/dev/null
+eventually 30 "it sleeps" on node1 pgrep -fx 'sleep 1001' >/dev/null
+pid=$(on node1 pgrep -fx 'sleep 1001')
+on node1 cfs checkpoint "$pid" /cluster/saved
+on node1 kill "$pid"
+eventually 30 "it is a zombie" on node1 grep -q '^State:.Z' "/proc/$pid/status"
+on node1 sh -c 'exec setsid -f cfs restart /cluster/saved </dev/null >/cluster/said 2>&1'
+is_restarted()
+{
+	! on node1 grep "still runs" /cluster/said || fail "the restart was refused"
+	on node1 pgrep -fx 'sleep 1001' >/dev/null
+}
+eventually 30 "it runs again" is_restarted

@@ -26,6 +26,7 @@
 #include "tests/unit/procfs-cluster/writer.h"
 
 #define NODE 3
+#define ONE_PIECE (1 << 30) /* of a scan, however many processes the machine has */
 
 static char dir[64];
 static struct local *l;
@@ -90,7 +91,7 @@ Test(local, scan_has_this_process)
 	uint32_t files = 1u << PROC_FILE_stat | 1u << PROC_FILE_cmdline | 1u << PROC_FILE_status | 1u << PROC_FILE_maps, next = 9;
 	struct scan_proc p;
 
-	cr_assert_eq(local_scan(l, files, 0, 1 << 20, &w, &next), 0);
+	cr_assert_eq(local_scan(l, files, 0, ONE_PIECE, &w, &next), 0);
 	cr_assert_eq(next, 0u);
 	cr_assert(find_record(self(), &p));
 	cr_assert_eq(p.pid, (uint32_t)getpid());
@@ -135,7 +136,7 @@ Test(local, errors_are_part_of_a_scan)
 	if (!zombie)
 		_exit(0);
 	cr_assert_eq(waitid(P_PID, (id_t)zombie, NULL, WEXITED | WNOWAIT), 0);
-	cr_assert_eq(local_scan(l, 1u << PROC_FILE_environ | 1u << PROC_FILE_comm, 0, 1 << 20, &w, &next), 0);
+	cr_assert_eq(local_scan(l, 1u << PROC_FILE_environ | 1u << PROC_FILE_comm, 0, ONE_PIECE, &w, &next), 0);
 	cr_assert(find_record(cpid_make(CPID_BITS_ALL, NODE, (uint32_t)zombie), &p));
 	cr_assert_eq(p.nr_files, 2u);
 	cr_assert_eq(p.files[1].number, PROC_FILE_environ);
@@ -448,7 +449,7 @@ static unsigned scan_threads(uint32_t cpid, struct scan_proc *ret_last)
 	uint32_t next;
 
 	w.len = 0;
-	cr_assert_eq(local_scan(l, 1u << PROC_FILE_task, 0, 1 << 24, &w, &next), 0);
+	cr_assert_eq(local_scan(l, 1u << PROC_FILE_task, 0, ONE_PIECE, &w, &next), 0);
 	cr_assert(find_record(cpid, &p));
 	cr_assert_eq(p.nr_files, 1u);
 	r = (struct wire_reader){ (const uint8_t *)p.files[0].text.p, (const uint8_t *)p.files[0].text.end };
@@ -494,7 +495,7 @@ Test(local, scans_have_links)
 	uint32_t next;
 	ssize_t n = readlink("/proc/self/exe", exe, sizeof(exe));
 
-	cr_assert_eq(local_scan(l, 1u << PROC_FILE_exe, 0, 1 << 20, &w, &next), 0);
+	cr_assert_eq(local_scan(l, 1u << PROC_FILE_exe, 0, ONE_PIECE, &w, &next), 0);
 	cr_assert(find_record(self(), &p));
 	cr_assert_eq(p.nr_files, 1u);
 	cr_assert_eq(text_len(p.files[0].text), (size_t)n);
@@ -628,7 +629,7 @@ Test(local, guests_have_their_own_names)
 	cr_assert_neq(host_child, (uint32_t)child);
 	cr_assert_eq(local_where(l, cpid_make(CPID_BITS_ALL, NODE, host_child), &place), -ESRCH);
 
-	cr_assert_eq(local_scan(l, 1u << PROC_FILE_stat | 1u << PROC_FILE_status, 0, 1 << 20, &w, &next), 0);
+	cr_assert_eq(local_scan(l, 1u << PROC_FILE_stat | 1u << PROC_FILE_status, 0, ONE_PIECE, &w, &next), 0);
 	cr_assert(find_record(map.cpid, &p));
 	cr_assert_eq(p.pid, host_child);
 	cr_assert_eq((uint32_t)atoi(p.files[0].text.p), map.cpid);

@@ -181,7 +181,7 @@ static int read_content(struct source_files *f, const struct held *h, struct fil
 	else if (r == -EFBIG)
 		refuse(f, h, "local-file", "too large to be compared with the target's file: put it on /cluster");
 	else if (r)
-		refuse(f, h, "local-file", strerror(-r));
+		refuse(f, h, plan_local_reason(h->link), strerror(-r));
 	return r;
 }
 
@@ -295,7 +295,7 @@ static int take(void *ctx, const struct held *h)
 	case FILE_KERNEL:
 		what = file_name_hash(h->link);
 		if (f->now->uid)
-			refuse(f, h, "local-file", "only root can move a process that has this kernel file open");
+			refuse(f, h, "kernel-file", "only root can move a process that has this kernel file open");
 		break;
 	case FILE_PRIVATE: what = file_private_hash(h); break;
 	case FILE_FOREIGN: what = file_foreign_hash(h); break;

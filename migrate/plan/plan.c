@@ -146,7 +146,7 @@ static int check_map(void *ctx, const struct held *h)
 	else if (strstr(h->link, " (deleted)"))
 		reasons_add(c->reasons, "gone-file map of %d %s", h->pid, h->link);
 	else if (written)
-		reasons_add(c->reasons, "local-file map of %d %s", h->pid, h->link);
+		reasons_add(c->reasons, "%s map of %d %s", plan_local_reason(h->link), h->pid, h->link);
 	else if (h->shared)
 		replaced_check(h, c->reasons);
 	return 0;

@@ -88,6 +88,10 @@ enum fd_kind {
 /* A descriptor by itself. TRAVELS: its file is on the cluster's filesystem, or private; TTY: the device number of the terminal that comes along, 0:
    none does. */
 enum fd_kind plan_fd_check(const struct held *fd, bool travels, uint64_t tty, struct reasons *reasons);
+/* Is PATH in /proc, /sys or /dev, where a user cannot choose another place for a file? */
+bool plan_is_kernel_path(const char *path);
+/* The name of the reason for a file of the system at PATH that cannot move. */
+const char *plan_local_reason(const char *path);
 /* Which of the streams 0 to 2 of the tree's first process carry its terminal's input and output, as bits; 0: it has none there. A pipe
    has a stream of its own. */
 unsigned plan_tty_streams(pid_t root);

@@ -66,6 +66,16 @@ static enum fd_kind check_device(const struct held *fd, uint64_t tty, struct rea
 	return FD_REFUSED;
 }
 
+bool plan_is_kernel_path(const char *path)
+{
+	return !strncmp(path, "/proc/", 6) || !strncmp(path, "/sys/", 5) || (!strncmp(path, "/dev/", 5) && strncmp(path, "/dev/shm/", 9));
+}
+
+const char *plan_local_reason(const char *path)
+{
+	return plan_is_kernel_path(path) ? "kernel-file" : "local-file";
+}
+
 static enum fd_kind check_regular(const struct held *fd, bool travels, struct reasons *reasons)
 {
 	bool written = (fd->flags & O_ACCMODE) != O_RDONLY;
@@ -77,7 +87,7 @@ static enum fd_kind check_regular(const struct held *fd, bool travels, struct re
 		return FD_REFUSED;
 	}
 	if (written && !travels) {
-		reasons_add(reasons, "local-file fd %d of %d %s", fd->fd, fd->pid, fd->link);
+		reasons_add(reasons, "%s fd %d of %d %s", plan_local_reason(fd->link), fd->fd, fd->pid, fd->link);
 		return FD_REFUSED;
 	}
 	/* Who only appends, or only names it, has no use for the offset. */

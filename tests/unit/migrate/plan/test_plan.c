@@ -83,6 +83,10 @@ Test(plan, files)
 	expect(make("/usr/lib/x", S_IFREG | 0644, O_PATH), false, FD_FINE, NULL);
 	expect(make("/tmp/x", S_IFREG | 0644, O_WRONLY), false, FD_REFUSED, "local-file fd 5 of 10 /tmp/x");
 	expect(make("/tmp/x", S_IFREG | 0644, O_RDWR), false, FD_REFUSED, "local-file");
+	expect(make("/proc/7/mem", S_IFREG | 0600, O_RDWR), false, FD_REFUSED, "kernel-file fd 5 of 10 /proc/7/mem");
+	expect(make("/sys/power/state", S_IFREG | 0644, O_WRONLY), false, FD_REFUSED, "kernel-file");
+	expect(make("/dev/hugepages/x", S_IFREG | 0644, O_RDWR), false, FD_REFUSED, "kernel-file");
+	expect(make("/dev/shm/x", S_IFREG | 0644, O_RDWR), false, FD_REFUSED, "local-file");
 	expect(make("/cluster/x", S_IFREG | 0644, O_RDWR), true, FD_FILE, NULL);
 	expect(make("/cluster/x", S_IFREG | 0644, O_WRONLY | O_APPEND), true, FD_FINE, NULL);
 	expect(make("/cluster/x", S_IFREG | 0644, O_RDONLY), true, FD_FILE, NULL);

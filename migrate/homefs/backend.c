@@ -59,7 +59,7 @@ int backend_ask_copies(struct homefs *fs, struct msg_home_file_req req, struct a
 	int r;
 
 	fill_strings(&req);
-	req.again = 0;
+	req.again &= FILE_AS_CALLER;
 	r = rights_use(&(struct rights){ o->uid, o->gid, o->groups }, answer_locally,
 		       &(struct local_call){ fs, &req });
 	if (r)
@@ -213,7 +213,7 @@ static int call(struct homefs *fs, const struct node *n, const struct open_file 
 
 		if (!is_disconnected(r))
 			return r;
-		req.again |= was_greeted;
+		req.again |= was_greeted ? FILE_AGAIN : 0;
 		if (!backend_recover(fs) && !fs->is_offline)
 			break;
 	}

@@ -6,14 +6,12 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <linux/openat2.h>
-#include <linux/securebits.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/fsuid.h>
 #include <sys/param.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -25,6 +23,7 @@
 #include "common/cleanup.h"
 #include "common/nsec.h"
 #include "migrate/localfiles/private.h"
+#include "migrate/process/rights.h"
 
 #define OPEN_TRIES 8
 #define OPEN_FLAGS (O_ACCMODE | O_TRUNC | O_NOATIME)
@@ -35,6 +34,11 @@ struct served_file {
 	UT_hash_handle hh;
 };
 
+struct entry {
+	int dir; /* O_PATH */
+	const char *name;
+};
+
 /* One operation. */
 struct call {
 	struct file_server *server;
@@ -43,6 +47,7 @@ struct call {
 	int fd; /* the file: open, or O_PATH */
 	int owned; /* closed after the operation */
 	char link[32]; /* leads to FD */
+	struct entry entry, new_entry; /* of `path` and of `name` */
 	struct wire_writer *out;
 };
 
@@ -53,12 +58,23 @@ static int status_of(long result)
 
 /* ---- finding files ---- */
 
-/* Below /proc the user would act as a thread of cfs-migrated. */
+/*
+ * In these filesystems, which a chroot in a data directory may have, the user would act as a thread
+ * of cfs-migrated, whose effective user is root.
+ */
 static bool is_of_kernel(int fd)
 {
+	static const uint32_t types[] = { PROC_SUPER_MAGIC,    SYSFS_MAGIC,   CGROUP_SUPER_MAGIC,
+					  CGROUP2_SUPER_MAGIC, DEBUGFS_MAGIC, TRACEFS_MAGIC,
+					  SECURITYFS_MAGIC,    SELINUX_MAGIC, RDTGROUP_SUPER_MAGIC };
 	struct statfs fs;
 
-	return fstatfs(fd, &fs) || fs.f_type == PROC_SUPER_MAGIC || fs.f_type == SYSFS_MAGIC;
+	if (fstatfs(fd, &fs))
+		return true;
+	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
+		if ((uint32_t)fs.f_type == types[i])
+			return true;
+	return false;
 }
 
 static int find(int root, const char *path)
@@ -77,14 +93,14 @@ static int find(int root, const char *path)
 	return is_of_kernel(fd) ? -EACCES : TAKE_FD(fd);
 }
 
-static int find_parent(int root, const char *path, const char **ret_name)
+static int find_parent(int root, const char *path, struct entry *ret_entry)
 {
 	char parent[PATH_MAX];
 
 	if (!private_parent(path, parent))
 		return -EINVAL;
-	*ret_name = path + strlen(parent) + 1;
-	return find(root, parent);
+	*ret_entry = (struct entry){ find(root, parent), path + strlen(parent) + 1 };
+	return MIN(ret_entry->dir, 0);
 }
 
 static struct served_file *handle_of(const struct file_server *s, uint64_t id)
@@ -219,9 +235,9 @@ static int do_setattr(struct call *c)
 		return -errno;
 	if (req->flags & FILE_SET_MODE && chmod(c->link, req->mode & 07777))
 		return -errno;
-	/* ftruncate(2) needs a descriptor that is open for writing, and truncate(2) the right. */
-	if (req->flags & FILE_SET_SIZE && ftruncate(c->fd, (off_t)req->len) &&
-	    truncate(c->link, (off_t)req->len))
+	if (req->flags & FILE_SET_SIZE &&
+	    (req->flags & FILE_SET_BY_NAME ? truncate(c->link, (off_t)req->len) :
+					     ftruncate(c->fd, (off_t)req->len)))
 		return -errno;
 	if (req->flags & (FILE_SET_ATIME | FILE_SET_MTIME))
 		return status_of(utimensat(AT_FDCWD, c->link, times, 0));
@@ -271,15 +287,6 @@ static int do_list(struct call *c)
 	return r;
 }
 
-/* In root's job the running node has checked the rights of the process that creates the file. */
-static void create_as(const struct call *c, uid_t uid, gid_t gid)
-{
-	if (c->server->is_root) {
-		setfsgid(gid);
-		setfsuid(uid);
-	}
-}
-
 static int make(const struct msg_home_file_req *req, int dir, const char *name)
 {
 	if (req->op == FILE_CREATE)
@@ -299,18 +306,10 @@ static int make(const struct msg_home_file_req *req, int dir, const char *name)
 static int do_make(struct call *c)
 {
 	const struct msg_home_file_req *req = c->req;
-	const char *name = NULL;
-	_cleanup_close_ int dir = find_parent(c->root, req->path, &name);
-	mode_t mask;
-	int r;
+	mode_t mask = umask(req->len & 0777);
+	int r = make(req, c->entry.dir, c->entry.name);
 
-	if (dir < 0)
-		return dir;
-	mask = umask(req->len & 0777);
-	create_as(c, req->uid, req->gid);
-	r = make(req, dir, name);
 	r = r < 0 ? -errno : r;
-	create_as(c, 0, getegid());
 	umask(mask);
 	if (req->op == FILE_CREATE) {
 		c->fd = r;
@@ -318,44 +317,37 @@ static int do_make(struct call *c)
 	}
 	if (r && !(r == -EEXIST && req->again))
 		return r;
-	c->fd = c->owned = openat(dir, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	c->fd = c->owned = openat(c->entry.dir, c->entry.name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	return status_of(c->fd);
 }
 
 static int do_link(struct call *c)
 {
-	const char *name = NULL;
-	_cleanup_close_ int dir = find_parent(c->root, c->req->name, &name);
-	int r = dir < 0 ? dir : status_of(linkat(AT_FDCWD, c->link, dir, name, AT_SYMLINK_FOLLOW));
+	const struct entry *to = &c->new_entry;
+	int r = status_of(linkat(AT_FDCWD, c->link, to->dir, to->name, AT_SYMLINK_FOLLOW));
 
 	return r == -EEXIST && c->req->again ? 0 : r;
 }
 
 static int do_remove(struct call *c)
 {
-	const char *name = NULL;
-	_cleanup_close_ int dir = find_parent(c->root, c->req->path, &name);
-	int r = dir < 0 ? dir : status_of(unlinkat(dir, name, c->req->flags & AT_REMOVEDIR));
+	int r = status_of(unlinkat(c->entry.dir, c->entry.name, c->req->flags & AT_REMOVEDIR));
 
 	return r == -ENOENT && c->req->again ? 0 : r;
 }
 
 static int do_rename(struct call *c)
 {
-	const char *from_name = NULL, *to_name = NULL;
-	_cleanup_close_ int from = find_parent(c->root, c->req->path, &from_name);
-	_cleanup_close_ int to = find_parent(c->root, c->req->name, &to_name);
+	const struct entry *from = &c->entry, *to = &c->new_entry;
 	int r;
 
-	if (from < 0 || to < 0)
-		return from < 0 ? from : to;
 	if (c->req->flags & ~(unsigned)(RENAME_NOREPLACE | RENAME_EXCHANGE))
 		return -EINVAL;
 	/* Nothing tells whether the first attempt has exchanged them. */
 	if (c->req->again && c->req->flags & RENAME_EXCHANGE)
 		return -EIO;
-	r = status_of(renameat2(from, from_name, to, to_name, c->req->flags));
-	c->fd = c->owned = openat(to, to_name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	r = status_of(renameat2(from->dir, from->name, to->dir, to->name, c->req->flags));
+	c->fd = c->owned = openat(to->dir, to->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 	return r == -ENOENT && c->req->again && c->fd >= 0 ? 0 : r;
 }
 
@@ -395,7 +387,7 @@ static int open_granted(const struct call *c)
 	struct granted_open g = { c, -EACCES };
 	pthread_t thread;
 
-	if (!attr.uid && attr.ino == c->req->len && attr.btime == c->req->atime &&
+	if (!attr.uid && attr.btime && attr.ino == c->req->len && attr.btime == c->req->atime &&
 	    !pthread_create(&thread, NULL, open_as_root, &g))
 		pthread_join(thread, NULL);
 	return g.fd;
@@ -506,35 +498,47 @@ static int do_lock(struct call *c)
 	return wire_put_u64(c->out, &(uint64_t){ (uint64_t)range.l_len });
 }
 
-/* The thread gets a umask of its own. Root keeps its capabilities in create_as(). */
+/* The thread gets a umask of its own. */
 static int do_hello(struct call *c)
 {
 	file_server_release(c->server);
-	c->server->is_root = setfsuid((uid_t)-1) == 0;
-	if (unshare(CLONE_FS) ||
-	    (c->server->is_root &&
-	     prctl(PR_SET_SECUREBITS, prctl(PR_GET_SECUREBITS) | SECBIT_NO_SETUID_FIXUP)))
+	if (unshare(CLONE_FS))
 		return -errno;
 	c->server->is_greeted = true;
 	return 0;
 }
 
+/* What is found before an operation runs. */
+enum { ON_FILE = 1, ON_ENTRY = 2, ON_NEW_ENTRY = 4 };
+
 static const struct {
 	int (*fn)(struct call *c);
-	bool needs_file;
+	unsigned needs;
 } operations[FILE_OPS] = {
-	[FILE_HELLO] = { do_hello, false },    [FILE_STAT] = { do_stat, true },
-	[FILE_ACCESS] = { do_access, true },   [FILE_READLINK] = { do_readlink, true },
-	[FILE_LIST] = { do_list, true },       [FILE_STATFS] = { do_statfs, true },
-	[FILE_SETATTR] = { do_setattr, true }, [FILE_OPEN] = { do_open, true },
-	[FILE_CREATE] = { do_make, false },    [FILE_MAKE] = { do_make, false },
-	[FILE_LINK] = { do_link, true },       [FILE_REMOVE] = { do_remove, false },
-	[FILE_RENAME] = { do_rename, false },  [FILE_CLOSE] = { do_close, false },
-	[FILE_READ] = { do_read, true },       [FILE_WRITE] = { do_write, true },
-	[FILE_SYNC] = { do_sync, true },       [FILE_ALLOCATE] = { do_allocate, true },
-	[FILE_LOCK] = { do_lock, true },       [FILE_TEST_LOCK] = { do_lock, true },
-	[FILE_GETXATTR] = { do_xattr, true },  [FILE_LISTXATTR] = { do_xattr, true },
-	[FILE_SETXATTR] = { do_xattr, true },  [FILE_REMOVEXATTR] = { do_xattr, true },
+	[FILE_HELLO] = { do_hello, 0 },
+	[FILE_STAT] = { do_stat, ON_FILE },
+	[FILE_ACCESS] = { do_access, ON_FILE },
+	[FILE_READLINK] = { do_readlink, ON_FILE },
+	[FILE_LIST] = { do_list, ON_FILE },
+	[FILE_STATFS] = { do_statfs, ON_FILE },
+	[FILE_SETATTR] = { do_setattr, ON_FILE },
+	[FILE_OPEN] = { do_open, ON_FILE },
+	[FILE_CREATE] = { do_make, ON_ENTRY },
+	[FILE_MAKE] = { do_make, ON_ENTRY },
+	[FILE_LINK] = { do_link, ON_FILE | ON_NEW_ENTRY },
+	[FILE_REMOVE] = { do_remove, ON_ENTRY },
+	[FILE_RENAME] = { do_rename, ON_ENTRY | ON_NEW_ENTRY },
+	[FILE_CLOSE] = { do_close, 0 },
+	[FILE_READ] = { do_read, ON_FILE },
+	[FILE_WRITE] = { do_write, ON_FILE },
+	[FILE_SYNC] = { do_sync, ON_FILE },
+	[FILE_ALLOCATE] = { do_allocate, ON_FILE },
+	[FILE_LOCK] = { do_lock, ON_FILE },
+	[FILE_TEST_LOCK] = { do_lock, ON_FILE },
+	[FILE_GETXATTR] = { do_xattr, ON_FILE },
+	[FILE_LISTXATTR] = { do_xattr, ON_FILE },
+	[FILE_SETXATTR] = { do_xattr, ON_FILE },
+	[FILE_REMOVEXATTR] = { do_xattr, ON_FILE },
 };
 
 static int find_file(struct call *c)
@@ -549,12 +553,69 @@ static int find_file(struct call *c)
 	return MIN(c->fd, 0);
 }
 
+static int find_all(struct call *c)
+{
+	unsigned needs = operations[c->req->op].needs;
+	int r = needs & ON_FILE ? find_file(c) : 0;
+
+	if (!r && needs & ON_ENTRY)
+		r = find_parent(c->root, c->req->path, &c->entry);
+	if (!r && needs & ON_NEW_ENTRY)
+		r = find_parent(c->root, c->req->name, &c->new_entry);
+	return r;
+}
+
+static int execute(void *ctx)
+{
+	struct call *c = ctx;
+
+	return operations[c->req->op].fn(c);
+}
+
+/* A thread that serves another user than root has no capabilities, so this fails there. */
+static int execute_as_caller(struct call *c)
+{
+	const struct msg_home_file_req *whole = c->req;
+	const uint8_t *data = whole->data.p;
+	struct wire_reader rd = { data, whole->data.len ? data + whole->data.len : data };
+	struct msg_home_file_req rest = *whole;
+	struct rights caller;
+	int r;
+
+	if (wire_get_u32(&rd, &caller.uid) || wire_get_u32(&rd, &caller.gid) ||
+	    wire_get_u32s(&rd, &caller.groups))
+		return -EBADMSG;
+	rest.again &= FILE_AGAIN;
+	rest.data = (struct wire_blob){ rd.p, (uint32_t)(rd.end - rd.p) };
+	c->req = &rest;
+	r = rights_use(&caller, execute, c);
+	c->req = whole;
+	return r;
+}
+
+/* A network filesystem below a data directory can give errors that cfs-home takes for the link's. */
+static int hide_link_error(int status)
+{
+	static const int errors[] = { ENOTCONN,	 EHOSTUNREACH, ECONNRESET,
+				      ETIMEDOUT, ECANCELED,    ENOSYS };
+
+	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
+		if (status == -errors[i])
+			return -EIO;
+	return status;
+}
+
 int file_server_answer(struct file_server *s, int root, const struct msg_home_file_req *req,
 		       struct wire_writer *out)
 {
-	struct call c = {
-		.server = s, .root = root, .req = req, .fd = -1, .owned = -1, .out = out
-	};
+	struct call c = { .server = s,
+			  .root = root,
+			  .req = req,
+			  .fd = -1,
+			  .owned = -1,
+			  .entry.dir = -1,
+			  .new_entry.dir = -1,
+			  .out = out };
 	struct wire_hattr attr = { 0 };
 	size_t len;
 	int r;
@@ -565,9 +626,9 @@ int file_server_answer(struct file_server *s, int root, const struct msg_home_fi
 	if (req->op != FILE_HELLO && !s->is_greeted)
 		return -ENOTCONN;
 	r = wire_put_hattr(out, &attr);
-	if (!r && operations[req->op].needs_file)
-		r = find_file(&c);
-	r = r ? r : operations[req->op].fn(&c);
+	r = r ? r : find_all(&c);
+	if (!r)
+		r = req->again & FILE_AS_CALLER ? execute_as_caller(&c) : execute(&c);
 	r = r ? r : out->err;
 	len = r ? 0 : out->len;
 	out->len = 0;
@@ -577,5 +638,7 @@ int file_server_answer(struct file_server *s, int root, const struct msg_home_fi
 	}
 	out->len = len;
 	cleanup_close_p(&c.owned);
-	return r;
+	cleanup_close_p(&c.entry.dir);
+	cleanup_close_p(&c.new_entry.dir);
+	return hide_link_error(r);
 }

@@ -25,8 +25,8 @@ enum file_op {
 	FILE_STATFS = 5, /* -> 6 numbers */
 	FILE_SETATTR = 6, /* flags: FILE_SET_*; mode, uid, gid, len, atime, mtime */
 	FILE_OPEN = 7, /* off: the new handle; flags; mode: enum file_reopen */
-	FILE_CREATE = 8, /* off: the new handle; flags, mode, uid, gid; len: the umask */
-	FILE_MAKE = 9, /* mode, uid, gid; len: the umask; name: the target of a symbolic link */
+	FILE_CREATE = 8, /* off: the new handle; flags, mode; len: the umask */
+	FILE_MAKE = 9, /* mode; len: the umask; name: the target of a symbolic link */
 	FILE_LINK = 10, /* name: the new path */
 	FILE_REMOVE = 11, /* flags of unlinkat(2) */
 	FILE_RENAME = 12, /* name: the new path; flags of renameat2(2) */
@@ -57,11 +57,22 @@ enum {
 	FILE_SET_SIZE = 1 << 3,
 	FILE_SET_ATIME = 1 << 4,
 	FILE_SET_MTIME = 1 << 5,
+	FILE_SET_BY_NAME = 1 << 6, /* truncate(2): the access mode of the handle gives no right */
+};
+
+/* Bits of the field `again`. */
+enum {
+	FILE_AGAIN = 1 << 0,
+	/*
+	 * For root's job only. `data` begins with a uid, a gid and groups (u32, u32, u32s). Root
+	 * finds the paths, and the operation itself has those rights.
+	 */
+	FILE_AS_CALLER = 1 << 1,
 };
 
 /* Initialise with zeros. */
 struct file_server {
-	bool is_greeted, is_root;
+	bool is_greeted;
 	struct served_file *handles;
 };
 

@@ -90,6 +90,7 @@ struct homefs {
 	struct node root, *nodes, *paths, *inodes;
 	struct file_server local; /* serves the copies */
 	struct wire_writer local_answer;
+	struct wire_writer caller; /* the data of callers_attach() */
 	uint64_t copy_bytes;
 	unsigned nr_copies;
 	struct node *fetching;
@@ -129,6 +130,19 @@ static inline uint64_t now_ms(void)
 	clock_gettime(CLOCK_MONOTONIC, &ts);
 	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 }
+
+/* ---- callers.c: all but the last return 0 or -errno ---- */
+
+/* WANT: R_OK, W_OK or both. */
+int callers_may_open(fuse_req_t req, const struct node *n, unsigned want);
+/* Names and attributes. */
+int callers_may_change(fuse_req_t req);
+/* A regular file. It would belong to the job's user, which root's programs do not expect. */
+int callers_may_create(fuse_req_t req);
+/* Makes home execute CALL with the rights of the caller, if the job is root's. */
+int callers_attach(fuse_req_t req, struct msg_home_file_req *call);
+/* Does CRIU make the request, to restore the job? */
+bool callers_is_restore(fuse_req_t req);
 
 /* ---- copy_drop.c ---- */
 

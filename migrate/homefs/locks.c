@@ -55,20 +55,32 @@ static bool has_guard(const struct node *n)
 
 /* ---- at home ---- */
 
-/* A record lock needs the access that it guards, and later locks may need more than this one. */
+/*
+ * A record lock needs the access that it guards, and later locks may need more than this one. If
+ * the user cannot open the file so, the handle gets the widest access of the job's own descriptors.
+ */
 static int open_lock_handle(struct homefs *fs, struct node *n, bool is_flock)
 {
-	const int modes[] = { is_flock ? O_RDONLY : O_RDWR, O_RDONLY, O_WRONLY };
-	struct msg_home_file_req req = { .op = FILE_OPEN, .off = ++fs->last_handle };
-	const struct open_file *f;
+	const struct open_file *f, *widest = NULL;
+	struct msg_home_file_req req;
 	struct answer a;
-	int r = -ENOLCK;
+	int r;
 
 	DL_FOREACH(n->files, f)
-		if (f->where == OPEN_AT_HOME)
-			req.handle = f->handle;
-	for (size_t i = 0; i < 3 && req.handle && r && !is_disconnected(r); i++) {
-		req.flags = (uint32_t)modes[i];
+		if (f->where == OPEN_AT_HOME &&
+		    (!widest || (f->flags & O_ACCMODE) > (widest->flags & O_ACCMODE)))
+			widest = f;
+	if (!widest)
+		return -ENOLCK;
+	req = (struct msg_home_file_req){ .op = FILE_OPEN,
+					  .handle = widest->handle,
+					  .off = ++fs->last_handle,
+					  .flags = is_flock ? O_RDONLY : O_RDWR };
+	r = backend_ask_home(fs, req, &a);
+	if (r && !is_disconnected(r)) {
+		req = backend_opening(fs, n, widest, true);
+		req.handle = widest->handle;
+		req.off = fs->last_handle;
 		r = backend_ask_home(fs, req, &a);
 	}
 	if (!r)

@@ -10,6 +10,8 @@
 
 /* A file that is closed by then is not worth a copy. */
 #define COPY_DELAY_MS 500
+/* The kernel's flag for the open of execve(2), which needs no right to read. */
+#define OPEN_TO_EXECUTE 0x20
 
 /* Takes F, which is open on N. */
 static void attach(struct homefs *fs, struct open_file *f, struct node *n,
@@ -44,12 +46,25 @@ static struct open_file *open_file_new(struct homefs *fs, int flags)
 	return f;
 }
 
+static int make_opening(fuse_req_t req, const struct node *n, const struct open_file *f,
+			struct msg_home_file_req *ret)
+{
+	int access = f->flags & O_ACCMODE;
+	unsigned want = (access != O_WRONLY ? R_OK : 0) |
+			(access != O_RDONLY || f->flags & O_TRUNC ? W_OK : 0);
+	int r = callers_may_open(req, n, want);
+
+	*ret = backend_opening(homefs_of(req), n, f, callers_is_restore(req));
+	return r || f->flags & OPEN_TO_EXECUTE ? r : callers_attach(req, ret);
+}
+
 static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct homefs *fs = homefs_of(req);
 	_cleanup_free_ struct open_file *f = open_file_new(fs, fi->flags);
 	struct node *n = node_of(req, ino);
 	struct wire_hattr cached = n->cached;
+	struct msg_home_file_req opening;
 	struct answer a;
 	int r;
 
@@ -57,7 +72,8 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		fuse_reply_err(req, ENOMEM);
 		return;
 	}
-	r = backend_call_on(fs, n, NULL, backend_opening(fs, n, f, fs->is_restoring), &a);
+	r = make_opening(req, n, f, &opening);
+	r = r ? r : backend_call_on(fs, n, NULL, opening, &a);
 	f->where = fs->is_offline || (n->files && n->files->where == OPEN_ON_COPY) ? OPEN_ON_COPY :
 										     OPEN_AT_HOME;
 	/* ESTALE makes the kernel look up the name again. */
@@ -89,7 +105,9 @@ static int create(fuse_req_t req, const char *path, mode_t mode, struct open_fil
 	creation.op = FILE_CREATE;
 	creation.off = f->handle;
 	creation.flags = (uint32_t)f->flags;
-	r = backend_call(fs, creation, ret);
+	r = callers_may_create(req);
+	r = r ? r : callers_attach(req, &creation);
+	r = r ? r : backend_call(fs, creation, ret);
 	f->where = fs->is_offline ? OPEN_ON_COPY : OPEN_AT_HOME;
 	/* A process at home was faster. The kernel looks it up, and checks the rights to it. */
 	return r == -EEXIST && !(f->flags & O_EXCL) ? -ESTALE : r;
@@ -222,7 +240,9 @@ static void xattr(fuse_req_t req, fuse_ino_t ino, struct msg_home_file_req call,
 	if (call.name && !strncmp(call.name, "security.", 9))
 		r = call.op == FILE_SETXATTR ? -EOPNOTSUPP : -ENODATA;
 	else
-		r = backend_call_on(homefs_of(req), node_of(req, ino), NULL, call, &a);
+		r = reads ? 0 : callers_may_change(req);
+	r = r ? r : callers_attach(req, &call);
+	r = r ? r : backend_call_on(homefs_of(req), node_of(req, ino), NULL, call, &a);
 	len = r ? 0 : (size_t)(a.data.end - a.data.p);
 	if (r || !reads)
 		fuse_reply_err(req, -r);

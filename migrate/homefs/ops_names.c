@@ -174,6 +174,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int vali
 	struct msg_home_file_req change = setattr_request(st, valid);
 	struct homefs *fs = homefs_of(req);
 	struct node *n = node_of(req, ino);
+	struct open_file *f = fi && S_ISREG(n->attr.mode) ? open_file_of(fi) : NULL;
 	struct wire_hattr before = n->attr;
 	struct answer a;
 	int r;
@@ -185,8 +186,11 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int vali
 	/* truncate(2) sets the time itself, also for a user who may not. */
 	if (valid & FUSE_SET_ATTR_SIZE)
 		change.flags &= ~(unsigned)FILE_SET_MTIME;
-	r = backend_call_on(fs, n, fi && S_ISREG(n->attr.mode) ? open_file_of(fi) : NULL, change,
-			    &a);
+	r = f && change.flags == FILE_SET_SIZE ? 0 : callers_may_change(req);
+	if (!f)
+		change.flags |= FILE_SET_BY_NAME;
+	r = r ? r : callers_attach(req, &change);
+	r = r ? r : backend_call_on(fs, n, f, change, &a);
 	if (!r && valid & FUSE_SET_ATTR_SIZE)
 		copy_write(fs, n, &before, 0, NULL, 0);
 	else if (!r && attr_is_same_version(&n->copy.of, &before) && before.size == n->attr.size)
@@ -227,14 +231,9 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 
 struct msg_home_file_req names_creation(fuse_req_t req, const char *path, mode_t mode)
 {
-	const struct fuse_ctx *caller = fuse_req_ctx(req);
-
-	return (struct msg_home_file_req){ .op = FILE_MAKE,
-					   .path = path,
-					   .mode = mode,
-					   .len = caller->umask,
-					   .uid = caller->uid,
-					   .gid = caller->gid };
+	return (struct msg_home_file_req){
+		.op = FILE_MAKE, .path = path, .mode = mode, .len = fuse_req_ctx(req)->umask
+	};
 }
 
 static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
@@ -248,13 +247,15 @@ static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
 	struct answer a;
 
 	creation.name = target;
+	r = r ? r : S_ISREG(mode) ? callers_may_create(req) : callers_may_change(req);
+	r = r ? r : callers_attach(req, &creation);
 	if (!r && !(S_ISSOCK(mode) && is_hidden(fs, n))) {
 		r = backend_call(fs, creation, &a);
 		if (!r)
 			nodes_remove(fs, path);
 		n = r ? NULL : node_enter(fs, path, &a.attr);
 	}
-	if (n) {
+	if (!r && n) {
 		n->is_bound = S_ISSOCK(mode);
 		n->is_whole = S_ISDIR(mode);
 		if (target && !n->target)
@@ -284,21 +285,25 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
 {
 	struct homefs *fs = homefs_of(req);
 	char path[PATH_MAX];
+	struct msg_home_file_req linking = { .op = FILE_LINK, .name = path };
 	int r = names_join(node_of(req, parent), name, path);
 	struct answer a;
 
-	r = r ? r :
-		backend_call_on(fs, node_of(req, ino), NULL,
-				(struct msg_home_file_req){ .op = FILE_LINK, .name = path }, &a);
+	r = r ? r : callers_may_change(req);
+	r = r ? r : callers_attach(req, &linking);
+	r = r ? r : backend_call_on(fs, node_of(req, ino), NULL, linking, &a);
 	reply_entry(req, r, r ? NULL : node_enter(fs, path, &a.attr));
 }
 
 /* Offline, a file that stayed at home cannot be changed. */
-static int change_name(struct homefs *fs, struct msg_home_file_req req, struct answer *ret)
+static int change_name(fuse_req_t req, struct msg_home_file_req change, struct answer *ret)
 {
-	int r = backend_call(fs, req, ret);
+	struct homefs *fs = homefs_of(req);
+	int r = callers_may_change(req);
 
-	return r == -ENOENT && fs->is_offline && node_at(fs, req.path) ? -EIO : r;
+	r = r ? r : callers_attach(req, &change);
+	r = r ? r : backend_call(fs, change, ret);
+	return r == -ENOENT && fs->is_offline && node_at(fs, change.path) ? -EIO : r;
 }
 
 static void remove_name(fuse_req_t req, fuse_ino_t parent, const char *name, uint32_t flags)
@@ -310,7 +315,7 @@ static void remove_name(fuse_req_t req, fuse_ino_t parent, const char *name, uin
 	struct answer a;
 
 	r = r ? r :
-		change_name(fs,
+		change_name(req,
 			    (struct msg_home_file_req){
 				    .op = FILE_REMOVE, .path = path, .flags = flags },
 			    &a);
@@ -349,7 +354,7 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 	struct node *n;
 
 	r = r ? r : names_join(node_of(req, new_parent), new_name, to);
-	r = r ? r : change_name(fs, renaming, &a);
+	r = r ? r : change_name(req, renaming, &a);
 	if (!r) {
 		nodes_rename(fs, from, to, flags & RENAME_EXCHANGE);
 		n = node_at(fs, to);
@@ -366,14 +371,14 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 /* cfs-migrated opens a fixed directory for its requests, also while home does not answer. */
 static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
+	struct msg_home_file_req check = { .op = FILE_ACCESS, .mode = R_OK };
 	struct node *n = node_of(req, ino);
 	struct answer a;
-	int r = n->is_fixed ? 0 :
-			      backend_call_on(homefs_of(req), n, NULL,
-					      (struct msg_home_file_req){ .op = FILE_ACCESS,
-									  .mode = R_OK },
-					      &a);
+	int r = callers_may_open(req, n, R_OK);
 
+	r = r ? r : callers_attach(req, &check);
+	if (!r && !n->is_fixed)
+		r = backend_call_on(homefs_of(req), n, NULL, check, &a);
 	if (r)
 		fuse_reply_err(req, -r);
 	else

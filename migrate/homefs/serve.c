@@ -196,6 +196,7 @@ int homefs_serve(const struct homefs_conf *conf)
 	int r = data_dirs_load(fs.layers, &fs.dirs);
 
 	wire_writer_init(&fs.local_answer);
+	wire_writer_init(&fs.caller);
 	if (fs.is_offline)
 		home_link_give_up(fs.link);
 	r = r ? r : backend_ask_copies(&fs, (struct msg_home_file_req){ .op = FILE_HELLO }, &a);
@@ -204,6 +205,7 @@ int homefs_serve(const struct homefs_conf *conf)
 	nodes_release(&fs);
 	file_server_release(&fs.local);
 	wire_writer_release(&fs.local_answer);
+	wire_writer_release(&fs.caller);
 	free(fs.wanted);
 	return r;
 }

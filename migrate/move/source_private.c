@@ -301,15 +301,22 @@ static int choose_all(struct choice *c, struct source *s, struct reasons *reason
 
 /* ---- files that stay at home ---- */
 
+/*
+ * The process runs, and may have put another file at H's number since H was read. So the file and its access mode both come from one
+ * duplicate. Without a time of birth, another file could get the same inode number.
+ */
 static int grant(const struct choice *c, const struct held *h)
 {
+	_cleanup_close_ int fd = held_dup(h), at = rights_find(&c->dirs->user, c->root, h->link, 0);
+	int flags = fd < 0 ? -1 : fcntl(fd, F_GETFL);
 	struct private_version v;
-	_cleanup_close_ int at = rights_find(&c->dirs->user, c->root, h->link, 0);
-	int r = at < 0 ? at : private_stat(at, "", "", &v);
+	struct stat own, named;
 
-	if (r || v.f.ino != h->ino || v.f.uid)
+	if (flags < 0 || flags & O_PATH || at < 0 || fstat(fd, &own) || fstat(at, &named) || private_stat(at, "", "", &v))
 		return -EACCES;
-	data_dirs_grant(&c->dirs->list, v.f.ino, v.f.btime, h->flags & O_ACCMODE);
+	if (own.st_dev != named.st_dev || own.st_ino != named.st_ino || v.f.uid || !v.f.btime)
+		return -EACCES;
+	data_dirs_grant(&c->dirs->list, v.f.ino, v.f.btime, flags & O_ACCMODE);
 	return 0;
 }
 

@@ -130,7 +130,7 @@ void guest_continue_logs(const struct guest *g)
 
 void guest_mirror_locks(const struct guest *g)
 {
-	int r = !has_overlays(g) ? 0 : spawn(g, "locks", -1, NULL, NULL);
+	int r = !has_home(g) ? 0 : spawn(g, "locks", -1, NULL, NULL);
 
 	if (r)
 		log_warn("migrate", "the file locks of job %s do not apply on its home node: cannot start cfs-home: %s",

@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 #include <utlist.h>
 
 #include "common/cleanup.h"
@@ -160,15 +161,28 @@ int backend_reopen(struct homefs *fs)
 	return r;
 }
 
+int backend_greet(struct homefs *fs)
+{
+	struct answer a;
+	struct node *n;
+	int r = backend_ask_home(fs, (struct msg_home_file_req){ .op = FILE_HELLO }, &a);
+
+	fs->is_greeted = !r;
+	if (r || a.data.end - a.data.p != BOOT_ID_LEN || !memcmp(fs->boot, a.data.p, BOOT_ID_LEN))
+		return r;
+	/* A job that came here without its home node does not know what home had. */
+	DL_FOREACH(fs->nodes, n)
+		n->may_lack_writes |= *fs->boot ? n->is_unsynced : node_is_written(n);
+	memcpy(fs->boot, a.data.p, BOOT_ID_LEN);
+	return 0;
+}
+
 bool backend_recover(struct homefs *fs)
 {
 	int r = -ENOTCONN;
 
 	for (int i = 0; i < RECOVERIES_MAX && r == -ENOTCONN; i++) {
-		struct answer a;
-
-		r = backend_ask_home(fs, (struct msg_home_file_req){ .op = FILE_HELLO }, &a);
-		fs->is_greeted = !r;
+		r = backend_greet(fs);
 		r = r ? r : backend_reopen(fs);
 	}
 	/* A job that is being restored has no copies yet, and its move must fail. */

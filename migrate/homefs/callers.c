@@ -69,7 +69,7 @@ int callers_attach(fuse_req_t req, struct msg_home_file_req *call)
 	if (homefs_of(req)->origin->uid)
 		return 0;
 	nr = caller->uid ? fuse_req_getgroups(req, WIRE_U32S_MAX, groups.v) : 0;
-	groups.n = (uint32_t)MIN(MAX(nr, 0), WIRE_U32S_MAX);
+	groups.n = MIN((uint32_t)MAX(nr, 0), WIRE_U32S_MAX);
 	w->len = 0;
 	wire_put_u32(w, &caller->uid);
 	wire_put_u32(w, &caller->gid);

@@ -77,17 +77,25 @@ static bool charge(struct homefs *fs, struct node *n)
 	return true;
 }
 
-static bool may_have_copy(const struct node *n)
+/* The merge has the user's rights. One file that it cannot write would keep the job offline. */
+static bool is_written_by_grant(const struct homefs *fs, const struct node *n)
+{
+	return !n->attr.uid &&
+	       (data_dirs_is_granted(&fs->dirs, n->key.ino, n->key.btime, O_WRONLY) ||
+		data_dirs_is_granted(&fs->dirs, n->key.ino, n->key.btime, O_RDWR));
+}
+
+static bool may_have_copy(const struct homefs *fs, const struct node *n)
 {
 	return S_ISREG(n->attr.mode) && !n->is_database &&
-	       !(n->path && sqlite_is_side_file(n->path));
+	       !(n->path && sqlite_is_side_file(n->path)) && !is_written_by_grant(fs, n);
 }
 
 /* Replaces N's copy by one of the right size that holds nothing yet. */
 static bool copy_create(struct homefs *fs, struct node *n)
 {
 	copy_drop(fs, n);
-	if (!may_have_copy(n) || !make_room(fs, n))
+	if (!may_have_copy(fs, n) || !make_room(fs, n))
 		return false;
 	n->copy.fd = openat(fs->layers, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
 	if (n->copy.fd < 0)
@@ -138,9 +146,9 @@ void copy_write(struct homefs *fs, struct node *n, const struct wire_hattr *befo
 
 /* ---- fetching ---- */
 
-static bool needs_fetch(const struct node *n, uint64_t now)
+static bool needs_fetch(const struct homefs *fs, const struct node *n, uint64_t now)
 {
-	return (n->files || n->is_wanted) && may_have_copy(n) && n->copy.due_ms <= now &&
+	return (n->files || n->is_wanted) && may_have_copy(fs, n) && n->copy.due_ms <= now &&
 	       n->attr.size <= PRIVATE_MAX &&
 	       (!n->copy.is_complete || !attr_is_same_version(&n->copy.of, &n->attr));
 }
@@ -191,7 +199,7 @@ static bool begin_next_fetch(struct homefs *fs)
 	struct node *n;
 
 	DL_FOREACH(fs->nodes, n) {
-		if (!needs_fetch(n, now))
+		if (!needs_fetch(fs, n, now))
 			continue;
 		n->copy.due_ms = now + REFETCH_MIN_MS + n->attr.size / REFETCH_BYTES_PER_MS;
 		fs->previous = n->copy;
@@ -220,6 +228,19 @@ static void enter_wanted(struct homefs *fs, const char *path, bool is_whole)
 		n->target = strndup((const char *)a.data.p, (size_t)(a.data.end - a.data.p));
 }
 
+static void enter_database(struct homefs *fs, const char *path)
+{
+	struct node *n = node_at(fs, path);
+	struct open_file *f;
+
+	if (!n)
+		return;
+	n->is_database = true;
+	DL_FOREACH(n->files, f)
+		if (f->opened == HOMEFS_OPENED_AT_HOME)
+			f->opened = HOMEFS_OPENED_ELSEWHERE;
+}
+
 /* The list has each directory before its entries. */
 static void enter_next_wanted(struct homefs *fs)
 {
@@ -227,7 +248,9 @@ static void enter_next_wanted(struct homefs *fs)
 
 	if (fs->wanted_at < fs->wanted_len) {
 		fs->wanted_at += strlen(entry) + 1;
-		if (*entry)
+		if (*entry == HOMEFS_WANT_DATABASE)
+			enter_database(fs, entry + 1);
+		else if (*entry)
 			enter_wanted(fs, entry + 1, *entry == HOMEFS_WANT_WHOLE);
 		return;
 	}
@@ -258,17 +281,33 @@ void copies_load_wanted(struct homefs *fs)
 	fs->may_fetch = true;
 }
 
+static bool is_database_opened_away(const struct node *n)
+{
+	const struct open_file *f;
+
+	DL_FOREACH(n->files, f)
+		if (n->is_database && f->opened != HOMEFS_OPENED_AT_HOME)
+			return true;
+	return false;
+}
+
 int copies_store_wanted(struct homefs *fs)
 {
 	_cleanup_files_ struct private_file *sorted = NULL;
 	struct node *n;
 	int r = 0;
 
-	DL_FOREACH(fs->nodes, n)
-		if (n->is_wanted && n->path && !r)
-			r = private_set(&sorted, &(struct wire_pfile){ .path = n->path,
-								       .link = "",
-								       .mode = n->attr.mode,
-								       .opaque = n->is_whole });
+	DL_FOREACH(fs->nodes, n) {
+		const struct wire_pfile f = {
+			.path = n->path,
+			.link = "",
+			.mode = n->attr.mode,
+			.opaque = n->is_whole,
+			.mark = is_database_opened_away(n) ? HOMEFS_WANT_DATABASE : 0,
+		};
+
+		if ((n->is_wanted || f.mark) && n->path && !r)
+			r = private_set(&sorted, &f);
+	}
 	return r ? r : homefs_store_wanted(fs->layers, &sorted);
 }

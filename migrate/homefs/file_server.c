@@ -20,6 +20,7 @@
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 
+#include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/nsec.h"
 #include "migrate/localfiles/private.h"
@@ -64,9 +65,11 @@ static int status_of(long result)
  */
 static bool is_of_kernel(int fd)
 {
-	static const uint32_t types[] = { PROC_SUPER_MAGIC,    SYSFS_MAGIC,   CGROUP_SUPER_MAGIC,
-					  CGROUP2_SUPER_MAGIC, DEBUGFS_MAGIC, TRACEFS_MAGIC,
-					  SECURITYFS_MAGIC,    SELINUX_MAGIC, RDTGROUP_SUPER_MAGIC };
+	static const uint32_t types[] = {
+		PROC_SUPER_MAGIC,    SYSFS_MAGIC,   CGROUP_SUPER_MAGIC,
+		CGROUP2_SUPER_MAGIC, DEBUGFS_MAGIC, TRACEFS_MAGIC,
+		SECURITYFS_MAGIC,    SELINUX_MAGIC, RDTGROUP_SUPER_MAGIC
+	};
 	struct statfs fs;
 
 	if (fstatfs(fd, &fs))
@@ -228,7 +231,9 @@ static int do_setattr(struct call *c)
 	const struct msg_home_file_req *req = c->req;
 	const struct timespec times[2] = { time_to_set(req->flags & FILE_SET_ATIME, req->atime),
 					   time_to_set(req->flags & FILE_SET_MTIME, req->mtime) };
+	struct wire_hattr before = attr_of(c->fd);
 
+	wire_put_hattr(c->out, &before);
 	if (req->flags & (FILE_SET_UID | FILE_SET_GID) &&
 	    fchownat(c->fd, "", req->flags & FILE_SET_UID ? req->uid : (uid_t)-1,
 		     req->flags & FILE_SET_GID ? req->gid : (gid_t)-1, AT_EMPTY_PATH))
@@ -475,7 +480,9 @@ static int do_sync(struct call *c)
 static int do_allocate(struct call *c)
 {
 	const struct msg_home_file_req *req = c->req;
+	struct wire_hattr before = attr_of(c->fd);
 
+	wire_put_hattr(c->out, &before);
 	return status_of(fallocate(c->fd, (int)req->mode, (off_t)req->off, (off_t)req->len));
 }
 
@@ -501,11 +508,13 @@ static int do_lock(struct call *c)
 /* The thread gets a umask of its own. */
 static int do_hello(struct call *c)
 {
+	char boot[BOOT_ID_LEN];
+
 	file_server_release(c->server);
 	if (unshare(CLONE_FS))
 		return -errno;
 	c->server->is_greeted = true;
-	return 0;
+	return boot_id(boot) ? 0 : wire_put_bytes(c->out, boot, sizeof(boot));
 }
 
 /* What is found before an operation runs. */
@@ -593,7 +602,8 @@ static int execute_as_caller(struct call *c)
 	return r;
 }
 
-/* A network filesystem below a data directory can give errors that cfs-home takes for the link's. */
+/* A network filesystem below a data directory can give errors that cfs-home takes for the link's.
+ */
 static int hide_link_error(int status)
 {
 	static const int errors[] = { ENOTCONN,	 EHOSTUNREACH, ECONNRESET,

@@ -17,13 +17,13 @@
  * Its answer is the file's attributes (wire_hattr), and then what follows the arrow.
  */
 enum file_op {
-	FILE_HELLO = 0, /* closes all files; before it, all others fail with -ENOTCONN */
+	FILE_HELLO = 0, /* closes all files; before it, all others give -ENOTCONN -> the boot id */
 	FILE_STAT = 1,
 	FILE_ACCESS = 2, /* mode */
 	FILE_READLINK = 3, /* -> the target */
 	FILE_LIST = 4, /* off, len -> pentries */
 	FILE_STATFS = 5, /* -> 6 numbers */
-	FILE_SETATTR = 6, /* flags: FILE_SET_*; mode, uid, gid, len, atime, mtime */
+	FILE_SETATTR = 6, /* FILE_SET_* flags, mode, uid, gid, len, times -> earlier attributes */
 	FILE_OPEN = 7, /* off: the new handle; flags; mode: enum file_reopen */
 	FILE_CREATE = 8, /* off: the new handle; flags, mode; len: the umask */
 	FILE_MAKE = 9, /* mode; len: the umask; name: the target of a symbolic link */
@@ -34,7 +34,7 @@ enum file_op {
 	FILE_READ = 14, /* off, len -> data */
 	FILE_WRITE = 15, /* off, data; flags: O_APPEND -> earlier attributes, offset, length */
 	FILE_SYNC = 16, /* flags 1: only the data */
-	FILE_ALLOCATE = 17, /* mode, off, len */
+	FILE_ALLOCATE = 17, /* mode, off, len -> earlier attributes */
 	FILE_LOCK = 18, /* mode: F_RDLCK, F_WRLCK or F_UNLCK; off, len; flags 1: flock(2) */
 	FILE_TEST_LOCK = 19, /* mode, off, len -> type, start and length of a conflicting lock */
 	FILE_GETXATTR = 20, /* name -> the value */

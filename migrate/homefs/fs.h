@@ -11,6 +11,7 @@
 #include <fuse_lowlevel.h>
 #include <time.h>
 
+#include "common/boot.h"
 #include "migrate/homefs/data_dirs.h"
 #include "migrate/homefs/file_server.h"
 #include "migrate/homefs/homefs.h"
@@ -48,6 +49,9 @@ struct node {
 	bool is_bound; /* a socket of the job */
 	bool is_database; /* SQLite's, so a copy would fork its history */
 	bool is_lost; /* its locks were lost: operations fail until it is closed */
+	bool is_unsynced; /* the job has written to it at home since its last fsync(2) */
+	bool may_lack_writes; /* home has rebooted since such a write: the next fsync(2) fails */
+	bool has_lost_page; /* the user has been told */
 	bool is_sole; /* a database in WAL mode that no process at home uses */
 	bool has_news; /* it has changed at home, and the job's inotify watches do not know */
 	struct copy copy;
@@ -62,6 +66,8 @@ struct open_file {
 	uint64_t handle;
 	struct node *node;
 	int flags;
+	enum homefs_opened opened;
+	bool has_other_locks; /* it was locked before its file was known as a database */
 	enum { OPEN_AT_HOME, OPEN_ON_COPY, OPEN_NOWHERE } where;
 	struct open_file *prev, *next;
 };
@@ -86,6 +92,7 @@ struct homefs {
 	struct data_dirs dirs;
 	bool is_restoring, is_offline;
 	bool is_greeted; /* the current connection has the job's open files and locks */
+	char boot[BOOT_ID_LEN]; /* home's, at the last connection; zeros: not known */
 	uint64_t last_handle;
 	struct node root, *nodes, *paths, *inodes;
 	struct file_server local; /* serves the copies */
@@ -100,6 +107,7 @@ struct homefs {
 	size_t wanted_len, wanted_at;
 	fuse_req_t copied_req; /* waits for HOMEFS_IOCTL_COPIED */
 	uint64_t merge_due_ms;
+	bool has_failed_merge; /* the user has been told */
 	unsigned poll_from; /* the open file that is polled next */
 	struct lock_waiter *waiters;
 	int notices; /* the pipe to the second thread */
@@ -165,6 +173,8 @@ void node_rekey(struct homefs *fs, struct node *n, const struct wire_hattr *attr
 /* PATH is gone, with all below it. */
 void nodes_remove(struct homefs *fs, const char *path);
 void nodes_rename(struct homefs *fs, const char *from, const char *to, bool is_exchange);
+/* Is N open for writing? */
+bool node_is_written(const struct node *n);
 /* Frees N if nothing needs it. */
 void node_put(struct homefs *fs, struct node *n);
 /* The node whose path is N's without its last CUT bytes, and with SUFFIX; or NULL. */
@@ -186,6 +196,8 @@ int backend_call_on(struct homefs *fs, struct node *n, struct open_file *f,
 		    struct msg_home_file_req req, struct answer *ret);
 /* Asks for PATH and enters it into the table of nodes. */
 int backend_find(struct homefs *fs, const char *path, struct node **ret_node);
+/* Begins a connection, on which no file is open yet. */
+int backend_greet(struct homefs *fs);
 /* Restores the connection, or goes offline. True: home answers. */
 bool backend_recover(struct homefs *fs);
 /* Opens all open files again: at home, or offline on their copies. -EUCLEAN: home lacks one. */
@@ -223,8 +235,8 @@ int offline_return_shm(struct homefs *fs);
 /* ---- locks.c ---- */
 
 void locks_add_ops(struct fuse_lowlevel_ops *ops);
-/* Releases the record locks of OWNER on N, as close(2) does. */
-void locks_flush(struct homefs *fs, struct node *n, uint64_t owner);
+/* Releases the record locks of OWNER on F's file, as close(2) does. */
+void locks_flush(struct homefs *fs, const struct open_file *f, uint64_t owner);
 void locks_close(struct homefs *fs, const struct open_file *f);
 /* Takes N's locks on a new connection. HAS_CHANGED: somebody wrote to it meanwhile. */
 int locks_retake(struct homefs *fs, struct node *n, bool has_changed);
@@ -233,6 +245,8 @@ void locks_retry(struct homefs *fs);
 /* Keeps the processes at home out of the databases in WAL mode that the job came with. */
 void locks_guard_databases(struct homefs *fs);
 int locks_query(const struct open_file *f, struct homefs_lock_query *q);
+/* Answers HOMEFS_IOCTL_OPENED. */
+int locks_database_opened(struct homefs *fs, struct open_file *f);
 
 /* ---- notify.c ---- */
 
@@ -240,6 +254,9 @@ int notify_start(struct homefs *fs);
 void notify_stop(struct homefs *fs);
 /* Drops N's cached pages, and then answers REQ with success. Either may be NULL. */
 void notify_invalidate(struct homefs *fs, const struct node *n, fuse_req_t req);
+/* A line for the node's log, which the user is shown when the job ends. */
+void notify_user(const struct homefs *fs, const char *fmt, ...)
+	__attribute__((format(printf, 2, 3)));
 /* Wakes the job's inotify watches of N. False: try later. */
 bool notify_watchers(struct homefs *fs, const struct node *n);
 

@@ -4,14 +4,16 @@
  * cfs-migrated, whose loop must not wait for another node's disk, and which it outlives. The job's
  * layers are at descriptor 3.
  *
- *   cfs-home STATE-DIR NODE VERB JOB FIRST     JOB: the pid of its cfs-job; FIRST: that of its
- * first process in there
+ *   cfs-home STATE-DIR NODE VERB JOB FIRST
  *
- *   files    serves home's data directories on the FUSE mount at descriptor 4, for as long as the
- * job has it view     the same for the lower layer of the overlays, if the job works on copies;
- * then also these three: logs     continues the logs that it has open locks    repeats at home the
- * locks that it takes return   gives back what a job has changed that goes on end      the same for
- * good; what its user should know is written to descriptor 4
+ * JOB is the pid of the job's cfs-job, and FIRST that of its first process in there. The verbs:
+ *
+ *   files    serves home's data directories on the FUSE mount at descriptor 4
+ *   view     the same for the lower layer of the overlays, if the job works on copies
+ *   logs     continues the logs that such a job has open
+ *   locks    repeats at home the locks that the kernel keeps to itself
+ *   return   gives back what a job has changed that goes on
+ *   end      the same for good; what its user should know is written to descriptor 4
  */
 #include <errno.h>
 #include <string.h>
@@ -31,6 +33,17 @@
 #define KEEP_DIR "/var/tmp"
 
 enum { LAYERS_FD = 3, OTHER_FD = 4 };
+
+static uint64_t find_homefs(pid_t job)
+{
+	_cleanup_mounts_ struct mounts m = { 0 };
+
+	mounts_read(&m, job);
+	for (size_t i = 0; i < m.nr; i++)
+		if (homefs_is_mount(&m.v[i]))
+			return m.v[i].dev;
+	return 0;
+}
 
 static int give(struct private_base *base, struct home_link *link, const char *node, pid_t job,
 		bool is_end)
@@ -93,7 +106,8 @@ int main(int argc, char **argv)
 	else if (!r && !strcmp(argv[3], "logs"))
 		r = logs_serve(atoi(argv[4]), atoi(argv[5]), LAYERS_FD, &base, link);
 	else if (!r && !strcmp(argv[3], "locks"))
-		r = lock_mirror_serve(atoi(argv[4]), LAYERS_FD, &base, link);
+		r = lock_mirror_serve(atoi(argv[4]), find_homefs(atoi(argv[4])), LAYERS_FD, &base,
+				      link);
 	else if (!r)
 		r = home_view_serve(OTHER_FD, LAYERS_FD, &base, link);
 	if (r)

@@ -9,6 +9,12 @@
 
 #include "common/cleanup.h"
 
+bool homefs_is_mount(const struct mounts_entry *e)
+{
+	return !strcmp(e->type, "fuse") && !strcmp(e->source, HOMEFS_SOURCE) &&
+	       mounts_has_option(e->options, "user_id=0");
+}
+
 int homefs_request(pid_t job, unsigned long request)
 {
 	_cleanup_close_ int dir = -1;
@@ -34,6 +40,13 @@ int homefs_locks(const struct held *fd, held_lock_fn fn, void *ctx)
 	return r;
 }
 
+int homefs_database_opened(const struct held *fd)
+{
+	_cleanup_close_ int own = fd->kind == HELD_FD && S_ISREG(fd->mode) ? held_dup(fd) : -1;
+
+	return own < 0 ? -1 : ioctl(own, HOMEFS_IOCTL_OPENED);
+}
+
 bool homefs_has(int dir, const char *name)
 {
 	return dir >= 0 && !faccessat(dir, name, F_OK, 0);
@@ -54,7 +67,9 @@ int homefs_store_wanted(int dir, struct private_file **files)
 	private_sort(files);
 	wire_writer_init(&w);
 	PRIVATE_FOREACH(*files, e) {
-		wire_put_u8(&w, &(uint8_t){ e->f.opaque ? HOMEFS_WANT_WHOLE : HOMEFS_WANT_FILE });
+		uint8_t letter = e->f.opaque ? HOMEFS_WANT_WHOLE : HOMEFS_WANT_FILE;
+
+		wire_put_u8(&w, e->f.mark ? &(uint8_t){ (uint8_t)e->f.mark } : &letter);
 		wire_put_bytes(&w, e->f.path, strlen(e->f.path) + 1);
 	}
 	r = w.err ? w.err : homefs_store(dir, HOMEFS_WANTED, w.buf, w.len);

@@ -10,6 +10,7 @@
 #include <stdint.h>
 #include <sys/ioctl.h>
 
+#include "common/mounts.h"
 #include "migrate/localfiles/private.h"
 #include "migrate/process/held_locks.h"
 
@@ -23,7 +24,14 @@
 /* The files to copy, each as a letter, the path and a zero byte. Also among CRIU's images. */
 #define HOMEFS_WANTED "home-wanted.img"
 
-enum { HOMEFS_WANT_FILE = 'f', HOMEFS_WANT_WHOLE = 'w' /* a directory with all its entries */ };
+enum {
+	HOMEFS_WANT_FILE = 'f',
+	HOMEFS_WANT_WHOLE = 'w', /* a directory with all its entries */
+	HOMEFS_WANT_DATABASE = 'd', /* no copy: a database that the job opened away from home */
+};
+
+/* Where the descriptor of a database was opened, and so which device number SQLite has noted. */
+enum homefs_opened { HOMEFS_OPENED_AT_HOME, HOMEFS_OPENED_ELSEWHERE, HOMEFS_OPENED_HERE };
 
 /* Requests of cfs-migrated. The first four go to a directory. */
 #define HOMEFS_IOCTL_PROBE _IO('c', 0x50) /* goes online or offline, as the home node answers */
@@ -31,6 +39,7 @@ enum { HOMEFS_WANT_FILE = 'f', HOMEFS_WANT_WHOLE = 'w' /* a directory with all i
 #define HOMEFS_IOCTL_RETURN _IO('c', 0x52) /* copies /dev/shm home; EEXIST: not all of it */
 #define HOMEFS_IOCTL_COPIED _IO('c', 0x53) /* waits until the wanted files are copied */
 #define HOMEFS_IOCTL_LOCK _IOWR('c', 0x54, struct homefs_lock_query) /* ENODATA: no more */
+#define HOMEFS_IOCTL_OPENED _IO('c', 0x55) /* returns enum homefs_opened; ENODATA: no database */
 
 struct homefs_lock_query {
 	uint32_t pid, index; /* the process, and which of its locks through this open file */
@@ -38,15 +47,18 @@ struct homefs_lock_query {
 	uint64_t start, len;
 };
 
+bool homefs_is_mount(const struct mounts_entry *e);
 /* Sends REQUEST to the filesystem of the job whose cfs-job is JOB. Blocks. 0 or -errno. */
 int homefs_request(pid_t job, unsigned long request);
 /* held_locks() for a descriptor on this filesystem, whose locks the kernel does not keep. */
 int homefs_locks(const struct held *fd, held_lock_fn fn, void *ctx);
+/* The enum homefs_opened of a descriptor on this filesystem; negative if it is no database. */
+int homefs_database_opened(const struct held *fd);
 /* Does NAME exist in the directory DIR, which may be -1? */
 bool homefs_has(int dir, const char *name);
 /* Creates or replaces NAME in DIR. 0 or -errno. */
 int homefs_store(int dir, const char *name, const void *data, size_t len);
-/* Sorts FILES, and writes them as HOMEFS_WANTED; an opaque directory is a whole one. */
+/* Sorts FILES, and writes them as HOMEFS_WANTED. The letter is `mark`, or follows from `opaque`. */
 int homefs_store_wanted(int dir, struct private_file **files);
 /* The contents of NAME in DIR, followed by a zero byte; the caller frees them. Length or -errno. */
 ssize_t homefs_load(int dir, const char *name, char **ret_data);

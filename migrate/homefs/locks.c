@@ -269,6 +269,63 @@ int locks_retake(struct homefs *fs, struct node *n, bool has_changed)
 	return 0;
 }
 
+/*
+ * SQLite coordinates the connections of one process itself, and finds them by device and inode
+ * number. It takes one that was opened before the move for another file's, and POSIX locks of one
+ * process do not exclude each other. So the connections opened here lock as a second process.
+ */
+static uint64_t second_owner(uint64_t owner)
+{
+	return owner ^ 1;
+}
+
+static uint64_t owner_through(const struct open_file *f, uint64_t owner)
+{
+	return f->opened == HOMEFS_OPENED_HERE && f->node->is_database && !f->has_other_locks ?
+		       second_owner(owner) :
+		       owner;
+}
+
+static bool has_locks(const struct node *n, uint64_t owner)
+{
+	for (size_t i = 0; i < n->locks.nr; i++)
+		if (n->locks.v[i].owner == owner && !n->locks.v[i].is_guard)
+			return true;
+	return false;
+}
+
+/*
+ * If the device numbers happen to be equal, one connection goes on from the other's lock. Any other
+ * connection begins with a read lock on the pending byte.
+ */
+static uint64_t owner_of(const struct open_file *f, const struct file_lock *l)
+{
+	const struct node *n = f->node;
+	uint64_t owner = owner_through(f, l->owner);
+	bool begins = l->type == F_RDLCK && l->start == SQLITE_PENDING_BYTE;
+
+	if (begins || !n->is_database || (n->path && sqlite_is_index(n->path)))
+		return owner;
+	return !has_locks(n, owner) && has_locks(n, second_owner(owner)) ? second_owner(owner) :
+									   owner;
+}
+
+int locks_database_opened(struct homefs *fs, struct open_file *f)
+{
+	const struct msg_home_file_req head = { .op = FILE_READ, .len = 16 };
+	struct node *n = f->node;
+	struct answer a;
+
+	/* A connection that has not been used yet has taken no lock. */
+	if (!n->is_database && f->opened == HOMEFS_OPENED_HERE && n->attr.size &&
+	    (f->flags & O_ACCMODE) != O_WRONLY && !backend_call_on(fs, n, f, head, &a))
+		n->is_database = a.data.end - a.data.p == 16 &&
+				 !memcmp(a.data.p, "SQLite format 3", 16);
+	if (!n->is_database || !n->path || sqlite_is_side_file(n->path))
+		return -ENODATA;
+	return (int)f->opened;
+}
+
 /* ---- requests ---- */
 
 static int try_once(struct homefs *fs, struct node *n, const struct file_lock *l)
@@ -345,8 +402,6 @@ static void request(fuse_req_t req, struct node *n, struct file_lock lock, bool 
 		fuse_reply_err(req, 0);
 		return;
 	}
-	n->is_database |= !lock.is_flock && n->path &&
-			  sqlite_is_lock(n->path, lock.start, length_of(&lock));
 	if (serve(fs, &first))
 		return;
 	w = malloc(sizeof(*w));
@@ -374,7 +429,16 @@ static struct file_lock lock_of(const struct fuse_file_info *fi, const struct fl
 static void op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct flock *range,
 		     int blocks)
 {
-	request(req, node_of(req, ino), lock_of(fi, range), blocks);
+	struct file_lock lock = lock_of(fi, range);
+	struct open_file *f = open_file_of(fi);
+	struct node *n = node_of(req, ino);
+
+	if (lock.type != F_UNLCK) {
+		n->is_database |= n->path && sqlite_is_lock(n->path, lock.start, length_of(&lock));
+		f->has_other_locks |= !n->is_database;
+	}
+	lock.owner = owner_of(f, &lock);
+	request(req, n, lock, blocks);
 }
 
 static void op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int how)
@@ -396,10 +460,12 @@ static void op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 	struct file_lock wanted = lock_of(fi, range);
 	struct homefs *fs = homefs_of(req);
 	struct node *n = node_of(req, ino);
-	const struct file_lock *own = lock_table_conflict(&n->locks, &wanted);
 	struct flock found = { .l_type = F_UNLCK };
 	int r = n->is_lost ? -EIO : 0;
+	const struct file_lock *own;
 
+	wanted.owner = owner_of(open_file_of(fi), &wanted);
+	own = lock_table_conflict(&n->locks, &wanted);
 	if (own)
 		found = (struct flock){ .l_type = (short)own->type,
 					.l_start = (off_t)own->start,
@@ -422,14 +488,13 @@ void locks_add_ops(struct fuse_lowlevel_ops *ops)
 	ops->flock = op_flock;
 }
 
-void locks_flush(struct homefs *fs, struct node *n, uint64_t owner)
+void locks_flush(struct homefs *fs, const struct open_file *f, uint64_t owner)
 {
-	for (size_t i = 0; i < n->locks.nr; i++) {
-		if (n->locks.v[i].owner == owner && !n->locks.v[i].is_guard) {
-			release(fs, n, (struct file_lock){ .owner = owner, .end = LOCK_END });
-			return;
-		}
-	}
+	const struct file_lock all = { .owner = owner_through(f, owner), .end = LOCK_END };
+
+	/* CRIU takes the locks first, and then opens and closes each file that it maps. */
+	if (!fs->is_restoring && has_locks(f->node, all.owner))
+		release(fs, f->node, all);
 }
 
 /* The kernel does not say when an OFD lock ends: it ends with its open file. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The table of nodes. A node's address is its number for the kernel. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <utlist.h>
@@ -67,6 +68,16 @@ void node_put(struct homefs *fs, struct node *n)
 		copy_drop(fs, n);
 	if (!n->is_wanted && !n->lookups)
 		node_free(fs, n);
+}
+
+bool node_is_written(const struct node *n)
+{
+	const struct open_file *f;
+
+	DL_FOREACH(n->files, f)
+		if ((f->flags & O_ACCMODE) != O_RDONLY)
+			return true;
+	return false;
 }
 
 static struct inode_key key_of(const struct wire_hattr *a)

@@ -6,10 +6,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
+#include "common/log.h"
 #include "migrate/homefs/fs.h"
 
 #define BACKLOG_MAX 8192 /* bytes of the pipe; the rest is for notices that cannot wait */
@@ -88,6 +91,21 @@ void notify_invalidate(struct homefs *fs, const struct node *n, fuse_req_t req)
 {
 	if (!post(fs, (struct notice){ .ino = (uintptr_t)n, .req = req }) && req)
 		fuse_reply_err(req, EIO);
+}
+
+void notify_user(const struct homefs *fs, const char *fmt, ...)
+{
+	_cleanup_close_ int notes = openat(fs->layers, HOMEFS_NOTES,
+					   O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+	char text[1024];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	log_warn("home", "the job of cfs-job %d: %s", fs->job, text);
+	if (notes >= 0)
+		dprintf(notes, "%s\n", text);
 }
 
 bool notify_watchers(struct homefs *fs, const struct node *n)

@@ -150,19 +150,10 @@ int offline_return_shm(struct homefs *fs)
 	return r ? r : merge(fs, &base, true);
 }
 
-static bool is_written(const struct node *n)
-{
-	const struct open_file *f;
-
-	DL_FOREACH(n->files, f)
-		if ((f->flags & O_ACCMODE) != O_RDONLY)
-			return true;
-	return false;
-}
-
 /*
  * A file of the job that home has lost must go there, changed or not; so must one that is open for
- * writing and has lost its name to another file. No entry has an even mark.
+ * writing and has lost its name to another file, and one whose last writes a crash of home may have
+ * lost, unless somebody has changed it since. No entry has an even mark.
  */
 static int note_losses(struct homefs *fs, struct private_base *base)
 {
@@ -178,7 +169,9 @@ static int note_losses(struct homefs *fs, struct private_base *base)
 		if (r == -EHOSTUNREACH || r == -ENOTCONN)
 			return r;
 		if (r == -ENOENT ||
-		    (!r && is_written(n) && (a.attr.ino != e->f.ino || a.attr.btime != e->f.btime)))
+		    (!r && node_is_written(n) &&
+		     (a.attr.ino != e->f.ino || a.attr.btime != e->f.btime)) ||
+		    (!r && n->may_lack_writes && a.attr.ctime <= e->f.ctime))
 			e->f.mark = 2;
 	}
 	return 0;
@@ -205,6 +198,8 @@ static void adopt_merged(struct homefs *fs, struct node *n, const struct private
 	/* A descriptor must not lead to a file that has taken the name of the job's file. */
 	if (a.attr.ino == merged->ino && a.attr.btime == merged->btime)
 		node_rekey(fs, n, &a.attr);
+	if (a.attr.ino == merged->ino && a.attr.ctime == merged->ctime)
+		n->is_unsynced = n->may_lack_writes = false;
 	n->copy.due_ms = 0;
 }
 
@@ -232,15 +227,12 @@ void offline_try_leave(struct homefs *fs)
 {
 	_cleanup_close_ int lock = openat(fs->layers, PRIVATE_BASE, O_RDONLY | O_CLOEXEC);
 	_cleanup_base_ struct private_base base = { .fd = -1 };
-	struct answer a;
 	struct node *n;
 	int r;
 
 	/* A move that has packed the layers holds the lock. */
-	if (flock(lock, LOCK_EX | LOCK_NB) || home_link_is_away(fs->link) ||
-	    backend_ask_home(fs, (struct msg_home_file_req){ .op = FILE_HELLO }, &a))
+	if (flock(lock, LOCK_EX | LOCK_NB) || home_link_is_away(fs->link) || backend_greet(fs))
 		return;
-	fs->is_greeted = true;
 	r = private_base_open(fs->layers, &base);
 	r = r ? r : note_losses(fs, &base);
 	r = r ? r : merge(fs, &base, false);
@@ -248,6 +240,12 @@ void offline_try_leave(struct homefs *fs)
 		if (!r && n->path)
 			adopt_merged(fs, n, &base);
 	r = r ? r : empty_layers(fs, &base);
+	if (r == -EEXIST && !fs->has_failed_merge && !home_link_is_away(fs->link)) {
+		notify_user(fs,
+			    "the home node is back but cannot take all changed files, so the job "
+			    "stays on its copies: check the free space and the permissions there");
+		fs->has_failed_merge = true;
+	}
 	if (r) {
 		fs->is_greeted = false;
 		fs->merge_due_ms = now_ms() + MERGE_RETRY_MS;
@@ -255,7 +253,7 @@ void offline_try_leave(struct homefs *fs)
 	}
 	log_info("home", "the home node of the job of cfs-job %d is back, and has its changes",
 		 fs->job);
-	fs->is_offline = false;
+	fs->is_offline = fs->has_failed_merge = false;
 	fs->may_fetch = true;
 	backend_recover(fs);
 }

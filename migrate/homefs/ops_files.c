@@ -6,6 +6,7 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/escape.h"
 #include "migrate/homefs/fs.h"
 
 /* A file that is closed by then is not worth a copy. */
@@ -35,12 +36,13 @@ static void detach(struct homefs *fs, struct open_file *f)
 	node_put(fs, n);
 }
 
-static struct open_file *open_file_new(struct homefs *fs, int flags)
+static struct open_file *open_file_new(fuse_req_t req, int flags)
 {
 	struct open_file *f = calloc(1, sizeof(*f));
 
 	if (f) {
-		f->handle = ++fs->last_handle;
+		f->handle = ++homefs_of(req)->last_handle;
+		f->opened = callers_is_restore(req) ? HOMEFS_OPENED_AT_HOME : HOMEFS_OPENED_HERE;
 		f->flags = flags;
 	}
 	return f;
@@ -61,7 +63,7 @@ static int make_opening(fuse_req_t req, const struct node *n, const struct open_
 static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct homefs *fs = homefs_of(req);
-	_cleanup_free_ struct open_file *f = open_file_new(fs, fi->flags);
+	_cleanup_free_ struct open_file *f = open_file_new(req, fi->flags);
 	struct node *n = node_of(req, ino);
 	struct wire_hattr cached = n->cached;
 	struct msg_home_file_req opening;
@@ -117,7 +119,7 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
 		      struct fuse_file_info *fi)
 {
 	struct homefs *fs = homefs_of(req);
-	_cleanup_free_ struct open_file *f = open_file_new(fs, fi->flags);
+	_cleanup_free_ struct open_file *f = open_file_new(req, fi->flags);
 	struct fuse_entry_param e;
 	char path[PATH_MAX];
 	struct answer a;
@@ -160,6 +162,15 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		fuse_reply_buf(req, (const char *)a.data.p, (size_t)(a.data.end - a.data.p));
 }
 
+/* The kernel tells only a later msync(2) or close(2) on this node, and drops the page. */
+static void report_lost_page(struct homefs *fs, struct node *n, int error)
+{
+	if (!n->has_lost_page)
+		notify_user(fs, "stores into the mapping of /%s have not reached the home node: %s",
+			    ESCAPED_PATH(n->path ? n->path : "(deleted)"), strerror(-error));
+	n->has_lost_page = true;
+}
+
 static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
 		     struct fuse_file_info *fi)
 {
@@ -177,16 +188,21 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 
 	if (r || wire_get_hattr(&a.data, &before) || wire_get_u64(&a.data, &at) ||
 	    wire_get_u64(&a.data, &len) || len > size) {
-		fuse_reply_err(req, r ? -r : EIO);
+		r = r ? r : -EIO;
+		if (fi->writepage)
+			report_lost_page(fs, n, r);
+		fuse_reply_err(req, -r);
 		return;
 	}
+	n->is_unsynced |= open_file_of(fi)->where == OPEN_AT_HOME;
 	copy_write(fs, n, &before, at, buf, len);
 	fuse_reply_write(req, len);
 }
 
 static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-	locks_flush(homefs_of(req), node_of(req, ino), fi->lock_owner);
+	(void)ino;
+	locks_flush(homefs_of(req), open_file_of(fi), fi->lock_owner);
 	fuse_reply_err(req, 0);
 }
 
@@ -199,11 +215,15 @@ static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 
 static void op_fsync(fuse_req_t req, fuse_ino_t ino, int only_data, struct fuse_file_info *fi)
 {
+	const struct msg_home_file_req sync = { .op = FILE_SYNC, .flags = !!only_data };
+	struct node *n = node_of(req, ino);
 	struct answer a;
-	int r = backend_call_on(homefs_of(req), node_of(req, ino), open_file_of(fi),
-				(struct msg_home_file_req){ .op = FILE_SYNC, .flags = !!only_data },
-				&a);
+	int r = backend_call_on(homefs_of(req), n, open_file_of(fi), sync, &a);
 
+	if (!r && !homefs_of(req)->is_offline) {
+		r = n->may_lack_writes ? -EIO : 0;
+		n->is_unsynced = n->may_lack_writes = false;
+	}
 	fuse_reply_err(req, -r);
 }
 
@@ -216,10 +236,11 @@ static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, of
 						  .len = (uint64_t)len };
 	struct homefs *fs = homefs_of(req);
 	struct node *n = node_of(req, ino);
-	struct wire_hattr before = n->attr;
+	struct wire_hattr before;
 	struct answer a;
 	int r = backend_call_on(fs, n, open_file_of(fi), change, &a);
 
+	r = r ? r : wire_get_hattr(&a.data, &before);
 	if (!r && mode & ~FALLOC_FL_KEEP_SIZE)
 		copy_drop(fs, n);
 	else if (!r)

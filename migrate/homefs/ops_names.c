@@ -175,7 +175,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int vali
 	struct homefs *fs = homefs_of(req);
 	struct node *n = node_of(req, ino);
 	struct open_file *f = fi && S_ISREG(n->attr.mode) ? open_file_of(fi) : NULL;
-	struct wire_hattr before = n->attr;
+	struct wire_hattr before;
 	struct answer a;
 	int r;
 
@@ -191,6 +191,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int vali
 		change.flags |= FILE_SET_BY_NAME;
 	r = r ? r : callers_attach(req, &change);
 	r = r ? r : backend_call_on(fs, n, f, change, &a);
+	r = r ? r : wire_get_hattr(&a.data, &before);
 	if (!r && valid & FUSE_SET_ATTR_SIZE)
 		copy_write(fs, n, &before, 0, NULL, 0);
 	else if (!r && attr_is_same_version(&n->copy.of, &before) && before.size == n->attr.size)

@@ -71,13 +71,16 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 		r = in_size == sizeof(q) && fi->fh ? 0 : -EINVAL;
 		r = r ? r : locks_query(open_file_of(fi), memcpy(&q, in, sizeof(q)));
 		break;
+	case HOMEFS_IOCTL_OPENED:
+		r = fi->fh ? locks_database_opened(fs, open_file_of(fi)) : -ENODATA;
+		break;
 	default:
 		r = -ENOTTY;
 	}
-	if (r)
+	if (r < 0)
 		fuse_reply_err(req, -r);
 	else
-		fuse_reply_ioctl(req, 0, &q, cmd == HOMEFS_IOCTL_LOCK ? out_size : 0);
+		fuse_reply_ioctl(req, r, &q, cmd == HOMEFS_IOCTL_LOCK ? out_size : 0);
 }
 
 /*

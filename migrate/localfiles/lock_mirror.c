@@ -49,6 +49,7 @@ struct mirrored {
 
 struct mirror {
 	int root, layers;
+	uint64_t homefs; /* the device of the job's data directories; 0: it has overlays */
 	struct private_base *base;
 	struct home_link *link;
 	uint32_t last_id;
@@ -119,6 +120,22 @@ static bool is_private(const struct mirror *m, const struct held *fd)
 	       st.st_dev == fd->dev;
 }
 
+static int is_any(void *ctx, const struct held *fd, const struct held_lock *lock)
+{
+	(void)ctx;
+	(void)fd;
+	(void)lock;
+	return true;
+}
+
+/* In data directories the kernel keeps only the locks of directories and FIFOs. */
+static bool may_be_mirrored(const struct mirror *m, pid_t pid, int fd, const char *path)
+{
+	if (m->homefs)
+		return held_locks(&(struct held){ .pid = pid, .fd = fd }, is_any, NULL);
+	return private_dir_of(path + 1) >= 0;
+}
+
 /* The names come first, since a stat(2) of other files could wait for a server. */
 static void scan_process(struct mirror *m, pid_t pid)
 {
@@ -133,9 +150,10 @@ static void scan_process(struct mirror *m, pid_t pid)
 		struct held fd;
 
 		path[MAX(n, 0)] = 0;
-		if (path[0] == '/' && private_dir_of(path + 1) >= 0 &&
+		if (path[0] == '/' && may_be_mirrored(m, pid, atoi(e->d_name), path) &&
 		    held_fd(pid, atoi(e->d_name), &fd) && fd.has_advisory_lock && fd.nlink &&
-		    !strcmp(fd.link, path) && is_private(m, &fd))
+		    !strcmp(fd.link, path) &&
+		    (m->homefs ? fd.dev == m->homefs : is_private(m, &fd)))
 			held_locks(&fd, note_lock, m);
 	}
 	if (d)
@@ -260,7 +278,7 @@ static void report(const struct mirror *m, struct mirrored *l, int error)
 		 error == -ENOSYS ? "that node runs an older version" :
 				    strerror(-error));
 	log_warn("home", "process %d: %s", l->fd.pid, text);
-	if (error == -EAGAIN)
+	if (error == -EAGAIN || (m->homefs && error != -EHOSTUNREACH))
 		tell_user(m, l->fd.pid, text);
 	l->is_reported = true;
 }
@@ -330,7 +348,8 @@ static void update_home(struct mirror *m, int busy)
 			take(m, l);
 }
 
-int lock_mirror_serve(pid_t job, int layers, struct private_base *base, struct home_link *link)
+int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_base *base,
+		      struct home_link *link)
 {
 	_cleanup_close_ int pidfd = unix_pidfd_open(job), root = private_root(job);
 	_cleanup_close_ int busy = openat(layers, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -342,6 +361,7 @@ int lock_mirror_serve(pid_t job, int layers, struct private_base *base, struct h
 	if (busy < 0 || timer < 0 || !m)
 		return -errno;
 	m->root = root;
+	m->homefs = homefs;
 	m->layers = layers;
 	m->base = base;
 	m->link = link;

@@ -244,7 +244,7 @@ static int choose_wanted(struct choice *c)
 		int dir = private_dir_of(p + 1);
 
 		if (!c->dirs->as_copies)
-			r = private_set(&c->wanted, &(struct wire_pfile){ .path = p + 1, .link = "", .mode = S_IFREG, .opaque = *p == HOMEFS_WANT_WHOLE });
+			r = private_set(&c->wanted, &(struct wire_pfile){ .path = p + 1, .link = "", .mode = S_IFREG, .mark = (uint8_t)*p });
 		else if (dir >= 0 && c->devs.own[dir] && c->bytes <= c->max)
 			r = choose(c, p + 1);
 	}
@@ -257,7 +257,8 @@ static int part_wanted(struct choice *c)
 	int r = 0;
 
 	PRIVATE_FOREACH(all, e)
-		r = r ? r : private_set(private_dir_of(e->f.path) == PRIVATE_SHM ? &c->files : &c->wanted, &e->f);
+		if (!r && !private_find(c->wanted, e->f.path))
+			r = private_set(private_dir_of(e->f.path) == PRIVATE_SHM ? &c->files : &c->wanted, &e->f);
 	return r;
 }
 
@@ -342,6 +343,20 @@ static bool user_can_reopen(const struct choice *c, const struct held *h)
 	return at != -EACCES && at != -EPERM;
 }
 
+/*
+ * SQLite has noted the device number of a mount of cfs-home. At home a second connection would see another one, and nothing there keeps the
+ * two from writing at once, or from removing each other's log.
+ */
+static int check_return(void *ctx, const struct held *h)
+{
+	struct choice *c = ctx;
+
+	if (c->dirs->job && c->dirs->home == c->s->p.target && h->dev == c->devs.homefs && homefs_database_opened(h) > HOMEFS_OPENED_AT_HOME)
+		reasons_add(c->reasons, "local-lock fd %d of %d %s: this SQLite database was opened away from home, where it could be "
+			    "damaged: try again when it is closed, or move to another node", h->fd, h->pid, h->link);
+	return 0;
+}
+
 static int check_at_home(void *ctx, const struct held *h)
 {
 	struct choice *c = ctx;
@@ -359,7 +374,7 @@ static int check_at_home(void *ctx, const struct held *h)
 		fd = held_dup(h);
 		c->dirs->has_database = private_has(fd, 0, "SQLite format 3", 16);
 	}
-	return 0;
+	return check_return(c, h);
 }
 
 static int check_data_dirs(struct choice *c)
@@ -493,6 +508,8 @@ static int leave_homefs(struct choice *c)
 
 	for (size_t i = 0; i < s->tree.nr && !r; i++)
 		r = held_maps(s->tree.procs[i].pid, flush_mapping, c);
+	for (size_t i = 0; i < s->tree.nr && !r && returns; i++)
+		r = held_fds(s->tree.procs[i].pid, check_return, c);
 	if (!r && c->dirs->is_offline != homefs_has(c->dirs->layers, HOMEFS_OFFLINE))
 		reasons_add(c->reasons, "local-file: the job's home node has failed or come back during the move: try again");
 	if (r || !returns || c->reasons->text)

@@ -47,11 +47,6 @@ static uint64_t dev_of(const struct plan_devs *devs, pid_t pid, int dir)
 	return !fstat(at, &st) && (PRIVATE_ALWAYS & 1u << dir || st.st_dev == devs->homefs || is_local(at)) ? st.st_dev : 0;
 }
 
-static bool is_homefs(const struct mounts_entry *e)
-{
-	return !strcmp(e->type, "fuse") && !strcmp(e->source, HOMEFS_SOURCE) && mounts_has_option(e->options, "user_id=0");
-}
-
 static void scan_data_dirs(pid_t pid, const struct mounts *m, struct data_dirs *dirs)
 {
 	_cleanup_close_ int root = private_root(pid);
@@ -99,9 +94,9 @@ static void read_devs(pid_t pid, const char *type, bool as_copies, struct plan_d
 			ret_devs->dev[ret_devs->nr++] = e->dev;
 		if (!strcmp(e->type, "overlay") && !strcmp(e->source, PRIVATE_SOURCE) && private_dir_of(e->dir + 1) >= 0)
 			dirs |= 1u << private_dir_of(e->dir + 1);
-		if (is_homefs(e))
+		if (homefs_is_mount(e))
 			ret_devs->homefs = e->dev;
-		if (is_homefs(e) && !as_copies)
+		if (homefs_is_mount(e) && !as_copies)
 			data_dirs_add(&ret_devs->data, DATA_DIR, e->dir + 1);
 	}
 	plan_places_read(pid, ret_devs);

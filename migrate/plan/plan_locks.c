@@ -85,6 +85,27 @@ static void check_database(const struct plan_conf *conf, const struct plan_devs 
 	}
 }
 
+static int is_older_connection(void *ctx, const struct held *fd)
+{
+	const struct held *newer = ctx;
+	int opened = fd->dev == newer->dev && fd->ino == newer->ino ? homefs_database_opened(fd) :
+								      -1;
+
+	return opened >= 0 && opened != HOMEFS_OPENED_HERE;
+}
+
+/* cfs-home keeps such connections apart (homefs/locks.c), and the next one could not. */
+static void check_connections(const struct held *fd, struct reasons *reasons)
+{
+	if (homefs_database_opened(fd) == HOMEFS_OPENED_HERE &&
+	    held_fds(fd->pid, is_older_connection, (void *)(uintptr_t)fd))
+		reasons_add(
+			reasons,
+			"local-lock fd %d of %d %s: this SQLite database was opened both before "
+			"and after the last move: try again when one connection is closed",
+			fd->fd, fd->pid, fd->link);
+}
+
 static bool is_local(const struct plan_conf *conf, const struct plan_devs *devs,
 		     const struct held *h)
 {
@@ -168,6 +189,8 @@ int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *de
 		return objects_add(objects, "local-lock", BY_INODE, fd) ? 0 : -ENOMEM;
 	if (!is_local(conf, devs, fd) || fd->flags & O_PATH)
 		return 0;
+	if (is_through_home)
+		check_connections(fd, reasons);
 	if (has_lock && fd->nlink) {
 		if (!has_only_leases && plan_stays_at_home(devs, fd) &&
 		    !each_lock(devs, fd, is_not_sqlite, NULL)) {

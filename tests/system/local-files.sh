@@ -19,11 +19,14 @@ on node1 sh -c 'truncate -s 100M /var/log/work/log; echo 0 >/var/log/work/doc'
 
 step "directories that it uses by name, although the target has others of those names"
 start_driven main env -C /var/log/work
-does 'log = open("log", "a", buffering=1)'
+does 'log = open("log", "a", buffering=1)
+def version(): s = os.stat("doc"); return s.st_ino, s.st_size, s.st_mtime_ns, s.st_ctime_ns
+before = version()'
 [[ $(on node1 cfs migrate --dry-run "$pid" node2) == *"/var"* ]] || fail "--dry-run does not name /var"
 move_to node2
 where='[open(d + "/who").read().strip() for d in (".", "/media", "/run")]'
 gives "$where" "['node1', 'node1', 'node2']"
+gives 'version() == before' True
 
 step "an editor's save is at home when it returns, and so is a line of a large log"
 does 'save("doc.new", "1\n"); os.rename("doc", "doc~"); os.rename("doc.new", "doc"); print("a", file=log)'
@@ -53,6 +56,18 @@ gives 'fcntl.flock(l, fcntl.LOCK_EX | fcntl.LOCK_NB)' EAGAIN
 tell $'fcntl.flock(l, fcntl.LOCK_EX)\nl.close()'
 on node1 pkill -fx 'sleep 6000'
 must_be "the waiting request" "$(answer)" None
+
+step "a lock on a directory is repeated at home, and a conflict is reported"
+is_locked() { ! on node1 flock -n "$1" true; }
+does 'd = os.open("/var/log/work", os.O_RDONLY); fcntl.flock(d, fcntl.LOCK_EX)'
+eventually 30 "the directory is locked at home" is_locked /var/log/work
+does 'os.close(d)'
+on node1 sh -c 'exec 5</var/log/work; flock -w 30 5 && setsid -f sleep 6001 </dev/null >/dev/null 2>&1'
+does 'os.dup2(os.open("/tmp/errors", os.O_WRONLY | os.O_CREAT), 2)
+d = os.open("/var/log/work", os.O_RDONLY); fcntl.flock(d, fcntl.LOCK_EX)'
+eventually 30 "the user is told" on node1 grep -q "lock on /var/log/work does not exclude" /tmp/errors
+does 'os.close(d)'
+on node1 pkill -fx 'sleep 6001'
 
 step "back at home it has the real files, locks and inotify"
 does 'save("/dev/shm/made", "away")'

@@ -55,6 +55,27 @@ gives $'print(2, file=idle); nameless.seek(0)\nscript.read() + nameless.read() +
 eventually 60 "the log is at home again" on node1 grep -qs 2 /tmp/idle
 at_home 'cat /tmp/idle' $'1\n2'
 
+step "home crashes, and loses writes that were not synced"
+on node1 sh -c 'echo 1 >/var/log/given'
+main=("$job" "$pid" "$n")
+start_driven given sh -c 'exec "$@" 5>>/var/log/given' sh setpriv --reuid 1000 --regid 1000 --clear-groups
+does 'small = open("/tmp/small", "wb", 0); large = open("/tmp/large", "wb", 0); large.truncate(100 << 20)'
+move_to node3
+does 'small.write(b"new"); large.write(b"new")'
+lab cut node1
+gives 'os.write(5, b"2")' EIO
+# On tmpfs, a store into a page that was read first leaves the times alone, as a crash can.
+on node1 python3 -c 'import mmap; f = open("/tmp/small", "r+b"); m = mmap.mmap(f.fileno(), 0); m[:] = m[:].upper()'
+on node1 sh -c 'cat /proc/sys/kernel/random/uuid >/run/boot
+	mount --bind /run/boot /proc/sys/kernel/random/boot_id'
+lab heal node1
+eventually 60 "the small file arrives" on node1 grep -q new /tmp/small
+gives 'os.fsync(small.fileno()), os.write(5, b"3")' "(None, 1)"
+gives 'os.fsync(large.fileno())' EIO
+gives 'os.fsync(large.fileno())' None
+stop_driven
+job=${main[0]} pid=${main[1]} n=${main[2]}
+
 step "the job returns"
 move_to home
 does 'print(6, file=log)'

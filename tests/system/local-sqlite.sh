@@ -102,7 +102,37 @@ gives "$insert" 1
 does 'db.close()'
 is_sound /var/log/wal.db
 
+stop_driven
+for database in journal wal; do
+	step "$database: connections from before and after a move exclude each other"
+	start_driven "two-$database"
+	does "def connect(): return sqlite3.connect('/var/log/$database.db', isolation_level=None, timeout=0)"
+	does $'db = connect()\n'"$insert"
+	move_to node2
+	does 'connect().close(); new = connect(); db.execute("begin immediate"); connect().close()'
+	gives 'new.execute("begin immediate")' "OperationalError: database is locked"
+	must_fail "database is locked" sql /var/log/$database.db 'delete from t'
+	does 'db.execute("commit"); new.execute("begin immediate")'
+	gives "$insert" "OperationalError: database is locked"
+	does 'new.execute("commit")'
+	must_fail "opened both before and after the last move" on node1 cfs migrate "$pid" node3
+	does $'new.close()\n'"$insert"
+	tell 'db.execute("select count(*) from t").fetchone()[0]'
+	rows=$(answer)
+	does 'db.close(); db = connect()'
+	must_fail "opened away from home" on node1 cfs migrate "$pid" home
+	move_to node3
+	must_fail "opened away from home" on node1 cfs migrate "$pid" home
+	does 'db.close()'
+	move_to home
+	stop_driven
+	must_be "the rows" "$(sql /var/log/$database.db 'select count(*) from t')" "$rows"
+	is_sound /var/log/$database.db
+done
+
 step "an open transaction is a reason"
+start_driven open
+move_to node2
 does 'db = sqlite3.connect("/var/log/journal.db", isolation_level=None); db.execute("begin immediate")'
 gives "$insert" 1
 must_fail "SQLite is in a write transaction" on node1 cfs migrate "$pid" node3

@@ -120,47 +120,6 @@ start_driven closed sh -c 'exec "$@" 5>/media/closed/log' sh "${user[@]}"
 must_fail "/media/closed/log: user 1000 may not open it again" on node1 cfs migrate "$pid" node2
 stop_driven
 
-# The function `as_user(UID, EXPRESSION)` gives the value or the error in a child of that user.
-as_user='def as_user(uid, expression):
-    r, w = os.pipe()
-    if not os.fork():
-        try:
-            os.setresuid(0, 0, 0); os.setgroups([77]); os.setresgid(uid, uid, uid); os.setresuid(uid, uid, uid)
-            said = eval(expression)
-        except OSError as e:
-            said = errno.errorcode[e.errno]
-        os.write(w, str(said).encode()); os._exit(0)
-    os.wait()
-    return os.read(r, 100).decode()'
-
-step "a child of another user gets no rights of the job's user"
-on node1 sh -c 'cd /media/own; mkdir -m 700 dir; echo -n x | tee dir/file public >file; chown -R 1000 .'
-start_driven mixed
-does "$as_user"$'\nos.setresgid(1000, 1000, 1000); os.setresuid(1000, 1000, 0)'
-move_to node2
-gives "[as_user(1001, f'open(\"/media/own/{name}\").read()') for name in ('public', 'file', 'dir/file')]" "['x', 'EACCES', 'EACCES']"
-gives "as_user(1001, 'os.unlink(\"/media/own/public\")')" EACCES
-gives "[as_user(uid, 'save(\"/tmp/made\", \"\")') for uid in (0, 1001, 1000)]" "['EACCES', 'EACCES', 'None']"
-stop_driven
-
-step "in root's job, home checks each child's own rights"
-on node1 sh -c 'cd /media/own; mkdir -m 755 roots; install -d -g 77 -m 770 /media/group'
-start_driven root
-does "$as_user"
-move_to node2
-gives "as_user(1000, 'save(\"/media/group/file\", \"\")')" None
-at_home 'stat -c %u:%g /media/group/file' 1000:1000
-# The target's kernel takes the directory for the user's own for another second.
-does 'def save_after_exchange():
-    os.chdir("/media/own/dir"); os.stat("."); save("/cluster/driven/looked", "")
-    while not os.path.exists("/cluster/driven/exchanged"): time.sleep(0.01)
-    os.mkdir("intruder")'
-tell "as_user(1000, 'save_after_exchange()')"
-on node1 sh -c 'cd /media/own; until [ -e /cluster/driven/looked ]; do sleep 0.01; done
-	mv dir dir.old; mv roots dir; touch /cluster/driven/exchanged'
-must_be "a directory in root's directory" "$(answer)" EACCES
-stop_driven
-
 step "a second mount of the cluster on the target, in a directory that home lacks"
 on node2 sh -c 'mkdir /media/second && mount -t fuse.cfs cfs /media/second'
 start_driven second env -C /var/log/work

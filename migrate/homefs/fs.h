@@ -170,6 +170,8 @@ struct node *node_enter(struct homefs *fs, const char *path, const struct wire_h
 bool node_is(const struct node *n, const struct wire_hattr *attr);
 /* N is the file with these attributes from here on. */
 void node_rekey(struct homefs *fs, struct node *n, const struct wire_hattr *attr);
+/* The inode number that the job sees for a file of home. */
+uint64_t node_ino_to_show(const struct wire_hattr *a);
 /* PATH is gone, with all below it. */
 void nodes_remove(struct homefs *fs, const char *path);
 void nodes_rename(struct homefs *fs, const char *from, const char *to, bool is_exchange);

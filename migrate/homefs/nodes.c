@@ -123,7 +123,7 @@ void node_rekey(struct homefs *fs, struct node *n, const struct wire_hattr *attr
  * home's disks have one device number here, and find(1) would take two directories with equal
  * numbers for a loop.
  */
-static uint64_t ino_to_show(const struct wire_hattr *a)
+uint64_t node_ino_to_show(const struct wire_hattr *a)
 {
 	return S_ISDIR(a->mode) ? a->ino ^ (a->dev & 0x7fffff) << 40 : a->ino;
 }
@@ -135,7 +135,7 @@ static struct node *node_new(struct homefs *fs, const struct wire_hattr *attr)
 	if (!n)
 		return NULL;
 	n->copy.fd = -1;
-	n->ino = ino_to_show(attr);
+	n->ino = node_ino_to_show(attr);
 	DL_APPEND(fs->nodes, n);
 	if (!fs->is_offline)
 		node_rekey(fs, n, attr);
@@ -166,7 +166,7 @@ struct node *node_enter(struct homefs *fs, const char *path, const struct wire_h
 	}
 	if (!fs->is_offline && !n->is_bound && !n->key.type) {
 		node_rekey(fs, n, attr);
-		n->ino = S_ISDIR(attr->mode) ? ino_to_show(attr) : n->ino;
+		n->ino = S_ISDIR(attr->mode) ? node_ino_to_show(attr) : n->ino;
 	}
 	n->has_news |= n->files && !attr_is_same_version(&n->attr, attr);
 	n->attr = *attr;

@@ -406,7 +406,10 @@ static void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 	if (!r && fs->is_offline && !n->is_whole)
 		r = -EIO;
 	while (!r && !wire_get_pentry(&a.data, &e)) {
-		struct stat st = { .st_ino = e.ino, .st_mode = (mode_t)DTTOIF(e.type) };
+		const struct wire_hattr entry = { .dev = a.attr.dev,
+						  .ino = e.ino,
+						  .mode = (uint32_t)DTTOIF(e.type) };
+		struct stat st = { .st_ino = node_ino_to_show(&entry), .st_mode = entry.mode };
 		size_t need = fuse_add_direntry(req, buf + len, size - len, e.entry, &st,
 						(off_t)e.next);
 

@@ -27,6 +27,7 @@ move_to node2
 where='[open(d + "/who").read().strip() for d in (".", "/media", "/run")]'
 gives "$where" "['node1', 'node1', 'node2']"
 gives 'version() == before' True
+gives 'os.mkdir("sub") or [e.name for e in os.scandir() if e.inode() != e.stat().st_ino], os.rmdir("sub")' '([], None)'
 
 step "an editor's save is at home when it returns, and so is a line of a large log"
 does 'save("doc.new", "1\n"); os.rename("doc", "doc~"); os.rename("doc.new", "doc"); print("a", file=log)'

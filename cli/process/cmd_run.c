@@ -96,6 +96,9 @@ static int run(const struct args *a)
 	for (int i = 0; i < 3; i++)
 		if (spec.std[i].kind == STDFD_RELAY || spec.std[i].kind == STDFD_STDOUT)
 			conf.streams |= 1u << i;
+	/* A script reads standard error as data if the pid goes there, or if it is joined with standard output. */
+	if (spec.has_local_cwd && (isatty(2) || (!a->show_pid && (spec.std[2].kind == STDFD_RELAY || spec.std[2].kind == STDFD_FILE))))
+		conf.local_cwd = spec.start.cwd;
 	/* As cfs-job does it (relay_tty()). */
 	if (spec.tty >= 0)
 		conf.tty = (unsigned)(spec.std[0].kind == STDFD_TTY) | (spec.std[1].kind == STDFD_RELAY ? 1u << 2 : 1u << 1);

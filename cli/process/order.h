@@ -16,6 +16,7 @@ struct order_conf {
 	unsigned streams, tty; /* as of struct run_order */
 	unsigned flags; /* of a goto */
 	bool plain, show_pid, show_addresses;
+	const char *local_cwd; /* not NULL: warn if the job starts on a node that has another directory of this name */
 	/* May be NULL. Returns when the answer or the end is the next thing to read from SOCK. */
 	void (*wait)(void *ctx, int sock);
 	void *ctx;

@@ -115,6 +115,7 @@ int run_spec_init(struct run_spec *s, char **argv, bool tty)
 	if (!cwd)
 		return -errno;
 	plan_devs_read(getpid(), "fuse.cfs", &cfs);
+	s->has_local_cwd = plan_is_local_cwd(&cfs, cwd);
 	for (int fd = 0; fd < 3; fd++)
 		describe_fd(s, fd, &cfs);
 	if (tty && find_tty(s))

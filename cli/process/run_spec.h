@@ -13,6 +13,7 @@ struct run_spec {
 	char paths[3][4096];
 	uint8_t settings[JOB_TTY_SETTINGS];
 	int tty; /* our terminal, when the job is to have one; -1 */
+	bool has_local_cwd; /* other nodes have another directory of that name, or none */
 };
 
 /* TTY: what is our terminal shall be one there. 0; -ENOTTY: there is none, or -errno. */

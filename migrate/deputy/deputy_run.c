@@ -50,6 +50,8 @@ struct asked {
 	struct run_order order;
 	struct ucred peer;
 	struct caller caller;
+	uint32_t files_node; /* whose local files the caller sees */
+	char other_node[64]; /* as of struct run_answer */
 	struct wire_u32s groups;
 	uint8_t *request;
 	const char *addresses; /* of job_start_ip, within REQUEST; NULL: none */
@@ -77,10 +79,12 @@ static int refuse(struct asked *a, int error, const char *fmt, ...)
 
 static void answer(const struct deputy *d, int error, uint32_t cpid, const char *reason)
 {
+	const struct asked *a = d->ctx;
 	struct run_answer out = { .error = error, .cpid = cpid };
 
 	if (deputy_find_stub(out.stub, sizeof(out.stub)))
 		out.stub[0] = 0;
+	snprintf(out.other_node, sizeof(out.other_node), "%s", a->other_node);
 	snprintf(out.reason, sizeof(out.reason), "%s", reason);
 	send(d->sock, &out, sizeof(out), MSG_NOSIGNAL);
 }
@@ -327,6 +331,8 @@ static int find_node(struct deputy *d, struct asked *a, uint32_t *ret_node)
 		return refuse(a, -ENODEV, "%s", node_name_explain(d->config, input_of(a->order.node), why));
 	if (n->state == NODE_DOWN)
 		return refuse(a, -EHOSTDOWN, "%s is down: start it, or choose another node", n->name);
+	if (n->id != a->files_node)
+		snprintf(a->other_node, sizeof(a->other_node), "%s", n->name);
 	*ret_node = n->id;
 	return 0;
 }
@@ -438,6 +444,7 @@ int deputy_run(struct deputy *d, int sock)
 	setsid();
 	say_who(a);
 	r = check_directory(a);
+	a->files_node = a->caller.job ? a->caller.job->home : d->id.id;
 	caller_release(&a->caller);
 	if (!r)
 		r = begin(d, a);

@@ -34,7 +34,8 @@ struct run_order {
 struct run_answer {
 	int32_t error; /* 0 or -errno; -EAGAIN: nothing was done, for he asks too much at once */
 	uint32_t cpid;
-	char stub[1024];   /* cfs-stub */
+	char stub[960]; /* cfs-stub */
+	char other_node[64]; /* where the job has started, unless that node has the caller's local files */
 	char reason[4096];
 };
 

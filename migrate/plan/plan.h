@@ -169,7 +169,9 @@ void plan_data_dirs(const struct tree *tree, struct data_dirs *ret_dirs);
 bool plan_is_cluster_mount(const struct mounts_entry *e, const char *type);
 /* Is it in a data directory, so that the tree goes on using the very file? */
 bool plan_stays_at_home(const struct plan_devs *devs, const struct held *h);
-/* Is it such a file, or one that the tree takes along? (private.h) */
+/* Is CWD, the caller's working directory, in a data directory and on one node's own disk? DEVS are the caller's; CWD may be added to them. */
+bool plan_is_local_cwd(struct plan_devs *devs, const char *cwd);
+/* Does it stay at home, or does the tree take it along? (private.h) */
 bool plan_is_private(const struct plan_devs *devs, const struct held *h);
 /* Is it one of those that cannot be read from home instead? */
 bool plan_must_travel(const struct held *h);

@@ -162,6 +162,19 @@ bool plan_stays_at_home(const struct plan_devs *devs, const struct held *h)
 	return data_dirs_contain(&devs->data, h->link + 1) && !plan_devs_has(devs, h->dev) && !plan_place_of(devs, h);
 }
 
+bool plan_is_local_cwd(struct plan_devs *devs, const char *cwd)
+{
+	_cleanup_close_ int dir = open(".", O_PATH | O_CLOEXEC);
+	struct stat st;
+
+	if (fstat(dir, &st))
+		return false;
+	if (devs->homefs)
+		return st.st_dev == devs->homefs;
+	data_dirs_add_cwd(&devs->data, cwd + 1);
+	return data_dirs_contain(&devs->data, cwd + 1) && is_local(dir);
+}
+
 bool plan_is_private(const struct plan_devs *devs, const struct held *h)
 {
 	int dir = dir_of(h);

@@ -41,10 +41,13 @@ static bool is_only_read(const struct held *h)
 	return !h->shared || h->flags == O_RDONLY;
 }
 
-/* The number of links does not tell: the file may have another name, or be in an overlay. */
+/*
+ * The number of links alone does not tell: the file may have another name, or be in an overlay.
+ * Nor does the name: the kernel here does not learn of a removal on the job's home node.
+ */
 bool replaced_is_unlinked(const struct held *h)
 {
-	return is_only_read(h) && h->link[replaced_name_len(h->link)];
+	return is_only_read(h) && (!h->nlink || h->link[replaced_name_len(h->link)]);
 }
 
 /* Any other file may be a log or a database, and its reader expects to see later changes. */

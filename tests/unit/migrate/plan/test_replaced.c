@@ -35,7 +35,8 @@ Test(replaced, only_what_is_read_travels)
 		struct held h = { .kind = cases[i].kind,
 				  .flags = cases[i].flags,
 				  .shared = cases[i].shared,
-				  .mode = S_IFREG };
+				  .mode = S_IFREG,
+				  .nlink = 1 };
 
 		(void)snprintf(h.link, sizeof(h.link), "%s", cases[i].link);
 		cr_expect_eq(replaced_is_unlinked(&h), cases[i].is_unlinked, "case %zu", i);
@@ -59,4 +60,11 @@ Test(replaced, a_stand_in_is_abandoned_and_has_no_entries)
 	words[1] = 120;
 	words[0] = 3;
 	cr_expect_not(nscd_abandon((uint8_t *)words));
+}
+
+Test(replaced, a_file_without_links_is_unlinked_whatever_its_name)
+{
+	const struct held h = { .kind = HELD_EXE, .mode = S_IFREG, .link = "/srv/program" };
+
+	cr_expect(replaced_is_unlinked(&h));
 }

@@ -492,8 +492,7 @@ void locks_flush(struct homefs *fs, const struct open_file *f, uint64_t owner)
 {
 	const struct file_lock all = { .owner = owner_through(f, owner), .end = LOCK_END };
 
-	/* CRIU takes the locks first, and then opens and closes each file that it maps. */
-	if (!fs->is_restoring && has_locks(f->node, all.owner))
+	if (has_locks(f->node, all.owner))
 		release(fs, f->node, all);
 }
 

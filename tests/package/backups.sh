@@ -37,7 +37,12 @@ on node2 mkdir /backup
 on node2 tar -C /cluster --format=pax --xattrs --sparse -cf /backup/cluster.tar .
 on node2 systemctl stop cfsd
 on node2 sh -c 'cfs export root >/backup/root.tar'
-on node2 tar -C /var/lib --sparse -cf /backup/state.tar cfs
+# The configuration changes while tar reads, and node2's mount tries to save the new one.
+change='test -e /backup/changed ||
+	{ cfs fs create spare --at /cluster/spare && sleep 3 && touch /backup/changed; }'
+on node2 flock /var/lib/cfs/config.lock tar -C /var/lib --sparse -cf /backup/state.tar cfs \
+	--checkpoint=10 --checkpoint-action=exec="$change"
+on node2 test -e /backup/changed
 on node2 systemctl start cfsd
 wait_until_whole
 

@@ -10,8 +10,8 @@
 #include "common/log.h"
 #include "migrate/forward/network.h"
 #include "migrate/inet/inet_datagram.h"
-#include "migrate/inet/inet_diag.h"
-#include "migrate/process/netns.h"
+#include "common/net/inet_diag.h"
+#include "common/net/netns.h"
 
 enum { TICK_MS = 1000, ASK_TIMEOUT_MS = 5000, EPHEMERAL_FIRST = 512, UDP_BATCH = 64 };
 

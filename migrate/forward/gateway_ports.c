@@ -7,7 +7,7 @@
 
 #include "migrate/forward/gateway.h"
 #include "migrate/forward/network.h"
-#include "migrate/inet/inet_diag.h"
+#include "common/net/inet_diag.h"
 #include "migrate/inet/inet_sockets.h"
 
 enum { UNCOVER_MS = 50, EPHEMERAL_MAX = 4096 };

@@ -7,8 +7,8 @@
 
 #include "common/cleanup.h"
 #include "migrate/forward/steps.h"
-#include "migrate/inet/inet_diag.h"
-#include "migrate/process/netns.h"
+#include "common/net/inet_diag.h"
+#include "common/net/netns.h"
 
 struct search {
 	const struct claims *claims;

@@ -15,9 +15,9 @@
 #include "common/log.h"
 #include "common/proc.h"
 #include "migrate/inet/inet_raw.h"
-#include "migrate/net/rtnl.h"
-#include "migrate/net/ruleset.h"
-#include "migrate/process/netns.h"
+#include "common/net/rtnl.h"
+#include "common/net/ruleset.h"
+#include "common/net/netns.h"
 
 #define DEVICE "home"
 

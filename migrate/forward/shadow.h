@@ -11,7 +11,7 @@
 
 #include <sys/types.h>
 
-#include "migrate/inet/inet_key.h"
+#include "migrate/inet/inet_wire.h"
 
 enum shadow_kind {
 	SHADOW_FREE_PORT, /* only if no socket uses the port, not even in TIME_WAIT */

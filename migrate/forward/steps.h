@@ -8,7 +8,7 @@
 
 #include <uv.h>
 
-#include "migrate/inet/inet_key.h"
+#include "migrate/inet/inet_wire.h"
 #include "wire/message.h"
 
 /* The numbers are wire format. `sockets` is a list of socket_entry_put(). */

@@ -8,7 +8,7 @@
 #include "common/cleanup.h"
 #include "migrate/forward/steps.h"
 #include "migrate/inet/inet_sockets.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 struct taken_port {
 	struct inet_key key;

@@ -17,7 +17,7 @@
 #include "migrate/forward/network.h"
 #include "migrate/forward/taken.h"
 #include "migrate/inet/inet_raw.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 #include "wire/errors.h"
 
 enum {

@@ -9,9 +9,9 @@
 #include "cluster/config/config_address.h"
 #include "common/cleanup.h"
 #include "migrate/guest/guest_net.h"
-#include "migrate/net/neighbour.h"
-#include "migrate/net/uplink.h"
-#include "migrate/process/netns.h"
+#include "common/net/neighbour.h"
+#include "common/net/uplink.h"
+#include "common/net/netns.h"
 #include "wire/errors.h"
 
 enum {

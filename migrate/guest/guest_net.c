@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "common/cleanup.h"
-#include "migrate/net/rtnl.h"
-#include "migrate/process/netns.h"
+#include "common/net/rtnl.h"
+#include "common/net/netns.h"
 
 int guest_net_new(void)
 {

@@ -9,7 +9,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "migrate/inet/inet_sockets.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 /* The C library of Debian 12 lacks these. The numbers are the same on all architectures. */
 enum {

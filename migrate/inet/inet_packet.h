@@ -9,7 +9,7 @@
 
 #include <stddef.h>
 
-#include "migrate/inet/inet_key.h"
+#include "migrate/inet/inet_wire.h"
 
 #define INET_PACKET_MAX 65600 /* of `len` */
 #define INET_HEADERS_MAX 100 /* IPv6 and TCP with options */

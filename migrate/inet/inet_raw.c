@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 enum { BATCH = 64, SEND_BUFFER = 4 << 20 };
 /* The payload that fits the least MTU of IPv6. */

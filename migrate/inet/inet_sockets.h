@@ -9,7 +9,7 @@
 #include <netinet/tcp.h>
 #include <sys/types.h>
 
-#include "migrate/inet/inet_key.h"
+#include "migrate/inet/inet_wire.h"
 
 struct inet_socket {
 	pid_t pid, nspid; /* one of the processes that have it open */

@@ -14,7 +14,7 @@
 #include "migrate/inet/inet_lock.h"
 #include "migrate/inet/inet_options.h"
 #include "migrate/inet/inet_raw.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 #include "migrate/process/tree.h"
 
 /* The numbers are part of the format. */

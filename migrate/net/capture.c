@@ -14,7 +14,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 #define KEPT_MAX (32 << 20) /* bytes */
 /* The header carries an unfinished checksum, and the segment size of merged frames. */

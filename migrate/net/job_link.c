@@ -16,10 +16,10 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "migrate/net/neighbour.h"
-#include "migrate/net/ruleset.h"
-#include "migrate/net/uplink.h"
-#include "migrate/process/netns.h"
+#include "common/net/neighbour.h"
+#include "common/net/ruleset.h"
+#include "common/net/uplink.h"
+#include "common/net/netns.h"
 
 #define JOB_SIDE "eth0"
 #define NODE_SIDE_PREFIX "cfs" /* the job's MAC address follows */

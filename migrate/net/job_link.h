@@ -7,7 +7,7 @@
 #ifndef CFS_MIGRATE_JOB_LINK_H
 #define CFS_MIGRATE_JOB_LINK_H
 
-#include "migrate/net/rtnl.h"
+#include "common/net/rtnl.h"
 
 #define JOB_IPS_MAX 2 /* one of each family */
 

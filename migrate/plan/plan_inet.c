@@ -9,11 +9,11 @@
 #include <sys/ioctl.h>
 
 #include "common/cleanup.h"
-#include "migrate/inet/inet_diag.h"
+#include "common/net/inet_diag.h"
 #include "migrate/inet/inet_lock.h"
 #include "migrate/inet/inet_options.h"
 #include "migrate/inet/inet_sockets.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 #define URGENT "has urgent data: try again when the program has read it"
 

@@ -12,7 +12,7 @@
 
 #include "common/cleanup.h"
 #include "migrate/plan/plan.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 #include "migrate/process/unix_diag.h"
 
 static bool is_socket(const struct object *o)

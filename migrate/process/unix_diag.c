@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 
 #include "common/cleanup.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 enum { BOTH_DIRECTIONS = 3 };
 

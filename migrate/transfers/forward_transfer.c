@@ -14,11 +14,11 @@
 #include "common/proc.h"
 #include "migrate/forward/tap.h"
 #include "migrate/guest/guest_net.h"
-#include "migrate/inet/inet_diag.h"
+#include "common/net/inet_diag.h"
 #include "migrate/transfers/forward_service.h"
 #include "migrate/move/source_internal.h"
 #include "migrate/move/target_internal.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 #include "wire/errors.h"
 
 enum { PREPARE_TIMEOUT_MS = 60000 };

@@ -82,7 +82,7 @@ wire: common
 	wire/tls
 	wire
 common:
-	common/leveldb
+	common/leveldb common/net
 	common
 '
 

@@ -12,9 +12,9 @@
 #include "migrate/inet/inet_options.h"
 #include "migrate/inet/inet_raw.h"
 #include "migrate/inet/inet_state.h"
-#include "migrate/net/rtnl.h"
+#include "common/net/rtnl.h"
 #include "migrate/plan/plan_inet.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 enum { WAIT_MS = 60000 };
 

@@ -18,7 +18,7 @@
 #include "migrate/context/jobctl.h"
 #include "migrate/job/job_net.h"
 #include "migrate/job/spec.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 #include "wire/message.h"
 
 struct fixture {

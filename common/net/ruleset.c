@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/net/ruleset.h"
+#include "common/net/ruleset.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 
 #include "common/cleanup.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 struct ruleset {
 	int ns;

@@ -3,8 +3,8 @@
  * Links, addresses and routes of one network namespace (rtnetlink). Every call waits for the
  * kernel's answer, and returns 0 or -errno unless it says otherwise. A link is named by its index.
  */
-#ifndef CFS_MIGRATE_RTNL_H
-#define CFS_MIGRATE_RTNL_H
+#ifndef CFS_COMMON_RTNL_H
+#define CFS_COMMON_RTNL_H
 
 #include <net/if.h>
 #include <stdbool.h>

@@ -6,9 +6,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "migrate/net/rtnl.h"
-#include "migrate/net/ruleset.h"
-#include "migrate/process/netns.h"
+#include "common/net/rtnl.h"
+#include "common/net/ruleset.h"
+#include "common/net/netns.h"
 #include "migrate/process/tree.h"
 
 static int ns;

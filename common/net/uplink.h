@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The node's link to the LAN on which a job's address lies. */
-#ifndef CFS_MIGRATE_UPLINK_H
-#define CFS_MIGRATE_UPLINK_H
+#ifndef CFS_COMMON_UPLINK_H
+#define CFS_COMMON_UPLINK_H
 
-#include "migrate/net/rtnl.h"
+#include "common/net/rtnl.h"
 
 struct uplink {
 	struct rtnl_link link;

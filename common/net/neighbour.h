@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* ARP and IPv6 neighbour discovery: does a host have an address, and where is the address now? */
-#ifndef CFS_MIGRATE_NEIGHBOUR_H
-#define CFS_MIGRATE_NEIGHBOUR_H
+#ifndef CFS_COMMON_NEIGHBOUR_H
+#define CFS_COMMON_NEIGHBOUR_H
 
-#include "migrate/net/rtnl.h"
+#include "common/net/rtnl.h"
 
 /* A packet socket on the node's link LINK that collects answers to probes for FAMILY, or -errno. */
 int neighbour_listen(int link, int family);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/net/rtnl.h"
+#include "common/net/rtnl.h"
 
 #include <errno.h>
 #include <libmnl/libmnl.h>
@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 #define ANSWER_MAX 32768
 

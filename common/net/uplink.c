@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/net/uplink.h"
+#include "common/net/uplink.h"
 
 #include <errno.h>
 #include <net/if_arp.h>
 
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 struct search {
 	const struct ip *ip;

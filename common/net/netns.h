@@ -4,8 +4,8 @@
  * to the namespace in which it was opened, so the calling thread enters the namespace only for that
  * call. Any thread may do this.
  */
-#ifndef CFS_MIGRATE_NETNS_H
-#define CFS_MIGRATE_NETNS_H
+#ifndef CFS_COMMON_NETNS_H
+#define CFS_COMMON_NETNS_H
 
 #include <stdbool.h>
 #include <sys/types.h>

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* All TCP and UDP sockets of a network namespace, as sock_diag(7) lists them. */
-#ifndef CFS_MIGRATE_INET_DIAG_H
-#define CFS_MIGRATE_INET_DIAG_H
+#ifndef CFS_COMMON_INET_DIAG_H
+#define CFS_COMMON_INET_DIAG_H
 
 #include <netinet/tcp.h>
 
-#include "migrate/inet/inet_key.h"
+#include "common/net/inet_key.h"
 
 /* Sets of TCP states. To list connections the kernel reads a table that all namespaces share. */
 #define INET_STATE(state) (1u << (state))

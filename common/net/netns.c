@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -8,11 +8,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "migrate/process/tree.h"
 
 #define OWN_NAMESPACE "/proc/thread-self/ns/net"
 #define SETTING_PATH_MAX 128
@@ -145,8 +145,10 @@ int netns_of(pid_t pid)
 
 bool netns_is_other(pid_t pid)
 {
-	uint64_t its = tree_namespace(pid, "net");
+	struct stat its, own;
+	char path[64];
 
+	snprintf(path, sizeof(path), "/proc/%d/ns/net", pid);
 	/* Not the process's: that is its first thread's, which may be inside netns_run(). */
-	return its && its != tree_namespace(gettid(), "net");
+	return !stat(path, &its) && (stat(OWN_NAMESPACE, &own) || its.st_ino != own.st_ino);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/inet/inet_diag.h"
+#include "common/net/inet_diag.h"
 
 #include <errno.h>
 #include <libmnl/libmnl.h>
@@ -7,7 +7,7 @@
 #include <linux/sock_diag.h>
 #include <string.h>
 
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 struct walk {
 	int protocol;

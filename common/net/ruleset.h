@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The nftables rules of one network namespace. */
-#ifndef CFS_MIGRATE_RULESET_H
-#define CFS_MIGRATE_RULESET_H
+#ifndef CFS_COMMON_RULESET_H
+#define CFS_COMMON_RULESET_H
 
 struct ruleset;
 

@@ -1,14 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The addresses and ports that identify a TCP or UDP socket. Pure. */
-#ifndef CFS_MIGRATE_INET_KEY_H
-#define CFS_MIGRATE_INET_KEY_H
+#ifndef CFS_COMMON_INET_KEY_H
+#define CFS_COMMON_INET_KEY_H
 
 #include <netinet/in.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
-
-#include "wire/codec.h"
 
 #define INET_TEXT_MAX 128
 
@@ -54,11 +52,5 @@ bool inet_key_overlaps(const struct inet_key *a, const struct inet_key *b);
 /* "tcp 10.0.0.1:6379", followed by " to [::1]:80" for a connection. Returns RET_TEXT. */
 const char *inet_key_format(const struct inet_key *key, char ret_text[INET_TEXT_MAX]);
 #define INET_KEY_TEXT(key) inet_key_format((key), (char[INET_TEXT_MAX]){ 0 })
-
-/* These return what the functions of wire/codec.h return. */
-int inet_end_put(struct wire_writer *w, const struct inet_end *end);
-int inet_end_get(struct wire_reader *r, struct inet_end *ret_end);
-int inet_key_put(struct wire_writer *w, const struct inet_key *key);
-int inet_key_get(struct wire_reader *r, struct inet_key *ret_key);
 
 #endif

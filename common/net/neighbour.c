@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/net/neighbour.h"
+#include "common/net/neighbour.h"
 
 #include <errno.h>
 #include <linux/filter.h>
@@ -12,7 +12,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "migrate/process/netns.h"
+#include "common/net/netns.h"
 
 #define FRAME_MAX 128
 #define READS_MAX 10000 /* for one look at a busy LAN */

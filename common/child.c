@@ -22,14 +22,19 @@ struct child {
 	uv_process_t process;
 	uv_timer_t timer;
 	bool running, finished, stopping, timer_closed;
+	void (*ended)(void *ctx);
+	void *ctx;
 };
 
 static void start(struct child *c);
 
 static void free_when_over(struct child *c)
 {
-	if (c->stopping && c->timer_closed && !c->running)
-		free(c);
+	if (!c->stopping || !c->timer_closed || c->running)
+		return;
+	if (c->ended)
+		c->ended(c->ctx);
+	free(c);
 }
 
 static void timer_closed(uv_handle_t *h)
@@ -160,4 +165,11 @@ void child_stop(struct child *c)
 		uv_timer_start(&c->timer, lose_patience, PATIENCE_MS, 0);
 	else
 		uv_close((uv_handle_t *)&c->timer, timer_closed);
+}
+
+void child_stop_then(struct child *c, void (*ended)(void *ctx), void *ctx)
+{
+	c->ended = ended;
+	c->ctx = ctx;
+	child_stop(c);
 }

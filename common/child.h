@@ -16,5 +16,7 @@ int child_start(uv_loop_t *loop, const char *name, const char *build_dir, struct
 int child_start_job(uv_loop_t *loop, const char *name, const char *build_dir, const char *arg, struct child **ret_c);
 /* SIGTERM, SIGKILL two seconds later; memory goes when the loop has run. NULL is fine. */
 void child_stop(struct child *c);
+/* The same, and calls ENDED when the program has ended, never before return. C must not be NULL. */
+void child_stop_then(struct child *c, void (*ended)(void *ctx), void *ctx);
 
 #endif

@@ -78,13 +78,14 @@ static int ask(int diag, uint16_t type, const struct inet_diag_req_v2 *body, str
 	return r == MNL_CB_ERROR ? -errno : 0;
 }
 
-static int dump(int diag, uint32_t states, uint8_t extensions, struct walk walk)
+static int dump(int diag, uint32_t states, uint8_t extensions, uint16_t port, struct walk walk)
 {
 	struct inet_diag_req_v2 body = {
 		.sdiag_family = AF_INET,
 		.sdiag_protocol = (uint8_t)walk.protocol,
 		.idiag_ext = extensions,
 		.idiag_states = states,
+		.id.idiag_sport = htons(port),
 	};
 	int r = ask(diag, SOCK_DIAG_BY_FAMILY, &body, &walk);
 
@@ -94,13 +95,19 @@ static int dump(int diag, uint32_t states, uint8_t extensions, struct walk walk)
 
 int inet_diag_each(int diag, int protocol, uint32_t states, inet_entry_fn fn, void *ctx)
 {
-	return dump(diag, states, 0, (struct walk){ protocol, fn, ctx });
+	return inet_diag_each_on_port(diag, protocol, states, 0, fn, ctx);
+}
+
+int inet_diag_each_on_port(int diag, int protocol, uint32_t states, uint16_t port, inet_entry_fn fn,
+			   void *ctx)
+{
+	return dump(diag, states, 0, port, (struct walk){ protocol, fn, ctx });
 }
 
 int inet_diag_each_detailed(int diag, inet_entry_fn fn, void *ctx)
 {
 	return dump(diag, INET_STATES_CONNECTED | INET_STATE(TCP_LISTEN), 1 << (INET_DIAG_INFO - 1),
-		    (struct walk){ IPPROTO_TCP, fn, ctx });
+		    0, (struct walk){ IPPROTO_TCP, fn, ctx });
 }
 
 int inet_diag_destroy(int diag, const struct inet_entry *e)

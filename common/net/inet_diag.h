@@ -31,6 +31,9 @@ typedef void (*inet_entry_fn)(void *ctx, const struct inet_entry *entry);
 int inet_diag_open(int ns);
 /* Calls FN for the sockets of PROTOCOL in STATES. FN must not use DIAG. 0 or -errno. */
 int inet_diag_each(int diag, int protocol, uint32_t states, inet_entry_fn fn, void *ctx);
+/* The same for the sockets with this local port; 0: with any. */
+int inet_diag_each_on_port(int diag, int protocol, uint32_t states, uint16_t port, inet_entry_fn fn,
+			   void *ctx);
 /* The same for TCP's listeners and connections. It is slower. */
 int inet_diag_each_detailed(int diag, inet_entry_fn fn, void *ctx);
 /* Closes the socket: its process gets ECONNABORTED. 0 or -errno. */

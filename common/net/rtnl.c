@@ -226,21 +226,33 @@ int rtnl_link_delete(struct rtnl *rtnl, int link)
 
 /* ---- addresses ---- */
 
-int rtnl_address_add(struct rtnl *rtnl, int link, const struct ip *address)
+static int change_address(struct rtnl *rtnl, uint16_t type, int link, const struct ip *address)
 {
-	struct nlmsghdr *h = rtnl_begin(rtnl, RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE);
+	struct nlmsghdr *h = rtnl_begin(rtnl, type,
+					type == RTM_NEWADDR ? NLM_F_CREATE | NLM_F_REPLACE : 0);
 	struct ifaddrmsg *msg = mnl_nlmsg_put_extra_header(h, sizeof(*msg));
 	struct ip broadcast = ip_last(address);
 
 	msg->ifa_family = address->family;
 	msg->ifa_prefixlen = address->prefix;
 	msg->ifa_index = (uint32_t)link;
+	msg->ifa_scope = link == RTNL_LOOPBACK ? RT_SCOPE_HOST : RT_SCOPE_UNIVERSE;
 	msg->ifa_flags = address->family == AF_INET6 ? IFA_F_NODAD : 0;
 	put_ip(h, IFA_LOCAL, address);
 	put_ip(h, IFA_ADDRESS, address);
 	if (address->family == AF_INET && address->prefix < 31)
 		put_ip(h, IFA_BROADCAST, &broadcast);
 	return rtnl_send(rtnl, NULL, NULL);
+}
+
+int rtnl_address_add(struct rtnl *rtnl, int link, const struct ip *address)
+{
+	return change_address(rtnl, RTM_NEWADDR, link, address);
+}
+
+int rtnl_address_delete(struct rtnl *rtnl, int link, const struct ip *address)
+{
+	return change_address(rtnl, RTM_DELADDR, link, address);
 }
 
 struct address_walk {

@@ -55,6 +55,7 @@ int rtnl_link_delete(struct rtnl *rtnl, int link);
 
 /* An IPv6 address is usable at once, without duplicate detection. It may exist already. */
 int rtnl_address_add(struct rtnl *rtnl, int link, const struct ip *address);
+int rtnl_address_delete(struct rtnl *rtnl, int link, const struct ip *address);
 /* FN gets each address with its prefix. It must not use RTNL. */
 int rtnl_each_address(struct rtnl *rtnl, void (*fn)(void *ctx, int link, const struct ip *address),
 		      void *ctx);

@@ -6,6 +6,7 @@
 #ifndef CFS_MIGRATE_TAKEN_H
 #define CFS_MIGRATE_TAKEN_H
 
+#include "wire/codec.h"
 #include "common/net/inet_diag.h"
 
 struct taken_port;

@@ -22,7 +22,8 @@ dist_man_MANS =
 # The top of the build tree is searched too, for generated headers ("migrate/rpc.pb-c.h").
 AM_CPPFLAGS = -include config.h -I$(top_srcdir) -I$(top_builddir) \
 	$(UV_CFLAGS) $(OPENSSL_CFLAGS) $(ZSTD_CFLAGS) $(JANSSON_CFLAGS) $(RAFT_CFLAGS) \
-	$(FUSE_CFLAGS) $(PROTOBUF_C_CFLAGS) $(ARCHIVE_CFLAGS) $(MNL_CFLAGS) $(NFTABLES_CFLAGS)
+	$(FUSE_CFLAGS) $(PROTOBUF_C_CFLAGS) $(ARCHIVE_CFLAGS) $(MNL_CFLAGS) $(NFTABLES_CFLAGS) \
+	$(NL_CFLAGS) $(EXPAT_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 # LevelDB may be built without type information; its subclasses must not need any.
 AM_CXXFLAGS = -pthread -fno-rtti -Wall -Wextra
@@ -30,6 +31,7 @@ AM_LDFLAGS = -pthread $(SANITIZER_CFLAGS) -Wl,--as-needed
 
 # What a program links: say  cfsd_cfsd_LDADD = $(cfs_ldadd).  Archives from the top layer down.
 cfs_archives = \
+	vip/libvip.a \
 	migrate/libmigrate.a \
 	migrate/libcriurpc.a \
 	procfs-cluster/libprocfs.a \
@@ -40,7 +42,7 @@ cfs_archives = \
 	wire/libwire.a \
 	common/libcommon.a
 cfs_libs = $(RAFT_LIBS) $(LEVELDB_LIBS) -lstdc++ $(UV_LIBS) $(OPENSSL_LIBS) $(ZSTD_LIBS) $(JANSSON_LIBS) \
-	$(FUSE_LIBS) $(PROTOBUF_C_LIBS) $(URCU_LIBS) $(MNL_LIBS) $(NFTABLES_LIBS)
+	$(FUSE_LIBS) $(PROTOBUF_C_LIBS) $(URCU_LIBS) $(MNL_LIBS) $(NFTABLES_LIBS) $(NL_LIBS) $(EXPAT_LIBS)
 cfs_ldadd = $(cfs_archives) $(cfs_libs) -lm
 
 # In EXTRA_DIST it would be taken for the target of that name, and all tests be run.
@@ -66,6 +68,7 @@ include cfsd/Makemodule.am
 include fuse/Makemodule.am
 include procfs-cluster/Makemodule.am
 include migrate/Makemodule.am
+include vip/Makemodule.am
 include cli/Makemodule.am
 include packaging/systemd/Makemodule.am
 include tests/Makemodule.am

@@ -25,6 +25,7 @@ nav:
       - Network connections: sockets.md
       - Addresses of jobs: addresses.md
       - Unix sockets: unix-sockets.md
+      - Cluster addresses: services.md
       - Guarantees: guarantees.md
       - Limits: limits.md
   - Administration:
@@ -55,6 +56,7 @@ nav:
       - Libraries that travel: design/libraries.md
       - Unix socket relay: design/unix-sockets.md
       - Local files: design/local-files.md
+      - Cluster addresses: design/services.md
       - Process list: design/procfs.md
       - Wire protocol: design/wire.md
       - Disk format: design/disk.md

@@ -28,6 +28,7 @@
 #include "common/log.h"
 #include "migrate/dump/criu_version.h"
 #include "procfs-cluster/node/service.h"
+#include "vip/launcher.h"
 
 enum { STOP_MS = 5000, STUCK_MS = 30000, PID_MAX_LOOK_MS = 1000 };
 
@@ -43,6 +44,7 @@ struct program {
 	struct child *migrated, *publisher;
 	struct facts facts;
 	struct keepers keepers;
+	struct launcher *vips;
 	struct heap heap;
 	struct shutdown shutdown;
 	bool is_stopping;
@@ -248,6 +250,8 @@ static int start_processes(struct program *d)
 	};
 	int r = proc_service_new(&d->cfsd.loop, d->cfsd.rpc, &conf, &d->procs);
 
+	if (!r)
+		r = launcher_new(&d->cfsd.loop, d->cfsd.rpc, d->cfsd.id.id, &d->vips);
 	if (r < 0)
 		return r;
 	keepers_init(&d->keepers, &d->cfsd.loop, d->cfsd.rpc);
@@ -268,6 +272,7 @@ static int start_processes(struct program *d)
 static void on_configured(struct cfsd *cfsd)
 {
 	keepers_follow(&((struct program *)cfsd)->keepers, cfsd->config);
+	launcher_follow(((struct program *)cfsd)->vips, cfsd->config);
 }
 
 /* ---- stop ---- */
@@ -301,11 +306,17 @@ static void on_leaving(struct cfsd *cfsd)
 	child_stop(d->publisher);
 	facts_release(&d->facts);
 	keepers_release(&d->keepers);
+	launcher_free(d->vips);
 	proc_service_free(d->procs);
 	heap_release(&d->heap);
 	uv_close((uv_handle_t *)&d->pid_max, NULL);
 	uv_close((uv_handle_t *)&d->term, NULL);
 	uv_close((uv_handle_t *)&d->intr, NULL);
+}
+
+static void on_addresses_handed_over(void *cfsd)
+{
+	cfsd_stop(cfsd);
 }
 
 static void stop(struct cfsd *cfsd)
@@ -314,7 +325,8 @@ static void stop(struct cfsd *cfsd)
 
 	if (pthread_create(&watcher, NULL, watch_stop, NULL) == 0)
 		pthread_detach(watcher);
-	cfsd_stop(cfsd);
+	/* First, because the next director asks this cfsd for its connections. */
+	launcher_stop(((struct program *)cfsd)->vips, on_addresses_handed_over, cfsd);
 }
 
 static void on_signal(uv_signal_t *s, int signo)

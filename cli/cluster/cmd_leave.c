@@ -21,6 +21,7 @@
 #include "cluster/local/shared.h"
 #include "common/escape.h"
 #include "migrate/memory/pages.h"
+#include "vip/changes.h"
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
@@ -85,6 +86,19 @@ static void unmount_shared(void *ctx, uint32_t fs)
 			    "command again, or unmount the directory\n", shared_path(fs, SHARED_MOUNT, path), id);
 }
 
+/* They outlast cfsd, so that its restart ends no connection. */
+static void remove_addresses(void)
+{
+	char program[] = "cfs-vipd", option[] = "--clean";
+	int status;
+	pid_t pid;
+
+	if (access(CHANGES_DIR "/" CHANGES_FILE, F_OK))
+		return;
+	if (posix_spawnp(&pid, program, NULL, NULL, (char *[]){ program, option, NULL }, environ) || waitpid(pid, &status, 0) < 0 || status)
+		print_error("cfs leave: the addresses of services stay on this machine: run cfs-vipd --clean\n");
+}
+
 /* A line that cfs up did not write is the administrator's, and stays. */
 static void stop_mounting_at_boot(void)
 {
@@ -126,6 +140,7 @@ int cmd_leave(int argc, char **argv)
 		status = cli_remove_node("leave", &n, n.id.id, n.id.name);
 	if (!status) {
 		shared_for_each(n.id.cluster_id, unmount_shared, NULL);
+		remove_addresses();
 		cli_mount_point_release("leave");
 		if (!strcmp(n.state_dir, STATE_DIR_DEFAULT))
 			stop_mounting_at_boot();

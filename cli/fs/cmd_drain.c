@@ -57,7 +57,8 @@ int cmd_drain(int argc, char **argv)
 		  "Moves all servers and replicas off a node, while the filesystems stay in use.\v"
 		  "A replica is removed only when its replacement is in sync, or when no other "
 		  "node can take it. The node keeps its vote, its mounts and its processes. "
-		  "The command also waits for memory that lazy moves have left on the node. More: "
+		  "The command also waits for memory that lazy moves have left on the node, and "
+		  "until its connections of services have ended. More: "
 		  "cfs-fs(1).",
 		  &a);
 	if (cli_node_load("drain", &n) < 0)

@@ -9,6 +9,7 @@
 #include "cli/fs/fs.h"
 #include "cli/fs/lazy_wait.h"
 #include "cli/lib/removal.h"
+#include "cli/service/state.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/escape.h"
@@ -73,6 +74,8 @@ static int empty(const char *verb, struct cli_node *n, uint32_t id, enum node_us
 		return 1;
 	}
 	if (use == NODE_DRAINED && lazy_wait(verb, n, id, limit_s ? begin_ms + limit_s * 1000 : 0) < 0)
+		return 1;
+	if (use == NODE_DRAINED && services_wait_drained(n, id, limit_s ? begin_ms + limit_s * 1000 : 0) < 0)
 		return 1;
 	if (config_node_stores(n->config, id)) {
 		print_error("cfs %s: another command has undone this request: %s stores replicas again\n", verb, fs_node_name(n, id));

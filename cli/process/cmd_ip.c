@@ -265,6 +265,10 @@ static int add(const struct cli_node *n, const struct config_range *r)
 	if (e == -EEXIST)
 		print_error("cfs ip: %s overlaps %s: remove that range first, or choose another\n",
 			    RANGE_TEXT(r), other ? RANGE_TEXT(other) : "another range");
+	else if (e == -EADDRINUSE)
+		print_error("cfs ip: %s contains the address of a service: choose another range, "
+			    "see cfs service list\n",
+			    RANGE_TEXT(r));
 	else if (e == -EMLINK)
 		print_error("cfs ip: a cluster can have at most %u ranges: remove one first\n",
 			    CONFIG_RANGES_MAX);

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cluster/config/config_address.h"
+#include "cluster/config/config_service.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 
@@ -49,7 +50,8 @@ struct config *config_copy(const struct config *c)
 	copy->shared = copy_list(c->shared, c->nr_shared * sizeof(*c->shared));
 	copy->ranges = copy_list(c->ranges, c->nr_ranges * sizeof(*c->ranges));
 	copy->claims = copy_list(c->claims, c->nr_claims * sizeof(*c->claims));
-	if ((c->nr_nodes && !copy->nodes) || (c->nr_fs && !copy->fs) || (c->nr_shared && !copy->shared) ||
+	if (config_services_copy(copy, c) < 0 ||
+	    (c->nr_nodes && !copy->nodes) || (c->nr_fs && !copy->fs) || (c->nr_shared && !copy->shared) ||
 	    (c->nr_ranges && !copy->ranges) || (c->nr_claims && !copy->claims)) {
 		config_unref(copy);
 		return NULL;
@@ -85,6 +87,8 @@ void config_unref(const struct config *c)
 	free(own->shared);
 	free(own->ranges);
 	free(own->claims);
+	free(own->vips);
+	free(own->services);
 	free(own);
 }
 
@@ -357,7 +361,7 @@ static void put_shared(struct wire_writer *w, const struct config *c)
 /*
  * The first field is the format. 2: tokens with node and key, 4: wishes, 5: pid_bits, 6: ack_copies, 7: placement, shared
  * filesystems. From 7 on it is the cluster's level, and all versions must give the same bytes at one level (voices.h compares
- * their hashes). 8: the addresses of jobs follow, if there is a range.
+ * their hashes). 8: the addresses of jobs follow, and then the services, if the cluster has used them.
  */
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
@@ -393,6 +397,7 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 	put_since_7(&w, c);
 	put_shared(&w, c);
 	config_addresses_put(&w, c);
+	config_services_put(&w, c);
 	if (w.err) {
 		int r = w.err;
 
@@ -640,7 +645,7 @@ int config_decode(const void *buf, size_t len, const struct config **slot)
 		return -EBADMSG;
 	e = format >= 7 ? get_shared(&r, c) : 0;
 	if (e == 0 && format >= CONFIG_ADDRESS_LEVEL)
-		e = config_addresses_get(&r, c);
+		e = config_addresses_get(&r, c) ?: config_services_get(&r, c);
 	if (e < 0 || r.p != r.end)
 		return e < 0 ? e : -EBADMSG;
 	config_set(slot, c);

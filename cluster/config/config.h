@@ -133,6 +133,11 @@ struct config {
 	size_t nr_ranges;
 	struct config_claim *claims;
 	size_t nr_claims;
+	struct config_vip *vips; /* config_service.h; both sorted by id */
+	size_t nr_vips;
+	struct config_service *services;
+	size_t nr_services;
+	uint32_t last_service_id; /* the highest id that an address or a service has had */
 	struct config_token tokens[CONFIG_TOKENS_MAX];
 	size_t nr_tokens;
 	uint32_t last_fs_id; /* the highest that was given out, unless a filesystem has a higher one; ids are never reused */

@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 
 #include "cluster/config/config_apply.h"
+#include "cluster/config/config_service.h"
 #include "common/by_id.h"
 
 struct wire_blob config_ip_blob(const struct ip *ip)
@@ -15,7 +16,7 @@ struct wire_blob config_ip_blob(const struct ip *ip)
 	return (struct wire_blob){ ip->bytes, (uint32_t)ip_size(ip->family) };
 }
 
-static struct ip ip_of_blob(const struct wire_blob *b)
+struct ip config_ip_of_blob(const struct wire_blob *b)
 {
 	if (b->len != ip_size(AF_INET) && b->len != ip_size(AF_INET6))
 		return (struct ip){ 0 };
@@ -46,7 +47,7 @@ const struct config_range *config_range_of(const struct config *c, const struct 
 	return config_range_overlapping(c, ip, ip);
 }
 
-static bool has_id(const struct wire_u32s *ids, uint32_t id)
+bool config_ids_have(const struct wire_u32s *ids, uint32_t id)
 {
 	for (uint32_t i = 0; i < ids->n; i++)
 		if (ids->v[i] == id)
@@ -58,10 +59,10 @@ bool config_range_allows(const struct config_range *range, const struct wire_cre
 			 const struct wire_u32s *groups)
 {
 	for (uint32_t i = 0; i < groups->n; i++)
-		if (has_id(&range->groups, groups->v[i]))
+		if (config_ids_have(&range->groups, groups->v[i]))
 			return true;
-	return !user->uid || range->everybody || has_id(&range->users, user->uid) ||
-	       has_id(&range->groups, user->gid);
+	return !user->uid || range->everybody || config_ids_have(&range->users, user->uid) ||
+	       config_ids_have(&range->groups, user->gid);
 }
 
 const struct config_claim *config_claim_of(const struct config *c, const struct ip *ip,
@@ -79,6 +80,16 @@ const struct config_claim *config_claim_of(const struct config *c, const struct 
 static bool has_node(const struct config *c, uint32_t id)
 {
 	return BY_ID_FIND(c->nodes, c->nr_nodes, id) != NULL;
+}
+
+/* config_service.c calls this file too. */
+static bool has_vip(const struct config *c, const struct config_range *range)
+{
+	for (size_t i = 0; i < c->nr_vips; i++)
+		if (ip_compare(&range->first, &c->vips[i].ip) <= 0 &&
+		    ip_compare(&c->vips[i].ip, &range->last) <= 0)
+			return true;
+	return false;
 }
 
 /* Adds a place to the array that POINTER_TO_V points to, and returns it. NULL: no memory. */
@@ -114,7 +125,7 @@ static struct config_range *same_range(struct config *c, const struct ip *first,
 
 int apply_range_set(struct config *c, const struct cmd_range_set *cmd)
 {
-	struct config_range new = { ip_of_blob(&cmd->first), ip_of_blob(&cmd->last),
+	struct config_range new = { config_ip_of_blob(&cmd->first), config_ip_of_blob(&cmd->last),
 				    cmd->everybody != 0, cmd->users, cmd->groups };
 	struct config_range *range = same_range(c, &new.first, &new.last);
 
@@ -125,6 +136,8 @@ int apply_range_set(struct config *c, const struct cmd_range_set *cmd)
 	if (!range) {
 		if (config_range_overlapping(c, &new.first, &new.last))
 			return -EEXIST;
+		if (has_vip(c, &new))
+			return -EADDRINUSE;
 		if (c->nr_ranges == CONFIG_RANGES_MAX)
 			return -EMLINK;
 		range = append(&c->ranges, &c->nr_ranges, sizeof(*range));
@@ -137,7 +150,7 @@ int apply_range_set(struct config *c, const struct cmd_range_set *cmd)
 
 int apply_range_remove(struct config *c, const struct cmd_range_remove *cmd)
 {
-	struct ip first = ip_of_blob(&cmd->first), last = ip_of_blob(&cmd->last);
+	struct ip first = config_ip_of_blob(&cmd->first), last = config_ip_of_blob(&cmd->last);
 	struct config_range *range = same_range(c, &first, &last);
 
 	if (c->level < CONFIG_ADDRESS_LEVEL)
@@ -154,7 +167,7 @@ int apply_range_remove(struct config *c, const struct cmd_range_remove *cmd)
 
 int apply_address_claim(struct config *c, const struct cmd_address_claim *cmd)
 {
-	struct ip ip = ip_of_blob(&cmd->address);
+	struct ip ip = config_ip_of_blob(&cmd->address);
 	struct config_claim *claim = (struct config_claim *)config_claim_of(c, &ip, cmd->node);
 	const struct config_claim *any = config_claim_of(c, &ip, 0);
 
@@ -205,23 +218,33 @@ void config_claims_prune(struct config *c)
 
 /* ---- bytes ---- */
 
-static void put_ip(struct wire_writer *w, const struct ip *ip)
+void config_ip_put(struct wire_writer *w, const struct ip *ip)
 {
 	struct wire_blob blob = config_ip_blob(ip);
 
 	wire_put_blob(w, &blob);
 }
 
-/* Writes nothing without a range, and so nothing below CONFIG_ADDRESS_LEVEL. */
+int config_ip_get(struct wire_reader *r, struct ip *ret_ip)
+{
+	struct wire_blob blob;
+
+	if (wire_get_blob(r, &blob) < 0)
+		return -EBADMSG;
+	*ret_ip = config_ip_of_blob(&blob);
+	return 0;
+}
+
+/* Writes nothing unless there is a range or services follow, so nothing below level 8. */
 void config_addresses_put(struct wire_writer *w, const struct config *c)
 {
-	if (!c->nr_ranges)
+	if (!c->nr_ranges && !c->last_service_id)
 		return;
 	wire_put_u32(w, &(uint32_t){ (uint32_t)c->nr_ranges });
 	wire_put_u32(w, &(uint32_t){ (uint32_t)c->nr_claims });
 	for (const struct config_range *r = c->ranges; r < c->ranges + c->nr_ranges; r++) {
-		put_ip(w, &r->first);
-		put_ip(w, &r->last);
+		config_ip_put(w, &r->first);
+		config_ip_put(w, &r->last);
 		wire_put_u8(w, &(uint8_t){ r->everybody });
 		wire_put_u32s(w, &r->users);
 		wire_put_u32s(w, &r->groups);
@@ -230,7 +253,7 @@ void config_addresses_put(struct wire_writer *w, const struct config *c)
 		const struct config_claim *claim = &c->claims[i];
 		const char *job = claim->job;
 
-		put_ip(w, &claim->ip);
+		config_ip_put(w, &claim->ip);
 		wire_put_u32(w, &claim->node);
 		wire_put_name(w, &job);
 		wire_put_u32(w, &claim->cpid);
@@ -261,7 +284,7 @@ static int get_claim(struct wire_reader *r, struct config_claim *claim)
 	    wire_get_u32(r, &claim->uid) < 0 || wire_get_u64(r, &claim->serial) < 0 ||
 	    !apply_name_is_good(job, sizeof(claim->job)))
 		return -EBADMSG;
-	claim->ip = ip_of_blob(&address);
+	claim->ip = config_ip_of_blob(&address);
 	memcpy(claim->job, job, strlen(job));
 	return 0;
 }
@@ -272,8 +295,8 @@ int config_addresses_get(struct wire_reader *r, struct config *c)
 
 	if (r->p == r->end)
 		return 0;
-	if (wire_get_u32(r, &nr_ranges) < 0 || wire_get_u32(r, &nr_claims) < 0 || !nr_ranges ||
-	    nr_claims > CONFIG_CLAIMS_MAX)
+	if (wire_get_u32(r, &nr_ranges) < 0 || wire_get_u32(r, &nr_claims) < 0 ||
+	    (!nr_ranges && r->p == r->end) || nr_claims > CONFIG_CLAIMS_MAX)
 		return -EBADMSG;
 	for (uint32_t i = 0; i < nr_ranges; i++) {
 		int e = get_range(r, c);

@@ -31,6 +31,11 @@ struct config_claim {
 
 /* An address in a command or message. The blob borrows from IP. */
 struct wire_blob config_ip_blob(const struct ip *ip);
+/* Family 0 if the blob has another length than an address. */
+struct ip config_ip_of_blob(const struct wire_blob *b);
+void config_ip_put(struct wire_writer *w, const struct ip *ip);
+int config_ip_get(struct wire_reader *r, struct ip *ret_ip);
+bool config_ids_have(const struct wire_u32s *ids, uint32_t id);
 /* Can a host on a LAN have this address? */
 bool config_ip_is_usable(const struct ip *ip);
 /* NULL: none. */

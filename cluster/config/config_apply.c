@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "cluster/config/config_address.h"
+#include "cluster/config/config_service.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 
@@ -122,6 +123,13 @@ static int add_node(struct config *c, const char *name, const char *host, uint16
 	return (int)id;
 }
 
+static bool is_cluster_address(const struct config *c, const char *host)
+{
+	struct ip ip;
+
+	return !ip_parse(host, &ip) && config_vip_between(c, &ip, &ip);
+}
+
 static bool address_is_taken(const struct config *c, const char *host, uint16_t port)
 {
 	for (size_t i = 0; i < c->nr_nodes; i++) {
@@ -144,7 +152,7 @@ int apply_node_join(struct config *c, const struct cmd_node_join *cmd)
 	earlier = joined_by(c, token, cmd->key.p, cmd->now);
 	if (!earlier)
 		r = token_take(c, &cmd->token, cmd->now, &token);
-	if (!r && address_is_taken(c, cmd->host, cmd->port))
+	if (!r && (address_is_taken(c, cmd->host, cmd->port) || is_cluster_address(c, cmd->host)))
 		r = -EADDRINUSE;
 	if (!r)
 		r = add_node(c, cmd->node_name, cmd->host, cmd->port, earlier);

@@ -180,6 +180,7 @@ static const struct program {
 	{ "cfs-forward", OLD_JOB, describe_job },
 	{ "cfs-home", OLD_JOB, describe_job },
 	{ "cfs-migrated", OLD_DAEMON, NULL },
+	{ "cfs-vipd", OLD_DAEMON, NULL },
 };
 
 static const struct program *program_of(pid_t pid)

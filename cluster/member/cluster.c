@@ -129,6 +129,7 @@ static void on_tick(uv_timer_t *t)
 
 	links_tick(cl, now);
 	heartbeat_tick(cl, now);
+	services_tick(cl);
 	usage_tick(cl, now);
 	config_poll_tick(cl, now);
 	propose_tick(cl, now);
@@ -150,6 +151,7 @@ static int listen_at(struct cluster *cl)
 	propose_serve(cl);
 	heartbeat_serve(cl);
 	usage_serve(cl);
+	services_serve(cl);
 	level_serve(cl);
 	config_serve(cl);
 	join_serve(cl);

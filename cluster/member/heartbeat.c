@@ -324,6 +324,7 @@ void heartbeat_lead(struct cluster *cl, bool leads)
 	lease_leader_step(&cl->lease_leader,
 			  &(struct lease_event){ .type = leads ? LEASE_LEAD : LEASE_FOLLOW, .now_ms = cluster_now_ms() },
 			  cl->applied, &out);
+	director_leader_release(&cl->directors);
 	cl->lead_tick_ms = 0;
 	cl->transferring = cl->told_ahead = false;
 }

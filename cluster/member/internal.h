@@ -8,6 +8,7 @@
 #include <uv.h>
 
 #include "cluster/lease/balance.h"
+#include "cluster/lease/director.h"
 #include "cluster/member/cluster.h"
 #include "cluster/raft/raft_core.h"
 #include "cluster/raft/raft_store.h"
@@ -140,6 +141,7 @@ struct cluster {
 
 	struct lease_leader lease_leader;
 	struct lease_node lease_node;
+	struct director_leader directors;
 	struct voices voices; /* who leads, and what is decided, as others say */
 	bool made_voter;      /* by the log, and the configuration has not said it yet */
 	uint64_t log_leader_ms; /* when the log last knew who leads */
@@ -255,6 +257,10 @@ void heartbeat_serve(struct cluster *cl);
 /* ---- usage.c ---- */
 void usage_tick(struct cluster *cl, uint64_t now);
 void usage_serve(struct cluster *cl);
+
+/* ---- services.c ---- */
+void services_tick(struct cluster *cl);
+void services_serve(struct cluster *cl);
 
 /* ---- config_io.c ---- */
 /* Takes C, which is to be believed, when it is newer: tells everybody who waits. */

@@ -16,6 +16,8 @@
 #include "cluster/member/internal.h"
 
 enum { RETRY_MS = 40, MAX_WAITING = 256, CALL_MS = 500, COMMAND_MAX = 4096 };
+/* One command adds all services of an imported file. */
+enum { SERVICES_COMMAND_MAX = 128 << 10 };
 
 static void over(struct proposal *p, int status, uint32_t result)
 {
@@ -260,7 +262,10 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_node_set_use:
 	case CMD_range_remove:
 	case CMD_range_set:
+	case CMD_service_remove:
 		return b->len <= COMMAND_MAX;
+	case CMD_service_set:
+		return b->len <= SERVICES_COMMAND_MAX;
 	case CMD_level_raise:
 		return level_of_command(b->p, b->len) > LEVEL_FIRST && level_of_command(b->p, b->len) <= LEVEL_NEWEST;
 	default:
@@ -271,7 +276,7 @@ static bool is_an_order(const struct wire_blob *b)
 /* What the leader decides by itself does not come this way. */
 static int may_propose(struct cluster *cl, const struct rpc_peer *peer, const struct wire_blob *b)
 {
-	if (b->len > COMMAND_MAX)
+	if (b->len > COMMAND_MAX && !is_an_order(b))
 		return -EMSGSIZE;
 	switch (config_cmd_type(b->p, b->len)) {
 	case CMD_fs_change:

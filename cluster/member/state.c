@@ -58,6 +58,7 @@ void cluster_unref(struct cluster *cl)
 	config_unref(cl->applied);
 	lease_leader_release(&cl->lease_leader);
 	lease_node_release(&cl->lease_node);
+	director_leader_release(&cl->directors);
 	links_free(cl);
 	heartbeat_free(cl);
 	usage_free(cl);

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <uthash.h>
 
+#include "cluster/config/config_service.h"
 #include "cluster/local/cpid.h"
 
 struct dir {
@@ -67,7 +68,7 @@ void dir_entry_param(const struct tree_node *node, const struct ident *id, struc
 	if (process && (S_ISLNK(e->mode) || e->mode == (S_IFREG | 0444)))
 		ret->attr_timeout = TREE_PUBLIC_TIMEOUT;
 	ret->entry_timeout = process ? TREE_PROCESS_TIMEOUT : TREE_FIXED_TIMEOUT;
-	if (node->id == TREE_NODE || node->id == TREE_FS)
+	if (node->id == TREE_NODE || node->id == TREE_FS || node->id == TREE_SERVICE)
 		ret->entry_timeout = TREE_PROCESS_TIMEOUT;
 	/* Fixed names below a process stay what they are: its own name is looked at again anyway. */
 	else if (process && node->id != TREE_PID && !node->number)
@@ -193,17 +194,17 @@ static void list(struct dir *d, const struct tree_node *node, void (*done)(void 
 	show_start(&d->show);
 }
 
-/* What has names in the configuration: nodes, or filesystems. */
-static int collect_named(struct dir *d, bool nodes)
+/* What has names in the configuration: nodes, filesystems or services. */
+static int collect_named(struct dir *d, enum tree_id id)
 {
 	const struct config *c = d->fs->host->config(d->fs->host->ctx);
 
-	d->nr_numbers = nodes ? c->nr_nodes : c->nr_fs;
+	d->nr_numbers = id == TREE_NODES ? c->nr_nodes : id == TREE_SERVICES ? c->nr_services : c->nr_fs;
 	d->numbers = calloc(d->nr_numbers + 1, sizeof(*d->numbers));
 	if (!d->numbers)
 		return -ENOMEM;
 	for (size_t i = 0; i < d->nr_numbers; i++)
-		d->numbers[i] = nodes ? c->nodes[i].id : c->fs[i].id;
+		d->numbers[i] = id == TREE_NODES ? c->nodes[i].id : id == TREE_SERVICES ? c->services[i].id : c->fs[i].id;
 	return 0;
 }
 
@@ -228,8 +229,8 @@ static void collect(struct procfs *fs, fuse_req_t req, fuse_ino_t ino, const str
 		r = scans_open(fs->scans, (uint32_t)fuse_req_ctx(req)->pid, scanned, d);
 		if (!r)
 			return;
-	} else if (node.id == TREE_NODES || node.id == TREE_FILESYSTEMS_DIR) {
-		r = collect_named(d, node.id == TREE_NODES);
+	} else if (node.id == TREE_NODES || node.id == TREE_FILESYSTEMS_DIR || node.id == TREE_SERVICES) {
+		r = collect_named(d, node.id);
 	}
 	if (r)
 		reply_failed(d, r);
@@ -287,12 +288,14 @@ struct listed_entry {
 static void name_of(const struct procfs *fs, enum tree_id id, uint32_t number, char ret[CONFIG_NAME_MAX])
 {
 	const struct config_fs *named = id == TREE_FS ? config_fs_by_id(fs->host->config(fs->host->ctx), number) : NULL;
+	const struct config_service *service =
+		id == TREE_SERVICE ? config_service_by_id(fs->host->config(fs->host->ctx), number) : NULL;
 	char buf[16];
 
 	if (id == TREE_NODE)
 		snprintf(ret, CONFIG_NAME_MAX, "%s", show_node_name(fs, number, buf));
-	else if (named)
-		snprintf(ret, CONFIG_NAME_MAX, "%s", named->name);
+	else if (named || service)
+		snprintf(ret, CONFIG_NAME_MAX, "%s", named ? named->name : service->name);
 	else
 		snprintf(ret, CONFIG_NAME_MAX, "%u", number);
 }
@@ -322,7 +325,7 @@ static bool entry_at(const struct dir *d, size_t index, struct listed_entry *ret
 		return false;
 	e = tree_child_of_many(self->id);
 	node.id = e->id;
-	if (e->id == TREE_PID || e->id == TREE_NODE || e->id == TREE_FS)
+	if (e->id == TREE_PID || e->id == TREE_NODE || e->id == TREE_FS || e->id == TREE_SERVICE)
 		node.cpid = d->numbers[index];
 	else
 		node.number = e->id == TREE_TID ? cpid_pid(d->fs->host->pid_bits, d->numbers[index]) : d->numbers[index];

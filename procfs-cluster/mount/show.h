@@ -81,5 +81,6 @@ void show_quota_check(struct show *s);
 void show_fs_path(struct show *s);
 void show_fs_status(struct show *s);
 void show_fs_stats(struct show *s);
+void show_service(struct show *s);
 
 #endif

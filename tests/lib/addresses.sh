@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # shellcheck shell=bash
 #
-# For the tests of cfs run --ip, after functions.sh. The lab's switch is also a host of the LAN.
+# For the tests of cfs run --ip and cfs service, after functions.sh. The lab's switch is also a host of the LAN.
 requires_lab
 requires_program python3
 unshare --net sh -c 'ip link add name v0 type veth && ip link add link v0 type macvlan' ||
@@ -29,7 +29,10 @@ lan_up() # NODES
 	lab up "$1"
 	must_fail "cfs upgrade" on node1 cfs ip add 10.99.0.100
 	must_fail "cfs upgrade" on node1 cfs run --ip auto true
+	must_fail "cfs upgrade" on node1 cfs service add web --address 10.99.0.100
 	on node1 cfs upgrade --wait >/dev/null
+	# A bridge otherwise takes the address of a port, and changes it when that node is cut off.
+	on_lan ip link set br0 address 02:00:00:00:00:fe
 	on_lan ip address add 10.99.0.254/24 dev br0
 	on_lan ip address add fd99::fe/64 dev br0 nodad
 	for ((i = 1; i <= $1; i++)); do

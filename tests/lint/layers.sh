@@ -10,7 +10,7 @@ set -o pipefail
 # parts that it may use. The indented lines list the part's folders: a folder may use the folders
 # on later lines, but not those on its own line.
 layers='
-cli: cfsd fuse procfs-cluster migrate fs cluster wire common
+cli: cfsd fuse procfs-cluster migrate vip fs cluster wire common
 	cli
 	cli/up
 	cli/monitor
@@ -18,6 +18,7 @@ cli: cfsd fuse procfs-cluster migrate fs cluster wire common
 	cli/quota
 	cli/recovery
 	cli/process
+	cli/service
 	cli/cluster
 	cli/lib
 cfsd: fs cluster wire common
@@ -62,6 +63,8 @@ migrate: cluster wire common
 	migrate/localfiles
 	migrate/inet
 	migrate/process
+vip: cluster wire common
+	vip
 fs: cluster wire common
 	fs/ops
 	fs/inode

@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "vip/census.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "common/by_id.h"
+#include "common/cleanup.h"
+#include "common/clock.h"
+#include "common/net/inet_diag.h"
+#include "common/net/netns.h"
+#include "common/text.h"
+
+enum {
+	LISTENERS_MS = 200,
+	COUNT_MS = 1000,
+	COUNT_PAUSE_FACTOR = 50, /* counting takes at most 2 % of a processor */
+	IDLE_MS = 1000,
+};
+
+/* The sockets of each server, in a list of its own so that another thread can fill it. */
+struct tally {
+	uv_work_t work;
+	struct census *census;
+	uint64_t took_ms;
+	int status;
+	size_t nr;
+	struct tally_row {
+		uint32_t service;
+		struct inet_key socket;
+		uint32_t nr_sockets;
+	} rows[];
+};
+
+void census_init(struct census *c, uv_loop_t *loop)
+{
+	*c = (struct census){ .loop = loop, .idle_tenths = 10, .idle = 1 };
+}
+
+/* NULL: no memory. */
+static struct tally *tally_new(struct census *c)
+{
+	struct tally *t = calloc(1, sizeof(*t) + c->nr_servers * sizeof(t->rows[0]));
+
+	if (!t)
+		return NULL;
+	t->census = c;
+	for (; t->nr < c->nr_servers; t->nr++)
+		t->rows[t->nr] = (struct tally_row){ c->servers[t->nr].service,
+						     c->servers[t->nr].server->socket };
+	return t;
+}
+
+static void count_socket(void *ctx, const struct inet_entry *entry)
+{
+	struct tally *t = ctx;
+
+	for (struct tally_row *row = t->rows; row < t->rows + t->nr; row++)
+		row->nr_sockets += row->socket.local.port == entry->key.local.port &&
+				   inet_key_covers(&entry->key, &row->socket);
+}
+
+static bool has_protocol(const struct tally *t, uint8_t protocol)
+{
+	for (size_t i = 0; i < t->nr; i++)
+		if (t->rows[i].socket.protocol == protocol && t->rows[i].socket.local.port)
+			return true;
+	return false;
+}
+
+static void find_listeners(struct census *c, int diag)
+{
+	_cleanup_free_ struct tally *t = tally_new(c);
+
+	if (!t || (has_protocol(t, IPPROTO_TCP) &&
+		   inet_diag_each(diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), count_socket, t)))
+		return;
+	/* The kernel calls a UDP socket that is not connected closed. */
+	if (has_protocol(t, IPPROTO_UDP) &&
+	    inet_diag_each(diag, IPPROTO_UDP, INET_STATE(TCP_CLOSE), count_socket, t))
+		return;
+	for (size_t i = 0; i < t->nr; i++) {
+		c->servers[i].server->listens = t->rows[i].nr_sockets != 0;
+		c->servers[i].server->was_looked_at = t->rows[i].socket.local.port != 0;
+	}
+}
+
+/* ---- connections: on a worker, because there may be very many ---- */
+
+static void count(uv_work_t *work)
+{
+	struct tally *t = work->data;
+	_cleanup_close_ int diag = inet_diag_open(NETNS_HERE);
+	uint64_t began_ms = monotonic_ms();
+
+	if (has_protocol(t, IPPROTO_TCP))
+		t->status = inet_diag_each(diag, IPPROTO_TCP,
+					   INET_STATE(TCP_ESTABLISHED) | INET_STATE(TCP_CLOSE_WAIT),
+					   count_socket, t);
+	t->took_ms = monotonic_ms() - began_ms;
+}
+
+static void on_counted(uv_work_t *work, int status)
+{
+	_cleanup_free_ struct tally *t = work->data;
+	struct census *c = t->census;
+
+	for (size_t i = 0; !status && !t->status && i < t->nr; i++) {
+		struct census_server *s = BY_ID_FIND(c->servers, c->nr_servers, t->rows[i].service);
+
+		if (s)
+			s->server->connections = t->rows[i].nr_sockets;
+	}
+	c->is_counting = false;
+	c->count_ms = monotonic_ms() + MAX(COUNT_MS, COUNT_PAUSE_FACTOR * t->took_ms);
+}
+
+static void start_counting(struct census *c)
+{
+	struct tally *t = tally_new(c);
+
+	if (!t)
+		return;
+	t->work.data = t;
+	c->is_counting = !uv_queue_work(c->loop, &t->work, count, on_counted);
+	if (!c->is_counting)
+		free(t);
+}
+
+/* ---- idle time ---- */
+
+static void measure_idle(struct census *c)
+{
+	enum { IDLE_FIELD = 3, WAIT_FIELD = 4, FIELDS = 8 }; /* the later ones repeat these */
+	FILE *stat = fopen("/proc/stat", "re");
+	uint64_t ticks = 0, idle = 0, value;
+	char line[256] = "";
+	struct text rest, word;
+
+	if (stat && !fgets(line, sizeof(line), stat))
+		line[0] = 0;
+	if (stat)
+		fclose(stat);
+	rest = text_of(line, strlen(line));
+	text_word(&rest, &word);
+	for (int i = 0; i < FIELDS && text_word(&rest, &word) && text_u64(word, &value); i++) {
+		ticks += value;
+		idle += i == IDLE_FIELD || i == WAIT_FIELD ? value : 0;
+	}
+	/* An average over about five seconds, and no step for less than a tenth. */
+	if (c->ticks && ticks > c->ticks && idle >= c->idle_ticks)
+		c->idle += ((double)(idle - c->idle_ticks) / (double)(ticks - c->ticks) - c->idle) /
+			   5;
+	if (fabs(10 * c->idle - c->idle_tenths) > 0.9)
+		c->idle_tenths = (uint8_t)MAX(1, lround(10 * c->idle));
+	c->ticks = ticks;
+	c->idle_ticks = idle;
+}
+
+void census_step(struct census *c, int diag, uint64_t now_ms)
+{
+	if (now_ms >= c->listeners_ms) {
+		find_listeners(c, diag);
+		c->listeners_ms = now_ms + LISTENERS_MS;
+	}
+	if (now_ms >= c->count_ms && !c->is_counting && c->nr_servers)
+		start_counting(c);
+	if (now_ms >= c->idle_ms) {
+		measure_idle(c);
+		c->idle_ms = now_ms + IDLE_MS;
+	}
+}

@@ -23,7 +23,7 @@ dist_man_MANS =
 AM_CPPFLAGS = -include config.h -I$(top_srcdir) -I$(top_builddir) \
 	$(UV_CFLAGS) $(OPENSSL_CFLAGS) $(ZSTD_CFLAGS) $(JANSSON_CFLAGS) $(RAFT_CFLAGS) \
 	$(FUSE_CFLAGS) $(PROTOBUF_C_CFLAGS) $(ARCHIVE_CFLAGS) $(MNL_CFLAGS) $(NFTABLES_CFLAGS) \
-	$(NL_CFLAGS) $(EXPAT_CFLAGS)
+	$(NL_CFLAGS) $(EXPAT_CFLAGS) $(IBVERBS_CFLAGS)
 AM_CFLAGS = -std=gnu11 -pthread $(WARN_CFLAGS) $(SANITIZER_CFLAGS)
 # LevelDB may be built without type information; its subclasses must not need any.
 AM_CXXFLAGS = -pthread -fno-rtti -Wall -Wextra
@@ -42,7 +42,7 @@ cfs_archives = \
 	wire/libwire.a \
 	common/libcommon.a
 cfs_libs = $(RAFT_LIBS) $(LEVELDB_LIBS) -lstdc++ $(UV_LIBS) $(OPENSSL_LIBS) $(ZSTD_LIBS) $(JANSSON_LIBS) \
-	$(FUSE_LIBS) $(PROTOBUF_C_LIBS) $(URCU_LIBS) $(MNL_LIBS) $(NFTABLES_LIBS) $(NL_LIBS) $(EXPAT_LIBS)
+	$(FUSE_LIBS) $(PROTOBUF_C_LIBS) $(URCU_LIBS) $(MNL_LIBS) $(NFTABLES_LIBS) $(NL_LIBS) $(EXPAT_LIBS) $(IBVERBS_LIBS)
 cfs_ldadd = $(cfs_archives) $(cfs_libs) -lm
 
 # In EXTRA_DIST it would be taken for the target of that name, and all tests be run.

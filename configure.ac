@@ -66,6 +66,12 @@ AS_IF([test -z "$PROTOC_C"], [CFS_NEED([protoc-c], [protobuf-c-compiler])])
 # Log corruption before 0.22 is known, and the step interface we drive it by is newer, too.
 CFS_PKG([RAFT], [raft >= 0.22], [libraft-dev 0.22 or later (Debian 12: from bookworm-backports)])
 
+AC_ARG_WITH([rdma], [AS_HELP_STRING([--without-rdma], [build without InfiniBand and RoCE])],
+	[], [with_rdma=yes])
+AS_IF([test "x$with_rdma" != xno],
+	[CFS_PKG([IBVERBS], [libibverbs >= 1.13], [libibverbs-dev (or configure --without-rdma)])
+	 AC_DEFINE([HAVE_RDMA], [1], [Whether libibverbs is used.])])
+
 # ---- CRIU ------------------------------------------------------------------------------------
 # A program that is run, not linked.  4.1 and older fail on current kernels.
 criu_min=4.2

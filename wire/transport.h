@@ -16,8 +16,11 @@
 #include <uv.h>
 
 #include "wire/codec.h"
+#include "wire/rdma_mode.h"
 
+struct rdma_host;
 struct tls_identity;
+struct wire_rdma_address;
 
 struct stream_events {
 	/* Connected; with an identity, both ends are verified. */
@@ -29,6 +32,8 @@ struct stream_events {
 	/* Nothing comes any more. ERR: -ECONNRESET when the other end closed, or what failed; REASON in words. */
 	void (*ended)(void *ctx, int err, const char *reason);
 	void (*closed)(void *ctx);
+	/* The stream now uses its queue pair (RDMA_USABLE), or has given it up. It can come inside `fill`: only take note of it. */
+	void (*rdma_changed)(void *ctx, enum rdma_obstacle obstacle);
 };
 
 struct transport;
@@ -37,8 +42,26 @@ struct stream;
 /* A stream was accepted: ops->attach() it, or ops->close() it. */
 typedef void (*stream_accepted)(void *ctx, struct stream *s);
 
+/* Ciphertext in both directions. */
+struct stream_traffic {
+	uint64_t tcp_bytes, rdma_bytes;
+};
+
+/* Moves a secured stream to a queue pair. The user exchanges the addresses; the bytes of the stream are not affected. */
+struct transport_rdma_ops {
+	/* Makes the queue pair. PEER: the other end's address, or NULL if it has none yet. */
+	enum rdma_obstacle (*open)(struct stream *s, struct rdma_host *host, const struct wire_rdma_address *peer,
+				   struct wire_rdma_address *ret_address);
+	/* `rdma_changed` follows; after an obstacle the queue pair is gone instead. */
+	enum rdma_obstacle (*connect)(struct stream *s, const struct wire_rdma_address *peer, bool peer_is_connected);
+	/* Frees a queue pair that was not connected, if there is one. */
+	void (*cancel)(struct stream *s);
+	struct stream_traffic (*traffic)(const struct stream *s);
+};
+
 struct transport_ops {
 	const char *name;
+	const struct transport_rdma_ops *rdma; /* NULL: it has none */
 	/* HOST numeric. PORT 0 picks one. 0 or -errno. */
 	int (*listen)(struct transport *t, const char *host, uint16_t port, stream_accepted accepted, void *ctx,
 		      uint16_t *ret_port);

@@ -82,7 +82,7 @@ cluster: wire common
 wire: common
 	wire/rpc
 	wire/tcp
-	wire/tls
+	wire/rdma wire/tls
 	wire
 common:
 	common/leveldb common/net

@@ -19,6 +19,7 @@
 
 #include "common/log.h"
 #include "wire/errors.h"
+#include "wire/rdma/host.h"
 #include "wire/rpc/rpc_internal.h"
 
 /* ---- deadlines: one timer ---- */
@@ -109,6 +110,12 @@ void rpc_mark_dirty(struct rpc_conn *conn)
 	uv_ref((uv_handle_t *)&conn->rpc->prepare);
 }
 
+static void flush(struct rpc_conn *conn)
+{
+	conn->ops->flush(conn->stream);
+	rpc_rdma_notice_traffic(conn);
+}
+
 static void before_sleep(uv_prepare_t *prepare)
 {
 	struct rpc *rpc = prepare->data;
@@ -125,7 +132,7 @@ static void before_sleep(uv_prepare_t *prepare)
 		else if (conn->tell_up)
 			rpc_conn_tell_up(conn);
 		else
-			conn->ops->flush(conn->stream);
+			flush(conn);
 	}
 	uv_unref((uv_handle_t *)prepare);
 }
@@ -578,6 +585,8 @@ void rpc_unref(struct rpc *rpc)
 		return;
 	deadlines_release(&rpc->deadlines);
 	packer_free(rpc->packer);
+	rdma_host_unref(rpc->rdma);
+	free(rpc->closed.v);
 	free(rpc->services);
 	free(rpc);
 }

@@ -19,6 +19,7 @@
 #include "wire/message.h"
 
 struct mailbox;
+struct rdma_host; /* wire/rdma/host.h */
 struct rpc;
 struct rpc_conn;
 struct rpc_req;
@@ -81,6 +82,14 @@ int rpc_branch_new(struct rpc *trunk, struct mailbox *trunk_mailbox, uv_loop_t *
 /* Which branch gets this message; NULL: the trunk. TYPE and BODY are as they came, unchecked. */
 typedef struct rpc *(*rpc_router)(void *ctx, uint16_t type, const uint8_t *body, size_t len);
 void rpc_set_router(struct rpc *trunk, rpc_router router, void *ctx);
+
+/*
+ * Connections that carry bulk data move to RDMA, if HOST and the peer allow it, and `links_get` is answered. Call it before the
+ * first connection; branches that are made later inherit it. The rpc holds a reference to HOST. NULL changes nothing.
+ */
+void rpc_use_rdma(struct rpc *rpc, struct rdma_host *host);
+/* The same for a program that cfsd has started, and that has only this rpc: it inherits the mode. 0 or -ENOMEM. */
+int rpc_inherit_rdma(struct rpc *rpc);
 
 /* HANDLER serves messages of this number (enum msg_type). A message without handler is answered with -ENOSYS. */
 void rpc_handle(struct rpc *rpc, enum msg_type type, rpc_handler handler, void *ctx);

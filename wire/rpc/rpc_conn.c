@@ -70,6 +70,7 @@ static void detach(struct rpc_conn *conn)
 	struct rpc_req *rq, *next;
 
 	DL_DELETE(rpc->conns, conn);
+	rpc_count_closed(conn);
 	rpc_end_twins(conn);
 	leave_crowd(conn);
 	if (!conn->dialled)
@@ -390,6 +391,7 @@ static int stream_received(void *ctx, size_t n)
 	}
 	if (r > 0) {
 		rpc_received(conn, frame);
+		rpc_rdma_notice_traffic(conn);
 	} else if (r < 0) {
 		if (rpc_conn_is_told_of(conn))
 			log_error("wire", "%s sent %s: connection dropped", conn->peer.address,
@@ -429,6 +431,7 @@ static const struct stream_events stream_events = {
 	.received = stream_received,
 	.ended = stream_ended,
 	.closed = stream_closed,
+	.rdma_changed = rpc_rdma_changed,
 };
 
 /* ---- making ---- */

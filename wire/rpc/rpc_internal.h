@@ -58,6 +58,26 @@ struct refusal {
 	uint64_t until_ms; /* not repeated before */
 };
 
+/* Traffic by peer and role (rpc_traffic.c). */
+struct rpc_links {
+	struct wire_link_traffic *v;
+	size_t nr;
+};
+
+/* A connection's use of RDMA (rpc_rdma.c). */
+struct rpc_rdma {
+	enum { RPC_RDMA_TCP, RPC_RDMA_CONNECTING, RPC_RDMA_ACTIVE } state;
+	bool is_bulk;	 /* it has been at some time */
+	bool is_calling; /* rdma_connect is not answered yet */
+	bool peer_requires;
+	uint8_t obstacle; /* of the last attempt */
+	uint32_t obstacle_node;
+	uint32_t nr_fallbacks;
+	uint64_t retry_ms;
+	uint64_t window_ms, window_bytes; /* when the measuring of its traffic began, and the count then */
+	uint64_t seen_bytes;
+};
+
 struct rpc {
 	uv_loop_t *loop;
 	struct rpc_self self;
@@ -86,6 +106,8 @@ struct rpc {
 	uv_prepare_t prepare;
 	unsigned refs; /* itself, two handles, connections until closed */
 	bool freed;    /* by the user: no events any more */
+	struct rdma_host *rdma;	 /* NULL: TCP only */
+	struct rpc_links closed; /* the traffic of connections that are gone */
 
 	/* of a trunk (rpc_branch.c) */
 	struct tls_identity *tls;
@@ -126,6 +148,7 @@ struct rpc_conn {
 	int err; /* to be dropped, and why */
 	struct frame_parser parser;
 	struct pack_gauge gauge;
+	struct rpc_rdma rdma;
 	struct rpc_peer peer;
 	bool is_proven;	 /* by a certificate: */
 	uint32_t proven; /* node id, 0: it has none */
@@ -186,6 +209,17 @@ void rpc_serve_speaks(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 int rpc_check_level(struct rpc_conn *conn, uint32_t node_id);
 /* The version for the header of a reply with this status. */
 uint8_t rpc_reply_version(const struct rpc_conn *conn, uint16_t type, int status);
+
+/* ---- rpc_rdma.c ---- */
+/* Bytes were sent or received: offers RDMA if the connection carries bulk data. */
+void rpc_rdma_notice_traffic(struct rpc_conn *conn);
+/* The stream's event; CTX is the connection. */
+void rpc_rdma_changed(void *ctx, enum rdma_obstacle obstacle);
+
+/* ---- rpc_traffic.c ---- */
+/* Keeps the counts of a connection that is about to be closed. */
+void rpc_count_closed(struct rpc_conn *conn);
+void rpc_serve_links(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);
 
 /* ---- rpc_ahead.c ---- */
 /* One that was made ahead, now the caller's; NULL: there is none. */

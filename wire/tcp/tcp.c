@@ -92,7 +92,7 @@ static void attach(struct stream *s, const struct stream_events *ev, void *ctx)
 
 static int descriptor(const struct stream *s)
 {
-	int fd, r = uv_fileno((const uv_handle_t *)&s->handle, &fd);
+	int fd, r = s->switchover.accepts_markers ? -EBUSY : uv_fileno((const uv_handle_t *)&s->handle, &fd);
 
 	if (r < 0)
 		return r;
@@ -148,8 +148,11 @@ static void tcp_free(struct transport *base)
 	tcp_unref(t);
 }
 
+static const struct transport_rdma_ops rdma_ops = { tcp_rdma_open, tcp_rdma_connect, tcp_rdma_cancel, tcp_rdma_traffic };
+
 static const struct transport_ops tcp_ops = {
 	.name = "tcp",
+	.rdma = &rdma_ops,
 	.listen = tcp_listen,
 	.prefer = tcp_prefer,
 	.is_neighbour = is_neighbour,

@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What tcp*.c share; nobody else includes it. tcp.c: the transport, dialling; tcp_listen.c: listening;
-   tcp_stream.c: one socket; tcp_relay.c: two that are joined. */
+   tcp_stream.c: one socket; tcp_relay.c: two that are joined; tcp_rdma.c: its queue pair. */
 #ifndef CFS_WIRE_TCP_INTERNAL_H
 #define CFS_WIRE_TCP_INTERNAL_H
 
 #include <uv.h>
 
+#include "wire/rdma/switchover.h"
 #include "wire/tls/tls_stream.h"
 #include "wire/transport.h"
 
 enum { TCP_RECEIVE_SIZE = 256 << 10 };
 
+struct rdma_link;
 struct tcp_listener;
 
 struct tcp {
@@ -42,6 +44,9 @@ struct stream {
 	bool deaf; /* the user wants no more bytes */
 	struct stream *other; /* joined with this one, as soon as it is connected */
 	bool joined, held;    /* bytes go over unread; not now: the other end does not take them */
+	struct rdma_switchover switchover;
+	struct rdma_link *link; /* NULL: no queue pair */
+	size_t marker_backlog;	/* bytes of markers, and behind them, that the kernel has not taken */
 	char address[64];
 };
 
@@ -62,6 +67,26 @@ uint32_t tcp_stream_silence(const struct stream *s);
 /* Options, and bytes are read from now on. */
 int tcp_stream_listen(struct stream *s);
 int tcp_stream_restart(struct stream *s);
+/* The next ciphertext, from the socket or the queue pair. */
+void tcp_stream_take_tls(struct stream *s, const uint8_t *p, size_t len);
+
+/* These four are struct transport_rdma_ops. */
+enum rdma_obstacle tcp_rdma_open(struct stream *s, struct rdma_host *host, const struct wire_rdma_address *peer,
+				 struct wire_rdma_address *ret_address);
+enum rdma_obstacle tcp_rdma_connect(struct stream *s, const struct wire_rdma_address *peer, bool peer_is_connected);
+void tcp_rdma_cancel(struct stream *s);
+struct stream_traffic tcp_rdma_traffic(const struct stream *s);
+/* Whether the stream sends on a queue pair. The next two need that. */
+bool tcp_rdma_is_active(const struct stream *s);
+/* Takes `wire`. 1: all of it is sent; 0: the rest waits for credits, with write_pending set; or -errno. */
+int tcp_rdma_send(struct stream *s);
+uint32_t tcp_rdma_silence(const struct stream *s);
+/* All bytes that a TLS stream reads from its socket pass here. */
+void tcp_rdma_read_socket(struct stream *s, const uint8_t *p, size_t len);
+/* Delivers what has arrived on the queue pair, if there is one. */
+void tcp_rdma_drain(struct stream *s);
+/* Before the socket is closed: writes to it what the peer may not have received. */
+void tcp_rdma_close(struct stream *s);
 
 int tcp_relay(struct stream *s, const char *host, uint16_t port, void (*done)(void *ctx, int status), void *ctx);
 void tcp_relay_received(struct stream *s, const uint8_t *p, size_t len);

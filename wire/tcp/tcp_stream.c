@@ -137,8 +137,12 @@ static int write_rest(struct stream *s, size_t n)
 /* 1: the kernel has taken all of `wire`; 0: it is full; or -errno. */
 static int send_wire(struct stream *s)
 {
-	ssize_t n = try_write(s, s->wire.buf, s->wire.len);
+	ssize_t n;
 
+	if (tcp_rdma_is_active(s))
+		return tcp_rdma_send(s);
+	rdma_switchover_wrote(&s->switchover, s->wire.len);
+	n = try_write(s, s->wire.buf, s->wire.len);
 	if (n < 0)
 		return (int)n;
 	if ((size_t)n < s->wire.len)
@@ -197,13 +201,15 @@ void tcp_stream_fill(struct stream *s, const struct wire_gap *gap)
 
 size_t tcp_stream_backlog(const struct stream *s)
 {
-	return s->plain.len - s->plain_done + s->wire.len + s->sending.len;
+	return s->plain.len - s->plain_done + s->wire.len + s->sending.len + s->marker_backlog;
 }
 
 uint64_t tcp_stream_pace(struct stream *s)
 {
 	int fd;
 
+	if (tcp_rdma_is_active(s))
+		return 0;
 	if (uv_fileno((uv_handle_t *)&s->handle, &fd) == 0)
 		tcp_pace_look(fd, &s->pace);
 	return s->pace;
@@ -213,6 +219,8 @@ uint32_t tcp_stream_silence(const struct stream *s)
 {
 	int fd;
 
+	if (tcp_rdma_is_active(s))
+		return tcp_rdma_silence(s);
 	return uv_fileno((const uv_handle_t *)&s->handle, &fd) == 0 ? tcp_silence_ms(fd) : UINT32_MAX;
 }
 
@@ -290,7 +298,7 @@ static int answer_first_bytes(struct stream *s)
 	return tls_stream_new(s->tcp->tls, true, &s->wire, &s->tls);
 }
 
-static void take_tls(struct stream *s, const uint8_t *p, size_t len)
+void tcp_stream_take_tls(struct stream *s, const uint8_t *p, size_t len)
 {
 	int r;
 
@@ -338,6 +346,8 @@ static void got(uv_stream_t *h, ssize_t n, const uv_buf_t *buf)
 	const uint8_t *p = (const uint8_t *)buf->base;
 	int r;
 
+	if (n < 0)
+		tcp_rdma_drain(s);
 	if (n == 0 || s->closing || s->ended || s->deaf)
 		return;
 	if (n < 0)
@@ -347,7 +357,7 @@ static void got(uv_stream_t *h, ssize_t n, const uv_buf_t *buf)
 	else if (s->joined)
 		tcp_relay_received(s, p, (size_t)n);
 	else if (s->tls)
-		take_tls(s, p, (size_t)n);
+		tcp_rdma_read_socket(s, p, (size_t)n);
 	else if (p != s->tcp->receive)
 		deliver(s, (size_t)n);
 	else
@@ -380,6 +390,7 @@ void tcp_stream_close(struct stream *s)
 		s->other = other->other = NULL;
 		tcp_stream_close(other);
 	}
+	tcp_rdma_close(s);
 	/* Also after `ended`: an alert or a last reply tells the other end why. */
 	if (uv_is_writable((uv_stream_t *)&s->handle))
 		for (int r = 1; r > 0 && !s->write_pending;)
@@ -472,6 +483,7 @@ int tcp_stream_restart(struct stream *s)
 		r = tls_stream_new(s->tcp->tls, false, &s->wire, &s->tls);
 	}
 	s->secured = false;
+	s->switchover = (struct rdma_switchover){ 0 };
 	if (!r)
 		begin(s, 0);
 	return r;

@@ -225,6 +225,7 @@ static int start_listening(struct cfsd *d)
 	if (r < 0)
 		return r;
 	doors_guard(d->rpc, NULL);
+	rpc_use_rdma(d->rpc, d->rdma);
 	r = rpc_listen(d->rpc, d->id.host, port, NULL);
 	if (r < 0)
 		log_error("cfsd", "cannot listen on %s port %u: %s", d->id.host, port, strerror(-r));

@@ -21,6 +21,7 @@ struct cfsd {
 	struct node_identity id;
 	unsigned readers;
 	bool cramped; /* as in struct reading_load */
+	struct rdma_host *rdma; /* NULL: TCP only */
 	void (*leaving)(struct cfsd *d); /* others serve now: whatever else uses rpc or loop has to end; may be NULL */
 	void (*configured)(struct cfsd *d); /* there is a newer configuration; may be NULL */
 

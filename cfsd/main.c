@@ -29,12 +29,14 @@
 #include "migrate/dump/criu_version.h"
 #include "procfs-cluster/node/service.h"
 #include "vip/launcher.h"
+#include "wire/rdma/host.h"
 
 enum { STOP_MS = 5000, STUCK_MS = 30000, PID_MAX_LOOK_MS = 1000 };
 
 struct program {
 	struct cfsd cfsd; /* first */
 	bool foreground;
+	enum rdma_mode rdma;
 	struct background background;
 	struct notify notify;
 	int lock_fd;
@@ -54,12 +56,13 @@ struct program {
 
 const char *argp_program_version = "cfsd (" PACKAGE_NAME ") " PACKAGE_VERSION;
 
-enum { OPT_FOREGROUND = 'f', OPT_STATE = 's', OPT_LOG = 'l', OPT_READERS = 'r' };
+enum { OPT_FOREGROUND = 'f', OPT_STATE = 's', OPT_LOG = 'l', OPT_READERS = 'r', OPT_RDMA = 256 };
 
 static const struct argp_option options[] = {
 	{ "state-dir", OPT_STATE, "DIR", 0, "State of this node (default $CFS_STATE_DIR, or " STATE_DIR_DEFAULT ")", 0 },
 	{ "log-level", OPT_LOG, "LEVEL", 0, "error, warn, info (default) or debug", 0 },
 	{ "readers", OPT_READERS, "N", 0, "Maximum number of reader threads for a filesystem (default 8)", 0 },
+	{ "rdma", OPT_RDMA, "MODE", 0, "Bulk data over InfiniBand or RoCE: auto (default), off, or require a usable device", 0 },
 	{ "foreground", OPT_FOREGROUND, NULL, 0, "Stay in the foreground, messages on standard error", 0 },
 	{ 0 },
 };
@@ -106,6 +109,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPT_READERS:
 		if (set_readers(&d->cfsd, arg) < 0)
 			argp_error(state, "the number of readers must be from 0 to %d, not '%s'", CFSD_READERS_MAX, arg);
+		return 0;
+	case OPT_RDMA:
+		if (rdma_mode_parse(arg, &d->rdma) < 0)
+			argp_error(state, "--rdma must be auto, off or require, not '%s'", arg);
 		return 0;
 	case OPT_FOREGROUND:
 		d->foreground = true;
@@ -186,6 +193,23 @@ static void keep_pid_max(uv_timer_t *t)
 	if (pid_max_lower("/proc", id->pid_bits) > 0)
 		log_warn("cfsd", "kernel.pid_max was raised, so cfsd lowered it to %u again: "
 			 "remove the higher setting from sysctl.d(5)", 1u << id->pid_bits);
+}
+
+static int prepare_rdma(struct program *d)
+{
+	char device[RDMA_DEVICE_NAME_SIZE];
+	enum rdma_obstacle obstacle = d->rdma == RDMA_REQUIRE ? rdma_host_check(d->rdma, device) : RDMA_USABLE;
+
+	if (obstacle) {
+		log_error("cfsd", "--rdma=require: %s. %s To run without RDMA, use --rdma=auto.", rdma_obstacle_text(obstacle),
+			  rdma_obstacle_remedy(obstacle));
+		return -ENODEV;
+	}
+	d->cfsd.rdma = rdma_host_new(d->rdma);
+	if (d->cfsd.rdma && setenv(RDMA_MODE_ENV, rdma_mode_name(d->rdma), 1) == 0)
+		return 0;
+	log_error("cfsd", "cannot start: %s", strerror(ENOMEM));
+	return -ENOMEM;
 }
 
 static void no_work(uv_work_t *work)
@@ -359,6 +383,8 @@ static int run(struct program *d)
 	if (!r)
 		r = lock_state(d);
 	if (!r)
+		r = prepare_rdma(d);
+	if (!r)
 		r = fit_pids(&d->cfsd.id);
 	if (!r)
 		r = start_workers();
@@ -382,6 +408,7 @@ static int run(struct program *d)
 	notify_send(&d->notify, "READY=1");
 	cfsd_run(&d->cfsd);
 	shutdown_release(&d->shutdown);
+	rdma_host_unref(d->cfsd.rdma);
 	return 0;
 }
 

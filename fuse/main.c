@@ -31,6 +31,7 @@
 #include "fuse/remount.h"
 #include "fuse/serve.h"
 #include "fuse/startup.h"
+#include "wire/rdma/host.h"
 #include "wire/tls/tls.h"
 
 #define EXIT_USAGE 1
@@ -147,6 +148,19 @@ static const char *find_device(struct program *p, char *text, size_t len)
 }
 
 /* A message, or NULL. */
+static const char *check_rdma(const struct program *p, char *text, size_t len)
+{
+	char device[RDMA_DEVICE_NAME_SIZE];
+	enum rdma_obstacle obstacle = p->options.rdma == RDMA_REQUIRE ? rdma_host_check(RDMA_REQUIRE, device) : RDMA_USABLE;
+
+	if (!obstacle)
+		return NULL;
+	snprintf(text, len, "rdma=require: %s. %s To mount without RDMA, use rdma=auto.", rdma_obstacle_text(obstacle),
+		 rdma_obstacle_remedy(obstacle));
+	return text;
+}
+
+/* A message, or NULL. */
 static const char *find_cluster(struct program *p, char *text, size_t len)
 {
 	const struct node_identity *id = &p->identity;
@@ -206,7 +220,9 @@ static int run_daemon(struct program *p, const char *held)
 		strcpy(p->dir, kept_head(conf.kept)->dir);
 		daemon_raise_file_limit(); /* Each filesystem that is used takes a connection. */
 		snprintf(name, sizeof(name), "%s:%.190s", id->name, p->dir);
-		r = serve(&conf, proc_fd, id->pid_bits);
+		conf.rdma = rdma_host_new(p->options.rdma);
+		r = conf.rdma ? serve(&conf, proc_fd, id->pid_bits) : -ENOMEM;
+		rdma_host_unref(conf.rdma);
 	}
 	if (r == 0)
 		kept_free(conf.kept);
@@ -339,7 +355,7 @@ int main(int argc, char **argv)
 	if (p->options.remount)
 		return remount(&p->options) < 0 ? EXIT_MOUNT : 0;
 	if ((!held && find_dir(p, text, sizeof(text))) || load_identity(p, text, sizeof(text)) ||
-	    (!held && (check_source(p, text, sizeof(text)) || find_fs(p, text, sizeof(text)) ||
+	    (!held && (check_source(p, text, sizeof(text)) || find_fs(p, text, sizeof(text)) || check_rdma(p, text, sizeof(text)) ||
 		       find_cluster(p, text, sizeof(text)) || find_device(p, text, sizeof(text))))) {
 		if (!held || !startup_report(text))
 			print_error("mount.fuse.cfs: %s\n", text);

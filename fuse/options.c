@@ -19,7 +19,7 @@ const char options_usage[] =
 	"usage: mount.fuse.cfs SOURCE DIR [-sfnv] [-o OPTION,...]\n"
 	"       mount.fuse.cfs --help | --version\n"
 	"options: fs=NAME state_dir=DIR log=FILE hard soft timeo=TENTHS retry=SECONDS\n"
-	"         ack=node|copies syncfs nosyncfs foreground\n"
+	"         ack=node|copies rdma=auto|off|require syncfs nosyncfs foreground\n"
 	"         and those of every filesystem: ro rw nosuid nodev noexec noatime remount ...\n";
 
 /* Options that are flags of mount(2), or that say nothing to a helper (SET and CLEAR 0). */
@@ -174,6 +174,9 @@ static int parse_fixed(const struct parse *p, const char *opt)
 		o->ack_copies = !strcmp(v, "copies");
 		if (!o->ack_copies && strcmp(v, "node"))
 			r = complain(p, "ack must be node or copies", opt);
+	} else if (!strcmp(opt, "rdma") || (v = value_of(opt, "rdma"))) {
+		if (!v || rdma_mode_parse(v, &o->rdma) < 0)
+			r = complain(p, "give rdma=auto, rdma=off or rdma=require", opt);
 	} else if (!strcmp(opt, "hard")) {
 		o->soft_ms = 0;
 	} else if (!strcmp(opt, "soft") || (v = value_of(opt, "soft"))) {

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "cluster/config/config.h"
+#include "wire/rdma_mode.h"
 
 /* Whether the mount is made on a device, so that it hears of syncfs(2) (blkdev.h). */
 enum options_syncfs { SYNCFS_IF_POSSIBLE, SYNCFS_ALWAYS, SYNCFS_NEVER };
@@ -23,6 +24,7 @@ struct options {
 	unsigned int retry_s;	     /* with has_retry: how long the command waits for the cluster */
 	bool has_retry;
 	enum options_syncfs syncfs;
+	enum rdma_mode rdma;
 	bool ack_copies;
 	bool remount, foreground, fake, sloppy, help, version;
 };

@@ -88,6 +88,8 @@ static int start_rpc(struct daemon *d)
 	self = (struct rpc_self){ .cluster_id = d->id.cluster_id, .node_id = d->id.id, .role = RPC_ROLE_NODE, .node_name = d->id.name };
 	r = rpc_new(&d->loop, &self, tls, &d->rpc);
 	if (!r)
+		r = rpc_inherit_rdma(d->rpc);
+	if (!r)
 		doors_guard(d->rpc, NULL);
 	if (!r)
 		r = rpc_listen(d->rpc, d->id.host, (uint16_t)(d->id.port + PORT_MIGRATE), NULL);

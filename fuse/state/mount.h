@@ -27,6 +27,7 @@ struct mount_conf {
 	const char *dir;
 	int fd;		   /* /dev/fuse */
 	uint64_t soft_ms;  /* 0: hard */
+	struct rdma_host *rdma; /* NULL: TCP only */
 	bool ack_copies;   /* it owns nothing: a change is on all copies before its call returns */
 	struct kept *kept; /* an earlier daemon may have left something there */
 	void (*gone)(void *mount);    /* it was unmounted */

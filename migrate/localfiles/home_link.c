@@ -92,7 +92,7 @@ static int load_identity(struct home_link *l)
 		r = rpc_new(&l->loop, &self, l->tls, &l->rpc);
 	if (!r)
 		doors_guard(l->rpc, &l->config);
-	return r;
+	return r ? r : rpc_inherit_rdma(l->rpc);
 }
 
 static void on_tick(uv_timer_t *t)

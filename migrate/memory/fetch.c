@@ -167,6 +167,8 @@ static int open_rpc(struct fetch *f)
 	if (!r)
 		r = rpc_new(f->conf.loop, &self, f->tls, &f->rpc);
 	if (!r)
+		r = rpc_inherit_rdma(f->rpc);
+	if (!r)
 		doors_guard(f->rpc, &f->config);
 	return r;
 }

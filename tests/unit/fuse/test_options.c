@@ -145,3 +145,17 @@ Test(options, a_source_in_the_form_of_nfs)
 	for (size_t i = 0; i < sizeof(labels) / sizeof(labels[0]); i++)
 		cr_expect_null(options_source_path(labels[i]), "%s", labels[i]);
 }
+
+Test(options, rdma_has_three_modes)
+{
+	struct options o;
+
+	cr_assert(parse(&o, "cfs /cluster") == 0 && o.rdma == RDMA_AUTO);
+	options_release(&o);
+	cr_assert(parse(&o, "cfs /cluster -o rdma=off,rdma=require") == 0 && o.rdma == RDMA_REQUIRE);
+	options_release(&o);
+	cr_assert(parse(&o, "cfs /cluster -o rdma=on") == -EINVAL && strstr(error, "give rdma=auto"));
+	options_release(&o);
+	cr_assert(parse(&o, "cfs /cluster -o rdma") == -EINVAL && strstr(error, "give rdma=auto"));
+	options_release(&o);
+}

@@ -37,6 +37,8 @@ static int print_own(const struct options *o)
 	if (cli_node_load("status", &n) < 0)
 		return -1;
 	s = status_ask("status", &n);
+	if (s && (o->json || !o->check))
+		status_ask_transports(s, &n);
 	cli_node_release(&n);
 	if (!s)
 		return -1;

@@ -6,6 +6,7 @@
 #include "cli/lib/ask.h"
 #include "cli/lib/drift.h"
 #include "cli/lib/reach.h"
+#include "cli/lib/transports.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 
@@ -63,6 +64,11 @@ void status_ask_usages(struct status *s, const struct cli_node *n)
 		usages_unpack(&((struct msg_usage_get_rep *)rep)->rows, &s->usages);
 }
 
+void status_ask_transports(struct status *s, const struct cli_node *n)
+{
+	s->transports = transports_ask(n, s->config, &s->health.map);
+}
+
 void status_free(struct status *s)
 {
 	if (!s)
@@ -73,6 +79,7 @@ void status_free(struct status *s)
 	free(s->answers);
 	free(s->usages.v);
 	json_decref(s->shared);
+	json_decref(s->transports);
 	json_decref(s->problems);
 	free(s);
 }

@@ -24,6 +24,7 @@ struct status {
 	struct versions versions;
 	bool has_version_mismatch;
 	struct usages usages; /* empty before status_ask_usages() */
+	json_t *transports; /* cli/lib/transports.h; NULL before status_ask_transports() */
 	enum status_verdict verdict;
 	json_t *problems; /* objects with severity, kind and text; the worst come first */
 };
@@ -32,6 +33,8 @@ struct status {
 struct status *status_ask(const char *verb, const struct cli_node *n);
 /* Adds the use of disks and filesystems, if the leader answers. */
 void status_ask_usages(struct status *s, const struct cli_node *n);
+/* Adds the RDMA devices, and the traffic of the links. */
+void status_ask_transports(struct status *s, const struct cli_node *n);
 void status_free(struct status *s);
 
 /* status_judge.c, pure. NODE and FS are indexes into the configuration. */

@@ -5,6 +5,7 @@
 
 #include "cli/lib/drift.h"
 #include "cli/lib/status.h"
+#include "cli/lib/transports.h"
 #include "cluster/config/junction.h"
 #include "cluster/local/shared.h"
 
@@ -57,6 +58,7 @@ void status_print_json(const struct status *s)
 			"version", (json_int_t)c->version, "nodes", nodes, "filesystems",
 			filesystems);
 	json_object_set(all, "shared", s->shared);
+	json_object_set(all, "transports", s->transports);
 	health_add_json(&s->health, all);
 	versions_add_json(&s->versions, all);
 	json_object_set_new(all, "health", json_string(status_verdict_name(s->verdict)));
@@ -171,6 +173,7 @@ void status_print_table(const struct status *s)
 		print_names(c, fs->members, fs->nr_members);
 		printf(")\n");
 	}
+	transports_print(s->transports);
 	drift_print_all(s->shared);
 	versions_print(&s->versions);
 	health_print(&s->health);

@@ -94,13 +94,16 @@ int cmd_doctor(int argc, char **argv)
 	int r;
 
 	cli_parse(argc, argv, options, parse, "",
-		  "Checks the links, clocks, versions, kernels, disks and accounts of all nodes, "
+		  "Checks the links, RDMA devices, clocks, versions, kernels, disks and accounts "
+		  "of all nodes, "
 		  "and gives a remedy for each finding. Exits with 1 if it finds a problem. It "
 		  "changes nothing.\vMore: cfs-doctor(1).",
 		  &json);
 	if (cli_node_load("doctor", &n) < 0)
 		return 1;
 	s = status_ask("doctor", &n);
+	if (s)
+		status_ask_transports(s, &n);
 	r = s ? examine(&n, s, json) : 1;
 	status_free(s);
 	cli_node_release(&n);

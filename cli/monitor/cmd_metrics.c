@@ -86,6 +86,7 @@ static bool write_own(FILE *out)
 	s = status_ask("metrics", &n);
 	if (s) {
 		status_ask_usages(s, &n);
+		status_ask_transports(s, &n);
 		metrics_write(out, s);
 	}
 	cli_node_release(&n);

@@ -376,6 +376,7 @@ static const struct {
 	{ "cluster", check_cluster, false, "the cluster has a quorum and serves all filesystems" },
 	{ "nodes", check_answers, false, "all nodes answer" },
 	{ "links", check_links, false, "the nodes that are up connect in both directions" },
+	{ "rdma", doctor_check_rdma, true, "no node reports an RDMA device, so all links use TCP" },
 	{ "clocks", check_clocks, true, "the clocks agree" },
 	{ "versions", check_versions, true, "cfsd is version " PACKAGE_VERSION },
 	{ "kernel", check_kernels, true, "the kernels have all features that CFS uses" },

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* All metrics are gauges. A value that is unknown is left out, never reported as 0. */
+/* Metrics are gauges, unless their name ends in _total. A value that is unknown is left out, never
+ * reported as 0. */
 #include "cli/monitor/metrics.h"
 
 #include <inttypes.h>
@@ -15,8 +16,11 @@ struct writer {
 
 static void begin(struct writer *w, const char *name, const char *help)
 {
+	const char *suffix = strrchr(name, '_');
+
 	w->name = name;
-	fprintf(w->out, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name);
+	fprintf(w->out, "# HELP %s %s\n# TYPE %s %s\n", name, help, name,
+		strcmp(suffix, "_total") == 0 ? "counter" : "gauge");
 }
 
 static void write_label(FILE *out, const char *name, const char *value)
@@ -191,6 +195,47 @@ static void write_external(struct writer *w)
 	}
 }
 
+/* ---- transports ---- */
+
+static uint64_t number(const json_t *object, const char *key)
+{
+	return (uint64_t)json_integer_value(json_object_get(object, key));
+}
+
+/* TRANSPORT may be NULL. */
+static void write_link_sample(const struct writer *w, uint64_t value, const json_t *link,
+			      const char *transport)
+{
+	SAMPLE(w, value, "from", shared_text(link, "from"), "to", shared_text(link, "to"), "kind",
+	       shared_text(link, "kind"), transport ? "transport" : NULL, transport);
+}
+
+static void write_transports(struct writer *w)
+{
+	const json_t *links = json_object_get(w->s->transports, "links");
+	json_t *row;
+	size_t i;
+
+	begin(w, "cfs_node_rdma_usable", "1 if cfsd on the node can use an RDMA device.");
+	json_array_foreach(json_object_get(w->s->transports, "nodes"), i, row)
+		SAMPLE(w, !*shared_text(row, "obstacle"), "node", shared_text(row, "name"));
+	begin(w, "cfs_link_connections", "Open connections that have carried bulk data.");
+	json_array_foreach(links, i, row) {
+		uint64_t on_rdma = number(row, "rdma_connections");
+
+		write_link_sample(w, on_rdma, row, "rdma");
+		write_link_sample(w, number(row, "connections") - on_rdma, row, "tcp");
+	}
+	begin(w, "cfs_link_bytes_total", "Bytes of such connections, in both directions.");
+	json_array_foreach(links, i, row) {
+		write_link_sample(w, number(row, "rdma_bytes"), row, "rdma");
+		write_link_sample(w, number(row, "tcp_bytes"), row, "tcp");
+	}
+	begin(w, "cfs_link_rdma_fallbacks_total", "Times that a connection fell back to TCP.");
+	json_array_foreach(links, i, row)
+		write_link_sample(w, number(row, "fallbacks"), row, NULL);
+}
+
 /* ---- the cluster ---- */
 
 static void write_links(struct writer *w)
@@ -225,6 +270,7 @@ void metrics_write(FILE *out, const struct status *s)
 	begin(&w, "cfs_version_mismatch", "1 if the nodes run different versions.");
 	SAMPLE(&w, s->has_version_mismatch, NULL);
 	write_links(&w);
+	write_transports(&w);
 	/* Without a quorum the configuration may be old, and would contradict the other nodes. */
 	if (!s->quorum)
 		return;

@@ -217,3 +217,35 @@ Test(doctor, accounts)
 	json_object_del(nodes[2].facts, "groups");
 	cr_expect(finds("accounts", "not checked: the list of groups on n3"));
 }
+
+static void set_transports(const char *node, const char *link)
+{
+	char text[1024];
+
+	snprintf(text, sizeof(text), "{\"has_rdma\": %s, \"nodes\": [{%s}], \"links\": [{%s}]}",
+		 *link || strstr(node, "require") ? "true" : "false", node, link);
+	json_decref(status.transports);
+	status.transports = json_loads(text, 0, NULL);
+	cr_assert(status.transports);
+}
+
+#define OBSTACLE(name) "\"obstacle\": \"" name "\", \"cause\": \"why\", \"remedy\": \"how\""
+
+Test(doctor, tcp_is_a_fault_only_with_an_unusable_device_or_if_rdma_is_required)
+{
+	set_transports("\"name\": \"n1\", " OBSTACLE("no_device"), "");
+	cr_expect_str_eq(findings("rdma"),
+			 "ok: no node reports an RDMA device, so all links use TCP\n");
+	set_transports("\"name\": \"n1\", " OBSTACLE("off"), "");
+	cr_expect_str_eq(findings("rdma"), "ok: n1 uses TCP: why\n");
+	set_transports("\"name\": \"n1\", " OBSTACLE("memlock"), "");
+	cr_expect_str_eq(findings("rdma"), "warning: n1 uses TCP: why\n");
+	set_transports("\"name\": \"n1\", \"mode\": \"require\", " OBSTACLE("no_device"), "");
+	cr_expect(finds("rdma", "problem: n1 uses TCP, although it requires RDMA"));
+	set_transports("", "\"from\": \"n2\", " OBSTACLE("no_path"));
+	cr_expect(finds("rdma", "warning: n2 to"));
+	set_transports("", "\"from\": \"n2\", " OBSTACLE("no_device"));
+	cr_expect(finds("rdma", "ok: n2 to"));
+	set_transports("", "\"from\": \"n2\", \"required\": true, " OBSTACLE("no_device"));
+	cr_expect(finds("rdma", "problem: n2 to"));
+}

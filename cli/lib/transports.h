@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Whether each node can use RDMA, and the transport and the bytes of each link. The model is the
+ * object `transports` of cfs status --json; docs/rdma.md describes its fields.
+ */
+#ifndef CFS_CLI_TRANSPORTS_H
+#define CFS_CLI_TRANSPORTS_H
+
+#include <jansson.h>
+
+#include "cli/lib/health.h"
+#include "cli/lib/node.h"
+
+/* Nodes that do not answer are left out, and so are ports that MAP shows as closed. */
+json_t *transports_ask(const struct cli_node *n, const struct config *c,
+		       const struct health_map *map);
+/* Prints nothing unless a node has a device or something requires RDMA. */
+void transports_print(const json_t *transports);
+
+#endif

@@ -32,6 +32,7 @@ nav:
       - Installation: install.md
       - Operations: operations.md
       - Monitoring: monitoring.md
+      - InfiniBand and RoCE: rdma.md
       - Upgrading: upgrading.md
       - Troubleshooting: troubleshooting.md
       - Security: security.md

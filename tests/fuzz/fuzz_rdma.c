@@ -31,10 +31,10 @@ static void act(struct rdma_pair *p, struct fake_end *e, unsigned action, uint8_
 {
 	switch (action) {
 	case 0:
-		fake_write(e, arg % 32);
+		fake_write(e, arg % 8);
 		break;
 	case 1:
-		fake_write(e, (uint16_t)(arg * 3));
+		fake_write(e, (uint16_t)(arg * 8));
 		break;
 	case 2:
 		repeat(fake_transfer, e, 1 + arg % RDMA_DEPTH);

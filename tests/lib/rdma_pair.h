@@ -9,7 +9,7 @@
 
 #include "wire/rdma/switchover.h"
 
-enum { FAKE_PAYLOAD = 32, FAKE_BUFFER_SIZE = RDMA_HEADER_SIZE + FAKE_PAYLOAD };
+enum { FAKE_PAYLOAD = 96, FAKE_BUFFER_SIZE = RDMA_HEADER_SIZE + FAKE_PAYLOAD };
 
 struct fake_queue {
 	struct fake_entry {

@@ -163,6 +163,7 @@ static int complete_receive(struct rdma_flow *f, unsigned buffer, size_t len)
 int rdma_flow_complete(struct rdma_flow *f, unsigned buffer, size_t len)
 {
 	assert(buffer < RDMA_BUFFERS);
+	f->lifeless_ticks = 0;
 	return buffer < RDMA_DEPTH ? complete_send(f, buffer) : complete_receive(f, buffer, len);
 }
 
@@ -203,7 +204,10 @@ enum rdma_verdict rdma_flow_tick(struct rdma_flow *f, bool socket_is_acknowledge
 {
 	if (!rdma_flow_is_active(f))
 		return ++f->probe_ticks < RDMA_PROBE_TICKS ? RDMA_GO_ON : RDMA_GIVE_UP;
-	if (!f->nr_posted || ++f->silent_ticks < RDMA_CHECK_TICKS)
+	if (!f->nr_posted)
+		return RDMA_GO_ON;
+	f->lifeless_ticks++;
+	if (++f->silent_ticks < RDMA_CHECK_TICKS)
 		return RDMA_GO_ON;
 	if (f->silent_ticks == RDMA_CHECK_TICKS)
 		return RDMA_CHECK_SOCKET;
@@ -213,5 +217,5 @@ enum rdma_verdict rdma_flow_tick(struct rdma_flow *f, bool socket_is_acknowledge
 
 uint32_t rdma_flow_silence_ms(const struct rdma_flow *f)
 {
-	return f->answered_ticks ? 0 : f->silent_ticks * RDMA_TICK_MS;
+	return f->answered_ticks ? 0 : f->lifeless_ticks * RDMA_TICK_MS;
 }

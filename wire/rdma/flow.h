@@ -64,7 +64,10 @@ struct rdma_flow {
 	unsigned nr_owed; /* credits */
 	size_t owed_bytes;
 
-	unsigned probe_ticks, silent_ticks, answered_ticks;
+	unsigned probe_ticks;
+	unsigned silent_ticks; /* since a send completed */
+	unsigned answered_ticks; /* those of them at which the socket's check was acknowledged */
+	unsigned lifeless_ticks; /* since a send or a receive completed */
 };
 
 enum rdma_verdict { RDMA_GO_ON, RDMA_CHECK_SOCKET, RDMA_GIVE_UP };

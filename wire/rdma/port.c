@@ -3,13 +3,15 @@
 
 #ifdef HAVE_RDMA
 
-#include <dirent.h>
+#include <fcntl.h>
+#include <glob.h>
 #include <infiniband/verbs.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <sys/param.h>
 
 #include "common/bytes.h"
+#include "common/cleanup.h"
 
 enum { GIDS_MAX = 256 };
 
@@ -123,28 +125,38 @@ static void consider_device(struct search *s, struct ibv_device *device)
 		ibv_close_device(previous);
 }
 
-/* libibverbs does not list a device for which ib_uverbs or the provider is missing. */
-static bool kernel_has_device(void)
+static bool is_active(const char *state_path)
 {
-	DIR *dir = opendir("/sys/class/infiniband");
-	bool found = false;
+	_cleanup_close_ int fd = open(state_path, O_RDONLY | O_CLOEXEC);
+	char state;
 
-	if (!dir)
-		return false;
-	for (const struct dirent *e; !found && (e = readdir(dir));)
-		found = e->d_name[0] != '.';
-	closedir(dir);
-	return found;
+	return fd >= 0 && read(fd, &state, 1) == 1 && state == '0' + IBV_PORT_ACTIVE;
+}
+
+enum rdma_obstacle rdma_port_any_active(void)
+{
+	enum rdma_obstacle obstacle = RDMA_PORT_DOWN;
+	glob_t states = { 0 };
+
+	if (glob("/sys/class/infiniband/*/ports/*/state", GLOB_NOSORT, NULL, &states))
+		obstacle = RDMA_NO_DEVICE;
+	for (size_t i = 0; i < states.gl_pathc && obstacle; i++)
+		if (is_active(states.gl_pathv[i]))
+			obstacle = RDMA_USABLE;
+	globfree(&states);
+	return obstacle;
 }
 
 enum rdma_obstacle rdma_port_open(const struct sockaddr_storage *local,
 				  const struct wire_rdma_address *peer, struct rdma_port *ret_port)
 {
 	struct search s = { gid_of_socket(local), peer, RDMA_NO_DEVICE };
+	enum rdma_obstacle obstacle = rdma_port_any_active();
 	struct ibv_device **devices;
 
-	if (!kernel_has_device())
-		return RDMA_NO_DEVICE;
+	if (obstacle)
+		return obstacle;
+	/* libibverbs does not list a device for which ib_uverbs or the provider is missing. */
 	devices = ibv_get_device_list(NULL);
 	if (!devices || !*devices)
 		s.obstacle = RDMA_NO_ACCESS;
@@ -164,6 +176,11 @@ void rdma_port_close(struct rdma_port *port)
 }
 
 #else
+
+enum rdma_obstacle rdma_port_any_active(void)
+{
+	return RDMA_NOT_BUILT;
+}
 
 enum rdma_obstacle rdma_port_open(const struct sockaddr_storage *local,
 				  const struct wire_rdma_address *peer, struct rdma_port *ret_port)

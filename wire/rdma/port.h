@@ -17,6 +17,8 @@ struct rdma_port {
 	struct wire_rdma_address address; /* without qpn and psn */
 };
 
+/* Only reads sysfs, which is much cheaper than opening a device. */
+enum rdma_obstacle rdma_port_any_active(void);
 /*
  * Prefers InfiniBand, then RoCE v2 on the address LOCAL, then RoCE v2 on any other address. With
  * PEER, only a port of the same kind will do. Both may be NULL.

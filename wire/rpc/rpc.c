@@ -19,7 +19,6 @@
 
 #include "common/log.h"
 #include "wire/errors.h"
-#include "wire/rdma/host.h"
 #include "wire/rpc/rpc_internal.h"
 
 /* ---- deadlines: one timer ---- */

@@ -10,6 +10,7 @@
 
 #include "wire/rpc/deadline.h"
 #include "wire/frame.h"
+#include "wire/rdma/host.h"
 #include "wire/rpc/newcomers.h"
 #include "wire/rpc/pack.h"
 #include "wire/rpc/rpc.h"
@@ -108,6 +109,8 @@ struct rpc {
 	bool freed;    /* by the user: no events any more */
 	struct rdma_host *rdma;	 /* NULL: TCP only */
 	struct rpc_links closed; /* the traffic of connections that are gone */
+	char device[RDMA_DEVICE_NAME_SIZE]; /* for links_get */
+	uint64_t device_checked_until_ms;
 
 	/* of a trunk (rpc_branch.c) */
 	struct tls_identity *tls;

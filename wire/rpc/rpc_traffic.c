@@ -10,7 +10,10 @@
 #include <string.h>
 
 #include "wire/rdma/host.h"
+#include "wire/rdma/port.h"
 #include "wire/rpc/rpc_internal.h"
+
+enum { DEVICE_CHECK_MS = 60000 };
 
 static bool is_counted(const struct rpc_conn *conn)
 {
@@ -87,14 +90,25 @@ static int pack_links(const struct rpc *rpc, struct wire_writer *out)
 	return r;
 }
 
+/* Opening a device holds up the event loop, so a good result is kept while a port is active. */
+static enum rdma_obstacle check_device(struct rpc *rpc)
+{
+	enum rdma_obstacle obstacle;
+
+	if (uv_now(rpc->loop) < rpc->device_checked_until_ms && !rdma_port_any_active())
+		return RDMA_USABLE;
+	obstacle = rdma_host_check(rdma_host_mode(rpc->rdma), rpc->device);
+	rpc->device_checked_until_ms = obstacle ? 0 : uv_now(rpc->loop) + DEVICE_CHECK_MS;
+	return obstacle;
+}
+
 void rpc_serve_links(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
-	enum rdma_mode mode = rdma_host_mode(conn->rpc->rdma);
-	char device[RDMA_DEVICE_NAME_SIZE];
-	struct msg_links_get_rep rep = { (uint8_t)mode, (uint8_t)rdma_host_check(mode, device),
-					 device };
+	struct rpc *rpc = conn->rpc;
+	struct msg_links_get_rep rep = { (uint8_t)rdma_host_mode(rpc->rdma),
+					 (uint8_t)check_device(rpc), rpc->device };
 	struct wire_writer rows = { 0 };
-	int r = pack_links(conn->rpc, &rows);
+	int r = pack_links(rpc, &rows);
 
 	(void)ctx, (void)msg;
 	rep.links = (struct wire_blob){ rows.buf, (uint32_t)rows.len };

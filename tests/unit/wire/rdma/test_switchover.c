@@ -95,6 +95,15 @@ Test(active, requests_and_replies_need_no_control_messages)
 	cr_expect_eq(a->flow.nr_controls_sent + b->flow.nr_controls_sent, 2, "the probes");
 }
 
+Test(active, tiny_messages_in_one_direction_get_their_credits)
+{
+	for (int i = 0; i < 10 * RDMA_WINDOW; i++) {
+		fake_write(a, 0);
+		rdma_pair_settle(&pair);
+	}
+	cr_expect_eq(a->socket.len, 0);
+}
+
 Test(active, both_ends_can_fill_their_windows_at_once)
 {
 	fake_write(a, 60000);
@@ -116,7 +125,7 @@ Test(active, credits_survive_the_wrap_of_their_32_bits)
 Test(active, a_failure_after_any_message_loses_and_repeats_nothing)
 {
 	for (unsigned arrived = 0; arrived <= RDMA_WINDOW; arrived++) {
-		fake_write(a, 1000);
+		fake_write(a, 3000);
 		fake_write(b, 50);
 		for (unsigned i = 0; i < arrived; i++)
 			fake_transfer(a);
@@ -143,6 +152,9 @@ Test(active, a_silent_fabric_is_left_only_if_the_machine_answers)
 	cr_expect(a->has_flow);
 	cr_expect_eq(rdma_flow_silence_ms(&a->flow), 40 * RDMA_TICK_MS);
 	cr_expect_eq(a->socket.len, RDMA_MARKER_SIZE, "one check");
+	fake_write(b, 10);
+	cr_assert(fake_transfer(b) && fake_poll(a));
+	cr_expect_eq(rdma_flow_silence_ms(&a->flow), 0, "a message is a sign of life");
 	fake_read(b, SIZE_MAX);
 	for (int i = 0; i < RDMA_FAIL_TICKS; i++) {
 		cr_assert(a->has_flow);

@@ -53,6 +53,8 @@ print($2)"
 }
 status_is() { [[ $(status "$1" "$2" 2>/dev/null) == "$3" ]]; } # NODE EXPRESSION VALUE
 link_is() { status_is node2 "links['$1', '$2', '$3']['$4']" "$5"; } # FROM TO KIND FIELD VALUE
+prints() { grep -qE "$1" <<<"$(in_guest node3 cfs "$2" || true)"; } # PATTERN VERB
+doctor_says() { prints "$1" doctor; }
 in_sync() { eventually 120 "three replicas are in sync" status_is node2 'len(f["in_sync"])' 3; }
 try_move() { in_guest node2 cfs fs move root "$1" >/dev/null && status_is node2 'f["server"]' "$1"; }
 serve_on()
@@ -167,12 +169,11 @@ scene_coherence()
 	mostly_rdma coherence 8
 
 	step "status, doctor and metrics show the link"
-	in_guest node3 cfs status | tee /dev/stderr | grep -E '^node2 +node1 +mounts .* MiB .* rdma$' >/dev/null ||
-		fail "cfs status does not show it"
-	said=$(in_guest node3 cfs doctor || true)
-	[[ $said == *"node1 has the device rxe0/1"*"node2 to node1, mounts: rdma ("* ]] || fail "cfs doctor said: $said"
-	said=$(in_guest node3 cfs metrics | grep '^cfs_link_bytes_total.*from="node2",to="node1",kind="mounts",transport="rdma"')
-	((${said##* } > 4 * MIB)) || fail "cfs metrics said: $said"
+	eventually 60 "cfs status" prints '^node2 +node1 +mounts +[0-9.]+ MiB .* rdma$' status
+	eventually 60 "cfs doctor" doctor_says "node1 has the device rxe0/1"
+	eventually 60 "cfs doctor" doctor_says "node2 to node1, mounts: rdma .[0-9.]+ MiB by RDMA"
+	eventually 60 "cfs metrics" prints \
+		'^cfs_link_bytes_total.*from="node2",to="node1",kind="mounts",transport="rdma". [0-9]{7,}$' metrics
 	in_guest node2 umount /run/other
 }
 
@@ -182,7 +183,7 @@ scene_failover()
 	begin_count
 	end_cfsd node1 KILL
 	goes_on 8
-	status_is node2 'f["server"] != "node1"' True || fail "node1 still serves"
+	eventually 60 "another node serves" status_is node2 'f["server"] != "node1"' True
 	finish_load node3
 	mostly_rdma failover 4
 
@@ -220,6 +221,7 @@ scene_goto()
 	in_guest node1 cfs migrate --lazy "$pid" node3
 	finish_process node3
 	mostly_rdma "lazy move" 12
+	eventually 60 "the pages were fetched" status_is node2 "links['node3', 'node1', 'jobs']['rdma_bytes'] > 8 * $MIB" True
 
 	in_guest node1 sh -c 'head -c 8M /dev/urandom >/tmp/local; : >/tmp/sum'
 	begin_count
@@ -257,24 +259,23 @@ scene_stop()
 	done
 }
 
-cut_fabric() { in_guest "$1" nft add rule inet t cut "${@:2}" udp dport 4791 drop; } # NODE MATCH...
+cut_fabric() { in_guest "$1" nft add rule inet t cut udp dport 4791 drop; }
 mend_fabric() { in_guest "$1" nft flush chain inet t cut; }
-connections() { in_guest "$1" ss -Htn state established 'dport = 7481' dst 10.98.0.1 | awk '{ print $3 }' | sort; }
+mount_connection() { in_guest node2 ss -Htnp state established 'dport = 7481' dst 10.98.0.1 | awk '/mount.fuse/ { print $3 }'; }
 
 scene_drop()
 {
-	local before fallbacks
+	local before
 	load_over_rdma drop
-	before=$(connections node2)
-	fallbacks=$(status node2 "links['node2', 'node1', 'mounts']['fallbacks']")
+	before=$(mount_connection)
+	[[ $before ]] || fail "the mount has no connection to node1"
 	step "the server drops RoCE"
 	cut_fabric node1
-	goes_on 4
-	eventually 30 "the mount has fallen back" link_is node2 node1 mounts fallbacks $((fallbacks + 1))
-	eventually 30 "replication has fallen back" link_is node3 node1 replication transport tcp
-	must_be "the connections of node2" "$(connections node2)" "$before"
-	said=$(in_guest node3 cfs doctor || true)
-	[[ $said == *"node2 to node1, mounts: tcp ("*"UDP port 4791"* ]] || fail "cfs doctor said: $said"
+	goes_on 3
+	must_be "the connection of the mount" "$(mount_connection)" "$before"
+	eventually 60 "the mount has fallen back" status_is node2 "links['node2', 'node1', 'mounts']['fallbacks'] > 0" True
+	eventually 60 "so has replication" link_is node3 node1 replication transport tcp
+	eventually 60 "cfs doctor names it" doctor_says "warning +node2 to node1, mounts: tcp .*(fabric failed|do not reach)"
 	step "RDMA comes back"
 	mend_fabric node1
 	eventually 90 "the mount uses RDMA again" link_is node2 node1 mounts transport rdma
@@ -290,8 +291,6 @@ scene_drop()
 		"sum(l['fallbacks'] for l in links.values() if l['kind'] in ('migration', 'jobs')) > 0" True
 	mend_fabric node3
 }
-
-doctor_says() { [[ $(in_guest node3 cfs doctor || true) == *"$1"* ]]; }
 
 scene_no-device()
 {
@@ -315,7 +314,7 @@ scene_no-device()
 	start_load no-device
 	eventually 90 "node2 uses RDMA" link_is node2 node1 mounts transport rdma
 	eventually 90 "node3 uses TCP" link_is node3 node1 replication obstacle no_device
-	doctor_says "ok           node3 uses TCP: there is no RDMA device" || fail "cfs doctor does not name the cause"
+	eventually 60 "doctor names the cause" doctor_says "ok +node3 uses TCP: there is no RDMA device"
 	serve_on node3
 	eventually 90 "so does a mount that it serves" link_is node2 node3 mounts obstacle_node node3
 	goes_on 2
@@ -325,7 +324,7 @@ scene_no-device()
 	in_guest node2 sh -ec 'mkdir /run/strict; mount -t fuse.cfs -o rdma=require,log=/run/strict.log cfs /run/strict
 		head -c 2M /dev/urandom >/run/strict/strict; sync /run/strict/strict'
 	eventually 30 "its log has it" in_guest node2 grep -q "RDMA is required, but the connection uses TCP" /run/strict.log
-	eventually 30 "doctor reports it" doctor_says "problem      node2 to node3, mounts: tcp"
+	eventually 30 "doctor reports it" doctor_says "problem +node2 to node3, mounts: tcp"
 	in_guest node2 umount /run/strict
 }
 

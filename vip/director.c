@@ -63,7 +63,7 @@ static bool has_obstacle(const struct director *d, const struct config_vip *vip,
 			 const struct config_service *s, char ret_problem[SERVICE_PROBLEM_MAX])
 {
 	const struct vip_node *node = d->node;
-	const char *need = vip->engine == ENGINE_IPVS ? "--engine ipvs" : service_needs_ipvs(s);
+	const char *need = vip->engine == ENGINE_IPVS ? "this engine" : service_needs_ipvs(s);
 
 	if (!s->port)
 		return false;

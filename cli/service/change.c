@@ -54,7 +54,7 @@ static bool check_engine(const struct config *c, const struct service_reports *r
 			need = service_needs_ipvs(&c->services[i]);
 	if (need && spec->vip.engine == ENGINE_NFTABLES)
 		return REFUSE(request, "%s needs IPVS, and --engine is nftables", need);
-	need = need ?: spec->vip.engine == ENGINE_IPVS ? "--engine ipvs" : NULL;
+	need = need ?: spec->vip.engine == ENGINE_IPVS ? "this engine" : NULL;
 	if (need && !has_able_director(c, reports, spec))
 		return REFUSE(request,
 			      "%s needs IPVS, which the directors' kernels lack (module ip_vs)",

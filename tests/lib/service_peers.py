@@ -19,6 +19,7 @@ import struct
 import sys
 import time
 
+IP_BIND_ADDRESS_NO_PORT = 24
 HTTP_PORT = 8080  # nginx listens there, see nginx.sh
 TIMEOUT_S = float(os.environ.get("PEERS_TIMEOUT", 60))
 
@@ -64,6 +65,8 @@ def connect(kind, address, port, source=None):
     sock = socket.socket(family_of(address), kind)
     sock.settimeout(TIMEOUT_S)
     if source:
+        # Otherwise bind(2) searches for a port, which takes long when thousands are in use.
+        sock.setsockopt(socket.IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1)
         sock.bind((source, 0))
     sock.connect((address, int(port)))
     return sock

@@ -13,13 +13,13 @@ static const char *name_of(const struct config *c, uint32_t node)
 {
 	const struct config_node *n = config_node_by_id(c, node);
 
-	return n ? n->name : NULL;
+	return n ? n->name : "?";
 }
 
 static bool is_of(const struct config *c, const struct service_report *report,
 		  const struct config_service *s)
 {
-	return report->service == s->id && name_of(c, report->node);
+	return report->service == s->id && config_node_by_id(c, report->node);
 }
 
 static const char *engine_of(const struct config_vip *vip, const struct service_report *director)
@@ -57,7 +57,7 @@ static json_t *nodes_json(const struct config *c, const struct wire_u32s *ids)
 	json_t *names = ids->n ? json_array() : json_null();
 
 	for (uint32_t i = 0; i < ids->n; i++)
-		if (name_of(c, ids->v[i]))
+		if (config_node_by_id(c, ids->v[i]))
 			json_array_append_new(names, json_string(name_of(c, ids->v[i])));
 	return names;
 }

@@ -137,7 +137,7 @@ static int update_table(const struct balancing *how, const struct rules *rules)
 		   0;
 }
 
-int balancer_step(struct balancer *b, const struct balancing *how, bool may_change)
+int balancer_update(struct balancer *b, const struct balancing *how, bool may_change)
 {
 	struct vip_node *node = how->node;
 	const struct rules rules = rules_of(b, how);

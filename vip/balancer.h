@@ -26,7 +26,7 @@ struct balancing {
 
 void balancer_release(struct balancer *b);
 /* Once in every pass. Changes the kernel only if MAY_CHANGE. 1: it is up to date; 0; or -errno. */
-int balancer_step(struct balancer *b, const struct balancing *how, bool may_change);
+int balancer_update(struct balancer *b, const struct balancing *how, bool may_change);
 /* The next step makes the table anew, without the flows that it knows. */
 void balancer_reset(struct balancer *b);
 /* Has somebody deleted its table? */

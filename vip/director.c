@@ -264,7 +264,7 @@ static int update_kernel(struct director *d, const struct config_vip *vip)
 	int result = follow_services(d, vip) ?: 1;
 
 	for (size_t i = 0; result >= 0 && i < d->nr_balancers; i++) {
-		int r = balancer_step(&d->balancers[i], &how, monotonic_ms() < until_ms);
+		int r = balancer_update(&d->balancers[i], &how, monotonic_ms() < until_ms);
 
 		result = r < result ? r : result;
 	}

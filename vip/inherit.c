@@ -61,7 +61,7 @@ static void on_answer(void *ctx, int status, const void *msg)
 		q->clients = malloc(rep->clients.len);
 		q->status = q->clients ? 0 : -ENOMEM;
 	}
-	if (q->clients) {
+	if (!status && q->clients) {
 		memcpy(q->clients, rep->clients.p, rep->clients.len);
 		q->nr = rep->clients.len / client_size(q);
 		q->nr_missing = rep->missing;

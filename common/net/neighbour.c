@@ -54,21 +54,23 @@ static int send_frame(int sock, int link, const struct frame *f)
 		       0;
 }
 
-/* A reply to the host ASKER; with NULL, a request to all. */
+static const uint8_t broadcast[MAC_LEN] = { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff };
+
+/* A request if TO is `broadcast`; otherwise a reply to that host. */
 static int send_arp(int sock, int link, const uint8_t *mac, const uint8_t *sender,
-		    const uint8_t *target, const uint8_t *asker)
+		    const uint8_t *target, const uint8_t *to)
 {
-	static const uint8_t broadcast[MAC_LEN] = { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff };
+	bool is_reply = to != broadcast;
 	struct ether_arp arp = { .ea_hdr = { htons(ARPHRD_ETHER), htons(ETH_P_IP), MAC_LEN, 4,
-					     htons(asker ? ARPOP_REPLY : ARPOP_REQUEST) } };
+					     htons(is_reply ? ARPOP_REPLY : ARPOP_REQUEST) } };
 	struct frame f = { 0 };
 
 	memcpy(arp.arp_sha, mac, MAC_LEN);
 	memcpy(arp.arp_spa, sender, sizeof(arp.arp_spa));
 	memcpy(arp.arp_tpa, target, sizeof(arp.arp_tpa));
-	if (asker)
-		memcpy(arp.arp_tha, asker, MAC_LEN);
-	append_ethernet(&f, asker ?: broadcast, mac, ETH_P_ARP);
+	if (is_reply)
+		memcpy(arp.arp_tha, to, MAC_LEN);
+	append_ethernet(&f, to, mac, ETH_P_ARP);
 	append(&f, &arp, sizeof(arp));
 	return send_frame(sock, link, &f);
 }
@@ -128,7 +130,8 @@ int neighbour_probe(int sock, const struct rtnl_link *link, const struct ip *ip)
 	struct in6_addr group = solicited_node(ip);
 
 	if (ip->family == AF_INET)
-		return send_arp(sock, link->index, link->mac, in6addr_any.s6_addr, ip->bytes, NULL);
+		return send_arp(sock, link->index, link->mac, in6addr_any.s6_addr, ip->bytes,
+				broadcast);
 	append(&solicit, ip->bytes, sizeof(group));
 	return send_icmp6(sock, link->index, link->mac, &in6addr_any, &group, NULL, &solicit);
 }
@@ -150,7 +153,7 @@ int neighbour_announce(int sock, int link, const uint8_t mac[MAC_LEN], const str
 	struct in6_addr group = solicited_node(ip);
 
 	if (ip->family == AF_INET)
-		return send_arp(sock, link, mac, ip->bytes, ip->bytes, NULL);
+		return send_arp(sock, link, mac, ip->bytes, ip->bytes, broadcast);
 	/* A switch that snoops MLD sends solicitations only to ports that have reported the group.
 	 */
 	append(&report, &group, sizeof(group));

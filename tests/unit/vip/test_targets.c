@@ -24,12 +24,12 @@ static void set_up(void)
 	c = cluster_of(NODES);
 	cr_assert_eq(apply_spec(c, spec_at("web", "10.0.0.100", 80)), 0);
 	s = c->services;
-	for (uint8_t i = 0; i < NODES; i++)
+	for (unsigned i = 0; i < NODES; i++)
 		reports[i] = (struct service_report){ .node = i + 1u,
 						      .service = s->id,
 						      .state = SERVER_READY,
 						      .idle_tenths = 10,
-						      .mac = { 2, i } };
+						      .mac = { 2, (uint8_t)i } };
 	update(1000);
 }
 

@@ -14,6 +14,8 @@ lab up 3
 on node1 mkdir -m 777 $work
 on node1 cp "$CFS_SRCDIR/tests/lib/sockets.py" $work/
 for n in 1 3; do on "node$n" ip address add "fd00::$n/64" dev eth0 nodad; done
+# A server listens on these later. The clients leave thousands of ephemeral ports in TIME_WAIT.
+on node1 sysctl -qw net.ipv4.ip_local_reserved_ports=40000-40001
 on node1 nft 'table inet f { chain in { type filter hook input priority 0; ct state invalid drop; }; }'
 
 step "a server with clients at home and on another node, which is a client of both and of itself"

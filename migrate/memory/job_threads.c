@@ -17,26 +17,33 @@
 
 #define _cleanup_tree_ __attribute__((cleanup(tree_release)))
 
-/* A thread of PID that sleeps as it would for an event; 0: none. */
-static pid_t find_waiting_thread(pid_t pid)
+/*
+ * Loads the smaps of PID if one of its threads may be waiting in fork(2); else -ESRCH. Such a
+ * thread sleeps, but every other event that is read wakes it, and it is runnable until it gets a
+ * processor.
+ */
+static int load_smaps_if_waiting(pid_t pid, char **ret_smaps)
 {
 	const struct dirent *e;
 	char path[64];
-	pid_t found = 0;
+	int r = -ESRCH;
 	DIR *d;
 
 	snprintf(path, sizeof(path), "/proc/%d/task", pid);
 	d = opendir(path);
-	while (d && !found && (e = readdir(d))) {
+	/* A thread that is ending has no smaps. */
+	while (d && r == -ESRCH && (e = readdir(d))) {
 		pid_t tid = (pid_t)strtol(e->d_name, NULL, 10);
 		struct proc_stat st;
 
-		if (tid > 0 && !proc_stat_read_thread(pid, tid, &st) && st.state == 'D')
-			found = tid;
+		if (tid > 0 && !proc_stat_read_thread(pid, tid, &st) &&
+		    (st.state == 'D' || st.state == 'R'))
+			r = areas_load(tid, "smaps", ret_smaps);
+		r = r == -ENOENT ? -ESRCH : r;
 	}
 	if (d)
 		closedir(d);
-	return found;
+	return r;
 }
 
 static bool are_equal(const struct ranges *a, const struct ranges *b)
@@ -49,10 +56,9 @@ static int add_areas_of(pid_t pid, bool *is_first, struct ranges *areas)
 {
 	__attribute__((cleanup(areas_release))) struct areas its = { 0 };
 	_cleanup_free_ char *smaps = NULL;
-	pid_t tid = find_waiting_thread(pid);
-	int r = tid ? areas_load(tid, "smaps", &smaps) : -ESRCH;
+	int r = load_smaps_if_waiting(pid, &smaps);
 
-	if (r == -ESRCH || r == -ENOENT)
+	if (r == -ESRCH)
 		return 0;
 	r = r ? r : areas_parse(smaps, &its);
 	if (r || !its.is_being_filled)

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <linux/userfaultfd.h>
 #include <pthread.h>
+#include <sched.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -16,6 +17,7 @@
 
 #include "common/unix.h"
 #include "migrate/memory/fill.h"
+#include "migrate/memory/job_threads.h"
 
 #define NR_PAGES 4096
 #define PART (32 * PAGE_BYTES) /* a fault places half of it */
@@ -203,6 +205,49 @@ static void wipe(void)
 Test(fill, children_get_zeros_where_the_advice_at_the_fork_says_so)
 {
 	cr_assert_eq(play(wipe), 0);
+}
+
+/* Reading another thread's event wakes the thread that forks, which is runnable until it has run.
+ */
+Test(fill, the_advice_of_a_runnable_parent_is_found)
+{
+	uint8_t *area = mmap(NULL, PART, RW, PRIVATE, -1, 0);
+	int uffd = open_uffd(), ready[2], results[2];
+	struct ranges found[2] = { 0 };
+	pid_t parent;
+
+	if (uffd < 0)
+		cr_skip_test("needs userfaultfd with fork events");
+	close(uffd);
+	cr_assert(area != MAP_FAILED && !pipe(ready));
+	parent = fork();
+	cr_assert_geq(parent, 0);
+	if (!parent) {
+		struct uffdio_register reg = { .range = { (uintptr_t)area, PART },
+					       .mode = UFFDIO_REGISTER_MODE_MISSING };
+
+		alarm(120);
+		MUST(!ioctl(open_uffd(), UFFDIO_REGISTER, &reg));
+		MUST(!madvise(area, PART, MADV_WIPEONFORK) && write(ready[1], "r", 1) == 1);
+		for (;;)
+			sched_yield();
+	}
+	close(ready[1]);
+	cr_assert_eq(read(ready[0], &(char){ 0 }, 1), 1);
+	close(ready[0]);
+	/* As a later child, and as a restored process. */
+	for (int i = 0; i < 2; i++)
+		results[i] = job_threads_uninherited(getpid(), &(struct intake){ 0 },
+						     i ? (uint32_t)parent : 0, &found[i]);
+	kill(parent, SIGKILL);
+	waitpid(parent, NULL, 0);
+	for (int i = 0; i < 2; i++) {
+		cr_assert_eq(results[i], 0);
+		cr_assert_eq(found[i].nr, 1);
+		cr_assert_eq(found[i].v[0].start, (uintptr_t)area);
+		cr_assert_eq(found[i].v[0].end, (uintptr_t)area + PART);
+		ranges_release(&found[i]);
+	}
 }
 
 static void grow_into_the_gap(void)

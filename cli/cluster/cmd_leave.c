@@ -71,17 +71,24 @@ static bool lazy_moves_are_through(void)
 	return false;
 }
 
+static bool program_succeeds(char *program, char *argument)
+{
+	int status;
+	pid_t pid;
+
+	return !posix_spawnp(&pid, program, NULL, NULL, (char *[]){ program, argument, NULL }, environ) &&
+	       waitpid(pid, &status, 0) >= 0 && !status;
+}
+
 /* As if it was destroyed: without cfsd nobody would ever do it. */
 static void unmount_shared(void *ctx, uint32_t fs)
 {
 	char path[SHARED_PATH_LEN], program[] = "cfs-shared", id[16];
-	int status;
-	pid_t pid;
 
 	(void)ctx;
 	unlink(shared_path(fs, SHARED_WANTED, path));
 	snprintf(id, sizeof(id), "%u", fs);
-	if (posix_spawnp(&pid, program, NULL, NULL, (char *[]){ program, id, NULL }, environ) || waitpid(pid, &status, 0) < 0 || status)
+	if (!program_succeeds(program, id))
 		print_error("cfs leave: %s stays mounted because cfs-shared %s failed: run that "
 			    "command again, or unmount the directory\n", shared_path(fs, SHARED_MOUNT, path), id);
 }
@@ -90,12 +97,10 @@ static void unmount_shared(void *ctx, uint32_t fs)
 static void remove_addresses(void)
 {
 	char program[] = "cfs-vipd", option[] = "--clean";
-	int status;
-	pid_t pid;
 
 	if (access(CHANGES_DIR "/" CHANGES_FILE, F_OK))
 		return;
-	if (posix_spawnp(&pid, program, NULL, NULL, (char *[]){ program, option, NULL }, environ) || waitpid(pid, &status, 0) < 0 || status)
+	if (!program_succeeds(program, option))
 		print_error("cfs leave: the addresses of services stay on this machine: run cfs-vipd --clean\n");
 }
 

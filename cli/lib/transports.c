@@ -174,19 +174,15 @@ json_t *transports_ask(const struct cli_node *n, const struct config *c,
 
 /* ---- printing ---- */
 
-static const char *size_of(const json_t *link, const char *key, char buf[UNITS_LEN])
-{
-	return units_size((uint64_t)json_integer_value(json_object_get(link, key)), buf);
-}
-
 static void print_link(const json_t *link)
 {
 	const char *cause = shared_text(link, "cause"), *node = shared_text(link, "obstacle_node");
 	char rdma[UNITS_LEN], tcp[UNITS_LEN];
 
 	printf("%-16s %-16s %-12s %10s %10s %s", shared_text(link, "from"), shared_text(link, "to"),
-	       shared_text(link, "kind"), size_of(link, "rdma_bytes", rdma),
-	       size_of(link, "tcp_bytes", tcp), shared_text(link, "transport"));
+	       shared_text(link, "kind"), units_size(transports_count(link, "rdma_bytes"), rdma),
+	       units_size(transports_count(link, "tcp_bytes"), tcp),
+	       shared_text(link, "transport"));
 	if (*cause)
 		printf(" (%s%s%s)", node, *node ? ": " : "", cause);
 	putchar('\n');

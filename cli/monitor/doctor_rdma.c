@@ -2,6 +2,7 @@
 /* The check "rdma" of cfs doctor. TCP is no fault where a node has no device, or RDMA is off. */
 #include <string.h>
 
+#include "cli/lib/transports.h"
 #include "cli/lib/units.h"
 #include "cli/monitor/doctor.h"
 #include "cluster/local/shared.h"
@@ -47,11 +48,6 @@ static void check_node(struct doctor *d, const json_t *node)
 			json_sprintf("%s has the device %s", name, shared_text(node, "device")));
 }
 
-static const char *size_of(const json_t *link, const char *key, char buf[UNITS_LEN])
-{
-	return units_size((uint64_t)json_integer_value(json_object_get(link, key)), buf);
-}
-
 static void check_link(struct doctor *d, const json_t *link)
 {
 	const char *cause = shared_text(link, "cause"), *node = shared_text(link, "obstacle_node");
@@ -62,7 +58,8 @@ static void check_link(struct doctor *d, const json_t *link)
 	       json_sprintf("%s to %s, %s: %s (%s by RDMA, %s by TCP)%s%s%s%s%s",
 			    shared_text(link, "from"), shared_text(link, "to"),
 			    shared_text(link, "kind"), shared_text(link, "transport"),
-			    size_of(link, "rdma_bytes", rdma), size_of(link, "tcp_bytes", tcp),
+			    units_size(transports_count(link, "rdma_bytes"), rdma),
+			    units_size(transports_count(link, "tcp_bytes"), tcp),
 			    *cause && is_required ? ", although RDMA is required" : "",
 			    *cause ? ": " : "", cause, *node ? " on " : "", node));
 }

@@ -5,6 +5,7 @@
 
 #include <inttypes.h>
 
+#include "cli/lib/transports.h"
 #include "cluster/local/shared.h"
 #include "common/bytes.h"
 
@@ -197,11 +198,6 @@ static void write_external(struct writer *w)
 
 /* ---- transports ---- */
 
-static uint64_t number(const json_t *object, const char *key)
-{
-	return (uint64_t)json_integer_value(json_object_get(object, key));
-}
-
 /* TRANSPORT may be NULL. */
 static void write_link_sample(const struct writer *w, uint64_t value, const json_t *link,
 			      const char *transport)
@@ -221,19 +217,19 @@ static void write_transports(struct writer *w)
 		SAMPLE(w, !*shared_text(row, "obstacle"), "node", shared_text(row, "name"));
 	begin(w, "cfs_link_connections", "Open connections that have carried bulk data.");
 	json_array_foreach(links, i, row) {
-		uint64_t on_rdma = number(row, "rdma_connections");
+		uint64_t on_rdma = transports_count(row, "rdma_connections");
 
 		write_link_sample(w, on_rdma, row, "rdma");
-		write_link_sample(w, number(row, "connections") - on_rdma, row, "tcp");
+		write_link_sample(w, transports_count(row, "connections") - on_rdma, row, "tcp");
 	}
 	begin(w, "cfs_link_bytes_total", "Bytes of such connections, in both directions.");
 	json_array_foreach(links, i, row) {
-		write_link_sample(w, number(row, "rdma_bytes"), row, "rdma");
-		write_link_sample(w, number(row, "tcp_bytes"), row, "tcp");
+		write_link_sample(w, transports_count(row, "rdma_bytes"), row, "rdma");
+		write_link_sample(w, transports_count(row, "tcp_bytes"), row, "tcp");
 	}
 	begin(w, "cfs_link_rdma_fallbacks_total", "Times that a connection fell back to TCP.");
 	json_array_foreach(links, i, row)
-		write_link_sample(w, number(row, "fallbacks"), row, NULL);
+		write_link_sample(w, transports_count(row, "fallbacks"), row, NULL);
 }
 
 /* ---- the cluster ---- */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cluster/config/config_address.h"
+#include "cluster/config/config_apply.h"
 #include "cluster/config/config_service.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
@@ -422,17 +423,6 @@ static int get_text(struct wire_reader *r, char *ret, size_t size)
 	return 0;
 }
 
-static int get_flag(struct wire_reader *r, bool *ret)
-{
-	uint8_t v;
-	int e = wire_get_u8(r, &v);
-
-	if (e < 0 || v > 1)
-		return -EBADMSG;
-	*ret = v;
-	return 0;
-}
-
 static int get_ids(struct wire_reader *r, uint32_t *ret_ids, size_t *ret_nr)
 {
 	struct wire_u32s v;
@@ -557,13 +547,6 @@ static int get_since_7(struct wire_reader *r, struct config *c)
 			return -EBADMSG;
 	}
 	return 0;
-}
-
-static int get_long_text(struct wire_reader *r, char *ret, size_t size)
-{
-	const char *s;
-
-	return wire_get_str(r, &s) < 0 || !memccpy(ret, s, 0, size) ? -EBADMSG : 0;
 }
 
 /* The filesystems are sorted by now. */

@@ -82,16 +82,6 @@ static bool has_node(const struct config *c, uint32_t id)
 	return BY_ID_FIND(c->nodes, c->nr_nodes, id) != NULL;
 }
 
-/* config_service.c calls this file too. */
-static bool has_vip(const struct config *c, const struct config_range *range)
-{
-	for (size_t i = 0; i < c->nr_vips; i++)
-		if (ip_compare(&range->first, &c->vips[i].ip) <= 0 &&
-		    ip_compare(&c->vips[i].ip, &range->last) <= 0)
-			return true;
-	return false;
-}
-
 /* Adds a place to the array that POINTER_TO_V points to, and returns it. NULL: no memory. */
 static void *append(void *pointer_to_v, size_t *nr, size_t size)
 {
@@ -136,7 +126,7 @@ int apply_range_set(struct config *c, const struct cmd_range_set *cmd)
 	if (!range) {
 		if (config_range_overlapping(c, &new.first, &new.last))
 			return -EEXIST;
-		if (has_vip(c, &new))
+		if (config_vip_between(c, &new.first, &new.last))
 			return -EADDRINUSE;
 		if (c->nr_ranges == CONFIG_RANGES_MAX)
 			return -EMLINK;
@@ -276,15 +266,13 @@ static int get_range(struct wire_reader *r, struct config *c)
 
 static int get_claim(struct wire_reader *r, struct config_claim *claim)
 {
-	struct wire_blob address;
 	const char *job;
 
-	if (wire_get_blob(r, &address) < 0 || wire_get_u32(r, &claim->node) < 0 ||
+	if (config_ip_get(r, &claim->ip) < 0 || wire_get_u32(r, &claim->node) < 0 ||
 	    wire_get_name(r, &job) < 0 || wire_get_u32(r, &claim->cpid) < 0 ||
 	    wire_get_u32(r, &claim->uid) < 0 || wire_get_u64(r, &claim->serial) < 0 ||
 	    !apply_name_is_good(job, sizeof(claim->job)))
 		return -EBADMSG;
-	claim->ip = config_ip_of_blob(&address);
 	memcpy(claim->job, job, strlen(job));
 	return 0;
 }

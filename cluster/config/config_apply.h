@@ -3,6 +3,7 @@
 #ifndef CFS_CLUSTER_CONFIG_APPLY_H
 #define CFS_CLUSTER_CONFIG_APPLY_H
 
+#include <errno.h>
 #include <string.h>
 
 #include "cluster/config/config.h"
@@ -22,6 +23,24 @@ static inline bool apply_name_is_good(const char *s, size_t size)
 		if ((unsigned char)*s <= ' ' || *s == '/' || *s == 0x7f)
 			return false;
 	return true;
+}
+
+static inline int get_flag(struct wire_reader *r, bool *ret)
+{
+	uint8_t v;
+	int e = wire_get_u8(r, &v);
+
+	if (e < 0 || v > 1)
+		return -EBADMSG;
+	*ret = v;
+	return 0;
+}
+
+static inline int get_long_text(struct wire_reader *r, char *ret, size_t size)
+{
+	const char *s;
+
+	return wire_get_str(r, &s) < 0 || !memccpy(ret, s, 0, size) ? -EBADMSG : 0;
 }
 
 /* NEW becomes a filesystem with the next id, unless it is there already. Results: as of fs_make. */

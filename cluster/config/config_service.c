@@ -21,15 +21,6 @@ const struct config_vip *config_vip_by_id(const struct config *c, uint32_t id)
 	return BY_ID_FIND(c->vips, c->nr_vips, id);
 }
 
-const struct config_vip *config_vip_between(const struct config *c, const struct ip *first,
-					    const struct ip *last)
-{
-	for (size_t i = 0; i < c->nr_vips; i++)
-		if (ip_compare(first, &c->vips[i].ip) <= 0 && ip_compare(&c->vips[i].ip, last) <= 0)
-			return &c->vips[i];
-	return NULL;
-}
-
 const struct config_service *config_service_by_id(const struct config *c, uint32_t id)
 {
 	return BY_ID_FIND(c->services, c->nr_services, id);
@@ -220,23 +211,6 @@ void service_spec_put(struct wire_writer *w, const struct service_spec *spec)
 #undef FLAG
 }
 
-static int get_text(struct wire_reader *r, char *ret_text, size_t size)
-{
-	const char *text;
-
-	return wire_get_str(r, &text) < 0 || !memccpy(ret_text, text, 0, size) ? -EBADMSG : 0;
-}
-
-static int get_flag(struct wire_reader *r, bool *ret_flag)
-{
-	uint8_t value;
-
-	if (wire_get_u8(r, &value) < 0 || value > 1)
-		return -EBADMSG;
-	*ret_flag = value;
-	return 0;
-}
-
 /* 0, -EBADMSG, or -EINVAL for settings that have a fault. */
 static int spec_get(struct wire_reader *r, struct service_spec *spec)
 {
@@ -245,7 +219,7 @@ static int spec_get(struct wire_reader *r, struct service_spec *spec)
 	*spec = (struct service_spec){ 0 };
 	e = config_ip_get(r, &spec->vip.ip);
 #define VALUE(type, field) e = e ?: wire_get_##type(r, &spec->field);
-#define TEXT(field) e = e ?: get_text(r, spec->field, sizeof(spec->field));
+#define TEXT(field) e = e ?: get_long_text(r, spec->field, sizeof(spec->field));
 #define FLAG(field) e = e ?: get_flag(r, &spec->field);
 	SPEC_FIELDS(VALUE, TEXT, FLAG)
 #undef VALUE

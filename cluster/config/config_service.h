@@ -63,8 +63,6 @@ extern const char *const service_schedulers[];
 
 /* These return NULL if there is none. */
 const struct config_vip *config_vip_by_id(const struct config *c, uint32_t id);
-const struct config_vip *config_vip_between(const struct config *c, const struct ip *first,
-					    const struct ip *last);
 const struct config_service *config_service_by_id(const struct config *c, uint32_t id);
 const struct config_service *config_service_by_name(const struct config *c, const char *name);
 /* The other service that has the address, protocol and port of SPEC. */
@@ -72,6 +70,17 @@ const struct config_service *config_service_rival(const struct config *c,
 						  const struct service_spec *spec);
 /* The node whose own address is IP. */
 const struct config_node *config_node_at(const struct config *c, const struct ip *ip);
+
+/* Inline, because config_address.c needs it and config_service.c calls that file. */
+static inline const struct config_vip *config_vip_between(const struct config *c,
+							  const struct ip *first,
+							  const struct ip *last)
+{
+	for (size_t i = 0; i < c->nr_vips; i++)
+		if (ip_compare(first, &c->vips[i].ip) <= 0 && ip_compare(&c->vips[i].ip, last) <= 0)
+			return &c->vips[i];
+	return NULL;
+}
 
 bool config_service_has_node(const struct config_service *s, uint32_t node);
 /* A member of an address is a node of one of its services, or is named as a director. */

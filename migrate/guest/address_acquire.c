@@ -293,9 +293,8 @@ static void probe(uv_timer_t *timer)
 		next_address(q);
 		return;
 	}
-	explain(q, 0,
-		"%s is in use by the host %02x:%02x:%02x:%02x:%02x:%02x: choose another address",
-		IP_TEXT(current(q)), m[0], m[1], m[2], m[3], m[4], m[5]);
+	explain(q, 0, "%s is in use by the host " MAC_FORMAT ": choose another address",
+		IP_TEXT(current(q)), MAC_BYTES(m));
 	address_is_taken(q, q->is_auto);
 }
 

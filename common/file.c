@@ -44,8 +44,9 @@ int file_load(const char *dir, const char *name, size_t max, char **ret_text, si
 {
 	_cleanup_free_ char *path = NULL, *buf = NULL;
 	_cleanup_close_ int fd = -1;
+	enum { UNSIZED_MAX = 64 << 10 };
 	struct stat st;
-	size_t len = 0;
+	size_t size, len = 0;
 	int r = join_path(dir, name, "", &path);
 
 	if (r < 0)
@@ -55,12 +56,16 @@ int file_load(const char *dir, const char *name, size_t max, char **ret_text, si
 		return -errno;
 	if (st.st_size < 0 || (size_t)st.st_size > max)
 		return -EFBIG;
-	buf = malloc((size_t)st.st_size + 1);
+	/* The files of /proc have contents, but no size. */
+	size = st.st_size ? (size_t)st.st_size : (max < UNSIZED_MAX ? max : UNSIZED_MAX) + 1;
+	buf = malloc(size + 1);
 	if (!buf)
 		return -ENOMEM;
-	r = read_all(fd, buf, (size_t)st.st_size, &len);
+	r = read_all(fd, buf, size, &len);
 	if (r < 0)
 		return r;
+	if (!st.st_size && len == size)
+		return -EFBIG;
 	buf[len] = 0;
 	*ret_text = TAKE_PTR(buf);
 	*ret_len = len;

@@ -7,6 +7,8 @@
 . "$CFS_SRCDIR/tests/lib/services.sh"
 
 lan_up 3
+# The administrator's own setting must outlast the services.
+for node in "${nodes[@]}"; do on "$node" sysctl -qw net.ipv4.conf.all.arp_ignore=2; done
 clean=$(network_of node1)
 
 step "an address that a host has is refused"

@@ -103,3 +103,14 @@ Test(file, a_failure_leaves_the_old_one)
 	cr_assert_eq(file_replace(tmp.path, "dir", "y", 1, 0644), -EISDIR);
 	cr_assert_eq(mode_of("dir.new"), 0, "and nothing beside it");
 }
+
+Test(file, one_of_proc_has_contents_without_a_size)
+{
+	char *text;
+	size_t len;
+
+	cr_assert_eq(file_load("/proc/sys/kernel", "ostype", 6, &text, &len), 0);
+	cr_assert_str_eq(text, "Linux\n");
+	free(text);
+	cr_assert_eq(file_load("/proc/sys/kernel", "ostype", 5, &text, &len), -EFBIG);
+}

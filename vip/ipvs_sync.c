@@ -20,7 +20,7 @@ enum {
 	ENTRY_FIXED_LEN = 24, /* three addresses follow */
 	ENTRY_MAX = ENTRY_FIXED_LEN + 3 * 16,
 	FLOWS_PER_MESSAGE = 127, /* a message holds 255 entries, and a flow may take two */
-	TYPE_IPV6 = 2,
+	TYPE_IPV6 = 1,
 	STATE_ESTABLISHED = 1,
 	STATE_ASSURED = 1, /* of a template: a connection was established with it */
 	ESTABLISHED_S = 900, /* until the next packet, which sets the kernel's own timeout */

@@ -73,6 +73,11 @@ static bool has_obstacle(const struct director *d, const struct config_vip *vip,
 		format_line(ret_problem, SERVICE_PROBLEM_MAX, "%s needs IPVS, %s", need,
 			    node->kernel.ipvs ? "and --engine is nftables" :
 						"which its kernel lacks (module ip_vs)");
+	else if (would_use_ipvs(node, vip) &&
+		 node->missing_schedulers & service_scheduler_bit(s->scheduler))
+		format_line(ret_problem, SERVICE_PROBLEM_MAX,
+			    "its kernel lacks the scheduler %s (module ip_vs_%s)", s->scheduler,
+			    s->scheduler);
 	else if (s->forwarding == FORWARD_NAT && vip->ip.family == AF_INET6 &&
 		 sysctl_read("ipv6/conf/all/forwarding") <= 0)
 		format_line(ret_problem, SERVICE_PROBLEM_MAX,

@@ -180,6 +180,16 @@ static int change_service(struct ipvs *ipvs, uint8_t command, const struct ipvs_
 	return msg ? request_send(ipvs, msg) : -ENOMEM;
 }
 
+/* The kernel looks for the scheduler, and then refuses an IPv6 netmask of 0 bits. */
+bool ipvs_has_scheduler(struct ipvs *ipvs, const char *name)
+{
+	const struct ipvs_key key = { IPPROTO_TCP, 1, { AF_INET6 } };
+	struct config_service settings = { 0 };
+
+	snprintf(settings.scheduler, sizeof(settings.scheduler), "%s", name);
+	return change_service(ipvs, IPVS_CMD_NEW_SERVICE, &key, &settings) != -ENOENT;
+}
+
 static int change_server(struct ipvs *ipvs, uint8_t command, const struct ipvs_key *key,
 			 const struct config_service *s, const struct ipvs_server *server)
 {

@@ -33,6 +33,8 @@ uint32_t ipvs_method(const struct config_service *s);
 /* Makes the service as S says, with exactly these servers. -ENOENT: there is no such scheduler. */
 int ipvs_service_set(struct ipvs *ipvs, const struct ipvs_key *key, const struct config_service *s,
 		     const struct ipvs_server *servers, size_t nr_servers);
+/* Changes nothing. The kernel tries to load a scheduler that it lacks, which takes a moment. */
+bool ipvs_has_scheduler(struct ipvs *ipvs, const char *name);
 /* One that does not exist counts as deleted. */
 int ipvs_service_delete(struct ipvs *ipvs, const struct ipvs_key *key);
 

@@ -34,40 +34,49 @@ static bool is_member(const struct vip_node *node, const struct config_vip *vip)
 static void on_modules_loaded(void *ctx, const char *failure)
 {
 	struct member *m = ctx;
+	struct vip_node *node = m->node;
 
 	(void)failure; /* the kernel may have them built in, or lack them */
 	m->modprobe = NULL;
-	m->node->is_loading = false;
-	if (!m->node->kernel.ipvs && !ipvs_new(&m->node->kernel.ipvs))
-		ipvs_sync_clean(m->node->kernel.ipvs, m->node->kernel.diag);
-	m->node->wake(m->node);
+	node->is_loading = false;
+	if (!node->kernel.ipvs && !ipvs_new(&node->kernel.ipvs))
+		ipvs_sync_clean(node->kernel.ipvs, node->kernel.diag);
+	for (const char *const *name = service_schedulers; node->kernel.ipvs && *name; name++)
+		if (!ipvs_has_scheduler(node->kernel.ipvs, *name))
+			node->missing_schedulers |= service_scheduler_bit(*name);
+	node->wake(node);
 }
 
-/* The kernel never loads IPVS by itself. It would load a scheduler, but during a takeover. */
-static void load_modules(struct member *m)
+static bool may_use_ipvs(const struct vip_node *node)
 {
-	struct vip_node *node = m->node;
 	const struct config *c = node->config;
-	bool is_first = !m->schedulers;
-	char command[256] = "modprobe -qa ip_vs";
-	size_t len = strlen(command), bare_len = len;
 
 	for (const struct config_service *s = c->services; s < c->services + c->nr_services; s++) {
 		const struct config_vip *vip = config_vip_by_id(c, s->vip);
-		unsigned bit = 0;
 
-		while (strcmp(service_schedulers[bit], s->scheduler) != 0)
-			bit++;
-		if (!s->port || m->schedulers & 1u << bit || vip->engine == ENGINE_NFTABLES ||
-		    !config_vip_may_direct(c, vip, node->id))
-			continue;
-		m->schedulers |= 1u << bit;
-		len += (size_t)snprintf(command + len, sizeof(command) - len, " ip_vs_%s",
-					service_schedulers[bit]);
+		if (s->port && vip->engine != ENGINE_NFTABLES &&
+		    config_vip_may_direct(c, vip, node->id))
+			return true;
 	}
-	if (len > bare_len && !command_start(node->loop, command, (char *[]){ NULL }, MODPROBE_MS,
-					     on_modules_loaded, m, &m->modprobe))
-		node->is_loading = is_first && !member_directs(m);
+	return false;
+}
+
+/*
+ * The kernel never loads IPVS by itself. All schedulers are loaded with it, so that cfs service can
+ * refuse a missing one before it changes a service that is in use.
+ */
+static void load_modules(struct member *m)
+{
+	struct vip_node *node = m->node;
+	char command[256] = "modprobe -qa ip_vs";
+	size_t len = strlen(command);
+
+	for (const char *const *name = service_schedulers; *name; name++)
+		len += (size_t)snprintf(command + len, sizeof(command) - len, " ip_vs_%s", *name);
+	m->has_run_modprobe = true;
+	if (!command_start(node->loop, command, (char *[]){ NULL }, MODPROBE_MS, on_modules_loaded,
+			   m, &m->modprobe))
+		node->is_loading = !member_directs(m);
 }
 
 /* ---- following the configuration ---- */
@@ -165,7 +174,7 @@ void member_step(struct member *m)
 		m->thorough_ms = node->now_ms + THOROUGH_MS;
 	drop_what_is_gone(m);
 	add_what_is_new(m);
-	if (!m->modprobe)
+	if (!m->has_run_modprobe && may_use_ipvs(node))
 		load_modules(m);
 	census_step(&m->census, node->kernel.diag, node->now_ms);
 	for (size_t i = 0; i < m->nr_addresses; i++) {
@@ -195,6 +204,7 @@ static struct service_report report_of(const struct member *m, const struct conf
 					 .revision = s->revision,
 					 .state = (uint8_t)server->state,
 					 .idle_tenths = m->census.idle_tenths,
+					 .missing_schedulers = m->node->missing_schedulers,
 					 .connections = server->connections,
 					 .ip = role->address.own };
 

@@ -14,7 +14,7 @@ struct member {
 	size_t nr_addresses;
 	struct census census; /* has the servers */
 	uint64_t thorough_ms; /* when the next thorough pass is due */
-	uint32_t schedulers; /* bits of service_schedulers[]: asked for already */
+	bool has_run_modprobe;
 	struct command *modprobe;
 };
 

@@ -25,6 +25,7 @@ struct vip_node {
 	uint64_t reports_ms; /* when the leader sent them */
 	uint64_t now_ms; /* when this pass began */
 	bool is_thorough; /* in this pass, look whether somebody has undone a change */
+	uint16_t missing_schedulers; /* service_scheduler_bit() of those that IPVS lacks */
 	bool is_loading; /* modprobe is loading IPVS */
 	bool is_stopping;
 	/* Asks for a pass as soon as the loop has read its sockets. */

@@ -21,9 +21,23 @@ enum { LOOK_MS = 100, TELL_MS = 3000, DIRECTOR_MS = 60000, SERVERS_MS = 1500 };
 
 /* ---- before the change ---- */
 
-/* Could a node direct the address as SPEC wants it? True if that is not known yet. */
+static bool has_ipvs(const struct service_report *r, const struct service_spec *spec)
+{
+	(void)spec;
+	return r->flags & REPORT_HAS_IPVS;
+}
+
+static bool has_scheduler(const struct service_report *r, const struct service_spec *spec)
+{
+	return spec->vip.engine == ENGINE_NFTABLES ||
+	       !(r->missing_schedulers & service_scheduler_bit(spec->service.scheduler));
+}
+
+/* Does a node that may direct the address pass IS_ABLE? True if that is not known yet. */
 static bool has_able_director(const struct config *c, const struct service_reports *reports,
-			      const struct service_spec *spec)
+			      const struct service_spec *spec,
+			      bool (*is_able)(const struct service_report *r,
+					      const struct service_spec *spec))
 {
 	const struct config_vip *old = config_vip_between(c, &spec->vip.ip, &spec->vip.ip);
 	bool is_known = false;
@@ -35,7 +49,7 @@ static bool has_able_director(const struct config *c, const struct service_repor
 		if (!s || s->vip != old->id || r->state <= SERVER_DOWN ||
 		    (spec->vip.directors.n && !config_ids_have(&spec->vip.directors, r->node)))
 			continue;
-		if (r->flags & REPORT_HAS_IPVS)
+		if (is_able(r, spec))
 			return true;
 		is_known = true;
 	}
@@ -55,10 +69,15 @@ static bool check_engine(const struct config *c, const struct service_reports *r
 	if (need && spec->vip.engine == ENGINE_NFTABLES)
 		return REFUSE(request, "%s needs IPVS, and --engine is nftables", need);
 	need = need ?: spec->vip.engine == ENGINE_IPVS ? "this engine" : NULL;
-	if (need && !has_able_director(c, reports, spec))
+	if (need && !has_able_director(c, reports, spec, has_ipvs))
 		return REFUSE(request,
 			      "%s needs IPVS, which the directors' kernels lack (module ip_vs)",
 			      need);
+	if (!has_able_director(c, reports, spec, has_scheduler))
+		return REFUSE(request,
+			      "the directors' kernels lack the scheduler %s (module ip_vs_%s): "
+			      "choose another",
+			      spec->service.scheduler, spec->service.scheduler);
 	return true;
 }
 
@@ -213,8 +232,8 @@ static void print_result(const struct config *c, const struct service_reports *r
 		printf(", served by %zu node%s\n", nr_ready, nr_ready == 1 ? "" : "s");
 	else
 		printf(". No node serves it yet: one does while a program there listens on port "
-		       "%u\n",
-		       config_service_server_port(s));
+		       "%u%s\n",
+		       config_service_server_port(s), s->check[0] ? ", and its check passes" : "");
 	service_print_problems(c, reports, s);
 	if (!request->spec.service.revision && uplink_find(&request->spec.vip.ip, &uplink))
 		printf("%s is in no network of this node: clients need a route to it on the nodes' "

@@ -445,3 +445,11 @@ int config_services_get(struct wire_reader *r, struct config *c)
 		e = get_service(r, c);
 	return e;
 }
+
+uint16_t service_scheduler_bit(const char *name)
+{
+	for (unsigned i = 0; service_schedulers[i]; i++)
+		if (!strcmp(service_schedulers[i], name))
+			return (uint16_t)(1u << i);
+	return 0;
+}

@@ -60,6 +60,8 @@ struct service_spec {
 
 /* The schedulers of IPVS, ended by NULL. */
 extern const char *const service_schedulers[];
+/* 1 << its index in service_schedulers[]; 0: NAME is not there. */
+uint16_t service_scheduler_bit(const char *name);
 
 /* These return NULL if there is none. */
 const struct config_vip *config_vip_by_id(const struct config *c, uint32_t id);

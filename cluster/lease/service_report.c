@@ -19,6 +19,7 @@ void service_report_put(struct wire_writer *w, const struct service_report *repo
 	wire_put_u8(w, &report->state);
 	wire_put_u8(w, &report->flags);
 	wire_put_u8(w, &report->idle_tenths);
+	wire_put_u16(w, &report->missing_schedulers);
 	wire_put_u32(w, &report->connections);
 	wire_put_blob(w, &(struct wire_blob){ report->mac, sizeof(report->mac) });
 	config_ip_put(w, &report->ip);
@@ -33,9 +34,9 @@ static int report_get(struct wire_reader *r, struct service_report *report)
 	if (wire_get_u32(r, &report->node) || wire_get_u32(r, &report->service) ||
 	    wire_get_u32(r, &report->revision) || wire_get_u8(r, &report->state) ||
 	    wire_get_u8(r, &report->flags) || wire_get_u8(r, &report->idle_tenths) ||
-	    wire_get_u32(r, &report->connections) || wire_get_blob(r, &mac) ||
-	    mac.len != sizeof(report->mac) || config_ip_get(r, &report->ip) ||
-	    wire_get_name(r, &problem))
+	    wire_get_u16(r, &report->missing_schedulers) || wire_get_u32(r, &report->connections) ||
+	    wire_get_blob(r, &mac) || mac.len != sizeof(report->mac) ||
+	    config_ip_get(r, &report->ip) || wire_get_name(r, &problem))
 		return -EBADMSG;
 	memcpy(report->mac, mac.p, mac.len);
 	/* ASCII, so that cutting it leaves valid text for JSON. */

@@ -31,6 +31,7 @@ struct service_report {
 	uint32_t revision; /* of the service, as the node has set it up */
 	uint8_t state, flags;
 	uint8_t idle_tenths; /* of its processors: 1 to 10 */
+	uint16_t missing_schedulers; /* service_scheduler_bit() of those that its IPVS lacks */
 	uint32_t connections;
 	uint8_t mac[6]; /* of its interface on the address's network; zeros: not known */
 	struct ip ip; /* its own address there; family 0: none */

@@ -47,7 +47,8 @@ static void on_ended(uv_process_t *process, int64_t status, int signo)
 	char failure[48];
 
 	snprintf(failure, sizeof(failure),
-		 signo ? "was killed by signal %d" : "ended with status %d", signo ?: (int)status);
+		 signo ? "was killed by signal %d%s" : "ended with status %d%s",
+		 signo ?: (int)status, status == 127 ? " (command not found)" : "");
 	tell(c, status || signo ? failure : NULL);
 	close_handles(c);
 }

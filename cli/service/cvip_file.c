@@ -222,6 +222,50 @@ static void on_entity(void *ctx, const char *name, int is_parameter, const char 
 	     "the file declares the entity %.40s: write its value out", name);
 }
 
+static const char *remedy_of(enum XML_Error error)
+{
+	if (error == XML_ERROR_INVALID_TOKEN)
+		return "; look for a stray < or &, and for text that is not UTF-8";
+	return error == XML_ERROR_MISPLACED_XML_PI ? "; <?xml ...?> must come first" : "";
+}
+
+/* The <?xml ...?> declaration if only blanks and comments precede it; else an empty text. */
+static struct text find_declaration(struct text rest)
+{
+	const char *end;
+
+	for (rest = input_trim(rest); text_len(rest) > 6; rest = input_trim(rest)) {
+		bool is_comment = !memcmp(rest.p, "<!--", 4);
+		const char *closing = is_comment ? "-->" : "?>";
+
+		end = memmem(rest.p, text_len(rest), closing, strlen(closing));
+		if (!end || (!is_comment && memcmp(rest.p, "<?xml ", 6) != 0))
+			break;
+		if (!is_comment)
+			return (struct text){ rest.p, end + strlen(closing) };
+		rest.p = end + strlen(closing);
+	}
+	return (struct text){ rest.p, rest.p };
+}
+
+/* XML wants the declaration first, and people put comments above it. The lines keep their numbers.
+ */
+static bool parse_all(XML_Parser xml, const char *bytes, size_t len)
+{
+	size_t mark = len >= 3 && !memcmp(bytes, "\xef\xbb\xbf", 3) ? 3 : 0;
+	const struct text declaration = find_declaration(text_of(bytes + mark, len - mark));
+	const struct text parts[] = { { bytes, bytes + mark },
+				      declaration,
+				      { bytes + mark, declaration.p },
+				      { declaration.end, bytes + len } };
+
+	for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+		if (XML_Parse(xml, parts[i].p, (int)text_len(parts[i]),
+			      i + 1 == ARRAY_LEN(parts)) != XML_STATUS_OK)
+			return false;
+	return true;
+}
+
 bool cvip_file_parse(const char *bytes, size_t len, const struct config *c, struct cvip_file *file)
 {
 	struct reader r = { XML_ParserCreate(NULL), c, file };
@@ -235,9 +279,9 @@ bool cvip_file_parse(const char *bytes, size_t len, const struct config *c, stru
 	XML_SetElementHandler(r.xml, on_start, on_end);
 	XML_SetCharacterDataHandler(r.xml, on_text);
 	XML_SetEntityDeclHandler(r.xml, on_entity);
-	if (XML_Parse(r.xml, bytes, (int)len, XML_TRUE) != XML_STATUS_OK)
-		fail(&r, XML_GetCurrentLineNumber(r.xml), "this is not well-formed XML: %s",
-		     XML_ErrorString(XML_GetErrorCode(r.xml)));
+	if (!parse_all(r.xml, bytes, len))
+		fail(&r, XML_GetCurrentLineNumber(r.xml), "this is not well-formed XML: %s%s",
+		     XML_ErrorString(XML_GetErrorCode(r.xml)), remedy_of(XML_GetErrorCode(r.xml)));
 	XML_ParserFree(r.xml);
 	return !file->error[0];
 }

@@ -42,6 +42,16 @@ Test(cvip_file, takes_a_byte_order_mark_crlf_comments_and_blanks)
 	cr_assert(file.cvips[0].has_gateway && !file.cvips[1].has_gateway);
 }
 
+Test(cvip_file, takes_comments_and_blank_lines_above_the_declaration)
+{
+	cr_assert(parse("\n<!-- gr\xfcn -->\n<?xml version='1.0' encoding='ISO-8859-1'?>\n"
+			"<cvips>" CVIP("10.0.0.100") "</cvips>"),
+		  "%s", file.error);
+	cr_assert_eq(file.cvips[0].line, 4);
+	cr_assert(!parse("<!-- gr\xfcn --><cvips>" CVIP("10.0.0.100") "</cvips>"));
+	cr_assert(strstr(file.error, "UTF-8"), "%s", file.error);
+}
+
 Test(cvip_file, directors_with_different_interfaces_find_their_own)
 {
 	cr_assert(parse("<cvips><cvip><ip_addr>10.0.0.100</ip_addr>"

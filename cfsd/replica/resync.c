@@ -149,8 +149,11 @@ static void fail(struct resync *rs, const char *what, int err)
 static int ask_server(struct resync *rs, enum msg_type type, const void *req, rpc_done done, void *ctx)
 {
 	struct rpc_conn *conn = rs->v->following.conn;
-	int r = conn ? rpc_call(conn, type, req, CALL_MS, done, ctx) : -ENOTCONN;
+	int r;
 
+	if (conn && type == MSG_copy_data)
+		rpc_conn_expect_bulk(conn);
+	r = conn ? rpc_call(conn, type, req, CALL_MS, done, ctx) : -ENOTCONN;
 	rs->refs += !r;
 	return r;
 }

@@ -28,7 +28,9 @@ enum {
 	RDMA_TICK_MS = 50,
 	RDMA_PROBE_TICKS = 100, /* for the first message in each direction */
 	RDMA_CHECK_TICKS = 2, /* without a completion, before the socket is checked */
-	RDMA_FAIL_TICKS = 6, /* still without one, although the socket has answered */
+	/* Still without one, although the socket has answered. An adapter must have time to resend.
+	 */
+	RDMA_FAIL_TICKS = 12,
 };
 
 /* Both return 0 or -errno. */

@@ -21,7 +21,7 @@ struct search {
 	struct in6_addr local; /* as a GID */
 	const struct wire_rdma_address *peer;
 	enum rdma_obstacle obstacle; /* of the port that came closest to being usable */
-	enum rank rank;
+	unsigned score; /* of `best` */
 	struct rdma_port best;
 };
 
@@ -60,14 +60,30 @@ static enum rank rank_gid(const struct search *s, const struct ibv_gid_entry *en
 	return is_v4 ? RANK_IPV4 : RANK_IPV6;
 }
 
+/* The leading bits that a GID shares with the peer's. On InfiniBand only the subnet counts. */
+static unsigned shared_bits(const struct search *s, const struct ibv_gid_entry *entry)
+{
+	unsigned nr_bits = entry->gid_type == IBV_GID_TYPE_IB ? 64 : 128, bit = 0;
+	uint8_t peer[16];
+
+	if (!s->peer)
+		return 0;
+	put_le64(peer, s->peer->gid_prefix);
+	put_le64(peer + 8, s->peer->gid_interface);
+	while (bit < nr_bits && !((peer[bit / 8] ^ entry->gid.raw[bit / 8]) & 0x80 >> bit % 8))
+		bit++;
+	return bit;
+}
+
 static void consider_gid(struct search *s, struct ibv_context *context,
 			 const struct ibv_port_attr *attr, const struct ibv_gid_entry *entry)
 {
 	enum rank rank = rank_gid(s, entry);
+	unsigned score = shared_bits(s, entry) * (RANK_INFINIBAND + 1) + rank;
 
-	if (rank <= s->rank)
+	if (rank == RANK_NONE || score <= s->score)
 		return;
-	s->rank = rank;
+	s->score = score;
 	s->best = (struct rdma_port){
 		.context = context,
 		.number = (uint8_t)entry->port_num,
@@ -88,12 +104,14 @@ static enum rdma_obstacle consider_port(struct search *s, struct ibv_context *co
 {
 	struct ibv_port_attr attr;
 	struct ibv_gid_entry entry;
+	int nr_gids;
 
 	if (ibv_query_port(context, number, &attr) || attr.state != IBV_PORT_ACTIVE)
 		return RDMA_PORT_DOWN;
 	if (s->peer && s->peer->link_layer != attr.link_layer)
 		return RDMA_OTHER_FABRIC;
-	for (int i = 0; i < MIN(attr.gid_tbl_len, GIDS_MAX) && s->rank < RANK_INFINIBAND; i++)
+	nr_gids = attr.link_layer == IBV_LINK_LAYER_ETHERNET ? MIN(attr.gid_tbl_len, GIDS_MAX) : 1;
+	for (int i = 0; i < nr_gids; i++)
 		if (ibv_query_gid_ex(context, number, (uint32_t)i, &entry, 0) == 0)
 			consider_gid(s, context, &attr, &entry);
 	return RDMA_NO_ADDRESS;

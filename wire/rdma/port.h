@@ -21,7 +21,8 @@ struct rdma_port {
 enum rdma_obstacle rdma_port_any_active(void);
 /*
  * Prefers InfiniBand, then RoCE v2 on the address LOCAL, then RoCE v2 on any other address. With
- * PEER, only a port of the same kind will do. Both may be NULL.
+ * PEER, only a port of the same kind will do, and the one nearest to its network is best. Both may
+ * be NULL.
  */
 enum rdma_obstacle rdma_port_open(const struct sockaddr_storage *local,
 				  const struct wire_rdma_address *peer, struct rdma_port *ret_port);

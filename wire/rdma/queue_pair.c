@@ -10,11 +10,12 @@
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/random.h>
+#include <unistd.h>
 
 #include "common/bytes.h"
 
 enum {
-	ACK_TIMEOUT = 14, /* 4.096 us << 14 = 67 ms, so a lost packet is no failure of the fabric */
+	ACK_TIMEOUT = 14, /* 4.096 us << 14 = 67 ms; ConnectX adapters wait up to 540 ms instead */
 	RETRIES = 7,
 	HOP_LIMIT = 64,
 	PSN_MASK = 0xffffff,
@@ -87,18 +88,18 @@ static int poll_completions(struct rdma_queue_pair *base, struct rdma_completion
 
 /* ---- connecting ---- */
 
+/* With a global route also on InfiniBand, where virtual functions require one. */
 static struct ibv_ah_attr path_to(const struct queue_pair *q, const struct wire_rdma_address *peer)
 {
-	struct ibv_ah_attr path = { .dlid = peer->lid, .port_num = q->port.number };
+	struct ibv_ah_attr path = {
+		.grh = { .sgid_index = q->port.gid_index, .hop_limit = HOP_LIMIT },
+		.dlid = peer->lid,
+		.is_global = 1,
+		.port_num = q->port.number,
+	};
 
-	/* Within an InfiniBand subnet the LID is enough. */
-	if (peer->link_layer == IBV_LINK_LAYER_ETHERNET) {
-		path.is_global = 1;
-		path.grh.sgid_index = q->port.gid_index;
-		path.grh.hop_limit = HOP_LIMIT;
-		put_le64(path.grh.dgid.raw, peer->gid_prefix);
-		put_le64(path.grh.dgid.raw + 8, peer->gid_interface);
-	}
+	put_le64(path.grh.dgid.raw, peer->gid_prefix);
+	put_le64(path.grh.dgid.raw + 8, peer->gid_interface);
 	return path;
 }
 
@@ -139,8 +140,9 @@ static void free_queue_pair(struct rdma_queue_pair *base)
 		ibv_destroy_qp(q->qp);
 	if (q->cq)
 		ibv_destroy_cq(q->cq);
-	if (q->channel)
-		ibv_destroy_comp_channel(q->channel);
+	/* After the removal of a device libibverbs frees nothing, and would keep the descriptor. */
+	if (q->channel && ibv_destroy_comp_channel(q->channel))
+		close(q->channel->fd);
 	if (q->mr)
 		ibv_dereg_mr(q->mr);
 	if (q->pd)

@@ -90,6 +90,8 @@ void rpc_set_router(struct rpc *trunk, rpc_router router, void *ctx);
 void rpc_use_rdma(struct rpc *rpc, struct rdma_host *host);
 /* The same for a program that cfsd has started, and that has only this rpc: it inherits the mode. 0 or -ENOMEM. */
 int rpc_inherit_rdma(struct rpc *rpc);
+/* Offers RDMA now. Otherwise the offer and its answer would wait behind the megabytes that the caller is about to ask for. */
+void rpc_conn_expect_bulk(struct rpc_conn *conn);
 
 /* HANDLER serves messages of this number (enum msg_type). A message without handler is answered with -ENOSYS. */
 void rpc_handle(struct rpc *rpc, enum msg_type type, rpc_handler handler, void *ctx);

@@ -195,6 +195,14 @@ void rpc_rdma_notice_traffic(struct rpc_conn *conn)
 	conn->rdma.is_bulk = true;
 }
 
+void rpc_conn_expect_bulk(struct rpc_conn *conn)
+{
+	if (conn->rdma.is_bulk || conn->err || !conn->dialled || !is_eligible(conn))
+		return;
+	offer(conn);
+	conn->rdma.is_bulk = true;
+}
+
 void rpc_use_rdma(struct rpc *rpc, struct rdma_host *host)
 {
 	if (!host)

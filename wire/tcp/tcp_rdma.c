@@ -9,7 +9,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
-#include "wire/rdma/queue_pair.h"
+#include "wire/rdma/connector.h"
 #include "wire/tcp/tcp_internal.h"
 #include "wire/tcp/tcp_pace.h"
 
@@ -19,7 +19,8 @@ struct rdma_link {
 	struct rdma_flow flow;
 	uv_poll_t poll;
 	uv_timer_t timer;
-	unsigned nr_handles;
+	unsigned nr_users; /* its two handles, and the connector */
+	bool is_connecting; /* the connector has the queue pair */
 	bool is_connected; /* the peer has a queue pair too, and accepts markers */
 	bool is_active; /* the stream sends on it */
 	bool is_waiting; /* for credits: stream->sending is the link's, from `sending_done` on */
@@ -38,14 +39,17 @@ static bool wants_bytes(const struct stream *s)
 
 /* ---- leaving the queue pair ---- */
 
-static void handle_closed(uv_handle_t *h)
+static void link_unref(struct rdma_link *link)
 {
-	struct rdma_link *link = h->data;
-
-	if (--link->nr_handles)
+	if (--link->nr_users)
 		return;
 	link->queue_pair->ops->free(link->queue_pair);
 	free(link);
+}
+
+static void handle_closed(uv_handle_t *h)
+{
+	link_unref(h->data);
 }
 
 void tcp_rdma_cancel(struct stream *s)
@@ -293,7 +297,7 @@ static void on_tick(uv_timer_t *timer)
 
 void tcp_rdma_drain(struct stream *s)
 {
-	if (s->link && s->link->is_connected && wants_bytes(s))
+	if (s->link && s->link->is_connected && !s->link->is_connecting && wants_bytes(s))
 		serve_and_resume(s->link, 0);
 }
 
@@ -343,7 +347,7 @@ static int attach_link(struct stream *s, struct rdma_queue_pair *q)
 	}
 	uv_timer_init(s->tcp->loop, &link->timer);
 	link->poll.data = link->timer.data = link;
-	link->nr_handles = 2;
+	link->nr_users = 2;
 	link->queue_pair = q;
 	link->stream = s;
 	s->link = link;
@@ -372,26 +376,42 @@ enum rdma_obstacle tcp_rdma_open(struct stream *s, struct rdma_host *host,
 	return RDMA_USABLE;
 }
 
+/*
+ * The end that accepted has answered the offer before this. If the peer's probe has come too early,
+ * the peer's device sends it again.
+ */
+static void on_connected(void *ctx, int status)
+{
+	struct rdma_link *link = ctx;
+
+	link->is_connecting = false;
+	if (link->stream && !status)
+		status = uv_poll_start(&link->poll, UV_READABLE, on_completion);
+	if (link->stream && !status && link->is_connected)
+		status = rdma_flow_probe(&link->flow);
+	if (link->stream && status) {
+		serve_and_resume(link, status);
+	} else if (link->stream) {
+		link->is_connected = true;
+		start_ticks(link);
+	}
+	link_unref(link);
+}
+
 enum rdma_obstacle tcp_rdma_connect(struct stream *s, const struct wire_rdma_address *peer,
 				    bool peer_is_connected)
 {
 	struct rdma_link *link = s->link;
-	int r;
 
 	if (!link)
 		return RDMA_NO_PATH;
 	link->is_connected = peer_is_connected;
-	r = link->queue_pair->ops->connect(link->queue_pair, peer);
-	if (!r)
-		r = uv_poll_start(&link->poll, UV_READABLE, on_completion);
-	if (!r && peer_is_connected)
-		r = rdma_flow_probe(&link->flow);
-	if (r < 0) {
+	if (rdma_connect_start(s->tcp->loop, link->queue_pair, peer, on_connected, link) < 0) {
 		leave(s, RDMA_MARKER_FAILED);
-		return RDMA_NO_PATH;
+		return RDMA_DEVICE_ERROR;
 	}
-	link->is_connected = true;
-	start_ticks(link);
+	link->is_connecting = true;
+	link->nr_users++;
 	return RDMA_USABLE;
 }
 

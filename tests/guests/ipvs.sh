@@ -13,7 +13,7 @@ requires_nginx
 
 vip=10.98.0.100 vip6=fd98::100 work=/run
 scenes=("$@")
-[[ $# -gt 0 ]] || scenes=(schedulers options methods nftables power_loss removal)
+[[ $# -gt 0 ]] || scenes=(schedulers options ipv4 ipv6 nftables power_loss removal)
 on() { in_guest "$@"; }
 on_lan() { in_guest node4 "$@"; }
 ipvs_table() { on "$(shown "$1" director)" cat /proc/net/ip_vs; } # SERVICE
@@ -38,8 +38,16 @@ prepare() # NODE
 
 schedulers()
 {
-	local name
+	local name director
 	for name in rr wrr lc wlc lblc lblcr dh sh sed nq fo ovf mh twos; do
+		if ! on node1 test -e "/sys/module/ip_vs_$name"; then
+			step "the kernel lacks $name, and the service must not notice the attempt"
+			director=$(shown web director)
+			must_fail "kernels lack the scheduler $name" service set web --scheduler "$name"
+			must_be "the director" "$(shown web director)" "$director"
+			[[ $name == twos ]] || fail "Debian's kernel has $name, but it was not loaded"
+			continue
+		fi
 		service set web --scheduler "$name" >/dev/null
 		[[ $(ipvs_table web) == *"0A620064:0050 $name "* ]] || fail "IPVS lacks $name: $(ipvs_table web)"
 		spreads "node[123]=*" tcp "$vip" 80 3 || fail "$name does not serve"
@@ -81,20 +89,20 @@ hand_over() # SERVICE ADDRESS PORT
 	stop_holding
 }
 
-methods()
+methods() # ADDRESS
 {
-	local address method
-	for address in 10.98.0.101 fd98::101; do
-		for method in "dr --port 80" "tunnel --port 80" "nat --port 81 --server-port 80"; do
-			step "$address: $method"
-			# shellcheck disable=SC2086 # words
-			service add two --address "$address" --scheduler rr --forwarding $method
-			shows two engine_in_use ipvs
-			hand_over two "$address" "$(shown two port)"
-			service remove two
-		done
+	local method
+	for method in "dr --port 80" "tunnel --port 80" "nat --port 81 --server-port 80"; do
+		step "$1: $method"
+		# shellcheck disable=SC2086 # words
+		service add two --address "$1" --scheduler rr --forwarding $method
+		shows two engine_in_use ipvs
+		hand_over two "$1" "$(shown two port)"
+		service remove two
 	done
 }
+ipv4() { methods 10.98.0.101; }
+ipv6() { methods fd98::101; }
 
 nftables()
 {
@@ -134,7 +142,7 @@ removal()
 }
 
 trap guests_cleanup EXIT
-guests up 4 --memory 512
+slow_guests_up 4 --memory 512
 guests cluster 3
 for node in "${nodes[@]}" node4; do prepare "$node"; done
 clean=$(network_of node1)

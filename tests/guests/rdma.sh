@@ -15,7 +15,6 @@ all_scenes=(coherence failover move goto kill stop drop no-device)
 for scene; do [[ " ${all_scenes[*]} " == *" $scene "* ]] || fail "unknown scene $scene: use ${all_scenes[*]}"; done
 (($#)) || set -- "${all_scenes[@]}"
 trap guests_cleanup EXIT
-export ON_LIMIT=600
 nodes=(node1 node2 node3)
 MIB=1048576
 
@@ -305,7 +304,17 @@ scene_no-device()
 	in_guest node3 sh -ec 'rdma link delete rxe0; ip link add spare type veth; rdma link add rxe1 type rxe netdev spare'
 	start_cfsd node3
 	eventually 60 "doctor names the port" doctor_says "node3 uses TCP: the port of the RDMA device is down"
+
+	step "a device on a network that does not reach the others"
+	in_guest node3 sh -ec 'ip address add 10.97.0.3/16 dev spare; ip link set spare up; ip link set veth0 up
+		mount -t fuse.cfs cfs /cluster'
+	serve_on node1
+	start_load no-path
+	eventually 90 "node3 uses TCP" link_is node3 node1 replication obstacle no_path
+	goes_on 2
+	finish_load node3
 	in_guest node3 rdma link delete rxe1
+	in_guest node3 umount /cluster
 
 	step "node3 has no device"
 	must_fail "rdma=require: there is no RDMA device" in_guest node3 mount -t fuse.cfs -o rdma=require cfs /cluster
@@ -330,9 +339,7 @@ scene_no-device()
 
 # The kernel of Debian 12 has no lazy moves.
 guests kernel --debian 13 || skip "needs the kernel of Debian 13 from the package archive"
-# QEMU is slow at five levels of page tables, and at the C library's fastest ways to copy.
-cpu=max,-la57,-avx2,-erms
-guests up 3 --debian 13 --cpu "node1=$cpu" --cpu "node2=$cpu" --cpu "node3=$cpu"
+slow_guests_up 3 --debian 13
 for node in "${nodes[@]}"; do add_device "$node"; done
 guests cluster
 # In the order of the list, because the last scene takes a device away.

@@ -79,7 +79,7 @@ pause_after_probe() # START, in microseconds
 # the deadline is much later.
 eventually()
 {
-	local bound=$1 what=$2 start=$SECONDS limit=$(($1 * 3 + 60)) began
+	local bound=$1 what=$2 start=$SECONDS limit=$((($1 * 3 + 60) * ${slowdown:-1})) began
 	shift 2
 	until began=${EPOCHREALTIME//[.,]/} && "$@"; do
 		((SECONDS - start < limit)) || fail "not within $limit s: $what"
@@ -132,6 +132,17 @@ must_be() # WHAT GOT EXPECTED
 guests() { CFS_GUESTS=$CFS_LAB "$CFS_SRCDIR/tests/guests/guests" "$@"; }
 requires_guests() { requires_root; }	# the rest is installed by the first `up`
 in_guest() { timeout -k 2 "${ON_LIMIT:-120}" "$CFS_SRCDIR/tests/guests/guests" exec "$1" --name "$CFS_LAB" -- "${@:2}" </dev/null; }
+
+# For a busy cluster of guests, whose daemons would miss their leases at the speed of real clocks.
+slow_guests_up() # COUNT OPTION...
+{
+	local i cpus=()
+	slowdown=5
+	export ON_LIMIT=600
+	# QEMU is slow at five levels of page tables, and at the C library's fastest ways to copy.
+	for ((i = 1; i <= $1; i++)); do cpus+=(--cpu "node$i=max,-la57,-avx2,-erms"); done
+	guests up "$@" --slow-clocks "$slowdown" "${cpus[@]}"
+}
 
 # Takes the guests down when the test ends, however it does; shows the daemons' logs when it failed.
 guests_cleanup()

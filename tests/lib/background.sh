@@ -24,13 +24,12 @@ lower_session_priority()
 # In the background process: one step, whose result await reports.
 background_step() # NAME COMMAND...
 {
-	local name=$1 start=$SECONDS
+	local name=$1 TIMEFORMAT="$1: %0R s, of which %0U + %0S s on a processor"
 	shift
 	touch "$logs/.$name-start"
-	("$@") >"$logs/.$name-output" 2>&1
+	time { ("$@") >"$logs/.$name-output" 2>&1; }
 	echo $? >"$logs/.$name-ending"
 	mv "$logs/.$name-ending" "$logs/.$name-status"
-	echo "$name: $((SECONDS - start)) s"
 }
 
 # At idle priority the work would never end on a busy machine.

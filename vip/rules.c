@@ -25,7 +25,10 @@
  */
 #define IPV6_KEY "@nh,96,96"
 #define IPV6_KEY_FIRST_BYTE 4
-#define DELETE_TABLE "add table netdev %s\ndelete table netdev %s\n"
+#define DELETE_TABLES \
+	"add table netdev %1$s\ndelete table netdev %1$s\nadd table inet %1$s\ndelete table inet " \
+	"%1$s\n"
+#define REFUSED_MARK 0x74800002u
 #define NOT_SYN "tcp flags & (syn | ack) != syn"
 
 struct text_out {
@@ -199,8 +202,20 @@ static void write_forwarding(struct text_out *t)
 		rule(t, "delete @clients { %s : ether daddr }", t->client);
 	}
 	write_scheduler(t);
-	rule(t, "ether daddr set " MAC_FORMAT " reject%s", MAC_BYTES(t->rules->link->mac),
-	     t->is_tcp ? " with tcp reset" : "");
+	rule(t, "ether daddr set " MAC_FORMAT " meta mark set %u accept",
+	     MAC_BYTES(t->rules->link->mac), REFUSED_MARK);
+}
+
+/* In a table of its own, because Debian's kernels cannot reject in the family netdev. */
+static void write_refusal(struct text_out *t)
+{
+	fprintf(t->out,
+		"add table inet %1$s\n"
+		"add chain inet %1$s refusal { type filter hook input priority -100; }\n"
+		"flush chain inet %1$s refusal\n"
+		"add rule inet %1$s refusal meta mark %2$u meta l4proto %3$s reject%4$s\n",
+		t->table, REFUSED_MARK, service_protocol_name(t->rules->service),
+		t->is_tcp ? " with tcp reset" : "");
 }
 
 /* A router sends "packet too big" to the director. Any server may be the one that needs it. */
@@ -226,7 +241,7 @@ static void write_table(struct text_out *t)
 
 	/* In one transaction: without a table the local server would reset the others' flows. */
 	if (rules->replaces)
-		fprintf(t->out, DELETE_TABLE, t->table, t->table);
+		fprintf(t->out, DELETE_TABLES, t->table);
 	fprintf(t->out, "add table netdev %s\n", t->table);
 	fprintf(t->out,
 		"add set netdev %s lease { type ipv%c_addr; flags dynamic, timeout; size 64; }\n",
@@ -239,6 +254,7 @@ static void write_table(struct text_out *t)
 		server_map(t, "closing", t->flow, "30s");
 		server_map(t, "clients", t->is_v4 ? "ip saddr" : "ip6 saddr", "5m");
 		write_flow_chains(t);
+		write_refusal(t);
 	}
 
 	chain(t, "packet", NULL);
@@ -341,9 +357,9 @@ char *rules_flows_text(const struct rules *rules, const uint8_t *clients, size_t
 
 int rules_delete(struct ruleset *ruleset, const char *table)
 {
-	char text[256];
+	char text[sizeof(DELETE_TABLES) + 4 * (size_t)RULES_NAME_MAX];
 
-	snprintf(text, sizeof(text), DELETE_TABLE, table, table);
+	snprintf(text, sizeof(text), DELETE_TABLES, table);
 	return ruleset_apply(ruleset, text);
 }
 

@@ -187,12 +187,13 @@ scene_failover()
 	mostly_rdma failover 4
 
 	step "node1 has lost its replica, and copies it"
-	in_guest node2 sh -c 'head -c 8M /dev/urandom >/cluster/failover/large; sync /cluster/failover/large'
+	# TCP carries up to 10 MiB while an emulated node makes its queue pair.
+	in_guest node2 sh -c 'head -c 32M /dev/urandom >/cluster/failover/large; sync /cluster/failover/large'
 	in_guest node1 rm -r /var/lib/cfs/fs/1
 	begin_count
 	start_cfsd node1
 	in_sync
-	mostly_rdma resync 8
+	mostly_rdma resync 24
 	serve_on node1
 	load node1 check "$load_dir" "$(written)"
 }

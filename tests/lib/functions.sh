@@ -72,7 +72,8 @@ pause_after_probe() # START, in microseconds
 {
 	local tenths=$(((${EPOCHREALTIME//[.,]/} - $1) / 50000))
 	[[ -z ${CFS_BOUNDS:-} ]] || tenths=1
-	sleep "0.$((tenths < 1 ? 1 : tenths > 7 ? 7 : tenths))"
+	tenths=$(((tenths < 1 ? 1 : tenths > 7 ? 7 : tenths) * ${slowdown:-1}))
+	sleep "$((tenths / 10)).$((tenths % 10))"
 }
 
 # eventually SECONDS WHAT COMMAND...: until it succeeds. SECONDS is the bound on a quiet machine;

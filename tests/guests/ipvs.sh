@@ -118,7 +118,7 @@ power_loss()
 	service add nginx --address "$vip" --port 8080 --scheduler wlc
 	must_reach "${nodes[*]}" tcp "$vip" 8080 9
 	start_holding "$vip" 8080 12
-	on_lan sh -c "setsid -f wrk -t 1 -c 3 -d 15s --timeout 60s http://$vip:8080/ >/run/wrk.log 2>&1"
+	on_lan sh -c "setsid -f wrk -t 1 -c 3 -d 10s --timeout 5s http://$vip:8080/ >/run/wrk.log 2>&1"
 	director=$(shown nginx director)
 	guests kill "$director"
 	mapfile -t nodes < <(printf '%s\n' "${nodes[@]}" | grep -vx "$director")

@@ -23,6 +23,6 @@ start_nginx() # NODE [WORKERS]
 			access_log off; keepalive_requests 1000000000; keepalive_timeout 1h; client_header_timeout 1h;
 			client_body_temp_path /run; proxy_temp_path /run; fastcgi_temp_path /run;
 			uwsgi_temp_path /run; scgi_temp_path /run;
-			server { listen 8080 backlog=4096; listen [::]:8080 backlog=4096; return 200 '$1 answers\n'; }
+			server { listen 8080 backlog=4096 ${2:+reuseport}; listen [::]:8080 backlog=4096; return 200 '$1 answers\n'; }
 		}" </dev/null >/dev/null
 }

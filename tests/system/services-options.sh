@@ -48,7 +48,9 @@ schedulers()
 	eventually 5 "sh keeps a client with one node" spreads "node?=30" tcp "$vip" 80 30
 	service set web --scheduler rr --persistent 1h
 	eventually 5 "a persistent client stays" spreads "node?=30" tcp "$vip" 80 30
-	[[ $(spread tcp "$vip" 80 3) != $(spread tcp "$vip" 80 3 10.99.0.253) ]] ||
+	# Two new clients: the open connections have tied the first one to any of the nodes.
+	on_lan ip address add 10.99.0.252/24 dev br0
+	[[ $(spread tcp "$vip" 80 3 10.99.0.252) != $(spread tcp "$vip" 80 3 10.99.0.253) ]] ||
 		fail "two clients got the same turn"
 	service set web --netmask 255.255.255.0
 	eventually 5 "a network is one client" is_one_client

@@ -3,9 +3,9 @@
 #include "wire/rdma/connector.h"
 
 #include <errno.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
+
+#include "common/worker.h"
 
 struct connector {
 	uv_async_t finished; /* first */
@@ -44,7 +44,6 @@ int rdma_connect_start(uv_loop_t *loop, struct rdma_queue_pair *q,
 		       const struct wire_rdma_address *peer, rdma_connected done, void *ctx)
 {
 	struct connector *c = malloc(sizeof(*c));
-	sigset_t all, before;
 	int r;
 
 	if (!c)
@@ -55,10 +54,7 @@ int rdma_connect_start(uv_loop_t *loop, struct rdma_queue_pair *q,
 		free(c);
 		return r;
 	}
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	r = -pthread_create(&c->thread, NULL, run, c);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	r = worker_start_plain(run, c, &c->thread);
 	if (r)
 		uv_close((uv_handle_t *)&c->finished, free_connector);
 	return r;

@@ -380,21 +380,27 @@ enum rdma_obstacle tcp_rdma_open(struct stream *s, struct rdma_host *host,
  * The end that accepted has answered the offer before this. If the peer's probe has come too early,
  * the peer's device sends it again.
  */
+static void start_link(struct rdma_link *link, int r)
+{
+	if (!r)
+		r = uv_poll_start(&link->poll, UV_READABLE, on_completion);
+	if (!r && link->is_connected)
+		r = rdma_flow_probe(&link->flow);
+	if (r) {
+		serve_and_resume(link, r);
+		return;
+	}
+	link->is_connected = true;
+	start_ticks(link);
+}
+
 static void on_connected(void *ctx, int status)
 {
 	struct rdma_link *link = ctx;
 
 	link->is_connecting = false;
-	if (link->stream && !status)
-		status = uv_poll_start(&link->poll, UV_READABLE, on_completion);
-	if (link->stream && !status && link->is_connected)
-		status = rdma_flow_probe(&link->flow);
-	if (link->stream && status) {
-		serve_and_resume(link, status);
-	} else if (link->stream) {
-		link->is_connected = true;
-		start_ticks(link);
-	}
+	if (link->stream)
+		start_link(link, status);
 	link_unref(link);
 }
 

@@ -214,8 +214,7 @@ static void print_import_notes(const struct import *im, bool has_ports)
 	for (size_t i = 0; i < im->file.nr_cvips; i++) {
 		if (im->file.cvips[i].has_gateway)
 			printf("%s: its <gateway> is not needed: CFS sets up the way of the "
-			       "answers "
-			       "itself\n",
+			       "answers itself\n",
 			       im->origins[i]);
 		if (im->file.cvips[i].has_mixed_interfaces)
 			printf("%s: its directors name different interfaces, so each node finds "

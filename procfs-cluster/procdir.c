@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "procfs-cluster/text.h"
+#include "wire/text.h"
 
 #define CHUNK 4096u
 

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "procfs-cluster/text.h"
+#include "wire/text.h"
 
 /* The cluster pid of a pid of the node; 0 stays 0. */
 typedef uint32_t (*rewrite_map)(void *ctx, uint32_t pid);

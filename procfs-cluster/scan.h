@@ -13,7 +13,7 @@
 
 #include <stdint.h>
 
-#include "procfs-cluster/text.h"
+#include "wire/text.h"
 #include "wire/codec.h"
 
 #define SCAN_FILES_MAX 32u

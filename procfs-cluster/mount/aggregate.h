@@ -6,7 +6,7 @@
 #ifndef CFS_PROCFS_AGGREGATE_H
 #define CFS_PROCFS_AGGREGATE_H
 
-#include "procfs-cluster/text.h"
+#include "wire/text.h"
 
 /* One node's file; the parts come by ascending node id, the reader's node first for version. */
 struct aggregate_part {

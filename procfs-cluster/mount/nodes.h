@@ -10,7 +10,7 @@
 
 #include "procfs-cluster/files.h"
 #include "procfs-cluster/mount/remote.h"
-#include "procfs-cluster/text.h"
+#include "wire/text.h"
 
 /* A node that does not answer within this is left out, and not asked again for NODES_SILENT_MS. */
 #define NODES_TIMEOUT_MS 500u

@@ -7,7 +7,7 @@
 #ifndef CFS_PROCFS_QUOTA_H
 #define CFS_PROCFS_QUOTA_H
 
-#include "procfs-cluster/text.h"
+#include "wire/text.h"
 #include "wire/message.h"
 
 /* One line for each row (packed `quota`). -EBADMSG. */

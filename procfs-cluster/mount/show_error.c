@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The files `error` and cluster/errors. A user reads only about that user's own writes. */
 #include "procfs-cluster/mount/show.h"
-#include "procfs-cluster/text.h"
+#include "wire/text.h"
 
 void show_error(struct show *s)
 {

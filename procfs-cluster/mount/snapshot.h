@@ -13,7 +13,7 @@
 #include <uthash.h>
 
 #include "procfs-cluster/files.h"
-#include "procfs-cluster/text.h"
+#include "wire/text.h"
 
 /* Who a process is: enough for the attributes of its directory and files. */
 struct ident {

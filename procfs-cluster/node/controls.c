@@ -8,7 +8,7 @@
 
 #include "common/bytes.h"
 #include "procfs-cluster/files.h"
-#include "procfs-cluster/text.h"
+#include "wire/text.h"
 
 /* ---- reading ---- */
 

@@ -13,7 +13,7 @@
 #include "common/worker.h"
 #include "procfs-cluster/node/controls.h"
 #include "procfs-cluster/node/mover.h"
-#include "procfs-cluster/text.h"
+#include "wire/text.h"
 #include "wire/errors.h"
 #include "wire/message.h"
 #include "wire/rpc/rpc.h"

@@ -5,7 +5,7 @@
 
 #include <criterion/criterion.h>
 
-#include "procfs-cluster/text.h"
+#include "wire/text.h"
 
 static inline const char *writer_str(struct wire_writer *w)
 {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/text.h"
+#include "wire/text.h"
 
 #include <errno.h>
 #include <stdarg.h>

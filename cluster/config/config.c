@@ -9,6 +9,7 @@
 
 #include "cluster/config/config_address.h"
 #include "cluster/config/config_apply.h"
+#include "cluster/config/config_balance.h"
 #include "cluster/config/config_service.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
@@ -362,7 +363,7 @@ static void put_shared(struct wire_writer *w, const struct config *c)
 /*
  * The first field is the format. 2: tokens with node and key, 4: wishes, 5: pid_bits, 6: ack_copies, 7: placement, shared
  * filesystems. From 7 on it is the cluster's level, and all versions must give the same bytes at one level (voices.h compares
- * their hashes). 8: the addresses of jobs follow, and then the services, if the cluster has used them.
+ * their hashes). 8: the addresses of jobs, the services and the settings of balancing follow, up to the last that is in use.
  */
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
@@ -399,6 +400,7 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 	put_shared(&w, c);
 	config_addresses_put(&w, c);
 	config_services_put(&w, c);
+	config_balance_put(&w, c);
 	if (w.err) {
 		int r = w.err;
 
@@ -628,7 +630,7 @@ int config_decode(const void *buf, size_t len, const struct config **slot)
 		return -EBADMSG;
 	e = format >= 7 ? get_shared(&r, c) : 0;
 	if (e == 0 && format >= CONFIG_ADDRESS_LEVEL)
-		e = config_addresses_get(&r, c) ?: config_services_get(&r, c);
+		e = config_addresses_get(&r, c) ?: config_services_get(&r, c) ?: config_balance_get(&r, c);
 	if (e < 0 || r.p != r.end)
 		return e < 0 ? e : -EBADMSG;
 	config_set(slot, c);

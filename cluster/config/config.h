@@ -63,6 +63,7 @@ struct config_node {
 	bool disk_full; /* no room for copies of filesystems there */
 	uint8_t key[32]; /* SHA-256 of its public key; zeros: not known, of a cluster that an older version made */
 	enum node_use use;
+	bool is_balancing_exception; /* to balancing_is_off of the cluster (config_balance.h) */
 };
 
 /* One filesystem: PacificA's configuration. Changed only by compare-and-swap on epoch. */
@@ -143,6 +144,8 @@ struct config {
 	uint32_t last_fs_id; /* the highest that was given out, unless a filesystem has a higher one; ids are never reused */
 	bool auto_balance;   /* The leader does by itself what balance.h proposes. */
 	bool cluster_quota;  /* A limit for the whole cluster has been set, so servers have to ask for their shares. */
+	bool balancing_is_off; /* of processes (config_balance.h) */
+	char balanced_programs[WIRE_STR_MAX + 1]; /* a line each */
 };
 
 /* An empty one, or one like C, with one reference. NULL: no memory. */

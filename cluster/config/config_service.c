@@ -9,6 +9,7 @@
 
 #include "cluster/config/config_address.h"
 #include "cluster/config/config_apply.h"
+#include "cluster/config/config_balance.h"
 #include "common/by_id.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
@@ -395,7 +396,7 @@ int config_services_copy(struct config *to, const struct config *from)
 /* Writes nothing until the first service is added. Each service repeats its address's fields. */
 void config_services_put(struct wire_writer *w, const struct config *c)
 {
-	if (!c->last_service_id)
+	if (!c->last_service_id && config_balance_is_default(c))
 		return;
 	wire_put_u32(w, &c->last_service_id);
 	wire_put_u32(w, &(uint32_t){ (uint32_t)c->nr_services });
@@ -438,8 +439,8 @@ int config_services_get(struct wire_reader *r, struct config *c)
 
 	if (r->p == r->end)
 		return 0;
-	if (wire_get_u32(r, &c->last_service_id) || !c->last_service_id || wire_get_u32(r, &nr) ||
-	    nr > CONFIG_SERVICES_MAX)
+	if (wire_get_u32(r, &c->last_service_id) || wire_get_u32(r, &nr) ||
+	    (!c->last_service_id && (nr || r->p == r->end)) || nr > CONFIG_SERVICES_MAX)
 		return -EBADMSG;
 	for (uint32_t i = 0; i < nr && !e; i++)
 		e = get_service(r, c);

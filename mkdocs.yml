@@ -22,6 +22,7 @@ nav:
       - Filesystems: filesystems.md
       - Quota: quota.md
       - Processes: processes.md
+      - Balancing: balancing.md
       - Network connections: sockets.md
       - Addresses of jobs: addresses.md
       - Unix sockets: unix-sockets.md
@@ -54,6 +55,7 @@ nav:
       - Addresses of jobs: design/addresses.md
       - Moving memory: design/memory.md
       - Progress of a move: design/progress.md
+      - Balancing: design/balancing.md
       - Libraries that travel: design/libraries.md
       - Unix socket relay: design/unix-sockets.md
       - Local files: design/local-files.md

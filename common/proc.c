@@ -58,13 +58,16 @@ static int load_file_of(pid_t pid, pid_t tid, const char *name, char **ret_text)
 
 enum {
 	STAT_STATE = 3,
+	STAT_PPID = 4,
 	STAT_PGRP = 5,
 	STAT_SESSION = 6,
 	STAT_TTY = 7,
 	STAT_TPGID = 8,
 	STAT_FLAGS = 9,
 	STAT_NICE = 19,
+	STAT_THREADS = 20,
 	STAT_START = 22,
+	STAT_RSS = 24,
 	STAT_PROCESSOR = 39,
 	STAT_RT_PRIORITY = 40,
 };
@@ -114,7 +117,12 @@ int proc_stat_parse(struct text in, struct proc_stat *ret_stat)
 		.start_ticks = (uint64_t)field[STAT_START],
 		.processor = (int)field[STAT_PROCESSOR],
 		.rt_priority = (unsigned)field[STAT_RT_PRIORITY],
+		.ppid = (pid_t)field[STAT_PPID],
+		.nr_threads = (unsigned)field[STAT_THREADS],
+		.rss_pages = (uint64_t)field[STAT_RSS],
 	};
+	snprintf(ret_stat->name, sizeof(ret_stat->name), "%.*s", (int)text_len(comm) - 2,
+		 comm.p + 1);
 	return 0;
 }
 

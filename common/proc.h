@@ -36,6 +36,10 @@ struct proc_stat {
 	uint64_t start_ticks;
 	int processor;
 	unsigned rt_priority;
+	pid_t ppid;
+	unsigned nr_threads;
+	uint64_t rss_pages;
+	char name[16]; /* as the process chose it: not escaped */
 };
 
 /* Splits the text into the pid, the name with its brackets, and fields 3 and up. 0 or -EBADMSG. */

@@ -15,6 +15,9 @@
 #include "common/cleanup.h"
 #include "common/input.h"
 #include "common/log.h"
+#include "migrate/balance/balancer.h"
+#include "migrate/balance/best.h"
+#include "migrate/balance/files.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/plan/digest.h"
 #include "migrate/dump/images.h"
@@ -53,6 +56,47 @@ static const struct config_node *named_node(struct service *svc, const char *nam
 static void goto_done(void *ctx, int error, const char *reason)
 {
 	route_reply(ctx, MSG_goto, error, reason);
+}
+
+/* A goto or goto_flags to `best`. Once the node is chosen, its handler runs again with that name. */
+struct goto_best {
+	struct service *svc;
+	struct rpc_req *rq;
+	enum msg_type type;
+	rpc_handler handler;
+	struct msg_goto_req plain;
+	struct msg_goto_flags_req with_flags;
+};
+
+static void best_chosen(void *ctx, int error, uint32_t node, const char *reason)
+{
+	_cleanup_free_ struct goto_best *g = ctx;
+	struct location p;
+
+	g->plain.node = g->with_flags.node = service_node_name(g->svc, node);
+	if (error)
+		route_reply(g->rq, g->type, error, reason);
+	else if (!route_locate(g->svc, g->type == MSG_goto ? &g->plain.cpid : &g->with_flags.cpid, &p) && !p.pid)
+		route_reply(g->rq, g->type, -EBUSY, "the process is being moved already");
+	else
+		g->handler(g->svc, NULL, g->rq, g->type == MSG_goto ? (void *)&g->plain : &g->with_flags);
+}
+
+static bool asks_for_best(struct service *svc, const char *node, const struct location *p, uint32_t uid)
+{
+	return p->pid && node_name_is_best(svc->config, input_of(node)) && process_may_signal("/proc", p->pid, uid) == 0;
+}
+
+static void goto_best(const struct goto_best *request, const struct location *p, bool is_dry)
+{
+	struct goto_best *g = malloc(sizeof(*g));
+
+	if (!g) {
+		route_reply(request->rq, request->type, -ENOMEM, "out of memory");
+		return;
+	}
+	*g = *request;
+	best_choose(g->svc, &(struct best_request){ .root = p->pid, .cpid = route_cpid(g->svc, p), .is_dry = is_dry }, best_chosen, g);
 }
 
 /* PARAMS has the flags and `depends`; the rest comes from REQ and P. */
@@ -130,6 +174,10 @@ static void on_goto(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 	}
 	if (route_locate(svc, &next.cpid, &p)) {
 		route_reply(rq, MSG_goto, -ESRCH, "there is no such process");
+		return;
+	}
+	if (asks_for_best(svc, req->node, &p, req->uid)) {
+		goto_best(&(struct goto_best){ svc, rq, MSG_goto, on_goto, .plain = *req }, &p, req->dry);
 		return;
 	}
 	if (p.pid) {
@@ -232,6 +280,8 @@ static void on_goto_flags(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, 
 		goto_flags_done(rq, -EBUSY, held_reason(held, text));
 	else if (route_locate(svc, &next.cpid, &p))
 		goto_flags_done(rq, -ESRCH, "there is no such process");
+	else if (asks_for_best(svc, req->node, &p, req->by.uid))
+		goto_best(&(struct goto_best){ svc, rq, MSG_goto_flags, on_goto_flags, .with_flags = *req }, &p, req->flags & GOTO_DRY);
 	else if (p.pid)
 		goto_flags_here(svc, rq, req, &p);
 	else
@@ -344,6 +394,22 @@ static void on_where(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 	}
 }
 
+/* cfsd asks only about processes of this node. After ESRCH the mount locates the process again. */
+static void on_balance_file(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_balance_file_req *req = msg;
+	uint32_t cpid = req->cpid;
+	struct location p;
+
+	(void)conn;
+	if (!cpid)
+		balance_cluster_file(ctx, rq, req);
+	else if (route_locate(ctx, &cpid, &p) || !p.pid)
+		rpc_reply(rq, -ESRCH, NULL);
+	else
+		balance_process_file(ctx, rq, req, p.pid, p.guest);
+}
+
 /* ---- life ---- */
 
 static void accepted_up(void *ctx, struct rpc_conn *conn)
@@ -388,6 +454,7 @@ static void on_tick(uv_timer_t *timer)
 	targets_tick(svc);
 	away_check_tick(svc);
 	holds_update(svc);
+	balancer_tick(svc);
 	if (cgroup_jobs(jobs) == 0)
 		cgroup_sweep(jobs);
 	run_tick(svc);
@@ -427,6 +494,8 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 		r = digests_new(&svc->digests);
 	if (!r)
 		r = peers_new(&(struct peers_conf){ rpc, PORT_MIGRATE, CONNECT_MS, dialled_down, svc }, &svc->peers);
+	if (!r)
+		r = balancer_start(svc);
 	if (r) {
 		free(svc);
 		return r;
@@ -437,6 +506,7 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	rpc_handle(rpc, MSG_cantmove, on_cantmove, svc);
 	rpc_handle(rpc, MSG_depends, on_depends, svc);
 	rpc_handle(rpc, MSG_where, on_where, svc);
+	rpc_handle(rpc, MSG_balance_file, on_balance_file, svc);
 	rpc_on_accept(rpc, &accepted, svc);
 	progress_handlers(svc);
 	target_handlers(svc);

@@ -213,7 +213,7 @@ int cmd_migrate(int argc, char **argv)
 		return 1;
 	cli_parse(argc, argv, options, parse, "PID... NODE\n--cancel PID...",
 		  "Moves the process tree of each PID (a cluster pid, or a pid of this node) to "
-		  "NODE, or \"home\".\v"
+		  "NODE, \"home\", or \"best\" for the least loaded node.\v"
 		  "Returns when the processes run on NODE. If a process cannot move, the command "
 		  "prints the reason and the process continues where it was. "
 		  "On a terminal it shows a progress bar, and ^C cancels the move.",

@@ -12,10 +12,11 @@
 #include "common/escape.h"
 #include "common/ip.h"
 #include "migrate/job/spec.h"
+#include "migrate/process/mobility.h"
 
 struct args {
 	const char *node;
-	bool show_pid, tty;
+	bool show_pid, tty, balance, lock;
 	char **command;
 	char addresses[2 * IP_TEXT_MAX]; /* as in job_start_ip; "": none */
 };
@@ -38,6 +39,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct args *a = state->input;
 
 	switch (key) {
+	case 'b':
+		a->balance = true;
+		return 0;
+	case 'l':
+		a->lock = true;
+		return 0;
 	case 'i':
 		add_address(state, arg, a);
 		return 0;
@@ -58,6 +65,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_END:
 		if (!a->command)
 			argp_error(state, "the command is missing");
+		if (a->balance && a->lock)
+			argp_error(state, "--balance lets the job move, and --lock forbids that: give only one");
 		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
@@ -81,6 +90,22 @@ static int order_with_address(const struct order_conf *start, const char *addres
 		status = order_job(&conf);
 	wire_writer_release(&w);
 	return status;
+}
+
+/* The job inherits these settings from this process. */
+static int set_mobility(const struct args *a)
+{
+	struct mobility m = mobility_of(getpid());
+	int r;
+
+	if (!a->balance && !a->lock)
+		return 0;
+	m.balance = a->balance ? MOBILITY_BALANCED : m.balance;
+	m.is_locked = a->lock;
+	r = mobility_set(getpid(), m);
+	if (r)
+		print_error("cfs run: %s: %s\n", a->lock ? "--lock" : "--balance", mobility_explain(r));
+	return r;
 }
 
 static int run(const struct args *a)
@@ -111,7 +136,9 @@ static int run(const struct args *a)
 int cmd_run(int argc, char **argv)
 {
 	static const struct argp_option options[] = {
-		{ "node", 'n', "NODE", 0, "The node on which the job starts [this node]", 0 },
+		{ "node", 'n', "NODE", 0, "The node on which the job starts, or best for the least loaded one [this node]", 0 },
+		{ "balance", 'b', NULL, 0, "Let the job move by itself to where it runs faster", 0 },
+		{ "lock", 'l', NULL, 0, "Pin the job to its node", 0 },
 		{ "ip", 'i', "ADDRESS|auto", 0, "Give the job an address of its own, which moves with it; see cfs ip", 0 },
 		{ "tty", 't', NULL, 0, "Connect the job to this terminal", 0 },
 		{ "pid", 'p', NULL, 0, "Print the job's cluster pid on standard error", 0 },
@@ -126,5 +153,5 @@ int cmd_run(int argc, char **argv)
 		  "command, 126 if the command cannot be run, and 125 if the job could not be "
 		  "started for another reason, or was lost.",
 		  &a);
-	return run(&a);
+	return set_mobility(&a) ? EXIT_LOST : run(&a);
 }

@@ -114,7 +114,14 @@ const char *node_name_target(const struct config *c, struct text word)
 	/* A node can be called Home. */
 	if (input_is(word, "home") && !(n && text_is(input_trim(word), n->name)))
 		return "home";
-	return n ? n->name : NULL;
+	if (n)
+		return n->name;
+	return node_name_is_best(c, word) ? "best" : NULL;
+}
+
+bool node_name_is_best(const struct config *c, struct text word)
+{
+	return input_is(word, "best") && !match(c, word).best;
 }
 
 bool node_name_clashes(const struct config *c, const char *name)

@@ -19,8 +19,10 @@ const struct config_node *node_name_find(const struct config *c, struct text wor
 /* Says why WORD names no node, and returns RET_WHY. */
 const char *node_name_explain(const struct config *c, struct text word,
 			      char ret_why[NODE_NAME_WHY_MAX]);
-/* The target of a move as every release understands it: "home" or an exact name. Or NULL. */
+/* The target of a move as nodes expect it: "home", "best" or an exact name. Or NULL. */
 const char *node_name_target(const struct config *c, struct text word);
+/* Whether WORD asks for the least loaded node. A node that is called "best" comes first. */
+bool node_name_is_best(const struct config *c, struct text word);
 /* Whether NAME is no node's name, but differs from one only in letter case. */
 bool node_name_clashes(const struct config *c, const char *name);
 

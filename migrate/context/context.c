@@ -2,7 +2,9 @@
 /* Helpers for all parts of cfs-migrated: nodes and connections to them, random ids, CRIU logs. */
 #include "migrate/context/context.h"
 
+#include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
 
@@ -24,6 +26,38 @@ const char *service_node_name(struct service *svc, uint32_t id)
 void service_connect(struct service *svc, uint32_t node, peers_done done, void *ctx)
 {
 	peers_get(svc->peers, service_node(svc, node), done, ctx);
+}
+
+struct call {
+	enum msg_type type;
+	const void *req;
+	uint32_t timeout_ms;
+	rpc_done done;
+	void *ctx;
+};
+
+static void call_connected(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct call *c = ctx;
+
+	if (!status)
+		status = rpc_call(conn, c->type, c->req, c->timeout_ms, c->done, c->ctx);
+	if (status)
+		c->done(c->ctx, status, NULL);
+	free(c);
+}
+
+void service_call(struct service *svc, uint32_t node, enum msg_type type, const void *req,
+		  uint32_t timeout_ms, rpc_done done, void *ctx)
+{
+	struct call *c = malloc(sizeof(*c));
+
+	if (!c) {
+		done(ctx, -ENOMEM, NULL);
+		return;
+	}
+	*c = (struct call){ type, req, timeout_ms, done, ctx };
+	service_connect(svc, node, call_connected, c);
 }
 
 uint64_t service_random(void)

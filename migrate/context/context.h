@@ -18,6 +18,7 @@
 #include "wire/rpc/rpc.h"
 
 struct asking;
+struct decisions;
 struct digests;
 struct guarded;
 struct guest;
@@ -25,6 +26,8 @@ struct guest_addresses;
 struct guest_events;
 struct hold;
 struct load;
+struct node_loads;
+struct process_balancer;
 struct service;
 struct source;
 struct target;
@@ -70,6 +73,9 @@ struct service {
 	struct target *targets;
 	struct load *loads;
 	struct hold *holds;
+	struct process_balancer *balancer;
+	struct node_loads *node_loads;
+	struct decisions *decisions;
 	uint64_t away_check_at; /* uv_now() of the next one */
 	struct visitor *visitors;
 	struct unix_end *unix_ends;
@@ -87,6 +93,9 @@ const struct config_node *service_node(struct service *svc, uint32_t id);
 const char *service_node_name(struct service *svc, uint32_t id);
 /* peers_get() of NODE's cfs-migrated. */
 void service_connect(struct service *svc, uint32_t node, peers_done done, void *ctx);
+/* Connects and calls. REQ must live until DONE, which may be called before this returns. */
+void service_call(struct service *svc, uint32_t node, enum msg_type type, const void *req,
+		  uint32_t timeout_ms, rpc_done done, void *ctx);
 uint64_t service_random(void);
 #define LOG_WHERE_MAX 400
 /* Keeps CRIU's log LOG in IMAGES_PATH of a move that failed; RET: " (log: NODE:PATH)", or "" when

@@ -34,12 +34,14 @@
 #include "migrate/deputy/deputy_move.h"
 #include "migrate/process/inherit.h"
 #include "migrate/process/limits.h"
+#include "migrate/process/mobility.h"
 #include "migrate/deputy/order.h"
 #include "migrate/process/tree.h"
 #include "wire/errors.h"
 #include "wire/rpc/once.h"
 
 #define ORDER_S 10
+#define PLACE_TIMEOUT_MS 20000
 #define MOVE_TIMEOUT_MS (10u * 60 * 1000)
 
 #ifndef SO_PEERPIDFD
@@ -322,11 +324,37 @@ static void started(struct deputy *d, int status, const struct msg_job_start_rep
 	free(TAKE_PTR(a->request));
 }
 
+/* Replaces `best` in the order by a name, and has the job's node told which nodes the job may move to. */
+static int place_job(struct deputy *d, struct asked *a)
+{
+	const struct config_node *own = config_node_by_id(d->config, d->id.id), *n = config_node_called(d->config, a->order.node);
+	const struct msg_job_place_req req = { n ? n->id : 0, a->order.type == MSG_job_start ? mobility_of(a->peer.pid).list : 0, a->peer.uid };
+	_cleanup_free_ void *out = NULL;
+	const struct msg_job_place_rep *rep;
+	int r;
+
+	if (!own || (n ? !req.list || n->state == NODE_DOWN : !node_name_is_best(d->config, input_of(a->order.node))))
+		return 0;
+	r = once_call(&(struct once_peer){ own->host, (uint16_t)(own->port + PORT_MIGRATE) }, 1, &d->self, d->tls, MSG_job_place, &req,
+		      PLACE_TIMEOUT_MS, &out);
+	if (r)
+		return refuse(a, -ECANCELED, "cfs-migrated does not answer on %s: %s", own->name, wire_error_text(r));
+	rep = out;
+	n = config_node_by_id(d->config, rep->node);
+	if (!n)
+		return refuse(a, rep->node ? -EAGAIN : -ECANCELED, "%s", rep->reason);
+	snprintf(a->order.node, sizeof(a->order.node), "%s", n->name);
+	return 0;
+}
+
 static int find_node(struct deputy *d, struct asked *a, uint32_t *ret_node)
 {
+	int r = a->order.type == MSG_goto ? 0 : place_job(d, a);
 	const struct config_node *n = *a->order.node ? config_node_called(d->config, a->order.node) : config_node_by_id(d->config, d->id.id);
 	char why[NODE_NAME_WHY_MAX];
 
+	if (r)
+		return r;
 	if (!n)
 		return refuse(a, -ENODEV, "%s", node_name_explain(d->config, input_of(a->order.node), why));
 	if (n->state == NODE_DOWN)

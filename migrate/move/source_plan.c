@@ -12,6 +12,7 @@
 #include "migrate/plan/plan.h"
 #include "migrate/move/source_depends.h"
 #include "migrate/move/source_internal.h"
+#include "migrate/process/mobility.h"
 
 #define LOOKS_MAX 2 /* more */
 #define LOOK_AGAIN_US 50000
@@ -55,6 +56,16 @@ struct plan_conf source_plan_conf(const struct service_conf *conf, const struct 
 	};
 }
 
+static void check_locked(const struct tree *tree, struct reasons *reasons)
+{
+	for (size_t i = 0; i < tree->nr; i++) {
+		if (tree->procs[i].state == 'Z' || !mobility_of(tree->procs[i].pid).is_locked)
+			continue;
+		reasons_add(reasons, "locked process %d is pinned to its node: write 0 to its file lock", tree->procs[i].pid);
+		return;
+	}
+}
+
 static void look(struct planning *p)
 {
 	struct plan_conf conf;
@@ -71,6 +82,8 @@ static void look(struct planning *p)
 	conf.logs = &p->logs;
 	if (*p->criu_problem)
 		reasons_add(&p->reasons, "%s", p->criu_problem);
+	if (!p->params.save)
+		check_locked(&p->tree, &p->reasons);
 	p->error = plan_check(&conf, &p->tree, &p->reasons);
 	if (conf.depends)
 		source_depends_add_files(&conf, &p->tree);

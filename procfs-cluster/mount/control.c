@@ -51,7 +51,7 @@ int control_parse_goto(const struct config *c, const char *buf, size_t len, char
 
 	if (!target)
 		return -EINVAL;
-	if (strcmp(target, "home") && config_node_by_name(c, target)->state != NODE_UP)
+	if (config_node_by_name(c, target) && config_node_by_name(c, target)->state != NODE_UP)
 		return -EHOSTUNREACH;
 	strcpy(ret_target, target);
 	return 0;
@@ -130,6 +130,24 @@ static int parse_affinity(struct control *c, const char *buf, size_t len)
 	if (!r)
 		affinity_format(&a, c->argument);
 	return r;
+}
+
+static int parse_flag(struct control *c, const char *buf, size_t len)
+{
+	const struct text t = text_of(buf, len);
+	bool is_on = input_is(t, "1") || input_is(t, "on");
+
+	strcpy(c->argument, is_on ? "1" : "0");
+	return is_on || input_is(t, "0") || input_is(t, "off") ? 0 : -EINVAL;
+}
+
+/* The process's node looks the names up. */
+static int parse_nodes(struct control *c, const char *buf, size_t len)
+{
+	if (len >= sizeof(c->argument) || memchr(buf, 0, len))
+		return -EINVAL;
+	memcpy(c->argument, buf, len);
+	return 0;
 }
 
 #define parse_none NULL
@@ -267,7 +285,7 @@ static void located(void *ctx, int status, const struct ident *id)
 	c->node = id->node;
 	c->explained = (struct msg_proc_control_explained_req){ c->req.cpid, c->req.uid, c->req.writer, c->req.verb, c->req.argument };
 	/* A move takes as long as it takes; the connection's end, or an interrupt, ends the waiting. */
-	if (c->id == TREE_GOTO || c->id == TREE_CHECKPOINT)
+	if (c->id != TREE_SIGNAL && c->id != TREE_NICE && c->id != TREE_AFFINITY)
 		remote_call(c->fs->remote, c->node, MSG_proc_control_explained, &c->explained, 0, explained, c);
 	else
 		remote_call(c->fs->remote, c->node, MSG_proc_control, &c->req, 0, answered, c);

@@ -68,6 +68,7 @@ void show_thread(struct show *s);
 void show_where(struct show *s);
 void show_goto(struct show *s);
 void show_home(struct show *s);
+void show_balance(struct show *s);
 void show_control(struct show *s);
 void show_error(struct show *s);
 void show_errors(struct show *s);

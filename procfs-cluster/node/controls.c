@@ -68,15 +68,26 @@ static int read_depends(struct local *l, const struct msg_proc_read_req *m, stru
 	return choose_by_rights(l, m, CONTROLS_DEPENDS, CONTROLS_BRIEF_DEPENDS);
 }
 
-static int read_progress(struct local *l, const struct msg_proc_read_req *m, struct wire_writer *out)
+static int unless_hidden(struct local *l, const struct msg_proc_read_req *m, enum controls_rest rest)
 {
 	struct local_place place;
 	int r = find_here(l, m->cpid, &place);
 
-	(void)out;
 	if (r < 0)
 		return r;
-	return proc_is_hidden(place.hide, PROC_HIDE_FILES, m->uid, m->gid, place.file_uid, place.file_gid) ? -EACCES : CONTROLS_PROGRESS;
+	return proc_is_hidden(place.hide, PROC_HIDE_FILES, m->uid, m->gid, place.file_uid, place.file_gid) ? -EACCES : (int)rest;
+}
+
+static int read_progress(struct local *l, const struct msg_proc_read_req *m, struct wire_writer *out)
+{
+	(void)out;
+	return unless_hidden(l, m, CONTROLS_PROGRESS);
+}
+
+static int read_balancing(struct local *l, const struct msg_proc_read_req *m, struct wire_writer *out)
+{
+	(void)out;
+	return unless_hidden(l, m, CONTROLS_BALANCING);
 }
 
 static int read_affinity(struct local *l, const struct msg_proc_read_req *m, struct wire_writer *out)
@@ -109,6 +120,11 @@ static int write_goto(struct local *l, const struct msg_proc_control_req *m)
 static int write_checkpoint(struct local *l, const struct msg_proc_control_req *m)
 {
 	return pass_on(l, m, CONTROLS_SAVE);
+}
+
+static int write_balancing(struct local *l, const struct msg_proc_control_req *m)
+{
+	return pass_on(l, m, CONTROLS_BALANCING);
 }
 
 static int write_signal(struct local *l, const struct msg_proc_control_req *m)
@@ -149,6 +165,8 @@ static const struct {
 
 int controls_read(struct local *l, const struct msg_proc_read_req *m, struct wire_writer *out)
 {
+	if (!m->cpid)
+		return CONTROLS_BALANCING;
 	for (size_t i = 0; i < ARRAY_LEN(controls); i++)
 		if (controls[i].read && !strcmp(m->path, controls[i].name))
 			return controls[i].read(l, m, out);

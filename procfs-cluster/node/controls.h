@@ -16,6 +16,7 @@ enum controls_rest {
 	CONTROLS_DEPENDS,	/* what it needs from other nodes */
 	CONTROLS_BRIEF_DEPENDS, /* only the kinds and the nodes */
 	CONTROLS_PROGRESS,	/* of its move */
+	CONTROLS_BALANCING,	/* reading or writing a file of the message balance_file */
 	CONTROLS_CANCEL,	/* the move that the writer has asked for */
 };
 

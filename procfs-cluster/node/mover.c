@@ -24,6 +24,7 @@ struct question {
 	uint32_t cpid, uid, writer;
 	char node[256];
 	char *save; /* owned; NULL: it moves */
+	struct msg_balance_file_req file;
 	mover_done done;
 	void *ctx;
 };
@@ -80,10 +81,13 @@ static void question_done(void *ctx, int status, const void *rep)
 	const struct msg_cantmove_rep *cantmove = rep;
 	const struct msg_depends_rep *depends = rep;
 	const struct msg_move_cancel_rep *cancel = rep;
+	const struct msg_balance_file_rep *file = rep;
 	struct question *q = ctx;
 
 	if (status)
 		answer(q, status, NULL, 0);
+	else if (q->type == MSG_balance_file)
+		answer(q, file->error ? wire_status_to_errno((uint16_t)file->error) : 0, file->text.p, file->text.len);
 	else if (q->type == MSG_cantmove)
 		answer_lines(q, cantmove->error, cantmove->reasons);
 	else if (q->type == MSG_depends)
@@ -102,6 +106,8 @@ static int ask(struct question *q, struct rpc_conn *conn)
 	switch ((int)q->type) {
 	case MSG_goto:
 		return rpc_call(conn, MSG_goto, &go, 0, goto_done, q);
+	case MSG_balance_file:
+		return rpc_call(conn, q->type, &q->file, QUESTION_TIMEOUT_MS, question_done, q);
 	case MSG_move_cancel:
 		return rpc_call(conn, q->type, &cancel, QUESTION_TIMEOUT_MS, question_done, q);
 	case MSG_move_progress:
@@ -176,6 +182,11 @@ void mover_goto(struct mover *m, uint32_t cpid, uint32_t uid, uint32_t writer, c
 void mover_read(struct mover *m, enum msg_type type, uint32_t cpid, mover_done done, void *ctx)
 {
 	start(m, &(struct question){ .type = type, .cpid = cpid, .done = done, .ctx = ctx });
+}
+
+void mover_balance_file(struct mover *m, const struct msg_balance_file_req *req, mover_done done, void *ctx)
+{
+	start(m, &(struct question){ .type = MSG_balance_file, .file = *req, .done = done, .ctx = ctx });
 }
 
 void mover_cancel(struct mover *m, uint32_t cpid, uint32_t uid, uint32_t writer, mover_done done, void *ctx)

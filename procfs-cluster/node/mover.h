@@ -26,6 +26,8 @@ void mover_goto(struct mover *m, uint32_t cpid, uint32_t uid, uint32_t writer, c
 		void *ctx);
 /* The file cantmove, depends or progress. TYPE is MSG_cantmove, MSG_depends or MSG_move_progress. */
 void mover_read(struct mover *m, enum msg_type type, uint32_t cpid, mover_done done, void *ctx);
+/* The strings of REQ must live until DONE. */
+void mover_balance_file(struct mover *m, const struct msg_balance_file_req *req, mover_done done, void *ctx);
 /* Cancels the move that mover_goto() has begun for the same UID and WRITER. The errors are those of the message move_cancel. */
 void mover_cancel(struct mover *m, uint32_t cpid, uint32_t uid, uint32_t writer, mover_done done, void *ctx);
 

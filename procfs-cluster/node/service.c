@@ -172,6 +172,8 @@ static void read_finish(struct task *t)
 
 	if (t->rest == CONTROLS_DONE)
 		task_reply(t, &rep);
+	else if (t->rest == CONTROLS_BALANCING)
+		mover_balance_file(t->service->mover, &(struct msg_balance_file_req){ m->cpid, m->uid, m->path, 0, "" }, mover_answered, t);
 	else if (t->rest == CONTROLS_PROGRESS)
 		mover_read(t->service->mover, MSG_move_progress, m->cpid, mover_answered, t);
 	else if (t->rest == CONTROLS_DEPENDS || t->rest == CONTROLS_BRIEF_DEPENDS)
@@ -254,6 +256,8 @@ static void control_pass_on(struct task *t, const struct msg_proc_control_req *m
 		mover_goto(t->service->mover, m->cpid, m->uid, m->writer, m->argument, NULL, done, t);
 	else if (t->rest == CONTROLS_SAVE)
 		mover_goto(t->service->mover, m->cpid, m->uid, m->writer, "", m->argument, done, t);
+	else if (t->rest == CONTROLS_BALANCING)
+		mover_balance_file(t->service->mover, &(struct msg_balance_file_req){ m->cpid, m->uid, m->verb, 1, m->argument }, done, t);
 	else if (t->rest == CONTROLS_CANCEL)
 		mover_cancel(t->service->mover, m->cpid, m->uid, m->writer, done, t);
 	else

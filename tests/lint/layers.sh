@@ -48,6 +48,7 @@ procfs-cluster: cluster wire common
 migrate: cluster wire common
 	migrate
 	migrate/transfers
+	migrate/balance
 	migrate/move
 	migrate/guest
 	migrate/context

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "common/log.h"
+#include "tests/sim/balance_sim.h"
 #include "tests/sim/director_sim.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/real.h"
@@ -48,6 +49,7 @@ static const struct argp_option options[] = {
 	{ "raft", 'r', NULL, 0, "only consensus, with changing membership", 0 },
 	{ "shutdown", 'd', NULL, 0, "only the wait of nodes whose machines power off", 0 },
 	{ "director", 'v', NULL, 0, "only the lease of a cluster address", 0 },
+	{ "balance", 'B', NULL, 0, "only the policy that balances processes", 0 },
 	{ "scenario", 'c', "KIND[/WORK]", 0, "this one of os/scenarios.c instead of the seed's own", 0 },
 	{ "break", 'b', "RULE", 0, "break a rule, in the scenario that shows it unless another is given", 0 },
 	{ "rules", 'l', NULL, 0, "list the rules that can be broken", 0 },
@@ -76,6 +78,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case 'd':
 		a->run = shutdown_sim_run;
+		return 0;
+	case 'B':
+		a->run = balance_sim_run;
 		return 0;
 	case 'v':
 		a->run = director_sim_run;

@@ -1,0 +1,186 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* cfs balance: its arguments, and the administrator's settings. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "cli/lib/args.h"
+#include "cli/lib/ask.h"
+#include "cli/lib/cmd.h"
+#include "cli/process/balance_show.h"
+#include "cluster/config/config_balance.h"
+#include "cluster/config/node_name.h"
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "common/input.h"
+
+enum { ASK_MS = 5000, PROGRAM_MAX = 1024 };
+enum action { STATUS, DECISIONS, ON, OFF, ADD, REMOVE, ACTIONS };
+
+struct args {
+	enum action action;
+	char **words; /* after the action */
+	int nr_words;
+	bool json;
+};
+
+static void take_words(struct argp_state *state, struct args *a)
+{
+	static const char *const names[ACTIONS] = { "status", "decisions", "on",
+						    "off",    "add",	   "remove" };
+	const char *name = a->words[0];
+
+	while (a->action < ACTIONS && strcmp(names[a->action], name) != 0)
+		a->action++;
+	a->words++;
+	a->nr_words--;
+	if (a->action == ACTIONS)
+		usage_error(state,
+			    "unknown command %s: give status, decisions, on, off, add or remove",
+			    name);
+	if (a->action <= DECISIONS && a->nr_words)
+		usage_error(state, "unexpected argument %s", a->words[0]);
+	if (a->action >= ADD && a->nr_words != 1)
+		usage_error(state, "%s needs one program", name);
+	if (a->action > DECISIONS && a->json)
+		argp_error(state, "--json is only for status and decisions");
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct args *a = state->input;
+
+	if (key == 'j')
+		a->json = true;
+	else if (key == ARGP_KEY_ARG)
+		a->words[a->nr_words++] = arg;
+	else if (key == ARGP_KEY_END && a->nr_words)
+		take_words(state, a);
+	else
+		return ARGP_ERR_UNKNOWN;
+	return 0;
+}
+
+static int order(const struct cli_node *n, enum config_cmd type, const void *cmd)
+{
+	int r = cli_order(n, type, cmd);
+
+	if (r == -EMLINK)
+		print_error("cfs balance: the list of programs is full at %zu bytes: remove one "
+			    "first\n",
+			    sizeof(n->config->balanced_programs));
+	else if (r < 0)
+		cli_explain("balance", n, r);
+	return r < 0;
+}
+
+static int switch_nodes(const struct cli_node *n, const struct args *a)
+{
+	struct cmd_balance_switch cmd = { .on = a->action == ON };
+	char why[NODE_NAME_WHY_MAX];
+
+	for (int i = 0; i < a->nr_words; i++) {
+		if (config_node_called(n->config, a->words[i]))
+			continue;
+		print_error("cfs balance: %s\n",
+			    node_name_explain(n->config, input_of(a->words[i]), why));
+		return 1;
+	}
+	for (int i = 0; i < a->nr_words; i++) {
+		cmd.node = config_node_called(n->config, a->words[i])->id;
+		if (order(n, CMD_balance_switch, &cmd))
+			return 1;
+	}
+	return a->nr_words ? 0 : order(n, CMD_balance_switch, &cmd);
+}
+
+/* Why no process could ever have PATH as its executable; NULL if one can. */
+static const char *path_problem(const char *path)
+{
+	char start[2] = "";
+	struct stat st;
+	FILE *f;
+
+	if (stat(path, &st) || !S_ISREG(st.st_mode) || !(st.st_mode & 0111))
+		return "this node has no such executable file: check the path, or give the "
+		       "program's name alone";
+	f = fopen(path, "re");
+	if (f) {
+		start[0] = (char)fgetc(f);
+		start[1] = (char)fgetc(f);
+		fclose(f);
+	}
+	return memcmp(start, "#!", 2) ?
+		       NULL :
+		       "a script is recognized only by its name: leave out the directory";
+}
+
+static int change_programs(const struct cli_node *n, const char *given, bool is_added)
+{
+	const char *list = n->config->balanced_programs, *program = given, *problem = NULL;
+	char resolved[PATH_MAX];
+
+	if (strchr(given, '/') && !balance_programs_find(list, given) && realpath(given, resolved))
+		program = resolved;
+	if (!is_added && !balance_programs_find(list, program))
+		problem = "it is not listed: see cfs balance";
+	else if (is_added && strchr(program, '/'))
+		problem = path_problem(program);
+	if (!problem && (!balance_program_is_valid(program) || strlen(program) > PROGRAM_MAX))
+		problem = "give a name or a path of 1 to 1024 bytes, without control characters";
+	if (problem) {
+		print_error("cfs balance: \"%.200s\": %s\n", given, problem);
+		return 1;
+	}
+	return order(n, CMD_balance_program, &(struct cmd_balance_program){ program, is_added });
+}
+
+static int change(struct cli_node *n, const struct args *a)
+{
+	int r = cli_ask_config(n, ASK_MS, &n->config, NULL);
+
+	if (r <= 0) {
+		cli_explain("balance", n, r ?: -EHOSTUNREACH);
+		return 1;
+	}
+	if (n->config->level >= CONFIG_BALANCE_LEVEL)
+		return a->action >= ADD ? change_programs(n, a->words[0], a->action == ADD) :
+					  switch_nodes(n, a);
+	if (a->action == ON && !a->nr_words)
+		return 0;
+	print_error("cfs balance: this setting needs cluster level %u: run cfs upgrade once, also "
+		    "on a new cluster; older versions of CFS cannot join after that\n",
+		    CONFIG_BALANCE_LEVEL);
+	return 1;
+}
+
+int cmd_balance(int argc, char **argv)
+{
+	static const struct argp_option options[] = {
+		{ "json", 'j', NULL, 0, "status, decisions: as JSON", 0 },
+		{ 0 },
+	};
+	_cleanup_free_ char **words = calloc((size_t)argc, sizeof(*words));
+	struct args a = { .words = words };
+	struct cli_node n;
+	int status;
+
+	if (!words)
+		return 1;
+	cli_parse(argc, argv, options, parse,
+		  "[status]\ndecisions\non|off [NODE...]\nadd|remove PROGRAM",
+		  "Shows the nodes' loads and the automatic moves of processes. Root can switch "
+		  "these moves on or off, and list programs that are always balanced.\v"
+		  "Only processes that opt in are moved: see cfs-balance(1). To balance "
+		  "filesystems, use cfs fs balance.",
+		  &a);
+	if (a.action <= DECISIONS)
+		return a.action == STATUS ? balance_show_status(a.json) :
+					    balance_show_decisions(a.json);
+	if (cli_node_load("balance", &n) < 0)
+		return 1;
+	status = change(&n, &a);
+	cli_node_release(&n);
+	return status;
+}

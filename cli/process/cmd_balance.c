@@ -107,8 +107,8 @@ static const char *path_problem(const char *path)
 		       "program's name alone";
 	f = fopen(path, "re");
 	if (f) {
-		start[0] = (char)fgetc(f);
-		start[1] = (char)fgetc(f);
+		if (fread(start, sizeof(start), 1, f) != 1)
+			start[0] = 0;
 		fclose(f);
 	}
 	return memcmp(start, "#!", 2) ?

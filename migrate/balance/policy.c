@@ -18,10 +18,17 @@ enum {
 
 /* ---- a node's own load ---- */
 
+/* Noise alone would sooner or later lift a small gain over SPEEDUP_MIN. */
+static uint32_t steady_speed(uint32_t known, uint32_t measured)
+{
+	return MAX(known, measured) - MIN(known, measured) > known / 10 ? measured : known;
+}
+
 void load_meter_sample(struct load_meter *m, const struct node_load *sample, uint64_t at_ms)
 {
 	const uint64_t second = at_ms / POLICY_SAMPLE_MS + POLICY_WINDOW;
 	typeof(m->window[0]) *slot = &m->window[second % POLICY_WINDOW];
+	const uint32_t speed = steady_speed(m->latest.speed, sample->speed);
 	size_t kept = 0;
 
 	if (slot->second != second)
@@ -30,6 +37,7 @@ void load_meter_sample(struct load_meter *m, const struct node_load *sample, uin
 	slot->highest = MAX(slot->highest, sample->runnable);
 
 	m->latest = *sample;
+	m->latest.speed = speed;
 	m->latest.lowest = m->latest.highest = sample->runnable;
 	for (size_t i = 0; i < POLICY_WINDOW; i++) {
 		if (second - m->window[i].second >= POLICY_WINDOW)

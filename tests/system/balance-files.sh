@@ -68,7 +68,8 @@ must_be "the process's node" "$(get "$parent/where")" node3
 for node in node1 node2; do on "$node" pkill -x sha1sum; done
 on node1 sh -c 'cd /cluster; for i in 1 2 3 4 5 6 7 8 9; do
 	cfs run --node best sh -c "hostname; exec timeout 100 nice -n 19 sha1sum /dev/zero" </dev/null >>started 2>&1 &
-	done; until [ "$(wc -l <started)" = 9 ]; do sleep .2; done; globalview pkill -x timeout'
+	done; until [ "$(wc -l <started)" = 9 ]; do sleep .2; done'
+for node in node1 node2 node3; do on "$node" pkill -x timeout || true; done
 must_be "the nodes in use" "$(on node1 sort -u /cluster/started | xargs)" "node1 node2 node3"
 
 step "the administrator's settings"

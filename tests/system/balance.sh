@@ -12,7 +12,11 @@ has_counts() { [[ $(counts "$1") == "$2" ]]; }
 decisions() { on node3 cat /cluster/proc/cluster/decisions; }
 has_decisions() { [[ $(decisions | grep -c "$2") -ge $1 ]]; } # COUNT PATTERN
 start() { on node1 sh -c 'cd /cluster; exec setsid -f sh -c "$1" </dev/null >/dev/null 2>&1' sh "$1"; }
-end_all() { on node1 globalview pkill -x "$1"; eventually 10 "all have ended" has_counts "$1" "0 0 0"; }
+end_all() # PROGRAM
+{
+	for node in node3 node2 node1; do on "$node" pkill -x "$1"; done
+	eventually 10 "all have ended" has_counts "$1" "0 0 0"
+}
 
 lab up 3 --cpu 50
 must_be "the processors of the nodes" "$(on node1 awk 'NR > 1 { print $4 }' /cluster/proc/cluster/loads | xargs)" "0.50 0.50 0.50"
@@ -26,7 +30,7 @@ must_be "the jobs of the nodes" "$(counts sha1sum)" "4 4 4"
 step "they stay put, beyond the 30 s for which a move binds them"
 sleep 45
 must_be "the number of decisions" "$(decisions | wc -l)" 8
-must_be "the moves in mighist" "$(on node1 sh -c 'for p in $(globalview pgrep -x sha1sum); do cat /cluster/proc/$p/mighist; done' | grep -c 'balancer$')" 8
+must_be "the moves in mighist" "$(on node1 sh -c 'for p in $(cut -d" " -f2 /cluster/proc/cluster/decisions); do cat /cluster/proc/$p/mighist; done' | grep -c 'balancer$')" 8
 must_be "the names that another user sees" "$(on node2 setpriv --reuid 1234 cfs balance decisions | grep moved | grep -vc sha1sum)" 8
 end_all sha1sum
 

@@ -70,6 +70,7 @@ include procfs-cluster/Makemodule.am
 include migrate/Makemodule.am
 include vip/Makemodule.am
 include cli/Makemodule.am
+include cli/top/Makemodule.am
 include packaging/systemd/Makemodule.am
 include tests/Makemodule.am
 include packaging/packages.am

@@ -27,6 +27,7 @@ nav:
       - Addresses of jobs: addresses.md
       - Unix sockets: unix-sockets.md
       - Cluster addresses: services.md
+      - cfs top: top.md
       - Guarantees: guarantees.md
       - Limits: limits.md
   - Administration:

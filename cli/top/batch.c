@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* cfs top without a terminal: plain tables, or a line of JSON for each sample. */
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "cli/lib/cluster_proc.h"
+#include "cli/top/rates.h"
+#include "cli/top/sample.h"
+#include "cli/top/top.h"
+#include "common/escape.h"
+
+/* Without ROW, prints the titles. */
+static void print_row(const struct list *l, const int *widths, const json_t *row)
+{
+	for (int i = 0; i < l->nr_columns; i++) {
+		const struct column *c = &l->column[i];
+		const bool is_last = i == l->nr_columns - 1;
+		const int width = c->kind != CELL_TEXT ? widths[i] : is_last ? 0 : -widths[i];
+		char buf[LIST_CELL_LEN];
+
+		printf("%*s%c", width, row ? list_cell(row, c, buf) : c->title,
+		       is_last ? '\n' : ' ');
+	}
+}
+
+static void print_list(const struct list *l, const json_t *rows)
+{
+	int widths[LIST_COLUMNS_MAX] = { 0 };
+
+	for (int i = 0; i < l->nr_columns; i++)
+		widths[i] = list_column_width(rows, 0, SIZE_MAX, &l->column[i]);
+	print_row(l, widths, NULL);
+	for (size_t i = 0; i < json_array_size(rows); i++)
+		print_row(l, widths, json_array_get(rows, i));
+	putchar('\n');
+}
+
+static int print_tables(const json_t *sample, const json_t *processes)
+{
+	json_auto_t *nodes = list_select(sample, &(struct query){ .list = LIST_NODES });
+	json_auto_t *filesystems = list_select(sample, &(struct query){ .list = LIST_FILESYSTEMS });
+	const time_t when = (time_t)field_number(sample, "time");
+	char date[32];
+
+	if (!filesystems || json_array_insert_new(nodes, 0, list_total_row(sample)) < 0)
+		return -ENOMEM;
+	strftime(date, sizeof(date), "%F %T", localtime(&when));
+	printf("cluster %s at %s\n\n", field_text(sample, "cluster"), date);
+	print_list(&lists[LIST_NODES], nodes);
+	print_list(&lists[LIST_FILESYSTEMS], filesystems);
+	print_list(&lists[LIST_PROCESSES], processes);
+	return 0;
+}
+
+static int print_sample(const struct top_options *o, json_t *sample)
+{
+	json_auto_t *processes = list_select(sample, &o->processes), *shown = json_copy(sample);
+
+	if (json_object_set(shown, "processes", processes) < 0)
+		return -ENOMEM;
+	if (!o->json)
+		return print_tables(sample, processes);
+	json_dumpf(shown, stdout, JSON_REAL_PRECISION(12));
+	putchar('\n');
+	return 0;
+}
+
+int top_batch(const struct top_options *o)
+{
+	json_auto_t *previous = NULL;
+	int r = sample_take(&previous);
+
+	for (uint64_t i = 0; r >= 0 && (!o->iterations || i < o->iterations); i++) {
+		json_t *sample;
+
+		poll(NULL, 0, i ? (int)o->delay_ms : SAMPLE_FIRST_DELAY_MS);
+		r = sample_take(&sample);
+		if (r < 0)
+			break;
+		rates_add(sample, previous);
+		json_decref(previous);
+		previous = sample;
+		r = print_sample(o, sample);
+		/* The exit handler of cfs reports this error. */
+		if (fflush(stdout) || ferror(stdout))
+			return 1;
+	}
+	if (r < 0)
+		print_error("cfs top: cannot read /cluster/proc: %s\n", cluster_proc_strerror(r));
+	return r < 0;
+}

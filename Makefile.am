@@ -71,6 +71,7 @@ include migrate/Makemodule.am
 include vip/Makemodule.am
 include cli/Makemodule.am
 include cli/top/Makemodule.am
+include cli/openssi/Makemodule.am
 include packaging/systemd/Makemodule.am
 include tests/Makemodule.am
 include packaging/packages.am

@@ -28,6 +28,7 @@ nav:
       - Unix sockets: unix-sockets.md
       - Cluster addresses: services.md
       - cfs top: top.md
+      - OpenSSI's commands: openssi.md
       - Guarantees: guarantees.md
       - Limits: limits.md
   - Administration:

@@ -12,7 +12,7 @@ set -o pipefail
 layers='
 cli: cfsd fuse procfs-cluster migrate vip fs cluster wire common
 	cli
-	cli/up cli/top
+	cli/up cli/top cli/openssi
 	cli/monitor
 	cli/fs
 	cli/quota

@@ -18,6 +18,7 @@ deb=$(build_package 1)
 lintian --fail-on error "$deb"
 files=$(dpkg-deb --fsys-tarfile "$deb" | tar -t | cut -c 2-)
 for file in /libexec/cfs/criu /systemd/system/cfsd.service /systemd/system/cfs-jobs.service /man1/cfs.1.gz \
+	/libexec/cfs/openssi/onnode /share/cfs/openssi.sh /man1/cfs-top.1.gz \
 	/bash-completion/completions/cfs /doc/cfs/copyright /doc/cfs/docs/install.md /doc/cfs/bundled-versions; do
 	grep -q "$file\$" <<<"$files" || fail "the .deb lacks $file"
 done
@@ -26,5 +27,5 @@ done
 step "the RPM"
 compile_cheaply
 rpm=$(build_package 1 --rpm)
-programs() { grep -E '^/usr/(s?bin|libexec/cfs|lib/cfs)/.' | sort; }
+programs() { grep -E '^/usr/(s?bin|libexec/cfs|lib/cfs)/.' | sed 's|/$||' | sort; }
 must_be "the RPM's programs" "$(rpm --dbpath "$PACKAGES/rpmdb" -qlp "$rpm" | programs)" "$(programs <<<"$files")"

@@ -7,67 +7,34 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/lib/mounted.h"
+#include "cli/lib/cluster_proc.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/proc.h"
 
-enum { NAME, LOAD, RUNNING, CPUS, SPEED, FREE_MIB, STATE, COLUMNS };
-
-/* The file has no size, and may be empty or long. */
-static int read_all(const char *path, char **ret_content)
+/* Reads a file that may be empty, which proc_load() takes for a process that has ended. */
+static int load(int proc, const char *path, char **ret_content)
 {
-	_cleanup_free_ char *content = NULL;
-	FILE *f = fopen(path, "re");
-	size_t size = 0;
-	ssize_t len;
-	int r;
+	int r = proc_load(proc, path, ret_content);
 
-	if (!f)
-		return -errno;
-	len = getdelim(&content, &size, 0, f);
-	r = feof(f) ? 0 : -errno;
-	fclose(f);
-	if (r)
+	if (r != -ESRCH)
 		return r;
-	*ret_content = len < 0 ? strdup("") : TAKE_PTR(content);
-	return *ret_content ? 0 : -ENOMEM;
+	if (faccessat(proc, path, F_OK, 0))
+		return -ENOSYS;
+	*ret_content = NULL;
+	return 0;
 }
 
-/* The content of cluster/NAME, to be freed; or NULL after a message. */
-static char *load(const char *name)
+static int fail(const char *what, int error)
 {
-	char dir[PATH_MAX], path[PATH_MAX + 32], *content = NULL;
-	int r = mounted_control(dir);
-
-	if (r) {
-		print_error("cfs balance: the cluster is not mounted on this machine: see cfs "
-			    "status\n");
-		return NULL;
-	}
-	snprintf(path, sizeof(path), "%s/../%s", dir, name);
-	r = read_all(path, &content);
-	if (r == -ENOENT || r == -ESRCH)
-		print_error("cfs balance: cfsd or the mount's daemon is of an earlier release: see "
-			    "cfs upgrade --dry-run\n");
-	else if (r)
-		print_error("cfs balance: cannot read proc/cluster/%s: %s; see cfs status\n", name,
-			    strerror(-r));
-	return content;
+	print_error("cfs balance: cannot read the %s: %s\n", what, cluster_proc_strerror(error));
+	return 1;
 }
 
 /* Cuts the next line off *REST; NULL at the end. */
 static char *next_line(char **rest)
 {
 	return *rest && **rest ? strsep(rest, "\n") : NULL;
-}
-
-static bool next_row(char **rest, const char *ret[COLUMNS])
-{
-	char *line = next_line(rest);
-
-	for (int i = 0; i < COLUMNS; i++)
-		ret[i] = strsep(&line, " ");
-	return ret[STATE];
 }
 
 static void print_json(json_t *all)
@@ -77,56 +44,52 @@ static void print_json(json_t *all)
 	json_decref(all);
 }
 
-static json_t *number_or_null(const char *word)
+static void status_json(json_t *loads, char *programs)
 {
-	return json_loads(word, JSON_DECODE_ANY, NULL) ?: json_null();
-}
+	json_t *nodes = json_array(), *list = json_array(), *node;
+	const char *name;
 
-static void status_json(char *loads, char *programs)
-{
-	json_t *nodes = json_array(), *list = json_array();
-	const char *row[COLUMNS], *program;
-
-	while (next_row(&loads, row))
-		json_array_append_new(nodes, json_pack("{ss so so so so so ss}", "name",
-						       ESCAPED_PATH(row[NAME]), "load",
-						       number_or_null(row[LOAD]), "running",
-						       number_or_null(row[RUNNING]), "cpus",
-						       number_or_null(row[CPUS]), "speed",
-						       number_or_null(row[SPEED]), "free_mib",
-						       number_or_null(row[FREE_MIB]), "state",
-						       row[STATE]));
-	while ((program = next_line(&programs)))
-		json_array_append_new(list, json_string(ESCAPED_PATH(program)));
+	json_object_foreach(loads, name, node)
+		json_array_append(nodes, node);
+	while ((name = next_line(&programs)))
+		json_array_append_new(list, json_string(ESCAPED_PATH(name)));
 	print_json(json_pack("{so so}", "nodes", nodes, "programs", list));
 }
 
-static void status_text(char *loads, char *programs)
+static void status_text(json_t *loads, char *programs)
 {
-	const char *row[COLUMNS] = { "NODE",   "LOAD",	   "RUNNING",  "CPUS",
-				     "SPEED%", "FREE-MIB", "BALANCING" },
-		   *program;
+	const char *name;
+	json_t *n;
 
-	do
-		printf("%-16s %7s %8s %7s %7s %9s  %s\n", ESCAPED_PATH(row[NAME]), row[LOAD],
-		       row[RUNNING], row[CPUS], row[SPEED], row[FREE_MIB], row[STATE]);
-	while (next_row(&loads, row));
-	if (*programs)
+	puts("NODE                LOAD  RUNNING    CPUS  SPEED%  FREE-MIB  BALANCING");
+	json_object_foreach(loads, name, n) {
+		printf("%-16s ", ESCAPED_PATH(name));
+		if (json_is_number(json_object_get(n, "load")))
+			printf("%7.2f %8.0f %7.2f %7.0f %9.0f", field_number(n, "load"),
+			       field_number(n, "running"), field_number(n, "cpus"),
+			       field_number(n, "speed"), field_number(n, "free_mib"));
+		else
+			printf("%7s %8s %7s %7s %9s", "-", "-", "-", "-", "-");
+		printf("  %s\n", field_text(n, "state"));
+	}
+	if (programs)
 		puts("\nPrograms that are always balanced:");
-	while ((program = next_line(&programs)))
-		printf("  %s\n", ESCAPED_PATH(program));
+	while ((name = next_line(&programs)))
+		printf("  %s\n", ESCAPED_PATH(name));
 }
 
 int balance_show_status(bool json)
 {
-	_cleanup_free_ char *loads = load("loads");
-	_cleanup_free_ char *programs = loads ? load("loadlevellist") : NULL;
-	char *rows = loads;
+	_cleanup_close_ int proc = cluster_proc_open();
+	_cleanup_free_ char *programs = NULL;
+	json_auto_t *loads = NULL;
+	int r = proc < 0 ? proc : cluster_proc_loads(proc, &loads);
 
-	if (!programs)
-		return 1;
-	next_line(&rows);
-	(json ? status_json : status_text)(rows, programs);
+	if (!r)
+		r = load(proc, "cluster/loadlevellist", &programs);
+	if (r)
+		return fail("loads", r);
+	(json ? status_json : status_text)(loads, programs);
 	return 0;
 }
 
@@ -142,14 +105,16 @@ static void print_decision(time_t when, const char *sentence)
 
 int balance_show_decisions(bool json)
 {
-	_cleanup_free_ char *content = load("decisions");
+	_cleanup_close_ int proc = cluster_proc_open();
+	_cleanup_free_ char *content = NULL;
+	int r = proc < 0 ? proc : load(proc, "cluster/decisions", &content);
 	char *rest = content, *line;
 	json_t *all;
 
-	if (!content)
-		return 1;
+	if (r)
+		return fail("decisions", r);
 	all = json ? json_array() : NULL;
-	if (!json && !*content)
+	if (!json && !content)
 		puts("The balancer has moved no process yet.");
 	while ((line = next_line(&rest))) {
 		const json_int_t when = strtoll(line, &line, 10);

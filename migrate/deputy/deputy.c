@@ -380,7 +380,7 @@ static int open_terminal(struct deputy *d, struct follow_conf *follow)
 	r = conf.tty < 0 ? -ENOTTY : terminal_new(&conf, &d->terminal, &input);
 	if (r)
 		return r;
-	if (!d->started && getsid(d->root) == d->root)
+	if (!d->started && (getsid(d->root) == d->root || d->had_foreground))
 		deputy_tell(d, STUB_FRONT, 0);
 	*(d->tty & 1 << 0 ? &follow->fd[0] : &follow->typed) = input;
 	for (int i = 1; i < 3; i++)

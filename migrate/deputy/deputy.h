@@ -34,6 +34,7 @@ struct deputy {
 	void (*started)(struct deputy *d, int status, const struct msg_job_start_rep *rep); /* of follow_start() */
 	void *ctx; /* of the code that set the deputy up */
 
+	bool had_foreground; /* a job of the moved shell was in the terminal's foreground */
 	bool traces;  /* the stub, with DEPUTY_TRACE_OPTIONS */
 	bool stopped; /* the stub is */
 	bool obeys;   /* was told to stop, and will be in a moment */

@@ -82,6 +82,7 @@ static int place_stub(struct deputy *d, const struct moved *m)
 	conf.trace_options = DEPUTY_TRACE_OPTIONS;
 	deputy_signals_note_pending(d, &tree);
 	d->tty = plan_tty_streams(d->root);
+	d->had_foreground = !r && tree_foreground_job(&tree);
 	d->user = rights_owner(d->root);
 	alarm(INJECT_S);
 	if (!r)

@@ -67,6 +67,7 @@ enum job_op {
 	JOB_NETWORK = 40, /* Enters the network namespace that comes as descriptor. arg: JOB_NET_* (job_net.h). -EBUSY unless it is empty. */
 	JOB_DIRS = 64, /* In place of JOB_SHOW: mounts home's data directories, which come as descriptor; without one the job is at home (job_dirs.h). */
 	JOB_CRIU_FILE = 72, /* The next CRIU inherits the descriptor. -> arg[0]: its number there. */
+	JOB_FOREGROUND = 88, /* arg: the process group that gets the job's terminal, if there is one */
 };
 
 /* Whom a signal is for. Numbers are wire format. */

@@ -674,6 +674,7 @@ static void do_request(struct jobd *j, int fd)
 	case JOB_SIGNAL: do_signal(j); break;
 	case JOB_HANGUP: do_hangup(j); break;
 	case JOB_TTY: do_tty(j); break;
+	case JOB_FOREGROUND: reply_status(j, &j->in, job_tty_set_foreground(&j->tty, (pid_t)j->in.arg[0])); break;
 	case JOB_LAYERS:
 		reply_begin(j);
 		reply_fd(j, &j->in, 0, j->private.layers);

@@ -115,6 +115,11 @@ void job_tty_to_front(const struct job_tty *t, pid_t root)
 		tcsetpgrp(t->slave, getpgid(root));
 }
 
+int job_tty_set_foreground(const struct job_tty *t, pid_t group)
+{
+	return t->slave >= 0 && tcsetpgrp(t->slave, group) ? -errno : 0;
+}
+
 int job_tty_resize(const struct job_tty *t, unsigned rows, unsigned cols)
 {
 	struct winsize size = { .ws_row = (unsigned short)rows, .ws_col = (unsigned short)cols };

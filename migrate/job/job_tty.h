@@ -36,6 +36,7 @@ size_t job_tty_unread(struct job_tty *t, void *buf, size_t size);
 int job_tty_signal(const struct job_tty *t, int signo);
 /* A member of a pipeline came without those that lead its group, and CRIU left the foreground to us: it is for the group of ROOT. */
 void job_tty_to_front(const struct job_tty *t, pid_t root);
+int job_tty_set_foreground(const struct job_tty *t, pid_t group);
 int job_tty_resize(const struct job_tty *t, unsigned rows, unsigned cols);
 /* Those of a terminal that anybody has open: the job's master, or the one at home. */
 void job_tty_settings(int tty, uint8_t ret_settings[JOB_TTY_SETTINGS]);

@@ -149,6 +149,18 @@ bool tree_is_stub(pid_t pid)
 	return base && !strcmp(base + 1, "cfs-stub");
 }
 
+pid_t tree_foreground_job(const struct tree *t)
+{
+	struct proc_stat root;
+
+	if (proc_stat_read(t->procs[0].pid, &root) || root.tpgid <= 0 || root.tpgid == root.pgrp)
+		return 0;
+	for (size_t i = 1; i < t->nr; i++)
+		if (getpgid(t->procs[i].pid) == root.tpgid)
+			return status_of(t->procs[i].pid).nspgid;
+	return 0;
+}
+
 pid_t tree_tracer(pid_t pid)
 {
 	return status_of(pid).tracer;

@@ -41,6 +41,8 @@ bool tree_is_stub(pid_t pid);
 pid_t tree_tracer(pid_t pid);
 /* The device number of its controlling terminal; 0: it has none. */
 uint64_t tree_terminal(pid_t pid);
+/* If the root's terminal has another group of the tree in the foreground: its id in their pid namespace. Else 0. */
+pid_t tree_foreground_job(const struct tree *t);
 
 /* A set of pids; init to zero. */
 struct pids {

@@ -26,6 +26,7 @@ nav:
       - Network connections: sockets.md
       - Addresses of jobs: addresses.md
       - Unix sockets: unix-sockets.md
+      - Events and hooks: events.md
       - Cluster addresses: services.md
       - cfs top: top.md
       - OpenSSI's commands: openssi.md
@@ -60,6 +61,7 @@ nav:
       - Balancing: design/balancing.md
       - Libraries that travel: design/libraries.md
       - Unix socket relay: design/unix-sockets.md
+      - Events and hooks: design/events.md
       - Local files: design/local-files.md
       - Cluster addresses: design/services.md
       - Process list: design/procfs.md

@@ -14,6 +14,7 @@
 
 #include "cfsd/background.h"
 #include "cfsd/cfsd.h"
+#include "cfsd/event_log.h"
 #include "common/child.h"
 #include "cfsd/external/keepers.h"
 #include "cfsd/notify.h"
@@ -45,6 +46,7 @@ struct program {
 	struct proc_service *procs;
 	struct child *migrated, *publisher;
 	struct facts facts;
+	struct event_log events;
 	struct keepers keepers;
 	struct launcher *vips;
 	struct heap heap;
@@ -280,6 +282,7 @@ static int start_processes(struct program *d)
 		return r;
 	keepers_init(&d->keepers, &d->cfsd.loop, d->cfsd.rpc);
 	facts_init(&d->facts, &d->cfsd.loop, d->cfsd.rpc, d->cfsd.state_dir, find_criu_problem);
+	event_log_serve(&d->events, &d->cfsd);
 	heap_keep(&d->heap, &d->cfsd.loop);
 	uv_timer_init(&d->cfsd.loop, &d->pid_max);
 	d->pid_max.data = &d->cfsd.id;
@@ -295,6 +298,7 @@ static int start_processes(struct program *d)
 
 static void on_configured(struct cfsd *cfsd)
 {
+	event_log_follow(&((struct program *)cfsd)->events, cfsd->config);
 	keepers_follow(&((struct program *)cfsd)->keepers, cfsd->config);
 	launcher_follow(((struct program *)cfsd)->vips, cfsd->config);
 }
@@ -329,6 +333,7 @@ static void on_leaving(struct cfsd *cfsd)
 	child_stop(d->migrated);
 	child_stop(d->publisher);
 	facts_release(&d->facts);
+	event_log_release(&d->events);
 	keepers_release(&d->keepers);
 	launcher_free(d->vips);
 	proc_service_free(d->procs);
@@ -393,6 +398,7 @@ static int run(struct program *d)
 	if (!d->foreground)
 		background_detach(&d->background, &d->cfsd);
 	daemon_raise_file_limit();
+	event_log_init(&d->events, &d->cfsd);
 	r = cfsd_start(&d->cfsd);
 	if (!r)
 		r = start_processes(d);

@@ -22,6 +22,7 @@
 #include "cluster/identity/state_dir.h"
 #include "common/log.h"
 #include "migrate/dump/criu_version.h"
+#include "migrate/events/events.h"
 #include "migrate/service.h"
 #include "wire/rpc/rpc.h"
 #include "wire/tls/tls.h"
@@ -46,6 +47,7 @@ static void on_config(void *ctx)
 	struct daemon *d = ctx;
 
 	service_follow_config(d->svc);
+	events_follow_config(d->svc);
 }
 
 static int watch_config(struct daemon *d)

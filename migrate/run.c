@@ -14,6 +14,7 @@
 #include "migrate/context/context.h"
 #include "migrate/context/jobctl.h"
 #include "migrate/context/quorum.h"
+#include "migrate/events/job_events.h"
 #include "migrate/guest/address_acquire.h"
 #include "migrate/guest/guest.h"
 #include "migrate/process/limits.h"
@@ -137,6 +138,7 @@ static void started(void *ctx, int status, const struct job_packet *rep, int fd)
 		reply_start(c, r, "cannot record the job on the node that runs it", 0);
 		return;
 	}
+	job_events_running(g, 0);
 	address = guest_address_of(g);
 	reply_start(c, 0, address ? JOB_IPS_TEXT(&address->ips) : "", cpid);
 }
@@ -239,6 +241,7 @@ static void start(struct service *svc, struct rpc_conn *conn, struct rpc_req *rq
 	}
 	g->reader = conn;
 	g->starting_since = uv_now(svc->loop);
+	job_events_starting(g, req);
 	if (addresses)
 		address_acquire(g, &(struct address_wish){ addresses, req->cred, req->groups }, got_address, c);
 	else

@@ -24,6 +24,7 @@
 #include "migrate/context/context.h"
 #include "migrate/context/quorum.h"
 #include "migrate/door.h"
+#include "migrate/events/events.h"
 #include "migrate/guest/guest.h"
 #include "migrate/guest/home_serve.h"
 #include "migrate/holds.h"
@@ -501,6 +502,9 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 		return r;
 	}
 	service_follow_config(svc);
+	r = events_start(svc);
+	if (r)
+		return r;
 	quorum_handle(svc, MSG_goto, on_goto);
 	quorum_handle(svc, MSG_goto_flags, on_goto_flags);
 	rpc_handle(rpc, MSG_cantmove, on_cantmove, svc);

@@ -80,6 +80,7 @@ struct service {
 	struct visitor *visitors;
 	struct unix_end *unix_ends;
 	struct digests *digests;
+	struct events *events;
 	struct criu_probe criu;
 	int door_fd;
 	uv_poll_t door;

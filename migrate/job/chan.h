@@ -68,6 +68,8 @@ enum job_op {
 	JOB_DIRS = 64, /* In place of JOB_SHOW: mounts home's data directories, which come as descriptor; without one the job is at home (job_dirs.h). */
 	JOB_CRIU_FILE = 72, /* The next CRIU inherits the descriptor. -> arg[0]: its number there. */
 	JOB_FOREGROUND = 88, /* arg: the process group that gets the job's terminal, if there is one */
+	/* Answered when the root has exited on this node. -> arg[0]: its wait status. -EALREADY: it was answered before. */
+	JOB_AWAIT_EXIT = 90,
 };
 
 /* Whom a signal is for. Numbers are wire format. */

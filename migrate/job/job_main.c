@@ -60,6 +60,8 @@ struct jobd {
 	int stopped_by;	  /* the signal, while the root is stopped; 0 */
 	bool exited;	  /* the root has ended, with status */
 	int status;
+	bool exit_awaited, exit_told; /* JOB_AWAIT_EXIT */
+	uint32_t exit_seq;
 	bool has_address; /* JOB_NET_OWN_ADDRESS */
 	bool told_gone;	  /* who follows it knows that nothing more comes */
 	bool children;	  /* there are any */
@@ -96,6 +98,7 @@ static struct relay_in *input(struct jobd *j, enum job_input which)
 static void drop_conn(struct jobd *j)
 {
 	close(TAKE_FD(j->conn));
+	j->exit_awaited = false;
 	j->read_rq.op = j->write_rq[JOB_STDIN].op = j->write_rq[JOB_TYPED].op = 0;
 }
 
@@ -434,6 +437,19 @@ static void do_hello(struct jobd *j)
 	reply_fd(j, &j->in, 0, j->state == JOB_HELD ? j->criu_sock : -1);
 }
 
+static void serve_exit(struct jobd *j)
+{
+	if (!j->exit_awaited || !j->exited || j->state != JOB_RUNNING)
+		return;
+	reply_begin(j);
+	j->out.op = JOB_AWAIT_EXIT;
+	j->out.seq = j->exit_seq;
+	j->out.arg[0] = j->status;
+	reply_fd(j, &j->out, j->exit_told ? -EALREADY : 0, -1);
+	j->exit_awaited = false;
+	j->exit_told |= j->conn >= 0;
+}
+
 static void do_keep(struct jobd *j)
 {
 	memcpy(j->keep, j->in.data, j->in.len[0]);
@@ -659,6 +675,10 @@ static void do_request(struct jobd *j, int fd)
 		j->pages_guard = TAKE_FD(fd);
 		reply_status(j, &j->in, j->pages_guard < 0 ? -EBADF : 0);
 		break;
+	case JOB_AWAIT_EXIT:
+		j->exit_awaited = true;
+		j->exit_seq = j->in.seq;
+		break;
 	case JOB_PIPES: do_pipes(j); break;
 	case JOB_EXEC: do_exec(j, fd); break;
 	case JOB_RESUMED: do_resumed(j); break;
@@ -846,6 +866,7 @@ static void run(struct jobd *j)
 			accept_conn(j);
 		if (p[5].revents || p[6].revents)
 			serve_write(j);
+		serve_exit(j);
 		serve_read(j);
 		job_private_refresh(&j->private, now_s());
 	}

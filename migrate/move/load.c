@@ -576,7 +576,7 @@ static void on_load(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 	l->images.fd = l->images.dir = -1;
 	l->saved = SAVED_NONE;
 	l->work.data = l;
-	snprintf(l->job, sizeof(l->job), "load-%u-%016" PRIx64, svc->conf.node_id, l->move);
+	snprintf(l->job, sizeof(l->job), LOAD_JOB_FORMAT, svc->conf.node_id, l->move);
 	snprintf(l->images_path, sizeof(l->images_path), "%s/load-%016" PRIx64, svc->images_dir, l->move);
 	LL_PREPEND(svc->loads, l);
 	if (!n || n->state != NODE_UP) {

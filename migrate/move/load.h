@@ -3,9 +3,13 @@
 #ifndef CFS_MIGRATE_LOAD_H
 #define CFS_MIGRATE_LOAD_H
 
+#include <inttypes.h>
 #include <stdint.h>
 
 #include "migrate/context/move.h"
+
+/* The id of a restarted job, from the node that loads it and the number of the move. */
+#define LOAD_JOB_FORMAT "load-%u-%016" PRIx64
 
 struct service;
 

@@ -22,6 +22,7 @@
 #include "common/fault.h"
 #include "common/log.h"
 #include "migrate/context/jobctl.h"
+#include "migrate/events/job_events.h"
 #include "migrate/move/dirs.h"
 #include "migrate/move/load.h"
 #include "migrate/move/target.h"
@@ -569,6 +570,7 @@ void sources_guest_gone(struct guest *g)
 {
 	struct source *s;
 
+	job_events_gone(g);
 	LL_FOREACH(g->svc->sources, s)
 	{
 		if (s->p.guest != g)
@@ -634,6 +636,7 @@ void sources_restart(struct service *svc)
 	struct guest *g;
 	int r = record_each(svc->conf.state_dir, take_up, svc);
 
+	job_events_adopt(svc);
 	/* Of moves that an earlier cfs-migrated had begun to send or to receive. */
 	images_sweep(svc->images_dir, has_use, svc);
 

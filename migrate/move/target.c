@@ -21,9 +21,11 @@
 #include "common/log.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/move/dirs.h"
+#include "migrate/move/load.h"
 #include "migrate/dump/images.h"
 #include "migrate/job/spec.h"
 #include "migrate/context/jobctl.h"
+#include "migrate/events/job_events.h"
 #include "migrate/guest/guest_home.h"
 #include "migrate/process/tree.h"
 #include "migrate/move/target_internal.h"
@@ -118,6 +120,15 @@ static void resumed(void *ctx, int status, const struct job_packet *rep, int fd)
 		target_dirs_await_copies(t, arrived);
 }
 
+/* The job of a checkpoint is named after the move that restarts it. */
+static bool is_restart(const struct target *t)
+{
+	char id[JOB_ID_MAX];
+
+	snprintf(id, sizeof(id), LOAD_JOB_FORMAT, t->source, t->move);
+	return !strcmp(id, t->id);
+}
+
 /* CRIU has detached: the copy runs. */
 static void take_over(struct target *t)
 {
@@ -128,6 +139,7 @@ static void take_over(struct target *t)
 	g->running = true;
 	g->last_move = t->move;
 	away_remove(t->svc->conf.state_dir, t->id);
+	job_events_running(g, is_restart(t) ? 0 : t->source);
 	t->pending++;
 	r = jobctl_op(g->jc, JOB_RESUMED, g->root, g->waited, resumed, t);
 	if (r)

@@ -13,6 +13,7 @@
 #include "cluster/config/config_service.h"
 #include "cluster/local/cpid.h"
 #include "procfs-cluster/mount/dir.h"
+#include "procfs-cluster/mount/events_file.h"
 #include "procfs-cluster/mount/file.h"
 #include "procfs-cluster/mount/show.h"
 
@@ -252,6 +253,8 @@ int procfs_new(const struct subtree_host *host, struct procfs **ret_fs, struct s
 	if (!r)
 		r = file_openings_new(fs);
 	if (!r)
+		r = events_file_new(fs);
+	if (!r)
 		r = nodes_new(host, fs->remote, &fs->nodes);
 	if (!r)
 		r = locator_new(host, fs->remote, fs->nodes, &fs->locator);
@@ -262,6 +265,7 @@ int procfs_new(const struct subtree_host *host, struct procfs **ret_fs, struct s
 		return r;
 	}
 	*ret_subtree = (struct subtree){ .ops = procfs_ops, .ctx = fs };
+	events_file_attach(fs->events, &ret_subtree->ops);
 	*ret_fs = fs;
 	return 0;
 }
@@ -272,6 +276,7 @@ void procfs_free(struct procfs *fs)
 		return;
 	file_openings_free(fs->openings);
 	remote_free(fs->remote);
+	events_file_free(fs->events);
 	scans_free(fs->scans);
 	locator_free(fs->locator);
 	nodes_free(fs->nodes);

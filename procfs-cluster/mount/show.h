@@ -27,6 +27,7 @@ struct procfs {
 	struct dir *dirs;
 	uint64_t last_fh;
 	struct failures failures;
+	struct events_file *events;
 };
 
 struct show {
@@ -72,6 +73,7 @@ void show_balance(struct show *s);
 void show_control(struct show *s);
 void show_error(struct show *s);
 void show_errors(struct show *s);
+void show_stream(struct show *s);
 void show_self(struct show *s);
 void show_joined(struct show *s);
 void show_node_file(struct show *s);

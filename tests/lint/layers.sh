@@ -50,6 +50,8 @@ migrate: cluster wire common
 	migrate/transfers
 	migrate/balance
 	migrate/move
+	migrate/events
+	migrate/hooks
 	migrate/guest
 	migrate/context
 	migrate/forward
@@ -78,6 +80,7 @@ cluster: wire common
 	cluster/identity
 	cluster/lease
 	cluster/raft
+	cluster/events
 	cluster/config
 	cluster/local
 wire: common

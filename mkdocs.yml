@@ -57,6 +57,7 @@ nav:
       - TCP and UDP sockets: design/sockets.md
       - Addresses of jobs: design/addresses.md
       - Moving memory: design/memory.md
+      - CPU times: design/clocks.md
       - Progress of a move: design/progress.md
       - Balancing: design/balancing.md
       - Libraries that travel: design/libraries.md

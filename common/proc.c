@@ -64,6 +64,8 @@ enum {
 	STAT_TTY = 7,
 	STAT_TPGID = 8,
 	STAT_FLAGS = 9,
+	STAT_CHILD_FAULTS = 11,
+	STAT_TIMES = 14,
 	STAT_NICE = 19,
 	STAT_THREADS = 20,
 	STAT_START = 22,
@@ -113,6 +115,7 @@ int proc_stat_parse(struct text in, struct proc_stat *ret_stat)
 		.tpgid = (pid_t)field[STAT_TPGID],
 		.tty = decode_device((uint32_t)field[STAT_TTY]),
 		.flags = (uint32_t)field[STAT_FLAGS],
+		.child_faults = (uint64_t)field[STAT_CHILD_FAULTS],
 		.nice = (int)field[STAT_NICE],
 		.start_ticks = (uint64_t)field[STAT_START],
 		.processor = (int)field[STAT_PROCESSOR],
@@ -123,6 +126,8 @@ int proc_stat_parse(struct text in, struct proc_stat *ret_stat)
 	};
 	snprintf(ret_stat->name, sizeof(ret_stat->name), "%.*s", (int)text_len(comm) - 2,
 		 comm.p + 1);
+	for (int i = 0; i < PROC_TIMES; i++)
+		ret_stat->time_ticks[i] = (uint64_t)field[STAT_TIMES + i];
 	return 0;
 }
 

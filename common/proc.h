@@ -26,12 +26,16 @@ int proc_exe(pid_t pid, char *ret_path, size_t size);
 
 /* ---- stat: see proc_pid_stat(5) ---- */
 
+enum { PROC_TIME_USER, PROC_TIME_SYSTEM, PROC_TIME_CHILD_USER, PROC_TIME_CHILD_SYSTEM, PROC_TIMES };
+
 struct proc_stat {
 	char state;
 	pid_t pgrp, session;
 	pid_t tpgid; /* the terminal's foreground process group; -1 without a terminal */
 	dev_t tty; /* 0 without a terminal */
 	uint32_t flags;
+	uint64_t child_faults; /* the minor faults of the children that it has waited for */
+	uint64_t time_ticks[PROC_TIMES];
 	int nice;
 	uint64_t start_ticks;
 	int processor;

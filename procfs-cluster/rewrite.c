@@ -8,6 +8,7 @@
 
 #include "common/bytes.h"
 #include "common/proc.h"
+#include "procfs-cluster/stat_times.h"
 
 static int put_mapped(struct text word, rewrite_map map, void *ctx, struct wire_writer *out)
 {
@@ -122,6 +123,8 @@ int rewrite_stat_for_reader(struct text in, const struct rewrite_view *view, str
 		text_put(out, " ", 1);
 		if (h)
 			text_put(out, h, strlen(h));
+		else if (field == STAT_FIELD_BEFORE_BOOT && stat_times_shift_early(word, &rest, view->ticks, out))
+			field++;
 		else if (moved(field, word, view, &v))
 			text_printf(out, "%llu", (unsigned long long)v);
 		else

@@ -45,7 +45,15 @@ bool job_id_is_valid(const char *id)
 void job_release(struct job *job)
 {
 	free(job->pids);
+	free(job->times.v);
 	*job = (struct job){ 0 };
+}
+
+void job_take_times(struct job *job, struct job *old)
+{
+	free(job->times.v);
+	job->times = old->times;
+	old->times = (struct job_times){ 0 };
 }
 
 void away_release(struct away *away)
@@ -158,6 +166,8 @@ int job_write(const char *state_dir, const struct job *job)
 	object = json_pack("{ss sI sI si sI sI s[II] so}", "id", job->id, "home", (json_int_t)job->home, "moves",
 			   (json_int_t)job->moves, "root", job->root, "root_start", (json_int_t)job->root_start, "pidns", (json_int_t)job->pidns,
 			   "parent", (json_int_t)job->parent.nspid, (json_int_t)job->parent.cpid, "pids", pids);
+	if (job->times.nr && json_object_set_new(object, "times", job_times_encode(&job->times)))
+		return -ENOMEM;
 	return file_write(state_dir, jobs_dir, job->id, object);
 }
 
@@ -271,6 +281,7 @@ int job_read(const char *state_dir, const char *id, struct job *ret_job)
 		return -EBADMSG;
 	job.root = (pid_t)root;
 	r = job_pids_decode(json_object_get(object, "pids"), &job);
+	r = r ? r : job_times_decode(json_object_get(object, "times"), &job.times);
 	if (r < 0) {
 		job_release(&job);
 		return r;
@@ -323,6 +334,7 @@ struct jobs {
 	char *state_dir;
 	struct job_entry *by_pidns;
 	struct away_entry *away;
+	struct job_times times;
 	int64_t jobs_mtime, away_mtime; /* of what was read; -1: to be read again */
 };
 
@@ -335,6 +347,8 @@ static void clear_jobs(struct jobs *jobs)
 		job_release(&e->job);
 		free(e);
 	}
+	free(jobs->times.v);
+	jobs->times = (struct job_times){ 0 };
 }
 
 static void clear_away(struct jobs *jobs)
@@ -395,7 +409,7 @@ static int load_job(struct jobs *jobs, const char *id)
 		free(old);
 	}
 	HASH_ADD(hh, jobs->by_pidns, job.pidns, sizeof(e->job.pidns), e);
-	return 0;
+	return job_times_append(&jobs->times, &e->job.times);
 }
 
 static int load_away(struct jobs *jobs, const char *id)
@@ -478,6 +492,7 @@ int jobs_refresh(struct jobs *jobs)
 	if (r > 0) {
 		clear_jobs(jobs);
 		r = load_dir(jobs, path, load_job);
+		job_times_sort(&jobs->times);
 	}
 	if (r < 0) {
 		jobs->jobs_mtime = -1;
@@ -513,6 +528,11 @@ const struct job *jobs_by_id(const struct jobs *jobs, const char *id)
 		if (!strcmp(e->job.id, id))
 			return &e->job;
 	return NULL;
+}
+
+const struct job_times *jobs_times(const struct jobs *jobs)
+{
+	return &jobs->times;
 }
 
 uint32_t jobs_away_node(const struct jobs *jobs, uint32_t cpid)

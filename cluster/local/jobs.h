@@ -30,6 +30,7 @@
 #include <sys/types.h>
 
 #include "cluster/local/cpid.h"
+#include "cluster/local/job_times.h"
 
 #define JOB_ID_MAX 64u
 #define JOB_PIDS_MAX 65536u
@@ -49,6 +50,7 @@ struct job {
 	struct job_pid parent; /* of its first process, who did not come along: somebody has his number. cpid 0: none */
 	size_t nr_pids;
 	struct job_pid *pids; /* owned */
+	struct job_times times; /* owned */
 };
 
 struct away {
@@ -60,6 +62,8 @@ struct away {
 
 bool job_id_is_valid(const char *id);
 void job_release(struct job *job);
+/* JOB takes over the times of OLD, which an earlier cfs-migrated has recorded. */
+void job_take_times(struct job *job, struct job *old);
 void away_release(struct away *away);
 
 /* The cluster pid of the job's process NSPID, which has HOST_PID on this node NODE. */
@@ -90,6 +94,8 @@ size_t jobs_count(const struct jobs *jobs);
 /* The job that has this pid namespace, NULL when none has. */
 const struct job *jobs_by_pidns(const struct jobs *jobs, uint64_t pidns);
 const struct job *jobs_by_id(const struct jobs *jobs, const char *id);
+/* The times of all jobs that run here, sorted. */
+const struct job_times *jobs_times(const struct jobs *jobs);
 /* The node a process of this cluster pid left to, 0 when it did not leave from here. */
 uint32_t jobs_away_node(const struct jobs *jobs, uint32_t cpid);
 /* Every cluster pid that left from here. */

@@ -300,6 +300,7 @@ static void adopt_running(struct guest *g)
 		g->job.nr_pids = old.nr_pids;
 		g->job.parent = old.parent;
 		old.pids = NULL;
+		job_take_times(&g->job, &old);
 		job_release(&old);
 	}
 	g->running = true;

@@ -92,6 +92,12 @@ static void end_run(struct parser *p, uint64_t end)
 	p->run_is_wanted = false;
 }
 
+/* The target edits the code of the clock hook (migrate/clocks) before cfs-pages places any page. */
+static bool is_clock_hook(const struct area *a, const char *flags)
+{
+	return a->end - a->start == 4096 && has_flag(flags, " ex") && has_flag(flags, " rr");
+}
+
 static void end_area(struct parser *p, const char *flags)
 {
 	const struct area *a = &p->area;
@@ -103,7 +109,7 @@ static void end_area(struct parser *p, const char *flags)
 			ranges_add(&p->out->uninherited, a->start, a->end);
 	}
 	/* userfaultfd refuses a droppable area. */
-	if (!a->is_anonymous || has_flag(flags, " dp")) {
+	if (!a->is_anonymous || has_flag(flags, " dp") || is_clock_hook(a, flags)) {
 		end_run(p, a->start);
 		p->run_start = a->end;
 		p->out->shared_bytes += a->is_shared_memory ? bytes : 0;

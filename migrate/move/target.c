@@ -735,6 +735,7 @@ void target_adopt(struct guest *g, uint64_t move, uint32_t source, int criu_sock
 		g->job.parent = old.parent;
 		g->root = g->root ? g->root : (pid_t)(old.nr_pids ? old.pids[0].nspid : 0);
 		old.pids = NULL;
+		job_take_times(&g->job, &old);
 		job_release(&old);
 	}
 	job_identify(&g->job);

@@ -21,6 +21,7 @@
 #include "procfs-cluster/files.h"
 #include "procfs-cluster/node/local_internal.h"
 #include "procfs-cluster/procdir.h"
+#include "procfs-cluster/stat_times.h"
 
 /* A file of a scan that is larger is left out of it; who wants it reads it alone. */
 #define BULK_FILE_MAX (32u << 10)
@@ -190,6 +191,9 @@ int local_cook(struct local *l, const char *path, unsigned flags, size_t max, re
 		return r;
 	if (!l->raw.len)
 		return -ESRCH;
+	r = flags & PF_STAT ? stat_times_correct(jobs_times(l->jobs), strstr(path, "task/"), &l->raw) : 0;
+	if (r < 0)
+		return r;
 	return (flags & PF_STAT ? rewrite_stat : rewrite_status)(local_text(&l->raw), map, map_ctx, out);
 }
 

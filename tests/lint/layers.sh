@@ -58,6 +58,7 @@ migrate: cluster wire common
 	migrate/deputy
 	migrate/unix
 	migrate/job
+	migrate/clocks
 	migrate/memory
 	migrate/dump
 	migrate/net

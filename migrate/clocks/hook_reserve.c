@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/clocks/hook_reserve.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/param.h>
+#include <time.h>
+
+#include "common/cleanup.h"
+#include "migrate/clocks/site.h"
+#include "migrate/clocks/symbols.h"
+#include "migrate/dump/image_edit.h"
+#include "migrate/images.pb-c.h"
+
+/* Bits of vma_entry.status. CRIU lists guard regions behind all mappings. */
+enum { VMA_REGULAR = 1 << 0, VMA_ANON_PRIVATE = 1 << 9, VMA_GUARD = 1 << 16 };
+
+/* Does /proc/PID/NAME, whose entries end in END, have an entry that MATCHES? */
+static bool has_entry(pid_t pid, const char *name, int end, bool (*matches)(const char *entry))
+{
+	_cleanup_free_ char *entry = NULL;
+	bool found = false;
+	size_t size = 0;
+	char path[64];
+	FILE *f;
+
+	snprintf(path, sizeof(path), "/proc/%d/%s", pid, name);
+	f = fopen(path, "re");
+	if (!f)
+		return false;
+	while (!found && getdelim(&entry, &size, end, f) > 0)
+		found = matches(entry);
+	fclose(f);
+	return found;
+}
+
+static bool is_opt_out(const char *variable)
+{
+	return !strcmp(variable, "CFS_CLOCK_HOOK=0");
+}
+
+static bool is_cpu_clock(const char *line)
+{
+	static const char key[] = "ClockID:";
+	long id = strncmp(line, key, strlen(key)) ? 0 : strtol(line + strlen(key), NULL, 10);
+
+	return id < 0 || id == CLOCK_PROCESS_CPUTIME_ID || id == CLOCK_THREAD_CPUTIME_ID;
+}
+
+static int add_mapping(MmEntry *mm, uint64_t start, uint64_t size, uint32_t prot, int advice)
+{
+	VmaEntry **all = (VmaEntry **)reallocarray((void *)mm->vmas, mm->n_vmas + 1,
+						   sizeof(void *));
+	VmaEntry *vma;
+	size_t at = 0;
+
+	if (!all)
+		return -ENOMEM;
+	mm->vmas = all;
+	vma = malloc(sizeof(*vma));
+	if (!vma)
+		return -ENOMEM;
+	vma_entry__init(vma);
+	vma->start = start;
+	vma->end = start + size;
+	vma->prot = prot;
+	vma->flags = MAP_PRIVATE | MAP_ANONYMOUS;
+	vma->status = VMA_REGULAR | VMA_ANON_PRIVATE;
+	vma->fd = -1;
+	vma->has_madv = true;
+	vma->madv = UINT64_C(1) << advice;
+	while (at < mm->n_vmas && all[at]->start < start && !(all[at]->status & VMA_GUARD))
+		at++;
+	for (size_t i = mm->n_vmas++; i > at; i--)
+		all[i] = all[i - 1];
+	all[at] = vma;
+	return 0;
+}
+
+/* MADV_RANDOM keeps the code from merging with a neighbour, and marks it for memory/areas.c. */
+static int add_hook(void *ctx, ProtobufCMessage *msg)
+{
+	uint64_t code = *(uint64_t *)ctx, table = code + HOOK_CODE_SIZE;
+	MmEntry *mm = (MmEntry *)msg;
+	int r = add_mapping(mm, code, HOOK_CODE_SIZE, PROT_READ | PROT_EXEC, MADV_RANDOM);
+
+	r = r ? r : add_mapping(mm, table, HOOK_TABLE_SIZE, PROT_READ, MADV_WIPEONFORK);
+	return r ? r : 1;
+}
+
+/* The two libraries share one hook if it is in reach of both. */
+static int add_hooks(const char *dir, pid_t id, const struct space *s)
+{
+	const uint64_t libraries[] = { MAX(s->vdso, s->libc), MIN(s->vdso, s->libc) };
+	uint64_t added = 0;
+	char name[32];
+	int r = 0;
+
+	snprintf(name, sizeof(name), "mm-%d.img", id);
+	for (int i = 0; i < 2 && libraries[i] && !r; i++) {
+		if (space_is_in_reach(libraries[i], added) || space_find_hook(s, libraries[i]))
+			continue;
+		added = space_find_gap(s, libraries[i]);
+		if (added)
+			r = image_edit(dir, name, &mm_entry__descriptor, add_hook, &added);
+	}
+	return r;
+}
+
+/* A thread that was stopped between a site's `mov` and `syscall` would pass by the hook. */
+static int rewind_thread(void *ctx, ProtobufCMessage *msg)
+{
+	const CoreEntry *core = (CoreEntry *)msg;
+	UserX86RegsEntry *regs = core->thread_info ? core->thread_info->gpregs : NULL;
+	uint8_t code[SITE_MIN_LEN];
+
+	if (!regs || (regs->ax != SITE_CLOCK_GETTIME && regs->ax != SITE_GETRUSAGE &&
+		      regs->ax != SITE_TIMES))
+		return 0;
+	if (space_read(ctx, regs->ip - SITE_JUMP_LEN, code, sizeof(code)) ||
+	    !site_match(code, sizeof(code), (enum site_call)regs->ax))
+		return 0;
+	regs->ip -= SITE_JUMP_LEN;
+	return 1;
+}
+
+static bool wants_hook(const struct space *s, pid_t pid)
+{
+	struct symbols lib;
+
+	if (symbols_open(&lib, s, s->vdso) && symbols_open(&lib, s, s->libc))
+		return false;
+	return space_find_hook(s, s->vdso) || !has_entry(pid, "environ", 0, is_opt_out);
+}
+
+int hook_reserve(const char *dir, struct sample *process, size_t nr_threads)
+{
+	__attribute__((cleanup(space_release))) struct space s = { .mem = -1 };
+	int r = space_open(&s, process->local_id);
+
+	if (r == -ESRCH)
+		return 0; /* a zombie */
+	if (r || !wants_hook(&s, process->local_id))
+		return r;
+	process->flags |= SAMPLE_HOOK;
+	if (has_entry(process->local_id, "timers", '\n', is_cpu_clock))
+		process->flags |= SAMPLE_CPU_TIMER;
+	r = add_hooks(dir, process->id, &s);
+	for (size_t i = 1; i <= nr_threads && !r; i++) {
+		char name[32];
+
+		snprintf(name, sizeof(name), "core-%d.img", process[i].id);
+		r = image_edit(dir, name, &core_entry__descriptor, rewind_thread, &s);
+	}
+	return r;
+}

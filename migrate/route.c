@@ -12,6 +12,7 @@
 #include "wire/errors.h"
 
 #define HOPS_MAX 3
+#define PROBE_TIMEOUT_MS 3000
 /* As long as the connection lives: a move of much memory takes its time. */
 #define FORWARD_TIMEOUT_MS 0
 
@@ -80,6 +81,10 @@ void route_reply(struct rpc_req *rq, enum msg_type type, int error, const char *
 }
 
 struct forward {
+	struct service *svc;
+	uint32_t node; /* that gets the request; 0: none, because of ERROR */
+	int error;
+	size_t nr_probes;
 	struct rpc_req *rq;
 	enum msg_type type;
 	alignas(max_align_t) char req[];
@@ -100,7 +105,7 @@ static void forwarded(void *ctx, int status, const void *rep)
 	free(f);
 }
 
-static void forward_ready(void *ctx, int status, struct rpc_conn *conn)
+static void send_request(void *ctx, int status, struct rpc_conn *conn)
 {
 	struct forward *f = ctx;
 
@@ -110,18 +115,82 @@ static void forward_ready(void *ctx, int status, struct rpc_conn *conn)
 		forwarded(f, status, NULL);
 }
 
+/* ---- the search: the node that knows where the process went is down, or the trail is long ---- */
+
+static void probed(void *ctx, int status, const void *msg)
+{
+	const struct msg_where_rep *rep = msg;
+	struct forward *f = ctx;
+
+	if (!status && !rep->error)
+		f->node = rep->node;
+	if (--f->nr_probes)
+		return;
+	if (f->node)
+		service_connect(f->svc, f->node, send_request, f);
+	else
+		forwarded(f, f->error, NULL);
+}
+
+static void probe(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct forward *f = ctx;
+	struct msg_where_req req = { .hops = HOPS_MAX + 1 };
+
+	memcpy(&req.cpid, f->req, sizeof(req.cpid));
+	if (!status)
+		status = rpc_call(conn, MSG_where, &req, PROBE_TIMEOUT_MS, probed, f);
+	if (status)
+		probed(f, status, NULL);
+}
+
+/* Asks each node that is up, except SKIPPED, whether it runs the process. */
+static void search(struct forward *f, uint32_t skipped)
+{
+	const struct config *c = f->svc->config;
+
+	f->nr_probes = 1;
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++) {
+		if (n->state != NODE_UP || n->id == skipped || n->id == f->svc->conf.node_id)
+			continue;
+		f->nr_probes++;
+		service_connect(f->svc, n->id, probe, f);
+	}
+	probed(f, -ESRCH, NULL);
+}
+
+static void forward_ready(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct forward *f = ctx;
+	const uint32_t node = f->node;
+
+	if (!status || (status == -ENXIO && !config_node_was_removed(f->svc->config, node))) {
+		send_request(f, status, conn);
+		return;
+	}
+	f->error = status;
+	f->node = 0;
+	search(f, node);
+}
+
 void route_forward(struct service *svc, uint32_t node, struct rpc_req *rq, enum msg_type type,
 		   const void *req, size_t size, unsigned hops)
 {
-	struct forward *f = hops < HOPS_MAX ? calloc(1, sizeof(*f) + size) : NULL;
+	struct forward *f = hops <= HOPS_MAX ? calloc(1, sizeof(*f) + size) : NULL;
+	const struct config_node *next = service_node(svc, node);
 
 	if (!f) {
-		route_reply(rq, type, hops < HOPS_MAX ? -ENOMEM : -ELOOP,
+		route_reply(rq, type, hops <= HOPS_MAX ? -ENOMEM : -ELOOP,
 			    "cannot find the node on which the process runs");
 		return;
 	}
+	f->svc = svc;
 	f->rq = rq;
 	f->type = type;
+	f->node = node;
 	memcpy(f->req, req, size);
-	service_connect(svc, node, forward_ready, f);
+	if (hops == HOPS_MAX || (next && next->state != NODE_UP))
+		search(f, 0);
+	else
+		service_connect(svc, node, forward_ready, f);
 }

@@ -24,6 +24,7 @@ void route_reply(struct rpc_req *rq, enum msg_type type, int error, const char *
 /*
  * Sends REQ, which has SIZE bytes, to NODE and passes its answer on. The strings of REQ must live
  * until RQ is answered. HOPS is the number of nodes that have forwarded RQ before.
+ * If NODE is down, the process is searched for on all nodes: REQ must begin with its cluster pid.
  */
 void route_forward(struct service *svc, uint32_t node, struct rpc_req *rq, enum msg_type type,
 		   const void *req, size_t size, unsigned hops);

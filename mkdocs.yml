@@ -25,6 +25,7 @@ nav:
       - Balancing: balancing.md
       - Network connections: sockets.md
       - Addresses of jobs: addresses.md
+      - Jobs that restart: restarts.md
       - Unix sockets: unix-sockets.md
       - Events and hooks: events.md
       - Cluster addresses: services.md
@@ -56,6 +57,7 @@ nav:
       - Migration: design/migration.md
       - TCP and UDP sockets: design/sockets.md
       - Addresses of jobs: design/addresses.md
+      - Restarting jobs: design/restarts.md
       - Moving memory: design/memory.md
       - CPU times: design/clocks.md
       - Progress of a move: design/progress.md

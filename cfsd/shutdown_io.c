@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cluster/client/peers.h"
+#include "common/boot.h"
 #include "common/log.h"
 
 struct shutdown_query {
@@ -13,11 +14,6 @@ struct shutdown_query {
 	uint32_t node;
 	bool is_pending;
 };
-
-static bool machine_is_stopping(void)
-{
-	return access(SHUTDOWN_MARKER, F_OK) == 0;
-}
 
 static void on_phase_request(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {

@@ -9,9 +9,6 @@
 #include "cfsd/cfsd.h"
 #include "cfsd/core/shutdown.h"
 
-/* Exists from the start of the machine's shutdown on. cfs-shutdown.service creates it. */
-#define SHUTDOWN_MARKER "/run/cfs/shutting-down"
-
 struct shutdown {
 	struct cfsd *cfsd;
 	void (*done)(struct cfsd *d);

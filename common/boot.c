@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -12,4 +13,17 @@ int boot_id(char ret_id[BOOT_ID_LEN])
 	_cleanup_close_ int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
 
 	return fd >= 0 && read(fd, ret_id, BOOT_ID_LEN) == BOOT_ID_LEN ? 0 : -EIO;
+}
+
+uint64_t boot_time_ms(void)
+{
+	struct timespec ts;
+
+	clock_gettime(CLOCK_BOOTTIME, &ts);
+	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+}
+
+bool machine_is_stopping(void)
+{
+	return access("/run/cfs/shutting-down", F_OK) == 0;
 }

@@ -4,20 +4,27 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 #include <utlist.h>
 
+#include "common/boot.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "migrate/balance/best.h"
+#include "migrate/balance/mignodes.h"
 #include "migrate/context/context.h"
 #include "migrate/context/jobctl.h"
 #include "migrate/context/quorum.h"
 #include "migrate/events/job_events.h"
 #include "migrate/guest/address_acquire.h"
 #include "migrate/guest/guest.h"
+#include "migrate/guest/guest_lease.h"
+#include "migrate/job/message_file.h"
+#include "migrate/plan/plan.h"
+#include "migrate/process/inherit.h"
 #include "migrate/process/limits.h"
+#include "migrate/process/mobility.h"
 #include "migrate/run.h"
 #include "migrate/job/job_tty.h"
 #include "migrate/job/spec.h"
@@ -33,6 +40,8 @@ struct run_call {
 	char id[JOB_ID_MAX];
 	const char *limits; /* of job_start, for its cgroup; lives until the answer */
 	bool with_address;  /* the request is job_start_ip */
+	bool is_supervised; /* the request is job_start_supervised */
+	struct wire_writer allowed; /* for its reply */
 	bool has_terminal;
 	int spec;	    /* the encoded job_start, until cfs-job has it; -1 */
 };
@@ -56,9 +65,11 @@ static void reply_start(struct run_call *c, int error, const char *reason, uint3
 {
 	struct msg_job_start_rep rep = { .error = wire_status_from_errno(error), .reason = reason, .job = c->id, .cpid = cpid };
 	struct msg_job_start_ip_rep with_address = { rep.error, rep.reason, rep.job, rep.cpid };
+	struct msg_job_start_supervised_rep supervised = { rep.error, rep.reason, rep.job, rep.cpid, { c->allowed.buf, (uint32_t)c->allowed.len } };
 
-	rpc_reply(c->rq, 0, c->with_address ? (const void *)&with_address : &rep);
+	rpc_reply(c->rq, 0, c->is_supervised ? &supervised : c->with_address ? (const void *)&with_address : &rep);
 	cleanup_close_p(&c->spec);
+	wire_writer_release(&c->allowed);
 	free(c);
 }
 
@@ -143,26 +154,6 @@ static void started(void *ctx, int status, const struct job_packet *rep, int fd)
 	reply_start(c, 0, address ? JOB_IPS_TEXT(&address->ips) : "", cpid);
 }
 
-/* The request as cfs-job reads it, in memory that can be passed: an environment may be large. */
-static int spec_fd(const struct msg_job_start_req *req, unsigned level)
-{
-	struct wire_writer w;
-	int fd, r;
-
-	wire_writer_init(&w);
-	w.level = level;
-	r = msg_info(MSG_job_start)->encode_req(&w, req);
-	fd = r ? r : memfd_create("cfs-job-spec", MFD_CLOEXEC);
-	if (fd < 0 && !r)
-		fd = -errno;
-	if (fd >= 0 && write(fd, w.buf, w.len) != (ssize_t)w.len) {
-		close(fd);
-		fd = -ENOSPC;
-	}
-	wire_writer_release(&w);
-	return fd;
-}
-
 /* Before an instruction of it has run. Its cfs-job is under them until then, too. */
 static bool may_begin(struct guest *g, const char *limits, char ret_reason[REASON_MAX])
 {
@@ -208,12 +199,25 @@ static void got_address(void *ctx, const char *reason)
 	}
 	guest_address_serve(address);
 	/* It must outlive the node on which cfs run waits. A job without its terminal is of no use. */
-	g->goes_on = !c->has_terminal;
+	if (!c->is_supervised)
+		g->goes_on = !c->has_terminal;
 	exec_command(c, g);
 }
 
+/* The supervisor keeps the job's list of allowed nodes, since all nodes that have it may die. */
+static void pack_allowed(struct run_call *c, const struct wire_blob *inherited)
+{
+	const uint8_t *limits = inherited->p;
+	const uint64_t id = inherited->len < INHERITED_LEN ? 0 : mobility_decode(get_le64(limits + 16 * RLIMIT_LOCKS)).list;
+	struct mignodes list;
+
+	if (id && !mignodes_load(c->svc->conf.run_dir, id, &list))
+		mignodes_put(&c->allowed, &list);
+}
+
 /* ADDRESSES: of job_start_ip; NULL for job_start. */
-static void start(struct service *svc, struct rpc_conn *conn, struct rpc_req *rq, const struct msg_job_start_req *req, const char *addresses)
+static void start(struct service *svc, struct rpc_conn *conn, struct rpc_req *rq, const struct msg_job_start_req *req, const char *addresses,
+		  const struct msg_job_start_supervised_req *supervised)
 {
 	struct run_call *c = call_new(svc, rq, "");
 	struct guest *g = NULL;
@@ -227,8 +231,14 @@ static void start(struct service *svc, struct rpc_conn *conn, struct rpc_req *rq
 	c->limits = req->limits;
 	c->with_address = addresses != NULL;
 	c->has_terminal = req->in.kind == STDFD_TTY || req->out.kind == STDFD_TTY || req->err.kind == STDFD_TTY;
-	c->spec = spec_fd(req, svc->config->level);
-	snprintf(c->id, sizeof(c->id), "run-%u-%016llx", svc->conf.node_id, (unsigned long long)service_random());
+	c->is_supervised = supervised != NULL;
+	if (supervised)
+		pack_allowed(c, &req->inherited);
+	c->spec = message_file(MSG_job_start, req, svc->config->level);
+	if (supervised)
+		snprintf(c->id, sizeof(c->id), "%s", supervised->job);
+	else
+		snprintf(c->id, sizeof(c->id), "run-%u-%016llx", svc->conf.node_id, (unsigned long long)service_random());
 	r = c->spec < 0 ? c->spec : guest_spawn(svc, c->id, svc->conf.node_id, 0, &g);
 	if (r) {
 		reply_not_started(c, r, NULL);
@@ -242,6 +252,9 @@ static void start(struct service *svc, struct rpc_conn *conn, struct rpc_req *rq
 	g->reader = conn;
 	g->starting_since = uv_now(svc->loop);
 	job_events_starting(g, req);
+	g->goes_on = supervised && supervised->has_standby;
+	guest_lease_begin(g);
+	guest_address_release_earlier(g);
 	if (addresses)
 		address_acquire(g, &(struct address_wish){ addresses, req->cred, req->groups }, got_address, c);
 	else
@@ -250,40 +263,64 @@ static void start(struct service *svc, struct rpc_conn *conn, struct rpc_req *rq
 
 static void on_start(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
-	start(ctx, conn, rq, msg, NULL);
+	start(ctx, conn, rq, msg, NULL, NULL);
+}
+
+static void start_wrapped(struct service *svc, struct rpc_conn *conn, struct rpc_req *rq, const struct wire_blob *encoded,
+			  const char *addresses, const struct msg_job_start_supervised_req *supervised)
+{
+	struct wire_reader rd = { encoded->p, (const uint8_t *)encoded->p + encoded->len };
+	struct msg_job_start_req inner;
+
+	if (msg_info(MSG_job_start)->decode_req(&rd, &inner))
+		rpc_reply(rq, -EBADMSG, NULL);
+	else
+		start(svc, conn, rq, &inner, addresses, supervised);
 }
 
 /* Needs no quorum_handle(): the claim of the address needs the quorum. */
 static void on_start_ip(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_job_start_ip_req *req = msg;
-	struct wire_reader rd = { req->start.p, (const uint8_t *)req->start.p + req->start.len };
-	struct msg_job_start_req inner;
 
-	if (msg_info(MSG_job_start)->decode_req(&rd, &inner))
-		rpc_reply(rq, -EBADMSG, NULL);
+	start_wrapped(ctx, conn, rq, &req->start, req->addresses, NULL);
+}
+
+static void on_start_supervised(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_job_start_supervised_req *req = msg;
+
+	start_wrapped(ctx, conn, rq, &req->start, *req->addresses ? req->addresses : NULL, req);
+}
+
+static void placed_again(void *rq, int error, uint32_t node, const char *reason)
+{
+	rpc_reply(rq, 0, &(struct msg_job_place_again_rep){ error ? 0 : node, reason });
+}
+
+static void on_place_again(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_job_place_again_req *req = msg;
+	struct wire_reader rd = { req->allowed.p, (const uint8_t *)req->allowed.p + req->allowed.len };
+	struct best_request request = { .uid = req->uid, .avoided = req->avoided };
+	struct service *svc = ctx;
+	struct mignodes list;
+	int r = req->allowed.len ? mignodes_get(&rd, &list) : 0;
+
+	(void)conn;
+	if (!r && req->allowed.len)
+		r = mignodes_store(svc->conf.run_dir, &list, req->uid, &request.list);
+	if (r)
+		rpc_reply(rq, r, NULL);
 	else
-		start(ctx, conn, rq, &inner, req->addresses);
+		best_choose(svc, &request, placed_again, rq);
 }
 
 /* ---- stdio ---- */
 
-/* A job that is not here: where it went, as far as we know. */
-static uint32_t went_to(struct service *svc, const char *id)
-{
-	struct away a;
-	uint32_t node;
-
-	if (away_read(svc->conf.state_dir, id, &a))
-		return 0;
-	node = a.node;
-	away_release(&a);
-	return node;
-}
-
 static void reply_gone(struct service *svc, struct rpc_req *rq, const char *id, uint64_t out_off, uint64_t err_off)
 {
-	struct msg_job_read_rep rep = { .out_off = out_off, .err_off = err_off, .flags = JOB_GONE, .node = went_to(svc, id) };
+	struct msg_job_read_rep rep = { .out_off = out_off, .err_off = err_off, .flags = JOB_GONE, .node = guest_went_to(svc, id) };
 
 	if (rep.node)
 		rpc_reply(rq, 0, &rep);
@@ -298,6 +335,12 @@ static void news(void *ctx, int status, const struct job_packet *rep, int fd)
 	struct guest *g = guest_to_read(c->svc, c->id);
 
 	(void)fd;
+	/* The shutdown has ended the job with SIGTERM. Its supervisor must take it as lost, and not as finished. */
+	if (!status && rep->arg[2] & JOB_EXITED && g && guest_is_supervised(g) && machine_is_stopping()) {
+		if (rep->arg[2] & JOB_EMPTIED)
+			guest_kill(g);
+		status = -ESRCH;
+	}
 	if (status) {
 		rpc_reply(c->rq, status, NULL);
 		free(c);
@@ -478,6 +521,30 @@ static void hung_up(void *ctx, int status, const struct job_packet *rep, int fd)
 			 "job got SIGHUP");
 }
 
+static bool has_terminal(struct guest *g)
+{
+	const pid_t first = guest_find_cpid(g->svc, g->cpid, &g);
+
+	return first && plan_tty_streams(first);
+}
+
+void run_outlive_node(struct guest *g, uint32_t node)
+{
+	if (!g->reader || rpc_conn_peer(g->reader)->node_id != node || g->goes_on || !g->running || g->went_to ||
+	    guest_is_supervised(g) || has_terminal(g))
+		return;
+	g->goes_on = true;
+	guest_keep(g, g->last_move, 0, kept, NULL);
+}
+
+static void outlive_drained_node(struct guest *g)
+{
+	const struct config_node *node = g->reader ? service_node(g->svc, rpc_conn_peer(g->reader)->node_id) : NULL;
+
+	if (node && node->use == NODE_DRAINED)
+		run_outlive_node(g, node->id);
+}
+
 void run_tick(struct service *svc)
 {
 	struct guest *g;
@@ -487,6 +554,9 @@ void run_tick(struct service *svc)
 		/* It waits for a file or a directory of its user's. */
 		if (!g->running && g->starting_since && uv_now(svc->loop) - g->starting_since > START_MS)
 			guest_kill(g);
+		outlive_drained_node(g);
+		if (guest_is_supervised(g))
+			continue; /* its lease decides */
 		if (!g->running || g->went_to || !g->waited || !g->alone_since || uv_now(svc->loop) - g->alone_since < ALONE_MS)
 			continue;
 		g->waited = jobctl_op(g->jc, JOB_HANGUP, g->goes_on, 0, hung_up, g) != 0;
@@ -496,7 +566,9 @@ void run_tick(struct service *svc)
 void run_handlers(struct service *svc)
 {
 	quorum_handle(svc, MSG_job_start, on_start);
+	quorum_handle(svc, MSG_job_start_supervised, on_start_supervised);
 	rpc_handle(svc->rpc, MSG_job_start_ip, on_start_ip, svc);
+	rpc_handle(svc->rpc, MSG_job_place_again, on_place_again, svc);
 	rpc_handle(svc->rpc, MSG_job_read, on_read, svc);
 	rpc_handle(svc->rpc, MSG_job_write, on_write, svc);
 	rpc_handle(svc->rpc, MSG_job_signal, on_signal, svc);

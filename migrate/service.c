@@ -28,6 +28,7 @@
 #include "migrate/guest/guest.h"
 #include "migrate/guest/home_serve.h"
 #include "migrate/holds.h"
+#include "migrate/inventory.h"
 #include "migrate/move/load.h"
 #include "migrate/move/source.h"
 #include "migrate/move/source_depends.h"
@@ -39,6 +40,7 @@
 #include "migrate/progress.h"
 #include "migrate/route.h"
 #include "migrate/run.h"
+#include "migrate/standby.h"
 #include "migrate/deputy/order.h"
 #include "wire/errors.h"
 
@@ -459,6 +461,7 @@ static void on_tick(uv_timer_t *timer)
 	if (cgroup_jobs(jobs) == 0)
 		cgroup_sweep(jobs);
 	run_tick(svc);
+	standby_tick(svc);
 	home_tick(svc);
 	door_tick(svc);
 }
@@ -518,6 +521,8 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	cpu_check_handlers(svc);
 	transfers_start(svc, transfer_list);
 	run_handlers(svc);
+	standby_handlers(svc);
+	inventory_handlers(svc);
 	guest_handlers(svc);
 	home_handlers(svc);
 	load_handlers(svc);

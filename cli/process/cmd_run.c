@@ -7,10 +7,12 @@
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/quantity.h"
 #include "cli/process/order.h"
 #include "cli/process/run_spec.h"
 #include "common/escape.h"
 #include "common/ip.h"
+#include "migrate/deputy/restart.h"
 #include "migrate/job/spec.h"
 #include "migrate/process/mobility.h"
 
@@ -18,6 +20,7 @@ struct args {
 	const char *node;
 	bool show_pid, tty, balance, lock;
 	char **command;
+	uint32_t restarts;
 	char addresses[2 * IP_TEXT_MAX]; /* as in job_start_ip; "": none */
 };
 
@@ -54,10 +57,15 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case 'p':
 		a->show_pid = true;
 		return 0;
+	case 'r':
+		a->restarts = arg ? (uint32_t)quantity_number(state, "--restart", arg, 0, RESTARTS_MAX) : RESTARTS_DEFAULT;
+		return 0;
 	case 't':
 		a->tty = true;
 		return 0;
 	case ARGP_KEY_ARG:
+		if (a->restarts && *arg && !arg[strspn(arg, "0123456789")])
+			usage_error(state, "%s is no command: give the limit as --restart=%s", arg, arg);
 		/* All from here on is the command's. */
 		a->command = &state->argv[state->next - 1];
 		state->next = state->argc;
@@ -71,25 +79,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	default:
 		return ARGP_ERR_UNKNOWN;
 	}
-}
-
-static int order_with_address(const struct order_conf *start, const char *addresses)
-{
-	struct order_conf conf = *start;
-	struct wire_writer w;
-	int status = EXIT_LOST, e;
-
-	wire_writer_init(&w);
-	e = msg_info(MSG_job_start)->encode_req(&w, start->request);
-	conf.type = MSG_job_start_ip;
-	conf.request = &(struct msg_job_start_ip_req){ addresses, { w.buf, (uint32_t)w.len } };
-	conf.show_addresses = !strcmp(addresses, "auto");
-	if (e)
-		print_error("cfs run: %s\n", strerror(-e));
-	else
-		status = order_job(&conf);
-	wire_writer_release(&w);
-	return status;
 }
 
 /* The job inherits these settings from this process. */
@@ -130,7 +119,7 @@ static int run(const struct args *a)
 	/* A terminal is read when it is our turn, and stays ours. */
 	conf.plain = conf.streams & 1 && isatty(0);
 	conf.tty |= conf.plain;
-	return *a->addresses ? order_with_address(&conf, a->addresses) : order_job(&conf);
+	return *a->addresses || a->restarts ? order_wrapped_job(&conf, a->addresses, a->restarts) : order_job(&conf);
 }
 
 int cmd_run(int argc, char **argv)
@@ -140,6 +129,7 @@ int cmd_run(int argc, char **argv)
 		{ "balance", 'b', NULL, 0, "Let the job move by itself to where it runs faster", 0 },
 		{ "lock", 'l', NULL, 0, "Pin the job to its node", 0 },
 		{ "ip", 'i', "ADDRESS|auto", 0, "Give the job an address of its own, which moves with it; see cfs ip", 0 },
+		{ "restart", 'r', "N", OPTION_ARG_OPTIONAL, "Start the job again on another node if it fails or its node dies, at most N times [5]", 0 },
 		{ "tty", 't', NULL, 0, "Connect the job to this terminal", 0 },
 		{ "pid", 'p', NULL, 0, "Print the job's cluster pid on standard error", 0 },
 		{ 0 },

@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
@@ -17,26 +16,11 @@
 #include "common/escape.h"
 #include "common/unix.h"
 #include "migrate/deputy/stub.h"
+#include "migrate/job/message_file.h"
+#include "migrate/job/spec.h"
 
 #define TRIES 50 /* while too many of this user's ask at once */
 #define AGAIN_US 100000
-
-static int encode(const struct order_conf *c)
-{
-	int fd = memfd_create("cfs-order", MFD_CLOEXEC), r;
-	struct wire_writer w;
-
-	wire_writer_init(&w);
-	r = fd < 0 ? -errno : msg_info((uint16_t)c->type)->encode_req(&w, c->request);
-	if (!r && write(fd, w.buf, w.len) != (ssize_t)w.len)
-		r = -ENOSPC;
-	wire_writer_release(&w);
-	if (!r)
-		return fd;
-	if (fd >= 0)
-		close(fd);
-	return r;
-}
 
 static int reach(void)
 {
@@ -142,7 +126,7 @@ void order_print_refusal(const struct order_conf *c, const struct run_answer *a)
 
 int order_ask(const struct order_conf *c, struct run_answer *ret_answer)
 {
-	_cleanup_close_ int request = encode(c);
+	_cleanup_close_ int request = message_file(c->type, c->request, 0);
 	int sock = request < 0 ? request : ask(c, request, ret_answer);
 
 	if (sock >= 0 && !ret_answer->error)
@@ -176,6 +160,46 @@ int order_job(const struct order_conf *c)
 	if (c->local_cwd && *a.other_node)
 		print_error("cfs %s: warning: %s is local to each node, and the job uses that of %s; to share files, work in /cluster\n",
 			    c->verb, c->local_cwd, a.other_node);
+	else if (c->local_cwd && c->type == MSG_job_start_supervised)
+		print_error("cfs %s: warning: %s is local to each node, and a restart uses that of another node; to share files, work in /cluster\n",
+			    c->verb, c->local_cwd);
+	if (c->tied_by)
+		print_error("cfs %s: warning: the job ends, and is not restarted, if this node dies, because %s\n", c->verb, c->tied_by);
 	become_stub(c, sock, a.stub);
 	return EXIT_LOST;
+}
+
+/* What a supervisor on another node could not give the job; NULL: nothing. */
+static const char *tie_to_node(const struct order_conf *c)
+{
+	const struct msg_job_start_req *start = c->request;
+
+	if (c->plain)
+		return NULL;
+	if (c->tty)
+		return "--tty connects it to a terminal here";
+	return start->in.kind == STDFD_RELAY ? "its input comes from here: redirect that from /dev/null or a file in /cluster" : NULL;
+}
+
+int order_wrapped_job(const struct order_conf *start, const char *addresses, uint32_t restarts)
+{
+	struct order_conf conf = *start;
+	struct msg_job_start_supervised_req supervised = { "", restarts, !tie_to_node(start), addresses };
+	struct msg_job_start_ip_req with_address = { addresses };
+	struct wire_writer w;
+	int status = EXIT_LOST, e;
+
+	wire_writer_init(&w);
+	e = msg_info(MSG_job_start)->encode_req(&w, start->request);
+	supervised.start = with_address.start = (struct wire_blob){ w.buf, (uint32_t)w.len };
+	conf.type = restarts ? MSG_job_start_supervised : MSG_job_start_ip;
+	conf.request = restarts ? (const void *)&supervised : &with_address;
+	conf.tied_by = restarts ? tie_to_node(start) : NULL;
+	conf.show_addresses = !strcmp(addresses, "auto");
+	if (e)
+		print_error("cfs run: %s\n", strerror(-e));
+	else
+		status = order_job(&conf);
+	wire_writer_release(&w);
+	return status;
 }

@@ -17,6 +17,7 @@ struct order_conf {
 	unsigned flags; /* of a goto */
 	bool plain, show_pid, show_addresses;
 	const char *local_cwd; /* not NULL: warn if the job starts on a node that has another directory of this name */
+	const char *tied_by; /* not NULL: warn that --restart does not cover the death of this node, for this reason */
 	/* May be NULL. Returns when the answer or the end is the next thing to read from SOCK. */
 	void (*wait)(void *ctx, int sock);
 	void *ctx;
@@ -28,5 +29,7 @@ int order_ask(const struct order_conf *conf, struct run_answer *ret_answer);
 void order_print_refusal(const struct order_conf *conf, const struct run_answer *answer);
 /* Of a job. Returns only when it could not be started: the exit status, and why is said. */
 int order_job(const struct order_conf *conf);
+/* The same for a job_start with ADDRESSES as in job_start_ip ("": none), or with up to RESTARTS restarts. */
+int order_wrapped_job(const struct order_conf *start, const char *addresses, uint32_t restarts);
 
 #endif

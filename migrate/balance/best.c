@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 #include <utlist.h>
 
@@ -100,10 +101,13 @@ static void refreshed(void *ctx)
 	size_t nr;
 	_cleanup_free_ struct node_load *nodes = loads_of_targets(c->svc, &c->allowed, &nr);
 	struct node_load *self = BY_ID_FIND(nodes, nr, own);
+	struct node_load *avoided = BY_ID_FIND(nodes, nr, c->request.avoided);
 	const struct node_load *best;
 
 	if (self)
 		discount(c, self);
+	if (avoided && nr > 1)
+		memmove(avoided, avoided + 1, (size_t)(nodes + --nr - avoided) * sizeof(*nodes));
 	best = policy_best(nodes, nr, own,
 			   (struct demand){ MAX(c->demand.threads, 1), c->demand.bytes });
 	c->node = best ? best->id : 0;

@@ -13,6 +13,7 @@ struct best_request {
 	uint64_t list; /* of a new job: the id of its allowed nodes */
 	uint32_t uid; /* of a new job */
 	uint32_t node; /* not 0: the user has named this node for a new job */
+	uint32_t avoided; /* is chosen only if there is no other node */
 	bool is_dry; /* nothing will come */
 };
 

@@ -30,6 +30,7 @@ struct node_loads;
 struct process_balancer;
 struct service;
 struct source;
+struct standby;
 struct target;
 struct unix_end;
 struct visitor;
@@ -76,6 +77,7 @@ struct service {
 	struct process_balancer *balancer;
 	struct node_loads *node_loads;
 	struct decisions *decisions;
+	struct standby *standbys;
 	uint64_t away_check_at; /* uv_now() of the next one */
 	struct visitor *visitors;
 	struct unix_end *unix_ends;

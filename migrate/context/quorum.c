@@ -37,6 +37,7 @@ static void refuse(struct service *svc, enum msg_type type, struct rpc_req *rq)
 		 service_node_name(svc, svc->conf.node_id));
 	switch ((int)type) {
 	case MSG_job_start: rpc_reply(rq, 0, &start); break;
+	case MSG_job_start_supervised: rpc_reply(rq, 0, &(struct msg_job_start_supervised_rep){ error, reason, "" }); break;
 	case MSG_move_begin: rpc_reply(rq, 0, &begin); break;
 	case MSG_goto: rpc_reply(rq, 0, &go); break;
 	case MSG_goto_flags: rpc_reply(rq, 0, &(struct msg_goto_flags_rep){ .error = error, .reason = reason }); break;

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdio.h>
@@ -21,6 +22,7 @@
 #include "common/unix.h"
 #include "migrate/job/chan.h"
 #include "migrate/deputy/order.h"
+#include "migrate/process/inherit.h"
 #include "migrate/process/rights.h"
 #include "migrate/deputy/stub.h"
 #include "migrate/process/tree.h"
@@ -85,6 +87,18 @@ static void emptied(void *ctx)
 		uv_stop(&d->loop);
 }
 
+int deputy_become_user(const struct wire_cred *user, const struct wire_u32s *groups, const uint8_t *inherited)
+{
+	signal(SIGXFSZ, SIG_IGN);
+	inherit_oom(inherited);
+	inherit_limit(inherited, RLIMIT_FSIZE);
+	inherit_limit(inherited, RLIMIT_NPROC);
+	if (setgroups(groups->n, groups->v) || setresgid(user->gid, user->gid, user->gid) || setresuid(user->uid, user->uid, 0) ||
+	    prctl(PR_SET_DUMPABLE, 0))
+		return -errno;
+	return 0;
+}
+
 void deputy_be_root(bool yes)
 {
 	uid_t real, now, saved;
@@ -116,9 +130,8 @@ static int take_fd(const struct deputy *d, int fd)
 }
 
 /* With the rights of whose descriptor it is: the kernel may ask only now what he may do with the file. */
-static void say(void *ctx, const char *text)
+void deputy_say(struct deputy *d, const char *prefix, const char *text)
 {
-	struct deputy *d = ctx;
 	_cleanup_close_ int taken = d->fd[2] < 0 ? take_fd(d, STDERR_FILENO) : -1;
 	uid_t now = geteuid();
 	char shown[ESCAPE_SIZE(PATH_MAX)];
@@ -129,9 +142,19 @@ static void say(void *ctx, const char *text)
 		lseek(taken, 0, SEEK_END);
 	if (!now && seteuid(d->user))
 		return;
-	dprintf(d->fd[2] < 0 ? taken : d->fd[2], "cfs: process %d, which runs on another node: %s\n", d->root, shown);
+	dprintf(d->fd[2] < 0 ? taken : d->fd[2], "%s: %s\n", prefix, shown);
 	if (!now && seteuid(now))
 		abort();
+}
+
+static void say(void *ctx, const char *text)
+{
+	struct deputy *d = ctx;
+	char prefix[64] = "cfs run";
+
+	if (d->root)
+		snprintf(prefix, sizeof(prefix), "cfs: process %d, which runs on another node", d->root);
+	deputy_say(d, prefix, text);
 }
 
 static void lost(void *ctx, const char *text)
@@ -326,6 +349,18 @@ static int load_config(const char *state_dir, const struct config **slot)
 	return r;
 }
 
+/* A job without its terminal is of no use. */
+static bool job_outlives_node(struct deputy *d)
+{
+	const struct config_node *own;
+
+	if (d->has_standby)
+		return true;
+	load_config(d->state_dir, &d->config);
+	own = config_node_by_id(d->config, d->id.id);
+	return own && own->use == NODE_DRAINED && (!d->tty || d->plain);
+}
+
 static int connect_cluster(struct deputy *d)
 {
 	int r;
@@ -413,6 +448,9 @@ int deputy_open(struct deputy *d)
 	if (!d->follow)
 		return -ENOMEM;
 	deputy_signals_init(d);
+	d->signals.job_outlives_node = job_outlives_node;
+	if (!d->root)
+		return 0;
 	uv_signal_init(&d->loop, &d->child);
 	uv_poll_init(&d->loop, &d->from_stub, d->sock);
 	d->child.data = d->from_stub.data = d;

@@ -24,7 +24,7 @@
 
 struct deputy {
 	const char *state_dir;
-	pid_t root;	 /* the stub */
+	pid_t root;	 /* the stub; 0: there is none (takeover.h) */
 	int pidfd;	 /* of it */
 	uint32_t user;	 /* who may signal the stub, and perhaps not what the process is by now */
 	int sock;	 /* to the stub */
@@ -41,6 +41,7 @@ struct deputy {
 	bool mirrors; /* it is stopped because it was told to */
 	bool job_is_stopped;
 	bool told_to_end;
+	bool has_standby; /* another node supervises the job when this one is gone */
 	uint32_t nr_continued; /* SIGCONT reports read from the stub */
 	bool gone;    /* it is no more */
 	bool over;    /* nor is the process, nor its children */
@@ -75,6 +76,10 @@ int deputy_open(struct deputy *d);
 void deputy_watch_parent(struct deputy *d);
 /* Until both ends are over. */
 void deputy_serve(struct deputy *d);
+/* Writes "PREFIX: TEXT" to the user's standard error. */
+void deputy_say(struct deputy *d, const char *prefix, const char *text);
+/* The deputy then counts as a process of USER, who may end it but cannot read its memory. INHERITED: see inherit.h. 0 or -errno. */
+int deputy_become_user(const struct wire_cred *user, const struct wire_u32s *groups, const uint8_t *inherited);
 /* The deputy of a user who asked is that user's process, but now and then it must do what he may not. Of others: nothing. */
 void deputy_be_root(bool yes);
 /* Is the stub still a process with that user's rights, and no program that sets its user? */

@@ -24,10 +24,12 @@
 #include "migrate/plan/plan.h"
 #include "migrate/process/rights.h"
 #include "migrate/deputy/stub.h"
+#include "migrate/deputy/takeover.h"
 
 #define INJECT_S 10   /* it takes milliseconds */
 #define WATCHER_MS 3000 /* so does the group watcher's start, unless the stub cannot fork */
 #define ASKED_FD 3    /* with nothing but the state directory as argument: the socket of a user who asks */
+#define RECORD_FD 3   /* with a node as second argument: the record of a supervisor there */
 #define OTHER_MS 5000 /* another one of us is at it, since before a restart of cfs-migrated */
 
 /* A process that has moved. */
@@ -183,7 +185,7 @@ int main(int argc, char **argv)
 	pid_t pid;
 	char c;
 
-	if (argc != 8 && argc != 2) {
+	if (argc != 8 && argc != 2 && argc != 3) {
 		fprintf(stderr, "cfs-deputy: only cfs-migrated starts this program; see cfs-migrated(8)\n");
 		return 2;
 	}
@@ -192,6 +194,8 @@ int main(int argc, char **argv)
 	d.state_dir = argv[1];
 	if (argc == 2)
 		return deputy_run(&d, ASKED_FD);
+	if (argc == 3)
+		return takeover_run(&d, (uint32_t)strtoul(argv[2], NULL, 10), RECORD_FD);
 	if (pipe2(pipe, O_CLOEXEC))
 		return 1;
 	pid = fork();

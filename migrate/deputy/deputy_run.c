@@ -36,6 +36,7 @@
 #include "migrate/process/limits.h"
 #include "migrate/process/mobility.h"
 #include "migrate/deputy/order.h"
+#include "migrate/deputy/supervisor.h"
 #include "migrate/process/tree.h"
 #include "wire/errors.h"
 #include "wire/rpc/once.h"
@@ -57,6 +58,7 @@ struct asked {
 	struct wire_u32s groups;
 	uint8_t *request;
 	const char *addresses; /* of job_start_ip, within REQUEST; NULL: none */
+	struct msg_job_start_supervised_req supervised; /* of --restart; limit 0: none */
 	union {
 		struct msg_job_start_req start;
 		struct msg_job_load_req load;
@@ -186,6 +188,19 @@ static int unwrap_start(struct asked *a, struct wire_reader *rd)
 	return 0;
 }
 
+static int unwrap_supervised(struct asked *a, struct wire_reader *rd)
+{
+	const struct wire_blob *start = &a->supervised.start;
+	int r = msg_info(MSG_job_start_supervised)->decode_req(rd, &a->supervised);
+
+	if (r)
+		return r;
+	a->order.type = MSG_job_start;
+	a->addresses = *a->supervised.addresses ? a->supervised.addresses : NULL;
+	*rd = (struct wire_reader){ start->p, (const uint8_t *)start->p + start->len };
+	return 0;
+}
+
 /* A copy: he could change it. */
 static int read_request(struct asked *a, int file)
 {
@@ -199,6 +214,8 @@ static int read_request(struct asked *a, int file)
 		return -EBADMSG;
 	rd = (struct wire_reader){ a->request, a->request + st.st_size };
 	if (a->order.type == MSG_job_start_ip && unwrap_start(a, &rd))
+		return -EBADMSG;
+	if (a->order.type == MSG_job_start_supervised && unwrap_supervised(a, &rd))
 		return -EBADMSG;
 	if (a->order.type != MSG_job_start && a->order.type != MSG_job_load && a->order.type != MSG_goto)
 		return -EBADMSG;
@@ -262,23 +279,6 @@ static int check_directory(struct asked *a)
 		return 0;
 	return refuse(a, -EXDEV, "%.800s is private to this shell or job, because it has moved: "
 		      "use a directory on the cluster's filesystem", dir);
-}
-
-/* From here on it counts as one of his, and he may end it; what is in its memory he cannot read. */
-static int become_his(const struct asked *a)
-{
-	gid_t groups[WIRE_U32S_MAX];
-
-	for (uint32_t i = 0; i < a->groups.n; i++)
-		groups[i] = a->groups.v[i];
-	signal(SIGXFSZ, SIG_IGN);
-	inherit_oom(a->inherited);
-	inherit_limit(a->inherited, RLIMIT_FSIZE);
-	inherit_limit(a->inherited, RLIMIT_NPROC);
-	if (setgroups(a->groups.n, groups) || setresgid(a->peer.gid, a->peer.gid, a->peer.gid) || setresuid(a->peer.uid, a->peer.uid, 0) ||
-	    prctl(PR_SET_DUMPABLE, 0))
-		return -errno;
-	return 0;
 }
 
 /* ---- the job ---- */
@@ -434,6 +434,8 @@ static int begin(struct deputy *d, struct asked *a)
 		return load(d, a);
 	if (!r)
 		r = deputy_open(d);
+	if (!r && a->supervised.limit)
+		return supervisor_start(d, node, &a->supervised, &a->msg.start);
 	if (!r && a->addresses)
 		follow_want_addresses(d->follow, a->addresses);
 	if (!r)
@@ -463,7 +465,7 @@ int deputy_run(struct deputy *d, int sock)
 	if (!r)
 		r = resolve_pid(d, a);
 	if (!r)
-		r = become_his(a);
+		r = deputy_become_user(&(struct wire_cred){ a->peer.uid, a->peer.gid }, &a->groups, a->inherited);
 	if (r)
 		return refused(d, a, r);
 	pid = fork();

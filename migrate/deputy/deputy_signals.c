@@ -2,16 +2,21 @@
 #include "migrate/deputy/deputy_signals.h"
 
 #include <signal.h>
+#include <stdlib.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "cluster/local/cpid.h"
+#include "common/boot.h"
+#include "common/clock.h"
 #include "common/proc.h"
 #include "migrate/job/chan.h"
 #include "migrate/deputy/deputy.h"
 
 /* Only a signal that was sent to the watcher alone normally waits this long. */
 #define SECOND_REPORT_MS 500
+/* systemd signals the sessions at the same moment as it starts cfs-shutdown. */
+#define SHUTDOWN_LAG_MS 1000
 
 static uint64_t bit_of(uint32_t signo)
 {
@@ -19,6 +24,23 @@ static uint64_t bit_of(uint32_t signo)
 }
 
 /* ---- passing on ---- */
+
+void deputy_signals_exit_at_shutdown(struct deputy *d, uint32_t signo)
+{
+	struct deputy_signals *s = &d->signals;
+	const uint64_t now = monotonic_ms();
+
+	if ((signo != SIGTERM && signo != SIGHUP && signo != SIGKILL) || !s->job_outlives_node(d))
+		return;
+	if (signo != SIGKILL && now > s->running_at + SHUTDOWN_LAG_MS &&
+	    !access("/run/systemd/system", F_OK)) {
+		while (!machine_is_stopping() && monotonic_ms() < now + SHUTDOWN_LAG_MS)
+			usleep(20000);
+		s->running_at = monotonic_ms();
+	}
+	if (machine_is_stopping())
+		exit(0);
+}
 
 static void on_timeout(uv_timer_t *t);
 
@@ -32,6 +54,7 @@ static void pass_ready(struct deputy *d)
 	if (d->gone)
 		signal_merge_settle(&s->merge, FROM_STUB);
 	while (signal_merge_take(&s->merge, &req)) {
+		deputy_signals_exit_at_shutdown(d, req.signo);
 		follow_signal(d->follow, &req);
 		uv_timer_stop(&s->timeout);
 	}

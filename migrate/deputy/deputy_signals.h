@@ -32,6 +32,8 @@ struct deputy_signals {
 	bool group_ended;
 	uint64_t during_move; /* signals that the group got before it had a watcher, as a mask */
 	void (*watching)(struct deputy *d); /* the watcher is in place; may be NULL */
+	bool (*job_outlives_node)(struct deputy *d);
+	uint64_t running_at; /* monotonic_ms() when the machine was found not to shut down */
 };
 
 void deputy_signals_init(struct deputy *d);
@@ -45,5 +47,7 @@ void deputy_signals_from_stub(struct deputy *d, const struct signalfd_siginfo *s
 void deputy_signals_tracee_changed(struct deputy *d, pid_t pid, int status);
 /* The group has no member in the job any more: ends the watcher. */
 void deputy_signals_end_group(struct deputy *d);
+/* Ends the program if SIGNO comes from the machine's shutdown, and the job shall outlive that. */
+void deputy_signals_exit_at_shutdown(struct deputy *d, uint32_t signo);
 
 #endif

@@ -14,6 +14,7 @@
 #include "cluster/identity/state_dir.h"
 #include "common/cleanup.h"
 #include "migrate/job/chan.h"
+#include "migrate/deputy/replay.h"
 #include "migrate/deputy/stdio.h"
 #include "wire/errors.h"
 
@@ -41,12 +42,17 @@ struct input {
 	uint64_t off;
 	char buf[JOB_STREAM_CHUNK];
 	size_t len; /* of buf, at off */
+	struct replay replay;
+	bool is_adopted; /* OFF is not known yet */
 };
 
 struct follow {
 	struct follow_conf conf;
 	const struct msg_job_start_req *start; /* not answered yet; NULL: there is a job */
 	const char *addresses;		       /* that it shall get; NULL: none */
+	const struct follow_supervision *hooks; /* NULL: no supervisor decides about the end */
+	void *hooks_ctx;
+	const struct msg_job_start_supervised_req *supervised; /* sent in place of START; may be NULL */
 	uint64_t start_by;		       /* uv_now() until which its node is tried; 0: it was sent */
 	char job[JOB_ID_MAX];
 	struct rpc_conn *conn; /* to where the job is, or is looked for; NULL: none */
@@ -108,6 +114,14 @@ static uint32_t next_node(const struct follow *f)
 	return c->nodes[(at + 1) % c->nr_nodes].id;
 }
 
+static void report_start(struct follow *f, int status, const struct msg_job_start_rep *rep)
+{
+	if (f->hooks)
+		f->hooks->started(f->hooks_ctx, status, rep);
+	else
+		f->conf.events->started(f->conf.ctx, status, rep);
+}
+
 /* A node that is busy is tried again, as long as that cannot start a second job; the cluster knows one that is dead. */
 static void not_reached(struct follow *f, int err)
 {
@@ -121,7 +135,7 @@ static void not_reached(struct follow *f, int err)
 		return;
 	}
 	snprintf(text, sizeof(text), "the job cannot be started on node %s (is cfsd running there?): %s", n ? n->name : "?", wire_error_text(err));
-	f->conf.events->started(f->conf.ctx, 0, &(struct msg_job_start_rep){ .error = wire_status_from_errno(-ECANCELED), .reason = text });
+	report_start(f, 0, &(struct msg_job_start_rep){ .error = wire_status_from_errno(-ECANCELED), .reason = text });
 }
 
 static void not_here(struct follow *f, int err)
@@ -132,7 +146,7 @@ static void not_here(struct follow *f, int err)
 		not_reached(f, err);
 		return;
 	}
-	if (!f->lost_since || now - f->missed_at > KNOWN_MS)
+	if (f->hooks || !f->lost_since || now - f->missed_at > KNOWN_MS)
 		f->lost_since = now;
 	f->missed_at = now;
 	if (now - f->lost_since <= LOST_MS) {
@@ -391,6 +405,10 @@ static void got_news(void *ctx, int status, const void *msg)
 	/* What it has to say besides, it says when it has no more output. */
 	put(f, &f->out, rep->out_off, &rep->out);
 	put(f, &f->err, rep->err_off, &rep->err);
+	if (rep->flags & JOB_EXITED && f->hooks) {
+		f->hooks->exited(f->hooks_ctx, (int)rep->status);
+		return;
+	}
 	if (rep->flags & (JOB_GROUP_ENDED | JOB_EMPTIED))
 		f->conf.events->group_ended(f->conf.ctx);
 	if (rep->flags & JOB_EXITED) {
@@ -461,6 +479,11 @@ static void wrote(void *ctx, int status, const void *msg)
 	uv_timer_start(&in->retry, on_write_again, RETRY_MS, 0);
 	if (status)
 		return;
+	if (in->is_adopted) {
+		in->is_adopted = false;
+		in->off = rep->off;
+		return;
+	}
 	taken = rep->off - in->off;
 	if (rep->flags & JOB_BROKEN)
 		in->done = true;
@@ -496,7 +519,7 @@ static void write_more(struct input *in)
 
 static void take_input(struct input *in)
 {
-	ssize_t n = read(in->fd, in->buf, sizeof(in->buf));
+	ssize_t n = replay_read(&in->replay, in->fd, in->buf, sizeof(in->buf));
 
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
 		return;
@@ -521,7 +544,7 @@ static void poll_input(struct input *in)
 {
 	if (in->fd < 0)
 		return;
-	if (!in->polled && stdio_poll_init(in->f->conf.loop, &in->poll, in->fd, EPOLLIN)) {
+	if (replay_has_pending(&in->replay) || (!in->polled && stdio_poll_init(in->f->conf.loop, &in->poll, in->fd, EPOLLIN))) {
 		take_input(in);
 		return;
 	}
@@ -583,6 +606,8 @@ void follow_signal(struct follow *f, const struct msg_job_signal_req *sig)
 		return;
 	k->req = *sig;
 	DL_APPEND(f->signals, k);
+	if (f->hooks && sig->whom != JOB_TO_OTHERS)
+		f->hooks->signalled(f->hooks_ctx, (int)sig->signo);
 	if (continues_root(sig)) {
 		f->is_old = true;
 		f->stopped_by = 0;
@@ -598,12 +623,12 @@ static void started(void *ctx, int status, const void *msg)
 	struct follow *f = ctx;
 
 	if (status || rep->error) {
-		f->conf.events->started(f->conf.ctx, status, rep);
+		report_start(f, status, rep);
 		return;
 	}
 	snprintf(f->job, sizeof(f->job), "%s", rep->job);
 	f->start = NULL;
-	f->conf.events->started(f->conf.ctx, 0, rep);
+	report_start(f, 0, rep);
 	exchange(f);
 }
 
@@ -629,9 +654,24 @@ static int send_start_with_addresses(struct follow *f)
 	return e;
 }
 
+static void started_supervised(void *ctx, int status, const void *msg)
+{
+	const struct msg_job_start_supervised_rep *rep = msg;
+	struct follow *f = ctx;
+
+	if (!status && rep->allowed.len)
+		f->hooks->allowed(f->hooks_ctx, &rep->allowed);
+	if (status == -ENOSYS)
+		started(ctx, 0, &(struct msg_job_start_rep){ wire_status_from_errno(-ECANCELED),
+							     "the node's CFS is too old for --restart: upgrade it, or choose another node" });
+	else if (status != -ECANCELED)
+		started(ctx, status, status ? NULL : &(struct msg_job_start_rep){ rep->error, rep->reason, rep->job, rep->cpid });
+}
+
 static void send_start(struct follow *f)
 {
-	int e = f->addresses ? send_start_with_addresses(f) : rpc_call(f->conn, MSG_job_start, f->start, START_MS, started, f);
+	int e = f->supervised ? rpc_call(f->conn, MSG_job_start_supervised, f->supervised, 2 * START_MS, started_supervised, f) :
+		f->addresses ? send_start_with_addresses(f) : rpc_call(f->conn, MSG_job_start, f->start, START_MS, started, f);
 
 	f->start_by = 0;
 	if (e)
@@ -691,4 +731,87 @@ void follow_job(struct follow *f, uint32_t node, const char *job)
 {
 	snprintf(f->job, sizeof(f->job), "%s", job);
 	look_at(f, node);
+}
+
+/* ---- for a supervisor ---- */
+
+void follow_supervise(struct follow *f, const struct follow_supervision *hooks, void *ctx, bool replays)
+{
+	f->hooks = hooks;
+	f->hooks_ctx = ctx;
+	if (replays)
+		replay_init(&f->in[JOB_STDIN].replay, f->in[JOB_STDIN].fd);
+}
+
+void follow_start_supervised(struct follow *f, uint32_t node, const struct msg_job_start_req *start,
+			     const struct msg_job_start_supervised_req *request)
+{
+	struct kept_signal *k, *next;
+
+	DL_FOREACH_SAFE(f->signals, k, next)
+		free(k);
+	f->signals = NULL;
+	for (struct input *in = f->in; in < f->in + JOB_INPUTS; in++) {
+		in->eof = in->eof_sent = in->done = in->is_adopted = false;
+		in->off = in->len = 0;
+		replay_rewind(&in->replay, in->fd);
+	}
+	f->out.off = f->err.off = 0;
+	/* The last job may have left the terminal in raw mode. */
+	if (f->supervised && f->conf.events->settings)
+		f->conf.events->settings(f->conf.ctx, &start->settings);
+	f->supervised = request;
+	follow_start(f, node, start);
+}
+
+void follow_adopt(struct follow *f, uint32_t node, const char *job)
+{
+	f->out.off = f->err.off = JOB_CONTINUE;
+	f->in[JOB_STDIN].is_adopted = true;
+	follow_job(f, node, job);
+}
+
+uint32_t follow_node(const struct follow *f)
+{
+	return f->at;
+}
+
+bool follow_is_writing(const struct follow *f)
+{
+	return stdio_output_is_busy(&f->out) || stdio_output_is_busy(&f->err);
+}
+
+const char *follow_restart_obstacle(const struct follow *f)
+{
+	_Static_assert(REPLAY_MAX_MIB == 16, "the message names the limit");
+	if (f->in[JOB_STDIN].replay.mode == REPLAY_OVERFLOW)
+		return "it has taken more than 16 MiB from a pipe, which cannot be repeated: give it a file as input";
+	if (f->hung_up)
+		return "its terminal is closed";
+	return f->out.off == JOB_UNREAD || f->err.off == JOB_UNREAD ? "its output cannot be written" : NULL;
+}
+
+void follow_drop_job(struct follow *f)
+{
+	conn_drop(f);
+	uv_timer_stop(&f->retry);
+	f->start = NULL;
+	for (int i = 0; i < JOB_INPUTS; i++)
+		if (f->in[i].polled)
+			uv_poll_stop(&f->in[i].poll);
+	f->is_old = false;
+	note_stop(f, 0);
+}
+
+void follow_accept_end(struct follow *f)
+{
+	f->hooks = NULL;
+	read_more(f);
+}
+
+void follow_end(struct follow *f, int status)
+{
+	f->status = status;
+	f->conf.events->group_ended(f->conf.ctx);
+	ended(f, 0, NULL);
 }

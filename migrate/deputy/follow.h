@@ -68,4 +68,36 @@ void follow_resize(struct follow *f, uint16_t rows, uint16_t cols);
 /* The terminal is hung up, so the job's terminal is hung up too, on whichever node it runs. */
 void follow_hang_up(struct follow *f);
 
+/* ---- for a supervisor (supervisor.h), which follows one job after the other ---- */
+
+struct follow_supervision {
+	/* Before `started`: the job's list of allowed nodes. */
+	void (*allowed)(void *ctx, const struct wire_blob *list);
+	/* In place of follow_events.started. */
+	void (*started)(void *ctx, int status, const struct msg_job_start_rep *rep);
+	/* The first process has ended; may be repeated. follow_accept_end() or follow_drop_job() must follow. */
+	void (*exited)(void *ctx, int status);
+	/* Of follow_signal(). */
+	void (*signalled)(void *ctx, int signo);
+};
+
+/* From now on a job is never given up as lost. REPLAYS: each job gets the standard input from its beginning. */
+void follow_supervise(struct follow *f, const struct follow_supervision *hooks, void *ctx, bool replays);
+/* As follow_start(), but sends REQUEST, which holds START. Not while follow_is_writing(). */
+void follow_start_supervised(struct follow *f, uint32_t node, const struct msg_job_start_req *start,
+			     const struct msg_job_start_supervised_req *request);
+/* As follow_job(), for a job whose streams another deputy has relayed so far. */
+void follow_adopt(struct follow *f, uint32_t node, const char *job);
+/* Where the job is, or is looked for. */
+uint32_t follow_node(const struct follow *f);
+bool follow_is_writing(const struct follow *f);
+/* Why the streams cannot serve another job, for the user; NULL: they can. */
+const char *follow_restart_obstacle(const struct follow *f);
+/* Stops following the job, and reports nothing. */
+void follow_drop_job(struct follow *f);
+/* Reports the end of the job through follow_events. */
+void follow_accept_end(struct follow *f);
+/* The same after follow_drop_job(), with STATUS as of wait(2). */
+void follow_end(struct follow *f, int status);
+
 #endif

@@ -94,6 +94,8 @@ void stdio_output_put(struct stdio_output *o, uint64_t off, const struct wire_bl
 {
 	int r = 0;
 
+	if (o->off == JOB_CONTINUE)
+		o->off = off;
 	if (o->fd < 0 && part->len && o->off != JOB_UNREAD)
 		give_up(o, EPIPE);
 	if (o->fd < 0 || off != o->off || part->len > sizeof(o->buf))

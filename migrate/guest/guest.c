@@ -178,6 +178,24 @@ struct guest *guest_to_read(struct service *svc, const char *id)
 	return found;
 }
 
+/* The id of a process that has moved begins with its node's number. */
+bool guest_is_of_run(const struct guest *g)
+{
+	return g->job.id[0] < '0' || g->job.id[0] > '9';
+}
+
+uint32_t guest_went_to(struct service *svc, const char *id)
+{
+	struct away a;
+	uint32_t node;
+
+	if (away_read(svc->conf.state_dir, id, &a))
+		return 0;
+	node = a.node;
+	away_release(&a);
+	return node;
+}
+
 struct guest *guest_by_pidns(struct service *svc, uint64_t pidns)
 {
 	struct guest *g;

@@ -68,6 +68,10 @@ struct guest *guest_by_id(struct service *svc, const char *id);
 /* The one to read output from: first what a job that has left still owes, then the one that lives
  * here. */
 struct guest *guest_to_read(struct service *svc, const char *id);
+/* True if cfs run or cfs restart has started G. */
+bool guest_is_of_run(const struct guest *g);
+/* The node that job ID went to from here; 0: not known. */
+uint32_t guest_went_to(struct service *svc, const char *id);
 struct guest *guest_by_pidns(struct service *svc, uint64_t pidns);
 /* The process of a guest that has this cluster pid: its pid on this node; 0: none. */
 pid_t guest_find_cpid(struct service *svc, uint32_t cpid, struct guest **ret_guest);

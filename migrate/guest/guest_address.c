@@ -9,6 +9,7 @@
 #include "cluster/config/config_address.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "migrate/deputy/restart.h"
 #include "migrate/guest/guest_net.h"
 
 enum {
@@ -219,6 +220,22 @@ static void ordered(void *ctx, int status, const void *rep)
 	(void)status;
 	(void)rep;
 	all->ordering = false;
+}
+
+void guest_address_release_earlier(const struct guest *g)
+{
+	const uint64_t key = restart_id_key(g->job.id);
+	struct service *svc = g->svc;
+
+	for (size_t i = 0; key && i < svc->config->nr_claims; i++) {
+		const struct config_claim *claim = &svc->config->claims[i];
+		const struct config_node *node = service_node(svc, claim->node);
+		struct cmd_address_release cmd = { claim->node, claim->serial };
+
+		/* A node that is up releases its claim when it has deleted the link. */
+		if (restart_id_key(claim->job) == key && node && node->state != NODE_UP)
+			order(svc, CMD_address_release, &cmd, ordered, svc->addresses);
+	}
 }
 
 static bool is_needed(const struct guest_addresses *all, const struct config_claim *claim)

@@ -39,6 +39,8 @@ struct guest_address *guest_address_of(const struct guest *g);
 bool guest_has_address(const struct guest *g);
 /* The job runs here: unmutes its link and announces it. Failures are logged and retried. */
 void guest_address_serve(struct guest_address *a);
+/* If G restarts a job, releases the claims of its earlier runs, whose leases have ended. */
+void guest_address_release_earlier(const struct guest *g);
 
 /* ---- for address_acquire.c ---- */
 

@@ -19,6 +19,8 @@
 #define JOB_DATA_MAX (2u * JOB_STREAM_CHUNK)
 /* In place of the wanted offset of an output, in JOB_READ and in job_read: nobody reads it any more. */
 #define JOB_UNREAD UINT64_MAX
+/* Likewise: from the first byte that is not acknowledged. Only for a supervised job. */
+#define JOB_CONTINUE (UINT64_MAX - 1)
 
 enum job_op {
 	/* arg[0] version. -> arg: version, enum job_state, root pid, wait status; data: what JOB_KEEP left; while a restore
@@ -65,6 +67,7 @@ enum job_op {
 	JOB_SHOW,   /* They are filled: it gets to see them, above the mount that comes as descriptor. */
 	JOB_GUARD_PAGES = 32, /* The descriptor is the receiving end of migrate/memory/guard.h. */
 	JOB_NETWORK = 40, /* Enters the network namespace that comes as descriptor. arg: JOB_NET_* (job_net.h). -EBUSY unless it is empty. */
+	JOB_LEASE = 56, /* arg: boot_time_ms() at which the job is killed, unless another one gives it longer. */
 	JOB_DIRS = 64, /* In place of JOB_SHOW: mounts home's data directories, which come as descriptor; without one the job is at home (job_dirs.h). */
 	JOB_CRIU_FILE = 72, /* The next CRIU inherits the descriptor. -> arg[0]: its number there. */
 	JOB_FOREGROUND = 88, /* arg: the process group that gets the job's terminal, if there is one */

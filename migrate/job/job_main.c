@@ -27,6 +27,7 @@
 #include <unistd.h>
 
 #include "cluster/local/process.h"
+#include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/mounts.h"
@@ -70,6 +71,7 @@ struct jobd {
 	int job_ends[3];  /* the job's ends of its pipes until CRIU has them; -1 */
 	struct job_criu_files criu_files;
 	int pages_guard;  /* while cfs-pages fills the job's memory; -1 */
+	uint64_t lease_until; /* of JOB_LEASE; 0: it needs none */
 	struct relay relay;
 	struct job_private private;
 	struct job_tty tty; /* when it came from one, or was given one */
@@ -702,6 +704,11 @@ static void do_request(struct jobd *j, int fd)
 	case JOB_DIRS: reply_status(j, &j->in, j->state == JOB_EMPTY ? job_dirs_mount(j->private.layers, fd) : -EBUSY); break;
 	case JOB_SHOW: reply_status(j, &j->in, job_private_show(&j->private, fd)); break;
 	case JOB_NETWORK: do_network(j, fd); break;
+	case JOB_LEASE:
+		if ((uint64_t)j->in.arg[0] > j->lease_until)
+			j->lease_until = (uint64_t)j->in.arg[0];
+		reply_status(j, &j->in, 0);
+		break;
 	case JOB_COLLECTED:
 		j->waited = false;
 		reply_status(j, &j->in, 0);
@@ -778,6 +785,15 @@ static bool is_over(struct jobd *j)
 	return !owed || now_s() - j->ended_at > COLLECT_S;
 }
 
+/* Checked here, because cfs-migrated may be dead. */
+static bool lease_has_expired(const struct jobd *j)
+{
+	if (!j->lease_until || boot_time_ms() < j->lease_until || j->state == JOB_AWAY || (j->exited && (!j->status || !j->children)))
+		return false;
+	log_warn("job", "process %d of cfs run --restart is killed: its lease has expired, so it may be restarted on another node", j->root);
+	return true;
+}
+
 static void accept_conn(struct jobd *j)
 {
 	int fd = accept4(j->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
@@ -837,7 +853,7 @@ static int to_push(const struct jobd *j, const struct relay_in *in)
 
 static void run(struct jobd *j)
 {
-	while (!is_over(j)) {
+	while (!is_over(j) && !lease_has_expired(j)) {
 		struct pollfd p[] = {
 			{ .fd = j->listener, .events = POLLIN },
 			{ .fd = j->sigfd, .events = POLLIN },
@@ -850,7 +866,7 @@ static void run(struct jobd *j)
 			{ .fd = j->pages_guard }, /* only its hang-up */
 		};
 
-		if (poll(p, sizeof(p) / sizeof(p[0]), j->ended_at || j->private.nr_mounts ? 1000 : -1) < 0 && errno != EINTR)
+		if (poll(p, sizeof(p) / sizeof(p[0]), j->ended_at || j->private.nr_mounts || j->lease_until ? 1000 : -1) < 0 && errno != EINTR)
 			return;
 		if (p[1].revents)
 			drain_signals(j);

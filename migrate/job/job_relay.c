@@ -154,7 +154,7 @@ bool relay_out_ended(const struct relay_out *out)
 
 int relay_out_ack(struct relay_out *out, uint64_t off)
 {
-	if (out->ino == 0 && !out->tty)
+	if ((out->ino == 0 && !out->tty) || off == JOB_CONTINUE)
 		return 0;
 	if (off == JOB_UNREAD) {
 		close_end(&out->fd);

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include "migrate/guest/guest.h"
+#include "migrate/guest/guest_address.h"
 #include "migrate/move/transfer.h"
 
 static const char *const stream_names[] = { "standard input", "standard output", "standard error" };
@@ -89,7 +90,8 @@ static void add_for_job(struct service *svc, const struct source_params *p, bool
 			depends_add(p->depends, "pipe", node, "%s", stream_names[i]);
 	if (is_first && p->guest->job.parent.cpid)
 		depends_add(p->depends, "parent", node, "process %u", p->guest->job.parent.cpid);
-	else if (is_first && !p->guest->goes_on)
+	else if (is_first && (!p->guest->goes_on ||
+			      (guest_is_of_run(p->guest) && !guest_has_address(p->guest))))
 		depends_add(p->depends, "parent", node, "the stub that waits for the job");
 }
 

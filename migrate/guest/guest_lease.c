@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/guest/guest_lease.h"
+
+#include <errno.h>
+
+#include "common/boot.h"
+#include "migrate/deputy/restart.h"
+
+bool guest_is_supervised(const struct guest *g)
+{
+	return restart_id_key(g->job.id) != 0;
+}
+
+static void extended(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	(void)rep;
+	(void)fd;
+	if (status && status != -ECONNRESET)
+		guest_kill(ctx);
+}
+
+static int extend(struct guest *g, uint64_t from)
+{
+	return jobctl_op(g->jc, JOB_LEASE, (int64_t)(from + RESTART_LEASE_MS), 0, extended, g);
+}
+
+void guest_lease_begin(struct guest *g)
+{
+	if (guest_is_supervised(g) && extend(g, boot_time_ms()))
+		guest_kill(g);
+}
+
+static int take_request(struct service *svc, const struct msg_job_lease_req *req,
+			struct msg_job_lease_rep *rep)
+{
+	struct guest *g = guest_by_id(svc, req->job);
+
+	if (svc->adopting)
+		return -EAGAIN;
+	if (!restart_id_key(req->job))
+		return -EINVAL;
+	/* A copy that is being received may still be discarded. */
+	if (!g || (g->target && !g->running)) {
+		rep->node = guest_went_to(svc, req->job);
+		return g ? -EAGAIN : rep->node ? 0 : -ESRCH;
+	}
+	if (req->revoke) {
+		guest_kill(g);
+		return -ESRCH;
+	}
+	rep->stamp = boot_time_ms();
+	return req->stamp && req->stamp <= rep->stamp ? extend(g, req->stamp) : 0;
+}
+
+static void on_lease(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	struct msg_job_lease_rep rep = { 0 };
+
+	(void)conn;
+	rpc_reply(rq, take_request(ctx, msg, &rep), &rep);
+}
+
+void guest_lease_handlers(struct service *svc)
+{
+	rpc_handle(svc->rpc, MSG_job_lease, on_lease, svc);
+}

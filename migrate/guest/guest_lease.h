@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The lease of a supervised job, on the node that runs it (docs/design/restarts.md). */
+#ifndef CFS_MIGRATE_GUEST_LEASE_H
+#define CFS_MIGRATE_GUEST_LEASE_H
+
+#include "migrate/guest/guest.h"
+
+bool guest_is_supervised(const struct guest *g);
+/* Gives a supervised job its first lease on this node. Call it before the job runs. */
+void guest_lease_begin(struct guest *g);
+void guest_lease_handlers(struct service *svc);
+
+#endif

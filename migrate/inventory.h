@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Lists processes for cfs drain. The drained node lists the roots of its jobs and the processes of
+ * its users; any other node lists the jobs that may need the drained one.
+ *
+ * The answer is a JSON array of objects with these members:
+ *   pid, parent   cluster pids; the parent of a job is 0
+ *   uid, command
+ *   kind          "job", "balanced" (its file `balance` reads 1) or "other"
+ *   restart       "standby" or "tied" for a job of cfs run --restart, else "no"
+ */
+#ifndef CFS_MIGRATE_INVENTORY_H
+#define CFS_MIGRATE_INVENTORY_H
+
+struct service;
+
+void inventory_handlers(struct service *svc);
+
+#endif

@@ -1,14 +1,22 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* cfs drain: a node serves nothing and has no copies, until it is brought back. */
+#include <unistd.h>
+
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/fs/drain.h"
 #include "cli/fs/fs.h"
 #include "cli/lib/quantity.h"
+#include "common/clock.h"
+#include "common/escape.h"
+
+/* Later rounds take the processes that have started meanwhile, or whose obstacle was brief. */
+#define ROUNDS 3
 
 struct args {
 	const char *node;
 	uint64_t deadline_s;
-	bool undo, no_wait;
+	bool undo, no_wait, processes, dry_run, json;
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -18,6 +26,15 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	switch (key) {
 	case 'd':
 		a->deadline_s = quantity_time(state, "--deadline", arg, !a->node);
+		return 0;
+	case 'j':
+		a->json = true;
+		return 0;
+	case 'n':
+		a->dry_run = true;
+		return 0;
+	case 'p':
+		a->processes = true;
 		return 0;
 	case 'u':
 		a->undo = true;
@@ -35,16 +52,92 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			argp_error(state, "the node is missing");
 		if (a->no_wait && a->deadline_s)
 			argp_error(state, "--deadline limits the wait, so it cannot be combined with --no-wait");
+		if (a->no_wait && a->processes)
+			argp_error(state, "this command moves the processes itself, so --processes cannot be combined with --no-wait");
+		if (a->undo && (a->processes || a->dry_run || a->json))
+			argp_error(state, "--undo cannot be combined with --processes, --dry-run or --json");
 		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
 	}
 }
 
+static void handle_processes(struct drain *d)
+{
+	drain_survey_others(d);
+	for (int round = 0; round < ROUNDS; round++) {
+		const size_t nr_movable = drain_survey_node(d);
+
+		drain_show_dependents(d, round == 0);
+		if (d->is_dry || !d->takes_processes || (!nr_movable && !drain_count(d, "failed")))
+			break;
+		if (nr_movable)
+			drain_move(d);
+		else
+			fs_pause();
+		if (drain_is_overdue(d))
+			break;
+	}
+	drain_show_result(d);
+}
+
+/* 0: no limit. */
+static uint64_t seconds_left(const struct drain *d)
+{
+	const uint64_t now = monotonic_ms();
+
+	return !d->deadline_ms ? 0 : now < d->deadline_ms ? (d->deadline_ms - now + 999) / 1000 : 1;
+}
+
+static int drain(struct drain *d, const struct args *a)
+{
+	int r = a->dry_run ? fs_check_drain(d->cli, &d->node) : fs_use_node("drain", d->cli, a->node, NODE_DRAINED, true, 0);
+
+	if (r)
+		return r;
+	handle_processes(d);
+	if (!a->dry_run && !a->no_wait)
+		r = fs_wait_drained(d->cli, &d->node, seconds_left(d));
+	if (!a->processes || (!d->lacks_list && !drain_count(d, "failed")))
+		return r;
+	fflush(stdout);
+	print_error("cfs drain: not all processes %s %s: see the reasons above, and repeat the command\n",
+		    a->dry_run ? "can leave" : "have left", d->node.name);
+	return 1;
+}
+
+static int drain_and_report(struct cli_node *n, const struct args *a)
+{
+	const struct config_node *node = cli_node_find("drain", n, a->node);
+	json_auto_t *processes = json_array(), *unchecked = json_array();
+	struct drain d = { .cli = n, .takes_processes = a->processes, .is_dry = a->dry_run, .processes = processes, .unchecked = unchecked };
+	int out, r;
+
+	if (!node)
+		return 1;
+	d.node = *node;
+	d.deadline_ms = a->deadline_s ? monotonic_ms() + a->deadline_s * 1000 : 0;
+	if (!a->json)
+		return drain(&d, a);
+	/* The progress goes to standard error. */
+	out = dup(STDOUT_FILENO);
+	dup2(STDERR_FILENO, STDOUT_FILENO);
+	r = drain(&d, a);
+	fflush(stdout);
+	dup2(out, STDOUT_FILENO);
+	close(out);
+	fs_print_json(json_pack("{ss sb sb sO sO}", "node", d.node.name, "dry_run", a->dry_run, "ok", !r, "processes", processes,
+				"unchecked", unchecked));
+	return r;
+}
+
 int cmd_drain(int argc, char **argv)
 {
 	static const struct argp_option options[] = {
-		{ "deadline", 'd', "TIME", 0, "Fail if the drain takes longer than TIME; the drain itself continues", 0 },
+		{ "processes", 'p', NULL, 0, "Also move the node's jobs, and the processes that are marked for balancing", 0 },
+		{ "dry-run", 'n', NULL, 0, "Change nothing; show what would move, stay and depend on the node", 0 },
+		{ "json", 'j', NULL, 0, "Print the result as JSON, and the progress on standard error", 0 },
+		{ "deadline", 'd', "TIME", 0, "Fail if the drain takes longer than TIME; replicas continue to leave, processes do not", 0 },
 		{ "undo", 'u', NULL, 0, "Let the node store replicas again", 0 },
 		{ "no-wait", 'W', NULL, 0, "Return at once; the drain continues in the background", 0 },
 		{ 0 },
@@ -56,8 +149,10 @@ int cmd_drain(int argc, char **argv)
 	cli_parse(argc, argv, options, parse, "NODE",
 		  "Moves all servers and replicas off a node, while the filesystems stay in use.\v"
 		  "A replica is removed only when its replacement is in sync, or when no other "
-		  "node can take it. The node keeps its vote, its mounts and its processes. "
-		  "The command also waits for memory that lazy moves have left on the node, and "
+		  "node can take it. The node keeps its vote and its mounts, and without "
+		  "--processes its processes. The command lists the processes that stay, and the "
+		  "jobs elsewhere that depend on the node. "
+		  "It also waits for memory that lazy moves have left on the node, and "
 		  "until its connections of services have ended. More: "
 		  "cfs-fs(1).",
 		  &a);
@@ -66,8 +161,10 @@ int cmd_drain(int argc, char **argv)
 	r = fs_refresh(&n);
 	if (r < 0)
 		cli_explain("drain", &n, r);
+	else if (a.undo)
+		r = fs_use_node("drain", &n, a.node, NODE_STORES, a.no_wait, a.deadline_s);
 	else
-		r = fs_use_node("drain", &n, a.node, a.undo ? NODE_STORES : NODE_DRAINED, a.no_wait, a.deadline_s);
+		r = drain_and_report(&n, &a);
 	cli_node_release(&n);
 	return r != 0;
 }

@@ -87,6 +87,10 @@ int fs_list_published(const struct fs_args *a);
 bool fs_setting_is_good(const char *text);
 /* NODE gets that USE, and is emptied unless NO_WAIT; or stores again. LIMIT_S 0: however long it takes. */
 int fs_use_node(const char *verb, struct cli_node *n, const char *node, enum node_use use, bool no_wait, uint64_t limit_s);
+/* The wait that fs_use_node() of cfs drain has left out for NO_WAIT. NODE must not point into the configuration. */
+int fs_wait_drained(struct cli_node *n, const struct config_node *node, uint64_t limit_s);
+/* Says what a drain would do with the replicas of NODE. */
+int fs_check_drain(const struct cli_node *n, const struct config_node *node);
 /* Prints O, and frees it. */
 void fs_print_json(json_t *o);
 

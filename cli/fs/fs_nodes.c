@@ -59,13 +59,10 @@ static void announce_leaving(const struct config *c, const struct config_node *n
 	fflush(stdout);
 }
 
-static int empty(const char *verb, struct cli_node *n, uint32_t id, enum node_use use, bool no_wait, uint64_t limit_s)
+static int empty(const char *verb, struct cli_node *n, uint32_t id, enum node_use use, uint64_t limit_s)
 {
 	const uint64_t begin_ms = monotonic_ms();
 
-	announce_leaving(n->config, config_node_by_id(n->config, id));
-	if (no_wait)
-		return 0;
 	if (fs_wait(n, &(struct fs_wait){ is_on_node, &id, limit_s * 1000 }) < 0) {
 		print_error("cfs %s: the deadline has passed, and %s still has replicas (%zu). The "
 			    "drain continues: cfs fs list shows the progress, and --undo cancels "
@@ -103,6 +100,12 @@ static int fill(const char *verb, struct cli_node *n, uint32_t id, bool no_wait,
 	return 0;
 }
 
+static void refuse_last_store(const char *verb, const struct config_node *node)
+{
+	print_error("cfs %s: %s is the only node that stores files: join another node, or "
+		    "bring a drained node back with cfs drain --undo\n", verb, node->name);
+}
+
 int fs_use_node(const char *verb, struct cli_node *n, const char *name, enum node_use use, bool no_wait, uint64_t limit_s)
 {
 	const struct config_node *node = cli_node_find(verb, n, name);
@@ -120,13 +123,32 @@ int fs_use_node(const char *verb, struct cli_node *n, const char *name, enum nod
 	}
 	r = cli_order(n, CMD_node_set_use, &(struct cmd_node_set_use){ id, (uint8_t)use });
 	if (r == -ENOSPC)
-		print_error("cfs %s: %s is the only node that stores files: join another node, or "
-			    "bring a drained node back with cfs drain --undo\n", verb, node->name);
+		refuse_last_store(verb, node);
 	else if (r < 0 || (r = fs_refresh(n)) < 0)
 		cli_explain(verb, n, r);
 	if (r < 0 || !config_node_by_id(n->config, id))
 		return 1;
-	return use == NODE_STORES ? fill(verb, n, id, no_wait, limit_s) : empty(verb, n, id, use, no_wait, limit_s);
+	if (use == NODE_STORES)
+		return fill(verb, n, id, no_wait, limit_s);
+	announce_leaving(n->config, config_node_by_id(n->config, id));
+	return no_wait ? 0 : empty(verb, n, id, use, limit_s);
+}
+
+int fs_wait_drained(struct cli_node *n, const struct config_node *node, uint64_t limit_s)
+{
+	if (node->use != NODE_WITNESS)
+		return empty("drain", n, node->id, NODE_DRAINED, limit_s);
+	return nr_copies_on(n->config, node->id) ? empty("drain", n, node->id, NODE_WITNESS, limit_s) : 0;
+}
+
+int fs_check_drain(const struct cli_node *n, const struct config_node *node)
+{
+	if (node->use == NODE_STORES && node->state != NODE_NEVERUP && config_nr_stores(n->config) == 1) {
+		refuse_last_store("drain", node);
+		return 1;
+	}
+	printf("%s: a drain would move away its replicas (%zu); nothing is changed\n", node->name, nr_copies_on(n->config, node->id));
+	return 0;
 }
 
 int fs_witness(struct cli_node *n, const struct fs_args *a)

@@ -11,6 +11,7 @@
 
 #include "cli/lib/bar.h"
 #include "common/bytes.h"
+#include "common/clock.h"
 #include "common/escape.h"
 #include "migrate/deputy/order.h"
 
@@ -123,7 +124,9 @@ void move_wait(void *ctx, int sock)
 	int nr_ready;
 
 	do {
-		if (was_interrupted && !has_cancelled) {
+		const bool is_overdue = w->deadline_ms && monotonic_ms() >= w->deadline_ms;
+
+		if ((was_interrupted || is_overdue) && !has_cancelled) {
 			bar_clear();
 			request(sock, GOTO_REQUEST_CANCEL);
 			has_cancelled = true;

@@ -5,10 +5,12 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 struct move_wait {
 	const char *title; /* of the bar; NULL: there is none */
 	json_t *depends; /* an array, to which objects with kind, node and detail are added */
+	uint64_t deadline_ms; /* monotonic_ms() at which the move is cancelled; 0: never */
 	bool lacks_depends; /* a node is too old to list them */
 };
 

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The processes that cfs drain deals with. Each is an object of migrate/inventory.h, with the
+ * further members `state`, `node`, `reasons` and `depends` that cfs-fs(1) describes.
+ */
+#ifndef CFS_CLI_DRAIN_H
+#define CFS_CLI_DRAIN_H
+
+#include <jansson.h>
+#include <string.h>
+
+#include "cli/lib/node.h"
+
+struct drain {
+	struct cli_node *cli;
+	struct config_node node;
+	bool takes_processes, is_dry;
+	uint64_t deadline_ms; /* of monotonic_ms(); 0: none */
+	json_t *processes;
+	json_t *unchecked; /* the names of the nodes that could not list their processes */
+	bool lacks_list; /* the drained node is among them */
+};
+
+static inline const char *drain_text(const json_t *object, const char *key)
+{
+	const char *text = json_string_value(json_object_get(object, key));
+
+	return text ? text : "";
+}
+
+static inline uint32_t drain_number(const json_t *object, const char *key)
+{
+	return (uint32_t)json_integer_value(json_object_get(object, key));
+}
+
+static inline bool drain_is(const json_t *object, const char *key, const char *value)
+{
+	return !strcmp(drain_text(object, key), value);
+}
+
+/* ---- drain_survey.c ---- */
+
+/* Adds the jobs on other nodes that depend on the drained node. */
+void drain_survey_others(struct drain *d);
+/* Adds or updates the processes on the drained node. Returns how many of them can move. */
+size_t drain_survey_node(struct drain *d);
+/* REASONS has one on each line. */
+void drain_set_state(json_t *process, const char *state, const char *node, const char *reasons);
+bool drain_is_overdue(const struct drain *d);
+
+/* ---- drain_move.c ---- */
+
+/* Moves the processes whose state is "movable". */
+void drain_move(struct drain *d);
+
+/* ---- drain_show.c ---- */
+
+/* Begins a line with the pid, the command and the user. */
+void drain_show_name(const json_t *process);
+/* Of the processes that are about to move, and WITH_AWAY of those that run elsewhere. */
+void drain_show_dependents(const struct drain *d, bool with_away);
+void drain_show_result(const struct drain *d);
+size_t drain_count(const struct drain *d, const char *state);
+
+#endif

@@ -1,0 +1,242 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Finds the processes that a drain concerns, whether they can move, and what they depend on. */
+#include <errno.h>
+#include <stdio.h>
+
+#include "cli/fs/drain.h"
+#include "cli/lib/ask.h"
+#include "cluster/local/cpid.h"
+#include "common/cleanup.h"
+#include "common/clock.h"
+#include "common/escape.h"
+#include "migrate/deputy/order.h"
+#include "migrate/deputy/restart.h"
+#include "migrate/process/tree.h"
+#include "wire/errors.h"
+
+enum {
+	ASK_TIMEOUT_MS = 10000,
+	DRY_RUN_TIMEOUT_MS = 60000,
+	TARGETS_MAX = 4, /* that are asked whether they can take a process */
+};
+
+static int ask(const struct drain *d, const struct config_node *node, enum msg_type type,
+	       const void *req, void *ret_rep)
+{
+	const struct once_peer peer = cli_peer(node, PORT_MIGRATE);
+
+	return once_call(&peer, 1, &d->cli->self, d->cli->tls, type, req,
+			 type == MSG_goto_flags ? DRY_RUN_TIMEOUT_MS : ASK_TIMEOUT_MS,
+			 (void **)ret_rep);
+}
+
+bool drain_is_overdue(const struct drain *d)
+{
+	return d->deadline_ms && monotonic_ms() >= d->deadline_ms;
+}
+
+void drain_set_state(json_t *process, const char *state, const char *node, const char *reasons)
+{
+	_cleanup_free_ char *copy = strdup(reasons);
+	json_t *list = json_array();
+	char *rest = copy, *line;
+
+	while ((line = strsep(&rest, "\n")))
+		if (*line)
+			json_array_append_new(list, json_string(ESCAPED_PATH(line)));
+	json_object_set_new(process, "state", json_string(state));
+	json_object_set_new(process, "node", json_string(node));
+	json_object_set_new(process, "reasons", list);
+}
+
+/* Keeps those LINES of the message depends that name the drained node, and returns their number. */
+static size_t set_depends(const struct drain *d, json_t *process, const struct wire_blob *lines)
+{
+	_cleanup_free_ char *copy = lines->len ? strndup(lines->p, lines->len) : NULL;
+	json_auto_t *list = json_array();
+	char *rest = copy, *line;
+
+	while ((line = strsep(&rest, "\n"))) {
+		const char *kind = strsep(&line, " "), *node = strsep(&line, " ");
+
+		if (line && !strcmp(node, d->node.name))
+			json_array_append_new(list, json_pack("{ss ss}", "kind", kind, "detail",
+							      ESCAPED_PATH(line)));
+	}
+	json_object_set(process, "depends", list);
+	return json_array_size(list);
+}
+
+static void note_unchecked(struct drain *d, const struct config_node *node, int error)
+{
+	print_error("cfs drain: warning: cannot check the processes on %s: %s\n", node->name,
+		    error == -ENOSYS ? "its CFS is too old" : wire_error_text(error));
+	json_array_append_new(d->unchecked, json_string(node->name));
+}
+
+/* NULL after a warning. */
+static json_t *list_processes(struct drain *d, const struct config_node *node)
+{
+	const struct msg_drain_inventory_req req = { d->node.id, !d->is_dry };
+	_cleanup_free_ struct msg_drain_inventory_rep *rep = NULL;
+	int r = ask(d, node, MSG_drain_inventory, &req, &rep);
+	json_t *list = r ? NULL : json_loadb(rep->json.p, rep->json.len, 0, NULL);
+
+	if (!list)
+		note_unchecked(d, node, r ? r : -EBADMSG);
+	return list;
+}
+
+/* ---- the other nodes ---- */
+
+static void survey_other(struct drain *d, const struct config_node *node)
+{
+	json_auto_t *list = list_processes(d, node);
+	json_t *process;
+	size_t i;
+
+	json_array_foreach(list, i, process) {
+		const struct msg_depends_req req = { .cpid = drain_number(process, "pid") };
+		_cleanup_free_ struct msg_depends_rep *rep = NULL;
+		int r = ask(d, node, MSG_depends, &req, &rep);
+
+		r = r ? r : rep->error ? wire_status_to_errno((uint16_t)rep->error) : 0;
+		if (r && r != -ESRCH) {
+			note_unchecked(d, node, r);
+			return;
+		}
+		drain_set_state(process, "away", node->name, "");
+		if (!r && set_depends(d, process, &rep->lines))
+			json_array_append(d->processes, process);
+	}
+}
+
+void drain_survey_others(struct drain *d)
+{
+	const struct config *c = d->cli->config;
+
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++)
+		if (n->id != d->node.id && n->state == NODE_UP)
+			survey_other(d, n);
+}
+
+/* ---- the drained node ---- */
+
+static json_t *find(const json_t *list, uint32_t pid)
+{
+	json_t *process;
+	size_t i;
+
+	json_array_foreach(list, i, process)
+		if (drain_number(process, "pid") == pid)
+			return process;
+	return NULL;
+}
+
+/* False if another target is worth a try. */
+static bool try_target(struct drain *d, json_t *process, const char *target)
+{
+	const struct msg_goto_flags_req req = { .cpid = drain_number(process, "pid"),
+						.node = target,
+						.flags = GOTO_DRY };
+	_cleanup_free_ struct msg_goto_flags_rep *rep = NULL;
+	int r = ask(d, &d->node, MSG_goto_flags, &req, &rep);
+
+	if (r) {
+		drain_set_state(process, "failed", d->node.name, wire_error_text(r));
+	} else if (rep->error == wire_status_from_errno(-ESRCH)) {
+		drain_set_state(process, "ended", d->node.name, "");
+	} else if (rep->error) {
+		drain_set_state(process, "failed", d->node.name, rep->reason);
+		return false;
+	} else {
+		drain_set_state(process, "movable", target, "");
+		set_depends(d, process, &rep->depends);
+	}
+	return true;
+}
+
+static void find_target(struct drain *d, json_t *process)
+{
+	const struct config *c = d->cli->config;
+	const uint32_t spread = c->nodes[json_array_size(d->processes) % c->nr_nodes].id;
+	const uint32_t first = restart_next_node(c, spread, d->node.id);
+	uint32_t node = first;
+
+	drain_set_state(process, "failed", d->node.name, "no other node is up and not drained");
+	for (int i = 0; node && i < TARGETS_MAX && (!i || node != first); i++) {
+		if (try_target(d, process, config_node_by_id(c, node)->name))
+			return;
+		node = restart_next_node(c, node, d->node.id);
+	}
+}
+
+static bool runs_this_command(const struct drain *d, uint32_t cpid)
+{
+	for (pid_t pid = getppid(); pid > 1; pid = tree_parent(pid))
+		if (cpid_make(d->cli->id.pid_bits, d->cli->id.id, (uint32_t)pid) == cpid)
+			return true;
+	return false;
+}
+
+static void judge(struct drain *d, json_t *process)
+{
+	const char *here = d->node.name;
+
+	json_object_set_new(process, "depends", json_array());
+	if (runs_this_command(d, drain_number(process, "pid")))
+		drain_set_state(process, "stays", here, "it runs this command");
+	else if (drain_is(process, "kind", "other"))
+		drain_set_state(process, "stays", here,
+				"it is no job, and not marked for balancing: cfs migrate moves it");
+	else if (!d->takes_processes)
+		drain_set_state(process, "stays", here, "only --processes moves it");
+	else if (drain_is_overdue(d))
+		drain_set_state(process, "failed", here, "the deadline has passed");
+	else
+		find_target(d, process);
+}
+
+/* Judges PROCESS after its ancestors in LIST. True if it moves, by itself or with one of them. */
+/* NOLINTNEXTLINE(misc-no-recursion): as deep as the tree of processes */
+static bool visit(struct drain *d, const json_t *list, json_t *process)
+{
+	json_t *parent, *known;
+
+	if (json_object_get(process, "state"))
+		return drain_is(process, "state", "movable");
+	drain_set_state(process, "stays", d->node.name, "");
+	parent = find(list, drain_number(process, "parent"));
+	if (parent && visit(d, list, parent)) {
+		drain_set_state(process, "movable", "", "");
+		return true;
+	}
+	known = find(d->processes, drain_number(process, "pid"));
+	if (known && drain_is(known, "state", "stays"))
+		return false;
+	judge(d, process);
+	if (known)
+		json_object_update(known, process);
+	else
+		json_array_append(d->processes, process);
+	return drain_is(process, "state", "movable");
+}
+
+size_t drain_survey_node(struct drain *d)
+{
+	json_auto_t *list = NULL;
+	json_t *process;
+	size_t i;
+
+	if (d->node.state == NODE_DOWN || d->node.state == NODE_NEVERUP || d->lacks_list)
+		return 0;
+	list = list_processes(d, &d->node);
+	d->lacks_list = !list;
+	json_array_foreach(d->processes, i, process)
+		if (list && drain_is(process, "node", d->node.name) &&
+		    !find(list, drain_number(process, "pid")))
+			drain_set_state(process, "ended", d->node.name, "");
+	json_array_foreach(list, i, process)
+		visit(d, list, process);
+	return drain_count(d, "movable");
+}

@@ -1,0 +1,146 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# cfs drain --processes: a node with ten jobs is drained and killed, and all ten finish.
+# shellcheck disable=SC2016 # for the nodes' shells
+. "$(dirname "$0")/../lib/functions.sh"
+requires_lab
+requires_program python3
+trap lab_cleanup EXIT
+
+JOBS=10
+ALONE_S=60 # ALONE_MS of migrate/run.c
+
+spawn() # NODE SCRIPT
+{
+	on "$1" setsid -f setpriv --reuid 1234 --regid 1234 --clear-groups env -C /cluster/work sh -c "exec </dev/null >/dev/null 2>&1; $2"
+}
+pid_of() # NODE COMMAND-LINE
+{
+	eventually 30 "$2 runs" on "$1" pgrep -fx "$2" >/dev/null
+	echo $((${1#node} * 4194304 + $(on "$1" pgrep -fx "$2")))
+}
+where() { on "$1" cat "/cluster/proc/$2/where"; }
+signal() { on "$1" sh -c "echo $3 >/cluster/proc/$2/signal"; }
+# An expression of Python over the result r, and its processes p by pid.
+result() { python3 -c "import json, sys; r = json.load(sys.stdin); p = {o['pid']: o for o in r['processes']}; print($1)" <<<"$json"; }
+has_said() { [[ $said == *"$1"* ]] || fail "cfs drain said: $said; expected to see: $1"; }
+
+lab up 3
+on node1 cfs upgrade --wait >/dev/null
+on node1 cfs balance off
+on node1 install -d -o 1234 /cluster/work
+# A chain of hashes: the file is right only if every step ran once, with the memory of the last.
+on node1 tee /cluster/work/chain.py >/dev/null <<'END'
+import hashlib, os, sys, time
+value = sys.argv[1]
+if len(sys.argv) > 2:
+    *lines, last = open("out" + value).read().split()
+    for line in lines:
+        value = hashlib.sha256(value.encode()).hexdigest()
+        assert line == value
+    assert len(lines) > 10 and last == "finished"
+    sys.exit()
+while not os.path.exists("stop" + sys.argv[1]):
+    value = hashlib.sha256(value.encode()).hexdigest()
+    print(value, flush=True)
+    time.sleep(1)
+print("finished")
+END
+finish() # NUMBER
+{
+	on node2 touch "/cluster/work/stop$1"
+	eventually 20 "job $1 finishes" on node2 grep -q finished "/cluster/work/out$1"
+	on node2 env -C /cluster/work python3 chain.py "$1" verify
+}
+
+step "ten jobs on node1, and other processes"
+pids=()
+for ((i = 0; i < JOBS; i++)); do
+	case $i in
+	0) spawn node2 "cfs run --node node1 python3 chain.py $i >out$i; echo \$? >status" ;;
+	1) spawn node1 "exec cfs run --restart python3 chain.py $i >>out$i" ;;
+	3 | 8) spawn node1 "echo 1 >/cluster/proc/\$\$/balance; python3 chain.py $i >>out$i; :" ;;
+	*) spawn node1 "exec cfs run python3 chain.py $i >>out$i" ;;
+	esac
+	pids+=("$(pid_of node1 "python3 chain.py $i")")
+done
+spawn node1 'exec sleep 1001'
+ordinary=$(pid_of node1 'sleep 1001')
+spawn node1 'exec cfs run sh -c "exec 9>/tmp/lock; flock 9; exec sleep 1002"'
+stuck=$(pid_of node1 'sleep 1002')
+spawn node1 'exec cfs run --lock sleep 1005'
+locked=$(pid_of node1 'sleep 1005')
+spawn node1 'sleep 1003 3>/tmp/notes | cat'
+earlier=$(pid_of node1 'sleep 1003')
+on node1 cfs migrate "$earlier" node2
+spawn node1 'exec cfs run --node node3 sleep 1004'
+remote=$(pid_of node3 'sleep 1004')
+
+step "wrong use"
+must_fail "cannot be combined with --no-wait" on node2 cfs drain --processes --no-wait node1
+must_fail "--undo cannot be combined" on node2 cfs drain --processes --undo node1
+
+step "a dry run"
+json=$(on node2 cfs drain --processes --dry-run --json node1) && fail "the dry run found no obstacle"
+must_be "the number of movable jobs" "$(result "sum(o['state'] == 'movable' for o in p.values())")" $JOBS
+must_be "the others" "$(result "*[p[i]['state'] for i in ($ordinary, $stuck, $earlier, $remote)]")" "stays failed away away"
+must_be "the obstacle" "$(result "p[$stuck]['reasons'][0].split()[0]")" local-lock
+must_be "a dependency" "$(result "{'kind': 'file', 'detail': '/tmp/notes'} in p[$earlier]['depends']")" True
+must_be "where a job is" "$(where node2 "${pids[0]}")" node1
+copies_in_sync node2 3 || fail "the dry run has moved a replica"
+
+step "a plain drain warns"
+said=$(on node2 cfs drain node1)
+has_said "$earlier (sleep, user 1234) on node2"
+has_said "pipe (standard output): its input ends"
+has_said "${pids[0]} (python3, user 1234): only --processes moves it"
+
+step "a deadline"
+on node1 sh -c 'kill -STOP $0; (sleep 4; kill -CONT $0) >/dev/null 2>&1 &' "$(on node1 pgrep -x cfs-migrated)"
+must_fail "(python3, user 1234): the deadline has passed" on node2 cfs drain --processes --deadline 1 node1
+
+step "the drain"
+said=$(on node1 cfs drain --processes node1 2>&1) && fail "the drain has succeeded although a job stays"
+echo "$said"
+has_said "$stuck (sleep, user 1234): local-lock"
+has_said "$ordinary (sleep, user 1234): it is no job"
+has_said "$locked (sleep, user 1234): lock"
+signal node2 "$locked" TERM
+signal node2 "$stuck" TERM
+on node2 cfs drain --processes node1 >/dev/null
+must_be "the number of jobs elsewhere" "$(for pid in "${pids[@]}"; do where node2 "$pid"; done | grep -cx 'node[23]')" $JOBS
+
+step "node1 begins to shut down, and dies"
+on node1 sh -c ': >/run/cfs/shutting-down; kill $(pgrep -fx "cfs run python3 chain.py [45]"); sleep 1'
+lab crash node1
+died=$SECONDS
+lab cut node1
+
+step "its jobs can be seen, signalled and moved"
+for node in node2 node3; do
+	for pid in "${pids[@]}"; do eventually 10 "$node finds $pid" where $node "$pid" >/dev/null; done
+done
+signal node3 "${pids[2]}" STOP
+eventually 10 "the job stops" on node2 grep -q '^State:.T' "/cluster/proc/${pids[2]}/status"
+signal node2 "${pids[2]}" CONT
+other=node$((5 - $(where node2 "${pids[9]}" | tr -dc 0-9)))
+on "$other" cfs migrate "${pids[9]}" "$other"
+must_be "where the job is" "$(where node2 "${pids[9]}")" "$other"
+
+step "they outlive the wait for their cfs run"
+while ((SECONDS < died + ALONE_S + 5)); do sleep 1; done
+must_be "where the job that never ran on node1 is" "$(where node2 "$remote")" node3
+for i in 0 1 2 3 4; do finish $i; done
+eventually 10 "cfs run on node2 gets the status" on node2 grep -qx 0 /cluster/work/status
+
+step "node1 is back"
+on node1 rm /run/cfs/shutting-down
+lab heal node1
+lab start node1
+on node2 cfs drain --undo node1
+must_be "where node1 sees the job" "$(where node1 "${pids[9]}")" "$other"
+must_be "the jobs in its list" "$(on node1 globalview pgrep -cf '^python3 chain.py')" 5
+on node1 sh -c "echo home >/cluster/proc/${pids[9]}/goto"
+must_be "where the job is" "$(where node3 "${pids[9]}")" node1
+for i in 5 6 7 8 9; do finish $i; done

@@ -92,6 +92,7 @@ static void discount(const struct choice *c, struct node_load *self)
 	}
 	self->runnable -= MIN(self->runnable, threads);
 	self->free_bytes += c->demand.bytes;
+	self->jobs -= c->request.root && self->jobs;
 }
 
 static void refreshed(void *ctx)

@@ -118,12 +118,24 @@ static void follow_arrival(struct service *svc, struct reservation *r)
 	}
 }
 
+static uint32_t count_jobs(const struct service *svc)
+{
+	const struct guest *g;
+	uint32_t nr = 0;
+
+	LL_FOREACH(svc->guests, g) {
+		nr += g->running && !g->went_to;
+	}
+	return nr;
+}
+
 static void start_measuring(struct node_loads *l)
 {
 	for (size_t i = 0; i < l->meter.nr_reservations; i++)
 		if (l->meter.reservations[i].cpid)
 			follow_arrival(l->svc, &l->meter.reservations[i]);
 	l->has_changed = false;
+	l->sample.jobs = count_jobs(l->svc);
 	l->sample_ms = uv_now(l->svc->loop);
 	uv_queue_work(l->svc->loop, &l->work, measure, measured);
 }
@@ -160,6 +172,7 @@ static void answered(void *ctx, int status, const void *msg)
 			.highest = m->highest,
 			.free_bytes = m->free_bytes,
 			.total_bytes = m->total_bytes,
+			.jobs = m->jobs,
 		};
 	finish_node(q.loads, q.node, !status);
 }
@@ -341,7 +354,7 @@ static void reply_load(void *ctx)
 
 	rpc_reply(q->rq, r,
 		  &(struct msg_load_get_rep){ n.millicpus, n.speed, n.runnable, n.highest,
-					      n.free_bytes, n.total_bytes });
+					      n.free_bytes, n.total_bytes, n.jobs });
 	free(q);
 }
 

@@ -61,6 +61,7 @@ void load_meter_depart(struct load_meter *m, uint32_t remaining)
 
 void node_load_add(struct node_load *n, struct demand d)
 {
+	n->jobs++;
 	n->runnable += d.threads;
 	n->highest += d.threads;
 	n->free_bytes -= MIN(n->free_bytes, d.bytes);
@@ -257,7 +258,9 @@ static bool is_better_node(const struct node_load *a, const struct node_load *b,
 		return has_room(a, d.bytes);
 	if (factor != 1)
 		return factor > 1;
-	return compare_loads(a, b) != 0 ? compare_loads(a, b) < 0 : a->id == self;
+	if (compare_loads(a, b) != 0)
+		return compare_loads(a, b) < 0;
+	return a->jobs != b->jobs ? a->jobs < b->jobs : a->id == self;
 }
 
 const struct node_load *policy_best(const struct node_load *nodes, size_t nr, uint32_t self,

@@ -25,6 +25,7 @@ struct node_load {
 	uint32_t runnable; /* threads now */
 	uint32_t lowest, highest; /* the same within the window */
 	uint64_t free_bytes, total_bytes;
+	uint32_t jobs; /* busy or not */
 };
 
 /* What a process tree asks of a node. */
@@ -108,7 +109,10 @@ bool policy_propose(const struct node_load *self, const struct node_load *peers,
 
 /* ---- the node `best` ---- */
 
-/* The node of NODES on which D runs fastest; SELF wins a tie. NULL: none has the memory. */
+/*
+ * The node of NODES on which D runs fastest. Ties go to the lowest load, the fewest jobs, and SELF.
+ * NULL: none has the memory.
+ */
 const struct node_load *policy_best(const struct node_load *nodes, size_t nr, uint32_t self,
 				    struct demand d);
 

@@ -149,6 +149,7 @@ static const struct {
 	{ "kernel-thread", OF_NODE },
 	{ "local-file", "put it on /cluster" },
 	{ "local-lock", "wait until it is unlocked, or lock a regular file on /cluster instead" },
+	{ "locked", "write 0 to its file lock" },
 	{ "mount", "open the file on the node where the process runs, for example by a redirection there" },
 	{ "namespace", "start it outside of the container or sandbox" },
 	{ "pidfd", MOVE_BOTH },

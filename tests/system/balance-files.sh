@@ -42,7 +42,7 @@ must_fail "give only one" as 1234 cfs run --balance --lock true
 step "a locked child pins its parent"
 put "$child/lock" 1
 must_fail "write 0 to its file lock" on node1 cfs migrate "$parent" node2
-[[ $(get "$parent/cantmove") == locked* ]] || fail "cantmove does not name the lock"
+[[ $(get "$parent/cantmove") == locked*"its file lock" ]] || fail "cantmove does not name the lock"
 put "$parent/lock" 0
 must_be "the child's lock" "$(get "$child/lock")" 0
 

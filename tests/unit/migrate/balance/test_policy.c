@@ -100,6 +100,8 @@ Test(policy, best)
 	struct node_load nodes[] = { node(1, 1), node(2, 1), node(3, 2) };
 
 	cr_assert_eq(policy_best(nodes, 3, 2, (struct demand){ 1, 0 })->id, 2);
+	nodes[1].jobs = 1;
+	cr_assert_eq(policy_best(nodes, 3, 2, (struct demand){ 1, 0 })->id, 1);
 	nodes[2].millicpus = 8000;
 	cr_assert_eq(policy_best(nodes, 3, 2, (struct demand){ 1, 0 })->id, 3);
 	nodes[2].free_bytes = GIB;

@@ -9,6 +9,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "migrate/job/stream_cut.h"
+
 int stdio_poll_init(uv_loop_t *loop, uv_poll_t *poll, int fd, uint32_t events)
 {
 	int ep = epoll_create1(EPOLL_CLOEXEC), r;
@@ -56,7 +58,7 @@ static bool push(struct stdio_output *o)
 
 		if (poll(&p, 1, 0) <= 0)
 			return false;
-		n = write(o->fd, o->buf + o->pos, left < PIPE_BUF || o->is_file ? left : PIPE_BUF);
+		n = write(o->fd, o->buf + o->pos, o->is_file ? left : stream_cut(o->buf + o->pos, left, PIPE_BUF));
 		if (n < 0 && errno == EAGAIN)
 			return false;
 		if (n < 0 && errno != EINTR)

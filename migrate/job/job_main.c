@@ -43,6 +43,7 @@
 #include "migrate/job/job_private.h"
 #include "migrate/job/job_pts.h"
 #include "migrate/job/job_relay.h"
+#include "migrate/job/stream_cut.h"
 #include "migrate/process/rights.h"
 
 #define KEEP_MAX JOB_STREAM_CHUNK
@@ -129,7 +130,7 @@ static void reply_status(struct jobd *j, const struct job_packet *rq, int status
 
 static uint32_t part_of(const struct relay_out *o)
 {
-	return o->len > JOB_STREAM_CHUNK ? JOB_STREAM_CHUNK : (uint32_t)o->len;
+	return (uint32_t)stream_cut(o->buf, o->len, JOB_STREAM_CHUNK);
 }
 
 static bool streams_empty(const struct jobd *j)

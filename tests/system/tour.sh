@@ -337,6 +337,57 @@ step_failover()
 	tell "$server, too, sees every file of it."
 }
 
+has_decision() { on node3 cfs balance decisions | grep -m1 ' moved from node1 ' >"$work/decision"; }
+in_background() { on "$1" sh -c "cd /cluster; setsid -f $2 </dev/null >>background.log 2>&1"; } # NODE COMMAND
+file_has() { on node1 grep -qsx "$2" "/cluster/$1"; } # FILE LINE
+
+step_balance()
+{
+	local i jobs=$(($(nproc) * 5 / 4 + 1))
+	for ((i = 0; i < jobs; i++)); do in_background node1 "cfs run --balance nice -n 19 sha1sum /dev/zero"; done
+	tell "Started $jobs busy jobs on node1 with cfs run --balance."
+	eventually 60 "the balancer moves one" has_decision
+	tell "cfs balance decisions: $(cut -d' ' -f3- "$work/decision")."
+	on node2 cfs top --batch --filter sha1sum >"$work/top"
+	grep -q ' node[23] .*sha1sum' "$work/top" || fail "cfs top does not show the moved job"
+	tell "cfs top on node2 shows them:"
+	sed -n '1,20s/^/          /p' "$work/top"
+	on node1 pkill -f '^cfs run --balance'
+	must_be "the processors under globalview" "$(on node1 globalview nproc --all)" $((3 * $(nproc --all)))
+	tell "Under globalview, stock tools count the processors of all three nodes."
+	must_be "onall" "$(on node1 env -C /cluster /usr/local/libexec/cfs/openssi/onall hostname | grep -c '^node.$')" 3
+	tell "OpenSSI's onall ran a command on each node."
+}
+
+step_hooks()
+{
+	local pid hook=/etc/cfs/hooks.d/pre-move/reserved
+	printf '#!/bin/sh\necho "$CFS_TO is reserved"; exit 1\n' | on node1 install -D /dev/stdin "$hook"
+	pid=$(on node1 sh -c 'cd /cluster && { setsid sleep 600 >/dev/null 2>&1 </dev/null & echo $!; }')
+	must_fail "node3 is reserved" on node1 cfs migrate "$pid" node3
+	on node1 sh -c "rm $hook; kill $pid"
+	eventually 10 "the refusal is an event" on node2 sh -c 'cfs events | grep -q "move-failed.*reserved"'
+	tell "A hook on node1 refused a move, and cfs events on node2 shows why."
+}
+
+step_restart()
+{
+	local node
+	node=$(on node1 env -C /cluster cfs run --restart sh -c 'test "$(hostname)" != node1 && hostname' 2>"$work/restarts" </dev/null) ||
+		fail "cfs run --restart: $(cat "$work/restarts")"
+	tell "A job of cfs run --restart failed on node1, and succeeded on $node."
+}
+
+step_drain()
+{
+	in_background node1 "cfs run --node node3 sh -c 'echo started; until test -e drained; do sleep 1; done; hostname'"
+	eventually 30 "the job runs" file_has background.log started
+	on node1 cfs drain node3 --processes >"$work/drain" 2>&1 || fail "cfs drain: $(cat "$work/drain")"
+	on node1 touch /cluster/drained
+	eventually 30 "the job ends elsewhere" file_has background.log 'node[12]'
+	tell "cfs drain --processes emptied node3, and its job finished on another node."
+}
+
 main()
 {
 	requires_root
@@ -364,8 +415,12 @@ main()
 	step_server
 	step_shell
 	step_checkpoint
+	step_balance
+	step_hooks
+	step_restart
 	step_quota
 	step_failover
+	step_drain
 	lab down
 	tell "All of it is verified, and nothing is left behind."
 }

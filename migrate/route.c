@@ -72,6 +72,9 @@ void route_reply(struct rpc_req *rq, enum msg_type type, int error, const char *
 	case MSG_cantmove:
 		rpc_reply(rq, 0, &(struct msg_cantmove_rep){ status, lines });
 		break;
+	case MSG_balance_file:
+		rpc_reply(rq, 0, &(struct msg_balance_file_rep){ status, lines });
+		break;
 	case MSG_depends:
 		rpc_reply(rq, 0, &(struct msg_depends_rep){ .error = status });
 		break;

@@ -397,18 +397,20 @@ static void on_where(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 	}
 }
 
-/* cfsd asks only about processes of this node. After ESRCH the mount locates the process again. */
 static void on_balance_file(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_balance_file_req *req = msg;
-	uint32_t cpid = req->cpid;
+	struct msg_balance_file_req next = *req;
 	struct location p;
 
 	(void)conn;
-	if (!cpid)
+	next.hops++;
+	if (!req->cpid)
 		balance_cluster_file(ctx, rq, req);
-	else if (route_locate(ctx, &cpid, &p) || !p.pid)
+	else if (route_locate(ctx, &next.cpid, &p))
 		rpc_reply(rq, -ESRCH, NULL);
+	else if (!p.pid)
+		route_forward(ctx, p.node, rq, MSG_balance_file, &next, sizeof(next), req->hops);
 	else
 		balance_process_file(ctx, rq, req, p.pid, p.guest);
 }

@@ -178,6 +178,11 @@ int cmd_balance(int argc, char **argv)
 	if (a.action <= DECISIONS)
 		return a.action == STATUS ? balance_show_status(a.json) :
 					    balance_show_decisions(a.json);
+	if (geteuid()) {
+		print_error("cfs balance: only root may change these settings; for a process of "
+			    "yours, write 1 or 0 to /cluster/proc/PID/balance\n");
+		return 1;
+	}
 	if (cli_node_load("balance", &n) < 0)
 		return 1;
 	status = change(&n, &a);

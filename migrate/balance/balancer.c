@@ -31,6 +31,7 @@ struct watched {
 	uint32_t pid;
 	uint64_t start;
 	struct tree_history history;
+	char failure[64]; /* the start of the last reason */
 	bool is_candidate;
 	uint32_t rank;
 };
@@ -64,6 +65,15 @@ static bool takes_part(struct service *svc, uint32_t node)
 
 /* ---- the move ---- */
 
+/* A process that can never move must not push all other decisions out of the list. */
+static bool is_repeated(struct watched *w, const char *reason)
+{
+	bool is_same = *w->failure && !strncmp(w->failure, reason, sizeof(w->failure) - 1);
+
+	snprintf(w->failure, sizeof(w->failure), "%.*s", (int)sizeof(w->failure) - 1, reason);
+	return is_same;
+}
+
 static void moved(void *ctx, int error, const char *reason)
 {
 	struct process_balancer *b = ctx;
@@ -73,7 +83,7 @@ static void moved(void *ctx, int error, const char *reason)
 	b->surveyed_ms = 0;
 	if (error && w)
 		tree_history_fail(&w->history, b->target, uv_now(b->svc->loop));
-	if (error && tree_has_ended((pid_t)b->moving.pid))
+	if (error && (tree_has_ended((pid_t)b->moving.pid) || (w && is_repeated(w, reason))))
 		return;
 	if (error) {
 		reason = *reason ? reason : strerror(-error);
@@ -141,11 +151,8 @@ static void explain(struct service *svc, const struct node_load *self,
 static void start_move(struct process_balancer *b, const struct node_load *self,
 		       const struct surveyed *p, const struct proposed_move *m)
 {
-	const struct service_conf *conf = &b->svc->conf;
 	const struct guest *g = guest_by_pidns(b->svc, p->pidns);
-	const uint32_t cpid = g ? job_cpid(&g->job, conf->pid_bits, conf->node_id,
-					   (uint32_t)p->nspid, p->pid) :
-				  cpid_make(conf->pid_bits, conf->node_id, p->pid);
+	const uint32_t cpid = guest_cpid(b->svc, g, p->nspid, (pid_t)p->pid);
 
 	b->is_moving = true;
 	b->moving = *p;
@@ -287,20 +294,17 @@ static struct watched watch(struct process_balancer *b, const struct surveyed *p
 	const struct surveyed *root = root_of_job(&b->survey, p, g);
 	const bool goes_with_root = root && root != p && !root->must_stay &&
 				    root->demand.threads <= p->demand.threads;
-	struct watched w = {
-		.pid = p->pid,
-		.start = p->start,
-		.is_candidate = !p->must_stay && !goes_with_root,
-		.rank = root == p ? 0 : p->nr_processes,
-	};
+	struct watched w = { .pid = p->pid, .start = p->start };
 
 	/* A tree that is still being restored is in another pid namespace, but not yet in a job. */
 	if (old && old->start == p->start)
-		w.history = old->history;
+		w = *old;
 	else
 		w.history = tree_history_new(now_ms,
 					     g ? g->job.moves > 0 :
 						 p->pidns != tree_namespace(getpid(), "pid"));
+	w.is_candidate = !p->must_stay && !goes_with_root;
+	w.rank = root == p ? 0 : p->nr_processes;
 	tree_history_sample(&w.history, p->demand.threads, now_ms);
 	return w;
 }

@@ -75,7 +75,7 @@ void balance_cluster_file(struct service *svc, struct rpc_req *rq,
 	}
 	r = malloc(sizeof(*r));
 	if (!r) {
-		file_refuse(rq, -ENOMEM, "");
+		file_reply_status(rq, -ENOMEM, "");
 		return;
 	}
 	*r = (struct reading){ .svc = svc, .rq = rq };

@@ -145,7 +145,7 @@ void decisions_reply(struct service *svc, struct rpc_req *rq, uint32_t uid)
 	struct gathering *g = calloc(1, sizeof(*g) + c->nr_nodes * sizeof(g->nodes[0]));
 
 	if (!g) {
-		file_refuse(rq, -ENOMEM, "");
+		file_reply_status(rq, -ENOMEM, "");
 		return;
 	}
 	*g = (struct gathering){ .svc = svc, .rq = rq, .req = { uid }, .pending = 1 };

@@ -7,7 +7,7 @@
 #include "wire/rpc/rpc.h"
 #include "wire/text.h"
 
-static inline void file_refuse(struct rpc_req *rq, int error, const char *reason)
+static inline void file_reply_status(struct rpc_req *rq, int error, const char *reason)
 {
 	rpc_reply(rq, 0,
 		  &(struct msg_balance_file_rep){ wire_status_from_errno(error),

@@ -48,11 +48,23 @@ static bool find_nodes(const struct config *c, struct text item, const struct co
 	return ret[0] && ret[1] && ret[0] <= ret[1];
 }
 
+static void explain(const struct config *c, struct text item, bool is_range,
+		    char ret_reason[REASON_MAX])
+{
+	char why[NODE_NAME_WHY_MAX];
+
+	if (is_range)
+		format_line(ret_reason, REASON_MAX,
+			    "%.*s is no range: give two nodes, in the order of cfs status",
+			    (int)text_len(item), item.p);
+	else
+		format_line(ret_reason, REASON_MAX, "%s", node_name_explain(c, item, why));
+}
+
 int mignodes_parse(const struct config *c, const char *text, struct mignodes *ret,
 		   char ret_reason[REASON_MAX])
 {
 	struct text rest = input_of(text), item;
-	char why[NODE_NAME_WHY_MAX];
 
 	ret->nr = 0;
 	if (input_is(rest, "all"))
@@ -61,7 +73,7 @@ int mignodes_parse(const struct config *c, const char *text, struct mignodes *re
 		const struct config_node *range[2];
 
 		if (!find_nodes(c, item, range)) {
-			format_line(ret_reason, REASON_MAX, "%s", node_name_explain(c, item, why));
+			explain(c, item, range[0] || range[1], ret_reason);
 			return -EINVAL;
 		}
 		for (const struct config_node *n = range[0]; n <= range[1]; n++) {

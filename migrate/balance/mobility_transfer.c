@@ -83,9 +83,9 @@ static void collect_lists(struct source *s, struct wire_writer *out)
 		previous = id;
 		if (mignodes_load(s->svc->conf.run_dir, id, &list))
 			source_fail(s, -EOPNOTSUPP, "mignodes of process %d: " MIGNODES_UNKNOWN,
-				    pid);
+				    status.nspid);
 		else if (!s->p.save)
-			check_list(s, pid, &list);
+			check_list(s, status.nspid, &list);
 		if (out) {
 			wire_put_u32(out, &status.uid[PROC_ID_REAL]);
 			mignodes_put(out, &list);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <utlist.h>
 
 #include "cluster/local/process.h"
@@ -45,11 +46,15 @@ static int read_file(struct service *svc, const char *name, pid_t pid, const str
 
 /* ---- writing ---- */
 
-enum { PASSES_MAX = 8 };
+enum { PASSES_MAX = 8, PASS_ON_MS = 8000 };
 
 struct change {
+	struct rpc_req *rq;
 	const struct msg_balance_file_req *req;
 	uint64_t list;
+	struct msg_balance_file_req *passed_on;
+	size_t pending;
+	int error;
 	char reason[REASON_MAX];
 };
 
@@ -109,7 +114,7 @@ static int change_processes(struct change *c, const struct tree *t)
 			continue;
 		r = mobility_set(pid, wanted);
 		if (r && r != -ESRCH) {
-			snprintf(c->reason, sizeof(c->reason), "process %d: %s", pid,
+			snprintf(c->reason, sizeof(c->reason), "process %d: %s", t->procs[i].nspid,
 				 mobility_explain(r));
 			return r;
 		}
@@ -119,34 +124,96 @@ static int change_processes(struct change *c, const struct tree *t)
 }
 
 /* A further pass finds the children that were forked during the one before. */
-static int write_file(struct service *svc, struct change *c, pid_t root)
+static int change_tree(struct service *svc, struct change *c, pid_t root, struct tree *t)
 {
-	struct tree t;
 	int r = process_may_signal("/proc", root, c->req->uid);
 
 	if (!r && !strcmp(c->req->file, "mignodes"))
 		r = prepare_list(svc, c);
 	if (r)
 		return r;
-	tree_init(&t);
 	r = 1;
 	for (int pass = 0; pass < PASSES_MAX && r > 0; pass++)
-		r = tree_read(&t, root) ?: is_moving(svc, &t) ? -EBUSY : change_processes(c, &t);
-	tree_release(&t);
+		r = tree_read(t, root) ?: is_moving(svc, t) ? -EBUSY : change_processes(c, t);
 	balancer_wake(svc);
 	return r < 0 ? r : 0;
+}
+
+static void unpend(struct change *c)
+{
+	if (--c->pending)
+		return;
+	file_reply_status(c->rq, c->error, c->reason);
+	free(c->passed_on);
+	free(c);
+}
+
+static void descendant_changed(void *ctx, int status, const void *msg)
+{
+	const struct msg_balance_file_rep *rep = msg;
+	struct change *c = ctx;
+
+	if (!status && rep->error)
+		status = wire_status_to_errno((uint16_t)rep->error);
+	if (status && status != -ESRCH && status != -EPERM) {
+		c->error = status == -ENOSYS ? -EOPNOTSUPP : status;
+		snprintf(c->reason, sizeof(c->reason),
+			 "a descendant on another node keeps its old setting (%s); try again",
+			 wire_error_text(status));
+	}
+	unpend(c);
+}
+
+/* A stub has the cluster pid of the descendant that it stands for. This node routes the request. */
+static void pass_on(struct service *svc, struct change *c, const struct guest *g,
+		    const struct tree *t)
+{
+	c->passed_on = calloc(t->nr, sizeof(*c->passed_on));
+	if (!c->passed_on)
+		c->error = -ENOMEM;
+	for (size_t i = 1; c->passed_on && i < t->nr; i++) {
+		struct msg_balance_file_req *req = &c->passed_on[i];
+
+		if (!tree_is_stub(t->procs[i].pid))
+			continue;
+		*req = *c->req;
+		req->cpid = guest_cpid(svc, g, t->procs[i].nspid, t->procs[i].pid);
+		req->hops = 0;
+		c->pending++;
+		service_call(svc, svc->conf.node_id, MSG_balance_file, req, PASS_ON_MS,
+			     descendant_changed, c);
+	}
+}
+
+static void write_file(struct service *svc, struct rpc_req *rq,
+		       const struct msg_balance_file_req *req, pid_t pid, const struct guest *g)
+{
+	struct change *c = malloc(sizeof(*c));
+	struct tree t;
+
+	if (!c) {
+		file_reply_status(rq, -ENOMEM, "");
+		return;
+	}
+	*c = (struct change){ .rq = rq, .req = req, .pending = 1 };
+	tree_init(&t);
+	c->error = change_tree(svc, c, pid, &t);
+	/* Any program can be named cfs-stub. A real one has no stubs below it. */
+	if (!c->error && !tree_is_stub(pid))
+		pass_on(svc, c, g, &t);
+	tree_release(&t);
+	unpend(c);
 }
 
 void balance_process_file(struct service *svc, struct rpc_req *rq,
 			  const struct msg_balance_file_req *req, pid_t pid, const struct guest *g)
 {
-	struct change c = { .req = req };
 	struct wire_writer out = { 0 };
 
-	out.err = req->is_write ? write_file(svc, &c, pid) :
-				  read_file(svc, req->file, pid, g, &out);
-	if (*c.reason)
-		file_refuse(rq, out.err, c.reason);
-	else
-		file_reply(rq, &out);
+	if (req->is_write) {
+		write_file(svc, rq, req, pid, g);
+		return;
+	}
+	out.err = read_file(svc, req->file, pid, g, &out);
+	file_reply(rq, &out);
 }

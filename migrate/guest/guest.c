@@ -240,6 +240,12 @@ pid_t guest_find_cpid(struct service *svc, uint32_t cpid, struct guest **ret_gue
 	return 0;
 }
 
+uint32_t guest_cpid(const struct service *svc, const struct guest *g, pid_t nspid, pid_t pid)
+{
+	return g ? job_cpid(&g->job, svc->conf.pid_bits, svc->conf.node_id, (uint32_t)nspid, (uint32_t)pid) :
+		   cpid_make(svc->conf.pid_bits, svc->conf.node_id, (uint32_t)pid);
+}
+
 int guest_publish(struct guest *g)
 {
 	int r = job_identify(&g->job);

@@ -358,8 +358,7 @@ void source_feed(struct source *s, enum source_event event)
 
 static uint32_t cpid_of(const struct source *s, const struct tree_proc *p)
 {
-	return s->p.guest ? job_cpid(&s->p.guest->job, s->svc->conf.pid_bits, s->svc->conf.node_id, (uint32_t)p->nspid, (uint32_t)p->pid) :
-			    cpid_make(s->svc->conf.pid_bits, s->svc->conf.node_id, (uint32_t)p->pid);
+	return guest_cpid(s->svc, s->p.guest, p->nspid, p->pid);
 }
 
 static int pack_pids(struct source *s)

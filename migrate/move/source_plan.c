@@ -61,7 +61,7 @@ static void check_locked(const struct tree *tree, struct reasons *reasons)
 	for (size_t i = 0; i < tree->nr; i++) {
 		if (tree->procs[i].state == 'Z' || !mobility_of(tree->procs[i].pid).is_locked)
 			continue;
-		reasons_add(reasons, "locked process %d is pinned to its node", tree->procs[i].pid);
+		reasons_add(reasons, "locked process %d is pinned to its node", tree->procs[i].nspid);
 		return;
 	}
 }

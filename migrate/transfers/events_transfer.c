@@ -25,7 +25,7 @@ static void begin(struct source *s, enum event_kind kind, struct event_draft *d)
 	};
 
 	job_event_begin(s->svc, &e, d);
-	if (!s->restarted && kind != EVENT_POST_MOVE)
+	if (!s->restarted && !s->p.is_automatic && kind != EVENT_POST_MOVE)
 		event_add_number(d, "by", s->p.uid);
 }
 

@@ -34,6 +34,7 @@ must_be "the best allowed node" "$(as 1234 sh -c 'echo node3 >proc/$$/mignodes; 
 step "bad input"
 must_fail "write 1 or 0" put "$parent/lock" 2
 must_fail "there is no node node9" put "$parent/mignodes" node2,node9
+must_fail "is no range" put "$parent/mignodes" node3-node2
 must_fail "write names of nodes, or all" put "$parent/mignodes" ""
 must_fail "Permission denied" as 1235 sh -c "echo 1 >proc/$parent/lock"
 must_fail "ulimit -x unlimited" as 1234 prlimit --locks=10 cfs run --balance true
@@ -58,6 +59,20 @@ put "$parent/mignodes" all
 on node1 cfs migrate "$parent" home
 must_be "mighist" "$(get "$parent/mighist" | cut -d' ' -f2- | xargs)" "node1 node2 uid=1234 node2 node3 uid=1234 node3 node1 uid=0"
 
+step "a setting reaches a child that has moved on alone"
+as 1234 setsid -f sh -c 'exec </dev/null >/dev/null 2>&1; sleep 2001 & exec sleep 2000'
+eventually 5 "the processes run" pid_of 'sleep 2001'
+eventually 5 "the processes run" pid_of 'sleep 2000'
+away=$(pid_of 'sleep 2001')
+for node in node2 node3; do as 1234 cfs migrate "$away" "$node"; done
+put "$(pid_of 'sleep 2000')/lock" 1
+must_be "the child's lock" "$(get "$away/lock")" 1
+
+step "lines from several nodes stay whole in one pipe"
+must_be "the lines and their length" "$(as 1234 sh -c 'for node in node1 node2 node3; do
+		cfs run --node $node sh -c "for i in \$(seq 3000); do printf %0100d\\\\n 0; done" </dev/null &
+	done | { sleep 1; while read -r line; do echo ${#line}; done; } | sort | uniq -c' | xargs)" "9000 100"
+
 step "best avoids busy nodes, and spreads jobs that start together"
 for _ in 1 2 3; do
 	for node in node1 node2; do on "$node" setsid -f timeout 100 nice -n 19 sha1sum /dev/zero >/dev/null 2>&1; done
@@ -73,6 +88,7 @@ for node in node1 node2 node3; do on "$node" pkill -x timeout || true; done
 must_be "the nodes in use" "$(on node1 sort -u /cluster/started | xargs)" "node1 node2 node3"
 
 step "the administrator's settings"
+must_fail "only root may" as 1234 cfs balance off
 must_fail "run cfs upgrade" on node1 cfs balance off
 on node1 cfs upgrade --wait
 must_fail "there is no node node9" on node1 cfs balance off node2 node9

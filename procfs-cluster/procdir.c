@@ -4,8 +4,10 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -13,9 +15,9 @@
 
 #define CHUNK 4096u
 
-int procdir_read(int proc_fd, const char *path, size_t max, struct wire_writer *out)
+static int read_whole(int proc_fd, const char *path, int flags, bool fills_buffer, size_t max, struct wire_writer *out)
 {
-	_cleanup_close_ int fd = openat(proc_fd, path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+	_cleanup_close_ int fd = openat(proc_fd, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | flags);
 	size_t start = out->len;
 	ssize_t n;
 
@@ -36,8 +38,37 @@ int procdir_read(int proc_fd, const char *path, size_t max, struct wire_writer *
 			out->len = start;
 			return -EFBIG;
 		}
-	} while (n);
+	} while (n < 0 || (fills_buffer ? n == CHUNK : n > 0));
 	return 0;
+}
+
+int procdir_read(int proc_fd, const char *path, size_t max, struct wire_writer *out)
+{
+	return read_whole(proc_fd, path, O_NOFOLLOW, false, max, out);
+}
+
+int procdir_read_bulk(int proc_fd, const char *path, size_t max, struct wire_writer *out)
+{
+	return read_whole(proc_fd, path, O_NOFOLLOW, true, max, out);
+}
+
+int procdir_read_for(int proc_fd, const char *path, uint32_t uid, size_t max, struct wire_writer *out)
+{
+	struct __user_cap_header_struct head = { .version = _LINUX_CAPABILITY_VERSION_3 };
+	struct __user_cap_data_struct before[2], without[2];
+	int r;
+
+	if (!uid)
+		return read_whole(proc_fd, path, 0, false, max, out);
+	/* Both calls concern this thread only. */
+	if (syscall(SYS_capget, &head, before) < 0)
+		return -errno;
+	memcpy(without, before, sizeof(without));
+	without[0].effective = without[1].effective = 0;
+	if (syscall(SYS_capset, &head, without) < 0)
+		return -errno;
+	r = read_whole(proc_fd, path, 0, false, max, out);
+	return syscall(SYS_capset, &head, before) < 0 ? -errno : r;
 }
 
 int procdir_readlink(int proc_fd, const char *path, struct wire_writer *out)

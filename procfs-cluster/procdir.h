@@ -10,6 +10,10 @@
 
 /* Appends the content. -EFBIG when it is more than MAX (nothing is appended then), or what open(2), read(2) said. */
 int procdir_read(int proc_fd, const char *path, size_t max, struct wire_writer *out);
+/* The same with one system call less, for a file with PF_BULK: the kernel ends these with the first short read. */
+int procdir_read_bulk(int proc_fd, const char *path, size_t max, struct wire_writer *out);
+/* The same for a reader UID, following a link. Unless UID is root, the kernel sees no capabilities, and hides its addresses. */
+int procdir_read_for(int proc_fd, const char *path, uint32_t uid, size_t max, struct wire_writer *out);
 /* Appends the text of a link, without a NUL. */
 int procdir_readlink(int proc_fd, const char *path, struct wire_writer *out);
 /* The directory's names that are numbers, ascending; malloc'ed. */

@@ -118,7 +118,7 @@ int rewrite_stat_for_reader(struct text in, const struct rewrite_view *view, str
 		return r;
 	text_put(out, in.p, (size_t)(comm.end - in.p));
 	for (unsigned field = 3; text_word(&rest, &word); field++) {
-		const char *h = view->hide ? hidden(field, word) : NULL;
+		const char *h = field == 4 && view->is_below_top ? "1" : view->hide ? hidden(field, word) : NULL;
 
 		text_put(out, " ", 1);
 		if (h)

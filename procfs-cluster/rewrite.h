@@ -28,6 +28,7 @@ struct rewrite_view {
 			       earliest boot time */
 	unsigned first_cpu; /* processors are numbered through */
 	bool hide;	    /* addresses, as the kernel does from who may not trace the process */
+	bool is_below_top;  /* its parent is process 1 */
 };
 
 int rewrite_stat_for_reader(struct text in, const struct rewrite_view *view, struct wire_writer *out);

@@ -157,8 +157,7 @@ int aggregate_vmstat(const struct aggregate_part *parts, size_t nr, struct wire_
 	return sum_by_key(parts, nr, out);
 }
 
-/* "12.34" in hundredths; what follows two digits is cut off. */
-static bool parse_hundredths(struct text word, uint64_t *ret)
+bool aggregate_hundredths(struct text word, uint64_t *ret)
 {
 	const char *dot = memchr(word.p, '.', text_len(word));
 	struct text whole = { word.p, dot ? dot : word.end }, part = { dot ? dot + 1 : word.end, word.end };
@@ -185,7 +184,7 @@ int aggregate_loadavg(const struct aggregate_part *parts, size_t nr, struct wire
 		struct text t = parts[i].text, word;
 
 		for (int k = 0; k < 3; k++)
-			if (text_word(&t, &word) && parse_hundredths(word, &v))
+			if (text_word(&t, &word) && aggregate_hundredths(word, &v))
 				loads[k] += v;
 		if (text_word(&t, &word)) {
 			const char *slash = memchr(word.p, '/', text_len(word));
@@ -211,9 +210,9 @@ int aggregate_uptime(const struct aggregate_part *parts, size_t nr, struct wire_
 	for (size_t i = 0; i < nr; i++) {
 		struct text t = parts[i].text, word;
 
-		if (text_word(&t, &word) && parse_hundredths(word, &v) && v > up)
+		if (text_word(&t, &word) && aggregate_hundredths(word, &v) && v > up)
 			up = v;
-		if (text_word(&t, &word) && parse_hundredths(word, &v))
+		if (text_word(&t, &word) && aggregate_hundredths(word, &v))
 			idle += v;
 	}
 	put_hundredths(out, up, ' ');
@@ -221,8 +220,7 @@ int aggregate_uptime(const struct aggregate_part *parts, size_t nr, struct wire_
 	return out->err;
 }
 
-/* The number after ": " of a cpuinfo line whose key is KEY. */
-static bool cpuinfo_number(struct text line, const char *key, uint64_t *ret)
+bool aggregate_cpuinfo_number(struct text line, const char *key, uint64_t *ret)
 {
 	const char *colon = memchr(line.p, ':', text_len(line));
 	struct text value, word;
@@ -243,9 +241,9 @@ int aggregate_cpuinfo(const struct aggregate_part *parts, size_t nr, struct wire
 		uint64_t v, top = 0;
 
 		while (text_line(&t, &line)) {
-			if (cpuinfo_number(line, "processor", &v)) {
+			if (aggregate_cpuinfo_number(line, "processor", &v)) {
 				text_printf(out, "processor\t: %llu\n", (unsigned long long)cpu++);
-			} else if (cpuinfo_number(line, "physical id", &v)) {
+			} else if (aggregate_cpuinfo_number(line, "physical id", &v)) {
 				top = v > top ? v : top;
 				text_printf(out, "physical id\t: %llu\n", (unsigned long long)(package_base + v));
 			} else {

@@ -35,5 +35,9 @@ aggregate_fn aggregate_of(unsigned node_file);
 uint64_t aggregate_btime(struct text stat);
 /* How many processors a node's stat has. */
 unsigned aggregate_cpus(struct text stat);
+/* "12.34" in hundredths; what follows two digits is cut off. */
+bool aggregate_hundredths(struct text word, uint64_t *ret);
+/* The number after ": " of a cpuinfo line whose key is KEY. */
+bool aggregate_cpuinfo_number(struct text line, const char *key, uint64_t *ret);
 
 #endif

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The subtree's operations on names. Inode numbers say everything (tree.h), so there is no inode table and nothing to
- * forget. Names and attributes of a process are valid for a second, fixed ones for long.
+ * The subtree's operations on names. Inode numbers say everything (tree.h), so only the files of mirror.h have an inode
+ * table. Names and attributes of a process are valid for a second, fixed ones for long.
  */
 #include "procfs-cluster/mount/client.h"
 
@@ -15,6 +15,8 @@
 #include "procfs-cluster/mount/dir.h"
 #include "procfs-cluster/mount/events_file.h"
 #include "procfs-cluster/mount/file.h"
+#include "procfs-cluster/mount/follow.h"
+#include "procfs-cluster/mount/mirror_ops.h"
 #include "procfs-cluster/mount/show.h"
 
 #define IDENT_AGE_MS 1000u
@@ -48,6 +50,7 @@ struct ask {
 	fuse_req_t req;
 	struct tree_node node;
 	bool for_attr;
+	uint32_t on_node; /* of a TREE_NODE_PID */
 	struct msg_proc_local_req local;
 };
 
@@ -125,14 +128,40 @@ static void lookup_plain(struct procfs *fs, fuse_req_t req, uint32_t pid)
 	remote_call(fs->remote, fs->host->node_id, MSG_proc_local, &a->local, LOCAL_TIMEOUT_MS, plain_resolved, a);
 }
 
+static void found_on_node(void *ctx, int status, const struct ident *id)
+{
+	struct ask *a = ctx;
+
+	reply_ident(a, !status && id->node != a->on_node ? -ESRCH : status, id);
+}
+
+/* Below nodes/NAME, a plain pid is one of that node. */
+static void lookup_on_node(struct procfs *fs, fuse_req_t req, uint32_t node, uint32_t pid)
+{
+	uint32_t cpid = cpid_is_cluster(fs->host->pid_bits, pid) ? pid : cpid_make(fs->host->pid_bits, node, pid);
+	const struct snapshot_proc *p = scans_find(fs->scans, (uint32_t)fuse_req_ctx(req)->pid, cpid);
+	struct ask *a = calloc(1, sizeof(*a));
+
+	if (!a) {
+		fuse_reply_err(req, ENOMEM);
+		return;
+	}
+	*a = (struct ask){ .fs = fs, .req = req, .node = { .id = TREE_NODE_PID, .cpid = cpid }, .on_node = node };
+	if (p)
+		found_on_node(a, 0, &p->id);
+	else
+		locate(fs->locator, cpid, IDENT_AGE_MS, found_on_node, a);
+}
+
 static void lookup_number(struct procfs *fs, fuse_req_t req, const struct tree_node *parent, const struct tree_entry *e,
-			  const char *name)
+			  uint32_t number)
 {
 	struct tree_node node = { .id = e->id, .plain = parent->plain, .cpid = parent->cpid };
-	uint32_t number;
 
-	if (tree_number(name, &number) < 0) {
-		reply_no_entry(req, true);
+	if (e->id == TREE_NODE_PID) {
+		lookup_on_node(fs, req, parent->cpid, number);
+	} else if (e->id == TREE_PID && number == 1 && scans_wants_root(fs->scans, (uint32_t)fuse_req_ctx(req)->pid)) {
+		answer_node(fs, req, &(struct tree_node){ .id = TREE_TOP }, false);
 	} else if (e->id == TREE_PID && !cpid_is_cluster(fs->host->pid_bits, number)) {
 		lookup_plain(fs, req, number);
 	} else if (e->id == TREE_PID) {
@@ -142,6 +171,8 @@ static void lookup_number(struct procfs *fs, fuse_req_t req, const struct tree_n
 		node.number = e->id == TREE_TID ? cpid_pid(fs->host->pid_bits, number) : number;
 		if (node.number > TREE_NUMBER_MAX)
 			fuse_reply_err(req, ENOENT);
+		else if (e->id == TREE_KERNEL_PID)
+			answer_node(fs, req, &node, false);
 		else
 			dir_lookup_below(fs, req, &node);
 	}
@@ -166,22 +197,30 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent_ino, const char *name)
 {
 	struct procfs *fs = subtree_ctx(req);
 	struct tree_node parent, node;
-	const struct tree_entry *e;
+	const struct tree_entry *e, *many;
+	struct mirror_place place;
+	uint32_t number;
+	int r;
 
 	if (tree_node_of(parent_ino, &parent) < 0) {
 		fuse_reply_err(req, ESTALE);
 		return;
 	}
 	e = tree_child(parent.id, name);
+	many = e ? NULL : tree_child_of_many(parent.id);
 	if (e) {
 		node = (struct tree_node){ e->id, parent.plain, parent.cpid, parent.number };
 		answer_node(fs, req, &node, false);
-	} else if (!(e = tree_child_of_many(parent.id))) {
+	} else if (many && *many->name == '#' && !tree_number(name, &number)) {
+		lookup_number(fs, req, &parent, many, number);
+	} else if (!(r = mirror_place_of(&fs->mirror, &parent, &place))) {
+		mirror_op_lookup(fs, req, &place, name);
+	} else if (r != -ENOENT) {
+		fuse_reply_err(req, -r);
+	} else if (!many || *many->name == '#') {
 		reply_no_entry(req, true);
-	} else if (*e->name == '#') {
-		lookup_number(fs, req, &parent, e, name);
 	} else {
-		lookup_named(fs, req, e->id, name);
+		lookup_named(fs, req, many->id, name);
 	}
 }
 
@@ -192,6 +231,8 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	(void)fi;
 	if (tree_node_of(ino, &node) < 0)
 		fuse_reply_err(req, ESTALE);
+	else if (node.id == TREE_STAND_IN)
+		mirror_op_getattr(subtree_ctx(req), req, &node);
 	else
 		answer_node(subtree_ctx(req), req, &node, true);
 }
@@ -225,7 +266,9 @@ static void op_statfs(fuse_req_t req, fuse_ino_t ino)
 
 static const struct fuse_lowlevel_ops procfs_ops = {
 	.lookup = op_lookup,
+	.forget = mirror_op_forget,
 	.getattr = op_getattr,
+	.getxattr = mirror_op_getxattr,
 	.setattr = op_setattr,
 	.readlink = file_readlink,
 	.open = file_open,
@@ -275,12 +318,14 @@ void procfs_free(struct procfs *fs)
 	if (!fs)
 		return;
 	file_openings_free(fs->openings);
+	follow_release(fs);
 	remote_free(fs->remote);
 	events_file_free(fs->events);
 	scans_free(fs->scans);
 	locator_free(fs->locator);
 	nodes_free(fs->nodes);
 	failures_release(&fs->failures);
+	mirror_release(&fs->mirror);
 	if (fs->proc_fd >= 0)
 		close(fs->proc_fd);
 	free(fs);

@@ -3,7 +3,7 @@
  * Life of an open directory: its names are collected (the root's by a scan of all nodes, a process's fd and task by
  * asking its node) -> opened -> read, from what was collected -> released.
  *
- * Offsets: 1 "." 2 ".." then the fixed names, then the numbers.
+ * Offsets: 1 "." 2 ".." then the fixed names, then those of mirror.h, then the numbers.
  */
 #include "procfs-cluster/mount/dir.h"
 
@@ -25,6 +25,8 @@ struct dir {
 	struct scan *scan; /* the root */
 	struct snapshot *snapshot;
 	size_t nr_fixed; /* fixed names below it */
+	const char **names; /* of mirror.h, each after its kind; they point into show.out */
+	size_t nr_names;
 	uint32_t *numbers;
 	size_t nr_numbers;
 	struct reading {
@@ -68,13 +70,13 @@ void dir_entry_param(const struct tree_node *node, const struct ident *id, struc
 	if (process && (S_ISLNK(e->mode) || e->mode == (S_IFREG | 0444)))
 		ret->attr_timeout = TREE_PUBLIC_TIMEOUT;
 	ret->entry_timeout = process ? TREE_PROCESS_TIMEOUT : TREE_FIXED_TIMEOUT;
-	if (node->id == TREE_NODE || node->id == TREE_FS || node->id == TREE_SERVICE)
+	if (node->id == TREE_NODE || node->id == TREE_FS || node->id == TREE_SERVICE || tree_is_mirrored(node->id))
 		ret->entry_timeout = TREE_PROCESS_TIMEOUT;
 	/* Fixed names below a process stay what they are: its own name is looked at again anyway. */
 	else if (process && node->id != TREE_PID && !node->number)
 		ret->entry_timeout = TREE_FIXED_TIMEOUT;
 	/* What a plain pid means depends on who asks, and so does whether a process can be seen. */
-	if ((node->plain && node->id == TREE_PID) || (process && id->hide))
+	if ((node->plain && node->id == TREE_PID) || node->id == TREE_TOP || node->id == TREE_NODE_PID || (process && id->hide))
 		ret->entry_timeout = 0;
 }
 
@@ -84,6 +86,7 @@ static void dir_free(struct dir *d)
 		scans_close(d->scan);
 	snapshot_unref(d->snapshot);
 	show_release(&d->show);
+	free(d->names);
 	free(d->numbers);
 	free(d);
 }
@@ -141,11 +144,13 @@ static void scanned(void *ctx, struct scan *scan, struct snapshot *snapshot)
 
 	d->scan = scan;
 	d->snapshot = snapshot_ref(snapshot);
-	d->numbers = calloc(snapshot_count(snapshot) + 1, sizeof(*d->numbers));
+	d->numbers = calloc(snapshot_count(snapshot) + 2, sizeof(*d->numbers));
 	if (!d->numbers) {
 		reply_failed(d, -ENOMEM);
 		return;
 	}
+	if (d->node.id == TREE_ROOT && scans_wants_root(d->fs->scans, (uint32_t)who->pid))
+		d->numbers[i++] = 1;
 	for (struct snapshot_proc *p = NULL; (p = snapshot_next(snapshot, p));)
 		if (!proc_is_hidden(p->id.hide, PROC_HIDE_ALL, who->uid, who->gid, p->id.file_uid, p->id.file_gid))
 			d->numbers[i++] = p->id.cpid;
@@ -184,14 +189,40 @@ static void listed(void *ctx, int status)
 
 static void list(struct dir *d, const struct tree_node *node, void (*done)(void *ctx, int status))
 {
-	d->show.fs = d->fs;
+	show_init(&d->show, d->fs, d->req, done, d);
 	d->show.node = *node;
-	d->show.uid = fuse_req_ctx(d->req)->uid;
-	d->show.gid = fuse_req_ctx(d->req)->gid;
-	d->show.caller = (uint32_t)fuse_req_ctx(d->req)->pid;
-	d->show.done = done;
-	d->show.ctx = d;
 	show_start(&d->show);
+}
+
+/* The entries in the show's output that have no row. */
+static int take_names(struct dir *d)
+{
+	const char *p = (const char *)d->show.out.buf, *end = p + d->show.out.len;
+
+	d->names = calloc(d->show.out.len / 3 + 1, sizeof(*d->names));
+	if (!d->names)
+		return -ENOMEM;
+	for (; p < end && memchr(p, 0, (size_t)(end - p)); p += strlen(p) + 1)
+		if (p[0] && p[1] && !tree_child(d->node.id, p + 1))
+			d->names[d->nr_names++] = p;
+	return 0;
+}
+
+static void names_listed(void *ctx, int status)
+{
+	struct dir *d = ctx;
+
+	/* The rows are there even if the node does not answer. */
+	status = !status ? take_names(d) : d->nr_fixed && status != -ECANCELED ? 0 : status;
+	if (!status && (d->node.id == TREE_ROOT || d->node.id == TREE_NODE)) {
+		status = scans_open_node(d->fs->scans, d->show.caller, d->node.cpid, scanned, d);
+		if (!status)
+			return;
+	}
+	if (status)
+		reply_failed(d, status);
+	else
+		reply_opened(d);
 }
 
 /* What has names in the configuration: nodes, filesystems or services. */
@@ -221,17 +252,17 @@ static void collect(struct procfs *fs, fuse_req_t req, fuse_ino_t ino, const str
 	}
 	d->fi = *fi;
 	d->reading = reading;
+	if (!mirror_place_of(&fs->mirror, &node, &d->show.place)) {
+		show_init(&d->show, fs, req, names_listed, d);
+		show_place(&d->show);
+		return;
+	}
 	if (tree_entry(node.id)->show) {
 		list(d, &node, listed);
 		return;
 	}
-	if (node.id == TREE_ROOT) {
-		r = scans_open(fs->scans, (uint32_t)fuse_req_ctx(req)->pid, scanned, d);
-		if (!r)
-			return;
-	} else if (node.id == TREE_NODES || node.id == TREE_FILESYSTEMS_DIR || node.id == TREE_SERVICES) {
+	if (node.id == TREE_NODES || node.id == TREE_FILESYSTEMS_DIR || node.id == TREE_SERVICES)
 		r = collect_named(d, node.id);
-	}
 	if (r)
 		reply_failed(d, r);
 	else
@@ -281,7 +312,7 @@ void dir_lookup_below(struct procfs *fs, fuse_req_t req, const struct tree_node 
 
 struct listed_entry {
 	struct tree_node node;
-	char name[CONFIG_NAME_MAX];
+	char name[PROC_PATH_MAX];
 };
 
 /* One of many: the name that NUMBER stands for. */
@@ -298,6 +329,16 @@ static void name_of(const struct procfs *fs, enum tree_id id, uint32_t number, c
 		snprintf(ret, CONFIG_NAME_MAX, "%s", named ? named->name : service->name);
 	else
 		snprintf(ret, CONFIG_NAME_MAX, "%u", number);
+}
+
+static void name_at(const struct dir *d, size_t index, struct listed_entry *ret)
+{
+	struct mirror_place place = d->show.place;
+
+	snprintf(ret->name, sizeof(ret->name), "%s", d->names[index] + 1);
+	/* The lookup will say what is wrong with such an entry. */
+	if (mirror_descend(&place, ret->name) < 0 || mirror_node(&place, d->names[index][0], &ret->node) < 0)
+		ret->node = (struct tree_node){ .id = TREE_MIRROR_FILE };
 }
 
 /* The entry at an index; false after the last. */
@@ -321,11 +362,18 @@ static bool entry_at(const struct dir *d, size_t index, struct listed_entry *ret
 		return true;
 	}
 	index -= d->nr_fixed;
+	if (index < d->nr_names) {
+		name_at(d, index, ret);
+		return true;
+	}
+	index -= d->nr_names;
 	if (index >= d->nr_numbers)
 		return false;
 	e = tree_child_of_many(self->id);
 	node.id = e->id;
-	if (e->id == TREE_PID || e->id == TREE_NODE || e->id == TREE_FS || e->id == TREE_SERVICE)
+	if (e->id == TREE_PID && d->numbers[index] == 1)
+		node.id = TREE_TOP;
+	else if (e->id == TREE_PID || e->id == TREE_NODE_PID || e->id == TREE_NODE || e->id == TREE_FS || e->id == TREE_SERVICE)
 		node.cpid = d->numbers[index];
 	else
 		node.number = e->id == TREE_TID ? cpid_pid(d->fs->host->pid_bits, d->numbers[index]) : d->numbers[index];
@@ -345,7 +393,7 @@ static void entry_param(const struct dir *d, const struct listed_entry *e, struc
 	} else if (e->node.id == TREE_PID) {
 		p = snapshot_find(d->snapshot, e->node.cpid);
 		dir_entry_param(&e->node, p ? &p->id : &nobody, ret);
-	} else if (!tree_is_process(e->node.id) || d->id.cpid) {
+	} else if (!tree_is_mirrored(e->node.id) && (!tree_is_process(e->node.id) || d->id.cpid)) {
 		dir_entry_param(&e->node, &d->id, ret);
 	} else {
 		*ret = (struct fuse_entry_param){ .attr.st_mode = tree_entry(e->node.id)->mode };

@@ -15,6 +15,7 @@
 
 #include "common/share.h"
 #include "procfs-cluster/mount/control.h"
+#include "procfs-cluster/mount/follow.h"
 #include "procfs-cluster/mount/show.h"
 #include "procfs-cluster/mount/turns.h"
 #include "procfs-cluster/procdir.h"
@@ -92,15 +93,9 @@ static struct file *file_new(struct procfs *fs, fuse_req_t req, fuse_ino_t ino, 
 		fuse_reply_err(req, r ? ESTALE : ENOMEM);
 		return NULL;
 	}
-	f->show.fs = fs;
+	show_init(&f->show, fs, req, shown, f);
 	f->show.node = node;
-	f->show.done = shown;
-	f->show.uid = fuse_req_ctx(req)->uid;
-	f->show.gid = fuse_req_ctx(req)->gid;
-	f->show.caller = (uint32_t)fuse_req_ctx(req)->pid;
-	f->show.ctx = f;
 	f->req = req;
-	wire_writer_init(&f->show.out);
 	wire_writer_init(&f->content);
 	return f;
 }
@@ -363,7 +358,7 @@ void file_readlink(fuse_req_t req, fuse_ino_t ino)
 	struct file *f = file_new(subtree_ctx(req), req, ino, link_shown);
 
 	if (f)
-		show_start(&f->show);
+		follow_start(&f->show);
 }
 
 /* ---- writes ---- */

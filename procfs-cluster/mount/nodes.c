@@ -72,6 +72,13 @@ static bool state_answers(enum node_state state)
 	return state == NODE_UP || state == NODE_SHUTDOWN || state == NODE_GOINGDOWN || state == NODE_COMINGUP;
 }
 
+bool nodes_is_running(struct nodes *n, uint32_t id)
+{
+	const struct config_node *node = config_node_by_id(n->host->config(n->host->ctx), id);
+
+	return node && state_answers(node->state);
+}
+
 uint32_t nodes_next(struct nodes *n, uint32_t after)
 {
 	const struct config *c = n->host->config(n->host->ctx);
@@ -194,18 +201,23 @@ static void fetched(void *ctx, int status, const void *rep)
 	free(one);
 }
 
-static bool is_fresh(struct nodes *n, uint32_t id, uint32_t mask)
+static bool is_fresh(struct nodes *n, uint32_t id, uint32_t mask, uint32_t max_age_ms)
 {
 	const struct node_info *info = get_info(n, id);
 	uint64_t now = uv_now(n->host->loop);
 
 	for (unsigned k = 0; info && k < NODE_FILE_NR; k++)
-		if (mask & 1u << k && (k != NODE_FILE_uptime || !info->files[k].at_ms || now - info->files[k].at_ms > UPTIME_FRESH_MS))
+		if (mask & 1u << k && (!info->files[k].at_ms || now - info->files[k].at_ms >= max_age_ms))
 			return false;
 	return info;
 }
 
 void nodes_fetch(struct nodes *n, uint32_t mask, uint32_t only, nodes_done done, void *ctx)
+{
+	nodes_fetch_unless_newer(n, mask, only, mask == 1u << NODE_FILE_uptime ? UPTIME_FRESH_MS : 0, done, ctx);
+}
+
+void nodes_fetch_unless_newer(struct nodes *n, uint32_t mask, uint32_t only, uint32_t max_age_ms, nodes_done done, void *ctx)
 {
 	struct fetch *f = malloc(sizeof(*f));
 
@@ -217,7 +229,7 @@ void nodes_fetch(struct nodes *n, uint32_t mask, uint32_t only, nodes_done done,
 	for (uint32_t id = nodes_next(n, 0); id; id = nodes_next(n, id)) {
 		struct fetch_one *one;
 
-		if ((only && id != only) || is_fresh(n, id, mask))
+		if ((only && id != only) || is_fresh(n, id, mask, max_age_ms))
 			continue;
 		one = malloc(sizeof(*one));
 		if (!one)

@@ -24,6 +24,8 @@ void nodes_free(struct nodes *n);
 /* The next node to ask by ascending id, the first when AFTER is 0: its state says that it runs, and it was not silent just now.
    0: there is no further one. */
 uint32_t nodes_next(struct nodes *n, uint32_t after);
+/* Whether the configuration says that the node runs. */
+bool nodes_is_running(struct nodes *n, uint32_t id);
 /* What a call to the node ended with; says once in the log when one falls silent or is heard again. */
 void nodes_heard(struct nodes *n, uint32_t id, int status);
 
@@ -37,6 +39,8 @@ typedef void (*nodes_done)(void *ctx);
 /* Brings the node files of MASK (bits 1 << NODE_FILE_*) of ONLY (0: of all nodes) up to date, then calls DONE: perhaps
    before return. An uptime younger than a tenth of a second is taken as it is. */
 void nodes_fetch(struct nodes *n, uint32_t mask, uint32_t only, nodes_done done, void *ctx);
+/* The same, but any file that is younger than MAX_AGE_MS is taken as it is. That must be less than NODES_TIMEOUT_MS. */
+void nodes_fetch_unless_newer(struct nodes *n, uint32_t mask, uint32_t only, uint32_t max_age_ms, nodes_done done, void *ctx);
 /* A file as it was last fetched; false when the node did not answer. Borrowed until the next fetch. */
 bool nodes_file(struct nodes *n, uint32_t id, unsigned file, struct text *ret);
 /* Takes in node files that came with a scan. */

@@ -10,27 +10,26 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "common/cleanup.h"
 #include "common/proc.h"
+#include "procfs-cluster/mount/habits.h"
 #include "procfs-cluster/procdir.h"
 #include "procfs-cluster/scan.h"
 
 #define FRESH_MS 1000u
 /* Who opens a directory and reads on for longer gets what is true by then. */
 #define OPEN_MAX_MS 30000u
-#define WANTED_MS 60000u
-
-/* What ps and top read of every process. */
-#define ALWAYS (1u << PROC_FILE_stat | 1u << PROC_FILE_statm | 1u << PROC_FILE_status | 1u << PROC_FILE_cmdline)
 
 struct scan {
 	struct scan *prev, *next;
 	struct scans *scans;
 	struct snapshot *snapshot;
 	uint32_t caller, tgid; /* the thread that opened it, and its process */
-	uint32_t files;
+	char program[HABIT_NAME_MAX];
+	uint32_t files, files_read;
 	uint64_t done_ms; /* 0: still asking */
 	unsigned pending; /* nodes being asked, and one for the start */
-	bool closed;
+	bool closed, wants_root;
 	scans_done done;
 	void *ctx;
 };
@@ -61,7 +60,7 @@ struct scans {
 	struct scan *open;   /* asking, or done and not closed */
 	struct scan *recent; /* closed, the newest of its kind; may be NULL */
 	struct kind_fetch *fetches;
-	uint64_t wanted_until_ms[PROC_FILE_NR];
+	struct habits habits;
 };
 
 /* One node's part of a scan. */
@@ -158,18 +157,30 @@ static void part_answered(void *ctx, int status, const void *rep)
 	scan_unref(scan);
 }
 
-static uint32_t wanted_files(const struct scans *s)
+static void read_program(const struct scans *s, struct scan *scan)
 {
-	uint64_t now = uv_now(s->host->loop);
-	uint32_t files = ALWAYS;
+	_cleanup_free_ char *name = NULL;
+	char path[32];
 
-	for (unsigned k = 0; k < PROC_FILE_NR; k++)
-		if (s->wanted_until_ms[k] > now)
-			files |= 1u << k;
-	return files;
+	snprintf(path, sizeof(path), "%u/comm", scan->caller);
+	if (!proc_load(s->proc_fd, path, &name))
+		snprintf(scan->program, sizeof(scan->program), "%.*s", (int)strcspn(name, "\n"), name);
+}
+
+bool scans_wants_root(struct scans *s, uint32_t caller)
+{
+	for (const struct scan *scan = s->open; scan; scan = scan->next)
+		if (scan->caller == caller && scan->wants_root)
+			return true;
+	return false;
 }
 
 int scans_open(struct scans *s, uint32_t caller, scans_done done, void *ctx)
+{
+	return scans_open_node(s, caller, 0, done, ctx);
+}
+
+int scans_open_node(struct scans *s, uint32_t caller, uint32_t node, scans_done done, void *ctx)
 {
 	struct scan *scan = calloc(1, sizeof(*scan));
 	int r = scan ? snapshot_new(&scan->snapshot) : -ENOMEM;
@@ -181,13 +192,15 @@ int scans_open(struct scans *s, uint32_t caller, scans_done done, void *ctx)
 	scan->scans = s;
 	scan->caller = caller;
 	scan->tgid = tgid_of(s, caller);
-	scan->files = wanted_files(s);
+	read_program(s, scan);
+	scan->wants_root = !node && (!strcmp(scan->program, "pstree") || !strcmp(scan->program, "pstree.x11"));
+	scan->files = habits_scan(&s->habits, scan->program);
 	scan->pending = 1;
 	scan->done = done;
 	scan->ctx = ctx;
 	DL_APPEND(s->open, scan);
 	for (uint32_t id = nodes_next(s->nodes, 0); id; id = nodes_next(s->nodes, id)) {
-		struct part *part = malloc(sizeof(*part));
+		struct part *part = !node || id == node ? malloc(sizeof(*part)) : NULL;
 
 		if (!part)
 			continue;
@@ -238,8 +251,8 @@ static bool may_use(const struct scans *s, const struct scan *scan, bool open, u
 	return *tgid && *tgid == scan->tgid;
 }
 
-/* The newest snapshot that CALLER may go by and that has the process. */
-static struct snapshot *snapshot_for(struct scans *s, uint32_t caller, uint32_t cpid)
+/* The newest scan that CALLER may go by and that has the process. */
+static struct scan *scan_for(struct scans *s, uint32_t caller, uint32_t cpid)
 {
 	struct scan *best = NULL;
 	uint32_t tgid = 0;
@@ -250,14 +263,14 @@ static struct snapshot *snapshot_for(struct scans *s, uint32_t caller, uint32_t 
 		if (may_use(s, scan, true, caller, &tgid) && snapshot_find(scan->snapshot, cpid) &&
 		    (!best || scan->done_ms >= best->done_ms))
 			best = scan;
-	return best ? best->snapshot : NULL;
+	return best;
 }
 
 struct snapshot_proc *scans_find(struct scans *s, uint32_t caller, uint32_t cpid)
 {
-	struct snapshot *snapshot = snapshot_for(s, caller, cpid);
+	const struct scan *scan = scan_for(s, caller, cpid);
 
-	return snapshot ? snapshot_find(snapshot, cpid) : NULL;
+	return scan ? snapshot_find(scan->snapshot, cpid) : NULL;
 }
 
 static void tell(const struct snapshot_proc *p, unsigned file, int missing, scans_read_done done, void *ctx)
@@ -335,7 +348,8 @@ static bool kind_was_fetched(const struct snapshot *snapshot, uint32_t node, uns
 
 void scans_read(struct scans *s, uint32_t caller, uint32_t cpid, unsigned file, scans_read_done done, void *ctx)
 {
-	struct snapshot *snapshot = snapshot_for(s, caller, cpid);
+	struct scan *scan = scan_for(s, caller, cpid);
+	struct snapshot *snapshot = scan ? scan->snapshot : NULL;
 	struct snapshot_proc *p = snapshot ? snapshot_find(snapshot, cpid) : NULL;
 	struct kind_fetch *f;
 	struct waiter *w;
@@ -345,6 +359,9 @@ void scans_read(struct scans *s, uint32_t caller, uint32_t cpid, unsigned file, 
 		done(ctx, -EAGAIN, text_of("", 0));
 		return;
 	}
+	if (!(scan->files_read & 1u << file))
+		habits_read(&s->habits, scan->program, file);
+	scan->files_read |= 1u << file;
 	if (p->have & 1u << file || kind_was_fetched(snapshot, p->id.node, file)) {
 		tell(p, file, -EAGAIN, done, ctx);
 		return;
@@ -353,7 +370,6 @@ void scans_read(struct scans *s, uint32_t caller, uint32_t cpid, unsigned file, 
 		done(ctx, -ESRCH, text_of("", 0));
 		return;
 	}
-	s->wanted_until_ms[file] = uv_now(s->host->loop) + WANTED_MS;
 	w = malloc(sizeof(*w));
 	f = w ? kind_fetch_get(s, snapshot, p->id.node, file, &is_new) : NULL;
 	if (!f) {

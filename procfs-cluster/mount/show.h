@@ -8,6 +8,7 @@
 
 #include "procfs-cluster/mount/failures.h"
 #include "procfs-cluster/mount/locate.h"
+#include "procfs-cluster/mount/mirror.h"
 #include "procfs-cluster/mount/scans.h"
 #include "procfs-cluster/mount/tree.h"
 #include "wire/message.h"
@@ -28,7 +29,12 @@ struct procfs {
 	uint64_t last_fh;
 	struct failures failures;
 	struct events_file *events;
+	struct mirror mirror;
+	struct worker *link_worker; /* of follow.c, from the first link on */
+	bool is_ending;
 };
+
+typedef void (*show_done)(void *ctx, int status);
 
 struct show {
 	struct procfs *fs;
@@ -36,7 +42,7 @@ struct show {
 	const struct tree_entry *entry;
 	uint32_t uid, gid, caller; /* who reads: user, group, thread */
 	struct wire_writer out;
-	void (*done)(void *ctx, int status);
+	show_done done;
 	void *ctx;
 	/* of the show functions */
 	struct ident id;
@@ -45,6 +51,7 @@ struct show {
 	union {
 		struct msg_proc_read_req read;
 		struct msg_proc_local_req local;
+		struct msg_proc_path_req path;
 		struct msg_quota_list_req quota_list;
 		struct msg_quota_check_req quota_check;
 		struct msg_junction_path_req junction;
@@ -52,7 +59,18 @@ struct show {
 	} req;
 	void *proof; /* what cred.proof of req points to */
 	char path[64];
+	/* of show_place() */
+	struct mirror_place place;
+	bool only_kind; /* The content is not wanted. */
+	int kind;	/* enum path_kind */
 };
+
+/* Prepares a zeroed S for the caller of REQ. */
+void show_init(struct show *s, struct procfs *fs, fuse_req_t req, show_done done, void *ctx);
+/* Takes the place of show_start() for the file at s->place, which may have no inode yet. */
+void show_place(struct show *s);
+/* The same for a file of combine.h. */
+void show_combined(struct show *s);
 
 /* Fills FS, NODE, UID, GID, CALLER and what is done at the end, then starts. S belongs to the caller and lives until DONE;
    show_release() frees the content. */
@@ -78,6 +96,9 @@ void show_self(struct show *s);
 void show_joined(struct show *s);
 void show_node_file(struct show *s);
 void show_local(struct show *s);
+void show_mirror(struct show *s);
+void show_link(struct show *s);
+void show_top(struct show *s);
 void show_text(struct show *s);
 void show_quota(struct show *s);
 void show_quota_check(struct show *s);

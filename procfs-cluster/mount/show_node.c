@@ -7,10 +7,11 @@
 #include "cluster/local/cpid.h"
 #include "common/cleanup.h"
 #include "procfs-cluster/mount/aggregate.h"
+#include "procfs-cluster/mount/combine.h"
 #include "procfs-cluster/mount/show.h"
 #include "procfs-cluster/procdir.h"
 
-#define LOCAL_FILE_MAX (1u << 20)
+#define LOCAL_FILE_MAX (8u << 20)
 
 /* Parts by ascending node id; for version the reader's node comes first. */
 static void joined_fetched(void *ctx)
@@ -56,10 +57,40 @@ void show_node_file(struct show *s)
 
 void show_local(struct show *s)
 {
-	char path[128];
+	tree_path(s->node.id, s->place.path, sizeof(s->place.path));
+	if (combine_of(s->place.path))
+		show_combined(s);
+	else
+		show_end(s, procdir_read_for(s->fs->proc_fd, s->place.path, s->uid, LOCAL_FILE_MAX, &s->out));
+}
 
-	tree_path(s->node.id, path, sizeof(path));
-	show_end(s, procdir_read(s->fs->proc_fd, path, LOCAL_FILE_MAX, &s->out));
+void show_link(struct show *s)
+{
+	if (s->node.id == TREE_NODE_PID)
+		text_printf(&s->out, "../../%u", s->node.cpid);
+	else if (s->node.id == TREE_NODE_SELF)
+		text_printf(&s->out, "%u", cpid_make(s->fs->host->pid_bits, s->node.cpid, 1));
+	else if (s->node.id == TREE_KERNEL_PID)
+		text_printf(&s->out, "/proc/%u", s->node.number);
+	else
+		text_printf(&s->out, "%s%s", s->node.id == TREE_KERNEL_SELF ? "/proc/" : "../../", s->entry->name);
+	show_end(s, 0);
+}
+
+/* A sleeping process without a parent, named after the cluster. */
+void show_top(struct show *s)
+{
+	enum { FIELDS_AFTER_STATE = 49 };
+	const char *name = s->fs->host->config(s->fs->host->ctx)->name;
+
+	if (s->node.id == TREE_TOP_CMDLINE) {
+		show_end(s, text_put(&s->out, name, strlen(name) + 1));
+		return;
+	}
+	text_printf(&s->out, "1 (%s) S", name);
+	for (int i = 0; i < FIELDS_AFTER_STATE; i++)
+		text_put(&s->out, " 0", 2);
+	show_end(s, text_put(&s->out, "\n", 1));
 }
 
 static void put_members(const struct config *c, struct wire_writer *out)

@@ -17,6 +17,19 @@
 /* How old an answer to "where is it?" may be: a wrong one costs one more question. */
 #define LOCATE_AGE_MS 1000u
 
+void show_init(struct show *s, struct procfs *fs, fuse_req_t req, show_done done, void *ctx)
+{
+	const struct fuse_ctx *who = fuse_req_ctx(req);
+
+	s->fs = fs;
+	s->uid = who->uid;
+	s->gid = who->gid;
+	s->caller = (uint32_t)who->pid;
+	s->done = done;
+	s->ctx = ctx;
+	wire_writer_init(&s->out);
+}
+
 void show_start(struct show *s)
 {
 	s->entry = tree_entry(s->node.id);
@@ -58,6 +71,7 @@ static void put_stat(struct show *s, struct text t)
 		.ticks = nodes_ticks(s->fs->nodes, s->id.node),
 		.first_cpu = nodes_first_cpu(s->fs->nodes, s->id.node),
 		.hide = s->hide,
+		.is_below_top = cpid_pid(s->fs->host->pid_bits, s->node.cpid) == 1 && scans_wants_root(s->fs->scans, s->caller),
 	};
 
 	show_end(s, rewrite_stat_for_reader(t, &view, &s->out));

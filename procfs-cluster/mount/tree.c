@@ -53,7 +53,7 @@ const struct tree_entry *tree_entry(enum tree_id id)
 
 bool tree_is_many(const struct tree_entry *e)
 {
-	return e->name[0] && strchr("#@%", e->name[0]);
+	return e->name[0] && strchr("#@%*", e->name[0]);
 }
 
 static bool is_fixed(const struct tree_entry *e)
@@ -80,7 +80,7 @@ const struct tree_entry *tree_child_of_many(enum tree_id parent)
 const struct tree_entry *tree_child_at(enum tree_id parent, size_t index)
 {
 	for (size_t i = 0; i < TREE_NR; i++)
-		if (entries[i].parent == parent && is_fixed(&entries[i]) && !index--)
+		if (entries[i].parent == parent && is_fixed(&entries[i]) && entries[i].name[0] != '.' && !index--)
 			return &entries[i];
 	return NULL;
 }
@@ -101,6 +101,21 @@ bool tree_is_control(enum tree_id id)
 	};
 
 	return controls[id];
+}
+
+bool tree_is_extra(enum tree_id id)
+{
+	return entries[id].parent == TREE_PID && entries[id].show == show_mirror;
+}
+
+bool tree_is_of_kernel(enum tree_id id)
+{
+	return id == TREE_ROOT || (id >= TREE_CMDLINE && id <= TREE_THREADS_MAX);
+}
+
+bool tree_is_mirrored(enum tree_id id)
+{
+	return entries[id].parent == TREE_STAND_INS && entries[id].show == show_mirror;
 }
 
 int tree_number(const char *name, uint32_t *ret)

@@ -11,6 +11,8 @@
  *   30..24     row of tree.def: its lower seven bits
  *   23         its eighth
  *   22..0      descriptor, or the pid part of a thread's cluster pid
+ *
+ * The files of mirror.h have a hash of their path in bits 62..32 and 22..0, and do need a table.
  */
 #ifndef CFS_PROCFS_TREE_H
 #define CFS_PROCFS_TREE_H
@@ -71,7 +73,7 @@ int tree_node_of(uint64_t ino, struct tree_node *ret);
 const struct tree_entry *tree_entry(enum tree_id id);
 /* The row of a fixed name in a directory, NULL when there is none. */
 const struct tree_entry *tree_child(enum tree_id parent, const char *name);
-/* Does its name stand for many: "#", "@", "%"? */
+/* Does its name stand for many: "#", "@", "%", "*"? */
 bool tree_is_many(const struct tree_entry *e);
 /* The row of such a name in a directory, NULL when there is none. */
 const struct tree_entry *tree_child_of_many(enum tree_id parent);
@@ -81,6 +83,12 @@ const struct tree_entry *tree_child_at(enum tree_id parent, size_t index);
 bool tree_is_process(enum tree_id id);
 /* True for a row of controls.def. */
 bool tree_is_control(enum tree_id id);
+/* True for a row of extra.def. */
+bool tree_is_extra(enum tree_id id);
+/* True for the top, and for a row that has the same path in the /proc of the reader's node. */
+bool tree_is_of_kernel(enum tree_id id);
+/* True for a row whose inode numbers hold a hash: mirror.h. */
+bool tree_is_mirrored(enum tree_id id);
 /* A decimal number as names have it: no sign, no leading zero. -ENOENT otherwise. */
 int tree_number(const char *name, uint32_t *ret);
 /* The path of a file below the tree's root, from the table's fixed names. */

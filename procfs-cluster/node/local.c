@@ -78,6 +78,13 @@ int local_raw(struct local *l, const char *path)
 	return procdir_read(l->proc_fd, path, LOCAL_FILE_MAX, &l->raw);
 }
 
+int local_raw_bulk(struct local *l, const char *path)
+{
+	l->raw.len = 0;
+	l->raw.err = 0;
+	return procdir_read_bulk(l->proc_fd, path, LOCAL_FILE_MAX, &l->raw);
+}
+
 enum proc_hide local_hides(struct local *l)
 {
 	struct text rest, line, source, dir, type, options;
@@ -185,8 +192,8 @@ int local_cook(struct local *l, const char *path, unsigned flags, size_t max, re
 	int r;
 
 	if (!(flags & (PF_STAT | PF_STATUS)))
-		return procdir_read(l->proc_fd, path, max, out);
-	r = local_raw(l, path);
+		return (flags & PF_BULK ? procdir_read_bulk : procdir_read)(l->proc_fd, path, max, out);
+	r = local_raw_bulk(l, path);
 	if (r < 0)
 		return r;
 	if (!l->raw.len)
@@ -215,17 +222,22 @@ static int scan_one(struct local *l, struct pidmap *map, uint32_t pid, uint32_t 
 {
 	struct scan_proc p = { .pid = pid, .hide = hide, .cpid = pidmap_cpid(map, pid) };
 	size_t ends[SCAN_FILES_MAX];
+	struct text status = { 0 };
 	size_t start = 0;
 	int r;
 
 	l->cooked.len = 0;
 	l->cooked.err = 0;
-	for (unsigned n = 0; n < SCAN_FILES_MAX; n++) {
+	for (unsigned i = 0; i < SCAN_FILES_MAX; i++) {
+		/* status comes last, so that it also serves to find the owners. */
+		unsigned n = i == SCAN_FILES_MAX - 1 ? PROC_FILE_status : i + (i >= PROC_FILE_status);
 		const struct proc_file_info *info = proc_file_info(n);
 
 		if (!(files & 1u << n) || !info->name || !(info->flags & PF_BULK))
 			continue;
 		r = scan_file(l, map, pid, n);
+		if (!r && n == PROC_FILE_status)
+			status = local_text(&l->raw);
 		if (r == -ENOMEM)
 			return r;
 		if (r == -ENOENT && n == PROC_FILE_stat)
@@ -239,7 +251,7 @@ static int scan_one(struct local *l, struct pidmap *map, uint32_t pid, uint32_t 
 		ends[p.nr_files++] = l->cooked.len;
 	}
 	/* After the files: one that began a program which sets its user is not shown as what it was before. */
-	if (local_owners(l, pid, &p) < 0)
+	if (local_owners_by_status(l, pid, status, &p) < 0)
 		return 0;
 	for (unsigned i = 0; i < p.nr_files; start = ends[i++])
 		p.files[i].text = text_of(l->cooked.buf + start, ends[i] - start);

@@ -13,6 +13,8 @@
 #include <sys/types.h>
 
 #include "procfs-cluster/affinity.h"
+#include "procfs-cluster/paths.h"
+#include "procfs-cluster/stand_in.h"
 #include "wire/codec.h"
 
 struct local;
@@ -30,6 +32,19 @@ struct local_place {
 	uint32_t pid, uid, gid, file_uid, file_gid, hide;
 };
 
+/* A reader's request for PATH below the process CPID, or below /proc if CPID is 0. */
+struct local_request {
+	uint32_t cpid, uid, gid;
+	const char *path;
+};
+
+/* The reply to proc_link. */
+struct local_link {
+	char text[WIRE_STR_MAX + 1];
+	char mount[WIRE_STR_MAX + 1];
+	char stand_in[STAND_IN_NAME_MAX];
+};
+
 /* Strings are copied. 0 or -errno. */
 int local_new(const struct local_conf *conf, struct local **ret_local);
 void local_free(struct local *l);
@@ -43,6 +58,10 @@ int local_node(struct local *l, uint32_t node_files, struct wire_writer *out);
 /* A file, link or directory listing below a process, for a caller UID, GID. PATH: "stat", "fd", "fd/3", "task/<tid>/stat".
    -ESRCH: not here; -ENOENT: not a file that is served; -EACCES; what read(2) says. */
 int local_read(struct local *l, uint32_t cpid, uint32_t uid, uint32_t gid, const char *path, struct wire_writer *out);
+/* Returns the enum path_kind of a file and appends its contents to OUT, which may be NULL. Errors are as above. */
+int local_path(struct local *l, const struct local_request *rq, struct wire_writer *out);
+/* For exe, cwd, root, fd/N and ns/NAME. Errors are as above. */
+int local_link(struct local *l, const struct local_request *rq, struct local_link *ret_link);
 /* -ESRCH: neither here nor known to have left from here. */
 int local_where(struct local *l, uint32_t cpid, struct local_place *ret_place);
 /*

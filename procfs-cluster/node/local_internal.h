@@ -4,6 +4,7 @@
 #define CFS_PROCFS_LOCAL_INTERNAL_H
 
 #include "cluster/local/jobs.h"
+#include "procfs-cluster/files.h"
 #include "procfs-cluster/node/local.h"
 #include "procfs-cluster/node/pidmap.h"
 #include "procfs-cluster/rewrite.h"
@@ -27,6 +28,8 @@ struct local {
 struct text local_text(const struct wire_writer *w);
 /* A file into l->raw. PATHs are below /proc. */
 int local_raw(struct local *l, const char *path);
+/* The same for a file with PF_BULK. */
+int local_raw_bulk(struct local *l, const char *path);
 /* What the node's pids are called in the cluster, now. Release the map. */
 int local_map(struct local *l, struct pidmap *ret_map);
 /* The pid of a process that is here; 0 when it is not. */
@@ -35,6 +38,12 @@ uint32_t local_find(struct local *l, const struct pidmap *map, uint32_t cpid);
 enum proc_hide local_hides(struct local *l);
 /* Fills the four ids of RET; its files are root's when its user may not look into it. -ESRCH. Uses l->raw. */
 int local_owners(struct local *l, uint32_t pid, struct scan_proc *ret);
+/* The same with a STATUS that was read after all other files of the process; without text, it is read now. */
+int local_owners_by_status(struct local *l, uint32_t pid, struct text status, struct scan_proc *ret);
+/* May the reader of RQ read a file of PID that has these FLAGS (PF_*)? 0, -EACCES or -ESRCH. */
+int local_check_reader(struct local *l, uint32_t pid, const struct local_request *rq, unsigned flags);
+/* Finds the process of RQ, and checks the reader as above. */
+int local_find_for(struct local *l, const struct local_request *rq, unsigned flags, uint32_t *ret_pid);
 /* A file of the kernel onto OUT, its pids rewritten as FLAGS (PF_*) say. */
 int local_cook(struct local *l, const char *path, unsigned flags, size_t max, rewrite_map map, void *map_ctx,
 	       struct wire_writer *out);

@@ -41,7 +41,7 @@ static bool owns_namespace(const struct local *l, const char *path, uint32_t uid
 }
 
 /* Whether the user and group that its files belong to may look into it: they may not when it can do more than they. */
-static bool is_open_to_its_user(struct local *l, uint32_t pid, const struct scan_proc *p)
+static bool is_open_to_its_user(struct local *l, uint32_t pid, struct text status, const struct scan_proc *p)
 {
 	uint64_t user_ns;
 	char path[32];
@@ -51,11 +51,18 @@ static bool is_open_to_its_user(struct local *l, uint32_t pid, const struct scan
 		return false;
 	if (user_ns != l->user_ns)
 		return owns_namespace(l, path, p->file_uid);
+	if (status.p)
+		return status_is_only_of(status, p->file_uid, p->file_gid);
 	snprintf(path, sizeof(path), "%u/status", pid);
-	return !local_raw(l, path) && status_is_only_of(local_text(&l->raw), p->file_uid, p->file_gid);
+	return !local_raw_bulk(l, path) && status_is_only_of(local_text(&l->raw), p->file_uid, p->file_gid);
 }
 
 int local_owners(struct local *l, uint32_t pid, struct scan_proc *ret)
+{
+	return local_owners_by_status(l, pid, (struct text){ 0 }, ret);
+}
+
+int local_owners_by_status(struct local *l, uint32_t pid, struct text status, struct scan_proc *ret)
 {
 	struct stat st;
 	char path[32];
@@ -71,7 +78,36 @@ int local_owners(struct local *l, uint32_t pid, struct scan_proc *ret)
 		return -ESRCH;
 	ret->file_uid = st.st_uid;
 	ret->file_gid = st.st_gid;
-	if (ret->file_uid && !is_open_to_its_user(l, pid, ret))
+	if (ret->file_uid && !is_open_to_its_user(l, pid, status, ret))
 		ret->file_uid = ret->file_gid = 0;
 	return 0;
+}
+
+int local_check_reader(struct local *l, uint32_t pid, const struct local_request *rq, unsigned flags)
+{
+	enum proc_hide hide = local_hides(l);
+	struct scan_proc who;
+	int r = local_owners(l, pid, &who);
+
+	if (r < 0)
+		return r;
+	if (proc_is_hidden(hide, PROC_HIDE_FILES, rq->uid, rq->gid, who.file_uid, who.file_gid))
+		return hide == PROC_HIDE_ALL ? -ESRCH : -EACCES;
+	return proc_may_read(flags, rq->uid, rq->gid, who.file_uid, who.file_gid) ? 0 : -EACCES;
+}
+
+int local_find_for(struct local *l, const struct local_request *rq, unsigned flags, uint32_t *ret_pid)
+{
+	struct pidmap map;
+	uint32_t pid;
+	int r = local_map(l, &map);
+
+	if (r < 0)
+		return r;
+	pid = local_find(l, &map, rq->cpid);
+	pidmap_release(&map);
+	r = pid ? local_check_reader(l, pid, rq, flags) : -ESRCH;
+	if (!r)
+		*ret_pid = pid;
+	return r;
 }

@@ -47,6 +47,8 @@ struct task {
 		struct msg_proc_scan_rep scan;
 		struct msg_proc_where_rep where;
 		struct msg_proc_local_rep local;
+		struct msg_proc_path_rep path;
+		struct msg_proc_link_rep link;
 	} rep;
 };
 
@@ -188,6 +190,46 @@ static void handle_read(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, co
 	task_start(ctx, rq, msg, read_run, read_finish);
 }
 
+/* ---- proc_path, proc_link ---- */
+
+static void reply_finish(struct task *t)
+{
+	task_reply(t, &t->rep);
+}
+
+static void path_run(struct task *t)
+{
+	const struct msg_proc_path_req *m = t->msg;
+	struct local_request rq = { m->cpid, m->uid, m->gid, m->path };
+	int kind = local_path(t->service->local, &rq, m->with_contents ? &t->data : NULL);
+
+	t->status = kind < 0 ? kind : 0;
+	t->rep.path = (struct msg_proc_path_rep){ .kind = (uint8_t)kind, .data = writer_blob(&t->data) };
+}
+
+static void handle_path(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	(void)conn;
+	task_start(ctx, rq, msg, path_run, reply_finish);
+}
+
+static void link_run(struct task *t)
+{
+	const struct msg_proc_link_req *m = t->msg;
+	struct local_request rq = { m->cpid, m->uid, m->gid, m->path };
+	struct local_link *link = (struct local_link *)wire_reserve(&t->data, sizeof(*link));
+
+	t->status = link ? local_link(t->service->local, &rq, link) : -ENOMEM;
+	if (!t->status)
+		t->rep.link = (struct msg_proc_link_rep){ link->text, link->mount, link->stand_in };
+}
+
+static void handle_link(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	(void)conn;
+	task_start(ctx, rq, msg, link_run, reply_finish);
+}
+
 /* ---- proc_where, proc_local ---- */
 
 static void where_run(struct task *t)
@@ -201,15 +243,10 @@ static void where_run(struct task *t)
 		*rep = (struct msg_proc_where_rep){ p.node, p.pid, p.uid, p.gid, p.file_uid, p.file_gid, p.hide };
 }
 
-static void where_finish(struct task *t)
-{
-	task_reply(t, &t->rep.where);
-}
-
 static void handle_where(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	(void)conn;
-	task_start(ctx, rq, msg, where_run, where_finish);
+	task_start(ctx, rq, msg, where_run, reply_finish);
 }
 
 static void local_run(struct task *t)
@@ -221,15 +258,10 @@ static void local_run(struct task *t)
 	t->rep.local = (struct msg_proc_local_rep){ .cpid = cpid, .tid = tid };
 }
 
-static void local_finish(struct task *t)
-{
-	task_reply(t, &t->rep.local);
-}
-
 static void handle_local(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	(void)conn;
-	task_start(ctx, rq, msg, local_run, local_finish);
+	task_start(ctx, rq, msg, local_run, reply_finish);
 }
 
 /* ---- proc_control ---- */
@@ -322,6 +354,7 @@ static const struct {
 } handlers[] = {
 	{ MSG_proc_scan, handle_scan },	  { MSG_proc_read, handle_read },	{ MSG_proc_where, handle_where },
 	{ MSG_proc_local, handle_local }, { MSG_proc_control, handle_control }, { MSG_proc_control_explained, handle_explained },
+	{ MSG_proc_path, handle_path },	  { MSG_proc_link, handle_link },
 };
 
 int proc_service_new(uv_loop_t *loop, struct rpc *rpc, const struct proc_service_conf *conf, struct proc_service **ret)

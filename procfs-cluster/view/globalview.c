@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <getopt.h>
+#include <limits.h>
 #include <sched.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -24,6 +25,7 @@
 
 #define FUSE_MAGIC 0x65735546
 #define PROC_MAGIC 0x9fa0
+#define SYS_CPUS "/sys/devices/system/cpu"
 #define EXIT_CANNOT 125 /* as env(1): the command was not run */
 
 static const char *usage(bool local)
@@ -70,6 +72,16 @@ static long filesystem_of(const char *path)
 	return statfs(path, &st) < 0 ? -1 : (long)st.f_type;
 }
 
+/* Binds a directory below SOURCE, or onto one. The mount of an earlier release lacks it. */
+static void bind_if_there(const char *source, const char *name, const char *other, bool onto)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/%s", source, name);
+	if (mount(onto ? other : path, onto ? path : other, NULL, MS_BIND | MS_REC, NULL) < 0 && errno != ENOENT)
+		err(EXIT_CANNOT, "cannot bind %s to %s", ESCAPED_PATH(onto ? other : path), ESCAPED_PATH(onto ? path : other));
+}
+
 static void view_cluster(const char *mount_point)
 {
 	int node_proc = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC), r;
@@ -84,7 +96,9 @@ static void view_cluster(const char *mount_point)
 	if (geteuid())
 		enter_user_namespace();
 	enter_mount_namespace();
-	if (mount(source, "/proc", NULL, MS_BIND, NULL) < 0)
+	bind_if_there(source, "cluster/.kernel", "/proc", true);
+	bind_if_there(source, "cluster/cpu", SYS_CPUS, false);
+	if (mount(source, "/proc", NULL, MS_BIND | MS_REC, NULL) < 0)
 		err(EXIT_CANNOT, "cannot bind %s to /proc", ESCAPED_PATH(source));
 	free(source);
 	free(probe);
@@ -102,6 +116,8 @@ static void view_node(void)
 	while (filesystem_of("/proc") == FUSE_MAGIC)
 		if (umount2("/proc", MNT_DETACH) < 0)
 			err(EXIT_CANNOT, "cannot unmount the cluster's /proc");
+	if (filesystem_of(SYS_CPUS) == FUSE_MAGIC && umount2(SYS_CPUS, MNT_DETACH) < 0)
+		err(EXIT_CANNOT, "cannot unmount the cluster's %s", SYS_CPUS);
 	if (filesystem_of("/proc") != PROC_MAGIC)
 		errx(EXIT_CANNOT, "this node's own /proc is not mounted beneath the cluster's /proc");
 }

@@ -108,6 +108,11 @@ total=$(awk '/^Threads:/ { print $2 }' "$dir/top")
 ((total > 3 * (procs + 300))) || fail "top -H says $(head -3 "$dir/top")"
 tid=$(ls "/proc/$threaded/task" | tail -1)
 for file in $(cd "/proc/$threaded/task/$tid" && ls "$proc/$((node + threaded))/task/$((node + tid))"); do
+	case $file in attr | fd | fdinfo | net | ns) # links to the directories of the process
+		must_be "the names in a thread's $file" "$(ls "$proc/$((node + threaded))/task/$((node + tid))/$file/" | sort)" \
+			"$(ls "/proc/$threaded/task/$tid/$file" | sort)"
+		continue
+	esac
 	case $file in autogroup | cgroup | io | stat | status | schedstat | smaps*) continue ;; esac
 	cmp "$proc/$((node + threaded))/task/$((node + tid))/$file" "/proc/$threaded/task/$tid/$file" || fail "$file of a thread differs"
 done
@@ -191,10 +196,11 @@ eventually 5 "it is not dumpable" bash -c "[[ \$(stat -c %u /proc/$secretive/env
 cat >"$dir/read-all" <<-'END'
 	cd "$1" || exit
 	for f in autogroup cgroup cmdline comm environ io limits loginuid maps mountinfo mounts oom_score oom_score_adj schedstat \
-		sessionid smaps smaps_rollup stack stat statm status syscall wchan fdinfo/0 task/$2/io task/$2/stat task/$2/status; do
+		sessionid smaps smaps_rollup stack stat statm status syscall wchan fdinfo/0 task/$2/io task/$2/stat task/$2/status \
+		auxv coredump_filter gid_map net/dev oom_adj personality projid_map setgroups uid_map; do
 		cat $f 2>&1 >/dev/null | sed 's/^cat: //;s/Operation not permitted/Permission denied/' # syscall's
 	done
-	for f in cwd exe root fd/0; do readlink -v $f 2>&1 >/dev/null | sed 's/^readlink: //'; done
+	for f in cwd exe root fd/0 ns/pid; do readlink -v $f 2>&1 >/dev/null | sed 's/^readlink: //'; done
 	for f in fd fdinfo task; do ls $f 2>&1 >/dev/null | sed "s/^ls: //;s/'//g"; done
 END
 for who in "0 0" "65534 65534" "65534 4711" "4711 65534"; do

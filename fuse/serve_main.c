@@ -204,7 +204,8 @@ static int start_procfs(struct daemon *d, int fd, unsigned pid_bits)
 					 .config = host_config,
 					 .node_conn = host_node_conn,
 					 .file_op = host_file_op,
-					 .proof = caller_proof };
+					 .proof = caller_proof,
+					 .dir = kept_head(d->mount.kept)->dir };
 	r = procfs_new(&d->host, &d->procfs, &d->proc);
 	subtree_complete(&d->proc.ops);
 	if (r == 0)
@@ -285,6 +286,8 @@ int serve(struct mount_conf *conf, int proc_fd, unsigned pid_bits)
 	if (r < 0)
 		return r; /* the process ends with it */
 	channel_watch(d->mount.channel, affinity_request, d->affinity);
+	if (d->proc.channel)
+		channel_watch(d->proc.channel, affinity_request, d->affinity);
 	start_signals(d);
 	heap_keep(&d->heap, &d->loop);
 	log_info("mount", again ? "a new daemon has taken over %s" : "%s is mounted", conf->dir);

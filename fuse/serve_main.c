@@ -204,8 +204,7 @@ static int start_procfs(struct daemon *d, int fd, unsigned pid_bits)
 					 .config = host_config,
 					 .node_conn = host_node_conn,
 					 .file_op = host_file_op,
-					 .proof = caller_proof,
-					 .dir = kept_head(d->mount.kept)->dir };
+					 .proof = caller_proof };
 	r = procfs_new(&d->host, &d->procfs, &d->proc);
 	subtree_complete(&d->proc.ops);
 	if (r == 0)

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What both sides know about the files that a node serves by path, and about links to files. */
+/* What both sides know about the files that a node serves by path. */
 #ifndef CFS_PROCFS_PATHS_H
 #define CFS_PROCFS_PATHS_H
 
-#include "common/mounts.h"
 #include "wire/codec.h"
 
 enum { PROC_PATH_MAX = 256 };
@@ -19,8 +18,5 @@ enum path_kind {
 
 /* Appends one entry of a directory's contents: the kind, the name and a NUL. */
 int path_put_entry(struct wire_writer *out, enum path_kind kind, const char *name);
-
-/* The mount point of the cluster's files below which PATH is; NULL if it is anywhere else. */
-const char *path_cluster_mount(const struct mounts *mounts, const char *path);
 
 #endif

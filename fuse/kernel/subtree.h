@@ -75,7 +75,6 @@ struct subtree_host {
 	void (*file_op)(void *ctx, uint32_t fs, enum msg_type type, void *req, rpc_done done, void *done_ctx);
 	/* Groups and capabilities of a thread that waits for an answer, for cred.proof; the caller frees the bytes. */
 	int (*proof)(uint32_t thread, struct wire_blob *ret_proof);
-	const char *dir; /* where the daemon has mounted the cluster's files; may be NULL */
 };
 
 #endif

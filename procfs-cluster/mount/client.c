@@ -12,6 +12,7 @@
 
 #include "cluster/config/config_service.h"
 #include "cluster/local/cpid.h"
+#include "procfs-cluster/mount/descriptor.h"
 #include "procfs-cluster/mount/dir.h"
 #include "procfs-cluster/mount/events_file.h"
 #include "procfs-cluster/mount/file.h"
@@ -63,6 +64,8 @@ static void reply_ident(struct ask *a, int status, const struct ident *id)
 		status = -ESRCH;
 	if (status) {
 		subtree_reply_err(a->req, status == -ESRCH ? ENOENT : -status);
+	} else if (a->node.id == TREE_FD_LINK) {
+		descriptor_answer(a->fs, a->req, &a->node, id, a->for_attr);
 	} else if (a->for_attr) {
 		dir_entry_param(&a->node, id, &e);
 		fuse_reply_attr(a->req, &e.attr, e.attr_timeout);
@@ -171,7 +174,7 @@ static void lookup_number(struct procfs *fs, fuse_req_t req, const struct tree_n
 		node.number = e->id == TREE_TID ? cpid_pid(fs->host->pid_bits, number) : number;
 		if (node.number > TREE_NUMBER_MAX)
 			fuse_reply_err(req, ENOENT);
-		else if (e->id == TREE_KERNEL_PID)
+		else if (e->id == TREE_KERNEL_PID || e->id == TREE_FD_LINK)
 			answer_node(fs, req, &node, false);
 		else
 			dir_lookup_below(fs, req, &node);

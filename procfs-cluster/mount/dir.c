@@ -393,7 +393,7 @@ static void entry_param(const struct dir *d, const struct listed_entry *e, struc
 	} else if (e->node.id == TREE_PID) {
 		p = snapshot_find(d->snapshot, e->node.cpid);
 		dir_entry_param(&e->node, p ? &p->id : &nobody, ret);
-	} else if (!tree_is_mirrored(e->node.id) && (!tree_is_process(e->node.id) || d->id.cpid)) {
+	} else if (!tree_is_mirrored(e->node.id) && e->node.id != TREE_FD_LINK && (!tree_is_process(e->node.id) || d->id.cpid)) {
 		dir_entry_param(&e->node, &d->id, ret);
 	} else {
 		*ret = (struct fuse_entry_param){ .attr.st_mode = tree_entry(e->node.id)->mode };

@@ -12,6 +12,7 @@
 #include "common/worker.h"
 #include "procfs-cluster/mount/intent.h"
 #include "procfs-cluster/procdir.h"
+#include "procfs-cluster/stand_in.h"
 
 enum { TIMEOUT_MS = 5000, PAUSE_NS = 50000 };
 
@@ -29,25 +30,16 @@ struct follow {
 	bool located_again;
 	char kernel_name[16]; /* of the process in the caller's own /proc; empty if it has none */
 	bool is_barred; /* The kernel would refuse, because of the caller's user namespace. */
-	bool has_same_file;
-	char *text, *stand_in;
 	struct msg_proc_link_req req;
 	show_done done; /* the show's own, while its text is being fetched */
 	void *ctx;
 };
 
-static void follow_free(struct follow *f)
-{
-	free(f->text);
-	free(f->stand_in);
-	free(f);
-}
-
 static void end(struct follow *f, int status)
 {
 	struct show *s = f->show;
 
-	follow_free(f);
+	free(f);
 	show_end(s, status == -ESRCH ? -ENOENT : status);
 }
 
@@ -55,7 +47,7 @@ static void end_with_text(struct follow *f)
 {
 	struct show *s = f->show;
 
-	follow_free(f);
+	free(f);
 	show_start(s);
 }
 
@@ -96,33 +88,24 @@ static void look_then(struct follow *f, step_fn look_fn, step_fn then)
 
 /* ---- a process that the caller's /proc does not show ---- */
 
-static void look_at_mounts(struct follow *f)
-{
-	_cleanup_mounts_ struct mounts mounts = { 0 };
-	const char *dir = NULL;
-
-	if (!mounts_read(&mounts, (pid_t)f->show->caller))
-		dir = path_cluster_mount(&mounts, f->text);
-	f->has_same_file = dir && !strcmp(dir, f->show->fs->host->dir);
-}
-
-static void end_elsewhere(struct follow *f)
-{
-	struct wire_writer *out = &f->show->out;
-
-	if (f->has_same_file)
-		end(f, text_put(out, f->text, strlen(f->text)));
-	else if (f->intent == INTENT_STAT)
-		end(f, text_printf(out, "%scluster/.stand-ins/%s", f->up, f->stand_in));
-	else /* lsns opens each namespace, and goes on only after EACCES. */
-		end(f, strncmp(f->path, "ns/", 3) != 0 ? -EREMOTE : -EACCES);
-}
-
 static void located(void *ctx, int status, const struct ident *id);
 
-static void described(void *ctx, int status, const void *msg)
+static int put_stand_in(const struct follow *f, const struct msg_proc_link_rep *rep)
 {
-	const struct msg_proc_link_rep *rep = msg;
+	char name[STAND_IN_NAME_MAX];
+	struct stand_in s;
+
+	if (stand_in_parse(rep->stand_in, &s) < 0)
+		return -EACCES;
+	/* Tools match sockets, pipes and namespaces by the number alone, which each node reuses. */
+	if (!rep->has_path && f->id.node != f->show->fs->host->node_id)
+		s.ino ^= (uint64_t)f->id.node << 32;
+	stand_in_format(&s, name);
+	return text_printf(&f->show->out, "%scluster/.stand-ins/%s", f->up, name);
+}
+
+static void described(void *ctx, int status, const void *rep)
+{
 	struct follow *f = ctx;
 	struct procfs *fs = f->show->fs;
 
@@ -130,20 +113,14 @@ static void described(void *ctx, int status, const void *msg)
 	if (status == -ESRCH && !f->located_again) {
 		f->located_again = true;
 		locate(fs->locator, f->cpid, 0, located, f);
-		return;
+	} else if (status && status != -ENOSYS) {
+		end(f, status);
+	} else if (!status && f->intent == INTENT_STAT) {
+		end(f, put_stand_in(f, rep));
+	} else {
+		/* lsns opens each namespace, and goes on only after EACCES. */
+		end(f, strncmp(f->path, "ns/", 3) != 0 ? -EREMOTE : -EACCES);
 	}
-	if (status) {
-		end(f, status == -ENOSYS ? -EREMOTE : status);
-		return;
-	}
-	f->text = strdup(rep->text);
-	f->stand_in = strdup(rep->stand_in);
-	if (!f->text || !f->stand_in)
-		end(f, -ENOMEM);
-	else if (fs->host->dir && !strcmp(rep->mount, fs->host->dir))
-		look_then(f, look_at_mounts, end_elsewhere);
-	else
-		end_elsewhere(f);
 }
 
 static void describe(struct follow *f)
@@ -195,11 +172,9 @@ static void look_at_namespaces(struct follow *f)
 
 static void namespaces_known(struct follow *f)
 {
-	if (f->kernel_name[0] && !f->is_barred)
+	if (f->kernel_name[0] && (!f->is_barred || f->intent != INTENT_STAT))
 		end(f, text_printf(&f->show->out, "%scluster/.kernel/%s/%s", f->up, f->kernel_name,
 				   f->path));
-	else if (f->kernel_name[0] && f->intent != INTENT_STAT)
-		end_with_text(f);
 	else
 		describe(f);
 }

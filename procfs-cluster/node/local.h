@@ -40,8 +40,8 @@ struct local_request {
 
 /* The reply to proc_link. */
 struct local_link {
-	char text[WIRE_STR_MAX + 1];
-	char mount[WIRE_STR_MAX + 1];
+	uint32_t mode;
+	bool has_path;
 	char stand_in[STAND_IN_NAME_MAX];
 };
 

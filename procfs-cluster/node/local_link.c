@@ -10,7 +10,6 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "common/proc.h"
 #include "procfs-cluster/node/local_internal.h"
 
 static bool is_link_name(const char *path)
@@ -21,39 +20,15 @@ static bool is_link_name(const char *path)
 	return !strcmp(path, "exe") || !strcmp(path, "cwd") || !strcmp(path, "root");
 }
 
-static void find_cluster_mount(struct local *l, uint32_t pid, struct local_link *link)
+static void describe_file(const char *path, struct local_link *link)
 {
-	_cleanup_mounts_ struct mounts mounts = { 0 };
-	const char *dir = NULL;
-	char path[32], *text;
-
-	snprintf(path, sizeof(path), "%u/mountinfo", pid);
-	if (!proc_load(l->proc_fd, path, &text) && !mounts_parse(&mounts, text))
-		dir = path_cluster_mount(&mounts, link->text);
-	snprintf(link->mount, sizeof(link->mount), "%s", dir ?: "");
-}
-
-static bool has_lost_its_name(const char *text)
-{
-	static const char mark[] = " (deleted)";
-	size_t len = strlen(text);
-
-	return len >= strlen(mark) && !strcmp(text + len - strlen(mark), mark);
-}
-
-static int describe(struct local *l, uint32_t pid, const char *name, struct local_link *link)
-{
-	char path[PATH_MAX];
 	struct stand_in s;
 	struct statx st;
-	ssize_t n;
 
-	snprintf(path, sizeof(path), "%s/%u/%s", l->proc_dir, pid, name);
-	n = readlink(path, link->text, sizeof(link->text) - 1);
+	link->stand_in[0] = 0;
 	/* The cached attributes do, because a filesystem that hangs must not stop this thread. */
-	if (n < 0 || statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &st) < 0)
-		return -errno;
-	link->text[n] = 0;
+	if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_BASIC_STATS, &st) < 0)
+		return;
 	s = (struct stand_in){ .mode = st.stx_mode,
 			       .nlink = st.stx_nlink,
 			       .uid = st.stx_uid,
@@ -62,15 +37,22 @@ static int describe(struct local *l, uint32_t pid, const char *name, struct loca
 			       .size = st.stx_size,
 			       .rdev = makedev(st.stx_rdev_major, st.stx_rdev_minor),
 			       .mtime = (uint64_t)st.stx_mtime.tv_sec };
-	/* Tools match sockets, pipes and namespaces by the number alone, which each node reuses. */
-	if (link->text[0] != '/')
-		s.ino ^= (uint64_t)l->node << 32;
-	if (!strncmp(link->text, "socket:", 7))
+	if (!link->has_path && S_ISSOCK(s.mode))
 		getxattr(path, "system.sockprotoname", s.protocol, sizeof(s.protocol) - 1);
 	stand_in_format(&s, link->stand_in);
-	link->mount[0] = 0;
-	if (link->text[0] == '/' && !has_lost_its_name(link->text))
-		find_cluster_mount(l, pid, link);
+}
+
+static int describe(struct local *l, uint32_t pid, const char *name, struct local_link *link)
+{
+	char path[PATH_MAX], first;
+	struct stat st;
+
+	snprintf(path, sizeof(path), "%s/%u/%s", l->proc_dir, pid, name);
+	if (lstat(path, &st) < 0 || readlink(path, &first, 1) < 1)
+		return -errno;
+	link->mode = st.st_mode;
+	link->has_path = first == '/';
+	describe_file(path, link);
 	return 0;
 }
 

@@ -155,8 +155,7 @@ static int extra_flags(const char *path)
 static int serve_process(struct reader *rd, const struct local_request *rq, struct wire_writer *out)
 {
 	int flags = extra_flags(rq->path), kind, r, start;
-	/* As in the kernel, everybody may see the names. */
-	unsigned needed = out && flags > 0 && strcmp(rq->path, "ns") != 0 ? (unsigned)flags : 0;
+	unsigned needed = out && flags > 0 ? (unsigned)flags : 0;
 	char path[PROC_PATH_MAX + 16];
 	uint32_t pid = 0;
 

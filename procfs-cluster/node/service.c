@@ -221,7 +221,7 @@ static void link_run(struct task *t)
 
 	t->status = link ? local_link(t->service->local, &rq, link) : -ENOMEM;
 	if (!t->status)
-		t->rep.link = (struct msg_proc_link_rep){ link->text, link->mount, link->stand_in };
+		t->rep.link = (struct msg_proc_link_rep){ link->mode, link->has_path, link->stand_in };
 }
 
 static void handle_link(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)

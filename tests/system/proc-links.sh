@@ -16,7 +16,7 @@ on node1 sh -c 'echo shared >/cluster/file'
 holder() # NODE CONTENTS
 {
 	on "$1" "${user[@]}" sh -c 'mkdir /tmp/dir; cd /tmp/dir; echo "$0" >file; ln -s "$0" link
-		echo piped | setsid sleep 999 3<file 4</cluster/file 5<. >/dev/null 2>&1 &
+		echo piped | setsid sleep 999 3<file 4</cluster/file 5<. 6>>out >/dev/null 2>&1 &
 		until [ "$(cat /proc/$!/comm)" = sleep ]; do sleep 0.1; done; echo $!' "$2"
 }
 near=$proc/$((node + $(holder node1 one)))
@@ -48,12 +48,17 @@ for link in fd/3 cwd exe; do
 	must_be "stat of $link" "$(on node1 stat -Lc "$format" "$far/$link")" \
 		"$(on node2 stat -Lc "$format" "/proc/$pid/$link")"
 done
-must_be "a pipe" "$(on node1 stat -Lc %F "$far/fd/0")" fifo
+must_be "a pipe" "$(on node1 stat -Lc '%F %i' "$far/fd/0")" "fifo $(((2 << 32) + $(on node2 stat -Lc %i "/proc/$pid/fd/0")))"
 must_fail "Permission denied" on node1 setpriv --reuid 4711 --regid 4711 --clear-groups stat -L "$far/exe"
 
-step "a file of the cluster is the same on every node"
-must_be "through the link" "$(on node1 cat "$far/fd/4")" shared
-on node1 test "$far/fd/4" -ef /cluster/file || fail "stat finds another file"
+step "a file of the cluster is not found by its name either, which another node can change"
+on node1 sh -c 'cd /cluster; mv file file.1; ln -s /tmp/dir/file file'
+must_fail "Object is remote" on node1 cat "$far/fd/4"
+must_be "its inode" "$(on node1 stat -Lc %i "$far/fd/4")" "$(on node1 stat -c %i /cluster/file.1)"
+
+step "the mode of a link says how the file was opened"
+must_be "the modes" "$(on node1 stat -c %A "$far/fd/3" "$far/fd/6" "$near/fd/3" | xargs)" "lr-x------ l-wx------ lr-x------"
+must_be "in a listing" "$(on node1 sh -c "sleep 1.1; ls -l $far/fd" | grep -c ^l-wx)" 3
 
 step "the links of this node's processes work like the kernel's"
 on node1 rm /tmp/dir/file
@@ -73,6 +78,9 @@ if on node1 "${user[@]}" unshare --user true; then
 	must_be "for a user" "$(on node1 "${user[@]}" globalview bash -c "$script")" ok
 	must_be "a user's process outside of globalview" \
 		"$(on node1 "${user[@]}" globalview stat -Lc %s "/proc/${near##*/}/fd/3")" 4
+	# The kernel keeps a user namespace from that process, and the link's text names another file.
+	on node1 "${user[@]}" touch '/tmp/dir/file (deleted)'
+	must_fail "Permission denied" on node1 "${user[@]}" globalview cat "/proc/${near##*/}/fd/3"
 fi
 
 step "after a move, the links no longer lead to the stub"

@@ -78,11 +78,10 @@ disk=$(awk 'END { print $3 }' /proc/diskstats)
 expect disks "$disk node2/$disk node3/$disk" pipe "awk '{ print \$3 }' /proc/diskstats | grep -E '^(node./)?$disk$' | xargs"
 
 step "lsof and lsns"
-fields='-a -d cwd,txt,3,4 -F ftsin'
+fields='-a -d cwd,txt,3,4 -F fatsin'
 expect "lsof's files" "$(on node2 sh -c "lsof -w -p $pid $fields" | tail -n +2)" pipe "lsof -w -p $cpid $fields | tail -n +2"
 expect "lsof's sockets" 7 pipe "lsof -w -p $cpid | grep -c 'protocol: UDP'"
-expect "who has the cluster's file" "$cpid" view lsof -wt /cluster/held
-must_be "who has the reader's file of that name" "$(view lsof -wt /tmp/held || true)" ""
+must_be "who has the reader's file of the same name" "$(view lsof -wt /tmp/held || true)" ""
 expect "lsns" 3 pipe "lsns -n -t uts | wc -l"
 
 step "settings are the reader's, and each node has its whole /proc"

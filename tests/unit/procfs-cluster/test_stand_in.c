@@ -3,9 +3,6 @@
 
 #include <criterion/criterion.h>
 #include <errno.h>
-#include <string.h>
-
-#include "procfs-cluster/paths.h"
 
 Test(stand_in, the_name_holds_the_attributes)
 {
@@ -41,20 +38,4 @@ Test(stand_in, other_names_are_refused)
 
 	for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)
 		cr_expect_eq(stand_in_parse(bad[i], &got), -ENOENT, "%s", bad[i]);
-}
-
-Test(stand_in, only_files_of_the_cluster_need_none)
-{
-	_cleanup_mounts_ struct mounts m = { 0 };
-
-	cr_assert_eq(mounts_parse(&m, strdup("1 0 8:1 / / rw - ext4 /dev/sda rw\n"
-					     "2 1 0:9 / /cluster rw - fuse.cfs cfs rw\n"
-					     "3 2 0:7 / /cluster/tmp rw - tmpfs none rw\n"
-					     "4 1 0:9 /a /srv rw - fuse.cfs cfs rw\n")),
-		     0);
-	cr_assert_str_eq(path_cluster_mount(&m, "/cluster/a/b"), "/cluster");
-	cr_assert_str_eq(path_cluster_mount(&m, "/cluster"), "/cluster");
-	cr_assert_null(path_cluster_mount(&m, "/cluster2/a"));
-	cr_assert_null(path_cluster_mount(&m, "/cluster/tmp/a"));
-	cr_assert_null(path_cluster_mount(&m, "/srv/b"));
 }

@@ -98,7 +98,7 @@ Test(local_path, strangers_get_no_addresses_of_the_kernel)
 	cr_assert_eq(chroot("/"), 0, "the thread has its capabilities again");
 }
 
-Test(local_path, a_socket_has_its_protocol_and_a_number_of_this_node)
+Test(local_path, a_socket_has_its_protocol)
 {
 	static struct local_link link;
 	int fd = socket(AF_INET, SOCK_DGRAM, 0);
@@ -110,7 +110,7 @@ Test(local_path, a_socket_has_its_protocol_and_a_number_of_this_node)
 	cr_assert_eq(fstat(fd, &st), 0);
 	cr_assert_eq(local_link(l, &(struct local_request){ self, 0, 0, path }, &link), 0);
 	cr_assert_eq(stand_in_parse(link.stand_in, &s), 0);
-	cr_assert(S_ISSOCK(s.mode) && s.ino == ((uint64_t)NODE << 32 | st.st_ino));
+	cr_assert(S_ISSOCK(s.mode) && s.ino == st.st_ino && !link.has_path);
 	cr_assert_str_eq(s.protocol, "UDP");
 	cr_assert_eq(local_link(l, &(struct local_request){ self, STRANGER, 0, path }, &link),
 		     -EACCES);

@@ -48,6 +48,9 @@ for verb in "${verbs[@]}"; do
 		grep -qs -- "$option_in_man" man/cfs.1 "man/cfs-$verb.1" || complain "no manual page tells of $option of cfs $verb"
 	done < <("$cfs" "$verb" --help | grep -oE -- '--[a-z-]+' | grep -vE -- '--(usage|version)$' | sort -u)
 done
+complete_after cfs run --node node2 --balance --re | grep -qx -- --restart ||
+	complain "cli/completions/cfs offers only the first option of cfs run"
+! complete_after cfs run ls --re | grep -q -- --restart || complain "cli/completions/cfs offers options of cfs run to its command"
 is 0 "$cfs" --help
 is 0 "$cfs" --version
 is 2 "$cfs"

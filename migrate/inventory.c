@@ -14,6 +14,7 @@
 #include "common/proc.h"
 #include "migrate/guest/guest_lease.h"
 #include "migrate/process/mobility.h"
+#include "migrate/process/own_programs.h"
 #include "migrate/process/tree.h"
 #include "migrate/route.h"
 #include "migrate/run.h"
@@ -36,14 +37,12 @@ static char *load_line(pid_t pid, const char *name)
 static bool is_workload(pid_t pid)
 {
 	char exe[PATH_MAX];
-	const char *name;
+	struct proc_stat stat;
 
+	/* A process whose main thread has exited shows no executable, but its other threads run. */
 	if (proc_exe(pid, exe, sizeof(exe)))
-		return false;
-	name = basename(exe);
-	return strncmp(name, "cfs-", 4) != 0 && strcmp(name, "cfs") != 0 &&
-	       strcmp(name, "cfsd") != 0 && strcmp(name, "mount.fuse.cfs") != 0 &&
-	       strcmp(exe, CFS_CRIU_PATH) != 0;
+		return !proc_stat_read(pid, &stat) && stat.state == 'Z' && !tree_has_ended(pid);
+	return !own_programs_have(basename(exe)) && strcmp(exe, CFS_CRIU_PATH) != 0;
 }
 
 /* Root's processes count if they come from a login, unlike the system's services. */

@@ -12,6 +12,7 @@
 #include "common/file.h"
 #include "common/input.h"
 #include "common/proc.h"
+#include "migrate/process/own_programs.h"
 #include "migrate/process/tree.h"
 
 #define HOST_PID_NAMESPACE 0xeffffffcu /* PROC_PID_INIT_INO of the kernel */
@@ -63,18 +64,12 @@ static uint32_t runnable_in(pid_t pid, const struct proc_stat *stat)
 	return count;
 }
 
-/* The question about the load has just woken the programs of CFS. */
-static bool is_part_of_cfs(const char *name)
-{
-	return !strcmp(name, "cfs") || !strcmp(name, "cfsd") || !strncmp(name, "cfs-", 4) ||
-	       !strcmp(name, "mount.fuse.cfs");
-}
-
+/* Leaves out the programs of CFS, which the question about the load has just woken. */
 static int count_process(void *count, pid_t pid)
 {
 	struct proc_stat stat;
 
-	if (!proc_stat_read(pid, &stat) && !is_part_of_cfs(stat.name))
+	if (!proc_stat_read(pid, &stat) && !own_programs_have(stat.name))
 		*(uint32_t *)count += runnable_in(pid, &stat);
 	return 0;
 }

@@ -76,6 +76,18 @@ earlier=$(pid_of node1 'sleep 1003')
 on node1 cfs migrate "$earlier" node2
 spawn node1 'exec cfs run --node node3 sleep 1004'
 remote=$(pid_of node3 'sleep 1004')
+on node1 cp /bin/sleep /cluster/work/cfs-solver
+spawn node1 'exec cfs run --lock ./cfs-solver 1006'
+named=$(pid_of node1 './cfs-solver 1006')
+on node1 tee /cluster/work/headless.py >/dev/null <<'END'
+import ctypes, os, threading, time
+threading.Thread(target=time.sleep, args=(1007,)).start()
+print(os.getpid(), flush=True)
+ctypes.CDLL(None).pthread_exit(None)
+END
+spawn node1 'exec python3 headless.py >headless'
+eventually 30 "the main thread exits" on node1 sh -c 'grep -qs ^State:.Z "/proc/$(cat /cluster/work/headless)/status"'
+headless=$((4194304 + $(on node1 cat /cluster/work/headless)))
 
 step "wrong use"
 must_fail "cannot be combined with --no-wait" on node2 cfs drain --processes --no-wait node1
@@ -85,6 +97,9 @@ step "a dry run"
 json=$(on node2 cfs drain --processes --dry-run --json node1) && fail "the dry run found no obstacle"
 must_be "the number of movable jobs" "$(result "sum(o['state'] == 'movable' for o in p.values())")" $JOBS
 must_be "the others" "$(result "*[p[i]['state'] for i in ($ordinary, $stuck, $earlier, $remote)]")" "stays failed away away"
+must_be "a job named like a helper, and a process without its main thread" \
+	"$(result "*[p.get(i, {}).get('state') for i in ($named, $headless)]")" "failed stays"
+signal node2 "$named" TERM
 must_be "the obstacle" "$(result "p[$stuck]['reasons'][0].split()[0]")" local-lock
 must_be "a dependency" "$(result "{'kind': 'file', 'detail': '/tmp/notes'} in p[$earlier]['depends']")" True
 must_be "where a job is" "$(where node2 "${pids[0]}")" node1

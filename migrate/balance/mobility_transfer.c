@@ -51,20 +51,20 @@ int mobility_put_history(const struct guest *g, struct wire_writer *out)
 
 /* ---- the source ---- */
 
-static void check_list(struct source *s, pid_t pid, const struct mignodes *list)
+static void check_list(struct source *s, uint32_t cpid, const struct mignodes *list)
 {
 	const char *target = service_node_name(s->svc, s->p.target);
 
 	if (!mignodes_allow(list, s->p.target))
 		source_fail(s, -EOPNOTSUPP,
-			    "mignodes of process %d does not list %s: choose one of its nodes, or "
+			    "mignodes of process %u does not list %s: choose one of its nodes, or "
 			    "write all to that file",
-			    pid, target);
+			    cpid, target);
 	else if (!transfer_is_at_target(s, TRANSFER_mobility))
 		source_fail(s, -EOPNOTSUPP,
-			    "%s: mignodes of process %d would be lost with that version of CFS: "
+			    "%s: mignodes of process %u would be lost with that version of CFS: "
 			    "upgrade the node, or write all to that file",
-			    target, pid);
+			    target, cpid);
 }
 
 /* Checks the lists of the tree, and appends them to OUT if that is not NULL. */
@@ -77,15 +77,17 @@ static void collect_lists(struct source *s, struct wire_writer *out)
 		const uint64_t id = s->tree.procs[i].state == 'Z' ? 0 : mobility_of(pid).list;
 		struct proc_status status;
 		struct mignodes list;
+		uint32_t cpid;
 
 		if (!id || id == previous || proc_status_read(pid, &status))
 			continue;
 		previous = id;
+		cpid = guest_cpid(s->svc, s->p.guest, status.nspid, pid);
 		if (mignodes_load(s->svc->conf.run_dir, id, &list))
-			source_fail(s, -EOPNOTSUPP, "mignodes of process %d: " MIGNODES_UNKNOWN,
-				    status.nspid);
+			source_fail(s, -EOPNOTSUPP, "mignodes of process %u: " MIGNODES_UNKNOWN,
+				    cpid);
 		else if (!s->p.save)
-			check_list(s, status.nspid, &list);
+			check_list(s, cpid, &list);
 		if (out) {
 			wire_put_u32(out, &status.uid[PROC_ID_REAL]);
 			mignodes_put(out, &list);

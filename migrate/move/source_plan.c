@@ -56,12 +56,13 @@ struct plan_conf source_plan_conf(const struct service_conf *conf, const struct 
 	};
 }
 
-static void check_locked(const struct tree *tree, struct reasons *reasons)
+/* Names the root by its cluster pid: a write to that lock, from any node, frees the descendants too. */
+static void check_locked(const struct tree *tree, uint32_t cpid, struct reasons *reasons)
 {
 	for (size_t i = 0; i < tree->nr; i++) {
 		if (tree->procs[i].state == 'Z' || !mobility_of(tree->procs[i].pid).is_locked)
 			continue;
-		reasons_add(reasons, "locked process %d is pinned to its node", tree->procs[i].nspid);
+		reasons_add(reasons, "locked process %u %s pinned to its node", cpid, i ? "has a descendant that is" : "is");
 		return;
 	}
 }
@@ -83,7 +84,7 @@ static void look(struct planning *p)
 	if (*p->criu_problem)
 		reasons_add(&p->reasons, "%s", p->criu_problem);
 	if (!p->params.save)
-		check_locked(&p->tree, &p->reasons);
+		check_locked(&p->tree, p->params.cpid, &p->reasons);
 	p->error = plan_check(&conf, &p->tree, &p->reasons);
 	if (conf.depends)
 		source_depends_add_files(&conf, &p->tree);
@@ -120,6 +121,7 @@ int source_plan(struct service *svc, const struct source_params *params, source_
 {
 	const char *problem = criu_problem(&svc->criu, CFS_CRIU_PATH);
 	struct planning *p = calloc(1, sizeof(*p));
+	struct tree_proc root;
 	int r;
 
 	if (!p)
@@ -127,6 +129,8 @@ int source_plan(struct service *svc, const struct source_params *params, source_
 	p->work.data = p;
 	p->svc = svc;
 	p->params = *params;
+	if (!params->cpid && !tree_proc_read(params->root, &root))
+		p->params.cpid = guest_cpid(svc, params->guest, root.nspid, root.pid);
 	snprintf(p->job, sizeof(p->job), "%s", params->guest ? params->guest->job.id : "");
 	p->place = source_place(params->guest);
 	snprintf(p->criu_problem, sizeof(p->criu_problem), "%s", problem ? problem : "");

@@ -42,8 +42,8 @@ must_fail "give only one" as 1234 cfs run --balance --lock true
 
 step "a locked child pins its parent"
 put "$child/lock" 1
-must_fail "write 0 to its file lock" on node1 cfs migrate "$parent" node2
-[[ $(get "$parent/cantmove") == locked*"its file lock" ]] || fail "cantmove does not name the lock"
+must_fail "process $parent has a descendant that is pinned to its node: write 0 to its file lock" on node1 cfs migrate "$parent" node2
+[[ $(get "$parent/cantmove") == "locked process $parent "*"its file lock" ]] || fail "cantmove does not name the lock"
 put "$parent/lock" 0
 must_be "the child's lock" "$(get "$child/lock")" 0
 
@@ -52,7 +52,7 @@ put "$parent/mignodes" "NODE3, node2"
 as 1234 cfs migrate "$parent" node2
 lab kill node2 cfs-migrated
 eventually 10 "cfs-migrated is back" reads "$child/mignodes" node2,node3
-must_fail "does not list node1" put "$parent/goto" home
+must_fail "process $parent does not list node1" put "$parent/goto" home
 put "$parent/mignodes" node3
 put "$parent/goto" best
 put "$parent/mignodes" all

@@ -4,26 +4,28 @@
 #include <stdio.h>
 
 #include "cli/fs/drain.h"
-#include "common/bytes.h"
 #include "common/escape.h"
 
 #define DETAILS_MAX 4 /* of one kind; --json has all */
 
-/* The first row that fits says what happens when the node stops. RESTART NULL fits any process. */
+/* The first row that fits says what happens when the node stops. NULL fits anything. */
 static const struct effect {
-	const char *kind, *restart, *text;
+	const char *kind, *restart, *detail, *text;
+	bool is_harmless; /* nearly every job has this, and continues without it */
 } effects[] = {
-	{ "parent", "tied", "it is KILLED, and not restarted" },
-	{ "parent", "standby", "another node takes over" },
-	{ "terminal", NULL, "it gets SIGHUP, which ENDS most programs" },
-	{ "memory", NULL, "it is KILLED" },
-	{ "pipe", "standby", "its output continues in a file cfs-run-*.out" },
-	{ "pipe", NULL, "its input ends, and its next output ENDS it by SIGPIPE" },
-	{ "socket", NULL, "it loses the network" },
-	{ "unix-socket", NULL, "it loses these connections" },
-	{ "file", NULL, "it works on copies, or gets I/O errors" },
-	{ "directory", NULL, "it cannot open the other files there" },
-	{ "parent", NULL, "its exit status is lost" },
+	{ "parent", "tied", NULL, "it is KILLED, and not restarted" },
+	{ "parent", "standby", NULL, "another node takes over", true },
+	{ "terminal", NULL, NULL, "it gets SIGHUP, which ENDS most programs" },
+	{ "memory", NULL, NULL, "it is KILLED" },
+	{ "pipe", NULL, "standard input", "its input ends" },
+	{ "pipe", "standby", NULL, "its output continues in a file cfs-run-*.out" },
+	{ "pipe", NULL, NULL, "its next output ENDS it by SIGPIPE" },
+	{ "socket", NULL, NULL, "it loses the network" },
+	{ "unix-socket", NULL, NULL, "it loses these connections" },
+	{ "file", NULL, NULL, "it works on copies, or gets I/O errors" },
+	{ "directory", NULL, NULL, "it cannot open the other files there", true },
+	{ "parent", NULL, NULL, "its exit status is lost", true },
+	{ NULL, NULL, NULL, "it loses this" },
 };
 
 size_t drain_count(const struct drain *d, const char *state)
@@ -48,24 +50,31 @@ void drain_show_name(const json_t *process)
 		printf("user %u)", uid);
 }
 
-static const char *effect_of(const json_t *process, const char *kind)
+static bool fits(const json_t *object, const char *key, const char *value)
 {
-	for (const struct effect *e = effects; e < effects + ARRAY_LEN(effects); e++)
-		if (!strcmp(e->kind, kind) &&
-		    (!e->restart || drain_is(process, "restart", e->restart)))
-			return e->text;
-	return "it loses this";
+	return !value || drain_is(object, key, value);
 }
 
-/* Prints the line of the kind that the dependency FIRST has, unless an earlier one has it too. */
-static void show_kind(const json_t *process, const json_t *depends, size_t first)
+static const struct effect *effect_of(const json_t *process, const json_t *dependency)
 {
+	const struct effect *e = effects;
+
+	while (!fits(dependency, "kind", e->kind) || !fits(dependency, "detail", e->detail) ||
+	       !fits(process, "restart", e->restart))
+		e++;
+	return e;
+}
+
+/* Prints the line of the effect that the dependency FIRST has, unless an earlier one has it too. */
+static void show_effect(const json_t *process, const json_t *depends, size_t first)
+{
+	const struct effect *effect = effect_of(process, json_array_get(depends, first));
 	const char *kind = drain_text(json_array_get(depends, first), "kind");
 	const json_t *one;
 	size_t i, nr = 0;
 
 	json_array_foreach(depends, i, one) {
-		if (!drain_is(one, "kind", kind))
+		if (!drain_is(one, "kind", kind) || effect_of(process, one) != effect)
 			continue;
 		if (i < first)
 			return;
@@ -75,7 +84,41 @@ static void show_kind(const json_t *process, const json_t *depends, size_t first
 			printf(", %s", nr < DETAILS_MAX ? drain_text(one, "detail") : "...");
 		nr++;
 	}
-	printf("): %s\n", effect_of(process, kind));
+	printf("): %s\n", effect->text);
+}
+
+enum dependence { INDEPENDENT, HARMLESS, AT_RISK };
+
+static enum dependence dependence_of(const json_t *process, bool with_away)
+{
+	const json_t *depends = json_object_get(process, "depends"), *one;
+	size_t i;
+
+	if (!drain_is(process, "state", "movable") &&
+	    !(with_away && drain_is(process, "state", "away")))
+		return INDEPENDENT;
+	json_array_foreach(depends, i, one)
+		if (!effect_of(process, one)->is_harmless)
+			return AT_RISK;
+	return json_array_size(depends) ? HARMLESS : INDEPENDENT;
+}
+
+static void show_harmless(const struct drain *d, bool with_away)
+{
+	const json_t *process;
+	size_t i, nr = 0;
+
+	json_array_foreach(d->processes, i, process) {
+		if (dependence_of(process, with_away) != HARMLESS)
+			continue;
+		if (!nr++)
+			printf("%s: if it stops, these jobs continue, but cannot open its local "
+			       "files "
+			       "or report to a parent there:\n",
+			       d->node.name);
+		drain_show_name(process);
+		putchar('\n');
+	}
 }
 
 void drain_show_dependents(const struct drain *d, bool with_away)
@@ -83,23 +126,22 @@ void drain_show_dependents(const struct drain *d, bool with_away)
 	const json_t *process;
 	size_t i, nr = 0;
 
+	show_harmless(d, with_away);
 	json_array_foreach(d->processes, i, process) {
 		const json_t *depends = json_object_get(process, "depends");
-		const bool is_away = with_away && drain_is(process, "state", "away");
 
-		if (!json_array_size(depends) ||
-		    !(is_away || drain_is(process, "state", "movable")))
+		if (dependence_of(process, with_away) != AT_RISK)
 			continue;
 		if (!nr++)
 			printf("%s: warning: these jobs still depend on it. If it stops:\n",
 			       d->node.name);
 		drain_show_name(process);
-		if (is_away)
+		if (drain_is(process, "state", "away"))
 			printf(" on %s\n", drain_text(process, "node"));
 		else
 			printf(" after its move\n");
 		for (size_t k = 0; k < json_array_size(depends); k++)
-			show_kind(process, depends, k);
+			show_effect(process, depends, k);
 	}
 }
 

@@ -108,7 +108,7 @@ copies_in_sync node2 3 || fail "the dry run has moved a replica"
 step "a plain drain warns"
 said=$(on node2 cfs drain node1)
 has_said "$earlier (sleep, user 1234) on node2"
-has_said "pipe (standard output): its input ends"
+has_said "pipe (standard output): its next output ENDS it"
 has_said "${pids[0]} (python3, user 1234): only --processes moves it"
 
 step "a deadline"

@@ -186,6 +186,13 @@ static bool repays_move(const struct candidate *c, double factor, uint64_t now_m
 	       (double)(now_ms - since_ms) * (factor - 1) > (double)cost_ms;
 }
 
+/* After such a move, one of the tree's threads would gain by going back. */
+static bool overshoots(const struct node_load *self, const struct proposed_move *m)
+{
+	return !m->is_for_memory && speedup(self, m->remaining + 1, &m->target,
+					    m->target.highest + m->demand.threads) >= SPEEDUP_MIN;
+}
+
 /* The source counts with its lowest recent load and the target with its highest, so bursts move
  * nothing. */
 static bool weigh(const struct node_load *self, const struct candidate *c, uint64_t now_ms,
@@ -197,6 +204,7 @@ static bool weigh(const struct node_load *self, const struct candidate *c, uint6
 	m->remaining = self->lowest - MIN(self->lowest, threads);
 	m->speedup = speedup(&m->target, m->target.highest + threads, self, m->remaining + threads);
 	m->is_for_memory = is_short_of_memory(self) && c->bytes >= self->total_bytes / 100;
+	m->overshoots = overshoots(self, m);
 	return policy_allows(c->allowed, c->nr_allowed, m->target.id) &&
 	       has_room(&m->target, c->bytes) &&
 	       (m->is_for_memory || repays_move(c, m->speedup, now_ms));
@@ -214,6 +222,8 @@ static bool is_better(const struct candidate *all, const struct proposed_move *a
 		return was_refused(all, b);
 	if (a->is_for_memory != b->is_for_memory)
 		return a->is_for_memory;
+	if (a->overshoots != b->overshoots)
+		return b->overshoots;
 	if (all[a->candidate].rank != all[b->candidate].rank)
 		return all[a->candidate].rank < all[b->candidate].rank;
 	if (a->is_for_memory && a->demand.bytes != b->demand.bytes)

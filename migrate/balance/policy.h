@@ -95,6 +95,7 @@ struct proposed_move {
 	struct node_load target;
 	struct demand demand;
 	bool is_for_memory;
+	bool overshoots; /* it overloads the target instead, so any other move goes first */
 	uint32_t remaining; /* threads on the source */
 	double speedup;
 };

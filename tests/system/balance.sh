@@ -14,7 +14,8 @@ has_decisions() { [[ $(decisions | grep -c "$2") -ge $1 ]]; } # COUNT PATTERN
 start() { on node1 sh -c 'cd /cluster; exec setsid -f sh -c "$1" </dev/null >/dev/null 2>&1' sh "$1"; }
 end_all() # PROGRAM
 {
-	for node in node3 node2 node1; do on "$node" pkill -x "$1"; done
+	# The signal to a stub ends its process on another node, where nothing is left then.
+	for node in node3 node2 node1; do on "$node" pkill -x "$1" || true; done
 	eventually 10 "all have ended" has_counts "$1" "0 0 0"
 }
 

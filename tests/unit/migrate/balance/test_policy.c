@@ -59,6 +59,26 @@ Test(policy, a_large_or_newly_arrived_tree_waits)
 	cr_assert_eq(decide(node(1, 2), node(2, 0), history(1, true), 0, 31), 2);
 }
 
+/* Whether a job of three busy children moves whole, from a node with THREADS to an idle one. */
+static bool moves_whole(uint32_t threads)
+{
+	const struct node_load self = node(1, threads), peer = node(2, 0);
+	const struct tree_history job = history(3, false), child = history(1, false);
+	const struct candidate both[] = { { .history = &job }, { .history = &child, .rank = 1 } };
+	struct proposed_move m;
+
+	cr_assert(policy_propose(&self, &peer, 1, both, 2, 10000, &m));
+	return m.candidate == 0;
+}
+
+Test(policy, a_job_moves_whole_unless_that_only_swaps_the_loads)
+{
+	cr_assert(moves_whole(6));
+	cr_assert(moves_whole(5));
+	cr_assert_not(moves_whole(4));
+	cr_assert_not(moves_whole(3));
+}
+
 Test(policy, memory_forbids_and_forces_moves)
 {
 	struct node_load self = node(1, 0);

@@ -316,6 +316,11 @@ static void finish(struct supervisor *s)
 		follow_end(s->d->follow, s->status);
 }
 
+bool supervisor_relays_output(const struct msg_job_start_req *start)
+{
+	return start->out.kind == STDFD_RELAY || start->err.kind == STDFD_RELAY;
+}
+
 static void advance(uv_timer_t *timer)
 {
 	struct supervisor *s = timer->data;
@@ -327,8 +332,10 @@ static void advance(uv_timer_t *timer)
 		return;
 	report_standby(s, now);
 	if (s->standby.has_taken_over) {
-		tell(s, "%s has taken the job over, and writes its output to a file cfs-run-*.out",
-		     name_of(s, s->standby.node));
+		tell(s, "%s has taken the job over%s", name_of(s, s->standby.node),
+		     supervisor_relays_output(&s->start) ?
+			     ", and writes its output to a file cfs-run-*.out" :
+			     "");
 		end(s, STATUS_LOST);
 		finish(s);
 		return;

@@ -17,5 +17,7 @@ int supervisor_start(struct deputy *d, uint32_t node,
 		     const struct msg_job_start_req *start);
 /* Continues the work of the supervisor on the node FROM. RECORD must stay valid. 0 or -errno. */
 int supervisor_take_over(struct deputy *d, uint32_t from, const struct msg_job_standby_req *record);
+/* If so, the output continues in a new file after a takeover. */
+bool supervisor_relays_output(const struct msg_job_start_req *start);
 
 #endif

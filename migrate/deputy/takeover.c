@@ -58,7 +58,7 @@ static void open_streams(struct deputy *d, const struct msg_job_start_req *start
 	d->fd[0] = open("/dev/null", O_RDONLY | O_CLOEXEC);
 	if (err->kind == STDFD_FILE)
 		d->fd[2] = open(err->path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-	if (start->out.kind != STDFD_RELAY && err->kind != STDFD_RELAY)
+	if (!supervisor_relays_output(start))
 		return;
 	d->fd[1] = create_output(d, start->cwd);
 	if (d->fd[1] < 0)

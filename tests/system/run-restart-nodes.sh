@@ -85,6 +85,7 @@ lab start node1
 eventually 30 "node1 is in sync" copies_in_sync node2 3
 
 step "a node is cut off"
+on node3 sh -c 'cd /cluster; exec setsid -f cfs run --restart sleep 1001 </dev/null >>appended 2>&1'
 start job-cut node1 --node node3
 lab cut node3
 eventually 30 "the job restarts" has_runs job-cut "node3 node[12]"
@@ -92,7 +93,10 @@ eventually 20 "the second standby restarts its job" has_runs standby-dies "node3
 grep -q "lost contact with the cluster" "$work/standby-dies/out" || fail "cfs run did not mention the cut"
 lab heal node3
 must_be "the status of the cfs run that was cut off" "$(status_of standby-dies)" 125
-grep -q "has taken the job over" "$work/standby-dies/out" || fail "cfs run did not mention the takeover"
+grep -q "has taken the job over, and writes" "$work/standby-dies/out" || fail "cfs run did not mention the takeover"
+eventually 20 "a job that appends in /cluster restarts" on node1 grep -q "runs again" /cluster/appended
+eventually 20 "its cfs run names no new file" on node1 grep -q 'has taken the job over$' /cluster/appended
+on node1 sh -c 'echo TERM >/cluster/proc/$(sed -n "s/.*with pid //p" /cluster/appended)/signal'
 finish job-cut "node3 node[12]"
 finish standby-dies "node3 node[12]"
 eventually 30 "node3 is in sync" copies_in_sync node2 3

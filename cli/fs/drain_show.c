@@ -166,6 +166,8 @@ void drain_show_result(const struct drain *d)
 {
 	show_all(d, "movable", "these processes can move");
 	show_all(d, "stays", "these processes stay, and end if it stops");
-	show_all(d, "failed", "these processes cannot move, and end if it stops");
+	show_all(d, "failed",
+		 d->is_dry ? "these processes cannot move, and end if it stops" :
+			     "these processes have not moved, and end if it stops");
 	fflush(stdout);
 }

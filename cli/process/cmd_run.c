@@ -111,7 +111,8 @@ static int run(const struct args *a)
 		if (spec.std[i].kind == STDFD_RELAY || spec.std[i].kind == STDFD_STDOUT)
 			conf.streams |= 1u << i;
 	/* A script reads standard error as data if the pid goes there, or if it is joined with standard output. */
-	if (spec.has_local_cwd && (isatty(2) || (!a->show_pid && (spec.std[2].kind == STDFD_RELAY || spec.std[2].kind == STDFD_FILE))))
+	conf.may_warn = isatty(2) || (!a->show_pid && (spec.std[2].kind == STDFD_RELAY || spec.std[2].kind == STDFD_FILE));
+	if (spec.has_local_cwd && conf.may_warn)
 		conf.local_cwd = spec.start.cwd;
 	/* As cfs-job does it (relay_tty()). */
 	if (spec.tty >= 0)

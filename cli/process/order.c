@@ -163,6 +163,8 @@ int order_job(const struct order_conf *c)
 	else if (c->local_cwd && c->type == MSG_job_start_supervised)
 		print_error("cfs %s: warning: %s is local to each node, and a restart uses that of another node; to share files, work in /cluster\n",
 			    c->verb, c->local_cwd);
+	if (c->may_warn && *a.drained_node)
+		print_error("cfs %s: warning: %s " DRAINED_WARNING "\n", c->verb, a.drained_node);
 	if (c->tied_by)
 		print_error("cfs %s: warning: the job ends, and is not restarted, if this node dies, because %s\n", c->verb, c->tied_by);
 	become_stub(c, sock, a.stub);

@@ -16,6 +16,7 @@ struct order_conf {
 	unsigned streams, tty; /* as of struct run_order */
 	unsigned flags; /* of a goto */
 	bool plain, show_pid, show_addresses;
+	bool may_warn; /* no script reads standard error as data */
 	const char *local_cwd; /* not NULL: warn if the job starts on a node that has another directory of this name */
 	const char *tied_by; /* not NULL: warn that --restart does not cover the death of this node, for this reason */
 	/* May be NULL. Returns when the answer or the end is the next thing to read from SOCK. */

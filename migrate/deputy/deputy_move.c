@@ -40,8 +40,11 @@ static void stop_serving(struct move *m)
 static void finish(struct move *m, int error, const char *reason)
 {
 	struct run_answer answer = { .error = error };
+	const struct config_node *target = config_node_called(m->d->config, m->req.node);
 
 	stop_serving(m);
+	if (target && target->use == NODE_DRAINED)
+		snprintf(answer.drained_node, sizeof(answer.drained_node), "%s", target->name);
 	snprintf(answer.reason, sizeof(answer.reason), "%s", reason);
 	send(m->d->sock, &answer, sizeof(answer), MSG_NOSIGNAL);
 }

@@ -54,7 +54,7 @@ struct asked {
 	struct ucred peer;
 	struct caller caller;
 	uint32_t files_node; /* whose local files the caller sees */
-	char other_node[64]; /* as of struct run_answer */
+	char drained_node[64], other_node[64]; /* as of struct run_answer */
 	struct wire_u32s groups;
 	uint8_t *request;
 	const char *addresses; /* of job_start_ip, within REQUEST; NULL: none */
@@ -89,6 +89,7 @@ static void answer(const struct deputy *d, int error, uint32_t cpid, const char 
 	if (deputy_find_stub(out.stub, sizeof(out.stub)))
 		out.stub[0] = 0;
 	snprintf(out.other_node, sizeof(out.other_node), "%s", a->other_node);
+	snprintf(out.drained_node, sizeof(out.drained_node), "%s", a->drained_node);
 	snprintf(out.reason, sizeof(out.reason), "%s", reason);
 	send(d->sock, &out, sizeof(out), MSG_NOSIGNAL);
 }
@@ -361,6 +362,8 @@ static int find_node(struct deputy *d, struct asked *a, uint32_t *ret_node)
 		return refuse(a, -EHOSTDOWN, "%s is down: start it, or choose another node", n->name);
 	if (n->id != a->files_node)
 		snprintf(a->other_node, sizeof(a->other_node), "%s", n->name);
+	if (n->use == NODE_DRAINED)
+		snprintf(a->drained_node, sizeof(a->drained_node), "%s", n->name);
 	*ret_node = n->id;
 	return 0;
 }

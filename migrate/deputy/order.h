@@ -34,10 +34,17 @@ struct run_order {
 struct run_answer {
 	int32_t error; /* 0 or -errno; -EAGAIN: nothing was done, for he asks too much at once */
 	uint32_t cpid;
-	char stub[960]; /* cfs-stub */
+	char stub[896]; /* cfs-stub */
+	char drained_node[64]; /* where the job has started or moved, if that node is drained */
 	char other_node[64]; /* where the job has started, unless that node has the caller's local files */
 	char reason[4096];
 };
+
+/* The command and the deputy may be of different releases, so a new field takes its bytes from `stub`. */
+_Static_assert(sizeof(struct run_answer) == 8 + 1024 + 4096, "the size is fixed");
+
+/* Follows the name of a drained node that gets a job. */
+#define DRAINED_WARNING "is drained, and may be turned off soon: choose another node, or best"
 
 /* While it waits for the answer to a goto, the command may send these, a byte each. */
 enum goto_request {

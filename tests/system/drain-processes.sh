@@ -111,6 +111,17 @@ has_said "$earlier (sleep, user 1234) on node2"
 has_said "pipe (standard output): its next output ENDS it"
 has_said "${pids[0]} (python3, user 1234): only --processes moves it"
 
+step "new work on the drained node gets a warning"
+said=$(on node2 env -C /cluster cfs run --node node1 true 2>&1 >/dev/null)
+has_said "cfs run: warning: node1 is drained"
+must_be "the output with 2>&1" "$(on node2 sh -c 'cd /cluster; cfs run --node node1 hostname 2>&1')" node1
+spawn node2 'exec sleep 1008'
+late=$(pid_of node2 'sleep 1008')
+said=$(on node2 cfs migrate "$late" node1 2>&1)
+has_said "cfs migrate: warning: node1 is drained"
+must_be "the words of a move to another node" "$(on node2 cfs migrate "$late" node3 2>&1)" ""
+signal node2 "$late" TERM
+
 step "a deadline"
 on node1 sh -c 'kill -STOP $0; (sleep 4; kill -CONT $0) >/dev/null 2>&1 &' "$(on node1 pgrep -x cfs-migrated)"
 must_fail "(python3, user 1234): the deadline has passed" on node2 cfs drain --processes --deadline 1 node1
@@ -118,6 +129,7 @@ must_fail "(python3, user 1234): the deadline has passed" on node2 cfs drain --p
 step "the drain"
 said=$(on node1 cfs drain --processes node1 2>&1) && fail "the drain has succeeded although a job stays"
 echo "$said"
+has_said "these processes have not moved"
 has_said "$stuck (sleep, user 1234): local-lock"
 has_said "$ordinary (sleep, user 1234): it is no job"
 has_said "$locked (sleep, user 1234): lock"

@@ -6,9 +6,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/log.h"
+#include "common/nsec.h"
 #include "migrate/homefs/fs.h"
 #include "migrate/process/rights.h"
 
@@ -90,13 +93,30 @@ struct msg_home_file_req backend_opening(const struct homefs *fs, const struct n
 	};
 }
 
+/*
+ * A copy is root's until it gets its name (offline.c), which that of a removed file never does. Its
+ * user could then not change its mode or open it again, as CRIU does for the next move.
+ */
+static void set_attributes_of_removed(const struct node *n)
+{
+	const struct timespec times[2] = { nsec_to_timespec(n->attr.atime),
+					   nsec_to_timespec(n->attr.mtime) };
+
+	if (fchown(n->copy.fd, n->attr.uid, n->attr.gid) ||
+	    fchmod(n->copy.fd, n->attr.mode & 07777) || futimens(n->copy.fd, times))
+		log_warn("home", "cannot set the attributes of the copy of a removed file: %s",
+			 strerror(errno));
+}
+
 static void reopen_on_copy(struct homefs *fs, struct open_file *f)
 {
 	const struct node *n = f->node;
+	const bool is_removed = !n->path && n->copy.is_complete;
 	_cleanup_close_ int at = n->path ? private_open(fs->layers, n->path, O_PATH) : -1;
-	int fd = private_reopen(!n->path && n->copy.is_complete ? n->copy.fd : at,
-				f->flags & O_ACCMODE);
+	int fd = private_reopen(is_removed ? n->copy.fd : at, f->flags & O_ACCMODE);
 
+	if (is_removed)
+		set_attributes_of_removed(n);
 	f->where = fd < 0 || file_server_adopt(&fs->local, f->handle, fd) ? OPEN_NOWHERE :
 									    OPEN_ON_COPY;
 }

@@ -80,3 +80,13 @@ step "the job returns"
 move_to home
 does 'print(6, file=log)'
 at_home 'tail -n 2 /var/log/log' $'5\n6'
+
+step "a user's removed file keeps its owner, and moves on"
+start_driven removed setpriv --reuid 1000 --regid 1000 --clear-groups
+does 'nameless = open("/tmp/removed", "w+b", 0); os.chmod("/tmp/removed", 0o640); os.unlink("/tmp/removed"); nameless.write(b"kept")'
+move_to node3
+lab cut node1
+gives 'st = os.fstat(nameless.fileno())
+st.st_uid, st.st_gid, oct(st.st_mode & 0o777)' "(1000, 1000, '0o640')"
+on node3 cfs migrate "$(running node3 -U 1000 -x python3)" node2
+gives 'os.pread(nameless.fileno(), 9, 0).decode()' kept

@@ -101,8 +101,12 @@ static int drain(struct drain *d, const struct args *a)
 	if (!a->processes || (!d->lacks_list && !drain_count(d, "failed")))
 		return r;
 	fflush(stdout);
-	print_error("cfs drain: not all processes %s %s: see the reasons above, and repeat the command\n",
-		    a->dry_run ? "can leave" : "have left", d->node.name);
+	if (d->lacks_list)
+		print_error("cfs drain: %s may still run processes: repeat the command when it answers, or leave out --processes if the machine is off\n",
+			    d->node.name);
+	else
+		print_error("cfs drain: not all processes %s %s: see the reasons above, and repeat the command\n",
+			    a->dry_run ? "can leave" : "have left", d->node.name);
 	return 1;
 }
 

@@ -74,6 +74,17 @@ static void note_unchecked(struct drain *d, const struct config_node *node, int 
 	json_array_append_new(d->unchecked, json_string(node->name));
 }
 
+/* Jobs outlive cfsd, so a node that is down may still run some. */
+static void note_down(struct drain *d, const struct config_node *node)
+{
+	if (d->takes_processes)
+		print_error(
+			"cfs drain: warning: cannot check the processes on %s: it is down. If the "
+			"machine runs, so may its jobs: start cfsd there\n",
+			node->name);
+	json_array_append_new(d->unchecked, json_string(node->name));
+}
+
 /* NULL after a warning. */
 static json_t *list_processes(struct drain *d, const struct config_node *node)
 {
@@ -115,9 +126,14 @@ void drain_survey_others(struct drain *d)
 {
 	const struct config *c = d->cli->config;
 
-	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++)
-		if (n->id != d->node.id && n->state == NODE_UP)
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++) {
+		if (n->id == d->node.id)
+			continue;
+		if (n->state == NODE_UP)
 			survey_other(d, n);
+		else if (n->state == NODE_DOWN)
+			note_down(d, n);
+	}
 }
 
 /* ---- the drained node ---- */
@@ -228,9 +244,12 @@ size_t drain_survey_node(struct drain *d)
 	json_t *process;
 	size_t i;
 
-	if (d->node.state == NODE_DOWN || d->node.state == NODE_NEVERUP || d->lacks_list)
+	if (d->node.state == NODE_NEVERUP || d->lacks_list)
 		return 0;
-	list = list_processes(d, &d->node);
+	if (d->node.state == NODE_DOWN)
+		note_down(d, &d->node);
+	else
+		list = list_processes(d, &d->node);
 	d->lacks_list = !list;
 	json_array_foreach(d->processes, i, process)
 		if (list && drain_is(process, "node", d->node.name) &&

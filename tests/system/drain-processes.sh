@@ -144,6 +144,12 @@ lab crash node1
 died=$SECONDS
 lab cut node1
 
+step "a node that is down is not reported as empty"
+eventually 30 "node1 is down" on node2 grep -q 'node1.*DOWN' /cluster/proc/cluster/members
+must_fail "node1 may still run processes" on node2 cfs drain --processes node1
+json=$(on node2 cfs drain --json node1)
+must_be "the unchecked nodes of a plain drain" "$(result "r['unchecked']")" "['node1']"
+
 step "its jobs can be seen, signalled and moved"
 for node in node2 node3; do
 	for pid in "${pids[@]}"; do eventually 10 "$node finds $pid" where $node "$pid" >/dev/null; done

@@ -36,7 +36,9 @@ static json_t *escaped_string(const char *text)
 {
 	char buf[ESCAPE_SIZE(COMMAND_MAX)];
 
-	return json_string(escape_name(text, buf, sizeof(buf)));
+	/* One newline, as in a script after -c, must not turn all of its UTF-8 into octal. */
+	escape(text, strlen(text), 0, buf, sizeof(buf));
+	return json_string(buf) ?: json_string(escape_name(text, buf, sizeof(buf)));
 }
 
 /* A word that is missing or is no number leaves its element as it is. */

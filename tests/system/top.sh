@@ -54,6 +54,9 @@ has_table() { out=$(top --node NODE2 --filter 700) && [[ $out == *"sleep 7002"* 
 eventually 10 "the table has the processes of node2" has_table
 [[ $out != *"sleep 7001"* && $out == *'odd\033]2;title\007\033[2J\012\233 7003'* ]] ||
 	fail "the table is: $out"
+start 1 bash -c 'exec -a "$0" sleep 8001' $'größe\nzwei' >/dev/null
+has_lines() { [[ $(top --filter 'größe 8001') == *'größe\012zwei 8001'* ]]; }
+eventually 10 "UTF-8 beside a newline stays readable" has_lines
 must_fail "there is no node node9" top --node node9
 must_fail "give pid, node" top --sort size
 

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/log.h"
@@ -38,12 +39,17 @@ static int read_record(int file, struct msg_job_standby_req *ret_record,
 	return ret_start->inherited.len == INHERITED_LEN ? 0 : -EBADMSG;
 }
 
+/* Each takeover makes a file. The time in their names puts them in order. */
 static int create_output(const struct deputy *d, const char *dir)
 {
-	char path[PATH_MAX];
+	const time_t now = time(NULL);
+	char path[PATH_MAX], date[32] = "";
+	struct tm tm;
 	int fd;
 
-	snprintf(path, sizeof(path), "%s/cfs-run-XXXXXX" SUFFIX, dir);
+	if (gmtime_r(&now, &tm))
+		strftime(date, sizeof(date), "%Y%m%dT%H%M%SZ", &tm);
+	snprintf(path, sizeof(path), "%s/cfs-run-%s-XXXXXX" SUFFIX, dir, date);
 	fd = mkostemps(path, strlen(SUFFIX), O_APPEND | O_CLOEXEC);
 	if (fd >= 0)
 		log_info("deputy", "the output of a job of user %u continues in %s", d->user, path);

@@ -31,7 +31,7 @@ start() # NAME NODE OPTION...
 has_ticks() { [[ $(grep -sc tick "$work/$1/out") -ge ${2:-2} ]]; } # NAME [COUNT]
 runs() { paste -sd ' ' "$work/$1/runs"; }
 has_runs() { [[ $(runs "$1") =~ ^$2$ ]]; } # NAME PATTERN
-continued_with() { on "$1" sh -c 'grep -qs "$1" /cluster/$0/cfs-run-*.out' "${@:2}"; } # NODE NAME TEXT
+continued_with() { on "$1" sh -c 'grep -qs "$1" /cluster/$0/cfs-run-2???????T??????Z-*.out' "${@:2}"; } # NODE NAME TEXT
 status_of() { eventually 20 "cfs run of $1 ends" test -s "$work/$1/status"; cat "$work/$1/status"; }
 is_idle() { [[ $(on "$1" ps -eo comm | grep -cx 'cfs-deputy\|cfs-job') == 0 ]]; }
 finish() # NAME PATTERN-OF-RUNS

@@ -88,6 +88,7 @@ struct forward {
 	uint32_t node; /* that gets the request; 0: none, because of ERROR */
 	int error;
 	size_t nr_probes;
+	uv_timer_t pause;
 	struct rpc_req *rq;
 	enum msg_type type;
 	alignas(max_align_t) char req[];
@@ -135,14 +136,21 @@ static void probed(void *ctx, int status, const void *msg)
 		forwarded(f, f->error, NULL);
 }
 
-static void probe(void *ctx, int status, struct rpc_conn *conn)
+/* Asks a node about its own processes only. */
+static int ask_where(struct forward *f, struct rpc_conn *conn, rpc_done done)
 {
-	struct forward *f = ctx;
 	struct msg_where_req req = { .hops = HOPS_MAX + 1 };
 
 	memcpy(&req.cpid, f->req, sizeof(req.cpid));
+	return rpc_call(conn, MSG_where, &req, PROBE_TIMEOUT_MS, done, f);
+}
+
+static void probe(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct forward *f = ctx;
+
 	if (!status)
-		status = rpc_call(conn, MSG_where, &req, PROBE_TIMEOUT_MS, probed, f);
+		status = ask_where(f, conn, probed);
 	if (status)
 		probed(f, status, NULL);
 }
@@ -176,6 +184,37 @@ static void forward_ready(void *ctx, int status, struct rpc_conn *conn)
 	search(f, node);
 }
 
+/*
+ * ---- the test of the connection ----
+ * After a cut, the other node may have dropped a connection that still looks alive here. A move
+ * must not be sent twice, so a harmless request goes first, and ends such a connection.
+ */
+
+static void connect_again(uv_handle_t *pause)
+{
+	struct forward *f = pause->data;
+
+	service_connect(f->svc, f->node, forward_ready, f);
+}
+
+/* A failed connection is forgotten only after its calls have ended, so the loop must turn once. */
+static void connection_tested(void *ctx, int status, const void *rep)
+{
+	struct forward *f = ctx;
+
+	(void)status;
+	(void)rep;
+	uv_timer_init(f->svc->loop, &f->pause);
+	f->pause.data = f;
+	uv_close((uv_handle_t *)&f->pause, connect_again);
+}
+
+static void test_connection(void *ctx, int status, struct rpc_conn *conn)
+{
+	if (status || ask_where(ctx, conn, connection_tested))
+		forward_ready(ctx, status, conn);
+}
+
 void route_forward(struct service *svc, uint32_t node, struct rpc_req *rq, enum msg_type type,
 		   const void *req, size_t size, unsigned hops)
 {
@@ -195,5 +234,5 @@ void route_forward(struct service *svc, uint32_t node, struct rpc_req *rq, enum 
 	if (hops == HOPS_MAX || (next && next->state != NODE_UP))
 		search(f, 0);
 	else
-		service_connect(svc, node, forward_ready, f);
+		service_connect(svc, node, test_connection, f);
 }

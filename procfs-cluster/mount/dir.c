@@ -69,6 +69,9 @@ void dir_entry_param(const struct tree_node *node, const struct ident *id, struc
 	   for each file of a process when top looks again. */
 	if (process && (S_ISLNK(e->mode) || e->mode == (S_IFREG | 0444)))
 		ret->attr_timeout = TREE_PUBLIC_TIMEOUT;
+	/* ps opens environ too. The kernel asks again before it refuses a reader, and show_process() checks those that it admits. */
+	if (node->id == TREE_P_environ)
+		ret->attr_timeout = TREE_PUBLIC_TIMEOUT;
 	ret->entry_timeout = process ? TREE_PROCESS_TIMEOUT : TREE_FIXED_TIMEOUT;
 	if (node->id == TREE_NODE || node->id == TREE_FS || node->id == TREE_SERVICE || tree_is_mirrored(node->id))
 		ret->entry_timeout = TREE_PROCESS_TIMEOUT;

@@ -212,22 +212,36 @@ static int punch_head(struct op_env *env, const struct inode *in, size_t off, si
 	return save(txn, in, bytes, have);
 }
 
-int content_punch(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn)
+/* Changes the bytes only. The caller says which blocks count. */
+static int erase(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn)
 {
 	size_t head;
-	int r;
+	int r = 0;
 
 	if (off >= in->size)
 		return 0;
-	r = blocks_punch(env->view, in, off, len, txn);
 	len = MIN(len, in->size - off);
 	head = in_head(in, off, len);
 	in->stamp = env->pos;
-	if (!r && head)
+	if (head)
 		r = punch_head(env, in, (size_t)off, head, txn);
 	if (!r && has_file(in) && len > head)
 		r = txn_punch(txn, in->ino, off + head, len - head);
 	return r;
+}
+
+int content_punch(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn)
+{
+	int r = off < in->size ? blocks_punch(env->view, in, off, len, txn) : 0;
+
+	return r < 0 ? r : erase(env, in, off, len, txn);
+}
+
+int content_zero(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn)
+{
+	int r = erase(env, in, off, len, txn);
+
+	return r < 0 ? r : content_reserve(env, in, off, len, txn);
 }
 
 int content_free(struct op_env *env, struct inode *in, struct txn *txn)

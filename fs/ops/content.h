@@ -28,6 +28,8 @@ int content_set_size(struct op_env *env, struct inode *in, uint64_t size, struct
 /* Room for LEN bytes at OFF, which the file goes up to at least. */
 int content_reserve(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn);
 int content_punch(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn);
+/* The range reads as zeros afterwards, and is reserved as above. */
+int content_zero(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn);
 /* The inode goes. */
 int content_free(struct op_env *env, struct inode *in, struct txn *txn);
 

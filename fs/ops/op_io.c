@@ -137,17 +137,26 @@ int op_fsync(struct op_env *env, const struct msg_fsync_req *req, struct msg_fsy
 }
 
 /*
- * fallocate(2) without mode: what is written there later finds room. All wait for it meanwhile, so where the file is in many pieces
+ * fallocate(2) without FALLOC_FL_PUNCH_HOLE: what is written there later finds room. All wait for it meanwhile, so where the file is in many pieces
  * it is left to posix_fallocate(3), which writes zeros then.
  */
-static int reserve(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn)
+static int reserve(struct op_env *env, struct inode *in, const struct msg_fallocate_req *req, struct txn *txn)
 {
+	uint64_t off = req->off, len = req->len;
 	struct inode before = *in;
 	int r;
 
+	if (req->mode & FALLOC_FL_KEEP_SIZE) {
+		/* No quota could count blocks beyond the end, and to succeed without them would be a false promise. */
+		if (blocks_of(off + len) > blocks_of(in->size))
+			return -EOPNOTSUPP;
+		len = within(in, off, len);
+	}
+	if (!len)
+		return 0;
 	if (env->view->disk && env->view->disk->is_scattered(env->view->files, in->ino, off, off + len))
 		return -EOPNOTSUPP;
-	r = content_reserve(env, in, off, len, txn);
+	r = (req->mode & FALLOC_FL_ZERO_RANGE ? content_zero : content_reserve)(env, in, off, len, txn);
 	if (in->flags & INODE_COUNTED)
 		len = (in->blocks - before.blocks) * BLOCK_SIZE;
 	take_room(env, &before, in, len);
@@ -163,17 +172,17 @@ int op_fallocate(struct op_env *env, const struct msg_fallocate_req *req, struct
 		return r;
 	if (!S_ISREG(in.mode))
 		return inode_is_dir(&in) ? -EISDIR : -ENODEV;
-	if (req->mode && req->mode != (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE))
+	if (req->mode & ~(uint32_t)(FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE) && req->mode != (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE))
 		return -EOPNOTSUPP;
 	if (!req->len)
 		return -EINVAL;
 	if (req->off > INODE_SIZE_MAX || req->len > INODE_SIZE_MAX - req->off)
 		return -EFBIG;
 	env->room.taken = 0;
-	if (req->mode)
+	if (req->mode & FALLOC_FL_PUNCH_HOLE)
 		r = content_punch(env, &in, req->off, req->len, txn);
 	else
-		r = reserve(env, &in, req->off, req->len, txn);
+		r = reserve(env, &in, req, txn);
 	if (r < 0)
 		return r;
 	/* Here the kernel does not say whether the caller may keep the set-id bits, so only root does. */

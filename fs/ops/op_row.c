@@ -2,6 +2,7 @@
 /* Expands the rows of ops.def. It knows no operation's function, so a program can ask about operations without having them. */
 #include "fs/ops/op_row.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
 
 #include "fs/quota/room.h"

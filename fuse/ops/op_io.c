@@ -373,7 +373,7 @@ static void fallocate_done(struct request *rq, const void *rep_)
 
 	/* No tokens came with it: what is known of the inode is asked for again. */
 	cache_drop_attr(rq->t->cache, rep->attr.ino);
-	if (in && !rq->msg.fallocate.mode)
+	if (in && !(rq->msg.fallocate.mode & FALLOC_FL_KEEP_SIZE))
 		vnode_reaches(in, rq->msg.fallocate.off + rq->msg.fallocate.len);
 	reply_err(rq, 0);
 }

@@ -93,6 +93,7 @@ IO(fsync)
 
 IO(fallocate)
 {
+	bool punch = q->mode == (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE), zero = q->mode & FALLOC_FL_ZERO_RANGE;
 	struct node *n = model_node(m, q->ino);
 	struct wire_attr a;
 	uint64_t end;
@@ -101,25 +102,30 @@ IO(fallocate)
 		return -ESTALE;
 	if (!S_ISREG(n->a.mode))
 		return S_ISDIR(n->a.mode) ? -EISDIR : -ENODEV;
-	if (q->mode && q->mode != (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE))
+	if (!punch && q->mode & ~(uint32_t)(FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE))
 		return -EOPNOTSUPP;
 	if (!q->len)
 		return -EINVAL;
 	if (add_overflows(q->off, q->len, &end) || end > MODEL_SIZE_MAX)
 		return -EFBIG;
+	if (!punch && q->mode & FALLOC_FL_KEEP_SIZE && end > n->a.size) {
+		if (!n->a.size || (end - 1) / MODEL_BLOCK > (n->a.size - 1) / MODEL_BLOCK)
+			return -EOPNOTSUPP;
+		end = n->a.size;
+	}
 	a = n->a;
-	if (!q->mode)
-		a.blocks = model_blocks_with(n, q->off, q->len);
+	if (!punch && end > q->off)
+		a.blocks = model_blocks_with(n, q->off, end - q->off);
 	if (model_may_become(m, n, &a, n->tree) < 0)
 		return -EDQUOT;
-	if (q->mode && q->off < n->a.size) {
+	if ((punch || zero) && q->off < n->a.size)
 		memset(n->bytes + q->off, 0, (end < n->a.size ? end : n->a.size) - q->off);
+	if (punch && q->off < n->a.size)
 		model_punch(n, q->off, q->len);
-	}
-	if (!q->mode && end > n->a.size)
+	if (!punch && end > n->a.size)
 		model_set_size(n, end);
-	if (!q->mode)
-		model_fill(n, q->off, q->len);
+	if (!punch && end > q->off)
+		model_fill(n, q->off, end - q->off);
 	if (q->cred.uid)
 		n->a.mode &= n->a.mode & S_IXGRP || !model_in_group(&q->cred, &n->a) ? ~06000u : ~04000u;
 	model_touch_content(m, n);

@@ -119,7 +119,8 @@ static void some_fallocate(struct fs_random *g, struct msg_fallocate_req *q)
 {
 	q->cred = some_cred(g);
 	q->ino = some_ino(g);
-	q->mode = (const uint32_t[]){ 0, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE }[fs_random_below(g, 3)];
+	q->mode = (const uint32_t[]){ 0, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, FALLOC_FL_PUNCH_HOLE, FALLOC_FL_KEEP_SIZE,
+				      FALLOC_FL_ZERO_RANGE, FALLOC_FL_ZERO_RANGE | FALLOC_FL_KEEP_SIZE }[fs_random_below(g, 6)];
 	q->off = fs_random_below(g, chance(g, 30) ? 3000 : 40000);
 	q->len = fs_random_below(g, 20000);
 }

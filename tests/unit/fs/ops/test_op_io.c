@@ -517,9 +517,30 @@ Test(op_io, fallocate_extends_and_punches)
 	cr_assert_eq(fa.attr.size, 10);
 	cr_content(0, "a\0\0de\0\0\0\0\0", 10);
 	cr_assert_eq(FS_RUN(&fx, fallocate, &fa, .ino = file, .mode = punch, .off = 50, .len = 10), 0);
-	cr_assert_eq(FS_RUN(&fx, fallocate, &fa, .ino = file, .mode = FALLOC_FL_KEEP_SIZE, .len = 1), -EOPNOTSUPP);
-	cr_assert_eq(FS_RUN(&fx, fallocate, &fa, .ino = file, .mode = FALLOC_FL_ZERO_RANGE, .len = 1), -EOPNOTSUPP);
+	cr_assert_eq(FS_RUN(&fx, fallocate, &fa, .ino = file, .mode = FALLOC_FL_KEEP_SIZE, .len = 4097), -EOPNOTSUPP);
+	cr_assert_eq(FS_RUN(&fx, fallocate, &fa, .ino = file, .mode = FALLOC_FL_COLLAPSE_RANGE, .len = 1), -EOPNOTSUPP);
 	cr_assert_eq(FS_RUN(&fx, fallocate, &fa, .ino = file), -EINVAL);
+}
+
+Test(op_io, fallocate_zeroes_and_keeps_the_size)
+{
+	const uint32_t zero = FALLOC_FL_ZERO_RANGE, keep = FALLOC_FL_KEEP_SIZE;
+	struct msg_read_rep got;
+	struct msg_fallocate_rep fa;
+
+	cr_assert_eq(write_at(4093, "abcdef", 0, NULL), 0);
+	cr_assert_eq(FS_RUN(&fx, fallocate, &fa, .ino = file, .mode = zero, .off = 4095, .len = 2), 0);
+	cr_content(4093, "ab\0\0ef", 6);
+	cr_assert_eq(FS_RUN(&fx, fallocate, &fa, .ino = file, .mode = zero | keep, .off = 4098, .len = 100), 0);
+	cr_assert_eq(fa.attr.size, 4099);
+	cr_content(4093, "ab\0\0e\0", 6);
+	cr_assert_eq(FS_RUN(&fx, fallocate, &fa, .ino = file, .mode = zero, .off = 5 * 4096, .len = 4096), 0);
+	cr_assert_eq(fa.attr.size, 6 * 4096);
+	cr_assert_eq(fa.attr.blocks, 3 * 8, "the zeros are reserved, and the gap before them is not");
+	cr_assert_eq(FS_RUN(&fx, fallocate, &fa, .ino = file, .mode = keep, .len = 6 * 4096), 0);
+	cr_assert_eq(fa.attr.blocks, 6 * 8);
+	cr_assert_eq(FS_RUN(&fx, read, &got, .ino = file, .off = 4093, .len = 6), 0);
+	cr_assert_arr_eq(got.data.p, "ab\0\0e\0", 6);
 }
 
 static int copy_range(uint64_t from, uint64_t from_off, uint64_t to, uint64_t off, uint64_t len, struct msg_copy_range_rep *ret_rep)

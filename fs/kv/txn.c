@@ -30,6 +30,7 @@ void txn_clear(struct txn *t)
 	quota_charges_clear(&t->charges);
 	t->extents.len = 0;
 	t->extents.err = 0;
+	t->nr_made = t->nr_freed = 0;
 }
 
 int txn_error(const struct txn *t)

@@ -42,11 +42,11 @@ int op_load_entry(struct op_env *env, uint64_t parent, const char *name, struct 
 	return r == -ESTALE ? -EIO : r;
 }
 
-static void save_counters(struct op_env *env, uint64_t made, uint64_t freed, struct txn *txn)
+static void save_counters(struct op_env *env, struct txn *txn)
 {
 	struct fs_counters c = {
-		.next_ino = env->view->counters.next_ino + made,
-		.nr_inodes = env->view->counters.nr_inodes + made - freed,
+		.next_ino = env->view->counters.next_ino + txn->nr_made,
+		.nr_inodes = env->view->counters.nr_inodes + txn->nr_made - txn->nr_freed,
 	};
 
 	store_keys_put_counters(&txn->meta, &c);
@@ -67,7 +67,8 @@ int op_load_free_name(struct op_env *env, const struct wire_cred *cred, uint64_t
 int op_new_inode(struct op_env *env, const struct inode *dir, const struct wire_cred *cred, uint32_t mode, struct txn *txn,
 		 struct inode *ret_inode)
 {
-	save_counters(env, 1, 0, txn);
+	txn->nr_made++;
+	save_counters(env, txn);
 	*ret_inode = (struct inode){
 		.ino = env->view->counters.next_ino,
 		.mode = mode,
@@ -117,7 +118,8 @@ int op_free_inode(struct op_env *env, struct inode *in, struct txn *txn)
 	batch_del_key(&txn->meta, KEY_INODE(in->ino));
 	if (S_ISLNK(in->mode))
 		batch_del_key(&txn->meta, KEY_TARGET(in->ino));
-	save_counters(env, 0, 1, txn);
+	txn->nr_freed++;
+	save_counters(env, txn);
 	return !r && S_ISREG(in->mode) ? content_free(env, in, txn) : r;
 }
 

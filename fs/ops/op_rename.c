@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* rename: rename(2) and renameat2(2) with RENAME_NOREPLACE or RENAME_EXCHANGE. */
+/* rename: rename(2) and renameat2(2) with RENAME_NOREPLACE, RENAME_EXCHANGE or RENAME_WHITEOUT. */
 #include <stdio.h>
 
 #include "fs/inode/caller.h"
@@ -122,7 +122,7 @@ static int check(struct op_env *env, const struct msg_rename_req *req, const str
 		r = check_replace(rn);
 	if (!r && inode_is_dir(&rn->moved) && rn->to_dir->nlink >= INODE_LINK_MAX)
 		r = -EMLINK;
-	if (rn->has_present)
+	if (rn->has_present && !(req->flags & RENAME_WHITEOUT))
 		env->room.taken = 0;
 	return r;
 }
@@ -143,13 +143,33 @@ static int move(struct op_env *env, struct inode *in, struct inode *from, struct
 	return r;
 }
 
+/* The old name stays, for the character device 0:0 by which overlayfs hides a file of a lower layer. */
+static int leave_whiteout(struct op_env *env, const struct msg_rename_req *req, const struct rename *rn, struct txn *txn)
+{
+	struct inode in;
+	int r = op_new_inode(env, &rn->from, &req->cred, S_IFCHR, txn, &in);
+
+	if (r < 0)
+		return r;
+	dentry_save(txn, req->parent, req->entry, in.ino, in.mode);
+	inode_save(txn, &in);
+	return 0;
+}
+
 /* What becomes of the old name, and of what has the new one. */
 static int make_way(struct op_env *env, const struct msg_rename_req *req, struct rename *rn, struct txn *txn)
 {
 	if (req->flags & RENAME_EXCHANGE)
 		return move(env, &rn->present, rn->to_dir, &rn->from, req->entry, txn);
-	dentry_delete(txn, req->parent, req->entry);
-	rn->from.size--;
+	if (req->flags & RENAME_WHITEOUT) {
+		int r = leave_whiteout(env, req, rn, txn);
+
+		if (r < 0)
+			return r;
+	} else {
+		dentry_delete(txn, req->parent, req->entry);
+		rn->from.size--;
+	}
 	if (!rn->has_present) {
 		rn->to_dir->size++;
 		return 0;
@@ -179,8 +199,7 @@ int op_rename(struct op_env *env, const struct msg_rename_req *req, struct msg_r
 	struct rename rn;
 	int r;
 
-	if (req->flags & ~(uint32_t)(RENAME_NOREPLACE | RENAME_EXCHANGE) ||
-	    req->flags == (RENAME_NOREPLACE | RENAME_EXCHANGE))
+	if (req->flags & ~(uint32_t)(RENAME_NOREPLACE | RENAME_WHITEOUT) && req->flags != RENAME_EXCHANGE)
 		return -EINVAL;
 	r = load(env, req, &rn);
 	if (!r)

@@ -3,6 +3,7 @@
 #include "fs/ops/op_row.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <sys/stat.h>
 
 #include "fs/quota/room.h"

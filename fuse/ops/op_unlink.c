@@ -140,8 +140,8 @@ static void rename_done(struct request *rq, int status, const void *rep_)
 	const struct msg_rename_rep *rep = rep_;
 	struct cache *c = rq->t->cache;
 
-	/* What an exchange, or a rename that had nothing to do, left under the names is not in the reply. */
-	if (status == 0 && !(rq->msg.rename.flags & RENAME_EXCHANGE) && rep->replaced != rep->attr.ino) {
+	/* What an exchange, a whiteout, or a rename that had nothing to do, left under the names is not in the reply. */
+	if (status == 0 && !(rq->msg.rename.flags & (RENAME_EXCHANGE | RENAME_WHITEOUT)) && rep->replaced != rep->attr.ino) {
 		renamed(rq, rep);
 	} else {
 		cache_name_unknown(c, rq->ino, rq->name);
@@ -167,7 +167,7 @@ void fuse_op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_in
 {
 	struct request *rq;
 
-	if (flags & ~(unsigned int)(RENAME_NOREPLACE | RENAME_EXCHANGE)) {
+	if (flags & ~(unsigned int)(RENAME_NOREPLACE | RENAME_EXCHANGE | RENAME_WHITEOUT)) {
 		reply_raw_err(req, -EINVAL);
 		return;
 	}

@@ -549,6 +549,13 @@ static void rename_names(struct fs_model *m, const struct msg_rename_req *q, str
 		named_add(&to->names, q->new_entry)->ino = n->a.ino;
 		to->a.size++;
 	}
+	if (q->flags & RENAME_WHITEOUT) {
+		struct wire_attr before = from->a;
+
+		make_in(m, from, q->entry, &q->cred, S_IFCHR);
+		from->a = before; /* The rename changes the directory only once. */
+		from->a.size++;
+	}
 	set_parent(n, from, to);
 	n->tree = n->top ? n->tree : to->tree;
 	touch(m, n);
@@ -572,6 +579,9 @@ static int rename_pay(const struct fs_model *m, const struct msg_rename_req *q, 
 	struct model_bill b = { 0 };
 
 	rename_bill(&b, n, to);
+	if (q->flags & RENAME_WHITEOUT)
+		model_bill(&b, &(struct wire_attr){ .uid = q->cred.uid, .gid = from->a.mode & S_ISGID ? from->a.gid : q->cred.gid },
+			   from->tree, 1);
 	if (q->flags & RENAME_EXCHANGE)
 		rename_bill(&b, old, from);
 	else if (old)
@@ -590,7 +600,7 @@ MODEL(rename)
 	struct node *from = NULL, *to = NULL, *n, *old;
 	int r;
 
-	if (q->flags & ~3u || q->flags == 3)
+	if (q->flags & ~7u || (q->flags & RENAME_EXCHANGE && q->flags != RENAME_EXCHANGE))
 		return -EINVAL;
 	r = parent_of(m, &q->cred, q->parent, q->entry, &from);
 	if (!r)

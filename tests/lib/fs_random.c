@@ -142,7 +142,7 @@ static void some_rename(struct fs_random *g, struct msg_rename_req *q)
 	q->entry = some_name(g, 0);
 	q->new_parent = chance(g, 40) ? q->parent : some_dir(g);
 	q->new_entry = some_name(g, 1);
-	q->flags = chance(g, 60) ? 0 : (uint32_t)fs_random_below(g, 5);
+	q->flags = chance(g, 60) ? 0 : (uint32_t)fs_random_below(g, 9);
 }
 
 static const char *some_xattr(struct fs_random *g)

@@ -195,6 +195,20 @@ Test(op_rename, exchange)
 	cr_assert_eq(attr_of(dir_a).nlink, 3);
 }
 
+Test(op_rename, a_whiteout_takes_the_old_name)
+{
+	uint64_t old = make(dir_b, "g", S_IFREG | 0644), before = store_view(fx.store)->counters.nr_inodes;
+	struct msg_lookup_rep rep;
+
+	cr_assert_eq(move(dir_a, "f", dir_b, "g", RENAME_WHITEOUT), 0);
+	cr_assert_eq(replaced, old);
+	cr_assert_eq(FS_RUN(&fx, lookup, &rep, .parent = dir_a, .entry = "f"), 0);
+	cr_assert(rep.attr.mode == S_IFCHR && !rep.attr.rdev && rep.attr.nlink == 1);
+	cr_assert_eq(attr_of(dir_a).size, 1);
+	cr_assert_eq(store_view(fx.store)->counters.nr_inodes, before, "one inode came, and one went");
+	cr_assert_gt(make(dir_a, "next", S_IFREG | 0644), rep.attr.ino);
+}
+
 Test(op_rename, bad_requests)
 {
 	uint64_t gone = make(INODE_ROOT, "gone", S_IFDIR | 0755);
@@ -202,7 +216,7 @@ Test(op_rename, bad_requests)
 
 	cr_assert_eq(move(dir_a, "none", dir_b, "g", 0), -ENOENT);
 	cr_assert_eq(move(dir_a, "f", dir_b, "g", RENAME_NOREPLACE | RENAME_EXCHANGE), -EINVAL);
-	cr_assert_eq(move(dir_a, "f", dir_b, "g", RENAME_WHITEOUT), -EINVAL);
+	cr_assert_eq(move(dir_a, "f", dir_b, "g", RENAME_WHITEOUT | RENAME_EXCHANGE), -EINVAL);
 	cr_assert_eq(move(dir_a, "f", dir_b, ".", 0), -EINVAL);
 	cr_assert_eq(move(dir_a, "..", dir_b, "g", 0), -EINVAL);
 	cr_assert_eq(move(dir_a, "f", file, "g", 0), -ENOTDIR);

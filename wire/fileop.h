@@ -20,7 +20,12 @@ enum {
 };
 
 /* create.flags */
-enum { CREATE_EXCL = 1 << 0 };
+enum {
+	CREATE_EXCL = 1 << 0,
+	CREATE_TMPFILE = 1 << 1, /* The file gets no name. Level 8. */
+};
+/* create.entry with CREATE_TMPFILE, which is also what the kernel calls such a file. An older server refuses this name. */
+#define TMPFILE_ENTRY "/"
 
 /*
  * cred.proof, le32 numbers: the caller's capabilities 0 to 31 (capability.h), then three lists, each behind its length:

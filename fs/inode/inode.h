@@ -25,6 +25,7 @@ enum { INODE_FILE = 0, INODE_INLINE = 1, INODE_HEAD = 2 };
 enum {
 	INODE_COUNTED = 1, /* quotas have it; not yet: of a version that had none, its holes are not known either */
 	INODE_SHARES = 2,  /* blocks, on the disk, with a file that it was copied from or to: writing over them takes room */
+	INODE_LINKABLE = 4, /* made by O_TMPFILE, and has not had a name yet */
 };
 /* Of one inode, in all. */
 enum { INODE_MORE_MAX = 126 };

@@ -23,8 +23,13 @@ int op_load_parent(struct op_env *env, const struct wire_cred *cred, uint64_t in
 {
 	int r = dentry_check_name(name);
 
-	if (!r)
-		r = op_load_dir(env, ino, ret_dir);
+	return r < 0 ? r : op_load_writable_dir(env, cred, ino, ret_dir);
+}
+
+int op_load_writable_dir(struct op_env *env, const struct wire_cred *cred, uint64_t ino, struct inode *ret_dir)
+{
+	int r = op_load_dir(env, ino, ret_dir);
+
 	if (!r && !ret_dir->nlink)
 		r = -ENOENT;
 	if (!r && junction_target(ret_dir->mode, ret_dir->rdev))

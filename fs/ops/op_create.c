@@ -5,11 +5,33 @@
 #include "fs/ops/op_impl.h"
 #include "fs/ops/tree.h"
 
+/* The file is an orphan from the start: it lives while its session holds it open, unless a link gives it a name. */
+static int create_tmpfile(struct op_env *env, const struct msg_create_req *req, struct msg_create_rep *rep, struct txn *txn)
+{
+	struct inode dir, in;
+	int r = op_load_writable_dir(env, &req->cred, req->parent, &dir);
+
+	if (!r)
+		r = op_new_inode(env, &dir, &req->cred, S_IFREG | (req->mode & 07777), txn, &in);
+	if (r < 0)
+		return r;
+	in.nlink = 0;
+	in.flags |= req->flags & CREATE_EXCL ? 0 : INODE_LINKABLE;
+	inode_save(txn, &in);
+	rep->made = 1;
+	inode_to_attr(&in, &rep->attr);
+	inode_to_attr(&dir, &rep->dir_attr);
+	return batch_put_key(&txn->meta, KEY_ORPHAN(in.ino), NULL, 0);
+}
+
 int op_create(struct op_env *env, const struct msg_create_req *req, struct msg_create_rep *rep, struct txn *txn)
 {
 	struct inode dir, in;
-	int r = op_load_parent(env, &req->cred, req->parent, req->entry, &dir);
+	int r;
 
+	if (req->flags & CREATE_TMPFILE)
+		return create_tmpfile(env, req, rep, txn);
+	r = op_load_parent(env, &req->cred, req->parent, req->entry, &dir);
 	if (r < 0)
 		return r;
 	r = op_load_entry(env, req->parent, req->entry, &in);
@@ -86,7 +108,7 @@ int op_link(struct op_env *env, const struct msg_link_req *req, struct msg_link_
 	if (inode_is_dir(&in))
 		return -EPERM;
 	r = op_load_free_name(env, &req->cred, req->parent, req->entry, &dir);
-	if (!r && !in.nlink)
+	if (!r && !in.nlink && !(in.flags & INODE_LINKABLE))
 		r = -ENOENT; /* an orphan does not come back */
 	if (!r && in.nlink >= INODE_LINK_MAX)
 		r = -EMLINK;
@@ -96,6 +118,9 @@ int op_link(struct op_env *env, const struct msg_link_req *req, struct msg_link_
 		r = tree_adopt(env, &dir, &in, txn);
 	if (r < 0)
 		return r;
+	if (!in.nlink)
+		batch_del_key(&txn->meta, KEY_ORPHAN(in.ino));
+	in.flags &= ~(uint32_t)INODE_LINKABLE;
 	in.nlink++;
 	inode_touch(&in, env->now_ns);
 	op_add_new(env, &dir, req->entry, &in, txn);

@@ -25,6 +25,8 @@ int op_load_dir(struct op_env *env, uint64_t ino, struct inode *ret_dir);
 int op_load_parent(struct op_env *env, const struct wire_cred *cred, uint64_t ino, const char *name, struct inode *ret_dir);
 /* Entry and inode: -ENOENT; -EIO when the name leads nowhere. */
 int op_load_entry(struct op_env *env, uint64_t parent, const char *name, struct inode *ret_inode);
+/* As op_load_parent(), without a name. */
+int op_load_writable_dir(struct op_env *env, const struct wire_cred *cred, uint64_t ino, struct inode *ret_dir);
 /* As op_load_parent(), for a name that has to be free: -EEXIST. */
 int op_load_free_name(struct op_env *env, const struct wire_cred *cred, uint64_t parent, const char *name,
 		      struct inode *ret_dir);

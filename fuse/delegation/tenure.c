@@ -466,7 +466,9 @@ static bool release(struct tenure *te, uint64_t ino)
 		return false;
 	in->held = false;
 	in->granted &= ~(uint32_t)TOKEN_STORE;
-	reap(te, in);
+	/* A file of O_TMPFILE is an orphan that is_wanted() has never seen. */
+	if (reap(te, in) && te->owned)
+		te->has_orphans = true;
 	return held;
 }
 

@@ -194,6 +194,9 @@ static int take_one(struct channel *ch)
 	ch->syncs_all = in->opcode == FUSE_SYNCFS;
 	if (ch->syncs_all)
 		make_fsyncdir(&ch->buf);
+	/* libfuse 3.14 does not know it. It has the form of a create, with a name that no file can have. */
+	if (in->opcode == FUSE_TMPFILE)
+		((struct fuse_in_header *)ch->buf.mem)->opcode = FUSE_CREATE;
 	if (ch->behind && !is_late(in)) {
 		ch->behind = false;
 		if (ch->conf.caught_up)

@@ -8,10 +8,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/client/confwatch.h"
 #include "fuse/coherence/lend.h"
 #include "fuse/ops/ops.h"
 #include "fuse/request/reply.h"
 #include "wire/fileop.h"
+#include "wire/level.h"
 
 static struct request *new_name(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
@@ -61,14 +63,38 @@ static void create_done(struct request *rq, int status, const void *rep_)
 	reply_err(rq, -ESTALE);
 }
 
+static void tmpfile_done(struct request *rq, int status, const void *rep_)
+{
+	const struct msg_create_rep *rep = rep_;
+
+	if (status < 0) {
+		reply_err(rq, status);
+		return;
+	}
+	cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
+	fuse_op_adopt_open(rq, &rep->attr);
+}
+
+/* Below level 8, the next server might refuse to give the file a name. Programs have another way after EOPNOTSUPP, but not then. */
+static int check_create(const struct request *rq, bool is_tmpfile)
+{
+	if (is_tmpfile && confwatch_config(rq->t->m->watch)->level <= LEVEL_FIRST)
+		return -EOPNOTSUPP;
+	return vnodes_may_hold(rq->t->vnodes, request_cred(rq).uid) ? 0 : -EMFILE;
+}
+
 void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi)
 {
-	struct request *rq = new_name(req, parent, name);
+	bool is_tmpfile = !strcmp(name, TMPFILE_ENTRY);
+	struct request *rq = (is_tmpfile ? request_named : new_name)(req, parent, name);
+	void (*done)(struct request *rq, int status, const void *rep) = is_tmpfile ? tmpfile_done : create_done;
+	int r;
 
 	if (!rq)
 		return;
-	if (!vnodes_may_hold(rq->t->vnodes, request_cred(rq).uid)) {
-		not_made(rq, -EMFILE);
+	r = check_create(rq, is_tmpfile);
+	if (r < 0) {
+		done(rq, r, NULL);
 		return;
 	}
 	rq->fi = *fi;
@@ -76,8 +102,8 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 						  .parent = rq->ino,
 						  .entry = rq->name,
 						  .mode = mode | S_IFREG,
-						  .flags = fi->flags & O_EXCL ? CREATE_EXCL : 0 };
-	request_call(rq, MSG_create, create_done);
+						  .flags = (fi->flags & O_EXCL ? CREATE_EXCL : 0) | (is_tmpfile ? CREATE_TMPFILE : 0) };
+	request_call(rq, MSG_create, done);
 }
 
 static void mknod_done(struct request *rq, int status, const void *rep_)

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 LIMIT = 60
 STARTED_MIN = 200
 NODES = "node2", "node3"
-NEED_TMPFILE = {"static/unlink_fstat041"}  # /cluster has no O_TMPFILE, so these run in /tmp.
+NEED_TMPFILE = {"static/unlink_fstat041"}  # /cluster has no O_TMPFILE at level 7, so these run in /tmp.
 SOCKETS = re.compile("sock|/sk-|/scm|standalone_un")
 UNIX = re.compile("unix|/scm|standalone_un|/sockets|dgram|queues|-ext")
 SOCKET_OPTIONS = {"--tcp-established", "--skip-in-flight", "--ext-unix-sk"}  # A move needs no such permission.

@@ -120,6 +120,27 @@ Test(op_names, create_makes_a_file)
 	cr_assert_eq(after.size, 1);
 }
 
+Test(op_names, a_tmpfile_is_an_orphan_until_its_first_link)
+{
+	struct wire_attr root = attr_of(INODE_ROOT), a, b;
+	struct msg_unlink_rep gone;
+	struct msg_link_rep rep;
+
+	cr_assert_eq(create(INODE_ROOT, TMPFILE_ENTRY, 0600, 0, NULL), -EINVAL, "as an older server answers");
+	cr_assert_eq(create(INODE_ROOT, TMPFILE_ENTRY, 0600, CREATE_TMPFILE, &a), 0);
+	cr_assert_eq(create(INODE_ROOT, TMPFILE_ENTRY, 0600, CREATE_TMPFILE | CREATE_EXCL, &b), 0);
+	cr_assert(!a.nlink && a.uid == 1000 && attr_of(INODE_ROOT).change == root.change);
+	cr_assert_eq(FS_RUN(&fx, link, &rep, .ino = b.ino, .parent = INODE_ROOT, .entry = "b"), -ENOENT);
+	cr_assert_eq(fs_fixture_reap(&fx, b.ino), 0);
+	cr_assert_eq(FS_RUN(&fx, link, &rep, .ino = a.ino, .parent = INODE_ROOT, .entry = "a"), 0);
+	cr_assert_eq(rep.attr.nlink, 1);
+	cr_assert_eq(fs_fixture_reap(&fx, a.ino), -ENOENT, "its last close leaves it alone");
+	fs_fixture_check_keys(&fx);
+	fx.open_inos[0] = a.ino;
+	cr_assert_eq(FS_RUN(&fx, unlink, &gone, .parent = INODE_ROOT, .entry = "a"), 0);
+	cr_assert_eq(FS_RUN(&fx, link, &rep, .ino = a.ino, .parent = INODE_ROOT, .entry = "a"), -ENOENT);
+}
+
 Test(op_names, create_of_an_existing_name)
 {
 	struct wire_attr a, b;

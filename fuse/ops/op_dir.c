@@ -200,7 +200,10 @@ static void piece_done(struct request *rq, int status, const void *rep_)
 
 static void go_on(struct request *rq, struct dirh *d)
 {
-	if (rq->off < d->first + d->nr_entries || d->eof) {
+	/* The first answer has more than "." and "..": overlayfs reads only that one to learn whether entries have a type. */
+	bool has_only_dots = !d->first && d->nr_entries == d->nr_local;
+
+	if ((rq->off < d->first + d->nr_entries && !has_only_dots) || d->eof) {
 		answer(rq, d);
 		return;
 	}

@@ -7,7 +7,7 @@
 #define CFS_PROCFS_EVENTS_FEED_H
 
 #include "cluster/events/event_ring.h"
-#include "procfs-cluster/mount/remote.h"
+#include "procfs-cluster/query/remote.h"
 
 struct events_feed;
 

@@ -7,9 +7,9 @@
 #define CFS_PROCFS_SHOW_H
 
 #include "procfs-cluster/mount/failures.h"
-#include "procfs-cluster/mount/locate.h"
+#include "procfs-cluster/query/locate.h"
 #include "procfs-cluster/mount/mirror.h"
-#include "procfs-cluster/mount/scans.h"
+#include "procfs-cluster/query/scans.h"
 #include "procfs-cluster/mount/tree.h"
 #include "wire/message.h"
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "common/cleanup.h"
-#include "procfs-cluster/mount/combine.h"
+#include "procfs-cluster/combine/combine.h"
 #include "procfs-cluster/mount/show.h"
 #include "procfs-cluster/procdir.h"
 

@@ -4,9 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "procfs-cluster/mount/aggregate.h"
-#include "procfs-cluster/mount/combine.h"
-#include "procfs-cluster/mount/cpu_tree.h"
+#include "procfs-cluster/combine/aggregate.h"
+#include "procfs-cluster/combine/combine.h"
+#include "procfs-cluster/combine/cpu_tree.h"
 #include "procfs-cluster/mount/show.h"
 
 enum {

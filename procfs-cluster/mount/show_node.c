@@ -6,8 +6,8 @@
 
 #include "cluster/local/cpid.h"
 #include "common/cleanup.h"
-#include "procfs-cluster/mount/aggregate.h"
-#include "procfs-cluster/mount/combine.h"
+#include "procfs-cluster/combine/aggregate.h"
+#include "procfs-cluster/combine/combine.h"
 #include "procfs-cluster/mount/show.h"
 #include "procfs-cluster/procdir.h"
 

@@ -44,6 +44,8 @@ fuse: fs cluster wire common
 	fuse/kernel
 procfs-cluster: cluster wire common
 	procfs-cluster/view procfs-cluster/mount procfs-cluster/node
+	procfs-cluster/query
+	procfs-cluster/combine
 	procfs-cluster
 migrate: cluster wire common
 	migrate

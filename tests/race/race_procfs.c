@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cluster/local/cpid.h"
-#include "procfs-cluster/mount/remote.h"
+#include "procfs-cluster/query/remote.h"
 #include "procfs-cluster/node/service.h"
 #include "tests/lib/procfs_world.h"
 

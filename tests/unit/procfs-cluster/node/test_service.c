@@ -12,7 +12,7 @@
 
 #include "cluster/local/cpid.h"
 #include "procfs-cluster/files.h"
-#include "procfs-cluster/mount/remote.h"
+#include "procfs-cluster/query/remote.h"
 #include "procfs-cluster/scan.h"
 #include "tests/lib/procfs_world.h"
 #include "tests/lib/tmpdir.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Nodes that answer scans with processes the test gives them, in pieces of one, and count what they are asked. */
-#include "procfs-cluster/mount/scans.h"
+#include "procfs-cluster/query/scans.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

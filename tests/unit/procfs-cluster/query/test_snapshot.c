@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/mount/snapshot.h"
+#include "procfs-cluster/query/snapshot.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -6,8 +6,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "procfs-cluster/mount/aggregate.h"
-#include "procfs-cluster/mount/combine.h"
+#include "procfs-cluster/combine/aggregate.h"
+#include "procfs-cluster/combine/combine.h"
 
 enum { SOFTNET_CPU_COLUMN = 12, LABEL_MAX = 32 };
 

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/mount/combine.h"
+#include "procfs-cluster/combine/combine.h"
 
 #include <inttypes.h>
 
 #include "common/bytes.h"
-#include "procfs-cluster/mount/aggregate.h"
+#include "procfs-cluster/combine/aggregate.h"
 
 /* Linux has 12 bits for a major number. */
 enum { MAJORS = 4096 };

@@ -3,7 +3,7 @@
  * Life of a scan: asking (pieces come in) -> done (told to who opened it) -> closed; the newest one that is done is kept
  * for a second more. A snapshot is shared by the scan and by readers that wait for a kind of file.
  */
-#include "procfs-cluster/mount/scans.h"
+#include "procfs-cluster/query/scans.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -12,7 +12,7 @@
 
 #include "common/cleanup.h"
 #include "common/proc.h"
-#include "procfs-cluster/mount/habits.h"
+#include "procfs-cluster/query/habits.h"
 #include "procfs-cluster/procdir.h"
 #include "procfs-cluster/scan.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/mount/habits.h"
+#include "procfs-cluster/query/habits.h"
 
 #include <criterion/criterion.h>
 #include <stdio.h>

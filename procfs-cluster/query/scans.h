@@ -7,8 +7,8 @@
 #ifndef CFS_PROCFS_SCANS_H
 #define CFS_PROCFS_SCANS_H
 
-#include "procfs-cluster/mount/nodes.h"
-#include "procfs-cluster/mount/snapshot.h"
+#include "procfs-cluster/query/nodes.h"
+#include "procfs-cluster/query/snapshot.h"
 
 struct scans;
 

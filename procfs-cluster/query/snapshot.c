@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Pieces are copied once and kept as they came; files are texts inside them. */
-#include "procfs-cluster/mount/snapshot.h"
+#include "procfs-cluster/query/snapshot.h"
 
 #include <errno.h>
 #include <stdlib.h>

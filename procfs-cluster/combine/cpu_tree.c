@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/mount/cpu_tree.h"
+#include "procfs-cluster/combine/cpu_tree.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -8,7 +8,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "procfs-cluster/mount/aggregate.h"
+#include "procfs-cluster/combine/aggregate.h"
 #include "procfs-cluster/paths.h"
 
 enum {

@@ -9,7 +9,7 @@
 #include <stdbool.h>
 
 #include "procfs-cluster/files.h"
-#include "procfs-cluster/mount/remote.h"
+#include "procfs-cluster/query/remote.h"
 #include "wire/text.h"
 
 /* A node that does not answer within this is left out, and not asked again for NODES_SILENT_MS. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Nodes that know where each process is, as the test says: place[node][pid]. */
-#include "procfs-cluster/mount/locate.h"
+#include "procfs-cluster/query/locate.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Calls over real connections: answers, deadlines while dialling and after, nodes that are not there. */
-#include "procfs-cluster/mount/remote.h"
+#include "procfs-cluster/query/remote.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/mount/aggregate.h"
+#include "procfs-cluster/combine/aggregate.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/mount/cpu_tree.h"
+#include "procfs-cluster/combine/cpu_tree.h"
 
 #include <errno.h>
 

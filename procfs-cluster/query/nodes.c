@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/mount/nodes.h"
+#include "procfs-cluster/query/nodes.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 
 #include "common/by_id.h"
 #include "common/log.h"
-#include "procfs-cluster/mount/aggregate.h"
+#include "procfs-cluster/combine/aggregate.h"
 #include "procfs-cluster/scan.h"
 
 /* pgrep reads uptime once for every process. All else is read afresh: top takes the difference of two looks at stat. */

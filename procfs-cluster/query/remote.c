@@ -3,7 +3,7 @@
  * Life of a call: dialling (the mount looks for a connection) -> called (the rpc has it) -> done. One that is past its
  * deadline while dialling is done at once and kept, without its user, until the mount has answered.
  */
-#include "procfs-cluster/mount/remote.h"
+#include "procfs-cluster/query/remote.h"
 
 #include <errno.h>
 #include <stdlib.h>

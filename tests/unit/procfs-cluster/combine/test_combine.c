@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/mount/combine.h"
+#include "procfs-cluster/combine/combine.h"
 
 #include "tests/unit/procfs-cluster/writer.h"
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "procfs-cluster/mount/locate.h"
+#include "procfs-cluster/query/locate.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -14,7 +14,7 @@
 #include "common/input.h"
 
 static const struct argp_option options[] = {
-	{ "json", 'j', NULL, 0, "list, show, balance, policy: as JSON", 0 },
+	{ "json", 'j', NULL, 0, "list, show, balance, policy, rebuild-after: as JSON", 0 },
 	{ "at", 'a', "PATH", 0, "create: where the filesystem appears, a new name below /cluster", 0 },
 	{ "copies", 'k', "N", 0, "create: the number of replicas, 1 to 8 (default: 3, or one on each node of --on)", 0 },
 	{ "on", 'o', "NODE,...", 0, "create: the nodes that get replicas (default: the nodes that have the fewest)", 0 },
@@ -108,6 +108,14 @@ static void check_policy(struct fs_args *a, const struct argp_state *state)
 		usage_error(state, "%s is not a policy: use auto or manual", a->words[0]);
 }
 
+static void check_rebuild(struct fs_args *a, const struct argp_state *state)
+{
+	uint64_t seconds;
+
+	if (a->nr_words && fs_rebuild_parse(a->words[0], &seconds) < 0)
+		usage_error(state, "%s is not a valid time: use a time above 0 such as 30m or 2h, never, or default", a->words[0]);
+}
+
 static const struct verb {
 	const char *name, *usage, *keys;
 	unsigned least, most; /* words */
@@ -124,6 +132,7 @@ static const struct verb {
 	{ "set", " NAME ack=copies|node copies=N rate=SIZE", "W", 2, UINT_MAX, check_set, fs_set },
 	{ "balance", " [--apply]", "jAW", 0, 0, NULL, fs_balance },
 	{ "policy", " [auto|manual]", "j", 0, 1, check_policy, fs_policy },
+	{ "rebuild-after", " [TIME|never|default]", "j", 0, 1, check_rebuild, fs_rebuild_after },
 	{ "witness", " [--undo] NODE", "uW", 1, 1, NULL, fs_witness },
 	{ "give-up", " NODE", "y", 1, 1, NULL, fs_give_up },
 	{ 0 },
@@ -175,6 +184,8 @@ static void take_word(struct words *w, char *word, struct argp_state *state)
 	} else if (w->verb) {
 		if (w->verb->run == fs_set)
 			word = quantity_join(state, word, parse_setting, 0);
+		else if (w->verb->run == fs_rebuild_after)
+			word = quantity_join(state, word, fs_rebuild_parse, 0);
 		w->a.words[w->a.nr_words++] = word;
 	} else {
 		for (w->verb = verbs; w->verb->name && strcmp(w->verb->name, word);)

@@ -75,6 +75,9 @@ int fs_copies(struct cli_node *n, const struct fs_args *a);
 int fs_set(struct cli_node *n, const struct fs_args *a); /* fs_set.c */
 int fs_balance(struct cli_node *n, const struct fs_args *a); /* fs_balance.c */
 int fs_policy(struct cli_node *n, const struct fs_args *a);
+int fs_rebuild_after(struct cli_node *n, const struct fs_args *a);
+/* A time, never or default, as the command rebuild_after takes it. 0 or -EINVAL. */
+int fs_rebuild_parse(const char *word, uint64_t *ret_s);
 int fs_witness(struct cli_node *n, const struct fs_args *a); /* fs_nodes.c */
 int fs_give_up(struct cli_node *n, const struct fs_args *a);
 

@@ -10,6 +10,7 @@
 #include "cluster/config/config_address.h"
 #include "cluster/config/config_apply.h"
 #include "cluster/config/config_balance.h"
+#include "cluster/config/config_rebuild.h"
 #include "cluster/config/config_service.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
@@ -401,6 +402,7 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 	config_addresses_put(&w, c);
 	config_services_put(&w, c);
 	config_balance_put(&w, c);
+	config_rebuild_put(&w, c);
 	if (w.err) {
 		int r = w.err;
 
@@ -630,7 +632,7 @@ int config_decode(const void *buf, size_t len, const struct config **slot)
 		return -EBADMSG;
 	e = format >= 7 ? get_shared(&r, c) : 0;
 	if (e == 0 && format >= CONFIG_ADDRESS_LEVEL)
-		e = config_addresses_get(&r, c) ?: config_services_get(&r, c) ?: config_balance_get(&r, c);
+		e = config_addresses_get(&r, c) ?: config_services_get(&r, c) ?: config_balance_get(&r, c) ?: config_rebuild_get(&r, c);
 	if (e < 0 || r.p != r.end)
 		return e < 0 ? e : -EBADMSG;
 	config_set(slot, c);

@@ -146,6 +146,7 @@ struct config {
 	bool cluster_quota;  /* A limit for the whole cluster has been set, so servers have to ask for their shares. */
 	bool balancing_is_off; /* of processes (config_balance.h) */
 	char balanced_programs[WIRE_STR_MAX + 1]; /* a line each */
+	uint32_t rebuild_after_s; /* 0: the default (config_rebuild.h) */
 };
 
 /* An empty one, or one like C, with one reference. NULL: no memory. */

@@ -95,7 +95,7 @@ bool config_balance_is_default(const struct config *c)
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		if (c->nodes[i].is_balancing_exception)
 			return false;
-	return !c->balancing_is_off && !*c->balanced_programs;
+	return !c->balancing_is_off && !*c->balanced_programs && !c->rebuild_after_s;
 }
 
 void config_balance_put(struct wire_writer *w, const struct config *c)
@@ -122,5 +122,5 @@ int config_balance_get(struct wire_reader *r, struct config *c)
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		if (get_flag(r, &c->nodes[i].is_balancing_exception))
 			return -EBADMSG;
-	return config_balance_is_default(c) ? -EBADMSG : 0;
+	return r->p == r->end && config_balance_is_default(c) ? -EBADMSG : 0;
 }

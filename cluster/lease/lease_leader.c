@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cluster/config/config_rebuild.h"
 #include "cluster/lease/lease_choice.h"
 #include "cluster/lease/placement.h"
 #include "common/by_id.h"
@@ -241,6 +242,7 @@ static bool is_up(const struct lease_leader *l, const struct config_node *n, uin
 struct moment {
 	const struct lease_leader *l;
 	uint64_t now;
+	uint32_t rebuild_after_s;
 };
 
 static bool looks_up(const void *ctx, const struct config_node *n)
@@ -256,6 +258,17 @@ static bool looks_whole(const void *ctx, const struct config_fs *fs, uint32_t no
 	const struct lease_position *pos = lease_said(m->l, node, fs->id);
 
 	return lease_leader_alive(m->l, node, m->now) && pos && pos->copy == LEASE_COPY_WHOLE;
+}
+
+/* A new leader counts from the start, so a change of leader can only delay a rebuild. */
+static bool looks_lost(const void *ctx, uint32_t node)
+{
+	const struct moment *m = ctx;
+	const struct lease_peer *p = peer_find(m->l, node);
+
+	if (m->rebuild_after_s == CONFIG_REBUILD_NEVER || !p || !p->down_since_ms || lease_leader_alive(m->l, node, m->now))
+		return false;
+	return m->now >= p->down_since_ms + (uint64_t)m->rebuild_after_s * 1000;
 }
 
 static bool propose_step(const struct config_fs *fs, struct placement_step step, struct lease_actions *out)
@@ -488,10 +501,11 @@ static void choose_voters(const struct lease_leader *l, const struct lease_event
 
 static void tick(struct lease_leader *l, const struct lease_event *ev, const struct config *c, struct lease_actions *out)
 {
-	struct moment m = { l, ev->now_ms };
+	struct moment m = { l, ev->now_ms, config_rebuild_after_s(c) };
 	PLACEMENT_SCOPE(p);
 	bool known = placement_init(&p, c, looks_up, looks_whole, &m) == 0;
 
+	p.is_lost = looks_lost;
 	/* A tick has room for few proposals, and users wait for these. */
 	for (size_t i = 0; i < c->nr_fs; i++)
 		take_over(l, c, &c->fs[i], ev->now_ms, out);

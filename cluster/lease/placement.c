@@ -114,6 +114,16 @@ static uint32_t pick_newcomer(const struct placement *p, const struct config_fs 
 	return best ? best->id : 0;
 }
 
+/* The copies to be rebuilt. That needs a source, and no other nodes than an administrator has named. */
+static size_t nr_lost(const struct placement *p, const struct config_fs *fs)
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; p->is_lost && !fs->chosen && i < fs->nr_members; i++)
+		nr += stays(p, fs, fs->members[i]) && p->is_lost(p->ctx, fs->members[i]);
+	return nr && is_good(p, fs, fs->server) ? nr : 0;
+}
+
 /* The one that is wanted as server gets its copy beside all others. */
 static uint32_t pick_member(const struct placement *p, const struct config_fs *fs)
 {
@@ -123,7 +133,7 @@ static uint32_t pick_member(const struct placement *p, const struct config_fs *f
 		return 0;
 	if (fs->want && !config_fs_is_member(fs, fs->want) && is_up(p, fs->want))
 		return fs->want;
-	return nr_staying(p, fs, false) < due ? pick_newcomer(p, fs, fs->nr_members >= due) : 0;
+	return nr_staying(p, fs, false) - nr_lost(p, fs) < due ? pick_newcomer(p, fs, fs->nr_members >= due) : 0;
 }
 
 /* Who takes over from a server that is leaving, unless an administrator has chosen one who is there. */
@@ -162,18 +172,33 @@ static uint32_t pick_leaver(const struct placement *p, const struct config_fs *f
 	return 0;
 }
 
+static bool is_dead(const struct placement *p, const struct config_fs *fs, uint32_t node)
+{
+	return !is_up(p, node) && !is_good(p, fs, node);
+}
+
+/* Is a copy being made that has to take the place of a dead one? Until then even the dead one is better than none. */
+static bool is_rebuilding(const struct placement *p, const struct config_fs *fs)
+{
+	size_t living = 0;
+
+	for (size_t i = 0; i < fs->nr_members; i++)
+		living += stays(p, fs, fs->members[i]) && !is_dead(p, fs, fs->members[i]);
+	return living <= fs->copies && living > nr_staying(p, fs, true);
+}
+
 /* Whose copy is one too many, once the wish is fulfilled or withdrawn: a dead one, one that is not in sync, that of the fullest node. */
 static uint32_t pick_spare(const struct placement *p, const struct config_fs *fs)
 {
-	bool enough = nr_staying(p, fs, true) > fs->copies;
+	size_t good = nr_staying(p, fs, true);
 	uint64_t most = 0;
 	uint32_t spare = 0;
 
-	if (fs->want || nr_staying(p, fs, false) <= fs->copies || !is_good(p, fs, fs->server))
+	if (fs->want || nr_staying(p, fs, false) <= fs->copies || !is_good(p, fs, fs->server) || is_rebuilding(p, fs))
 		return 0;
 	for (size_t i = 0; i < fs->nr_members; i++) {
 		uint32_t id = fs->members[i];
-		bool stale = !config_fs_in_sync(fs, id);
+		bool stale = !config_fs_in_sync(fs, id), enough = good + is_dead(p, fs, id) > fs->copies;
 		uint64_t cost = (uint64_t)(stale + (stale && !is_up(p, id))) << 32 | counts_of(p, id)->copies;
 
 		if (id != fs->server && stays(p, fs, id) && (stale || enough) && cost >= most) {

@@ -8,6 +8,7 @@
  *    verified first. Fewer are due only where there are not as many nodes that may have copies.
  *  - The server's copy never goes: another member is wanted as server first.
  *  - A node that shall have no copies gets none.
+ *  - A copy on a node that has been down for too long is rebuilt elsewhere, and goes only when its replacement is in sync.
  *
  * Pure core.
  */
@@ -26,6 +27,7 @@ struct placement {
 	bool (*is_whole)(const void *ctx, const struct config_fs *fs, uint32_t node);
 	const void *ctx;
 	size_t nr_stores;
+	bool (*is_lost)(const void *ctx, uint32_t node); /* down for too long; NULL unless the caller sets it */
 	struct placement_node {
 		uint32_t copies, making, served;
 	} *nodes; /* in the order of the configuration's */

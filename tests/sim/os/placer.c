@@ -10,6 +10,7 @@
 #include "cfsd/service/drive.h"
 #include "cfsd/replica/verify.h"
 #include "cluster/config/config_apply.h"
+#include "cluster/config/config_rebuild.h"
 #include "cluster/lease/placement.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
@@ -63,7 +64,7 @@ static void choose_further(struct placer *pl, const struct config *c, uint32_t n
 static void choose_any(struct placer *pl, const struct config *c)
 {
 	uint32_t fs = between(pl, 0, 3) ? SIM_FS : c->fs[between(pl, 0, (uint32_t)c->nr_fs - 1)].id;
-	uint32_t node = between(pl, 1, SIM_NODES), other = node % SIM_NODES + 1, kind = between(pl, 0, 9);
+	uint32_t node = between(pl, 1, SIM_NODES), other = node % SIM_NODES + 1, kind = between(pl, 0, 10);
 	uint8_t use = config_node_stores(c, node) ? (uint8_t)between(pl, NODE_DRAINED, NODE_WITNESS) : NODE_STORES;
 
 	if (kind < 2)
@@ -76,6 +77,10 @@ static void choose_any(struct placer *pl, const struct config *c)
 		want(pl, "exchange", CMD_fs_place, &(struct cmd_fs_place){ fs, other, node }, fs, node);
 	else if (kind < 8)
 		want(pl, "so many copies as the node's number", CMD_fs_set_copies, &(struct cmd_fs_set_copies){ fs, (uint8_t)node }, fs, node);
+	else if (kind < 9 && c->level < CONFIG_REBUILD_LEVEL)
+		want(pl, "raise the level", CMD_level_raise, &(struct cmd_level_raise){ CONFIG_REBUILD_LEVEL }, 0, 0);
+	else if (kind < 9)
+		want(pl, "rebuild after a second", CMD_rebuild_after, &(struct cmd_rebuild_after){ 1 }, 0, 0);
 	else
 		choose_further(pl, c, node);
 }

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "cluster/config/config_rebuild.h"
 #include "cluster/lease/balance.h"
 #include "cluster/lease/placement.h"
 #include "tests/lib/configs.h"
@@ -41,6 +42,14 @@ static bool serve(struct config *c, const struct config_fs *fs)
 	return true;
 }
 
+static uint32_t lost; /* bits 1 << node */
+
+static bool is_lost(const void *ctx, uint32_t node)
+{
+	(void)ctx;
+	return lost >> node & 1;
+}
+
 /* One tick of the leader; the number of steps. */
 static unsigned lead(struct config *c)
 {
@@ -48,6 +57,7 @@ static unsigned lead(struct config *c)
 	unsigned steps = 0;
 
 	cr_assert_eq(placement_init(&p, c, NULL, NULL, NULL), 0);
+	p.is_lost = is_lost;
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
 		struct placement_step s = placement_next(&p, fs);
 
@@ -117,6 +127,95 @@ static unsigned copies_on(const struct config *c, uint32_t node)
 	for (size_t i = 0; i < c->nr_fs; i++)
 		nr += config_fs_is_member(&c->fs[i], node);
 	return nr;
+}
+
+/* ---- rebuilding ---- */
+
+static void lose(struct config *c, uint32_t node)
+{
+	c->nodes[node - 1].state = NODE_DOWN;
+	lost |= 1u << node;
+}
+
+Test(placement, a_lost_copy_stays_until_its_replacement_is_in_sync)
+{
+	_cleanup_config_ struct config *c = make(4, 1, 3);
+
+	c->nodes[2].state = NODE_DOWN;
+	settle(c);
+	cr_assert_eq(members(c, 1), 123, "it has not been down for long");
+	lose(c, 3);
+	cr_assert_eq(lead(c), 1);
+	lost = 0; /* a new leader */
+	cr_assert_eq(lead(c), 0);
+	cr_assert_eq(members(c, 1), 1234);
+	settle(c);
+	cr_assert_eq(members(c, 1), 124);
+}
+
+Test(placement, a_lost_copy_that_still_counts_as_in_sync_is_replaced)
+{
+	_cleanup_config_ struct config *c = make(4, 1, 3);
+
+	lose(c, 3);
+	cr_assert_eq(lead(c), 1);
+	cr_assert_eq(APPLY(c, fs_change, 1, c->fs[0].epoch, 1, { 4, { 1, 2, 3, 4 } }), 0);
+	cr_assert_eq(lead(c), 1);
+	cr_assert_eq(members(c, 1), 124);
+}
+
+Test(placement, a_node_that_returns_during_a_rebuild_leaves_no_extra_copy)
+{
+	_cleanup_config_ struct config *c = make(4, 1, 3);
+
+	lose(c, 3);
+	serve(c, &c->fs[0]);
+	cr_assert_eq(lead(c), 1);
+	c->nodes[2].state = NODE_UP;
+	lost = 0;
+	settle(c);
+	cr_assert(c->fs[0].nr_members == 3 && c->fs[0].nr_in_sync == 3);
+}
+
+Test(placement, two_lost_copies_and_one_free_node)
+{
+	_cleanup_config_ struct config *c = make(4, 1, 3);
+
+	lose(c, 2);
+	lose(c, 3);
+	settle(c);
+	cr_assert(c->fs[0].nr_members == 3 && c->fs[0].nr_in_sync == 2 && config_fs_in_sync(&c->fs[0], 4));
+}
+
+Test(placement, no_rebuild_without_a_source_a_place_or_permission)
+{
+	_cleanup_config_ struct config *c = make(3, 1, 2);
+
+	lose(c, 2);
+	c->fs[0].chosen = true;
+	cr_assert_eq(lead(c), 0, "the administrator has named the nodes");
+	c->fs[0].chosen = false;
+	c->nodes[2].disk_full = true;
+	cr_assert_eq(lead(c), 0, "the free node is full");
+	c->nodes[2].disk_full = false;
+	lose(c, 1);
+	cr_assert_eq(lead(c), 0, "no copy is left to read");
+}
+
+Test(placement, the_time_of_a_rebuild_is_stored_from_level_8_on)
+{
+	_cleanup_config_ struct config *c = make(2, 1, 2);
+	_cleanup_config_ const struct config *d = NULL;
+	_cleanup_free_ void *buf = NULL;
+	size_t len;
+
+	cr_assert_eq(config_rebuild_after_s(c), CONFIG_REBUILD_NEVER);
+	cr_assert_eq(APPLY(c, rebuild_after, 60), -EOPNOTSUPP);
+	cr_assert_eq(APPLY(c, level_raise, 8), 0);
+	cr_assert_eq(config_rebuild_after_s(c), 3600);
+	cr_assert_eq(APPLY(c, rebuild_after, 60), 0);
+	cr_assert(!config_encode(c, &buf, &len) && !config_decode(buf, len, &d));
+	cr_assert_eq(config_rebuild_after_s(d), 60);
 }
 
 /* ---- orders ---- */

@@ -75,7 +75,7 @@ static void start_serving(struct repl *r, uint64_t now_ms, bool from_server, str
 		repl_server_stop(r, out);
 	else if (!from_server)
 		repl_server_resume(r, now_ms);
-	repl_server_adopt(r, now_ms);
+	repl_server_adopt(r, now_ms, out);
 }
 
 /* The recorded server lost writes: alone in sync it goes on with what is left. The lease says that the record is new. */
@@ -143,7 +143,7 @@ static void settle(struct repl *r, uint64_t now_ms, enum config_news news, struc
 	if (is == REPL_SERVER && (was != REPL_SERVER || news == CONFIG_NEW_EPOCH))
 		start_serving(r, now_ms, was == REPL_SERVER, out);
 	else if (recorded && news == CONFIG_SAME_EPOCH)
-		repl_server_adopt(r, now_ms);
+		repl_server_adopt(r, now_ms, out);
 	if (is == REPL_SERVER)
 		repl_server_settle(r, now_ms, out);
 	else if (recorded && (r->broken || r->yields))

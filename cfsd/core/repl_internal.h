@@ -78,7 +78,7 @@ void repl_server_resume(struct repl *r, uint64_t now_ms);
 /* Lets every follower go. */
 void repl_server_stop(struct repl *r, struct repl_actions *out);
 /* The configuration moved on, or serving begins: peers as recorded. */
-void repl_server_adopt(struct repl *r, uint64_t now_ms);
+void repl_server_adopt(struct repl *r, uint64_t now_ms, struct repl_actions *out);
 void repl_server_event(struct repl *r, const struct repl_event *ev, struct repl_actions *out);
 /* Commits what may be committed, proposes what must change. */
 void repl_server_settle(struct repl *r, uint64_t now_ms, struct repl_actions *out);

@@ -70,7 +70,7 @@ static void adopt_member(struct repl *r, uint32_t node, const struct repl_peer *
 		p->deadline_ms = 0;
 }
 
-void repl_server_adopt(struct repl *r, uint64_t now_ms)
+void repl_server_adopt(struct repl *r, uint64_t now_ms, struct repl_actions *out)
 {
 	struct repl_peer old[CONFIG_MEMBERS_MAX];
 	size_t nr_old = r->nr_peers;
@@ -87,6 +87,10 @@ void repl_server_adopt(struct repl *r, uint64_t now_ms)
 				o = &old[k];
 		adopt_member(r, r->fs.members[i], o, now_ms);
 	}
+	/* A removed member may miss this epoch and be added again. On its old connection it would never attach. */
+	for (size_t k = 0; k < nr_old; k++)
+		if (follows(&old[k]) && !peer_of(r, old[k].node))
+			repl_emit(out, REPL_ACT_DROP)->node = old[k].node;
 	if (r->changing && r->fs.epoch > r->changing_epoch)
 		r->changing = false;
 }

@@ -221,6 +221,20 @@ Test(repl, member_that_joins_again_syncs_again)
 	node_end(n);
 }
 
+Test(repl, follower_that_is_no_longer_a_member_loses_its_connection)
+{
+	struct config_fs without_c = {
+		.id = 1, .epoch = 3, .server = A, .members = { A, B }, .nr_members = 2, .in_sync = { A, B }, .nr_in_sync = 2
+	};
+	struct node *n = server_ab();
+
+	attach(n, C, at(1, 10), 0);
+	step(n, (struct repl_event){ .type = REPL_EV_CONFIG, .fs = &without_c });
+	cr_assert(find(n, REPL_ACT_DROP, C), "if C misses this epoch and is added again, it must attach again");
+	cr_assert_null(find(n, REPL_ACT_DROP, B));
+	node_end(n);
+}
+
 Test(repl, joiner_that_cannot_sync_is_let_go)
 {
 	struct node *n = server_ab();

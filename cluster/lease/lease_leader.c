@@ -266,7 +266,7 @@ static bool looks_lost(const void *ctx, uint32_t node)
 	const struct moment *m = ctx;
 	const struct lease_peer *p = peer_find(m->l, node);
 
-	if (m->rebuild_after_s == CONFIG_REBUILD_NEVER || !p || !p->down_since_ms || lease_leader_alive(m->l, node, m->now))
+	if (!p || !p->down_since_ms || lease_leader_alive(m->l, node, m->now))
 		return false;
 	return m->now >= p->down_since_ms + (uint64_t)m->rebuild_after_s * 1000;
 }
@@ -505,7 +505,7 @@ static void tick(struct lease_leader *l, const struct lease_event *ev, const str
 	PLACEMENT_SCOPE(p);
 	bool known = placement_init(&p, c, looks_up, looks_whole, &m) == 0;
 
-	p.is_lost = looks_lost;
+	p.is_lost = m.rebuild_after_s == CONFIG_REBUILD_NEVER ? NULL : looks_lost;
 	/* A tick has room for few proposals, and users wait for these. */
 	for (size_t i = 0; i < c->nr_fs; i++)
 		take_over(l, c, &c->fs[i], ev->now_ms, out);

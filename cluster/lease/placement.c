@@ -184,7 +184,7 @@ static bool is_rebuilding(const struct placement *p, const struct config_fs *fs)
 
 	for (size_t i = 0; i < fs->nr_members; i++)
 		living += stays(p, fs, fs->members[i]) && !is_dead(p, fs, fs->members[i]);
-	return living <= fs->copies && living > nr_staying(p, fs, true);
+	return p->is_lost && living <= fs->copies && living > nr_staying(p, fs, true);
 }
 
 /* Whose copy is one too many, once the wish is fulfilled or withdrawn: a dead one, one that is not in sync, that of the fullest node. */

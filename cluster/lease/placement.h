@@ -27,7 +27,7 @@ struct placement {
 	bool (*is_whole)(const void *ctx, const struct config_fs *fs, uint32_t node);
 	const void *ctx;
 	size_t nr_stores;
-	bool (*is_lost)(const void *ctx, uint32_t node); /* down for too long; NULL unless the caller sets it */
+	bool (*is_lost)(const void *ctx, uint32_t node); /* down for too long; NULL if copies are not rebuilt */
 	struct placement_node {
 		uint32_t copies, making, served;
 	} *nodes; /* in the order of the configuration's */

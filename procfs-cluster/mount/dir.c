@@ -218,7 +218,7 @@ static void names_listed(void *ctx, int status)
 	/* The rows are there even if the node does not answer. */
 	status = !status ? take_names(d) : d->nr_fixed && status != -ECANCELED ? 0 : status;
 	if (!status && (d->node.id == TREE_ROOT || d->node.id == TREE_NODE)) {
-		status = scans_open_node(d->fs->scans, d->show.caller, d->node.cpid, scanned, d);
+		status = scans_open(d->fs->scans, d->show.caller, d->node.cpid, scanned, d);
 		if (!status)
 			return;
 	}

@@ -175,12 +175,7 @@ bool scans_wants_root(struct scans *s, uint32_t caller)
 	return false;
 }
 
-int scans_open(struct scans *s, uint32_t caller, scans_done done, void *ctx)
-{
-	return scans_open_node(s, caller, 0, done, ctx);
-}
-
-int scans_open_node(struct scans *s, uint32_t caller, uint32_t node, scans_done done, void *ctx)
+int scans_open(struct scans *s, uint32_t caller, uint32_t node, scans_done done, void *ctx)
 {
 	struct scan *scan = calloc(1, sizeof(*scan));
 	int r = scan ? snapshot_new(&scan->snapshot) : -ENOMEM;

@@ -20,10 +20,9 @@ void scans_free(struct scans *s);
 /* S: to be given to scans_close() (also before SCANS_DONE was called: then it will not be). */
 struct scan;
 typedef void (*scans_done)(void *ctx, struct scan *scan, struct snapshot *snapshot);
-/* Starts one for CALLER (the thread that opens the directory). DONE, perhaps before return: SNAPSHOT is the scan's. */
-int scans_open(struct scans *s, uint32_t caller, scans_done done, void *ctx);
-/* The same for the processes of one NODE. */
-int scans_open_node(struct scans *s, uint32_t caller, uint32_t node, scans_done done, void *ctx);
+/* Starts one for CALLER (the thread that opens the directory). DONE, perhaps before return: SNAPSHOT is the scan's.
+   It covers the processes of NODE, or those of all nodes if NODE is 0. */
+int scans_open(struct scans *s, uint32_t caller, uint32_t node, scans_done done, void *ctx);
 void scans_close(struct scan *scan);
 
 /* The process as a scan saw it that CALLER may go by; NULL: there is none, ask. */

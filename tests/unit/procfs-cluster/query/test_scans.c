@@ -120,7 +120,7 @@ static struct opened open_dir(void)
 {
 	struct opened o = { 0 };
 
-	cr_assert_eq(scans_open(s, me, scanned, &o), 0);
+	cr_assert_eq(scans_open(s, me, 0, scanned, &o), 0);
 	world_run(&w, &o.done, 60000);
 	cr_assert_eq(o.done, 1);
 	return o;
@@ -245,7 +245,7 @@ Test(scans, closed_before_it_is_done)
 	struct opened o = { 0 };
 	struct snapshot_proc *p;
 
-	cr_assert_eq(scans_open(s, me, scanned, &o), 0);
+	cr_assert_eq(scans_open(s, me, 0, scanned, &o), 0);
 	p = scans_find(s, me, cpid_make(CPID_BITS_ALL, 1, 1));
 	cr_assert_null(p, "not before it is complete");
 	world_run(&w, &o.done, 60000);

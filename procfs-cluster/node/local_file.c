@@ -246,7 +246,6 @@ static int read_checked(struct local *l, struct pidmap *map, uint32_t pid, const
 
 int local_read(struct local *l, uint32_t cpid, uint32_t uid, uint32_t gid, const char *path, struct wire_writer *out)
 {
-	enum proc_hide hide = local_hides(l);
 	struct scan_proc who;
 	struct place place;
 	struct pidmap map;
@@ -259,9 +258,7 @@ int local_read(struct local *l, uint32_t cpid, uint32_t uid, uint32_t gid, const
 	if (r < 0)
 		return r;
 	pid = local_find(l, &map, cpid);
-	r = pid ? local_owners(l, pid, &who) : -ESRCH;
-	if (!r && proc_is_hidden(hide, PROC_HIDE_FILES, uid, gid, who.file_uid, who.file_gid))
-		r = hide == PROC_HIDE_ALL ? -ESRCH : -EACCES;
+	r = pid ? local_owners_for(l, pid, uid, gid, &who) : -ESRCH;
 	if (r) {
 		pidmap_release(&map);
 		return r;

@@ -40,6 +40,8 @@ enum proc_hide local_hides(struct local *l);
 int local_owners(struct local *l, uint32_t pid, struct scan_proc *ret);
 /* The same with a STATUS that was read after all other files of the process; without text, it is read now. */
 int local_owners_by_status(struct local *l, uint32_t pid, struct text status, struct scan_proc *ret);
+/* As local_owners(), but -ESRCH or -EACCES if the node's hidepid option hides the process from the reader UID, GID. */
+int local_owners_for(struct local *l, uint32_t pid, uint32_t uid, uint32_t gid, struct scan_proc *ret);
 /* May the reader of RQ read a file of PID that has these FLAGS (PF_*)? 0, -EACCES or -ESRCH. */
 int local_check_reader(struct local *l, uint32_t pid, const struct local_request *rq, unsigned flags);
 /* Finds the process of RQ, and checks the reader as above. */

@@ -83,16 +83,23 @@ int local_owners_by_status(struct local *l, uint32_t pid, struct text status, st
 	return 0;
 }
 
-int local_check_reader(struct local *l, uint32_t pid, const struct local_request *rq, unsigned flags)
+int local_owners_for(struct local *l, uint32_t pid, uint32_t uid, uint32_t gid, struct scan_proc *ret)
 {
 	enum proc_hide hide = local_hides(l);
+	int r = local_owners(l, pid, ret);
+
+	if (!r && proc_is_hidden(hide, PROC_HIDE_FILES, uid, gid, ret->file_uid, ret->file_gid))
+		return hide == PROC_HIDE_ALL ? -ESRCH : -EACCES;
+	return r;
+}
+
+int local_check_reader(struct local *l, uint32_t pid, const struct local_request *rq, unsigned flags)
+{
 	struct scan_proc who;
-	int r = local_owners(l, pid, &who);
+	int r = local_owners_for(l, pid, rq->uid, rq->gid, &who);
 
 	if (r < 0)
 		return r;
-	if (proc_is_hidden(hide, PROC_HIDE_FILES, rq->uid, rq->gid, who.file_uid, who.file_gid))
-		return hide == PROC_HIDE_ALL ? -ESRCH : -EACCES;
 	return proc_may_read(flags, rq->uid, rq->gid, who.file_uid, who.file_gid) ? 0 : -EACCES;
 }
 

@@ -5,8 +5,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "cfsd/store/checksum.h"
 #include "cfsd/store/key_cache.h"
-#include "cfsd/store/store_length.h"
 #include "fs/inode/inode.h"
 
 enum {
@@ -32,7 +32,7 @@ struct reading {
 	struct reading_tables *tables;
 	uint64_t era, since;
 	struct meta *meta;
-	struct data *data;
+	struct checksums checksums;
 	uint64_t file;
 
 	enum reading_cost limit;
@@ -160,18 +160,26 @@ static int view_iter_new(void *keys, const struct meta_key *from, struct meta_it
 	return rd->meta->ops->iter_new(rd->meta, from->b, from->len, ret_it);
 }
 
+/* A record may be half applied. Only the loop can tell whether a mismatch is damage. */
+static void block_found(void *ctx, uint64_t ino, uint64_t block, enum block_state state)
+{
+	struct reading *rd = ctx;
+
+	(void)ino, (void)block;
+	rd->untold |= state > BLOCK_UNCHECKED;
+}
+
 static ssize_t view_read(void *files, uint64_t ino, void *buf, size_t len, uint64_t off)
 {
 	struct reading *rd = files;
-	const struct data_ops *ops = rd->data->ops;
 	ssize_t n;
 
 	if (rd->limit < READING_WORK && len > CHEAP_BYTES_MAX)
 		return too_costly(rd);
 	note_seen(rd, (struct seen){ .ino = ino == rd->file ? ino : 0 });
-	if (rd->limit == READING_DISK || !ops->read_now)
-		n = ops->read(rd->data, ino, buf, len, off);
-	else if ((n = ops->read_now(rd->data, ino, buf, len, off)) == -EAGAIN)
+	rd->checksums.is_nonblocking = rd->limit < READING_DISK;
+	n = checksums_read(&rd->checksums, ino, buf, len, off, block_found, rd);
+	if (n == -EAGAIN && rd->checksums.is_nonblocking)
 		return too_costly(rd);
 	/* A hole at the end, or damage? Only the loop sees the file and its length at one moment. */
 	if (n >= 0 && (size_t)n < len)
@@ -195,7 +203,8 @@ struct reading *reading_new(struct reading_tables *t, uint64_t era, struct store
 
 	if (rd)
 		*rd = (struct reading){
-			.tables = t, .era = era, .since = t->clock, .meta = store_meta(s), .data = store_data(s), .file = file
+			.tables = t, .era = era, .since = t->clock, .meta = store_meta(s), .file = file,
+			.checksums = { .meta = store_meta(s), .data = store_data(s), .generation = store_checksums(s)->generation },
 		};
 	return rd;
 }

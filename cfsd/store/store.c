@@ -11,9 +11,11 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <uthash.h>
 
+#include "cfsd/store/checksum_update.h"
 #include "cfsd/store/store_free.h"
 #include "cfsd/store/store_length.h"
 #include "cfsd/store/store_redo.h"
@@ -47,6 +49,8 @@ struct store {
 	struct batch scratch; /* of store_apply */
 	struct freeing freeing;
 	struct lengths lengths;
+	struct checksums checksums;
+	struct damage damage;
 
 	pthread_mutex_t lock; /* guards all below */
 	struct unsynced *unsynced;
@@ -67,6 +71,16 @@ struct data *store_data(struct store *s)
 struct lengths *store_lengths(struct store *s)
 {
 	return &s->lengths;
+}
+
+struct checksums *store_checksums(struct store *s)
+{
+	return &s->checksums;
+}
+
+struct damage *store_damage(struct store *s)
+{
+	return &s->damage;
 }
 
 bool store_is_unreadable(const struct store *s)
@@ -126,6 +140,10 @@ static int load(struct store *s)
 	s->view.counters = st.counters;
 	s->loss = st.loss;
 	r = lengths_load(&s->lengths, s->pos.lsn);
+	if (!r)
+		r = checksums_load(&s->checksums);
+	if (!r)
+		r = damage_load(&s->damage, s->meta);
 	return r < 0 ? r : freeing_load(&s->freeing, &s->view);
 }
 
@@ -216,14 +234,53 @@ ssize_t store_read(struct store *s, uint64_t ino, void *buf, size_t len, uint64_
 	return n;
 }
 
+struct checked_read {
+	struct store *store;
+	bool is_bad;
+};
+
+static void block_found(void *ctx, uint64_t ino, uint64_t block, enum block_state state)
+{
+	struct checked_read *rd = ctx;
+	struct damage *d = &rd->store->damage;
+
+	/* The rows of a broken store may be ahead of its data. */
+	if (!rd->store->broken)
+		damage_note(d, ino, block, state);
+	if (state == BLOCK_BAD && !rd->is_bad)
+		d->refused = (struct chunk_id){ ino, block / CHUNK_BLOCKS };
+	rd->is_bad |= state == BLOCK_BAD;
+}
+
 ssize_t store_read_checked(struct store *s, uint64_t ino, void *buf, size_t len, uint64_t off)
 {
-	ssize_t n = store_read(s, ino, buf, len, off);
+	struct checked_read rd = { .store = s };
+	ssize_t n = checksums_read(&s->checksums, ino, buf, len, off, block_found, &rd);
 	int r = 0;
 
 	if (n >= 0 && ((size_t)n < len || lengths_has_missing(&s->lengths, ino)))
 		r = s->broken ? s->broken : lengths_check(&s->lengths, ino, off, off + len);
-	return r < 0 ? r : n;
+	return r < 0 ? r : rd.is_bad ? -EIO : n;
+}
+
+int store_read_blocks(struct store *s, uint64_t ino, uint64_t first, size_t nr, void *buf, struct block_check *ret_checks)
+{
+	struct checked_read rd = { .store = s };
+	ssize_t n = s->broken ? s->broken : checksums_read_blocks(&s->checksums, ino, first, nr, buf, ret_checks);
+	bool may_lack;
+
+	if (n < 0)
+		return (int)n;
+	may_lack = ((size_t)n < nr * BLOCK_SIZE || lengths_has_missing(&s->lengths, ino)) &&
+		   lengths_check(&s->lengths, ino, first * BLOCK_SIZE, (first + nr) * BLOCK_SIZE) < 0;
+	for (size_t i = 0; i < nr; i++) {
+		uint64_t off = (first + i) * BLOCK_SIZE;
+
+		if (may_lack && ret_checks[i].state != BLOCK_GOOD && lengths_lacks(&s->lengths, ino, off, off + BLOCK_SIZE))
+			ret_checks[i].state = BLOCK_CUT;
+		block_found(&rd, ino, first + i, ret_checks[i].state);
+	}
+	return 0;
 }
 
 bool store_lacks_lengths(const struct store *s)
@@ -255,11 +312,13 @@ static int view_room(void *files, uint64_t *ret_total, uint64_t *ret_free)
 
 static int view_check(void *files, uint64_t ino, uint64_t off, uint64_t len)
 {
-	struct store *s = files;
-	struct data *d = s->data;
-	int r = lengths_check(&s->lengths, ino, off, off + len);
+	_cleanup_free_ void *buf = malloc(CHUNK_SIZE);
+	struct data *d = store_data(files);
+	ssize_t n = !buf ? -ENOMEM : d->ops->check ? d->ops->check(d, ino, off, len) : 0;
 
-	return !r && d->ops->check ? d->ops->check(d, ino, off, len) : r;
+	for (uint64_t end = off + len; n >= 0 && off < end; off += CHUNK_SIZE - off % CHUNK_SIZE)
+		n = store_read_checked(files, ino, buf, (size_t)MIN(end - off, CHUNK_SIZE - off % CHUNK_SIZE), off);
+	return n < 0 ? (int)n : 0;
 }
 
 static bool view_shares(void *files, uint64_t ino)
@@ -368,6 +427,7 @@ int store_open_in(uint64_t boot, struct meta *meta, struct data *data, struct st
 	s->lengths.meta = meta;
 	s->lengths.data = data;
 	s->lengths.trims = &s->freeing.trims;
+	s->checksums = (struct checksums){ .meta = meta, .data = data, .trims = &s->freeing.trims, .lengths = &s->lengths };
 	s->redo.boot = s->freeing.rewrites.boot = boot;
 	s->freeing.removed = true;
 	trims_init(&s->freeing.trims);
@@ -405,6 +465,7 @@ void store_detach(struct store *s, struct meta **ret_meta, struct data **ret_dat
 	batch_release(&s->scratch);
 	trims_release(&s->freeing.trims);
 	lengths_release(&s->lengths);
+	damage_release(&s->damage);
 	redo_release(&s->redo);
 	pthread_mutex_destroy(&s->lock);
 	free(s);
@@ -468,21 +529,24 @@ static int note_extent(struct store *s, const struct extent *e)
 	return trims_forget(t, e->ino, b);
 }
 
-/* Into the record's batch: which data is to go. *ret_removes: that of whole inodes. */
+/* Into the record's batch: the checksums, and which data is to go. *ret_removes: that of whole inodes. */
 static int note_extents(struct store *s, const struct record *rec, bool *ret_removes)
 {
+	__attribute__((cleanup(checksum_update_release))) struct checksum_update sums = { &s->checksums, &s->damage, NULL };
 	struct extent e;
 	size_t pos = 0;
 	int r;
 
 	while ((r = extent_next(rec->extents, rec->extents_len, &pos, &e)) > 0) {
 		rewrites_note(&s->freeing.rewrites, &s->freeing.trims, &e, rec->pos.lsn, &s->scratch);
-		r = note_extent(s, &e);
+		r = checksum_update_extent(&sums, &e);
+		if (!r)
+			r = note_extent(s, &e);
 		if (r < 0)
 			return r;
 		*ret_removes |= e.kind == EXTENT_REMOVE;
 	}
-	return r;
+	return r < 0 ? r : checksum_update_finish(&sums, rec->extents, rec->extents_len, &s->scratch);
 }
 
 static int apply_checked(struct store *s, const struct record *rec)
@@ -766,6 +830,7 @@ int store_recover(struct store *s, uint64_t epoch)
 	counters.next_ino += SKIPPED;
 	store_keys_put_counters(&b, &counters);
 	store_keys_put_loss(&b, pos);
+	checksums_doubt(&s->checksums, &b);
 	store_keys_put_position(&b, pos);
 	if (!r)
 		r = meta_commit(s->meta, &b, true);

@@ -38,6 +38,14 @@ struct joined {
 	struct batch batch;
 };
 
+/* 256 KiB of a backing file (checksum.h). */
+struct chunk_id {
+	uint64_t ino, chunk;
+};
+
+struct block_check;
+struct checksums;
+struct damage;
 struct lengths;
 struct store; /* owns meta and data */
 
@@ -74,6 +82,8 @@ const struct fs_view *store_view(const struct store *s);
 struct meta *store_meta(struct store *s);
 struct data *store_data(struct store *s);
 struct lengths *store_lengths(struct store *s);
+struct checksums *store_checksums(struct store *s);
+struct damage *store_damage(struct store *s);
 
 /* How large the disk is, and what may still be stored here: without what keeps the store itself alive on a full disk. */
 int store_space(struct store *s, uint64_t *ret_total, uint64_t *ret_free);
@@ -92,8 +102,10 @@ int store_apply_joined(struct store *s, const struct joined *j);
 ssize_t store_read(struct store *s, uint64_t ino, void *buf, size_t len, uint64_t off);
 /* Has INO such bytes? If not, data's read() gives what store_read() does, until a record touches the inode. */
 bool store_has_cuts(const struct store *s, uint64_t ino);
-/* As store_read(), for bytes that are passed on: -EIO if the backing file has lost any of them. */
+/* As store_read(), for bytes that are passed on: -EIO if any of them are lost or fail their checksum. */
 ssize_t store_read_checked(struct store *s, uint64_t ino, void *buf, size_t len, uint64_t off);
+/* Reads NR whole blocks and tells the state of each (checksum.h). Damage is noted, and is no error. */
+int store_read_blocks(struct store *s, uint64_t ino, uint64_t first, size_t nr, void *buf, struct block_check *ret_checks);
 /* Are there backing files of an older version whose lengths are not noted? The second notes some. */
 bool store_lacks_lengths(const struct store *s);
 int store_adopt_lengths(struct store *s);

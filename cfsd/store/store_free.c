@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cfsd/store/store_free.h"
 
+#include <sys/param.h>
+
+#include "cfsd/store/checksum.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
 
@@ -21,7 +24,7 @@ static int removed_list(struct freeing *f, struct meta *m, struct batch *b)
 }
 
 /* Their files, as many as there is time for; the keys of those that are gone into DONE. */
-static int remove_files(struct freeing *f, struct data *d, const struct batch *keys, struct batch *done)
+static int remove_files(struct freeing *f, struct meta *m, struct data *d, const struct batch *keys, struct batch *done)
 {
 	uint64_t until = monotonic_ms() + STEP_MS;
 	struct batch_item item;
@@ -31,7 +34,7 @@ static int remove_files(struct freeing *f, struct data *d, const struct batch *k
 
 	while ((r = batch_next(keys->buf, keys->len, &pos, &item)) > 0) {
 		meta_key_number(item.key, item.klen, META_REMOVED, &ino);
-		while ((r = data_remove_some(d, ino)) > 0 && monotonic_ms() < until)
+		while ((r = checksums_remove_file_some(m, d, ino)) > 0 && monotonic_ms() < until)
 			;
 		if (r < 0)
 			return r;
@@ -58,7 +61,7 @@ static int free_removed(struct freeing *f, struct meta *m, struct data *d)
 	if (!r)
 		r = m->ops->apply(m, NULL, 0, true);
 	if (!r)
-		r = remove_files(f, d, &keys, &done);
+		r = remove_files(f, m, d, &keys, &done);
 	if (!r)
 		r = meta_commit(m, &done, false);
 	f->more |= r < 0;
@@ -101,11 +104,19 @@ int freeing_next(struct freeing *f, struct meta *m)
 	return trims_end(&f->trims, m);
 }
 
+/* The checksums of a piece go first, in steps of their own if they are many. */
+static int free_piece(struct trims *t, struct meta *m, struct data *d)
+{
+	int r = t->off < t->end ? checksums_delete_some(m, t->ino, t->off, t->end) : 0;
+
+	return r ? MIN(r, 0) : trims_do(t, d);
+}
+
 int freeing_step(struct freeing *f, struct meta *m, struct data *d)
 {
 	LOCK_SCOPE(&f->trims.lock);
 
 	if (f->what == FREE_SYNC)
 		return trims_sync(&f->trims, d);
-	return f->what == FREE_REMOVED ? free_removed(f, m, d) : trims_do(&f->trims, d);
+	return f->what == FREE_REMOVED ? free_removed(f, m, d) : free_piece(&f->trims, m, d);
 }

@@ -19,9 +19,6 @@
 enum kind { KIND_ADOPTED = 'A', KIND_LENGTH = 'L', KIND_MISSING = 'M', KIND_SYNCED = 'S' };
 enum { KIND_AT = 9, KEY_LEN = 18, NUMBERS_MAX = 3, ADOPT_INODES = 256, ADOPT_US = 2000 };
 
-#define KEY(kind, ino) \
-	meta_key_add(meta_key_add(KEY_OF(META_REWRITTEN, LENGTHS_NUMBER), kind, 1), ino, 8)
-
 struct length {
 	uint64_t ino;
 	uint64_t bytes;
@@ -64,7 +61,7 @@ static int commit_number(struct meta *m, enum kind kind, uint64_t number)
 {
 	BATCH_SCOPE(b);
 
-	put_numbers(&b, KEY(kind, 0), &number, 1);
+	put_numbers(&b, KEY_LOCAL(kind, 0), &number, 1);
 	return meta_commit(m, &b, false);
 }
 
@@ -80,7 +77,7 @@ static uint64_t inode_at(const struct view_scan *s, enum kind kind)
 static int load_length(const struct lengths *l, uint64_t ino, struct length *ret_n)
 {
 	uint64_t v[3] = { 0 };
-	int r = get_numbers(l->meta, KEY(KIND_LENGTH, ino), v, 3);
+	int r = get_numbers(l->meta, KEY_LOCAL(KIND_LENGTH, ino), v, 3);
 
 	*ret_n = (struct length){ .ino = ino, .bytes = v[0], .lsn = v[1], .before = v[2] };
 	return r;
@@ -89,7 +86,7 @@ static int load_length(const struct lengths *l, uint64_t ino, struct length *ret
 static int save_length(const struct length *n, struct batch *b)
 {
 	const uint64_t v[] = { n->bytes, n->lsn, n->before };
-	const struct meta_key *k = KEY(KIND_LENGTH, n->ino);
+	const struct meta_key *k = KEY_LOCAL(KIND_LENGTH, n->ino);
 
 	return n->bytes ? put_numbers(b, k, v, 3) : batch_del_key(b, k);
 }
@@ -162,7 +159,7 @@ struct missing *lengths_next_missing(struct lengths *l)
 
 int lengths_put_missing(uint64_t ino, uint64_t off, uint64_t end, struct batch *b)
 {
-	return put_numbers(b, KEY(KIND_MISSING, ino), (uint64_t[]){ off, end }, 2);
+	return put_numbers(b, KEY_LOCAL(KIND_MISSING, ino), (uint64_t[]){ off, end }, 2);
 }
 
 static int save_missing(const struct missing *m, struct batch *b)
@@ -187,7 +184,7 @@ static int shrink_missing(struct lengths *l, uint64_t ino, uint64_t off, uint64_
 		return save_missing(m, b);
 	HASH_DEL(l->missing, m);
 	free(m);
-	return batch_del_key(b, KEY(KIND_MISSING, ino));
+	return batch_del_key(b, KEY_LOCAL(KIND_MISSING, ino));
 }
 
 static void report(const struct lengths *l, uint64_t ino, uint64_t off, uint64_t end)
@@ -214,7 +211,7 @@ void lengths_release(struct lengths *l)
 static int load_missing(struct lengths *l)
 {
 	const struct fs_view view = meta_view(l->meta);
-	VIEW_SCAN(s, &view, KEY(KIND_MISSING, 0), VIEW_SAME_NUMBER);
+	VIEW_SCAN(s, &view, KEY_LOCAL(KIND_MISSING, 0), VIEW_SAME_NUMBER);
 
 	lengths_release(l);
 	while (view_next(&s) && inode_at(&s, KIND_MISSING)) {
@@ -233,10 +230,10 @@ static int load_missing(struct lengths *l)
 int lengths_load(struct lengths *l, uint64_t lsn)
 {
 	uint64_t synced = 0, next = INODE_ROOT;
-	int r = get_numbers(l->meta, KEY(KIND_SYNCED, 0), &synced, 1);
+	int r = get_numbers(l->meta, KEY_LOCAL(KIND_SYNCED, 0), &synced, 1);
 
 	if (!r)
-		r = get_numbers(l->meta, KEY(KIND_ADOPTED, 0), &next, 1);
+		r = get_numbers(l->meta, KEY_LOCAL(KIND_ADOPTED, 0), &next, 1);
 	/* A resync has taken the position back: the same numbers will be other records. */
 	if (!r && synced > lsn) {
 		synced = 0;
@@ -294,6 +291,16 @@ int lengths_check(struct lengths *l, uint64_t ino, uint64_t off, uint64_t end)
 		meta_commit(l->meta, &b, false);
 	}
 	return -EIO;
+}
+
+bool lengths_lacks(const struct lengths *l, uint64_t ino, uint64_t off, uint64_t end)
+{
+	uint64_t ends = UINT64_MAX;
+	struct length n;
+
+	if (!load_length(l, ino, &n) && off < MIN(end, n.bytes))
+		find_early_end(l, ino, MIN(end, n.bytes), &ends);
+	return ends != UINT64_MAX || (off < end && is_missing(l, ino, off, end));
 }
 
 int lengths_verify(const struct lengths *l, uint64_t ino)
@@ -477,7 +484,7 @@ static int recover_length(struct lengths *l, const struct fs_view *view, struct 
 int lengths_recover(struct lengths *l)
 {
 	const struct fs_view view = meta_view(l->meta);
-	VIEW_SCAN(s, &view, KEY(KIND_LENGTH, 0), VIEW_SAME_NUMBER);
+	VIEW_SCAN(s, &view, KEY_LOCAL(KIND_LENGTH, 0), VIEW_SAME_NUMBER);
 	BATCH_SCOPE(b);
 
 	while (view_next(&s) && inode_at(&s, KIND_LENGTH)) {
@@ -532,7 +539,7 @@ int lengths_adopt(struct lengths *l, uint64_t lsn)
 		    in.layout != INODE_INLINE)
 			s.err = adopt(l, &in, lsn, &b);
 	}
-	put_numbers(&b, KEY(KIND_ADOPTED, 0), &next, 1);
+	put_numbers(&b, KEY_LOCAL(KIND_ADOPTED, 0), &next, 1);
 	if (!s.err)
 		s.err = meta_commit(l->meta, &b, false);
 	/* After an error it goes on when the store is opened again. */
@@ -574,7 +581,7 @@ int lengths_note_healed(struct lengths *l, uint64_t ino, uint64_t end, uint64_t 
 int lengths_replace(const struct lengths *l, uint64_t ino, uint64_t length, struct batch *b)
 {
 	if (lengths_find_missing(l, ino))
-		batch_del_key(b, KEY(KIND_MISSING, ino));
+		batch_del_key(b, KEY_LOCAL(KIND_MISSING, ino));
 	return save_length(&(struct length){ .ino = ino, .bytes = length }, b);
 }
 

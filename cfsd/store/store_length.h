@@ -20,15 +20,21 @@
 
 /* The number behind the letter V in all these keys; no inode has it. */
 #define LENGTHS_NUMBER UINT64_MAX
+/* Such a key; KIND is a letter. Other parts of the store keep their local keys here too. */
+#define KEY_LOCAL(kind, ino) \
+	meta_key_add(meta_key_add(KEY_OF(META_REWRITTEN, LENGTHS_NUMBER), kind, 1), ino, 8)
+
+/* The attempts to fetch something from other replicas. */
+struct heal_attempts {
+	uint64_t first_ms, failed_ms, next_ms;
+	bool is_lost; /* every other replica lacked it in the last attempt */
+};
 
 /* The bytes that a backing file has lost: one range, which may include some that it still has. */
 struct missing {
 	uint64_t ino, off, end;
 	bool is_saved; /* in a key; a loss that a read meets is at first only in memory */
-	struct heal_attempts {
-		uint64_t first_ms, failed_ms, next_ms;
-		bool is_lost; /* every other replica lacked them in the last attempt */
-	} attempts;
+	struct heal_attempts attempts;
 	UT_hash_handle hh;
 };
 
@@ -66,6 +72,8 @@ int lengths_adopt(struct lengths *l, uint64_t lsn);
 
 /* -EIO: bytes from OFF up to END are gone. */
 int lengths_check(struct lengths *l, uint64_t ino, uint64_t off, uint64_t end);
+/* The same question, which notes nothing. */
+bool lengths_lacks(const struct lengths *l, uint64_t ino, uint64_t off, uint64_t end);
 /* If not, a read that gives all its bytes needs no check. */
 bool lengths_has_missing(const struct lengths *l, uint64_t ino);
 

@@ -8,6 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cfsd/store/checksum.h"
+#include "cfsd/store/copy_state.h"
 #include "cfsd/store/data_overlay.h"
 #include "common/cleanup.h"
 #include "common/file.h"
@@ -113,6 +115,16 @@ static int open_mirror(const char *dir, enum store_how how, struct store_readonl
 	return r;
 }
 
+/* As in store_recover(): after lost writes, a block may be older or newer than its checksum. */
+static int doubt_checksums(struct store *s)
+{
+	bool is_lost = false;
+	BATCH_SCOPE(unsaved);
+	int r = copy_state_power_lost(s, &is_lost);
+
+	return r < 0 || !is_lost ? r : checksums_doubt(store_checksums(s), &unsaved);
+}
+
 int store_readonly_open(const char *dir, enum store_how how, struct store_readonly *ret_replica)
 {
 	_cleanup_free_ char *scratch = file_join(store_readonly_tmpdir(), "cfs-replica.XXXXXX");
@@ -125,6 +137,8 @@ int store_readonly_open(const char *dir, enum store_how how, struct store_readon
 		return -errno;
 	replica.scratch = TAKE_PTR(scratch);
 	r = open_mirror(dir, how, &replica);
+	if (!r)
+		r = doubt_checksums(replica.store);
 	if (r < 0)
 		store_readonly_close(&replica);
 	else

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Blocks that travel between replicas with their checksums, for a resync or a repair. The receiver
+ * says which checksums it has, and the sender leaves those blocks out. The receiver stores the
+ * sender's checksums, so damaged or unchecked bytes never get a good one on the way.
+ * Store's thread only.
+ */
+#ifndef CFS_CFSD_BLOCK_TRANSFER_H
+#define CFS_CFSD_BLOCK_TRANSFER_H
+
+#include "cfsd/store/checksum.h"
+#include "cfsd/store/store.h"
+
+enum {
+	TRANSFER_BLOCKS_MAX = 4096, /* in one request */
+	TRANSFER_READ_MAX = 256, /* the answer ends before it would need to read more */
+};
+
+/* These numbers are part of the protocol. */
+enum transfer_kind {
+	TRANSFER_SAME = 0, /* the receiver has this checksum */
+	TRANSFER_ZEROS = 1,
+	TRANSFER_DATA = 2,
+	TRANSFER_DAMAGED = 3, /* the sender has no good bytes either */
+};
+
+/* Borrowed. For each block a kind and a le64 checksum; for each TRANSFER_DATA, 4096 bytes. */
+struct transfer {
+	uint64_t ino, first;
+	struct wire_blob kinds, sums, data;
+};
+
+/* Is there a backing file that has all its bytes, and so can be brought up to date? */
+bool transfer_can_update(struct store *s, uint64_t ino);
+/* Fills OUT with the checksums of NR blocks, for the request. */
+int transfer_list_known(struct store *s, uint64_t ino, uint64_t first, size_t nr,
+			struct wire_writer *out);
+/*
+ * Fills T, whose inode and first block are set, with at least one of NR blocks; its blobs point
+ * into OUT. A damaged block is queued for a repair and noted as refused (damage.h).
+ */
+int transfer_build(struct store *s, size_t nr, struct wire_blob known, struct wire_writer *out,
+		   struct transfer *t);
+/* Does T have the right lengths, at most NR blocks, and data that matches its checksums? */
+bool transfer_is_valid(const struct transfer *t, size_t nr);
+
+uint64_t transfer_sum(const struct transfer *t, size_t index);
+
+/*
+ * Writes LEN bytes of whole blocks at OFF, below the store. Zeros at the end do not extend the
+ * backing file, which must not outgrow its inode. Returns the number of bytes written.
+ */
+ssize_t transfer_write(struct store *s, uint64_t ino, uint64_t off, const uint8_t *bytes,
+		       size_t len);
+
+/* Is called for the bytes that transfer_install() has written. */
+typedef int transfer_written_fn(void *ctx, uint64_t off, const void *bytes, size_t len);
+/* Makes the blocks and their checksums those of T. IS_NEW: the file has nothing there yet. */
+int transfer_install(struct store *s, const struct transfer *t, bool is_new,
+		     transfer_written_fn *written, void *ctx);
+/* Empties the file from block FIRST up to byte END, which may be UINT64_MAX. */
+int transfer_erase(struct store *s, uint64_t ino, uint64_t first, uint64_t end);
+/* Cuts the file off at SIZE, after its last block has come. *RET_LENGTH: of the backing file. */
+int transfer_end_file(struct store *s, uint64_t ino, uint64_t size, uint64_t *ret_length);
+
+#endif

@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * See checksum.h. The keys lie beside those of store_length.c, for the same reason: an older
+ * version deletes them when it opens the store, so no checksum outlives a write that ignores it.
+ */
+#include "cfsd/store/checksum.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/param.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "common/bytes.h"
+
+enum { KIND_ROW = 'C', KIND_GENERATION = 'G' };
+enum { ROW_PREFIX = 18, ROW_KEY = 26, ROW_HEAD = 12, DELETE_STEP = 16384 };
+
+#define KEY_ROW(ino, chunk) meta_key_add(KEY_LOCAL(KIND_ROW, ino), chunk, 8)
+
+uint64_t checksum_of(const void *block)
+{
+	uint64_t sum = XXH3_64bits(block, BLOCK_SIZE);
+
+	return checksum_is_real(sum) ? sum : ~sum;
+}
+
+bool block_is_zero(const void *block)
+{
+	static const uint8_t zeros[BLOCK_SIZE];
+
+	return !memcmp(block, zeros, BLOCK_SIZE);
+}
+
+/* ---- the generation ---- */
+
+int checksums_load(struct checksums *c)
+{
+	const struct fs_view view = meta_view(c->meta);
+	VIEW_VALUE(val);
+	int r = view_get(&view, KEY_LOCAL(KIND_GENERATION, 0), &val);
+
+	c->generation = !r && val.len == sizeof(uint32_t) ? get_le32(val.p) : 0;
+	return r == -ENOENT ? 0 : r;
+}
+
+int checksums_doubt(struct checksums *c, struct batch *b)
+{
+	uint8_t val[sizeof(uint32_t)];
+
+	put_le32(val, ++c->generation);
+	return batch_put_key(b, KEY_LOCAL(KIND_GENERATION, 0), val, sizeof(val));
+}
+
+/* ---- rows ---- */
+
+void checksum_row_set(struct checksum_row *row, size_t index, uint64_t sum)
+{
+	row->sums[index] = sum;
+	row->unconfirmed &= ~(UINT64_C(1) << index);
+}
+
+/* A value that is torn, as a repair may leave it, counts as no row. */
+static void decode_row(const struct checksums *c, const uint8_t *val, size_t len,
+		       struct checksum_row *row)
+{
+	if (len < ROW_HEAD || len > ROW_HEAD + sizeof(row->sums) || (len - ROW_HEAD) % 8)
+		return;
+	row->unconfirmed = get_le32(val) == c->generation ? get_le64(val + 4) : UINT64_MAX;
+	for (size_t i = 0; ROW_HEAD + 8 * i < len; i++)
+		row->sums[i] = get_le64(val + ROW_HEAD + 8 * i);
+}
+
+/* The rows inside a cut stay until its bytes are freed, and must not count meanwhile. */
+static void clear_cut_blocks(const struct trims *t, struct checksum_row *row)
+{
+	uint64_t start = row->chunk * CHUNK_SIZE, stop = start + CHUNK_SIZE, cut, end;
+
+	for (uint64_t at = start; at < stop && trims_find(t, row->ino, at, &cut, &end); at = end) {
+		uint64_t first = blocks_of(MAX(cut, start)), last = MIN(end, stop) / BLOCK_SIZE;
+
+		for (uint64_t block = first; block < last; block++)
+			checksum_row_set(row, block % CHUNK_BLOCKS, CHECKSUM_NONE);
+	}
+}
+
+int checksum_row_load(const struct checksums *c, uint64_t ino, uint64_t chunk,
+		      struct checksum_row *ret_row)
+{
+	const struct meta_key *k = KEY_ROW(ino, chunk);
+	VIEW_VALUE(val);
+	int r = c->meta->ops->get(c->meta, k->b, k->len, &val.p, &val.len);
+
+	*ret_row = (struct checksum_row){ .ino = ino, .chunk = chunk };
+	if (r < 0)
+		return r == -ENOENT ? 0 : r;
+	decode_row(c, val.p, val.len, ret_row);
+	if (c->trims)
+		clear_cut_blocks(c->trims, ret_row);
+	return 0;
+}
+
+int checksum_row_save(const struct checksums *c, const struct checksum_row *row, struct batch *b)
+{
+	uint8_t val[ROW_HEAD + sizeof(row->sums)];
+	size_t nr = CHUNK_BLOCKS;
+
+	while (nr && row->sums[nr - 1] == CHECKSUM_NONE)
+		nr--;
+	if (!nr)
+		return batch_del_key(b, KEY_ROW(row->ino, row->chunk));
+	put_le32(val, c->generation);
+	put_le64(val + 4, row->unconfirmed);
+	for (size_t i = 0; i < nr; i++)
+		put_le64(val + ROW_HEAD + 8 * i, row->sums[i]);
+	return batch_put_key(b, KEY_ROW(row->ino, row->chunk), val, ROW_HEAD + 8 * nr);
+}
+
+int checksums_get(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
+		  uint64_t *ret_sums)
+{
+	struct checksum_row row = { 0 };
+	int r = 0;
+
+	for (size_t i = 0; !r && i < nr; i++) {
+		size_t index = (first + i) % CHUNK_BLOCKS;
+
+		if (!i || !index)
+			r = checksum_row_load(c, ino, (first + i) / CHUNK_BLOCKS, &row);
+		ret_sums[i] = row.unconfirmed >> index & 1 ? CHECKSUM_NONE : row.sums[index];
+	}
+	return r;
+}
+
+int checksums_put(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
+		  const uint64_t *sums)
+{
+	struct checksum_row row = { 0 };
+	BATCH_SCOPE(b);
+	int r = 0;
+
+	for (size_t i = 0; !r && i < nr; i++) {
+		size_t index = (first + i) % CHUNK_BLOCKS;
+
+		if (!i || !index)
+			r = checksum_row_load(c, ino, (first + i) / CHUNK_BLOCKS, &row);
+		checksum_row_set(&row, index, sums[i]);
+		if (!r && (i + 1 == nr || index + 1 == CHUNK_BLOCKS))
+			r = checksum_row_save(c, &row, &b);
+	}
+	return r < 0 ? r : meta_commit(c->meta, &b, false);
+}
+
+/* 1: it has stopped after MAX rows. */
+static int delete_rows(struct meta *m, uint64_t ino, uint64_t off, uint64_t end, size_t max,
+		       struct batch *b)
+{
+	const struct meta_key *from = KEY_ROW(ino, off / CHUNK_SIZE + !!(off % CHUNK_SIZE));
+	const struct fs_view view = meta_view(m);
+	VIEW_SCAN(s, &view, from, VIEW_SAME_NUMBER);
+	size_t nr = 0;
+
+	while (nr < max && view_next(&s) && s.at.klen == ROW_KEY &&
+	       !memcmp(s.at.key, from->b, ROW_PREFIX) &&
+	       get_be64((const uint8_t *)s.at.key + ROW_PREFIX) < end / CHUNK_SIZE) {
+		s.err = batch_del(b, s.at.key, s.at.klen);
+		nr++;
+	}
+	return s.err < 0 ? s.err : nr == max;
+}
+
+int checksums_delete(struct meta *m, uint64_t ino, uint64_t off, uint64_t end, struct batch *b)
+{
+	return delete_rows(m, ino, off, end, SIZE_MAX, b);
+}
+
+int checksums_delete_some(struct meta *m, uint64_t ino, uint64_t off, uint64_t end)
+{
+	BATCH_SCOPE(b);
+	int more = delete_rows(m, ino, off, end, DELETE_STEP, &b);
+	int r = more < 0 ? more : meta_commit(m, &b, false);
+
+	return r < 0 ? r : more;
+}
+
+int checksums_remove_file_some(struct meta *m, struct data *d, uint64_t ino)
+{
+	int r = checksums_delete_some(m, ino, 0, UINT64_MAX);
+
+	return r ? r : data_remove_some(d, ino);
+}
+
+/* ---- reading ---- */
+
+struct block_check checksum_check(const struct checksums *c, const struct checksum_row *row,
+				  uint64_t off, const void *bytes)
+{
+	size_t index = off / BLOCK_SIZE % CHUNK_BLOCKS;
+	struct block_check check = { .sum = checksum_of(bytes) };
+
+	check.is_unconfirmed = row->sums[index] != CHECKSUM_NONE && row->unconfirmed >> index & 1;
+	if (row->sums[index] == check.sum)
+		check.state = BLOCK_GOOD;
+	else if (row->sums[index] == CHECKSUM_NONE)
+		check.state = block_is_zero(bytes) ? BLOCK_EMPTY : BLOCK_UNCHECKED;
+	else if (row->sums[index] == CHECKSUM_BAD)
+		check.state = BLOCK_BAD;
+	else if (c->lengths && lengths_lacks(c->lengths, row->ino, off, off + BLOCK_SIZE))
+		check.state = BLOCK_CUT;
+	else
+		check.state = check.is_unconfirmed ? BLOCK_UNCERTAIN : BLOCK_BAD;
+	return check;
+}
+
+ssize_t checksums_read_raw(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
+			   void *buf)
+{
+	const struct data_ops *ops = c->data->ops;
+	uint64_t off = first * BLOCK_SIZE;
+	size_t len = nr * BLOCK_SIZE;
+	ssize_t n = c->is_nonblocking && ops->read_now ?
+			    ops->read_now(c->data, ino, buf, len, off) :
+			    ops->read(c->data, ino, buf, len, off);
+
+	if (n < 0)
+		return n;
+	if (c->trims)
+		trims_mask(c->trims, ino, buf, (size_t)n, off);
+	memset((uint8_t *)buf + n, 0, len - (size_t)n);
+	return n;
+}
+
+ssize_t checksums_read_blocks(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
+			      void *buf, struct block_check *ret_checks)
+{
+	ssize_t n = checksums_read_raw(c, ino, first, nr, buf);
+	struct checksum_row row = { 0 };
+
+	for (size_t i = 0; n >= 0 && i < nr; i++) {
+		uint64_t block = first + i;
+		int r = 0;
+
+		if (!i || !(block % CHUNK_BLOCKS))
+			r = checksum_row_load(c, ino, block / CHUNK_BLOCKS, &row);
+		if (r < 0)
+			return r;
+		ret_checks[i] = checksum_check(c, &row, block * BLOCK_SIZE,
+					       (uint8_t *)buf + i * BLOCK_SIZE);
+	}
+	return n;
+}
+
+/* Reads the whole blocks at OFF up to the end of their chunk, or else a part of one block. */
+static ssize_t read_piece(const struct checksums *c, uint64_t ino, uint8_t *buf, size_t *len,
+			  uint64_t off, struct block_check ret_checks[CHUNK_BLOCKS])
+{
+	size_t skip = off % BLOCK_SIZE;
+	uint8_t block[BLOCK_SIZE];
+	ssize_t n;
+
+	if (!skip && *len >= BLOCK_SIZE) {
+		*len = MIN(*len - *len % BLOCK_SIZE, CHUNK_SIZE - off % CHUNK_SIZE);
+		return checksums_read_blocks(c, ino, off / BLOCK_SIZE, *len / BLOCK_SIZE, buf,
+					     ret_checks);
+	}
+	*len = MIN(*len, BLOCK_SIZE - skip);
+	n = checksums_read_blocks(c, ino, off / BLOCK_SIZE, 1, block, ret_checks);
+	if (n < 0)
+		return n;
+	memcpy(buf, block + skip, *len);
+	return (size_t)n > skip ? (ssize_t)MIN((size_t)n - skip, *len) : 0;
+}
+
+ssize_t checksums_read(const struct checksums *c, uint64_t ino, void *buf, size_t len, uint64_t off,
+		       checksum_found_fn *found, void *ctx)
+{
+	struct block_check checks[CHUNK_BLOCKS];
+	size_t nr_read = 0, piece;
+
+	for (size_t done = 0; done < len; done += piece) {
+		ssize_t n;
+
+		piece = len - done;
+		n = read_piece(c, ino, (uint8_t *)buf + done, &piece, off + done, checks);
+		if (n < 0)
+			return n;
+		if (n)
+			nr_read = done + (size_t)n;
+		for (size_t i = 0; i < blocks_of(piece); i++)
+			if (checks[i].state > BLOCK_EMPTY)
+				found(ctx, ino, (off + done) / BLOCK_SIZE + i, checks[i].state);
+	}
+	return (ssize_t)nr_read;
+}

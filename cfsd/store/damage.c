@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/store/damage.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/bytes.h"
+#include "common/log.h"
+
+enum { KIND_REPAIRED = 'R', CHUNKS_MAX = 16384 };
+
+int damage_load(struct damage *d, struct meta *m)
+{
+	const struct fs_view view = meta_view(m);
+	VIEW_VALUE(val);
+	int r = view_get(&view, KEY_LOCAL(KIND_REPAIRED, 0), &val);
+
+	d->nr_repaired = !r && val.len == sizeof(uint64_t) ? get_le64(val.p) : 0;
+	return r == -ENOENT ? 0 : r;
+}
+
+void damage_release(struct damage *d)
+{
+	struct damaged_chunk *chunk = d->chunks, *next;
+
+	HASH_CLEAR(hh, d->chunks);
+	for (; chunk; chunk = next) {
+		next = chunk->hh.next;
+		free(chunk);
+	}
+}
+
+int damage_count_repaired(struct damage *d, struct meta *m, uint64_t nr_blocks)
+{
+	uint8_t val[sizeof(uint64_t)];
+	BATCH_SCOPE(b);
+
+	d->nr_repaired += nr_blocks;
+	put_le64(val, d->nr_repaired);
+	batch_put_key(&b, KEY_LOCAL(KIND_REPAIRED, 0), val, sizeof(val));
+	return meta_commit(m, &b, false);
+}
+
+struct damaged_chunk *damage_find(const struct damage *d, struct chunk_id id)
+{
+	struct damaged_chunk *chunk;
+
+	HASH_FIND(hh, d->chunks, &id, sizeof(id), chunk);
+	return chunk;
+}
+
+struct damaged_chunk *damage_next(struct damage *d)
+{
+	struct damaged_chunk *chunk = d->chunks;
+
+	if (chunk && chunk->hh.next) {
+		HASH_DEL(d->chunks, chunk);
+		HASH_ADD(hh, d->chunks, id, sizeof(chunk->id), chunk);
+	}
+	return chunk;
+}
+
+void damage_clear(struct damage *d, struct damaged_chunk *chunk, uint64_t blocks)
+{
+	chunk->blocks &= ~blocks;
+	if (chunk->blocks)
+		return;
+	HASH_DEL(d->chunks, chunk);
+	free(chunk);
+}
+
+uint64_t damage_nr_blocks(const struct damage *d)
+{
+	uint64_t nr = 0;
+
+	for (const struct damaged_chunk *chunk = d->chunks; chunk; chunk = chunk->hh.next)
+		nr += (uint64_t)__builtin_popcountll(chunk->blocks);
+	return nr;
+}
+
+/* NULL: there is no memory. */
+static struct damaged_chunk *add_chunk(struct damage *d, struct chunk_id id)
+{
+	struct damaged_chunk *chunk = calloc(1, sizeof(*chunk));
+
+	if (!chunk)
+		return NULL;
+	chunk->id = id;
+	HASH_ADD(hh, d->chunks, id, sizeof(chunk->id), chunk);
+	if (HASH_COUNT(d->chunks) > CHUNKS_MAX)
+		damage_clear(d, d->chunks, UINT64_MAX);
+	return chunk;
+}
+
+static void note_uncertain(struct damage *d, struct chunk_id id, uint64_t off)
+{
+	if (d->uncertain.ino == id.ino && d->uncertain.chunk == id.chunk)
+		return;
+	d->uncertain = id;
+	log_warn("data",
+		 "inode %" PRIu64 " differs from its checksum at byte %" PRIu64
+		 ", probably because an unsynced write was lost; using the bytes on disk",
+		 id.ino, off);
+}
+
+void damage_note(struct damage *d, uint64_t ino, uint64_t block, enum block_state state)
+{
+	struct chunk_id id = { ino, block / CHUNK_BLOCKS };
+	struct damaged_chunk *chunk;
+
+	if (state == BLOCK_UNCERTAIN)
+		note_uncertain(d, id, block * BLOCK_SIZE);
+	if (state != BLOCK_BAD)
+		return;
+	chunk = damage_find(d, id);
+	if (!chunk) {
+		log_error("data",
+			  "inode %" PRIu64 " is damaged at byte %" PRIu64
+			  ": the checksum does not match. Check this node's disk",
+			  ino, block * BLOCK_SIZE);
+		chunk = add_chunk(d, id);
+	}
+	if (chunk)
+		chunk->blocks |= UINT64_C(1) << block % CHUNK_BLOCKS;
+}
+
+void damage_note_change(struct damage *d, uint64_t ino, uint64_t off, uint64_t end)
+{
+	for (struct block_watch *w = d->watches; w < d->watches + NR_WATCHES; w++) {
+		uint64_t stop = w->ino == ino ? MIN(blocks_of(end), w->first + WATCH_BLOCKS) : 0;
+
+		for (uint64_t block = MAX(off / BLOCK_SIZE, w->first); block < stop; block++)
+			w->is_changed[block - w->first] = true;
+	}
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The blocks of one replica that have failed their checksums and wait for a repair
+ * (cfsd/replica/repair.h). The list is only in memory: whatever it forgets, the next read or scrub
+ * finds again. Store's thread only.
+ */
+#ifndef CFS_CFSD_DAMAGE_H
+#define CFS_CFSD_DAMAGE_H
+
+#include "cfsd/store/checksum.h"
+#include "cfsd/store/store.h"
+
+struct damaged_chunk {
+	struct chunk_id id;
+	uint64_t blocks; /* a bit for each */
+	struct heal_attempts attempts;
+	UT_hash_handle hh;
+};
+
+enum { WATCH_BLOCKS = 4 * CHUNK_BLOCKS };
+
+/* Tells which blocks of a range were changed while other replicas were asked about them. */
+struct block_watch {
+	uint64_t ino, first; /* ino 0: nothing is watched */
+	bool is_changed[WATCH_BLOCKS];
+};
+
+enum { WATCH_REPAIR, WATCH_SCRUB, NR_WATCHES };
+
+struct damage {
+	struct damaged_chunk *chunks; /* the one that has waited longest first */
+	struct chunk_id refused; /* the last that has failed a read; ino 0: none */
+	struct block_watch watches[NR_WATCHES];
+	struct chunk_id uncertain; /* the last that was logged as such */
+	uint64_t nr_repaired; /* blocks, since the replica was made */
+};
+
+int damage_load(struct damage *d, struct meta *m);
+void damage_release(struct damage *d);
+
+/* Logs the block and queues it for a repair if STATE is BLOCK_BAD; logs BLOCK_UNCERTAIN. */
+void damage_note(struct damage *d, uint64_t ino, uint64_t block, enum block_state state);
+struct damaged_chunk *damage_find(const struct damage *d, struct chunk_id id);
+/* Each chunk in turn; NULL if there is none. */
+struct damaged_chunk *damage_next(struct damage *d);
+/* These blocks of the chunk need no repair any more. Frees CHUNK with its last block. */
+void damage_clear(struct damage *d, struct damaged_chunk *chunk, uint64_t blocks);
+uint64_t damage_nr_blocks(const struct damage *d);
+int damage_count_repaired(struct damage *d, struct meta *m, uint64_t nr_blocks);
+
+/* A record changes the bytes from OFF up to END. */
+void damage_note_change(struct damage *d, uint64_t ino, uint64_t off, uint64_t end);
+
+#endif

@@ -12,8 +12,11 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cfsd/store/block_transfer.h"
 #include "cfsd/store/copy_state.h"
+#include "cfsd/store/damage.h"
 #include "cfsd/replica/heal.h"
+#include "cfsd/replica/sources.h"
 #include "cfsd/volume/reply.h"
 #include "cfsd/store/store_length.h"
 #include "common/cleanup.h"
@@ -115,10 +118,71 @@ void copy_serve_data(struct request *r)
 		n = (ssize_t)len;
 	if (n >= 0)
 		rep->data = (struct wire_blob){ r->own, (uint32_t)n };
-	if (is_stuck(r->v, n) && !lost)
+	if (is_stuck(r->v, n) && !lost && !store_damage(r->v->store)->refused.ino)
 		log_error("resync", "%s: inode %" PRIu64 " cannot be read in the last copy, so no node can "
 			  "copy it: remove or rewrite that file", r->v->name, m->ino);
 	reply_when_committed(r, n < 0 ? (int)n : 0);
+}
+
+/* 0, or -ENODATA: the backing file is cut short, which only replica_read can describe. */
+static int describe_blocks(struct request *r, const struct inode *in)
+{
+	const struct msg_copy_blocks_req *m = r->msg;
+	struct msg_copy_blocks_rep *rep = r->rep;
+	struct transfer t = { .ino = m->ino, .first = m->first };
+	struct store *s = r->v->store;
+	int status;
+
+	rep->size = in->size;
+	if (m->first >= blocks_of(in->size))
+		return 0;
+	if (lengths_check(store_lengths(s), m->ino, 0, UINT64_MAX) < 0)
+		return -ENODATA;
+	rep->hole = hole_at(s, m->ino, m->first * BLOCK_SIZE);
+	if (rep->hole)
+		return 0;
+	r->scratch.len = 0;
+	status = transfer_build(s, MIN(m->nr, blocks_of(in->size) - m->first), m->known, &r->scratch, &t);
+	rep->kinds = t.kinds;
+	rep->sums = t.sums;
+	rep->data = t.data;
+	return status;
+}
+
+void copy_serve_blocks(struct request *r)
+{
+	const struct msg_copy_blocks_req *m = r->msg;
+	struct inode in = { 0 };
+	int s = m->nr && m->nr <= TRANSFER_BLOCKS_MAX ? inode_load(store_view(r->v->store), m->ino, &in) : -EINVAL;
+
+	heal_begin_request(r);
+	memset(r->rep, 0, sizeof(struct msg_copy_blocks_rep));
+	if (!s && in.layout != INODE_INLINE)
+		s = describe_blocks(r, &in);
+	/* A damaged block goes out as such only if no other replica can repair it now. */
+	if ((!s || s == -ENODATA) && heal_is_coming(r))
+		request_wait(r, WAIT_ROOM);
+	else
+		reply_when_committed(r, s == -ESTALE ? 0 : s == -EIO ? -ENODATA : s);
+}
+
+/* Cuts *LEN before the first damaged block. Returns how many bytes are damaged right at OFF. */
+static ssize_t find_damage(struct store *s, uint64_t ino, uint64_t off, uint32_t *len)
+{
+	size_t nr = blocks_of(off % BLOCK_SIZE + *len), good = 0, bad = 0;
+	_cleanup_free_ struct block_check *checks = calloc(nr, sizeof(*checks));
+	_cleanup_free_ void *buf = malloc(nr * BLOCK_SIZE);
+	int r = checks && buf ? store_read_blocks(s, ino, off / BLOCK_SIZE, nr, buf, checks) : -ENOMEM;
+
+	if (r < 0)
+		return r;
+	while (good < nr && checks[good].state != BLOCK_BAD)
+		good++;
+	while (bad < nr && checks[bad].state == BLOCK_BAD)
+		bad++;
+	if (good)
+		*len = (uint32_t)MIN(*len, good * BLOCK_SIZE - off % BLOCK_SIZE);
+	return bad ? (ssize_t)MIN(*len, bad * BLOCK_SIZE - off % BLOCK_SIZE) : 0;
 }
 
 /* Fills REP with the first stretch from OFF on that is either all missing or all there. */
@@ -137,7 +201,13 @@ static int read_stretch(struct store *s, uint64_t ino, uint64_t off, uint32_t le
 	}
 	if (lost && off < lost->off)
 		len = (uint32_t)MIN(len, lost->off - off);
-	n = store_read_checked(s, ino, buf, len, off);
+	n = find_damage(s, ino, off, &len);
+	if (n > 0) {
+		rep->missing = (uint64_t)n;
+		return 0;
+	}
+	if (!n)
+		n = store_read_checked(s, ino, buf, len, off);
 	if (n < 0)
 		return (int)n;
 	rep->data = (struct wire_blob){ buf, (uint32_t)n };
@@ -153,7 +223,7 @@ void copy_serve_replica(struct volume *v, struct rpc_conn *conn, struct rpc_req 
 	_cleanup_free_ void *buf = malloc(len ? len : 1);
 	int r;
 
-	if (!heal_can_trust(v) || (!v->serves && conn != v->following.conn))
+	if (!source_may_answer(v, conn))
 		r = -EREMCHG;
 	else if (!m->ino || !len || m->off > INODE_SIZE_MAX)
 		r = -EINVAL;

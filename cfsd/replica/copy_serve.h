@@ -6,6 +6,7 @@
 
 void copy_serve_keys(struct request *r);
 void copy_serve_data(struct request *r);
+void copy_serve_blocks(struct request *r);
 /* Any whole copy answers this one, at once. */
 void copy_serve_replica(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);
 

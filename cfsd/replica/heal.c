@@ -13,11 +13,12 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "cfsd/volume/errand.h"
+#include "cfsd/replica/repair.h"
+#include "cfsd/replica/sources.h"
 #include "cfsd/volume/handover.h"
 #include "cfsd/volume/loss.h"
 #include "cfsd/volume/room_io.h"
-#include "cfsd/store/store_length.h"
+#include "cfsd/store/damage.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "fs/inode/blocks.h"
@@ -26,23 +27,13 @@
 enum {
 	PIECE_MAX = 1 << 20,
 	PIECE_MIN = 4096,
-	CALL_MS = 5000,
-	ABSENT_MS = 10000, /* reads wait so long for a replica that cannot be asked */
-	RETRY_MIN_MS = 200,
-	RETRY_MAX_MS = 60000,
 	LOOKS = 64, /* files that one step looks at to find one that is due */
 };
-
-bool heal_can_trust(const struct volume *v)
-{
-	return repl_copy(v->repl) == LEASE_COPY_WHOLE && !v->store_broken && !v->distrust &&
-	       !v->recovering && !v->resync;
-}
 
 /* NULL also while the copy cannot be healed. */
 static struct missing *missing_of(struct volume *v, uint64_t ino)
 {
-	if (v->closed || !v->store || !heal_can_trust(v))
+	if (!source_is_trusted(v))
 		return NULL;
 	return lengths_find_missing(store_lengths(v->store), ino);
 }
@@ -52,27 +43,20 @@ static struct missing *missing_of(struct volume *v, uint64_t ino)
 void heal_begin_request(struct request *r)
 {
 	store_lengths(r->v->store)->refused = 0;
+	store_damage(r->v->store)->refused.ino = 0;
 }
 
 bool heal_is_coming(struct request *r)
 {
 	struct volume *v = r->v;
 	const struct missing *m = missing_of(v, store_lengths(v->store)->refused);
-	uint64_t now = volume_now_ms(v);
+	bool is_urgent;
 
-	if (!m || repl_config(v->repl)->nr_members == 1)
+	if (!m)
+		return repair_is_coming(r);
+	if (!source_is_worth_waiting(r, &m->attempts, &is_urgent))
 		return false;
-	if (!r->missing_ms)
-		r->missing_ms = now;
-	/* An attempt that failed before R came does not count: a replica may be back since. */
-	if (m->attempts.failed_ms >= r->missing_ms) {
-		/* A member that is being copied is itself among those that cannot be asked. */
-		if (m->attempts.is_lost || r->kind->type == MSG_copy_data)
-			return false;
-		if (now >= m->attempts.first_ms + ABSENT_MS && !handover_is_under_way(v))
-			return false;
-	}
-	if (m->attempts.failed_ms < r->missing_ms || now >= m->attempts.failed_ms + RETRY_MIN_MS) {
+	if (is_urgent) {
 		v->healing.wanted = m->ino;
 		v->healing.is_due = true;
 	}
@@ -85,27 +69,17 @@ static void begin_piece(struct healing *h, uint64_t ino, uint32_t len)
 {
 	h->ino = ino;
 	h->len = len;
-	h->asked = h->nr_lacking = 0;
+	h->round = (struct source_round){ 0 };
 }
 
-/* The pause grows with the time for which the bytes have been missing. */
 static void fail_attempt(struct volume *v, struct missing *m)
 {
-	struct heal_attempts *a = &m->attempts;
-	uint64_t now = volume_now_ms(v);
-	bool was_lost = a->is_lost;
-
-	a->failed_ms = now;
-	a->next_ms = now + MIN(MAX(now - a->first_ms, RETRY_MIN_MS), RETRY_MAX_MS);
-	a->is_lost = v->healing.nr_lacking + 1 == repl_config(v->repl)->nr_members;
-	if (a->is_lost && !was_lost && v->serves)
+	if (source_fail(v, &v->healing.round, &m->attempts) && v->serves)
 		log_error("fs",
 			  "%s: no replica has byte %" PRIu64 " of inode %" PRIu64
 			  ": remove that file, or write it again",
 			  v->name, m->off, m->ino);
 	v->healing.ino = 0;
-	if (v->serves)
-		request_retry_all(v, WAIT_ROOM);
 }
 
 static void fail_here(struct volume *v, struct missing *m, int err)
@@ -211,8 +185,7 @@ static bool fits(struct volume *v, const struct errand *e, const struct msg_repl
 	const struct watch *w = &store_lengths(v->store)->watch;
 	uint64_t len = (uint64_t)rep->data.len + rep->zeros;
 
-	return len && len <= w->end - w->off && e->number <= rep->pos.lsn &&
-	       rep->pos.lsn <= store_position(v->store).lsn;
+	return len && len <= w->end - w->off && source_is_current(v, e, rep->pos);
 }
 
 static void answered(struct volume *v, const struct errand *e, int status, const void *msg)
@@ -230,7 +203,7 @@ static void answered(struct volume *v, const struct errand *e, int status, const
 	else if (store_lengths(v->store)->watch.is_outdated)
 		begin_piece(h, h->ino, MAX(h->len / 2, PIECE_MIN));
 	else if (!status && rep->missing)
-		h->nr_lacking++;
+		h->round.nr_lacking++;
 	else if (!status && fits(v, e, rep))
 		take_piece(v, m, rep);
 	/* A member of an older version gives its bytes only as the server. */
@@ -239,21 +212,6 @@ static void answered(struct volume *v, const struct errand *e, int status, const
 }
 
 /* ---- asking ---- */
-
-/* The connection on which records go to NODE or come from it; NULL if none do. */
-static struct rpc_conn *conn_to(const struct volume *v, uint32_t node)
-{
-	for (size_t i = 0; v->serves && i < v->nr_followers; i++) {
-		const struct follower *f = &v->followers[i];
-
-		if (f->node == node && !f->attach && !f->copies)
-			return f->conn;
-	}
-	/* Until the server has accepted this copy's position, their histories may differ. */
-	if (v->serves || v->following.node != node || v->following.told_free == UINT64_MAX)
-		return NULL;
-	return v->following.conn;
-}
 
 /* False: every replica that can be asked has been. */
 static bool ask_next(struct volume *v, const struct missing *m)
@@ -267,21 +225,11 @@ static bool ask_next(struct volume *v, const struct missing *m)
 		.off = m->off,
 		.len = (uint32_t)MIN(h->len, m->end - m->off),
 	};
-	/* number: the position that the answer must have reached; ino: a request waits. */
-	struct errand e = {
-		.done = answered,
-		.timeout_ms = CALL_MS,
-		.number = store_position(v->store).lsn,
-		.ino = v->queues[WAIT_ROOM] ? m->ino : 0,
-	};
+	/* ino: a request waits. */
+	struct errand e = { .done = answered, .ino = v->queues[WAIT_ROOM] ? m->ino : 0 };
 
 	store_lengths(v->store)->watch = (struct watch){ m->ino, m->off, m->off + req.len, false };
-	for (size_t i = 0; !h->is_busy && i < fs->nr_members; i++) {
-		e.node = fs->members[i];
-		e.conn = h->asked & (1u << i) ? NULL : conn_to(v, e.node);
-		h->asked |= 1u << i;
-		h->is_busy = e.conn && errand_call(v, MSG_replica_read, &req, e) == 0;
-	}
+	h->is_busy = source_ask_next(v, &h->round, MSG_replica_read, &req, e);
 	return h->is_busy;
 }
 
@@ -325,7 +273,8 @@ bool heal_step(struct volume *v)
 	uint64_t end;
 	int r;
 
-	if (!h->is_due || h->is_busy || !heal_can_trust(v) || repl_config(v->repl)->nr_members < 2)
+	if (!h->is_due || h->is_busy || !source_is_trusted(v) ||
+	    repl_config(v->repl)->nr_members < 2)
 		return false;
 	h->is_due = store_lengths(v->store)->missing != NULL;
 	if (!h->is_due || volume_catch_up(v) < 0)

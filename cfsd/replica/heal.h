@@ -9,11 +9,10 @@
 
 #include "cfsd/volume/request.h"
 
-/* Is this copy what its position says, apart from the bytes that it knows to be missing? */
-bool heal_can_trust(const struct volume *v);
 /* Call before R reads anything, for heal_is_coming(). */
 void heal_begin_request(struct request *r);
-/* R has failed with EIO. Was that for missing bytes, and shall R wait for them? */
+/* R has failed with EIO. Was that for missing or damaged (repair.h) bytes, and shall R wait for
+ * them? */
 bool heal_is_coming(struct request *r);
 void heal_tick(struct volume *v);
 /* A job of the pump. */

@@ -14,6 +14,9 @@
  * here. So data on its way is never taken for good, nor forgotten when its inode is gone by the next time. A marked store
  * is never served from (repl.h).
  *
+ * Of a file that has changed, only the blocks whose checksums differ are fetched (block_transfer.h). From a server of an older version,
+ * or one that has lost a part of the file, it is fetched whole and without checksums.
+ *
  * Bytes that the server has lost are noted as missing here, too, and a file with an equal stamp is kept even if it lacks some: it may
  * have what the server lacks. Both are healed when the copy is whole (heal.h).
  *
@@ -23,21 +26,21 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
+#include "cfsd/store/block_transfer.h"
 #include "cfsd/store/copy_state.h"
+#include "cfsd/store/damage.h"
 #include "cfsd/volume/errand.h"
 #include "cfsd/replica/follow.h"
 #include "cfsd/volume/free.h"
 #include "cfsd/volume/room_io.h"
 #include "cfsd/store/store_length.h"
+#include "cfsd/replica/resync_spool.h"
 #include "cfsd/replica/verify.h"
-#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/u64_array.h"
@@ -61,6 +64,8 @@ struct fetch {
 	uint64_t size, written; /* of its inode in the page; where the last write ended */
 	uint64_t lost_off, lost_end; /* the server lacks these bytes */
 	bool busy, paused;
+	bool is_whole; /* by copy_data */
+	bool is_new;   /* there is no backing file yet */
 };
 
 struct resync {
@@ -70,9 +75,8 @@ struct resync {
 	bool over;     /* aborted or complete: late answers are ignored */
 	unsigned refs; /* the volume's, one for each call, worker and timer */
 
-	FILE *spool;
+	struct spool spool;
 	uint64_t nr_spooled, nr_applied;
-	long read_at;
 
 	uint8_t after[META_KEY_MAX];
 	size_t after_len;
@@ -102,8 +106,7 @@ static void unref(struct resync *rs)
 
 	if (--rs->refs)
 		return;
-	if (rs->spool)
-		fclose(rs->spool);
+	spool_close(&rs->spool);
 	batch_release(&rs->page);
 	txn_release(&rs->unsure);
 	free(rs->fetched.v);
@@ -151,7 +154,7 @@ static int ask_server(struct resync *rs, enum msg_type type, const void *req, rp
 	struct rpc_conn *conn = rs->v->following.conn;
 	int r;
 
-	if (conn && type == MSG_copy_data)
+	if (conn && (type == MSG_copy_data || type == MSG_copy_blocks))
 		rpc_conn_expect_bulk(conn);
 	r = conn ? rpc_call(conn, type, req, CALL_MS, done, ctx) : -ENOTCONN;
 	rs->refs += !r;
@@ -202,43 +205,14 @@ static bool must_pause(struct resync *rs)
 
 /* ---- the spool ---- */
 
-static int spool_open(struct volume *v, FILE **ret_f)
-{
-	_cleanup_free_ char *path = NULL;
-	int fd;
-
-	if (asprintf(&path, "%s/spool.XXXXXX", v->svc->conf.spool_dir) < 0)
-		path = NULL;
-	fd = path ? mkstemp(path) : -1;
-	if (fd < 0)
-		return -errno;
-	unlink(path);
-	*ret_f = fdopen(fd, "w+");
-	if (*ret_f)
-		return 0;
-	close(fd);
-	return -ENOMEM;
-}
-
-/* The record as the message it came in. */
 int resync_spool(struct volume *v, const struct msg_repl_record_req *m)
 {
-	const struct msg_info *info = msg_info(MSG_repl_record);
 	struct resync *rs = v->resync;
-	struct wire_writer w;
-	uint8_t head[4];
 	int r;
 
 	if (!rs)
 		return -ECANCELED;
-	wire_writer_init(&w);
-	w.level = LEVEL_NEWEST;
-	r = info->encode_req(&w, m);
-	put_le32(head, (uint32_t)w.len);
-	if (!r && (fseek(rs->spool, 0, SEEK_END) < 0 || fwrite(head, sizeof(head), 1, rs->spool) != 1 ||
-		   fwrite(w.buf, w.len, 1, rs->spool) != 1))
-		r = -EIO;
-	wire_writer_release(&w);
+	r = spool_add(&rs->spool, m);
 	if (r < 0) {
 		fail(rs, "incoming changes cannot be queued on disk", r);
 		return r;
@@ -246,26 +220,6 @@ int resync_spool(struct volume *v, const struct msg_repl_record_req *m)
 	rs->spooled = m->pos;
 	rs->nr_spooled++;
 	return 0;
-}
-
-static int spool_read(struct resync *rs, struct wire_writer *buf, struct msg_repl_record_req *ret_m)
-{
-	struct wire_reader rd;
-	uint8_t head[4], *p;
-	size_t len;
-
-	buf->len = 0;
-	if (fseek(rs->spool, rs->read_at, SEEK_SET) < 0 || fread(head, sizeof(head), 1, rs->spool) != 1)
-		return -EIO;
-	len = get_le32(head);
-	p = wire_reserve(buf, len);
-	if (!p)
-		return buf->err;
-	if (fread(p, len, 1, rs->spool) != 1)
-		return -EIO;
-	rs->read_at += (long)(sizeof(head) + len);
-	rd = (struct wire_reader){ p, p + len };
-	return msg_info(MSG_repl_record)->decode_req(&rd, ret_m);
 }
 
 /* ---- the end: records, position, mark ---- */
@@ -309,7 +263,7 @@ static int apply_kept(struct resync *rs, struct wire_writer *buf)
 {
 	struct msg_repl_record_req m;
 	struct record rec;
-	int r = spool_read(rs, buf, &m);
+	int r = spool_read(&rs->spool, buf, &m);
 
 	if (r < 0)
 		return r;
@@ -397,6 +351,20 @@ static int write_data(struct fetch *f, const struct wire_blob *data)
 	return r < 0 ? r : verify_note_data(&f->rs->verify, f->ino, f->off, data->p, data->len);
 }
 
+/* LENGTH: of the backing file. What is beyond the inode's size may be cut off at any time. */
+static void end_fetch(struct fetch *f, uint64_t length)
+{
+	struct resync *rs = f->rs;
+
+	lengths_replace(store_lengths(rs->v->store), f->ino, MIN(length, f->size), &rs->page);
+	if (f->lost_end)
+		lengths_put_missing(f->ino, f->lost_off, f->lost_end, &rs->page);
+	rs->files++;
+	f->busy = false;
+	rs->nr_busy--;
+	next_fetches(rs);
+}
+
 static void stretch_done(void *ctx, int status, const void *msg)
 {
 	struct fetch *f = ctx;
@@ -457,20 +425,84 @@ static void data_done(void *ctx, int status, const void *msg)
 	count_bytes(rs, rep->data.len);
 	progress(rs);
 	f->off += rep->data.len;
-	if (rep->data.len == DATA_BYTES) {
+	if (rep->data.len == DATA_BYTES)
 		fetch_data(f);
-	} else {
-		/* What is beyond the size may be cut off at any time. */
-		lengths_replace(store_lengths(rs->v->store), f->ino, MIN(f->written, f->size), &rs->page);
-		if (f->lost_end)
-			lengths_put_missing(f->ino, f->lost_off, f->lost_end, &rs->page);
-		rs->files++;
-		f->busy = false;
-		rs->nr_busy--;
-		next_fetches(rs);
-	}
+	else
+		end_fetch(f, f->written);
 out:
 	unref(rs);
+}
+
+static int note_written(void *ctx, uint64_t off, const void *bytes, size_t len)
+{
+	struct fetch *f = ctx;
+
+	return verify_note_data(&f->rs->verify, f->ino, off, bytes, len);
+}
+
+/* Moves f->off behind what has come. */
+static int take_blocks(struct fetch *f, const struct msg_copy_blocks_rep *rep)
+{
+	struct transfer t = { f->ino, f->off / BLOCK_SIZE, rep->kinds, rep->sums, rep->data };
+	struct store *s = f->rs->v->store;
+
+	if (!transfer_is_valid(&t, TRANSFER_BLOCKS_MAX) || rep->hole > rep->size || (!rep->hole && !t.kinds.len && f->off < rep->size))
+		return -EBADMSG;
+	f->off += (blocks_of(rep->hole) + t.kinds.len) * BLOCK_SIZE;
+	if (rep->hole)
+		return f->is_new ? 0 : transfer_erase(s, f->ino, t.first, f->off);
+	return room_io_free_here(f->rs->v) < t.data.len ? -ENOSPC : transfer_install(s, &t, f->is_new, note_written, f);
+}
+
+static void blocks_done(void *ctx, int status, const void *msg)
+{
+	const struct msg_copy_blocks_rep *rep = msg;
+	struct fetch *f = ctx;
+	struct resync *rs = f->rs;
+	uint64_t length = 0;
+
+	if (rs->over)
+		goto out;
+	if (status == -ENOSYS || status == -ENODATA) {
+		f->is_whole = true;
+		f->off = 0;
+		status = transfer_erase(rs->v->store, f->ino, 0, UINT64_MAX);
+	} else if (!status) {
+		rs->bytes += rep->data.len;
+		count_bytes(rs, rep->data.len + rep->sums.len);
+		progress(rs);
+		status = take_blocks(f, rep);
+	}
+	if (!status && !f->is_whole && f->off >= rep->size)
+		status = transfer_end_file(rs->v->store, f->ino, rep->size, &length);
+	if (status < 0)
+		fail(rs, "data cannot be fetched", status);
+	else if (f->is_whole || f->off < rep->size)
+		fetch_data(f);
+	else
+		end_fetch(f, length);
+out:
+	unref(rs);
+}
+
+static int fetch_blocks(struct fetch *f)
+{
+	struct resync *rs = f->rs;
+	struct msg_copy_blocks_req m = {
+		.fs = rs->v->fs, .epoch = rs->epoch, .ino = f->ino, .first = f->off / BLOCK_SIZE, .nr = TRANSFER_BLOCKS_MAX
+	};
+	struct wire_writer known = { 0 };
+	int r = 0;
+
+	if (!f->is_new)
+		r = transfer_list_known(rs->v->store, f->ino, m.first, m.nr, &known);
+	else if (!f->off) /* it may have been cut short since its key came, and so was not removed */
+		r = transfer_erase(rs->v->store, f->ino, 0, UINT64_MAX);
+	m.known = (struct wire_blob){ known.buf, (uint32_t)known.len };
+	if (!r)
+		r = ask_server(rs, MSG_copy_blocks, &m, blocks_done, f);
+	wire_writer_release(&known);
+	return r;
 }
 
 static void fetch_data(struct fetch *f)
@@ -482,7 +514,7 @@ static void fetch_data(struct fetch *f)
 	int r;
 
 	f->paused = must_pause(rs);
-	r = f->paused ? 0 : ask_server(rs, MSG_copy_data, &m, data_done, f);
+	r = f->paused ? 0 : f->is_whole ? ask_server(rs, MSG_copy_data, &m, data_done, f) : fetch_blocks(f);
 	if (r < 0)
 		fail(rs, "data cannot be fetched", r);
 }
@@ -558,6 +590,7 @@ static void next_fetches(struct resync *rs)
 			continue;
 		*f = (struct fetch){ .rs = rs, .ino = rs->fetched.v[rs->next_fetched], .busy = true };
 		f->size = rs->sizes.v[rs->next_fetched++];
+		f->is_new = !transfer_can_update(rs->v->store, f->ino);
 		rs->nr_busy++;
 		fetch_data(f);
 	}
@@ -573,8 +606,8 @@ static int want_data(struct resync *rs, struct inode *in)
 
 	if (!r)
 		r = u64_array_add(&rs->sizes, in->size);
-	/* What is there is of another time. */
-	if (!r)
+	/* What is there is of another time, and of use only as far as checksums can show it equal. */
+	if (!r && !transfer_can_update(rs->v->store, in->ino))
 		r = u64_array_add(&rs->stale, in->ino);
 	if (r < 0)
 		return r;
@@ -737,7 +770,7 @@ static int remove_some(struct store *s, void *ctx)
 	int r = 0;
 
 	for (size_t n = 0; !r && n < REMOVES && rs->next_stale < rs->stale.n; n++) {
-		r = data_remove_some(store_data(s), rs->stale.v[rs->next_stale]);
+		r = checksums_remove_file_some(store_meta(s), store_data(s), rs->stale.v[rs->next_stale]);
 		rs->next_stale += !r;
 	}
 	return r < 0 ? r : 0;
@@ -895,7 +928,7 @@ static void free_old(struct resync *rs)
 int resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 {
 	struct resync *rs = calloc(1, sizeof(*rs));
-	int r = rs ? spool_open(v, &rs->spool) : -ENOMEM;
+	int r = rs ? spool_open(&rs->spool, v->svc->conf.spool_dir) : -ENOMEM;
 
 	/* A worker that frees data of removed inodes goes by keys that it has read. */
 	if (!r && v->nr_workers)
@@ -907,8 +940,8 @@ int resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 		/* Busy: a worker has the store, the next attempt is soon. */
 		if (r != -EBUSY)
 			log_error("resync", "%s: cannot start the resync: %s", v->name, strerror(-r));
-		if (rs && rs->spool)
-			fclose(rs->spool);
+		if (rs)
+			spool_close(&rs->spool);
 		free(rs);
 		return r;
 	}

@@ -27,7 +27,9 @@
 #include "cfsd/clients/move_io.h"
 #include "cfsd/replica/recover.h"
 #include "cfsd/volume/reply.h"
+#include "cfsd/replica/repair.h"
 #include "cfsd/replica/resync.h"
+#include "cfsd/replica/scrub.h"
 #include "cfsd/volume/room_io.h"
 #include "cfsd/service/serve.h"
 #include "cfsd/replica/sync.h"
@@ -201,7 +203,7 @@ static bool next_request(struct volume *v)
 static bool next_job(struct volume *v)
 {
 	return next_event(v) || serve_reap(v) || next_answer(v) || next_request(v) || sync_step(v) ||
-	       ledger_io_step(v) || (v->serving && lock_io_step(v)) || heal_step(v);
+	       ledger_io_step(v) || (v->serving && lock_io_step(v)) || heal_step(v) || repair_step(v) || scrub_step(v);
 }
 
 static void halt(struct volume *v)
@@ -213,6 +215,7 @@ static void halt(struct volume *v)
 	resync_abort(v);
 	follow_end(v);
 	serve_forget(v);
+	scrub_forget(v);
 	volume_halt(v);
 }
 
@@ -287,7 +290,7 @@ static void on_tick(uv_timer_t *timer)
 {
 	static void (*const chores[])(struct volume *v) = {
 		volume_check_lease, followers_listen, tick_core, loss_hand_over, loss_free_copy, loss_adopt_lengths,
-		free_removed, rollback_tick, report, move_io_tick, serve_tick, sync_listen, heal_tick,
+		free_removed, rollback_tick, report, move_io_tick, serve_tick, sync_listen, heal_tick, repair_tick, scrub_tick,
 	};
 	struct volume *v = timer->data;
 

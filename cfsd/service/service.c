@@ -20,6 +20,9 @@
 #include "cfsd/service/operation.h"
 #include "cfsd/service/readers.h"
 #include "cfsd/clients/session_io.h"
+#include "cfsd/replica/repair.h"
+#include "cfsd/replica/scrub.h"
+#include "cfsd/replica/scrub_read.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/clients/tenure_io.h"
 #include "cfsd/service/wish.h"
@@ -43,6 +46,13 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_repl_attach, .needs = NEEDS_SERVER, .run = follower_attach },
 	{ .type = MSG_copy_keys, .needs = NEEDS_SERVER, .run = copy_serve_keys },
 	{ .type = MSG_copy_data, .needs = NEEDS_SERVER, .run = copy_serve_data },
+	{ .type = MSG_copy_blocks, .needs = NEEDS_SERVER, .run = copy_serve_blocks },
+	{ .type = MSG_scrub_control, .needs = NEEDS_ADMISSION, .run = scrub_control },
+	{ .type = MSG_scrub_blocks, .handle = scrub_serve_blocks },
+	{ .type = MSG_scrub_assign, .handle = scrub_serve_assign },
+	{ .type = MSG_scrub_keys, .handle = scrub_serve_keys },
+	{ .type = MSG_replica_blocks, .handle = repair_serve_blocks },
+	{ .type = MSG_damage_stat, .handle = repair_serve_stat },
 	{ .type = MSG_replica_read, .handle = copy_serve_replica },
 	{ .type = MSG_repl_ack, .handle = follower_ack },
 	{ .type = MSG_repl_refuse, .handle = follower_refuses },

@@ -129,14 +129,27 @@ struct handover {
 	uint64_t asked_ms;		 /* when this node was asked whether it could serve next */
 };
 
+/* One attempt to get something from the other replicas (sources.h). */
+struct source_round {
+	uint32_t asked;	     /* a bit for each member, by its place in the configuration */
+	uint32_t nr_lacking; /* so many of those lack it, too */
+};
+
+/* The repair of blocks that have failed their checksums (repair.h). */
+struct repairing {
+	bool is_due, is_busy;
+	struct chunk_id wanted; /* a request waits for it; ino 0: none */
+	struct chunk_id chunk;	/* of the attempt under way */
+	struct source_round round;
+};
+
 /* The fetching of bytes that backing files have lost (heal.h), one piece at a time. */
 struct healing {
 	bool is_due, is_busy;
 	uint64_t wanted;      /* the inode that a request waits for */
 	uint64_t ino;	      /* of the attempt under way; 0: none */
 	uint32_t len;	      /* of the next piece */
-	uint32_t asked;	      /* a bit for each member, by its place in the configuration */
-	uint32_t nr_lacking;  /* so many of those lack the piece, too */
+	struct source_round round;
 	uint64_t end, written; /* of the piece that is being synced */
 };
 
@@ -183,6 +196,8 @@ struct volume {
 	uint64_t merge_ms;   /* when the metadata may be merged next, or when that began */
 	struct resync *resync; /* it is being made anew */
 	struct healing healing;
+	struct repairing repairing;
+	struct scrub *scrub; /* of a server (scrub.h), or NULL */
 
 	/* reading (reading_io.h) */
 	uint64_t era;	     /* of the service's tables, for as long as it serves without a break; else 0 */

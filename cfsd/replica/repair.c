@@ -1,0 +1,322 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* See repair.h. One chunk is repaired at a time, and each of its blocks may come from another
+ * replica. */
+#include "cfsd/replica/repair.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cfsd/replica/sources.h"
+#include "cfsd/store/block_transfer.h"
+#include "cfsd/store/damage.h"
+#include "cfsd/volume/handover.h"
+#include "cfsd/volume/loss.h"
+#include "common/log.h"
+#include "fs/inode/inode.h"
+
+enum { LOOKS = 64 /* chunks that one step looks at to find one that is due */ };
+
+/* NULL also while the replica cannot be repaired. */
+static struct damaged_chunk *damage_of(struct volume *v, struct chunk_id id)
+{
+	return source_is_trusted(v) ? damage_find(store_damage(v->store), id) : NULL;
+}
+
+static uint64_t first_offset(struct chunk_id id, uint64_t blocks)
+{
+	return id.chunk * CHUNK_SIZE + (uint64_t)__builtin_ctzll(blocks) * BLOCK_SIZE;
+}
+
+bool repair_is_coming(struct request *r)
+{
+	struct volume *v = r->v;
+	const struct damaged_chunk *c = damage_of(v, store_damage(v->store)->refused);
+	bool is_urgent;
+
+	if (!c || !source_is_worth_waiting(r, &c->attempts, &is_urgent))
+		return false;
+	if (is_urgent) {
+		v->repairing.wanted = c->id;
+		v->repairing.is_due = true;
+	}
+	return true;
+}
+
+/* The blocks are good, or gone. May free C. */
+static void clear_blocks(struct volume *v, struct damaged_chunk *c, uint64_t blocks)
+{
+	damage_clear(store_damage(v->store), c, blocks);
+	if (v->serves)
+		request_retry_all(v, WAIT_ROOM);
+}
+
+static void fail_attempt(struct volume *v, struct damaged_chunk *c)
+{
+	if (source_fail(v, &v->repairing.round, &c->attempts) && v->serves)
+		log_error("fs",
+			  "%s: no replica has byte %" PRIu64 " of inode %" PRIu64
+			  " undamaged: restore that file from a backup, or remove it",
+			  v->name, first_offset(c->id, c->blocks), c->id.ino);
+	v->repairing.chunk.ino = 0;
+}
+
+static void fail_here(struct volume *v, struct damaged_chunk *c, int err)
+{
+	log_warn("fs", "%s: inode %" PRIu64 " cannot be repaired: %s", v->name, c->id.ino,
+		 strerror(-err));
+	fail_attempt(v, c);
+}
+
+/* ---- blocks have come ---- */
+
+static int sync_file(struct store *s, void *ctx)
+{
+	const struct volume *v = ctx;
+
+	return store_sync(s, v->repairing.chunk.ino);
+}
+
+static void file_synced(void *ctx, int status)
+{
+	struct volume *v = ctx;
+
+	v->repairing.is_busy = false;
+	loss_check(v, status);
+}
+
+/* 1: the block is replaced; 0: the other replica's is no better. */
+static int take_block(struct store *s, uint64_t ino, uint64_t block, const uint8_t *bytes,
+		      uint64_t sum)
+{
+	uint64_t ours;
+	ssize_t n;
+	int r = checksums_get(store_checksums(s), ino, block, 1, &ours);
+
+	if (r < 0)
+		return r;
+	/* Bytes that come without a checksum must match this replica's. */
+	if (sum == CHECKSUM_NONE && checksum_is_real(ours)) {
+		sum = checksum_of(bytes);
+		if (sum != ours)
+			return 0;
+	}
+	n = transfer_write(s, ino, block * BLOCK_SIZE, bytes, BLOCK_SIZE);
+	r = n < 0 ? (int)n : checksums_put(store_checksums(s), ino, block, 1, &sum);
+	return r < 0 ? r : 1;
+}
+
+/* Adds to *TAKEN a bit for each block of C that is replaced. */
+static int take_blocks(struct store *s, const struct damaged_chunk *c, const struct transfer *t,
+		       uint64_t *taken)
+{
+	static const uint8_t zeros[BLOCK_SIZE];
+	const struct block_watch *w = &store_damage(s)->watches[WATCH_REPAIR];
+	const uint8_t *kinds = t->kinds.p, *data = t->data.p;
+	int r = 0;
+
+	for (size_t i = 0; r >= 0 && i < t->kinds.len; i++) {
+		uint64_t bit = UINT64_C(1) << (t->first + i) % CHUNK_BLOCKS;
+		const uint8_t *bytes = kinds[i] == TRANSFER_DATA ? data : zeros;
+
+		if (kinds[i] == TRANSFER_DATA)
+			data += BLOCK_SIZE;
+		if (!(c->blocks & bit) || w->is_changed[i] || kinds[i] == TRANSFER_DAMAGED ||
+		    kinds[i] == TRANSFER_SAME)
+			continue;
+		r = take_block(s, t->ino, t->first + i, bytes, transfer_sum(t, i));
+		if (r > 0)
+			*taken |= bit;
+	}
+	return r < 0 ? r : 0;
+}
+
+/* Has a record changed one of the damaged blocks since the question? */
+static bool is_outdated(const struct block_watch *w, const struct damaged_chunk *c)
+{
+	for (size_t i = w->first % CHUNK_BLOCKS; i < CHUNK_BLOCKS; i++)
+		if (c->blocks >> i & 1 && w->is_changed[i - w->first % CHUNK_BLOCKS])
+			return true;
+	return false;
+}
+
+static void note_repaired(struct volume *v, struct damaged_chunk *c, uint64_t blocks, uint32_t node)
+{
+	int nr = __builtin_popcountll(blocks);
+
+	log_warn("fs",
+		 "%s: repaired %d damaged block%s of inode %" PRIu64 " at byte %" PRIu64 " from %s",
+		 v->name, nr, nr == 1 ? "" : "s", c->id.ino, first_offset(c->id, blocks),
+		 file_service_node(v->svc, node));
+	damage_count_repaired(store_damage(v->store), store_meta(v->store), (uint64_t)nr);
+	v->repairing.is_busy = errand_work(v, sync_file, file_synced, v) == 0;
+	clear_blocks(v, c, blocks);
+}
+
+static void take_answer(struct volume *v, struct damaged_chunk *c, const struct errand *e,
+			const struct msg_replica_blocks_rep *rep)
+{
+	const struct block_watch *w = &store_damage(v->store)->watches[WATCH_REPAIR];
+	struct transfer t = { w->ino, w->first, rep->kinds, rep->sums, rep->data };
+	uint64_t taken = 0;
+	int r;
+
+	if (!source_is_current(v, e, rep->pos) ||
+	    !transfer_is_valid(&t, CHUNK_BLOCKS - w->first % CHUNK_BLOCKS))
+		return;
+	r = take_blocks(v->store, c, &t, &taken);
+	if (r < 0) {
+		fail_here(v, c, r);
+		return;
+	}
+	if (is_outdated(w, c))
+		v->repairing.round = (struct source_round){ 0 };
+	else if (taken != c->blocks)
+		v->repairing.round.nr_lacking++;
+	if (taken)
+		note_repaired(v, c, taken, e->node);
+}
+
+static void answered(struct volume *v, const struct errand *e, int status, const void *rep)
+{
+	struct damaged_chunk *c;
+
+	v->repairing.is_busy = false;
+	if (v->store)
+		volume_catch_up(v);
+	c = damage_of(v, v->repairing.chunk);
+	if (c && !status)
+		take_answer(v, c, e, rep);
+	/* A member of an older version gives its bytes only as the server. */
+	else if (c && status == -ENOSYS && v->serves && v->queues[WAIT_ROOM])
+		handover_begin(v, e->node, true);
+}
+
+/* ---- asking ---- */
+
+/* Which of the chunk's blocks fail their checksums now? Records may have replaced some. */
+static int find_bad_blocks(struct store *s, struct chunk_id id, uint64_t *ret_blocks)
+{
+	_cleanup_free_ void *buf = malloc(CHUNK_SIZE);
+	struct block_check checks[CHUNK_BLOCKS];
+	struct inode in;
+	int r = buf ? inode_load(store_view(s), id.ino, &in) : -ENOMEM;
+
+	*ret_blocks = 0;
+	if (r == -ESTALE)
+		return 0;
+	if (!r)
+		r = store_read_blocks(s, id.ino, id.chunk * CHUNK_BLOCKS, CHUNK_BLOCKS, buf,
+				      checks);
+	for (size_t i = 0; !r && i < CHUNK_BLOCKS; i++)
+		*ret_blocks |= (uint64_t)(checks[i].state == BLOCK_BAD) << i;
+	return r;
+}
+
+static bool ask_next(struct volume *v, const struct damaged_chunk *c)
+{
+	int low = __builtin_ctzll(c->blocks);
+	struct msg_replica_blocks_req req = {
+		.fs = v->fs,
+		.epoch = repl_epoch(v->repl),
+		.ino = c->id.ino,
+		.first = c->id.chunk * CHUNK_BLOCKS + (uint64_t)low,
+		.nr = (uint32_t)(CHUNK_BLOCKS - __builtin_clzll(c->blocks) - low),
+	};
+
+	store_damage(v->store)->watches[WATCH_REPAIR] = (struct block_watch){ .ino = req.ino,
+									      .first = req.first };
+	v->repairing.is_busy = source_ask_next(v, &v->repairing.round, MSG_replica_blocks, &req,
+					       (struct errand){ .done = answered });
+	return v->repairing.is_busy;
+}
+
+static struct damaged_chunk *next_due(struct volume *v)
+{
+	struct damaged_chunk *c = damage_of(v, v->repairing.wanted);
+
+	v->repairing.wanted.ino = 0;
+	for (int i = 0; !c && i < LOOKS; i++) {
+		c = damage_next(store_damage(v->store));
+		if (!c)
+			break;
+		if (c->attempts.next_ms > volume_now_ms(v))
+			c = NULL;
+	}
+	return c;
+}
+
+void repair_tick(struct volume *v)
+{
+	v->repairing.is_due = true;
+}
+
+bool repair_step(struct volume *v)
+{
+	struct repairing *rp = &v->repairing;
+	struct damaged_chunk *c;
+	uint64_t bad;
+	int r;
+
+	if (!rp->is_due || rp->is_busy || !source_is_trusted(v))
+		return false;
+	rp->is_due = store_damage(v->store)->chunks != NULL;
+	if (!rp->is_due || volume_catch_up(v) < 0)
+		return false;
+	c = damage_of(v, rp->chunk);
+	if (!c) {
+		c = next_due(v);
+		rp->round = (struct source_round){ 0 };
+	}
+	rp->is_due = c != NULL;
+	if (!c)
+		return false;
+	rp->chunk = c->id;
+	if (!c->attempts.first_ms)
+		c->attempts.first_ms = volume_now_ms(v);
+	r = find_bad_blocks(v->store, c->id, &bad);
+	if (r < 0)
+		fail_here(v, c, r);
+	else if (c->blocks & ~bad)
+		clear_blocks(v, c, ~bad);
+	else if (!ask_next(v, c))
+		fail_attempt(v, c);
+	return true;
+}
+
+/* ---- answering ---- */
+
+void repair_serve_blocks(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
+			 const void *msg)
+{
+	const struct msg_replica_blocks_req *m = msg;
+	struct transfer t = { .ino = m->ino, .first = m->first };
+	struct wire_writer out = { 0 };
+	int r;
+
+	if (!source_may_answer(v, conn))
+		r = -EREMCHG;
+	else if (!m->ino || !m->nr || m->nr > CHUNK_BLOCKS || m->first > blocks_of(INODE_SIZE_MAX))
+		r = -EINVAL;
+	else
+		r = transfer_build(v->store, m->nr, (struct wire_blob){ 0 }, &out, &t);
+	rpc_reply(rq, r,
+		  &(struct msg_replica_blocks_rep){ .pos = store_position(v->store),
+						    .kinds = t.kinds,
+						    .sums = t.sums,
+						    .data = t.data });
+	wire_writer_release(&out);
+}
+
+void repair_serve_stat(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct damage *d = store_damage(v->store);
+
+	(void)conn, (void)msg;
+	if (v->recovering)
+		rpc_reply(rq, -EAGAIN, NULL);
+	else
+		rpc_reply(rq, 0,
+			  &(struct msg_damage_stat_rep){ d->nr_repaired, damage_nr_blocks(d) });
+}

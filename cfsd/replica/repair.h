@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A replica fetches the blocks that have failed their checksums (damage.h) from another one: the
+ * server asks each member, a member asks the server. The replica stays in sync meanwhile.
+ */
+#ifndef CFS_CFSD_REPAIR_H
+#define CFS_CFSD_REPAIR_H
+
+#include "cfsd/volume/request.h"
+
+/* R has failed with EIO. Was that for a damaged block, and shall R wait for its repair? */
+bool repair_is_coming(struct request *r);
+void repair_tick(struct volume *v);
+/* A job of the pump. */
+bool repair_step(struct volume *v);
+
+/* The handlers of replica_blocks and damage_stat. */
+void repair_serve_blocks(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
+			 const void *msg);
+void repair_serve_stat(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
+		       const void *msg);
+
+#endif

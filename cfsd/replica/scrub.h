@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A scrub reads all metadata and all file data on every replica, while the filesystem is in use.
+ * The server compares the results, gives checksums to blocks without one, and waits for the repair
+ * of damaged ones. See docs/design/checksums.md.
+ */
+#ifndef CFS_CFSD_SCRUB_H
+#define CFS_CFSD_SCRUB_H
+
+#include "cfsd/volume/request.h"
+
+/* Runs the request scrub_control. */
+void scrub_control(struct request *r);
+void scrub_tick(struct volume *v);
+/* Frees what the volume has in memory of its scrubs. */
+void scrub_forget(struct volume *v);
+/* A job of the pump, so all records have been sent to the members before its messages are. */
+bool scrub_step(struct volume *v);
+
+#endif

@@ -1,0 +1,271 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/replica/scrub_read.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "cfsd/replica/sources.h"
+#include "cfsd/store/copy_state.h"
+#include "common/bytes.h"
+#include "fs/inode/inode.h"
+
+enum { PACKED_CHECK = 10 };
+/* A member's own keys make its page longer than the server's, but not without a limit. */
+enum { PAGE_BYTES = 128 << 10, MEMBER_PAGE_BYTES = 32 * PAGE_BYTES };
+
+/* ---- blocks ---- */
+
+struct read_job {
+	struct volume *v; /* the worker holds a reference */
+	struct block_range range;
+	scrub_read_fn *done;
+	void *ctx;
+	bool was_cached;
+	struct block_check checks[SCRUB_BLOCKS];
+	uint8_t bytes[];
+};
+
+static void uncache(struct data *d, struct block_range range)
+{
+	if (d->ops->uncache)
+		d->ops->uncache(d, range.ino, range.first * BLOCK_SIZE,
+				(uint64_t)range.nr * BLOCK_SIZE);
+}
+
+/* The worker only brings the blocks into memory. The loop checks them, between two records. */
+static int read_from_disk(struct store *s, void *ctx)
+{
+	struct read_job *job = ctx;
+	struct block_range range = job->range;
+	uint64_t off = range.first * BLOCK_SIZE;
+	size_t len = (size_t)range.nr * BLOCK_SIZE;
+	struct data *d = store_data(s);
+	ssize_t n;
+
+	job->was_cached = !d->ops->read_now ||
+			  d->ops->read_now(d, range.ino, job->bytes, len, off) != -EAGAIN;
+	if (job->was_cached)
+		uncache(d, range);
+	n = d->ops->read(d, range.ino, job->bytes, len, off);
+	return n < 0 ? (int)n : 0;
+}
+
+static void check_blocks(void *ctx, int status)
+{
+	struct read_job *job = ctx;
+	struct block_range range = job->range;
+	struct volume *v = job->v;
+
+	if (!status)
+		status = source_is_trusted(v) ? volume_catch_up(v) : -EREMCHG;
+	if (!status)
+		status = store_read_blocks(v->store, range.ino, range.first, range.nr, job->bytes,
+					   job->checks);
+	/* A scrub shall not push the files that are in use out of memory. */
+	if (!status && !job->was_cached)
+		uncache(store_data(v->store), range);
+	job->done(v, job->ctx, status, status ? NULL : job->checks);
+	free(job);
+}
+
+int scrub_read_blocks(struct volume *v, struct block_range range, scrub_read_fn *done, void *ctx)
+{
+	struct read_job *job = malloc(sizeof(*job) + (size_t)range.nr * BLOCK_SIZE);
+	int r;
+
+	if (!job)
+		return -ENOMEM;
+	*job = (struct read_job){ .v = v, .range = range, .done = done, .ctx = ctx };
+	r = errand_work(v, read_from_disk, check_blocks, job);
+	if (r < 0)
+		free(job);
+	return r;
+}
+
+bool scrub_decode_checks(struct wire_blob packed, size_t nr, struct block_check *ret_checks)
+{
+	const uint8_t *p = packed.p;
+
+	if (packed.len != nr * PACKED_CHECK)
+		return false;
+	for (size_t i = 0; i < nr; i++, p += PACKED_CHECK) {
+		if (p[0] > BLOCK_BAD)
+			return false;
+		ret_checks[i] = (struct block_check){ (enum block_state)p[0], p[1],
+						      get_le64(p + 2) };
+	}
+	return true;
+}
+
+struct answer {
+	struct rpc_req *rq;
+	uint32_t nr;
+};
+
+static void answer_blocks(struct volume *v, void *ctx, int status, const struct block_check *checks)
+{
+	_cleanup_free_ struct answer *a = ctx;
+	uint8_t packed[SCRUB_BLOCKS * PACKED_CHECK];
+	struct msg_scrub_blocks_rep rep = { .checks = { packed, a->nr * PACKED_CHECK } };
+
+	for (size_t i = 0; !status && i < a->nr; i++) {
+		packed[i * PACKED_CHECK] = (uint8_t)checks[i].state;
+		packed[i * PACKED_CHECK + 1] = checks[i].is_unconfirmed;
+		put_le64(packed + i * PACKED_CHECK + 2, checks[i].sum);
+	}
+	if (!status)
+		rep.pos = store_position(v->store);
+	rpc_reply(a->rq, status, &rep);
+}
+
+static bool is_valid_range(uint64_t ino, uint64_t first, size_t nr)
+{
+	return ino && nr && nr <= SCRUB_BLOCKS && first <= blocks_of(INODE_SIZE_MAX);
+}
+
+static bool is_from_server(const struct volume *v, const struct rpc_conn *conn)
+{
+	return !v->serves && source_may_answer(v, conn);
+}
+
+void scrub_serve_blocks(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
+			const void *msg)
+{
+	const struct msg_scrub_blocks_req *m = msg;
+	struct answer *a = malloc(sizeof(*a));
+	int r = -ENOMEM;
+
+	if (!is_from_server(v, conn)) {
+		r = -EREMCHG;
+	} else if (!is_valid_range(m->ino, m->first, m->nr)) {
+		r = -EINVAL;
+	} else if (a) {
+		*a = (struct answer){ rq, m->nr };
+		r = scrub_read_blocks(v, (struct block_range){ m->ino, m->first, m->nr },
+				      answer_blocks, a);
+	}
+	if (r < 0) {
+		free(a);
+		rpc_reply(rq, r, NULL);
+	}
+}
+
+int scrub_assign(struct volume *v, uint64_t ino, uint64_t first, struct wire_blob sums)
+{
+	size_t nr = sums.len / sizeof(uint64_t), run;
+	uint64_t values[SCRUB_BLOCKS];
+	int r = 0;
+
+	for (size_t i = 0; i < nr; i++)
+		values[i] = get_le64((const uint8_t *)sums.p + i * sizeof(uint64_t));
+	for (size_t i = 0; !r && i < nr; i += MAX(run, 1)) {
+		for (run = 0; i + run < nr && values[i + run] != CHECKSUM_NONE; run++)
+			;
+		r = checksums_put(store_checksums(v->store), ino, first + i, run, values + i);
+	}
+	return r;
+}
+
+void scrub_serve_assign(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
+			const void *msg)
+{
+	const struct msg_scrub_assign_req *m = msg;
+
+	(void)rq;
+	if (!is_from_server(v, conn) || !is_valid_range(m->ino, m->first, m->sums.len / 8))
+		return;
+	/* The message travels behind the records, so both replicas are at the same position. */
+	if (m->pos.epoch == store_position(v->store).epoch &&
+	    m->pos.lsn == store_position(v->store).lsn)
+		scrub_assign(v, m->ino, m->first, m->sums);
+}
+
+/* ---- keys ---- */
+
+static int compare_keys(const void *a, size_t a_len, const struct meta_key *b)
+{
+	int order = memcmp(a, b->b, MIN(a_len, b->len));
+
+	return order ? order : (a_len > b->len) - (a_len < b->len);
+}
+
+/* Each replica raises `S format` and restarts `S count` for itself, so system keys may differ. */
+static bool is_compared(const struct batch_item *k)
+{
+	return *(const char *)k->key != META_SYSTEM && !copy_state_is_key(k->key, k->klen);
+}
+
+struct page {
+	struct meta_key last; /* that was read */
+	uint64_t digest;
+	size_t bytes;
+	bool is_full;
+};
+
+/* Reads the keys behind AFTER, up to END (empty: all), or until they have MAX_BYTES. */
+static int read_keys(struct store *s, const struct meta_key *after, const struct meta_key *end,
+		     size_t max_bytes, struct page *ret_page)
+{
+	struct meta_key from = *after;
+	VIEW_SCAN(scan, store_view(s), meta_key_behind(&from), VIEW_TO_END);
+	const struct batch_item *k = &scan.at;
+	struct page p = { 0 };
+
+	while (!p.is_full && view_next(&scan) &&
+	       (!end->len || compare_keys(k->key, k->klen, end) <= 0)) {
+		if (is_compared(k))
+			p.digest += XXH64(k->val, k->vlen, XXH64(k->key, k->klen, 0));
+		p.bytes += k->klen + k->vlen;
+		p.is_full = p.bytes >= max_bytes && k->klen <= META_KEY_MAX;
+		if (p.is_full) {
+			p.last.len = k->klen;
+			memcpy(p.last.b, k->key, k->klen);
+		}
+	}
+	*ret_page = p;
+	return scan.err;
+}
+
+int scrub_read_page(struct store *s, const struct meta_key *after, struct meta_key *ret_last,
+		    uint64_t *ret_digest, size_t *ret_bytes)
+{
+	struct page p;
+	int r = read_keys(s, after, &(struct meta_key){ 0 }, PAGE_BYTES, &p);
+
+	*ret_last = p.last;
+	*ret_digest = p.digest;
+	*ret_bytes = p.bytes;
+	return r;
+}
+
+static bool key_from_blob(struct wire_blob blob, struct meta_key *ret_key)
+{
+	if (blob.len > META_KEY_MAX)
+		return false;
+	*ret_key = (struct meta_key){ .len = blob.len };
+	if (blob.len)
+		memcpy(ret_key->b, blob.p, blob.len);
+	return true;
+}
+
+void scrub_serve_keys(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_scrub_keys_req *m = msg;
+	struct meta_key after, last;
+	struct page p = { 0 };
+	int r;
+
+	if (!is_from_server(v, conn))
+		r = -EREMCHG;
+	else if (!key_from_blob(m->after, &after) || !key_from_blob(m->last, &last))
+		r = -EINVAL;
+	else
+		r = read_keys(v->store, &after, &last, MEMBER_PAGE_BYTES, &p);
+	rpc_reply(rq, !r && p.is_full ? -E2BIG : r,
+		  &(struct msg_scrub_keys_rep){ .pos = store_position(v->store),
+						.digest = p.digest });
+}

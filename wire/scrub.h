@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The message scrub_control. Its reply is a JSON object:
+ *
+ *   interval_s   between the starts of automatic scrubs; 0: there are none
+ *   bytes_total  in the filesystem, to compare with a running scrub's `bytes`
+ *   running      null, or a report and `rate` in bytes a second
+ *   last         null, or the report of the last scrub that has reached its end
+ *
+ * A report has `started` and `ended` (seconds since 1970; 0 while it runs), `automatic`, the
+ * counters of SCRUB_COUNTERS, and `inodes`: the first files with blocks that are still wrong.
+ */
+#ifndef CFS_WIRE_SCRUB_H
+#define CFS_WIRE_SCRUB_H
+
+enum scrub_action {
+	SCRUB_QUERY = 0,
+	SCRUB_START =
+		1, /* value: bytes a second, 0 for the default; a running scrub gets that rate */
+	SCRUB_STOP = 2,
+	SCRUB_SET_INTERVAL = 3, /* value: seconds; 0: never */
+};
+
+#define SCRUB_RATE_MANUAL (100 << 20)
+#define SCRUB_RATE_AUTOMATIC (8 << 20)
+#define SCRUB_INTERVAL_DEFAULT_S 604800
+
+/* Stored in this order (docs/design/disk.md), so add only at the end. */
+#define SCRUB_COUNTERS(X) \
+	X(bytes) /* of file data, read on each replica */ \
+	X(checksums_added) /* blocks that had none, or an unconfirmed one */ \
+	X(blocks_repaired) /* counted once for each replica that had the damage */ \
+	X(blocks_unrepaired) /* the same; a good replica exists, but the repair has failed so far \
+			      */ \
+	X(blocks_lost) /* damaged on every replica that was read */ \
+	X(blocks_in_conflict) /* the replicas differ, and nothing tells which is right */ \
+	X(metadata_differences) /* ranges of keys in which a replica differs from the server */ \
+	X(read_errors) /* such a replica is discarded and copied again */ \
+	X(incomplete_steps) /* steps for which a replica was away, or too old to scrub */
+
+#endif

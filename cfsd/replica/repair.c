@@ -75,7 +75,7 @@ static int sync_file(struct store *s, void *ctx)
 {
 	const struct volume *v = ctx;
 
-	return store_sync(s, v->repairing.chunk.ino);
+	return store_data(s)->ops->sync(store_data(s), v->repairing.chunk.ino);
 }
 
 static void file_synced(void *ctx, int status)

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "cfsd/store/intent_log.h"
 #include "cfsd/volume/errand.h"
 #include "cfsd/replica/followers.h"
 #include "cfsd/volume/handover.h"
@@ -36,6 +37,29 @@ struct sync_job {
 	} members[CONFIG_MEMBERS_MAX];
 	size_t nr_members;
 };
+
+/* ---- the intent log ---- */
+
+/* An older version would not replay it. */
+enum { INTENT_LOG_LEVEL = 8 };
+
+static int prepare_log(struct store *s, void *ctx)
+{
+	(void)ctx;
+	return intent_log_prepare(store_intent_log(s));
+}
+
+static void log_prepared(void *ctx, int status)
+{
+	loss_check(ctx, status);
+}
+
+/* A replica gets its log with the first fsync of a file, which does not wait for it. */
+static void want_intent_log(struct volume *v, uint64_t ino)
+{
+	if (ino && v->svc->config->level >= INTENT_LOG_LEVEL && intent_log_begin(store_intent_log(v->store)))
+		errand_work(v, prepare_log, log_prepared, v);
+}
 
 /* ---- the server's side ---- */
 
@@ -169,6 +193,7 @@ bool sync_step(struct volume *v)
 		reply_now(r, s);
 		return true;
 	}
+	want_intent_log(v, r->needs.syncs);
 	r->refs++;
 	job_of(r)->begun = true;
 	/* sync_check() asks the members at the end of this turn, when they have been sent the record. */
@@ -275,6 +300,8 @@ void sync_serve(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, con
 		r = repl_copy(v->repl) == LEASE_COPY_WHOLE && store_position(v->store).lsn >= m->lsn ? 0 : -EAGAIN;
 	if (!r)
 		r = errand_work(v, serve_run, serve_done, s);
+	if (!r)
+		want_intent_log(v, m->ino);
 	if (r < 0) {
 		free(s);
 		rpc_reply(rq, r, NULL);

@@ -10,7 +10,7 @@
 #include "fs/kv/store_keys.h"
 
 #define COPYING "copying"
-#define BOOT "boot"
+#define BOOT COPY_STATE_KEY_BOOT
 static const char repaired[BOOT_ID_LEN] = "repaired";
 
 bool copy_state_is_key(const void *key, size_t klen)

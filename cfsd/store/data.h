@@ -60,6 +60,7 @@ struct data_ops {
 struct data {
 	const struct data_ops *ops;
 	atomic_bool unreadable; /* something could not be read: damaged */
+	atomic_bool has_failed_sync; /* so a later one may succeed for pages that were never written */
 };
 
 int data_length(struct data *d, uint64_t ino, uint64_t *ret_length);

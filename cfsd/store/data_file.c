@@ -522,7 +522,7 @@ static int sync_directory(struct data_file *d, uint64_t ino)
 	return 0;
 }
 
-static int file_sync(struct data *data, uint64_t ino)
+static int sync_file_or_all(struct data *data, uint64_t ino)
 {
 	struct data_file *d = (struct data_file *)data;
 	struct open_file *f;
@@ -536,6 +536,15 @@ static int file_sync(struct data *data, uint64_t ino)
 	r = fdatasync(f->fd) < 0 ? -errno : 0;
 	file_put(d, f);
 	return r < 0 ? r : sync_directory(d, ino);
+}
+
+static int file_sync(struct data *data, uint64_t ino)
+{
+	int r = sync_file_or_all(data, ino);
+
+	if (r == -EIO || r == -ENOSPC || r == -EDQUOT)
+		atomic_store(&data->has_failed_sync, true);
+	return r;
 }
 
 static uint64_t file_blocks(struct data *data, uint64_t ino)

@@ -2,20 +2,19 @@
 /*
  * One copy of one filesystem: opening, applying records, making them durable.
  *
- * Threads: everything on the store's thread, but store_sync() and store_free_step(), which workers call at the same time. What the two share
- * is behind `lock`; metadata and data take care of themselves.
+ * Threads: everything on the store's thread, but store_sync() and store_free_step(), which workers call at the same time. The parts that the two
+ * share have their own locks.
  */
 #include "cfsd/store/store.h"
 
 #include <errno.h>
-#include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sys/stat.h>
-#include <uthash.h>
 
 #include "cfsd/store/checksum_update.h"
+#include "cfsd/store/intent_log.h"
 #include "cfsd/store/store_free.h"
 #include "cfsd/store/store_length.h"
 #include "cfsd/store/store_redo.h"
@@ -28,14 +27,6 @@
 
 /* More than can have been made since anything was durable. */
 #define SKIPPED ((uint64_t)1 << 32)
-/* With more files than this to make durable, one syncfs(2) is cheaper than a sync of each. */
-enum { SYNC_SINGLE_MAX = 64 };
-
-/* A file with changes that are not durable. SEQ tells a sync whether it changed again meanwhile. */
-struct unsynced {
-	uint64_t ino, seq;
-	UT_hash_handle hh;
-};
 
 struct store {
 	struct meta *meta;
@@ -48,14 +39,12 @@ struct store {
 	struct redo redo;
 	struct batch scratch; /* of store_apply */
 	struct freeing freeing;
+	bool begins_to_cut; /* the next store_free_step() */
 	struct lengths lengths;
 	struct checksums checksums;
 	struct damage damage;
-
-	pthread_mutex_t lock; /* guards all below */
-	struct unsynced *unsynced;
-	uint64_t unsynced_seq;
-	bool others_unsynced; /* a killed process before us may have left more than is in the list */
+	struct unsynced unsynced;
+	struct intent_log intent_log;
 };
 
 struct meta *store_meta(struct store *s)
@@ -81,6 +70,11 @@ struct checksums *store_checksums(struct store *s)
 struct damage *store_damage(struct store *s)
 {
 	return &s->damage;
+}
+
+struct intent_log *store_intent_log(struct store *s)
+{
+	return &s->intent_log;
 }
 
 bool store_is_unreadable(const struct store *s)
@@ -150,30 +144,15 @@ static int load(struct store *s)
 int store_reload(struct store *s)
 {
 	struct rewrites *w = &s->freeing.rewrites;
-	int r = redo_forget(s->data);
+	int r = intent_log_end(&s->intent_log);
 
+	if (!r)
+		r = redo_forget(s->data);
 	if (!r)
 		r = rewrites_settle(w, s->meta, s->data, 0);
 	if (!r)
 		r = load(s);
 	return r < 0 ? r : rewrites_open(w, s->meta, s->data, s->pos.lsn);
-}
-
-static int note_unsynced(struct store *s, uint64_t ino)
-{
-	LOCK_SCOPE(&s->lock);
-	struct unsynced *u;
-
-	HASH_FIND(hh, s->unsynced, &ino, sizeof(ino), u);
-	if (!u) {
-		u = calloc(1, sizeof(*u));
-		if (!u)
-			return -ENOMEM;
-		u->ino = ino;
-		HASH_ADD(hh, s->unsynced, ino, sizeof(u->ino), u);
-	}
-	u->seq = ++s->unsynced_seq;
-	return 0;
 }
 
 static int change_data(struct store *s, const struct extent *e)
@@ -202,7 +181,8 @@ static int change_data(struct store *s, const struct extent *e)
 static int apply_extent(struct store *s, const struct extent *e)
 {
 	bool changes = e->kind != EXTENT_TRUNCATE && e->kind != EXTENT_PUNCH && e->kind != EXTENT_REMOVE;
-	int r = change_data(s, e), noted = changes ? note_unsynced(s, e->ino) : 0;
+	uint64_t rewrite_lsn = s->freeing.rewrites.noted > s->pos.lsn ? s->freeing.rewrites.noted : 0;
+	int r = change_data(s, e), noted = changes ? unsynced_note(&s->unsynced, e->ino, rewrite_lsn) : 0;
 
 	return r < 0 ? r : noted;
 }
@@ -431,10 +411,12 @@ int store_open_in(uint64_t boot, struct meta *meta, struct data *data, struct st
 	s->redo.boot = s->freeing.rewrites.boot = boot;
 	s->freeing.removed = true;
 	trims_init(&s->freeing.trims);
-	s->others_unsynced = true;
+	unsynced_init(&s->unsynced, data);
+	intent_log_init(&s->intent_log, meta, &s->unsynced, boot);
 	make_view(s);
-	pthread_mutex_init(&s->lock, NULL);
-	r = load(s);
+	r = intent_log_open(&s->intent_log);
+	if (!r)
+		r = load(s);
 	if (!r)
 		r = redo_recover(&s->redo, s->data, s->pos, redo_again, redo_undo, s);
 	if (!r)
@@ -454,20 +436,15 @@ int store_open(struct meta *meta, struct data *data, struct store **ret_s)
 
 void store_detach(struct store *s, struct meta **ret_meta, struct data **ret_data)
 {
-	struct unsynced *u, *next;
-
 	*ret_meta = s->meta;
 	*ret_data = s->data;
-	HASH_ITER(hh, s->unsynced, u, next) {
-		HASH_DEL(s->unsynced, u);
-		free(u);
-	}
+	intent_log_release(&s->intent_log);
+	unsynced_release(&s->unsynced);
 	batch_release(&s->scratch);
 	trims_release(&s->freeing.trims);
 	lengths_release(&s->lengths);
 	damage_release(&s->damage);
 	redo_release(&s->redo);
-	pthread_mutex_destroy(&s->lock);
 	free(s);
 }
 
@@ -602,6 +579,7 @@ static int apply_records(struct store *s, const struct record *rec, size_t nr)
 	r = apply_checked(s, rec);
 	if (r < 0)
 		return s->broken = r;
+	intent_log_note(&s->intent_log, rec, &s->scratch, s->freeing.rewrites.noted > s->pos.lsn);
 	s->pos = rec->pos;
 	s->freeing.rewrites.written = rec->pos.lsn;
 	s->view.counters = counters;
@@ -656,72 +634,23 @@ int store_format(struct store *s, uint64_t epoch, uint64_t now_ns)
 	return r;
 }
 
-/*
- * Copies the files to make durable; the list stays as it is until they are. *ret_all: everything is to be synced, listed
- * or not. NULL with *ret_n > 0: no memory.
- */
-static struct unsynced *unsynced_copy(struct store *s, size_t *ret_n, bool *ret_all)
-{
-	LOCK_SCOPE(&s->lock);
-	struct unsynced *u, *next, *copy;
-	size_t i = 0;
-
-	*ret_n = HASH_COUNT(s->unsynced);
-	*ret_all = s->others_unsynced || *ret_n > SYNC_SINGLE_MAX;
-	copy = *ret_n ? malloc(*ret_n * sizeof(*copy)) : NULL;
-	if (!copy)
-		return NULL;
-	HASH_ITER(hh, s->unsynced, u, next)
-		copy[i++] = *u;
-	return copy;
-}
-
-static void unsynced_forget(struct store *s, const struct unsynced *done, size_t n, bool all)
-{
-	LOCK_SCOPE(&s->lock);
-
-	s->others_unsynced &= !all;
-	for (size_t i = 0; i < n; i++) {
-		struct unsynced *u;
-
-		HASH_FIND(hh, s->unsynced, &done[i].ino, sizeof(done[i].ino), u);
-		if (u && u->seq == done[i].seq) {
-			HASH_DEL(s->unsynced, u);
-			free(u);
-		}
-	}
-}
-
-static int sync_data(struct store *s)
-{
-	struct data *d = s->data;
-	bool all;
-	size_t n;
-	_cleanup_free_ struct unsynced *list = unsynced_copy(s, &n, &all);
-	int r = 0;
-
-	if (n && !list)
-		return -ENOMEM;
-	if (all)
-		r = d->ops->sync(d, 0);
-	for (size_t i = 0; !r && !all && i < n; i++)
-		r = d->ops->sync(d, list[i].ino);
-	if (!r)
-		unsynced_forget(s, list, n, all);
-	return r;
-}
-
 int store_sync(struct store *s, uint64_t ino)
 {
 	uint64_t written = s->freeing.rewrites.written;
-	int r = ino ? s->data->ops->sync(s->data, ino) : sync_data(s);
+	int r = ino ? intent_log_sync(&s->intent_log, ino) : -EAGAIN;
 
+	if (r != -EAGAIN)
+		return r;
+	r = unsynced_sync(&s->unsynced, ino);
 	if (!r && !ino)
 		r = lengths_note_synced(&s->lengths, written);
 	if (!r)
 		r = rewrites_settle(&s->freeing.rewrites, s->meta, s->data, ino);
-	/* An empty batch, made durable, makes all before it durable. */
-	return r < 0 ? r : s->meta->ops->apply(s->meta, NULL, 0, true);
+	if (!r)
+		r = intent_log_checkpoint(&s->intent_log);
+	if (!r)
+		unsynced_forget_rewrites(&s->unsynced, ino, written);
+	return r;
 }
 
 /* ---- data of what was removed, truncated, punched away ---- */
@@ -746,6 +675,7 @@ int store_free_next(struct store *s)
 		r = redo_forget(s->data);
 	if (!r)
 		r = freeing_next(&s->freeing, s->meta);
+	s->begins_to_cut = begins_to_cut;
 	/* The list and its keys may differ now. */
 	if (r < 0)
 		s->broken = r;
@@ -754,7 +684,10 @@ int store_free_next(struct store *s)
 
 int store_free_step(struct store *s)
 {
-	return freeing_step(&s->freeing, s->meta, s->data);
+	/* A replay must not bring back bytes that were cut. */
+	int r = s->begins_to_cut && intent_log_is_used(&s->intent_log) ? intent_log_checkpoint(&s->intent_log) : 0;
+
+	return r < 0 ? r : freeing_step(&s->freeing, s->meta, s->data);
 }
 
 int store_settle(struct store *s)
@@ -825,8 +758,10 @@ int store_recover(struct store *s, uint64_t epoch)
 	struct wire_logpos pos = { .epoch = epoch, .lsn = s->pos.lsn + SKIPPED };
 	struct fs_counters counters = s->view.counters;
 	BATCH_SCOPE(b);
-	int r = recover_data(s);
+	int r = intent_log_end(&s->intent_log);
 
+	if (!r)
+		r = recover_data(s);
 	counters.next_ino += SKIPPED;
 	store_keys_put_counters(&b, &counters);
 	store_keys_put_loss(&b, pos);

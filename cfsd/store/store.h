@@ -46,6 +46,7 @@ struct chunk_id {
 struct block_check;
 struct checksums;
 struct damage;
+struct intent_log;
 struct lengths;
 struct store; /* owns meta and data */
 
@@ -84,6 +85,7 @@ struct data *store_data(struct store *s);
 struct lengths *store_lengths(struct store *s);
 struct checksums *store_checksums(struct store *s);
 struct damage *store_damage(struct store *s);
+struct intent_log *store_intent_log(struct store *s);
 
 /* How large the disk is, and what may still be stored here: without what keeps the store itself alive on a full disk. */
 int store_space(struct store *s, uint64_t *ret_total, uint64_t *ret_free);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "cfsd/store/copy_state.h"
+#include "cfsd/store/intent_file.h"
 #include "cfsd/store/store.h"
 #include "common/cleanup.h"
 #include "common/file.h"
@@ -155,6 +156,8 @@ int store_repair_disk(const char *dir)
 	if (r < 0)
 		return r;
 	r = copy_state_note_repaired(m);
+	if (!r)
+		r = store_mend(m, intent_file_drop_key);
 	if (!r)
 		r = store_mend(m, drop_unreadable);
 	if (!r)

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The intent log makes an fsync one flush: the records since the last fsync are appended to one
+ * file, and only that is synced. It holds every record since the last checkpoint, without a gap. A
+ * large or unusual record therefore stops it, and the next fsync is a checkpoint: it syncs the
+ * files that rely on the log, and then the metadata. See docs/design/server.md.
+ *
+ * Workers call these functions, unless said.
+ */
+#ifndef CFS_CFSD_INTENT_LOG_H
+#define CFS_CFSD_INTENT_LOG_H
+
+#include "cfsd/store/intent_file.h"
+#include "cfsd/store/unsynced.h"
+
+enum intent_state { INTENT_OFF, INTENT_PREPARING, INTENT_ON, INTENT_NO_SPACE };
+
+struct intent_log {
+	struct unsynced *unsynced;
+	_Atomic enum intent_state state;
+	atomic_bool needs_full_sync; /* unknown files rely on the log, after a kill or an error */
+	_Atomic uint64_t nr_checkpoints; /* that have begun */
+
+	pthread_mutex_t disk_lock; /* is held across disk writes, and guards the next fields */
+	struct intent_file file;
+	uint64_t first_change; /* the log holds this change of `unsynced` and all later ones */
+	uint64_t nr_durable; /* of `nr_records` */
+	uint64_t last_checkpoint; /* of `nr_checkpoints`, the last that has succeeded */
+	bool needs_restart; /* the file may have entries of the current generation */
+
+	pthread_mutex_t lock; /* guards all below */
+	struct wire_writer pending; /* the records that are not in the file yet */
+	size_t pending_max;
+	uint64_t nr_records;
+	bool is_recording; /* no record is missing since the last checkpoint */
+};
+
+void intent_log_init(struct intent_log *l, struct meta *meta, struct unsynced *unsynced,
+		     uint64_t boot);
+void intent_log_release(struct intent_log *l);
+/* The store's thread, before it reads anything else. */
+int intent_log_open(struct intent_log *l);
+/* May the file have entries? Any thread. */
+bool intent_log_is_used(const struct intent_log *l);
+
+/* The store's thread. True, once: a worker shall call intent_log_prepare(). */
+bool intent_log_begin(struct intent_log *l);
+int intent_log_prepare(struct intent_log *l);
+/* Before the store is changed other than by records. Any thread. */
+int intent_log_end(struct intent_log *l);
+
+/* The store's thread, when REC is applied. IS_REWRITE: it has made a note of store_rewrite.h. */
+void intent_log_note(struct intent_log *l, const struct record *rec, const struct batch *batch,
+		     bool is_rewrite);
+/* Makes the metadata and the data of INO durable. -EAGAIN: that takes a checkpoint. */
+int intent_log_sync(struct intent_log *l, uint64_t ino);
+/* Makes the metadata durable, and empties the log. */
+int intent_log_checkpoint(struct intent_log *l);
+
+#endif

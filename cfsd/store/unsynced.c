@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/store/unsynced.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <uthash.h>
+
+#include "common/cleanup.h"
+#include "common/u64_array.h"
+
+/* With more files than this to make durable, one syncfs(2) is cheaper than a sync of each. */
+enum { SYNC_SINGLE_MAX = 64 };
+
+struct unsynced_file {
+	uint64_t ino;
+	uint64_t first, last; /* changes; first > last: all are synced */
+	uint64_t rewrite_lsn;
+	uint64_t relies_on; /* the first change of an intent log; 0: none */
+	UT_hash_handle hh;
+};
+
+void unsynced_init(struct unsynced *u, struct data *data)
+{
+	*u = (struct unsynced){ .data = data, .next_change = 1, .has_unlisted = true };
+	pthread_mutex_init(&u->lock, NULL);
+}
+
+void unsynced_release(struct unsynced *u)
+{
+	struct unsynced_file *f = u->files, *next;
+
+	HASH_CLEAR(hh, u->files);
+	for (; f; f = next) {
+		next = f->hh.next;
+		free(f);
+	}
+	pthread_mutex_destroy(&u->lock);
+}
+
+static struct unsynced_file *find(const struct unsynced *u, uint64_t ino)
+{
+	struct unsynced_file *f;
+
+	HASH_FIND(hh, u->files, &ino, sizeof(ino), f);
+	return f;
+}
+
+int unsynced_note(struct unsynced *u, uint64_t ino, uint64_t rewrite_lsn)
+{
+	LOCK_SCOPE(&u->lock);
+	struct unsynced_file *f = find(u, ino);
+
+	if (!f) {
+		f = calloc(1, sizeof(*f));
+		if (!f)
+			return -ENOMEM;
+		f->ino = ino;
+		f->first = u->next_change;
+		HASH_ADD(hh, u->files, ino, sizeof(f->ino), f);
+	}
+	f->last = u->next_change++;
+	f->rewrite_lsn = MAX(f->rewrite_lsn, rewrite_lsn);
+	return 0;
+}
+
+uint64_t unsynced_next_change(struct unsynced *u)
+{
+	LOCK_SCOPE(&u->lock);
+
+	return u->next_change;
+}
+
+bool unsynced_has_unlisted(struct unsynced *u)
+{
+	LOCK_SCOPE(&u->lock);
+
+	return u->has_unlisted;
+}
+
+/* The changes before NEXT_CHANGE and the notes up to LSN are done with. */
+static void forget_file(struct unsynced *u, struct unsynced_file *f, uint64_t next_change,
+			uint64_t lsn)
+{
+	f->first = MAX(f->first, next_change);
+	if (f->rewrite_lsn <= lsn)
+		f->rewrite_lsn = 0;
+	if (f->first <= f->last || f->rewrite_lsn)
+		return;
+	HASH_DEL(u->files, f);
+	free(f);
+}
+
+static void forget(struct unsynced *u, uint64_t ino, uint64_t next_change, uint64_t lsn)
+{
+	LOCK_SCOPE(&u->lock);
+	struct unsynced_file *f = ino ? find(u, ino) : u->files, *next;
+
+	u->has_unlisted &= ino || !next_change;
+	for (; f; f = next) {
+		next = ino ? NULL : f->hh.next;
+		forget_file(u, f, next_change, lsn);
+	}
+}
+
+void unsynced_forget_rewrites(struct unsynced *u, uint64_t ino, uint64_t lsn)
+{
+	forget(u, ino, 0, lsn);
+}
+
+static int sync_file(struct unsynced *u, uint64_t ino)
+{
+	uint64_t next_change = unsynced_next_change(u);
+	int r = u->data->ops->sync(u->data, ino);
+
+	if (!r)
+		forget(u, ino, next_change, 0);
+	return r;
+}
+
+/* Lists the files whose changes begin at FROM or later, or that rely on the log LOG. */
+static int list_files(struct unsynced *u, uint64_t from, uint64_t log, struct u64_array *inodes)
+{
+	LOCK_SCOPE(&u->lock);
+	int r = 0;
+
+	for (const struct unsynced_file *f = u->files; !r && f && inodes->n <= SYNC_SINGLE_MAX;
+	     f = f->hh.next)
+		if (f->first <= f->last && (f->first >= from || (log && f->relies_on == log)))
+			r = u64_array_add(inodes, f->ino);
+	return r;
+}
+
+static int sync_files(struct unsynced *u, uint64_t from, uint64_t log)
+{
+	struct u64_array inodes = { 0 };
+	int r = list_files(u, from, log, &inodes);
+
+	if (!r && inodes.n > SYNC_SINGLE_MAX)
+		r = sync_file(u, 0);
+	for (size_t i = 0; !r && inodes.n <= SYNC_SINGLE_MAX && i < inodes.n; i++)
+		r = sync_file(u, inodes.v[i]);
+	free(inodes.v);
+	return r;
+}
+
+int unsynced_sync(struct unsynced *u, uint64_t ino)
+{
+	return ino || unsynced_has_unlisted(u) ? sync_file(u, ino) : sync_files(u, 0, 0);
+}
+
+bool unsynced_rely_on_log(struct unsynced *u, uint64_t ino, uint64_t first)
+{
+	LOCK_SCOPE(&u->lock);
+	struct unsynced_file *f = find(u, ino);
+
+	if (u->has_unlisted || (f && (f->first < first || f->rewrite_lsn)))
+		return false;
+	if (f)
+		f->relies_on = first;
+	return true;
+}
+
+int unsynced_sync_logged(struct unsynced *u, uint64_t first, bool all_logged)
+{
+	return sync_files(u, all_logged ? first : UINT64_MAX, first);
+}

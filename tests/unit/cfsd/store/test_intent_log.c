@@ -1,0 +1,278 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* An fsync takes one flush, and what it has covered is there after a loss of power. */
+#include <errno.h>
+
+#include "cfsd/store/copy_state.h"
+#include "cfsd/store/intent_log.h"
+#include "common/log.h"
+#include "tests/lib/store_fixture.h"
+
+enum { INO = 5, OTHER = 6, SIZE = 1 << 20, SMALL = 4096, EPOCH = 3 };
+
+static struct store *s;
+static struct meta *meta;
+static struct data *data;
+static struct meta_ops counting_meta;
+static struct data_ops counting_data;
+static const struct meta_ops *real_meta;
+static const struct data_ops *real_data;
+static unsigned nr_flushes;
+static bool fails_syncs;
+static uint64_t boot = 1;
+static char bytes[SIZE];
+
+static int counting_apply(struct meta *m, const void *batch, size_t len, bool sync)
+{
+	nr_flushes += sync;
+	return real_meta->apply(m, batch, len, sync);
+}
+
+static int counting_sync(struct data *d, uint64_t ino)
+{
+	nr_flushes++;
+	d->has_failed_sync |= fails_syncs;
+	return fails_syncs ? -EIO : real_data->sync(d, ino);
+}
+
+static void put(uint64_t ino, char letter, size_t len)
+{
+	struct txn t = { 0 };
+
+	memset(bytes, letter, len);
+	inode_save(&t, &(struct inode){ .ino = ino, .mode = S_IFREG, .nlink = 1, .size = SIZE });
+	txn_write(&t, ino, 0, bytes, len);
+	cr_assert_eq(apply(s, &t, EPOCH), 0);
+}
+
+static void truncate_to_zero(uint64_t ino)
+{
+	struct txn t = { 0 };
+
+	txn_truncate(&t, ino, 0);
+	cr_assert_eq(apply(s, &t, EPOCH), 0);
+}
+
+/* Returns the number of flushes. */
+static unsigned fsync_file(uint64_t ino)
+{
+	nr_flushes = 0;
+	cr_assert_eq(store_sync(s, ino), 0);
+	return nr_flushes;
+}
+
+static void start_log(void)
+{
+	cr_assert(intent_log_begin(store_intent_log(s)));
+	cr_assert_eq(intent_log_prepare(store_intent_log(s)), 0);
+	fsync_file(INO);
+}
+
+static void set_up(void)
+{
+	log_set_level(LOG_LEVEL_NONE);
+	cr_assert_eq(meta_mem_open(&meta), 0);
+	cr_assert_eq(data_mem_open(64 * MIB, &data), 0);
+	counting_meta = *(real_meta = meta->ops);
+	counting_data = *(real_data = data->ops);
+	counting_meta.apply = counting_apply;
+	counting_data.sync = counting_sync;
+	meta->ops = &counting_meta;
+	data->ops = &counting_data;
+	cr_assert_eq(store_open_in(boot, meta, data, &s), 0);
+	cr_assert_eq(store_format(s, EPOCH, 1000), 0);
+	start_log();
+}
+
+static void tear_down(void)
+{
+	store_close(s);
+}
+
+TestSuite(intent_log, .init = set_up, .fini = tear_down);
+
+static void kill_and_restart(void)
+{
+	store_detach(s, &meta, &data);
+	data->has_failed_sync = fails_syncs = false;
+	cr_assert_eq(store_open_in(boot, meta, data, &s), 0);
+}
+
+static int lose_power(void)
+{
+	store_detach(s, &meta, &data);
+	meta_mem_forget(meta);
+	data_mem_forget(data, NULL, NULL);
+	return store_open_in(++boot, meta, data, &s);
+}
+
+static char first_byte(uint64_t ino)
+{
+	char byte = 0;
+
+	cr_assert_geq(store_read(s, ino, &byte, 1, 0), 0);
+	return byte;
+}
+
+Test(intent_log, a_small_write_and_its_fsync_take_one_flush)
+{
+	uint64_t lsn;
+	char byte;
+
+	for (char letter = 'a'; letter <= 'e'; letter++) {
+		put(INO, letter, SMALL);
+		cr_assert_eq(fsync_file(INO), 1);
+	}
+	cr_assert_eq(fsync_file(INO), 0, "nothing is new");
+	lsn = store_position(s).lsn;
+	put(INO, 'f', SMALL);
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(store_position(s).lsn, lsn);
+	cr_assert_eq(store_read_checked(s, INO, &byte, 1, 0), 1);
+	cr_assert_eq(byte, 'e');
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(first_byte(INO), 'e', "the replay is durable");
+}
+
+Test(intent_log, a_replay_does_not_undo_a_later_large_write)
+{
+	put(INO, 'a', SMALL);
+	fsync_file(INO);
+	put(INO, 'b', SIZE);
+	fsync_file(INO);
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(first_byte(INO), 'b');
+}
+
+Test(intent_log, a_checkpoint_for_another_file_keeps_what_the_log_held)
+{
+	put(INO, 'a', SMALL);
+	fsync_file(INO);
+	put(OTHER, 'b', SIZE);
+	fsync_file(OTHER);
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(first_byte(INO), 'a');
+}
+
+Test(intent_log, a_file_with_writes_from_before_the_log_is_synced_itself)
+{
+	put(OTHER, 'b', SIZE);
+	fsync_file(INO);
+	put(INO, 'a', SMALL);
+	cr_assert_eq(fsync_file(INO), 1, "the other file is not its business");
+	cr_assert_gt(fsync_file(OTHER), 1);
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(first_byte(OTHER), 'b');
+}
+
+Test(intent_log, a_full_log_begins_again)
+{
+	unsigned nr = 0;
+
+	for (int i = 0; i < 1000; i++) {
+		put(INO, (char)('a' + i % 26), SMALL);
+		nr += fsync_file(INO);
+	}
+	cr_assert(nr > 1000 && nr < 1050, "%u flushes", nr);
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(first_byte(INO), 'a' + 999 % 26);
+}
+
+Test(intent_log, entries_of_a_killed_process_stay_until_their_files_are_synced)
+{
+	put(INO, 'a', SMALL);
+	fsync_file(INO);
+	put(OTHER, 'b', SMALL);
+	fsync_file(OTHER);
+	put(OTHER, 'c', SIZE);
+	kill_and_restart();
+	cr_assert_eq(first_byte(OTHER), 'c', "nothing is replayed");
+	fsync_file(OTHER);
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(first_byte(INO), 'a');
+	cr_assert_eq(first_byte(OTHER), 'c');
+}
+
+Test(intent_log, a_replay_does_not_bring_back_what_was_cut)
+{
+	put(INO, 'a', SMALL);
+	fsync_file(INO);
+	truncate_to_zero(INO);
+	cr_assert_eq(store_settle(s), 0);
+	cr_assert_eq(meta->ops->apply(meta, NULL, 0, true), 0);
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(first_byte(INO), 0);
+}
+
+Test(intent_log, a_write_over_a_cut_is_not_emptied_after_its_fsync)
+{
+	put(INO, 'a', SMALL);
+	fsync_file(INO);
+	truncate_to_zero(INO);
+	put(INO, 'b', SMALL);
+	fsync_file(OTHER);
+	fsync_file(INO);
+	put(INO, 'c', SMALL);
+	cr_assert_eq(fsync_file(INO), 1);
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(first_byte(INO), 'c');
+}
+
+Test(intent_log, the_log_outlasts_a_failed_sync_and_is_replayed)
+{
+	put(INO, 'a', SMALL);
+	fsync_file(INO);
+	fails_syncs = true;
+	cr_assert_eq(store_sync(s, 0), -EIO);
+	fails_syncs = false;
+	data_mem_forget(data, NULL, NULL);
+	cr_assert_eq(store_sync(s, 0), -EIO, "the pages are clean now, and were never written");
+	cr_assert_eq(copy_state_note_lost(s), 0);
+	kill_and_restart();
+	cr_assert_eq(first_byte(INO), 'a');
+}
+
+static void flip_in_entry(uint64_t nr)
+{
+	uint64_t off = nr * 2 * INTENT_PAGE + 2000;
+	char byte;
+
+	cr_assert_eq(data->ops->read(data, INTENT_INO, &byte, 1, off), 1);
+	byte ^= 1;
+	cr_assert_eq(data->ops->write(data, INTENT_INO, &byte, 1, off), 0);
+	cr_assert_eq(data->ops->sync(data, INTENT_INO), 0);
+}
+
+Test(intent_log, a_torn_last_entry_is_left_out)
+{
+	put(INO, 'a', SMALL);
+	fsync_file(INO);
+	put(INO, 'b', SMALL);
+	fsync_file(INO);
+	flip_in_entry(1);
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(first_byte(INO), 'a');
+}
+
+Test(intent_log, a_bad_entry_before_a_good_one_is_damage)
+{
+	put(INO, 'a', SMALL);
+	fsync_file(INO);
+	put(INO, 'b', SMALL);
+	fsync_file(INO);
+	flip_in_entry(0);
+	cr_assert_eq(lose_power(), -EBADMSG);
+	cr_assert_eq(store_mend(meta, intent_file_drop_key), 0);
+	cr_assert_eq(store_open_in(boot, meta, data, &s), 0);
+}
+
+Test(intent_log, the_log_begins_again_after_a_recovery)
+{
+	put(INO, 'a', SMALL);
+	fsync_file(INO);
+	cr_assert_eq(store_recover(s, EPOCH), 0);
+	start_log();
+	put(INO, 'b', SMALL);
+	cr_assert_eq(fsync_file(INO), 1);
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(first_byte(INO), 'b');
+}

@@ -198,6 +198,19 @@ static const char *cause_of(int r)
 	return strerror(-r);
 }
 
+/*
+ * Below level 8 the daemon of 19acdda may take the mount over. With ACLs it would ignore the umask, and fail every permission check
+ * but an owner's. It refuses the option `acl` unless -s is given, so a mount that has the option is safe from it.
+ */
+static bool wants_acls(const struct program *p)
+{
+	if (p->options.acl == OPTIONS_ACL_NEVER)
+		return false;
+	if (p->options.acl == OPTIONS_ACL_ALWAYS && !p->options.sloppy)
+		return true;
+	return p->config->level >= FILEOP_LEVEL_POSIX || p->identity.level >= FILEOP_LEVEL_POSIX;
+}
+
 /* Started by cfs-holder: the descriptors are in the environment. */
 static int run_daemon(struct program *p, const char *held)
 {
@@ -206,7 +219,8 @@ static int run_daemon(struct program *p, const char *held)
 	char name[WIRE_NAME_MAX + 1];
 	struct mount_conf conf = { .self = &self, .tls = p->tls, .config = p->config, .name = name, .dir = p->dir,
 				   .state_dir = state_dir_choose(p->options.state_dir),
-				   .soft_ms = p->options.soft_ms, .ack_copies = p->options.ack_copies };
+				   .soft_ms = p->options.soft_ms, .ack_copies = p->options.ack_copies,
+				   .wants_acls = wants_acls(p) };
 	int proc_fd, kept_fd, r = -EINVAL;
 
 	if (sscanf(held, "%d,%d,%d", &conf.fd, &proc_fd, &kept_fd) == 3) {

@@ -12,6 +12,9 @@
 /* Whether the mount is made on a device, so that it hears of syncfs(2) (blkdev.h). */
 enum options_syncfs { SYNCFS_IF_POSSIBLE, SYNCFS_ALWAYS, SYNCFS_NEVER };
 
+/* Whether the kernel evaluates ACLs. */
+enum options_acl { OPTIONS_ACL_BY_LEVEL, OPTIONS_ACL_ALWAYS, OPTIONS_ACL_NEVER };
+
 struct options {
 	char fs[CONFIG_NAME_MAX];    /* to be mounted alone; empty: all */
 	const char *source, *dir;    /* of argv */
@@ -24,6 +27,7 @@ struct options {
 	unsigned int retry_s;	     /* with has_retry: how long the command waits for the cluster */
 	bool has_retry;
 	enum options_syncfs syncfs;
+	enum options_acl acl;
 	enum rdma_mode rdma;
 	bool ack_copies;
 	bool remount, foreground, fake, sloppy, help, version;

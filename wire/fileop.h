@@ -6,6 +6,22 @@
 struct wire_attr;
 struct wire_blob;
 
+/* The first cluster level with ACLs, security.* attributes, the flags of chattr(1) and space beyond the end of a file. */
+#define FILEOP_LEVEL_POSIX 8
+
+/* attr.flags. Below FILEOP_LEVEL_POSIX only the first is ever set. */
+enum {
+	ATTR_XATTRS = 1 << 0,	   /* It has extended attributes of any kind. */
+	ATTR_CAPABILITY = 1 << 1,  /* It has security.capability. */
+	ATTR_IMMUTABLE = 1 << 2,
+	ATTR_APPEND_ONLY = 1 << 3,
+	ATTR_ACL = 1 << 7,	   /* It has an access ACL. */
+	/* With ATTR_ACL, three bits from here on are the rights (rwx) that all entries but the owner's grant. */
+	ATTR_ACL_COMMON_SHIFT = 4,
+	ATTR_ACL_REMOVED = 1 << ATTR_ACL_COMMON_SHIFT, /* Without ATTR_ACL: it had one, which a kernel may still cache. */
+	ATTR_ACL_BITS = ATTR_ACL | 7 << ATTR_ACL_COMMON_SHIFT,
+};
+
 /* setattr.valid */
 enum {
 	SETATTR_MODE = 1 << 0,

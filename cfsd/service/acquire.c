@@ -208,6 +208,7 @@ bool acquire(struct request *r)
 	env = commit_env(r->v);
 	/* A mount ships before it asks about what it owns. But it would not know of a change that was made here. */
 	r->v->serving->reader = op_is_change(r->kind->type) ? 0 : r->session;
+	env.level = r->v->svc->config->level;
 	env.scratch = &r->scratch;
 	env.is_open = is_wanted;
 	env.is_open_ctx = r;

@@ -5,6 +5,7 @@
 #include <linux/capability.h>
 
 #include "common/bytes.h"
+#include "fs/inode/acl.h"
 
 /* One list of the proof. */
 struct numbers {
@@ -86,29 +87,64 @@ bool caller_in_group(const struct wire_cred *c, const struct inode *in)
 	return caller_is_member(c, in->gid) || is_capable(c, CAP_FSETID, in);
 }
 
-bool caller_may_write(const struct wire_cred *c, const struct inode *in)
+/* As in the kernel, the owner goes by the mode, and so does everybody if the mask is empty. */
+static bool goes_by_acl(const struct wire_cred *c, const struct inode *in)
+{
+	return inode_has(in, ATTR_ACL) && c->uid != in->uid && in->mode & S_IRWXG;
+}
+
+/* posix_acl_permission(). Without proof, the answer is yes only if no further group could change it. */
+static bool acl_grants(const struct fs_view *view, const struct wire_cred *c, const struct inode *in, unsigned rights)
+{
+	bool within_mask = (in->mode >> 3 & rights) == rights, may_be_denied = false;
+	VIEW_VALUE(acl);
+
+	if (acl_load(view, in, &acl) < 0)
+		return false;
+	for (size_t i = 0; i < acl_nr_entries(&acl); i++) {
+		struct acl_entry e = acl_entry(&acl, i);
+		bool grants = within_mask && (e.rights & rights) == rights, is_member;
+
+		if (e.tag == ACL_USER && e.id == c->uid)
+			return grants;
+		if (e.tag != ACL_GROUP_OBJ && e.tag != ACL_GROUP)
+			continue;
+		is_member = caller_is_member(c, e.tag == ACL_GROUP ? e.id : in->gid);
+		if (is_member && grants)
+			return true;
+		may_be_denied |= !grants && (is_member || !c->proof.len);
+	}
+	return !may_be_denied && (in->mode & rights) == rights;
+}
+
+bool caller_may_write(const struct fs_view *view, const struct wire_cred *c, const struct inode *in)
 {
 	uint32_t bits = c->uid == in->uid ? S_IWUSR : caller_is_member(c, in->gid) ? S_IWGRP : S_IWOTH;
 
+	if (goes_by_acl(c, in))
+		return is_capable(c, CAP_DAC_OVERRIDE, in) || acl_grants(view, c, in, ACL_WRITE);
 	/* Without proof it may be in the group all the same, and the group may have less than others. */
 	if (bits == S_IWOTH && !c->proof.len)
 		bits |= S_IWGRP;
 	return (in->mode & bits) == bits || is_capable(c, CAP_DAC_OVERRIDE, in);
 }
 
-bool caller_may_enter(const struct wire_cred *c, const struct inode *dir)
+bool caller_may_enter(const struct fs_view *view, const struct wire_cred *c, const struct inode *dir)
 {
 	uint32_t bit = c->uid == dir->uid ? S_IXUSR : caller_is_member(c, dir->gid) ? S_IXGRP : S_IXOTH;
+	bool may = goes_by_acl(c, dir) ? acl_grants(view, c, dir, ACL_EXECUTE) : dir->mode & bit;
 
-	return dir->mode & bit || is_capable(c, CAP_DAC_OVERRIDE, dir) || is_capable(c, CAP_DAC_READ_SEARCH, dir);
+	return may || is_capable(c, CAP_DAC_OVERRIDE, dir) || is_capable(c, CAP_DAC_READ_SEARCH, dir);
 }
 
-bool caller_may_change_names(const struct wire_cred *c, const struct inode *dir)
+bool caller_may_change_names(const struct fs_view *view, const struct wire_cred *c, const struct inode *dir)
 {
+	if (goes_by_acl(c, dir))
+		return is_capable(c, CAP_DAC_OVERRIDE, dir) || acl_grants(view, c, dir, ACL_WRITE | ACL_EXECUTE);
 	/* Without proof it may be in the group; its kernel has looked. This is for directories that were closed to it since. */
 	if (!c->proof.len && c->uid != dir->uid && dir->mode & (S_IWGRP | S_IWOTH))
 		return true;
-	return caller_may_write(c, dir);
+	return caller_may_write(view, c, dir);
 }
 
 bool caller_may_remove(const struct wire_cred *c, const struct inode *dir, const struct inode *in)

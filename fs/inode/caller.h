@@ -23,11 +23,11 @@ bool caller_in_group(const struct wire_cred *c, const struct inode *in);
 /* Is one of the caller's groups GID? */
 bool caller_is_member(const struct wire_cred *c, uint32_t gid);
 /* May go through DIR; with proof, for nobody else has looked. */
-bool caller_may_enter(const struct wire_cred *c, const struct inode *dir);
-/* Has written permission by the mode, or CAP_DAC_OVERRIDE. */
-bool caller_may_write(const struct wire_cred *c, const struct inode *in);
+bool caller_may_enter(const struct fs_view *view, const struct wire_cred *c, const struct inode *dir);
+/* Has write permission by the mode or the ACL, or CAP_DAC_OVERRIDE. */
+bool caller_may_write(const struct fs_view *view, const struct wire_cred *c, const struct inode *in);
 /* May make and remove names in DIR. */
-bool caller_may_change_names(const struct wire_cred *c, const struct inode *dir);
+bool caller_may_change_names(const struct fs_view *view, const struct wire_cred *c, const struct inode *dir);
 /* May remove or replace IN's name in DIR, as far as that hangs on the sticky bit. The permission to write DIR does not. */
 bool caller_may_remove(const struct wire_cred *c, const struct inode *dir, const struct inode *in);
 

@@ -186,7 +186,7 @@ void inode_to_attr(const struct inode *in, struct wire_attr *ret_attr)
 		.ctime = in->ctime,
 		.btime = in->btime,
 		.change = in->change,
-		.has_xattrs = in->nr_xattrs > 0,
+		.flags = (uint8_t)(in->flags >> INODE_ATTR_SHIFT | (in->nr_xattrs ? ATTR_XATTRS : 0)),
 	};
 }
 

@@ -9,6 +9,7 @@
 
 #include "fs/kv/txn.h"
 #include "fs/kv/view.h"
+#include "wire/fileop.h"
 #include "wire/message.h"
 
 enum {
@@ -26,6 +27,7 @@ enum {
 	INODE_COUNTED = 1, /* quotas have it; not yet: of a version that had none, its holes are not known either */
 	INODE_SHARES = 2,  /* blocks, on the disk, with a file that it was copied from or to: writing over them takes room */
 	INODE_LINKABLE = 4, /* made by O_TMPFILE, and has not had a name yet */
+	INODE_ATTR_SHIFT = 8, /* The second byte is attr.flags of wire/fileop.h, without ATTR_XATTRS. */
 };
 /* Of one inode, in all. */
 enum { INODE_MORE_MAX = 126 };
@@ -91,6 +93,18 @@ void inode_touch(struct inode *in, uint64_t now_ns);
 void inode_touch_content(struct inode *in, uint64_t now_ns);
 /* What write(2), truncate(2) and chown(2) do to the set-id bits of a file. MEMBER: of its group, or as good as that. */
 void inode_kill_priv(struct inode *in, bool member);
+
+/* Has it any of BITS, which are ATTR_* of wire/fileop.h? */
+static inline bool inode_has(const struct inode *in, uint32_t bits)
+{
+	return in->flags >> INODE_ATTR_SHIFT & bits;
+}
+
+/* Those under MASK become BITS. */
+static inline void inode_mark(struct inode *in, uint32_t mask, uint32_t bits)
+{
+	in->flags = (in->flags & ~(mask << INODE_ATTR_SHIFT)) | bits << INODE_ATTR_SHIFT;
+}
 
 static inline bool inode_is_dir(const struct inode *in)
 {

@@ -16,6 +16,7 @@ typedef bool (*op_is_open)(void *ctx, uint64_t ino);
 
 struct op_env {
 	const struct fs_view *view;
+	unsigned level;		/* the cluster's; only changes look at it */
 	uint64_t session;	/* whose promises it may use; 0: nobody's */
 	uint64_t tenure;	/* who owns the inodes that are made (own.h); 0: nobody */
 	struct wire_logpos pos; /* the position a change made now will have */

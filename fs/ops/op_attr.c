@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* setattr. */
+#include "fs/inode/acl.h"
 #include "fs/inode/caller.h"
+#include "fs/inode/xattr.h"
 #include "fs/ops/content.h"
 #include "fs/ops/op_impl.h"
 
@@ -39,7 +41,7 @@ static int check_rights(const struct msg_setattr_req *req, const struct inode *i
 }
 
 /* Set-group-ID goes without a word when the caller is not in the group, chmod(2). */
-static int new_mode(const struct msg_setattr_req *req, const struct inode *in, uint32_t *ret_mode)
+static int set_mode(struct op_env *env, const struct msg_setattr_req *req, struct inode *in, struct txn *txn)
 {
 	uint32_t mode = req->mode & 07777;
 
@@ -48,28 +50,27 @@ static int new_mode(const struct msg_setattr_req *req, const struct inode *in, u
 			return -EPERM;
 		mode &= ~(uint32_t)S_ISGID;
 	}
-	*ret_mode = (in->mode & S_IFMT) | mode;
-	return 0;
+	in->mode = (in->mode & S_IFMT) | mode;
+	return acl_follow_mode(env->view, in, txn);
 }
 
 int op_setattr(struct op_env *env, const struct msg_setattr_req *req, struct msg_setattr_rep *rep, struct txn *txn)
 {
 	struct inode in;
-	uint32_t mode = 0;
 	int r = inode_load(env->view, req->ino, &in);
 	bool member = !r && caller_in_group(&req->cred, &in);
 
 	if (!r)
 		r = check_rights(req, &in);
 	if (!r && req->valid & SETATTR_MODE)
-		r = new_mode(req, &in, &mode);
+		r = set_mode(env, req, &in, txn);
+	if (!r && req->valid & (SETATTR_SIZE | SETATTR_UID | SETATTR_GID))
+		r = xattr_drop_capability(env->view, &in, txn);
 	if (!r && req->valid & SETATTR_SIZE)
 		r = set_size(env, &in, req->size, txn);
 	if (r < 0)
 		return r;
 	if (req->valid) {
-		if (req->valid & SETATTR_MODE)
-			in.mode = mode;
 		if (req->valid & SETATTR_UID)
 			in.uid = req->uid;
 		if (req->valid & SETATTR_GID)

@@ -34,7 +34,7 @@ int op_load_writable_dir(struct op_env *env, const struct wire_cred *cred, uint6
 		r = -ENOENT;
 	if (!r && junction_target(ret_dir->mode, ret_dir->rdev))
 		r = -EBUSY;
-	return !r && !caller_may_change_names(cred, ret_dir) ? -EACCES : r;
+	return !r && !caller_may_change_names(env->view, cred, ret_dir) ? -EACCES : r;
 }
 
 int op_load_entry(struct op_env *env, uint64_t parent, const char *name, struct inode *ret_inode)

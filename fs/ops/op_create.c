@@ -2,6 +2,7 @@
 /* create, mknod, symlink, link: new names. */
 #include <string.h>
 
+#include "fs/inode/acl.h"
 #include "fs/ops/op_impl.h"
 #include "fs/ops/tree.h"
 
@@ -13,6 +14,8 @@ static int create_tmpfile(struct op_env *env, const struct msg_create_req *req, 
 
 	if (!r)
 		r = op_new_inode(env, &dir, &req->cred, S_IFREG | (req->mode & 07777), txn, &in);
+	if (!r)
+		r = acl_inherit(env->view, &dir, &in, req->umasked, txn);
 	if (r < 0)
 		return r;
 	in.nlink = 0;
@@ -41,6 +44,8 @@ int op_create(struct op_env *env, const struct msg_create_req *req, struct msg_c
 		rep->made = 1;
 		r = op_new_inode(env, &dir, &req->cred, S_IFREG | (req->mode & 07777), txn, &in);
 		if (!r)
+			r = acl_inherit(env->view, &dir, &in, req->umasked, txn);
+		if (!r)
 			op_add_new(env, &dir, req->entry, &in, txn);
 	}
 	if (r < 0)
@@ -63,6 +68,8 @@ int op_mknod(struct op_env *env, const struct msg_mknod_req *req, struct msg_mkn
 		r = -EMLINK;
 	if (!r)
 		r = op_new_inode(env, &dir, &req->cred, mode, txn, &in);
+	if (!r)
+		r = acl_inherit(env->view, &dir, &in, req->umasked, txn);
 	if (r < 0)
 		return r;
 	if (S_ISCHR(mode) || S_ISBLK(mode))

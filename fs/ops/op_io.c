@@ -5,6 +5,7 @@
 
 #include "fs/inode/blocks.h"
 #include "fs/inode/caller.h"
+#include "fs/inode/xattr.h"
 #include "fs/ops/content.h"
 #include "fs/ops/op_impl.h"
 
@@ -118,6 +119,9 @@ int op_write(struct op_env *env, const struct msg_write_req *req, struct msg_wri
 	rep->off = off;
 	if (len) {
 		r = content_write(env, &in, req->data.p, (size_t)len, off, txn);
+		/* Pages may have been stored into before the capabilities were set. Linux keeps them, too. */
+		if (!r && !(req->flags & WRITE_PAGES))
+			r = xattr_drop_capability(env->view, &in, txn);
 		if (r < 0)
 			return r;
 		take_room(env, &before, &in, len);
@@ -183,6 +187,8 @@ int op_fallocate(struct op_env *env, const struct msg_fallocate_req *req, struct
 		r = content_punch(env, &in, req->off, req->len, txn);
 	else
 		r = reserve(env, &in, req, txn);
+	if (!r)
+		r = xattr_drop_capability(env->view, &in, txn);
 	if (r < 0)
 		return r;
 	/* Here the kernel does not say whether the caller may keep the set-id bits, so only root does. */
@@ -276,6 +282,8 @@ int op_copy_range(struct op_env *env, const struct msg_copy_range_req *req, stru
 		r = cut_piece(env, &c);
 		if (!r)
 			r = c.hole ? copy_hole(env, &c, txn) : copy_data(env, &c, txn);
+		if (!r)
+			r = xattr_drop_capability(env->view, &c.to, txn);
 		if (r < 0)
 			return r;
 		/* The set-id bits go as with fallocate(2). */

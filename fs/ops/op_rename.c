@@ -81,21 +81,22 @@ static int check_replace(const struct rename *rn)
 }
 
 /* IN leaves DIR for TO. A directory that gets another parent is written to itself: its "..". */
-static int check_leave(const struct wire_cred *cred, const struct inode *dir, const struct inode *to, const struct inode *in)
+static int check_leave(const struct fs_view *view, const struct wire_cred *cred, const struct inode *dir, const struct inode *to,
+		       const struct inode *in)
 {
 	if (!caller_may_remove(cred, dir, in))
 		return -EPERM;
-	return inode_is_dir(in) && dir->ino != to->ino && !caller_may_write(cred, in) ? -EACCES : 0;
+	return inode_is_dir(in) && dir->ino != to->ino && !caller_may_write(view, cred, in) ? -EACCES : 0;
 }
 
-static int check_rights(const struct msg_rename_req *req, const struct rename *rn)
+static int check_rights(const struct fs_view *view, const struct msg_rename_req *req, const struct rename *rn)
 {
-	int r = check_leave(&req->cred, &rn->from, rn->to_dir, &rn->moved);
+	int r = check_leave(view, &req->cred, &rn->from, rn->to_dir, &rn->moved);
 
 	if (r < 0)
 		return r;
 	if (req->flags & RENAME_EXCHANGE)
-		return check_leave(&req->cred, rn->to_dir, &rn->from, &rn->present);
+		return check_leave(view, &req->cred, rn->to_dir, &rn->from, &rn->present);
 	return rn->has_present && !caller_may_remove(&req->cred, rn->to_dir, &rn->present) ? -EPERM : 0;
 }
 
@@ -113,7 +114,7 @@ static int check(struct op_env *env, const struct msg_rename_req *req, const str
 		return 1;
 	if (junction_target(rn->moved.mode, rn->moved.rdev) || (rn->has_present && junction_target(rn->present.mode, rn->present.rdev)))
 		return -EBUSY;
-	r = check_rights(req, rn);
+	r = check_rights(env->view, req, rn);
 	if (!r)
 		r = tree_check_move(env, &rn->from, rn->to_dir);
 	if (!r)

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Extended attributes, xattr(7). Whose may be set on what, the kernel decides. */
+/* Extended attributes, xattr(7). Whose may be set on what, the kernel decides; only for ACLs that is checked again. */
 #include <linux/limits.h>
 #include <string.h>
 #include <sys/xattr.h>
 
+#include "fs/inode/acl.h"
+#include "fs/inode/caller.h"
+#include "fs/inode/xattr.h"
 #include "fs/ops/op_impl.h"
 
 static int check_name(const char *name)
@@ -12,48 +15,74 @@ static int check_name(const char *name)
 		return -ERANGE;
 	if (strlen(name) > XATTR_NAME_MAX)
 		return -ERANGE;
-	/* Access control lists that nobody checks would be worse than none. */
-	return !strncmp(name, "system.", 7) ? -EOPNOTSUPP : 0;
-}
-
-/* -ENODATA: the inode is loaded, and has no such attribute. */
-static int load(struct op_env *env, uint64_t ino, const char *name, struct inode *ret_inode, struct view_value *ret_val)
-{
-	int r = check_name(name);
-
-	if (!r)
-		r = inode_load(env->view, ino, ret_inode);
-	if (!r)
-		r = ret_inode->nr_xattrs ? view_get(env->view, KEY_XATTR(ino, name), ret_val) : -ENOENT;
-	return r == -ENOENT ? -ENODATA : r;
+	return !strncmp(name, "system.", 7) && !acl_is_name(name) ? -EOPNOTSUPP : 0;
 }
 
 int op_getxattr(struct op_env *env, const struct msg_getxattr_req *req, struct msg_getxattr_rep *rep)
 {
 	VIEW_VALUE(val);
 	struct inode in;
-	int r = load(env, req->ino, req->attr_name, &in, &val);
+	int r = check_name(req->attr_name);
 
+	if (!r)
+		r = inode_load(env->view, req->ino, &in);
+	if (r < 0)
+		return r;
+	r = strcmp(req->attr_name, ACL_ACCESS_NAME) ? xattr_load(env->view, &in, req->attr_name, &val) : acl_load(env->view, &in, &val);
 	if (!r)
 		r = wire_put_bytes(env->scratch, val.p, val.len);
 	rep->value = op_scratch(env);
 	return r;
 }
 
-/* Its attributes have MORE bytes, and LESS. Those of an inode that is not counted yet are added up when it is. */
-static void save(struct op_env *env, struct inode *in, size_t more, size_t less, struct txn *txn)
+/* Programs of a lower level would neither enforce an ACL, nor remove capabilities at a write. */
+static int load_to_change(struct op_env *env, const struct wire_cred *cred, uint64_t ino, const char *name, struct inode *ret_inode)
 {
-	if (in->flags & INODE_COUNTED)
-		in->xattr_bytes += (uint32_t)more - (uint32_t)less;
+	int r = check_name(name);
+
+	if (!r && env->level < FILEOP_LEVEL_POSIX && (acl_is_name(name) || !strcmp(name, XATTR_CAPABILITY)))
+		r = -EOPNOTSUPP;
+	if (!r)
+		r = inode_load(env->view, ino, ret_inode);
+	if (r < 0 || !acl_is_name(name))
+		return r;
+	return S_ISLNK(ret_inode->mode) ? -EOPNOTSUPP : caller_owns(cred, ret_inode) ? 0 : -EPERM;
+}
+
+static int save(struct op_env *env, struct inode *in, struct txn *txn)
+{
 	inode_touch(in, env->now_ns);
 	inode_save(txn, in);
+	return 0;
+}
+
+/* An access ACL sets the mode, so set-group-ID goes as with chmod(2). */
+static int set_acl(struct op_env *env, const struct msg_setxattr_req *req, struct inode *in, struct txn *txn)
+{
+	if (in->mode & S_ISGID && !strcmp(req->attr_name, ACL_ACCESS_NAME) && !caller_in_group(&req->cred, in)) {
+		if (!req->cred.proof.len)
+			return -EPERM;
+		in->mode &= ~(uint32_t)S_ISGID;
+	}
+	return acl_set(env->view, in, req->attr_name, req->value, txn);
+}
+
+static int set_plain(struct op_env *env, const struct msg_setxattr_req *req, struct inode *in, struct txn *txn)
+{
+	VIEW_VALUE(old);
+	int r = xattr_load(env->view, in, req->attr_name, &old);
+	bool is_new = r == -ENODATA && !(req->flags & XATTR_REPLACE);
+
+	if (r < 0 && !is_new)
+		return r;
+	if (!is_new && req->flags & XATTR_CREATE)
+		return -EEXIST;
+	return xattr_store(txn, in, req->attr_name, is_new ? NULL : &old, req->value);
 }
 
 int op_setxattr(struct op_env *env, const struct msg_setxattr_req *req, struct msg_setxattr_rep *rep, struct txn *txn)
 {
-	VIEW_VALUE(old);
 	struct inode in;
-	bool is_new;
 	int r = check_name(req->attr_name);
 
 	(void)rep;
@@ -62,31 +91,29 @@ int op_setxattr(struct op_env *env, const struct msg_setxattr_req *req, struct m
 	if (!r && req->value.len > XATTR_SIZE_MAX)
 		r = -E2BIG;
 	if (!r)
-		r = load(env, req->ino, req->attr_name, &in, &old);
-	is_new = r == -ENODATA && !(req->flags & XATTR_REPLACE);
-	if (r < 0 && !is_new)
-		return r;
-	if (!is_new && req->flags & XATTR_CREATE)
-		return -EEXIST;
-	if (is_new && in.nr_xattrs >= INODE_XATTR_MAX)
-		return -ENOSPC;
-	in.nr_xattrs += is_new;
-	save(env, &in, (is_new ? strlen(req->attr_name) : 0) + req->value.len, old.len, txn);
-	return batch_put_key(&txn->meta, KEY_XATTR(req->ino, req->attr_name), req->value.p, req->value.len);
+		r = load_to_change(env, &req->cred, req->ino, req->attr_name, &in);
+	if (!r)
+		r = (acl_is_name(req->attr_name) ? set_acl : set_plain)(env, req, &in, txn);
+	return r < 0 ? r : save(env, &in, txn);
+}
+
+static int remove_plain(const struct fs_view *view, struct inode *in, const char *name, struct txn *txn)
+{
+	VIEW_VALUE(old);
+	int r = xattr_load(view, in, name, &old);
+
+	return r < 0 ? r : xattr_delete(txn, in, name, &old);
 }
 
 int op_removexattr(struct op_env *env, const struct msg_removexattr_req *req, struct msg_removexattr_rep *rep, struct txn *txn)
 {
-	VIEW_VALUE(old);
 	struct inode in;
-	int r = load(env, req->ino, req->attr_name, &in, &old);
+	int r = load_to_change(env, &req->cred, req->ino, req->attr_name, &in);
 
 	(void)rep;
-	if (r < 0)
-		return r;
-	in.nr_xattrs--;
-	save(env, &in, 0, strlen(req->attr_name) + old.len, txn);
-	return batch_del_key(&txn->meta, KEY_XATTR(req->ino, req->attr_name));
+	if (!r)
+		r = (acl_is_name(req->attr_name) ? acl_remove : remove_plain)(env->view, &in, req->attr_name, txn);
+	return r < 0 ? r : save(env, &in, txn);
 }
 
 int op_listxattr(struct op_env *env, const struct msg_listxattr_req *req, struct msg_listxattr_rep *rep)

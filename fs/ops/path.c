@@ -42,7 +42,7 @@ int path_find(const struct fs_view *view, const struct wire_cred *cred, uint64_t
 	p->at = sizeof(p->buf) - 1;
 	p->buf[p->at] = '\0';
 	while (!r) {
-		if (!caller_may_enter(cred, &in))
+		if (!caller_may_enter(view, cred, &in))
 			return -EACCES;
 		if (in.ino == INODE_ROOT)
 			break;

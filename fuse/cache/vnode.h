@@ -74,6 +74,10 @@ struct vnode {
 	uint32_t nr_upsets;    /* replies to WRITEs and short READs: the kernel ignores attributes asked for before */
 	uint64_t kernel_size;  /* of the file, as the kernel has it, or VNODE_SIZE_UNSURE */
 	uint64_t kernel_change; /* of the attributes that it was told last */
+	struct vnode_told {
+		bool known;    /* False: the kernel may have been told anything. */
+		uint8_t flags; /* ATTR_* */
+	} told; /* more of those attributes */
 	struct vnode_truncation {
 		bool under_way;	   /* A SETATTR of the size is not answered yet, and the kernel takes no other size. */
 		uint32_t thread;   /* It has asked for that; 0: it cannot be seen. */

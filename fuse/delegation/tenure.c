@@ -499,7 +499,8 @@ static void answer(struct request *rq, int status, const void *rep)
 static bool run(struct tenure *te, struct request *rq, const struct op_needs *needs, struct owned_lack *ret_lack)
 {
 	__attribute__((cleanup(wire_writer_release))) struct wire_writer scratch = { 0 };
-	struct op_env env = { .now_ns = nsec_now(), .is_open = is_wanted, .is_open_ctx = rq, .scratch = &scratch };
+	struct op_env env = { .level = confwatch_config(te->t->m->watch)->level, .now_ns = nsec_now(),
+			      .is_open = is_wanted, .is_open_ctx = rq, .scratch = &scratch };
 	struct kept_answer a = { .unique = rq->op.core.ident };
 	int status, done;
 

@@ -41,6 +41,7 @@ struct channel {
 	bool syncs_all;	      /* It has come as FUSE_SYNCFS. */
 	bool owes_answer;     /* The latest request needs one, and had none when its handler returned. */
 	bool expires_names;
+	bool has_acls;
 	bool is_gone;
 	bool behind; /* an earlier daemon's requests are still coming */
 };
@@ -52,11 +53,12 @@ struct fuse_session *channel_session(struct channel *ch)
 
 /* ---- the first request ---- */
 
-static void keep_init(struct channel_init *kept, const void *request, size_t len)
+static void keep_init(struct channel_init *kept, const void *request, size_t len, bool has_acls)
 {
 	if (!kept || kept->len || len > sizeof(kept->bytes))
 		return;
 	memcpy(kept->bytes, request, len);
+	kept->has_acls = has_acls;
 	__atomic_store_n(&kept->len, (uint32_t)len, __ATOMIC_RELEASE);
 }
 
@@ -74,11 +76,14 @@ static int answer_init(struct channel *ch, const void *request, size_t len)
 	struct fuse_init_out out;
 
 	memcpy(&in, request, MIN(len, sizeof(in)));
-	keep_init(ch->conf.init, request, len);
 	ch->offered = handshake_offered(&in.arg);
+	ch->has_acls = ch->conf.wants_acls && (ch->offered & HANDSHAKE_ACLS) == HANDSHAKE_ACLS;
+	if (ch->conf.init && ch->conf.init->len)
+		ch->has_acls = ch->conf.init->has_acls;
+	keep_init(ch->conf.init, request, len, ch->has_acls);
 	ch->expires_names = ch->offered & FUSE_HAS_EXPIRE_ONLY && !fault_hit(FAULT_kernel_expires);
 	head = (struct fuse_out_header){ .len = sizeof(head) + sizeof(out), .unique = in.head.unique };
-	out = handshake_answer(&in.arg, ch->conf.max_io, ch->conf.ops->setlk);
+	out = handshake_answer(&in.arg, ch->conf.max_io, (ch->conf.ops->setlk ? HANDSHAKE_LOCKS : 0) | (ch->has_acls ? HANDSHAKE_ACLS : 0));
 	if (writev(ch->conf.fd, (struct iovec[]){ { &head, sizeof(head) }, { &out, sizeof(out) } }, 2) < 0 && errno != ENOENT)
 		return -errno;
 	in.head.len = sizeof(in);
@@ -310,6 +315,11 @@ bool channel_syncs_all(const struct channel *ch)
 bool channel_maps_direct(const struct channel *ch)
 {
 	return ch->offered & FUSE_DIRECT_IO_ALLOW_MMAP;
+}
+
+bool channel_has_acls(const struct channel *ch)
+{
+	return ch->has_acls;
 }
 
 bool channel_resends(const struct channel *ch)

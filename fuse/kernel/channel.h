@@ -18,7 +18,8 @@ struct channel;
 /* The kernel's first request: it comes once, and every daemon of the mount has to answer it. */
 struct channel_init {
 	uint32_t len;
-	uint8_t bytes[252];
+	uint8_t bytes[248];
+	uint32_t has_acls; /* The answer had HANDSHAKE_ACLS. Release 19acdda leaves this zero. */
 };
 
 /* In a request's number: an earlier daemon had it and did not answer. It may have been carried out. */
@@ -29,6 +30,7 @@ struct channel_conf {
 	int fd; /* /dev/fuse, mounted; the channel's from here on, also when it cannot be made */
 	const struct fuse_lowlevel_ops *ops;
 	uint32_t max_io; /* the largest read or write */
+	bool wants_acls; /* This counts only for the first daemon of a mount. */
 	void *user;	 /* the userdata of the operations */
 	/* Called once, when the mount is no more. */
 	void (*gone)(void *user);
@@ -76,6 +78,8 @@ bool channel_kills_priv(const struct channel *ch);
 bool channel_syncs_all(const struct channel *ch);
 /* Can files of direct I/O be mapped shared (FUSE_DIRECT_IO_ALLOW_MMAP)? */
 bool channel_maps_direct(const struct channel *ch);
+/* Does the kernel evaluate ACLs (FUSE_POSIX_ACL)? That is fixed for the life of the mount. */
+bool channel_has_acls(const struct channel *ch);
 /* Can another daemon take over, because the kernel repeats unanswered requests (FUSE_HAS_RESEND, Linux 6.9)? */
 bool channel_resends(const struct channel *ch);
 /* Can a name be made to expire without being taken out of the kernel's tree (FUSE_EXPIRE_ONLY)? */

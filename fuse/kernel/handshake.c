@@ -12,7 +12,7 @@
  */
 #define BACKGROUND_MAX 512
 
-static uint64_t wanted(bool has_locks)
+static uint64_t wanted(void)
 {
 	uint64_t flags = FUSE_INIT_EXT | FUSE_BIG_WRITES | FUSE_MAX_PAGES | FUSE_ASYNC_READ |
 			 FUSE_ASYNC_DIO | FUSE_AUTO_INVAL_DATA | FUSE_DO_READDIRPLUS |
@@ -23,8 +23,7 @@ static uint64_t wanted(bool has_locks)
 	/* Otherwise look-ups in one directory wait for each other, and cannot be killed. */
 	flags |= FUSE_PARALLEL_DIROPS;
 	/* Files that are open for appending use direct I/O, and programs may map them. */
-	flags |= FUSE_DIRECT_IO_ALLOW_MMAP;
-	return has_locks ? flags | FUSE_POSIX_LOCKS | FUSE_FLOCK_LOCKS : flags;
+	return flags | FUSE_DIRECT_IO_ALLOW_MMAP;
 }
 
 uint64_t handshake_offered(const struct fuse_init_in *in)
@@ -33,9 +32,9 @@ uint64_t handshake_offered(const struct fuse_init_in *in)
 }
 
 struct fuse_init_out handshake_answer(const struct fuse_init_in *in, uint32_t max_io,
-				      bool has_locks)
+				      uint64_t optional)
 {
-	uint64_t flags = handshake_offered(in) & wanted(has_locks);
+	uint64_t flags = handshake_offered(in) & (wanted() | optional);
 
 	return (struct fuse_init_out){
 		.major = FUSE_KERNEL_VERSION,

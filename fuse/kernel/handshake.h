@@ -23,8 +23,12 @@
 
 /* The kernel's flags and flags2 as one number. */
 uint64_t handshake_offered(const struct fuse_init_in *in);
-/* MAX_IO: the largest read or write. HAS_LOCKS: the daemon keeps the locks, not the kernel. */
+/* The flags that a mount has only if its daemon asks for them. */
+#define HANDSHAKE_LOCKS (FUSE_POSIX_LOCKS | FUSE_FLOCK_LOCKS) /* The daemon keeps the locks. */
+#define HANDSHAKE_ACLS (FUSE_POSIX_ACL | FUSE_DONT_MASK) /* The daemon applies the umask. */
+
+/* MAX_IO: the largest read or write. OPTIONAL: of those flags. */
 struct fuse_init_out handshake_answer(const struct fuse_init_in *in, uint32_t max_io,
-				      bool has_locks);
+				      uint64_t optional);
 
 #endif

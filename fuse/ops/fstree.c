@@ -294,6 +294,7 @@ void fstree_free(struct fstree *t)
 	early_release(t);
 	caller_reader_release(&t->io_reader);
 	cache_free(t->cache);
+	acl_cache_release(&t->acls);
 	vnodes_free(t->vnodes);
 	walks_free(t->walks);
 	recent_free(t->told);

@@ -24,6 +24,12 @@ static struct request *new_name(fuse_req_t req, fuse_ino_t parent, const char *n
 	return rq;
 }
 
+/* The bits of MODE that the umask removes. A kernel without ACLs has removed them already. */
+static uint32_t umasked(const struct request *rq, mode_t mode)
+{
+	return mode & fuse_req_ctx(rq->freq)->umask & ACCESSPERMS;
+}
+
 /* The change failed: answered. */
 static void not_made(struct request *rq, int status)
 {
@@ -101,7 +107,8 @@ void fuse_op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t 
 	rq->msg.create = (struct msg_create_req){ .cred = request_cred(rq),
 						  .parent = rq->ino,
 						  .entry = rq->name,
-						  .mode = mode | S_IFREG,
+						  .mode = (mode & ~umasked(rq, mode)) | S_IFREG,
+						  .umasked = umasked(rq, mode),
 						  .flags = (fi->flags & O_EXCL ? CREATE_EXCL : 0) | (is_tmpfile ? CREATE_TMPFILE : 0) };
 	request_call(rq, MSG_create, done);
 }
@@ -128,7 +135,8 @@ void fuse_op_mknod(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t m
 	if (!rq)
 		return;
 	rq->msg.mknod = (struct msg_mknod_req){
-		.cred = request_cred(rq), .parent = rq->ino, .entry = rq->name, .mode = mode, .rdev = rdev
+		.cred = request_cred(rq), .parent = rq->ino, .entry = rq->name, .rdev = rdev,
+		.mode = mode & ~umasked(rq, mode), .umasked = umasked(rq, mode)
 	};
 	request_call(rq, MSG_mknod, mknod_done);
 }

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Extended attributes: user.* and trusted.* are the server's. The kernel asks for security.capability around writes
- * and for ACLs around everything; those are answered here, and cannot be set.
+ * Extended attributes: user.*, trusted.* and, from cluster level 8 on, security.* and ACLs are the server's. The kernel asks for
+ * security.capability around writes, and programs ask for much that few files have, so the flags in the attributes answer most.
  */
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/client/confwatch.h"
+#include "common/log.h"
+#include "fs/inode/acl.h"
+#include "fs/inode/xattr.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/removed.h"
 #include "fuse/request/reply.h"
@@ -17,9 +21,22 @@ static bool is_trusted(const char *name)
 	return !strncmp(name, "trusted.", 8);
 }
 
-static bool is_stored(const char *name)
+static bool needs_level(const char *name)
 {
+	return !strncmp(name, "security.", 9) || acl_is_name(name);
+}
+
+static bool is_stored(fuse_req_t req, const char *name)
+{
+	if (needs_level(name))
+		return confwatch_config(mount_of(req)->watch)->level >= FILEOP_LEVEL_POSIX;
 	return !strncmp(name, "user.", 5) || is_trusted(name);
+}
+
+/* `ls -l` asks for the label and the ACLs of every file, until it hears that the filesystem has none. */
+static int status_if_absent(const struct mount *m, const char *name)
+{
+	return !strcmp(name, "security.selinux") || (acl_is_name(name) && !channel_has_acls(m->channel)) ? -EOPNOTSUPP : -ENODATA;
 }
 
 /* cp -a, tar and rsync ask of every file, and few have any. */
@@ -27,20 +44,35 @@ static bool is_known_bare(const struct request *rq)
 {
 	struct wire_attr attr;
 
-	return fstree_cached_attr(rq->t, rq->ino, &attr) && !attr.has_xattrs;
+	return fstree_cached_attr(rq->t, rq->ino, &attr) && !(attr.flags & ATTR_XATTRS);
+}
+
+/* A file that other nodes write to has no cached attributes, and each write(2) here asks. The server removes capabilities anyway. */
+static bool is_known_absent(const struct request *rq)
+{
+	const struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
+	struct wire_attr attr;
+
+	if (strcmp(rq->name, XATTR_CAPABILITY))
+		return is_known_bare(rq);
+	if (in && in->nr_opens)
+		return !fstree_may_have(rq->t, rq->ino, ATTR_CAPABILITY);
+	return fstree_cached_attr(rq->t, rq->ino, &attr) && !(attr.flags & ATTR_CAPABILITY);
 }
 
 static void get_of_removed(struct request *rq, const struct wire_attr *attr)
 {
 	(void)attr;
-	reply_err(rq, -ENODATA);
+	reply_err(rq, status_if_absent(rq->t->m, rq->name));
 }
 
 static void getxattr_done(struct request *rq, int status, const void *rep_)
 {
 	const struct msg_getxattr_rep *rep = rep_;
 
-	if (status < 0)
+	if (status == -ENODATA)
+		reply_err(rq, status_if_absent(rq->t->m, rq->name));
+	else if (status < 0)
 		removed_or_fail(rq, status, get_of_removed);
 	else
 		reply_xattr(rq, rep->value.p, rep->value.len, rq->size);
@@ -50,18 +82,15 @@ void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t s
 {
 	struct request *rq;
 
-	if (!is_stored(name)) {
-		/* `ls -l` asks for the label of every file, until it hears that the filesystem has none. */
-		bool absent = !strncmp(name, "security.", 9) && strcmp(name, "security.selinux");
-
-		reply_raw_err(req, absent ? -ENODATA : -EOPNOTSUPP);
+	if (!is_stored(req, name)) {
+		reply_raw_err(req, needs_level(name) ? status_if_absent(mount_of(req), name) : -EOPNOTSUPP);
 		return;
 	}
 	rq = request_named(req, ino, name);
 	if (!rq)
 		return;
-	if (is_known_bare(rq)) {
-		reply_err(rq, -ENODATA);
+	if (is_known_absent(rq)) {
+		reply_err(rq, status_if_absent(rq->t->m, name));
 		return;
 	}
 	rq->size = size;
@@ -73,16 +102,30 @@ void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t s
 /* The inode's ctime changed, and the reply does not say to what. */
 static void changed_done(struct request *rq, int status, const void *rep)
 {
+	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
+
 	(void)rep;
+	if (in)
+		in->told.known = false;
 	cache_drop_attr(rq->t->cache, rq->ino);
 	reply_err(rq, status);
+}
+
+/* The program gets only an errno. `cp -a` also sets an ACL that is just the mode, and needs no remedy for that. */
+static void explain_refusal(struct mount *m, const char *name, size_t size)
+{
+	if (m->warned_of_level || !needs_level(name) || (!strcmp(name, ACL_ACCESS_NAME) && !acl_is_extended(size)))
+		return;
+	m->warned_of_level = true;
+	log_warn("mount", "%s refused to set %s: ACLs, capabilities and labels need cluster level 8. Run cfs upgrade", m->conf.dir, name);
 }
 
 void fuse_op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
 {
 	struct request *rq;
 
-	if (!is_stored(name)) {
+	if (!is_stored(req, name)) {
+		explain_refusal(mount_of(req), name, size);
 		reply_raw_err(req, -EOPNOTSUPP);
 		return;
 	}
@@ -95,6 +138,7 @@ void fuse_op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const ch
 		return;
 	}
 	memcpy(rq->buf, value, size);
+	rq->msg.setxattr.cred = request_cred(rq);
 	rq->msg.setxattr.ino = rq->ino;
 	rq->msg.setxattr.attr_name = rq->name;
 	rq->msg.setxattr.flags = (uint32_t)flags | (request_cred(rq).uid ? 0 : SETXATTR_ROOT);
@@ -151,18 +195,25 @@ void fuse_op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 	request_call(rq, MSG_listxattr, listxattr_done);
 }
 
+/* The kernel removes capabilities before a write(2), which must not fail because another node's write was first. */
+static void removed_done(struct request *rq, int status, const void *rep)
+{
+	changed_done(rq, status == -ENODATA && !strcmp(rq->name, XATTR_CAPABILITY) ? 0 : status, rep);
+}
+
 void fuse_op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name)
 {
 	struct request *rq;
 
-	if (!is_stored(name)) {
+	if (!is_stored(req, name)) {
 		reply_raw_err(req, -EOPNOTSUPP);
 		return;
 	}
 	rq = request_named(req, ino, name);
 	if (!rq)
 		return;
+	rq->msg.removexattr.cred = request_cred(rq);
 	rq->msg.removexattr.ino = rq->ino;
 	rq->msg.removexattr.attr_name = rq->name;
-	request_call(rq, MSG_removexattr, changed_done);
+	request_call(rq, MSG_removexattr, removed_done);
 }

@@ -9,6 +9,7 @@
 #include "cluster/local/barrier.h"
 #include "cluster/client/confwatch.h"
 #include "cluster/local/snap_ioctl.h"
+#include "fs/inode/acl.h"
 #include "fuse/kernel/channel.h"
 #include "fuse/request/foreign.h"
 #include "fuse/request/reply.h"
@@ -108,10 +109,25 @@ static void tell_filesystem(fuse_req_t req, fuse_ino_t ino, size_t size)
 		reply_err(rq, -EAGAIN);
 }
 
+/* "1" if the mount's kernel evaluates ACLs. */
+#define EVALUATES_ACLS_XATTR "system.cfs.acl"
+
+static void tell_acl_support(fuse_req_t req, fuse_ino_t ino, size_t size)
+{
+	struct request *rq = request_new(req, ino);
+
+	if (rq)
+		reply_xattr(rq, channel_has_acls(rq->t->m->channel) ? "1" : "0", 1, size);
+}
+
 static void ll_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
 	if (ino == MOUNT_PROC_INO)
 		reply_raw_err(req, -ENODATA);
+	else if (!strcmp(name, ACL_ACCESS_NAME))
+		fuse_op_get_acl(req, ino, size);
+	else if (!strcmp(name, EVALUATES_ACLS_XATTR))
+		tell_acl_support(req, ino, size);
 	else if (!strcmp(name, JUNCTION_XATTR))
 		tell_filesystem(req, ino, size);
 	else if (!strcmp(name, BARRIER_XATTR))

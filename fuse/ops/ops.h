@@ -47,6 +47,8 @@ void fuse_op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void fuse_op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void fuse_op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
 void fuse_op_readdirplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
+/* op_acl.c */
+void fuse_op_get_acl(fuse_req_t req, fuse_ino_t ino, size_t size);
 /* op_xattr.c */
 void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size);
 void fuse_op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags);

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/log.h"
 #include "common/nsec.h"
 #include "fuse/request/foreign.h"
 #include "fuse/coherence/lend.h"
@@ -44,11 +45,32 @@ void reply_err(struct request *rq, int status)
 	request_free(rq);
 }
 
+/* A kernel that does not evaluate ACLs goes by the mode alone. So the mode grants only what the ACL grants to everybody. */
+static mode_t mode_for_kernel(struct mount *m, const struct wire_attr *attr)
+{
+	mode_t common = attr->flags >> ATTR_ACL_COMMON_SHIFT & S_IRWXO;
+
+	if (!(attr->flags & ATTR_ACL) || channel_has_acls(m->channel))
+		return attr->mode;
+	if (!m->warned_of_acls)
+		log_warn("mount", "%s does not evaluate ACLs, because it was mounted below cluster level 8 or with noacl: on files "
+			 "with an ACL, all users but the owner get only the rights that every entry grants. Unmount it, and mount it again",
+			 m->conf.dir);
+	m->warned_of_acls = true;
+	return (attr->mode & ~(mode_t)(S_IRWXG | S_IRWXO)) | common << 3 | common;
+}
+
+/* The kernel caches an ACL until it sends a GETATTR. A LOOKUP by another name renews the attributes and leaves the ACL. */
+static bool may_cache_acl(const struct fstree *t, const struct wire_attr *attr)
+{
+	return attr->flags & ATTR_ACL_BITS && channel_has_acls(t->m->channel);
+}
+
 static void fill_stat(const struct fstree *t, const struct wire_attr *attr, struct stat *ret_st)
 {
 	memset(ret_st, 0, sizeof(*ret_st));
 	ret_st->st_ino = junction_st_ino(t->fs, attr->ino);
-	ret_st->st_mode = attr->mode;
+	ret_st->st_mode = mode_for_kernel(t->m, attr);
 	ret_st->st_nlink = attr->nlink;
 	ret_st->st_uid = attr->uid;
 	ret_st->st_gid = attr->gid;
@@ -72,6 +94,7 @@ static void note_size(const struct fstree *t, const struct wire_attr *attr, bool
 	if (!in)
 		return;
 	in->kernel_change = attr->change;
+	in->told = (struct vnode_told){ .known = true, .flags = attr->flags };
 	believed |= !in->nr_opens && (!in->notified_ms || uv_now(t->loop) >= in->notified_ms + OVERTAKEN_MS);
 	if (in->kernel_size != attr->size)
 		in->kernel_size = believed ? attr->size : VNODE_SIZE_UNSURE;
@@ -107,7 +130,7 @@ static bool give_entry(struct request *rq, const struct wire_attr *attr, bool op
 		e.ino |= dir_number(rq, attr);
 	e.entry_timeout = lend_name(rq, attr);
 	note_size(t, attr, opened);
-	e.attr_timeout = lend_attr(rq, attr, e.ino);
+	e.attr_timeout = may_cache_acl(t, attr) ? 0 : lend_attr(rq, attr, e.ino);
 	ok = (opened ? fuse_reply_create(take(rq), &e, &rq->fi) : fuse_reply_entry(take(rq), &e)) == 0;
 	if (!ok)
 		vnode_forget(t->vnodes, attr->ino, 1);
@@ -141,12 +164,15 @@ void reply_no_entry(struct request *rq)
 
 void reply_attr(struct request *rq, const struct wire_attr *attr)
 {
+	const struct vnode *in = vnode_find(rq->t->vnodes, attr->ino);
+	/* Another thread may have fetched the ACL after this request was sent, and before the change. */
+	bool has_old_acl = may_cache_acl(rq->t, attr) && (!in || in->kernel_change != attr->change);
 	struct stat st;
 	double timeout;
 
 	fill_stat(rq->t, attr, &st);
 	note_size(rq->t, attr, rq->believed);
-	timeout = lend_attr(rq, attr, rq->parent);
+	timeout = has_old_acl ? 0 : lend_attr(rq, attr, rq->parent);
 	fuse_reply_attr(take(rq), &st, timeout);
 	request_free(rq);
 }

@@ -8,6 +8,7 @@
 #include "fs/lock/filelock.h"
 #include "common/recent.h"
 #include "common/share.h"
+#include "fuse/cache/acl_cache.h"
 #include "fuse/cache/cache.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/session/client.h"
@@ -44,6 +45,7 @@ struct fstree {
 	struct tenure *tenure; /* what it owns (tenure.h), */
 	struct ships *ships;   /* and has changed of that (ships.h) */
 	struct cache *cache;
+	struct acl_cache acls;
 	struct lender *lender; /* what the kernel caches of that (lend.h) */
 	struct vnodes *vnodes;
 	struct walks *walks;
@@ -145,6 +147,21 @@ static inline bool fstree_cache_usable(struct fstree *t)
 static inline bool fstree_cached_attr(struct fstree *t, uint64_t ino, struct wire_attr *ret_attr)
 {
 	return fstree_cache_usable(t) && cache_get_attr(t->cache, ino, ret_attr);
+}
+
+/*
+ * Could INO have any of FLAGS (ATTR_*)? This is for requests before which the kernel has renewed the attributes. If no token came
+ * with those, what it was told is still new enough for that system call.
+ */
+static inline bool fstree_may_have(struct fstree *t, uint64_t ino, uint8_t flags)
+{
+	const struct vnode *in;
+	struct wire_attr attr;
+
+	if (fstree_cached_attr(t, ino, &attr))
+		return attr.flags & flags;
+	in = vnode_find(t->vnodes, ino);
+	return !in || !in->told.known || in->told.flags & flags;
 }
 
 #endif

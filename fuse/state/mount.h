@@ -29,6 +29,7 @@ struct mount_conf {
 	uint64_t soft_ms;  /* 0: hard */
 	struct rdma_host *rdma; /* NULL: TCP only */
 	bool ack_copies;   /* it owns nothing: a change is on all copies before its call returns */
+	bool wants_acls;   /* as in struct channel_conf */
 	struct kept *kept; /* an earlier daemon may have left something there */
 	void (*gone)(void *mount);    /* it was unmounted */
 	void (*removed)(void *mount); /* this node was removed from the cluster: nothing will ever be answered */
@@ -54,6 +55,7 @@ struct mount {
 	struct kept *kept; /* what outlives the daemon */
 	uint64_t started;  /* tells this daemon from earlier ones */
 	uint64_t last_fh;
+	bool warned_of_level, warned_of_acls; /* The log has said why an ACL was refused, and why one is not evaluated. */
 	struct lock_take *lock_takes; /* processes that are just being moved here */
 	struct settling *settlings;   /* who waits for ships (settle.h) */
 	struct foreign_wait *foreign_waits; /* who waits for a shared filesystem (foreign.h) */

@@ -31,7 +31,7 @@ static struct store *mem_store(uint64_t capacity)
 
 static void init(struct fs_fixture *f)
 {
-	*f = (struct fs_fixture){ .epoch = 1, .now_ns = 1000000, .walk.size = WALK_STEP_MAX };
+	*f = (struct fs_fixture){ .epoch = 1, .level = LEVEL_FIRST, .now_ns = 1000000, .walk.size = WALK_STEP_MAX };
 	wire_writer_init(&f->scratch);
 	txn_init(&f->txn);
 }
@@ -83,6 +83,7 @@ struct op_env fs_fixture_env(struct fs_fixture *f)
 	cr_assert_eq(counting_survey(&f->counting, store_view(f->store)), 0);
 	return (struct op_env){
 		.view = store_view(f->store),
+		.level = f->level,
 		.pos = { f->epoch, store_position(f->store).lsn + 1 },
 		.now_ns = f->now_ns,
 		.is_open = is_open,

@@ -19,6 +19,7 @@ struct fs_fixture {
 	struct txn txn;	 /* the last one, as it was applied */
 	uint64_t now_ns; /* advances by 1000 with each request; tests may turn it back */
 	uint64_t epoch;
+	unsigned level; /* the cluster's; LEVEL_FIRST at first */
 	struct counting counting; /* surveyed anew for every request */
 	struct walk walk;
 	bool linked_across; /* trees began between the names of a file: it may have stayed in that of one that is gone */

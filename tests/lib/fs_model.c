@@ -757,7 +757,7 @@ MODEL(setxattr)
 	e->vlen = q->value.len;
 	e->val = need(malloc(e->vlen + 1));
 	memcpy(e->val, e->vlen ? q->value.p : "", e->vlen);
-	n->a.has_xattrs = true;
+	n->a.flags = ATTR_XATTRS;
 	n->a.blocks += model_extra_blocks(n, 0, n->a.nlink);
 	touch(m, n);
 	return 0;
@@ -777,7 +777,7 @@ MODEL(removexattr)
 		return -ENODATA;
 	n->a.blocks -= model_extra_blocks(n, 0, n->a.nlink);
 	named_del(&n->xattrs, e);
-	n->a.has_xattrs = n->xattrs != NULL;
+	n->a.flags = n->xattrs ? ATTR_XATTRS : 0;
 	n->a.blocks += model_extra_blocks(n, 0, n->a.nlink);
 	touch(m, n);
 	return 0;

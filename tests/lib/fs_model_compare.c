@@ -10,7 +10,7 @@
 static bool same_attr(const struct wire_attr *a, const struct wire_attr *b, bool times)
 {
 	if (a->ino != b->ino || a->mode != b->mode || a->nlink != b->nlink || a->uid != b->uid || a->gid != b->gid ||
-	    a->rdev != b->rdev || a->size != b->size || a->blocks != b->blocks || a->has_xattrs != b->has_xattrs)
+	    a->rdev != b->rdev || a->size != b->size || a->blocks != b->blocks || a->flags != b->flags)
 		return false;
 	return !times || (a->atime == b->atime && a->mtime == b->mtime && a->ctime == b->ctime &&
 			  a->btime == b->btime && a->change == b->change);

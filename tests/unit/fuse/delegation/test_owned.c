@@ -182,7 +182,7 @@ static void compare_inode(struct pair *p, uint64_t ino, const struct batch_item 
 	inode_to_attr(&in, &a);
 	cr_assert_eq(inode_decode(ino, have->p, have->len, &in), 0);
 	inode_to_attr(&in, &b);
-	cr_assert(!memcmp(&a, &b, offsetof(struct wire_attr, has_xattrs)) && a.has_xattrs == b.has_xattrs, "inode %lu", ino);
+	cr_assert(!memcmp(&a, &b, offsetof(struct wire_attr, flags)) && a.flags == b.flags, "inode %lu", ino);
 	if (!S_ISREG(in.mode))
 		return;
 	cr_assert_eq(FS_RUN(&p->plain, read, &x, .ino = ino, .len = FILE_IO_MAX), 0);

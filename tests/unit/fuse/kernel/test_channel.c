@@ -149,6 +149,7 @@ Test(channel, asks_for_what_libfuse_would_not)
 
 	cr_assert_eq(out.flags & needed, needed);
 	cr_assert_not(out.flags & (FUSE_ATOMIC_O_TRUNC | FUSE_WRITEBACK_CACHE | FUSE_HANDLE_KILLPRIV | FUSE_SETXATTR_EXT));
+	cr_assert_not(out.flags & HANDSHAKE_ACLS || channel_has_acls(channel), "only on request");
 	cr_assert(out.max_write == MAX_IO && out.max_pages == MAX_IO / getpagesize());
 	cr_assert(channel_maps_direct(channel) && channel_expires_names(channel));
 }

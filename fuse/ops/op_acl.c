@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Reading access ACLs. The kernel does that in each permission check of a user who is not the
+ * owner, after it has renewed the attributes. Any answer but an ACL, ENODATA or EACCES fails the
+ * system call. op_xattr.c sets ACLs, and reads default ACLs.
+ */
+#include <errno.h>
+
+#include "fs/inode/acl.h"
+#include "fuse/ops/ops.h"
+#include "fuse/ops/removed.h"
+#include "fuse/request/reply.h"
+
+/* `ls -l` asks for the ACL of every file, until it hears that the filesystem has none. */
+static void reply_no_acl(struct request *rq)
+{
+	reply_err(rq, channel_has_acls(rq->t->m->channel) ? -ENODATA : -EOPNOTSUPP);
+}
+
+static void acl_of_removed(struct request *rq, const struct wire_attr *attr)
+{
+	(void)attr;
+	reply_no_acl(rq);
+}
+
+/* False: the mount does not hold the attributes. */
+static bool current_version(struct request *rq, struct acl_version *ret_version)
+{
+	struct wire_attr attr;
+
+	if (!fstree_cached_attr(rq->t, rq->ino, &attr))
+		return false;
+	*ret_version = (struct acl_version){ rq->ino, attr.change, rq->t->nr_openings };
+	return true;
+}
+
+/* rq->off is the count of changes from before the request, or 0. */
+static void acl_done(struct request *rq, int status, const void *rep_)
+{
+	const struct msg_getxattr_rep *rep = rep_;
+	struct acl_version version;
+
+	if (status == -ENODATA || status == -EOPNOTSUPP) { /* The latter is from 19acdda. */
+		reply_no_acl(rq);
+	} else if (status == -EIO && rq->soft_ms) {
+		reply_err(rq, -EACCES);
+	} else if (status < 0) {
+		removed_or_fail(rq, status, acl_of_removed);
+	} else {
+		if (current_version(rq, &version) && version.change == rq->off)
+			acl_cache_put(&rq->t->acls, &version, rep->value);
+		reply_xattr(rq, rep->value.p, rep->value.len, rq->size);
+	}
+}
+
+/*
+ * Root and the notifier must pass the top directory without a server (op_attr.c). The kernel does
+ * not cache EACCES, and lets them pass by their capabilities.
+ */
+static uint64_t patience_ms(const struct request *rq)
+{
+	if (rq->ino != FUSE_ROOT_ID || request_cred(rq).uid)
+		return 0;
+	return inval_is_asking(rq->t->m->inval, request_thread(rq)) ? 1 : FSTREE_PATIENCE_MS;
+}
+
+void fuse_op_get_acl(fuse_req_t req, fuse_ino_t ino, size_t size)
+{
+	struct request *rq = request_new(req, ino);
+	struct acl_version version = { 0 };
+	struct wire_blob acl;
+
+	if (!rq)
+		return;
+	if (!fstree_may_have(rq->t, rq->ino, ATTR_ACL)) {
+		reply_no_acl(rq);
+		return;
+	}
+	if (current_version(rq, &version) && acl_cache_get(&rq->t->acls, &version, &acl)) {
+		reply_xattr(rq, acl.p, acl.len, size);
+		return;
+	}
+	rq->size = size;
+	rq->off = version.change;
+	rq->soft_ms = patience_ms(rq);
+	rq->msg.getxattr.ino = rq->ino;
+	rq->msg.getxattr.attr_name = ACL_ACCESS_NAME;
+	request_call(rq, MSG_getxattr, acl_done);
+}

@@ -205,6 +205,18 @@ static void on_lease(void *ctx, uint32_t fs)
 
 /* ---- start ---- */
 
+static void listen_locally(struct cfsd *d)
+{
+	int r;
+
+	/* Whatever the umask is, users must reach the other sockets in it. */
+	if (mkdir(d->socket_dir, 0755) == 0)
+		chmod(d->socket_dir, 0755);
+	r = rpc_listen_local(d->rpc, d->socket_dir);
+	if (r < 0)
+		log_info("cfsd", "cannot listen in %s (%s): mounts on this node use TCP", d->socket_dir, strerror(-r));
+}
+
 static int start_listening(struct cfsd *d)
 {
 	struct rpc_self self = { .cluster_id = d->id.cluster_id,
@@ -226,6 +238,9 @@ static int start_listening(struct cfsd *d)
 		return r;
 	doors_guard(d->rpc, NULL);
 	rpc_use_rdma(d->rpc, d->rdma);
+	/* Before the port opens: a mount that has connected to the port stays there. */
+	if (d->socket_dir)
+		listen_locally(d);
 	r = rpc_listen(d->rpc, d->id.host, port, NULL);
 	if (r < 0)
 		log_error("cfsd", "cannot listen on %s port %u: %s", d->id.host, port, strerror(-r));

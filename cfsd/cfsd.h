@@ -18,6 +18,7 @@ enum { CFSD_READERS = 8, CFSD_READERS_MAX = 64 };
 struct cfsd {
 	/* Set by the caller: */
 	const char *state_dir;
+	const char *socket_dir; /* for the Unix socket of this node's mounts; NULL: they use TCP */
 	struct node_identity id;
 	unsigned readers;
 	bool cramped; /* as in struct reading_load */

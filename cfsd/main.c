@@ -399,6 +399,7 @@ static int run(struct program *d)
 		background_detach(&d->background, &d->cfsd);
 	daemon_raise_file_limit();
 	event_log_init(&d->events, &d->cfsd);
+	d->cfsd.socket_dir = RPC_LOCAL_DIR;
 	r = cfsd_start(&d->cfsd);
 	if (!r)
 		r = start_processes(d);

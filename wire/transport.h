@@ -72,6 +72,12 @@ struct transport_ops {
 	/* 0, then `open` or `ended`, never before return; or -errno and no stream. */
 	int (*connect)(struct transport *t, const char *host, uint16_t port, const struct stream_events *ev, void *ctx,
 		       struct stream **ret_s);
+	/*
+	 * As `listen` and `connect`, for the programs of one node: at the socket file PATH, which `listen_local` replaces. The peer
+	 * counts as proven to be this node. Both are NULL where there are no such sockets.
+	 */
+	int (*listen_local)(struct transport *t, const char *path, stream_accepted accepted, void *ctx);
+	int (*connect_local)(struct transport *t, const char *path, const struct stream_events *ev, void *ctx, struct stream **ret_s);
 	void (*attach)(struct stream *s, const struct stream_events *ev, void *ctx);
 	/*
 	 * A way to HOST:PORT for the one at the other end of S: connects, tells DONE (exactly once, never before return), and

@@ -136,6 +136,9 @@ static void do_connect(struct client *cl, uint32_t node, bool detour, uint32_t c
 		cl->last_between = between->id;
 		r = rpc_connect_via(cl->conf.rpc, between->host, (uint16_t)(between->port + PORT_FILES), node, connect_ms, &events, cl,
 				    &cl->conn);
+	} else if (n && node == cl->conf.node_id) {
+		r = rpc_connect_local(cl->conf.rpc, RPC_LOCAL_DIR, n->host, (uint16_t)(n->port + PORT_FILES), connect_ms, &events, cl,
+				      &cl->conn);
 	} else if (n) {
 		r = rpc_connect(cl->conf.rpc, n->host, (uint16_t)(n->port + PORT_FILES), connect_ms, &events, cl, &cl->conn);
 	}
@@ -478,7 +481,7 @@ void client_expect_server(struct client *cl, uint32_t node)
 {
 	const struct config_node *n = config_node_by_id(confwatch_config(cl->conf.watch), node);
 
-	if (n && !cl->core.detour)
+	if (n && !cl->core.detour && node != cl->conf.node_id)
 		rpc_connect_ahead(cl->conf.rpc, n->host, (uint16_t)(n->port + PORT_FILES), n->id);
 }
 

@@ -45,7 +45,7 @@ struct rpc_peer {
 	unsigned level; /* the highest cluster level that it supports */
 	uint8_t key[32]; /* SHA-256 of the public key that its certificate is for */
 	char node_name[256];
-	char address[64]; /* "host:port" as seen by the socket */
+	char address[64]; /* "host:port" as seen by the socket, or "local:PID" */
 };
 
 /*
@@ -117,11 +117,17 @@ void rpc_each_peer(const struct rpc *rpc, void (*fn)(void *ctx, const struct rpc
 void rpc_set_neighbours(struct rpc *rpc, const char *const *hosts, size_t nr);
 /* HOST is a numeric address. PORT 0 picks one; ret_port (may be NULL) tells. 0 or -errno. */
 int rpc_listen(struct rpc *rpc, const char *host, uint16_t port, uint16_t *ret_port);
+/* Also accepts the programs of this node, on a Unix socket in DIR. It replaces an old socket. 0 or -errno. */
+#define RPC_LOCAL_DIR "/run/cfs"
+int rpc_listen_local(struct rpc *rpc, const char *dir);
 
 /* Starts to connect; `up` or `down` follows, never before return. Gives up after TIMEOUT_MS. HOST is numeric, EVENTS is
    copied. */
 int rpc_connect(struct rpc *rpc, const char *host, uint16_t port, uint32_t timeout_ms,
 		const struct rpc_conn_events *events, void *ctx, struct rpc_conn **ret_conn);
+/* The same to this node's own daemon, and with rpc_conn_expect(): by its Unix socket in DIR if it has one, else at HOST:PORT. */
+int rpc_connect_local(struct rpc *rpc, const char *dir, const char *host, uint16_t port, uint32_t timeout_ms,
+		      const struct rpc_conn_events *events, void *ctx, struct rpc_conn **ret_conn);
 /* The same to NODE_ID, by way of the daemon at HOST:PORT; secured end to end, that one learns nothing. */
 int rpc_connect_via(struct rpc *rpc, const char *host, uint16_t port, uint32_t node_id, uint32_t timeout_ms,
 		    const struct rpc_conn_events *events, void *ctx, struct rpc_conn **ret_conn);

@@ -532,16 +532,19 @@ void rpc_accepted(void *ctx, struct stream *s)
 	rpc->transport->ops->attach(s, &stream_events, conn);
 }
 
-int rpc_dial(struct rpc *rpc, const char *host, uint16_t port, uint32_t timeout_ms, const struct rpc_conn_events *events,
-	     void *ctx, struct rpc_conn **ret_conn)
+/* To the socket file PATH, or without one to HOST:PORT. */
+static int dial(struct rpc *rpc, const char *path, const char *host, uint16_t port, uint32_t timeout_ms,
+		const struct rpc_conn_events *events, void *ctx, struct rpc_conn **ret_conn)
 {
+	const struct transport_ops *ops = rpc->transport->ops;
 	struct rpc_conn *conn = conn_new(rpc, true, timeout_ms);
 	struct stream *s;
 	int r;
 
 	if (!conn)
 		return -ENOMEM;
-	r = rpc->transport->ops->connect(rpc->transport, host, port, &stream_events, conn, &s);
+	r = path ? ops->connect_local(rpc->transport, path, &stream_events, conn, &s) :
+		   ops->connect(rpc->transport, host, port, &stream_events, conn, &s);
 	if (r < 0) {
 		rpc_due_remove(rpc, &conn->setup);
 		free(conn);
@@ -552,6 +555,18 @@ int rpc_dial(struct rpc *rpc, const char *host, uint16_t port, uint32_t timeout_
 	use_stream(conn, s);
 	*ret_conn = conn;
 	return 0;
+}
+
+int rpc_dial(struct rpc *rpc, const char *host, uint16_t port, uint32_t timeout_ms, const struct rpc_conn_events *events,
+	     void *ctx, struct rpc_conn **ret_conn)
+{
+	return dial(rpc, NULL, host, port, timeout_ms, events, ctx, ret_conn);
+}
+
+int rpc_dial_path(struct rpc *rpc, const char *path, uint32_t timeout_ms, const struct rpc_conn_events *events, void *ctx,
+		  struct rpc_conn **ret_conn)
+{
+	return dial(rpc, path, NULL, 0, timeout_ms, events, ctx, ret_conn);
 }
 
 int rpc_connect(struct rpc *rpc, const char *host, uint16_t port, uint32_t timeout_ms,

@@ -239,6 +239,9 @@ void rpc_end_twins(struct rpc_conn *real);
 /* rpc_connect() by a connection of its own. */
 int rpc_dial(struct rpc *rpc, const char *host, uint16_t port, uint32_t timeout_ms, const struct rpc_conn_events *events,
 	     void *ctx, struct rpc_conn **ret_conn);
+/* The same to a socket file; the transport must have `connect_local`. */
+int rpc_dial_path(struct rpc *rpc, const char *path, uint32_t timeout_ms, const struct rpc_conn_events *events, void *ctx,
+		  struct rpc_conn **ret_conn);
 void rpc_accepted(void *ctx, struct stream *s);
 /* To be dropped before the loop sleeps again; the first reason stays. */
 void rpc_conn_fail(struct rpc_conn *conn, int err);

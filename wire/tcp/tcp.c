@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "wire/tcp/tcp_internal.h"
+#include "wire/tls/tls.h"
 
 void tcp_unref(struct tcp *t)
 {
@@ -92,7 +93,7 @@ static void attach(struct stream *s, const struct stream_events *ev, void *ctx)
 
 static int descriptor(const struct stream *s)
 {
-	int fd, r = s->switchover.accepts_markers ? -EBUSY : uv_fileno((const uv_handle_t *)&s->handle, &fd);
+	int fd, r = s->is_local || s->switchover.accepts_markers ? -EBUSY : uv_fileno((const uv_handle_t *)&s->handle, &fd);
 
 	if (r < 0)
 		return r;
@@ -126,6 +127,10 @@ static struct wire_writer *out(struct stream *s)
 
 static bool proven_node(const struct stream *s, uint32_t *ret_node, uint8_t ret_key[32])
 {
+	if (s->is_local && s->tcp->tls) {
+		*ret_node = tls_identity_node(s->tcp->tls, ret_key);
+		return true;
+	}
 	*ret_node = s->tls && s->secured ? tls_stream_peer_node(s->tls, ret_key) : 0;
 	return s->tls;
 }
@@ -145,6 +150,7 @@ static void tcp_free(struct transport *base)
 	struct tcp *t = (struct tcp *)base;
 
 	tcp_close_listeners(t);
+	tcp_local_close_listener(t);
 	tcp_unref(t);
 }
 
@@ -157,6 +163,8 @@ static const struct transport_ops tcp_ops = {
 	.prefer = tcp_prefer,
 	.is_neighbour = is_neighbour,
 	.connect = tcp_connect,
+	.listen_local = tcp_local_listen,
+	.connect_local = tcp_local_connect,
 	.attach = attach,
 	.relay = tcp_relay,
 	.restart = tcp_stream_restart,

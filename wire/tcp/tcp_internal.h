@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What tcp*.c share; nobody else includes it. tcp.c: the transport, dialling; tcp_listen.c: listening;
-   tcp_stream.c: one socket; tcp_relay.c: two that are joined; tcp_rdma.c: its queue pair. */
+   tcp_stream.c: one socket; tcp_relay.c: two that are joined; tcp_rdma.c: its queue pair;
+   tcp_local.c: Unix sockets. */
 #ifndef CFS_WIRE_TCP_INTERNAL_H
 #define CFS_WIRE_TCP_INTERNAL_H
 
@@ -14,12 +15,14 @@ enum { TCP_RECEIVE_SIZE = 256 << 10 };
 
 struct rdma_link;
 struct tcp_listener;
+struct tcp_local_listener;
 
 struct tcp {
 	struct transport base;
 	uv_loop_t *loop;
 	struct tls_identity *tls; /* NULL: plain */
 	struct tcp_listener *listeners;
+	struct tcp_local_listener *local; /* may be NULL */
 	struct sockaddr_storage *neighbours; /* whose connections do not wait behind others */
 	size_t nr_neighbours;
 	unsigned nr_handles; /* open ones, the transport itself counted as one */
@@ -28,7 +31,11 @@ struct tcp {
 
 struct stream {
 	struct tcp *tcp;
-	uv_tcp_t handle;
+	union {
+		uv_tcp_t handle;
+		uv_pipe_t pipe; /* if is_local */
+	};
+	bool is_local; /* a Unix socket, without TLS */
 	uv_connect_t connecting;
 	uv_write_t writing;
 	const struct stream_events *ev; /* NULL: accepted and not attached */
@@ -54,6 +61,7 @@ struct stream {
 void tcp_unref(struct tcp *t);
 
 int tcp_stream_new(struct tcp *t, bool server, struct stream **ret_s);
+int tcp_stream_new_local(struct tcp *t, struct stream **ret_s);
 /* The socket is connected and has its events: the handshake begins, or there is none. */
 void tcp_stream_start(struct stream *s);
 /* Nothing comes any more; tells the user once. */
@@ -97,6 +105,10 @@ int tcp_listen(struct transport *base, const char *host, uint16_t port, stream_a
 	       uint16_t *ret_port);
 void tcp_prefer(struct transport *base, const char *const *hosts, size_t nr);
 void tcp_close_listeners(struct tcp *t);
+
+int tcp_local_listen(struct transport *base, const char *path, stream_accepted accepted, void *ctx);
+int tcp_local_connect(struct transport *base, const char *path, const struct stream_events *ev, void *ctx, struct stream **ret_s);
+void tcp_local_close_listener(struct tcp *t);
 
 /* "host:port" to RET_TEXT; returns the port. */
 uint16_t tcp_format_address(const struct sockaddr_storage *ss, char *ret_text, size_t size);

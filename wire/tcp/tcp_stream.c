@@ -208,7 +208,7 @@ uint64_t tcp_stream_pace(struct stream *s)
 {
 	int fd;
 
-	if (tcp_rdma_is_active(s))
+	if (s->is_local || tcp_rdma_is_active(s))
 		return 0;
 	if (uv_fileno((uv_handle_t *)&s->handle, &fd) == 0)
 		tcp_pace_look(fd, &s->pace);
@@ -219,6 +219,8 @@ uint32_t tcp_stream_silence(const struct stream *s)
 {
 	int fd;
 
+	if (s->is_local)
+		return 0;
 	if (tcp_rdma_is_active(s))
 		return tcp_rdma_silence(s);
 	return uv_fileno((const uv_handle_t *)&s->handle, &fd) == 0 ? tcp_silence_ms(fd) : UINT32_MAX;
@@ -424,6 +426,21 @@ int tcp_stream_new(struct tcp *t, bool server, struct stream **ret_s)
 	return 0;
 }
 
+int tcp_stream_new_local(struct tcp *t, struct stream **ret_s)
+{
+	struct stream *s = calloc(1, sizeof(*s));
+
+	if (!s)
+		return -ENOMEM;
+	s->tcp = t;
+	s->is_local = true;
+	uv_pipe_init(t->loop, &s->pipe, 0);
+	s->pipe.data = s;
+	t->nr_handles++;
+	*ret_s = s;
+	return 0;
+}
+
 /*
  * tcp(7): small frames must not wait for acknowledgements, and a dead host is noticed in about ten seconds, with data
  * on the way (TCP_USER_TIMEOUT) or without. A convenience: who depends on a peer has deadlines of its own.
@@ -446,7 +463,8 @@ static void set_options(struct stream *s)
 
 int tcp_stream_listen(struct stream *s)
 {
-	set_options(s);
+	if (!s->is_local)
+		set_options(s);
 	return uv_read_start((uv_stream_t *)&s->handle, alloc, got);
 }
 

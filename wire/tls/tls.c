@@ -153,6 +153,13 @@ void tls_identity_free(struct tls_identity *id)
 	free(id);
 }
 
+uint32_t tls_identity_node(const struct tls_identity *id, uint8_t ret_key[32])
+{
+	X509 *cert = SSL_CTX_get0_certificate(id->ctx);
+
+	return cert && tls_key_hash(X509_get0_pubkey(cert), ret_key) == 0 ? tls_cert_node(cert) : 0;
+}
+
 /* The certificate must be good for our own CA, otherwise everybody would refuse us, less clearly. */
 static int check_own(X509_STORE *store, X509 *cert)
 {

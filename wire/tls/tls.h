@@ -20,6 +20,8 @@ int tls_identity_load(const char *dir, struct tls_identity **ret_id);
    certificate of its own. */
 int tls_identity_joining(const uint8_t ca_sha256[32], struct tls_identity **ret_id);
 void tls_identity_free(struct tls_identity *id);
+/* The node that its certificate names, and the SHA-256 of its public key. 0: it has no certificate. */
+uint32_t tls_identity_node(const struct tls_identity *id, uint8_t ret_key[32]);
 
 /* Makes a CA for CLUSTER_NAME in DIR (created 0700). -EEXIST when there is one. */
 int tls_ca_create(const char *dir, const char *cluster_name);

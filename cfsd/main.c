@@ -44,7 +44,7 @@ struct program {
 	uv_signal_t term, intr;
 	uv_timer_t patience, pid_max;
 	struct proc_service *procs;
-	struct child *migrated, *publisher;
+	struct child *migrated, *publisher, *exitwatch;
 	struct facts facts;
 	struct event_log events;
 	struct keepers keepers;
@@ -265,6 +265,17 @@ static void start_publisher(struct program *d)
 		log_warn("cfsd", "cannot start ../bin/cfs (%s): only root can run cfs status on this node", strerror(-r));
 }
 
+static void start_exitwatch(struct program *d)
+{
+	char pid[16];
+	int r;
+
+	snprintf(pid, sizeof(pid), "%d", getpid());
+	r = child_start_job(&d->cfsd.loop, "cfs-exitwatch", "cfsd", pid, &d->exitwatch);
+	if (r < 0)
+		log_warn("cfsd", "cannot start cfs-exitwatch (%s): if cfsd is killed, a failover will wait for its leases", strerror(-r));
+}
+
 static int start_processes(struct program *d)
 {
 	struct proc_service_conf conf = {
@@ -290,6 +301,7 @@ static int start_processes(struct program *d)
 	/* It finds the state by the same means as we. */
 	setenv(STATE_DIR_ENV, d->cfsd.state_dir, 1);
 	start_publisher(d);
+	start_exitwatch(d);
 	r = child_start(&d->cfsd.loop, "cfs-migrated", "migrate", &d->migrated);
 	if (r == -ENOENT)
 		log_warn("cfsd", "cfs-migrated is not installed: processes cannot be moved to or from this node");
@@ -332,6 +344,7 @@ static void on_leaving(struct cfsd *cfsd)
 	uv_unref((uv_handle_t *)&d->patience);
 	child_stop(d->migrated);
 	child_stop(d->publisher);
+	child_stop(d->exitwatch);
 	facts_release(&d->facts);
 	event_log_release(&d->events);
 	keepers_release(&d->keepers);

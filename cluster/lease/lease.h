@@ -9,6 +9,8 @@
  *   election timeout (the caller says so in lease_event.sure), and not right after it stood still itself.
  * - It takes a filesystem from a server only when the lease has ended: lease_ms + margin_ms after it last answered the
  *   server's heartbeat, and as long after it began to lead (its predecessor's grants end in that time).
+ * - The lease of a process that has exited ends margin_ms after the proof, when the mounts' caches have expired. The proof is
+ *   that no daemon ran on the node at a moment after every grant to it. A heartbeat of the node voids it.
  * - From the moment it proposes to take a filesystem away it grants nothing on it until the epoch has moved on.
  * - Only an in-sync member whose copy is whole is promoted, the one with the longest log; members that are dead, or say
  *   that theirs is not whole, leave the in-sync set with it. A server that says so of itself serves no more and is
@@ -93,6 +95,7 @@ struct lease_peer {
 	bool heard;	   /* a heartbeat came since we lead */
 	bool leaving;	   /* it said goodbye and has no lease */
 	uint64_t heard_ms; /* when it was last answered; when we began to lead, if not heard yet */
+	uint64_t exited_ms; /* when the proof came that its daemon has exited; 0: there is none */
 	struct lease_position *pos; /* common/by_id.h */
 	size_t nr_pos;
 	bool tells_history;	 /* its positions have that part */
@@ -137,6 +140,7 @@ enum lease_event_type {
 	LEASE_LEAD,	 /* leads, with an entry of its own term applied */
 	LEASE_FOLLOW,	 /* does not lead any more */
 	LEASE_HEARTBEAT, /* from node (the leader's own too) */
+	LEASE_EXITED,	 /* no daemon ran on node at some moment since asked_ms */
 	LEASE_TICK,	 /* at least every 50 ms while leading */
 };
 
@@ -144,6 +148,9 @@ struct lease_event {
 	enum lease_event_type type;
 	uint64_t now_ms;
 	bool sure; /* raft_core_leads(): for grants */
+	uint64_t asked_ms; /* LEASE_EXITED */
+	/* LEASE_LEAD: unless `node` is 0, it led the term before, and its daemon had exited by then */
+	uint64_t exited_ms;
 	/* LEASE_HEARTBEAT */
 	uint32_t node;
 	bool leaving;
@@ -182,6 +189,8 @@ void lease_leader_step(struct lease_leader *l, const struct lease_event *ev, con
 void lease_actions_release(struct lease_actions *a);
 /* The leader thinks that NODE is alive. */
 bool lease_leader_alive(const struct lease_leader *l, uint32_t node, uint64_t now_ms);
+/* It has proof that the daemon of NODE has exited, and the lease would still run otherwise. */
+bool lease_leader_saw_exit(const struct lease_leader *l, uint32_t node, uint64_t now_ms);
 
 /* ---- the node's side ---- */
 

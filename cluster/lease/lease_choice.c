@@ -8,6 +8,9 @@
 
 /* A living member that is not in sync has this long to report: it may fail to open its copy. */
 enum { REPORT_WAIT_MS = 2000 };
+/* After this time a member has applied the last records of a server that has exited, and its
+ * heartbeats say so. */
+enum { SETTLE_MS = 40 };
 
 /* ---- nodes ---- */
 
@@ -36,11 +39,40 @@ bool lease_leader_alive(const struct lease_leader *l, uint32_t node, uint64_t no
 	return p && p->heard && !p->leaving && !lease_over(l, node, now_ms);
 }
 
+bool lease_leader_saw_exit(const struct lease_leader *l, uint32_t node, uint64_t now_ms)
+{
+	const struct lease_peer *p = peer_find(l, node);
+
+	return p && p->exited_ms && !lease_over(l, node, now_ms);
+}
+
 static bool is_given_up(const struct lease_view *v, uint32_t node)
 {
 	const struct config_node *n = config_node_by_id(v->c, node);
 
 	return n && n->use == NODE_GIVEN_UP && lease_over(v->l, node, v->now);
+}
+
+/*
+ * The server's daemon has exited, and the mounts' caches have expired. A member that is chosen by
+ * an old report may have a shorter log than another, which would then need a resync; and one that
+ * has not reported at all would leave the in-sync set.
+ */
+static bool has_server_exited(const struct lease_view *v)
+{
+	const struct lease_peer *server = peer_find(v->l, v->fs->server);
+
+	if (!server || !server->exited_ms || v->now < server->exited_ms + v->l->times.margin_ms)
+		return false;
+	for (size_t i = 0; i < v->fs->nr_in_sync; i++) {
+		uint32_t id = v->fs->in_sync[i];
+		const struct lease_peer *p = peer_find(v->l, id);
+
+		if (p != server && !(p && p->heard_ms >= server->exited_ms + SETTLE_MS) &&
+		    !lease_over(v->l, id, v->now))
+			return false;
+	}
+	return true;
 }
 
 /* ---- reports ---- */
@@ -325,7 +357,7 @@ bool lease_choose(const struct lease_view *v, struct cmd_fs_change *ret_cmd)
 	const struct config_fs *fs = v->fs;
 	const struct lease_taking *t = BY_ID_FIND(v->l->taking, v->l->nr_taking, fs->id);
 	struct cmd_fs_change cmd = { .fs = fs->id, .expected = fs->epoch };
-	bool dead = lease_over(v->l, fs->server, v->now);
+	bool dead = lease_over(v->l, fs->server, v->now) || has_server_exited(v);
 	bool no_lease = dead || has_ended(v->l, t ? t->granted_ms : 0, v->now);
 
 	if (!dead && !is_lost(v, fs->server) && !(no_lease && is_server_outdone(v)))

@@ -202,6 +202,7 @@ static void heartbeat(struct lease_leader *l, const struct lease_event *ev, cons
 	p->heard = true;
 	p->leaving = ev->leaving;
 	p->heard_ms = ev->now_ms;
+	p->exited_ms = 0;
 	p->tells_history = ev->tells_history;
 	note_positions(p, ev->pos, ev->nr_pos);
 	note_history(l, c, p);
@@ -215,6 +216,15 @@ static void heartbeat(struct lease_leader *l, const struct lease_event *ev, cons
 }
 
 /* ---- taking over ---- */
+
+/* A predecessor may still have granted a lease just after we began to lead. */
+static void note_exit(struct lease_leader *l, const struct lease_event *ev, const struct config *c)
+{
+	struct lease_peer *p = config_node_by_id(c, ev->node) ? peer_get(l, ev->node) : NULL;
+
+	if (p && !p->exited_ms && ev->asked_ms > MAX(p->heard_ms, l->since_ms + l->times.margin_ms))
+		p->exited_ms = ev->now_ms;
+}
 
 static void take_over(struct lease_leader *l, const struct config *c, const struct config_fs *fs, uint64_t now, struct lease_actions *out)
 {
@@ -519,14 +529,19 @@ static void tick(struct lease_leader *l, const struct lease_event *ev, const str
 	choose_voters(l, ev, c, out);
 }
 
-static void lead(struct lease_leader *l, uint64_t now)
+static void lead(struct lease_leader *l, const struct lease_event *ev)
 {
 	struct lease_leader fresh = { .times = l->times, .self = l->self };
+	struct lease_peer *predecessor;
 
 	lease_leader_release(l);
 	*l = fresh;
 	l->leading = true;
-	l->since_ms = l->last_ms = now;
+	l->since_ms = l->last_ms = ev->now_ms;
+	/* Nobody has led since it exited, so a new daemon on that node has no lease. */
+	predecessor = ev->node ? peer_get(l, ev->node) : NULL;
+	if (predecessor)
+		predecessor->exited_ms = ev->exited_ms;
 }
 
 void lease_leader_step(struct lease_leader *l, const struct lease_event *ev, const struct config *c,
@@ -536,7 +551,7 @@ void lease_leader_step(struct lease_leader *l, const struct lease_event *ev, con
 	out->floors = NULL;
 	out->nr_grants = out->nr_floors = out->nr_proposals = out->nr_voters = 0;
 	if (ev->type == LEASE_LEAD) {
-		lead(l, ev->now_ms);
+		lead(l, ev);
 		return;
 	}
 	if (ev->type == LEASE_FOLLOW)
@@ -554,6 +569,8 @@ void lease_leader_step(struct lease_leader *l, const struct lease_event *ev, con
 	l->last_ms = ev->now_ms;
 	if (ev->type == LEASE_HEARTBEAT)
 		heartbeat(l, ev, c, out);
+	else if (ev->type == LEASE_EXITED)
+		note_exit(l, ev, c);
 	else if (l->ahead.node)
 		overtake(l, c, ev->now_ms, out);
 	else

@@ -150,6 +150,7 @@ static int listen_at(struct cluster *cl)
 	raft_io_serve(cl);
 	propose_serve(cl);
 	heartbeat_serve(cl);
+	exits_serve(cl);
 	usage_serve(cl);
 	services_serve(cl);
 	level_serve(cl);

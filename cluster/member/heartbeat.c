@@ -319,11 +319,12 @@ void heartbeat_start(struct cluster *cl)
 
 void heartbeat_lead(struct cluster *cl, bool leads)
 {
+	struct lease_event ev = { .type = leads ? LEASE_LEAD : LEASE_FOLLOW, .now_ms = cluster_now_ms() };
 	struct lease_actions out;
 
-	lease_leader_step(&cl->lease_leader,
-			  &(struct lease_event){ .type = leads ? LEASE_LEAD : LEASE_FOLLOW, .now_ms = cluster_now_ms() },
-			  cl->applied, &out);
+	if (leads)
+		ev.node = raft_core_exited_predecessor(cl->core, &ev.exited_ms);
+	lease_leader_step(&cl->lease_leader, &ev, cl->applied, &out);
 	director_leader_release(&cl->directors);
 	cl->lead_tick_ms = 0;
 	cl->transferring = cl->told_ahead = false;
@@ -341,10 +342,15 @@ static void describe(struct cluster *cl, const struct wire_writer *w)
 	struct cmd_fs_change fs;
 	struct cmd_node_set_state st;
 	const struct config_node *n;
+	const struct config_fs *old;
 
 	if (config_cmd_decode(w->buf, w->len, CMD_fs_change, &fs) == 0) {
 		log_info("lease", "filesystem %u: node %u takes over at epoch %llu", fs.fs, fs.server,
 			 (unsigned long long)fs.expected + 1);
+		old = config_fs_by_id(cl->applied, fs.fs);
+		if (old && lease_leader_saw_exit(&cl->lease_leader, old->server, cluster_now_ms()))
+			log_info("lease", "filesystem %u: the cfsd of node %u has exited, so its lease was not waited for", fs.fs,
+				 old->server);
 	} else if (config_cmd_decode(w->buf, w->len, CMD_node_set_state, &st) == 0) {
 		n = config_node_by_id(cl->applied, st.node);
 		log_info("lease", "node %s is %s", n ? n->name : "?", node_state_name(st.state));
@@ -387,7 +393,7 @@ static void lead_tick(struct cluster *cl, uint64_t now)
 	lease_leader_step(&cl->lease_leader, &ev, cl->applied, &out);
 	for (size_t i = 0; i < out.nr_proposals; i++) {
 		describe(cl, &out.proposals[i]);
-		propose(cl, out.proposals[i].buf, out.proposals[i].len, ignore, NULL);
+		propose_as_leader(cl, out.proposals[i].buf, out.proposals[i].len, ignore, NULL);
 	}
 	if (cl->lease_leader.leading) {
 		cl->vote_goes = out.nr_voters == 1 && out.voters[0] != cl->id.id;

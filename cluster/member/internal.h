@@ -46,6 +46,7 @@ struct proposal {
 	enum proposal_state state;
 	uint64_t index, term; /* IN_LOG */
 	uint64_t deadline_ms, retry_ms;
+	uint64_t only_term; /* the leader's decision, which no later leader may take over; 0: any other */
 	bool local_only; /* asked for by another node: not forwarded again */
 	int status;
 	uint32_t result;
@@ -149,7 +150,7 @@ struct cluster {
 	bool told_stranded, told_ahead;
 	struct link *asked; /* last, while nobody was known to lead */
 	uint64_t leader_heard_ms;
-	uint64_t lead_tick_ms, ca_key_ms;
+	uint64_t lead_tick_ms, ca_key_ms, exit_hurry_ms;
 
 	/* usage.c */
 	uint64_t usage_ms;	/* when it is told next */
@@ -201,12 +202,16 @@ void raft_io_stop(struct cluster *cl);
 int raft_io_submit(struct cluster *cl, const void *cmd, size_t len, uint64_t *ret_index, uint64_t *ret_term);
 void raft_io_members(struct cluster *cl, const uint32_t *ids, size_t nr);
 int raft_io_transfer(struct cluster *cl);
+void raft_io_exited(struct cluster *cl, uint32_t node, uint64_t asked_ms);
 void raft_io_serve(struct cluster *cl);
 /* Drops the log. The new one begins with SNAPSHOT at TERM, or is empty if its index is 0. */
 void raft_io_replace_log(struct cluster *cl, uint64_t term, const struct raft_core_snapshot *snapshot);
 
 /* ---- sole_voter.c ---- */
 void sole_voter_tick(struct cluster *cl, uint64_t now);
+
+/* ---- exits.c ---- */
+void exits_serve(struct cluster *cl);
 
 /* ---- level.c ---- */
 /* The level that CMD raises the cluster to; 0 if it is another command. */
@@ -217,6 +222,8 @@ void level_serve(struct cluster *cl);
 
 /* ---- propose.c ---- */
 void propose(struct cluster *cl, const void *cmd, size_t len, propose_done done, void *ctx);
+/* Only into the log of this term: a later leader may have granted leases that CMD knows nothing of. */
+void propose_as_leader(struct cluster *cl, const void *cmd, size_t len, propose_done done, void *ctx);
 void propose_cmd(struct cluster *cl, enum config_cmd type, const void *cmd, propose_done done, void *ctx);
 /* Only what an administrator may command; else -EPERM. */
 void propose_order(struct cluster *cl, const struct wire_blob *command, propose_done done, void *ctx);

@@ -174,7 +174,11 @@ void links_stop(struct cluster *cl)
 static void accept_up(void *ctx, struct rpc_conn *conn)
 {
 	struct cluster *cl = ctx;
+	struct link *l = rpc_conn_peer(conn)->role == RPC_ROLE_NODE ? find(cl, rpc_conn_peer(conn)->node_id) : NULL;
 
+	/* That node is back, and its vote may be needed before the backoff has ended. */
+	if (l)
+		l->dial_ms = 0;
 	/* Numbered in the order in which they came up; 0 is none. */
 	rpc_conn_set_data(conn, (void *)(uintptr_t)++cl->next_seq);
 }

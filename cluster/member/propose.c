@@ -101,7 +101,9 @@ static void try_now(struct proposal *p)
 	struct cluster *cl = p->cl;
 
 	cl->hold_completions++;
-	if (raft_core_is_leader(cl->core))
+	if (p->only_term && (!raft_core_is_leader(cl->core) || raft_core_term(cl->core) != p->only_term))
+		over(p, -EREMCHG, 0);
+	else if (raft_core_is_leader(cl->core))
 		submit(p);
 	else
 		send_to_leader(p);
@@ -121,7 +123,7 @@ static struct proposal *add(struct cluster *cl, const void *cmd, size_t len, pro
 	return p;
 }
 
-void propose(struct cluster *cl, const void *cmd, size_t len, propose_done done, void *ctx)
+static void start(struct cluster *cl, const void *cmd, size_t len, uint64_t only_term, propose_done done, void *ctx)
 {
 	struct proposal *p = add(cl, cmd, len, done, ctx);
 
@@ -129,11 +131,22 @@ void propose(struct cluster *cl, const void *cmd, size_t len, propose_done done,
 		done(ctx, -ENOMEM, 0);
 		return;
 	}
+	p->only_term = only_term;
 	/* Inside a step of the core the tick takes it up. */
 	if (cl->raft_depth)
 		return;
 	try_now(p);
 	propose_complete(cl);
+}
+
+void propose(struct cluster *cl, const void *cmd, size_t len, propose_done done, void *ctx)
+{
+	start(cl, cmd, len, 0, done, ctx);
+}
+
+void propose_as_leader(struct cluster *cl, const void *cmd, size_t len, propose_done done, void *ctx)
+{
+	start(cl, cmd, len, raft_core_term(cl->core), done, ctx);
 }
 
 void propose_cmd(struct cluster *cl, enum config_cmd type, const void *cmd, propose_done done, void *ctx)

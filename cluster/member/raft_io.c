@@ -323,6 +323,11 @@ int raft_io_transfer(struct cluster *cl)
 	return step_for(cl, &(struct raft_core_event){ .kind = RAFT_EV_TRANSFER }, NULL, NULL);
 }
 
+void raft_io_exited(struct cluster *cl, uint32_t node, uint64_t asked_ms)
+{
+	step(cl, &(struct raft_core_event){ .kind = RAFT_EV_EXITED, .from = node, .asked_ms = asked_ms });
+}
+
 static void serve_raft(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	struct cluster *cl = ctx;

@@ -39,6 +39,7 @@ void raft_core_send(struct raft_core *rc, const struct raft_message *m, struct r
 	struct raft_action *a = NULL;
 	struct wire_writer w;
 
+	raft_exited_note_sent(rc, m);
 	wire_writer_init(&w);
 	/* What cannot be filled (the log was cut meanwhile) is as good as lost: the library sends again. */
 	if (raft_message_encode(rc, m, &w) == 0)
@@ -226,6 +227,7 @@ static void follow_up(struct raft_core *rc, struct raft_actions *out)
 		raft_member_step(rc, out);
 	} while (rc->applied != applied && !rc->failed);
 	follow_snapshot(rc, out);
+	raft_exited_note_leader(rc);
 	if (out->oom)
 		fail(rc, out);
 }
@@ -248,6 +250,7 @@ static int receive(struct raft_core *rc, const struct raft_core_event *e, struct
 		return 0;
 	}
 	raft_restored_refill(rc, &m, out);
+	raft_exited_free_vote(rc, &m);
 	r = raft_core_feed(rc, &ev, out);
 	if (r != 0)
 		fail(rc, out);
@@ -262,7 +265,7 @@ static int timeout(struct raft_core *rc, struct raft_actions *out)
 	if (rc->now < raft_core_timeout(rc))
 		return 0;
 	rc->last_timeout_ms = rc->now;
-	if (raft_core_feed(rc, &ev, out) != 0)
+	if ((rc->now >= raft_exited_timeout(rc) ? raft_exited_stand(rc, out) : raft_core_feed(rc, &ev, out)) != 0)
 		fail(rc, out);
 	return 0;
 }
@@ -412,6 +415,10 @@ int raft_core_step(struct raft_core *rc, const struct raft_core_event *e, struct
 		break;
 	case RAFT_EV_TRANSFER:
 		r = transfer(rc, e, out);
+		break;
+	case RAFT_EV_EXITED:
+		raft_exited_take_proof(rc, e->from, e->asked_ms);
+		r = 0;
 		break;
 	}
 	if (!rc->failed)

@@ -71,12 +71,14 @@ enum raft_event_kind {
 	RAFT_EV_MEMBERS,   /* who should vote; the leader gets there one safe step after the other */
 	RAFT_EV_STATE,	   /* the state machine's bytes, asked for by WANT_STATE, as applied up to now */
 	RAFT_EV_TRANSFER,  /* hand leadership to another voter */
+	RAFT_EV_EXITED,	   /* no daemon ran on the node `from` at some moment since asked_ms (raft_exited.c) */
 };
 
 struct raft_core_event {
 	enum raft_event_kind kind;
 	uint64_t now_ms; /* never goes back */
 	uint32_t from;
+	uint64_t asked_ms;
 	uint64_t index, term;
 	const void *data; /* borrowed */
 	size_t len;
@@ -143,6 +145,8 @@ uint64_t raft_core_last(const struct raft_core *rc);
 /* The leader as far as known, 0: unknown. */
 uint32_t raft_core_leader(const struct raft_core *rc);
 bool raft_core_is_leader(const struct raft_core *rc);
+/* The leader of the term before this one, if its process had exited by *RET_MS; else 0. */
+uint32_t raft_core_exited_predecessor(const struct raft_core *rc, uint64_t *ret_ms);
 /* It started from a backup, and has not caught up with a leader since. */
 bool raft_core_is_restored(const struct raft_core *rc);
 /* Leads for sure: applied an entry of its own term, a majority answered within the last election timeout, and no

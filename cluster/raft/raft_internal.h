@@ -47,6 +47,13 @@ struct raft_core {
 	} candidates[RAFT_CORE_SERVERS_MAX]; /* as their last requests for a vote said */
 	size_t nr_candidates;
 	uint32_t refilled; /* the follower that is being sent what it has lost; 0: none */
+
+	/* raft_exited.c */
+	struct raft_known_leader {
+		uint32_t id; /* 0: none */
+		uint64_t term, ms;
+	} known, exited;   /* the last leader, and since when it is known; the last with a proof of its exit, and when that came */
+	uint64_t stand_ms; /* when this voter stands for election early; 0: it does not */
 };
 
 /* ---- raft_core.c ---- */
@@ -122,6 +129,18 @@ bool raft_guard_may_change(const struct raft_core *rc, uint32_t target);
 bool raft_restored_abstains(struct raft_core *rc, const struct raft_message *m);
 /* The same; M may be changed. */
 void raft_restored_refill(struct raft_core *rc, struct raft_message *m, struct raft_actions *out);
+
+/* ---- raft_exited.c ---- */
+/* After each step. */
+void raft_exited_note_leader(struct raft_core *rc);
+void raft_exited_take_proof(struct raft_core *rc, uint32_t node, uint64_t asked_ms);
+/* Before a message is given to the library; M may be changed. */
+void raft_exited_free_vote(const struct raft_core *rc, struct raft_message *m);
+/* A voter that has granted a vote, or a pre-vote, does not stand early itself. */
+void raft_exited_note_sent(struct raft_core *rc, const struct raft_message *m);
+/* When raft_exited_stand() is due; UINT64_MAX: never. It returns a RAFT_* error code. */
+uint64_t raft_exited_timeout(const struct raft_core *rc);
+int raft_exited_stand(struct raft_core *rc, struct raft_actions *out);
 
 /* ---- raft_member.c ---- */
 /* On a leader: the next safe step towards rc->members. */

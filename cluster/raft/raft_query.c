@@ -2,12 +2,13 @@
 /* What can be asked of the core between its steps, and the first membership of a new cluster. */
 #include <errno.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "cluster/raft/raft_internal.h"
 
 uint64_t raft_core_timeout(const struct raft_core *rc)
 {
-	return raft_guard_timeout(rc, raft_timeout(&rc->r));
+	return MIN(raft_guard_timeout(rc, raft_timeout(&rc->r)), raft_exited_timeout(rc));
 }
 
 struct raft_core_entry raft_core_entry(const struct raft_core *rc, uint64_t index)

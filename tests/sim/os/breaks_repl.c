@@ -152,6 +152,12 @@ void __wrap_lease_leader_step(struct lease_leader *l, const struct lease_event *
 		plain.unconfirmed = false;
 		ev.pos = &plain;
 	}
+	for (size_t i = 0; i < l->nr_peers && breaks_on(EXIT_UNWAITED); i++)
+		if (l->peers[i].exited_ms)
+			l->peers[i].exited_ms = 1;
+	for (uint32_t node = 1; node <= SIM_NODES && ev.reaches && breaks_on(RESET_IS_EXIT); node++)
+		if (!ev.reaches(ev.ctx, node))
+			__real_lease_leader_step(l, &(struct lease_event){ LEASE_EXITED, ev.now_ms, .asked_ms = ev.now_ms, .node = node }, c, out);
 	if (breaks_on(NO_WAIT))
 		l->times.margin_ms = 2 * l->times.heartbeat_ms - l->times.lease_ms; /* wraps: it waits for two heartbeats in all */
 	for (uint32_t node = 1; node <= SIM_NODES && c->nr_fs && breaks_on(PROMOTE_STALE); node++)

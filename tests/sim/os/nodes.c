@@ -152,8 +152,10 @@ static void revive(void *arg)
 void node_kill(struct node *n, uint64_t down_us)
 {
 	n = n->run->nodes[n->p.node_id - 1];
-	if (process_kill(&n->p))
-		world_after(n->p.w, 0, down_us, revive, n, NULL);
+	if (!process_kill(&n->p))
+		return;
+	world_after(n->p.w, 0, down_us, revive, n, NULL);
+	exitwatch_wake(n);
 }
 
 void node_lose_power(struct node *n, uint64_t down_us)
@@ -162,6 +164,7 @@ void node_lose_power(struct node *n, uint64_t down_us)
 	world_log(n->p.w, n->p.proc, "power is lost");
 	links_lose_power(n->p.links, n->p.proc, down_us);
 	node_kill(n, down_us);
+	exitwatch_kill(n->p.node_id);
 	disk_lose_power(n->disk);
 	n->p.boots++;
 }

@@ -7,7 +7,7 @@
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
-enum { FIRST_MS = 1200, LOOK_MS = 2, PATIENCE_MS = 4000, EXILE_MS = 6500, EVICTION_MS = 1900 };
+enum { FIRST_MS = 1200, LOOK_MS = 2, PATIENCE_MS = 4000, EXILE_MS = 6500, EVICTION_MS = 1900, QUICK_MS = 300 };
 
 /* Returns the milliseconds until the next step, or NOT_YET to be asked again. */
 typedef int (*step_fn)(struct run *r);
@@ -135,6 +135,22 @@ static int keep_others_off(struct run *r)
 		if (r->machines[i] != r->looker)
 			links_cut(r->links, SIM_CLIENT(i), server, true);
 	return work(r);
+}
+
+static int reset_server(struct run *r)
+{
+	links_tear(r->links, standby, server);
+	links_tear(r->links, third, server);
+	return 0;
+}
+
+/* The old lease would last at least 400 ms more. */
+static int await_quick_successor(struct run *r)
+{
+	if (waited_ms > QUICK_MS)
+		sim_fail(&r->sim, "no other node serves %d ms after the server's process has exited", QUICK_MS);
+	hurry(r, 100);
+	return fs_of(r)->server == server ? NOT_YET : 100;
 }
 
 static int await_other_server(struct run *r)
@@ -344,6 +360,8 @@ static const step_fn plots[][STEPS_MAX + 1] = {
 	[PLOT_FAILOVER] = { work, muffle_server, kill_server, await_successor, heal },
 	[PLOT_LATECOMER] = { work, delay_looker, kill_server, await_successor, go_on, work, heal },
 	[PLOT_ISLAND] = { delay_looker, keep_others_off, maroon_server, set_clock_back, await_other_server, go_on, heal },
+	[PLOT_RESET] = { delay_looker, keep_others_off, maroon_server, reset_server, await_other_server, go_on, heal },
+	[PLOT_CRASH] = { go_on, look_around, change_again, lose_looker, kill_server, await_quick_successor, heal },
 	[PLOT_FAREWELL] = { lie_in_wait, stop_server, await_other_server, heal, go_on, go_on, go_on },
 	[PLOT_DESERTION] = { let_all_look, desert_looker, await_other_server, heal, go_on, go_on, go_on },
 	[PLOT_LAGGARD] = { shun_standby, await_dropped, kill_server, await_successor, heal },

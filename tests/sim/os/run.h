@@ -61,6 +61,8 @@ enum plot {
 	PLOT_FAILOVER,	/* the server dies with records or answers that have reached nobody */
 	PLOT_LATECOMER, /* it dies, and the looker is late at the next one */
 	PLOT_ISLAND,	/* it is cut off together with the looker, and replaced */
+	PLOT_RESET,	/* the same, and a firewall resets its connections to the other nodes */
+	PLOT_CRASH,	/* its process is killed, which the voters learn at once and the looker does not */
 	PLOT_FAREWELL,	/* it hands over and ends; it or the looker does not hear that another one serves */
 	PLOT_DESERTION, /* it hands over just after it has lost the looker */
 	PLOT_LAGGARD,	/* it dies while a member is alive and not in sync */
@@ -144,6 +146,11 @@ void node_stop(struct node *n, void (*ended)(struct node *n));
 /* SIGKILL, or the machine goes off; it starts again after DOWN us. One that is down already comes back as was planned. */
 void node_kill(struct node *n, uint64_t down_us);
 void node_lose_power(struct node *n, uint64_t down_us);
+
+/* ---- exitwatch.c ---- */
+/* The daemon of N has just been killed. */
+void exitwatch_wake(struct node *n);
+void exitwatch_kill(uint32_t node);
 
 /* ---- durable.c ---- */
 /* The running node has just opened S. */

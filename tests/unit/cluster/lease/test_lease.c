@@ -840,3 +840,97 @@ Test(lease, leader_and_server_agree_at_every_moment)
 	cr_assert_gt(first_valid_2, last_valid_1);
 	cr_assert_leq(first_valid_2, 11900 + 600 + 110, "and not later than need be");
 }
+
+/* ---- a server whose process has exited ---- */
+
+static void prove_exit(struct bench *b, uint32_t node, uint64_t asked_ms)
+{
+	step(b, &(struct lease_event){ LEASE_EXITED, .node = node, .asked_ms = asked_ms });
+}
+
+/* Steps of 10 ms, each with a heartbeat of the nodes of MASK. Returns the time until node 1 is replaced. */
+static uint64_t ms_to_takeover(struct bench *b, unsigned mask)
+{
+	uint64_t began = b->now;
+
+	while (b->c->fs[0].server == 1 && b->now < began + 2000) {
+		b->now += 10;
+		for (uint32_t id = 1; id <= 3; id++)
+			if (mask & 1u << id)
+				beat_at(b, id, id);
+		tick(b);
+	}
+	return b->now - began;
+}
+
+/* Node 1 has just had a heartbeat answered, 10 ms ago. */
+static void setup_served(struct bench *b)
+{
+	setup(b, 3);
+	run(b, 1000, N1 | N2 | N3);
+	cr_assert_eq(beat(b, 1), 1);
+	b->now += 10;
+}
+
+Test(lease, an_exited_server_is_replaced_when_the_caches_have_expired)
+{
+	_cleanup_bench_ struct bench b = { 0 };
+
+	setup_served(&b);
+	prove_exit(&b, 1, b.now);
+	cr_assert_eq(ms_to_takeover(&b, N2 | N3), TIME_MARGIN_MS);
+	cr_assert_eq(b.c->fs[0].server, 3, "the longest log");
+	cr_assert_eq(b.c->fs[0].nr_in_sync, 2);
+	cr_assert_eq(state_of(&b, 1), NODE_UP, "the node's state waits for its heartbeats to be missed");
+}
+
+Test(lease, a_proof_from_before_the_last_grant_does_not_count)
+{
+	_cleanup_bench_ struct bench b = { 0 };
+
+	setup_served(&b);
+	prove_exit(&b, 1, b.now - 10);
+	cr_assert_eq(ms_to_takeover(&b, N2 | N3), 590);
+}
+
+Test(lease, a_new_daemon_voids_the_proof)
+{
+	_cleanup_bench_ struct bench b = { 0 };
+
+	setup_served(&b);
+	prove_exit(&b, 1, b.now);
+	b.now += 50;
+	cr_assert_eq(beat(&b, 1), 1);
+	cr_assert_eq(ms_to_takeover(&b, N2 | N3), 600);
+}
+
+Test(lease, a_proof_does_not_count_while_the_last_leader_may_grant)
+{
+	_cleanup_bench_ struct bench b = { 0 };
+
+	setup(&b, 3);
+	b.now += TIME_MARGIN_MS;
+	prove_exit(&b, 1, b.now);
+	cr_assert_eq(ms_to_takeover(&b, N2 | N3), 500);
+}
+
+Test(lease, the_exit_of_the_last_leader_counts_from_before_the_election)
+{
+	_cleanup_bench_ struct bench b = { 0 };
+
+	setup_served(&b);
+	step(&b, &(struct lease_event){ LEASE_LEAD, .node = 1, .exited_ms = b.now - 30 });
+	cr_assert_eq(ms_to_takeover(&b, N2 | N3), TIME_MARGIN_MS - 30);
+}
+
+Test(lease, an_early_takeover_waits_for_the_last_position_of_every_member)
+{
+	_cleanup_bench_ struct bench b = { 0 };
+
+	setup_served(&b);
+	beat(&b, 3);
+	prove_exit(&b, 1, b.now);
+	run(&b, 10, 0);
+	cr_assert_eq(ms_to_takeover(&b, N2), 540, "until node 3 counts as dead");
+	cr_assert_eq(b.c->fs[0].server, 2);
+}

@@ -896,3 +896,74 @@ Test(raft_wire, a_membership_is_checked_before_the_library_sees_it)
 	raft_free(buf);
 	cr_assert_eq(raft_core_bootstrap((uint32_t[]){ 1, 1 }, 2, &buf, &len), -EINVAL);
 }
+
+/* ---- a leader whose process has exited ---- */
+
+static void prove_exit(struct world *w, uint32_t to, uint32_t of, uint64_t asked_ms)
+{
+	step(w, to, (struct raft_core_event){ .kind = RAFT_EV_EXITED, .from = of, .asked_ms = asked_ms });
+}
+
+static uint32_t settled_leader(struct world *w)
+{
+	cr_assert(wait_leader(w, 5000));
+	run(w, 500);
+	return leader(w);
+}
+
+Test(raft_core, voters_with_proof_of_the_exit_elect_at_once)
+{
+	for (unsigned seed = 1; seed <= 40; seed++) {
+		size_t nr = seed % 2 ? 3 : 5;
+		struct world *w = setup(nr, nr, seed);
+		uint32_t old = settled_leader(w), next;
+		uint64_t proved_ms, exited_ms = 0;
+
+		/* The voter that stands first may have the shorter log. */
+		w->cut[old][old == 1 ? 2 : 1] = seed % 4 < 2;
+		cr_assert_eq(submit(w, old, "a"), 0);
+		while (w->s[old].sum != 'a')
+			run(w, 1);
+		kill_server(w, old);
+		proved_ms = w->now;
+		for (uint32_t id = 1; id <= nr; id++)
+			if (id != old)
+				prove_exit(w, id, old, w->now);
+		next = wait_leader(w, 60);
+		cr_assert(next, "seed %u", seed);
+		cr_assert_eq(w->s[next].sum, 'a', "seed %u", seed);
+		cr_assert_eq(raft_core_exited_predecessor(w->s[next].core, &exited_ms), old);
+		cr_assert_eq(exited_ms, proved_ms);
+		teardown(w);
+	}
+}
+
+Test(raft_core, one_voter_with_a_proof_does_not_depose_a_leader)
+{
+	struct world *w = setup(3, 3, 1);
+	uint32_t old = settled_leader(w);
+	uint64_t term = raft_core_term(w->s[old].core);
+
+	prove_exit(w, old % 3 + 1, old, w->now);
+	run(w, 1000);
+	cr_assert_eq(leader(w), old);
+	cr_assert_eq(raft_core_term(w->s[old].core), term);
+	teardown(w);
+}
+
+Test(raft_core, a_proof_about_another_process_starts_no_election)
+{
+	struct world *w = setup(3, 3, 1);
+	uint64_t before_it_led = w->now, exited_ms;
+	uint32_t old = settled_leader(w), a = old % 3 + 1, b = a % 3 + 1;
+
+	kill_server(w, old);
+	prove_exit(w, a, old, before_it_led);
+	prove_exit(w, b, old, before_it_led);
+	prove_exit(w, a, b, w->now);
+	prove_exit(w, b, a, w->now);
+	cr_assert_not(wait_leader(w, 150));
+	cr_assert(wait_leader(w, 5000));
+	cr_assert_not(raft_core_exited_predecessor(w->s[leader(w)].core, &exited_ms));
+	teardown(w);
+}

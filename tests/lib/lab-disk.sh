@@ -91,7 +91,7 @@ verb_lose_power() # NODE...
 	for node; do
 		"$(cat "$LAB_DIR/build")/tests/lib/faulty_disk" scatter "/proc/$(node_pid "$node")/root/run/disk" "$seed"
 		disk_command "$node" "lose $seed"
-		wait_for "$WAIT" "the daemons of $node to end" kill_daemons "$node" cfsd cfs-migrated
+		wait_for "$WAIT" "the daemons of $node to end" kill_daemons "$node" cfs-exitwatch cfsd cfs-migrated
 		((seed == 0)) || ((++seed))	# not the same on all
 	done
 	for node; do verb_freeze "$node" 0; done

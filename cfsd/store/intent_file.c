@@ -19,7 +19,7 @@
 
 /* An entry's head: checksum, generation, boot, length. A record's: two lsns, two lengths. */
 enum { ENTRY_HEAD = 32, RECORD_HEAD = 24 };
-enum { SIZE_MIN = 16 * INTENT_PAGE, SIZE_LIMIT = 16 << 20, SPACE_PER_SIZE = 64 };
+enum { SIZE_MIN = 16 * INTENT_PAGE, SPACE_PER_SIZE = 64 };
 
 static uint64_t whole_pages(uint64_t len)
 {
@@ -42,7 +42,7 @@ static int fill_with_zeros(struct intent_file *f)
 	uint64_t total, free_bytes = 0;
 	int r = zeros ? ops->space(f->data, &total, &free_bytes) : -ENOMEM;
 
-	f->size = MIN(free_bytes / SPACE_PER_SIZE, SIZE_LIMIT) / SIZE_MIN * SIZE_MIN;
+	f->size = MIN(free_bytes / SPACE_PER_SIZE, f->size_limit) / SIZE_MIN * SIZE_MIN;
 	if (!r)
 		r = ops->remove(f->data, INTENT_INO);
 	for (uint64_t off = 0; !r && off < f->size; off += SIZE_MIN)
@@ -59,7 +59,7 @@ int intent_file_create(struct intent_file *f)
 
 	if (r < 0)
 		return r;
-	if (!f->generation || f->size < SIZE_MIN || f->size > SIZE_LIMIT)
+	if (!f->generation || f->size < SIZE_MIN || f->size > INTENT_SIZE_MAX)
 		return fill_with_zeros(f);
 	/* The process that made it may have been killed before its sync. */
 	return f->data->ops->sync(f->data, INTENT_INO);
@@ -274,9 +274,9 @@ int intent_file_open(struct intent_file *f)
 	r = data_length(f->data, INTENT_INO, &length);
 	if (r < 0)
 		return r;
-	rp.bytes = bytes = malloc((size_t)MIN(length, SIZE_LIMIT) + 1);
-	n = bytes ? f->data->ops->read(f->data, INTENT_INO, bytes, (size_t)MIN(length, SIZE_LIMIT),
-				       0) :
+	rp.bytes = bytes = malloc((size_t)MIN(length, INTENT_SIZE_MAX) + 1);
+	n = bytes ? f->data->ops->read(f->data, INTENT_INO, bytes,
+				       (size_t)MIN(length, INTENT_SIZE_MAX), 0) :
 		    -ENOMEM;
 	if (n < 0)
 		return (int)n;

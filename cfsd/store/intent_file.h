@@ -10,13 +10,14 @@
 /* The root directory has no contents, so the log is its backing file. */
 #define INTENT_INO INODE_ROOT
 
-enum { INTENT_PAGE = 4096 };
+enum { INTENT_PAGE = 4096, INTENT_SIZE_MAX = 16 << 20 };
 
 struct intent_file {
 	struct meta *meta;
 	struct data *data;
 	uint64_t boot;
 	uint64_t generation; /* only entries with this number count; 0: the store has no log */
+	uint64_t size_limit; /* of a new file; at most INTENT_SIZE_MAX */
 	uint64_t size, end; /* of the file, and of its last entry */
 };
 

@@ -14,6 +14,7 @@ void intent_log_init(struct intent_log *l, struct meta *meta, struct unsynced *u
 {
 	*l = (struct intent_log){ .unsynced = unsynced,
 				  .file = { .meta = meta, .data = unsynced->data, .boot = boot } };
+	l->file.size_limit = INTENT_SIZE_MAX;
 	pthread_mutex_init(&l->disk_lock, NULL);
 	pthread_mutex_init(&l->lock, NULL);
 }

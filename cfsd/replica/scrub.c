@@ -440,6 +440,17 @@ static void end_step(struct volume *v, struct scrub *sc)
 		save(v, sc);
 }
 
+/* A new server's members attach within moments, or leave the in-sync set. */
+static bool awaits_member(const struct volume *v)
+{
+	const struct config_fs *fs = repl_config(v->repl);
+
+	for (size_t i = 0; i < fs->nr_in_sync; i++)
+		if (fs->in_sync[i] != v->svc->conf.self && !source_conn(v, fs->in_sync[i]))
+			return true;
+	return false;
+}
+
 bool scrub_step(struct volume *v)
 {
 	struct scrub *sc = v->scrub;
@@ -454,7 +465,7 @@ bool scrub_step(struct volume *v)
 		end_step(v, sc);
 		return true;
 	}
-	if (sc->step || sc->due_us / 1000 > volume_now_ms(v))
+	if (sc->step || sc->due_us / 1000 > volume_now_ms(v) || awaits_member(v))
 		return false;
 	return (sc->state.ino ? ask_for_next_blocks(v, sc) : ask_for_keys(v, sc)) == 0;
 }

@@ -252,6 +252,13 @@ void repair_tick(struct volume *v)
 	v->repairing.is_due = true;
 }
 
+void repair_retry_all(struct volume *v)
+{
+	for (struct damaged_chunk *c = store_damage(v->store)->chunks; c; c = c->hh.next)
+		c->attempts.next_ms = 0;
+	v->repairing.is_due = true;
+}
+
 bool repair_step(struct volume *v)
 {
 	struct repairing *rp = &v->repairing;

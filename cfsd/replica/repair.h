@@ -11,6 +11,8 @@
 /* R has failed with EIO. Was that for a damaged block, and shall R wait for its repair? */
 bool repair_is_coming(struct request *r);
 void repair_tick(struct volume *v);
+/* Tries every damaged chunk again now, and so forgets those of files that are gone. */
+void repair_retry_all(struct volume *v);
 /* A job of the pump. */
 bool repair_step(struct volume *v);
 

@@ -8,6 +8,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "cfsd/replica/repair.h"
 #include "cfsd/replica/sources.h"
 #include "cfsd/store/copy_state.h"
 #include "common/bytes.h"
@@ -265,6 +266,9 @@ void scrub_serve_keys(struct volume *v, struct rpc_conn *conn, struct rpc_req *r
 		r = -EINVAL;
 	else
 		r = read_keys(v->store, &after, &last, MEMBER_PAGE_BYTES, &p);
+	/* A scrub begins. */
+	if (!r && !m->after.len)
+		repair_retry_all(v);
 	rpc_reply(rq, !r && p.is_full ? -E2BIG : r,
 		  &(struct msg_scrub_keys_rep){ .pos = store_position(v->store),
 						.digest = p.digest });

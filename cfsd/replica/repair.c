@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "cfsd/replica/sources.h"
 #include "cfsd/store/block_transfer.h"
@@ -90,10 +91,13 @@ static void file_synced(void *ctx, int status)
 static int take_block(struct store *s, uint64_t ino, uint64_t block, const uint8_t *bytes,
 		      uint64_t sum)
 {
-	uint64_t ours;
-	ssize_t n;
-	int r = checksums_get(store_checksums(s), ino, block, 1, &ours);
+	uint64_t ours, off = block * BLOCK_SIZE;
+	struct data *d = store_data(s);
+	struct inode in;
+	int r = inode_load(store_view(s), ino, &in);
 
+	if (!r)
+		r = checksums_get(store_checksums(s), ino, block, 1, &ours);
 	if (r < 0)
 		return r;
 	/* Bytes that come without a checksum must match this replica's. */
@@ -102,8 +106,10 @@ static int take_block(struct store *s, uint64_t ino, uint64_t block, const uint8
 		if (sum != ours)
 			return 0;
 	}
-	n = transfer_write(s, ino, block * BLOCK_SIZE, bytes, BLOCK_SIZE);
-	r = n < 0 ? (int)n : checksums_put(store_checksums(s), ino, block, 1, &sum);
+	if (off < in.size)
+		r = d->ops->write(d, ino, bytes, (size_t)MIN(BLOCK_SIZE, in.size - off), off);
+	if (!r)
+		r = checksums_put(store_checksums(s), ino, block, 1, &sum);
 	return r < 0 ? r : 1;
 }
 

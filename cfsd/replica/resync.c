@@ -451,7 +451,7 @@ static int take_blocks(struct fetch *f, const struct msg_copy_blocks_rep *rep)
 	f->off += (blocks_of(rep->hole) + t.kinds.len) * BLOCK_SIZE;
 	if (rep->hole)
 		return f->is_new ? 0 : transfer_erase(s, f->ino, t.first, f->off);
-	return room_io_free_here(f->rs->v) < t.data.len ? -ENOSPC : transfer_install(s, &t, f->is_new, note_written, f);
+	return room_io_free_here(f->rs->v) < t.data.len ? -ENOSPC : transfer_install(s, &t, rep->size, f->is_new, note_written, f);
 }
 
 static void blocks_done(void *ctx, int status, const void *msg)

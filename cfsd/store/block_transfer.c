@@ -148,21 +148,7 @@ bool transfer_is_valid(const struct transfer *t, size_t nr)
 	return at == t->data.len;
 }
 
-ssize_t transfer_write(struct store *s, uint64_t ino, uint64_t off, const uint8_t *bytes,
-		       size_t len)
-{
-	struct data *d = store_data(s);
-	uint64_t length;
-	int r = data_length(d, ino, &length);
-
-	while (!r && len && off + len > length && !bytes[len - 1])
-		len--;
-	if (!r && len)
-		r = d->ops->write(d, ino, bytes, len, off);
-	return r < 0 ? r : (ssize_t)len;
-}
-
-int transfer_install(struct store *s, const struct transfer *t, bool is_new,
+int transfer_install(struct store *s, const struct transfer *t, uint64_t size, bool is_new,
 		     transfer_written_fn *written, void *ctx)
 {
 	_cleanup_free_ uint64_t *sums = calloc((size_t)t->kinds.len + 1, sizeof(*sums));
@@ -173,15 +159,17 @@ int transfer_install(struct store *s, const struct transfer *t, bool is_new,
 
 	for (size_t i = 0; !r && i < t->kinds.len; i += run) {
 		uint64_t off = (t->first + i) * BLOCK_SIZE;
-		ssize_t n;
 
 		for (run = 0; i + run < t->kinds.len && kinds[i + run] == kinds[i]; run++)
 			sums[i + run] = transfer_sum(t, i + run);
 		if (kinds[i] == TRANSFER_SAME)
 			continue;
 		if (kinds[i] == TRANSFER_DATA) {
-			n = transfer_write(s, t->ino, off, data, run * BLOCK_SIZE);
-			r = n <= 0 ? (int)n : written(ctx, off, data, (size_t)n);
+			size_t len = (size_t)MIN(run * BLOCK_SIZE, size - MIN(off, size));
+
+			r = d->ops->write(d, t->ino, data, len, off);
+			if (!r)
+				r = written(ctx, off, data, len);
 			data += run * BLOCK_SIZE;
 		} else if (!is_new) {
 			r = d->ops->punch(d, t->ino, off, run * BLOCK_SIZE);

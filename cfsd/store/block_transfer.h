@@ -46,17 +46,13 @@ bool transfer_is_valid(const struct transfer *t, size_t nr);
 
 uint64_t transfer_sum(const struct transfer *t, size_t index);
 
-/*
- * Writes LEN bytes of whole blocks at OFF, below the store. Zeros at the end do not extend the
- * backing file, which must not outgrow its inode. Returns the number of bytes written.
- */
-ssize_t transfer_write(struct store *s, uint64_t ino, uint64_t off, const uint8_t *bytes,
-		       size_t len);
-
 /* Is called for the bytes that transfer_install() has written. */
 typedef int transfer_written_fn(void *ctx, uint64_t off, const void *bytes, size_t len);
-/* Makes the blocks and their checksums those of T. IS_NEW: the file has nothing there yet. */
-int transfer_install(struct store *s, const struct transfer *t, bool is_new,
+/*
+ * Makes the blocks and their checksums those of T, in a file of SIZE bytes. IS_NEW: the file has
+ * nothing there yet.
+ */
+int transfer_install(struct store *s, const struct transfer *t, uint64_t size, bool is_new,
 		     transfer_written_fn *written, void *ctx);
 /* Empties the file from block FIRST up to byte END, which may be UINT64_MAX. */
 int transfer_erase(struct store *s, uint64_t ino, uint64_t first, uint64_t end);

@@ -337,7 +337,7 @@ static size_t transfer_file(struct store *to)
 					    &out, &t),
 			     0);
 		cr_assert(transfer_is_valid(&t, nr));
-		cr_assert_eq(transfer_install(to, &t, false, count_written, &written), 0);
+		cr_assert_eq(transfer_install(to, &t, SIZE, false, count_written, &written), 0);
 		if (t.data.len) {
 			((uint8_t *)t.data.p)[0] ^= 1;
 			cr_assert(!transfer_is_valid(&t, nr) ||

@@ -98,7 +98,9 @@ static int64_t take_pending(struct intent_log *l, uint64_t nr_needed, struct wir
 {
 	LOCK_SCOPE(&l->lock);
 
-	if (!l->is_recording)
+	/* The log lacks the keys that were changed outside records, and a record may depend on
+	 * them. */
+	if (!l->is_recording || l->nr_commits != l->file.meta->nr_commits)
 		return -EAGAIN;
 	if (l->nr_durable >= nr_needed)
 		return (int64_t)l->nr_durable;
@@ -178,6 +180,7 @@ static int checkpoint(struct intent_log *l)
 		r = -EIO;
 	if (!r && restarts)
 		r = intent_file_restart(&l->file, &b);
+	l->nr_commits = m->nr_commits;
 	if (!r)
 		r = m->ops->apply(m, b.buf, b.len, true);
 	if (r < 0) {

@@ -25,6 +25,7 @@ struct intent_log {
 	struct intent_file file;
 	uint64_t first_change; /* the log holds this change of `unsynced` and all later ones */
 	uint64_t nr_durable; /* of `nr_records` */
+	uint64_t nr_commits; /* of the metadata, that the last checkpoint has made durable */
 	uint64_t last_checkpoint; /* of `nr_checkpoints`, the last that has succeeded */
 	bool needs_restart; /* the file may have entries of the current generation */
 

@@ -24,5 +24,9 @@ struct fs_view meta_view(struct meta *m)
 
 int meta_commit(struct meta *m, const struct batch *b, bool sync)
 {
-	return b->err || !b->len ? b->err : m->ops->apply(m, b->buf, b->len, sync);
+	int r = b->err || !b->len ? b->err : m->ops->apply(m, b->buf, b->len, sync);
+
+	if (b->len)
+		m->nr_commits++;
+	return r;
 }

@@ -37,6 +37,7 @@ struct meta_ops {
 struct meta {
 	const struct meta_ops *ops;
 	atomic_bool unreadable; /* something could not be read: damaged */
+	_Atomic uint64_t nr_commits; /* by meta_commit(); records do not count */
 };
 
 /* A view that has the keys and no files. */

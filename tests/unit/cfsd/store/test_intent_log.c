@@ -217,6 +217,17 @@ Test(intent_log, a_write_over_a_cut_is_not_emptied_after_its_fsync)
 	cr_assert_eq(first_byte(INO), 'c');
 }
 
+Test(intent_log, a_cut_that_is_freed_does_not_hide_a_later_write)
+{
+	put(INO, 'a', SMALL);
+	truncate_to_zero(INO);
+	cr_assert_eq(store_settle(s), 0);
+	put(INO, 'b', SMALL);
+	fsync_file(INO);
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(first_byte(INO), 'b');
+}
+
 Test(intent_log, the_log_outlasts_a_failed_sync_and_is_replayed)
 {
 	put(INO, 'a', SMALL);

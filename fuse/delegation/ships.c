@@ -57,8 +57,8 @@ static void note_lost_inode(void *ctx, uint64_t ino)
 
 	if (vnode_lost(t->vnodes, ino))
 		log_warn("mount", "inode %" PRIu64 " has lost changes; find %s -inum %" PRIu64 " shows its path",
-			 junction_st_ino(t->fs, ino),
-			 t->m->conf.dir, junction_st_ino(t->fs, ino));
+			 fstree_st_ino(t, ino),
+			 t->m->conf.dir, fstree_st_ino(t, ino));
 }
 
 static void lose(struct ship *sh, const char *why)

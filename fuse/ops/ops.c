@@ -32,7 +32,8 @@ static bool is_proc(fuse_req_t req, fuse_ino_t parent, const char *name)
 static struct stat proc_stat(const struct mount *m)
 {
 	return (struct stat){
-		.st_ino = MOUNT_PROC_INO, .st_mode = S_IFLNK | 0777, .st_nlink = 1, .st_size = (off_t)strlen(m->proc_dir)
+		.st_ino = m->conf.inode32 && !m->alone ? INODE32_PROC : MOUNT_PROC_INO,
+		.st_mode = S_IFLNK | 0777, .st_nlink = 1, .st_size = (off_t)strlen(m->proc_dir)
 	};
 }
 

@@ -299,13 +299,13 @@ static void advance(uv_timer_t *timer)
 
 static int begin(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh, const struct snap_ioctl_begin *copy)
 {
-	uint64_t to = copy->to & JUNCTION_INO_MAX;
+	uint64_t st_ino = fstree_usual_st_ino(t, copy->to), to = st_ino & JUNCTION_INO_MAX;
 	struct snap *s;
 
 	/* A piece that an earlier daemon asked for might still be copied, at any time. */
 	if (channel_unique(t->m->channel) & CHANNEL_AGAIN)
 		return -EOWNERDEAD;
-	if (junction_tag_of(copy->to) != junction_tag(t->fs))
+	if (junction_tag_of(st_ino) != junction_tag(t->fs))
 		return -EXDEV;
 	if (to == ino || find(t, ino) || find(t, to))
 		return -EBUSY;

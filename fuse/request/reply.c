@@ -69,7 +69,7 @@ static bool may_cache_acl(const struct fstree *t, const struct wire_attr *attr)
 static void fill_stat(const struct fstree *t, const struct wire_attr *attr, struct stat *ret_st)
 {
 	memset(ret_st, 0, sizeof(*ret_st));
-	ret_st->st_ino = junction_st_ino(t->fs, attr->ino);
+	ret_st->st_ino = fstree_st_ino(t, attr->ino);
 	ret_st->st_mode = mode_for_kernel(t->m, attr);
 	ret_st->st_nlink = attr->nlink;
 	ret_st->st_uid = attr->uid;

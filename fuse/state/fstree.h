@@ -5,6 +5,7 @@
 
 #include <errno.h>
 
+#include "cluster/config/inode32.h"
 #include "fs/lock/filelock.h"
 #include "common/recent.h"
 #include "common/share.h"
@@ -109,6 +110,18 @@ static inline uint64_t fstree_ino(const struct fstree *t, fuse_ino_t ino)
 static inline fuse_ino_t fstree_fuse_ino(const struct fstree *t, uint64_t ino)
 {
 	return ino == FUSE_ROOT_ID && t == t->m->top ? ino : junction_st_ino(t->fs, t->floor + ino);
+}
+
+/* The number that programs see. A filesystem that is mounted alone needs no bits for its tag. */
+static inline uint64_t fstree_st_ino(const struct fstree *t, uint64_t ino)
+{
+	return !t->m->conf.inode32 ? junction_st_ino(t->fs, ino) : t->m->alone ? ino : inode32_narrow(t->fs, ino);
+}
+
+/* What ST_INO of a file in this mount would be without the option inode32. */
+static inline uint64_t fstree_usual_st_ino(const struct fstree *t, uint64_t st_ino)
+{
+	return !t->m->conf.inode32 ? st_ino : t->m->alone ? junction_st_ino(t->fs, st_ino) : inode32_widen(st_ino);
 }
 
 /* The kernel is about to be given INO. 0, or -EOVERFLOW: the filesystems that have had this tag have used its numbers up. */

@@ -30,6 +30,7 @@ struct mount_conf {
 	struct rdma_host *rdma; /* NULL: TCP only */
 	bool ack_copies;   /* it owns nothing: a change is on all copies before its call returns */
 	bool wants_acls;   /* as in struct channel_conf */
+	bool inode32;	   /* st_ino is as cluster/config/inode32.h says. */
 	struct kept *kept; /* an earlier daemon may have left something there */
 	void (*gone)(void *mount);    /* it was unmounted */
 	void (*removed)(void *mount); /* this node was removed from the cluster: nothing will ever be answered */

@@ -82,3 +82,16 @@ int op_junction_path(struct op_env *env, const struct msg_junction_path_req *req
 	rep->path = op_scratch(env).p;
 	return r;
 }
+
+int op_parent(struct op_env *env, const struct msg_parent_req *req, struct msg_parent_rep *rep)
+{
+	struct inode dir;
+	int r = req->junction ? find_junction(env, req->junction, &rep->junction) : 0;
+
+	if (!r)
+		r = inode_load(env->view, req->junction ? rep->junction : req->ino, &dir);
+	if (r < 0)
+		return r;
+	rep->parent = dir.parent;
+	return !inode_is_dir(&dir) ? -ENOTDIR : dir.nlink ? 0 : -ESTALE;
+}

@@ -62,6 +62,11 @@ static void keep_init(struct channel_init *kept, const void *request, size_t len
 	__atomic_store_n(&kept->len, (uint32_t)len, __ATOMIC_RELEASE);
 }
 
+static uint64_t optional_flags(const struct channel *ch)
+{
+	return (ch->conf.ops->setlk ? HANDSHAKE_LOCKS : 0) | (ch->has_acls ? HANDSHAKE_ACLS : 0) | (ch->conf.has_files ? HANDSHAKE_HANDLES : 0);
+}
+
 /*
  * libfuse decodes nothing before it has seen an INIT, so it gets one, too, which offers only what was agreed. The kernel has
  * its answer by then, and refuses libfuse's with ENOENT, as it does ours when an earlier daemon has answered.
@@ -83,7 +88,7 @@ static int answer_init(struct channel *ch, const void *request, size_t len)
 	keep_init(ch->conf.init, request, len, ch->has_acls);
 	ch->expires_names = ch->offered & FUSE_HAS_EXPIRE_ONLY && !fault_hit(FAULT_kernel_expires);
 	head = (struct fuse_out_header){ .len = sizeof(head) + sizeof(out), .unique = in.head.unique };
-	out = handshake_answer(&in.arg, ch->conf.max_io, (ch->conf.ops->setlk ? HANDSHAKE_LOCKS : 0) | (ch->has_acls ? HANDSHAKE_ACLS : 0));
+	out = handshake_answer(&in.arg, ch->conf.max_io, optional_flags(ch));
 	if (writev(ch->conf.fd, (struct iovec[]){ { &head, sizeof(head) }, { &out, sizeof(out) } }, 2) < 0 && errno != ENOENT)
 		return -errno;
 	in.head.len = sizeof(in);

@@ -30,6 +30,7 @@ struct channel_conf {
 	int fd; /* /dev/fuse, mounted; the channel's from here on, also when it cannot be made */
 	const struct fuse_lowlevel_ops *ops;
 	uint32_t max_io; /* the largest read or write */
+	bool has_files; /* The operations look up "." and "..". */
 	bool wants_acls; /* This counts only for the first daemon of a mount. */
 	void *user;	 /* the userdata of the operations */
 	/* Called once, when the mount is no more. */

@@ -25,6 +25,7 @@
 uint64_t handshake_offered(const struct fuse_init_in *in);
 /* The flags that a mount has only if its daemon asks for them. */
 #define HANDSHAKE_LOCKS (FUSE_POSIX_LOCKS | FUSE_FLOCK_LOCKS) /* The daemon keeps the locks. */
+#define HANDSHAKE_HANDLES FUSE_EXPORT_SUPPORT /* The daemon looks up "." and "..". */
 #define HANDSHAKE_ACLS (FUSE_POSIX_ACL | FUSE_DONT_MASK) /* The daemon applies the umask. */
 
 /* MAX_IO: the largest read or write. OPTIONAL: of those flags. */

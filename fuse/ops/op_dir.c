@@ -106,7 +106,7 @@ static size_t put_dirent(struct request *rq, char *buf, size_t left, const struc
 	const struct dirh_entry *e = &d->entries[i];
 	/* .ino 0: no inode comes with the entry */
 	struct fuse_entry_param p = {
-		.attr = { .st_ino = fstree_st_ino(rq->t, e->ino), .st_mode = e->mode },
+		.attr = { .st_ino = S_ISDIR(e->mode) ? fuse_op_listed_ino(rq->t, e->ino) : fstree_st_ino(rq->t, e->ino), .st_mode = e->mode },
 	};
 
 	if (rq->plus)

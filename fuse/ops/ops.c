@@ -44,6 +44,8 @@ static void ll_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 								  .attr = proc_stat(mount_of(req)),
 								  .attr_timeout = PROC_TIMEOUT,
 								  .entry_timeout = PROC_TIMEOUT });
+	else if (!strcmp(name, ".") || !strcmp(name, ".."))
+		fuse_op_lookup_handle(req, parent, name);
 	else
 		fuse_op_lookup(req, parent, name);
 }

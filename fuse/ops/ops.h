@@ -15,6 +15,11 @@ extern const struct fuse_lowlevel_ops ops_table;
 void fuse_op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 void fuse_op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets);
 void fuse_op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t n);
+/* op_handle.c */
+/* NAME is "." or "..". */
+void fuse_op_lookup_handle(fuse_req_t req, fuse_ino_t ino, const char *name);
+/* d_ino of an entry. A junction that the kernel may search for has the number of its filesystem's top. */
+uint64_t fuse_op_listed_ino(const struct fstree *t, uint64_t ino);
 /* op_attr.c */
 /* FI is set when the kernel asks for the sake of a read or a seek, and NULL for stat(2). */
 void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi);

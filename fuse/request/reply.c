@@ -101,19 +101,23 @@ static void note_size(const struct fstree *t, const struct wire_attr *attr, bool
 }
 
 /* Which number the kernel is to use for a directory that is looked up or made. */
-static uint64_t dir_number(struct request *rq, const struct wire_attr *attr)
+static uint64_t dir_number(struct request *rq, const struct wire_attr *attr, bool named)
 {
 	struct vnode *in = vnode_find(rq->t->vnodes, attr->ino);
 
 	vnode_note_dir(rq->t->vnodes, attr);
 	in->losses_at_lookup = fstree_losses(rq->t);
-	walk_place_found(&in->place, rq->parent, rq->name, request_thread(rq), uv_now(rq->t->loop));
+	if (named)
+		walk_place_found(&in->place, rq->parent, rq->name, request_thread(rq), uv_now(rq->t->loop));
 	return (uint64_t)in->place.number << MOUNT_NUMBER_SHIFT;
 }
 
-/* OPENED: as rq->fi says. False: the kernel has not got it. */
-static bool give_entry(struct request *rq, const struct wire_attr *attr, bool opened)
+enum entry_kind { ENTRY_NAMED, ENTRY_OPENED /* as rq->fi says */, ENTRY_OF_HANDLE };
+
+/* False: the kernel has not got it. */
+static bool give_entry(struct request *rq, const struct wire_attr *attr, enum entry_kind kind)
 {
+	bool opened = kind == ENTRY_OPENED, named = kind != ENTRY_OF_HANDLE;
 	struct fstree *t = rq->t;
 	struct fuse_entry_param e = { .ino = fstree_fuse_ino(t, attr->ino) };
 	int r = fstree_give_ino(t, attr->ino);
@@ -127,10 +131,10 @@ static bool give_entry(struct request *rq, const struct wire_attr *attr, bool op
 		return false;
 	}
 	if (S_ISDIR(attr->mode))
-		e.ino |= dir_number(rq, attr);
-	e.entry_timeout = lend_name(rq, attr);
+		e.ino |= dir_number(rq, attr, named);
+	e.entry_timeout = named ? lend_name(rq, attr) : 0;
 	note_size(t, attr, opened);
-	e.attr_timeout = may_cache_acl(t, attr) ? 0 : lend_attr(rq, attr, e.ino);
+	e.attr_timeout = !named || may_cache_acl(t, attr) ? 0 : lend_attr(rq, attr, e.ino);
 	ok = (opened ? fuse_reply_create(take(rq), &e, &rq->fi) : fuse_reply_entry(take(rq), &e)) == 0;
 	if (!ok)
 		vnode_forget(t->vnodes, attr->ino, 1);
@@ -140,7 +144,12 @@ static bool give_entry(struct request *rq, const struct wire_attr *attr, bool op
 
 void reply_entry(struct request *rq, const struct wire_attr *attr)
 {
-	give_entry(rq, attr, false);
+	give_entry(rq, attr, ENTRY_NAMED);
+}
+
+void reply_handle(struct request *rq, const struct wire_attr *attr)
+{
+	give_entry(rq, attr, ENTRY_OF_HANDLE);
 }
 
 void reply_foreign(struct request *rq, const struct wire_attr *junction)
@@ -187,7 +196,7 @@ bool reply_open(struct request *rq)
 
 bool reply_create(struct request *rq, const struct wire_attr *attr)
 {
-	return give_entry(rq, attr, true);
+	return give_entry(rq, attr, ENTRY_OPENED);
 }
 
 void reply_lseek(struct request *rq, uint64_t off)

@@ -14,6 +14,8 @@ void reply_err(struct request *rq, int status);
 void reply_raw_err(fuse_req_t freq, int status);
 /* A name's inode; the kernel holds one more lookup of it. */
 void reply_entry(struct request *rq, const struct wire_attr *attr);
+/* The same for "." and "..", which put the inode at no place in the kernel's tree. */
+void reply_handle(struct request *rq, const struct wire_attr *attr);
 /* There is no such name. */
 /* The name is the JUNCTION of a shared filesystem. Its number never changes, or the kernel would drop the mount on it. */
 void reply_foreign(struct request *rq, const struct wire_attr *junction);

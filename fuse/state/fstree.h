@@ -37,6 +37,12 @@ struct fstree {
 	struct fstree *below; /* The next with the same tag and a lower floor. Its filesystem is destroyed. */
 	unsigned nr_users;    /* So many requests and notices point here, and keep it from being freed. */
 
+	struct {
+		uint32_t fs;
+		uint64_t ino;
+	} junction;	      /* its own, if a handle has led there (op_handle.c); else zeros */
+	bool knows_junctions; /* Another tree has its `junction` here. */
+
 	struct client *client;
 	struct kept_tree *kept;
 	uint64_t nr_openings; /* of the session */

@@ -6,6 +6,7 @@
 #include "cfsd/quota/ledger_io.h"
 #include "cfsd/quota/quota_io.h"
 #include "cfsd/clients/replay.h"
+#include "cfsd/clients/running.h"
 #include "cfsd/volume/reply.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/clients/token_io.h"
@@ -55,6 +56,8 @@ void operation_run(struct request *r)
 {
 	int s = r->needs.by == OP_BY_WORKER ? quota_io_answer(r) : take_effect(r);
 
+	if (s >= 0 && running_ask(r))
+		return;
 	if (s < 0 || r->needs.by == OP_BY_VIEW)
 		reply_when_committed(r, s);
 	else if (r->needs.by == OP_BY_SYNC)

@@ -36,6 +36,14 @@ int op_open(struct op_env *env, const struct msg_open_req *req, struct msg_open_
 	return r;
 }
 
+int op_may_write(struct op_env *env, const struct msg_may_write_req *req, struct msg_may_write_rep *rep)
+{
+	struct inode in;
+
+	(void)rep;
+	return inode_load(env->view, req->ino, &in);
+}
+
 int op_read(struct op_env *env, const struct msg_read_req *req, struct msg_read_rep *rep)
 {
 	size_t len = req->len < WIRE_BLOB_MAX ? req->len : WIRE_BLOB_MAX;

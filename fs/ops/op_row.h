@@ -65,6 +65,7 @@ struct op_needs {
 	bool carries;		      /* the request carries those bytes */
 	bool pages;		      /* a kernel writes those bytes back from mapped memory */
 	uint64_t closes;	      /* the session holds this inode once less afterwards */
+	uint64_t rewrites;	      /* it fails with ETXTBSY if another mount runs this file */
 	uint64_t syncs;		      /* with OP_BY_SYNC; 0 stands for the whole filesystem */
 	const struct wire_cred *cred; /* after EPERM or EACCES it is worth asking again with a proof in here */
 };

@@ -294,6 +294,9 @@ bool vnode_file_opened(struct vnodes *t, struct vnode *in)
 		return false;
 	if (in->kept) {
 		in->kept->holder = in->holder;
+		/* A daemon that was killed, or one of 19acdda, may have left a count. */
+		if (!in->kept->nr_files)
+			in->kept->nr_running = 0;
 		in->kept->nr_files++;
 	}
 	return true;
@@ -303,6 +306,17 @@ void vnode_file_closed(struct vnode *in)
 {
 	if (in->kept && in->kept->nr_files)
 		in->kept->nr_files--;
+}
+
+void vnode_note_running(struct vnode *in, bool begins)
+{
+	if (in->kept && (begins || in->kept->nr_running))
+		in->kept->nr_running += begins ? 1 : UINT32_MAX;
+}
+
+bool vnode_is_running(const struct vnode *in)
+{
+	return in->kept && in->kept->nr_files && in->kept->nr_running;
 }
 
 void vnode_locks_lost(struct vnode *in, bool lost)

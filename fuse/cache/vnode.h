@@ -76,6 +76,7 @@ struct vnode {
 	uint64_t kernel_change; /* of the attributes that it was told last */
 	struct vnode_told {
 		bool known;    /* False: the kernel may have been told anything. */
+		bool executable;
 		uint8_t flags; /* ATTR_* */
 	} told; /* more of those attributes */
 	struct vnode_truncation {
@@ -149,6 +150,9 @@ bool vnode_keep(struct vnodes *t, struct vnode *in);
 /* The kernel has a file of it open, or is about to hear so; it has closed one. */
 bool vnode_file_opened(struct vnodes *t, struct vnode *in);
 void vnode_file_closed(struct vnode *in);
+/* Such a file is one that execve(2) has opened; a process runs it, or has stopped to. */
+void vnode_note_running(struct vnode *in, bool begins);
+bool vnode_is_running(const struct vnode *in);
 /* The kernel takes it that the file goes at least up to END: somebody here wrote there. */
 static inline void vnode_reaches(struct vnode *in, uint64_t end)
 {

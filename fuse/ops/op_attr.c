@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Attributes of inodes, and of the filesystem. */
 #include <errno.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 
 #include "common/nsec.h"
@@ -12,6 +13,7 @@
 #include "fuse/request/reply.h"
 #include "fuse/ops/settle.h"
 #include "fuse/coherence/stores.h"
+#include "fuse/ops/writable.h"
 #include "wire/fileop.h"
 
 static void getattr_go(struct request *rq);
@@ -251,13 +253,30 @@ static bool flushes_before_mtime(struct request *rq)
 	return stores_flush_all(rq->t, in, setattr_go, rq);
 }
 
+static void truncation_allowed(struct request *rq)
+{
+	rq->msg.setattr = *(const struct msg_setattr_req *)rq->buf;
+	setattr_go(rq);
+}
+
+/* truncate(2) opens nothing, and ftruncate(2) was checked at the open. A repeated request has to find its slot at once. */
+static void truncate_by_name(struct request *rq)
+{
+	rq->buf = malloc(sizeof(rq->msg.setattr));
+	if (!rq->buf) {
+		reply_err(rq, -ENOMEM);
+		return;
+	}
+	*(struct msg_setattr_req *)rq->buf = rq->msg.setattr;
+	writable_check(rq, false, truncation_allowed);
+}
+
 void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set, struct fuse_file_info *fi)
 {
 	struct request *rq = request_new(req, ino);
 	struct msg_setattr_req *msg;
 	struct vnode *in;
 
-	(void)fi;
 	if (!rq)
 		return;
 	msg = &rq->msg.setattr;
@@ -274,7 +293,9 @@ void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set
 	rq->truncates = in;
 	if (in)
 		pages_truncation_begins(in, request_thread(rq));
-	if (!flushes_before_mtime(rq))
+	if (msg->valid & SETATTR_SIZE && !fi && !(rq->unique & CHANNEL_AGAIN))
+		truncate_by_name(rq);
+	else if (!flushes_before_mtime(rq))
 		setattr_go(rq);
 }
 

@@ -18,7 +18,11 @@
 #include "fuse/coherence/pages.h"
 #include "fuse/request/reply.h"
 #include "fuse/ops/snap.h"
+#include "fuse/ops/writable.h"
 #include "wire/fileop.h"
+
+/* The kernel's __FMODE_EXEC, among the flags of an open. */
+enum { OPEN_FOR_EXEC = 0x20 };
 
 /* How long, how many, and how often is looked. */
 enum { IDLE_MS = 5000, IDLE_MAX = 4096, IDLE_TICK_MS = 500 };
@@ -184,6 +188,8 @@ void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		fuse_op_unlock_file(t, in, fi->fh);
 	if (in && in->nr_mappable && is_mappable(fi))
 		in->nr_mappable--;
+	if (in && fi->fh & FH_PROGRAM)
+		vnode_note_running(in, false);
 	/* First: if we are killed in between, the file seems open for too long, not too short. */
 	reply_raw_err(req, 0);
 	if (in && in->nr_opens) {
@@ -213,6 +219,8 @@ static void set_reply_flags(struct request *rq, const struct vnode *in)
 		rq->fi.direct_io = 1;
 	if (rq->fi.direct_io)
 		rq->fi.fh |= FH_DIRECT;
+	if (rq->fi.flags & OPEN_FOR_EXEC)
+		rq->fi.fh |= FH_PROGRAM;
 }
 
 /* MADE: the attributes of a file that RQ has created, else NULL. */
@@ -220,6 +228,7 @@ static void answer_open(struct request *rq, struct vnode *in, const struct wire_
 {
 	struct fstree *t = rq->t;
 	uint32_t mappable = is_mappable(&rq->fi);
+	bool runs = rq->fi.flags & OPEN_FOR_EXEC;
 
 	if (!vnode_file_opened(t->vnodes, in)) {
 		reply_err(rq, -ENFILE);
@@ -232,6 +241,8 @@ static void answer_open(struct request *rq, struct vnode *in, const struct wire_
 		in->nr_mappable -= mappable;
 		vnode_file_closed(in);
 		drop_open(t, in);
+	} else if (runs) {
+		vnode_note_running(in, true);
 	}
 }
 
@@ -297,14 +308,12 @@ static void open_go(struct request *rq, struct vnode *in)
 	}
 }
 
-void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+static void open_allowed(struct request *rq)
 {
-	struct request *rq = request_new(req, ino);
-	struct vnode *in = rq ? vnode_find_or_add(rq->t->vnodes, rq->ino) : NULL;
+	struct vnode *in = vnode_find_or_add(rq->t->vnodes, rq->ino);
 
 	if (!in) {
-		if (rq)
-			reply_err(rq, -ENOMEM);
+		reply_err(rq, -ENOMEM);
 		return;
 	}
 	if (in->state == VNODE_CLOSED && !vnodes_may_hold(rq->t->vnodes, request_cred(rq).uid)) {
@@ -312,10 +321,22 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 		reply_err(rq, -EMFILE);
 		return;
 	}
-	rq->fi = *fi;
 	walk_arrived(rq->t->walks, request_thread(rq), rq->ino);
 	add_open(rq->t, in);
 	open_go(rq, in);
+}
+
+void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
+{
+	struct request *rq = request_new(req, ino);
+
+	if (!rq)
+		return;
+	rq->fi = *fi;
+	if (open_flags(fi->flags) & OPEN_WRITE)
+		writable_check(rq, fi->flags & O_APPEND, open_allowed);
+	else
+		open_allowed(rq);
 }
 
 void fuse_op_adopt_open(struct request *rq, const struct wire_attr *attr)

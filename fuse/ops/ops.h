@@ -62,6 +62,8 @@ void fuse_op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
 /* op_open.c */
 /* Set in the number of an open file that bypasses the page cache. */
 #define FH_DIRECT (UINT64_C(1) << 63)
+/* Set if execve(2) has opened it. */
+#define FH_PROGRAM (UINT64_C(1) << 62)
 void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 /* The reply to a create has brought an inode and a hold of it: counts the open and answers. */

@@ -9,6 +9,7 @@
 #include "fuse/coherence/pages.h"
 #include "fuse/ops/snap.h"
 #include "fuse/delegation/tenure.h"
+#include "fuse/ops/writable.h"
 #include "wire/fileop.h"
 
 /* NULL for a connection that we have left: everything granted there was dropped then. */
@@ -177,6 +178,17 @@ static void on_lock_confirm(void *m, struct rpc_conn *conn, struct rpc_req *rq, 
 		rpc_reply(rq, -EREMCHG, NULL);
 }
 
+static void on_program_runs(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
+{
+	const struct msg_program_runs_req *msg = msg_;
+	struct fstree *t = served_over(m, conn, msg->fs);
+
+	if (t)
+		writable_tell_running(t, msg->ino, rq);
+	else
+		rpc_reply(rq, -EREMCHG, NULL);
+}
+
 static void on_grown(void *m, struct rpc_conn *conn, struct rpc_req *rq, const void *msg_)
 {
 	const struct msg_grown_req *msg = msg_;
@@ -210,5 +222,6 @@ void revoke_listen(struct mount *m)
 	rpc_handle(m->rpc, MSG_tenure_recall, on_tenure_recall, m);
 	rpc_handle(m->rpc, MSG_lock_recall, on_lock_recall, m);
 	rpc_handle(m->rpc, MSG_lock_confirm, on_lock_confirm, m);
+	rpc_handle(m->rpc, MSG_program_runs, on_program_runs, m);
 	rpc_handle(m->rpc, MSG_grown, on_grown, m);
 }

@@ -94,7 +94,7 @@ static void note_size(const struct fstree *t, const struct wire_attr *attr, bool
 	if (!in)
 		return;
 	in->kernel_change = attr->change;
-	in->told = (struct vnode_told){ .known = true, .flags = attr->flags };
+	in->told = (struct vnode_told){ .known = true, .executable = attr->mode & (S_IXUSR | S_IXGRP | S_IXOTH), .flags = attr->flags };
 	believed |= !in->nr_opens && (!in->notified_ms || uv_now(t->loop) >= in->notified_ms + OVERTAKEN_MS);
 	if (in->kernel_size != attr->size)
 		in->kernel_size = believed ? attr->size : VNODE_SIZE_UNSURE;

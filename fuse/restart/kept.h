@@ -67,6 +67,7 @@ struct kept_inode {
 	uint32_t nr_files;  /* that the kernel has open */
 	uint32_t holder;    /* as in struct vnode */
 	bool lost_locks;
+	uint32_t nr_running; /* of the files, those that execve(2) has opened. This was padding, which 19acdda clears and leaves alone. */
 };
 
 /* Where a reader of an open directory is: up to which offset it was given names, the last of which was NAME. The last two

@@ -61,6 +61,7 @@ AT(struct kept_inode, unsynced, 8);
 AT(struct kept_inode, nr_files, 16);
 AT(struct kept_inode, holder, 20);
 AT(struct kept_inode, lost_locks, 24);
+AT(struct kept_inode, nr_running, 28);
 
 SIZE(struct kept_dir, 560);
 AT(struct kept_dir, uid, 8);

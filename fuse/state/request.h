@@ -20,6 +20,7 @@ struct request {
 	fuse_req_t freq; /* NULL: answered, or never had one (the mount's own) */
 	request_done done;
 	void (*succeeded)(struct request *rq, const void *rep); /* reply_after() */
+	void (*writable)(struct request *rq); /* writable_check() */
 	void (*interrupted)(struct request *rq); /* its caller got a signal; NULL: only SIGKILL counts */
 	uint64_t unique; /* the kernel's number of it (channel.h); 0: the mount's own */
 	uint64_t stamp; /* of the cache, when the call was made */

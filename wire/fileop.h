@@ -15,6 +15,7 @@ enum {
 	ATTR_CAPABILITY = 1 << 1,  /* It has security.capability. */
 	ATTR_IMMUTABLE = 1 << 2,
 	ATTR_APPEND_ONLY = 1 << 3,
+	ATTR_PROTECTED = ATTR_IMMUTABLE | ATTR_APPEND_ONLY,
 	ATTR_ACL = 1 << 7,	   /* It has an access ACL. */
 	/* With ATTR_ACL, three bits from here on are the rights (rwx) that all entries but the owner's grant. */
 	ATTR_ACL_COMMON_SHIFT = 4,

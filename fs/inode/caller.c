@@ -82,6 +82,11 @@ bool caller_may_give(const struct wire_cred *c, const struct inode *in)
 	return is_capable(c, CAP_CHOWN, in);
 }
 
+bool caller_may_protect(const struct wire_cred *c, const struct inode *in)
+{
+	return is_capable(c, CAP_LINUX_IMMUTABLE, in);
+}
+
 bool caller_in_group(const struct wire_cred *c, const struct inode *in)
 {
 	return caller_is_member(c, in->gid) || is_capable(c, CAP_FSETID, in);
@@ -149,5 +154,7 @@ bool caller_may_change_names(const struct fs_view *view, const struct wire_cred 
 
 bool caller_may_remove(const struct wire_cred *c, const struct inode *dir, const struct inode *in)
 {
+	if (inode_has(dir, ATTR_PROTECTED) || inode_has(in, ATTR_PROTECTED))
+		return false;
 	return !(dir->mode & S_ISVTX) || c->uid == dir->uid || caller_owns(c, in);
 }

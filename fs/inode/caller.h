@@ -20,6 +20,8 @@ bool caller_owns(const struct wire_cred *c, const struct inode *in);
 bool caller_may_give(const struct wire_cred *c, const struct inode *in);
 /* Is in the inode's group, or as good as that (CAP_FSETID): may have set-group-ID files of it. */
 bool caller_in_group(const struct wire_cred *c, const struct inode *in);
+/* May set and clear its flags immutable and append-only (CAP_LINUX_IMMUTABLE). */
+bool caller_may_protect(const struct wire_cred *c, const struct inode *in);
 /* Is one of the caller's groups GID? */
 bool caller_is_member(const struct wire_cred *c, uint32_t gid);
 /* May go through DIR; with proof, for nobody else has looked. */
@@ -28,7 +30,8 @@ bool caller_may_enter(const struct fs_view *view, const struct wire_cred *c, con
 bool caller_may_write(const struct fs_view *view, const struct wire_cred *c, const struct inode *in);
 /* May make and remove names in DIR. */
 bool caller_may_change_names(const struct fs_view *view, const struct wire_cred *c, const struct inode *dir);
-/* May remove or replace IN's name in DIR, as far as that hangs on the sticky bit. The permission to write DIR does not. */
+/* May remove or replace IN's name in DIR, as far as that hangs on the sticky bit and the flags of chattr(1). The permission to
+   write DIR does not. */
 bool caller_may_remove(const struct wire_cred *c, const struct inode *dir, const struct inode *in);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* setattr. */
+/* setattr, set_flags, touch_atime. */
 #include "fs/inode/acl.h"
 #include "fs/inode/caller.h"
 #include "fs/inode/xattr.h"
@@ -33,6 +33,10 @@ static int check_rights(const struct msg_setattr_req *req, const struct inode *i
 	bool set_mtime = (req->valid & (SETATTR_MTIME | SETATTR_MTIME_NOW)) == SETATTR_MTIME;
 	bool owns = caller_owns(&req->cred, in);
 
+	if (req->valid & ~(uint32_t)SETATTR_KILL_PRIV && inode_has(in, ATTR_IMMUTABLE))
+		return -EPERM;
+	if ((req->valid & (SETATTR_MODE | SETATTR_UID | SETATTR_GID | SETATTR_SIZE) || set_atime || set_mtime) && inode_has(in, ATTR_APPEND_ONLY))
+		return -EPERM;
 	if ((req->valid & SETATTR_MODE || set_atime || set_mtime) && !owns)
 		return -EPERM;
 	if (!(req->valid & (SETATTR_UID | SETATTR_GID)) || caller_may_give(&req->cred, in))
@@ -84,6 +88,24 @@ int op_setattr(struct op_env *env, const struct msg_setattr_req *req, struct msg
 		set_times(env, req, &in);
 		inode_save(txn, &in);
 	}
+	inode_to_attr(&in, &rep->attr);
+	return 0;
+}
+
+int op_set_flags(struct op_env *env, const struct msg_set_flags_req *req, struct msg_set_flags_rep *rep, struct txn *txn)
+{
+	struct inode in;
+	int r = env->level < FILEOP_LEVEL_POSIX || req->flags & ~(uint32_t)ATTR_PROTECTED ? -EOPNOTSUPP : inode_load(env->view, req->ino, &in);
+
+	if (r < 0)
+		return r;
+	if (!S_ISREG(in.mode) && !inode_is_dir(&in))
+		return -ENOTTY;
+	if (!caller_owns(&req->cred, &in) || !caller_may_protect(&req->cred, &in))
+		return -EPERM;
+	inode_mark(&in, ATTR_PROTECTED, req->flags);
+	inode_touch(&in, env->now_ns);
+	inode_save(txn, &in);
 	inode_to_attr(&in, &rep->attr);
 	return 0;
 }

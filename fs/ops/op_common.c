@@ -34,6 +34,8 @@ int op_load_writable_dir(struct op_env *env, const struct wire_cred *cred, uint6
 		r = -ENOENT;
 	if (!r && junction_target(ret_dir->mode, ret_dir->rdev))
 		r = -EBUSY;
+	if (!r && inode_has(ret_dir, ATTR_IMMUTABLE))
+		r = -EPERM;
 	return !r && !caller_may_change_names(env->view, cred, ret_dir) ? -EACCES : r;
 }
 

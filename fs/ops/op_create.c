@@ -112,7 +112,7 @@ int op_link(struct op_env *env, const struct msg_link_req *req, struct msg_link_
 
 	if (r < 0)
 		return r == -ESTALE ? -ENOENT : r;
-	if (inode_is_dir(&in))
+	if (inode_is_dir(&in) || inode_has(&in, ATTR_PROTECTED))
 		return -EPERM;
 	r = op_load_free_name(env, &req->cred, req->parent, req->entry, &dir);
 	if (!r && !in.nlink && !(in.flags & INODE_LINKABLE))

@@ -24,6 +24,12 @@ static int load_file(struct op_env *env, uint64_t ino, struct inode *ret_inode)
 	return S_ISREG(ret_inode->mode) ? 0 : -EINVAL;
 }
 
+/* ADDS: the change only adds to the end of the file. */
+static int check_flags(const struct inode *in, bool adds)
+{
+	return inode_has(in, adds ? ATTR_IMMUTABLE : ATTR_PROTECTED) ? -EPERM : 0;
+}
+
 int op_open(struct op_env *env, const struct msg_open_req *req, struct msg_open_rep *rep)
 {
 	struct inode in;
@@ -39,9 +45,10 @@ int op_open(struct op_env *env, const struct msg_open_req *req, struct msg_open_
 int op_may_write(struct op_env *env, const struct msg_may_write_req *req, struct msg_may_write_rep *rep)
 {
 	struct inode in;
+	int r = inode_load(env->view, req->ino, &in);
 
 	(void)rep;
-	return inode_load(env->view, req->ino, &in);
+	return r < 0 ? r : check_flags(&in, req->flags & WRITE_APPEND);
 }
 
 int op_read(struct op_env *env, const struct msg_read_req *req, struct msg_read_rep *rep)
@@ -113,6 +120,8 @@ int op_write(struct op_env *env, const struct msg_write_req *req, struct msg_wri
 	struct inode in, before;
 	int r = load_file(env, req->ino, &in);
 
+	if (!r)
+		r = check_flags(&in, req->flags & WRITE_APPEND);
 	if (r < 0)
 		return r;
 	off = req->flags & WRITE_APPEND ? in.size : req->off;
@@ -180,6 +189,8 @@ int op_fallocate(struct op_env *env, const struct msg_fallocate_req *req, struct
 	struct inode in;
 	int r = inode_load(env->view, req->ino, &in);
 
+	if (!r)
+		r = check_flags(&in, !(req->mode & ~(uint32_t)FALLOC_FL_KEEP_SIZE));
 	if (r < 0)
 		return r;
 	if (!S_ISREG(in.mode))
@@ -269,6 +280,8 @@ static int load(struct op_env *env, const struct msg_copy_range_req *req, struct
 
 	if (!r)
 		r = load_file(env, req->ino, &c.to);
+	if (!r)
+		r = check_flags(&c.to, false);
 	if (r < 0)
 		return r;
 	c.len = within(&c.from, c.from_off, c.len);

@@ -92,6 +92,8 @@ int op_setxattr(struct op_env *env, const struct msg_setxattr_req *req, struct m
 		r = -E2BIG;
 	if (!r)
 		r = load_to_change(env, &req->cred, req->ino, req->attr_name, &in);
+	if (!r && inode_has(&in, ATTR_PROTECTED))
+		r = -EPERM;
 	if (!r)
 		r = (acl_is_name(req->attr_name) ? set_acl : set_plain)(env, req, &in, txn);
 	return r < 0 ? r : save(env, &in, txn);
@@ -111,6 +113,9 @@ int op_removexattr(struct op_env *env, const struct msg_removexattr_req *req, st
 	int r = load_to_change(env, &req->cred, req->ino, req->attr_name, &in);
 
 	(void)rep;
+	/* The kernel removes capabilities before it appends. */
+	if (!r && inode_has(&in, strcmp(req->attr_name, XATTR_CAPABILITY) ? ATTR_PROTECTED : ATTR_IMMUTABLE))
+		r = -EPERM;
 	if (!r)
 		r = (acl_is_name(req->attr_name) ? acl_remove : remove_plain)(env->view, &in, req->attr_name, txn);
 	return r < 0 ? r : save(env, &in, txn);

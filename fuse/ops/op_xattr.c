@@ -111,21 +111,30 @@ static void changed_done(struct request *rq, int status, const void *rep)
 	reply_err(rq, status);
 }
 
-/* The program gets only an errno. `cp -a` also sets an ACL that is just the mode, and needs no remedy for that. */
-static void explain_refusal(struct mount *m, const char *name, size_t size)
+bool fuse_op_has_posix_level(struct mount *m, const char *what)
 {
-	if (m->warned_of_level || !needs_level(name) || (!strcmp(name, ACL_ACCESS_NAME) && !acl_is_extended(size)))
-		return;
+	if (confwatch_config(m->watch)->level >= FILEOP_LEVEL_POSIX)
+		return true;
+	if (!m->warned_of_level)
+		log_warn("mount", "%s refused to set %s: ACLs, capabilities, labels and file flags need cluster level 8. Run cfs upgrade",
+			 m->conf.dir, what);
 	m->warned_of_level = true;
-	log_warn("mount", "%s refused to set %s: ACLs, capabilities and labels need cluster level 8. Run cfs upgrade", m->conf.dir, name);
+	return false;
+}
+
+/* `cp -a` also sets an ACL that is just the mode, and needs no remedy for that. */
+static bool may_set(fuse_req_t req, const char *name, size_t size)
+{
+	if (!needs_level(name) || (!strcmp(name, ACL_ACCESS_NAME) && !acl_is_extended(size)))
+		return is_stored(req, name);
+	return fuse_op_has_posix_level(mount_of(req), name);
 }
 
 void fuse_op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
 {
 	struct request *rq;
 
-	if (!is_stored(req, name)) {
-		explain_refusal(mount_of(req), name, size);
+	if (!may_set(req, name, size)) {
 		reply_raw_err(req, -EOPNOTSUPP);
 		return;
 	}

@@ -186,6 +186,8 @@ static void ll_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 	(void)out_len;
 	if (cmd == JUNCTION_IOCTL_MAKE || cmd == JUNCTION_IOCTL_REMOVE)
 		fuse_op_junction(req, ino, cmd == JUNCTION_IOCTL_MAKE, in, len);
+	else if (fuse_op_is_flags_ioctl(cmd))
+		fuse_op_flags_ioctl(req, ino, cmd, in, len);
 	else if (cmd == SNAP_IOCTL_BEGIN || cmd == SNAP_IOCTL_STEP)
 		snaps_ioctl(t, req, fstree_ino(t, ino), fi->fh, cmd, in, len);
 	else

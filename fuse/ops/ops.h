@@ -54,7 +54,12 @@ void fuse_op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, str
 void fuse_op_readdirplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
 /* op_acl.c */
 void fuse_op_get_acl(fuse_req_t req, fuse_ino_t ino, size_t size);
+/* op_flags.c */
+bool fuse_op_is_flags_ioctl(unsigned int cmd);
+void fuse_op_flags_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, const void *in, size_t len);
 /* op_xattr.c */
+/* Has the cluster FILEOP_LEVEL_POSIX? If not, the caller refuses to set WHAT, and the log gives the remedy once. */
+bool fuse_op_has_posix_level(struct mount *m, const char *what);
 void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size);
 void fuse_op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags);
 void fuse_op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size);

@@ -16,15 +16,16 @@ static bool is_plain_file(struct fstree *t, uint64_t ino)
 	struct wire_attr attr;
 
 	if (fstree_cached_attr(t, ino, &attr))
-		return !(attr.mode & (S_IXUSR | S_IXGRP | S_IXOTH));
-	return in && in->told.known && !in->told.executable;
+		return !(attr.mode & (S_IXUSR | S_IXGRP | S_IXOTH)) &&
+		       !(attr.flags & ATTR_PROTECTED);
+	return in && in->told.known && !in->told.executable && !(in->told.flags & ATTR_PROTECTED);
 }
 
 /* Any other error, such as ENOSYS from 19acdda, is left to the request that follows. */
 static void checked(struct request *rq, int status, const void *rep)
 {
 	(void)rep;
-	if (status == -ETXTBSY || status == -EINTR || status == -EIO)
+	if (status == -ETXTBSY || status == -EPERM || status == -EINTR || status == -EIO)
 		reply_err(rq, status);
 	else
 		rq->writable(rq);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * What the kernel checks on a local filesystem before a file is opened for writing or truncated,
- * and cannot check here: that it is no program that runs on another node.
+ * and cannot check here: that it is not immutable or append-only, and is no program that runs on
+ * another node.
  */
 #ifndef CFS_FUSE_WRITABLE_H
 #define CFS_FUSE_WRITABLE_H

@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The flags immutable and append-only, atime, and the parent of a directory. */
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+
+#include "fs/inode/inode.h"
+#include "tests/lib/fs_fixture.h"
+
+enum { OWNER = 1000 };
+
+static struct fs_fixture fx;
+static uint64_t dir, file, other; /* /d, /d/f, /d/other */
+static union op_reply rep;
+
+#define RUN(name, ...) FS_RUN(&fx, name, &rep, __VA_ARGS__)
+#define RENAME(from, to, how) \
+	RUN(rename, .parent = dir, .entry = (from), .new_parent = dir, .new_entry = (to), \
+	    .flags = (how))
+
+static uint64_t make(uint64_t parent, const char *name, uint32_t mode)
+{
+	cr_assert_eq(RUN(mknod, .parent = parent, .entry = name, .mode = mode), 0);
+	return rep.mknod.attr.ino;
+}
+
+static void setup(void)
+{
+	fs_fixture_init(&fx, 64 << 20);
+	fx.level = FILEOP_LEVEL_POSIX;
+	dir = make(INODE_ROOT, "d", S_IFDIR | 0755);
+	file = make(dir, "f", S_IFREG | 0644);
+	other = make(dir, "other", S_IFREG | 0644);
+	cr_assert_eq(RUN(write, .ino = other, .data = { "abc", 3 }), 0);
+	cr_assert_eq(RUN(setxattr, .ino = file, .attr_name = "user.a"), 0);
+}
+
+static void teardown(void)
+{
+	fs_fixture_check_standby(&fx);
+	fs_fixture_check_keys(&fx);
+	fs_fixture_release(&fx);
+}
+
+TestSuite(op_flags, .init = setup, .fini = teardown);
+
+static void protect(uint64_t ino, uint32_t flags)
+{
+	cr_assert_eq(RUN(set_flags, .ino = ino, .flags = flags), 0);
+	cr_assert_eq(rep.set_flags.attr.flags & ATTR_PROTECTED, flags);
+}
+
+Test(op_flags, need_the_level_and_a_capability)
+{
+	cr_assert_eq(RUN(setattr, .ino = file, .valid = SETATTR_UID, .uid = OWNER), 0);
+	cr_assert_eq(RUN(set_flags, .cred = { OWNER }, .ino = file, .flags = ATTR_IMMUTABLE),
+		     -EPERM);
+	protect(file, ATTR_IMMUTABLE);
+	cr_assert_eq(RUN(set_flags, .cred = { OWNER }, .ino = file), -EPERM);
+	cr_assert_eq(RUN(set_flags, .ino = file, .flags = ATTR_ACL), -EOPNOTSUPP);
+	fx.level = LEVEL_FIRST;
+	cr_assert_eq(RUN(set_flags, .ino = other, .flags = ATTR_IMMUTABLE), -EOPNOTSUPP);
+}
+
+static void check_refused_by_both_flags(void)
+{
+	static const uint32_t changes[] = { SETATTR_MODE, SETATTR_UID,	 SETATTR_GID,
+					    SETATTR_SIZE, SETATTR_ATIME, SETATTR_MTIME };
+
+	for (size_t i = 0; i < sizeof(changes) / sizeof(changes[0]); i++)
+		cr_assert_eq(RUN(setattr, .ino = file, .valid = changes[i]), -EPERM);
+	cr_assert_eq(RUN(may_write, .ino = file), -EPERM);
+	cr_assert_eq(RUN(write, .ino = file, .data = { "x", 1 }), -EPERM);
+	cr_assert_eq(RUN(fallocate, .ino = file, .mode = FALLOC_FL_ZERO_RANGE, .len = 1), -EPERM);
+	cr_assert_eq(RUN(copy_range, .from = other, .ino = file, .len = 1), -EPERM);
+	cr_assert_eq(RUN(setxattr, .ino = file, .attr_name = "user.b"), -EPERM);
+	cr_assert_eq(RUN(removexattr, .ino = file, .attr_name = "user.a"), -EPERM);
+	cr_assert_eq(RUN(link, .ino = file, .parent = dir, .entry = "link"), -EPERM);
+	cr_assert_eq(RUN(unlink, .parent = dir, .entry = "f"), -EPERM);
+	cr_assert_eq(RENAME("f", "g", 0), -EPERM);
+	cr_assert_eq(RENAME("other", "f", 0), -EPERM);
+	cr_assert_eq(RENAME("other", "f", RENAME_EXCHANGE), -EPERM);
+}
+
+static void check_additions(int expected)
+{
+	cr_assert_eq(RUN(may_write, .ino = file, .flags = WRITE_APPEND), expected);
+	cr_assert_eq(RUN(write, .ino = file, .flags = WRITE_APPEND, .data = { "x", 1 }), expected);
+	cr_assert_eq(RUN(fallocate, .ino = file, .len = 9), expected);
+	cr_assert_eq(RUN(setattr, .ino = file, .valid = SETATTR_MTIME | SETATTR_MTIME_NOW),
+		     expected);
+}
+
+Test(op_flags, protect_a_file)
+{
+	protect(file, ATTR_IMMUTABLE);
+	check_refused_by_both_flags();
+	check_additions(-EPERM);
+	protect(file, ATTR_APPEND_ONLY);
+	check_refused_by_both_flags();
+	check_additions(0);
+	protect(file, 0);
+	cr_assert_eq(RUN(unlink, .parent = dir, .entry = "f"), 0);
+}
+
+Test(op_flags, protect_the_names_of_a_directory)
+{
+	protect(dir, ATTR_IMMUTABLE);
+	cr_assert_eq(RUN(create, .parent = dir, .entry = "new"), -EPERM);
+	cr_assert_eq(RUN(unlink, .parent = dir, .entry = "f"), -EPERM);
+	cr_assert_eq(RUN(write, .ino = file, .data = { "x", 1 }), 0);
+	protect(dir, ATTR_APPEND_ONLY);
+	cr_assert_eq(RUN(create, .parent = dir, .entry = "new"), 0);
+	cr_assert_eq(RUN(unlink, .parent = dir, .entry = "new"), -EPERM);
+	cr_assert_eq(RENAME("new", "newer", 0), -EPERM);
+}
+
+Test(op_flags, parent_leads_up_from_a_directory_or_a_junction)
+{
+	uint64_t sub = make(dir, "sub", S_IFDIR | 0755);
+
+	cr_assert(RUN(parent, .ino = sub) == 0 && rep.parent.parent == dir);
+	cr_assert_eq(RUN(parent, .ino = file), -ENOTDIR);
+	cr_assert_eq(RUN(parent, .junction = 2), -ENODATA);
+	cr_assert_eq(RUN(junction_make, .parent = dir, .entry = "j", .fs = 2), 0);
+	cr_assert(RUN(parent, .junction = 2) == 0 && rep.parent.parent == dir);
+	cr_assert_eq(rep.parent.junction, sub + 1);
+	cr_assert_eq(RUN(rmdir, .parent = dir, .entry = "sub"), 0);
+	cr_assert_eq(RUN(parent, .ino = sub), -ESTALE);
+}

@@ -18,6 +18,7 @@
 #include "common/fault.h"
 #include "common/log.h"
 #include "fuse/kernel/handshake.h"
+#include "fuse/kernel/statx.h"
 
 #define BURST 64
 #define QUEUED_MAX 4096u
@@ -39,6 +40,7 @@ struct channel {
 	uint32_t opcode;      /* of the request in hand */
 	uint32_t waiter;      /* the thread that waits for it; 0: none does, or it is not known */
 	bool syncs_all;	      /* It has come as FUSE_SYNCFS. */
+	bool is_statx;
 	bool owes_answer;     /* The latest request needs one, and had none when its handler returned. */
 	bool expires_names;
 	bool has_acls;
@@ -207,6 +209,9 @@ static int take_one(struct channel *ch)
 	/* libfuse 3.14 does not know it. It has the form of a create, with a name that no file can have. */
 	if (in->opcode == FUSE_TMPFILE)
 		((struct fuse_in_header *)ch->buf.mem)->opcode = FUSE_CREATE;
+	ch->is_statx = in->opcode == STATX_OPCODE && ch->conf.has_files;
+	if (ch->is_statx)
+		((struct fuse_in_header *)ch->buf.mem)->opcode = FUSE_GETATTR;
 	if (ch->behind && !is_late(in)) {
 		ch->behind = false;
 		if (ch->conf.caught_up)
@@ -315,6 +320,11 @@ void *channel_keep_data(struct channel *ch, const void *data, size_t size, const
 bool channel_syncs_all(const struct channel *ch)
 {
 	return ch->syncs_all;
+}
+
+bool channel_is_statx(const struct channel *ch)
+{
+	return ch->is_statx;
 }
 
 bool channel_maps_direct(const struct channel *ch)

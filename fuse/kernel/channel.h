@@ -30,7 +30,7 @@ struct channel_conf {
 	int fd; /* /dev/fuse, mounted; the channel's from here on, also when it cannot be made */
 	const struct fuse_lowlevel_ops *ops;
 	uint32_t max_io; /* the largest read or write */
-	bool has_files; /* The operations look up "." and "..". */
+	bool has_files; /* The operations look up "." and "..", and answer FUSE_STATX. */
 	bool wants_acls; /* This counts only for the first daemon of a mount. */
 	void *user;	 /* the userdata of the operations */
 	/* Called once, when the mount is no more. */
@@ -77,6 +77,8 @@ void *channel_keep_data(struct channel *ch, const void *data, size_t size, const
 bool channel_kills_priv(const struct channel *ch);
 /* Does the fsyncdir being processed stand for a sync(2) or syncfs(2)? libfuse 3.14 does not know those. */
 bool channel_syncs_all(const struct channel *ch);
+/* Has the getattr being processed come as FUSE_STATX? Then statx_reply() has to answer it. */
+bool channel_is_statx(const struct channel *ch);
 /* Can files of direct I/O be mapped shared (FUSE_DIRECT_IO_ALLOW_MMAP)? */
 bool channel_maps_direct(const struct channel *ch);
 /* Does the kernel evaluate ACLs (FUSE_POSIX_ACL)? That is fixed for the life of the mount. */

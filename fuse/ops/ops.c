@@ -11,6 +11,7 @@
 #include "cluster/local/snap_ioctl.h"
 #include "fs/inode/acl.h"
 #include "fuse/kernel/channel.h"
+#include "fuse/kernel/statx.h"
 #include "fuse/request/foreign.h"
 #include "fuse/request/reply.h"
 #include "fuse/ops/settle.h"
@@ -56,7 +57,10 @@ static void ll_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 
 	if (ino == MOUNT_PROC_INO) {
 		st = proc_stat(mount_of(req));
-		fuse_reply_attr(req, &st, PROC_TIMEOUT);
+		if (channel_is_statx(mount_of(req)->channel))
+			statx_reply(req, &st, 0, PROC_TIMEOUT);
+		else
+			fuse_reply_attr(req, &st, PROC_TIMEOUT);
 	} else if (foreign_fs_of(mount_of(req), ino)) {
 		foreign_getattr(req, ino);
 	} else {

@@ -9,6 +9,7 @@
 
 #include "common/log.h"
 #include "common/nsec.h"
+#include "fuse/kernel/statx.h"
 #include "fuse/request/foreign.h"
 #include "fuse/coherence/lend.h"
 
@@ -182,7 +183,10 @@ void reply_attr(struct request *rq, const struct wire_attr *attr)
 	fill_stat(rq->t, attr, &st);
 	note_size(rq->t, attr, rq->believed);
 	timeout = has_old_acl ? 0 : lend_attr(rq, attr, rq->parent);
-	fuse_reply_attr(take(rq), &st, timeout);
+	if (rq->is_statx)
+		statx_reply(take(rq), &st, attr->btime, timeout);
+	else
+		fuse_reply_attr(take(rq), &st, timeout);
 	request_free(rq);
 }
 

@@ -44,6 +44,7 @@ struct request {
 	uint64_t nr_changes; /* a sync of everything: the tree's count when it was asked for */
 	bool is_syncfs;	     /* That is the kernel's, not `cfs sync`. */
 	bool plus;
+	bool is_statx; /* The GETATTR has come as FUSE_STATX. */
 	bool believed; /* The notifier asks, or it is a SETATTR. Nothing makes the kernel ignore the reply, or pages.c will doubt the size afterwards. */
 	bool told;     /* the kernel was told the file's size in advance */
 	bool needs_stores; /* GETATTR: stores through mappings have to be written back first. */

@@ -220,7 +220,8 @@ static int run_daemon(struct program *p, const char *held)
 	struct mount_conf conf = { .self = &self, .tls = p->tls, .config = p->config, .name = name, .dir = p->dir,
 				   .state_dir = state_dir_choose(p->options.state_dir),
 				   .soft_ms = p->options.soft_ms, .ack_copies = p->options.ack_copies,
-				   .wants_acls = wants_acls(p), .inode32 = p->options.inode32 };
+				   .wants_acls = wants_acls(p), .inode32 = p->options.inode32,
+				   .relatime = options_update_atime(&p->options), .diratime = !(p->options.flags & MS_NODIRATIME) };
 	int proc_fd, kept_fd, r = -EINVAL;
 
 	if (sscanf(held, "%d,%d,%d", &conf.fd, &proc_fd, &kept_fd) == 3) {

@@ -35,6 +35,8 @@ struct options {
 
 /* 0, or -EINVAL and what is wrong in ERROR (ERROR_LEN bytes). */
 int options_parse(struct options *o, int argc, char **argv, char *error, unsigned int error_len);
+/* Shall reads update access times? */
+bool options_update_atime(const struct options *o);
 /* If SOURCE has the form HOST:/PATH, as for NFS, the path; else NULL. */
 const char *options_source_path(const char *source);
 void options_release(struct options *o);

@@ -202,6 +202,15 @@ void inode_touch_content(struct inode *in, uint64_t now_ns)
 	in->mtime = in->ctime;
 }
 
+/* Times before 1970 are negative. With an mtime in the future, every read would be due; so that counts only once it has come. */
+bool inode_atime_is_due(const struct wire_attr *attr, uint64_t now_ns)
+{
+	const int64_t day_ns = INT64_C(86400000000000), now = (int64_t)now_ns;
+	int64_t atime = (int64_t)attr->atime, mtime = (int64_t)attr->mtime;
+
+	return atime <= (int64_t)attr->ctime || (atime <= mtime && mtime <= now) || atime <= now - day_ns;
+}
+
 void inode_kill_priv(struct inode *in, bool member)
 {
 	if (inode_is_dir(in))

@@ -91,6 +91,8 @@ void inode_to_attr(const struct inode *in, struct wire_attr *ret_attr);
 void inode_touch(struct inode *in, uint64_t now_ns);
 /* Content changed too: bytes of a file, names of a directory. */
 void inode_touch_content(struct inode *in, uint64_t now_ns);
+/* relatime: should a read at NOW_NS set the atime? */
+bool inode_atime_is_due(const struct wire_attr *attr, uint64_t now_ns);
 /* What write(2), truncate(2) and chown(2) do to the set-id bits of a file. MEMBER: of its group, or as good as that. */
 void inode_kill_priv(struct inode *in, bool member);
 

@@ -109,3 +109,19 @@ int op_set_flags(struct op_env *env, const struct msg_set_flags_req *req, struct
 	inode_to_attr(&in, &rep->attr);
 	return 0;
 }
+
+int op_touch_atime(struct op_env *env, const struct msg_touch_atime_req *req, struct msg_touch_atime_rep *rep, struct txn *txn)
+{
+	struct inode in;
+	int r = inode_load(env->view, req->ino, &in);
+
+	if (r < 0)
+		return r;
+	inode_to_attr(&in, &rep->attr);
+	if (!inode_atime_is_due(&rep->attr, env->now_ns))
+		return 0;
+	/* The ctime may be from a clock that is ahead, and the next read must not be due again. */
+	rep->attr.atime = in.atime = env->now_ns > in.ctime ? env->now_ns : in.ctime + 1;
+	inode_save(txn, &in);
+	return 0;
+}

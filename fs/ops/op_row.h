@@ -60,6 +60,7 @@ struct op_needs {
 	bool shared;		      /* processes of the caller's node may be on their way to the inode that loses its name */
 	bool under_locks;	      /* it must fail when its mount has lost the locks of one of `inodes` */
 	struct op_bytes bytes;	      /* contents that it reads or, if it is a change, may destroy */
+	bool expendable;	      /* no fsync has to cover this change, or report its loss */
 	bool cuts;		      /* the file ends at bytes.off afterwards */
 	bool resizes;		      /* that file may get another size */
 	bool carries;		      /* the request carries those bytes */

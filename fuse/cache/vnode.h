@@ -85,6 +85,7 @@ struct vnode {
 		uint64_t until_ms; /* So long at most it may not have taken the answer; 0: it has. */
 		uint64_t mark;	   /* This is for caller_went_on(). */
 	} truncation;
+	uint64_t atime_pause_until_ms; /* atime.c */
 	uint64_t notified_ms;	/* when a loan of them was ended last; 0: never */
 	struct vnode_record {
 		bool goes_on;	 /* a write(2) appends in parts, and may send more */

@@ -322,6 +322,13 @@ bool channel_syncs_all(const struct channel *ch)
 	return ch->syncs_all;
 }
 
+int channel_read_flags(const struct channel *ch)
+{
+	const struct fuse_in_header *in = ch->buf.mem;
+
+	return (int)((const struct fuse_read_in *)(const void *)(in + 1))->flags;
+}
+
 bool channel_is_statx(const struct channel *ch)
 {
 	return ch->is_statx;

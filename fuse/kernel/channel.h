@@ -77,6 +77,8 @@ void *channel_keep_data(struct channel *ch, const void *data, size_t size, const
 bool channel_kills_priv(const struct channel *ch);
 /* Does the fsyncdir being processed stand for a sync(2) or syncfs(2)? libfuse 3.14 does not know those. */
 bool channel_syncs_all(const struct channel *ch);
+/* The flags of the open directory that the readdir being processed is for. */
+int channel_read_flags(const struct channel *ch);
 /* Has the getattr being processed come as FUSE_STATX? Then statx_reply() has to answer it. */
 bool channel_is_statx(const struct channel *ch);
 /* Can files of direct I/O be mapped shared (FUSE_DIRECT_IO_ALLOW_MMAP)? */

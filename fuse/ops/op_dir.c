@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "fuse/ops/atime.h"
 #include "fuse/ops/dirh.h"
 #include "fuse/restart/kept.h"
 #include "fuse/ops/ops.h"
@@ -268,6 +269,8 @@ static void read_dir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, con
 	rq->size = size < REPLY_MAX ? size : REPLY_MAX;
 	rq->off = (uint64_t)off;
 	rq->plus = plus;
+	if (!off && rq->t->m->conf.diratime)
+		atime_note_read(rq->t, rq->ino, channel_read_flags(rq->t->m->channel));
 	if (d->started && (off == 0 || (d->first && rq->off <= d->first)))
 		dirh_rewind(d);
 	if (!d->started)

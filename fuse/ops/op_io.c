@@ -14,6 +14,7 @@
 #include "common/log.h"
 #include "fuse/coherence/append.h"
 #include "fuse/kernel/channel.h"
+#include "fuse/ops/atime.h"
 #include "fuse/ops/early.h"
 #include "fuse/ops/ops.h"
 #include "fuse/coherence/pages.h"
@@ -114,6 +115,7 @@ static bool waits_for_write(struct request *rq)
 void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi)
 {
 	struct request *rq = request_new(req, ino);
+	struct fstree *t;
 
 	if (!rq)
 		return;
@@ -128,8 +130,10 @@ void fuse_op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 	rq->msg.read.ino = rq->ino;
 	rq->msg.read.off = (uint64_t)off;
 	rq->bytes = rq->msg.read.len = (uint32_t)size;
+	t = rq->t;
 	if (!waits_for_write(rq))
 		read_go(rq);
+	atime_note_read(t, fstree_ino(t, ino), fi->flags);
 }
 
 /*
@@ -448,6 +452,7 @@ void fuse_op_readlink(fuse_req_t req, fuse_ino_t ino)
 
 	if (!rq)
 		return;
+	atime_note_read(rq->t, rq->ino, 0);
 	rq->msg.readlink.ino = rq->ino;
 	reply_after(rq, MSG_readlink, readlink_done);
 }

@@ -13,6 +13,7 @@
 #include <utlist.h>
 
 #include "fuse/kernel/channel.h"
+#include "fuse/ops/atime.h"
 #include "fuse/ops/early.h"
 #include "fuse/ops/ops.h"
 #include "fuse/coherence/pages.h"
@@ -237,6 +238,9 @@ static void answer_open(struct request *rq, struct vnode *in, const struct wire_
 	}
 	set_reply_flags(rq, in);
 	in->nr_mappable += mappable;
+	/* The kernel will not tell of reads from the pages that it keeps. */
+	if (!made && rq->fi.keep_cache && open_flags(rq->fi.flags) & OPEN_READ)
+		atime_note_read(t, in->ino, rq->fi.flags);
 	if (!(made ? reply_create(rq, made) : reply_open(rq))) {
 		in->nr_mappable -= mappable;
 		vnode_file_closed(in);

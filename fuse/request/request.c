@@ -146,6 +146,8 @@ static void note_change(struct request *rq)
 {
 	const struct op_needs needs = op_needs(rq->op.type, &rq->msg);
 
+	if (needs.expendable)
+		return;
 	rq->t->nr_changes++;
 	for (size_t i = 0; i < OP_INODES_MAX; i++)
 		if (needs.inodes[i].tokens & TOKEN_ATTR)

@@ -31,6 +31,7 @@ struct mount_conf {
 	bool ack_copies;   /* it owns nothing: a change is on all copies before its call returns */
 	bool wants_acls;   /* as in struct channel_conf */
 	bool inode32;	   /* st_ino is as cluster/config/inode32.h says. */
+	bool relatime, diratime; /* Reads update access times; those of directories, too. */
 	struct kept *kept; /* an earlier daemon may have left something there */
 	void (*gone)(void *mount);    /* it was unmounted */
 	void (*removed)(void *mount); /* this node was removed from the cluster: nothing will ever be answered */
@@ -57,6 +58,7 @@ struct mount {
 	uint64_t started;  /* tells this daemon from earlier ones */
 	uint64_t last_fh;
 	bool warned_of_level, warned_of_acls; /* The log has said why an ACL was refused, and why one is not evaluated. */
+	bool warned_of_atime;
 	struct lock_take *lock_takes; /* processes that are just being moved here */
 	struct settling *settlings;   /* who waits for ships (settle.h) */
 	struct foreign_wait *foreign_waits; /* who waits for a shared filesystem (foreign.h) */

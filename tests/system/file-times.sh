@@ -19,3 +19,37 @@ if printf '6.6\n%s\n' "$(uname -r)" | sort -VC; then
 	must_be "the rest of statx" "$(sh_on node3 'stat -c "%W %i %s %b %a %h %x %y %z %t:%T" moved device proc | cut -d " " -f 2-')" \
 		"$(sh_on node2 'stat -c "%i %s %b %a %h %x %y %z %t:%T" moved device proc')"
 fi
+
+# Those of f, d and l that were read after their last change.
+were_read()
+{
+	on "$1" python3 -c 'import os
+os.chdir("/cluster")
+print(*(n for n in "fdl" if os.lstat(n).st_atime_ns > os.lstat(n).st_ctime_ns))'
+}
+have_been_read() { [[ $(were_read "$1") == "$2" ]]; }
+read_all='cat f >/dev/null; ls d; readlink l >/dev/null'
+
+step "by default, and with O_NOATIME, a read leaves the access time"
+sh_on node2 "echo text >f; mkdir d; ln -s f l; touch -h f d l; $read_all"
+on node3 sh -c 'umount /cluster && mount -t fuse.cfs -o relatime cfs /cluster'
+on node3 python3 -c 'import os
+os.read(os.open("/cluster/f", os.O_NOATIME), 9)
+os.listdir(os.open("/cluster/d", os.O_NOATIME))'
+must_be "what was read" "$(were_read node3)" ""
+
+step "with relatime the first read sets it, and nothing else"
+changed=$(sh_on node2 'stat -c "%y %z" f d l')
+sh_on node3 "$read_all"
+eventually 5 "another node sees the access times" have_been_read node2 "f d l"
+must_be "the other times" "$(sh_on node2 'stat -c "%y %z" f d l')" "$changed"
+accessed=$(sh_on node3 'stat -c %x f d l')
+must_be "the access times" "$(sh_on node3 "$read_all; stat -c %x f d l")" "$accessed"
+
+step "so does the first read after a change, also from the kernel's cache"
+must_be "the times" "$(on node3 python3 -c 'import os
+fd = os.open("/cluster/f", os.O_RDONLY)
+os.read(fd, 9)
+os.chmod(fd, 0o600)
+open("/cluster/f").read()
+print(os.fstat(fd).st_atime_ns > os.fstat(fd).st_ctime_ns)')" True

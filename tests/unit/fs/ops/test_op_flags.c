@@ -129,3 +129,28 @@ Test(op_flags, parent_leads_up_from_a_directory_or_a_junction)
 	cr_assert_eq(RUN(rmdir, .parent = dir, .entry = "sub"), 0);
 	cr_assert_eq(RUN(parent, .ino = sub), -ESTALE);
 }
+
+static struct wire_attr after_read(void)
+{
+	cr_assert_eq(RUN(touch_atime, .ino = other), 0);
+	return rep.touch_atime.attr;
+}
+
+Test(op_flags, atime_follows_the_rule_of_relatime)
+{
+	struct wire_attr before, first;
+
+	cr_assert_eq(RUN(getattr, .ino = other), 0);
+	before = rep.getattr.attr;
+	first = after_read();
+	cr_assert(first.atime == fx.now_ns && first.ctime == before.ctime);
+	cr_assert(first.mtime == before.mtime && first.change == before.change);
+	cr_assert(after_read().atime == first.atime && txn_is_empty(&fx.txn));
+	fx.now_ns += UINT64_C(86400000000000);
+	first = after_read();
+	cr_assert_eq(first.atime, fx.now_ns, "a day has passed");
+	cr_assert_eq(RUN(setattr, .ino = other, .valid = SETATTR_MTIME, .mtime = 2 * fx.now_ns), 0);
+	first = after_read();
+	cr_assert_eq(first.atime, fx.now_ns, "the ctime was newer");
+	cr_assert_eq(after_read().atime, first.atime, "an mtime in the future does not count");
+}

@@ -29,12 +29,14 @@ struct options {
 	enum options_syncfs syncfs;
 	enum options_acl acl;
 	enum rdma_mode rdma;
-	bool ack_copies;
+	bool ack_copies, inode32;
 	bool remount, foreground, fake, sloppy, help, version;
 };
 
 /* 0, or -EINVAL and what is wrong in ERROR (ERROR_LEN bytes). */
 int options_parse(struct options *o, int argc, char **argv, char *error, unsigned int error_len);
+/* Shall reads update access times? */
+bool options_update_atime(const struct options *o);
 /* If SOURCE has the form HOST:/PATH, as for NFS, the path; else NULL. */
 const char *options_source_path(const char *source);
 void options_release(struct options *o);

@@ -60,11 +60,13 @@ struct op_needs {
 	bool shared;		      /* processes of the caller's node may be on their way to the inode that loses its name */
 	bool under_locks;	      /* it must fail when its mount has lost the locks of one of `inodes` */
 	struct op_bytes bytes;	      /* contents that it reads or, if it is a change, may destroy */
+	bool expendable;	      /* no fsync has to cover this change, or report its loss */
 	bool cuts;		      /* the file ends at bytes.off afterwards */
 	bool resizes;		      /* that file may get another size */
 	bool carries;		      /* the request carries those bytes */
 	bool pages;		      /* a kernel writes those bytes back from mapped memory */
 	uint64_t closes;	      /* the session holds this inode once less afterwards */
+	uint64_t rewrites;	      /* it fails with ETXTBSY if another mount runs this file */
 	uint64_t syncs;		      /* with OP_BY_SYNC; 0 stands for the whole filesystem */
 	const struct wire_cred *cred; /* after EPERM or EACCES it is worth asking again with a proof in here */
 };

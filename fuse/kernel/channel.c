@@ -18,6 +18,7 @@
 #include "common/fault.h"
 #include "common/log.h"
 #include "fuse/kernel/handshake.h"
+#include "fuse/kernel/statx.h"
 
 #define BURST 64
 #define QUEUED_MAX 4096u
@@ -39,6 +40,7 @@ struct channel {
 	uint32_t opcode;      /* of the request in hand */
 	uint32_t waiter;      /* the thread that waits for it; 0: none does, or it is not known */
 	bool syncs_all;	      /* It has come as FUSE_SYNCFS. */
+	bool is_statx;
 	bool owes_answer;     /* The latest request needs one, and had none when its handler returned. */
 	bool expires_names;
 	bool has_acls;
@@ -62,6 +64,11 @@ static void keep_init(struct channel_init *kept, const void *request, size_t len
 	__atomic_store_n(&kept->len, (uint32_t)len, __ATOMIC_RELEASE);
 }
 
+static uint64_t optional_flags(const struct channel *ch)
+{
+	return (ch->conf.ops->setlk ? HANDSHAKE_LOCKS : 0) | (ch->has_acls ? HANDSHAKE_ACLS : 0) | (ch->conf.has_files ? HANDSHAKE_HANDLES : 0);
+}
+
 /*
  * libfuse decodes nothing before it has seen an INIT, so it gets one, too, which offers only what was agreed. The kernel has
  * its answer by then, and refuses libfuse's with ENOENT, as it does ours when an earlier daemon has answered.
@@ -83,7 +90,7 @@ static int answer_init(struct channel *ch, const void *request, size_t len)
 	keep_init(ch->conf.init, request, len, ch->has_acls);
 	ch->expires_names = ch->offered & FUSE_HAS_EXPIRE_ONLY && !fault_hit(FAULT_kernel_expires);
 	head = (struct fuse_out_header){ .len = sizeof(head) + sizeof(out), .unique = in.head.unique };
-	out = handshake_answer(&in.arg, ch->conf.max_io, (ch->conf.ops->setlk ? HANDSHAKE_LOCKS : 0) | (ch->has_acls ? HANDSHAKE_ACLS : 0));
+	out = handshake_answer(&in.arg, ch->conf.max_io, optional_flags(ch));
 	if (writev(ch->conf.fd, (struct iovec[]){ { &head, sizeof(head) }, { &out, sizeof(out) } }, 2) < 0 && errno != ENOENT)
 		return -errno;
 	in.head.len = sizeof(in);
@@ -202,6 +209,9 @@ static int take_one(struct channel *ch)
 	/* libfuse 3.14 does not know it. It has the form of a create, with a name that no file can have. */
 	if (in->opcode == FUSE_TMPFILE)
 		((struct fuse_in_header *)ch->buf.mem)->opcode = FUSE_CREATE;
+	ch->is_statx = in->opcode == STATX_OPCODE && ch->conf.has_files;
+	if (ch->is_statx)
+		((struct fuse_in_header *)ch->buf.mem)->opcode = FUSE_GETATTR;
 	if (ch->behind && !is_late(in)) {
 		ch->behind = false;
 		if (ch->conf.caught_up)
@@ -310,6 +320,18 @@ void *channel_keep_data(struct channel *ch, const void *data, size_t size, const
 bool channel_syncs_all(const struct channel *ch)
 {
 	return ch->syncs_all;
+}
+
+int channel_read_flags(const struct channel *ch)
+{
+	const struct fuse_in_header *in = ch->buf.mem;
+
+	return (int)((const struct fuse_read_in *)(const void *)(in + 1))->flags;
+}
+
+bool channel_is_statx(const struct channel *ch)
+{
+	return ch->is_statx;
 }
 
 bool channel_maps_direct(const struct channel *ch)

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "fuse/ops/atime.h"
 #include "fuse/ops/dirh.h"
 #include "fuse/restart/kept.h"
 #include "fuse/ops/ops.h"
@@ -106,7 +107,7 @@ static size_t put_dirent(struct request *rq, char *buf, size_t left, const struc
 	const struct dirh_entry *e = &d->entries[i];
 	/* .ino 0: no inode comes with the entry */
 	struct fuse_entry_param p = {
-		.attr = { .st_ino = junction_st_ino(rq->t->fs, e->ino), .st_mode = e->mode },
+		.attr = { .st_ino = S_ISDIR(e->mode) ? fuse_op_listed_ino(rq->t, e->ino) : fstree_st_ino(rq->t, e->ino), .st_mode = e->mode },
 	};
 
 	if (rq->plus)
@@ -268,6 +269,8 @@ static void read_dir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, con
 	rq->size = size < REPLY_MAX ? size : REPLY_MAX;
 	rq->off = (uint64_t)off;
 	rq->plus = plus;
+	if (!off && rq->t->m->conf.diratime)
+		atime_note_read(rq->t, rq->ino, channel_read_flags(rq->t->m->channel));
 	if (d->started && (off == 0 || (d->first && rq->off <= d->first)))
 		dirh_rewind(d);
 	if (!d->started)

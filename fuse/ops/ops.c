@@ -11,6 +11,7 @@
 #include "cluster/local/snap_ioctl.h"
 #include "fs/inode/acl.h"
 #include "fuse/kernel/channel.h"
+#include "fuse/kernel/statx.h"
 #include "fuse/request/foreign.h"
 #include "fuse/request/reply.h"
 #include "fuse/ops/settle.h"
@@ -32,7 +33,8 @@ static bool is_proc(fuse_req_t req, fuse_ino_t parent, const char *name)
 static struct stat proc_stat(const struct mount *m)
 {
 	return (struct stat){
-		.st_ino = MOUNT_PROC_INO, .st_mode = S_IFLNK | 0777, .st_nlink = 1, .st_size = (off_t)strlen(m->proc_dir)
+		.st_ino = m->conf.inode32 && !m->alone ? INODE32_PROC : MOUNT_PROC_INO,
+		.st_mode = S_IFLNK | 0777, .st_nlink = 1, .st_size = (off_t)strlen(m->proc_dir)
 	};
 }
 
@@ -43,6 +45,8 @@ static void ll_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 								  .attr = proc_stat(mount_of(req)),
 								  .attr_timeout = PROC_TIMEOUT,
 								  .entry_timeout = PROC_TIMEOUT });
+	else if (!strcmp(name, ".") || !strcmp(name, ".."))
+		fuse_op_lookup_handle(req, parent, name);
 	else
 		fuse_op_lookup(req, parent, name);
 }
@@ -53,7 +57,10 @@ static void ll_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 
 	if (ino == MOUNT_PROC_INO) {
 		st = proc_stat(mount_of(req));
-		fuse_reply_attr(req, &st, PROC_TIMEOUT);
+		if (channel_is_statx(mount_of(req)->channel))
+			statx_reply(req, &st, 0, PROC_TIMEOUT);
+		else
+			fuse_reply_attr(req, &st, PROC_TIMEOUT);
 	} else if (foreign_fs_of(mount_of(req), ino)) {
 		foreign_getattr(req, ino);
 	} else {
@@ -183,6 +190,8 @@ static void ll_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 	(void)out_len;
 	if (cmd == JUNCTION_IOCTL_MAKE || cmd == JUNCTION_IOCTL_REMOVE)
 		fuse_op_junction(req, ino, cmd == JUNCTION_IOCTL_MAKE, in, len);
+	else if (fuse_op_is_flags_ioctl(cmd))
+		fuse_op_flags_ioctl(req, ino, cmd, in, len);
 	else if (cmd == SNAP_IOCTL_BEGIN || cmd == SNAP_IOCTL_STEP)
 		snaps_ioctl(t, req, fstree_ino(t, ino), fi->fh, cmd, in, len);
 	else

@@ -15,6 +15,11 @@ extern const struct fuse_lowlevel_ops ops_table;
 void fuse_op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
 void fuse_op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data *forgets);
 void fuse_op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t n);
+/* op_handle.c */
+/* NAME is "." or "..". */
+void fuse_op_lookup_handle(fuse_req_t req, fuse_ino_t ino, const char *name);
+/* d_ino of an entry. A junction that the kernel may search for has the number of its filesystem's top. */
+uint64_t fuse_op_listed_ino(const struct fstree *t, uint64_t ino);
 /* op_attr.c */
 /* FI is set when the kernel asks for the sake of a read or a seek, and NULL for stat(2). */
 void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi);
@@ -49,7 +54,12 @@ void fuse_op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, str
 void fuse_op_readdirplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
 /* op_acl.c */
 void fuse_op_get_acl(fuse_req_t req, fuse_ino_t ino, size_t size);
+/* op_flags.c */
+bool fuse_op_is_flags_ioctl(unsigned int cmd);
+void fuse_op_flags_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, const void *in, size_t len);
 /* op_xattr.c */
+/* Has the cluster FILEOP_LEVEL_POSIX? If not, the caller refuses to set WHAT, and the log gives the remedy once. */
+bool fuse_op_has_posix_level(struct mount *m, const char *what);
 void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size);
 void fuse_op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags);
 void fuse_op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size);
@@ -57,6 +67,8 @@ void fuse_op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
 /* op_open.c */
 /* Set in the number of an open file that bypasses the page cache. */
 #define FH_DIRECT (UINT64_C(1) << 63)
+/* Set if execve(2) has opened it. */
+#define FH_PROGRAM (UINT64_C(1) << 62)
 void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 /* The reply to a create has brought an inode and a hold of it: counts the open and answers. */

@@ -9,6 +9,7 @@
 
 #include "common/log.h"
 #include "common/nsec.h"
+#include "fuse/kernel/statx.h"
 #include "fuse/request/foreign.h"
 #include "fuse/coherence/lend.h"
 
@@ -69,7 +70,7 @@ static bool may_cache_acl(const struct fstree *t, const struct wire_attr *attr)
 static void fill_stat(const struct fstree *t, const struct wire_attr *attr, struct stat *ret_st)
 {
 	memset(ret_st, 0, sizeof(*ret_st));
-	ret_st->st_ino = junction_st_ino(t->fs, attr->ino);
+	ret_st->st_ino = fstree_st_ino(t, attr->ino);
 	ret_st->st_mode = mode_for_kernel(t->m, attr);
 	ret_st->st_nlink = attr->nlink;
 	ret_st->st_uid = attr->uid;
@@ -94,26 +95,30 @@ static void note_size(const struct fstree *t, const struct wire_attr *attr, bool
 	if (!in)
 		return;
 	in->kernel_change = attr->change;
-	in->told = (struct vnode_told){ .known = true, .flags = attr->flags };
+	in->told = (struct vnode_told){ .known = true, .executable = attr->mode & (S_IXUSR | S_IXGRP | S_IXOTH), .flags = attr->flags };
 	believed |= !in->nr_opens && (!in->notified_ms || uv_now(t->loop) >= in->notified_ms + OVERTAKEN_MS);
 	if (in->kernel_size != attr->size)
 		in->kernel_size = believed ? attr->size : VNODE_SIZE_UNSURE;
 }
 
 /* Which number the kernel is to use for a directory that is looked up or made. */
-static uint64_t dir_number(struct request *rq, const struct wire_attr *attr)
+static uint64_t dir_number(struct request *rq, const struct wire_attr *attr, bool named)
 {
 	struct vnode *in = vnode_find(rq->t->vnodes, attr->ino);
 
 	vnode_note_dir(rq->t->vnodes, attr);
 	in->losses_at_lookup = fstree_losses(rq->t);
-	walk_place_found(&in->place, rq->parent, rq->name, request_thread(rq), uv_now(rq->t->loop));
+	if (named)
+		walk_place_found(&in->place, rq->parent, rq->name, request_thread(rq), uv_now(rq->t->loop));
 	return (uint64_t)in->place.number << MOUNT_NUMBER_SHIFT;
 }
 
-/* OPENED: as rq->fi says. False: the kernel has not got it. */
-static bool give_entry(struct request *rq, const struct wire_attr *attr, bool opened)
+enum entry_kind { ENTRY_NAMED, ENTRY_OPENED /* as rq->fi says */, ENTRY_OF_HANDLE };
+
+/* False: the kernel has not got it. */
+static bool give_entry(struct request *rq, const struct wire_attr *attr, enum entry_kind kind)
 {
+	bool opened = kind == ENTRY_OPENED, named = kind != ENTRY_OF_HANDLE;
 	struct fstree *t = rq->t;
 	struct fuse_entry_param e = { .ino = fstree_fuse_ino(t, attr->ino) };
 	int r = fstree_give_ino(t, attr->ino);
@@ -127,10 +132,10 @@ static bool give_entry(struct request *rq, const struct wire_attr *attr, bool op
 		return false;
 	}
 	if (S_ISDIR(attr->mode))
-		e.ino |= dir_number(rq, attr);
-	e.entry_timeout = lend_name(rq, attr);
+		e.ino |= dir_number(rq, attr, named);
+	e.entry_timeout = named ? lend_name(rq, attr) : 0;
 	note_size(t, attr, opened);
-	e.attr_timeout = may_cache_acl(t, attr) ? 0 : lend_attr(rq, attr, e.ino);
+	e.attr_timeout = !named || may_cache_acl(t, attr) ? 0 : lend_attr(rq, attr, e.ino);
 	ok = (opened ? fuse_reply_create(take(rq), &e, &rq->fi) : fuse_reply_entry(take(rq), &e)) == 0;
 	if (!ok)
 		vnode_forget(t->vnodes, attr->ino, 1);
@@ -140,7 +145,12 @@ static bool give_entry(struct request *rq, const struct wire_attr *attr, bool op
 
 void reply_entry(struct request *rq, const struct wire_attr *attr)
 {
-	give_entry(rq, attr, false);
+	give_entry(rq, attr, ENTRY_NAMED);
+}
+
+void reply_handle(struct request *rq, const struct wire_attr *attr)
+{
+	give_entry(rq, attr, ENTRY_OF_HANDLE);
 }
 
 void reply_foreign(struct request *rq, const struct wire_attr *junction)
@@ -173,7 +183,10 @@ void reply_attr(struct request *rq, const struct wire_attr *attr)
 	fill_stat(rq->t, attr, &st);
 	note_size(rq->t, attr, rq->believed);
 	timeout = has_old_acl ? 0 : lend_attr(rq, attr, rq->parent);
-	fuse_reply_attr(take(rq), &st, timeout);
+	if (rq->is_statx)
+		statx_reply(take(rq), &st, attr->btime, timeout);
+	else
+		fuse_reply_attr(take(rq), &st, timeout);
 	request_free(rq);
 }
 
@@ -187,7 +200,7 @@ bool reply_open(struct request *rq)
 
 bool reply_create(struct request *rq, const struct wire_attr *attr)
 {
-	return give_entry(rq, attr, true);
+	return give_entry(rq, attr, ENTRY_OPENED);
 }
 
 void reply_lseek(struct request *rq, uint64_t off)

@@ -20,6 +20,7 @@ struct request {
 	fuse_req_t freq; /* NULL: answered, or never had one (the mount's own) */
 	request_done done;
 	void (*succeeded)(struct request *rq, const void *rep); /* reply_after() */
+	void (*writable)(struct request *rq); /* writable_check() */
 	void (*interrupted)(struct request *rq); /* its caller got a signal; NULL: only SIGKILL counts */
 	uint64_t unique; /* the kernel's number of it (channel.h); 0: the mount's own */
 	uint64_t stamp; /* of the cache, when the call was made */
@@ -43,6 +44,7 @@ struct request {
 	uint64_t nr_changes; /* a sync of everything: the tree's count when it was asked for */
 	bool is_syncfs;	     /* That is the kernel's, not `cfs sync`. */
 	bool plus;
+	bool is_statx; /* The GETATTR has come as FUSE_STATX. */
 	bool believed; /* The notifier asks, or it is a SETATTR. Nothing makes the kernel ignore the reply, or pages.c will doubt the size afterwards. */
 	bool told;     /* the kernel was told the file's size in advance */
 	bool needs_stores; /* GETATTR: stores through mappings have to be written back first. */

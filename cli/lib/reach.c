@@ -28,20 +28,26 @@ static const void *next_request(const struct trial *t)
 	return t->round->next_request ? t->round->next_request(t->round->ctx, t->node) : NULL;
 }
 
+static enum msg_type next_type(const struct trial *t)
+{
+	return t->round->next_type ? t->round->next_type(t->round->ctx, t->node) : t->round->type;
+}
+
 static void replied(void *ctx, int status, const void *rep)
 {
 	struct trial *t = ctx;
 	const void *req;
 
-	if (status < 0) {
+	if (status < 0 && !(t->round->refused && t->round->refused(t->round->ctx, t->node, status))) {
 		if (t->round->failed)
 			t->round->failed(t->round->ctx, t->node, status);
 		finish(t);
 		return;
 	}
-	t->round->answered(t->round->ctx, t->node, rep);
+	if (status >= 0)
+		t->round->answered(t->round->ctx, t->node, rep);
 	req = next_request(t);
-	if (req && rpc_call(t->conn, t->round->type, req, t->round->timeout_ms, replied, t) >= 0)
+	if (req && rpc_call(t->conn, next_type(t), req, t->round->timeout_ms, replied, t) >= 0)
 		return;
 	finish(t);
 	rpc_conn_close(t->conn);
@@ -51,7 +57,7 @@ static void up(void *ctx, struct rpc_conn *conn)
 {
 	struct trial *t = ctx;
 	const void *req = t->round->req ?: next_request(t);
-	int r = req ? rpc_call(conn, t->round->type, req, t->round->timeout_ms, replied, t) : 0;
+	int r = req ? rpc_call(conn, next_type(t), req, t->round->timeout_ms, replied, t) : 0;
 
 	if (r < 0 || !req)
 		replied(t, r, NULL);

@@ -27,6 +27,10 @@ struct cli_round {
 	void *ctx;
 	/* May be NULL. The connection to NODE did not come up. */
 	void (*unreached)(void *ctx, size_t node, int err);
+	/* May be NULL. In place of TYPE: that of the request that next_request() has just given. */
+	enum msg_type (*next_type)(void *ctx, size_t node);
+	/* May be NULL. In place of failed(). True: NODE gets its next request all the same. */
+	bool (*refused)(void *ctx, size_t node, int err);
 };
 
 /* 0 or -errno. */

@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * What the nodes know about a filesystem's scrubs and damaged blocks (wire/scrub.h). cfs scrub,
+ * cfs status and cfs metrics all read this one model.
+ */
+#ifndef CFS_CLI_INTEGRITY_H
+#define CFS_CLI_INTEGRITY_H
+
+#include <jansson.h>
+
+#include "cli/lib/node.h"
+#include "wire/scrub.h"
+
+enum { INTEGRITY_INODES_MAX = 16, INTEGRITY_DATE_LEN = 32 };
+
+struct scrub_run {
+	uint64_t started_s; /* 0: there is no such scrub */
+	uint64_t ended_s, rate;
+	bool is_automatic;
+#define X(name) uint64_t name;
+	SCRUB_COUNTERS(X)
+#undef X
+	uint64_t inodes[INTEGRITY_INODES_MAX]; /* the server's numbers, not st_ino */
+	size_t nr_inodes;
+};
+
+/* In both structs `err` says why there is no answer. -EHOSTDOWN: the node is not up, or the
+ * filesystem has no server; -ENOSYS: the node is too old. */
+struct replica_damage {
+	uint32_t node;
+	char name[CONFIG_NAME_MAX];
+	bool is_in_sync;
+	int err;
+	uint64_t repaired, damaged; /* blocks */
+};
+
+struct integrity {
+	uint32_t fs; /* 0: integrity_ask() passes this entry over */
+	char name[CONFIG_NAME_MAX];
+	/* For the server. Becomes SCRUB_QUERY when the server has carried it out. */
+	enum scrub_action action;
+	uint64_t value;
+
+	char server[CONFIG_NAME_MAX]; /* "": none */
+	int err; /* -ENOENT: the filesystem was destroyed */
+	/* From the server's last answer, which an error does not erase. */
+	uint64_t interval_s, bytes_total;
+	struct scrub_run running, last;
+	struct replica_damage replicas[CONFIG_MEMBERS_MAX];
+	size_t nr_replicas;
+};
+
+/*
+ * Asks the servers and replicas of NR filesystems, over one connection to each node. NODE_ERRS is
+ * NULL, or has for each node of C a reason not to ask it, or 0. Returns 0 or -errno.
+ */
+int integrity_ask(const struct cli_node *n, const struct config *c, const int *node_errs,
+		  struct integrity *list, size_t nr);
+/* Takes the reply to scrub_control. 0 or -EBADMSG. */
+int integrity_parse(struct integrity *it, const char *text, size_t len);
+/* Adds the fields "damaged", "scrub" and "replicas" to OBJECT. */
+void integrity_add_json(const struct integrity *it, json_t *object);
+/* Completes "NODE ...": "is down". */
+const char *integrity_err_text(int err);
+/* "2026-01-31 04:00 UTC". Fills BUF and returns it. */
+const char *integrity_date(uint64_t s, char buf[INTEGRITY_DATE_LEN]);
+/* Of the running scrub, from 0 to 99. */
+unsigned integrity_percent(const struct integrity *it);
+
+static inline bool scrub_run_left_damage(const struct scrub_run *run)
+{
+	return run->blocks_lost || run->blocks_in_conflict || run->blocks_unrepaired ||
+	       run->metadata_differences;
+}
+
+/* True if it has read everything on every replica. */
+static inline bool scrub_run_is_complete(const struct scrub_run *run)
+{
+	return run->ended_s && !run->incomplete_steps && !run->read_errors;
+}
+
+/* The blocks that wait for a repair, on the replicas that have answered. */
+static inline uint64_t integrity_nr_waiting(const struct integrity *it)
+{
+	uint64_t nr = 0;
+
+	for (size_t i = 0; i < it->nr_replicas; i++)
+		nr += it->replicas[i].damaged;
+	return nr;
+}
+
+/* What a scrub has left counts until the next scrub ends without it. */
+static inline bool integrity_is_damaged(const struct integrity *it)
+{
+	return scrub_run_left_damage(&it->last) || scrub_run_left_damage(&it->running) ||
+	       integrity_nr_waiting(it);
+}
+
+#endif

@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+# shellcheck shell=bash
+#
+# For the tests that damage file data in a lab. Source it after functions.sh.
+
+# The file that holds the bytes of PATH in a replica. The top bits of st_ino name the filesystem.
+backing_file() # NODE PATH
+{
+	local st_ino ino
+	st_ino=$(on "$1" stat -c %i "$2")
+	ino=$((st_ino & (1 << 44) - 1))
+	printf '/var/lib/cfs/fs/%d/data/%02x/%016x\n' $(((st_ino >> 44) + 1)) $((ino & 255)) "$ino"
+}
+
+flip_byte() # NODE FILE OFFSET [MASK]
+{
+	on "$1" python3 -c 'import os, sys
+fd, at, mask = os.open(sys.argv[1], os.O_RDWR), int(sys.argv[2]), int(sys.argv[3])
+os.pwrite(fd, bytes([os.pread(fd, 1, at)[0] ^ mask]), at)' "$2" "$3" "${4:-1}"
+}
+
+# An expression of Python over f, the first filesystem in the output of cfs scrub --json, and r, its
+# last scrub. The exit status of the command is `status`.
+scrub_says() # NODE EXPRESSION [ARGUMENT...]
+{
+	local json status=0
+	json=$(on "$1" cfs scrub --json "${@:3}") || status=$?
+	python3 -c "import json, sys
+status, f = $status, json.load(sys.stdin)['filesystems'][0]
+r = f['scrub'] and f['scrub']['last']
+print($2)" <<<"$json"
+}
+
+must_contain() # WHAT TEXT PART...
+{
+	local part
+	for part in "${@:3}"; do [[ $2 == *"$part"* ]] || fail "$1 lacks \"$part\": $2"; done
+}
+
+# For `eventually`. A scrub that has missed a replica is worth repeating; one that has read all
+# replicas must not leave damage.
+scrub_is_clean() # NODE [FILESYSTEM...]
+{
+	local json verdict
+	json=$(on "$1" cfs scrub --json --rate 1G "${@:2}") && return
+	verdict=$(python3 -c 'import json, sys
+print(any(f["scrub"] and (r := f["scrub"]["last"]) and r["complete"] and not f["error"] and
+	r["blocks_lost"] + r["blocks_in_conflict"] + r["blocks_unrepaired"] + r["metadata_differences"]
+	for f in json.loads(sys.stdin.read() or "{}").get("filesystems", [])))' <<<"$json")
+	[[ $verdict == False ]] || fail "a scrub has left damage: $json"
+	return 1
+}

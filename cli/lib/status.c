@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/lib/status.h"
 
+#include <errno.h>
 #include <string.h>
 
 #include "cli/lib/ask.h"
@@ -11,6 +12,42 @@
 #include "common/escape.h"
 
 enum { CONFIG_MS = 4000, USAGES_MS = 1000 };
+
+/* Why a question to the node's file service would be in vain; 0: it is worth asking. */
+static int known_obstacle(const struct status *s, uint32_t self, size_t node)
+{
+	const struct config *c = s->config;
+	const struct health_map *m = &s->health.map;
+
+	if (s->versions.nodes[node].err)
+		return -ETIMEDOUT;
+	if (s->versions.nodes[node].level == LEVEL_FIRST)
+		return -ENOSYS;
+	for (size_t i = 0; i < c->nr_fs; i++)
+		if (c->fs[i].server == c->nodes[node].id && s->health.serving[i] == SERVING_UNKNOWN)
+			return -ETIMEDOUT;
+	for (size_t from = 0; from < m->nr_sources; from++)
+		for (size_t to = 0; to < m->nr_targets && m->ids[from] == self; to++)
+			if (m->ids[to] == c->nodes[node].id &&
+			    port_state_is_closed(m->states[from][to][PORT_FILES]))
+				return -ETIMEDOUT;
+	return 0;
+}
+
+static int ask_integrity(const struct cli_node *n, struct status *s)
+{
+	const struct config *c = s->config;
+	_cleanup_free_ int *node_errs = calloc(c->nr_nodes, sizeof(*node_errs));
+
+	s->integrity = calloc(c->nr_fs + 1, sizeof(*s->integrity));
+	if (!node_errs || !s->integrity)
+		return -ENOMEM;
+	for (size_t i = 0; i < c->nr_nodes; i++)
+		node_errs[i] = known_obstacle(s, n->id.id, i);
+	for (size_t i = 0; i < c->nr_fs; i++)
+		s->integrity[i].fs = c->fs[i].copies ? c->fs[i].id : 0;
+	return integrity_ask(n, c, node_errs, s->integrity, c->nr_fs);
+}
 
 static int fill(const char *verb, const struct cli_node *n, struct status *s)
 {
@@ -29,6 +66,8 @@ static int fill(const char *verb, const struct cli_node *n, struct status *s)
 		r = versions_ask(n, s->config, s->answers, &s->versions);
 	if (!r)
 		s->has_version_mismatch = versions_differ(&s->versions);
+	if (!r && s->quorum)
+		r = ask_integrity(n, s);
 	if (r < 0)
 		print_error("cfs %s: the nodes cannot be asked: %s\n", verb, strerror(-r));
 	return r;
@@ -77,6 +116,7 @@ void status_free(struct status *s)
 	versions_release(&s->versions);
 	config_unref(s->config);
 	free(s->answers);
+	free(s->integrity);
 	free(s->usages.v);
 	json_decref(s->shared);
 	json_decref(s->transports);

@@ -7,6 +7,7 @@
 #define CFS_CLI_STATUS_H
 
 #include "cli/lib/health_report.h"
+#include "cli/lib/integrity.h"
 #include "cli/lib/versions.h"
 #include "cluster/lease/balance.h"
 
@@ -23,6 +24,8 @@ struct status {
 	struct health_report health;
 	struct versions versions;
 	bool has_version_mismatch;
+	/* For each filesystem; an external one has fs 0. NULL without a quorum. */
+	struct integrity *integrity;
 	struct usages usages; /* empty before status_ask_usages() */
 	json_t *transports; /* cli/lib/transports.h; NULL before status_ask_transports() */
 	enum status_verdict verdict;

@@ -136,6 +136,15 @@ static void judge_replicas(struct status *s)
 	}
 }
 
+static void judge_damage(struct status *s)
+{
+	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++)
+		if (integrity_is_damaged(&s->integrity[i]))
+			report(s, STATUS_DEGRADED, "damage",
+			       "filesystem %s has damage that is not repaired",
+			       s->config->fs[i].name);
+}
+
 static void judge_links(struct status *s)
 {
 	const struct health_map *m = &s->health.map;
@@ -182,6 +191,7 @@ void status_judge(struct status *s)
 	s->problems = json_array();
 	s->verdict = STATUS_HEALTHY;
 	judge_service(s);
+	judge_damage(s);
 	judge_nodes(s);
 	if (s->quorum)
 		judge_replicas(s);

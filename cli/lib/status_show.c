@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The forms in which cfs status prints the model. */
+#include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -53,6 +55,13 @@ void status_print_json(const struct status *s)
 						names(c, fs->in_sync, fs->nr_in_sync), "members",
 						names(c, fs->members, fs->nr_members)));
 	}
+	for (size_t i = 0; i < c->nr_fs; i++) {
+		const struct integrity unknown = { .err = -ENODATA };
+		bool is_known = s->integrity && s->integrity[i].fs;
+
+		integrity_add_json(is_known ? &s->integrity[i] : &unknown,
+				   json_array_get(filesystems, i));
+	}
 	all = json_pack("{s:s, s:s?, s:b, s:I, s:o, s:o}", "cluster", c->name, "leader",
 			s->quorum ? name_of(c, s->leader) : NULL, "quorum", (int)s->quorum,
 			"version", (json_int_t)c->version, "nodes", nodes, "filesystems",
@@ -74,6 +83,74 @@ static void print_names(const struct config *c, const uint32_t *ids, size_t nr)
 		const char *name = name_of(c, ids[i]);
 
 		printf("%s%s", i ? " " : "", name ? name : "?");
+	}
+}
+
+static void print_scrub(const struct integrity *it)
+{
+	char date[INTEGRITY_DATE_LEN];
+	size_t nr = 0;
+
+	printf("scrub of %s: ", it->name);
+	if (it->err && *it->server)
+		printf("unknown, because %s %s", it->server, integrity_err_text(it->err));
+	else if (it->err)
+		printf("unknown without a server");
+	else if (it->last.started_s)
+		printf("finished %s%s", integrity_date(it->last.ended_s, date),
+		       scrub_run_is_complete(&it->last) ? "" : ", but did not read every replica");
+	else
+		printf("none has finished yet");
+	if (it->running.started_s)
+		printf("; one is running (%u%%)", integrity_percent(it));
+	if (!it->err && !it->interval_s)
+		printf("; automatic scrubs are off");
+	for (size_t i = 0; i < it->nr_replicas; i++)
+		if (it->replicas[i].repaired)
+			printf("%s %" PRIu64 " on %s",
+			       nr++ ? "," : "; blocks repaired:", it->replicas[i].repaired,
+			       it->replicas[i].name);
+	putchar('\n');
+}
+
+static void print_scrubs(const struct status *s)
+{
+	putchar('\n');
+	for (size_t i = 0; i < s->config->nr_fs; i++)
+		if (s->integrity[i].fs)
+			print_scrub(&s->integrity[i]);
+}
+
+static void print_count(const char *what, uint64_t in_last, uint64_t in_running)
+{
+	if (in_last || in_running)
+		printf(" %s: %" PRIu64 ".", what, in_last > in_running ? in_last : in_running);
+}
+
+static void print_damage(const struct status *s)
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; i < s->config->nr_fs; i++) {
+		const struct integrity *it = &s->integrity[i];
+		const struct scrub_run *last = &it->last, *now = &it->running;
+
+		if (!integrity_is_damaged(it))
+			continue;
+		printf("%sDAMAGE: filesystem %s.", nr++ ? "" : "\n", it->name);
+		print_count("Lost blocks", last->blocks_lost, now->blocks_lost);
+		print_count("Blocks that differ between the replicas", last->blocks_in_conflict,
+			    now->blocks_in_conflict);
+		print_count("Failed repairs", last->blocks_unrepaired, now->blocks_unrepaired);
+		print_count("Differences in the metadata", last->metadata_differences,
+			    now->metadata_differences);
+		for (size_t k = 0; k < it->nr_replicas; k++)
+			if (it->replicas[k].damaged)
+				printf(" Damaged blocks on %s: %" PRIu64 ".", it->replicas[k].name,
+				       it->replicas[k].damaged);
+		printf(" For the files and the remedy, run cfs scrub %s%s as root.\n",
+		       scrub_run_left_damage(last) || scrub_run_left_damage(now) ? "--status " : "",
+		       it->name);
 	}
 }
 
@@ -173,10 +250,14 @@ void status_print_table(const struct status *s)
 		print_names(c, fs->members, fs->nr_members);
 		printf(")\n");
 	}
+	if (s->integrity)
+		print_scrubs(s);
 	transports_print(s->transports);
 	drift_print_all(s->shared);
 	versions_print(&s->versions);
 	health_print(&s->health);
+	if (s->integrity)
+		print_damage(s);
 	print_full(c);
 	if (!s->quorum)
 		(s->leader ? print_stranded : print_no_quorum)(s);

@@ -40,6 +40,15 @@ static json_int_t number(const json_t *object, const char *key)
 
 /* ---- the cluster, and the nodes that sent no facts ---- */
 
+static const char *remedy_for(const char *kind)
+{
+	if (strcmp(kind, "node_down") == 0)
+		return "Start cfsd there, or repair its network.";
+	if (strcmp(kind, "damage") == 0)
+		return "cfs scrub --status names the files and the remedy.";
+	return "cfs status and cfs fs list give cause and remedy.";
+}
+
 static void check_cluster(struct doctor *d)
 {
 	json_t *problem;
@@ -52,9 +61,7 @@ static void check_cluster(struct doctor *d)
 		if (strcmp(kind, "unreachable") != 0 && strcmp(kind, "disk_full") != 0)
 			doctor_report(d, DOCTOR_PROBLEM, NULL,
 				      json_incref(json_object_get(problem, "text")),
-				      strcmp(kind, "node_down") == 0 ?
-					      "Start cfsd there, or repair its network." :
-					      "cfs status and cfs fs list give cause and remedy.");
+				      remedy_for(kind));
 	}
 }
 

@@ -196,6 +196,105 @@ static void write_external(struct writer *w)
 	}
 }
 
+/* ---- scrubs and damage ---- */
+
+enum scrub_metric {
+	DAMAGED,
+	INTERVAL,
+	RUNNING,
+	READ_BYTES,
+	LAST_END,
+	LAST_DURATION,
+	LAST_COMPLETE,
+	LAST_REPAIRED,
+	LAST_UNREPAIRED,
+	LAST_LOST,
+	LAST_CONFLICTS,
+	LAST_METADATA,
+};
+
+static const char *const scrub_metrics[][2] = {
+	[DAMAGED] = { "cfs_filesystem_damaged", "1 if known damage is not repaired." },
+	[INTERVAL] = { "cfs_scrub_interval_seconds", "Time between automatic scrubs; 0: off." },
+	[RUNNING] = { "cfs_scrub_running", "1 if a scrub is running." },
+	[READ_BYTES] = { "cfs_scrub_running_read_bytes",
+			 "File data that the running scrub has read on each replica." },
+	[LAST_END] = { "cfs_scrub_last_end_timestamp_seconds", "When the last scrub ended." },
+	[LAST_DURATION] = { "cfs_scrub_last_duration_seconds", "How long the last scrub took." },
+	[LAST_COMPLETE] = { "cfs_scrub_last_complete", "1 if the last scrub read every replica." },
+	[LAST_REPAIRED] = { "cfs_scrub_last_repaired_blocks",
+			    "Blocks that the last scrub repaired." },
+	[LAST_UNREPAIRED] = { "cfs_scrub_last_unrepaired_blocks",
+			      "Blocks that it could not repair, although a good replica exists." },
+	[LAST_LOST] = { "cfs_scrub_last_lost_blocks",
+			"Blocks that it found damaged on every replica that it read." },
+	[LAST_CONFLICTS] = { "cfs_scrub_last_conflicting_blocks",
+			     "Blocks for which it could not tell which replica is right." },
+	[LAST_METADATA] = { "cfs_scrub_last_metadata_differences",
+			    "Ranges of keys in which it found that the replicas differ." },
+};
+
+/* -1: unknown. */
+static int64_t scrub_value(const struct integrity *it, enum scrub_metric metric)
+{
+	const struct scrub_run *last = &it->last;
+	const uint64_t values[] = {
+		[DAMAGED] = integrity_is_damaged(it),
+		[INTERVAL] = it->interval_s,
+		[RUNNING] = it->running.started_s != 0,
+		[READ_BYTES] = it->running.bytes,
+		[LAST_END] = last->ended_s,
+		[LAST_DURATION] = last->ended_s - last->started_s,
+		[LAST_COMPLETE] = scrub_run_is_complete(last),
+		[LAST_REPAIRED] = last->blocks_repaired,
+		[LAST_UNREPAIRED] = last->blocks_unrepaired,
+		[LAST_LOST] = last->blocks_lost,
+		[LAST_CONFLICTS] = last->blocks_in_conflict,
+		[LAST_METADATA] = last->metadata_differences,
+	};
+
+	/* A replica can report damage while the server is silent. */
+	if (metric == DAMAGED && values[DAMAGED])
+		return 1;
+	if (!it->fs || it->err || (metric == READ_BYTES && !it->running.started_s) ||
+	    (metric >= LAST_END && !last->started_s))
+		return -1;
+	return (int64_t)values[metric];
+}
+
+static void write_replicas(const struct writer *w, bool is_repaired)
+{
+	for (size_t i = 0; i < w->s->config->nr_fs; i++) {
+		const struct integrity *it = &w->s->integrity[i];
+
+		for (size_t k = 0; k < it->nr_replicas; k++) {
+			const struct replica_damage *r = &it->replicas[k];
+
+			if (!r->err)
+				SAMPLE(w, is_repaired ? r->repaired : r->damaged, "filesystem",
+				       it->name, "node", r->name);
+		}
+	}
+}
+
+static void write_scrubs(struct writer *w)
+{
+	for (enum scrub_metric m = 0; m < ARRAY_LEN(scrub_metrics); m++) {
+		begin(w, scrub_metrics[m][0], scrub_metrics[m][1]);
+		for (size_t i = 0; i < w->s->config->nr_fs; i++) {
+			int64_t value = scrub_value(&w->s->integrity[i], m);
+
+			if (value >= 0)
+				SAMPLE(w, (uint64_t)value, "filesystem", w->s->integrity[i].name);
+		}
+	}
+	begin(w, "cfs_replica_repaired_blocks_total",
+	      "Blocks repaired since the replica was made.");
+	write_replicas(w, true);
+	begin(w, "cfs_replica_damaged_blocks", "Blocks of the replica that wait for a repair.");
+	write_replicas(w, false);
+}
+
 /* ---- transports ---- */
 
 /* TRANSPORT may be NULL. */
@@ -272,5 +371,6 @@ void metrics_write(FILE *out, const struct status *s)
 		return;
 	write_nodes(&w);
 	write_filesystems(&w);
+	write_scrubs(&w);
 	write_external(&w);
 }

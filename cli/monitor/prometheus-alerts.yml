@@ -54,6 +54,21 @@ groups:
           summary: "Filesystem {{ $labels.filesystem }} lacks replicas"
           description: cfs fs list shows what it waits for.
 
+      - alert: CfsDataDamaged
+        expr: max by (cluster, filesystem) (cfs_filesystem_damaged) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Filesystem {{ $labels.filesystem }} has damage that is not repaired"
+          description: cfs scrub --status names the files and the remedy.
+
+      - alert: CfsDiskCorruptsData
+        expr: max by (cluster, node) (increase(cfs_replica_repaired_blocks_total[1d])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node }} had damaged blocks"
+          description: CFS has repaired them. Check the disk and the memory of that node.
+
       - alert: CfsDiskFull
         expr: max by (cluster, node) (cfs_node_disk_full) == 1
         for: 1m

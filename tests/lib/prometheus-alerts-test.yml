@@ -169,3 +169,33 @@ tests:
             exp_annotations:
               summary: "nfs is missing or different on n2"
               description: cfs status, as root, says how.
+  - name: damage that remains
+    interval: 1m
+    input_series:
+      - series: 'cfs_filesystem_damaged{cluster="c",filesystem="root"}'
+        values: 0 1 0 0 0 1x30
+    alert_rule_test:
+      - {alertname: CfsDataDamaged, eval_time: 6m}
+      - alertname: CfsDataDamaged
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: c, filesystem: root}
+            exp_annotations:
+              summary: "Filesystem root has damage that is not repaired"
+              description: cfs scrub --status names the files and the remedy.
+  - name: a repair, and a replica that is made anew
+    interval: 1m
+    input_series:
+      - series: 'cfs_replica_repaired_blocks_total{cluster="c",filesystem="root",node="n1"}'
+        values: 0x4 3x30
+      - series: 'cfs_replica_repaired_blocks_total{cluster="c",filesystem="root",node="n2"}'
+        values: 7x4 0x30
+    alert_rule_test:
+      - {alertname: CfsDiskCorruptsData, eval_time: 4m}
+      - alertname: CfsDiskCorruptsData
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: c, node: n1}
+            exp_annotations:
+              summary: "n1 had damaged blocks"
+              description: CFS has repaired them. Check the disk and the memory of that node.

@@ -109,7 +109,7 @@ static void print_replica(FILE *out, const struct replica_damage *replica)
 
 static void print_files(FILE *out, const struct integrity *it, const struct scrub_paths *paths)
 {
-	bool lacks_path = false;
+	bool lacks_path = false, has_removed = false;
 
 	fprintf(out, "  Damaged files:\n");
 	for (const struct scrub_path *f = paths->files; f < paths->files + paths->nr; f++) {
@@ -121,12 +121,16 @@ static void print_files(FILE *out, const struct integrity *it, const struct scru
 				ESCAPED_PATH(f->path), f->st_ino, f->nlink);
 		else
 			fprintf(out, "    %s\n", ESCAPED_PATH(f->path));
+		has_removed |= !*f->path && paths->is_complete;
 		lacks_path |= f->nlink > 1 || (!*f->path && !paths->is_complete);
 	}
 	if (it->last.nr_inodes == INTEGRITY_INODES_MAX ||
 	    it->running.nr_inodes == INTEGRITY_INODES_MAX)
 		fprintf(out, "    There may be more: a scrub lists %d, and the server logs all.\n",
 			INTEGRITY_INODES_MAX);
+	if (has_removed)
+		fprintf(out, "  A removed file counts while a program has it open, and for a few "
+			     "seconds more.\n");
 	if (lacks_path)
 		fprintf(out, "  To find the names of an inode, run: find %s -inum INODE\n",
 			*paths->top ? ESCAPED_PATH(paths->top) : "MOUNTPOINT");

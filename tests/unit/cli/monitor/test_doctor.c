@@ -69,6 +69,21 @@ Test(verdict, counts_only_replicas_that_were_asked_for)
 	cr_expect_eq(verdict(), STATUS_HEALTHY);
 }
 
+Test(verdict, damage_counts_until_it_is_repaired)
+{
+	struct integrity it = { .fs = 1, .nr_replicas = 1 };
+
+	status.integrity = &it;
+	it.replicas[0].repaired = it.last.blocks_repaired = it.last.incomplete_steps = 1;
+	cr_expect_eq(verdict(), STATUS_HEALTHY);
+	it.replicas[0].damaged = 1;
+	cr_expect_eq(verdict(), STATUS_DEGRADED);
+	it.replicas[0].damaged = 0;
+	it.last.blocks_lost = 1;
+	cr_expect_eq(verdict(), STATUS_DEGRADED);
+	status.integrity = NULL;
+}
+
 Test(verdict, a_single_node_is_healthy)
 {
 	struct health_risk risk = { .node = 1, .remedy = REMEDY_JOIN };

@@ -1,8 +1,10 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# The state directories and checkpoints of earlier releases (tests/fixtures) open whole.
+# The state directories and checkpoints of earlier releases (tests/fixtures) open whole. A scrub
+# gives their data checksums.
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/damage.sh"
 requires_lab
 requires_program python3
 requires_program xz
@@ -45,6 +47,21 @@ check_files()
 	((used < 1024)) || fail "the file with holes takes $used KiB"
 }
 
+# Without a checksum the server would serve its flipped bit.
+check_checksums()
+{
+	local path
+	must_be "the first scrub" \
+		"$(scrub_says node1 'status, r["checksums_added"] > 0, r["blocks_repaired"]')" "0 True 0"
+	must_be "the second scrub" "$(scrub_says node1 'status, r["checksums_added"]' root)" "0 0"
+	path=$(on node1 find /cluster -maxdepth 1 -name 'size-*' -size +16k | sort | tail -n 1)
+	flip_byte node3 "$(backing_file node1 "$path")" 10000
+	on node3 cfs fs move root node3 >/dev/null
+	on node1 dd if="$path" iflag=nocache count=0 status=none
+	matches node1 files || fail "a flipped bit was served"
+	must_be "the repairs" "$(says node1 '[r["blocks_repaired"] for r in f["replicas"]]')" "[0, 0, 1]"
+}
+
 check_quota()
 {
 	on node1 env MALLOC_PERTURB_=1 cfs quota check || fail "the usage differs from the sum of the files"
@@ -80,6 +97,8 @@ for release in 85d9a03 19acdda; do
 	start_from_fixture
 	step "$release: the files"
 	check_files
+	step "$release: checksums"
+	check_checksums
 	step "$release: quota"
 	check_quota
 	if [[ -e $fixture/machine ]]; then

@@ -13,6 +13,7 @@
 # get errors then, and is left with a clean beginning of what it did, in which is all that was synced or seen by others.  With --ack copies
 # there is no exception.  The seed decides which faults come when; what they meet depends on the machine.
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/damage.sh"
 
 minutes=0.5 seed=$RANDOM count=3 trees=3 ack=node faults=()
 while [[ $# -gt 0 ]]; do
@@ -42,6 +43,7 @@ filesystems=(root) drained='' changed=''
 programs=("${nodes[@]}") letters=({a..z})
 for ((i = count; i < trees; i++)); do programs+=("${nodes[i % count]}${letters[i / count]}"); done
 programs_on() { printf '%s\n' "${programs[@]}" | grep -x "$1[a-z]\?"; }	# NODE
+flipped=0
 declare -A workers=() met=()
 RANDOM=$seed
 
@@ -49,6 +51,7 @@ summary()
 {
 	local fault
 	step "faults:$(for fault in "${!met[@]}"; do printf ' %s %s' "${met[$fault]}" "${fault//_/ }"; done | sort)"
+	step "$flipped bits were flipped in file data"
 	find "$out" -name '*.out' -exec cat {} + | awk '{ calls += $3 } $8 >= most { most = $8; longest = $0 } END { print calls + 0 " calls were answered; " longest }'
 	step "the programs owned their folders for $(owned_share) % of their calls, and lost $(cat "$out"/*.out 2>/dev/null | awk '{ n += $(NF - 2) } END { print n + 0 }') changes"
 }
@@ -387,6 +390,38 @@ fault_full()
 	lab start "$n"	# as systemd does with a cfsd that cannot open its copy again
 }
 
+# Not a fault: it goes on while the next ones strike.
+fault_scrub()
+{
+	local rate
+	pick rate 1M 100M
+	step "a scrub starts, at $rate"
+	order scrub --no-wait --rate "$rate"
+}
+
+scrub_all() { all_in_sync; eventually 120 "a scrub reads all replicas" scrub_is_clean node1; }
+
+# A good replica of each block must stay within reach. So the bits flip on one node, at most one other node dies, and a scrub
+# repairs the rest before the next fault. The first scrub confirms the checksums after a loss of power.
+fault_flip()
+{
+	local n other fs bits bit_seed=$RANDOM
+	((copies > 1)) || return 0
+	scrub_all
+	pick n "${nodes[@]}"
+	bits=$(on "$n" sh -c 'python3 "$1" flip "$2" 20 /var/lib/cfs/fs/*/data' sh "$CFS_SRCDIR/tests/lib/flip_data.py" "$bit_seed" | wc -l)
+	flipped=$((flipped + bits))
+	step "$bits bits flip in the file data on $n"
+	pick fs "${filesystems[@]}"
+	pick_other other "$n"
+	case $((RANDOM % 3)) in
+	0) step "$n shall serve $fs"; on "$other" timeout -s KILL 5 cfs fs move "$fs" "$n" >/dev/null 2>&1 || true; pause 3 ;;
+	1) ((copies < 3)) || { step "kill $other"; kill_nodes "$other"; } ;;
+	2) pause 3 ;;
+	esac
+	scrub_all
+}
+
 # ---- what holds at the end -----------------------------------------------------------------------
 
 check_counter()
@@ -443,6 +478,7 @@ main()
 	time_bound "longest call, in ms" "$(awk '$8 > most { most = $8 } END { print most + 0 }' "$out"/*.out)" 60000
 	check_counter
 	check_diaries
+	scrub_all
 	[[ $ack == node ]] || must_be "the share of what was owned" "$(owned_share)" 0
 }
 

@@ -37,6 +37,7 @@ nav:
       - Installation: install.md
       - Operations: operations.md
       - Monitoring: monitoring.md
+      - Checksums and scrubs: scrub.md
       - InfiniBand and RoCE: rdma.md
       - Upgrading: upgrading.md
       - Troubleshooting: troubleshooting.md

@@ -79,27 +79,36 @@ static enum block_state combine(enum block_state a, enum block_state b)
 	return MAX(a, b) == BLOCK_EMPTY ? MIN(a, b) : MAX(a, b);
 }
 
-/* Reads the block as the record has left it so far. Returns the state of what P leaves of it. */
-static enum block_state load_block(const struct checksum_update *u, const struct changed_row *r,
-				   const struct patch *p, uint8_t ret_block[BLOCK_SIZE])
+/* The block as the record has left it so far. Returns how many bytes the file has of it, or < 0. */
+static ssize_t load_block(const struct checksum_update *u, const struct changed_row *r,
+			  uint64_t block, uint8_t ret_block[BLOCK_SIZE])
 {
-	uint64_t block = p->off / BLOCK_SIZE;
-	size_t index = block % CHUNK_BLOCKS, at = p->off % BLOCK_SIZE;
-	enum block_state state;
-	ssize_t n = BLOCK_SIZE;
+	size_t index = block % CHUNK_BLOCKS;
 
 	if (!(r->changed >> index & 1))
-		n = checksums_read_raw(u->checksums, p->ino, block, 1, ret_block);
-	else if (r->bytes[index])
-		memcpy(ret_block, r->bytes[index], BLOCK_SIZE);
-	else
-		return r->row.sums[index] == CHECKSUM_BAD ? BLOCK_BAD : BLOCK_UNCERTAIN;
-	if (n < 0)
-		return BLOCK_BAD;
-	state = checksum_check(u->checksums, &r->row, block * BLOCK_SIZE, ret_block).state;
+		return checksums_read_raw(u->checksums, r->id.ino, block, 1, ret_block);
+	if (!r->bytes[index])
+		return -1;
+	memcpy(ret_block, r->bytes[index], BLOCK_SIZE);
+	return BLOCK_SIZE;
+}
+
+/* The state of what P leaves of a block, which has LEN bytes. */
+static enum block_state check_rest(const struct checksum_update *u, const struct changed_row *r,
+				   const struct patch *p, const uint8_t *bytes, ssize_t len)
+{
+	uint64_t start = p->off - p->off % BLOCK_SIZE;
+	enum block_state state;
+
+	/* A read error may pass, so it must not mark the block as bad for good. */
+	if (len < 0)
+		return r->row.sums[start / BLOCK_SIZE % CHUNK_BLOCKS] == CHECKSUM_BAD ?
+			       BLOCK_BAD :
+			       BLOCK_UNCHECKED;
+	state = checksum_check(u->checksums, &r->row, start, bytes).state;
 	/* Nothing remains of the last block of the file. */
-	if (state > BLOCK_EMPTY && !at && p->len >= (size_t)n &&
-	    !lengths_lacks(u->checksums->lengths, p->ino, p->off + p->len, p->off + BLOCK_SIZE))
+	if (state > BLOCK_EMPTY && p->off == start && p->len >= (size_t)len &&
+	    !lengths_lacks(u->checksums->lengths, p->ino, p->off + p->len, start + BLOCK_SIZE))
 		return BLOCK_EMPTY;
 	return state;
 }
@@ -110,19 +119,19 @@ static int patch_block(struct checksum_update *u, const struct patch *p)
 	struct changed_row *r = get_row(u, p->ino, block);
 	size_t index = block % CHUNK_BLOCKS;
 	uint8_t *bytes = r ? calloc(1, BLOCK_SIZE) : NULL;
-	enum block_state old, state;
-	bool is_known;
+	enum block_state rest, state;
+	ssize_t len;
 
 	if (!bytes)
 		return -ENOMEM;
-	is_known = !(r->changed >> index & 1) || r->bytes[index];
-	old = load_block(u, r, p, bytes);
-	state = combine(old, p->state);
-	if (is_known)
-		damage_note(u->damage, p->ino, block, state);
+	len = load_block(u, r, block, bytes);
+	rest = check_rest(u, r, p, bytes, len);
+	state = combine(rest, p->state);
+	damage_note(u->damage, p->ino, block, state);
 	memcpy(bytes + p->off % BLOCK_SIZE, p->bytes, p->len);
-	/* Bytes that are lost or not at hand read as zeros here, so they must not look empty. */
-	set_block(r, index, is_known && old != BLOCK_CUT ? bytes : NULL, sum_for(state, bytes));
+	/* Bytes that are lost or not at hand are zeros here, and must not make the block look
+	 * empty. */
+	set_block(r, index, len >= 0 && rest != BLOCK_CUT ? bytes : NULL, sum_for(state, bytes));
 	if (r->bytes[index])
 		r->owned |= UINT64_C(1) << index;
 	else
@@ -178,7 +187,7 @@ static int copy_bytes(struct checksum_update *u, const struct extent *e, uint64_
 	if (!bytes)
 		return -ENOMEM;
 	if (checksums_read(u->checksums, e->from, bytes, len, from, source_found, &s) < 0)
-		s.worst = BLOCK_BAD;
+		s.worst = MAX(s.worst, BLOCK_UNCHECKED);
 	/* A block that the same copy has changed in part is still right on disk for its other part.
 	 */
 	if (r && r->changed && e->from != e->ino)

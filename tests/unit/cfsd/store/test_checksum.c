@@ -177,6 +177,26 @@ Test(checksums, old_data_gets_no_checksum_from_a_partial_write)
 	cr_assert_eq(read_at(INO, 0, SIZE), 0);
 }
 
+static ssize_t failing_read(struct data *d, uint64_t ino, void *buf, size_t len, uint64_t off)
+{
+	(void)d, (void)ino, (void)buf, (void)len, (void)off;
+	return -EIO;
+}
+
+Test(checksums, a_read_error_that_passes_loses_no_block)
+{
+	struct data *d = store_data(s);
+	const struct data_ops *good = d->ops;
+	struct data_ops bad = *good;
+
+	bad.read = failing_read;
+	d->ops = &bad;
+	write_at(INO, 5000, 10);
+	d->ops = good;
+	cr_assert_eq(state_of(s, INO, 1), BLOCK_UNCHECKED);
+	cr_assert_eq(read_at(INO, 0, SIZE), 0);
+}
+
 Test(checksums, rows_go_with_their_data)
 {
 	struct txn t = { 0 };

@@ -7,11 +7,13 @@
  */
 #include <errno.h>
 #include <string.h>
+#include <sys/syscall.h>
 
 #include "cluster/client/confwatch.h"
 #include "fuse/ops/fstree.h"
 #include "fuse/ops/ops.h"
 #include "fuse/request/foreign.h"
+#include "fuse/request/kernel_wait.h"
 #include "fuse/request/reply.h"
 
 static bool is_dot(const struct request *rq)
@@ -63,6 +65,36 @@ static void find_inode(struct request *rq, uint64_t ino)
 	}
 	rq->msg.getattr = (struct msg_getattr_req){ .ino = ino };
 	reply_after(rq, MSG_getattr, attr_known);
+}
+
+/*
+ * overlayfs opens the handle of a lower file in the middle of a path walk. It does without if that
+ * fails. But if it gets a file without a name, that fails the kernel's revalidation, and the
+ * overlay's file gives ESTALE for good. So only open_by_handle_at(2) and kernel threads, such as
+ * the NFS server's, get an inode that the kernel has forgotten.
+ */
+static bool wants_handle(const struct caller_call *call)
+{
+	enum { I386_OPEN_BY_HANDLE_AT = 342 };
+	bool is_kernel_thread = !call->number && !call->args[0] && !call->args[1];
+
+	return is_kernel_thread || call->number == SYS_open_by_handle_at ||
+	       call->number == I386_OPEN_BY_HANDLE_AT;
+}
+
+static void check_caller(void *ctx, int status)
+{
+	struct request *rq = ctx;
+	struct caller_call call;
+	int r = caller_system_call(request_thread(rq), &call);
+
+	if (r == -EAGAIN && !status &&
+	    kernel_wait_asleep(rq->t, request_thread(rq), check_caller, rq) == 0)
+		return;
+	if (status == -ESHUTDOWN || (!r && !wants_handle(&call)))
+		reply_err(rq, -ENOENT);
+	else
+		find_inode(rq, rq->ino);
 }
 
 static void parent_known(struct request *rq, int status, const void *rep_)
@@ -137,7 +169,7 @@ void fuse_op_lookup_handle(fuse_req_t req, fuse_ino_t ino, const char *name)
 	}
 	rq = request_named(req, ino, name);
 	if (rq && is_dot(rq))
-		find_inode(rq, rq->ino);
+		check_caller(rq, 0);
 	else if (rq)
 		find_parent(rq);
 }

@@ -121,10 +121,10 @@ static int dig(const struct fs_view *view, struct inode *in, struct range range,
 	return 0;
 }
 
-/* The file gets longer, by a hole. When it has too many, the first one makes place: that one can be found. */
+/* The file gets longer, by what it has reserved and then a hole. When it has too many, the first one makes place: that one can be found. */
 static int extend(const struct fs_view *view, struct inode *in, uint64_t end, struct txn *txn)
 {
-	struct range range = { blocks_of(in->size), end }, first, last;
+	struct range range = { MAX(blocks_of(in->size), MIN(in->reserved_end, end)), end }, first, last;
 	int r = in->nr_holes >= BLOCKS_HOLES_MAX && length(range) ? hole_from(view, in, range.first, &last) : 1;
 
 	if (!r) {
@@ -132,7 +132,7 @@ static int extend(const struct fs_view *view, struct inode *in, uint64_t end, st
 		if (r > 0)
 			fill_one(txn, in, first, first);
 	}
-	in->blocks += length(range);
+	in->blocks += end - blocks_of(in->size);
 	return r < 0 ? r : dig(view, in, range, txn);
 }
 

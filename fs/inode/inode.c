@@ -13,30 +13,43 @@ enum { INODE_VERSION = 2 };
  * Optional fields: u8 number of them, then of each u8 tag, u8 length and its bytes. What has a tag below MORE_NEEDED must be
  * understood by who changes the inode; others are kept as they are.
  */
-enum { MORE_NEEDED = 128, MORE_OWNER = 128, OWNER_LEN = 2 + sizeof(uint64_t) };
+enum { MORE_NEEDED = 128, MORE_OWNER = 128, MORE_RESERVED = 129, NUMBER_LEN = 2 + sizeof(uint64_t) };
 
-/* It is the first one, if it is there. */
-static void get_owner(struct inode *in)
+/* The known fields come first, in the order of their tags. 0: the next one is not TAG. */
+static uint64_t take_number(struct inode_more *m, uint8_t tag)
 {
-	struct inode_more *m = &in->more;
+	uint64_t number;
 
-	if (!m->nr || m->bytes[0] != MORE_OWNER || m->bytes[1] != sizeof(in->owner))
-		return;
-	in->owner = get_le64(m->bytes + 2);
+	if (!m->nr || m->bytes[0] != tag || m->bytes[1] != sizeof(number))
+		return 0;
+	number = get_le64(m->bytes + 2);
 	m->nr--;
-	m->len -= OWNER_LEN;
-	memmove(m->bytes, m->bytes + OWNER_LEN, m->len);
+	m->len -= NUMBER_LEN;
+	memmove(m->bytes, m->bytes + NUMBER_LEN, m->len);
+	return number;
+}
+
+static void put_number(struct wire_writer *w, uint8_t tag, uint64_t number)
+{
+	if (!number)
+		return;
+	wire_put_bytes(w, (uint8_t[]){ tag, sizeof(number) }, 2);
+	wire_put_u64(w, &number);
+}
+
+static uint64_t blocks_beyond_end(const struct inode *in)
+{
+	return in->reserved_end > blocks_of(in->size) ? in->reserved_end - blocks_of(in->size) : 0;
 }
 
 static void put_more(struct wire_writer *w, const struct inode *in)
 {
-	const uint8_t nr = (uint8_t)(in->more.nr + !!in->owner);
+	const uint64_t reserved_end = in->reserved_end * BLOCK_SIZE > in->size ? in->reserved_end : 0;
+	const uint8_t nr = (uint8_t)(in->more.nr + !!in->owner + !!reserved_end);
 
 	wire_put_u8(w, &nr);
-	if (in->owner) {
-		wire_put_bytes(w, (uint8_t[]){ MORE_OWNER, sizeof(in->owner) }, 2);
-		wire_put_u64(w, &in->owner);
-	}
+	put_number(w, MORE_OWNER, in->owner);
+	put_number(w, MORE_RESERVED, reserved_end);
 	wire_put_bytes(w, in->more.bytes, in->more.len);
 }
 
@@ -75,7 +88,7 @@ uint64_t inode_blocks(const struct inode *in)
 	uint64_t bytes = in->xattr_bytes + (S_ISLNK(in->mode) ? in->size : 0);
 	uint32_t more_names = inode_is_dir(in) || !in->nlink ? 0 : in->nlink - 1;
 
-	return in->blocks + (bytes > INODE_FREE_BYTES ? blocks_of(bytes) : 0) + more_names / INODE_NAMES_PER_BLOCK;
+	return in->blocks + blocks_beyond_end(in) + (bytes > INODE_FREE_BYTES ? blocks_of(bytes) : 0) + more_names / INODE_NAMES_PER_BLOCK;
 }
 
 static void note_charge(struct inode *in)
@@ -133,7 +146,8 @@ int inode_decode(uint64_t ino, const void *val, size_t vlen, struct inode *ret_i
 		return err;
 	if (err < 0 || r.p != r.end || !version)
 		return -EBADMSG;
-	get_owner(&in);
+	in.owner = take_number(&in.more, MORE_OWNER);
+	in.reserved_end = take_number(&in.more, MORE_RESERVED);
 	note_charge(&in);
 	*ret_inode = in;
 	return 0;

@@ -62,6 +62,9 @@ struct inode {
 		uint64_t blocks;
 	} was;
 	uint64_t owner; /* the tenure that took it last (own.h), an optional field; 0: none */
+	/* Another: the blocks from the end of a file up to this one are reserved (FALLOC_FL_KEEP_SIZE), and not in `blocks`. The backing
+	   file has zeros there. 0: none are. */
+	uint64_t reserved_end;
 	/* Optional fields that this version does not know, as they are stored. */
 	struct inode_more {
 		uint8_t nr, len, bytes[INODE_MORE_MAX];

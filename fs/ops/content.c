@@ -173,7 +173,8 @@ int content_set_size(struct op_env *env, struct inode *in, uint64_t size, struct
 	if (!size)
 		in->flags &= ~(uint32_t)INODE_SHARES;
 	/* What is kept is never longer than the inode says, so a file that grows has zeros there. */
-	if (size < in->size) {
+	if (size < in->size || (size == in->size && in->reserved_end)) {
+		in->reserved_end = 0;
 		if (!r && has_head(in) && size < CONTENT_HEAD)
 			r = shrink_head(env, in, size, txn);
 		if (!r && has_file(in))
@@ -198,6 +199,20 @@ int content_reserve(struct op_env *env, struct inode *in, uint64_t off, uint64_t
 	if (end > in->size)
 		in->size = end;
 	return r;
+}
+
+int content_reserve_beyond(struct op_env *env, struct inode *in, uint64_t end, struct txn *txn)
+{
+	uint64_t off = MAX(blocks_of(in->size), in->reserved_end) * BLOCK_SIZE;
+	int r;
+
+	if (end <= off)
+		return 0;
+	in->reserved_end = blocks_of(end);
+	end = in->reserved_end * BLOCK_SIZE;
+	r = !has_file(in) && end > CONTENT_HEAD ? begin_file(env, in) : 0;
+	off += in_head(in, off, end - off);
+	return !r && off < end ? txn_reserve(txn, in->ino, off, end - off) : r;
 }
 
 static int punch_head(struct op_env *env, const struct inode *in, size_t off, size_t len, struct txn *txn)

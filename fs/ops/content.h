@@ -27,6 +27,8 @@ int content_copy(struct op_env *env, const struct inode *from, uint64_t from_off
 int content_set_size(struct op_env *env, struct inode *in, uint64_t size, struct txn *txn);
 /* Room for LEN bytes at OFF, which the file goes up to at least. */
 int content_reserve(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn);
+/* Room from the end of the file up to END. The size stays; a truncation gives the room back. */
+int content_reserve_beyond(struct op_env *env, struct inode *in, uint64_t end, struct txn *txn);
 int content_punch(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn);
 /* The range reads as zeros afterwards, and is reserved as above. */
 int content_zero(struct op_env *env, struct inode *in, uint64_t off, uint64_t len, struct txn *txn);

@@ -95,7 +95,8 @@ int op_seek(struct op_env *env, const struct msg_seek_req *req, struct msg_seek_
  */
 static void take_room(struct op_env *env, const struct inode *before, const struct inode *in, uint64_t len)
 {
-	bool takes = in->size > before->size || in->blocks > before->blocks || !(in->flags & INODE_COUNTED) || in->flags & INODE_SHARES;
+	bool grows = in->size > before->size && blocks_of(in->size) > before->reserved_end;
+	bool takes = grows || inode_blocks(in) > inode_blocks(before) || !(in->flags & INODE_COUNTED) || in->flags & INODE_SHARES;
 
 	env->room.taken = takes ? len + ROOM_META : 0;
 }
@@ -159,28 +160,26 @@ int op_fsync(struct op_env *env, const struct msg_fsync_req *req, struct msg_fsy
 
 /*
  * fallocate(2) without FALLOC_FL_PUNCH_HOLE: what is written there later finds room. All wait for it meanwhile, so where the file is in many pieces
- * it is left to posix_fallocate(3), which writes zeros then.
+ * the mount has to ask for smaller ranges. Beyond the end a file has one reserved range, which begins at the end.
  */
 static int reserve(struct op_env *env, struct inode *in, const struct msg_fallocate_req *req, struct txn *txn)
 {
-	uint64_t off = req->off, len = req->len;
+	uint64_t off = req->off, len = req->mode & FALLOC_FL_KEEP_SIZE ? within(in, off, req->len) : req->len;
+	bool beyond = req->mode & FALLOC_FL_KEEP_SIZE && blocks_of(off + req->len) > blocks_of(in->size);
 	struct inode before = *in;
-	int r;
+	int r = 0;
 
-	if (req->mode & FALLOC_FL_KEEP_SIZE) {
-		/* No quota could count blocks beyond the end, and to succeed without them would be a false promise. */
-		if (blocks_of(off + len) > blocks_of(in->size))
-			return -EOPNOTSUPP;
-		len = within(in, off, len);
-	}
-	if (!len)
-		return 0;
-	if (env->view->disk && env->view->disk->is_scattered(env->view->files, in->ino, off, off + len))
+	/* Programs of a lower level would not count those blocks. */
+	if (beyond && env->level < FILEOP_LEVEL_POSIX)
 		return -EOPNOTSUPP;
-	r = (req->mode & FALLOC_FL_ZERO_RANGE ? content_zero : content_reserve)(env, in, off, len, txn);
-	if (in->flags & INODE_COUNTED)
-		len = (in->blocks - before.blocks) * BLOCK_SIZE;
-	take_room(env, &before, in, len);
+	if (len && env->view->disk && env->view->disk->is_scattered(env->view->files, in->ino, off, off + len))
+		return -EOPNOTSUPP;
+	if (len)
+		r = (req->mode & FALLOC_FL_ZERO_RANGE ? content_zero : content_reserve)(env, in, off, len, txn);
+	if (!r && beyond)
+		r = content_reserve_beyond(env, in, off + req->len, txn);
+	if (len || beyond)
+		take_room(env, &before, in, in->flags & INODE_COUNTED || beyond ? (inode_blocks(in) - inode_blocks(&before)) * BLOCK_SIZE : len);
 	return r;
 }
 

@@ -9,8 +9,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
+#include "cluster/client/confwatch.h"
 #include "common/log.h"
 #include "fuse/coherence/append.h"
 #include "fuse/kernel/channel.h"
@@ -27,6 +29,7 @@
 enum { COPY_HERE_MAX = 64 << 10 }; /* bytes of a source that pass the mount in less time than a round trip takes */
 
 enum { WARN_MS = 10000 };
+enum { FALLOCATE_PART_MIN = 64 << 10 };
 
 static int io_begin(struct request *rq)
 {
@@ -370,16 +373,40 @@ void fuse_op_seek(fuse_req_t req, fuse_ino_t ino, off_t off, int whence, struct 
 	reply_after(rq, MSG_seek, seek_done);
 }
 
-static void fallocate_done(struct request *rq, const void *rep_)
+/* The server refuses a range that has too many pieces on its disk. False: EOPNOTSUPP has another cause. */
+static bool may_split(const struct request *rq)
 {
-	struct vnode *in = vnode_find(rq->t->vnodes, rq->msg.fallocate.ino);
-	const struct msg_fallocate_rep *rep = rep_;
+	const struct msg_fallocate_req *msg = &rq->msg.fallocate;
 
+	if (msg->mode & ~(uint32_t)(FALLOC_FL_KEEP_SIZE | FALLOC_FL_ZERO_RANGE) || msg->len <= FALLOCATE_PART_MIN)
+		return false;
+	return !msg->mode || confwatch_config(rq->t->m->watch)->level >= FILEOP_LEVEL_POSIX;
+}
+
+/* rq->size is the end of the whole range. */
+static void fallocate_done(struct request *rq, int status, const void *rep)
+{
+	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
+	struct msg_fallocate_req *msg = &rq->msg.fallocate;
+
+	(void)rep;
 	/* No tokens came with it: what is known of the inode is asked for again. */
-	cache_drop_attr(rq->t->cache, rep->attr.ino);
-	if (in && !(rq->msg.fallocate.mode & FALLOC_FL_KEEP_SIZE))
-		vnode_reaches(in, rq->msg.fallocate.off + rq->msg.fallocate.len);
-	reply_err(rq, 0);
+	if (!status)
+		cache_drop_attr(rq->t->cache, rq->ino);
+	if (status == -EOPNOTSUPP && may_split(rq)) {
+		/* The next daemon must not take the reply to one part for that of the whole call. It does all parts again. */
+		rq->unique = 0;
+		msg->len /= 2;
+	} else if (!status && msg->off + msg->len < rq->size) {
+		msg->off += msg->len;
+		msg->len = MIN(2 * msg->len, rq->size - msg->off);
+	} else {
+		if (!status && in && !(msg->mode & FALLOC_FL_KEEP_SIZE))
+			vnode_reaches(in, rq->size);
+		reply_err(rq, status);
+		return;
+	}
+	request_call(rq, MSG_fallocate, fallocate_done);
 }
 
 void fuse_op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len, struct fuse_file_info *fi)
@@ -394,7 +421,8 @@ void fuse_op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_
 							.mode = (uint32_t)mode,
 							.off = (uint64_t)off,
 							.len = (uint64_t)len };
-	reply_after(rq, MSG_fallocate, fallocate_done);
+	rq->size = (uint64_t)off + (uint64_t)len;
+	request_call(rq, MSG_fallocate, fallocate_done);
 }
 
 static void copy_done(struct request *rq, const void *rep_)

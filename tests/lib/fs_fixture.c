@@ -374,7 +374,7 @@ static void check_content(struct fs_fixture *f, const struct counts *c, const st
 	if (in->layout == INODE_INLINE)
 		cr_assert_eq(d->ops->blocks(d, in->ino), 0, "a backing file of inode %lu, which is inline", in->ino);
 	else if (S_ISREG(in->mode))
-		cr_assert_eq(d->ops->read(d, in->ino, &beyond, 1, in->size), 0, "data beyond the end of inode %lu", in->ino);
+		cr_assert_eq(d->ops->read(d, in->ino, &beyond, 1, in->reserved_end ? in->reserved_end * BLOCK_SIZE : in->size), 0, "data beyond the end of inode %lu", in->ino);
 }
 
 static void check_blocks(const struct counts *c, const struct inode *in)

@@ -106,3 +106,24 @@ must_be "on another" "$(on node3 sh -c 'cd /cluster/d; cksum f')" "$expected"
 on node3 cfs fs move root node1 >/dev/null
 must_be "from another replica" "$(on node1 sh -c 'cd /cluster/d; cksum f')" "$expected"
 must_be "the usage that quotas count" "$(on node1 cat /cluster/proc/cluster/cfs/root/quota-check)" ""
+
+step "fallocate reserves beyond the end, on every replica's disk, until a truncation"
+backing_mib() { on "$1" du -sm /var/lib/cfs/fs/1/data | cut -f 1; }
+has_at_least() { (($(backing_mib "$1") >= $2)); }
+before=$(backing_mib node3)
+on node2 sh -ec 'cd /cluster/d; echo a >g; fallocate -n -l 20M g; seq 10000 >>g'
+must_be "size and blocks" "$(on node3 stat -c '%s %b' /cluster/d/g)" "48896 40960"
+eventually 10 "a backup has the space" has_at_least node3 $((before + 19))
+must_be "the contents" "$(on node3 sh -c 'cksum </cluster/d/g')" "$( (echo a; seq 10000) | cksum)"
+on node2 truncate -s 48896 /cluster/d/g
+must_be "the blocks after a truncation" "$(on node3 stat -c %b /cluster/d/g)" 96
+eventually 20 "the backup gives the space back" eval '! has_at_least node3 $((before + 10))'
+
+step "fallocate works on a file in many pieces"
+py node2 'fd = os.open("pieces", os.O_CREAT | os.O_RDWR)
+for i in range(1500): os.pwrite(fd, b"x", i * 16384)
+os.fsync(fd)'
+on node2 fallocate -l 30M /cluster/d/pieces
+must_be "size and blocks" "$(on node3 stat -c '%s %b' /cluster/d/pieces)" "31457280 61440"
+must_be "its bytes" "$(py node3 'print(open("pieces", "rb").read().count(b"x"))')" 1500
+must_be "the usage that quotas count" "$(on node1 cat /cluster/proc/cluster/cfs/root/quota-check)" ""

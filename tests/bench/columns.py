@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """The filesystems that compare measures. All are mounted in nodes of a lab, and end with it."""
 import os
+import pathlib
 import subprocess
 
-from harness import NODES
+from harness import NODES, Lab
 
 SERVER, CLIENT, OTHER = NODES
 SERVER_ADDRESS = "10.99.0.1"
@@ -167,4 +168,37 @@ class GlusterFs(Column):
         self.daemon(f"glusterfs --volfile-server={SERVER_ADDRESS} --volfile-id=bench {self.root}", node)
 
 
-PEERS = {"moosefs": MooseFs, "glusterfs": GlusterFs}
+class SeaweedFs(Column):
+    """Its defaults, with a master and a filer on SERVER and a volume server on each node."""
+
+    PROGRAM = "weed"  # Debian does not package it, so it is taken from PATH.
+
+    def __init__(self, name: str, lab: Lab, work: pathlib.Path, program: pathlib.Path) -> None:
+        super().__init__(name, lab, work, "SeaweedFS")
+        self.program = program
+
+    def weed(self, arguments: str, node: str) -> None:
+        self.daemon(f"cd {self.disk}; setsid -f {self.program} -logtostderr {arguments}", node)
+
+    def start_servers(self) -> None:
+        master = f"{SERVER_ADDRESS}:9333"
+        self.weed(f"master -ip={SERVER_ADDRESS} -peers=none -mdir={self.disk}/master -telemetry=false "
+                  f"-defaultReplication=00{COPIES - 1} -volumeSizeLimitMB=1024", SERVER)
+        for number, node in enumerate(NODES, 1):
+            (self.disk / node).mkdir()
+            self.weed(f"volume -ip=10.99.0.{number} -master={master} -dir={self.disk}/{node} -max=100", node)
+        self.weed(f"filer -ip={SERVER_ADDRESS} -master={master} -defaultStoreDir={self.disk}", SERVER)
+        self.until(f": </dev/tcp/{SERVER_ADDRESS}/18888")
+
+    def start(self) -> None:
+        super().start()
+        self.until(f"dd if=/dev/zero of={self.root}/probe bs=1M count=1 conv=fsync")
+        version = self.sh(f"{self.program} version").split()[2]
+        self.about = f"SeaweedFS {version}, {COPIES} copies of contents and one of metadata"
+
+    def mount(self, node: str) -> None:
+        self.weed(f"mount -filer={SERVER_ADDRESS}:8888 -dir={self.root} -cacheDir={self.disk}/cache-{node}", node)
+        self.until(f"mountpoint -q {self.root}", node)
+
+
+PEERS = {"moosefs": MooseFs, "glusterfs": GlusterFs, "seaweedfs": SeaweedFs}

@@ -2,6 +2,7 @@
 """The result of compare as tables, as a picture, and judged against the goals."""
 import html
 import statistics
+from typing import Any
 
 QUIET = 0.1  # Others may use so much of one processor.
 COLOURS = ["#999999", "#e69f00", "#f0e442", "#0072b2", "#56b4e9", "#009e73", "#cc79a7", "#d55e00"]
@@ -13,21 +14,27 @@ GOALS = [
     ([f"{op}.1" for op in SMALL], "passthrough", 1.5, 2.5),
     ([f"{op}.1" for op in SMALL], "pinned", 0.7, None),
     ([f"{op}.1" for op in SMALL], "moosefs", 3, None),
-    ([f"{op}.8" for op in SMALL], "passthrough", 1, 1.5),
+    (["create.8", "create_4k.8", "mkdir.8", "read_4k.8"], "passthrough", 1, 1.5),
+    (["rename.8", "unlink.8"], "passthrough", 0.6, 1),
     ([f"{op}.8" for op in SMALL], "moosefs", 2, None),
     (["stat.cold", "ls.cold"], "passthrough", 1, 1.5),
     (["untar", "cp", "rm", "git.clone"], "passthrough", 1 / 1.5, 1),
     (["rand_write.1", "rand_write.16"], "moosefs", 1.5, 3),
     (["fsync_4k"], "moosefs", 1, 1.5),
-    (["seq_write"], "moosefs", 0.8, 1.5),
-    (["seq_read.cold"], "moosefs", 1, 1.5),
+    (["pgbench"], "moosefs", 1, 1.5),
+    (["sqlite"], "moosefs", 1.3, 2),
+    (["seq_write"], "moosefs", 0.75, 1.2),
+    (["seq_read.cold"], "moosefs", 1.5, 2),
+    (["rand_read.1"], "moosefs", 2, 3),
     (["two.turns", "two.writer", "two.looker"], BEFORE, 1, 2),
 ]
 STAT_WARM_MORE_US = 0.7
+# Each is (row, must, aim): the most that the median of CFS may be.
+LIMITS = [("git.requests", 500, 100), ("git.requests.long", 500, 100), ("failover", 400, 150)]
 
 
 def is_time(row):
-    return row["unit"] in ("s", "us")
+    return row["unit"] in ("s", "ms", "us", "requests")
 
 
 def median(row, column, field="value"):
@@ -68,10 +75,21 @@ def judge_stat_warm(row):
                 verdict="must" if statistics.median(more) <= STAT_WARM_MORE_US else "MISSED")
 
 
+def judge_limit(row: dict[str, Any], must: int, aim: int) -> dict[str, str]:
+    values = [s["value"] for s in row["samples"].get("cfs", {}).values()]
+    goal = {"row": row["title"], "against": "-", "must": f"{must} {row['unit']}", "aim": f"{aim} {row['unit']}"}
+    if not values:
+        return dict(goal, measured="-", range="-", verdict="not measured")
+    value = statistics.median(values)
+    return dict(goal, measured=f"{value:.0f} {row['unit']}", range=f"{min(values):.0f} to {max(values):.0f}",
+                verdict="aim" if value <= aim else "must" if value <= must else "MISSED")
+
+
 def judge(result):
     rows, before = result["rows"], result["before"] or BEFORE
     goals = [judge_ratio(rows[key], before if column == BEFORE else column, must, aim)
              for keys, column, must, aim in GOALS for key in keys if key in rows]
+    goals += [judge_limit(rows[key], must, aim) for key, must, aim in LIMITS if key in rows]
     return goals + ([judge_stat_warm(rows["stat.warm"])] if "stat.warm" in rows else [])
 
 

@@ -7,12 +7,14 @@ import os
 import pathlib
 import re
 import subprocess
+from collections.abc import Iterator
 
-from columns import CLIENT, OTHER
+from columns import CLIENT, OTHER, SERVER, Cfs, Column
 from harness import run
 
 Row = collections.namedtuple("Row", "key title unit")
 Group = collections.namedtuple("Group", "name rows measure")
+Samples = Iterator[tuple[str, dict[str, float]]]
 
 SMALL = {"create": "create", "mkdir": "mkdir", "create_4k": "create + 4 KiB", "read_4k": "open + read + close",
          "rename": "rename", "unlink": "unlink"}
@@ -20,6 +22,7 @@ SMALL_SECONDS = 0.2
 IO_SECONDS = 0.5
 WARM_FILES = 100  # So many are visited by stat_again of fsbench.
 PLENTY = 500000  # This is the count for what only time ends.
+STATUS_FILES = 1368
 AS_NOBODY = "setpriv --reuid=65534 --regid=65534 --clear-groups"
 GIT = "git -c user.name=bench -c user.email=bench@example.org -c gc.auto=0"
 
@@ -29,6 +32,7 @@ class Load:
 
     def __init__(self, work, fsbench, scale, postgres):
         self.work, self.fsbench, self.scale, self.postgres = work, fsbench, scale, postgres
+        self.mariadb = None
         self.wanted = set()
         self.mib = self.count(64)
 
@@ -45,13 +49,13 @@ class Load:
     def bench(self, col, directory, *args, **kw):
         return json.loads(col.sh(f"mkdir -p {directory}; {self.command(directory, *args, **kw)}"))
 
-    def tarball(self):
+    def tarball(self, files=800):
         """Real files that every build machine has."""
-        tarball, top = self.work / "tree.tar", pathlib.Path("/usr/include")
+        tarball, top = self.work / f"tree-{files}.tar", pathlib.Path("/usr/include")
         if not tarball.exists():
             names = sorted((str(p.relative_to(top)) for p in top.rglob("*.h") if p.is_file() and not p.is_symlink()),
                            key=lambda name: (not name.startswith("linux/"), name))
-            run("tar", "-C", top, "-cf", tarball, "-T", "-", input="\n".join(names[:self.count(800)]))
+            run("tar", "-C", top, "-cf", tarball, "-T", "-", input="\n".join(names[:self.count(files)]))
         return tarball
 
     def repository(self):
@@ -176,6 +180,30 @@ def git(load, col, here):
     yield "git.status", {"value": seconds_of(col, f"git -C {here} --no-optional-locks status")}
 
 
+def requests_of_status(col: Column, repository: str, options: str) -> int:
+    """Counts in the debugging log of a mount of its own."""
+    status = f"git -C /run/counted/{repository} --no-optional-locks status >/dev/null"
+    count = "grep -c 'channel: request' /run/counted.log"
+    col.sh("mkdir -p /run/counted; rm -f /run/counted.log")
+    col.daemon(f"CFS_LOG=debug mount -t fuse.cfs -o log=/run/counted.log{options} cfs /run/counted")
+    try:
+        before, after = col.sh(f"{status}; sleep 1; {count}; {status}; {count}").split()
+    finally:
+        col.sh("umount -R /run/counted")
+    return int(after) - int(before)
+
+
+def status_requests(load: Load, col: Column, here: str) -> Samples:
+    if not isinstance(col, Cfs):
+        return
+    col.sh(f"mkdir {here}; cd {here}; tar --no-same-owner -xf {load.tarball(STATUS_FILES)}; git init -q; git add .; "
+           f"{GIT} commit -qm tree; touch -d '2 seconds' .git/index; sync .")
+    repository = os.path.relpath(here, col.root)
+    yield "git.requests", {"value": requests_of_status(col, repository, "")}
+    if "longcache" in col.sh("mount.fuse.cfs --help"):
+        yield "git.requests.long", {"value": requests_of_status(col, repository, ",longcache")}
+
+
 def make(load, col, here):
     col.sh(f"mkdir {here}; cd {here}; for i in $(seq {load.count(30, 2)}); do "
            "echo \"int f$i(int);\" >h$i.h; echo \"#include \\\"h$i.h\\\"\" >>all.h; "
@@ -219,6 +247,50 @@ def pgbench(load, col, _):
     yield "pgbench", {"value": float(re.search(r"tps = ([0-9.]+)", output)[1])}
 
 
+def mariadb(load: Load, col: Column, _: str) -> Samples:
+    model, data, count = load.work / "mariadb", f"{col.root}/mariadb", load.count(400, 4)
+    tools = f"env LD_LIBRARY_PATH={load.mariadb}/lib/{os.uname().machine}-linux-gnu {load.mariadb}"
+    # passthrough_ll cannot write with O_DIRECT, which is InnoDB's default.
+    options = f"--no-defaults --basedir={load.mariadb} --innodb-log-file-size=16M --innodb-flush-method=fsync"
+    client = "--no-defaults --socket=/tmp/mariadb.sock"
+    if not model.exists():
+        col.sh(f"{tools}/bin/mariadb-install-db {options} --datadir={model} --force --skip-test-db")
+    if once(col, "mariadb"):
+        col.sh(f"cp -a {model} {data}")
+    col.daemon(f"setsid -f {tools}/sbin/mariadbd {options} --datadir={data} --user=root --skip-networking "
+               "--socket=/tmp/mariadb.sock --pid-file=/tmp/mariadb.pid")
+    try:
+        col.until(f"{tools}/bin/mariadb-admin {client} ping")
+        output = col.sh(f"{tools}/bin/mariadb-slap {client} --concurrency=4 --number-of-queries={count} "
+                        "--create='create table t(a serial, b blob)' --query=\"insert into t(b) values (repeat('x', 200))\"")
+    finally:
+        col.sh("pid=$(cat /tmp/mariadb.pid); kill $pid; while [ -e /proc/$pid/cwd ]; do sleep 0.1; done")
+    yield "mariadb", {"value": count / float(re.search(r"Average number of seconds.*: ([0-9.]+)", output)[1])}
+
+
+def failover(load: Load, col: Column, here: str) -> Samples:
+    """SERVER also leads the cluster in the first round, and as a rule not in the later ones."""
+    if not isinstance(col, Cfs):
+        return
+    recorder = col.lab.build / "tests/lib/recorder"
+    col.sh("rm -f /run/stop")
+    writer = col.lab.start(CLIENT, recorder, "--until", "/run/stop", here)
+    try:
+        col.until(f"[ -s {here} ]")
+        col.lab("kill", SERVER, "cfsd")
+        col.sh(f"sleep 1; sync {here}")
+    finally:
+        col.sh(": >/run/stop")
+        result = json.loads(writer.communicate(timeout=60)[0])
+        col.lab("start", SERVER)
+        col.start()
+        col.sh(f"cfs fs move root {SERVER}")
+    if result["errors"]:
+        raise subprocess.CalledProcessError(1, recorder, stderr=f"{result['errors']} writes failed")
+    col.sh(f"{recorder} --verify {here} {result['records']}", OTHER)
+    yield "failover", {"value": result["longest_stall_ms"]}
+
+
 def pair(load, col, here, ours, theirs):
     """Runs an operation of fsbench on CLIENT, and its counterpart on OTHER."""
     there, back = load.work / "there", load.work / "back"
@@ -258,9 +330,12 @@ GROUPS = [
                      Row("fsync_4k", "4 KiB + fsync", "/s")], writes),
     Group("tree", [Row("untar", "untar", "s"), Row("cp", "cp -a", "s"), Row("rm", "rm -rf", "s")], tree),
     Group("git", [Row("git.clone", "git clone", "s"), Row("git.status", "git status", "s")], git),
+    Group("requests", [Row("git.requests", "git status again after 1 s", "requests"),
+                       Row("git.requests.long", "git status again after 1 s, with longcache", "requests")], status_requests),
     Group("make", [Row("make", "make -j2", "s")], make),
     Group("sqlite", [Row("sqlite", "sqlite, transactions", "/s")], sqlite),
     Group("pgbench", [Row("pgbench", "pgbench, 4 clients, transactions", "/s")], pgbench),
+    Group("mariadb", [Row("mariadb", "MariaDB, 4 clients, transactions", "/s")], mariadb),
     Group("two", [Row("two.turns", "two nodes create by turns", "/s"),
                   Row("two.writer", "create + 4 KiB while another looks", "/s"),
                   Row("two.looker", "a look while another writes", "us"),
@@ -270,4 +345,5 @@ GROUPS = [
                    Row("find.cold", "find cold", "s"), Row("seq_read.cold", "sequential read cold", "MB/s"),
                    Row("rand_read.1", "random 4 KiB read, 1 job", "/s"),
                    Row("rand_read.16", "random 4 KiB read, 16 jobs", "/s")], cold),
+    Group("failover", [Row("failover", "longest stall when the primary's cfsd is killed", "ms")], failover),
 ]

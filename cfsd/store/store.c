@@ -365,6 +365,21 @@ static int redo_again(void *ctx, const void *extents, size_t len)
 	return r < 0 ? r : apply_extents(s, extents, len, false);
 }
 
+/*
+ * Space that is reserved beyond the end is part of the backing file, and of its noted length. A file
+ * that has lost bytes must stay short, or they would read as zeros.
+ */
+static int shorten(struct data *d, const struct inode *in)
+{
+	uint64_t end = in->reserved_end * BLOCK_SIZE, length;
+	int r = data_length(d, in->ino, &length);
+
+	if (!r)
+		r = data_shorten(d, in->ino, in->size);
+	end = r ? 0 : MIN(end, length);
+	return end > in->size ? d->ops->reserve(d, in->ino, in->size, end - in->size) : r;
+}
+
 /* What is in the backing file beyond what the inode says, or without an inode that uses it, goes. */
 static int trim(struct store *s, uint64_t ino)
 {
@@ -377,7 +392,7 @@ static int trim(struct store *s, uint64_t ino)
 	/* Reads as zeros, and what an earlier truncation left there is still needed. */
 	if (!r && trims_has_end(&s->freeing.trims, ino, in.size))
 		return 0;
-	return r || in.layout == INODE_INLINE ? d->ops->remove(d, ino) : data_shorten(d, ino, in.size);
+	return r || in.layout == INODE_INLINE ? d->ops->remove(d, ino) : shorten(d, &in);
 }
 
 static int redo_undo(void *ctx, const void *extents, size_t len)

@@ -16,6 +16,7 @@
 #include "cli/fs/fs.h"
 #include "cli/lib/mounted.h"
 #include "cli/lib/units.h"
+#include "cluster/config/inode32.h"
 #include "cluster/config/junction.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
@@ -98,7 +99,7 @@ static int open_place(const struct cli_node *n, const struct fs_args *a, struct 
 		return -EALREADY;
 	if (fstatat(p->dir, p->junction.name, &st, AT_SYMLINK_NOFOLLOW) < 0)
 		return errno == ENOENT ? 0 : -errno;
-	return fs && st.st_ino == junction_st_ino(fs->id, 1) ? -EALREADY : -EEXIST;
+	return fs && (st.st_ino == junction_st_ino(fs->id, 1) || st.st_ino == inode32_narrow(fs->id, 1)) ? -EALREADY : -EEXIST;
 }
 
 static bool add_node(const struct cli_node *n, const char *name, struct wire_u32s *nodes)

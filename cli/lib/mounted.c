@@ -10,7 +10,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "cluster/config/junction.h"
+#include "cluster/config/inode32.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/mounts.h"
@@ -94,6 +94,19 @@ int mounted_top(const char *fs, char ret_dir[2 * PATH_MAX])
 	return find_mount(fs, "", ret_dir, 2 * PATH_MAX) == 0 ? 0 : mounted_place(fs, ret_dir);
 }
 
+/* With the mount option inode32 the top has another number, which without it an ordinary directory can have. */
+static bool is_top(const char *dir, const struct stat *st)
+{
+	char parent[PATH_MAX + 4], fs[CONFIG_NAME_MAX], parent_fs[CONFIG_NAME_MAX];
+
+	if ((st->st_ino & JUNCTION_INO_MAX) == 1)
+		return true;
+	if ((inode32_widen(st->st_ino) & JUNCTION_INO_MAX) != 1)
+		return false;
+	snprintf(parent, sizeof(parent), "%s/..", dir);
+	return !mounted_fs(dir, fs) && (mounted_fs(parent, parent_fs) < 0 || strcmp(fs, parent_fs));
+}
+
 int mounted_below_root(const char *path, const char **ret_rest)
 {
 	struct stat first, st;
@@ -102,7 +115,7 @@ int mounted_below_root(const char *path, const char **ret_rest)
 	if (stat(path, &first) < 0)
 		return -errno;
 	snprintf(dir, sizeof(dir), "%s", path);
-	for (st = first; (st.st_ino & JUNCTION_INO_MAX) != 1;) {
+	for (st = first; !is_top(dir, &st);) {
 		*strrchr(dir, '/') = '\0';
 		if (stat(dir, &st) < 0)
 			return -errno;

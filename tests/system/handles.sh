@@ -63,3 +63,7 @@ must_be "the numbers in the tree" "$(py node3 "$numbers" /cluster /cluster/proc)
 must_be "the numbers alone" "$(py node2 "$numbers" /run/alone)" "4 True"
 mount_again node3 "-o inode32"
 must_be "what the handles open" "$(opened node3 /cluster "${handles[@]}")" "$expected"
+
+step "cfs finds the top of a filesystem under inode32"
+on node3 cfs quota set --tree /cluster/a/second/c 10M >/dev/null
+must_be "the size of that directory" "$(on node2 df --output=size /cluster/a/second/c | tail -n 1 | xargs)" 10240

@@ -66,6 +66,9 @@ static void check_blocks(void *ctx, int status)
 	if (!status)
 		status = store_read_blocks(v->store, range.ino, range.first, range.nr, job->bytes,
 					   job->checks);
+	/* The scrub waits only briefly, and the replica to repair from may be good by now. */
+	if (!status)
+		repair_retry_range(v, range.ino, range.first, range.nr);
 	/* A scrub shall not push the files that are in use out of memory. */
 	if (!status && !job->was_cached)
 		uncache(store_data(v->store), range);

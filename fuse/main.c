@@ -217,11 +217,13 @@ static int run_daemon(struct program *p, const char *held)
 	const struct node_identity *id = &p->identity;
 	struct rpc_self self = { .cluster_id = id->cluster_id, .node_id = id->id, .role = RPC_ROLE_CLIENT, .node_name = id->name };
 	char name[WIRE_NAME_MAX + 1];
+	/* With -s a daemon of 19acdda could take over, which would ignore `longcache` and not wait for the kernel's timeouts. */
 	struct mount_conf conf = { .self = &self, .tls = p->tls, .config = p->config, .name = name, .dir = p->dir,
 				   .state_dir = state_dir_choose(p->options.state_dir),
 				   .soft_ms = p->options.soft_ms, .ack_copies = p->options.ack_copies,
 				   .wants_acls = wants_acls(p), .inode32 = p->options.inode32,
-				   .relatime = options_update_atime(&p->options), .diratime = !(p->options.flags & MS_NODIRATIME) };
+				   .relatime = options_update_atime(&p->options), .diratime = !(p->options.flags & MS_NODIRATIME),
+				   .long_cache = p->options.long_cache && !p->options.sloppy };
 	int proc_fd, kept_fd, r = -EINVAL;
 
 	if (sscanf(held, "%d,%d,%d", &conf.fd, &proc_fd, &kept_fd) == 3) {

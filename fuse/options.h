@@ -29,7 +29,7 @@ struct options {
 	enum options_syncfs syncfs;
 	enum options_acl acl;
 	enum rdma_mode rdma;
-	bool ack_copies, inode32;
+	bool ack_copies, inode32, long_cache;
 	bool remount, foreground, fake, sloppy, help, version;
 };
 

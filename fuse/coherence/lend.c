@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "cluster/config/times.h"
 #include "common/log.h"
@@ -24,6 +25,9 @@ static_assert(LOANS_LIMIT_MS + TIME_DROP_PAGES_MS < TIME_REVOKE_MS, "loans and p
 
 /* With less freshness than this, the next look of the timer could be too late to renew it before lending stops. */
 enum { RENEW_MS = LEFT_MIN_MS + LOANS_LOOK_MS + SPARE_MS };
+
+/* The timeout of a long loan. Path walks wait so long after a restart of the daemon. */
+enum { LONG_MS = 3000 };
 
 enum { PLACES = 509, NS_PER_MS = 1000000 };
 
@@ -169,6 +173,14 @@ void lend_heard(struct request *rq)
 	arm(rq->t->lender);
 }
 
+/* A path walk passes the root directory even without a server (fstree_note_guess()), so names in it are not lent for long. */
+static bool may_be_long(struct fstree *t, uint64_t ino, const struct wire_attr *attr)
+{
+	if (!t->m->conf.long_cache || ino == FUSE_ROOT_ID || (attr && !S_ISREG(attr->mode) && !S_ISLNK(attr->mode)))
+		return false;
+	return loans_is_quiet(t->lender->loans, ino);
+}
+
 /* The kernel rounds a timeout up to its ticks, and takes the last of them for good, too. */
 static double lend(struct fstree *t, const struct request *rq, const struct loan_id *id, struct loan_terms terms)
 {
@@ -180,6 +192,8 @@ static double lend(struct fstree *t, const struct request *rq, const struct loan
 	terms.ms = client_fresh_for(t->client);
 	if (!ld->tick_ns || terms.ms < LEFT_MIN_MS)
 		return 0;
+	if (terms.is_long)
+		terms.ms = LONG_MS;
 	lent = loans_lend(ld->loans, id, &terms);
 	arm(ld);
 	return lent ? (double)((uint64_t)terms.ms * NS_PER_MS - 2 * ld->tick_ns) / 1e9 : 0;
@@ -209,6 +223,7 @@ double lend_attr(struct request *rq, const struct wire_attr *attr, fuse_ino_t nu
 		return 0;
 	return lend(t, rq, &(struct loan_id){ attr->ino, number, "" },
 		    (struct loan_terms){ .first = *rq->name && in && in->nr_lookups == 1,
+					 .is_long = !(in && in->nr_opens) && may_be_long(t, attr->ino, attr),
 					 .change = attr->change,
 					 .listing = cache_listed_in(t->cache, attr->ino) });
 }
@@ -267,7 +282,9 @@ double lend_name(struct request *rq, const struct wire_attr *attr)
 	/* By the token for the attributes the server knows that somebody here may be on the way to the inode. */
 	if (attr ? !is_held(rq->t, in, attr) || drops_pages(in, attr) : !is_missed_again(t->lender, hash))
 		return 0;
-	timeout = lend(t, rq, &(struct loan_id){ dir, rq->parent, rq->name }, (struct loan_terms){ 0 });
+	/* A kernel that cannot expire a name would keep its directory shut until the loan has run out. */
+	timeout = lend(t, rq, &(struct loan_id){ dir, rq->parent, rq->name },
+		       (struct loan_terms){ .is_long = channel_expires_names(t->m->channel) && may_be_long(t, dir, attr) });
 	if (timeout > 0)
 		walk_told_all(t->walks, dir, rq->name, ino);
 	return timeout;
@@ -340,16 +357,26 @@ void lend_change_ends(struct request *rq, int status, const void *rep)
 
 /* ---- waiting ---- */
 
-static int wait_if(struct lender *ld, bool must, uint64_t dir, mailbox_fn go, void *ctx)
+static int wait_for(struct lender *ld, bool must, struct loans_waiter what, mailbox_fn go, void *ctx)
 {
 	struct waiter *w = must ? malloc(sizeof(*w)) : NULL;
 
 	if (w) {
-		*w = (struct waiter){ .w.dir = dir, .go = go, .ctx = ctx };
+		*w = (struct waiter){ .w = what, .go = go, .ctx = ctx };
 		loans_wait(ld->loans, &w->w);
 	}
 	arm(ld);
 	return must && !w ? -ENOMEM : must;
+}
+
+static int wait_if(struct lender *ld, bool must, uint64_t dir, mailbox_fn go, void *ctx)
+{
+	return wait_for(ld, must, (struct loans_waiter){ .dir = dir }, go, ctx);
+}
+
+static int wait_for_inherited(struct lender *ld, uint64_t ino, mailbox_fn go, void *ctx)
+{
+	return wait_for(ld, true, (struct loans_waiter){ .dir = ino, .for_inherited = true }, go, ctx);
 }
 
 int lend_recall(struct fstree *t, uint64_t ino, uint32_t tokens, mailbox_fn go, void *ctx)
@@ -372,9 +399,33 @@ int lend_recall_all(struct fstree *t, mailbox_fn go, void *ctx)
 	return wait_if(t->lender, loans_recall_all(t->lender->loans, 0), 0, go, ctx);
 }
 
+/* What is open is a file: directories are not counted. */
+static bool may_have_long_names(struct fstree *t, uint64_t ino)
+{
+	const struct vnode *in = vnode_find(t->vnodes, ino);
+
+	return ino != FUSE_ROOT_ID && !(in && in->nr_opens);
+}
+
 int lend_enter(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx)
 {
+	if (loans_has_inherited(t->lender->loans) && may_have_long_names(t, ino))
+		return wait_for_inherited(t->lender, ino, go, ctx);
 	return wait_if(t->lender, loans_is_shut(t->lender->loans, ino), ino, go, ctx);
+}
+
+int lend_enter_again(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx)
+{
+	return t->m->conf.long_cache ? lend_enter(t, ino, go, ctx) : 0;
+}
+
+int lend_open(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx)
+{
+	if (!t->m->conf.long_cache)
+		return 0;
+	if (loans_has_inherited(t->lender->loans))
+		return wait_for_inherited(t->lender, ino, go, ctx);
+	return wait_if(t->lender, loans_recall_long(t->lender->loans, ino), 0, go, ctx);
 }
 
 uint64_t lend_wind_up(struct fstree *t)
@@ -409,6 +460,8 @@ int lend_start(struct fstree *t)
 			 t->m->conf.dir);
 	if (t->kept->was_open)
 		ld->inherited_until_ms = now_ms(ld) + TIME_FRESH_MS + TIME_LATE_MS;
+	if (t->kept->was_open && t->m->conf.long_cache)
+		loans_inherit(ld->loans, LONG_MS + LOANS_LIMIT_MS);
 	uv_timer_init(t->loop, &ld->timer);
 	ld->timer.data = t->lender = ld;
 	cache_watch(t->cache, on_attr_changed, ld);

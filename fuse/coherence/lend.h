@@ -2,7 +2,7 @@
 /*
  * The kernel's caches of names and attributes: the shell around loans.h. A reply gets a timeout only for what the mount's own
  * cache holds under a token at that moment, and only for what is left of its freshness. So a kernel stops using it in time
- * even when its daemon is stopped or dead.
+ * even when its daemon is stopped or dead. The option `longcache` adds the long loans of loans.h, L7.
  */
 #ifndef CFS_FUSE_LEND_H
 #define CFS_FUSE_LEND_H
@@ -24,7 +24,7 @@ void lend_change_ends(struct request *rq, int status, const void *rep);
 /* May one of NAME be under way? The cache forgets that with a revoke, and can learn the old name again meanwhile. */
 bool lend_is_changing(const struct fstree *t, uint64_t dir, const char *name);
 
-/* These four return 0 when the caller may go on, 1 when GO(CTX) will tell him to, or -ENOMEM. */
+/* These return 0 when the caller may go on, 1 when GO(CTX) will tell him to, or -ENOMEM. */
 /* TOKENS of INO are taken back. */
 int lend_recall(struct fstree *t, uint64_t ino, uint32_t tokens, mailbox_fn go, void *ctx);
 /* BATCH: packed handovers, as in revoke_batch. */
@@ -32,6 +32,10 @@ int lend_recall_batch(struct fstree *t, struct wire_blob batch, mailbox_fn go, v
 int lend_recall_all(struct fstree *t, mailbox_fn go, void *ctx);
 /* The kernel asks for the attributes of INO, and may use names in it afterwards. */
 int lend_enter(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx);
+/* The server has answered that question. A session may have been lost meanwhile, with names in INO that do not run out soon. */
+int lend_enter_again(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx);
+/* INO is being opened, and counts as open already. Its descriptor will reach the attributes without a path walk. */
+int lend_open(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx);
 
 /*
  * There is no session: all loans are recalled. Opening one voids the old tokens at once, so it has to wait until this returns 0,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Loans are in a hash by inode and name, and in a list for each inode. Nothing lives much longer than a timeout, so there are
- * no more of them than the kernel can ask for in that time, and a turn may look at all.
+ * Loans are in a hash by inode and name, and in a list for each inode. There are no more of them than the kernel can ask for
+ * within a short timeout, and LOANS_LONG_MAX, so a turn may look at all.
  */
 #include "fuse/coherence/loans.h"
 
@@ -42,7 +42,7 @@ struct loan {
 	uint64_t change, listing;
 	uint64_t until_ms; /* by the replies that were taken */
 	size_t nr_takers;  /* threads that may not have taken theirs */
-	bool recalled, contended;
+	bool recalled, contended, is_long;
 	uint64_t recalled_ms;
 	uint64_t ticket; /* of the notification that was sent; 0: none */
 	uint64_t ino;
@@ -57,6 +57,7 @@ struct taker {
 	bool answered, first;
 	uint64_t answered_ms, looked_ms, mark;
 	struct loan *lent[TAKEN_MAX], *changed[2];
+	uint32_t lent_ms[TAKEN_MAX]; /* `ms` is the longest */
 	size_t nr_lent;
 };
 
@@ -67,10 +68,11 @@ struct loans {
 	struct loan *loans;
 	struct taker *takers;
 	struct loans_waiter *waiters;
-	size_t nr_recalled_attrs, nr_recalled_names;
+	size_t nr_loans, nr_recalled_attrs, nr_recalled_names;
 	size_t nr_recallers; /* waiters without a directory: nothing is lent until they have dropped their tokens */
-	uint64_t all_shut_ms, sweep_ms, last_ticket;
+	uint64_t all_shut_ms, inherited_until_ms, sweep_ms, last_ticket;
 	uint64_t barred_until_ms[BAR_PLACES]; /* inodes share places */
+	uint64_t busy_until_ms[BAR_PLACES];
 };
 
 static uint64_t now_ms(const struct loans *l)
@@ -87,6 +89,26 @@ static void raise_to(uint64_t *value, uint64_t least)
 static void bar(struct loans *l, uint64_t ino, uint64_t ms)
 {
 	raise_to(&l->barred_until_ms[ino % BAR_PLACES], now_ms(l) + (ms < BAR_MAX_MS ? ms : BAR_MAX_MS));
+}
+
+static void note_busy(struct loans *l, uint64_t ino)
+{
+	l->busy_until_ms[ino % BAR_PLACES] = now_ms(l) + LOANS_QUIET_MS;
+}
+
+bool loans_is_quiet(struct loans *l, uint64_t ino)
+{
+	return l->nr_loans < LOANS_LONG_MAX && now_ms(l) >= l->busy_until_ms[ino % BAR_PLACES];
+}
+
+void loans_inherit(struct loans *l, uint32_t ms)
+{
+	l->inherited_until_ms = now_ms(l) + ms;
+}
+
+bool loans_has_inherited(const struct loans *l)
+{
+	return now_ms(l) < l->inherited_until_ms;
 }
 
 /* ---- the tables ---- */
@@ -131,6 +153,7 @@ static struct loan *loan_find_or_add(struct loans *l, const struct loan_id *id)
 	memcpy(n->name, id->name, len);
 	table_add(&l->by_id, &n->link, walk_hash(id->ino, id->name));
 	DL_APPEND2(l->loans, n, older, newer);
+	l->nr_loans++;
 	DL_APPEND(n->account->loans, n);
 	return n;
 }
@@ -159,6 +182,7 @@ static void loan_free(struct loans *l, struct loan *n)
 	}
 	table_remove(&l->by_id, &n->link);
 	DL_DELETE2(l->loans, n, older, newer);
+	l->nr_loans--;
 	DL_DELETE(a->loans, n);
 	free(n);
 	if (a->loans)
@@ -201,10 +225,11 @@ static bool taker_has(const struct taker *t, const struct loan *n)
 	return false;
 }
 
-static bool taker_gets(struct taker *t, struct loan *n)
+static bool taker_gets(struct taker *t, struct loan *n, uint32_t ms)
 {
 	if (t->nr_lent == TAKEN_MAX)
 		return false;
+	t->lent_ms[t->nr_lent] = ms;
 	t->lent[t->nr_lent++] = n;
 	n->nr_takers++;
 	return true;
@@ -213,10 +238,10 @@ static bool taker_gets(struct taker *t, struct loan *n)
 /* It has its reply by now, so the timeouts have begun, and the kernel knows of its change. */
 static void taker_free(struct loans *l, struct taker *t)
 {
-	uint64_t until = now_ms(l) + t->ms;
+	uint64_t now = now_ms(l);
 
 	for (size_t i = 0; i < t->nr_lent; i++) {
-		raise_to(&t->lent[i]->until_ms, until);
+		raise_to(&t->lent[i]->until_ms, now + t->lent_ms[i]);
 		t->lent[i]->nr_takers--;
 	}
 	drop_changer(t->changed[0]);
@@ -240,7 +265,7 @@ bool loans_lend(struct loans *l, const struct loan_id *id, const struct loan_ter
 	struct taker *t;
 	struct loan *n;
 
-	if (l->nr_recallers || now_ms(l) < l->barred_until_ms[id->ino % BAR_PLACES])
+	if (l->nr_recallers || loans_has_inherited(l) || now_ms(l) < l->barred_until_ms[id->ino % BAR_PLACES])
 		return false;
 	if (a && (a->nr_recalled || (a->nr_changing && !*id->name)))
 		return false;
@@ -249,8 +274,9 @@ bool loans_lend(struct loans *l, const struct loan_id *id, const struct loan_ter
 		return false;
 	taker_answered(l, t);
 	n = loan_find_or_add(l, id);
-	if (!n || n->recalled || n->number != id->number || !taker_gets(t, n))
+	if (!n || n->recalled || n->number != id->number || !taker_gets(t, n, terms->ms))
 		return false;
+	n->is_long |= terms->is_long;
 	n->change = terms->change;
 	n->listing = terms->listing;
 	t->first |= terms->first;
@@ -355,6 +381,7 @@ bool loans_recall(struct loans *l, uint64_t ino, uint32_t tokens)
 	bool any = false;
 	struct loan *n;
 
+	note_busy(l, ino);
 	/* L6: to lend again in the middle of the same fight would cost the same again. */
 	if (l->barred_until_ms[ino % BAR_PLACES] > now_ms(l) + BAR_SHUT_MS)
 		bar(l, ino, BAR_SHUT_MS + BAR_PEACE_MS);
@@ -378,10 +405,24 @@ bool loans_recall(struct loans *l, uint64_t ino, uint32_t tokens)
 bool loans_recall_all(struct loans *l, uint64_t after_ms)
 {
 	for (struct loan *n = l->loans; n; n = n->newer)
-		if (n->nr_takers || n->until_ms > after_ms)
+		if ((n->nr_takers || n->until_ms > after_ms) && !(after_ms && n->is_long))
 			recall(l, n, 0, false);
 	loans_turn(l);
 	return recalled_is_usable(l);
+}
+
+bool loans_recall_long(struct loans *l, uint64_t ino)
+{
+	struct loan *n = loan_find(l, ino, "");
+
+	if (!n || !n->is_long)
+		return false;
+	recall(l, n, 0, false);
+	if (n->nr_takers)
+		loans_turn(l);
+	else
+		advance(l, n, now_ms(l));
+	return loan_find(l, ino, "") != NULL;
 }
 
 void loans_name_ended(struct loans *l, const struct loan_id *id, uint64_t ticket)
@@ -415,7 +456,7 @@ static void pass_on(struct loans *l, const struct loan *from, struct loan *to)
 	if (from->recalled)
 		recall(l, to, 0, false);
 	for (struct taker *t = l->takers; t && from->nr_takers; t = t->next) {
-		if (!taker_has(t, from) || taker_has(t, to) || taker_gets(t, to))
+		if (!taker_has(t, from) || taker_has(t, to) || taker_gets(t, to, t->ms))
 			continue;
 		to->number = 0;
 		raise_to(&to->until_ms, t->answered_ms + LOANS_LIMIT_MS + t->ms);
@@ -445,6 +486,8 @@ int loans_change_begins(struct loans *l, uint32_t thread, const struct loan_id *
 	struct taker *t;
 
 	loans_heard(l, thread);
+	note_busy(l, names[0].ino);
+	note_busy(l, names[n - 1].ino);
 	if (!loan_find(l, names[0].ino, names[0].name) && !loan_find(l, names[n - 1].ino, names[n - 1].name))
 		return 0;
 	first = loan_find_or_add(l, &names[0]);
@@ -500,7 +543,7 @@ static struct loans_waiter *first_ready(struct loans *l)
 	struct loans_waiter *w;
 
 	DL_FOREACH(l->waiters, w)
-		if (w->dir ? !loans_is_shut(l, w->dir) : !usable)
+		if (!(w->for_inherited && loans_has_inherited(l)) && (w->dir ? !loans_is_shut(l, w->dir) : !usable))
 			break;
 	return w;
 }

@@ -15,6 +15,9 @@
  *  L5 A directory is also shut while this mount changes a lent name in it: other nodes see the change before our kernel does.
  *  L6 What had to be recalled is not lent again for a while, the longer the more it cost; if that was much, not before
  *     others have stopped changing it.
+ *  L7 A long loan outlasts the mount's freshness. It is only for what a path walk reaches through a directory, whose attributes
+ *     are never lent for long: by L4 that walk has to ask the mount first. So the long loan of attributes ends when the file is opened.
+ *  L8 A new daemon does not know the long loans of the last one. Until they have run out it lends nothing, and path walks and opens wait.
  */
 #ifndef CFS_FUSE_LOANS_H
 #define CFS_FUSE_LOANS_H
@@ -26,6 +29,8 @@
 enum {
 	LOANS_LOOK_MS = 10,   /* so often threads are looked at that nobody waits for */
 	LOANS_GRACE_MS = 2,   /* the moment of L3 */
+	LOANS_QUIET_MS = 5000, /* so long after a recall or a change an inode gets no long loans */
+	LOANS_LONG_MAX = 16384, /* with so many loans out there is no further long one, for a turn looks at all */
 	LOANS_LIMIT_MS = 400, /* a thread that does not run for so long is not waited for: the server would fence the mount */
 };
 
@@ -41,6 +46,7 @@ struct loan_terms {
 	uint32_t thread;  /* that gets the reply */
 	uint32_t ms;	  /* for how long the kernel may use it, at most */
 	bool first;	  /* the kernel does not have the inode yet */
+	bool is_long;	  /* L7 */
 	uint64_t change;  /* attributes: their count of changes */
 	uint64_t listing; /* attributes: the directory whose TOKEN_LISTING stands for them; 0: their own token does */
 };
@@ -59,6 +65,7 @@ struct loans_host {
 struct loans_waiter {
 	struct loans_waiter *prev, *next;
 	uint64_t dir; /* until this directory is not shut; 0: until the kernel can use nothing that was recalled */
+	bool for_inherited; /* and until the loans of L8 have run out */
 };
 
 /* 0 or -ENOMEM. */
@@ -66,15 +73,23 @@ int loans_new(const struct loans_host *host, void *ctx, struct loans **ret_l);
 /* Returns the list of those who still wait. */
 struct loans_waiter *loans_free(struct loans *l);
 
+/* L8: they may last for MS. */
+void loans_inherit(struct loans *l, uint32_t ms);
+bool loans_has_inherited(const struct loans *l);
+
 /* The reply that is written next shall carry a timeout. False: it may not. */
 bool loans_lend(struct loans *l, const struct loan_id *id, const struct loan_terms *terms);
+/* Would a long loan on INO pay? This is a guess, and any answer is safe. */
+bool loans_is_quiet(struct loans *l, uint64_t ino);
 /* THREAD waits for another request, so it has taken every earlier reply. */
 void loans_heard(struct loans *l, uint32_t thread);
 
 /* TOKENS of INO are to go. True: the kernel can still use something that they stand for, so the caller has to wait. */
 bool loans_recall(struct loans *l, uint64_t ino, uint32_t tokens);
-/* The same for all loans that may last beyond AFTER_MS. */
+/* The same for all loans, if AFTER_MS is 0; else for those that may last beyond it and are not long. */
 bool loans_recall_all(struct loans *l, uint64_t after_ms);
+/* The same for a long loan of the attributes of INO. */
+bool loans_recall_long(struct loans *l, uint64_t ino);
 void loans_name_ended(struct loans *l, const struct loan_id *id, uint64_t ticket);
 
 /* INO has had CHANGE changes by now: older attributes end at once. */

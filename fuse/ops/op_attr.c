@@ -102,7 +102,12 @@ static bool flushes_others(struct request *rq, const struct msg_getattr_rep *rep
 static void getattr_done(struct request *rq, int status, const void *rep_)
 {
 	const struct msg_getattr_rep *rep = rep_;
+	int waits = rq->believed || status == -EIO || status == -EINTR ? 0 : lend_enter_again(rq->t, rq->ino, kernel_told, rq);
 
+	if (waits < 0)
+		reply_err(rq, waits);
+	if (waits)
+		return;
 	if (status == -EIO && rq->soft_ms && rq->ino == FUSE_ROOT_ID) {
 		fstree_note_guess(rq->t);
 		reply_attr(rq, &rq->t->root);

@@ -16,6 +16,7 @@
 #include "fuse/ops/atime.h"
 #include "fuse/ops/early.h"
 #include "fuse/ops/ops.h"
+#include "fuse/coherence/lend.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/request/reply.h"
 #include "fuse/ops/snap.h"
@@ -312,9 +313,18 @@ static void open_go(struct request *rq, struct vnode *in)
 	}
 }
 
+static void loan_ended(void *ctx)
+{
+	struct request *rq = ctx;
+
+	open_go(rq, vnode_find(rq->t->vnodes, rq->ino));
+}
+
 static void open_allowed(struct request *rq)
 {
 	struct vnode *in = vnode_find_or_add(rq->t->vnodes, rq->ino);
+	struct fstree *t = rq->t;
+	int waits;
 
 	if (!in) {
 		reply_err(rq, -ENOMEM);
@@ -326,8 +336,14 @@ static void open_allowed(struct request *rq)
 		return;
 	}
 	walk_arrived(rq->t->walks, request_thread(rq), rq->ino);
-	add_open(rq->t, in);
-	open_go(rq, in);
+	add_open(t, in);
+	waits = lend_open(t, in->ino, loan_ended, rq);
+	if (waits < 0) {
+		reply_err(rq, waits);
+		drop_open(t, in);
+	} else if (!waits) {
+		open_go(rq, in);
+	}
 }
 
 void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Broken rules of what a mount lends to its kernel (fuse/coherence/loans.h), and what it learns of threads from /proc. */
+#include <assert.h>
+#include <stdlib.h>
 #include <sys/syscall.h>
 
 #include "cfsd/core/token.h"
@@ -8,10 +10,10 @@
 #include "fuse/coherence/loans.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/kernel.h"
-#include "tests/sim/os/os.h"
+#include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
-enum { TOO_LONG_MS = 5000 };
+enum { TOO_LONG_MS = 5000, LATE_NOTICE_MS = 300 };
 
 uint64_t __wrap_caller_tick_ns(void)
 {
@@ -40,9 +42,38 @@ void __wrap_inval_attr(struct inval *iv, uint64_t ino)
 		__real_inval_attr(iv, ino);
 }
 
+struct late_notice {
+	struct inval *iv;
+	uint64_t dir;
+	const char *name; /* It lives until `done`. */
+	mailbox_fn done;
+	void *ctx;
+};
+
 WRAPS(inval_name);
+
+static void notify_late(void *arg)
+{
+	struct late_notice *n = arg;
+	int r = __real_inval_name(n->iv, n->dir, n->name, n->done, n->ctx);
+
+	assert(!r);
+	free(n);
+}
+
+/* With long loans, thousands of other names may be before this one. */
 int __wrap_inval_name(struct inval *iv, uint64_t dir, const char *name, mailbox_fn done, void *ctx)
 {
+	struct machine *m = (void *)((char *)os_self - offsetof(struct machine, daemon));
+
+	if (m->run->scenario.long_cache && m->run->scenario.plot && !m->run->over && world_chance(os_self->w, 300000)) {
+		struct late_notice *n = malloc(sizeof(*n));
+
+		assert(n);
+		*n = (struct late_notice){ iv, dir, name, done, ctx };
+		loop_post(&m->loop, world_between(os_self->w, 1, LATE_NOTICE_MS * MS), notify_late, n);
+		return 0;
+	}
 	return __real_inval_name(iv, dir, breaks_on(NAME_NOT_ENDED) ? "another" : name, done, ctx);
 }
 
@@ -58,6 +89,24 @@ WRAPS(lend_enter);
 int __wrap_lend_enter(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx)
 {
 	return breaks_on(OLD_KERNEL_UNWAITED) && !channel_expires_names(t->m->channel) ? 0 : __real_lend_enter(t, ino, go, ctx);
+}
+
+WRAPS(lend_enter_again);
+int __wrap_lend_enter_again(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx)
+{
+	return breaks_on(LONG_NAME_OUTLIVES) ? 0 : __real_lend_enter_again(t, ino, go, ctx);
+}
+
+WRAPS(lend_open);
+int __wrap_lend_open(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx)
+{
+	return breaks_on(LONG_ATTR_OPENED) ? 0 : __real_lend_open(t, ino, go, ctx);
+}
+
+WRAPS(loans_inherit);
+void __wrap_loans_inherit(struct loans *l, uint32_t ms)
+{
+	__real_loans_inherit(l, breaks_on(LONG_HEIR_UNWAITED) ? 0 : ms);
 }
 
 WRAPS(loans_change_begins);

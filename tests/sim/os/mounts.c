@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 
 #include "fuse/kernel/attach.h"
+#include "fuse/coherence/loans.h"
 #include "fuse/mount.h"
 #include "fuse/restart/kept.h"
 #include "fuse/delegation/tenure.h"
@@ -60,6 +61,14 @@ void __wrap_tenure_submit(struct request *rq)
 	breaks_submit(rq, __real_tenure_submit);
 }
 
+/* ---- so is which directories are quiet; in a run of a few seconds hardly any would be ---- */
+
+WRAPS(loans_is_quiet);
+bool __wrap_loans_is_quiet(struct loans *l, uint64_t ino)
+{
+	return __real_loans_is_quiet(l, ino) || world_chance(os_self->w, 300000);
+}
+
 /* ---- the daemon ---- */
 
 static void mount_main(void *arg)
@@ -71,6 +80,7 @@ static void mount_main(void *arg)
 				   .name = m->name,
 				   .dir = "/cluster",
 				   .ack_copies = m->run->scenario.ack_copies >> m->number & 1,
+				   .long_cache = m->run->scenario.long_cache,
 				   .gone = gone,
 				   .removed = removed };
 

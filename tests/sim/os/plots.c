@@ -314,6 +314,25 @@ static int freeze_looker(struct run *r)
 	return 1800;
 }
 
+/* Its watcher wakes up when the others have changed much (watch_directory()). */
+static int freeze_looker_for_long(struct run *r)
+{
+	r->looks_until = r->machines[r->looker->number]->daemon.frozen_until = r->sim.world.now + 2200 * MS;
+	return 1500;
+}
+
+static int change_much(struct run *r)
+{
+	hurry(r, 200);
+	return 900;
+}
+
+static int look_for_long(struct run *r)
+{
+	r->all_look = true;
+	return 400;
+}
+
 static int kill_looker(struct run *r)
 {
 	r->looks_until = r->sim.world.now + 60 * MS;
@@ -371,6 +390,7 @@ static const step_fn plots[][STEPS_MAX + 1] = {
 	[PLOT_BROWNOUT] = { work, darken_others, kill_standby_for_long },
 	[PLOT_EXILE] = { work, exile_looker, heal },
 	[PLOT_COMA] = { look_around, change_again, freeze_looker },
+	[PLOT_LONG_COMA] = { work, look_for_long, change_again, freeze_looker_for_long, change_much },
 	[PLOT_HEIR] = { look_around, change_again, kill_looker, go_on },
 	[PLOT_ECHO] = { look_around, hold_answers, heal, change_again, go_on },
 	[PLOT_EVICTION] = { work, strand_looker, visit_looker, leave_looker, go_on, work, go_on },

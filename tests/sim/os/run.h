@@ -70,6 +70,7 @@ enum plot {
 	PLOT_TEARS,	/* connections break, and the server does not notice */
 	PLOT_RELAPSE,	/* mounts open their sessions again while answers to what they asked before still wait for a commit */
 	PLOT_COMA,	/* the looker's daemon stands still for longer than the server waits, and its programs go on */
+	PLOT_LONG_COMA, /* the same while its kernel has long loans */
 	PLOT_HEIR,	/* its daemon is killed while the kernel holds much, and another follows at once */
 	PLOT_ECHO,	/* others see the looker's changes long before it has the answers */
 	PLOT_EVICTION,	/* the looker is cut off in the middle of its changes, and the others need what it owns */
@@ -104,6 +105,7 @@ struct scenario {
 	bool second_fs; /* below the root, on another server. Only its programs judge it, not the oracle */
 	bool busy;    /* machines: programs get to their answers late */
 	unsigned ack_copies; /* a bit for each machine that is mounted so, and owns nothing */
+	bool long_cache; /* mounts have that option */
 	bool eager;   /* mounts ask to own whatever they change, however that went before */
 	const char *mishap; /* this row of mishaps.c strikes, and more often than it does by chance; may be NULL */
 	enum ambush ambush;

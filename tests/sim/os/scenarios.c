@@ -62,11 +62,15 @@ static const struct kind {
 	struct scenario given;
 	void (*choose)(struct world *w, struct scenario *sc);
 } kinds[] = {
-	{ "storm", 12, { .plot = PLOT_NONE }, choose_storm },
+	{ "storm", 10, { .plot = PLOT_NONE }, choose_storm },
 	{ "upgrade", 3, { .upgrades = true }, choose_storm },
+	{ "long-cache", 1, { .long_cache = true }, choose_storm },
+	{ "long-cache-coma", 1, { .long_cache = true, .plot = PLOT_LONG_COMA }, NULL },
+	{ "long-cache-heir", 1, { .long_cache = true, .plot = PLOT_HEIR }, NULL },
+	{ "long-cache-island", 1, { .long_cache = true, .plot = PLOT_ISLAND }, NULL },
 	{ "placing", 7, { .places = true }, choose_placing },
 	{ "lying-disks", 1, { .places = true, .lying_disks = true }, NULL },
-	{ "calm", 4, { .plot = PLOT_NONE }, NULL },
+	{ "calm", 3, { .plot = PLOT_NONE }, NULL },
 	{ "node-crashes", 2, { .mishap = "node-dies-at-work" }, NULL },
 	{ "flicker", 3, { .mishap = "node-dies-at-work", .power = true }, NULL },
 	{ "mount-crashes", 2, { .mishap = "mount-dies-at-work", .crashes = true }, NULL },
@@ -99,7 +103,7 @@ static const struct kind {
 	{ "echo", 1, { .plot = PLOT_ECHO }, NULL },
 	{ "eviction", 2, { .plot = PLOT_EVICTION }, NULL },
 	{ "brownout", 2, { .plot = PLOT_BROWNOUT }, NULL },
-	{ "blackout", 6, { .plot = PLOT_BLACKOUT, .power = true }, NULL },
+	{ "blackout", 5, { .plot = PLOT_BLACKOUT, .power = true }, NULL },
 	{ "cascade", 2, { .plot = PLOT_CASCADE, .power = true }, NULL },
 	{ "rejoin", 2, { .plot = PLOT_REJOIN, .power = true }, NULL },
 };
@@ -153,6 +157,7 @@ struct scenario scenario_choose(struct world *w, const char *wanted)
 	if (kinds[kind].choose)
 		kinds[kind].choose(w, &sc);
 	sc.second_fs = sc.work == WORK_MAPPED && !sc.plot && !sc.disks && !sc.lying_disks && world_chance(w, 600000);
+	sc.long_cache |= world_chance(w, sc.work == WORK_LOOKS ? 300000 : 100000) && !wanted;
 	snprintf(sc.name, sizeof(sc.name), "%s/%s", kinds[kind].name, works[sc.work]);
 	world_log(w, 0, "scenario %s%s%s", sc.name, sc.busy ? ", on busy machines" : "", sc.eager ? ", with eager mounts" : "");
 	return sc;

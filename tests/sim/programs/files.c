@@ -489,3 +489,37 @@ void watch_name(struct program *p)
 		program_rest(p);
 	}
 }
+
+/* Until shortly before the mount's daemon continues, if that stands still. */
+static void doze(const struct program *p)
+{
+	uint64_t until = p->m->daemon.frozen_until;
+
+	task_sleep(world_between(p->w, 1, 150 * MS));
+	if (p->m->daemon.frozen_until > until && p->m->daemon.frozen_until > p->w->now + 50 * MS)
+		task_sleep(p->m->daemon.frozen_until - p->w->now - 50 * MS);
+}
+
+/* Long loans are for names below the root, and a descriptor reaches a file without a path walk. */
+void watch_directory(struct program *p)
+{
+	struct user u = { .p = p, .k = p->k, .top = SYS_ROOT, .dir = SYS_ROOT, .fd = -1 };
+
+	while (!p->run->over) {
+		if (u.dir == SYS_ROOT || !pick(&u, 8)) {
+			leave_dir(&u);
+			u.dir = open_home(&u, 0);
+		}
+		for (unsigned i = 0; i < 4; i++)
+			stat_name(&u, u.dir, i % 2);
+		if (pick(&u, 2))
+			do_open(&u);
+		doze(p);
+		if (u.fd >= 0)
+			stat_file(&u);
+		else
+			stat_name(&u, u.dir, pick(&u, 2));
+		close_file(&u);
+	}
+	leave_dir(&u);
+}

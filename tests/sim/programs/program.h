@@ -34,6 +34,7 @@ static inline unsigned program_pick(struct program *p, unsigned n)
 
 /* files.c */
 void watch_name(struct program *p);
+void watch_directory(struct program *p);
 void use_files(struct program *p);
 void use_homes(struct program *p);
 /* quotas.c */

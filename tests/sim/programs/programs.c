@@ -122,6 +122,8 @@ void programs_start(struct machine *m)
 		*p = (struct program){
 			.run = m->run, .m = m, .k = m->p.kernel, .w = m->p.w, .number = all->nr++, .main = mains[m->run->scenario.work][i]
 		};
+		if (p->main == watch_name && m->run->scenario.long_cache)
+			p->main = watch_directory;
 		all->nr_running++;
 		task_start(&m->p, program_main, p);
 	}

@@ -213,3 +213,59 @@ Test(loans, what_was_dear_to_recall_is_not_lent_while_others_go_on_changing_it)
 	pass(300);
 	cr_assert(lend(names));
 }
+
+static bool lend_long(const struct loan_id *id)
+{
+	return loans_lend(l, id, &(struct loan_terms){ .thread = THREAD, .ms = 3000, .is_long = true });
+}
+
+Test(loans, a_long_loan_outlasts_freshness_but_not_the_session)
+{
+	cr_assert(lend_long(&file) && lend_long(names) && lend(&dir));
+	pass(1000);
+	cr_assert(!loans_recall_all(l, now) && !nr_attrs_ended && !ticket);
+	loans_recall_all(l, 0);
+	cr_assert(nr_attrs_ended == 1 && ticket && loans_is_shut(l, DIR_INO));
+}
+
+Test(loans, an_open_ends_only_a_long_loan_and_waits_for_a_late_thread)
+{
+	cr_assert(lend(&dir) && !loans_recall_long(l, DIR_INO) && !nr_attrs_ended);
+	late = THREAD;
+	cr_assert(lend_long(&file) && loans_recall_long(l, FILE_INO) && !nr_attrs_ended);
+	late = 0;
+	pass(1);
+	cr_assert(!loans_recall_long(l, FILE_INO) && nr_attrs_ended == 1);
+}
+
+Test(loans, a_recall_or_a_change_ends_the_quiet_for_a_while)
+{
+	cr_assert(loans_is_quiet(l, DIR_INO) && loans_is_quiet(l, FILE_INO));
+	loans_recall(l, FILE_INO, TOKEN_ATTR);
+	cr_assert_eq(loans_change_begins(l, CHANGER, names, 1), 0);
+	cr_assert(!loans_is_quiet(l, DIR_INO) && !loans_is_quiet(l, FILE_INO) && loans_is_quiet(l, OTHER_DIR));
+	pass(LOANS_QUIET_MS);
+	cr_assert(loans_is_quiet(l, DIR_INO) && loans_is_quiet(l, FILE_INO));
+}
+
+Test(loans, long_loans_are_bounded)
+{
+	uint64_t ino = 100;
+
+	for (; loans_is_quiet(l, ino) && ino < 100 + 2 * LOANS_LONG_MAX; ino++) {
+		cr_assert(lend_long(&(struct loan_id){ ino, ino, "" }));
+		loans_heard(l, THREAD);
+	}
+	cr_assert_eq(ino, 100 + LOANS_LONG_MAX);
+}
+
+Test(loans, a_new_daemon_waits_for_the_long_loans_of_the_last)
+{
+	loans_inherit(l, 3000);
+	waiter = (struct loans_waiter){ .dir = DIR_INO, .for_inherited = true };
+	loans_wait(l, &waiter);
+	pass(2999);
+	cr_assert(!loans_ready(l) && !lend(&file));
+	pass(1);
+	cr_assert(loans_ready(l) == &waiter && lend(&file));
+}

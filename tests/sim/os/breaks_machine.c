@@ -3,6 +3,7 @@
  * Broken rules that only the faults of mishaps.c show. Those about syncs and clocks are where the calls are answered:
  * disk_calls.c, durable.c, nodes.c.
  */
+#include "cfsd/store/intent_log.h"
 #include "cfsd/store/store_redo.h"
 #include "cfsd/store/store_rewrite.h"
 #include "common/file.h"
@@ -44,4 +45,16 @@ void __wrap_rewrites_note(struct rewrites *w, const struct trims *t, const struc
 {
 	if (!breaks_on(CUT_UNCOVERED))
 		__real_rewrites_note(w, t, e, lsn, b);
+}
+
+WRAPS(intent_file_append);
+int __wrap_intent_file_append(struct intent_file *f, struct wire_writer *entry)
+{
+	return breaks_on(INTENT_UNWRITTEN) ? 0 : __real_intent_file_append(f, entry);
+}
+
+WRAPS(unsynced_sync_logged);
+int __wrap_unsynced_sync_logged(struct unsynced *u, uint64_t first, bool all_logged)
+{
+	return breaks_on(INTENT_FORGOTTEN) ? 0 : __real_unsynced_sync_logged(u, first, all_logged);
 }

@@ -177,8 +177,8 @@ void durable_check(const char *dir, struct store *s)
 	LL_PREPEND(copies, c);
 	c->store = s;
 	c->data = store_data(s);
-	/* A sync after one that failed proves nothing. The service knows that (loss.c), the store does not. */
-	if (self()->disk->nr_errors)
+	/* A sync after one that failed proves nothing. The service knows that (loss.c), the store does not. A disk that rots keeps no promise. */
+	if (self()->disk->nr_errors || rot_strikes(self()))
 		release(c);
 	if (store_position(s).lsn < c->synced_lsn)
 		sim_fail(sim, "%s was synced at %" PRIu64 " and is at %" PRIu64, dir, c->synced_lsn, store_position(s).lsn);

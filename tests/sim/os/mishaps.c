@@ -84,7 +84,8 @@ static void end_node(void *arg)
 
 	/* Now and then the next one gets no further than into mending what this one has left. */
 	n->next_steps = between(n->run, 0, 2) ? 0 : (unsigned)between(n->run, 1, 60);
-	if (n->run->scenario.power && between(n->run, 0, 1))
+	/* A server that is only killed may come back ahead of the others, as the one replica in sync. */
+	if (n->run->scenario.power && (n->run->scenario.rots || between(n->run, 0, 1)))
 		node_lose_power(n, down_us);
 	else
 		node_kill(n, down_us);
@@ -92,7 +93,7 @@ static void end_node(void *arg)
 
 static void doom_node(struct run *r)
 {
-	struct node *n = some_node(r);
+	struct node *n = r->scenario.rots ? rot_some_node(r) : some_node(r);
 
 	n->p.doom = (struct doom){ (unsigned)between(r, 1, 30), end_node, n };
 }
@@ -146,6 +147,7 @@ static const struct mishap {
 	{ "mount-dies-at-work", IF(crashes), 100, 2000, doom_mount },
 	{ "clock-jumps", ALWAYS, 30, 2000, set_clock },
 	{ "torn-connection", IF(cuts), 70, 1000, tear_connection },
+	{ "bit-rot", IF(rots), 100, 200, rot_flip_bit },
 	{ "restored-state-dir", IF(restores), 100, 400, restore_node },
 };
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cfsd/store/intent_file.h"
 #include "cfsd/service/lanes.h"
 #include "cfsd/replica/resync.h"
 #include "cfsd/volume/volume.h"
@@ -77,6 +78,14 @@ int __wrap_store_repair_disk(const char *dir)
 	r = __real_store_repair_disk(dir);
 	os_self->repairs--;
 	return r;
+}
+
+/* So small that it fills within a run. */
+WRAPS(intent_file_create);
+int __wrap_intent_file_create(struct intent_file *f)
+{
+	f->size_limit = (uint64_t)world_between(os_self->w, 1, 4) << 16;
+	return __real_intent_file_create(f);
 }
 
 /* A run writes too little to fill the product's buffers. With the least that LevelDB takes it changes logs and merges tables. */

@@ -115,6 +115,8 @@ static void build(struct run *r)
 	struct world *w = &r->sim.world;
 	struct config *c = first_config();
 
+	if (r->scenario.is_upgraded)
+		c->level = LEVEL_NEWEST;
 	if (r->scenario.second_fs)
 		add_second_fs(c);
 	if (r->scenario.work == WORK_SPREAD)
@@ -134,6 +136,8 @@ static void build(struct run *r)
 		placer_start(r);
 	if (r->scenario.upgrades)
 		upgrader_start(r);
+	if (r->scenario.rots)
+		rot_start(r);
 	if (r->scenario.plot)
 		plot_start(r);
 }
@@ -141,7 +145,7 @@ static void build(struct run *r)
 /* Nothing strikes but wishes. */
 static bool is_quiet(const struct scenario *sc)
 {
-	if (sc->mishap || sc->full || sc->crashes || sc->places || sc->upgrades)
+	if (sc->mishap || sc->full || sc->crashes || sc->places || sc->upgrades || sc->rots)
 		return false;
 	return !sc->plot && !sc->kills && !sc->stops && !sc->cuts && !sc->freezes && !sc->disks && (!sc->ambush || sc->ambush == AMBUSH_SLOW);
 }
@@ -156,7 +160,7 @@ bool run_is_whole(const struct run *r)
 
 static bool is_together(const struct run *r)
 {
-	if (!placer_is_through(r) || !upgrader_is_through())
+	if (!placer_is_through(r) || !upgrader_is_through() || !rot_is_through())
 		return false;
 	if (!programs_are_over(r) || !run_is_whole(r) || r->config->fs[r->config->nr_fs - 1].nr_in_sync < SIM_NODES)
 		return false;
@@ -183,6 +187,8 @@ static void calm_down(struct run *r)
 		sim_fail(&r->sim, "the copies cannot be put back, or those of a destroyed filesystem stay");
 	else if (!upgrader_is_through())
 		sim_fail(&r->sim, "not all nodes reach the new level");
+	else if (run_is_whole(r) && !rot_is_through())
+		sim_fail(&r->sim, "no scrub repairs all the damage");
 	else if (!is_together(r))
 		sim_fail(&r->sim, "the nodes do not come into sync again");
 }

@@ -97,6 +97,8 @@ struct scenario {
 	bool places;  /* copies are added and removed, nodes drained, further filesystems made and destroyed */
 	bool upgrades; /* the cluster's level is raised */
 	bool lying_disks; /* keep other bytes of a new copy than they were given, now and then */
+	bool rots;    /* bits flip in backing files, and scrubs run */
+	bool is_upgraded; /* the cluster has the newest level from the start */
 	bool stops;   /* of daemons of nodes, which have others serve before */
 	bool disks;   /* fail now and then when something is to be made durable */
 	bool restores; /* state directories go back to a backup */
@@ -198,6 +200,15 @@ void upgrader_start(struct run *r);
 void upgrader_check_config(struct run *r, const struct config *c);
 /* All nodes have saved the newest level, or this seed has no upgrade. */
 bool upgrader_is_through(void);
+
+/* ---- rot.c ---- */
+void rot_start(struct run *r);
+/* Does this node's disk rot? */
+bool rot_strikes(const struct node *n);
+struct node *rot_some_node(struct run *r);
+void rot_flip_bit(struct run *r);
+/* A scrub after the storm has left no damage, or no disk rots in this seed. */
+bool rot_is_through(void);
 
 /* ---- leftovers.c ---- */
 /* All is calm. Waits until no orphan is left and no hold that its mount does not know of, or fails. */

@@ -68,7 +68,9 @@ static const struct kind {
 	{ "long-cache-coma", 1, { .long_cache = true, .plot = PLOT_LONG_COMA }, NULL },
 	{ "long-cache-heir", 1, { .long_cache = true, .plot = PLOT_HEIR }, NULL },
 	{ "long-cache-island", 1, { .long_cache = true, .plot = PLOT_ISLAND }, NULL },
-	{ "placing", 7, { .places = true }, choose_placing },
+	{ "placing", 6, { .places = true }, choose_placing },
+	{ "bit-rot", 2, { .rots = true }, choose_moves },
+	{ "bit-rot-crashes", 1, { .rots = true, .mishap = "node-dies-at-work", .power = true }, NULL },
 	{ "lying-disks", 1, { .places = true, .lying_disks = true }, NULL },
 	{ "calm", 3, { .plot = PLOT_NONE }, NULL },
 	{ "node-crashes", 2, { .mishap = "node-dies-at-work" }, NULL },
@@ -81,7 +83,7 @@ static const struct kind {
 	{ "clock-jumps", 1, { .mishap = "clock-jumps" }, NULL },
 	{ "restores", 2, { .mishap = "restored-state-dir", .restores = true }, NULL },
 	{ "restores-power", 2, { .mishap = "restored-state-dir", .restores = true, .power = true }, NULL },
-	{ "moves", 3, { .plot = PLOT_NONE }, choose_moves },
+	{ "moves", 2, { .plot = PLOT_NONE }, choose_moves },
 	{ "moves-kill", 3, { .ambush = AMBUSH_KILL }, choose_moves },
 	{ "moves-deaf", 3, { .ambush = AMBUSH_DEAF }, choose_moves },
 	{ "moves-mount", 3, { .ambush = AMBUSH_MOUNT }, choose_moves },
@@ -96,7 +98,7 @@ static const struct kind {
 	{ "farewell", 2, { .plot = PLOT_FAREWELL }, NULL },
 	{ "laggard", 2, { .plot = PLOT_LAGGARD }, NULL },
 	{ "exile", 2, { .plot = PLOT_EXILE }, NULL },
-	{ "tears", 3, { .plot = PLOT_TEARS }, NULL },
+	{ "tears", 2, { .plot = PLOT_TEARS }, NULL },
 	{ "relapse", 1, { .plot = PLOT_RELAPSE }, NULL },
 	{ "coma", 1, { .plot = PLOT_COMA }, NULL },
 	{ "heir", 1, { .plot = PLOT_HEIR }, NULL },
@@ -150,6 +152,10 @@ struct scenario scenario_choose(struct world *w, const char *wanted)
 	/* That plot waits for a change of the root filesystem, and these programs may all be waiting in others. */
 	if (sc.work == WORK_SPREAD && sc.plot == PLOT_LAGGARD)
 		sc.work = WORK_QUOTAS;
+	/* Only these works have backing files. */
+	if (sc.rots && sc.work != WORK_FILES && sc.work != WORK_OWNERS)
+		sc.work = WORK_CONTENTS;
+	sc.is_upgraded = !sc.upgrades && !sc.places && world_chance(w, 600000);
 	sc.nr_machines = (unsigned)world_between(w, 2, MACHINES_MAX);
 	sc.busy = world_chance(w, sc.work == WORK_LOOKS ? 500000 : 200000);
 	sc.pause_us = (sc.work == WORK_LOOKS ? 60 : 250) * MS;

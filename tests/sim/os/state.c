@@ -43,7 +43,7 @@ static void write_log(const char *dir, const struct config *c)
 void state_install(const char *dir, uint32_t node, const struct config *c)
 {
 	const struct config_node *n = config_node_by_id(c, node);
-	struct node_identity id = { .cluster_id = c->cluster_id, .id = node, .port = n->port };
+	struct node_identity id = { .cluster_id = c->cluster_id, .id = node, .port = n->port, .level = c->level };
 
 	strcpy(id.cluster_name, c->name);
 	strcpy(id.name, n->name);

@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Bit rot: disks flip bits in backing files, and an administrator starts scrubs. One node's disk
+ * never rots, so no program may notice. In the end a last scrub must leave every replica right.
+ */
+#include <assert.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cfsd/store/checksum.h"
+#include "cfsd/store/intent_file.h"
+#include "tests/sim/os/breaks.h"
+#include "tests/sim/os/run.h"
+#include "tests/sim/os/wraps.h"
+#include "wire/scrub.h"
+
+enum { SCRUBBER = SIM_CLIENT(MACHINES_MAX) + 3 + SIM_NODES, FILES_PORT = 7481 };
+enum { CONNECT_MS = 1000, ANSWER_MS = 2000, AGAIN_MS = 100, FILES_MAX = 64 };
+
+struct rot {
+	struct process p;
+	struct run *run;
+	uv_loop_t loop;
+	uv_timer_t timer;
+	struct rpc *rpc;
+	struct rpc_conn *conn;
+	unsigned nodes; /* a bit for each whose disk rots */
+	enum scrub_action action; /* of the call under way */
+	enum { STORM, LAST_STOPPED, LAST_STARTED, LAST_CLEAN } phase;
+	struct disk_file *files[FILES_MAX];
+	size_t nr_files;
+};
+
+/* Each seed runs in a process of its own. NULL: no disk rots in this one. */
+static struct rot *rot;
+
+/* ---- the disks ---- */
+
+bool rot_strikes(const struct node *n)
+{
+	return rot && rot->nodes >> (n->p.node_id - 1) & 1;
+}
+
+struct node *rot_some_node(struct run *r)
+{
+	struct node *n;
+
+	do
+		n = r->nodes[world_between(&r->sim.world, 0, SIM_NODES - 1)];
+	while (!rot_strikes(n));
+	return n;
+}
+
+static void list_backing_file(struct disk_file *f)
+{
+	const char *name = strrchr(f->path, '/');
+
+	if (!f->is_dir && f->size && strstr(f->path, "/fs/1/data/") &&
+	    strtoull(name + 1, NULL, 16) > INTENT_INO && rot->nr_files < FILES_MAX)
+		rot->files[rot->nr_files++] = f;
+}
+
+void rot_flip_bit(struct run *r)
+{
+	struct world *w = &r->sim.world;
+	struct disk *d = rot_some_node(r)->disk;
+	struct disk_file *f;
+	uint8_t byte = 0;
+	uint64_t off;
+
+	rot->nr_files = 0;
+	disk_walk(d->root, list_backing_file);
+	if (!rot->nr_files)
+		return;
+	f = rot->files[world_between(w, 0, rot->nr_files - 1)];
+	off = world_between(w, 0, f->size - 1);
+	/* A hole is on no disk, and cannot rot. */
+	while (disk_read(f, &byte, 1, off) && !byte)
+		off++;
+	if (!byte)
+		return;
+	byte ^= (uint8_t)(1 << world_between(w, 0, 7));
+	disk_write(f, &byte, 1, off);
+	world_log(w, d->node, "disk: a bit flips in %s at %" PRIu64, f->path, off);
+}
+
+/* ---- the administrator ---- */
+
+static bool is_clean(json_t *report)
+{
+	static const char *const bad[] = { "blocks_lost", "blocks_in_conflict",
+					   "metadata_differences" };
+
+	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+		if (json_integer_value(json_object_get(report, bad[i])))
+			sim_fail(&rot->run->sim, "a scrub reports %s", bad[i]);
+	return !json_integer_value(json_object_get(report, "blocks_unrepaired")) &&
+	       !json_integer_value(json_object_get(report, "incomplete_steps"));
+}
+
+static void answered(void *ctx, int status, const void *msg)
+{
+	const struct msg_scrub_control_rep *rep = msg;
+	json_t *state = status ? NULL : json_loadb(rep->state.p, rep->state.len, 0, NULL);
+
+	(void)ctx;
+	if (!state)
+		return;
+	if (rot->action == SCRUB_STOP)
+		rot->phase = LAST_STOPPED;
+	else if (rot->action == SCRUB_START && rot->phase == LAST_STOPPED)
+		rot->phase = LAST_STARTED;
+	else if (rot->phase == LAST_STARTED && json_is_null(json_object_get(state, "running")))
+		rot->phase = is_clean(json_object_get(state, "last")) ? LAST_CLEAN : LAST_STOPPED;
+	json_decref(state);
+}
+
+/* A scrub that began in the storm may have passed a block before it rotted. */
+static enum scrub_action next_action(void)
+{
+	if (rot->phase == STORM && rot->run->over)
+		return SCRUB_STOP;
+	if (rot->phase == STORM)
+		return world_chance(rot->p.w, 100000) ? SCRUB_START : SCRUB_QUERY;
+	return rot->phase == LAST_STOPPED ? SCRUB_START : SCRUB_QUERY;
+}
+
+static void up(void *ctx, struct rpc_conn *conn)
+{
+	struct msg_scrub_control_req req = { .fs = SIM_FS, .epoch = rot->run->config->fs[0].epoch };
+
+	rot->action = next_action();
+	req.action = (uint8_t)rot->action;
+	rpc_call(conn, MSG_scrub_control, &req, ANSWER_MS, answered, ctx);
+}
+
+static void down(void *ctx, struct rpc_conn *conn, int err)
+{
+	(void)ctx, (void)err;
+	if (rot->conn == conn)
+		rot->conn = NULL;
+}
+
+static void ask(uv_timer_t *t)
+{
+	static const struct rpc_conn_events events = { up, down };
+
+	rpc_conn_close(rot->conn);
+	rot->conn = NULL;
+	if (rot->phase == LAST_CLEAN)
+		return;
+	rpc_connect(rot->rpc, node_server(rot->run)->host, FILES_PORT, CONNECT_MS, &events, NULL,
+		    &rot->conn);
+	uv_timer_start(t, ask, AGAIN_MS, 0);
+}
+
+static void scrubber_main(void *arg)
+{
+	struct rpc_self self = { rot->run->config->cluster_id, rot->p.node_id, RPC_ROLE_CLIENT,
+				 "scrubber" };
+	int r = uv_loop_init(&rot->loop);
+
+	(void)arg;
+	if (!r)
+		r = rpc_new(&rot->loop, &self, NULL, &rot->rpc);
+	assert(!r);
+	uv_timer_init(&rot->loop, &rot->timer);
+	uv_timer_start(&rot->timer, ask, AGAIN_MS, 0);
+	uv_run(&rot->loop, UV_RUN_DEFAULT);
+}
+
+/* A node that dies must be the only one that rots, or a rotten replica could become the last. */
+void rot_start(struct run *r)
+{
+	struct world *w = &r->sim.world;
+	unsigned one = 1U << world_between(w, 0, SIM_NODES - 1);
+
+	rot = calloc(1, sizeof(*rot));
+	assert(rot);
+	rot->run = r;
+	rot->nodes = r->scenario.mishap ? one : ((1U << SIM_NODES) - 1) & ~one;
+	rot->p = (struct process){
+		.w = w, .links = r->links, .proc = SCRUBBER, .node_id = 1, .host = r->nodes[0]->host
+	};
+	world_start(w, SCRUBBER);
+	task_start(&rot->p, scrubber_main, NULL);
+}
+
+bool rot_is_through(void)
+{
+	return !rot || rot->phase == LAST_CLEAN;
+}
+
+/* ---- a broken rule ---- */
+
+static void ignore_block(void *ctx, uint64_t ino, uint64_t block, enum block_state state)
+{
+	(void)ctx, (void)ino, (void)block, (void)state;
+}
+
+WRAPS(checksums_read);
+ssize_t __wrap_checksums_read(const struct checksums *c, uint64_t ino, void *buf, size_t len,
+			      uint64_t off, checksum_found_fn *found, void *ctx)
+{
+	return __real_checksums_read(c, ino, buf, len, off,
+				     breaks_on(CHECKSUM_IGNORED) ? ignore_block : found, ctx);
+}

@@ -19,6 +19,7 @@
 #include "cfsd/clients/move_io.h"
 #include "cfsd/service/operation.h"
 #include "cfsd/service/readers.h"
+#include "cfsd/service/replica_read.h"
 #include "cfsd/clients/session_io.h"
 #include "cfsd/replica/repair.h"
 #include "cfsd/replica/scrub.h"
@@ -52,6 +53,7 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_scrub_assign, .handle = scrub_serve_assign },
 	{ .type = MSG_scrub_keys, .handle = scrub_serve_keys },
 	{ .type = MSG_replica_blocks, .handle = repair_serve_blocks },
+	{ .type = MSG_read_replica, .handle = replica_read_serve },
 	{ .type = MSG_damage_stat, .handle = repair_serve_stat },
 	{ .type = MSG_replica_read, .handle = copy_serve_replica },
 	{ .type = MSG_repl_ack, .handle = follower_ack },

@@ -9,6 +9,7 @@
 #include "cluster/client/confwatch.h"
 #include "common/log.h"
 #include "fuse/ops/early.h"
+#include "fuse/ops/local_read.h"
 #include "fuse/restart/kept.h"
 #include "fuse/coherence/lend.h"
 #include "fuse/ops/ops.h"
@@ -287,6 +288,7 @@ static void timer_closed(uv_handle_t *h)
 
 void fstree_free(struct fstree *t)
 {
+	local_reads_stop(t);
 	client_free(t->client);
 	tenure_stop(t);
 	lend_stop(t);

@@ -18,6 +18,7 @@
 #include "fuse/kernel/channel.h"
 #include "fuse/ops/atime.h"
 #include "fuse/ops/early.h"
+#include "fuse/ops/local_read.h"
 #include "fuse/ops/ops.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/ops/removed.h"
@@ -95,7 +96,7 @@ static void read_go(struct request *rq)
 
 	rq->revoked = in->nr_revoked;
 	rq->msg.read.flags = in->nr_mappable ? READ_STORE : 0;
-	if (!early_waits(rq, read_go) && !early_answers(rq, read_done))
+	if (!early_waits(rq, read_go) && !early_answers(rq, read_done) && !local_read_begin(rq, read_done))
 		request_call(rq, MSG_read, read_done);
 }
 

@@ -73,6 +73,7 @@ struct fstree {
 	uv_timer_t idle_timer;
 
 	struct early early[EARLY_PLACES];
+	struct local_reads *local_reads; /* local_read.c; NULL before the first */
 	struct caller_reader io_reader; /* append.c */
 
 	/* op_lock.c */

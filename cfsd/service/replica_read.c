@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The loop must not wait for the disk, because the server waits for its acknowledgements. So a
+ * reader thread first brings contents into memory that are not there.
+ */
+#include "cfsd/service/replica_read.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+
+#include "cfsd/replica/sources.h"
+#include "cfsd/service/readers.h"
+#include "cfsd/store/checksum.h"
+#include "fs/ops/content.h"
+
+struct replica_read {
+	struct readers_job job;
+	struct volume *v;
+	struct rpc_req *rq;
+	struct msg_read_replica_req msg;
+	uint8_t bytes[];
+};
+
+/* Returns the number of bytes, or -errno. -EAGAIN: they are not in memory, and it MAY_NOT_WAIT. */
+static ssize_t read_file(struct replica_read *rd, bool may_not_wait)
+{
+	const struct msg_read_replica_req *m = &rd->msg;
+	struct volume *v = rd->v;
+	struct op_env env;
+	struct inode in;
+	size_t len;
+	int r;
+
+	/* A replica that the server has not accepted may have changes that were never committed. */
+	if (!source_is_trusted(v) || v->serves || !source_conn(v, v->following.node) ||
+	    volume_catch_up(v) < 0)
+		return -EREMCHG;
+	env = (struct op_env){ .view = store_view(v->store) };
+	r = inode_load(env.view, m->ino, &in);
+	if (r < 0)
+		return r;
+	if (!S_ISREG(in.mode) || in.change != m->change || in.ctime != m->ctime)
+		return -ESTALE;
+	len = m->off < in.size ? (size_t)MIN(m->len, in.size - m->off) : 0;
+	store_checksums(v->store)->is_nonblocking = may_not_wait;
+	r = len ? content_read(&env, &in, rd->bytes, len, m->off) : 0;
+	store_checksums(v->store)->is_nonblocking = false;
+	return r < 0 ? r : (ssize_t)len;
+}
+
+static void answer(struct replica_read *rd, ssize_t n)
+{
+	rpc_reply(rd->rq, (int)MIN(n, 0),
+		  &(struct msg_read_replica_rep){ .data = { rd->bytes, (uint32_t)MAX(n, 0) } });
+	free(rd);
+}
+
+/* On a reader's thread. */
+static void prefetch(void *ctx)
+{
+	struct replica_read *rd = ctx;
+	struct data *d = store_data(rd->v->store);
+
+	d->ops->read(d, rd->msg.ino, rd->bytes, rd->msg.len, rd->msg.off);
+}
+
+static void prefetched(void *ctx)
+{
+	struct replica_read *rd = ctx;
+	struct volume *v = rd->v;
+
+	v->nr_workers--;
+	answer(rd, read_file(rd, false));
+	volume_unref(v);
+}
+
+void replica_read_serve(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq,
+			const void *msg)
+{
+	const struct msg_read_replica_req *m = msg;
+	bool is_valid = m->len <= WIRE_BLOB_MAX && m->off <= INODE_SIZE_MAX;
+	struct replica_read *rd = is_valid ? malloc(sizeof(*rd) + m->len) : NULL;
+	ssize_t n;
+
+	(void)conn;
+	if (!rd) {
+		rpc_reply(rq, is_valid ? -ENOMEM : -EINVAL, NULL);
+		return;
+	}
+	*rd = (struct replica_read){ .job = { .run = prefetch, .done = prefetched, .ctx = rd },
+				     .v = v,
+				     .rq = rq,
+				     .msg = *m };
+	n = read_file(rd, true);
+	if (n != -EAGAIN || !v->svc->conf.readers || readers_do(v->svc->readers, &rd->job) < 0) {
+		answer(rd, n);
+		return;
+	}
+	v->refs++;
+	v->nr_workers++;
+}

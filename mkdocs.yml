@@ -52,6 +52,7 @@ nav:
       - Overview: design/overview.md
       - Cluster: design/cluster.md
       - Server: design/server.md
+      - Checksums: design/checksums.md
       - Mount: design/mount.md
       - Coherence: design/coherence.md
       - Quota: design/quota.md

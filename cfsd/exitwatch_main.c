@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <poll.h>
+#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -85,6 +86,8 @@ int main(int argc, char **argv)
 	}
 	snprintf(tls_dir, sizeof(tls_dir), "%s/tls", state_dir);
 	r = tls_identity_load(tls_dir, &tls);
+	/* Programs on all nodes will wait for it, also under load. A refusal only costs time. */
+	sched_setscheduler(0, SCHED_RR, &(struct sched_param){ .sched_priority = 1 });
 	if (!r)
 		r = await_exit((pid_t)pid);
 	if (!r)

@@ -5,7 +5,7 @@
 #include "cluster/client/voices.h"
 #include "cluster/config/times.h"
 
-enum { REPEAT_MS = 10, LIFE_MS = TIME_LEASE_MS + TIME_MARGIN_MS + 2 * TIME_RAFT_ELECTION_MS };
+enum { REPEAT_MS = 5, LIFE_MS = TIME_LEASE_MS + TIME_MARGIN_MS + 2 * TIME_RAFT_ELECTION_MS };
 
 struct notice {
 	struct rpc *rpc;

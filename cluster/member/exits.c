@@ -9,7 +9,7 @@
 #include "cluster/member/internal.h"
 #include "common/cleanup.h"
 
-enum { HURRY_MS = 5 };
+enum { HURRY_MS = 4 };
 
 struct question {
 	struct cluster *cl;

@@ -63,6 +63,16 @@ static bool is_valid(const struct view_value *acl)
 	return (seen & REQUIRED_TAGS) == REQUIRED_TAGS && (!(seen & NAMED_TAGS) || seen & ACL_MASK);
 }
 
+uint32_t acl_common_rights(struct wire_blob value)
+{
+	const struct view_value acl = { (void *)value.p, value.len };
+	uint32_t common = is_valid(&acl) ? ALL_RIGHTS : 0;
+
+	for (size_t i = 1; common && i < acl_nr_entries(&acl); i++)
+		common &= acl_entry(&acl, i).rights;
+	return common;
+}
+
 /* ---- the mode ---- */
 
 /* The entry that stands for the group's bits is the mask or, without one, the owning group. */
@@ -98,13 +108,12 @@ static void set_permissions(struct inode *in, uint32_t mode)
 static int store(struct txn *txn, struct inode *in, const char *name, const struct view_value *old,
 		 const struct view_value *acl)
 {
-	uint32_t common = ALL_RIGHTS;
+	const struct wire_blob value = { acl->p, (uint32_t)acl->len };
 
-	for (size_t i = 1; i < acl_nr_entries(acl); i++)
-		common &= acl_entry(acl, i).rights;
 	if (strcmp(name, ACL_ACCESS_NAME) == 0)
-		inode_mark(in, ATTR_ACL_BITS, ATTR_ACL | common << ATTR_ACL_COMMON_SHIFT);
-	return xattr_store(txn, in, name, old, (struct wire_blob){ acl->p, (uint32_t)acl->len });
+		inode_mark(in, ATTR_ACL_BITS,
+			   ATTR_ACL | acl_common_rights(value) << ATTR_ACL_COMMON_SHIFT);
+	return xattr_store(txn, in, name, old, value);
 }
 
 int acl_load(const struct fs_view *view, const struct inode *in, struct view_value *ret_acl)

@@ -79,6 +79,10 @@ struct vnode {
 		bool executable;
 		uint8_t flags; /* ATTR_* */
 	} told; /* more of those attributes */
+	struct vnode_refused_acl {
+		uint64_t until_ms; /* 0: there is none */
+		uint32_t thread, common_rights;
+	} refused_acl; /* op_acl.c */
 	struct vnode_truncation {
 		bool under_way;	   /* A SETATTR of the size is not answered yet, and the kernel takes no other size. */
 		uint32_t thread;   /* It has asked for that; 0: it cannot be seen. */

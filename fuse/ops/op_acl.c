@@ -3,6 +3,9 @@
  * Reading access ACLs. The kernel does that in each permission check of a user who is not the
  * owner, after it has renewed the attributes. Any answer but an ACL, ENODATA or EACCES fails the
  * system call. op_xattr.c sets ACLs, and reads default ACLs.
+ *
+ * When an ACL is refused, `cp -a` and `mv` report that and then set the mode, whose group bits are
+ * the ACL's mask. That would open a private file to its group, so it is refused as well.
  */
 #include <errno.h>
 
@@ -86,4 +89,26 @@ void fuse_op_get_acl(fuse_req_t req, fuse_ino_t ino, size_t size)
 	rq->msg.getxattr.ino = rq->ino;
 	rq->msg.getxattr.attr_name = ACL_ACCESS_NAME;
 	request_call(rq, MSG_getxattr, acl_done);
+}
+
+void fuse_op_note_refused_acl(fuse_req_t req, fuse_ino_t ino, struct wire_blob acl)
+{
+	enum { FALLBACK_MS = 2000 }; /* A later chmod(2) is meant as it is. */
+	struct fstree *t = fstree_of(req, ino);
+	struct vnode *in = t ? vnode_find(t->vnodes, fstree_ino(t, ino)) : NULL;
+
+	if (in)
+		in->refused_acl = (struct vnode_refused_acl){ uv_now(t->loop) + FALLBACK_MS,
+							      (uint32_t)fuse_req_ctx(req)->pid,
+							      acl_common_rights(acl) };
+}
+
+bool fuse_op_widens_refused_acl(const struct request *rq, mode_t mode)
+{
+	const struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
+
+	if (!in || uv_now(rq->t->loop) >= in->refused_acl.until_ms ||
+	    in->refused_acl.thread != request_thread(rq))
+		return false;
+	return (mode >> 3 | mode) & S_IRWXO & ~in->refused_acl.common_rights;
 }

@@ -285,6 +285,10 @@ void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set
 
 	if (!rq)
 		return;
+	if (to_set & FUSE_SET_ATTR_MODE && fuse_op_widens_refused_acl(rq, st->st_mode)) {
+		reply_err(rq, -EOPNOTSUPP);
+		return;
+	}
 	msg = &rq->msg.setattr;
 	msg->cred = request_cred(rq);
 	msg->ino = rq->ino;

@@ -135,6 +135,8 @@ void fuse_op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const ch
 	struct request *rq;
 
 	if (!may_set(req, name, size)) {
+		if (!strcmp(name, ACL_ACCESS_NAME) && acl_is_extended(size))
+			fuse_op_note_refused_acl(req, ino, (struct wire_blob){ value, (uint32_t)size });
 		reply_raw_err(req, -EOPNOTSUPP);
 		return;
 	}

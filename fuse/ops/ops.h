@@ -54,6 +54,10 @@ void fuse_op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, str
 void fuse_op_readdirplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct fuse_file_info *fi);
 /* op_acl.c */
 void fuse_op_get_acl(fuse_req_t req, fuse_ino_t ino, size_t size);
+/* The caller could not set this access ACL, because the cluster's level is too low. */
+void fuse_op_note_refused_acl(fuse_req_t req, fuse_ino_t ino, struct wire_blob acl);
+/* Is RQ a chmod(2) that stands in for such an ACL, and would grant more than it does? */
+bool fuse_op_widens_refused_acl(const struct request *rq, mode_t mode);
 /* op_flags.c */
 bool fuse_op_is_flags_ioctl(unsigned int cmd);
 void fuse_op_flags_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, const void *in, size_t len);

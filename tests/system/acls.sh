@@ -27,6 +27,13 @@ step "level 7 refuses ACLs and capabilities, also with the option acl"
 mount_again node1 "-o acl"
 for node in node1 node2; do
 	must_fail "Operation not supported" on $node cp -a "$local/private" /cluster/refused
+	on $node python3 -c 'import errno, os, sys
+acl, fd = os.getxattr(sys.argv[1], "system.posix_acl_access"), os.open("/cluster/copy", os.O_CREAT, 0o600)
+for call in lambda: os.setxattr(fd, "system.posix_acl_access", acl), lambda: os.chmod(fd, 0o660):
+    try: sys.exit(call() or "the group has got the rights of the mask")
+    except OSError as e: assert e.errno == errno.EOPNOTSUPP
+os.chmod(fd, 0o400)' "$local/private"
+	on $node chmod 660 /cluster/copy
 	must_fail "Operation not supported" on $node setcap cap_chown+ep /cluster/refused
 	must_be "the modes on $node" "$(mode_under_umask $node)" "750 640"
 done

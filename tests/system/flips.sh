@@ -185,4 +185,4 @@ stop_load
 must_be "the last scrub" "$(scrub_says node1 'status, r["blocks_repaired"]')" "0 0"
 replicas_are_equal
 for kind in "${!tally[@]}"; do echo "$kind: ${tally[$kind]}"; done | sort
-echo "$data_flips flips in data, none served; $(($(repairs) - before)) blocks were repaired, and writes replaced the others"
+echo "$data_flips flips in data, none served; $(($(repairs) - before)) blocks were repaired"

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "cli/lib/mounted.h"
-#include "cluster/config/junction.h"
+#include "cluster/config/inode32.h"
 #include "common/clock.h"
 
 enum { LOOK_MS = 10 };
@@ -21,7 +21,7 @@ enum { LOOK_MS = 10 };
 static struct scrub_path *find_file(struct scrub_paths *p, uint64_t st_ino)
 {
 	for (size_t i = 0; i < p->nr; i++)
-		if (p->files[i].st_ino == st_ino)
+		if ((p->files[i].st_ino | INODE32_UNFIT) == (st_ino | INODE32_UNFIT))
 			return &p->files[i];
 	return NULL;
 }
@@ -43,20 +43,45 @@ void scrub_paths_init(struct scrub_paths *p, const struct integrity *it)
 	add_files(p, it->fs, &it->running);
 }
 
-/* All filesystems of a mount have one st_dev, and differ in the top bits of st_ino. */
-static bool is_elsewhere(const struct stat *st, const struct stat *top)
+/*
+ * With the mount option inode32, files have other numbers. The top shows which kind this mount
+ * has. False: it is not the filesystem's root, as in a bind mount of a directory.
+ */
+static bool renumber(struct scrub_paths *p, uint32_t fs, uint64_t top_ino)
 {
-	return st->st_dev != top->st_dev ||
-	       junction_tag_of(st->st_ino) != junction_tag_of(top->st_ino);
+	if (top_ino == junction_st_ino(fs, 1))
+		return true;
+	if (top_ino != 1 && top_ino != inode32_narrow(fs, 1))
+		return false;
+	for (struct scrub_path *file = p->files; file < p->files + p->nr; file++) {
+		uint64_t ino = file->st_ino & JUNCTION_INO_MAX;
+
+		file->st_ino = top_ino == 1 ? ino : inode32_narrow(fs, ino);
+	}
+	return true;
 }
 
-void scrub_paths_walk(struct scrub_paths *p)
+/* All filesystems of a mount have one st_dev. */
+static bool is_elsewhere(const FTSENT *e, const struct stat *top, const char *fs)
 {
-	FTS *tree = fts_open((char *[]){ p->top, NULL }, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
-	bool has_gaps = !tree;
-	size_t nr_found = 0;
-	struct stat top = { 0 };
+	char name[CONFIG_NAME_MAX];
 
+	if (e->fts_statp->st_dev != top->st_dev)
+		return true;
+	return e->fts_info == FTS_D && mounted_fs(e->fts_path, name) == 0 && strcmp(name, fs) != 0;
+}
+
+void scrub_paths_walk(struct scrub_paths *p, const struct integrity *it)
+{
+	size_t nr_found = 0;
+	struct stat top;
+	bool has_gaps;
+	FTS *tree;
+
+	if (stat(p->top, &top) < 0 || !renumber(p, it->fs, top.st_ino))
+		return;
+	tree = fts_open((char *[]){ p->top, NULL }, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+	has_gaps = !tree;
 	while (tree && nr_found < p->nr) {
 		FTSENT *e = fts_read(tree);
 		struct scrub_path *file;
@@ -69,14 +94,13 @@ void scrub_paths_walk(struct scrub_paths *p)
 			has_gaps = true;
 		if (e->fts_info != FTS_D && e->fts_info != FTS_F)
 			continue;
-		if (e->fts_level == FTS_ROOTLEVEL)
-			top = *e->fts_statp;
 		file = find_file(p, e->fts_statp->st_ino);
-		if (is_elsewhere(e->fts_statp, &top)) {
+		if (is_elsewhere(e, &top, it->name)) {
 			fts_set(tree, e, FTS_SKIP);
 		} else if (file && !*file->path && e->fts_pathlen >= PATH_MAX) {
 			has_gaps = true;
 		} else if (file && !*file->path) {
+			file->st_ino = e->fts_statp->st_ino;
 			file->nlink = e->fts_statp->st_nlink;
 			memcpy(file->path, e->fts_path, e->fts_pathlen + 1U);
 			nr_found++;
@@ -87,7 +111,7 @@ void scrub_paths_walk(struct scrub_paths *p)
 	p->is_complete = nr_found == p->nr || !has_gaps;
 }
 
-static _Noreturn void search(struct scrub_paths *p, const char *fs)
+static _Noreturn void search(struct scrub_paths *p, const struct integrity *it)
 {
 	char top[sizeof(p->top)];
 
@@ -95,9 +119,9 @@ static _Noreturn void search(struct scrub_paths *p, const char *fs)
 	/* If the mount hangs, this process must not keep the reader of the report waiting. */
 	close(STDOUT_FILENO);
 	close(STDERR_FILENO);
-	if (mounted_top(fs, top) == 0) {
+	if (mounted_top(it->name, top) == 0) {
 		memcpy(p->top, top, sizeof(top));
-		scrub_paths_walk(p);
+		scrub_paths_walk(p, it);
 	}
 	_exit(0);
 }
@@ -117,7 +141,7 @@ void scrub_paths_find(struct scrub_paths *p, const struct integrity *it)
 	*shared = *p;
 	child = fork();
 	if (child == 0)
-		search(shared, it->name);
+		search(shared, it);
 	while (child > 0 && waitpid(child, NULL, WNOHANG) == 0) {
 		bool is_overdue = monotonic_ms() >= deadline_ms;
 

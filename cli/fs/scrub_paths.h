@@ -14,7 +14,7 @@ struct scrub_paths {
 	bool is_complete; /* every directory was read, or every file was found */
 	size_t nr;
 	struct scrub_path {
-		uint64_t st_ino;
+		uint64_t st_ino; /* as the mount at `top` shows it */
 		uint64_t nlink;
 		char path[PATH_MAX]; /* one of its names; "": none was found */
 	} files[SCRUB_PATHS_MAX];
@@ -23,7 +23,7 @@ struct scrub_paths {
 /* Enters the files that the last and the running scrub name, without paths. */
 void scrub_paths_init(struct scrub_paths *p, const struct integrity *it);
 /* Searches below p->top, without leaving its filesystem. */
-void scrub_paths_walk(struct scrub_paths *p);
+void scrub_paths_walk(struct scrub_paths *p, const struct integrity *it);
 /* Both, with the filesystem's mount. Takes at most SCRUB_PATHS_MS, even if the mount hangs. */
 void scrub_paths_find(struct scrub_paths *p, const struct integrity *it);
 

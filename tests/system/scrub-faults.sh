@@ -104,6 +104,11 @@ on node1 sh -ec 'cd /cluster/other; dd if=d/a of=/tmp/rescued bs=4096 iflag=dire
 	cmp /tmp/rescued /tmp/expected' >"$out/dd" 2>&1 || fail "the rest of the file is not rescued: $(cat "$out/dd")"
 on node2 umount /cluster
 must_fail "inode $ino"$'\n'"  To find the names" on node2 cfs scrub --status other
+for options in inode32 inode32,fs=other; do
+	on node2 mount -t fuse.cfs -o "$options,log=/var/log/mount.log" cfs /cluster
+	must_fail "one of 2 hard links" on node2 cfs scrub --status other
+	on node2 umount /cluster
+done
 on node1 rm -r /cluster/other/d
 must_fail "inode $ino, which has no name any more" on node1 cfs scrub --status other
 eventually 30 "the file is freed, and a scrub clears the report" on node1 cfs scrub other >/dev/null

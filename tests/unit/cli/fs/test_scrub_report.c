@@ -119,6 +119,6 @@ Test(scrub, a_search_that_fails_does_not_declare_a_file_removed)
 	it.last.inodes[it.last.nr_inodes++] = 10;
 	scrub_paths_init(&paths, &it);
 	strcpy(paths.top, "/nonexistent/cluster");
-	scrub_paths_walk(&paths);
+	scrub_paths_walk(&paths, &it);
 	cr_expect_not(paths.is_complete);
 }

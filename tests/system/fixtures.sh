@@ -57,8 +57,8 @@ check_checksums()
 	path=$(on node1 find /cluster -maxdepth 1 -name 'size-*' -size +16k | sort | tail -n 1)
 	flip_byte node3 "$(backing_file node1 "$path")" 10000
 	on node3 cfs fs move root node3 >/dev/null
-	on node1 dd if="$path" iflag=nocache count=0 status=none
-	matches node1 files || fail "a flipped bit was served"
+	on node3 dd if="$path" iflag=nocache count=0 status=none
+	matches node3 files || fail "a flipped bit was served"
 	must_be "the repairs" "$(says node1 '[r["blocks_repaired"] for r in f["replicas"]]')" "[0, 0, 1]"
 }
 

@@ -107,6 +107,14 @@ stop_load()
 	for pid in "${loads[@]}"; do wait "$pid" || fail "a program got an error or wrong bytes, with seed $seed"; done
 }
 
+# A mount reads from its own node's replica if it can.
+read_on_victim() # PATH
+{
+	local sum
+	sum=$(read_uncached "$victim" "$1") || fail "data flip $round with seed $seed: the read failed"
+	[[ $1 == *busy* ]] || must_be "the checksum of $1" "$sum" "$resting_sum"
+}
+
 # A busy block may be overwritten at any time, so those files are compared when the programs have stopped.
 flip_data()
 {
@@ -119,9 +127,8 @@ flip_data()
 	[[ -n $old ]] || fail "no bit of $path was flipped"
 	step "data flip $round: byte $at of $path on $victim, a $role; then a $cure"
 	if [[ $cure == read ]]; then
-		[[ $role == server ]] || serve "$victim"
-		where=$(read_uncached "$good" "$path") || fail "data flip $round with seed $seed: the read failed"
-		[[ $path == *busy* ]] || must_be "the checksum of $path" "$where" "$resting_sum"
+		[[ $role == server ]] || { read_on_victim "$path"; serve "$victim"; }
+		read_on_victim "$path"
 	else
 		scrub
 	fi

@@ -26,7 +26,8 @@ sum=$(on node1 sh -c 'md5sum </tmp/data')
 step "a read repairs the server's replica"
 file=$(backing_file node1 /cluster/dir/read)
 flip_byte node1 "$file" 500000
-is_intact node2 /cluster/dir/read || fail "the flipped bit was served"
+on node1 dd if=/cluster/dir/read iflag=nocache count=0 status=none
+is_intact node1 /cluster/dir/read || fail "the flipped bit was served"
 is_intact node1 "$file" || fail "the server's replica is not repaired"
 
 step "a scrub repairs the standbys"

@@ -451,6 +451,8 @@ main()
 	step "seed $seed, $count nodes, $trees filesystems, $minutes minutes"
 	lab up "$count" --disk ext4:512m
 	eventually 60 "all copies are in sync" in_sync
+	# An odd seed runs at the newest level, and so with the intent log.
+	((seed % 2 == 0)) || on node1 cfs upgrade --wait >/dev/null
 	for n in "${programs[@]:1:trees - 1}"; do
 		filesystems+=("fs${n#node}")
 		on node1 cfs fs create "${filesystems[-1]}" --at "/cluster/$n"

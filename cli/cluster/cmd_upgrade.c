@@ -183,6 +183,7 @@ static void print_words(const struct upgrade *u)
 		       "any "
 		       "more\n",
 		       name, LEVEL_NEWEST);
+		puts("to use ACLs, unmount /cluster and mount it again on each node");
 	} else if (is_at_newest(u)) {
 		printf("cluster %s is at level %u already, the highest of this version\n", name,
 		       LEVEL_NEWEST);

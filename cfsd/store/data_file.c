@@ -20,7 +20,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
@@ -64,7 +63,7 @@ struct open_file {
 
 struct data_file {
 	struct data data;
-	int dir, null;
+	int dir;
 	atomic_bool no_holes;	 /* the filesystem cannot punch any */
 	pthread_mutex_t lock;	 /* guards all below */
 	struct open_file *files; /* the least recently used first */
@@ -227,26 +226,6 @@ static ssize_t file_read(struct data *data, uint64_t ino, void *buf, size_t len,
 static ssize_t file_read_now(struct data *data, uint64_t ino, void *buf, size_t len, uint64_t off)
 {
 	return read_all(data, ino, buf, len, off, true);
-}
-
-/* The contents go nowhere, and are not copied for that. */
-static int file_check(struct data *data, uint64_t ino, uint64_t off, uint64_t len)
-{
-	struct data_file *d = (struct data_file *)data;
-	off_t at = (off_t)off, end = (off_t)(off + len);
-	struct open_file *f;
-	ssize_t n = 1;
-	int r = file_get_to_read(d, ino, off, &f);
-
-	if (r < 0)
-		return r == -ENOENT ? 0 : r;
-	while (at < end && (n > 0 || (n < 0 && errno == EINTR)))
-		n = sendfile(d->null, f->fd, &at, (size_t)(end - at));
-	r = n < 0 ? -errno : 0;
-	file_put(d, f);
-	if (r < 0)
-		note_unreadable(data, ino, (uint64_t)at, r);
-	return r;
 }
 
 static void file_uncache(struct data *data, uint64_t ino, uint64_t off, uint64_t len)
@@ -691,7 +670,6 @@ static void file_close(struct data *data)
 	HASH_ITER(hh, d->files, f, next)
 		file_detach(d, f);
 	close(d->dir);
-	close(d->null);
 	pthread_mutex_destroy(&d->lock);
 	free(d);
 }
@@ -701,7 +679,6 @@ int data_file_open(const char *dir, struct data **ret_d)
 	static const struct data_ops ops = {
 		.seek = file_seek, .read = file_read,
 		.read_now = file_read_now,
-		.check = file_check,
 		.uncache = file_uncache,
 		.length = file_length,
 		.write = file_write,
@@ -718,11 +695,9 @@ int data_file_open(const char *dir, struct data **ret_d)
 		.space = file_space,
 		.close = file_close,
 	};
-	_cleanup_close_ int fd = -1, null = open("/dev/null", O_WRONLY | O_CLOEXEC);
+	_cleanup_close_ int fd = -1;
 	struct data_file *d;
 
-	if (null < 0)
-		return -errno;
 	if (mkdir(dir, 0700) < 0 && errno != EEXIST)
 		return -errno;
 	fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -735,7 +710,6 @@ int data_file_open(const char *dir, struct data **ret_d)
 	memset(d->made, 1, sizeof(d->made));
 	d->data.ops = &ops;
 	d->dir = TAKE_FD(fd);
-	d->null = TAKE_FD(null);
 	pthread_mutex_init(&d->lock, NULL);
 	*ret_d = &d->data;
 	return 0;

@@ -293,8 +293,7 @@ static int view_room(void *files, uint64_t *ret_total, uint64_t *ret_free)
 static int view_check(void *files, uint64_t ino, uint64_t off, uint64_t len)
 {
 	_cleanup_free_ void *buf = malloc(CHUNK_SIZE);
-	struct data *d = store_data(files);
-	ssize_t n = !buf ? -ENOMEM : d->ops->check ? d->ops->check(d, ino, off, len) : 0;
+	ssize_t n = buf ? 0 : -ENOMEM;
 
 	for (uint64_t end = off + len; n >= 0 && off < end; off += CHUNK_SIZE - off % CHUNK_SIZE)
 		n = store_read_checked(files, ino, buf, (size_t)MIN(end - off, CHUNK_SIZE - off % CHUNK_SIZE), off);

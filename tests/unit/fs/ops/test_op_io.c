@@ -597,11 +597,11 @@ Test(op_io, copies_keep_holes)
 	cr_begins(50000, "far\0", 4);
 }
 
-static int damaged(struct data *d, uint64_t ino, uint64_t off, uint64_t len)
+static const struct data_ops *good_disk;
+
+static ssize_t damaged(struct data *d, uint64_t ino, void *buf, size_t len, uint64_t off)
 {
-	(void)d;
-	(void)ino;
-	return off + len > 50000 ? -EIO : 0;
+	return ino == file && off + len > 53248 ? -EIO : good_disk->read(d, ino, buf, len, off);
 }
 
 /* A record that says so could be applied by nobody. */
@@ -614,10 +614,11 @@ Test(op_io, what_cannot_be_read_is_not_copied)
 	struct msg_copy_range_rep rep;
 
 	fs_fixture_store_only(&fx);
-	cr_assert_eq(write_at(50000, "x", 0, NULL), 0);
-	bad.check = damaged;
+	cr_assert_eq(write_at(53247, "xy", 0, NULL), 0);
+	good_disk = good;
+	bad.read = damaged;
 	d->ops = &bad;
-	cr_assert_eq(copy_range(file, 49152, to, 8192, 1000, &rep), -EIO);
+	cr_assert_eq(copy_range(file, 49152, to, 8192, 5000, &rep), -EIO);
 	cr_assert_eq(copy_range(file, 49152, to, 8192, 800, &rep), 0);
 	d->ops = good;
 	cr_assert_eq(attr_of(to).size, 8992);

@@ -8,7 +8,8 @@
  *   last         null, or the report of the last scrub that has reached its end
  *
  * A report has `started` and `ended` (seconds since 1970; 0 while it runs), `automatic`, the
- * counters of SCRUB_COUNTERS, and `inodes`: the first files with blocks that are still wrong.
+ * counters of SCRUB_COUNTERS, and `inodes`: the first files with blocks that are wrong or
+ * uncertain.
  */
 #ifndef CFS_WIRE_SCRUB_H
 #define CFS_WIRE_SCRUB_H
@@ -36,6 +37,8 @@ enum scrub_action {
 	X(blocks_in_conflict) /* the replicas differ, and nothing tells which is right */ \
 	X(metadata_differences) /* ranges of keys in which a replica differs from the server */ \
 	X(read_errors) /* such a replica is discarded and copied again */ \
-	X(incomplete_steps) /* steps for which a replica was away, or too old to scrub */
+	X(incomplete_steps) /* steps for which a replica was away, or too old to scrub */ \
+	X(blocks_uncertain) /* differed from their checksums after lost writes; kept as they are \
+			     */
 
 #endif

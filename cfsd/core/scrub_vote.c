@@ -35,10 +35,10 @@ static struct tally count_votes(const struct block_check *checks, size_t nr, enu
 struct scrub_decision scrub_vote(const struct block_check *checks, size_t nr, bool is_complete)
 {
 	struct tally t = count_votes(checks, nr, BLOCK_GOOD);
-	bool may_assign = t.voters || is_complete;
+	bool has_good = t.voters, may_assign = has_good || is_complete;
 	struct scrub_decision d = { 0 };
 
-	if (!t.voters)
+	if (!has_good)
 		t = count_votes(checks, nr, BLOCK_UNCERTAIN);
 	if (!t.voters)
 		return (struct scrub_decision){ .verdict = SCRUB_LOST };
@@ -49,6 +49,7 @@ struct scrub_decision scrub_vote(const struct block_check *checks, size_t nr, bo
 		const struct block_check *c = &checks[i];
 		bool is_right = c->sum == t.sum && c->state < BLOCK_CUT;
 
+		d.is_uncertain |= is_right && c->state == BLOCK_UNCERTAIN && !has_good;
 		if (!is_right)
 			d.damaged |= 1U << i;
 		/* A backing file that is cut short gets its bytes back by itself (heal.h). */

@@ -17,6 +17,8 @@ struct scrub_decision {
 	uint64_t sum;
 	uint32_t assigned; /* a bit for each replica that must store `sum` as its checksum */
 	uint32_t damaged;
+	bool is_uncertain; /* the chosen bytes fail an unconfirmed checksum, so they may be damaged
+			    */
 	bool adds_checksum; /* a replica has these bytes without a confirmed checksum */
 };
 

@@ -328,7 +328,7 @@ static int ask_for_next_blocks(struct volume *v, struct scrub *sc)
 
 /* What the votes on the blocks of one range have given. */
 struct findings {
-	uint64_t nr_added, nr_damaged, nr_lost, nr_in_conflict;
+	uint64_t nr_added, nr_uncertain, nr_damaged, nr_lost, nr_in_conflict;
 	uint32_t assigned; /* a bit for each valid answer that has sums below */
 	uint8_t sums[CONFIG_MEMBERS_MAX + 1][SCRUB_BLOCKS * sizeof(uint64_t)];
 };
@@ -355,6 +355,7 @@ static void vote_on_block(const struct scrub_step *step, size_t index, bool is_c
 		checks[i] = step->answers[i].checks[index];
 	d = scrub_vote(checks, step->nr_answers, is_complete);
 	f->nr_added += d.adds_checksum;
+	f->nr_uncertain += d.is_uncertain;
 	f->nr_damaged += (uint64_t)__builtin_popcount(d.damaged);
 	f->nr_lost += d.verdict == SCRUB_LOST;
 	f->nr_in_conflict += d.verdict == SCRUB_CONFLICT;
@@ -407,6 +408,22 @@ static void leave_range(struct volume *v, struct scrub *sc, const struct finding
 	sc->nr_damaged = sc->nr_passes = 0;
 }
 
+/* Once these blocks have new checksums, only this note tells that they were in doubt. */
+static void note_uncertain(struct volume *v, struct scrub *sc, uint64_t nr_blocks)
+{
+	struct block_range range = sc->step->range;
+
+	sc->state.running.blocks_uncertain += nr_blocks;
+	scrub_report_add_inode(&sc->state.running, range.ino);
+	log_warn("scrub",
+		 "%s: inode %" PRIu64 ", from byte %" PRIu64 " on: %" PRIu64
+		 " blocks differ from their checksums since writes were lost. They are damaged, "
+		 "unless "
+		 "the file was being written then: check it",
+		 v->name, range.ino, range.first * BLOCK_SIZE, nr_blocks);
+	save(v, sc);
+}
+
 /* A range with damage is read again and again, until its replicas have repaired it. */
 static void compare_blocks(struct volume *v, struct scrub *sc, bool is_complete)
 {
@@ -420,6 +437,8 @@ static void compare_blocks(struct volume *v, struct scrub *sc, bool is_complete)
 			vote_on_block(step, i, is_complete, &f);
 	assign_sums(v, step, &f);
 	sc->state.running.checksums_added += f.nr_added;
+	if (f.nr_uncertain && !sc->nr_passes)
+		note_uncertain(v, sc, f.nr_uncertain);
 	if (is_complete && f.nr_damaged < sc->nr_damaged)
 		sc->state.running.blocks_repaired += sc->nr_damaged - f.nr_damaged;
 	sc->nr_damaged = f.nr_damaged;

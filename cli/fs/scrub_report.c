@@ -37,6 +37,15 @@ static void print_findings(FILE *out, const struct scrub_run *run)
 	if (run->checksums_added)
 		fprintf(out, "  Added or confirmed the checksums of %" PRIu64 " block%s.\n",
 			PLURAL(run->checksums_added));
+	if (run->blocks_uncertain)
+		fprintf(out,
+			"  UNCERTAIN: %" PRIu64
+			" block%s did not match after all replicas had lost "
+			"power. That is normal in a file that was being written then, and damage "
+			"in any "
+			"other: restore those. The blocks are kept, and no later scrub reports "
+			"them.\n",
+			PLURAL(run->blocks_uncertain));
 	if (run->blocks_lost)
 		fprintf(out,
 			"  LOST: %" PRIu64 " block%s, damaged on every replica that was read. "
@@ -111,7 +120,9 @@ static void print_files(FILE *out, const struct integrity *it, const struct scru
 {
 	bool lacks_path = false, has_removed = false;
 
-	fprintf(out, "  Damaged files:\n");
+	fprintf(out, it->last.blocks_uncertain || it->running.blocks_uncertain ?
+			     "  Files to check:\n" :
+			     "  Damaged files:\n");
 	for (const struct scrub_path *f = paths->files; f < paths->files + paths->nr; f++) {
 		if (!*f->path)
 			fprintf(out, "    inode %" PRIu64 "%s\n", f->st_ino,
@@ -154,7 +165,10 @@ void scrub_report_print(FILE *out, const struct integrity *it, const struct scru
 	const enum scrub_result result = scrub_result_of(it);
 	char time[UNITS_LEN];
 
-	fprintf(out, "%s: %s\n", it->name, titles[result]);
+	fprintf(out, "%s: %s\n", it->name,
+		result == SCRUB_RESULT_CLEAN && it->last.blocks_uncertain ?
+			"SOME FILES NEED A CHECK" :
+			titles[result]);
 	print_runs(out, it);
 	for (size_t i = 0; i < it->nr_replicas; i++)
 		print_replica(out, &it->replicas[i]);

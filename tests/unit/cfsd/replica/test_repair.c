@@ -261,6 +261,19 @@ Test(repair, a_scrub_reports_what_it_cannot_put_right)
 	cr_assert_not(has_all_checksums(1));
 }
 
+Test(repair, a_scrub_reports_a_mismatch_that_lost_writes_could_explain)
+{
+	BATCH_SCOPE(b);
+
+	set_up(1);
+	flip(1, AT);
+	cr_assert_eq(checksums_doubt(store_checksums(store_of(1)), &b), 0);
+	scrub();
+	cr_assert_eq(last("blocks_uncertain"), 1);
+	cr_assert_eq(json_array_size(json_object_get(json_object_get(state, "last"), "inodes")), 1);
+	cr_assert(has_all_checksums(1));
+}
+
 Test(repair, a_scrub_restores_a_backing_file_that_is_gone)
 {
 	set_up(2);

@@ -169,7 +169,9 @@ Test(lengths_killed, an_interrupted_append_hides_no_damage, .fini = tear_down)
 
 Test(lengths_killed, an_interrupted_append_keeps_the_space_beyond_the_end, .fini = tear_down)
 {
-	struct inode in = { .ino = INO, .mode = S_IFREG, .nlink = 1, .size = SIZE, .reserved_end = 20 };
+	struct inode in = {
+		.ino = INO, .mode = S_IFREG, .nlink = 1, .size = SIZE, .reserved_end = 20
+	};
 	uint64_t end = in.reserved_end * BLOCK_SIZE;
 	struct txn t;
 
@@ -179,7 +181,8 @@ Test(lengths_killed, an_interrupted_append_keeps_the_space_beyond_the_end, .fini
 	inode_save(&t, &in);
 	txn_reserve(&t, INO, SIZE, end - SIZE);
 	cr_assert_eq(apply(s, &t, EPOCH), 0);
-	cr_assert_eq(put(OTHER, 0, 1, true, 1), 0); /* or the restart would repeat the reservation */
+	cr_assert_eq(put(OTHER, 0, 1, true, 1),
+		     0); /* or the restart would repeat the reservation */
 	cr_assert_eq(put(INO, SIZE, 100, true, SIZE + 100), -EIO);
 	restart();
 	cr_assert_eq(lengths_verify(store_lengths(s), INO), 0);

@@ -43,6 +43,7 @@ Test(scrub, each_finding_spoils_the_result_and_is_explained)
 		const char *text;
 	} cases[] = {
 		{ &it.last.blocks_repaired, SCRUB_RESULT_CLEAN, "Repaired 2 damaged blocks" },
+		{ &it.last.blocks_uncertain, SCRUB_RESULT_CLEAN, "UNCERTAIN: 2 blocks" },
 		{ &it.last.checksums_added, SCRUB_RESULT_CLEAN, "checksums of 2 blocks" },
 		{ &it.last.blocks_lost, SCRUB_RESULT_DAMAGED, "LOST: 2" },
 		{ &it.last.blocks_in_conflict, SCRUB_RESULT_DAMAGED, "CONFLICT: 2" },

@@ -49,8 +49,7 @@ static int read_from_disk(struct store *s, void *ctx)
 
 	job->was_cached = !d->ops->read_now ||
 			  d->ops->read_now(d, range.ino, job->bytes, len, off) != -EAGAIN;
-	if (job->was_cached)
-		uncache(d, range);
+	uncache(d, range);
 	n = d->ops->read(d, range.ino, job->bytes, len, off);
 	return n < 0 ? (int)n : 0;
 }

@@ -232,10 +232,18 @@ static void file_uncache(struct data *data, uint64_t ino, uint64_t off, uint64_t
 {
 	struct data_file *d = (struct data_file *)data;
 	struct open_file *f;
+	struct stat st;
 
 	if (file_get(d, ino, false, &f) < 0)
 		return;
 	posix_fadvise(f->fd, (off_t)off, (off_t)len, POSIX_FADV_DONTNEED);
+	/* An open descriptor hides that somebody has deleted the file. */
+	if (fstat(f->fd, &st) == 0 && !st.st_nlink) {
+		LOCK_SCOPE(&d->lock);
+
+		if (!f->detached)
+			file_detach(d, f);
+	}
 	file_put(d, f);
 }
 

@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cfsd/store/damage.h"
 #include "common/log.h"
@@ -276,9 +277,13 @@ Test(repair, a_scrub_reports_a_mismatch_that_lost_writes_could_explain)
 
 Test(repair, a_scrub_restores_a_backing_file_that_is_gone)
 {
+	char path[128];
+
 	set_up(2);
-	cr_assert_eq(store_data(store_of(2))->ops->remove(store_data(store_of(2)), ino), 0);
+	snprintf(path, sizeof(path), "%s/data/%02lx/%016lx", w->nodes[2].dir, ino & 0xff, ino);
+	cr_assert_eq(unlink(path), 0, "the store still has it open");
 	scrub();
+	cr_assert_eq(access(path, F_OK), 0);
 	cr_assert(is_intact(2));
 	cr_assert_gt(last("blocks_repaired"), 0);
 }

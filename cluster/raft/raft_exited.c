@@ -20,11 +20,6 @@ void raft_exited_note_leader(struct raft_core *rc)
 		rc->known = (struct raft_known_leader){ id, rc->r.current_term, rc->now };
 }
 
-static bool is_leaderless(const struct raft_core *rc)
-{
-	return rc->exited.id && rc->exited.term == rc->r.current_term;
-}
-
 /* When this voter stands first; 0: it does not vote. */
 static uint64_t first_turn_ms(const struct raft_core *rc)
 {
@@ -43,7 +38,7 @@ static uint64_t first_turn_ms(const struct raft_core *rc)
 
 void raft_exited_take_proof(struct raft_core *rc, uint32_t node, uint64_t asked_ms)
 {
-	if (is_leaderless(rc) || node == rc->conf.id || node != rc->known.id ||
+	if (raft_is_leaderless(rc) || node == rc->conf.id || node != rc->known.id ||
 	    rc->known.term != rc->r.current_term)
 		return;
 	/*
@@ -58,7 +53,7 @@ void raft_exited_take_proof(struct raft_core *rc, uint32_t node, uint64_t asked_
 
 void raft_exited_free_vote(const struct raft_core *rc, struct raft_message *m)
 {
-	if (m->type == RAFT_REQUEST_VOTE && is_leaderless(rc))
+	if (m->type == RAFT_REQUEST_VOTE && raft_is_leaderless(rc))
 		m->request_vote.disrupt_leader = true;
 }
 
@@ -66,11 +61,6 @@ void raft_exited_note_sent(struct raft_core *rc, const struct raft_message *m)
 {
 	if (m->type == RAFT_REQUEST_VOTE_RESULT && m->request_vote_result.vote_granted)
 		rc->stand_ms = 0;
-}
-
-uint64_t raft_exited_timeout(const struct raft_core *rc)
-{
-	return is_leaderless(rc) && rc->stand_ms ? rc->stand_ms : UINT64_MAX;
 }
 
 int raft_exited_stand(struct raft_core *rc, struct raft_actions *out)

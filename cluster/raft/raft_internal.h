@@ -138,12 +138,23 @@ void raft_exited_take_proof(struct raft_core *rc, uint32_t node, uint64_t asked_
 void raft_exited_free_vote(const struct raft_core *rc, struct raft_message *m);
 /* A voter that has granted a vote, or a pre-vote, does not stand early itself. */
 void raft_exited_note_sent(struct raft_core *rc, const struct raft_message *m);
-/* When raft_exited_stand() is due; UINT64_MAX: never. It returns a RAFT_* error code. */
-uint64_t raft_exited_timeout(const struct raft_core *rc);
+/* Returns a RAFT_* error code. */
 int raft_exited_stand(struct raft_core *rc, struct raft_actions *out);
 
 /* ---- raft_member.c ---- */
 /* On a leader: the next safe step towards rc->members. */
 void raft_member_step(struct raft_core *rc, struct raft_actions *out);
+
+/* Has the leader of the current term exited? */
+static inline bool raft_is_leaderless(const struct raft_core *rc)
+{
+	return rc->exited.id && rc->exited.term == rc->r.current_term;
+}
+
+/* When raft_exited_stand() is due; UINT64_MAX: never. */
+static inline uint64_t raft_exited_timeout(const struct raft_core *rc)
+{
+	return raft_is_leaderless(rc) && rc->stand_ms ? rc->stand_ms : UINT64_MAX;
+}
 
 #endif

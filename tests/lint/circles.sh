@@ -12,7 +12,7 @@ cd "${CFS_SRCDIR:-$(dirname "$0")/../..}" || exit 2
 objects='
 cfsd/core/repl cfsd/core/repl_member cfsd/core/repl_server
 cluster/member/config_io cluster/member/heartbeat cluster/member/propose cluster/member/raft_io cluster/member/sole_voter
-cluster/raft/raft_core cluster/raft/raft_member cluster/raft/raft_restored
+cluster/raft/raft_core cluster/raft/raft_exited cluster/raft/raft_member cluster/raft/raft_restored
 migrate/move/source migrate/move/source_dirs migrate/move/source_files migrate/move/source_io migrate/move/source_private migrate/move/source_save migrate/move/source_save_copies migrate/move/source_send migrate/move/source_stub
 migrate/move/target migrate/move/target_dirs migrate/move/target_files
 '

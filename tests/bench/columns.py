@@ -93,8 +93,17 @@ class Cfs(Column):
         super().__init__(name, lab, work, about)
         self.root = "/cluster"
 
-    def start(self):
+    def wait_for_replicas(self) -> None:
         self.until(f"cfs status --json | tr -d ' \\n' | grep -qE '\"in_sync\":\\[(\"[^\"]*\",?){{{COPIES}}}\\]'")
+
+    def start(self):
+        self.wait_for_replicas()
+        # The intent log needs the newest level, and ACLs a mount that is made at it. 19acdda has no levels.
+        if "upgrade" in self.sh("cfs --help"):
+            self.sh("cfs upgrade --wait")
+            for node in CLIENT, OTHER:
+                self.sh(f"umount -R {self.root}", node)
+                self.mount(node)
 
     def mount(self, node):
         self.daemon("mount -t fuse.cfs cfs /cluster", node)

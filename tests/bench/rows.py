@@ -272,7 +272,7 @@ def failover(load: Load, col: Column, here: str) -> Samples:
     """SERVER also leads the cluster in the first round, and as a rule not in the later ones."""
     if not isinstance(col, Cfs):
         return
-    recorder = col.lab.build / "tests/lib/recorder"
+    recorder = load.fsbench.parents[1] / "lib/recorder"  # An earlier build may lack it.
     col.sh("rm -f /run/stop")
     writer = col.lab.start(CLIENT, recorder, "--until", "/run/stop", here)
     try:
@@ -283,7 +283,7 @@ def failover(load: Load, col: Column, here: str) -> Samples:
         col.sh(": >/run/stop")
         result = json.loads(writer.communicate(timeout=60)[0])
         col.lab("start", SERVER)
-        col.start()
+        col.wait_for_replicas()
         col.sh(f"cfs fs move root {SERVER}")
     if result["errors"]:
         raise subprocess.CalledProcessError(1, recorder, stderr=f"{result['errors']} writes failed")

@@ -7,6 +7,7 @@
 
 #include "cluster/client/confwatch.h"
 #include "cluster/config/times.h"
+#include "fuse/delegation/tenure.h"
 #include "wire/fileop.h"
 
 enum { CONNECT_MS = 1000, ANSWER_MS = 100, PAUSE_MS = 1000 };
@@ -146,6 +147,9 @@ bool local_read_begin(struct request *rq, request_done done)
 	struct wire_attr attr;
 	struct call *call;
 
+	/* The mount itself has the newest state of a delegated file, and often its contents. */
+	if (tenure_owns(rq->t, rq->ino))
+		return false;
 	lr = holds_file(rq, &attr) ? connect_replica(rq->t) : NULL;
 	call = lr ? malloc(sizeof(*call)) : NULL;
 	if (!call)

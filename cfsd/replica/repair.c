@@ -91,7 +91,7 @@ static void file_synced(void *ctx, int status)
 static int take_block(struct store *s, uint64_t ino, uint64_t block, const uint8_t *bytes,
 		      uint64_t sum)
 {
-	uint64_t ours, off = block * BLOCK_SIZE;
+	uint64_t ours = CHECKSUM_NONE, off = block * BLOCK_SIZE;
 	struct data *d = store_data(s);
 	struct inode in;
 	int r = inode_load(store_view(s), ino, &in);

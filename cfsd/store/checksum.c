@@ -274,7 +274,7 @@ static ssize_t read_piece(const struct checksums *c, uint64_t ino, uint8_t *buf,
 ssize_t checksums_read(const struct checksums *c, uint64_t ino, void *buf, size_t len, uint64_t off,
 		       checksum_found_fn *found, void *ctx)
 {
-	struct block_check checks[CHUNK_BLOCKS];
+	struct block_check checks[CHUNK_BLOCKS] = { 0 };
 	size_t nr_read = 0, piece;
 
 	for (size_t done = 0; done < len; done += piece) {

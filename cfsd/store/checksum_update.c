@@ -21,9 +21,12 @@ struct changed_row {
 
 static struct changed_row *find_row(const struct checksum_update *u, uint64_t ino, uint64_t chunk)
 {
-	struct chunk_id id = { ino, chunk };
 	struct changed_row *r;
+	struct chunk_id id;
 
+	memset(&id, 0, sizeof(id)); /* uthash reads it as bytes */
+	id.ino = ino;
+	id.chunk = chunk;
 	HASH_FIND(hh, u->rows, &id, sizeof(id), r);
 	return r;
 }

@@ -118,8 +118,8 @@ Test(intent_log, a_small_write_and_its_fsync_take_one_flush)
 	uint64_t lsn;
 	char byte;
 
-	for (char letter = 'a'; letter <= 'e'; letter++) {
-		put(INO, letter, SMALL);
+	for (const char *letter = "abcde"; *letter; letter++) {
+		put(INO, *letter, SMALL);
 		cr_assert_eq(fsync_file(INO), 1);
 	}
 	cr_assert_eq(fsync_file(INO), 0, "nothing is new");

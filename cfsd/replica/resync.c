@@ -31,6 +31,7 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
+#include "cfsd/core/pace.h"
 #include "cfsd/store/block_transfer.h"
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/damage.h"
@@ -52,8 +53,8 @@
 
 enum { PAGE_BYTES = 1 << 20, DATA_BYTES = 1 << 20, CALL_MS = 10000, FETCHES = 8, APPLY_SLICE = 64, REMOVES = 256 };
 
-/* Bytes in a second, unless the filesystem has a rate of its own or hangs on one copy. Who was slower may catch up for so long. */
-enum { RATE_DEFAULT = 100 << 20, BURST_US = 100000 };
+/* Bytes in a second, unless the filesystem has a rate of its own or hangs on one copy. */
+enum { RATE_DEFAULT = 100 << 20 };
 
 /* The epoch of no record: equal to nobody's stamp. */
 #define NO_STAMP UINT64_MAX
@@ -186,9 +187,8 @@ static void count_bytes(struct resync *rs, size_t len)
 {
 	const struct config_fs *fs = repl_config(rs->v->repl);
 	uint64_t rate = fs->rate ? fs->rate : fs->nr_in_sync > 1 ? RATE_DEFAULT : CONFIG_RATE_ANY;
-	uint64_t now_us = volume_now_ms(rs->v) * 1000;
 
-	rs->due_us = MAX(rs->due_us, now_us - MIN(now_us, BURST_US)) + len * UINT64_C(1000000) / rate;
+	rs->due_us = pace_next_us(rs->due_us, volume_now_ms(rs->v), len, rate);
 }
 
 static void resume(uv_timer_t *timer);
@@ -335,11 +335,6 @@ static void finish_copy(struct resync *rs)
 
 /* ---- data ---- */
 
-static bool is_zero(const uint8_t *p, size_t len)
-{
-	return !len || (!p[0] && !memcmp(p, p + 1, len - 1));
-}
-
 static void fetch_data(struct fetch *f);
 
 static int write_data(struct fetch *f, const struct wire_blob *data)
@@ -373,7 +368,7 @@ static void stretch_done(void *ctx, int status, const void *msg)
 
 	if (rs->over)
 		goto out;
-	if (!status && !is_zero(rep->data.p, rep->data.len))
+	if (!status && !data_is_zero(rep->data.p, rep->data.len))
 		status = write_data(f, &rep->data);
 	if (status < 0) {
 		fail(rs, "data cannot be fetched", status == -ENOSYS ? -EIO : status);
@@ -415,7 +410,7 @@ static void data_done(void *ctx, int status, const void *msg)
 	/* Holes stay holes. */
 	if (!status)
 		f->off += rep->skip;
-	if (!status && !is_zero(rep->data.p, rep->data.len))
+	if (!status && !data_is_zero(rep->data.p, rep->data.len))
 		status = write_data(f, &rep->data);
 	if (status < 0) {
 		fail(rs, "data cannot be fetched", status);
@@ -670,13 +665,6 @@ static int drop_key(struct resync *rs, const void *key, size_t klen)
 	return r < 0 ? r : batch_del(&rs->page, key, klen);
 }
 
-static int compare(const void *a, size_t alen, const void *b, size_t blen)
-{
-	int c = memcmp(a, b, alen < blen ? alen : blen);
-
-	return c ? c : (alen > blen) - (alen < blen);
-}
-
 /* Our keys, in step with the server's page. */
 struct cursor {
 	struct meta *m;
@@ -708,7 +696,7 @@ static int merge_page(struct resync *rs, struct cursor *c, const struct wire_blo
 
 		if (!b.val || b.klen > META_KEY_MAX)
 			return -EBADMSG;
-		while (c->state > 0 && (order = compare(c->key, c->klen, b.key, b.klen)) < 0) {
+		while (c->state > 0 && (order = meta_key_compare(c->key, c->klen, b.key, b.klen)) < 0) {
 			r = drop_key(rs, c->key, c->klen);
 			if (r < 0)
 				return r;

@@ -9,6 +9,7 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 
+#include "cfsd/core/pace.h"
 #include "cfsd/core/scrub_vote.h"
 #include "cfsd/replica/repair.h"
 #include "cfsd/replica/scrub_read.h"
@@ -25,7 +26,6 @@
 enum {
 	CALL_MS = 30000,
 	SAVE_MS = 10000, /* a failover repeats at most so much of a scrub */
-	BURST_US = 100000,
 	STEP_BYTES_MIN = 32 << 10, /* what a step counts for at least, since it costs a seek */
 	INODES_PER_STEP = 512,
 	REPAIR_PAUSE_MS = 50,
@@ -91,10 +91,8 @@ static int save(struct volume *v, struct scrub *sc)
 
 static void count_bytes(struct volume *v, struct scrub *sc, uint64_t len)
 {
-	uint64_t now_us = volume_now_ms(v) * 1000;
-
-	sc->due_us = MAX(sc->due_us, now_us - MIN(now_us, BURST_US)) +
-		     MAX(len, STEP_BYTES_MIN) * 1000000 / MAX(sc->state.rate, 1);
+	sc->due_us = pace_next_us(sc->due_us, volume_now_ms(v), MAX(len, STEP_BYTES_MIN),
+				  sc->state.rate);
 }
 
 /* ---- the beginning and the end ---- */

@@ -5,11 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #include "cfsd/replica/repair.h"
 #include "cfsd/replica/sources.h"
+#include "cfsd/replica/verify.h"
 #include "cfsd/store/copy_state.h"
 #include "common/bytes.h"
 #include "fs/inode/inode.h"
@@ -189,13 +188,6 @@ void scrub_serve_assign(struct volume *v, struct rpc_conn *conn, struct rpc_req 
 
 /* ---- keys ---- */
 
-static int compare_keys(const void *a, size_t a_len, const struct meta_key *b)
-{
-	int order = memcmp(a, b->b, MIN(a_len, b->len));
-
-	return order ? order : (a_len > b->len) - (a_len < b->len);
-}
-
 /* Each replica raises `S format` and restarts `S count` for itself, so system keys may differ. */
 static bool is_compared(const struct batch_item *k)
 {
@@ -219,9 +211,9 @@ static int read_keys(struct store *s, const struct meta_key *after, const struct
 	struct page p = { 0 };
 
 	while (!p.is_full && view_next(&scan) &&
-	       (!end->len || compare_keys(k->key, k->klen, end) <= 0)) {
+	       (!end->len || meta_key_compare(k->key, k->klen, end->b, end->len) <= 0)) {
 		if (is_compared(k))
-			p.digest += XXH64(k->val, k->vlen, XXH64(k->key, k->klen, 0));
+			p.digest += verify_sum_of_key(k->key, k->klen, k->val, k->vlen);
 		p.bytes += k->klen + k->vlen;
 		p.is_full = p.bytes >= max_bytes && k->klen <= META_KEY_MAX;
 		if (p.is_full) {

@@ -23,14 +23,14 @@ void verify_release(struct verify *vf)
 	free(vf->pieces);
 }
 
-static uint64_t sum_of_key(const void *key, size_t klen, const void *val, size_t vlen)
+uint64_t verify_sum_of_key(const void *key, size_t klen, const void *val, size_t vlen)
 {
 	return XXH64(val, vlen, XXH64(key, klen, 0));
 }
 
 void verify_note_key(struct verify *vf, const void *key, size_t klen, const void *val, size_t vlen)
 {
-	vf->key_sum += sum_of_key(key, klen, val, vlen);
+	vf->key_sum += verify_sum_of_key(key, klen, val, vlen);
 }
 
 int verify_note_data(struct verify *vf, uint64_t ino, uint64_t off, const void *buf, size_t len)
@@ -90,7 +90,7 @@ int verify_keys(const struct verify *vf, struct meta *m)
 		return r;
 	while ((r = m->ops->iter_next(it, &key, &klen, &val, &vlen)) > 0)
 		if (!copy_state_is_key(key, klen))
-			sum += sum_of_key(key, klen, val, vlen);
+			sum += verify_sum_of_key(key, klen, val, vlen);
 	m->ops->iter_free(it);
 	return r < 0 ? r : sum == vf->key_sum ? 0 : -EILSEQ;
 }

@@ -17,6 +17,8 @@ struct verify {
 };
 
 void verify_release(struct verify *vf);
+/* Scrubs compare sums of these between nodes, so it is part of the protocol. */
+uint64_t verify_sum_of_key(const void *key, size_t klen, const void *val, size_t vlen);
 void verify_note_key(struct verify *vf, const void *key, size_t klen, const void *val, size_t vlen);
 /* 0 or -ENOMEM. */
 int verify_note_data(struct verify *vf, uint64_t ino, uint64_t off, const void *buf, size_t len);

@@ -76,7 +76,7 @@ static int add_read_blocks(struct builder *b, size_t nr)
 
 		if (checks[i].state >= BLOCK_CUT) {
 			add_block(b, TRANSFER_DAMAGED, CHECKSUM_BAD);
-		} else if (block_is_zero(bytes)) {
+		} else if (data_is_zero(bytes, BLOCK_SIZE)) {
 			add_block(b, TRANSFER_ZEROS, sum);
 		} else {
 			if (place != bytes)

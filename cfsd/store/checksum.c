@@ -25,13 +25,6 @@ uint64_t checksum_of(const void *block)
 	return checksum_is_real(sum) ? sum : ~sum;
 }
 
-bool block_is_zero(const void *block)
-{
-	static const uint8_t zeros[BLOCK_SIZE];
-
-	return !memcmp(block, zeros, BLOCK_SIZE);
-}
-
 /* ---- the generation ---- */
 
 int checksums_load(struct checksums *c)
@@ -202,7 +195,7 @@ struct block_check checksum_check(const struct checksums *c, const struct checks
 	if (row->sums[index] == check.sum)
 		check.state = BLOCK_GOOD;
 	else if (row->sums[index] == CHECKSUM_NONE)
-		check.state = block_is_zero(bytes) ? BLOCK_EMPTY : BLOCK_UNCHECKED;
+		check.state = data_is_zero(bytes, BLOCK_SIZE) ? BLOCK_EMPTY : BLOCK_UNCHECKED;
 	else if (row->sums[index] == CHECKSUM_BAD)
 		check.state = BLOCK_BAD;
 	else if (c->lengths && lengths_lacks(c->lengths, row->ino, off, off + BLOCK_SIZE))

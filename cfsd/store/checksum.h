@@ -57,7 +57,6 @@ struct block_check {
 };
 
 uint64_t checksum_of(const void *block);
-bool block_is_zero(const void *block);
 
 int checksums_load(struct checksums *c);
 /* Writes may have been lost, so all rows become unconfirmed. Adds that to B. */

@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cfsd/store/data.h"
 
+#include <string.h>
+
 enum { COPY_PIECE = 1 << 16 };
+
+bool data_is_zero(const void *bytes, size_t len)
+{
+	const uint8_t *p = bytes;
+
+	return !len || (!p[0] && !memcmp(p, p + 1, len - 1));
+}
 
 int data_length(struct data *d, uint64_t ino, uint64_t *ret_length)
 {

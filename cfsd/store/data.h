@@ -61,6 +61,7 @@ struct data {
 	atomic_bool has_failed_sync; /* so a later one may succeed for pages that were never written */
 };
 
+bool data_is_zero(const void *bytes, size_t len);
 int data_length(struct data *d, uint64_t ino, uint64_t *ret_length);
 uint64_t data_span(struct data *d, uint64_t ino, uint64_t off, uint64_t end);
 /* As truncate(), but never makes the file longer: that would hide bytes that it has lost. */

@@ -101,3 +101,10 @@ bool meta_key_slot(const void *key, size_t klen, uint32_t *ret_slot)
 	*ret_slot = get_be32(k + 9);
 	return true;
 }
+
+int meta_key_compare(const void *a, size_t alen, const void *b, size_t blen)
+{
+	int c = memcmp(a, b, alen < blen ? alen : blen);
+
+	return c ? c : (alen > blen) - (alen < blen);
+}

@@ -78,6 +78,8 @@ struct meta_key *meta_key_behind(struct meta_key *k);
 /* The inode that a key is a part of, as a name is of its directory; 0: it is of another kind. */
 uint64_t meta_key_inode(const void *key, size_t klen);
 bool meta_key_is_system(const void *key, size_t klen, const char *what);
+/* As memcmp(), in the order of the store. */
+int meta_key_compare(const void *a, size_t alen, const void *b, size_t blen);
 
 /* The number behind the letter KIND (inode, session, parent); false when the key is of another kind or too short. */
 bool meta_key_number(const void *key, size_t klen, char kind, uint64_t *ret_number);

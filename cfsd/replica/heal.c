@@ -27,7 +27,6 @@
 enum {
 	PIECE_MAX = 1 << 20,
 	PIECE_MIN = 4096,
-	LOOKS = 64, /* files that one step looks at to find one that is due */
 };
 
 /* NULL also while the copy cannot be healed. */
@@ -246,18 +245,12 @@ static uint64_t hole_end(struct store *s, const struct missing *m)
 	return r == -ENXIO ? in.size : r < 0 ? m->off : data;
 }
 
-static struct missing *next_due(struct volume *v)
+static void *next_missing(struct store *s, const struct heal_attempts **ret_attempts)
 {
-	struct missing *m = missing_of(v, v->healing.wanted);
+	struct missing *m = lengths_next_missing(store_lengths(s));
 
-	v->healing.wanted = 0;
-	for (int i = 0; !m && i < LOOKS; i++) {
-		m = lengths_next_missing(store_lengths(v->store));
-		if (!m)
-			break;
-		if (m->attempts.next_ms > volume_now_ms(v))
-			m = NULL;
-	}
+	if (m)
+		*ret_attempts = &m->attempts;
 	return m;
 }
 
@@ -281,7 +274,10 @@ bool heal_step(struct volume *v)
 		return false;
 	m = missing_of(v, h->ino);
 	if (!m) {
-		m = next_due(v);
+		m = missing_of(v, h->wanted);
+		if (!m)
+			m = source_next_due(v, next_missing);
+		h->wanted = 0;
 		begin_piece(h, m ? m->ino : 0, PIECE_MAX);
 	}
 	h->is_due = m != NULL;

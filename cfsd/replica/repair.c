@@ -17,8 +17,6 @@
 #include "common/log.h"
 #include "fs/inode/inode.h"
 
-enum { LOOKS = 64 /* chunks that one step looks at to find one that is due */ };
-
 /* NULL also while the replica cannot be repaired. */
 static struct damaged_chunk *damage_of(struct volume *v, struct chunk_id id)
 {
@@ -238,18 +236,12 @@ static bool ask_next(struct volume *v, const struct damaged_chunk *c)
 	return v->repairing.is_busy;
 }
 
-static struct damaged_chunk *next_due(struct volume *v)
+static void *next_chunk(struct store *s, const struct heal_attempts **ret_attempts)
 {
-	struct damaged_chunk *c = damage_of(v, v->repairing.wanted);
+	struct damaged_chunk *c = damage_next(store_damage(s));
 
-	v->repairing.wanted.ino = 0;
-	for (int i = 0; !c && i < LOOKS; i++) {
-		c = damage_next(store_damage(v->store));
-		if (!c)
-			break;
-		if (c->attempts.next_ms > volume_now_ms(v))
-			c = NULL;
-	}
+	if (c)
+		*ret_attempts = &c->attempts;
 	return c;
 }
 
@@ -291,7 +283,10 @@ bool repair_step(struct volume *v)
 		return false;
 	c = damage_of(v, rp->chunk);
 	if (!c) {
-		c = next_due(v);
+		c = damage_of(v, rp->wanted);
+		if (!c)
+			c = source_next_due(v, next_chunk);
+		rp->wanted.ino = 0;
 		rp->round = (struct source_round){ 0 };
 	}
 	rp->is_due = c != NULL;

@@ -10,6 +10,7 @@ enum {
 	ABSENT_MS = 10000, /* reads wait so long for a replica that cannot be asked */
 	RETRY_MIN_MS = 200,
 	RETRY_MAX_MS = 60000,
+	LOOKS = 64, /* in one search for an attempt that is due */
 };
 
 bool source_is_trusted(const struct volume *v)
@@ -57,6 +58,18 @@ bool source_ask_next(struct volume *v, struct source_round *round, enum msg_type
 bool source_is_current(struct volume *v, const struct errand *e, struct wire_logpos pos)
 {
 	return e->number <= pos.lsn && pos.lsn <= store_position(v->store).lsn;
+}
+
+void *source_next_due(struct volume *v, source_next_fn *next)
+{
+	for (int i = 0; i < LOOKS; i++) {
+		const struct heal_attempts *attempts = NULL;
+		void *item = next(v->store, &attempts);
+
+		if (!item || attempts->next_ms <= volume_now_ms(v))
+			return item;
+	}
+	return NULL;
 }
 
 /* The pause grows with the time for which the bytes have been missing. */

@@ -24,6 +24,10 @@ bool source_ask_next(struct volume *v, struct source_round *round, enum msg_type
  * here too, unless a record in that time has touched the bytes.
  */
 bool source_is_current(struct volume *v, const struct errand *e, struct wire_logpos pos);
+/* Each thing that the store lacks, in turn, and its attempts. NULL: there is none. */
+typedef void *source_next_fn(struct store *s, const struct heal_attempts **ret_attempts);
+/* Looks at a few of them, and returns the first whose next attempt is due, or NULL. */
+void *source_next_due(struct volume *v, source_next_fn *next);
 /* Ends a round that has brought nothing. True: it is news that no replica has the bytes. */
 bool source_fail(struct volume *v, const struct source_round *round, struct heal_attempts *a);
 /* Shall R wait for the bytes? *RET_IS_URGENT: the next attempt shall begin now. */

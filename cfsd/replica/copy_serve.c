@@ -166,23 +166,29 @@ void copy_serve_blocks(struct request *r)
 		reply_when_committed(r, s == -ESTALE ? 0 : s == -EIO ? -ENODATA : s);
 }
 
-/* Cuts *LEN before the first damaged block. Returns how many bytes are damaged right at OFF. */
-static ssize_t find_damage(struct store *s, uint64_t ino, uint64_t off, uint32_t *len)
+/* Fills REP with the bytes before the first damaged block, or with the damage right at OFF. */
+static int read_until_damage(struct store *s, uint64_t ino, uint64_t off, uint32_t len, uint8_t *buf,
+			     struct msg_replica_read_rep *rep)
 {
-	size_t nr = blocks_of(off % BLOCK_SIZE + *len), good = 0, bad = 0;
-	_cleanup_free_ struct block_check *checks = calloc(nr, sizeof(*checks));
-	_cleanup_free_ void *buf = malloc(nr * BLOCK_SIZE);
-	int r = checks && buf ? store_read_blocks(s, ino, off / BLOCK_SIZE, nr, buf, checks) : -ENOMEM;
+	size_t skip = off % BLOCK_SIZE, nr = blocks_of(skip + len), run = 1;
+	struct block_check checks[DATA_BYTES / BLOCK_SIZE + 1];
+	uint64_t length = 0;
+	int r = store_read_blocks(s, ino, off / BLOCK_SIZE, nr, buf, checks);
 
+	if (!r)
+		r = data_length(store_data(s), ino, &length);
 	if (r < 0)
 		return r;
-	while (good < nr && checks[good].state != BLOCK_BAD)
-		good++;
-	while (bad < nr && checks[bad].state == BLOCK_BAD)
-		bad++;
-	if (good)
-		*len = (uint32_t)MIN(*len, good * BLOCK_SIZE - off % BLOCK_SIZE);
-	return bad ? (ssize_t)MIN(*len, bad * BLOCK_SIZE - off % BLOCK_SIZE) : 0;
+	while (run < nr && (checks[run].state == BLOCK_BAD) == (checks[0].state == BLOCK_BAD))
+		run++;
+	len = (uint32_t)MIN(len, run * BLOCK_SIZE - skip);
+	if (checks[0].state == BLOCK_BAD) {
+		rep->missing = len;
+		return 0;
+	}
+	rep->data = (struct wire_blob){ buf + skip, (uint32_t)MIN(len, length - MIN(length, off)) };
+	rep->zeros = len - rep->data.len;
+	return rep->zeros ? lengths_check(store_lengths(s), ino, off, off + len) : 0;
 }
 
 /* Fills REP with the first stretch from OFF on that is either all missing or all there. */
@@ -190,7 +196,6 @@ static int read_stretch(struct store *s, uint64_t ino, uint64_t off, uint32_t le
 			struct msg_replica_read_rep *rep)
 {
 	const struct missing *lost;
-	ssize_t n;
 
 	/* This finds a loss that nobody has met yet. The read below reports any other error. */
 	lengths_check(store_lengths(s), ino, off, off + len);
@@ -201,18 +206,7 @@ static int read_stretch(struct store *s, uint64_t ino, uint64_t off, uint32_t le
 	}
 	if (lost && off < lost->off)
 		len = (uint32_t)MIN(len, lost->off - off);
-	n = find_damage(s, ino, off, &len);
-	if (n > 0) {
-		rep->missing = (uint64_t)n;
-		return 0;
-	}
-	if (!n)
-		n = store_read_checked(s, ino, buf, len, off);
-	if (n < 0)
-		return (int)n;
-	rep->data = (struct wire_blob){ buf, (uint32_t)n };
-	rep->zeros = len - (uint32_t)n;
-	return 0;
+	return read_until_damage(s, ino, off, len, buf, rep);
 }
 
 void copy_serve_replica(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -220,7 +214,7 @@ void copy_serve_replica(struct volume *v, struct rpc_conn *conn, struct rpc_req 
 	const struct msg_replica_read_req *m = msg;
 	struct msg_replica_read_rep rep = { .pos = store_position(v->store) };
 	uint32_t len = MIN(m->len, DATA_BYTES);
-	_cleanup_free_ void *buf = malloc(len ? len : 1);
+	_cleanup_free_ void *buf = malloc(len + 2 * BLOCK_SIZE);
 	int r;
 
 	if (!source_may_answer(v, conn))

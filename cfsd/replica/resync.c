@@ -59,6 +59,9 @@ enum { RATE_DEFAULT = 100 << 20 };
 /* The epoch of no record: equal to nobody's stamp. */
 #define NO_STAMP UINT64_MAX
 
+/* What is known of a file before it is fetched. */
+enum { FILE_IS_NEW = 1 };
+
 struct fetch {
 	struct resync *rs;
 	uint64_t ino, off;
@@ -85,7 +88,7 @@ struct resync {
 	struct batch page;  /* what will be applied when the data of its inodes is here */
 	struct txn unsure;  /* these inodes without their stamps, applied before */
 	struct u64_array fetched, stale; /* of this page: whose data is to be fetched, whose is to go before */
-	struct u64_array sizes;		 /* of those in `fetched` */
+	struct u64_array sizes, flags;	 /* of those in `fetched` */
 	struct u64_array kept;		 /* whose data is here already, as far as the backing file is whole */
 	size_t next_fetched, next_stale, next_kept; /* the first entry of each that is still to do */
 	struct fetch fetches[FETCHES];
@@ -113,6 +116,7 @@ static void unref(struct resync *rs)
 	free(rs->fetched.v);
 	free(rs->stale.v);
 	free(rs->sizes.v);
+	free(rs->flags.v);
 	free(rs->kept.v);
 	verify_release(&rs->verify);
 	free(rs);
@@ -491,8 +495,6 @@ static int fetch_blocks(struct fetch *f)
 
 	if (!f->is_new)
 		r = transfer_list_known(rs->v->store, f->ino, m.first, m.nr, &known);
-	else if (!f->off) /* it may have been cut short since its key came, and so was not removed */
-		r = transfer_erase(rs->v->store, f->ino, 0, UINT64_MAX);
 	m.known = (struct wire_blob){ known.buf, (uint32_t)known.len };
 	if (!r)
 		r = ask_server(rs, MSG_copy_blocks, &m, blocks_done, f);
@@ -584,8 +586,8 @@ static void next_fetches(struct resync *rs)
 		if (f->busy)
 			continue;
 		*f = (struct fetch){ .rs = rs, .ino = rs->fetched.v[rs->next_fetched], .busy = true };
+		f->is_new = rs->flags.v[rs->next_fetched] & FILE_IS_NEW;
 		f->size = rs->sizes.v[rs->next_fetched++];
-		f->is_new = !transfer_can_update(rs->v->store, f->ino);
 		rs->nr_busy++;
 		fetch_data(f);
 	}
@@ -597,12 +599,15 @@ static void next_fetches(struct resync *rs)
 
 static int want_data(struct resync *rs, struct inode *in)
 {
+	bool is_new = !transfer_can_update(rs->v->store, in->ino);
 	int r = u64_array_add(&rs->fetched, in->ino);
 
 	if (!r)
 		r = u64_array_add(&rs->sizes, in->size);
+	if (!r)
+		r = u64_array_add(&rs->flags, is_new ? FILE_IS_NEW : 0);
 	/* What is there is of another time, and of use only as far as checksums can show it equal. */
-	if (!r && !transfer_can_update(rs->v->store, in->ino))
+	if (!r && is_new)
 		r = u64_array_add(&rs->stale, in->ino);
 	if (r < 0)
 		return r;
@@ -738,7 +743,7 @@ static int take_page(struct resync *rs, const struct msg_copy_keys_rep *rep)
 	rs->page.len = 0;
 	txn_clear(&rs->unsure);
 	rs->fetched.n = rs->next_fetched = rs->stale.n = rs->next_stale = 0;
-	rs->sizes.n = rs->kept.n = rs->next_kept = 0;
+	rs->sizes.n = rs->flags.n = rs->kept.n = rs->next_kept = 0;
 	rs->eof = rep->eof;
 	rs->key_bytes += rep->items.len;
 	count_bytes(rs, rep->items.len);

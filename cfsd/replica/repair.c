@@ -250,25 +250,6 @@ void repair_tick(struct volume *v)
 	v->repairing.is_due = true;
 }
 
-void repair_retry_all(struct volume *v)
-{
-	for (struct damaged_chunk *c = store_damage(v->store)->chunks; c; c = c->hh.next)
-		c->attempts.next_ms = 0;
-	v->repairing.is_due = true;
-}
-
-void repair_retry_range(struct volume *v, uint64_t ino, uint64_t first, size_t nr)
-{
-	for (uint64_t chunk = first / CHUNK_BLOCKS; chunk * CHUNK_BLOCKS < first + nr; chunk++) {
-		struct damaged_chunk *c = damage_of(v, (struct chunk_id){ ino, chunk });
-
-		if (c) {
-			c->attempts.next_ms = 0;
-			v->repairing.is_due = true;
-		}
-	}
-}
-
 bool repair_step(struct volume *v)
 {
 	struct repairing *rp = &v->repairing;

@@ -11,10 +11,6 @@
 /* R has failed with EIO. Was that for a damaged block, and shall R wait for its repair? */
 bool repair_is_coming(struct request *r);
 void repair_tick(struct volume *v);
-/* Tries every damaged chunk again now, and so forgets those of files that are gone. */
-void repair_retry_all(struct volume *v);
-/* The same for the chunks that hold NR blocks from block FIRST on. */
-void repair_retry_range(struct volume *v, uint64_t ino, uint64_t first, size_t nr);
 /* A job of the pump. */
 bool repair_step(struct volume *v);
 

@@ -358,6 +358,8 @@ static void end_fetch(struct fetch *f, uint64_t length)
 	lengths_replace(store_lengths(rs->v->store), f->ino, MIN(length, f->size), &rs->page);
 	if (f->lost_end)
 		lengths_put_missing(f->ino, f->lost_off, f->lost_end, &rs->page);
+	if (!f->is_new)
+		damage_retry(store_damage(rs->v->store), f->ino, 0, UINT64_MAX);
 	rs->files++;
 	f->busy = false;
 	rs->nr_busy--;
@@ -621,6 +623,7 @@ static int drop_data(struct resync *rs, uint64_t ino)
 {
 	int r = u64_array_add(&rs->stale, ino);
 
+	damage_retry(store_damage(rs->v->store), ino, 0, UINT64_MAX);
 	return r < 0 ? r : lengths_replace(store_lengths(rs->v->store), ino, 0, &rs->page);
 }
 

@@ -11,7 +11,6 @@
 
 #include "cfsd/core/pace.h"
 #include "cfsd/core/scrub_vote.h"
-#include "cfsd/replica/repair.h"
 #include "cfsd/replica/scrub_read.h"
 #include "cfsd/replica/scrub_state.h"
 #include "cfsd/replica/sources.h"
@@ -113,7 +112,6 @@ static void begin(struct volume *v, struct scrub *sc, bool is_automatic)
 						   .loss_lsn = store_loss(v->store).lsn };
 	sc->state.rate = SCRUB_RATE_AUTOMATIC;
 	sc->state.ino = sc->state.block = sc->after.len = 0;
-	repair_retry_all(v);
 	log_info("scrub", "%s: starting %s scrub", v->name, is_automatic ? "an automatic" : "a");
 }
 

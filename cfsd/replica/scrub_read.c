@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "cfsd/replica/repair.h"
 #include "cfsd/replica/sources.h"
 #include "cfsd/replica/verify.h"
 #include "cfsd/store/copy_state.h"
@@ -66,7 +65,8 @@ static void check_blocks(void *ctx, int status)
 					   job->checks);
 	/* The scrub waits only briefly, and the replica to repair from may be good by now. */
 	if (!status)
-		repair_retry_range(v, range.ino, range.first, range.nr);
+		damage_retry(store_damage(v->store), range.ino, range.first * BLOCK_SIZE,
+			     (range.first + range.nr) * BLOCK_SIZE);
 	/* A scrub shall not push the files that are in use out of memory. */
 	if (!status && !job->was_cached)
 		uncache(store_data(v->store), range);
@@ -260,9 +260,6 @@ void scrub_serve_keys(struct volume *v, struct rpc_conn *conn, struct rpc_req *r
 		r = -EINVAL;
 	else
 		r = read_keys(v->store, &after, &last, MEMBER_PAGE_BYTES, &p);
-	/* A scrub begins. */
-	if (!r && !m->after.len)
-		repair_retry_all(v);
 	rpc_reply(rq, !r && p.is_full ? -E2BIG : r,
 		  &(struct msg_scrub_keys_rep){ .pos = store_position(v->store),
 						.digest = p.digest });

@@ -126,8 +126,29 @@ void damage_note(struct damage *d, uint64_t ino, uint64_t block, enum block_stat
 		chunk->blocks |= UINT64_C(1) << block % CHUNK_BLOCKS;
 }
 
+void damage_retry(struct damage *d, uint64_t ino, uint64_t off, uint64_t end)
+{
+	struct chunk_id id = { ino, off / CHUNK_SIZE };
+	struct damaged_chunk *c;
+
+	/* Walk the list or the range, whichever is shorter. */
+	if ((end - off) / CHUNK_SIZE >= HASH_COUNT(d->chunks)) {
+		for (c = d->chunks; c; c = c->hh.next)
+			if (c->id.ino == ino && c->id.chunk >= id.chunk &&
+			    c->id.chunk * CHUNK_SIZE < end)
+				c->attempts.next_ms = 0;
+		return;
+	}
+	for (; id.chunk * CHUNK_SIZE < end; id.chunk++) {
+		c = damage_find(d, id);
+		if (c)
+			c->attempts.next_ms = 0;
+	}
+}
+
 void damage_note_change(struct damage *d, uint64_t ino, uint64_t off, uint64_t end)
 {
+	damage_retry(d, ino, off, end);
 	for (struct block_watch *w = d->watches; w < d->watches + NR_WATCHES; w++) {
 		uint64_t stop = w->ino == ino ? MIN(blocks_of(end), w->first + WATCH_BLOCKS) : 0;
 

@@ -48,6 +48,8 @@ void damage_clear(struct damage *d, struct damaged_chunk *chunk, uint64_t blocks
 uint64_t damage_nr_blocks(const struct damage *d);
 int damage_count_repaired(struct damage *d, struct meta *m, uint64_t nr_blocks);
 
+/* A chunk is due at once when a record, a resync or a scrub has touched it. OFF, END: bytes. */
+void damage_retry(struct damage *d, uint64_t ino, uint64_t off, uint64_t end);
 /* A record changes the bytes from OFF up to END. */
 void damage_note_change(struct damage *d, uint64_t ino, uint64_t off, uint64_t end);
 

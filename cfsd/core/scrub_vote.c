@@ -32,6 +32,11 @@ static struct tally count_votes(const struct block_check *checks, size_t nr, enu
 	return t;
 }
 
+static bool is_uncertain(const struct block_check *c)
+{
+	return c->state == BLOCK_UNCERTAIN || (c->state == BLOCK_UNCHECKED && c->is_unconfirmed);
+}
+
 struct scrub_decision scrub_vote(const struct block_check *checks, size_t nr, bool is_complete)
 {
 	struct tally t = count_votes(checks, nr, BLOCK_GOOD);
@@ -49,7 +54,7 @@ struct scrub_decision scrub_vote(const struct block_check *checks, size_t nr, bo
 		const struct block_check *c = &checks[i];
 		bool is_right = c->sum == t.sum && c->state < BLOCK_CUT;
 
-		d.is_uncertain |= is_right && c->state == BLOCK_UNCERTAIN && !has_good;
+		d.is_uncertain |= is_right && is_uncertain(c) && !has_good;
 		if (!is_right)
 			d.damaged |= 1U << i;
 		/* A backing file that is cut short gets its bytes back by itself (heal.h). */

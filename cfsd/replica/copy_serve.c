@@ -136,7 +136,8 @@ static int describe_blocks(struct request *r, const struct inode *in)
 	rep->size = in->size;
 	if (m->first >= blocks_of(in->size))
 		return 0;
-	if (lengths_check(store_lengths(s), m->ino, 0, UINT64_MAX) < 0)
+	/* A member that has blocks of the file must keep them: they may be the lost ones. */
+	if (!m->first && !m->known.len && lengths_check(store_lengths(s), m->ino, 0, UINT64_MAX) < 0)
 		return -ENODATA;
 	rep->hole = hole_at(s, m->ino, m->first * BLOCK_SIZE);
 	if (rep->hole)

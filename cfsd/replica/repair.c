@@ -99,7 +99,7 @@ static int take_block(struct store *s, uint64_t ino, uint64_t block, const uint8
 	if (r < 0)
 		return r;
 	/* Bytes that come without a checksum must match this replica's. */
-	if (sum == CHECKSUM_NONE && checksum_is_real(ours)) {
+	if (!checksum_is_real(sum) && checksum_is_real(ours)) {
 		sum = checksum_of(bytes);
 		if (sum != ours)
 			return 0;

@@ -15,7 +15,7 @@
  * is never served from (repl.h).
  *
  * Of a file that has changed, only the blocks whose checksums differ are fetched (block_transfer.h). From a server of an older version,
- * or one that has lost a part of the file, it is fetched whole and without checksums.
+ * it is fetched whole and without checksums. After lost writes every file counts as changed (salvage.h).
  *
  * Bytes that the server has lost are noted as missing here, too, and a file with an equal stamp is kept even if it lacks some: it may
  * have what the server lacks. Both are healed when the copy is whole (heal.h).
@@ -37,9 +37,10 @@
 #include "cfsd/store/damage.h"
 #include "cfsd/volume/errand.h"
 #include "cfsd/replica/follow.h"
-#include "cfsd/volume/free.h"
 #include "cfsd/volume/room_io.h"
 #include "cfsd/store/store_length.h"
+#include "cfsd/store/salvage.h"
+#include "cfsd/replica/resync_prepare.h"
 #include "cfsd/replica/resync_spool.h"
 #include "cfsd/replica/verify.h"
 #include "common/cleanup.h"
@@ -48,7 +49,6 @@
 #include "fs/kv/txn.h"
 #include "fs/inode/inode.h"
 #include "fs/kv/meta_key.h"
-#include "fs/kv/store_keys.h"
 #include "wire/errors.h"
 
 enum { PAGE_BYTES = 1 << 20, DATA_BYTES = 1 << 20, CALL_MS = 10000, FETCHES = 8, APPLY_SLICE = 64, REMOVES = 256 };
@@ -59,9 +59,6 @@ enum { RATE_DEFAULT = 100 << 20 };
 /* The epoch of no record: equal to nobody's stamp. */
 #define NO_STAMP UINT64_MAX
 
-/* What is known of a file before it is fetched. */
-enum { FILE_IS_NEW = 1 };
-
 struct fetch {
 	struct resync *rs;
 	uint64_t ino, off;
@@ -69,7 +66,8 @@ struct fetch {
 	uint64_t lost_off, lost_end; /* the server lacks these bytes */
 	bool busy, paused;
 	bool is_whole; /* by copy_data */
-	bool is_new;   /* there is no backing file yet */
+	enum transfer_base base;
+	struct known_sums known;
 };
 
 struct resync {
@@ -88,7 +86,7 @@ struct resync {
 	struct batch page;  /* what will be applied when the data of its inodes is here */
 	struct txn unsure;  /* these inodes without their stamps, applied before */
 	struct u64_array fetched, stale; /* of this page: whose data is to be fetched, whose is to go before */
-	struct u64_array sizes, flags;	 /* of those in `fetched` */
+	struct u64_array sizes, bases;	 /* of those in `fetched` */
 	struct u64_array kept;		 /* whose data is here already, as far as the backing file is whole */
 	size_t next_fetched, next_stale, next_kept; /* the first entry of each that is still to do */
 	struct fetch fetches[FETCHES];
@@ -110,13 +108,15 @@ static void unref(struct resync *rs)
 
 	if (--rs->refs)
 		return;
+	for (size_t i = 0; i < FETCHES; i++)
+		wire_writer_release(&rs->fetches[i].known.sums);
 	spool_close(&rs->spool);
 	batch_release(&rs->page);
 	txn_release(&rs->unsure);
 	free(rs->fetched.v);
 	free(rs->stale.v);
 	free(rs->sizes.v);
-	free(rs->flags.v);
+	free(rs->bases.v);
 	free(rs->kept.v);
 	verify_release(&rs->verify);
 	free(rs);
@@ -181,6 +181,7 @@ static void progress(struct resync *rs)
 static void fail_verifying(struct resync *rs, int err)
 {
 	rs->v->distrust = true;
+	copy_state_note_lost(rs->v->store);
 	fail(rs, err == -EILSEQ ? "this node's disk does not return what was written to it" : "the copy cannot be made durable and read back",
 	     err == -EILSEQ ? -EIO : err);
 }
@@ -358,7 +359,7 @@ static void end_fetch(struct fetch *f, uint64_t length)
 	lengths_replace(store_lengths(rs->v->store), f->ino, MIN(length, f->size), &rs->page);
 	if (f->lost_end)
 		lengths_put_missing(f->ino, f->lost_off, f->lost_end, &rs->page);
-	if (!f->is_new)
+	if (f->base != TRANSFER_BASE_NONE)
 		damage_retry(store_damage(rs->v->store), f->ino, 0, UINT64_MAX);
 	rs->files++;
 	f->busy = false;
@@ -451,8 +452,8 @@ static int take_blocks(struct fetch *f, const struct msg_copy_blocks_rep *rep)
 		return -EBADMSG;
 	f->off += (blocks_of(rep->hole) + t.kinds.len) * BLOCK_SIZE;
 	if (rep->hole)
-		return f->is_new ? 0 : transfer_erase(s, f->ino, t.first, f->off);
-	return room_io_free_here(f->rs->v) < t.data.len ? -ENOSPC : transfer_install(s, &t, rep->size, f->is_new, note_written, f);
+		return f->base == TRANSFER_BASE_NONE ? 0 : transfer_erase(s, f->ino, t.first, f->off);
+	return room_io_free_here(f->rs->v) < t.data.len ? -ENOSPC : transfer_install(s, &t, rep->size, f->base, note_written, f);
 }
 
 static void blocks_done(void *ctx, int status, const void *msg)
@@ -486,21 +487,37 @@ out:
 	unref(rs);
 }
 
+static int list_known(struct store *s, void *ctx)
+{
+	struct fetch *f = ctx;
+
+	return transfer_list_known(s, f->ino, f->off / BLOCK_SIZE, &f->known);
+}
+
+static void known_listed(void *ctx, int status)
+{
+	struct fetch *f = ctx;
+	struct resync *rs = f->rs;
+
+	if (!rs->over && status < 0)
+		fail(rs, "old data cannot be read", status);
+	else if (!rs->over)
+		fetch_data(f);
+	unref(rs);
+}
+
 static int fetch_blocks(struct fetch *f)
 {
 	struct resync *rs = f->rs;
 	struct msg_copy_blocks_req m = {
 		.fs = rs->v->fs, .epoch = rs->epoch, .ino = f->ino, .first = f->off / BLOCK_SIZE, .nr = TRANSFER_BLOCKS_MAX
 	};
-	struct wire_writer known = { 0 };
-	int r = 0;
+	int r;
 
-	if (!f->is_new)
-		r = transfer_list_known(rs->v->store, f->ino, m.first, m.nr, &known);
-	m.known = (struct wire_blob){ known.buf, (uint32_t)known.len };
-	if (!r)
-		r = ask_server(rs, MSG_copy_blocks, &m, blocks_done, f);
-	wire_writer_release(&known);
+	if (f->base == TRANSFER_BASE_NONE || transfer_get_known(&f->known, m.first, &m.nr, &m.known))
+		return ask_server(rs, MSG_copy_blocks, &m, blocks_done, f);
+	r = errand_work(rs->v, list_known, known_listed, f);
+	rs->refs += !r;
 	return r;
 }
 
@@ -587,8 +604,9 @@ static void next_fetches(struct resync *rs)
 
 		if (f->busy)
 			continue;
+		wire_writer_release(&f->known.sums);
 		*f = (struct fetch){ .rs = rs, .ino = rs->fetched.v[rs->next_fetched], .busy = true };
-		f->is_new = rs->flags.v[rs->next_fetched] & FILE_IS_NEW;
+		f->base = (enum transfer_base)rs->bases.v[rs->next_fetched];
 		f->size = rs->sizes.v[rs->next_fetched++];
 		rs->nr_busy++;
 		fetch_data(f);
@@ -599,7 +617,7 @@ static void next_fetches(struct resync *rs)
 
 /* ---- keys ---- */
 
-static int want_data(struct resync *rs, struct inode *in)
+static int want_data(struct resync *rs, struct inode *in, enum transfer_base base)
 {
 	bool is_new = !transfer_can_update(rs->v->store, in->ino);
 	int r = u64_array_add(&rs->fetched, in->ino);
@@ -607,13 +625,13 @@ static int want_data(struct resync *rs, struct inode *in)
 	if (!r)
 		r = u64_array_add(&rs->sizes, in->size);
 	if (!r)
-		r = u64_array_add(&rs->flags, is_new ? FILE_IS_NEW : 0);
+		r = u64_array_add(&rs->bases, is_new ? TRANSFER_BASE_NONE : base);
 	/* What is there is of another time, and of use only as far as checksums can show it equal. */
 	if (!r && is_new)
 		r = u64_array_add(&rs->stale, in->ino);
 	if (r < 0)
 		return r;
-	in->stamp = (struct wire_logpos){ .epoch = NO_STAMP };
+	in->stamp.epoch = base == TRANSFER_BASE_SAME_STAMP ? in->stamp.epoch | STAMP_DOUBTED : NO_STAMP;
 	inode_save(&rs->unsure, in);
 	return txn_error(&rs->unsure);
 }
@@ -644,7 +662,9 @@ static int check_inode(struct resync *rs, uint64_t ino, const struct batch_item 
 		return !known || us.layout != INODE_INLINE ? drop_data(rs, ino) : 0;
 	if (known && us.stamp.epoch == them.stamp.epoch && us.stamp.lsn == them.stamp.lsn)
 		return u64_array_add(&rs->kept, ino);
-	return want_data(rs, &them);
+	if (known && us.stamp.epoch == (them.stamp.epoch | STAMP_DOUBTED) && us.stamp.lsn == them.stamp.lsn)
+		return want_data(rs, &them, TRANSFER_BASE_SAME_STAMP);
+	return want_data(rs, &them, TRANSFER_BASE_OTHER);
 }
 
 static int take_key(struct resync *rs, const struct batch_item *theirs, const void *ours, size_t ours_len)
@@ -746,7 +766,7 @@ static int take_page(struct resync *rs, const struct msg_copy_keys_rep *rep)
 	rs->page.len = 0;
 	txn_clear(&rs->unsure);
 	rs->fetched.n = rs->next_fetched = rs->stale.n = rs->next_stale = 0;
-	rs->sizes.n = rs->flags.n = rs->kept.n = rs->next_kept = 0;
+	rs->sizes.n = rs->bases.n = rs->kept.n = rs->next_kept = 0;
 	rs->eof = rep->eof;
 	rs->key_bytes += rep->items.len;
 	count_bytes(rs, rep->items.len);
@@ -844,81 +864,15 @@ static void next_page(struct resync *rs)
 
 /* ---- beginning, giving up ---- */
 
-/*
- * What is there saves fetching data under an equal stamp. That proves nothing where writes were lost, here or at the server,
- * or where something cannot be read: then the copy begins with nothing.
- */
-static bool begins_with_nothing(const struct volume *v)
-{
-	struct wire_logpos loss = store_loss(v->store);
-
-	return v->distrust || store_is_unreadable(v->store) || v->following.loss.epoch != loss.epoch ||
-	       v->following.loss.lsn != loss.lsn;
-}
-
-/* What an empty store gets is of this boot, and of the server's history: a copy that is interrupted can go on. */
-static int note_history(struct volume *v)
-{
-	BATCH_SCOPE(b);
-	int r;
-
-	store_keys_put_format(&b);
-	store_keys_put_loss(&b, v->following.loss);
-	r = meta_commit(store_meta(v->store), &b, false);
-	if (!r)
-		r = copy_state_note_opened(v->store);
-	if (!r)
-		v->distrust = false;
-	return r < 0 ? r : store_reload(v->store);
-}
-
-static int prepare_store(struct volume *v)
-{
-	bool anew = begins_with_nothing(v);
-	int r = 0;
-
-	/* To open what is there takes room; to begin with nothing makes some. */
-	if (v->store_broken && !anew && room_io_is_full(v))
-		return -ENOSPC;
-	if (anew || v->store_broken)
-		r = volume_reopen(v, anew ? STORE_ANEW : STORE_AS_IS, STORE_ANEW);
-	if (!r)
-		r = copy_state_mark_copying(v->store);
-	if (!r && anew)
-		r = note_history(v);
-	/* Once LevelDB could not write, if only while it merged, it takes nothing more until it is opened again. */
-	if (r < 0 && r != -EBUSY)
-		v->store_broken = true;
-	return r;
-}
-
-static void free_old(struct resync *rs);
-
-static void freed(void *ctx, int status)
+static void prepared(void *ctx, int status)
 {
 	struct resync *rs = ctx;
 
 	if (!rs->over && status < 0)
-		fail(rs, "old data cannot be freed", status);
+		fail(rs, "old data cannot be checked or freed", status);
 	else if (!rs->over)
-		free_old(rs);
-	unref(rs);
-}
-
-/* What is still to be freed is of a history that was not to be, perhaps: an inode may still exist at the server. */
-static void free_old(struct resync *rs)
-{
-	struct volume *v = rs->v;
-	int r = 0;
-
-	while (!r && store_has_removed(v->store))
-		r = free_step(v, freed, rs);
-	if (r < 0)
-		fail(rs, "old data cannot be freed", r);
-	else if (r > 0)
-		rs->refs++;
-	else
 		next_page(rs);
+	unref(rs);
 }
 
 int resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
@@ -930,7 +884,7 @@ int resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 	if (!r && v->nr_workers)
 		r = -EBUSY;
 	if (!r)
-		r = prepare_store(v);
+		r = resync_prepare_store(v);
 	v->wanted_ms = r < 0 ? volume_now_ms(v) : 0;
 	if (r < 0) {
 		/* Busy: a worker has the store, the next attempt is soon. */
@@ -953,7 +907,8 @@ int resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 	v->refs++;
 	v->resync = rs;
 	log_info("resync", "%s: copying from node %u at %" PRIu64, v->name, v->following.node, pos.lsn);
-	free_old(rs);
+	rs->refs++;
+	resync_prepare_data(v, &rs->over, prepared, rs);
 	return 0;
 }
 

@@ -9,6 +9,10 @@
 #include "cfsd/store/damage.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "fs/inode/inode.h"
+
+/* Blocks that one job reads. Other filesystems' syncs wait for the same workers. */
+enum { LIST_READ_MAX = 1024 };
 
 static uint64_t sum_at(struct wire_blob sums, size_t index)
 {
@@ -31,21 +35,60 @@ bool transfer_can_update(struct store *s, uint64_t ino)
 	       !lengths_lacks(store_lengths(s), ino, 0, UINT64_MAX);
 }
 
-int transfer_list_known(struct store *s, uint64_t ino, uint64_t first, size_t nr,
-			struct wire_writer *out)
+/* Lists NR more blocks, at most a chunk. Returns how many it has read. */
+static int list_some(const struct checksums *c, uint64_t ino, size_t nr, struct known_sums *k)
 {
-	_cleanup_free_ uint64_t *sums = calloc(nr, sizeof(*sums));
-	int r = sums ? checksums_get(store_checksums(s), ino, first, nr, sums) : -ENOMEM;
+	uint8_t *out = wire_reserve(&k->sums, 8 * nr);
+	_cleanup_free_ uint8_t *bytes = NULL;
+	uint64_t sums[CHUNK_BLOCKS];
+	ssize_t r = out ? checksums_get(c, ino, k->end, nr, sums) : -ENOMEM;
 
-	while (!r && nr && sums[nr - 1] == CHECKSUM_NONE)
-		nr--;
-	for (size_t i = 0; !r && i < nr; i++) {
-		uint8_t le[8];
+	for (size_t i = 0; r >= 0 && i < nr; i++) {
+		bool is_real = checksum_is_real(sums[i]);
 
-		put_le64(le, sums[i]);
-		r = wire_put_bytes(out, le, sizeof(le));
+		if (!is_real && !bytes) {
+			bytes = malloc(nr * BLOCK_SIZE);
+			r = bytes ? checksums_read_raw(c, ino, k->end, nr, bytes) : -ENOMEM;
+		}
+		if (r >= 0)
+			put_le64(out + 8 * i,
+				 is_real ? sums[i] : checksum_of(bytes + i * BLOCK_SIZE));
 	}
-	return r;
+	k->end += nr;
+	return r < 0 ? (int)r : bytes ? (int)nr : 0;
+}
+
+int transfer_list_known(struct store *s, uint64_t ino, uint64_t first, struct known_sums *k)
+{
+	const struct checksums c = { .meta = store_meta(s),
+				     .data = store_data(s),
+				     .generation = store_checksums(s)->generation };
+	uint64_t length = 0, end;
+	int r = data_length(c.data, ino, &length);
+
+	end = MIN(first + TRANSFER_BLOCKS_MAX, blocks_of(MIN(length, INODE_SIZE_MAX)));
+	k->first = k->end = first;
+	k->sums.len = 0;
+	for (int nr_read = 0; r >= 0 && k->end < end && nr_read < LIST_READ_MAX; nr_read += r)
+		r = list_some(&c, ino, (size_t)MIN(CHUNK_BLOCKS, end - k->end), k);
+	if (k->end >= end)
+		k->end = first + TRANSFER_BLOCKS_MAX;
+	return MIN(r, 0);
+}
+
+bool transfer_get_known(const struct known_sums *k, uint64_t first, uint32_t *ret_nr,
+			struct wire_blob *ret_known)
+{
+	uint64_t skip = 8 * (first - k->first);
+
+	if (first >= k->end)
+		return false;
+	*ret_nr = (uint32_t)(k->end - first);
+	*ret_known = (struct wire_blob){ 0 };
+	if (skip < k->sums.len)
+		*ret_known = (struct wire_blob){ k->sums.buf + skip,
+						 (uint32_t)(k->sums.len - skip) };
+	return true;
 }
 
 /* ---- the sender ---- */
@@ -53,6 +96,7 @@ int transfer_list_known(struct store *s, uint64_t ino, uint64_t first, size_t nr
 struct builder {
 	struct store *store;
 	uint64_t ino, first;
+	struct wire_blob known;
 	uint8_t *kinds, *sums, *data;
 	size_t nr, nr_read, nr_data;
 };
@@ -63,30 +107,84 @@ static void add_block(struct builder *b, enum transfer_kind kind, uint64_t sum)
 	put_le64(b->sums + 8 * b->nr++, sum);
 }
 
-/* Reads the next NR blocks, and keeps the bytes of those that have any. */
+/* Does the metadata say that the backing file has nothing in this block? */
+static bool is_hole(struct store *s, uint64_t ino, uint64_t block)
+{
+	uint64_t off = block * BLOCK_SIZE, hole = 0;
+	struct inode in;
+
+	if (inode_load(store_view(s), ino, &in) < 0)
+		return false;
+	if (!block && in.layout == INODE_HEAD)
+		return true;
+	return in.nr_holes && !blocks_seek(store_view(s), &in, off, true, &hole) && hole == off;
+}
+
+static void add_damaged_block(struct builder *b, uint64_t stored)
+{
+	if (checksum_is_real(stored) && stored == sum_at(b->known, b->nr))
+		add_block(b, TRANSFER_SAME, stored);
+	else if (stored == CHECKSUM_NONE && is_hole(b->store, b->ino, b->first + b->nr))
+		add_block(b, TRANSFER_ZEROS, CHECKSUM_NONE);
+	else
+		add_block(b, TRANSFER_DAMAGED, CHECKSUM_BAD);
+}
+
+static void add_read_block(struct builder *b, const struct block_check *check, const uint8_t *bytes)
+{
+	uint64_t sum = check->is_unconfirmed ? CHECKSUM_UNCERTAIN : CHECKSUM_NONE;
+	uint8_t *place = b->data + b->nr_data * BLOCK_SIZE;
+
+	if (check->state == BLOCK_GOOD)
+		sum = check->sum;
+	if (check->sum == sum_at(b->known, b->nr)) {
+		add_block(b, TRANSFER_SAME, sum);
+	} else if (data_is_zero(bytes, BLOCK_SIZE)) {
+		add_block(b, TRANSFER_ZEROS, sum);
+	} else {
+		if (place != bytes)
+			memcpy(place, bytes, BLOCK_SIZE);
+		b->nr_data++;
+		add_block(b, TRANSFER_DATA, sum);
+	}
+}
+
+/* An error only leaves them unconfirmed, and must not keep a failing replica from being copied. */
+static void confirm_sums(const struct builder *b, size_t nr, const struct block_check *checks,
+			 const uint64_t *stored)
+{
+	for (size_t i = 0, end; i < nr; i = end + 1) {
+		for (end = i;
+		     end < nr && checks[end].state == BLOCK_GOOD && checks[end].is_unconfirmed;)
+			end++;
+		if (end > i)
+			checksums_put(store_checksums(b->store), b->ino, b->first + b->nr + i,
+				      end - i, stored + i);
+	}
+}
+
+/* Reads the next NR blocks, and keeps the bytes that the receiver needs. */
 static int add_read_blocks(struct builder *b, size_t nr)
 {
 	struct block_check checks[TRANSFER_READ_MAX];
+	uint64_t stored[TRANSFER_READ_MAX];
 	uint8_t *bytes = b->data + b->nr_data * BLOCK_SIZE;
 	int r = store_read_blocks(b->store, b->ino, b->first + b->nr, nr, bytes, checks);
 
-	for (size_t i = 0; !r && i < nr; i++, bytes += BLOCK_SIZE) {
-		uint64_t sum = checks[i].state == BLOCK_GOOD ? checks[i].sum : CHECKSUM_NONE;
-		uint8_t *place = b->data + b->nr_data * BLOCK_SIZE;
-
-		if (checks[i].state >= BLOCK_CUT) {
-			add_block(b, TRANSFER_DAMAGED, CHECKSUM_BAD);
-		} else if (data_is_zero(bytes, BLOCK_SIZE)) {
-			add_block(b, TRANSFER_ZEROS, sum);
-		} else {
-			if (place != bytes)
-				memcpy(place, bytes, BLOCK_SIZE);
-			b->nr_data++;
-			add_block(b, TRANSFER_DATA, sum);
-		}
+	if (!r)
+		r = checksums_get_stored(store_checksums(b->store), b->ino, b->first + b->nr, nr,
+					 stored);
+	if (r)
+		return r;
+	confirm_sums(b, nr, checks, stored);
+	for (size_t i = 0; i < nr; i++) {
+		if (checks[i].state >= BLOCK_CUT)
+			add_damaged_block(b, stored[i]);
+		else
+			add_read_block(b, &checks[i], bytes + i * BLOCK_SIZE);
 	}
 	b->nr_read += nr;
-	return r;
+	return 0;
 }
 
 static bool is_known(const uint64_t *ours, struct wire_blob known, size_t index)
@@ -98,7 +196,7 @@ int transfer_build(struct store *s, size_t nr, struct wire_blob known, struct wi
 		   struct transfer *t)
 {
 	_cleanup_free_ uint64_t *ours = calloc(nr, sizeof(*ours));
-	struct builder b = { .store = s, .ino = t->ino, .first = t->first };
+	struct builder b = { .store = s, .ino = t->ino, .first = t->first, .known = known };
 	int r;
 
 	b.kinds = wire_reserve(out, 9 * nr + MIN(nr, TRANSFER_READ_MAX) * BLOCK_SIZE);
@@ -141,15 +239,34 @@ bool transfer_is_valid(const struct transfer *t, size_t nr)
 		if (kinds[i] != TRANSFER_DATA)
 			continue;
 		if (at + BLOCK_SIZE > t->data.len ||
-		    (sum != CHECKSUM_NONE && sum != checksum_of(data + at)))
+		    (checksum_is_real(sum) && sum != checksum_of(data + at)))
 			return false;
 		at += BLOCK_SIZE;
 	}
 	return at == t->data.len;
 }
 
-int transfer_install(struct store *s, const struct transfer *t, uint64_t size, bool is_new,
-		     transfer_written_fn *written, void *ctx)
+/* Puts into SUMS the checksums of those blocks that match theirs. */
+static int keep_good_blocks(struct store *s, uint64_t ino, uint64_t first, size_t nr,
+			    uint64_t *sums)
+{
+	uint8_t bytes[BLOCK_SIZE];
+	struct block_check check;
+
+	for (size_t i = 0; i < nr; i++) {
+		ssize_t n = checksums_read_blocks(store_checksums(s), ino, first + i, 1, bytes,
+						  &check);
+
+		if (n < 0)
+			return (int)n;
+		if (check.state == BLOCK_GOOD)
+			sums[i] = check.sum;
+	}
+	return 0;
+}
+
+int transfer_install(struct store *s, const struct transfer *t, uint64_t size,
+		     enum transfer_base base, transfer_written_fn *written, void *ctx)
 {
 	_cleanup_free_ uint64_t *sums = calloc((size_t)t->kinds.len + 1, sizeof(*sums));
 	const uint8_t *kinds = t->kinds.p, *data = t->data.p;
@@ -162,8 +279,6 @@ int transfer_install(struct store *s, const struct transfer *t, uint64_t size, b
 
 		for (run = 0; i + run < t->kinds.len && kinds[i + run] == kinds[i]; run++)
 			sums[i + run] = transfer_sum(t, i + run);
-		if (kinds[i] == TRANSFER_SAME)
-			continue;
 		if (kinds[i] == TRANSFER_DATA) {
 			size_t len = (size_t)MIN(run * BLOCK_SIZE, size - MIN(off, size));
 
@@ -171,13 +286,16 @@ int transfer_install(struct store *s, const struct transfer *t, uint64_t size, b
 			if (!r)
 				r = written(ctx, off, data, len);
 			data += run * BLOCK_SIZE;
-		} else if (!is_new) {
+		} else if (kinds[i] == TRANSFER_DAMAGED && base == TRANSFER_BASE_SAME_STAMP) {
+			r = keep_good_blocks(s, t->ino, t->first + i, run, sums + i);
+		} else if (kinds[i] != TRANSFER_SAME && base != TRANSFER_BASE_NONE) {
 			r = d->ops->punch(d, t->ino, off, run * BLOCK_SIZE);
 		}
 		if (!r)
 			r = checksums_put(store_checksums(s), t->ino, t->first + i, run, sums + i);
 		for (size_t k = 0; kinds[i] == TRANSFER_DAMAGED && k < run; k++)
-			damage_note(store_damage(s), t->ino, t->first + i + k, BLOCK_BAD);
+			if (sums[i + k] == CHECKSUM_BAD)
+				damage_note(store_damage(s), t->ino, t->first + i + k, BLOCK_BAD);
 	}
 	return r;
 }

@@ -3,7 +3,7 @@
  * Blocks that travel between replicas with their checksums, for a resync or a repair. The receiver
  * says which checksums it has, and the sender leaves those blocks out. The receiver stores the
  * sender's checksums, so damaged or unchecked bytes never get a good one on the way.
- * Store's thread only.
+ * Store's thread only, unless said.
  */
 #ifndef CFS_CFSD_BLOCK_TRANSFER_H
 #define CFS_CFSD_BLOCK_TRANSFER_H
@@ -30,14 +30,34 @@ struct transfer {
 	struct wire_blob kinds, sums, data;
 };
 
+/* What the receiver has of a file. */
+enum transfer_base {
+	TRANSFER_BASE_NONE,
+	TRANSFER_BASE_OTHER,
+	TRANSFER_BASE_SAME_STAMP, /* its checksums are of the sender's version; its bytes may not be
+				   */
+};
+
+/* The checksums of the receiver's blocks. */
+struct known_sums {
+	uint64_t first, end;
+	struct wire_writer sums; /* le64 each; ends early where the backing file does */
+};
+
 /* Is there a backing file that has all its bytes, and so can be brought up to date? */
 bool transfer_can_update(struct store *s, uint64_t ino);
-/* Fills OUT with the checksums of NR blocks, for the request. */
-int transfer_list_known(struct store *s, uint64_t ino, uint64_t first, size_t nr,
-			struct wire_writer *out);
+/*
+ * Fills K with some blocks from block FIRST on. A block without a confirmed checksum is read and
+ * hashed. For a worker, while the file has no pending cuts and nothing writes to it.
+ */
+int transfer_list_known(struct store *s, uint64_t ino, uint64_t first, struct known_sums *k);
+/* The rest of K from block FIRST on, for the request. False: K ends before that block. */
+bool transfer_get_known(const struct known_sums *k, uint64_t first, uint32_t *ret_nr,
+			struct wire_blob *ret_known);
 /*
  * Fills T, whose inode and first block are set, with at least one of NR blocks; its blobs point
- * into OUT. A damaged block is queued for a repair and noted as refused (damage.h).
+ * into OUT. A damaged block is queued for a repair and noted as refused (damage.h). A block that
+ * matches an unconfirmed checksum confirms it.
  */
 int transfer_build(struct store *s, size_t nr, struct wire_blob known, struct wire_writer *out,
 		   struct transfer *t);
@@ -49,11 +69,11 @@ uint64_t transfer_sum(const struct transfer *t, size_t index);
 /* Is called for the bytes that transfer_install() has written. */
 typedef int transfer_written_fn(void *ctx, uint64_t off, const void *bytes, size_t len);
 /*
- * Makes the blocks and their checksums those of T, in a file of SIZE bytes. IS_NEW: the file has
- * nothing there yet.
+ * Makes the blocks and their checksums those of T, in a file of SIZE bytes. A damaged block does
+ * not replace one that BASE shows to be right.
  */
-int transfer_install(struct store *s, const struct transfer *t, uint64_t size, bool is_new,
-		     transfer_written_fn *written, void *ctx);
+int transfer_install(struct store *s, const struct transfer *t, uint64_t size,
+		     enum transfer_base base, transfer_written_fn *written, void *ctx);
 /* Empties the file from block FIRST up to byte END, which may be UINT64_MAX. */
 int transfer_erase(struct store *s, uint64_t ino, uint64_t first, uint64_t end);
 /* Cuts the file off at SIZE, after its last block has come. *RET_LENGTH: of the backing file. */

@@ -109,8 +109,8 @@ int checksum_row_save(const struct checksums *c, const struct checksum_row *row,
 	return batch_put_key(b, KEY_ROW(row->ino, row->chunk), val, ROW_HEAD + 8 * nr);
 }
 
-int checksums_get(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
-		  uint64_t *ret_sums)
+static int get_sums(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
+		    bool only_confirmed, uint64_t *ret_sums)
 {
 	struct checksum_row row = { 0 };
 	int r = 0;
@@ -120,9 +120,22 @@ int checksums_get(const struct checksums *c, uint64_t ino, uint64_t first, size_
 
 		if (!i || !index)
 			r = checksum_row_load(c, ino, (first + i) / CHUNK_BLOCKS, &row);
-		ret_sums[i] = row.unconfirmed >> index & 1 ? CHECKSUM_NONE : row.sums[index];
+		ret_sums[i] = only_confirmed && row.unconfirmed >> index & 1 ? CHECKSUM_NONE :
+									       row.sums[index];
 	}
 	return r;
+}
+
+int checksums_get(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
+		  uint64_t *ret_sums)
+{
+	return get_sums(c, ino, first, nr, true, ret_sums);
+}
+
+int checksums_get_stored(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
+			 uint64_t *ret_sums)
+{
+	return get_sums(c, ino, first, nr, false, ret_sums);
 }
 
 int checksums_put(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
@@ -191,6 +204,8 @@ struct block_check checksum_check(const struct checksums *c, const struct checks
 	size_t index = off / BLOCK_SIZE % CHUNK_BLOCKS;
 	struct block_check check = { .sum = checksum_of(bytes) };
 
+	if (row->sums[index] == CHECKSUM_UNCERTAIN)
+		return (struct block_check){ BLOCK_UNCHECKED, true, check.sum };
 	check.is_unconfirmed = row->sums[index] != CHECKSUM_NONE && row->unconfirmed >> index & 1;
 	if (row->sums[index] == check.sum)
 		check.state = BLOCK_GOOD;

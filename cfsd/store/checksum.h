@@ -16,11 +16,12 @@ enum { CHUNK_BLOCKS = 64, CHUNK_SIZE = CHUNK_BLOCKS * BLOCK_SIZE };
 enum {
 	CHECKSUM_NONE = 0, /* a hole, or data from a version without checksums */
 	CHECKSUM_BAD = 1, /* the block was damaged and has been changed since */
+	CHECKSUM_UNCERTAIN = 2, /* after lost writes, no replica had bytes that matched */
 };
 
 static inline bool checksum_is_real(uint64_t sum)
 {
-	return sum > CHECKSUM_BAD;
+	return sum > CHECKSUM_UNCERTAIN;
 }
 
 struct checksum_row {
@@ -52,7 +53,7 @@ enum block_state {
 
 struct block_check {
 	enum block_state state;
-	bool is_unconfirmed;
+	bool is_unconfirmed; /* with BLOCK_UNCHECKED: it has CHECKSUM_UNCERTAIN */
 	uint64_t sum; /* of the bytes that were read */
 };
 
@@ -71,6 +72,9 @@ void checksum_row_set(struct checksum_row *row, size_t index, uint64_t sum);
 /* The checksums of NR blocks from block FIRST on; CHECKSUM_NONE for those that are unconfirmed. */
 int checksums_get(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
 		  uint64_t *ret_sums);
+/* The same, whether they are confirmed or not. */
+int checksums_get_stored(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
+			 uint64_t *ret_sums);
 /* Stores them, outside any record. */
 int checksums_put(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
 		  const uint64_t *sums);

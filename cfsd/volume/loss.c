@@ -49,7 +49,7 @@ void loss_hand_over(struct volume *v)
 	if (role == REPL_SERVER) {
 		serve_no_more(v);
 	} else if (role == REPL_STANDBY || role == REPL_OUT) {
-		log_warn("fs", "%s: this node's replica has failed: discarding it and copying it again from the server", v->name);
+		log_warn("fs", "%s: this node's replica has failed: resyncing it from the server", v->name);
 		volume_give_up(v);
 	}
 }

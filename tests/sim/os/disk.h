@@ -75,6 +75,8 @@ off_t disk_seek(struct disk_file *f, uint64_t off, bool hole);
 void disk_sync(struct disk_file *f);
 /* D4: what was to be written counts as clean, and is not durable. */
 void disk_sync_in_vain(struct disk_file *f);
+/* D4: clean pages from OFF up to END are read from the disk again. */
+void disk_uncache(struct disk_file *f, uint64_t off, uint64_t end);
 /* FN for F and then for all that is below it. */
 void disk_walk(struct disk_file *f, void (*fn)(struct disk_file *f));
 

@@ -387,6 +387,16 @@ off_t __wrap_lseek(int fd, off_t off, int whence)
 	return off < 0 ? fail((int)-off) : off;
 }
 
+WRAPS(posix_fadvise);
+int __wrap_posix_fadvise(int fd, off_t off, off_t len, int advice)
+{
+	if (!disk_has_fd(fd))
+		return __real_posix_fadvise(fd, off, len, advice);
+	if (advice == POSIX_FADV_DONTNEED)
+		disk_uncache(descriptor(fd)->file, (uint64_t)off, len ? (uint64_t)(off + len) : UINT64_MAX);
+	return 0;
+}
+
 WRAPS(ftruncate);
 int __wrap_ftruncate(int fd, off_t size)
 {

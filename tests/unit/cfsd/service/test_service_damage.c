@@ -478,6 +478,7 @@ Test(damage, a_member_that_cannot_begin_anew_does_so_later)
 	node_down(w, 2);
 	node_up(w, 2);
 	volume_find(n->svc, FS)->distrust = true;
+	volume_find(n->svc, FS)->rollback.is_copied = true;
 	n->open_error = -EMFILE;
 	UNTIL(w, !volume_find(n->svc, FS));
 	cr_assert_eq(nr_in_sync(w), 1);

@@ -348,23 +348,27 @@ static size_t transfer_file(struct store *to)
 
 	for (uint64_t first = 0; first < blocks_of(SIZE);) {
 		struct transfer t = { .ino = INO, .first = first };
-		struct wire_writer known = { 0 }, out = { 0 };
+		struct wire_writer out = { 0 };
+		struct known_sums known = { 0 };
 		size_t nr = blocks_of(SIZE) - first;
 
-		cr_assert_eq(transfer_list_known(to, INO, first, nr, &known), 0);
+		cr_assert_eq(transfer_list_known(to, INO, first, &known), 0);
 		cr_assert_eq(transfer_build(s, nr,
-					    (struct wire_blob){ known.buf, (uint32_t)known.len },
+					    (struct wire_blob){ known.sums.buf,
+								(uint32_t)known.sums.len },
 					    &out, &t),
 			     0);
 		cr_assert(transfer_is_valid(&t, nr));
-		cr_assert_eq(transfer_install(to, &t, SIZE, false, count_written, &written), 0);
+		cr_assert_eq(transfer_install(to, &t, SIZE, TRANSFER_BASE_OTHER, count_written,
+					      &written),
+			     0);
 		if (t.data.len) {
 			((uint8_t *)t.data.p)[0] ^= 1;
 			cr_assert(!transfer_is_valid(&t, nr) ||
 				  state_of(s, INO, 0) == BLOCK_UNCHECKED);
 		}
 		first += t.kinds.len;
-		wire_writer_release(&known);
+		wire_writer_release(&known.sums);
 		wire_writer_release(&out);
 	}
 	return written;

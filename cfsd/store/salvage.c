@@ -1,0 +1,131 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/store/salvage.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+#include "cfsd/store/checksum.h"
+#include "cfsd/store/copy_state.h"
+#include "fs/inode/inode.h"
+#include "fs/kv/store_keys.h"
+
+enum { STEP_FILES = 256, STEP_INODES = 4096 };
+
+void salvage_release(struct salvage *sv)
+{
+	free(sv->files);
+}
+
+static bool has_backing_file(const struct inode *in)
+{
+	return S_ISREG(in->mode) && in->layout != INODE_INLINE;
+}
+
+/* 1: call it again. */
+static int salvage_file(struct store *s, uint64_t ino)
+{
+	struct data *d = store_data(s);
+	struct inode in;
+	int r;
+
+	if (!ino)
+		return 0; /* the redo slots */
+	r = inode_load(store_view(s), ino, &in);
+	if (r < 0 && r != -ESTALE && r != -EBADMSG)
+		return r;
+	if (r < 0 || !has_backing_file(&in))
+		return checksums_remove_file_some(store_meta(s), d, ino);
+	/* After a failed sync, pages that never reached the disk count as clean. */
+	if (d->ops->uncache)
+		d->ops->uncache(d, ino, 0, INODE_SIZE_MAX);
+	return data_shorten(d, ino, in.size);
+}
+
+static int salvage_files(struct salvage *sv, struct store *s)
+{
+	int r = 0;
+
+	for (int i = 0; !r && i < STEP_FILES && sv->nr_files; i++) {
+		r = salvage_file(s, sv->files[sv->nr_files - 1].ino);
+		sv->nr_files -= !r;
+	}
+	if (r || sv->nr_files)
+		return r;
+	sv->phase = SALVAGE_INODES;
+	return store_data(s)->ops->sync(store_data(s), 0);
+}
+
+/* 1: there are more. */
+static int doubt_inodes(struct salvage *sv, struct store *s, struct txn *txn)
+{
+	VIEW_SCAN(scan, store_view(s), KEY_INODE(sv->next_ino), VIEW_SAME_KIND);
+
+	for (int i = 0; i < STEP_INODES; i++) {
+		struct inode in;
+
+		if (!view_next(&scan))
+			return scan.err;
+		sv->next_ino = scan.number + 1;
+		if (inode_decode(scan.number, scan.at.val, scan.at.vlen, &in) < 0 ||
+		    !has_backing_file(&in))
+			continue;
+		in.stamp.epoch |= STAMP_DOUBTED;
+		inode_save(txn, &in);
+		lengths_replace(store_lengths(s), in.ino, 0, &txn->meta);
+	}
+	return 1;
+}
+
+static int salvage_inodes(struct salvage *sv, struct store *s)
+{
+	struct txn txn = { 0 };
+	int more = doubt_inodes(sv, s, &txn);
+	int r = more < 0 ? more : txn_error(&txn);
+
+	if (!r)
+		r = meta_commit(store_meta(s), &txn.meta, false);
+	txn_release(&txn);
+	return r < 0 ? r : more;
+}
+
+static int list_files(struct salvage *sv, struct data *d)
+{
+	/* Dirty pages cannot be dropped from the cache. */
+	int r = d->ops->sync(d, 0);
+
+	sv->phase = SALVAGE_FILES;
+	if (r < 0)
+		return r;
+	r = d->ops->list(d, &sv->files, &sv->nr_files);
+	if (r == -EIO)
+		atomic_store(&d->unreadable, true);
+	return r;
+}
+
+int salvage_step(struct salvage *sv, struct store *s)
+{
+	int r;
+
+	if (sv->phase == SALVAGE_INODES)
+		return salvage_inodes(sv, s);
+	r = sv->phase == SALVAGE_LIST ? list_files(sv, store_data(s)) : salvage_files(sv, s);
+	/* The disk's own filesystem is damaged, so the next attempt must begin with nothing. */
+	if (r == -EUCLEAN || r == -EBADMSG)
+		atomic_store(&store_data(s)->unreadable, true);
+	return r < 0 ? r : 1;
+}
+
+int salvage_finish(struct store *s, struct wire_logpos loss)
+{
+	BATCH_SCOPE(b);
+	int r;
+
+	store_keys_put_format(&b);
+	store_keys_put_loss(&b, loss);
+	checksums_doubt(store_checksums(s), &b);
+	r = meta_commit(store_meta(s), &b, false);
+	if (!r)
+		r = copy_state_note_opened(s);
+	return r < 0 ? r : store_reload(s);
+}

@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Prepares a replica for a resync after writes were lost, here or at the primary. Its stamps,
+ * lengths, checksums and page cache may then all disagree with its disk. Its blocks are kept
+ * anyway: most need not be fetched again, and one may be the last good copy.
+ *
+ * The results are stored, so an interrupted resync continues like any other, also in 19acdda.
+ */
+#ifndef CFS_CFSD_SALVAGE_H
+#define CFS_CFSD_SALVAGE_H
+
+#include "cfsd/store/store.h"
+
+/* This bit in a stamp's epoch makes it differ from that of any record. */
+#define STAMP_DOUBTED (UINT64_C(1) << 63)
+
+/* All zero at first. */
+struct salvage {
+	enum { SALVAGE_LIST, SALVAGE_FILES, SALVAGE_INODES } phase;
+	struct data_item *files;
+	size_t nr_files;
+	uint64_t next_ino;
+};
+
+void salvage_release(struct salvage *sv);
+/* In a worker, on a store that is marked as being copied. 1: call it again. */
+int salvage_step(struct salvage *sv, struct store *s);
+/* Then, on the store's thread: from now on the store belongs to this boot and to LOSS. */
+int salvage_finish(struct store *s, struct wire_logpos loss);
+
+#endif

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "cfsd/replica/undecided.h"
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/errand.h"
 #include "cfsd/clients/fence.h"
@@ -224,6 +225,9 @@ static bool is_free(void *ctx, const struct inode *in)
 	uint64_t now = volume_now_ms(r->v);
 
 	if (tenure_alive(&s->tenures, in->owner) || !token_is_alone(s->tokens, r->session, in->ino) || late_any(s->late_pages, in->ino))
+		return false;
+	/* A write-back batch cannot wait for a decision on a block. */
+	if (S_ISREG(in->mode) && in->layout != INODE_INLINE && undecided_may_exist(r->v))
 		return false;
 	if (recent_others(s->told, in->ino, r->session, now > TIME_WALK_MS ? now - TIME_WALK_MS : 0))
 		return false;

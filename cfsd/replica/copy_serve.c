@@ -16,6 +16,7 @@
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/replica/heal.h"
+#include "cfsd/replica/repair.h"
 #include "cfsd/replica/sources.h"
 #include "cfsd/volume/reply.h"
 #include "cfsd/store/store_length.h"
@@ -108,6 +109,8 @@ void copy_serve_data(struct request *r)
 	r->own = calloc(1, len ? len : 1);
 	rep->skip = hole_at(r->v->store, m->ino, m->off);
 	n = r->own ? store_read_checked(r->v->store, m->ino, r->own, len, m->off + rep->skip) : -ENOMEM;
+	if (n >= 0 && repair_holds_back(r))
+		n = -EIO;
 	if (n == -EIO && heal_is_coming(r)) {
 		request_wait(r, WAIT_ROOM);
 		return;

@@ -43,6 +43,7 @@ void heal_begin_request(struct request *r)
 {
 	store_lengths(r->v->store)->refused = 0;
 	store_damage(r->v->store)->refused.ino = 0;
+	store_damage(r->v->store)->undecided.ino = 0;
 }
 
 bool heal_is_coming(struct request *r)
@@ -51,9 +52,9 @@ bool heal_is_coming(struct request *r)
 	const struct missing *m = missing_of(v, store_lengths(v->store)->refused);
 	bool is_urgent;
 
-	if (!m)
-		return repair_is_coming(r);
-	if (!source_is_worth_waiting(r, &m->attempts, &is_urgent))
+	if (repair_is_coming(r))
+		return true;
+	if (!m || !source_is_worth_waiting(r, &m->attempts, &is_urgent))
 		return false;
 	if (is_urgent) {
 		v->healing.wanted = m->ino;

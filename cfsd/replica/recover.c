@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Serving from what is left: this node's copy lost writes and is the only one there is. A worker makes it fit
- * (store_recover()), at a position that no other copy has: all that follow copy everything.
+ * (store_recover()), at a position that no other copy has: all that follow compare everything.
  */
 #include "cfsd/replica/recover.h"
 
@@ -12,19 +12,23 @@
 #include <sys/stat.h>
 
 #include "cfsd/store/copy_state.h"
+#include "cfsd/store/damage.h"
 #include "cfsd/volume/errand.h"
 #include "common/log.h"
 
 struct recovery {
 	struct volume *v; /* the worker holds a reference */
 	uint64_t epoch;
+	bool has_old_sums;
 };
 
 static int run(struct store *s, void *ctx)
 {
 	const struct recovery *rec = ctx;
-	int r = store_recover(s, rec->epoch);
+	int r = damage_begin_doubt(store_damage(s), store_meta(s), rec->has_old_sums);
 
+	if (!r)
+		r = store_recover(s, rec->epoch);
 	/* The last step: until then another start does all of it again. */
 	return r < 0 ? r : copy_state_note_opened(s);
 }
@@ -68,7 +72,7 @@ void recover_start(struct volume *v, uint64_t epoch)
 	else if (!r && (v->store_broken || store_is_unreadable(v->store)))
 		r = volume_reopen(v, STORE_AS_IS, STORE_REPAIRED);
 	if (!r) {
-		*rec = (struct recovery){ v, epoch };
+		*rec = (struct recovery){ v, epoch, copy_state_is_repaired(v->store) || v->rollback.is_copied };
 		r = errand_work(v, run, ended, rec);
 	}
 	if (r < 0) {

@@ -9,13 +9,20 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cfsd/core/repair_choice.h"
 #include "cfsd/replica/sources.h"
+#include "cfsd/replica/undecided.h"
 #include "cfsd/store/block_transfer.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/volume/handover.h"
 #include "cfsd/volume/loss.h"
 #include "common/log.h"
 #include "fs/inode/inode.h"
+
+enum {
+	DECIDE_RETRY_MS = 50,
+	DECIDE_MAX_MS = 6 * REPAIR_ABSENT_MS, /* only an error of this disk makes it take so long */
+};
 
 /* NULL also while the replica cannot be repaired. */
 static struct damaged_chunk *damage_of(struct volume *v, struct chunk_id id)
@@ -28,13 +35,64 @@ static uint64_t first_offset(struct chunk_id id, uint64_t blocks)
 	return id.chunk * CHUNK_SIZE + (uint64_t)__builtin_ctzll(blocks) * BLOCK_SIZE;
 }
 
+/* ---- requests ---- */
+
+static void check_block_at(struct store *s, uint64_t ino, uint64_t off)
+{
+	uint8_t bytes[BLOCK_SIZE];
+	struct block_check check;
+
+	if (off % BLOCK_SIZE)
+		store_read_blocks(s, ino, off / BLOCK_SIZE, 1, bytes, &check);
+}
+
+/* Checks the blocks of which the transaction changes only a part. */
+static void check_edges(struct store *s, const struct txn *txn)
+{
+	struct extent e;
+
+	for (size_t pos = 0; extent_next(txn->extents.buf, txn->extents.len, &pos, &e) > 0;) {
+		if (e.kind == EXTENT_REMOVE || e.kind == EXTENT_RESERVE)
+			continue;
+		check_block_at(s, e.ino, e.off);
+		if (e.kind != EXTENT_TRUNCATE && blocks_of(e.off) != blocks_of(e.off + e.len))
+			check_block_at(s, e.ino, e.off + e.len);
+	}
+}
+
+bool repair_holds_back(struct request *r)
+{
+	struct volume *v = r->v;
+	const struct config_fs *fs = repl_config(v->repl);
+
+	if (fs->nr_in_sync == fs->nr_members)
+		return false;
+	check_edges(v->store, &v->txn);
+	return (undecided_may_exist(v) && store_damage(v->store)->undecided.ino) ||
+	       repair_is_coming(r);
+}
+
+static bool is_worth_deciding(struct request *r, const struct damaged_chunk *c, bool *ret_is_urgent)
+{
+	uint64_t now = volume_now_ms(r->v);
+
+	if (!r->missing_ms)
+		r->missing_ms = now;
+	*ret_is_urgent = now >= c->attempts.failed_ms + DECIDE_RETRY_MS;
+	return now < r->missing_ms + DECIDE_MAX_MS;
+}
+
 bool repair_is_coming(struct request *r)
 {
 	struct volume *v = r->v;
-	const struct damaged_chunk *c = damage_of(v, store_damage(v->store)->refused);
+	const struct damage *d = store_damage(v->store);
+	const struct damaged_chunk *c = damage_of(v, d->undecided.ino ? d->undecided : d->refused);
 	bool is_urgent;
 
-	if (!c || !source_is_worth_waiting(r, &c->attempts, &is_urgent))
+	if (!c)
+		return false;
+	if (d->undecided.ino ? !is_worth_deciding(r, c, &is_urgent) :
+			       !source_is_worth_waiting(r, &c->attempts, &is_urgent))
 		return false;
 	if (is_urgent) {
 		v->repairing.wanted = c->id;
@@ -42,6 +100,8 @@ bool repair_is_coming(struct request *r)
 	}
 	return true;
 }
+
+/* ---- the end of an attempt ---- */
 
 /* The blocks are good, or gone. May free C. */
 static void clear_blocks(struct volume *v, struct damaged_chunk *c, uint64_t blocks)
@@ -68,6 +128,19 @@ static void fail_here(struct volume *v, struct damaged_chunk *c, int err)
 	fail_attempt(v, c);
 }
 
+/* Every replica that can be asked has been. May free C. */
+static void end_round(struct volume *v, struct damaged_chunk *c)
+{
+	int r = undecided_keep(v, c, &v->repairing.round);
+
+	if (r < 0)
+		fail_here(v, c, r);
+	else if (r)
+		clear_blocks(v, c, c->undecided);
+	else
+		fail_attempt(v, c);
+}
+
 /* ---- blocks have come ---- */
 
 static int sync_file(struct store *s, void *ctx)
@@ -87,33 +160,31 @@ static void file_synced(void *ctx, int status)
 
 /* 1: the block is replaced; 0: the other replica's is no better. */
 static int take_block(struct store *s, uint64_t ino, uint64_t block, const uint8_t *bytes,
-		      uint64_t sum)
+		      struct repair_offer offer)
 {
-	uint64_t ours = CHECKSUM_NONE, off = block * BLOCK_SIZE;
-	struct data *d = store_data(s);
+	uint64_t ours = CHECKSUM_NONE, off = block * BLOCK_SIZE, sum;
+	uint8_t visible[BLOCK_SIZE] = { 0 };
 	struct inode in;
+	size_t len;
 	int r = inode_load(store_view(s), ino, &in);
 
 	if (!r)
-		r = checksums_get(store_checksums(s), ino, block, 1, &ours);
+		r = checksums_get_stored(store_checksums(s), ino, block, 1, &ours);
 	if (r < 0)
 		return r;
-	/* Bytes that come without a checksum must match this replica's. */
-	if (!checksum_is_real(sum) && checksum_is_real(ours)) {
-		sum = checksum_of(bytes);
-		if (sum != ours)
-			return 0;
-	}
-	if (off < in.size)
-		r = d->ops->write(d, ino, bytes, (size_t)MIN(BLOCK_SIZE, in.size - off), off);
-	if (!r)
-		r = checksums_put(store_checksums(s), ino, block, 1, &sum);
+	/* The other file may be longer. */
+	len = (size_t)MIN(BLOCK_SIZE, in.size - MIN(off, in.size));
+	memcpy(visible, bytes, len);
+	offer.actual = checksum_of(visible);
+	if (!repair_accepts(ours, offer, &sum))
+		return 0;
+	r = transfer_replace_block(s, ino, block, visible, len, sum);
 	return r < 0 ? r : 1;
 }
 
 /* Adds to *TAKEN a bit for each block of C that is replaced. */
 static int take_blocks(struct store *s, const struct damaged_chunk *c, const struct transfer *t,
-		       uint64_t *taken)
+		       bool is_current, uint64_t *taken)
 {
 	static const uint8_t zeros[BLOCK_SIZE];
 	const struct block_watch *w = &store_damage(s)->watches[WATCH_REPAIR];
@@ -129,7 +200,9 @@ static int take_blocks(struct store *s, const struct damaged_chunk *c, const str
 		if (!(c->blocks & bit) || w->is_changed[i] || kinds[i] == TRANSFER_DAMAGED ||
 		    kinds[i] == TRANSFER_SAME)
 			continue;
-		r = take_block(s, t->ino, t->first + i, bytes, transfer_sum(t, i));
+		r = take_block(s, t->ino, t->first + i, bytes,
+			       (struct repair_offer){ .claimed = transfer_sum(t, i),
+						      .is_current = is_current });
 		if (r > 0)
 			*taken |= bit;
 	}
@@ -150,8 +223,9 @@ static void note_repaired(struct volume *v, struct damaged_chunk *c, uint64_t bl
 	int nr = __builtin_popcountll(blocks);
 
 	log_warn("fs",
-		 "%s: repaired %d damaged block%s of inode %" PRIu64 " at byte %" PRIu64 " from %s",
-		 v->name, nr, nr == 1 ? "" : "s", c->id.ino, first_offset(c->id, blocks),
+		 "%s: repaired %d %s block%s of inode %" PRIu64 " at byte %" PRIu64 " from %s",
+		 v->name, nr, blocks & c->undecided ? "torn or damaged" : "damaged",
+		 nr == 1 ? "" : "s", c->id.ino, first_offset(c->id, blocks),
 		 file_service_node(v->svc, node));
 	damage_count_repaired(store_damage(v->store), store_meta(v->store), (uint64_t)nr);
 	v->repairing.is_busy = errand_work(v, sync_file, file_synced, v) == 0;
@@ -163,20 +237,21 @@ static void take_answer(struct volume *v, struct damaged_chunk *c, const struct 
 {
 	const struct block_watch *w = &store_damage(v->store)->watches[WATCH_REPAIR];
 	struct transfer t = { w->ino, w->first, rep->kinds, rep->sums, rep->data };
+	bool is_current = source_is_current(v, e, rep->pos);
 	uint64_t taken = 0;
 	int r;
 
-	if (!source_is_current(v, e, rep->pos) ||
-	    !transfer_is_valid(&t, CHUNK_BLOCKS - w->first % CHUNK_BLOCKS))
+	if (!transfer_is_valid(&t, CHUNK_BLOCKS - w->first % CHUNK_BLOCKS))
 		return;
-	r = take_blocks(v->store, c, &t, &taken);
+	r = take_blocks(v->store, c, &t, is_current, &taken);
 	if (r < 0) {
 		fail_here(v, c, r);
 		return;
 	}
+	v->repairing.round.answered |= source_bit(v, e->node);
 	if (is_outdated(w, c))
 		v->repairing.round = (struct source_round){ 0 };
-	else if (taken != c->blocks)
+	else if (taken != c->blocks && is_current)
 		v->repairing.round.nr_lacking++;
 	if (taken)
 		note_repaired(v, c, taken, e->node);
@@ -190,10 +265,13 @@ static void answered(struct volume *v, const struct errand *e, int status, const
 	if (v->store)
 		volume_catch_up(v);
 	c = damage_of(v, v->repairing.chunk);
+	if (status == -ENOSYS)
+		v->repairing.round.answered |= source_bit(v, e->node);
 	if (c && !status)
 		take_answer(v, c, e, rep);
 	/* A member of an older version gives its bytes only as the server. */
-	else if (c && status == -ENOSYS && v->serves && v->queues[WAIT_ROOM])
+	else if (c && status == -ENOSYS && v->serves && v->queues[WAIT_ROOM] && !c->undecided &&
+		 source_conn(v, e->node))
 		handover_begin(v, e->node, true);
 }
 
@@ -203,6 +281,7 @@ static void answered(struct volume *v, const struct errand *e, int status, const
 static int find_bad_blocks(struct store *s, struct chunk_id id, uint64_t *ret_blocks)
 {
 	_cleanup_free_ void *buf = malloc(CHUNK_SIZE);
+	bool is_open = store_damage(s)->doubt == DOUBT_OPEN;
 	struct block_check checks[CHUNK_BLOCKS];
 	struct inode in;
 	int r = buf ? inode_load(store_view(s), id.ino, &in) : -ENOMEM;
@@ -214,7 +293,9 @@ static int find_bad_blocks(struct store *s, struct chunk_id id, uint64_t *ret_bl
 		r = store_read_blocks(s, id.ino, id.chunk * CHUNK_BLOCKS, CHUNK_BLOCKS, buf,
 				      checks);
 	for (size_t i = 0; !r && i < CHUNK_BLOCKS; i++)
-		*ret_blocks |= (uint64_t)(checks[i].state == BLOCK_BAD) << i;
+		*ret_blocks |= (uint64_t)(checks[i].state == BLOCK_BAD ||
+					  (checks[i].state == BLOCK_UNCERTAIN && is_open))
+			       << i;
 	return r;
 }
 
@@ -229,6 +310,10 @@ static bool ask_next(struct volume *v, const struct damaged_chunk *c)
 		.nr = (uint32_t)(CHUNK_BLOCKS - __builtin_clzll(c->blocks) - low),
 	};
 
+	/* The replicas that have answered were not asked for a block that was found since. */
+	if (c->blocks & ~v->repairing.blocks)
+		v->repairing.round = (struct source_round){ 0 };
+	v->repairing.blocks = c->blocks;
 	store_damage(v->store)->watches[WATCH_REPAIR] = (struct block_watch){ .ino = req.ino,
 									      .first = req.first };
 	v->repairing.is_busy = source_ask_next(v, &v->repairing.round, MSG_replica_blocks, &req,
@@ -247,6 +332,7 @@ static void *next_chunk(struct store *s, const struct heal_attempts **ret_attemp
 
 void repair_tick(struct volume *v)
 {
+	undecided_tick(v);
 	v->repairing.is_due = true;
 }
 
@@ -282,7 +368,7 @@ bool repair_step(struct volume *v)
 	else if (c->blocks & ~bad)
 		clear_blocks(v, c, ~bad);
 	else if (!ask_next(v, c))
-		fail_attempt(v, c);
+		end_round(v, c);
 	return true;
 }
 
@@ -293,20 +379,22 @@ void repair_serve_blocks(struct volume *v, struct rpc_conn *conn, struct rpc_req
 {
 	const struct msg_replica_blocks_req *m = msg;
 	struct transfer t = { .ino = m->ino, .first = m->first };
+	bool is_whole = source_may_answer(v, conn);
+	struct wire_logpos pos = is_whole ? store_position(v->store) : (struct wire_logpos){ 0 };
 	struct wire_writer out = { 0 };
 	int r;
 
-	if (!source_may_answer(v, conn))
+	if (!is_whole && (conn != v->following.conn || v->recovering))
 		r = -EREMCHG;
 	else if (!m->ino || !m->nr || m->nr > CHUNK_BLOCKS || m->first > blocks_of(INODE_SIZE_MAX))
 		r = -EINVAL;
+	else if (!is_whole)
+		r = transfer_build_unchecked(v->store, m->nr, &out, &t);
 	else
 		r = transfer_build(v->store, m->nr, (struct wire_blob){ 0 }, &out, &t);
 	rpc_reply(rq, r,
-		  &(struct msg_replica_blocks_rep){ .pos = store_position(v->store),
-						    .kinds = t.kinds,
-						    .sums = t.sums,
-						    .data = t.data });
+		  &(struct msg_replica_blocks_rep){
+			  .pos = pos, .kinds = t.kinds, .sums = t.sums, .data = t.data });
 	wire_writer_release(&out);
 }
 

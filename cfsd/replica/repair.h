@@ -8,6 +8,12 @@
 
 #include "cfsd/volume/request.h"
 
+/*
+ * R has run, and its changes are in v->txn. Must it count as failed with EIO? That is so if it has
+ * met an undecided block. It is also so if it changes a part of a damaged block while a replica is
+ * out of sync: without its checksum, the block could no longer be taken from that replica.
+ */
+bool repair_holds_back(struct request *r);
 /* R has failed with EIO. Was that for a damaged block, and shall R wait for its repair? */
 bool repair_is_coming(struct request *r);
 void repair_tick(struct volume *v);

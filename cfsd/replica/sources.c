@@ -38,6 +38,24 @@ struct rpc_conn *source_conn(const struct volume *v, uint32_t node)
 	return v->following.conn;
 }
 
+struct rpc_conn *source_any_conn(const struct volume *v, uint32_t node)
+{
+	for (size_t i = 0; v->serves && i < v->nr_followers; i++)
+		if (v->followers[i].node == node && !v->followers[i].attach)
+			return v->followers[i].conn;
+	return source_conn(v, node);
+}
+
+uint32_t source_bit(const struct volume *v, uint32_t node)
+{
+	const struct config_fs *fs = repl_config(v->repl);
+
+	for (size_t i = 0; i < fs->nr_members; i++)
+		if (fs->members[i] == node)
+			return 1U << i;
+	return 0;
+}
+
 bool source_ask_next(struct volume *v, struct source_round *round, enum msg_type type,
 		     const void *req, struct errand e)
 {
@@ -47,7 +65,11 @@ bool source_ask_next(struct volume *v, struct source_round *round, enum msg_type
 	e.number = store_position(v->store).lsn;
 	for (size_t i = 0; i < fs->nr_members; i++) {
 		e.node = fs->members[i];
-		e.conn = round->asked & (1U << i) ? NULL : source_conn(v, e.node);
+		if (round->asked & (1U << i))
+			continue;
+		/* Blocks can be checked against our checksums, so any replica may give them. */
+		e.conn = type == MSG_replica_blocks ? source_any_conn(v, e.node) :
+						      source_conn(v, e.node);
 		round->asked |= 1U << i;
 		if (e.conn && errand_call(v, type, req, e) == 0)
 			return true;

@@ -15,6 +15,10 @@ bool source_is_trusted(const struct volume *v);
 bool source_may_answer(const struct volume *v, const struct rpc_conn *conn);
 /* The connection on which records go to NODE or come from it; NULL if none do. */
 struct rpc_conn *source_conn(const struct volume *v, uint32_t node);
+/* The same, also for a member that is in a resync. */
+struct rpc_conn *source_any_conn(const struct volume *v, uint32_t node);
+/* NODE's bit in a round; 0 if it is no member. */
+uint32_t source_bit(const struct volume *v, uint32_t node);
 
 /* Sends the request to the next member that ROUND has not asked. False: there is none. */
 bool source_ask_next(struct volume *v, struct source_round *round, enum msg_type type,

@@ -17,6 +17,7 @@
 #include "cfsd/volume/free.h"
 #include "cfsd/volume/handover.h"
 #include "cfsd/replica/heal.h"
+#include "cfsd/replica/repair.h"
 #include "cfsd/clients/lock_io.h"
 #include "cfsd/quota/quota_io.h"
 #include "cfsd/service/reading_io.h"
@@ -144,6 +145,8 @@ static int execute(struct request *r, struct op_env *env)
 
 	heal_begin_request(r);
 	s = late_refuses(r->v->serving->late_pages, r->session, &r->needs) ? -EIO : reading_io_execute(r, env);
+	if (s >= 0 && repair_holds_back(r))
+		return -EIO;
 	if (s != -EINPROGRESS || !cap_io_refuses(r, &env->lack))
 		return s;
 	env->refused = env->lack.id;

@@ -222,6 +222,23 @@ int transfer_build(struct store *s, size_t nr, struct wire_blob known, struct wi
 	return r;
 }
 
+int transfer_build_unchecked(struct store *s, size_t nr, struct wire_writer *out,
+			     struct transfer *t)
+{
+	uint8_t *p = wire_reserve(out, nr * (9 + BLOCK_SIZE));
+	ssize_t n = p ? checksums_read_raw(store_checksums(s), t->ino, t->first, nr, p + 9 * nr) :
+			-ENOMEM;
+
+	if (n < 0)
+		return (int)n;
+	memset(p, TRANSFER_DATA, nr);
+	memset(p + nr, 0, 8 * nr);
+	t->kinds = (struct wire_blob){ p, (uint32_t)nr };
+	t->sums = (struct wire_blob){ p + nr, (uint32_t)(8 * nr) };
+	t->data = (struct wire_blob){ p + 9 * nr, (uint32_t)(nr * BLOCK_SIZE) };
+	return 0;
+}
+
 /* ---- the receiver ---- */
 
 bool transfer_is_valid(const struct transfer *t, size_t nr)
@@ -298,6 +315,19 @@ int transfer_install(struct store *s, const struct transfer *t, uint64_t size,
 				damage_note(store_damage(s), t->ino, t->first + i + k, BLOCK_BAD);
 	}
 	return r;
+}
+
+int transfer_replace_block(struct store *s, uint64_t ino, uint64_t block, const void *bytes,
+			   size_t len, uint64_t sum)
+{
+	struct data *d = store_data(s);
+	bool is_real = checksum_is_real(sum);
+	/* If the write fails, the old bytes must fail a confirmed checksum. */
+	int r = is_real ? checksums_put(store_checksums(s), ino, block, 1, &sum) : 0;
+
+	if (!r && len)
+		r = d->ops->write(d, ino, bytes, len, block * BLOCK_SIZE);
+	return r < 0 || is_real ? r : checksums_put(store_checksums(s), ino, block, 1, &sum);
 }
 
 /* Clears the checksums from block FIRST up to block LAST, within the chunk of FIRST. */

@@ -61,6 +61,9 @@ bool transfer_get_known(const struct known_sums *k, uint64_t first, uint32_t *re
  */
 int transfer_build(struct store *s, size_t nr, struct wire_blob known, struct wire_writer *out,
 		   struct transfer *t);
+/* The same for a replica whose checksums prove nothing: all NR blocks as they are, without any. */
+int transfer_build_unchecked(struct store *s, size_t nr, struct wire_writer *out,
+			     struct transfer *t);
 /* Does T have the right lengths, at most NR blocks, and data that matches its checksums? */
 bool transfer_is_valid(const struct transfer *t, size_t nr);
 
@@ -74,6 +77,9 @@ typedef int transfer_written_fn(void *ctx, uint64_t off, const void *bytes, size
  */
 int transfer_install(struct store *s, const struct transfer *t, uint64_t size,
 		     enum transfer_base base, transfer_written_fn *written, void *ctx);
+/* For a repair: replaces one block, of which the file has LEN bytes. */
+int transfer_replace_block(struct store *s, uint64_t ino, uint64_t block, const void *bytes,
+			   size_t len, uint64_t sum);
 /* Empties the file from block FIRST up to byte END, which may be UINT64_MAX. */
 int transfer_erase(struct store *s, uint64_t ino, uint64_t first, uint64_t end);
 /* Cuts the file off at SIZE, after its last block has come. *RET_LENGTH: of the backing file. */

@@ -9,7 +9,41 @@
 #include "common/bytes.h"
 #include "common/log.h"
 
-enum { KIND_REPAIRED = 'R', CHUNKS_MAX = 16384 };
+enum { KIND_DOUBT = 'D', KIND_REPAIRED = 'R', CHUNKS_MAX = 16384 };
+
+static int load_doubt(struct damage *d, const struct fs_view *view)
+{
+	VIEW_VALUE(val);
+	int r = view_get(view, KEY_LOCAL(KIND_DOUBT, 0), &val);
+
+	if (r < 0)
+		d->doubt = DOUBT_NONE;
+	else if (val.len == 1 && *(const uint8_t *)val.p == DOUBT_OPEN)
+		d->doubt = DOUBT_OPEN;
+	else
+		d->doubt = DOUBT_OLD_SUMS;
+	return r == -ENOENT ? 0 : r;
+}
+
+int damage_begin_doubt(struct damage *d, struct meta *m, bool has_old_sums)
+{
+	uint8_t val = has_old_sums || d->doubt == DOUBT_OLD_SUMS ? DOUBT_OLD_SUMS : DOUBT_OPEN;
+	BATCH_SCOPE(b);
+
+	batch_put_key(&b, KEY_LOCAL(KIND_DOUBT, 0), &val, sizeof(val));
+	return meta_commit(m, &b, false);
+}
+
+int damage_end_doubt(struct damage *d, struct meta *m)
+{
+	BATCH_SCOPE(b);
+
+	if (d->doubt == DOUBT_NONE)
+		return 0;
+	d->doubt = DOUBT_NONE;
+	batch_del_key(&b, KEY_LOCAL(KIND_DOUBT, 0));
+	return meta_commit(m, &b, false);
+}
 
 int damage_load(struct damage *d, struct meta *m)
 {
@@ -18,7 +52,7 @@ int damage_load(struct damage *d, struct meta *m)
 	int r = view_get(&view, KEY_LOCAL(KIND_REPAIRED, 0), &val);
 
 	d->nr_repaired = !r && val.len == sizeof(uint64_t) ? get_le64(val.p) : 0;
-	return r == -ENOENT ? 0 : r;
+	return r < 0 && r != -ENOENT ? r : load_doubt(d, &view);
 }
 
 void damage_release(struct damage *d)
@@ -65,6 +99,7 @@ struct damaged_chunk *damage_next(struct damage *d)
 void damage_clear(struct damage *d, struct damaged_chunk *chunk, uint64_t blocks)
 {
 	chunk->blocks &= ~blocks;
+	chunk->undecided &= ~blocks;
 	if (chunk->blocks)
 		return;
 	HASH_DEL(d->chunks, chunk);
@@ -76,7 +111,7 @@ uint64_t damage_nr_blocks(const struct damage *d)
 	uint64_t nr = 0;
 
 	for (const struct damaged_chunk *chunk = d->chunks; chunk; chunk = chunk->hh.next)
-		nr += (uint64_t)__builtin_popcountll(chunk->blocks);
+		nr += (uint64_t)__builtin_popcountll(chunk->blocks & ~chunk->undecided);
 	return nr;
 }
 
@@ -108,22 +143,28 @@ static void note_uncertain(struct damage *d, struct chunk_id id, uint64_t off)
 void damage_note(struct damage *d, uint64_t ino, uint64_t block, enum block_state state)
 {
 	struct chunk_id id = { ino, block / CHUNK_BLOCKS };
+	bool is_undecided = state == BLOCK_UNCERTAIN && d->doubt == DOUBT_OPEN;
+	uint64_t bit = UINT64_C(1) << block % CHUNK_BLOCKS;
 	struct damaged_chunk *chunk;
 
-	if (state == BLOCK_UNCERTAIN)
+	if (is_undecided)
+		d->undecided = id;
+	else if (state == BLOCK_UNCERTAIN)
 		note_uncertain(d, id, block * BLOCK_SIZE);
-	if (state != BLOCK_BAD)
+	if (state != BLOCK_BAD && !is_undecided)
 		return;
 	chunk = damage_find(d, id);
-	if (!chunk) {
+	if (!chunk && !is_undecided)
 		log_error("data",
 			  "inode %" PRIu64 " is damaged at byte %" PRIu64
 			  ": the checksum does not match. Check this node's disk",
 			  ino, block * BLOCK_SIZE);
+	if (!chunk)
 		chunk = add_chunk(d, id);
-	}
-	if (chunk)
-		chunk->blocks |= UINT64_C(1) << block % CHUNK_BLOCKS;
+	if (!chunk)
+		return;
+	chunk->blocks |= bit;
+	chunk->undecided = is_undecided ? chunk->undecided | bit : chunk->undecided & ~bit;
 }
 
 void damage_retry(struct damage *d, uint64_t ino, uint64_t off, uint64_t end)

@@ -13,6 +13,7 @@
 struct damaged_chunk {
 	struct chunk_id id;
 	uint64_t blocks; /* a bit for each */
+	uint64_t undecided; /* those of them that are only BLOCK_UNCERTAIN */
 	struct heal_attempts attempts;
 	UT_hash_handle hh;
 };
@@ -27,7 +28,16 @@ struct block_watch {
 
 enum { WATCH_REPAIR, WATCH_SCRUB, NR_WATCHES };
 
+/* What becomes of a block in the state BLOCK_UNCERTAIN. These numbers are stored. */
+enum damage_doubt {
+	DOUBT_NONE = 0, /* it is served: no other replica can have better bytes */
+	DOUBT_OPEN = 1, /* it is undecided until the other replicas have been asked */
+	DOUBT_OLD_SUMS = 2, /* it is served: its checksum may be older than synced bytes */
+};
+
 struct damage {
+	enum damage_doubt doubt;
+	struct chunk_id undecided; /* the last in which such a block was met; ino 0: none */
 	struct damaged_chunk *chunks; /* the one that has waited longest first */
 	struct chunk_id refused; /* the last that has failed a read; ino 0: none */
 	struct block_watch watches[NR_WATCHES];
@@ -38,13 +48,21 @@ struct damage {
 int damage_load(struct damage *d, struct meta *m);
 void damage_release(struct damage *d);
 
-/* Logs the block and queues it for a repair if STATE is BLOCK_BAD; logs BLOCK_UNCERTAIN. */
+/*
+ * Before store_recover(), which makes it durable and loads it. HAS_OLD_SUMS: the metadata was
+ * repaired, or restored from a backup.
+ */
+int damage_begin_doubt(struct damage *d, struct meta *m, bool has_old_sums);
+int damage_end_doubt(struct damage *d, struct meta *m);
+
+/* Queues the block for a repair if it is bad or undecided. */
 void damage_note(struct damage *d, uint64_t ino, uint64_t block, enum block_state state);
 struct damaged_chunk *damage_find(const struct damage *d, struct chunk_id id);
 /* Each chunk in turn; NULL if there is none. */
 struct damaged_chunk *damage_next(struct damage *d);
 /* These blocks of the chunk need no repair any more. Frees CHUNK with its last block. */
 void damage_clear(struct damage *d, struct damaged_chunk *chunk, uint64_t blocks);
+/* Without the undecided ones. */
 uint64_t damage_nr_blocks(const struct damage *d);
 int damage_count_repaired(struct damage *d, struct meta *m, uint64_t nr_blocks);
 

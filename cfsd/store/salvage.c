@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#include "cfsd/store/checksum.h"
 #include "cfsd/store/copy_state.h"
+#include "cfsd/store/damage.h"
 #include "fs/inode/inode.h"
 #include "fs/kv/store_keys.h"
 
@@ -125,6 +125,8 @@ int salvage_finish(struct store *s, struct wire_logpos loss)
 	store_keys_put_loss(&b, loss);
 	checksums_doubt(store_checksums(s), &b);
 	r = meta_commit(store_meta(s), &b, false);
+	if (!r)
+		r = damage_end_doubt(store_damage(s), store_meta(s));
 	if (!r)
 		r = copy_state_note_opened(s);
 	return r < 0 ? r : store_reload(s);

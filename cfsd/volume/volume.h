@@ -133,6 +133,7 @@ struct handover {
 struct source_round {
 	uint32_t asked;	     /* a bit for each member, by its place in the configuration */
 	uint32_t nr_lacking; /* so many of those lack it, too */
+	uint32_t answered;   /* as `asked`; only for repairs */
 };
 
 /* The repair of blocks that have failed their checksums (repair.h). */
@@ -140,7 +141,9 @@ struct repairing {
 	bool is_due, is_busy;
 	struct chunk_id wanted; /* a request waits for it; ino 0: none */
 	struct chunk_id chunk;	/* of the attempt under way */
+	uint64_t blocks;	/* of that chunk, which the round asks for */
 	struct source_round round;
+	uint64_t seen_ms[CONFIG_MEMBERS_MAX]; /* when each member was last connected (undecided.h) */
 };
 
 /* The fetching of bytes that backing files have lost (heal.h), one piece at a time. */

@@ -6,12 +6,15 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "cfsd/store/block_transfer.h"
+#include "cfsd/store/damage.h"
 #include "cfsd/volume/volume.h"
 #include "common/bytes.h"
 #include "fs/kv/batch.h"
 #include "fs/kv/meta_key.h"
 #include "fs/kv/store_keys.h"
 #include "fuse/state/request.h"
+#include "tests/sim/oracle/decisions.h"
 #include "tests/sim/oracle/owners.h"
 #include "tests/sim/oracle/survey.h"
 #include "tests/sim/os/run.h"
@@ -265,9 +268,23 @@ int __wrap_store_recover(struct store *s, uint64_t epoch)
 	left->recovered = true;
 	os_self->is_watched = true;
 	left->model = survey_recovered(history->sim, node, s, left->model);
+	damage_release(store_damage(s)); /* the server must find it by itself */
 	os_self->is_watched = false;
 	recovering[node] = NULL;
 	return r;
+}
+
+WRAPS(transfer_replace_block);
+int __wrap_transfer_replace_block(struct store *s, uint64_t ino, uint64_t block, const void *bytes, size_t len, uint64_t sum)
+{
+	const struct damaged_chunk *c = damage_find(store_damage(s), (struct chunk_id){ ino, block / CHUNK_BLOCKS });
+	bool is_undecided = c->undecided >> block % CHUNK_BLOCKS & 1;
+
+	if (is_undecided)
+		durable_note_change(s, ino);
+	if (is_undecided && s == ((struct node *)os_self)->store)
+		history_decide(history, state_at(store_position(s)), ino, block, bytes);
+	return __real_transfer_replace_block(s, ino, block, bytes, len, sum);
 }
 
 /* ---- the end ---- */

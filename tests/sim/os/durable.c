@@ -129,6 +129,11 @@ int __wrap_redo_save(struct redo *redo, struct data *d, const struct record *rec
 	return __real_redo_save(redo, d, rec);
 }
 
+void durable_note_change(struct store *s, uint64_t ino)
+{
+	backing_of(&copy_of(store_data(s))->files, ino)->changed_lsn = store_position(s).lsn + 1;
+}
+
 /* The files that a sync of INO is about, as they are now. */
 static struct backing *look_at(struct copy *c, uint64_t ino)
 {

@@ -159,6 +159,8 @@ void exitwatch_kill(uint32_t node);
 /* ---- durable.c ---- */
 /* The running node has just opened S. */
 void durable_check(const char *dir, struct store *s);
+/* An undecided block of INO is replaced, outside any record. */
+void durable_note_change(struct store *s, uint64_t ino);
 /* DIR of NODE is replaced by a backup, and owes nothing that was synced. */
 void durable_forget(const char *dir, uint32_t node, bool with_log);
 

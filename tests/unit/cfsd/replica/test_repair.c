@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cfsd/store/damage.h"
+#include "cfsd/volume/volume.h"
 #include "common/log.h"
 #include "tests/lib/service_world.h"
 #include "wire/scrub.h"
@@ -368,4 +369,202 @@ Test(repair, a_resync_passes_damage_on_as_damage)
 	UNTIL(w, nr_in_sync(w) == 2);
 	cr_assert_eq(store_read_checked(store_of(2), ino, &byte, 1, AT), -EIO);
 	cr_assert_eq(store_read_checked(store_of(2), ino, &byte, 1, AT + BLOCK_SIZE), 1);
+}
+
+/* ---- lost writes ---- */
+
+static void lose_power(uint32_t node)
+{
+	struct store *s = NULL;
+
+	node_down(w, node);
+	UNTIL(w,
+	      s || store_open_disk(w->nodes[node].dir, &s) == 0); /* a worker may still have it */
+	cr_assert_eq(copy_state_note_lost(s), 0);
+	store_close(s);
+}
+
+static void rejoin(uint32_t node)
+{
+	size_t nr = nr_in_sync(w);
+
+	node_up(w, node);
+	UNTIL(w, nr_in_sync(w) > nr);
+	client_open(c, NULL, 0);
+}
+
+static void reboot_node_2(void)
+{
+	lose_power(2);
+	UNTIL(w, nr_in_sync(w) == 1);
+	rejoin(2);
+}
+
+Test(repair, a_node_that_loses_power_keeps_the_only_good_block)
+{
+	set_up(2);
+	flip(1, AT);
+	flip(1, FAR);
+	/* An append whose record is lost. */
+	cr_assert_eq(
+		store_data(store_of(2))->ops->write(store_data(store_of(2)), ino, "x", 1, SIZE), 0);
+	reboot_node_2();
+	cr_assert(is_intact(2) && has_all_checksums(2));
+	cr_assert_eq(read_at(AT, 1), 1);
+	cr_assert_eq(read_at(FAR, 1), 1);
+}
+
+Test(repair, it_keeps_a_block_whose_checksum_the_server_has_lost_too)
+{
+	set_up(2);
+	lose_power(2);
+	flip(1, AT);
+	cr_assert_eq(checksums_put(store_checksums(store_of(1)), ino, AT / BLOCK_SIZE, 1,
+				   &(uint64_t){ CHECKSUM_BAD }),
+		     0);
+	UNTIL(w, nr_in_sync(w) == 1);
+	rejoin(2);
+	cr_assert_eq(read_at(AT, 1), 1);
+}
+
+Test(repair, it_keeps_a_file_that_the_server_has_lost)
+{
+	set_up(2);
+	cr_assert_eq(store_data(store_of(1))->ops->remove(store_data(store_of(1)), ino), 0);
+	reboot_node_2();
+	cr_assert(is_intact(2));
+	cr_assert_eq(read_at(FAR, 1), 1);
+}
+
+Test(repair, it_trusts_neither_its_stamps_nor_its_checksums)
+{
+	struct data *d;
+	uint64_t length = 1;
+
+	set_up(2);
+	d = store_data(store_of(2));
+	flip(2, AT);
+	cr_assert_eq(d->ops->truncate(d, ino, SIZE - CHUNK_SIZE), 0);
+	cr_assert_eq(d->ops->write(d, ino + 1, "its inode is lost", 17, 0), 0);
+	reboot_node_2();
+	cr_assert(is_intact(2) && has_all_checksums(2));
+	cr_assert_eq(data_length(store_data(store_of(2)), ino + 1, &length), 0);
+	cr_assert_eq(length, 0);
+}
+
+Test(repair, an_interrupted_resync_goes_on_comparing)
+{
+	set_up(2);
+	flip(1, AT);
+	flip(2, FAR);
+	lose_power(2);
+	UNTIL(w, nr_in_sync(w) == 1);
+	w->config.fs[0].rate = 1;
+	node_up(w, 2);
+	UNTIL(w, store_checksums(store_of(2))->generation);
+	client_open(c, NULL, 0);
+	write_at(AT + 10, 10);
+	cr_assert(is_intact(1), "the write has waited for the block from the incomplete replica");
+	node_down(w, 2);
+	w->config.fs[0].rate = 0;
+	rejoin(2);
+	cr_assert(is_intact(2) && has_all_checksums(2));
+}
+
+static void lose_all_power(void)
+{
+	w->hold_changes = true;
+	for (uint32_t node = 1; node <= w->config.fs[0].nr_members; node++)
+		lose_power(node);
+	w->hold_changes = false;
+}
+
+/* The others stay down. */
+static void recover_node_1(void)
+{
+	node_up(w, 1);
+	set_in_sync(w, (uint32_t[]){ 1 }, 1, 1);
+	client_open(c, NULL, 0);
+}
+
+Test(repair, old_damage_does_not_spread_after_all_have_lost_power)
+{
+	set_up(3);
+	flip(1, AT);
+	flip(2, AT);
+	flip(1, FAR);
+	flip(3, FAR);
+	lose_all_power();
+	recover_node_1();
+	node_up(w, 2);
+	node_up(w, 3);
+	UNTIL(w, nr_in_sync(w) == 3);
+	for (uint32_t node = 1; node <= 3; node++)
+		cr_assert(is_intact(node) && has_all_checksums(node));
+}
+
+Test(repair, reads_and_partial_writes_wait_for_the_decision)
+{
+	set_up(2);
+	flip(1, AT);
+	flip(1, FAR);
+	lose_all_power();
+	recover_node_1();
+	w->config.fs[0].rate = 1; /* so the resync does not get to these blocks */
+	node_up(w, 2);
+	cr_assert_eq(read_at(FAR, 1), 1);
+	write_at(AT + 10, 10);
+	cr_assert(is_intact(1));
+}
+
+/* As a write whose record is lost: the byte is right, and its checksum is too old. */
+static void write_below_store(uint32_t node)
+{
+	struct data *d = store_data(store_of(node));
+
+	cr_assert_eq(d->ops->write(d, ino, bytes + AT, 1, AT), 0);
+}
+
+Test(repair, bytes_stay_if_no_replica_matches_their_checksum)
+{
+	set_up(2);
+	bytes[AT]++;
+	write_below_store(1);
+	write_below_store(2);
+	lose_all_power();
+	recover_node_1();
+	rejoin(2);
+	cr_assert_eq(read_at(AT, 1), 1);
+	cr_assert(is_intact(2) && !has_all_checksums(1) && !has_all_checksums(2));
+	scrub();
+	cr_assert_eq(last("blocks_uncertain"), 1);
+}
+
+Test(repair, a_late_replica_does_not_take_back_what_was_served)
+{
+	set_up(2);
+	bytes[AT]++;
+	write_below_store(1);
+	lose_all_power();
+	recover_node_1();
+	volume_find(w->nodes[1].svc, FS)->repairing.seen_ms[1] = 1; /* saves the wait for node 2 */
+	cr_assert_eq(read_at(AT, 1), 1);
+	lose_power(1);
+	recover_node_1();
+	rejoin(2);
+	cr_assert(is_intact(1) && is_intact(2));
+}
+
+Test(repair, the_old_checksums_of_repaired_metadata_take_nothing_back)
+{
+	set_up(2);
+	bytes[AT]++;
+	write_below_store(1);
+	lose_all_power();
+	cr_assert_eq(store_repair_disk(w->nodes[1].dir), 0);
+	recover_node_1();
+	lose_power(1);
+	recover_node_1();
+	rejoin(2);
+	cr_assert(is_intact(1) && is_intact(2));
 }

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/core/repair_choice.h"
+
+#include <sys/param.h>
+
+bool repair_accepts(uint64_t stored, struct repair_offer offer, uint64_t *ret_sum)
+{
+	/* These are the bytes of our own position, whatever state the other replica is in. */
+	if (offer.actual == stored) {
+		*ret_sum = stored;
+		return true;
+	}
+	if (!offer.is_current || (checksum_is_real(stored) && !checksum_is_real(offer.claimed)))
+		return false;
+	*ret_sum = offer.claimed;
+	return true;
+}
+
+/* A replica that stays away is waited for once, and not again for each block. */
+bool repair_may_keep(uint32_t silent, const uint64_t *seen_ms, uint64_t first_ms, uint64_t now_ms)
+{
+	for (; silent; silent &= silent - 1)
+		if (now_ms < MIN(seen_ms[__builtin_ctz(silent)], first_ms) + REPAIR_ABSENT_MS)
+			return false;
+	return true;
+}

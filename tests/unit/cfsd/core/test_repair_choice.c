@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include <criterion/criterion.h>
+
+#include "cfsd/core/repair_choice.h"
+
+enum { A = 100, B = 200, REFUSED = 999 };
+
+static uint64_t choose(uint64_t stored, uint64_t actual, uint64_t claimed, bool is_current)
+{
+	uint64_t sum = 0;
+
+	return repair_accepts(stored, (struct repair_offer){ actual, claimed, is_current }, &sum) ?
+		       sum :
+		       REFUSED;
+}
+
+Test(repair_choice, a_replica_out_of_sync_gives_only_bytes_that_match)
+{
+	cr_assert_eq(choose(A, A, CHECKSUM_NONE, false), A);
+	cr_assert_eq(choose(A, B, B, false), REFUSED);
+	cr_assert_eq(choose(CHECKSUM_BAD, B, B, false), REFUSED);
+}
+
+Test(repair_choice, unchecked_bytes_get_no_checksum)
+{
+	cr_assert_eq(choose(A, B, B, true), B);
+	cr_assert_eq(choose(A, B, CHECKSUM_NONE, true), REFUSED);
+	cr_assert_eq(choose(A, B, CHECKSUM_UNCERTAIN, true), REFUSED);
+	cr_assert_eq(choose(CHECKSUM_BAD, B, CHECKSUM_UNCERTAIN, true), CHECKSUM_UNCERTAIN);
+}
+
+Test(repair_choice, each_silent_replica_is_waited_for_once)
+{
+	const uint64_t now = 60000, long_ago = now - REPAIR_ABSENT_MS;
+	const uint64_t seen[] = { now, long_ago, long_ago + 1 };
+
+	cr_assert(repair_may_keep(0, seen, now, now));
+	cr_assert(repair_may_keep(2, seen, now, now));
+	cr_assert_not(repair_may_keep(2 | 4, seen, now, now));
+	cr_assert_not(repair_may_keep(1, seen, long_ago + 1, now));
+	cr_assert(repair_may_keep(1, seen, long_ago, now), "it is connected, and cannot answer");
+}

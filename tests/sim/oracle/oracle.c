@@ -269,6 +269,7 @@ int __wrap_store_recover(struct store *s, uint64_t epoch)
 	os_self->is_watched = true;
 	left->model = survey_recovered(history->sim, node, s, left->model);
 	damage_release(store_damage(s)); /* the server must find it by itself */
+	rot_after_recovery((struct node *)os_self, survived);
 	os_self->is_watched = false;
 	recovering[node] = NULL;
 	return r;

@@ -2,6 +2,9 @@
 /*
  * Bit rot: disks flip bits in backing files, and an administrator starts scrubs. One node's disk
  * never rots, so no program may notice. In the end a last scrub must leave every replica right.
+ *
+ * In an outage or a blackout, bits flip only at the worst moment, and each block stays good on one
+ * node that has lost power.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -9,8 +12,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cfsd/replica/repair.h"
+#include "cfsd/replica/resync_prepare.h"
 #include "cfsd/store/checksum.h"
 #include "cfsd/store/intent_file.h"
+#include "fs/inode/inode.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
@@ -31,6 +37,7 @@ struct rot {
 	enum { STORM, LAST_STOPPED, LAST_STARTED, LAST_CLEAN } phase;
 	struct disk_file *files[FILES_MAX];
 	size_t nr_files;
+	struct node *dark; /* of an outage, until it begins its resync */
 };
 
 /* Each seed runs in a process of its own. NULL: no disk rots in this one. */
@@ -62,28 +69,124 @@ static void list_backing_file(struct disk_file *f)
 		rot->files[rot->nr_files++] = f;
 }
 
-void rot_flip_bit(struct run *r)
+/* Flips a bit in the first byte from OFF up to END that is not zero. */
+static void flip_bit(struct disk_file *f, uint64_t off, uint64_t end)
 {
-	struct world *w = &r->sim.world;
-	struct disk *d = rot_some_node(r)->disk;
-	struct disk_file *f;
+	struct disk *d = f->disk;
 	uint8_t byte = 0;
-	uint64_t off;
 
-	rot->nr_files = 0;
-	disk_walk(d->root, list_backing_file);
-	if (!rot->nr_files)
-		return;
-	f = rot->files[world_between(w, 0, rot->nr_files - 1)];
-	off = world_between(w, 0, f->size - 1);
 	/* A hole is on no disk, and cannot rot. */
-	while (disk_read(f, &byte, 1, off) && !byte)
+	while (off < end && disk_read(f, &byte, 1, off) && !byte)
 		off++;
 	if (!byte)
 		return;
-	byte ^= (uint8_t)(1 << world_between(w, 0, 7));
+	byte ^= (uint8_t)(1 << world_between(d->w, 0, 7));
 	disk_write(f, &byte, 1, off);
-	world_log(w, d->node, "disk: a bit flips in %s at %" PRIu64, f->path, off);
+	world_log(d->w, d->node, "disk: a bit flips in %s at %" PRIu64, f->path, off);
+}
+
+static void list_backing_files(const struct node *n)
+{
+	rot->nr_files = 0;
+	disk_walk(n->disk->root, list_backing_file);
+}
+
+void rot_flip_bit(struct run *r)
+{
+	struct world *w = &r->sim.world;
+	struct disk_file *f;
+
+	if (r->scenario.outage || r->scenario.plot)
+		return;
+	list_backing_files(rot_some_node(r));
+	if (!rot->nr_files)
+		return;
+	f = rot->files[world_between(w, 0, rot->nr_files - 1)];
+	flip_bit(f, world_between(w, 0, f->size - 1), f->size);
+}
+
+/* ---- damage that meets a power loss ---- */
+
+/* N's file of the same path, if its block at OFF has these BYTES. */
+static struct disk_file *find_twin(const struct node *n, const struct disk_file *f, uint64_t off,
+				   const uint8_t *bytes)
+{
+	_cleanup_free_ char *path = strdup(f->path + 1);
+	struct disk_file *twin = n->disk->root;
+	uint8_t theirs[BLOCK_SIZE] = { 0 };
+
+	for (char *rest = path; twin && rest;)
+		twin = disk_find(twin, strsep(&rest, "/"));
+	return twin && disk_read(twin, theirs, BLOCK_SIZE, off) &&
+			       !memcmp(theirs, bytes, BLOCK_SIZE) ?
+		       twin :
+		       NULL;
+}
+
+/* Damages some blocks of N's file F on all nodes but GOOD, whose metadata reaches up to LSN. */
+static void damage_file(struct node *n, const struct disk_file *f, const struct node *good,
+			uint64_t lsn)
+{
+	uint64_t ino = strtoull(strrchr(f->path, '/') + 1, NULL, 16);
+	uint8_t bytes[BLOCK_SIZE];
+	struct block_check check;
+	struct inode in;
+
+	if (inode_load(store_view(n->store), ino, &in) < 0 || in.stamp.lsn > lsn)
+		return;
+	for (uint64_t off = 0; off < in.size; off += BLOCK_SIZE) {
+		if (checksums_read_blocks(store_checksums(n->store), ino, off / BLOCK_SIZE, 1,
+					  bytes, &check) < 0 ||
+		    check.state != BLOCK_GOOD || !find_twin(good, f, off, bytes) ||
+		    world_chance(n->p.w, 300000))
+			continue;
+		for (unsigned i = 0; i < SIM_NODES; i++) {
+			struct disk_file *twin = find_twin(n->run->nodes[i], f, off, bytes);
+
+			if (twin && twin->disk != good->disk)
+				flip_bit(twin, off, off + BLOCK_SIZE);
+		}
+	}
+}
+
+void rot_after_recovery(struct node *n, const struct wire_logpos *survived)
+{
+	if (!rot || n->run->scenario.plot != PLOT_BLACKOUT)
+		return;
+	list_backing_files(n);
+	for (size_t i = 0; i < rot->nr_files; i++) {
+		size_t other = (n->p.node_id + world_between(n->p.w, 0, 1)) % SIM_NODES;
+
+		damage_file(n, rot->files[i], n->run->nodes[other], survived[other + 1].lsn);
+	}
+}
+
+static void begin_outage(void *arg)
+{
+	struct run *r = arg;
+
+	if (r->over || !run_is_whole(r))
+		return;
+	rot->dark = rot_some_node(r);
+	node_lose_power(rot->dark, world_between(&r->sim.world, 1 * MS, 1000 * MS));
+}
+
+WRAPS(resync_prepare_store);
+int __wrap_resync_prepare_store(struct volume *v)
+{
+	struct node *n = (struct node *)os_self;
+
+	if (rot && rot->dark && rot->dark->disk == n->disk) {
+		rot->dark = NULL;
+		n->p.is_watched = true;
+		list_backing_files(n);
+		for (size_t i = 0; i < rot->nr_files; i++)
+			damage_file(n, rot->files[i], n, UINT64_MAX);
+		n->p.is_watched = false;
+	}
+	if (v->distrust && breaks_on(BLOCKS_DISCARDED))
+		store_data(v->store)->unreadable = true;
+	return __real_resync_prepare_store(v);
 }
 
 /* ---- the administrator ---- */
@@ -181,6 +284,10 @@ void rot_start(struct run *r)
 	assert(rot);
 	rot->run = r;
 	rot->nodes = r->scenario.mishap ? one : ((1U << SIM_NODES) - 1) & ~one;
+	if (r->scenario.outage || r->scenario.plot)
+		rot->nodes = (1U << SIM_NODES) - 1;
+	if (r->scenario.outage)
+		world_after(w, 0, world_between(w, 2500 * MS, 4000 * MS), begin_outage, r, NULL);
 	rot->p = (struct process){
 		.w = w, .links = r->links, .proc = SCRUBBER, .node_id = 1, .host = r->nodes[0]->host
 	};
@@ -193,7 +300,7 @@ bool rot_is_through(void)
 	return !rot || rot->phase == LAST_CLEAN;
 }
 
-/* ---- a broken rule ---- */
+/* ---- broken rules ---- */
 
 static void ignore_block(void *ctx, uint64_t ino, uint64_t block, enum block_state state)
 {
@@ -206,4 +313,10 @@ ssize_t __wrap_checksums_read(const struct checksums *c, uint64_t ino, void *buf
 {
 	return __real_checksums_read(c, ino, buf, len, off,
 				     breaks_on(CHECKSUM_IGNORED) ? ignore_block : found, ctx);
+}
+
+WRAPS(repair_holds_back);
+bool __wrap_repair_holds_back(struct request *r)
+{
+	return !breaks_on(UNDECIDED_SERVED) && __real_repair_holds_back(r);
 }

@@ -98,6 +98,7 @@ struct scenario {
 	bool upgrades; /* the cluster's level is raised */
 	bool lying_disks; /* keep other bytes of a new copy than they were given, now and then */
 	bool rots;    /* bits flip in backing files, and scrubs run */
+	bool outage;  /* with `rots`: the only node with a good copy has lost power */
 	bool is_upgraded; /* the cluster has the newest level from the start */
 	bool stops;   /* of daemons of nodes, which have others serve before */
 	bool disks;   /* fail now and then when something is to be made durable */
@@ -205,6 +206,8 @@ bool upgrader_is_through(void);
 
 /* ---- rot.c ---- */
 void rot_start(struct run *r);
+/* N has recovered. SURVIVED: the position of each node, by its id. */
+void rot_after_recovery(struct node *n, const struct wire_logpos *survived);
 /* Does this node's disk rot? */
 bool rot_strikes(const struct node *n);
 struct node *rot_some_node(struct run *r);

@@ -56,6 +56,13 @@ static void choose_owning(struct world *w, struct scenario *sc)
 	sc->pause_us = 500 * MS;
 }
 
+/* A write-back batch does not wait for the repair of a block that it changes in part (docs/scrub.md). */
+static void choose_outage(struct world *w, struct scenario *sc)
+{
+	(void)w;
+	sc->ack_copies = (1 << MACHINES_MAX) - 1;
+}
+
 static const struct kind {
 	const char *name;
 	unsigned share; /* of all seeds, in percent */
@@ -71,8 +78,10 @@ static const struct kind {
 	{ "placing", 6, { .places = true }, choose_placing },
 	{ "bit-rot", 2, { .rots = true }, choose_moves },
 	{ "bit-rot-crashes", 1, { .rots = true, .mishap = "node-dies-at-work", .power = true }, NULL },
+	{ "bit-rot-outage", 1, { .rots = true, .outage = true }, choose_outage },
+	{ "bit-rot-blackout", 1, { .rots = true, .plot = PLOT_BLACKOUT, .power = true }, NULL },
 	{ "lying-disks", 1, { .places = true, .lying_disks = true }, NULL },
-	{ "calm", 3, { .plot = PLOT_NONE }, NULL },
+	{ "calm", 2, { .plot = PLOT_NONE }, NULL },
 	{ "node-crashes", 2, { .mishap = "node-dies-at-work" }, NULL },
 	{ "flicker", 3, { .mishap = "node-dies-at-work", .power = true }, NULL },
 	{ "mount-crashes", 2, { .mishap = "mount-dies-at-work", .crashes = true }, NULL },
@@ -105,7 +114,7 @@ static const struct kind {
 	{ "echo", 1, { .plot = PLOT_ECHO }, NULL },
 	{ "eviction", 2, { .plot = PLOT_EVICTION }, NULL },
 	{ "brownout", 2, { .plot = PLOT_BROWNOUT }, NULL },
-	{ "blackout", 5, { .plot = PLOT_BLACKOUT, .power = true }, NULL },
+	{ "blackout", 4, { .plot = PLOT_BLACKOUT, .power = true }, NULL },
 	{ "cascade", 2, { .plot = PLOT_CASCADE, .power = true }, NULL },
 	{ "rejoin", 2, { .plot = PLOT_REJOIN, .power = true }, NULL },
 };

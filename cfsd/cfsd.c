@@ -234,6 +234,8 @@ static int start_listening(struct cfsd *d)
 		return r;
 	}
 	r = rpc_new(&d->loop, &self, d->tls, &d->rpc);
+	if (!r)
+		r = rpc_use_tls_threads(d->rpc, d->tls_threads);
 	if (r < 0)
 		return r;
 	doors_guard(d->rpc, NULL);

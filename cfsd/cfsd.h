@@ -13,14 +13,14 @@
 /* At most so many loops serve filesystems: the main one, and threads (lanes.h). */
 enum { CFSD_LANES = 9 };
 /* Threads that read for each of them, unless the administrator says otherwise. They wait for the disk more than they compute. */
-enum { CFSD_READERS = 8, CFSD_READERS_MAX = 64 };
+enum { CFSD_READERS = 8, CFSD_READERS_MAX = 64, CFSD_TLS_THREADS = 8, CFSD_TLS_THREADS_MAX = 64 };
 
 struct cfsd {
 	/* Set by the caller: */
 	const char *state_dir;
 	const char *socket_dir; /* for the Unix socket of this node's mounts; NULL: they use TCP */
 	struct node_identity id;
-	unsigned readers;
+	unsigned readers, tls_threads;
 	bool cramped; /* as in struct reading_load */
 	struct rdma_host *rdma; /* NULL: TCP only */
 	void (*leaving)(struct cfsd *d); /* others serve now: whatever else uses rpc or loop has to end; may be NULL */

@@ -58,12 +58,13 @@ struct program {
 
 const char *argp_program_version = "cfsd (" PACKAGE_NAME ") " PACKAGE_VERSION;
 
-enum { OPT_FOREGROUND = 'f', OPT_STATE = 's', OPT_LOG = 'l', OPT_READERS = 'r', OPT_RDMA = 256 };
+enum { OPT_FOREGROUND = 'f', OPT_STATE = 's', OPT_LOG = 'l', OPT_READERS = 'r', OPT_RDMA = 256, OPT_TLS_THREADS };
 
 static const struct argp_option options[] = {
 	{ "state-dir", OPT_STATE, "DIR", 0, "State of this node (default $CFS_STATE_DIR, or " STATE_DIR_DEFAULT ")", 0 },
 	{ "log-level", OPT_LOG, "LEVEL", 0, "error, warn, info (default) or debug", 0 },
 	{ "readers", OPT_READERS, "N", 0, "Maximum number of reader threads for a filesystem (default 8)", 0 },
+	{ "tls-threads", OPT_TLS_THREADS, "N", 0, "Maximum number of threads that encrypt bulk data (default 8; 0 with fewer than 4 processors)", 0 },
 	{ "rdma", OPT_RDMA, "MODE", 0, "Bulk data over InfiniBand or RoCE: auto (default), off, or require a usable device", 0 },
 	{ "foreground", OPT_FOREGROUND, NULL, 0, "Stay in the foreground, messages on standard error", 0 },
 	{ 0 },
@@ -82,13 +83,13 @@ static int set_level(const char *name)
 	return -EINVAL;
 }
 
-static int set_readers(struct cfsd *d, const char *text)
+static int parse_count(const char *text, unsigned max, unsigned *ret_count)
 {
 	uint64_t n;
 
-	if (input_number(input_of(text), 0, CFSD_READERS_MAX, &n) < 0)
+	if (input_number(input_of(text), 0, max, &n) < 0)
 		return -EINVAL;
-	d->readers = (unsigned)n;
+	*ret_count = (unsigned)n;
 	return 0;
 }
 
@@ -107,10 +108,15 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_INIT:
 		d->cfsd.readers = CFSD_READERS;
 		d->cfsd.cramped = uv_available_parallelism() < READING_PROCESSORS;
+		d->cfsd.tls_threads = d->cfsd.cramped ? 0 : CFSD_TLS_THREADS;
 		return 0;
 	case OPT_READERS:
-		if (set_readers(&d->cfsd, arg) < 0)
+		if (parse_count(arg, CFSD_READERS_MAX, &d->cfsd.readers) < 0)
 			argp_error(state, "the number of readers must be from 0 to %d, not '%s'", CFSD_READERS_MAX, arg);
+		return 0;
+	case OPT_TLS_THREADS:
+		if (parse_count(arg, CFSD_TLS_THREADS_MAX, &d->cfsd.tls_threads) < 0)
+			argp_error(state, "--tls-threads must be a number from 0 to %d, not '%s'", CFSD_TLS_THREADS_MAX, arg);
 		return 0;
 	case OPT_RDMA:
 		if (rdma_mode_parse(arg, &d->rdma) < 0)

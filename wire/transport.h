@@ -78,6 +78,8 @@ struct transport_ops {
 	 */
 	int (*listen_local)(struct transport *t, const char *path, stream_accepted accepted, void *ctx);
 	int (*connect_local)(struct transport *t, const char *path, const struct stream_events *ev, void *ctx, struct stream **ret_s);
+	/* As rpc_use_tls_threads(), with NR > 0. NULL where nothing is encrypted. */
+	int (*use_tls_threads)(struct transport *t, unsigned nr);
 	void (*attach)(struct stream *s, const struct stream_events *ev, void *ctx);
 	/*
 	 * A way to HOST:PORT for the one at the other end of S: connects, tells DONE (exactly once, never before return), and

@@ -14,14 +14,15 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "tests/lib/lone_identity.h"
 #include "wire/rpc/rpc.h"
-#include "wire/tls/tls.h"
 
 enum { BLOB = 1 << 20 };
 
 struct bench {
 	uv_loop_t server_loop, loop;
 	uv_async_t stop;
+	clockid_t server_clock; /* the processor time of its loop */
 	struct rpc *server, *client;
 	struct rpc_conn *conn;
 	uint16_t port;
@@ -73,10 +74,18 @@ static void done(void *ctx, int status, const void *rep)
 		uv_stop(&b->loop);
 }
 
+static double server_us(const struct bench *b)
+{
+	struct timespec ts;
+
+	clock_gettime(b->server_clock, &ts);
+	return (double)ts.tv_sec * 1e6 + (double)ts.tv_nsec / 1e3;
+}
+
 static void measure(struct bench *b, const char *what, enum msg_type type, unsigned depth, double seconds)
 {
 	uint64_t start = uv_hrtime();
-	double t;
+	double t, used_us = server_us(b);
 
 	b->type = type;
 	b->nr = 0;
@@ -88,7 +97,8 @@ static void measure(struct bench *b, const char *what, enum msg_type type, unsig
 	if (type == MSG_ping)
 		printf("  %-24s %8.1f us each, %9.0f /s\n", what, t / (double)b->nr * 1e6, (double)b->nr / t);
 	else
-		printf("  %-24s %8.0f MiB/s\n", what, (double)b->nr / t);
+		printf("  %-24s %8.0f MiB/s, %6.0f us/MiB on the server's loop\n", what, (double)b->nr / t,
+		       (server_us(b) - used_us) / (double)b->nr);
 }
 
 static void up(void *ctx, struct rpc_conn *conn)
@@ -129,7 +139,7 @@ static void fill_blob(struct bench *b)
 	fclose(f);
 }
 
-static void run(struct tls_identity *tls, double seconds)
+static void run(struct tls_identity *tls, unsigned tls_threads, double seconds)
 {
 	static const struct rpc_self server = { 1, 1, RPC_ROLE_NODE, "server" };
 	static const struct rpc_self client = { 1, 1, RPC_ROLE_CLIENT, "client" };
@@ -145,11 +155,14 @@ static void run(struct tls_identity *tls, double seconds)
 	b.stop.data = &b;
 	if (rpc_new(&b.server_loop, &server, tls, &b.server) || rpc_new(&b.loop, &client, tls, &b.client))
 		errx(1, "rpc");
+	if (rpc_use_tls_threads(b.server, tls_threads))
+		errx(1, "threads");
 	rpc_handle(b.server, MSG_read, serve_read, &b);
 	rpc_handle(b.server, MSG_write, serve_write, &b);
 	if (rpc_listen(b.server, "127.0.0.1", 0, &b.port))
 		errx(1, "listen");
 	pthread_create(&thread, NULL, serve, &b);
+	pthread_getcpuclockid(thread, &b.server_clock);
 	if (rpc_connect(b.client, "127.0.0.1", b.port, 5000, &events, &b, &b.conn))
 		errx(1, "connect");
 	uv_run(&b.loop, UV_RUN_DEFAULT);
@@ -165,37 +178,17 @@ static void run(struct tls_identity *tls, double seconds)
 	uv_loop_close(&b.server_loop);
 }
 
-static struct tls_identity *identity(const char *dir)
-{
-	struct tls_identity *id;
-	char *csr, *cert, path[128];
-	FILE *f;
-
-	if (tls_ca_create(dir, "bench") || tls_request_create(dir, &csr) || tls_ca_sign(dir, csr, 1, "one", &cert))
-		errx(1, "certificates");
-	snprintf(path, sizeof(path), "%s/node.crt", dir);
-	f = fopen(path, "w");
-	if (!f || fputs(cert, f) < 0 || fclose(f) || tls_identity_load(dir, &id))
-		errx(1, "%s", path);
-	free(csr);
-	free(cert);
-	return id;
-}
-
 int main(int argc, char **argv)
 {
 	double seconds = argc > 1 ? atof(argv[1]) : 2;
-	char dir[] = "/tmp/cfs-bench-XXXXXX", cmd[64];
-	struct tls_identity *id;
+	struct tls_identity *id = lone_identity();
 
-	if (!mkdtemp(dir))
-		err(1, "mkdtemp");
-	id = identity(dir);
 	printf("TLS 1.3\n");
-	run(id, seconds);
+	run(id, 0, seconds);
+	printf("TLS 1.3, with threads at the server\n");
+	run(id, 2, seconds);
 	printf("plain TCP\n");
-	run(NULL, seconds);
+	run(NULL, 0, seconds);
 	tls_identity_free(id);
-	snprintf(cmd, sizeof(cmd), "rm -rf %s", dir);
-	return system(cmd) != 0;
+	return 0;
 }

@@ -449,6 +449,8 @@ main()
 	mapfile -t all < <(declare -F | sed -n 's/^declare -f fault_//p')
 	[[ ${#faults[@]} -gt 0 ]] || faults=("${all[@]}")
 	step "seed $seed, $count nodes, $trees filesystems, $minutes minutes"
+	# Half of the seeds encrypt on threads, whatever the number of processors.
+	export CFS_LAB_CFSD_OPTION=--tls-threads=$((seed & 2))
 	lab up "$count" --disk ext4:512m
 	eventually 60 "all copies are in sync" in_sync
 	# An odd seed runs at the newest level, and so with the intent log.

@@ -617,6 +617,13 @@ void rpc_on_accept(struct rpc *rpc, const struct rpc_conn_events *events, void *
 	rpc->accept_ctx = ctx;
 }
 
+int rpc_use_tls_threads(struct rpc *rpc, unsigned nr)
+{
+	const struct transport_ops *ops = rpc->transport->ops;
+
+	return nr && ops->use_tls_threads ? ops->use_tls_threads(rpc->transport, nr) : 0;
+}
+
 int rpc_listen(struct rpc *rpc, const char *host, uint16_t port, uint16_t *ret_port)
 {
 	uint16_t bound;

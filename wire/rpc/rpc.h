@@ -69,6 +69,8 @@ struct rpc_conn_events {
 int rpc_new(uv_loop_t *loop, const struct rpc_self *self, struct tls_identity *tls, struct rpc **ret_rpc);
 /* Closes everything (pending calls end with -ECANCELED, no `down` events); memory goes when the loop has run. */
 void rpc_free(struct rpc *rpc);
+/* Lets up to NR threads encrypt and decrypt bulk data. They start on demand. Call it at most once. 0 or -ENOMEM. */
+int rpc_use_tls_threads(struct rpc *rpc, unsigned nr);
 
 /*
  * An rpc for another thread's LOOP, which shares the connections that TRUNK accepts: it gets the messages that the router gives it,

@@ -16,6 +16,7 @@ void tcp_unref(struct tcp *t)
 {
 	if (--t->nr_handles)
 		return;
+	tcp_free_tls_threads(t);
 	free(t->neighbours);
 	free(t);
 }
@@ -165,6 +166,7 @@ static const struct transport_ops tcp_ops = {
 	.connect = tcp_connect,
 	.listen_local = tcp_local_listen,
 	.connect_local = tcp_local_connect,
+	.use_tls_threads = tcp_use_tls_threads,
 	.attach = attach,
 	.relay = tcp_relay,
 	.restart = tcp_stream_restart,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What tcp*.c share; nobody else includes it. tcp.c: the transport, dialling; tcp_listen.c: listening;
    tcp_stream.c: one socket; tcp_relay.c: two that are joined; tcp_rdma.c: its queue pair;
-   tcp_local.c: Unix sockets. */
+   tcp_local.c: Unix sockets; tcp_offload.c: threads for TLS. */
 #ifndef CFS_WIRE_TCP_INTERNAL_H
 #define CFS_WIRE_TCP_INTERNAL_H
 
@@ -16,6 +16,8 @@ enum { TCP_RECEIVE_SIZE = 256 << 10 };
 struct rdma_link;
 struct tcp_listener;
 struct tcp_local_listener;
+struct tcp_offload;
+struct tls_thread;
 
 struct tcp {
 	struct transport base;
@@ -26,6 +28,8 @@ struct tcp {
 	struct sockaddr_storage *neighbours; /* whose connections do not wait behind others */
 	size_t nr_neighbours;
 	unsigned nr_handles; /* open ones, the transport itself counted as one */
+	struct tls_thread *threads;
+	unsigned nr_threads; /* 0: the loop encrypts everything */
 	uint8_t receive[TCP_RECEIVE_SIZE];
 };
 
@@ -54,8 +58,16 @@ struct stream {
 	struct rdma_switchover switchover;
 	struct rdma_link *link; /* NULL: no queue pair */
 	size_t marker_backlog;	/* bytes of markers, and behind them, that the kernel has not taken */
+	struct tcp_offload *offload; /* if it is set, a thread may be using `tls` */
+	bool is_decrypting; /* the loop is using `tls`, further up the stack */
+	bool stays_on_loop; /* the stream is about to end, so threads get no new work */
 	char address[64];
 };
+
+static inline bool tcp_stream_wants_bytes(const struct stream *s)
+{
+	return !s->closing && !s->ended && !s->deaf;
+}
 
 /* An open handle of the transport less. */
 void tcp_unref(struct tcp *t);
@@ -77,6 +89,25 @@ int tcp_stream_listen(struct stream *s);
 int tcp_stream_restart(struct stream *s);
 /* The next ciphertext, from the socket or the queue pair. */
 void tcp_stream_take_tls(struct stream *s, const uint8_t *p, size_t len);
+/* The same, but never on another thread. */
+void tcp_stream_decrypt(struct stream *s, const uint8_t *p, size_t len);
+bool tcp_stream_deliver(struct stream *s, size_t n);
+void tcp_stream_receive_plain(struct stream *s, const uint8_t *p, size_t len);
+/* Reads the socket again after uv_read_stop(). */
+int tcp_stream_resume(struct stream *s);
+
+int tcp_use_tls_threads(struct transport *base, unsigned nr);
+void tcp_free_tls_threads(struct tcp *t);
+bool tcp_offload_is_allowed(const struct stream *s);
+/* True: the loop must not encrypt now. The stream is flushed again when a thread has finished. */
+bool tcp_offload_send(struct stream *s);
+/* True: it has taken the ciphertext. */
+bool tcp_offload_receive(struct stream *s, const uint8_t *p, size_t len);
+size_t tcp_offload_backlog(const struct stream *s);
+/* The peer has closed: delivers all that it has sent. */
+void tcp_offload_drain(struct stream *s);
+/* Before a close: gives the loop back what is to be sent, and drops what was received. */
+void tcp_offload_cancel(struct stream *s);
 
 /* These four are struct transport_rdma_ops. */
 enum rdma_obstacle tcp_rdma_open(struct stream *s, struct rdma_host *host, const struct wire_rdma_address *peer,

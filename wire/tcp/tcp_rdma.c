@@ -32,11 +32,6 @@ struct marker_write {
 	struct wire_writer bytes;
 };
 
-static bool wants_bytes(const struct stream *s)
-{
-	return !s->closing && !s->ended && !s->deaf;
-}
-
 /* ---- leaving the queue pair ---- */
 
 static void link_unref(struct rdma_link *link)
@@ -207,7 +202,7 @@ static int deliver_messages(struct rdma_link *link)
 	struct wire_blob bytes;
 	int r = 0;
 
-	while (!r && wants_bytes(s) &&
+	while (!r && tcp_stream_wants_bytes(s) &&
 	       (r = rdma_switchover_receive(&s->switchover, &link->flow, &bytes)) > 0) {
 		tcp_stream_take_tls(s, bytes.p, bytes.len);
 		if (!link->stream)
@@ -297,7 +292,8 @@ static void on_tick(uv_timer_t *timer)
 
 void tcp_rdma_drain(struct stream *s)
 {
-	if (s->link && s->link->is_connected && !s->link->is_connecting && wants_bytes(s))
+	if (s->link && s->link->is_connected && !s->link->is_connecting &&
+	    tcp_stream_wants_bytes(s))
 		serve_and_resume(s->link, 0);
 }
 
@@ -313,7 +309,7 @@ void tcp_rdma_read_socket(struct stream *s, const uint8_t *p, size_t len)
 	struct wire_reader in = { p, p + len };
 	struct wire_blob bytes;
 
-	while (in.p < in.end && wants_bytes(s)) {
+	while (in.p < in.end && tcp_stream_wants_bytes(s)) {
 		int marker = rdma_switchover_read(&s->switchover, &in, &bytes);
 
 		if (marker < 0)

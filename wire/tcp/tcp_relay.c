@@ -46,7 +46,7 @@ int tcp_relay(struct stream *s, const char *host, uint16_t port, void (*done)(vo
 	struct relay_call *call;
 	struct sockaddr_storage addr;
 	struct stream *to;
-	int r = s->other || s->switchover.accepts_markers ? -EBUSY : tcp_parse_address(host, port, &addr);
+	int r = s->other || s->offload || s->switchover.accepts_markers ? -EBUSY : tcp_parse_address(host, port, &addr);
 
 	if (r < 0 || (r = tcp_stream_new(s->tcp, false, &to)) < 0)
 		return r;

@@ -154,8 +154,14 @@ static int send_wire(struct stream *s)
 /* One step of sending: 1 go on, 0 nothing to do or the kernel is full, -errno. */
 static int flush_step(struct stream *s)
 {
-	int r = s->fill_error ? s->fill_error : s->wire.len ? 1 : fill_wire(s);
+	int r;
 
+	if (s->fill_error)
+		return s->fill_error;
+	/* A thread encrypts the next slice while the loop sends this one. */
+	if (tcp_offload_send(s))
+		return s->wire.len ? send_wire(s) : 0;
+	r = s->wire.len ? 1 : fill_wire(s);
 	return r > 0 ? send_wire(s) : r;
 }
 
@@ -189,7 +195,8 @@ static int send_from_source(struct stream *s, struct wire_gap *gap)
 
 void tcp_stream_fill(struct stream *s, const struct wire_gap *gap)
 {
-	bool may_send = s->secured && !s->write_pending && !s->ended && !s->closing && !s->fill_error;
+	bool may_send = s->secured && !s->write_pending && !s->ended && !s->closing && !s->fill_error &&
+			!s->offload && !tcp_offload_is_allowed(s);
 	struct wire_gap left = *gap;
 	int r = may_send && gap->at - s->plain_done <= SLICE_SIZE ? send_from_source(s, &left) : 0;
 
@@ -201,7 +208,7 @@ void tcp_stream_fill(struct stream *s, const struct wire_gap *gap)
 
 size_t tcp_stream_backlog(const struct stream *s)
 {
-	return s->plain.len - s->plain_done + s->wire.len + s->sending.len + s->marker_backlog;
+	return s->plain.len - s->plain_done + s->wire.len + s->sending.len + s->marker_backlog + tcp_offload_backlog(s);
 }
 
 uint64_t tcp_stream_pace(struct stream *s)
@@ -229,7 +236,7 @@ uint32_t tcp_stream_silence(const struct stream *s)
 /* ---- receiving ---- */
 
 /* N bytes are where space() said. False when no more are wanted, or the stream was closed meanwhile. */
-static bool deliver(struct stream *s, size_t n)
+bool tcp_stream_deliver(struct stream *s, size_t n)
 {
 	if (s->ev->received(s->ctx, n) < 0 && !s->closing) {
 		s->deaf = true;
@@ -246,7 +253,7 @@ static void secured(struct stream *s)
 		tcp_stream_flush(s);
 }
 
-static void receive_plain(struct stream *s, const uint8_t *p, size_t len)
+void tcp_stream_receive_plain(struct stream *s, const uint8_t *p, size_t len)
 {
 	size_t n;
 
@@ -256,7 +263,7 @@ static void receive_plain(struct stream *s, const uint8_t *p, size_t len)
 		if (n > len)
 			n = len;
 		memcpy(to, p, n);
-		more = deliver(s, n);
+		more = tcp_stream_deliver(s, n);
 	}
 }
 
@@ -270,7 +277,7 @@ static void receive_tls(struct stream *s)
 
 		if (n < 0)
 			tcp_stream_end(s, (int)n, tls_stream_reason(s->tls));
-		if (n <= 0 || !deliver(s, (size_t)n))
+		if (n <= 0 || !tcp_stream_deliver(s, (size_t)n))
 			return;
 	}
 }
@@ -300,14 +307,10 @@ static int answer_first_bytes(struct stream *s)
 	return tls_stream_new(s->tcp->tls, true, &s->wire, &s->tls);
 }
 
-void tcp_stream_take_tls(struct stream *s, const uint8_t *p, size_t len)
+static void decrypt(struct stream *s, const uint8_t *p, size_t len)
 {
 	int r;
 
-	if (answers_pile_up(s)) {
-		tcp_stream_end(s, -ENOBUFS, "the peer does not read its TLS replies");
-		return;
-	}
 	tls_stream_lend(s->tls, p, len);
 	if (!s->secured) {
 		r = tls_stream_handshake(s->tls);
@@ -321,6 +324,21 @@ void tcp_stream_take_tls(struct stream *s, const uint8_t *p, size_t len)
 			return;
 	}
 	receive_tls(s);
+}
+
+void tcp_stream_decrypt(struct stream *s, const uint8_t *p, size_t len)
+{
+	s->is_decrypting = true;
+	decrypt(s, p, len);
+	s->is_decrypting = false;
+}
+
+void tcp_stream_take_tls(struct stream *s, const uint8_t *p, size_t len)
+{
+	if (answers_pile_up(s))
+		tcp_stream_end(s, -ENOBUFS, "the peer does not read its TLS replies");
+	else if (!tcp_offload_receive(s, p, len))
+		tcp_stream_decrypt(s, p, len);
 }
 
 /* The place libuv reads into: the frame itself when that saves a copy of some size. */
@@ -348,9 +366,11 @@ static void got(uv_stream_t *h, ssize_t n, const uv_buf_t *buf)
 	const uint8_t *p = (const uint8_t *)buf->base;
 	int r;
 
-	if (n < 0)
+	if (n < 0) {
 		tcp_rdma_drain(s);
-	if (n == 0 || s->closing || s->ended || s->deaf)
+		tcp_offload_drain(s);
+	}
+	if (n == 0 || !tcp_stream_wants_bytes(s))
 		return;
 	if (n < 0)
 		tcp_stream_end(s, n == UV_EOF ? -ECONNRESET : (int)n, n == UV_EOF ? "closed by the other end" : uv_strerror((int)n));
@@ -361,9 +381,9 @@ static void got(uv_stream_t *h, ssize_t n, const uv_buf_t *buf)
 	else if (s->tls)
 		tcp_rdma_read_socket(s, p, (size_t)n);
 	else if (p != s->tcp->receive)
-		deliver(s, (size_t)n);
+		tcp_stream_deliver(s, (size_t)n);
 	else
-		receive_plain(s, p, (size_t)n);
+		tcp_stream_receive_plain(s, p, (size_t)n);
 }
 
 /* ---- making and closing ---- */
@@ -392,6 +412,8 @@ void tcp_stream_close(struct stream *s)
 		s->other = other->other = NULL;
 		tcp_stream_close(other);
 	}
+	s->stays_on_loop = true;
+	tcp_offload_cancel(s);
 	tcp_rdma_close(s);
 	/* Also after `ended`: an alert or a last reply tells the other end why. */
 	if (uv_is_writable((uv_stream_t *)&s->handle))
@@ -461,11 +483,16 @@ static void set_options(struct stream *s)
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof(timeout));
 }
 
+int tcp_stream_resume(struct stream *s)
+{
+	return uv_read_start((uv_stream_t *)&s->handle, alloc, got);
+}
+
 int tcp_stream_listen(struct stream *s)
 {
 	if (!s->is_local)
 		set_options(s);
-	return uv_read_start((uv_stream_t *)&s->handle, alloc, got);
+	return tcp_stream_resume(s);
 }
 
 static void begin(struct stream *s, int r)
@@ -494,6 +521,9 @@ int tcp_stream_restart(struct stream *s)
 {
 	int r = 0;
 
+	/* The relay has sent bulk data behind its reply. */
+	if (s->offload)
+		return -EPROTO;
 	assert(!tcp_stream_backlog(s));
 	if (s->tls) {
 		tls_stream_free(s->tls);

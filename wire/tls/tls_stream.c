@@ -106,6 +106,11 @@ void tls_stream_free(struct tls_stream *s)
 	free(s);
 }
 
+void tls_stream_set_output(struct tls_stream *s, struct wire_writer *out)
+{
+	s->out = out;
+}
+
 void tls_stream_lend(struct tls_stream *s, const uint8_t *bytes, size_t len)
 {
 	assert(!s->in_len);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * One TLS 1.3 connection as a pure transformation: ciphertext in, plaintext out, and back. No socket, no clock of its
- * own; used by the transports of this folder on the loop's thread.
+ * own; one thread at a time uses it.
  */
 #ifndef CFS_WIRE_TLS_STREAM_H
 #define CFS_WIRE_TLS_STREAM_H
@@ -19,6 +19,7 @@ struct tls_stream;
 /* OUT collects what shall go to the other end; borrowed, and emptied by the user. */
 int tls_stream_new(struct tls_identity *id, bool server, struct wire_writer *out, struct tls_stream **ret_s);
 void tls_stream_free(struct tls_stream *s);
+void tls_stream_set_output(struct tls_stream *s, struct wire_writer *out);
 
 /* Lends received bytes until the next call of handshake or read that returns 0; by then all were taken. */
 void tls_stream_lend(struct tls_stream *s, const uint8_t *bytes, size_t len);

@@ -184,6 +184,8 @@ static int apply_extent(struct store *s, const struct extent *e)
 	uint64_t rewrite_lsn = s->freeing.rewrites.noted > s->pos.lsn ? s->freeing.rewrites.noted : 0;
 	int r = change_data(s, e), noted = changes ? unsynced_note(&s->unsynced, e->ino, rewrite_lsn) : 0;
 
+	if (e->kind == EXTENT_REMOVE)
+		unsynced_note_removal(&s->unsynced, e->ino);
 	return r < 0 ? r : noted;
 }
 

@@ -103,6 +103,11 @@ static void forget(struct unsynced *u, uint64_t ino, uint64_t next_change, uint6
 	}
 }
 
+void unsynced_note_removal(struct unsynced *u, uint64_t ino)
+{
+	forget(u, ino, unsynced_next_change(u), 0);
+}
+
 void unsynced_forget_rewrites(struct unsynced *u, uint64_t ino, uint64_t lsn)
 {
 	forget(u, ino, 0, lsn);

@@ -23,6 +23,8 @@ void unsynced_release(struct unsynced *u);
 
 /* After a change. REWRITE_LSN: its record, if that has made a note of store_rewrite.h; else 0. */
 int unsynced_note(struct unsynced *u, uint64_t ino, uint64_t rewrite_lsn);
+/* Its removal is in the metadata, so the next sync of that makes the file needless. */
+void unsynced_note_removal(struct unsynced *u, uint64_t ino);
 uint64_t unsynced_next_change(struct unsynced *u);
 bool unsynced_has_unlisted(struct unsynced *u);
 

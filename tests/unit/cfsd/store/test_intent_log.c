@@ -153,6 +153,22 @@ Test(intent_log, a_checkpoint_for_another_file_keeps_what_the_log_held)
 	cr_assert_eq(first_byte(INO), 'a');
 }
 
+Test(intent_log, a_checkpoint_does_not_sync_removed_files)
+{
+	struct txn t = { 0 };
+	struct inode in;
+
+	put(OTHER, 'a', SMALL);
+	fsync_file(OTHER);
+	batch_del_key(&t.meta, KEY_INODE(OTHER));
+	txn_remove(&t, OTHER);
+	cr_assert_eq(apply(s, &t, EPOCH), 0);
+	put(INO, 'b', SIZE);
+	cr_assert_eq(fsync_file(INO), 2, "the file and the metadata");
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(inode_load(store_view(s), OTHER, &in), -ESTALE);
+}
+
 Test(intent_log, a_file_with_writes_from_before_the_log_is_synced_itself)
 {
 	put(OTHER, 'b', SIZE);

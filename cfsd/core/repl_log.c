@@ -4,18 +4,28 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/cleanup.h"
+
+enum { TAKEN_MIN = 64 << 10 };
+
+struct entry {
+	struct record record; /* batch points at a malloc'ed block that also holds the extents, */
+	void *extents_block;  /* unless they are in this one */
+};
+
 struct repl_log {
-	struct record *ring; /* batch points at one malloc'ed block that also holds the extents */
+	struct entry *ring;
 	size_t cap, head, n;
 	size_t bytes, max_bytes;
 	struct wire_logpos base; /* what the oldest record follows; the end of the history when there is none */
 	struct wire_logpos last;
 };
 
-static struct record *entry(const struct repl_log *log, size_t i)
+static struct entry *entry(const struct repl_log *log, size_t i)
 {
 	return &log->ring[(log->head + i) % log->cap];
 }
@@ -45,12 +55,14 @@ int repl_log_new(size_t max_records, size_t max_bytes, struct repl_log **ret_log
 
 static void drop_oldest(struct repl_log *log)
 {
-	struct record *r = entry(log, 0);
+	struct entry *e = entry(log, 0);
+	const struct record *r = &e->record;
 
 	log->base = r->pos;
 	log->bytes -= r->batch_len + r->extents_len;
 	free((void *)r->batch);
-	memset(r, 0, sizeof(*r));
+	free(e->extents_block);
+	memset(e, 0, sizeof(*e));
 	log->head = (log->head + 1) % log->cap;
 	log->n--;
 }
@@ -71,30 +83,39 @@ void repl_log_free(struct repl_log *log)
 	free(log);
 }
 
+/* A block that is much larger than its extents would break the bound on the log's memory. */
+static bool is_worth_taking(const struct record *rec)
+{
+	return rec->extents_block && *rec->extents_block && rec->extents_len >= TAKEN_MIN &&
+	       malloc_usable_size(*rec->extents_block) <= 2 * rec->extents_len;
+}
+
 int repl_log_append(struct repl_log *log, const struct record *rec)
 {
 	size_t len = rec->batch_len + rec->extents_len;
+	bool takes = is_worth_taking(rec);
 	uint8_t *copy;
 
 	if (!same_pos(rec->prev, log->last) || rec->pos.lsn != rec->prev.lsn + 1)
 		return -ESTALE;
-	copy = malloc(len ? len : 1);
+	copy = malloc((takes ? rec->batch_len : len) + 1);
 	if (!copy) {
 		repl_log_reset(log, rec->pos);
 		return -ENOMEM;
 	}
 	if (rec->batch_len)
 		memcpy(copy, rec->batch, rec->batch_len);
-	if (rec->extents_len)
+	if (rec->extents_len && !takes)
 		memcpy(copy + rec->batch_len, rec->extents, rec->extents_len);
 	if (log->n == log->cap)
 		drop_oldest(log);
-	*entry(log, log->n) = (struct record){
+	entry(log, log->n)->extents_block = takes ? TAKE_PTR(*rec->extents_block) : NULL;
+	entry(log, log->n)->record = (struct record){
 		.prev = rec->prev,
 		.pos = rec->pos,
 		.batch = copy,
 		.batch_len = rec->batch_len,
-		.extents = copy + rec->batch_len,
+		.extents = takes ? rec->extents : copy + rec->batch_len,
 		.extents_len = rec->extents_len,
 	};
 	log->n++;
@@ -110,7 +131,7 @@ const struct record *repl_log_get(const struct repl_log *log, uint64_t lsn)
 {
 	if (lsn <= log->base.lsn || lsn > log->last.lsn)
 		return NULL;
-	return entry(log, (size_t)(lsn - log->base.lsn - 1));
+	return &entry(log, (size_t)(lsn - log->base.lsn - 1))->record;
 }
 
 bool repl_log_has(const struct repl_log *log, struct wire_logpos pos)

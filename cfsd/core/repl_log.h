@@ -18,7 +18,10 @@ int repl_log_new(size_t max_records, size_t max_bytes, struct repl_log **ret_log
 void repl_log_free(struct repl_log *log);
 /* Forgets every record; the history now ends at POS. */
 void repl_log_reset(struct repl_log *log, struct wire_logpos pos);
-/* Copies REC. -ESTALE when it does not follow the last one, -ENOMEM: then the log is as after a reset to REC's pos. */
+/*
+ * Copies REC. Of large extents it takes the `extents_block` instead, and leaves NULL in its place.
+ * -ESTALE when it does not follow the last one, -ENOMEM: then the log is as after a reset to REC's pos.
+ */
 int repl_log_append(struct repl_log *log, const struct record *rec);
 /* The record at LSN, valid until the log changes; NULL when it is not held. */
 const struct record *repl_log_get(const struct repl_log *log, uint64_t lsn);

@@ -119,6 +119,7 @@ static int run_action(struct volume *v, const struct repl_action *a, const struc
 		break;
 	case REPL_ACT_APPLY:
 		rec = follow_record_of(e->record);
+		rec.extents_block = rpc_conn_message_block(e->conn);
 		return volume_apply_soon(v, &rec);
 	case REPL_ACT_SPOOL:
 		return resync_spool(v, e->record);

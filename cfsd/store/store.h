@@ -29,6 +29,7 @@ struct record {
 	size_t batch_len;
 	const void *extents;
 	size_t extents_len;
+	void **extents_block; /* may be NULL; the malloc'ed block that holds the extents, for repl_log_append() */
 };
 
 /* NR records that follow each other and have no extents, with their batches one behind the other. */

@@ -39,9 +39,24 @@ static int put_extents(struct wire_writer *w, const struct record *rec)
 	return r;
 }
 
+/* Large extents without appends are noted as they are, so they need not pass the buffer. */
+static bool bypasses_buffer(const struct record *rec)
+{
+	struct extent e;
+	size_t pos = 0;
+
+	if (rec->extents_len < BUFFER_KEEP)
+		return false;
+	while (extent_next(rec->extents, rec->extents_len, &pos, &e) > 0)
+		if (e.kind == EXTENT_APPEND)
+			return false;
+	return true;
+}
+
 int redo_save(struct redo *redo, struct data *d, const struct record *rec)
 {
 	struct wire_writer *w = &redo->buf;
+	size_t direct_len = bypasses_buffer(rec) ? rec->extents_len : 0;
 	uint8_t *head;
 	int r;
 
@@ -49,18 +64,21 @@ int redo_save(struct redo *redo, struct data *d, const struct record *rec)
 	w->err = 0;
 	if (!wire_reserve(w, HEADER))
 		return w->err;
-	r = put_extents(w, rec);
+	r = direct_len ? 0 : put_extents(w, rec);
 	if (r < 0)
 		return r;
-	if (w->len > SLOT_SIZE)
+	if (w->len + direct_len > SLOT_SIZE)
 		return -EMSGSIZE;
 	head = w->buf;
 	put_le64(head, MAGIC);
 	put_le64(head + 8, redo->boot);
 	put_le64(head + 16, rec->pos.epoch);
 	put_le64(head + 24, rec->pos.lsn);
-	put_le64(head + 32, w->len - HEADER);
-	r = d->ops->write(d, 0, w->buf, w->len, slot_offset(rec->pos.lsn));
+	put_le64(head + 32, w->len - HEADER + direct_len);
+	if (direct_len)
+		r = d->ops->write(d, 0, rec->extents, direct_len, slot_offset(rec->pos.lsn) + HEADER);
+	if (!r)
+		r = d->ops->write(d, 0, w->buf, w->len, slot_offset(rec->pos.lsn));
 	if (w->cap > BUFFER_KEEP)
 		wire_writer_release(w);
 	return r;

@@ -58,6 +58,7 @@ struct op_env commit_env(struct volume *v)
 static int make_record(struct volume *v)
 {
 	struct wire_logpos prev = store_position(v->store);
+	void *block = v->txn.extents.buf;
 	struct record rec = {
 		.prev = prev,
 		.pos = { .epoch = v->serving->epoch, .lsn = prev.lsn + 1 },
@@ -65,10 +66,13 @@ static int make_record(struct volume *v)
 		.batch_len = v->txn.meta.len,
 		.extents = v->txn.extents.buf,
 		.extents_len = v->txn.extents.len,
+		.extents_block = &block,
 	};
 
 	if (!v->serves || v->store_broken || volume_apply(v, &rec) < 0)
 		return -EREMCHG;
+	if (!block)
+		wire_writer_init(&v->txn.extents);
 	volume_post(v, (struct repl_event){ .type = REPL_EV_MADE, .pos = rec.pos });
 	return 0;
 }

@@ -118,6 +118,11 @@ static bool is_cut(const struct wire_writer *cut, uint64_t ino)
 	return false;
 }
 
+static bool continues(const struct extent *last, const struct extent *e)
+{
+	return e->bytes && e->kind == last->kind && e->ino == last->ino && e->off == last->off + last->len;
+}
+
 /*
  * A store applies appends before the keys, and writes after them (cfsd/store/store.h). What is appended behind a cut of the same record could
  * be seen too early, so it becomes a write. Writes that follow each other become one.
@@ -135,7 +140,7 @@ static int pack_extents(const struct records *rs, struct txn *to)
 			wire_put_u64(&cut, &e.ino);
 		if (e.kind == EXTENT_APPEND && is_cut(&cut, e.ino))
 			e.kind = EXTENT_WRITE;
-		if (e.bytes && e.kind == last.kind && e.ino == last.ino && e.off == last.off + last.len) {
+		if (continues(&last, &e)) {
 			last.len += e.len;
 			txn_extend(to, last_at, e.bytes, e.len);
 		} else {
@@ -147,12 +152,15 @@ static int pack_extents(const struct records *rs, struct txn *to)
 	return cut.err;
 }
 
-static bool has_one_write(const struct cargo *c)
+/* Would pack_extents() leave them as they are? The file of a write has not gone, for that would be another kind of extent. */
+static bool has_only_separate_writes(const struct cargo *c)
 {
-	struct extent e;
-	size_t at = 0;
+	struct extent e, last = { 0 };
 
-	return extent_next(c->extents, extents_len(c), &at, &e) > 0 && e.bytes && at == extents_len(c);
+	for (size_t at = 0; extent_next(c->extents, extents_len(c), &at, &e) > 0; last = e)
+		if (!e.bytes || continues(&last, &e))
+			return false;
+	return true;
 }
 
 int cargo_pack(const struct cargo *c, struct cargo_packed *ret_p)
@@ -165,8 +173,8 @@ int cargo_pack(const struct cargo *c, struct cargo_packed *ret_p)
 	for (const struct batch_item *it = rs.v; !r && it < rs.v + rs.n; it++)
 		if (!died_young(&rs, meta_key_inode(it->key, it->klen)))
 			r = it->val ? batch_put(&own->meta, it->key, it->klen, it->val, it->vlen) : batch_del(&own->meta, it->key, it->klen);
-	/* Bulk data is not copied once more. Its file has not gone, for that would be a second extent. */
-	if (has_one_write(c)) {
+	/* Bulk data is not copied once more. */
+	if (has_only_separate_writes(c)) {
 		ret_p->extents = (struct wire_blob){ c->extents, (uint32_t)extents_len(c) };
 	} else if (!r) {
 		r = pack_extents(&rs, own);

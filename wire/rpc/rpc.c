@@ -17,6 +17,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "wire/errors.h"
 #include "wire/rpc/rpc_internal.h"
@@ -495,6 +496,11 @@ static void received_oneway(struct rpc_conn *conn, struct frame *frame)
 		service->fn(service->ctx, conn, NULL, &msg);
 }
 
+void **rpc_conn_message_block(struct rpc_conn *conn)
+{
+	return &conn->message_block;
+}
+
 void rpc_received(struct rpc_conn *conn, struct frame *frame)
 {
 	if (frame->h.version != WIRE_VERSION) {
@@ -507,7 +513,9 @@ void rpc_received(struct rpc_conn *conn, struct frame *frame)
 	} else if (frame->h.kind == FRAME_REPLY) {
 		received_reply(conn, frame);
 	} else {
+		conn->message_block = frame;
 		received_oneway(conn, frame);
+		frame = TAKE_PTR(conn->message_block);
 	}
 	free(frame);
 }

@@ -184,5 +184,7 @@ void rpc_reply(struct rpc_req *rq, int status, const void *rep);
 /* Gives RQ to its handler once more, as if it had just come: it was too early. Frees it when its connection is gone. */
 void rpc_req_again(struct rpc_req *rq);
 struct rpc_conn *rpc_req_conn(const struct rpc_req *rq); /* NULL when it went away meanwhile */
+/* For the handler of a one-way message: the malloc'ed block that the message points into. To keep it, leave NULL in its place. */
+void **rpc_conn_message_block(struct rpc_conn *conn);
 
 #endif

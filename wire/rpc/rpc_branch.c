@@ -91,13 +91,22 @@ static void look_again(struct rpc_due *due)
 	look(t);
 }
 
+/* Bulk data is encrypted straight from the letter, as far as the socket takes it. */
+static int append_letter(struct rpc_conn *real, const struct letter *l)
+{
+	struct wire_writer *out = real->ops->out(real->stream);
+
+	if (l->len < WIRE_GAP_MIN || !real->ops->fill)
+		return wire_put_bytes(out, l->data, l->len);
+	real->ops->fill(real->stream, &(struct wire_gap){ out->len, { l->data, (uint32_t)l->len } });
+	return 0;
+}
+
 static void send_bytes(struct rpc_twin *t, const struct letter *l)
 {
 	struct rpc_conn *real = t->real;
-	uint8_t *p = real ? wire_reserve(real->ops->out(real->stream), l->len) : NULL;
 
-	if (p) {
-		memcpy(p, l->data, l->len);
+	if (real && !append_letter(real, l)) {
 		rpc_mark_dirty(real);
 		if (l->len >= PACK_MIN && real->ops->pace)
 			t->pace = real->ops->pace(real->stream);

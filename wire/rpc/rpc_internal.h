@@ -150,6 +150,7 @@ struct rpc_conn {
 	bool dialled, is_dirty, complained;
 	int err; /* to be dropped, and why */
 	struct frame_parser parser;
+	void *message_block; /* the frame of the one-way message that is being handled */
 	struct pack_gauge gauge;
 	struct rpc_rdma rdma;
 	struct rpc_peer peer;

@@ -179,7 +179,7 @@ void tcp_stream_flush(struct stream *s)
 /* Sends `plain` up to GAP, and then of its bytes what the kernel takes. GAP is what is left of it afterwards. */
 static int send_from_source(struct stream *s, struct wire_gap *gap)
 {
-	int r = put_on_wire(s, s->plain.buf + s->plain_done, gap->at - s->plain_done);
+	int r = gap->at > s->plain_done ? put_on_wire(s, s->plain.buf + s->plain_done, gap->at - s->plain_done) : 0;
 
 	s->plain_done = gap->at;
 	while (r >= 0 && !s->write_pending && gap->bytes.len > RECORD_SIZE) {

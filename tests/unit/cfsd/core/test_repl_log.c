@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cfsd/core/repl_log.h"
@@ -112,4 +113,30 @@ Test(repl_log, oldest_go_by_bytes_but_never_the_newest)
 	cr_assert_eq(repl_log_get(log, 6)->batch_len, 64);
 	repl_log_free(log);
 	repl_log_free(NULL);
+}
+
+/* Returns whether the log has taken the block. */
+static bool append_block(struct repl_log *log, uint64_t lsn, size_t block_size, size_t len)
+{
+	void *block = memset(malloc(block_size), 'x', block_size);
+	struct record rec = { at(0, lsn - 1), at(0, lsn), "b", 1, (char *)block + 8, len, &block };
+	bool is_taken;
+
+	cr_assert_eq(repl_log_append(log, &rec), 0);
+	is_taken = !block;
+	cr_assert_eq(repl_log_get(log, lsn)->extents == rec.extents, is_taken);
+	free(block);
+	cr_assert_eq(((const char *)repl_log_get(log, lsn)->extents)[len - 1], 'x');
+	return is_taken;
+}
+
+Test(repl_log, takes_large_extents_without_a_copy)
+{
+	struct repl_log *log;
+
+	cr_assert_eq(repl_log_new(2, 8 << 20, &log), 0);
+	cr_assert(append_block(log, 1, 1 << 20, 1000 << 10));
+	cr_assert_not(append_block(log, 2, 1 << 20, 100 << 10), "most of the block would be wasted");
+	cr_assert_not(append_block(log, 3, 4200, 4096));
+	repl_log_free(log);
 }

@@ -342,7 +342,8 @@ scene_no-device()
 guests kernel --debian 13 || skip "needs the kernel of Debian 13 from the package archive"
 slow_guests_up 3 --debian 13
 for node in "${nodes[@]}"; do add_device "$node"; done
-guests cluster
+# Machines with RDMA have enough processors for these. Mounts and a restarted cfsd do without.
+CFS_LAB_CFSD_OPTION=--tls-threads=2 guests cluster
 # In the order of the list, because the last scene takes a device away.
 for scene in "${all_scenes[@]}"; do
 	[[ " $* " == *" $scene "* ]] || continue

@@ -76,3 +76,6 @@ eventually 20 "cfs-migrated runs" on node2 grep -q "migrate: listens on" /tmp/lo
 must_be "children that inherit the socket" "$(on node2 sh -c 'grep -cz ^NOTIFY_SOCKET= "/proc/$(pgrep -ox cfs-migrated)/environ" || true')" 0
 on node2 sh -c 'kill "$(cat /tmp/pid)"'
 eventually 20 "cfsd says that it stops" on node2 grep -qx READY=1STOPPING=1 /tmp/notified
+
+step "a wrong number of threads is refused"
+must_fail "must be a number from 0 to 64" on node2 cfsd --tls-threads=65

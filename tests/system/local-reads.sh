@@ -24,8 +24,8 @@ has_repaired() { reads_right && [[ $(repairs) == 1 ]]; }
 lab up 3
 eventually 60 "all nodes are in sync" copies_in_sync node1 3
 on node1 cfs fs move root node1 >/dev/null
-on node3 sh -c 'head -c 32M /dev/urandom >/cluster/file && sync /cluster/file'
-on node2 cp /cluster/file /tmp/file
+on node3 sh -c 'head -c 32M /dev/urandom | tee /tmp/file >/cluster/file && sync /cluster/file'
+on node3 cat /tmp/file | on node2 sh -c 'cat >/tmp/file'
 
 step "the data does not cross the network"
 eventually 30 "node2 reads from its own replica" reads_locally

@@ -26,18 +26,31 @@ static void set_times(struct op_env *env, const struct msg_setattr_req *req, str
 		in->mtime = in->ctime;
 }
 
+/* chown(-1, -1) needs no rights, unless it clears a set-ID bit. */
+static bool changes_mode(const struct msg_setattr_req *req, const struct inode *in)
+{
+	struct inode after;
+
+	if (req->valid != SETATTR_KILL_PRIV)
+		return req->valid & SETATTR_MODE;
+	after = *in;
+	inode_kill_priv(&after, caller_in_group(&req->cred, in));
+	return after.mode != in->mode;
+}
+
 /* What chmod(2), chown(2) and utimensat(2) ask for, of the inode as it is: it may have another owner by now. */
 static int check_rights(const struct msg_setattr_req *req, const struct inode *in)
 {
 	bool set_atime = (req->valid & (SETATTR_ATIME | SETATTR_ATIME_NOW)) == SETATTR_ATIME;
 	bool set_mtime = (req->valid & (SETATTR_MTIME | SETATTR_MTIME_NOW)) == SETATTR_MTIME;
+	bool needs_owner = changes_mode(req, in) || set_atime || set_mtime;
 	bool owns = caller_owns(&req->cred, in);
 
-	if (req->valid & ~(uint32_t)SETATTR_KILL_PRIV && inode_has(in, ATTR_IMMUTABLE))
+	if (req->valid && inode_has(in, ATTR_IMMUTABLE))
 		return -EPERM;
-	if ((req->valid & (SETATTR_MODE | SETATTR_UID | SETATTR_GID | SETATTR_SIZE) || set_atime || set_mtime) && inode_has(in, ATTR_APPEND_ONLY))
+	if ((req->valid & (SETATTR_UID | SETATTR_GID | SETATTR_SIZE) || needs_owner) && inode_has(in, ATTR_APPEND_ONLY))
 		return -EPERM;
-	if ((req->valid & SETATTR_MODE || set_atime || set_mtime) && !owns)
+	if (needs_owner && !owns)
 		return -EPERM;
 	if (!(req->valid & (SETATTR_UID | SETATTR_GID)) || caller_may_give(&req->cred, in))
 		return 0;

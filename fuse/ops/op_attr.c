@@ -3,13 +3,17 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 
+#include "cluster/client/confwatch.h"
 #include "common/nsec.h"
+#include "fuse/kernel/caller.h"
 #include "fuse/kernel/channel.h"
 #include "fuse/coherence/lend.h"
 #include "fuse/ops/ops.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/ops/removed.h"
+#include "fuse/request/kernel_wait.h"
 #include "fuse/request/reply.h"
 #include "fuse/ops/settle.h"
 #include "fuse/coherence/stores.h"
@@ -277,6 +281,38 @@ static void truncate_by_name(struct request *rq)
 	writable_check(rq, false, truncation_allowed);
 }
 
+static bool is_chown(long number)
+{
+	enum { I386_LCHOWN32 = 198, I386_FCHOWN32 = 207, I386_CHOWN32 = 212, I386_FCHOWNAT = 298 };
+
+#ifdef SYS_chown
+	if (number == SYS_chown || number == SYS_lchown)
+		return true;
+#endif
+	return number == SYS_fchown || number == SYS_fchownat || number == I386_LCHOWN32 ||
+	       number == I386_FCHOWN32 || number == I386_CHOWN32 || number == I386_FCHOWNAT;
+}
+
+/*
+ * chown(-1, -1) clears the set-ID bits, but arrives as an empty SETATTR. The kernel sends the same
+ * before root writes to a file with capabilities, and then the bits must stay.
+ */
+static void setattr_empty(void *ctx, int status)
+{
+	struct request *rq = ctx;
+	struct caller_call call;
+	int r = caller_system_call(request_thread(rq), &call);
+
+	if (r == -EAGAIN && !status && kernel_wait_asleep(rq->t, request_thread(rq), setattr_empty, rq) == 0)
+		return;
+	if (!r && is_chown(call.number))
+		rq->msg.setattr.valid = SETATTR_KILL_PRIV;
+	if (status == -ESHUTDOWN)
+		reply_err(rq, status);
+	else
+		setattr_go(rq);
+}
+
 void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set, struct fuse_file_info *fi)
 {
 	struct request *rq = request_new(req, ino);
@@ -305,6 +341,9 @@ void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set
 		pages_truncation_begins(in, request_thread(rq));
 	if (msg->valid & SETATTR_SIZE && !fi && !(rq->unique & CHANNEL_AGAIN))
 		truncate_by_name(rq);
+	/* An older server would let any user clear the bits. */
+	else if (!msg->valid && confwatch_config(rq->t->m->watch)->level >= FILEOP_LEVEL_POSIX)
+		setattr_empty(rq, 0);
 	else if (!flushes_before_mtime(rq))
 		setattr_go(rq);
 }

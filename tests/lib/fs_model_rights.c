@@ -41,6 +41,8 @@ int model_may_setattr(const struct msg_setattr_req *q, const struct wire_attr *a
 	bool giver = model_capable(&q->cred, CAP_CHOWN, a);
 	uint32_t v = q->valid;
 
+	if (v == SETATTR_KILL_PRIV && !owner && !S_ISDIR(a->mode))
+		return a->mode & (a->mode & S_IXGRP || !model_in_group(&q->cred, a) ? 06000 : 04000) ? -EPERM : 0;
 	if (v & SETATTR_UID && !giver && (!owner || q->uid != a->uid))
 		return -EPERM;
 	if (v & SETATTR_GID && !giver && !owner)

@@ -90,6 +90,26 @@ on node2 cp -a "$local/cat" /cluster/cat
 must_be "the label" "$(xattr node3 /cluster/cat security.label)" secret
 must_be "what the program reads on another node" "$(as node1 5002 5002 /cluster/cat /cluster/private)" private
 
+step "chown(-1, -1) treats set-ID bits and the ctime as a local disk does"
+on node2 python3 -c 'import itertools, os, sys, time
+def outcome(path, mode, uid, gid):
+    open(path, "w").close()
+    os.chown(path, 5001, 5001)
+    os.chmod(path, mode)
+    before, error = os.stat(path).st_ctime_ns, 0
+    time.sleep(0.011)
+    os.setegid(gid)
+    os.seteuid(uid)
+    try: os.chown(path, -1, -1)
+    except OSError as e: error = e.errno
+    os.seteuid(0)
+    return error, oct(os.stat(path).st_mode), os.stat(path).st_ctime_ns > before
+for mode, ids in itertools.product([0o755, 0o4755, 0o2755, 0o2745], [(0, 0), (5001, 5001), (5002, 5001)]):
+    expected, got = (outcome(top + "/set-id", mode, *ids) for top in sys.argv[1:])
+    assert got == expected, (oct(mode), ids, got, expected)' "$local" /cluster
+on node2 sh -c 'cd /cluster; chmod 4755 set-id; setcap cap_chown+ep set-id; echo 1<>set-id'
+must_be "the mode after a write by root" "$(on node1 stat -c %a /cluster/set-id)" 4755
+
 step "a write, a truncation and a chown remove capabilities"
 for change in 'echo >>cat' 'truncate -s +1 cat' 'chown 0 cat'; do
 	on node1 setcap cap_dac_read_search+ep /cluster/cat

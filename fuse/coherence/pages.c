@@ -15,6 +15,7 @@
 #include "fuse/coherence/append.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/kernel/inval.h"
+#include "fuse/state/request.h"
 #include "wire/fileop.h"
 
 /* Processes that fault pages in as fast as they are dropped do not keep a revoke for ever; while they do, what they read is current. */
@@ -76,9 +77,12 @@ struct notice {
 };
 
 struct growth {
+	struct growth *prev, *next; /* in t->growths, if it has a number */
+	uint64_t number;
 	struct mount *m;
 	struct fstree *t;
 	uint64_t ino, size, since_ms;
+	uint64_t outdated_ms; /* when `size` was lowered too late for the notifier; 0: never */
 	bool known, may_be_cut;
 	bool peeking, told; /* Whichever of the two ends last frees it. */
 	uint64_t peeked;    /* the kernel's size */
@@ -376,12 +380,14 @@ static void on_told(void *ctx)
 	struct growth *g = ctx;
 	struct vnode *in = vnode_find(g->t->vnodes, g->ino);
 
-	if (!g->known && in && in->nr_lookups && uv_now(g->t->loop) < g->since_ms + LIMIT_MS) {
+	if (!g->known && g->size && in && in->nr_lookups && uv_now(g->t->loop) < g->since_ms + LIMIT_MS) {
 		uv_timer_start(&g->timer, on_growth_timer, AGAIN_MS, 0);
 		return;
 	}
 	if (!g->known && in)
 		in->kernel_size = VNODE_SIZE_UNSURE;
+	if (g->number && g->m->inval)
+		DL_DELETE(g->t->growths, g);
 	answer_growth(g);
 	g->told = true;
 	free_growth_if_idle(g);
@@ -449,6 +455,17 @@ static void tell_cut(struct growth *g, struct vnode *in)
 		on_told(g);
 }
 
+/* The READs in flight must allow for the new size, even if they have looked at the kernel's already. */
+static void add_growth(struct growth *g, struct vnode *in)
+{
+	g->number = ++g->t->last_growth;
+	DL_APPEND(g->t->growths, g);
+	vnode_reaches(in, g->size);
+	for (struct request *rq = in->nr_io ? g->m->requests : NULL; rq; rq = rq->newer)
+		if (rq->t == g->t && rq->ino == g->ino)
+			rq->end.size = MAX(rq->end.size, g->size);
+}
+
 void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, bool may_be_cut, mailbox_fn done, void *ctx)
 {
 	struct growth *g = t->m->inval ? malloc(sizeof(*g)) : NULL;
@@ -467,8 +484,47 @@ void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, bool may_b
 		tell_cut(g, in);
 		return;
 	}
-	vnode_reaches(in, size);
+	add_growth(g, in);
 	tell_growth(g);
+}
+
+/* At the mount's end the notices are freed without leaving the list. */
+static struct growth *first_growth(const struct fstree *t)
+{
+	return t->m->inval ? t->growths : NULL;
+}
+
+void pages_limit_growth(struct fstree *t, uint64_t ino, uint64_t size, uint64_t last_growth)
+{
+	for (struct growth *g = first_growth(t); g && g->number <= last_growth; g = g->next) {
+		if (g->ino != ino || g->size <= size)
+			continue;
+		g->size = size;
+		if (!inval_lower_growth(t->m->inval, fstree_fuse_ino(t, ino), size, g))
+			g->outdated_ms = uv_now(t->loop);
+	}
+}
+
+/* The largest values among the pending notices of a file; zeros if it has none. */
+struct pending {
+	uint64_t size, outdated_ms;
+};
+
+static struct pending pending_growth(const struct fstree *t, uint64_t ino)
+{
+	struct pending p = { 0 };
+
+	for (const struct growth *g = first_growth(t); g; g = g->next)
+		if (g->ino == ino)
+			p = (struct pending){ MAX(p.size, g->size), MAX(p.outdated_ms, g->outdated_ms) };
+	return p;
+}
+
+bool pages_may_outgrow(const struct fstree *t, uint64_t ino, uint64_t size)
+{
+	struct pending p = pending_growth(t, ino);
+
+	return p.size > size || p.outdated_ms;
 }
 
 struct asking {
@@ -520,6 +576,7 @@ struct cut {
 	struct fstree *t;
 	struct vnode *in; /* The READ keeps it. */
 	uint64_t size;	  /* The server has this one. */
+	uint64_t peeked;  /* the kernel's size */
 	struct pages_end *end;
 	mailbox_fn go;
 	void *ctx;
@@ -565,7 +622,9 @@ static void on_peeked(void *ctx)
 {
 	struct cut *c = ctx;
 
-	if (c->m->inval && c->size < c->end->size && is_truncating(c->t, c->in)) {
+	if (c->m->inval)
+		c->end->size = MAX(c->end->size, c->peeked);
+	if (c->m->inval && c->size < c->peeked && is_truncating(c->t, c->in)) {
 		if (c->in->revoke && uv_now(c->t->loop) >= c->in->revoke->since_ms + STUCK_MS)
 			answer(c->in);
 		uv_timer_start(&c->timer, on_cut_timer, AGAIN_MS, 0);
@@ -584,11 +643,19 @@ static void watch_for_end(uv_timer_t *timer)
 static void on_cut_timer(uv_timer_t *timer)
 {
 	struct cut *c = timer->data;
+	struct pending growth;
 
 	if (is_over(c->m, timer))
 		return;
+	growth = pending_growth(c->t, c->in->ino);
+	/* An outdated notice must have set its size before we look. It may then wait for this READ, so its end cannot be awaited. */
+	if (growth.outdated_ms && uv_now(c->t->loop) < growth.outdated_ms + STUCK_MS) {
+		uv_timer_start(timer, on_cut_timer, AGAIN_MS, 0);
+		return;
+	}
+	c->end->size = growth.size;
 	uv_timer_start(timer, watch_for_end, STUCK_MS, STUCK_MS);
-	inval_peek(c->m->inval, fstree_fuse_ino(c->t, c->in->ino), &c->end->size, on_peeked, c);
+	inval_peek(c->m->inval, fstree_fuse_ino(c->t, c->in->ino), &c->peeked, on_peeked, c);
 }
 
 static bool may_be_longer(const struct fstree *t, struct vnode *in, const struct pages_end *end, uint64_t size)

@@ -37,6 +37,13 @@ bool pages_contended(const struct fstree *t, const struct vnode *in);
 /* The file has become longer at the server, or MAY_BE_CUT. DONE: the kernel knows, or cannot be told before a write(2) or a truncation here has ended. */
 void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, bool may_be_cut, mailbox_fn done, void *ctx);
 /*
+ * A notice of growth can wait long for its turn, and would then undo a later truncation. The file has at most SIZE bytes, according
+ * to a request that was made when t->last_growth was LAST_GROWTH. The notices up to that one are lowered to SIZE.
+ */
+void pages_limit_growth(struct fstree *t, uint64_t ino, uint64_t size, uint64_t last_growth);
+/* Can a pending notice raise the kernel's size above SIZE? */
+bool pages_may_outgrow(const struct fstree *t, uint64_t ino, uint64_t size);
+/*
  * The server says that the file has SIZE bytes. A reply does not always make the kernel believe it: that to an open has no
  * size, and the kernel ignores one to what it asked before a notification, and goes by the size it has. So that one is made right
  * first, by a question that no notification can overtake. GO(CTX) then. False: it is right, GO is not called.

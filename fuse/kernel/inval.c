@@ -399,6 +399,20 @@ void inval_grown(struct inval *iv, uint64_t fuse_ino, uint64_t size, bool *ret_k
 	tell(iv, &(struct item){ .ino = fuse_ino, .size = size, .ret_known = ret_known, .done = done, .ctx = ctx });
 }
 
+bool inval_lower_growth(struct inval *iv, uint64_t fuse_ino, uint64_t size, const void *ctx)
+{
+	const struct crew *c = crew_of(iv, fuse_ino);
+	struct item *it;
+	LOCK_SCOPE(&iv->lock);
+
+	LL_SEARCH_SCALAR(c->head, it, ctx, ctx);
+	if (!it || !it->size)
+		return false;
+	it->size = size;
+	it->off = -1; /* With size 0 it drops only the attributes. */
+	return true;
+}
+
 void inval_ask(struct inval *iv, uint64_t fuse_ino, mailbox_fn done, void *ctx)
 {
 	tell(iv, &(struct item){ .ino = fuse_ino, .asks = true, .done = done, .ctx = ctx });

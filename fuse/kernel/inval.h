@@ -35,6 +35,8 @@ int inval_name(struct inval *iv, uint64_t fuse_dir, const char *name, mailbox_fn
  * such inode, or not yet.
  */
 void inval_grown(struct inval *iv, uint64_t fuse_ino, uint64_t size, bool *ret_known, mailbox_fn done, void *ctx);
+/* Lowers the size of the inval_grown() with this CTX, even to 0. False: a thread has taken it already. */
+bool inval_lower_growth(struct inval *iv, uint64_t fuse_ino, uint64_t size, const void *ctx);
 /*
  * Makes the kernel ask for the inode's attributes. The answer it believes: what overtakes that to others, and makes the kernel
  * ignore it, comes from this thread alone. Then DONE.

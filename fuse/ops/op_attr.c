@@ -62,6 +62,7 @@ static void answer(struct request *rq, const struct wire_attr *attr)
 	struct vnode *in = vnode_find(rq->t->vnodes, attr->ino);
 	bool tell = in && in->nr_opens && S_ISREG(attr->mode) && !rq->believed && !rq->told;
 
+	pages_limit_growth(rq->t, attr->ino, attr->size, rq->last_growth);
 	if (rq->needs_stores && in) {
 		rq->needs_stores = false;
 		if (stores_flush_holes(rq->t, in, attr, kernel_told, rq))
@@ -130,6 +131,7 @@ static void getattr_go(struct request *rq)
 {
 	struct wire_attr attr;
 
+	rq->last_growth = rq->t->last_growth;
 	if (fstree_cached_attr(rq->t, rq->ino, &attr)) {
 		answer(rq, &attr);
 		return;

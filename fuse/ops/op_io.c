@@ -75,6 +75,8 @@ static void read_done(struct request *rq, int status, const void *rep_)
 		read_go(rq);
 		return;
 	}
+	if (rep->data.len < rq->size)
+		pages_limit_growth(t, in->ino, rq->msg.read.off + rep->data.len, rq->last_growth);
 	if (rep->data.len < rq->size && pages_cut(t, in, rq->msg.read.off + rep->data.len, &rq->end, read_again, rq))
 		return;
 	/* From the end that this shows the kernel learns the size, if it does not ignore it. */
@@ -95,6 +97,7 @@ static void read_go(struct request *rq)
 	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
 
 	rq->revoked = in->nr_revoked;
+	rq->last_growth = rq->t->last_growth;
 	rq->msg.read.flags = in->nr_mappable ? READ_STORE : 0;
 	if (!early_waits(rq, read_go) && !early_answers(rq, read_done) && !local_read_begin(rq, read_done))
 		request_call(rq, MSG_read, read_done);

@@ -12,6 +12,7 @@
 #include "fuse/kernel/statx.h"
 #include "fuse/request/foreign.h"
 #include "fuse/coherence/lend.h"
+#include "fuse/coherence/pages.h"
 
 #define BLOCK_SIZE 4096
 #define OVERTAKEN_MS 5000 /* so long after a notification, requests from before it may still be answered */
@@ -98,7 +99,7 @@ static void note_size(const struct fstree *t, const struct wire_attr *attr, bool
 	in->told = (struct vnode_told){ .known = true, .executable = attr->mode & (S_IXUSR | S_IXGRP | S_IXOTH), .flags = attr->flags };
 	believed |= !in->nr_opens && (!in->notified_ms || uv_now(t->loop) >= in->notified_ms + OVERTAKEN_MS);
 	if (in->kernel_size != attr->size)
-		in->kernel_size = believed ? attr->size : VNODE_SIZE_UNSURE;
+		in->kernel_size = believed && !pages_may_outgrow(t, in->ino, attr->size) ? attr->size : VNODE_SIZE_UNSURE;
 }
 
 /* Which number the kernel is to use for a directory that is looked up or made. */

@@ -62,6 +62,8 @@ struct fstree {
 	bool root_guessed;	     /* the kernel was given that for want of a server, and may still go by it */
 	bool root_corrected;	     /* the notifier was given the truth since */
 	uint64_t nr_guesses;
+	struct growth *growths; /* pages.c: the notices of growth that are on their way to the kernel */
+	uint64_t last_growth;	/* the number of the latest */
 	struct msg_statfs_rep space; /* the last answer; bsize 0: none yet */
 	uint64_t nr_changes, nr_synced; /* So many were answered, and so many of them a sync of everything has covered (settle.c). */
 	unsigned nr_changing;		/* So many are not answered yet. */

@@ -25,6 +25,7 @@ struct request {
 	uint64_t unique; /* the kernel's number of it (channel.h); 0: the mount's own */
 	uint64_t stamp; /* of the cache, when the call was made */
 	uint64_t revoked; /* in->nr_revoked then */
+	uint64_t last_growth; /* READ, GETATTR: t->last_growth then */
 	struct pages_end end; /* READ */
 	struct request *next; /* in a list of those who wait for the same thing, or of free ones */
 	struct request *older, *newer; /* in the mount's list of all, */

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "fuse/coherence/append.h"
+#include "fuse/state/request.h"
 #include "wire/fileop.h"
 
 enum { INO = 7, TRIES = 3, KERNEL_FD = -7 };
@@ -22,6 +23,7 @@ static struct fstree t = { .m = &m, .loop = &loop, .fs = 1 };
 static struct vnode *in;
 static unsigned nr_done;
 static _Atomic unsigned nr_stores, nr_unknown; /* so often the kernel has no such inode */
+static _Atomic uint64_t stored_size;
 static pthread_mutex_t page = PTHREAD_MUTEX_INITIALIZER; /* a READ holds it */
 
 int fuse_session_fd(struct fuse_session *se)
@@ -35,6 +37,7 @@ ssize_t writev(int fd, const struct iovec *iov, int count)
 	if (fd != KERNEL_FD)
 		return syscall(SYS_writev, fd, iov, count);
 	cr_assert_eq(((const struct fuse_notify_store_out *)iov[1].iov_base)->nodeid, INO);
+	stored_size = ((const struct fuse_notify_store_out *)iov[1].iov_base)->offset + 1;
 	errno = nr_stores++ < nr_unknown ? ENOENT : EFAULT;
 	pthread_mutex_lock(&page);
 	pthread_mutex_unlock(&page);
@@ -145,6 +148,83 @@ Test(pages, growth_does_not_overtake_a_drop)
 	cr_expect_leq(nr_stores, 1);
 	pthread_mutex_unlock(&page);
 	run_until_done(2);
+}
+
+static void grow_behind_a_drop(uint64_t size)
+{
+	pthread_mutex_lock(&page);
+	pages_drop(&t, in);
+	pages_resized(&t, in, size, false, done, NULL);
+}
+
+Test(pages, late_growth_does_not_undo_a_truncation)
+{
+	grow_behind_a_drop(9);
+	pages_limit_growth(&t, INO, 4, t.last_growth);
+	cr_expect_not(pages_may_outgrow(&t, INO, 4));
+	pthread_mutex_unlock(&page);
+	run_until_done(1);
+	cr_assert_eq(stored_size, 4);
+}
+
+Test(pages, late_growth_leaves_an_emptied_file_empty)
+{
+	grow_behind_a_drop(9);
+	pages_limit_growth(&t, INO, 0, t.last_growth);
+	pthread_mutex_unlock(&page);
+	run_until_done(1);
+	cr_assert_eq(nr_stores, 0);
+}
+
+Test(pages, growth_is_not_lowered_by_an_older_reply_or_another_file)
+{
+	uint64_t before = t.last_growth;
+
+	grow_behind_a_drop(9);
+	pages_limit_growth(&t, INO, 4, before);
+	pages_limit_growth(&t, INO + 1, 4, t.last_growth);
+	cr_expect(pages_may_outgrow(&t, INO, 4));
+	pthread_mutex_unlock(&page);
+	run_until_done(1);
+	cr_assert_eq(stored_size, 9);
+}
+
+Test(pages, growth_that_cannot_be_lowered_leaves_the_size_in_doubt)
+{
+	pthread_mutex_lock(&page);
+	pages_resized(&t, in, 9, false, done, NULL);
+	while (!nr_stores)
+		run_for(1);
+	pages_limit_growth(&t, INO, 4, t.last_growth);
+	cr_expect(pages_may_outgrow(&t, INO, 4));
+	pthread_mutex_unlock(&page);
+	run_until_done(1);
+	cr_assert_not(pages_may_outgrow(&t, INO, 4));
+}
+
+/* This kernel always reports the size 0, so only the notice stands in the way. */
+Test(pages, a_short_read_is_not_answered_below_pending_growth)
+{
+	struct pages_end end = { 0 };
+
+	grow_behind_a_drop(9);
+	cr_assert(pages_cut(&t, in, 4, &end, done, NULL));
+	run_until_done(1);
+	cr_expect_eq(end.size, 9);
+	pthread_mutex_unlock(&page);
+	run_until_done(2);
+}
+
+Test(pages, a_read_learns_of_growth_after_it_has_checked_the_size)
+{
+	struct request read = { .t = &t, .ino = INO, .end = { .size = 4, .passes = 1 } };
+
+	m.requests = &read;
+	in->nr_io = 1;
+	pages_resized(&t, in, 9, false, done, NULL);
+	run_until_done(1);
+	m.requests = NULL;
+	cr_assert_eq(read.end.size, 9);
 }
 
 Test(pages, a_reader_that_keeps_losing_its_pages_gets_time_for_them)

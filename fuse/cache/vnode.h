@@ -73,6 +73,7 @@ struct vnode {
 	uint32_t nr_asks;      /* So many inval_ask() are. */
 	uint32_t nr_upsets;    /* replies to WRITEs and short READs: the kernel ignores attributes asked for before */
 	uint64_t kernel_size;  /* of the file, as the kernel has it, or VNODE_SIZE_UNSURE */
+	uint64_t size_before_ask; /* kernel_size before the inval_ask() that has its turn */
 	uint64_t kernel_change; /* of the attributes that it was told last */
 	struct vnode_told {
 		bool known;    /* False: the kernel may have been told anything. */

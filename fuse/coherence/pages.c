@@ -549,22 +549,31 @@ static void on_asked(void *ctx)
 			return;
 		}
 	}
-	if (in && in->nr_asks)
+	if (in && in->nr_asks) {
 		in->nr_asks--;
+		in->size_before_ask = in->kernel_size;
+	}
 	if (a->go)
 		a->go(a->ctx);
 	a->t->nr_users--;
 	free(a);
 }
 
+/* kernel_size changes when the reply to the notifier is written, but the kernel's size only when that thread runs again. */
+static bool kernel_has_size(const struct vnode *in, uint64_t size)
+{
+	return size == in->kernel_size && (!in->nr_asks || size == in->size_before_ask);
+}
+
 bool pages_tell_size(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn go, void *ctx)
 {
-	struct asking *a = size == in->kernel_size || !t->m->inval ? NULL : malloc(sizeof(*a));
+	struct asking *a = kernel_has_size(in, size) || !t->m->inval ? NULL : malloc(sizeof(*a));
 
 	if (!a)
 		return false;
 	*a = (struct asking){ .t = t, .ino = in->ino, .nr_upsets = in->nr_upsets, .go = go, .ctx = ctx };
-	in->nr_asks++;
+	if (!in->nr_asks++)
+		in->size_before_ask = in->kernel_size;
 	t->nr_users++;
 	inval_ask(t->m->inval, fstree_fuse_ino(t, in->ino), on_asked, a);
 	return true;

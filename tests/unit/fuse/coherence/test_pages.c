@@ -227,6 +227,17 @@ Test(pages, a_read_learns_of_growth_after_it_has_checked_the_size)
 	cr_assert_eq(read.end.size, 9);
 }
 
+/* The kernel has the size only when the notifier's thread has taken the reply. */
+Test(pages, a_size_is_not_relied_on_before_the_question_has_ended)
+{
+	cr_assert(pages_tell_size(&t, in, 9, done, NULL));
+	in->kernel_size = 9; /* as writing that reply does */
+	cr_assert(pages_tell_size(&t, in, 9, done, NULL));
+	run_until_done(1);
+	cr_expect_not(pages_tell_size(&t, in, 9, done, NULL), "questions must not go on for ever");
+	run_until_done(2);
+}
+
 Test(pages, a_reader_that_keeps_losing_its_pages_gets_time_for_them)
 {
 	unsigned nr = 0;

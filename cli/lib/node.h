@@ -16,6 +16,7 @@ struct cli_node {
 	const struct config *config;
 	struct tls_identity *tls;
 	struct rpc_self self; /* role client */
+	struct cli_pool *pool; /* cli/lib/reach.h; NULL: each round makes its own connections */
 };
 
 /* Loads it; prints why not on stderr ("cfs VERB: ..."). 0 or -errno. */

@@ -1,19 +1,31 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/lib/reach.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <uv.h>
 
 #include "cluster/client/doors.h"
+#include "cluster/config/address.h"
 #include "common/cleanup.h"
 
 enum { REACH_MS = 1000, AT_ONCE = 256 /* well below the usual limit of open files */ };
+enum { KEPT_NODES = 128 }; /* for the same limit */
 
 struct trial {
 	const struct cli_round *round; /* without a request it is enough that the connection comes up */
 	size_t node, *nr_waiting;
 	struct rpc_conn *conn;
 	bool is_over;
+	bool keeps; /* After the last answer the connection stays open for the next round. */
+};
+
+struct cli_pool {
+	uv_loop_t loop;
+	struct rpc *rpc;
+	const struct config *config;
+	size_t nr_waiting;
+	struct trial trials[][NODE_PORTS]; /* for each node */
 };
 
 static void finish(struct trial *t)
@@ -42,6 +54,7 @@ static void replied(void *ctx, int status, const void *rep)
 		if (t->round->failed)
 			t->round->failed(t->round->ctx, t->node, status);
 		finish(t);
+		rpc_conn_close(TAKE_PTR(t->conn));
 		return;
 	}
 	if (status >= 0)
@@ -50,7 +63,8 @@ static void replied(void *ctx, int status, const void *rep)
 	if (req && rpc_call(t->conn, next_type(t), req, t->round->timeout_ms, replied, t) >= 0)
 		return;
 	finish(t);
-	rpc_conn_close(t->conn);
+	if (req || !t->keeps)
+		rpc_conn_close(TAKE_PTR(t->conn));
 }
 
 static void up(void *ctx, struct rpc_conn *conn)
@@ -68,6 +82,7 @@ static void down(void *ctx, struct rpc_conn *conn, int err)
 	struct trial *t = ctx;
 
 	(void)conn;
+	t->conn = NULL;
 	if (!t->is_over && t->round->unreached)
 		t->round->unreached(t->round->ctx, t->node, err);
 	finish(t);
@@ -80,48 +95,75 @@ static uint32_t connect_ms(const struct cli_round *round, const struct config *c
 	return !round->req || c->nodes[node].state == NODE_UP ? round->timeout_ms : 0;
 }
 
-static void try_all(uv_loop_t *loop, struct rpc *rpc, const struct config *c, const struct cli_round *round, struct trial *trials,
-		    size_t *nr_waiting)
+static void try_all(struct cli_pool *pool, const struct cli_round *round, bool keeps)
 {
 	static const struct rpc_conn_events events = { up, down };
+	const struct config *c = pool->config;
 
+	/* Updates the loop's clock, and notices the connections that have ended since the last round. */
+	uv_run(&pool->loop, UV_RUN_NOWAIT);
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		const struct config_node *node = &c->nodes[i];
-		struct trial *t = &trials[i];
+		struct trial *t = &pool->trials[i][round->port_offset];
 		uint32_t ms = connect_ms(round, c, i);
+		struct rpc_conn *kept = t->conn;
 
-		*t = (struct trial){ .round = round, .node = i, .nr_waiting = nr_waiting };
-		if (!ms ||
-		    rpc_connect(rpc, node->host, (uint16_t)(node->port + round->port_offset), ms, &events, t, &t->conn) < 0)
+		if (!ms)
 			continue;
-		rpc_conn_expect(t->conn, node->id);
-		++*nr_waiting;
-		while (*nr_waiting == AT_ONCE)
-			uv_run(loop, UV_RUN_ONCE);
+		*t = (struct trial){ round, i, &pool->nr_waiting, kept, .keeps = keeps && i < KEPT_NODES };
+		if (!kept && rpc_connect(pool->rpc, node->host, (uint16_t)(node->port + round->port_offset), ms, &events, t, &t->conn) < 0)
+			continue;
+		pool->nr_waiting++;
+		if (kept)
+			up(t, kept);
+		else
+			rpc_conn_expect(t->conn, node->id);
+		while (pool->nr_waiting == AT_ONCE)
+			uv_run(&pool->loop, UV_RUN_ONCE);
 	}
-	while (*nr_waiting)
-		uv_run(loop, UV_RUN_ONCE);
+	while (pool->nr_waiting)
+		uv_run(&pool->loop, UV_RUN_ONCE);
+}
+
+int cli_pool_new(const struct cli_node *n, const struct config *c, struct cli_pool **ret_pool)
+{
+	_cleanup_free_ struct cli_pool *pool = calloc(1, sizeof(*pool) + c->nr_nodes * sizeof(pool->trials[0]));
+	int r = pool ? uv_loop_init(&pool->loop) : -ENOMEM;
+
+	if (r < 0)
+		return r;
+	r = rpc_new(&pool->loop, &n->self, n->tls, &pool->rpc);
+	if (r < 0) {
+		cli_pool_free(TAKE_PTR(pool));
+		return r;
+	}
+	pool->config = c;
+	doors_guard(pool->rpc, &pool->config);
+	*ret_pool = TAKE_PTR(pool);
+	return 0;
+}
+
+void cli_pool_free(struct cli_pool *pool)
+{
+	if (pool->rpc)
+		rpc_free(pool->rpc);
+	uv_run(&pool->loop, UV_RUN_DEFAULT);
+	uv_loop_close(&pool->loop);
+	free(pool);
 }
 
 int cli_ask_round(const struct cli_node *n, const struct config *c, const struct cli_round *round)
 {
-	_cleanup_free_ struct trial *trials = calloc(c->nr_nodes, sizeof(*trials));
-	size_t nr_waiting = 0;
-	struct rpc *rpc;
-	uv_loop_t loop;
-	int r = trials ? uv_loop_init(&loop) : -ENOMEM;
+	struct cli_pool *pool = n->pool;
+	int r = pool ? 0 : cli_pool_new(n, c, &pool);
 
 	if (r < 0)
 		return r;
-	r = rpc_new(&loop, &n->self, n->tls, &rpc);
-	if (!r) {
-		doors_guard(rpc, &c);
-		try_all(&loop, rpc, c, round, trials, &nr_waiting);
-		rpc_free(rpc);
-	}
-	uv_run(&loop, UV_RUN_DEFAULT);
-	uv_loop_close(&loop);
-	return r;
+	assert(pool->config == c);
+	try_all(pool, round, n->pool);
+	if (!n->pool)
+		cli_pool_free(pool);
+	return 0;
 }
 
 static void note_answer(void *answers, size_t node, const void *rep)

@@ -36,4 +36,8 @@ struct cli_round {
 /* 0 or -errno. */
 int cli_ask_round(const struct cli_node *n, const struct config *c, const struct cli_round *round);
 
+/* Keeps connections from one round to the next, for a cli_node whose `pool` it is. All its rounds must use C. 0 or -errno. */
+int cli_pool_new(const struct cli_node *n, const struct config *c, struct cli_pool **ret_pool);
+void cli_pool_free(struct cli_pool *pool);
+
 #endif

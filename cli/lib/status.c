@@ -49,15 +49,10 @@ static int ask_integrity(const struct cli_node *n, struct status *s)
 	return integrity_ask(n, c, node_errs, s->integrity, c->nr_fs);
 }
 
-static int fill(const char *verb, const struct cli_node *n, struct status *s)
+static int ask_nodes(const struct cli_node *n, struct status *s)
 {
-	int r = cli_ask_config(n, CONFIG_MS, &s->config, &s->leader);
+	int r;
 
-	if (r < 0) {
-		cli_explain(verb, n, r);
-		return r;
-	}
-	s->quorum = r;
 	s->shared = drift_ask(n, s->config);
 	r = s->quorum ? 0 : cli_reach(n, s->config, &s->answers);
 	if (!r)
@@ -68,6 +63,24 @@ static int fill(const char *verb, const struct cli_node *n, struct status *s)
 		s->has_version_mismatch = versions_differ(&s->versions);
 	if (!r && s->quorum)
 		r = ask_integrity(n, s);
+	return r;
+}
+
+static int fill(const char *verb, const struct cli_node *n, struct status *s)
+{
+	int r = cli_ask_config(n, CONFIG_MS, &s->config, &s->leader);
+	struct cli_node pooled = *n;
+
+	if (r < 0) {
+		cli_explain(verb, n, r);
+		return r;
+	}
+	s->quorum = r;
+	r = cli_pool_new(n, s->config, &pooled.pool);
+	if (!r) {
+		r = ask_nodes(&pooled, s);
+		cli_pool_free(pooled.pool);
+	}
 	if (r < 0)
 		print_error("cfs %s: the nodes cannot be asked: %s\n", verb, strerror(-r));
 	return r;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Broken rules of a mount. */
 #include "fuse/cache/cache.h"
+#include "fuse/coherence/pages.h"
 #include "fuse/restart/cargo.h"
 #include "fuse/session/client.h"
 #include "fuse/ops/early.h"
@@ -11,6 +12,8 @@
 #include "fuse/ops/settle.h"
 #include "fuse/delegation/ships.h"
 #include "tests/sim/os/breaks.h"
+#include "tests/sim/os/kernel.h"
+#include "tests/sim/os/os.h"
 #include "tests/sim/os/wraps.h"
 
 WRAPS(inval_pages);
@@ -20,6 +23,26 @@ void __wrap_inval_pages(struct inval *iv, uint64_t ino, mailbox_fn done, void *c
 		__real_inval_pages(iv, ino, done, ctx);
 	else if (done)
 		done(ctx);
+}
+
+WRAPS(inval_grown);
+void __wrap_inval_grown(struct inval *iv, uint64_t ino, uint64_t size, bool *ret_known, mailbox_fn done, void *ctx)
+{
+	kernel_expect_growth(os_self->kernel, ino, size);
+	__real_inval_grown(iv, ino, size, ret_known, done, ctx);
+}
+
+WRAPS(pages_limit_growth);
+void __wrap_pages_limit_growth(struct fstree *t, uint64_t ino, uint64_t size, uint64_t last_growth)
+{
+	if (!breaks_on(GROWTH_OUTDATED))
+		__real_pages_limit_growth(t, ino, size, last_growth);
+}
+
+WRAPS(pages_may_outgrow);
+bool __wrap_pages_may_outgrow(const struct fstree *t, uint64_t ino, uint64_t size)
+{
+	return !breaks_on(GROWTH_OUTDATED) && __real_pages_may_outgrow(t, ino, size);
 }
 
 WRAPS(cache_revoke);

@@ -47,6 +47,10 @@ struct inode {
 	uint64_t nodeid, nlookup;
 	unsigned refs;	      /* names, open files, calls under way; FORGET follows the last */
 	struct dentry *names; /* of a directory */
+	/* No notice of growth may undo a truncation that began after the daemon had queued it. */
+	bool was_truncated;
+	uint64_t growth_limit;	/* the size after that truncation, or that of a later notice */
+	uint64_t recent_growth; /* the largest notice since the latest SETATTR began */
 	bool resizing;	      /* a call here changes the size: attributes of other replies are ignored (K2) */
 	struct fuse_attr attr;
 	uint64_t attr_until; /* jiffies; 0: ask */
@@ -92,6 +96,7 @@ struct kernel {
 	void *ctx;
 	bool aborted, auto_inval;
 	bool old;	   /* K5, K13 */
+	bool slow_drops;
 	uint32_t late_ppm; /* of threads that get to their reply late */
 	uint64_t unique, version, last_name, longest_us;
 	struct request *queue, *processing; /* not read yet; read, not answered */

@@ -122,6 +122,8 @@ void machine_start(struct run *r, unsigned i)
 	m->self = (struct rpc_self){ r->config->cluster_id, at->p.node_id, RPC_ROLE_CLIENT, m->name };
 	m->p = (struct process){ .w = &r->sim.world, .links = r->links, .node_id = at->p.node_id, .host = at->host };
 	m->p.kernel = kernel_new(&m->p, SIM_CLIENT(i), r->scenario.busy, mounted, m);
+	if (r->scenario.slow_drops)
+		kernel_slow_drops(m->p.kernel);
 	m->daemon = m->p;
 	m->daemon.proc = SIM_CLIENT(i);
 	m->kept_fd = memfd_create("kept", MFD_CLOEXEC);

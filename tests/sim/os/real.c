@@ -198,7 +198,7 @@ static void check_moves(struct run *r)
 {
 	/* At his limit a user waits for what he has just removed (session_linger()). */
 	bool waits = r->scenario.busy || r->scenario.ambush || r->scenario.work == WORK_QUOTAS || r->scenario.work == WORK_TENANTS ||
-		     r->scenario.work == WORK_SPREAD;
+		     r->scenario.work == WORK_SPREAD || r->scenario.slow_drops;
 
 	if (r->nr_copies >= SIM_NODES)
 		sim_fail(&r->sim, "a copy was made anew, and nothing had happened to the old one");

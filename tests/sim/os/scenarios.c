@@ -82,6 +82,7 @@ static const struct kind {
 	{ "bit-rot-blackout", 1, { .rots = true, .plot = PLOT_BLACKOUT, .power = true }, NULL },
 	{ "lying-disks", 1, { .places = true, .lying_disks = true }, NULL },
 	{ "calm", 2, { .plot = PLOT_NONE }, NULL },
+	{ "slow-drops", 0, { .slow_drops = true }, NULL },
 	{ "node-crashes", 2, { .mishap = "node-dies-at-work" }, NULL },
 	{ "flicker", 3, { .mishap = "node-dies-at-work", .power = true }, NULL },
 	{ "mount-crashes", 2, { .mishap = "mount-dies-at-work", .crashes = true }, NULL },

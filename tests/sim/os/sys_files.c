@@ -74,10 +74,15 @@ static int set_attr(struct kernel *k, struct inode *in, struct fuse_setattr_in a
 
 	rwsem_write(&in->sem);
 	in->resizing = arg.valid & FATTR_SIZE;
+	in->recent_growth = 0;
 	r = ASK(k, FUSE_SETATTR, in->nodeid, &out, sizeof(out), PART(arg));
 	if (r >= 0) {
 		bool resized = in->attr.size != out.attr.size;
 
+		if (in->resizing) {
+			in->was_truncated = true;
+			in->growth_limit = MAX(out.attr.size, in->recent_growth);
+		}
 		attr_set(k, in, &out.attr, valid_until(k, out.attr_valid, out.attr_valid_nsec));
 		if (resized)
 			cached_pages_drop(in, 0, PAGES);

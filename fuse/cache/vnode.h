@@ -68,6 +68,7 @@ struct vnode {
 	bool void_pages;       /* what it writes back of them now is refused (ships.c) */
 	bool fill_refused;     /* A READ into its pages was told of a loss, which no program has heard of yet. */
 	bool dropping;	       /* the notifier is at its pages */
+	uint8_t nr_drops_owed; /* So many drops at most must end before the pages of an answered revoke are gone. */
 	bool asking_now;       /* An inval_ask_now() is under way. */
 	uint8_t nr_asked_now;  /* So many of them have ended; only differences count. */
 	uint32_t nr_asks;      /* So many inval_ask() are. */

@@ -170,6 +170,14 @@ static void answer(struct vnode *in)
 	}
 }
 
+/* The drop that is under way may be older than the revoke, so the next one counts too. */
+static void answer_before_drop(struct vnode *in)
+{
+	if (in->revoke)
+		in->nr_drops_owed = 2;
+	answer(in);
+}
+
 static void on_dropped(void *ctx)
 {
 	struct notice *n = ctx;
@@ -180,6 +188,8 @@ static void on_dropped(void *ctx)
 	free(n);
 	t->nr_users--;
 	in->dropping = in->void_pages = false;
+	if (in->nr_drops_owed)
+		in->nr_drops_owed = all ? 0 : in->nr_drops_owed - 1;
 	if (all)
 		cache_pages_dropped(t->cache, in->ino);
 	if (in->revoke && (all || ++in->revoke->passes == PASSES_MAX))
@@ -257,7 +267,7 @@ static void revoke_pages(struct vnode *in, const struct revoke *what)
 		}
 		uv_timer_start(&rv->timer, on_timer, LIMIT_MS, 0);
 		if (in->nr_writes)
-			answer(in);
+			answer_before_drop(in);
 	} else {
 		while (in->revoke)
 			finish(in, in->revoke);
@@ -321,7 +331,7 @@ void pages_record_ended(struct vnode *in)
 void pages_write_begins(struct vnode *in)
 {
 	in->nr_writes++;
-	answer(in);
+	answer_before_drop(in);
 }
 
 void pages_truncation_begins(struct vnode *in, uint32_t thread)
@@ -541,7 +551,7 @@ static void on_asked(void *ctx)
 	struct asking *a = ctx;
 	struct vnode *in = a->t->m->inval ? vnode_find(a->t->vnodes, a->ino) : NULL;
 
-	if (in && (in->nr_upsets != a->nr_upsets || in->nr_writes)) {
+	if (in && (in->nr_upsets != a->nr_upsets || in->nr_writes || in->nr_drops_owed)) {
 		in->kernel_size = VNODE_SIZE_UNSURE;
 		a->nr_upsets = in->nr_upsets;
 		if (++a->passes < ASKS_MAX) {
@@ -567,7 +577,8 @@ static bool kernel_has_size(const struct vnode *in, uint64_t size)
 
 bool pages_tell_size(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn go, void *ctx)
 {
-	struct asking *a = kernel_has_size(in, size) || !t->m->inval ? NULL : malloc(sizeof(*a));
+	bool is_current = kernel_has_size(in, size) && !in->nr_drops_owed;
+	struct asking *a = is_current || !t->m->inval ? NULL : malloc(sizeof(*a));
 
 	if (!a)
 		return false;
@@ -635,7 +646,7 @@ static void on_peeked(void *ctx)
 		c->end->size = MAX(c->end->size, c->peeked);
 	if (c->m->inval && c->size < c->peeked && is_truncating(c->t, c->in)) {
 		if (c->in->revoke && uv_now(c->t->loop) >= c->in->revoke->since_ms + STUCK_MS)
-			answer(c->in);
+			answer_before_drop(c->in);
 		uv_timer_start(&c->timer, on_cut_timer, AGAIN_MS, 0);
 		return;
 	}

@@ -47,6 +47,7 @@ bool pages_may_outgrow(const struct fstree *t, uint64_t ino, uint64_t size);
  * The server says that the file has SIZE bytes. A reply does not always make the kernel believe it: that to an open has no
  * size, and the kernel ignores one to what it asked before a notification, and goes by the size it has. So that one is made right
  * first, by a question that no notification can overtake. GO(CTX) then. False: it is right, GO is not called.
+ * For the same reason this also waits for the pages of a revoke that was answered before they were dropped.
  */
 bool pages_tell_size(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn go, void *ctx);
 

@@ -238,6 +238,21 @@ Test(pages, a_size_is_not_relied_on_before_the_question_has_ended)
 	run_until_done(2);
 }
 
+/* The kernel may ignore the new attributes, and read(2) would then use the old pages. */
+Test(pages, attributes_wait_for_the_drop_that_a_write_has_put_off)
+{
+	pthread_mutex_lock(&page);
+	pages_write_begins(in);
+	pages_revoke(&t, in, TOKEN_DATA, done, NULL);
+	in->nr_writes--;
+	cr_expect_eq(nr_done, 1);
+	pthread_mutex_unlock(&page);
+	cr_assert(pages_tell_size(&t, in, in->kernel_size, done, NULL));
+	run_until_done(2);
+	cr_assert_not(in->dropping);
+	cr_assert_not(pages_tell_size(&t, in, in->kernel_size, done, NULL));
+}
+
 Test(pages, a_reader_that_keeps_losing_its_pages_gets_time_for_them)
 {
 	unsigned nr = 0;

@@ -24,6 +24,7 @@ struct walk {
 	uint32_t thread;
 	/* A rename looks two names up before it asks. */
 	struct told told[2];
+	bool has_had_stale; /* since its last open */
 };
 
 struct walks {
@@ -126,7 +127,12 @@ uint64_t walk_seen(const struct walks *w, uint32_t thread, uint64_t dir, const c
 void walk_refused(struct walks *w, uint32_t thread, uint64_t dir, const char *name, const struct wire_attr *found,
 		  uint64_t now_ms)
 {
-	if (thread)
+	const struct walk *k = find(w, thread);
+
+	/* No third attempt follows, and the thread's next system call must not be taken for one. */
+	if (k && k->has_had_stale)
+		walk_opens(w, thread);
+	else if (thread)
 		w->refusals->places[thread % WALK_PLACES] = (struct walk_refusal){ thread, w->fs, dir, entry_of(dir, name).name, now_ms, *found };
 }
 
@@ -147,7 +153,7 @@ bool walk_found(struct walks *w, uint32_t thread, uint64_t dir, const char *name
 	*ret_found = k->found;
 	/* Of a directory the kernel asks nothing more before it refuses it. */
 	if (!S_ISREG(ret_found->mode))
-		walk_arrived(w, thread, ret_found->ino);
+		walk_opens(w, thread);
 	return true;
 }
 
@@ -157,6 +163,24 @@ void walk_arrived(struct walks *w, uint32_t thread, uint64_t ino)
 
 	if (k && k->found.ino == ino)
 		k->found.ino = 0;
+}
+
+void walk_stale(struct walks *w, uint32_t thread)
+{
+	struct walk *k = find_or_take(w, thread);
+
+	if (k)
+		k->has_had_stale = true;
+}
+
+void walk_opens(struct walks *w, uint32_t thread)
+{
+	struct walk_refusal *refusal = refusal_of(w, thread);
+
+	if (refusal)
+		refusal->found.ino = 0;
+	if (find(w, thread))
+		find_or_take(w, thread)->has_had_stale = false;
 }
 
 static void renumber(struct walk_place *p)

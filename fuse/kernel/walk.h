@@ -52,6 +52,10 @@ bool walk_found(struct walks *w, uint32_t thread, uint64_t dir, const char *name
 		struct wire_attr *ret_found);
 /* The thread goes on with INO: if that is what it was to find, the second attempt is over. */
 void walk_arrived(struct walks *w, uint32_t thread, uint64_t ino);
+/* The thread gets ESTALE, for whatever reason. Its next open may thus be a second attempt. */
+void walk_stale(struct walks *w, uint32_t thread);
+/* The thread's open has come to the end of its path. */
+void walk_opens(struct walks *w, uint32_t thread);
 
 /*
  * Where the kernel has a directory in its tree of names, which can be another place than where it is, after another node

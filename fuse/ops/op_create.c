@@ -54,6 +54,8 @@ static void create_done(struct request *rq, int status, const void *rep_)
 {
 	const struct msg_create_rep *rep = rep_;
 
+	if (status < 0 || rep->made)
+		walk_opens(rq->t->walks, request_thread(rq));
 	if (status < 0) {
 		not_made(rq, status);
 		return;

@@ -335,7 +335,6 @@ static void open_allowed(struct request *rq)
 		reply_err(rq, -EMFILE);
 		return;
 	}
-	walk_arrived(rq->t->walks, request_thread(rq), rq->ino);
 	add_open(t, in);
 	waits = lend_open(t, in->ino, loan_ended, rq);
 	if (waits < 0) {
@@ -353,6 +352,7 @@ void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (!rq)
 		return;
 	rq->fi = *fi;
+	walk_opens(rq->t->walks, request_thread(rq));
 	if (open_flags(fi->flags) & OPEN_WRITE)
 		writable_check(rq, fi->flags & O_APPEND, open_allowed);
 	else

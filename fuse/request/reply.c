@@ -43,6 +43,8 @@ void reply_raw_err(fuse_req_t freq, int status)
 
 void reply_err(struct request *rq, int status)
 {
+	if (status == -ESTALE)
+		walk_stale(rq->t->walks, request_thread(rq));
 	reply_raw_err(take(rq), status);
 	request_free(rq);
 }

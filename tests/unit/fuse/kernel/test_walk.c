@@ -65,6 +65,22 @@ Test(walk, second_attempt)
 	cr_assert_not(walk_found(w, 5, 1, "a", 10100, &got), "it never came");
 }
 
+Test(walk, the_call_after_a_failed_second_attempt_finds_what_is_there)
+{
+	struct wire_attr found = { .ino = 10, .mode = S_IFREG }, got;
+
+	walk_stale(w, 5);
+	walk_refused(w, 5, 1, "a", &found, 100);
+	walk_stale(w, 5);
+	cr_assert_not(walk_found(w, 5, 1, "a", 200, &got));
+	walk_opens(w, 5);
+	walk_refused(w, 5, 1, "a", &found, 300);
+	walk_stale(w, 5);
+	cr_assert(walk_found(w, 5, 1, "a", 400, &got), "a later open has its second attempt");
+	walk_opens(w, 5);
+	cr_assert_not(walk_found(w, 5, 1, "a", 400, &got), "whichever file it has opened");
+}
+
 Test(walk, the_next_daemon_knows_what_was_refused)
 {
 	struct wire_attr found = { .ino = 10, .mode = S_IFREG }, got;

@@ -423,9 +423,12 @@ int lend_open(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx)
 {
 	if (!t->m->conf.long_cache)
 		return 0;
-	if (loans_has_inherited(t->lender->loans))
-		return wait_for_inherited(t->lender, ino, go, ctx);
 	return wait_if(t->lender, loans_recall_long(t->lender->loans, ino), 0, go, ctx);
+}
+
+int lend_outlast_inherited(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx)
+{
+	return loans_has_inherited(t->lender->loans) ? wait_for_inherited(t->lender, ino, go, ctx) : 0;
 }
 
 uint64_t lend_wind_up(struct fstree *t)

@@ -251,11 +251,27 @@ static void answer_open(struct request *rq, struct vnode *in, const struct wire_
 	}
 }
 
-static void open_told(void *ctx)
+static void open_ready(void *ctx)
 {
 	struct request *rq = ctx;
 
 	answer_open(rq, vnode_find(rq->t->vnodes, rq->ino), NULL);
+}
+
+/* This wait takes seconds, so it begins only when the server holds the inode against an unlink. */
+static void open_held(void *ctx)
+{
+	struct request *rq = ctx;
+	struct fstree *t = rq->t;
+	struct vnode *in = vnode_find(t->vnodes, rq->ino);
+	int waits = lend_outlast_inherited(t, in->ino, open_ready, rq);
+
+	if (waits < 0) {
+		reply_err(rq, waits);
+		drop_open(t, in);
+	} else if (!waits) {
+		open_ready(rq);
+	}
 }
 
 static void open_done(struct request *rq, int status, const void *rep_)
@@ -273,8 +289,8 @@ static void open_done(struct request *rq, int status, const void *rep_)
 		vnode_hold(t->vnodes, in, request_cred(rq).uid);
 		cache_put_attr(t->cache, &rep->attr, rep->tokens, rq->stamp);
 		/* It may have grown since the kernel looked its name up. */
-		if (!S_ISREG(rep->attr.mode) || !pages_tell_size(t, in, rep->attr.size, open_told, rq))
-			answer_open(rq, in, NULL);
+		if (!S_ISREG(rep->attr.mode) || !pages_tell_size(t, in, rep->attr.size, open_held, rq))
+			open_held(rq);
 	}
 	settle(t, in);
 	drop_open(t, in);
@@ -305,7 +321,7 @@ static void open_go(struct request *rq, struct vnode *in)
 		in->waiters = rq;
 		break;
 	case VNODE_OPEN:
-		answer_open(rq, in, NULL);
+		open_held(rq);
 		break;
 	case VNODE_CLOSED:
 		ask_open(rq, in);

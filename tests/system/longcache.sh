@@ -63,3 +63,21 @@ for look in looks:
 assert seen == {"opened": 5, "grows": 5, "goes": False, "comes": True}, seen
 ' $case || fail "old names or attributes: $case"
 done
+
+# An attempt fails if the kernel lacks the file's attributes, because it then waits for those instead.
+step "an open that waits for a new daemon keeps its file against an unlink"
+on node1 python3 -c '
+import os, signal, subprocess, threading
+def attempt(name):
+    os.mknod(f"/cluster/{name}")
+    fd = os.open(f"/run/long/{name}", os.O_PATH)
+    for _ in range(3):
+        os.fstat(fd)
+    os.kill(int(subprocess.check_output(["pgrep", "-xn", "mount.fuse.cfs"])), signal.SIGKILL)
+    threading.Timer(1.5, os.unlink, (f"/cluster/{name}",)).start()
+    try:
+        return os.open(f"/proc/self/fd/{fd}", os.O_RDONLY)
+    except OSError as error:
+        print(error)
+assert any(attempt(f"unlinked{i}") for i in range(5))
+' || fail "the open has lost its file"

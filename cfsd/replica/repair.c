@@ -128,11 +128,38 @@ static void fail_here(struct volume *v, struct damaged_chunk *c, int err)
 	fail_attempt(v, c);
 }
 
+static void synced(void *ctx, int status)
+{
+	struct volume *v = ctx;
+
+	v->repairing.is_busy = false;
+	loss_check(v, status);
+}
+
+static int sync_metadata(struct store *s, void *ctx)
+{
+	(void)ctx;
+	return store_meta(s)->ops->apply(store_meta(s), NULL, 0, true);
+}
+
+/* After a power loss these blocks would otherwise pass for unsynced writes, and be served. */
+static int remember_damage(struct volume *v, const struct damaged_chunk *c)
+{
+	int r = checksums_mark_damaged(store_checksums(v->store), c->id.ino, c->id.chunk,
+				       c->blocks & ~c->undecided);
+
+	if (r > 0)
+		v->repairing.is_busy = errand_work(v, sync_metadata, synced, v) == 0;
+	return MIN(r, 0);
+}
+
 /* Every replica that can be asked has been. May free C. */
 static void end_round(struct volume *v, struct damaged_chunk *c)
 {
-	int r = undecided_keep(v, c, &v->repairing.round);
+	int r = remember_damage(v, c);
 
+	if (!r)
+		r = undecided_keep(v, c, &v->repairing.round);
 	if (r < 0)
 		fail_here(v, c, r);
 	else if (r)
@@ -148,14 +175,6 @@ static int sync_file(struct store *s, void *ctx)
 	const struct volume *v = ctx;
 
 	return store_data(s)->ops->sync(store_data(s), v->repairing.chunk.ino);
-}
-
-static void file_synced(void *ctx, int status)
-{
-	struct volume *v = ctx;
-
-	v->repairing.is_busy = false;
-	loss_check(v, status);
 }
 
 /* 1: the block is replaced; 0: the other replica's is no better. */
@@ -228,7 +247,7 @@ static void note_repaired(struct volume *v, struct damaged_chunk *c, uint64_t bl
 		 nr == 1 ? "" : "s", c->id.ino, first_offset(c->id, blocks),
 		 file_service_node(v->svc, node));
 	damage_count_repaired(store_damage(v->store), store_meta(v->store), (uint64_t)nr);
-	v->repairing.is_busy = errand_work(v, sync_file, file_synced, v) == 0;
+	v->repairing.is_busy = errand_work(v, sync_file, synced, v) == 0;
 	clear_blocks(v, c, blocks);
 }
 

@@ -14,7 +14,7 @@
 #include "common/bytes.h"
 
 enum { KIND_ROW = 'C', KIND_GENERATION = 'G' };
-enum { ROW_PREFIX = 18, ROW_KEY = 26, ROW_HEAD = 12, DELETE_STEP = 16384 };
+enum { ROW_PREFIX = 18, ROW_KEY = 26, ROW_HEAD = 12, ROW_TAIL = 9, DELETE_STEP = 16384 };
 
 #define KEY_ROW(ino, chunk) meta_key_add(KEY_LOCAL(KIND_ROW, ino), chunk, 8)
 
@@ -51,12 +51,17 @@ void checksum_row_set(struct checksum_row *row, size_t index, uint64_t sum)
 {
 	row->sums[index] = sum;
 	row->unconfirmed &= ~(UINT64_C(1) << index);
+	row->damaged &= ~(UINT64_C(1) << index);
 }
 
 /* A value that is torn, as a repair may leave it, counts as no row. */
 static void decode_row(const struct checksums *c, const uint8_t *val, size_t len,
 		       struct checksum_row *row)
 {
+	if (len >= ROW_HEAD + ROW_TAIL && !((len - ROW_HEAD - ROW_TAIL) % 8)) {
+		len -= ROW_TAIL;
+		row->damaged = get_le64(val + len + 1);
+	}
 	if (len < ROW_HEAD || len > ROW_HEAD + sizeof(row->sums) || (len - ROW_HEAD) % 8)
 		return;
 	row->unconfirmed = get_le32(val) == c->generation ? get_le64(val + 4) : UINT64_MAX;
@@ -95,7 +100,7 @@ int checksum_row_load(const struct checksums *c, uint64_t ino, uint64_t chunk,
 
 int checksum_row_save(const struct checksums *c, const struct checksum_row *row, struct batch *b)
 {
-	uint8_t val[ROW_HEAD + sizeof(row->sums)];
+	uint8_t val[ROW_HEAD + sizeof(row->sums) + ROW_TAIL];
 	size_t nr = CHUNK_BLOCKS;
 
 	while (nr && row->sums[nr - 1] == CHECKSUM_NONE)
@@ -106,7 +111,10 @@ int checksum_row_save(const struct checksums *c, const struct checksum_row *row,
 	put_le64(val + 4, row->unconfirmed);
 	for (size_t i = 0; i < nr; i++)
 		put_le64(val + ROW_HEAD + 8 * i, row->sums[i]);
-	return batch_put_key(b, KEY_ROW(row->ino, row->chunk), val, ROW_HEAD + 8 * nr);
+	val[ROW_HEAD + 8 * nr] = 0;
+	put_le64(val + ROW_HEAD + 8 * nr + 1, row->damaged);
+	return batch_put_key(b, KEY_ROW(row->ino, row->chunk), val,
+			     ROW_HEAD + 8 * nr + (row->damaged ? ROW_TAIL : 0));
 }
 
 static int get_sums(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
@@ -155,6 +163,21 @@ int checksums_put(const struct checksums *c, uint64_t ino, uint64_t first, size_
 			r = checksum_row_save(c, &row, &b);
 	}
 	return r < 0 ? r : meta_commit(c->meta, &b, false);
+}
+
+int checksums_mark_damaged(const struct checksums *c, uint64_t ino, uint64_t chunk, uint64_t blocks)
+{
+	struct checksum_row row;
+	BATCH_SCOPE(b);
+	int r = checksum_row_load(c, ino, chunk, &row);
+
+	if (r < 0 || !(blocks & ~row.damaged))
+		return r;
+	row.damaged |= blocks;
+	r = checksum_row_save(c, &row, &b);
+	if (!r)
+		r = meta_commit(c->meta, &b, false);
+	return r < 0 ? r : 1;
 }
 
 /* 1: it has stopped after MAX rows. */
@@ -216,7 +239,9 @@ struct block_check checksum_check(const struct checksums *c, const struct checks
 	else if (c->lengths && lengths_lacks(c->lengths, row->ino, off, off + BLOCK_SIZE))
 		check.state = BLOCK_CUT;
 	else
-		check.state = check.is_unconfirmed ? BLOCK_UNCERTAIN : BLOCK_BAD;
+		check.state = check.is_unconfirmed && !(row->damaged >> index & 1) ?
+				      BLOCK_UNCERTAIN :
+				      BLOCK_BAD;
 	return check;
 }
 

@@ -27,6 +27,7 @@ static inline bool checksum_is_real(uint64_t sum)
 struct checksum_row {
 	uint64_t ino, chunk;
 	uint64_t unconfirmed; /* a bit for each block whose checksum predates a loss of writes */
+	uint64_t damaged; /* a bit for each block whose mismatch no lost write can excuse */
 	uint64_t sums[CHUNK_BLOCKS];
 };
 
@@ -78,6 +79,9 @@ int checksums_get_stored(const struct checksums *c, uint64_t ino, uint64_t first
 /* Stores them, outside any record. */
 int checksums_put(const struct checksums *c, uint64_t ino, uint64_t first, size_t nr,
 		  const uint64_t *sums);
+/* Records that these BLOCKS of a chunk are damaged. 1: that is new, and not durable yet. */
+int checksums_mark_damaged(const struct checksums *c, uint64_t ino, uint64_t chunk,
+			   uint64_t blocks);
 /* Adds to B the deletion of the rows that lie wholly between the offsets OFF and END. */
 int checksums_delete(struct meta *m, uint64_t ino, uint64_t off, uint64_t end, struct batch *b);
 /* Deletes some of those rows. 1: there are more. Any thread. */

@@ -217,6 +217,7 @@ static int copy_sums(struct checksum_update *u, const struct extent *e, uint64_t
 			return -ENOMEM;
 		set_block(r, index, NULL, source.sums[from_index]);
 		r->row.unconfirmed |= (source.unconfirmed >> from_index & 1) << index;
+		r->row.damaged |= (source.damaged >> from_index & 1) << index;
 	}
 	return 0;
 }

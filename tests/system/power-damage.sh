@@ -77,3 +77,12 @@ for node in node1 node2 node3; do lab start "$node"; done
 must_be "the first read" "$(sum_on node3 /cluster/data)" "$sum"
 in_sync
 must_be_intact
+
+step "a block that a scrub has found lost stays lost"
+damage 12000000 node1 node2 node3
+must_fail "LOST" on node1 sh -c 'cfs scrub >&2'
+lab lose-power node1 node2 node3 --seed 0
+for node in node1 node2 node3; do lab start "$node"; done
+in_sync
+must_fail "Input/output error" on node2 dd if=/cluster/data of=/dev/null bs=1M iflag=direct
+must_fail "LOST" on node1 sh -c 'cfs scrub >&2'

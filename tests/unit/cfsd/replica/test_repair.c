@@ -503,6 +503,22 @@ Test(repair, old_damage_does_not_spread_after_all_have_lost_power)
 		cr_assert(is_intact(node) && has_all_checksums(node));
 }
 
+Test(repair, known_damage_stays_damage_after_all_have_lost_power)
+{
+	set_up(2);
+	flip(1, AT);
+	flip(2, AT);
+	cr_assert_eq(read_at(AT, 1), -EIO);
+	write_at(AT + BLOCK_SIZE, 10);
+	lose_all_power();
+	recover_node_1();
+	rejoin(2);
+	cr_assert_eq(read_at(AT, 1), -EIO);
+	write_at(AT - AT % BLOCK_SIZE, BLOCK_SIZE);
+	cr_assert_eq(read_at(AT, 1), 1);
+	cr_assert(has_all_checksums(1) && has_all_checksums(2));
+}
+
 Test(repair, reads_and_partial_writes_wait_for_the_decision)
 {
 	set_up(2);

@@ -72,7 +72,7 @@ struct vnode {
 	bool asking_now;       /* An inval_ask_now() is under way. */
 	uint8_t nr_asked_now;  /* So many of them have ended; only differences count. */
 	uint32_t nr_asks;      /* So many inval_ask() are. */
-	uint32_t nr_upsets;    /* replies to WRITEs and short READs: the kernel ignores attributes asked for before */
+	uint32_t nr_upsets;    /* replies to changes and short READs: the kernel ignores attributes asked for before */
 	uint64_t kernel_size;  /* of the file, as the kernel has it, or VNODE_SIZE_UNSURE */
 	uint64_t size_before_ask; /* kernel_size before the inval_ask() that has its turn */
 	uint64_t kernel_change; /* of the attributes that it was told last */
@@ -91,6 +91,15 @@ struct vnode {
 		uint64_t until_ms; /* So long at most it may not have taken the answer; 0: it has. */
 		uint64_t mark;	   /* This is for caller_went_on(). */
 	} truncation;
+	struct vnode_late_size {
+		uint64_t size;
+		uint64_t until_ms; /* So long at most the thread may not have taken the reply; 0: it has. */
+		uint64_t mark;	   /* This is for caller_went_on(). */
+		uint32_t thread;   /* 0: it cannot be seen */
+		uint32_t number;   /* counts these replies */
+		bool is_exact;	   /* The reply also lowers the size. */
+		bool is_news;	   /* The kernel may have another size until then. */
+	} late; /* late_size.h */
 	uint64_t atime_pause_until_ms; /* atime.c */
 	uint64_t notified_ms;	/* when a loan of them was ended last; 0: never */
 	struct vnode_record {

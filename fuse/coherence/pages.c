@@ -13,6 +13,7 @@
 
 #include "common/log.h"
 #include "fuse/coherence/append.h"
+#include "fuse/coherence/late_size.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/kernel/inval.h"
 #include "fuse/state/request.h"
@@ -354,6 +355,17 @@ static bool is_truncating(const struct fstree *t, struct vnode *in)
 	return cut->under_way || cut->until_ms;
 }
 
+/* Would a thread that has yet to take its reply replace SIZE in the kernel? */
+static bool would_be_undone(const struct fstree *t, struct vnode *in, uint64_t size)
+{
+	return late_size_may_undo(in, size, uv_now(t->loop)) && late_size_is_pending(in, uv_now(t->loop));
+}
+
+static bool would_be_raised(const struct fstree *t, struct vnode *in, uint64_t size)
+{
+	return size < in->late.size && would_be_undone(t, in, size);
+}
+
 static void tell_growth(struct growth *g);
 
 static void answer_growth(struct growth *g)
@@ -452,6 +464,13 @@ static void on_growth_stuck(uv_timer_t *timer)
 
 static void tell_growth(struct growth *g)
 {
+	struct vnode *in = vnode_find(g->t->vnodes, g->ino);
+
+	if (in && g->size > in->late.size && would_be_undone(g->t, in, g->size)) {
+		in->kernel_size = VNODE_SIZE_UNSURE;
+		uv_timer_start(&g->timer, on_growth_timer, AGAIN_MS, 0);
+		return;
+	}
 	uv_timer_start(&g->timer, on_growth_stuck, STUCK_MS, 0);
 	inval_grown(g->t->m->inval, fstree_fuse_ino(g->t, g->ino), g->size, &g->known, on_told, g);
 }
@@ -530,6 +549,11 @@ static struct pending pending_growth(const struct fstree *t, uint64_t ino)
 	return p;
 }
 
+uint64_t pages_growing_to(const struct fstree *t, uint64_t ino)
+{
+	return pending_growth(t, ino).size;
+}
+
 bool pages_may_outgrow(const struct fstree *t, uint64_t ino, uint64_t size)
 {
 	struct pending p = pending_growth(t, ino);
@@ -538,12 +562,51 @@ bool pages_may_outgrow(const struct fstree *t, uint64_t ino, uint64_t size)
 }
 
 struct asking {
+	struct mount *m;
 	struct fstree *t;
-	uint64_t ino;
+	uint64_t ino, size;
 	uint32_t nr_upsets, passes;
+	uint32_t late_number; /* of the reply that it waits for; a later one is newer than the question */
 	mailbox_fn go;
 	void *ctx;
+	uv_timer_t timer;
 };
+
+static void on_asked(void *ctx);
+
+static void watch_ask_for_end(uv_timer_t *timer)
+{
+	is_over(((struct asking *)timer->data)->m, timer);
+}
+
+static void send_ask(struct asking *a, const struct vnode *in)
+{
+	if (in)
+		a->nr_upsets = in->nr_upsets;
+	uv_timer_start(&a->timer, watch_ask_for_end, STUCK_MS, STUCK_MS);
+	inval_ask(a->m->inval, fstree_fuse_ino(a->t, a->ino), on_asked, a);
+}
+
+static void on_ask_timer(uv_timer_t *timer)
+{
+	struct asking *a = timer->data;
+	struct vnode *in;
+
+	if (is_over(a->m, timer))
+		return;
+	in = vnode_find(a->t->vnodes, a->ino);
+	if (!in || in->late.number != a->late_number || !late_size_is_pending(in, uv_now(a->t->loop)))
+		send_ask(a, in);
+}
+
+static void ask_after_late_reply(struct asking *a, struct vnode *in)
+{
+	a->late_number = in->late.number;
+	if ((in->late.is_exact || a->size < in->late.size) && late_size_is_pending(in, uv_now(a->t->loop)))
+		uv_timer_start(&a->timer, on_ask_timer, AGAIN_MS, AGAIN_MS);
+	else
+		send_ask(a, in);
+}
 
 /* A WRITE or a short READ makes the kernel ignore even the answer to the notifier, and it may keep too large a size. */
 static void on_asked(void *ctx)
@@ -553,9 +616,8 @@ static void on_asked(void *ctx)
 
 	if (in && (in->nr_upsets != a->nr_upsets || in->nr_writes || in->nr_drops_owed)) {
 		in->kernel_size = VNODE_SIZE_UNSURE;
-		a->nr_upsets = in->nr_upsets;
 		if (++a->passes < ASKS_MAX) {
-			inval_ask(a->t->m->inval, fstree_fuse_ino(a->t, a->ino), on_asked, a);
+			ask_after_late_reply(a, in);
 			return;
 		}
 	}
@@ -566,27 +628,31 @@ static void on_asked(void *ctx)
 	if (a->go)
 		a->go(a->ctx);
 	a->t->nr_users--;
-	free(a);
+	uv_close((uv_handle_t *)&a->timer, timer_closed);
 }
 
 /* kernel_size changes when the reply to the notifier is written, but the kernel's size only when that thread runs again. */
-static bool kernel_has_size(const struct vnode *in, uint64_t size)
+static bool kernel_has_size(const struct fstree *t, struct vnode *in, uint64_t size)
 {
+	if (in->late.is_news ? late_size_is_pending(in, uv_now(t->loop)) : would_be_undone(t, in, size))
+		return false;
 	return size == in->kernel_size && (!in->nr_asks || size == in->size_before_ask);
 }
 
 bool pages_tell_size(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn go, void *ctx)
 {
-	bool is_current = kernel_has_size(in, size) && !in->nr_drops_owed;
+	bool is_current = kernel_has_size(t, in, size) && !in->nr_drops_owed;
 	struct asking *a = is_current || !t->m->inval ? NULL : malloc(sizeof(*a));
 
 	if (!a)
 		return false;
-	*a = (struct asking){ .t = t, .ino = in->ino, .nr_upsets = in->nr_upsets, .go = go, .ctx = ctx };
+	*a = (struct asking){ .m = t->m, .t = t, .ino = in->ino, .size = size, .go = go, .ctx = ctx };
+	uv_timer_init(t->loop, &a->timer);
+	a->timer.data = a;
 	if (!in->nr_asks++)
 		in->size_before_ask = in->kernel_size;
 	t->nr_users++;
-	inval_ask(t->m->inval, fstree_fuse_ino(t, in->ino), on_asked, a);
+	ask_after_late_reply(a, in);
 	return true;
 }
 
@@ -669,7 +735,7 @@ static void on_cut_timer(uv_timer_t *timer)
 		return;
 	growth = pending_growth(c->t, c->in->ino);
 	/* An outdated notice must have set its size before we look. It may then wait for this READ, so its end cannot be awaited. */
-	if (growth.outdated_ms && uv_now(c->t->loop) < growth.outdated_ms + STUCK_MS) {
+	if ((growth.outdated_ms && uv_now(c->t->loop) < growth.outdated_ms + STUCK_MS) || would_be_raised(c->t, c->in, c->size)) {
 		uv_timer_start(timer, on_cut_timer, AGAIN_MS, 0);
 		return;
 	}
@@ -680,6 +746,8 @@ static void on_cut_timer(uv_timer_t *timer)
 
 static bool may_be_longer(const struct fstree *t, struct vnode *in, const struct pages_end *end, uint64_t size)
 {
+	if (would_be_raised(t, in, size))
+		return true;
 	if (end->passes)
 		return size < end->size;
 	/* While the notifier asks, its thread may not have got to the answer that kernel_size is from. */

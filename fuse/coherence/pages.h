@@ -41,6 +41,8 @@ void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, bool may_b
  * to a request that was made when t->last_growth was LAST_GROWTH. The notices up to that one are lowered to SIZE.
  */
 void pages_limit_growth(struct fstree *t, uint64_t ino, uint64_t size, uint64_t last_growth);
+/* The largest size among the pending notices; 0 if there are none. */
+uint64_t pages_growing_to(const struct fstree *t, uint64_t ino);
 /* Can a pending notice raise the kernel's size above SIZE? */
 bool pages_may_outgrow(const struct fstree *t, uint64_t ino, uint64_t size);
 /*

@@ -9,6 +9,7 @@
 #include "common/nsec.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/kernel/channel.h"
+#include "fuse/coherence/late_size.h"
 #include "fuse/coherence/lend.h"
 #include "fuse/ops/ops.h"
 #include "fuse/coherence/pages.h"
@@ -63,6 +64,11 @@ static void answer(struct request *rq, const struct wire_attr *attr)
 	bool tell = in && in->nr_opens && S_ISREG(attr->mode) && !rq->believed && !rq->told;
 
 	pages_limit_growth(rq->t, attr->ino, attr->size, rq->last_growth);
+	/* That notice came after we asked. Only a new answer tells which of the two sizes is the later one. */
+	if (rq->is_setattr && rq->last_growth != rq->t->last_growth && pages_growing_to(rq->t, attr->ino) > attr->size) {
+		getattr_go(rq);
+		return;
+	}
 	if (rq->needs_stores && in) {
 		rq->needs_stores = false;
 		if (stores_flush_holes(rq->t, in, attr, kernel_told, rq))
@@ -163,8 +169,10 @@ void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
 	if (!rq)
 		return;
 	in = vnode_find(rq->t->vnodes, rq->ino);
-	if (in)
+	if (in) {
 		in->place.moved_by = 0;
+		late_size_heard(in, request_thread(rq));
+	}
 	walk_arrived(rq->t->walks, request_thread(rq), rq->ino);
 	rq->is_statx = channel_is_statx(rq->t->m->channel);
 	rq->guesses_at_start = rq->t->nr_guesses;
@@ -338,6 +346,7 @@ void fuse_op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int to_set
 	msg->atime = nsec_of(st->st_atim);
 	msg->mtime = nsec_of(st->st_mtim);
 	in = msg->valid & SETATTR_SIZE ? vnode_find_or_add(rq->t->vnodes, rq->ino) : NULL;
+	rq->is_setattr = true;
 	rq->truncates = in;
 	if (in)
 		pages_truncation_begins(in, request_thread(rq));

@@ -15,6 +15,7 @@
 #include "cluster/client/confwatch.h"
 #include "common/log.h"
 #include "fuse/coherence/append.h"
+#include "fuse/coherence/late_size.h"
 #include "fuse/kernel/channel.h"
 #include "fuse/ops/atime.h"
 #include "fuse/ops/early.h"
@@ -178,6 +179,13 @@ static int fsync_result(struct request *rq, int status)
 	return !status && in ? vnode_synced(in, rq->off, rq->t->kept->nr_losses) : status;
 }
 
+static void reply_written(struct request *rq, struct vnode *in, size_t written)
+{
+	if (rq->write_end)
+		late_size_raise(in, request_thread(rq), rq->write_end, uv_now(rq->t->loop));
+	reply_write(rq, written);
+}
+
 /* The kernel has the new size only with this answer, so what it is told meanwhile is as doubtful as during the write. */
 static void write_synced(struct request *rq, int status, const void *rep)
 {
@@ -190,14 +198,16 @@ static void write_synced(struct request *rq, int status, const void *rep)
 	if (status < 0)
 		reply_err(rq, status);
 	else
-		reply_write(rq, rq->size);
+		reply_written(rq, in, rq->size);
 	io_end(t, in);
 }
 
 static void answer_write(struct request *rq, struct vnode *in, uint32_t written)
 {
+	if (!(rq->msg.write.flags & WRITE_PAGES))
+		rq->write_end = rq->msg.write.off + written;
 	if (!rq->durable) {
-		reply_write(rq, written);
+		reply_written(rq, in, written);
 		return;
 	}
 	in->nr_io++;
@@ -406,7 +416,7 @@ static void fallocate_done(struct request *rq, int status, const void *rep)
 		msg->len = MIN(2 * msg->len, rq->size - msg->off);
 	} else {
 		if (!status && in && !(msg->mode & FALLOC_FL_KEEP_SIZE))
-			vnode_reaches(in, rq->size);
+			late_size_raise(in, request_thread(rq), rq->size, uv_now(rq->t->loop));
 		reply_err(rq, status);
 		return;
 	}
@@ -436,7 +446,7 @@ static void copy_done(struct request *rq, const void *rep_)
 
 	cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
 	if (in)
-		vnode_reaches(in, rq->msg.copy_range.off + rep->copied);
+		late_size_raise(in, request_thread(rq), rq->msg.copy_range.off + rep->copied, uv_now(rq->t->loop));
 	reply_write(rq, rep->copied);
 }
 

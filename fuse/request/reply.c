@@ -11,6 +11,7 @@
 #include "common/nsec.h"
 #include "fuse/kernel/statx.h"
 #include "fuse/request/foreign.h"
+#include "fuse/coherence/late_size.h"
 #include "fuse/coherence/lend.h"
 #include "fuse/coherence/pages.h"
 
@@ -100,6 +101,7 @@ static void note_size(const struct fstree *t, const struct wire_attr *attr, bool
 	in->kernel_change = attr->change;
 	in->told = (struct vnode_told){ .known = true, .executable = attr->mode & (S_IXUSR | S_IXGRP | S_IXOTH), .flags = attr->flags };
 	believed |= !in->nr_opens && (!in->notified_ms || uv_now(t->loop) >= in->notified_ms + OVERTAKEN_MS);
+	believed &= !late_size_may_undo(in, attr->size, uv_now(t->loop));
 	if (in->kernel_size != attr->size)
 		in->kernel_size = believed && !pages_may_outgrow(t, in->ino, attr->size) ? attr->size : VNODE_SIZE_UNSURE;
 }
@@ -177,13 +179,15 @@ void reply_no_entry(struct request *rq)
 
 void reply_attr(struct request *rq, const struct wire_attr *attr)
 {
-	const struct vnode *in = vnode_find(rq->t->vnodes, attr->ino);
+	struct vnode *in = vnode_find(rq->t->vnodes, attr->ino);
 	/* Another thread may have fetched the ACL after this request was sent, and before the change. */
 	bool has_old_acl = may_cache_acl(rq->t, attr) && (!in || in->kernel_change != attr->change);
 	struct stat st;
 	double timeout;
 
 	fill_stat(rq->t, attr, &st);
+	if (rq->is_setattr && in && S_ISREG(attr->mode))
+		late_size_set(in, request_thread(rq), attr->size, uv_now(rq->t->loop));
 	note_size(rq->t, attr, rq->believed);
 	timeout = has_old_acl ? 0 : lend_attr(rq, attr, rq->parent);
 	if (rq->is_statx)

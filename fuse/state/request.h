@@ -39,6 +39,7 @@ struct request {
 	fuse_ino_t parent, new_parent; /* as the kernel has them: ino is the server's number of the first */
 	uint64_t seen; /* what the caller's kernel found under a name that is to go */
 	uint64_t size, off;
+	uint64_t write_end; /* where the kernel thinks that a write(2) has ended; 0 for a write-back */
 	uint64_t soft_ms; /* how long the call may wait for a server; 0: as all of the mount */
 	uint64_t guesses_at_start, guesses_at_ask; /* GETATTR: the tree's count when it came, and when it last had the notifier ask */
 	int failure; /* of the first of several calls that failed */
@@ -51,6 +52,7 @@ struct request {
 	bool needs_stores; /* GETATTR: stores through mappings have to be written back first. */
 	bool others_flushed; /* Those of other mounts have been. */
 	bool in_pages; /* a READ into the kernel's pages; a write(2) through them, one of which it may hold */
+	bool is_setattr;
 	bool truncates; /* It is a SETATTR that in->truncation is about. */
 	bool durable;  /* a write that is synced before it is answered */
 	struct request *readers; /* of those pages, who wait for it */

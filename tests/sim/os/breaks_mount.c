@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Broken rules of a mount. */
 #include "fuse/cache/cache.h"
+#include "fuse/coherence/late_size.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/restart/cargo.h"
 #include "fuse/session/client.h"
@@ -30,6 +31,22 @@ void __wrap_inval_grown(struct inval *iv, uint64_t ino, uint64_t size, bool *ret
 {
 	kernel_expect_growth(os_self->kernel, ino, size);
 	__real_inval_grown(iv, ino, size, ret_known, done, ctx);
+}
+
+WRAPS(late_size_set);
+void __wrap_late_size_set(struct vnode *in, uint32_t thread, uint64_t size, uint64_t now_ms)
+{
+	if (!breaks_on(SIZE_UNDONE))
+		__real_late_size_set(in, thread, size, now_ms);
+}
+
+WRAPS(late_size_raise);
+void __wrap_late_size_raise(struct vnode *in, uint32_t thread, uint64_t end, uint64_t now_ms)
+{
+	if (breaks_on(SIZE_UNDONE))
+		vnode_reaches(in, end);
+	else
+		__real_late_size_raise(in, thread, end, now_ms);
 }
 
 WRAPS(pages_limit_growth);

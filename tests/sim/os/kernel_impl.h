@@ -96,7 +96,7 @@ struct kernel {
 	void *ctx;
 	bool aborted, auto_inval;
 	bool old;	   /* K5, K13 */
-	bool slow_drops;
+	bool slow_drops, late_sizes;
 	uint32_t late_ppm; /* of threads that get to their reply late */
 	uint64_t unique, version, last_name, longest_us;
 	struct request *queue, *processing; /* not read yet; read, not answered */

@@ -124,6 +124,8 @@ void machine_start(struct run *r, unsigned i)
 	m->p.kernel = kernel_new(&m->p, SIM_CLIENT(i), r->scenario.busy, mounted, m);
 	if (r->scenario.slow_drops)
 		kernel_slow_drops(m->p.kernel);
+	if (r->scenario.late_sizes)
+		kernel_late_sizes(m->p.kernel);
 	m->daemon = m->p;
 	m->daemon.proc = SIM_CLIENT(i);
 	m->kept_fd = memfd_create("kept", MFD_CLOEXEC);

@@ -106,6 +106,7 @@ struct scenario {
 	bool full;    /* disks are, now and then */
 	bool crashes; /* of mount daemons: their holder starts another */
 	bool second_fs; /* below the root, on another server. Only its programs judge it, not the oracle */
+	bool late_sizes; /* Threads are often late for the replies that change a size. */
 	bool slow_drops; /* A kernel takes milliseconds to drop pages, so other notifications queue up. */
 	bool busy;    /* machines: programs get to their answers late */
 	unsigned ack_copies; /* a bit for each machine that is mounted so, and owns nothing */

@@ -83,6 +83,7 @@ static const struct kind {
 	{ "lying-disks", 1, { .places = true, .lying_disks = true }, NULL },
 	{ "calm", 2, { .plot = PLOT_NONE }, NULL },
 	{ "slow-drops", 0, { .slow_drops = true }, NULL },
+	{ "late-sizes", 0, { .late_sizes = true }, NULL },
 	{ "node-crashes", 2, { .mishap = "node-dies-at-work" }, NULL },
 	{ "flicker", 3, { .mishap = "node-dies-at-work", .power = true }, NULL },
 	{ "mount-crashes", 2, { .mishap = "mount-dies-at-work", .crashes = true }, NULL },

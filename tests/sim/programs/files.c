@@ -363,6 +363,8 @@ static unsigned weight(const struct user *u, const struct action *a)
 		return a->fn == do_unlink;
 	if (u->p->run->scenario.slow_drops && work == WORK_CONTENTS && a->fn == do_truncate)
 		return 5 * a->of_contents;
+	if (u->p->run->scenario.late_sizes && work == WORK_CONTENTS && (a->fn == do_truncate || a->fn == do_chmod))
+		return 8;
 	/* Kernels are lent only what is looked at more often than it changes. */
 	if (work == WORK_LOOKS)
 		return (a->fn == do_stat ? 8 : a->traits & CHANGES ? 1 : 2) * (a->of_names + a->of_contents / 4);

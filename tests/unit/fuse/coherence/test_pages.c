@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "fuse/coherence/append.h"
+#include "fuse/coherence/late_size.h"
 #include "fuse/state/request.h"
 #include "wire/fileop.h"
 
@@ -236,6 +237,73 @@ Test(pages, a_size_is_not_relied_on_before_the_question_has_ended)
 	run_until_done(1);
 	cr_expect_not(pages_tell_size(&t, in, 9, done, NULL), "questions must not go on for ever");
 	run_until_done(2);
+}
+
+/* A reply with this time stays untaken until the test says otherwise. */
+static const uint64_t NEVER_MS = UINT64_MAX / 2;
+
+static void expect_wait_for_thread(void)
+{
+	run_for(30);
+	cr_expect_eq(nr_done + nr_stores, 0);
+	in->late.until_ms = 0;
+	run_until_done(1);
+}
+
+Test(pages, growth_waits_for_a_late_setattr)
+{
+	late_size_set(in, 0, 4, NEVER_MS);
+	pages_resized(&t, in, 9, false, done, NULL);
+	expect_wait_for_thread();
+	cr_assert_eq(stored_size, 9);
+}
+
+Test(pages, a_truncation_waits_for_a_late_setattr)
+{
+	late_size_set(in, 0, 9, NEVER_MS);
+	pages_resized(&t, in, 4, true, done, NULL);
+	expect_wait_for_thread();
+}
+
+Test(pages, a_truncation_waits_for_a_late_write)
+{
+	late_size_raise(in, 0, 9, NEVER_MS);
+	pages_resized(&t, in, 4, true, done, NULL);
+	expect_wait_for_thread();
+}
+
+Test(pages, a_short_read_waits_for_a_late_write)
+{
+	struct pages_end end = { 0 };
+
+	late_size_raise(in, 0, 9, NEVER_MS);
+	cr_assert(pages_cut(&t, in, 4, &end, done, NULL));
+	expect_wait_for_thread();
+}
+
+Test(pages, growth_does_not_wait_for_a_late_write)
+{
+	late_size_raise(in, 0, 4, NEVER_MS);
+	pages_resized(&t, in, 9, false, done, NULL);
+	run_until_done(1);
+}
+
+Test(pages, a_series_of_setattrs_does_not_hold_a_question_back)
+{
+	late_size_set(in, 0, 9, NEVER_MS);
+	cr_assert(pages_tell_size(&t, in, 4, done, NULL));
+	while (!nr_done) {
+		late_size_set(in, 0, 4, NEVER_MS);
+		run_for(1);
+	}
+}
+
+Test(pages, a_thread_does_not_wait_for_its_own_truncation)
+{
+	late_size_set(in, (uint32_t)gettid(), 9, NEVER_MS);
+	in->kernel_size = 9;
+	late_size_heard(in, (uint32_t)gettid());
+	cr_assert_not(pages_tell_size(&t, in, 9, done, NULL));
 }
 
 /* The kernel may ignore the new attributes, and read(2) would then use the old pages. */

@@ -132,7 +132,8 @@ static int slot_recover(struct redo *redo, struct data *d, uint64_t off, struct 
 
 	if (r <= 0)
 		return r;
-	if (slot.lsn == pos.lsn && slot.epoch == pos.epoch)
+	/* A store in a resync has no position either. */
+	if (slot.lsn && slot.lsn == pos.lsn && slot.epoch == pos.epoch)
 		return slot_give(d, off, &slot, again, ctx);
 	if (slot.lsn == pos.lsn + 1)
 		r = slot_give(d, off, &slot, undo, ctx);

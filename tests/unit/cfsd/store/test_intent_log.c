@@ -5,6 +5,7 @@
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/intent_log.h"
 #include "common/log.h"
+#include "fs/kv/store_keys.h"
 #include "tests/lib/store_fixture.h"
 
 enum { INO = 5, OTHER = 6, SIZE = 1 << 20, SMALL = 4096, EPOCH = 3 };
@@ -300,6 +301,20 @@ Test(intent_log, the_log_begins_again_after_a_recovery)
 	start_log();
 	put(INO, 'b', SMALL);
 	cr_assert_eq(fsync_file(INO), 1);
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(first_byte(INO), 'b');
+}
+
+Test(intent_log, a_store_in_a_resync_repeats_no_write_of_an_earlier_boot)
+{
+	BATCH_SCOPE(b);
+
+	put(INO, 'a', SMALL);
+	/* The resync has reset the position and fetched a block. The redo slot is still there. */
+	store_keys_put_position(&b, (struct wire_logpos){ 0 });
+	cr_assert_eq(meta_commit(meta, &b, true), 0);
+	cr_assert_eq(data->ops->write(data, INO, "b", 1, 0), 0);
+	cr_assert_eq(data->ops->sync(data, 0), 0);
 	cr_assert_eq(lose_power(), 0);
 	cr_assert_eq(first_byte(INO), 'b');
 }

@@ -74,4 +74,7 @@ include cli/top/Makemodule.am
 include cli/openssi/Makemodule.am
 include packaging/systemd/Makemodule.am
 include tests/Makemodule.am
+include migrate/pair/Makemodule.am
+include migrate/vm/Makemodule.am
+include shm/Makemodule.am
 include packaging/packages.am

@@ -195,7 +195,8 @@ def shell(s):
     open_gate()
     s.type("until [[ $(jobs -s) ]]; do sleep 0.1; done\n")
     s.type("jobs\n")
-    s.type("kill -9 %1; while [[ $(jobs -s) ]]; do sleep 0.1; done\n")
+    # Only builtins: after a program, bash would report a job that is slow to die as stopped again.
+    s.type("kill -9 %1; while kill -0 $! 2>/dev/null; do read -t 0.1; done\n")
     s.go(None, "node2")
     s.type("sleep 2000\n", "2000\r\n")
     started("sleep 2000", "globalview")

@@ -129,7 +129,8 @@ def session(prefix):
             part += os.read(fd, 1)
         out += part
     until(b"P$ ")
-    for typed, shown in ((f"{prefix}sleep 1000 &", "P$ "), ("jobs", "P$ "), ("kill %1; wait", "P$ "), (f"{prefix}cat", "cat\r\n"), ("hello", "hello\r\nhello\r\n"),
+    # A plain `wait` does not report a job that has ended already; `wait %1` does.
+    for typed, shown in ((f"{prefix}sleep 1000 &", "P$ "), ("jobs", "P$ "), ("kill %1; wait %1; echo $?", "P$ "), (f"{prefix}cat", "cat\r\n"), ("hello", "hello\r\nhello\r\n"),
                          ("\x1a", "P$ "), ("jobs", "P$ "), ("fg", "cat\r\n"), ("again", "again\r\nagain\r\n"), ("\x04", "P$ "), ("echo $?", "P$ "),
                          (f"{prefix}sh -c 'echo up; sleep 1000'", "\r\nup\r\n"), ("\x03", "P$ "), ("echo $?", "P$ "),
                          (f"echo text | {at_tty}sh -c 'cat; echo key; read k </dev/tty; echo got $k'", "\r\nkey\r\n"), ("x", "P$ ")):

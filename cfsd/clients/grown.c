@@ -18,7 +18,7 @@ enum { TELL_MS = 500 };
 
 static bool is_other_holder(const struct request *r, uint64_t session)
 {
-	return session != r->session && session_holds(r->v->serving->sessions, session, r->needs.bytes.ino);
+	return (session != r->session || r->needs.reverts) && session_holds(r->v->serving->sessions, session, r->needs.bytes.ino);
 }
 
 static void look_for_other(void *ctx, uint64_t session)

@@ -105,7 +105,7 @@ static bool acquire_tokens(struct request *r, struct op_env *env)
 	struct op_conflict c[OP_CONFLICTS_MAX];
 	size_t n = op_conflicts(env, r->kind->type, r->msg, c);
 
-	return token_acquire(r->v->serving->tokens, r->session, c, n, r, volume_now_ms(r->v)) || waits(r, WAIT_TOKENS);
+	return token_acquire(r->v->serving->tokens, r->needs.reverts ? 0 : r->session, c, n, r, volume_now_ms(r->v)) || waits(r, WAIT_TOKENS);
 }
 
 /* ---- a reader ---- */

@@ -30,6 +30,8 @@ enum {
 	META_PROMISE = 'G', /* G session:be64 type:u8 id:be32   what a session may use without asking */
 	META_HOLE = 'E',    /* E ino:be64 end:be64   blocks of a file that have nothing in them */
 	META_WALK = 'W',    /* W ino:be64            what is in the directory may have another tree's number */
+	META_UNDO = 'N',    /* N log:be64 seq:be64   a record of an undo log; seq 0 is its header */
+	META_CLAIM = 'K',   /* K ino:be64            an undo log has records of the inode */
 	META_REMOVED = 'Z', /* Z ino:be64            its data is to be removed; of one copy, not transferred */
 	META_TRIMMED = 'H', /* H ino:be64            parts of its data are to go; of one copy, not transferred */
 	META_REWRITTEN = 'V', /* V ino:be64 lsn:be64 off:be64   such a part was written again; of one copy, not transferred */
@@ -52,6 +54,8 @@ struct meta_key {
 #define KEY_REMOVED(ino) KEY_OF(META_REMOVED, ino)
 #define KEY_MAPPED(ino) KEY_OF(META_MAPPED, ino)
 #define KEY_WALK(ino) KEY_OF(META_WALK, ino)
+#define KEY_UNDO(log, seq) meta_key_add(KEY_OF(META_UNDO, log), seq, 8)
+#define KEY_CLAIM(ino) KEY_OF(META_CLAIM, ino)
 #define KEY_TRIMMED(ino) KEY_OF(META_TRIMMED, ino)
 #define KEY_REWRITTEN(ino, lsn, off) meta_key_add(meta_key_add(KEY_OF(META_REWRITTEN, ino), lsn, 8), off, 8)
 #define KEY_HOLE(ino, end) meta_key_add(KEY_OF(META_HOLE, ino), end, 8)

@@ -7,6 +7,8 @@
 
 #include "fs/ops/counting.h"
 #include "fs/ops/op_impl.h"
+#include "fs/ops/undo_capture.h"
+#include "fs/ops/undo_revert.h"
 
 /* Each inode is in the list once. Returns the new length. */
 static size_t add_conflict(struct op_conflict *list, size_t n, struct op_conflict c)
@@ -37,6 +39,8 @@ size_t op_conflicts(struct op_env *env, enum msg_type type, const void *req, str
 	const struct op_needs needs = op_needs(type, req);
 	size_t n = 0;
 
+	if (needs.reverts)
+		return undo_revert_tokens(env->view, needs.reverts, ret);
 	for (size_t i = 0; i < OP_NAMES_MAX && needs.names[i].parent; i++) {
 		const struct op_name *name = &needs.names[i];
 		uint64_t ino = name->use == OP_NAME_NEW ? 0 : named(env, name);
@@ -67,6 +71,25 @@ int op_run(struct op_env *env, enum msg_type type, const void *req, void *rep, s
 	return -ENOSYS;
 }
 
+/* The change and its undo records are one transaction. */
+static int run_logged(struct op_env *env, enum msg_type type, const void *req, void *rep, struct txn *txn)
+{
+	const struct op_needs needs = op_needs(type, req);
+	struct undo_header log;
+	struct op_bytes written;
+	int r = undo_admit(env->view, needs.undo->log, &log);
+
+	if (r <= 0)
+		return r < 0 ? r : op_run(env, type, req, rep, txn);
+	env->undo = &log;
+	r = op_run(env, type, req, rep, txn);
+	written = op_outcome(type, req, rep).bytes;
+	if (!r && !txn_is_empty(txn))
+		r = undo_capture(env, needs.undo, written.ino ? written : needs.bytes, txn);
+	env->undo = NULL;
+	return r;
+}
+
 /* A limit of this filesystem refuses at once, so the root is not asked for what could not be used. */
 static int settle_quota(struct op_env *env, struct txn *txn, bool force)
 {
@@ -89,7 +112,7 @@ int op_execute(struct op_env *env, enum msg_type type, const void *req, void *re
 		return op_run(env, type, req, rep, NULL);
 	needs = op_needs(type, req);
 	env->room.taken = needs.room;
-	r = op_run(env, type, req, rep, txn);
+	r = (needs.undo && needs.undo->log ? run_logged : op_run)(env, type, req, rep, txn);
 	if (r < 0 || txn_is_empty(txn))
 		env->room.taken = 0;
 	/* Quota comes before room: who is over his limit is told so on a full disk, too. */

@@ -24,6 +24,7 @@ struct op_env {
 	uint64_t served_ms;	/* the filesystem's own clock, fs/quota/quota.h */
 	op_is_open is_open;
 	void *is_open_ctx;
+	struct undo_header *undo; /* op_execute() sets it while an undo log records the change. */
 	struct room room;
 	struct quota_id refused; /* by -EDQUOT */
 	const struct caps *caps; /* NULL: the cluster has no limits of its own. */

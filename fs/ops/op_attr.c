@@ -5,11 +5,14 @@
 #include "fs/inode/xattr.h"
 #include "fs/ops/content.h"
 #include "fs/ops/op_impl.h"
+#include "fs/ops/undo_capture.h"
 
 static int set_size(struct op_env *env, struct inode *in, uint64_t size, struct txn *txn)
 {
 	if (!S_ISREG(in->mode))
 		return inode_is_dir(in) ? -EISDIR : -EINVAL;
+	if (env->undo && size < in->size)
+		return undo_truncate(env, in, size, txn);
 	return size > INODE_SIZE_MAX ? -EFBIG : content_set_size(env, in, size, txn);
 }
 

@@ -134,7 +134,7 @@ int op_drop_link(struct op_env *env, struct inode *in, struct txn *txn)
 {
 	inode_touch(in, env->now_ns);
 	in->nlink = inode_is_dir(in) ? 0 : in->nlink - 1;
-	if (!in->nlink && !(env->is_open && env->is_open(env->is_open_ctx, in->ino)))
+	if (!in->nlink && !(env->is_open && env->is_open(env->is_open_ctx, in->ino)) && !env->undo)
 		return op_free_inode(env, in, txn);
 	if (!in->nlink)
 		batch_put_key(&txn->meta, KEY_ORPHAN(in->ino), NULL, 0);

@@ -69,6 +69,8 @@ struct op_needs {
 	uint64_t rewrites;	      /* it fails with ETXTBSY if another mount runs this file */
 	uint64_t syncs;		      /* with OP_BY_SYNC; 0 stands for the whole filesystem */
 	const struct wire_cred *cred; /* after EPERM or EACCES it is worth asking again with a proof in here */
+	const struct wire_undo_tag *undo; /* NULL: no undo log can record this change */
+	const struct msg_undo_revert_req *reverts; /* Only that log tells what it changes, so its sender's caches are revoked too. */
 };
 
 /* The reply may bring WANT for the inode; what is really granted is written to its field TOKENS. */

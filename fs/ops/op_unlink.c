@@ -2,6 +2,7 @@
 /* unlink, rmdir, and the end of orphans. */
 #include "fs/inode/caller.h"
 #include "fs/ops/op_impl.h"
+#include "fs/ops/undo_store.h"
 
 int op_take_name(struct op_env *env, struct inode *dir, const char *name, struct inode *in, struct txn *txn)
 {
@@ -62,8 +63,12 @@ int op_free_orphan(struct op_env *env, uint64_t ino, struct txn *txn)
 
 int op_reap(struct op_env *env, uint64_t ino, struct txn *txn)
 {
-	int r = op_free_orphan(env, ino, txn);
+	struct undo_claim claim;
+	int r = undo_claim_load(env->view, ino, &claim);
 
+	/* An undo log frees the orphans that it has kept. */
+	if (!r)
+		r = claim.log ? -ENOENT : op_free_orphan(env, ino, txn);
 	if (!r)
 		r = quota_settle(env->view, env->served_ms, txn, true, NULL);
 	if (r < 0)

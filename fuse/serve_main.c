@@ -27,9 +27,11 @@
 #include "fuse/held.h"
 #include "fuse/restart/kept.h"
 #include "fuse/ops/settle.h"
+#include "fuse/ops/undo_tag.h"
 #include "fuse/startup.h"
 #include "fuse/delegation/tenure.h"
 #include "procfs-cluster/mount/client.h"
+#include "procfs-cluster/mount/refusal.h"
 
 #ifndef PR_SET_IO_FLUSHER
 #define PR_SET_IO_FLUSHER 57
@@ -186,6 +188,11 @@ static void host_file_op(void *ctx, uint32_t fs, enum msg_type type, void *req, 
 	client_submit(t->client, &h->op);
 }
 
+static void on_refused(void *user, uint32_t uid, uint32_t pid, const char *reason)
+{
+	procfs_note_refusal(((struct daemon *)user)->procfs, uid, pid, reason);
+}
+
 static int start_procfs(struct daemon *d, int fd, unsigned pid_bits)
 {
 	struct channel_conf conf = { .loop = &d->loop,
@@ -274,12 +281,15 @@ int serve(struct mount_conf *conf, int proc_fd, unsigned pid_bits)
 		conf->loop = &d->loop;
 		conf->gone = on_fs_gone;
 		conf->removed = on_removed;
+		conf->refused = on_refused;
 		r = mount_start(&d->mount, conf);
 	}
 	if (r == 0 && !d->mount.channel)
 		send_changes_and_end(d);
 	if (r == 0)
 		r = start_procfs(d, proc_fd, pid_bits);
+	if (r == 0)
+		r = undo_tag_start(&d->mount);
 	if (r == 0)
 		r = affinity_new(&d->loop, &d->affinity);
 	if (r < 0)

@@ -43,7 +43,6 @@ enum undo_verb {
 	UNDO_MARK = 34, /* -EAGAIN: a change is in flight. */
 	UNDO_LIST = 35, /* the filesystems that may have records from before mark NUMBER */
 	UNDO_DETACH = 36,
-	UNDO_STOP = 37,
 };
 
 struct undo_command {

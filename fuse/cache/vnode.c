@@ -295,8 +295,10 @@ bool vnode_file_opened(struct vnodes *t, struct vnode *in)
 	if (in->kept) {
 		in->kept->holder = in->holder;
 		/* A daemon that was killed, or one of 19acdda, may have left a count. */
-		if (!in->kept->nr_files)
+		if (!in->kept->nr_files) {
 			in->kept->nr_running = 0;
+			in->kept->mapping_job = in->kept->others_may_map = 0;
+		}
 		in->kept->nr_files++;
 	}
 	return true;

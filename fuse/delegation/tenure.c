@@ -569,7 +569,7 @@ static bool may_run(struct tenure *te, const struct request *rq, const struct op
 	uint64_t subjects[OP_NAMES_MAX + OP_INODES_MAX];
 	size_t n = subjects_of(needs, subjects);
 
-	if (needs->remote || needs->by != OP_BY_VIEW)
+	if (needs->remote || needs->by != OP_BY_VIEW || rq->undo_log)
 		return false;
 	if (!rq->op.core.change)
 		return te->owned && client_is_fresh(te->t->client);

@@ -20,6 +20,7 @@
 #include "fuse/coherence/pages.h"
 #include "fuse/request/reply.h"
 #include "fuse/ops/snap.h"
+#include "fuse/ops/undo_job.h"
 #include "fuse/ops/writable.h"
 #include "wire/fileop.h"
 
@@ -238,6 +239,8 @@ static void answer_open(struct request *rq, struct vnode *in, const struct wire_
 		return;
 	}
 	set_reply_flags(rq, in);
+	if (mappable && t->m->undo_jobs)
+		undo_job_note_open(rq, in);
 	in->nr_mappable += mappable;
 	/* The kernel will not tell of reads from the pages that it keeps. */
 	if (!made && rq->fi.keep_cache && open_flags(rq->fi.flags) & OPEN_READ)

@@ -13,6 +13,7 @@
 #include "fs/inode/xattr.h"
 #include "fuse/ops/ops.h"
 #include "fuse/ops/removed.h"
+#include "fuse/ops/undo_xattr.h"
 #include "fuse/request/reply.h"
 #include "wire/fileop.h"
 
@@ -82,6 +83,8 @@ void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t s
 {
 	struct request *rq;
 
+	if (undo_xattr_get(req, ino, name, size))
+		return;
 	if (!is_stored(req, name)) {
 		reply_raw_err(req, needs_level(name) ? status_if_absent(mount_of(req), name) : -EOPNOTSUPP);
 		return;

@@ -178,6 +178,8 @@ static void on_done(struct client_op *op, int status, const void *rep)
 		rq->t->change_answered(rq, status, rep);
 	if (op->core.change)
 		lend_change_ends(rq, status, rep);
+	if (rq->undo_log && rq->t->m->undo_repeats(rq, &status, rep))
+		return;
 	if (asked_with_proof(rq, status))
 		return;
 	if (!status && op->core.change)
@@ -205,6 +207,8 @@ void request_call(struct request *rq, enum msg_type type, request_done done)
 	rq->t->nr_changing += rq->op.core.change;
 	if (rq->freq)
 		fuse_req_interrupt_func(rq->freq, on_interrupt, rq);
+	if (rq->t->m->undo_jobs && rq->op.core.change && rq->t->m->undo_waits(rq))
+		return;
 	/* May end the operation, and with it the request. */
 	tenure_submit(rq);
 }

@@ -67,6 +67,8 @@ struct kept_inode {
 	uint32_t nr_files;  /* that the kernel has open */
 	uint32_t holder;    /* as in struct vnode */
 	bool lost_locks;
+	/* PID 1 of a paired job that may have mapped it, and whether others may have too (undo_job.h). These were padding as well. */
+	uint32_t mapping_job : 23, others_may_map : 1;
 	uint32_t nr_running; /* of the files, those that execve(2) has opened. This was padding, which 19acdda clears and leaves alone. */
 };
 

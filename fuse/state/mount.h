@@ -34,9 +34,12 @@ struct mount_conf {
 	bool inode32;	   /* st_ino is as cluster/config/inode32.h says. */
 	bool relatime, diratime; /* Reads update access times; those of directories, too. */
 	struct kept *kept; /* an earlier daemon may have left something there */
+	void (*refused)(void *mount, uint32_t uid, uint32_t pid, const char *reason); /* for `cfs errors` */
 	void (*gone)(void *mount);    /* it was unmounted */
 	void (*removed)(void *mount); /* this node was removed from the cluster: nothing will ever be answered */
 };
+
+struct request;
 
 struct mount {
 	struct channel *channel;
@@ -64,6 +67,10 @@ struct mount {
 	struct settling *settlings;   /* who waits for ships (settle.h) */
 	struct foreign_wait *foreign_waits; /* who waits for a shared filesystem (foreign.h) */
 	struct kernel_wait *kernel_waits;
+	/* Jobs whose changes are recorded (undo_tag.h). While there is one, every change passes undo_waits(). */
+	struct undo_job *undo_jobs;
+	bool (*undo_waits)(struct request *rq); /* true: it will be submitted or ended from there */
+	bool (*undo_repeats)(struct request *rq, int *status, const void *rep); /* true: it was sent again */
 	struct request *requests; /* all that exist, the oldest first */
 	uint64_t last_serial;	  /* of a request */
 	struct request *latest_request; /* of the kernel, until it is answered */

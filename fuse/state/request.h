@@ -33,6 +33,7 @@ struct request {
 	uint64_t came_ms, asked; /* tenure.c: when the call was made; what it has had asked for last, */
 	uint32_t nr_takes;	 /* and how often */
 	struct snap *snap; /* the copy that knows of this change (snap.c) */
+	uint64_t undo_log; /* the log that records this change, until it is answered (undo_tag.c) */
 
 	/* What operations remember. */
 	uint64_t ino;

@@ -292,17 +292,7 @@ int undo_end(const struct undo_log *log, char ret_reason[UNDO_REASON_MAX])
 	return finish(&c, r, "remove the job's undo log", ret_reason);
 }
 
-static int stop_mount(struct call *c)
-{
-	ask(c, UNDO_STOP, 0, NULL);
-	return 0;
-}
-
-/* A mount removes the state file when the job is gone. Until then a new daemon needs it. */
 void undo_stop(const struct undo_log *log)
 {
-	struct call c = { .log = log };
-
-	if (!for_each_mount(&c, stop_mount) && !c.has_mount)
-		undo_state_remove(log->id);
+	detach(&(struct call){ .log = log });
 }

@@ -35,7 +35,10 @@ int undo_forget(const struct undo_log *log, uint64_t epoch, char ret_reason[UNDO
 int undo_roll_back(const struct undo_log *log, uint64_t epoch, char ret_reason[UNDO_REASON_MAX]);
 /* On any node: stops logging there, and removes the log. Repeatable. The job may continue. */
 int undo_end(const struct undo_log *log, char ret_reason[UNDO_REASON_MAX]);
-/* On the node that lost: leaves the log, and refuses the job's changes until the job is gone. */
+/*
+ * Stops logging on this node, and leaves the log. The job's later changes pass the fence, so a node
+ * that has lost must wait until the job's PID 1 has ended.
+ */
 void undo_stop(const struct undo_log *log);
 
 #endif

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <libmnl/libmnl.h>
 #include <linux/inet_diag.h>
+#include <linux/net_namespace.h>
 #include <linux/rtnetlink.h>
 #include <linux/sock_diag.h>
 #include <netinet/in.h>
@@ -23,6 +24,9 @@
 
 #define JOB_SIDE "eth0"
 #define NODE_SIDE_PREFIX "cfs" /* the job's MAC address follows */
+
+/* The node knows the job's namespace by this id plus the index of its own link to the job. */
+#define NAMESPACE_ID_BASE 0x4c000000u
 
 #define UNMUTE \
 	"add table netdev cfs_mute; delete table netdev cfs_mute\n" \
@@ -251,6 +255,17 @@ static int make_node_side(struct creation *c)
 	return rtnl_link_set_up(c->node, c->l->node_side, true);
 }
 
+/* For job_links_sweep(). This fails if another program has given the namespace an id first. */
+static void number_namespace(struct creation *c)
+{
+	struct nlmsghdr *h = rtnl_begin(c->node, RTM_NEWNSID, 0);
+
+	mnl_nlmsg_put_extra_header(h, sizeof(struct rtgenmsg));
+	mnl_attr_put_u32(h, NETNSA_FD, (uint32_t)c->l->ns);
+	mnl_attr_put_u32(h, NETNSA_NSID, NAMESPACE_ID_BASE + (uint32_t)c->l->node_side);
+	rtnl_send(c->node, NULL, NULL);
+}
+
 static void introduce_node_address(void *ctx, int link, const struct ip *address)
 {
 	struct creation *c = ctx;
@@ -263,6 +278,7 @@ static int introduce(struct creation *c)
 {
 	int r = rtnl_each_address(c->node, introduce_node_address, c) ?: c->error;
 
+	number_namespace(c);
 	for (size_t i = 0; i < c->l->ips.nr && !r; i++)
 		r = fix_neighbour(c->node, c->l->node_side, &c->l->ips.v[i], c->l->mac);
 	return r;
@@ -389,6 +405,18 @@ void job_link_delete(struct job_link *l)
 	job_link_close(l);
 }
 
+/* The job has ended while no cfs-migrated ran, so only its id still leads to its namespace. */
+static void delete_abandoned(struct rtnl *node, int node_side)
+{
+	struct nlmsghdr *h = rtnl_begin(node, RTM_DELLINK, 0);
+
+	mnl_nlmsg_put_extra_header(h, sizeof(struct ifinfomsg));
+	mnl_attr_put_u32(h, IFLA_TARGET_NETNSID, NAMESPACE_ID_BASE + (uint32_t)node_side);
+	mnl_attr_put_strz(h, IFLA_IFNAME, JOB_SIDE);
+	rtnl_send(node, NULL, NULL);
+	rtnl_link_delete(node, node_side);
+}
+
 void job_links_sweep(bool (*keep)(void *ctx, int node_side), void *ctx)
 {
 	const size_t prefix = strlen(NODE_SIDE_PREFIX), digits = 2 * (size_t)MAC_LEN;
@@ -401,7 +429,7 @@ void job_links_sweep(bool (*keep)(void *ctx, int node_side), void *ctx)
 		    strspn(i->if_name + prefix, "0123456789abcdef") == digits &&
 		    !rtnl_link_by_index(node, (int)i->if_index, &link) &&
 		    !strcmp(link.kind, "macvlan") && !keep(ctx, link.index))
-			rtnl_link_delete(node, link.index);
+			delete_abandoned(node, link.index);
 	if (all)
 		if_freenameindex(all);
 }

@@ -45,7 +45,7 @@ int job_link_open(int ns, struct job_link **ret_link);
 void job_link_close(struct job_link *link);
 /* Deletes both links and frees LINK. It takes up to 100 ms; any thread may call it. */
 void job_link_delete(struct job_link *link);
-/* Deletes the node's second links, except those for which KEEP says true. */
+/* Deletes both links of each job, except those for which KEEP says true. */
 void job_links_sweep(bool (*keep)(void *ctx, int node_side), void *ctx);
 
 /* Nothing passes it any more, in either direction. 0 or -errno. */

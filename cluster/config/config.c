@@ -10,6 +10,7 @@
 #include "cluster/config/config_address.h"
 #include "cluster/config/config_apply.h"
 #include "cluster/config/config_balance.h"
+#include "cluster/config/config_pair.h"
 #include "cluster/config/config_rebuild.h"
 #include "cluster/config/config_service.h"
 #include "common/by_id.h"
@@ -53,7 +54,8 @@ struct config *config_copy(const struct config *c)
 	copy->shared = copy_list(c->shared, c->nr_shared * sizeof(*c->shared));
 	copy->ranges = copy_list(c->ranges, c->nr_ranges * sizeof(*c->ranges));
 	copy->claims = copy_list(c->claims, c->nr_claims * sizeof(*c->claims));
-	if (config_services_copy(copy, c) < 0 ||
+	copy->pairs = copy_list(c->pairs, c->nr_pairs * sizeof(*c->pairs));
+	if (config_services_copy(copy, c) < 0 || (c->nr_pairs && !copy->pairs) ||
 	    (c->nr_nodes && !copy->nodes) || (c->nr_fs && !copy->fs) || (c->nr_shared && !copy->shared) ||
 	    (c->nr_ranges && !copy->ranges) || (c->nr_claims && !copy->claims)) {
 		config_unref(copy);
@@ -90,6 +92,7 @@ void config_unref(const struct config *c)
 	free(own->shared);
 	free(own->ranges);
 	free(own->claims);
+	free(own->pairs);
 	free(own->vips);
 	free(own->services);
 	free(own);
@@ -403,6 +406,7 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 	config_services_put(&w, c);
 	config_balance_put(&w, c);
 	config_rebuild_put(&w, c);
+	config_pairs_put(&w, c);
 	if (w.err) {
 		int r = w.err;
 
@@ -632,7 +636,8 @@ int config_decode(const void *buf, size_t len, const struct config **slot)
 		return -EBADMSG;
 	e = format >= 7 ? get_shared(&r, c) : 0;
 	if (e == 0 && format >= CONFIG_ADDRESS_LEVEL)
-		e = config_addresses_get(&r, c) ?: config_services_get(&r, c) ?: config_balance_get(&r, c) ?: config_rebuild_get(&r, c);
+		e = config_addresses_get(&r, c) ?: config_services_get(&r, c) ?: config_balance_get(&r, c) ?: config_rebuild_get(&r, c) ?:
+		    config_pairs_get(&r, c);
 	if (e < 0 || r.p != r.end)
 		return e < 0 ? e : -EBADMSG;
 	config_set(slot, c);

@@ -147,7 +147,15 @@ struct config {
 	bool balancing_is_off; /* of processes (config_balance.h) */
 	char balanced_programs[WIRE_STR_MAX + 1]; /* a line each */
 	uint32_t rebuild_after_s; /* 0: the default (config_rebuild.h) */
+	struct config_pair *pairs; /* config_pair.h */
+	size_t nr_pairs;
+	uint64_t pairs_ended;
 };
+
+static inline bool config_had_pairs(const struct config *c)
+{
+	return c->nr_pairs || c->pairs_ended;
+}
 
 /* An empty one, or one like C, with one reference. NULL: no memory. */
 struct config *config_new(void);

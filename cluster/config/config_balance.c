@@ -95,7 +95,8 @@ bool config_balance_is_default(const struct config *c)
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		if (c->nodes[i].is_balancing_exception)
 			return false;
-	return !c->balancing_is_off && !*c->balanced_programs && !c->rebuild_after_s;
+	return !c->balancing_is_off && !*c->balanced_programs && !c->rebuild_after_s &&
+	       !config_had_pairs(c);
 }
 
 void config_balance_put(struct wire_writer *w, const struct config *c)

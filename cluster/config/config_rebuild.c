@@ -22,7 +22,7 @@ int apply_rebuild_after(struct config *c, const struct cmd_rebuild_after *cmd)
 
 void config_rebuild_put(struct wire_writer *w, const struct config *c)
 {
-	if (c->rebuild_after_s)
+	if (c->rebuild_after_s || config_had_pairs(c))
 		wire_put_u32(w, &c->rebuild_after_s);
 }
 
@@ -30,5 +30,7 @@ int config_rebuild_get(struct wire_reader *r, struct config *c)
 {
 	if (r->p == r->end)
 		return 0;
-	return wire_get_u32(r, &c->rebuild_after_s) < 0 || !c->rebuild_after_s ? -EBADMSG : 0;
+	if (wire_get_u32(r, &c->rebuild_after_s) < 0)
+		return -EBADMSG;
+	return !c->rebuild_after_s && r->p == r->end ? -EBADMSG : 0;
 }

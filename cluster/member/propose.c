@@ -275,6 +275,9 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_node_set_use:
 	case CMD_balance_program:
 	case CMD_balance_switch:
+	case CMD_pair_begin:
+	case CMD_pair_decide:
+	case CMD_pair_end:
 	case CMD_rebuild_after:
 	case CMD_range_remove:
 	case CMD_range_set:

@@ -73,6 +73,16 @@ enum job_op {
 	JOB_FOREGROUND = 88, /* arg: the process group that gets the job's terminal, if there is one */
 	/* Answered when the root has exited on this node. -> arg[0]: its wait status. -EALREADY: it was answered before. */
 	JOB_AWAIT_EXIT = 90,
+	/* For process pairs (job_pair.h). arg: the length of an epoch in ms; 0: not paired. data: a warning for its standard error. */
+	JOB_PAIR_SET = 91,
+	JOB_PAIR_GET = 92, /* -> arg: that length, the term, its standby */
+	/* Holds the output back, and freezes the job while it has no lease. arg: term, standby, boot_time_ms() at which the lease ends; the
+	   descriptor is its cgroup.freeze, and is left out in a renewal. Term 0 ends both. */
+	JOB_PAIR_HOLD = 93,
+	/* The job is stopped for an epoch. Writes its unread output to the descriptor. -> as JOB_LEAVE, with the offsets of that output. */
+	JOB_PAIR_SAVE = 94,
+	JOB_PAIR_COMMIT = 95, /* The standby has the last epoch that was saved. */
+	JOB_PAIR_RESTORE = 96, /* After JOB_PIPES: the descriptor has what JOB_PAIR_SAVE wrote. */
 };
 
 /* Whom a signal is for. Numbers are wire format. */
@@ -84,6 +94,7 @@ enum job_whom {
 	JOB_TO_MEMBERS = 3, /* all of the root's group, also after the root has ended */
 	JOB_TO_OTHERS = 4, /* the same without the root */
 	JOB_TO_ROOT_OR_GROUP = 5, /* the root; its group where JOB_TO_OTHERS is not known */
+	JOB_TO_ALL = 6, /* every process of the job, whatever its user */
 };
 
 enum job_input { JOB_STDIN = 0, JOB_TYPED = 1 /* at its terminal, when that is not its stdin */, JOB_INPUTS };

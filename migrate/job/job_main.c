@@ -17,6 +17,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
@@ -36,6 +37,7 @@
 #include "migrate/job/job_dirs.h"
 #include "migrate/job/job_exec.h"
 #include "migrate/job/job_group.h"
+#include "migrate/job/job_pair.h"
 #include "migrate/process/job_ipc.h"
 #include "migrate/job/job_net.h"
 #include "migrate/job/job_pages.h"
@@ -73,6 +75,7 @@ struct jobd {
 	struct job_criu_files criu_files;
 	int pages_guard;  /* while cfs-pages fills the job's memory; -1 */
 	uint64_t lease_until; /* of JOB_LEASE; 0: it needs none */
+	struct job_pair pair;
 	struct relay relay;
 	struct job_private private;
 	struct job_tty tty; /* when it came from one, or was given one */
@@ -128,9 +131,9 @@ static void reply_status(struct jobd *j, const struct job_packet *rq, int status
 
 /* ---- stdio ---- */
 
-static uint32_t part_of(const struct relay_out *o)
+static uint32_t part_of(const struct relay_out *o, uint64_t end)
 {
-	return (uint32_t)stream_cut(o->buf, o->len, JOB_STREAM_CHUNK);
+	return end <= o->start ? 0 : (uint32_t)stream_cut(o->buf, MIN(o->len, end - o->start), JOB_STREAM_CHUNK);
 }
 
 static bool streams_empty(const struct jobd *j)
@@ -147,18 +150,20 @@ static bool streams_ended(const struct jobd *j)
 static void serve_read(struct jobd *j)
 {
 	struct relay_out *out = &j->relay.out, *err = &j->relay.err;
+	const struct stream_marks visible = job_pair_visible(&j->pair, &j->relay);
+	const uint32_t out_len = part_of(out, visible.out), err_len = part_of(err, visible.err);
 	int64_t flags = 0;
 
 	if (!j->read_rq.op)
 		return;
-	if (j->exited && j->state != JOB_LEAVING && j->state != JOB_AWAY && streams_empty(j))
+	if (j->exited && !j->pair.term && j->state != JOB_LEAVING && j->state != JOB_AWAY && streams_empty(j))
 		flags |= JOB_EXITED | (j->children ? 0 : JOB_EMPTIED);
 	if (flags & JOB_EXITED && !job_group_has_members(j->group, j->root))
 		flags |= JOB_GROUP_ENDED;
 	if (j->state == JOB_AWAY && streams_empty(j) && streams_ended(j))
 		flags |= JOB_GONE;
 	j->told_gone |= flags & JOB_GONE;
-	if (streams_empty(j) && !flags && j->read_rq.arg[2] == j->stopped_by && j->read_rq.arg[3] == j->tty.changes)
+	if (!out_len && !err_len && !flags && j->read_rq.arg[2] == j->stopped_by && j->read_rq.arg[3] == j->tty.changes)
 		return;
 	reply_begin(j);
 	j->out.arg[0] = (int64_t)out->start;
@@ -169,8 +174,8 @@ static void serve_read(struct jobd *j)
 	j->out.arg[5] = j->tty.changes;
 	if (j->tty.master >= 0)
 		job_tty_settings(j->tty.master, j->out.tty);
-	j->out.len[0] = part_of(out);
-	j->out.len[1] = part_of(err);
+	j->out.len[0] = out_len;
+	j->out.len[1] = err_len;
 	memcpy(j->out.data, out->buf ? out->buf : j->out.data, j->out.len[0]);
 	memcpy(j->out.data + j->out.len[0], err->buf ? err->buf : j->out.data, j->out.len[1]);
 	reply_fd(j, &j->read_rq, 0, -1);
@@ -199,6 +204,11 @@ static void answer_write(struct jobd *j, const struct job_packet *rq, int status
 	reply_begin(j);
 	j->out.arg[0] = (int64_t)in->off;
 	j->out.arg[1] = in->broken || j->state == JOB_AWAY ? JOB_BROKEN : 0;
+	if (j->pair.term) { /* The writer keeps what the standby lacks. */
+		j->out.arg[0] = (int64_t)j->pair.committed.in;
+		j->out.arg[1] = j->pair.committed.in_broken ? JOB_BROKEN : 0;
+		status = rq->arg[1] == 1 && !j->pair.committed.in_ended ? -EBUSY : status;
+	}
 	reply_fd(j, rq, status, -1);
 }
 
@@ -442,7 +452,7 @@ static void do_hello(struct jobd *j)
 
 static void serve_exit(struct jobd *j)
 {
-	if (!j->exit_awaited || !j->exited || j->state != JOB_RUNNING)
+	if (!j->exit_awaited || !j->exited || j->pair.term || j->state != JOB_RUNNING)
 		return;
 	reply_begin(j);
 	j->out.op = JOB_AWAIT_EXIT;
@@ -570,6 +580,7 @@ static void do_signal(struct jobd *j)
 	case JOB_TO_OTHERS: r = signal_members(j, false, signo, by); break;
 	case JOB_TO_ROOT_OR_GROUP:
 	case JOB_TO_ROOT: r = signal_root(j, signo, j->in.arg + 2); break;
+	case JOB_TO_ALL: r = kill(-1, signo) ? -errno : 0; break;
 	case JOB_TO_PARENT: r = signal_parent(j, signo); break;
 	}
 	reply_status(j, &j->in, r);
@@ -605,7 +616,7 @@ static void do_hangup(struct jobd *j)
 	if (r != -EBUSY) {
 		if (!j->in.arg[0])
 			signal_job(j, SIGCONT, 0); /* one that is stopped shall hear of it, too: as the kernel does */
-		if (j->has_address && j->in.arg[0])
+		if ((j->has_address || j->pair.was_set) && j->in.arg[0])
 			relay_hang_up_input(&j->relay);
 		else
 			relay_hang_up(&j->relay);
@@ -710,6 +721,10 @@ static void do_request(struct jobd *j, int fd)
 			j->lease_until = (uint64_t)j->in.arg[0];
 		reply_status(j, &j->in, 0);
 		break;
+	case JOB_PAIR_SET ... JOB_PAIR_RESTORE:
+		reply_begin(j);
+		reply_fd(j, &j->in, job_pair_request(&j->pair, &j->relay, &j->in, fd, &j->out), -1);
+		break;
 	case JOB_COLLECTED:
 		j->waited = false;
 		reply_status(j, &j->in, 0);
@@ -778,7 +793,7 @@ static bool is_over(struct jobd *j)
 
 	if (j->state != JOB_RUNNING && j->state != JOB_AWAY && j->state != JOB_ENDED)
 		return false;
-	if (j->children || (!j->exited && j->state == JOB_RUNNING))
+	if (j->children || j->pair.term || (!j->exited && j->state == JOB_RUNNING))
 		return false;
 	if (!j->ended_at)
 		j->ended_at = now_s();
@@ -830,7 +845,7 @@ static void drain_signals(struct jobd *j)
 /* A server that logs to a pipe must not die of SIGPIPE when the node of its cfs run is gone. */
 static bool discards_output(const struct jobd *j)
 {
-	return j->has_address && j->state == JOB_RUNNING && !j->waited && !j->exited;
+	return (j->has_address || j->pair.was_set) && j->state == JOB_RUNNING && !j->waited && !j->exited;
 }
 
 static short out_events(const struct jobd *j, const struct relay_out *o)
@@ -855,6 +870,7 @@ static int to_push(const struct jobd *j, const struct relay_in *in)
 static void run(struct jobd *j)
 {
 	while (!is_over(j) && !lease_has_expired(j)) {
+		const int timeout_ms = j->ended_at || j->private.nr_mounts || j->lease_until ? 1000 : -1;
 		struct pollfd p[] = {
 			{ .fd = j->listener, .events = POLLIN },
 			{ .fd = j->sigfd, .events = POLLIN },
@@ -867,7 +883,7 @@ static void run(struct jobd *j)
 			{ .fd = j->pages_guard }, /* only its hang-up */
 		};
 
-		if (poll(p, sizeof(p) / sizeof(p[0]), j->ended_at || j->private.nr_mounts || j->lease_until ? 1000 : -1) < 0 && errno != EINTR)
+		if (poll(p, sizeof(p) / sizeof(p[0]), job_pair_enforce(&j->pair, timeout_ms)) < 0 && errno != EINTR)
 			return;
 		if (p[1].revents)
 			drain_signals(j);
@@ -934,6 +950,7 @@ int main(int argc, char **argv)
 	r = setup_namespaces(j, argc == 3, argc == 3 && !strcmp(argv[2], "away"));
 	relay_init(&j->relay);
 	j->tty = JOB_TTY_NONE;
+	j->pair = JOB_PAIR_NONE;
 	j->parent = JOB_PARENT_NONE;
 	j->conn = j->criu_sock = j->pages_guard = -1;
 	j->job_ends[0] = j->job_ends[1] = j->job_ends[2] = -1;

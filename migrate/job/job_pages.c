@@ -3,24 +3,11 @@
 
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/log.h"
 #include "migrate/memory/guard.h"
-
-static void add_output(struct relay_out *out, const char *text)
-{
-	size_t len = strlen(text);
-	uint8_t *buf = realloc(out->buf, out->len + len + RELAY_BUFFER);
-
-	if (!buf)
-		return;
-	out->buf = buf;
-	for (size_t i = 0; i < len; i++)
-		buf[out->len++] = (uint8_t)text[i];
-}
 
 void job_pages_ended(int guard, struct relay *relay)
 {
@@ -37,7 +24,7 @@ void job_pages_ended(int guard, struct relay *relay)
 			 reason);
 		relay_out_drain(out);
 		if (out->buf)
-			add_output(out, text);
+			relay_out_append(out, text, strlen(text));
 	}
 	close(guard);
 }

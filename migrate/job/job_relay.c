@@ -147,6 +147,18 @@ int relay_out_drain(struct relay_out *out)
 	return 0;
 }
 
+int relay_out_append(struct relay_out *out, const void *bytes, size_t len)
+{
+	uint8_t *bigger = realloc(out->buf, out->len + len + RELAY_BUFFER);
+
+	if (!bigger)
+		return -ENOMEM;
+	out->buf = bigger;
+	memcpy(out->buf + out->len, bytes, len);
+	out->len += len;
+	return 0;
+}
+
 bool relay_out_ended(const struct relay_out *out)
 {
 	return out->fd < 0;

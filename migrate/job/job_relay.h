@@ -70,6 +70,8 @@ int relay_out_tty(struct relay_out *out, struct job_tty *tty);
 void relay_out_pull(struct relay_out *out);
 /* Takes the pipe empty, growing the buffer: only for a stopped or ended job, whose pipe is finite. 0 or -ENOMEM. */
 int relay_out_drain(struct relay_out *out);
+/* Adds bytes as if the job had written them. 0 or -ENOMEM. */
+int relay_out_append(struct relay_out *out, const void *bytes, size_t len);
 bool relay_out_ended(const struct relay_out *out);
 /* Drops what lies before OFF. -EINVAL: OFF is not within what we have. JOB_UNREAD: closes it, so that the job's next write fails. */
 int relay_out_ack(struct relay_out *out, uint64_t off);

@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/job/job_pair.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/boot.h"
+#include "common/bytes.h"
+#include "common/cleanup.h"
+#include "common/file.h"
+#include "common/log.h"
+
+static struct stream_marks marks_now(const struct relay *r)
+{
+	return (struct stream_marks){ r->in.off, relay_out_end(&r->out), relay_out_end(&r->err),
+				      r->in.ended, r->in.broken };
+}
+
+struct stream_marks job_pair_visible(const struct job_pair *p, const struct relay *r)
+{
+	return p->term ? p->committed : marks_now(r);
+}
+
+/* ---- the lease ---- */
+
+static int hold(struct job_pair *p, const struct relay *r, const struct job_packet *rq, int freezer)
+{
+	if (p->freezer < 0 && rq->arg[0]) {
+		p->freezer = fcntl(freezer, F_DUPFD_CLOEXEC, 3);
+		if (p->freezer < 0)
+			return -errno;
+	}
+	if (!p->term)
+		p->committed = marks_now(r);
+	p->term = (uint64_t)rq->arg[0];
+	p->standby = (uint32_t)rq->arg[1];
+	p->lease_until = (uint64_t)rq->arg[2];
+	return 0;
+}
+
+int job_pair_enforce(struct job_pair *p, int timeout_ms)
+{
+	const int64_t left_ms = p->term ? (int64_t)(p->lease_until - boot_time_ms()) : 0;
+	const bool has_expired = p->term && left_ms <= 0;
+
+	if (has_expired != p->is_frozen) {
+		p->is_frozen = has_expired;
+		/* This is PID 1 of the job. The cgroup of a job that has ended is gone. */
+		if (pwrite(p->freezer, has_expired ? "1" : "0", 1, 0) != 1 && !kill(-1, SIGKILL))
+			log_error("job",
+				  "a paired job was killed: its cgroup's freezer has failed");
+	}
+	return left_ms > 0 && (timeout_ms < 0 || left_ms < timeout_ms) ? (int)left_ms : timeout_ms;
+}
+
+/* ---- the output of an epoch: for each of the two streams, le64 length and the bytes ---- */
+
+/* Draining the pipe in each epoch would let the job fill our memory while its reader waits. */
+static ssize_t copy_pipe(int from, int file, loff_t at)
+{
+	_cleanup_close_ int reader = -1, writer = -1;
+	const int size = fcntl(from, F_GETPIPE_SZ);
+	ssize_t len;
+	int fds[2];
+
+	if (pipe2(fds, O_CLOEXEC))
+		return -errno;
+	reader = fds[0];
+	writer = fds[1];
+	if (fcntl(writer, F_SETPIPE_SZ, size) < 0)
+		return -errno;
+	len = tee(from, writer, (size_t)size, SPLICE_F_NONBLOCK);
+	if (len <= 0)
+		return !len || errno == EAGAIN ? 0 : -errno;
+	return splice(reader, NULL, file, &at, (size_t)len, 0) == len ? len : -ENOSPC;
+}
+
+static int save_output(const struct relay_out *o, int file, uint64_t *ret_end)
+{
+	const uint64_t at = (uint64_t)lseek(file, 0, SEEK_END);
+	uint8_t head[8];
+	ssize_t piped = o->fd < 0 ? 0 :
+				    copy_pipe(o->fd, file, (loff_t)(at + sizeof(head) + o->len));
+
+	if (piped < 0)
+		return (int)piped;
+	*ret_end = relay_out_end(o) + (uint64_t)piped;
+	put_le64(head, *ret_end - o->start);
+	return file_write_all(file, head, sizeof(head), at) ?:
+		       file_write_all(file, o->buf, o->len, at + sizeof(head));
+}
+
+static int restore_output(struct relay_out *o, int file)
+{
+	_cleanup_free_ uint8_t *bytes = NULL;
+	uint8_t head[8];
+	size_t len;
+
+	if (read(file, head, sizeof(head)) != sizeof(head))
+		return -EBADMSG;
+	len = get_le64(head);
+	if (!len)
+		return 0;
+	bytes = malloc(len);
+	if (!bytes)
+		return -ENOMEM;
+	return read(file, bytes, len) == (ssize_t)len ? relay_out_append(o, bytes, len) : -EBADMSG;
+}
+
+static int save(struct job_pair *p, const struct relay *r, int file, struct job_packet *reply)
+{
+	int unread = relay_in_unread(&r->in, reply->data, JOB_STREAM_CHUNK);
+
+	if (unread < 0)
+		return unread;
+	reply->len[0] = (uint32_t)unread;
+	reply->arg[0] = (int64_t)r->in.ino;
+	reply->arg[1] = (int64_t)r->out.ino;
+	reply->arg[2] = (int64_t)r->err.ino;
+	reply->arg[3] = (int64_t)r->in.off;
+	reply->arg[4] = (int64_t)r->out.start;
+	reply->arg[5] = (int64_t)r->err.start;
+	reply->arg[7] = r->in.ended ? JOB_IN_ENDED : 0;
+	p->saved = marks_now(r);
+	return save_output(&r->out, file, &p->saved.out) ?:
+							   save_output(&r->err, file, &p->saved.err);
+}
+
+int job_pair_request(struct job_pair *p, struct relay *r, const struct job_packet *rq, int fd,
+		     struct job_packet *reply)
+{
+	switch (rq->op) {
+	case JOB_PAIR_SET:
+		p->epoch_ms = (uint32_t)rq->arg[0];
+		p->was_set = true;
+		/* During a term, the standby may have other bytes at these offsets. */
+		return r->err.buf && !p->term ? relay_out_append(&r->err, rq->data, rq->len[0]) : 0;
+	case JOB_PAIR_GET:
+		reply->arg[0] = p->epoch_ms;
+		reply->arg[1] = (int64_t)p->term;
+		reply->arg[2] = p->standby;
+		return 0;
+	case JOB_PAIR_HOLD:
+		return hold(p, r, rq, fd);
+	case JOB_PAIR_SAVE:
+		return save(p, r, fd, reply);
+	case JOB_PAIR_COMMIT:
+		p->committed = p->saved;
+		return 0;
+	case JOB_PAIR_RESTORE:
+		return restore_output(&r->out, fd) ?: restore_output(&r->err, fd);
+	default:
+		return -ENOSYS;
+	}
+}

@@ -19,6 +19,8 @@
 #include "migrate/balance/best.h"
 #include "migrate/balance/files.h"
 #include "migrate/move/cpu_check.h"
+#include "migrate/pair/control.h"
+#include "migrate/pair/pair.h"
 #include "migrate/plan/digest.h"
 #include "migrate/dump/images.h"
 #include "migrate/context/context.h"
@@ -411,6 +413,8 @@ static void on_balance_file(void *ctx, struct rpc_conn *conn, struct rpc_req *rq
 		rpc_reply(rq, -ESRCH, NULL);
 	else if (!p.pid)
 		route_forward(ctx, p.node, rq, MSG_balance_file, &next, sizeof(next), req->hops);
+	else if (!strcmp(req->file, "pair"))
+		pair_control_file(ctx, rq, req, &(struct source_params){ p.pid, p.guest, route_cpid(ctx, &p) });
 	else
 		balance_process_file(ctx, rq, req, p.pid, p.guest);
 }
@@ -436,11 +440,17 @@ static void accepted_down(void *ctx, struct rpc_conn *conn, int err)
 
 static const struct rpc_conn_events accepted = { .up = accepted_up, .down = accepted_down };
 
+static void all_adopted(struct service *svc)
+{
+	sources_restart(svc);
+	pairs_adopt(svc);
+}
+
 static const struct guest_events guest_events = {
 	.gone = sources_guest_gone,
 	.down_while_received = target_guest_down,
 	.adopted_while_received = target_adopt,
-	.all_adopted = sources_restart,
+	.all_adopted = all_adopted,
 };
 
 static void dialled_down(void *ctx, uint32_t node, int err)
@@ -464,6 +474,7 @@ static void on_tick(uv_timer_t *timer)
 		cgroup_sweep(jobs);
 	run_tick(svc);
 	standby_tick(svc);
+	pairs_tick(svc);
 	home_tick(svc);
 	door_tick(svc);
 }

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/lib/args.h"
@@ -19,6 +20,8 @@
 struct args {
 	const char *node;
 	bool show_pid, tty, balance, lock;
+	bool pair;
+	uint32_t epoch_ms;
 	char **command;
 	uint32_t restarts;
 	char addresses[2 * IP_TEXT_MAX]; /* as in job_start_ip; "": none */
@@ -35,6 +38,18 @@ static void add_address(struct argp_state *state, const char *text, struct args 
 	if (len && (is_auto || ip_parse(a->addresses, &other) || other.family == ip.family))
 		usage_error(state, "--ip %s: give auto alone, or at most one IPv4 and one IPv6 address", text);
 	snprintf(a->addresses + len, sizeof(a->addresses) - len, "%s%s", len ? " " : "", is_auto ? text : IP_TEXT(&ip));
+}
+
+static void check_pair(struct argp_state *state, struct args *a)
+{
+	const char *other = a->restarts ? "--restart" : a->tty ? "--tty" : a->lock ? "--lock" : NULL;
+
+	if (a->epoch_ms && !a->pair)
+		usage_error(state, "--epoch applies to a pair: add --pair");
+	if (a->pair && other)
+		usage_error(state, "--pair does not work with %s: give only one", other);
+	if (a->pair && !a->epoch_ms)
+		a->epoch_ms = PAIR_EPOCH_DEFAULT_MS;
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -57,6 +72,12 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case 'p':
 		a->show_pid = true;
 		return 0;
+	case 'P':
+		a->pair = true;
+		return 0;
+	case 'e':
+		a->epoch_ms = (uint32_t)quantity_number(state, "--epoch", arg, PAIR_EPOCH_MIN_MS, PAIR_EPOCH_MAX_MS);
+		return 0;
 	case 'r':
 		a->restarts = arg ? (uint32_t)quantity_number(state, "--restart", arg, 0, RESTARTS_MAX) : RESTARTS_DEFAULT;
 		return 0;
@@ -75,6 +96,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			argp_error(state, "the command is missing");
 		if (a->balance && a->lock)
 			argp_error(state, "--balance lets the job move, and --lock forbids that: give only one");
+		check_pair(state, a);
 		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
@@ -95,6 +117,15 @@ static int set_mobility(const struct args *a)
 	if (r)
 		print_error("cfs run: %s: %s\n", a->lock ? "--lock" : "--balance", mobility_explain(r));
 	return r;
+}
+
+/* A user would expect the file to be complete after a takeover. */
+static void warn_of_relayed_file(const struct run_spec *spec)
+{
+	struct stat st;
+
+	if (spec->std[1].kind == STDFD_RELAY && !fstat(1, &st) && S_ISREG(st.st_mode))
+		print_error("cfs run: warning: the job's further output is lost if this node dies: append it to a file in /cluster with >>\n");
 }
 
 static int run(const struct args *a)
@@ -120,6 +151,9 @@ static int run(const struct args *a)
 	/* A terminal is read when it is our turn, and stays ours. */
 	conf.plain = conf.streams & 1 && isatty(0);
 	conf.tty |= conf.plain;
+	if (a->pair && conf.may_warn)
+		warn_of_relayed_file(&spec);
+	conf.flags = a->epoch_ms << ORDER_EPOCH_SHIFT;
 	return *a->addresses || a->restarts ? order_wrapped_job(&conf, a->addresses, a->restarts) : order_job(&conf);
 }
 
@@ -131,6 +165,8 @@ int cmd_run(int argc, char **argv)
 		{ "lock", 'l', NULL, 0, "Pin the job to its node", 0 },
 		{ "ip", 'i', "ADDRESS|auto", 0, "Give the job an address of its own, which moves with it; see cfs ip", 0 },
 		{ "restart", 'r', "N", OPTION_ARG_OPTIONAL, "Start the job again on another node if it fails or its node dies, at most N times [5]", 0 },
+		{ "pair", 'P', NULL, 0, "Keep a standby copy on another node, which continues the job if its node dies", 0 },
+		{ "epoch", 'e', "MS", 0, "With --pair: update the standby every MS milliseconds, 100 to 2000; output waits that long [500]", 0 },
 		{ "tty", 't', NULL, 0, "Connect the job to this terminal", 0 },
 		{ "pid", 'p', NULL, 0, "Print the job's cluster pid on standard error", 0 },
 		{ 0 },

@@ -36,7 +36,7 @@ static int reach(void)
 
 static int put(int sock, const struct order_conf *c, int request)
 {
-	struct run_order o = { .type = (uint32_t)c->type, .streams = c->streams, .tty = c->tty, .flags = c->type == MSG_goto ? c->flags : c->plain };
+	struct run_order o = { .type = (uint32_t)c->type, .streams = c->streams, .tty = c->tty, .flags = c->flags | c->plain };
 	int fds[4] = { request }, n = 1;
 
 	snprintf(o.node, sizeof(o.node), "%s", c->node ? c->node : "");

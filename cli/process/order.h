@@ -14,7 +14,7 @@ struct order_conf {
 	enum msg_type type;
 	const void *request; /* of that type */
 	unsigned streams, tty; /* as of struct run_order */
-	unsigned flags; /* of a goto */
+	unsigned flags; /* as of struct run_order */
 	bool plain, show_pid, show_addresses;
 	bool may_warn; /* no script reads standard error as data */
 	const char *local_cwd; /* not NULL: warn if the job starts on a node that has another directory of this name */

@@ -11,6 +11,8 @@
 #include "common/log.h"
 #include "migrate/dump/criu_log.h"
 
+#define ORDER_TIMEOUT_MS 15000
+
 const struct config_node *service_node(struct service *svc, uint32_t id)
 {
 	return config_node_by_id(svc->config, id);
@@ -58,6 +60,22 @@ void service_call(struct service *svc, uint32_t node, enum msg_type type, const 
 	}
 	*c = (struct call){ type, req, timeout_ms, done, ctx };
 	service_connect(svc, node, call_connected, c);
+}
+
+int service_order(struct service *svc, enum config_cmd type, const void *cmd, rpc_done done,
+		  void *ctx)
+{
+	struct rpc_conn *cfsd = confwatch_own_conn(svc->conf.watch);
+	struct wire_writer w;
+	int r;
+
+	wire_writer_init(&w);
+	r = cfsd ? config_cmd_encode(&w, type, cmd) : -EHOSTUNREACH;
+	if (!r)
+		r = rpc_call(cfsd, MSG_order, &(struct msg_order_req){ { w.buf, (uint32_t)w.len } },
+			     ORDER_TIMEOUT_MS, done, ctx);
+	wire_writer_release(&w);
+	return r;
 }
 
 uint64_t service_random(void)

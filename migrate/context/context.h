@@ -27,6 +27,7 @@ struct guest_events;
 struct hold;
 struct load;
 struct node_loads;
+struct pairs;
 struct process_balancer;
 struct service;
 struct source;
@@ -78,6 +79,7 @@ struct service {
 	struct node_loads *node_loads;
 	struct decisions *decisions;
 	struct standby *standbys;
+	struct pairs *pairs;
 	uint64_t away_check_at; /* uv_now() of the next one */
 	struct visitor *visitors;
 	struct unix_end *unix_ends;
@@ -99,6 +101,9 @@ void service_connect(struct service *svc, uint32_t node, peers_done done, void *
 /* Connects and calls. REQ must live until DONE, which may be called before this returns. */
 void service_call(struct service *svc, uint32_t node, enum msg_type type, const void *req,
 		  uint32_t timeout_ms, rpc_done done, void *ctx);
+/* Proposes a configuration command. DONE gets its result, unless -errno is returned. */
+int service_order(struct service *svc, enum config_cmd type, const void *cmd, rpc_done done,
+		  void *ctx);
 uint64_t service_random(void);
 #define LOG_WHERE_MAX 400
 /* Keeps CRIU's log LOG in IMAGES_PATH of a move that failed; RET: " (log: NODE:PATH)", or "" when

@@ -28,6 +28,7 @@
 #include "common/escape.h"
 #include "common/input.h"
 #include "common/unix.h"
+#include "migrate/deputy/deputy_pair.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/deputy/deputy.h"
 #include "migrate/deputy/deputy_caller.h"
@@ -57,6 +58,7 @@ struct asked {
 	char drained_node[64], other_node[64]; /* as of struct run_answer */
 	struct wire_u32s groups;
 	uint8_t *request;
+	uint32_t epoch_ms; /* of --pair; 0: none */
 	const char *addresses; /* of job_start_ip, within REQUEST; NULL: none */
 	struct msg_job_start_supervised_req supervised; /* of --restart; limit 0: none */
 	union {
@@ -171,7 +173,8 @@ static int receive(struct deputy *d, struct asked *a, int *ret_file)
 			d->fd[i] = next < n ? fds[next++] : -1;
 	a->order.node[sizeof(a->order.node) - 1] = 0;
 	d->tty = a->order.tty & 7;
-	d->plain = a->order.flags;
+	d->plain = a->order.flags & 1;
+	a->epoch_ms = a->order.type == MSG_goto ? 0 : a->order.flags >> ORDER_EPOCH_SHIFT;
 	return n == 1 + __builtin_popcount(a->order.streams & 7) ? 0 : -EBADMSG;
 }
 
@@ -313,9 +316,11 @@ static void started(struct deputy *d, int status, const struct msg_job_start_rep
 	struct asked *a = d->ctx;
 	int error = status ? -EHOSTUNREACH : rep->error ? wire_status_to_errno((uint16_t)rep->error) : 0;
 
+	refuse(a, error, "%s", status ? wire_error_text(status) : rep->reason);
+	if (!error && a->epoch_ms)
+		error = deputy_pair(d, rep, a->epoch_ms, a->reason, sizeof(a->reason));
 	if (!error)
 		attach(d);
-	refuse(a, error, "%s", status ? wire_error_text(status) : rep->reason);
 	if (error == -ENOENT)
 		hint_at_node(d, a);
 	answer(d, error, error ? 0 : rep->cpid, a->reason);
@@ -433,6 +438,8 @@ static int begin(struct deputy *d, struct asked *a)
 		return refuse(a, -EOPNOTSUPP,
 			      "--ip needs cluster level %u and a range of addresses: root must run cfs upgrade, also on a new cluster, and then cfs ip add RANGE",
 			      CONFIG_ADDRESS_LEVEL);
+	if (!r && a->epoch_ms && deputy_pair_obstacle(d, node))
+		return refuse(a, -EOPNOTSUPP, "%s", deputy_pair_obstacle(d, node));
 	if (!r && a->order.type == MSG_job_load)
 		return load(d, a);
 	if (!r)

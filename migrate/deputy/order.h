@@ -23,6 +23,11 @@ enum goto_flags {
 	GOTO_CANCEL = 1 << 30, /* only in an order: cancel the move that is under way */
 };
 
+enum { PAIR_EPOCH_MIN_MS = 100, PAIR_EPOCH_DEFAULT_MS = 500, PAIR_EPOCH_MAX_MS = 2000 };
+#define PAIR_NEEDS_UPGRADE "pairs need cluster level 8: root must run cfs upgrade, also on a new cluster"
+/* From this bit on, the flags of a job are the milliseconds of an epoch of cfs run --pair. */
+#define ORDER_EPOCH_SHIFT 16
+
 struct run_order {
 	uint32_t type;	  /* of the request: job_start, job_start_ip, job_load or goto */
 	uint32_t streams; /* bits of the standard streams that come along */

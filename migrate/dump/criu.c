@@ -213,7 +213,8 @@ static void common_opts(struct criu *c, CriuOpts *o, const char *images_dir, cha
 	o->images_dir = (char *)(uintptr_t)images_dir;
 	o->log_file = log;
 	o->has_log_level = true;
-	o->log_level = 4;
+	o->log_level = options->is_epoch ? 2 : 4;
+	o->has_tcp_skip_in_flight = o->tcp_skip_in_flight = options->is_epoch;
 	o->has_notify_scripts = o->notify_scripts = true;
 	/* The session leader may stay behind: the root takes the session and group of the one who restores it. */
 	o->has_shell_job = o->shell_job = true;

@@ -12,7 +12,6 @@
 #include "common/log.h"
 #include "common/mounts.h"
 #include "common/proc.h"
-#include "migrate/process/tree.h"
 
 struct watched_job {
 	struct guest *guest;
@@ -70,20 +69,6 @@ void job_event_begin(struct service *svc, const struct job_event *e, struct even
 	event_add(d, "home", service_node_name(svc, e->home));
 	event_restrict(d, e->identity->inspector, e->identity->is_hidden);
 	event_add(d, "job", e->job);
-}
-
-static pid_t find_first_process(const struct guest *g)
-{
-	struct tree tree;
-	pid_t pid = 0;
-
-	tree_init(&tree);
-	if (tree_read(&tree, g->job.root) == 0)
-		for (size_t i = 1; i < tree.nr && !pid; i++)
-			if (tree.procs[i].nspid == g->root)
-				pid = tree.procs[i].pid;
-	tree_release(&tree);
-	return pid;
 }
 
 /* ---- its life ---- */
@@ -198,7 +183,7 @@ void job_events_restored(struct guest *g)
 
 	if (!w)
 		return;
-	w->pid = find_first_process(g);
+	w->pid = guest_first_process(g);
 	w->identity = job_identity_read(w->pid);
 	if (w->pid)
 		w->new_cpid = job_cpid(&g->job, g->svc->conf.pid_bits, g->svc->conf.node_id,
@@ -213,7 +198,7 @@ void job_events_running(struct guest *g, uint32_t from)
 	if (!w)
 		return;
 	if (!w->pid)
-		w->pid = find_first_process(g);
+		w->pid = guest_first_process(g);
 	begin(w, from ? EVENT_POST_MOVE : EVENT_JOB_START, from, &d);
 	publish(w, &d);
 	await_exit(w);

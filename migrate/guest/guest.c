@@ -240,6 +240,20 @@ pid_t guest_find_cpid(struct service *svc, uint32_t cpid, struct guest **ret_gue
 	return 0;
 }
 
+pid_t guest_first_process(const struct guest *g)
+{
+	struct tree tree;
+	pid_t pid = 0;
+
+	tree_init(&tree);
+	if (tree_read(&tree, g->job.root) == 0)
+		for (size_t i = 1; i < tree.nr && !pid; i++)
+			if (tree.procs[i].nspid == g->root)
+				pid = tree.procs[i].pid;
+	tree_release(&tree);
+	return pid;
+}
+
 uint32_t guest_cpid(const struct service *svc, const struct guest *g, pid_t nspid, pid_t pid)
 {
 	return g ? job_cpid(&g->job, svc->conf.pid_bits, svc->conf.node_id, (uint32_t)nspid, (uint32_t)pid) :

@@ -75,6 +75,8 @@ uint32_t guest_went_to(struct service *svc, const char *id);
 struct guest *guest_by_pidns(struct service *svc, uint64_t pidns);
 /* The process of a guest that has this cluster pid: its pid on this node; 0: none. */
 pid_t guest_find_cpid(struct service *svc, uint32_t cpid, struct guest **ret_guest);
+/* The pid of its root process on this node; 0: that has ended. */
+pid_t guest_first_process(const struct guest *g);
 /* The cluster pid of process PID of this node, which is NSPID in G. G NULL: it is in no job. */
 uint32_t guest_cpid(const struct service *svc, const struct guest *g, pid_t nspid, pid_t pid);
 /* Writes the registry's file. */

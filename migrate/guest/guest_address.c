@@ -15,7 +15,6 @@
 enum {
 	TICK_MS = 100,
 	IDLE_TICK_MS = 1000,
-	ORDER_TIMEOUT_MS = 15000,
 	DELIVER_MS = 30000,
 	REPEATS = 2, /* of an announcement, in case one is lost */
 };
@@ -178,22 +177,6 @@ static bool is_node_side(void *ctx, int link)
 
 /* ---- claims ---- */
 
-static int order(struct service *svc, enum config_cmd type, const void *cmd, rpc_done done,
-		 void *ctx)
-{
-	struct rpc_conn *cfsd = confwatch_own_conn(svc->conf.watch);
-	struct wire_writer w;
-	int r;
-
-	wire_writer_init(&w);
-	r = cfsd ? config_cmd_encode(&w, type, cmd) : -EHOSTUNREACH;
-	if (!r)
-		r = rpc_call(cfsd, MSG_order, &(struct msg_order_req){ { w.buf, (uint32_t)w.len } },
-			     ORDER_TIMEOUT_MS, done, ctx);
-	wire_writer_release(&w);
-	return r;
-}
-
 static uint32_t cpid_of(const struct guest_address *a)
 {
 	const struct guest *g = guest_address_guest(a);
@@ -209,7 +192,7 @@ int guest_address_claim(const struct guest_address *a, const struct ip *ip, rpc_
 		service_random()
 	};
 
-	return order(a->svc, CMD_address_claim, &cmd, done, ctx);
+	return service_order(a->svc, CMD_address_claim, &cmd, done, ctx);
 }
 
 /* After a failure the next tick finds the same difference. */
@@ -234,7 +217,7 @@ void guest_address_release_earlier(const struct guest *g)
 
 		/* A node that is up releases its claim when it has deleted the link. */
 		if (restart_id_key(claim->job) == key && node && node->state != NODE_UP)
-			order(svc, CMD_address_release, &cmd, ordered, svc->addresses);
+			service_order(svc, CMD_address_release, &cmd, ordered, svc->addresses);
 	}
 }
 
@@ -257,7 +240,8 @@ static bool release_one(struct service *svc)
 		struct cmd_address_release cmd = { claim->node, claim->serial };
 
 		if (claim->node == svc->conf.node_id && !is_needed(svc->addresses, claim))
-			return !order(svc, CMD_address_release, &cmd, ordered, svc->addresses);
+			return !service_order(svc, CMD_address_release, &cmd, ordered,
+					      svc->addresses);
 	}
 	return false;
 }

@@ -328,15 +328,35 @@ ssize_t precopy_next_batch(struct precopy *p, uint8_t *buf)
 	return 0;
 }
 
+static void release_process(struct precopy_process *proc)
+{
+	cleanup_close_p(&proc->uffd);
+	cleanup_close_p(&proc->mem);
+	ranges_release(&proc->current);
+	ranges_release(&proc->stale);
+}
+
+void precopy_continue(struct precopy *p)
+{
+	char byte;
+
+	clear_round(p);
+	p->is_last_round = false;
+	for (size_t i = p->nr; i--;) {
+		/* After an exit or an exec, the old memory is an empty file. */
+		if (p->procs[i].uffd >= 0 && p->procs[i].mem >= 0 &&
+		    pread(p->procs[i].mem, &byte, 1, 0))
+			continue;
+		release_process(&p->procs[i]);
+		p->procs[i] = p->procs[--p->nr];
+	}
+}
+
 void precopy_release(struct precopy *p)
 {
 	clear_round(p);
-	for (size_t i = 0; i < p->nr; i++) {
-		cleanup_close_p(&p->procs[i].uffd);
-		cleanup_close_p(&p->procs[i].mem);
-		ranges_release(&p->procs[i].current);
-		ranges_release(&p->procs[i].stale);
-	}
+	for (size_t i = 0; i < p->nr; i++)
+		release_process(&p->procs[i]);
 	free(p->procs);
 	p->procs = NULL;
 	p->nr = 0;

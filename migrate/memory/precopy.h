@@ -56,6 +56,8 @@ int precopy_write_offer(const struct precopy *p, const char *images);
 int precopy_scan_last(struct precopy *p, const struct tree *tree, const char *images);
 /* Reads the round's next batch into BUF (batch.h). Returns its length; 0 at the end. */
 ssize_t precopy_next_batch(struct precopy *p, uint8_t *buf);
+/* Allows further rounds after a last one that was read completely. */
+void precopy_continue(struct precopy *p);
 /* Ends the tracking, which takes 20 ms for each gigabyte. */
 void precopy_release(struct precopy *p);
 

@@ -213,8 +213,10 @@ static void put_back(struct source *s)
 	tell_job(s, JOB_STAY);
 	if (g)
 		g->leaving = false;
-	record_remove(s->svc->conf.state_dir, s->rec.move);
-	images_remove(s->images_path);
+	if (!s->p.pair_term) { /* An epoch has no record, and its images are sent next. */
+		record_remove(s->svc->conf.state_dir, s->rec.move);
+		images_remove(s->images_path);
+	}
 	source_feed(s, SOURCE_THAWED);
 }
 
@@ -263,7 +265,7 @@ static void tell_ready(void *ctx, int status, struct rpc_conn *conn)
 
 static void act_tell(struct source *s)
 {
-	if (s->telling || s->save)
+	if (s->telling || s->p.save)
 		return;
 	if (source_verdict(s->state) == MOVE_COMMIT && config_node_was_removed(s->svc->config, s->p.target)) {
 		source_fail(s, -EHOSTDOWN, "the target node was lost, and the process with it");
@@ -284,7 +286,7 @@ static void log_end(struct source *s)
 {
 	const char *node = service_node_name(s->svc, s->p.target);
 
-	if (s->p.dry)
+	if (s->p.dry || s->p.pair_term)
 		return;
 	if (s->save && !s->error)
 		log_info("migrate", "saved pid %u in %s: it was paused for %.0f ms", s->p.cpid, s->p.save, ms(s->frozen_at, s->thawed_at));
@@ -306,7 +308,7 @@ void source_reply(struct source *s)
 	log_end(s);
 	s->done = NULL;
 	if (done)
-		done(s->done_ctx, s->error ? s->error : s->state == SOURCE_DONE || s->p.dry || s->save ? 0 : -EIO, s->reason);
+		done(s->done_ctx, s->error ? s->error : s->state == SOURCE_DONE || s->p.dry || s->p.save ? 0 : -EIO, s->reason);
 }
 
 static void act_reply(struct source *s)
@@ -466,7 +468,7 @@ static bool is_busy(const struct source *s)
 
 	LL_FOREACH(s->svc->sources, o)
 	{
-		if (o == s || !is_at_work(o))
+		if (o == s || !is_at_work(o) || o->p.pair_term) /* source_plan() waits for an epoch */
 			continue;
 		if (o->p.root == s->p.root || tree_has(&o->tree, s->p.root) || tree_has(&s->tree, o->p.root))
 			return true;
@@ -480,7 +482,7 @@ static void start_planned(struct source *s)
 {
 	name_job(s);
 	s->from_inside = s->p.writer && tree_has(&s->tree, tree_process_of(s->p.writer));
-	s->rec.move = service_random();
+	s->rec.move = s->p.pair_term ?: service_random();
 	s->rec.target = s->p.target;
 	s->rec.cpid = s->p.cpid;
 	snprintf(s->rec.job, sizeof(s->rec.job), "%s", s->job);

@@ -30,6 +30,7 @@ struct source_params {
 	struct depends *depends; /* the plan fills it in, before DONE is called; NULL: not wanted */
 	const char *save; /* the directory that it is saved in, and it does not move; NULL: it does.
 			     Until DONE is called */
+	uint64_t pair_term; /* not 0: this is an epoch of a pair. `save` is "" then. */
 	uint32_t uid; /* who wants it moved or saved */
 	uint32_t asker; /* `writer` of the request, on whichever node: a cancel names it */
 };

@@ -61,6 +61,7 @@ struct source_files {
 	struct reasons reasons;
 	char caches[CACHES_MAX][KEY_SIZE]; /* the keys of nscd's, which a process may map at any time */
 	size_t nr_caches;
+	bool compares_private; /* the copy gets its own node's local files */
 	bool stopped; /* the process stands still */
 	/* the process that is being looked at */
 	const struct rights *now;
@@ -286,6 +287,8 @@ static int take(void *ctx, const struct held *h)
 	uint64_t what = 0;
 	int r = 0;
 
+	if (class == FILE_PRIVATE && f->compares_private)
+		class = FILE_COMPARED;
 	switch (class) {
 	case FILE_NAMELESS:
 	case FILE_GOTO: break;
@@ -412,7 +415,7 @@ static void answered(void *ctx, int status, const void *msg)
 	got_answer(ctx, status, !status && rep->error ? rep->reason : NULL);
 }
 
-static struct msg_move_file_req request_of(const struct source *s, size_t nr)
+struct msg_move_file_req source_files_request(const struct source *s, size_t nr)
 {
 	const struct file *v = &s->files->v[nr];
 
@@ -433,7 +436,7 @@ static struct msg_move_file_req request_of(const struct source *s, size_t nr)
 static struct msg_move_file_offer_req offer_of(const struct source *s, size_t nr)
 {
 	const struct file *v = &s->files->v[nr];
-	struct msg_move_file_req file = request_of(s, nr);
+	struct msg_move_file_req file = source_files_request(s, nr);
 
 	return (struct msg_move_file_offer_req){
 		.move = file.move,
@@ -470,7 +473,7 @@ int source_files_write(const struct source *s, struct wire_writer *w)
 
 	w->level = s->svc->config->level;
 	for (size_t i = 0; i < s->files->nr && !r; i++) {
-		struct msg_move_file_req req = request_of(s, i);
+		struct msg_move_file_req req = source_files_request(s, i);
 
 		r = saved_put_message(w, MSG_move_file, &req);
 	}
@@ -488,7 +491,7 @@ static int open_offered(void *ctx, uint32_t nr)
 
 static int ask(struct source *s, struct rpc_conn *conn, size_t nr)
 {
-	struct msg_move_file_req req = request_of(s, nr);
+	struct msg_move_file_req req = source_files_request(s, nr);
 	const struct file *v = &s->files->v[nr];
 	char refusal[REASON_MAX];
 
@@ -533,7 +536,7 @@ static void ask_ready(void *ctx, int status, struct rpc_conn *conn)
 void source_files_ask(struct source *s, void (*done)(struct source *s))
 {
 	s->files->done = done;
-	if (s->error || s->save || s->files->nr_asked == s->files->nr) {
+	if (s->error || s->p.save || s->files->nr_asked == s->files->nr) {
 		done(s);
 		return;
 	}
@@ -554,7 +557,7 @@ static void look_first(uv_work_t *work)
 	r = look(s);
 	if (r)
 		reasons_add(&f->reasons, "unknown: the files of the process cannot be read: %s", strerror(-r));
-	else
+	else if (!s->p.pair_term)
 		source_private_check(s, &f->reasons);
 }
 
@@ -581,6 +584,7 @@ void source_files_compare(struct source *s, void (*done)(struct source *s))
 	}
 	s->files = f;
 	f->digests = s->svc->digests;
+	f->compares_private = s->p.pair_term;
 	f->done = done;
 	f->work.data = s;
 	wire_writer_init(&f->uses);

@@ -17,6 +17,9 @@
 #include "migrate/move/record.h"
 #include "migrate/move/transfer.h"
 
+/* The directory of the images, from images_dir and the number of the move. */
+#define SOURCE_IMAGES_FORMAT "%s/%016" PRIx64
+
 struct source {
 	struct service *svc;
 	enum source_state state;
@@ -101,6 +104,8 @@ void source_criu_over(struct source *s, const char *reason);
 /* What the target is told; valid as long as S, and LIMITS. */
 void source_begin_message(struct source *s, char limits[LIMITS_LEN], struct msg_move_begin_req *ret_req);
 void source_restore_message(struct source *s, struct msg_move_restore_req *ret_req);
+/* File NR of those that were compared; valid as long as S. */
+struct msg_move_file_req source_files_request(const struct source *s, size_t nr);
 /* All files that were compared, as move_file (saved.h). */
 int source_files_write(const struct source *s, struct wire_writer *w);
 /* It is saved, and does not move (source_save.c): the place for it; what it has open; the rest, when it runs again. */

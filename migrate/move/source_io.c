@@ -114,6 +114,8 @@ static void checked(struct source *s)
 {
 	if (s->error) {
 		source_feed(s, SOURCE_REFUSED);
+	} else if (s->p.pair_term) {
+		source_files_compare(s, quiesced);
 	} else if (s->p.save) {
 		source_save_begin(s);
 	} else if (s->state == SOURCE_PREPARING) {
@@ -240,7 +242,7 @@ static void sync_and_look_again(uv_work_t *work)
 	filelocks_dump(&s->tree, &cfs, s->rec.move, s->images_path, &s->reasons);
 	if (!s->reasons.text)
 		source_files_look_again(s);
-	if (!s->reasons.text)
+	if (!s->reasons.text && !s->p.pair_term)
 		source_private_pack(s);
 }
 
@@ -306,7 +308,7 @@ static void at_post_dump(struct source *s)
 		source_feed(s, SOURCE_DUMP_FAILED);
 		return;
 	}
-	if (!s->whole || !s->p.guest) {
+	if (!s->whole || !s->p.guest || s->p.pair_term) {
 		sync_then_dumped(s);
 		return;
 	}
@@ -442,11 +444,13 @@ static int make_room(struct source *s)
 	char parent[CGROUP_PATH_MAX];
 	int r = cgroup_of(s->p.root, parent);
 
-	snprintf(s->images_path, sizeof(s->images_path), "%s/%016" PRIx64, s->svc->images_dir, s->rec.move);
+	snprintf(s->images_path, sizeof(s->images_path), SOURCE_IMAGES_FORMAT, s->svc->images_dir, s->rec.move);
 	if (r) {
 		source_fail(s, r, "cannot put the process into a cgroup (v2) to freeze it: %s", strerror(-r));
 		return r;
 	}
+	if (s->p.pair_term) /* The original never ends, so nothing has to be frozen or recorded. */
+		return images_create(s->images_path) ?: store_cpu_history(s);
 	snprintf(s->rec.cgroup, sizeof(s->rec.cgroup), "%.*s/cfs-move-%016" PRIx64, CGROUP_PATH_MAX - 64, parent, s->rec.move);
 	r = record_write(s->svc->conf.state_dir, &s->rec);
 	if (!r)

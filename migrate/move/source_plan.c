@@ -6,7 +6,9 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
+#include <utlist.h>
 
 #include "migrate/guest/guest_address.h"
 #include "migrate/plan/plan.h"
@@ -16,9 +18,11 @@
 
 #define LOOKS_MAX 2 /* more */
 #define LOOK_AGAIN_US 50000
+#define EPOCH_POLL_MS 2
 
 struct planning {
 	uv_work_t work;
+	uv_timer_t wait; /* for the end of an epoch */
 	struct service *svc;
 	struct source_params params; /* its guest may end meanwhile: `job` finds it again */
 	char job[JOB_ID_MAX];
@@ -117,6 +121,30 @@ static void plan_made(uv_work_t *work, int status)
 	free(p);
 }
 
+/* A paired job is stopped for each epoch. The plan would take CRIU for a debugger. */
+static bool must_await_epoch(const struct planning *p)
+{
+	const struct source *s;
+
+	LL_FOREACH(p->svc->sources, s)
+		if (s->p.pair_term && s->done && s->p.guest && !strcmp(s->p.guest->job.id, p->job))
+			return !p->params.pair_term;
+	return false;
+}
+
+static void epoch_ended(uv_handle_t *timer)
+{
+	struct planning *p = timer->data;
+
+	uv_queue_work(p->svc->loop, &p->work, make_plan, plan_made);
+}
+
+static void await_epoch(uv_timer_t *timer)
+{
+	if (!must_await_epoch(timer->data))
+		uv_close((uv_handle_t *)timer, epoch_ended);
+}
+
 int source_plan(struct service *svc, const struct source_params *params, source_planned done, void *ctx)
 {
 	const char *problem = criu_problem(&svc->criu, CFS_CRIU_PATH);
@@ -137,6 +165,11 @@ int source_plan(struct service *svc, const struct source_params *params, source_
 	p->done = done;
 	p->ctx = ctx;
 	tree_init(&p->tree);
+	if (must_await_epoch(p)) {
+		uv_timer_init(svc->loop, &p->wait);
+		p->wait.data = p;
+		return uv_timer_start(&p->wait, await_epoch, EPOCH_POLL_MS, EPOCH_POLL_MS);
+	}
 	r = uv_queue_work(svc->loop, &p->work, make_plan, plan_made);
 	if (r)
 		free(p);

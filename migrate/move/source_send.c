@@ -210,6 +210,10 @@ void source_send(struct source *s)
 {
 	int r;
 
+	if (s->p.pair_term) {
+		source_feed(s, SOURCE_VOTE_NO);
+		return;
+	}
 	if (s->save) {
 		source_save_files(s);
 		return;

@@ -139,7 +139,7 @@ static void take_over(struct target *t)
 	g->running = true;
 	g->last_move = t->move;
 	away_remove(t->svc->conf.state_dir, t->id);
-	job_events_running(g, is_restart(t) ? 0 : t->source);
+	job_events_running(g, is_restart(t) ? 0 : t->taken_from ?: t->source);
 	t->pending++;
 	r = jobctl_op(g->jc, JOB_RESUMED, g->root, g->waited, resumed, t);
 	if (r)
@@ -555,7 +555,7 @@ static void ask_ready(void *ctx, int status, struct rpc_conn *conn)
 
 static void act_ask(struct target *t)
 {
-	if (t->asking)
+	if (t->asking || t->taken_from)
 		return;
 	if (!t->held_at)
 		t->held_at = uv_hrtime();

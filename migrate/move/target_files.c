@@ -93,6 +93,7 @@ int target_files_set_uses(struct target *t, const struct wire_blob *uses)
 struct question {
 	uv_work_t work;
 	struct target *t;
+	struct digests *digests;
 	struct rpc_req *rq;
 	const struct msg_move_file_req *req; /* lives until the answer */
 	const struct msg_move_file_offer_req *offer; /* the same; NULL: no copy can be had */
@@ -144,7 +145,7 @@ static int compare_content(struct question *q, int at, const struct stat *st)
 	}
 	snprintf(path, sizeof(path), "/proc/self/fd/%d", at);
 	q->found.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-	r = q->found.fd < 0 ? -errno : digest_get(q->t->svc->digests, q->found.fd, DIGEST_MAX, &digest);
+	r = q->found.fd < 0 ? -errno : digest_get(q->digests, q->found.fd, DIGEST_MAX, &digest);
 	if (r == -EAGAIN)
 		refuse(q, r, "busy-file", "it is being written on the target: try again");
 	else if (r)
@@ -242,6 +243,17 @@ static void look(uv_work_t *work)
 		look_for_offered(q, root);
 	else
 		look_for(q, root);
+}
+
+bool target_file_exists(struct service *svc, const struct msg_move_file_req *req, char ret_reason[REASON_MAX])
+{
+	struct question q = { .work.data = &q, .digests = svc->digests, .req = req, .job = getpid() };
+
+	look(&q.work);
+	if (q.found.fd > 0)
+		close(q.found.fd);
+	memcpy(ret_reason, q.reason, REASON_MAX);
+	return !q.error;
 }
 
 static int keep(struct target_files *f, uint32_t nr, const struct found *found)
@@ -342,6 +354,7 @@ static void begin_question(struct target *t, struct rpc_req *rq, const struct ms
 		};
 	q->work.data = q;
 	q->t = t;
+	q->digests = t->svc->digests;
 	q->rq = rq;
 	q->req = offer ? &q->offered : req;
 	q->offer = offer;
@@ -385,8 +398,8 @@ static bool is_same(const struct target_files *f, const struct file_use *u, cons
 	/* The job may have got a root directory of its own since the comparison (job_dirs.h). */
 	if (u->class == FILE_COMPARED && S_ISDIR(h->mode) && !strcmp(h->link, "/"))
 		return true;
-	/* Back at home, nothing marks a working directory in /opt as a data directory. */
-	if (u->class != FILE_PRIVATE && file_class_of(h, &f->cfs) != u->class)
+	/* Back at home, nothing marks a working directory in /opt as a data directory. A pair compares its private files. */
+	if (u->class != FILE_PRIVATE && u->class != FILE_COMPARED && file_class_of(h, &f->cfs) != u->class)
 		return false;
 	switch (u->class) {
 	case FILE_NAMELESS:

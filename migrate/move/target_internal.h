@@ -22,6 +22,7 @@ struct target {
 	unsigned pending;
 	uint64_t move;
 	uint32_t source;
+	uint32_t taken_from; /* of a takeover, whose source is this node: the former primary; else 0 */
 	uint32_t home, moves, cpid, spare;
 	uint8_t waited; /* enum job_waited */
 	char limits[LIMITS_LEN]; /* that held it at the source */
@@ -59,6 +60,8 @@ void target_reply(struct rpc_req **rq, enum msg_type type, int error, const char
 
 /* Answers whether a file that the tree holds is here (target_files.c). */
 void target_file_compare(struct target *t, struct rpc_req *rq, const struct msg_move_file_req *req);
+/* [worker] The same for a job that does not exist yet. False, and the reason: it is not. */
+bool target_file_exists(struct service *svc, const struct msg_move_file_req *req, char ret_reason[REASON_MAX]);
 /* What the copy must hold. 0, -EBADMSG, -ENOMEM. */
 int target_files_set_uses(struct target *t, const struct wire_blob *uses);
 /* Looks whether the copy holds that. DONE is called once; REASON NULL: it does. */

@@ -10,7 +10,7 @@
  * target's `reason`. The move can also fail for another cause while a stage is held.
  *
  * A checkpoint (source.p.save) skips PREPARE and QUIESCE, and ends with `stays`. A restart passes
- * through the target's stages only.
+ * through the target's stages only. An epoch of a pair (source.p.pair_term) is a checkpoint too.
  */
 #ifndef CFS_MIGRATE_TRANSFER_H
 #define CFS_MIGRATE_TRANSFER_H
@@ -33,7 +33,7 @@ enum transfer_id {
 #define TRANSFER(number, name) TRANSFER_##name = (number),
 #include "migrate/move/transfers.def"
 #undef TRANSFER
-	TRANSFERS_MAX = 16,
+	TRANSFERS_MAX = 32,
 };
 
 enum source_stage {

@@ -117,7 +117,7 @@ static void check(struct source *s)
 
 	if (!a)
 		return;
-	if (s->p.save) {
+	if (s->p.save && !s->p.pair_term) {
 		source_fail(
 			s, -EOPNOTSUPP,
 			"address %s: a checkpoint cannot hold a job's own address, so start the "
@@ -132,7 +132,8 @@ static void check(struct source *s)
 	}
 	m->s = s;
 	s->transfers.state[TRANSFER_address] = m;
-	ask_target(s);
+	if (!s->p.pair_term)
+		ask_target(s);
 }
 
 static void prepare(struct source *s)
@@ -194,9 +195,13 @@ static void stopped(struct source *s)
 {
 	struct address_move *m = move_of(s);
 
+	if (s->p.pair_term)
+		quiesce(s);
 	if (!m || !m->capture)
 		return;
 	capture_all(m->capture);
+	if (s->p.pair_term)
+		return; /* The pair holds the output back already. */
 	m->stopped_at = uv_hrtime();
 	m->is_waiting = mute_when_delivered(m);
 	if (m->is_waiting) {

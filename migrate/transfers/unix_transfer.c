@@ -80,11 +80,10 @@ static void refuse_if_unable(struct source *s, const struct relayed_fd *f)
 							 "has its other end outside";
 
 	if (s->p.save)
-		source_fail(
-			s, -EOPNOTSUPP,
-			"ext-unix-socket fd %d of %d %s, which a checkpoint cannot hold: close it, "
-			"or save a process tree that has both ends and does not listen",
-			f->fd, f->pid, what);
+		source_fail(s, -EOPNOTSUPP,
+			    "ext-unix-socket fd %d of %d %s, which a %s cannot hold: close it, "
+			    "or save a process tree that has both ends and does not listen",
+			    f->fd, f->pid, what, s->p.pair_term ? "pair" : "checkpoint");
 	else if (!transfer_is_at_target(s, TRANSFER_unix_sockets))
 		source_fail(
 			s, -EOPNOTSUPP,

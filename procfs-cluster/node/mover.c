@@ -107,7 +107,8 @@ static int ask(struct question *q, struct rpc_conn *conn)
 	case MSG_goto:
 		return rpc_call(conn, MSG_goto, &go, 0, goto_done, q);
 	case MSG_balance_file:
-		return rpc_call(conn, q->type, &q->file, QUESTION_TIMEOUT_MS, question_done, q);
+		/* A write to `pair` waits for the first copy of the memory. */
+		return rpc_call(conn, q->type, &q->file, q->file.is_write && !strcmp(q->file.file, "pair") ? 0 : QUESTION_TIMEOUT_MS, question_done, q);
 	case MSG_move_cancel:
 		return rpc_call(conn, q->type, &cancel, QUESTION_TIMEOUT_MS, question_done, q);
 	case MSG_move_progress:

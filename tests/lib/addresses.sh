@@ -21,7 +21,7 @@ clean_up()
 }
 trap 'clean_up && : ; lab_cleanup' EXIT
 
-on_lan() { nsenter --target "$(<"${CFS_LAB_ROOT:-/var/tmp/cfs-lab}/$CFS_LAB/switch")" --net timeout 600 "$@"; }
+on_lan() { nsenter --target "$(<"${CFS_LAB_ROOT:-/var/tmp/cfs-lab}/$CFS_LAB/switch")" --net timeout "${LAN_LIMIT:-600}" "$@"; }
 
 lan_up() # NODES
 {

@@ -50,6 +50,7 @@ procfs-cluster: cluster wire common
 migrate: cluster wire common
 	migrate
 	migrate/transfers
+	migrate/pair
 	migrate/balance
 	migrate/move
 	migrate/events
@@ -60,7 +61,7 @@ migrate: cluster wire common
 	migrate/deputy
 	migrate/unix
 	migrate/job
-	migrate/clocks
+	migrate/clocks migrate/undo
 	migrate/memory
 	migrate/dump
 	migrate/net

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What a standby cannot continue, although a move could. */
+#ifndef CFS_MIGRATE_PAIR_OBSTACLES_H
+#define CFS_MIGRATE_PAIR_OBSTACLES_H
+
+#include "migrate/context/context.h"
+
+struct pair_subject {
+	pid_t root;
+	pid_t job; /* its cfs-job; 0: it is in no job yet */
+	bool has_address;
+	const char *cfs_type;
+};
+
+/* [worker] 0, or -errno and the first reason, with a remedy. */
+int pair_find_obstacle(const struct pair_subject *subject, char ret_reason[REASON_MAX]);
+
+#endif

@@ -182,12 +182,20 @@ static void serve_read(struct jobd *j)
 	j->read_rq.op = 0;
 }
 
+/* The reader may have found the job's next stay without asking this one, and asks here when the job returns. */
+static int acknowledge(const struct jobd *j, struct relay_out *o, uint64_t off)
+{
+	bool is_past = j->state == JOB_AWAY && off > relay_out_end(o) && off < JOB_CONTINUE;
+
+	return relay_out_ack(o, is_past ? relay_out_end(o) : off);
+}
+
 static void do_read(struct jobd *j)
 {
-	int r = relay_out_ack(&j->relay.out, (uint64_t)j->in.arg[0]);
+	int r = acknowledge(j, &j->relay.out, (uint64_t)j->in.arg[0]);
 
 	if (!r)
-		r = relay_out_ack(&j->relay.err, (uint64_t)j->in.arg[1]);
+		r = acknowledge(j, &j->relay.err, (uint64_t)j->in.arg[1]);
 	if (r) {
 		reply_status(j, &j->in, r);
 		return;

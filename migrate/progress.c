@@ -71,6 +71,8 @@ static enum move_phase phase_of(const struct source *s)
 								 MOVE_PHASE_CHECK;
 	case SOURCE_DUMPING:
 	case SOURCE_SENDING:
+		if (s->is_vm && s->progress.phase == MOVE_PHASE_PRECOPY && !s->frozen_at)
+			return MOVE_PHASE_PRECOPY;
 		return s->asked_vote ? MOVE_PHASE_RESTORE : MOVE_PHASE_COPY;
 	case SOURCE_DECIDING:
 	case SOURCE_COMMITTED:

@@ -28,6 +28,7 @@
 #include "migrate/run.h"
 #include "migrate/job/job_tty.h"
 #include "migrate/job/spec.h"
+#include "migrate/vm/launch.h"
 #include "wire/errors.h"
 
 /* Longer than a cfs run looks for its job (LOST_MS of cli/process/cmd_run.c), and than it takes it to notice that it must. */
@@ -43,6 +44,7 @@ struct run_call {
 	bool is_supervised; /* the request is job_start_supervised */
 	struct wire_writer allowed; /* for its reply */
 	bool has_terminal;
+	struct msg_job_start_req start; /* what it points to lives until the answer */
 	int spec;	    /* the encoded job_start, until cfs-job has it; -1 */
 };
 
@@ -168,12 +170,26 @@ static bool may_begin(struct guest *g, const char *limits, char ret_reason[REASO
 	return !r;
 }
 
+static void boot_vm(struct run_call *c, struct guest *g)
+{
+	char reason[REASON_MAX];
+
+	if (vm_boot(g, &c->start, started, c, reason))
+		return;
+	guest_kill(g);
+	reply_start(c, -ECANCELED, reason, 0);
+}
+
 static void exec_command(struct run_call *c, struct guest *g)
 {
 	_cleanup_free_ struct job_packet *p = calloc(1, sizeof(*p));
 	_cleanup_close_ int spec = TAKE_FD(c->spec);
 	int r = -ENOMEM;
 
+	if (vm_spec_is_command(&c->start.argv)) {
+		boot_vm(c, g);
+		return;
+	}
 	if (p) {
 		p->op = JOB_EXEC;
 		p->arg[0] = g->job.root + 1;
@@ -229,6 +245,7 @@ static void start(struct service *svc, struct rpc_conn *conn, struct rpc_req *rq
 		return;
 	}
 	c->limits = req->limits;
+	c->start = *req;
 	c->with_address = addresses != NULL;
 	c->has_terminal = req->in.kind == STDFD_TTY || req->out.kind == STDFD_TTY || req->err.kind == STDFD_TTY;
 	c->is_supervised = supervised != NULL;
@@ -372,7 +389,8 @@ static void on_read(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 	struct run_call *c;
 	int r;
 
-	if (!g || !g->jc) {
+	/* The output of an incoming virtual machine has no offsets until the job is published. */
+	if (!g || !g->jc || (g->is_vm && g->target && !g->job.pidns)) {
 		reply_gone(svc, rq, req->job, req->out_off, req->err_off);
 		return;
 	}

@@ -44,6 +44,7 @@
 #include "migrate/run.h"
 #include "migrate/standby.h"
 #include "migrate/deputy/order.h"
+#include "migrate/vm/vm.h"
 #include "wire/errors.h"
 
 #define TICK_MS 500
@@ -440,14 +441,21 @@ static void accepted_down(void *ctx, struct rpc_conn *conn, int err)
 
 static const struct rpc_conn_events accepted = { .up = accepted_up, .down = accepted_down };
 
+static void guest_gone(struct guest *g)
+{
+	sources_guest_gone(g);
+	vm_guest_gone(g);
+}
+
 static void all_adopted(struct service *svc)
 {
 	sources_restart(svc);
+	vms_adopt(svc);
 	pairs_adopt(svc);
 }
 
 static const struct guest_events guest_events = {
-	.gone = sources_guest_gone,
+	.gone = guest_gone,
 	.down_while_received = target_guest_down,
 	.adopted_while_received = target_adopt,
 	.all_adopted = all_adopted,

@@ -11,6 +11,7 @@
 #include "cli/lib/quantity.h"
 #include "cli/process/order.h"
 #include "cli/process/run_spec.h"
+#include "cli/process/run_vm.h"
 #include "common/escape.h"
 #include "common/ip.h"
 #include "migrate/deputy/restart.h"
@@ -24,6 +25,7 @@ struct args {
 	uint32_t epoch_ms;
 	char **command;
 	uint32_t restarts;
+	struct run_vm vm;
 	char addresses[2 * IP_TEXT_MAX]; /* as in job_start_ip; "": none */
 };
 
@@ -85,6 +87,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		a->tty = true;
 		return 0;
 	case ARGP_KEY_ARG:
+		if (a->vm.is_wanted)
+			return run_vm_parse(&a->vm, key, arg, state);
 		if (a->restarts && *arg && !arg[strspn(arg, "0123456789")])
 			usage_error(state, "%s is no command: give the limit as --restart=%s", arg, arg);
 		/* All from here on is the command's. */
@@ -92,14 +96,14 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		state->next = state->argc;
 		return 0;
 	case ARGP_KEY_END:
-		if (!a->command)
+		if (!a->command && !a->vm.is_wanted)
 			argp_error(state, "the command is missing");
 		if (a->balance && a->lock)
 			argp_error(state, "--balance lets the job move, and --lock forbids that: give only one");
 		check_pair(state, a);
-		return 0;
+		return run_vm_parse(&a->vm, key, arg, state);
 	default:
-		return ARGP_ERR_UNKNOWN;
+		return run_vm_parse(&a->vm, key, arg, state);
 	}
 }
 
@@ -132,12 +136,14 @@ static int run(const struct args *a)
 {
 	static struct run_spec spec; /* kilobytes of paths */
 	struct order_conf conf = { .verb = "run", .node = a->node, .type = MSG_job_start, .request = &spec.start, .show_pid = a->show_pid };
-	int e = run_spec_init(&spec, a->command, a->tty);
+	int e = run_spec_init(&spec, a->command ? a->command : (char *[]){ NULL }, a->tty);
 
 	if (e) {
 		print_error("cfs run: %s\n", e == -ENOTTY ? "--tty: none of standard input, output and error is a terminal" : strerror(-e));
 		return EXIT_LOST;
 	}
+	if (a->vm.is_wanted && run_vm_describe(&a->vm, &spec, &conf))
+		return EXIT_LOST;
 	for (int i = 0; i < 3; i++)
 		if (spec.std[i].kind == STDFD_RELAY || spec.std[i].kind == STDFD_STDOUT)
 			conf.streams |= 1u << i;
@@ -169,11 +175,21 @@ int cmd_run(int argc, char **argv)
 		{ "epoch", 'e', "MS", 0, "With --pair: update the standby every MS milliseconds, 100 to 2000; output waits that long [500]", 0 },
 		{ "tty", 't', NULL, 0, "Connect the job to this terminal", 0 },
 		{ "pid", 'p', NULL, 0, "Print the job's cluster pid on standard error", 0 },
+		{ NULL, 0, NULL, 0, "Virtual machines; see cfs-vm(7):", 0 },
+		{ "vm", RUN_VM, NULL, 0, "Boot DISK, an image in /cluster, with QEMU; the job's input and output are the serial console", 0 },
+		{ "memory", RUN_VM_MEMORY, "SIZE", 0, "The guest's memory, such as 512M or 4G [1G]", 0 },
+		{ "cpus", RUN_VM_CPUS, "N", 0, "The guest's processors [1]", 0 },
+		{ "format", RUN_VM_FORMAT, "raw|qcow2", 0, "The format of DISK [qcow2 if its name ends in .qcow2, else raw]", 0 },
+		{ "kernel", RUN_VM_KERNEL, "FILE", 0, "Boot this Linux kernel, and not the boot loader on DISK", 0 },
+		{ "initrd", RUN_VM_INITRD, "FILE", 0, "The initial RAM disk for --kernel", 0 },
+		{ "append", RUN_VM_APPEND, "TEXT", 0, "The command line for --kernel", 0 },
+		{ "accel", RUN_VM_ACCEL, "kvm|tcg", 0, "Use KVM, or emulate the processor [KVM if it is usable]", 0 },
+		{ "migration", RUN_VM_MIGRATION, "live|stop", 0, "Copy the memory while the guest runs, or while it is paused [live with KVM, else stop]", 0 },
 		{ 0 },
 	};
 	struct args a = { 0 };
 
-	cli_parse(argc, argv, options, parse, "COMMAND...",
+	cli_parse(argc, argv, options, parse, "COMMAND...\n--vm DISK",
 		  "Starts a command as a job that can move, relays its input and output, and ends "
 		  "with its exit status.\v"
 		  "The exit status is 128 + N if signal N ended the job, 127 if there is no such "

@@ -132,6 +132,10 @@ int order_ask(const struct order_conf *c, struct run_answer *ret_answer)
 	if (sock >= 0 && !ret_answer->error)
 		return sock;
 	if (sock >= 0) {
+		if (c->if_no_command && ret_answer->error == -ENOENT) {
+			ret_answer->error = -ECANCELED;
+			snprintf(ret_answer->reason, sizeof(ret_answer->reason), "%s", c->if_no_command);
+		}
 		if (!c->is_quiet)
 			order_print_refusal(c, ret_answer);
 		close(sock);

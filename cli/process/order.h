@@ -22,6 +22,7 @@ struct order_conf {
 	/* May be NULL. Returns when the answer or the end is the next thing to read from SOCK. */
 	void (*wait)(void *ctx, int sock);
 	void *ctx;
+	const char *if_no_command; /* not NULL: the reason to show if the node lacks the command */
 	bool is_quiet; /* the caller shows the reason of a refusal, with order_print_refusal() */
 };
 

@@ -16,6 +16,9 @@
 
 #define IMAGES_PIECE (256u << 10)
 #define IMAGES_NAME_MAX 256
+/* In the checkpoint of a virtual machine: the encoded job_start that starts its QEMU. */
+#define IMAGES_VM "vm.img"
+#define IMAGES_VM_MAX (64u << 10)
 
 /* A walk over all files of a directory; release with images_release(). */
 struct images {

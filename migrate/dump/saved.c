@@ -25,7 +25,8 @@
 #define SPOOL ".spool"
 /* New checkpoints get TITLE. Checkpoints are signed and cannot be converted, so no title ever leaves the list. */
 static const char TITLE[] = "cfs-checkpoint 2\n";
-static const char *const ACCEPTED_TITLES[] = { "cfs-checkpoint 2\n" };
+static const char VM_TITLE[] = "cfs-vm-checkpoint 1\n"; /* so that a version without virtual machines refuses it */
+static const char *const ACCEPTED_TITLES[] = { "cfs-checkpoint 2\n", "cfs-vm-checkpoint 1\n" };
 
 /* The length of the manifest's title; 0 if it is of a newer version. */
 static size_t title_len(const char *manifest)
@@ -340,7 +341,7 @@ int saved_seal(struct saved *s, const char *head, const char *tls_dir)
 	_cleanup_free_ char *manifest = NULL, *cert = NULL;
 	uint8_t signature[TLS_SIGNATURE_MAX];
 	size_t cert_len, len;
-	int n = asprintf(&manifest, "%s%s\n%s", TITLE, head, s->list ? s->list : ""), r;
+	int n = asprintf(&manifest, "%s%s\n%s", s->is_vm ? VM_TITLE : TITLE, head, s->list ? s->list : ""), r;
 
 	if (n < 0)
 		return -ENOMEM;

@@ -21,6 +21,7 @@ struct saved {
 	struct rights owner; /* whose the files are, and made with whose rights */
 	char *list;	   /* the manifest's lines of files */
 	size_t len;
+	bool is_vm; /* a virtual machine is being saved */
 };
 
 #define SAVED_NONE ((struct saved){ .dir = -1 })

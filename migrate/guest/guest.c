@@ -375,6 +375,7 @@ static void take_up(struct guest *g, int status, const struct job_packet *rep, i
 	g->goes_on = waited & 2;
 	g->last_move = move;
 	g->root = (pid_t)rep->arg[2];
+	g->is_vm = rep->arg[7];
 	if (rep->arg[1] == JOB_HELD) {
 		/* cfs-job only knows the move when the copy was complete: else it was killed above. */
 		g->svc->guest_events->adopted_while_received(g, move, source, fd);

@@ -31,6 +31,8 @@ struct guest {
 	bool served; /* after it left: all its output was read */
 	int layers; /* of its private files (private.h); -1: it has none, or nothing more in them is
 		       to go home */
+	bool is_vm; /* its root is the QEMU of cfs run --vm */
+	struct vm *vm; /* of migrate/vm/vm.h; NULL: none yet */
 	char sock[256];
 	char cgroup[CGROUP_PATH_MAX]; /* of its processes; "": they are with ours */
 	struct jobctl *jc; /* NULL when it is gone */

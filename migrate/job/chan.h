@@ -83,6 +83,12 @@ enum job_op {
 	JOB_PAIR_SAVE = 94,
 	JOB_PAIR_COMMIT = 95, /* The standby has the last epoch that was saved. */
 	JOB_PAIR_RESTORE = 96, /* After JOB_PIPES: the descriptor has what JOB_PAIR_SAVE wrote. */
+	/* The job is a virtual machine, as arg[7] of JOB_HELLO says from now on. Its command inherits the descriptor as number arg[0]. */
+	JOB_VM_FILE = 100,
+	/* As JOB_EXEC, but the job is held. arg[0]: the root's pid in the job. */
+	JOB_VM_RECEIVE = 101,
+	/* Continues the streams of that root. Layout of the request: see JOB_LEAVE. */
+	JOB_VM_STREAMS = 102,
 };
 
 /* Whom a signal is for. Numbers are wire format. */

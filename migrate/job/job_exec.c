@@ -40,13 +40,14 @@ static char **strings_split(const struct wire_blob *b)
 	return v;
 }
 
-static pid_t clone_at(pid_t pid)
+/* With PID in the innermost LEVELS pid namespaces. */
+static pid_t clone_at(pid_t pid, unsigned levels)
 {
 	pid_t tids[2] = { pid, pid };
 	struct clone_args args = {
 		.exit_signal = SIGCHLD,
 		.set_tid = (uint64_t)(uintptr_t)tids,
-		.set_tid_size = 2,
+		.set_tid_size = levels,
 	};
 
 	return (pid_t)syscall(SYS_clone3, &args, sizeof(args));
@@ -60,9 +61,9 @@ static pid_t clone_same_pid(pid_t first)
 
 		if (want < PID_FIRST)
 			want += PID_FIRST;
-		pid = clone_at(want);
+		pid = clone_at(want, 2);
 		if (pid < 0 && errno == EINVAL)
-			pid = clone_at(PID_FIRST + i); /* beyond pid_max */
+			pid = clone_at(PID_FIRST + i, 2); /* beyond pid_max */
 		if (pid >= 0 || (errno != EEXIST && errno != EINVAL))
 			return pid;
 	}
@@ -221,7 +222,7 @@ static struct failure child_run(const struct msg_job_start_req *spec, const stru
 	return (struct failure){ -errno, argv[0] };
 }
 
-int job_exec(const struct msg_job_start_req *spec, struct relay *relay, struct job_tty *tty, pid_t first, pid_t *ret_pid, const char **ret_path)
+int job_exec(const struct msg_job_start_req *spec, struct relay *relay, struct job_tty *tty, pid_t first, bool is_exact, pid_t *ret_pid, const char **ret_path)
 {
 	_cleanup_free_ char **argv = strings_split(&spec->argv), **envp = strings_split(&spec->env);
 	_cleanup_close_ int in = -1, out = -1, err = -1, said = -1, says = -1;
@@ -239,7 +240,7 @@ int job_exec(const struct msg_job_start_req *spec, struct relay *relay, struct j
 		return r ? r : -errno;
 	said = pair[0];
 	says = pair[1];
-	pid = clone_same_pid(first);
+	pid = is_exact ? clone_at(first, 1) : clone_same_pid(first);
 	if (pid < 0)
 		return -errno;
 	if (pid == 0) {

@@ -45,6 +45,7 @@
 #include "migrate/job/job_private.h"
 #include "migrate/job/job_pts.h"
 #include "migrate/job/job_relay.h"
+#include "migrate/job/job_vm.h"
 #include "migrate/job/stream_cut.h"
 #include "migrate/process/rights.h"
 
@@ -67,6 +68,7 @@ struct jobd {
 	bool exit_awaited, exit_told; /* JOB_AWAIT_EXIT */
 	uint32_t exit_seq;
 	bool has_address; /* JOB_NET_OWN_ADDRESS */
+	bool is_vm;
 	bool told_gone;	  /* who follows it knows that nothing more comes */
 	bool children;	  /* there are any */
 	time_t ended_at;  /* now_s() when the state became ENDED or AWAY, 0: not yet */
@@ -412,6 +414,7 @@ static void do_pipes(struct jobd *j)
 
 static void do_exec(struct jobd *j, int spec_fd)
 {
+	const bool is_held = j->in.op == JOB_VM_RECEIVE;
 	struct msg_job_start_req spec;
 	const char *path = NULL;
 	struct wire_reader rd;
@@ -428,7 +431,9 @@ static void do_exec(struct jobd *j, int spec_fd)
 	rd = (struct wire_reader){ map, (const uint8_t *)map + st.st_size };
 	r = msg_info(MSG_job_start)->decode_req(&rd, &spec);
 	if (!r)
-		r = job_exec(&spec, &j->relay, &j->tty, (pid_t)j->in.arg[0], &j->root, &path);
+		r = job_exec(&spec, &j->relay, &j->tty, (pid_t)j->in.arg[0], is_held, &j->root, &path);
+	if (j->is_vm)
+		job_vm_close_files();
 	if (path) {
 		j->out.arg[1] = path == spec.argv.p;
 		/* What is longer is no path. */
@@ -437,7 +442,7 @@ static void do_exec(struct jobd *j, int spec_fd)
 	}
 	munmap(map, (size_t)st.st_size);
 	if (!r) {
-		j->state = JOB_RUNNING;
+		j->state = is_held ? JOB_HELD : JOB_RUNNING;
 		j->waited = j->children = true;
 	}
 out:
@@ -453,6 +458,7 @@ static void do_hello(struct jobd *j)
 	j->out.arg[2] = j->root;
 	j->out.arg[3] = j->exited ? j->status : -1;
 	j->out.arg[4] = j->waited;
+	j->out.arg[7] = j->is_vm;
 	j->out.len[0] = j->keep_len;
 	memcpy(j->out.data, j->keep, j->keep_len);
 	reply_fd(j, &j->in, 0, j->state == JOB_HELD ? j->criu_sock : -1);
@@ -702,6 +708,12 @@ static void do_request(struct jobd *j, int fd)
 		j->exit_seq = j->in.seq;
 		break;
 	case JOB_PIPES: do_pipes(j); break;
+	case JOB_VM_FILE:
+		j->is_vm = true;
+		reply_status(j, &j->in, job_vm_add_file(fd, (int)j->in.arg[0]));
+		break;
+	case JOB_VM_STREAMS: reply_status(j, &j->in, job_vm_continue_streams(&j->relay, &j->tty, &j->in)); break;
+	case JOB_VM_RECEIVE:
 	case JOB_EXEC: do_exec(j, fd); break;
 	case JOB_RESUMED: do_resumed(j); break;
 	case JOB_READ: do_read(j); break;

@@ -20,6 +20,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/plan/files.h"
@@ -53,6 +54,7 @@ struct load {
 	bool decided;
 	struct messages begin, files, restore;
 	struct messages offers; /* none if an older version saved it */
+	struct messages vm; /* IMAGES_VM; none for a process */
 	bool is_offer_required; /* of the file at hand */
 	char *cpu_history; /* NULL: an older version saved it */
 	struct wire_reader at; /* in files */
@@ -61,6 +63,7 @@ struct load {
 	union {
 		struct msg_where_req where;
 		struct msg_cpu_features_req cpu;
+		struct msg_vm_check_req vm;
 		struct msg_move_begin_req begin;
 		struct msg_move_file_req file;
 		struct msg_move_chunk_req chunk;
@@ -83,6 +86,7 @@ static void load_free(struct load *l)
 	free(l->begin.buf);
 	free(l->files.buf);
 	free(l->offers.buf);
+	free(l->vm.buf);
 	free(l->restore.buf);
 	free(l->cpu_history);
 	free(l->piece);
@@ -137,7 +141,7 @@ static int open_copy(const struct msg_move_file_req *f, int root)
 
 	if (at >= 0) {
 		snprintf(path, sizeof(path), "/proc/self/fd/%d", at);
-		fd = open(path, O_WRONLY | O_TRUNC | O_CLOEXEC);
+		fd = open(path, O_WRONLY | O_CLOEXEC);
 		return fd < 0 ? -errno : fd;
 	}
 	if (at != -ENOENT || !name)
@@ -169,8 +173,17 @@ static const char *explain(int error)
 	return error == -ENODATA	? "the checkpoint is not complete" :
 	       error == -EKEYREJECTED	? "the checkpoint was changed since it was saved, or was not saved by a node of this "
 	       "cluster" :
+	       error == -EBUSY		? "a virtual machine or another program uses this file: end it first" :
 	       error == -EPROTONOSUPPORT ? "the checkpoint was saved by an incompatible version of CFS" :
 					  strerror(-error);
+}
+
+/* A virtual machine that runs has a lock on its disk. */
+static int replace_contents(const struct load *l, int from, int to)
+{
+	if (l->vm.buf && fcntl(to, F_OFD_SETLK, &(struct flock){ .l_type = F_WRLCK }))
+		return errno == EAGAIN ? -EBUSY : -errno;
+	return ftruncate(to, 0) ? -errno : saved_copy(from, to);
 }
 
 /* Nothing is written over before it is known to be what was saved. */
@@ -189,7 +202,7 @@ static int put_back_file(struct load *l, const struct msg_move_file_req *f, int 
 	if (!r)
 		fd = open_copy(f, root);
 	if (!r)
-		r = fd < 0 ? fd : saved_copy(spool, fd);
+		r = fd < 0 ? fd : replace_contents(l, spool, fd);
 	if (!r && fstat(fd, &st))
 		r = -errno;
 	if (!r)
@@ -261,7 +274,10 @@ static int read_all(struct load *l, struct saved *s)
 		r = saved_each(s, take_offers, l);
 	if (!r)
 		r = saved_each(s, take_image, ctx);
-	return r ? r : make_home(l);
+	if (r)
+		return r;
+	r = file_load(l->images_path, IMAGES_VM, IMAGES_VM_MAX, &l->vm.buf, &l->vm.len);
+	return r == -ENOENT ? make_home(l) : r;
 }
 
 static void read_directory(uv_work_t *w)
@@ -467,6 +483,11 @@ static void take_where(struct load *l, int status, const struct msg_where_rep *r
 		finish(l);
 		return;
 	}
+	if (l->vm.buf) {
+		l->msg.vm = (struct msg_vm_check_req){ { l->vm.buf, (uint32_t)l->vm.len } };
+		ask(l, MSG_vm_check);
+		return;
+	}
 	if (l->cpu_history) {
 		ask(l, MSG_cpu_features);
 		return;
@@ -474,6 +495,18 @@ static void take_where(struct load *l, int status, const struct msg_where_rep *r
 	log_warn("migrate", "%s was saved by an older version of CFS, which did not record the "
 		 "processor: it is started without a comparison", l->req->dir);
 	ask_begin(l);
+}
+
+static void take_vm_check(struct load *l, int status, const struct msg_vm_check_rep *rep)
+{
+	const char *reason = status == -ENOSYS ? VM_TOO_OLD : status ? wire_error_text(status) : rep->reason;
+
+	if (*reason) {
+		refuse(l, -EOPNOTSUPP, "%s: %.900s", service_node_name(l->svc, l->target), reason);
+		finish(l);
+		return;
+	}
+	ask(l, MSG_cpu_features);
 }
 
 static void take_cpu(struct load *l, int status, const struct msg_cpu_features_rep *rep)
@@ -511,6 +544,10 @@ static void answered(void *ctx, int status, const void *rep)
 
 	if (l->type == MSG_where) {
 		take_where(l, status, rep);
+		return;
+	}
+	if (l->type == MSG_vm_check) {
+		take_vm_check(l, status, rep);
 		return;
 	}
 	if (l->type == MSG_cpu_features) {

@@ -17,4 +17,7 @@ void load_handlers(struct service *svc);
 /* What became of the move that starts it; MOVE_ABORT: nothing is known of it. */
 enum move_verdict load_query(struct service *svc, uint64_t move);
 
+/* Why a node of an older version refuses a virtual machine. */
+#define VM_TOO_OLD "its CFS is too old for virtual machines: upgrade it, or choose another node"
+
 #endif

@@ -130,7 +130,9 @@ static void act_hold(struct source *s)
 		source_fail(s, r, "cannot freeze the cgroup: %s", strerror(-r));
 		return;
 	}
-	if (!tree_tracer(s->p.root))
+	if (s->is_vm && tree_has_ended(s->p.root))
+		source_fail(s, -ESRCH, "the virtual machine ended during the move");
+	if (!s->is_vm && !tree_tracer(s->p.root))
 		source_fail(s, -EREMOTEIO, "criu detached from the process before the move was committed");
 	s->held = true;
 }
@@ -406,7 +408,7 @@ int source_final_tree(struct source *s)
 
 	if (!r) {
 		s->conf = source_plan_conf(&s->svc->conf, &place, &s->tree, s->pipes);
-		s->conf.as_copies = source_dirs_of(s)->as_copies;
+		s->conf.as_copies = !s->is_vm && source_dirs_of(s)->as_copies;
 		s->conf.tracer = tree_tracer(s->p.root);
 		r = pack_pids(s);
 	}
@@ -448,6 +450,7 @@ static struct source *source_new(struct service *svc, const struct source_params
 		return NULL;
 	s->svc = svc;
 	s->p = *p;
+	s->is_vm = p->guest && p->guest->is_vm;
 	s->transfers.unpend = source_unpend;
 	s->images.fd = s->images.dir = s->layers = s->base_lock = -1;
 	tree_init(&s->tree);

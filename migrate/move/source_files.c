@@ -552,6 +552,8 @@ static void look_first(uv_work_t *work)
 	struct source_files *f = s->files;
 	int r;
 
+	if (s->is_vm)
+		return; /* the target runs its own QEMU */
 	if (s->save || transfer_is_at_target(s, TRANSFER_file_copy))
 		nscd_each_path(note_cache, f);
 	r = look(s);

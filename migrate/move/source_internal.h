@@ -38,6 +38,7 @@ struct source {
 	char *cpu_history; /* the processors that it has run on (cpu.h) */
 	bool left;  /* cfs-job was told JOB_LEAVE */
 	bool restarted;
+	bool is_vm; /* the transfer `vm` does the work of CRIU */
 	bool from_inside; /* who waits for the move is one of the tree */
 	source_done done;
 	void *done_ctx;
@@ -90,7 +91,7 @@ void source_unpend(struct source *s);
 /* Where a tree is: the cfs-job of its job, 0: on the node itself; and the number that the job's first process has in it. */
 struct plan_place {
 	pid_t job, first;
-	bool has_address;
+	bool has_address, is_vm;
 };
 struct plan_place source_place(const struct guest *guest);
 /* What the plan must know; RET_PIPES as of struct plan_conf (source_plan.c). */

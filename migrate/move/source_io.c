@@ -239,6 +239,8 @@ static void sync_and_look_again(uv_work_t *work)
 	wait_for_mounts(s, &cfs);
 	if (plan_check(&s->conf, &s->tree, &s->reasons))
 		reasons_add(&s->reasons, "unknown: the stopped processes cannot be read");
+	if (s->is_vm)
+		return;
 	filelocks_dump(&s->tree, &cfs, s->rec.move, s->images_path, &s->reasons);
 	if (!s->reasons.text)
 		source_files_look_again(s);
@@ -298,11 +300,11 @@ static void at_post_dump(struct source *s)
 {
 	int r = source_final_tree(s);
 
-	s->criu_waits = true;
+	s->criu_waits = !s->is_vm;
 	s->dumped_at = uv_hrtime();
 	if (r)
 		source_fail(s, r, "cannot read the stopped processes: %s", strerror(-r));
-	else if ((r = timers_dump_correct(&s->tree, s->images_path)))
+	else if (!s->is_vm && (r = timers_dump_correct(&s->tree, s->images_path)))
 		source_fail(s, r, "cannot save the timers of the process: %s", strerror(-r));
 	if (r) {
 		source_feed(s, SOURCE_DUMP_FAILED);
@@ -505,6 +507,20 @@ static void start_dump(struct source *s)
 	dump_with(s, sock);
 }
 
+static void vm_saved(struct source *s)
+{
+	if (s->error)
+		source_feed(s, SOURCE_DUMP_FAILED);
+	else if (s->state == SOURCE_DUMPING)
+		at_post_dump(s);
+}
+
+static void vm_paused(struct source *s)
+{
+	s->frozen_at = uv_hrtime();
+	source_stage_run(s, SOURCE_STAGE_STOPPED, vm_saved);
+}
+
 void source_dump(struct source *s)
 {
 	int r = s->error ? s->error : make_room(s);
@@ -518,5 +534,8 @@ void source_dump(struct source *s)
 		source_feed(s, SOURCE_DUMP_FAILED);
 		return;
 	}
-	source_dirs_await_commit(s, start_dump);
+	if (s->is_vm)
+		source_stage_run(s, SOURCE_STAGE_PAUSE, vm_paused);
+	else
+		source_dirs_await_commit(s, start_dump);
 }

@@ -39,7 +39,7 @@ struct planning {
 
 struct plan_place source_place(const struct guest *guest)
 {
-	return guest ? (struct plan_place){ .job = guest->job.root, .first = guest->root, .has_address = guest_has_address(guest) } : (struct plan_place){ 0 };
+	return guest ? (struct plan_place){ .job = guest->job.root, .first = guest->root, .has_address = guest_has_address(guest), .is_vm = guest->is_vm } : (struct plan_place){ 0 };
 }
 
 struct plan_conf source_plan_conf(const struct service_conf *conf, const struct plan_place *place, const struct tree *tree,
@@ -55,6 +55,7 @@ struct plan_conf source_plan_conf(const struct service_conf *conf, const struct 
 		.ipcns = tree_namespace(ns_of, "ipc"),
 		.netns = tree_namespace(place->job ? place->job : gettid(), "net"),
 		.has_address = place->has_address,
+		.is_vm = place->is_vm,
 		.relay = tree->procs[0].nspid == place->first ? place->job : 0,
 		.pipes = ret_pipes,
 	};

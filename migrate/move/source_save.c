@@ -20,6 +20,7 @@
 #include "common/escape.h"
 #include "common/log.h"
 #include "migrate/plan/files.h"
+#include "migrate/plan/replaced.h"
 #include "migrate/process/rights.h"
 #include "migrate/dump/saved.h"
 #include "migrate/move/file_copy.h"
@@ -159,6 +160,7 @@ static void make_directory(uv_work_t *w)
 		refuse(sv, r, s->p.save);
 		return;
 	}
+	sv->saved.is_vm = s->is_vm;
 	plan_devs_read(s->p.root, s->svc->conf.cfs_type, &sv->cfs);
 	if (fstat(sv->saved.dir, &st) == 0 && !plan_devs_has(&sv->cfs, st.st_dev))
 		log_info("migrate", "checkpoint %s is on a local filesystem, so only this node can read it", s->p.save);
@@ -212,10 +214,11 @@ static int open_to_read(void *ctx)
 
 static int begin_copy(struct source_save *sv, const struct held *h, int fd)
 {
+	const size_t name_len = sv->saved.is_vm ? replaced_name_len(h->link) : strlen(h->link); /* as in plan_vm.c */
 	struct copy *c = &sv->files[sv->nr];
 	int r;
 
-	*c = (struct copy){ .ino = h->ino, .path = strdup(h->link), .put = SAVED_PUT_NONE };
+	*c = (struct copy){ .ino = h->ino, .path = strndup(h->link, name_len), .put = SAVED_PUT_NONE };
 	snprintf(c->name, sizeof(c->name), "files.%zu", sv->nr++);
 	r = c->path ? saved_put_begin(&sv->saved, c->name, fd, &c->put) : -ENOMEM;
 	if (r > 0)
@@ -225,7 +228,7 @@ static int begin_copy(struct source_save *sv, const struct held *h, int fd)
 
 static int copy_file(struct source_save *sv, const struct held *h)
 {
-	struct msg_move_file_req req = { .move = h->ino, .nr = (uint32_t)sv->nr, .path = h->link, .mode = h->mode, .owner = { h->uid, h->gid } };
+	struct msg_move_file_req req = { .move = h->ino, .nr = (uint32_t)sv->nr, .mode = h->mode, .owner = { h->uid, h->gid } };
 	struct rights rights;
 	char path[128];
 	_cleanup_close_ int fd = -1;
@@ -240,6 +243,7 @@ static int copy_file(struct source_save *sv, const struct held *h)
 	req.user = (struct wire_cred){ rights.uid, rights.gid };
 	req.groups = rights.groups;
 	r = begin_copy(sv, h, fd);
+	req.path = sv->files[req.nr].path;
 	return r ? r : saved_put_message(&sv->copies, MSG_move_file, &req);
 }
 

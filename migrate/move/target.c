@@ -456,11 +456,29 @@ static void pipes_made(void *ctx, int status, const struct job_packet *rep, int 
 	target_unpend(t);
 }
 
+static void vm_restored(struct target *t)
+{
+	if (!stage_passed(t))
+		return;
+	t->pending++;
+	guest_keep(t->guest, t->move, t->source, promised, t);
+}
+
+static void vm_loaded(struct target *t)
+{
+	if (stage_passed(t))
+		target_stage_run(t, TARGET_STAGE_RESTORED, vm_restored);
+}
+
 static void act_restore(struct target *t)
 {
 	struct guest *g = t->guest;
 	int r;
 
+	if (g->is_vm) {
+		target_stage_run(t, TARGET_STAGE_RESTORE, vm_loaded);
+		return;
+	}
 	if (!t->pipes) {
 		start_criu(t);
 		return;
@@ -725,7 +743,7 @@ void target_adopt(struct guest *g, uint64_t move, uint32_t source, int criu_sock
 	struct target *t = target_new(g->svc, move, source, g->job.id);
 	struct job old;
 
-	if (!t || criu_sock < 0 || criu_new(g->svc->loop, criu_sock, &criu_events, t, &t->criu)) {
+	if (!t || (!g->is_vm && (criu_sock < 0 || criu_new(g->svc->loop, criu_sock, &criu_events, t, &t->criu)))) {
 		guest_kill(g);
 		return;
 	}
@@ -742,8 +760,9 @@ void target_adopt(struct guest *g, uint64_t move, uint32_t source, int criu_sock
 	t->guest = g;
 	t->cpid = g->cpid;
 	g->target = t;
-	criu_adopt(t->criu);
-	t->criu_waits = true;
+	if (t->criu)
+		criu_adopt(t->criu);
+	t->criu_waits = t->criu != NULL;
 	t->pending++;
 	target_feed(t, TARGET_RESTART_HELD);
 	target_unpend(t);

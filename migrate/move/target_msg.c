@@ -99,6 +99,8 @@ static void on_chunk(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 		r = fault_hit(FAULT_move_target_receiving);
 	if (!r)
 		r = images_write(t->images_path, req->file, req->off, req->data.p, req->data.len);
+	if (!r && t->guest && !strcmp(req->file, IMAGES_VM))
+		t->guest->is_vm = true;
 	rpc_reply(rq, r, NULL);
 }
 

@@ -14,6 +14,17 @@ static const struct transfer *const *transfers; /* TRANSFERS_MAX of them */
 	for (int i = 0; i < TRANSFERS_MAX; i++) \
 		if (transfers[i] && transfers[i]->function)
 
+/* QEMU starts afresh on the target, so the other transfers have nothing to carry for it. */
+#define VM_TRANSFERS \
+	(1u << TRANSFER_address | 1u << TRANSFER_mobility | 1u << TRANSFER_events | \
+	 1u << TRANSFER_times | 1u << TRANSFER_lease | 1u << TRANSFER_vm | \
+	 1u << TRANSFER_affinity | 1u << TRANSFER_rlimit)
+
+static bool applies(int id, bool is_vm)
+{
+	return is_vm ? VM_TRANSFERS >> id & 1 : id != TRANSFER_vm;
+}
+
 /* ---- which transfers a node has ---- */
 
 static void on_transfers(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -73,7 +84,8 @@ bool transfer_is_at_target(const struct source *s, enum transfer_id id)
 void transfers_depends(struct service *svc, const struct source_params *p, const struct tree *tree)
 {
 	FOR_EACH_WITH(i, depends)
-		transfers[i]->depends(svc, p, tree);
+		if (applies(i, p->guest && p->guest->is_vm))
+			transfers[i]->depends(svc, p, tree);
 }
 
 bool transfers_guest_progress(const struct guest *g, struct move_progress *ret)
@@ -113,7 +125,7 @@ void source_stage_run(struct source *s, enum source_stage stage, void (*next)(st
 	s->transfers.next = next;
 	source_stage_hold(s);
 	FOR_EACH_WITH(i, source_stage[stage])
-		if (!s->error && !s->transfers.told_stays)
+		if (!s->error && !s->transfers.told_stays && applies(i, s->is_vm))
 			transfers[i]->source_stage[stage](s);
 	source_stage_release(s);
 }
@@ -168,7 +180,8 @@ void target_stage_run(struct target *t, enum target_stage stage, void (*next)(st
 	t->transfers.next = next;
 	target_stage_hold(t);
 	FOR_EACH_WITH(i, target_stage[stage])
-		if (t->guest && (stage == TARGET_STAGE_RESUME || !t->reason[0]))
+		if (t->guest && applies(i, t->guest->is_vm) &&
+		    (stage == TARGET_STAGE_RESUME || !t->reason[0]))
 			transfers[i]->target_stage[stage](t);
 	target_stage_release(t);
 }

@@ -40,6 +40,7 @@ enum source_stage {
 	SOURCE_STAGE_CHECK, /* before move_begin, and in a dry run too: refuse here if possible */
 	SOURCE_STAGE_PREPARE, /* the target has an empty job, and the tree runs: long work */
 	SOURCE_STAGE_QUIESCE, /* the last moment in which the tree runs */
+	SOURCE_STAGE_PAUSE, /* only for a virtual machine, which CRIU does not stop */
 	SOURCE_STAGE_STOPPED, /* all threads are stopped, and CRIU has read nothing yet */
 	SOURCE_STAGE_DUMPED, /* the dump is complete: the last moment to add an image */
 	SOURCE_STAGES,

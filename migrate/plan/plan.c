@@ -329,8 +329,11 @@ static int check_process(struct checker *c, const struct tree_proc *p, bool is_r
 int plan_check(const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons)
 {
 	struct checker c = { .conf = conf, .tree = tree, .reasons = reasons };
-	int r = plan_mounts_read(&c.mounts, tree->procs[0].pid);
+	int r;
 
+	if (conf->is_vm)
+		return plan_vm_check(conf, tree, reasons);
+	r = plan_mounts_read(&c.mounts, tree->procs[0].pid);
 	plan_devs_of_tree(tree, conf->cfs_type, conf->as_copies, &c.cfs);
 	if (plan_tty_streams(tree->procs[0].pid))
 		c.tty = tree_terminal(tree->procs[0].pid);

@@ -51,6 +51,7 @@ struct plan_conf {
 	const char *cfs_type; /* "fuse.cfs": what is on a filesystem of this type is there on every node */
 	uint64_t pidns, mntns, ipcns, netns; /* of the job the tree belongs to, or of the node */
 	bool has_address; /* that job has an address of its own */
+	bool is_vm; /* that job is a virtual machine */
 	pid_t relay; /* cfs-job when the tree is a whole job: it may hold the other ends of pipes; 0: nobody may */
 	/*
 	 * Filled in: of the pipes at descriptors 0 to 2 of the first process those that are shared with who stays, their inode numbers. Who
@@ -178,6 +179,9 @@ bool plan_must_travel(const struct held *h);
 
 /* plan_address.c: adds reasons unless a job with an address moves as a whole. 0 or -errno. */
 int plan_address_check(const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons);
+
+/* plan_vm.c: all of plan_check() for a virtual machine. */
+int plan_vm_check(const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons);
 
 /* plan_ipc.c: adds reasons for System V objects and POSIX message queues (ipc.h). 0 or -errno. */
 int plan_ipc_check(const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons);

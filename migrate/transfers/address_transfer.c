@@ -115,7 +115,9 @@ static void check(struct source *s)
 	const struct guest_address *a = guest_address_of(s->p.guest);
 	struct address_move *m;
 
-	if (!a)
+	/* The connections of a virtual machine are in its memory, and its restart gets a new link.
+	 */
+	if (!a || (s->p.save && s->is_vm))
 		return;
 	if (s->p.save && !s->p.pair_term) {
 		source_fail(

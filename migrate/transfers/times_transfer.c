@@ -75,7 +75,7 @@ static void save_times(uv_work_t *work)
 		struct sample *s = &all->v[i];
 
 		add_earlier_stays(s, &w->times, boot_ticks);
-		if (!(s->flags & SAMPLE_THREAD))
+		if (!(s->flags & SAMPLE_THREAD) && !w->source->is_vm)
 			r = hook_reserve(dir, s, samples_count_threads(all, s));
 	}
 	w->error = r ? r : samples_store(all, dir);

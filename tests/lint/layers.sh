@@ -50,7 +50,7 @@ procfs-cluster: cluster wire common
 migrate: cluster wire common
 	migrate
 	migrate/transfers
-	migrate/pair
+	migrate/pair migrate/vm
 	migrate/balance
 	migrate/move
 	migrate/events

@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# A guest in a boot sector. At each tick of the timer it adds 1 to a counter in its memory and in
+# sector 1 of its disk, and prints it as a line of 4 hex digits. It prints ! whenever the two differ,
+# as they would with a second running copy, or with a disk of another moment.
+# It prints B when it boots, and echoes each input byte as a line. Q powers it off; S makes it busy.
+	.code16
+	.set SERIAL, 0x3f8
+	.set SECTOR, 0x8000
+
+	cli
+	xor %ax, %ax
+	mov %ax, %ds
+	mov %ax, %es
+	movl $tick, 0x20	# the BIOS's handler would take the serial input
+	sti
+	call newline
+	mov $'B', %al
+	call line
+	call read
+	mov %ax, counter
+
+count:	call read
+	cmp counter, %ax
+	je 1f
+	mov $'!', %al
+	call line
+1:	incw counter
+	mov counter, %si
+	mov %si, SECTOR
+	mov $0x0301, %ax
+	call disk
+	mov $4, %cx
+	mov $digits, %bx
+2:	rol $4, %si
+	mov %si, %ax
+	and $15, %al
+	xlat
+	call put
+	loop 2b
+	call newline
+	movb $0, ticked
+3:	cmpb $0, busy
+	jne 4f
+	hlt
+4:	cmpb $0, ticked
+	je 3b
+
+input:	mov $SERIAL + 5, %dx
+	in %dx, %al
+	test $1, %al
+	jz count
+	mov $SERIAL, %dx
+	in %dx, %al
+	cmp $'Q', %al
+	je off
+	cmp $'S', %al
+	sete busy
+	call line
+	jmp input
+
+off:	mov $0x604, %dx
+	mov $0x2000, %ax
+	out %ax, %dx
+	jmp off
+
+read:	mov $0x0201, %ax
+disk:	mov $SECTOR, %bx
+	mov $2, %cx
+	mov $0x80, %dx
+	int $0x13
+	mov SECTOR, %ax
+	ret
+
+line:	call put
+newline:
+	mov $'\n', %al
+put:	mov $SERIAL, %dx
+	out %al, %dx
+	ret
+
+tick:	push %ax
+	movb $1, %cs:ticked
+	mov $0x20, %al
+	out %al, $0x20
+	pop %ax
+	iret
+
+digits:	.ascii "0123456789abcdef"
+counter:
+	.word 0
+ticked:	.byte 0
+busy:	.byte 0
+	.org 510
+	.word 0xaa55

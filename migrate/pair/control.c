@@ -154,6 +154,10 @@ static int check(struct service *svc, const struct source_params *process,
 	if (!pairs_are_known(svc) || (g && is_moving(g)))
 		return refuse(ret_reason, -EBUSY,
 			      "the process is moving, or its node is starting: try again");
+	if (g && g->is_vm)
+		return refuse(
+			ret_reason, -EOPNOTSUPP,
+			"a virtual machine cannot be paired: start it with --restart instead");
 	if (g && guest_is_supervised(g))
 		return refuse(ret_reason, -EOPNOTSUPP,
 			      "a job of cfs run --restart cannot be paired: start it with --pair "

@@ -6,8 +6,9 @@
 #include "migrate/events/job_events.h"
 
 /* Images that only pairs have. */
-#define PAIR_IMAGE "cfs-pair.img" /* le32 length of an epoch in ms, le32 the primary; 0 in a move \
-				   */
+#define PAIR_IMAGE \
+	"cfs-pair.img" /* le32 length of an epoch in ms, le32 the primary; 0 in a move \
+			*/
 #define PAIR_OUTPUT_IMAGE "cfs-pair-output.img" /* of JOB_PAIR_SAVE */
 
 struct pairs {

@@ -47,6 +47,8 @@ static inline uint32_t junction_target(uint32_t mode, uint64_t rdev)
 
 /* This extended attribute of every file is the name of its filesystem. It is not listed, and no server is asked for it. */
 #define JUNCTION_XATTR "system.cfs.filesystem"
+/* junction_st_ino() of a file, in decimal. Unlike st_ino it is the same in every mount, whatever its options. */
+#define JUNCTION_INO_XATTR "system.cfs.inode"
 
 /* Makes one in the open directory; for root. -EALREADY: the filesystem has its junction. Other errors are those of mkdir(2). */
 struct junction_ioctl {

@@ -3,6 +3,7 @@
 #include "fuse/ops/ops.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -127,6 +128,17 @@ static void tell_acl_support(fuse_req_t req, fuse_ino_t ino, size_t size)
 		reply_xattr(rq, channel_has_acls(rq->t->m->channel) ? "1" : "0", 1, size);
 }
 
+static void tell_inode(fuse_req_t req, fuse_ino_t ino, size_t size)
+{
+	struct request *rq = request_new(req, ino);
+	char text[24];
+
+	if (!rq)
+		return;
+	snprintf(text, sizeof(text), "%llu", (unsigned long long)junction_st_ino(rq->t->fs, rq->ino));
+	reply_xattr(rq, text, strlen(text), size);
+}
+
 static void ll_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
 	if (ino == MOUNT_PROC_INO)
@@ -137,6 +149,8 @@ static void ll_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 		tell_acl_support(req, ino, size);
 	else if (!strcmp(name, JUNCTION_XATTR))
 		tell_filesystem(req, ino, size);
+	else if (!strcmp(name, JUNCTION_INO_XATTR))
+		tell_inode(req, ino, size);
 	else if (!strcmp(name, BARRIER_XATTR))
 		settle_op_barrier(req, size);
 	else if (!strcmp(name, BARRIER_SYNC_XATTR))

@@ -17,6 +17,9 @@ check_LIBRARIES =
 dist_bin_SCRIPTS =
 sbin_SCRIPTS =
 dist_man_MANS =
+# Further targets for install-exec-hook and uninstall-hook, which can be defined only once.
+install_exec_hooks =
+uninstall_hooks =
 
 # config.h comes first in every file without being asked for: it says _GNU_SOURCE.
 # The top of the build tree is searched too, for generated headers ("migrate/rpc.pb-c.h").
@@ -31,6 +34,7 @@ AM_LDFLAGS = -pthread $(SANITIZER_CFLAGS) -Wl,--as-needed
 
 # What a program links: say  cfsd_cfsd_LDADD = $(cfs_ldadd).  Archives from the top layer down.
 cfs_archives = \
+	shm/libshm.a \
 	vip/libvip.a \
 	migrate/libmigrate.a \
 	migrate/libcriurpc.a \

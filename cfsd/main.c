@@ -29,6 +29,7 @@
 #include "common/log.h"
 #include "migrate/dump/criu_version.h"
 #include "procfs-cluster/node/service.h"
+#include "shm/launcher.h"
 #include "vip/launcher.h"
 #include "wire/rdma/host.h"
 
@@ -49,6 +50,7 @@ struct program {
 	struct event_log events;
 	struct keepers keepers;
 	struct launcher *vips;
+	struct shm_launcher shm;
 	struct heap heap;
 	struct shutdown shutdown;
 	bool is_stopping;
@@ -308,6 +310,7 @@ static int start_processes(struct program *d)
 	setenv(STATE_DIR_ENV, d->cfsd.state_dir, 1);
 	start_publisher(d);
 	start_exitwatch(d);
+	shm_launcher_init(&d->shm, &d->cfsd.loop, d->cfsd.rpc);
 	r = child_start(&d->cfsd.loop, "cfs-migrated", "migrate", &d->migrated);
 	if (r == -ENOENT)
 		log_warn("cfsd", "cfs-migrated is not installed: processes cannot be moved to or from this node");
@@ -355,6 +358,7 @@ static void on_leaving(struct cfsd *cfsd)
 	event_log_release(&d->events);
 	keepers_release(&d->keepers);
 	launcher_free(d->vips);
+	shm_launcher_release(&d->shm);
 	proc_service_free(d->procs);
 	heap_release(&d->heap);
 	uv_close((uv_handle_t *)&d->pid_max, NULL);

@@ -123,6 +123,17 @@ static bool find(struct child *c, const char *build_dir)
 	return try_path(c, self, "") || try_path(c, self, sub);
 }
 
+int child_find(const char *name, const char *build_dir, char *ret_path, size_t size)
+{
+	struct child c = { 0 };
+
+	snprintf(c.name, sizeof(c.name), "%s", name);
+	if (!find(&c, build_dir))
+		return -ENOENT;
+	snprintf(ret_path, size, "%s", c.path);
+	return 0;
+}
+
 int child_start(uv_loop_t *loop, const char *name, const char *build_dir, struct child **ret_c)
 {
 	return child_start_job(loop, name, build_dir, "", ret_c);

@@ -14,6 +14,8 @@ struct child;
 int child_start(uv_loop_t *loop, const char *name, const char *build_dir, struct child **ret_c);
 /* The same with an argument, for one that has a job to finish: after it has ended with status 0 it is not started again. */
 int child_start_job(uv_loop_t *loop, const char *name, const char *build_dir, const char *arg, struct child **ret_c);
+/* Where child_start() would find NAME. 0 or -ENOENT. */
+int child_find(const char *name, const char *build_dir, char *ret_path, size_t size);
 /* SIGTERM, SIGKILL two seconds later; memory goes when the loop has run. NULL is fine. */
 void child_stop(struct child *c);
 /* The same, and calls ENDED when the program has ended, never before return. C must not be NULL. */

@@ -179,6 +179,7 @@ static const struct program {
 	{ "cfs-deputy", OLD_JOB, describe_job },
 	{ "cfs-forward", OLD_JOB, describe_job },
 	{ "cfs-home", OLD_JOB, describe_job },
+	{ "cfs-shmd", OLD_JOB, NULL },
 	{ "cfs-exitwatch", OLD_DAEMON, NULL },
 	{ "cfs-migrated", OLD_DAEMON, NULL },
 	{ "cfs-vipd", OLD_DAEMON, NULL },

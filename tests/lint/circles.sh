@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# Checks that the files of cfsd/, fuse/, fs/, cluster/, migrate/ and vip/ have no call cycles: no file uses,
+# Checks that the files of cfsd/, fuse/, fs/, cluster/, migrate/, vip/ and shm/ have no call cycles: no file uses,
 # directly or through others, a symbol of a file that uses one of its own. To notify a file above it,
 # a file queues an event or runs a callback.
 # It looks at the objects, so the tree must have been built.
@@ -19,8 +19,8 @@ migrate/move/target migrate/move/target_dirs migrate/move/target_files
 
 shopt -s nullglob
 # cfs-stub has no object file: it is built from one source and the C library.
-GLOBIGNORE=migrate/deputy/stub_main.c
-sources=({cfsd,fuse,fs,cluster,migrate,vip}/{,*/}*.c)
+GLOBIGNORE=migrate/deputy/stub_main.c:shm/example/counter.c
+sources=({cfsd,fuse,fs,cluster,migrate,vip,shm}/{,*/}*.c)
 if ! symbols=$(cd "$build" && nm -A -P -g "${sources[@]/%.c/.o}"); then
 	echo "$build: objects are missing: run make first, or set CFS_BUILDDIR"
 	exit 2

@@ -15,6 +15,7 @@ top=$(pwd -P)
 cd "${CFS_BUILDDIR:-build}" || exit 2
 cppflags=$(env -u MAKEFLAGS -u MAKELEVEL make -s print-cppflags | tail -n 1) || exit 2
 read -ra cppflags <<<"$cppflags"
+cppflags+=("-I$top/shm/lib")	# The example includes the header by its installed name.
 
 # Prints the findings in FILE, and fails if there are any. It drops those that clang-tidy places in
 # a header, which may be exempt. It also drops memory leaks: the analyzer does not know that

@@ -10,7 +10,7 @@ set -o pipefail
 # parts that it may use. The indented lines list the part's folders: a folder may use the folders
 # on later lines, but not those on its own line.
 layers='
-cli: cfsd fuse procfs-cluster migrate vip fs cluster wire common
+cli: cfsd fuse procfs-cluster migrate vip shm fs cluster wire common
 	cli
 	cli/up cli/top cli/openssi
 	cli/monitor
@@ -18,7 +18,7 @@ cli: cfsd fuse procfs-cluster migrate vip fs cluster wire common
 	cli/quota
 	cli/recovery
 	cli/process
-	cli/service
+	cli/service cli/shm
 	cli/cluster
 	cli/lib
 cfsd: fs cluster wire common
@@ -72,6 +72,10 @@ migrate: cluster wire common
 	migrate/process
 vip: cluster wire common
 	vip
+shm: cluster wire common
+	shm/agent shm/lib shm/example
+	shm/core
+	shm
 fs: cluster wire common
 	fs/ops
 	fs/inode
@@ -119,8 +123,9 @@ mapfile -t sources < <(find . -mindepth 1 -type d \( -path ./tests -o -name '.*'
 symbols=
 if [[ $build ]]; then
 	# cfs-stub has no object file: it is built from one source and the C library.
+	# An example is built only by its test.
 	mapfile -t objects < <(printf '%s\n' "${sources[@]}" |
-		sed -n '/\/stub_main\.c$/d; s/\.cc\?$/.o/p')
+		sed -n '/\/stub_main\.c$/d; /\/example\//d; s/\.cc\?$/.o/p')
 	if ! symbols=$(cd "$build" && nm -A -P -g "${objects[@]}" 2>&1); then
 		grep -m3 ^nm: <<<"$symbols"
 		echo "$build: objects are missing: run make first, or set CFS_BUILDDIR"

@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* cfs shm: lists, creates and removes segments of shared memory. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/lib/args.h"
+#include "cli/lib/cmd.h"
+#include "cli/lib/mount_point.h"
+#include "cli/lib/units.h"
+#include "cli/shm/list.h"
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "shm/format.h"
+#include "shm/lib/cfs-shm.h"
+
+struct arguments {
+	enum { LIST, CREATE, REMOVE } action;
+	char **words; /* the action and its arguments, then NULL */
+	int nr_words;
+	uint64_t size;
+	mode_t mode;
+	bool has_mode, json, force;
+};
+
+static void parse_words(struct argp_state *state, struct arguments *a)
+{
+	char **words = a->words;
+
+	if (!strcmp(words[0], "create")) {
+		a->action = CREATE;
+		if (a->nr_words != 3)
+			usage_error(state, "create needs a path and a size");
+		if (units_parse_size(words[2], &a->size) < 0 || !a->size || a->size > SHM_SIZE_MAX)
+			usage_error(state, "the size must be from 1 to 4G, not '%s'", words[2]);
+	} else if (!strcmp(words[0], "remove")) {
+		a->action = REMOVE;
+		if (a->nr_words < 2)
+			usage_error(state, "remove needs a path");
+	} else if (strcmp(words[0], "list") != 0) {
+		usage_error(state, "unknown action '%s': use list, create or remove", words[0]);
+	}
+}
+
+static mode_t parse_mode(struct argp_state *state, const char *text)
+{
+	unsigned long mode = strtoul(text, NULL, 8);
+
+	if (!*text || text[strspn(text, "01234567")] || mode > 0777)
+		usage_error(state, "--mode must be an octal number up to 777, not '%s'", text);
+	return (mode_t)mode;
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct arguments *a = state->input;
+
+	switch (key) {
+	case 'j':
+		a->json = true;
+		return 0;
+	case 'f':
+		a->force = true;
+		return 0;
+	case 'm':
+		a->mode = parse_mode(state, arg);
+		a->has_mode = true;
+		return 0;
+	case ARGP_KEY_ARG:
+		a->words[a->nr_words++] = arg;
+		return 0;
+	case ARGP_KEY_END:
+		if (a->nr_words)
+			parse_words(state, a);
+		if ((a->json && a->action != LIST) || (a->has_mode && a->action != CREATE) ||
+		    (a->force && a->action != REMOVE))
+			usage_error(
+				state,
+				"--json is for list, --mode for create, and --force for remove");
+		return 0;
+	default:
+		return ARGP_ERR_UNKNOWN;
+	}
+}
+
+static int remove_segment(const char *path, bool force)
+{
+	_cleanup_close_ int fd = open(path,
+				      O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY | O_NOFOLLOW);
+	struct shm_header header;
+	int r;
+
+	if (fd < 0)
+		return errno == ELOOP ? -EMEDIUMTYPE : -errno;
+	r = shm_header_read(fd, &header);
+	if (r < 0 && r != -EUCLEAN)
+		return r;
+	r = force ? 0 : shm_is_in_use(fd);
+	if (r)
+		return r < 0 ? r : -EBUSY;
+	return unlink(path) < 0 ? -errno : 0;
+}
+
+static int report(const char *path, int r)
+{
+	if (r == -EBUSY)
+		print_error(
+			"cfs shm: %s: the segment is in use; end its processes, or use --force\n",
+			path);
+	else if (r < 0)
+		print_error("cfs shm: %s: %s\n", path, cfs_shm_strerror(r));
+	return r < 0;
+}
+
+int cmd_shm(int argc, char **argv)
+{
+	static const struct argp_option options[] = {
+		{ "json", 'j', NULL, 0, "list: as JSON", 0 },
+		{ "mode", 'm', "MODE", 0, "create: the permissions, in octal (default 600)", 0 },
+		{ "force", 'f', NULL, 0, "remove: even if processes use the segment", 0 },
+		{ 0 },
+	};
+	char *everywhere[] = { (char[]){ MOUNT_POINT }, NULL };
+	_cleanup_free_ char **words = calloc((size_t)argc + 1, sizeof(*words));
+	struct arguments a = { .words = words, .mode = 0600 };
+	int status = 0;
+
+	if (!words)
+		return report("arguments", -ENOMEM);
+	cli_parse(argc, argv, options, parse, "list [PATH...]\ncreate PATH SIZE\nremove PATH...",
+		  "Manages segments of memory that is shared across nodes.\vA segment is a file in "
+		  "the cluster. "
+		  "Without a path, list searches all of " MOUNT_POINT
+		  ". More: cfs-shm(1), libcfs-shm(3).",
+		  &a);
+	if (a.action == LIST)
+		return shm_list(words[1] ? words + 1 : everywhere, a.json);
+	if (a.action == CREATE) {
+		umask(0);
+		return report(words[1], cfs_shm_create(words[1], a.size, a.mode));
+	}
+	for (char **path = words + 1; *path; path++)
+		status |= report(*path, remove_segment(*path, a.force));
+	return status;
+}

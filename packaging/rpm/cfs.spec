@@ -36,7 +36,8 @@ same replicated file tree at /cluster and the processes of all nodes at
 /cluster/proc, and a running process can move to another node.
 
 The package starts nothing by itself: "cfs up" creates or joins a cluster.
-It contains a private, patched copy of CRIU.
+It contains a private, patched copy of CRIU, and libcfs-shm, a library for
+memory that is shared across nodes.
 
 %prep
 %setup -q
@@ -46,7 +47,7 @@ mkdir build
 cd build
 %{?with_private_raft:export LDFLAGS="$LDFLAGS -Wl,-rpath,/usr/lib/cfs"}
 ../configure -q CFLAGS="${CFLAGS:-%{optflags}}" CXXFLAGS="${CXXFLAGS:-%{optflags}}" \
-	--prefix=%{_prefix} --sysconfdir=%{_sysconfdir} --localstatedir=%{_localstatedir} \
+	--prefix=%{_prefix} --libdir=%{_libdir} --sysconfdir=%{_sysconfdir} --localstatedir=%{_localstatedir} \
 	--with-systemdsystemunitdir=%{_unitdir} --with-criu=/usr/libexec/cfs/criu --without-criterion
 %make_build noinst_PROGRAMS=
 
@@ -73,6 +74,9 @@ fi
 %license COPYING
 %{_prefix}/bin/*
 %{_prefix}/sbin/*
+%{_includedir}/cfs-shm.h
+%{_libdir}/libcfs-shm.so*
+%{_libdir}/pkgconfig/cfs-shm.pc
 /usr/libexec/cfs
 %{?with_private_raft:/usr/lib/cfs}
 %{_unitdir}/*

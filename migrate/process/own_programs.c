@@ -8,10 +8,11 @@
 bool own_programs_have(const char *name)
 {
 	static const char *const names[] = {
-		"cfs",		"cfsd",	      "cfs-client", "cfs-deputy",     "cfs-forward",
-		"cfs-group",	"cfs-holder", "cfs-home",   "cfs-hooks",      "cfs-job",
-		"cfs-migrated", "cfs-moved",  "cfs-pages",  "cfs-shared",     "cfs-status",
-		"cfs-stub",	"cfs-unix",   "cfs-vipd",   "mount.fuse.cfs", "cfs-exitwatch",
+		"cfs",		 "cfsd",       "cfs-client", "cfs-deputy", "cfs-forward",
+		"cfs-group",	 "cfs-holder", "cfs-home",   "cfs-hooks",  "cfs-job",
+		"cfs-migrated",	 "cfs-moved",  "cfs-pages",  "cfs-shared", "cfs-status",
+		"cfs-stub",	 "cfs-shmd",   "cfs-unix",   "cfs-vipd",   "mount.fuse.cfs",
+		"cfs-exitwatch",
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)

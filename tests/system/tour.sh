@@ -5,6 +5,7 @@
 # is verified; the exit status is 0 only if every one was.  ./try tour builds and then runs this.
 # With --short the steps are the same, but the source tree is small and bc computes fewer digits.
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/vm-counter.sh"
 
 export CFS_LAB=${CFS_TOUR_LAB:-tour}
 CACHE=${CFS_TOUR_CACHE:-/var/cache/cfs-tour}
@@ -378,6 +379,52 @@ step_restart()
 	tell "A job of cfs run --restart failed on node1, and succeeded on $node."
 }
 
+step_shared_memory()
+{
+	local node counts=
+	cc -I "$CFS_SRCDIR/shm/lib" -o "$work/counter" "$CFS_SRCDIR/shm/example/counter.c" \
+		"$CFS_BUILDDIR"/{shm/libshm.a,common/libcommon.a}
+	for node in node1 node2 node3; do counts+=" $(on "$node" "$work/counter" /cluster/counter.shm)"; done
+	must_be "the shared counter" "$counts" " 1 2 3"
+	tell "A program on each node added to a counter in shared memory:$counts."
+}
+
+has_more_lines() { (($(wc -l <"$work/$1") > $2 + 2)); } # FILE COUNT
+
+step_vm()
+{
+	local pid
+	if ! command -v qemu-system-x86_64 >/dev/null; then
+		tell "Skipped the virtual machine: it needs QEMU (./install-deps --programs)."
+		return
+	fi
+	assemble_counter "$work/disk"
+	on node1 sh -c "cp $work/disk /cluster/disk; truncate -s 1M /cluster/disk"
+	on node1 env -C /cluster cfs run --vm --pid --memory 16M disk >"$work/console" 2>"$work/vm" </dev/null &
+	eventually 30 "the guest counts" has_more_lines console 0
+	pid=$(grep -x '[0-9]*' "$work/vm")
+	on node1 sh -c "echo node2 >/cluster/proc/$pid/goto"
+	eventually 30 "the guest counts on" has_more_lines console "$(wc -l <"$work/console")"
+	on node1 sh -c "echo KILL >/cluster/proc/$pid/signal"
+	wait $! || :
+	check_console
+	tell "A virtual machine moved to node2, and counted on without a gap."
+}
+
+step_pair()
+{
+	on node1 cfs upgrade --wait >/dev/null
+	on node1 env -C /cluster cfs run --pair --node node2 sh -c \
+		'until [ "$(hostname)" != node2 ]; do echo $((n += 1)); sleep 0.1; done' >"$work/paired" 2>"$work/pair" </dev/null &
+	eventually 30 "the paired job counts" has_more_lines paired 0
+	lab crash node2
+	wait $! || fail "cfs run --pair: $(cat "$work/pair")"
+	seq "$(wc -l <"$work/paired")" | cmp - "$work/paired" || fail "the output of the paired job"
+	tell "node2 crashed under a job of cfs run --pair. It finished on its standby, with each line once."
+	lab start node2
+	eventually 90 "node2 is in sync again" copies_in_sync node1 3
+}
+
 step_drain()
 {
 	in_background node1 "cfs run --node node3 sh -c 'echo started; until test -e drained; do sleep 1; done; hostname'"
@@ -419,7 +466,10 @@ main()
 	step_hooks
 	step_restart
 	step_quota
+	step_shared_memory
+	step_vm
 	step_failover
+	step_pair
 	step_drain
 	lab down
 	tell "All of it is verified, and nothing is left behind."

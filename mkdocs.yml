@@ -26,6 +26,9 @@ nav:
       - Network connections: sockets.md
       - Addresses of jobs: addresses.md
       - Jobs that restart: restarts.md
+      - Process pairs: pairs.md
+      - Virtual machines: virtual-machines.md
+      - Shared memory: shared-memory.md
       - Unix sockets: unix-sockets.md
       - Events and hooks: events.md
       - Cluster addresses: services.md
@@ -60,6 +63,10 @@ nav:
       - TCP and UDP sockets: design/sockets.md
       - Addresses of jobs: design/addresses.md
       - Restarting jobs: design/restarts.md
+      - Process pairs: design/pairs.md
+      - Undo logs: design/undo.md
+      - Virtual machines: design/virtual-machines.md
+      - Shared memory: design/shared-memory.md
       - Moving memory: design/memory.md
       - CPU times: design/clocks.md
       - Progress of a move: design/progress.md

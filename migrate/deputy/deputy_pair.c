@@ -61,13 +61,17 @@ int deputy_pair(struct deputy *d, const struct msg_job_start_rep *job, uint32_t 
 	if (rep && rep->error)
 		r = wire_status_to_errno((uint16_t)rep->error);
 	d->has_standby = !r;
+	follow_pair(d->follow);
 	if (!r || r == -ESRCH)
 		return 0;
 	if (rep && rep->text.len)
 		snprintf(ret_reason, size, "the job cannot be paired, and was ended: %.*s",
 			 (int)rep->text.len, (const char *)rep->text.p);
 	else
-		snprintf(ret_reason, size, "the job cannot be paired: %s", wire_error_text(r));
+		snprintf(ret_reason, size,
+			 "the job's node has failed before the job had a standby (%s): see cfs "
+			 "status",
+			 wire_error_text(r));
 	kill_job(d, job->job);
 	return -ECANCELED;
 }

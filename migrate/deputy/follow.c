@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/wait.h>
 #include <unistd.h>
 #include <utlist.h>
 
@@ -24,6 +25,8 @@
 #define IDLE_MAX 8 /* replies without news in a row, after which each request waits for RETRY_MS */
 #define CHILDREN_MS 1000 /* how often we look whether those that outlive it have ended */
 #define LOST_MS 30000 /* a job that no node knows for so long is gone */
+#define PING_MS 1000 /* to the node of a paired job; TCP needs ten seconds to notice its death */
+#define TAKEOVER_MS 10000 /* for so long a paired job is looked for only on the nodes that are up */
 #define KNOWN_MS (2 * CONNECT_TIMEOUT_MS) /* who lets us wait for so long has it */
 
 struct kept_signal {
@@ -57,7 +60,8 @@ struct follow {
 	char job[JOB_ID_MAX];
 	struct rpc_conn *conn; /* to where the job is, or is looked for; NULL: none */
 	uint32_t at;	       /* that node */
-	uv_timer_t retry, sig_retry;
+	uv_timer_t retry, sig_retry, ping;
+	bool is_paired, was_started_paired;
 	bool reading;
 	unsigned idle; /* replies in a row that brought no news */
 	struct stdio_output out, err;
@@ -111,6 +115,9 @@ static uint32_t next_node(const struct follow *f)
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		if (c->nodes[i].id == f->at)
 			at = i;
+	for (size_t i = 1; i < c->nr_nodes && f->is_paired && f->missed_at - f->lost_since < TAKEOVER_MS; i++)
+		if (c->nodes[(at + i) % c->nr_nodes].state != NODE_DOWN)
+			return c->nodes[(at + i) % c->nr_nodes].id;
 	return c->nodes[(at + 1) % c->nr_nodes].id;
 }
 
@@ -154,6 +161,8 @@ static void not_here(struct follow *f, int err)
 		look_later(f, next_node(f));
 	} else if (f->told) {
 		f->conf.events->emptied(f->conf.ctx);
+	} else if (f->is_paired) {
+		f->conf.events->lost(f->conf.ctx, "no reachable node has had the paired job for 30 s; cfs events shows whether it was taken over, or why not");
 	} else {
 		f->conf.events->lost(f->conf.ctx, "the job is lost: no reachable node has had it for 30 s. If its node is only cut off, it may still run there");
 	}
@@ -218,6 +227,34 @@ static void look_at(struct follow *f, uint32_t node)
 		not_here(f, -EHOSTUNREACH);
 	else
 		rpc_conn_expect(f->conn, node);
+}
+
+static void pinged(void *ctx, int status, const void *rep)
+{
+	(void)rep;
+	if (status == -ETIMEDOUT)
+		not_here(ctx, status);
+}
+
+static void on_ping(uv_timer_t *t)
+{
+	struct follow *f = t->data;
+
+	if (f->reading && f->conn && rpc_conn_is_up(f->conn))
+		rpc_call(f->conn, MSG_ping, &(struct msg_ping_req){ 0 }, 2 * PING_MS, pinged, f);
+}
+
+static void note_pair(struct follow *f)
+{
+	if (!f->is_paired)
+		uv_timer_start(&f->ping, on_ping, PING_MS, PING_MS);
+	f->is_paired = true;
+}
+
+void follow_pair(struct follow *f)
+{
+	f->was_started_paired = true;
+	note_pair(f);
 }
 
 /* ---- output, and the other news ---- */
@@ -293,6 +330,8 @@ static void job_over(struct follow *f, int status, bool emptied)
 		uv_timer_start(&f->retry, on_read_again, CHILDREN_MS, 0);
 		return;
 	}
+	if (f->was_started_paired && !emptied && WIFEXITED(status))
+		f->conf.events->say(f->conf.ctx, "warning: the first process has ended, so the job's other processes have no standby");
 	f->emptied = emptied;
 	if (rpc_call(f->conn, MSG_job_files, &(struct msg_job_files_req){ f->job }, 0, came_back, f))
 		came_back(f, -ECONNRESET, NULL);
@@ -399,6 +438,8 @@ static void got_news(void *ctx, int status, const void *msg)
 	/* Where it went to is a hint only: that node may be off. */
 	if (!(rep->flags & JOB_GONE))
 		f->lost_since = 0;
+	if (rep->flags & JOB_PAIRED)
+		note_pair(f);
 	f->idle = brings_news(f, rep) ? 0 : f->idle + 1;
 	/* A prompt of readline(3) is seen, and answered, when its echo is off. */
 	note_settings(f, rep);
@@ -687,7 +728,8 @@ struct follow *follow_new(const struct follow_conf *conf)
 	f->conf = *conf;
 	uv_timer_init(conf->loop, &f->retry);
 	uv_timer_init(conf->loop, &f->sig_retry);
-	f->retry.data = f->sig_retry.data = f;
+	uv_timer_init(conf->loop, &f->ping);
+	f->retry.data = f->sig_retry.data = f->ping.data = f;
 	for (enum job_input i = 0; i < JOB_INPUTS; i++) {
 		uv_timer_init(conf->loop, &f->in[i].retry);
 		f->in[i].retry.data = &f->in[i];

@@ -57,6 +57,8 @@ struct follow *follow_new(const struct follow_conf *conf);
 void follow_start(struct follow *f, uint32_t node, const struct msg_job_start_req *start);
 /* Before follow_start(): the job gets ADDRESSES, as in job_start_ip. They live as long as START. */
 void follow_want_addresses(struct follow *f, const char *addresses);
+/* The job is one of cfs run --pair. */
+void follow_pair(struct follow *f);
 /* JOB exists, and was on NODE a moment ago. */
 void follow_job(struct follow *f, uint32_t node, const char *job);
 /* Keeps SIG (all but its job) until the job has it, for it may be on its way somewhere; the order stays. */

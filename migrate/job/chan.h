@@ -122,6 +122,7 @@ enum {
 	JOB_BROKEN = 1 << 4, /* of a JOB_WRITE reply: nobody will read it */
 	JOB_EMPTIED = 1 << 5, /* with JOB_EXITED: nor does any other of its processes run */
 	JOB_GROUP_ENDED = 1 << 6, /* with JOB_EXITED: the root's process group has no members */
+	JOB_PAIRED = 1 << 7, /* another node may continue it without a word from this one */
 };
 
 struct job_packet {

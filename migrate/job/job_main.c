@@ -170,7 +170,7 @@ static void serve_read(struct jobd *j)
 	reply_begin(j);
 	j->out.arg[0] = (int64_t)out->start;
 	j->out.arg[1] = (int64_t)err->start;
-	j->out.arg[2] = flags;
+	j->out.arg[2] = flags | (j->pair.epoch_ms ? JOB_PAIRED : 0);
 	j->out.arg[3] = j->status;
 	j->out.arg[4] = j->stopped_by;
 	j->out.arg[5] = j->tty.changes;

@@ -241,7 +241,8 @@ static void sync_and_look_again(uv_work_t *work)
 		reasons_add(&s->reasons, "unknown: the stopped processes cannot be read");
 	if (s->is_vm)
 		return;
-	filelocks_dump(&s->tree, &cfs, s->rec.move, s->images_path, &s->reasons);
+	if (!s->p.pair_term) /* A pair refuses locks. */
+		filelocks_dump(&s->tree, &cfs, s->rec.move, s->images_path, &s->reasons);
 	if (!s->reasons.text)
 		source_files_look_again(s);
 	if (!s->reasons.text && !s->p.pair_term)

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <malloc.h>
 #include <string.h>
 
 #include "common/cleanup.h"
@@ -183,6 +184,7 @@ int epoch_dump_options(struct source *s, struct criu_options *o)
 /* [worker] */
 static int check_obstacles(struct epochs *e)
 {
+	e->conf.subject.is_stopped = e->source != NULL;
 	return pair_find_obstacle(&e->conf.subject, e->reason) ? -EAGAIN : 0;
 }
 
@@ -265,7 +267,7 @@ static int read_running(struct epochs *e)
 /* [worker] A job that cannot have an epoch is not stopped over and over. */
 static int begin_round(struct epochs *e)
 {
-	int r = e->has_failed || !e->epoch_ms ? check_obstacles(e) : 0;
+	int r = e->has_failed ? check_obstacles(e) : 0;
 
 	if (r || !e->can_track)
 		return r;
@@ -303,6 +305,11 @@ static void send_pages(struct epochs *e)
 			     &(struct upload_order){
 				     &e->pages, .page_list = e->epoch_ms ? NULL : &e->page_list,
 				     .then = pages_sent });
+}
+
+void epochs_inspect(struct epochs *e)
+{
+	work(e, check_obstacles, succeed);
 }
 
 void epochs_copy_memory(struct epochs *e)
@@ -361,6 +368,8 @@ void epochs_cancel(struct epochs *e)
 static int end_tracking(struct epochs *e)
 {
 	precopy_release(&e->precopy);
+	wire_writer_release(&e->pages);
+	malloc_trim(0);
 	return 0;
 }
 

@@ -30,6 +30,8 @@ struct epochs;
 
 /* NULL: no memory. */
 struct epochs *epochs_new(const struct epochs_conf *conf);
+/* Looks for obstacles. Ends with `done`. */
+void epochs_inspect(struct epochs *e);
 /* Copies the memory while the job runs, before the first epoch. Ends with `done`. */
 void epochs_copy_memory(struct epochs *e);
 /* Takes an epoch, and releases the output before it. GATE may be NULL. Ends with `done`. */

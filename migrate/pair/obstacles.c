@@ -5,8 +5,10 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 
+#include "cluster/local/lock_ioctl.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "migrate/inet/inet_sockets.h"
@@ -16,6 +18,7 @@
 
 struct search {
 	struct plan_devs devs;
+	bool is_stopped;
 	char *reason;
 };
 
@@ -45,11 +48,31 @@ static const char *file_problem(const struct plan_devs *devs, const struct held 
 	return is_written ? "it is open for writing outside CFS: put it on /cluster" : NULL;
 }
 
+/*
+ * A lock ends with its node, and the job may release it after the epoch. Another program could then
+ * have it before the copy does. The question takes the lock anew, so the job must be stopped.
+ */
+static bool is_locked(const struct plan_devs *devs, const struct held *h)
+{
+	struct lock_ioctl_next next = { .pid = (uint32_t)h->pid, .writable = 1, .readable = 1 };
+	_cleanup_close_ int fd = -1;
+
+	if (h->kind != HELD_FD || !S_ISREG(h->mode) || h->flags & O_PATH ||
+	    !plan_devs_has(devs, h->dev))
+		return false;
+	fd = held_dup(h);
+	next.move = service_random();
+	return !ioctl(fd, LOCK_IOCTL_NEXT, &next) || (errno != ENODATA && errno != ENOTTY);
+}
+
 static int check_file(void *ctx, const struct held *h)
 {
 	const struct search *s = ctx;
 	const char *problem = S_ISREG(h->mode) ? file_problem(&s->devs, h) : NULL;
 
+	if (!problem && s->is_stopped && is_locked(&s->devs, h))
+		problem = "the job holds a lock on it, which would end with the node: hold locks "
+			  "only briefly";
 	if (problem)
 		format_line(s->reason, REASON_MAX, "file %.600s: %s", h->link, problem);
 	return problem ? -EOPNOTSUPP : 0;
@@ -58,7 +81,7 @@ static int check_file(void *ctx, const struct held *h)
 static int check_files(const struct pair_subject *subject, const struct tree *tree,
 		       char ret_reason[REASON_MAX])
 {
-	struct search search = { .reason = ret_reason };
+	struct search search = { .is_stopped = subject->is_stopped, .reason = ret_reason };
 	int r = 0;
 
 	plan_devs_read(subject->root, subject->cfs_type, &search.devs);

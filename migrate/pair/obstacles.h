@@ -9,6 +9,7 @@ struct pair_subject {
 	pid_t root;
 	pid_t job; /* its cfs-job; 0: it is in no job yet */
 	bool has_address;
+	bool is_stopped; /* only then are its locks found */
 	const char *cfs_type;
 };
 

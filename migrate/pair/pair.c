@@ -200,12 +200,14 @@ static void term_protects(void *ctx)
 	answer(p, 0, "");
 }
 
-static void term_ended(void *ctx, const char *reason)
+static void term_ended(void *ctx, const char *reason, bool has_tried_standby)
 {
 	struct pair *p = ctx;
 	const struct guest *g = guest_of(p);
 
 	p->term = NULL;
+	if (!has_tried_standby && !p->ends_on_request)
+		p->nr_tried = CANDIDATES_MAX; /* Another node would not help. */
 	if (g && !p->ends_on_request)
 		failed(p, g, reason);
 	p->ends_on_request = false;

@@ -65,9 +65,11 @@ static void send_next(struct promotion *p)
 		decide(p, "the epoch is incomplete");
 		return;
 	}
-	if (p->next.type == MSG_move_chunk)
+	if (p->next.type == MSG_move_chunk) {
 		p->next.req.chunk.move = p->term;
-	if (p->next.type == MSG_move_restore && p->replica->procs)
+		p->has_page_list |= !strcmp(p->next.req.chunk.file, PAGES_FILE);
+	}
+	if (p->next.type == MSG_move_restore && p->has_page_list)
 		ask(p, MSG_pages_open, &p->open);
 	else
 		ask(p, p->next.type, &p->next.req);

@@ -28,6 +28,7 @@ struct promotion {
 	struct msg_pages_open_req open;
 	struct msg_pages_put_req put;
 	struct msg_move_decide_req decide;
+	bool has_page_list; /* CRIU then needs cfs-pages, even if the list is empty */
 	uint8_t *batch;
 	char reason[REASON_MAX]; /* of the failure */
 };

@@ -2,6 +2,7 @@
 #include "migrate/pair/standby.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <stdlib.h>
 #include <utlist.h>
 
@@ -67,6 +68,7 @@ static void release_memory(uv_work_t *work)
 	wire_writer_release(&s->new_pages);
 	wire_writer_release(&s->new_recording);
 	wire_writer_release(&s->recording);
+	malloc_trim(0);
 }
 
 static void timer_closed(uv_handle_t *timer)

@@ -27,6 +27,7 @@ enum {
 };
 
 enum step {
+	STEP_INSPECT,
 	STEP_CHECK, /* a dry run of a move to the standby */
 	STEP_OPEN,
 	STEP_COPY,
@@ -45,7 +46,7 @@ struct term {
 	struct fence fence;
 	enum step step;
 	bool is_stepping; /* the step has begun */
-	bool is_deciding, is_beating;
+	bool is_deciding, is_beating, has_tried_standby;
 	unsigned busy; /* requests on this node and workers, which the end waits for */
 	unsigned refs; /* the timer and the calls to other nodes */
 	uint64_t step_at, beat_at, failing_since;
@@ -133,7 +134,8 @@ static void checked(void *ctx, int error, const char *reason)
 	struct term *t = ctx;
 
 	t->busy--;
-	step_done(t, error == -EOPNOTSUPP || error == -EBUSY ? -EAGAIN : error, reason);
+	/* The first call to a node that has rebooted only ends the old connection. */
+	step_done(t, error && error != -EPERM ? -EAGAIN : error, reason);
 }
 
 static void opened(void *ctx, int status, const void *rep)
@@ -265,7 +267,11 @@ static void begin_step(struct term *t, struct guest *g, uint64_t now)
 
 	t->is_stepping = true;
 	switch ((int)t->step) {
+	case STEP_INSPECT:
+		epochs_inspect(t->epochs);
+		break;
 	case STEP_CHECK:
+		t->has_tried_standby = true;
 		t->busy++;
 		source_start(svc,
 			     &(struct source_params){ t->conf.subject.root, g, g->cpid,
@@ -416,7 +422,7 @@ static void wind_up(struct term *t, struct guest *g)
 		LL_DELETE(t->conf.svc->pairs->terms, t);
 		cleanup_close_p(&t->freezer);
 		uv_close((uv_handle_t *)&t->timer, timer_closed);
-		t->conf.ended(t->conf.ctx, t->reason);
+		t->conf.ended(t->conf.ctx, t->reason, t->has_tried_standby);
 	} else if (epochs_try_free(t->epochs)) {
 		t->step = STEP_END;
 		work(t, stop_undo_log);

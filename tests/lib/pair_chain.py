@@ -12,6 +12,7 @@ import os
 import pathlib
 import sqlite3
 import sys
+import time
 
 SLOTS, SLOT = 2048, 4096
 
@@ -39,7 +40,9 @@ def run(directory):
             line = link(line, number, salt)
             (directory / "next").write_text(line)
             (directory / "next").rename(last)
-            assert database.execute("insert into lines values (?)", [line]).lastrowid == number
+            if number % 10 == 0:
+                assert database.execute("insert into lines values (?)", [line]).lastrowid == number // 10
+                time.sleep(0.2)  # An epoch needs a moment without locks.
             for stream in log, sys.stdout:
                 print(line, end="", file=stream, flush=True)
     assert expected == [memory[i * SLOT:i * SLOT + 16] for i in range(SLOTS)], "damaged memory"

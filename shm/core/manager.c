@@ -13,6 +13,7 @@ static void update_pause(struct shm_manager *m)
 {
 	shm_directory_set_paused(&m->directory,
 				 m->awaited || m->nr_expelled != m->nr_expelled_saved);
+	shm_sync_set_recovering(&m->sync, m->awaited != 0);
 }
 
 /* ---- members ---- */

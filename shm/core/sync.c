@@ -119,13 +119,23 @@ static struct shm_process_entry *find_process(struct shm_sync *s, uint32_t slot,
 
 static void attach(struct shm_sync *s, struct shm_call *c)
 {
-	struct shm_process_entry *p = c->process ?: find_process(s, 0, 0);
+	c->process = c->process ?: find_process(s, 0, 0);
+	if (c->process)
+		*c->process = (struct shm_process_entry){ .id = c->msg.process,
+							  .slot = c->slot,
+							  .is_writer = c->msg.argument };
+	if (!c->process || !s->is_recovering)
+		finish(s, c, c->process ? 0 : -EUSERS);
+}
 
-	if (p)
-		*p = (struct shm_process_entry){ .id = c->msg.process,
-						 .slot = c->slot,
-						 .is_writer = c->msg.argument };
-	finish(s, c, p ? 0 : -EUSERS);
+void shm_sync_set_recovering(struct shm_sync *s, bool is_recovering)
+{
+	struct shm_call *c, *next;
+
+	s->is_recovering = is_recovering;
+	DL_FOREACH_SAFE(s->waiting, c, next)
+		if (!is_recovering && c->msg.op == SHM_OP_ATTACH)
+			finish(s, c, 0);
 }
 
 static void remove_process(struct shm_sync *s, struct shm_process_entry *p, bool has_died)

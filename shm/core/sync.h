@@ -20,10 +20,13 @@ struct shm_sync {
 	struct shm_state state;
 	struct shm_call *waiting;
 	struct shm_call *finished; /* The user sends their results once `state` is durable. */
+	bool is_recovering; /* `state` may list processes that died before this manager started */
 };
 
 /* 0 or -ENOMEM. */
 int shm_sync_call(struct shm_sync *s, uint32_t slot, const struct msg_shm_call_req *msg);
+/* During recovery an attach gets no result, because its number of deaths could be too low. */
+void shm_sync_set_recovering(struct shm_sync *s, bool is_recovering);
 /* All processes of SLOT have died. */
 void shm_sync_expel(struct shm_sync *s, uint32_t slot);
 /* Removes what refers to no member or process: a power loss can tear a write of the state. */

@@ -17,6 +17,7 @@ wait
 # shm_worker has each rank's rounds in its second page.
 py node2 "
 s = Segment('power')
+s.deaths(expect=3), s.barrier(0, 1)
 for rank, reported in enumerate([$(rounds_of 0), $(rounds_of 1), $(rounds_of 2)]):
     assert s.words[PAGE + rank] - reported in (0, 1), (rank, reported, s.words[PAGE + rank])
 s.close()"

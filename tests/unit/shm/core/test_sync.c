@@ -73,6 +73,18 @@ Test(sync, a_barrier_needs_one_count)
 	cr_assert_eq(result_of(3), WAITS);
 }
 
+Test(sync, an_attach_waits_until_earlier_deaths_are_counted)
+{
+	s.state.processes[0].slot = s.state.processes[1].slot = 5;
+	shm_sync_set_recovering(&s, true);
+	cr_assert_eq(call(4, SHM_OP_ATTACH, 0, true), WAITS);
+	shm_sync_expel(&s, 5);
+	cr_assert_eq(result_of(4), WAITS);
+	shm_sync_set_recovering(&s, false);
+	cr_assert_eq(result_of(4), 0);
+	cr_assert_eq(s.finished->result.deaths, 2);
+}
+
 Test(sync, limits)
 {
 	cr_assert_eq(call(1, SHM_OP_LOCK, SHM_MUTEXES, 0), -EINVAL);

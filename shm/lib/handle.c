@@ -136,8 +136,6 @@ struct shm_reply shm_handle_call(struct cfs_shm *shm, struct shm_request request
 				     .done = PTHREAD_COND_INITIALIZER };
 	int cancel_state;
 
-	if (shm->is_inherited)
-		return (struct shm_reply){ .status = -EBADF };
 	pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
 	if (add_call(shm, &call)) {
 		send_request(shm, &call.request, -1);

@@ -14,6 +14,7 @@ struct cfs_shm {
 	int file, socket, memfd, uffd; /* negative: not open */
 	void *data;
 	size_t size;
+	bool is_writable; /* false once it is inherited */
 	bool is_inherited; /* through fork(2): only cfs_shm_close() works */
 	pthread_t receiver;
 
@@ -24,8 +25,7 @@ struct cfs_shm {
 
 	atomic_bool is_at_barrier;
 	atomic_uint deaths;
-	_Atomic pid_t
-		holders[SHM_MUTEXES]; /* the thread that holds each mutex through this handle */
+	_Atomic pid_t holders[SHM_MUTEXES]; /* the thread that has locked through this handle */
 	struct cfs_shm *prev, *next;
 };
 
@@ -35,8 +35,7 @@ struct cfs_shm {
  */
 int shm_handle_exchange(struct cfs_shm *shm, const struct shm_request *request, int fd,
 			struct shm_reply *ret_reply, int *ret_fd);
-/* Starts the thread that receives replies. If the agent goes, it makes all accesses raise SIGBUS.
- */
+/* Starts the thread that receives replies. If the agent goes, all accesses raise SIGBUS. */
 int shm_handle_start_receiver(struct cfs_shm *shm);
 /* Any later call. The receiver ends after SHM_OP_DETACH. */
 struct shm_reply shm_handle_call(struct cfs_shm *shm, struct shm_request request);

@@ -63,6 +63,7 @@ static void after_fork_in_child(void)
 			shm->data = NULL;
 		close_fds(shm);
 		shm->is_inherited = true;
+		shm->is_writable = false;
 	}
 	after_fork();
 }
@@ -136,7 +137,14 @@ static int attach(struct cfs_shm *shm)
 	struct shm_reply reply = { 0 };
 	int r = shm_handle_exchange(shm, &request, shm->uffd, &reply, NULL);
 
+	if (r)
+		return r;
 	shm->deaths = reply.deaths;
+	r = shm_handle_start_receiver(shm);
+	/* Just closing the socket would count as a death. */
+	if (r)
+		shm_handle_exchange(shm, &(struct shm_request){ .op = SHM_OP_DETACH }, -1, &reply,
+				    NULL);
 	return r;
 }
 
@@ -144,6 +152,7 @@ static int open_segment(struct cfs_shm *shm, const char *path, bool is_writable)
 {
 	int r = -ECONNRESET;
 
+	shm->is_writable = is_writable;
 	/* The last two flags are for a path that turns out to be a FIFO or a terminal. */
 	shm->file = open(path,
 			 (is_writable ? O_RDWR : O_RDONLY) | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
@@ -153,8 +162,7 @@ static int open_segment(struct cfs_shm *shm, const char *path, bool is_writable)
 	for (int i = 0; i < CONNECT_TRIES && r == -ECONNRESET; i++)
 		r = connect_agent(shm);
 	r = r ?: map_memory(shm, is_writable ? PROT_READ | PROT_WRITE : PROT_READ);
-	r = r ?: attach(shm);
-	return r ?: shm_handle_start_receiver(shm);
+	return r ?: attach(shm);
 }
 
 int cfs_shm_open(const char *path, unsigned flags, struct cfs_shm **ret_shm)

@@ -7,6 +7,8 @@
 
 int cfs_shm_publish(struct cfs_shm *shm)
 {
+	if (!shm->is_writable)
+		return -EBADF;
 	return shm_handle_call(shm, (struct shm_request){ .op = SHM_OP_PUBLISH }).status;
 }
 
@@ -21,6 +23,8 @@ static int lock(struct cfs_shm *shm, enum shm_op op, unsigned mutex)
 {
 	int r;
 
+	if (!shm->is_writable)
+		return -EBADF;
 	if (mutex >= SHM_MUTEXES)
 		return -EINVAL;
 	if (shm->holders[mutex] == gettid())
@@ -43,6 +47,8 @@ int cfs_shm_trylock(struct cfs_shm *shm, unsigned mutex)
 
 int cfs_shm_unlock(struct cfs_shm *shm, unsigned mutex)
 {
+	if (!shm->is_writable)
+		return -EBADF;
 	if (mutex >= SHM_MUTEXES)
 		return -EINVAL;
 	if (shm->holders[mutex] != gettid())
@@ -58,6 +64,8 @@ int cfs_shm_barrier(struct cfs_shm *shm, unsigned barrier, unsigned count)
 	};
 	struct shm_reply reply;
 
+	if (!shm->is_writable)
+		return -EBADF;
 	if (atomic_exchange(&shm->is_at_barrier, true))
 		return -EBUSY;
 	reply = shm_handle_call(shm, request);

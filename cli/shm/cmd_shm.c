@@ -92,7 +92,7 @@ static int remove_segment(const char *path, bool force)
 	int r;
 
 	if (fd < 0)
-		return errno == ELOOP ? -EMEDIUMTYPE : -errno;
+		return -errno;
 	r = shm_header_read(fd, &header);
 	if (r < 0 && r != -EUCLEAN)
 		return r;
@@ -104,10 +104,16 @@ static int remove_segment(const char *path, bool force)
 
 static int report(const char *path, int r)
 {
+	struct stat st;
+
 	if (r == -EBUSY)
 		print_error(
 			"cfs shm: %s: the segment is in use; end its processes, or use --force\n",
 			path);
+	else if (r == -ELOOP && !lstat(path, &st))
+		print_error("cfs shm: %s: is a symbolic link; name the segment itself, or remove "
+			    "the link with rm\n",
+			    path);
 	else if (r < 0)
 		print_error("cfs shm: %s: %s\n", path, cfs_shm_strerror(r));
 	return r < 0;

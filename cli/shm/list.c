@@ -49,24 +49,26 @@ static json_t *node_name(json_t *nodes, uint32_t id)
 }
 
 /* The number of processes on each node. The state may still list members that have died. */
-static json_t *count_processes(json_t *nodes, int fd, const struct shm_state *state)
+static int count_processes(json_t *nodes, int fd, const struct shm_state *state, json_t *result)
 {
 	json_int_t counts[SHM_MEMBERS] = { 0 };
-	json_t *result = json_object();
 
 	for (unsigned i = 0; i < SHM_PROCESSES; i++)
 		counts[state->processes[i].slot] += state->processes[i].id != 0;
 	for (uint32_t slot = 0; slot < SHM_MEMBERS; slot++) {
 		json_auto_t *name = NULL;
+		int r = counts[slot] ? is_locked(fd, slot, 1) : 0;
 
-		if (!counts[slot] || !is_locked(fd, slot, 1))
+		if (r < 0)
+			return r;
+		if (!r)
 			continue;
 		name = node_name(nodes, state->members[slot].node);
 		counts[slot] +=
 			json_integer_value(json_object_get(result, json_string_value(name)));
 		json_object_set_new(result, json_string_value(name), json_integer(counts[slot]));
 	}
-	return result;
+	return 0;
 }
 
 static json_t *owner_name(uid_t uid)
@@ -82,18 +84,19 @@ static int add_segment(struct search *s, const char *path, const struct stat *st
 	struct shm_header header = { 0 };
 	struct shm_state state = { 0 };
 	int r = fd < 0 ? -errno : shm_header_read(fd, &header);
+	json_auto_t *processes = json_object();
 	json_t *manager, *segment;
 
 	r = r ?: shm_state_read(fd, &state);
+	r = r ?: count_processes(s->nodes, fd, &state, processes);
 	r = r ?: is_locked(fd, SHM_MANAGER_LOCK, 1);
 	if (r < 0)
 		return r;
 	manager = r ? node_name(s->nodes, header.manager_node) : json_null();
-	segment = json_pack("{ss sI so so so so sI}", "path", ESCAPED_PATH(path), "size",
+	segment = json_pack("{ss sI so so so sO sI}", "path", ESCAPED_PATH(path), "size",
 			    (json_int_t)header.size, "owner", owner_name(st->st_uid), "mode",
 			    json_sprintf("%04o", st->st_mode & 07777), "manager", manager,
-			    "processes", count_processes(s->nodes, fd, &state), "deaths",
-			    (json_int_t)state.deaths);
+			    "processes", processes, "deaths", (json_int_t)state.deaths);
 	return json_array_append_new(s->segments, segment) ? -ENOMEM : 0;
 }
 
@@ -107,6 +110,8 @@ static void visit(struct search *s, const FTSENT *e)
 	else if (e->fts_info == FTS_F &&
 		 (was_named || e->fts_statp->st_size % SHM_PAGE == SHM_TAIL))
 		r = add_segment(s, e->fts_path, e->fts_statp);
+	else if (e->fts_info == FTS_SLNONE)
+		r = access(e->fts_path, F_OK) < 0 ? -errno : -ENOENT;
 	else if (!S_ISDIR(e->fts_statp->st_mode))
 		r = -EMEDIUMTYPE;
 	if (!r || (!was_named && (r == -EMEDIUMTYPE || r == -EACCES || r == -ENOENT)))

@@ -32,6 +32,15 @@ struct shm_header {
 	uint64_t size;
 };
 
+/*
+ * The start of the tail. It shows whether the file was truncated or overwritten. Commit N writes
+ * only commits[N % 2], so that it cannot hide a change that happens at the same time.
+ */
+struct shm_stamp {
+	uint64_t inode;
+	uint64_t commits[2];
+};
+
 struct shm_member_entry {
 	uint64_t id; /* 0: the slot is free */
 	uint32_t node, unused;
@@ -60,6 +69,11 @@ struct shm_state {
 _Static_assert(SHM_STATE_OFFSET + sizeof(struct shm_state) <= SHM_VERSIONS_OFFSET,
 	       "the state overlaps the versions");
 
+static inline uint64_t shm_last_commit(const struct shm_stamp *stamp)
+{
+	return stamp->commits[stamp->commits[1] > stamp->commits[0]];
+}
+
 static inline uint64_t shm_bit(uint32_t slot)
 {
 	return UINT64_C(1) << slot;
@@ -80,9 +94,14 @@ static inline uint64_t shm_data_offset(uint64_t size)
 	return SHM_VERSIONS_OFFSET + shm_bytes(shm_pages(shm_pages(size) * sizeof(uint64_t)));
 }
 
+static inline uint64_t shm_stamp_offset(uint64_t size)
+{
+	return shm_data_offset(size) + shm_bytes(shm_pages(size));
+}
+
 static inline uint64_t shm_file_size(uint64_t size)
 {
-	return shm_data_offset(size) + shm_bytes(shm_pages(size)) + SHM_TAIL;
+	return shm_stamp_offset(size) + SHM_TAIL;
 }
 
 /* -EMEDIUMTYPE: not a segment; -EPROTONOSUPPORT: another format; -EUCLEAN: damaged. */

@@ -56,6 +56,9 @@ static void forget_process(struct shm_launcher *l, bool has_failed)
 
 static void on_process_exit(uv_process_t *process, int64_t status, int signo)
 {
+	if (status || (signo && signo != SIGTERM))
+		log_warn("shm", "cfs-shmd ended with %s %d; the next open starts it again",
+			 signo ? "signal" : "status", signo ?: (int)status);
 	forget_process(process->data, status || signo);
 }
 

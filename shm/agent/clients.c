@@ -140,7 +140,7 @@ static void on_request(uv_poll_t *poll, int status, int events)
 
 void shm_clients_add(struct shm_agent *a, int connection)
 {
-	struct shm_reply welcome = { .size = a->segment.size };
+	struct shm_reply welcome = { .size = a->segment.file.size };
 	struct shm_client *c = malloc(sizeof(*c));
 
 	if (!c || unix_send_fds(connection, &welcome, sizeof(welcome), &a->memory.fd, 1) < 0) {

@@ -2,6 +2,7 @@
 #include "shm/agent/file.h"
 
 #include <fcntl.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/file.h"
@@ -70,14 +71,65 @@ static int load_pages(int fd, uint64_t size, struct shm_directory *d)
 	return r;
 }
 
-int shm_file_take_over(int fd, uint64_t size, uint32_t node, struct shm_manager *m)
+/* The header was valid when the agent started. */
+static int reread_header(const struct shm_file *f, struct shm_header *ret_header)
 {
-	int r = file_write_all(fd, &node, sizeof(node), offsetof(struct shm_header, manager_node));
+	int r = shm_header_read(f->fd, ret_header);
 
+	if (r == -EMEDIUMTYPE || r == -EPROTONOSUPPORT || r == -EUCLEAN)
+		return SHM_OVERWRITTEN;
+	return !r && ret_header->size != f->size ? SHM_OVERWRITTEN : r;
+}
+
+static int read_stamp(const struct shm_file *f, struct shm_stamp *ret_stamp)
+{
+	int r = shm_read_exact(f->fd, ret_stamp, sizeof(*ret_stamp), shm_stamp_offset(f->size));
+
+	return r == -EUCLEAN ? SHM_OVERWRITTEN : r;
+}
+
+/* Sets one FIELD of f->stamp, also in the file. */
+static int write_stamp(struct shm_file *f, uint64_t *field, uint64_t value)
+{
+	size_t offset = (size_t)((char *)field - (char *)&f->stamp);
+
+	*field = value;
+	return file_write_all(f->fd, field, sizeof(*field), shm_stamp_offset(f->size) + offset);
+}
+
+static int check_own_stamp(const struct shm_file *f)
+{
+	struct shm_stamp stamp;
+	int r = read_stamp(f, &stamp);
+
+	return !r && memcmp(&stamp, &f->stamp, sizeof(stamp)) != 0 ? SHM_OVERWRITTEN : r;
+}
+
+int shm_file_check(const struct shm_file *f, uint64_t number, struct shm_header *ret_header)
+{
+	struct shm_stamp stamp = { 0 };
+	int r = reread_header(f, ret_header) ?: read_stamp(f, &stamp);
+
+	if (r || !number)
+		return r;
+	return stamp.inode == f->inode && shm_last_commit(&stamp) >= number ? 0 : SHM_OVERWRITTEN;
+}
+
+int shm_file_take_over(struct shm_file *f, uint64_t number, uint32_t node, struct shm_manager *m)
+{
+	struct shm_header header;
+	/* The check follows the read, so that the stamp of a replaced file is never adopted. */
+	int r = read_stamp(f, &f->stamp) ?: shm_file_check(f, number, &header);
+
+	r = r ?: write_stamp(f, &f->stamp.inode, f->inode);
+	r = r	  ?:
+		    file_write_all(f->fd, &node, sizeof(node),
+				   offsetof(struct shm_header, manager_node));
 	/* This also covers what the previous manager wrote last. */
-	r = r ?: sync_file(fd);
-	r = r ?: shm_state_read(fd, &m->sync.state);
-	return r ?: load_pages(fd, size, &m->directory);
+	r = r ?: sync_file(f->fd);
+	r = r ?: shm_state_read(f->fd, &m->sync.state);
+	r = r ?: load_pages(f->fd, f->size, &m->directory);
+	return r ?: check_own_stamp(f);
 }
 
 /* Writes one item per page of C into the table at OFFSET, with one call for adjacent pages. */
@@ -97,7 +149,7 @@ static int write_items(int fd, const struct shm_commit *c, const void *items, si
 	return r;
 }
 
-int shm_file_commit(int fd, uint64_t size, const struct shm_commit *c)
+static int write_changes(int fd, uint64_t size, const struct shm_commit *c)
 {
 	int r = 0;
 
@@ -108,5 +160,31 @@ int shm_file_commit(int fd, uint64_t size, const struct shm_commit *c)
 	}
 	if (!r && c->state_len)
 		r = file_write_all(fd, c->state, c->state_len, SHM_STATE_OFFSET + c->state_offset);
-	return !r && (c->nr_pages || c->state_len) ? sync_file(fd) : r;
+	return r;
+}
+
+/* A header without a size makes every open fail with EUCLEAN. */
+static int mark_damaged(int fd)
+{
+	struct shm_header header = { .magic = SHM_MAGIC, .format = SHM_FORMAT };
+
+	return file_write_all(fd, &header, sizeof(header), 0) ?: sync_file(fd);
+}
+
+int shm_file_commit(struct shm_file *f, const struct shm_commit *c)
+{
+	uint64_t number = shm_last_commit(&f->stamp) + 1;
+	struct shm_header header;
+	int r = reread_header(f, &header) ?: check_own_stamp(f);
+
+	if (r || (!c->nr_pages && !c->state_len))
+		return r;
+	r = write_changes(f->fd, f->size, c);
+	r = r ?: write_stamp(f, &f->stamp.commits[number % 2], number);
+	r = r ?: sync_file(f->fd);
+	r = r ?: check_own_stamp(f);
+	/* The file may now be a mixture of its new contents and this commit. */
+	if (r == SHM_OVERWRITTEN)
+		return mark_damaged(f->fd) ?: r;
+	return r;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "shm/agent/manager_io.h"
 
+#include <string.h>
+
 #include "common/clock.h"
 #include "common/escape.h"
 #include "common/log.h"
@@ -84,11 +86,18 @@ static void on_message(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	const struct shm_route *route = ctx;
 	struct shm_peer *p = rpc_conn_data(conn);
 	struct shm_agent *a = route->agent;
+	int r;
 
 	(void)rq;
-	if (p && !p->is_broken &&
-	    shm_manager_receive(a->manager, slot_of(a, p), route->type, msg) < 0)
+	if (!p || p->is_broken)
+		return;
+	r = shm_manager_receive(a->manager, slot_of(a, p), route->type, msg);
+	if (r < 0) {
+		log_warn("shm", "%s: cannot handle a message of node %u (%s); it will reconnect",
+			 ESCAPED_PATH(a->segment.path),
+			 a->manager->sync.state.members[slot_of(a, p)].node, strerror(-r));
 		p->is_broken = true;
+	}
 }
 
 void shm_manager_io_receive_own(void *agent, enum msg_type type, const void *msg)
@@ -125,14 +134,16 @@ void shm_manager_io_start(struct shm_agent *a, struct shm_manager *m)
 
 static void on_committed(void *agent)
 {
-	shm_manager_committed(((struct shm_agent *)agent)->manager);
+	struct shm_agent *a = agent;
+
+	shm_manager_committed(a->manager, shm_last_commit(&a->segment.file.stamp));
 }
 
 /* On the writer's thread. */
 static void write_commit(void *agent)
 {
-	const struct shm_agent *a = agent;
-	int r = shm_file_commit(a->segment.fd, a->segment.size, &a->manager->commit);
+	struct shm_agent *a = agent;
+	int r = shm_file_commit(&a->segment.file, &a->manager->commit);
 
 	shm_segment_require(&a->segment, r ?: worker_back(a->writer, on_committed, agent),
 			    "write its file");

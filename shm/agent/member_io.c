@@ -67,6 +67,8 @@ static void receive(void *agent, enum msg_type type, const void *msg)
 	int r = shm_member_receive(a->member, type, msg, now_us());
 
 	shm_segment_require(&a->segment, r, r == -ESTALE ? SHM_REJOIN : "follow its manager");
+	if (type == MSG_shm_result)
+		a->last_commit = ((const struct msg_shm_result_req *)msg)->commit;
 }
 
 static void on_message(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -122,9 +124,9 @@ void shm_member_io_connect(struct shm_agent *a, uint32_t node)
 	a->link_node = node;
 	if (a->manager)
 		on_up(a, NULL);
-	else if (!n ||
-		 rpc_connect_handed(a->rpc, n->host, (uint16_t)(n->port + PORT_FILES), node,
-				    a->segment.inode, SHM_TIMEOUT_MS, &events, a, &a->link) < 0)
+	else if (!n || rpc_connect_handed(a->rpc, n->host, (uint16_t)(n->port + PORT_FILES), node,
+					  a->segment.file.inode, SHM_TIMEOUT_MS, &events, a,
+					  &a->link) < 0)
 		a->link_error = -EHOSTUNREACH;
 }
 
@@ -174,7 +176,7 @@ int shm_member_io_init(struct shm_agent *a)
 	struct shm_member_conf conf = {
 		.slot = a->segment.slot,
 		.node = a->node.id,
-		.nr_pages = shm_pages(a->segment.size),
+		.nr_pages = shm_pages(a->segment.file.size),
 		.ops = &ops,
 		.ctx = a,
 	};

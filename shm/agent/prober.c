@@ -19,17 +19,17 @@ static void on_probed(void *prober);
 
 static int seek_manager(struct shm_agent *a, struct shm_probe *probe)
 {
-	const struct shm_segment *s = &a->segment;
-	int r = shm_header_read(s->fd, &probe->header);
+	struct shm_file *f = &a->segment.file;
+	int r = shm_file_check(f, probe->last_commit, &probe->header);
 
-	r = r ?: shm_file_lock(s->fd, SHM_MANAGER_LOCK);
+	r = r ?: shm_file_lock(f->fd, SHM_MANAGER_LOCK);
 	if (r <= 0)
 		return r;
-	probe->manager = shm_manager_new(shm_pages(s->size),
+	probe->manager = shm_manager_new(shm_pages(f->size),
 					 (struct shm_outlet){ shm_manager_io_send, a });
 	if (!probe->manager)
 		return -ENOMEM;
-	return shm_file_take_over(s->fd, s->size, a->node.id, probe->manager);
+	return shm_file_take_over(f, probe->last_commit, a->node.id, probe->manager);
 }
 
 static void run_probe(void *prober)
@@ -37,9 +37,9 @@ static void run_probe(void *prober)
 	struct shm_prober *p = prober;
 	const struct shm_segment *s = &p->agent->segment;
 
-	shm_segment_require(s, shm_file_lock(s->fd, s->slot) ?: -ENOLCK,
+	shm_segment_require(s, shm_file_lock(s->file.fd, s->slot) ?: -ENOLCK,
 			    "renew its lock, as after a network partition");
-	shm_segment_require(s, shm_file_find_dead(s->fd, p->probe.suspects, &p->probe.dead),
+	shm_segment_require(s, shm_file_find_dead(s->file.fd, p->probe.suspects, &p->probe.dead),
 			    "test the other nodes' locks");
 	if (p->probe.seeks_manager)
 		shm_segment_require(s, seek_manager(p->agent, &p->probe), "load its file");
@@ -58,6 +58,7 @@ static void start_probe(uv_timer_t *pause)
 	p->is_running = true;
 	p->probe = (struct shm_probe){
 		.start_ms = monotonic_ms(),
+		.last_commit = a->last_commit,
 		.seeks_manager = !a->manager && !a->is_linked,
 		.suspects = shm_manager_io_suspects(a),
 	};

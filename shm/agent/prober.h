@@ -10,7 +10,7 @@
 
 /* The thread has this while is_running is set. */
 struct shm_probe {
-	uint64_t start_ms;
+	uint64_t start_ms, last_commit;
 	bool seeks_manager;
 	uint64_t suspects, ids[SHM_MEMBERS];
 	/* The results: */

@@ -16,7 +16,6 @@
 #include "common/log.h"
 #include "common/mounts.h"
 #include "common/unix.h"
-#include "shm/agent/file.h"
 #include "shm/inbox.h"
 
 /* ---- admission ---- */
@@ -54,8 +53,8 @@ static int identify(int fd, struct shm_segment *s)
 		return r;
 	if (fgetxattr(fd, JUNCTION_INO_XATTR, inode, sizeof(inode) - 1) < 0)
 		return errno == ENODATA || errno == EOPNOTSUPP ? -EPROTONOSUPPORT : -errno;
-	s->inode = strtoull(inode, NULL, 10);
-	s->size = header.size;
+	s->file.inode = strtoull(inode, NULL, 10);
+	s->file.size = header.size;
 	s->is_writable = (fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDWR;
 	return 0;
 }
@@ -94,13 +93,14 @@ static int reopen(int fd, struct shm_segment *s)
 	int slot;
 
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	s->fd = open(link, O_RDWR | O_DIRECT | O_CLOEXEC);
-	if (s->fd < 0 || fstat(s->fd, &st) < 0 || readlink(link, s->path, sizeof(s->path) - 1) < 0)
+	s->file.fd = open(link, O_RDWR | O_DIRECT | O_CLOEXEC);
+	if (s->file.fd < 0 || fstat(s->file.fd, &st) < 0 ||
+	    readlink(link, s->path, sizeof(s->path) - 1) < 0)
 		return -errno;
 	/* Root's writes would not clear these bits. */
 	if (st.st_mode & (S_ISUID | S_ISGID))
 		return -EMEDIUMTYPE;
-	slot = shm_file_take_slot(s->fd);
+	slot = shm_file_take_slot(s->file.fd);
 	s->slot = (uint32_t)slot;
 	return slot < 0 ? slot : 0;
 }
@@ -122,7 +122,7 @@ int shm_segment_admit(int connection, uint32_t uid, struct shm_segment *ret_segm
 	/* Every process can change its memfd, so a reader must not share one with other users. */
 	if (!s.is_writable)
 		snprintf(role, sizeof(role), "reader-%u", uid);
-	s.inbox_address = shm_inbox_address(s.inode, role);
+	s.inbox_address = shm_inbox_address(s.file.inode, role);
 	r = open_inbox(&s);
 	if (r < 0)
 		return r;
@@ -141,7 +141,7 @@ int shm_segment_admit(int connection, uint32_t uid, struct shm_segment *ret_segm
 
 int shm_segment_claim_members(const struct shm_segment *s)
 {
-	struct sockaddr_un manager = shm_inbox_address(s->inode, SHM_INBOX_MANAGER);
+	struct sockaddr_un manager = shm_inbox_address(s->file.inode, SHM_INBOX_MANAGER);
 
 	unlink(manager.sun_path);
 	return link(s->inbox_address.sun_path, manager.sun_path) < 0 ? -errno : 0;
@@ -149,7 +149,7 @@ int shm_segment_claim_members(const struct shm_segment *s)
 
 void shm_segment_exit(const struct shm_segment *s, int status)
 {
-	struct sockaddr_un manager = shm_inbox_address(s->inode, SHM_INBOX_MANAGER);
+	struct sockaddr_un manager = shm_inbox_address(s->file.inode, SHM_INBOX_MANAGER);
 	struct stat st;
 
 	if (!stat(s->inbox_address.sun_path, &st) && st.st_nlink > 1)
@@ -162,8 +162,16 @@ void shm_segment_require(const struct shm_segment *s, int r, const char *action)
 {
 	if (r >= 0)
 		return;
-	log_error("shm",
-		  "%s: cannot %s: %s. This node's processes lose the segment; start them again",
-		  ESCAPED_PATH(s->path), action, strerror(-r));
+	if (r == SHM_OVERWRITTEN)
+		log_error(
+			"shm",
+			"%s: its file was truncated or overwritten while in use. This node's "
+			"processes lose the segment; restore or recreate it, and start them again",
+			ESCAPED_PATH(s->path));
+	else
+		log_error("shm",
+			  "%s: cannot %s: %s. This node's processes lose the segment; start them "
+			  "again",
+			  ESCAPED_PATH(s->path), action, strerror(-r));
 	shm_segment_exit(s, 1);
 }

@@ -8,11 +8,12 @@
 #include <stdint.h>
 #include <sys/un.h>
 
+#include "shm/agent/file.h"
+
 struct shm_segment {
 	char path[PATH_MAX]; /* for messages */
-	uint64_t inode, size;
+	struct shm_file file;
 	bool is_writable; /* by this agent's processes */
-	int fd; /* holds the locks */
 	uint32_t slot;
 	int inbox;
 	struct sockaddr_un inbox_address;

@@ -19,8 +19,8 @@ enum {
 	 * the lock for 5 s. So a confirmed lock lasts longer than this.
 	 */
 	SHM_LEASE_MS = 2500,
-	SHM_SUSPECT_MS =
-		1500, /* The manager tries the lock of a member that is silent this long. */
+	/* The manager tries the lock of a member that is silent this long. */
+	SHM_SUSPECT_MS = 1500,
 	SHM_TIMEOUT_MS = 4000, /* A member gives up a connection, and with it all pages. */
 };
 
@@ -55,6 +55,7 @@ struct shm_agent {
 	uint64_t last_client;
 
 	struct shm_member *member;
+	uint64_t last_commit; /* that a result has reported */
 	struct rpc_conn *link; /* to a manager in another process */
 	bool is_linked, is_link_broken;
 	uint32_t link_node;

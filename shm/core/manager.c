@@ -148,7 +148,7 @@ const struct shm_commit *shm_manager_next_commit(struct shm_manager *m)
 	return c;
 }
 
-void shm_manager_committed(struct shm_manager *m)
+void shm_manager_committed(struct shm_manager *m, uint64_t number)
 {
 	const struct shm_outlet *out = &m->directory.out;
 	struct shm_call *c;
@@ -156,8 +156,10 @@ void shm_manager_committed(struct shm_manager *m)
 	m->is_committing = false;
 	if (round_has_pages(m))
 		return;
-	DL_FOREACH(m->round.calls, c)
+	DL_FOREACH(m->round.calls, c) {
+		c->result.commit = number;
 		out->send(out->ctx, c->slot, MSG_shm_result, &c->result);
+	}
 	shm_calls_drop(&m->round.calls, UINT64_MAX);
 	m->round.is_open = false;
 	m->nr_expelled_saved = m->round.nr_expelled;

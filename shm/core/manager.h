@@ -57,6 +57,7 @@ void shm_manager_expel(struct shm_manager *m, uint32_t slot);
 
 /* What to write now, or NULL. It does not change until shm_manager_committed(). */
 const struct shm_commit *shm_manager_next_commit(struct shm_manager *m);
-void shm_manager_committed(struct shm_manager *m);
+/* NUMBER is the file's count of commits, which the results carry. */
+void shm_manager_committed(struct shm_manager *m, uint64_t number);
 
 #endif

@@ -43,7 +43,7 @@ must_be "what another user finds" "$(uid=1002 as_user node3 cfs shm list | awk '
 uid=1002 py node2 '
 s = Segment("public", RDONLY)
 assert not any(s.words[::PAGE])
-s.lock(0, expect="EBADF")
+s.lock(0, expect="EBADF"), s.unlock(0, expect="EBADF")
 mark("reading")
 await_mark("written")
 assert s.words[::PAGE] == list(range(4096))
@@ -70,7 +70,7 @@ assert s.words[0] == 40
 s.unlock(1, expect="EPERM"), s.lock(1024, expect="EINVAL")
 s.lock(1), s.lock(1, expect="EDEADLK"), s.unlock(1)
 if not os.fork():
-    s.publish(expect="EBADF")
+    s.publish(expect="EBADF"), s.lock(1, expect="EBADF"), s.unlock(1, expect="EBADF")
     own = Segment("private")
     own.words[0] += 1
     own.close()
@@ -79,6 +79,14 @@ assert os.wait()[1] & 127 == signal.SIGSEGV and s.words[0] == 41
 pipe = os.pipe()[1]
 assert libc.write(pipe, ctypes.byref(s.words, 409600), 8) == -1 and ctypes.get_errno() == errno.EFAULT
 s.close()'
+
+step "an open that cannot start its thread is no death"
+py node1 '
+import resource
+s = Segment("private")
+resource.setrlimit(resource.RLIMIT_NPROC, (0, 0))
+assert lib.cfs_shm_open(b"private", 0, ctypes.byref(ctypes.c_void_p())) == -errno.EAGAIN
+s.publish(), s.barrier(0, 1), s.close()'
 
 step "a move is refused; a stopped process delays nobody; its death is told, although its child lives"
 py node1 '
@@ -116,6 +124,45 @@ must_end_by BUS py node2 '
 MAYMOVE_FIXED = 3
 libc.mremap(Segment("private").words, 1 << 20, 1 << 20, MAYMOVE_FIXED, ctypes.c_void_p(1 << 37))
 print(ctypes.c_long.from_address(1 << 37).value)'
+
+step "when the file is truncated or overwritten, calls fail on every node, and the logs say why"
+# node1 is the manager. The file "old" is a copy from before the last unlock.
+overwrite() # SEGMENT COMMAND
+{
+	local node manager
+	as_user node1 cfs shm create "$1" 1M
+	py node1 "s = Segment('$1'); mark('$1.open'); await_mark('$1.done'); s.close(expect='ECONNRESET')" &
+	manager=$!
+	await_mark "$1.open"
+	py node2 "
+s = Segment('$1')
+s.lock(0), s.lock(1)
+assert not os.system('cp $1 old')
+s.words[0] = 1
+s.unlock(1)
+s.words[PAGE] = 2
+assert not os.system('$2 && cp $1 expected')
+s.unlock(0, expect='ECONNRESET'), s.close(expect='ECONNRESET'), mark('$1.done')"
+	wait "$manager"
+	for node in node1 node2; do
+		must_be "the log of $node" "$(lab log "$node" | sed -n "s|.*/s/$1: \([^.]*\).*|\1|p")" \
+			"its file was truncated or overwritten while in use"
+	done
+	as_user node3 cmp "$1" expected
+}
+overwrite emptied "truncate -s 0 emptied"
+overwrite regrown "truncate -s 70000 regrown && truncate -r old regrown"
+overwrite replaced "cp private replaced"
+overwrite restored "cp old restored"
+py node3 's = Segment("replaced"); assert s.words[0] == 77; s.close()'
+as_user node1 rm emptied regrown replaced restored old expected
+
+step "symbolic links"
+as_user node1 sh -c 'ln -s private link && ln -s missing dangling'
+must_be "the size through a link" "$(listed node1 link size)" 1048576
+must_fail "is a symbolic link" as_user node1 cfs shm remove link
+must_fail "No such file" as_user node1 cfs shm list dangling
+as_user node1 rm link dangling
 
 step "bad input"
 as_user node1 sh -c 'seq 100 >text && head -c 70000 private >short && cp private /tmp/local && mkfifo fifo'

@@ -387,7 +387,7 @@ static void write_next_part(void)
 		write_state(c);
 	} else {
 		w.commit = NULL;
-		shm_manager_committed(w.manager);
+		shm_manager_committed(w.manager, w.step);
 	}
 }
 

@@ -189,6 +189,7 @@ void shm_manager_io_judge(struct shm_agent *a, uint32_t slot, bool has_lost_lock
 	shm_manager_expel(a->manager, slot);
 	if (state->deaths != deaths)
 		log_warn("shm",
-			 "%s: node %u has died or is cut off; its unpublished stores may be lost",
+			 "%s: node %u has lost the segment, died or been cut off; its unpublished "
+			 "stores may be lost",
 			 ESCAPED_PATH(a->segment.path), node);
 }

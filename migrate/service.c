@@ -44,6 +44,7 @@
 #include "migrate/run.h"
 #include "migrate/standby.h"
 #include "migrate/deputy/order.h"
+#include "migrate/vm/disk_guard.h"
 #include "migrate/vm/vm.h"
 #include "wire/errors.h"
 
@@ -481,6 +482,7 @@ static void on_tick(uv_timer_t *timer)
 	if (cgroup_jobs(jobs) == 0)
 		cgroup_sweep(jobs);
 	run_tick(svc);
+	disk_guard_tick(svc);
 	standby_tick(svc);
 	pairs_tick(svc);
 	home_tick(svc);

@@ -13,6 +13,7 @@
 #include "cli/process/order.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "migrate/move/load.h"
 
 struct args {
 	const char **pids;
@@ -179,6 +180,8 @@ static int migrate_one(const struct args *a, int index, uint32_t pid, json_t *re
 	else if (!answer.error && move_wait_was_interrupted())
 		print_error("cfs migrate: it was too late to cancel: %u has moved to %s\n", pid,
 			    a->node);
+	else if (!answer.error && !strncmp(answer.reason, VM_PAUSED, strlen(VM_PAUSED)))
+		print_error("cfs migrate: %u has moved; %s\n", pid, answer.reason);
 	else if (!answer.error && *answer.reason)
 		print_error("cfs migrate: %u has moved, but %s\n", pid, answer.reason);
 	if (!answer.error && *answer.drained_node)

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/process/run_vm.h"
 
-#include <fcntl.h>
+#include <errno.h>
 #include <inttypes.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/lib/args.h"
 #include "cli/lib/quantity.h"
-#include "common/cleanup.h"
+#include "cli/process/vm_image.h"
 #include "common/escape.h"
 #include "common/input.h"
 #include "migrate/job/spec.h"
@@ -15,7 +16,6 @@
 #include "migrate/plan/plan.h"
 
 #define DEFAULT_MEMORY "1073741824"
-#define QCOW2_MAGIC "QFI\xfb"
 
 /* ---- options ---- */
 
@@ -137,19 +137,13 @@ static bool resolve(const char **path, int access_mode, char buf[PATH_MAX])
 	return !problem;
 }
 
-/* Never by the contents: a guest could give its raw disk a header that names its user's files. */
-static const char *format_by_name(const char *disk)
+/* SeaBIOS would reset the terminal, erase it and turn its line wrap off. */
+static void hide_bios(struct vm_spec *spec)
 {
-	_cleanup_close_ int fd = open(disk, O_RDONLY | O_CLOEXEC);
-
-	if (!strcasecmp(strrchr(disk, '.') ?: "", ".qcow2"))
-		return "qcow2";
-	if (!private_has(fd, 0, QCOW2_MAGIC, strlen(QCOW2_MAGIC)))
-		return "raw";
-	print_error("cfs run: %s: it looks like qcow2, but its name does not end in .qcow2: give "
-		    "--format\n",
-		    disk);
-	return NULL;
+	spec->hide_bios = "yes";
+	if (!spec->kernel && !spec->quiet)
+		print_error("cfs run: the BIOS screen is hidden; if the guest does not boot, "
+			    "append `| cat` to see it\n");
 }
 
 /* Each node opens the streams anew. It would read a file again, and QEMU needs all three. */
@@ -174,12 +168,16 @@ int run_vm_describe(const struct run_vm *vm, struct run_spec *job, struct order_
 	if (!resolve(&spec.disk, R_OK | W_OK, disk) || !resolve(&spec.kernel, R_OK, kernel) ||
 	    !resolve(&spec.initrd, R_OK, initrd))
 		return -1;
-	spec.format = spec.format ?: format_by_name(disk);
+	spec.format = spec.format ?: vm_image_format(disk);
 	if (!spec.format)
 		return -1;
 	spec.memory = spec.memory ?: DEFAULT_MEMORY;
 	spec.cpus = spec.cpus ?: "1";
 	spec.quiet = order->show_pid && !isatty(STDERR_FILENO) ? "yes" : NULL;
+	if (!strcmp(spec.format, "qcow2") && !spec.quiet)
+		vm_image_check_backing(disk);
+	if (isatty(STDOUT_FILENO))
+		hide_bios(&spec);
 	if (vm_spec_put(&words, VM_COMMAND, &spec)) {
 		print_error("cfs run: out of memory\n");
 		return -1;

@@ -35,6 +35,7 @@
 #include "wire/errors.h"
 
 #define TIMEOUT_MS 120000
+#define VM_WRITTEN_MAX 3 /* standard output, standard error and the disk */
 
 /* A file of encoded messages, read whole. */
 struct messages {
@@ -55,6 +56,10 @@ struct load {
 	struct messages begin, files, restore;
 	struct messages offers; /* none if an older version saved it */
 	struct messages vm; /* IMAGES_VM; none for a process */
+	struct messages backing; /* SAVED_BACKING */
+	int locked[VM_WRITTEN_MAX]; /* a virtual machine's files that were overwritten */
+	unsigned nr_locked, nr_overwritten;
+	char overwritten[400]; /* the last such file, which is a virtual machine's disk */
 	bool is_offer_required; /* of the file at hand */
 	char *cpu_history; /* NULL: an older version saved it */
 	struct wire_reader at; /* in files */
@@ -87,6 +92,9 @@ static void load_free(struct load *l)
 	free(l->files.buf);
 	free(l->offers.buf);
 	free(l->vm.buf);
+	free(l->backing.buf);
+	while (l->nr_locked)
+		close(l->locked[--l->nr_locked]);
 	free(l->restore.buf);
 	free(l->cpu_history);
 	free(l->piece);
@@ -131,7 +139,7 @@ static int take_image(void *ctx, const char *name)
 }
 
 /* The file as its process could open it; or a new one in its place. */
-static int open_copy(const struct msg_move_file_req *f, int root)
+static int open_copy(const struct msg_move_file_req *f, int root, int access_mode)
 {
 	const struct rights rights = { f->user.uid, f->user.gid, f->groups };
 	_cleanup_close_ int at = rights_find(&rights, root, f->path, W_OK), parent = -1;
@@ -141,7 +149,7 @@ static int open_copy(const struct msg_move_file_req *f, int root)
 
 	if (at >= 0) {
 		snprintf(path, sizeof(path), "/proc/self/fd/%d", at);
-		fd = open(path, O_WRONLY | O_CLOEXEC);
+		fd = open(path, access_mode | O_CLOEXEC);
 		return fd < 0 ? -errno : fd;
 	}
 	if (at != -ENOENT || !name)
@@ -150,7 +158,7 @@ static int open_copy(const struct msg_move_file_req *f, int root)
 	parent = rights_find(&rights, root, *dir ? dir : "/", W_OK | X_OK);
 	if (parent < 0)
 		return parent;
-	fd = openat(parent, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, f->mode & 0777);
+	fd = openat(parent, name, access_mode | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, f->mode & 0777);
 	if (fd >= 0 && (fchown(fd, f->owner.uid, f->owner.gid) || fchmod(fd, f->mode & 0777))) {
 		close(fd);
 		return -EPERM;
@@ -178,12 +186,52 @@ static const char *explain(int error)
 					  strerror(-error);
 }
 
-/* A virtual machine that runs has a lock on its disk. */
-static int replace_contents(const struct load *l, int from, int to)
+/* Keeps the read lock of cfs-vm until the restart is over, so that no other machine boots the disk before ours has it. */
+static int keep_locked(struct load *l, int fd)
 {
+	if (l->nr_locked == VM_WRITTEN_MAX)
+		return -E2BIG;
+	if (fsync(fd) || fcntl(fd, F_OFD_SETLK, &(struct flock){ .l_type = F_RDLCK, .l_len = 1 }) ||
+	    fcntl(fd, F_OFD_SETLK, &(struct flock){ .l_type = F_UNLCK, .l_start = 1 }))
+		return -errno;
+	fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+	if (fd < 0)
+		return -errno;
+	l->locked[l->nr_locked++] = fd;
+	return 0;
+}
+
+/* A virtual machine that runs has a lock on its disk. */
+static int replace_contents(struct load *l, const char *path, int from, int to)
+{
+	int r;
+
 	if (l->vm.buf && fcntl(to, F_OFD_SETLK, &(struct flock){ .l_type = F_WRLCK }))
 		return errno == EAGAIN ? -EBUSY : -errno;
-	return ftruncate(to, 0) ? -errno : saved_copy(from, to);
+	if (ftruncate(to, 0))
+		return -errno;
+	l->nr_overwritten++;
+	format_line(l->overwritten, sizeof(l->overwritten), "%s", path);
+	r = saved_copy(from, to);
+	return r || !l->vm.buf ? r : keep_locked(l, to);
+}
+
+static int check_backing_files(struct load *l, int root)
+{
+	struct wire_reader rd = { (uint8_t *)l->backing.buf, (uint8_t *)l->backing.buf + l->backing.len };
+	struct msg_move_file_req f;
+	int r;
+
+	while ((r = saved_next_message(&rd, MSG_move_file, &f)) > 0) {
+		const struct rights rights = { f.user.uid, f.user.gid, f.groups };
+		_cleanup_close_ int fd = rights_find(&rights, root, f.path, R_OK);
+
+		if (fd < 0) {
+			refuse(l, fd, "%.800s: %s: the saved disk needs this backing file, so put it back", f.path, strerror(-fd));
+			return fd;
+		}
+	}
+	return r;
 }
 
 /* Nothing is written over before it is known to be what was saved. */
@@ -200,9 +248,9 @@ static int put_back_file(struct load *l, const struct msg_move_file_req *f, int 
 		spool = open(l->images_path, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
 	r = spool < 0 ? -errno : saved_extract(&l->saved, name, spool);
 	if (!r)
-		fd = open_copy(f, root);
+		fd = open_copy(f, root, l->vm.buf ? O_RDWR : O_WRONLY);
 	if (!r)
-		r = fd < 0 ? fd : replace_contents(l, spool, fd);
+		r = fd < 0 ? fd : replace_contents(l, f->path, spool, fd);
 	if (!r && fstat(fd, &st))
 		r = -errno;
 	if (!r)
@@ -219,6 +267,8 @@ static int put_back_files(struct load *l)
 	struct wire_reader rd = { (uint8_t *)l->restore.buf, (uint8_t *)l->restore.buf + l->restore.len };
 	int r = saved_next_message(&rd, MSG_move_restore, &restore) == 1 ? 0 : -EBADMSG;
 
+	if (!r && l->backing.buf)
+		r = check_backing_files(l, root);
 	if (!r)
 		r = saved_read(&l->saved, "copies", &copies.buf, &copies.len);
 	rd = (struct wire_reader){ (uint8_t *)copies.buf, (uint8_t *)copies.buf + copies.len };
@@ -252,10 +302,12 @@ static int make_home(const struct load *l)
 	return r ? r : private_base_write(images, &base.origin, base.files);
 }
 
-static int take_offers(void *ctx, const char *name)
+static int take_optional(void *ctx, const char *name)
 {
 	struct load *l = ctx;
 
+	if (!strcmp(name, SAVED_BACKING))
+		return saved_read(&l->saved, name, &l->backing.buf, &l->backing.len);
 	return strcmp(name, SAVED_OFFERS) ? 0 : saved_read(&l->saved, name, &l->offers.buf, &l->offers.len);
 }
 
@@ -271,7 +323,7 @@ static int read_all(struct load *l, struct saved *s)
 	if (!r)
 		r = saved_read(s, "restore", &l->restore.buf, &l->restore.len);
 	if (!r)
-		r = saved_each(s, take_offers, l);
+		r = saved_each(s, take_optional, l);
 	if (!r)
 		r = saved_each(s, take_image, ctx);
 	if (r)
@@ -310,6 +362,16 @@ static void read_directory(uv_work_t *w)
 
 /* ---- the target ---- */
 
+static void mention_overwritten(struct load *l)
+{
+	char cause[REASON_MAX];
+
+	memcpy(cause, l->reason, sizeof(cause));
+	format_line(l->reason, sizeof(l->reason), "%.*s; %s %s already replaced from the checkpoint",
+		    (int)(sizeof(cause) - strlen(l->overwritten)) - 80, cause, l->overwritten,
+		    l->nr_overwritten > 1 ? "and other files were" : "was");
+}
+
 static void finish(struct load *l)
 {
 	struct msg_move_restore_req restore = { 0 };
@@ -318,6 +380,8 @@ static void finish(struct load *l)
 
 	if (!l->error && saved_next_message(&rd, MSG_move_restore, &restore) == 1)
 		rep.tty = restore.io.tty;
+	if (l->error && l->nr_overwritten)
+		mention_overwritten(l);
 	if (l->error)
 		log_info("migrate", "cannot restart checkpoint %s: %s", l->req->dir, l->reason);
 	else

@@ -284,16 +284,36 @@ static double ms(uint64_t from, uint64_t to)
 	return (double)(to - from) / 1e6;
 }
 
+/* A refusal has one line for each cause. */
+static void join_lines(const char *lines, char *buf, size_t size)
+{
+	size_t len = 0;
+
+	for (const char *c = lines; *c && len + 2 < size; c++) {
+		if (*c != '\n') {
+			buf[len++] = *c;
+		} else if (c[1]) {
+			buf[len++] = ';';
+			buf[len++] = ' ';
+		}
+	}
+	buf[len] = 0;
+}
+
 static void log_end(struct source *s)
 {
 	const char *node = service_node_name(s->svc, s->p.target);
+	char reason[sizeof(s->reason)];
 
 	if (s->p.dry || s->p.pair_term)
 		return;
+	join_lines(s->reason, reason, sizeof(reason));
 	if (s->save && !s->error)
 		log_info("migrate", "saved pid %u in %s: it was paused for %.0f ms", s->p.cpid, s->p.save, ms(s->frozen_at, s->thawed_at));
+	else if (s->p.save)
+		log_info("migrate", "checkpoint of pid %u failed: %s", s->p.cpid, reason);
 	else if (s->state == SOURCE_FAILED)
-		log_info("migrate", "move of pid %u to %s failed: %s", s->p.cpid, node, s->reason);
+		log_info("migrate", "move of pid %u to %s failed: %s", s->p.cpid, node, reason);
 	else if (s->restarted)
 		log_info("migrate", "move of pid %u to %s is complete", s->p.cpid, node);
 	else

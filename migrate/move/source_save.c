@@ -24,6 +24,7 @@
 #include "migrate/process/rights.h"
 #include "migrate/dump/saved.h"
 #include "migrate/move/file_copy.h"
+#include "migrate/move/load.h"
 #include "migrate/move/source_internal.h"
 #include "wire/errors.h"
 
@@ -44,6 +45,7 @@ struct source_save {
 	struct plan_devs cfs;
 	char images[300]; /* where they are when the process goes on */
 	struct wire_writer copies; /* what the contents are of */
+	struct wire_writer backing; /* SAVED_BACKING */
 	struct copy files[COPIES_MAX];
 	size_t nr;
 	int error;
@@ -62,6 +64,7 @@ void source_save_release(struct source *s)
 	}
 	saved_release(&s->save->saved);
 	wire_writer_release(&s->save->copies);
+	wire_writer_release(&s->save->backing);
 	free(s->save->path);
 	free(s->save);
 	s->save = NULL;
@@ -198,7 +201,7 @@ void source_save_begin(struct source *s)
 	}
 	s->save->saved = SAVED_NONE;
 	wire_writer_init(&s->save->copies);
-	s->save->copies.level = s->svc->config->level;
+	s->save->copies.level = s->save->backing.level = s->svc->config->level;
 	work(s, make_directory, made);
 }
 
@@ -247,6 +250,14 @@ static int copy_file(struct source_save *sv, const struct held *h)
 	return r ? r : saved_put_message(&sv->copies, MSG_move_file, &req);
 }
 
+static bool is_copied(const struct source_save *sv, uint64_t ino)
+{
+	for (size_t i = 0; i < sv->nr; i++)
+		if (sv->files[i].ino == ino)
+			return true;
+	return false;
+}
+
 static int copy_written(void *ctx, const struct held *h)
 {
 	struct source_save *sv = ctx;
@@ -260,12 +271,36 @@ static int copy_written(void *ctx, const struct held *h)
 	}
 	if (!written || !S_ISREG(h->mode) || !h->nlink || !plan_devs_has(&sv->cfs, h->dev))
 		return 0;
-	for (size_t i = 0; i < sv->nr; i++)
-		if (sv->files[i].ino == h->ino)
-			return 0;
+	if (is_copied(sv, h->ino))
+		return 0;
 	r = sv->nr < COPIES_MAX ? copy_file(sv, h) : -E2BIG;
 	if (r)
 		refuse_for(sv, r, h->link, why_not_copied(r));
+	return r;
+}
+
+static int note_backing_file(void *ctx, const struct held *h)
+{
+	struct source_save *sv = ctx;
+	char path[sizeof(h->link)];
+	struct msg_move_file_req req = { .path = path };
+	struct rights rights;
+	int r;
+
+	if (h->fd <= STDERR_FILENO || !S_ISREG(h->mode) || (h->flags & O_ACCMODE) != O_RDONLY || !plan_devs_has(&sv->cfs, h->dev))
+		return 0;
+	/* After a migration, QEMU has the disk itself open for reading. */
+	if (is_copied(sv, h->ino))
+		return 0;
+	snprintf(path, sizeof(path), "%.*s", (int)replaced_name_len(h->link), h->link);
+	r = rights_of(h->pid, &rights);
+	if (!r) {
+		req.user = (struct wire_cred){ rights.uid, rights.gid };
+		req.groups = rights.groups;
+		r = saved_put_message(&sv->backing, MSG_move_file, &req);
+	}
+	if (r)
+		refuse(sv, r, path);
 	return r;
 }
 
@@ -279,6 +314,8 @@ static void copy_files(uv_work_t *w)
 	for (size_t i = 0; i < s->tree.nr && !sv->error; i++)
 		if (held_fds(s->tree.procs[i].pid, copy_written, sv) == 0)
 			held_maps(s->tree.procs[i].pid, copy_written, sv);
+	if (s->is_vm)
+		held_fds(s->p.root, note_backing_file, sv);
 	/* What puts the process back removes the directory of the images. */
 	snprintf(sv->images, sizeof(sv->images), "%s.saved", s->images_path);
 	if (!sv->error && rename(s->images_path, sv->images))
@@ -380,6 +417,8 @@ static int add_messages(struct source *s)
 		r = add_message(s, "begin", MSG_move_begin, &begin);
 	if (!r)
 		r = add_message(s, "restore", MSG_move_restore, &restore);
+	if (!r && s->save->backing.len)
+		r = saved_add(to, SAVED_BACKING, s->save->backing.buf, s->save->backing.len);
 	return r ? r : saved_add(to, "copies", s->save->copies.buf, s->save->copies.len);
 }
 

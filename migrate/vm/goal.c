@@ -20,6 +20,12 @@ static enum vm_action run(const struct vm_report *r)
 		return VM_DO_CANCEL;
 	if (is(r->migration, "cancelling") || is(r->guest, "finish-migrate"))
 		return VM_WAIT;
+	if (is(r->guest, "io-error") && !r->was_disk_full)
+		return VM_DISK_FAILED;
+	if (r->needs_flush)
+		return VM_DO_FLUSH;
+	if (is(r->guest, "io-error"))
+		return r->may_retry_io ? VM_DO_CONT : VM_FAILED;
 	if (is(r->guest, "paused") || is(r->guest, "postmigrate"))
 		return VM_DO_CONT;
 	return is(r->guest, "running") ? VM_REACHED : VM_FAILED;

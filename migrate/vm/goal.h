@@ -25,6 +25,8 @@ enum vm_action {
 	VM_WAIT,
 	VM_REACHED,
 	VM_FAILED,
+	VM_DISK_FAILED, /* the guest must never run again */
+	VM_DO_FLUSH,
 	VM_DO_CONT,
 	VM_DO_STOP,
 	VM_DO_CANCEL,
@@ -41,6 +43,9 @@ struct vm_report {
 	uint32_t round;
 	bool has_stream; /* QEMU was given the stream of this move */
 	bool has_switched_over; /* it was told to; the status follows a moment later */
+	bool needs_flush; /* a flush may have failed unnoticed */
+	bool was_disk_full; /* QEMU has reported I/O errors, all for lack of space */
+	bool may_retry_io; /* the last one is a while ago */
 };
 
 enum vm_action vm_goal_step(enum vm_goal goal, const struct vm_report *report);

@@ -2,16 +2,21 @@
 #include "migrate/vm/monitor.h"
 
 #include <errno.h>
+#include <string.h>
 
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "migrate/vm/qemu_args.h"
 #include "migrate/vm/qmp.h"
 
 /* QEMU does not answer while it flushes the disk, which may wait for a failover. */
 enum { POLL_MS = 20, RETRY_MS = 500, ANSWER_TIMEOUT_MS = 60000 };
+/* A full disk is reported again after so long without an error. */
+enum { FULL_QUIET_MS = 60000 };
 
 #define ENDED "QEMU has ended"
+#define FLUSH_FAILED "Error flushing drive"
 #define COMMAND(name) "'execute':'" name "'\n"
 #define COMMAND_WITH(name, arguments) "'execute':'" name "','arguments':{" arguments "}\n"
 #define PREPARE(capability, state) \
@@ -25,6 +30,9 @@ enum { POLL_MS = 20, RETRY_MS = 500, ANSWER_TIMEOUT_MS = 60000 };
 	COMMAND_WITH("migrate", "'uri':'fd:stream'")
 
 static const char *const commands[] = {
+	/* QMP has no flush. This command begins with one, and then refuses the new name. */
+	[VM_DO_FLUSH] = COMMAND_WITH("blockdev-reopen", "'options':[{'driver':'file','filename':'',"
+							"'node-name':'" QEMU_FILE_NODE "'}]"),
 	[VM_DO_CONT] = COMMAND("cont"),
 	[VM_DO_STOP] = COMMAND("stop"),
 	[VM_DO_CANCEL] = COMMAND("migrate_cancel"),
@@ -36,7 +44,7 @@ static const char *const commands[] = {
 		COMMAND_WITH("migrate-incoming", "'uri':'fd:stream'"),
 };
 
-enum batch { BATCH_NONE, BATCH_QUERY, BATCH_COMMANDS, BATCH_OF_EARLIER_GOAL };
+enum batch { BATCH_NONE, BATCH_QUERY, BATCH_COMMANDS, BATCH_FLUSH, BATCH_OF_EARLIER_GOAL };
 
 struct monitor {
 	struct qmp *qmp; /* NULL: QEMU has ended */
@@ -46,6 +54,10 @@ struct monitor {
 	int stream; /* until QEMU has it; -1 */
 	enum vm_goal goal;
 	bool is_pursuing, has_switched_over, has_logged;
+	bool needs_flush, has_lost_disk;
+	uint64_t full_ms; /* when the disk was last full; 0: never */
+	monitor_disk_error disk_error;
+	void *owner;
 	struct move_progress *progress;
 	monitor_done done;
 	void *ctx;
@@ -69,7 +81,7 @@ static void report(struct monitor *m, const char *reason)
 
 static void finish(struct monitor *m, const char *reason)
 {
-	m->is_pursuing = reason && m->goal == VM_RUN && m->qmp;
+	m->is_pursuing = reason && m->goal == VM_RUN && m->qmp && !m->has_lost_disk;
 	if (m->is_pursuing) {
 		if (!m->has_logged)
 			log_warn("migrate", "the virtual machine of job %s cannot resume yet: %s",
@@ -78,6 +90,15 @@ static void finish(struct monitor *m, const char *reason)
 		wake_in(m, RETRY_MS);
 	}
 	report(m, reason);
+}
+
+void monitor_lose_disk(struct monitor *m)
+{
+	if (m->has_lost_disk)
+		return;
+	m->has_lost_disk = true;
+	m->disk_error(m->owner, false);
+	finish(m, VM_DISK_LOST);
 }
 
 static void send_batch(struct monitor *m, enum batch batch, const char *lines, int fd)
@@ -93,7 +114,9 @@ static void timer_expired(uv_timer_t *timer)
 
 	if (!m->is_pursuing)
 		return;
-	if (!m->qmp)
+	if (m->has_lost_disk)
+		finish(m, VM_DISK_LOST);
+	else if (!m->qmp)
 		finish(m, ENDED);
 	else if (m->batch)
 		finish(m, "QEMU has not answered for a minute");
@@ -106,7 +129,8 @@ static void command(struct monitor *m, enum vm_action action)
 	_cleanup_close_ int stream = action >= VM_DO_MIGRATE ? TAKE_FD(m->stream) : -1;
 
 	m->has_switched_over |= action == VM_DO_SWITCH_OVER;
-	send_batch(m, BATCH_COMMANDS, commands[action], stream);
+	send_batch(m, action == VM_DO_FLUSH ? BATCH_FLUSH : BATCH_COMMANDS, commands[action],
+		   stream);
 }
 
 static const char *string_in(const json_t *object, const char *key)
@@ -133,6 +157,9 @@ static void take_state(struct monitor *m, const json_t *migration, const json_t 
 		.round = (uint32_t)json_integer_value(json_object_get(ram, "dirty-sync-count")),
 		.has_stream = m->stream < 0,
 		.has_switched_over = m->has_switched_over,
+		.needs_flush = m->needs_flush,
+		.was_disk_full = m->full_ms != 0,
+		.may_retry_io = uv_now(m->timer.loop) - m->full_ms >= RETRY_MS,
 	};
 	const enum vm_action action = vm_goal_step(m->goal, &r);
 
@@ -145,6 +172,8 @@ static void take_state(struct monitor *m, const json_t *migration, const json_t 
 		wake_in(m, POLL_MS);
 	else if (action == VM_REACHED)
 		finish(m, NULL);
+	else if (action == VM_DISK_FAILED)
+		monitor_lose_disk(m);
 	else if (action == VM_FAILED)
 		fail_with_state(m, &r, string_in(migration, "error-desc"));
 	else
@@ -159,7 +188,11 @@ static void answered(void *ctx, const json_t *results, const char *error)
 	m->batch = BATCH_NONE;
 	if (!m->is_pursuing)
 		return;
-	if (error && batch != BATCH_OF_EARLIER_GOAL)
+	if (batch == BATCH_FLUSH)
+		m->needs_flush = false;
+	if (batch == BATCH_FLUSH && error && strstr(error, FLUSH_FAILED))
+		monitor_lose_disk(m);
+	else if (error && (batch == BATCH_QUERY || batch == BATCH_COMMANDS))
 		finish(m, error);
 	else if (batch == BATCH_QUERY)
 		take_state(m, json_array_get(results, 0), json_array_get(results, 1));
@@ -167,10 +200,29 @@ static void answered(void *ctx, const json_t *results, const char *error)
 		wake_in(m, 0);
 }
 
-static void changed(void *ctx)
+static void take_io_error(struct monitor *m, const json_t *data)
+{
+	const uint64_t now = uv_now(m->timer.loop);
+
+	if (!json_is_true(json_object_get(data, "nospace")) &&
+	    strcmp(string_in(data, "reason"), strerror(EDQUOT)) != 0) {
+		monitor_lose_disk(m);
+		return;
+	}
+	if (!m->full_ms || now - m->full_ms > FULL_QUIET_MS)
+		m->disk_error(m->owner, true);
+	m->full_ms = now;
+}
+
+static void changed(void *ctx, const json_t *event)
 {
 	struct monitor *m = ctx;
+	const char *name = string_in(event, "event");
 
+	if (!strcmp(name, "BLOCK_IO_ERROR"))
+		take_io_error(m, json_object_get(event, "data"));
+	if (!strcmp(name, "STOP") && m->goal == VM_RUN && m->full_ms)
+		m->is_pursuing = true;
 	if (!m->batch)
 		wake_in(m, 0);
 }
@@ -184,7 +236,8 @@ static void closed(void *ctx)
 	finish(m, ENDED);
 }
 
-int monitor_new(uv_loop_t *loop, int sock, const char *job, struct monitor **ret_monitor)
+int monitor_new(uv_loop_t *loop, int sock, const char *job, monitor_disk_error disk_error,
+		void *owner, struct monitor **ret_monitor)
 {
 	static const struct qmp_events events = { answered, changed, closed };
 	_cleanup_free_ struct monitor *m = calloc(1, sizeof(*m));
@@ -194,6 +247,8 @@ int monitor_new(uv_loop_t *loop, int sock, const char *job, struct monitor **ret
 	if (r)
 		return r;
 	m->job = job;
+	m->disk_error = disk_error;
+	m->owner = owner;
 	m->stream = -1;
 	uv_timer_init(loop, &m->timer);
 	m->timer.data = m;
@@ -228,6 +283,8 @@ void monitor_pursue(struct monitor *m, enum vm_goal goal, struct move_progress *
 	report(m, "the move was cancelled");
 	if (goal == VM_RUN)
 		monitor_set_stream(m, -1);
+	/* QEMU hides a failed flush when it pauses the guest, but fails all later ones. */
+	m->needs_flush = m->goal != VM_LOAD;
 	m->goal = goal;
 	m->is_pursuing = true;
 	m->has_switched_over = m->has_logged = false;

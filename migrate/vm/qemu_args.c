@@ -11,7 +11,7 @@
 #include "wire/text.h"
 
 /* The newest type that Debian 12 has. */
-#define MACHINE "pc-i440fx-7.2,graphics=off"
+#define MACHINE "pc-i440fx-7.2"
 /* x86-64-v2 with AES. With `enforce`, QEMU refuses a node that lacks a feature. */
 #define PROCESSOR "qemu64,+aes,+pni,+popcnt,+sse4.1,+sse4.2,+ssse3,enforce"
 #define SANDBOX "on,obsolete=deny,elevateprivileges=deny,spawn=deny"
@@ -40,20 +40,19 @@ static void put_with_fd(struct wire_writer *w, const char *name, const char *val
 static void put_disk(struct wire_writer *w, const struct vm_spec *spec)
 {
 	put_word(w, "-blockdev");
-	text_printf(w, "file.filename=");
+	text_printf(w, "file.node-name=" QEMU_FILE_NODE ",file.filename=");
 	/* A single comma would begin another option. */
 	for (const char *c = spec->disk; *c; c++)
 		text_put(w, *c == ',' ? ",," : c, *c == ',' ? 2 : 1);
 	text_printf(w, ",file.driver=file,node-name=disk,driver=");
 	put_word(w, spec->format);
-	/* By default a full disk would pause the guest, and its user has no monitor to resume it.
-	 */
-	put_option(w, "-device", "virtio-blk-pci,drive=disk,werror=report,bootindex=1");
+	/* The mount reports lost writes only once, so the guest must not run on after an error. */
+	put_option(w, "-device", "virtio-blk-pci,drive=disk,werror=stop,rerror=stop,bootindex=1");
 }
 
 static void put_hardware(struct wire_writer *w, const struct vm_spec *spec)
 {
-	put_option(w, "-machine", MACHINE);
+	put_option(w, "-machine", spec->hide_bios ? MACHINE : MACHINE ",graphics=off");
 	put_option(w, "-global", "PIIX4_PM.disable_s3=1");
 	put_option(w, "-cpu", PROCESSOR);
 	put_option(w, "-smp", spec->cpus);

@@ -6,6 +6,7 @@
 #include "migrate/vm/spec.h"
 
 #define QEMU_ARGS_MAX 64
+#define QEMU_FILE_NODE "image" /* the block node of the disk's file */
 
 /* Appends the words, each ended by NUL. 0 or -errno. */
 int qemu_args_put(struct wire_writer *w, const struct vm_spec *spec);

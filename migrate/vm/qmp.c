@@ -49,7 +49,7 @@ static void take_line(struct qmp *q, size_t len)
 	q->len -= len;
 	memmove(q->input, q->input + len, q->len);
 	if (json_object_get(message, "event"))
-		q->events->changed(q->ctx);
+		q->events->changed(q->ctx, message);
 	else if (q->nr_awaited && json_integer_value(json_object_get(message, "id")) == q->id)
 		take_answer(q, message);
 }

@@ -13,7 +13,7 @@ struct qmp;
 struct qmp_events {
 	/* RESULTS has one value for each command. ERROR is QEMU's first complaint, or NULL. */
 	void (*answered)(void *ctx, const json_t *results, const char *error);
-	void (*changed)(void *ctx); /* QEMU has sent an event */
+	void (*changed)(void *ctx, const json_t *event);
 	void (*closed)(void *ctx); /* QEMU has ended or broken the protocol; the last callback */
 };
 

@@ -13,6 +13,7 @@
 #include "migrate/move/source_internal.h"
 #include "migrate/plan/replaced.h"
 #include "migrate/process/inherit.h"
+#include "migrate/vm/disk_guard.h"
 #include "migrate/vm/receive.h"
 #include "migrate/vm/vm.h"
 
@@ -240,7 +241,7 @@ static void check(struct source *s)
 
 /* ---- the stage PAUSE ---- */
 
-static void paused(void *s, const char *reason)
+static void end_stage(void *s, const char *reason)
 {
 	if (next_step(s, reason))
 		source_stage_release(s);
@@ -259,7 +260,8 @@ static void pause_guest(struct source *s)
 	read_stream(tx);
 	s->progress.phase = tx->is_live ? MOVE_PHASE_PRECOPY : MOVE_PHASE_COPY;
 	monitor_set_stream(vm->monitor, TAKE_FD(stream));
-	monitor_pursue(vm->monitor, tx->is_live ? VM_PRECOPY : VM_PAUSE, &s->progress, paused, s);
+	monitor_pursue(vm->monitor, tx->is_live ? VM_PRECOPY : VM_PAUSE, &s->progress, end_stage,
+		       s);
 }
 
 static void target_listens(void *s, int status, const void *msg)
@@ -338,14 +340,24 @@ static void check_disk_name(struct source *s)
 		source_fail(s, -EBUSY, "%s was renamed meanwhile: try again", sender_of(s)->disk);
 }
 
+/* The target has its lock by now. If ours still holds, no other machine has had the disk. */
+static void check_disk(struct source *s)
+{
+	check_disk_name(s);
+	if (s->error)
+		return;
+	source_stage_hold(s);
+	disk_guard_check(s->p.guest, end_stage, s);
+}
+
 /* ---- the outcome ---- */
 
-/* cfs migrate prints the reason of a move that has worked after "has moved, but". */
+/* cfs migrate prints the reason of a move that has worked. */
 static void committed(struct source *s)
 {
 	if (!sender_of(s))
 		return;
-	format_line(s->reason, sizeof(s->reason), "the virtual machine was paused for %.0f ms, %s",
+	format_line(s->reason, sizeof(s->reason), VM_PAUSED " %.0f ms, %s",
 		    (double)(uv_hrtime() - s->frozen_at) / 1e6,
 		    sender_of(s)->is_live ? "at the end of a live migration" :
 					    "while all its memory was copied");
@@ -387,7 +399,7 @@ const struct transfer vm_transfer = {
 	.source_stage[SOURCE_STAGE_CHECK] = check,
 	.source_stage[SOURCE_STAGE_PAUSE] = begin_pause,
 	.source_stage[SOURCE_STAGE_STOPPED] = stopped,
-	.source_stage[SOURCE_STAGE_DUMPED] = check_disk_name,
+	.source_stage[SOURCE_STAGE_DUMPED] = check_disk,
 	.committed = committed,
 	.stays = stays,
 	.source_release = release,

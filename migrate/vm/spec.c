@@ -17,7 +17,7 @@ static const struct {
 } keys[] = {
 	KEY(disk),   KEY(format),    KEY(memory),   KEY(cpus),	    KEY(kernel),
 	KEY(initrd), KEY(append),    KEY(accel),    KEY(migration), KEY(quiet),
-	KEY(qemu),   KEY(addresses), KEY(incoming), KEY(no_kvm),
+	KEY(qemu),   KEY(addresses), KEY(incoming), KEY(no_kvm),    KEY(hide_bios),
 };
 
 static const char **value_of(struct vm_spec *spec, size_t key)

@@ -29,6 +29,7 @@ struct vm_spec {
 	const char *accel; /* kvm or tcg; the node that boots it fills it in */
 	const char *migration; /* live or stop; likewise */
 	const char *quiet; /* yes: a script reads standard error as data */
+	const char *hide_bios; /* yes: the BIOS does not use the serial port */
 	/* These come from the node that starts QEMU. */
 	const char *qemu; /* its path */
 	const char *addresses; /* as for job_ips_parse() */

@@ -14,6 +14,7 @@
 #include "migrate/dump/images.h"
 #include "migrate/guest/guest_address.h"
 #include "migrate/vm/dhcp_server.h"
+#include "migrate/vm/disk_guard.h"
 
 #define REQUEST_SUFFIX ".vm"
 #define MONITOR_SUFFIX ".qmp"
@@ -144,7 +145,9 @@ static int attach(struct guest *g)
 	if (!vm)
 		return -ENOMEM;
 	sock = read_request(g, vm) ?: open_monitor(g, false);
-	r = sock < 0 ? sock : monitor_new(g->svc->loop, sock, g->job.id, &vm->monitor);
+	r = sock < 0 ? sock :
+		       monitor_new(g->svc->loop, sock, g->job.id, disk_guard_take_error, g,
+				   &vm->monitor);
 	if (!r && address)
 		r = dhcp_server_new(g->svc->loop, address->link, g->job.root, &vm->dhcp);
 	if (r)

@@ -26,6 +26,8 @@ struct vm {
 	char *encoded;
 	struct monitor *monitor;
 	struct dhcp_server *dhcp; /* NULL: none */
+	uint64_t checked_ms; /* by disk_guard.h */
+	bool is_being_checked;
 };
 
 /* Sets G->vm. The caller passes the two files to cfs-job, and closes them. 0 or -errno. */

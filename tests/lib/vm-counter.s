@@ -4,6 +4,7 @@
 # sector 1 of its disk, and prints it as a line of 4 hex digits. It prints ! whenever the two differ,
 # as they would with a second running copy, or with a disk of another moment.
 # It prints B when it boots, and echoes each input byte as a line. Q powers it off; S makes it busy.
+# H halts it until the next input. After C, its writes are not flushed.
 	.code16
 	.set SERIAL, 0x3f8
 	.set SECTOR, 0x8000
@@ -54,9 +55,33 @@ input:	mov $SERIAL + 5, %dx
 	in %dx, %al
 	cmp $'Q', %al
 	je off
+	cmp $'H', %al
+	je halt
+	cmp $'C', %al
+	je cache
 	cmp $'S', %al
 	sete busy
 	call line
+	jmp input
+
+cache:	mov $0x80001010, %eax	# BAR 0 of the disk, PCI device 2
+	mov $0xcf8, %dx
+	out %eax, %dx
+	mov $0xcfc, %dx
+	in %dx, %ax
+	and $~3, %ax
+	add $52, %ax		# virtio's switch for the write cache
+	mov %ax, %dx
+	mov $1, %al
+	out %al, %dx
+	jmp count
+
+halt:	call line
+5:	hlt
+	mov $SERIAL + 5, %dx
+	in %dx, %al
+	test $1, %al
+	jz 5b
 	jmp input
 
 off:	mov $0x604, %dx

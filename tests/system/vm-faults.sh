@@ -86,10 +86,13 @@ for mode in stop live; do
 	interrupt_at source_frozen "QEMU has ended" kill_copy
 	interrupt_at source_pages "disk.img was renamed meanwhile" as_user "$from" mv disk.img aside
 	as_user "$from" mv aside disk.img
+	interrupt_at source_pages "was removed or renamed" as_user node1 mv disk.img aside
+	as_user node1 mv aside disk.img
 	power_off
 	check_console
 done
 for node in node2 node3; do
+	! lab log "$node" | grep 'failed: .*\\012' || fail "a log line has an escaped newline"
 	eventually 5 "nothing is left on $node" has_no_job_files "$node"
 done
 

@@ -19,9 +19,20 @@ as_user node1 qemu-img create -q -f qcow2 -b disk.img -F raw top.qcow2
 start_vm run --vm "${SMALL[@]}" --cpus 2 top.qcow2
 as_user node1 cfs migrate "$vm" node2
 as_user node1 cfs checkpoint "$vm" saved
+must_fail "No such file" as_user node1 cfs checkpoint "$vm" missing/saved
+must_say "checkpoint of pid $vm failed" lab log node2
 runs_only_on node2
 power_off
 check_console
+
+step "a restart looks for the backing file first, and says if it fails after it has replaced the disk"
+sum=$(as_user node1 cksum top.qcow2)
+as_user node1 mv disk.img aside
+must_fail "disk.img: No such file or directory: the saved disk needs" as_user node1 cfs restart saved
+must_be "the disk" "$(as_user node1 cksum top.qcow2)" "$sum"
+as_user node1 mkdir disk.img
+must_fail "top.qcow2 was already replaced" as_user node1 cfs restart saved
+as_user node1 sh -c 'rmdir disk.img; mv aside disk.img; rm top.qcow2'
 start_vm restart saved
 power_off
 check_console
@@ -30,12 +41,14 @@ as_user node2 qemu-img check -q top.qcow2
 step "with a local backing file, or pinned, it stays"
 as_user node1 sh -c 'cp disk.img /tmp/base.img; qemu-img create -q -f qcow2 -b /tmp/base.img -F raw local.qcow2'
 start_vm run --lock --vm "${SMALL[@]}" local.qcow2
+must_say "warning: the backing file /tmp/base.img is not on a CFS" cat "$work/errors"
 must_fail "/tmp/base.img is local to this node" as_user node1 cfs migrate "$vm" node2
 must_say "pinned to its node" on node2 cat "/cluster/proc/$vm/cantmove"
 power_off
 
 step "with a terminal, ^C goes to the guest, also after a move"
 start_command script -qec 'cfs run --tty --vm --memory 16M disk.img' /dev/null
+! grep -qa $'\033' "$work/console" || fail "the BIOS has sent escape sequences to the terminal"
 as_user node1 cfs migrate "$vm" node2
 runs_only_on node2
 type_in $'\003'

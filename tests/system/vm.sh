@@ -30,6 +30,10 @@ refused "no regular file" run --vm .
 as_user node1 sh -c 'cp "$0" /tmp/local.img; printf "QFI\373...." >cloud.img' "$disk"
 refused "copy it to /cluster" run --vm /tmp/local.img
 refused "give --format" run --vm cloud.img
+as_user node1 sh -c 'echo KDMV >a.vmdk; echo vhdxfile >a.vhdx; printf "%64s\177\020\332\276" "" >a.vdi'
+for format in vmdk vhdx vdi; do
+	refused "looks like $format, which is not supported: convert it" run --vm "a.$format"
+done
 on node1 cp "/cluster/vm/$disk" /cluster/roots.img
 refused "Permission denied" run --vm /cluster/roots.img
 if ! as_user node1 test -w /dev/kvm; then
@@ -53,7 +57,8 @@ typist=$!
 must_say "can move to node2" as_user node1 cfs migrate --dry-run "$vm" node2
 must_say "while all its memory was copied" as_user node1 cfs migrate "$vm" node2
 runs_only_on node2
-for node in node3 node1 node2; do
+must_say "has moved; the virtual machine was paused" as_user node1 cfs migrate "$vm" node3
+for node in node1 node2; do
 	as_user node3 sh -c "echo $node >/cluster/proc/$vm/goto"
 done
 runs_only_on node2

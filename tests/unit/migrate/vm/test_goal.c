@@ -174,6 +174,24 @@ Test(vm_goal, a_copy_is_loaded_only_when_it_is_complete_and_paused)
 		     VM_REACHED);
 }
 
+Test(vm_goal, only_a_full_disk_is_tried_again)
+{
+	struct vm_report r = { "", "io-error", .may_retry_io = true };
+
+	cr_expect_eq(vm_goal_step(VM_RUN, &r), VM_DISK_FAILED);
+	r.was_disk_full = true;
+	cr_expect_eq(vm_goal_step(VM_RUN, &r), VM_DO_CONT);
+	r.may_retry_io = false;
+	cr_expect_eq(vm_goal_step(VM_RUN, &r), VM_FAILED);
+}
+
+Test(vm_goal, the_disk_is_flushed_before_the_guest_resumes)
+{
+	const struct vm_report r = { "failed", "postmigrate", .needs_flush = true };
+
+	cr_expect_eq(vm_goal_step(VM_RUN, &r), VM_DO_FLUSH);
+}
+
 Test(vm_goal, a_broken_guest_is_not_resumed)
 {
 	cr_expect_eq(vm_goal_step(VM_RUN, &(struct vm_report){ "", "internal-error" }), VM_FAILED);

@@ -25,9 +25,10 @@ static void answered(void *ctx, const json_t *results, const char *error)
 	snprintf(seen.error, sizeof(seen.error), "%s", error ?: "");
 }
 
-static void changed(void *ctx)
+static void changed(void *ctx, const json_t *event)
 {
 	(void)ctx;
+	cr_expect(json_object_get(event, "event"));
 	seen.events++;
 }
 

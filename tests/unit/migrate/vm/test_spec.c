@@ -69,7 +69,7 @@ Test(vm_spec, qemu_takes_names_as_text_and_a_copy_starts_paused)
 	cr_assert_eq(qemu_args_put(&w, &spec), 0);
 	cr_expect(has(
 		&w,
-		WORDS("\0file.filename=/cluster/a,,b,file.driver=file,node-name=disk,driver=raw")));
+		WORDS(",file.filename=/cluster/a,,b,file.driver=file,node-name=disk,driver=raw")));
 	cr_expect(has(&w, WORDS("-append\0a=b -c")));
 	cr_expect(has(&w, WORDS("-incoming\0defer\0-S")));
 	for (size_t i = 0; i < w.len; i++)

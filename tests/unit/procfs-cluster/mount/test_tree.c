@@ -80,7 +80,7 @@ Test(tree, listing_has_every_fixed_name_once)
 		goto_seen |= !strcmp(e->name, "goto");
 	}
 	cr_assert(goto_seen);
-	cr_assert_eq(n, (size_t)PROC_FILE_NR + 16 + 14, "those of files.def, the control files, and extra.def");
+	cr_assert_eq(n, (size_t)PROC_FILE_NR + 17 + 14, "those of files.def, the control files, and extra.def");
 	cr_assert_null(tree_child_at(TREE_P_fd, 0));
 }
 

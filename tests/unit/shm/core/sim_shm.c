@@ -489,11 +489,12 @@ int main(int argc, char **argv)
 
 	for (unsigned seed = first; seed <= last; seed++)
 		run(seed);
-	printf("%u managers died, %u in a commit; %u expelled members refused; %u mutexes "
+	printf("# %u managers died, %u in a commit; %u expelled members refused; %u mutexes "
 	       "abandoned\n",
 	       coverage.manager_deaths, coverage.torn_commits, coverage.refusals,
 	       coverage.abandoned);
 	CHECK(argc > 1 || (coverage.torn_commits && coverage.refusals && coverage.abandoned &&
 			   coverage.broken_barriers && coverage.shared_reads));
+	printf("1..1\nok 1 - seeds %u to %u\n", first, last);
 	return 0;
 }

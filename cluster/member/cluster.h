@@ -63,6 +63,16 @@ void cluster_forget_position(struct cluster *cl, uint32_t fs);
  */
 bool cluster_is_current(struct cluster *cl, uint64_t version);
 
+/*
+ * [any thread] In a large cluster (cluster/config/tree_shape.h), sends this node's LOAD to the leader, once and without a
+ * guarantee. It has at most CLUSTER_LOAD_MAX bytes, which only the caller understands.
+ */
+#define CLUSTER_LOAD_MAX 1024u
+void cluster_report_load(struct cluster *cl, const struct wire_blob *load);
+/* [any thread] On the leader, calls FN with the latest load of each node, in the order of their ids. */
+typedef void (*cluster_load_fn)(void *ctx, uint32_t node, uint64_t age_ms, const struct wire_blob *load);
+void cluster_each_load(struct cluster *cl, cluster_load_fn fn, void *ctx);
+
 /* STATUS 0, or -EAGAIN: epoch was not EXPECTED (read the configuration again), -EHOSTUNREACH: no quorum in time. */
 typedef void (*cluster_done)(void *ctx, int status);
 /* Compare-and-swap of FS: if its epoch is EXPECTED it becomes EXPECTED + 1 with this server and in-sync set. */

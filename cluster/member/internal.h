@@ -103,6 +103,15 @@ struct cluster {
 	struct lease_floor *floors; /* of the last answer to a heartbeat */
 	size_t nr_floors;
 
+	/* loads.c: any thread, under the lock */
+	struct wire_writer own_load; /* not sent yet */
+	struct node_load {
+		uint32_t node, len;
+		uint64_t at_ms;
+		void *bytes;
+	} *loads; /* the leader's; common/by_id.h */
+	size_t nr_loads;
+
 	/* the cluster thread */
 	pthread_t thread;
 	uv_sem_t started;
@@ -264,6 +273,11 @@ void heartbeat_serve(struct cluster *cl);
 /* ---- usage.c ---- */
 void usage_tick(struct cluster *cl, uint64_t now);
 void usage_serve(struct cluster *cl);
+
+/* ---- loads.c ---- */
+/* This node's load, for the caller to release; empty if there is no new one. */
+struct wire_writer loads_take_own(struct cluster *cl);
+void loads_note(struct cluster *cl, uint32_t node, const struct wire_blob *load);
 
 /* ---- services.c ---- */
 void services_tick(struct cluster *cl);

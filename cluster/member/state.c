@@ -45,6 +45,10 @@ static void usage_free(struct cluster *cl)
 	for (size_t i = 0; i < cl->nr_usages; i++)
 		wire_writer_release(&cl->usages[i].rows);
 	free(cl->usages);
+	for (size_t i = 0; i < cl->nr_loads; i++)
+		free(cl->loads[i].bytes);
+	free(cl->loads);
+	wire_writer_release(&cl->own_load);
 }
 
 void cluster_unref(struct cluster *cl)

@@ -43,6 +43,19 @@ struct wire_reader {
 	const uint8_t *p, *end;
 };
 
+static inline struct wire_reader wire_reader_of(const struct wire_blob *b)
+{
+	const uint8_t *p = (const uint8_t *)b->p;
+
+	return (struct wire_reader){ p, b->len ? p + b->len : p };
+}
+
+/* What W holds; nothing if it has failed. */
+static inline struct wire_blob wire_blob_of(const struct wire_writer *w)
+{
+	return (struct wire_blob){ w->buf, w->err ? 0 : (uint32_t)w->len };
+}
+
 void wire_writer_init(struct wire_writer *w);
 void wire_writer_release(struct wire_writer *w);
 /* Room for LEN more bytes, already counted in; NULL when the writer failed. */

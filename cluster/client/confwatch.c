@@ -3,6 +3,7 @@
  * A few pollers, each busy with one node: connect to its cluster port, config_get, again. A poller whose node does not
  * answer goes on to the next one that no other poller is at. They ask this node's own cfsd, which knows whom to believe, and
  * the voters: a configuration that cfsd does not have is believed when a majority of them has it (cluster/client/voices.h).
+ * In a large cluster they ask the voters only while that cfsd fails.
  *
  * When all nodes were restored from backups, they have no news for a long time, and the configuration here is of a lost
  * history. So a node that has no news is asked for its status, until it has agreed once on that connection.
@@ -17,6 +18,8 @@
 #include "cluster/client/config_saver.h"
 #include "cluster/client/doors.h"
 #include "cluster/client/voices.h"
+#include "cluster/config/config_feed.h"
+#include "cluster/config/tree_shape.h"
 #include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/log.h"
@@ -25,6 +28,7 @@
 #define POLLERS 4 /* a majority of the voters, of which there are seven at most */
 #define CONNECT_MS 1000u
 #define POLL_MS 15000u /* the node answers within some seconds even without news */
+#define OWN_POLL_MS 6000u /* in a large cluster, where nobody else is being asked */
 #define RETRY_MS 100u
 #define REFUSED_MS 2000u /* it would say the same again, and log it: a mount may outlive its cluster */
 #define DISSENTS 2 /* a node that has just found the leader may still be catching up */
@@ -35,6 +39,7 @@ struct poller {
 	uint32_t node; /* whom it is at; 0: pausing */
 	struct rpc_conn *conn;
 	uint64_t known; /* the newest that its node gave, believed or not */
+	struct config_cursor cursor;
 	uint64_t asked_at; /* the version of our configuration when it was asked last */
 	bool agrees; /* its node has our configuration, or a newer one */
 	unsigned nr_dissents; /* answers in a row in which it had a quorum and did not agree */
@@ -51,11 +56,12 @@ struct confwatch {
 	struct voices voices;
 	struct voices dissent; /* of the voters that went back in time */
 	struct config_saver *saver; /* NULL: nothing is remembered */
-	struct poller pollers[POLLERS];
+	struct poller pollers[POLLERS + 1];
 	size_t nr_pollers;
 	struct attempt *attempts; /* common/by_id.h */
 	size_t nr_attempts;
 	uint32_t last_node;
+	bool own_fails; /* this node's cfsd does not answer, or went back in time */
 	int nr_open; /* timers to be closed */
 	bool closing;
 };
@@ -84,14 +90,24 @@ static bool word_counts(const struct confwatch *w, const struct config_node *n)
 	return n->voter || n->id == w->conf.own_node;
 }
 
+static bool is_own_enough(const struct confwatch *w)
+{
+	return config_is_large(w->config) && !w->own_fails && config_node_by_id(w->config, w->conf.own_node);
+}
+
 /* The next one whose word counts, round the configuration, that nobody asks; 0: none. */
-static uint32_t choose(struct confwatch *w)
+static uint32_t choose(struct confwatch *w, const struct poller *p)
 {
 	const struct config *c = w->config;
 	size_t start = 0;
 
 	if (w->conf.own_only)
 		return w->conf.own_node;
+	/* The last poller stays with this node's cfsd, so that the voters are relieved when it returns. */
+	if (p == &w->pollers[POLLERS])
+		return config_is_large(c) && !is_polled(w, w->conf.own_node) ? w->conf.own_node : 0;
+	if (is_own_enough(w))
+		return 0;
 	if (!w->last_node && config_node_by_id(c, w->conf.own_node))
 		return w->last_node = w->conf.own_node;
 	for (size_t i = 0; i < c->nr_nodes; i++)
@@ -113,12 +129,23 @@ static bool is_refusal(int err)
 	return err == -EKEYREJECTED || err == -EKEYREVOKED || err == -EPROTONOSUPPORT || err == -EPROTO || err == -EACCES;
 }
 
+/* Pollers that had nobody to ask look again. */
+static void wake_pollers(struct confwatch *w, uint32_t delay_ms)
+{
+	for (struct poller *p = w->pollers; p < w->pollers + w->nr_pollers && !w->closing; p++)
+		if (!p->node && !uv_is_active((uv_handle_t *)&p->retry))
+			uv_timer_start(&p->retry, on_retry, delay_ms, 0);
+}
+
+/* ERR 0: it has nobody to ask, and waits for wake_pollers(). */
 static void pause_poller(struct poller *p, int err)
 {
+	p->owner->own_fails |= err && p->node == p->owner->conf.own_node;
 	p->node = 0;
 	p->conn = NULL;
-	if (!p->owner->closing)
-		uv_timer_start(&p->retry, on_retry, is_refusal(err) ? REFUSED_MS : RETRY_MS, 0);
+	config_cursor_release(&p->cursor);
+	if (err)
+		wake_pollers(p->owner, is_refusal(err) ? REFUSED_MS : RETRY_MS);
 }
 
 static void ask(struct poller *p);
@@ -131,20 +158,23 @@ static void believe(struct confwatch *w, const struct config *c)
 	w->dissent.nr = 0;
 	for (size_t i = 0; i < w->nr_pollers; i++)
 		w->pollers[i].nr_dissents = 0;
+	wake_pollers(w, RETRY_MS);
 	w->conf.changed(w->conf.ctx);
 }
 
-/* FROM has proved who it is. */
-static void take_config(struct confwatch *w, uint32_t from, const struct wire_blob *blob)
+static void take_config(struct poller *p, const struct msg_config_get_rep *rep)
 {
-	bool is_believed = voices_give(&w->voices, from, blob) || from == w->conf.own_node;
-	_cleanup_config_ const struct config *c = NULL;
-	int r = config_decode(blob->p, blob->len, &c);
+	struct confwatch *w = p->owner;
+	uint32_t from = rpc_conn_peer(p->conn)->node_id;
+	int r = config_cursor_take(&p->cursor, &rep->config, &rep->deltas);
+	const struct config *c = r < 0 ? NULL : p->cursor.image->config;
 
-	if (r < 0) {
+	if (r < 0 && rep->deltas.len) {
+		p->known = 0;
+	} else if (r < 0) {
 		log_warn("config", "cannot use the cluster configuration received from a node: %s", strerror(-r));
-	} else if (is_believed && c->version > w->config->version &&
-		   (!w->config->cluster_id || c->cluster_id == w->config->cluster_id)) {
+	} else if ((voices_give(&w->voices, from, &p->cursor.image->bytes) || from == w->conf.own_node) &&
+		   c->version > w->config->version && (!w->config->cluster_id || c->cluster_id == w->config->cluster_id)) {
 		believe(w, c);
 	}
 }
@@ -174,6 +204,10 @@ static void take_status(struct poller *p, const struct msg_status_rep *rep)
 		return;
 	}
 	p->agrees = !went_back(w->config, c);
+	if (!p->agrees && p->node == w->conf.own_node) {
+		w->own_fails = true;
+		wake_pollers(w, RETRY_MS);
+	}
 	if (p->agrees || ++p->nr_dissents < DISSENTS)
 		return;
 	voices_of_config(&w->dissent, w->conf.own_node, w->config);
@@ -229,20 +263,27 @@ static void on_answer(void *ctx, int status, const void *rep_)
 		return;
 	}
 	p->known = rep->version;
-	if (rep->config.len)
-		take_config(p->owner, rpc_conn_peer(p->conn)->node_id, &rep->config);
+	if (p->node == p->owner->conf.own_node)
+		p->owner->own_fails = p->nr_dissents > 0;
+	if (rep->config.len || rep->deltas.len)
+		take_config(p, rep);
 	/* Ours may be of a lost history, which must not get into a restored state directory. */
 	if (rep->version >= p->owner->config->version)
 		remember(p->owner);
-	if (rep->config.len || !ask_status(p))
+	if (p->node != p->owner->conf.own_node && is_own_enough(p->owner)) {
+		rpc_conn_close(p->conn);
+		pause_poller(p, 0);
+	} else if (rep->config.len || rep->deltas.len || !ask_status(p)) {
 		ask(p);
+	}
 }
 
 static void ask(struct poller *p)
 {
 	uint64_t version = p->owner->config->version;
-	struct msg_config_get_req req = { .known = p->known > version ? p->known : version };
-	int r = rpc_call(p->conn, MSG_config_get, &req, POLL_MS, on_answer, p);
+	struct msg_config_get_req req = { .known = p->known > version ? p->known : version,
+					  .base = config_cursor_base(&p->cursor, p->owner->config) };
+	int r = rpc_call(p->conn, MSG_config_get, &req, is_own_enough(p->owner) ? OWN_POLL_MS : POLL_MS, on_answer, p);
 
 	p->asked_at = version;
 	if (r < 0) {
@@ -282,7 +323,7 @@ static void start(struct poller *p)
 	uv_timer_stop(&p->retry);
 	p->known = p->nr_dissents = 0;
 	p->agrees = false;
-	p->node = choose(w);
+	p->node = choose(w, p);
 	n = config_node_by_id(w->config, p->node);
 	if (!n) {
 		pause_poller(p, 0);
@@ -321,7 +362,7 @@ int confwatch_new(const struct confwatch_conf *conf, const struct config *config
 	}
 	w->conf = *conf;
 	w->config = config_ref(config);
-	w->nr_pollers = conf->own_only ? 1 : POLLERS;
+	w->nr_pollers = conf->own_only ? 1 : POLLERS + 1;
 	voices_of_config(&w->voices, conf->own_node, config);
 	doors_guard(conf->rpc, &w->config);
 	for (size_t i = 0; i < w->nr_pollers; i++) {
@@ -341,6 +382,7 @@ static void timer_closed(uv_handle_t *h)
 {
 	struct confwatch *w = ((struct poller *)h->data)->owner;
 
+	config_cursor_release(&((struct poller *)h->data)->cursor);
 	if (--w->nr_open)
 		return;
 	config_unref(w->config);

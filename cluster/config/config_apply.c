@@ -12,6 +12,7 @@
 #include "cluster/config/config_address.h"
 #include "cluster/config/config_pair.h"
 #include "cluster/config/config_service.h"
+#include "cluster/config/tree_shape.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 
@@ -213,6 +214,19 @@ int apply_node_set_state(struct config *c, const struct cmd_node_set_state *cmd)
 		return -EINVAL;
 	n->state = cmd->state;
 	return 0;
+}
+
+int apply_nodes_set_state(struct config *c, const struct cmd_nodes_set_state *cmd)
+{
+	struct wire_reader r = wire_reader_of(&cmd->states);
+	struct cmd_node_set_state one;
+	bool has_changed = false;
+
+	if (c->level < TREE_LEVEL)
+		return -EOPNOTSUPP;
+	while (!wire_get_u32(&r, &one.node) && !wire_get_u8(&r, &one.state))
+		has_changed |= apply_node_set_state(c, &one) == 0;
+	return has_changed ? 0 : -EINVAL;
 }
 
 int apply_node_set_voter(struct config *c, const struct cmd_node_set_voter *cmd)

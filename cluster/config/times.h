@@ -19,6 +19,12 @@ enum {
 	TIME_LEASE_MS = 500,	 /* a server may serve this long after it sent a heartbeat that was answered */
 	TIME_MARGIN_MS = 100,	 /* the leader waits this long beyond a lease before it promotes another */
 
+	/* The tree of a large cluster. No lease depends on these. */
+	TIME_ANNOUNCE_MS = 1000,     /* the leader announces the configuration, and nodes report, this often */
+	TIME_PARENT_SILENT_MS = 1350, /* a node leaves a parent that has sent nothing for this long */
+	TIME_CONTACT_MS = 3000,	     /* an announcement counts this long as contact with the quorum */
+	TIME_TREE_DOWN_MS = 8000,    /* a node that has not reported for this long is down */
+
 	/* A server and its members. */
 	TIME_MEMBER_ANSWER_MS = 500, /* a member that owes an answer is let go when its machine is silent for this long */
 	TIME_MEMBER_SLOW_MS = 5000,  /* or after this long, when only its daemon is */
@@ -39,6 +45,8 @@ enum {
 static_assert(3 * TIME_RAFT_HEARTBEAT_MS < TIME_RAFT_ELECTION_MS, "two lost messages do not start an election");
 static_assert(3 * TIME_HEARTBEAT_MS < TIME_LEASE_MS, "a lease outlasts two lost heartbeats");
 static_assert(TIME_HEARTBEAT_MS + TIME_RAFT_ELECTION_MS < TIME_LEASE_MS, "a lease outlasts a quick election");
+static_assert(TIME_ANNOUNCE_MS + TIME_CONTACT_MS + 2 * TIME_PARENT_SILENT_MS < TIME_TREE_DOWN_MS,
+	      "a node whose parent is cut off has time to try two others");
 static_assert(TIME_MEMBER_ANSWER_MS < TIME_MEMBER_SLOW_MS, "a dead member is let go before a slow one");
 static_assert(TIME_MEMBER_ANSWER_MS < TIME_ATTACH_MS, "a member has more time to connect than to answer");
 static_assert(TIME_FRESH_MS < TIME_STALE_MS, "the difference is for clocks that run at different speeds");

@@ -103,6 +103,11 @@ struct lease_peer {
 	enum node_state proposed; /* state asked for, and when */
 	uint64_t proposed_ms;
 	uint64_t voter_proposed_ms, full_proposed_ms, down_since_ms;
+	/* liveness.c */
+	uint64_t seen_ms;	/* its last heartbeat or report; 0: none that counts */
+	bool said_goodbye;	/* in that one */
+	bool needs_heartbeats;
+	uint64_t tree_until_ms; /* when it is down without a further report; 0: heartbeats decide */
 };
 
 struct lease_leader {
@@ -140,6 +145,7 @@ enum lease_event_type {
 	LEASE_LEAD,	 /* leads, with an entry of its own term applied */
 	LEASE_FOLLOW,	 /* does not lead any more */
 	LEASE_HEARTBEAT, /* from node (the leader's own too) */
+	LEASE_REPORT,	 /* from node, through the tree; it has `leaving` and renews no lease */
 	LEASE_EXITED,	 /* no daemon ran on node at some moment since asked_ms */
 	LEASE_TICK,	 /* at least every 50 ms while leading */
 };

@@ -8,7 +8,9 @@
 #include <sys/param.h>
 
 #include "cluster/config/config_rebuild.h"
+#include "cluster/config/tree_shape.h"
 #include "cluster/lease/lease_choice.h"
+#include "cluster/lease/liveness.h"
 #include "cluster/lease/placement.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
@@ -199,6 +201,9 @@ static void heartbeat(struct lease_leader *l, const struct lease_event *ev, cons
 
 	if (!p)
 		return;
+	liveness_note(p, ev);
+	if (ev->type == LEASE_REPORT)
+		return;
 	p->heard = true;
 	p->leaving = ev->leaving;
 	p->heard_ms = ev->now_ms;
@@ -246,7 +251,7 @@ static void take_over(struct lease_leader *l, const struct config *c, const stru
 
 static bool is_up(const struct lease_leader *l, const struct config_node *n, uint64_t now)
 {
-	return n->state == NODE_UP && lease_leader_alive(l, n->id, now);
+	return n->state == NODE_UP && liveness_of(l, n->id, now) == LIVENESS_ALIVE;
 }
 
 struct moment {
@@ -333,9 +338,13 @@ static enum node_state next_state(enum node_state s, bool alive, bool gone)
 	return s;
 }
 
-static void watch_state(struct lease_leader *l, const struct config_node *n, uint64_t now, struct lease_actions *out)
+/* With a BATCH, the change goes there: thousands of nodes may come or go at once. */
+static void watch_state(struct lease_leader *l, const struct config_node *n, uint64_t now, struct wire_writer *batch,
+			struct lease_actions *out)
 {
-	bool alive = lease_leader_alive(l, n->id, now), over = lease_over(l, n->id, now);
+	enum liveness liveness = liveness_of(l, n->id, now);
+	bool alive = liveness == LIVENESS_ALIVE, leaving = liveness == LIVENESS_LEAVING;
+	bool over = leaving || liveness == LIVENESS_DEAD;
 	struct lease_peer *p = peer_get(l, n->id);
 	enum node_state next;
 	struct cmd_node_set_state cmd = { .node = n->id };
@@ -346,11 +355,11 @@ static void watch_state(struct lease_leader *l, const struct config_node *n, uin
 		p->down_since_ms = 0;
 	else if (!p->down_since_ms)
 		p->down_since_ms = now;
-	next = p->leaving && n->state == NODE_UP ? NODE_GOINGDOWN : next_state(n->state, alive, over);
+	next = leaving && n->state == NODE_UP ? NODE_GOINGDOWN : next_state(n->state, alive, over);
 	if (next == n->state || (next == p->proposed && now < p->proposed_ms + RETRY_MS))
 		return;
 	cmd.state = (uint8_t)next;
-	if (propose(out, CMD_node_set_state, &cmd)) {
+	if (batch ? !wire_put_u32(batch, &cmd.node) && !wire_put_u8(batch, &cmd.state) : propose(out, CMD_node_set_state, &cmd)) {
 		p->proposed = next;
 		p->proposed_ms = now;
 	}
@@ -383,9 +392,9 @@ static void mirror_disk(struct lease_leader *l, const struct config_node *n, boo
 	struct lease_peer *p = peer_get(l, n->id);
 	struct cmd_node_set_disk_full cmd = { .node = n->id };
 
-	if (!p || !p->heard || (has_copies && !p->nr_pos))
+	if (!p || !(p->heard || p->seen_ms) || (has_copies && !p->nr_pos))
 		return;
-	for (size_t i = 0; i < p->nr_pos; i++)
+	for (size_t i = 0; p->needs_heartbeats && i < p->nr_pos; i++)
 		cmd.full |= p->pos[i].full;
 	if (n->disk_full == cmd.full || (p->full_proposed_ms && now < p->full_proposed_ms + RETRY_MS))
 		return;
@@ -514,7 +523,10 @@ static void tick(struct lease_leader *l, const struct lease_event *ev, const str
 	struct moment m = { l, ev->now_ms, config_rebuild_after_s(c) };
 	PLACEMENT_SCOPE(p);
 	bool known = placement_init(&p, c, looks_up, looks_whole, &m) == 0;
+	struct wire_writer states;
 
+	wire_writer_init(&states);
+	liveness_update(l, c, ev->now_ms);
 	p.is_lost = m.rebuild_after_s == CONFIG_REBUILD_NEVER ? NULL : looks_lost;
 	/* A tick has room for few proposals, and users wait for these. */
 	for (size_t i = 0; i < c->nr_fs; i++)
@@ -522,10 +534,13 @@ static void tick(struct lease_leader *l, const struct lease_event *ev, const str
 	for (size_t i = 0; known && i < c->nr_fs && out->nr_proposals < LEASE_PROPOSALS_MAX; i++)
 		keep_members(l, &p, &c->fs[i], ev->now_ms, out);
 	for (size_t i = 0; i < c->nr_nodes; i++) {
-		watch_state(l, &c->nodes[i], ev->now_ms, out);
+		watch_state(l, &c->nodes[i], ev->now_ms, config_is_large(c) ? &states : NULL, out);
 		mirror_voter(l, &c->nodes[i], ev, out);
 		mirror_disk(l, &c->nodes[i], !known || p.nodes[i].copies, ev->now_ms, out);
 	}
+	if (states.len)
+		propose(out, CMD_nodes_set_state, &(struct cmd_nodes_set_state){ wire_blob_of(&states) });
+	wire_writer_release(&states);
 	choose_voters(l, ev, c, out);
 }
 
@@ -567,7 +582,7 @@ void lease_leader_step(struct lease_leader *l, const struct lease_event *ev, con
 		l->no_grant_until_ms = ev->now_ms + l->times.raft_election_ms;
 	}
 	l->last_ms = ev->now_ms;
-	if (ev->type == LEASE_HEARTBEAT)
+	if (ev->type == LEASE_HEARTBEAT || ev->type == LEASE_REPORT)
 		heartbeat(l, ev, c, out);
 	else if (ev->type == LEASE_EXITED)
 		note_exit(l, ev, c);

@@ -54,7 +54,7 @@ static void take_priority(void)
 
 static void finish(struct cluster *cl)
 {
-	uv_close((uv_handle_t *)&cl->tick, NULL);
+	pace_stop(cl);
 	uv_close((uv_handle_t *)&cl->heartbeat_timer, NULL);
 	config_io_stop(cl);
 	propose_stop(cl);
@@ -62,6 +62,7 @@ static void finish(struct cluster *cl)
 	port_prober_free(cl->prober);
 	rpc_free(cl->rpc); /* ends what was sent with -ECANCELED */
 	propose_complete(cl);
+	tree_io_stop(cl);
 	raft_io_stop(cl);
 	worker_free(cl->worker);
 	mailbox_free(cl->mb);
@@ -127,6 +128,7 @@ static void on_tick(uv_timer_t *t)
 	struct cluster *cl = t->data;
 	uint64_t now = cluster_now_ms();
 
+	tree_io_step(cl);
 	links_tick(cl, now);
 	heartbeat_tick(cl, now);
 	services_tick(cl);
@@ -134,6 +136,7 @@ static void on_tick(uv_timer_t *t)
 	config_poll_tick(cl, now);
 	propose_tick(cl, now);
 	join_tick(cl, now);
+	pace_tick(cl, now);
 	if (cl->leaving && may_go(cl, now))
 		finish(cl);
 }
@@ -187,7 +190,9 @@ static int begin(struct cluster *cl)
 	}
 	uv_timer_init(&cl->loop, &cl->tick);
 	cl->tick.data = cl;
-	uv_timer_start(&cl->tick, on_tick, 0, CLUSTER_TICK_MS);
+	cl->on_tick = on_tick;
+	pace_tick_now(cl);
+	tree_io_start(cl);
 	heartbeat_start(cl);
 	return 0;
 }
@@ -340,7 +345,10 @@ static void leave(void *arg)
 	lease_node_drop(&cl->lease_node);
 	heartbeat_publish(cl);
 	heartbeat_send(cl);
+	overlay_report_now(&cl->overlay);
+	cl->goodbye_said |= !cl->is_direct;
 	cl->lead_tick_ms = 0;
+	pace_tick_now(cl);
 }
 
 void cluster_stop(struct cluster *cl)

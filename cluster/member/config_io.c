@@ -9,6 +9,7 @@
 #include <utlist.h>
 
 #include "cluster/client/doors.h"
+#include "cluster/config/tree_shape.h"
 #include "cluster/member/internal.h"
 #include "common/log.h"
 #include "common/worker.h"
@@ -49,7 +50,9 @@ static void news_drop(struct news *n)
 static void store_news(void *arg)
 {
 	struct news *n = arg;
-	int r = config_keep(n->cl->state_dir, n->config);
+	/* While thousands of nodes join, configurations come faster than the disk takes them. */
+	bool is_outdated = --n->cl->nr_unsaved && config_is_large(n->config);
+	int r = is_outdated ? 0 : config_keep(n->cl->state_dir, n->config);
 
 	if (r < 0)
 		log_warn("cluster", "%s: cannot save the cluster configuration: %s", n->cl->state_dir, strerror(-r));
@@ -78,62 +81,57 @@ static void keep(struct cluster *cl)
 {
 	struct news *n = news_new(cl);
 
-	if (n && worker_do(cl->worker, store_news, n) < 0)
+	if (!n)
+		return;
+	cl->nr_unsaved++;
+	if (worker_do(cl->worker, store_news, n) < 0) {
+		cl->nr_unsaved--;
 		news_drop(n);
+	}
 }
 
 /* ---- those who wait ---- */
 
-static void answer_poll(struct cluster *cl, struct poll *p, const struct wire_blob *bytes)
+static void answer_if_due(struct cluster *cl, struct poll *p, uint64_t now)
 {
 	struct msg_config_get_rep rep = { .version = cl->config->version };
+	/* Also without news: the next delta starts from this version. */
+	int r = config_feed_advance(&cl->feed, cl->config);
 
-	if (cl->config->version > p->known)
-		rep.config = *bytes;
+	if (!r && cl->config->version > p->known)
+		config_feed_get(&cl->feed, p->base, &rep.config, &rep.deltas);
+	else if (now < p->until_ms)
+		return;
 	DL_DELETE(cl->polls, p);
-	rpc_reply(p->rq, 0, &rep);
+	cl->nr_polls--;
+	rpc_reply(p->rq, r, &rep);
 	free(p);
 }
 
 static void answer_polls(struct cluster *cl, uint64_t now)
 {
-	struct wire_blob bytes = { 0 };
 	struct poll *p, *next;
-	void *buf = NULL;
-	size_t len;
 
-	DL_FOREACH_SAFE(cl->polls, p, next) {
-		bool newer = cl->config->version > p->known;
-
-		if (!newer && now < p->until_ms)
-			continue;
-		if (newer && !buf) {
-			if (config_encode(cl->config, &buf, &len) < 0)
-				return;
-			bytes = (struct wire_blob){ buf, (uint32_t)len };
-		}
-		answer_poll(cl, p, &bytes);
-	}
-	free(buf);
+	DL_FOREACH_SAFE(cl->polls, p, next)
+		answer_if_due(cl, p, now);
 }
 
 static void serve_config_get(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	struct cluster *cl = ctx;
 	const struct msg_config_get_req *req = msg;
-	struct poll *p = malloc(sizeof(*p)), *q;
-	size_t nr;
+	struct poll *p = malloc(sizeof(*p));
 
 	(void)conn;
-	DL_COUNT(cl->polls, q, nr);
-	if (!p || nr >= POLLS + POLLS_PER_NODE * cl->config->nr_nodes) {
+	if (!p || cl->nr_polls >= POLLS + POLLS_PER_NODE * cl->config->nr_nodes) {
 		free(p);
 		rpc_reply(rq, -EAGAIN, NULL);
 		return;
 	}
-	*p = (struct poll){ .rq = rq, .known = req->known, .until_ms = cluster_now_ms() + CLUSTER_POLL_HOLD_MS };
+	*p = (struct poll){ .rq = rq, .known = req->known, .base = req->base, .until_ms = cluster_now_ms() + CLUSTER_POLL_HOLD_MS };
 	DL_APPEND(cl->polls, p);
-	answer_polls(cl, 0);
+	cl->nr_polls++;
+	answer_if_due(cl, p, 0);
 }
 
 /* ---- adopting ---- */
@@ -153,20 +151,19 @@ void config_adopt(struct cluster *cl, const struct config *c)
 	keep(cl);
 	doors_set_config(cl->rpc, &cl->config);
 	answer_polls(cl, 0);
+	pace_tick_now(cl);
 }
 
-void config_adopt_bytes(struct cluster *cl, const struct wire_blob *b)
+const struct config_image *config_from_reply(struct cluster *cl, const struct wire_blob *whole, const struct wire_blob *deltas)
 {
-	_cleanup_config_ const struct config *c = NULL;
 	int r;
 
-	if (!b->len)
-		return;
-	r = config_decode(b->p, b->len, &c);
-	if (!r)
-		config_adopt(cl, c);
-	else
+	if (!whole->len && !deltas->len)
+		return NULL;
+	r = config_cursor_take(&cl->cursor, whole, deltas);
+	if (r < 0 && r != -ESTALE)
 		log_warn("cluster", "a configuration from another node cannot be read: %s", strerror(-r));
+	return r < 0 ? NULL : cl->cursor.image;
 }
 
 /* ---- asking ---- */
@@ -176,19 +173,23 @@ static void got(void *link, int status, const void *rep)
 {
 	const struct msg_config_get_rep *m = rep;
 	const struct link *l = link;
+	const struct config_image *image = status ? NULL : config_from_reply(l->cl, &m->config, &m->deltas);
 
-	if (!status && m->config.len &&
-	    (l->node == cluster_leader(l->cl) || voices_give(&l->cl->voices, l->node, &m->config)))
-		config_adopt_bytes(l->cl, &m->config);
+	if (image && (l->node == cluster_leader(l->cl) || voices_give(&l->cl->voices, l->node, &image->bytes)))
+		config_adopt(l->cl, image->config);
+}
+
+static bool ask(struct cluster *cl, rpc_done done)
+{
+	struct msg_config_get_req req = { cl->config->version, config_cursor_base(&cl->cursor, cl->config) };
+	struct link *l = link_to_ask(cl);
+
+	return l && rpc_call(l->conn, MSG_config_get, &req, POLL_TIMEOUT_MS, done, l) == 0;
 }
 
 void config_fetch(struct cluster *cl)
 {
-	struct msg_config_get_req req = { cl->config->version };
-	struct link *l = link_to_ask(cl);
-
-	if (l)
-		rpc_call(l->conn, MSG_config_get, &req, POLL_TIMEOUT_MS, got, l);
+	ask(cl, got);
 }
 
 static void poll_leader(struct cluster *cl, uint64_t now);
@@ -205,19 +206,15 @@ static void poll_done(void *ctx, int status, const void *rep)
 		cl->poll_ms = cluster_now_ms() + POLL_AGAIN_MS;
 	else
 		poll_leader(cl, cluster_now_ms());
+	if (!cl->polling)
+		pace_tick_soon(cl);
 }
 
-/* Everybody but the leader has a question with it all the time: news travel in half a round trip. */
+/* Every direct node but the leader has a question with it all the time: news travel in half a round trip. */
 static void poll_leader(struct cluster *cl, uint64_t now)
 {
-	struct msg_config_get_req req = { cl->config->version };
-	struct link *l;
-
-	if (cl->polling || now < cl->poll_ms || raft_core_is_leader(cl->core))
-		return;
-	l = link_to_ask(cl);
-	if (l && rpc_call(l->conn, MSG_config_get, &req, POLL_TIMEOUT_MS, poll_done, l) == 0)
-		cl->polling = true;
+	if (cl->is_direct && !cl->polling && now >= cl->poll_ms && !raft_core_is_leader(cl->core))
+		cl->polling = ask(cl, poll_done);
 }
 
 static void caught_up(void *ctx, int status, uint32_t result)
@@ -234,6 +231,8 @@ static void caught_up(void *ctx, int status, uint32_t result)
 
 void config_poll_tick(struct cluster *cl, uint64_t now)
 {
+	if (cl->current_wanted && !cl->current_version)
+		pace_need_voters(cl);
 	/* Only the log can tell: a leader that stood still may answer heartbeats with what it knew. */
 	if (cl->current_wanted && !cl->current_version && !cl->catching_up && cluster_has_quorum(cl)) {
 		cl->catching_up = true;
@@ -251,27 +250,40 @@ bool cluster_has_quorum(const struct cluster *cl)
 					       cluster_leader(cl) && now < cl->leader_heard_ms + cl->times.lease_ms;
 }
 
+static void reply_status(struct cluster *cl, struct rpc_req *rq, bool is_direct)
+{
+	uint32_t announced = is_direct ? 0 : overlay_leader(&cl->overlay, cluster_now_ms());
+	uint32_t leader = cluster_has_quorum(cl) ? cluster_leader(cl) : announced;
+	struct msg_status_rep rep = { .leader = leader ?: cluster_stranded_from(cl), .quorum = leader != 0 };
+	/* What it knows ends with the day it was removed. */
+	int r = cl->told_removed ? -EKEYREVOKED : config_feed_advance(&cl->feed, cl->config);
+
+	if (!r)
+		rep.config = cl->feed.head->bytes;
+	if (is_direct)
+		rpc_reply(rq, r, &(struct msg_status_direct_rep){ rep.leader, rep.quorum, rep.config });
+	else
+		rpc_reply(rq, r, &rep);
+}
+
 static void serve_status(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
-	struct cluster *cl = ctx;
-	struct msg_status_rep rep = { .quorum = cluster_has_quorum(cl) };
-	void *buf = NULL;
-	size_t len = 0;
-	/* What it knows ends with the day it was removed. */
-	int r = cl->told_removed ? -EKEYREVOKED : config_encode(cl->config, &buf, &len);
+	(void)conn, (void)msg;
+	reply_status(ctx, rq, false);
+}
 
-	(void)conn;
-	(void)msg;
-	rep.leader = rep.quorum ? cluster_leader(cl) : cluster_stranded_from(cl);
-	rep.config = (struct wire_blob){ buf, (uint32_t)len };
-	rpc_reply(rq, r, &rep);
-	free(buf);
+static void serve_status_direct(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	(void)conn, (void)msg;
+	if (!pace_defer(ctx, rq))
+		reply_status(ctx, rq, true);
 }
 
 void config_serve(struct cluster *cl)
 {
 	rpc_handle(cl->rpc, MSG_config_get, serve_config_get, cl);
 	rpc_handle(cl->rpc, MSG_status, serve_status, cl);
+	rpc_handle(cl->rpc, MSG_status_direct, serve_status_direct, cl);
 }
 
 void config_io_stop(struct cluster *cl)

@@ -297,8 +297,14 @@ static void due(uv_timer_t *t)
 {
 	struct cluster *cl = t->data;
 
+	if (!cl->is_direct) {
+		uv_timer_stop(t);
+		return;
+	}
 	heartbeat_send(cl);
 	heartbeat_hurry(cl, HURRY_MS);
+	if (!uv_is_active((uv_handle_t *)&cl->tick))
+		pace_tick_now(cl);
 }
 
 void heartbeat_hurry(struct cluster *cl, uint32_t ms)
@@ -328,6 +334,7 @@ void heartbeat_lead(struct cluster *cl, bool leads)
 	director_leader_release(&cl->directors);
 	cl->lead_tick_ms = 0;
 	cl->transferring = cl->told_ahead = false;
+	pace_tick_now(cl);
 }
 
 static void ignore(void *ctx, int status, uint32_t result)
@@ -337,11 +344,31 @@ static void ignore(void *ctx, int status, uint32_t result)
 	(void)result;
 }
 
+static void describe_state(struct cluster *cl, const struct cmd_node_set_state *st)
+{
+	const struct config_node *n = config_node_by_id(cl->applied, st->node);
+
+	log_info("lease", "node %s is %s", n ? n->name : "?", node_state_name(st->state));
+}
+
+static void describe_states(struct cluster *cl, const struct wire_blob *states)
+{
+	struct wire_reader r = wire_reader_of(states);
+	struct cmd_node_set_state st;
+	size_t nr = 0;
+
+	while (!wire_get_u32(&r, &st.node) && !wire_get_u8(&r, &st.state))
+		if (nr++ < LEASE_PROPOSALS_MAX)
+			describe_state(cl, &st);
+	if (nr > LEASE_PROPOSALS_MAX)
+		log_info("lease", "%zu more nodes change their state: see cfs status", nr - LEASE_PROPOSALS_MAX);
+}
+
 static void describe(struct cluster *cl, const struct wire_writer *w)
 {
 	struct cmd_fs_change fs;
 	struct cmd_node_set_state st;
-	const struct config_node *n;
+	struct cmd_nodes_set_state many;
 	const struct config_fs *old;
 
 	if (config_cmd_decode(w->buf, w->len, CMD_fs_change, &fs) == 0) {
@@ -352,8 +379,9 @@ static void describe(struct cluster *cl, const struct wire_writer *w)
 			log_info("lease", "filesystem %u: the cfsd of node %u has exited, so its lease was not waited for", fs.fs,
 				 old->server);
 	} else if (config_cmd_decode(w->buf, w->len, CMD_node_set_state, &st) == 0) {
-		n = config_node_by_id(cl->applied, st.node);
-		log_info("lease", "node %s is %s", n ? n->name : "?", node_state_name(st.state));
+		describe_state(cl, &st);
+	} else if (config_cmd_decode(w->buf, w->len, CMD_nodes_set_state, &many) == 0) {
+		describe_states(cl, &many.states);
 	}
 }
 
@@ -404,6 +432,8 @@ static void lead_tick(struct cluster *cl, uint64_t now)
 
 void heartbeat_tick(struct cluster *cl, uint64_t now)
 {
+	if (cl->is_direct && !uv_is_active((uv_handle_t *)&cl->heartbeat_timer))
+		uv_timer_start(&cl->heartbeat_timer, due, CLUSTER_TICK_MS, cl->times.heartbeat_ms);
 	tell_news(cl, now);
 	sole_voter_tick(cl, now);
 	if (now < cl->lead_tick_ms)

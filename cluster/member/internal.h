@@ -14,11 +14,13 @@
 #include "cluster/raft/raft_store.h"
 #include "cluster/identity/state_dir.h"
 #include "cluster/client/voices.h"
+#include "cluster/tree/overlay.h"
 #include "wire/rpc/rpc.h"
 #include "wire/tls/tls.h"
 
 enum {
 	CLUSTER_TICK_MS = 20,	     /* links, proposals, leases that end */
+	CLUSTER_IDLE_TICK_MS = 2000, /* the same on a node that only follows the tree */
 	CLUSTER_LEAD_TICK_MS = 40,   /* the leader's duties */
 	CLUSTER_POLL_HOLD_MS = 2000, /* how long config_get waits for news */
 	CLUSTER_PROPOSE_MS = 3000,   /* how long a proposal looks for a quorum */
@@ -33,6 +35,7 @@ struct link {
 	bool up;
 	uint64_t dial_ms; /* not before */
 	uint32_t backoff_ms;
+	uint64_t wanted_ms; /* when it was needed last */
 	uint64_t in_seq; /* the newest accepted connection that brought consensus messages (G13) */
 };
 
@@ -45,6 +48,7 @@ struct proposal {
 	struct cluster *cl;
 	enum proposal_state state;
 	uint64_t index, term; /* IN_LOG */
+	uint64_t version;     /* of a configuration that has the change, as the leader replied */
 	uint64_t deadline_ms, retry_ms;
 	uint64_t only_term; /* the leader's decision, which no later leader may take over; 0: any other */
 	bool local_only; /* asked for by another node: not forwarded again */
@@ -67,7 +71,7 @@ struct held_send {
 struct poll {
 	struct poll *prev, *next;
 	struct rpc_req *rq;
-	uint64_t known, until_ms;
+	uint64_t known, base, until_ms;
 };
 
 enum { CLUSTER_LEASE_CHAINS = 256 };
@@ -134,6 +138,18 @@ struct cluster {
 	struct proposal *proposals;
 	bool log_restored; /* the log's directory is a copy, and is not marked as ours again yet */
 
+	/* tree_io.c */
+	struct overlay overlay;
+	uv_timer_t tree_timer;
+	struct rpc_conn *parent_conn;
+	struct tls_signer *signer;
+
+	/* pace.c */
+	uv_timer_cb on_tick; /* NULL before the start and after the end */
+	bool is_direct;	     /* it keeps links to the voters, and sends heartbeats */
+	uint64_t direct_since_ms, direct_until_ms;
+	struct deferred *deferred;
+
 	/* sole_voter.c */
 	struct rpc_conn *compare_conn;
 	uint64_t compare_ms; /* the next attempt; UINT64_MAX: none is needed */
@@ -173,7 +189,11 @@ struct cluster {
 	size_t nr_usages;
 	struct balancer balancer;
 
+	struct config_feed feed;     /* for those who ask this node */
+	struct config_cursor cursor; /* for what this node asks the leader */
+	atomic_uint nr_unsaved;	     /* configurations that wait for the worker */
 	struct poll *polls;
+	size_t nr_polls;
 	bool polling;
 	uint64_t poll_ms; /* ask again not before */
 
@@ -202,6 +222,23 @@ void cluster_note_voters(struct cluster *cl);
 /* Who is said to lead, for a long time now, but by too few to be believed; 0: nobody. */
 uint32_t cluster_stranded_from(const struct cluster *cl);
 void trust_tick(struct cluster *cl, uint64_t now);
+
+/* ---- pace.c ---- */
+/* A tick follows in the next turn of the loop; or within CLUSTER_TICK_MS, on a node that is direct. */
+void pace_tick_now(struct cluster *cl);
+void pace_tick_soon(struct cluster *cl);
+/* Makes this node direct for a while. */
+void pace_need_voters(struct cluster *cl);
+/* The same for a request. True: its handler gets RQ again when the leader has been found. */
+bool pace_defer(struct cluster *cl, struct rpc_req *rq);
+/* At the end of each tick. */
+void pace_tick(struct cluster *cl, uint64_t now);
+void pace_stop(struct cluster *cl);
+
+/* ---- tree_io.c ---- */
+void tree_io_start(struct cluster *cl);
+void tree_io_step(struct cluster *cl);
+void tree_io_stop(struct cluster *cl);
 
 /* ---- raft_io.c ---- */
 int raft_io_open(struct cluster *cl);
@@ -272,6 +309,7 @@ void heartbeat_serve(struct cluster *cl);
 
 /* ---- usage.c ---- */
 void usage_tick(struct cluster *cl, uint64_t now);
+void usage_note_report(struct cluster *cl, const struct wire_node_report *report);
 void usage_serve(struct cluster *cl);
 
 /* ---- loads.c ---- */
@@ -288,7 +326,8 @@ void services_serve(struct cluster *cl);
 void config_adopt(struct cluster *cl, const struct config *c);
 /* Posts the newest to the user. */
 void config_tell(struct cluster *cl);
-void config_adopt_bytes(struct cluster *cl, const struct wire_blob *b);
+/* The configuration in a reply to a request with the base of `cursor`; borrowed. NULL: none. */
+const struct config_image *config_from_reply(struct cluster *cl, const struct wire_blob *whole, const struct wire_blob *deltas);
 void config_poll_tick(struct cluster *cl, uint64_t now);
 void config_fetch(struct cluster *cl); /* from the leader, at once */
 void config_io_stop(struct cluster *cl);

@@ -290,7 +290,7 @@ static void serve_join(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	else if (cl->has_ca_key && (raft_core_is_leader(cl->core) || knows_token(cl, &req->secret)))
 		start_join(cl, rq, false,
 			   &(struct join_fields){ req->node_name, req->host, req->port, &req->secret, &req->csr });
-	else
+	else if (!pace_defer(cl, rq))
 		forward(cl, rq, req);
 }
 

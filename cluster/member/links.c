@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Connections that we dial and keep: to every voter, and to all servers of the consensus membership; the
+ * Connections that a direct node (pace.c) dials and keeps: to every voter, and to all servers of the consensus membership; the
  * leader also to a few nodes that could get a vote. A dead one is
  * dialled again after 50 to 500 ms. Consensus messages, heartbeats and proposals leave on these; what others send comes
  * on those that they dialled. Cluster thread only.
@@ -10,11 +10,13 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "cluster/config/tree_shape.h"
 #include "cluster/member/internal.h"
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "wire/errors.h"
 
-enum { BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 500, DIAL_TIMEOUT_MS = 500 };
+enum { BACKOFF_MIN_MS = 50, BACKOFF_MAX_MS = 500, DIAL_TIMEOUT_MS = 500, UNUSED_MS = 1000 };
 
 static struct link *find(struct cluster *cl, uint32_t node)
 {
@@ -86,6 +88,7 @@ static void link_down(void *ctx, struct rpc_conn *conn, int err)
 		log_info("cluster", "connection to node %u lost: %s", l->node, wire_error_text(err));
 	else
 		log_debug("cluster", "node %u cannot be reached: %s", l->node, wire_error_text(err));
+	pace_tick_soon(l->cl);
 	l->conn = NULL;
 	l->up = false;
 	l->dial_ms = cluster_now_ms() + l->backoff_ms;
@@ -98,8 +101,12 @@ static void dial(struct cluster *cl, struct link *l, uint64_t now)
 {
 	const struct config_node *n = config_node_by_id(cl->config, l->node);
 
-	if (!n || l->conn || now < l->dial_ms)
+	if (!n || l->conn)
 		return;
+	if (now < l->dial_ms) {
+		pace_tick_soon(cl);
+		return;
+	}
 	if (rpc_connect(cl->rpc, n->host, n->port, DIAL_TIMEOUT_MS, &link_events, l, &l->conn) < 0) {
 		l->conn = NULL;
 		l->dial_ms = now + BACKOFF_MAX_MS;
@@ -123,8 +130,20 @@ static void keep_up(struct cluster *cl, uint32_t node, uint64_t now)
 {
 	struct link *l = node == cl->id.id ? NULL : link_of(cl, node);
 
-	if (l)
-		dial(cl, l, now);
+	if (!l)
+		return;
+	l->wanted_ms = now;
+	dial(cl, l, now);
+}
+
+static void close_unused(struct cluster *cl, uint64_t now)
+{
+	for (struct link *l = cl->links; l; l = l->next) {
+		if (!l->conn || now < l->wanted_ms + UNUSED_MS)
+			continue;
+		l->up = false;
+		rpc_conn_close(TAKE_PTR(l->conn));
+	}
 }
 
 /*
@@ -148,12 +167,11 @@ static size_t keep_up_candidates(struct cluster *cl, bool witnesses, size_t nr, 
 	return nr;
 }
 
-void links_tick(struct cluster *cl, uint64_t now)
+static void keep_up_voters(struct cluster *cl, uint64_t now)
 {
 	uint32_t servers[RAFT_CORE_SERVERS_MAX];
 	size_t nr = raft_core_servers(cl->core, servers);
 
-	forget_removed(cl);
 	for (size_t i = 0; i < nr; i++)
 		keep_up(cl, servers[i], now);
 	for (size_t i = 0; i < cl->config->nr_nodes; i++)
@@ -161,6 +179,15 @@ void links_tick(struct cluster *cl, uint64_t now)
 			keep_up(cl, cl->config->nodes[i].id, now);
 	if (cl->lease_leader.leading)
 		keep_up_candidates(cl, false, keep_up_candidates(cl, true, 0, now), now);
+}
+
+void links_tick(struct cluster *cl, uint64_t now)
+{
+	forget_removed(cl);
+	if (cl->is_direct)
+		keep_up_voters(cl, now);
+	if (config_is_large(cl->config) && !cl->proposals)
+		close_unused(cl, now);
 }
 
 void links_stop(struct cluster *cl)
@@ -183,4 +210,10 @@ static void accept_up(void *ctx, struct rpc_conn *conn)
 	rpc_conn_set_data(conn, (void *)(uintptr_t)++cl->next_seq);
 }
 
-const struct rpc_conn_events links_accept_events = { .up = accept_up };
+static void accept_down(void *ctx, struct rpc_conn *conn, int err)
+{
+	(void)err;
+	overlay_child_down(&((struct cluster *)ctx)->overlay, rpc_conn_peer(conn)->node_id, conn);
+}
+
+const struct rpc_conn_events links_accept_events = { accept_up, accept_down };

@@ -43,6 +43,12 @@ void propose_complete(struct cluster *cl)
 	DL_FOREACH_SAFE(cl->proposals, p, next) {
 		if (p->state != PROPOSAL_OVER)
 			continue;
+		/* The reply's deltas did not fit. The proposer must see its change, which the next poll brings. */
+		if (!p->status && p->version > cl->config->version) {
+			if (cluster_now_ms() < p->deadline_ms)
+				continue;
+			p->status = -EHOSTUNREACH;
+		}
 		DL_DELETE(cl->proposals, p);
 		p->done(p->ctx, p->status, p->result);
 		free(p);
@@ -56,10 +62,14 @@ static void sent_done(void *ctx, int status, const void *rep)
 	struct proposal *p = ctx;
 	const struct msg_propose_rep *m = rep;
 	struct cluster *cl = p->cl;
+	const struct config_image *image;
 
 	switch (status) {
 	case 0:
-		config_adopt_bytes(cl, &m->config);
+		image = m->version && m->version <= cl->config->version ? NULL : config_from_reply(cl, &m->config, &m->deltas);
+		if (image)
+			config_adopt(cl, image->config);
+		p->version = m->version;
 		over(p, 0, m->result);
 		break;
 	case -EREMCHG:
@@ -86,7 +96,7 @@ static void submit(struct proposal *p)
 static void send_to_leader(struct proposal *p)
 {
 	struct cluster *cl = p->cl;
-	struct msg_propose_req req = { { p->command, (uint32_t)p->len } };
+	struct msg_propose_req req = { { p->command, (uint32_t)p->len }, config_cursor_base(&cl->cursor, cl->config) };
 	struct rpc_conn *conn = p->local_only ? NULL : link_conn(cl, cluster_leader(cl));
 
 	p->state = PROPOSAL_SENT;
@@ -120,6 +130,8 @@ static struct proposal *add(struct cluster *cl, const void *cmd, size_t len, pro
 	p->deadline_ms = cluster_now_ms() + CLUSTER_PROPOSE_MS;
 	memcpy(p->command, cmd, len);
 	DL_APPEND(cl->proposals, p);
+	pace_need_voters(cl);
+	pace_tick_soon(cl);
 	return p;
 }
 
@@ -215,20 +227,18 @@ void propose_stop(struct cluster *cl)
 struct served {
 	struct cluster *cl;
 	struct rpc_req *rq;
+	uint64_t base;
 };
 
 static void served_done(void *ctx, int status, uint32_t result)
 {
 	struct served *s = ctx;
-	struct msg_propose_rep rep = { .result = result };
-	void *buf = NULL;
-	size_t len = 0;
+	struct msg_propose_rep rep = { .result = result, .version = s->cl->config->version };
 
 	/* With the configuration, so that the proposer sees its change at once. */
-	if (!status && config_encode(s->cl->config, &buf, &len) == 0)
-		rep.config = (struct wire_blob){ buf, (uint32_t)len };
+	if (!status && config_feed_advance(&s->cl->feed, s->cl->config) == 0)
+		config_feed_get(&s->cl->feed, s->base, &rep.config, &rep.deltas);
 	rpc_reply(s->rq, status, &rep);
-	free(buf);
 	free(s);
 }
 
@@ -328,7 +338,7 @@ static void serve_propose(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, 
 		r = -EAGAIN;
 	s = r ? NULL : malloc(sizeof(*s));
 	if (!r && s) {
-		*s = (struct served){ cl, rq };
+		*s = (struct served){ cl, rq, req->base };
 		p = add(cl, req->command.p, req->command.len, served_done, s);
 		if (p) {
 			p->local_only = true;

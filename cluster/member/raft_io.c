@@ -11,6 +11,7 @@
 #include <sys/random.h>
 #include <utlist.h>
 
+#include "cluster/config/tree_shape.h"
 #include "cluster/member/internal.h"
 #include "cluster/identity/origin.h"
 #include "cluster/identity/recovery.h"
@@ -178,19 +179,28 @@ static void cannot_apply(const struct raft_action *a, const char *what, int err)
 	abort();
 }
 
+static void publish_applied(struct cluster *cl)
+{
+	_cleanup_config_ const struct config *c = NULL;
+
+	if (cl->applied->version <= cl->config->version)
+		return;
+	c = config_copy(cl->applied);
+	if (!c)
+		cannot_apply(&(struct raft_action){ .index = cl->applied->version }, "entry", -ENOMEM);
+	config_adopt(cl, c);
+}
+
 static void apply(struct cluster *cl, const struct raft_action *a)
 {
 	int r = config_apply(cl->applied, a->data, a->len, a->index);
-	bool is_news = r >= 0 && a->index > cl->config->version;
-	_cleanup_config_ const struct config *c = is_news ? config_copy(cl->applied) : NULL;
 
-	if (r == -EPROTONOSUPPORT)
+	if (r == -EPROTONOSUPPORT || r == -ENOMEM)
 		cannot_apply(a, "entry", r);
-	if (r == -ENOMEM || (is_news && !c))
-		cannot_apply(a, "entry", -ENOMEM);
 	propose_applied(cl, a->index, a->term, r);
-	if (is_news)
-		config_adopt(cl, c);
+	/* A large configuration is published once for all entries of a step. */
+	if (!config_is_large(cl->applied))
+		publish_applied(cl);
 }
 
 static void restore(struct cluster *cl, const struct raft_action *a)
@@ -251,7 +261,11 @@ static void raft_due(uv_timer_t *t)
 static void rearm(struct cluster *cl)
 {
 	uint64_t now = cluster_now_ms(), at = raft_core_timeout(cl->core);
+	size_t nr;
 
+	/* A node with an empty log only waits for a leader's message. */
+	if (!raft_core_leader(cl->core) && !cluster_votes_by_log(cl, &nr) && !nr)
+		return;
 	uv_update_time(&cl->loop);
 	uv_timer_start(&cl->raft_timer, raft_due, at > now ? at - now : 0, 0);
 }
@@ -276,6 +290,7 @@ static void consume(struct cluster *cl, struct raft_actions *acts)
 	write_actions(cl, acts);
 	for (size_t i = 0; i < acts->nr; i++)
 		act(cl, &acts->v[i], &want_state);
+	publish_applied(cl);
 	if (want_state && config_encode(cl->applied, &buf, &len) == 0) {
 		step(cl, &(struct raft_core_event){ .kind = RAFT_EV_STATE, .data = buf, .len = len });
 		free(buf);
@@ -343,6 +358,7 @@ static void serve_raft(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	if (!l || seq < l->in_seq)
 		return;
 	l->in_seq = seq;
+	pace_need_voters(cl);
 	/* The log brings the configuration, and votes. A leader sends again until we know that it leads. */
 	if (raft_core_is_leaders(m->message.p, m->message.len) && !cluster_votes(cl) &&
 	    !voices_follow(&cl->voices, from, cluster_now_ms()))

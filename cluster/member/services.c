@@ -34,6 +34,8 @@ static void pass_on(struct cluster *cl, const struct rpc_peer *from, struct rpc_
 {
 	struct rpc_conn *leader = link_conn(cl, cluster_leader(cl));
 
+	if (pace_defer(cl, rq))
+		return;
 	if ((from->role != RPC_ROLE_CLIENT && from->node_id != cl->id.id) || !leader ||
 	    rpc_call(leader, type, req, timeout_ms, passed_on, rq) < 0)
 		rpc_reply(rq, -EHOSTUNREACH, NULL);

@@ -60,6 +60,8 @@ void cluster_unref(struct cluster *cl)
 	uv_sem_destroy(&cl->started);
 	config_unref(cl->config);
 	config_unref(cl->applied);
+	config_feed_release(&cl->feed);
+	config_cursor_release(&cl->cursor);
 	lease_leader_release(&cl->lease_leader);
 	lease_node_release(&cl->lease_node);
 	director_leader_release(&cl->directors);

@@ -34,6 +34,21 @@ static void note(struct cluster *cl, uint32_t node, const struct wire_blob *rows
 	}
 }
 
+/* A direct node tells more than its report has. */
+void usage_note_report(struct cluster *cl, const struct wire_node_report *report)
+{
+	struct wire_writer w;
+	struct wire_blob rows;
+
+	if (lease_leader_alive(&cl->lease_leader, report->node, cluster_now_ms()))
+		return;
+	wire_writer_init(&w);
+	wire_put_usage(&w, &(struct wire_usage){ .bytes = report->disk_bytes, .size = report->disk_size });
+	rows = wire_blob_of(&w);
+	note(cl, report->node, &rows);
+	wire_writer_release(&w);
+}
+
 static struct wire_blob gather(struct cluster *cl, struct wire_writer *w)
 {
 	wire_writer_init(w);

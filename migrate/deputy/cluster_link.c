@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/deputy/cluster_link.h"
 
+#include "cluster/config/tree_shape.h"
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "migrate/deputy/restart.h"
@@ -29,10 +30,25 @@ static void got_status(void *ctx, int status, const void *msg)
 	l->had_quorum(l->ctx);
 }
 
+static void got_status_direct(void *ctx, int status, const void *msg)
+{
+	const struct msg_status_direct_rep *rep = msg;
+
+	got_status(ctx, status,
+		   status ? NULL :
+			    &(struct msg_status_rep){ rep->leader, rep->quorum, rep->config });
+}
+
 static void send_status(void *ctx, int status, struct rpc_conn *conn)
 {
-	if (status ||
-	    rpc_call(conn, MSG_status, &(struct msg_status_req){}, FRESH_MS, got_status, ctx))
+	/* The supervisor needs proof that its node is not DOWN, which the tree cannot give. */
+	if (!status && rpc_conn_peer(conn)->level >= TREE_LEVEL)
+		status = rpc_call(conn, MSG_status_direct, &(struct msg_status_direct_req){},
+				  FRESH_MS, got_status_direct, ctx);
+	else if (!status)
+		status = rpc_call(conn, MSG_status, &(struct msg_status_req){}, FRESH_MS,
+				  got_status, ctx);
+	if (status)
 		free(ctx);
 }
 

@@ -86,7 +86,7 @@ cluster: wire common
 	cluster/member
 	cluster/client
 	cluster/identity
-	cluster/lease
+	cluster/lease cluster/tree
 	cluster/raft
 	cluster/events
 	cluster/config

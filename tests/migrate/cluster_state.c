@@ -134,6 +134,7 @@ static int serve(const char *dir)
 	if (r)
 		return r;
 	rpc_handle(rpc, MSG_status, serve_status, NULL);
+	rpc_handle(rpc, MSG_status_direct, serve_status, NULL);
 	uv_timer_init(uv_default_loop(), &poll);
 	rpc_handle(rpc, MSG_config_get, serve_config_get, &poll);
 	return uv_run(uv_default_loop(), UV_RUN_DEFAULT);

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "cluster/client/exit_notice.h"
+#include "cluster/config/tree_shape.h"
 #include "cluster/identity/state_dir.h"
 #include "common/cleanup.h"
 #include "common/input.h"
@@ -60,6 +61,9 @@ static int tell_voters(const char *state_dir, struct tls_identity *tls)
 
 	if (!r)
 		r = config_file_load(state_dir, &config);
+	/* Such a node has no lease, and thousands of notices at once would keep the voters busy. */
+	if (!r && !tree_needs_heartbeats(config, id.id))
+		return 0;
 	if (!r)
 		r = uv_loop_init(&loop);
 	if (r < 0)

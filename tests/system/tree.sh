@@ -17,8 +17,9 @@ quorum_is() { [[ $(says "$1" 's["quorum"]') == "$2" ]]; }
 serves() { [[ $(says node4 "[f['server'] for f in s['filesystems'] if f['name'] == '$2'][0]") == "$1" ]]; }
 
 lab up 36 --no-mount
+eventually 20 "all nodes are up" sees_not_up node1 ""
+on node1 cfs upgrade
 for node in node20 node35; do on "$node" mount -t fuse.cfs cfs /cluster; done
-eventually 20 "all nodes are up" sees_not_up node35 ""
 
 step "a node has one connection, its mount included"
 eventually 20 "node20 hangs below node17" has_only_parent node20 node17
@@ -50,7 +51,7 @@ for node in "${victims[@]}"; do lab start "$node"; done
 step "a mount outlives its cfsd, and leaves the voters when cfsd is back"
 on node20 pkill -x cfsd
 eventually 3 "node20 has said goodbye" sees_not_up node35 node20
-on node35 cfs fs create /cluster/new
+on node35 cfs fs create new --at /cluster/new
 on node35 sh -c 'echo new >/cluster/new/file'
 must_be "a file of a new filesystem" "$(on node20 cat /cluster/new/file)" new
 on node20 cfsd >/dev/null 2>&1

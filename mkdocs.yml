@@ -39,6 +39,7 @@ nav:
   - Administration:
       - Installation: install.md
       - Operations: operations.md
+      - Large clusters: scaling.md
       - Monitoring: monitoring.md
       - Checksums and scrubs: scrub.md
       - InfiniBand and RoCE: rdma.md
@@ -54,6 +55,7 @@ nav:
   - Design:
       - Overview: design/overview.md
       - Cluster: design/cluster.md
+      - Deltas and the tree: design/scaling.md
       - Server: design/server.md
       - Checksums: design/checksums.md
       - Mount: design/mount.md

@@ -6,6 +6,8 @@ from pathlib import Path
 DOCS = Path(__file__).resolve().parent.parent
 COLOURS = {"local": "#b6bfc9", "passthrough": "#66727f", "CFS": "#1f5fa8", "MooseFS": "#d9822b"}
 PAUSE_COLOURS = {"median": "#1f5fa8", "maximum": "#b6bfc9"}
+SIZE_COLOURS = {"50 nodes": "#b6bfc9", "500 nodes": "#66727f", "5,000 nodes": "#1f5fa8"}
+SCALE_COSTS = {"messages": "messages a second", "bytes": "kB a second", "memory": "kB of memory"}
 SMALL_FILES = ["create", "mkdir", "create + 4 KiB", "open + read + close", "rename", "unlink"]
 PROGRAMS = ["untar", "cp -a", "rm -rf", "git clone", "git status", "make -j2"]
 WIDTH, LEFT, LONGEST_BAR, ROW = 560, 120, 370, 20
@@ -31,7 +33,7 @@ def number(cell: str) -> float:
 
 def chart(title: str, groups: dict[str, Cells], columns: list[str]) -> str:
     largest = max(number(cells[column]) for cells in groups.values() for column in columns)
-    colours = COLOURS | PAUSE_COLOURS
+    colours = COLOURS | PAUSE_COLOURS | SIZE_COLOURS
     parts = [f'<text x="16" y="28" font-size="17" font-weight="bold">{title}</text>']
     y = 34
     for label, cells in groups.items():
@@ -60,6 +62,15 @@ def main() -> None:
         ["passthrough", "CFS", "MooseFS"]))
     (DOCS / "images/programs.svg").write_text(chart(
         "Seconds (less is better)", {name: rows[f"{name}, s"] for name in PROGRAMS}, list(COLOURS)))
+    for name, cost in SCALE_COSTS.items():
+        (DOCS / f"images/scale-{name}.svg").write_text(chart(
+            f"Cost for one node: {cost}",
+            {role: rows[f"{role}, {cost}"] for role in ["leader", "voter", "head", "leaf"]},
+            list(SIZE_COLOURS)))
+    (DOCS / "images/scale-news.svg").write_text(chart(
+        "Milliseconds until all nodes know",
+        {label: cells for label, cells in rows.items() if label.startswith("a change")},
+        list(SIZE_COLOURS)))
     pauses = {label.replace("`", ""): cells for label, cells in rows.items() if "pause, ms" in cells}
     if pauses:
         (DOCS / "images/pauses.svg").write_text(chart(

@@ -17,12 +17,10 @@ enum { NODES_MIN = 50, RACK = 40, JOINS_WAITING_MAX = 256, POLL_MS = 20, PATIENC
 struct scale sim;
 static const char *phase_name = "start";
 
-void require(bool holds, const char *fmt, ...)
+void fail(const char *fmt, ...)
 {
 	va_list ap;
 
-	if (holds)
-		return;
 	fprintf(stderr, "%u nodes, seed %" PRIu64 ", %s, at %" PRIu64 " ms: ", sim.nr_nodes,
 		sim.seed, phase_name, now_ms());
 	va_start(ap, fmt);

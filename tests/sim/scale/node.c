@@ -26,8 +26,7 @@ static uint32_t leader_of(const struct node *n)
 
 static struct overlay_view view_of(const struct node *n)
 {
-	return (struct overlay_view){ now_ms(), n->config, leader_of(n),
-				      voter_leads(n) ? raft_core_term(n->voter->core) : 0 };
+	return (struct overlay_view){ now_ms(), n->config, leader_of(n), voter_term(n) };
 }
 
 static void tell_leases(struct node *n, struct lease_event ev)

@@ -74,7 +74,8 @@ static inline uint64_t now_ms(void)
 }
 
 /* main.c */
-void require(bool holds, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void fail(const char *fmt, ...) __attribute__((noreturn, format(printf, 1, 2)));
+#define require(holds, ...) ((holds) ? (void)0 : fail(__VA_ARGS__))
 
 /* network.c */
 typedef void (*node_fn)(struct node *n, uint64_t arg);
@@ -98,6 +99,8 @@ void voter_start(struct node *n);
 void voter_kill(struct node *n);
 void voter_receive(struct node *n, uint32_t from, const struct wire_blob *message);
 bool voter_leads(const struct node *n);
+/* In which N leads; 0: it does not. */
+uint64_t voter_term(const struct node *n);
 /* The leader; NULL: there is none. */
 struct node *voter_leader(void);
 /* Submits a command, if there is a leader. */

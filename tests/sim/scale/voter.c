@@ -18,6 +18,11 @@ bool voter_leads(const struct node *n)
 	return n->is_up && n->voter && n->voter->leases.leading;
 }
 
+uint64_t voter_term(const struct node *n)
+{
+	return voter_leads(n) ? raft_core_term(n->voter->core) : 0;
+}
+
 struct node *voter_leader(void)
 {
 	EACH_NODE(n)
@@ -39,8 +44,10 @@ static void start_joined(struct node *leader, struct node *n, const struct confi
 static void note_commit(struct node *leader, const struct config_image *image)
 {
 	const struct config *c = image->config;
+	uint64_t *times = realloc(sim.commit_times, (c->version + 1) * sizeof(*times));
 
-	sim.commit_times = realloc(sim.commit_times, (c->version + 1) * sizeof(*sim.commit_times));
+	require(times, "out of memory");
+	sim.commit_times = times;
 	for (uint64_t version = sim.committed->version + 1; version <= c->version; version++)
 		sim.commit_times[version] = sim.world.now;
 	config_set(&sim.committed, c);

@@ -9,6 +9,7 @@
 #include "cli/lib/ask.h"
 #include "cli/lib/cmd.h"
 #include "cli/cluster/connect_back.h"
+#include "cli/cluster/join_retry.h"
 #include "cli/cluster/new_node.h"
 #include "cli/cluster/token_input.h"
 #include "cli/lib/mount_point.h"
@@ -91,9 +92,12 @@ static void explain(int r, const struct new_node *a, const char *where, const st
 			    "cluster's; create a new token with cfs token\n", a->verb, where);
 		break;
 	case -EKEYEXPIRED:
-		print_error("cfs %s: this token is no longer valid: it was used before, has "
+		print_error("cfs %s: this token is no longer valid: it was used before, was revoked, has "
 				"expired, or a node has left or was removed since. Create a new "
 				"token with cfs token\n", a->verb);
+		break;
+	case -EAGAIN:
+		print_error("cfs %s: %s is still busy with other machines: repeat this command\n", a->verb, where);
 		break;
 	case -ENOTUNIQ:
 		print_error("cfs %s: the cluster has a node %s already, in this or another letter case: choose another --name, "
@@ -167,6 +171,7 @@ int new_node_join(const struct new_node *a, struct node_identity *ret_id)
 	char host[256], text[TOKEN_INPUT_MAX];
 	struct node_identity id;
 	struct join_token token;
+	struct join_retry retry;
 	uint16_t port = 0;
 	int r;
 
@@ -179,7 +184,10 @@ int new_node_join(const struct new_node *a, struct node_identity *ret_id)
 	if (token_input_get(a->verb, a->token, text, &token) < 0 || check_here(a, state_dir_choose(NULL)) < 0 ||
 	    check_address(a, &token, &id) < 0)
 		return 1;
-	r = state_dir_join(state_dir_choose(NULL), a->where ? host : "", port, text, &id, JOIN_MS);
+	join_retry_init(&retry, a->verb, token.uses);
+	do
+		r = state_dir_join(state_dir_choose(NULL), a->where ? host : "", port, text, &id, JOIN_MS);
+	while (join_retry_wait(&retry, r));
 	if (r < 0) {
 		name_cluster(a, &token, host, sizeof(host));
 		explain(r, a, host, &id);
@@ -210,8 +218,8 @@ int cmd_join(int argc, char **argv)
 
 	cli_parse(token_input_merge(argc, argv, merged), argv, options, parse, "HOST[:PORT] TOKEN",
 		  "Makes this machine a node of the cluster that HOST belongs to.\v"
-		  "TOKEN is the output of cfs token on a node of the cluster, and is valid for one "
-		  "machine. If TOKEN is -, it is read from standard input.",
+		  "TOKEN is the output of cfs token on a node of the cluster. "
+		  "If TOKEN is -, it is read from standard input.",
 		  &a);
 	status = new_node_join(&a, &id);
 	if (status)

@@ -1,53 +1,148 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* cfs token: a one-use token for a machine that shall join. */
+/* cfs token: makes, lists and revokes the tokens with which machines join. */
+#include <errno.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "cli/cluster/new_node.h"
+#include "cli/cluster/token_admin.h"
 #include "cli/lib/args.h"
 #include "cli/lib/ask.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/units.h"
+#include "common/cleanup.h"
+#include "common/escape.h"
 
 enum { TOKEN_MS = 10000 };
 
+struct token_args {
+	uint64_t uses, ttl_s; /* 0: not given */
+	const char *revoke;
+	bool list, json;
+};
+
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
-	if (key != 'j')
-		return key == ARGP_KEY_ARG ? (usage_error(state, "unexpected argument %s", arg), 0) : ARGP_ERR_UNKNOWN;
-	*(bool *)state->input = true;
-	return 0;
+	struct token_args *a = state->input;
+
+	switch (key) {
+	case 'u':
+		if (units_parse_count(arg, &a->uses) < 0 || !a->uses || a->uses > CONFIG_NODES_MAX)
+			usage_error(state, "--uses must be a number from 1 to %u, not '%s'", CONFIG_NODES_MAX, arg);
+		return 0;
+	case 't':
+		if (units_parse_time(arg, &a->ttl_s) < 0 || a->ttl_s > TOKEN_TTL_MAX_S)
+			usage_error(state, "--ttl must be a time from 1s to 7d, not '%s'", arg);
+		return 0;
+	case 'r':
+		if (a->revoke)
+			usage_error(state, "give --revoke once: it takes one token, or all");
+		a->revoke = arg;
+		return 0;
+	case 'l':
+		a->list = true;
+		return 0;
+	case 'j':
+		a->json = true;
+		return 0;
+	case ARGP_KEY_ARG:
+		usage_error(state, "unexpected argument %s", arg);
+		return 0;
+	case ARGP_KEY_END:
+		if (a->revoke && (a->list || a->json))
+			usage_error(state, "--revoke cannot be combined with --list or --json");
+		if ((a->revoke || a->list) && (a->uses || a->ttl_s))
+			usage_error(state, "--uses and --ttl are for a new token, not for --list or --revoke");
+		return 0;
+	default:
+		return ARGP_ERR_UNKNOWN;
+	}
 }
 
-int cmd_token(int argc, char **argv)
+static void explain(const struct cli_node *n, uint32_t uses, int err)
 {
-	static const struct argp_option options[] = {
-		{ "json", 'j', NULL, 0, "As JSON: token, seconds (how long it is valid), expires (seconds since 1970)", 0 },
-		{ 0 },
-	};
-	struct msg_token_new_req req = { NEW_NODE_TOKEN_TTL_S };
-	struct msg_token_new_rep *rep;
-	bool json = false;
-	void *p;
+	if (err == -EOVERFLOW)
+		print_error("cfs token: cluster %s has room for %u more nodes, not %u: it was created for %u, and ids of removed "
+			    "nodes are not reused. Lower --uses, or create a larger cluster with cfs init --max-nodes\n",
+			    n->id.cluster_name, config_nr_free_node_ids(n->config), uses, config_max_node_id(n->config));
+	else if (err == -EMLINK)
+		print_error("cfs token: %d tokens for several machines are valid, which is the limit: see cfs token --list, "
+			    "and revoke one\n", CONFIG_MULTI_TOKENS_MAX);
+	else
+		cli_explain("token", n, err);
+}
 
-	cli_parse(argc, argv, options, parse, "", "Prints a token with which one machine can join "
-		"the cluster within an hour.",
-		  &json);
-	if (cli_ask("token", MSG_token_new, &req, TOKEN_MS, &p) < 0)
+static int make_token(const struct cli_node *n, uint32_t uses, uint32_t ttl_s, bool json)
+{
+	_cleanup_free_ void *rep = NULL;
+	const char *token;
+	int r;
+
+	if (uses > 1)
+		r = cli_ask_as(n, true, MSG_token_new_multi, &(struct msg_token_new_multi_req){ ttl_s, uses }, TOKEN_MS, &rep);
+	else
+		r = cli_ask_as(n, true, MSG_token_new, &(struct msg_token_new_req){ ttl_s }, TOKEN_MS, &rep);
+	if (r < 0) {
+		explain(n, uses, r);
 		return 1;
-	rep = p;
+	}
+	token = uses > 1 ? ((struct msg_token_new_multi_rep *)rep)->token : ((struct msg_token_new_rep *)rep)->token;
 	if (json) {
 		/* By this machine's date. The cluster counts the time itself, and only while it has a leader. */
-		json_t *j = json_pack("{s:s, s:I, s:I}", "token", rep->token, "seconds", (json_int_t)req.ttl_s, "expires",
-				      (json_int_t)time(NULL) + req.ttl_s);
+		json_t *j = json_pack("{s:s, s:i, s:I, s:I}", "token", token, "uses", (int)uses, "seconds", (json_int_t)ttl_s,
+				      "expires", (json_int_t)time(NULL) + ttl_s);
 
 		json_dumpf(j, stdout, JSON_INDENT(1));
 		puts("");
 		json_decref(j);
 	} else {
-		puts(rep->token);
+		puts(token);
 	}
-	free(rep);
 	return 0;
+}
+
+static int run(struct cli_node *n, const struct token_args *a)
+{
+	bool needs_level = a->revoke || a->uses > 1;
+	int r = needs_level || a->list ? cli_ask_config(n, TOKEN_MS, &n->config, NULL) : 1;
+
+	/* A change waits for a quorum by itself, but a list would be stale. */
+	if (r < 0 || (!r && a->list)) {
+		cli_explain("token", n, r ?: -EHOSTUNREACH);
+		return 1;
+	}
+	if (needs_level && n->config->level < CONFIG_TOKEN_USES_LEVEL) {
+		print_error("cfs token: %s needs cluster level %u: run cfs upgrade once, also on a new cluster; older versions of "
+			    "CFS cannot join after that\n", a->revoke ? "--revoke" : "--uses", CONFIG_TOKEN_USES_LEVEL);
+		return 1;
+	}
+	if (a->list)
+		return token_list(n, a->json);
+	if (a->revoke)
+		return token_revoke(n, a->revoke);
+	return make_token(n, (uint32_t)a->uses ?: 1, (uint32_t)a->ttl_s ?: NEW_NODE_TOKEN_TTL_S, a->json);
+}
+
+int cmd_token(int argc, char **argv)
+{
+	static const struct argp_option options[] = {
+		{ "uses", 'u', "N", 0, "How many machines can join with the token [1]", 0 },
+		{ "ttl", 't', "TIME", 0, "How long the token is valid, at most 7d [1h]", 0 },
+		{ "list", 'l', NULL, 0, "List the valid tokens by id", 0 },
+		{ "revoke", 'r', "ID", 0, "Revoke a token. ID can also be the token, - for standard input, or all", 0 },
+		{ "json", 'j', NULL, 0, "Print the new token or the list as JSON", 0 },
+		{ 0 },
+	};
+	struct token_args a = { 0 };
+	struct cli_node n;
+	int status;
+
+	cli_parse(argc, argv, options, parse, "", "Prints a token with which machines can join the cluster.", &a);
+	if (cli_node_load("token", &n) < 0)
+		return 1;
+	status = run(&n, &a);
+	cli_node_release(&n);
+	return status;
 }

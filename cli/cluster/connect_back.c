@@ -8,6 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "cli/cluster/join_retry.h"
 #include "cli/lib/args.h"
 #include "cluster/client/port_probe.h"
 #include "common/escape.h"
@@ -78,12 +79,14 @@ static void ask_all(struct check *c, uv_loop_t *loop, struct rpc *rpc)
 {
 	static const struct rpc_conn_events events = { on_up, on_down };
 
-	c->nr_waiting = c->token->nr_addresses;
 	for (size_t i = 0; i < c->token->nr_addresses; i++) {
 		struct question *q = &c->questions[i];
 		struct rpc_conn *conn;
 		int r;
 
+		if (q->is_over && !q->status)
+			continue;
+		c->nr_waiting++;
 		*q = (struct question){ .check = c, .key = c->token->address[i].key };
 		r = rpc_connect(rpc, c->token->address[i].host, c->token->address[i].port,
 				CONNECT_MS, &events, q, &conn);
@@ -114,6 +117,37 @@ static int ask(struct check *c)
 	uv_run(&loop, UV_RUN_DEFAULT);
 	uv_loop_close(&loop);
 	tls_identity_free(tls);
+	return r;
+}
+
+/* Why to ask again, or 0. A silent node may be down: it counts only if none has answered. */
+static int reason_to_repeat(const struct check *c, const struct join_retry *retry)
+{
+	bool has_answer = false;
+	int reason = 0;
+
+	for (size_t i = 0; i < c->token->nr_addresses; i++) {
+		int status = c->questions[i].status;
+
+		if (status == -EAGAIN)
+			return status;
+		if (join_retry_applies(retry, status))
+			reason = status;
+		else
+			has_answer |= status != -ECONNREFUSED;
+	}
+	return has_answer ? 0 : reason;
+}
+
+static int ask_until_answered(struct check *c)
+{
+	struct join_retry retry;
+	int r;
+
+	join_retry_init(&retry, c->verb, c->token->uses);
+	do
+		r = ask(c) ?: reason_to_repeat(c, &retry);
+	while (join_retry_wait(&retry, r));
 	return r;
 }
 
@@ -199,7 +233,7 @@ int connect_back_check(const char *verb, const struct join_token *token,
 	while (nr < NODE_PORTS && (r = cli_listen(id->host, (uint16_t)(id->port + nr))) >= 0)
 		c.listeners[nr++] = r;
 	if (r >= 0)
-		r = ask(&c);
+		r = ask_until_answered(&c);
 	if (r < 0)
 		print_error("cfs %s: cannot check that the cluster can connect to %s: %s\n", verb,
 			    id->host, strerror(-r));

@@ -115,17 +115,3 @@ void cli_explain(const char *verb, const struct cli_node *n, int err)
 		print_error("cfs %s: cluster %s refuses the request: %s\n", verb, n->id.cluster_name, wire_error_text(err));
 	}
 }
-
-int cli_ask(const char *verb, enum msg_type type, const void *req, uint32_t timeout_ms, void **ret_rep)
-{
-	struct cli_node n;
-	int r = cli_node_load(verb, &n);
-
-	if (r < 0)
-		return r;
-	r = cli_ask_as(&n, true, type, req, timeout_ms, ret_rep);
-	if (r < 0)
-		cli_explain(verb, &n, r);
-	cli_node_release(&n);
-	return r;
-}

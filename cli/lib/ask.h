@@ -10,9 +10,7 @@
 
 /* N, and nobody else at its address: for once_call(). */
 struct once_peer cli_peer(const struct config_node *n, unsigned port_offset);
-/* As once_call(); says on stderr when nobody answers or the answer is no. The reply is free()d by the caller. */
-int cli_ask(const char *verb, enum msg_type type, const void *req, uint32_t timeout_ms, void **ret_rep);
-/* The same for a node that is loaded, in silence; SELF_TOO: this node is asked, too. */
+/* As once_call(), in silence. The reply is free()d by the caller. SELF_TOO: this node is asked, too. */
 int cli_ask_as(const struct cli_node *n, bool self_too, enum msg_type type, const void *req, uint32_t timeout_ms,
 	       void **ret_rep);
 /* Has the cluster carry out CMD, a struct cmd_<name> of TYPE. Its result, which is not negative, or -errno, in silence. */

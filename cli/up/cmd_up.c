@@ -101,7 +101,7 @@ static int run_steps(const struct new_node *a, const struct join_token *token)
 		status = up_start_service(has_systemd);
 	if (!status)
 		status = up_mount(has_systemd);
-	return status ? status : up_invite();
+	return status ? status : up_invite(token && token->uses);
 }
 
 int cmd_up(int argc, char **argv)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "cli/cluster/join_retry.h"
 #include "cli/lib/ask.h"
 #include "cli/up/steps.h"
 #include "cluster/config/address.h"
@@ -54,8 +55,9 @@ static void explain(const struct cli_node *n, int err)
 		cli_explain("up", n, err);
 }
 
-int up_invite(void)
+int up_invite(bool one_of_many)
 {
+	unsigned wait_ms = one_of_many ? JOIN_RETRY_LIMIT_MS : WAIT_MS;
 	uint64_t start_ms = monotonic_ms();
 	bool has_told = false;
 	struct cli_node n;
@@ -65,12 +67,12 @@ int up_invite(void)
 		return 1;
 	for (;;) {
 		r = ask_is_up(&n);
-		if (!r)
+		if (!r && !one_of_many)
 			r = print_command(&n);
-		if (!r || r == -EKEYREVOKED || monotonic_ms() - start_ms > WAIT_MS)
+		if (!r || r == -EKEYREVOKED || monotonic_ms() - start_ms > wait_ms)
 			break;
 		if (!has_told && monotonic_ms() - start_ms > QUIET_MS) {
-			printf("Waiting up to %d s for the cluster...\n", WAIT_MS / 1000);
+			printf("Waiting up to %u s for the cluster...\n", wait_ms / 1000);
 			has_told = true;
 		}
 		usleep(PAUSE_US);

@@ -23,7 +23,10 @@ int up_check_member(const struct new_node *a, const struct join_token *token);
 int up_start_service(bool has_systemd);
 /* mount.c. Mounts /cluster, now and at boot. */
 int up_mount(bool has_systemd);
-/* invite.c. Waits until the cluster has this node up, and prints the line for the next machine. */
-int up_invite(void);
+/*
+ * invite.c. Waits until the cluster has this node up, and prints the line for the next machine.
+ * ONE_OF_MANY: its token is for several machines, so it waits longer, and makes no new token.
+ */
+int up_invite(bool one_of_many);
 
 #endif

@@ -118,6 +118,13 @@ uint32_t config_max_node_id(const struct config *c)
 	return (uint32_t)INT32_MAX >> c->pid_bits;
 }
 
+uint32_t config_nr_free_node_ids(const struct config *c)
+{
+	uint32_t max = config_max_node_id(c);
+
+	return c->next_node_id > max ? 0 : max - c->next_node_id + 1;
+}
+
 const struct config_node *config_node_by_id(const struct config *c, uint32_t id)
 {
 	return BY_ID_FIND(c->nodes, c->nr_nodes, id);
@@ -324,13 +331,20 @@ static void put_fs(struct wire_writer *w, const struct config_fs *fs)
 	put_ids(w, fs->in_sync, fs->nr_in_sync);
 }
 
+enum { TOKEN_USED = 1, TOKEN_HAS_USES = 2 };
+
 static void put_token(struct wire_writer *w, const struct config_token *t)
 {
 	struct wire_blob sha = { t->sha256, sizeof(t->sha256) }, key = { t->key, sizeof(t->key) };
 
 	wire_put_blob(w, &sha);
 	wire_put_u64(w, &t->expires);
-	put_u8(w, t->used);
+	put_u8(w, (t->used ? TOKEN_USED : 0) | (t->uses ? TOKEN_HAS_USES : 0));
+	if (t->uses) {
+		put_u32(w, t->uses);
+		put_u32(w, t->nr_used);
+		put_u32(w, t->first_node);
+	}
 	put_u32(w, t->node);
 	wire_put_blob(w, &key);
 }
@@ -474,9 +488,23 @@ static int get_sha256(struct wire_reader *r, uint8_t ret_sha256[32])
 	return 0;
 }
 
+static int get_token_uses(struct wire_reader *r, uint32_t format, struct config_token *t)
+{
+	uint8_t flags;
+
+	if (wire_get_u8(r, &flags) < 0 || flags > (format < CONFIG_TOKEN_USES_LEVEL ? TOKEN_USED : TOKEN_USED | TOKEN_HAS_USES))
+		return -EBADMSG;
+	t->used = flags & TOKEN_USED;
+	if (!(flags & TOKEN_HAS_USES))
+		return 0;
+	if (wire_get_u32(r, &t->uses) < 0 || wire_get_u32(r, &t->nr_used) < 0 || wire_get_u32(r, &t->first_node) < 0)
+		return -EBADMSG;
+	return t->uses > 1 && t->nr_used <= t->uses ? 0 : -EBADMSG;
+}
+
 static int get_token(struct wire_reader *r, uint32_t format, struct config_token *t)
 {
-	if (get_sha256(r, t->sha256) < 0 || wire_get_u64(r, &t->expires) < 0 || get_flag(r, &t->used) < 0)
+	if (get_sha256(r, t->sha256) < 0 || wire_get_u64(r, &t->expires) < 0 || get_token_uses(r, format, t) < 0)
 		return -EBADMSG;
 	if (format < 2)
 		return 0;

@@ -25,6 +25,8 @@
 #define CONFIG_PID_BITS_MAX 22u
 #define CONFIG_MEMBERS_MAX 8
 #define CONFIG_TOKENS_MAX 64
+#define CONFIG_MULTI_TOKENS_MAX 16 /* valid tokens for several machines */
+#define CONFIG_TOKEN_USES_LEVEL 8u
 #define CONFIG_SHARED_MAX 64 /* Each takes a process on every node. */
 #define CONFIG_NAME_MAX 64
 #define CONFIG_ADDRESS_MAX 64
@@ -109,7 +111,15 @@ struct config_token {
 	bool used;
 	uint32_t node;	 /* that it was used for; 0: none */
 	uint8_t key[32]; /* SHA-256 of that node's public key */
+	/* A token for several machines; else zeros. `used` is set by its last use. */
+	uint32_t uses, nr_used;
+	uint32_t first_node; /* nodes with lower ids are older than the token */
 };
+
+static inline bool config_token_is_valid(const struct config_token *t, uint64_t now)
+{
+	return !t->used && now < t->expires;
+}
 
 struct config {
 	unsigned refs;
@@ -173,6 +183,7 @@ void config_unref_p(void *slot);
 
 /* The greatest id that a node can get: its cluster pids must be positive 31-bit numbers. */
 uint32_t config_max_node_id(const struct config *c);
+uint32_t config_nr_free_node_ids(const struct config *c);
 const struct config_node *config_node_by_id(const struct config *c, uint32_t id);
 const struct config_node *config_node_by_name(const struct config *c, const char *name);
 /* What a user calls a node: its name, or else its number. */

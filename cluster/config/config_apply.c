@@ -79,7 +79,7 @@ static int token_take(struct config *c, const struct wire_blob *sha256, uint64_t
 
 	if (!t)
 		return -EKEYREJECTED;
-	if (t->used || now >= t->expires)
+	if (!config_token_is_valid(t, now))
 		return -EKEYEXPIRED;
 	*ret_token = t;
 	return 0;
@@ -88,8 +88,14 @@ static int token_take(struct config *c, const struct wire_blob *sha256, uint64_t
 /* The node that the holder of KEY got for token T, as long as it has not come up; else NULL. */
 static struct config_node *joined_by(struct config *c, const struct config_token *t, const uint8_t key[32], uint64_t now)
 {
-	struct config_node *n = t && t->used && now < t->expires ? node_of(c, t->node) : NULL;
+	struct config_node *n;
 
+	if (!t || now >= t->expires)
+		return NULL;
+	for (size_t i = c->nr_nodes; t->uses && i-- > 0 && c->nodes[i].id >= t->first_node;)
+		if (c->nodes[i].state == NODE_NEVERUP && !memcmp(c->nodes[i].key, key, sizeof(t->key)))
+			return &c->nodes[i];
+	n = t->used ? node_of(c, t->node) : NULL;
 	return n && n->state == NODE_NEVERUP && !memcmp(t->key, key, sizeof(t->key)) ? n : NULL;
 }
 
@@ -143,6 +149,17 @@ static bool address_is_taken(const struct config *c, const char *host, uint16_t 
 	return false;
 }
 
+/*
+ * A join replaces a node of the same name that never came up. Machines that share a token and a host name would replace
+ * each other, and each would be told that it has joined.
+ */
+static bool name_was_taken_since(const struct config *c, const struct config_token *t, const char *name)
+{
+	const struct config_node *same = config_node_by_name(c, name);
+
+	return t->uses && same && same->id >= t->first_node;
+}
+
 int apply_node_join(struct config *c, const struct cmd_node_join *cmd)
 {
 	struct config_token *token = token_find(c, &cmd->token);
@@ -154,12 +171,15 @@ int apply_node_join(struct config *c, const struct cmd_node_join *cmd)
 	earlier = joined_by(c, token, cmd->key.p, cmd->now);
 	if (!earlier)
 		r = token_take(c, &cmd->token, cmd->now, &token);
+	if (!r && !earlier && name_was_taken_since(c, token, cmd->node_name))
+		r = -EEXIST;
 	if (!r && (address_is_taken(c, cmd->host, cmd->port) || is_cluster_address(c, cmd->host)))
 		r = -EADDRINUSE;
 	if (!r)
 		r = add_node(c, cmd->node_name, cmd->host, cmd->port, earlier);
 	if (r > 0) {
-		token->used = true;
+		token->nr_used += token->uses && !earlier;
+		token->used |= token->nr_used >= token->uses;
 		token->node = (uint32_t)r;
 		memcpy(token->key, cmd->key.p, sizeof(token->key));
 		memcpy(node_of(c, token->node)->key, cmd->key.p, sizeof(token->key));
@@ -320,6 +340,17 @@ int apply_node_set_key(struct config *c, const struct cmd_node_set_key *cmd)
 	return 0;
 }
 
+static bool is_valid_multi(const struct config_token *t, uint64_t now)
+{
+	return t->uses && config_token_is_valid(t, now);
+}
+
+/* Every `cfs up` makes a token, and those must not push out one that many machines still need. */
+static uint64_t keep_until(const struct config_token *t, uint64_t now)
+{
+	return is_valid_multi(t, now) ? UINT64_MAX : t->expires;
+}
+
 int apply_token_add(struct config *c, const struct cmd_token_add *cmd)
 {
 	struct config_token *t;
@@ -338,7 +369,7 @@ int apply_token_add(struct config *c, const struct cmd_token_add *cmd)
 		size_t oldest = 0;
 
 		for (size_t i = 1; i < kept; i++)
-			if (c->tokens[i].expires < c->tokens[oldest].expires)
+			if (keep_until(&c->tokens[i], cmd->now) < keep_until(&c->tokens[oldest], cmd->now))
 				oldest = i;
 		c->tokens[oldest] = c->tokens[--kept];
 	}
@@ -347,6 +378,44 @@ int apply_token_add(struct config *c, const struct cmd_token_add *cmd)
 	memcpy(t->sha256, cmd->sha256.p, sizeof(t->sha256));
 	c->nr_tokens = kept;
 	move_clock(c, cmd->now);
+	return 0;
+}
+
+int apply_token_add_multi(struct config *c, const struct cmd_token_add_multi *cmd)
+{
+	size_t nr_valid = 0;
+	int r;
+
+	if (c->level < CONFIG_TOKEN_USES_LEVEL)
+		return -EOPNOTSUPP;
+	if (token_find(c, &cmd->sha256))
+		return 0;
+	if (cmd->uses < 2)
+		return -EINVAL;
+	if (cmd->uses > config_nr_free_node_ids(c))
+		return -EOVERFLOW;
+	for (size_t i = 0; i < c->nr_tokens; i++)
+		nr_valid += is_valid_multi(&c->tokens[i], cmd->now);
+	if (nr_valid >= CONFIG_MULTI_TOKENS_MAX)
+		return -EMLINK;
+	r = apply_token_add(c, &(struct cmd_token_add){ cmd->sha256, cmd->expires, cmd->now });
+	if (r < 0)
+		return r;
+	c->tokens[c->nr_tokens - 1].uses = cmd->uses;
+	c->tokens[c->nr_tokens - 1].first_node = c->next_node_id;
+	return 0;
+}
+
+int apply_token_revoke(struct config *c, const struct cmd_token_revoke *cmd)
+{
+	const struct config_token *named = token_find(c, &cmd->sha256);
+
+	if (c->level < CONFIG_TOKEN_USES_LEVEL)
+		return -EOPNOTSUPP;
+	if (cmd->sha256.len && !named)
+		return -ENOENT;
+	for (size_t i = 0; i < c->nr_tokens; i++)
+		c->tokens[i].used |= !named || named == &c->tokens[i];
 	return 0;
 }
 

@@ -74,6 +74,8 @@ char *join_token_encode(const struct join_token *t)
 		wire_put_u16(&w, &t->address[i].port);
 		put(&w, t->address[i].key, sizeof(t->address[i].key));
 	}
+	if (t->uses)
+		wire_put_u32(&w, &t->uses);
 	join_token_hash(w.buf, w.len, sha256);
 	put(&w, sha256, CHECK_LEN);
 	text = w.err ? NULL : to_text(w.buf, w.len);
@@ -106,6 +108,8 @@ static int decode(struct wire_reader *r, struct join_token *t)
 			return -EBADMSG;
 		strcpy(t->address[t->nr_addresses].host, host);
 	}
+	if (r->p != r->end && (wire_get_u32(r, &t->uses) < 0 || t->uses < 2))
+		return -EBADMSG;
 	return r->p == r->end ? 0 : -EBADMSG;
 }
 

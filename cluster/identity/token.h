@@ -2,7 +2,8 @@
 /*
  * A join token, as a string that survives a shell and tells a typing error. Pure.
  * "cfs1-", then base64url of: 16 bytes secret, 32 bytes SHA-256 of the CA, u8 count, count times (name host, u16 port, 32
- * bytes SHA-256 of the public key of the node there), and the first 4 bytes of the SHA-256 of all that.
+ * bytes SHA-256 of the public key of the node there), u32 uses if the token is for several machines, and the first 4
+ * bytes of the SHA-256 of all that.
  */
 #ifndef CFS_CLUSTER_TOKEN_H
 #define CFS_CLUSTER_TOKEN_H
@@ -13,6 +14,7 @@
 
 #define TOKEN_SECRET_LEN 16
 #define TOKEN_ADDRESSES_MAX 8
+#define TOKEN_TTL_MAX_S (7u * 24 * 3600)
 
 struct join_token {
 	uint8_t secret[TOKEN_SECRET_LEN];
@@ -23,6 +25,7 @@ struct join_token {
 		uint8_t key[32]; /* nobody else there is told the secret, whatever the CA says */
 	} address[TOKEN_ADDRESSES_MAX];
 	size_t nr_addresses;
+	uint32_t uses; /* 0: one machine. It tells a joiner to expect a crowd; the cluster does the counting. */
 };
 
 /* malloc'ed string; NULL when out of memory. */

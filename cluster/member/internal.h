@@ -162,6 +162,7 @@ struct cluster {
 	uint8_t ca_sha256[32], key[32]; /* of the CA's certificate, and of this node's public key */
 	uint64_t clock_s, clock_ms; /* the cluster's clock (config.h) was at so many seconds at that time of ours */
 	bool clock_proposed;
+	unsigned nr_joining; /* joins in progress */
 	struct port_prober *prober; /* made for the first probe */
 	bool told_removed;	/* that this node was removed: others have said so */
 

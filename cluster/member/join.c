@@ -23,7 +23,9 @@
 #include "common/worker.h"
 #include "wire/errors.h"
 
-enum { PEM_MAX = 64 << 10, CSR_MAX = 16 << 10, FORWARD_MS = 5000, CA_KEY_RETRY_MS = 1000, TTL_MAX_S = 7 * 24 * 3600 };
+enum { PEM_MAX = 64 << 10, CSR_MAX = 16 << 10, FORWARD_MS = 5000, CA_KEY_RETRY_MS = 1000 };
+/* More joins at once would only delay the proposals of failovers. */
+enum { JOINING_MAX = 8 };
 /* How often the leader notes the cluster's clock while a token is good: so much longer it may be, if all nodes restart. */
 enum { CLOCK_NOTE_S = 60 };
 
@@ -85,6 +87,7 @@ struct joining {
 
 static void joining_free(struct joining *j)
 {
+	j->cl->nr_joining--;
 	free(j->csr);
 	free(j->ca);
 	free(j->cert);
@@ -93,10 +96,11 @@ static void joining_free(struct joining *j)
 
 static void refuse(struct rpc_req *rq, const char *name, int status)
 {
-	const char *why = status == -EKEYEXPIRED ? "its token is used or has expired" :
+	const char *why = status == -EKEYEXPIRED ? "its token is used up, revoked or expired" :
 			  status == -EEXIST ? "another node has that name" : wire_error_text(status);
 
-	log_warn("join", "the request of %s to join is refused: %s", name, why);
+	if (status != -EAGAIN)
+		log_warn("join", "the request of %s to join is refused: %s", name, why);
 	rpc_reply(rq, status, NULL);
 }
 
@@ -203,6 +207,7 @@ static int joining_new(struct cluster *cl, struct rpc_req *rq, bool forwarded, c
 	if (!j)
 		return -ENOMEM;
 	*j = (struct joining){ .cl = cl, .rq = rq, .forwarded = forwarded, .csr = strndup(f->csr->p, f->csr->len) };
+	cl->nr_joining++;
 	strcpy(j->node_name, f->node_name);
 	if (!j->csr) {
 		joining_free(j);
@@ -224,6 +229,9 @@ static void start_join(struct cluster *cl, struct rpc_req *rq, bool forwarded, c
 		r = -EKEYREJECTED;
 	if (!r)
 		r = join_check_address(cl, f->host, f->port);
+	/* Below that level the joiner may be of a version that does not try again. */
+	if (!r && cl->nr_joining >= JOINING_MAX && cl->config->level >= CONFIG_TOKEN_USES_LEVEL)
+		r = -EAGAIN;
 	if (!r)
 		r = joining_new(cl, rq, forwarded, f, &j);
 	if (!r)
@@ -336,21 +344,19 @@ static void made(void *ctx, int status, uint32_t result)
 		rep.token = text;
 		status = text ? 0 : -ENOMEM;
 	}
-	rpc_reply(m->rq, status, &rep);
+	rpc_reply(m->rq, status, m->token.uses ? (void *)&(struct msg_token_new_multi_rep){ text } : (void *)&rep);
 	free(m);
 }
 
-static void serve_token_new(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+static void make_token(struct cluster *cl, struct rpc_req *rq, uint32_t ttl_s, uint32_t uses)
 {
-	struct cluster *cl = ctx;
-	const struct msg_token_new_req *req = msg;
 	struct making *m = calloc(1, sizeof(*m));
 	uint64_t now = clock_now(cl);
 	uint8_t sha256[32];
+	struct wire_blob hash = { sha256, sizeof(sha256) };
 	int r = m ? 0 : -ENOMEM;
 
-	(void)conn;
-	if (!r && (!req->ttl_s || req->ttl_s > TTL_MAX_S))
+	if (!r && (!ttl_s || ttl_s > TOKEN_TTL_MAX_S))
 		r = -EINVAL;
 	if (!r && getrandom(m->token.secret, sizeof(m->token.secret), 0) != sizeof(m->token.secret))
 		r = -EIO;
@@ -361,13 +367,33 @@ static void serve_token_new(void *ctx, struct rpc_conn *conn, struct rpc_req *rq
 	}
 	m->cl = cl;
 	m->rq = rq;
+	m->token.uses = uses;
 	memcpy(m->token.ca_sha256, cl->ca_sha256, sizeof(cl->ca_sha256));
 	for (size_t i = 0; i < cl->config->nr_nodes; i++)
 		if (cl->config->nodes[i].voter || cl->config->nodes[i].id == cl->id.id)
 			add_address(&m->token, &cl->config->nodes[i]);
 	join_token_hash(m->token.secret, sizeof(m->token.secret), sha256);
-	propose_cmd(cl, CMD_token_add,
-		    &(struct cmd_token_add){ { sha256, sizeof(sha256) }, now + req->ttl_s, now }, made, m);
+	if (uses)
+		propose_cmd(cl, CMD_token_add_multi, &(struct cmd_token_add_multi){ hash, now + ttl_s, now, uses }, made, m);
+	else
+		propose_cmd(cl, CMD_token_add, &(struct cmd_token_add){ hash, now + ttl_s, now }, made, m);
+}
+
+static void serve_token_new(void *cl, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	(void)conn;
+	make_token(cl, rq, ((const struct msg_token_new_req *)msg)->ttl_s, 0);
+}
+
+static void serve_token_new_multi(void *cl, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_token_new_multi_req *req = msg;
+
+	(void)conn;
+	if (req->uses)
+		make_token(cl, rq, req->ttl_s, req->uses);
+	else
+		rpc_reply(rq, -EINVAL, NULL);
 }
 
 /* ---- nodes that go for good ---- */
@@ -531,6 +557,7 @@ void join_serve(struct cluster *cl)
 	rpc_handle(cl->rpc, MSG_join, serve_join, cl);
 	rpc_handle(cl->rpc, MSG_join_forward, serve_join_forward, cl);
 	rpc_handle(cl->rpc, MSG_token_new, serve_token_new, cl);
+	rpc_handle(cl->rpc, MSG_token_new_multi, serve_token_new_multi, cl);
 	rpc_handle(cl->rpc, MSG_node_remove, serve_node_remove, cl);
 	rpc_handle(cl->rpc, MSG_ca_key, serve_ca_key, cl);
 }

@@ -292,6 +292,7 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_range_remove:
 	case CMD_range_set:
 	case CMD_service_remove:
+	case CMD_token_revoke:
 		return b->len <= COMMAND_MAX;
 	case CMD_service_set:
 		return b->len <= SERVICES_COMMAND_MAX;
@@ -317,6 +318,7 @@ static int may_propose(struct cluster *cl, const struct rpc_peer *peer, const st
 	case CMD_node_join:
 	case CMD_node_remove:
 	case CMD_token_add:
+	case CMD_token_add_multi:
 		return 0;
 	default:
 		return is_an_order(b) ? 0 : -EPERM;

@@ -76,6 +76,15 @@ AS_IF([test "x$with_rdma" != xno],
 	[CFS_PKG([IBVERBS], [libibverbs >= 1.13], [libibverbs-dev (or configure --without-rdma)])
 	 AC_DEFINE([HAVE_RDMA], [1], [Whether libibverbs is used.])])
 
+AC_ARG_WITH([corosync], [AS_HELP_STRING([--with-corosync],
+	[support cfsd --quorum=corosync @<:@if libquorum is found@:>@])], [], [with_corosync=check])
+AS_IF([test "x$with_corosync" != xno],
+	[PKG_CHECK_MODULES([QUORUM], [libquorum >= 3.0],
+		[AC_DEFINE([HAVE_COROSYNC], [1], [Whether libquorum is used.])],
+		[AS_IF([test "x$with_corosync" = xcheck],
+			[AC_MSG_WARN([cfsd will lack --quorum=corosync: install libquorum-dev])],
+			[CFS_NEED([libquorum >= 3.0], [libquorum-dev])])])])
+
 # ---- CRIU ------------------------------------------------------------------------------------
 # A program that is run, not linked.  4.1 and older fail on current kernels.
 criu_min=4.2

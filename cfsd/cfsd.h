@@ -23,6 +23,7 @@ struct cfsd {
 	unsigned readers, tls_threads;
 	bool cramped; /* as in struct reading_load */
 	struct rdma_host *rdma; /* NULL: TCP only */
+	struct site_quorum_source site_quorum;
 	void (*leaving)(struct cfsd *d); /* others serve now: whatever else uses rpc or loop has to end; may be NULL */
 	void (*configured)(struct cfsd *d); /* there is a newer configuration; may be NULL */
 

@@ -14,6 +14,7 @@
 
 #include "cfsd/background.h"
 #include "cfsd/cfsd.h"
+#include "cfsd/corosync.h"
 #include "cfsd/event_log.h"
 #include "common/child.h"
 #include "cfsd/external/keepers.h"
@@ -37,7 +38,7 @@ enum { STOP_MS = 5000, STUCK_MS = 30000, PID_MAX_LOOK_MS = 1000 };
 
 struct program {
 	struct cfsd cfsd; /* first */
-	bool foreground;
+	bool foreground, follows_corosync;
 	enum rdma_mode rdma;
 	struct background background;
 	struct notify notify;
@@ -60,7 +61,7 @@ struct program {
 
 const char *argp_program_version = "cfsd (" PACKAGE_NAME ") " PACKAGE_VERSION;
 
-enum { OPT_FOREGROUND = 'f', OPT_STATE = 's', OPT_LOG = 'l', OPT_READERS = 'r', OPT_RDMA = 256, OPT_TLS_THREADS };
+enum { OPT_FOREGROUND = 'f', OPT_STATE = 's', OPT_LOG = 'l', OPT_READERS = 'r', OPT_RDMA = 256, OPT_TLS_THREADS, OPT_QUORUM };
 
 static const struct argp_option options[] = {
 	{ "state-dir", OPT_STATE, "DIR", 0, "State of this node (default $CFS_STATE_DIR, or " STATE_DIR_DEFAULT ")", 0 },
@@ -68,6 +69,7 @@ static const struct argp_option options[] = {
 	{ "readers", OPT_READERS, "N", 0, "Maximum number of reader threads for a filesystem (default 8)", 0 },
 	{ "tls-threads", OPT_TLS_THREADS, "N", 0, "Maximum number of threads that encrypt bulk data (default 8; 0 with fewer than 4 processors)", 0 },
 	{ "rdma", OPT_RDMA, "MODE", 0, "Bulk data over InfiniBand or RoCE: auto (default), off, or require a usable device", 0 },
+	{ "quorum", OPT_QUORUM, "SOURCE", 0, "cfs (default), or corosync: serve only while corosync has a quorum too", 0 },
 	{ "foreground", OPT_FOREGROUND, NULL, 0, "Stay in the foreground, messages on standard error", 0 },
 	{ 0 },
 };
@@ -123,6 +125,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPT_RDMA:
 		if (rdma_mode_parse(arg, &d->rdma) < 0)
 			argp_error(state, "--rdma must be auto, off or require, not '%s'", arg);
+		return 0;
+	case OPT_QUORUM:
+		d->follows_corosync = input_is(input_of(arg), "corosync");
+		if (!d->follows_corosync && !input_is(input_of(arg), "cfs"))
+			argp_error(state, "--quorum must be cfs or corosync, not '%s'", arg);
 		return 0;
 	case OPT_FOREGROUND:
 		d->foreground = true;
@@ -220,6 +227,24 @@ static int prepare_rdma(struct program *d)
 		return 0;
 	log_error("cfsd", "cannot start: %s", strerror(ENOMEM));
 	return -ENOMEM;
+}
+
+static int follow_corosync(struct cfsd *d)
+{
+	int r;
+
+	/* An older leader would leave the filesystems on a node that refuses to serve them. */
+	if (d->id.level < SITE_QUORUM_LEVEL) {
+		log_error("cfsd", "--quorum=corosync needs cluster level %u: start cfsd without the option, and run cfs upgrade "
+			  "once, also on a new cluster", SITE_QUORUM_LEVEL);
+		return -EOPNOTSUPP;
+	}
+	r = corosync_watch(&d->site_quorum);
+	if (r == -ENOSYS)
+		log_error("cfsd", "--quorum=corosync: this cfsd was built without libquorum: install libquorum-dev, and build CFS again");
+	else if (r < 0)
+		log_error("cfsd", "--quorum=corosync: cannot start a thread: %s", strerror(-r));
+	return r;
 }
 
 static void no_work(uv_work_t *work)
@@ -416,6 +441,8 @@ static int run(struct program *d)
 		r = fit_pids(&d->cfsd.id);
 	if (!r)
 		r = start_workers();
+	if (!r && d->follows_corosync)
+		r = follow_corosync(&d->cfsd);
 	if (r < 0)
 		return r;
 	if (!d->foreground)

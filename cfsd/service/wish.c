@@ -140,6 +140,8 @@ static void explain_wish(const struct file_service *svc, const struct volume *v,
 
 	if (!n || n->state != NODE_UP)
 		why = "it is down";
+	else if (!site_quorum_allows(n->site_quorum))
+		why = site_quorum_reason(n->site_quorum);
 	else if (!config_fs_is_member(fs, fs->want))
 		why = "it is about to get a copy";
 	else if (!config_fs_in_sync(fs, fs->want))

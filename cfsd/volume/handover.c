@@ -17,6 +17,17 @@ void handover_tell(struct volume *v, struct move_event ev)
 	volume_wake(v);
 }
 
+static uint32_t choose_successor(const struct volume *v)
+{
+	const struct config_fs *fs = repl_config(v->repl);
+	uint32_t node = repl_best_member(v->repl);
+
+	for (size_t i = 0; node && site_quorum_bars(v->svc->config, node) && i < fs->nr_in_sync; i++)
+		if (repl_can_hand_over(v->repl, fs->in_sync[i]))
+			node = fs->in_sync[i];
+	return node;
+}
+
 int handover_begin(struct volume *v, uint32_t node, bool leaves)
 {
 	if (handover_is_under_way(v)) {
@@ -26,8 +37,8 @@ int handover_begin(struct volume *v, uint32_t node, bool leaves)
 		return news;
 	}
 	if (!node)
-		node = repl_best_member(v->repl);
-	if (!v->serves || !node || !repl_can_hand_over(v->repl, node))
+		node = choose_successor(v);
+	if (!v->serves || !node || site_quorum_bars(v->svc->config, node) || !repl_can_hand_over(v->repl, node))
 		return -EHOSTDOWN;
 	v->move.leaves = leaves;
 	v->move.times[MOVE_PREPARE] = uv_hrtime();

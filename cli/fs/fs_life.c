@@ -148,7 +148,12 @@ static bool choose_nodes(const struct cli_node *n, const struct fs_args *a, stru
 	else if (placement_init(&p, n->config, NULL, NULL, NULL) == 0)
 		cmd->server = placement_first_server(&p, cmd->others.v, cmd->others.n);
 	if (!cmd->server)
-		print_error("cfs fs: no node%s is up and has free space for another filesystem: see cfs status\n", a->on ? " of --on" : "");
+		print_error("cfs fs: no node%s is up, may serve and has free space for another filesystem: see cfs status\n",
+			    a->on ? " of --on" : "");
+	if (site_quorum_bars(n->config, cmd->server)) {
+		print_error("cfs fs: %s may not serve because of its corosync: see cfs status\n", a->server);
+		return false;
+	}
 	return cmd->server;
 }
 

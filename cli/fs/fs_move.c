@@ -25,6 +25,9 @@ static bool may_move(const struct cli_node *n, const struct config_fs *fs, const
 		return true;
 	if (to->state != NODE_UP)
 		print_error("cfs fs: %s is down: %s stays on %s\n", to->name, fs->name, fs_node_name(n, fs->server));
+	else if (!site_quorum_allows(to->site_quorum))
+		print_error("cfs fs: %s may not serve %s: %s. %s\n", to->name, fs->name, site_quorum_reason(to->site_quorum),
+			    site_quorum_remedy(to->site_quorum));
 	else if (!fs_find_store(n, to->name))
 		return false;
 	else if (config_fs_is_leaving(n->config, fs, to->id))

@@ -67,16 +67,33 @@ static void explain_away(const struct config *c, const struct config_fs *fs, con
 	    away, away, loss);
 }
 
+/* A member that is up and in sync, but that its corosync keeps from serving; or NULL. */
+static const struct config_node *find_barred(const struct config *c, const struct config_fs *fs)
+{
+	for (size_t i = 0; i < fs->nr_in_sync; i++)
+		if (is_up(c, fs->in_sync[i]) && site_quorum_bars(c, fs->in_sync[i]))
+			return config_node_by_id(c, fs->in_sync[i]);
+	return NULL;
+}
+
 bool outage_find(const struct config *c, const struct config_fs *fs, enum serving serving,
 		 struct outage *ret_outage)
 {
 	const struct config_node *server = config_node_by_id(c, fs->server);
+	const struct config_node *barred = find_barred(c, fs);
 	const char *away = find_member(c, fs, true, false);
 	const char *stale = find_member(c, fs, false, false);
 	struct outage *o = ret_outage;
 
 	if (!fs->copies || (is_up(c, fs->server) && serving != SERVING_NO))
 		return false;
+	/* First, because giving up a node that is down would not help. */
+	if (barred) {
+		SAY(o->reason, "%s has a replica in sync, but %s", barred->name,
+		    site_quorum_reason(barred->site_quorum));
+		SAY(o->remedy, "%s", site_quorum_remedy(barred->site_quorum));
+		return true;
+	}
 	if (away) {
 		explain_away(c, fs, away, o);
 		return true;

@@ -113,6 +113,9 @@ static void judge_nodes(struct status *s)
 		if (!status_node_is_up(s, i) && n->state != NODE_NEVERUP)
 			report(s, STATUS_DEGRADED, "node_down", "node %s is not up (%s)", n->name,
 			       status_node_state(s, i));
+		if (status_node_is_up(s, i) && !site_quorum_allows(n->site_quorum))
+			report(s, STATUS_DEGRADED, "corosync", "node %s may not serve: %s", n->name,
+			       site_quorum_reason(n->site_quorum));
 		if (n->disk_full)
 			report(s, STATUS_DEGRADED, "disk_full", "the disk of %s is full", n->name);
 	}

@@ -41,6 +41,8 @@ void status_print_json(const struct status *s)
 						status_node_state(s, i), "host", n->host, "port",
 						(int)n->port, "voter", (int)n->voter, "disk_full",
 						(int)n->disk_full, "use", node_use_name(n->use)));
+		json_object_set_new(json_array_get(nodes, i), "corosync",
+				    json_string(site_quorum_name(n->site_quorum)));
 	}
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		const struct config_fs *fs = &c->fs[i];
@@ -172,6 +174,32 @@ static void print_full(const struct config *c)
 			       "Until then nothing new can be written.");
 }
 
+static void print_corosync_state(const struct status *s, enum site_quorum state)
+{
+	enum { NAMED_MAX = 8 };
+	size_t nr = 0;
+
+	for (size_t i = 0; i < s->config->nr_nodes; i++) {
+		const struct config_node *n = &s->config->nodes[i];
+
+		if (n->site_quorum != state || !status_node_is_up(s, i) || ++nr > NAMED_MAX)
+			continue;
+		printf("%sCOROSYNC: %s may not serve: %s.\n", nr == 1 ? "\n" : "", n->name,
+		       site_quorum_reason(state));
+	}
+	if (nr > NAMED_MAX)
+		printf("The same holds for %zu more. ", nr - NAMED_MAX);
+	if (nr)
+		puts(site_quorum_remedy(state));
+}
+
+static void print_corosync(const struct status *s)
+{
+	for (enum site_quorum state = 0; state < NR_SITE_QUORUM; state++)
+		if (!site_quorum_allows(state))
+			print_corosync_state(s, state);
+}
+
 static void print_silent_voters(const struct status *s)
 {
 	for (size_t i = 0; i < s->config->nr_nodes; i++)
@@ -258,6 +286,7 @@ void status_print_table(const struct status *s)
 	health_print(&s->health);
 	if (s->integrity)
 		print_damage(s);
+	print_corosync(s);
 	print_full(c);
 	if (!s->quorum)
 		(s->leader ? print_stranded : print_no_quorum)(s);

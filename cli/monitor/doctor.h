@@ -32,6 +32,9 @@ const char *doctor_result_name(enum doctor_result result);
 void doctor_report(struct doctor *d, enum doctor_result result, const char *node, json_t *text,
 		   const char *remedy);
 
+/* doctor_corosync.c, pure. */
+void doctor_check_corosync(struct doctor *d);
+
 /* doctor_rdma.c, pure. */
 void doctor_check_rdma(struct doctor *d);
 

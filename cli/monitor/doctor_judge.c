@@ -58,7 +58,8 @@ static void check_cluster(struct doctor *d)
 		const char *kind = shared_text(problem, "kind");
 
 		/* These have checks of their own. */
-		if (strcmp(kind, "unreachable") != 0 && strcmp(kind, "disk_full") != 0)
+		if (strcmp(kind, "unreachable") != 0 && strcmp(kind, "disk_full") != 0 &&
+		    strcmp(kind, "corosync") != 0)
 			doctor_report(d, DOCTOR_PROBLEM, NULL,
 				      json_incref(json_object_get(problem, "text")),
 				      remedy_for(kind));
@@ -378,9 +379,10 @@ static const struct {
 	const char *name;
 	void (*run)(struct doctor *d);
 	bool needs_facts;
-	const char *ok;
+	const char *ok; /* NULL: the check reports nothing if it does not apply */
 } checks[] = {
 	{ "cluster", check_cluster, false, "the cluster has a quorum and serves all filesystems" },
+	{ "corosync", doctor_check_corosync, false, NULL },
 	{ "nodes", check_answers, false, "all nodes answer" },
 	{ "links", check_links, false, "the nodes that are up connect in both directions" },
 	{ "rdma", doctor_check_rdma, true, "no node reports an RDMA device, so all links use TCP" },
@@ -416,7 +418,7 @@ void doctor_judge(struct doctor *d)
 
 		d->check = checks[i].name;
 		checks[i].run(d);
-		if (json_array_size(d->findings) == before)
+		if (checks[i].ok && json_array_size(d->findings) == before)
 			report_ok(d, checks[i].ok, checks[i].needs_facts);
 	}
 }

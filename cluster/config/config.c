@@ -406,7 +406,7 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		struct wire_blob key = { c->nodes[i].key, sizeof(c->nodes[i].key) };
 
-		put_u8(&w, c->nodes[i].disk_full);
+		put_u8(&w, (uint8_t)(c->nodes[i].disk_full | c->nodes[i].site_quorum << 1));
 		wire_put_blob(&w, &key);
 	}
 	for (size_t i = 0; i < c->nr_fs; i++)
@@ -531,12 +531,23 @@ static int end_dates(struct config *c)
 	return 0;
 }
 
+static int get_node_flags(struct wire_reader *r, unsigned level, struct config_node *n)
+{
+	uint8_t flags;
+
+	if (wire_get_u8(r, &flags) < 0 || flags >> 1 >= (level < SITE_QUORUM_LEVEL ? 1 : NR_SITE_QUORUM))
+		return -EBADMSG;
+	n->disk_full = flags & 1;
+	n->site_quorum = flags >> 1;
+	return 0;
+}
+
 static int get_since_3(struct wire_reader *r, struct config *c)
 {
 	if (wire_get_u64(r, &c->clock) < 0)
 		return -EBADMSG;
 	for (size_t i = 0; i < c->nr_nodes; i++)
-		if (get_flag(r, &c->nodes[i].disk_full) < 0 || get_sha256(r, c->nodes[i].key) < 0)
+		if (get_node_flags(r, c->level, &c->nodes[i]) < 0 || get_sha256(r, c->nodes[i].key) < 0)
 			return -EBADMSG;
 	return 0;
 }

@@ -15,6 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "cluster/config/site_quorum.h"
 #include "wire/message.h"
 
 /* With so many a configuration still fits into one message. Nothing is sized by these two. */
@@ -63,6 +64,7 @@ struct config_node {
 	enum node_state state;
 	bool voter;
 	bool disk_full; /* no room for copies of filesystems there */
+	uint8_t site_quorum; /* enum site_quorum */
 	uint8_t key[32]; /* SHA-256 of its public key; zeros: not known, of a cluster that an older version made */
 	enum node_use use;
 	bool is_balancing_exception; /* to balancing_is_off of the cluster (config_balance.h) */

@@ -116,7 +116,8 @@ static bool can_take_copy(const struct host *h, const struct guest *g)
 
 static bool can_serve(const struct host *h, const struct guest *g)
 {
-	return h->n->id != g->fs->server && (config_fs_is_member(g->fs, h->n->id) || can_take_copy(h, g));
+	return h->n->id != g->fs->server && site_quorum_allows(h->n->site_quorum) &&
+	       (config_fs_is_member(g->fs, h->n->id) || can_take_copy(h, g));
 }
 
 /* The caller writes the reason. */

@@ -26,6 +26,8 @@
  * - The floor of a filesystem is the latest position that any member has reported as committed.
  *   A whole in-sync copy below it is not promoted and is told the floor. The node compares the
  *   floor with its present position, and if it is still below, reports the copy as restored.
+ * - A node that the site's quorum bars gets no lease. When its last one has ended, a whole copy on a node that is not
+ *   barred takes over.
  * - A restored copy ranks with the broken ones, and serves only after every member has reported.
  * - If a node knows a configuration or an epoch that the log never reached, the voters went back in
  *   time. The leader pauses, then moves both past those numbers and compares the copies as above.

@@ -238,6 +238,22 @@ static void keep_longest(struct longest *best, uint32_t node, const struct lease
 		*best = (struct longest){ node, pos };
 }
 
+/*
+ * The site's quorum bars NODE, or a longer copy to which that of NODE would have to yield. A
+ * confirmed copy never has to: it has every acknowledged change.
+ */
+static bool awaits_site_quorum(const struct lease_view *v, uint32_t node)
+{
+	for (size_t i = 0; said(v, node)->unconfirmed && i < v->fs->nr_in_sync; i++) {
+		const struct lease_position *pos = says(v, v->fs->in_sync[i]);
+
+		if (site_quorum_bars(v->c, v->fs->in_sync[i]) && is_whole(pos) &&
+		    is_longer(pos, said(v, node)))
+			return true;
+	}
+	return site_quorum_bars(v->c, node);
+}
+
 /* The living whole copy with the longest log, or 0. IN_SYNC becomes the members to stay in sync. */
 static uint32_t pick_whole(const struct lease_view *v, struct wire_u32s *in_sync)
 {
@@ -250,7 +266,8 @@ static uint32_t pick_whole(const struct lease_view *v, struct wire_u32s *in_sync
 		if (id == v->fs->server || !lease_leader_alive(v->l, id, v->now) || is_lost(v, id))
 			continue;
 		in_sync->v[in_sync->n++] = id;
-		if (is_whole(said(v, id)) && !lease_is_below_floor(v, id))
+		if (is_whole(said(v, id)) && !lease_is_below_floor(v, id) &&
+		    !awaits_site_quorum(v, id))
 			keep_longest(&best, id, said(v, id));
 	}
 	return best.node && is_compared(v, best.node) ? best.node : 0;
@@ -341,6 +358,8 @@ bool lease_may_serve(const struct lease_view *v)
 	uint32_t server = v->fs->server;
 	const struct lease_position *pos = said(v, server);
 
+	if (site_quorum_bars(v->c, server))
+		return false;
 	if (!pos)
 		return v->fs->epoch == 1 || !peer_find(v->l, server)->tells_history;
 	if (!pos->unconfirmed && !pos->restored)
@@ -360,7 +379,8 @@ bool lease_choose(const struct lease_view *v, struct cmd_fs_change *ret_cmd)
 	bool dead = lease_over(v->l, fs->server, v->now) || has_server_exited(v);
 	bool no_lease = dead || has_ended(v->l, t ? t->granted_ms : 0, v->now);
 
-	if (!dead && !is_lost(v, fs->server) && !(no_lease && is_server_outdone(v)))
+	if (!dead && !is_lost(v, fs->server) &&
+	    !(no_lease && (is_server_outdone(v) || site_quorum_bars(v->c, fs->server))))
 		return false;
 	cmd.server = pick_whole(v, &cmd.in_sync);
 	if (!cmd.server) {

@@ -146,6 +146,8 @@ static uint32_t pick_successor(const struct placement *p, const struct config_fs
 	for (size_t i = 0; i < fs->nr_in_sync; i++) {
 		uint32_t id = fs->in_sync[i];
 
+		if (site_quorum_bars(p->c, id))
+			continue;
 		if (stays(p, fs, id) && is_good(p, fs, id) && (!best || counts_of(p, id)->served < counts_of(p, best)->served))
 			best = id;
 	}
@@ -240,7 +242,7 @@ uint32_t placement_first_server(const struct placement *p, const uint32_t *among
 		const struct config_node *n = nr ? config_node_by_id(p->c, among[i]) : &p->c->nodes[i];
 		uint64_t cost;
 
-		if (!n || n->use != NODE_STORES || n->disk_full || !p->is_up(p->ctx, n))
+		if (!n || n->use != NODE_STORES || n->disk_full || !p->is_up(p->ctx, n) || !site_quorum_allows(n->site_quorum))
 			continue;
 		cost = (uint64_t)counts_of(p, n->id)->served << 32 | counts_of(p, n->id)->copies;
 		if (cost < least) {

@@ -129,6 +129,7 @@ static void on_tick(uv_timer_t *t)
 	uint64_t now = cluster_now_ms();
 
 	tree_io_step(cl);
+	site_quorum_tick(cl, now);
 	links_tick(cl, now);
 	heartbeat_tick(cl, now);
 	services_tick(cl);
@@ -275,6 +276,7 @@ static struct cluster *make(const struct cluster_conf *conf)
 	lock_init(&cl->lock);
 	uv_sem_init(&cl->started, 0);
 	cl->times = conf->times.heartbeat_ms ? conf->times : (struct cluster_times)CLUSTER_TIMES_DEFAULT;
+	cl->site.source = conf->site_quorum;
 	cl->config = config_new();
 	cl->applied = config_new();
 	cl->state_dir = strdup(conf->state_dir);

@@ -23,6 +23,7 @@ struct node_identity;
 struct cluster_conf {
 	const char *state_dir; /* /var/lib/cfs */
 	struct cluster_times times; /* zeros: the defaults */
+	struct site_quorum_source site_quorum;
 };
 
 struct cluster_events {

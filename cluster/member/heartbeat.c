@@ -133,7 +133,7 @@ static void tell_news(struct cluster *cl, uint64_t now)
 static void granted(struct cluster *cl, const struct beat *b, const struct lease_grant *grants, size_t nr)
 {
 	/* What was on its way when we said goodbye is not for us any more. */
-	if (cl->leaving)
+	if (cl->leaving || !site_quorum_may_serve(cl))
 		return;
 	lease_node_granted(&cl->lease_node, b->sent_ms, grants, nr);
 	heartbeat_publish(cl);
@@ -310,7 +310,7 @@ static void due(uv_timer_t *t)
 void heartbeat_hurry(struct cluster *cl, uint32_t ms)
 {
 	/* The log may tell of the configuration before the first heartbeat. */
-	if (cl->heartbeat_timer.data && !cl->leaving && is_waited_for(cl))
+	if (cl->heartbeat_timer.data && !cl->leaving && site_quorum_may_serve(cl) && is_waited_for(cl))
 		uv_timer_start(&cl->heartbeat_timer, due, ms, cl->times.heartbeat_ms);
 }
 

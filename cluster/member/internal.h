@@ -150,6 +150,13 @@ struct cluster {
 	uint64_t direct_since_ms, direct_until_ms;
 	struct deferred *deferred;
 
+	/* site_quorum_io.c */
+	struct {
+		struct site_quorum_source source;
+		enum site_quorum state; /* at the last tick */
+		uint64_t propose_ms;	/* not before */
+	} site;
+
 	/* sole_voter.c */
 	struct rpc_conn *compare_conn;
 	uint64_t compare_ms; /* the next attempt; UINT64_MAX: none is needed */
@@ -253,6 +260,15 @@ void raft_io_exited(struct cluster *cl, uint32_t node, uint64_t asked_ms);
 void raft_io_serve(struct cluster *cl);
 /* Drops the log. The new one begins with SNAPSHOT at TERM, or is empty if its index is 0. */
 void raft_io_replace_log(struct cluster *cl, uint64_t term, const struct raft_core_snapshot *snapshot);
+
+/* ---- site_quorum_io.c ---- */
+void site_quorum_tick(struct cluster *cl, uint64_t now);
+
+/* Both must agree: leases are dropped only when a tick sees a change, and a tick may be late. */
+static inline bool site_quorum_may_serve(const struct cluster *cl)
+{
+	return site_quorum_allows(cl->site.state) && site_quorum_allows(site_quorum_get(&cl->site.source));
+}
 
 /* ---- sole_voter.c ---- */
 void sole_voter_tick(struct cluster *cl, uint64_t now);

@@ -317,6 +317,7 @@ static int may_propose(struct cluster *cl, const struct rpc_peer *peer, const st
 	case CMD_fs_want:
 	case CMD_node_join:
 	case CMD_node_remove:
+	case CMD_node_set_site_quorum:
 	case CMD_token_add:
 	case CMD_token_add_multi:
 		return 0;

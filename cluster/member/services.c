@@ -68,6 +68,8 @@ static void serve_report(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 		rpc_reply(rq, -EPERM, NULL);
 	else if (peer->role == RPC_ROLE_CLIENT && cl->told_removed)
 		rpc_reply(rq, -EKEYREVOKED, NULL);
+	else if (peer->node_id == cl->id.id && !site_quorum_may_serve(cl))
+		rpc_reply(rq, -EHOSTUNREACH, NULL);
 	else if (cl->lease_leader.leading)
 		answer_report(cl, peer->node_id, rq, msg);
 	else

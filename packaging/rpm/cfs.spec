@@ -23,6 +23,7 @@ License:        GPL-2.0-or-later AND GPL-2.0-only AND MIT%{?with_private_raft: A
 Source0:        cfs-%{version}.tar.xz
 
 BuildRequires:  gcc gcc-c++ make glibc-static leveldb-devel uthash-devel xxhash-devel /usr/bin/protoc-c
+BuildRequires:  pkgconfig(libquorum)
 BuildRequires:  pkgconfig(fuse3) pkgconfig(libibverbs) pkgconfig(jansson) pkgconfig(libprotobuf-c) pkgconfig(liburcu-bp)
 BuildRequires:  pkgconfig(libuv) pkgconfig(libzstd) pkgconfig(openssl) pkgconfig(raft) >= 0.22
 BuildRequires:  pkgconfig(libarchive) pkgconfig(libmicrohttpd) pkgconfig(libmnl) pkgconfig(libnftables)

@@ -13,4 +13,6 @@ timeout 1200 "$sim" --seed 2120 --scenario moves-kill/looks
 timeout 1200 "$sim" --seed 3948 --scenario storm/files
 # No seed picks these scenarios by itself. Short runs leave them out.
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-200 --scenario slow-drops/contents
+((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-50 --scenario corosync
+((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-50 --scenario corosync-storm
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-200 --scenario late-sizes/contents

@@ -128,6 +128,15 @@ static void tear_connection(struct run *r)
 	links_tear_later(r->links, some_daemon(r)->proc, (unsigned)between(r, 1, 10));
 }
 
+static void lose_site_quorum(struct run *r)
+{
+	struct node *n = some_node(r);
+	uint64_t ms = between(r, 1, between(r, 0, 1) ? 800 : 3000);
+
+	n->inquorate_until = r->sim.world.now + ms * MS;
+	world_log(&r->sim.world, n->p.proc, "corosync has no quorum for %llu ms", (unsigned long long)ms);
+}
+
 /* ---- which and when ---- */
 
 #define IF(flag) offsetof(struct scenario, flag)
@@ -147,6 +156,7 @@ static const struct mishap {
 	{ "mount-dies-at-work", IF(crashes), 100, 2000, doom_mount },
 	{ "clock-jumps", ALWAYS, 30, 2000, set_clock },
 	{ "torn-connection", IF(cuts), 70, 1000, tear_connection },
+	{ "inquorate", IF(corosync), 100, 4000, lose_site_quorum },
 	{ "bit-rot", IF(rots), 100, 200, rot_flip_bit },
 	{ "restored-state-dir", IF(restores), 100, 400, restore_node },
 };
@@ -190,6 +200,7 @@ void mishaps_end(struct run *r)
 		struct node *n = r->nodes[i];
 
 		n->p.doom.steps = n->next_steps = n->disk->fails = n->disk->stuck = 0;
+		n->inquorate_until = 0;
 		make_room(n->disk);
 	}
 	for (unsigned i = 0; i < r->scenario.nr_machines; i++)

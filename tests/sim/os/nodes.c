@@ -129,6 +129,13 @@ void __wrap__exit(int status)
 	task_wait();
 }
 
+static enum site_quorum ask_corosync(void *arg)
+{
+	const struct node *n = arg;
+
+	return n->p.w->now < n->inquorate_until ? SITE_QUORUM_INQUORATE : SITE_QUORUM_QUORATE;
+}
+
 static void cfsd_main(void *arg)
 {
 	struct node *n = arg;
@@ -139,6 +146,8 @@ static void cfsd_main(void *arg)
 		n->disk->sync_us = world_between(n->p.w, 100, 3 * MS);
 	}
 	n->cfsd.state_dir = n->dir;
+	if (n->run->scenario.corosync)
+		n->cfsd.site_quorum = (struct site_quorum_source){ ask_corosync, n };
 	n->cfsd.readers = (unsigned)world_between(n->p.w, 0, 4);
 	r = node_identity_load(n->dir, &n->cfsd.id);
 	if (!r)

@@ -145,7 +145,7 @@ static void build(struct run *r)
 /* Nothing strikes but wishes. */
 static bool is_quiet(const struct scenario *sc)
 {
-	if (sc->mishap || sc->full || sc->crashes || sc->places || sc->upgrades || sc->rots)
+	if (sc->mishap || sc->corosync || sc->full || sc->crashes || sc->places || sc->upgrades || sc->rots)
 		return false;
 	return !sc->plot && !sc->kills && !sc->stops && !sc->cuts && !sc->freezes && !sc->disks && (!sc->ambush || sc->ambush == AMBUSH_SLOW);
 }

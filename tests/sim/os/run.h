@@ -23,6 +23,7 @@ struct node {
 	struct run *run;
 	char name[16], host[16];
 	struct cfsd cfsd;
+	uint64_t inquorate_until; /* its corosync has no quorum before this time */
 	struct store *store; /* of the root filesystem, as last opened */
 	struct file_service *service; /* that has that copy; NULL: none has yet */
 	struct disk *disk;
@@ -95,6 +96,7 @@ struct scenario {
 	bool freezes; /* of mount daemons */
 	bool moves;   /* another node is to serve, now and then */
 	bool places;  /* copies are added and removed, nodes drained, further filesystems made and destroyed */
+	bool corosync; /* the nodes follow a corosync, which loses its quorum */
 	bool upgrades; /* the cluster's level is raised */
 	bool lying_disks; /* keep other bytes of a new copy than they were given, now and then */
 	bool rots;    /* bits flip in backing files, and scrubs run */

@@ -83,6 +83,8 @@ static const struct kind {
 	{ "lying-disks", 1, { .places = true, .lying_disks = true }, NULL },
 	{ "calm", 2, { .plot = PLOT_NONE }, NULL },
 	{ "slow-drops", 0, { .slow_drops = true }, NULL },
+	{ "corosync", 0, { .corosync = true, .mishap = "inquorate" }, NULL },
+	{ "corosync-storm", 0, { .corosync = true }, choose_storm },
 	{ "late-sizes", 0, { .late_sizes = true }, NULL },
 	{ "node-crashes", 2, { .mishap = "node-dies-at-work" }, NULL },
 	{ "flicker", 3, { .mishap = "node-dies-at-work", .power = true }, NULL },
@@ -167,6 +169,7 @@ struct scenario scenario_choose(struct world *w, const char *wanted)
 	if (sc.rots && sc.work != WORK_FILES && sc.work != WORK_OWNERS)
 		sc.work = WORK_CONTENTS;
 	sc.is_upgraded = !sc.upgrades && !sc.places && world_chance(w, 600000);
+	sc.is_upgraded |= sc.corosync;
 	sc.nr_machines = (unsigned)world_between(w, 2, MACHINES_MAX);
 	sc.busy = world_chance(w, sc.work == WORK_LOOKS ? 500000 : 200000);
 	sc.pause_us = (sc.work == WORK_LOOKS ? 60 : 250) * MS;

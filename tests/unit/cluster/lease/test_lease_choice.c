@@ -127,6 +127,55 @@ static void admits(uint32_t id, uint64_t floor_lsn)
 	nodes[id].pos.restored = true;
 }
 
+static void corosync_says(uint32_t id, enum site_quorum state)
+{
+	c->nodes[id - 1].site_quorum = (uint8_t)state;
+}
+
+/* Node 1 serves, and node 3 has the shortest log. */
+static void begin_serving(void)
+{
+	begin("123");
+	for (uint32_t id = 1; id <= NODES; id++)
+		starts(id, LEASE_COPY_WHOLE, 210 - id, 200)->unconfirmed = false;
+	run(1000);
+	cr_assert(nodes[1].granted);
+}
+
+Test(lease_choice, a_quorate_copy_takes_over_when_the_lease_has_ended)
+{
+	begin_serving();
+	corosync_says(1, SITE_QUORUM_INQUORATE);
+	corosync_says(2, SITE_QUORUM_SILENT);
+	nobody_serves(TIME_LEASE_MS + TIME_MARGIN_MS - 50);
+	run(50);
+	cr_assert_eq(change.server, 3);
+	cr_assert_eq(change.in_sync.n, 2);
+}
+
+Test(lease_choice, nothing_changes_while_no_node_is_quorate)
+{
+	begin_serving();
+	for (uint32_t id = 1; id <= NODES; id++)
+		corosync_says(id, SITE_QUORUM_ABSENT);
+	nobody_serves(5000);
+	corosync_says(1, SITE_QUORUM_QUORATE);
+	run(50);
+	cr_assert(nodes[1].granted && !change.server);
+}
+
+Test(lease_choice, an_unconfirmed_copy_waits_for_a_longer_inquorate_one)
+{
+	begin("13");
+	corosync_says(1, SITE_QUORUM_INQUORATE);
+	starts(1, LEASE_COPY_WHOLE, 210, 200);
+	starts(3, LEASE_COPY_WHOLE, 205, 200);
+	nobody_serves(5000);
+	starts(3, LEASE_COPY_WHOLE, 210, 200);
+	run(100);
+	cr_assert_eq(change.server, 3);
+}
+
 Test(lease_choice, a_whole_standby_below_the_floor_loses_to_the_survivors)
 {
 	begin("123");

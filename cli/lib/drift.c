@@ -45,11 +45,12 @@ static bool lacks(const char *a, const char *b, char *buf, size_t size)
 static json_t *difference(const json_t *node, const json_t *other, const char *name)
 {
 	const char *own = shared_text(node, "options"), *theirs = shared_text(other, "options");
+	const char *key = *shared_text(node, "volume") && *shared_text(other, "volume") ? "volume" : "is";
 	char more[512] = "", less[512] = "";
 	bool has_more = lacks(own, theirs, more, sizeof(more)), has_less = lacks(theirs, own, less, sizeof(less));
 
-	if (strcmp(shared_text(node, "is"), shared_text(other, "is")))
-		return json_sprintf("another filesystem than on %s: here %s; there %s", name, shared_text(node, "is"), shared_text(other, "is"));
+	if (strcmp(shared_text(node, key), shared_text(other, key)))
+		return json_sprintf("another filesystem than on %s: here %s; there %s", name, shared_text(node, key), shared_text(other, key));
 	if (!has_more && !has_less)
 		return NULL;
 	return json_sprintf("other options than on %s: here %s; there %s", name, has_more ? more : "-", has_less ? less : "-");

@@ -523,6 +523,9 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 		r = peers_new(&(struct peers_conf){ rpc, PORT_MIGRATE, CONNECT_MS, dialled_down, svc }, &svc->peers);
 	if (!r)
 		r = balancer_start(svc);
+	svc->tree = (struct tree_port){ loop, rpc, svc->peers, RPC_ROLE_NODE, &svc->config };
+	if (!r)
+		r = tree_port_init(&svc->tree);
 	if (r) {
 		free(svc);
 		return r;

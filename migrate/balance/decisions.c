@@ -155,8 +155,8 @@ void decisions_reply(struct service *svc, struct rpc_req *rq, uint32_t uid)
 			continue;
 		g->nodes[i] = (struct asked_node){ g, c->nodes[i].id };
 		g->pending++;
-		service_call(svc, c->nodes[i].id, MSG_balance_decisions, &g->req, ASK_MS, answered,
-			     &g->nodes[i]);
+		service_gather(svc, c->nodes[i].id, MSG_balance_decisions, &g->req, ASK_MS,
+			       answered, &g->nodes[i]);
 	}
 	unpend(g);
 }

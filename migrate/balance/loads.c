@@ -177,7 +177,7 @@ static void answered(void *ctx, int status, const void *msg)
 	finish_node(q.loads, q.node, !status);
 }
 
-static void ask(struct node_loads *l, uint32_t node)
+static void ask(struct node_loads *l, uint32_t node, enum loads_scope scope)
 {
 	static const struct msg_load_get_req req;
 	struct question *q = malloc(sizeof(*q));
@@ -187,13 +187,16 @@ static void ask(struct node_loads *l, uint32_t node)
 		return;
 	}
 	*q = (struct question){ l, node };
-	service_call(l->svc, node, MSG_load_get, &req, ASK_MS, answered, q);
+	if (scope == LOADS_ALL)
+		service_gather(l->svc, node, MSG_load_get, &req, ASK_MS, answered, q);
+	else
+		service_call(l->svc, node, MSG_load_get, &req, ASK_MS, answered, q);
 }
 
 /* ---- refreshing ---- */
 
 /* Returns true if the load of NODE is on its way. */
-static bool request(struct node_loads *l, uint32_t node)
+static bool request(struct node_loads *l, uint32_t node, enum loads_scope scope)
 {
 	struct known_load *k = BY_ID_ADD(l->known, l->nr_known, node);
 	const bool is_own = node == l->sample.id;
@@ -206,7 +209,7 @@ static bool request(struct node_loads *l, uint32_t node)
 	if (is_own)
 		start_measuring(l);
 	else
-		ask(l, node);
+		ask(l, node, scope);
 	return known(l, node)->is_asked;
 }
 
@@ -253,7 +256,7 @@ void loads_refresh(struct service *svc, enum loads_scope scope, const struct mig
 	nr = choose_nodes(svc, scope, allowed, max, w->nodes);
 	w->nodes[nr++] = svc->conf.node_id;
 	for (size_t i = 0; i < nr; i++)
-		if (request(svc->node_loads, w->nodes[i]))
+		if (request(svc->node_loads, w->nodes[i], scope))
 			w->nodes[w->nr++] = w->nodes[i];
 	if (!w->nr) {
 		free(w);

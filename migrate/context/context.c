@@ -62,6 +62,15 @@ void service_call(struct service *svc, uint32_t node, enum msg_type type, const 
 	service_connect(svc, node, call_connected, c);
 }
 
+void service_gather(struct service *svc, uint32_t node, enum msg_type type, const void *req,
+		    uint32_t timeout_ms, rpc_done done, void *ctx)
+{
+	if (config_is_large(svc->config))
+		tree_call(svc->tree.calls, node, type, req, timeout_ms, done, ctx);
+	else
+		service_call(svc, node, type, req, timeout_ms, done, ctx);
+}
+
 int service_order(struct service *svc, enum config_cmd type, const void *cmd, rpc_done done,
 		  void *ctx)
 {

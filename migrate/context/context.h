@@ -12,6 +12,7 @@
 
 #include "cluster/client/confwatch.h"
 #include "cluster/client/peers.h"
+#include "cluster/client/tree_port.h"
 #include "cluster/config/config.h"
 #include "cluster/local/jobs.h"
 #include "migrate/dump/criu_version.h"
@@ -68,6 +69,7 @@ struct service {
 	struct guarded *guarded;
 	struct jobs *registry;
 	struct peers *peers;
+	struct tree_port tree;
 	struct guest *guests;
 	const struct guest_events *guest_events;
 	struct guest_addresses *addresses;
@@ -101,6 +103,9 @@ void service_connect(struct service *svc, uint32_t node, peers_done done, void *
 /* Connects and calls. REQ must live until DONE, which may be called before this returns. */
 void service_call(struct service *svc, uint32_t node, enum msg_type type, const void *req,
 		  uint32_t timeout_ms, rpc_done done, void *ctx);
+/* The same for a request that goes to all nodes: a large cluster uses tree_call(). */
+void service_gather(struct service *svc, uint32_t node, enum msg_type type, const void *req,
+		    uint32_t timeout_ms, rpc_done done, void *ctx);
 /* Proposes a configuration command. DONE gets its result, unless -errno is returned. */
 int service_order(struct service *svc, enum config_cmd type, const void *cmd, rpc_done done,
 		  void *ctx);

@@ -29,6 +29,7 @@
 #include "common/input.h"
 #include "common/log.h"
 #include "migrate/dump/criu_version.h"
+#include "procfs-cluster/node/reporter.h"
 #include "procfs-cluster/node/service.h"
 #include "shm/launcher.h"
 #include "vip/launcher.h"
@@ -46,6 +47,7 @@ struct program {
 	uv_signal_t term, intr;
 	uv_timer_t patience, pid_max;
 	struct proc_service *procs;
+	struct reporter reporter;
 	struct child *migrated, *publisher, *exitwatch;
 	struct facts facts;
 	struct event_log events;
@@ -309,6 +311,19 @@ static void start_exitwatch(struct program *d)
 		log_warn("cfsd", "cannot start cfs-exitwatch (%s): if cfsd is killed, a failover will wait for its leases", strerror(-r));
 }
 
+static uint32_t shared_digest(void *keepers)
+{
+	return keepers_digest(keepers);
+}
+
+static int start_reporter(struct program *d)
+{
+	struct cfsd *c = &d->cfsd;
+
+	d->reporter = (struct reporter){ &c->loop, c->rpc, c->tls, c->cluster, &c->config, shared_digest, &d->keepers };
+	return reporter_init(&d->reporter);
+}
+
 static int start_processes(struct program *d)
 {
 	struct proc_service_conf conf = {
@@ -320,6 +335,8 @@ static int start_processes(struct program *d)
 	};
 	int r = proc_service_new(&d->cfsd.loop, d->cfsd.rpc, &conf, &d->procs);
 
+	if (!r)
+		r = start_reporter(d);
 	if (!r)
 		r = launcher_new(&d->cfsd.loop, d->cfsd.rpc, d->cfsd.id.id, &d->vips);
 	if (r < 0)
@@ -347,6 +364,7 @@ static void on_configured(struct cfsd *cfsd)
 	event_log_follow(&((struct program *)cfsd)->events, cfsd->config);
 	keepers_follow(&((struct program *)cfsd)->keepers, cfsd->config);
 	launcher_follow(((struct program *)cfsd)->vips, cfsd->config);
+	reporter_follow(&((struct program *)cfsd)->reporter);
 }
 
 /* ---- stop ---- */
@@ -385,6 +403,7 @@ static void on_leaving(struct cfsd *cfsd)
 	launcher_free(d->vips);
 	shm_launcher_release(&d->shm);
 	proc_service_free(d->procs);
+	reporter_release(&d->reporter);
 	heap_release(&d->heap);
 	uv_close((uv_handle_t *)&d->pid_max, NULL);
 	uv_close((uv_handle_t *)&d->term, NULL);

@@ -6,7 +6,10 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
+#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/file.h"
 
@@ -136,4 +139,43 @@ static bool has_secret_user(const char *text)
 bool shared_has_secret(const char *text)
 {
 	return has_secret_option(text) || has_secret_user(text);
+}
+
+/* These name the node itself, or the one of several servers that it happens to talk to. */
+bool shared_option_is_of_node(const char *option)
+{
+	static const char *const names[] = { "clientaddr=", "addr=", "mountaddr=", "hostdata=", "fd=" };
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (!strncmp(option, names[i], strlen(names[i])))
+			return true;
+	return false;
+}
+
+static uint32_t state_digest(const char *fs, const json_t *state)
+{
+	const char *fields[] = { fs, shared_text(state, "state"), shared_text(state, "why"), shared_text(state, "is") };
+	uint32_t digest = 0;
+
+	for (size_t i = 0; i < ARRAY_LEN(fields); i++)
+		digest = XXH32(fields[i], strlen(fields[i]), digest);
+	for (const char *p = shared_text(state, "options"); *p; p += *p == ',') {
+		size_t len = strcspn(p, ",");
+
+		if (!shared_option_is_of_node(p))
+			digest = XXH32(p, len, digest);
+		p += len;
+	}
+	return digest;
+}
+
+uint32_t shared_states_digest(json_t *states)
+{
+	uint32_t digest = 0;
+	const char *fs;
+	json_t *state;
+
+	json_object_foreach (states, fs, state)
+		digest += state_digest(fs, state);
+	return digest;
 }

@@ -51,5 +51,9 @@ bool shared_is_place(const struct mounts *m, const struct mounts_entry *e, const
 bool shared_source_is_good(const char *text);
 /* Whether TEXT seems to hold a password or a key, and not only the name of a file that has one. */
 bool shared_has_secret(const char *text);
+/* Whether a mount option may differ between nodes. */
+bool shared_option_is_of_node(const char *option);
+/* A hash of STATES, a reply to shared_states, without such options. */
+uint32_t shared_states_digest(json_t *states);
 
 #endif

@@ -310,6 +310,8 @@ int procfs_new(const struct subtree_host *host, struct procfs **ret_fs, struct s
 		procfs_free(fs);
 		return r;
 	}
+	fs->sums = (struct summary_cache){ remote_host(fs->remote), host->node_id };
+	fs->rows = (struct summary_cache){ remote_host(fs->remote), host->node_id, .with_rows = true };
 	*ret_subtree = (struct subtree){ .ops = procfs_ops, .ctx = fs };
 	events_file_attach(fs->events, &ret_subtree->ops);
 	*ret_fs = fs;
@@ -327,6 +329,8 @@ void procfs_free(struct procfs *fs)
 	scans_free(fs->scans);
 	locator_free(fs->locator);
 	nodes_free(fs->nodes);
+	summary_cache_release(&fs->sums);
+	summary_cache_release(&fs->rows);
 	failures_release(&fs->failures);
 	mirror_release(&fs->mirror);
 	if (fs->proc_fd >= 0)

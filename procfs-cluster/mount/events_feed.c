@@ -2,12 +2,14 @@
 #include "procfs-cluster/mount/events_feed.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <uthash.h>
 
 enum {
 	GET_TIMEOUT_MS = 2000,
 	WAIT_TIMEOUT_MS = 15000, /* cfsd answers within 10 s */
 	TICK_MS = 1000, /* finds new nodes, and tries again those that failed */
+	EVENTS_PER_NODE = 16, /* the least room in the ring */
 	REFRESH_GAP_MS = 100, /* limits the work that a user can cause by opening the file */
 };
 
@@ -139,8 +141,8 @@ static void fetched(void *ctx, int status, const void *rep)
 		set_unreachable(o, explain(status));
 	} else if (!o->is_waiting) {
 		o->is_waiting = true;
-		remote_call(f->conf.remote, o->id, MSG_events_wait, &o->cursor, WAIT_TIMEOUT_MS,
-			    waited, o);
+		remote_gather(f->conf.remote, o->id, MSG_events_wait, &o->cursor, WAIT_TIMEOUT_MS,
+			      waited, o);
 	}
 	f->conf.changed(f->conf.ctx);
 }
@@ -169,7 +171,7 @@ static void fetch(struct origin *o)
 	};
 	o->is_getting = true;
 	o->is_stale = false;
-	remote_call(f->conf.remote, o->id, MSG_events_get, &o->get, GET_TIMEOUT_MS, fetched, o);
+	remote_gather(f->conf.remote, o->id, MSG_events_get, &o->get, GET_TIMEOUT_MS, fetched, o);
 }
 
 static struct origin *origin_get(struct events_feed *f, const struct config_node *n)
@@ -227,6 +229,9 @@ void events_feed_refresh(struct events_feed *f)
 	/* Join a refresh that is under way, or a stream of new readers would prolong it. */
 	if (f->is_running && !events_feed_is_current(f))
 		return;
+	if (!f->conf.ring->end)
+		f->conf.ring->size = MAX(f->conf.ring->size,
+					 EVENTS_PER_NODE * config_of(f)->nr_nodes);
 	f->is_running = f->wants_refresh = true;
 	uv_timer_start(&f->timer, on_tick, due > now ? due - now : 0, TICK_MS);
 }

@@ -11,6 +11,7 @@
 #include "procfs-cluster/mount/mirror.h"
 #include "procfs-cluster/query/scans.h"
 #include "procfs-cluster/mount/tree.h"
+#include "procfs-cluster/query/summary_cache.h"
 #include "wire/message.h"
 
 /* Everything of one mount's /cluster/proc. */
@@ -20,6 +21,7 @@ struct procfs {
 	struct nodes *nodes;
 	struct locator *locator;
 	struct scans *scans;
+	struct summary_cache sums, rows; /* of a large cluster: without the rows, and with them */
 	int proc_fd; /* the reader's node */
 	/* Open files and directories, by the numbers that the kernel has for them. Those that an earlier daemon of the mount
 	   gave are smaller: what is read through one is made anew. */
@@ -94,6 +96,8 @@ void show_errors(struct show *s);
 void show_stream(struct show *s);
 void show_self(struct show *s);
 void show_joined(struct show *s);
+void show_sums(struct show *s);
+void show_summary(struct show *s);
 void show_node_file(struct show *s);
 void show_local(struct show *s);
 void show_mirror(struct show *s);

@@ -92,8 +92,8 @@ static void ask(struct fetch *f, uint32_t node)
 		return;
 	}
 	f->pending++;
-	remote_call(s->fs->remote, node, MSG_proc_path, &s->req.path, NODES_TIMEOUT_MS, answered,
-		    a);
+	remote_gather(s->fs->remote, node, MSG_proc_path, &s->req.path, NODES_TIMEOUT_MS, answered,
+		      a);
 }
 
 static void ask_all(void *ctx)

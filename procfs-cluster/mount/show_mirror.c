@@ -68,20 +68,32 @@ static void located(void *ctx, int status, const struct ident *id)
 
 /* ---- cluster/cpu ---- */
 
-/* Counts the processors, and finds the node that has number CPU. */
-static uint32_t count_cpus(struct nodes *nodes, int cpu, struct cpu_tree *tree)
+/* 0: the node has not answered. */
+static unsigned cpus_of(struct procfs *fs, uint32_t node)
 {
-	uint32_t owner = 0;
+	const struct summary_row *row = summary_find(&fs->rows.summary, node);
 	struct text stat;
 
-	for (uint32_t id = nodes_next(nodes, 0); id; id = nodes_next(nodes, id)) {
-		if (!nodes_file(nodes, id, NODE_FILE_stat, &stat))
+	if (nodes_are_many(fs->nodes))
+		return row ? (unsigned)row->v[FIGURE_CPUS] : 0;
+	return nodes_file(fs->nodes, node, NODE_FILE_stat, &stat) ? aggregate_cpus(stat) : 0;
+}
+
+/* Counts the processors, and finds the node that has number CPU. */
+static uint32_t count_cpus(struct procfs *fs, int cpu, struct cpu_tree *tree)
+{
+	uint32_t owner = 0;
+
+	for (uint32_t id = nodes_next(fs->nodes, 0); id; id = nodes_next(fs->nodes, id)) {
+		unsigned nr = cpus_of(fs, id);
+
+		if (!nr)
 			continue;
 		if (cpu >= (int)tree->nr_cpus) {
 			owner = id;
 			tree->first_cpu = tree->nr_cpus;
 		}
-		tree->nr_cpus += aggregate_cpus(stat);
+		tree->nr_cpus += nr;
 	}
 	return owner;
 }
@@ -91,7 +103,7 @@ static void cpus_known(void *ctx)
 	struct show *s = ctx;
 	struct cpu_tree tree = { .nr_possible = (unsigned)sysconf(_SC_NPROCESSORS_CONF) };
 	int cpu = s->only_kind ? -1 : cpu_tree_needs_cpuinfo(s->place.path);
-	uint32_t owner = count_cpus(s->fs->nodes, cpu, &tree);
+	uint32_t owner = count_cpus(s->fs, cpu, &tree);
 
 	if (owner && !s->id.node) {
 		s->id.node = owner;
@@ -106,6 +118,14 @@ static void cpus_known(void *ctx)
 	}
 	s->kind = cpu_tree_show(&tree, s->place.path, s->only_kind ? NULL : &s->out);
 	show_end(s, s->kind < 0 ? s->kind : 0);
+}
+
+static void rows_known(void *ctx, const struct summary *summary)
+{
+	if (summary)
+		cpus_known(ctx);
+	else
+		show_end(ctx, -EHOSTUNREACH);
 }
 
 /* ---- all ---- */
@@ -129,8 +149,11 @@ void show_place(struct show *s)
 		locate(s->fs->locator, s->place.id, LOCATE_AGE_MS, located, s);
 		break;
 	case MIRROR_CPUS:
-		nodes_fetch_unless_newer(s->fs->nodes, 1u << NODE_FILE_stat, 0, CPUS_AGE_MS,
-					 cpus_known, s);
+		if (nodes_are_many(s->fs->nodes))
+			summary_cache_get(&s->fs->rows, FIGURES_EVERY_MS, rows_known, s);
+		else
+			nodes_fetch_unless_newer(s->fs->nodes, 1u << NODE_FILE_stat, 0, CPUS_AGE_MS,
+						 cpus_known, s);
 		break;
 	case MIRROR_STAND_IN:
 		show_end(s, -EREMOTE);

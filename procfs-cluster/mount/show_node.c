@@ -36,7 +36,10 @@ static void joined_fetched(void *ctx)
 
 void show_joined(struct show *s)
 {
-	nodes_fetch(s->fs->nodes, 1u << s->entry->arg, 0, joined_fetched, s);
+	if (nodes_are_many(s->fs->nodes) && figures_cover(s->entry->arg))
+		show_sums(s);
+	else
+		nodes_fetch(s->fs->nodes, 1u << s->entry->arg, 0, joined_fetched, s);
 }
 
 static void node_fetched(void *ctx)

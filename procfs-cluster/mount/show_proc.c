@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cluster/local/cpid.h"
 #include "procfs-cluster/mount/show.h"
@@ -65,11 +66,17 @@ const char *show_node_name(const struct procfs *fs, uint32_t node, char buf[16])
 
 /* ---- stat is shown as the reader may see it ---- */
 
-static void put_stat(struct show *s, struct text t)
+/* Boot times and the numbers of processors seldom change. */
+#define BOOT_AGE_MS 10000u
+
+/* In a large cluster SUMMARY tells when the nodes have booted; otherwise it is NULL. */
+static void put_stat(struct show *s, struct text t, const struct summary *summary)
 {
+	const struct summary_row *row = summary ? summary_find(summary, s->id.node) : NULL;
 	struct rewrite_view view = {
-		.ticks = nodes_ticks(s->fs->nodes, s->id.node),
-		.first_cpu = nodes_first_cpu(s->fs->nodes, s->id.node),
+		.ticks = row ? (int64_t)(row->v[FIGURE_BTIME] - summary->sums.v[FIGURE_BTIME]) * sysconf(_SC_CLK_TCK) :
+			       nodes_ticks(s->fs->nodes, s->id.node),
+		.first_cpu = row ? row->first_cpu : nodes_first_cpu(s->fs->nodes, s->id.node),
 		.hide = s->hide,
 		.is_below_top = cpid_pid(s->fs->host->pid_bits, s->node.cpid) == 1 && scans_wants_root(s->fs->scans, s->caller),
 	};
@@ -77,14 +84,19 @@ static void put_stat(struct show *s, struct text t)
 	show_end(s, rewrite_stat_for_reader(t, &view, &s->out));
 }
 
-static void boot_known(void *ctx)
+static void summary_known(void *ctx, const struct summary *summary)
 {
 	struct show *s = ctx;
 	struct wire_writer raw = s->out;
 
 	wire_writer_init(&s->out);
-	put_stat(s, text_of(raw.buf, raw.len));
+	put_stat(s, text_of(raw.buf, raw.len), summary);
 	wire_writer_release(&raw);
+}
+
+static void boot_known(void *ctx)
+{
+	summary_known(ctx, NULL);
 }
 
 static bool is_stat(const struct show *s)
@@ -116,8 +128,15 @@ static void put_by_cpid(struct show *s, struct text t)
 		put_cgroup(s, t);
 		return;
 	}
+	if (is_stat(s) && nodes_are_many(s->fs->nodes)) {
+		bool is_known = summary_find(&s->fs->rows.summary, s->id.node);
+
+		text_put(&s->out, t.p, text_len(t));
+		summary_cache_get(&s->fs->rows, is_known ? BOOT_AGE_MS : SUMMARY_FRESH_MS, summary_known, s);
+		return;
+	}
 	if (is_stat(s) && nodes_boot_known(s->fs->nodes, s->id.node)) {
-		put_stat(s, t);
+		put_stat(s, t, NULL);
 		return;
 	}
 	text_put(&s->out, t.p, text_len(t));

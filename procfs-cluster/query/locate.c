@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cluster/local/cpid.h"
+#include "common/cleanup.h"
 
 #define WHERE_TIMEOUT_MS 1000u
 /* A process is found after as many moves in a row as it can make while one asks. */
@@ -133,6 +134,57 @@ static void ask(struct question *q, uint32_t node)
 		ask_next(q, -EHOSTUNREACH);
 }
 
+/* A large cluster is searched in parallel, through the tree. */
+struct sweep {
+	struct question *question; /* NULL once it is answered */
+	struct msg_proc_where_req req;
+	size_t pending; /* calls, and one for the start */
+};
+
+static void found(struct question *q, const struct msg_proc_where_rep *w)
+{
+	struct ident id = { q->req.cpid, w->node, w->pid, w->uid, w->gid, w->file_uid, w->file_gid, w->hide };
+
+	learn(q->locator, &id);
+	end(q, 0, &id);
+}
+
+static void swept(void *ctx, int status, const void *rep)
+{
+	const struct msg_proc_where_rep *w = rep;
+	struct sweep *s = ctx;
+
+	if (!status && w->pid && s->question)
+		found(TAKE_PTR(s->question), w);
+	if (--s->pending)
+		return;
+	if (s->question)
+		end(s->question, s->question->status, NULL);
+	free(s);
+}
+
+static void sweep(struct question *q)
+{
+	struct locator *l = q->locator;
+	uint32_t birth = q->birth;
+	/* A mistyped pid must not cost a message to every node. */
+	bool can_exist = birth < l->host->config(l->host->ctx)->next_node_id;
+	struct sweep *s = can_exist ? malloc(sizeof(*s)) : NULL;
+
+	if (!s) {
+		end(q, can_exist ? -ENOMEM : q->status, NULL);
+		return;
+	}
+	*s = (struct sweep){ q, q->req, 1 };
+	for (uint32_t id = nodes_next(l->nodes, 0); id; id = nodes_next(l->nodes, id)) {
+		if (id == birth)
+			continue;
+		s->pending++;
+		remote_gather(l->remote, id, MSG_proc_where, &s->req, WHERE_TIMEOUT_MS, swept, s);
+	}
+	swept(s, -ESRCH, NULL);
+}
+
 /* The node asked does not have it: whom to ask next? */
 static void ask_next(struct question *q, int status)
 {
@@ -152,6 +204,10 @@ static void ask_next(struct question *q, int status)
 		end(q, status, NULL);
 		return;
 	}
+	if (nodes_are_many(q->locator->nodes)) {
+		sweep(q);
+		return;
+	}
 	while ((q->other = nodes_next(q->locator->nodes, q->other)))
 		if (q->other != q->birth) {
 			ask(q, q->other);
@@ -167,10 +223,7 @@ static void answered(void *ctx, int status, const void *rep)
 
 	nodes_heard(q->locator->nodes, q->node, status);
 	if (!status && w->node == q->node && w->pid) {
-		struct ident id = { q->req.cpid, w->node, w->pid, w->uid, w->gid, w->file_uid, w->file_gid, w->hide };
-
-		learn(q->locator, &id);
-		end(q, 0, &id);
+		found(q, w);
 	} else if (!status && w->node && w->node != q->node && q->hops++ < HOPS_MAX) {
 		ask(q, w->node);
 	} else {

@@ -12,6 +12,8 @@
 
 /* pgrep reads uptime once for every process. All else is read afresh: top takes the difference of two looks at stat. */
 #define UPTIME_FRESH_MS 100u
+/* How long the first answer may have to wait for the last in a large cluster. */
+#define GATHER_MAX_MS 60000u
 #define PROBE_MS 100u
 #define PROBE_EVERY_MS 1000u
 
@@ -33,6 +35,7 @@ struct nodes {
 	const struct subtree_host *host;
 	struct remote *remote;
 	long ticks_per_s;
+	unsigned nr_fetches;
 	size_t nr;
 	struct node_info *info; /* common/by_id.h */
 };
@@ -70,6 +73,13 @@ static struct node_info *get_info(struct nodes *n, uint32_t id)
 static bool state_answers(enum node_state state)
 {
 	return state == NODE_UP || state == NODE_SHUTDOWN || state == NODE_GOINGDOWN || state == NODE_COMINGUP;
+}
+
+bool nodes_are_many(struct nodes *n)
+{
+	const struct config *c = n->host->config(n->host->ctx);
+
+	return c && config_is_large(c);
 }
 
 bool nodes_is_running(struct nodes *n, uint32_t id)
@@ -171,6 +181,7 @@ void nodes_load(struct nodes *n, uint32_t id, const void *packed, size_t len)
 struct fetch {
 	struct nodes *nodes;
 	unsigned pending; /* calls, and one for the start */
+	bool drops_cpuinfo;
 	nodes_done done;
 	void *ctx;
 	struct msg_proc_scan_req req;
@@ -181,11 +192,22 @@ struct fetch_one {
 	uint32_t id;
 };
 
+/* The cpuinfo of thousands of nodes is too large to keep. */
+static void drop_cpuinfo(struct nodes *n)
+{
+	for (size_t i = 0; i < n->nr; i++) {
+		free(n->info[i].files[NODE_FILE_cpuinfo].p);
+		n->info[i].files[NODE_FILE_cpuinfo] = (struct node_file_copy){ 0 };
+	}
+}
+
 static void fetch_unref(struct fetch *f)
 {
 	if (--f->pending)
 		return;
 	f->done(f->ctx);
+	if (!--f->nodes->nr_fetches && f->drops_cpuinfo)
+		drop_cpuinfo(f->nodes);
 	free(f);
 }
 
@@ -226,6 +248,8 @@ void nodes_fetch_unless_newer(struct nodes *n, uint32_t mask, uint32_t only, uin
 		return;
 	}
 	*f = (struct fetch){ .nodes = n, .pending = 1, .done = done, .ctx = ctx, .req.node_files = mask };
+	f->drops_cpuinfo = !only && nodes_are_many(n);
+	n->nr_fetches++;
 	for (uint32_t id = nodes_next(n, 0); id; id = nodes_next(n, id)) {
 		struct fetch_one *one;
 
@@ -236,7 +260,7 @@ void nodes_fetch_unless_newer(struct nodes *n, uint32_t mask, uint32_t only, uin
 			continue;
 		*one = (struct fetch_one){ f, id };
 		f->pending++;
-		remote_call(n->remote, id, MSG_proc_scan, &f->req, NODES_TIMEOUT_MS, fetched, one);
+		(only ? remote_call : remote_gather)(n->remote, id, MSG_proc_scan, &f->req, NODES_TIMEOUT_MS, fetched, one);
 	}
 	fetch_unref(f);
 }
@@ -247,7 +271,7 @@ bool nodes_file(struct nodes *n, uint32_t id, unsigned file, struct text *ret)
 
 	/* Older than two rounds: the node has not answered this time. */
 	if (!info || !info->files[file].at_ms || info->silent_until_ms ||
-	    uv_now(n->host->loop) - info->files[file].at_ms > 2 * NODES_TIMEOUT_MS)
+	    uv_now(n->host->loop) - info->files[file].at_ms > (nodes_are_many(n) ? GATHER_MAX_MS : 2 * NODES_TIMEOUT_MS))
 		return false;
 	*ret = text_of(info->files[file].p, info->files[file].len);
 	return true;

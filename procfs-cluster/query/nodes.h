@@ -24,6 +24,8 @@ void nodes_free(struct nodes *n);
 /* The next node to ask by ascending id, the first when AFTER is 0: its state says that it runs, and it was not silent just now.
    0: there is no further one. */
 uint32_t nodes_next(struct nodes *n, uint32_t after);
+/* config_is_large() */
+bool nodes_are_many(struct nodes *n);
 /* Whether the configuration says that the node runs. */
 bool nodes_is_running(struct nodes *n, uint32_t id);
 /* What a call to the node ended with; says once in the log when one falls silent or is heard again. */

@@ -26,6 +26,7 @@ struct remote {
 	const struct subtree_host *host;
 	uv_timer_t timer;
 	struct call *dialling;
+	struct tree_calls *tree;
 };
 
 static void tell(struct call *c, int status)
@@ -50,12 +51,41 @@ static void on_tick(uv_timer_t *timer)
 		uv_timer_stop(timer);
 }
 
+static const struct config *host_config(void *ctx)
+{
+	const struct remote *r = ctx;
+
+	return r->host->config(r->host->ctx);
+}
+
+static uint64_t host_now_ms(void *ctx)
+{
+	return uv_now(((struct remote *)ctx)->host->loop);
+}
+
+static void host_call(void *ctx, uint32_t node, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done,
+		      void *done_ctx)
+{
+	remote_call(ctx, node, type, req, timeout_ms, done, done_ctx);
+}
+
+struct tree_host remote_host(struct remote *r)
+{
+	return (struct tree_host){ host_config, host_now_ms, host_call, r };
+}
+
 int remote_new(const struct subtree_host *host, struct remote **ret_r)
 {
 	struct remote *r = calloc(1, sizeof(*r));
+	struct tree_host tree = remote_host(r);
 
 	if (!r)
 		return -ENOMEM;
+	r->tree = tree_calls_new(&tree);
+	if (!r->tree) {
+		free(r);
+		return -ENOMEM;
+	}
 	r->host = host;
 	uv_timer_init(host->loop, &r->timer);
 	r->timer.data = r;
@@ -65,6 +95,7 @@ int remote_new(const struct subtree_host *host, struct remote **ret_r)
 
 static void timer_closed(uv_handle_t *h)
 {
+	tree_calls_free(((struct remote *)h->data)->tree);
 	free(h->data);
 }
 
@@ -150,4 +181,10 @@ void remote_call(struct remote *r, uint32_t node, enum msg_type type, const void
 	if (!uv_is_active((uv_handle_t *)&r->timer))
 		uv_timer_start(&r->timer, on_tick, TICK_MS, TICK_MS);
 	r->host->node_conn(r->host->ctx, node, dialled, c);
+}
+
+void remote_gather(struct remote *r, uint32_t node, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done,
+		   void *ctx)
+{
+	tree_call(r->tree, node, type, req, timeout_ms, done, ctx);
 }

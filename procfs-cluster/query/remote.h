@@ -8,6 +8,7 @@
 
 #include <stdint.h>
 
+#include "cluster/client/tree_calls.h"
 #include "fuse/kernel/subtree.h"
 
 struct remote;
@@ -24,6 +25,11 @@ void remote_free(struct remote *r);
  */
 void remote_call(struct remote *r, uint32_t node, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done,
 		 void *ctx);
+/* The same for a request that goes to all nodes: tree_call(). */
+void remote_gather(struct remote *r, uint32_t node, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done,
+		   void *ctx);
+/* A host whose calls are remote_call(). */
+struct tree_host remote_host(struct remote *r);
 /* STATUS, or -EHOSTUNREACH if it is about the way to a node and not about the request. */
 int remote_status(int status);
 

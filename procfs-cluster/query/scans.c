@@ -30,6 +30,7 @@ struct scan {
 	uint64_t done_ms; /* 0: still asking */
 	unsigned pending; /* nodes being asked, and one for the start */
 	bool closed, wants_root;
+	typeof(remote_call) *call;
 	scans_done done;
 	void *ctx;
 };
@@ -49,6 +50,7 @@ struct kind_fetch {
 	uint32_t node;
 	unsigned file;
 	struct waiter *waiters;
+	typeof(remote_call) *call;
 	struct msg_proc_scan_req req;
 };
 
@@ -150,7 +152,7 @@ static void part_answered(void *ctx, int status, const void *rep)
 	if (!status && r->next > part->req.after && !scan->closed) {
 		part->req.after = r->next;
 		part->req.node_files = 0;
-		remote_call(s->remote, part->node, MSG_proc_scan, &part->req, NODES_TIMEOUT_MS, part_answered, part);
+		scan->call(s->remote, part->node, MSG_proc_scan, &part->req, NODES_TIMEOUT_MS, part_answered, part);
 		return;
 	}
 	free(part);
@@ -190,6 +192,7 @@ int scans_open(struct scans *s, uint32_t caller, uint32_t node, scans_done done,
 	read_program(s, scan);
 	scan->wants_root = !node && (!strcmp(scan->program, "pstree") || !strcmp(scan->program, "pstree.x11"));
 	scan->files = habits_scan(&s->habits, scan->program);
+	scan->call = node ? remote_call : remote_gather;
 	scan->pending = 1;
 	scan->done = done;
 	scan->ctx = ctx;
@@ -200,9 +203,11 @@ int scans_open(struct scans *s, uint32_t caller, uint32_t node, scans_done done,
 		if (!part)
 			continue;
 		*part = (struct part){ .scan = scan, .node = id };
-		part->req = (struct msg_proc_scan_req){ .files = scan->files, .node_files = 1u << NODE_FILE_stat };
+		part->req = (struct msg_proc_scan_req){ .files = scan->files };
+		if (!nodes_are_many(s->nodes))
+			part->req.node_files = 1u << NODE_FILE_stat;
 		scan->pending++;
-		remote_call(s->remote, id, MSG_proc_scan, &part->req, NODES_TIMEOUT_MS, part_answered, part);
+		scan->call(s->remote, id, MSG_proc_scan, &part->req, NODES_TIMEOUT_MS, part_answered, part);
 	}
 	scan_unref(scan);
 	return 0;
@@ -236,8 +241,10 @@ void scans_expire(struct scans *s)
 static bool may_use(const struct scans *s, const struct scan *scan, bool open, uint32_t caller, uint32_t *tgid)
 {
 	uint64_t age = uv_now(s->host->loop) - scan->done_ms;
+	/* ps needs minutes for millions of processes, and would then ask for each one. */
+	uint64_t open_ms = OPEN_MAX_MS + (nodes_are_many(s->nodes) ? snapshot_count(scan->snapshot) : 0);
 
-	if (!scan->done_ms || age >= (open ? OPEN_MAX_MS : FRESH_MS))
+	if (!scan->done_ms || age >= (open ? open_ms : FRESH_MS))
 		return false;
 	if (scan->caller == caller)
 		return true;
@@ -305,7 +312,7 @@ static void kind_answered(void *ctx, int status, const void *rep)
 		status = snapshot_load(f->snapshot, f->node, r->procs.p, r->procs.len, 0);
 	if (!status && r->next > f->req.after) {
 		f->req.after = r->next;
-		remote_call(s->remote, f->node, MSG_proc_scan, &f->req, NODES_TIMEOUT_MS, kind_answered, f);
+		f->call(s->remote, f->node, MSG_proc_scan, &f->req, NODES_TIMEOUT_MS, kind_answered, f);
 		return;
 	}
 	kind_end(f, status);
@@ -335,10 +342,7 @@ static struct kind_fetch *kind_fetch_get(struct scans *s, struct snapshot *snaps
 /* True when NODE has been asked for this kind already: then a process that lacks it is to be read alone. */
 static bool kind_was_fetched(const struct snapshot *snapshot, uint32_t node, unsigned file)
 {
-	for (struct snapshot_proc *p = NULL; (p = snapshot_next(snapshot, p));)
-		if (p->id.node == node && p->have & 1u << file)
-			return true;
-	return false;
+	return snapshot_kinds(snapshot, node) & 1u << file;
 }
 
 void scans_read(struct scans *s, uint32_t caller, uint32_t cpid, unsigned file, scans_read_done done, void *ctx)
@@ -374,6 +378,7 @@ void scans_read(struct scans *s, uint32_t caller, uint32_t cpid, unsigned file, 
 	}
 	*w = (struct waiter){ NULL, cpid, done, ctx };
 	LL_PREPEND(f->waiters, w);
+	f->call = scan->call;
 	if (is_new)
-		remote_call(s->remote, f->node, MSG_proc_scan, &f->req, NODES_TIMEOUT_MS, kind_answered, f);
+		f->call(s->remote, f->node, MSG_proc_scan, &f->req, NODES_TIMEOUT_MS, kind_answered, f);
 }

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/by_id.h"
 #include "procfs-cluster/scan.h"
 
 #define KINDS_MAX PROC_FILE_NR
@@ -18,6 +19,10 @@ struct snapshot {
 	unsigned refs;
 	struct piece *pieces;
 	struct snapshot_proc *procs;
+	struct node_kinds {
+		uint32_t node, have;
+	} *kinds; /* common/by_id.h */
+	size_t nr_kinds;
 };
 
 int snapshot_new(struct snapshot **ret_s)
@@ -51,6 +56,7 @@ void snapshot_unref(struct snapshot *s)
 		after = piece->next;
 		free(piece);
 	}
+	free(s->kinds);
 	free(s);
 }
 
@@ -83,7 +89,8 @@ static void take_files(struct snapshot_proc *p, const struct scan_proc *record)
 
 int snapshot_load(struct snapshot *s, uint32_t node, const void *procs, size_t len, int add)
 {
-	struct piece *piece = malloc(sizeof(*piece) + len);
+	struct node_kinds *kinds = BY_ID_ADD(s->kinds, s->nr_kinds, node);
+	struct piece *piece = kinds ? malloc(sizeof(*piece) + len) : NULL;
 	struct wire_reader r;
 	struct scan_proc record;
 	int got;
@@ -113,6 +120,7 @@ int snapshot_load(struct snapshot *s, uint32_t node, const void *procs, size_t l
 		p->id = (struct ident){ record.cpid,	 node,	     record.pid,     record.uid, record.gid,
 					record.file_uid, record.file_gid, record.hide };
 		take_files(p, &record);
+		kinds->have |= p->have;
 	}
 	return got;
 }
@@ -133,6 +141,13 @@ struct snapshot_proc *snapshot_find(const struct snapshot *s, uint32_t cpid)
 
 	HASH_FIND(hh, s->procs, &cpid, sizeof(cpid), p);
 	return p;
+}
+
+uint32_t snapshot_kinds(const struct snapshot *s, uint32_t node)
+{
+	const struct node_kinds *kinds = BY_ID_FIND(s->kinds, s->nr_kinds, node);
+
+	return kinds ? kinds->have : 0;
 }
 
 size_t snapshot_count(const struct snapshot *s)

@@ -44,6 +44,8 @@ int snapshot_load(struct snapshot *s, uint32_t node, const void *procs, size_t l
 void snapshot_sort(struct snapshot *s);
 
 struct snapshot_proc *snapshot_find(const struct snapshot *s, uint32_t cpid);
+/* The kinds of files that any process of NODE has. */
+uint32_t snapshot_kinds(const struct snapshot *s, uint32_t node);
 size_t snapshot_count(const struct snapshot *s);
 /* From one to the next in order; NULL: the first, and after the last. */
 struct snapshot_proc *snapshot_next(const struct snapshot *s, struct snapshot_proc *p);

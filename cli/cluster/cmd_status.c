@@ -9,7 +9,7 @@
 #include "cluster/local/shared.h"
 
 struct options {
-	bool json, check;
+	bool json, check, all;
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -18,6 +18,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 	if (key == 'j')
 		o->json = true;
+	else if (key == 'a')
+		o->all = true;
 	else if (key == 'c')
 		o->check = true;
 	else if (key == ARGP_KEY_ARG)
@@ -36,7 +38,10 @@ static int print_own(const struct options *o)
 
 	if (cli_node_load("status", &n) < 0)
 		return -1;
-	s = status_ask("status", &n);
+	s = status_ask("status", &n,
+		       o->all  ? STATUS_ALL :
+		       o->json ? STATUS_EXTERNAL :
+				 STATUS_SUMMARY);
 	if (s && (o->json || !o->check))
 		status_ask_transports(s, &n);
 	cli_node_release(&n);
@@ -62,6 +67,8 @@ static int print_published(const struct options *o)
 
 	if (!report)
 		return -1;
+	if (o->all && !o->json && !o->check && json_object_get(report, PUBLISHED_FULL_TABLE))
+		form = PUBLISHED_FULL_TABLE;
 	fputs(shared_text(report, form), stdout);
 	verdict = (int)json_integer_value(json_object_get(report, PUBLISHED_VERDICT));
 	json_decref(report);
@@ -71,6 +78,9 @@ static int print_published(const struct options *o)
 int cmd_status(int argc, char **argv)
 {
 	static const struct argp_option options[] = {
+		{ "all", 'a', NULL, 0,
+		  "List every node of a cluster that has more than 32; as root, also ask each one",
+		  0 },
 		{ "check", 'c', NULL, 0,
 		  "Print only the verdict and the problems; exit with 0 (healthy), 1 (degraded) or "
 		  "2 (down)",

@@ -141,6 +141,11 @@ int cluster_proc_loads(int proc, json_t **ret_nodes)
 	return read_nodes(proc, "cluster/loads", NULL, ret_nodes);
 }
 
+int cluster_proc_summary(int proc, json_t **ret_nodes)
+{
+	return read_nodes(proc, "cluster/summary", NULL, ret_nodes);
+}
+
 json_t *cluster_proc_find_node(const char *program, json_t *members, const char *word)
 {
 	_cleanup_free_ struct config_node *nodes = calloc(json_object_size(members) + 1,

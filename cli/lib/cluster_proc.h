@@ -26,6 +26,8 @@ int cluster_proc_control(int proc, uint32_t pid, const char *name, const char *v
 int cluster_proc_members(int proc, json_t **ret_nodes);
 /* The same for cluster/loads, with a field for each column. An unknown figure is null. */
 int cluster_proc_loads(int proc, json_t **ret_nodes);
+/* The same for cluster/summary, which has no rows in a small cluster. */
+int cluster_proc_summary(int proc, json_t **ret_nodes);
 /* The one of MEMBERS that a user means by WORD; or NULL, after "PROGRAM: reason" on stderr. */
 json_t *cluster_proc_find_node(const char *program, json_t *members, const char *word);
 

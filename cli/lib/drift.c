@@ -6,6 +6,7 @@
 
 #include "cli/lib/reach.h"
 #include "cluster/local/shared.h"
+#include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 
@@ -18,17 +19,6 @@ static bool is_in_state(const json_t *node, const char *state)
 	return !strcmp(shared_text(node, "state"), state);
 }
 
-/* These name the node itself, or the one of several servers that it happens to talk to. */
-static bool is_of_node(const char *option)
-{
-	static const char *const names[] = { "clientaddr=", "addr=", "mountaddr=", "hostdata=", "fd=" };
-
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-		if (!strncmp(option, names[i], strlen(names[i])))
-			return true;
-	return false;
-}
-
 /* Appends to BUF the options of A that B lacks. Returns whether there are any. */
 static bool lacks(const char *a, const char *b, char *buf, size_t size)
 {
@@ -36,7 +26,7 @@ static bool lacks(const char *a, const char *b, char *buf, size_t size)
 	char *rest = copy;
 
 	for (const char *option; (option = strsep(&rest, ","));)
-		if (*option && !is_of_node(option) && !mounts_has_option(b, option) && !mounts_has_option(buf, option))
+		if (*option && !shared_option_is_of_node(option) && !mounts_has_option(b, option) && !mounts_has_option(buf, option))
 			snprintf(buf + strlen(buf), size - strlen(buf), "%s%s", *buf ? "," : "", option);
 	return *buf;
 }
@@ -136,11 +126,54 @@ void drift_hide_private(json_t *all)
 
 /* ---- asking ---- */
 
-static void take_answer(void *answers, size_t node, const void *rep_)
+struct asking {
+	const struct config *config;
+	const struct summary *summary;
+	json_t *answers; /* for each node: null before it is asked, then false, then its answer */
+	struct digest {
+		uint32_t value;
+		bool is_asked;
+		json_t *answer; /* borrowed */
+	} *digests; /* common/by_id.h */
+	size_t nr_digests;
+	bool is_last_round;
+};
+
+/* NULL: the node has to answer for itself. */
+static struct digest *digest_of(struct asking *a, size_t node)
+{
+	const struct summary_row *row = summary_find(a->summary, a->config->nodes[node].id);
+
+	return row ? BY_ID_ADD(a->digests, a->nr_digests, (uint32_t)row->v[FIGURE_SHARED]) : NULL;
+}
+
+/* The first round asks one node for each digest, and the last one those whose digest is still unexplained. */
+static uint32_t choose_node(void *ctx, size_t node)
+{
+	struct asking *a = ctx;
+	struct digest *d = digest_of(a, node);
+
+	if (a->config->nodes[node].state != NODE_UP || !json_is_null(json_array_get(a->answers, node)))
+		return 0;
+	if (d && d->answer)
+		json_array_set_new(a->answers, node, json_deep_copy(d->answer));
+	if (d && (d->answer || (d->is_asked && !a->is_last_round)))
+		return 0;
+	if (d)
+		d->is_asked = true;
+	json_array_set_new(a->answers, node, json_false());
+	return ASK_MS;
+}
+
+static void take_answer(void *ctx, size_t node, const void *rep_)
 {
 	const struct msg_shared_states_rep *rep = rep_;
+	json_t *answer = json_loadb((const char *)rep->json.p, rep->json.len, 0, NULL);
+	struct asking *a = ctx;
+	struct digest *d = digest_of(a, node);
 
-	json_array_set_new(answers, node, json_loadb((const char *)rep->json.p, rep->json.len, 0, NULL));
+	if (json_array_set_new(a->answers, node, answer) == 0 && d && d->value == shared_states_digest(answer))
+		d->answer = answer;
 }
 
 static json_t *state_on(const json_t *answer, uint32_t fs)
@@ -169,23 +202,33 @@ static json_t *describe(const struct config *c, const struct config_shared *s, c
 
 json_t *drift_ask(const struct cli_node *n, const struct config *c)
 {
+	return drift_ask_few(n, c, &(struct summary){ 0 });
+}
+
+json_t *drift_ask_few(const struct cli_node *n, const struct config *c, const struct summary *summary)
+{
+	struct asking a = { c, summary, json_array() };
 	struct cli_round round = { .port_offset = PORT_FILES, .type = MSG_shared_states, .req = &(struct msg_shared_states_req){},
-				   .timeout_ms = ASK_MS, .answered = take_answer, .ctx = json_array() };
+				   .timeout_ms = ASK_MS, .connect_ms = choose_node, .answered = take_answer, .ctx = &a };
 	json_t *all = json_object();
 
 	for (size_t i = 0; i < c->nr_nodes; i++)
-		json_array_append_new(round.ctx, json_null());
+		json_array_append_new(a.answers, json_null());
 	if (c->nr_shared)
 		cli_ask_round(n, c, &round);
+	a.is_last_round = true;
+	if (a.nr_digests)
+		cli_ask_round(n, c, &round);
 	for (size_t i = 0; i < c->nr_shared; i++)
-		json_object_set_new(all, config_fs_by_id(c, c->shared[i].fs)->name, describe(c, &c->shared[i], round.ctx));
-	json_decref(round.ctx);
+		json_object_set_new(all, config_fs_by_id(c, c->shared[i].fs)->name, describe(c, &c->shared[i], a.answers));
+	json_decref(a.answers);
+	free(a.digests);
 	return all;
 }
 
 /* ---- printing ---- */
 
-size_t drift_print(const char *name, const json_t *shared)
+static size_t print_nodes(const char *name, const json_t *shared, size_t max)
 {
 	const char *node_name;
 	char buf[4096];
@@ -193,15 +236,21 @@ size_t drift_print(const char *name, const json_t *shared)
 	size_t nr = 0;
 
 	json_object_foreach (json_object_get(shared, "nodes"), node_name, node) {
-		if (!*shared_text(node, "drift"))
+		if (!*shared_text(node, "drift") || nr++ >= max)
 			continue;
 		printf("DRIFT: %s on %s: %s\n", name, node_name, escape_name(shared_text(node, "drift"), buf, sizeof(buf)));
-		nr++;
 	}
+	if (nr > max)
+		printf("DRIFT: %s on %zu more nodes\n", name, nr - max);
 	return nr;
 }
 
-void drift_print_all(const json_t *all)
+size_t drift_print(const char *name, const json_t *shared)
+{
+	return print_nodes(name, shared, SIZE_MAX);
+}
+
+void drift_print_all(const json_t *all, size_t max_nodes)
 {
 	char count[48], buf[2048];
 	const char *name;
@@ -215,5 +264,5 @@ void drift_print_all(const json_t *all)
 		printf("%-16s %-16s %s\n", name, count, escape_name(shared_text(shared, "source"), buf, sizeof(buf)));
 	}
 	json_object_foreach ((json_t *)all, name, shared)
-		drift_print(name, shared);
+		print_nodes(name, shared, max_nodes);
 }

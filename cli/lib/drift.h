@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "cli/lib/node.h"
+#include "procfs-cluster/combine/summary.h"
 
 #define DRIFT_UNKNOWN "unknown" /* the state on a node that does not answer */
 
@@ -14,6 +15,8 @@
  * `nodes`, with the SHARED_STATE of each under its name. That of a node which differs from what it should be has `drift`, in words.
  */
 json_t *drift_ask(const struct cli_node *n, const struct config *c);
+/* The same, but one node answers for all that have its digest in SUMMARY. They get its own options too, such as clientaddr. */
+json_t *drift_ask_few(const struct cli_node *n, const struct config *c, const struct summary *summary);
 /* Adds `drift` to those of NODES that need it. Pure. */
 void drift_judge(json_t *nodes);
 /* Removes from ALL what only root may see: sources, options, commands and error texts name paths. */
@@ -22,7 +25,7 @@ void drift_hide_private(json_t *all);
 size_t drift_count(const json_t *shared, const char *state);
 /* A line for each node that drifts. Returns their number. */
 size_t drift_print(const char *name, const json_t *shared);
-/* The table for cfs status, if there is anything in it, and all drift. */
-void drift_print_all(const json_t *all);
+/* The table for cfs status, if there is anything in it, and the drift of MAX_NODES for each filesystem. */
+void drift_print_all(const json_t *all, size_t max_nodes);
 
 #endif

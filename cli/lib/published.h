@@ -17,6 +17,7 @@
 #define PUBLISHED_VERDICT "verdict" /* enum status_verdict */
 /* Texts, ready to print: */
 #define PUBLISHED_TABLE "table"
+#define PUBLISHED_FULL_TABLE "full_table" /* only in a large cluster */
 #define PUBLISHED_JSON "json"
 #define PUBLISHED_CHECK "check"
 #define PUBLISHED_METRICS "metrics"

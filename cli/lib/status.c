@@ -8,6 +8,7 @@
 #include "cli/lib/drift.h"
 #include "cli/lib/reach.h"
 #include "cli/lib/transports.h"
+#include "cluster/config/tree_shape.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 
@@ -49,16 +50,44 @@ static int ask_integrity(const struct cli_node *n, struct status *s)
 	return integrity_ask(n, c, node_errs, s->integrity, c->nr_fs);
 }
 
-static int ask_nodes(const struct cli_node *n, struct status *s)
+/* *RET_REP is to be freed. */
+static int ask_leader(const struct cli_node *n, const struct status *s, unsigned port_offset,
+		      enum msg_type type, const void *req, uint32_t timeout_ms, void **ret_rep)
+{
+	const struct config_node *leader = config_node_by_id(s->config, s->leader);
+	struct once_peer peer;
+
+	if (!s->quorum || !leader)
+		return -EHOSTUNREACH;
+	peer = cli_peer(leader, port_offset);
+	return once_call(&peer, 1, &n->self, n->tls, type, req, timeout_ms, ret_rep);
+}
+
+/* The nodes that the summary lacks are asked directly, so a failure only costs time. */
+static void ask_summary(const struct cli_node *n, struct status *s)
+{
+	const struct msg_proc_summary_req req = { .with_rows = true, .is_forced = true };
+	_cleanup_free_ void *rep = NULL;
+
+	if (ask_leader(n, s, PORT_FILES, MSG_proc_summary, &req, SUMMARY_TIMEOUT_MS, &rep) == 0)
+		summary_decode(rep, &s->summary);
+}
+
+static int ask_nodes(const struct cli_node *n, enum status_scope scope, struct status *s)
 {
 	int r;
 
-	s->shared = drift_ask(n, s->config);
+	s->is_summarized = scope != STATUS_ALL && config_is_large(s->config);
+	if (s->is_summarized)
+		ask_summary(n, s);
+	s->shared = scope == STATUS_SUMMARY ? drift_ask_few(n, s->config, &s->summary) :
+					      drift_ask(n, s->config);
 	r = s->quorum ? 0 : cli_reach(n, s->config, &s->answers);
 	if (!r)
 		r = health_ask(n, s->config, s->answers, &s->health);
 	if (!r)
-		r = versions_ask(n, s->config, s->answers, &s->versions);
+		r = versions_ask(n, s->config, s->answers, s->is_summarized ? &s->summary : NULL,
+				 &s->versions);
 	if (!r)
 		s->has_version_mismatch = versions_differ(&s->versions);
 	if (!r && s->quorum)
@@ -66,7 +95,8 @@ static int ask_nodes(const struct cli_node *n, struct status *s)
 	return r;
 }
 
-static int fill(const char *verb, const struct cli_node *n, struct status *s)
+static int fill(const char *verb, const struct cli_node *n, enum status_scope scope,
+		struct status *s)
 {
 	int r = cli_ask_config(n, CONFIG_MS, &s->config, &s->leader);
 	struct cli_node pooled = *n;
@@ -78,7 +108,7 @@ static int fill(const char *verb, const struct cli_node *n, struct status *s)
 	s->quorum = r;
 	r = cli_pool_new(n, s->config, &pooled.pool);
 	if (!r) {
-		r = ask_nodes(&pooled, s);
+		r = ask_nodes(&pooled, scope, s);
 		cli_pool_free(pooled.pool);
 	}
 	if (r < 0)
@@ -86,7 +116,7 @@ static int fill(const char *verb, const struct cli_node *n, struct status *s)
 	return r;
 }
 
-struct status *status_ask(const char *verb, const struct cli_node *n)
+struct status *status_ask(const char *verb, const struct cli_node *n, enum status_scope scope)
 {
 	struct status *s = calloc(1, sizeof(*s));
 
@@ -94,7 +124,7 @@ struct status *status_ask(const char *verb, const struct cli_node *n)
 		print_error("cfs %s: out of memory\n", verb);
 		return NULL;
 	}
-	if (fill(verb, n, s) < 0) {
+	if (fill(verb, n, scope, s) < 0) {
 		status_free(s);
 		return NULL;
 	}
@@ -104,21 +134,16 @@ struct status *status_ask(const char *verb, const struct cli_node *n)
 
 void status_ask_usages(struct status *s, const struct cli_node *n)
 {
-	const struct config_node *leader = config_node_by_id(s->config, s->leader);
 	_cleanup_free_ void *rep = NULL;
-	struct once_peer peer;
 
-	if (!s->quorum || !leader)
-		return;
-	peer = cli_peer(leader, PORT_CLUSTER);
-	if (once_call(&peer, 1, &n->self, n->tls, MSG_usage_get, &(struct msg_usage_get_req){},
-		      USAGES_MS, &rep) == 0)
+	if (ask_leader(n, s, PORT_CLUSTER, MSG_usage_get, &(struct msg_usage_get_req){}, USAGES_MS,
+		       &rep) == 0)
 		usages_unpack(&((struct msg_usage_get_rep *)rep)->rows, &s->usages);
 }
 
 void status_ask_transports(struct status *s, const struct cli_node *n)
 {
-	s->transports = transports_ask(n, s->config, &s->health.map);
+	s->transports = transports_ask(n, s->config, &s->health.map, s->is_summarized);
 }
 
 void status_free(struct status *s)
@@ -127,6 +152,7 @@ void status_free(struct status *s)
 		return;
 	health_release(&s->health);
 	versions_release(&s->versions);
+	summary_release(&s->summary);
 	config_unref(s->config);
 	free(s->answers);
 	free(s->integrity);

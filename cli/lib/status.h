@@ -10,9 +10,17 @@
 #include "cli/lib/integrity.h"
 #include "cli/lib/versions.h"
 #include "cluster/lease/balance.h"
+#include "procfs-cluster/combine/summary.h"
 
 /* The values are the exit statuses of cfs status --check. */
 enum status_verdict { STATUS_HEALTHY, STATUS_DEGRADED, STATUS_DOWN };
+
+/* Whom to ask in a large cluster. In a small one it is always every node. */
+enum status_scope {
+	STATUS_SUMMARY, /* the leader, and a bounded number of nodes */
+	STATUS_EXTERNAL, /* also every node about its external filesystems */
+	STATUS_ALL,
+};
 
 struct status {
 	const struct config *config;
@@ -20,6 +28,8 @@ struct status {
 	uint32_t
 		leader; /* without a quorum: the leader that a minority of the voters names, or 0 */
 	bool *answers; /* without a quorum: for each node, whether it answers this machine */
+	bool is_summarized; /* not every node was asked */
+	struct summary summary; /* empty unless the leader gave one */
 	json_t *shared; /* of drift_ask() */
 	struct health_report health;
 	struct versions versions;
@@ -33,7 +43,7 @@ struct status {
 };
 
 /* status.c. Asks the cluster and judges it. NULL after saying why on stderr ("cfs VERB: ..."). */
-struct status *status_ask(const char *verb, const struct cli_node *n);
+struct status *status_ask(const char *verb, const struct cli_node *n, enum status_scope scope);
 /* Adds the use of disks and filesystems, if the leader answers. */
 void status_ask_usages(struct status *s, const struct cli_node *n);
 /* Adds the RDMA devices, and the traffic of the links. */
@@ -55,6 +65,8 @@ const char *status_verdict_name(enum status_verdict verdict);
 
 /* status_show.c. All print on stdout. */
 void status_print_table(const struct status *s);
+/* The same, but it does not shorten the lists of a large cluster. */
+void status_print_full_table(const struct status *s);
 void status_print_json(const struct status *s);
 void status_print_check(const struct status *s);
 

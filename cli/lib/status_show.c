@@ -8,8 +8,12 @@
 #include "cli/lib/drift.h"
 #include "cli/lib/status.h"
 #include "cli/lib/transports.h"
+#include "cli/lib/units.h"
 #include "cluster/config/junction.h"
 #include "cluster/local/shared.h"
+
+/* A summary cuts each list of nodes or problems at this length. */
+enum { SHOWN_MAX = 8 };
 
 static const char *name_of(const struct config *c, uint32_t id)
 {
@@ -157,13 +161,15 @@ static void print_damage(const struct status *s)
 }
 
 /* Last, where it is seen. */
-static void print_full(const struct config *c)
+static void print_full(const struct config *c, size_t max_names)
 {
 	size_t nr = 0;
 
 	for (size_t i = 0; i < c->nr_nodes; i++)
-		if (c->nodes[i].disk_full)
-			printf("%s %s", nr++ ? "," : "\nDISK FULL:", c->nodes[i].name);
+		if (c->nodes[i].disk_full && nr++ < max_names)
+			printf("%s %s", nr > 1 ? "," : "\nDISK FULL:", c->nodes[i].name);
+	if (nr > max_names)
+		printf(" and %zu more", nr - max_names);
 	if (nr)
 		printf(". These nodes lack free space or inodes below %s. Delete files in /cluster "
 		       "or enlarge the disk; never delete anything in the state directory. %s\n",
@@ -244,8 +250,95 @@ static void print_stranded(const struct status *s)
 	       state_dir_choose(NULL));
 }
 
-void status_print_table(const struct status *s)
+/* The worst come first. Thousands of one kind must not hide another kind. */
+static void print_problems(const struct status *s)
 {
+	json_auto_t *kinds = json_object();
+	json_t *problem, *list;
+	const char *kind;
+	size_t i;
+
+	json_array_foreach(s->problems, i, problem) {
+		kind = shared_text(problem, "kind");
+		if (!json_object_get(kinds, kind))
+			json_object_set_new(kinds, kind, json_array());
+		json_array_append(json_object_get(kinds, kind), problem);
+	}
+	printf("health: %s\n", status_verdict_name(s->verdict));
+	json_object_foreach(kinds, kind, list) {
+		for (i = 0; i < json_array_size(list) && i < SHOWN_MAX; i++)
+			printf("  %s\n", shared_text(json_array_get(list, i), "text"));
+		if (json_array_size(list) > SHOWN_MAX)
+			printf("  and %zu more of this kind\n", json_array_size(list) - SHOWN_MAX);
+	}
+}
+
+static void print_totals(const struct status *s)
+{
+	const uint64_t *sums = s->summary.sums.v;
+	char total[UNITS_LEN], available[UNITS_LEN];
+	json_auto_t *counts = json_object();
+	const char *state, *separator = ":";
+	json_t *count;
+
+	for (size_t i = 0; i < s->config->nr_nodes; i++) {
+		state = status_node_state(s, i);
+		count = json_object_get(counts, state);
+		json_object_set_new(counts, state, json_integer(json_integer_value(count) + 1));
+	}
+	printf("\n%zu nodes", s->config->nr_nodes);
+	json_object_foreach(counts, state, count) {
+		printf("%s %lld %s", separator, json_integer_value(count), state);
+		separator = ",";
+	}
+	if (s->summary.nr_rows)
+		printf("\n%zu report %" PRIu64
+		       " processors, load %.2f, and %s of memory (%s available)",
+		       s->summary.nr_rows, sums[FIGURE_CPUS], (double)sums[FIGURE_LOADS] / 100,
+		       units_size(sums[FIGURE_MEMORY_KIB] << 10, total),
+		       units_size(sums[FIGURE_AVAILABLE_KIB] << 10, available));
+	printf("\n\n");
+}
+
+static void print_node(const struct status *s, size_t node)
+{
+	const struct config_node *n = &s->config->nodes[node];
+	char address[CONFIG_ADDRESS_MAX + 16];
+
+	snprintf(address, sizeof(address), strchr(n->host, ':') ? "[%s]:%u" : "%s:%u", n->host,
+		 n->port);
+	printf("%-16s %4u %-10s %-24s %s", n->name, n->id, status_node_state(s, node), address,
+	       n->voter ? "yes" : "no");
+	printf(n->use == NODE_STORES ? "\n" : " (%s)\n", node_use_name(n->use));
+}
+
+/* The short list has some nodes that have failed, and then the voters. */
+static void print_nodes(const struct status *s, bool is_short)
+{
+	const struct config *c = s->config;
+	size_t nr = 0;
+
+	printf("%-16s %4s %-10s %-24s %s\n", "NODE", "ID", "STATE", "ADDRESS", "VOTES");
+	for (size_t i = 0; is_short && i < c->nr_nodes && nr < SHOWN_MAX; i++) {
+		if (c->nodes[i].voter || status_node_is_up(s, i) ||
+		    c->nodes[i].state == NODE_NEVERUP)
+			continue;
+		print_node(s, i);
+		nr++;
+	}
+	for (size_t i = 0; i < c->nr_nodes; i++) {
+		if (is_short && !c->nodes[i].voter)
+			continue;
+		print_node(s, i);
+		nr++;
+	}
+	if (nr < c->nr_nodes)
+		printf("and %zu more nodes: see cfs status --all\n", c->nr_nodes - nr);
+}
+
+static void print_table(const struct status *s, bool is_short)
+{
+	const size_t max_names = is_short ? SHOWN_MAX : SIZE_MAX;
 	const struct config *c = s->config;
 	const char *name = name_of(c, s->leader);
 
@@ -253,17 +346,11 @@ void status_print_table(const struct status *s)
 		printf("cluster %s: quorum, led by %s\n\n", c->name, name ? name : "nobody");
 	else
 		printf("cluster %s: NO QUORUM\n\n", c->name);
-	printf("%-16s %4s %-10s %-24s %s\n", "NODE", "ID", "STATE", "ADDRESS", "VOTES");
-	for (size_t i = 0; i < c->nr_nodes; i++) {
-		const struct config_node *n = &c->nodes[i];
-		char address[CONFIG_ADDRESS_MAX + 16];
-
-		snprintf(address, sizeof(address), strchr(n->host, ':') ? "[%s]:%u" : "%s:%u",
-			 n->host, n->port);
-		printf("%-16s %4u %-10s %-24s %s", n->name, n->id, status_node_state(s, i), address,
-		       n->voter ? "yes" : "no");
-		printf(n->use == NODE_STORES ? "\n" : " (%s)\n", node_use_name(n->use));
+	if (is_short) {
+		print_problems(s);
+		print_totals(s);
 	}
+	print_nodes(s, is_short);
 	printf("\n%-16s %-16s %6s %s\n", "FILESYSTEM", "SERVER", "EPOCH", "IN SYNC (OF)");
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		const struct config_fs *fs = &c->fs[i];
@@ -281,15 +368,25 @@ void status_print_table(const struct status *s)
 	if (s->integrity)
 		print_scrubs(s);
 	transports_print(s->transports);
-	drift_print_all(s->shared);
-	versions_print(&s->versions);
+	drift_print_all(s->shared, max_names);
+	versions_print(&s->versions, max_names);
 	health_print(&s->health);
 	if (s->integrity)
 		print_damage(s);
 	print_corosync(s);
-	print_full(c);
+	print_full(c, max_names);
 	if (!s->quorum)
 		(s->leader ? print_stranded : print_no_quorum)(s);
+}
+
+void status_print_table(const struct status *s)
+{
+	print_table(s, s->is_summarized);
+}
+
+void status_print_full_table(const struct status *s)
+{
+	print_table(s, false);
 }
 
 /* Monitoring systems show the first line, so it names the worst problem. */

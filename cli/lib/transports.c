@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/lib/transports.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -18,7 +19,7 @@ struct asking {
 	uint32_t self;
 	unsigned port_offset;
 	json_t *nodes, *links;
-	bool is_relevant;
+	bool only_map, is_relevant;
 };
 
 /* ---- asking ---- */
@@ -43,7 +44,7 @@ static uint32_t connect_ms(void *ctx, size_t node)
 	if (a->config->nodes[node].state != NODE_UP)
 		return 0;
 	if (to >= m->nr_targets)
-		return ANSWER_MS;
+		return a->only_map ? 0 : ANSWER_MS;
 	if (from < m->nr_sources && port_state_is_closed(m->states[from][to][a->port_offset]))
 		return 0;
 	return m->has_answered[to] ? ANSWER_MS : 0;
@@ -152,9 +153,10 @@ static void sort_rows(json_t *array)
 }
 
 json_t *transports_ask(const struct cli_node *n, const struct config *c,
-		       const struct health_map *map)
+		       const struct health_map *map, bool only_map)
 {
-	struct asking a = { c, map, n->id.id, PORT_FILES, json_array(), json_array() };
+	struct asking a = { c, map, n->id.id, PORT_FILES, json_array(), json_array(), only_map };
+	int nr_not_asked = 0;
 	struct cli_round round = { .port_offset = PORT_FILES,
 				   .type = MSG_links_get,
 				   .req = &(struct msg_links_get_req){},
@@ -168,8 +170,11 @@ json_t *transports_ask(const struct cli_node *n, const struct config *c,
 	cli_ask_round(n, c, &round);
 	sort_rows(a.nodes);
 	sort_rows(a.links);
-	return json_pack("{s:b, s:o, s:o}", "has_rdma", (int)a.is_relevant, "nodes", a.nodes,
-			 "links", a.links);
+	for (size_t i = 0; only_map && i < c->nr_nodes; i++)
+		nr_not_asked += c->nodes[i].state == NODE_UP &&
+				index_in(map, c->nodes[i].id) >= map->nr_targets;
+	return json_pack("{s:b, s:o, s:o, s:i}", "has_rdma", (int)a.is_relevant, "nodes", a.nodes,
+			 "links", a.links, "not_asked", nr_not_asked);
 }
 
 /* ---- printing ---- */
@@ -207,6 +212,10 @@ void transports_print(const json_t *transports)
 	if (json_array_size(links) > LINKS_SHOWN)
 		printf("and %zu more links: see cfs status --json\n",
 		       json_array_size(links) - LINKS_SHOWN);
+	if (transports_count(transports, "not_asked"))
+		printf("links to %" PRIu64
+		       " more nodes are not shown: run cfs status --all as root\n",
+		       transports_count(transports, "not_asked"));
 	if (nr_unmet)
 		printf("\nWARNING: RDMA is required, but %zu %s TCP. cfs doctor gives the "
 		       "remedy.\n",

@@ -17,9 +17,10 @@ static inline uint64_t transports_count(const json_t *link, const char *key)
 	return (uint64_t)json_integer_value(json_object_get(link, key));
 }
 
-/* Nodes that do not answer are left out, and so are ports that MAP shows as closed. */
+/* Nodes that do not answer are left out, and so are ports that MAP shows as closed. With ONLY_MAP,
+ * so are the nodes outside MAP, which "not_asked" counts. */
 json_t *transports_ask(const struct cli_node *n, const struct config *c,
-		       const struct health_map *map);
+		       const struct health_map *map, bool only_map);
 /* Prints nothing unless a node has a device or something requires RDMA. */
 void transports_print(const json_t *transports);
 

@@ -14,6 +14,7 @@ enum {
 	SEARCH_MS = 10000,
 	DOWN_CONNECT_MS = 150, /* A node that is down is mostly dead, but may just be too old. */
 	DOWN_SEARCH_CONNECT_MS = 1000,
+	DOWN_ASKED_MAX = 32,
 };
 
 /* ---- asking ---- */
@@ -22,14 +23,18 @@ struct asking {
 	struct versions *v;
 	const bool *answers;
 	uint32_t up_ms, down_ms;
+	const struct summary *summary;
+	unsigned nr_down;
 	int err;
 };
 
 static uint32_t connect_ms(void *ctx, size_t node)
 {
-	const struct asking *a = ctx;
+	struct asking *a = ctx;
 	bool is_up = a->answers ? a->answers[node] : a->v->config->nodes[node].state == NODE_UP;
 
+	if (a->v->nodes[node].level || (a->summary && !is_up && a->nr_down++ >= DOWN_ASKED_MAX))
+		return 0;
 	return is_up ? a->up_ms : a->down_ms;
 }
 
@@ -78,6 +83,24 @@ static void failed(void *ctx, size_t node, int err)
 		*nv = (struct node_version){ level - 1, level - 1, "unknown" };
 }
 
+static void take_summary(struct asking *a)
+{
+	const struct config *c = a->v->config;
+
+	for (size_t i = 0; i < c->nr_nodes; i++) {
+		const struct summary_row *row = summary_find(a->summary, c->nodes[i].id);
+
+		if (row)
+			answered(a, i,
+				 &(struct msg_version_get_rep){ row->version,
+								(uint16_t)row->v[FIGURE_LEVEL],
+								(uint16_t)c->level,
+								{ "", 0 } });
+		else
+			a->v->nodes[i].err = -EHOSTUNREACH; /* unless it answers */
+	}
+}
+
 static int ask(const struct cli_node *n, const struct config *c, unsigned wanted, struct asking *a)
 {
 	struct cli_round round = { .type = MSG_version_get,
@@ -92,14 +115,17 @@ static int ask(const struct cli_node *n, const struct config *c, unsigned wanted
 
 	*a->v = (struct versions){ .config = c,
 				   .nodes = calloc(c->nr_nodes, sizeof(*a->v->nodes)) };
+	if (a->v->nodes && a->summary)
+		take_summary(a);
 	r = a->v->nodes ? cli_ask_round(n, c, &round) : -ENOMEM;
 	return r < 0 ? r : a->err;
 }
 
 int versions_ask(const struct cli_node *n, const struct config *c, const bool *answers,
-		 struct versions *ret_v)
+		 const struct summary *summary, struct versions *ret_v)
 {
-	return ask(n, c, 0, &(struct asking){ ret_v, answers, STATUS_MS, DOWN_CONNECT_MS });
+	return ask(n, c, 0,
+		   &(struct asking){ ret_v, answers, STATUS_MS, DOWN_CONNECT_MS, summary });
 }
 
 int versions_ask_programs(const struct cli_node *n, const struct config *c, unsigned wanted,
@@ -155,7 +181,19 @@ static bool is_first_of_its_version(const struct versions *v, size_t node)
 	return v->nodes[node].level != 0;
 }
 
-static void print_mismatch(const struct versions *v)
+/* Names the nodes whose version is LIKE, or the refused ones if that is NULL. */
+static void print_names(const struct versions *v, const struct node_version *like, size_t max)
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; i < v->config->nr_nodes; i++)
+		if ((like ? is_same(like, &v->nodes[i]) : is_refused(v, i)) && nr++ < max)
+			printf(" %s", v->config->nodes[i].name);
+	if (nr > max)
+		printf(" and %zu more", nr - max);
+}
+
+static void print_mismatch(const struct versions *v, size_t max_names)
 {
 	const struct config *c = v->config;
 	size_t nr_versions = 0, nr_refused = 0;
@@ -166,9 +204,7 @@ static void print_mismatch(const struct versions *v)
 		if (!is_first_of_its_version(v, i))
 			continue;
 		printf("%s %s on", nr_versions++ ? ";" : "", v->nodes[i].version);
-		for (size_t j = i; j < c->nr_nodes; j++)
-			if (is_same(&v->nodes[i], &v->nodes[j]))
-				printf(" %s", c->nodes[j].name);
+		print_names(v, &v->nodes[i], max_names);
 	}
 	if (!nr_refused) {
 		printf(". These versions work together. Upgrade the older nodes, then run cfs "
@@ -176,19 +212,17 @@ static void print_mismatch(const struct versions *v)
 		return;
 	}
 	printf(". The cluster refuses these nodes until they are upgraded:");
-	for (size_t i = 0; i < c->nr_nodes; i++)
-		if (is_refused(v, i))
-			printf(" %s", c->nodes[i].name);
+	print_names(v, NULL, max_names);
 	printf("\n");
 }
 
-void versions_print(const struct versions *v)
+void versions_print(const struct versions *v, size_t max_names)
 {
 	const struct node_version *first = first_known(v);
 	bool have_all = true;
 
 	if (versions_differ(v)) {
-		print_mismatch(v);
+		print_mismatch(v, max_names);
 		return;
 	}
 	for (size_t i = 0; i < v->config->nr_nodes; i++)

@@ -101,7 +101,7 @@ int cmd_doctor(int argc, char **argv)
 		  &json);
 	if (cli_node_load("doctor", &n) < 0)
 		return 1;
-	s = status_ask("doctor", &n);
+	s = status_ask("doctor", &n, STATUS_ALL);
 	if (s)
 		status_ask_transports(s, &n);
 	r = s ? examine(&n, s, json) : 1;

@@ -83,7 +83,7 @@ static bool write_own(FILE *out)
 
 	if (cli_node_load("metrics", &n) < 0)
 		return false;
-	s = status_ask("metrics", &n);
+	s = status_ask("metrics", &n, STATUS_SUMMARY);
 	if (s) {
 		status_ask_usages(s, &n);
 		status_ask_transports(s, &n);

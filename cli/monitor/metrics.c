@@ -311,6 +311,9 @@ static void write_transports(struct writer *w)
 	json_t *row;
 	size_t i;
 
+	begin(w, "cfs_link_unchecked_nodes",
+	      "Nodes that are up, but whose links were not checked.");
+	SAMPLE(w, w->s->health.nr_left_out, NULL);
 	begin(w, "cfs_node_rdma_usable", "1 if cfsd on the node can use an RDMA device.");
 	json_array_foreach(json_object_get(w->s->transports, "nodes"), i, row)
 		SAMPLE(w, !*shared_text(row, "obstacle"), "node", shared_text(row, "name"));

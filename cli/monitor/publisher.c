@@ -82,6 +82,8 @@ static void add_status(json_t *report, struct cli_node *n, struct status *s)
 	drift_hide_private(s->shared);
 	json_object_set_new(report, PUBLISHED_VERDICT, json_integer(s->verdict));
 	add_form(report, PUBLISHED_TABLE, status_print_table, s);
+	if (s->is_summarized)
+		add_form(report, PUBLISHED_FULL_TABLE, status_print_full_table, s);
 	add_form(report, PUBLISHED_JSON, status_print_json, s);
 	add_form(report, PUBLISHED_CHECK, status_print_check, s);
 	add_form(report, PUBLISHED_METRICS, print_metrics, s);
@@ -111,7 +113,7 @@ static _Noreturn void write_report(int fd)
 	log_set_level(LOG_LEVEL_NONE);
 	capture_output(STDERR_FILENO);
 	if (cli_node_load("status", &n) == 0)
-		s = status_ask("status", &n);
+		s = status_ask("status", &n, STATUS_SUMMARY);
 	if (s)
 		add_status(report, &n, s);
 	else

@@ -37,17 +37,33 @@ static void print_list(const struct list *l, const json_t *rows)
 	putchar('\n');
 }
 
+/* Keeps the first of NODES, which are those with a problem and the busiest. */
+static void shorten(json_t *nodes, const json_t *scope)
+{
+	const size_t nr = json_array_size(nodes);
+
+	for (size_t i = nr; i-- > SAMPLE_BUSIEST_NODES;)
+		json_array_remove(nodes, i);
+	printf("showing %zu of %zu nodes, and the processes of %zu; --all shows all\n",
+	       json_array_size(nodes), nr, json_array_size(scope));
+}
+
 static int print_tables(const json_t *sample, const json_t *processes)
 {
-	json_auto_t *nodes = list_select(sample, &(struct query){ .list = LIST_NODES });
+	const json_t *scope = sample_scope(sample);
+	const int order = list_find_column(LIST_NODES, scope ? "cpu" : "node");
+	json_auto_t *nodes = list_select(sample, &(struct query){ LIST_NODES, order });
 	json_auto_t *filesystems = list_select(sample, &(struct query){ .list = LIST_FILESYSTEMS });
 	const time_t when = (time_t)field_number(sample, "time");
 	char date[32];
 
+	strftime(date, sizeof(date), "%F %T", localtime(&when));
+	printf("cluster %s at %s\n", field_text(sample, "cluster"), date);
+	if (scope)
+		shorten(nodes, scope);
 	if (!filesystems || json_array_insert_new(nodes, 0, list_total_row(sample)) < 0)
 		return -ENOMEM;
-	strftime(date, sizeof(date), "%F %T", localtime(&when));
-	printf("cluster %s at %s\n\n", field_text(sample, "cluster"), date);
+	putchar('\n');
 	print_list(&lists[LIST_NODES], nodes);
 	print_list(&lists[LIST_FILESYSTEMS], filesystems);
 	print_list(&lists[LIST_PROCESSES], processes);
@@ -70,13 +86,13 @@ static int print_sample(const struct top_options *o, json_t *sample)
 int top_batch(const struct top_options *o)
 {
 	json_auto_t *previous = NULL;
-	int r = sample_take(&previous);
+	int r = sample_take(&o->processes, &previous);
 
 	for (uint64_t i = 0; r >= 0 && (!o->iterations || i < o->iterations); i++) {
 		json_t *sample;
 
 		poll(NULL, 0, i ? (int)o->delay_ms : SAMPLE_FIRST_DELAY_MS);
-		r = sample_take(&sample);
+		r = sample_take(&o->processes, &sample);
 		if (r < 0)
 			break;
 		rates_add(sample, previous);

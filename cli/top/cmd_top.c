@@ -21,6 +21,8 @@ struct args {
 };
 
 static const struct argp_option options[] = {
+	{ "all", 'a', NULL, 0,
+	  "With more than 32 nodes, read the processes of all, not only of the busiest", 0 },
 	{ "batch", 'b', NULL, 0, "Print plain tables; the default without a terminal", 0 },
 	{ "json", 'j', NULL, 0, "Print each sample as one line of JSON", 0 },
 	{ "iterations", 'n', "N", 0, "Print N samples; 0 for no end [1]", 0 },
@@ -53,6 +55,9 @@ static error_t parse_query(int key, const char *arg, struct argp_state *state, s
 			usage_error(state,
 				    "--sort %s: give pid, node, user, s, cpu, mem, time or command",
 				    arg);
+		return 0;
+	case 'a':
+		q->wants_all = true;
 		return 0;
 	case 'r':
 		q->is_reversed = true;
@@ -137,6 +142,7 @@ int cmd_top(int argc, char **argv)
 		"Shows the nodes, processes and filesystems of the cluster, and moves and signals "
 		"processes. Every user may run it.\vThe key ? lists the keys. More: cfs-top(1).",
 		&a);
+	a.top.processes.wants_all |= a.top.json && !a.node;
 	if (!find_cluster(&a))
 		return 1;
 	return a.batch ? top_batch(&a.top) : top_interactive(&a.top);

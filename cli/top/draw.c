@@ -8,6 +8,7 @@
 #include "cli/lib/cluster_proc.h"
 #include "cli/lib/units.h"
 #include "cli/top/paint.h"
+#include "cli/top/sample.h"
 #include "cli/top/view.h"
 #include "common/bytes.h"
 
@@ -106,10 +107,15 @@ static int draw_title(const struct view *v)
 		const int right = COLS - 1 -
 				  (int)strftime(clock, sizeof(clock), "%T", localtime(&when));
 
-		x = paint_format(0, x + 3, STYLE_HEADER,
-				 "cluster %s: %.0f of %.0f nodes up, %.0f processes",
+		x = paint_format(0, x + 3, STYLE_HEADER, "cluster %s: %.0f of %.0f nodes up",
 				 field_text(v->sample, "cluster"), field_number(totals, "nodes_up"),
-				 field_number(totals, "nodes"), field_number(totals, "processes"));
+				 field_number(totals, "nodes"));
+		if (sample_scope(v->sample))
+			x = paint_format(0, x, STYLE_HEADER, ", processes of %zu",
+					 json_array_size(sample_scope(v->sample)));
+		else
+			x = paint_format(0, x, STYLE_HEADER, ", %.0f processes",
+					 field_number(totals, "processes"));
 		if (x < right)
 			paint_text(0, right, COLS, STYLE_HEADER, clock);
 	}

@@ -50,7 +50,7 @@ static void advance_sampling(struct schedule *s, struct view *v)
 	} else if (now >= s->due_ms) {
 		v->wants_sample = false;
 		s->started_ms = now;
-		r = sampler_start(&s->sampler);
+		r = sampler_start(&v->queries[LIST_PROCESSES], &s->sampler);
 	}
 	if (r) {
 		/* However large the cluster is, the mount is left alone for half of the time. */

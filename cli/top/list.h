@@ -44,6 +44,7 @@ struct query {
 	char words[LIST_FILTER_LEN]; /* each must occur in a text column or in the pid */
 	char node[LIST_FILTER_LEN];
 	char user[LIST_FILTER_LEN]; /* a name or a uid */
+	bool wants_all; /* of a large cluster too */
 };
 
 /* The column with TITLE, in any letter case and with or without its "%"; or -1. */

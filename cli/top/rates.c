@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "cli/lib/cluster_proc.h"
+#include "cli/top/sample.h"
 
 enum { KEY_LEN = 32 };
 
@@ -76,7 +77,9 @@ static void add_node_rates(json_t *nodes, const json_t *previous)
 		const json_t *before = json_object_get(index, key_of(row, "id", key));
 
 		add_memory_percent(row);
-		if (field_number(before, "total_ticks") > 0)
+		/* The nodes of a large cluster report their own rate. */
+		if (field_number(before, "total_ticks") > 0 &&
+		    !json_is_number(json_object_get(row, "cpu_percent")))
 			json_object_set_new(row, "cpu_percent",
 					    percent(growth(row, before, "busy_ticks"),
 						    growth(row, before, "total_ticks"), 100));
@@ -124,7 +127,8 @@ void rates_add(json_t *sample, const json_t *previous)
 	add_node_rates(nodes, previous);
 	json_object_set_new(totals, "nodes", json_integer((json_int_t)json_array_size(nodes)));
 	json_object_set_new(totals, "nodes_up", sum(nodes, "ok"));
-	json_object_set_new(totals, "processes", sum(nodes, "processes"));
+	json_object_set_new(totals, "processes",
+			    sample_scope(sample) ? json_null() : sum(nodes, "processes"));
 	json_object_set_new(totals, "cpus", sum(nodes, "cpus"));
 	json_object_set_new(totals, "cpu_percent", mean_per_cpu(nodes, "cpu_percent"));
 	json_object_set_new(totals, "load", mean_per_cpu(nodes, "load"));

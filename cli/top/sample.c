@@ -23,6 +23,7 @@ struct reader {
 	int proc;
 	double ticks_per_s, uptime_s;
 	json_t *nodes; /* by name */
+	json_t *summary; /* by name; empty in a small cluster */
 	json_t *users; /* their names by uid */
 	json_t *sample;
 };
@@ -100,9 +101,23 @@ static bool read_node_figures(const struct reader *rd, const char *name, json_t 
 	return true;
 }
 
+/* The same from ROW of cluster/summary. */
+static bool copy_node_figures(const struct reader *rd, json_t *row, json_t *node)
+{
+	if (!json_is_number(json_object_get(row, "cpus")))
+		return false;
+	json_object_update_existing(node, row);
+	if (!sample_scope(rd->sample))
+		set_integer(node, "processes", 0);
+	return true;
+}
+
 /* Completes NODE, a row of cluster/members. LOAD is its row of cluster/loads, or NULL. */
 static void read_node(const struct reader *rd, json_t *node, const json_t *load)
 {
+	json_t *row = json_object_get(rd->summary, field_text(node, "name"));
+	const bool is_drained = field_number(row, "drained") > 0 ||
+				!strcmp(field_text(load, "state"), "drained");
 	char lower[32];
 	const char *state = lower;
 	bool answers;
@@ -115,11 +130,13 @@ static void read_node(const struct reader *rd, json_t *node, const json_t *load)
 					 "busy_ticks", "total_ticks", "memory_bytes",
 					 "memory_used_bytes", "memory_percent", "processes", "load",
 					 json_object_get(load, "load")));
-	answers = strcmp(state, "down") && read_node_figures(rd, field_text(node, "name"), node);
+	answers = strcmp(state, "down") &&
+		  (row ? copy_node_figures(rd, row, node) :
+			 read_node_figures(rd, field_text(node, "name"), node));
 	json_object_set_new(node, "ok", json_boolean(answers && !strcmp(state, "up")));
 	if (!strcmp(state, "up") && !answers)
 		state = "no-answer";
-	else if (!strcmp(state, "up") && !strcmp(field_text(load, "state"), "drained"))
+	else if (!strcmp(state, "up") && is_drained)
 		state = "drained";
 	json_object_set_new(node, "state", json_string(state));
 }
@@ -131,7 +148,8 @@ static int read_nodes(const struct reader *rd)
 	json_t *node;
 
 	/* A mount of an earlier release has no loads; they are then shown as unknown. */
-	(void)cluster_proc_loads(rd->proc, &loads);
+	if (!json_object_size(rd->summary))
+		(void)cluster_proc_loads(rd->proc, &loads);
 	json_object_foreach(rd->nodes, name, node) {
 		read_node(rd, node, json_object_get(loads, name));
 		if (json_array_append(json_object_get(rd->sample, "nodes"), node) < 0)
@@ -320,19 +338,86 @@ static int read_filesystems(const struct reader *rd)
 
 /* ---- the whole ---- */
 
-static int read_cluster(struct reader *rd)
+static void read_uptime(struct reader *rd)
 {
 	char uptime[64];
+
+	cluster_proc_read(rd->proc, uptime, sizeof(uptime), "uptime");
+	rd->uptime_s = strtod(uptime, NULL);
+}
+
+/* Appends names to CHOSEN. It ranks in steps, so that noise does not change the choice. */
+static void choose_busiest(const struct reader *rd, json_t *chosen)
+{
+	enum { STEP_PERCENT = 5 };
+	const char *name;
+	json_t *node;
+
+	for (int step = 100 / STEP_PERCENT; step >= 0; step--) {
+		json_object_foreach(rd->nodes, name, node) {
+			if (json_array_size(chosen) == SAMPLE_BUSIEST_NODES)
+				return;
+			if ((int)field_number(node, "cpu_percent") / STEP_PERCENT == step &&
+			    node_answers(rd, name))
+				json_array_append_new(chosen, json_string(name));
+		}
+	}
+}
+
+/* Opens all listings first, so that they show the same moment. */
+static int read_processes_of(const struct reader *rd, const json_t *names)
+{
+	const size_t nr = json_array_size(names);
+	DIR *dirs[SAMPLE_BUSIEST_NODES];
+	char path[PATH_MAX];
+	int r = 0;
+
+	for (size_t i = 0; i < nr; i++) {
+		snprintf(path, sizeof(path), "nodes/%s",
+			 json_string_value(json_array_get(names, i)));
+		dirs[i] = open_listing(rd->proc, path);
+		if (!dirs[i] && !is_out_of_sight(-errno))
+			r = -errno;
+	}
+	for (size_t i = 0; i < nr; i++) {
+		if (!dirs[i])
+			continue;
+		r = r < 0 ? r : read_processes(rd, dirs[i]);
+		closedir(dirs[i]);
+	}
+	return r;
+}
+
+/* A large cluster with the processes of NODE, or of the busiest nodes if NODE is "". */
+static int read_summary(struct reader *rd, const char *node)
+{
+	json_t *chosen = *node ? json_pack("[s]", node) : json_array();
+	int r = json_object_set_new(rd->sample, "processes_of", chosen) ? -ENOMEM : read_nodes(rd);
+
+	if (r < 0)
+		return r;
+	if (!*node)
+		choose_busiest(rd, chosen);
+	read_uptime(rd);
+	set_integer(rd->sample, "monotonic_ms", (int64_t)monotonic_ms());
+	r = read_processes_of(rd, chosen);
+	return r < 0 ? r : read_filesystems(rd);
+}
+
+static int read_cluster(struct reader *rd, const struct query *q)
+{
 	DIR *processes;
 	int r;
 
+	if (json_object_size(rd->summary) && !q->wants_all &&
+	    (*q->node || (!*q->words && !*q->user)))
+		return read_summary(rd, q->node);
 	/* The listing comes first: it asks all nodes at once, so failed nodes cost one timeout. */
 	set_integer(rd->sample, "monotonic_ms", (int64_t)monotonic_ms());
 	processes = open_listing(rd->proc, ".");
 	if (!processes)
 		return -errno;
-	cluster_proc_read(rd->proc, uptime, sizeof(uptime), "uptime");
-	rd->uptime_s = strtod(uptime, NULL);
+	read_uptime(rd);
 	r = read_nodes(rd);
 	if (r >= 0)
 		r = read_processes(rd, processes);
@@ -340,10 +425,10 @@ static int read_cluster(struct reader *rd)
 	return r < 0 ? r : read_filesystems(rd);
 }
 
-int sample_take(json_t **ret_sample)
+int sample_take(const struct query *q, json_t **ret_sample)
 {
 	_cleanup_close_ int proc = cluster_proc_open();
-	json_auto_t *nodes = NULL, *sample = NULL, *users = json_object();
+	json_auto_t *nodes = NULL, *summary = NULL, *sample = NULL, *users = json_object();
 	char name[CONFIG_NAME_MAX + 1];
 	int r = proc < 0 ? proc : cluster_proc_read(proc, name, sizeof(name), "cluster/name");
 
@@ -351,13 +436,17 @@ int sample_take(json_t **ret_sample)
 		r = cluster_proc_members(proc, &nodes);
 	if (r < 0)
 		return r;
+	/* Without a summary, as from the mount of an earlier release, each node is asked. */
+	(void)cluster_proc_summary(proc, &summary);
 	sample = json_pack("{so sI sn s[] s[] s[]}", "cluster", escaped_string(name), "time",
 			   (json_int_t)time(NULL), "totals", "nodes", "filesystems", "processes");
 	r = read_cluster(&(struct reader){ .proc = proc,
 					   .ticks_per_s = (double)sysconf(_SC_CLK_TCK),
 					   .nodes = nodes,
+					   .summary = summary,
 					   .users = users,
-					   .sample = sample });
+					   .sample = sample },
+			 q);
 	if (r < 0)
 		return r;
 	*ret_sample = TAKE_PTR(sample);

@@ -9,6 +9,7 @@
 
 struct sampler {
 	pthread_t thread;
+	struct query query;
 	json_t *sample;
 	int status;
 };
@@ -17,15 +18,19 @@ static void *run(void *arg)
 {
 	struct sampler *s = arg;
 
-	s->status = sample_take(&s->sample);
+	s->status = sample_take(&s->query, &s->sample);
 	return NULL;
 }
 
-int sampler_start(struct sampler **ret_s)
+int sampler_start(const struct query *q, struct sampler **ret_s)
 {
 	_cleanup_free_ struct sampler *s = calloc(1, sizeof(*s));
-	int r = s ? worker_start_plain(run, s, &s->thread) : -ENOMEM;
+	int r;
 
+	if (!s)
+		return -ENOMEM;
+	s->query = *q;
+	r = worker_start_plain(run, s, &s->thread);
 	if (r < 0)
 		return r;
 	*ret_s = TAKE_PTR(s);

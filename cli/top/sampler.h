@@ -5,10 +5,12 @@
 
 #include <jansson.h>
 
+#include "cli/top/list.h"
+
 struct sampler;
 
 /* 0 or -errno. */
-int sampler_start(struct sampler **ret_s);
+int sampler_start(const struct query *q, struct sampler **ret_s);
 /* Returns 0 while the thread works. Otherwise frees S, and returns 1 with the sample, or -errno. */
 int sampler_finish(struct sampler *s, json_t **ret_sample);
 

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What cfs status prints for 5,000 nodes. */
+#include <criterion/criterion.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "cli/lib/status.h"
+#include "cluster/local/shared.h"
+
+enum { NODES = 5000 };
+
+static struct node_version versions[NODES];
+static struct status status = { .quorum = true, .leader = 1, .is_summarized = true };
+static char output[4 << 20];
+
+static void make_troubled_cluster(void)
+{
+	struct config *c = config_new();
+
+	for (uint32_t id = 1; id <= NODES; id++) {
+		struct config_node *n = config_add_node(c, id);
+
+		sprintf(n->name, "n%u", id);
+		n->state = id > 1000 && id <= 2000 ? NODE_DOWN : NODE_UP;
+		n->voter = id <= 5;
+		n->disk_full = id > 4900;
+		versions[id - 1].level = 8;
+		sprintf(versions[id - 1].version, "1.%u", id % 2);
+	}
+	status.config = status.health.config = c;
+	status.versions = (struct versions){ c, versions };
+	status_judge(&status);
+}
+
+TestSuite(large_status, .init = make_troubled_cluster);
+
+static size_t capture(void (*print)(const struct status *s))
+{
+	cr_assert_eq(dup2(memfd_create("output", 0), STDOUT_FILENO), STDOUT_FILENO);
+	print(&status);
+	fflush(stdout);
+	return (size_t)pread(STDOUT_FILENO, output, sizeof(output) - 1, 0);
+}
+
+Test(large_status, is_short_and_begins_with_each_kind_of_problem)
+{
+	static const char *const in_order[] = {
+		"health: degraded\n  node n1001 is not up (DOWN)",
+		"and 992 more of this kind\n  the disk of n4901 is full",
+		"5000 nodes: 4000 UP, 1000 DOWN",
+		"\nn1001 ",
+		"\nn5 ",
+		"and 4987 more nodes",
+		"n15 and 2492 more; 1.0 on n2",
+		"n4908 and 92 more.",
+		NULL,
+	};
+	const char *at = output;
+
+	cr_expect_lt(capture(status_print_table), 3000);
+	for (const char *const *text = in_order; *text; text++) {
+		at = strstr(at, *text);
+		cr_assert(at, "no \"%s\" in %s", *text, output);
+	}
+}
+
+Test(large_status, the_full_table_omits_nothing)
+{
+	capture(status_print_full_table);
+	cr_expect(strstr(output, "\nn5000 "));
+	cr_expect_null(strstr(output, " more"));
+}
+
+Test(large_status, json_omits_nothing)
+{
+	json_auto_t *all = json_loadb(output, capture(status_print_json), 0, NULL);
+
+	cr_expect_eq(json_array_size(json_object_get(all, "nodes")), NODES);
+	cr_expect_eq(json_array_size(json_object_get(all, "problems")), 1100);
+}
+
+static uint32_t digest(const char *state, const char *options)
+{
+	json_auto_t *states = json_pack("{s:{s:s, s:s}}", "2", "state", state, "options", options);
+
+	return shared_states_digest(states);
+}
+
+Test(digest, differs_only_for_nodes_that_drift)
+{
+	cr_expect_eq(digest("mounted", "clientaddr=a,rw"), digest("mounted", "clientaddr=b,rw"));
+	cr_expect_neq(digest("mounted", "clientaddr=a,rw"), digest("mounted", "clientaddr=a,ro"));
+	cr_expect_neq(digest("mounted", "rw"), digest("hangs", "rw"));
+}

@@ -75,6 +75,7 @@ static void take_record(void *ctx, uint32_t node, uint64_t age_ms, const struct 
 	const struct config *c = s->host->config(s->host->ctx);
 	const struct config_node *n = config_node_by_id(c, node);
 
+	s->is_leader |= age_ms < FIGURES_EVERY_MS;
 	if (n && s->sources[n - c->nodes].id && age_ms <= SUMMARIZER_RECORD_MAX_MS &&
 	    summary_add(&s->sums, &s->rows, node, age_ms, record) == 0)
 		s->sources[n - c->nodes].id = 0;
@@ -95,9 +96,10 @@ static int start(struct summarizer *s, bool is_forced)
 	s->sums = (struct figures){ 0 };
 	wire_writer_release(&s->rows);
 	s->nr_missing = 0;
+	s->is_leader = false;
 	s->started_ms = now_ms(s);
 	s->each_record(s->cluster, take_record, s);
-	if (!s->rows.len && !is_forced) {
+	if (!s->is_leader && !is_forced) {
 		free(TAKE_PTR(s->sources));
 		return -EREMCHG;
 	}

@@ -22,6 +22,7 @@ struct summarizer {
 	struct figures sums;
 	struct wire_writer rows;
 	uint32_t nr_missing;
+	bool is_leader; /* A former leader has records too, but no new ones. */
 	uint64_t started_ms, expires_ms;
 	size_t nr_pending;
 	struct summary_source *sources; /* while nr_pending */

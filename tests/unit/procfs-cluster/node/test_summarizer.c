@@ -130,6 +130,14 @@ Test(sums, are_complete_before_a_new_leader_has_records)
 	cr_expect_eq(nr_asked, 0);
 }
 
+Test(sums, do_not_come_from_a_former_leader)
+{
+	for (uint32_t id = 1; id <= WORLD_NODES; id++)
+		ages_ms[id] = FIGURES_EVERY_MS;
+	cr_expect_eq(fetch(), WORLD_NODES);
+	cr_expect_neq(cache.source, leader);
+}
+
 Test(sums, need_no_voter)
 {
 	for (uint32_t id = 1; id <= WORLD_VOTERS; id++)

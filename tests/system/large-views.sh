@@ -67,8 +67,9 @@ eventually 10 "top --all reads all nodes" counts $nodes cfs-migrated cfs top --a
 eventually 10 "a filter searches all nodes" counts $nodes cfs-migrated cfs top --user root
 
 step "one node lacks an external filesystem"
-for ((i = 1; i < nodes; i++)); do on "node$i" mkdir /tmp/data; done
-on node1 cfs fs create data --type shared --source bind:/tmp/data --at /cluster/data || true
+# Any directory will do that is the same on all nodes.
+for ((i = 1; i < nodes; i++)); do on "node$i" mount --mkdir --bind -o ro /usr/include /tmp/data; done
+on node1 cfs fs create data --type shared --source bind:/tmp/data --at /cluster/data || true # It reports the drift.
 eventually 20 "status counts the mounts" prints "^data +$((nodes - 1)) of $nodes nodes" cfs status
 must_print "^DRIFT: data on node$nodes: not mounted" cfs status
 

@@ -10,6 +10,7 @@
 #include "cli/lib/transports.h"
 #include "cli/lib/units.h"
 #include "cluster/config/junction.h"
+#include "cluster/config/tree_shape.h"
 #include "cluster/local/shared.h"
 
 /* A summary cuts each list of nodes or problems at this length. */
@@ -370,6 +371,10 @@ static void print_table(const struct status *s, bool is_short)
 	transports_print(s->transports);
 	drift_print_all(s->shared, max_names);
 	versions_print(&s->versions, max_names);
+	if (c->nr_nodes > TREE_SMALL_MAX && !config_is_large(c))
+		printf("\nAll %zu nodes talk to the voters directly, which overloads a large "
+		       "cluster. Run cfs upgrade to let them use a tree.\n",
+		       c->nr_nodes);
 	health_print(&s->health);
 	if (s->integrity)
 		print_damage(s);

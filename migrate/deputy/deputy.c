@@ -428,6 +428,7 @@ int deputy_open(struct deputy *d)
 {
 	struct follow_conf conf = {
 		.loop = &d->loop,
+		.home = d->id.id,
 		.state_dir = d->state_dir,
 		.load_config = load_config,
 		.config = &d->config,

@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "cluster/config/tree_shape.h"
 #include "cluster/local/jobs.h"
 #include "cluster/identity/state_dir.h"
 #include "common/cleanup.h"
@@ -60,6 +61,8 @@ struct follow {
 	char job[JOB_ID_MAX];
 	struct rpc_conn *conn; /* to where the job is, or is looked for; NULL: none */
 	uint32_t at;	       /* that node */
+	uint32_t searched;     /* the last one that node_to_search() took in turn */
+	bool asks_home;
 	uv_timer_t retry, sig_retry, ping;
 	bool is_paired, was_started_paired;
 	bool reading;
@@ -107,18 +110,29 @@ static void read_config(struct follow *f)
 }
 
 /* The next node that is up; one that holds no trace of the job says so at once. */
-static uint32_t next_node(const struct follow *f)
+static uint32_t next_node(const struct follow *f, uint32_t after)
 {
 	const struct config *c = *f->conf.config;
 	size_t at = 0;
 
 	for (size_t i = 0; i < c->nr_nodes; i++)
-		if (c->nodes[i].id == f->at)
+		if (c->nodes[i].id == after)
 			at = i;
 	for (size_t i = 1; i < c->nr_nodes && f->is_paired && f->missed_at - f->lost_since < TAKEOVER_MS; i++)
 		if (c->nodes[(at + i) % c->nr_nodes].state != NODE_DOWN)
 			return c->nodes[(at + i) % c->nr_nodes].id;
 	return c->nodes[(at + 1) % c->nr_nodes].id;
+}
+
+/* A large cluster cannot be searched within LOST_MS. The home node is told where the job goes, so it gets every second turn. */
+static uint32_t node_to_search(struct follow *f)
+{
+	if (!config_is_large(*f->conf.config))
+		return next_node(f, f->at);
+	f->asks_home = !f->asks_home;
+	if (f->asks_home)
+		return f->conf.home;
+	return f->searched = next_node(f, f->searched);
 }
 
 static void report_start(struct follow *f, int status, const struct msg_job_start_rep *rep)
@@ -158,7 +172,7 @@ static void not_here(struct follow *f, int err)
 	f->missed_at = now;
 	if (now - f->lost_since <= LOST_MS) {
 		read_config(f);
-		look_later(f, next_node(f));
+		look_later(f, node_to_search(f));
 	} else if (f->told) {
 		f->conf.events->emptied(f->conf.ctx);
 	} else if (f->is_paired) {

@@ -42,6 +42,7 @@ struct follow_events {
 struct follow_conf {
 	uv_loop_t *loop;
 	struct rpc *rpc;
+	uint32_t home; /* this node */
 	const char *state_dir;
 	const struct config **config; /* of the cluster; read anew from STATE_DIR, by LOAD_CONFIG, whenever the job has to be looked for */
 	int (*load_config)(const char *state_dir, const struct config **slot);

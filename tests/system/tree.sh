@@ -4,6 +4,7 @@
 # A cluster of 36 nodes uses the tree: few connections, repair after failures, and every duty of
 # a node that has only its parent. Then it shrinks, and does without the tree.
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/pairs.sh"
 requires_lab
 requires_program ss
 trap lab_cleanup EXIT
@@ -19,7 +20,7 @@ serves() { [[ $(says node4 "[f['server'] for f in s['filesystems'] if f['name'] 
 lab up 36 --no-mount
 eventually 20 "all nodes are up" sees_not_up node1 ""
 on node1 cfs upgrade
-for node in node20 node35; do on "$node" mount -t fuse.cfs cfs /cluster; done
+for node in node19 node20 node35; do on "$node" mount -t fuse.cfs cfs /cluster; done
 
 step "a node has one connection, its mount included"
 eventually 20 "node20 hangs below node17" has_only_parent node20 node17
@@ -63,6 +64,20 @@ must_be "the job's node" "$(on node35 cfs run --node node20 hostname)" node20
 on node35 cfs fs move new node26
 eventually 10 "node26 serves" serves node26 new
 must_be "the moved file" "$(on node20 cat /cluster/new/file)" new
+
+step "cfs run finds its paired job after a takeover"
+ASK=node35
+on node35 env -C / cfs run --node node20 sh -c 'echo $$ >/cluster/pid; until [ -e /cluster/end ]; do sleep 1; done; exit 7' </dev/null >/dev/null &
+eventually 10 "the job runs" on node35 test -s /cluster/pid
+pid=$((20 << 22 | $(on node35 cat /cluster/pid)))
+write_pair node19
+await_protection
+power_off node20
+eventually 15 "node19 has taken over" runs_on node19
+on node35 touch /cluster/end
+wait $! && status=0 || status=$?
+must_be "its exit status" "$status" 7
+power_on node20
 
 step "removed nodes are refused, and the rest is a small cluster"
 for node in node{28..32}; do lab cut "$node"; done

@@ -102,6 +102,9 @@ struct transport_ops {
 	void (*flush)(struct stream *s);
 	/* Bytes not yet taken by the layer below. */
 	size_t (*backlog)(const struct stream *s);
+	/* Both may be NULL. trim() frees the send buffers, unless they are in use. */
+	bool (*has_large_buffers)(const struct stream *s);
+	void (*trim)(struct stream *s);
 	/* Bytes a second that the link takes; 0: not known. NULL where there is no link to speak of. */
 	uint64_t (*pace)(struct stream *s);
 	/* For how many ms the machine at the other end has been owing us a sign of life; 0: it owes none. It says nothing of the

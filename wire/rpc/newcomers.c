@@ -80,7 +80,7 @@ int newcomers_add(struct newcomers *crowd, struct newcomer *n, const char *addre
 {
 	struct newcomer_host *h;
 
-	assert(crowd->nr < NEWCOMERS_MAX && !n->host);
+	assert(crowd->most < NEWCOMERS_MAX && !n->host);
 	h = host_get(crowd, address);
 	if (!h)
 		return -ENOMEM;

@@ -24,7 +24,7 @@ struct newcomers {
 	struct newcomer_host *by_nr[NEWCOMERS_MAX + 1]; /* the hosts that have so many */
 };
 
-/* ADDRESS: "host:port", as streams have it. There must be room. 0 or -ENOMEM. */
+/* ADDRESS: "host:port", as streams have it. `most` must be below NEWCOMERS_MAX. 0 or -ENOMEM. */
 int newcomers_add(struct newcomers *crowd, struct newcomer *n, const char *address);
 void newcomers_remove(struct newcomers *crowd, struct newcomer *n);
 /* The oldest one of a host that has the most: who fills the places pays for it. NULL: nobody is there. */

@@ -110,10 +110,30 @@ void rpc_mark_dirty(struct rpc_conn *conn)
 	uv_ref((uv_handle_t *)&conn->rpc->prepare);
 }
 
+static void trim(struct rpc_due *due);
+
+/* Otherwise a server would keep megabytes for each mount that has ever read a large file. */
+static void trim_later(struct rpc_conn *conn)
+{
+	if (conn->trim.d.pos || conn->state == CONN_OVER || !conn->ops->trim || !conn->ops->has_large_buffers(conn->stream))
+		return;
+	conn->trim.expired = trim;
+	rpc_due_add(conn->rpc, &conn->trim, RPC_TRIM_MS);
+}
+
+static void trim(struct rpc_due *due)
+{
+	struct rpc_conn *conn = (struct rpc_conn *)((char *)due - offsetof(struct rpc_conn, trim));
+
+	conn->ops->trim(conn->stream);
+	trim_later(conn);
+}
+
 static void flush(struct rpc_conn *conn)
 {
 	conn->ops->flush(conn->stream);
 	rpc_rdma_notice_traffic(conn);
+	trim_later(conn);
 }
 
 static void before_sleep(uv_prepare_t *prepare)
@@ -609,6 +629,11 @@ void rpc_free(struct rpc *rpc)
 	uv_close((uv_handle_t *)&rpc->timer, handle_closed);
 	uv_close((uv_handle_t *)&rpc->prepare, handle_closed);
 	rpc_unref(rpc);
+}
+
+uv_loop_t *rpc_loop(const struct rpc *rpc)
+{
+	return rpc->loop;
 }
 
 void rpc_handle(struct rpc *rpc, enum msg_type type, rpc_handler handler, void *ctx)

@@ -69,6 +69,7 @@ struct rpc_conn_events {
 int rpc_new(uv_loop_t *loop, const struct rpc_self *self, struct tls_identity *tls, struct rpc **ret_rpc);
 /* Closes everything (pending calls end with -ECANCELED, no `down` events); memory goes when the loop has run. */
 void rpc_free(struct rpc *rpc);
+uv_loop_t *rpc_loop(const struct rpc *rpc);
 /* Lets up to NR threads encrypt and decrypt bulk data. They start on demand. Call it at most once. 0 or -ENOMEM. */
 int rpc_use_tls_threads(struct rpc *rpc, unsigned nr);
 
@@ -160,6 +161,8 @@ void rpc_conn_close(struct rpc_conn *conn);
 
 const struct rpc_peer *rpc_conn_peer(const struct rpc_conn *conn);
 bool rpc_conn_is_up(const struct rpc_conn *conn);
+/* It is up, has nothing to send, and no request in either direction is unanswered. */
+bool rpc_conn_is_idle(const struct rpc_conn *conn);
 /* A pointer of the user's, for accepted connections too. */
 void rpc_conn_set_data(struct rpc_conn *conn, void *data);
 void *rpc_conn_data(const struct rpc_conn *conn);

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <utlist.h>
 
 #include "common/log.h"
@@ -79,6 +80,7 @@ static void detach(struct rpc_conn *conn)
 		DL_DELETE2(rpc->dirty, conn, dirty_prev, dirty_next);
 	conn->is_dirty = false;
 	rpc_due_remove(rpc, &conn->setup);
+	rpc_due_remove(rpc, &conn->trim);
 	DL_FOREACH_SAFE(conn->reqs, rq, next) {
 		rq->conn = NULL;
 		DL_DELETE(conn->reqs, rq);
@@ -496,15 +498,24 @@ static void displace_one(struct rpc *rpc, struct newcomers *crowd)
 	rpc_conn_drop(worst);
 }
 
+/* The other half of the descriptors is for files: a store that cannot open one fails. */
+static bool is_full(const struct rpc *rpc)
+{
+	struct rlimit files;
+
+	return rpc->nr_accepted >= RPC_ACCEPTED_MIN && (getrlimit(RLIMIT_NOFILE, &files) < 0 || rpc->nr_accepted >= files.rlim_cur / 2);
+}
+
 /* NULL: there is no room. */
 static struct rpc_conn *newcomer_new(struct rpc *rpc, struct stream *s)
 {
 	struct newcomers *crowd = crowd_of(rpc, s);
 	struct rpc_conn *conn;
 
-	if (crowd->nr == NEWCOMERS_MAX)
+	/* After a failover all nodes connect at once. If they displaced each other, no handshake would finish. */
+	if (crowd->most == NEWCOMERS_MAX || crowd->nr >= NEWCOMERS_MAX + (crowd == &rpc->neighbours ? rpc->nr_nodes : 0))
 		displace_one(rpc, crowd);
-	if (rpc->nr_accepted >= RPC_ACCEPTED_MAX)
+	if (is_full(rpc))
 		return NULL;
 	conn = conn_new(rpc, false, rpc->new_timeout_ms);
 	if (conn && newcomers_add(crowd, &conn->place, rpc->transport->ops->address(s)) < 0) {
@@ -521,7 +532,11 @@ void rpc_accepted(void *ctx, struct stream *s)
 	struct rpc_conn *conn = newcomer_new(rpc, s);
 
 	if (!conn) {
-		log_warn("wire", "%s: too many connections", rpc->transport->ops->address(s));
+		if (uv_now(rpc->loop) >= rpc->full_complain_ms) {
+			log_warn("wire", "%s is refused: too many connections (%u); raise this daemon's limit of open files "
+				 "(LimitNOFILE)", rpc->transport->ops->address(s), rpc->nr_accepted);
+			rpc->full_complain_ms = uv_now(rpc->loop) + RPC_COMPLAIN_MS;
+		}
 		rpc->transport->ops->close(s);
 		return;
 	}
@@ -647,6 +662,7 @@ void rpc_check_gate(struct rpc *rpc)
 
 void rpc_set_neighbours(struct rpc *rpc, const char *const *hosts, size_t nr)
 {
+	rpc->nr_nodes = nr;
 	if (rpc->transport->ops->prefer)
 		rpc->transport->ops->prefer(rpc->transport, hosts, nr);
 }
@@ -666,6 +682,11 @@ const struct rpc_peer *rpc_conn_peer(const struct rpc_conn *conn)
 bool rpc_conn_is_up(const struct rpc_conn *conn)
 {
 	return conn->state == CONN_UP && !conn->err;
+}
+
+bool rpc_conn_is_idle(const struct rpc_conn *conn)
+{
+	return rpc_conn_is_up(conn) && !conn->calls && !conn->reqs && !rpc_conn_backlog(conn);
 }
 
 void rpc_conn_set_data(struct rpc_conn *conn, void *data)

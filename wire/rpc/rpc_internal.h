@@ -18,7 +18,8 @@
 
 /* Limits on what others can make us hold; a connection that exceeds one is dropped. */
 enum {
-	RPC_ACCEPTED_MAX = 4096,	  /* accepted connections of one rpc */
+	RPC_ACCEPTED_MIN = 4096,	  /* accepted connections of one rpc, or half of the descriptors if that is more */
+	RPC_TRIM_MS = 5000,		  /* a large send buffer is freed after this time */
 	RPC_NEW_FRAME_MAX = 128 << 10,	  /* largest body before hello */
 	RPC_NEW_TIMEOUT_MS = 20000,	  /* an accepted connection that has not said hello; long enough to join */
 	RPC_PATIENCE_MS = 15000,	  /* with rpc_conn_be_patient(), a daemon whose machine answers */
@@ -90,7 +91,9 @@ struct rpc {
 	struct rpc_conn *conns; /* all that are not closed */
 	struct newcomers neighbours, strangers; /* of these, those accepted that have not said hello */
 	struct rpc_conn *dirty; /* something to send, or to be dropped; served before the loop sleeps */
+	size_t nr_nodes;	/* of rpc_set_neighbours() */
 	unsigned nr_accepted;
+	uint64_t full_complain_ms; /* the next line about too many connections: not before */
 	unsigned nr_displaced; /* not yet told of */
 	uint64_t complain_ms;  /* not before */
 	struct complaints complaints[2]; /* about strangers, and about neighbours */
@@ -142,6 +145,7 @@ struct rpc_call {
 
 struct rpc_conn {
 	struct rpc_due setup; /* first member; until up */
+	struct rpc_due trim;
 	struct rpc *rpc;
 	struct stream *stream;
 	const struct transport_ops *ops; /* of the stream */

@@ -25,8 +25,9 @@ struct tcp {
 	struct tls_identity *tls; /* NULL: plain */
 	struct tcp_listener *listeners;
 	struct tcp_local_listener *local; /* may be NULL */
-	struct sockaddr_storage *neighbours; /* whose connections do not wait behind others */
+	struct address_range *neighbours; /* whose connections do not wait behind others */
 	size_t nr_neighbours;
+	uint64_t neighbours_hash;
 	unsigned nr_handles; /* open ones, the transport itself counted as one */
 	struct tls_thread *threads;
 	unsigned nr_threads; /* 0: the loop encrypts everything */
@@ -82,6 +83,8 @@ void tcp_stream_fill(struct stream *s, const struct wire_gap *gap);
 void tcp_stream_flush(struct stream *s);
 void tcp_stream_close(struct stream *s);
 size_t tcp_stream_backlog(const struct stream *s);
+bool tcp_stream_has_large_buffers(const struct stream *s);
+void tcp_stream_trim(struct stream *s);
 uint64_t tcp_stream_pace(struct stream *s);
 uint32_t tcp_stream_silence(const struct stream *s);
 /* Options, and bytes are read from now on. */

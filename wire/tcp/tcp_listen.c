@@ -10,13 +10,14 @@
 #include <errno.h>
 #include <linux/filter.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <utlist.h>
 
 #include "common/bytes.h"
 #include "wire/tcp/tcp_internal.h"
 
-enum { QUEUES = 16, BACKLOG = 256, ACCEPT_PAUSE_MS = 2 };
+enum { QUEUES = 16, BACKLOG = 256, NEIGHBOUR_BACKLOG = 1024, ACCEPT_PAUSE_MS = 2 };
 
 struct queue {
 	uv_tcp_t handle;
@@ -73,50 +74,64 @@ static void somebody_waits(uv_stream_t *server, int status)
 
 /* ---- who waits where ---- */
 
-/* Where an address begins in the header of a packet, and how many words it has. */
-static unsigned address_words(const struct sockaddr_storage *ss, const uint8_t **ret_bytes, unsigned *ret_at)
-{
-	bool in6 = ss->ss_family == AF_INET6;
+/* Consecutive addresses take one test in the filter, which could not hold thousands of single ones. */
+struct address_range {
+	uint32_t family;
+	uint8_t first[16]; /* an IPv4 address is in the last 4 bytes */
+	uint32_t nr;
+};
 
-	*ret_bytes = in6 ? ((const struct sockaddr_in6 *)ss)->sin6_addr.s6_addr :
-			   (const uint8_t *)&((const struct sockaddr_in *)ss)->sin_addr;
-	*ret_at = in6 ? 8 : 12;
-	return in6 ? 4 : 1;
+static uint32_t word_of(const struct address_range *r, unsigned i)
+{
+	uint32_t word;
+
+	memcpy(&word, r->first + 4 * i, sizeof(word));
+	return ntohl(word);
 }
 
-/* Onto P: packets from this address go to QUEUE. Returns how many instructions that are. */
-static unsigned put_host(struct sock_filter *p, const struct sockaddr_storage *host, unsigned queue)
+/* Onto P: the addresses of R take the neighbours' queues in turn, after BEFORE others. Returns the number of instructions. */
+static unsigned put_range(struct sock_filter *p, const struct address_range *r, uint32_t before)
 {
-	const uint8_t *bytes;
-	unsigned at, words = address_words(host, &bytes, &at), n = 0;
+	const uint32_t last_word_at = (uint32_t)SKF_NET_OFF + (r->family == AF_INET6 ? 20 : 12);
+	const struct sock_filter one[] = {
+		BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, word_of(r, 3), 0, 1),
+		BPF_STMT(BPF_RET | BPF_K, 1 + before % (QUEUES - 1)),
+	}, many[] = {
+		BPF_STMT(BPF_ALU | BPF_SUB | BPF_K, word_of(r, 3)),
+		BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, r->nr, 4, 0),
+		BPF_STMT(BPF_ALU | BPF_ADD | BPF_K, before),
+		BPF_STMT(BPF_ALU | BPF_MOD | BPF_K, QUEUES - 1),
+		BPF_STMT(BPF_ALU | BPF_ADD | BPF_K, 1),
+		BPF_STMT(BPF_RET | BPF_A, 0),
+	};
+	unsigned n = 0, tail = (r->nr == 1 ? sizeof(one) : sizeof(many)) / sizeof(*p);
 
-	for (unsigned i = 0; i < words; i++) {
-		uint32_t word = (uint32_t)bytes[4 * i] << 24 | (uint32_t)bytes[4 * i + 1] << 16 | (uint32_t)bytes[4 * i + 2] << 8 | bytes[4 * i + 3];
-
-		p[n++] = (struct sock_filter)BPF_STMT(BPF_LD | BPF_W | BPF_ABS, (uint32_t)SKF_NET_OFF + at + 4 * i);
-		p[n++] = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, word, 0, (uint8_t)(2 * (words - 1 - i) + 1));
+	for (unsigned left = r->family == AF_INET6 ? 3 : 0; left; left--) {
+		p[n++] = (struct sock_filter)BPF_STMT(BPF_LD | BPF_W | BPF_ABS, last_word_at - 4 * left);
+		p[n++] = (struct sock_filter)BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, word_of(r, 3 - left), 0, (uint8_t)(2 * left - 1 + tail));
 	}
-	p[n++] = (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, queue);
-	return n;
+	p[n++] = (struct sock_filter)BPF_STMT(BPF_LD | BPF_W | BPF_ABS, last_word_at);
+	memcpy(p + n, r->nr == 1 ? one : many, tail * sizeof(*p));
+	return n + tail;
 }
 
 /* Without the filter, for want of memory, everybody waits with everybody. */
 static void direct(struct tcp_listener *l)
 {
-	enum { HOST_MAX = 9 };
+	enum { RANGE_MAX = 13 };
 	const struct tcp *t = l->tcp;
-	struct sock_filter *prog = calloc(t->nr_neighbours * HOST_MAX + 1, sizeof(*prog));
+	struct sock_filter *prog = calloc(t->nr_neighbours * RANGE_MAX + 1, sizeof(*prog));
 	struct sock_fprog filter = { 0, prog };
 	struct sockaddr_storage own;
 	int fd, len = sizeof(own);
-	unsigned n = 0;
+	unsigned n = 0, before = 0;
 
 	if (prog && !uv_tcp_getsockname(&l->queues[0].handle, (struct sockaddr *)&own, &len) &&
 	    !uv_fileno((uv_handle_t *)&l->queues[0].handle, &fd)) {
 		/* The kernel takes no longer filter: nodes beyond that wait with the strangers. */
-		for (size_t i = 0; i < t->nr_neighbours && n + HOST_MAX < BPF_MAXINSNS; i++)
-			if (t->neighbours[i].ss_family == own.ss_family)
-				n += put_host(prog + n, &t->neighbours[i], 1 + (unsigned)i % (QUEUES - 1));
+		for (size_t i = 0; i < t->nr_neighbours && n + RANGE_MAX < BPF_MAXINSNS; before += t->neighbours[i++].nr)
+			if (t->neighbours[i].family == own.ss_family)
+				n += put_range(prog + n, &t->neighbours[i], before);
 		prog[n++] = (struct sock_filter)BPF_STMT(BPF_RET | BPF_K, 0);
 		filter.len = (unsigned short)n;
 		setsockopt(fd, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &filter, sizeof(filter));
@@ -124,20 +139,71 @@ static void direct(struct tcp_listener *l)
 	free(prog);
 }
 
+static bool parse_host(const char *host, struct address_range *ret)
+{
+	struct sockaddr_storage ss;
+
+	if (tcp_parse_address(host, 0, &ss))
+		return false;
+	*ret = (struct address_range){ .family = ss.ss_family, .nr = 1 };
+	if (ss.ss_family == AF_INET6)
+		memcpy(ret->first, &((struct sockaddr_in6 *)&ss)->sin6_addr, 16);
+	else
+		memcpy(ret->first + 12, &((struct sockaddr_in *)&ss)->sin_addr, 4);
+	return true;
+}
+
+static int compare_ranges(const void *a, const void *b)
+{
+	return memcmp(a, b, sizeof(struct address_range));
+}
+
+/* V has NR single addresses. Returns the number of ranges that they form. */
+static size_t merge_ranges(struct address_range *v, size_t nr)
+{
+	size_t n = 0;
+
+	qsort(v, nr, sizeof(*v), compare_ranges);
+	for (const struct address_range *r = v; r < v + nr; r++) {
+		struct address_range *last = n ? &v[n - 1] : NULL;
+
+		if (last && last->family == r->family && !memcmp(last->first, r->first, 12) &&
+		    word_of(r, 3) - word_of(last, 3) <= last->nr)
+			last->nr = word_of(r, 3) - word_of(last, 3) + 1;
+		else
+			v[n++] = *r;
+	}
+	return n;
+}
+
+/* FNV-1a */
+static uint64_t hash_hosts(const char *const *hosts, size_t nr)
+{
+	uint64_t hash = UINT64_C(0xcbf29ce484222325);
+
+	for (size_t i = 0; i < nr; i++)
+		for (size_t k = 0; !k || hosts[i][k - 1]; k++)
+			hash = (hash ^ (uint8_t)hosts[i][k]) * UINT64_C(0x100000001b3);
+	return hash;
+}
+
 void tcp_prefer(struct transport *base, const char *const *hosts, size_t nr)
 {
 	struct tcp *t = (struct tcp *)base;
-	struct sockaddr_storage *neighbours = calloc(nr + 1, sizeof(*neighbours));
+	uint64_t hash = hash_hosts(hosts, nr);
+	/* Most changes of the configuration leave the addresses alone, and the kernel compiles each new filter. */
+	struct address_range *ranges = hash == t->neighbours_hash ? NULL : calloc(nr + 1, sizeof(*ranges));
 	struct tcp_listener *l;
+	size_t n = 0;
 
-	if (!neighbours)
+	if (!ranges)
 		return;
-	free(t->neighbours);
-	t->neighbours = neighbours;
-	t->nr_neighbours = 0;
 	for (size_t i = 0; i < nr; i++)
-		if (!tcp_parse_address(hosts[i], 0, &neighbours[t->nr_neighbours]))
-			t->nr_neighbours++;
+		n += parse_host(hosts[i], &ranges[n]);
+	free(t->neighbours);
+	t->nr_neighbours = merge_ranges(ranges, n);
+	t->neighbours = reallocarray(ranges, t->nr_neighbours + 1, sizeof(*ranges)) ?: ranges;
+	t->neighbours_hash = hash;
 	LL_FOREACH(t->listeners, l)
 		direct(l);
 }
@@ -229,7 +295,7 @@ int tcp_listen(struct transport *base, const char *host, uint16_t port, stream_a
 		direct(l);
 	/* The filter counts them in this order. */
 	for (unsigned i = 0; i < QUEUES && !r; i++)
-		r = uv_listen((uv_stream_t *)&l->queues[i].handle, BACKLOG, somebody_waits);
+		r = uv_listen((uv_stream_t *)&l->queues[i].handle, i ? NEIGHBOUR_BACKLOG : BACKLOG, somebody_waits);
 	if (!r) {
 		*ret_port = tcp_format_address(&addr, text, sizeof(text));
 		LL_PREPEND(t->listeners, l);

@@ -211,6 +211,20 @@ size_t tcp_stream_backlog(const struct stream *s)
 	return s->plain.len - s->plain_done + s->wire.len + s->sending.len + s->marker_backlog + tcp_offload_backlog(s);
 }
 
+bool tcp_stream_has_large_buffers(const struct stream *s)
+{
+	return s->offload || s->plain.cap + s->wire.cap + s->sending.cap > RECORD_SIZE;
+}
+
+void tcp_stream_trim(struct stream *s)
+{
+	if (s->offload || s->write_pending || s->plain.len || tcp_stream_backlog(s))
+		return;
+	wire_writer_release(&s->plain);
+	wire_writer_release(&s->wire);
+	wire_writer_release(&s->sending);
+}
+
 uint64_t tcp_stream_pace(struct stream *s)
 {
 	int fd;

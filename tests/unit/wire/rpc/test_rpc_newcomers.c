@@ -251,6 +251,32 @@ Test(newcomers, neighbours_are_known_by_ipv6_addresses_too)
 	disperse(fds, 2);
 }
 
+Test(newcomers, thousands_of_neighbours_fit_into_the_filter_and_get_places)
+{
+	enum { NODES = 5000 };
+	static char hosts[NODES][16];
+	static const char *nodes[NODES];
+	static const unsigned neighbours[] = { 0, 1, 2, 3, 3 };
+	int fds[5 + NEWCOMERS_MAX];
+
+	for (unsigned i = 0; i < NODES; i++) {
+		snprintf(hosts[i], sizeof(hosts[i]), "10.0.%u.%u", i / 250, 1 + i % 250);
+		nodes[i] = hosts[i];
+	}
+	nodes[NODES - 3] = "127.0.0.9";
+	nodes[NODES - 2] = "127.0.0.7";
+	nodes[NODES - 1] = "127.0.0.8";
+	rpc_set_neighbours(net.server.rpc, nodes, NODES);
+	for (unsigned i = 0; i < 5; i++) {
+		fds[i] = accepted_from(6 + i);
+		cr_assert_eq(net.server.rpc->neighbours.nr, neighbours[i]);
+	}
+	for (unsigned i = 0; i < NEWCOMERS_MAX; i++)
+		fds[5 + i] = accepted_from(7 + i % 3);
+	cr_assert(run_until(&net, &net.server.rpc->neighbours.nr, 3 + NEWCOMERS_MAX));
+	disperse(fds, 5 + NEWCOMERS_MAX);
+}
+
 Test(newcomers, strangers_take_no_place_of_a_neighbour)
 {
 	static const char *const nodes[] = { "127.0.0.7", "127.0.0.8" };

@@ -49,6 +49,8 @@
 #include "wire/errors.h"
 
 #define TICK_MS 500
+#define SWEEP_TICKS 10
+#define IDLE_SWEEP_TICKS 120
 #define CONNECT_MS 3000
 
 /* ---- goto ---- */
@@ -444,6 +446,7 @@ static const struct rpc_conn_events accepted = { .up = accepted_up, .down = acce
 
 static void guest_gone(struct guest *g)
 {
+	g->svc->ticks_without_jobs = 0;
 	sources_guest_gone(g);
 	vm_guest_gone(g);
 }
@@ -468,10 +471,25 @@ static void dialled_down(void *ctx, uint32_t node, int err)
 	source_peer_lost(ctx, node);
 }
 
+/* The target of a move or of a restart discards the job when the source's connection ends. */
+static bool is_connection_needed(void *ctx, uint32_t node)
+{
+	return source_moves_to(ctx, node) || load_goes_to(ctx, node);
+}
+
+/* This costs more than all the rest of a tick, so it becomes rare soon after the last job. */
+static void sweep_cgroups(struct service *svc)
+{
+	unsigned ticks = svc->guests ? 0 : ++svc->ticks_without_jobs;
+	char jobs[CGROUP_PATH_MAX];
+
+	if ((ticks <= SWEEP_TICKS || ticks % IDLE_SWEEP_TICKS == 0) && cgroup_jobs(jobs) == 0)
+		cgroup_sweep(jobs);
+}
+
 static void on_tick(uv_timer_t *timer)
 {
 	struct service *svc = timer->data;
-	char jobs[CGROUP_PATH_MAX];
 
 	quorum_tick(svc);
 	sources_tick(svc);
@@ -479,8 +497,7 @@ static void on_tick(uv_timer_t *timer)
 	away_check_tick(svc);
 	holds_update(svc);
 	balancer_tick(svc);
-	if (cgroup_jobs(jobs) == 0)
-		cgroup_sweep(jobs);
+	sweep_cgroups(svc);
 	run_tick(svc);
 	disk_guard_tick(svc);
 	standby_tick(svc);
@@ -520,7 +537,7 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	if (!r)
 		r = digests_new(&svc->digests);
 	if (!r)
-		r = peers_new(&(struct peers_conf){ rpc, PORT_MIGRATE, CONNECT_MS, dialled_down, svc }, &svc->peers);
+		r = peers_new(&(struct peers_conf){ rpc, PORT_MIGRATE, CONNECT_MS, dialled_down, svc, is_connection_needed }, &svc->peers);
 	if (!r)
 		r = balancer_start(svc);
 	svc->tree = (struct tree_port){ loop, rpc, svc->peers, RPC_ROLE_NODE, &svc->config };

@@ -2,12 +2,17 @@
 /*
  * Connections to one port of other nodes: made when first wanted, then kept and shared. One that fails or ends is forgotten,
  * and the next who asks makes a new one. Thread: the rpc's.
+ *
+ * A connection closes, without `lost`, once it is idle and nobody has asked for it for one or two periods of `idle_ms`. A caller
+ * may ask for every node of a large cluster: PEERS_DIALS_MAX connect at a time, and only PEERS_KEPT_MAX stay open while idle.
  */
 #ifndef CFS_CLUSTER_PEERS_H
 #define CFS_CLUSTER_PEERS_H
 
 #include "cluster/config/config.h"
 #include "wire/rpc/rpc.h"
+
+enum { PEERS_IDLE_MS = 15000, PEERS_DIALS_MAX = 128, PEERS_KEPT_MAX = 256 };
 
 struct peers;
 
@@ -18,6 +23,9 @@ struct peers_conf {
 	/* May be NULL. A connection has ended or could not be made; all who asked for it until now have had their answer. */
 	void (*lost)(void *ctx, uint32_t node, int err);
 	void *ctx;
+	/* May be NULL. True keeps an idle connection open, because one of its ends would take the close for a failure. */
+	bool (*is_needed)(void *ctx, uint32_t node);
+	uint32_t idle_ms; /* 0: PEERS_IDLE_MS */
 };
 
 /* STATUS 0 and a connection that is up, to be used at once and not kept; or a negative errno and NULL. */

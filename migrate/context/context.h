@@ -92,6 +92,7 @@ struct service {
 	uv_poll_t door;
 	struct asking *asking;
 	uv_timer_t tick;
+	unsigned ticks_without_jobs;
 	size_t adopting; /* cfs-jobs that have not said yet what they are */
 };
 

@@ -696,3 +696,11 @@ void load_handlers(struct service *svc)
 {
 	quorum_handle(svc, MSG_job_load, on_load);
 }
+
+bool load_goes_to(const struct service *svc, uint32_t node)
+{
+	const struct load *l;
+
+	LL_SEARCH_SCALAR(svc->loads, l, target, node);
+	return l;
+}

@@ -17,6 +17,7 @@
 struct service;
 
 void load_handlers(struct service *svc);
+bool load_goes_to(const struct service *svc, uint32_t node);
 /* What became of the move that starts it; MOVE_ABORT: nothing is known of it. */
 enum move_verdict load_query(struct service *svc, uint64_t move);
 

@@ -610,6 +610,14 @@ void source_peer_lost(struct service *svc, uint32_t node)
 	feed_all(svc, node, SOURCE_PEER_LOST);
 }
 
+bool source_moves_to(const struct service *svc, uint32_t node)
+{
+	const struct source *s;
+
+	LL_SEARCH_SCALAR(svc->sources, s, p.target, node);
+	return s;
+}
+
 void sources_tick(struct service *svc)
 {
 	feed_all(svc, 0, SOURCE_TICK);

@@ -48,6 +48,7 @@ int source_plan(struct service *svc, const struct source_params *params, source_
 		void *ctx);
 enum move_verdict source_query(struct service *svc, uint64_t move);
 void source_peer_lost(struct service *svc, uint32_t node);
+bool source_moves_to(const struct service *svc, uint32_t node);
 /* It is about to be freed. */
 void sources_guest_gone(struct guest *g);
 void sources_tick(struct service *svc);

@@ -9,7 +9,7 @@ static uv_loop_t loop;
 static struct rpc *client, *server;
 static struct peers *ps;
 static struct config_node two = { .id = 2, .host = "127.0.0.1" };
-static unsigned nr_accepted, nr_lost;
+static unsigned nr_accepted, nr_closed, nr_lost;
 
 struct answer {
 	int nr, status;
@@ -20,6 +20,12 @@ static void accepted(void *ctx, struct rpc_conn *conn)
 {
 	(void)ctx, (void)conn;
 	nr_accepted++;
+}
+
+static void closed(void *ctx, struct rpc_conn *conn, int err)
+{
+	(void)ctx, (void)conn, (void)err;
+	nr_closed++;
 }
 
 static void hang_up(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -40,7 +46,7 @@ static void begin(bool tell_losses)
 	uv_loop_init(&loop);
 	cr_assert_eq(rpc_new(&loop, &(struct rpc_self){ 1, 1, RPC_ROLE_NODE, "one" }, NULL, &client), 0);
 	cr_assert_eq(rpc_new(&loop, &(struct rpc_self){ 1, 2, RPC_ROLE_NODE, "two" }, NULL, &server), 0);
-	rpc_on_accept(server, &(struct rpc_conn_events){ accepted }, NULL);
+	rpc_on_accept(server, &(struct rpc_conn_events){ accepted, closed }, NULL);
 	rpc_handle(server, MSG_status, hang_up, NULL);
 	cr_assert_eq(rpc_listen(server, two.host, 0, &two.port), 0);
 	two.port -= PORT_MIGRATE;
@@ -140,4 +146,75 @@ Test(peers, nothing_is_dialled_at_the_end)
 	peers_free(ps);
 	ps = NULL;
 	cr_assert_eq(wait_for(&a), -ECANCELED);
+}
+
+static unsigned nr_needed;
+
+static bool is_needed(void *ctx, uint32_t node)
+{
+	(void)ctx;
+	cr_assert_eq(node, 2);
+	return nr_needed && nr_needed--;
+}
+
+static void reply_late(uv_timer_t *timer)
+{
+	rpc_reply(timer->data, -EIO, NULL);
+	uv_close((uv_handle_t *)timer, NULL);
+}
+
+static void hold(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	static uv_timer_t timer;
+
+	(void)ctx, (void)conn, (void)msg;
+	uv_timer_init(&loop, &timer);
+	timer.data = rq;
+	uv_timer_start(&timer, reply_late, 50, 0);
+}
+
+static void call_ended(void *ctx, int status, const void *rep)
+{
+	(void)rep;
+	answered(ctx, status, NULL);
+	nr_needed = 5;
+}
+
+static void call_status(void *ctx, int status, struct rpc_conn *conn)
+{
+	cr_assert_eq(status, 0);
+	cr_assert_eq(rpc_call(conn, MSG_status, &(struct msg_status_req){}, 0, call_ended, ctx), 0);
+}
+
+Test(peers, a_connection_closes_silently_once_it_has_no_call_and_is_not_needed)
+{
+	struct answer a = { 0 };
+
+	begin(true);
+	peers_free(ps);
+	cr_assert_eq(peers_new(&(struct peers_conf){ client, PORT_MIGRATE, 30000, lost, NULL, is_needed, 2 }, &ps), 0);
+	rpc_handle(server, MSG_status, hold, NULL);
+	peers_get(ps, &two, call_status, &a);
+	cr_assert_eq(wait_for(&a), -EIO);
+	while (!nr_closed)
+		uv_run(&loop, UV_RUN_ONCE);
+	cr_assert_eq(nr_needed, 0);
+	cr_assert_eq(get(&two).status, 0);
+	cr_assert_eq(nr_accepted, 2);
+	cr_assert_eq(nr_lost, 0);
+}
+
+Test(peers, nodes_beyond_the_limit_of_dials_get_their_turn)
+{
+	struct config_node wrong = { 0 };
+	struct answer others = { 0 };
+
+	begin(false);
+	wrong = two;
+	for (wrong.id = 3; wrong.id < 3 + PEERS_DIALS_MAX + 10; wrong.id++)
+		peers_get(ps, &wrong, answered, &others);
+	cr_assert_eq(get(&two).status, 0);
+	cr_assert_gt(others.nr, 10);
+	while (others.nr < PEERS_DIALS_MAX + 10)
+		uv_run(&loop, UV_RUN_ONCE);
 }

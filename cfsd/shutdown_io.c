@@ -34,6 +34,7 @@ static void on_reply(void *ctx, int status, const void *msg)
 	enum shutdown_phase *phase = &q->shutdown->phases[q->node];
 
 	q->is_pending = false;
+	q->shutdown->nr_pending--;
 	*phase = shutdown_phase_after(*phase, status, status ? 0 : rep->phase);
 }
 
@@ -46,20 +47,16 @@ static void on_connection(void *ctx, int status, struct rpc_conn *conn)
 		on_reply(ctx, status, NULL);
 }
 
-static void ask_nodes(struct shutdown *s)
+static void ask_node(void *ctx, const struct config_node *n)
 {
-	const struct config *c = s->cfsd->config;
+	struct shutdown *s = ctx;
+	struct shutdown_query *q = &s->queries[n->id];
 
-	for (size_t i = 0; i < c->nr_nodes; i++) {
-		const struct config_node *n = &c->nodes[i];
-
-		if (n->id == s->cfsd->id.id || n->id >= s->nr_phases || n->state == NODE_NEVERUP ||
-		    s->queries[n->id].is_pending)
-			continue;
-		s->queries[n->id] =
-			(struct shutdown_query){ .shutdown = s, .node = n->id, .is_pending = true };
-		peers_get(s->peers, n, on_connection, &s->queries[n->id]);
-	}
+	if (q->is_pending)
+		return;
+	*q = (struct shutdown_query){ .shutdown = s, .node = n->id, .is_pending = true };
+	s->nr_pending++;
+	peers_get(s->peers, n, on_connection, q);
 }
 
 static void log_verdict(struct shutdown *s, enum shutdown_verdict verdict,
@@ -102,7 +99,7 @@ static void on_tick(uv_timer_t *t)
 
 	log_verdict(s, verdict, node);
 	if (verdict == SHUTDOWN_WAIT)
-		ask_nodes(s);
+		shutdown_choose(&view, s->nr_pending, &s->cursor, ask_node, s);
 	else
 		shutdown_end_wait(s);
 }

@@ -22,6 +22,7 @@ struct shutdown {
 	enum shutdown_phase *phases;
 	struct shutdown_query *queries;
 	size_t nr_phases;
+	size_t nr_pending, cursor; /* for shutdown_choose() */
 };
 
 /* After cfsd_start(). */

@@ -13,6 +13,7 @@
 
 #define HOPS_MAX 3
 #define PROBE_TIMEOUT_MS 3000
+#define PROBES_AT_ONCE 32
 /* As long as the connection lives: a move of much memory takes its time. */
 #define FORWARD_TIMEOUT_MS 0
 
@@ -88,6 +89,8 @@ struct forward {
 	uint32_t node; /* that gets the request; 0: none, because of ERROR */
 	int error;
 	size_t nr_probes;
+	uint32_t last_probed, skipped; /* node ids */
+	bool is_found, is_starting;
 	uv_timer_t pause;
 	struct rpc_req *rq;
 	enum msg_type type;
@@ -121,19 +124,20 @@ static void send_request(void *ctx, int status, struct rpc_conn *conn)
 
 /* ---- the search: the node that knows where the process went is down, or the trail is long ---- */
 
+static void probe_more(struct forward *f);
+
 static void probed(void *ctx, int status, const void *msg)
 {
 	const struct msg_where_rep *rep = msg;
 	struct forward *f = ctx;
 
-	if (!status && !rep->error)
+	if (!status && !rep->error) {
 		f->node = rep->node;
-	if (--f->nr_probes)
-		return;
-	if (f->node)
-		service_connect(f->svc, f->node, send_request, f);
-	else
-		forwarded(f, f->error, NULL);
+		f->is_found = true;
+	}
+	f->nr_probes--;
+	if (!f->is_starting)
+		probe_more(f);
 }
 
 /* Asks a node about its own processes only. */
@@ -155,19 +159,35 @@ static void probe(void *ctx, int status, struct rpc_conn *conn)
 		probed(f, status, NULL);
 }
 
-/* Asks each node that is up, except SKIPPED, whether it runs the process. */
-static void search(struct forward *f, uint32_t skipped)
+static void probe_more(struct forward *f)
 {
 	const struct config *c = f->svc->config;
 
-	f->nr_probes = 1;
-	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++) {
-		if (n->state != NODE_UP || n->id == skipped || n->id == f->svc->conf.node_id)
+	/* A probe may fail before service_connect() returns. */
+	f->is_starting = true;
+	while (!f->is_found && f->nr_probes < PROBES_AT_ONCE && f->last_probed < c->next_node_id) {
+		const struct config_node *n = config_node_by_id(c, ++f->last_probed);
+
+		if (!n || n->state != NODE_UP || n->id == f->skipped ||
+		    n->id == f->svc->conf.node_id)
 			continue;
 		f->nr_probes++;
 		service_connect(f->svc, n->id, probe, f);
 	}
-	probed(f, -ESRCH, NULL);
+	f->is_starting = false;
+	if (f->nr_probes)
+		return;
+	if (f->node)
+		service_connect(f->svc, f->node, send_request, f);
+	else
+		forwarded(f, f->error, NULL);
+}
+
+/* Asks the nodes that are up, except SKIPPED, until one runs the process. */
+static void search(struct forward *f, uint32_t skipped)
+{
+	f->skipped = skipped;
+	probe_more(f);
 }
 
 static void forward_ready(void *ctx, int status, struct rpc_conn *conn)

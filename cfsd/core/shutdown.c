@@ -3,6 +3,8 @@
 
 #include <errno.h>
 
+#include "cluster/config/tree_shape.h"
+
 enum shutdown_phase shutdown_phase_after(enum shutdown_phase before, int status, unsigned answer)
 {
 	switch (status) {
@@ -105,4 +107,35 @@ enum shutdown_verdict shutdown_decide(const struct shutdown_view *v,
 	if (!*ret_node)
 		return SHUTDOWN_ALL_FINISHED;
 	return v->waited_ms < limit_ms ? SHUTDOWN_WAIT : SHUTDOWN_TIMED_OUT;
+}
+
+/* Does it depend on N whether this node is needed? */
+static bool is_partner(const struct shutdown_view *v, const struct config_node *n)
+{
+	for (size_t i = 0; i < v->config->nr_fs; i++)
+		if (config_fs_in_sync(&v->config->fs[i], v->self) &&
+		    config_fs_in_sync(&v->config->fs[i], n->id))
+			return true;
+	return n->voter;
+}
+
+void shutdown_choose(const struct shutdown_view *v, size_t nr_pending, size_t *cursor,
+		     void (*ask)(void *ctx, const struct config_node *n), void *ctx)
+{
+	const struct config *c = v->config;
+
+	for (size_t i = *cursor, end = i + c->nr_nodes; i < end; i++) {
+		const struct config_node *n = &c->nodes[i % c->nr_nodes];
+
+		if (n->id == v->self || n->id >= v->nr_phases || n->state == NODE_NEVERUP)
+			continue;
+		if (!config_is_large(c) || is_partner(v, n)) {
+			ask(ctx, n);
+		} else if (v->waited_ms >= SHUTDOWN_CLIENTS_AFTER_MS &&
+			   nr_pending < SHUTDOWN_CLIENTS_AT_ONCE && wait_limit_ms(phase_of(v, n))) {
+			nr_pending++;
+			*cursor = (i + 1) % c->nr_nodes;
+			ask(ctx, n);
+		}
+	}
 }

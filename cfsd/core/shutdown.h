@@ -31,6 +31,8 @@ enum {
 
 /* How often a finished node decides and asks, and how long an answer may take. */
 enum { SHUTDOWN_POLL_MS = 200, SHUTDOWN_REPLY_MS = 3000 };
+/* In a large cluster: from when, and how many at a time, the nodes that only mount are asked. */
+enum { SHUTDOWN_CLIENTS_AFTER_MS = 1000, SHUTDOWN_CLIENTS_AT_ONCE = 128 };
 
 enum shutdown_verdict {
 	SHUTDOWN_WAIT,
@@ -53,5 +55,11 @@ enum shutdown_phase shutdown_phase_after(enum shutdown_phase before, int status,
 /* RET_NODE: with SHUTDOWN_WAIT and SHUTDOWN_TIMED_OUT, an unfinished node; otherwise NULL. */
 enum shutdown_verdict shutdown_decide(const struct shutdown_view *v,
 				      const struct config_node **ret_node);
+/*
+ * Calls ASK for the nodes to query now. NR_PENDING queries are unanswered. *CURSOR is 0 at first,
+ * and remembers whose turn it is.
+ */
+void shutdown_choose(const struct shutdown_view *v, size_t nr_pending, size_t *cursor,
+		     void (*ask)(void *ctx, const struct config_node *n), void *ctx);
 
 #endif

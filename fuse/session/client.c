@@ -15,6 +15,7 @@
 
 #include "cluster/client/confwatch.h"
 #include "cluster/config/times.h"
+#include "cluster/config/tree_shape.h"
 #include "common/log.h"
 #include "wire/errors.h"
 
@@ -106,6 +107,9 @@ static const struct config_node *choose_between(struct client *cl, uint32_t node
 	const struct config *c = confwatch_config(cl->conf.watch);
 	const struct config_node *first = NULL, *after = NULL;
 
+	/* When a server dies, the mounts of a large cluster must not all turn to the same node. */
+	if (!cl->last_between && config_is_large(c))
+		cl->last_between = cl->conf.node_id;
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		const struct config_node *n = &c->nodes[i];
 

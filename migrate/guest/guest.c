@@ -16,6 +16,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "cluster/config/tree_shape.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
@@ -504,12 +505,15 @@ static void announce_to(struct service *svc, uint32_t to, const char *id, uint32
 
 void guest_announce(struct service *svc, const char *id, uint32_t home, uint32_t node, const uint32_t *cpids, size_t nr)
 {
+	/* In a large cluster the job's earlier nodes learn of its end by asking (away_check.h). */
+	bool tells_all = node == 0 && !config_is_large(svc->config);
+
 	for (size_t i = 0; i < svc->config->nr_nodes; i++) {
 		const struct config_node *n = &svc->config->nodes[i];
 
 		if (n->id == svc->conf.node_id || n->id == node || n->state != NODE_UP)
 			continue;
-		if (node == 0 || n->id == home)
+		if (tells_all || n->id == home)
 			announce_to(svc, n->id, id, node, cpids, nr);
 	}
 }

@@ -90,7 +90,7 @@ int guest_set_pids(struct guest *g, const struct wire_blob *packed);
 void guest_keep(struct guest *g, uint64_t move, uint32_t source, jobctl_done done, void *ctx);
 /* Takes up the jobs that an earlier cfs-migrated left. */
 void guests_adopt(struct service *svc);
-/* A job ended or moved: tells its home (node 0: ended, and everybody is told). */
+/* A job ended or moved: tells its home (node 0: ended; a small cluster tells all nodes). */
 void guest_announce(struct service *svc, const char *id, uint32_t home, uint32_t node,
 		    const uint32_t *cpids, size_t nr);
 /* Registers the handler of job_files. */

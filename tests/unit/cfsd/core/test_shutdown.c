@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cfsd/core/shutdown.h"
+#include "cluster/config/tree_shape.h"
 
 enum { NODES_MAX = 5 };
 
@@ -189,5 +190,34 @@ Test(shutdown, no_combination_takes_the_cluster_from_a_node_that_uses_it)
 				cr_assert(can_serve(clusters[c], after), "%s: %s became %s",
 					  clusters[c], before, after);
 		}
+	}
+}
+
+static unsigned nr_asked;
+
+static void finish_node(void *phases, const struct config_node *n)
+{
+	((enum shutdown_phase *)phases)[n->id] = PHASE_FINISHED;
+	nr_asked++;
+}
+
+Test(shutdown, a_large_cluster_is_asked_in_portions)
+{
+	enum { PARTNERS = 3, NODES = 1 + PARTNERS + SHUTDOWN_CLIENTS_AT_ONCE + 7 };
+	static const unsigned clients[] = { 0, SHUTDOWN_CLIENTS_AT_ONCE, 7, 0 };
+	enum shutdown_phase phases[NODES + 1] = { PHASE_RUNNING };
+	char roles[NODES + 1] = "bbvr";
+	size_t cursor = 0;
+
+	memset(roles + 4, '-', NODES - 4);
+	make_cluster(roles);
+	config->level = TREE_LEVEL;
+	for (uint64_t i = 0; i < 4; i++) {
+		struct shutdown_view view = { config, 1, phases, NODES + 1,
+					      i * SHUTDOWN_CLIENTS_AFTER_MS };
+
+		nr_asked = 0;
+		shutdown_choose(&view, 0, &cursor, finish_node, phases);
+		cr_assert_eq(nr_asked, PARTNERS + clients[i]);
 	}
 }

@@ -8,6 +8,8 @@
 enum { MAPPED_FROM = 16 << 20, KEPT_MAX = 64 << 20 };
 /* Idle is who has used less than a twentieth of the time since the last look. A megabyte is worth giving back. */
 enum { LOOK_MS = 400, IDLE_US = LOOK_MS * 1000 / 20, FAULTS_MIN = 256 };
+/* While there is nothing to give back. */
+enum { RARE_LOOK_MS = 2000 };
 
 static uint64_t us_of(struct timeval tv)
 {
@@ -23,8 +25,12 @@ static void look(uv_timer_t *timer)
 	if (getrusage(RUSAGE_SELF, &ru) < 0)
 		return;
 	h->cpu_us = us_of(ru.ru_utime) + us_of(ru.ru_stime);
-	if (h->cpu_us - before >= IDLE_US || ru.ru_minflt - h->faults < FAULTS_MIN)
+	if (h->cpu_us - before >= IDLE_US)
 		return;
+	if (ru.ru_minflt - h->faults < FAULTS_MIN) {
+		uv_timer_start(timer, look, RARE_LOOK_MS, LOOK_MS);
+		return;
+	}
 	h->faults = ru.ru_minflt;
 	malloc_trim(0);
 }

@@ -146,7 +146,7 @@ void door_tick(struct service *svc)
 {
 	struct asking *a, *tmp;
 
-	if (svc->door_fd > 0)
+	if (svc->door_fd > 0 && !uv_is_active((uv_handle_t *)&svc->door))
 		uv_poll_start(&svc->door, UV_READABLE, on_knock);
 
 	LL_FOREACH_SAFE(svc->asking, a, tmp)

@@ -16,16 +16,10 @@
 /* Who takes longer has worse problems: it will be fenced, or is gone. */
 enum { TELL_MS = 500 };
 
-static bool is_other_holder(const struct request *r, uint64_t session)
+/* The session that learns the size from the reply; 0: none. */
+static uint64_t informed_session(const struct request *r)
 {
-	return (session != r->session || r->needs.reverts) && session_holds(r->v->serving->sessions, session, r->needs.bytes.ino);
-}
-
-static void look_for_other(void *ctx, uint64_t session)
-{
-	struct request *r = ctx;
-
-	r->watched |= is_other_holder(r, session);
+	return r->needs.reverts ? 0 : r->session;
 }
 
 void grown_watch(struct request *r)
@@ -33,7 +27,7 @@ void grown_watch(struct request *r)
 	struct inode in;
 
 	if (r->needs.resizes)
-		sessions_each(r->v->serving->sessions, look_for_other, r);
+		r->watched |= session_others_hold(r->v->serving->sessions, informed_session(r), r->needs.bytes.ino);
 	r->watched = r->watched && !inode_load(store_view(r->v->store), r->needs.bytes.ino, &in);
 	r->size = r->watched ? in.size : 0;
 }
@@ -62,7 +56,7 @@ static void tell_one(void *ctx, uint64_t session)
 	struct telling *t = ctx;
 	struct errand e = { .done = told, .session = session, .r = t->r, .timeout_ms = TELL_MS };
 
-	if (is_other_holder(t->r, session) && errand_call(t->r->v, MSG_grown, &t->msg, e) == 0)
+	if (session != informed_session(t->r) && errand_call(t->r->v, MSG_grown, &t->msg, e) == 0)
 		t->r->nr_told++;
 }
 
@@ -84,7 +78,7 @@ bool grown_tell(struct request *r)
 	}
 	t.msg.size = out.file->size;
 	t.msg.ask = out.file->size < r->size;
-	sessions_each(v->serving->sessions, tell_one, &t);
+	sessions_each_holder(v->serving->sessions, t.msg.ino, tell_one, &t);
 	if (r->nr_told)
 		request_wait(r, WAIT_MOUNTS);
 	return r->nr_told;

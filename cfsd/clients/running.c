@@ -26,15 +26,14 @@ static void ask_one(void *ctx, uint64_t session)
 	struct msg_program_runs_req msg = { v->fs, v->serving->epoch, r->needs.rewrites };
 	struct errand e = { .done = answered, .session = session, .r = r, .timeout_ms = ASK_MS };
 
-	if (session != r->session && session_holds(v->serving->sessions, session, msg.ino) &&
-	    errand_call(v, MSG_program_runs, &msg, e) == 0)
+	if (session != r->session && errand_call(v, MSG_program_runs, &msg, e) == 0)
 		r->nr_told++;
 }
 
 bool running_ask(struct request *r)
 {
 	if (r->needs.rewrites)
-		sessions_each(r->v->serving->sessions, ask_one, r);
+		sessions_each_holder(r->v->serving->sessions, r->needs.rewrites, ask_one, r);
 	if (r->nr_told)
 		request_wait(r, WAIT_MOUNTS);
 	return r->nr_told;

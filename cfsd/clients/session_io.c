@@ -252,6 +252,7 @@ static int attach(struct volume *v, struct rpc_conn *conn, const struct msg_sess
 
 	if (s < 0)
 		return s;
+	sessions_set_max(v->serving->sessions, v->svc->config->level >= SESSIONS_MAX_LEVEL ? SESSIONS_MAX : SESSIONS_MAX_OLD);
 	s = session_attach(v->serving->sessions, m->session, conn, opens, n);
 	if (s == -ENFILE) {
 		s = make_place(v);

@@ -101,7 +101,7 @@ static void recall_done(struct volume *v, const struct errand *e, int status, co
 	(void)rep;
 	/* The take that began it came after its mount had given up on it. */
 	if (t && status == -ENOENT)
-		t->mount = TENURE_OUTLIVED;
+		tenure_note(&v->serving->tenures, t->session, TENURE_OUTLIVED);
 }
 
 static void recall(struct volume *v, struct tenure *t, uint64_t ino)
@@ -187,8 +187,8 @@ void tenure_io_tick(struct volume *v, uint64_t waited_ms)
 	}
 	if (tenures_count(&s->tenures) && (!has_room(v, 0) || repl_config(v->repl)->ack_copies))
 		recall_all(v, false);
-	for (struct tenure *t = tenure_next(&s->tenures, NULL), *next; t; t = next) {
-		next = tenure_next(&s->tenures, t);
+	for (struct tenure *t = s->tenures.ending, *next; t; t = next) {
+		next = t->next;
 		judge(v, t);
 	}
 }
@@ -352,7 +352,7 @@ void tenure_io_ship(struct request *r)
 		return;
 	/* The end is recorded before the mount can hear of it, or the next server would wait for ships that it has dropped. */
 	if (was_alive) {
-		t->mount = TENURE_OUTLIVED;
+		tenure_note(&v->serving->tenures, t->session, TENURE_OUTLIVED);
 		judge(v, t);
 	}
 	if (was_alive || has_cargo)

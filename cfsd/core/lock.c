@@ -7,9 +7,13 @@
 #include <uthash.h>
 #include <utlist.h>
 
+#include "common/multimap.h"
+
 enum claim_state { YOURS, RECALLED, SHARED, AWAITED };
 
 struct claim {
+	struct multimap_link link; /* by session and inode */
+	struct file *file;
 	uint64_t session;
 	enum claim_state state;
 	uint64_t yours;	      /* YOURS, RECALLED: under which number: what is said about an earlier one comes too late */
@@ -32,6 +36,7 @@ struct file {
 	struct pending *parked; /* until a confirmation; out of the queue, so that unlocks get past them */
 	uint64_t last; /* session that asked last, and how often in a row */
 	uint32_t in_a_row;
+	struct file *prev, *next; /* in `contended` */
 	UT_hash_handle hh;
 };
 
@@ -44,8 +49,10 @@ struct locks {
 	struct lock_conf conf;
 	struct filelocks *held;
 	struct file *files;
+	struct file *contended; /* at least the files for which a request waits */
+	struct multimap claims;
+	uint64_t all_void_ms; /* by then every session that is away has been so for keep_ms */
 	struct away *away;
-	size_t nr_pending; /* and parked */
 	uint64_t last_yours, last_request;
 	struct lock_action *actions; /* [first, end) are to be done */
 	size_t first, end, cap;
@@ -126,23 +133,29 @@ static struct file *file_get(struct locks *t, uint64_t ino)
 
 static void file_put(struct locks *t, struct file *f)
 {
-	if (f->claims || f->pending || f->parked)
+	bool is_contended = f->pending || f->parked || (f->claims && filelocks_is_waited_for(t->held, f->ino));
+
+	if (is_contended && !f->prev)
+		DL_APPEND(t->contended, f);
+	if (!is_contended && f->prev) {
+		DL_DELETE(t->contended, f);
+		f->prev = NULL;
+	}
+	if (f->claims || is_contended)
 		return;
 	HASH_DEL(t->files, f);
 	free(f);
 }
 
-static struct claim *claim_find(const struct file *f, uint64_t session)
+static struct claim *claim_find(const struct locks *t, const struct file *f, uint64_t session)
 {
-	struct claim *c;
-
-	DL_FOREACH(f->claims, c)
-		if (c->session == session)
+	MULTIMAP_CANDIDATES(&t->claims, session, f->ino, struct claim, c)
+		if (c->file == f)
 			return c;
 	return NULL;
 }
 
-static struct claim *claim_add(struct file *f, uint64_t session, enum claim_state state)
+static struct claim *claim_add(struct locks *t, struct file *f, uint64_t session, enum claim_state state)
 {
 	struct claim *c = calloc(1, sizeof(*c));
 
@@ -150,6 +163,8 @@ static struct claim *claim_add(struct file *f, uint64_t session, enum claim_stat
 		return NULL;
 	c->session = session;
 	c->state = state;
+	c->file = f;
+	multimap_add(&t->claims, &c->link, session, f->ino);
 	DL_APPEND(f->claims, c);
 	return c;
 }
@@ -159,6 +174,7 @@ static void claim_drop(struct locks *t, struct file *f, struct claim *c)
 {
 	filelocks_drop(t->held, f->ino, c->session);
 	note(t, f, c->session, false);
+	multimap_remove(&t->claims, &c->link, f->ino);
 	DL_DELETE(f->claims, c);
 	free(c);
 }
@@ -298,7 +314,7 @@ static bool needs_confirmation(struct locks *t, struct file *f, const struct pen
 	/* A mount has looked at its own locks before it asks. */
 	if (!l || l->kind == FILELOCK_PROCESS || l->session == p->rq.lock.session)
 		return false;
-	c = claim_find(f, l->session);
+	c = claim_find(t, f, l->session);
 	if (!c || c->confirmed >= p->number)
 		return false;
 	if (!c->confirming) {
@@ -310,7 +326,7 @@ static bool needs_confirmation(struct locks *t, struct file *f, const struct pen
 
 static void go_one(struct locks *t, struct file *f, const struct lock_request *rq)
 {
-	struct claim *c = claim_find(f, rq->lock.session);
+	struct claim *c = claim_find(t, f, rq->lock.session);
 
 	if (rq->test) {
 		if (c && c->state == YOURS)
@@ -320,7 +336,7 @@ static void go_one(struct locks *t, struct file *f, const struct lock_request *r
 		return;
 	}
 	if (!c) {
-		c = claim_add(f, rq->lock.session, SHARED);
+		c = claim_add(t, f, rq->lock.session, SHARED);
 		if (c)
 			note(t, f, c->session, true);
 	}
@@ -330,11 +346,10 @@ static void go_one(struct locks *t, struct file *f, const struct lock_request *r
 		answer(t, rq->op, -ENOLCK);
 }
 
-static void pending_free(struct locks *t, struct pending **list, struct pending *p)
+static void pending_free(struct pending **list, struct pending *p)
 {
 	DL_DELETE(*list, p);
 	free(p);
-	t->nr_pending--;
 }
 
 /* Puts those back into the queue that need no confirmation any more. */
@@ -366,7 +381,7 @@ static void go(struct locks *t, struct file *f, uint64_t now_ms)
 			DL_APPEND(f->parked, p);
 		} else {
 			go_one(t, f, &p->rq);
-			pending_free(t, &f->pending, p);
+			pending_free(&f->pending, p);
 		}
 	}
 	file_put(t, f);
@@ -386,19 +401,18 @@ void lock_ask(struct locks *t, const struct lock_request *rq, uint64_t now_ms)
 	p->rq = *rq;
 	p->number = ++t->last_request;
 	DL_APPEND(f->pending, p);
-	t->nr_pending++;
 	if (f->pending == p)
 		go(t, f, now_ms);
 }
 
-static bool cancel_in(struct locks *t, struct pending **list, const void *op)
+static bool cancel_in(struct pending **list, const void *op)
 {
 	struct pending *p;
 
 	DL_SEARCH_SCALAR(*list, p, rq.op, op);
 	if (!p)
 		return false;
-	pending_free(t, list, p);
+	pending_free(list, p);
 	return true;
 }
 
@@ -408,10 +422,8 @@ bool lock_cancel(struct locks *t, void *op, uint64_t now_ms)
 
 	if (filelocks_cancel(t->held, op))
 		return true;
-	if (!t->nr_pending)
-		return false;
-	HASH_ITER(hh, t->files, f, next) {
-		if (!cancel_in(t, &f->pending, op) && !cancel_in(t, &f->parked, op))
+	DL_FOREACH_SAFE(t->contended, f, next) {
+		if (!cancel_in(&f->pending, op) && !cancel_in(&f->parked, op))
 			continue;
 		go(t, f, now_ms);
 		return true;
@@ -436,7 +448,7 @@ void lock_returned(struct locks *t, uint64_t session, uint64_t ino, uint64_t you
 		   size_t n, uint64_t now_ms)
 {
 	struct file *f = file_find(t, ino);
-	struct claim *c = f ? claim_find(f, session) : NULL;
+	struct claim *c = f ? claim_find(t, f, session) : NULL;
 
 	if (!c || (c->state != YOURS && c->state != RECALLED) || c->yours != yours)
 		return;
@@ -450,7 +462,7 @@ void lock_returned(struct locks *t, uint64_t session, uint64_t ino, uint64_t you
 void lock_confirmed(struct locks *t, uint64_t session, uint64_t ino, uint64_t number, uint64_t now_ms)
 {
 	struct file *f = file_find(t, ino);
-	struct claim *c = f ? claim_find(f, session) : NULL;
+	struct claim *c = f ? claim_find(t, f, session) : NULL;
 
 	if (!c || c->confirming != number)
 		return;
@@ -461,7 +473,7 @@ void lock_confirmed(struct locks *t, uint64_t session, uint64_t ino, uint64_t nu
 
 static void end_claim(struct locks *t, struct file *f, uint64_t session, uint64_t now_ms)
 {
-	struct claim *c = claim_find(f, session);
+	struct claim *c = claim_find(t, f, session);
 
 	if (!c)
 		return;
@@ -491,6 +503,7 @@ static int set_away(struct locks *t, uint64_t session, uint64_t now_ms)
 		return -ENOMEM;
 	a->session = session;
 	a->since_ms = now_ms;
+	t->all_void_ms = now_ms + t->conf.keep_ms;
 	HASH_ADD(hh, t->away, session, sizeof(a->session), a);
 	return 0;
 }
@@ -510,7 +523,7 @@ int lock_restore(struct locks *t, uint64_t session, uint64_t ino, uint64_t now_m
 {
 	struct file *f = file_get(t, ino);
 
-	if (!f || !claim_add(f, session, AWAITED)) {
+	if (!f || !claim_add(t, f, session, AWAITED)) {
 		if (f)
 			file_put(t, f);
 		return -ENOMEM;
@@ -518,34 +531,40 @@ int lock_restore(struct locks *t, uint64_t session, uint64_t ino, uint64_t now_m
 	return set_away(t, session, now_ms);
 }
 
+/* Drops the claims of SESSION, or only those without a lock. Claims that waiting requests get meanwhile stay. */
+static void drop_claims(struct locks *t, uint64_t session, bool only_empty, uint64_t now_ms)
+{
+	struct claim *c = multimap_first(&t->claims, session), *next;
+	const struct multimap_link *last = c ? c->link.prev : NULL;
+
+	for (; c; c = next) {
+		struct file *f = c->file;
+
+		next = &c->link == last ? NULL : (struct claim *)c->link.next;
+		if (!only_empty || !filelocks_has(t->held, f->ino, session))
+			claim_drop(t, f, c);
+		go(t, f, now_ms);
+	}
+}
+
 void lock_attach(struct locks *t, uint64_t session, const struct wire_filelock *locks, size_t n,
 		 void (*lost)(void *ctx, uint64_t ino), void *ctx, uint64_t now_ms)
 {
-	struct file *f, *next;
-	struct claim *c;
-
 	set_here(t, session);
 	/* What it says replaces what was known. */
-	HASH_ITER(hh, t->files, f, next) {
-		c = claim_find(f, session);
-		if (!c)
-			continue;
-		filelocks_drop(t->held, f->ino, session);
+	MULTIMAP_EACH(&t->claims, session, struct claim, c) {
+		filelocks_drop(t->held, c->file->ino, session);
 		c->state = SHARED;
 	}
 	for (size_t i = 0; i < n; i++) {
-		f = file_find(t, locks[i].ino);
-		if (f && claim_find(f, session))
+		const struct file *f = file_find(t, locks[i].ino);
+
+		if (f && claim_find(t, f, session))
 			put(t, session, f->ino, &locks[i]);
 		else
 			lost(ctx, locks[i].ino);
 	}
-	HASH_ITER(hh, t->files, f, next) {
-		c = claim_find(f, session);
-		if (c && !filelocks_has(t->held, f->ino, session))
-			claim_drop(t, f, c);
-		go(t, f, now_ms);
-	}
+	drop_claims(t, session, true, now_ms);
 }
 
 void lock_detach(struct locks *t, uint64_t session, uint64_t now_ms)
@@ -567,11 +586,8 @@ void lock_moved(struct locks *t, uint64_t move, bool (*is_target)(void *ctx, uin
 
 void lock_end(struct locks *t, uint64_t session, uint64_t now_ms)
 {
-	struct file *f, *next;
-
 	set_here(t, session);
-	HASH_ITER(hh, t->files, f, next)
-		end_claim(t, f, session, now_ms);
+	drop_claims(t, session, false, now_ms);
 }
 
 /* ---- the clock ---- */
@@ -604,13 +620,16 @@ void lock_tick(struct locks *t, uint64_t now_ms)
 {
 	struct file *f, *next;
 
-	if (!t->nr_pending && !filelocks_is_waited_for(t->held, 0))
-		return;
-	HASH_ITER(hh, t->files, f, next) {
+	DL_FOREACH_SAFE(t->contended, f, next) {
 		fence_silent(t, f, now_ms);
 		drop_void(t, f, now_ms);
 		go(t, f, now_ms);
 	}
+}
+
+bool locks_need_tick(const struct locks *t, uint64_t now_ms)
+{
+	return t->contended || (t->away && now_ms < t->all_void_ms);
 }
 
 void locks_free(struct locks *t)
@@ -625,9 +644,9 @@ void locks_free(struct locks *t)
 		struct claim *c, *cnext;
 
 		DL_FOREACH_SAFE(f->pending, p, pnext)
-			pending_free(t, &f->pending, p);
+			pending_free(&f->pending, p);
 		DL_FOREACH_SAFE(f->parked, p, pnext)
-			pending_free(t, &f->parked, p);
+			pending_free(&f->parked, p);
 		DL_FOREACH_SAFE(f->claims, c, cnext) {
 			DL_DELETE(f->claims, c);
 			free(c);
@@ -638,6 +657,7 @@ void locks_free(struct locks *t)
 		HASH_DEL(t->away, a);
 		free(a);
 	}
+	multimap_release(&t->claims);
 	filelocks_free(t->held);
 	free(t->actions);
 	free(t);

@@ -90,5 +90,7 @@ void lock_moved(struct locks *t, uint64_t move, bool (*is_target)(void *ctx, uin
 /* It has ended, or was forgotten. */
 void lock_end(struct locks *t, uint64_t session, uint64_t now_ms);
 void lock_tick(struct locks *t, uint64_t now_ms);
+/* False: no deadline is running. */
+bool locks_need_tick(const struct locks *t, uint64_t now_ms);
 
 #endif

@@ -23,7 +23,8 @@ void meter_count(struct meter *m, uint32_t node)
 
 bool meter_tick(struct meter *m, uint64_t now_ms)
 {
-	if (now_ms < m->faded_ms + SECOND_MS)
+	/* Whole seconds of the clock, because an idle volume ticks only once in each. */
+	if (now_ms / SECOND_MS == m->faded_ms / SECOND_MS)
 		return false;
 	m->faded_ms = now_ms;
 	m->all = m->all * (FADE - 1) / FADE;

@@ -4,8 +4,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
-
-#include "cfsd/core/session.h"
+#include <uthash.h>
 
 enum { TRIES_MAX = 4 };
 
@@ -22,9 +21,39 @@ struct move {
 	unsigned tries;		     /* that ended in DRAIN, one after the other */
 	struct asked {
 		uint64_t session, until_ms;
-	} asked[SESSIONS_MAX];
-	size_t nr_asked;
+		UT_hash_handle hh;
+	} *asked; /* by session; the first has the earliest deadline */
 };
+
+static struct asked *find_asked(const struct move *m, uint64_t session)
+{
+	struct asked *a;
+
+	HASH_FIND(hh, m->asked, &session, sizeof(session), a);
+	return a;
+}
+
+static void add_asked(struct move *m, uint64_t session, uint64_t until_ms)
+{
+	struct asked *a = malloc(sizeof(*a));
+
+	if (!a)
+		abort(); /* out of memory: the move would not wait for this mount */
+	*a = (struct asked){ session, until_ms };
+	HASH_ADD(hh, m->asked, session, sizeof(a->session), a);
+}
+
+static void answered(struct move *m, uint64_t session)
+{
+	for (struct asked *a; (a = find_asked(m, session)); free(a))
+		HASH_DEL(m->asked, a);
+}
+
+static void forget_asked(struct move *m)
+{
+	while (m->asked)
+		answered(m, m->asked->session);
+}
 
 int move_new(const struct move_conf *conf, struct move **ret_m)
 {
@@ -39,6 +68,8 @@ int move_new(const struct move_conf *conf, struct move **ret_m)
 
 void move_free(struct move *m)
 {
+	if (m)
+		forget_asked(m);
 	free(m);
 }
 
@@ -54,23 +85,12 @@ uint32_t move_target(const struct move *m)
 
 uint64_t move_silent(const struct move *m)
 {
-	for (size_t i = 0; i < m->nr_asked; i++)
-		if (m->now_ms >= m->asked[i].until_ms)
-			return m->asked[i].session;
-	return 0;
+	return m->asked && m->now_ms >= m->asked->until_ms ? m->asked->session : 0;
 }
 
 bool move_grants(const struct move *m)
 {
 	return m->state < MOVE_RECALL;
-}
-
-static bool is_asked(const struct move *m, uint64_t session)
-{
-	for (size_t i = 0; i < m->nr_asked; i++)
-		if (m->asked[i].session == session)
-			return true;
-	return false;
 }
 
 bool move_keeps(const struct move *m)
@@ -88,14 +108,7 @@ static void begin(struct move *m, const struct move_event *ev)
 	m->node = ev->node;
 	m->told = m->ready = m->cancelled = false;
 	m->until_ms = ev->now_ms + m->conf.prepare_ms;
-	m->nr_asked = 0;
-}
-
-static void answered(struct move *m, uint64_t session)
-{
-	for (size_t i = 0; i < m->nr_asked; i++)
-		if (m->asked[i].session == session)
-			m->asked[i--] = m->asked[--m->nr_asked];
+	forget_asked(m);
 }
 
 static void note(struct move *m, const struct move_event *ev)
@@ -111,13 +124,13 @@ static void note(struct move *m, const struct move_event *ev)
 		}
 		break;
 	case MOVE_EV_ASKED:
-		assert(m->state == MOVE_RECALL && m->nr_asked < SESSIONS_MAX);
-		m->asked[m->nr_asked++] = (struct asked){ ev->session, ev->now_ms + m->conf.recall_ms };
+		assert(m->state == MOVE_RECALL);
+		add_asked(m, ev->session, ev->now_ms + m->conf.recall_ms);
 		break;
 	case MOVE_EV_GONE:
 		/* Counted from here: it was fenced first, so nothing it asked later was answered. Who has answered the recall has
 		   nothing to trust. */
-		if (move_grants(m) || is_asked(m, ev->session))
+		if (move_grants(m) || find_asked(m, ev->session))
 			m->fresh_until_ms = ev->now_ms + m->conf.fresh_ms;
 		answered(m, ev->session);
 		break;
@@ -177,7 +190,7 @@ static void recall(struct move *m, const struct move_event *ev, struct move_acti
 
 	if (move_silent(m))
 		emit(m, out, MOVE_ACT_FENCE, 0);
-	else if (!m->nr_asked && ev->now_ms >= m->fresh_until_ms)
+	else if (!m->asked && ev->now_ms >= m->fresh_until_ms)
 		enter(m, out, MOVE_DRAIN, ev->now_ms + (m->conf.drain_ms << tries), MOVE_ACT_DRAIN);
 }
 

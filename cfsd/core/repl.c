@@ -252,6 +252,16 @@ void repl_step(struct repl *r, const struct repl_event *ev, struct repl_actions 
 	settle(r, ev->now_ms, news, out);
 }
 
+bool repl_needs_tick(const struct repl *r)
+{
+	if (r->role != REPL_SERVER)
+		return r->role != REPL_STANDBY || r->source_state != SOURCE_FOLLOWING;
+	for (size_t i = 0; i < r->nr_peers; i++)
+		if (r->peers[i].deadline_ms)
+			return true;
+	return r->changing || r->committed != r->last.lsn;
+}
+
 enum repl_role repl_role(const struct repl *r)
 {
 	return r->role;

@@ -150,6 +150,8 @@ int repl_new(const struct repl_conf *conf, const struct repl_log *log, uint32_t 
 void repl_free(struct repl *r);
 /* Actions are written over whatever was in OUT. */
 void repl_step(struct repl *r, const struct repl_event *ev, struct repl_actions *out);
+/* False: it serves or follows in sync, and waits for nothing. */
+bool repl_needs_tick(const struct repl *r);
 
 enum repl_role repl_role(const struct repl *r);
 const char *repl_role_name(enum repl_role role);

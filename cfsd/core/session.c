@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Two hash tables: sessions by number, each with its holds; and how many holds an inode has in all. */
+/*
+ * Sessions are indexed by number, by connection, by the inodes that they hold and by their deadlines, so that no request and no
+ * tick looks at all of them.
+ */
 #include "cfsd/core/session.h"
 
 #include <errno.h>
@@ -7,9 +10,17 @@
 #include <uthash.h>
 #include <utlist.h>
 
+#include "common/multimap.h"
+#include "wire/rpc/deadline.h"
+
+#define SESSION_OF(pointer, member) ((struct session *)((char *)(pointer) - offsetof(struct session, member)))
+
 struct hold {
 	uint64_t ino;
 	uint64_t count;
+	struct session *session;  /* NULL in the sum over all sessions, */
+	struct hold *holders;	  /* which lists their holds here */
+	struct hold *prev, *next;
 	UT_hash_handle hh;
 };
 
@@ -24,16 +35,16 @@ struct lingering {
 };
 
 struct session {
+	struct multimap_link link; /* by connection, while it has one */
 	uint64_t id;
 	const void *conn;     /* NULL: detached */
 	bool awaited;	      /* restored, or session_await(); has not attached since */
 	bool expired;	      /* holds nothing until it attaches again */
-	bool noted;	      /* the store says so, too */
 	unsigned parts;	      /* of the time until then that the store knows of */
 	uint64_t expire_at_ms; /* while detached */
 	int64_t away_since_ms; /* the same; before our time, if an earlier server has seen it go */
-	bool node_is_down, doubted; /* sessions_doubt() */
-	uint64_t doubt_until_ms;
+	bool node_is_down; /* sessions_doubt() */
+	struct deadline absent, next_part, unnoted, away; /* its places in the heaps of these names */
 	struct slot slots[SESSION_SLOTS];
 	struct hold *holds;
 	UT_hash_handle hh;
@@ -47,6 +58,12 @@ struct sessions {
 	struct hold *open; /* over all sessions, and the lingering */
 	struct lingering *lingering; /* in the order of their time */
 	size_t nr_awaited;
+	unsigned max;
+	struct multimap by_conn;
+	struct deadlines absent;    /* detached ones until they expire, and attached ones while in doubt */
+	struct deadlines next_part; /* for session_note_awaited() */
+	struct deadlines unnoted;   /* for session_note_expired() */
+	struct deadlines away;	    /* the expired ones, by away_since_ms */
 };
 
 int sessions_new(const struct session_conf *conf, session_let_go let_go, void *ctx, struct sessions **ret_s)
@@ -58,8 +75,65 @@ int sessions_new(const struct session_conf *conf, session_let_go let_go, void *c
 	s->conf = *conf;
 	s->let_go = let_go;
 	s->ctx = ctx;
+	s->max = SESSIONS_MAX;
 	*ret_s = s;
 	return 0;
+}
+
+void sessions_set_max(struct sessions *s, unsigned max)
+{
+	s->max = max;
+}
+
+/* ---- deadlines ---- */
+
+static void schedule(struct deadlines *heap, struct deadline *d, uint64_t due)
+{
+	deadline_remove(heap, d);
+	if (deadline_add(heap, d, due) < 0)
+		abort(); /* out of memory: the session would be waited for without end */
+}
+
+static struct deadline *take_due(struct deadlines *heap, uint64_t now_ms)
+{
+	struct deadline *d = deadline_first(heap);
+
+	if (!d || d->due > now_ms)
+		return NULL;
+	deadline_remove(heap, d);
+	return d;
+}
+
+static void schedule_next_part(struct sessions *s, struct session *ses)
+{
+	uint64_t part_ms = s->conf.expire_ms / SESSION_PARTS;
+
+	if (part_ms && ses->parts + 1 < SESSION_PARTS)
+		schedule(&s->next_part, &ses->next_part, ses->expire_at_ms - (SESSION_PARTS - ses->parts - 1) * part_ms);
+}
+
+/* For a session without a connection. */
+static void schedule_absence(struct sessions *s, struct session *ses)
+{
+	if (ses->expired) {
+		/* The offset keeps the order of negative times. */
+		schedule(&s->away, &ses->away, (uint64_t)ses->away_since_ms + INT64_MAX);
+		return;
+	}
+	schedule(&s->absent, &ses->absent, ses->expire_at_ms);
+	schedule_next_part(s, ses);
+}
+
+/* Takes away its connection and its deadlines. */
+static void unindex(struct sessions *s, struct session *ses)
+{
+	if (ses->conn)
+		multimap_remove(&s->by_conn, &ses->link, ses->id);
+	ses->conn = NULL;
+	deadline_remove(&s->absent, &ses->absent);
+	deadline_remove(&s->next_part, &ses->next_part);
+	deadline_remove(&s->unnoted, &ses->unnoted);
+	deadline_remove(&s->away, &ses->away);
 }
 
 /* ---- holds ---- */
@@ -72,19 +146,20 @@ static struct hold *hold_of(struct hold *const *table, uint64_t ino)
 	return h;
 }
 
-static int hold_add(struct hold **table, uint64_t ino, uint64_t n)
+/* NULL: no memory. */
+static struct hold *hold_add(struct hold **table, uint64_t ino, uint64_t n)
 {
 	struct hold *h = hold_of(table, ino);
 
 	if (!h) {
 		h = calloc(1, sizeof(*h));
 		if (!h)
-			return -ENOMEM;
+			return NULL;
 		h->ino = ino;
 		HASH_ADD(hh, *table, ino, sizeof(h->ino), h);
 	}
 	h->count += n;
-	return 0;
+	return h;
 }
 
 /* True when that was the last. */
@@ -103,20 +178,25 @@ static bool unhold(struct sessions *s, struct session *ses, struct hold *h, uint
 {
 	struct hold *all = hold_of(&s->open, h->ino);
 
+	if (h->count == n)
+		DL_DELETE(all->holders, h);
 	hold_sub(&ses->holds, h, n);
 	return hold_sub(&s->open, all, n);
 }
 
 static int hold(struct sessions *s, struct session *ses, uint64_t ino)
 {
-	int r = hold_add(&s->open, ino, 1);
+	struct hold *all = hold_add(&s->open, ino, 1), *h = all ? hold_add(&ses->holds, ino, 1) : NULL;
 
-	if (r < 0)
-		return r;
-	r = hold_add(&ses->holds, ino, 1);
-	if (r < 0)
-		hold_sub(&s->open, hold_of(&s->open, ino), 1);
-	return r;
+	if (!h) {
+		if (all)
+			hold_sub(&s->open, all, 1);
+		return -ENOMEM;
+	}
+	if (!h->session)
+		DL_APPEND(all->holders, h);
+	h->session = ses;
+	return 0;
 }
 
 static void release_all(struct sessions *s, struct session *ses)
@@ -165,6 +245,7 @@ static void end(struct sessions *s, struct session *ses)
 {
 	no_longer_awaited(s, ses);
 	release_all(s, ses);
+	unindex(s, ses);
 	HASH_DEL(s->all, ses);
 	free(ses);
 }
@@ -190,6 +271,11 @@ void sessions_free(struct sessions *s)
 		linger_end(s, s->lingering);
 	HASH_ITER(hh, s->all, ses, next)
 		end(s, ses);
+	multimap_release(&s->by_conn);
+	deadlines_release(&s->absent);
+	deadlines_release(&s->next_part);
+	deadlines_release(&s->unnoted);
+	deadlines_release(&s->away);
 	free(s);
 }
 
@@ -202,12 +288,13 @@ int session_restore(struct sessions *s, uint64_t id, uint64_t away_ms, unsigned 
 	if (r < 0)
 		return r;
 	ses->awaited = !away_ms;
-	ses->expired = ses->noted = away_ms;
+	ses->expired = away_ms;
 	/* This one waits for a part at least: the client may be on its way. */
 	ses->parts = parts < SESSION_PARTS ? parts : SESSION_PARTS - 1;
 	ses->expire_at_ms = now_ms + s->conf.expire_ms - ses->parts * part_ms;
 	ses->away_since_ms = (int64_t)now_ms - (int64_t)away_ms;
 	s->nr_awaited += ses->awaited;
+	schedule_absence(s, ses);
 	return 0;
 }
 
@@ -247,7 +334,7 @@ int session_attach(struct sessions *s, uint64_t id, const void *conn, const uint
 	if (!id)
 		return -EINVAL;
 	if (is_new)
-		r = HASH_COUNT(s->all) < SESSIONS_MAX ? add(s, id, &ses) : -ENFILE;
+		r = HASH_COUNT(s->all) < s->max ? add(s, id, &ses) : -ENFILE;
 	if (r < 0)
 		return r;
 	r = replace_holds(s, ses, opens, nr_opens);
@@ -257,27 +344,29 @@ int session_attach(struct sessions *s, uint64_t id, const void *conn, const uint
 		return r;
 	}
 	no_longer_awaited(s, ses);
-	ses->expired = ses->noted = ses->doubted = false;
-	ses->doubt_until_ms = 0;
+	unindex(s, ses);
+	ses->expired = false;
 	ses->conn = conn;
+	if (conn)
+		multimap_add(&s->by_conn, &ses->link, (uintptr_t)conn, id);
+	else
+		schedule_absence(s, ses);
 	return is_new;
 }
 
 static void detach(struct sessions *s, struct session *ses, uint64_t now_ms)
 {
-	ses->conn = NULL;
+	unindex(s, ses);
 	ses->parts = 0;
 	ses->expire_at_ms = now_ms + s->conf.expire_ms;
 	ses->away_since_ms = (int64_t)now_ms;
+	schedule_absence(s, ses);
 }
 
 void session_detach(struct sessions *s, const void *conn, uint64_t now_ms)
 {
-	struct session *ses, *next;
-
-	HASH_ITER(hh, s->all, ses, next)
-		if (ses->conn == conn)
-			detach(s, ses, now_ms);
+	for (struct session *ses; (ses = multimap_first(&s->by_conn, (uintptr_t)conn));)
+		detach(s, ses, now_ms);
 }
 
 int session_close(struct sessions *s, uint64_t id)
@@ -310,12 +399,15 @@ void session_await(struct sessions *s, uint64_t id)
 
 void session_tick(struct sessions *s, uint64_t now_ms)
 {
-	struct session *ses, *next;
+	for (struct deadline *d; (d = take_due(&s->absent, now_ms));) {
+		struct session *ses = SESSION_OF(d, absent);
 
-	HASH_ITER(hh, s->all, ses, next) {
-		if (ses->conn || ses->expired || now_ms < ses->expire_at_ms)
-			continue;
+		if (ses->conn)
+			continue; /* the doubt is over */
+		unindex(s, ses);
 		ses->expired = true;
+		schedule_absence(s, ses);
+		schedule(&s->unnoted, &ses->unnoted, ses->expire_at_ms);
 		no_longer_awaited(s, ses);
 		release_all(s, ses);
 	}
@@ -323,27 +415,29 @@ void session_tick(struct sessions *s, uint64_t now_ms)
 		linger_end(s, s->lingering);
 }
 
+bool sessions_need_tick(const struct sessions *s)
+{
+	return sessions_any_absent(s) || s->lingering;
+}
+
 uint64_t session_note_expired(struct sessions *s)
 {
-	for (struct session *ses = s->all; ses; ses = ses->hh.next)
-		if (ses->expired && !ses->noted) {
-			ses->noted = true;
-			return ses->id;
-		}
-	return 0;
+	struct deadline *d = take_due(&s->unnoted, UINT64_MAX);
+
+	return d ? SESSION_OF(d, unnoted)->id : 0;
 }
 
 uint64_t session_note_awaited(struct sessions *s, uint64_t now_ms, unsigned *ret_parts)
 {
 	uint64_t part_ms = s->conf.expire_ms / SESSION_PARTS;
 
-	for (struct session *ses = s->all; ses && part_ms; ses = ses->hh.next) {
-		uint64_t left = ses->expire_at_ms > now_ms ? ses->expire_at_ms - now_ms : 0;
-		unsigned parts = SESSION_PARTS - (unsigned)((left + part_ms - 1) / part_ms);
+	for (struct deadline *d; (d = take_due(&s->next_part, now_ms));) {
+		struct session *ses = SESSION_OF(d, next_part);
 
-		if (ses->conn || ses->expired || !left || parts <= ses->parts)
+		if (now_ms >= ses->expire_at_ms)
 			continue;
-		*ret_parts = ses->parts = parts;
+		*ret_parts = ses->parts = SESSION_PARTS - (unsigned)((ses->expire_at_ms - now_ms + part_ms - 1) / part_ms);
+		schedule_next_part(s, ses);
 		return ses->id;
 	}
 	return 0;
@@ -356,12 +450,31 @@ void sessions_each(const struct sessions *s, void (*fn)(void *ctx, uint64_t id),
 			fn(ctx, ses->id);
 }
 
+void sessions_each_holder(const struct sessions *s, uint64_t ino, void (*fn)(void *ctx, uint64_t id), void *ctx)
+{
+	const struct hold *all = hold_of(&s->open, ino);
+
+	for (const struct hold *h = all ? all->holders : NULL; h; h = h->next)
+		if (h->session->conn)
+			fn(ctx, h->session->id);
+}
+
+bool session_others_hold(const struct sessions *s, uint64_t id, uint64_t ino)
+{
+	const struct hold *all = hold_of(&s->open, ino);
+
+	for (const struct hold *h = all ? all->holders : NULL; h; h = h->next)
+		if (h->session->conn && h->session->id != id)
+			return true;
+	return false;
+}
+
 size_t sessions_of_conn(const struct sessions *s, const void *conn, uint64_t *ret_ids, size_t max)
 {
 	size_t n = 0;
 
-	for (const struct session *ses = s->all; ses && n < max; ses = ses->hh.next)
-		if (ses->conn == conn)
+	MULTIMAP_EACH(&s->by_conn, (uintptr_t)conn, const struct session, ses)
+		if (n < max)
 			ret_ids[n++] = ses->id;
 	return n;
 }
@@ -375,12 +488,9 @@ bool session_speaks(const struct sessions *s, uint64_t id, const void *conn)
 
 uint64_t session_longest_away(const struct sessions *s)
 {
-	const struct session *ses, *longest = NULL;
+	struct deadline *d = deadline_first(&s->away);
 
-	for (ses = s->all; ses; ses = ses->hh.next)
-		if (!ses->conn && ses->expired && (!longest || ses->away_since_ms < longest->away_since_ms))
-			longest = ses;
-	return longest ? longest->id : 0;
+	return d ? SESSION_OF(d, away)->id : 0;
 }
 
 bool session_is_known(const struct sessions *s, uint64_t id)
@@ -486,23 +596,18 @@ bool session_is_alone(const struct sessions *s, uint64_t id, uint64_t ino)
 
 bool session_only_lingers(const struct sessions *s, uint64_t ino)
 {
-	const struct hold *h = hold_of(&s->open, ino);
-	const struct lingering *l;
-	uint64_t n = 0;
+	const struct hold *all = hold_of(&s->open, ino);
 
-	DL_FOREACH(s->lingering, l)
-		n += l->ino == ino;
-	return h && h->count == n;
+	return all && !all->holders;
 }
 
 int session_linger(struct sessions *s, uint64_t ino, uint64_t now_ms)
 {
 	struct lingering *l = malloc(sizeof(*l));
-	int r = l ? hold_add(&s->open, ino, 1) : -ENOMEM;
 
-	if (r < 0) {
+	if (!l || !hold_add(&s->open, ino, 1)) {
 		free(l);
-		return r;
+		return -ENOMEM;
 	}
 	*l = (struct lingering){ .ino = ino, .until_ms = now_ms + s->conf.linger_ms };
 	DL_APPEND(s->lingering, l);
@@ -518,39 +623,33 @@ void sessions_doubt(struct sessions *s, bool (*is_down)(void *ctx, const void *c
 		bool down = ses->conn && is_down(ctx, ses->conn);
 
 		if (down && !ses->node_is_down)
-			ses->doubt_until_ms = now_ms + SESSION_DOUBT_MS;
+			schedule(&s->absent, &ses->absent, now_ms + SESSION_DOUBT_MS);
+		else if (ses->conn && (!down || now_ms >= ses->absent.due))
+			deadline_remove(&s->absent, &ses->absent);
 		ses->node_is_down = down;
-		ses->doubted = down && now_ms < ses->doubt_until_ms;
 	}
 }
 
 static bool is_absent(const struct session *ses)
 {
-	return ses->conn ? ses->doubted : !ses->expired;
+	return ses->absent.pos;
 }
 
 bool sessions_any_absent(const struct sessions *s)
 {
-	for (const struct session *ses = s->all; ses; ses = ses->hh.next)
-		if (is_absent(ses))
-			return true;
-	return false;
+	return deadline_first(&s->absent);
 }
 
 bool session_only_absent_hold(const struct sessions *s, uint64_t ino)
 {
-	bool held = !sessions_settled(s);
+	const struct hold *all = hold_of(&s->open, ino);
 
-	if (!session_is_open(s, ino))
-		return held;
-	for (const struct session *ses = s->all; ses; ses = ses->hh.next) {
-		if (!hold_of(&ses->holds, ino))
-			continue;
-		if (!is_absent(ses))
+	if (!all || !all->holders)
+		return !sessions_settled(s);
+	for (const struct hold *h = all->holders; h; h = h->next)
+		if (!is_absent(h->session))
 			return false;
-		held = true;
-	}
-	return held;
+	return true;
 }
 
 bool sessions_settled(const struct sessions *s)
@@ -560,10 +659,5 @@ bool sessions_settled(const struct sessions *s)
 
 size_t sessions_count(const struct sessions *s)
 {
-	const struct session *ses;
-	size_t n = 0;
-
-	for (ses = s->all; ses; ses = ses->hh.next)
-		n += ses->conn != NULL;
-	return n;
+	return multimap_count(&s->by_conn);
 }

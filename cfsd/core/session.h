@@ -17,7 +17,10 @@
 #include <stdint.h>
 
 #define SESSION_SLOTS 64u
-#define SESSIONS_MAX 1024u
+#define SESSIONS_MAX 16384u
+/* Below this cluster level a server of 19acdda may take over, and it cannot handle more sessions. */
+#define SESSIONS_MAX_LEVEL 8u
+#define SESSIONS_MAX_OLD 1024u
 /* Inodes it may open. A mount shares them out among its users (fuse/cache/vnode.h). */
 #define SESSION_OPENS_MAX (1u << 18)
 
@@ -42,6 +45,8 @@ typedef void (*session_let_go)(void *ctx, uint64_t ino);
 
 int sessions_new(const struct session_conf *conf, session_let_go let_go, void *ctx, struct sessions **ret_s);
 void sessions_free(struct sessions *s);
+/* The limit for new sessions; at first SESSIONS_MAX. */
+void sessions_set_max(struct sessions *s, unsigned max);
 
 /* A session found in the store at start of serving. AWAY_MS: for how long its client had been away when it expired; 0: it had
    not, and has from NOW as much of expire_ms as PARTS of it, which earlier servers waited, leave to come. */
@@ -65,6 +70,8 @@ void session_fence(struct sessions *s, uint64_t id, uint64_t now_ms);
 void session_await(struct sessions *s, uint64_t id);
 /* Expires what is due. */
 void session_tick(struct sessions *s, uint64_t now_ms);
+/* False: no deadline is running. */
+bool sessions_need_tick(const struct sessions *s);
 /* One that has expired and was not named here since; 0: none. The next server shall not wait for it again. */
 uint64_t session_note_expired(struct sessions *s);
 /* One that was waited for by another part since it was named here; 0: none. */
@@ -72,6 +79,10 @@ uint64_t session_note_awaited(struct sessions *s, uint64_t now_ms, unsigned *ret
 
 /* Every attached session, in no order. FN may not change any. */
 void sessions_each(const struct sessions *s, void (*fn)(void *ctx, uint64_t id), void *ctx);
+/* The same for those that hold INO open. */
+void sessions_each_holder(const struct sessions *s, uint64_t ino, void (*fn)(void *ctx, uint64_t id), void *ctx);
+/* Does an attached session other than ID hold INO open? */
+bool session_others_hold(const struct sessions *s, uint64_t id, uint64_t ino);
 /* Those that CONN speaks for: the count, at most MAX. */
 size_t sessions_of_conn(const struct sessions *s, const void *conn, uint64_t *ret_ids, size_t max);
 /* Does CONN speak for it? */
@@ -114,7 +125,8 @@ int session_linger(struct sessions *s, uint64_t ino, uint64_t now_ms);
 /*
  * A connection outlasts a machine that has lost power. So an attached session counts as absent for
  * the first SESSION_DOUBT_MS in which IS_DOWN says that its node is down: TCP ends the connection
- * sooner than that if the mount is really gone.
+ * sooner than that if the mount is really gone. This looks at every session, so call it only when
+ * the answers of IS_DOWN may have changed.
  */
 #define SESSION_DOUBT_MS 15000u
 void sessions_doubt(struct sessions *s, bool (*is_down)(void *ctx, const void *conn), void *ctx,

@@ -2,6 +2,7 @@
 #include "cfsd/core/tenure.h"
 
 #include <stdlib.h>
+#include <utlist.h>
 
 #include "cluster/config/times.h"
 
@@ -57,6 +58,9 @@ void tenure_end(struct tenures *ts, struct tenure *t)
 {
 	if (t->id)
 		HASH_DELETE(by_id, ts->alive, t);
+	if (t->prev)
+		DL_DELETE(ts->ending, t);
+	t->prev = NULL;
 	t->id = 0;
 }
 
@@ -79,11 +83,18 @@ void tenures_release(struct tenures *ts)
 
 /* ---- waiting ---- */
 
+static void note_ending(struct tenures *ts, struct tenure *t)
+{
+	if (t->id && !t->prev)
+		DL_APPEND(ts->ending, t);
+}
+
 bool tenure_recall(struct tenures *ts, struct tenure *t)
 {
 	bool tell = !t->recalled && t->mount == TENURE_HERE;
 
 	t->recalled = true;
+	note_ending(ts, t);
 	if (tell)
 		t->since_ms = ts->clock_ms;
 	return tell;
@@ -97,6 +108,8 @@ void tenure_note(struct tenures *ts, uint64_t session, enum tenure_mount mount)
 	if (!t || t->mount == TENURE_OUTLIVED)
 		return;
 	t->mount = mount;
+	if (mount == TENURE_OUTLIVED)
+		note_ending(ts, t);
 	if (t->recalled && t->nr_renewals == TENURE_RENEWALS_MAX)
 		return;
 	t->nr_renewals += t->recalled;

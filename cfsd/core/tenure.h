@@ -34,11 +34,13 @@ struct tenure {
 	uint64_t since_ms; /* it was recalled, was heard of after that, or went away */
 	unsigned nr_renewals; /* So often that time has begun anew since the recall. */
 	UT_hash_handle by_session, by_id;
+	struct tenure *prev, *next; /* in `ending` */
 };
 
 /* All zero at first. */
 struct tenures {
 	struct tenure *all, *alive;
+	struct tenure *ending; /* those alive that are recalled or outlived: only they need tenure_judge() */
 	uint64_t clock_ms;
 };
 

@@ -4,6 +4,8 @@
  *
  * There may be millions of grants, and no call may look at all of them. So what happens to a session happens to its `holder`, and
  * likewise to a `listing` as a whole. What has ended in that way stays in the tables, where it counts for nothing, until sweep() gets to it.
+ *
+ * Thousands of sessions may have a grant of one inode. Those with TOKEN_STORE come first, so a read need not look at the others.
  */
 #include "cfsd/core/token.h"
 
@@ -13,9 +15,11 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-#include "common/table.h"
+#include "common/multimap.h"
 
 enum { NR_BITS = 4, OF_ONE_INODE = (1 << NR_BITS) - 1, CONFLICTS_MAX = 4 };
+enum { NR_KINDS = NR_BITS + 1 };
+static_assert(TOKEN_LISTING == 1 << NR_BITS, "the last kind of token");
 enum { OF_STORER = TOKEN_ATTR | TOKEN_DATA | TOKEN_STORE };
 /* So much of what has ended is freed with each tick, and with each thing that is added. */
 enum { SWEPT_BY_TICK = 8192, SWEPT_BY_ADDING = 2 };
@@ -27,6 +31,7 @@ enum shelf { LEAVING, STORING, RESTING, NR_SHELVES };
 struct holder {
 	struct table_link link; /* by session, until it has ended */
 	struct holder *prev, *next;
+	struct holder *timed_prev, *timed_next;
 	struct grant *grants[NR_SHELVES]; /* the oldest first */
 	size_t nr_grants, nr_leaving;
 	bool detached; /* the client need not answer: all is void at void_ms */
@@ -35,7 +40,7 @@ struct holder {
 };
 
 struct grant {
-	struct table_link link; /* by inode */
+	struct multimap_link link; /* by inode and session */
 	struct holder *holder;
 	struct grant *prev, *next;
 	struct listing *listing; /* what its TOKEN_LISTING stands for */
@@ -56,7 +61,7 @@ struct listing {
 
 /* An inode in a listing. Files do not know their directories, so this is how a change finds the grant. */
 struct listed {
-	struct table_link link;
+	struct multimap_link link; /* by inode and listing */
 	struct listing *listing;
 	struct listed *next;
 };
@@ -66,9 +71,9 @@ struct waiter {
 	uint64_t session, number;
 	struct op_conflict c[CONFLICTS_MAX];
 	struct wait {
-		struct table_link link;
-		const struct waiter *w;
-	} waits[CONFLICTS_MAX];
+		struct multimap_link link; /* by inode, and its own address */
+		const struct waiter *w;	   /* NULL: this kind is not in the way */
+	} waits[CONFLICTS_MAX][NR_KINDS];
 	size_t n;
 	struct waiter *prev, *next;
 };
@@ -77,13 +82,16 @@ struct tokens {
 	struct token_conf conf;
 	struct token_events events;
 	void *ctx;
-	struct table grants, listed, waits, by_session;
+	struct multimap grants, listed, waits[NR_KINDS];
+	struct table by_session;
 	struct holder *holders, *ended_holders;
+	struct holder *timed; /* all holders that are detached or owe an answer, and until the next tick those that did */
 	struct listing *listings, *ended_listings; /* the oldest first */
 	size_t nr_grants, nr_leaving, nr_listed;   /* of those that have not ended */
 	struct waiter *waiters;
 	struct waiter *turn; /* whose operation runs now, after its wait */
 	bool stirred;	     /* grants have gone since the waiters were looked through */
+	bool must_recall;    /* a waiter may conflict with tokens that were not asked back yet */
 	uint64_t generation, now_ms;
 	uint32_t last_batch;
 };
@@ -108,6 +116,24 @@ static uint64_t session_of(const struct grant *g)
 	return g->holder->link.key;
 }
 
+static uint64_t ino_of(const struct grant *g)
+{
+	return multimap_key(&g->link, session_of(g));
+}
+
+static void stop_timing(struct tokens *t, struct holder *h)
+{
+	if (h->timed_prev)
+		DL_DELETE2(t->timed, h, timed_prev, timed_next);
+	h->timed_prev = NULL;
+}
+
+static void start_timing(struct tokens *t, struct holder *h)
+{
+	stop_timing(t, h);
+	DL_APPEND2(t->timed, h, timed_prev, timed_next);
+}
+
 /* G may be NULL. */
 static bool is_of_another(const struct grant *g, uint64_t session)
 {
@@ -122,7 +148,7 @@ static uint32_t going(const struct grant *g)
 
 static struct grant *grant_find(const struct tokens *t, uint64_t ino, uint64_t session)
 {
-	TABLE_EACH(&t->grants, ino, struct grant, g)
+	MULTIMAP_CANDIDATES(&t->grants, ino, session, struct grant, g)
 		if (!g->holder->ended && session_of(g) == session)
 			return g;
 	return NULL;
@@ -142,6 +168,8 @@ static struct holder *holder_find_or_add(struct tokens *t, uint64_t session, uin
 	*added = (struct holder){ .detached = void_ms, .void_ms = void_ms };
 	table_add(&t->by_session, &added->link, session);
 	DL_APPEND(t->holders, added);
+	if (added->detached)
+		start_timing(t, added);
 	return added;
 }
 
@@ -185,6 +213,18 @@ static void end_listing(struct tokens *t, struct grant *g)
 	DL_APPEND(t->ended_listings, l);
 }
 
+static void keep_storers_first(struct tokens *t, struct grant *g)
+{
+	uint64_t ino = ino_of(g);
+
+	if (g->tokens & TOKEN_STORE) {
+		multimap_move_to_front(&t->grants, &g->link, session_of(g), session_of(multimap_first(&t->grants, ino)));
+	} else if (g->link.next) {
+		multimap_remove(&t->grants, &g->link, session_of(g));
+		multimap_add(&t->grants, &g->link, ino, session_of(g));
+	}
+}
+
 /* This also makes it the youngest of its holder. */
 static void set_tokens(struct tokens *t, struct grant *g, uint32_t tokens, uint32_t leaving)
 {
@@ -198,15 +238,17 @@ static void set_tokens(struct tokens *t, struct grant *g, uint32_t tokens, uint3
 	g->adopted &= g->leaving;
 	g->batched &= g->leaving;
 	shelve(t, g);
-	if (stores_changed)
-		t->events.stores(t->ctx, g->link.key, tokens & TOKEN_STORE ? session_of(g) : 0);
+	if (!stores_changed)
+		return;
+	keep_storers_first(t, g);
+	t->events.stores(t->ctx, ino_of(g), tokens & TOKEN_STORE ? session_of(g) : 0);
 }
 
 static void grant_free(struct tokens *t, struct grant *g)
 {
 	set_tokens(t, g, 0, 0);
 	unshelve(t, g);
-	table_remove(&t->grants, &g->link);
+	multimap_remove(&t->grants, &g->link, session_of(g));
 	free(g);
 }
 
@@ -216,7 +258,7 @@ static void sweep_listing(struct tokens *t, struct listing *l)
 
 	if (e) {
 		l->entries = e->next;
-		table_remove(&t->listed, &e->link);
+		multimap_remove(&t->listed, &e->link, (uintptr_t)l);
 		free(e);
 	} else {
 		DL_DELETE(t->ended_listings, l);
@@ -231,7 +273,7 @@ static void sweep_holder(struct tokens *t, struct holder *h)
 	if (g) {
 		end_listing(t, g);
 		DL_DELETE(h->grants[RESTING], g);
-		table_remove(&t->grants, &g->link);
+		multimap_remove(&t->grants, &g->link, session_of(g));
 		free(g);
 	} else {
 		DL_DELETE(t->ended_holders, h);
@@ -259,7 +301,7 @@ static struct grant *grant_new(struct tokens *t, uint64_t ino, uint64_t session,
 	if (!g)
 		return NULL;
 	*g = (struct grant){ .holder = h, .generation = ++t->generation };
-	table_add(&t->grants, &g->link, ino);
+	multimap_add(&t->grants, &g->link, ino, session);
 	shelve(t, g);
 	return g;
 }
@@ -269,6 +311,7 @@ static void set_asked(struct tokens *t, struct grant *g, uint32_t ask, uint64_t 
 	if (!g->leaving)
 		g->deadline_ms = now_ms + t->conf.revoke_ms;
 	set_tokens(t, g, g->tokens, g->leaving | ask);
+	start_timing(t, g->holder);
 }
 
 /*
@@ -287,7 +330,7 @@ static void recall(struct tokens *t, struct grant *g, uint32_t tokens, uint64_t 
 	if (!ask || g->holder->detached || g->adopted)
 		return;
 	set_asked(t, g, ask, now_ms);
-	t->events.revoke(t->ctx, session_of(g), g->link.key, ask);
+	t->events.revoke(t->ctx, session_of(g), ino_of(g), ask);
 }
 
 /* ---- waiting ---- */
@@ -296,7 +339,9 @@ static void end_wait(struct tokens *t, struct waiter *w)
 {
 	DL_DELETE(t->waiters, w);
 	for (size_t i = 0; i < w->n; i++)
-		table_remove(&t->waits, &w->waits[i].link);
+		for (size_t k = 0; k < NR_KINDS; k++)
+			if (w->waits[i][k].w)
+				multimap_remove(&t->waits[k], &w->waits[i][k].link, (uintptr_t)&w->waits[i][k]);
 }
 
 /* Stores change a file's blocks and times, so no other session may cache those meanwhile. */
@@ -305,13 +350,24 @@ static uint32_t in_the_way(const struct op_conflict *c)
 	return c->tokens | (c->wants & TOKEN_STORE ? TOKEN_ATTR : 0);
 }
 
+/* False: neither G nor a later grant of its inode has any of TOKENS. */
+static bool may_have_from(const struct grant *g, uint32_t tokens)
+{
+	return tokens & ~(uint32_t)TOKEN_STORE || g->tokens & TOKEN_STORE;
+}
+
 static bool conflict_stands(const struct tokens *t, uint64_t session, const struct op_conflict *c)
 {
-	TABLE_EACH(&t->grants, c->ino, const struct grant, g)
+	MULTIMAP_EACH(&t->grants, c->ino, const struct grant, g) {
+		if (!may_have_from(g, in_the_way(c)))
+			break;
 		if (is_of_another(g, session) && g->tokens & in_the_way(c))
 			return true;
-	TABLE_EACH(&t->listed, c->ino, const struct listed, e)
-		if (in_the_way(c) & TOKEN_ATTR && is_of_another(e->listing->g, session))
+	}
+	if (!(in_the_way(c) & TOKEN_ATTR))
+		return false;
+	MULTIMAP_EACH(&t->listed, c->ino, const struct listed, e)
+		if (is_of_another(e->listing->g, session))
 			return true;
 	return false;
 }
@@ -321,13 +377,13 @@ static uint32_t waited_for(const struct tokens *t, uint64_t session, uint64_t in
 {
 	uint32_t tokens = 0;
 
-	TABLE_EACH(&t->waits, ino, const struct wait, wait) {
-		const struct waiter *w = wait->w;
+	for (size_t k = 0; t->waiters && k < NR_KINDS; k++) {
+		const struct wait *wait = multimap_first(&t->waits[k], ino);
 
-		if (upto && w->number >= upto->number)
-			break;
-		if (w->session != session)
-			tokens |= in_the_way(&w->c[wait - w->waits]);
+		while (wait && wait->w->session == session)
+			wait = (const struct wait *)wait->link.next;
+		if (wait && (!upto || wait->w->number < upto->number))
+			tokens |= 1u << k;
 	}
 	return tokens;
 }
@@ -376,12 +432,17 @@ static bool may_run(const struct tokens *t, uint64_t session, const struct op_co
 
 static void recall_conflicts(struct tokens *t, const struct waiter *w, uint64_t now_ms)
 {
-	for (size_t i = 0; i < w->n; i++) {
-		TABLE_EACH(&t->grants, w->c[i].ino, struct grant, g)
+	for (const struct op_conflict *c = w->c; c < w->c + w->n; c++) {
+		MULTIMAP_EACH(&t->grants, c->ino, struct grant, g) {
+			if (!may_have_from(g, in_the_way(c)))
+				break;
 			if (is_of_another(g, w->session))
-				recall(t, g, in_the_way(&w->c[i]), now_ms);
-		TABLE_EACH(&t->listed, w->c[i].ino, struct listed, e)
-			if (in_the_way(&w->c[i]) & TOKEN_ATTR && is_of_another(e->listing->g, w->session))
+				recall(t, g, in_the_way(c), now_ms);
+		}
+		if (!(in_the_way(c) & TOKEN_ATTR))
+			continue;
+		MULTIMAP_EACH(&t->listed, c->ino, struct listed, e)
+			if (is_of_another(e->listing->g, w->session))
 				recall(t, e->listing->g, TOKEN_LISTING, now_ms);
 	}
 }
@@ -404,6 +465,9 @@ void *token_next_ready(struct tokens *t)
 		return w->op;
 	}
 	t->stirred = false;
+	if (!t->must_recall)
+		return NULL;
+	t->must_recall = false;
 	/* What a read was granted in its turn is in the way of those behind it. */
 	DL_FOREACH(t->waiters, w)
 		recall_conflicts(t, w, t->now_ms);
@@ -421,8 +485,12 @@ static struct waiter *begin_wait(struct tokens *t, uint64_t session, const struc
 	*w = (struct waiter){ .op = op, .session = session, .number = ++t->generation, .n = n };
 	for (size_t i = 0; i < n; i++) {
 		w->c[i] = c[i];
-		w->waits[i].w = w;
-		table_add(&t->waits, &w->waits[i].link, c[i].ino);
+		for (size_t k = 0; k < NR_KINDS; k++) {
+			if (!(in_the_way(&c[i]) >> k & 1))
+				continue;
+			w->waits[i][k].w = w;
+			multimap_add(&t->waits[k], &w->waits[i][k].link, c[i].ino, (uintptr_t)&w->waits[i][k]);
+		}
 	}
 	DL_APPEND(t->waiters, w);
 	return w;
@@ -465,9 +533,12 @@ void token_cancel(struct tokens *t, void *op)
 /* Contents and attributes are either shared, or with one session that may store. */
 static uint32_t not_excluded(const struct tokens *t, uint64_t session, uint64_t ino, uint32_t want)
 {
-	TABLE_EACH(&t->grants, ino, const struct grant, g)
+	MULTIMAP_EACH(&t->grants, ino, const struct grant, g) {
+		if (!((g->tokens | want) & TOKEN_STORE))
+			break;
 		if (is_of_another(g, session) && g->tokens & TOKEN_DATA)
 			want &= ~(uint32_t)(g->tokens & TOKEN_STORE ? OF_STORER : TOKEN_STORE);
+	}
 	return want & TOKEN_DATA ? want : want & ~(uint32_t)TOKEN_STORE;
 }
 
@@ -488,7 +559,7 @@ static void recall_oldest(struct tokens *t, struct holder *h, uint64_t now_ms)
 		return;
 	}
 	for (; batch.nr < max && (g = h->grants[RESTING]); batch.nr++) {
-		batch.of[batch.nr] = (struct wire_handover){ .ino = g->link.key, .tokens = g->tokens };
+		batch.of[batch.nr] = (struct wire_handover){ .ino = ino_of(g), .tokens = g->tokens };
 		set_asked(t, g, g->tokens, now_ms);
 		g->batched = g->tokens;
 		g->batch = batch.number;
@@ -540,6 +611,7 @@ uint32_t token_grant(struct tokens *t, uint64_t session, uint64_t ino, uint32_t 
 	if (!g)
 		return 0;
 	set_tokens(t, g, g->tokens | want, 0);
+	t->must_recall |= waited_for(t, session, ino, NULL) != 0;
 	*ret_stamp = (struct token_stamp){ ino, session, g->generation };
 	return want;
 }
@@ -559,7 +631,7 @@ void token_adopt(struct tokens *t, uint64_t session, uint64_t ino, uint32_t toke
 		abort(); /* out of memory: the mount would go on with what others change */
 	g->adopted |= (uint8_t)tokens;
 	set_tokens(t, g, g->tokens | tokens, g->leaving);
-	t->stirred = true;
+	t->stirred = t->must_recall = true;
 }
 
 bool token_is_alone(const struct tokens *t, uint64_t session, uint64_t ino)
@@ -585,13 +657,13 @@ static bool add_listed(struct tokens *t, struct grant *g, uint64_t ino)
 	sweep(t, SWEPT_BY_ADDING);
 	if (!g->listing && !begin_listing(t, g))
 		return false;
-	TABLE_EACH(&t->listed, ino, const struct listed, e)
+	MULTIMAP_CANDIDATES(&t->listed, ino, (uintptr_t)g->listing, const struct listed, e)
 		if (e->listing == g->listing)
 			return true;
 	added = malloc(sizeof(*added));
 	if (!added)
 		return false;
-	table_add(&t->listed, &added->link, ino);
+	multimap_add(&t->listed, &added->link, ino, (uintptr_t)g->listing);
 	added->listing = g->listing;
 	LL_PREPEND(g->listing->entries, added);
 	g->listing->nr++;
@@ -634,7 +706,7 @@ bool token_each_listed(const struct tokens *t, uint64_t session, uint64_t dir, v
 	if (l->nr > TOKEN_EACH_MAX)
 		return false;
 	for (const struct listed *e = l->entries; e; e = e->next)
-		fn(t->ctx, session, e->link.key);
+		fn(t->ctx, session, multimap_key(&e->link, (uintptr_t)l));
 	return true;
 }
 
@@ -649,6 +721,7 @@ uint32_t token_still(const struct tokens *t, const struct token_stamp *stamp)
 
 static void take_back(struct tokens *t, struct grant *g, uint32_t tokens)
 {
+	t->must_recall |= g->adopted != 0;
 	set_tokens(t, g, g->tokens & ~(going(g) & tokens & ~(uint32_t)g->adopted), g->leaving & ~tokens);
 	if (!g->tokens) {
 		grant_free(t, g);
@@ -697,10 +770,11 @@ static void end_holder(struct tokens *t, struct holder *h, bool voided)
 {
 	for (struct grant *g; (g = h->grants[LEAVING]) || (g = h->grants[STORING]); grant_free(t, g))
 		if (voided && g->tokens & TOKEN_STORE)
-			t->events.voided(t->ctx, h->link.key, g->link.key);
+			t->events.voided(t->ctx, h->link.key, ino_of(g));
 	h->ended = h->detached = true;
 	t->nr_grants -= h->nr_grants;
 	table_remove(&t->by_session, &h->link);
+	stop_timing(t, h);
 	DL_DELETE(t->holders, h);
 	DL_APPEND(t->ended_holders, h);
 }
@@ -715,6 +789,7 @@ static void keep_contents(struct tokens *t, struct grant *g)
 	set_tokens(t, g, TOKEN_DATA | TOKEN_STORE, 0);
 	unshelve(t, g);
 	g->holder = h;
+	t->must_recall = true;
 	g->generation = ++t->generation;
 	shelve(t, g);
 }
@@ -747,6 +822,7 @@ int token_restore(struct tokens *t, uint64_t session, uint64_t ino, uint64_t now
 		return -ENOMEM;
 	unshelve(t, g);
 	g->tokens = TOKEN_DATA | TOKEN_STORE;
+	keep_storers_first(t, g);
 	shelve(t, g);
 	return 0;
 }
@@ -757,6 +833,7 @@ void token_detach_session(struct tokens *t, uint64_t session, uint64_t now_ms)
 		if (!h->detached)
 			h->void_ms = now_ms + t->conf.fresh_ms;
 		h->detached = true;
+		start_timing(t, h);
 	}
 }
 
@@ -770,13 +847,17 @@ static bool is_overdue(const struct holder *h, uint64_t now_ms)
 	return false;
 }
 
-static struct holder *overdue(const struct tokens *t, uint64_t now_ms)
+static struct holder *overdue(struct tokens *t, uint64_t now_ms)
 {
-	struct holder *h = t->holders;
+	struct holder *h, *next;
 
-	while (h && !is_overdue(h, now_ms))
-		h = h->next;
-	return h;
+	DL_FOREACH_SAFE2(t->timed, h, next, timed_next) {
+		if (is_overdue(h, now_ms))
+			return h;
+		if (!h->detached && !h->nr_leaving)
+			stop_timing(t, h);
+	}
+	return NULL;
 }
 
 void token_tick(struct tokens *t, uint64_t now_ms)
@@ -794,6 +875,11 @@ void token_tick(struct tokens *t, uint64_t now_ms)
 	t->stirred = true;
 }
 
+bool tokens_need_tick(const struct tokens *t)
+{
+	return t->timed || t->ended_holders || t->ended_listings;
+}
+
 size_t tokens_count(const struct tokens *t)
 {
 	return t->nr_grants;
@@ -801,7 +887,7 @@ size_t tokens_count(const struct tokens *t)
 
 size_t tokens_nr_records(const struct tokens *t)
 {
-	return t->grants.nr + t->listed.nr;
+	return multimap_count(&t->grants) + multimap_count(&t->listed);
 }
 
 /* Without a word: the notes are for the next server. */
@@ -817,9 +903,10 @@ void tokens_free(struct tokens *t)
 		t->listings = l->next;
 	for (struct waiter *w; (w = t->waiters); free(w))
 		t->waiters = w->next;
-	table_drain(&t->grants, free);
-	table_drain(&t->listed, free);
-	table_release(&t->waits);
+	multimap_drain(&t->grants, free);
+	multimap_drain(&t->listed, free);
+	for (size_t k = 0; k < NR_KINDS; k++)
+		multimap_release(&t->waits[k]);
 	table_release(&t->by_session);
 	free(t->turn);
 	free(t);

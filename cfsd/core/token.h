@@ -38,7 +38,7 @@ struct tokens;
 struct token_conf {
 	uint32_t revoke_ms; /* 1000: to answer a revoke */
 	uint32_t fresh_ms;  /* 500: a client that hears nothing from the server trusts its cache no longer than this */
-	size_t max_grants;  /* of 88 bytes each; listings have as many inodes, of 56 */
+	size_t max_grants;  /* of 104 bytes each; listings have as many inodes, of 72 */
 };
 
 enum { TOKEN_BATCH_MAX = 1024, TOKEN_EACH_MAX = 32768 };
@@ -111,6 +111,8 @@ void token_drop_session(struct tokens *t, uint64_t session);
 /* It has lost its connection at NOW: it drops by itself within fresh_ms. */
 void token_detach_session(struct tokens *t, uint64_t session, uint64_t now_ms);
 void token_tick(struct tokens *t, uint64_t now_ms);
+/* False: no deadline is running, and there is nothing to free. */
+bool tokens_need_tick(const struct tokens *t);
 size_t tokens_count(const struct tokens *t);
 /* Grants and listed inodes in memory, with those that have ended and are not freed yet. */
 size_t tokens_nr_records(const struct tokens *t);

@@ -112,7 +112,9 @@ void quota_io_tick(struct volume *v)
 	if (volume_now_ms(v) < s->usage_at_ms)
 		return;
 	s->usage_at_ms = volume_now_ms(v) + USAGE_RETRY_MS;
-	sessions_doubt(s->sessions, node_is_down, v, volume_patience_ms(v));
+	if (s->doubted_version != v->svc->config->version)
+		sessions_doubt(s->sessions, node_is_down, v, volume_patience_ms(v));
+	s->doubted_version = v->svc->config->version;
 	request_retry_all(v, WAIT_USAGE);
 }
 

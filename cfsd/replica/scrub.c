@@ -507,6 +507,11 @@ void scrub_tick(struct volume *v)
 	save(v, sc);
 }
 
+bool scrub_is_running(const struct volume *v)
+{
+	return v->scrub && is_running(v->scrub);
+}
+
 static int carry_out(struct volume *v, struct scrub *sc, const struct msg_scrub_control_req *m)
 {
 	switch ((enum scrub_action)m->action) {

@@ -12,6 +12,7 @@
 /* Runs the request scrub_control. */
 void scrub_control(struct request *r);
 void scrub_tick(struct volume *v);
+bool scrub_is_running(const struct volume *v);
 /* Frees what the volume has in memory of its scrubs. */
 void scrub_forget(struct volume *v);
 /* A job of the pump, so all records have been sent to the members before its messages are. */

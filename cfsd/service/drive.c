@@ -16,6 +16,7 @@
 #include <utlist.h>
 
 #include "cfsd/service/acquire.h"
+#include "cfsd/service/idle.h"
 #include "cfsd/replica/follow.h"
 #include "cfsd/replica/followers.h"
 #include "cfsd/volume/free.h"
@@ -39,7 +40,7 @@
 #include "common/log.h"
 #include "wire/errors.h"
 
-enum { TICK_MS = 20 };
+enum { TICK_MS = 20, IDLE_TICK_MS = 1000, IDLE_AFTER_MS = 400 };
 
 /* ---- the replication core ---- */
 
@@ -244,11 +245,37 @@ static bool pump(struct volume *v)
 
 /* ---- the loop ---- */
 
-/* What is done once for all that a turn of the loop has brought. */
-static void on_turn(uv_timer_t *timer)
-{
-	struct volume *v = timer->data;
+static void on_tick(uv_timer_t *timer);
 
+static void tick_fast(struct volume *v)
+{
+	v->is_idle = false;
+	uv_timer_start(&v->tick, on_tick, TICK_MS, TICK_MS);
+}
+
+static void note_activity(struct volume *v)
+{
+	v->active_ms = volume_now_ms(v);
+	if (v->is_idle && !v->closed)
+		tick_fast(v);
+}
+
+static void choose_next_tick(struct volume *v)
+{
+	uint64_t now = volume_now_ms(v);
+
+	if (now >= v->active_ms + IDLE_AFTER_MS && idle_is_possible(v)) {
+		v->is_idle = true;
+		/* All idle volumes of a loop share one wakeup. */
+		uv_timer_start(&v->tick, on_tick, IDLE_TICK_MS - now % IDLE_TICK_MS, 0);
+	} else if (v->is_idle) {
+		tick_fast(v);
+	}
+}
+
+/* What is done once for all that a turn of the loop has brought. */
+static void finish_turn(struct volume *v)
+{
 	do {
 		move_io_check_kept(v);
 		if (!pump(v))
@@ -258,6 +285,12 @@ static void on_turn(uv_timer_t *timer)
 	v->nr_in_turn = 0;
 	follow_send_ack(v);
 	uv_timer_stop(&v->turn);
+}
+
+static void on_turn(uv_timer_t *timer)
+{
+	note_activity(timer->data);
+	finish_turn(timer->data);
 }
 
 static void report(struct volume *v)
@@ -295,15 +328,20 @@ static void on_tick(uv_timer_t *timer)
 	};
 	struct volume *v = timer->data;
 
+	/* This tick takes the place of a turn that is due. */
+	if (uv_is_active((uv_handle_t *)&v->turn))
+		note_activity(v);
 	for (size_t i = 0; i < sizeof(chores) / sizeof(chores[0]); i++) {
 		if (!pump(v))
 			return;
 		chores[i](v);
 	}
-	on_turn(&v->turn);
+	finish_turn(v);
 	/* To free many tokens takes a moment, which shall not add to the pause of a move. */
 	if (!volume_is_ours(v) && volume_now_ms(v) >= v->stopped_ms + REQUEST_KEEP_MS)
 		serve_forget(v);
+	if (!v->closed)
+		choose_next_tick(v);
 }
 
 /* ---- the ways in ---- */
@@ -315,7 +353,7 @@ int drive_start(struct file_service *svc, const struct config_fs *fs, struct vol
 	if (r < 0)
 		return r;
 	rollback_open(*ret_v);
-	uv_timer_start(&(*ret_v)->tick, on_tick, TICK_MS, TICK_MS);
+	tick_fast(*ret_v);
 	return 0;
 }
 
@@ -340,6 +378,7 @@ void drive_message(struct volume *v, const struct message_kind *kind, struct rpc
 {
 	struct request *r;
 
+	note_activity(v);
 	if (kind->type != MSG_repl_record)
 		volume_catch_up(v);
 	/* Answers that came just before it have only been noted so far. */

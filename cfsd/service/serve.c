@@ -25,7 +25,7 @@
 #include "common/nsec.h"
 #include "fs/kv/store_keys.h"
 
-/* 200 MB when grants and listings are as many as they get in ordinary use, and 300 MB at most (token.h). */
+/* 240 MB when grants and listings are as many as they get in ordinary use, and 370 MB at most (token.h). */
 enum { GRANTS_MAX = 1 << 21 };
 
 /* ---- what nobody holds any more ---- */

@@ -248,6 +248,8 @@ static void try_again(uv_timer_t *timer)
 		if (fs && !volume_find(svc, fs->id))
 			volume_config(svc, fs);
 	}
+	if (!svc->volumes && !svc->nr_retries)
+		uv_timer_stop(timer);
 }
 
 /* ---- news of the cluster ---- */
@@ -259,6 +261,8 @@ void file_service_config(struct file_service *svc, const struct config *c)
 		if (!svc->conf.takes || svc->conf.takes(svc->host.ctx, c->fs[i].id))
 			volume_config(svc, &c->fs[i]);
 	wish_config(svc);
+	if (!svc->leaving && !uv_is_active((uv_handle_t *)&svc->timer))
+		uv_timer_start(&svc->timer, try_again, RETRY_FIRST_MS, RETRY_FIRST_MS);
 }
 
 void file_service_lease(struct file_service *svc, uint32_t fs)
@@ -294,7 +298,6 @@ int file_service_new(const struct file_service_conf *conf, const struct file_ser
 	}
 	uv_timer_init(conf->loop, &svc->timer);
 	svc->timer.data = svc;
-	uv_timer_start(&svc->timer, try_again, RETRY_FIRST_MS, RETRY_FIRST_MS);
 	*ret_svc = svc;
 	return 0;
 }

@@ -76,6 +76,7 @@ struct serving {
 	uint64_t clock_ms, clock_since_ms; /* the filesystem's own clock (fs/quota/quota.h) showed the first at the second */
 	uint64_t clock_looked_ms;	   /* whether it is to be noted */
 	uint64_t usage_at_ms;		   /* when WAIT_USAGE is tried again */
+	uint64_t doubted_version;	   /* of the configuration, at the last sessions_doubt() */
 	uint64_t *reap;			   /* inodes that were let go */
 	size_t nr_reap, cap_reap;
 	bool orphans_due;     /* leftovers of earlier servers are still to be reaped */
@@ -177,6 +178,8 @@ struct volume {
 	bool pumping;
 	uv_timer_t tick, turn, walk;
 	uv_timer_cb on_turn;
+	uint64_t active_ms; /* of the last event other than a tick */
+	bool is_idle;	    /* the tick is slow */
 
 	/* the copy */
 	struct store *store; /* NULL: volume_reopen() has failed, */
@@ -290,7 +293,7 @@ uint64_t volume_now_ms(const struct volume *v);
 uint64_t volume_clock_ms(const struct volume *v);
 /*
  * The clock by which mounts are waited for: that of sessions, locks and tenures. It stops while the volume is not served or its loop
- * stands still, for no mount can come back then.
+ * stands still, for no mount can come back then. It also lags while the volume is idle, when no deadline depends on it.
  */
 uint64_t volume_patience_ms(const struct volume *v);
 /* Its name, for messages. */

@@ -367,7 +367,7 @@ Test(service_commit, mounts_that_ended_without_a_word_make_room, .timeout = 240)
 	struct client *here = client_new(w, FIRST), *gone = client_new(w, SECOND);
 	uint64_t id = 1000;
 
-	for (; id < 1000 + SESSIONS_MAX - 2; id++)
+	for (; id < 1000 + SESSIONS_MAX_OLD - 2; id++)
 		cr_assert_eq(open_session(gone, id), 0);
 	cr_assert_eq(open_session(here, id), -ENFILE, "all of them are there");
 	rpc_conn_close(gone->conn);

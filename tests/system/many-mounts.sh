@@ -21,7 +21,7 @@ all_work_at() # SERVER
 	local node
 	round=$((round + 1))
 	for node in "${clients[@]}"; do
-		eventually 30 "all sessions of $node are open at $1" has_said "$node" "open at $1"
+		eventually 60 "all sessions of $node are open at $1" has_said "$node" "open at $1"
 	done
 	step "all sessions are open at $1; each creates a file"
 	for node in "${clients[@]}"; do

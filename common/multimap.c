@@ -56,7 +56,9 @@ void multimap_remove(struct multimap *m, struct multimap_link *l, uint64_t owner
 	struct multimap_link *first = is_first(l) ? l : multimap_first(m, key);
 
 	table_remove(l == first ? &m->firsts : &m->others, &l->link);
-	if (l == first && l->next)
+	if (l == first && !l->next)
+		return;
+	if (l == first)
 		promote(m, l->next, key);
 	DL_DELETE(first, l);
 }

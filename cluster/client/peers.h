@@ -12,7 +12,7 @@
 #include "cluster/config/config.h"
 #include "wire/rpc/rpc.h"
 
-enum { PEERS_IDLE_MS = 15000, PEERS_DIALS_MAX = 128, PEERS_KEPT_MAX = 256 };
+enum { PEERS_IDLE_MS = 15000, PEERS_DIALS_MAX = 32, PEERS_KEPT_MAX = 256 };
 
 struct peers;
 

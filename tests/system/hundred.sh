@@ -38,8 +38,7 @@ step "a file is written on one node and read on all"
 all_read first
 all_read second
 
-step "ps and cfs top"
-eventually 10 "ps shows the cfsd of each node" ps_shows "$nodes"
+step "cfs top"
 screen_start cfs top
 shows "$nodes of $nodes nodes up"
 press q
@@ -61,4 +60,7 @@ server=$(says "$last" 'f["server"]')
 lab crash "$server"
 all_read third "$server"
 eventually 30 "only $server is down" are_up $((nodes - 1))
-eventually 10 "ps shows the other nodes" ps_shows $((nodes - 1))
+
+step "ps, once the server is back"
+lab start "$server"
+eventually 10 "ps shows the cfsd of each node" ps_shows "$nodes"

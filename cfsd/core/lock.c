@@ -7,7 +7,7 @@
 #include <uthash.h>
 #include <utlist.h>
 
-#include "common/multimap.h"
+#include "cfsd/core/multimap.h"
 
 enum claim_state { YOURS, RECALLED, SHARED, AWAITED };
 

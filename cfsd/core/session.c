@@ -10,7 +10,7 @@
 #include <uthash.h>
 #include <utlist.h>
 
-#include "common/multimap.h"
+#include "cfsd/core/multimap.h"
 #include "wire/rpc/deadline.h"
 
 #define SESSION_OF(pointer, member) ((struct session *)((char *)(pointer) - offsetof(struct session, member)))

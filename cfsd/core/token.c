@@ -15,7 +15,7 @@
 #include <sys/param.h>
 #include <utlist.h>
 
-#include "common/multimap.h"
+#include "cfsd/core/multimap.h"
 
 enum { NR_BITS = 4, OF_ONE_INODE = (1 << NR_BITS) - 1, CONFLICTS_MAX = 4 };
 enum { NR_KINDS = NR_BITS + 1 };

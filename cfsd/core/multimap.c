@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "common/multimap.h"
+#include "cfsd/core/multimap.h"
 
 #include <stdbool.h>
 #include <utlist.h>

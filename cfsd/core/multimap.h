@@ -6,8 +6,8 @@
  * Records belong to the caller. To save memory the map does not store owners, so the caller passes
  * a record's owner each time. A map is all zero at first.
  */
-#ifndef CFS_COMMON_MULTIMAP_H
-#define CFS_COMMON_MULTIMAP_H
+#ifndef CFS_CFSD_CORE_MULTIMAP_H
+#define CFS_CFSD_CORE_MULTIMAP_H
 
 #include "common/table.h"
 

@@ -11,7 +11,7 @@
 #include "common/cleanup.h"
 
 /* A copy that is given up waits for its worker, so that takes only so many pieces at a time. */
-enum { STEP_PIECES = 64, PAGE_BYTES = 4096 };
+enum { STEP_PIECES = 64 };
 
 struct verify_piece {
 	uint64_t ino, off, sum;
@@ -61,7 +61,7 @@ static int compare_piece(const struct verify_piece *p, struct data *d)
 	if (!buf)
 		return -ENOMEM;
 	if (d->ops->uncache)
-		d->ops->uncache(d, p->ino, p->off, p->len + PAGE_BYTES - 1);
+		d->ops->uncache(d, p->ino, p->off, p->len);
 	n = d->ops->read(d, p->ino, buf, p->len, p->off);
 	return n < 0 ? (int)n : XXH64(buf, (size_t)n, 0) == p->sum ? 0 : -EILSEQ;
 }

@@ -237,12 +237,15 @@ static ssize_t file_read_now(struct data *data, uint64_t ino, void *buf, size_t 
 static void file_uncache(struct data *data, uint64_t ino, uint64_t off, uint64_t len)
 {
 	struct data_file *d = (struct data_file *)data;
+	uint64_t page = (uint64_t)getpagesize(), start = off / page * page;
+	uint64_t end = MIN(roundup(off + len, page), INT64_MAX);
 	struct open_file *f;
 	struct stat st;
 
 	if (file_get(d, ino, false, &f) < 0)
 		return;
-	posix_fadvise(f->fd, (off_t)off, (off_t)len, POSIX_FADV_DONTNEED);
+	/* The kernel keeps a page that the range covers only in part. */
+	posix_fadvise(f->fd, (off_t)start, (off_t)(end - start), POSIX_FADV_DONTNEED);
 	/* An open descriptor hides that somebody has deleted the file. */
 	if (fstat(f->fd, &st) == 0 && !st.st_nlink) {
 		LOCK_SCOPE(&d->lock);

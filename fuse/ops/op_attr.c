@@ -293,14 +293,18 @@ static void truncate_by_name(struct request *rq)
 
 static bool is_chown(long number)
 {
-	enum { I386_LCHOWN32 = 198, I386_FCHOWN32 = 207, I386_CHOWN32 = 212, I386_FCHOWNAT = 298 };
+	/* The numbers of 32-bit programs. */
+	enum { LCHOWN32 = 198, FCHOWN32 = 207, CHOWN32 = 212 };
+#ifdef __aarch64__
+	enum { FCHOWNAT32 = 325 };
+#else
+	enum { FCHOWNAT32 = 298 };
 
-#ifdef SYS_chown
 	if (number == SYS_chown || number == SYS_lchown)
 		return true;
 #endif
-	return number == SYS_fchown || number == SYS_fchownat || number == I386_LCHOWN32 ||
-	       number == I386_FCHOWN32 || number == I386_CHOWN32 || number == I386_FCHOWNAT;
+	return number == SYS_fchown || number == SYS_fchownat || number == LCHOWN32 ||
+	       number == FCHOWN32 || number == CHOWN32 || number == FCHOWNAT32;
 }
 
 /*

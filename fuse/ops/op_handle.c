@@ -75,11 +75,15 @@ static void find_inode(struct request *rq, uint64_t ino)
  */
 static bool wants_handle(const struct caller_call *call)
 {
-	enum { I386_OPEN_BY_HANDLE_AT = 342 };
+#ifdef __aarch64__
+	enum { OPEN_BY_HANDLE_AT_32 = 371 };
+#else
+	enum { OPEN_BY_HANDLE_AT_32 = 342 };
+#endif
 	bool is_kernel_thread = !call->number && !call->args[0] && !call->args[1];
 
 	return is_kernel_thread || call->number == SYS_open_by_handle_at ||
-	       call->number == I386_OPEN_BY_HANDLE_AT;
+	       call->number == OPEN_BY_HANDLE_AT_32;
 }
 
 static void check_caller(void *ctx, int status)

@@ -201,11 +201,15 @@ void kept_drop_fs(struct kept *k, uint32_t fs)
 
 void kept_shrink(struct kept *k, enum kept_kind kind)
 {
+	/* The kernel would round a part of a page up, and clear the start of the next record. */
+	uintptr_t page = (uintptr_t)getpagesize();
+
 	for (size_t i = 0; i < k->free[kind].nr; i++) {
-		size_t at = step(kind) * k->free[kind].numbers[i], from = align(at), to = (at + step(kind)) / 4096 * 4096;
+		uintptr_t at = (uintptr_t)record_at(k, kind, k->free[kind].numbers[i]);
+		uintptr_t from = (at + page - 1) / page * page, to = (at + step(kind)) / page * page;
 
 		if (from < to)
-			madvise(k->tables[kind] + from, to - from, MADV_REMOVE);
+			madvise((void *)from, to - from, MADV_REMOVE);
 	}
 }
 

@@ -19,6 +19,23 @@ static int memory(void)
 	return fd;
 }
 
+/* The records do not end at page boundaries, whatever the page size. */
+Test(kept, shrinking_spares_the_next_record)
+{
+	void *records[32];
+	struct kept *k;
+
+	cr_assert_eq(kept_new(memory(), &k), 0);
+	for (int i = 0; i < 32; i++)
+		cr_assert(records[i] = kept_add(k, KEPT_CARGO, 1));
+	for (int i = 0; i < 31; i++) {
+		kept_drop(k, KEPT_CARGO, records[i]);
+		kept_shrink(k, KEPT_CARGO);
+		cr_assert_eq(kept_fs(records[i + 1]), 1u);
+	}
+	kept_free(k);
+}
+
 Test(kept, records_are_there_for_the_next)
 {
 	struct kept_inode *a, *b, *c;

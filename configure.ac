@@ -24,6 +24,16 @@ AC_SUBST([ARFLAGS], [cr])
 # Debian's -D_FILE_OFFSET_BITS is a no-op on 64 bit machines, and libfuse insists on it.
 AC_SYS_LARGEFILE
 
+# ---- architecture ----------------------------------------------------------------------------
+AC_CANONICAL_HOST
+# On arm64, char and floating point are made to behave as on x86-64, so that all nodes agree.
+AS_CASE([$host_cpu],
+	[x86_64], [ARCH_CFLAGS=],
+	[aarch64], [ARCH_CFLAGS="-fsigned-char -ffp-contract=off"],
+	[AC_MSG_ERROR([CFS is not ported to $host_cpu: build it for x86_64 or aarch64])])
+AC_SUBST([ARCH_CFLAGS])
+AM_CONDITIONAL([ARM64], [test "$host_cpu" = aarch64])
+
 # ---- libraries -------------------------------------------------------------------------------
 # Everything missing is collected, so that one run names it all, with the package that has it.
 missing=

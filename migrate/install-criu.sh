@@ -12,15 +12,16 @@ CRIU_VERSION=4.2.1
 CRIU_SHA256=29ec0ee09e296479fe7048c80980e8ef1d0684d0b0204c2b101dfea19f6725b9	# Debian's orig.tar.xz
 PATCHES=$(dirname "${BASH_SOURCE[0]}")/criu-patches
 PATCH_LEVEL=8	# what cfs-migrated asks for (migrate/dump/criu.c): raised when it needs a new patch
+CRIU_MAKE_OPTIONS=() CRIU_EMULATOR=()	# for a cross build
 
 # What `criu --version` calls its GitID when it was built with these very patches.
 criu_marker() { printf 'cfs-%s-%s' "$PATCH_LEVEL" "$(cat "$PATCHES"/*.patch | sha256sum | head -c 12)"; }
 
-criu_version() { "$1" --version 2>/dev/null | sed -n 's/^Version: //p'; } # PROGRAM
+criu_version() { "${CRIU_EMULATOR[@]}" "$1" --version 2>/dev/null | sed -n 's/^Version: //p'; } # PROGRAM
 
 criu_is_ours() # PROGRAM
 {
-	[[ $("$1" --version 2>/dev/null) == *"GitID: $(criu_marker)"* ]] &&
+	[[ $("${CRIU_EMULATOR[@]}" "$1" --version 2>/dev/null) == *"GitID: $(criu_marker)"* ]] &&
 		at_least "$(criu_version "$1")" "$CRIU_VERSION"
 }
 
@@ -70,7 +71,7 @@ build_criu() # TARBALL
 	done
 	say "building CRIU (about a minute)"
 	# WERROR off: warnings of a compiler CRIU has not met yet are none of our business.
-	quiet make -C "$src" -j"$(nproc)" WERROR=0 GITID="$(criu_marker)" criu
+	quiet make -C "$src" -j"$(nproc)" WERROR=0 GITID="$(criu_marker)" "${CRIU_MAKE_OPTIONS[@]}" criu
 	criu_is_ours "$src/criu/criu" || die "${1##*/} is not CRIU $CRIU_VERSION or later"
 	if [[ $(sha256_of "$1") != "$CRIU_SHA256" ]]; then
 		say "${1##*/} is not the tested source of CRIU $CRIU_VERSION: saving and restoring a process with it"

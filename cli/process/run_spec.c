@@ -53,6 +53,7 @@ static void describe_fd(struct run_spec *s, int fd, const struct plan_devs *cfs)
 	struct stat st;
 	ssize_t n;
 	off_t off;
+	int flags;
 
 	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
 	d->path = "";
@@ -69,7 +70,8 @@ static void describe_fd(struct run_spec *s, int fd, const struct plan_devs *cfs)
 	off = lseek(fd, 0, SEEK_CUR);
 	d->kind = STDFD_FILE;
 	d->path = s->paths[fd];
-	d->flags = (uint32_t)fcntl(fd, F_GETFL);
+	flags = fcntl(fd, F_GETFL);
+	d->flags = (flags & STDFD_SAME_FLAGS) | (flags & O_DIRECT ? STDFD_DIRECT : 0);
 	d->off = off < 0 ? 0 : (uint64_t)off;
 }
 

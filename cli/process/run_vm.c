@@ -178,6 +178,7 @@ int run_vm_describe(const struct run_vm *vm, struct run_spec *job, struct order_
 		vm_image_check_backing(disk);
 	if (isatty(STDOUT_FILENO))
 		hide_bios(&spec);
+	spec.arch = VM_ARCH;
 	if (vm_spec_put(&words, VM_COMMAND, &spec)) {
 		print_error("cfs run: out of memory\n");
 		return -1;

@@ -7,7 +7,7 @@
 #ifndef CFS_MIGRATE_CLOCKS_HOOK_H
 #define CFS_MIGRATE_CLOCKS_HOOK_H
 
-/* The page of code: the entry points of hook_code.S, then one trampoline for each call site. */
+/* The page of code: the entry points of hook_code_*.S, then one trampoline for each call site. */
 #define HOOK_PROXY 0x000
 #define HOOK_CLOCK_GETTIME 0x020
 #define HOOK_GETRUSAGE 0x100
@@ -15,10 +15,17 @@
 #define HOOK_SIGNATURE 0x3f0
 #define HOOK_TRAMPOLINES 0x400
 #define HOOK_TRAMPOLINE_SIZE 0x40
+
+/* Both are multiples of each page size of the architecture. */
+#ifdef __aarch64__
+#define HOOK_CODE_SIZE 0x10000
+#define HOOK_TABLE_SIZE 0x20000
+#else
 #define HOOK_CODE_SIZE 0x1000
+#define HOOK_TABLE_SIZE 0x1f000
+#endif
 
 /* The table follows the code. These are the offsets of the structures below. */
-#define HOOK_TABLE_SIZE 0x1f000
 #define HOOK_GENERATION 0
 #define HOOK_MAY_GETTID 8
 #define HOOK_NR_THREADS 16
@@ -33,7 +40,17 @@
 #define HOOK_ROW_SIZE 32
 #define HOOK_THREADS_MAX ((HOOK_TABLE_SIZE - HOOK_THREADS) / HOOK_ROW_SIZE)
 
-#ifndef __ASSEMBLER__
+#ifdef __ASSEMBLER__
+
+#define CLOCK_PROCESS 2
+#define CLOCK_THREAD 3
+/* A negative clock id is ~ID << 3 | KIND. The ID 0 means the caller. */
+#define KIND_PROCESS 2
+#define KIND_THREAD 6
+#define RUSAGE_CHILDREN (-1)
+#define RUSAGE_THREAD 1
+
+#else
 
 #include <stddef.h>
 #include <stdint.h>

@@ -86,10 +86,7 @@ static int divert_site(struct hook *h, const struct site *site, unsigned entry)
 
 static bool is_diverted(const struct hook *h, const struct site *site)
 {
-	int64_t distance = (int32_t)get_le32(site->code + 1);
-
-	return site->code[0] == SITE_JUMP_OPCODE &&
-	       site->address + SITE_JUMP_LEN + (uint64_t)distance - h->address < HOOK_CODE_SIZE;
+	return site_jump_target(site) - h->address < HOOK_CODE_SIZE;
 }
 
 /* Leads all sites of CALL in F to ENTRY. -ENOEXEC: there is none. */
@@ -100,7 +97,7 @@ static int divert(struct hook *h, struct function f, enum site_call call, unsign
 	int r = space_read(h->space, f.address, code, len);
 	bool found = false;
 
-	for (size_t i = 0; i + SITE_MIN_LEN <= len && !r; i++) {
+	for (size_t i = 0; i + SITE_MIN_LEN <= len && !r; i += SITE_ALIGN) {
 		struct site site = { f.address + i, code + i, site_match(code + i, len - i, call) };
 
 		found |= site.len || is_diverted(h, &site);
@@ -112,18 +109,17 @@ static int divert(struct hook *h, struct function f, enum site_call call, unsign
 
 static int hook_vdso(struct hook *h, const struct symbols *vdso)
 {
-	/* A function of CRIU's proxy: movabs $FUNCTION, %rax; jmp *%rax; int3 ... */
-	static const uint8_t movabs[] = { 0x48, 0xb8 }, jump[] = { 0xff, 0xe0, 0xcc, 0xcc, 0xcc };
-	enum { JUMP_AT = sizeof(movabs) + sizeof(uint64_t) };
-	uint8_t code[JUMP_AT + sizeof(jump)];
+	uint8_t code[SITE_PROXY_LEN];
+	size_t jump_at;
 	struct function f;
-	int r = symbols_find(vdso, "__vdso_clock_gettime", &f);
+	int r = symbols_find(vdso, SITE_VDSO_FUNCTION, &f);
 
 	r = r ? r : space_read(h->space, f.address, code, sizeof(code));
 	if (r)
 		return r;
-	if (!memcmp(code, movabs, sizeof(movabs)) && !memcmp(code + JUMP_AT, jump, sizeof(jump)))
-		return write_jump(h, f.address + JUMP_AT, h->address + HOOK_PROXY);
+	jump_at = site_match_proxy(code);
+	if (jump_at)
+		return write_jump(h, f.address + jump_at, h->address + HOOK_PROXY);
 	/* The system call can be in a function without a symbol. */
 	f = (struct function){ vdso->base, space_code_len(h->space, vdso->base) };
 	return divert(h, f, SITE_CLOCK_GETTIME, HOOK_CLOCK_GETTIME);

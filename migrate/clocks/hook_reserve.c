@@ -109,20 +109,31 @@ static int add_hooks(const char *dir, pid_t id, const struct space *s)
 	return r;
 }
 
+/* Returns the thread's program counter, or NULL. RET_CALL: the register for a call's number. */
+static uint64_t *find_registers(const CoreEntry *core, uint64_t *ret_call)
+{
+	if (core->thread_info) {
+		*ret_call = core->thread_info->gpregs->ax;
+		return &core->thread_info->gpregs->ip;
+	}
+	if (!core->ti_aarch64 || core->ti_aarch64->gpregs->n_regs <= 8)
+		return NULL;
+	*ret_call = core->ti_aarch64->gpregs->regs[8];
+	return &core->ti_aarch64->gpregs->pc;
+}
+
 /* A thread that was stopped between a site's `mov` and `syscall` would pass by the hook. */
 static int rewind_thread(void *ctx, ProtobufCMessage *msg)
 {
-	const CoreEntry *core = (CoreEntry *)msg;
-	UserX86RegsEntry *regs = core->thread_info ? core->thread_info->gpregs : NULL;
+	uint64_t call, *pc = find_registers((CoreEntry *)msg, &call);
 	uint8_t code[SITE_MIN_LEN];
 
-	if (!regs || (regs->ax != SITE_CLOCK_GETTIME && regs->ax != SITE_GETRUSAGE &&
-		      regs->ax != SITE_TIMES))
+	if (!pc || (call != SITE_CLOCK_GETTIME && call != SITE_GETRUSAGE && call != SITE_TIMES))
 		return 0;
-	if (space_read(ctx, regs->ip - SITE_JUMP_LEN, code, sizeof(code)) ||
-	    !site_match(code, sizeof(code), (enum site_call)regs->ax))
+	if (space_read(ctx, *pc - SITE_JUMP_LEN, code, sizeof(code)) ||
+	    !site_match(code, sizeof(code), (enum site_call)call))
 		return 0;
-	regs->ip -= SITE_JUMP_LEN;
+	*pc -= SITE_JUMP_LEN;
 	return 1;
 }
 

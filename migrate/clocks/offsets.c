@@ -9,7 +9,7 @@
 #include <sys/param.h>
 
 #define NS_PER_US 1000
-#define TICK_US UINT64_C(10000) /* USER_HZ is 100 on x86-64 */
+#define TICK_US UINT64_C(10000) /* USER_HZ is 100 on x86-64 and arm64 */
 
 struct bounds {
 	uint64_t least, most;

@@ -11,13 +11,18 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "migrate/clocks/hook.h"
+#include "migrate/clocks/site.h"
 #include "migrate/memory/areas.h"
 
-#define REACH (UINT64_C(1) << 30)
+#ifdef __aarch64__
+#define USER_END (UINT64_C(1) << 48)
+#else
 #define USER_END UINT64_C(0x7ffffffff000)
-#define MARGIN UINT64_C(4096) /* stays free on both sides of a hook */
+#endif
+#define MARGIN PAGE_BYTES /* stays free on both sides of a hook */
 #define STACK_GAP_MIN (UINT64_C(64) << 20)
+
+_Static_assert(HOOK_CODE_SIZE == AREAS_CLOCK_HOOK_BYTES, "pre-copy must recognize the hook");
 
 static bool is_libc(const char *path)
 {
@@ -114,7 +119,7 @@ uint64_t space_code_len(const struct space *s, uint64_t address)
 
 bool space_is_in_reach(uint64_t library, uint64_t hook)
 {
-	return hook > library && hook - library < REACH;
+	return hook > library && hook - library < SITE_REACH;
 }
 
 static bool is_anonymous(const struct mapping *m, const char *mode, uint64_t size)

@@ -33,7 +33,7 @@ int space_write(const struct space *s, uint64_t address, const void *buf, size_t
 /* The bytes of private, read-only code from ADDRESS to the end of its mapping; 0: it is none. */
 uint64_t space_code_len(const struct space *s, uint64_t address);
 
-/* Can a 32-bit jump lead from the library at LIBRARY to a hook at HOOK? */
+/* Can one jump lead from the library at LIBRARY to a hook at HOOK? */
 bool space_is_in_reach(uint64_t library, uint64_t hook);
 /* The address of a hook in reach of LIBRARY, which may still be empty; 0: none. */
 uint64_t space_find_hook(const struct space *s, uint64_t library);

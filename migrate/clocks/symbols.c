@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "common/bytes.h"
+#include "migrate/clocks/site.h"
 
 #define CHAIN_MAX 256
 
@@ -30,12 +31,14 @@ static int read_dynamic(struct symbols *lib, const Elf64_Phdr *segment)
 			address += lib->base;
 		if (entries[i].d_tag == DT_GNU_HASH)
 			lib->hash = address;
+		else if (entries[i].d_tag == DT_HASH)
+			lib->sysv_hash = address;
 		else if (entries[i].d_tag == DT_SYMTAB)
 			lib->table = address;
 		else if (entries[i].d_tag == DT_STRTAB)
 			lib->names = address;
 	}
-	return lib->hash && lib->table && lib->names ? 0 : -ENOEXEC;
+	return (lib->hash || lib->sysv_hash) && lib->table && lib->names ? 0 : -ENOEXEC;
 }
 
 int symbols_open(struct symbols *lib, const struct space *space, uint64_t base)
@@ -46,7 +49,7 @@ int symbols_open(struct symbols *lib, const struct space *space, uint64_t base)
 	*lib = (struct symbols){ .space = space, .base = base };
 	if (!base || space_read(space, base, &head, sizeof(head)) ||
 	    memcmp(head.e_ident, ELFMAG, SELFMAG) || head.e_ident[EI_CLASS] != ELFCLASS64 ||
-	    head.e_machine != EM_X86_64 || head.e_phnum > ARRAY_LEN(segments) ||
+	    head.e_machine != SITE_MACHINE || head.e_phnum > ARRAY_LEN(segments) ||
 	    space_read(space, base + head.e_phoff, segments, head.e_phnum * sizeof(*segments)))
 		return -ENOEXEC;
 	for (size_t i = 0; i < head.e_phnum; i++)
@@ -77,12 +80,27 @@ static int read_word(const struct symbols *lib, uint64_t array, uint32_t index, 
 	return space_read(lib->space, array + index * sizeof(uint32_t), ret_word, sizeof(uint32_t));
 }
 
+/* For arm64's vDSO, which has few symbols and may lack DT_GNU_HASH. DT_HASH has their number. */
+static int search_all(const struct symbols *lib, const char *name, struct function *ret_function)
+{
+	uint32_t nr;
+
+	if (read_word(lib, lib->sysv_hash, 1, &nr))
+		return -ENOEXEC;
+	for (uint32_t i = 0; i < MIN(nr, CHAIN_MAX); i++)
+		if (read_function(lib, i, name, ret_function))
+			return 0;
+	return -ENOEXEC;
+}
+
 int symbols_find(const struct symbols *lib, const char *name, struct function *ret_function)
 {
 	uint32_t hash = 5381, index, link = 0;
 	uint64_t buckets, chains;
 	struct gnu_hash head;
 
+	if (!lib->hash)
+		return search_all(lib, name, ret_function);
 	for (const char *p = name; *p; p++)
 		hash = hash * 33 + (uint8_t)*p;
 	if (space_read(lib->space, lib->hash, &head, sizeof(head)) || !head.nr_buckets)

@@ -7,14 +7,15 @@
 
 struct symbols {
 	const struct space *space;
-	uint64_t base, hash, table, names; /* addresses */
+	uint64_t base, hash, sysv_hash, table, names; /* addresses */
 };
 
 struct function {
 	uint64_t address, size;
 };
 
-/* BASE is the address of the ELF header. 0, or -ENOEXEC if that is no library for x86-64. */
+/* BASE is the address of the ELF header. 0, or -ENOEXEC if that is no library of our architecture.
+ */
 int symbols_open(struct symbols *lib, const struct space *space, uint64_t base);
 /* 0 or -ENOEXEC. */
 int symbols_find(const struct symbols *lib, const char *name, struct function *ret_function);

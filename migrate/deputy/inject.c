@@ -1,21 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/deputy/inject.h"
 
-#include <errno.h>
-
-#ifndef __x86_64__
-
-int inject(const struct tree *tree, const struct inject_conf *conf, struct injected *ret)
-{
-	(void)tree;
-	(void)conf;
-	(void)ret;
-	return -EOPNOTSUPP;
-}
-
-#else
-
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/close_range.h>
 #include <signal.h>
@@ -31,7 +18,6 @@ int inject(const struct tree *tree, const struct inject_conf *conf, struct injec
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/uio.h>
-#include <sys/user.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -39,6 +25,7 @@ int inject(const struct tree *tree, const struct inject_conf *conf, struct injec
 #include "common/unix.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/held.h"
+#include "migrate/process/regs.h"
 
 enum { SCRATCH = 256 << 10, ARGS_MAX = 128 << 10 };
 
@@ -134,11 +121,10 @@ static int get(const struct injection *in, uint64_t at, void *buf, size_t len)
 /* There is always one in the vDSO. */
 static int find_syscall(struct injection *in)
 {
-	static const uint8_t insn[] = { 0x0f, 0x05 };
 	_cleanup_free_ uint8_t *code = NULL;
 	unsigned long long from = 0, to = 0;
 	char path[64], line[512];
-	uint8_t *at;
+	const uint8_t *at;
 	FILE *f;
 
 	snprintf(path, sizeof(path), "/proc/%d/maps", in->root);
@@ -151,7 +137,7 @@ static int find_syscall(struct injection *in)
 	code = malloc(to - from + 1);
 	if (!to || !code || get(in, from, code, to - from))
 		return -ENOEXEC;
-	at = memmem(code, to - from, insn, sizeof(insn));
+	at = regs_find_syscall(code, to - from);
 	in->syscall_at = from + (uint64_t)(at - code);
 	return at ? 0 : -ENOEXEC;
 }
@@ -175,25 +161,18 @@ static int wait_root(const struct injection *in, int *ret_status)
 /* Its result, or that of our part in it. One that became an execve(2) gives 0. */
 static long call(const struct injection *in, long nr, uint64_t a, uint64_t b, uint64_t c, uint64_t d)
 {
-	struct user_regs_struct regs;
+	struct regs regs;
 	bool entered = false;
-	int status;
+	int status, r = regs_get(in->root, &regs);
 
-	if (ptrace(PTRACE_GETREGS, in->root, 0, &regs))
-		return -errno;
-	regs.rip = in->syscall_at;
-	regs.orig_rax = UINT64_MAX; /* nothing is to be restarted */
-	regs.rax = (uint64_t)nr;
-	regs.rdi = a;
-	regs.rsi = b;
-	regs.rdx = c;
-	regs.r10 = d;
-	regs.r8 = UINT64_MAX;
-	regs.r9 = 0;
+	if (r)
+		return r;
+	regs_start_call(&regs, in->syscall_at, &(struct regs_call){ nr, { a, b, c, d, UINT64_MAX } });
 	for (;;) {
 		/* What stops it before it is there (the SIGSTOP that CRIU left) is swallowed. */
-		if (!entered && ptrace(PTRACE_SETREGS, in->root, 0, &regs))
-			return -errno;
+		r = entered ? 0 : regs_set(in->root, &regs);
+		if (r)
+			return r;
 		if (ptrace(PTRACE_SYSCALL, in->root, 0, 0) || wait_root(in, &status))
 			return -ESRCH;
 		if (is_exec(status))
@@ -204,7 +183,8 @@ static long call(const struct injection *in, long nr, uint64_t a, uint64_t b, ui
 			break;
 		entered = true;
 	}
-	return ptrace(PTRACE_GETREGS, in->root, 0, &regs) ? -errno : (long)regs.rax;
+	r = regs_get(in->root, &regs);
+	return r ? r : regs_result(&regs);
 }
 
 /* ---- the steps ---- */
@@ -372,5 +352,3 @@ int inject(const struct tree *tree, const struct inject_conf *conf, struct injec
 	free(in.threads);
 	return r;
 }
-
-#endif

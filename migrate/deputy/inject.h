@@ -5,7 +5,6 @@
  * original is executed any more.
  *
  * We are the tracer of all, and if we die on the way, all die. Blocking; for a process with one thread and nothing else to do.
- * Only for x86-64: elsewhere -EOPNOTSUPP, and nothing was touched.
  */
 #ifndef CFS_MIGRATE_INJECT_H
 #define CFS_MIGRATE_INJECT_H

@@ -6,33 +6,17 @@
 #include "migrate/dump/signal_peek.h"
 
 #include <errno.h>
-
-#ifndef __x86_64__
-
-int signal_peek(pid_t criu, pid_t tid, bool shared, unsigned from,
-		siginfo_t ret_infos[SIGNAL_PEEK_MAX])
-{
-	(void)criu;
-	(void)tid;
-	(void)shared;
-	(void)from;
-	(void)ret_infos;
-	return -ENOSYS;
-}
-
-#else
-
 #include <stdint.h>
 #include <sys/ptrace.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
-#include <sys/user.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "migrate/process/regs.h"
 #include "migrate/process/tree.h"
 
-enum { RED_ZONE = 128, SYSCALL_LEN = 2, SYSCALL_STOP = SIGTRAP | 0x80 };
+enum { SYSCALL_STOP = SIGTRAP | 0x80 };
 
 /* Returns the status of the stop, or -ESRCH. The end of a child of ours is left to libuv. */
 static int wait_stop(pid_t pid)
@@ -66,33 +50,31 @@ static int peek_instead(pid_t criu, pid_t tid, struct __ptrace_peeksiginfo_args 
 			siginfo_t *ret_infos)
 {
 	struct iovec ours = { args, sizeof(*args) }, theirs = ours;
-	struct user_regs_struct own, call;
-	int r;
+	struct regs own, call;
+	uint64_t args_at, infos_at;
+	int r = regs_get(criu, &own);
 
-	if (ptrace(PTRACE_GETREGS, criu, 0, &own))
-		return -errno;
-	call = own;
-	call.orig_rax = SYS_ptrace;
-	call.rdi = PTRACE_PEEKSIGINFO;
-	call.rsi = (unsigned)tid;
-	call.rdx = own.rsp - RED_ZONE - sizeof(*args);
-	call.r10 = call.rdx - SIGNAL_PEEK_MAX * sizeof(*ret_infos);
-	theirs.iov_base = (void *)(uintptr_t)call.rdx;
-	if (process_vm_writev(criu, &ours, 1, &theirs, 1, 0) < 0 ||
-	    ptrace(PTRACE_SETREGS, criu, 0, &call))
-		return -errno;
-	r = run_to_syscall(criu);
 	if (r)
 		return r;
-	own.rip -= SYSCALL_LEN;
-	own.rax = own.orig_rax;
-	if (ptrace(PTRACE_GETREGS, criu, 0, &call) || ptrace(PTRACE_SETREGS, criu, 0, &own))
+	args_at = regs_free_stack(&own) - sizeof(*args);
+	infos_at = args_at - SIGNAL_PEEK_MAX * sizeof(*ret_infos);
+	theirs.iov_base = (void *)(uintptr_t)args_at;
+	if (process_vm_writev(criu, &ours, 1, &theirs, 1, 0) < 0)
 		return -errno;
-	r = (int)call.rax;
+	call = own;
+	regs_replace_call(&call, &(struct regs_call){ SYS_ptrace,
+						      { PTRACE_PEEKSIGINFO, (unsigned)tid, args_at,
+							infos_at } });
+	regs_repeat_call(&own);
+	r = regs_set(criu, &call);
+	r = r ? r : run_to_syscall(criu);
+	r = r ? r : regs_get(criu, &call);
+	r = r ? r : regs_set(criu, &own);
+	r = r ? r : (int)regs_result(&call);
 	if (r <= 0)
 		return r;
 	ours = (struct iovec){ ret_infos, (size_t)r * sizeof(*ret_infos) };
-	theirs = (struct iovec){ (void *)(uintptr_t)call.r10, ours.iov_len };
+	theirs = (struct iovec){ (void *)(uintptr_t)infos_at, ours.iov_len };
 	if (process_vm_readv(criu, &ours, 1, &theirs, 1, 0) != (ssize_t)ours.iov_len)
 		return -EFAULT;
 	return r;
@@ -124,5 +106,3 @@ int signal_peek(pid_t criu, pid_t tid, bool shared, unsigned from,
 		wait_stop(criu); /* it was killed, and its parent learns that only after us */
 	return r;
 }
-
-#endif

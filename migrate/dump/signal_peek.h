@@ -15,7 +15,7 @@
 /*
  * Reads pending signals, from position FROM on, of the thread that CRIU knows as TID: those of its
  * whole process if SHARED, else its own. CRIU must be waiting at a hook. Returns their number,
- * -ENOSYS on other processors than x86-64, or another -errno.
+ * or -errno.
  *
  * Call it on the loop: libuv waits there for its child CRIU, and would take the ptrace stops.
  */

@@ -100,7 +100,7 @@ static int compare_queue(struct process *p, bool shared, const SignalQueueEntry 
 			    !will_be_restored(saved, &pending[i]))
 				expire_sender(p, &pending[i]);
 	}
-	return nr < 0 && nr != -ENOSYS ? nr : 0;
+	return nr < 0 ? nr : 0;
 }
 
 static int edit_core(struct process *p, image_editor edit)

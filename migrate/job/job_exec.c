@@ -73,7 +73,7 @@ static pid_t clone_same_pid(pid_t first)
 /* As the user, and never waiting: what is no regular file is none that all nodes have. */
 static int open_file(const struct wire_stdfd *f)
 {
-	int flags = (int)f->flags & (O_ACCMODE | O_APPEND | O_DIRECT | O_SYNC);
+	int flags = ((int)f->flags & STDFD_SAME_FLAGS) | (f->flags & STDFD_DIRECT ? O_DIRECT : 0);
 	int fd = open(f->path, flags | O_CLOEXEC | O_NOCTTY | O_NONBLOCK), r = fd < 0 ? -errno : 0;
 	struct stat st;
 

@@ -3,6 +3,8 @@
 #ifndef CFS_MIGRATE_SPEC_H
 #define CFS_MIGRATE_SPEC_H
 
+#include <fcntl.h>
+
 /* stdfd.kind */
 enum stdfd_kind {
 	STDFD_NULL = 0,	  /* /dev/null */
@@ -12,6 +14,10 @@ enum stdfd_kind {
 	STDFD_TTY = 4,	  /* the job's terminal, which passes on what that of who waits is sent */
 	STDFD_CLOSED = 5,
 };
+
+/* stdfd.flags are those of open(2) on x86-64. Of those that count, only O_DIRECT differs on arm64. */
+#define STDFD_SAME_FLAGS (O_ACCMODE | O_APPEND | O_SYNC)
+#define STDFD_DIRECT 040000
 
 /* move_begin.waited: bits */
 enum job_waited {

@@ -95,7 +95,8 @@ static void end_run(struct parser *p, uint64_t end)
 /* The target edits the code of the clock hook (migrate/clocks) before cfs-pages places any page. */
 static bool is_clock_hook(const struct area *a, const char *flags)
 {
-	return a->end - a->start == 4096 && has_flag(flags, " ex") && has_flag(flags, " rr");
+	return a->end - a->start == AREAS_CLOCK_HOOK_BYTES && has_flag(flags, " ex") &&
+	       has_flag(flags, " rr");
 }
 
 static void end_area(struct parser *p, const char *flags)

@@ -9,6 +9,13 @@
 
 #include "migrate/memory/ranges.h"
 
+/* The size of the clock hook's code: the largest page of the architecture. */
+#ifdef __aarch64__
+#define AREAS_CLOCK_HOOK_BYTES 0x10000
+#else
+#define AREAS_CLOCK_HOOK_BYTES 0x1000
+#endif
+
 /* Starts zeroed. */
 struct areas {
 	struct ranges movable; /* private anonymous areas that have pages */

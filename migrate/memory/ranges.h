@@ -6,9 +6,10 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <unistd.h>
 
-/* Memory moves in pages of this size. Only x86-64 has the rest of what is needed. */
-#define PAGE_BYTES UINT64_C(4096)
+/* Memory moves in pages, and only between nodes with the same page size (process/cpu.h). */
+#define PAGE_BYTES ((uint64_t)(unsigned)getpagesize())
 #define ADDRESS_END (UINT64_C(1) << 57)
 
 struct range {

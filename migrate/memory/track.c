@@ -166,7 +166,12 @@ int track_scan(int pagemap, const struct ranges *within, bool protect, struct ra
 	return scan(pagemap, rq, within, present, unwritten);
 }
 
-#ifdef __x86_64__
+#ifdef __aarch64__
+#define FIRST_KERNEL "6.10"
+#else
+#define FIRST_KERNEL "6.7"
+#endif
+
 /*
  * Before Linux 6.13 a page stays marked as protected when mremap(2) moves it, even after a write.
  * Some older kernels have the fix, so this tries it out on two PAGES.
@@ -201,7 +206,7 @@ const char *track_kernel_problem(void)
 	if (uffd < 0)
 		return "the kernel offers no userfaultfd";
 	if (enable(uffd))
-		return "the kernel is older than Linux 6.7";
+		return "the kernel is older than Linux " FIRST_KERNEL;
 	pages = mmap(NULL, 2 * PAGE_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1,
 		     0);
 	if (pages == MAP_FAILED)
@@ -211,9 +216,3 @@ const char *track_kernel_problem(void)
 	return works ? NULL :
 		       "the kernel misses writes to memory after mremap(2), which Linux 6.13 fixes";
 }
-#else
-const char *track_kernel_problem(void)
-{
-	return "the processor is not x86-64";
-}
-#endif

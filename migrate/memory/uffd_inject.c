@@ -1,20 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/memory/uffd_inject.h"
 
-#include <errno.h>
-
-#ifndef __x86_64__
-
-int uffd_inject(pid_t pid, pid_t spared)
-{
-	(void)pid;
-	(void)spared;
-	return -EOPNOTSUPP;
-}
-
-#else
-
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/userfaultfd.h>
 #include <signal.h>
@@ -23,18 +11,17 @@ int uffd_inject(pid_t pid, pid_t spared)
 #include <string.h>
 #include <sys/ptrace.h>
 #include <sys/syscall.h>
-#include <sys/user.h>
 #include <sys/wait.h>
 
 #include "common/cleanup.h"
 #include "common/proc.h"
 #include "common/unix.h"
 #include "migrate/memory/areas.h"
+#include "migrate/process/regs.h"
 
 #define STOP_TIMEOUT_S 2
 #define PICK_TRIES 20
 #define PICK_PAUSE_US 2000
-#define USER_CS_64 0x33
 #define SYSCALL_STOP (SIGTRAP | 0x80)
 #define INTERRUPT_STOP (SIGTRAP | PTRACE_EVENT_STOP << 8)
 /* Requests that older C libraries do not name. */
@@ -46,7 +33,7 @@ struct tracee {
 	pid_t tid;
 	int mem;
 	uint64_t syscall_at;
-	struct user_regs_struct regs;
+	struct regs regs;
 	int held_signal; /* one that cannot be blocked, and came in between */
 };
 
@@ -115,7 +102,7 @@ static int find_syscall(struct tracee *t)
 	len = (ssize_t)(strtoull(line + 1, NULL, 16) - start);
 	len = pread(t->mem, code, (size_t)len < sizeof(code) ? (size_t)len : sizeof(code),
 		    (off_t)start);
-	at = len > 0 ? memmem(code, (size_t)len, "\x0f\x05", 2) : NULL;
+	at = len > 0 ? regs_find_syscall(code, (size_t)len) : NULL;
 	if (!at)
 		return -ENOEXEC;
 	t->syscall_at = start + (uint64_t)(at - code);
@@ -184,18 +171,30 @@ static int run_to(struct tracee *t, int wanted)
 
 static long call(struct tracee *t, long nr, uint64_t arg)
 {
-	struct user_regs_struct regs = t->regs;
-	long r;
+	struct regs regs = t->regs;
+	int r;
 
-	regs.rip = t->syscall_at;
-	regs.orig_rax = UINT64_MAX; /* the kernel must not restart the interrupted call now */
-	regs.rax = (uint64_t)nr;
-	regs.rdi = arg;
-	r = trace(t, PTRACE_SETREGS, 0, (uintptr_t)&regs);
+	regs_start_call(&regs, t->syscall_at, &(struct regs_call){ nr, { arg } });
+	r = regs_set(t->tid, &regs);
 	r = r ? r : run_to(t, SYSCALL_STOP);
 	r = r ? r : run_to(t, SYSCALL_STOP);
-	r = r ? r : trace(t, PTRACE_GETREGS, 0, (uintptr_t)&regs);
-	return r ? r : (long)regs.rax;
+	r = r ? r : regs_get(t->tid, &regs);
+	return r ? r : regs_result(&regs);
+}
+
+/* Lets the kernel restart the thread's call, and makes a harmless one in its place. */
+static int reveal_restart(struct tracee *t)
+{
+	struct regs entry;
+	int r = run_to(t, SYSCALL_STOP);
+
+	r = r ? r : regs_get(t->tid, &entry);
+	if (r)
+		return r;
+	regs_adopt_restart(&t->regs, &entry);
+	regs_replace_call(&entry, &(struct regs_call){ SYS_getpid });
+	r = regs_set(t->tid, &entry);
+	return r ? r : run_to(t, SYSCALL_STOP);
 }
 
 static int take_uffd(struct tracee *t, int pidfd)
@@ -230,12 +229,34 @@ static bool dispatches_syscalls(const struct tracee *t)
 	return conf[0];
 }
 
+/* The thread's signals are blocked. */
+static int take_uffd_and_rewind(struct tracee *t, int pidfd)
+{
+	bool hides_restart = regs_hide_restart(&t->regs, t->mem);
+	struct iovec vectors;
+	int r = regs_get_vectors(t->tid, &vectors);
+
+	if (r)
+		return r;
+	r = hides_restart ? reveal_restart(t) : 0;
+	r = r ? r : take_uffd(t, pidfd);
+	/* From this kind of stop the kernel restarts the call that the thread was in. */
+	run_to(t, INTERRUPT_STOP);
+	regs_set(t->tid, &t->regs);
+	regs_set_vectors(t->tid, vectors);
+	free(vectors.iov_base);
+	/* A signal that came meanwhile must find the thread inside its call, to interrupt it. */
+	if (hides_restart)
+		run_to(t, SYSCALL_STOP);
+	return r;
+}
+
 static int borrow_thread(struct tracee *t, int pidfd)
 {
 	uint64_t mask, all = UINT64_MAX, rseq_at = rseq_cs_address(t), rseq_cs = 0;
-	int r = (int)trace(t, PTRACE_GETREGS, 0, (uintptr_t)&t->regs);
+	int r = regs_get(t->tid, &t->regs);
 
-	if (!r && (t->regs.cs != USER_CS_64 || dispatches_syscalls(t)))
+	if (!r && dispatches_syscalls(t))
 		r = -EOPNOTSUPP;
 	if (!r && rseq_at && pread(t->mem, &rseq_cs, sizeof(rseq_cs), (off_t)rseq_at) < 0)
 		r = -errno;
@@ -244,10 +265,7 @@ static int borrow_thread(struct tracee *t, int pidfd)
 	r = r ? r : (int)trace(t, PTRACE_SETSIGMASK, sizeof(all), (uintptr_t)&all);
 	if (r)
 		return r;
-	r = take_uffd(t, pidfd);
-	/* From this kind of stop the kernel restarts the call that the thread was in. */
-	run_to(t, INTERRUPT_STOP);
-	trace(t, PTRACE_SETREGS, 0, (uintptr_t)&t->regs);
+	r = take_uffd_and_rewind(t, pidfd);
 	trace(t, PTRACE_SETSIGMASK, sizeof(mask), (uintptr_t)&mask);
 	/* The kernel has cleared it, and would not abort the sequence. */
 	if (rseq_cs && pwrite(t->mem, &rseq_cs, sizeof(rseq_cs), (off_t)rseq_at) < 0)
@@ -282,5 +300,3 @@ int uffd_inject(pid_t pid, pid_t spared)
 	trace(&t, PTRACE_DETACH, 0, 0);
 	return r;
 }
-
-#endif

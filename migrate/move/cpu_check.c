@@ -53,6 +53,9 @@ int cpu_history_store(int dir, const char *history)
 int cpu_check_answer(const char *history, const char *node, int status,
 		     const struct msg_cpu_features_rep *rep, char ret_reason[REASON_MAX])
 {
+	if (status == -ENOSYS &&
+	    !cpu_is_same_kind(history, CPU_UNDESCRIBED, ret_reason, REASON_MAX))
+		return -EOPNOTSUPP;
 	/* A refusal would stop every move to the nodes that a rolling upgrade has not reached. */
 	if (status == -ENOSYS) {
 		log_warn("migrate",

@@ -29,6 +29,7 @@
 #include "migrate/context/quorum.h"
 #include "migrate/move/file_offer.h"
 #include "migrate/move/load.h"
+#include "migrate/process/cpu.h"
 #include "migrate/process/rights.h"
 #include "migrate/dump/saved.h"
 #include "migrate/job/spec.h"
@@ -552,13 +553,10 @@ static void take_where(struct load *l, int status, const struct msg_where_rep *r
 		ask(l, MSG_vm_check);
 		return;
 	}
-	if (l->cpu_history) {
-		ask(l, MSG_cpu_features);
-		return;
-	}
-	log_warn("migrate", "%s was saved by an older version of CFS, which did not record the "
-		 "processor: it is started without a comparison", l->req->dir);
-	ask_begin(l);
+	if (!l->cpu_history)
+		log_warn("migrate", "%s was saved by an older version of CFS, which did not record the "
+			 "processor: it is started without a comparison", l->req->dir);
+	ask(l, MSG_cpu_features);
 }
 
 static void take_vm_check(struct load *l, int status, const struct msg_vm_check_rep *rep)
@@ -577,7 +575,7 @@ static void take_cpu(struct load *l, int status, const struct msg_cpu_features_r
 {
 	const char *node = service_node_name(l->svc, l->target);
 	char reason[REASON_MAX] = "";
-	int r = cpu_check_answer(l->cpu_history, node, status, rep, reason);
+	int r = cpu_check_answer(l->cpu_history ?: CPU_UNDESCRIBED, node, status, rep, reason);
 
 	if (r) {
 		refuse(l, r, "%s: %.900s", node, *reason ? reason : wire_error_text(r));

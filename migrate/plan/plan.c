@@ -202,7 +202,13 @@ static bool is_in_vfork(pid_t pid, const char *tid)
 		text[0] = 0;
 	if (f)
 		fclose(f);
-	return sscanf(text, "%ld", &nr) == 1 && (nr == SYS_vfork || nr == SYS_clone || nr == SYS_clone3);
+	if (sscanf(text, "%ld", &nr) != 1)
+		return false;
+#ifdef SYS_vfork
+	if (nr == SYS_vfork)
+		return true;
+#endif
+	return nr == SYS_clone || nr == SYS_clone3;
 }
 
 static void check_thread(struct checker *c, pid_t pid, const char *tid)

@@ -104,11 +104,39 @@ static void find_overflowing(const char *cpu, const char *target, const char *ig
 	}
 }
 
+static unsigned long page_kib(const char *cpu)
+{
+	const char *word = strstr(cpu, CPU_PAGES_KEY);
+
+	return word ? strtoul(word + strlen(CPU_PAGES_KEY), NULL, 10) : 4;
+}
+
+bool cpu_is_same_kind(const char *history, const char *target, char *ret_reason, size_t size)
+{
+	int needed = (int)strcspn(history, BLANKS "\n"), offered = (int)strcspn(target, BLANKS);
+
+	if (needed != offered || memcmp(history, target, (size_t)needed))
+		snprintf(ret_reason, size,
+			 "cpu architecture is %.*s, but the process needs %.*s: choose a node with "
+			 "the same architecture",
+			 offered, target, needed, history);
+	else if (page_kib(history) != page_kib(target))
+		snprintf(ret_reason, size,
+			 "cpu page size is %lu KiB, but the process needs %lu KiB: choose a node "
+			 "whose kernel has the same page size",
+			 page_kib(target), page_kib(history));
+	else
+		return true;
+	return false;
+}
+
 bool cpu_can_run(const char *history, const char *target, const char *ignored, char *ret_reason,
 		 size_t size)
 {
 	char missing[CPU_TEXT_MAX] = "", overflowing[CPU_TEXT_MAX] = "";
 
+	if (*history && !cpu_is_same_kind(history, target, ret_reason, size))
+		return false;
 	for (const char *cpu = history; *cpu; cpu = next_line(cpu)) {
 		find_missing(cpu, target, ignored, missing);
 		find_overflowing(cpu, target, ignored, overflowing);

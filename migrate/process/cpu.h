@@ -20,11 +20,19 @@
 /* The environment variable with the features that the administrator does not want compared. */
 #define CPU_IGNORE_ENV "CFS_CPU_IGNORE"
 
+/* A word such as pages=16 gives the page size in KiB. Without it, that is 4. */
+#define CPU_PAGES_KEY "pages="
+/* All that is known of a version of CFS that describes no processor: it ran nowhere else. */
+#define CPU_UNDESCRIBED "x86_64"
+
 /* Describes this node's processor, without a newline. */
 void cpu_describe(char ret_text[CPU_TEXT_MAX]);
 
 /* HISTORY (NULL: none) with the line CPU added unless it is there. malloc'ed; NULL: no memory. */
 char *cpu_history_add(const char *history, const char *cpu);
+
+/* Has TARGET the architecture and the page size of HISTORY? If not, RET_REASON names both. */
+bool cpu_is_same_kind(const char *history, const char *target, char *ret_reason, size_t size);
 
 /*
  * Can the processor TARGET run a job with this HISTORY? If not, RET_REASON names the features and

@@ -7,7 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/auxv.h>
+#include <sys/prctl.h>
 #include <sys/utsname.h>
+#include <unistd.h>
 
 #include "common/bytes.h"
 #include "migrate/process/cpu.h"
@@ -17,6 +19,14 @@ static void add_word(char text[CPU_TEXT_MAX], const char *word)
 	size_t used = strlen(text);
 
 	snprintf(text + used, CPU_TEXT_MAX - used, " %s", word);
+}
+
+static void add_number(char text[CPU_TEXT_MAX], const char *prefix, int number)
+{
+	char word[32];
+
+	snprintf(word, sizeof(word), "%s%d", prefix, number);
+	add_word(text, word);
 }
 
 #ifdef __x86_64__
@@ -167,22 +177,50 @@ static void add_features(char text[CPU_TEXT_MAX])
 
 #else
 
-static void add_bits(char text[CPU_TEXT_MAX], const char *name, unsigned long bits)
-{
-	char word[32];
+/* The bits of AT_HWCAP and AT_HWCAP2, named as in /proc/cpuinfo. "-": it is no instruction set. */
+#define HWCAP_NAMES \
+	"fp asimd - aes pmull sha1 sha2 crc32 atomics fphp asimdhp cpuid asimdrdm jscvt fcma " \
+	"lrcpc dcpop sha3 sm3 sm4 asimddp sha512 sve asimdfhm dit uscat ilrcpc flagm - sb " \
+	"paca pacg"
+#define HWCAP2_NAMES \
+	"dcpodp sve2 sveaes svepmull svebitperm svesha3 svesm4 flagm2 frint svei8mm svef32mm " \
+	"svef64mm svebf16 i8mm bf16 dgh rng bti mte ecv afp rpres mte3 sme"
 
-	for (unsigned i = 0; bits; i++, bits >>= 1) {
-		snprintf(word, sizeof(word), "%s.%u", name, i);
-		if (bits & 1)
-			add_word(text, word);
+/* A bit without a name is called PREFIX and its number. Other nodes compare these words. */
+static void add_bits(char text[CPU_TEXT_MAX], const char *prefix, unsigned long bits, char *names)
+{
+	for (int i = 0; bits; i++, bits >>= 1) {
+		const char *name = strsep(&names, " ");
+
+		if (bits & 1 && !name)
+			add_number(text, prefix, i);
+		else if (bits & 1 && *name != '-')
+			add_word(text, name);
 	}
 }
 
-/* On other architectures programs learn the features from the auxiliary vector. */
+/* The return addresses on a stack are signed with it. The kernel emulates the register. */
+static const char *signing_algorithm(void)
+{
+	enum { APA = 0xf0, API = 0xf00 };
+	uint64_t isar1;
+
+	__asm__ volatile("mrs %0, id_aa64isar1_el1" : "=r"(isar1));
+	return isar1 & APA ? "pac-qarma5" : isar1 & API ? "pac-impdef" : "pac-qarma3";
+}
+
+/* On arm64 programs learn the features from the auxiliary vector. */
 static void add_features(char text[CPU_TEXT_MAX])
 {
-	add_bits(text, "hwcap", getauxval(AT_HWCAP));
-	add_bits(text, "hwcap2", getauxval(AT_HWCAP2));
+	int sve = prctl(PR_SVE_GET_VL, 0, 0, 0, 0);
+
+	add_bits(text, "hwcap.", getauxval(AT_HWCAP), (char[]){ HWCAP_NAMES });
+	add_bits(text, "hwcap2.", getauxval(AT_HWCAP2), (char[]){ HWCAP2_NAMES });
+	/* A running loop relies on the length of the vectors, so longer ones will not do either. */
+	if (sve > 0)
+		add_number(text, "sve-bits=", 8 * (sve & PR_SVE_VL_LEN_MASK));
+	if (getauxval(AT_HWCAP) & HWCAP_PACA)
+		add_word(text, signing_algorithm());
 }
 
 #endif
@@ -192,5 +230,7 @@ void cpu_describe(char ret_text[CPU_TEXT_MAX])
 	struct utsname u;
 
 	snprintf(ret_text, CPU_TEXT_MAX, "%s", uname(&u) ? "unknown" : u.machine);
+	if (getpagesize() != 4096)
+		add_number(ret_text, CPU_PAGES_KEY, getpagesize() >> 10);
 	add_features(ret_text);
 }

@@ -279,7 +279,7 @@ struct reading {
 	struct page_list list;
 	struct ranges unread;
 	size_t len;
-	uint8_t batch[BATCH_MAX];
+	uint8_t batch[]; /* BATCH_MAX bytes */
 };
 
 static void read_pages(uv_work_t *work)
@@ -310,7 +310,7 @@ static struct loan *loan_for(const struct rpc_conn *conn, uint64_t move)
 
 static int start_reading(struct loan *l, struct rpc_req *rq, const struct wire_blob *list)
 {
-	_cleanup_free_ struct reading *r = malloc(sizeof(*r));
+	_cleanup_free_ struct reading *r = malloc(sizeof(*r) + BATCH_MAX);
 	int index;
 
 	if (!r)

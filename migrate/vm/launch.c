@@ -32,8 +32,8 @@ static const char *find_qemu(void)
 	return NULL;
 }
 
-/* Without them a /dev/kvm may still exist, but it cannot run an ordinary guest. */
-static bool has_vmx_or_svm(void)
+/* Without VT-x or AMD-V a /dev/kvm may still exist, but it cannot run an ordinary guest. */
+static bool may_virtualize(void)
 {
 #ifdef __x86_64__
 	enum { VMX = 1 << 5, SVM = 1 << 2 };
@@ -42,7 +42,7 @@ static bool has_vmx_or_svm(void)
 	return (__get_cpuid(1, &a, &b, &c, &d) && c & VMX) ||
 	       (__get_cpuid(0x80000001, &a, &b, &c, &d) && c & SVM);
 #else
-	return false;
+	return true;
 #endif
 }
 
@@ -60,7 +60,7 @@ static const char *why_no_kvm(const struct msg_job_start_req *job)
 {
 	const struct rights user = { job->cred.uid, job->cred.gid, job->groups };
 
-	if (!has_vmx_or_svm())
+	if (!may_virtualize())
 		return "the node's processor has neither VT-x nor AMD-V";
 	switch (rights_use(&user, try_kvm, NULL)) {
 	case 0:
@@ -77,11 +77,21 @@ static const char *why_no_kvm(const struct msg_job_start_req *job)
 bool vm_fits_node(const struct vm_start *start, char ret_reason[REASON_MAX])
 {
 	const char *no_kvm = vm_spec_has_kvm(&start->spec) ? why_no_kvm(&start->job) : NULL;
+	const char *arch = vm_spec_arch(&start->spec), *firmware = vm_spec_firmware(&start->spec);
 
-	if (!find_qemu())
+	if (strcmp(arch, VM_ARCH))
 		format_line(ret_reason, REASON_MAX,
-			    VM_QEMU " is not installed: install the package qemu-system-x86, or "
-				    "choose another node");
+			    "cpu architecture is " VM_ARCH ", but the virtual machine needs %s: "
+			    "choose a node with the same architecture",
+			    arch);
+	else if (!find_qemu())
+		format_line(ret_reason, REASON_MAX,
+			    VM_QEMU " is not installed: install the package " VM_QEMU_PACKAGE
+				    ", or choose another node");
+	else if (firmware && access(firmware, R_OK))
+		format_line(ret_reason, REASON_MAX,
+			    "%s is missing: install the package qemu-efi-aarch64, or give --kernel",
+			    firmware);
 	else if (no_kvm)
 		format_line(ret_reason, REASON_MAX,
 			    "the virtual machine needs KVM, but %s: choose another node", no_kvm);

@@ -14,6 +14,7 @@
 #define MACHINE "pc-i440fx-7.2"
 /* x86-64-v2 with AES. With `enforce`, QEMU refuses a node that lacks a feature. */
 #define PROCESSOR "qemu64,+aes,+pni,+popcnt,+sse4.1,+sse4.2,+ssse3,enforce"
+#define ARM64_MACHINE "virt-7.2,gic-version=3"
 #define SANDBOX "on,obsolete=deny,elevateprivileges=deny,spawn=deny"
 
 /* Also ends a word that was begun. */
@@ -50,11 +51,23 @@ static void put_disk(struct wire_writer *w, const struct vm_spec *spec)
 	put_option(w, "-device", "virtio-blk-pci,drive=disk,werror=stop,rerror=stop,bootindex=1");
 }
 
-static void put_hardware(struct wire_writer *w, const struct vm_spec *spec)
+static void put_board(struct wire_writer *w, const struct vm_spec *spec)
 {
+	if (!strcmp(vm_spec_arch(spec), "aarch64")) {
+		put_option(w, "-machine", ARM64_MACHINE);
+		/* KVM on arm64 offers no other model than the node's own. */
+		put_option(w, "-cpu", vm_spec_has_kvm(spec) ? "host" : "cortex-a72");
+		put_option(w, "-bios", vm_spec_firmware(spec));
+		return;
+	}
 	put_option(w, "-machine", spec->hide_bios ? MACHINE : MACHINE ",graphics=off");
 	put_option(w, "-global", "PIIX4_PM.disable_s3=1");
 	put_option(w, "-cpu", PROCESSOR);
+}
+
+static void put_hardware(struct wire_writer *w, const struct vm_spec *spec)
+{
+	put_board(w, spec);
 	put_option(w, "-smp", spec->cpus);
 	put_word(w, "-m");
 	text_printf(w, "%s", spec->memory);

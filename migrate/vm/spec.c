@@ -9,15 +9,16 @@
 #include "common/input.h"
 #include "wire/text.h"
 
+#define ARM64_UEFI "/usr/share/qemu-efi-aarch64/QEMU_EFI.fd"
 #define KEY(name) { #name "=", offsetof(struct vm_spec, name) }
 
 static const struct {
 	const char *prefix;
 	size_t offset;
 } keys[] = {
-	KEY(disk),   KEY(format),    KEY(memory),   KEY(cpus),	    KEY(kernel),
-	KEY(initrd), KEY(append),    KEY(accel),    KEY(migration), KEY(quiet),
-	KEY(qemu),   KEY(addresses), KEY(incoming), KEY(no_kvm),    KEY(hide_bios),
+	KEY(disk),     KEY(format), KEY(memory),    KEY(cpus),	KEY(kernel), KEY(initrd),
+	KEY(append),   KEY(accel),  KEY(migration), KEY(quiet), KEY(qemu),   KEY(addresses),
+	KEY(incoming), KEY(no_kvm), KEY(hide_bios), KEY(arch),
 };
 
 static const char **value_of(struct vm_spec *spec, size_t key)
@@ -60,6 +61,7 @@ static bool is_valid(const struct vm_spec *s)
 	return s->disk && *s->disk == '/' && (is(s->format, "raw") || is(s->format, "qcow2")) &&
 	       is_number(s->memory, VM_MEMORY_MIN, VM_MEMORY_MAX) &&
 	       is_number(s->cpus, 1, VM_CPUS_MAX) &&
+	       (!s->arch || is(s->arch, "x86_64") || is(s->arch, "aarch64")) &&
 	       (!s->accel || vm_spec_has_kvm(s) || is(s->accel, "tcg")) &&
 	       (!s->migration || vm_spec_is_live(s) || is(s->migration, "stop"));
 }
@@ -94,6 +96,16 @@ int vm_spec_put(struct wire_writer *w, const char *program, const struct vm_spec
 		text_put(w, value, strlen(value) + 1);
 	}
 	return w->err;
+}
+
+const char *vm_spec_arch(const struct vm_spec *spec)
+{
+	return spec->arch ?: "x86_64";
+}
+
+const char *vm_spec_firmware(const struct vm_spec *spec)
+{
+	return is(spec->arch, "aarch64") && !spec->kernel ? ARM64_UEFI : NULL;
 }
 
 bool vm_spec_has_kvm(const struct vm_spec *spec)

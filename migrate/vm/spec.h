@@ -11,16 +11,25 @@
 #include "wire/codec.h"
 
 #define VM_COMMAND "cfs-vm"
-#define VM_QEMU "qemu-system-x86_64"
+/* A node runs only machines of its own architecture. */
+#ifdef __aarch64__
+#define VM_ARCH "aarch64"
+#define VM_QEMU_PACKAGE "qemu-system-arm"
+#else
+#define VM_ARCH "x86_64"
+#define VM_QEMU_PACKAGE "qemu-system-x86"
+#endif
+#define VM_QEMU "qemu-system-" VM_ARCH
 #define VM_MEMORY_MIN (UINT64_C(8) << 20)
 #define VM_MEMORY_MAX (UINT64_C(512) << 30)
 #define VM_CPUS_MAX 240
-#define VM_APPEND_MAX 2047 /* of Linux on x86 */
+#define VM_APPEND_MAX 2047 /* of Linux on x86 and arm64 */
 /* Only the job's network namespace sees it, so all guests can have the same. */
 #define VM_GUEST_MAC "52:54:00:12:34:56"
 
 /* All strings are borrowed. NULL: not given. */
 struct vm_spec {
+	const char *arch; /* as uname(2) names it; see vm_spec_arch() */
 	const char *disk;
 	const char *format; /* raw or qcow2 */
 	const char *memory; /* in bytes */
@@ -42,6 +51,10 @@ bool vm_spec_is_command(const struct wire_blob *argv);
 int vm_spec_parse(const struct wire_blob *argv, struct vm_spec *ret_spec);
 /* Appends PROGRAM and the words, each ended by NUL. 0 or -errno. */
 int vm_spec_put(struct wire_writer *w, const char *program, const struct vm_spec *spec);
+/* x86_64 if SPEC names none. */
+const char *vm_spec_arch(const struct vm_spec *spec);
+/* The file that the machine boots from, if QEMU does not bring it along; else NULL. */
+const char *vm_spec_firmware(const struct vm_spec *spec);
 bool vm_spec_has_kvm(const struct vm_spec *spec);
 bool vm_spec_is_live(const struct vm_spec *spec);
 

@@ -21,6 +21,7 @@ Release:        %{cfs_revision}%{?dist}
 Summary:        Cluster filesystem with a cluster-wide /proc and process migration
 License:        GPL-2.0-or-later AND GPL-2.0-only AND MIT%{?with_private_raft: AND LGPL-3.0-only WITH LGPL-3.0-linking-exception}
 Source0:        cfs-%{version}.tar.xz
+ExclusiveArch:  x86_64 aarch64
 
 BuildRequires:  gcc gcc-c++ make glibc-static leveldb-devel uthash-devel xxhash-devel /usr/bin/protoc-c
 BuildRequires:  pkgconfig(libquorum)

@@ -10,6 +10,21 @@
 #include "migrate/clocks/symbols.h"
 
 #define MATCH(code) site_match((const uint8_t *)(code), sizeof(code) - 1, SITE_CLOCK_GETTIME)
+
+#ifdef __aarch64__
+#define MOV "\x28\x0e\x80\xd2"
+#define SVC "\x01\0\0\xd4"
+
+Test(site, allows_only_moves_that_keep_the_number)
+{
+	cr_assert_eq(MATCH(MOV SVC), 8);
+	cr_assert_eq(MATCH(MOV "\xe0\x03\x02\xaa\x00\x7c\x40\x93" SVC), 16);
+	cr_assert_eq(MATCH(MOV "\xe8\x03\x02\xaa" SVC), 0, "mov x8, x2");
+	cr_assert_eq(MATCH(MOV "\x20\0\0\xf9" SVC), 0, "a store");
+	cr_assert_eq(MATCH(MOV "\xe0\x03\x02\xaa\x01"), 0);
+	cr_assert_eq(MATCH("\x48\x0e\x80\xd2" SVC), 0);
+}
+#else
 #define MOV "\xb8\xe4\0\0\0"
 #define SYSCALL "\x0f\x05"
 
@@ -23,6 +38,7 @@ Test(site, allows_only_moves_that_keep_the_number)
 	cr_assert_eq(MATCH(MOV "\x89\xd7\x0f"), 0);
 	cr_assert_eq(MATCH("\xb8\xe5\0\0\0" SYSCALL), 0);
 }
+#endif
 
 static uint64_t gap_above_libc(const char *more_maps)
 {
@@ -45,7 +61,7 @@ Test(space, leaves_holes_heap_and_stack_alone)
 {
 	cr_assert_eq(gap_above_libc("7f0000500000-7f0000600000 rw-p 00000000 00:00 0 \n"
 				    "7ffc00000000-7ffc00021000 rw-p 00000000 00:00 0  [stack]\n"),
-		     0x7f0000601000);
+		     0x7f0000600000 + (uint64_t)getpagesize());
 	cr_assert_eq(gap_above_libc("7f0000100000-7f0000200000 rw-p 00000000 00:00 0  [heap]\n"),
 		     0);
 	cr_assert_eq(gap_above_libc("7f0000900000-7ffffffff000 rw-p 00000000 00:00 0  [stack]\n"),
@@ -53,7 +69,6 @@ Test(space, leaves_holes_heap_and_stack_alone)
 	cr_assert_eq(gap_above_libc("7f0000100000-7f0100000000 rw-p 00000000 00:00 0 \n"), 0);
 }
 
-#ifdef __x86_64__
 Test(symbols, agree_with_the_dynamic_linker)
 {
 	struct symbols lib;
@@ -68,7 +83,6 @@ Test(symbols, agree_with_the_dynamic_linker)
 	cr_assert_eq(symbols_open(&lib, &s, s.libc + 4096), -ENOEXEC);
 	space_release(&s);
 }
-#endif
 
 Test(offsets, add_the_stay_and_leave_out_the_restore)
 {

@@ -408,7 +408,7 @@ Test(plan, a_child_of_vfork_that_lingers_is_named, .timeout = 240)
 		if (vfork() == 0) {
 			prctl(PR_SET_PDEATHSIG, SIGKILL);
 			for (;;)
-				syscall(SYS_pause);
+				syscall(SYS_ppoll, NULL, 0, NULL, NULL);
 		}
 		_exit(0);
 	}

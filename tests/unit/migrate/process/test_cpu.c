@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/auxv.h>
 
 #include "common/cleanup.h"
 #include "migrate/process/cpu.h"
@@ -36,7 +37,17 @@ Test(cpu, missing_features_are_named_once)
 {
 	expect(HASWELL "\n", SANDY, NULL, "cpu lacks fma avx2, ");
 	expect(HASWELL "\n" ZEN2 "\n", SANDY, NULL, "cpu lacks fma avx2 xsavec, ");
-	expect("aarch64 hwcap.0\n", SANDY, NULL, "cpu lacks aarch64 hwcap.0, ");
+}
+
+Test(cpu, architecture_and_page_size_are_named_and_cannot_be_ignored)
+{
+	expect("aarch64 fp\n", SANDY, "aarch64 fp",
+	       "cpu architecture is x86_64, but the process needs aarch64: ");
+	expect(CPU_UNDESCRIBED, "aarch64 fp", NULL, "cpu architecture is aarch64, ");
+	expect("aarch64 fp\n", "aarch64 pages=64 fp", NULL,
+	       "cpu page size is 64 KiB, but the process needs 4 KiB: ");
+	expect("aarch64 pages=16 fp\n", "aarch64 fp", "pages=16", "cpu page size is 4 KiB, ");
+	expect("aarch64 pages=16 fp\n", "aarch64 pages=16 fp sve", NULL, NULL);
 }
 
 Test(cpu, only_whole_words_match)
@@ -68,7 +79,7 @@ Test(cpu, ignored_features_do_not_count)
 
 Test(cpu, a_long_list_leaves_room_for_the_remedy)
 {
-	char history[8192] = "", reason[1024];
+	char history[8192] = "x86_64 ", reason[1024];
 
 	for (int i = 0; i < 500; i++)
 		sprintf(history + strlen(history), "feature%d ", i);
@@ -106,11 +117,24 @@ Test(cpu, the_description_agrees_with_the_compiler)
 		{ "erms", false },
 		{ "hypervisor", false },
 	};
-	char here[CPU_TEXT_MAX], reason[1024];
+	char here[CPU_TEXT_MAX], needed[64], reason[1024];
 
 	cpu_describe(here);
-	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
-		cr_expect_eq(cpu_can_run(known[i].word, here, NULL, reason, sizeof(reason)),
+	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
+		snprintf(needed, sizeof(needed), "x86_64 %s", known[i].word);
+		cr_expect_eq(cpu_can_run(needed, here, NULL, reason, sizeof(reason)),
 			     known[i].is_there, "%s in %s", known[i].word, here);
+	}
+}
+#else
+Test(cpu, the_description_agrees_with_the_c_library)
+{
+	char here[CPU_TEXT_MAX];
+
+	cpu_describe(here);
+	cr_expect(strstr(here, " fp asimd "), "%s", here);
+	cr_expect_eq(!strstr(here, " sve-bits="), !(getauxval(AT_HWCAP) & HWCAP_SVE));
+	cr_expect_eq(!strstr(here, " pacg"), !(getauxval(AT_HWCAP) & HWCAP_PACG));
+	cr_expect_eq(!strstr(here, " bti"), !(getauxval(AT_HWCAP2) & HWCAP2_BTI));
 }
 #endif

@@ -8,28 +8,17 @@
  */
 #include "migrate/clocks/hook.h"
 
-	.section .note.GNU-stack, "", %progbits
-#ifdef __x86_64__
 #include <asm/unistd.h>
 #include <cet.h>
-#endif
 
+	.section .note.GNU-stack, "", %progbits
 	.section .rodata
 	.globl hook_code
 	.hidden hook_code
 hook_code:
 .Lcode:
 
-#ifdef __x86_64__
-
 #define TABLE(offset) (.Lcode + HOOK_CODE_SIZE + offset)(%rip)
-#define CLOCK_PROCESS 2
-#define CLOCK_THREAD 3
-/* A negative clock id is ~ID << 3 | KIND. The ID 0 means the caller. */
-#define KIND_PROCESS 2
-#define KIND_THREAD 6
-#define RUSAGE_CHILDREN -1
-#define RUSAGE_THREAD 1
 
 .macro save_registers
 	push %rdx
@@ -171,7 +160,6 @@ hook_code:
 	mov %rdx, 8(%r11)
 	ret
 
-#endif
 	.org HOOK_SIGNATURE
 	.ascii "CFS clock hook 1"
 	.org HOOK_TRAMPOLINES

@@ -17,6 +17,7 @@ enum proc_file_flags {
 	PF_ZERO = 1 << 6,
 	PF_THREAD = 1 << 7,
 	PF_ROOT = 1 << 8,
+	PF_STATM = 1 << 9,
 };
 
 enum proc_file {

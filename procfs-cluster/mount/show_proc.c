@@ -11,6 +11,7 @@
 
 #include "cluster/local/cpid.h"
 #include "procfs-cluster/mount/show.h"
+#include "procfs-cluster/page_counts.h"
 #include "procfs-cluster/rewrite.h"
 #include "procfs-cluster/scan.h"
 
@@ -80,8 +81,9 @@ static void put_stat(struct show *s, struct text t, const struct summary *summar
 		.hide = s->hide,
 		.is_below_top = cpid_pid(s->fs->host->pid_bits, s->node.cpid) == 1 && scans_wants_root(s->fs->scans, s->caller),
 	};
+	int r = rewrite_stat_for_reader(t, &view, &s->out);
 
-	show_end(s, rewrite_stat_for_reader(t, &view, &s->out));
+	show_end(s, r ? r : page_counts_convert(&s->out, PAGE_COUNTS_STAT, PAGE_COUNTS_UNIT, getpagesize()));
 }
 
 static void summary_known(void *ctx, const struct summary *summary)
@@ -142,6 +144,8 @@ static void put_by_cpid(struct show *s, struct text t)
 	text_put(&s->out, t.p, text_len(t));
 	if (is_stat(s))
 		nodes_fetch(s->fs->nodes, 1u << NODE_FILE_stat, 0, boot_known, s);
+	else if (s->node.id == TREE_P_statm || s->node.id == TREE_T_statm)
+		show_end(s, page_counts_convert(&s->out, PAGE_COUNTS_STATM, PAGE_COUNTS_UNIT, getpagesize()));
 	else
 		show_end(s, 0);
 }

@@ -20,6 +20,7 @@
 #include "common/unix.h"
 #include "procfs-cluster/files.h"
 #include "procfs-cluster/node/local_internal.h"
+#include "procfs-cluster/page_counts.h"
 #include "procfs-cluster/procdir.h"
 #include "procfs-cluster/stat_times.h"
 
@@ -191,7 +192,7 @@ int local_cook(struct local *l, const char *path, unsigned flags, size_t max, re
 {
 	int r;
 
-	if (!(flags & (PF_STAT | PF_STATUS)))
+	if (!(flags & (PF_STAT | PF_STATM | PF_STATUS)))
 		return (flags & PF_BULK ? procdir_read_bulk : procdir_read)(l->proc_fd, path, max, out);
 	r = local_raw_bulk(l, path);
 	if (r < 0)
@@ -199,8 +200,12 @@ int local_cook(struct local *l, const char *path, unsigned flags, size_t max, re
 	if (!l->raw.len)
 		return -ESRCH;
 	r = flags & PF_STAT ? stat_times_correct(jobs_times(l->jobs), strstr(path, "task/"), &l->raw) : 0;
+	if (!r && !(flags & PF_STATUS))
+		r = page_counts_convert(&l->raw, flags & PF_STAT ? PAGE_COUNTS_STAT : PAGE_COUNTS_STATM, getpagesize(), PAGE_COUNTS_UNIT);
 	if (r < 0)
 		return r;
+	if (flags & PF_STATM)
+		return text_put(out, (const char *)l->raw.buf, l->raw.len);
 	return (flags & PF_STAT ? rewrite_stat : rewrite_status)(local_text(&l->raw), map, map_ctx, out);
 }
 

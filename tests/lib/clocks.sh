@@ -2,7 +2,6 @@
 # shellcheck shell=bash
 #
 # For the tests that move tests/migrate/move_clocks. It starts on node1, and is $pid there.
-[[ $(uname -m) == x86_64 ]] || skip "needs x86-64"
 # shellcheck disable=SC2034
 clocks=${CFS_BUILDDIR:-$CFS_SRCDIR/build}/tests/migrate/move_clocks
 

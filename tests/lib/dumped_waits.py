@@ -19,8 +19,9 @@ from shell_jobs import eventually, read, same
 
 CRIU = sys.argv[1]
 WAITERS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "waiters.py")
-TIMED = ["poll", "poll_many", "poll_nothing", "nanosleep", "nanosleep_rest", "realtime",
-         "monotonic_rest", "futex", "futex_shared"]
+HAS_POLL = os.uname().machine == "x86_64"
+TIMED = ["poll", "poll_many", "poll_nothing"] if HAS_POLL else []
+TIMED += ["nanosleep", "nanosleep_rest", "realtime", "monotonic_rest", "futex", "futex_shared"]
 ENDLESS = ["poll_forever", "sleep_forever", "pause", "select", "read"]
 NSEC = 10**9
 ROUNDING_NS = 2 * 10**6  # poll counts milliseconds, and timers have slack
@@ -167,7 +168,7 @@ def during_dump(action, nth_read=0):
 
 def foreign_timer():
     """One read of the list skips the thread's timer, and shows a short one of another process."""
-    p = Process(["poll"])
+    p = Process(TIMED[:1])
     sightings = itertools.count()
 
     def swap(timer):
@@ -217,6 +218,9 @@ def time_namespace():
 
 
 def event_during_dump():
+    if not HAS_POLL:
+        print("skipped: needs the system call poll")
+        return
     for nth_read in 0, 1:
         p = Process(["poll", "poll_many", "poll_forever"])
         with open("fifo", "wb", 0) as fifo, during_dump(lambda: fifo.write(b"x"), nth_read):
@@ -227,7 +231,7 @@ def event_during_dump():
 
 
 def signal_during_dump():
-    for main in "poll", "pause":
+    for main in TIMED[0], "pause":
         p = Process([main, "futex", "nanosleep", *ENDLESS])
         with during_dump(p.interrupt):
             p.dump()
@@ -237,7 +241,7 @@ def signal_during_dump():
 
 
 def stop_during_dump():
-    p = Process(["poll"])
+    p = Process(TIMED[:1])
     with during_dump(lambda: os.kill(p.pid, signal.SIGSTOP)):
         p.dump()
     p.continues()

@@ -4,6 +4,7 @@
 #
 # For the tests of cfs run --vm, after functions.sh. They have one machine at a time, with the
 # cluster pid $vm. Its user is nobody, and its guest prints a line of hex digits for each step.
+[[ $HOSTTYPE == x86_64 ]] || skip "needs x86-64, for its guest"
 requires_program qemu-system-x86_64
 # shellcheck source=tests/lib/addresses.sh
 . "$CFS_SRCDIR/tests/lib/addresses.sh"

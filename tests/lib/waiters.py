@@ -13,8 +13,10 @@ import sys
 import threading
 import time
 
-# x86-64
-READ, POLL, SELECT, PAUSE, NANOSLEEP, FUTEX, CLOCK_NANOSLEEP = 0, 7, 23, 34, 35, 202, 230
+IS_ARM64 = os.uname().machine == "aarch64"
+READ, NANOSLEEP, FUTEX, CLOCK_NANOSLEEP = (63, 101, 98, 115) if IS_ARM64 else (0, 35, 202, 230)
+POLL, SELECT, PAUSE = 7, 23, 34  # only on x86-64
+PSELECT, PPOLL = 72, 73  # what arm64 has instead
 FUTEX_WAIT, FUTEX_WAIT_PRIVATE = 0, 128
 Timespec = ctypes.c_long * 2
 libc = ctypes.CDLL(None, use_errno=True)
@@ -33,10 +35,10 @@ def arguments(call, seconds):
         "monotonic_rest": (CLOCK_NANOSLEEP, time.CLOCK_MONOTONIC, 0, span, Timespec()),
         "futex": (FUTEX, word, FUTEX_WAIT_PRIVATE, 0, span),
         "futex_shared": (FUTEX, word, FUTEX_WAIT, 0, span),
-        "poll_forever": (POLL, fds, 1, -1),
+        "poll_forever": (PPOLL, fds, 1, 0, 0) if IS_ARM64 else (POLL, fds, 1, -1),
         "sleep_forever": (NANOSLEEP, Timespec(1 << 62, 0), 0),
-        "pause": (PAUSE, 0),
-        "select": (SELECT, 0, 0, 0, 0, 0),
+        "pause": (PPOLL, 0, 0, 0, 0) if IS_ARM64 else (PAUSE, 0),
+        "select": (PSELECT if IS_ARM64 else SELECT, 0, 0, 0, 0, 0, 0),
         "read": (READ, fifo, word, 1),
     }[call]
 

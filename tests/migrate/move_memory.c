@@ -30,7 +30,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PAGE ((size_t)4096)
+#define PAGE ((size_t)getpagesize())
 #define WORDS (PAGE / 8)
 #define SMALL 64 /* pages */
 #define RW (PROT_READ | PROT_WRITE)
@@ -282,7 +282,7 @@ static void make_memory(size_t mib)
 	for (int i = 0; i < FIRST_THREAD; i++)
 		make_region(&regions[i], SMALL, i == SHARED ? MAP_SHARED | MAP_ANONYMOUS : PRIVATE);
 	for (int i = FIRST_THREAD; i < REGIONS; i++)
-		make_region(&regions[i], mib * 256 / (REGIONS - FIRST_THREAD), PRIVATE);
+		make_region(&regions[i], (mib << 20) / PAGE / (REGIONS - FIRST_THREAD), PRIVATE);
 	must(!mprotect(regions[UNREADABLE].base, SMALL * PAGE, PROT_NONE), "mprotect");
 	must(!mlock(regions[LOCKED].base, SMALL * PAGE), "mlock");
 	pthread_mutexattr_init(&attr);

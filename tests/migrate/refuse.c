@@ -79,7 +79,7 @@ static void *in_vfork(void *arg)
 	if (vfork() == 0) {
 		prctl(PR_SET_PDEATHSIG, SIGKILL);
 		for (;;)
-			syscall(SYS_pause);
+			syscall(SYS_ppoll, NULL, 0, NULL, NULL);
 	}
 	return NULL;
 }

@@ -8,7 +8,6 @@ criu=$(sed -n 's/^#define CFS_CRIU_PATH "\(.*\)"/\1/p' "$CFS_BUILDDIR/config.h")
 requires_root
 requires_program python3
 requires_program "$criu"
-[[ $(uname -m) == x86_64 ]] || skip "needs x86-64"
 grep -qs "^now at" /proc/timer_list || skip "needs /proc/timer_list"
 unshare --pid --time --fork --mount-proc true 2>/dev/null || skip "needs pid and time namespaces"
 

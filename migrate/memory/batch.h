@@ -13,7 +13,8 @@
 
 #define BATCH_PAGES 64u
 #define BATCH_HEAD 8u
-#define BATCH_MAX (BATCH_HEAD + BATCH_PAGES * (8 + PAGE_BYTES))
+#define BATCH_BYTES(page) (BATCH_HEAD + BATCH_PAGES * (8 + (page)))
+#define BATCH_MAX BATCH_BYTES(PAGE_BYTES)
 #define BATCH_ZERO UINT64_C(1) /* in an address: the page holds only zeros */
 
 struct page_list {

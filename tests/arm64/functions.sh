@@ -8,7 +8,8 @@ requires_guests
 movers=$CFS_BUILDDIR/arm64/tests/migrate
 [[ -x $movers/move_vectors ]] || skip "needs the cross build of ./check arm64-guests"
 trap guests_cleanup EXIT
-slowdown=5
+slowdown=9
+options=()	# for `guests up`
 export ON_LIMIT=900
 
 on() { in_guest "$@"; }
@@ -16,7 +17,7 @@ are_up() { [[ $(on node1 cfs status --json | grep -o '"UP"' | wc -l) == "$1" ]];
 
 cluster_up() # DEBIAN ARCH...
 {
-	local arch n=0 options=()
+	local arch n=0
 	for arch in "${@:2}"; do options+=(--arch "node$((++n))=$arch"); done
 	guests up "$n" --debian "$1" --slow-clocks "$slowdown" "${options[@]}"
 	guests cluster

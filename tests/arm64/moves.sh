@@ -27,6 +27,7 @@ there_and_back()
 	eventually 60 "its parent has its status" has_printed "status 0" 1
 }
 
+options=(--cpu "node1=max,pauth-impdef=on" --cpu "node2=max,pauth-impdef=on")
 cluster_up "${1:-12}" "${2:-arm64}" "${2:-arm64}"
 check_files node1 node2
 check_proc node1 node2
@@ -38,7 +39,6 @@ there_and_back
 
 start_mover move_vectors 3600
 eventually 60 "it is ready" has_printed ready 1
-on node1 cfs checkpoint "$pid" /cluster/vectors
 there_and_back
 
 step "CPU times"

@@ -21,7 +21,7 @@ CRIU = sys.argv[1]
 WAITERS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "waiters.py")
 HAS_POLL = os.uname().machine == "x86_64"
 TIMED = ["poll", "poll_many", "poll_nothing"] if HAS_POLL else []
-TIMED += ["nanosleep", "nanosleep_rest", "realtime", "monotonic_rest", "futex", "futex_shared"]
+TIMED += ["futex", "futex_shared", "nanosleep", "nanosleep_rest", "realtime", "monotonic_rest"]
 ENDLESS = ["poll_forever", "sleep_forever", "pause", "select", "read"]
 NSEC = 10**9
 ROUNDING_NS = 2 * 10**6  # poll counts milliseconds, and timers have slack

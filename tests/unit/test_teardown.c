@@ -9,6 +9,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/lib/emulated.h"
+
 static void fail_as_told(void)
 {
 	const char *how = getenv("TEARDOWN") ?: "";
@@ -37,6 +39,8 @@ static int status_of_run(const char *setting)
 
 Test(teardown, a_failure_fails_the_run, .fini = fail_as_told)
 {
+	skip_if_emulated("to execute itself with an empty environment");
+
 	if (getenv("TEARDOWN"))
 		return;
 	cr_expect_eq(status_of_run("TEARDOWN=pass"), 0);

@@ -10,6 +10,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/lib/emulated.h"
+
 static int sock[2], pipe_fds[2];
 
 static void setup(void)
@@ -50,6 +52,8 @@ Test(unix_fds, every_number_of_descriptors_arrives_in_order)
 
 Test(unix_fds, a_descriptor_that_does_not_fit_is_closed)
 {
+	skip_if_emulated("the kernel's truncation of control messages");
+
 	char byte;
 	int got;
 

@@ -9,6 +9,7 @@
 #include "migrate/homefs/file_server.h"
 #include "migrate/homefs/homefs.h"
 #include "migrate/homefs/lock_table.h"
+#include "tests/lib/emulated.h"
 
 enum { OWNERS = 3, BYTES = 12 };
 
@@ -102,6 +103,8 @@ static int stat_at(struct file_server *s, int root, const char *path)
 
 Test(homefs, the_server_refuses_what_is_no_data_file)
 {
+	skip_if_emulated("to open the real root directory");
+
 	int root = open("/", O_PATH | O_CLOEXEC);
 	struct file_server s = { 0 };
 

@@ -15,6 +15,7 @@
 #include "common/net/rtnl.h"
 #include "migrate/plan/plan_inet.h"
 #include "common/net/netns.h"
+#include "tests/lib/emulated.h"
 
 enum { WAIT_MS = 60000 };
 
@@ -164,6 +165,8 @@ Test(inet, saving_leaves_the_datagrams_in_the_original)
 
 Test(inet, options_are_carried_or_named)
 {
+	skip_if_emulated("all socket options");
+
 	int from = socket(AF_INET, SOCK_STREAM, 0), to = socket(AF_INET, SOCK_STREAM, 0);
 	struct inet_defaults *defaults = inet_defaults_new(NETNS_HERE);
 	unsigned long rate = ULONG_MAX / 2;

@@ -13,6 +13,7 @@
 #include "migrate/localfiles/logs.h"
 #include "migrate/process/rights.h"
 #include "tests/lib/tmpdir.h"
+#include "tests/lib/emulated.h"
 
 static struct wire_pfile file(const char *path, uint32_t mode, uint64_t version)
 {
@@ -219,6 +220,8 @@ Test(merge, a_connection_may_break_at_any_call)
 
 Test(merge, no_acl_is_inherited_on_the_way)
 {
+	skip_if_emulated("real user ids");
+
 	AT_HOME("mkdir d; echo secret >d/f; chmod 640 d/f; setfacl -d -m u:1234:rwx d");
 	leave();
 	IN_JOB("getfacl -n d | grep -q 1234; ! getfacl -n d/f | grep 1234");

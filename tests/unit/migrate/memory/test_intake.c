@@ -14,7 +14,7 @@
 #define PID 5
 #define NR_PAGES 6
 
-static uint8_t *memory, batch[BATCH_MAX];
+static uint8_t *memory, batch[BATCH_BYTES(65536)];
 static struct intake in;
 static struct ranges unread;
 static int mem, stream[2];

@@ -11,7 +11,7 @@
 enum { PID = 5 };
 
 static struct replica replica;
-static uint8_t batch[BATCH_MAX];
+static uint8_t batch[BATCH_BYTES(65536)];
 
 static void release(void)
 {
@@ -59,7 +59,7 @@ static int keep(uint64_t from, uint64_t to)
 
 Test(replica, has_the_last_version_of_the_pages_that_exist)
 {
-	static uint8_t taken[BATCH_MAX];
+	static uint8_t taken[BATCH_BYTES(65536)];
 	size_t len;
 
 	cr_assert(!store("abcd0f") && !store("..0.E") && !keep(1, 5));

@@ -21,6 +21,7 @@
 
 #include "common/proc.h"
 #include "migrate/plan/plan.h"
+#include "tests/lib/emulated.h"
 
 static struct held make(const char *link, mode_t mode, int flags)
 {
@@ -318,6 +319,8 @@ static void subject_end(struct subject *s)
 
 Test(plan, processes, .timeout = 240)
 {
+	skip_if_emulated("sock_diag");
+
 	static const struct {
 		enum what what;
 		const char *reason;
@@ -354,6 +357,8 @@ Test(plan, processes, .timeout = 240)
 
 Test(plan, only_root_takes_an_unused_netlink_socket_along, .timeout = 240)
 {
+	skip_if_emulated("sock_diag");
+
 	struct subject s;
 
 	plan_of(NETLINK_UNUSED, &s);
@@ -398,6 +403,8 @@ static bool waits_in_vfork(pid_t pid)
 
 Test(plan, a_child_of_vfork_that_lingers_is_named, .timeout = 240)
 {
+	skip_if_emulated("vfork");
+
 	struct plan_conf conf = { .cfs_type = "none", .pidns = tree_namespace(getpid(), "pid"), .mntns = tree_namespace(getpid(), "mnt"),
 				  .netns = tree_namespace(getpid(), "net"),
 				  .ipcns = tree_namespace(getpid(), "ipc") };
@@ -423,6 +430,8 @@ Test(plan, a_child_of_vfork_that_lingers_is_named, .timeout = 240)
 
 Test(plan, foreign_namespaces_are_named, .timeout = 240)
 {
+	skip_if_emulated("sock_diag");
+
 	struct plan_conf conf = { .cfs_type = "none", .pidns = 1, .mntns = 2 };
 	struct reasons r = { 0 };
 	struct tree t;

@@ -9,9 +9,12 @@
 #include <unistd.h>
 
 #include "migrate/process/cgroup.h"
+#include "tests/lib/emulated.h"
 
 Test(cgroup, a_process_of_the_root_cgroup_has_its_own_and_goes_back, .timeout = 240)
 {
+	skip_if_emulated("real user ids");
+
 	char root[CGROUP_PATH_MAX], dir[CGROUP_PATH_MAX + 64], path[CGROUP_PATH_MAX + 64], now[CGROUP_PATH_MAX];
 	pid_t pid = fork();
 	struct tree tree;

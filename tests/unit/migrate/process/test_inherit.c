@@ -9,12 +9,15 @@
 #include <unistd.h>
 
 #include "common/bytes.h"
+#include "tests/lib/emulated.h"
 
 static uint8_t packed[INHERITED_LEN], now[INHERITED_LEN];
 static const struct wire_blob blob = { packed, sizeof(packed) };
 
 Test(inherit, all_is_as_it_was_when_it_is_used)
 {
+	skip_if_emulated("its own signal actions and limits in /proc");
+
 	for (int cap = 0; geteuid() && prctl(PR_CAPBSET_READ, cap) >= 0; cap++)
 		if (!prctl(PR_CAPBSET_READ, cap))
 			cr_skip_test("needs root or a full capability bounding set");

@@ -24,6 +24,7 @@
 #include "procfs-cluster/rewrite.h"
 #include "procfs-cluster/scan.h"
 #include "tests/unit/procfs-cluster/writer.h"
+#include "tests/lib/emulated.h"
 
 #define NODE 3
 #define ONE_PIECE (1 << 30) /* of a scan, however many processes the machine has */
@@ -162,6 +163,8 @@ Test(local, node_files)
 
 Test(local, single_files_links_and_directories)
 {
+	skip_if_emulated("its own program and threads in /proc");
+
 	char exe[4096] = "", fd[16];
 	ssize_t n = readlink("/proc/self/exe", exe, sizeof(exe) - 1);
 
@@ -460,6 +463,8 @@ static unsigned scan_threads(uint32_t cpid, struct scan_proc *ret_last)
 
 Test(local, scans_have_the_files_of_threads)
 {
+	skip_if_emulated("its own program and threads in /proc");
+
 	volatile pid_t tid = 0;
 	struct scan_proc t;
 	pthread_t thread;
@@ -490,6 +495,8 @@ Test(local, scans_have_the_files_of_threads)
 
 Test(local, scans_have_links)
 {
+	skip_if_emulated("its own program and threads in /proc");
+
 	struct scan_proc p;
 	char exe[4096];
 	uint32_t next;

@@ -18,6 +18,7 @@
 #include "tests/lib/tmpdir.h"
 #include "wire/errors.h"
 #include "tests/unit/procfs-cluster/writer.h"
+#include "tests/lib/emulated.h"
 
 static struct world w;
 static struct remote *r;
@@ -175,6 +176,8 @@ Test(service, reads)
 /* Ours, while it is not dumpable. */
 Test(service, what_is_in_the_way_is_for_who_may_look_into_it)
 {
+	skip_if_emulated("real user ids");
+
 	struct msg_proc_read_req req = { .cpid = self(), .path = "cantmove", .uid = getuid() + 1, .gid = getgid() };
 
 	cr_assert_eq(call(MSG_proc_read, &req, read_done).status, -EACCES);

@@ -10,6 +10,7 @@
 
 #include "tests/unit/wire/rpc/rpc_fixture.h"
 #include "wire/rpc/rpc_internal.h"
+#include "tests/lib/emulated.h"
 
 static struct net net;
 
@@ -39,6 +40,8 @@ static int listen_deaf(uint16_t *ret_port)
 
 Test(rpc, patience_is_for_a_slow_daemon_and_not_for_a_silent_machine)
 {
+	skip_if_emulated("TCP_INFO");
+
 	struct events_seen first = { 0 }, second = { 0 };
 	struct rpc_conn *conn;
 	uint16_t port;
@@ -59,6 +62,8 @@ Test(rpc, patience_is_for_a_slow_daemon_and_not_for_a_silent_machine)
 
 Test(rpc, a_turn_of_the_loop_accepts_little)
 {
+	skip_if_emulated("SO_ATTACH_REUSEPORT_CBPF");
+
 	struct events_seen seen = { 0 };
 	struct rpc_conn *conn;
 
@@ -113,6 +118,8 @@ Test(rpc, another_node_than_expected_is_not_talked_to)
 
 Test(rpc, a_connection_made_ahead_is_the_one_that_is_used)
 {
+	skip_if_emulated("a handshake within 50 ms");
+
 	struct events_seen *seen = &net.client.seen, *accepted = &net.server.seen;
 	struct msg_ping_req ping = { .stamp = 3 };
 	struct result res = { 0 };

@@ -16,6 +16,7 @@
 #include "wire/errors.h"
 #include "wire/frame.h"
 #include "wire/rpc/rpc_internal.h"
+#include "tests/lib/emulated.h"
 
 static struct net net;
 
@@ -149,6 +150,8 @@ static int next_reply(int fd)
 
 Test(newcomers, idle_sockets_keep_nobody_out)
 {
+	skip_if_emulated("SO_ATTACH_REUSEPORT_CBPF");
+
 	int fds[NEWCOMERS_MAX + 50];
 
 	crowd(fds, NEWCOMERS_MAX + 50, 2);
@@ -161,6 +164,8 @@ Test(newcomers, idle_sockets_keep_nobody_out)
 
 Test(newcomers, who_takes_the_most_places_pays)
 {
+	skip_if_emulated("SO_ATTACH_REUSEPORT_CBPF");
+
 	int modest[20], greedy[NEWCOMERS_MAX - 20];
 
 	crowd(modest, 20, 3); /* they are older */
@@ -177,6 +182,8 @@ Test(newcomers, who_takes_the_most_places_pays)
 
 Test(newcomers, who_dials_without_end_waits_in_the_kernel)
 {
+	skip_if_emulated("SO_ATTACH_REUSEPORT_CBPF");
+
 	uint64_t began = uv_hrtime();
 	unsigned accepted, ms;
 	static int fds[250];
@@ -208,6 +215,8 @@ static void besiege(int *fds, unsigned n)
 
 Test(newcomers, a_neighbour_does_not_wait_behind_strangers)
 {
+	skip_if_emulated("SO_ATTACH_REUSEPORT_CBPF");
+
 	static const char *const nodes[] = { "10.1.2.3", "fd00::1", "127.0.0.7" };
 	static int fds[600];
 	struct tcp_info info;
@@ -232,6 +241,8 @@ Test(newcomers, a_neighbour_does_not_wait_behind_strangers)
 
 Test(newcomers, neighbours_are_known_by_ipv6_addresses_too)
 {
+	skip_if_emulated("SO_ATTACH_REUSEPORT_CBPF");
+
 	static const char *const nodes[] = { "fd00::1", "::1" }, *const others[] = { "::2", "1::1", "127.0.0.1" };
 	struct sockaddr_in6 to = { .sin6_family = AF_INET6, .sin6_addr = IN6ADDR_LOOPBACK_INIT };
 	uint16_t port;
@@ -279,6 +290,8 @@ Test(newcomers, thousands_of_neighbours_fit_into_the_filter_and_get_places)
 
 Test(newcomers, strangers_take_no_place_of_a_neighbour)
 {
+	skip_if_emulated("SO_ATTACH_REUSEPORT_CBPF");
+
 	static const char *const nodes[] = { "127.0.0.7", "127.0.0.8" };
 	int silent, fds[2 * NEWCOMERS_MAX];
 
@@ -320,6 +333,8 @@ Test(newcomers, who_has_said_hello_is_never_displaced)
 
 Test(newcomers, one_that_waits_for_its_answer_is_not_displaced_from_elsewhere)
 {
+	skip_if_emulated("SO_ATTACH_REUSEPORT_CBPF");
+
 	struct kept *kept = calloc(1, sizeof(*kept));
 	int joining, fds[NEWCOMERS_MAX + 100];
 	struct msg_hello_rep rep = { .node_name = "n" };
@@ -477,6 +492,8 @@ Test(newcomers, the_gate_is_asked_about_servers_too)
 
 Test(newcomers, who_sends_nonsense_does_not_fill_the_log)
 {
+	skip_if_emulated("SO_ATTACH_REUSEPORT_CBPF");
+
 	unsigned lines = 0;
 	char path[80], line[512];
 	FILE *log;

@@ -19,7 +19,6 @@ serves() { [[ $(says node4 "[f['server'] for f in s['filesystems'] if f['name'] 
 
 lab up 36 --no-mount
 eventually 20 "all nodes are up" sees_not_up node1 ""
-on node1 cfs upgrade
 for node in node19 node20 node35; do on "$node" mount -t fuse.cfs cfs /cluster; done
 
 step "a node has one connection, its mount included"

@@ -12,7 +12,7 @@
 #include "cluster/config/tree_shape.h"
 #include "tests/sim/scale/scale.h"
 
-enum { NODES_MIN = 50, RACK = 40, JOINS_WAITING_MAX = 256, POLL_MS = 20, PATIENCE_S = 300 };
+enum { NODES_MIN = 50, RACK = 40, JOINS_WAITING_MAX = 32, POLL_MS = 20, PATIENCE_S = 300 };
 
 struct scale sim;
 static const char *phase_name = "start";
@@ -62,6 +62,9 @@ static void settle_within(uint64_t seconds)
 
 /* ---- phases ---- */
 
+static const struct wire_blob token = { (const uint8_t[SHA256_DIGEST_LENGTH]){ 1 },
+					SHA256_DIGEST_LENGTH };
+
 static void submit_join(uint32_t number)
 {
 	char name[CONFIG_NAME_MAX], host[CONFIG_ADDRESS_MAX];
@@ -71,11 +74,10 @@ static void submit_join(uint32_t number)
 	SHA256((const uint8_t *)&number, sizeof(number), hash);
 	snprintf(name, sizeof(name), "node%u", number);
 	snprintf(host, sizeof(host), "10.0.%u.%u", number / 256, number % 256);
-	SUBMIT(token_add, key, number + 1, number);
-	SUBMIT(node_join, name, host, 7480, key, key, number);
+	SUBMIT(node_join, name, host, 7480, token, key, 0);
 }
 
-/* All machines ask at once. The leader takes as many as may wait, and the others ask again. */
+/* All machines ask at once. The nodes of the token take a few each, and the others ask again. */
 static void all_join(void)
 {
 	for (; sim.committed->nr_nodes < sim.nr_nodes; run_for(POLL_MS * MS)) {
@@ -87,6 +89,8 @@ static void all_join(void)
 		if (!leader ||
 		    raft_core_applied(leader->voter->core) < raft_core_last(leader->voter->core))
 			continue;
+		if (first == 2)
+			SUBMIT(token_add_multi, token, PATIENCE_S, 0, sim.nr_nodes - 1);
 		for (uint32_t id = first; id <= sim.nr_nodes && id < first + JOINS_WAITING_MAX;
 		     id++)
 			submit_join(id);

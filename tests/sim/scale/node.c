@@ -7,7 +7,7 @@
 #include "tests/sim/scale/scale.h"
 
 /* The sizes and times of the product. */
-enum { KEY_LEN = 91, SIGNATURE_WORDS = 9, LOAD_LEN = 400, LOAD_PERIOD_S = 4 };
+enum { KEY_LEN = 91, SIGNATURE_WORDS = 9, LOAD_LEN = 300, LOAD_PERIOD_S = 5 };
 enum { HANDSHAKE_MS = 3, LINGER_MS = 10000, ID_BITS = 16 };
 
 static const uint8_t filler[LOAD_LEN];

@@ -40,6 +40,8 @@ nav:
       - Installation: install.md
       - Operations: operations.md
       - Large clusters: scaling.md
+      - arm64: arm64.md
+      - Corosync: corosync.md
       - Monitoring: monitoring.md
       - Checksums and scrubs: scrub.md
       - InfiniBand and RoCE: rdma.md
@@ -79,5 +81,6 @@ nav:
       - Local files: design/local-files.md
       - Cluster addresses: design/services.md
       - Process list: design/procfs.md
+      - Views of a large cluster: design/large-views.md
       - Wire protocol: design/wire.md
       - Disk format: design/disk.md

@@ -11,6 +11,7 @@
 
 #include "common/bytes.h"
 #include "fuse/kernel/caller.h"
+#include "tests/lib/emulated.h"
 
 /* This process, as it proves itself. */
 Test(caller, proof_of_a_thread)
@@ -93,6 +94,8 @@ static long system_call_of(uint32_t thread)
 
 Test(caller, the_system_call_is_known_only_of_who_waits, .timeout = 240)
 {
+	skip_if_emulated("its own call numbers in /proc");
+
 	int fds[2];
 	pid_t child;
 

@@ -22,6 +22,7 @@
 #include "wire/errors.h"
 #include "wire/frame.h"
 #include "wire/rpc/rpc_internal.h"
+#include "tests/lib/emulated.h"
 
 static struct net net;
 
@@ -346,6 +347,8 @@ Test(hostile, a_handshake_left_in_the_middle_harms_nobody)
 
 Test(hostile, silence_costs_next_to_nothing)
 {
+	skip_if_emulated("SO_ATTACH_REUSEPORT_CBPF");
+
 	enum { NR = 200, BYTES_EACH = 3000 };
 	const struct peer silent = { 0 };
 	size_t before = mallinfo2().uordblks, after;

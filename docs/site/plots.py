@@ -71,7 +71,8 @@ def main() -> None:
         "Milliseconds until all nodes know",
         {label: cells for label, cells in rows.items() if label.startswith("a change")},
         list(SIZE_COLOURS)))
-    pauses = {label.replace("`", ""): cells for label, cells in rows.items() if "pause, ms" in cells}
+    pauses = {label.replace("`", ""): cells for label, cells in rows.items()
+              if {"pause, ms", *PAUSE_COLOURS} <= cells.keys()}
     if pauses:
         (DOCS / "images/pauses.svg").write_text(chart(
             "Pause in milliseconds (less is better)", pauses, list(PAUSE_COLOURS)))

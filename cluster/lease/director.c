@@ -8,6 +8,7 @@
 
 #include "cluster/config/config_address.h"
 #include "cluster/lease/lease_choice.h"
+#include "cluster/lease/liveness.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
 
@@ -135,6 +136,9 @@ static struct service_report report_of(const struct director_leader *d,
 		report.ip = last->ip;
 	}
 	report.state = lease_over(view->leader, node, view->now_ms) ? SERVER_DOWN : SERVER_SILENT;
+	/* A node of the tree sends heartbeats only after it has heard of the service. */
+	if (!last && liveness_of(view->leader, node, view->now_ms) == LIVENESS_ALIVE)
+		report.state = SERVER_SILENT;
 	return report;
 }
 

@@ -280,9 +280,11 @@ static void print_totals(const struct status *s)
 	char total[UNITS_LEN], available[UNITS_LEN];
 	json_auto_t *counts = json_object();
 	const char *state, *separator = ":";
+	size_t nr_drained = 0;
 	json_t *count;
 
 	for (size_t i = 0; i < s->config->nr_nodes; i++) {
+		nr_drained += s->config->nodes[i].use == NODE_DRAINED;
 		state = status_node_state(s, i);
 		count = json_object_get(counts, state);
 		json_object_set_new(counts, state, json_integer(json_integer_value(count) + 1));
@@ -292,6 +294,8 @@ static void print_totals(const struct status *s)
 		printf("%s %lld %s", separator, json_integer_value(count), state);
 		separator = ",";
 	}
+	if (nr_drained)
+		printf("; %zu drained", nr_drained);
 	if (s->summary.nr_rows)
 		printf("\n%zu report %" PRIu64
 		       " processors, load %.2f, and %s of memory (%s available)",

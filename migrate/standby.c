@@ -6,9 +6,12 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <utlist.h>
 
+#include "cluster/config/times.h"
+#include "cluster/config/tree_shape.h"
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/file.h"
@@ -165,6 +168,18 @@ static void locate_supervisor(void *ctx, int status, struct rpc_conn *conn)
 		located(s, -EHOSTUNREACH, NULL);
 }
 
+static_assert((int)TIME_TREE_DOWN_MS >= (int)STANDBY_DOWN_MS &&
+		      TIME_TREE_DOWN_MS + 5 * RESTART_BEAT_MS < STANDBY_EXPIRY_MS,
+	      "the leader's wait covers the standby's, and ends in time for a takeover");
+
+/* A node that is not watched becomes DOWN only long after its last contact with the quorum. */
+static void note_node_up(struct standby *s, uint64_t now)
+{
+	uint64_t waited_ms = tree_is_watched(s->svc->config, s->from) ? 0 : STANDBY_DOWN_MS - 1;
+
+	s->watch.up_at = MAX(s->watch.up_at, now - MIN(now, waited_ms));
+}
+
 void standby_tick(struct service *svc)
 {
 	struct standby *s, *next;
@@ -175,7 +190,7 @@ void standby_tick(struct service *svc)
 		enum standby_verdict verdict;
 
 		if (node && node->state != NODE_DOWN)
-			s->watch.up_at = now;
+			note_node_up(s, now);
 		verdict = standby_watch_judge(&s->watch, now);
 		if (verdict == STANDBY_TAKE_OVER) {
 			take_over(s);

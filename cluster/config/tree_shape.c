@@ -38,9 +38,11 @@ uint32_t tree_parent_of(const struct config *c, uint32_t node)
 	return head && head != node ? head : tree_head(c, node, TREE_SECTION);
 }
 
-bool tree_needs_heartbeats(const struct config *c, uint32_t node)
+bool tree_is_watched(const struct config *c, uint32_t node)
 {
-	if (!config_is_large(c) || tree_is_top(c, node))
+	const struct config_node *n = config_node_by_id(c, node);
+
+	if (!config_is_large(c) || (n && n->voter))
 		return true;
 	for (size_t i = 0; i < c->nr_fs; i++)
 		if (config_fs_is_member(&c->fs[i], node))
@@ -49,4 +51,9 @@ bool tree_needs_heartbeats(const struct config *c, uint32_t node)
 		if (c->pairs[i].primary == node || c->pairs[i].standby == node)
 			return true;
 	return false;
+}
+
+bool tree_needs_heartbeats(const struct config *c, uint32_t node)
+{
+	return tree_is_watched(c, node) || tree_is_top(c, node);
 }

@@ -30,6 +30,8 @@ uint32_t tree_head(const struct config *c, uint32_t node, uint32_t size);
 bool tree_is_top(const struct config *c, uint32_t node);
 /* The parent of any other node; 0: its section has no head. */
 uint32_t tree_parent_of(const struct config *c, uint32_t node);
+/* True if the leader marks NODE as down when its heartbeats stop, without waiting for reports. */
+bool tree_is_watched(const struct config *c, uint32_t node);
 /* True if NODE must send its own heartbeats to the leader. */
 bool tree_needs_heartbeats(const struct config *c, uint32_t node);
 

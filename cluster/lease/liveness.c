@@ -24,7 +24,7 @@ static void expect_heartbeats(struct lease_leader *l, uint32_t node, bool expect
 		p->needs_heartbeats = expected;
 }
 
-/* The nodes of tree_needs_heartbeats() in one pass, without the heads, which change too often. */
+/* The nodes of tree_is_watched(), in one pass. */
 static void find_senders(struct lease_leader *l, const struct config *c)
 {
 	for (size_t i = 0; i < c->nr_nodes; i++)

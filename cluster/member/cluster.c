@@ -17,6 +17,7 @@
 #include <time.h>
 
 #include "cluster/client/doors.h"
+#include "cluster/config/tree_shape.h"
 #include "cluster/member/internal.h"
 #include "cluster/client/port_probe.h"
 #include "common/by_id.h"
@@ -138,7 +139,7 @@ static void on_tick(uv_timer_t *t)
 	propose_tick(cl, now);
 	join_tick(cl, now);
 	pace_tick(cl, now);
-	if (cl->leaving && may_go(cl, now))
+	if (cl->ends_silently || (cl->leaving && may_go(cl, now)))
 		finish(cl);
 }
 
@@ -192,6 +193,7 @@ static int begin(struct cluster *cl)
 	uv_timer_init(&cl->loop, &cl->tick);
 	cl->tick.data = cl;
 	cl->on_tick = on_tick;
+	cl->vouched_ms = cluster_now_ms();
 	pace_tick_now(cl);
 	tree_io_start(cl);
 	heartbeat_start(cl);
@@ -342,6 +344,12 @@ static void leave(void *arg)
 {
 	struct cluster *cl = arg;
 
+	pace_tick_now(cl);
+	/* A job's standby takes DOWN of such a node as proof that its last status_direct is long past (migrate/standby.c). */
+	cl->ends_silently = !tree_is_watched(cl->config, cl->id.id) && !cluster_votes(cl) &&
+			    cluster_now_ms() < cl->vouched_ms + TIME_TREE_DOWN_MS;
+	if (cl->ends_silently)
+		return;
 	cl->leaving = true;
 	cl->leave_until_ms = cluster_now_ms() + GOODBYE_MS;
 	lease_node_drop(&cl->lease_node);
@@ -350,7 +358,6 @@ static void leave(void *arg)
 	overlay_report_now(&cl->overlay);
 	cl->goodbye_said |= !cl->is_direct;
 	cl->lead_tick_ms = 0;
-	pace_tick_now(cl);
 }
 
 void cluster_stop(struct cluster *cl)

@@ -275,6 +275,7 @@ static void serve_status(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 static void serve_status_direct(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	(void)conn, (void)msg;
+	((struct cluster *)ctx)->vouched_ms = cluster_now_ms();
 	if (!pace_defer(ctx, rq))
 		reply_status(ctx, rq, true);
 }

@@ -205,6 +205,8 @@ struct cluster {
 	bool polling;
 	uint64_t poll_ms; /* ask again not before */
 
+	uint64_t vouched_ms; /* the last answer to status_direct; at first the start */
+	bool ends_silently;
 	bool leaving, goodbye_said, files_gone, transferring;
 	bool vote_goes; /* the leader's: another node shall vote in its place */
 	uint64_t leave_until_ms, transfer_ms;

@@ -17,9 +17,8 @@ sees_not_up() { [[ $(says "$1" "' '.join(n['name'] for n in s['nodes'] if n['sta
 quorum_is() { [[ $(says "$1" 's["quorum"]') == "$2" ]]; }
 serves() { [[ $(says node4 "[f['server'] for f in s['filesystems'] if f['name'] == '$2'][0]") == "$1" ]]; }
 
-lab up 36 --no-mount
+lab up 36
 eventually 20 "all nodes are up" sees_not_up node1 ""
-for node in node19 node20 node35; do on "$node" mount -t fuse.cfs cfs /cluster; done
 
 step "a node has one connection, its mount included"
 eventually 20 "node20 hangs below node17" has_only_parent node20 node17
@@ -63,6 +62,24 @@ must_be "the job's node" "$(on node35 cfs run --node node20 hostname)" node20
 on node35 cfs fs move new node26
 eventually 10 "node26 serves" serves node26 new
 must_be "the moved file" "$(on node20 cat /cluster/new/file)" new
+
+on node4 cfs drain node27
+on node4 cfs status | grep "; 1 drained" || fail "the summary hides the drained node"
+
+step "a service on a node of the tree"
+on node4 cfs service add web --address 10.99.0.111 --port 80 --nodes node21
+on node4 cfs service remove web
+
+step "a restarting job is taken over when the node of its cfs run dies"
+on node19 sh -c 'cd /; setsid cfs run --restart --node node35 sh -c "echo run >>/cluster/runs; until [ -e /cluster/fail ]; do sleep 1; done; rm /cluster/fail; exit 1" </dev/null >/dev/null 2>&1 &'
+eventually 10 "the job runs" on node35 test -s /cluster/runs
+sleep 3	# the standby is armed by the next heartbeat
+power_off node19
+eventually 15 "node20 supervises the job" on node20 pgrep -x cfs-deputy
+on node35 touch /cluster/fail
+has_restarted() { [[ $(on node35 cat /cluster/runs | wc -l) == 2 ]]; }
+eventually 15 "the job has restarted" has_restarted
+power_on node19
 
 step "cfs run finds its paired job after a takeover"
 ASK=node35

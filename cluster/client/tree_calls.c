@@ -250,8 +250,8 @@ void tree_call(struct tree_calls *t, uint32_t node, enum msg_type type, const vo
 		done(ctx, -ENOMEM, NULL);
 		return;
 	}
-	*call = (struct call){ s,	   msg_info(type),	   req,
-			       timeout_ms, .body.level = c->level, .done = done,
+	*call = (struct call){ s,	   msg_info((uint16_t)type), req,
+			       timeout_ms, .body.level = c->level,   .done = done,
 			       .ctx = ctx };
 	if (call->info->encode_req(&call->body, req) < 0) {
 		call_end(call, call->body.err, NULL);
@@ -259,7 +259,7 @@ void tree_call(struct tree_calls *t, uint32_t node, enum msg_type type, const vo
 	}
 	call->forward = (struct msg_forward_req){
 		.node = node,
-		.type = type,
+		.type = (uint16_t)type,
 		.timeout_ms = MAX(timeout_ms, TREE_CALL_MIN_MS),
 		.body = { call->body.buf, (uint32_t)call->body.len },
 	};

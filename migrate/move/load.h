@@ -4,6 +4,7 @@
 #define CFS_MIGRATE_LOAD_H
 
 #include <inttypes.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "migrate/context/move.h"

@@ -26,6 +26,7 @@
 #include "cluster/identity/token.h"
 #include "common/file.h"
 #include "tests/lib/bounds.h"
+#include "tests/lib/emulated.h"
 #include "tests/lib/ports.h"
 #include "tests/lib/tmpdir.h"
 #include "wire/rpc/once.h"
@@ -62,11 +63,18 @@ static enum rpc_role role = RPC_ROLE_CLIENT; /* that call_at() takes */
  * included. The machine's own clock is never touched.
  */
 static time_t days_ahead;
+/*
+ * qemu-user translates the code anew in each node, which stalls it for longer than a lease. The
+ * clocks then run slower by this factor, so that only the test causes failovers.
+ */
+static long slowdown = 1;
 
 int clock_gettime(clockid_t clock, struct timespec *ts)
 {
 	int r = (int)syscall(SYS_clock_gettime, clock, ts);
 
+	ts->tv_nsec = (ts->tv_sec % slowdown * 1000000000 + ts->tv_nsec) / slowdown;
+	ts->tv_sec /= slowdown;
 	if (clock == CLOCK_REALTIME)
 		ts->tv_sec += days_ahead * 24 * 3600;
 	return r;
@@ -84,6 +92,7 @@ time_t time(time_t *ret)
 
 static inline void pause_ms(long ms)
 {
+	ms *= slowdown;
 	nanosleep(&(struct timespec){ ms / 1000, ms % 1000 * 1000000 }, NULL);
 }
 
@@ -345,6 +354,8 @@ static inline void setup(void)
 {
 	struct node_identity me;
 
+	if (is_emulated())
+		slowdown = 4;
 	tmpdir_make(&tmp);
 	base_port = ports_find(NODES + 1, 4);
 	views = mmap(NULL, sizeof(*views) * (NODES + 1), PROT_READ | PROT_WRITE,

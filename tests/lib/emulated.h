@@ -4,11 +4,17 @@
 #define CFS_TESTS_EMULATED_H
 
 #include <criterion/criterion.h>
+#include <stdbool.h>
 #include <stdlib.h>
+
+static inline bool is_emulated(void)
+{
+	return getenv("CFS_EMULATED");
+}
 
 static inline void skip_if_emulated(const char *need)
 {
-	if (getenv("CFS_EMULATED"))
+	if (is_emulated())
 		cr_skip_test("emulated, and needs %s", need);
 }
 

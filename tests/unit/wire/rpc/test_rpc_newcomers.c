@@ -264,6 +264,8 @@ Test(newcomers, neighbours_are_known_by_ipv6_addresses_too)
 
 Test(newcomers, thousands_of_neighbours_fit_into_the_filter_and_get_places)
 {
+	skip_if_emulated("SO_ATTACH_REUSEPORT_CBPF");
+
 	enum { NODES = 5000 };
 	static char hosts[NODES][16];
 	static const char *nodes[NODES];

@@ -121,9 +121,9 @@ static void print_unchecked(const struct health_report *r)
 	if (nr)
 		printf(": cfsd there is an older version, or did not answer this machine.\n");
 	if (r->nr_left_out)
-		printf("\nUNKNOWN: connections from and to %zu more nodes. Run cfs status on a "
+		printf("\nThe connections of %zu of %zu nodes were checked. Run cfs status on a "
 		       "node to check its own.\n",
-		       r->nr_left_out);
+		       r->map.nr_targets, r->map.nr_targets + r->nr_left_out);
 }
 
 static bool share_a_line(const struct health_risk *a, const struct health_risk *b)

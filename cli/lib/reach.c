@@ -10,6 +10,7 @@
 #include "common/cleanup.h"
 
 enum { REACH_MS = 1000, AT_ONCE = 256 /* well below the usual limit of open files */ };
+enum { HANDSHAKE_MS = 10 }; /* One thread does all TLS handshakes, so a connection waits for those before it. */
 enum { KEPT_NODES = 128 }; /* for the same limit */
 
 struct trial {
@@ -110,6 +111,7 @@ static void try_all(struct cli_pool *pool, const struct cli_round *round, bool k
 
 		if (!ms)
 			continue;
+		ms += HANDSHAKE_MS * (uint32_t)pool->nr_waiting;
 		*t = (struct trial){ round, i, &pool->nr_waiting, kept, .keeps = keeps && i < KEPT_NODES };
 		if (!kept && rpc_connect(pool->rpc, node->host, (uint16_t)(node->port + round->port_offset), ms, &events, t, &t->conn) < 0)
 			continue;

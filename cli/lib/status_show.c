@@ -302,6 +302,8 @@ static void print_totals(const struct status *s)
 		       s->summary.nr_rows, sums[FIGURE_CPUS], (double)sums[FIGURE_LOADS] / 100,
 		       units_size(sums[FIGURE_MEMORY_KIB] << 10, total),
 		       units_size(sums[FIGURE_AVAILABLE_KIB] << 10, available));
+	else
+		printf("\nprocessors, load and memory are unknown: no leader has sent them");
 	printf("\n\n");
 }
 

@@ -60,6 +60,7 @@ must_print "^$nodes report $cpus processors" "${nobody[@]}" cfs status
 counts $nodes '^node[0-9]+ +[0-9]+ UP' cfs status --all || fail "status --all omits nodes"
 counts $nodes '^node[0-9]+ +[0-9]+ UP' "${nobody[@]}" cfs status --all || fail "a user's status --all omits nodes"
 must_be "nodes with a version" "$(says node30 'sum(bool(n["version"]) for n in s["nodes"])')" $nodes
+must_print "^The connections of 32 of $nodes nodes" cfs status
 counts $nodes '^cfs_node_up.* 1$' cfs metrics || fail "metrics omit nodes"
 must_print "^showing 16 of $nodes nodes, and the processes of 16" cfs top
 eventually 10 "top reads 16 nodes" counts 16 cfs-migrated cfs top
@@ -86,7 +87,12 @@ eventually 10 "it moves" on node34 cfs migrate "$pid" node20
 lab kill node34
 eventually 10 "the search finds it" prints '^node20$' cat "$proc/$pid/where"
 
+step "the reader cannot reach the leader"
+leader=$(says node30 's["leader"]')
+lab cut node30 "$leader"
+must_print '^processors, load and memory are unknown' cfs status
+
 step "the leader dies"
-lab kill "$(says node30 's["leader"]')"
+lab kill "$leader"
 eventually 30 "the sums cover the others" memory_is_of $((nodes - 2))
 eventually 30 "ps sees the others" ps_sees $((nodes - 2))

@@ -7,6 +7,7 @@
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/monitor/doctor.h"
+#include "cluster/config/tree_shape.h"
 #include "cluster/local/shared.h"
 #include "common/escape.h"
 
@@ -47,13 +48,15 @@ static void print_json(const struct doctor *d)
 /* Findings in a row that have the same remedy show it once, after the last of them. */
 static void print_table(const struct doctor *d)
 {
+	const bool is_large = d->status->config->nr_nodes > TREE_SMALL_MAX;
+	json_auto_t *shown = is_large ? doctor_summarize(d->findings) : json_incref(d->findings);
 	json_t *finding;
 	size_t i;
 
 	printf("%-9s %-12s %s\n", "CHECK", "RESULT", "FINDING");
-	json_array_foreach(d->findings, i, finding) {
+	json_array_foreach(shown, i, finding) {
 		const char *remedy = shared_text(finding, "remedy");
-		const char *next = shared_text(json_array_get(d->findings, i + 1), "remedy");
+		const char *next = shared_text(json_array_get(shown, i + 1), "remedy");
 
 		printf("%-9s %-12s %s\n", shared_text(finding, "check"),
 		       shared_text(finding, "result"), ESCAPED_PATH(shared_text(finding, "text")));

@@ -32,6 +32,9 @@ const char *doctor_result_name(enum doctor_result result);
 void doctor_report(struct doctor *d, enum doctor_result result, const char *node, json_t *text,
 		   const char *remedy);
 
+/* doctor_summary.c, pure. Returns a new array with the first few FINDINGS of each kind. */
+json_t *doctor_summarize(const json_t *findings);
+
 /* doctor_corosync.c, pure. */
 void doctor_check_corosync(struct doctor *d);
 

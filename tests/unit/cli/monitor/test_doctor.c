@@ -264,3 +264,20 @@ Test(doctor, tcp_is_a_fault_only_with_an_unusable_device_or_if_rdma_is_required)
 	set_transports("", "\"from\": \"n2\", \"required\": true, " OBSTACLE("no_device"));
 	cr_expect(finds("rdma", "problem: n2 to"));
 }
+
+Test(doctor, a_summary_counts_repeated_findings_and_keeps_rare_ones)
+{
+	json_auto_t *summary = NULL;
+
+	doctor.findings = json_array();
+	doctor.check = "disk";
+	for (char name[] = "host-a"; name[5] <= 'z'; name[5]++)
+		doctor_report(&doctor, name[5] == 'x' ? DOCTOR_PROBLEM : DOCTOR_WARNING, name,
+			      json_sprintf("%s has %d free", name, name[5]), "how");
+	doctor_report(&doctor, DOCTOR_WARNING, NULL, json_string("another"), "how");
+	summary = doctor_summarize(doctor.findings);
+	cr_assert_eq(json_array_size(summary), 6);
+	cr_expect(strstr(shared_text(json_array_get(summary, 3), "text"), "and 22 more"));
+	cr_expect_str_eq(shared_text(json_array_get(summary, 4), "node"), "host-x");
+	cr_expect_str_eq(shared_text(json_array_get(summary, 5), "text"), "another");
+}

@@ -19,6 +19,7 @@
 #include "migrate/balance/best.h"
 #include "migrate/balance/files.h"
 #include "migrate/move/cpu_check.h"
+#include "migrate/move/mount_check.h"
 #include "migrate/pair/control.h"
 #include "migrate/pair/pair.h"
 #include "migrate/plan/digest.h"
@@ -562,6 +563,7 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	target_handlers(svc);
 	away_check_handlers(svc);
 	cpu_check_handlers(svc);
+	mount_check_handlers(svc);
 	transfers_start(svc, transfer_list);
 	run_handlers(svc);
 	standby_handlers(svc);

@@ -3,13 +3,17 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
+#include <sys/utsname.h>
+#include <unistd.h>
 #include <utlist.h>
 
 #include "cluster/config/config_balance.h"
 #include "common/by_id.h"
 #include "migrate/balance/capacity.h"
 #include "migrate/balance/survey.h"
+#include "migrate/move/mount_check.h"
 #include "migrate/move/target_internal.h"
 
 enum {
@@ -26,6 +30,8 @@ struct known_load {
 	struct node_load load;
 	uint64_t at_ms; /* of the last answer, or of the last failure */
 	bool is_valid, is_asked;
+	bool has_mount;
+	bool is_other_kind; /* its architecture or page size differs from this node's */
 };
 
 /* Waits until none of its nodes is being asked or measured. */
@@ -39,6 +45,7 @@ struct waiter {
 
 struct node_loads {
 	struct service *svc;
+	struct utsname system;
 	struct load_meter meter;
 	struct known_load *known; /* sorted; this node's entry has only the time and the flags */
 	size_t nr_known;
@@ -48,6 +55,7 @@ struct node_loads {
 	/* These belong to the worker while it runs. */
 	struct node_load sample;
 	uint64_t sample_ms, speed_ms;
+	bool sample_has_mount;
 };
 
 static struct known_load *known(struct node_loads *l, uint32_t node)
@@ -92,6 +100,7 @@ static void measure(uv_work_t *work)
 	}
 	capacity_read(&l->sample);
 	l->sample.runnable = survey_runnable();
+	l->sample_has_mount = mount_check(l->svc, NULL);
 }
 
 static void measured(uv_work_t *work, int status)
@@ -100,6 +109,7 @@ static void measured(uv_work_t *work, int status)
 
 	if (!status)
 		load_meter_sample(&l->meter, &l->sample, l->sample_ms);
+	known(l, l->sample.id)->has_mount = l->sample_has_mount;
 	finish_node(l, l->sample.id, !status);
 }
 
@@ -161,10 +171,14 @@ static void answered(void *ctx, int status, const void *msg)
 {
 	const struct msg_load_get_rep *m = msg;
 	const struct question q = *(struct question *)ctx;
+	struct known_load *k = known(q.loads, q.node);
 
 	free(ctx);
-	if (!status)
-		known(q.loads, q.node)->load = (struct node_load){
+	if (!status) {
+		k->has_mount = m->has_mount;
+		k->is_other_kind = strcmp(m->machine, q.loads->system.machine) != 0 ||
+				   m->page_size != (uint32_t)getpagesize();
+		k->load = (struct node_load){
 			.id = q.node,
 			.millicpus = MAX(m->millicpus, 1),
 			.speed = MAX(m->speed, 1),
@@ -174,6 +188,7 @@ static void answered(void *ctx, int status, const void *msg)
 			.total_bytes = m->total_bytes,
 			.jobs = m->jobs,
 		};
+	}
 	finish_node(q.loads, q.node, !status);
 }
 
@@ -279,18 +294,40 @@ bool loads_get(struct service *svc, uint32_t node, struct node_load *ret)
 	return true;
 }
 
+static bool has_mount(struct node_loads *l)
+{
+	const struct known_load *own = known(l, l->svc->conf.node_id);
+
+	return own && own->has_mount;
+}
+
+/* Fills RET, and returns the count. */
+static size_t list_targets(struct node_loads *l, const struct mignodes *allowed, bool only_similar,
+			   struct node_load *ret)
+{
+	const bool needs_mount = has_mount(l);
+	size_t nr = 0;
+
+	for (size_t i = 0; i < l->nr_known; i++) {
+		const struct known_load *k = &l->known[i];
+		const struct config_node *n = service_node(l->svc, k->id);
+
+		if (only_similar && (k->is_other_kind || (needs_mount && !k->has_mount)))
+			continue;
+		nr += n && is_target(n, allowed) && loads_get(l->svc, n->id, &ret[nr]);
+	}
+	return nr;
+}
+
 struct node_load *loads_of_targets(struct service *svc, const struct mignodes *allowed,
 				   size_t *ret_nr)
 {
-	const struct node_loads *l = svc->node_loads;
+	struct node_loads *l = svc->node_loads;
 	struct node_load *all = calloc(l->nr_known + 1, sizeof(*all));
 
-	*ret_nr = 0;
-	for (size_t i = 0; all && i < l->nr_known; i++) {
-		const struct config_node *n = service_node(svc, l->known[i].id);
-
-		*ret_nr += n && is_target(n, allowed) && loads_get(svc, n->id, &all[*ret_nr]);
-	}
+	*ret_nr = all ? list_targets(l, allowed, true, all) : 0;
+	if (all && !*ret_nr)
+		*ret_nr = list_targets(l, allowed, false, all);
 	return all;
 }
 
@@ -352,12 +389,14 @@ struct load_request {
 static void reply_load(void *ctx)
 {
 	struct load_request *q = ctx;
+	struct node_loads *l = q->svc->node_loads;
 	struct node_load n = { 0 };
 	int r = loads_get(q->svc, q->svc->conf.node_id, &n) ? 0 : -ENOMEM;
 
 	rpc_reply(q->rq, r,
-		  &(struct msg_load_get_rep){ n.millicpus, n.speed, n.runnable, n.highest,
-					      n.free_bytes, n.total_bytes, n.jobs });
+		  &(struct msg_load_get_rep){
+			  n.millicpus, n.speed, n.runnable, n.highest, n.free_bytes, n.total_bytes,
+			  n.jobs, l->system.machine, (uint32_t)getpagesize(), has_mount(l) });
 	free(q);
 }
 
@@ -382,6 +421,7 @@ int loads_start(struct service *svc)
 	if (!l)
 		return -ENOMEM;
 	l->svc = svc;
+	uname(&l->system);
 	l->work.data = l;
 	l->sample.id = svc->conf.node_id;
 	svc->node_loads = l;

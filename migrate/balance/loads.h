@@ -24,7 +24,10 @@ void loads_refresh(struct service *svc, enum loads_scope scope, const struct mig
 		   void (*done)(void *ctx), void *ctx);
 /* False if the node has not answered lately. */
 bool loads_get(struct service *svc, uint32_t node, struct node_load *ret);
-/* The loads of the nodes in ALLOWED (may be NULL) that take jobs; free() them. NULL: no memory. */
+/*
+ * The loads of the nodes in ALLOWED (may be NULL) that take jobs; free() them. NULL: no memory.
+ * Nodes that lack this node's architecture, page size or mount count only if there are no others.
+ */
 struct node_load *loads_of_targets(struct service *svc, const struct mignodes *allowed,
 				   size_t *ret_nr);
 /* A tree has arrived or left, so the last measurement is void. */

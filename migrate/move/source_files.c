@@ -53,6 +53,7 @@ struct file {
 struct source_files {
 	struct digests *digests;
 	struct plan_devs cfs;
+	char *mounted[PLAN_MOUNTS_MAX]; /* for each of cfs.dev, one path that the tree uses there; or NULL */
 	struct file *v;
 	size_t nr, cap, nr_asked;
 	struct rights **rights;
@@ -86,6 +87,8 @@ void source_files_release(struct source *s)
 	}
 	for (size_t i = 0; i < f->nr_rights; i++)
 		free(f->rights[i]);
+	for (size_t i = 0; i < PLAN_MOUNTS_MAX; i++)
+		free(f->mounted[i]);
 	free(f->v);
 	free(f->rights);
 	free(f->reasons.text);
@@ -279,6 +282,13 @@ static int ask_for_place(struct source_files *f, const struct plan_foreign *plac
 	return compared(f, &dir, &nr);
 }
 
+static void note_mount(struct source_files *f, const struct held *h)
+{
+	for (size_t i = 0; i < f->cfs.nr; i++)
+		if (f->cfs.dev[i] == h->dev && !f->mounted[i])
+			f->mounted[i] = strdup(h->link);
+}
+
 static int take(void *ctx, const struct held *h)
 {
 	struct source_files *f = ctx;
@@ -289,6 +299,8 @@ static int take(void *ctx, const struct held *h)
 
 	if (class == FILE_PRIVATE && f->compares_private)
 		class = FILE_COMPARED;
+	if (class == FILE_CLUSTER || class == FILE_GONE)
+		note_mount(f, h);
 	switch (class) {
 	case FILE_NAMELESS:
 	case FILE_GOTO: break;
@@ -510,6 +522,33 @@ static int ask(struct source *s, struct rpc_conn *conn, size_t nr)
 	return rpc_call(conn, MSG_move_file, &req, ANSWER_TIMEOUT_MS, answered, s);
 }
 
+/* An older target notices a missing mount only when it restores the tree. */
+static void mount_answered(void *ctx, int status, const void *msg)
+{
+	const struct msg_move_mounted_rep *rep = msg;
+
+	got_answer(ctx, status == -ENOSYS ? 0 : status, !status && *rep->reason ? rep->reason : NULL);
+}
+
+static int ask_for_mounts(struct source *s, struct rpc_conn *conn)
+{
+	struct source_files *f = s->files;
+
+	for (size_t i = 0; i < PLAN_MOUNTS_MAX; i++) {
+		const struct msg_move_mounted_req req = { f->mounted[i] };
+		int r;
+
+		if (!req.path)
+			continue;
+		r = rpc_call(conn, MSG_move_mounted, &req, ANSWER_TIMEOUT_MS, mount_answered, s);
+		if (r)
+			return r;
+		f->answers++;
+		s->pending++;
+	}
+	return 0;
+}
+
 static void ask_ready(void *ctx, int status, struct rpc_conn *conn)
 {
 	struct source *s = ctx;
@@ -517,6 +556,8 @@ static void ask_ready(void *ctx, int status, struct rpc_conn *conn)
 
 	/* One more answer than questions: nobody is done before all are asked. */
 	f->answers = 1;
+	if (!status && !f->stopped)
+		status = ask_for_mounts(s, conn);
 	for (; f->nr_asked < f->nr && !status; f->nr_asked++) {
 		f->answers++;
 		s->pending++;

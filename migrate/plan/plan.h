@@ -145,10 +145,12 @@ void plan_tty_check_output(const struct held *fd, pid_t root, uint64_t tty, stru
 /* Pseudo-terminals among them, added with `by` 0: sets it where the tree of ROOT has both ends, and adds reasons for the others. */
 void objects_check_ptys(struct objects *o, pid_t root, uint64_t tty, struct reasons *reasons);
 
+#define PLAN_MOUNTS_MAX 64
+
 /* Device numbers by which a process's files are told apart: mount points of a filesystem type, from /proc/PID/mountinfo; the private
    directories. */
 struct plan_devs {
-	uint64_t dev[64];
+	uint64_t dev[PLAN_MOUNTS_MAX];
 	size_t nr;
 	uint64_t own[PRIVATE_DIRS]; /* 0: this one is not private */
 	bool has_moved; /* they are a job's own mounts */

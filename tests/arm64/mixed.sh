@@ -37,6 +37,11 @@ is_refused node1 node2 "architecture is aarch64, but the process needs x86_64"
 is_refused node2 node1 "architecture is x86_64, but the process needs aarch64"
 is_refused node3 node2 "page size is 4 KiB, but the process needs 16 KiB"
 
+step "the least loaded node is one of the same kind"
+on node1 sh -c 'cd /; setsid -f nice yes </dev/null >/dev/null 2>&1'
+must_be "its architecture" "$(on node1 env -C / cfs run --node best uname -m)" x86_64
+on node1 pkill -x yes
+
 step "no virtual machine on another architecture"
 on node1 truncate -s 8M /cluster/disk.img
 must_fail "but the virtual machine needs x86_64" on node1 cfs run --node node2 --vm /cluster/disk.img

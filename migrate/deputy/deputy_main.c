@@ -21,6 +21,7 @@
 #include "common/unix.h"
 #include "migrate/deputy/deputy.h"
 #include "migrate/deputy/inject.h"
+#include "migrate/dump/saved_signals.h"
 #include "migrate/plan/plan.h"
 #include "migrate/process/rights.h"
 #include "migrate/deputy/stub.h"
@@ -35,6 +36,7 @@
 /* A process that has moved. */
 struct moved {
 	const char *job, *cgroup;
+	const char *images; /* NULL from an older cfs-migrated */
 	uint32_t node; /* where it is */
 	uint64_t start; /* of the original: names it for good */
 	bool pipes[3];	/* at its descriptors, and lead to processes that stay */
@@ -65,6 +67,15 @@ static void wait_for_others(const struct deputy *d, const struct moved *m)
 	}
 }
 
+/* A virtual machine has no such image. */
+static void count_saved_signals(const struct moved *m, const struct tree_proc *root, unsigned counts[NSIG])
+{
+	int r = m->images ? saved_signals_count(m->images, root->nspid, counts) : 0;
+
+	if (r && r != -ENOENT)
+		log_warn("deputy", "cannot read the saved signals of process %d, so they may arrive twice: %s", root->pid, strerror(-r));
+}
+
 /* 1: the stub is there; 0: nothing is to be done, or -errno. */
 static int place_stub(struct deputy *d, const struct moved *m)
 {
@@ -82,7 +93,9 @@ static int place_stub(struct deputy *d, const struct moved *m)
 	}
 	memcpy(conf.take, m->pipes, sizeof(conf.take));
 	conf.trace_options = DEPUTY_TRACE_OPTIONS;
-	deputy_signals_note_pending(d, &tree);
+	if (!r)
+		count_saved_signals(m, &tree.procs[0], conf.discard);
+	deputy_signals_note_pending(d, &tree, conf.discard);
 	d->tty = plan_tty_streams(d->root);
 	d->had_foreground = !r && tree_foreground_job(&tree);
 	d->user = rights_owner(d->root);
@@ -162,6 +175,7 @@ static int parse(char **argv, struct deputy *d, struct moved *m)
 	d->root = (pid_t)strtol(argv[4], NULL, 10);
 	m->start = strtoull(argv[5], NULL, 10);
 	m->cgroup = argv[6];
+	m->images = argv[8];
 	for (int i = 0; i < 3; i++)
 		m->pipes[i] = strchr(argv[7], '0' + i);
 	return 0;
@@ -185,7 +199,7 @@ int main(int argc, char **argv)
 	pid_t pid;
 	char c;
 
-	if (argc != 8 && argc != 2 && argc != 3) {
+	if (argc != 9 && argc != 8 && argc != 2 && argc != 3) {
 		fprintf(stderr, "cfs-deputy: only cfs-migrated starts this program; see cfs-migrated(8)\n");
 		return 2;
 	}

@@ -151,13 +151,17 @@ void deputy_signals_from_stub(struct deputy *d, const struct signalfd_siginfo *s
 	pass_ready(d);
 }
 
-void deputy_signals_note_pending(struct deputy *d, const struct tree *tree)
+void deputy_signals_note_pending(struct deputy *d, const struct tree *tree,
+				 const unsigned saved[NSIG])
 {
 	/* CRIU leaves a SIGSTOP for each process. */
 	uint64_t common = ~(bit_of(SIGSTOP) | bit_of(SIGCHLD));
 	pid_t group = getpgid(d->root);
 	unsigned nr_members = 0;
 
+	for (uint32_t signo = 1; signo < NSIG; signo++)
+		if (saved[signo])
+			common &= ~bit_of(signo);
 	for (size_t i = 0; i < tree->nr; i++) {
 		pid_t pid = tree->procs[i].pid;
 		struct proc_status st;

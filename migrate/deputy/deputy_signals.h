@@ -10,6 +10,7 @@
 #ifndef CFS_MIGRATE_DEPUTY_SIGNALS_H
 #define CFS_MIGRATE_DEPUTY_SIGNALS_H
 
+#include <signal.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/ptrace.h>
@@ -37,8 +38,9 @@ struct deputy_signals {
 };
 
 void deputy_signals_init(struct deputy *d);
-/* Notes which signals were sent to the group of TREE, which stands still for its move. */
-void deputy_signals_note_pending(struct deputy *d, const struct tree *tree);
+/* Notes which signals were sent to the group of TREE during its move, apart from those SAVED. */
+void deputy_signals_note_pending(struct deputy *d, const struct tree *tree,
+				 const unsigned saved[NSIG]);
 /* Has the stub start the watcher, if the deputy traces the stub. */
 void deputy_signals_watch_group(struct deputy *d);
 /* The stub got a signal. Of SIGSTOP and SIGKILL only the number is known. */

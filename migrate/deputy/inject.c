@@ -225,6 +225,19 @@ static void end_timers(const struct injection *in)
 			call(in, SYS_setitimer, (uint64_t)which, in->scratch, 0, 0);
 }
 
+static void discard_signals(const struct injection *in, int signo, unsigned count)
+{
+	const struct {
+		uint64_t set;
+		struct timespec timeout;
+	} args = { 1ULL << (signo - 1) };
+
+	if (!count || put(in, 0, &args, sizeof(args)))
+		return;
+	while (count && call(in, SYS_rt_sigtimedwait, in->scratch, 0, in->scratch + sizeof(args.set), sizeof(args.set)) == signo)
+		count--;
+}
+
 static int take_fds(const struct injection *in, int pidfd, const struct inject_conf *conf, struct injected *ret)
 {
 	for (int i = 0; i < 3; i++) {
@@ -329,6 +342,8 @@ static int replace(struct injection *in, const struct tree *tree, const struct i
 		r = make_scratch(in);
 	if (r)
 		return r;
+	for (int signo = 1; signo < NSIG; signo++)
+		discard_signals(in, signo, conf->discard[signo]);
 	end_others(in, tree);
 	end_timers(in);
 	keep_streams(in);

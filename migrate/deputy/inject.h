@@ -9,6 +9,7 @@
 #ifndef CFS_MIGRATE_INJECT_H
 #define CFS_MIGRATE_INJECT_H
 
+#include <signal.h>
 #include <stdbool.h>
 #include <sys/types.h>
 
@@ -19,6 +20,7 @@ struct inject_conf {
 	const char *variable; /* its environment is this one: the number of its end of a socket, a space, the name that ps shows */
 	const char *cgroup; /* is thawed when nothing can run any more */
 	long trace_options; /* PTRACE_O_* for the new program */
+	unsigned discard[NSIG]; /* by number: how many of its oldest pending signals the new program does not get */
 	bool take[3];	    /* of its descriptors 0 to 2 these are ours from then on, and no longer its own */
 };
 

@@ -15,11 +15,9 @@
 
 #include "common/proc.h"
 #include "migrate/dump/image_edit.h"
+#include "migrate/dump/saved_signals.h"
 #include "migrate/images.pb-c.h"
 #include "migrate/dump/signal_peek.h"
-
-/* The kernel's: the C library's SIGRTMIN leaves out the signals that it uses itself. */
-#define FIRST_REALTIME_SIGNAL 32
 
 struct process {
 	const struct tree_proc *proc;

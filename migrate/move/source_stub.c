@@ -43,7 +43,7 @@ static int start_deputy(struct source *s)
 {
 	const struct service_conf *conf = &s->svc->conf;
 	char program[4096], name[] = "cfs-deputy", node[16], pid[16], start[32];
-	char *args[] = { name, (char *)(uintptr_t)conf->state_dir, node, s->job, pid, start, s->rec.cgroup, s->rec.pipes, NULL };
+	char *args[] = { name, (char *)(uintptr_t)conf->state_dir, node, s->job, pid, start, s->rec.cgroup, s->rec.pipes, s->images_path, NULL };
 	uv_stdio_container_t io[] = { { .flags = UV_IGNORE }, { .flags = UV_IGNORE }, { .flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO } };
 	uv_process_options_t o = { .file = program, .args = args, .stdio = io, .stdio_count = 3, .exit_cb = placed };
 	uint64_t started;

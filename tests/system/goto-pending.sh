@@ -1,0 +1,29 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# Signals that are pending at a move arrive once, although the original, now a stub, has them too.
+. "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/driven.sh"
+requires_lab
+trap lab_cleanup EXIT
+
+# The stub forwards the lowest number first, so 60 comes after all others.
+has_received() # LIST
+{
+	on node1 kill -60 "$pid"
+	gives 'int(signal.sigwait({60}))' 60
+	gives 'sorted(s.si_signo for s in iter(lambda: signal.sigtimedwait(used, 0), None))' "$1"
+}
+
+lab up 2
+start_driven pending
+does 'import signal; used = {10, 12, 40, 41, 60}; signal.pthread_sigmask(signal.SIG_BLOCK, used)
+for number in 12, 40, 41: signal.raise_signal(number)'
+for number in 10 40 40; do on node1 kill -$number "$pid"; done
+move_to node2
+has_received '[10, 12, 40, 40, 40, 41]'
+
+step "later signals with the same numbers arrive"
+for number in 12 40 41; do on node1 kill -$number "$pid"; done
+has_received '[12, 40, 41]'
+stop_driven

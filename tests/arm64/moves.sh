@@ -39,7 +39,12 @@ there_and_back
 
 start_mover move_vectors 3600
 eventually 60 "it is ready" has_printed ready 1
+on node1 cfs checkpoint "$pid" /cluster/vectors
 there_and_back
+
+step "its checkpoint restarts on the other node"
+on node2 cfs restart --force /cluster/vectors
+has_printed PASS 2 || fail "the restarted program has not passed"
 
 step "CPU times"
 start nice -n 19 "$movers/move_clocks" 3600

@@ -11,8 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
+#include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -225,17 +227,21 @@ static void end_timers(const struct injection *in)
 			call(in, SYS_setitimer, (uint64_t)which, in->scratch, 0, 0);
 }
 
+/* A signalfd takes thousands of signals in one call, so a full queue fits into the deputy's time limit. */
 static void discard_signals(const struct injection *in, int signo, unsigned count)
 {
-	const struct {
-		uint64_t set;
-		struct timespec timeout;
-	} args = { 1ULL << (signo - 1) };
+	const uint64_t set = 1ULL << (signo - 1);
+	uint64_t left = count * sizeof(struct signalfd_siginfo);
+	long fd, n;
 
-	if (!count || put(in, 0, &args, sizeof(args)))
+	if (!left || put(in, 0, &set, sizeof(set)))
 		return;
-	while (count && call(in, SYS_rt_sigtimedwait, in->scratch, 0, in->scratch + sizeof(args.set), sizeof(args.set)) == signo)
-		count--;
+	fd = call(in, SYS_signalfd4, UINT64_MAX, in->scratch, sizeof(set), SFD_NONBLOCK);
+	if (fd < 0)
+		return;
+	while (left && (n = call(in, SYS_read, (uint64_t)fd, in->scratch, MIN(left, SCRATCH), 0)) > 0)
+		left -= (uint64_t)n;
+	call(in, SYS_close, (uint64_t)fd, 0, 0, 0);
 }
 
 static int take_fds(const struct injection *in, int pidfd, const struct inject_conf *conf, struct injected *ret)
@@ -342,14 +348,15 @@ static int replace(struct injection *in, const struct tree *tree, const struct i
 		r = make_scratch(in);
 	if (r)
 		return r;
-	for (int signo = 1; signo < NSIG; signo++)
-		discard_signals(in, signo, conf->discard[signo]);
 	end_others(in, tree);
 	end_timers(in);
 	keep_streams(in);
 	r = take_fds(in, pidfd, conf, ret);
 	if (!r)
 		r = connect_to(in, pidfd, &sock, &ret->sock);
+	/* Only now is a descriptor sure to be free. */
+	for (int signo = 1; signo < NSIG && !r; signo++)
+		discard_signals(in, signo, conf->discard[signo]);
 	return r ? r : exec_program(in, conf, sock);
 }
 

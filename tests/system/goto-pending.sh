@@ -2,6 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # Signals that are pending at a move arrive once, although the original, now a stub, has them too.
+#
+#   tests/system/goto-pending.sh [SIGNALS]     the length of the long queue; default: 5000
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/driven.sh"
 requires_lab
@@ -26,4 +28,15 @@ has_received '[10, 12, 40, 40, 40, 41]'
 step "later signals with the same numbers arrive"
 for number in 12 40 41; do on node1 kill -$number "$pid"; done
 has_received '[12, 40, 41]'
+stop_driven
+
+step "a long queue"
+count=${1:-5000}
+start_driven many
+does "import signal; signal.pthread_sigmask(signal.SIG_BLOCK, {40, 60})
+for _ in range($count): os.kill(os.getpid(), 40)"
+move_to node2
+on node1 kill -60 "$pid"
+gives 'int(signal.sigwait({60}))' 60
+gives 'sum(1 for _ in iter(lambda: signal.sigtimedwait({40}, 0), None))' "$count"
 stop_driven

@@ -43,8 +43,10 @@ on node1 cfs checkpoint "$pid" /cluster/vectors
 there_and_back
 
 step "its checkpoint restarts on the other node"
+on node1 sh -c 'echo overwritten >/cluster/w/out'
 on node2 cfs restart --force /cluster/vectors
-has_printed PASS 2 || fail "the restarted program has not passed"
+has_printed ready 1 || fail "the restart has not reset the output file"
+has_printed PASS 1 || fail "the restarted program has not passed"
 
 step "CPU times"
 start nice -n 19 "$movers/move_clocks" 3600

@@ -10,8 +10,8 @@
 #include "common/cleanup.h"
 
 enum { REACH_MS = 1000, AT_ONCE = 256 /* well below the usual limit of open files */ };
-enum { HANDSHAKE_MS = 10 }; /* One thread does all TLS handshakes, so a connection waits for those before it. */
 enum { KEPT_NODES = 128 }; /* for the same limit */
+enum { HANDSHAKE_MS = 10 }; /* One thread does all TLS handshakes, so a connection waits for those before it. */
 
 struct trial {
 	const struct cli_round *round; /* without a request it is enough that the connection comes up */

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The nodes of a large cluster are alike, so one finding would fill the table and hide the others.
- */
+/* In a large cluster, one finding on every node would fill the table and hide the others. */
 #include <ctype.h>
 #include <string.h>
 

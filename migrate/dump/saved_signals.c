@@ -5,16 +5,22 @@
 #include <string.h>
 
 #include "migrate/dump/image_edit.h"
-#include "migrate/images.pb-c.h"
+
+siginfo_t saved_signals_get(const SignalQueueEntry *queue, size_t index)
+{
+	const ProtobufCBinaryData *bytes = &queue->signals[index]->siginfo;
+	siginfo_t si = { 0 };
+
+	if (bytes->len == sizeof(si))
+		memcpy(&si, bytes->data, sizeof(si));
+	return si;
+}
 
 static void count_queue(const SignalQueueEntry *queue, int lowest, unsigned counts[NSIG])
 {
 	for (size_t i = 0; queue && i < queue->n_signals; i++) {
-		const ProtobufCBinaryData *bytes = &queue->signals[i]->siginfo;
-		siginfo_t si = { 0 };
+		const siginfo_t si = saved_signals_get(queue, i);
 
-		if (bytes->len == sizeof(si))
-			memcpy(&si, bytes->data, sizeof(si));
 		if (si.si_signo >= lowest && si.si_signo < NSIG)
 			counts[si.si_signo]++;
 	}

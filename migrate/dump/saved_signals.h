@@ -9,9 +9,13 @@
 #include <signal.h>
 #include <sys/types.h>
 
+#include "migrate/images.pb-c.h"
+
 /* The kernel's: the C library's SIGRTMIN leaves out the signals that it uses itself. */
 #define FIRST_REALTIME_SIGNAL 32
 
+/* A malformed entry gives signal 0. */
+siginfo_t saved_signals_get(const SignalQueueEntry *queue, size_t index);
 /*
  * Adds to COUNTS, by number, the signals of the first thread of NSPID and the real-time signals of
  * the process. A standard signal to the process is left out: the kernel may have merged a newer one

@@ -34,12 +34,8 @@ struct process {
 static bool will_be_restored(const SignalQueueEntry *saved, const siginfo_t *pending)
 {
 	for (size_t i = 0; saved && i < saved->n_signals; i++) {
-		const ProtobufCBinaryData *bytes = &saved->signals[i]->siginfo;
-		siginfo_t si;
+		const siginfo_t si = saved_signals_get(saved, i);
 
-		if (bytes->len != sizeof(si))
-			continue;
-		memcpy(&si, bytes->data, sizeof(si));
 		if (si.si_signo != pending->si_signo)
 			continue;
 		if (pending->si_code != SI_TIMER ||

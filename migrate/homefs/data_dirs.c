@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
+#include "common/path.h"
 #include "migrate/homefs/homefs.h"
 #include "migrate/localfiles/private.h"
 
@@ -33,13 +34,6 @@ static bool is_among(const char *const *words, const char *word)
 	while (*words && strcmp(*words, word) != 0)
 		words++;
 	return *words;
-}
-
-static bool is_within(const char *path, const char *dir)
-{
-	size_t len = strlen(dir);
-
-	return !strncmp(path, dir, len) && (!path[len] || path[len] == '/');
 }
 
 void data_dirs_add(struct data_dirs *d, enum data_dir_kind kind, const char *path)
@@ -93,7 +87,7 @@ void data_dirs_grant(struct data_dirs *d, uint64_t ino, uint64_t btime, int acce
 bool data_dirs_contain(const struct data_dirs *d, const char *path)
 {
 	DATA_DIRS_FOREACH(d, DATA_DIR, dir)
-		if (is_within(path, dir))
+		if (path_is_within(path, dir))
 			return true;
 	return false;
 }
@@ -145,7 +139,7 @@ void data_dirs_scan(struct data_dirs *d, int root, const struct mounts *m)
 void data_dirs_add_cwd(struct data_dirs *d, const char *path)
 {
 	for (const char *const *place = work_places; *place; place++)
-		if (is_within(path, *place) && strcmp(path, *place) != 0 &&
+		if (path_is_within(path, *place) && strcmp(path, *place) != 0 &&
 		    !data_dirs_contain(d, path))
 			data_dirs_add(d, DATA_DIR, path);
 }

@@ -5,15 +5,9 @@
 
 #include "common/escape.h"
 #include "common/mounts.h"
+#include "common/path.h"
 #include "migrate/context/context.h"
 #include "migrate/plan/plan.h"
-
-static bool contains(const char *dir, const char *path)
-{
-	const size_t len = strcmp(dir, "/") ? strlen(dir) : 0;
-
-	return !strncmp(path, dir, len) && (path[len] == '/' || !path[len]);
-}
 
 /* In doubt the answer is yes: the target checks every file again after the restore. */
 bool mount_check(const struct service *svc, const char *path)
@@ -23,7 +17,7 @@ bool mount_check(const struct service *svc, const char *path)
 	if (mounts_read(&m, 0))
 		return true;
 	for (const struct mounts_entry *e = m.v; e < m.v + m.nr; e++) {
-		if (path && !contains(e->dir, path))
+		if (path && !path_is_within(path, e->dir))
 			continue;
 		if (plan_is_cluster_mount(e, svc->conf.cfs_type) ||
 		    (path && !strcmp(e->type, "autofs")))

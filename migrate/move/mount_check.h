@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A node can run cfsd without a mount. It then cannot take a process that uses the cluster's files.
- */
+/* A node that runs cfsd without a mount cannot take a process that uses the cluster's files. */
 #ifndef CFS_MIGRATE_MOVE_MOUNT_CHECK_H
 #define CFS_MIGRATE_MOVE_MOUNT_CHECK_H
 

@@ -299,7 +299,7 @@ static int take(void *ctx, const struct held *h)
 
 	if (class == FILE_PRIVATE && f->compares_private)
 		class = FILE_COMPARED;
-	if (class == FILE_CLUSTER || class == FILE_GONE)
+	if (!f->stopped && (class == FILE_CLUSTER || class == FILE_GONE))
 		note_mount(f, h);
 	switch (class) {
 	case FILE_NAMELESS:

@@ -30,7 +30,7 @@ struct epochs {
 	struct upload *upload;
 	struct net_gate *gate;
 	uint32_t epoch_ms; /* 0 during the first copy of the memory */
-	bool can_track, has_failed, is_cancelled;
+	bool can_track, has_failed, has_obstacle, is_cancelled;
 	unsigned busy; /* workers and sources */
 	struct source *source;
 	struct epoch_figures current, committed;
@@ -74,6 +74,7 @@ static void task_done(uv_work_t *work, int status)
 
 	(void)status;
 	e->busy--;
+	e->has_obstacle = e->error == -EAGAIN;
 	if (e->source) {
 		if (e->error)
 			source_fail(e->source, e->error, "%s", e->reason);
@@ -354,6 +355,11 @@ struct epochs *epochs_new(const struct epochs_conf *conf)
 struct epoch_figures epochs_figures(const struct epochs *e)
 {
 	return e->committed;
+}
+
+bool epochs_found_obstacle(const struct epochs *e)
+{
+	return e->has_obstacle;
 }
 
 void epochs_cancel(struct epochs *e)

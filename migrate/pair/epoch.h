@@ -37,6 +37,8 @@ void epochs_copy_memory(struct epochs *e);
 /* Takes an epoch, and releases the output before it. GATE may be NULL. Ends with `done`. */
 void epochs_take(struct epochs *e, uint32_t epoch_ms, struct net_gate *gate);
 struct epoch_figures epochs_figures(const struct epochs *e);
+/* Did the last attempt fail because of the job itself, as it would with any standby? */
+bool epochs_found_obstacle(const struct epochs *e);
 /* `done` is not called any more, and the gate is not used. */
 void epochs_cancel(struct epochs *e);
 /* After epochs_cancel(). False: the job or its memory is still in use, so call this again later. */

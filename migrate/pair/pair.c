@@ -200,13 +200,13 @@ static void term_protects(void *ctx)
 	answer(p, 0, "");
 }
 
-static void term_ended(void *ctx, const char *reason, bool has_tried_standby)
+static void term_ended(void *ctx, const char *reason, bool depends_on_standby)
 {
 	struct pair *p = ctx;
 	const struct guest *g = guest_of(p);
 
 	p->term = NULL;
-	if (!has_tried_standby && !p->ends_on_request)
+	if (!depends_on_standby && !p->ends_on_request)
 		p->nr_tried = CANDIDATES_MAX; /* Another node would not help. */
 	if (g && !p->ends_on_request)
 		failed(p, g, reason);

@@ -46,7 +46,7 @@ struct term {
 	struct fence fence;
 	enum step step;
 	bool is_stepping; /* the step has begun */
-	bool is_deciding, is_beating, has_tried_standby;
+	bool is_deciding, is_beating, depends_on_standby;
 	unsigned busy; /* requests on this node and workers, which the end waits for */
 	unsigned refs; /* the timer and the calls to other nodes */
 	uint64_t step_at, beat_at, failing_since;
@@ -101,6 +101,7 @@ __attribute__((format(printf, 2, 3))) static void leave(struct term *t, const ch
 	vsnprintf(t->reason, sizeof(t->reason), fmt, ap);
 	va_end(ap);
 	t->reason[strcspn(t->reason, "\n")] = 0;
+	t->depends_on_standby = t->step >= STEP_CHECK && !epochs_found_obstacle(t->epochs);
 	fence_primary_leave(&t->fence);
 	epochs_cancel(t->epochs);
 	wake(t);
@@ -271,7 +272,6 @@ static void begin_step(struct term *t, struct guest *g, uint64_t now)
 		epochs_inspect(t->epochs);
 		break;
 	case STEP_CHECK:
-		t->has_tried_standby = true;
 		t->busy++;
 		source_start(svc,
 			     &(struct source_params){ t->conf.subject.root, g, g->cpid,
@@ -422,7 +422,7 @@ static void wind_up(struct term *t, struct guest *g)
 		LL_DELETE(t->conf.svc->pairs->terms, t);
 		cleanup_close_p(&t->freezer);
 		uv_close((uv_handle_t *)&t->timer, timer_closed);
-		t->conf.ended(t->conf.ctx, t->reason, t->has_tried_standby);
+		t->conf.ended(t->conf.ctx, t->reason, t->depends_on_standby);
 	} else if (epochs_try_free(t->epochs)) {
 		t->step = STEP_END;
 		work(t, stop_undo_log);

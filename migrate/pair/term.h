@@ -14,7 +14,7 @@ struct term_conf {
 	/* The standby has its first epoch. */
 	void (*protects)(void *ctx);
 	/* The job runs alone, has ended or was replaced. The term must not be used any more. */
-	void (*ended)(void *ctx, const char *reason, bool has_tried_standby);
+	void (*ended)(void *ctx, const char *reason, bool depends_on_standby);
 	void *ctx;
 };
 

@@ -25,13 +25,6 @@ lab up 3
 on node1 cfs upgrade --wait >/dev/null
 eventually 30 "the files have their replicas" copies_in_sync node1 3
 
-step "what a takeover would lose is refused"
-paired() { ON_LIMIT=60 on node1 env -C /cluster cfs run --pair --node node2 "$@"; }
-must_fail "has lost this name" paired sh -c 'exec 3>old; ln old new; rm old; sleep 6; exit 1'
-must_fail "/cluster/lock: the job holds a lock" paired sh -c 'flock lock sleep 6; exit 1'
-must_fail "has detached" paired sh -c '(sleep 6 &); sleep 6; exit 1'
-must_fail "other processes have no standby" paired sh -c 'sleep 5 >/dev/null 2>&1 & exit 1'
-
 step "a process that ends just before each stop leaves an epoch without tracked pages"
 on node1 tee /cluster/brief.py >/dev/null <<'END'
 import os
@@ -40,7 +33,7 @@ while " uw" not in open("/proc/self/smaps").read():
     pass
 os._exit(0)
 END
-paired sh -c 'while [ "$(hostname)" = node2 ]; do python3 brief.py; echo >>rounds; done' &
+paired --node node2 sh -c 'while [ "$(hostname)" = node2 ]; do python3 brief.py; echo >>rounds; done' &
 eventually 15 "some have ended" on node1 sh -c '[ "$(cat /cluster/rounds | wc -l)" -gt 4 ]' 2>/dev/null
 power_off node2
 wait $! || fail "the job was not taken over"

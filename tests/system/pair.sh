@@ -10,7 +10,6 @@ requires_lab
 requires_program python3
 trap lab_cleanup EXIT
 
-paired() { on node1 env -C /cluster cfs run --pair "$@"; }
 signal() { on "$ASK" sh -c "echo $1 >/cluster/proc/$pid/signal"; }
 has_no_job() { ! on "$1" pgrep -x cfs-job >/dev/null; }
 

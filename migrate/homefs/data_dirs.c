@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
-#include "common/path.h"
 #include "migrate/homefs/homefs.h"
+#include "migrate/localfiles/path.h"
 #include "migrate/localfiles/private.h"
 
 #define GRANT_SIZE 48

@@ -5,7 +5,7 @@
 pid=
 ASK=node1
 
-paired() { on node1 env -C /cluster cfs run --pair "$@"; }
+paired() { ON_LIMIT=60 on node1 env -C /cluster cfs run --pair "$@"; }
 proc_file() { ON_LIMIT=20 on "$ASK" cat "/cluster/proc/$pid/$1" 2>/dev/null; }
 pair_field() { proc_file pair | sed -n "s/^$1 //p"; }
 pair_is() { [[ $(pair_field "$1") == "$2" ]]; } # FIELD VALUE

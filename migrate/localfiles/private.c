@@ -17,6 +17,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/nsec.h"
+#include "migrate/localfiles/path.h"
 
 enum { BLOCK = PRIVATE_BLOCK, PIECE = 64 * BLOCK, OPEN_TRIES = 8 };
 
@@ -39,12 +40,9 @@ int private_dir_of(const char *path)
 {
 	if (!is_plain(path))
 		return -EINVAL;
-	for (int i = 0; i < PRIVATE_DIRS; i++) {
-		size_t len = strlen(private_dirs[i]);
-
-		if (!strncmp(path, private_dirs[i], len) && (!path[len] || path[len] == '/'))
+	for (int i = 0; i < PRIVATE_DIRS; i++)
+		if (path_is_within(path, private_dirs[i]))
 			return i;
-	}
 	return -EINVAL;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Decides whether the cluster is healthy, degraded or down. docs/monitoring.md has the rules. */
+/* Decides whether the cluster is healthy, degraded or down. cfs-status(1) has the rules. */
 #include <errno.h>
 #include <stdarg.h>
 

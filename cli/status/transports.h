@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Whether each node can use RDMA, and the transport and the bytes of each link. The model is the
- * object `transports` of cfs status --json; docs/rdma.md describes its fields.
+ * object `transports` of cfs status --json; cfs-status(1) describes its fields.
  */
 #ifndef CFS_CLI_TRANSPORTS_H
 #define CFS_CLI_TRANSPORTS_H

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # Every verb of cfs is in its help, in cfs(1) and in the completion; each has --help and --version, and says 2 when it is
-# used wrongly.
+# used wrongly. Its options are in cfs(1), or in a page that its entry there names.
 cd "${CFS_SRCDIR:-$(dirname "$0")/../..}" || exit 2
 cfs=${CFS_BUILDDIR:-build}/cli/cfs
 bad=0
@@ -30,10 +30,14 @@ complete_after() # WORDS...: what the completion offers for the last one
 	_cfs
 	printf '%s\n' "${COMPREPLY[@]}"
 }
+pages_of() # VERB: the manual pages that its entry in cfs(1) names
+{
+	sed -n "/^\.B $1\$/,/^\.\(TP\|S[HS]\)/"'s|^\.BR cfs\\-\([a-z]*\) (\([0-9]\)).*|man/cfs-\1.\2|p' man/cfs.1
+}
 
 for verb in "${verbs[@]}"; do
-	grep -q "^\.B cfs $verb\$" man/cfs.1 || complain "cfs $verb is not in the synopsis of man/cfs.1"
 	grep -q "^\.B $verb\$" man/cfs.1 || complain "man/cfs.1 does not explain $verb"
+	mapfile -t pages < <(pages_of "$verb")
 	"$cfs" --help | grep -q "  cfs $verb " || complain "cfs --help does not tell of $verb"
 	complete_after cfs "" | grep -qx "$verb" || complain "cli/completions/cfs does not know $verb"
 	is 0 "$cfs" "$verb" --help
@@ -45,7 +49,7 @@ for verb in "${verbs[@]}"; do
 		complete_after "${words[@]}" | grep -qx -- "$option=\?" ||
 			complain "cli/completions/cfs does not know $option of cfs $verb"
 		option_in_man=${option//-/\\\\-}
-		grep -qs -- "$option_in_man" man/cfs.1 "man/cfs-$verb.1" || complain "no manual page tells of $option of cfs $verb"
+		grep -qs -- "$option_in_man" man/cfs.1 "${pages[@]}" || complain "no manual page tells of $option of cfs $verb"
 	done < <("$cfs" "$verb" --help | grep -oE -- '--[a-z-]+' | grep -vE -- '--(usage|version)$' | sort -u)
 done
 complete_after cfs run --node node2 --balance --re | grep -qx -- --restart ||

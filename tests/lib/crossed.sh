@@ -6,7 +6,7 @@
 # flipped bit, and whether the fault comes before or during the event. A program writes and syncs
 # files meanwhile, and keeps a journal outside the cluster (synced_files.py).
 #
-# docs/testing.md has the rules that judge_case() applies.
+# tests/README.md has the rules that judge_case() applies.
 
 # shellcheck source=tests/lib/crossed-faults.sh
 . "$CFS_SRCDIR/tests/lib/crossed-faults.sh"

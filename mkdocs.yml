@@ -30,7 +30,6 @@ nav:
       - Shared memory: shared-memory.md
       - Events and hooks: events.md
       - Cluster addresses: services.md
-      - cfs top: top.md
       - OpenSSI's commands: openssi.md
       - Guarantees: guarantees.md
       - Limits: limits.md

@@ -227,6 +227,10 @@ void repl_step(struct repl *r, const struct repl_event *ev, struct repl_actions 
 	case REPL_EV_RESTORED:
 		on_restored(r, ev->now_ms, out);
 		break;
+	case REPL_EV_SALVAGED:
+		r->left_over = r->broken = true;
+		r->last = ev->pos;
+		break;
 	case REPL_EV_REFUSED:
 		if (ev->epoch > r->fs.epoch && ev->epoch > r->fence_epoch)
 			r->fence_epoch = ev->epoch;

@@ -50,6 +50,7 @@ enum repl_event_type {
 	REPL_EV_RECOVERED, /* the RECOVER asked for at epoch is done: the store is at pos; or has failed: status */
 	REPL_EV_OPENED,	  /* the store may be of any age: unconfirmed; pos: it notes that as committed */
 	REPL_EV_RESTORED, /* the store went back in time: it has lost writes, synced ones too */
+	REPL_EV_SALVAGED, /* the half copied store was made a repaired one, which ends at pos */
 	/* at the server */
 	REPL_EV_MADE,	 /* pos: a change applied to the own store and appended to the log */
 	REPL_EV_ATTACH,	 /* node asks for records: epoch, pos, flags; status: -ENOSPC when a copy does not fit there */

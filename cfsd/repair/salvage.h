@@ -13,6 +13,8 @@
 
 /* This bit in a stamp's epoch makes it differ from that of any record. */
 #define STAMP_DOUBTED (UINT64_C(1) << 63)
+/* The epoch in the stamp of a file whose data a resync has yet to fetch. */
+#define STAMP_NONE UINT64_MAX
 
 /* All zero at first. */
 struct salvage {

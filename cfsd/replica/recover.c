@@ -15,11 +15,14 @@
 #include "cfsd/replica/meta_check.h"
 #include "cfsd/store/copy_state.h"
 #include "cfsd/store/damage.h"
+#include "cfsd/repair/interrupted.h"
 #include "cfsd/repair/remains.h"
 #include "cfsd/store/store_repair.h"
 #include "cfsd/volume/data_loss.h"
 #include "cfsd/volume/errand.h"
 #include "common/log.h"
+
+enum { SALVAGE_RETRY_MS = 5000 };
 
 struct recovery {
 	struct volume *v; /* the worker holds a reference */
@@ -137,4 +140,36 @@ void recover_start(struct volume *v, uint64_t epoch)
 		donors_ask(v, begin, rec);
 	else
 		begin(rec, 0);
+}
+
+struct wire_logpos recover_former_position(struct volume *v)
+{
+	if (!v->store || repl_copy(v->repl) != LEASE_COPY_NONE)
+		return (struct wire_logpos){ 0 };
+	/* The resync may have ended before it changed anything. */
+	return copy_state_is_copying(v->store) ? copy_state_former_position(v->store) : store_position(v->store);
+}
+
+void recover_tick(struct volume *v)
+{
+	struct wire_logpos pos;
+	int r;
+
+	if (!volume_is_ours(v) || repl_config(v->repl)->nr_in_sync > 1 || v->resync || v->nr_workers ||
+	    volume_now_ms(v) < v->salvage_due_ms)
+		return;
+	pos = recover_former_position(v);
+	if (!pos.lsn)
+		return;
+	log_warn("fs", "%s: no complete replica has as much as this one, whose resync was interrupted: repairing it", v->name);
+	v->salvage_due_ms = volume_now_ms(v) + SALVAGE_RETRY_MS;
+	r = v->store_broken ? volume_reopen(v, STORE_AS_IS, STORE_REPAIRED) : 0;
+	if (!r)
+		r = interrupted_make_repaired(v->store, pos, v->name);
+	v->distrust = true;
+	v->store_broken = r < 0;
+	if (r < 0)
+		log_error("fs", "%s: cannot repair this node's replica, so it cannot be served: %s", v->name, strerror(-r));
+	else
+		volume_post(v, (struct repl_event){ .type = REPL_EV_SALVAGED, .pos = pos });
 }

@@ -56,9 +56,6 @@ enum { PAGE_BYTES = 1 << 20, DATA_BYTES = 1 << 20, CALL_MS = 10000, FETCHES = 8,
 /* Bytes in a second, unless the filesystem has a rate of its own or hangs on one copy. */
 enum { RATE_DEFAULT = 100 << 20 };
 
-/* The epoch of no record: equal to nobody's stamp. */
-#define NO_STAMP UINT64_MAX
-
 struct fetch {
 	struct resync *rs;
 	uint64_t ino, off;
@@ -246,6 +243,8 @@ static void complete(struct resync *rs)
 		 rs->bytes >> 20, rs->nr_applied, volume_now_ms(v) - rs->started_ms);
 	repl_log_reset(v->log, pos);
 	v->distrust = v->sync_failed = false;
+	/* The blocks that it could not read were replaced and read back. */
+	store_data(v->store)->unreadable = false;
 	end(rs);
 	volume_post(v, (struct repl_event){ .type = REPL_EV_COPIED, .pos = pos });
 }
@@ -633,7 +632,7 @@ static int want_data(struct resync *rs, struct inode *in, enum transfer_base bas
 		r = u64_array_add(&rs->stale, in->ino);
 	if (r < 0)
 		return r;
-	in->stamp.epoch = base == TRANSFER_BASE_SAME_STAMP ? in->stamp.epoch | STAMP_DOUBTED : NO_STAMP;
+	in->stamp.epoch = base == TRANSFER_BASE_SAME_STAMP ? in->stamp.epoch | STAMP_DOUBTED : STAMP_NONE;
 	inode_save(&rs->unsure, in);
 	return txn_error(&rs->unsure);
 }

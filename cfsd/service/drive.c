@@ -302,7 +302,7 @@ static void on_turn(uv_timer_t *timer)
 static void report(struct volume *v)
 {
 	struct file_service_host *h = &v->svc->host;
-	struct wire_logpos pos = repl_position(v->repl);
+	struct wire_logpos former = recover_former_position(v), pos = former.lsn ? former : repl_position(v->repl);
 
 	/* Nothing is known of the configuration yet, so nothing of what the copy is worth. A server that says that its own is
 	   none is replaced at once: not before mounts have stopped to trust what it told them. */
@@ -312,7 +312,7 @@ static void report(struct volume *v)
 						    .epoch = pos.epoch,
 						    .lsn = pos.lsn,
 						    .at = repl_epoch(v->repl),
-						    .copy = repl_copy(v->repl),
+						    .copy = former.lsn ? LEASE_COPY_BROKEN : repl_copy(v->repl),
 						    .full = room_io_is_full(v),
 						    .usage = usage_io_now(v),
 						    .committed = repl_known_committed(v->repl),
@@ -333,7 +333,7 @@ static void on_tick(uv_timer_t *timer)
 	static void (*const chores[])(struct volume *v) = {
 		volume_check_lease, followers_listen, tick_core, loss_hand_over, loss_free_copy, loss_adopt_lengths, background_sync_tick,
 		free_removed, rollback_tick, report, move_io_tick, serve_tick, sync_listen, heal_tick, repair_tick, scrub_tick,
-		meta_check_tick, data_loss_tick,
+		meta_check_tick, recover_tick, data_loss_tick,
 	};
 	struct volume *v = timer->data;
 

@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "cfsd/volume/handover.h"
+#include "cfsd/replica/recover.h"
 #include "cfsd/replica/resync.h"
 #include "cfsd/replica/usage_io.h"
 
@@ -193,7 +194,7 @@ static void on_fs_stat(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 		rep.used = rep.size > left ? rep.size - left : 0;
 		rep.copied = resync_bytes(v);
 		rep.usage = usage_io_now(v);
-		rep.has_copy = repl_copy(v->repl) != LEASE_COPY_NONE;
+		rep.has_copy = repl_copy(v->repl) != LEASE_COPY_NONE || recover_former_position(v).lsn;
 		rep.pause_ms = v->move.pause_ms;
 	}
 	rpc_reply(rq, 0, &rep);

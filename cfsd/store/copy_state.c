@@ -11,10 +11,13 @@
 #include "cfsd/store/intent_log.h"
 #include "cfsd/store/store_redo.h"
 #include "cfsd/disk/witness.h"
+#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "fs/kv/store_keys.h"
 
 #define COPYING "copying"
+#define KEY_FORMER_POSITION KEY_LOCAL('P', 0)
+enum { POSITION_LEN = 16 };
 
 bool copy_state_is_key(const void *key, size_t klen)
 {
@@ -32,10 +35,30 @@ static int commit_and_reload(struct store *s, const struct batch *b, bool sync)
 	return r < 0 ? r : store_reload(s);
 }
 
+static void put_former_position(struct batch *b, struct wire_logpos pos)
+{
+	uint8_t val[POSITION_LEN];
+
+	put_le64(val, pos.epoch);
+	put_le64(val + 8, pos.lsn);
+	batch_put_key(b, KEY_FORMER_POSITION, val, sizeof(val));
+}
+
+struct wire_logpos copy_state_former_position(struct store *s)
+{
+	VIEW_VALUE(val);
+
+	if (view_get(store_view(s), KEY_FORMER_POSITION, &val) < 0 || val.len != POSITION_LEN)
+		return (struct wire_logpos){ 0 };
+	return (struct wire_logpos){ get_le64(val.p), get_le64((const uint8_t *)val.p + 8) };
+}
+
 int copy_state_mark_copying(struct store *s)
 {
 	BATCH_SCOPE(b);
 
+	if (!copy_state_is_copying(s))
+		put_former_position(&b, store_position(s));
 	batch_put_key(&b, KEY_SYSTEM(COPYING), "1", 1);
 	/* Whatever page the copy ends with, it can be opened. */
 	store_keys_put_position(&b, (struct wire_logpos){ 0 });
@@ -48,6 +71,7 @@ int copy_state_mark_whole(struct store *s, struct wire_logpos pos)
 	BATCH_SCOPE(b);
 
 	batch_del_key(&b, KEY_SYSTEM(COPYING));
+	batch_del_key(&b, KEY_FORMER_POSITION);
 	store_keys_put_position(&b, pos);
 	return commit_and_reload(s, &b, true);
 }

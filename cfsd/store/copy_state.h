@@ -20,6 +20,8 @@ int copy_state_mark_copying(struct store *s);
 /* The copy is whole and ends at POS; durable. */
 int copy_state_mark_whole(struct store *s, struct wire_logpos pos);
 bool copy_state_is_copying(struct store *s);
+/* Where the store ended before the resync that has not finished. Zeros: it had nothing, or is complete. */
+struct wire_logpos copy_state_former_position(struct store *s);
 /* Sets the position of the copy, without applying anything, for what follows to be applied to. */
 int copy_state_set_position(struct store *s, struct wire_logpos pos);
 

@@ -180,6 +180,8 @@ struct data_loss_news {
 	unsigned unsaved; /* causes */
 	bool is_announced;
 	uint64_t generation; /* of the serving that has announced it */
+	bool has_warned;     /* of uncertain blocks */
+	uint64_t warned_generation;
 };
 
 struct volume_event {
@@ -229,6 +231,7 @@ struct volume {
 	uint64_t merge_ms;   /* when the metadata may be merged next, or when that began */
 	struct resync *resync; /* it is being made anew */
 	bool may_discard;      /* the server knows of no damage that this replica could repair */
+	uint64_t salvage_due_ms; /* recover_tick() tries again */
 	bool has_only_some_inodes; /* at the start of the resync */
 	bool is_unusable;      /* the disk's own filesystem is damaged where the backing files are */
 	struct checking checking;

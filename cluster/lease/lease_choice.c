@@ -247,6 +247,18 @@ static void keep_longest(struct longest *best, uint32_t node, const struct lease
 		*best = (struct longest){ node, pos };
 }
 
+/* Copies that are out of sync have left at different times, so even a broken one may have the most.
+ */
+static void keep_latest(struct longest *best, uint32_t node, const struct lease_position *pos)
+{
+	if (pos->copy == LEASE_COPY_NONE ||
+	    (best->node && logpos_is_before(progress_of(pos), best->pos->committed)))
+		return;
+	if (!best->node || logpos_is_before(progress_of(best->pos), pos->committed) ||
+	    is_longer(pos, best->pos))
+		*best = (struct longest){ node, pos };
+}
+
 /*
  * The site's quorum bars NODE, or a longer copy to which that of NODE would have to yield. A
  * confirmed copy never has to: it has every acknowledged change.
@@ -289,14 +301,14 @@ static uint32_t pick_whole(const struct lease_view *v, struct wire_u32s *in_sync
  */
 static bool has_more(const struct lease_position *stale, const struct lease_position *best)
 {
-	if (stale->copy == LEASE_COPY_NONE || stale->copy == LEASE_COPY_BROKEN)
+	if (stale->copy == LEASE_COPY_NONE || (stale->copy == LEASE_COPY_BROKEN && !best->restored))
 		return false;
 	/* A repair has lost even that note. It takes what it lacks from the others before it
 	 * serves. */
 	if (best->copy == LEASE_COPY_BROKEN && !progress_of(best).lsn)
 		return false;
 	if (best->restored)
-		return logpos_is_before(progress_of(best), end_of(stale));
+		return logpos_is_before(progress_of(best), progress_of(stale));
 	return !stale->restored && (is_whole(stale) || stale->was_in_sync) &&
 	       logpos_is_before(progress_of(best), stale->committed);
 }
@@ -313,7 +325,7 @@ static uint32_t prefer_stale(const struct lease_view *v, struct longest best)
 		if (!pos || config_fs_in_sync(v->fs, id))
 			continue;
 		if (pos->epoch <= v->fs->epoch && has_more(pos, best.pos))
-			keep_longest(&stale, id, pos);
+			keep_latest(&stale, id, pos);
 	}
 	return stale.node ? stale.node : best.node;
 }
@@ -353,7 +365,7 @@ static uint32_t pick_stale(const struct lease_view *v)
 			continue;
 		if (!pos || pos->at != v->fs->epoch)
 			return 0;
-		keep_longest(&best, id, pos);
+		keep_latest(&best, id, pos);
 	}
 	return best.node;
 }

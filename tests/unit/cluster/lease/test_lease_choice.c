@@ -333,6 +333,26 @@ Test(lease_choice, a_repaired_copy_wins_against_an_older_backup)
 	cr_assert_eq(change.server, 2);
 }
 
+Test(lease_choice, a_backup_loses_to_the_latest_stale_copy_even_if_that_is_broken)
+{
+	begin("1");
+	starts(1, LEASE_COPY_SURVIVED, 100, 99)->restored = true;
+	starts(2, LEASE_COPY_WHOLE, 120, 119);
+	starts(3, LEASE_COPY_BROKEN, 150, 149);
+	run(4000);
+	cr_assert_eq(change.server, 3);
+}
+
+Test(lease_choice, a_survivor_does_not_lose_to_a_broken_stale_copy)
+{
+	begin("1");
+	starts(1, LEASE_COPY_SURVIVED, 100, 99);
+	starts(2, LEASE_COPY_BROKEN, 150, 149)->was_in_sync = true;
+	run(4000);
+	cr_assert(nodes[1].granted);
+	cr_assert_eq(change.server, 0);
+}
+
 Test(lease_choice, two_repaired_copies_do_not_replace_each_other)
 {
 	begin("1");

@@ -167,29 +167,13 @@ static void confirm_sums(const struct builder *b, size_t nr, const struct block_
 	}
 }
 
-/* A bad sector must not keep the rest of the file from being copied. */
-static int read_blocks(const struct builder *b, size_t nr, uint8_t *bytes,
-		       struct block_check *ret_checks)
-{
-	uint64_t first = b->first + b->nr;
-	int r = store_read_blocks(b->store, b->ino, first, nr, bytes, ret_checks);
-
-	if (r != -EIO || !store_data(b->store)->unreadable)
-		return r;
-	for (size_t i = 0; i < nr; i++)
-		if (store_read_blocks(b->store, b->ino, first + i, 1, bytes + i * BLOCK_SIZE,
-				      &ret_checks[i]) < 0)
-			ret_checks[i] = (struct block_check){ .state = BLOCK_BAD };
-	return 0;
-}
-
 /* Reads the next NR blocks, and keeps the bytes that the receiver needs. */
 static int add_read_blocks(struct builder *b, size_t nr)
 {
 	struct block_check checks[TRANSFER_READ_MAX];
 	uint64_t stored[TRANSFER_READ_MAX];
 	uint8_t *bytes = b->data + b->nr_data * BLOCK_SIZE;
-	int r = read_blocks(b, nr, bytes, checks);
+	int r = store_read_blocks(b->store, b->ino, b->first + b->nr, nr, bytes, checks);
 
 	if (!r)
 		r = checksums_get_stored(store_checksums(b->store), b->ino, b->first + b->nr, nr,

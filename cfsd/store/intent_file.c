@@ -6,9 +6,11 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cfsd/store/boot_note.h"
 #include "cfsd/store/store_length.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "fs/kv/store_keys.h"
 
 /* The key has the generation and, in the sector format, the boot and the file's size. */
 enum { KEY_BOOT = 8, KEY_SIZE = 16, KEY_PLAIN_LEN = 8, KEY_SECTORS_LEN = 24 };
@@ -79,7 +81,7 @@ static int read_contents(const struct intent_file *f, const struct intent_format
 	return r;
 }
 
-int intent_file_open(struct intent_file *f, struct intent_contents *ret_c)
+static int open_by_key(struct intent_file *f, struct intent_contents *ret_c)
 {
 	const struct fs_view view = meta_view(f->meta);
 	VIEW_VALUE(val);
@@ -97,6 +99,55 @@ int intent_file_open(struct intent_file *f, struct intent_contents *ret_c)
 		r = data_length(f->data, INTENT_INO, &f->size);
 	}
 	return r < 0 ? r : read_contents(f, &f->format, ret_c);
+}
+
+static int put_key(const struct intent_file *f, struct batch *b)
+{
+	uint8_t val[KEY_SECTORS_LEN];
+
+	put_le64(val, f->format.generation);
+	put_le64(val + KEY_BOOT, f->format.boot);
+	put_le64(val + KEY_SIZE, f->size);
+	return batch_put_key(b, INTENT_KEY_GENERATION, val,
+			     f->format.has_sectors ? KEY_SECTORS_LEN : KEY_PLAIN_LEN);
+}
+
+/* 1: the file has records that the metadata has lost with their key, and the key is back. */
+static int restore_key(const struct intent_file *f)
+{
+	const struct fs_view view = meta_view(f->meta);
+	struct intent_file later = { .meta = f->meta, .data = f->data, .format = f->format };
+	struct intent_contents c = { 0 };
+	struct store_keys keys;
+	BATCH_SCOPE(b);
+	int r = store_keys_load(&view, &keys);
+
+	later.format.has_sectors = true;
+	if (!r)
+		r = data_length(f->data, INTENT_INO, &later.size);
+	if (!r)
+		r = read_contents(&later, &later.format, &c);
+	/* Any other boot has the entries replayed. */
+	later.format = (struct intent_format){ c.later_generation, ~f->boot, true };
+	if (!r && keys.pos.lsn && c.later_lsn > keys.pos.lsn)
+		put_key(&later, &b);
+	intent_contents_release(&c);
+	if (r < 0 || !b.len)
+		return r == -EBADMSG ? 0 : r;
+	r = meta_commit(f->meta, &b, false);
+	return r < 0 ? r : 1;
+}
+
+int intent_file_open(struct intent_file *f, struct intent_contents *ret_c)
+{
+	int r = open_by_key(f, ret_c);
+
+	if (r < 0 || (!ret_c->later_generation && boot_note_load(f->meta) != BOOT_NOTE_REPAIRED))
+		return r;
+	r = restore_key(f);
+	if (r)
+		intent_contents_release(ret_c);
+	return r > 0 ? open_by_key(f, ret_c) : r;
 }
 
 /* 1: with these entries, the file on the disk is damaged or ends before END. */
@@ -164,22 +215,21 @@ int intent_file_create(struct intent_file *f, bool has_sectors)
 
 int intent_file_restart(struct intent_file *f, bool continues, struct batch *b)
 {
-	uint8_t val[KEY_SECTORS_LEN];
-
 	f->end = 0;
 	f->format = (struct intent_format){ f->format.generation + 1, f->boot,
 					    continues && f->has_sectors };
-	put_le64(val, f->format.generation);
-	put_le64(val + KEY_BOOT, f->boot);
-	put_le64(val + KEY_SIZE, f->size);
-	return batch_put_key(b, INTENT_KEY_GENERATION, val,
-			     f->format.has_sectors ? KEY_SECTORS_LEN : KEY_PLAIN_LEN);
+	return put_key(f, b);
 }
 
-int intent_file_drop_key(const struct fs_view *view, struct txn *txn)
+int intent_file_end_entries(const struct fs_view *view, struct txn *txn)
 {
-	(void)view;
-	return batch_del_key(&txn->meta, INTENT_KEY_GENERATION);
+	struct intent_file next = { 0 };
+	VIEW_VALUE(val);
+
+	if (view_get(view, INTENT_KEY_GENERATION, &val) < 0 || val.len < KEY_PLAIN_LEN)
+		return batch_del_key(&txn->meta, INTENT_KEY_GENERATION);
+	next.format.generation = get_le64(val.p) + 1;
+	return put_key(&next, &txn->meta);
 }
 
 bool intent_file_fits(const struct intent_file *f, const struct wire_writer *entry)

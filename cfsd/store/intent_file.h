@@ -34,7 +34,7 @@ int intent_file_create(struct intent_file *f, bool has_sectors);
  */
 int intent_file_restart(struct intent_file *f, bool continues, struct batch *b);
 /* For a repair, after a replay that has found a gap. */
-int intent_file_drop_key(const struct fs_view *view, struct txn *txn);
+int intent_file_end_entries(const struct fs_view *view, struct txn *txn);
 
 bool intent_file_fits(const struct intent_file *f, const struct wire_writer *entry);
 /* Writes and syncs ENTRY. */

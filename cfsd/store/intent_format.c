@@ -122,7 +122,6 @@ struct decoder {
 	/* With sectors, c->bytes holds their payloads, one behind the other. */
 	struct sector *sectors;
 	size_t nr_sectors;
-	bool has_later_generation;
 };
 
 static bool is_intact(const struct decoder *d, size_t at, size_t len)
@@ -271,6 +270,12 @@ static struct sector decode_sector(const struct decoder *d, size_t index)
 	return s;
 }
 
+static void note_later(struct intent_contents *c, uint64_t generation, uint64_t last_lsn)
+{
+	c->later_generation = MAX(c->later_generation, generation);
+	c->later_lsn = MAX(c->later_lsn, last_lsn);
+}
+
 /* Moves the payloads together. */
 static void decode_sectors(struct decoder *d)
 {
@@ -281,7 +286,8 @@ static void decode_sectors(struct decoder *d)
 
 		*s = decode_sector(d, i);
 		if (s->state == SECTOR_LATER) {
-			d->has_later_generation = true;
+			note_later(d->c, get_le64(d->c->bytes + i * INTENT_SECTOR + AT_GENERATION),
+				   s->last_lsn);
 			s->state = SECTOR_BAD;
 		}
 		memmove(d->c->bytes + i * PAYLOAD, d->c->bytes + i * INTENT_SECTOR + SECTOR_HEAD,
@@ -364,7 +370,7 @@ static int decode_sector_entries(struct decoder *d)
 		r = s ? add_sector_entry(d, s) : 1;
 	}
 	/* Entries follow a durable checkpoint, so the metadata has lost one. */
-	if (d->has_later_generation) {
+	if (d->c->later_generation) {
 		d->c->is_damaged = true;
 		d->c->last_lsn = UINT64_MAX;
 	}

@@ -50,6 +50,8 @@ struct intent_contents {
 	uint64_t boot; /* of the entries; 0 if there are none */
 	uint64_t end; /* of the last entry in the file */
 	uint64_t last_lsn; /* of the last entry; UINT64_MAX: that entry is unreadable */
+	uint64_t later_generation,
+		later_lsn; /* the newest of sectors that are newer than the key */
 	bool is_flawed; /* some sector is damaged, if only an unused or a corrected one */
 	bool is_damaged; /* a part of an entry that was once durable is lost */
 };

@@ -141,6 +141,24 @@ int intent_replay_batches(const struct intent_replay *rp, struct meta *m)
 }
 
 /*
+ * The kernel cannot change a part of a block that it cannot read. That block is damaged then, and
+ * must not keep the replica from being opened.
+ */
+static int write_piece(const struct checksums *c, const struct piece *p)
+{
+	uint64_t block = p->off / BLOCK_SIZE;
+	uint8_t bytes[BLOCK_SIZE];
+	int r = c->data->ops->write(c->data, p->ino, p->bytes, p->len, p->off);
+
+	if (r != -EIO || p->len == BLOCK_SIZE ||
+	    checksums_read_raw(c, p->ino, block, 1, bytes) != -EIO)
+		return r;
+	r = checksums_mark_damaged(c, p->ino, block / CHUNK_BLOCKS,
+				   UINT64_C(1) << block % CHUNK_BLOCKS);
+	return MIN(r, 0);
+}
+
+/*
  * A matching block is written too, because after a failed sync it may be only in the page cache.
  * The blocks of a record whose batch is lost match their old checksums, and must not stay so.
  */
@@ -153,7 +171,7 @@ static int replay_writes(const struct record *rec, bool is_lost, const struct ch
 	for (struct piece_iter it = { .rec = rec }; !r && next_piece(&it, &p);) {
 		if (!is_lost && check_block(c, &p, bytes) == MATCHES)
 			p.bytes = bytes + p.off % BLOCK_SIZE;
-		r = c->data->ops->write(c->data, p.ino, p.bytes, p.len, p.off);
+		r = write_piece(c, &p);
 	}
 	return r;
 }

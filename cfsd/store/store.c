@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 
@@ -286,10 +287,32 @@ ssize_t store_read_checked(struct store *s, uint64_t ino, void *buf, size_t len,
 	return r < 0 ? r : rd.is_bad ? -EIO : n;
 }
 
+/* A block on a bad sector counts as damaged, so that it is repaired and its neighbours stay readable. */
+static ssize_t read_around_bad_sectors(struct store *s, uint64_t ino, uint64_t first, size_t nr, uint8_t *buf,
+				       struct block_check *ret_checks)
+{
+	ssize_t n = checksums_read_blocks(&s->checksums, ino, first, nr, buf, ret_checks), total = 0;
+
+	if (n != -EIO || !s->data->unreadable)
+		return n;
+	for (size_t i = 0; i < nr; i++, buf += BLOCK_SIZE) {
+		n = checksums_read_raw(&s->checksums, ino, first + i, 1, buf);
+		if (n == -EIO) {
+			memset(buf, 0, BLOCK_SIZE);
+			ret_checks[i] = (struct block_check){ .state = BLOCK_BAD };
+			n = BLOCK_SIZE;
+		} else if ((n = checksums_read_blocks(&s->checksums, ino, first + i, 1, buf, &ret_checks[i])) < 0) {
+			return n;
+		}
+		total += n;
+	}
+	return total;
+}
+
 int store_read_blocks(struct store *s, uint64_t ino, uint64_t first, size_t nr, void *buf, struct block_check *ret_checks)
 {
 	struct checked_read rd = { .store = s };
-	ssize_t n = s->broken ? s->broken : checksums_read_blocks(&s->checksums, ino, first, nr, buf, ret_checks);
+	ssize_t n = s->broken ? s->broken : read_around_bad_sectors(s, ino, first, nr, buf, ret_checks);
 	bool may_lack;
 
 	if (n < 0)
@@ -552,7 +575,8 @@ static int bring_up_to_date(struct store *s, const struct witness *w)
 	/* A log without a readable entry names no boot. */
 	is_rebooted = log.boot ? log.boot != s->redo.boot : boot_note_load(s->meta) == BOOT_NOTE_OTHER_BOOT;
 	replays = intent_log_is_used(&s->intent_log) && (is_lost || is_rebooted);
-	r = is_lost || !redo_is_readable(s->data) ? redo_forget(s->data) : 0;
+	/* The file goes, because a bad sector anywhere in a slot would fail record after record. */
+	r = is_lost || !redo_is_readable(s->data) ? s->data->ops->remove(s->data, 0) : 0;
 	if (!r && replays)
 		r = replay(s, &log);
 	/* A slot has no checksum, so it is used only if it must be. */

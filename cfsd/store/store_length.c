@@ -15,6 +15,7 @@
 #include "cfsd/store/dirty.h"
 #include "common/bytes.h"
 #include "common/log.h"
+#include "fs/inode/blocks.h"
 #include "fs/inode/inode.h"
 
 enum kind { KIND_ADOPTED = 'A', KIND_LENGTH = 'L', KIND_MISSING = 'M', KIND_SYNCED = 'S' };
@@ -129,11 +130,23 @@ static bool is_missing(const struct lengths *l, uint64_t ino, uint64_t off, uint
 	return m && m->off < end && off < m->end;
 }
 
+/* No write would ever bring back a byte in the place of the inline part. */
+static uint64_t behind_head(const struct lengths *l, uint64_t ino, uint64_t off, uint64_t end)
+{
+	const struct fs_view view = meta_view(l->meta);
+	struct inode in;
+
+	if (off >= BLOCK_SIZE || end <= BLOCK_SIZE || inode_load(&view, ino, &in) < 0)
+		return off;
+	return in.layout == INODE_HEAD ? BLOCK_SIZE : off;
+}
+
 /* NULL: no memory. */
 static struct missing *add_missing(struct lengths *l, uint64_t ino, uint64_t off, uint64_t end)
 {
 	struct missing *m = lengths_find_missing(l, ino);
 
+	off = behind_head(l, ino, off, end);
 	if (!m) {
 		m = malloc(sizeof(*m));
 		if (!m)

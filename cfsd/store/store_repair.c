@@ -141,6 +141,7 @@ struct plan {
 	struct fs_view view;
 	struct txn txn;
 	bool is_exact;
+	uint64_t nr_old_names;
 };
 
 static bool can_read(const struct fs_view *view, const struct meta_key *k)
@@ -180,8 +181,10 @@ static void plan_for_key(void *ctx, const struct batch_item *old)
 	}
 	if (meta_key_inode(key, klen) || kind == META_QUOTA || kind == META_POOL)
 		p->is_exact = false;
-	if (meta_key_number(key, klen, META_DENTRY, &ino) && ino)
-		batch_put_key(&p->txn.meta, KEY_REPAIR_OLD_ENTRIES(ino), "", 0);
+	if (!meta_key_number(key, klen, META_DENTRY, &ino) || !ino)
+		return;
+	batch_put_key(&p->txn.meta, KEY_REPAIR_OLD_ENTRIES(ino), "", 0);
+	batch_put_key(&p->txn.meta, KEY_REPAIR_OLD_NAME(p->nr_old_names++), key, klen);
 }
 
 /* 1: LevelDB must repair the database. */
@@ -203,7 +206,7 @@ static int plan_for_tables(struct meta *m, bool is_ordered, struct plan *p)
 	/* The intent log has been replayed since the last repair, or as far as that is possible. */
 	if (boot_note_load(m) == BOOT_NOTE_REPAIRED && !store_repair_is_exact(&p->view)) {
 		p->is_exact = false;
-		intent_file_drop_key(&p->view, &p->txn);
+		intent_file_end_entries(&p->view, &p->txn);
 	}
 	/* A small database may have nothing else left, and must not pass for a new one. */
 	if (!can_read(&p->view, KEY_SYSTEM(STORE_KEY_FORMAT)))
@@ -219,6 +222,7 @@ static int make_plan(const char *meta_dir, bool is_ordered, struct batch *ret_ba
 	int r;
 
 	ldb_correct_flipped_bits(meta_dir);
+	ldb_restore_current(meta_dir);
 	r = meta_leveldb_open(meta_dir, &m);
 	if (!r) {
 		r = plan_for_tables(m, is_ordered, &p);

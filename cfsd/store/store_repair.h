@@ -20,6 +20,9 @@
  * nothing. */
 #define KEY_REPAIR_OLD_ENTRIES(dir) KEY_LOCAL('E', dir)
 
+/* Exists for the same time. The value is the key of an entry that may have been removed. */
+#define KEY_REPAIR_OLD_NAME(number) KEY_LOCAL('N', number)
+
 static inline int store_repair_put_exact(struct batch *b, bool is_exact)
 {
 	return is_exact ? batch_put_key(b, KEY_REPAIR_IS_EXACT, "", 0) :

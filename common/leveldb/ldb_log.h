@@ -61,6 +61,8 @@ int ldb_void_damaged_records(const char *dir);
  * damage looks like that about once in 2^29 / (the record's bytes) cases. Errors are left to ldb_mend().
  */
 void ldb_correct_flipped_bits(const char *dir);
+/* Writes CURRENT again if it is damaged or missing, and there is exactly one manifest. Errors are left to ldb_mend(). */
+void ldb_restore_current(const char *dir);
 
 /* Reads a number at *P and moves *P behind it. False: it does not end before END. */
 bool ldb_get_varint(const uint8_t **p, const uint8_t *end, uint64_t *ret);

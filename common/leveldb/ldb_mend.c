@@ -504,3 +504,22 @@ void ldb_correct_flipped_bits(const char *dir)
 	if (d)
 		closedir(d);
 }
+
+void ldb_restore_current(const char *dir)
+{
+	_cleanup_free_ char *current = NULL;
+	DIR *d = file_open_dir(dir);
+	const struct dirent *e;
+	char line[NAME_MAX + 2];
+	size_t nr = 0, len;
+
+	while (d && file_next_entry(d, &e) > 0)
+		if (!strncmp(e->d_name, "MANIFEST-", 9) && !nr++)
+			snprintf(line, sizeof(line), "%s\n", e->d_name);
+	if (d)
+		closedir(d);
+	if (nr != 1 || (!file_load(dir, "CURRENT", 64, &current, &len) && len == strlen(line) && !strcmp(current, line)))
+		return;
+	if (!file_replace(dir, "CURRENT", line, strlen(line), 0600))
+		log_error("store", "%s/CURRENT was damaged, and names the only manifest again. Check this node's disk", dir);
+}

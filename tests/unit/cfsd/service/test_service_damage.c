@@ -614,6 +614,21 @@ Test(damage, the_last_copy_corrects_a_flipped_bit_in_its_log_or_manifest)
 }
 
 /* Both the tables and the log have one: it cannot be opened, and the repair leaves parts out. */
+Test(damage, the_last_copy_loses_nothing_with_the_name_of_its_manifest)
+{
+	struct world *w = world_of(1);
+	struct client *c = client_new(w, 100);
+
+	make_files(c);
+	node_down(w, 1);
+	flip_bits(&w->nodes[1], "CURRENT", 50);
+	node_up(w, 1);
+	client_open(c, NULL, 0);
+	cr_assert_eq(check_files(c), 0);
+	cr_assert_not(reports_loss(w));
+	world_free(w);
+}
+
 Test(damage, what_a_repair_leaves_out_is_no_zeros)
 {
 	struct world *w = world_of(1);

@@ -472,6 +472,65 @@ Test(intent_log, a_small_entry_of_a_later_generation_proves_a_lost_checkpoint)
 	cr_assert(copy_state_is_repaired(s));
 }
 
+static void check_replay_with_key(const void *old, size_t len)
+{
+	BATCH_SCOPE(b);
+
+	cr_assert_eq(store_sync(s, 0), 0);
+	put(INO, 'c', SMALL);
+	cr_assert_eq(fsync_file(INO), 1);
+	store_detach(s, &meta, &data);
+	meta_mem_forget(meta);
+	data_mem_forget(data, NULL, NULL);
+	if (old)
+		batch_put_key(&b, INTENT_KEY_GENERATION, old, len);
+	else
+		batch_del_key(&b, INTENT_KEY_GENERATION);
+	cr_assert_eq(meta_commit(meta, &b, true), 0);
+	cr_assert_eq(copy_state_note_repaired(meta), 0);
+	cr_assert_eq(store_open_in(++boot, meta, data, &s), 0);
+	cr_assert_eq(checked_byte(INO, 0), 'c');
+}
+
+Test(intent_log, entries_are_replayed_after_a_repair_has_lost_their_key)
+{
+	sync_a_and_b();
+	check_replay_with_key(NULL, 0);
+}
+
+Test(intent_log, entries_are_replayed_after_a_repair_has_left_an_older_key)
+{
+	const struct fs_view view = meta_view(meta);
+	VIEW_VALUE(old);
+
+	sync_a_and_b();
+	cr_assert_eq(view_get(&view, INTENT_KEY_GENERATION, &old), 0);
+	check_replay_with_key(old.p, old.len);
+}
+
+static ssize_t read_bad_sector(struct data *d, uint64_t ino, void *buf, size_t len, uint64_t off)
+{
+	return ino == INO && off < SMALL ? -EIO : real_data->read(d, ino, buf, len, off);
+}
+
+static int write_bad_sector(struct data *d, uint64_t ino, const void *buf, size_t len, uint64_t off)
+{
+	return ino == INO && off < SMALL ? -EIO : real_data->write(d, ino, buf, len, off);
+}
+
+Test(intent_log, a_replay_goes_past_a_bad_sector)
+{
+	put(INO, 'a', 100);
+	fsync_file(INO);
+	put(OTHER, 'b', SMALL);
+	cr_assert_eq(fsync_file(OTHER), 1);
+	counting_data.read = read_bad_sector;
+	counting_data.write = write_bad_sector;
+	cr_assert_eq(lose_power(), 0);
+	cr_assert_eq(checked_byte(OTHER, 0), 'b');
+	cr_assert_eq(checked_byte(INO, 0), -EIO);
+}
+
 Test(intent_log, a_missing_log_is_reported)
 {
 	sync_a_and_b();
@@ -508,7 +567,7 @@ static void check_replay_across_a_gap(void)
 	zero_in_log(0, ENTRY);
 	cr_assert_eq(lose_power(), -EBADMSG);
 	cr_assert_eq(store_open_in(boot, meta, data, &s), -EBADMSG, "until it is repaired");
-	cr_assert_eq(store_mend(meta, intent_file_drop_key), 0);
+	cr_assert_eq(store_mend(meta, intent_file_end_entries), 0);
 	cr_assert_eq(store_open_in(boot, meta, data, &s), 0);
 	cr_assert(copy_state_is_repaired(s));
 	cr_assert_eq(checked_byte(INO, 0), 'b');

@@ -98,6 +98,23 @@ Test(lengths, a_read_fails_only_where_bytes_are_gone)
 	cr_assert_eq(store_view(s)->disk->check(s, INO, 5000, 100), -EIO);
 }
 
+Test(lengths, a_file_with_an_inline_part_is_whole_once_the_rest_is_written_again)
+{
+	struct inode in = {
+		.ino = OTHER, .mode = S_IFREG, .nlink = 1, .size = SIZE, .layout = INODE_HEAD
+	};
+
+	for (int turn = 0; turn < 2; turn++) {
+		struct txn t = { 0 };
+
+		cr_assert_eq(store_data(s)->ops->remove(store_data(s), OTHER), 0);
+		inode_save(&t, &in);
+		txn_write(&t, OTHER, CONTENT_HEAD, bytes, SIZE - CONTENT_HEAD);
+		cr_assert_eq(apply(s, &t, EPOCH), 0);
+	}
+	cr_assert_not(damage_is_known(s));
+}
+
 Test(lengths, holes_and_truncations_are_no_damage)
 {
 	cr_assert_eq(read_at(INO, SIZE - 10, 100), 10);

@@ -8,6 +8,8 @@
 #include <errno.h>
 #include <inttypes.h>
 
+#include "cfsd/replica/heal.h"
+#include "cfsd/replica/repair.h"
 #include "cfsd/replica/undecided.h"
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/errand.h"
@@ -22,6 +24,8 @@
 
 /* What a tenure may take of a disk before a recall stops it. A ship is closed behind the write that fills it. */
 #define ROOM_OF_ONE ((uint64_t)2 * OWN_SHIPS_MAX * (OWN_SHIP_BYTES + FILE_IO_MAX))
+
+enum { SHIP_WAIT_MS = 10000 };
 
 /* ---- the store ---- */
 
@@ -70,13 +74,9 @@ static void ended(struct volume *v)
 	request_retry_all(v, WAIT_OWNERS);
 }
 
-/* In one record with the notes of what the mount has handed over. */
-static int end(struct volume *v, struct tenure *t, uint64_t shipped)
+/* In one record with the notes of what the mount has handed over. R: what became of the record so far. */
+static int note_end(struct volume *v, struct tenure *t, uint64_t shipped, int r)
 {
-	int r = promise_end(store_view(v->store), &v->txn, t->session);
-
-	if (!r)
-		r = quota_settle(store_view(v->store), volume_clock_ms(v), &v->txn, true, NULL);
 	r = commit_with_notes(v, r < 0 ? r : put_key(v, t, 0, shipped));
 	if (r < 0)
 		return r;
@@ -84,6 +84,15 @@ static int end(struct volume *v, struct tenure *t, uint64_t shipped)
 	tenure_end(&v->serving->tenures, t);
 	ended(v);
 	return 0;
+}
+
+static int end(struct volume *v, struct tenure *t, uint64_t shipped)
+{
+	int r = promise_end(store_view(v->store), &v->txn, t->session);
+
+	if (!r)
+		r = quota_settle(store_view(v->store), volume_clock_ms(v), &v->txn, true, NULL);
+	return note_end(v, t, shipped, r);
 }
 
 void tenure_io_forget(struct volume *v, uint64_t session)
@@ -184,7 +193,9 @@ static void judge(struct volume *v, struct tenure *t)
 			 t->session, file_service_node(v->svc, t->node));
 		/* What its mount has opened by itself was never handed over. */
 		session_await(v->serving->sessions, t->session);
-		end(v, t, t->shipped);
+		/* Its promises of quota may be unreadable. The mount must not hear of an end that the next server lacks. */
+		if (end(v, t, t->shipped) < 0 && store_is_unreadable(v->store))
+			note_end(v, t, t->shipped, 0);
 		break;
 	}
 }
@@ -317,14 +328,35 @@ static int adopt(struct volume *v, const struct msg_ship_req *m)
 	return r;
 }
 
-static int unload(struct volume *v, struct tenure *t, const struct msg_ship_req *m)
+/*
+ * A read error may pass or lead to a repair, and a block must be repaired before a part of it is changed. The mount has acknowledged
+ * these changes, so it is made to send them again for a while. BUILT: what became of the transaction.
+ */
+static bool must_come_again(struct request *rq, struct tenure *t, int built)
 {
+	uint64_t now = volume_now_ms(rq->v);
+	bool waits;
+
+	rq->missing_ms = t->waiting_ms ? t->waiting_ms : now;
+	waits = built < 0 ? built == -EIO && store_is_unreadable(rq->v->store) : repair_holds_back(rq) && repair_is_coming(rq);
+	waits &= now < rq->missing_ms + SHIP_WAIT_MS;
+	t->waiting_ms = waits ? rq->missing_ms : 0;
+	return waits;
+}
+
+static int unload(struct request *rq, struct tenure *t)
+{
+	const struct msg_ship_req *m = rq->msg;
+	struct volume *v = rq->v;
 	struct op_env env = commit_env(v);
 	int r;
 
 	env.view = store_view(v->store);
 	env.session = t->session;
+	heal_begin_request(rq);
 	r = own_ship(&env, m, &v->txn);
+	if (must_come_again(rq, t, r))
+		r = -EREMCHG;
 	if (!r)
 		r = adopt(v, m);
 	r = commit_with_notes(v, r < 0 ? r : put_key(v, t, t->id, m->number));
@@ -333,8 +365,10 @@ static int unload(struct volume *v, struct tenure *t, const struct msg_ship_req 
 	return r;
 }
 
-static int ship(struct volume *v, struct tenure *t, const struct msg_ship_req *m)
+static int ship(struct request *rq, struct tenure *t)
 {
+	const struct msg_ship_req *m = rq->msg;
+	struct volume *v = rq->v;
 	int r;
 
 	if (t && m->number <= t->shipped)
@@ -342,7 +376,7 @@ static int ship(struct volume *v, struct tenure *t, const struct msg_ship_req *m
 	if (!t || !t->id || t->id != m->tenure || t->mount == TENURE_OUTLIVED)
 		return -ESTALE;
 	tenure_note(&v->serving->tenures, t->session, TENURE_HERE);
-	r = m->flags & SHIP_LAST ? adopt(v, m) : unload(v, t, m);
+	r = m->flags & SHIP_LAST ? adopt(v, m) : unload(rq, t);
 	if (!r && m->flags & SHIP_LAST)
 		r = end(v, t, m->number);
 	return r;
@@ -355,7 +389,7 @@ void tenure_io_ship(struct request *r)
 	const struct msg_ship_req *m = r->msg;
 	bool was_alive = t && t->id && t->id == m->tenure, has_cargo = !(m->flags & SHIP_LAST);
 	uint64_t session = r->session;
-	int s = ship(v, t, m);
+	int s = ship(r, t);
 
 	reply_when_committed(r, s);
 	/*

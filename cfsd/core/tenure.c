@@ -50,6 +50,7 @@ void tenure_begin(struct tenures *ts, struct tenure *t, uint64_t id)
 	t->id = id;
 	t->limited = t->recalled = false;
 	t->nr_renewals = 0;
+	t->waiting_ms = 0;
 	t->mount = TENURE_HERE;
 	HASH_ADD(by_id, ts->alive, id, sizeof(t->id), t);
 }

@@ -32,6 +32,7 @@ struct tenure {
 		TENURE_OUTLIVED, /* records were lost since it began, so its ships fit no more */
 	} mount;
 	uint64_t since_ms; /* it was recalled, was heard of after that, or went away */
+	uint64_t waiting_ms; /* since when its next ship has been refused because of damage; 0: it has not */
 	unsigned nr_renewals; /* So often that time has begun anew since the recall. */
 	UT_hash_handle by_session, by_id;
 	struct tenure *prev, *next; /* in `ending` */

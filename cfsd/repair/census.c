@@ -4,7 +4,10 @@
 #include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
 
+#include "cfsd/store/store_repair.h"
 #include "fs/ops/content.h"
 
 /* ---- counting names ---- */
@@ -75,6 +78,64 @@ int census_take(struct census *c)
 		if (!dentry_decode(s.at.val, s.at.vlen, &d))
 			s.err = census_add_name(c, s.number, d);
 	return s.err;
+}
+
+/* ---- names that have come back ---- */
+
+/* 1: VIEW has the entry. */
+static int find_entry(const struct fs_view *view, const struct meta_key *k, struct dentry *ret_d)
+{
+	VIEW_VALUE(val);
+	int r = view_get(view, k, &val);
+
+	return r == -ENOENT ? 0 : r < 0 ? r : !dentry_decode(val.p, val.len, ret_d);
+}
+
+/* 1: it is dropped. */
+static int drop_if_surplus(struct census *c, const struct fs_view *other, const struct meta_key *k,
+			   struct batch *b)
+{
+	struct dentry ours, theirs = { 0 };
+	struct mention *target;
+	struct inode in;
+	int r = find_entry(&c->view, k, &ours);
+
+	if (r > 0)
+		r = census_find_inode(&c->view, ours.ino, &in);
+	if (r <= 0)
+		return r;
+	target = mention_get(c, ours.ino);
+	if (!target)
+		return -ENOMEM;
+	if (target->nr_names <= (S_ISDIR(in.mode) ? MIN(in.nlink, 1) : in.nlink))
+		return 0;
+	r = other ? find_entry(other, k, &theirs) : 0;
+	if (r < 0 || theirs.ino == ours.ino)
+		return MIN(r, 0);
+	target->nr_names--;
+	return batch_del_key(b, k) < 0 ? b->err : 1;
+}
+
+int census_drop_old_names(struct census *c, const struct fs_view *other, struct batch *b)
+{
+	const struct meta_key first = *KEY_REPAIR_OLD_NAME(0);
+	VIEW_SCAN(s, &c->view, &first, VIEW_SAME_NUMBER);
+	int nr = 0;
+
+	while (view_next(&s) && s.at.klen == first.len &&
+	       !memcmp(s.at.key, first.b, first.len - sizeof(uint64_t))) {
+		struct meta_key k = { .len = MIN(s.at.vlen, META_KEY_MAX) };
+		int r;
+
+		memcpy(k.b, s.at.val, k.len);
+		r = drop_if_surplus(c, other, &k, b);
+		if (r < 0)
+			return r;
+		nr += r;
+		if (!other)
+			batch_del(b, s.at.key, s.at.klen);
+	}
+	return s.err < 0 ? s.err : nr;
 }
 
 /* ---- what an inode lacks ---- */

@@ -37,6 +37,13 @@ void census_release(struct census *c);
 int census_add_name(struct census *c, uint64_t parent, struct dentry d);
 struct mention census_of(const struct census *c, uint64_t ino);
 
+/*
+ * Adds to B the removal of each entry that a repair may have brought back (store_repair.h), if its
+ * inode has more names than links and OTHER lacks the entry. Without OTHER this is the last call,
+ * and the notes of the repair go too. Returns the number of entries, or -errno.
+ */
+int census_drop_old_names(struct census *c, const struct fs_view *other, struct batch *b);
+
 /* 1, 0 if it is missing or torn, or -errno. */
 int census_find_inode(const struct fs_view *view, uint64_t ino, struct inode *ret_inode);
 int64_t census_count_keys(const struct fs_view *view, uint8_t kind, uint64_t ino);

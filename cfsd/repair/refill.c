@@ -146,6 +146,15 @@ static bool is_unchanged(const struct inode *ours, const struct inode *theirs, u
 	return kind == META_TARGET || is_same_version(ours, theirs);
 }
 
+/* This proves nothing, because an older version may have changed the head and not its sum. */
+static bool matches_head_sum(const struct fs_view *view, const struct inode *in)
+{
+	VIEW_VALUE(val);
+
+	return in->head_sum && !view_get(view, KEY_CONTENT(in->ino), &val) &&
+	       content_head_sum(val.p, val.len) == in->head_sum;
+}
+
 static bool can_have(const struct inode *in, uint8_t kind)
 {
 	if (kind == META_XATTR)
@@ -174,9 +183,10 @@ static int take_part(struct refill *rf, const struct inode *ours, const struct i
 	if (r <= 0)
 		return r;
 	if (kind == META_DENTRY)
-		return take_names(rf, ours, is_same);
+		return take_names(rf, ours, is_same && src->quality != KEYS_MIXED);
 	/* Outdated bytes are worse than an error. */
-	if (kind == META_CONTENT && !is_same && !src->is_current(src->ctx, from))
+	if (kind == META_CONTENT && !is_same && !src->is_current(src->ctx, from) &&
+	    !matches_head_sum(&src->view, ours))
 		return 0;
 	return take_missing(rf, from, VIEW_SAME_NUMBER, is_same);
 }
@@ -245,6 +255,19 @@ static int drop_outdated_names(struct refill *rf)
 	return s.err;
 }
 
+/* The census is outdated if this drops any. */
+static int drop_surplus_names(struct refill *rf)
+{
+	BATCH_SCOPE(b);
+	int nr = census_drop_old_names(&rf->census, &rf->source->view, &b), r;
+
+	if (nr <= 0)
+		return nr;
+	rf->nr_taken += (size_t)nr;
+	r = meta_commit(rf->meta, &b, false);
+	return r < 0 ? r : census_take(&rf->census);
+}
+
 static int take_round(struct refill *rf)
 {
 	VIEW_SCAN(s, &rf->source->view, KEY_INODE(0), VIEW_SAME_KIND);
@@ -254,6 +277,8 @@ static int take_round(struct refill *rf)
 		s.err = drop_outdated_names(rf);
 	if (!s.err)
 		s.err = census_take(&rf->census);
+	if (!s.err)
+		s.err = drop_surplus_names(rf);
 	while (view_next(&s))
 		s.err = take_inode(rf, s.number, &s.at);
 	return s.err;

@@ -179,6 +179,13 @@ static int check_inodes(struct remains *rm)
 	return s.err;
 }
 
+static int drop_old_names(struct remains *rm)
+{
+	int r = census_drop_old_names(&rm->census, NULL, &rm->txn.meta);
+
+	return MIN(r, 0);
+}
+
 static int fit_inodes(struct remains *rm)
 {
 	int r = 0;
@@ -190,7 +197,8 @@ static int fit_inodes(struct remains *rm)
 
 int remains_make_usable(struct store *s, const char *fs_name)
 {
-	static int (*const steps[])(struct remains *rm) = { check_inodes, fit_inodes };
+	static int (*const steps[])(struct remains *rm) = { drop_old_names, check_inodes,
+							    fit_inodes };
 	struct remains rm = { s, fs_name, .census.view = meta_view(store_meta(s)) };
 	int r = 0;
 

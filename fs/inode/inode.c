@@ -13,7 +13,7 @@ enum { INODE_VERSION = 2 };
  * Optional fields: u8 number of them, then of each u8 tag, u8 length and its bytes. What has a tag below MORE_NEEDED must be
  * understood by who changes the inode; others are kept as they are.
  */
-enum { MORE_NEEDED = 128, MORE_OWNER = 128, MORE_RESERVED = 129, NUMBER_LEN = 2 + sizeof(uint64_t) };
+enum { MORE_NEEDED = 128, MORE_OWNER = 128, MORE_RESERVED = 129, MORE_HEAD_SUM = 130, NUMBER_LEN = 2 + sizeof(uint64_t) };
 
 /* The known fields come first, in the order of their tags. 0: the next one is not TAG. */
 static uint64_t take_number(struct inode_more *m, uint8_t tag)
@@ -45,11 +45,12 @@ static uint64_t blocks_beyond_end(const struct inode *in)
 static void put_more(struct wire_writer *w, const struct inode *in)
 {
 	const uint64_t reserved_end = in->reserved_end * BLOCK_SIZE > in->size ? in->reserved_end : 0;
-	const uint8_t nr = (uint8_t)(in->more.nr + !!in->owner + !!reserved_end);
+	const uint8_t nr = (uint8_t)(in->more.nr + !!in->owner + !!reserved_end + !!in->head_sum);
 
 	wire_put_u8(w, &nr);
 	put_number(w, MORE_OWNER, in->owner);
 	put_number(w, MORE_RESERVED, reserved_end);
+	put_number(w, MORE_HEAD_SUM, in->head_sum);
 	wire_put_bytes(w, in->more.bytes, in->more.len);
 }
 
@@ -148,6 +149,7 @@ int inode_decode(uint64_t ino, const void *val, size_t vlen, struct inode *ret_i
 		return -EBADMSG;
 	in.owner = take_number(&in.more, MORE_OWNER);
 	in.reserved_end = take_number(&in.more, MORE_RESERVED);
+	in.head_sum = take_number(&in.more, MORE_HEAD_SUM);
 	note_charge(&in);
 	*ret_inode = in;
 	return 0;

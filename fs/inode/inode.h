@@ -65,6 +65,8 @@ struct inode {
 	/* Another: the blocks from the end of a file up to this one are reserved (FALLOC_FL_KEEP_SIZE), and not in `blocks`. The backing
 	   file has zeros there. 0: none are. */
 	uint64_t reserved_end;
+	/* Another, with INODE_HEAD: content_head_sum() of the key F. Older versions leave it outdated. 0: none. */
+	uint64_t head_sum;
 	/* Optional fields that this version does not know, as they are stored. */
 	struct inode_more {
 		uint8_t nr, len, bytes[INODE_MORE_MAX];

@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/param.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 #include "fs/inode/blocks.h"
 
@@ -48,9 +50,16 @@ static int load(const struct op_env *env, const struct inode *in, uint8_t ret_by
 	return 0;
 }
 
-/* LEN 0: no key. */
-static int save(struct txn *txn, const struct inode *in, const void *bytes, size_t len)
+uint64_t content_head_sum(const void *bytes, size_t len)
 {
+	return len ? XXH3_64bits(bytes, len) : 0;
+}
+
+/* LEN 0: no key. */
+static int save(struct txn *txn, struct inode *in, const void *bytes, size_t len)
+{
+	if (in->layout == INODE_HEAD)
+		in->head_sum = content_head_sum(bytes, len);
 	return len ? batch_put_key(&txn->meta, KEY_CONTENT(in->ino), bytes, len) : batch_del_key(&txn->meta, KEY_CONTENT(in->ino));
 }
 
@@ -80,7 +89,7 @@ int content_read(struct op_env *env, const struct inode *in, void *buf, size_t l
 	return 0;
 }
 
-static int write_head(struct op_env *env, const struct inode *in, const void *buf, size_t len, size_t off, struct txn *txn)
+static int write_head(struct op_env *env, struct inode *in, const void *buf, size_t len, size_t off, struct txn *txn)
 {
 	uint8_t bytes[CONTENT_HEAD];
 	size_t have;
@@ -103,9 +112,11 @@ static int begin_file(struct op_env *env, struct inode *in)
 	size_t have;
 	int r = load(env, in, bytes, &have);
 
-	if (!r)
-		in->layout = have ? INODE_HEAD : INODE_FILE;
-	return r;
+	if (r < 0)
+		return r;
+	in->layout = have ? INODE_HEAD : INODE_FILE;
+	in->head_sum = content_head_sum(bytes, have);
+	return 0;
 }
 
 /* LEN bytes go to OFF: the first HAVE, all of the head among them, are at BUF, and the caller brings the rest. */
@@ -155,7 +166,7 @@ int content_copy(struct op_env *env, const struct inode *from, uint64_t from_off
 	return r < 0 || have == len ? r : txn_copy(txn, in->ino, off + have, from->ino, from_off + have, len - have);
 }
 
-static int shrink_head(struct op_env *env, const struct inode *in, uint64_t size, struct txn *txn)
+static int shrink_head(struct op_env *env, struct inode *in, uint64_t size, struct txn *txn)
 {
 	uint8_t bytes[CONTENT_HEAD];
 	size_t have;
@@ -215,7 +226,7 @@ int content_reserve_beyond(struct op_env *env, struct inode *in, uint64_t end, s
 	return !r && off < end ? txn_reserve(txn, in->ino, off, end - off) : r;
 }
 
-static int punch_head(struct op_env *env, const struct inode *in, size_t off, size_t len, struct txn *txn)
+static int punch_head(struct op_env *env, struct inode *in, size_t off, size_t len, struct txn *txn)
 {
 	uint8_t bytes[CONTENT_HEAD];
 	size_t have;

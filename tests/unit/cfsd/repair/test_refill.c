@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A repaired replica takes from another one what that is known to have unchanged. */
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <sys/stat.h>
 
 #include "cfsd/repair/census.h"
 #include "cfsd/repair/refill.h"
+#include "cfsd/store/store_repair.h"
 #include "fs/kv/txn.h"
+#include "fs/ops/content.h"
 #include "tests/lib/mem.h"
 
 enum { INO = 5, SIZE = 3 };
@@ -98,4 +101,53 @@ Test(refill, contents_of_an_earlier_version_are_not_taken)
 	put_file(theirs, 1, "abc");
 	refill();
 	cr_assert_eq(census_lacks_content(&view, &file), 1);
+}
+
+Test(refill, the_head_of_a_file_that_has_grown_since_is_taken_if_its_sum_matches)
+{
+	const struct fs_view view = meta_view(ours);
+	struct inode file = file_in_version(2);
+	struct txn t = { 0 };
+
+	put_file(ours, 2, NULL);
+	put_file(theirs, 1, "abc");
+	file.layout = INODE_HEAD;
+	file.size = 2 * CONTENT_HEAD;
+	file.blocks = 2;
+	file.head_sum = content_head_sum("abc", SIZE);
+	inode_save(&t, &file);
+	cr_assert_eq(meta_commit(ours, &t.meta, false), 0);
+	txn_release(&t);
+	cr_assert_eq(refill_is_needed(ours), 1);
+	refill();
+	cr_assert_eq(census_content_length(&view, &file), SIZE);
+}
+
+static void put_old_name(const char *name, uint64_t number)
+{
+	const struct meta_key *key = KEY_DENTRY(INODE_ROOT, name);
+	struct txn t = { 0 };
+
+	dentry_save(&t, INODE_ROOT, name, INO, S_IFREG);
+	batch_put_key(&t.meta, KEY_REPAIR_OLD_NAME(number), key->b, key->len);
+	cr_assert_eq(meta_commit(ours, &t.meta, false), 0);
+	txn_release(&t);
+}
+
+static int look_up(const char *name)
+{
+	const struct fs_view view = meta_view(ours);
+
+	return dentry_load(&view, INODE_ROOT, name, &(struct dentry){ 0 });
+}
+
+Test(refill, of_two_names_for_one_link_the_one_goes_that_the_other_replica_lacks)
+{
+	put_file(ours, 2, "abd");
+	put_file(theirs, 1, "abc");
+	put_old_name("file", 0);
+	put_old_name("renamed", 1);
+	refill();
+	cr_assert_eq(look_up("file"), 0);
+	cr_assert_eq(look_up("renamed"), -ENOENT);
 }

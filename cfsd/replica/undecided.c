@@ -6,6 +6,7 @@
 
 #include "cfsd/core/repair_choice.h"
 #include "cfsd/replica/sources.h"
+#include "cfsd/volume/data_loss.h"
 #include "common/log.h"
 
 bool undecided_may_exist(const struct volume *v)
@@ -72,5 +73,6 @@ int undecided_keep(struct volume *v, const struct damaged_chunk *c,
 		 "bytes on disk",
 		 v->name, c->id.ino,
 		 c->id.chunk * CHUNK_SIZE + (uint64_t)__builtin_ctzll(c->undecided) * BLOCK_SIZE);
+	data_loss_warn_uncertain(v);
 	return 1;
 }

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "cfsd/store/damage.h"
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/handover.h"
 #include "cluster/events/event.h"
@@ -111,10 +112,21 @@ static void save(struct volume *v)
 	v->data_loss.is_announced = false;
 }
 
+void data_loss_warn_uncertain(struct volume *v)
+{
+	if (v->data_loss.has_warned && v->data_loss.warned_generation == v->generation)
+		return;
+	v->data_loss.has_warned = true;
+	v->data_loss.warned_generation = v->generation;
+	post_event(v, EVENT_FS_UNCERTAIN_BLOCKS, 0);
+}
+
 void data_loss_tick(struct volume *v)
 {
 	if (!v->serves)
 		return;
+	if (store_damage(v->store)->uncertain.ino)
+		data_loss_warn_uncertain(v);
 	save(v);
 	if (!v->data_loss.is_announced || v->data_loss.generation != v->generation)
 		announce(v);

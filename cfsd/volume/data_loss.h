@@ -15,6 +15,8 @@
 void data_loss_note(struct volume *v, unsigned causes);
 /* Before store_recover(), which makes it durable. Any thread. */
 int data_loss_store(struct store *s, unsigned causes);
+/* Warns once in each term as primary that blocks are served although they fail their checksums. */
+void data_loss_warn_uncertain(struct volume *v);
 void data_loss_tick(struct volume *v);
 
 /* The field "loss" of wire/scrub.h. NULL: the record cannot be read. */

@@ -76,9 +76,10 @@ static void print_findings(FILE *out, const struct scrub_run *run)
 			PLURAL(run->read_errors));
 	if (run->incomplete_steps)
 		fprintf(out,
-			"  INCOMPLETE: a replica was away or too old for some or all of the scrub, "
-			"so its data was not checked. Scrub again when all replicas are up, "
-			"upgraded and in sync.\n");
+			"  INCOMPLETE: a replica was away, too old or unreadable for some or all "
+			"of "
+			"the scrub, so its data was not checked. Scrub again when all replicas are "
+			"up, upgraded and in sync.\n");
 }
 
 static void print_runs(FILE *out, const struct integrity *it)

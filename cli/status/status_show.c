@@ -154,6 +154,17 @@ static void print_losses(const struct status *s)
 	}
 }
 
+/* No fault: a plain power loss leaves such blocks too. */
+static void print_uncertain(const struct status *s)
+{
+	for (const struct integrity *it = s->integrity; it < s->integrity + s->config->nr_fs; it++)
+		if (it->last.blocks_uncertain || it->running.blocks_uncertain)
+			printf("\nUNCERTAIN: filesystem %s has blocks that could not be verified "
+			       "after a power loss. For the files, run cfs scrub --status %s as "
+			       "root.\n",
+			       it->name, it->name);
+}
+
 static void print_damage(const struct status *s)
 {
 	size_t nr = 0;
@@ -412,6 +423,7 @@ static void print_table(const struct status *s, bool is_short)
 	if (s->integrity) {
 		print_damage(s);
 		print_losses(s);
+		print_uncertain(s);
 	}
 	print_corosync(s);
 	print_full(c, max_names);

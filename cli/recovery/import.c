@@ -239,10 +239,9 @@ static int write_contents(struct import *im, const struct pax_entry *e, int fd)
 	return r;
 }
 
-static int make_file(struct import *im, struct pax_entry *e)
+static int write_file(struct import *im, const struct pax_entry *e, const char *name)
 {
-	const int fd = openat(im->dir, name_of(e->path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
-			      0600);
+	const int fd = openat(im->dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	int r;
 
 	if (fd < 0)
@@ -252,6 +251,34 @@ static int make_file(struct import *im, struct pax_entry *e)
 		im->result.nr_failures += import_set_attributes(fd, e);
 	if (close(fd) < 0 && !r)
 		r = -errno;
+	return r;
+}
+
+/* The old entry stays until the new file is complete, because the archive may end too early. */
+static int replace_by_file(struct import *im, struct pax_entry *e)
+{
+	char name[32];
+	int r;
+
+	snprintf(name, sizeof(name), ".cfs-import.%ld", (long)getpid());
+	r = write_file(im, e, name);
+	if (r == -EEXIST)
+		return r;
+	if (!r)
+		r = make_way(im, e);
+	if (!r && renameat(im->dir, name, im->dir, name_of(e->path)) < 0)
+		r = -errno;
+	if (r < 0)
+		unlinkat(im->dir, name, 0);
+	return r;
+}
+
+static int make_file(struct import *im, struct pax_entry *e)
+{
+	int r = write_file(im, e, name_of(e->path));
+
+	if (r == -EEXIST)
+		r = replace_by_file(im, e);
 	if (!r && e->flags)
 		defer(im, e);
 	return r;
@@ -295,15 +322,15 @@ static int make_entry(struct import *im, struct pax_entry *e)
 	if (e->is_hard_link && !strcmp(e->link, e->path))
 		return 0;
 	r = enter_dir_of(im, e->path);
+	if (!r && !e->is_hard_link && S_ISREG(e->mode))
+		return make_file(im, e);
 	if (!r)
 		r = make_way(im, e);
 	if (r < 0)
 		return r;
 	if (e->is_hard_link)
 		return make_hard_link(im, e);
-	if (S_ISDIR(e->mode))
-		return make_directory(im, e, r);
-	return S_ISREG(e->mode) ? make_file(im, e) : make_special(im, e);
+	return S_ISDIR(e->mode) ? make_directory(im, e, r) : make_special(im, e);
 }
 
 /* ---- the whole archive ---- */
@@ -330,7 +357,8 @@ static int import_entry(struct import *im, struct pax_entry *e)
 	}
 	r = make_entry(im, e);
 	if (im->reader.problem) {
-		print_error("cfs import: ./%s is incomplete\n", ESCAPED_PATH(e->path));
+		print_error("cfs import: ./%s is incomplete in the archive\n",
+			    ESCAPED_PATH(e->path));
 		return r;
 	}
 	if (r < 0)

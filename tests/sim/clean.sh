@@ -5,6 +5,8 @@
 set -eu
 sim=$CFS_BUILDDIR/tests/sim/cfs-sim
 timeout 1200 "$sim" --seeds "1-${CFS_SIM_SEEDS:-2000}"
+# Faults, events and numbers of replicas have hundreds of combinations.
+timeout 1200 "$sim" --seeds "1-$((${CFS_SIM_SEEDS:-2000} / 2))" --scenario crossed
 # A miscounted hold shows in few seeds even of these scenarios, and the seeds above have only a handful of them.
 timeout 1200 "$sim" --seeds 1-60 --scenario moves-split/names
 timeout 1200 "$sim" --seeds 1-100 --scenario relapse/names

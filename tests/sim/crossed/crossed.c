@@ -43,6 +43,8 @@ void crossed_run(struct run *r)
 	stage_work(s, ACTIONS_BEFORE_BACKUP);
 	disk_faults_back_up(s);
 	stage_work(s, stage_between(s, ACTIONS_AFTER_BACKUP / 2, 2 * ACTIONS_AFTER_BACKUP));
+	s->workload.wants_syncfs = !stage_between(s, 0, 2);
+	stage_work(s, 1);
 	if (r->sim.failed)
 		return;
 	event_play(s);

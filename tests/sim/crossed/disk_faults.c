@@ -109,13 +109,14 @@ static void damage_backing_file(struct stage *s, const struct node *n, enum mann
 	}
 }
 
-/* A log has the changes since it began. After a resync, these may be all. */
+/* A log has the changes since it began. After a resync or a replay, these may be all. */
 static uint64_t first_change_in(const struct stage *s, uint32_t node, const struct disk_file *log)
 {
 	const struct tally *t = s->tally;
 
-	return t->in_sync & NODE_BIT(node) && t->joined_us[node] < log->begun_us ? log->begun_us :
-										   0;
+	if (!(t->in_sync & NODE_BIT(node)) || stage_node(s, node)->has_replayed)
+		return 0;
+	return t->joined_us[node] < log->begun_us ? log->begun_us : 0;
 }
 
 /*
@@ -292,6 +293,15 @@ static uint32_t pick_victim(struct stage *s)
 			  left & ~s->absent && stage_between(s, 0, 4) ? left & ~s->absent : left);
 }
 
+/* A resync discards damaged metadata first, so its target then depends on the source. */
+static void note_discarded(struct stage *s)
+{
+	for (uint32_t id = 1; id <= SIM_NODES; id++)
+		if (s->suspect & ~s->tally->in_sync & NODE_BIT(id) &&
+		    stage_node(s, id)->nr_resyncs > s->nr_resyncs_when_struck[id])
+			tally_harm(s->tally, id, HARM_META, 0);
+}
+
 void disk_faults_strike(struct stage *s, enum timing timing)
 {
 	for (unsigned i = 0; i < s->plan->nr_faults; i++) {
@@ -301,7 +311,9 @@ void disk_faults_strike(struct stage *s, enum timing timing)
 		if (fault->timing != timing || fault->kind == NO_FAULT || !(node = pick_victim(s)))
 			continue;
 		world_log(s->w, node, "crossed: fault %u strikes", i + 1);
+		note_discarded(s);
 		s->struck |= NODE_BIT(node);
+		s->nr_resyncs_when_struck[node] = stage_node(s, node)->nr_resyncs;
 		inject(s, fault, stage_node(s, node));
 		s->was_all_suspect |= !(s->tally->in_sync & ~s->suspect);
 		/* Only a start reads most kinds of files. */

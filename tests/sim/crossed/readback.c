@@ -34,21 +34,32 @@ __attribute__((format(printf, 3, 4))) static void note(struct readback *rb, enum
 	}
 }
 
-static bool is_gone(const struct copies *c)
-{
-	return !c->meta || !c->data;
-}
-
 /* ---- contents ---- */
 
-/* May these pieces be unreadable, if the status says so? Not if a synced one has a good copy.
- * The bytes of a file whose removal was synced are gone, even if a repair brings its name back. */
-static bool may_fail(const struct tally_file *f, unsigned first, unsigned count)
+/*
+ * May the block from piece FIRST on be unreadable, if the status says so? Not if it has synced
+ * pieces and one node has good copies of all that were written: nobody can tell which parts of an
+ * older block are current. The bytes of a file whose removal was synced are gone, even if a repair
+ * brings its name back.
+ */
+static bool may_fail(const struct tally_file *f, unsigned first)
 {
-	for (const struct piece *p = f->pieces + first; p < f->pieces + first + count; p++)
-		if (f->names && p->synced && !is_gone(&p->copies))
-			return false;
-	return true;
+	unsigned meta = ~0U, data = ~0U;
+	bool is_synced = false;
+
+	for (const struct piece *p = f->pieces + first; p < f->pieces + first + BLOCK_PIECES; p++) {
+		is_synced |= p->synced != 0;
+		meta &= p->written ? p->copies.meta : ~0U;
+		data &= p->written ? p->copies.data : ~0U;
+	}
+	return !f->names || !is_synced || !meta || !data;
+}
+
+/* Damage cannot be told from an unsynced write if no node has the block intact. */
+static bool may_be_uncertain(const struct tally *t, const struct tally_file *f, unsigned piece)
+{
+	return f->damaged[piece / BLOCK_PIECES] && tally_may_be_marked(t, f) &&
+	       may_fail(f, piece - piece % BLOCK_PIECES);
 }
 
 static void judge_piece(struct readback *rb, const struct tally_file *f, unsigned i,
@@ -57,7 +68,9 @@ static void judge_piece(struct readback *rb, const struct tally_file *f, unsigne
 	const struct piece *p = &f->pieces[i];
 	int64_t version = tally_version(f, i, bytes);
 
-	if (version < 0)
+	if (version < 0 && may_be_uncertain(rb->tally, f, i))
+		rb->has_uncertain = true;
+	else if (version < 0)
 		note(rb, WRONG_RESULT, "piece %u of inode %" PRIu64 " has wrong bytes", i, f->ino);
 	else if (version < p->synced)
 		note(rb, p->copies.meta ? WRONG_RESULT : EXPLAINED,
@@ -74,9 +87,7 @@ static void read_file(struct readback *rb, int fd, const struct tally_file *f)
 		int r = sys_read(rb->k, fd, bytes, BLOCK_BYTES, first * PIECE_BYTES);
 
 		if (r < 0)
-			note(rb,
-			     r == -EIO && may_fail(f, first, BLOCK_PIECES) ? EXPLAINED :
-									     WRONG_ERROR,
+			note(rb, r == -EIO && may_fail(f, first) ? EXPLAINED : WRONG_ERROR,
 			     "block %u of inode %" PRIu64 " gives %s", first / BLOCK_PIECES, f->ino,
 			     strerrorname_np(-r));
 		for (unsigned i = 0; r >= 0 && i < BLOCK_PIECES; i++)
@@ -167,7 +178,9 @@ static void read_dir(struct readback *rb, struct tour *tour, unsigned dir)
 	if (r < 0)
 		judge_error(rb, first, r);
 	else if (tour->opened >> first & ~listed)
-		note(rb, WRONG_RESULT, "the listing of directory %u lacks a file", dir);
+		/* A repair may have come between the opens and the listing. */
+		note(rb, rb->tally->bad_meta ? WRONG_ERROR : WRONG_RESULT,
+		     "the listing of directory %u lacks a file", dir);
 	sys_close(rb->k, at);
 }
 

@@ -24,6 +24,7 @@ bool stage_await(struct stage *s, bool (*is_reached)(const struct stage *s), uns
 			break;
 		world_run(s->w, s->w->now + STEP_MS * MS);
 		tally_follow(s->tally);
+		s->was_all_suspect |= !(s->tally->in_sync & ~s->suspect);
 	}
 	return false;
 }

@@ -21,7 +21,8 @@ struct stage {
 	unsigned struck; /* by a disk fault */
 	unsigned suspect; /* their metadata was damaged, unreadable or restored */
 
-	bool was_all_suspect; /* when a fault struck, that held for each replica in sync */
+	bool was_all_suspect; /* at some time that held for each replica in sync */
+	unsigned nr_resyncs_when_struck[SIM_NODES + 1]; /* by node */
 	struct disk *backups[SIM_NODES + 1]; /* by node */
 	uint64_t backup_us;
 	struct tally_file *hit_file; /* the backing file that was damaged last */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cfsd/store/dirty.h"
 #include "common/bytes.h"
 
 enum { ALL_NODES = NODE_BIT(SIM_NODES + 1) - NODE_BIT(1) };
@@ -32,6 +33,7 @@ struct tally *tally_new(struct run *r)
 
 	assert(t);
 	t->run = r;
+	t->lacks_marks = r->config->level < LEVEL_NEWEST;
 	t->first_members = set_of(fs->members, fs->nr_members);
 	tally_follow(t);
 	return t;
@@ -146,6 +148,21 @@ void tally_write(struct tally *t, struct tally_file *f, unsigned first, unsigned
 		fill_piece(f, i, ++p->written, buf);
 		note_change(t, &p->copies, f->damaged[i / BLOCK_PIECES]);
 	}
+	if (tally_length(f) > BLOCK_PIECES && !f->is_marked) {
+		f->is_marked = true;
+		t->nr_marked++;
+	}
+}
+
+void tally_confirm_syncfs(struct tally *t)
+{
+	TALLY_EACH(t, f)
+		f->is_marked = false;
+}
+
+bool tally_may_be_marked(const struct tally *t, const struct tally_file *f)
+{
+	return f->is_marked || t->lacks_marks || t->nr_marked > DIRTY_SYNCS_MAX;
 }
 
 void tally_confirm_write(struct tally *t, struct tally_file *f, unsigned first, unsigned count)

@@ -36,6 +36,7 @@ struct tally_file {
 	uint64_t names; /* where it may be now */
 	uint64_t former_names; /* where it may have been at any time */
 	bool may_be_absent;
+	bool is_marked; /* it was written since the last syncfs */
 	struct copies copies;
 	struct piece pieces[FILE_PIECES];
 	unsigned damaged[FILE_BLOCKS]; /* the nodes on which each block was hit */
@@ -48,6 +49,8 @@ struct tally {
 	unsigned first_members, members, in_sync;
 	uint64_t joined_us[SIM_NODES + 1]; /* when each node last came into sync */
 	unsigned bad_meta, bad_data; /* nodes whose faults can take later changes too */
+	unsigned nr_marked; /* how often a file that may have a backing file became marked */
+	bool lacks_marks; /* the cluster began below their level */
 	bool has_hit_newcomer;
 	bool has_lost_last_copy; /* of anything, at any time */
 };
@@ -67,6 +70,7 @@ void tally_confirm_create(struct tally *t, struct tally_file *f);
 void tally_write(struct tally *t, struct tally_file *f, unsigned first, unsigned count,
 		 uint8_t *buf);
 void tally_confirm_write(struct tally *t, struct tally_file *f, unsigned first, unsigned count);
+void tally_confirm_syncfs(struct tally *t);
 void tally_unlink(struct tally *t, unsigned slot);
 void tally_confirm_unlink(struct tally *t, unsigned slot);
 void tally_rename(struct tally *t, unsigned from, unsigned to);
@@ -86,6 +90,8 @@ void tally_wipe(struct tally *t, uint32_t node);
 
 /* NULL: the workload has made no such file. */
 struct tally_file *tally_find(struct tally *t, uint64_t ino);
+/* After lost writes, may damage in F pass for an unsynced write (cfsd/store/dirty.h)? */
+bool tally_may_be_marked(const struct tally *t, const struct tally_file *f);
 /* The number of pieces up to the last that was written. */
 unsigned tally_length(const struct tally_file *f);
 /* The version that these bytes of a piece are, or -1 if nobody wrote them there. */

@@ -41,7 +41,7 @@ static bool may_report_loss(const struct stage *s)
 static bool may_repair_blocks(const struct stage *s)
 {
 	return plan_has(s->plan, DAMAGED_BACKING_FILE) || plan_has(s->plan, DAMAGED_REDO_SLOTS) ||
-	       s->suspect;
+	       plan_has(s->plan, FAILED_FLUSH) || s->suspect;
 }
 
 /* ---- the replicas ---- */
@@ -111,13 +111,10 @@ static bool are_all_mounted(const struct stage *s)
 }
 
 /* A read may be the first to meet some damage, and fail before the repair. */
-static void read_back(struct stage *s)
+static void read_all(struct stage *s)
 {
-	unsigned machine = s->run->scenario.nr_machines++;
+	unsigned machine = s->run->scenario.nr_machines - 1;
 
-	machine_start(s->run, machine);
-	if (!stage_await(s, are_all_mounted, SETTLE_MS))
-		sim_fail(&s->run->sim, "the filesystem cannot be mounted");
 	for (unsigned nr_reads = 1; !has_failed(s); nr_reads++) {
 		readback_start(&readback, s->tally, s->run->machines[machine]);
 		if (!stage_await(s, is_read, 4 * SETTLE_MS))
@@ -131,17 +128,35 @@ static void read_back(struct stage *s)
 	}
 }
 
+static void read_back(struct stage *s)
+{
+	machine_start(s->run, s->run->scenario.nr_machines++);
+	if (!stage_await(s, are_all_mounted, SETTLE_MS))
+		sim_fail(&s->run->sim, "the filesystem cannot be mounted");
+	read_all(s);
+}
+
 /* ---- the status ---- */
 
 static void check_status(struct stage *s)
 {
-	uint64_t until = s->w->now + REPORT_MS * MS;
 	struct status st;
+	uint64_t until;
 
+	/* An error may have passed with a repair. */
+	ask_status(s, &st);
+	if (readback.loss[0] && status_is_healthy(&st))
+		read_all(s);
+	until = s->w->now + REPORT_MS * MS;
 	for (ask_status(s, &st); readback.loss[0] && status_is_healthy(&st) && !has_failed(s);
 	     ask_status(s, &st)) {
 		if (s->w->now > until)
 			sim_fail(&s->run->sim, "the status is healthy, and %s", readback.loss);
+		stage_pass(s, AGAIN_MS);
+	}
+	while (readback.has_uncertain && !s->run->has_warned_of_blocks && !has_failed(s)) {
+		if (s->w->now > until)
+			sim_fail(&s->run->sim, "damaged bytes were served without a warning");
 		stage_pass(s, AGAIN_MS);
 	}
 	if (readback.loss[0] && !may_report_loss(s))

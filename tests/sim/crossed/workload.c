@@ -175,6 +175,16 @@ static void use_file(struct workload *wl, int at, unsigned slot, bool changes)
 
 /* ---- the program ---- */
 
+static void do_syncfs(struct workload *wl)
+{
+	int r = sys_syncfs(wl->k);
+
+	world_log(world_of(wl), SIM_CLIENT(0), "work: syncfs: %d", MIN(r, 0));
+	wl->wants_syncfs = false;
+	if (r >= 0)
+		tally_confirm_syncfs(wl->tally);
+}
+
 static void act(struct workload *wl)
 {
 	unsigned what = between(wl, 1, 100);
@@ -185,7 +195,9 @@ static void act(struct workload *wl)
 	wl->tally->run->nr_calls++;
 	if (at < 0)
 		return;
-	if (creates)
+	if (wl->wants_syncfs)
+		do_syncfs(wl);
+	else if (creates)
 		do_create(wl, at, slot);
 	else if (what <= 80)
 		use_file(wl, at, slot, what <= 72);

@@ -12,6 +12,7 @@ struct workload {
 	struct tally *tally;
 	struct kernel *k;
 	unsigned nr_allowed, nr_done; /* actions; it rests while they are equal */
+	bool wants_syncfs; /* as its next action */
 	int probe; /* 0, -errno, or PROBE_RUNS */
 };
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Broken rules that only two faults at once reveal (tests/sim/crossed). */
 #include "cfsd/replica/meta_check.h"
+#include "cfsd/replica/recover.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/disk/disk_probe.h"
 #include "cfsd/store/intent_replay.h"
@@ -8,6 +9,7 @@
 #include "cfsd/disk/witness.h"
 #include "cfsd/volume/data_loss.h"
 #include "tests/sim/os/breaks.h"
+#include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
 
 WRAPS(disk_probe);
@@ -20,6 +22,13 @@ WRAPS(damage_is_known);
 bool __wrap_damage_is_known(struct store *s)
 {
 	return !breaks_on(GOOD_REPLICA_DROPPED) && __real_damage_is_known(s);
+}
+
+WRAPS(recover_former_position);
+struct wire_logpos __wrap_recover_former_position(struct volume *v)
+{
+	return breaks_on(INTERRUPTED_UNUSED) ? (struct wire_logpos){ 0 } :
+					       __real_recover_former_position(v);
 }
 
 WRAPS(data_loss_store);
@@ -51,6 +60,7 @@ struct intent_replay __wrap_intent_replay_plan(const struct intent_contents *log
 {
 	struct intent_replay rp = __real_intent_replay_plan(log, lsn);
 
+	((struct node *)os_self)->has_replayed = true;
 	rp.lacks_records &= rp.has_gap || !breaks_on(LAST_ENTRY_TORN);
 	return rp;
 }

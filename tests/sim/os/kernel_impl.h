@@ -50,6 +50,7 @@ struct inode {
 	/* No notice of growth may undo a truncation that began after the daemon had queued it. */
 	bool was_truncated;
 	uint64_t growth_limit;	/* the size after that truncation, or that of a later notice */
+	uint64_t growth_due_us; /* since when the daemon has a notice of growth to give; 0: it has none */
 	uint64_t recent_growth; /* the largest notice since the latest SETATTR began */
 	bool resizing;	      /* a call here changes the size: attributes of other replies are ignored (K2) */
 	struct fuse_attr attr;

@@ -12,6 +12,7 @@
 #include "cfsd/service/lanes.h"
 #include "cfsd/replica/resync.h"
 #include "cfsd/volume/volume.h"
+#include "cluster/events/event.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
@@ -47,10 +48,19 @@ int __wrap_lanes_new(const struct lanes_conf *conf, const struct file_service_ho
 	return __real_lanes_new(&c, host, ret_all);
 }
 
+WRAPS(event_begin);
+void __wrap_event_begin(struct event_draft *d, enum event_kind kind)
+{
+	if (kind == EVENT_FS_UNCERTAIN_BLOCKS)
+		((struct node *)os_self)->run->has_warned_of_blocks = true;
+	__real_event_begin(d, kind);
+}
+
 WRAPS(resync_start);
 int __wrap_resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 {
 	((struct node *)os_self)->run->nr_copies += v->fs == SIM_FS;
+	((struct node *)os_self)->nr_resyncs += v->fs == SIM_FS;
 	return __real_resync_start(v, epoch, pos);
 }
 

@@ -19,6 +19,7 @@
 #include "tests/sim/oracle/oracle.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/status.h"
+#include "wire/scrub.h"
 
 enum { PAUSE_MS = 100, END_MS = 6500 /* cfsd's time to hand over, and its patience after that */ };
 
@@ -208,7 +209,7 @@ static void check_moves(struct run *r)
 		uint64_t us = kernel_longest_us(r->machines[i]->p.kernel);
 
 		world_log(&r->sim.world, SIM_CLIENT(i), "no request took longer than %llu us", (unsigned long long)us);
-		if (us > PAUSE_MS * MS && !waits)
+		if (us > PAUSE_MS * MS + kernel_growth_wait_us() && !waits)
 			sim_fail(&r->sim, "a request of %s took %llu ms, and nothing was wrong", r->machines[i]->name,
 				 (unsigned long long)(us / MS));
 	}
@@ -226,7 +227,8 @@ static void check_status(struct run *r)
 			sim_fail(&r->sim, "the server does not tell its status");
 		world_run(w, w->now + PAUSE_MS * MS);
 	}
-	if (st.has_loss)
+	/* A replica that was catching up can have more than those that lost power. CFS cannot tell that from a restored snapshot. */
+	if (st.has_loss && !(st.loss_causes == LOSS_STALE && r->config->fs[0].stale_epoch))
 		sim_fail(&r->sim, "a loss is reported, and nothing was lost");
 }
 

@@ -200,11 +200,13 @@ static bool is_clean(json_t *report)
 	static const char *const bad[] = { "blocks_lost", "blocks_in_conflict",
 					   "metadata_differences" };
 
+	/* The replica that it has missed may have had the only good bytes. */
+	if (json_integer_value(json_object_get(report, "incomplete_steps")))
+		return false;
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
 		if (json_integer_value(json_object_get(report, bad[i])))
 			sim_fail(&rot->run->sim, "a scrub reports %s", bad[i]);
-	return !json_integer_value(json_object_get(report, "blocks_unrepaired")) &&
-	       !json_integer_value(json_object_get(report, "incomplete_steps"));
+	return !json_integer_value(json_object_get(report, "blocks_unrepaired"));
 }
 
 static void answered(void *ctx, int status, const void *msg)

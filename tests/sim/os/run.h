@@ -31,6 +31,8 @@ struct node {
 	char dir[32];	     /* where that is mounted */
 	unsigned nr_errors;  /* of the disk, when this daemon began */
 	unsigned next_steps; /* the next daemon meets this one's doom after so many */
+	bool has_replayed; /* its intent log, at any start */
+	unsigned nr_resyncs; /* that it has begun */
 	bool is_in_sync; /* it serves or stands by, with a whole copy */
 	void (*ended)(struct node *n); /* by itself */
 };
@@ -134,6 +136,7 @@ struct run {
 	struct programs *programs;
 	unsigned nr_calls; /* of programs that were answered */
 	unsigned nr_copies; /* that nodes began to make */
+	bool has_warned_of_blocks; /* a node has posted the event fs-uncertain-blocks */
 	unsigned nr_unopened; /* how often a node could not open a replica */
 	uint64_t hurry_until; /* programs hardly rest: something is wrong now, or never */
 	bool learning; /* only the looker is in a hurry yet, to know much */

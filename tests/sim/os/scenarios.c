@@ -69,8 +69,8 @@ static const struct kind {
 	struct scenario given;
 	void (*choose)(struct world *w, struct scenario *sc);
 } kinds[] = {
-	{ "storm", 10, { .plot = PLOT_NONE }, choose_storm },
-	{ "crossed", 0, { .is_crossed = true }, NULL },
+	{ "storm", 5, { .plot = PLOT_NONE }, choose_storm },
+	{ "crossed", 5, { .is_crossed = true }, NULL },
 	{ "upgrade", 3, { .upgrades = true }, choose_storm },
 	{ "long-cache", 1, { .long_cache = true }, choose_storm },
 	{ "long-cache-coma", 1, { .long_cache = true, .plot = PLOT_LONG_COMA }, NULL },

@@ -24,6 +24,8 @@ static void take_scrub_state(void *ctx, const void *msg)
 	world_log(os_self->w, os_self->proc, "status: %.*s", (int)rep->state.len,
 		  (const char *)rep->state.p);
 	st->has_loss = json_is_object(json_object_get(state, "loss"));
+	st->loss_causes = (unsigned)json_integer_value(
+		json_object_get(json_object_get(state, "loss"), "causes"));
 	st->is_unreadable = json_is_true(json_object_get(state, "unreadable"));
 	st->is_scrubbing = json_is_object(json_object_get(state, "running"));
 	st->is_scrub_complete = json_is_object(last) && !counts(last, "incomplete_steps") &&

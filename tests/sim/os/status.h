@@ -7,6 +7,7 @@
 
 struct status {
 	bool has_loss; /* one is reported, and not acknowledged */
+	unsigned loss_causes;
 	bool is_unreadable; /* a part of the primary's replica */
 	uint64_t nr_repaired, nr_damaged; /* blocks, of all replicas together */
 	bool is_scrubbing;

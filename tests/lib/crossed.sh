@@ -236,6 +236,7 @@ run_case() # FAULT/EVENT/REPLICAS DISK
 	write_files
 	ON_LIMIT=3600 files work "$dir/stop" </dev/null &
 	writer=$!
+	eventually 20 "the writer has started" grep -qF '["work"]' "$dir/journal"
 	[[ $timing != before ]] || "strike_${fault//-/_}"
 	echo '["mark"]' >>"$dir/journal"
 	"begin_${event//-/_}"

@@ -104,6 +104,7 @@ def create(files: Files, seed: str) -> None:
 
 def work(files: Files, stop: str) -> None:
     rng = random.Random(files.nr_writes)
+    files.note("work")
     while not os.path.exists(stop):
         try:
             files.change(rng.choice(["create", "append", "overwrite"]), rng)
@@ -125,6 +126,9 @@ def compare(path: str, writes: list[Write]) -> list[tuple[str, int]]:
     synced = newest if writes[-1].is_synced else versions[-2]
     # A write in doubt may have made the file longer without its bytes.
     current = [newest, synced.ljust(len(newest), b"\0")]
+    # A write behind one that was lost leaves a hole in its place.
+    if writes[-1].is_after_mark:
+        versions.append(bytes(len(newest)))
     try:
         fd = os.open(path, os.O_RDONLY | os.O_DIRECT)
         size = os.fstat(fd).st_size

@@ -246,6 +246,13 @@ static int decode_opens(const struct wire_blob *b, uint64_t **ret_opens, size_t 
 	return 0;
 }
 
+static bool is_orphan(void *ctx, uint64_t ino)
+{
+	VIEW_VALUE(val);
+
+	return view_get(store_view(((struct volume *)ctx)->store), KEY_ORPHAN(ino), &val) == 0;
+}
+
 static int attach(struct volume *v, struct rpc_conn *conn, const struct msg_session_open_req *m)
 {
 	uint64_t *opens;
@@ -255,7 +262,10 @@ static int attach(struct volume *v, struct rpc_conn *conn, const struct msg_sess
 	if (s < 0)
 		return s;
 	sessions_set_max(v->serving->sessions, v->svc->config->level >= SESSIONS_MAX_LEVEL ? SESSIONS_MAX : SESSIONS_MAX_OLD);
-	s = session_attach(v->serving->sessions, m->session, conn, opens, n);
+	/* A new mount daemon does not name the opens that the last one had not answered. The kernel sends them again. */
+	s = session_linger_removed(v->serving->sessions, m->session, is_orphan, v, volume_patience_ms(v));
+	if (!s)
+		s = session_attach(v->serving->sessions, m->session, conn, opens, n);
 	if (s == -ENFILE) {
 		s = make_place(v);
 		if (!s)

@@ -632,6 +632,17 @@ int session_linger(struct sessions *s, uint64_t ino, uint64_t now_ms)
 	return 0;
 }
 
+int session_linger_removed(struct sessions *s, uint64_t id, bool (*is_removed)(void *ctx, uint64_t ino), void *ctx, uint64_t now_ms)
+{
+	const struct session *ses = find(s, id);
+	int r = 0;
+
+	for (const struct hold *h = ses ? ses->holds : NULL; !r && h; h = h->hh.next)
+		if (is_removed(ctx, h->ino))
+			r = session_linger(s, h->ino, now_ms);
+	return r;
+}
+
 /* ---- absent sessions ---- */
 
 void sessions_doubt(struct sessions *s, bool (*is_down)(void *ctx, const void *conn), void *ctx,

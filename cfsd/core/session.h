@@ -125,6 +125,8 @@ bool session_only_lingers(const struct sessions *s, uint64_t ino);
  * the way to use it by its number. -ENOMEM.
  */
 int session_linger(struct sessions *s, uint64_t ino, uint64_t now_ms);
+/* Lets each inode linger that the session holds and IS_REMOVED names. -ENOMEM. */
+int session_linger_removed(struct sessions *s, uint64_t id, bool (*is_removed)(void *ctx, uint64_t ino), void *ctx, uint64_t now_ms);
 
 /*
  * A connection outlasts a machine that has lost power. So an attached session counts as absent for

@@ -13,6 +13,8 @@ timeout 1200 "$sim" --seeds 1-100 --scenario relapse/names
 # The only copy in sync is repaired while stale ones are left. The leader must settle on one of them.
 timeout 1200 "$sim" --seed 2120 --scenario moves-kill/looks
 timeout 1200 "$sim" --seed 3948 --scenario storm/files
+# An open outlasts several mount daemons, and its file is removed meanwhile.
+timeout 1200 "$sim" --seed 950000133
 # No seed picks these scenarios by itself. Short runs leave them out.
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-200 --scenario slow-drops/contents
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-50 --scenario corosync

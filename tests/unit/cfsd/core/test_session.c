@@ -282,6 +282,27 @@ Test(session, lingering_inode)
 	sessions_free(s);
 }
 
+static bool is_even(void *ctx, uint64_t ino)
+{
+	(void)ctx;
+	return !(ino % 2);
+}
+
+Test(session, a_removed_inode_outlasts_a_session_that_does_not_name_it_again)
+{
+	struct let_go l;
+	struct sessions *s = sessions(&l);
+
+	cr_assert_eq(session_attach(s, 7, &conn1, (uint64_t[]){ 100, 101 }, 2), 1);
+	cr_assert_eq(session_linger_removed(s, 7, is_even, NULL, 5000), 0);
+	cr_assert_eq(session_attach(s, 7, &conn1, NULL, 0), 0);
+	cr_assert(session_is_open(s, 100));
+	cr_assert_not(session_is_open(s, 101));
+	session_tick(s, 6000);
+	cr_assert_not(session_is_open(s, 100));
+	sessions_free(s);
+}
+
 Test(session, limits)
 {
 	static uint64_t opens[SESSION_OPENS_MAX + 1];

@@ -12,50 +12,65 @@
 
 enum { BATCH_BYTES = 1 << 20 };
 
-/* A primary's stamps must be plain ones, or a backup's doubted stamps would equal them. */
-static void restore_stamp(struct store *s, uint64_t epoch, const char *fs_name, struct inode *in,
-			  struct txn *txn)
-{
-	if (in->stamp.epoch != STAMP_NONE) {
-		in->stamp.epoch &= ~STAMP_DOUBTED;
-	} else {
-		log_error("fs", "%s: inode %" PRIu64 " was being resynced, and may have old parts",
-			  fs_name, in->ino);
-		in->stamp.epoch = epoch;
-		/* Bytes that had not come yet must not read as zeros. */
-		if (in->layout != INODE_INLINE)
-			lengths_replace(store_lengths(s), in->ino, in->size, &txn->meta);
-	}
-	inode_save(txn, in);
-}
-
-static int commit(struct store *s, struct txn *txn)
+static int commit(struct meta *m, struct txn *txn)
 {
 	int r = txn_error(txn);
 
 	if (!r)
-		r = meta_commit(store_meta(s), &txn->meta, false);
+		r = meta_commit(m, &txn->meta, false);
 	txn_clear(txn);
 	return r;
 }
 
-static int restore_stamps(struct store *s, uint64_t epoch, const char *fs_name)
+/* Calls FN for each file whose stamp a resync has changed, and commits what it adds to TXN. */
+static int mend_files(struct meta *m, void (*fn)(void *ctx, struct inode *in, struct txn *txn),
+		      void *ctx)
 {
-	VIEW_SCAN(scan, store_view(s), KEY_INODE(0), VIEW_SAME_KIND);
+	const struct fs_view view = meta_view(m);
+	VIEW_SCAN(s, &view, KEY_INODE(0), VIEW_SAME_KIND);
 	struct txn txn = { 0 };
 	struct inode in;
 	int r;
 
-	while (view_next(&scan)) {
-		if (!inode_decode(scan.number, scan.at.val, scan.at.vlen, &in) &&
-		    S_ISREG(in.mode) && in.stamp.epoch & STAMP_DOUBTED)
-			restore_stamp(s, epoch, fs_name, &in, &txn);
+	while (view_next(&s)) {
+		if (!inode_decode(s.number, s.at.val, s.at.vlen, &in) && S_ISREG(in.mode) &&
+		    in.stamp.epoch & STAMP_DOUBTED)
+			fn(ctx, &in, &txn);
 		if (txn.meta.len >= BATCH_BYTES)
-			scan.err = commit(s, &txn);
+			s.err = commit(m, &txn);
 	}
-	r = scan.err < 0 ? scan.err : commit(s, &txn);
+	r = s.err < 0 ? s.err : commit(m, &txn);
 	txn_release(&txn);
 	return r;
+}
+
+static void restore_stamp(void *epoch, struct inode *in, struct txn *txn)
+{
+	in->stamp.epoch = in->stamp.epoch == STAMP_NONE ? *(uint64_t *)epoch :
+							  in->stamp.epoch & ~STAMP_DOUBTED;
+	inode_save(txn, in);
+}
+
+int interrupted_restore_stamps(struct meta *m, uint64_t epoch)
+{
+	return mend_files(m, restore_stamp, &epoch);
+}
+
+struct replica {
+	struct store *store;
+	const char *fs_name;
+};
+
+/* Bytes that had not come yet must not read as zeros. */
+static void note_unfetched(void *ctx, struct inode *in, struct txn *txn)
+{
+	const struct replica *rp = ctx;
+
+	if (in->stamp.epoch != STAMP_NONE)
+		return;
+	log_error("fs", "%s: inode %" PRIu64 " was being resynced, and may have old parts",
+		  rp->fs_name, in->ino);
+	lengths_replace(store_lengths(rp->store), in->ino, in->size, &txn->meta);
 }
 
 /* Until the last step the store counts as being copied, so a crash repeats all of them. */
@@ -64,7 +79,9 @@ int interrupted_make_repaired(struct store *s, struct wire_logpos pos, const cha
 	int r = copy_state_note_repaired(store_meta(s));
 
 	if (!r)
-		r = restore_stamps(s, pos.epoch, fs_name);
+		r = mend_files(store_meta(s), note_unfetched, &(struct replica){ s, fs_name });
+	if (!r)
+		r = interrupted_restore_stamps(store_meta(s), pos.epoch);
 	if (!r)
 		r = store_repair_keys(store_meta(s));
 	return r < 0 ? r : copy_state_mark_whole(s, pos);

@@ -9,6 +9,12 @@
 
 #include "cfsd/store/store.h"
 
+/*
+ * Gives plain stamps to the files that a resync has marked (salvage.h); those that it had yet to
+ * fetch get EPOCH. A primary needs that, or a backup's marked stamps would equal its own. Any
+ * thread.
+ */
+int interrupted_restore_stamps(struct meta *m, uint64_t epoch);
 /* Turns the store into one that was repaired inexactly, and ends at POS. */
 int interrupted_make_repaired(struct store *s, struct wire_logpos pos, const char *fs_name);
 

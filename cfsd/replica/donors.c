@@ -10,6 +10,7 @@
 
 #include "cfsd/replica/copy_serve.h"
 #include "cfsd/store/copy_state.h"
+#include "cfsd/repair/interrupted.h"
 #include "cfsd/repair/refill.h"
 #include "cfsd/store/store_repair.h"
 #include "cfsd/volume/errand.h"
@@ -170,8 +171,10 @@ static int take_keys(struct store *s, void *ctx)
 	struct donors *d = ctx;
 	const struct refill_source source = { meta_view(d->keys),	 d->pos,     d->quality,
 					      d->v->donations.was_mixed, is_current, d };
-	int r = refill_from(store_meta(s), &source);
+	int r = interrupted_restore_stamps(d->keys, store_position(s).epoch);
 
+	if (!r)
+		r = refill_from(store_meta(s), &source);
 	remove_keys(d);
 	return r < 0 ? r : store_repair_keys(store_meta(s));
 }
@@ -196,6 +199,8 @@ static void keys_taken(void *ctx, int status)
 	log_info("fs", "%s: took the missing metadata that %s has", d->v->name,
 		 file_service_node(d->v->svc, d->node));
 	d->v->donations.has_keys = true;
+	if (d->quality == KEYS_WHOLE)
+		d->v->donations.whole_pos = d->pos;
 	note_given(d);
 	next_turn(d);
 }
@@ -265,6 +270,13 @@ static void page_came(struct volume *v, const struct errand *e, int status, cons
 		return;
 	if (!status && !is_last_turn(d) && logpos_is_before(rep->pos, store_position(v->store)))
 		status = -EAGAIN;
+	/* It could only bring back what was removed since. */
+	if (!status && rep->quality != KEYS_MIXED &&
+	    logpos_is_before(rep->pos, v->donations.whole_pos)) {
+		note_given(d);
+		next_turn(d);
+		return;
+	}
 	if (!status)
 		status = rep->items.len || rep->eof ? store_page(d, rep) : -EBADMSG;
 	if (!status && !rep->eof) {
@@ -345,10 +357,15 @@ void donors_ask(struct volume *v, void (*done)(void *ctx, int status), void *ctx
 static enum key_quality quality_of(struct store *s)
 {
 	if (copy_state_is_copying(s))
-		return KEYS_MIXED;
+		return copy_state_has_former_keys(s) ? KEYS_WHOLE : KEYS_MIXED;
 	if (!copy_state_is_repaired(s))
 		return KEYS_WHOLE;
 	return store_repair_is_exact(store_view(s)) ? KEYS_EXACT : KEYS_MIXED;
+}
+
+static struct wire_logpos position_of(struct store *s)
+{
+	return copy_state_is_copying(s) ? copy_state_former_position(s) : store_position(s);
 }
 
 void donors_serve_keys(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -363,7 +380,7 @@ void donors_serve_keys(struct volume *v, struct rpc_conn *conn, struct rpc_req *
 	if (!v->recovering && !v->resync && !volume_is_ours(v))
 		r = copy_serve_collect(v->store, m->after, UINT32_MAX, &b, &eof);
 	if (!r)
-		rep = (struct msg_donor_keys_rep){ .pos = store_position(v->store),
+		rep = (struct msg_donor_keys_rep){ .pos = position_of(v->store),
 						   .quality = (uint8_t)quality_of(v->store),
 						   .items = { b.buf, (uint32_t)b.len },
 						   .eof = eof };

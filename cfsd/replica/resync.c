@@ -766,6 +766,8 @@ static int take_page(struct resync *rs, const struct msg_copy_keys_rep *rep)
 	cursor_next(&c);
 	rs->page.len = 0;
 	txn_clear(&rs->unsure);
+	copy_state_put_mixed(&rs->page);
+	copy_state_put_mixed(&rs->unsure.meta);
 	rs->fetched.n = rs->next_fetched = rs->stale.n = rs->next_stale = 0;
 	rs->sizes.n = rs->bases.n = rs->kept.n = rs->next_kept = 0;
 	rs->eof = rep->eof;

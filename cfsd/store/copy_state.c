@@ -17,6 +17,7 @@
 
 #define COPYING "copying"
 #define KEY_FORMER_POSITION KEY_LOCAL('P', 0)
+#define KEY_FORMER_KEYS KEY_LOCAL('P', 1)
 enum { POSITION_LEN = 16 };
 
 bool copy_state_is_key(const void *key, size_t klen)
@@ -53,12 +54,26 @@ struct wire_logpos copy_state_former_position(struct store *s)
 	return (struct wire_logpos){ get_le64(val.p), get_le64((const uint8_t *)val.p + 8) };
 }
 
+bool copy_state_has_former_keys(struct store *s)
+{
+	VIEW_VALUE(val);
+
+	return view_get(store_view(s), KEY_FORMER_KEYS, &val) == 0;
+}
+
+int copy_state_put_mixed(struct batch *b)
+{
+	return batch_del_key(b, KEY_FORMER_KEYS);
+}
+
 int copy_state_mark_copying(struct store *s)
 {
 	BATCH_SCOPE(b);
 
-	if (!copy_state_is_copying(s))
+	if (!copy_state_is_copying(s) && store_position(s).lsn) {
 		put_former_position(&b, store_position(s));
+		batch_put_key(&b, KEY_FORMER_KEYS, "", 0);
+	}
 	batch_put_key(&b, KEY_SYSTEM(COPYING), "1", 1);
 	/* Whatever page the copy ends with, it can be opened. */
 	store_keys_put_position(&b, (struct wire_logpos){ 0 });
@@ -72,6 +87,7 @@ int copy_state_mark_whole(struct store *s, struct wire_logpos pos)
 
 	batch_del_key(&b, KEY_SYSTEM(COPYING));
 	batch_del_key(&b, KEY_FORMER_POSITION);
+	copy_state_put_mixed(&b);
 	store_keys_put_position(&b, pos);
 	return commit_and_reload(s, &b, true);
 }

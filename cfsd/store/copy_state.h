@@ -22,6 +22,9 @@ int copy_state_mark_whole(struct store *s, struct wire_logpos pos);
 bool copy_state_is_copying(struct store *s);
 /* Where the store ended before the resync that has not finished. Zeros: it had nothing, or is complete. */
 struct wire_logpos copy_state_former_position(struct store *s);
+/* Has that resync replaced no key yet? The batch that does must have copy_state_put_mixed(). */
+bool copy_state_has_former_keys(struct store *s);
+int copy_state_put_mixed(struct batch *b);
 /* Sets the position of the copy, without applying anything, for what follows to be applied to. */
 int copy_state_set_position(struct store *s, struct wire_logpos pos);
 

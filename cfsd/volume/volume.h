@@ -168,6 +168,7 @@ struct checking {
 
 /* What a repaired replica has taken from the others (donors.h). */
 struct donations {
+	struct wire_logpos whole_pos; /* of the latest donor that had all its keys */
 	uint32_t nodes[CONFIG_MEMBERS_MAX]; /* that have given all they have */
 	size_t nr_nodes;
 	bool has_keys; /* one of them had any */

@@ -39,7 +39,7 @@ __attribute__((format(printf, 3, 4))) static void note(struct readback *rb, enum
 /*
  * May the block from piece FIRST on be unreadable, if the status says so? Not if it has synced
  * pieces and one node has good copies of all that were written: nobody can tell which parts of an
- * older block are current. The bytes of a file whose removal was synced are gone, even if a repair
+ * older block are current. The bytes of a file whose removal was durable are gone, even if a repair
  * brings its name back.
  */
 static bool may_fail(const struct tally_file *f, unsigned first)
@@ -52,7 +52,7 @@ static bool may_fail(const struct tally_file *f, unsigned first)
 		meta &= p->written ? p->copies.meta : ~0U;
 		data &= p->written ? p->copies.data : ~0U;
 	}
-	return !f->names || !is_synced || !meta || !data;
+	return !f->names || (f->may_be_absent && !f->copies.meta) || !is_synced || !meta || !data;
 }
 
 /* Damage cannot be told from an unsynced write if no node has the block intact. */

@@ -11,7 +11,9 @@
 
 #include "cfsd/store/checksum.h"
 #include "cfsd/store/copy_state.h"
+#include "cfsd/store/damage.h"
 #include "cfsd/readonly/data_overlay.h"
+#include "cluster/identity/origin.h"
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/file_tree.h"
@@ -117,15 +119,17 @@ static int open_mirror(const char *dir, enum store_how how, struct store_readonl
 }
 
 /* As in store_recover(): after lost writes, a block may be older or newer than its checksum. */
-static int doubt_checksums(struct store *s)
+static int doubt_checksums(struct store *s, const char *dir)
 {
 	bool is_lost = false;
 	BATCH_SCOPE(unsaved);
 	int r = copy_state_power_lost(s, &is_lost);
 
-	if (!r && is_lost)
-		r = checksums_is_doubt_forbidden(store_meta(s));
-	return r || !is_lost ? MIN(r, 0) : checksums_doubt(store_checksums(s), &unsaved);
+	/* The files of a copied directory may be of different moments, so its marks prove nothing.
+	 */
+	if (!r && is_lost && origin_is_elsewhere(dir))
+		r = damage_begin_doubt(store_damage(s), store_meta(s), true);
+	return r < 0 || !is_lost ? r : store_doubt_checksums(s, &unsaved);
 }
 
 int store_readonly_open(const char *dir, enum store_how how, struct store_readonly *ret_replica)
@@ -141,7 +145,7 @@ int store_readonly_open(const char *dir, enum store_how how, struct store_readon
 	replica.scratch = TAKE_PTR(scratch);
 	r = open_mirror(dir, how, &replica);
 	if (!r)
-		r = doubt_checksums(replica.store);
+		r = doubt_checksums(replica.store, dir);
 	if (r < 0)
 		store_readonly_close(&replica);
 	else

@@ -151,6 +151,8 @@ int store_settle(struct store *s);
  * then. Worker thread safe, with nobody else at the store.
  */
 int store_recover(struct store *s, uint64_t epoch);
+/* A step of that: makes the checksums unconfirmed where writes may have been lost. If that is not known, all of them, by B. */
+int store_doubt_checksums(struct store *s, struct batch *b);
 /* Do the marks of unsynced writes (dirty.h) belong to these backing files, and is none lost? */
 bool store_has_true_marks(struct store *s);
 /* The position at which a loss was noted last: acknowledged changes before it may be missing. {0,0}: none. */

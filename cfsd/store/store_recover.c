@@ -78,9 +78,7 @@ static int doubt_file(void *ctx, uint64_t ino, uint64_t from)
 	return checksums_doubt_file(d->checksums, ino, from, &d->rows_left);
 }
 
-/* Makes the checksums unconfirmed where writes may have been lost; all of them, if that is not
- * known. */
-static int doubt_checksums(struct store *s, struct batch *b)
+int store_doubt_checksums(struct store *s, struct batch *b)
 {
 	int r = checksums_is_doubt_forbidden(store_meta(s));
 
@@ -106,7 +104,7 @@ int store_recover(struct store *s, uint64_t epoch)
 	store_keys_put_counters(&b, &counters);
 	store_keys_put_loss(&b, pos);
 	if (!r)
-		r = doubt_checksums(s, &b);
+		r = store_doubt_checksums(s, &b);
 	dirty_forget(store_dirty(s), &b);
 	store_keys_put_position(&b, pos);
 	if (!r)

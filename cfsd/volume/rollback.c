@@ -11,6 +11,7 @@
 #include "cfsd/store/copy_state.h"
 #include "cluster/identity/origin.h"
 #include "common/bytes.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "fs/kv/meta_key.h"
 
@@ -186,8 +187,13 @@ static void settle(struct volume *v)
 	char dir[PATH_MAX];
 
 	v->rollback.has_settled = true;
-	if (v->rollback.is_copied && dir_of(v, dir))
+	/* A power loss must not bring the old file back, or the replica would count as restored
+	 * again. */
+	if (v->rollback.is_copied && dir_of(v, dir)) {
 		origin_claim(dir);
+		file_sync_dir(dir);
+	}
+	v->rollback.is_copied = false;
 	if (v->serves && fs->nr_in_sync == 1 && fs->nr_members > 1 && v->rollback.was_in_sync)
 		v->rollback.tell_at_ms = volume_now_ms(v) + NODE_STATE_LAG_MS;
 }

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cfsd/store/damage.h"
 #include "cfsd/readonly/store_readonly.h"
 #include "cli/lib/args.h"
 #include "cli/lib/units.h"
@@ -150,6 +151,10 @@ static int write_archive(const char *dir, const char *state_dir, struct export *
 	report_state(x, dir);
 	if (!r)
 		r = export_walk(x, c, state_dir);
+	if (store_damage(x->store)->uncertain.ino || store_damage(x->store)->undecided.ino)
+		export_note(dir,
+			    "some blocks differ from their checksums, and are exported as they "
+			    "are: check the files that were being written");
 	ended = export_tar_end(x, !r);
 	if (r == -ENOMEM)
 		print_error("cfs export: out of memory, so the archive is incomplete\n");

@@ -76,6 +76,13 @@ unpack /tmp/ro/fs/2 || fail "$said"
 must_say "the machine went down"
 must_match
 
+step "damage in a synced file does not pass for an unsynced write"
+backing=$state/fs/2/data/${large: -2}/$large
+run "cp $backing /tmp/intact; printf damaged | dd of=$backing bs=1 seek=3145728 count=4 conv=notrunc status=none"
+if unpack data; then fail "the export succeeded: $said"; fi
+must_say "./dir/link: bytes 3145728 to 3145732 are lost"
+run "dd if=/tmp/intact of=$backing bs=1 skip=3145728 seek=3145728 conv=notrunc status=none"
+
 step "a backing file is cut short"
 run "truncate -s 1M $state/fs/2/data/${large: -2}/$large"
 if unpack data; then fail "the export succeeded: $said"; fi

@@ -53,6 +53,8 @@
 
 enum { PAGE_BYTES = 1 << 20, DATA_BYTES = 1 << 20, CALL_MS = 10000, FETCHES = 8, APPLY_SLICE = 64, REMOVES = 256 };
 
+enum { REFUSALS_MAX = 4 * FETCHES, REFUSAL_PAUSE_MS = 10 };
+
 /* Bytes in a second, unless the filesystem has a rate of its own or hangs on one copy. */
 enum { RATE_DEFAULT = 100 << 20 };
 
@@ -87,7 +89,7 @@ struct resync {
 	struct u64_array kept;		 /* whose data is here already, as far as the backing file is whole */
 	size_t next_fetched, next_stale, next_kept; /* the first entry of each that is still to do */
 	struct fetch fetches[FETCHES];
-	unsigned nr_busy;
+	unsigned nr_busy, nr_refusals;
 
 	struct verify verify;
 	uint64_t due_us; /* Nothing more is asked for before then. */
@@ -194,6 +196,15 @@ static void count_bytes(struct resync *rs, size_t len)
 }
 
 static void resume(uv_timer_t *timer);
+
+/* The server may lack its lease for a moment, as when another member joins. If it is replaced, the resync is aborted. */
+static bool asks_again(struct resync *rs, int status)
+{
+	if (status != -EREMCHG || ++rs->nr_refusals > REFUSALS_MAX)
+		return false;
+	uv_timer_start(&rs->slice, resume, REFUSAL_PAUSE_MS, 0);
+	return true;
+}
 
 static bool must_pause(struct resync *rs)
 {
@@ -464,7 +475,7 @@ static void blocks_done(void *ctx, int status, const void *msg)
 	struct resync *rs = f->rs;
 	uint64_t length = 0;
 
-	if (rs->over)
+	if (rs->over || (f->paused = asks_again(rs, status)))
 		goto out;
 	if (status == -ENOSYS || status == -ENODATA) {
 		f->is_whole = true;
@@ -841,7 +852,7 @@ static void keys_done(void *ctx, int status, const void *msg)
 {
 	struct resync *rs = ctx;
 
-	if (!rs->over) {
+	if (!rs->over && !asks_again(rs, status)) {
 		if (!status)
 			status = take_page(rs, msg);
 		progress(rs);

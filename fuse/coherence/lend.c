@@ -416,6 +416,13 @@ int lend_open(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx)
 	return wait_if(t->lender, loans_recall_long(t->lender->loans, ino), 0, go, ctx);
 }
 
+int lend_outlast_name(struct fstree *t, uint64_t dir, const char *name, mailbox_fn go, void *ctx)
+{
+	uint64_t until_ms = loans_name_until(t->lender->loans, dir, name);
+
+	return wait_for(t->lender, until_ms, (struct loans_waiter){ .dir = dir, .until_ms = until_ms }, go, ctx);
+}
+
 int lend_outlast_inherited(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx)
 {
 	return loans_has_inherited(t->lender->loans) ? wait_for_inherited(t->lender, ino, go, ctx) : 0;

@@ -36,6 +36,8 @@ int lend_enter(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx);
 int lend_enter_again(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx);
 /* INO is being opened, and counts as open already. Its descriptor will reach the attributes without a path walk. */
 int lend_open(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx);
+/* Waits until the timeout of the name has run out. That needs no lock of its directory. */
+int lend_outlast_name(struct fstree *t, uint64_t dir, const char *name, mailbox_fn go, void *ctx);
 /* Before an open, or the GETATTR of a directory, is answered: waits for the long loans of an earlier daemon. */
 int lend_outlast_inherited(struct fstree *t, uint64_t ino, mailbox_fn go, void *ctx);
 

@@ -521,6 +521,13 @@ void loans_change_ends(struct loans *l, uint32_t thread, bool granted)
 
 /* ---- waiting ---- */
 
+uint64_t loans_name_until(struct loans *l, uint64_t dir, const char *name)
+{
+	const struct loan *n = loan_find(l, dir, name);
+
+	return n && n->until_ms >= now_ms(l) ? n->until_ms : 0;
+}
+
 bool loans_is_shut(struct loans *l, uint64_t dir)
 {
 	const struct account *a = account_find(l, dir);
@@ -543,7 +550,8 @@ static struct loans_waiter *first_ready(struct loans *l)
 	struct loans_waiter *w;
 
 	DL_FOREACH(l->waiters, w)
-		if (!(w->for_inherited && loans_has_inherited(l)) && (w->dir ? !loans_is_shut(l, w->dir) : !usable))
+		if (w->until_ms ? now_ms(l) > w->until_ms :
+				  !(w->for_inherited && loans_has_inherited(l)) && (w->dir ? !loans_is_shut(l, w->dir) : !usable))
 			break;
 	return w;
 }

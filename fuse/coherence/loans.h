@@ -66,6 +66,7 @@ struct loans_waiter {
 	struct loans_waiter *prev, *next;
 	uint64_t dir; /* until this directory is not shut; 0: until the kernel can use nothing that was recalled */
 	bool for_inherited; /* and until the loans of L8 have run out */
+	uint64_t until_ms; /* not 0: for this time instead */
 };
 
 /* 0 or -ENOMEM. */
@@ -99,6 +100,8 @@ int loans_change_begins(struct loans *l, uint32_t thread, const struct loan_id *
 /* Its change is answered. Not GRANTED: the token for one of the directories is missing. */
 void loans_change_ends(struct loans *l, uint32_t thread, bool granted);
 
+/* Until when the kernel may use the name without asking; 0: it is not lent. */
+uint64_t loans_name_until(struct loans *l, uint64_t dir, const char *name);
 bool loans_is_shut(struct loans *l, uint64_t dir);
 void loans_wait(struct loans *l, struct loans_waiter *w);
 /* Does what has become due. */

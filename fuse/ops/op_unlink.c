@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cluster/config/times.h"
+#include "fuse/coherence/lend.h"
 #include "fuse/ops/ops.h"
 #include "fuse/request/reply.h"
 
@@ -135,10 +136,30 @@ static void has_place(struct fstree *t, uint64_t ino, fuse_ino_t dir, const char
 		walk_place_set(&in->place, dir, name);
 }
 
+/* Has the kernel another inode under the name than INO, which the server has moved from there? */
+static bool is_mistaken(struct request *rq, uint64_t dir, const char *name, uint64_t ino)
+{
+	uint64_t seen = walk_seen(rq->t->walks, request_thread(rq), dir, name);
+
+	return seen && seen != ino;
+}
+
+static void answer_renamed(void *rq)
+{
+	reply_err(rq, 0);
+}
+
+/*
+ * The kernel moves the inode that it saw, with the rest of its timeout. A look-up that waits for the directory's lock would find it
+ * under a name that it never had, before any notification. So the answer waits until the timeout has run out.
+ */
 static void rename_done(struct request *rq, int status, const void *rep_)
 {
 	const struct msg_rename_rep *rep = rep_;
+	const struct msg_rename_req *m = &rq->msg.rename;
 	struct cache *c = rq->t->cache;
+	bool waits = !status && (is_mistaken(rq, rq->ino, rq->name, rep->attr.ino) ||
+				 (m->flags & RENAME_EXCHANGE && is_mistaken(rq, m->new_parent, rq->new_name, rep->replaced)));
 
 	/* What an exchange, a whiteout, or a rename that had nothing to do, left under the names is not in the reply. */
 	if (status == 0 && !(rq->msg.rename.flags & (RENAME_EXCHANGE | RENAME_WHITEOUT)) && rep->replaced != rep->attr.ino) {
@@ -159,7 +180,8 @@ static void rename_done(struct request *rq, int status, const void *rep_)
 		fuse_op_let_go(rq->t, rep->replaced);
 		correct_seen(rq, rep->replaced);
 	}
-	reply_err(rq, status);
+	if (!waits || lend_outlast_name(rq->t, m->new_parent, rq->new_name, answer_renamed, rq) <= 0)
+		reply_err(rq, status);
 }
 
 void fuse_op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t new_parent, const char *new_name,

@@ -183,6 +183,21 @@ Test(loans, a_rename_takes_the_loan_and_its_late_thread_along)
 	cr_assert(ticket);
 }
 
+Test(loans, a_rename_can_wait_for_the_timeout_that_it_takes_along)
+{
+	lend(names);
+	loans_heard(l, THREAD);
+	loans_change_begins(l, CHANGER, names, 2);
+	late = CHANGER;
+	loans_change_ends(l, CHANGER, false);
+	waiter = (struct loans_waiter){ .dir = OTHER_DIR, .until_ms = loans_name_until(l, OTHER_DIR, names[1].name) };
+	loans_wait(l, &waiter);
+	pass(MS - 1);
+	cr_assert(!loans_ready(l));
+	pass(MS);
+	cr_assert(loans_ready(l) == &waiter && loans_is_shut(l, OTHER_DIR));
+}
+
 Test(loans, a_name_renamed_to_where_no_token_is_held_is_recalled)
 {
 	lend(names);

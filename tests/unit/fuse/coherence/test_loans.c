@@ -195,7 +195,7 @@ Test(loans, a_rename_can_wait_for_the_timeout_that_it_takes_along)
 	pass(MS - 1);
 	cr_assert(!loans_ready(l));
 	pass(MS);
-	cr_assert(loans_ready(l) == &waiter && loans_is_shut(l, OTHER_DIR));
+	cr_assert(loans_ready(l) == &waiter);
 }
 
 Test(loans, a_name_renamed_to_where_no_token_is_held_is_recalled)

@@ -12,6 +12,7 @@
 #include "cfsd/volume/errand.h"
 #include "cfsd/volume/reply.h"
 #include "fs/inode/inode.h"
+#include "wire/grown.h"
 
 /* Who takes longer has worse problems: it will be fenced, or is gone. */
 enum { TELL_MS = 500 };
@@ -77,7 +78,10 @@ bool grown_tell(struct request *r)
 		return true;
 	}
 	t.msg.size = out.file->size;
-	t.msg.ask = out.file->size < r->size;
+	if (r->size == UINT64_MAX && !r->needs.cuts && !r->needs.reverts)
+		t.msg.ask = GROWN_EARLIER;
+	else
+		t.msg.ask = out.file->size < r->size ? GROWN_OR_CUT : GROWN_TO_SIZE;
 	sessions_each_holder(v->serving->sessions, t.msg.ino, tell_one, &t);
 	if (r->nr_told)
 		request_wait(r, WAIT_MOUNTS);

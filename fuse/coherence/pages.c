@@ -557,7 +557,7 @@ static void tell_growth(struct growth *g)
 /* The question waits for pages as the notice of growth does, so it needs the same way out. */
 static void tell_cut(struct growth *g, struct vnode *in)
 {
-	g->known = g->may_be_cut = true;
+	g->known = true;
 	uv_timer_start(&g->timer, on_growth_stuck, STUCK_MS, 0);
 	if (!pages_tell_size(g->t, in, g->size, on_told, g))
 		on_told(g);
@@ -574,7 +574,7 @@ static void add_growth(struct growth *g, struct vnode *in)
 			rq->end.size = MAX(rq->end.size, g->size);
 }
 
-void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, bool may_be_cut, mailbox_fn done, void *ctx)
+void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, enum grown_kind kind, mailbox_fn done, void *ctx)
 {
 	struct growth *g = t->m->inval ? malloc(sizeof(*g)) : NULL;
 
@@ -589,7 +589,8 @@ void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, bool may_b
 	t->nr_users++;
 	uv_timer_init(t->loop, &g->timer);
 	g->timer.data = g;
-	if (may_be_cut) {
+	if (kind != GROWN_TO_SIZE) {
+		g->may_be_cut = kind != GROWN_EARLIER;
 		tell_cut(g, in);
 		return;
 	}

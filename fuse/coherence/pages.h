@@ -12,6 +12,7 @@
 
 #include "fuse/state/fstree.h"
 #include "fuse/state/pages_end.h"
+#include "wire/grown.h"
 
 /* The server takes TOKENS back, the contents of IN among them: then DONE. It may ask again before that. */
 void pages_revoke(struct fstree *t, struct vnode *in, uint32_t tokens, mailbox_fn done, void *ctx);
@@ -42,8 +43,8 @@ void pages_truncation_begins(struct vnode *in, uint32_t thread);
 void pages_truncation_ends(const struct fstree *t, struct vnode *in);
 /* Do others change its contents just now? */
 bool pages_contended(const struct fstree *t, const struct vnode *in);
-/* The file has become longer at the server, or MAY_BE_CUT. DONE: the kernel knows, or cannot be told before a write(2) or a truncation here has ended. */
-void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, bool may_be_cut, mailbox_fn done, void *ctx);
+/* The file has become longer at the server, or what KIND says. DONE: the kernel knows, or cannot be told before a write(2) or a truncation here has ended. */
+void pages_resized(struct fstree *t, struct vnode *in, uint64_t size, enum grown_kind kind, mailbox_fn done, void *ctx);
 /*
  * A notice of growth can wait long for its turn, and would then undo a later truncation. The file has at most SIZE bytes, according
  * to a request that was made when t->last_growth was LAST_GROWTH. The notices up to that one are lowered to SIZE.

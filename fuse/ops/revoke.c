@@ -208,7 +208,7 @@ static void on_grown(void *m, struct rpc_conn *conn, struct rpc_req *rq, const v
 	if (t && !msg->ask)
 		snaps_grown(t, msg->ino);
 	if (in)
-		pages_resized(t, in, msg->size, msg->ask, answer, rq);
+		pages_resized(t, in, msg->size, (enum grown_kind)msg->ask, answer, rq);
 	else
 		answer(rq);
 }

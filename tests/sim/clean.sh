@@ -15,6 +15,8 @@ timeout 1200 "$sim" --seed 2120 --scenario moves-kill/looks
 timeout 1200 "$sim" --seed 3948 --scenario storm/files
 # An open outlasts several mount daemons, and its file is removed meanwhile.
 timeout 1200 "$sim" --seed 950000133
+# The replay of a write waits for a mount whose READ waits for the writer.
+timeout 1200 "$sim" --seed 912921238
 # No seed picks these scenarios by itself. Short runs leave them out.
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-200 --scenario slow-drops/contents
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-50 --scenario corosync

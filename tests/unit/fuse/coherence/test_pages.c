@@ -107,7 +107,7 @@ static void run_until_done(unsigned n)
 Test(pages, growth_is_told_until_the_kernel_knows_the_file)
 {
 	nr_unknown = TRIES;
-	pages_resized(&t, in, 8, false, done, NULL);
+	pages_resized(&t, in, 8, GROWN_TO_SIZE, done, NULL);
 	run_until_done(1);
 	cr_assert_eq(nr_stores, TRIES + 1);
 	cr_assert_eq(in->kernel_size, 8);
@@ -120,7 +120,7 @@ Test(pages, growth_of_what_the_kernel_forgot_is_told_once)
 	in->nr_io = 1;
 	vnode_forget(t.vnodes, INO, 1);
 	nr_unknown = UINT32_MAX;
-	pages_resized(&t, in, 8, false, done, NULL);
+	pages_resized(&t, in, 8, GROWN_TO_SIZE, done, NULL);
 	run_until_done(1);
 	cr_assert_eq(nr_stores, 1);
 	cr_assert_eq(in->kernel_size, VNODE_SIZE_UNSURE);
@@ -130,7 +130,7 @@ Test(pages, growth_of_what_the_kernel_forgot_is_told_once)
 Test(pages, growth_does_not_wait_for_earlier_growth)
 {
 	pthread_mutex_lock(&page);
-	pages_resized(&t, in, 8, false, done, NULL);
+	pages_resized(&t, in, 8, GROWN_TO_SIZE, done, NULL);
 	pages_resized(&t, in, 9, false, done, NULL);
 	while (nr_stores < 2)
 		run_for(1);
@@ -142,7 +142,7 @@ Test(pages, growth_does_not_wait_for_earlier_growth)
 Test(pages, growth_does_not_overtake_a_drop)
 {
 	pthread_mutex_lock(&page);
-	pages_resized(&t, in, 8, false, done, NULL);
+	pages_resized(&t, in, 8, GROWN_TO_SIZE, done, NULL);
 	pages_drop(&t, in);
 	pages_resized(&t, in, 9, false, done, NULL);
 	run_for(30);

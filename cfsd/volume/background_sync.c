@@ -28,12 +28,36 @@ static bool may_sync(const struct volume *v)
 	       !v->is_syncing && !v->distrust && !v->store_broken && !v->recovering && !v->resync;
 }
 
+static int sync_metadata(struct store *s, void *ctx)
+{
+	(void)ctx;
+	return store_meta(s)->ops->apply(store_meta(s), NULL, 0, true);
+}
+
+/*
+ * Nodes often lose power seconds apart. The first must not return with more than the others, or
+ * the leader would take those for restored snapshots and report a loss.
+ */
+static void sync_after_departure(struct volume *v)
+{
+	const struct config_fs *fs = repl_config(v->repl);
+
+	if (v->synced_epoch == fs->epoch)
+		return;
+	if (fs->nr_in_sync < v->nr_in_sync && config_fs_in_sync(fs, v->svc->conf.self))
+		v->is_syncing = errand_work(v, sync_metadata, done, v) == 0;
+	v->synced_epoch = fs->epoch;
+	v->nr_in_sync = fs->nr_in_sync;
+}
+
 void background_sync_tick(struct volume *v)
 {
 	struct dirty *d = store_dirty(v->store);
 	uint64_t now = volume_now_ms(v);
 	int r;
 
+	if (may_sync(v))
+		sync_after_departure(v);
 	if (!may_sync(v) || (!dirty_enable(d) && now < v->sync_due_ms))
 		return;
 	v->sync_due_ms = now + d->period_ms;

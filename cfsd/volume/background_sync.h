@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Syncs a replica now and then, so that its marks of unsynced writes end (cfsd/store/dirty.h). */
+/*
+ * Syncs a replica now and then, so that its marks of unsynced writes end (cfsd/store/dirty.h), and
+ * its metadata when another replica has left.
+ */
 #ifndef CFS_CFSD_BACKGROUND_SYNC_H
 #define CFS_CFSD_BACKGROUND_SYNC_H
 

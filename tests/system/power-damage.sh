@@ -60,13 +60,27 @@ must_be "the MiB that node3 has fetched" "$(resyncs | tail -n 1)" 2
 
 step "its disk refuses writes, which stay in the page cache"
 before=$(resyncs | wc -l)
+# A commit of ext4's journal meanwhile would make the disk read-only until it is mounted again.
+on node3 sh -ec 'mount -o remount,commit=600 /run/disk; sync -f /run/disk'
 lab disk node3 fail write
 overwrite 2
 lab disk node3 mend
+on node3 mount -o remount,commit=5 /run/disk
 eventually 90 "node3 has resynced" has_resynced
 in_sync
 must_be "the disk of node3 before a scrub" "$(sum_on node3 "$file")" "$sum"
 must_be_intact
+
+step "the nodes lose power one after the other, and only the first has the last changes on its disk"
+on node1 sh -c 'for i in 1 2 3; do mkdir /cluster/late$i; sleep 1.2; done'
+on node3 sync -f /var/lib/cfs
+lab lose-power node3 --seed 0
+eventually 30 "node3 has left" copies_in_sync node1 2
+sleep 1
+lab lose-power node1 node2 --seed 0
+for node in node1 node2 node3; do lab start "$node"; done
+in_sync
+must_be "the reported loss" "$(says node1 'f["loss"]')" None
 
 step "all nodes lose power, and each has the only good copy of a block"
 damage 1000000 node1 node2

@@ -2,6 +2,7 @@
 /* Broken rules of a mount. */
 #include "fuse/cache/cache.h"
 #include "fuse/coherence/late_size.h"
+#include "fuse/coherence/merge.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/restart/cargo.h"
 #include "fuse/session/client.h"
@@ -31,6 +32,22 @@ void __wrap_inval_grown(struct inval *iv, uint64_t ino, uint64_t size, bool *ret
 {
 	kernel_expect_growth(os_self->kernel, ino, size);
 	__real_inval_grown(iv, ino, size, ret_known, done, ctx);
+}
+
+/* A READ waits a bounded time for a size that a racing truncation has undone in the kernel. */
+WRAPS(merge_fill_waits);
+bool __wrap_merge_fill_waits(struct request *rq, struct vnode *in, uint64_t end, mailbox_fn go)
+{
+	static uint64_t until_ms, since_us;
+	bool waits = __real_merge_fill_waits(rq, in, end, go);
+
+	if (waits && rq->seen_until_ms != until_ms) {
+		until_ms = rq->seen_until_ms;
+		since_us = os_self->w->now;
+	}
+	if (waits)
+		kernel_note_size_wait(os_self->w->now - since_us);
+	return waits;
 }
 
 WRAPS(late_size_set);

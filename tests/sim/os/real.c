@@ -209,7 +209,7 @@ static void check_moves(struct run *r)
 		uint64_t us = kernel_longest_us(r->machines[i]->p.kernel);
 
 		world_log(&r->sim.world, SIM_CLIENT(i), "no request took longer than %llu us", (unsigned long long)us);
-		if (us > PAUSE_MS * MS + kernel_growth_wait_us() && !waits)
+		if (us > PAUSE_MS * MS + kernel_size_wait_us() && !waits)
 			sim_fail(&r->sim, "a request of %s took %llu ms, and nothing was wrong", r->machines[i]->name,
 				 (unsigned long long)(us / MS));
 	}

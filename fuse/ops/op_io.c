@@ -227,10 +227,12 @@ static void write_settled(void *ctx)
 	struct request *rq = ctx;
 	struct fstree *t = rq->t;
 	struct vnode *in = vnode_find(t->vnodes, rq->ino);
+	struct core_slot *slot = rq->kept_slot;
 
 	in->nr_writes--;
 	in->nr_upsets++;
 	reply_written(rq, in, rq->size);
+	client_free_slot(t->client, slot);
 	io_end(t, in);
 }
 
@@ -248,7 +250,9 @@ static void answer_write(struct request *rq, struct vnode *in, uint32_t written)
 	}
 	in->nr_io++;
 	in->nr_writes++;
-	if (!merge_write_settle(rq, in, write_settled))
+	if (merge_write_settle(rq, in, write_settled))
+		rq->kept_slot = client_keep_slot(rq->t->client, &rq->op);
+	else
 		write_settled(rq);
 }
 

@@ -144,9 +144,14 @@ static bool is_mistaken(struct request *rq, uint64_t dir, const char *name, uint
 	return seen && seen != ino;
 }
 
-static void answer_renamed(void *rq)
+static void answer_renamed(void *ctx)
 {
+	struct request *rq = ctx;
+	struct core_slot *slot = rq->kept_slot;
+	struct client *cl = rq->t->client;
+
 	reply_err(rq, 0);
+	client_free_slot(cl, slot);
 }
 
 /*
@@ -180,7 +185,9 @@ static void rename_done(struct request *rq, int status, const void *rep_)
 		fuse_op_let_go(rq->t, rep->replaced);
 		correct_seen(rq, rep->replaced);
 	}
-	if (!waits || lend_outlast_name(rq->t, m->new_parent, rq->new_name, answer_renamed, rq) <= 0)
+	if (waits && lend_outlast_name(rq->t, m->new_parent, rq->new_name, answer_renamed, rq) > 0)
+		rq->kept_slot = client_keep_slot(rq->t->client, &rq->op);
+	else
 		reply_err(rq, status);
 }
 

@@ -16,6 +16,7 @@
 #include "cluster/client/confwatch.h"
 #include "cluster/config/times.h"
 #include "cluster/config/tree_shape.h"
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "wire/errors.h"
 
@@ -395,6 +396,20 @@ void client_submit_ship(struct client *cl, struct client_op *op, uint64_t number
 void client_submit(struct client *cl, struct client_op *op)
 {
 	client_submit_ship(cl, op, cl->last_ship);
+}
+
+struct core_slot *client_keep_slot(struct client *cl, const struct client_op *op)
+{
+	return cl->core.ending && cl->core.ending->ident == op->core.ident ? TAKE_PTR(cl->core.ending) : NULL;
+}
+
+void client_free_slot(struct client *cl, struct core_slot *slot)
+{
+	if (!slot)
+		return;
+	slot->busy = false;
+	if (!cl->closing)
+		step(cl, &(struct core_event){ .kind = CORE_EV_TICK }, NULL);
 }
 
 void client_follow_ship(struct client *cl, uint64_t number)

@@ -78,6 +78,12 @@ uint64_t client_last_ship(const struct client *cl);
 bool client_is_gone(const struct client *cl);
 /* OP is about to take effect: 0, or the error that ends it instead (`refusal`, and `sending` of the events). */
 int client_check(struct client *cl, struct client_op *op);
+/*
+ * In the done() of the change OP, if the kernel is answered only later: until then it may ask the next daemon again, so the slot must
+ * stay taken. NULL: OP has none. client_free_slot() follows the answer, and takes NULL too.
+ */
+struct core_slot *client_keep_slot(struct client *cl, const struct client_op *op);
+void client_free_slot(struct client *cl, struct core_slot *slot);
 /* All that the kernel had asked an earlier daemon for was submitted. */
 void client_caught_up(struct client *cl);
 /* Whoever wants OP is interrupted, by SIGKILL unless it is a lock: it ends with -EINTR now, or when it would have to be

@@ -58,6 +58,7 @@ struct request {
 	bool in_pages; /* a READ into the kernel's pages; a write(2) through them, one of which it may hold */
 	bool fills;    /* a READ into the kernel's pages */
 	bool missed_write;   /* A write(2) here has changed its bytes since it was sent. */
+	struct core_slot *kept_slot; /* of a change whose answer waits (client_keep_slot()) */
 	bool may_miss_pages; /* a write(2) whose bytes may be missing from the kernel's pages (merge.h) */
 	bool missed_end;     /* The server has refused its WRITE_AT_END. */
 	bool is_setattr;

@@ -17,6 +17,8 @@ timeout 1200 "$sim" --seed 3948 --scenario storm/files
 timeout 1200 "$sim" --seed 950000133
 # The replay of a write waits for a mount whose READ waits for the writer.
 timeout 1200 "$sim" --seed 912921238
+# The mount daemon dies while the answer to a write waits for the kernel to drop its pages.
+timeout 1200 "$sim" --seed 136011935
 # No seed picks these scenarios by itself. Short runs leave them out.
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-200 --scenario slow-drops/contents
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-50 --scenario corosync

@@ -135,6 +135,10 @@ static void damage_file(struct node *n, const struct disk_file *f, const struct 
 
 	if (inode_load(store_view(n->store), ino, &in) < 0 || in.stamp.lsn > lsn)
 		return;
+	/* Bytes that are cut off are still on the disks, so equal blocks there may be different
+	 * versions. */
+	if (good == n && store_has_cuts(node_server(n->run)->store, ino))
+		return;
 	for (uint64_t off = 0; off < in.size; off += BLOCK_SIZE) {
 		if (checksums_read_blocks(store_checksums(n->store), ino, off / BLOCK_SIZE, 1,
 					  bytes, &check) < 0 ||

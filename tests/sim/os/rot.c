@@ -193,7 +193,7 @@ int __wrap_resync_prepare_store(struct volume *v)
 		n->p.is_watched = false;
 	}
 	if (v->distrust && breaks_on(BLOCKS_DISCARDED))
-		store_data(v->store)->unreadable = true;
+		v->is_unusable = v->may_discard = true;
 	return __real_resync_prepare_store(v);
 }
 

@@ -50,7 +50,8 @@ Test(scrub, each_finding_spoils_the_result_and_is_explained)
 		{ &it.last.blocks_unrepaired, SCRUB_RESULT_DAMAGED, "NOT REPAIRED: 2" },
 		{ &it.last.metadata_differences, SCRUB_RESULT_DAMAGED, "METADATA" },
 		{ &it.last.read_errors, SCRUB_RESULT_INCOMPLETE, "2 reads failed" },
-		{ &it.last.incomplete_steps, SCRUB_RESULT_INCOMPLETE, "away, too old or unreadable" },
+		{ &it.last.incomplete_steps, SCRUB_RESULT_INCOMPLETE,
+		  "away, too old or unreadable" },
 		{ &it.running.blocks_lost, SCRUB_RESULT_DAMAGED, "LOST: 2" },
 		{ &it.replicas[1].damaged, SCRUB_RESULT_DAMAGED, "2 blocks on n2" },
 	};

@@ -435,6 +435,22 @@ void loans_name_ended(struct loans *l, const struct loan_id *id, uint64_t ticket
 
 /* ---- this mount's own changes ---- */
 
+/*
+ * The kernel ignores a late reply only while it has the inode. If it has dropped the inode, as it does after the unlink of another
+ * name, an older kernel makes a new one from the late reply. So the next path walk to that inode has to wait in its directory (L4).
+ */
+static void shut_names_of_late_taker(struct loans *l, struct taker *t)
+{
+	for (size_t i = 0; i < t->nr_lent; i++) {
+		struct loan *n = t->lent[i];
+
+		if (!*n->name || l->host.went_on(l->ctx, t->thread, t->first, &t->mark))
+			continue;
+		recall(l, n, 0, false);
+		loans_attr_changed(l, n->ino, UINT64_MAX);
+	}
+}
+
 /* This cannot wait for takers, and need not: the kernel has checked the change by attributes that it has taken. */
 void loans_attr_changed(struct loans *l, uint64_t ino, uint64_t change)
 {
@@ -443,10 +459,14 @@ void loans_attr_changed(struct loans *l, uint64_t ino, uint64_t change)
 	if (!n || n->change >= change || n->ticket)
 		return;
 	tell_kernel(l, n);
-	if (n->nr_takers)
-		recall(l, n, 0, false);
-	else
+	if (!n->nr_takers) {
 		loan_free(l, n);
+		return;
+	}
+	recall(l, n, 0, false);
+	for (struct taker *t = l->takers; t; t = t->next)
+		if (taker_has(t, n))
+			shut_names_of_late_taker(l, t);
 }
 
 /* The kernel moves a name together with its timeout, so what holds for FROM may hold for TO afterwards. */

@@ -155,6 +155,29 @@ Test(loans, an_own_change_ends_older_attributes)
 	cr_assert_eq(nr_attrs_ended, 1);
 }
 
+Test(loans, an_own_change_shuts_the_directory_of_a_late_lookup)
+{
+	late = THREAD;
+	lend(&file);
+	lend(names);
+	loans_attr_changed(l, FILE_INO, 6);
+	pass(20);
+	cr_assert(loans_is_shut(l, DIR_INO) && nr_attrs_ended == 1);
+	loans_heard(l, THREAD);
+	pass(1);
+	cr_assert_eq(nr_attrs_ended, 2);
+	loans_name_ended(l, names, ticket);
+	cr_assert(!loans_is_shut(l, DIR_INO));
+}
+
+Test(loans, an_own_change_leaves_the_name_of_a_finished_lookup_alone)
+{
+	lend(&file);
+	lend(names);
+	loans_attr_changed(l, FILE_INO, 6);
+	cr_assert(!loans_is_shut(l, DIR_INO));
+}
+
 Test(loans, an_own_change_of_a_lent_name_shuts_its_directory_until_the_kernel_knows)
 {
 	loans_change_begins(l, CHANGER, names, 1);

@@ -72,6 +72,10 @@ include cfsd/Makemodule.am
 include fuse/Makemodule.am
 include procfs-cluster/Makemodule.am
 include migrate/Makemodule.am
+include migrate/files/Makemodule.am
+include migrate/memory/Makemodule.am
+include migrate/net/Makemodule.am
+include migrate/unix/Makemodule.am
 include vip/Makemodule.am
 include cli/Makemodule.am
 include cli/top/Makemodule.am

@@ -15,7 +15,7 @@
 
 #include "common/cleanup.h"
 #include "common/log.h"
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 #include "migrate/door.h"
 #include "migrate/deputy/order.h"
 

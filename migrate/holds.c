@@ -16,7 +16,7 @@
 #include <uthash.h>
 #include <utlist.h>
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 #include "migrate/guest/guest.h"
 #include "migrate/holds.h"
 

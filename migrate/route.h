@@ -6,7 +6,7 @@
 #ifndef CFS_MIGRATE_ROUTE_H
 #define CFS_MIGRATE_ROUTE_H
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 
 /* Where a process is: here (pid != 0), or perhaps on another node. */
 struct location {

@@ -9,7 +9,7 @@
 #include <stdint.h>
 #include <uv.h>
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 #include "wire/rpc/rpc.h"
 
 /* Registers its handlers with RPC and takes up what an earlier cfs-migrated left. Strings are borrowed. 0 or -errno. */

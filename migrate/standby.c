@@ -16,7 +16,7 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/log.h"
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 #include "migrate/deputy/restart.h"
 #include "migrate/job/message_file.h"
 #include "wire/errors.h"

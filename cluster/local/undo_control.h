@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * What migrate/undo, the mounts and the servers agree on for undo logs (docs/design/undo.md).
+ * What migrate/pair/undo.c, the mounts and the servers agree on for undo logs
+ * (docs/design/undo.md).
  *
  * Root gives a mount a command by reading an extended attribute whose name holds the command.
  * Unlike setxattr(2) that takes no lock, and unlike an ioctl it needs no server for an open.

@@ -3,7 +3,7 @@
 #ifndef CFS_MIGRATE_BALANCE_BALANCER_H
 #define CFS_MIGRATE_BALANCE_BALANCER_H
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 
 /* Starts all parts of this folder. 0 or -ENOMEM. */
 int balancer_start(struct service *svc);

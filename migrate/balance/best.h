@@ -5,7 +5,7 @@
 
 #include <sys/types.h>
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 
 struct best_request {
 	pid_t root; /* of the tree that is to move; 0 for a new job */

@@ -4,7 +4,7 @@
 #define CFS_MIGRATE_BALANCE_DECISIONS_H
 
 #include "common/text.h"
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 
 struct decision {
 	uint32_t cpid;

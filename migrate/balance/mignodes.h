@@ -7,7 +7,7 @@
 #ifndef CFS_MIGRATE_BALANCE_MIGNODES_H
 #define CFS_MIGRATE_BALANCE_MIGNODES_H
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 
 enum { MIGNODES_MAX = 1024, MIGNODES_PER_USER = 256 };
 

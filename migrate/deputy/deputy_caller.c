@@ -12,7 +12,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/proc.h"
-#include "migrate/localfiles/private.h"
+#include "migrate/files/private.h"
 #include "migrate/process/tree.h"
 
 static bool is_same(pid_t one, pid_t other, const char *what)

@@ -19,7 +19,7 @@
 #include "common/log.h"
 #include "common/mounts.h"
 #include "common/unix.h"
-#include "migrate/homefs/homefs.h"
+#include "migrate/files/homefs/homefs.h"
 
 /* criu/include/magic.h, criu/include/file-lock.h */
 #define IMG_COMMON_MAGIC 0x54564319u

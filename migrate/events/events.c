@@ -8,7 +8,7 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/log.h"
-#include "migrate/hooks/hook_files.h"
+#include "migrate/events/hook_files.h"
 
 /* In the run directory: `seen`, so that a restarted daemon runs the hooks that it has missed. */
 #define SEEN_FILE "hooks.seen"

@@ -6,8 +6,8 @@
 #include <limits.h>
 
 #include "cluster/events/event_ring.h"
-#include "migrate/context/context.h"
-#include "migrate/hooks/hook_queue.h"
+#include "migrate/guest/context.h"
+#include "migrate/events/hook_queue.h"
 
 struct events {
 	struct service *svc;

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "common/log.h"
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 #include "migrate/guest/guest.h"
 
 #define INTERVAL_MS 10000

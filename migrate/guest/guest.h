@@ -8,8 +8,8 @@
 #include <sys/types.h>
 
 #include "cluster/local/jobs.h"
-#include "migrate/context/context.h"
-#include "migrate/context/jobctl.h"
+#include "migrate/guest/context.h"
+#include "migrate/guest/jobctl.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/limits.h"
 

@@ -11,10 +11,10 @@
 
 #include "common/cleanup.h"
 #include "common/log.h"
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 #include "migrate/guest/guest.h"
 #include "migrate/guest/guest_home.h"
-#include "migrate/homefs/homefs.h"
+#include "migrate/files/homefs/homefs.h"
 
 struct errand {
 	uv_process_t process;

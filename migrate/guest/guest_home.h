@@ -11,7 +11,8 @@ struct guest;
 /* A mount of its home's files that is nowhere yet, and is served for as long as it exists; or
  * -errno. */
 int guest_view_home(const struct guest *g);
-/* The same for home's data directories (migrate/homefs/homefs.h), which it uses as user UID. */
+/* The same for home's data directories (migrate/files/homefs/homefs.h), which it uses as user UID.
+ */
 int guest_mount_home(const struct guest *g, uint32_t uid);
 /* It has begun to run here (logs.h). */
 void guest_continue_logs(const struct guest *g);

@@ -3,7 +3,7 @@
 #ifndef CFS_MIGRATE_CPU_CHECK_H
 #define CFS_MIGRATE_CPU_CHECK_H
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 
 /* Reads the history in the directory DIR. *RET_HISTORY is malloc'ed, or NULL if there is none. */
 int cpu_history_load(int dir, char **ret_history);

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The transfer that gives a job the data directories of its home node (docs/design/local-files.md).
- * Where it cannot, the job works on copies in an overlay (migrate/localfiles/private.h): for a
+ * Where it cannot, the job works on copies in an overlay (migrate/files/private.h): for a
  * checkpoint, for an older target, and for a job that has an overlay already.
  */
 #ifndef CFS_MIGRATE_DIRS_H
 #define CFS_MIGRATE_DIRS_H
 
-#include "migrate/homefs/data_dirs.h"
+#include "migrate/files/homefs/data_dirs.h"
 #include "migrate/process/rights.h"
 
 struct service;

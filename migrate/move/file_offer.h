@@ -6,7 +6,7 @@
 #ifndef CFS_MIGRATE_FILE_OFFER_H
 #define CFS_MIGRATE_FILE_OFFER_H
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 #include "migrate/dump/saved.h"
 
 /* Bits of move_file_offer.how: wire format. */

@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "migrate/context/move.h"
+#include "migrate/guest/move.h"
 
 /* The id of a restarted job, from the node that loads it and the number of the move. */
 #define LOAD_JOB_FORMAT "load-%u-%016" PRIx64

@@ -21,7 +21,7 @@
 #include "common/escape.h"
 #include "common/fault.h"
 #include "common/log.h"
-#include "migrate/context/jobctl.h"
+#include "migrate/guest/jobctl.h"
 #include "migrate/events/job_events.h"
 #include "migrate/move/dirs.h"
 #include "migrate/move/load.h"

@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#include "migrate/context/move.h"
+#include "migrate/guest/move.h"
 
 struct depends;
 struct guest;

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "migrate/guest/guest.h"
-#include "migrate/guest/guest_address.h"
+#include "migrate/net/guest/guest_address.h"
 #include "migrate/move/transfer.h"
 
 static const char *const stream_names[] = { "standard input", "standard output", "standard error" };

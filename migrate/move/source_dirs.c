@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "common/cleanup.h"
-#include "migrate/homefs/homefs.h"
+#include "migrate/files/homefs/homefs.h"
 #include "migrate/move/dirs.h"
 #include "migrate/move/source_internal.h"
 

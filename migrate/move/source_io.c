@@ -25,7 +25,7 @@
 #include "migrate/move/file_copy.h"
 #include "migrate/dump/filelocks.h"
 #include "migrate/plan/plan.h"
-#include "migrate/context/jobctl.h"
+#include "migrate/guest/jobctl.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/move/source_internal.h"
 #include "migrate/job/spec.h"

@@ -10,7 +10,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
-#include "migrate/guest/guest_address.h"
+#include "migrate/net/guest/guest_address.h"
 #include "migrate/plan/plan.h"
 #include "migrate/move/source_depends.h"
 #include "migrate/move/source_internal.h"

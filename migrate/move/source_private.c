@@ -15,8 +15,8 @@
 
 #include "common/cleanup.h"
 #include "common/nsec.h"
-#include "migrate/homefs/homefs.h"
-#include "migrate/localfiles/logs.h"
+#include "migrate/files/homefs/homefs.h"
+#include "migrate/files/logs.h"
 #include "migrate/move/dirs.h"
 #include "migrate/process/rights.h"
 #include "migrate/move/source_internal.h"

@@ -24,7 +24,7 @@
 #include "migrate/move/load.h"
 #include "migrate/dump/images.h"
 #include "migrate/job/spec.h"
-#include "migrate/context/jobctl.h"
+#include "migrate/guest/jobctl.h"
 #include "migrate/events/job_events.h"
 #include "migrate/guest/guest_home.h"
 #include "migrate/process/tree.h"

@@ -10,7 +10,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "migrate/guest/guest_home.h"
-#include "migrate/homefs/homefs.h"
+#include "migrate/files/homefs/homefs.h"
 #include "migrate/move/dirs.h"
 #include "migrate/move/target_internal.h"
 #include "migrate/plan/plan.h"

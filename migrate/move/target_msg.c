@@ -10,7 +10,7 @@
 #include "common/bytes.h"
 #include "common/fault.h"
 #include "migrate/plan/files.h"
-#include "migrate/context/quorum.h"
+#include "migrate/guest/quorum.h"
 #include "migrate/move/file_copy.h"
 #include "migrate/move/source.h"
 #include "migrate/move/target_internal.h"

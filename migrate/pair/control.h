@@ -3,7 +3,7 @@
 #ifndef CFS_MIGRATE_PAIR_CONTROL_H
 #define CFS_MIGRATE_PAIR_CONTROL_H
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 #include "migrate/move/source.h"
 
 /* PROCESS has the pid, the job and the cluster pid of a process of this node. */

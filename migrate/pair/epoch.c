@@ -20,7 +20,7 @@
 #include "migrate/pair/recording.h"
 #include "migrate/pair/replica.h"
 #include "migrate/pair/upload.h"
-#include "migrate/undo/undo.h"
+#include "migrate/pair/undo.h"
 
 enum { READ_AHEAD = 4 << 20 }; /* bytes of a running job's pages that wait here */
 

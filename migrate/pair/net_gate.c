@@ -20,7 +20,7 @@
 #include "common/net/netns.h"
 #include "common/net/rtnl.h"
 #include "common/net/ruleset.h"
-#include "migrate/guest/address_acquire.h"
+#include "migrate/net/guest/address_acquire.h"
 
 #define DEVICE "cfs-pair%d" /* The device of the last term may still exist. */
 #define RELEASED 0xcf5a1000 /* the mark of the frames that the gate sends */

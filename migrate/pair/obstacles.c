@@ -11,7 +11,7 @@
 #include "cluster/local/lock_ioctl.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
-#include "migrate/inet/inet_sockets.h"
+#include "migrate/net/inet_sockets.h"
 #include "migrate/plan/files.h"
 #include "migrate/plan/nscd.h"
 #include "migrate/plan/replaced.h"

@@ -3,7 +3,7 @@
 #ifndef CFS_MIGRATE_PAIR_OBSTACLES_H
 #define CFS_MIGRATE_PAIR_OBSTACLES_H
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 
 struct pair_subject {
 	pid_t root;

@@ -10,7 +10,7 @@
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "migrate/deputy/restart.h"
-#include "migrate/guest/guest_address.h"
+#include "migrate/net/guest/guest_address.h"
 #include "migrate/move/source_internal.h"
 #include "migrate/pair/notice.h"
 #include "migrate/pair/sweep.h"

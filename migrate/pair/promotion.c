@@ -7,7 +7,7 @@
 
 #include "migrate/memory/batch.h"
 #include "migrate/pair/notice.h"
-#include "migrate/undo/undo.h"
+#include "migrate/pair/undo.h"
 #include "wire/errors.h"
 
 enum { TIMEOUT_MS = 120000 };

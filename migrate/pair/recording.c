@@ -6,8 +6,8 @@
 
 #include "common/cleanup.h"
 #include "migrate/dump/saved.h"
-#include "migrate/guest/guest_address.h"
-#include "migrate/localfiles/private.h"
+#include "migrate/net/guest/guest_address.h"
+#include "migrate/files/private.h"
 #include "migrate/move/file_copy.h"
 #include "migrate/move/source_internal.h"
 

@@ -9,7 +9,7 @@
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "migrate/balance/capacity.h"
-#include "migrate/context/quorum.h"
+#include "migrate/guest/quorum.h"
 #include "migrate/move/target_internal.h"
 #include "migrate/pair/fencing.h"
 #include "migrate/pair/promotion.h"

@@ -3,7 +3,7 @@
 #ifndef CFS_MIGRATE_PAIR_STANDBY_H
 #define CFS_MIGRATE_PAIR_STANDBY_H
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 
 void pair_standby_handlers(struct service *svc);
 bool pair_standby_exists(const struct service *svc, uint64_t term);

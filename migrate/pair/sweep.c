@@ -6,7 +6,7 @@
 #include "common/log.h"
 #include "migrate/pair/standby.h"
 #include "migrate/pair/term.h"
-#include "migrate/undo/undo.h"
+#include "migrate/pair/undo.h"
 
 struct removal {
 	uv_work_t work;

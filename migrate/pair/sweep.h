@@ -3,7 +3,7 @@
 #ifndef CFS_MIGRATE_PAIR_SWEEP_H
 #define CFS_MIGRATE_PAIR_SWEEP_H
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 
 /* Takes one step for one term that no primary or standby of this node uses. */
 void pair_sweep(struct service *svc);

@@ -15,9 +15,9 @@
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/log.h"
-#include "migrate/guest/guest_address.h"
+#include "migrate/net/guest/guest_address.h"
 #include "migrate/move/source_internal.h"
-#include "migrate/undo/undo.h"
+#include "migrate/pair/undo.h"
 #include "wire/errors.h"
 
 enum {

@@ -3,7 +3,7 @@
 #ifndef CFS_MIGRATE_PAIR_UPLOAD_H
 #define CFS_MIGRATE_PAIR_UPLOAD_H
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 
 struct upload_conf {
 	struct service *svc;

@@ -14,10 +14,10 @@
 #include <sys/types.h>
 
 #include "common/mounts.h"
-#include "migrate/homefs/data_dirs.h"
+#include "migrate/files/homefs/data_dirs.h"
 #include "migrate/plan/depends.h"
 #include "migrate/process/held.h"
-#include "migrate/localfiles/private.h"
+#include "migrate/files/private.h"
 #include "migrate/process/tree.h"
 
 /* Lines of reasons; init to zero, release with free(text). */

@@ -9,7 +9,7 @@
 
 #include "common/cleanup.h"
 #include "common/mounts.h"
-#include "migrate/homefs/homefs.h"
+#include "migrate/files/homefs/homefs.h"
 #include "migrate/plan/plan.h"
 
 #define ZFS_MAGIC 0x2fc12fc1

@@ -10,9 +10,9 @@
 
 #include "common/cleanup.h"
 #include "common/net/inet_diag.h"
-#include "migrate/inet/inet_lock.h"
-#include "migrate/inet/inet_options.h"
-#include "migrate/inet/inet_sockets.h"
+#include "migrate/net/inet_lock.h"
+#include "migrate/net/inet_options.h"
+#include "migrate/net/inet_sockets.h"
 #include "common/net/netns.h"
 
 #define URGENT "has urgent data: try again when the program has read it"

@@ -19,7 +19,7 @@
 #include "cluster/local/lock_ioctl.h"
 #include "common/cleanup.h"
 #include "common/proc.h"
-#include "migrate/homefs/homefs.h"
+#include "migrate/files/homefs/homefs.h"
 #include "migrate/process/held_locks.h"
 #include "migrate/plan/plan.h"
 

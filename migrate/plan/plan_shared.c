@@ -18,7 +18,7 @@
 
 #include "common/cleanup.h"
 #include "common/unix.h"
-#include "migrate/localfiles/logs.h"
+#include "migrate/files/logs.h"
 #include "migrate/plan/plan.h"
 #include "migrate/plan/plan_relay.h"
 

@@ -20,7 +20,7 @@
 #include "common/escape.h"
 #include "common/log.h"
 #include "common/unix.h"
-#include "migrate/localfiles/private.h"
+#include "migrate/files/private.h"
 #include "migrate/unix/relay.h"
 
 static int option_of(int fd, int name)

@@ -15,7 +15,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
-#include "migrate/guest/guest_address.h"
+#include "migrate/net/guest/guest_address.h"
 #include "migrate/job/job_vm.h"
 #include "migrate/process/rights.h"
 #include "migrate/vm/router.h"

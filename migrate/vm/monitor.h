@@ -5,7 +5,7 @@
 
 #include <uv.h>
 
-#include "migrate/context/progress.h"
+#include "migrate/guest/progress.h"
 #include "migrate/vm/goal.h"
 
 #define VM_DISK_LOST \

@@ -14,7 +14,7 @@
 #include "common/fault.h"
 #include "common/file.h"
 #include "common/input.h"
-#include "migrate/guest/address_acquire.h"
+#include "migrate/net/guest/address_acquire.h"
 #include "migrate/move/target_internal.h"
 #include "migrate/vm/launch.h"
 

@@ -12,7 +12,7 @@
 #include "common/file.h"
 #include "common/log.h"
 #include "migrate/dump/images.h"
-#include "migrate/guest/guest_address.h"
+#include "migrate/net/guest/guest_address.h"
 #include "migrate/vm/dhcp_server.h"
 #include "migrate/vm/disk_guard.h"
 

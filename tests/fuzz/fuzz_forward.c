@@ -6,8 +6,8 @@
 #include <assert.h>
 #include <string.h>
 
-#include "migrate/forward/claims.h"
-#include "migrate/forward/steps.h"
+#include "migrate/net/forward/claims.h"
+#include "migrate/net/forward/steps.h"
 #include "tests/lib/fuzz.h"
 
 enum { STAY = 1, PORT = 80 };

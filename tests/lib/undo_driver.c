@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* undo_driver VERB LOG [NUMBER]: calls one function of migrate/undo/undo.h. */
+/* undo_driver VERB LOG [NUMBER]: calls one function of migrate/pair/undo.h. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 
 #include "cluster/local/barrier.h"
 #include "common/mounts.h"
-#include "migrate/undo/undo.h"
+#include "migrate/pair/undo.h"
 
 enum { IDLE_EPOCHS = 1000 };
 

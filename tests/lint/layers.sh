@@ -55,23 +55,22 @@ migrate: cluster wire common
 	migrate/transfers
 	migrate/pair migrate/vm
 	migrate/balance
+	migrate/files/daemon migrate/memory/daemon migrate/net/daemon migrate/unix/daemon
 	migrate/move
-	migrate/events
-	migrate/hooks
+	migrate/events migrate/net/guest
 	migrate/guest
-	migrate/context
-	migrate/forward
 	migrate/deputy
 	migrate/unix
 	migrate/job
-	migrate/clocks migrate/undo
+	migrate/clocks
 	migrate/memory
 	migrate/dump
-	migrate/net
+	migrate/net/forward
 	migrate/plan
-	migrate/homefs
-	migrate/localfiles
-	migrate/inet
+	migrate/files/homefs
+	migrate/files/overlay
+	migrate/files
+	migrate/net
 	migrate/process
 vip: cluster wire common
 	vip

@@ -3,7 +3,7 @@
 #
 # cfs-migrated is killed at each point of a move, at the source or at the target.  When it is there again, exactly one copy
 # of the process runs: before the decision the original, after it the copy; and no line of what it writes is missing or
-# there twice.  (The exhaustive version, without real processes, is tests/unit/migrate/context/test_move.)
+# there twice.  (The exhaustive version, without real processes, is tests/unit/migrate/guest/test_move.)
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/migrated-alone.sh"
 

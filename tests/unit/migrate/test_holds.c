@@ -8,7 +8,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "migrate/context/context.h"
+#include "migrate/guest/context.h"
 #include "migrate/guest/guest.h"
 #include "migrate/holds.h"
 

@@ -13,8 +13,8 @@
 #include <unistd.h>
 
 #include "common/file_tree.h"
-#include "migrate/context/context.h"
-#include "migrate/context/jobctl.h"
+#include "migrate/guest/context.h"
+#include "migrate/guest/jobctl.h"
 #include "migrate/guest/guest.h"
 #include "migrate/job/chan.h"
 

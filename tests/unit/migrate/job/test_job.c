@@ -15,8 +15,8 @@
 
 #include "cluster/local/cpid.h"
 #include "migrate/process/inherit.h"
-#include "migrate/context/jobctl.h"
-#include "migrate/job/job_net.h"
+#include "migrate/guest/jobctl.h"
+#include "migrate/net/job_net.h"
 #include "migrate/job/spec.h"
 #include "common/net/netns.h"
 #include "wire/message.h"

@@ -1,0 +1,52 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * How a job that moved reaches the private directories (private.h) that it came from: its origin. That is the node which it left first; or, for a
+ * process that left a job that had moved, the directories of that job.
+ *
+ *   home_view.c, give_back.c, logs.c, lock_mirror.c -> home_link.c ~ the wire ~ home_serve.c -> home_answer()
+ *
+ * Each connection has a thread at home, with the rights of the job's user: the kernel checks them, and a disk that hangs holds up one job only.
+ */
+#ifndef CFS_MIGRATE_HOME_H
+#define CFS_MIGRATE_HOME_H
+
+#include "migrate/files/home_locks.h"
+#include "migrate/files/put_back.h"
+
+#define HOME_PIECE_MAX (1u << 20) /* of an answer */
+
+/* Asks one of the home_* messages and waits; RET_DATA reads its answer until the next call. -EHOSTUNREACH: home does not answer. */
+typedef int (*home_call)(void *ctx, enum msg_type type, const void *req, struct wire_reader *ret_data);
+
+/* ---- at home (home_answer.c) ---- */
+
+struct home {
+	int root;
+	bool is_first_append; /* The piece that comes next was never sent before, so equal bytes at its place are another writer's. */
+	struct spool spool;
+	struct home_lock *locks;
+	struct wire_writer data;
+};
+
+/* A home_call whose CTX is a struct home. */
+int home_answer(void *ctx, enum msg_type type, const void *req, struct wire_reader *ret_data);
+void home_release(struct home *h);
+
+/* ---- where the job is (home_link.c) ---- */
+
+struct home_link;
+
+/* Has a loop of its own, and connects when it is needed. Both arguments are borrowed. NULL: no memory. */
+struct home_link *home_link_new(const char *state_dir, const struct wire_origin *origin);
+void home_link_free(struct home_link *l);
+/* A home_call whose CTX is a struct home_link. Once home was waited for in vain, it fails at once until that is back. */
+int home_link_call(void *ctx, enum msg_type type, const void *req, struct wire_reader *ret_data);
+/* Looks after the connection until FD can be read. */
+void home_link_wait(struct home_link *l, int fd);
+/* The same for at most MAX_MS; it may return earlier. */
+void home_link_wait_for(struct home_link *l, int fd, int max_ms);
+/* Home is known to be away: calls fail at once until it is back. */
+void home_link_give_up(struct home_link *l);
+bool home_link_is_away(const struct home_link *l);
+
+#endif

@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What home answers to a job that left (home.h), with the rights that the calling thread has. */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/cleanup.h"
+#include "common/nsec.h"
+#include "migrate/files/home.h"
+
+static int look(struct home *h, const struct msg_home_look_req *req)
+{
+	struct private_version v;
+	int r = private_look(h->root, req->path, &v);
+
+	return r ? r : wire_put_pfile(&h->data, &v.f);
+}
+
+static int list(struct home *h, const struct msg_home_list_req *req)
+{
+	int fd = private_open(h->root, req->path, O_RDONLY | O_DIRECTORY), r;
+	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	struct dirent *e;
+
+	if (!d) {
+		cleanup_close_p(&fd);
+		return fd < 0 ? fd : -ENOMEM;
+	}
+	seekdir(d, (long)req->off);
+	for (errno = 0; h->data.len < HOME_PIECE_MAX && (e = readdir(d)); errno = 0)
+		wire_put_pentry(&h->data, &(struct wire_pentry){ .entry = e->d_name, .type = e->d_type, .ino = e->d_ino, .next = (uint64_t)e->d_off });
+	r = errno ? -errno : h->data.err;
+	closedir(d);
+	return r;
+}
+
+static int read_piece(struct home *h, const struct msg_home_read_req *req)
+{
+	_cleanup_close_ int at = private_open(h->root, req->path, O_PATH), fd = private_reopen(at, O_RDONLY);
+	struct private_version v;
+	int r = fd < 0 ? fd : private_stat(fd, "", req->path, &v);
+	ssize_t n;
+
+	if (r || v.f.ino != req->ino)
+		return r && r != -ENOENT ? r : -ESTALE;
+	if (req->len > HOME_PIECE_MAX || !wire_reserve(&h->data, req->len))
+		return -EMSGSIZE;
+	n = pread(fd, h->data.buf, req->len, (off_t)req->off);
+	h->data.len = n > 0 ? (size_t)n : 0;
+	return n < 0 ? -errno : 0;
+}
+
+struct log_search {
+	int root, fd;
+	const struct wire_pfile *base;
+	struct private_version found;
+};
+
+/* Inode numbers are used again at once, so the time of birth counts, too. */
+static int open_if_log(void *ctx, int dir, const char *name, const char *path)
+{
+	struct log_search *s = ctx;
+	_cleanup_close_ int at = private_open(s->root, path, O_PATH);
+	const struct wire_pfile *f = &s->found.f;
+
+	(void)dir;
+	(void)name;
+	if (at < 0 || private_stat(at, "", s->base->path, &s->found) || f->ino != s->base->ino || f->btime != s->base->btime || f->uid != s->base->uid)
+		return 0;
+	s->fd = private_reopen(at, O_RDWR | O_APPEND);
+	return 1;
+}
+
+/* A log that was rotated is found under its new name, as a descriptor would lead there. */
+static int open_log(struct log_search *s)
+{
+	char dir[PATH_MAX];
+
+	if (!open_if_log(s, -1, "", s->base->path) && private_parent(s->base->path, dir))
+		private_each(s->root, dir, open_if_log, s);
+	return s->fd;
+}
+
+static int append(struct home *h, const struct msg_home_append_req *req)
+{
+	struct log_search s = { .root = h->root, .fd = -ESTALE, .base = &req->base };
+	_cleanup_close_ int fd = open_log(&s);
+	uint64_t at = req->base.asked_at - 1;
+	size_t has = at < s.found.f.size ? MIN(s.found.f.size - at, req->data.len) : 0;
+	int r;
+
+	if (fd < 0)
+		return fd;
+	if (h->is_first_append || !private_has(fd, at, req->data.p, has))
+		has = 0;
+	h->is_first_append = !req->base.asked_at;
+	r = has < req->data.len ? private_write(&fd, 0, (const uint8_t *)req->data.p + has, req->data.len - has) : 0;
+	if (!r && req->mtime)
+		futimens(fd, (const struct timespec[]){ { .tv_nsec = UTIME_OMIT }, nsec_to_timespec(req->mtime) });
+	if (!r && req->sync && fdatasync(fd))
+		r = -errno;
+	r = r ? r : private_stat(fd, "", req->base.path, &s.found);
+	return r ? r : wire_put_pfile(&h->data, &s.found.f);
+}
+
+int home_answer(void *ctx, enum msg_type type, const void *req, struct wire_reader *ret_data)
+{
+	struct home *h = ctx;
+	int r = -ENOSYS;
+
+	h->data.len = 0;
+	switch ((int)type) {
+	case MSG_home_look: r = look(h, req); break;
+	case MSG_home_list: r = list(h, req); break;
+	case MSG_home_read: r = read_piece(h, req); break;
+	case MSG_home_append: r = append(h, req); break;
+	case MSG_home_write: r = put_back_write(h->root, &h->spool, req); break;
+	case MSG_home_put: r = put_back(h->root, &h->spool, req, &h->data); break;
+	case MSG_home_create: r = home_locks_create(h->root, req, &h->data); break;
+	case MSG_home_lock: r = home_locks_take(&h->locks, h->root, req); break;
+	case MSG_home_unlock:
+		home_locks_drop(&h->locks, ((const struct msg_home_unlock_req *)req)->id);
+		r = 0;
+		break;
+	}
+	*ret_data = (struct wire_reader){ h->data.buf, h->data.len ? h->data.buf + h->data.len : h->data.buf };
+	return r;
+}
+
+void home_release(struct home *h)
+{
+	spool_release(&h->spool);
+	home_locks_release(&h->locks);
+	wire_writer_release(&h->data);
+	cleanup_close_p(&h->root);
+}

@@ -1,0 +1,314 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Sends each operation to the home node, or executes it on the copies while that is unreachable.
+ * The home node forgets open files and locks with the connection, so a new one gets them again.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <utlist.h>
+
+#include "common/cleanup.h"
+#include "common/log.h"
+#include "common/nsec.h"
+#include "migrate/files/homefs/fs.h"
+#include "migrate/process/rights.h"
+
+#define RECOVERIES_MAX 3
+
+static bool is_disconnected(int status)
+{
+	return status == -EHOSTUNREACH || status == -ENOTCONN;
+}
+
+static void fill_strings(struct msg_home_file_req *req)
+{
+	req->path = req->path ? req->path : "";
+	req->name = req->name ? req->name : "";
+}
+
+int backend_ask_home(struct homefs *fs, struct msg_home_file_req req, struct answer *ret)
+{
+	int r;
+
+	if (!fs->is_greeted && req.op != FILE_HELLO)
+		return -ENOTCONN;
+	fill_strings(&req);
+	r = home_link_call(fs->link, MSG_home_file, &req, &ret->data);
+	/* The home node has gone back to an older version. */
+	if (r == -ENOSYS)
+		r = -EHOSTUNREACH;
+	if (is_disconnected(r))
+		fs->is_greeted = false;
+	return r ? r : wire_get_hattr(&ret->data, &ret->attr);
+}
+
+struct local_call {
+	struct homefs *fs;
+	const struct msg_home_file_req *req;
+};
+
+static int answer_locally(void *ctx)
+{
+	const struct local_call *c = ctx;
+
+	return file_server_answer(&c->fs->local, c->fs->layers, c->req, &c->fs->local_answer);
+}
+
+int backend_ask_copies(struct homefs *fs, struct msg_home_file_req req, struct answer *ret)
+{
+	const struct wire_origin *o = fs->origin;
+	const struct wire_writer *w = &fs->local_answer;
+	int r;
+
+	fill_strings(&req);
+	req.again &= FILE_AS_CALLER;
+	r = rights_use(&(struct rights){ o->uid, o->gid, o->groups }, answer_locally,
+		       &(struct local_call){ fs, &req });
+	if (r)
+		return r;
+	ret->data = (struct wire_reader){ w->buf, w->buf + w->len };
+	return wire_get_hattr(&ret->data, &ret->attr);
+}
+
+/* ---- a new connection ---- */
+
+struct msg_home_file_req backend_opening(const struct homefs *fs, const struct node *n,
+					 const struct open_file *f, bool is_again)
+{
+	int access = f->flags & O_ACCMODE;
+	bool is_granted = data_dirs_is_granted(&fs->dirs, n->key.ino, n->key.btime, access);
+
+	return (struct msg_home_file_req){
+		.op = FILE_OPEN,
+		.path = n->path,
+		.off = f->handle,
+		.flags = (uint32_t)(is_again ? access : f->flags),
+		.mode = !is_again  ? 0 :
+			is_granted ? FILE_REOPEN_GRANTED :
+				     FILE_REOPEN,
+		.len = n->key.ino,
+		.atime = n->key.btime,
+	};
+}
+
+/*
+ * A copy is root's until it gets its name (offline.c), which that of a removed file never does. Its
+ * user could then not change its mode or open it again, as CRIU does for the next move.
+ */
+static void set_attributes_of_removed(const struct node *n)
+{
+	const struct timespec times[2] = { nsec_to_timespec(n->attr.atime),
+					   nsec_to_timespec(n->attr.mtime) };
+
+	if (fchown(n->copy.fd, n->attr.uid, n->attr.gid) ||
+	    fchmod(n->copy.fd, n->attr.mode & 07777) || futimens(n->copy.fd, times))
+		log_warn("home", "cannot set the attributes of the copy of a removed file: %s",
+			 strerror(errno));
+}
+
+static void reopen_on_copy(struct homefs *fs, struct open_file *f)
+{
+	const struct node *n = f->node;
+	const bool is_removed = !n->path && n->copy.is_complete;
+	_cleanup_close_ int at = n->path ? private_open(fs->layers, n->path, O_PATH) : -1;
+	int fd = private_reopen(is_removed ? n->copy.fd : at, f->flags & O_ACCMODE);
+
+	if (is_removed)
+		set_attributes_of_removed(n);
+	f->where = fd < 0 || file_server_adopt(&fs->local, f->handle, fd) ? OPEN_NOWHERE :
+									    OPEN_ON_COPY;
+}
+
+/* Sets *HAS_CHANGED if the file is not as the job last saw it. */
+static int reopen_at_home(struct homefs *fs, struct open_file *f, bool *has_changed)
+{
+	struct node *n = f->node;
+	struct msg_home_file_req req = backend_opening(fs, n, f, true);
+	struct answer a;
+	int r = n->path ? backend_ask_home(fs, req, &a) : -ENOENT;
+
+	if (is_disconnected(r))
+		return r;
+	/* Device numbers can change with a reboot. */
+	if (!r && a.attr.btime && a.attr.btime == n->key.btime && a.attr.ino == n->key.ino)
+		node_rekey(fs, n, &a.attr);
+	if (!r && node_is(n, &a.attr)) {
+		*has_changed |= !attr_is_same_version(&n->attr, &a.attr);
+		backend_close(fs, f);
+		f->where = OPEN_AT_HOME;
+		return 0;
+	}
+	if (!r)
+		backend_ask_home(fs,
+				 (struct msg_home_file_req){ .op = FILE_CLOSE,
+							     .handle = f->handle },
+				 &a);
+	*has_changed = true;
+	/* A reboot may have emptied /tmp. The merge puts the file back. */
+	if (n->path && n->attr.nlink && n->copy.is_complete && !n->is_database)
+		return -EUCLEAN;
+	/* What is written to a copy of a file that still has a name would be lost in silence. */
+	if (n->attr.nlink && (f->flags & O_ACCMODE) != O_RDONLY)
+		backend_close(fs, f);
+	else if (f->where != OPEN_ON_COPY)
+		reopen_on_copy(fs, f);
+	return 0;
+}
+
+int backend_reopen(struct homefs *fs)
+{
+	struct open_file *f;
+	struct node *n;
+	int r = 0;
+
+	DL_FOREACH(fs->nodes, n) {
+		bool has_changed = false;
+
+		n->lock_handles[0] = n->lock_handles[1] = 0;
+		DL_FOREACH(n->files, f) {
+			if (f->where == OPEN_AT_HOME)
+				f->where = OPEN_NOWHERE;
+			if (!fs->is_offline)
+				r = r ? r : reopen_at_home(fs, f, &has_changed);
+			else if (f->where != OPEN_ON_COPY)
+				reopen_on_copy(fs, f);
+		}
+		if (!r && !fs->is_offline)
+			r = fs->recovery->retake_locks(fs, n, has_changed);
+	}
+	return r;
+}
+
+int backend_greet(struct homefs *fs)
+{
+	struct answer a;
+	struct node *n;
+	int r = backend_ask_home(fs, (struct msg_home_file_req){ .op = FILE_HELLO }, &a);
+
+	fs->is_greeted = !r;
+	if (r || a.data.end - a.data.p != BOOT_ID_LEN || !memcmp(fs->boot, a.data.p, BOOT_ID_LEN))
+		return r;
+	/* A job that came here without its home node does not know what home had. */
+	DL_FOREACH(fs->nodes, n)
+		n->may_lack_writes |= *fs->boot ? n->is_unsynced : node_is_written(n);
+	memcpy(fs->boot, a.data.p, BOOT_ID_LEN);
+	return 0;
+}
+
+bool backend_recover(struct homefs *fs)
+{
+	int r = -ENOTCONN;
+
+	for (int i = 0; i < RECOVERIES_MAX && r == -ENOTCONN; i++) {
+		r = backend_greet(fs);
+		r = r ? r : backend_reopen(fs);
+	}
+	/* A job that is being restored has no copies yet, and its move must fail. */
+	if (!r || fs->is_restoring)
+		return !r;
+	fs->recovery->enter_offline(fs);
+	if (r == -EUCLEAN)
+		fs->recovery->try_leave_offline(fs);
+	return !fs->is_offline;
+}
+
+/* ---- operations ---- */
+
+/* F may be NULL. */
+static int attempt(struct homefs *fs, const struct open_file *f, struct msg_home_file_req req,
+		   struct answer *ret)
+{
+	if (!fs->is_offline && !fs->is_greeted)
+		return -ENOTCONN;
+	if (f && f->where == OPEN_NOWHERE)
+		return -EIO;
+	if (f ? f->where == OPEN_ON_COPY : fs->is_offline)
+		return backend_ask_copies(fs, req, ret);
+	return backend_ask_home(fs, req, ret);
+}
+
+/* A journal must not change once the locks on its database are lost. */
+static bool is_barred(const struct homefs *fs, const struct node *n,
+		      const struct msg_home_file_req *req)
+{
+	if (!n && req->path)
+		n = node_at(fs, req->path);
+	return n && n->is_lost && req->op != FILE_STAT;
+}
+
+static int call(struct homefs *fs, const struct node *n, const struct open_file *f,
+		struct msg_home_file_req req, struct answer *ret)
+{
+	for (int i = 0; i <= RECOVERIES_MAX; i++) {
+		bool was_greeted = fs->is_greeted;
+		int r = is_barred(fs, n, &req) ? -EIO : attempt(fs, f, req, ret);
+
+		if (!is_disconnected(r))
+			return r;
+		req.again |= was_greeted ? FILE_AGAIN : 0;
+		if (!backend_recover(fs) && !fs->is_offline)
+			break;
+	}
+	return -EIO;
+}
+
+int backend_call(struct homefs *fs, struct msg_home_file_req req, struct answer *ret)
+{
+	return call(fs, NULL, NULL, req, ret);
+}
+
+int backend_call_on(struct homefs *fs, struct node *n, struct open_file *f,
+		    struct msg_home_file_req req, struct answer *ret)
+{
+	int r;
+
+	if (!f)
+		DL_FOREACH(n->files, f)
+			if (f->where != OPEN_NOWHERE)
+				break;
+	if (!f && !n->path)
+		return -ESTALE;
+	req.handle = f ? f->handle : 0;
+	req.path = f ? NULL : n->path;
+	r = call(fs, n, f, req, ret);
+	if (r)
+		return r == -ENOENT && fs->is_offline && !f ? -EIO : r;
+	if (!f && !fs->is_offline && !n->is_bound && !node_is(n, &ret->attr))
+		return -ESTALE;
+	n->has_news |= (req.op == FILE_STAT || req.op == FILE_READ) && n->files &&
+		       !attr_is_same_version(&n->attr, &ret->attr);
+	n->attr = ret->attr;
+	return 0;
+}
+
+int backend_find(struct homefs *fs, const char *path, struct node **ret_node)
+{
+	struct answer a;
+	int r = backend_call(fs, (struct msg_home_file_req){ .op = FILE_STAT, .path = path }, &a);
+
+	/* A file that stayed at home exists, and cannot be read. */
+	if (r == -ENOENT && fs->is_offline) {
+		*ret_node = node_at(fs, path);
+		return *ret_node ? 0 : r;
+	}
+	if (r == -ENOENT)
+		nodes_remove(fs, path);
+	if (r)
+		return r;
+	*ret_node = node_enter(fs, path, &a.attr);
+	return *ret_node ? 0 : -ENOMEM;
+}
+
+void backend_close(struct homefs *fs, struct open_file *f)
+{
+	const struct msg_home_file_req req = { .op = FILE_CLOSE, .handle = f->handle };
+	struct answer a;
+
+	if (f->where == OPEN_ON_COPY)
+		backend_ask_copies(fs, req, &a);
+	else if (f->where == OPEN_AT_HOME)
+		backend_ask_home(fs, req, &a);
+	f->where = OPEN_NOWHERE;
+}

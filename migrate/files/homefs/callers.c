@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The rights of the process behind a request. Home serves a job with the rights of one user, but
+ * its processes can belong to others, as after su(1) or sudo(8).
+ *
+ * In root's job the kernel checks the caller against the modes that it has cached. The path may
+ * lead to another file by then, so home also executes the request with the caller's rights.
+ * In another user's job home cannot do that, and other users must not get that user's rights.
+ */
+#include <errno.h>
+#include <sys/param.h>
+
+#include "migrate/files/homefs/fs.h"
+
+static bool is_stranger(fuse_req_t req)
+{
+	uid_t caller = fuse_req_ctx(req)->uid, user = homefs_of(req)->origin->uid;
+
+	return user && caller && caller != user;
+}
+
+static bool mode_allows(const struct node *n, uid_t uid, unsigned want)
+{
+	return ((n->attr.uid == uid ? n->attr.mode >> 6 : n->attr.mode) & want) == want;
+}
+
+int callers_may_open(fuse_req_t req, const struct node *n, unsigned want)
+{
+	uid_t uid = fuse_req_ctx(req)->uid;
+	char above[PATH_MAX];
+
+	if (!is_stranger(req))
+		return 0;
+	if (!mode_allows(n, uid, want))
+		return -EACCES;
+	for (const char *path = n->path; path && private_parent(path, above); path = above) {
+		const struct node *dir = node_at(homefs_of(req), above);
+
+		if (!dir || !mode_allows(dir, uid, X_OK))
+			return -EACCES;
+	}
+	return 0;
+}
+
+int callers_may_change(fuse_req_t req)
+{
+	return is_stranger(req) ? -EACCES : 0;
+}
+
+int callers_may_create(fuse_req_t req)
+{
+	uid_t user = homefs_of(req)->origin->uid;
+
+	return user && fuse_req_ctx(req)->uid != user && !callers_is_restore(req) ? -EACCES : 0;
+}
+
+bool callers_is_restore(fuse_req_t req)
+{
+	return homefs_of(req)->is_restoring && !fuse_req_ctx(req)->uid;
+}
+
+int callers_attach(fuse_req_t req, struct msg_home_file_req *call)
+{
+	const struct fuse_ctx *caller = fuse_req_ctx(req);
+	struct wire_writer *w = &homefs_of(req)->caller;
+	struct wire_u32s groups = { 0 };
+	int nr;
+
+	if (homefs_of(req)->origin->uid)
+		return 0;
+	nr = caller->uid ? fuse_req_getgroups(req, WIRE_U32S_MAX, groups.v) : 0;
+	groups.n = MIN((uint32_t)MAX(nr, 0), WIRE_U32S_MAX);
+	w->len = 0;
+	wire_put_u32(w, &caller->uid);
+	wire_put_u32(w, &caller->gid);
+	wire_put_u32s(w, &groups);
+	if (call->data.len)
+		wire_put_bytes(w, call->data.p, call->data.len);
+	call->again |= FILE_AS_CALLER;
+	call->data = (struct wire_blob){ w->buf, (uint32_t)w->len };
+	return w->err;
+}

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * cfs-home: the line between a job that moved and the files of its home (home.h). Started by
+ * cfs-migrated, whose loop must not wait for another node's disk, and which it outlives. The job's
+ * layers are at descriptor 3.
+ *
+ *   cfs-home STATE-DIR NODE VERB JOB FIRST
+ *
+ * JOB is the pid of the job's cfs-job, and FIRST that of its first process in there. The verbs:
+ *
+ *   files    serves home's data directories on the FUSE mount at descriptor 4
+ *   view     the same for the lower layer of the overlays, if the job works on copies
+ *   logs     continues the logs that such a job has open
+ *   locks    repeats at home the locks that the kernel keeps to itself
+ *   return   gives back what a job has changed that goes on
+ *   end      the same for good; what its user should know is written to descriptor 4
+ */
+#include <errno.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#include "common/cleanup.h"
+#include "common/daemon.h"
+#include "common/log.h"
+#include "migrate/files/homefs/homefs.h"
+#include "migrate/files/homefs/serve.h"
+#include "migrate/files/give_back.h"
+#include "migrate/files/overlay/home_view.h"
+#include "migrate/process/job_ipc.h"
+#include "migrate/files/lock_mirror.h"
+#include "migrate/files/logs.h"
+
+#define KEEP_DIR "/var/tmp"
+
+enum { LAYERS_FD = 3, OTHER_FD = 4 };
+
+static uint64_t find_homefs(pid_t job)
+{
+	_cleanup_mounts_ struct mounts m = { 0 };
+
+	mounts_read(&m, job);
+	for (size_t i = 0; i < m.nr; i++)
+		if (homefs_is_mount(&m.v[i]))
+			return m.v[i].dev;
+	return 0;
+}
+
+static int give(struct private_base *base, struct home_link *link, const char *node, pid_t job,
+		bool is_end)
+{
+	const struct give_back_conf conf = {
+		.layers = LAYERS_FD,
+		.base = base,
+		.call = home_link_call,
+		.ctx = link,
+		.keep = is_end ? KEEP_DIR : NULL,
+		.node = node,
+		.say = fdopen(OTHER_FD, "a"),
+	};
+	int r;
+
+	if (!conf.say)
+		return -errno;
+	if (is_end) {
+		_cleanup_free_ char *notes = NULL;
+
+		job_ipc_report(job, node, conf.say);
+		if (homefs_load(LAYERS_FD, HOMEFS_NOTES, &notes) > 0 &&
+		    !unlinkat(LAYERS_FD, HOMEFS_NOTES, 0))
+			fputs(notes, conf.say);
+	}
+	r = give_back(&conf);
+	fclose(conf.say);
+	return r;
+}
+
+/* The exit status is an errno. */
+int main(int argc, char **argv)
+{
+	_cleanup_base_ struct private_base base = { .fd = -1 };
+	_cleanup_close_ int lock = -1;
+	struct home_link *link;
+	bool gives;
+	int r;
+
+	if (argc != 6) {
+		fprintf(stderr,
+			"cfs-home: only cfs-migrated starts this program; see cfs-migrated(8)\n");
+		return 2;
+	}
+	setpriority(PRIO_PROCESS, 0, 0);
+	daemon_raise_file_limit();
+	link = home_link_new(argv[1], &base.origin);
+	if (!strcmp(argv[3], "end"))
+		lock_mirror_await_release(LAYERS_FD);
+	gives = !strcmp(argv[3], "return") || !strcmp(argv[3], "end");
+	if (gives && (lock = private_base_lock(LAYERS_FD)) < 0)
+		r = lock;
+	else
+		r = link ? private_base_open(LAYERS_FD, &base) : -ENOMEM;
+	if (!r && gives)
+		r = give(&base, link, argv[2], atoi(argv[4]), !strcmp(argv[3], "end"));
+	else if (!r && !strcmp(argv[3], "files"))
+		r = homefs_serve(&(struct homefs_conf){ OTHER_FD, LAYERS_FD, atoi(argv[4]), argv[2],
+							&base.origin, link });
+	else if (!r && !strcmp(argv[3], "logs"))
+		r = logs_serve(atoi(argv[4]), atoi(argv[5]), LAYERS_FD, &base, link);
+	else if (!r && !strcmp(argv[3], "locks"))
+		r = lock_mirror_serve(atoi(argv[4]), find_homefs(atoi(argv[4])), LAYERS_FD, &base,
+				      link);
+	else if (!r)
+		r = home_view_serve(OTHER_FD, LAYERS_FD, &base, link);
+	if (r)
+		log_error("home", "%s: %s", argv[3], strerror(-r));
+	home_link_free(link);
+	return -r;
+}

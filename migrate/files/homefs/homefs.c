@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/files/homefs/homefs.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/cleanup.h"
+
+bool homefs_is_mount(const struct mounts_entry *e)
+{
+	return !strcmp(e->type, "fuse") && !strcmp(e->source, HOMEFS_SOURCE) &&
+	       mounts_has_option(e->options, "user_id=0");
+}
+
+int homefs_request(pid_t job, unsigned long request)
+{
+	_cleanup_close_ int dir = -1;
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/root/tmp", job);
+	dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	return dir < 0 || ioctl(dir, request) ? -errno : 0;
+}
+
+int homefs_locks(const struct held *fd, held_lock_fn fn, void *ctx)
+{
+	_cleanup_close_ int own = S_ISREG(fd->mode) ? held_dup(fd) : -1;
+	int r = 0;
+
+	for (uint32_t i = 0; own >= 0 && !r; i++) {
+		struct homefs_lock_query q = { .pid = (uint32_t)fd->pid, .index = i };
+
+		if (ioctl(own, HOMEFS_IOCTL_LOCK, &q))
+			break;
+		r = fn(ctx, fd, &(struct held_lock){ q.is_flock, q.is_exclusive, q.start, q.len });
+	}
+	return r;
+}
+
+int homefs_database_opened(const struct held *fd)
+{
+	_cleanup_close_ int own = fd->kind == HELD_FD && S_ISREG(fd->mode) ? held_dup(fd) : -1;
+
+	return own < 0 ? -1 : ioctl(own, HOMEFS_IOCTL_OPENED);
+}
+
+bool homefs_has(int dir, const char *name)
+{
+	return dir >= 0 && !faccessat(dir, name, F_OK, 0);
+}
+
+int homefs_store(int dir, const char *name, const void *data, size_t len)
+{
+	_cleanup_close_ int fd = openat(dir, name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+	return fd < 0 ? -errno : private_write(&fd, 0, data, len);
+}
+
+int homefs_store_wanted(int dir, struct private_file **files)
+{
+	struct wire_writer w;
+	int r;
+
+	private_sort(files);
+	wire_writer_init(&w);
+	PRIVATE_FOREACH(*files, e) {
+		uint8_t letter = e->f.opaque ? HOMEFS_WANT_WHOLE : HOMEFS_WANT_FILE;
+
+		wire_put_u8(&w, e->f.mark ? &(uint8_t){ (uint8_t)e->f.mark } : &letter);
+		wire_put_bytes(&w, e->f.path, strlen(e->f.path) + 1);
+	}
+	r = w.err ? w.err : homefs_store(dir, HOMEFS_WANTED, w.buf, w.len);
+	wire_writer_release(&w);
+	return r;
+}
+
+ssize_t homefs_load(int dir, const char *name, char **ret_data)
+{
+	_cleanup_close_ int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
+	_cleanup_free_ char *data = NULL;
+	struct stat st;
+
+	if (fd < 0 || fstat(fd, &st))
+		return -errno;
+	data = calloc(1, (size_t)st.st_size + 1);
+	if (!data)
+		return -ENOMEM;
+	if (pread(fd, data, (size_t)st.st_size, 0) != st.st_size)
+		return -EIO;
+	*ret_data = TAKE_PTR(data);
+	return st.st_size;
+}
+
+static bool ends_with(const char *path, const char *suffix)
+{
+	size_t len = strlen(path), n = strlen(suffix);
+
+	return len > n && !strcmp(path + len - n, suffix);
+}
+
+bool sqlite_is_index(const char *path)
+{
+	return ends_with(path, "-shm");
+}
+
+bool sqlite_is_side_file(const char *path)
+{
+	return sqlite_is_index(path) || ends_with(path, "-wal") || ends_with(path, "-journal");
+}
+
+bool sqlite_is_lock(const char *path, uint64_t start, uint64_t len)
+{
+	uint64_t first = SQLITE_PENDING_BYTE, end = SQLITE_SHARED_FIRST + SQLITE_SHARED_SIZE;
+
+	if (sqlite_is_index(path) && start < first) {
+		first = SQLITE_INDEX_FIRST;
+		end = SQLITE_INDEX_USERS + 1;
+	}
+	return len && start >= first && start < end && len <= end - start;
+}

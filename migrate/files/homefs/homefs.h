@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The filesystem through which a job that is away uses the data directories of its home node
+ * (docs/design/local-files.md). This header is what cfs-migrated, cfs-job and cfs-home share.
+ */
+#ifndef CFS_MIGRATE_HOMEFS_H
+#define CFS_MIGRATE_HOMEFS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/ioctl.h>
+
+#include "common/mounts.h"
+#include "migrate/files/private.h"
+#include "migrate/process/held_locks.h"
+
+#define HOMEFS_SOURCE "cfs-files" /* of the mounts */
+
+/* Files in the job's layers (private.h). */
+#define HOMEFS_DIRS "home-dirs" /* a struct data_dirs */
+#define HOMEFS_RESTORING "home-restoring" /* exists until the job resumes */
+#define HOMEFS_NOTES "home-notes" /* lines for the user, shown when the job ends */
+#define HOMEFS_OFFLINE "home-offline" /* exists while the job works on its copies */
+/* The files to copy, each as a letter, the path and a zero byte. Also among CRIU's images. */
+#define HOMEFS_WANTED "home-wanted.img"
+
+enum {
+	HOMEFS_WANT_FILE = 'f',
+	HOMEFS_WANT_WHOLE = 'w', /* a directory with all its entries */
+	HOMEFS_WANT_DATABASE = 'd', /* no copy: a database that the job opened away from home */
+};
+
+/* Where the descriptor of a database was opened, and so which device number SQLite has noted. */
+enum homefs_opened { HOMEFS_OPENED_AT_HOME, HOMEFS_OPENED_ELSEWHERE, HOMEFS_OPENED_HERE };
+
+/* Requests of cfs-migrated. The first four go to a directory. */
+#define HOMEFS_IOCTL_PROBE _IO('c', 0x50) /* goes online or offline, as the home node answers */
+#define HOMEFS_IOCTL_WANTED _IO('c', 0x51) /* writes HOMEFS_WANTED */
+#define HOMEFS_IOCTL_RETURN _IO('c', 0x52) /* copies /dev/shm home; EEXIST: not all of it */
+#define HOMEFS_IOCTL_COPIED _IO('c', 0x53) /* waits until the wanted files are copied */
+#define HOMEFS_IOCTL_LOCK _IOWR('c', 0x54, struct homefs_lock_query) /* ENODATA: no more */
+#define HOMEFS_IOCTL_OPENED _IO('c', 0x55) /* returns enum homefs_opened; ENODATA: no database */
+
+struct homefs_lock_query {
+	uint32_t pid, index; /* the process, and which of its locks through this open file */
+	uint32_t is_flock, is_exclusive; /* out, as the rest */
+	uint64_t start, len;
+};
+
+bool homefs_is_mount(const struct mounts_entry *e);
+/* Sends REQUEST to the filesystem of the job whose cfs-job is JOB. Blocks. 0 or -errno. */
+int homefs_request(pid_t job, unsigned long request);
+/* held_locks() for a descriptor on this filesystem, whose locks the kernel does not keep. */
+int homefs_locks(const struct held *fd, held_lock_fn fn, void *ctx);
+/* The enum homefs_opened of a descriptor on this filesystem; negative if it is no database. */
+int homefs_database_opened(const struct held *fd);
+/* Does NAME exist in the directory DIR, which may be -1? */
+bool homefs_has(int dir, const char *name);
+/* Creates or replaces NAME in DIR. 0 or -errno. */
+int homefs_store(int dir, const char *name, const void *data, size_t len);
+/* Sorts FILES, and writes them as HOMEFS_WANTED. The letter is `mark`, or follows from `opaque`. */
+int homefs_store_wanted(int dir, struct private_file **files);
+/* The contents of NAME in DIR, followed by a zero byte; the caller frees them. Length or -errno. */
+ssize_t homefs_load(int dir, const char *name, char **ret_data);
+
+/* SQLite's locks, from its documented file formats. */
+enum {
+	SQLITE_PENDING_BYTE = 0x40000000, /* each connection read-locks it before it begins */
+	SQLITE_SHARED_FIRST = SQLITE_PENDING_BYTE + 2,
+	SQLITE_SHARED_SIZE = 510,
+	SQLITE_INDEX_FIRST = 120, /* in NAME-shm: 8 bytes for transactions, then the next one */
+	SQLITE_INDEX_USERS = 128,
+};
+
+bool sqlite_is_index(const char *path);
+/* NAME-journal, NAME-wal or NAME-shm */
+bool sqlite_is_side_file(const char *path);
+/* Is this record lock on PATH one of SQLite's? LEN 0 means up to the end. */
+bool sqlite_is_lock(const char *path, uint64_t start, uint64_t len);
+
+#endif

@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Mounts the data directories of a job's home node (migrate/files/homefs/homefs.h) in cfs-job. */
+#ifndef CFS_MIGRATE_JOB_DIRS_H
+#define CFS_MIGRATE_JOB_DIRS_H
+
+/*
+ * LAYERS are still mounted on /tmp, and have HOMEFS_DIRS. FS is the filesystem, mounted nowhere
+ * yet; or -1 if the job is at home, where it gets the node's own directories. 0 or -errno.
+ */
+int job_dirs_mount(int layers, int fs);
+
+#endif

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The second thread. It makes the calls for which the kernel may first send requests to the main
+ * thread: dropping cached pages, and waking inotify watches.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <pthread.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/cleanup.h"
+#include "common/log.h"
+#include "migrate/files/homefs/fs.h"
+
+#define BACKLOG_MAX 8192 /* bytes of the pipe; the rest is for notices that cannot wait */
+
+struct notice {
+	fuse_ino_t ino; /* 0: none */
+	fuse_req_t req;
+	char *path; /* allocated */
+};
+
+struct notifier {
+	struct homefs *fs;
+	int pipe;
+};
+
+/* The kernel reports a new modification time as IN_MODIFY. op_setattr() ignores this thread. */
+static void touch(pid_t job, const char *path)
+{
+	const struct timespec times[2] = { { .tv_nsec = UTIME_OMIT }, { .tv_nsec = UTIME_NOW } };
+	_cleanup_close_ int root = private_root(job), at = private_open(root, path, O_PATH);
+
+	if (at >= 0)
+		utimensat(at, "", times, AT_EMPTY_PATH);
+}
+
+static void *run(void *arg)
+{
+	_cleanup_free_ struct notifier *self = arg;
+	struct notice n;
+
+	self->fs->notifier = gettid();
+	while (read(self->pipe, &n, sizeof(n)) == sizeof(n)) {
+		if (n.ino)
+			fuse_lowlevel_notify_inval_inode(self->fs->session, n.ino, 0, 0);
+		if (n.req)
+			fuse_reply_err(n.req, 0);
+		if (n.path)
+			touch(self->fs->job, n.path);
+		free(n.path);
+	}
+	close(self->pipe);
+	return NULL;
+}
+
+int notify_start(struct homefs *fs)
+{
+	_cleanup_free_ struct notifier *self = malloc(sizeof(*self));
+	int ends[2], r;
+
+	if (!self || pipe2(ends, O_CLOEXEC))
+		return -errno;
+	*self = (struct notifier){ fs, ends[0] };
+	r = pthread_create(&fs->notify_thread, NULL, run, self);
+	if (r) {
+		close(ends[0]);
+		close(ends[1]);
+		return -r;
+	}
+	self = NULL;
+	fs->notices = ends[1];
+	return 0;
+}
+
+void notify_stop(struct homefs *fs)
+{
+	close(fs->notices);
+	pthread_join(fs->notify_thread, NULL);
+}
+
+static bool post(const struct homefs *fs, struct notice n)
+{
+	return write(fs->notices, &n, sizeof(n)) == sizeof(n);
+}
+
+void notify_invalidate(struct homefs *fs, const struct node *n, fuse_req_t req)
+{
+	if (!post(fs, (struct notice){ .ino = (uintptr_t)n, .req = req }) && req)
+		fuse_reply_err(req, EIO);
+}
+
+void notify_user(const struct homefs *fs, const char *fmt, ...)
+{
+	_cleanup_close_ int notes = openat(fs->layers, HOMEFS_NOTES,
+					   O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+	char text[1024];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	log_warn("home", "the job of cfs-job %d: %s", fs->job, text);
+	if (notes >= 0)
+		dprintf(notes, "%s\n", text);
+}
+
+bool notify_watchers(struct homefs *fs, const struct node *n)
+{
+	int backlog = 0;
+	char *path;
+
+	if (ioctl(fs->notices, FIONREAD, &backlog) || backlog > BACKLOG_MAX)
+		return false;
+	path = strdup(n->path);
+	if (path && post(fs, (struct notice){ .path = path }))
+		return true; /* NOLINT(clang-analyzer-unix.Malloc): the thread frees it */
+	free(path);
+	return false;
+}

@@ -1,0 +1,214 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/files/homefs/serve.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <utlist.h>
+
+#include "common/cleanup.h"
+#include "migrate/files/homefs/fs.h"
+
+enum { TICK_MS = 500, LOCK_RETRY_MS = 20, RESTORE_POLL_MS = 10 };
+enum { WATCHED_PER_TICK = 64 };
+
+static void op_init(void *fs, struct fuse_conn_info *conn)
+{
+	(void)fs;
+	/* Home applies the umask, or the directory's default ACL in its place. */
+	conn->want |= conn->capable & FUSE_CAP_DONT_MASK;
+	conn->want &= ~(unsigned)(FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_SPLICE_READ);
+	conn->max_write = FILE_DATA_MAX;
+}
+
+static void check_restored(struct homefs *fs)
+{
+	if (!fs->is_restoring || homefs_has(fs->layers, HOMEFS_RESTORING))
+		return;
+	fs->is_restoring = false;
+	copies_load_wanted(fs);
+	locks_guard_databases(fs);
+}
+
+static void probe(struct homefs *fs)
+{
+	struct answer a;
+
+	if (fs->is_offline)
+		offline_try_leave(fs);
+	else
+		backend_call(fs, (struct msg_home_file_req){ .op = FILE_STAT, .path = "tmp" }, &a);
+}
+
+static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg,
+		     struct fuse_file_info *fi, unsigned flags, const void *in, size_t in_size,
+		     size_t out_size)
+{
+	struct homefs *fs = homefs_of(req);
+	struct homefs_lock_query q;
+	int r = 0;
+
+	(void)ino;
+	(void)arg;
+	(void)flags;
+	switch (fuse_req_ctx(req)->uid ? 0 : cmd) {
+	case HOMEFS_IOCTL_PROBE:
+		probe(fs);
+		break;
+	case HOMEFS_IOCTL_WANTED:
+		r = copies_store_wanted(fs);
+		break;
+	case HOMEFS_IOCTL_RETURN:
+		r = offline_return_shm(fs);
+		break;
+	case HOMEFS_IOCTL_COPIED:
+		if (fs->copied_req)
+			fuse_reply_ioctl(fs->copied_req, 0, NULL, 0);
+		fs->copied_req = req;
+		return;
+	case HOMEFS_IOCTL_LOCK:
+		r = in_size == sizeof(q) && fi->fh ? 0 : -EINVAL;
+		r = r ? r : locks_query(open_file_of(fi), memcpy(&q, in, sizeof(q)));
+		break;
+	case HOMEFS_IOCTL_OPENED:
+		r = fi->fh ? locks_database_opened(fs, open_file_of(fi)) : -ENODATA;
+		break;
+	default:
+		r = -ENOTTY;
+	}
+	if (r < 0)
+		fuse_reply_err(req, -r);
+	else
+		fuse_reply_ioctl(req, r, &q, cmd == HOMEFS_IOCTL_LOCK ? out_size : 0);
+}
+
+/*
+ * The home node reports no changes, so the open files are polled in turn: for `tail -f`, for their
+ * copies, and to notice a lost connection while the job holds locks.
+ */
+static void poll_open_files(struct homefs *fs)
+{
+	unsigned seen = 0, polled = 0;
+	struct answer a;
+	struct node *n;
+
+	DL_FOREACH(fs->nodes, n) {
+		if (n->files && !fs->is_offline && seen++ >= fs->poll_from &&
+		    polled < WATCHED_PER_TICK) {
+			polled++;
+			backend_call_on(fs, n, NULL, (struct msg_home_file_req){ .op = FILE_STAT },
+					&a);
+		}
+		if (n->files && n->old_path && !fs->is_offline)
+			names_recover(fs, n);
+		if (n->has_news && (!n->files || !n->path || notify_watchers(fs, n)))
+			n->has_news = false;
+	}
+	fs->poll_from = fs->poll_from + polled < seen ? fs->poll_from + polled : 0;
+}
+
+static void tick(struct homefs *fs)
+{
+	if (fs->is_restoring)
+		return;
+	fs->may_fetch = true;
+	if (!fs->is_offline)
+		poll_open_files(fs);
+	else if (now_ms() >= fs->merge_due_ms)
+		offline_try_leave(fs);
+}
+
+/* Returns how long the loop may sleep. */
+static int work(struct homefs *fs, uint64_t *tick_ms)
+{
+	check_restored(fs);
+	locks_retry(fs);
+	if (now_ms() >= *tick_ms) {
+		tick(fs);
+		*tick_ms = now_ms() + TICK_MS;
+	}
+	if (copies_step(fs))
+		return 0;
+	if (fs->copied_req)
+		fuse_reply_ioctl(TAKE_PTR(fs->copied_req), 0, NULL, 0);
+	return fs->is_restoring ? RESTORE_POLL_MS : fs->waiters ? LOCK_RETRY_MS : TICK_MS;
+}
+
+static void run(struct homefs *fs)
+{
+	struct fuse_buf buf = { 0 };
+	uint64_t tick_ms = 0;
+	int r;
+
+	/* The job is not stopped yet, so the handshake costs it nothing. */
+	if (!fs->is_offline)
+		backend_recover(fs);
+	do {
+		home_link_wait_for(fs->link, fuse_session_fd(fs->session), work(fs, &tick_ms));
+		r = fuse_session_receive_buf(fs->session, &buf);
+		check_restored(fs);
+		if (r > 0)
+			fuse_session_process_buf(fs->session, &buf);
+	} while (r > 0 || r == -EINTR || r == -EAGAIN);
+	free(buf.mem);
+}
+
+static int mount_and_run(struct homefs *fs, int fuse)
+{
+	struct fuse_lowlevel_ops ops = { .init = op_init, .ioctl = op_ioctl };
+	char name[] = "cfs-home", *argv[] = { name, NULL }, path[32];
+	struct fuse_args args = FUSE_ARGS_INIT(1, argv);
+	int r;
+
+	names_add_ops(&ops);
+	files_add_ops(&ops);
+	locks_add_ops(&ops);
+	fs->session = fuse_session_new(&args, &ops, sizeof(ops), fs);
+	fuse_opt_free_args(&args);
+	if (!fs->session)
+		return -ENOMEM;
+	snprintf(path, sizeof(path), "/dev/fd/%d", fuse);
+	r = fuse_session_mount(fs->session, path) ? -EBADF : notify_start(fs);
+	if (!r) {
+		run(fs);
+		notify_stop(fs);
+	}
+	fuse_session_destroy(fs->session);
+	return r;
+}
+
+int homefs_serve(const struct homefs_conf *conf)
+{
+	static const struct recovery_ops recovery = {
+		.retake_locks = locks_retake,
+		.enter_offline = offline_enter,
+		.try_leave_offline = offline_try_leave,
+	};
+	struct homefs fs = {
+		.recovery = &recovery,
+		.origin = conf->origin,
+		.link = conf->link,
+		.node_name = conf->node_name,
+		.job = conf->job,
+		.layers = conf->layers,
+		.is_restoring = true,
+		.is_offline = homefs_has(conf->layers, HOMEFS_OFFLINE),
+	};
+	struct answer a;
+	int r = data_dirs_load(fs.layers, &fs.dirs);
+
+	wire_writer_init(&fs.local_answer);
+	wire_writer_init(&fs.caller);
+	if (fs.is_offline)
+		home_link_give_up(fs.link);
+	r = r ? r : backend_ask_copies(&fs, (struct msg_home_file_req){ .op = FILE_HELLO }, &a);
+	r = r ? r : nodes_init(&fs);
+	r = r ? r : mount_and_run(&fs, conf->fuse);
+	nodes_release(&fs);
+	file_server_release(&fs.local);
+	wire_writer_release(&fs.local_answer);
+	wire_writer_release(&fs.caller);
+	free(fs.wanted);
+	return r;
+}

@@ -1,0 +1,394 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/files/lock_mirror.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <sys/timerfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "common/log.h"
+#include "common/nsec.h"
+#include "common/unix.h"
+#include "migrate/process/held_locks.h"
+#include "migrate/process/rights.h"
+#include "migrate/process/tree.h"
+
+#define MS UINT64_C(1000000)
+#define PAUSE_MIN_NS (100 * MS)
+#define PAUSE_MAX_NS (1000 * MS)
+#define PAUSE_PER_SCAN 100 /* A job with many descriptors is polled less often. */
+#define RENEW_NS (1000 * MS) /* Home loses the locks with the connection. */
+#define RELEASE_WAIT_MS 2000
+#define LOCK_FILE_MAX 4096 /* A larger file holds data, and must not appear empty at home. */
+/* A job that has just released the lock on another node may still have it at home. */
+#define REFUSALS_TO_REPORT 3
+
+struct mirrored {
+	uint32_t id; /* 0: the slot is free */
+	struct held fd; /* a descriptor that holds the lock */
+	struct held_lock lock;
+	bool is_seen; /* in the current scan */
+	bool is_new; /* seen in one scan only */
+	bool is_created; /* the file at home was made for it */
+	bool is_reported;
+	unsigned refusals;
+	uint64_t due_ns;
+	int pin; /* While home has the lock, the job's file: so the plan refuses a move. Else -1. */
+};
+
+struct mirror {
+	int root, layers;
+	uint64_t homefs; /* the device of the job's data directories; 0: it has overlays */
+	struct private_base *base;
+	struct home_link *link;
+	uint32_t last_id;
+	bool is_full;
+	struct mirrored v[HOME_LOCKS_MAX];
+};
+
+#define FOREACH_LOCK(m, l) for (struct mirrored *l = (m)->v; l < (m)->v + HOME_LOCKS_MAX; l++)
+
+static uint64_t clock_ns(clockid_t clock)
+{
+	struct timespec ts;
+
+	clock_gettime(clock, &ts);
+	return nsec_of(ts);
+}
+
+/* ---- the job's locks ---- */
+
+static bool is_same_lock(const struct mirrored *l, const struct held *fd,
+			 const struct held_lock *lock)
+{
+	return l->fd.ino == fd->ino && !strcmp(l->fd.link, fd->link) &&
+	       l->lock.is_flock == lock->is_flock && l->lock.is_exclusive == lock->is_exclusive &&
+	       l->lock.len == lock->len;
+}
+
+/* A lock on an inner range guards contents, of which the job has its own copy. */
+static int note_lock(void *ctx, const struct held *fd, const struct held_lock *lock)
+{
+	struct mirror *m = ctx;
+	struct mirrored *spare = NULL;
+
+	if (lock->start)
+		return 0;
+	FOREACH_LOCK(m, l) {
+		if (!l->id) {
+			spare = l;
+		} else if (is_same_lock(l, fd, lock)) {
+			if (!l->is_seen)
+				l->fd = *fd;
+			l->is_seen = true;
+			return 0;
+		}
+	}
+	if (spare)
+		*spare = (struct mirrored){ .id = ++m->last_id,
+					    .fd = *fd,
+					    .lock = *lock,
+					    .is_seen = true,
+					    .is_new = true,
+					    .pin = -1 };
+	else if (!m->is_full)
+		log_warn("home",
+			 "process %d: only %d locks of a job apply on its home node; keep the lock "
+			 "files on /cluster",
+			 fd->pid, HOME_LOCKS_MAX);
+	m->is_full |= !spare;
+	return 0;
+}
+
+static bool is_private(const struct mirror *m, const struct held *fd)
+{
+	const char *dir = private_dirs[private_dir_of(fd->link + 1)];
+	struct stat st;
+
+	return !fstatat(m->layers, dir, &st, 0) && !fstatat(m->root, dir, &st, 0) &&
+	       st.st_dev == fd->dev;
+}
+
+static int is_any(void *ctx, const struct held *fd, const struct held_lock *lock)
+{
+	(void)ctx;
+	(void)fd;
+	(void)lock;
+	return true;
+}
+
+/* In data directories the kernel keeps only the locks of directories and FIFOs. */
+static bool may_be_mirrored(const struct mirror *m, pid_t pid, int fd, const char *path)
+{
+	if (m->homefs)
+		return held_locks(&(struct held){ .pid = pid, .fd = fd }, is_any, NULL);
+	return private_dir_of(path + 1) >= 0;
+}
+
+/* The names come first, since a stat(2) of other files could wait for a server. */
+static void scan_process(struct mirror *m, pid_t pid)
+{
+	char path[PATH_MAX];
+	struct dirent *e;
+	DIR *d;
+
+	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
+	d = opendir(path);
+	while (d && (e = readdir(d))) {
+		ssize_t n = readlinkat(dirfd(d), e->d_name, path, sizeof(path) - 1);
+		struct held fd;
+
+		path[MAX(n, 0)] = 0;
+		if (path[0] == '/' && may_be_mirrored(m, pid, atoi(e->d_name), path) &&
+		    held_fd(pid, atoi(e->d_name), &fd) && fd.has_advisory_lock && fd.nlink &&
+		    !strcmp(fd.link, path) &&
+		    (m->homefs ? fd.dev == m->homefs : is_private(m, &fd)))
+			held_locks(&fd, note_lock, m);
+	}
+	if (d)
+		closedir(d);
+}
+
+static void scan_job(struct mirror *m, pid_t job)
+{
+	struct tree t;
+
+	tree_init(&t);
+	for (size_t i = 1, nr = tree_read(&t, job) ? 0 : t.nr; i < nr; i++)
+		scan_process(m, t.procs[i].pid);
+	tree_release(&t);
+}
+
+/* A scan misses a lock that passes from one process or descriptor to another just then. */
+static void scan(struct mirror *m, pid_t job)
+{
+	bool has_lost = false;
+
+	FOREACH_LOCK(m, l)
+		l->is_seen = l->is_new = false;
+	scan_job(m, job);
+	FOREACH_LOCK(m, l)
+		has_lost |= l->id && !l->is_seen;
+	if (has_lost)
+		scan_job(m, job);
+}
+
+static bool is_still_held(const struct mirrored *l)
+{
+	struct held now;
+
+	return held_fd(l->fd.pid, l->fd.fd, &now) && now.has_advisory_lock &&
+	       now.ino == l->fd.ino && !strcmp(now.link, l->fd.link);
+}
+
+/* ---- lock files that home lacks ---- */
+
+/* The base learns of the file, so the merge fills it or removes it. */
+static int create_at_home(struct mirror *m, struct mirrored *l)
+{
+	const struct msg_home_create_req req = { .path = l->fd.link + 1, .mode = l->fd.mode };
+	_cleanup_close_ int base_lock = private_base_lock(m->layers);
+	const struct wire_pfile *known;
+	struct private_version own;
+	struct wire_reader rd;
+	struct wire_pfile home;
+	int r = base_lock < 0 ? base_lock : private_base_follow(m->base);
+
+	if (r)
+		return r;
+	known = private_find(m->base->files, req.path);
+	if (!is_still_held(l) || (known && known->is_log) ||
+	    private_look(m->layers, req.path, &own))
+		return -ENOENT;
+	r = home_link_call(m->link, MSG_home_create, &req, &rd);
+	r = r ? r : wire_get_pfile(&rd, &home);
+	if (r)
+		return r == -EEXIST ? 0 : r;
+	l->is_created = true;
+	home.mark = private_mark(&home, 0);
+	return private_base_note(m->base, &home);
+}
+
+/* The job has removed or renamed its file. Home's would stay until the job ends. */
+static void remove_at_home(struct mirror *m, const char *path)
+{
+	_cleanup_close_ int base_lock = -1;
+	struct msg_home_put_req req = { .now = { .path = path, .link = "" } };
+	const struct wire_pfile *known;
+	struct private_version own;
+	struct wire_reader rd;
+
+	if (!private_look(m->layers, path, &own) && !S_ISCHR(own.f.mode))
+		return;
+	base_lock = private_base_lock(m->layers);
+	if (base_lock < 0 || private_base_follow(m->base))
+		return;
+	known = private_find(m->base->files, path);
+	if (!known || known->size)
+		return;
+	req.base = *known;
+	if (!home_link_call(m->link, MSG_home_put, &req, &rd))
+		private_base_note(m->base, &req.now);
+}
+
+/* ---- home's locks ---- */
+
+/* The descriptor is the user's, so a child writes with the user's rights, and cannot hang. */
+static void tell_user(const struct mirror *m, pid_t pid, const char *text)
+{
+	const struct wire_origin *o = &m->base->origin;
+	_cleanup_close_ int fd = -1;
+	struct held err;
+	pid_t child;
+
+	if (!held_fd(pid, STDERR_FILENO, &err) ||
+	    (S_ISREG(err.mode) && (err.flags & O_ACCMODE) != O_WRONLY))
+		return;
+	fd = held_dup(&err);
+	child = fd < 0 ? -1 : fork();
+	if (!child) {
+		alarm(1);
+		_exit(rights_become(&(struct rights){ o->uid, o->gid, o->groups }) ||
+		      dprintf(fd, "cfs: %s\n", text) < 0);
+	}
+	if (child > 0)
+		waitpid(child, NULL, 0);
+}
+
+static void report(const struct mirror *m, struct mirrored *l, int error)
+{
+	char text[ESCAPE_SIZE(PATH_MAX) + 256];
+
+	snprintf(text, sizeof(text),
+		 "the lock on %s does not exclude processes on the home node: %s; "
+		 "keep the lock file on /cluster",
+		 ESCAPED_PATH(l->fd.link),
+		 error == -EAGAIN ? "another process holds it there" :
+		 error == -ENOSYS ? "that node runs an older version" :
+				    strerror(-error));
+	log_warn("home", "process %d: %s", l->fd.pid, text);
+	if (error == -EAGAIN || (m->homefs && error != -EHOSTUNREACH))
+		tell_user(m, l->fd.pid, text);
+	l->is_reported = true;
+}
+
+static int ask_home(struct mirror *m, const struct mirrored *l)
+{
+	const struct msg_home_lock_req req = {
+		.id = l->id,
+		.path = l->fd.link + 1,
+		.flags = (l->lock.is_flock ? HOME_LOCK_FLOCK : 0) |
+			 (l->lock.is_exclusive ? HOME_LOCK_EXCLUSIVE : 0),
+		.len = l->lock.len,
+	};
+	struct wire_reader rd;
+
+	return home_link_call(m->link, MSG_home_lock, &req, &rd);
+}
+
+static void take(struct mirror *m, struct mirrored *l)
+{
+	int r = ask_home(m, l);
+	char path[64];
+
+	/* A lock that is gone by the next scan is not worth a file. */
+	if (r == -ENOENT && l->is_new)
+		return;
+	if (r == -ENOENT && S_ISREG(l->fd.mode) && l->fd.size <= LOCK_FILE_MAX) {
+		r = create_at_home(m, l);
+		r = r ? r : ask_home(m, l);
+	}
+	held_path(&l->fd, path, sizeof(path));
+	if (!r && l->pin < 0)
+		l->pin = open(path, O_PATH | O_CLOEXEC);
+	if (r && l->pin >= 0)
+		close(TAKE_FD(l->pin));
+	l->due_ns = r == -EAGAIN ? 0 : clock_ns(CLOCK_MONOTONIC) + RENEW_NS;
+	/* Nobody at home can lock a file that is not there. */
+	l->refusals = r && r != -ENOENT && r != -ENOTDIR ? l->refusals + 1 : 0;
+	if (l->refusals >= REFUSALS_TO_REPORT && !l->is_reported && is_still_held(l))
+		report(m, l, r);
+}
+
+static void drop(struct mirror *m, struct mirrored *l)
+{
+	struct wire_reader rd;
+
+	if (l->is_created)
+		remove_at_home(m, l->fd.link + 1);
+	home_link_call(m->link, MSG_home_unlock, &(struct msg_home_unlock_req){ l->id }, &rd);
+	cleanup_close_p(&l->pin);
+	l->id = 0;
+}
+
+/* BUSY is the layers' directory, which is locked for as long as home may hold a lock. */
+static void update_home(struct mirror *m, int busy)
+{
+	bool has_locks = false;
+
+	FOREACH_LOCK(m, l) {
+		if (l->id && !l->is_seen)
+			drop(m, l);
+		has_locks |= l->id != 0;
+	}
+	flock(busy, has_locks ? LOCK_SH : LOCK_UN);
+	FOREACH_LOCK(m, l)
+		if (l->id && l->due_ns <= clock_ns(CLOCK_MONOTONIC))
+			take(m, l);
+}
+
+int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_base *base,
+		      struct home_link *link)
+{
+	_cleanup_close_ int pidfd = unix_pidfd_open(job), root = private_root(job);
+	_cleanup_close_ int busy = openat(layers, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	_cleanup_close_ int timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
+	_cleanup_free_ struct mirror *m = calloc(1, sizeof(*m));
+
+	if (pidfd < 0 || root < 0)
+		return 0; /* The job has ended. */
+	if (busy < 0 || timer < 0 || !m)
+		return -errno;
+	m->root = root;
+	m->homefs = homefs;
+	m->layers = layers;
+	m->base = base;
+	m->link = link;
+	/* After the job's end, home releases the locks with the connection. */
+	while (poll(&(struct pollfd){ .fd = pidfd, .events = POLLIN }, 1, 0) <= 0) {
+		uint64_t start_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID), pause_ns;
+		struct itimerspec pause = { 0 };
+
+		scan(m, job);
+		pause_ns = PAUSE_PER_SCAN * (clock_ns(CLOCK_THREAD_CPUTIME_ID) - start_ns);
+		pause_ns = MIN(MAX(pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
+		update_home(m, busy);
+		pause.it_value = nsec_to_timespec(pause_ns);
+		timerfd_settime(timer, 0, &pause, NULL);
+		home_link_wait(link, timer);
+	}
+	return 0;
+}
+
+void lock_mirror_await_release(int layers)
+{
+	_cleanup_close_ int busy = openat(layers, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	/* Children that outlive the first process may keep their locks. */
+	for (int ms = 0; busy >= 0 && ms < RELEASE_WAIT_MS; ms += 10) {
+		if (!flock(busy, LOCK_EX | LOCK_NB))
+			return;
+		usleep(10000);
+	}
+}

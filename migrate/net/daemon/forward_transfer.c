@@ -1,0 +1,439 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The transfer that brings packets to the sockets of a moved tree (docs/design/sockets.md). It
+ * starts the job's gateway and the tunnel of the new stay, and tells them the steps of the move.
+ */
+#include "migrate/net/daemon/forward_transfer.h"
+
+#include <errno.h>
+#include <linux/capability.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/cleanup.h"
+#include "common/proc.h"
+#include "migrate/net/forward/tap.h"
+#include "migrate/net/guest/guest_net.h"
+#include "common/net/inet_diag.h"
+#include "migrate/net/daemon/forward_service.h"
+#include "migrate/move/source_internal.h"
+#include "migrate/move/target_internal.h"
+#include "common/net/netns.h"
+#include "wire/errors.h"
+
+enum { PREPARE_TIMEOUT_MS = 60000 };
+
+struct forward_source {
+	bool is_first; /* the sockets are in this node's own network */
+	bool is_prepared; /* the gateway and the target know of the move */
+	bool has_udp;
+	uint64_t gateway;
+	uint32_t gateway_node;
+	enum forward_role role; /* with `id`: the process on this node that takes the steps */
+	uint64_t id;
+	enum forward_step step; /* to be told once the target is prepared; STEP_OPEN: none */
+	struct wire_writer sockets;
+	void (*next)(struct source *s);
+};
+
+/* ---- which trees ---- */
+
+/* Returns false for a job with an address of its own. */
+static bool find_gateway(const struct service *svc, const struct guest *g,
+			 struct forward_source *fs)
+{
+	struct forward_record rec;
+
+	if (!g || !netns_is_other(g->job.root)) {
+		*fs = (struct forward_source){ .is_first = true,
+					       .gateway_node = svc->conf.node_id,
+					       .role = FORWARD_GATEWAY };
+		return true;
+	}
+	if (!forward_find(svc, g, &rec))
+		return false;
+	*fs = (struct forward_source){ .gateway = rec.gateway,
+				       .gateway_node = rec.node,
+				       .role = FORWARD_TUNNEL,
+				       .id = rec.stay };
+	return true;
+}
+
+static void add_dependencies(struct service *svc, const struct source_params *p,
+			     const struct tree *tree)
+{
+	_cleanup_inet_sockets_ struct inet_sockets sockets = { 0 };
+	struct forward_source fs;
+
+	if (!find_gateway(svc, p->guest, &fs) || inet_sockets_list(&sockets, tree->procs[0].pid))
+		return;
+	/* Those without a peer first: the list is cut short, and they say more. */
+	for (int connections = 0; connections <= 1; connections++)
+		for (size_t i = 0; i < sockets.nr; i++)
+			if ((sockets.v[i].key.peer.port != 0) == connections)
+				depends_add(p->depends, "socket", fs.gateway_node, "%s%s",
+					    INET_KEY_TEXT(&sockets.v[i].key),
+					    sockets.v[i].state == TCP_LISTEN ? " listening" : "");
+	if (!sockets.nr && !fs.is_first && !p->dry)
+		depends_add(p->depends, "socket", fs.gateway_node, "any that it opens");
+}
+
+/* Returns whether the tree has sockets that can be forwarded. */
+static bool check_sockets(struct source *s, const struct forward_source *fs,
+			  const struct inet_sockets *sockets)
+{
+	const struct inet_socket *first = sockets->v;
+
+	if (sockets->nr && !fs->is_first && !s->whole)
+		source_fail(s, -EOPNOTSUPP,
+			    "socket fd %d of %d %s: %s forwards it for the whole job, so move the "
+			    "job's first process",
+			    first->fd, first->pid, INET_KEY_TEXT(&first->key),
+			    service_node_name(s->svc, fs->gateway_node));
+	else if (sockets->nr && !transfer_is_at_target(s, TRANSFER_forward))
+		source_fail(s, -EOPNOTSUPP,
+			    "socket fd %d of %d %s: the target cannot take sockets, so upgrade CFS "
+			    "there",
+			    first->fd, first->pid, INET_KEY_TEXT(&first->key));
+	return sockets->nr && !s->error;
+}
+
+static bool has_sockets(struct source *s, const struct forward_source *fs)
+{
+	_cleanup_inet_sockets_ struct inet_sockets sockets = { 0 };
+
+	return !inet_sockets_list(&sockets, s->p.root) && check_sockets(s, fs, &sockets);
+}
+
+/* ---- the source ---- */
+
+static struct forward_source *state_of(const struct source *s)
+{
+	return s->transfers.state[TRANSFER_forward];
+}
+
+static void check(struct source *s)
+{
+	struct forward_source found, *fs;
+
+	if (s->p.save || !find_gateway(s->svc, s->p.guest, &found))
+		return;
+	fs = malloc(sizeof(*fs));
+	if (!fs) {
+		source_fail(s, -ENOMEM, "out of memory");
+		return;
+	}
+	*fs = found;
+	if (fs->is_first)
+		fs->gateway = fs->id = s->rec.move;
+	s->transfers.state[TRANSFER_forward] = fs;
+	has_sockets(s, fs);
+}
+
+static void tell(struct source *s, enum forward_step step, void (*done)(void *s, int status))
+{
+	const struct forward_source *fs = state_of(s);
+	const struct msg_forward_step_req req = { (uint8_t)step,       s->rec.move,
+						  s->p.target,	       s->moves + 1,
+						  (uint32_t)s->p.root, blob_of(&fs->sockets) };
+	int r = s->error ? s->error : forward_call(s->svc, fs->role, fs->id, &req, done, s);
+
+	if (r)
+		done(s, r);
+}
+
+static void told(void *ctx, int status)
+{
+	struct source *s = ctx;
+	const struct forward_source *fs = state_of(s);
+
+	if (status)
+		source_fail(s, -EOPNOTSUPP,
+			    "socket: %s cannot forward the packets of the process: %s",
+			    service_node_name(s->svc, fs->gateway_node), wire_error_text(status));
+	fs->next(s);
+}
+
+static void tell_step(struct source *s)
+{
+	const struct forward_source *fs = state_of(s);
+
+	if (fs->step == STEP_OPEN)
+		fs->next(s);
+	else
+		tell(s, fs->step, told);
+}
+
+static void target_prepared(void *ctx, int status, const void *rep)
+{
+	struct source *s = ctx;
+
+	(void)rep;
+	if (status)
+		source_fail(s, -EOPNOTSUPP,
+			    "socket: %s cannot set up the network of the process, see its log: %s",
+			    service_node_name(s->svc, s->p.target), wire_error_text(status));
+	state_of(s)->is_prepared = !status;
+	tell_step(s);
+}
+
+static void prepare_target(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct source *s = ctx;
+	const struct forward_source *fs = state_of(s);
+	const struct msg_forward_prepare_req req = { s->rec.move, fs->gateway, fs->gateway_node };
+
+	if (!status)
+		status = rpc_call(conn, MSG_forward_prepare, &req, PREPARE_TIMEOUT_MS,
+				  target_prepared, s);
+	if (status)
+		target_prepared(s, status, NULL);
+}
+
+static void opened(void *ctx, int status)
+{
+	struct source *s = ctx;
+
+	if (status)
+		told(s, status);
+	else
+		service_connect(s->svc, s->p.target, prepare_target, s);
+}
+
+static int start_gateway(struct source *s)
+{
+	struct forward_record rec = { FORWARD_GATEWAY, .gateway = s->rec.move, s->rec.move,
+				      s->p.target,     s->moves + 1,	       .init = s->p.root };
+	struct proc_status status;
+	int r = proc_status_read(s->p.root, &status);
+
+	if (r)
+		return r;
+	snprintf(rec.job, sizeof(rec.job), "%s", s->job);
+	rec.uid = status.uid[PROC_ID_REAL];
+	rec.gid = status.gid[PROC_ID_REAL];
+	rec.may_bind_low = status.cap_permitted >> CAP_NET_BIND_SERVICE & 1;
+	return forward_start(s->svc, &rec);
+}
+
+static void proceed(struct source *s, enum forward_step step, void (*next)(struct source *s))
+{
+	struct forward_source *fs = state_of(s);
+	int r;
+
+	fs->step = step;
+	fs->next = next;
+	if (fs->is_prepared) {
+		tell_step(s);
+		return;
+	}
+	r = fs->is_first ? start_gateway(s) : 0;
+	if (r)
+		told(s, r);
+	else
+		tell(s, STEP_OPEN, opened);
+}
+
+static void prepare(struct source *s)
+{
+	const struct forward_source *fs = state_of(s);
+
+	if (!fs || !has_sockets(s, fs))
+		return;
+	source_stage_hold(s);
+	proceed(s, STEP_OPEN, source_stage_release);
+}
+
+struct listing {
+	const struct inet_sockets *sockets;
+	struct wire_writer *w;
+	bool is_first;
+	struct port_set ports; /* of the tree */
+};
+
+static void add_staying(void *ctx, const struct inet_entry *e)
+{
+	struct listing *l = ctx;
+
+	if (e->key.peer.port && (!l->is_first || port_set_has(&l->ports, e->key.local.port)) &&
+	    !inet_sockets_find(l->sockets, e->inode))
+		socket_entry_put(l->w, &e->key, SOCKET_STAYING);
+}
+
+static int list_sockets(struct listing *l, enum forward_step step, int diag)
+{
+	l->w->len = 0;
+	for (size_t i = 0; i < l->sockets->nr; i++) {
+		const struct inet_socket *socket = &l->sockets->v[i];
+		bool is_closed = socket->key.protocol == IPPROTO_TCP && socket->state == TCP_CLOSE;
+
+		port_set_add(&l->ports, socket->key.local.port);
+		if (step == STEP_STOP || socket->state == TCP_LISTEN)
+			socket_entry_put(l->w, &socket->key,
+					 is_closed ? SOCKET_CLOSED : SOCKET_ACTIVE);
+	}
+	if (step != STEP_STOP || l->w->err)
+		return l->w->err;
+	return inet_diag_each(diag, IPPROTO_TCP, INET_STATES_CONNECTED, add_staying, l);
+}
+
+void forward_before_lock(struct source *s, enum forward_step step,
+			 const struct inet_sockets *sockets, int diag,
+			 void (*next)(struct source *s))
+{
+	struct forward_source *fs = state_of(s);
+	int r;
+
+	if (!fs || !check_sockets(s, fs, sockets)) {
+		next(s);
+		return;
+	}
+	r = list_sockets(&(struct listing){ sockets, &fs->sockets, fs->is_first,
+					    .ports = { { 0 } } },
+			 step, diag);
+	if (r)
+		source_fail(s, r, "cannot list the sockets of the process: %s", strerror(-r));
+	for (size_t i = 0; i < sockets->nr && step == STEP_STOP; i++)
+		fs->has_udp |= sockets->v[i].key.protocol == IPPROTO_UDP;
+	proceed(s, step, next);
+}
+
+bool forward_takes_datagrams(const struct source *s)
+{
+	return state_of(s) && state_of(s)->is_first;
+}
+
+/* Not earlier, because the plan would take the gateway for a process that shares the sockets. */
+static void dumped(struct source *s)
+{
+	struct forward_source *fs = state_of(s);
+
+	if (!fs || !fs->is_first || !fs->has_udp)
+		return;
+	fs->sockets.len = 0;
+	source_stage_hold(s);
+	proceed(s, STEP_TAKE, source_stage_release);
+}
+
+/* After a restart this does not know which process was told, and the other one does not exist. */
+static void stays(struct source *s)
+{
+	const struct msg_forward_step_req step = { .step = STEP_ABORT, .move = s->rec.move };
+	struct forward_record rec;
+
+	if (forward_find(s->svc, guest_by_id(s->svc, s->job), &rec))
+		forward_call(s->svc, FORWARD_TUNNEL, rec.stay, &step, NULL, NULL);
+	forward_call(s->svc, FORWARD_GATEWAY, s->rec.move, &step, NULL, NULL);
+}
+
+static void release_source(struct source *s)
+{
+	struct forward_source *fs = state_of(s);
+
+	if (fs)
+		wire_writer_release(&fs->sockets);
+	free(fs);
+}
+
+/* ---- the target ---- */
+
+struct preparation {
+	struct target *t;
+	struct rpc_req *rq;
+	struct forward_record rec;
+};
+
+static void prepared(void *ctx, int status)
+{
+	struct preparation *p = ctx;
+
+	rpc_reply(p->rq, status, NULL);
+	target_unpend(p->t);
+	free(p);
+}
+
+static void entered(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	const struct msg_forward_step_req step = { .step = STEP_READY };
+	struct preparation *p = ctx;
+
+	(void)rep;
+	(void)fd;
+	status = status ? status : forward_start(p->t->svc, &p->rec);
+	status = status ? status :
+			  forward_call(p->t->svc, FORWARD_TUNNEL, p->rec.stay, &step, prepared, p);
+	if (status)
+		prepared(p, status);
+}
+
+static void on_prepare(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_forward_prepare_req *req = msg;
+	struct target *t = target_by_move(ctx, req->move);
+	struct preparation *p;
+	int r;
+
+	if (!t || !t->guest || t->state != TARGET_RECEIVING ||
+	    t->source != rpc_conn_peer(conn)->node_id) {
+		rpc_reply(rq, -ESRCH, NULL);
+		return;
+	}
+	p = malloc(sizeof(*p));
+	if (!p) {
+		rpc_reply(rq, -ENOMEM, NULL);
+		return;
+	}
+	*p = (struct preparation){ t,
+				   rq,
+				   { FORWARD_TUNNEL, .gateway = req->gateway, req->move, req->node,
+				     t->moves, .init = t->guest->job.root } };
+	snprintf(p->rec.job, sizeof(p->rec.job), "%s", t->id);
+	t->pending++;
+	if (req->node == t->svc->conf.node_id) {
+		p->rec.role = FORWARD_RETURN;
+		prepared(p, forward_start(t->svc, &p->rec));
+	} else {
+		_cleanup_close_ int ns = guest_net_new();
+
+		r = ns < 0 ? ns : guest_net_enter(t->guest, ns, 0, entered, p);
+		if (r)
+			prepared(p, r);
+	}
+}
+
+static void resume(struct target *t)
+{
+	const struct msg_forward_step_req step = { .step = STEP_LIVE, .move = t->move };
+	struct forward_record rec;
+
+	if (!forward_find(t->svc, t->guest, &rec))
+		return;
+	if (rec.role == FORWARD_RETURN) {
+		forward_call(t->svc, FORWARD_GATEWAY, rec.gateway, &step, NULL, NULL);
+		forward_record_remove(t->svc->conf.state_dir, &rec);
+		return;
+	}
+	/* A tunnel that has died reads this when it is started again. */
+	rec.is_live = true;
+	forward_record_update(t->svc->conf.state_dir, &rec);
+	forward_call(t->svc, FORWARD_TUNNEL, rec.stay, &step, NULL, NULL);
+}
+
+static void add_handlers(struct service *svc)
+{
+	rpc_handle(svc->rpc, MSG_forward_prepare, on_prepare, svc);
+	forward_service_start(svc);
+}
+
+const struct transfer forward_transfer = {
+	.handlers = add_handlers,
+	.depends = add_dependencies,
+	.source_stage = {
+		[SOURCE_STAGE_CHECK] = check,
+		[SOURCE_STAGE_PREPARE] = prepare,
+		[SOURCE_STAGE_DUMPED] = dumped,
+	},
+	.stays = stays,
+	.source_release = release_source,
+	.target_stage = { [TARGET_STAGE_RESUME] = resume },
+};

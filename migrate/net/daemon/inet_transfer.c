@@ -1,0 +1,496 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The transfer of a tree's TCP and UDP sockets (docs/design/sockets.md). CRIU dumps and restores
+ * them. This file keeps their state from changing meanwhile, and carries what CRIU loses. Other
+ * transfers see to it that packets reach the copy.
+ */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/cleanup.h"
+#include "common/log.h"
+#include "common/proc.h"
+#include "common/net/inet_diag.h"
+#include "migrate/net/inet_lock.h"
+#include "migrate/net/inet_state.h"
+#include "migrate/net/daemon/forward_transfer.h"
+#include "migrate/move/source_internal.h"
+#include "migrate/move/target_internal.h"
+#include "common/net/netns.h"
+
+#define IMAGE "cfs-inet.img"
+#define LOCKS_DIR "locked-sockets"
+
+enum {
+	ACCEPT_WAIT_MS = 5000, /* for the program to accept the connections that wait */
+	HANDSHAKE_WAIT_MS = 500, /* for clients to complete their handshakes */
+	CONNECT_WAIT_MS = 20, /* for the tree's own connects, while it is stopped */
+	POLL_MS = 1,
+};
+
+struct inet_source {
+	struct source *s;
+	struct inet_sockets sockets;
+	int ns, diag;
+	uv_timer_t timer;
+	uint64_t wait_since_ms;
+	const struct inet_socket *with_queue; /* a listener with connections to accept */
+	bool has_handshakes;
+};
+
+static struct inet_source *state_of(const struct source *s)
+{
+	return s->transfers.state[TRANSFER_inet];
+}
+
+/* ---- a note of the locked tree, so that the next cfs-migrated can unlock it ---- */
+
+static void note_path(const struct service *svc, uint64_t move, char ret_path[PATH_MAX])
+{
+	snprintf(ret_path, PATH_MAX, "%s/" LOCKS_DIR "/%016" PRIx64, svc->conf.run_dir, move);
+}
+
+static int note_write(const struct source *s)
+{
+	char path[PATH_MAX], text[64];
+
+	note_path(s->svc, s->rec.move, path);
+	snprintf(text, sizeof(text), "%d %" PRIu64, s->p.root, s->tree.procs[0].start);
+	return symlink(text, path) && errno != EEXIST ? -errno : 0;
+}
+
+/* Calls FN for the sockets of the noted tree, if there is one, and removes the note. */
+static void note_finish(const struct service *svc, uint64_t move,
+			int (*fn)(void *ctx, const struct inet_socket *socket, int fd))
+{
+	_cleanup_inet_sockets_ struct inet_sockets sockets = { 0 };
+	char path[PATH_MAX], text[64] = "", *rest;
+	struct tree_proc proc;
+	pid_t root;
+	int r = 0;
+
+	note_path(svc, move, path);
+	if (readlink(path, text, sizeof(text) - 1) < 0)
+		return;
+	root = (pid_t)strtol(text, &rest, 10);
+	if (!tree_proc_read(root, &proc) && proc.start == strtoull(rest, NULL, 10))
+		r = inet_sockets_list(&sockets, root);
+	r = r ? r : inet_sockets_each(&sockets, fn, NULL);
+	if (r && r != -ESRCH)
+		log_warn("migrate", "cannot release the sockets of process %d after its move: %s",
+			 root, strerror(-r));
+	unlink(path);
+}
+
+static int unlock_one(void *ctx, const struct inet_socket *socket, int fd)
+{
+	(void)ctx;
+	(void)socket;
+	return inet_unlock(fd);
+}
+
+/* If cfs-migrated has died meanwhile, CRIU has taken the connections out of repair mode. */
+static int silence_one(void *ctx, const struct inet_socket *socket, int fd)
+{
+	(void)ctx;
+	return socket->key.peer.port ? inet_repair_begin(fd) : 0;
+}
+
+/* A move that has a record gets `stays` or `committed` later. */
+static void unlock_unrecorded(struct service *svc)
+{
+	const struct dirent *e;
+	char path[PATH_MAX];
+	DIR *d;
+
+	snprintf(path, sizeof(path), "%s/" LOCKS_DIR, svc->conf.run_dir);
+	mkdir(path, 0700);
+	d = opendir(path);
+	while (d && (e = readdir(d))) {
+		snprintf(path, sizeof(path), "%s/migrate/moves/%s", svc->conf.state_dir, e->d_name);
+		if (e->d_name[0] != '.' && access(path, F_OK))
+			note_finish(svc, strtoull(e->d_name, NULL, 16), unlock_one);
+	}
+	if (d)
+		closedir(d);
+}
+
+/* ---- the source ---- */
+
+static void refuse(struct source *s, const struct inet_socket *socket, const char *why)
+{
+	source_fail(s, -EOPNOTSUPP, "socket fd %d of %d %s: %s", socket->fd, socket->pid,
+		    INET_KEY_TEXT(&socket->key), why);
+}
+
+/* Lists the sockets anew. Returns NULL if there are none, or if the move has failed. */
+static struct inet_source *list(struct source *s)
+{
+	struct inet_source *is = state_of(s);
+	int r = inet_sockets_list(&is->sockets, s->p.root);
+
+	if (r)
+		source_fail(s, r, "cannot list the sockets of the process: %s", strerror(-r));
+	else if (s->p.pair_term) /* migrate/pair/obstacles.c decides */
+		return is->sockets.nr && !s->error ? is : NULL;
+	else if (is->sockets.nr && s->p.save)
+		refuse(s, is->sockets.v, "a checkpoint cannot hold it, so wait until it is closed");
+	else if (is->sockets.nr && !transfer_is_at_target(s, TRANSFER_inet))
+		refuse(s, is->sockets.v, "the target cannot take sockets, so upgrade CFS there");
+	return is->sockets.nr && !s->error ? is : NULL;
+}
+
+static void check(struct source *s)
+{
+	struct inet_source *is = calloc(1, sizeof(*is));
+
+	if (!is) {
+		source_fail(s, -ENOMEM, "out of memory");
+		return;
+	}
+	is->s = s;
+	is->ns = netns_of(s->p.root);
+	is->diag = inet_diag_open(is->ns);
+	uv_timer_init(s->svc->loop, &is->timer);
+	is->timer.data = is;
+	s->transfers.state[TRANSFER_inet] = is;
+	list(s);
+}
+
+static void start_waiting(struct inet_source *is, uv_timer_cb poll)
+{
+	uv_update_time(is->timer.loop);
+	is->wait_since_ms = uv_now(is->timer.loop);
+	uv_timer_start(&is->timer, poll, POLL_MS, POLL_MS);
+	poll(&is->timer);
+}
+
+static bool has_waited(const struct inet_source *is, uint64_t limit_ms)
+{
+	return is->s->error || uv_now(is->timer.loop) - is->wait_since_ms > limit_ms;
+}
+
+static void note_backlog(void *ctx, const struct inet_entry *e)
+{
+	struct inet_source *is = ctx;
+
+	if (e->state == TCP_LISTEN && !e->queued)
+		return;
+	for (size_t i = 0; i < is->sockets.nr; i++) {
+		const struct inet_socket *socket = &is->sockets.v[i];
+
+		if (socket->state != TCP_LISTEN || !inet_key_covers(&socket->key, &e->key))
+			continue;
+		if (e->state == TCP_LISTEN)
+			is->with_queue = socket;
+		else
+			is->has_handshakes = true;
+	}
+}
+
+/* The handshakes come first: one that ends in between is then found in its queue. */
+static void read_backlog(struct inet_source *is, bool with_handshakes)
+{
+	is->with_queue = NULL;
+	is->has_handshakes = false;
+	if (with_handshakes)
+		inet_diag_each(is->diag, IPPROTO_TCP, INET_STATE(TCP_SYN_RECV), note_backlog, is);
+	inet_diag_each(is->diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), note_backlog, is);
+}
+
+static void refuse_backlog(struct inet_source *is)
+{
+	if (is->with_queue)
+		refuse(is->s, is->with_queue,
+		       "the program has not accepted the connections that wait there, so try "
+		       "again");
+}
+
+/* CRIU cannot dump a connection that no process has accepted yet. */
+static void await_accept(uv_timer_t *timer)
+{
+	struct inet_source *is = timer->data;
+
+	read_backlog(is, !has_waited(is, HANDSHAKE_WAIT_MS));
+	if (is->has_handshakes || (is->with_queue && !has_waited(is, ACCEPT_WAIT_MS)))
+		return;
+	refuse_backlog(is);
+	uv_timer_stop(timer);
+	source_stage_release(is->s);
+}
+
+static int lock_listener(void *nr, const struct inet_socket *socket, int fd)
+{
+	if (socket->state != TCP_LISTEN || inet_has_own_filter(fd))
+		return 0;
+	++*(unsigned *)nr;
+	return inet_lock(fd, INET_LOCK_NEW);
+}
+
+/* UDP sockets go on queueing datagrams, as those of any stopped process do. */
+static int lock_tcp(void *nr, const struct inet_socket *socket, int fd)
+{
+	if (socket->key.protocol != IPPROTO_TCP || inet_has_own_filter(fd))
+		return 0; /* The plan refuses such a filter after the dump. */
+	*(unsigned *)nr += socket->state == TCP_LISTEN;
+	return inet_lock(fd, INET_LOCK_ALL);
+}
+
+/* Returns true if it has locked listeners. */
+static bool lock(struct inet_source *is, int (*fn)(void *nr, const struct inet_socket *, int fd))
+{
+	unsigned nr_listeners = 0;
+	int r = is->s->error ? is->s->error : note_write(is->s);
+
+	r = r ? r : inet_sockets_each(&is->sockets, fn, &nr_listeners);
+	if (r)
+		source_fail(is->s, r, "cannot lock the sockets of the process: %s", strerror(-r));
+	return !r && nr_listeners;
+}
+
+static void lock_running(struct source *s)
+{
+	if (lock(state_of(s), lock_listener))
+		start_waiting(state_of(s), await_accept);
+	else
+		source_stage_release(s);
+}
+
+static void quiesce(struct source *s)
+{
+	const struct inet_source *is = list(s);
+
+	if (!is)
+		return;
+	source_stage_hold(s);
+	forward_before_lock(s, STEP_QUIESCE, &is->sockets, is->diag, lock_running);
+}
+
+static int is_connecting(void *ctx, const struct inet_socket *socket, int fd)
+{
+	struct inet_socket now;
+
+	(void)ctx;
+	return socket->state == TCP_SYN_SENT && inet_socket_read(fd, &now) &&
+	       now.state == TCP_SYN_SENT;
+}
+
+static void lock_stopped(struct source *s)
+{
+	struct inet_source *is = state_of(s);
+
+	if (lock(is, lock_tcp) && !s->p.pair_term) {
+		read_backlog(is, false);
+		refuse_backlog(is);
+	}
+	source_stage_release(s);
+}
+
+/* CRIU restores a connect by starting it again, and fails if the peer answers at once. */
+static void await_connects(uv_timer_t *timer)
+{
+	struct inet_source *is = timer->data;
+
+	if (!is->s->p.pair_term && !has_waited(is, CONNECT_WAIT_MS) &&
+	    inet_sockets_each(&is->sockets, is_connecting, NULL) > 0)
+		return;
+	uv_timer_stop(timer);
+	forward_before_lock(is->s, STEP_STOP, &is->sockets, is->diag, lock_stopped);
+}
+
+static void stopped(struct source *s)
+{
+	struct inet_source *is = list(s);
+
+	if (!is)
+		return;
+	source_stage_hold(s);
+	start_waiting(is, await_connects);
+}
+
+static int dump_options(struct source *s, struct criu_options *o)
+{
+	o->tcp_established = s->p.pair_term || transfer_is_at_target(s, TRANSFER_inet);
+	return 0;
+}
+
+static void dumped(struct source *s)
+{
+	const struct inet_source *is = state_of(s);
+	uint32_t elapsed_ms = s->p.pair_term ? 0 :
+					       (uint32_t)((uv_hrtime() - s->begun_at) / 1000000);
+	_cleanup_inet_sockets_ struct inet_sockets unbound = { 0 };
+	int r = is->sockets.lacks_some ? inet_sockets_list_unbound(&unbound, s->p.root) : 0;
+	struct wire_writer w;
+
+	if (!r && !is->sockets.nr && !unbound.nr)
+		return;
+	wire_writer_init(&w);
+	r = r ? r :
+		inet_state_save(&is->sockets, is->ns, elapsed_ms, !forward_takes_datagrams(s), &w);
+	r = r ? r : inet_state_save(&unbound, is->ns, elapsed_ms, false, &w);
+	r = r ? r : images_write(s->images_path, IMAGE, 0, w.buf, w.len);
+	wire_writer_release(&w);
+	if (r)
+		source_fail(s, r, "cannot save the sockets of the process: %s", strerror(-r));
+}
+
+/* The kernel tells of such a program only by removing it, so this must wait for the commit. */
+static int report_lost_program(void *ctx, const struct inet_socket *socket, int fd)
+{
+	struct source *s = ctx;
+
+	if (inet_option_set(fd, SOL_SOCKET, SO_DETACH_REUSEPORT_BPF, 0))
+		return 0;
+	snprintf(
+		s->reason, sizeof(s->reason),
+		"socket %s has lost its SO_REUSEPORT program: restart the process if it needs that",
+		INET_KEY_TEXT(&socket->key));
+	log_warn("migrate", "pid %u has moved, but %s", s->p.cpid, s->reason);
+	return 0;
+}
+
+static void committed(struct source *s)
+{
+	note_finish(s->svc, s->rec.move, silence_one);
+	if (state_of(s))
+		inet_sockets_each(&state_of(s)->sockets, report_lost_program, s);
+}
+
+static void stays(struct source *s)
+{
+	note_finish(s->svc, s->rec.move, unlock_one);
+}
+
+static void timer_closed(uv_handle_t *timer)
+{
+	free(timer->data);
+}
+
+static void release_source(struct source *s)
+{
+	struct inet_source *is = state_of(s);
+
+	if (!is)
+		return;
+	inet_sockets_release(&is->sockets);
+	cleanup_close_p(&is->diag);
+	cleanup_close_p(&is->ns);
+	uv_close((uv_handle_t *)&is->timer, timer_closed);
+}
+
+/* ---- the target ---- */
+
+static int open_image(const struct target *t)
+{
+	char path[PATH_MAX];
+	int fd;
+
+	snprintf(path, sizeof(path), "%s/" IMAGE, t->images_path);
+	fd = open(path, O_RDONLY | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
+}
+
+/* Returns the length, or -errno; -ENOENT if the tree has no sockets. */
+static int read_image(const struct target *t, void **ret_bytes)
+{
+	_cleanup_close_ int fd = open_image(t);
+	struct stat st;
+
+	if (fd < 0 || fstat(fd, &st))
+		return fd < 0 ? fd : -errno;
+	*ret_bytes = st.st_size < INT32_MAX ? malloc((size_t)st.st_size + 1) : NULL;
+	if (!*ret_bytes)
+		return -ENOMEM;
+	return read(fd, *ret_bytes, (size_t)st.st_size) == st.st_size ? (int)st.st_size : -EIO;
+}
+
+static int restore_options(struct target *t, struct criu_options *o)
+{
+	_cleanup_close_ int fd = open_image(t);
+
+	o->tcp_established = fd >= 0;
+	return 0;
+}
+
+static void restored(struct target *t)
+{
+	_cleanup_free_ void *bytes = NULL;
+	int r = read_image(t, &bytes);
+	const char *option = NULL;
+
+	if (r == -ENOENT)
+		return;
+	if (r >= 0)
+		r = inet_state_restore(&(struct wire_blob){ bytes, (uint32_t)r },
+				       t->guest->job.root, &option);
+	if (option)
+		snprintf(t->reason, sizeof(t->reason),
+			 "socket option %s: this kernel lacks the option or its value, so choose "
+			 "another node",
+			 option);
+	else if (r)
+		snprintf(t->reason, sizeof(t->reason), "cannot restore the sockets: %s",
+			 strerror(-r));
+}
+
+/* The cfs-job was started by move_begin, before the source began to count. */
+static uint32_t ms_since_start(pid_t job)
+{
+	struct timespec now;
+	struct proc_stat st;
+
+	if (proc_stat_read(job, &st) || clock_gettime(CLOCK_BOOTTIME, &now))
+		return 0;
+	return (uint32_t)((uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000 -
+			  st.start_ticks * 1000 / (uint64_t)sysconf(_SC_CLK_TCK));
+}
+
+static void resume(struct target *t)
+{
+	_cleanup_free_ void *bytes = NULL;
+	pid_t job = t->guest->job.root;
+	int r = read_image(t, &bytes);
+
+	if (r == -ENOENT)
+		return;
+	if (r >= 0)
+		r = inet_state_resume(&(struct wire_blob){ bytes, (uint32_t)r }, job,
+				      ms_since_start(job));
+	if (r)
+		log_warn("migrate", "cannot unlock all sockets of job %s: %s", t->id, strerror(-r));
+}
+
+/* The peers must not learn of the copy's end, because the original goes on. */
+static void discarded(struct target *t)
+{
+	_cleanup_inet_sockets_ struct inet_sockets sockets = { 0 };
+	_cleanup_close_ int fd = open_image(t);
+
+	if (fd >= 0 && t->guest && !inet_sockets_list(&sockets, t->guest->job.root))
+		inet_sockets_each(&sockets, silence_one, NULL);
+}
+
+const struct transfer inet_transfer = {
+	.handlers = unlock_unrecorded,
+	.source_stage = {
+		[SOURCE_STAGE_CHECK] = check,
+		[SOURCE_STAGE_QUIESCE] = quiesce,
+		[SOURCE_STAGE_STOPPED] = stopped,
+		[SOURCE_STAGE_DUMPED] = dumped,
+	},
+	.dump_options = dump_options,
+	.committed = committed,
+	.stays = stays,
+	.source_release = release_source,
+	.target_stage = { [TARGET_STAGE_RESTORED] = restored, [TARGET_STAGE_RESUME] = resume },
+	.restore_options = restore_options,
+	.discarded = discarded,
+};

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/net/forward/steps.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "common/cleanup.h"
+#include "common/file.h"
+#include "common/unix.h"
+
+enum { CALL_TIMEOUT_MS = 30000, SEND_TIMEOUT_S = 5 };
+
+struct call {
+	uv_poll_t poll;
+	uv_timer_t timer;
+	int sock, nr_handles;
+	void (*done)(void *ctx, int status);
+	void *ctx;
+};
+
+int socket_entry_put(struct wire_writer *w, const struct inet_key *key, enum socket_use use)
+{
+	inet_key_put(w, key);
+	return wire_put_u8(w, &(uint8_t){ (uint8_t)use });
+}
+
+bool socket_entry_get(struct wire_reader *r, struct inet_key *ret_key, enum socket_use *ret_use)
+{
+	uint8_t use;
+
+	if (inet_key_get(r, ret_key) || wire_get_u8(r, &use))
+		return false;
+	*ret_use = use;
+	return true;
+}
+
+/* Without NAME, the address is that of the directory. */
+static struct sockaddr_un address_of(const char *run_dir, const char *name)
+{
+	struct sockaddr_un sa = { .sun_family = AF_UNIX };
+
+	snprintf(sa.sun_path, sizeof(sa.sun_path), "%s/forward/%s", run_dir, name);
+	return sa;
+}
+
+int steps_listen(const char *run_dir, const char *name)
+{
+	const struct sockaddr_un dir = address_of(run_dir, ""), sa = address_of(run_dir, name);
+	_cleanup_close_ int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+
+	mkdir(dir.sun_path, 0700);
+	unlink(sa.sun_path);
+	if (fd < 0 || bind(fd, (const struct sockaddr *)&sa, sizeof(sa)) || listen(fd, SOMAXCONN))
+		return -errno;
+	return TAKE_FD(fd);
+}
+
+void steps_unlink(const char *run_dir, const char *name)
+{
+	const struct sockaddr_un sa = address_of(run_dir, name);
+
+	unlink(sa.sun_path);
+}
+
+static void handle_closed(uv_handle_t *h)
+{
+	struct call *c = h->data;
+
+	if (--c->nr_handles)
+		return;
+	close(c->sock);
+	free(c);
+}
+
+static void finish(struct call *c, int status)
+{
+	uv_close((uv_handle_t *)&c->poll, handle_closed);
+	uv_close((uv_handle_t *)&c->timer, handle_closed);
+	c->done(c->ctx, status);
+}
+
+static void answered(uv_poll_t *poll, int status, int events)
+{
+	struct call *c = poll->data;
+
+	(void)events;
+	finish(c,
+	       recv(c->sock, &status, sizeof(status), 0) == sizeof(status) ? status : -ECONNRESET);
+}
+
+static void timed_out(uv_timer_t *timer)
+{
+	finish(timer->data, -ETIMEDOUT);
+}
+
+/* The step is in a file, because a list of sockets can be larger than a packet. */
+static int send_step(int sock, const struct msg_forward_step_req *step, int fd)
+{
+	_cleanup_close_ int file = memfd_create("cfs-step", MFD_CLOEXEC);
+	struct wire_writer w;
+	int r = file < 0 ? -errno : 0;
+
+	wire_writer_init(&w);
+	r = r ? r : msg_info(MSG_forward_step)->encode_req(&w, step);
+	r = r ? r : file_write_all(file, w.buf, w.len, 0);
+	wire_writer_release(&w);
+	return r ? r : unix_send_fds(sock, "", 1, (int[]){ file, fd }, fd < 0 ? 1 : 2);
+}
+
+int steps_call(uv_loop_t *loop, const char *run_dir, const char *name,
+	       const struct msg_forward_step_req *step, int fd, void (*done)(void *ctx, int status),
+	       void *ctx)
+{
+	const struct sockaddr_un sa = address_of(run_dir, name);
+	_cleanup_close_ int sock = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK,
+					  0);
+	_cleanup_free_ struct call *c = NULL;
+	int r;
+
+	if (sock < 0 || connect(sock, (const struct sockaddr *)&sa, sizeof(sa)))
+		return -errno;
+	r = send_step(sock, step, fd);
+	if (r || !done)
+		return r;
+	c = malloc(sizeof(*c));
+	if (!c)
+		return -ENOMEM;
+	*c = (struct call){ .nr_handles = 2, .done = done, .ctx = ctx };
+	c->poll.data = c->timer.data = c;
+	r = uv_poll_init(loop, &c->poll, sock);
+	if (r)
+		return r;
+	c->sock = TAKE_FD(sock);
+	uv_timer_init(loop, &c->timer);
+	uv_timer_start(&c->timer, timed_out, CALL_TIMEOUT_MS, 0);
+	return uv_poll_start(&TAKE_PTR(c)->poll, UV_READABLE, answered);
+}
+
+void steps_answer(int caller, int status)
+{
+	send(caller, &status, sizeof(status), MSG_NOSIGNAL | MSG_DONTWAIT);
+	close(caller);
+}
+
+void steps_serve(int listener, steps_fn fn, void *ctx)
+{
+	const struct timeval patience = { SEND_TIMEOUT_S, 0 };
+	int caller = accept4(listener, NULL, NULL, SOCK_CLOEXEC), fds[2] = { -1, -1 };
+	_cleanup_free_ uint8_t *bytes = NULL;
+	struct msg_forward_step_req step;
+	struct stat st;
+	char byte;
+
+	if (caller < 0)
+		return;
+	/* The caller sends right after it has connected. */
+	setsockopt(caller, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+	if (unix_recv_fds(caller, &byte, 1, 0, fds, 2) == 1 && !fstat(fds[0], &st) &&
+	    (bytes = malloc((size_t)st.st_size)) &&
+	    pread(fds[0], bytes, (size_t)st.st_size, 0) == st.st_size &&
+	    !msg_info(MSG_forward_step)
+		     ->decode_req(&(struct wire_reader){ bytes, bytes + st.st_size }, &step))
+		fn(ctx, caller, &step, TAKE_FD(fds[1]));
+	else
+		steps_answer(caller, -EBADMSG);
+	cleanup_close_p(&fds[0]);
+	cleanup_close_p(&fds[1]);
+}

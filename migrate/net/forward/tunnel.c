@@ -1,0 +1,454 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The tunnel of one stay of a job. It sets up the job's network namespace, carries packets between
+ * it and the gateway, and reports the job's sockets. It reads no packet before the move is
+ * committed, so nobody hears a copy that is discarded. It ends when the last socket has closed.
+ */
+#include <errno.h>
+#include <linux/virtio_net.h>
+#include <poll.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/cleanup.h"
+#include "common/log.h"
+#include "common/unix.h"
+#include "migrate/net/forward/forwarder.h"
+#include "migrate/net/forward/network.h"
+#include "migrate/net/forward/taken.h"
+#include "migrate/net/inet_raw.h"
+#include "common/net/netns.h"
+#include "wire/errors.h"
+
+enum {
+	TICK_MS = 50, /* a new listener gets its port within this time */
+	REPORT_MS = 1000,
+	CONNECT_MS = 5000,
+	RECONNECT_MS = 250,
+	CALL_TIMEOUT_MS = 20000,
+	READS_PER_TURN = 256,
+	BACKLOG_PAUSE = 1 << 20, /* the job's packets wait in the device while more is unsent */
+	SYNS_PER_REPORT = 64, /* so that the ephemeral ports grow before they run out */
+};
+
+struct tunnel {
+	struct forwarder *f;
+	int ns, init, tun, diag;
+	struct inet_raw raw;
+	struct link link; /* has its connection once the gateway has accepted the stay */
+	struct rpc_conn *conn;
+	bool has_network, has_complained, is_reporting, is_ending;
+	bool is_current; /* the job has not moved on */
+	int waiting_caller; /* for STEP_READY; -1 */
+	struct port_set ephemeral;
+	unsigned nr_ephemeral, nr_syns;
+	struct taken_port *taken;
+	uint64_t ports_sum; /* of the bound ports, as last reported */
+	uint64_t report_at_ms, connect_at_ms;
+	uv_poll_t tun_poll;
+	uv_timer_t tick, resume;
+};
+
+static const char *gateway_name(const struct tunnel *t)
+{
+	const struct config_node *n = config_node_by_id(t->f->config, t->f->rec.node);
+
+	return n ? n->name : "a removed node";
+}
+
+static bool has_job_ended(const struct tunnel *t)
+{
+	return poll(&(struct pollfd){ t->init, POLLIN, 0 }, 1, 0) > 0;
+}
+
+static void answer_ready(struct tunnel *t, int status)
+{
+	if (t->waiting_caller >= 0)
+		steps_answer(TAKE_FD(t->waiting_caller), status);
+}
+
+static void conn_down(void *ctx, struct rpc_conn *conn, int err)
+{
+	struct tunnel *t = ctx;
+
+	(void)conn;
+	if (t->f->rec.is_live && !t->has_complained)
+		log_warn("forward", "job %s has no network until %s forwards its packets again: %s",
+			 t->f->rec.job, gateway_name(t), wire_error_text(err));
+	t->has_complained = t->f->rec.is_live;
+	t->conn = t->link.conn = NULL;
+	t->connect_at_ms = uv_now(&t->f->loop) + RECONNECT_MS;
+	answer_ready(t, err);
+}
+
+static void hang_up(struct tunnel *t, int err)
+{
+	struct rpc_conn *conn = t->conn;
+
+	conn_down(t, conn, err);
+	rpc_conn_close(conn);
+}
+
+/* ---- packets ---- */
+
+static void read_packets(struct tunnel *t)
+{
+	static uint8_t bytes[sizeof(struct virtio_net_hdr) + INET_PACKET_MAX];
+	struct virtio_net_hdr offload;
+	struct inet_packet p;
+
+	for (int i = 0; i < READS_PER_TURN; i++) {
+		ssize_t n = read(t->tun, bytes, sizeof(bytes));
+
+		if (n < (ssize_t)sizeof(offload))
+			break;
+		if (inet_packet_parse(bytes + sizeof(offload), (size_t)n - sizeof(offload), &p) ||
+		    p.error_type)
+			continue;
+		memcpy(&offload, bytes, sizeof(offload));
+		p.size = offload.gso_type == VIRTIO_NET_HDR_GSO_NONE ? 0 : offload.gso_size;
+		t->nr_syns += inet_packet_is_syn(&p);
+		link_add(&t->link, &p);
+	}
+	link_flush(&t->link);
+}
+
+static void tun_readable(uv_poll_t *poll, int status, int events);
+
+static void pace(uv_timer_t *timer)
+{
+	struct tunnel *t = timer->data;
+
+	if (!t->link.conn || !t->f->rec.is_live) {
+		uv_poll_stop(&t->tun_poll);
+	} else if (rpc_conn_backlog(t->link.conn) > BACKLOG_PAUSE) {
+		uv_poll_stop(&t->tun_poll);
+		uv_timer_start(&t->resume, pace, 1, 0);
+	} else if (!uv_is_active((uv_handle_t *)&t->tun_poll)) {
+		uv_poll_start(&t->tun_poll, UV_READABLE, tun_readable);
+	}
+}
+
+static void tun_readable(uv_poll_t *poll, int status, int events)
+{
+	struct tunnel *t = poll->data;
+
+	(void)status;
+	(void)events;
+	pace(&t->resume);
+	if (uv_is_active((uv_handle_t *)poll))
+		read_packets(t);
+}
+
+static void to_job(void *raw, const struct inet_packet *p)
+{
+	inet_raw_send(raw, p);
+}
+
+static void on_packets(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	struct tunnel *t = ctx;
+
+	(void)conn;
+	(void)rq;
+	link_each(&((const struct msg_forward_packets_req *)msg)->packets, to_job, &t->raw);
+}
+
+/* ---- reports ---- */
+
+struct scan {
+	const struct tunnel *t;
+	struct wire_writer sockets;
+	struct port_set used;
+	unsigned nr_used; /* ephemeral ports */
+	uint64_t ports_sum;
+};
+
+static void sum_port(void *ctx, const struct inet_entry *e)
+{
+	struct scan *s = ctx;
+
+	if (!port_set_has(&s->t->ephemeral, e->key.local.port) && !taken_has(s->t->taken, e))
+		s->ports_sum += e->inode;
+}
+
+/* This is cheaper than a report, which reads a table of all connections on the node. */
+static uint64_t sum_ports(const struct tunnel *t)
+{
+	struct scan s = { .t = t };
+
+	inet_diag_each(t->diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), sum_port, &s);
+	inet_diag_each(t->diag, IPPROTO_UDP, INET_STATES_ALL, sum_port, &s);
+	return s.ports_sum;
+}
+
+static void add_socket(void *ctx, const struct inet_entry *e)
+{
+	struct scan *s = ctx;
+	uint16_t port = e->key.local.port;
+
+	if (port_set_has(&s->t->ephemeral, port) && !port_set_has(&s->used, port)) {
+		port_set_add(&s->used, port);
+		s->nr_used++;
+	}
+	if (e->state != TCP_TIME_WAIT && !taken_has(s->t->taken, e))
+		socket_entry_put(&s->sockets, &e->key, SOCKET_ACTIVE);
+}
+
+static int set_ephemeral(struct tunnel *t, const struct wire_blob *bits)
+{
+	if (bits->len != sizeof(t->ephemeral.bits))
+		return -EBADMSG;
+	memcpy(t->ephemeral.bits, bits->p, bits->len);
+	t->nr_ephemeral = 0;
+	for (unsigned port = 0; port <= UINT16_MAX; port++)
+		t->nr_ephemeral += port_set_has(&t->ephemeral, port);
+	return network_set_ephemeral(t->ns, &t->ephemeral);
+}
+
+struct denial {
+	const struct tunnel *t;
+	const struct wire_blob *list;
+	int diag;
+};
+
+static void close_if_denied(void *ctx, const struct inet_entry *e)
+{
+	const struct denial *d = ctx;
+	enum socket_use use;
+	struct inet_key key;
+
+	for (struct wire_reader r = reader_of(d->list); socket_entry_get(&r, &key, &use);)
+		if (!memcmp(&key, &e->key, sizeof(key)) && !inet_diag_destroy(d->diag, e))
+			log_warn("forward",
+				 "closed socket %s of job %s: %s cannot give it that port",
+				 INET_KEY_TEXT(&key), d->t->f->rec.job, gateway_name(d->t));
+}
+
+/* The program gets an error, instead of a socket that never hears anything. */
+static void close_denied(const struct tunnel *t, const struct wire_blob *list)
+{
+	_cleanup_close_ int diag = inet_diag_open(t->ns);
+	struct denial d = { t, list, diag };
+
+	inet_diag_each(t->diag, IPPROTO_TCP, ~(INET_STATE(TCP_TIME_WAIT) | INET_STATE_BOUND),
+		       close_if_denied, &d);
+	inet_diag_each(t->diag, IPPROTO_UDP, INET_STATES_ALL, close_if_denied, &d);
+}
+
+static void reported(void *ctx, int status, const void *msg)
+{
+	const struct msg_forward_report_rep *rep = msg;
+	struct tunnel *t = ctx;
+
+	t->is_reporting = false;
+	if (status == -ESRCH) /* The gateway has forgotten this stay. */
+		hang_up(t, status);
+	if (status)
+		return;
+	t->is_current = rep->is_current;
+	if (rep->ephemeral.len)
+		set_ephemeral(t, &rep->ephemeral);
+	if (rep->denied.len)
+		close_denied(t, &rep->denied);
+	taken_update(&t->taken, t->ns, &rep->taken);
+}
+
+static void ended(void *ctx, int status, const void *msg)
+{
+	const struct tunnel *t = ctx;
+
+	(void)status;
+	(void)msg;
+	forwarder_exit(t->f);
+}
+
+static void end(struct tunnel *t)
+{
+	const struct msg_forward_step_req step = { .step = STEP_END };
+
+	t->is_ending = true;
+	if (!t->link.conn ||
+	    rpc_call(t->link.conn, MSG_forward_step, &step, CALL_TIMEOUT_MS, ended, t))
+		forwarder_exit(t->f);
+}
+
+static void report(struct tunnel *t, bool has_ended)
+{
+	struct scan s = { .t = t };
+	struct msg_forward_report_req req;
+	int r;
+
+	wire_writer_init(&s.sockets);
+	r = inet_diag_each(t->diag, IPPROTO_TCP, INET_STATES_ALL, add_socket, &s);
+	r = r ? r : inet_diag_each(t->diag, IPPROTO_UDP, INET_STATES_ALL, add_socket, &s);
+	r = r ? r : s.sockets.err;
+	/* The last packets of closed sockets must pass while those still have their ports. */
+	if (t->link.conn)
+		read_packets(t);
+	t->nr_syns = 0;
+	req = (struct msg_forward_report_req){ blob_of(&s.sockets), t->nr_ephemeral };
+	if (s.nr_used > t->nr_ephemeral / 4)
+		req.nr_ephemeral *= 2;
+	if (!r && !s.sockets.len && (has_ended || !t->is_current))
+		end(t);
+	else if (!r && t->link.conn)
+		t->is_reporting = !rpc_call(t->link.conn, MSG_forward_report, &req, 0, reported, t);
+	wire_writer_release(&s.sockets);
+}
+
+static void report_if_due(struct tunnel *t, bool has_ended)
+{
+	uint64_t now = uv_now(&t->f->loop), sum = sum_ports(t) + has_ended;
+
+	if (sum == t->ports_sum && now < t->report_at_ms && t->nr_syns < SYNS_PER_REPORT)
+		return;
+	t->ports_sum = sum;
+	t->report_at_ms = now + REPORT_MS;
+	forwarder_refresh(t->f);
+	report(t, has_ended);
+}
+
+/* ---- the connection ---- */
+
+static void told_live(void *ctx, int status, const void *msg)
+{
+	(void)msg;
+	if (status == -ESRCH)
+		hang_up(ctx, status);
+}
+
+static void go_live(struct tunnel *t)
+{
+	const struct msg_forward_step_req step = { .step = STEP_LIVE, .move = t->f->rec.stay };
+
+	if (t->link.conn)
+		rpc_call(t->link.conn, MSG_forward_step, &step, 0, told_live, t);
+	t->report_at_ms = 0;
+	pace(&t->resume);
+}
+
+static void attached(void *ctx, int status, const void *msg)
+{
+	const struct msg_forward_attach_rep *rep = msg;
+	struct tunnel *t = ctx;
+
+	if (status == -ECONNRESET || status == -ECANCELED)
+		return;
+	if (!status && !t->has_network)
+		status = network_apply(t->ns, &rep->network);
+	status = status ? status : set_ephemeral(t, &rep->ephemeral);
+	if (status) {
+		hang_up(t, status);
+		return;
+	}
+	if (t->has_complained)
+		log_info("forward", "%s forwards the packets of job %s again", gateway_name(t),
+			 t->f->rec.job);
+	t->has_complained = false;
+	t->has_network = true;
+	t->link.conn = t->conn;
+	answer_ready(t, 0);
+	if (t->f->rec.is_live)
+		go_live(t);
+}
+
+static void conn_up(void *ctx, struct rpc_conn *conn)
+{
+	struct tunnel *t = ctx;
+	const struct forward_record *rec = &t->f->rec;
+	const struct msg_forward_attach_req req = { rec->stay, rec->moves, rec->is_live };
+	int r = rpc_call(conn, MSG_forward_attach, &req, CALL_TIMEOUT_MS, attached, t);
+
+	if (r)
+		hang_up(t, r);
+}
+
+static void dial(struct tunnel *t)
+{
+	static const struct rpc_conn_events events = { conn_up, conn_down };
+	const struct config_node *n = config_node_by_id(t->f->config, t->f->rec.node);
+	int r = -ENXIO;
+
+	if (n)
+		r = rpc_connect_handed(t->f->rpc, n->host, (uint16_t)(n->port + PORT_MIGRATE),
+				       n->id, t->f->rec.gateway, CONNECT_MS, &events, t, &t->conn);
+	if (r)
+		conn_down(t, NULL, r);
+}
+
+static void tick(uv_timer_t *timer)
+{
+	struct tunnel *t = timer->data;
+	bool has_ended = has_job_ended(t);
+
+	if (t->is_ending)
+		return;
+	if (!t->conn && uv_now(timer->loop) >= t->connect_at_ms)
+		dial(t);
+	if (!t->f->rec.is_live && has_ended)
+		end(t);
+	else if (t->f->rec.is_live && !t->is_reporting)
+		report_if_due(t, has_ended);
+}
+
+/* ---- steps ---- */
+
+static void passed_on(void *caller, int status, const void *msg)
+{
+	(void)msg;
+	steps_answer((int)(intptr_t)caller, status);
+}
+
+static void on_step(void *ctx, int caller, const struct msg_forward_step_req *step, int fd)
+{
+	struct tunnel *t = ctx;
+	int r = -EHOSTUNREACH;
+
+	cleanup_close_p(&fd);
+	if (step->step == STEP_READY && !t->link.conn) {
+		answer_ready(t, -ECANCELED);
+		t->waiting_caller = caller;
+		return;
+	}
+	if (step->step == STEP_LIVE) {
+		t->f->rec.is_live = true;
+		go_live(t);
+	}
+	if (step->step == STEP_LIVE || step->step == STEP_READY) {
+		steps_answer(caller, 0);
+		return;
+	}
+	if (t->link.conn)
+		r = rpc_call(t->link.conn, MSG_forward_step, step, CALL_TIMEOUT_MS, passed_on,
+			     (void *)(intptr_t)caller);
+	if (r)
+		steps_answer(caller, r);
+}
+
+int tunnel_run(struct forwarder *f)
+{
+	static struct tunnel tunnel;
+	struct tunnel *t = &tunnel;
+	int r;
+
+	*t = (struct tunnel){
+		.f = f, .has_network = f->rec.is_live, .is_current = true, .waiting_caller = -1
+	};
+	t->tun_poll.data = t->tick.data = t->resume.data = t;
+	t->init = unix_pidfd_open(f->rec.init);
+	if (t->init < 0)
+		return -errno;
+	t->ns = netns_is_other(f->rec.init) ? netns_of(f->rec.init) : -ESRCH;
+	t->diag = inet_diag_open(t->ns);
+	t->tun = network_open_tun(t->ns);
+	r = t->tun < 0 ? t->tun : inet_raw_open(&t->raw, t->ns, INET_RAW_MARK);
+	r = r ? r : uv_poll_init(&f->loop, &t->tun_poll, t->tun);
+	if (r)
+		return r;
+	rpc_handle(f->rpc, MSG_forward_packets, on_packets, t);
+	uv_timer_init(&f->loop, &t->resume);
+	uv_timer_init(&f->loop, &t->tick);
+	uv_timer_start(&t->tick, tick, 0, TICK_MS);
+	return forwarder_run(f, on_step, t);
+}

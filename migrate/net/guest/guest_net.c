@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/net/guest/guest_net.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "common/cleanup.h"
+#include "common/net/rtnl.h"
+#include "common/net/netns.h"
+
+int guest_net_new(void)
+{
+	_cleanup_close_ int ns = netns_new();
+	_cleanup_rtnl_ struct rtnl *rtnl = NULL;
+	int r = rtnl_new(ns, &rtnl);
+
+	if (!r)
+		r = rtnl_link_set_up(rtnl, RTNL_LOOPBACK, true);
+	return r ? r : TAKE_FD(ns);
+}
+
+int guest_net_enter(struct guest *g, int ns, unsigned flags, jobctl_done done, void *ctx)
+{
+	_cleanup_free_ struct job_packet *rq = calloc(1, sizeof(*rq));
+
+	if (!rq)
+		return -ENOMEM;
+	rq->op = JOB_NETWORK;
+	rq->arg[0] = flags;
+	return jobctl_call(g->jc, rq, ns, done, ctx);
+}
+
+int guest_net_open(const struct guest *g)
+{
+	return netns_is_other(g->job.root) ? netns_of(g->job.root) : -ENOENT;
+}

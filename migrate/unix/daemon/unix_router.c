@@ -1,0 +1,424 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/unix/daemon/unix_router.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <utlist.h>
+
+#include "common/cleanup.h"
+#include "common/log.h"
+#include "common/unix.h"
+#include "migrate/guest/guest.h"
+
+enum {
+	REQUEST_MS = 30000,
+	PACKETS_AT_ONCE = 16,
+	BACKLOG_MAX = 16 << 20, /* of the connection to a node; beyond it, packets are dropped */
+};
+
+struct unix_end {
+	struct service *svc;
+	struct unix_end_name name;
+	int sock;
+	uv_poll_t poll;
+	uv_timer_t timeout;
+	unsigned handles;
+	struct relay_control request;
+	unix_end_done done; /* NULL: no request is under way */
+	void *ctx;
+	struct unix_end *next;
+};
+
+/* A packet that waits for the connection to its node. */
+struct outgoing {
+	struct unix_end_name from;
+	uint32_t len;
+	uint8_t data[];
+};
+
+static int address_of(const struct service *svc, const struct unix_end_name *name,
+		      struct sockaddr_un *ret_address)
+{
+	int len;
+
+	*ret_address = (struct sockaddr_un){ .sun_family = AF_UNIX };
+	len = snprintf(ret_address->sun_path, sizeof(ret_address->sun_path),
+		       "%s/relays/%s@%" PRIx64 "@%u@%u", svc->conf.run_dir, name->job, name->relay,
+		       name->moves, name->node);
+	return len < (int)sizeof(ret_address->sun_path) ? 0 : -ENAMETOOLONG;
+}
+
+static void send_to_end(const struct unix_end *end, struct relay_control head,
+			struct wire_blob data)
+{
+	struct iovec iov[] = { { &head, sizeof(head) }, { (void *)(uintptr_t)data.p, data.len } };
+
+	sendmsg(end->sock, &(struct msghdr){ .msg_iov = iov, .msg_iovlen = 2 }, MSG_NOSIGNAL);
+}
+
+/* ---- packets ---- */
+
+/* The job end of an earlier stay may not have exited yet. */
+static struct unix_end *find_end(struct service *svc, uint64_t relay, bool is_home)
+{
+	struct unix_end *end, *found = NULL;
+
+	LL_FOREACH(svc->unix_ends, end)
+		if (end->name.relay == relay && !end->name.moves == is_home &&
+		    (!found || end->name.moves > found->name.moves))
+			found = end;
+	return found;
+}
+
+/* Where else an end may be that is not here; 0: nowhere. */
+static uint32_t next_node(struct service *svc, const struct msg_unix_packet_req *req)
+{
+	struct away away;
+	uint32_t node;
+
+	if (req->home || guest_by_id(svc, req->job) ||
+	    away_read(svc->conf.state_dir, req->job, &away))
+		return 0;
+	node = away.node;
+	away_release(&away);
+	return node;
+}
+
+static void tell_absent(struct service *svc, const struct msg_unix_absent_req *req, uint32_t tried)
+{
+	const struct unix_end *end = find_end(svc, req->relay, !req->home);
+
+	if (end)
+		send_to_end(end,
+			    (struct relay_control){
+				    .op = RELAY_ABSENT, .node = req->node, .arg = tried },
+			    (struct wire_blob){ 0 });
+}
+
+/* CONN is NULL for a packet from this node. */
+static void deliver(struct service *svc, struct rpc_conn *conn,
+		    const struct msg_unix_packet_req *req)
+{
+	uint32_t from = conn ? rpc_conn_peer(conn)->node_id : svc->conf.node_id;
+	const struct unix_end *end = find_end(svc, req->relay, req->home);
+	struct msg_unix_absent_req absent = { .relay = req->relay, .home = req->home };
+
+	if (end) {
+		send_to_end(end, (struct relay_control){ .op = RELAY_PACKET, .node = from },
+			    req->data);
+		return;
+	}
+	/* A move that a restart has interrupted may not have its record of the target yet. */
+	if (svc->adopting)
+		return;
+	absent.node = next_node(svc, req);
+	if (conn)
+		rpc_send(conn, MSG_unix_absent, &absent);
+	else
+		tell_absent(svc, &absent, from);
+}
+
+static void on_packet(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_unix_packet_req *req = msg;
+
+	(void)rq;
+	if (req->data.len <= RELAY_DATA_MAX)
+		deliver(ctx, conn, req);
+}
+
+static void on_absent(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	(void)rq;
+	tell_absent(ctx, msg, rpc_conn_peer(conn)->node_id);
+}
+
+static struct msg_unix_packet_req packet_of(const struct unix_end_name *from, struct wire_blob data)
+{
+	return (struct msg_unix_packet_req){
+		.job = from->job, .relay = from->relay, .home = from->moves != 0, .data = data
+	};
+}
+
+static void connected(void *ctx, int status, struct rpc_conn *conn)
+{
+	struct outgoing *out = ctx;
+	struct msg_unix_packet_req req = packet_of(&out->from,
+						   (struct wire_blob){ out->data, out->len });
+
+	if (!status && rpc_conn_backlog(conn) < BACKLOG_MAX)
+		rpc_send(conn, MSG_unix_packet, &req);
+	free(out);
+}
+
+static void route(struct unix_end *end, uint32_t node, struct wire_blob data)
+{
+	struct msg_unix_packet_req req = packet_of(&end->name, data);
+	struct service *svc = end->svc;
+	struct outgoing *out;
+
+	if (node == svc->conf.node_id) {
+		deliver(svc, NULL, &req);
+		return;
+	}
+	if (config_node_was_removed(svc->config, node)) {
+		tell_absent(svc, &(struct msg_unix_absent_req){ req.relay, req.home, 0 }, node);
+		return;
+	}
+	out = malloc(sizeof(*out) + data.len);
+	if (!out)
+		return;
+	*out = (struct outgoing){ end->name, data.len };
+	memcpy(out->data, data.p, data.len);
+	service_connect(svc, node, connected, out);
+}
+
+/* ---- one end ---- */
+
+static void answer(struct unix_end *end, int status, struct wire_blob data)
+{
+	unix_end_done done = TAKE_PTR(end->done);
+
+	uv_timer_stop(&end->timeout);
+	if (done)
+		done(end->ctx, status, data);
+}
+
+static void handle_closed(uv_handle_t *handle)
+{
+	struct unix_end *end = handle->data;
+
+	if (--end->handles)
+		return;
+	close(end->sock);
+	free(end);
+}
+
+static void end_exited(struct unix_end *end)
+{
+	struct sockaddr_un address;
+
+	if (!address_of(end->svc, &end->name, &address))
+		unlink(address.sun_path);
+	LL_DELETE(end->svc->unix_ends, end);
+	answer(end, -ECONNRESET, (struct wire_blob){ 0 });
+	uv_close((uv_handle_t *)&end->poll, handle_closed);
+	uv_close((uv_handle_t *)&end->timeout, handle_closed);
+}
+
+static void readable(uv_poll_t *poll, int status, int events)
+{
+	static struct {
+		struct relay_control head;
+		uint8_t data[RELAY_DATA_MAX];
+	} in;
+	struct unix_end *end = poll->data;
+
+	(void)events;
+	/* After an error, libuv does not call again. Then the end has exited, and all is read. */
+	for (int i = 0; i < PACKETS_AT_ONCE || status; i++) {
+		ssize_t n = recv(end->sock, &in, sizeof(in), 0);
+		struct wire_blob data = { in.data, (uint32_t)(n - (ssize_t)sizeof(in.head)) };
+
+		if (n < 0 && errno == EAGAIN && !status)
+			return;
+		if (n < 0 && errno == ECONNRESET)
+			continue;
+		if (n < (ssize_t)sizeof(in.head)) {
+			end_exited(end);
+			return;
+		}
+		if (in.head.op == RELAY_PACKET)
+			route(end, in.head.node, data);
+		else if (in.head.op == end->request.op && in.head.move == end->request.move)
+			answer(end, in.head.status, data);
+	}
+}
+
+static int connect_end(struct service *svc, const struct unix_end_name *name,
+		       struct unix_end **ret_end)
+{
+	_cleanup_close_ int sock = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK,
+					  0);
+	_cleanup_free_ struct unix_end *end = calloc(1, sizeof(*end));
+	struct sockaddr_un address;
+	int size = RELAY_SOCKET_BUFFER, r = address_of(svc, name, &address);
+
+	if (r || !end)
+		return r ? r : -ENOMEM;
+	if (sock < 0 || connect(sock, (struct sockaddr *)&address, sizeof(address))) {
+		r = -errno;
+		if (r == -ECONNREFUSED)
+			unlink(address.sun_path);
+		return r;
+	}
+	setsockopt(sock, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof(size));
+	r = uv_poll_init(svc->loop, &end->poll, sock);
+	if (r)
+		return r;
+	uv_timer_init(svc->loop, &end->timeout);
+	end->svc = svc;
+	end->name = *name;
+	end->sock = TAKE_FD(sock);
+	end->handles = 2;
+	end->poll.data = end->timeout.data = end;
+	uv_poll_start(&end->poll, UV_READABLE, readable);
+	LL_PREPEND(svc->unix_ends, end);
+	*ret_end = TAKE_PTR(end);
+	return 0;
+}
+
+static void free_process(uv_handle_t *process)
+{
+	free(process);
+}
+
+static void process_exited(uv_process_t *process, int64_t status, int sig)
+{
+	(void)status;
+	(void)sig;
+	uv_close((uv_handle_t *)process, free_process);
+}
+
+static int start_program(struct service *svc, const struct unix_end_name *name, int listener)
+{
+	char program[PATH_MAX], title[] = "cfs-unix", job[JOB_ID_MAX], relay[24], moves[16],
+				node[16];
+	char *args[] = { title, job, relay, moves, node, NULL };
+	uv_stdio_container_t io[] = {
+		[STDERR_FILENO] = { .flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO },
+		[RELAY_LISTENER_FD] = { .flags = UV_INHERIT_FD, .data.fd = listener },
+	};
+	const uv_process_options_t options = {
+		.file = program,
+		.args = args,
+		.stdio = io,
+		.stdio_count = RELAY_LISTENER_FD + 1,
+		.exit_cb = process_exited,
+		.flags = UV_PROCESS_DETACHED,
+	};
+	uv_process_t *process = malloc(sizeof(*process));
+	int r;
+
+	if (!process)
+		return -ENOMEM;
+	snprintf(program, sizeof(program), "%s/cfs-unix", svc->conf.programs);
+	snprintf(job, sizeof(job), "%s", name->job);
+	snprintf(relay, sizeof(relay), "%" PRIx64, name->relay);
+	snprintf(moves, sizeof(moves), "%u", name->moves);
+	snprintf(node, sizeof(node), "%u", name->node);
+	r = uv_spawn(svc->loop, process, &options);
+	if (r)
+		uv_close((uv_handle_t *)process, free_process);
+	return r;
+}
+
+int unix_end_spawn(struct service *svc, const struct unix_end_name *name, struct unix_end **ret_end)
+{
+	_cleanup_close_ int listener = socket(AF_UNIX,
+					      SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	struct sockaddr_un address;
+	int r = address_of(svc, name, &address);
+
+	if (r)
+		return r;
+	unlink(address.sun_path);
+	if (listener < 0 || bind(listener, (struct sockaddr *)&address, sizeof(address)) ||
+	    listen(listener, 4))
+		return -errno;
+	/* Connect first: the end exits when this connection closes, but not if it never comes. */
+	r = connect_end(svc, name, ret_end);
+	return r ? r : start_program(svc, name, listener);
+}
+
+struct unix_end *unix_end_next(struct service *svc, const char *job, struct unix_end *after)
+{
+	struct unix_end *end = after ? after->next : svc->unix_ends;
+
+	while (end && strcmp(end->name.job, job) != 0)
+		end = end->next;
+	return end;
+}
+
+const struct unix_end_name *unix_end_name(const struct unix_end *end)
+{
+	return &end->name;
+}
+
+static void timed_out(uv_timer_t *timer)
+{
+	answer(timer->data, -ETIMEDOUT, (struct wire_blob){ 0 });
+}
+
+int unix_end_call(struct unix_end *end, const struct relay_control *request, const int *fds,
+		  size_t nr_fds, unix_end_done done, void *ctx)
+{
+	int r = end->done ? -EBUSY :
+			    unix_send_fds(end->sock, request, sizeof(*request), fds, nr_fds);
+
+	if (r)
+		return r == -EPIPE ? -ECONNRESET : r;
+	end->request = *request;
+	end->done = done;
+	end->ctx = ctx;
+	uv_timer_start(&end->timeout, timed_out, REQUEST_MS, 0);
+	return 0;
+}
+
+void unix_ends_tell(struct service *svc, const char *job, uint64_t move, bool commit)
+{
+	const struct relay_control verdict = { .op = commit ? RELAY_COMMIT : RELAY_ABORT,
+					       .move = move };
+
+	for (struct unix_end *end = NULL; (end = unix_end_next(svc, job, end));)
+		send_to_end(end, verdict, (struct wire_blob){ 0 });
+}
+
+/* ---- the start ---- */
+
+static bool parse_name(char *text, struct unix_end_name *ret_name)
+{
+	const char *job = strsep(&text, "@"), *relay = strsep(&text, "@"),
+		   *moves = strsep(&text, "@");
+
+	if (!text || !job_id_is_valid(job))
+		return false;
+	snprintf(ret_name->job, sizeof(ret_name->job), "%.*s", (int)JOB_ID_MAX - 1, job);
+	ret_name->relay = strtoull(relay, NULL, 16);
+	ret_name->moves = (uint32_t)strtoul(moves, NULL, 10);
+	ret_name->node = (uint32_t)strtoul(text, NULL, 10);
+	return true;
+}
+
+void unix_router_start(struct service *svc)
+{
+	char path[PATH_MAX];
+	struct dirent *entry;
+	DIR *dir;
+
+	rpc_handle(svc->rpc, MSG_unix_packet, on_packet, svc);
+	rpc_handle(svc->rpc, MSG_unix_absent, on_absent, svc);
+	snprintf(path, sizeof(path), "%s/relays", svc->conf.run_dir);
+	mkdir(path, 0700);
+	dir = opendir(path);
+	if (!dir) {
+		log_warn("migrate", "processes with Unix sockets cannot move: %s: %s", path,
+			 strerror(errno));
+		return;
+	}
+	while ((entry = readdir(dir))) {
+		struct unix_end_name name;
+		struct unix_end *end;
+
+		if (parse_name(entry->d_name, &name))
+			connect_end(svc, &name, &end);
+	}
+	closedir(dir);
+}

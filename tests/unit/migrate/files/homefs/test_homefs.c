@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "migrate/files/homefs/data_dirs.h"
+#include "migrate/files/homefs/file_server.h"
+#include "migrate/files/homefs/homefs.h"
+#include "migrate/files/homefs/lock_table.h"
+#include "tests/lib/emulated.h"
+
+enum { OWNERS = 3, BYTES = 12 };
+
+static bool model_conflicts(int held[OWNERS][BYTES], const struct file_lock *l)
+{
+	for (uint64_t o = 0; o < OWNERS; o++)
+		for (uint64_t i = l->start; i <= l->end && o != l->owner; i++)
+			if (l->type != F_UNLCK && held[o][i] != F_UNLCK &&
+			    (held[o][i] == F_WRLCK || l->type == F_WRLCK))
+				return true;
+	return false;
+}
+
+/* The bytes that no owner holds are what the home node must release. */
+static void check_gaps(const struct lock_table *t, int held[OWNERS][BYTES])
+{
+	struct file_lock range = { .end = BYTES - 1 }, gap;
+	bool is_free[BYTES] = { false };
+
+	for (; lock_table_gap(t, &range, &gap); range.start = gap.end + 1)
+		for (uint64_t i = gap.start; i <= gap.end; i++)
+			is_free[i] = true;
+	for (int i = 0; i < BYTES; i++)
+		cr_assert_eq(is_free[i], held[0][i] == F_UNLCK && held[1][i] == F_UNLCK &&
+						 held[2][i] == F_UNLCK);
+}
+
+Test(homefs, the_lock_table_agrees_with_a_model)
+{
+	static const int types[] = { F_RDLCK, F_WRLCK, F_UNLCK, F_UNLCK };
+	struct lock_table t = { 0 };
+	int held[OWNERS][BYTES];
+	unsigned seed = 1;
+
+	for (int i = 0; i < OWNERS * BYTES; i++)
+		held[i / BYTES][i % BYTES] = F_UNLCK;
+	for (int round = 0; round < 5000; round++) {
+		struct file_lock l = { .owner = (uint64_t)rand_r(&seed) % OWNERS };
+
+		l.type = types[rand_r(&seed) % 4];
+		l.start = (uint64_t)rand_r(&seed) % BYTES;
+		l.end = l.start + (uint64_t)rand_r(&seed) % (BYTES - l.start);
+		cr_assert_eq(lock_table_conflict(&t, &l) != NULL, model_conflicts(held, &l));
+		if (model_conflicts(held, &l))
+			continue;
+		cr_assert_eq(lock_table_set(&t, &l), 0);
+		for (uint64_t i = l.start; i <= l.end; i++)
+			held[l.owner][i] = l.type;
+		check_gaps(&t, held);
+	}
+	lock_table_release(&t);
+}
+
+#define PARSE(d, text) data_dirs_parse(d, text, sizeof(text))
+
+Test(homefs, a_list_of_directories_has_plain_paths_only)
+{
+	struct data_dirs d;
+
+	cr_assert_eq(PARSE(&d, "dvar\0ldata//mnt/disk\0xvar/lib/cfs"), 0);
+	cr_assert(data_dirs_contain(&d, "var") && data_dirs_contain(&d, "var/log"));
+	cr_assert(!data_dirs_contain(&d, "variant") && !data_dirs_contain(&d, "data"));
+	cr_assert_eq(PARSE(&d, "d/var"), -EBADMSG);
+	cr_assert_eq(PARSE(&d, "dvar/../etc"), -EBADMSG);
+	cr_assert_eq(PARSE(&d, "l../x"), -EBADMSG);
+	cr_assert_eq(PARSE(&d, "ldata"), -EBADMSG);
+	cr_assert_eq(PARSE(&d, "dvar\0"), -EBADMSG);
+	cr_assert_eq(data_dirs_parse(&d, "dvar", 4), -EBADMSG);
+}
+
+Test(homefs, sqlite_is_known_by_its_locks)
+{
+	cr_assert(sqlite_is_lock("a.db", SQLITE_PENDING_BYTE, 512));
+	cr_assert(sqlite_is_lock("a.db-shm", 128, 1));
+	cr_assert(!sqlite_is_lock("a.db", 128, 1));
+	cr_assert(!sqlite_is_lock("a.db", SQLITE_PENDING_BYTE, 0));
+	cr_assert(!sqlite_is_lock("a.db", SQLITE_PENDING_BYTE, 513));
+}
+
+static int stat_at(struct file_server *s, int root, const char *path)
+{
+	const struct msg_home_file_req req = { .op = FILE_STAT, .path = path };
+	struct wire_writer out;
+	int r;
+
+	wire_writer_init(&out);
+	r = file_server_answer(s, root, &req, &out);
+	wire_writer_release(&out);
+	return r;
+}
+
+Test(homefs, the_server_refuses_what_is_no_data_file)
+{
+	skip_if_emulated("to open the real root directory");
+
+	int root = open("/", O_PATH | O_CLOEXEC);
+	struct file_server s = { 0 };
+
+	cr_assert_eq(stat_at(&s, root, "var"), -ENOTCONN);
+	s.is_greeted = true;
+	cr_assert_eq(stat_at(&s, root, "var"), 0);
+	cr_assert_eq(stat_at(&s, root, "var/.."), -EINVAL);
+	cr_assert_eq(stat_at(&s, root, "dev/null"), -EINVAL);
+	cr_assert_eq(stat_at(&s, root, "proc/version"), -EACCES);
+	cr_assert_eq(stat_at(&s, root, "proc/self/cwd"), -ESTALE);
+	close(root);
+}

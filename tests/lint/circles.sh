@@ -1,12 +1,13 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# Checks that the files of cfsd/, fuse/, fs/, cluster/, migrate/, vip/ and shm/ have no call cycles: no file uses,
-# directly or through others, a symbol of a file that uses one of its own. To notify a file above it,
-# a file queues an event or runs a callback.
+# Checks that the product's files have no call cycles: no file uses, directly or through others, a
+# symbol of a file that uses one of its own. To notify a file above it, a file queues an event or
+# runs a callback.
 # It looks at the objects, so the tree must have been built.
 build=$(realpath "${CFS_BUILDDIR:-build}") || exit 2
-cd "${CFS_SRCDIR:-$(dirname "$0")/../..}" || exit 2
+# shellcheck source=tests/lint/new-files.sh
+. "$(dirname "$0")/new-files.sh"
 
 # One object in several files, a line for each: they share a private header and may use each other.
 objects='
@@ -15,13 +16,19 @@ cluster/member/config_io cluster/member/heartbeat cluster/member/propose cluster
 cluster/raft/raft_core cluster/raft/raft_exited cluster/raft/raft_member cluster/raft/raft_restored
 migrate/move/source migrate/move/source_dirs migrate/move/source_files migrate/move/source_io migrate/move/source_private migrate/move/source_save migrate/move/source_save_copies migrate/move/source_send migrate/move/source_stub
 migrate/move/target migrate/move/target_dirs migrate/move/target_files
+cli/monitor/doctor_accounts cli/monitor/doctor_corosync cli/monitor/doctor_judge cli/monitor/doctor_rdma
+procfs-cluster/mount/events_file procfs-cluster/mount/failures procfs-cluster/mount/mirror procfs-cluster/mount/show_balance procfs-cluster/mount/show_combined procfs-cluster/mount/show_error procfs-cluster/mount/show_mirror procfs-cluster/mount/show_node procfs-cluster/mount/show_proc procfs-cluster/mount/show_quota procfs-cluster/mount/show_service procfs-cluster/mount/show_summary procfs-cluster/mount/tree
+procfs-cluster/node/local procfs-cluster/node/local_file procfs-cluster/node/local_owners
+wire/rpc/rpc wire/rpc/rpc_ahead wire/rpc/rpc_branch wire/rpc/rpc_conn wire/rpc/rpc_level wire/rpc/rpc_rdma wire/rpc/rpc_traffic
+wire/tcp/tcp wire/tcp/tcp_listen wire/tcp/tcp_local wire/tcp/tcp_offload wire/tcp/tcp_rdma wire/tcp/tcp_relay wire/tcp/tcp_stream
+wire/tls/tls wire/tls/tls_stream
 '
 
-shopt -s nullglob
 # cfs-stub has no object file: it is built from one source and the C library.
-GLOBIGNORE=migrate/deputy/stub_main.c:shm/example/counter.c
-sources=({cfsd,fuse,fs,cluster,migrate,vip,shm}/{,*/}*.c)
-if ! symbols=$(cd "$build" && nm -A -P -g "${sources[@]/%.c/.o}"); then
+# An example is built only by its test.
+mapfile -t compiled < <(source_files |
+	sed -n '/^tests\//d; /\/stub_main\.c$/d; /\/example\//d; s/\.cc\?$/.o/p')
+if ! symbols=$(cd "$build" && nm -A -P -g "${compiled[@]}"); then
 	echo "$build: objects are missing: run make first, or set CFS_BUILDDIR"
 	exit 2
 fi

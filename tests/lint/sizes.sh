@@ -3,11 +3,11 @@
 #
 # No file over 1000 lines, no header over 400, no function over 120; says what is getting there
 # (over 500, 200, 60) without failing.  A function is what stands between { and } in column one.
-cd "${CFS_SRCDIR:-$(dirname "$0")/../..}" || exit 2
+# shellcheck source=tests/lint/new-files.sh
+. "$(dirname "$0")/new-files.sh"
 
-find common wire cluster fs cfsd fuse procfs-cluster migrate cli tests \
-	\( -name '*.c' -o -name '*.h' \) -print0 2>/dev/null | sort -z |
-	xargs -0 -r awk '
+source_files | grep -E '\.(c|cc|h)$' |
+	xargs -d '\n' -r awk '
 	function judge(what, where, size, aim, stop) {
 		if (size <= aim) return
 		printf "%s: %s of %d lines, %s %d\n", where, what, size, (size > stop ? "the limit is" : "aim for"), (size > stop ? stop : aim)

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 
 static int join_path(const char *dir, const char *name, const char *suffix, char **ret_path)
 {
@@ -74,16 +75,7 @@ int file_load(const char *dir, const char *name, size_t max, char **ret_text, si
 
 DIR *file_open_dir(const char *path)
 {
-	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-
-	if (!dir && fd >= 0) {
-		int err = errno;
-
-		close(fd);
-		errno = err;
-	}
-	return dir;
+	return dir_from_fd(open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
 }
 
 int file_next_entry(DIR *dir, const struct dirent **ret_entry)

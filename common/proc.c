@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/sysmacros.h>
@@ -10,7 +11,20 @@
 
 #include "common/cleanup.h"
 
-enum { FIRST_READ = 4096, PATH_LEN = 64 };
+enum { FIRST_READ = 4096 };
+
+const char *proc_path(char *buf, const char *fmt, ...)
+{
+	int err = errno;
+	va_list ap;
+
+	va_start(ap, fmt);
+	if (vsnprintf(buf, PROC_PATH_SIZE, fmt, ap) >= PROC_PATH_SIZE)
+		*buf = 0;
+	va_end(ap);
+	errno = err;
+	return buf;
+}
 
 int proc_load(int dir, const char *path, char **ret_text)
 {
@@ -45,13 +59,9 @@ int proc_load(int dir, const char *path, char **ret_text)
 
 static int load_file_of(pid_t pid, pid_t tid, const char *name, char **ret_text)
 {
-	char path[PATH_LEN];
-
 	if (tid)
-		snprintf(path, sizeof(path), "/proc/%d/task/%d/%s", pid, tid, name);
-	else
-		snprintf(path, sizeof(path), "/proc/%d/%s", pid, name);
-	return proc_load(AT_FDCWD, path, ret_text);
+		return proc_load(AT_FDCWD, PROC_PATH("%d/task/%d/%s", pid, tid, name), ret_text);
+	return proc_load(AT_FDCWD, PROC_PATH("%d/%s", pid, name), ret_text);
 }
 
 /* ---- stat ---- */
@@ -288,7 +298,7 @@ int proc_status_read(pid_t pid, struct proc_status *ret_status)
 int proc_status_read_at(int proc_fd, pid_t pid, struct proc_status *ret_status)
 {
 	_cleanup_free_ char *text = NULL;
-	char path[PATH_LEN];
+	char path[PROC_PATH_SIZE];
 	int r;
 
 	snprintf(path, sizeof(path), "%d/status", pid);
@@ -302,11 +312,8 @@ int proc_exe(pid_t pid, char *ret_path, size_t size)
 {
 	static const char deleted[] = " (deleted)";
 	const size_t suffix = sizeof(deleted) - 1;
-	char path[PATH_LEN];
-	ssize_t n;
+	ssize_t n = readlink(PROC_PATH("%d/exe", pid), ret_path, size - 1);
 
-	snprintf(path, sizeof(path), "/proc/%d/exe", pid);
-	n = readlink(path, ret_path, size - 1);
 	ret_path[n > 0 ? n : 0] = 0;
 	if (n < 0)
 		return -errno;

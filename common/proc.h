@@ -12,6 +12,14 @@
 
 #include "common/text.h"
 
+/* Paths that are valid until the enclosing block ends: PROC_PATH("%d/fd/%d", pid, fd). */
+#define PROC_PATH(...) proc_path((char[PROC_PATH_SIZE]){ 0 }, "/proc/" __VA_ARGS__)
+#define FD_PATH(fd) PROC_PATH("self/fd/%d", fd)
+
+enum { PROC_PATH_SIZE = 128 };
+/* For the macros. Keeps errno. A path that does not fit becomes "", which names no file. */
+const char *proc_path(char *buf, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
 /*
  * Reads a whole file of /proc, given as for openat(2). *RET_TEXT is malloc'ed and ends in a NUL.
  * Returns 0, -ESRCH if the process is gone, or another -errno.

@@ -2,11 +2,62 @@
 #include "common/unix.h"
 
 #include <errno.h>
+#include <stdarg.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/un.h>
 #include <unistd.h>
+
+#include "common/cleanup.h"
+
+__attribute__((format(printf, 3, 0))) static int socket_for(int type, struct sockaddr_un *ret_at,
+							    const char *fmt, va_list ap)
+{
+	const int size = sizeof(ret_at->sun_path);
+	int fd;
+
+	*ret_at = (struct sockaddr_un){ .sun_family = AF_UNIX };
+	if (vsnprintf(ret_at->sun_path, (size_t)size, fmt, ap) >= size)
+		return -ENAMETOOLONG;
+	fd = socket(AF_UNIX, type | SOCK_CLOEXEC, 0);
+	return fd < 0 ? -errno : fd;
+}
+
+int unix_connect(int type, const char *fmt, ...)
+{
+	_cleanup_close_ int fd = -1;
+	struct sockaddr_un at;
+	va_list ap;
+
+	va_start(ap, fmt);
+	fd = socket_for(type, &at, fmt, ap);
+	va_end(ap);
+	if (fd >= 0 && connect(fd, (struct sockaddr *)&at, sizeof(at)))
+		return -errno;
+	return TAKE_FD(fd);
+}
+
+int unix_listen(int type, mode_t mode, int backlog, const char *fmt, ...)
+{
+	_cleanup_close_ int fd = -1;
+	struct sockaddr_un at;
+	va_list ap;
+
+	va_start(ap, fmt);
+	fd = socket_for(type, &at, fmt, ap);
+	va_end(ap);
+	if (fd < 0)
+		return fd;
+	unlink(at.sun_path);
+	if (bind(fd, (struct sockaddr *)&at, sizeof(at)) || (mode && chmod(at.sun_path, mode)) ||
+	    listen(fd, backlog))
+		return -errno;
+	return TAKE_FD(fd);
+}
 
 union control {
 	char buf[CMSG_SPACE(UNIX_FDS_MAX * sizeof(int))];

@@ -1,11 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* File descriptors that cross between processes: over a Unix socket, or through a pidfd. */
+/* Unix sockets, and descriptors that cross between processes: over a socket or through a pidfd. */
 #ifndef CFS_COMMON_UNIX_H
 #define CFS_COMMON_UNIX_H
 
 #include <signal.h>
 #include <stddef.h>
 #include <sys/types.h>
+
+/*
+ * These two return a close-on-exec socket of TYPE, as for socket(2), or -errno. The format gives
+ * the path; -ENAMETOOLONG if it does not fit an address.
+ */
+int unix_connect(int type, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Replaces what has that name. With MODE 0, the umask decides who may connect. */
+int unix_listen(int type, mode_t mode, int backlog, const char *fmt, ...)
+	__attribute__((format(printf, 4, 5)));
 
 enum { UNIX_FDS_MAX = 4 }; /* in one packet */
 

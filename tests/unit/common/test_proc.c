@@ -146,3 +146,10 @@ Test(proc, a_program_keeps_its_path_when_its_file_is_replaced)
 	cr_expect_eq(proc_exe(pid, exe, sizeof(exe)), -ENOENT);
 	cr_expect_str_empty(exe);
 }
+
+Test(proc_path, keeps_errno_and_never_cuts_a_path)
+{
+	errno = EPERM;
+	cr_assert(!strcmp(FD_PATH(7), "/proc/self/fd/7") && errno == EPERM);
+	cr_assert(!*PROC_PATH("%0200d", 1));
+}

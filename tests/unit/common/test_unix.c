@@ -5,6 +5,7 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -94,4 +95,27 @@ Test(unix_fds, a_pidfd_copies_a_descriptor_and_signals_its_process)
 	cr_assert_eq(waitpid(pid, &status, 0), pid);
 	cr_expect(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
 	cr_expect(unix_pidfd_send_signal(pidfd, 0, NULL) == -1 && errno == ESRCH);
+}
+
+Test(unix_fds, a_listener_replaces_an_old_socket_and_has_its_mode)
+{
+	char dir[] = "/tmp/cfs-unix-XXXXXX";
+	int at = open(mkdtemp(dir), O_PATH), listener, client;
+	struct stat st;
+
+	cr_assert_eq(unix_connect(SOCK_STREAM, "%s/s", dir), -ENOENT);
+	cr_assert_eq(close(unix_listen(SOCK_STREAM, 0, 1, "%s/s", dir)), 0);
+	cr_assert_eq(unix_connect(SOCK_STREAM, "%s/s", dir), -ECONNREFUSED);
+	listener = unix_listen(SOCK_STREAM, 0660, 1, "%s/s", dir);
+	client = unix_connect(SOCK_STREAM, "%s/s", dir);
+	cr_assert(fcntl(listener, F_GETFD) == FD_CLOEXEC && fcntl(client, F_GETFD) == FD_CLOEXEC);
+	cr_assert_geq(accept(listener, NULL, NULL), 0);
+	cr_assert(!fstatat(at, "s", &st, 0) && (st.st_mode & 0777) == 0660);
+	cr_assert(!unlinkat(at, "s", 0) && !rmdir(dir));
+}
+
+Test(unix_fds, a_long_path_is_refused_and_not_cut)
+{
+	cr_assert_eq(unix_listen(SOCK_STREAM, 0, 1, "/tmp/%0200d", 1), -ENAMETOOLONG);
+	cr_assert_eq(unix_connect(SOCK_STREAM, "/tmp/%0200d", 1), -ENAMETOOLONG);
 }

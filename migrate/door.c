@@ -4,17 +4,14 @@
  * believed, and nobody costs more than a descriptor before that. The deputy is waited for until it has become its user's: then it is his to count.
  */
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 #include <utlist.h>
 
-#include "common/cleanup.h"
 #include "common/log.h"
+#include "common/unix.h"
 #include "migrate/guest/context.h"
 #include "migrate/door.h"
 #include "migrate/deputy/order.h"
@@ -30,7 +27,6 @@ struct asking {
 	uid_t uid;
 	uint64_t since;
 	uv_poll_t poll;	     /* until he says something */
-	uv_process_t deputy; /* then */
 	bool has_deputy;
 	struct asking *next;
 };
@@ -46,30 +42,23 @@ static void closed(uv_handle_t *h)
 static void finish(struct asking *a)
 {
 	LL_DELETE(a->svc->asking, a);
-	uv_close(a->has_deputy ? (uv_handle_t *)&a->deputy : (uv_handle_t *)&a->poll, closed);
+	uv_close((uv_handle_t *)&a->poll, closed);
 }
 
-static void deputy_goes_on(uv_process_t *p, int64_t status, int sig)
+static void deputy_goes_on(void *a, int status, int sig)
 {
 	(void)status;
 	(void)sig;
-	finish(p->data);
+	finish(a);
 }
 
-static void polled(uv_handle_t *h)
+static void start_deputy(struct asking *a)
 {
-	struct asking *a = h->data;
-	struct service *svc = a->svc;
-	char program[4096], name[] = "cfs-deputy";
-	char *args[] = { name, (char *)(uintptr_t)svc->conf.state_dir, NULL };
-	uv_stdio_container_t io[] = { { .flags = UV_IGNORE }, { .flags = UV_IGNORE }, { .flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO },
-				      { .flags = UV_INHERIT_FD, .data.fd = a->fd } };
-	uv_process_options_t o = { .file = program, .args = args, .stdio = io, .stdio_count = 4, .exit_cb = deputy_goes_on };
-	int r;
+	const struct spawn_options o = { SPAWN_ARGS("cfs-deputy", a->svc->conf.state_dir), SPAWN_FDS(-1, -1, STDERR_FILENO, a->fd),
+					 .exited = deputy_goes_on, .ctx = a };
+	int r = service_spawn(a->svc, o);
 
-	snprintf(program, sizeof(program), "%s/cfs-deputy", svc->conf.programs);
-	r = uv_spawn(svc->loop, &a->deputy, &o);
-	if (r) {
+	if (r < 0) {
 		log_warn("migrate", "cannot start cfs-deputy: %s", strerror(-r));
 		finish(a);
 	}
@@ -86,7 +75,8 @@ static void has_said(uv_poll_t *p, int status, int events)
 		return;
 	}
 	a->has_deputy = true;
-	uv_close((uv_handle_t *)p, polled);
+	uv_poll_stop(p);
+	start_deputy(a);
 }
 
 static bool are_too_many(struct service *svc, uid_t uid)
@@ -120,7 +110,7 @@ static void take(struct service *svc, int fd)
 	a->fd = fd;
 	a->uid = peer.uid;
 	a->since = uv_now(svc->loop);
-	a->poll.data = a->deputy.data = a;
+	a->poll.data = a;
 	LL_PREPEND(svc->asking, a);
 	uv_poll_start(&a->poll, UV_READABLE, has_said);
 }
@@ -158,22 +148,10 @@ void door_tick(struct service *svc)
 
 int door_open(struct service *svc)
 {
-	struct sockaddr_un at = { .sun_family = AF_UNIX };
-	int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	int fd = unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0666, SOMAXCONN, "%s/" ORDER_SOCKET, svc->conf.run_dir);
 
 	if (fd < 0)
-		return -errno;
-	if ((size_t)snprintf(at.sun_path, sizeof(at.sun_path), "%s/" ORDER_SOCKET, svc->conf.run_dir) >= sizeof(at.sun_path)) {
-		close(fd);
-		return -ENAMETOOLONG;
-	}
-	unlink(at.sun_path);
-	if (bind(fd, (struct sockaddr *)&at, sizeof(at)) || chmod(at.sun_path, 0666) || listen(fd, SOMAXCONN)) {
-		int r = -errno;
-
-		close(fd);
-		return r;
-	}
+		return fd;
 	svc->door.data = svc;
 	svc->door_fd = fd;
 	uv_poll_init(svc->loop, &svc->door, fd);

@@ -95,43 +95,15 @@ static int write_marker(const struct standby *s)
 
 /* ---- the takeover ---- */
 
-static void deputy_closed(uv_handle_t *handle)
+static pid_t start_deputy(const struct standby *s, int file)
 {
-	free(handle);
-}
-
-static void deputy_ended(uv_process_t *process, int64_t status, int signo)
-{
-	(void)status;
-	(void)signo;
-	uv_close((uv_handle_t *)process, deputy_closed);
-}
-
-static int start_deputy(const struct standby *s, int file)
-{
-	char program[PATH_MAX], name[] = "cfs-deputy", from[16];
-	char *args[] = { name, (char *)(uintptr_t)s->svc->conf.state_dir, from, NULL };
-	uv_stdio_container_t io[] = {
-		[2] = { UV_INHERIT_FD, .data.fd = STDERR_FILENO },
-		[3] = { UV_INHERIT_FD, .data.fd = file },
+	const struct spawn_options o = {
+		SPAWN_ARGS("cfs-deputy", s->svc->conf.state_dir, SPAWN_NUMBER("%u", s->from)),
+		SPAWN_FDS(-1, -1, STDERR_FILENO, file),
+		.is_detached = true,
 	};
-	const uv_process_options_t options = { .exit_cb = deputy_ended,
-					       .file = program,
-					       .args = args,
-					       .flags = UV_PROCESS_DETACHED,
-					       .stdio_count = 4,
-					       .stdio = io };
-	uv_process_t *process = malloc(sizeof(*process));
-	int r;
 
-	if (!process)
-		return -ENOMEM;
-	snprintf(program, sizeof(program), "%s/cfs-deputy", s->svc->conf.programs);
-	snprintf(from, sizeof(from), "%u", s->from);
-	r = uv_spawn(s->svc->loop, process, &options);
-	if (r)
-		uv_close((uv_handle_t *)process, deputy_closed);
-	return r;
+	return service_spawn(s->svc, o);
 }
 
 static void take_over(struct standby *s)
@@ -141,7 +113,7 @@ static void take_over(struct standby *s)
 
 	if (!r)
 		r = start_deputy(s, file);
-	if (r)
+	if (r < 0)
 		log_error("migrate", "cannot take over a job of cfs run --restart from %s: %s",
 			  service_node_name(s->svc, s->from), strerror(-r));
 	drop(s);

@@ -8,6 +8,7 @@
 #include "common/child.h"
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "common/unix.h"
 #include "shm/inbox.h"
 #include "shm/local.h"
 
@@ -90,17 +91,8 @@ static void on_connection(uv_poll_t *poll, int status, int events)
 
 static int open_listener(void)
 {
-	const struct sockaddr_un address = { AF_UNIX, SHM_SOCKET };
-	_cleanup_close_ int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-
-	if (fd < 0)
-		return -errno;
 	mkdir(RPC_LOCAL_DIR, 0755);
-	unlink(SHM_SOCKET);
-	if (bind(fd, (const struct sockaddr *)&address, sizeof(address)) < 0 ||
-	    chmod(SHM_SOCKET, 0666) < 0 || listen(fd, SOMAXCONN) < 0)
-		return -errno;
-	return TAKE_FD(fd);
+	return unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0666, SOMAXCONN, SHM_SOCKET);
 }
 
 void shm_launcher_init(struct shm_launcher *l, uv_loop_t *loop, struct rpc *rpc)

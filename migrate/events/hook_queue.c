@@ -11,6 +11,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
+#include "common/spawn.h"
 #include "migrate/events/hook_files.h"
 #include "wire/text.h"
 
@@ -24,8 +25,7 @@ struct hook_run {
 	void *ctx;
 	struct wire_writer environment; /* each variable ends in a NUL */
 	bool is_blocked; /* by an earlier run of its job */
-	unsigned nr_handles; /* not yet closed; 0 before the start */
-	uv_process_t process;
+	unsigned nr_open; /* the process and the pipe; 0 before the start */
 	uv_pipe_t pipe;
 	char output[2048]; /* an incomplete line */
 	size_t output_len;
@@ -111,13 +111,13 @@ static void run_free(struct hook_run *run)
 	free(run);
 }
 
-static void handle_closed(uv_handle_t *handle)
+static void part_ended(struct hook_run *run)
 {
-	struct hook_run *run = handle->data, *successor;
+	struct hook_run *successor;
 	struct hook_queue *q = run->queue;
 	char dir[64];
 
-	if (--run->nr_handles)
+	if (--run->nr_open)
 		return;
 	DL_DELETE(q->runs, run);
 	share_give_back(&q->queued, run->uid, 1);
@@ -134,9 +134,14 @@ static void handle_closed(uv_handle_t *handle)
 	start_due(q);
 }
 
-static void on_ended(uv_process_t *process, int64_t status, int signo)
+static void handle_closed(uv_handle_t *pipe)
 {
-	struct hook_run *run = process->data;
+	part_ended(pipe->data);
+}
+
+static void on_ended(void *ctx, int status, int signo)
+{
+	struct hook_run *run = ctx;
 	size_t size = sizeof(run->exit_problem);
 
 	if (signo == SIGALRM)
@@ -144,8 +149,8 @@ static void on_ended(uv_process_t *process, int64_t status, int signo)
 	else if (signo)
 		snprintf(run->exit_problem, size, "cfs-hooks was killed by signal %d", signo);
 	else if (status && run->event[0])
-		snprintf(run->exit_problem, size, "cfs-hooks exited with status %d", (int)status);
-	uv_close((uv_handle_t *)process, handle_closed);
+		snprintf(run->exit_problem, size, "cfs-hooks exited with status %d", status);
+	part_ended(run);
 }
 
 static void give_buffer(uv_handle_t *pipe, size_t suggested, uv_buf_t *ret_buf)
@@ -177,33 +182,25 @@ static void on_output(uv_stream_t *pipe, ssize_t len, const uv_buf_t *buf)
 
 /* ---- the start ---- */
 
-static int spawn(struct hook_run *run)
+static pid_t spawn(struct hook_run *run)
 {
-	char name[] = "cfs-hooks", option[] = "--run";
-	char *args[] = { name, run->event[0] ? option : NULL, run->event, NULL };
 	char *variables[VARIABLES_MAX + 1] = { 0 };
-	uv_stdio_container_t stdio[] = {
-		{ .flags = UV_IGNORE },
-		/* NOLINTNEXTLINE(clang-analyzer-optin.core.EnumCastOutOfRange): these are bits */
-		{ .flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE,
-		  .data.stream = (uv_stream_t *)&run->pipe },
-		{ .flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO },
-	};
-	uv_process_options_t options = {
-		.exit_cb = on_ended,
-		.file = run->queue->conf.program,
-		.args = args,
+	const struct spawn_options options = {
+		run->queue->conf.program,
+		SPAWN_ARGS("cfs-hooks", run->event[0] ? "--run" : NULL, run->event),
+		SPAWN_FDS(-1, -1, STDERR_FILENO),
+		.output = &run->pipe,
 		.env = variables,
-		.flags = UV_PROCESS_DETACHED,
-		.stdio_count = 3,
-		.stdio = stdio,
+		.is_detached = true,
+		.exited = on_ended,
+		.ctx = run,
 	};
 
 	for (size_t at = 0, i = 0; at < run->environment.len && i < VARIABLES_MAX; i++) {
 		variables[i] = (char *)run->environment.buf + at;
 		at += strlen(variables[i]) + 1;
 	}
-	return uv_spawn(run->queue->conf.loop, &run->process, &options);
+	return spawn_program(run->queue->conf.loop, &options);
 }
 
 static void start(struct hook_run *run)
@@ -212,14 +209,12 @@ static void start(struct hook_run *run)
 
 	share_take(&run->queue->running, run->uid, 1);
 	uv_pipe_init(run->queue->conf.loop, &run->pipe, 0);
-	run->pipe.data = run->process.data = run;
-	run->nr_handles = 2;
+	run->pipe.data = run;
 	r = spawn(run);
-	if (r < 0) {
+	run->nr_open = r < 0 ? 1 : 2;
+	if (r < 0)
 		snprintf(run->exit_problem, sizeof(run->exit_problem), "cannot start cfs-hooks: %s",
 			 strerror(-r));
-		uv_close((uv_handle_t *)&run->process, handle_closed);
-	}
 	if (r < 0 || uv_read_start((uv_stream_t *)&run->pipe, give_buffer, on_output) < 0)
 		uv_close((uv_handle_t *)&run->pipe, handle_closed);
 }
@@ -230,7 +225,7 @@ static void start_due(struct hook_queue *q)
 	struct hook_run *run;
 
 	DL_FOREACH(q->runs, run)
-		if (!run->nr_handles && !run->is_blocked &&
+		if (!run->nr_open && !run->is_blocked &&
 		    (!run->job[0] || share_may_take(&q->running, run->uid, 1)))
 			start(run);
 }

@@ -3,6 +3,7 @@
 #include "migrate/guest/context.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -85,6 +86,15 @@ int service_order(struct service *svc, enum config_cmd type, const void *cmd, rp
 			     ORDER_TIMEOUT_MS, done, ctx);
 	wire_writer_release(&w);
 	return r;
+}
+
+pid_t service_spawn(const struct service *svc, struct spawn_options o)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s/%s", svc->conf.programs, o.args[0]);
+	o.path = path;
+	return spawn_program(svc->loop, &o);
 }
 
 uint64_t service_random(void)

@@ -15,6 +15,7 @@
 #include "cluster/client/tree_port.h"
 #include "cluster/config/config.h"
 #include "cluster/local/jobs.h"
+#include "common/spawn.h"
 #include "migrate/dump/criu_version.h"
 #include "wire/rpc/rpc.h"
 
@@ -110,6 +111,8 @@ void service_gather(struct service *svc, uint32_t node, enum msg_type type, cons
 /* Proposes a configuration command. DONE gets its result, unless -errno is returned. */
 int service_order(struct service *svc, enum config_cmd type, const void *cmd, rpc_done done,
 		  void *ctx);
+/* spawn_program() of the helper that args[0] names, which is installed beside cfs-migrated. */
+pid_t service_spawn(const struct service *svc, struct spawn_options o);
 uint64_t service_random(void);
 #define LOG_WHERE_MAX 400
 /* Keeps CRIU's log LOG in IMAGES_PATH of a move that failed; RET: " (log: NODE:PATH)", or "" when

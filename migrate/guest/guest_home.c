@@ -17,24 +17,21 @@
 #include "migrate/files/homefs/homefs.h"
 
 struct errand {
-	uv_process_t process;
 	char job[JOB_ID_MAX];
 	int said; /* has what its user should know; -1 */
 	guest_given done;
 	void *ctx;
 };
 
-static void errand_free(uv_handle_t *h)
+static void errand_free(struct errand *e)
 {
-	struct errand *e = h->data;
-
 	cleanup_close_p(&e->said);
 	free(e);
 }
 
-static void exited(uv_process_t *p, int64_t status, int sig)
+static void exited(void *ctx, int status, int sig)
 {
-	struct errand *e = p->data;
+	struct errand *e = ctx;
 	char text[WIRE_STR_MAX + 1];
 	off_t end = lseek(e->said, 0, SEEK_END);
 	/* The last line says where files are kept. */
@@ -44,38 +41,32 @@ static void exited(uv_process_t *p, int64_t status, int sig)
 	for (const char *line = text, *nl; (nl = strchr(line, '\n')); line = nl + 1)
 		log_warn("migrate", "job %s: %.*s", e->job, (int)(nl - line), line);
 	if (e->done)
-		e->done(e->ctx, sig ? -EINTR : -(int)status, text);
-	uv_close((uv_handle_t *)p, errand_free);
+		e->done(e->ctx, sig ? -EINTR : -status, text);
+	errand_free(e);
 }
 
 /* FUSE: the descriptor of a view, or -1. */
 static int spawn(const struct guest *g, const char *verb, int fuse, guest_given done, void *ctx)
 {
 	const struct service_conf *conf = &g->svc->conf;
-	char job[16], first[16];
-	const char *args[] = { "cfs-home", conf->state_dir, service_node_name(g->svc, conf->node_id), verb, job, first, NULL };
-	uv_stdio_container_t io[] = { { UV_IGNORE, { NULL } }, { UV_IGNORE, { NULL } }, { UV_INHERIT_FD, { .fd = STDERR_FILENO } },
-				      { UV_INHERIT_FD, { .fd = g->layers } }, { UV_INHERIT_FD, { .fd = fuse } } };
-	char program[PATH_MAX];
-	const uv_process_options_t o = {
-		.file = program, .args = (char **)(uintptr_t)args, .stdio = io, .stdio_count = 5, .exit_cb = exited, .flags = UV_PROCESS_DETACHED
-	};
 	struct errand *e = malloc(sizeof(*e));
-	int r;
+	int said = e && fuse < 0 ? memfd_create("cfs-said", MFD_CLOEXEC) : -1, r = -errno;
+	const struct spawn_options o = {
+		SPAWN_ARGS("cfs-home", conf->state_dir, service_node_name(g->svc, conf->node_id), verb,
+			   SPAWN_NUMBER("%d", g->job.root), SPAWN_NUMBER("%d", g->root)),
+		SPAWN_FDS(-1, -1, STDERR_FILENO, g->layers, fuse < 0 ? said : fuse),
+		.is_detached = true, .exited = exited, .ctx = e
+	};
 
 	if (!e)
 		return -ENOMEM;
-	*e = (struct errand){ .process.data = e, .said = -1, .done = done, .ctx = ctx };
+	*e = (struct errand){ .said = said, .done = done, .ctx = ctx };
 	memcpy(e->job, g->job.id, sizeof(e->job));
-	if (fuse < 0)
-		io[4].data.fd = e->said = memfd_create("cfs-said", MFD_CLOEXEC);
-	snprintf(job, sizeof(job), "%d", g->job.root);
-	snprintf(first, sizeof(first), "%d", g->root);
-	snprintf(program, sizeof(program), "%s/cfs-home", conf->programs);
-	r = uv_spawn(g->svc->loop, &e->process, &o);
-	if (r)
-		uv_close((uv_handle_t *)&e->process, errand_free);
-	return r;
+	if (fuse >= 0 || said >= 0)
+		r = service_spawn(g->svc, o);
+	if (r < 0)
+		errand_free(e);
+	return r < 0 ? r : 0;
 }
 
 static int mount_fuse(const struct guest *g, const char *verb, const char *source, unsigned attrs, bool checks_modes)

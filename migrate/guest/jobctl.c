@@ -10,9 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include <utlist.h>
@@ -43,36 +41,6 @@ struct jobctl {
 	struct job_packet in;
 };
 
-static int unix_address(const char *path, struct sockaddr_un *ret_sa)
-{
-	struct sockaddr_un sa = { .sun_family = AF_UNIX };
-
-	if (strlen(path) >= sizeof(sa.sun_path))
-		return -ENAMETOOLONG;
-	strcpy(sa.sun_path, path);
-	*ret_sa = sa;
-	return 0;
-}
-
-static int open_listener(const char *path)
-{
-	struct sockaddr_un sa;
-	int fd, r = unix_address(path, &sa);
-
-	if (r)
-		return r;
-	unlink(path);
-	fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (fd < 0)
-		return -errno;
-	if (bind(fd, (struct sockaddr *)&sa, sizeof(sa)) || chmod(path, 0600) || listen(fd, 4)) {
-		r = -errno;
-		close(fd);
-		return r;
-	}
-	return fd;
-}
-
 /* Between clone and exec: other threads of ours do not exist here, so nothing that takes a lock. */
 static void child_exec(const char *program, const char *path, enum jobctl_stay stay, unsigned pid_bits, int listener)
 {
@@ -100,7 +68,7 @@ static void child_exec(const char *program, const char *path, enum jobctl_stay s
 
 int jobctl_spawn(const char *program, const char *sock_path, enum jobctl_stay stay, unsigned pid_bits, pid_t *ret_pid)
 {
-	_cleanup_close_ int listener = open_listener(sock_path);
+	_cleanup_close_ int listener = unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0600, 4, "%s", sock_path);
 	struct clone_args args = { .flags = CLONE_NEWPID | CLONE_NEWNS, .exit_signal = SIGCHLD };
 	pid_t pid;
 
@@ -206,23 +174,12 @@ static void pid_ended(uv_poll_t *h, int status, int events)
 
 static int connect_to(const char *path, pid_t *pid)
 {
-	struct sockaddr_un sa;
 	struct ucred cred;
 	socklen_t len = sizeof(cred);
-	int fd, r = unix_address(path, &sa);
+	int fd = unix_connect(SOCK_SEQPACKET | SOCK_NONBLOCK, "%s", path);
 
-	if (r)
-		return r;
-	fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (fd < 0)
-		return -errno;
-	if (connect(fd, (struct sockaddr *)&sa, sizeof(sa))) {
-		r = -errno;
-		close(fd);
-		return r;
-	}
 	/* listen(2) was called by the one who started it: those are the credentials, unless cfs-job listened itself. */
-	if (*pid == 0 && getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &len) == 0)
+	if (fd >= 0 && *pid == 0 && getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &len) == 0)
 		*pid = cred.pid;
 	return fd;
 }

@@ -67,8 +67,6 @@ struct source {
 	uint64_t begun_at, compared_at; /* uv_hrtime(): it has a place, the target has its files */
 	uint64_t frozen_at, dumped_at, sent_at, voted_at, told_at, thawed_at, bytes;
 	bool telling, asked_vote;
-	uv_process_t criu_process; /* of an ordinary process's dump; a guest's is a child of its cfs-job */
-	uv_process_t deputy;
 	uint64_t pipes[3]; /* of the root's descriptors 0 to 2, that lead to who stays */
 	uv_work_t sync_work;
 	struct source_files *files; /* NULL: not looked at yet */

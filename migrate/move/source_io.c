@@ -398,39 +398,28 @@ static void criu_in_job(void *ctx, int status, const struct job_packet *rep, int
 	source_unpend(s);
 }
 
-static void process_closed(uv_handle_t *h)
-{
-	source_unpend(h->data);
-}
-
-static void process_exited(uv_process_t *p, int64_t status, int sig)
+static void process_exited(void *s, int status, int sig)
 {
 	(void)status;
 	(void)sig;
-	uv_close((uv_handle_t *)p, process_closed);
+	source_unpend(s);
 }
 
 /* An ordinary process: CRIU runs in the node's namespaces, as it does. */
 static int criu_here(struct source *s, int *ret_sock)
 {
-	char prog[] = CFS_CRIU_PATH, name[] = "criu", verb[] = "swrk", num[] = "3";
-	char *args[] = { name, verb, num, NULL };
-	uv_stdio_container_t io[4] = { { .flags = UV_IGNORE }, { .flags = UV_IGNORE }, { .flags = UV_IGNORE }, { .flags = UV_INHERIT_FD } };
-	uv_process_options_t o = { .file = prog, .args = args, .stdio = io, .stdio_count = 4, .exit_cb = process_exited };
 	int pair[2], r;
 
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) < 0)
 		return -errno;
-	io[3].data.fd = pair[1];
-	s->criu_process.data = s;
-	s->pending++;
-	r = uv_spawn(s->svc->loop, &s->criu_process, &o);
+	r = spawn_program(s->svc->loop, &(struct spawn_options){ CFS_CRIU_PATH, SPAWN_ARGS("criu", "swrk", "3"), SPAWN_FDS(-1, -1, -1, pair[1]),
+								 .exited = process_exited, .ctx = s });
 	close(pair[1]);
-	if (r) {
+	if (r < 0) {
 		close(pair[0]);
-		uv_close((uv_handle_t *)&s->criu_process, process_closed);
 		return r;
 	}
+	s->pending++;
 	*ret_sock = pair[0];
 	return 0;
 }

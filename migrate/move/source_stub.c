@@ -5,7 +5,6 @@
  */
 #include <errno.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -22,46 +21,34 @@ static void is_over(struct source *s)
 	source_feed(s, SOURCE_ENDED);
 }
 
-static void closed(uv_handle_t *h)
+static void placed(void *ctx, int status, int sig)
 {
-	source_unpend(h->data);
-}
-
-static void placed(uv_process_t *p, int64_t status, int sig)
-{
-	struct source *s = p->data;
+	struct source *s = ctx;
 
 	if (status || sig) {
 		log_warn("migrate", "moved process %u has no stub on this node, so its parent sees it as killed", s->p.cpid);
 		record_kill_procs(&s->rec);
 	}
 	is_over(s);
-	uv_close((uv_handle_t *)p, closed);
+	source_unpend(s);
 }
 
 static int start_deputy(struct source *s)
 {
-	const struct service_conf *conf = &s->svc->conf;
-	char program[4096], name[] = "cfs-deputy", node[16], pid[16], start[32];
-	char *args[] = { name, (char *)(uintptr_t)conf->state_dir, node, s->job, pid, start, s->rec.cgroup, s->rec.pipes, s->images_path, NULL };
-	uv_stdio_container_t io[] = { { .flags = UV_IGNORE }, { .flags = UV_IGNORE }, { .flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO } };
-	uv_process_options_t o = { .file = program, .args = args, .stdio = io, .stdio_count = 3, .exit_cb = placed };
-	uint64_t started;
-	pid_t root;
+	uint64_t started = 0;
+	pid_t root = 0;
 	int r = record_root(&s->rec, &root, &started);
+	const struct spawn_options o = {
+		SPAWN_ARGS("cfs-deputy", s->svc->conf.state_dir, SPAWN_NUMBER("%u", s->rec.target), s->job, SPAWN_NUMBER("%d", root),
+			   SPAWN_NUMBER("%" PRIu64, started), s->rec.cgroup, s->rec.pipes, s->images_path),
+		SPAWN_FDS(-1, -1, STDERR_FILENO), .exited = placed, .ctx = s
+	};
 
-	if (r)
+	r = r ? r : service_spawn(s->svc, o);
+	if (r < 0)
 		return r;
-	snprintf(program, sizeof(program), "%s/cfs-deputy", conf->programs);
-	snprintf(node, sizeof(node), "%u", s->rec.target);
-	snprintf(pid, sizeof(pid), "%d", root);
-	snprintf(start, sizeof(start), "%" PRIu64, started);
-	s->deputy.data = s;
 	s->pending++;
-	r = uv_spawn(s->svc->loop, &s->deputy, &o);
-	if (r)
-		uv_close((uv_handle_t *)&s->deputy, closed);
-	return r;
+	return 0;
 }
 
 void source_end_original(struct source *s)

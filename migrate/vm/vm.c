@@ -5,12 +5,12 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/un.h>
 #include <utlist.h>
 
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "common/unix.h"
 #include "migrate/dump/images.h"
 #include "migrate/net/guest/guest_address.h"
 #include "migrate/vm/dhcp_server.h"
@@ -90,18 +90,11 @@ static int read_request(const struct guest *g, struct vm *vm)
 
 static int open_monitor(const struct guest *g, bool listens)
 {
-	_cleanup_close_ int sock = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	struct sockaddr_un at = { .sun_family = AF_UNIX };
+	const int type = SOCK_STREAM | SOCK_NONBLOCK;
 	char path[PATH_MAX];
-	const size_t len = strlen(path_of(g, MONITOR_SUFFIX, path));
 
-	if (sock < 0 || len >= sizeof(at.sun_path))
-		return sock < 0 ? -errno : -ENAMETOOLONG;
-	memcpy(at.sun_path, path, len + 1);
-	if (!listens)
-		return connect(sock, (struct sockaddr *)&at, sizeof(at)) ? -errno : TAKE_FD(sock);
-	return bind(sock, (struct sockaddr *)&at, sizeof(at)) || listen(sock, 1) ? -errno :
-										   TAKE_FD(sock);
+	path_of(g, MONITOR_SUFFIX, path);
+	return listens ? unix_listen(type, 0, 1, "%s", path) : unix_connect(type, "%s", path);
 }
 
 /* Removes the files of jobs that ended while no cfs-migrated ran. */

@@ -111,9 +111,7 @@ uint64_t memory_loan_unfetched(struct service *svc)
 /* ---- the keeper ---- */
 
 struct keeper {
-	uv_process_t process;
 	uv_pipe_t ready;
-	unsigned nr_handles;
 	char byte;
 	struct source *s;
 	void (*done)(struct source *s, int status);
@@ -121,17 +119,7 @@ struct keeper {
 
 static void keeper_closed(uv_handle_t *handle)
 {
-	struct keeper *k = handle->data;
-
-	if (--k->nr_handles == 0)
-		free(k);
-}
-
-static void keeper_exited(uv_process_t *process, int64_t status, int signo)
-{
-	(void)status;
-	(void)signo;
-	uv_close((uv_handle_t *)process, keeper_closed);
+	free(handle->data);
 }
 
 static void give_buffer(uv_handle_t *handle, size_t size, uv_buf_t *buf)
@@ -163,45 +151,37 @@ static int write_record(const struct loan *l)
 	return r ? r : file_write_all(fd, l->pids, l->nr * sizeof(*l->pids), sizeof(l->rec));
 }
 
-/* ARGS and IO lack their first three elements. */
-static int spawn_keeper(struct loan *l, struct keeper *k, const char **args,
-			uv_stdio_container_t *io)
+/* ARGS and FDS lack their first three elements. */
+static int spawn_keeper(struct loan *l, struct keeper *k, const char **args, int *fds)
 {
-	char program[PATH_MAX], jobs[CGROUP_PATH_MAX], daemons[CGROUP_PATH_MAX + 16] = "";
-	uv_process_options_t options = { .file = program,
-					 .args = (char **)(uintptr_t)args,
-					 .stdio = io,
-					 .stdio_count = FIRST_MEM_FD + (int)l->nr,
-					 .exit_cb = keeper_exited,
-					 .flags = UV_PROCESS_DETACHED };
+	char jobs[CGROUP_PATH_MAX], daemons[CGROUP_PATH_MAX + 16] = "";
+	const struct spawn_options o = {
+		.args = args, fds, FIRST_MEM_FD + l->nr, &k->ready, .is_detached = true
+	};
 	struct tree_proc proc = { 0 };
-	int r;
+	pid_t pid;
 
-	snprintf(program, sizeof(program), "%s/cfs-pages", l->svc->conf.programs);
 	/* A restart of cfsd's unit must not end it. */
 	if (!cgroup_jobs(jobs))
 		snprintf(daemons, sizeof(daemons), "%s/daemons", jobs);
 	args[0] = "cfs-pages";
 	args[1] = "keep";
 	args[2] = daemons;
+	fds[0] = fds[1] = fds[2] = -1;
 	uv_pipe_init(l->svc->loop, &k->ready, 0);
-	io[STDOUT_FILENO] = (uv_stdio_container_t){ UV_CREATE_PIPE | UV_WRITABLE_PIPE,
-						    { .stream = (uv_stream_t *)&k->ready } };
-	r = uv_spawn(l->svc->loop, &k->process, &options);
+	k->ready.data = k;
+	pid = service_spawn(l->svc, o);
 	args[2] = NULL;
-	k->process.data = k->ready.data = k;
-	k->nr_handles = 2;
-	if (r) {
-		uv_close((uv_handle_t *)&k->process, keeper_closed);
+	if (pid < 0) {
 		uv_close((uv_handle_t *)&k->ready, keeper_closed);
-		return r;
+		return pid;
 	}
-	tree_proc_read(k->process.pid, &proc);
+	tree_proc_read(pid, &proc);
 	l->rec.keeper = proc.pid;
 	l->rec.keeper_start = proc.start;
-	l->pidfd = unix_pidfd_open(k->process.pid);
+	l->pidfd = unix_pidfd_open(pid);
 	if (l->pidfd < 0 || write_record(l))
-		uv_process_kill(&k->process, SIGKILL);
+		kill(pid, SIGKILL);
 	return uv_read_start((uv_stream_t *)&k->ready, give_buffer, keeper_answered);
 }
 
@@ -220,12 +200,12 @@ static int open_memory(const struct tree_proc *id)
 int memory_loan_open(struct source *s, const struct precopy *p,
 		     void (*done)(struct source *s, int status))
 {
-	_cleanup_free_ uv_stdio_container_t *io = calloc(FIRST_MEM_FD + p->nr, sizeof(*io));
+	_cleanup_free_ int *fds = calloc(FIRST_MEM_FD + p->nr, sizeof(*fds));
 	_cleanup_free_ const char **args = calloc(FIRST_MEM_FD + p->nr + 1, sizeof(*args));
 	_cleanup_free_ char(*numbers)[16] = calloc(p->nr + 1, sizeof(*numbers));
 	_cleanup_free_ struct keeper *k = calloc(1, sizeof(*k));
 	struct loan_record rec = { .move = s->rec.move, .target = s->p.target };
-	struct loan *l = io && args && numbers && k ? new_loan(s->svc, &rec, p->nr) : NULL;
+	struct loan *l = fds && args && numbers && k ? new_loan(s->svc, &rec, p->nr) : NULL;
 	int r;
 
 	if (!l)
@@ -237,14 +217,14 @@ int memory_loan_open(struct source *s, const struct precopy *p,
 			continue;
 		snprintf(numbers[i], sizeof(numbers[i]), "%d", p->procs[i].id.pid);
 		args[FIRST_MEM_FD + l->nr] = numbers[i];
-		io[FIRST_MEM_FD + l->nr] = (uv_stdio_container_t){ UV_INHERIT_FD, { .fd = mem } };
+		fds[FIRST_MEM_FD + l->nr] = mem;
 		l->pids[l->nr++] = (uint32_t)p->procs[i].id.nspid;
 	}
 	k->s = s;
 	k->done = done;
-	r = spawn_keeper(l, TAKE_PTR(k), args, io);
+	r = spawn_keeper(l, TAKE_PTR(k), args, fds);
 	for (size_t i = 0; i < l->nr; i++)
-		close(io[FIRST_MEM_FD + i].data.fd);
+		close(fds[FIRST_MEM_FD + i]);
 	return r;
 }
 

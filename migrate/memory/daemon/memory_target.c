@@ -14,11 +14,11 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/un.h>
 #include <utlist.h>
 
 #include "common/cleanup.h"
 #include "common/fault.h"
+#include "common/proc.h"
 #include "common/unix.h"
 #include "migrate/memory/batch.h"
 #include "migrate/memory/guard.h"
@@ -30,9 +30,9 @@
 /* It lives until cfs-pages has ended and the target has let go of it. */
 struct receiver {
 	struct target *t; /* NULL: the move is over */
-	uv_process_t process;
+	pid_t pid; /* of cfs-pages; 0: it does not run */
 	uv_pipe_t stream;
-	unsigned nr_handles;
+	bool is_closed; /* the stream */
 	int error; /* why cfs-pages has ended early */
 	char status_path[PATH_MAX];
 };
@@ -69,31 +69,29 @@ static void handle_closed(uv_handle_t *handle)
 {
 	struct receiver *r = handle->data;
 
-	if (--r->nr_handles == 0)
+	r->is_closed = true;
+	if (!r->pid)
 		free(r);
 }
 
-static void exited(uv_process_t *process, int64_t status, int signo)
+static void exited(void *ctx, int status, int signo)
 {
-	struct receiver *r = process->data;
+	struct receiver *r = ctx;
 
-	r->error = signo ? -ECONNRESET : -(int)status;
+	r->pid = 0;
+	r->error = signo ? -ECONNRESET : -status;
 	if (signo)
 		unlink(r->status_path);
-	uv_close((uv_handle_t *)process, handle_closed);
+	if (r->is_closed)
+		free(r);
 }
 
 static int listen_for_criu(const char *images)
 {
 	_cleanup_close_ int dir = open(images, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	_cleanup_close_ int sock = dir < 0 ? -1 : socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	struct sockaddr_un address = { .sun_family = AF_UNIX };
 
 	/* The path of the images may be too long for a socket. */
-	snprintf(address.sun_path, sizeof(address.sun_path), "/proc/self/fd/%d/" PAGES_SOCKET, dir);
-	if (sock < 0 || bind(sock, (struct sockaddr *)&address, sizeof(address)) || listen(sock, 1))
-		return -errno;
-	return TAKE_FD(sock);
+	return dir < 0 ? -errno : unix_listen(SOCK_STREAM, 0, 1, "%s/" PAGES_SOCKET, FD_PATH(dir));
 }
 
 /* Fills FDS, which the caller closes in any case. */
@@ -126,34 +124,23 @@ static int open_descriptors(struct receiver *r, int fds[FILL_FDS])
 static int spawn(struct receiver *r, const int fds[FILL_FDS], bool lazy)
 {
 	const struct target *t = r->t;
-	char program[PATH_MAX], job[16], source[16], move[24];
-	const char *args[] = { "cfs-pages",    "fill", t->images_path,
-			       r->status_path, job,    lazy ? t->svc->conf.state_dir : NULL,
-			       source,	       move,   NULL };
-	uv_stdio_container_t io[FILL_FDS];
-	uv_process_options_t options = { .file = program,
-					 .args = (char **)(uintptr_t)args,
-					 .stdio = io,
-					 .stdio_count = FILL_FDS,
-					 .exit_cb = exited,
-					 .flags = UV_PROCESS_DETACHED };
-	int error;
+	const struct spawn_options o = {
+		SPAWN_ARGS("cfs-pages", "fill", t->images_path, r->status_path,
+			   SPAWN_NUMBER("%d", t->guest->job.root),
+			   lazy ? t->svc->conf.state_dir : NULL, SPAWN_NUMBER("%u", t->source),
+			   SPAWN_NUMBER("%" PRIx64, t->move)),
+		fds,
+		FILL_FDS,
+		.is_detached = true,
+		.exited = exited,
+		.ctx = r
+	};
+	pid_t pid = service_spawn(t->svc, o);
 
-	for (int i = 0; i < FILL_FDS; i++)
-		io[i] = (uv_stdio_container_t){ fds[i] < 0 ? UV_IGNORE : UV_INHERIT_FD,
-						{ .fd = fds[i] } };
-	snprintf(program, sizeof(program), "%s/cfs-pages", t->svc->conf.programs);
-	snprintf(job, sizeof(job), "%d", t->guest->job.root);
-	snprintf(source, sizeof(source), "%u", t->source);
-	snprintf(move, sizeof(move), "%" PRIx64, t->move);
-	error = uv_spawn(t->svc->loop, &r->process, &options);
-	r->process.data = r;
-	r->nr_handles++;
-	if (error) {
-		uv_close((uv_handle_t *)&r->process, handle_closed);
-		return error;
-	}
-	return t->guest->cgroup[0] ? cgroup_join(t->guest->cgroup, r->process.pid) : 0;
+	if (pid < 0)
+		return pid;
+	r->pid = pid;
+	return t->guest->cgroup[0] ? cgroup_join(t->guest->cgroup, pid) : 0;
 }
 
 static void guarded(void *rq, int status, const struct job_packet *rep, int fd)
@@ -172,7 +159,7 @@ static int start_receiver(struct target *t, struct rpc_req *rq, bool lazy)
 
 	if (!r)
 		return -ENOMEM;
-	*r = (struct receiver){ .t = t, .nr_handles = 1 };
+	r->t = t;
 	t->transfers.state[TRANSFER_memory] = r;
 	status_path(t->guest, r->status_path);
 	uv_pipe_init(t->svc->loop, &r->stream, 0);
@@ -348,10 +335,10 @@ int memory_target_criu_started(struct target *t, struct criu_options *o)
 	d = malloc(sizeof(*d));
 	if (!d)
 		return -ENOMEM;
-	*d = (struct departure){ .work.data = d, .job = t->guest->job.root };
+	*d = (struct departure){ .work.data = d,
+				 .job = t->guest->job.root,
+				 .pages = r ? r->pid : 0 };
 	memcpy(d->cgroup, t->guest->cgroup, sizeof(d->cgroup));
-	if (r && uv_is_active((const uv_handle_t *)&r->process))
-		d->pages = r->process.pid;
 	return uv_queue_work(t->svc->loop, &d->work, leave_cgroup, left_cgroup);
 }
 

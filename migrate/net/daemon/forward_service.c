@@ -2,7 +2,6 @@
 #include "migrate/net/daemon/forward_service.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -12,54 +11,23 @@
 
 enum { WATCH_MS = 500 };
 
-static void process_closed(uv_handle_t *process)
-{
-	free(process);
-}
-
-static void exited(uv_process_t *process, int64_t status, int signo)
-{
-	(void)status;
-	(void)signo;
-	uv_close((uv_handle_t *)process, process_closed);
-}
-
 /* -EAGAIN: the process runs already. */
 static int spawn(struct service *svc, const struct forward_record *rec)
 {
 	const struct service_conf *conf = &svc->conf;
-	char program[PATH_MAX], name[FORWARD_NAME_MAX], pid[16];
-	const char *args[] = { "cfs-forward", conf->state_dir,
-			       conf->run_dir, forward_record_name(rec, name),
-			       pid,	      NULL };
+	char name[FORWARD_NAME_MAX];
 	_cleanup_close_ int lock = forward_record_lock(conf->state_dir, rec);
-	_cleanup_close_ int listener = lock < 0 ? lock : steps_listen(conf->run_dir, name);
-	uv_stdio_container_t io[] = {
-		{ UV_IGNORE, { NULL } },
-		{ UV_IGNORE, { NULL } },
-		{ UV_INHERIT_FD, { .fd = STDERR_FILENO } },
-		{ UV_INHERIT_FD, { .fd = listener } },
-		{ UV_INHERIT_FD, { .fd = lock } },
+	_cleanup_close_ int listener =
+		lock < 0 ? lock : steps_listen(conf->run_dir, forward_record_name(rec, name));
+	const struct spawn_options o = {
+		SPAWN_ARGS("cfs-forward", conf->state_dir, conf->run_dir, name,
+			   SPAWN_NUMBER("%d", rec->init)),
+		SPAWN_FDS(-1, -1, STDERR_FILENO, listener, lock),
+		.is_detached = true,
 	};
-	const uv_process_options_t options = {
-		.exit_cb = exited,
-		.file = program,
-		.args = (char **)(uintptr_t)args,
-		.flags = UV_PROCESS_DETACHED,
-		.stdio_count = sizeof(io) / sizeof(io[0]),
-		.stdio = io,
-	};
-	uv_process_t *process = listener < 0 ? NULL : calloc(1, sizeof(*process));
-	int r;
+	int r = listener < 0 ? listener : service_spawn(svc, o);
 
-	if (!process)
-		return listener < 0 ? listener : -ENOMEM;
-	snprintf(pid, sizeof(pid), "%d", rec->init);
-	snprintf(program, sizeof(program), "%s/cfs-forward", conf->programs);
-	r = uv_spawn(svc->loop, process, &options);
-	if (r)
-		uv_close((uv_handle_t *)process, process_closed);
-	return r;
+	return r < 0 ? r : 0;
 }
 
 int forward_start(struct service *svc, const struct forward_record *rec)

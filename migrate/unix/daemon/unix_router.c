@@ -9,7 +9,6 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <utlist.h>
 
 #include "common/cleanup.h"
@@ -43,16 +42,12 @@ struct outgoing {
 	uint8_t data[];
 };
 
-static int address_of(const struct service *svc, const struct unix_end_name *name,
-		      struct sockaddr_un *ret_address)
+static const char *path_of(const struct service *svc, const struct unix_end_name *name,
+			   char ret_path[PATH_MAX])
 {
-	int len;
-
-	*ret_address = (struct sockaddr_un){ .sun_family = AF_UNIX };
-	len = snprintf(ret_address->sun_path, sizeof(ret_address->sun_path),
-		       "%s/relays/%s@%" PRIx64 "@%u@%u", svc->conf.run_dir, name->job, name->relay,
-		       name->moves, name->node);
-	return len < (int)sizeof(ret_address->sun_path) ? 0 : -ENAMETOOLONG;
+	snprintf(ret_path, PATH_MAX, "%s/relays/%s@%" PRIx64 "@%u@%u", svc->conf.run_dir, name->job,
+		 name->relay, name->moves, name->node);
+	return ret_path;
 }
 
 static void send_to_end(const struct unix_end *end, struct relay_control head,
@@ -203,10 +198,9 @@ static void handle_closed(uv_handle_t *handle)
 
 static void end_exited(struct unix_end *end)
 {
-	struct sockaddr_un address;
+	char path[PATH_MAX];
 
-	if (!address_of(end->svc, &end->name, &address))
-		unlink(address.sun_path);
+	unlink(path_of(end->svc, &end->name, path));
 	LL_DELETE(end->svc->unix_ends, end);
 	answer(end, -ECONNRESET, (struct wire_blob){ 0 });
 	uv_close((uv_handle_t *)&end->poll, handle_closed);
@@ -245,20 +239,16 @@ static void readable(uv_poll_t *poll, int status, int events)
 static int connect_end(struct service *svc, const struct unix_end_name *name,
 		       struct unix_end **ret_end)
 {
-	_cleanup_close_ int sock = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK,
-					  0);
+	char path[PATH_MAX];
+	_cleanup_close_ int sock = unix_connect(SOCK_SEQPACKET | SOCK_NONBLOCK, "%s",
+						path_of(svc, name, path));
 	_cleanup_free_ struct unix_end *end = calloc(1, sizeof(*end));
-	struct sockaddr_un address;
-	int size = RELAY_SOCKET_BUFFER, r = address_of(svc, name, &address);
+	int size = RELAY_SOCKET_BUFFER, r;
 
-	if (r || !end)
-		return r ? r : -ENOMEM;
-	if (sock < 0 || connect(sock, (struct sockaddr *)&address, sizeof(address))) {
-		r = -errno;
-		if (r == -ECONNREFUSED)
-			unlink(address.sun_path);
-		return r;
-	}
+	if (sock == -ECONNREFUSED)
+		unlink(path);
+	if (sock < 0 || !end)
+		return sock < 0 ? sock : -ENOMEM;
 	setsockopt(sock, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof(size));
 	r = uv_poll_init(svc->loop, &end->poll, sock);
 	if (r)
@@ -275,64 +265,28 @@ static int connect_end(struct service *svc, const struct unix_end_name *name,
 	return 0;
 }
 
-static void free_process(uv_handle_t *process)
-{
-	free(process);
-}
-
-static void process_exited(uv_process_t *process, int64_t status, int sig)
-{
-	(void)status;
-	(void)sig;
-	uv_close((uv_handle_t *)process, free_process);
-}
-
 static int start_program(struct service *svc, const struct unix_end_name *name, int listener)
 {
-	char program[PATH_MAX], title[] = "cfs-unix", job[JOB_ID_MAX], relay[24], moves[16],
-				node[16];
-	char *args[] = { title, job, relay, moves, node, NULL };
-	uv_stdio_container_t io[] = {
-		[STDERR_FILENO] = { .flags = UV_INHERIT_FD, .data.fd = STDERR_FILENO },
-		[RELAY_LISTENER_FD] = { .flags = UV_INHERIT_FD, .data.fd = listener },
+	const struct spawn_options o = {
+		SPAWN_ARGS("cfs-unix", name->job, SPAWN_NUMBER("%" PRIx64, name->relay),
+			   SPAWN_NUMBER("%u", name->moves), SPAWN_NUMBER("%u", name->node)),
+		SPAWN_FDS(-1, -1, STDERR_FILENO, [RELAY_LISTENER_FD] = listener),
+		.is_detached = true,
 	};
-	const uv_process_options_t options = {
-		.file = program,
-		.args = args,
-		.stdio = io,
-		.stdio_count = RELAY_LISTENER_FD + 1,
-		.exit_cb = process_exited,
-		.flags = UV_PROCESS_DETACHED,
-	};
-	uv_process_t *process = malloc(sizeof(*process));
-	int r;
+	pid_t pid = service_spawn(svc, o);
 
-	if (!process)
-		return -ENOMEM;
-	snprintf(program, sizeof(program), "%s/cfs-unix", svc->conf.programs);
-	snprintf(job, sizeof(job), "%s", name->job);
-	snprintf(relay, sizeof(relay), "%" PRIx64, name->relay);
-	snprintf(moves, sizeof(moves), "%u", name->moves);
-	snprintf(node, sizeof(node), "%u", name->node);
-	r = uv_spawn(svc->loop, process, &options);
-	if (r)
-		uv_close((uv_handle_t *)process, free_process);
-	return r;
+	return pid < 0 ? pid : 0;
 }
 
 int unix_end_spawn(struct service *svc, const struct unix_end_name *name, struct unix_end **ret_end)
 {
-	_cleanup_close_ int listener = socket(AF_UNIX,
-					      SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	struct sockaddr_un address;
-	int r = address_of(svc, name, &address);
+	char path[PATH_MAX];
+	_cleanup_close_ int listener = unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0, 4, "%s",
+						   path_of(svc, name, path));
+	int r;
 
-	if (r)
-		return r;
-	unlink(address.sun_path);
-	if (listener < 0 || bind(listener, (struct sockaddr *)&address, sizeof(address)) ||
-	    listen(listener, 4))
-		return -errno;
+	if (listener < 0)
+		return listener;
 	/* Connect first: the end exits when this connection closes, but not if it never comes. */
 	r = connect_end(svc, name, ret_end);
 	return r ? r : start_program(svc, name, listener);

@@ -119,6 +119,7 @@ static void take_over(struct standby *s)
 	drop(s);
 }
 
+/* A node that shuts down, or has rebooted quickly, is up without the supervisor. */
 static void located(void *ctx, int status, const void *msg)
 {
 	const struct msg_where_rep *rep = msg;
@@ -128,16 +129,6 @@ static void located(void *ctx, int status, const void *msg)
 	s->watch.has_ended = !status && rep->error == wire_status_from_errno(-ESRCH);
 	if (s->is_dropped)
 		free(s);
-}
-
-/* A node that shuts down, or has rebooted quickly, is up without the supervisor. */
-static void locate_supervisor(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct standby *s = ctx;
-	const struct msg_where_req req = { .cpid = s->record.pid };
-
-	if (status || rpc_call(conn, MSG_where, &req, ASK_TIMEOUT_MS, located, s))
-		located(s, -EHOSTUNREACH, NULL);
 }
 
 static_assert((int)TIME_TREE_DOWN_MS >= (int)STANDBY_DOWN_MS &&
@@ -175,7 +166,9 @@ void standby_tick(struct service *svc)
 			drop(s);
 		} else if (verdict == STANDBY_ASK_NODE && !s->is_asking) {
 			s->is_asking = true;
-			service_connect(svc, s->from, locate_supervisor, s);
+			service_call(svc, s->from, MSG_where,
+				     &(struct msg_where_req){ .cpid = s->record.pid },
+				     ASK_TIMEOUT_MS, located, s);
 		}
 	}
 }

@@ -52,7 +52,6 @@ struct change {
 	struct rpc_req *rq;
 	const struct msg_balance_file_req *req;
 	uint64_t list;
-	struct msg_balance_file_req *passed_on;
 	size_t pending;
 	int error;
 	char reason[REASON_MAX];
@@ -144,7 +143,6 @@ static void unpend(struct change *c)
 	if (--c->pending)
 		return;
 	file_reply_status(c->rq, c->error, c->reason);
-	free(c->passed_on);
 	free(c);
 }
 
@@ -168,19 +166,15 @@ static void descendant_changed(void *ctx, int status, const void *msg)
 static void pass_on(struct service *svc, struct change *c, const struct guest *g,
 		    const struct tree *t)
 {
-	c->passed_on = calloc(t->nr, sizeof(*c->passed_on));
-	if (!c->passed_on)
-		c->error = -ENOMEM;
-	for (size_t i = 1; c->passed_on && i < t->nr; i++) {
-		struct msg_balance_file_req *req = &c->passed_on[i];
+	struct msg_balance_file_req req = *c->req;
 
+	req.hops = 0;
+	for (size_t i = 1; i < t->nr; i++) {
 		if (!tree_is_stub(t->procs[i].pid))
 			continue;
-		*req = *c->req;
-		req->cpid = guest_cpid(svc, g, t->procs[i].nspid, t->procs[i].pid);
-		req->hops = 0;
+		req.cpid = guest_cpid(svc, g, t->procs[i].nspid, t->procs[i].pid);
 		c->pending++;
-		service_call(svc, svc->conf.node_id, MSG_balance_file, req, PASS_ON_MS,
+		service_call(svc, svc->conf.node_id, MSG_balance_file, &req, PASS_ON_MS,
 			     descendant_changed, c);
 	}
 }

@@ -48,23 +48,13 @@ static void answered(void *ctx, int status, const void *msg)
 {
 	const struct msg_job_known_rep *rep = msg;
 	struct question *q = ctx;
-	uint32_t node;
 
-	if (!status && !rep->known && !went_to(q->svc, q->job, &node) && node == q->node) {
+	if (!status && !rep->known && guest_went_to(q->svc, q->job) == q->node) {
 		log_info("migrate", "job %s has ended on %s", q->job,
-			 service_node_name(q->svc, node));
+			 service_node_name(q->svc, q->node));
 		away_remove(q->svc->conf.state_dir, q->job);
 	}
 	free(q);
-}
-
-static void connected(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct question *q = ctx;
-	struct msg_job_known_req req = { .job = q->job };
-
-	if (status || rpc_call(conn, MSG_job_known, &req, TIMEOUT_MS, answered, q))
-		free(q);
 }
 
 static void ask(void *ctx, const char *id)
@@ -80,7 +70,8 @@ static void ask(void *ctx, const char *id)
 		return;
 	*q = (struct question){ .svc = svc, .node = to };
 	snprintf(q->job, sizeof(q->job), "%s", id);
-	service_connect(svc, to, connected, q);
+	service_call(svc, to, MSG_job_known, &(struct msg_job_known_req){ q->job }, TIMEOUT_MS,
+		     answered, q);
 }
 
 void away_check_tick(struct service *svc)

@@ -37,30 +37,66 @@ struct call {
 	uint32_t timeout_ms;
 	rpc_done done;
 	void *ctx;
+	unsigned nr_users;
+	int error;
+	struct wire_writer bytes; /* what `copy` points to */
+	max_align_t copy[];
 };
+
+static void call_put(struct call *c)
+{
+	if (--c->nr_users)
+		return;
+	wire_writer_release(&c->bytes);
+	free(c);
+}
+
+static void ignore_answer(void *ctx, int status, const void *rep)
+{
+	(void)ctx, (void)status, (void)rep;
+}
+
+static int copy_request(struct call *c, const struct msg_info *info)
+{
+	int r;
+
+	c->bytes.level = LEVEL_NEWEST;
+	r = info->encode_req(&c->bytes, c->req);
+	c->req = c->copy;
+	return r     ?:
+		       info->decode_req(&(struct wire_reader){ c->bytes.buf,
+							       c->bytes.buf + c->bytes.len },
+					c->copy);
+}
 
 static void call_connected(void *ctx, int status, struct rpc_conn *conn)
 {
 	struct call *c = ctx;
 
 	if (!status)
-		status = rpc_call(conn, c->type, c->req, c->timeout_ms, c->done, c->ctx);
+		status = c->error ?:
+				    rpc_call(conn, c->type, c->req, c->timeout_ms, c->done, c->ctx);
 	if (status)
 		c->done(c->ctx, status, NULL);
-	free(c);
+	call_put(c);
 }
 
 void service_call(struct service *svc, uint32_t node, enum msg_type type, const void *req,
 		  uint32_t timeout_ms, rpc_done done, void *ctx)
 {
-	struct call *c = malloc(sizeof(*c));
+	const struct msg_info *info = msg_info((uint16_t)type);
+	struct call *c = calloc(1, sizeof(*c) + info->req_size);
 
+	done = done ?: ignore_answer;
 	if (!c) {
 		done(ctx, -ENOMEM, NULL);
 		return;
 	}
-	*c = (struct call){ type, req, timeout_ms, done, ctx };
+	*c = (struct call){ type, req, timeout_ms, done, ctx, .nr_users = 2 };
 	service_connect(svc, node, call_connected, c);
+	if (c->nr_users == 2) /* it waits for the connection */
+		c->error = copy_request(c, info);
+	call_put(c);
 }
 
 void service_gather(struct service *svc, uint32_t node, enum msg_type type, const void *req,

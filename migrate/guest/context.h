@@ -102,10 +102,10 @@ const struct config_node *service_node(struct service *svc, uint32_t id);
 const char *service_node_name(struct service *svc, uint32_t id);
 /* peers_get() of NODE's cfs-migrated. */
 void service_connect(struct service *svc, uint32_t node, peers_done done, void *ctx);
-/* Connects and calls. REQ must live until DONE, which may be called before this returns. */
+/* Connects and calls. REQ may go on return. DONE may be NULL, and may be called before return. */
 void service_call(struct service *svc, uint32_t node, enum msg_type type, const void *req,
 		  uint32_t timeout_ms, rpc_done done, void *ctx);
-/* The same for a request that goes to all nodes: a large cluster uses tree_call(). */
+/* For a request to all nodes: a large cluster uses tree_call(). REQ must live until DONE. */
 void service_gather(struct service *svc, uint32_t node, enum msg_type type, const void *req,
 		    uint32_t timeout_ms, rpc_done done, void *ctx);
 /* Proposes a configuration command. DONE gets its result, unless -errno is returned. */

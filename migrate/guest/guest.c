@@ -385,13 +385,7 @@ static void take_up(struct guest *g, int status, const struct job_packet *rep, i
 	if (fd >= 0)
 		close(fd);
 	if (rep->arg[1] == JOB_AWAY) {
-		struct away a;
-
-		g->went_to = g->svc->conf.node_id;
-		if (away_read(g->svc->conf.state_dir, g->job.id, &a) == 0) {
-			g->went_to = a.node;
-			away_release(&a);
-		}
+		g->went_to = guest_went_to(g->svc, g->job.id) ?: g->svc->conf.node_id;
 		return;
 	}
 	g->leaving = rep->arg[1] == JOB_LEAVING;
@@ -454,66 +448,21 @@ void guests_adopt(struct service *svc)
 
 /* ---- news of jobs for other nodes: best effort, a reader who is misled follows the next hint ---- */
 
-struct announcement {
-	char id[JOB_ID_MAX];
-	uint32_t node;
-	size_t len;
-	uint8_t *cpids; /* packed */
-};
-
-static void announcement_free(struct announcement *a)
-{
-	free(a->cpids);
-	free(a);
-}
-
-static void announced(void *ctx, int status, const void *rep)
-{
-	(void)ctx;
-	(void)status;
-	(void)rep;
-}
-
-static void announce_ready(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct announcement *a = ctx;
-	struct msg_job_moved_req req = { .job = a->id, .node = a->node, .cpids = { a->cpids, (uint32_t)a->len } };
-
-	if (!status)
-		rpc_call(conn, MSG_job_moved, &req, 5000, announced, NULL);
-	announcement_free(a);
-}
-
-static void announce_to(struct service *svc, uint32_t to, const char *id, uint32_t node, const uint32_t *cpids, size_t nr)
-{
-	struct announcement *a = calloc(1, sizeof(*a));
-
-	if (!a)
-		return;
-	snprintf(a->id, sizeof(a->id), "%s", id);
-	a->node = node;
-	a->len = 4 * nr;
-	a->cpids = malloc(a->len + 1);
-	if (!a->cpids) {
-		announcement_free(a);
-		return;
-	}
-	for (size_t i = 0; i < nr; i++)
-		put_le32(a->cpids + 4 * i, cpids[i]);
-	service_connect(svc, to, announce_ready, a);
-}
-
 void guest_announce(struct service *svc, const char *id, uint32_t home, uint32_t node, const uint32_t *cpids, size_t nr)
 {
 	/* In a large cluster the job's earlier nodes learn of its end by asking (away_check.h). */
 	bool tells_all = node == 0 && !config_is_large(svc->config);
+	_cleanup_free_ uint8_t *packed = malloc(4 * nr + 1);
+	const struct msg_job_moved_req req = { .job = id, .node = node, .cpids = { packed, (uint32_t)(4 * nr) } };
 
-	for (size_t i = 0; i < svc->config->nr_nodes; i++) {
+	for (size_t i = 0; packed && i < nr; i++)
+		put_le32(packed + 4 * i, cpids[i]);
+	for (size_t i = 0; packed && i < svc->config->nr_nodes; i++) {
 		const struct config_node *n = &svc->config->nodes[i];
 
 		if (n->id == svc->conf.node_id || n->id == node || n->state != NODE_UP)
 			continue;
 		if (tells_all || n->id == home)
-			announce_to(svc, n->id, id, node, cpids, nr);
+			service_call(svc, n->id, MSG_job_moved, &req, 5000, NULL, NULL);
 	}
 }

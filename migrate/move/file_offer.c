@@ -80,28 +80,19 @@ static void piece_taken(void *ctx, int status, const void *rep)
 		send_rest(s);
 }
 
-static void send_piece(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct sending *s = ctx;
-	struct msg_move_file_data_req req = { .move = s->offer.req.move,
-					      .nr = s->offer.req.nr,
-					      .off = s->off,
-					      .data = { s->piece, (uint32_t)s->len } };
-
-	if (!status)
-		status = rpc_call(conn, MSG_move_file_data, &req, TIMEOUT_MS, piece_taken, s);
-	if (status)
-		finish(s, status, NULL);
-}
-
 static void piece_read(uv_work_t *work, int status)
 {
 	struct sending *s = work->data;
+	const struct msg_move_file_data_req req = { .move = s->offer.req.move,
+						    .nr = s->offer.req.nr,
+						    .off = s->off,
+						    .data = { s->piece, (uint32_t)s->len } };
 
 	if (status || s->len < 0)
 		fail(s, status ? status : (int)s->len);
 	else
-		service_connect(s->offer.svc, s->offer.node, send_piece, s);
+		service_call(s->offer.svc, s->offer.node, MSG_move_file_data, &req, TIMEOUT_MS,
+			     piece_taken, s);
 }
 
 static void send_rest(struct sending *s)
@@ -125,17 +116,6 @@ static void answered(void *ctx, int status, const void *msg)
 		finish(s, 0, NULL);
 }
 
-static void ask(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct sending *s = ctx;
-
-	if (!status)
-		status = rpc_call(conn, MSG_move_file_offer, &s->offer.req, TIMEOUT_MS, answered,
-				  s);
-	if (status)
-		finish(s, status, NULL);
-}
-
 void file_offer_send(const struct file_offer *offer)
 {
 	struct sending *s = calloc(1, sizeof(*s));
@@ -147,7 +127,8 @@ void file_offer_send(const struct file_offer *offer)
 	s->offer = *offer;
 	s->fd = -1;
 	s->work.data = s;
-	service_connect(offer->svc, offer->node, ask, s);
+	service_call(offer->svc, offer->node, MSG_move_file_offer, &offer->req, TIMEOUT_MS,
+		     answered, s);
 }
 
 void file_offer_refuse_older(const char *path, char ret_reason[REASON_MAX])

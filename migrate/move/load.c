@@ -393,20 +393,10 @@ static void finish(struct load *l)
 
 static void answered(void *ctx, int status, const void *rep);
 
-static void ready(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct load *l = ctx;
-
-	if (!status)
-		status = rpc_call(conn, l->type, &l->msg, TIMEOUT_MS, answered, l);
-	if (status)
-		answered(l, status, NULL);
-}
-
 static void ask(struct load *l, enum msg_type type)
 {
 	l->type = type;
-	service_connect(l->svc, type == MSG_where ? l->svc->conf.node_id : l->target, ready, l);
+	service_call(l->svc, type == MSG_where ? l->svc->conf.node_id : l->target, type, &l->msg, TIMEOUT_MS, answered, l);
 }
 
 static void decide(struct load *l, bool commit)

@@ -63,6 +63,12 @@ void source_take_answer(struct source *s, int status, const char *reason)
 		source_fail(s, -EOPNOTSUPP, "%s: %s", node, reason);
 }
 
+void source_call(struct source *s, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done)
+{
+	s->pending++;
+	service_call(s->svc, s->p.target, type, req, timeout_ms, done, s);
+}
+
 static void source_release(struct source *s)
 {
 	LL_DELETE(s->svc->sources, s);
@@ -254,29 +260,19 @@ static void told(void *ctx, int status, const void *rep)
 	source_unpend(s);
 }
 
-static void tell_ready(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct source *s = ctx;
-	struct msg_move_decide_req req = { .move = s->rec.move, .commit = source_verdict(s->state) == MOVE_COMMIT };
-
-	if (!status)
-		status = rpc_call(conn, MSG_move_decide, &req, DECIDE_TIMEOUT_MS, told, s);
-	if (status)
-		told(s, status, NULL);
-}
-
 static void act_tell(struct source *s)
 {
+	const struct msg_move_decide_req req = { .move = s->rec.move, .commit = source_verdict(s->state) == MOVE_COMMIT };
+
 	if (s->telling || s->p.save)
 		return;
-	if (source_verdict(s->state) == MOVE_COMMIT && config_node_was_removed(s->svc->config, s->p.target)) {
+	if (req.commit && config_node_was_removed(s->svc->config, s->p.target)) {
 		source_fail(s, -EHOSTDOWN, "the target node was lost, and the process with it");
 		source_feed(s, SOURCE_LOST);
 		return;
 	}
 	s->telling = true;
-	s->pending++;
-	service_connect(s->svc, s->p.target, tell_ready, s);
+	source_call(s, MSG_move_decide, &req, DECIDE_TIMEOUT_MS, told);
 }
 
 static double ms(uint64_t from, uint64_t to)

@@ -80,16 +80,13 @@ static void got_layers(void *ctx, int status, const struct job_packet *rep, int 
 
 void source_dirs_check(struct source *s)
 {
-	struct state *st = calloc(1, sizeof(*st));
+	struct state *st = source_state_new(s, TRANSFER_dirs, sizeof(*st));
 	const struct guest *g = s->p.guest;
 	struct plan_place place = source_place(g);
 	int r;
 
-	if (!st) {
-		source_fail(s, -ENOMEM, "out of memory");
+	if (!st)
 		return;
-	}
-	s->transfers.state[TRANSFER_dirs] = st;
 	st->dirs.layers = -1;
 	st->dirs.home = s->svc->conf.node_id;
 	/* For the second plan, which a worker makes while the guest may end. */
@@ -105,38 +102,18 @@ void source_dirs_check(struct source *s)
 
 /* ---- the target mounts the directories while the tree runs ---- */
 
-static void mounted(void *ctx, int status, const void *msg)
+void source_dirs_prepare(struct source *s)
 {
-	const struct msg_move_dirs_rep *rep = msg;
-	struct source *s = ctx;
-
-	source_take_answer(s, status, status ? "" : rep->reason);
-	source_stage_release(s);
-}
-
-static void ask_to_mount(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct source *s = ctx;
 	const struct source_dirs *d = source_dirs_of(s);
-	struct msg_move_dirs_req req = {
+	const struct msg_move_dirs_req req = {
 		.move = s->rec.move,
 		.origin = { d->home, "", d->user.uid, d->user.gid, d->user.groups },
 		.dirs = { d->list.text, (uint32_t)d->list.len },
 		.is_offline = d->is_offline,
 	};
 
-	if (!status)
-		status = rpc_call(conn, MSG_move_dirs, &req, MOUNT_TIMEOUT_MS, mounted, s);
-	if (status)
-		mounted(s, status, NULL);
-}
-
-void source_dirs_prepare(struct source *s)
-{
-	if (source_dirs_of(s)->as_copies)
-		return;
-	source_stage_hold(s);
-	service_connect(s->svc, s->p.target, ask_to_mount, s);
+	if (!d->as_copies)
+		source_stage_ask(s, MSG_move_dirs, &req, MOUNT_TIMEOUT_MS);
 }
 
 /* ---- stopping between two transactions ---- */

@@ -81,7 +81,9 @@ void source_feed(struct source *s, enum source_event event);
 void source_fail(struct source *s, int error, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 /* Fails the move if a call to the target has ended with STATUS, or REASON is not empty. */
 void source_take_answer(struct source *s, int status, const char *reason);
-/* The same for the lines of a struct reasons, which are escaped already. */
+/* service_call() to the target. DONE gets S, and a count in `pending`. */
+void source_call(struct source *s, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done);
+/* As source_fail(), for the lines of a struct reasons, which are escaped already. */
 void source_refuse(struct source *s, const char *reasons);
 /* A callback that was counted in pending has come: call last in it. */
 void source_unpend(struct source *s);

@@ -97,17 +97,13 @@ void source_begin_message(struct source *s, char limits[LIMITS_LEN], struct msg_
 	};
 }
 
-static void begin_ready(void *ctx, int status, struct rpc_conn *conn)
+static void ask_for_place(struct source *s)
 {
-	struct source *s = ctx;
 	struct msg_move_begin_req req;
 	char limits[LIMITS_LEN];
 
 	source_begin_message(s, limits, &req);
-	if (!status)
-		status = rpc_call(conn, MSG_move_begin, &req, BEGIN_TIMEOUT_MS, begun, s);
-	if (status)
-		begun(s, status, NULL);
+	source_call(s, MSG_move_begin, &req, BEGIN_TIMEOUT_MS, begun);
 }
 
 static void checked(struct source *s)
@@ -119,19 +115,23 @@ static void checked(struct source *s)
 	} else if (s->p.save) {
 		source_save_begin(s);
 	} else if (s->state == SOURCE_PREPARING) {
-		s->pending++;
-		service_connect(s->svc, s->p.target, begin_ready, s);
+		ask_for_place(s);
 	}
 }
 
-static void transfers_told(struct source *s, int status)
+/* An older node knows no transfers. */
+static void transfers_told(void *ctx, int status, const void *msg)
 {
-	if (status) {
-		s->pending++;
+	const struct msg_move_transfers_rep *rep = msg;
+	struct source *s = ctx;
+
+	if (status && status != -ENOSYS) {
 		begun(s, status, NULL);
-	} else {
-		source_stage_run(s, SOURCE_STAGE_CHECK, checked);
+		return;
 	}
+	s->transfers.at_target = status ? 0 : rep->bits;
+	source_stage_run(s, SOURCE_STAGE_CHECK, checked);
+	source_unpend(s);
 }
 
 static void cpu_told(void *ctx, int status, const void *rep)
@@ -148,19 +148,9 @@ static void cpu_told(void *ctx, int status, const void *rep)
 		begun(s, r, NULL);
 		return;
 	} else if (s->state == SOURCE_PREPARING) {
-		transfers_ask_target(s, transfers_told);
+		source_call(s, MSG_move_transfers, &(struct msg_move_transfers_req){}, BEGIN_TIMEOUT_MS, transfers_told);
 	}
 	source_unpend(s);
-}
-
-static void cpu_ready(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct msg_cpu_features_req req = {};
-
-	if (!status)
-		status = rpc_call(conn, MSG_cpu_features, &req, BEGIN_TIMEOUT_MS, cpu_told, ctx);
-	if (status)
-		begun(ctx, status, NULL);
 }
 
 void source_begin(struct source *s)
@@ -176,8 +166,7 @@ void source_begin(struct source *s)
 		source_stage_run(s, SOURCE_STAGE_CHECK, checked);
 		return;
 	}
-	s->pending++;
-	service_connect(s->svc, s->p.target, cpu_ready, s);
+	source_call(s, MSG_cpu_features, &(struct msg_cpu_features_req){}, BEGIN_TIMEOUT_MS, cpu_told);
 }
 
 /* ---- the dump ---- */

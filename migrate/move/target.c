@@ -560,17 +560,6 @@ static void asked(void *ctx, int status, const void *msg)
 	target_unpend(t);
 }
 
-static void ask_ready(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct target *t = ctx;
-	struct msg_move_query_req req = { .move = t->move };
-
-	if (!status)
-		status = rpc_call(conn, MSG_move_query, &req, ASK_TIMEOUT_MS, asked, t);
-	if (status)
-		asked(t, status, NULL);
-}
-
 static void act_ask(struct target *t)
 {
 	if (t->asking || t->taken_from)
@@ -584,7 +573,7 @@ static void act_ask(struct target *t)
 	}
 	t->asking = true;
 	t->pending++;
-	service_connect(t->svc, t->source, ask_ready, t);
+	service_call(t->svc, t->source, MSG_move_query, &(struct msg_move_query_req){ t->move }, ASK_TIMEOUT_MS, asked, t);
 }
 
 static void resume(struct target *t)

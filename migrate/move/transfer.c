@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/move/transfer.h"
 
+#include <assert.h>
 #include <errno.h>
+#include <stdlib.h>
 
 #include "migrate/move/source_internal.h"
 #include "migrate/move/target_internal.h"
-
-#define ASK_TIMEOUT_MS 10000
 
 static const struct transfer *const *transfers; /* TRANSFERS_MAX of them */
 
@@ -45,33 +45,6 @@ void transfers_start(struct service *svc, const struct transfer *const list[TRAN
 	rpc_handle(svc->rpc, MSG_move_transfers, on_transfers, svc);
 	FOR_EACH_WITH(i, handlers)
 		transfers[i]->handlers(svc);
-}
-
-static void answered(void *ctx, int status, const void *msg)
-{
-	const struct msg_move_transfers_rep *rep = msg;
-	struct source *s = ctx;
-
-	s->transfers.at_target = status ? 0 : rep->bits;
-	s->transfers.asked(s, status == -ENOSYS ? 0 : status);
-	s->transfers.unpend(s);
-}
-
-static void ask(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct msg_move_transfers_req req = {};
-
-	if (!status)
-		status = rpc_call(conn, MSG_move_transfers, &req, ASK_TIMEOUT_MS, answered, ctx);
-	if (status)
-		answered(ctx, status, &(struct msg_move_transfers_rep){ 0 });
-}
-
-void transfers_ask_target(struct source *s, void (*next)(struct source *s, int status))
-{
-	s->transfers.asked = next;
-	s->pending++;
-	service_connect(s->svc, s->p.target, ask, s);
 }
 
 bool transfer_is_at_target(const struct source *s, enum transfer_id id)
@@ -118,6 +91,27 @@ void source_stage_release(struct source *s)
 	if (--s->transfers.holds == 0)
 		s->transfers.next(s);
 	s->transfers.unpend(s);
+}
+
+void *source_state_new(struct source *s, enum transfer_id id, size_t size)
+{
+	s->transfers.state[id] = calloc(1, size);
+	if (!s->transfers.state[id])
+		source_fail(s, -ENOMEM, "out of memory");
+	return s->transfers.state[id];
+}
+
+static void stage_answered(void *s, int status, const void *reason)
+{
+	source_take_answer(s, status, status ? "" : *(const wire_str *)reason);
+	source_stage_release(s);
+}
+
+void source_stage_ask(struct source *s, enum msg_type type, const void *req, uint32_t timeout_ms)
+{
+	assert(msg_info((uint16_t)type)->rep_size == sizeof(wire_str));
+	source_stage_hold(s);
+	service_call(s->svc, s->p.target, type, req, timeout_ms, stage_answered, s);
 }
 
 void source_stage_run(struct source *s, enum source_stage stage, void (*next)(struct source *s))

@@ -18,6 +18,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "wire/message.h"
+
 struct criu_options;
 struct depends;
 struct guest;
@@ -95,7 +97,6 @@ struct source_transfers {
 	void *state[TRANSFERS_MAX]; /* each transfer's own */
 	uint64_t at_target; /* the bits of those that the target has */
 	unsigned holds;
-	void (*asked)(struct source *s, int status); /* of transfers_ask_target() */
 	void (*next)(struct source *s);
 	void (*unpend)(struct source *s); /* drops a count of `pending` */
 	bool told_stays;
@@ -116,6 +117,10 @@ bool transfer_is_at_target(const struct source *s, enum transfer_id id);
 void source_stage_hold(struct source *s);
 /* May free S. */
 void source_stage_release(struct source *s);
+/* Holds the stage for a call whose reply is one reason. Unless that is empty, the move fails. */
+void source_stage_ask(struct source *s, enum msg_type type, const void *req, uint32_t timeout_ms);
+/* Makes the transfer's state, all zero, which it frees. NULL if that has failed the move. */
+void *source_state_new(struct source *s, enum transfer_id id, size_t size);
 void target_stage_hold(struct target *t);
 /* May free T. */
 void target_stage_release(struct target *t);
@@ -128,8 +133,6 @@ void transfers_depends(struct service *svc, const struct source_params *p, const
 bool transfers_guest_progress(const struct guest *g, struct move_progress *ret);
 uint64_t transfers_unfetched(struct service *svc);
 
-/* Asks which transfers the target has. NEXT gets 0, or the error of the connection. */
-void transfers_ask_target(struct source *s, void (*next)(struct source *s, int status));
 /* Runs a stage, and then NEXT, perhaps before it returns. The caller holds a count in `pending`. */
 void source_stage_run(struct source *s, enum source_stage stage, void (*next)(struct source *s));
 int transfers_dump_options(struct source *s, struct criu_options *o);

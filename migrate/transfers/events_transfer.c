@@ -52,11 +52,9 @@ static void before_move(struct source *s)
 
 	if (s->p.save)
 		return;
-	s->transfers.state[TRANSFER_events] = identity = malloc(sizeof(*identity));
-	if (!identity) {
-		source_fail(s, -ENOMEM, "out of memory");
+	identity = source_state_new(s, TRANSFER_events, sizeof(*identity));
+	if (!identity)
 		return;
-	}
 	*identity = job_identity_read(s->p.root);
 	begin(s, EVENT_PRE_MOVE, &d);
 	if (s->p.dry)

@@ -25,38 +25,19 @@ static void handlers(struct service *svc)
 	rpc_handle(svc->rpc, MSG_move_rlimits, on_rlimits, svc);
 }
 
-static void answered(void *ctx, int status, const void *msg)
+static void check(struct source *s)
 {
-	const struct msg_move_rlimits_rep *rep = msg;
-	struct source *s = ctx;
-
-	source_take_answer(s, status, status ? "" : rep->reason);
-	source_stage_release(s);
-}
-
-static void ask(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct source *s = ctx;
 	struct rlimits most = { 0 };
 	uint8_t packed[sizeof(most.hard)];
 	struct msg_move_rlimits_req req = { .hard = { packed, sizeof(packed) } };
 
+	if (!transfer_is_at_target(s, TRANSFER_rlimit))
+		return;
 	for (size_t i = 0; i < s->tree.nr; i++)
 		rlimits_include(s->tree.procs[i].pid, &most);
 	for (size_t i = 0; i < ARRAY_LEN(most.hard); i++)
 		put_le64(packed + 8 * i, most.hard[i]);
-	if (!status)
-		status = rpc_call(conn, MSG_move_rlimits, &req, TIMEOUT_MS, answered, s);
-	if (status)
-		answered(s, status, NULL);
-}
-
-static void check(struct source *s)
-{
-	if (!transfer_is_at_target(s, TRANSFER_rlimit))
-		return;
-	source_stage_hold(s);
-	service_connect(s->svc, s->p.target, ask, s);
+	source_stage_ask(s, MSG_move_rlimits, &req, TIMEOUT_MS);
 }
 
 const struct transfer rlimit_transfer = {

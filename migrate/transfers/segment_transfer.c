@@ -26,7 +26,7 @@ struct state {
 	struct segments all;
 	uv_work_t work;
 	int error;
-	size_t nr_done; /* source: the target was asked about them; target: they are created */
+	size_t nr_done; /* that the target has created */
 	pid_t job; /* the target's cfs-job */
 	bool is_in_node; /* the job uses the IPC namespace of the node */
 };
@@ -131,32 +131,6 @@ static void source_worked(uv_work_t *work, int status)
 	source_stage_release(s);
 }
 
-static void ask_next(void *ctx, int status, struct rpc_conn *conn);
-
-static void answered(void *ctx, int status, const void *msg)
-{
-	const struct msg_move_segment_rep *rep = msg;
-	struct source *s = ctx;
-	struct state *st = of_source(s);
-
-	source_take_answer(s, status, status ? "" : rep->reason);
-	if (!s->error && ++st->nr_done < st->all.nr)
-		service_connect(s->svc, s->p.target, ask_next, s);
-	else
-		source_stage_release(s);
-}
-
-static void ask_next(void *ctx, int status, struct rpc_conn *conn)
-{
-	const struct state *st = of_source(ctx);
-	struct msg_move_segment_req req = describe(&st->all.v[st->nr_done]);
-
-	if (!status)
-		status = rpc_call(conn, MSG_move_segment, &req, TIMEOUT_MS, answered, ctx);
-	if (status)
-		answered(ctx, status, NULL);
-}
-
 /* [worker] */
 static void find(uv_work_t *work)
 {
@@ -182,19 +156,19 @@ static void found(uv_work_t *work, int status)
 			s, -EOPNOTSUPP,
 			"%s: sysv-shm id %d cannot move to that version of CFS: upgrade the node",
 			service_node_name(s->svc, s->p.target), st->all.v[0].id);
-	if (has_any && !s->error && !s->p.save && s->p.target == s->home)
-		service_connect(s->svc, s->p.target, ask_next, s);
-	else
-		source_worked(work, status);
+	for (size_t i = 0; has_any && i < st->all.nr; i++) {
+		const struct msg_move_segment_req req = describe(&st->all.v[i]);
+
+		if (!s->error && !s->p.save && s->p.target == s->home)
+			source_stage_ask(s, MSG_move_segment, &req, TIMEOUT_MS);
+	}
+	source_worked(work, status);
 }
 
 static void check(struct source *s)
 {
-	s->transfers.state[TRANSFER_segment] = calloc(1, sizeof(struct state));
-	if (of_source(s))
+	if (source_state_new(s, TRANSFER_segment, sizeof(struct state)))
 		source_work(s, find, found);
-	else
-		source_fail(s, -ENOMEM, "out of memory");
 }
 
 /* Without this option, CRIU refuses a segment that the tree has attached since the check. */

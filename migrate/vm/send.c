@@ -27,18 +27,10 @@ struct sender {
 	uint64_t image_max; /* of a checkpoint's stream */
 	char disk[PATH_MAX]; /* as in `start` */
 	struct wire_writer start;
-	struct msg_vm_check_req check;
-	struct msg_vm_receive_req receive;
 	uv_pipe_t pipe;
 	unsigned nr_parts;
 	bool has_ended; /* the stream */
 	bool awaits_end; /* the stage STOPPED is held for it */
-};
-
-struct part {
-	char data[IMAGES_PIECE]; /* first, so that libuv's buffer is the part */
-	struct source *s;
-	struct msg_vm_stream_req req;
 };
 
 static struct sender *sender_of(const struct source *s)
@@ -87,8 +79,7 @@ static void stream_changed(struct source *s)
 static void part_sent(void *ctx, int status, const void *msg)
 {
 	const struct msg_vm_stream_rep *rep = msg;
-	_cleanup_free_ struct part *part = ctx;
-	struct source *s = part->s;
+	struct source *s = ctx;
 
 	source_take_answer(s, status, status ? "" : rep->reason);
 	check_result(s, "send the memory", fault_hit(FAULT_move_source_pages));
@@ -97,15 +88,12 @@ static void part_sent(void *ctx, int status, const void *msg)
 	source_unpend(s);
 }
 
-/* Takes PART. */
-static void send_part(struct source *s, struct part *part, size_t len)
+static void send_part(struct source *s, const char *data, size_t len)
 {
-	part->s = s;
-	part->req = (struct msg_vm_stream_req){ s->rec.move, { part->data, (uint32_t)len } };
+	const struct msg_vm_stream_req req = { s->rec.move, { data, (uint32_t)len } };
+
 	sender_of(s)->nr_parts++;
-	s->pending++;
-	service_call(s->svc, s->p.target, MSG_vm_stream, &part->req, ASK_TIMEOUT_MS, part_sent,
-		     part);
+	source_call(s, MSG_vm_stream, &req, ASK_TIMEOUT_MS, part_sent);
 }
 
 static int save_part(const struct source *s, const char *data, size_t len)
@@ -117,16 +105,16 @@ static int save_part(const struct source *s, const char *data, size_t len)
 
 static void allocate_part(uv_handle_t *pipe, size_t size, uv_buf_t *ret_buf)
 {
-	struct part *part = malloc(sizeof(*part));
+	char *part = malloc(IMAGES_PIECE);
 
 	(void)pipe;
 	(void)size;
-	*ret_buf = uv_buf_init((char *)part, part ? sizeof(part->data) : 0);
+	*ret_buf = uv_buf_init(part, part ? IMAGES_PIECE : 0);
 }
 
 static void part_read(uv_stream_t *pipe, ssize_t n, const uv_buf_t *buf)
 {
-	_cleanup_free_ struct part *part = (struct part *)buf->base;
+	_cleanup_free_ char *part = buf->base;
 	struct sender *tx = pipe->data;
 	struct source *s = tx->s;
 
@@ -136,9 +124,9 @@ static void part_read(uv_stream_t *pipe, ssize_t n, const uv_buf_t *buf)
 	else if (n <= 0)
 		check_result(s, "read the memory from QEMU", (int)n);
 	else if (s->p.save)
-		check_result(s, "save the memory", save_part(s, part->data, (size_t)n));
+		check_result(s, "save the memory", save_part(s, part, (size_t)n));
 	else
-		send_part(s, TAKE_PTR(part), (size_t)n);
+		send_part(s, part, (size_t)n);
 	s->progress.sent += n > 0 ? (uint64_t)n : 0;
 	stream_changed(s);
 	source_unpend(s);
@@ -178,14 +166,6 @@ static int describe(struct source *s, const struct vm *vm)
 	return r ?: vm_start_encode(s->svc, &start, &tx->start);
 }
 
-static void target_checked(void *s, int status, const void *msg)
-{
-	const struct msg_vm_check_rep *rep = msg;
-
-	source_take_answer(s, status, status ? "" : rep->reason);
-	source_stage_release(s);
-}
-
 static void check_target(void *ctx, const char *reason)
 {
 	struct source *s = ctx;
@@ -195,12 +175,11 @@ static void check_target(void *ctx, const char *reason)
 	if (!vm)
 		return;
 	check_result(s, "describe the virtual machine", describe(s, vm));
-	tx->check.start = (struct wire_blob){ tx->start.buf, (uint32_t)tx->start.len };
-	if (s->error || s->p.save)
-		source_stage_release(s);
-	else
-		service_call(s->svc, s->p.target, MSG_vm_check, &tx->check, ASK_TIMEOUT_MS,
-			     target_checked, s);
+	if (!s->error && !s->p.save)
+		source_stage_ask(s, MSG_vm_check,
+				 &(struct msg_vm_check_req){ wire_blob_of(&tx->start) },
+				 ASK_TIMEOUT_MS);
+	source_stage_release(s);
 }
 
 static int sender_create(struct source *s, const struct vm_spec *spec)
@@ -284,10 +263,10 @@ static void begin_pause(struct source *s)
 		pause_guest(s);
 		return;
 	}
-	tx->receive = (struct msg_vm_receive_req){ s->rec.move, (uint32_t)s->p.guest->root,
-						   tx->check.start };
-	service_call(s->svc, s->p.target, MSG_vm_receive, &tx->receive, ASK_TIMEOUT_MS,
-		     target_listens, s);
+	service_call(s->svc, s->p.target, MSG_vm_receive,
+		     &(struct msg_vm_receive_req){ s->rec.move, (uint32_t)s->p.guest->root,
+						   wire_blob_of(&tx->start) },
+		     ASK_TIMEOUT_MS, target_listens, s);
 }
 
 /* ---- the stage STOPPED ---- */

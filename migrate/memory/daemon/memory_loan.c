@@ -346,16 +346,6 @@ static void answered(void *ctx, int status, const void *msg)
 		memory_loan_close(l->svc, l->rec.move);
 }
 
-static void ask(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct msg_pages_wanted_req req = { .move = *(uint64_t *)ctx };
-
-	if (!status)
-		status = rpc_call(conn, MSG_pages_wanted, &req, ASK_TIMEOUT_MS, answered, ctx);
-	if (status)
-		answered(ctx, status, &(struct msg_pages_wanted_rep){ 1 });
-}
-
 static void ask_all(uv_timer_t *timer)
 {
 	struct loan *l, *next;
@@ -368,7 +358,9 @@ static void ask_all(uv_timer_t *timer)
 			continue;
 		*move = l->rec.move;
 		l->is_asking = true;
-		service_connect(l->svc, l->rec.target, ask, move);
+		service_call(l->svc, l->rec.target, MSG_pages_wanted,
+			     &(struct msg_pages_wanted_req){ *move }, ASK_TIMEOUT_MS, answered,
+			     move);
 	}
 }
 

@@ -233,17 +233,6 @@ static void opened(void *ctx, int status, const void *msg)
 	start_round(m, STEP_SCAN);
 }
 
-static void open_target(void *ctx, int status, struct rpc_conn *conn)
-{
-	struct sender *m = ctx;
-	struct msg_pages_open_req req = { .move = m->s->rec.move, .lazy = m->precopy.lazy };
-
-	if (!status)
-		status = rpc_call(conn, MSG_pages_open, &req, CALL_TIMEOUT_MS, opened, m);
-	if (status)
-		opened(m, status, &(struct msg_pages_open_rep){ "" });
-}
-
 static void free_sender(uv_work_t *work, int status)
 {
 	struct sender *m = work->data;
@@ -301,7 +290,9 @@ static void prepare(struct source *s)
 	}
 	s->transfers.state[TRANSFER_memory] = m;
 	hold_stage(m);
-	service_connect(s->svc, s->p.target, open_target, m);
+	service_call(s->svc, s->p.target, MSG_pages_open,
+		     &(struct msg_pages_open_req){ .move = s->rec.move, .lazy = m->precopy.lazy },
+		     CALL_TIMEOUT_MS, opened, m);
 }
 
 static bool is_in_use(const struct sender *m)

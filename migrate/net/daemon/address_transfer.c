@@ -29,7 +29,6 @@ struct address_move {
 	struct capture *capture; /* NULL: none */
 	uv_timer_t timer;
 	uint64_t stopped_at; /* uv_hrtime() */
-	uint64_t move; /* to tell the target; 0 while it only checks */
 	bool is_waiting; /* the timer holds the stage STOPPED */
 };
 
@@ -85,28 +84,21 @@ static void answered(void *ctx, int status, const void *msg)
 	source_stage_release(s);
 }
 
-static void send_address(void *ctx, int status, struct rpc_conn *conn)
+/* With MOVE 0 the target only checks. */
+static void ask_target(struct source *s, uint64_t move)
 {
-	struct source *s = ctx;
 	const struct guest_address *a = address_of(s);
 
-	if (!status && !a)
-		status = -ESRCH;
-	if (!status) {
-		struct msg_move_address_req req = {
-			move_of(s)->move, JOB_IPS_TEXT(&a->ips), { a->link->mac, MAC_LEN }, a->uid
-		};
-
-		status = rpc_call(conn, MSG_move_address, &req, ASK_TIMEOUT_MS, answered, s);
-	}
-	if (status)
-		answered(s, status, NULL);
-}
-
-static void ask_target(struct source *s)
-{
 	source_stage_hold(s);
-	service_connect(s->svc, s->p.target, send_address, s);
+	if (a)
+		service_call(s->svc, s->p.target, MSG_move_address,
+			     &(struct msg_move_address_req){ move,
+							     JOB_IPS_TEXT(&a->ips),
+							     { a->link->mac, MAC_LEN },
+							     a->uid },
+			     ASK_TIMEOUT_MS, answered, s);
+	else
+		answered(s, -ESRCH, NULL);
 }
 
 /* The plan has refused a part of such a job. */
@@ -135,15 +127,13 @@ static void check(struct source *s)
 	m->s = s;
 	s->transfers.state[TRANSFER_address] = m;
 	if (!s->p.pair_term)
-		ask_target(s);
+		ask_target(s, 0);
 }
 
 static void prepare(struct source *s)
 {
-	if (!move_of(s))
-		return;
-	move_of(s)->move = s->rec.move;
-	ask_target(s);
+	if (move_of(s))
+		ask_target(s, s->rec.move);
 }
 
 static void quiesce(struct source *s)

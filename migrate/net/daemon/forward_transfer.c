@@ -118,15 +118,12 @@ static void check(struct source *s)
 
 	if (s->p.save || !find_gateway(s->svc, s->p.guest, &found))
 		return;
-	fs = malloc(sizeof(*fs));
-	if (!fs) {
-		source_fail(s, -ENOMEM, "out of memory");
+	fs = source_state_new(s, TRANSFER_forward, sizeof(*fs));
+	if (!fs)
 		return;
-	}
 	*fs = found;
 	if (fs->is_first)
 		fs->gateway = fs->id = s->rec.move;
-	s->transfers.state[TRANSFER_forward] = fs;
 	has_sockets(s, fs);
 }
 
@@ -135,7 +132,7 @@ static void tell(struct source *s, enum forward_step step, void (*done)(void *s,
 	const struct forward_source *fs = state_of(s);
 	const struct msg_forward_step_req req = { (uint8_t)step,       s->rec.move,
 						  s->p.target,	       s->moves + 1,
-						  (uint32_t)s->p.root, blob_of(&fs->sockets) };
+						  (uint32_t)s->p.root, wire_blob_of(&fs->sockets) };
 	int r = s->error ? s->error : forward_call(s->svc, fs->role, fs->id, &req, done, s);
 
 	if (r)
@@ -177,27 +174,17 @@ static void target_prepared(void *ctx, int status, const void *rep)
 	tell_step(s);
 }
 
-static void prepare_target(void *ctx, int status, struct rpc_conn *conn)
+static void opened(void *ctx, int status)
 {
 	struct source *s = ctx;
 	const struct forward_source *fs = state_of(s);
 	const struct msg_forward_prepare_req req = { s->rec.move, fs->gateway, fs->gateway_node };
 
-	if (!status)
-		status = rpc_call(conn, MSG_forward_prepare, &req, PREPARE_TIMEOUT_MS,
-				  target_prepared, s);
-	if (status)
-		target_prepared(s, status, NULL);
-}
-
-static void opened(void *ctx, int status)
-{
-	struct source *s = ctx;
-
 	if (status)
 		told(s, status);
 	else
-		service_connect(s->svc, s->p.target, prepare_target, s);
+		service_call(s->svc, s->p.target, MSG_forward_prepare, &req, PREPARE_TIMEOUT_MS,
+			     target_prepared, s);
 }
 
 static int start_gateway(struct source *s)

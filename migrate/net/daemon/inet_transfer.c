@@ -149,18 +149,15 @@ static struct inet_source *list(struct source *s)
 
 static void check(struct source *s)
 {
-	struct inet_source *is = calloc(1, sizeof(*is));
+	struct inet_source *is = source_state_new(s, TRANSFER_inet, sizeof(*is));
 
-	if (!is) {
-		source_fail(s, -ENOMEM, "out of memory");
+	if (!is)
 		return;
-	}
 	is->s = s;
 	is->ns = netns_of(s->p.root);
 	is->diag = inet_diag_open(is->ns);
 	uv_timer_init(s->svc->loop, &is->timer);
 	is->timer.data = is;
-	s->transfers.state[TRANSFER_inet] = is;
 	list(s);
 }
 

@@ -72,20 +72,6 @@ static struct unix_end *find_end(struct service *svc, uint64_t relay, bool is_ho
 	return found;
 }
 
-/* Where else an end may be that is not here; 0: nowhere. */
-static uint32_t next_node(struct service *svc, const struct msg_unix_packet_req *req)
-{
-	struct away away;
-	uint32_t node;
-
-	if (req->home || guest_by_id(svc, req->job) ||
-	    away_read(svc->conf.state_dir, req->job, &away))
-		return 0;
-	node = away.node;
-	away_release(&away);
-	return node;
-}
-
 static void tell_absent(struct service *svc, const struct msg_unix_absent_req *req, uint32_t tried)
 {
 	const struct unix_end *end = find_end(svc, req->relay, !req->home);
@@ -113,7 +99,8 @@ static void deliver(struct service *svc, struct rpc_conn *conn,
 	/* A move that a restart has interrupted may not have its record of the target yet. */
 	if (svc->adopting)
 		return;
-	absent.node = next_node(svc, req);
+	if (!req->home && !guest_by_id(svc, req->job))
+		absent.node = guest_went_to(svc, req->job);
 	if (conn)
 		rpc_send(conn, MSG_unix_absent, &absent);
 	else

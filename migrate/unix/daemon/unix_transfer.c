@@ -116,13 +116,10 @@ static void list(struct source *s)
 	int r;
 
 	if (!l) {
-		l = malloc(sizeof(*l));
-		if (!l) {
-			source_fail(s, -ENOMEM, "out of memory");
+		l = source_state_new(s, TRANSFER_unix_sockets, sizeof(*l));
+		if (!l)
 			return;
-		}
 		*l = (struct leaving){ .work.data = s, .root = s->p.root, .fds = { -1, -1 } };
-		s->transfers.state[TRANSFER_unix_sockets] = l;
 	}
 	source_stage_hold(s);
 	r = uv_queue_work(s->svc->loop, &l->work, list_descriptors, listed);

@@ -29,7 +29,8 @@ static struct source *find_move(struct service *svc, uint32_t cpid, pid_t pid)
 	struct source *s;
 
 	LL_FOREACH(svc->sources, s) {
-		if (s->p.save || s->p.dry || s->state == SOURCE_DONE || s->state == SOURCE_FAILED)
+		if (s->p.kind != SOURCE_MOVE || s->p.dry || s->state == SOURCE_DONE ||
+		    s->state == SOURCE_FAILED)
 			continue;
 		if (s->p.cpid == cpid || (pid && tree_has(&s->tree, pid)))
 			return s;

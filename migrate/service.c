@@ -125,6 +125,7 @@ static void goto_here(struct service *svc, const struct msg_goto_req *req, const
 		done(ctx, -EPERM, "only root and its owner may move or save a process");
 	} else if (*req->save) {
 		params.cpid = route_cpid(svc, p);
+		params.kind = SOURCE_CHECKPOINT;
 		params.save = req->save;
 		source_start(svc, &params, done, ctx);
 	} else if (!n) {

@@ -87,8 +87,8 @@ static void discount(const struct choice *c, struct node_load *self)
 	const struct source *s;
 
 	LL_FOREACH(c->svc->sources, s) {
-		threads += !s->p.dry && !s->p.save && source_verdict(s->state) != MOVE_COMMIT &&
-			   !s->error;
+		threads += !s->p.dry && s->p.kind == SOURCE_MOVE &&
+			   source_verdict(s->state) != MOVE_COMMIT && !s->error;
 	}
 	self->runnable -= MIN(self->runnable, threads);
 	self->free_bytes += c->demand.bytes;

@@ -86,7 +86,7 @@ static void collect_lists(struct source *s, struct wire_writer *out)
 		if (mignodes_load(s->svc->conf.run_dir, id, &list))
 			source_fail(s, -EOPNOTSUPP, "mignodes of process %u: " MIGNODES_UNKNOWN,
 				    cpid);
-		else if (!s->p.save)
+		else if (s->p.kind == SOURCE_MOVE)
 			check_list(s, cpid, &list);
 		if (out) {
 			wire_put_u32(out, &status.uid[PROC_ID_REAL]);

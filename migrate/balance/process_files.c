@@ -90,7 +90,7 @@ static bool is_moving(const struct service *svc, const struct tree *t)
 	const struct source *s;
 
 	LL_FOREACH(svc->sources, s) {
-		if (!s->p.dry && !s->p.save && !s->error &&
+		if (!s->p.dry && s->p.kind == SOURCE_MOVE && !s->error &&
 		    source_verdict(s->state) != MOVE_COMMIT &&
 		    (tree_has(t, s->p.root) || tree_has(&s->tree, t->procs[0].pid)))
 			return true;

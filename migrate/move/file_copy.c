@@ -310,6 +310,7 @@ static int restore_options(struct target *t, struct criu_options *o)
 }
 
 const struct transfer file_copy_transfer = {
+	.skips = SKIP_VMS,
 	.target_stage[TARGET_STAGE_RESTORE] = prepare_restore,
 	.restore_options = restore_options,
 	.target_release = release,

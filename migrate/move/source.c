@@ -221,7 +221,7 @@ static void put_back(struct source *s)
 	tell_job(s, JOB_STAY);
 	if (g)
 		g->leaving = false;
-	if (!s->p.pair_term) { /* An epoch has no record, and its images are sent next. */
+	if (s->p.kind != SOURCE_EPOCH) { /* An epoch has no record, and its images are sent next. */
 		record_remove(s->svc->conf.state_dir, s->rec.move);
 		images_remove(s->images_path);
 	}
@@ -264,7 +264,7 @@ static void act_tell(struct source *s)
 {
 	const struct msg_move_decide_req req = { .move = s->rec.move, .commit = source_verdict(s->state) == MOVE_COMMIT };
 
-	if (s->telling || s->p.save)
+	if (s->telling || s->p.kind != SOURCE_MOVE)
 		return;
 	if (req.commit && config_node_was_removed(s->svc->config, s->p.target)) {
 		source_fail(s, -EHOSTDOWN, "the target node was lost, and the process with it");
@@ -301,12 +301,12 @@ static void log_end(struct source *s)
 	const char *node = service_node_name(s->svc, s->p.target);
 	char reason[sizeof(s->reason)];
 
-	if (s->p.dry || s->p.pair_term)
+	if (s->p.dry || s->p.kind == SOURCE_EPOCH)
 		return;
 	join_lines(s->reason, reason, sizeof(reason));
 	if (s->save && !s->error)
 		log_info("migrate", "saved pid %u in %s: it was paused for %.0f ms", s->p.cpid, s->p.save, ms(s->frozen_at, s->thawed_at));
-	else if (s->p.save)
+	else if (s->p.kind == SOURCE_CHECKPOINT)
 		log_info("migrate", "checkpoint of pid %u failed: %s", s->p.cpid, reason);
 	else if (s->state == SOURCE_FAILED)
 		log_info("migrate", "move of pid %u to %s failed: %s", s->p.cpid, node, reason);
@@ -326,7 +326,7 @@ void source_reply(struct source *s)
 	log_end(s);
 	s->done = NULL;
 	if (done)
-		done(s->done_ctx, s->error ? s->error : s->state == SOURCE_DONE || s->p.dry || s->p.save ? 0 : -EIO, s->reason);
+		done(s->done_ctx, s->error ? s->error : s->state == SOURCE_DONE || s->p.dry || s->p.kind != SOURCE_MOVE ? 0 : -EIO, s->reason);
 }
 
 static void act_reply(struct source *s)
@@ -487,7 +487,7 @@ static bool is_busy(const struct source *s)
 
 	LL_FOREACH(s->svc->sources, o)
 	{
-		if (o == s || !is_at_work(o) || o->p.pair_term) /* source_plan() waits for an epoch */
+		if (o == s || !is_at_work(o) || o->p.kind == SOURCE_EPOCH) /* source_plan() waits for an epoch */
 			continue;
 		if (o->p.root == s->p.root || tree_has(&o->tree, s->p.root) || tree_has(&s->tree, o->p.root))
 			return true;
@@ -501,7 +501,7 @@ static void start_planned(struct source *s)
 {
 	name_job(s);
 	s->from_inside = s->p.writer && tree_has(&s->tree, tree_process_of(s->p.writer));
-	s->rec.move = s->p.pair_term ?: service_random();
+	s->rec.move = s->p.kind == SOURCE_EPOCH ? s->p.pair_term : service_random();
 	s->rec.target = s->p.target;
 	s->rec.cpid = s->p.cpid;
 	snprintf(s->rec.job, sizeof(s->rec.job), "%s", s->job);

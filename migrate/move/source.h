@@ -18,19 +18,25 @@ struct tree;
 /* The end of a move: error 0, or a negative errno and a sentence. */
 typedef void (*source_done)(void *ctx, int error, const char *reason);
 
+enum source_kind {
+	SOURCE_MOVE, /* the tree goes to `target` */
+	SOURCE_CHECKPOINT, /* it is saved in `save`, and runs on here */
+	SOURCE_EPOCH, /* it is dumped for the standby of its pair, and runs on here */
+};
+
 struct source_params {
 	pid_t root; /* on this node */
 	struct guest *guest; /* whose process it is; NULL: an ordinary one */
 	uint32_t cpid;
+	enum source_kind kind;
 	uint32_t target;
 	pid_t writer; /* the thread of this node that waits for the end, 0: not known */
 	bool dry; /* only find out whether it can move */
 	bool is_automatic; /* the balancer wants it moved */
 	bool lazy; /* resume at once, and fetch the memory afterwards */
 	struct depends *depends; /* the plan fills it in, before DONE is called; NULL: not wanted */
-	const char *save; /* the directory that it is saved in, and it does not move; NULL: it does.
-			     Until DONE is called */
-	uint64_t pair_term; /* not 0: this is an epoch of a pair. `save` is "" then. */
+	const char *save; /* the directory of a checkpoint; valid until DONE is called */
+	uint64_t pair_term; /* of an epoch */
 	uint32_t uid; /* who wants it moved or saved */
 	uint32_t asker; /* `writer` of the request, on whichever node: a cancel names it */
 };

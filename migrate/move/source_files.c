@@ -577,7 +577,7 @@ static void ask_ready(void *ctx, int status, struct rpc_conn *conn)
 void source_files_ask(struct source *s, void (*done)(struct source *s))
 {
 	s->files->done = done;
-	if (s->error || s->p.save || s->files->nr_asked == s->files->nr) {
+	if (s->error || s->p.kind != SOURCE_MOVE || s->files->nr_asked == s->files->nr) {
 		done(s);
 		return;
 	}
@@ -600,7 +600,7 @@ static void look_first(uv_work_t *work)
 	r = look(s);
 	if (r)
 		reasons_add(&f->reasons, "unknown: the files of the process cannot be read: %s", strerror(-r));
-	else if (!s->p.pair_term)
+	else if (s->p.kind != SOURCE_EPOCH)
 		source_private_check(s, &f->reasons);
 }
 
@@ -627,7 +627,7 @@ void source_files_compare(struct source *s, void (*done)(struct source *s))
 	}
 	s->files = f;
 	f->digests = s->svc->digests;
-	f->compares_private = s->p.pair_term;
+	f->compares_private = s->p.kind == SOURCE_EPOCH;
 	f->done = done;
 	f->work.data = s;
 	wire_writer_init(&f->uses);

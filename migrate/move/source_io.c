@@ -110,9 +110,9 @@ static void checked(struct source *s)
 {
 	if (s->error) {
 		source_feed(s, SOURCE_REFUSED);
-	} else if (s->p.pair_term) {
+	} else if (s->p.kind == SOURCE_EPOCH) {
 		source_files_compare(s, quiesced);
-	} else if (s->p.save) {
+	} else if (s->p.kind == SOURCE_CHECKPOINT) {
 		source_save_begin(s);
 	} else if (s->state == SOURCE_PREPARING) {
 		ask_for_place(s);
@@ -162,7 +162,7 @@ void source_begin(struct source *s)
 		source_feed(s, SOURCE_REFUSED);
 		return;
 	}
-	if (s->p.save) {
+	if (s->p.kind != SOURCE_MOVE) {
 		source_stage_run(s, SOURCE_STAGE_CHECK, checked);
 		return;
 	}
@@ -230,11 +230,11 @@ static void sync_and_look_again(uv_work_t *work)
 		reasons_add(&s->reasons, "unknown: the stopped processes cannot be read");
 	if (s->is_vm)
 		return;
-	if (!s->p.pair_term) /* A pair refuses locks. */
+	if (s->p.kind != SOURCE_EPOCH) /* A pair refuses locks. */
 		filelocks_dump(&s->tree, &cfs, s->rec.move, s->images_path, &s->reasons);
 	if (!s->reasons.text)
 		source_files_look_again(s);
-	if (!s->reasons.text && !s->p.pair_term)
+	if (!s->reasons.text && s->p.kind != SOURCE_EPOCH)
 		source_private_pack(s);
 }
 
@@ -300,7 +300,7 @@ static void at_post_dump(struct source *s)
 		source_feed(s, SOURCE_DUMP_FAILED);
 		return;
 	}
-	if (!s->whole || !s->p.guest || s->p.pair_term) {
+	if (!s->whole || !s->p.guest || s->p.kind == SOURCE_EPOCH) {
 		sync_then_dumped(s);
 		return;
 	}
@@ -430,7 +430,7 @@ static int make_room(struct source *s)
 		source_fail(s, r, "cannot put the process into a cgroup (v2) to freeze it: %s", strerror(-r));
 		return r;
 	}
-	if (s->p.pair_term) /* The original never ends, so nothing has to be frozen or recorded. */
+	if (s->p.kind == SOURCE_EPOCH) /* The original never ends, so nothing has to be frozen or recorded. */
 		return images_create(s->images_path) ?: store_cpu_history(s);
 	snprintf(s->rec.cgroup, sizeof(s->rec.cgroup), "%.*s/cfs-move-%016" PRIx64, CGROUP_PATH_MAX - 64, parent, s->rec.move);
 	r = record_write(s->svc->conf.state_dir, &s->rec);

@@ -88,7 +88,7 @@ static void look(struct planning *p)
 	conf.logs = &p->logs;
 	if (*p->criu_problem)
 		reasons_add(&p->reasons, "%s", p->criu_problem);
-	if (!p->params.save)
+	if (p->params.kind == SOURCE_MOVE)
 		check_locked(&p->tree, p->params.cpid, &p->reasons);
 	p->error = plan_check(&conf, &p->tree, &p->reasons);
 	if (conf.depends)
@@ -128,8 +128,8 @@ static bool must_await_epoch(const struct planning *p)
 	const struct source *s;
 
 	LL_FOREACH(p->svc->sources, s)
-		if (s->p.pair_term && s->done && s->p.guest && !strcmp(s->p.guest->job.id, p->job))
-			return !p->params.pair_term;
+		if (s->p.kind == SOURCE_EPOCH && s->done && s->p.guest && !strcmp(s->p.guest->job.id, p->job))
+			return p->params.kind != SOURCE_EPOCH;
 	return false;
 }
 

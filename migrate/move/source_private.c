@@ -95,7 +95,7 @@ static bool can_stay(const struct choice *c, const struct held *h)
 {
 	_cleanup_close_ int at = -1;
 
-	if (c->s->p.save || plan_must_travel(h))
+	if (c->s->p.kind == SOURCE_CHECKPOINT || plan_must_travel(h))
 		return false;
 	at = rights_find(&c->user, c->root, h->link, R_OK);
 	return at >= 0;
@@ -202,7 +202,7 @@ static const struct wire_pfile *largest_of(struct private_file *files)
 /* Who saves a process can read all that is saved. */
 static void check_rights(struct choice *c, int root, struct private_file *files)
 {
-	PRIVATE_FOREACH(c->s->p.save && c->s->p.uid ? files : NULL, e) {
+	PRIVATE_FOREACH(c->s->p.kind == SOURCE_CHECKPOINT && c->s->p.uid ? files : NULL, e) {
 		_cleanup_close_ int at = private_open(root, e->f.path, O_PATH);
 		struct private_version v;
 
@@ -269,7 +269,7 @@ static int choose_all(struct choice *c, struct source *s, struct reasons *reason
 	int r;
 
 	*c = (struct choice){
-		.s = s, .dirs = dirs, .reasons = reasons, .root = private_root(s->p.root), .since = begin_of(&s->tree), .max = s->p.save ? SAVED_MAX : PRIVATE_MAX
+		.s = s, .dirs = dirs, .reasons = reasons, .root = private_root(s->p.root), .since = begin_of(&s->tree), .max = s->p.kind == SOURCE_CHECKPOINT ? SAVED_MAX : PRIVATE_MAX
 	};
 	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, dirs->as_copies, &c->devs);
 	r = c->root < 0 ? c->root : rights_of_user(s->p.root, &c->user);
@@ -281,7 +281,7 @@ static int choose_all(struct choice *c, struct source *s, struct reasons *reason
 	r = r ? r : keep_own(c, &c->layers);
 	for (int i = 0; i < PRIVATE_DIRS && !r; i++)
 		r = c->devs.own[i] ? choose(c, private_dirs[i]) : 0;
-	if (!r && (!has_layers || s->p.save || begins_overlay))
+	if (!r && (!has_layers || s->p.kind == SOURCE_CHECKPOINT || begins_overlay))
 		r = choose_all_held(c, true);
 	if (!r && c->bytes > c->max)
 		reasons_add(reasons, "local-file /%s: together with the other private files it is more than %u MB: put it on "
@@ -448,7 +448,7 @@ static int write_base(const struct choice *c, int images)
 	PRIVATE_FOREACH(c->files, e)
 		r = r ? r : private_set(&base.files, &e->f);
 	/* The original of a saved process goes on with its logs, and the copy would say it all again. */
-	PRIVATE_FOREACH(s->p.save ? base.files : NULL, e)
+	PRIVATE_FOREACH(s->p.kind == SOURCE_CHECKPOINT ? base.files : NULL, e)
 		e->f.is_log = false;
 	return r ? r : private_base_write(images, &base.origin, base.files);
 }

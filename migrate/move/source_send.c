@@ -210,7 +210,7 @@ void source_send(struct source *s)
 {
 	int r;
 
-	if (s->p.pair_term) {
+	if (s->p.kind == SOURCE_EPOCH) {
 		source_feed(s, SOURCE_VOTE_NO);
 		return;
 	}

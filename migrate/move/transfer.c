@@ -14,15 +14,13 @@ static const struct transfer *const *transfers; /* TRANSFERS_MAX of them */
 	for (int i = 0; i < TRANSFERS_MAX; i++) \
 		if (transfers[i] && transfers[i]->function)
 
-/* QEMU starts afresh on the target, so the other transfers have nothing to carry for it. */
-#define VM_TRANSFERS \
-	(1u << TRANSFER_address | 1u << TRANSFER_mobility | 1u << TRANSFER_events | \
-	 1u << TRANSFER_times | 1u << TRANSFER_lease | 1u << TRANSFER_vm | \
-	 1u << TRANSFER_affinity | 1u << TRANSFER_rlimit)
-
-static bool applies(int id, bool is_vm)
+static bool applies(int id, enum source_kind kind, bool is_vm)
 {
-	return is_vm ? VM_TRANSFERS >> id & 1 : id != TRANSFER_vm;
+	static const unsigned bits[] = {
+		[SOURCE_CHECKPOINT] = SKIP_CHECKPOINTS, [SOURCE_EPOCH] = SKIP_EPOCHS
+	};
+
+	return !(transfers[id]->skips & (bits[kind] | (is_vm ? SKIP_VMS : SKIP_PROCESSES)));
 }
 
 /* ---- which transfers a node has ---- */
@@ -52,12 +50,17 @@ bool transfer_is_at_target(const struct source *s, enum transfer_id id)
 	return s->transfers.at_target >> id & 1;
 }
 
+bool transfer_is_understood(const struct source *s, enum transfer_id id)
+{
+	return s->p.kind != SOURCE_MOVE || transfer_is_at_target(s, id);
+}
+
 /* ---- what users are shown ---- */
 
 void transfers_depends(struct service *svc, const struct source_params *p, const struct tree *tree)
 {
 	FOR_EACH_WITH(i, depends)
-		if (applies(i, p->guest && p->guest->is_vm))
+		if (applies(i, p->kind, p->guest && p->guest->is_vm))
 			transfers[i]->depends(svc, p, tree);
 }
 
@@ -119,7 +122,7 @@ void source_stage_run(struct source *s, enum source_stage stage, void (*next)(st
 	s->transfers.next = next;
 	source_stage_hold(s);
 	FOR_EACH_WITH(i, source_stage[stage])
-		if (!s->error && !s->transfers.told_stays && applies(i, s->is_vm))
+		if (!s->error && !s->transfers.told_stays && applies(i, s->p.kind, s->is_vm))
 			transfers[i]->source_stage[stage](s);
 	source_stage_release(s);
 }
@@ -174,7 +177,7 @@ void target_stage_run(struct target *t, enum target_stage stage, void (*next)(st
 	t->transfers.next = next;
 	target_stage_hold(t);
 	FOR_EACH_WITH(i, target_stage[stage])
-		if (t->guest && applies(i, t->guest->is_vm) &&
+		if (t->guest && applies(i, SOURCE_MOVE, t->guest->is_vm) &&
 		    (stage == TARGET_STAGE_RESUME || !t->reason[0]))
 			transfers[i]->target_stage[stage](t);
 	target_stage_release(t);

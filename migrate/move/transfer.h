@@ -9,8 +9,8 @@
  * transfers have released the stage. To fail the move, a transfer calls source_fail() or sets the
  * target's `reason`. The move can also fail for another cause while a stage is held.
  *
- * A checkpoint (source.p.save) skips PREPARE and QUIESCE, and ends with `stays`. A restart passes
- * through the target's stages only. An epoch of a pair (source.p.pair_term) is a checkpoint too.
+ * A checkpoint and an epoch of a pair skip PREPARE and QUIESCE, and end with `stays`. A restart
+ * passes through the target's stages only.
  */
 #ifndef CFS_MIGRATE_TRANSFER_H
 #define CFS_MIGRATE_TRANSFER_H
@@ -55,11 +55,20 @@ enum target_stage {
 	TARGET_STAGES,
 };
 
+/* What a transfer has nothing to carry for. Its stage functions are not called then. */
+enum {
+	SKIP_CHECKPOINTS = 1 << 0,
+	SKIP_EPOCHS = 1 << 1,
+	SKIP_VMS = 1 << 2, /* QEMU starts afresh on the target */
+	SKIP_PROCESSES = 1 << 3, /* all but virtual machines */
+};
+
 /*
  * `committed`, `stays`, TARGET_STAGE_RESUME and `discarded` are also called for a move that a
  * restarted cfs-migrated has found. The transfer's state is NULL then.
  */
 struct transfer {
+	unsigned skips; /* the target knows only SKIP_VMS and SKIP_PROCESSES */
 	void (*handlers)(struct service *svc); /* once, when cfs-migrated starts */
 
 	/*
@@ -111,9 +120,10 @@ struct target_transfers {
 
 /* ---- for a transfer ---- */
 
-/* A node of an older version lacks some. Known from SOURCE_STAGE_CHECK on; false for checkpoints.
- */
+/* A node of an older version lacks some. Known from SOURCE_STAGE_CHECK on, and only in a move. */
 bool transfer_is_at_target(const struct source *s, enum transfer_id id);
+/* In a move: the target has the transfer. Else true: the images are for this version. */
+bool transfer_is_understood(const struct source *s, enum transfer_id id);
 void source_stage_hold(struct source *s);
 /* May free S. */
 void source_stage_release(struct source *s);

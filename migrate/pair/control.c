@@ -139,7 +139,7 @@ static bool is_moving(const struct guest *g)
 	const struct source *s;
 
 	LL_FOREACH(g->svc->sources, s)
-		if (s->p.guest == g && !s->p.dry && !s->p.save && !s->error)
+		if (s->p.guest == g && !s->p.dry && s->p.kind == SOURCE_MOVE && !s->error)
 			return true;
 	return false;
 }

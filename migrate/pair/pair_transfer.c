@@ -25,7 +25,7 @@ static void handlers(struct service *svc)
 
 static void check(struct source *s)
 {
-	if (s->p.dry || s->p.save)
+	if (s->p.dry || s->p.kind != SOURCE_MOVE)
 		return;
 	if (s->p.guest && !pairs_are_known(s->svc))
 		source_fail(s, -EBUSY, "cfs-migrated is starting: try again");
@@ -35,23 +35,23 @@ static void check(struct source *s)
 
 static int dump_options(struct source *s, struct criu_options *o)
 {
-	return s->p.pair_term ? epoch_dump_options(s, o) : 0;
+	return s->p.kind == SOURCE_EPOCH ? epoch_dump_options(s, o) : 0;
 }
 
 static void stopped(struct source *s)
 {
-	if (s->p.pair_term)
+	if (s->p.kind == SOURCE_EPOCH)
 		epoch_stopped(s);
 }
 
 static void dumped(struct source *s)
 {
-	const uint32_t epoch_ms = s->p.save ? 0 : pair_epoch_ms(s->p.guest);
+	const uint32_t epoch_ms = s->p.kind != SOURCE_MOVE ? 0 : pair_epoch_ms(s->p.guest);
 	const int r = epoch_ms ? pairs_write_image(s->images_path, epoch_ms, 0) : 0;
 
 	if (r)
 		source_fail(s, r, "cannot save the pairing of the job: %s", strerror(-r));
-	if (s->p.pair_term)
+	if (s->p.kind == SOURCE_EPOCH)
 		epoch_dumped(s);
 }
 
@@ -113,6 +113,7 @@ static void resume(struct target *t)
 }
 
 const struct transfer pair_transfer = {
+	.skips = SKIP_CHECKPOINTS | SKIP_VMS,
 	.handlers = handlers,
 	.source_stage = { [SOURCE_STAGE_CHECK] = check,
 			  [SOURCE_STAGE_STOPPED] = stopped,

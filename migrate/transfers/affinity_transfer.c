@@ -118,19 +118,15 @@ static int find_bound(const struct source *s, struct threads *all)
 	return r ? r : each_thread(&s->tree, note_thread, all);
 }
 
-static bool can_take(const struct source *s)
-{
-	return s->p.save || transfer_is_at_target(s, TRANSFER_affinity);
-}
-
 /* Before the stop this only refuses a target that would lose the affinity. */
 static void collect(struct source *s, bool is_dumped)
 {
 	struct threads all = { 0 };
 	_cleanup_close_ int images = -1;
-	int r = is_dumped || !can_take(s) ? find_bound(s, &all) : 0;
+	int r = is_dumped || !transfer_is_understood(s, TRANSFER_affinity) ? find_bound(s, &all) :
+									     0;
 
-	if (!r && all.bound.nr && !can_take(s)) {
+	if (!r && all.bound.nr && !transfer_is_understood(s, TRANSFER_affinity)) {
 		source_fail(s, -EOPNOTSUPP,
 			    "%s: cpu-affinity of thread %d would be lost with that version of CFS: "
 			    "upgrade the node, or allow all processors with taskset -a -p",

@@ -50,8 +50,6 @@ static void before_move(struct source *s)
 	struct job_identity *identity;
 	int r;
 
-	if (s->p.save)
-		return;
 	identity = source_state_new(s, TRANSFER_events, sizeof(*identity));
 	if (!identity)
 		return;
@@ -101,6 +99,7 @@ static void before_resume(struct target *t)
 }
 
 const struct transfer events_transfer = {
+	.skips = SKIP_CHECKPOINTS | SKIP_EPOCHS,
 	.source_stage[SOURCE_STAGE_CHECK] = before_move,
 	.source_release = after_move,
 	.target_stage[TARGET_STAGE_RESUME] = before_resume,

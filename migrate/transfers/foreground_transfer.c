@@ -23,7 +23,7 @@ static void save(struct source *s)
 
 	if (!group)
 		return;
-	if (!s->p.save && !transfer_is_at_target(s, TRANSFER_foreground)) {
+	if (!transfer_is_understood(s, TRANSFER_foreground)) {
 		source_fail(s, -EOPNOTSUPP,
 			    "%s: tty would be lost to the shell's foreground job with that version "
 			    "of CFS: upgrade the node, or wait until that job has ended",
@@ -70,6 +70,7 @@ static void restore(struct target *t)
 }
 
 const struct transfer foreground_transfer = {
+	.skips = SKIP_VMS,
 	.source_stage[SOURCE_STAGE_DUMPED] = save,
 	.target_stage[TARGET_STAGE_RESTORED] = restore,
 };

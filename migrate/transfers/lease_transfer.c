@@ -8,7 +8,7 @@
 
 static void check(struct source *s)
 {
-	if (s->whole && !s->p.save && s->p.guest && guest_is_supervised(s->p.guest) &&
+	if (s->whole && s->p.guest && guest_is_supervised(s->p.guest) &&
 	    !transfer_is_at_target(s, TRANSFER_lease))
 		source_fail(s, -EOPNOTSUPP,
 			    "the target's CFS is too old for a job of cfs run --restart: upgrade "
@@ -23,6 +23,7 @@ static void restored(struct target *t)
 }
 
 const struct transfer lease_transfer = {
+	.skips = SKIP_CHECKPOINTS | SKIP_EPOCHS,
 	.handlers = guest_lease_handlers,
 	.source_stage[SOURCE_STAGE_CHECK] = check,
 	.target_stage[TARGET_STAGE_RESTORED] = restored,

@@ -139,11 +139,6 @@ static void find(uv_work_t *work)
 	of_source(s)->error = segments_of(&s->tree, &of_source(s)->all);
 }
 
-static bool can_take(const struct source *s)
-{
-	return s->p.save || transfer_is_at_target(s, TRANSFER_segment);
-}
-
 /* Only at home can a segment be in the way: elsewhere the job gets an empty namespace. */
 static void found(uv_work_t *work, int status)
 {
@@ -151,7 +146,7 @@ static void found(uv_work_t *work, int status)
 	const struct state *st = of_source(s);
 	bool has_any = !st->error && st->all.nr;
 
-	if (has_any && !can_take(s))
+	if (has_any && !transfer_is_understood(s, TRANSFER_segment))
 		source_fail(
 			s, -EOPNOTSUPP,
 			"%s: sysv-shm id %d cannot move to that version of CFS: upgrade the node",
@@ -159,7 +154,7 @@ static void found(uv_work_t *work, int status)
 	for (size_t i = 0; has_any && i < st->all.nr; i++) {
 		const struct msg_move_segment_req req = describe(&st->all.v[i]);
 
-		if (!s->error && !s->p.save && s->p.target == s->home)
+		if (!s->error && s->p.kind == SOURCE_MOVE && s->p.target == s->home)
 			source_stage_ask(s, MSG_move_segment, &req, TIMEOUT_MS);
 	}
 	source_worked(work, status);
@@ -370,6 +365,7 @@ static void target_release(struct target *t)
 }
 
 const struct transfer segment_transfer = {
+	.skips = SKIP_VMS,
 	.handlers = handlers,
 	.source_stage[SOURCE_STAGE_CHECK] = check,
 	.source_stage[SOURCE_STAGE_DUMPED] = save,

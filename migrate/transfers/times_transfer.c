@@ -102,7 +102,7 @@ static void save(struct source *s)
 	struct times_work *w;
 	int r;
 
-	if (!s->p.save && !transfer_is_at_target(s, TRANSFER_times)) {
+	if (!transfer_is_understood(s, TRANSFER_times)) {
 		log_info(
 			"migrate",
 			"job %s loses its start time and CPU time: %s runs an older version of CFS",

@@ -123,7 +123,7 @@ static void part_read(uv_stream_t *pipe, ssize_t n, const uv_buf_t *buf)
 		tx->has_ended = true;
 	else if (n <= 0)
 		check_result(s, "read the memory from QEMU", (int)n);
-	else if (s->p.save)
+	else if (s->p.kind != SOURCE_MOVE)
 		check_result(s, "save the memory", save_part(s, part, (size_t)n));
 	else
 		send_part(s, part, (size_t)n);
@@ -175,7 +175,7 @@ static void check_target(void *ctx, const char *reason)
 	if (!vm)
 		return;
 	check_result(s, "describe the virtual machine", describe(s, vm));
-	if (!s->error && !s->p.save)
+	if (!s->error && s->p.kind == SOURCE_MOVE)
 		source_stage_ask(s, MSG_vm_check,
 				 &(struct msg_vm_check_req){ wire_blob_of(&tx->start) },
 				 ASK_TIMEOUT_MS);
@@ -190,7 +190,7 @@ static int sender_create(struct source *s, const struct vm_spec *spec)
 	if (!tx)
 		return -ENOMEM;
 	tx->s = s;
-	tx->is_live = vm_spec_is_live(spec) && !s->p.save;
+	tx->is_live = vm_spec_is_live(spec) && s->p.kind == SOURCE_MOVE;
 	tx->image_max = STREAM_MAX(memory);
 	uv_pipe_init(s->svc->loop, &tx->pipe, 0);
 	tx->pipe.data = tx;
@@ -208,7 +208,7 @@ static void check(struct source *s)
 	} else if (s->p.lazy) {
 		source_fail(s, -EOPNOTSUPP,
 			    "a virtual machine cannot move lazily: leave out --lazy");
-	} else if (!s->p.save && !transfer_is_at_target(s, TRANSFER_vm)) {
+	} else if (!transfer_is_understood(s, TRANSFER_vm)) {
 		source_take_answer(s, 0, VM_TOO_OLD);
 	} else if (sender_create(s, &vm->start.spec)) {
 		source_fail(s, -ENOMEM, "out of memory");
@@ -256,7 +256,7 @@ static void begin_pause(struct source *s)
 	struct sender *tx = sender_of(s);
 
 	source_stage_hold(s);
-	if (s->p.save) {
+	if (s->p.kind != SOURCE_MOVE) {
 		check_result(s, "save the options",
 			     images_write(s->images_path, IMAGES_VM, 0, tx->start.buf,
 					  tx->start.len));
@@ -374,6 +374,7 @@ static void release(struct source *s)
 }
 
 const struct transfer vm_transfer = {
+	.skips = SKIP_PROCESSES,
 	.handlers = vm_receive_handlers,
 	.source_stage[SOURCE_STAGE_CHECK] = check,
 	.source_stage[SOURCE_STAGE_PAUSE] = begin_pause,

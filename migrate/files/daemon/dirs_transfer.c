@@ -4,6 +4,7 @@
 #include "migrate/move/transfer.h"
 
 const struct transfer dirs_transfer = {
+	.skips = SKIP_VMS,
 	.handlers = target_dirs_handlers,
 	.depends = source_dirs_depends,
 	.source_stage = { [SOURCE_STAGE_CHECK] = source_dirs_check,

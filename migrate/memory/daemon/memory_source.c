@@ -441,6 +441,7 @@ static void handlers(struct service *svc)
 }
 
 const struct transfer memory_transfer = {
+	.skips = SKIP_VMS,
 	.handlers = handlers,
 	.depends = depends,
 	.guest_progress = guest_progress,

@@ -109,9 +109,9 @@ static void check(struct source *s)
 
 	/* The connections of a virtual machine are in its memory, and its restart gets a new link.
 	 */
-	if (!a || (s->p.save && s->is_vm))
+	if (!a || (s->p.kind != SOURCE_MOVE && s->is_vm))
 		return;
-	if (s->p.save && !s->p.pair_term) {
+	if (s->p.kind == SOURCE_CHECKPOINT) {
 		source_fail(
 			s, -EOPNOTSUPP,
 			"address %s: a checkpoint cannot hold a job's own address, so start the "
@@ -126,7 +126,7 @@ static void check(struct source *s)
 	}
 	m->s = s;
 	s->transfers.state[TRANSFER_address] = m;
-	if (!s->p.pair_term)
+	if (s->p.kind == SOURCE_MOVE)
 		ask_target(s, 0);
 }
 
@@ -187,12 +187,12 @@ static void stopped(struct source *s)
 {
 	struct address_move *m = move_of(s);
 
-	if (s->p.pair_term)
+	if (s->p.kind == SOURCE_EPOCH)
 		quiesce(s);
 	if (!m || !m->capture)
 		return;
 	capture_all(m->capture);
-	if (s->p.pair_term)
+	if (s->p.kind == SOURCE_EPOCH)
 		return; /* The pair holds the output back already. */
 	m->stopped_at = uv_hrtime();
 	m->is_waiting = mute_when_delivered(m);

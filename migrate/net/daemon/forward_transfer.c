@@ -116,7 +116,7 @@ static void check(struct source *s)
 {
 	struct forward_source found, *fs;
 
-	if (s->p.save || !find_gateway(s->svc, s->p.guest, &found))
+	if (!find_gateway(s->svc, s->p.guest, &found))
 		return;
 	fs = source_state_new(s, TRANSFER_forward, sizeof(*fs));
 	if (!fs)
@@ -413,6 +413,7 @@ static void add_handlers(struct service *svc)
 }
 
 const struct transfer forward_transfer = {
+	.skips = SKIP_CHECKPOINTS | SKIP_EPOCHS | SKIP_VMS,
 	.handlers = add_handlers,
 	.depends = add_dependencies,
 	.source_stage = {

@@ -138,9 +138,9 @@ static struct inet_source *list(struct source *s)
 
 	if (r)
 		source_fail(s, r, "cannot list the sockets of the process: %s", strerror(-r));
-	else if (s->p.pair_term) /* migrate/pair/obstacles.c decides */
+	else if (s->p.kind == SOURCE_EPOCH) /* migrate/pair/obstacles.c decides */
 		return is->sockets.nr && !s->error ? is : NULL;
-	else if (is->sockets.nr && s->p.save)
+	else if (is->sockets.nr && s->p.kind != SOURCE_MOVE)
 		refuse(s, is->sockets.v, "a checkpoint cannot hold it, so wait until it is closed");
 	else if (is->sockets.nr && !transfer_is_at_target(s, TRANSFER_inet))
 		refuse(s, is->sockets.v, "the target cannot take sockets, so upgrade CFS there");
@@ -283,7 +283,7 @@ static void lock_stopped(struct source *s)
 {
 	struct inet_source *is = state_of(s);
 
-	if (lock(is, lock_tcp) && !s->p.pair_term) {
+	if (lock(is, lock_tcp) && s->p.kind != SOURCE_EPOCH) {
 		read_backlog(is, false);
 		refuse_backlog(is);
 	}
@@ -295,7 +295,7 @@ static void await_connects(uv_timer_t *timer)
 {
 	struct inet_source *is = timer->data;
 
-	if (!is->s->p.pair_term && !has_waited(is, CONNECT_WAIT_MS) &&
+	if (is->s->p.kind != SOURCE_EPOCH && !has_waited(is, CONNECT_WAIT_MS) &&
 	    inet_sockets_each(&is->sockets, is_connecting, NULL) > 0)
 		return;
 	uv_timer_stop(timer);
@@ -314,15 +314,16 @@ static void stopped(struct source *s)
 
 static int dump_options(struct source *s, struct criu_options *o)
 {
-	o->tcp_established = s->p.pair_term || transfer_is_at_target(s, TRANSFER_inet);
+	o->tcp_established = s->p.kind == SOURCE_EPOCH || transfer_is_at_target(s, TRANSFER_inet);
 	return 0;
 }
 
 static void dumped(struct source *s)
 {
 	const struct inet_source *is = state_of(s);
-	uint32_t elapsed_ms = s->p.pair_term ? 0 :
-					       (uint32_t)((uv_hrtime() - s->begun_at) / 1000000);
+	uint32_t elapsed_ms = s->p.kind == SOURCE_EPOCH ?
+				      0 :
+				      (uint32_t)((uv_hrtime() - s->begun_at) / 1000000);
 	_cleanup_inet_sockets_ struct inet_sockets unbound = { 0 };
 	int r = is->sockets.lacks_some ? inet_sockets_list_unbound(&unbound, s->p.root) : 0;
 	struct wire_writer w;
@@ -476,6 +477,7 @@ static void discarded(struct target *t)
 }
 
 const struct transfer inet_transfer = {
+	.skips = SKIP_VMS,
 	.handlers = unlock_unrecorded,
 	.source_stage = {
 		[SOURCE_STAGE_CHECK] = check,

@@ -79,11 +79,11 @@ static void refuse_if_unable(struct source *s, const struct relayed_fd *f)
 	const char *what = f->kind == RELAYED_LISTENER ? "is listening" :
 							 "has its other end outside";
 
-	if (s->p.save)
+	if (s->p.kind != SOURCE_MOVE)
 		source_fail(s, -EOPNOTSUPP,
 			    "ext-unix-socket fd %d of %d %s, which a %s cannot hold: close it, "
 			    "or save a process tree that has both ends and does not listen",
-			    f->fd, f->pid, what, s->p.pair_term ? "pair" : "checkpoint");
+			    f->fd, f->pid, what, s->p.kind == SOURCE_EPOCH ? "pair" : "checkpoint");
 	else if (!transfer_is_at_target(s, TRANSFER_unix_sockets))
 		source_fail(
 			s, -EOPNOTSUPP,
@@ -129,7 +129,7 @@ static void list(struct source *s)
 
 static void check(struct source *s)
 {
-	if (s->p.save || !transfer_is_at_target(s, TRANSFER_unix_sockets))
+	if (s->p.kind != SOURCE_MOVE || !transfer_is_at_target(s, TRANSFER_unix_sockets))
 		list(s);
 }
 
@@ -433,6 +433,7 @@ static void release_target(struct target *t)
 }
 
 const struct transfer unix_sockets_transfer = {
+	.skips = SKIP_VMS,
 	.handlers = unix_router_start,
 	.source_stage = {
 		[SOURCE_STAGE_CHECK] = check,

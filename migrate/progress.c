@@ -63,38 +63,13 @@ static uint64_t anonymous_bytes(const struct tree *tree)
 	return pages * (uint64_t)getpagesize();
 }
 
-static enum move_phase phase_of(const struct source *s)
-{
-	switch (s->state) {
-	case SOURCE_IDLE:
-	case SOURCE_PREPARING:
-		return s->progress.phase == MOVE_PHASE_PRECOPY ? MOVE_PHASE_PRECOPY :
-								 MOVE_PHASE_CHECK;
-	case SOURCE_DUMPING:
-	case SOURCE_SENDING:
-		if (s->is_vm && s->progress.phase == MOVE_PHASE_PRECOPY && !s->frozen_at)
-			return MOVE_PHASE_PRECOPY;
-		return s->asked_vote ? MOVE_PHASE_RESTORE : MOVE_PHASE_COPY;
-	case SOURCE_DECIDING:
-	case SOURCE_COMMITTED:
-	case SOURCE_REPLACED:
-	case SOURCE_TOLD:
-		return MOVE_PHASE_COMMIT;
-	case SOURCE_ABORTING:
-		return MOVE_PHASE_ABORT;
-	case SOURCE_DONE:
-	case SOURCE_FAILED:
-		break;
-	}
-	return MOVE_PHASE_NONE;
-}
-
 static struct move_progress progress_of(const struct source *s)
 {
+	const bool runs = s->state <= SOURCE_PREPARING || (s->is_vm && !s->frozen_at);
 	struct move_progress p = s->progress;
 	uint64_t all;
 
-	p.phase = phase_of(s);
+	p.phase = move_phase_of(s->state, p.phase == MOVE_PHASE_PRECOPY && runs, s->asked_vote);
 	p.source = s->svc->conf.node_id;
 	p.sent += s->asked_vote ? s->bytes : s->images.bytes;
 	if (p.phase == MOVE_PHASE_ABORT) {
@@ -157,31 +132,13 @@ static void on_unfetched(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 
 /* ---- cancel ---- */
 
-static bool is_too_late(const struct source *s)
-{
-	enum source_state after = s->state;
-
-	source_step(&after, SOURCE_CANCEL);
-	return s->state != SOURCE_IDLE && source_verdict(after) != MOVE_ABORT;
-}
-
-/* A source that is still IDLE waits for its plan, and ends when it finds the error. */
-static void cancel(struct source *s)
-{
-	source_fail(s, -ECANCELED, "the move was cancelled, and the process continues on %s",
-		    service_node_name(s->svc, s->svc->conf.node_id));
-	s->pending++;
-	source_feed(s, SOURCE_CANCEL);
-	source_unpend(s);
-}
-
 static void cancel_here(struct rpc_req *rq, const struct msg_move_cancel_req *req, struct source *s)
 {
 	char text[REASON_MAX];
 
 	if (req->own && (s->p.uid != req->uid || s->p.asker != req->writer)) {
 		route_reply(rq, MSG_move_cancel, -ENOENT, "another request has started this move");
-	} else if (is_too_late(s)) {
+	} else if (!source_can_cancel(s->state)) {
 		format_line(text, sizeof(text),
 			    "it is too late to cancel: the move to %s is committed",
 			    service_node_name(s->svc, s->p.target));
@@ -190,7 +147,7 @@ static void cancel_here(struct rpc_req *rq, const struct msg_move_cancel_req *re
 		route_reply(rq, MSG_move_cancel, -EPERM,
 			    "only root and the process's owner may cancel its move");
 	} else {
-		cancel(s);
+		source_cancel(s);
 		route_reply(rq, MSG_move_cancel, 0, "");
 	}
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The start of cfs-migrated's parts, and the requests about a process: goto, cantmove, depends, where. */
 #include "migrate/guest/away_check.h"
+#include "migrate/guest/guest_home.h"
 #include "migrate/service.h"
 
 #include <errno.h>
@@ -461,6 +462,7 @@ static void all_adopted(struct service *svc)
 }
 
 static const struct guest_events guest_events = {
+	.ended = guest_give_back_at_end,
 	.gone = guest_gone,
 	.down_while_received = target_guest_down,
 	.adopted_while_received = target_adopt,
@@ -569,7 +571,6 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	run_handlers(svc);
 	standby_handlers(svc);
 	inventory_handlers(svc);
-	guest_handlers(svc);
 	home_handlers(svc);
 	load_handlers(svc);
 	uv_timer_init(loop, &svc->tick);

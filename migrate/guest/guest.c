@@ -23,7 +23,6 @@
 #include "migrate/guest/context.h"
 #include "migrate/guest/jobctl.h"
 #include "migrate/guest/guest.h"
-#include "migrate/guest/guest_home.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/limits.h"
 #include "migrate/process/tree.h"
@@ -56,7 +55,7 @@ static void guest_down(void *ctx)
 		log_info("migrate", "job %s ended", g->job.id);
 		job_remove(g->svc->conf.state_dir, g->job.id);
 		announce_end(g);
-		guest_give_back(g, true, NULL, NULL);
+		g->svc->guest_events->ended(g);
 	}
 	guest_free(g);
 }
@@ -304,32 +303,9 @@ void guest_keep(struct guest *g, uint64_t move, uint32_t source, jobctl_done don
 		done(ctx, r, NULL, -1);
 }
 
-/* ---- requests for its private files ---- */
-
-static void given(void *rq, int status, const char *said)
-{
-	rpc_reply(rq, status, &(struct msg_job_files_rep){ said });
-}
-
-static void on_files(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
-{
-	const struct guest *g = guest_by_id(ctx, ((const struct msg_job_files_req *)msg)->job);
-
-	(void)conn;
-	if (g)
-		guest_give_back(g, true, given, rq);
-	else
-		rpc_reply(rq, -ESRCH, NULL);
-}
-
-void guest_handlers(struct service *svc)
-{
-	rpc_handle(svc->rpc, MSG_job_files, on_files, svc);
-}
-
 /* ---- restart ---- */
 
-static void adopt_running(struct guest *g)
+void guest_load_record(struct guest *g)
 {
 	struct job old;
 
@@ -342,9 +318,6 @@ static void adopt_running(struct guest *g)
 		job_take_times(&g->job, &old);
 		job_release(&old);
 	}
-	g->running = true;
-	guest_publish(g);
-	log_info("migrate", "job %s runs here", g->job.id);
 }
 
 static void take_up(struct guest *g, int status, const struct job_packet *rep, int fd)
@@ -389,7 +362,10 @@ static void take_up(struct guest *g, int status, const struct job_packet *rep, i
 		return;
 	}
 	g->leaving = rep->arg[1] == JOB_LEAVING;
-	adopt_running(g);
+	guest_load_record(g);
+	g->running = true;
+	guest_publish(g);
+	log_info("migrate", "job %s runs here", g->job.id);
 }
 
 static void adopted(void *ctx, int status, const struct job_packet *rep, int fd)

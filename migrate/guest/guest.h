@@ -43,6 +43,8 @@ struct guest {
 
 /* How guests notify the code that moves them. service_new() sets svc->guest_events. */
 struct guest_events {
+	/* The job has ended on this node. */
+	void (*ended)(const struct guest *g);
 	/* G is about to be freed. */
 	void (*gone)(struct guest *g);
 	/* The cfs-job of a guest ended while T was receiving it. */
@@ -83,6 +85,8 @@ pid_t guest_first_process(const struct guest *g);
 uint32_t guest_cpid(const struct service *svc, const struct guest *g, pid_t nspid, pid_t pid);
 /* Writes the registry's file. */
 int guest_publish(struct guest *g);
+/* Takes the pids and times from that file, which an earlier cfs-migrated wrote. */
+void guest_load_record(struct guest *g);
 /* Sets the map of cluster pids from packed le32 pairs (move_restore.pids). 0, -EBADMSG, -ENOMEM. */
 int guest_set_pids(struct guest *g, const struct wire_blob *packed);
 /* What cfs-job shall remember for the next cfs-migrated. MOVE: that brings it here; 0: it was
@@ -93,7 +97,5 @@ void guests_adopt(struct service *svc);
 /* A job ended or moved: tells its home (node 0: ended; a small cluster tells all nodes). */
 void guest_announce(struct service *svc, const char *id, uint32_t home, uint32_t node,
 		    const uint32_t *cpids, size_t nr);
-/* Registers the handler of job_files. */
-void guest_handlers(struct service *svc);
 
 #endif

@@ -139,3 +139,24 @@ void guest_give_back(const struct guest *g, bool is_end, guest_given done, void 
 	if (done && (r || !gives))
 		done(ctx, r, "");
 }
+
+void guest_give_back_at_end(const struct guest *g)
+{
+	guest_give_back(g, true, NULL, NULL);
+}
+
+static void given(void *rq, int status, const char *said)
+{
+	rpc_reply(rq, status, &(struct msg_job_files_rep){ said });
+}
+
+void guest_on_files(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct guest *g = guest_by_id(ctx, ((const struct msg_job_files_req *)msg)->job);
+
+	(void)conn;
+	if (g)
+		guest_give_back(g, true, given, rq);
+	else
+		rpc_reply(rq, -ESRCH, NULL);
+}

@@ -7,6 +7,8 @@
 #include <stdint.h>
 
 struct guest;
+struct rpc_conn;
+struct rpc_req;
 
 /* A mount of its home's files that is nowhere yet, and is served for as long as it exists; or
  * -errno. */
@@ -22,5 +24,8 @@ typedef void (*guest_given)(void *ctx, int status, const char *said);
 /* What it has changed goes home; G need not live that long. DONE (may be NULL) is called once,
  * perhaps before return. */
 void guest_give_back(const struct guest *g, bool is_end, guest_given done, void *ctx);
+void guest_give_back_at_end(const struct guest *g);
+/* The handler of job_files; CTX is the service. */
+void guest_on_files(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);
 
 #endif

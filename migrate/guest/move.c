@@ -73,6 +73,37 @@ enum move_verdict source_verdict(enum source_state state)
 	return MOVE_UNDECIDED;
 }
 
+bool source_can_cancel(enum source_state state)
+{
+	enum source_state after = state;
+
+	source_step(&after, SOURCE_CANCEL);
+	return state == SOURCE_IDLE || source_verdict(after) == MOVE_ABORT;
+}
+
+enum move_phase move_phase_of(enum source_state state, bool is_precopying, bool asked_vote)
+{
+	switch (state) {
+	case SOURCE_IDLE:
+	case SOURCE_PREPARING:
+		return is_precopying ? MOVE_PHASE_PRECOPY : MOVE_PHASE_CHECK;
+	case SOURCE_DUMPING:
+	case SOURCE_SENDING:
+		return is_precopying ? MOVE_PHASE_PRECOPY : asked_vote ? MOVE_PHASE_RESTORE : MOVE_PHASE_COPY;
+	case SOURCE_DECIDING:
+	case SOURCE_COMMITTED:
+	case SOURCE_REPLACED:
+	case SOURCE_TOLD:
+		return MOVE_PHASE_COMMIT;
+	case SOURCE_ABORTING:
+		return MOVE_PHASE_ABORT;
+	case SOURCE_DONE:
+	case SOURCE_FAILED:
+		break;
+	}
+	return MOVE_PHASE_NONE;
+}
+
 const char *source_state_name(enum source_state state)
 {
 	static const char *const names[] = { "idle", "preparing", "dumping", "sending", "deciding", "committed", "replaced",

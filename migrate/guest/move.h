@@ -12,7 +12,10 @@
 #ifndef CFS_MIGRATE_MOVE_H
 #define CFS_MIGRATE_MOVE_H
 
+#include <stdbool.h>
 #include <stdint.h>
+
+#include "migrate/guest/progress.h"
 
 /* Numbers of 0x0614 move_query: wire format. */
 enum move_verdict { MOVE_UNDECIDED = 0, MOVE_COMMIT = 1, MOVE_ABORT = 2 };
@@ -100,6 +103,9 @@ uint32_t source_step(enum source_state *state, enum source_event event);
 uint32_t target_step(enum target_state *state, enum target_event event);
 /* What a source in STATE answers to a target in doubt. A source that knows nothing of the move answers MOVE_ABORT. */
 enum move_verdict source_verdict(enum source_state state);
+bool source_can_cancel(enum source_state state);
+/* What users are shown. IS_PRECOPYING: memory is being copied, and the tree has not been stopped. */
+enum move_phase move_phase_of(enum source_state state, bool is_precopying, bool asked_vote);
 const char *source_state_name(enum source_state state);
 const char *target_state_name(enum target_state state);
 

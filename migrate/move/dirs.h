@@ -8,8 +8,10 @@
 #define CFS_MIGRATE_DIRS_H
 
 #include "migrate/files/homefs/data_dirs.h"
+#include "cluster/local/jobs.h"
 #include "migrate/process/rights.h"
 
+struct reasons;
 struct service;
 struct source;
 struct source_params;
@@ -19,9 +21,11 @@ struct tree;
 /* ---- the source (source_dirs.c) ---- */
 
 struct source_dirs {
-	bool as_copies;
 	pid_t job; /* the cfs-job, if the tree uses home's directories now; else 0 */
 	int layers; /* that job's; -1 */
+	int own_layers; /* the same, if the tree is the whole job and has private files; -1 */
+	int base_lock; /* keeps home as the base that was packed says it is; -1 */
+	char within[JOB_ID_MAX]; /* the job that it leaves, if that has an overlay; "" */
 	uint32_t home; /* the node that has the directories */
 	struct rights user; /* with whose rights it serves them */
 	struct data_dirs list;
@@ -30,34 +34,27 @@ struct source_dirs {
 
 /* Valid from SOURCE_STAGE_CHECK on. */
 struct source_dirs *source_dirs_of(const struct source *s);
-/*
- * Freezes the tree at a moment when it is in no write transaction of SQLite, if it has a
- * database. Then calls NEXT, perhaps before it returns; s->error may be set.
- */
-void source_dirs_await_commit(struct source *s, void (*next)(struct source *s));
 
 /* For dirs_transfer.c. */
 void source_dirs_depends(struct service *svc, const struct source_params *p,
 			 const struct tree *tree);
 void source_dirs_check(struct source *s);
 void source_dirs_prepare(struct source *s);
+/* Freezes the tree at a moment when it is in no write transaction of SQLite. */
+void source_dirs_await_commit(struct source *s);
 void source_dirs_thaw(struct source *s);
 void source_dirs_release(struct source *s);
+/* source_private.c */
+void source_private_check(struct source *s, struct reasons *reasons);
+void source_private_pack(struct source *s, struct reasons *reasons);
 
 /* ---- the target (target_dirs.c) ---- */
 
-enum target_dirs_mode { DIRS_AS_COPIES, DIRS_FROM_HOME, DIRS_AT_HOME };
-
-enum target_dirs_mode target_dirs_mode(const struct target *t);
-/* [worker] Passes on the list of files to copy. 0 or -errno. */
-int target_dirs_keep_wanted(int images, int layers);
-/* Calls DONE once the job could lose its home node; perhaps before it returns. */
-void target_dirs_await_copies(struct target *t,
-			      void (*done)(void *t, int status, const char *said));
-
-/* For dirs_transfer.c. */
 void target_dirs_handlers(struct service *svc);
+int target_dirs_unpack(struct target *t, int images, int layers);
+void target_dirs_mount_overlay(struct target *t);
 void target_dirs_resume(struct target *t);
+void target_dirs_settle(struct target *t);
 void target_dirs_release(struct target *t);
 
 #endif

@@ -8,7 +8,6 @@
 #include "migrate/move/source_internal.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -16,14 +15,12 @@
 #include <string.h>
 #include <utlist.h>
 
-#include "common/cleanup.h"
 #include "common/bytes.h"
 #include "common/escape.h"
 #include "common/fault.h"
 #include "common/log.h"
 #include "migrate/guest/jobctl.h"
 #include "migrate/events/job_events.h"
-#include "migrate/move/dirs.h"
 #include "migrate/move/load.h"
 #include "migrate/move/target.h"
 #include "migrate/process/cgroup.h"
@@ -75,8 +72,6 @@ static void source_release(struct source *s)
 	transfers_release_source(s);
 	criu_free(s->criu);
 	source_files_release(s);
-	cleanup_close_p(&s->layers);
-	cleanup_close_p(&s->base_lock);
 	source_save_release(s);
 	images_release(&s->images);
 	tree_release(&s->tree);
@@ -374,6 +369,11 @@ void source_feed(struct source *s, enum source_event event)
 	/* Whoever calls us from a callback holds a count in pending, or is CRIU's: those free. */
 }
 
+void source_stop_dump(struct source *s)
+{
+	source_feed(s, SOURCE_DUMP_FAILED);
+}
+
 /* ---- plan and start ---- */
 
 static uint32_t cpid_of(const struct source *s, const struct tree_proc *p)
@@ -424,7 +424,7 @@ int source_final_tree(struct source *s)
 
 	if (!r) {
 		s->conf = source_plan_conf(&s->svc->conf, &place, &s->tree, s->pipes);
-		s->conf.as_copies = !s->is_vm && source_dirs_of(s)->as_copies;
+		s->conf.as_copies = s->as_copies;
 		s->conf.tracer = tree_tracer(s->p.root);
 		r = pack_pids(s);
 	}
@@ -446,13 +446,8 @@ static void name_job(struct source *s)
 		snprintf(s->job, sizeof(s->job), "%s", g->job.id);
 		s->home = g->job.home;
 		s->moves = g->job.moves;
-		s->layers = fcntl(g->layers, F_DUPFD_CLOEXEC, 0);
-		if (s->moves && s->layers < 0)
-			source_fail(s, -errno, "cannot read the private files of the process: %s", strerror(errno));
 		return;
 	}
-	if (g && g->job.moves)
-		snprintf(s->within, sizeof(s->within), "%s", g->job.id);
 	/* A part of a guest is a new job; it stays at home where that one was. */
 	s->home = g ? g->job.home : s->svc->conf.node_id;
 	snprintf(s->job, sizeof(s->job), "%u-%u-%" PRIx64, s->svc->conf.node_id, s->p.cpid, s->tree.procs[0].start);
@@ -468,7 +463,7 @@ static struct source *source_new(struct service *svc, const struct source_params
 	s->p = *p;
 	s->is_vm = p->guest && p->guest->is_vm;
 	s->transfers.unpend = source_unpend;
-	s->images.fd = s->images.dir = s->layers = s->base_lock = -1;
+	s->images.fd = s->images.dir = -1;
 	tree_init(&s->tree);
 	LL_PREPEND(svc->sources, s);
 	return s;
@@ -599,6 +594,16 @@ void sources_guest_gone(struct guest *g)
 		if (source_verdict(s->state) == MOVE_UNDECIDED)
 			source_fail(s, -ESRCH, "the job ended during the move");
 	}
+}
+
+/* A source that is still IDLE waits for its plan, and ends when it finds the error. */
+void source_cancel(struct source *s)
+{
+	source_fail(s, -ECANCELED, "the move was cancelled, and the process continues on %s",
+		    service_node_name(s->svc, s->svc->conf.node_id));
+	s->pending++;
+	source_feed(s, SOURCE_CANCEL);
+	source_unpend(s);
 }
 
 void source_peer_lost(struct service *svc, uint32_t node)

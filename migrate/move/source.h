@@ -28,13 +28,13 @@ struct source_params {
 	pid_t root; /* on this node */
 	struct guest *guest; /* whose process it is; NULL: an ordinary one */
 	uint32_t cpid;
-	enum source_kind kind;
 	uint32_t target;
 	pid_t writer; /* the thread of this node that waits for the end, 0: not known */
 	bool dry; /* only find out whether it can move */
 	bool is_automatic; /* the balancer wants it moved */
 	bool lazy; /* resume at once, and fetch the memory afterwards */
 	struct depends *depends; /* the plan fills it in, before DONE is called; NULL: not wanted */
+	enum source_kind kind;
 	const char *save; /* the directory of a checkpoint; valid until DONE is called */
 	uint64_t pair_term; /* of an epoch */
 	uint32_t uid; /* who wants it moved or saved */

@@ -18,7 +18,6 @@
 struct state {
 	struct source_dirs dirs;
 	uv_work_t work;
-	void (*next)(struct source *s);
 	bool is_frozen;
 };
 
@@ -53,13 +52,13 @@ static int classify(struct source *s, int layers)
 
 	d->layers = layers;
 	if (has_base && !homefs_has(layers, HOMEFS_DIRS)) {
-		d->as_copies = true;
+		s->as_copies = true;
 		return 0;
 	}
-	s->within[0] = 0;
+	d->within[0] = 0;
 	if (!has_base) {
-		cleanup_close_p(&s->layers);
-		s->layers = -1;
+		cleanup_close_p(&d->own_layers);
+		d->own_layers = -1;
 		return 0;
 	}
 	d->job = s->p.guest ? s->p.guest->job.root : 0;
@@ -87,13 +86,20 @@ void source_dirs_check(struct source *s)
 
 	if (!st)
 		return;
-	st->dirs.layers = -1;
+	st->dirs.layers = st->dirs.own_layers = st->dirs.base_lock = -1;
 	st->dirs.home = s->svc->conf.node_id;
 	/* For the second plan, which a worker makes while the guest may end. */
 	s->conf = source_plan_conf(&s->svc->conf, &place, &s->tree, s->pipes);
-	st->dirs.as_copies = !transfer_is_at_target(s, TRANSFER_dirs);
+	s->as_copies = !transfer_is_at_target(s, TRANSFER_dirs);
+	if (s->whole)
+		st->dirs.own_layers = fcntl(g->layers, F_DUPFD_CLOEXEC, 0);
 	if (!g || !g->job.moves)
 		return;
+	if (s->whole && st->dirs.own_layers < 0)
+		source_fail(s, -errno, "cannot read the private files of the process: %s",
+			    strerror(errno));
+	if (!s->whole)
+		memcpy(st->dirs.within, g->job.id, sizeof(st->dirs.within));
 	source_stage_hold(s);
 	r = jobctl_op(g->jc, JOB_LAYERS, 0, 0, got_layers, s);
 	if (r)
@@ -112,7 +118,7 @@ void source_dirs_prepare(struct source *s)
 		.is_offline = d->is_offline,
 	};
 
-	if (!d->as_copies)
+	if (!s->as_copies)
 		source_stage_ask(s, MSG_move_dirs, &req, MOUNT_TIMEOUT_MS);
 }
 
@@ -170,33 +176,30 @@ static void frozen(uv_work_t *work, int status)
 
 	(void)status;
 	state_of(s)->is_frozen = true;
-	if (s->state == SOURCE_DUMPING)
-		state_of(s)->next(s);
-	else
+	if (s->state != SOURCE_DUMPING)
 		source_dirs_thaw(s);
-	source_unpend(s);
+	source_stage_release(s);
 }
 
-void source_dirs_await_commit(struct source *s, void (*next)(struct source *s))
+void source_dirs_await_commit(struct source *s)
 {
 	struct state *st = state_of(s);
 
 	/* A tree that moves itself is frozen already. */
-	if (!st->dirs.has_database || s->from_inside) {
-		next(s);
+	if (!st->dirs.has_database || s->from_inside)
 		return;
-	}
-	st->next = next;
 	st->work.data = s;
-	s->pending++;
-	if (uv_queue_work(s->svc->loop, &st->work, freeze_between_transactions, frozen))
-		frozen(&st->work, 0);
+	source_stage_hold(s);
+	uv_queue_work(s->svc->loop, &st->work, freeze_between_transactions, frozen);
 }
 
 void source_dirs_release(struct source *s)
 {
-	if (state_of(s))
-		cleanup_close_p(&state_of(s)->dirs.layers);
+	if (!state_of(s))
+		return;
+	cleanup_close_p(&state_of(s)->dirs.layers);
+	cleanup_close_p(&state_of(s)->dirs.own_layers);
+	cleanup_close_p(&state_of(s)->dirs.base_lock);
 	free(state_of(s));
 }
 

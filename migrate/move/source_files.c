@@ -26,7 +26,6 @@
 #include "migrate/plan/replaced.h"
 #include "migrate/process/rights.h"
 #include "migrate/dump/saved.h"
-#include "migrate/move/dirs.h"
 #include "migrate/move/source_internal.h"
 #include "wire/errors.h"
 
@@ -349,7 +348,7 @@ static int look(struct source *s)
 	struct source_files *f = s->files;
 	int r = 0;
 
-	plan_devs_of_tree(tree, s->svc->conf.cfs_type, source_dirs_of(s)->as_copies, &f->cfs);
+	plan_devs_of_tree(tree, s->svc->conf.cfs_type, s->as_copies, &f->cfs);
 	f->uses.len = 0;
 	for (size_t i = 0; i < tree->nr && !r; i++) {
 		pid_t pid = tree->procs[i].pid;
@@ -601,7 +600,7 @@ static void look_first(uv_work_t *work)
 	if (r)
 		reasons_add(&f->reasons, "unknown: the files of the process cannot be read: %s", strerror(-r));
 	else if (s->p.kind != SOURCE_EPOCH)
-		source_private_check(s, &f->reasons);
+		transfers_check_files(s, &f->reasons);
 }
 
 static void looked_first(uv_work_t *work, int status)

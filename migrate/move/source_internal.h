@@ -32,9 +32,7 @@ struct source {
 	char job[JOB_ID_MAX];
 	uint32_t home, moves;
 	bool whole; /* the tree is all of a guest, its cfs-job goes along */
-	int layers; /* of its private files (private.h), when they are all its own; -1 */
-	int base_lock; /* keeps home as the base that was packed says it is; -1 */
-	char within[JOB_ID_MAX]; /* the job that it leaves, when that has private files; "" */
+	bool as_copies; /* its local files travel as copies (migrate/files/daemon/dirs.h) */
 	char *cpu_history; /* the processors that it has run on (cpu.h) */
 	bool left;  /* cfs-job was told JOB_LEAVE */
 	bool restarted;
@@ -85,6 +83,10 @@ void source_take_answer(struct source *s, int status, const char *reason);
 void source_call(struct source *s, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done);
 /* As source_fail(), for the lines of a struct reasons, which are escaped already. */
 void source_refuse(struct source *s, const char *reasons);
+/* After source_fail() between SOURCE_STAGE_PAUSE and the end of the dump: ends that at once. */
+void source_stop_dump(struct source *s);
+/* For a user; only if source_can_cancel(). */
+void source_cancel(struct source *s);
 /* A callback that was counted in pending has come: call last in it. */
 void source_unpend(struct source *s);
 
@@ -135,11 +137,6 @@ struct wire_blob source_file_uses(const struct source *s);
 void source_files_release(struct source *s);
 /* Is UID one of the tree's users? */
 bool source_files_is_user(const struct source *s, uint32_t uid);
-
-/* [worker] Adds reasons when not all private files that must come along can (source_private.c). */
-void source_private_check(struct source *s, struct reasons *reasons);
-/* [worker] The tree stands still: puts them among its images; what is wrong goes into s->reasons. */
-void source_private_pack(struct source *s);
 
 /* The directory of the images is there: begins to send what comes into it. 0 or -errno. */
 int source_send_open(struct source *s);

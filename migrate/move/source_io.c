@@ -21,7 +21,6 @@
 #include "common/cleanup.h"
 #include "common/fault.h"
 #include "migrate/move/cpu_check.h"
-#include "migrate/move/dirs.h"
 #include "migrate/move/file_copy.h"
 #include "migrate/dump/filelocks.h"
 #include "migrate/plan/plan.h"
@@ -235,7 +234,7 @@ static void sync_and_look_again(uv_work_t *work)
 	if (!s->reasons.text)
 		source_files_look_again(s);
 	if (!s->reasons.text && s->p.kind != SOURCE_EPOCH)
-		source_private_pack(s);
+		transfers_pack_files(s, &s->reasons);
 }
 
 static void dumped(struct source *s)
@@ -470,6 +469,8 @@ static void start_dump(struct source *s)
 {
 	int sock = -1, r;
 
+	if (s->state != SOURCE_DUMPING)
+		return; /* given up meanwhile */
 	if (s->p.guest) {
 		s->pending++;
 		r = jobctl_op(s->p.guest->jc, JOB_CRIU, CRIU_FOR_DUMP, 0, criu_in_job, s);
@@ -513,8 +514,5 @@ void source_dump(struct source *s)
 		source_feed(s, SOURCE_DUMP_FAILED);
 		return;
 	}
-	if (s->is_vm)
-		source_stage_run(s, SOURCE_STAGE_PAUSE, vm_paused);
-	else
-		source_dirs_await_commit(s, start_dump);
+	source_stage_run(s, SOURCE_STAGE_PAUSE, s->is_vm ? vm_paused : start_dump);
 }

@@ -219,7 +219,7 @@ static bool is_own(const struct choice *c, const char *path)
 
 	if (!c->dirs->job || dir == PRIVATE_SHM)
 		return true;
-	return c->dirs->is_offline && (dir >= 0 || !c->dirs->as_copies);
+	return c->dirs->is_offline && (dir >= 0 || !c->s->as_copies);
 }
 
 static int keep_own(const struct choice *c, struct private_file **table)
@@ -243,7 +243,7 @@ static int choose_wanted(struct choice *c)
 	for (const char *p = list; len > 0 && p < list + len && !r; p += strlen(p) + 1) {
 		int dir = private_dir_of(p + 1);
 
-		if (!c->dirs->as_copies)
+		if (!c->s->as_copies)
 			r = private_set(&c->wanted, &(struct wire_pfile){ .path = p + 1, .link = "", .mode = S_IFREG, .mark = (uint8_t)*p });
 		else if (dir >= 0 && c->devs.own[dir] && c->bytes <= c->max)
 			r = choose(c, p + 1);
@@ -265,19 +265,19 @@ static int part_wanted(struct choice *c)
 static int choose_all(struct choice *c, struct source *s, struct reasons *reasons)
 {
 	struct source_dirs *dirs = source_dirs_of(s);
-	bool has_layers = s->layers >= 0, begins_overlay = dirs->job && dirs->as_copies;
+	bool has_layers = dirs->own_layers >= 0, begins_overlay = dirs->job && s->as_copies;
 	int r;
 
 	*c = (struct choice){
 		.s = s, .dirs = dirs, .reasons = reasons, .root = private_root(s->p.root), .since = begin_of(&s->tree), .max = s->p.kind == SOURCE_CHECKPOINT ? SAVED_MAX : PRIVATE_MAX
 	};
-	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, dirs->as_copies, &c->devs);
+	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, s->as_copies, &c->devs);
 	r = c->root < 0 ? c->root : rights_of_user(s->p.root, &c->user);
 	/* It may have begun a program that made it root since its user asked, and its children would have root's rights at home. */
 	if (!r && !has_layers && s->p.uid && s->p.uid != c->user.uid)
 		r = -EPERM;
 	if (!r && has_layers)
-		r = private_read_layers(s->layers, &c->layers);
+		r = private_read_layers(dirs->own_layers, &c->layers);
 	r = r ? r : keep_own(c, &c->layers);
 	for (int i = 0; i < PRIVATE_DIRS && !r; i++)
 		r = c->devs.own[i] ? choose(c, private_dirs[i]) : 0;
@@ -287,15 +287,15 @@ static int choose_all(struct choice *c, struct source *s, struct reasons *reason
 		reasons_add(reasons, "local-file /%s: together with the other private files it is more than %u MB: put it on "
 			    "/cluster",
 			    largest_of(c->files)->path, (unsigned)(c->max >> 20));
-	if (!r && !dirs->as_copies && !dirs->job)
+	if (!r && !s->as_copies && !dirs->job)
 		r = choose(c, private_dirs[PRIVATE_TMP]);
 	if (!r && (!has_layers || begins_overlay) && !(r = choose_all_held(c, false)))
 		r = choose_born(c);
 	if (!r && dirs->job)
 		r = choose_wanted(c);
-	if (!r && !dirs->as_copies)
+	if (!r && !s->as_copies)
 		r = part_wanted(c);
-	check_rights(c, s->layers, c->layers);
+	check_rights(c, dirs->own_layers, c->layers);
 	check_rights(c, c->root, c->files);
 	return r;
 }
@@ -384,11 +384,11 @@ static int check_data_dirs(struct choice *c)
 
 	if (!dirs->job)
 		dirs->list = c->devs.data;
-	if (c->s->layers < 0)
+	if (c->dirs->own_layers < 0)
 		dirs->user = c->user;
 	if (dirs->list.is_full)
 		reasons_add(c->reasons, "local-file /: the root directory has too many subdirectories: remove some");
-	if (dirs->is_offline && (c->s->layers < 0 || dirs->home == c->s->p.target))
+	if (dirs->is_offline && (c->dirs->own_layers < 0 || dirs->home == c->s->p.target))
 		reasons_add(c->reasons, "local-file: the job's changes to local files have not reached its home node: see cfs status and this node's log");
 	for (size_t i = 0; i < c->s->tree.nr && !r; i++)
 		r = held_all(c->s->tree.procs[i].pid, check_at_home, c);
@@ -426,7 +426,7 @@ void source_private_check(struct source *s, struct reasons *reasons)
 		homefs_request(dirs->job, HOMEFS_IOCTL_PROBE);
 	dirs->is_offline = homefs_has(dirs->layers, HOMEFS_OFFLINE);
 	r = choose_all(&c, s, reasons);
-	if (!r && !dirs->as_copies)
+	if (!r && !s->as_copies)
 		r = check_data_dirs(&c);
 	else if (!r && !c.devs.has_moved)
 		r = plan_as_copies(s, reasons);
@@ -440,9 +440,9 @@ static int write_base(const struct choice *c, int images)
 {
 	const struct source *s = c->s;
 	_cleanup_base_ struct private_base base = {
-		.fd = -1, .origin = { .node = c->dirs->home, .within = s->within, .uid = c->user.uid, .gid = c->user.gid, .groups = c->user.groups }
+		.fd = -1, .origin = { .node = c->dirs->home, .within = c->dirs->within, .uid = c->user.uid, .gid = c->user.gid, .groups = c->user.groups }
 	};
-	int r = s->layers < 0 ? 0 : private_base_open(s->layers, &base);
+	int r = c->dirs->own_layers < 0 ? 0 : private_base_open(c->dirs->own_layers, &base);
 
 	r = r ? r : keep_own(c, &base.files);
 	PRIVATE_FOREACH(c->files, e)
@@ -472,7 +472,7 @@ static int pack(struct choice *c)
 
 	private_sort(&c->layers);
 	private_sort(&c->files);
-	r = r ? r : private_pack(c->s->layers, c->layers, archive);
+	r = r ? r : private_pack(c->dirs->own_layers, c->layers, archive);
 	r = r ? r : private_pack(c->root, c->files, archive);
 	/* What was changed under our hands stays at home, and must not seem to be removed. */
 	PRIVATE_FOREACH(c->files, e)
@@ -480,7 +480,7 @@ static int pack(struct choice *c)
 			e->f.mode = 0;
 	for (size_t i = 0; i < c->s->tree.nr && !r; i++)
 		r = held_fds(c->s->tree.procs[i].pid, mark_log, c);
-	if (!r && !c->dirs->as_copies)
+	if (!r && !c->s->as_copies)
 		r = homefs_store_wanted(images, &c->wanted);
 	return r ? r : write_base(c, images);
 }
@@ -503,7 +503,7 @@ static int flush_mapping(void *ctx, const struct held *h)
 static int leave_homefs(struct choice *c)
 {
 	const struct source *s = c->s;
-	bool returns = !c->dirs->as_copies && c->dirs->home == s->p.target;
+	bool returns = !c->s->as_copies && c->dirs->home == s->p.target;
 	int r = 0;
 
 	for (size_t i = 0; i < s->tree.nr && !r; i++)
@@ -522,19 +522,20 @@ static int leave_homefs(struct choice *c)
 	return r == -EEXIST ? 0 : r;
 }
 
-void source_private_pack(struct source *s)
+void source_private_pack(struct source *s, struct reasons *reasons)
 {
+	struct source_dirs *dirs = source_dirs_of(s);
 	struct choice c;
 	int r;
 
-	if (s->layers >= 0 && s->base_lock < 0)
-		s->base_lock = private_base_lock(s->layers);
-	r = choose_all(&c, s, &s->reasons);
+	if (dirs->own_layers >= 0 && dirs->base_lock < 0)
+		dirs->base_lock = private_base_lock(dirs->own_layers);
+	r = choose_all(&c, s, reasons);
 	if (!r && c.dirs->job)
 		r = leave_homefs(&c);
-	if (!r && !s->reasons.text)
-		r = s->layers >= 0 && s->base_lock < 0 ? s->base_lock : pack(&c);
+	if (!r && !reasons->text)
+		r = dirs->own_layers >= 0 && dirs->base_lock < 0 ? dirs->base_lock : pack(&c);
 	if (r)
-		reasons_add(&s->reasons, "unknown: the private files of the process cannot be copied: %s", strerror(-r));
+		reasons_add(reasons, "unknown: the private files of the process cannot be copied: %s", strerror(-r));
 	choice_release(&c);
 }

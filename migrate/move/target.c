@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,13 +21,11 @@
 #include "common/fault.h"
 #include "common/log.h"
 #include "migrate/move/cpu_check.h"
-#include "migrate/move/dirs.h"
 #include "migrate/move/load.h"
 #include "migrate/dump/images.h"
 #include "migrate/job/spec.h"
 #include "migrate/guest/jobctl.h"
 #include "migrate/events/job_events.h"
-#include "migrate/guest/guest_home.h"
 #include "migrate/process/tree.h"
 #include "migrate/move/target_internal.h"
 #include "migrate/dump/timers.h"
@@ -76,6 +75,13 @@ struct target *target_by_move(struct service *svc, uint64_t move)
 	return t;
 }
 
+struct target *target_receiving(struct service *svc, uint64_t move)
+{
+	struct target *t = target_by_move(svc, move);
+
+	return t && t->state == TARGET_RECEIVING && t->guest ? t : NULL;
+}
+
 void target_unpend(struct target *t)
 {
 	t->pending--;
@@ -83,27 +89,27 @@ void target_unpend(struct target *t)
 		target_release(t);
 }
 
+void target_fail(struct target *t, const char *fmt, ...)
+{
+	va_list ap;
+
+	va_start(ap, fmt);
+	if (!t->reason[0])
+		vsnprintf(t->reason, sizeof(t->reason), fmt, ap);
+	va_end(ap);
+}
+
 static void fail(struct target *t, const char *what, int error)
 {
-	if (!t->reason[0])
-		snprintf(t->reason, sizeof(t->reason), "%s: %s", what, strerror(-error));
+	target_fail(t, "%s: %s", what, strerror(-error));
 	target_feed(t, TARGET_RESTORE_FAILED);
 }
 
 /* ---- restore ---- */
 
-static void arrived(void *ctx, int status, const char *said)
+static void arrived(struct target *t)
 {
-	struct target *t = ctx;
-
-	(void)status; /* What did not go home is tried again at its end. */
-	(void)said;
-	if (t->guest) {
-		guest_continue_logs(t->guest);
-		guest_mirror_locks(t->guest);
-	}
 	target_feed(t, TARGET_RESUMED);
-	target_unpend(t);
 }
 
 static void resumed(void *ctx, int status, const struct job_packet *rep, int fd)
@@ -114,10 +120,8 @@ static void resumed(void *ctx, int status, const struct job_packet *rep, int fd)
 	(void)fd;
 	if (status)
 		log_error("migrate", "cfs-job cannot take over the restored processes of job %s: %s", t->id, strerror(-status));
-	if (t->returns && t->guest)
-		guest_give_back(t->guest, false, arrived, t);
-	else
-		target_dirs_await_copies(t, arrived);
+	target_stage_run(t, TARGET_STAGE_RUNNING, arrived);
+	target_unpend(t);
 }
 
 /* The job of a checkpoint is named after the move that restarts it. */
@@ -355,27 +359,10 @@ static void ready_for_criu(struct target *t)
 		criu_started(t, r, NULL, -1);
 }
 
-static void files_shown(void *ctx, int status, const struct job_packet *rep, int fd)
+static void files_shown(struct target *t)
 {
-	struct target *t = ctx;
-
-	(void)rep;
-	(void)fd;
-	if (!files_go_on(t, status))
-		return;
-	target_stage_run(t, TARGET_STAGE_RESTORE, ready_for_criu);
-	target_unpend(t);
-}
-
-static int show_files(struct target *t)
-{
-	_cleanup_free_ struct job_packet *rq = calloc(1, sizeof(*rq));
-	_cleanup_close_ int view = rq ? guest_view_home(t->guest) : -ENOMEM;
-
-	if (view < 0)
-		return view;
-	rq->op = JOB_SHOW;
-	return jobctl_call(t->guest->jc, rq, view, files_shown, t);
+	if (stage_passed(t))
+		target_stage_run(t, TARGET_STAGE_RESTORE, ready_for_criu);
 }
 
 /* For the job's next move. A source of an older version sends none. */
@@ -392,18 +379,8 @@ static void prepare_files(uv_work_t *work)
 {
 	struct target *t = work->data;
 	_cleanup_close_ int layers = t->layers, images = open(t->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
-	_cleanup_close_ int archive = openat(images, PRIVATE_ARCHIVE, O_RDONLY | O_CLOEXEC);
-	_cleanup_base_ struct private_base base = { .fd = -1 };
-	int r = archive < 0 ? -errno : private_base_open(images, &base);
-	enum target_dirs_mode mode = target_dirs_mode(t);
 
-	if (!r && mode != DIRS_AT_HOME)
-		r = private_base_write(layers, &base.origin, base.files);
-	if (!r && mode == DIRS_FROM_HOME)
-		r = target_dirs_keep_wanted(images, layers);
-	r = r ? r : keep_cpu_history(images, layers);
-	t->unpacked = r ? r : private_unpack(layers, archive, 07777);
-	t->returns = mode == DIRS_AS_COPIES && t->moves > 1 && base.origin.node == t->svc->conf.node_id;
+	t->unpacked = images < 0 ? -errno : keep_cpu_history(images, layers) ?: transfers_unpack_files(t, images, layers);
 	filelocks_open(&t->mounts, t->svc->conf.cfs_type);
 }
 
@@ -411,10 +388,10 @@ static void files_prepared(uv_work_t *work, int status)
 {
 	struct target *t = work->data;
 
-	if (target_dirs_mode(t) != DIRS_AS_COPIES)
-		files_shown(t, status ? status : t->unpacked, NULL, -1);
-	else if (files_go_on(t, status ? status : t->unpacked))
-		files_go_on(t, show_files(t));
+	if (!files_go_on(t, status ? status : t->unpacked))
+		return;
+	target_stage_run(t, TARGET_STAGE_MOUNT, files_shown);
+	target_unpend(t);
 }
 
 static void got_layers(void *ctx, int status, const struct job_packet *rep, int fd)
@@ -653,8 +630,8 @@ static void feed_all(struct service *svc, uint32_t source, enum target_event eve
 	{
 		if (source && t->source != source)
 			continue;
-		if (event == TARGET_PEER_LOST && !t->reason[0])
-			snprintf(t->reason, sizeof(t->reason), "the connection to the source node was lost");
+		if (event == TARGET_PEER_LOST)
+			target_fail(t, "the connection to the source node was lost");
 		t->pending++;
 		target_feed(t, event);
 		target_unpend(t);
@@ -730,21 +707,14 @@ void target_guest_down(struct target *t)
 void target_adopt(struct guest *g, uint64_t move, uint32_t source, int criu_sock)
 {
 	struct target *t = target_new(g->svc, move, source, g->job.id);
-	struct job old;
 
 	if (!t || (!g->is_vm && (criu_sock < 0 || criu_new(g->svc->loop, criu_sock, &criu_events, t, &t->criu)))) {
 		guest_kill(g);
 		return;
 	}
-	if (job_read(g->svc->conf.state_dir, g->job.id, &old) == 0) {
-		g->job.pids = old.pids;
-		g->job.nr_pids = old.nr_pids;
-		g->job.parent = old.parent;
-		g->root = g->root ? g->root : (pid_t)(old.nr_pids ? old.pids[0].nspid : 0);
-		old.pids = NULL;
-		job_take_times(&g->job, &old);
-		job_release(&old);
-	}
+	guest_load_record(g);
+	if (!g->root && g->job.nr_pids)
+		g->root = (pid_t)g->job.pids[0].nspid;
 	job_identify(&g->job);
 	t->guest = g;
 	t->cpid = g->cpid;

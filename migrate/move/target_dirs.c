@@ -15,6 +15,8 @@
 #include "migrate/move/target_internal.h"
 #include "migrate/plan/plan.h"
 
+enum target_dirs_mode { DIRS_AS_COPIES, DIRS_FROM_HOME, DIRS_AT_HOME };
+
 struct state {
 	enum target_dirs_mode mode;
 	struct rpc_req *rq;
@@ -22,7 +24,6 @@ struct state {
 	struct data_dirs list;
 	uv_work_t work;
 	pid_t job;
-	void (*done)(void *t, int status, const char *said);
 };
 
 static struct state *state_of(const struct target *t)
@@ -30,7 +31,7 @@ static struct state *state_of(const struct target *t)
 	return t->transfers.state[TRANSFER_dirs];
 }
 
-enum target_dirs_mode target_dirs_mode(const struct target *t)
+static enum target_dirs_mode mode_of(const struct target *t)
 {
 	return state_of(t) ? state_of(t)->mode : DIRS_AS_COPIES;
 }
@@ -168,13 +169,13 @@ static void got_layers(void *ctx, int status, const struct job_packet *rep, int 
 static void on_dirs(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_move_dirs_req *req = msg;
-	struct target *t = target_by_move(ctx, req->move);
+	struct target *t = target_receiving(ctx, req->move);
 	char reason[REASON_MAX];
 	struct state *st;
 	int r;
 
 	(void)conn;
-	if (!t || !t->guest || t->state != TARGET_RECEIVING || state_of(t)) {
+	if (!t || state_of(t)) {
 		rpc_reply(rq, -ESTALE, NULL);
 		return;
 	}
@@ -204,11 +205,12 @@ static void on_dirs(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 void target_dirs_handlers(struct service *svc)
 {
 	rpc_handle(svc->rpc, MSG_move_dirs, on_dirs, svc);
+	rpc_handle(svc->rpc, MSG_job_files, guest_on_files, svc);
 }
 
-/* ---- the job runs ---- */
+/* ---- the files among the images ---- */
 
-int target_dirs_keep_wanted(int images, int layers)
+static int keep_wanted(int images, int layers)
 {
 	_cleanup_free_ char *wanted = NULL;
 	ssize_t len = homefs_load(images, HOMEFS_WANTED, &wanted);
@@ -216,10 +218,66 @@ int target_dirs_keep_wanted(int images, int layers)
 	return len < 0 ? (int)len : homefs_store(layers, HOMEFS_WANTED, wanted, (size_t)len);
 }
 
+int target_dirs_unpack(struct target *t, int images, int layers)
+{
+	_cleanup_close_ int archive = openat(images, PRIVATE_ARCHIVE, O_RDONLY | O_CLOEXEC);
+	_cleanup_base_ struct private_base base = { .fd = -1 };
+	int r = archive < 0 ? -errno : private_base_open(images, &base);
+
+	if (!r && mode_of(t) != DIRS_AT_HOME)
+		r = private_base_write(layers, &base.origin, base.files);
+	if (!r && mode_of(t) == DIRS_FROM_HOME)
+		r = keep_wanted(images, layers);
+	t->returns = mode_of(t) == DIRS_AS_COPIES && t->moves > 1 &&
+		     base.origin.node == t->svc->conf.node_id;
+	return r ? r : private_unpack(layers, archive, 07777);
+}
+
+static void overlay_mounted(void *t, int status, const struct job_packet *rep, int fd)
+{
+	(void)rep, (void)fd;
+	if (status)
+		target_fail(t, "cannot set up the job's private files: %s", strerror(-status));
+	target_stage_release(t);
+}
+
+void target_dirs_mount_overlay(struct target *t)
+{
+	_cleanup_free_ struct job_packet *rq = NULL;
+	_cleanup_close_ int view = -1;
+	int r;
+
+	if (mode_of(t) != DIRS_AS_COPIES)
+		return;
+	rq = calloc(1, sizeof(*rq));
+	view = rq ? guest_view_home(t->guest) : -ENOMEM;
+	if (rq)
+		rq->op = JOB_SHOW;
+	target_stage_hold(t);
+	r = view < 0 ? view : jobctl_call(t->guest->jc, rq, view, overlay_mounted, t);
+	if (r)
+		overlay_mounted(t, r, NULL, -1);
+}
+
+/* ---- the job runs ---- */
+
 void target_dirs_resume(struct target *t)
 {
 	if (t->guest->layers >= 0)
 		unlinkat(t->guest->layers, HOMEFS_RESTORING, 0);
+}
+
+/* What did not go home is tried again at the job's end. */
+static void settled(void *ctx, int status, const char *said)
+{
+	struct target *t = ctx;
+
+	(void)status, (void)said;
+	if (t->guest) {
+		guest_continue_logs(t->guest);
+		guest_mirror_locks(t->guest);
+	}
+	target_stage_release(t);
 }
 
 /* [worker] */
@@ -230,22 +288,24 @@ static void wait_for_copies(uv_work_t *work)
 
 static void copied(uv_work_t *work, int status)
 {
-	state_of(work->data)->done(work->data, status, "");
+	settled(work->data, status, "");
 }
 
-void target_dirs_await_copies(struct target *t, void (*done)(void *t, int status, const char *said))
+/* The move ends when the job could lose its home node, or has given its copies back to it. */
+void target_dirs_settle(struct target *t)
 {
 	struct state *st = state_of(t);
 
-	if (target_dirs_mode(t) != DIRS_FROM_HOME || !t->guest) {
-		done(t, 0, "");
-		return;
+	target_stage_hold(t);
+	if (t->returns) {
+		guest_give_back(t->guest, false, settled, t);
+	} else if (mode_of(t) == DIRS_FROM_HOME) {
+		st->job = t->guest->job.root;
+		st->work.data = t;
+		uv_queue_work(t->svc->loop, &st->work, wait_for_copies, copied);
+	} else {
+		settled(t, 0, "");
 	}
-	st->job = t->guest->job.root;
-	st->done = done;
-	st->work.data = t;
-	if (uv_queue_work(t->svc->loop, &st->work, wait_for_copies, copied))
-		done(t, 0, "");
 }
 
 void target_dirs_release(struct target *t)

@@ -51,6 +51,10 @@ struct target {
 struct target *target_new(struct service *svc, uint64_t move, uint32_t source, const char *id);
 /* NULL: there is no such move. */
 struct target *target_by_move(struct service *svc, uint64_t move);
+/* The same, if it has its job and waits for the images. */
+struct target *target_receiving(struct service *svc, uint64_t move);
+/* Remembers why the restore fails, the first time. */
+void target_fail(struct target *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Feeds an event. Whoever calls it holds a count in pending. */
 void target_feed(struct target *t, enum target_event event);
 /* A callback that was counted in pending has come: call last in it. */

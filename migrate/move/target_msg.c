@@ -58,10 +58,10 @@ static void on_begin(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 static void on_file(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_move_file_req *req = msg;
-	struct target *t = target_by_move(ctx, req->move);
+	struct target *t = target_receiving(ctx, req->move);
 
 	(void)conn;
-	if (t && t->state == TARGET_RECEIVING && t->guest)
+	if (t)
 		target_file_compare(t, rq, req);
 	else
 		rpc_reply(rq, -ESTALE, NULL);
@@ -70,10 +70,10 @@ static void on_file(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 static void on_file_offer(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_move_file_offer_req *req = msg;
-	struct target *t = target_by_move(ctx, req->move);
+	struct target *t = target_receiving(ctx, req->move);
 
 	(void)conn;
-	if (t && t->state == TARGET_RECEIVING && t->guest)
+	if (t)
 		target_file_offered(t, rq, req);
 	else
 		rpc_reply(rq, -ESTALE, NULL);

@@ -127,6 +127,18 @@ void source_stage_run(struct source *s, enum source_stage stage, void (*next)(st
 	source_stage_release(s);
 }
 
+void transfers_check_files(struct source *s, struct reasons *reasons)
+{
+	FOR_EACH_WITH(i, check_files)
+		transfers[i]->check_files(s, reasons);
+}
+
+void transfers_pack_files(struct source *s, struct reasons *reasons)
+{
+	FOR_EACH_WITH(i, pack_files)
+		transfers[i]->pack_files(s, reasons);
+}
+
 int transfers_dump_options(struct source *s, struct criu_options *o)
 {
 	int r = 0;
@@ -178,9 +190,18 @@ void target_stage_run(struct target *t, enum target_stage stage, void (*next)(st
 	target_stage_hold(t);
 	FOR_EACH_WITH(i, target_stage[stage])
 		if (t->guest && applies(i, SOURCE_MOVE, t->guest->is_vm) &&
-		    (stage == TARGET_STAGE_RESUME || !t->reason[0]))
+		    (stage >= TARGET_STAGE_RESUME || !t->reason[0]))
 			transfers[i]->target_stage[stage](t);
 	target_stage_release(t);
+}
+
+int transfers_unpack_files(struct target *t, int images, int layers)
+{
+	int r = 0;
+
+	FOR_EACH_WITH(i, unpack_files)
+		r = r ? r : transfers[i]->unpack_files(t, images, layers);
+	return r;
 }
 
 int transfers_restore_options(struct target *t, struct criu_options *o)

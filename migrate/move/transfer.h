@@ -6,8 +6,8 @@
  *
  * Functions run on the loop unless marked, and any may be NULL. A stage function that needs time
  * calls *_stage_hold() before it returns and *_stage_release() later. The move goes on when all
- * transfers have released the stage. To fail the move, a transfer calls source_fail() or sets the
- * target's `reason`. The move can also fail for another cause while a stage is held.
+ * transfers have released the stage. To fail the move, a transfer calls source_fail() or
+ * target_fail(). The move can also fail for another cause while a stage is held.
  *
  * A checkpoint and an epoch of a pair skip PREPARE and QUIESCE, and end with `stays`. A restart
  * passes through the target's stages only.
@@ -25,6 +25,7 @@ struct depends;
 struct guest;
 struct held;
 struct move_progress;
+struct reasons;
 struct service;
 struct source;
 struct source_params;
@@ -42,16 +43,19 @@ enum source_stage {
 	SOURCE_STAGE_CHECK, /* before move_begin, and in a dry run too: refuse here if possible */
 	SOURCE_STAGE_PREPARE, /* the target has an empty job, and the tree runs: long work */
 	SOURCE_STAGE_QUIESCE, /* the last moment in which the tree runs */
-	SOURCE_STAGE_PAUSE, /* only for a virtual machine, which CRIU does not stop */
+	SOURCE_STAGE_PAUSE, /* the tree is in its own cgroup, and a transfer may stop it before CRIU
+			     */
 	SOURCE_STAGE_STOPPED, /* all threads are stopped, and CRIU has read nothing yet */
 	SOURCE_STAGE_DUMPED, /* the dump is complete: the last moment to add an image */
 	SOURCE_STAGES,
 };
 
 enum target_stage {
-	TARGET_STAGE_RESTORE, /* all images are here and the job has its files; CRIU starts next */
+	TARGET_STAGE_MOUNT, /* all images are here, and `unpack_files` has run */
+	TARGET_STAGE_RESTORE, /* the job has its files; CRIU starts next */
 	TARGET_STAGE_RESTORED, /* the copy is complete and suspended; the vote is next */
 	TARGET_STAGE_RESUME, /* the move is committed, and cannot fail; the copy runs next */
+	TARGET_STAGE_RUNNING, /* the copy runs; the source is told next */
 	TARGET_STAGES,
 };
 
@@ -64,8 +68,8 @@ enum {
 };
 
 /*
- * `committed`, `stays`, TARGET_STAGE_RESUME and `discarded` are also called for a move that a
- * restarted cfs-migrated has found. The transfer's state is NULL then.
+ * `committed`, `stays`, the stages from TARGET_STAGE_RESUME on and `discarded` are also called for
+ * a move that a restarted cfs-migrated has found. The transfer's state is NULL then.
  */
 struct transfer {
 	unsigned skips; /* the target knows only SKIP_VMS and SKIP_PROCESSES */
@@ -83,6 +87,10 @@ struct transfer {
 	uint64_t (*unfetched)(struct service *svc);
 
 	void (*source_stage[SOURCE_STAGES])(struct source *s);
+	/* [worker] Add to REASONS what cannot go along. Packing follows the dump. Not for epochs.
+	 */
+	void (*check_files)(struct source *s, struct reasons *reasons);
+	void (*pack_files)(struct source *s, struct reasons *reasons);
 	int (*dump_options)(struct source *s, struct criu_options *o); /* 0 or -errno */
 	void (*committed)(struct source *s); /* the original still exists, frozen */
 	void (*stays)(struct source *s); /* the move has failed; the original continues next */
@@ -90,6 +98,8 @@ struct transfer {
 		struct source *s); /* S is freed next; the original is gone or runs */
 
 	void (*target_stage[TARGET_STAGES])(struct target *t);
+	/* [worker] Fills the job's LAYERS from the IMAGES; both are directories. 0 or -errno. */
+	int (*unpack_files)(struct target *t, int images, int layers);
 	int (*restore_options)(struct target *t, struct criu_options *o); /* 0 or -errno */
 	/* True if H is a terminal that this transfer has supplied for the restore. Any thread. */
 	bool (*gave_terminal)(const struct target *t, const struct held *h);
@@ -145,6 +155,8 @@ uint64_t transfers_unfetched(struct service *svc);
 
 /* Runs a stage, and then NEXT, perhaps before it returns. The caller holds a count in `pending`. */
 void source_stage_run(struct source *s, enum source_stage stage, void (*next)(struct source *s));
+void transfers_check_files(struct source *s, struct reasons *reasons);
+void transfers_pack_files(struct source *s, struct reasons *reasons);
 int transfers_dump_options(struct source *s, struct criu_options *o);
 void transfers_committed(struct source *s);
 /* Tells the transfers only the first time. */
@@ -152,6 +164,7 @@ void transfers_stay(struct source *s);
 void transfers_release_source(struct source *s);
 
 void target_stage_run(struct target *t, enum target_stage stage, void (*next)(struct target *t));
+int transfers_unpack_files(struct target *t, int images, int layers);
 int transfers_restore_options(struct target *t, struct criu_options *o);
 bool transfers_gave_terminal(const struct target *t, const struct held *h);
 void transfers_discarded(struct target *t);

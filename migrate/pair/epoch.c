@@ -252,7 +252,7 @@ static void stop_job(struct epochs *e)
 	}
 	e->busy++;
 	source_start(e->conf.svc,
-		     &(struct source_params){ e->conf.subject.root, g, g->cpid, SOURCE_EPOCH,
+		     &(struct source_params){ e->conf.subject.root, g, g->cpid, .kind = SOURCE_EPOCH,
 					      .pair_term = e->conf.term },
 		     resumed, e);
 }

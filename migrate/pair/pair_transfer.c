@@ -87,9 +87,8 @@ static void output_restored(void *ctx, int status, const struct job_packet *rep,
 
 	(void)rep;
 	(void)fd;
-	if (status && !*t->reason)
-		snprintf(t->reason, sizeof(t->reason), "cannot restore the job's output: %s",
-			 strerror(-status));
+	if (status)
+		target_fail(t, "cannot restore the job's output: %s", strerror(-status));
 	target_stage_release(t);
 }
 

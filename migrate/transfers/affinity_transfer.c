@@ -188,8 +188,7 @@ static void restore(struct target *t)
 	if (!r && all.bound.nr)
 		r = bind_all(t->guest, &all);
 	if (r)
-		snprintf(t->reason, sizeof(t->reason), "cannot set the processor affinity: %s",
-			 strerror(-r));
+		target_fail(t, "cannot set the processor affinity: %s", strerror(-r));
 	threads_release(&all);
 }
 

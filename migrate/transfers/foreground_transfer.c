@@ -39,8 +39,8 @@ static void save(struct source *s)
 static void finish(struct target *t, int error)
 {
 	if (error)
-		snprintf(t->reason, sizeof(t->reason),
-			 "cannot restore the terminal's foreground job: %s", strerror(-error));
+		target_fail(t, "cannot restore the terminal's foreground job: %s",
+			    strerror(-error));
 }
 
 static void answered(void *t, int status, const struct job_packet *rep, int fd)

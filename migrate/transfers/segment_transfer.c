@@ -305,8 +305,7 @@ static void create(struct target *t)
 	if (!r)
 		r = st ? parse_list(list, len, &st->all) : -ENOMEM;
 	if (r) {
-		snprintf(t->reason, sizeof(t->reason),
-			 "sysv-shm: cannot read the list of segments: %s", strerror(-r));
+		target_fail(t, "sysv-shm: cannot read the list of segments: %s", strerror(-r));
 		return;
 	}
 	st->is_in_node = tree_namespace(t->guest->job.root, "ipc") ==

@@ -185,9 +185,7 @@ static void restore_times(uv_work_t *work)
 
 static void fail_target(struct target *t, int error)
 {
-	if (!t->reason[0])
-		snprintf(t->reason, sizeof(t->reason), "cannot restore the CPU times: %s",
-			 strerror(-error));
+	target_fail(t, "cannot restore the CPU times: %s", strerror(-error));
 }
 
 static void restored(uv_work_t *work, int status)

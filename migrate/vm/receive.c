@@ -210,8 +210,8 @@ static void on_check(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 static void on_receive(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_vm_receive_req *req = msg;
-	struct target *t = target_by_move(ctx, req->move);
-	const bool is_expected = t && t->guest && t->state == TARGET_RECEIVING && !receiver_of(t);
+	struct target *t = target_receiving(ctx, req->move);
+	const bool is_expected = t && !receiver_of(t);
 	struct receiver *rx = is_expected ? begin_chain(t) : NULL;
 
 	(void)conn;

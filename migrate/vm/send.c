@@ -72,7 +72,7 @@ static void stream_changed(struct source *s)
 		tx->awaits_end = false;
 		source_stage_release(s);
 	} else if (s->error) {
-		source_feed(s, SOURCE_DUMP_FAILED);
+		source_stop_dump(s);
 	}
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Joins the two sides of dirs.h. They are in move/, because the source and the target call them. */
+/* Joins the two sides of dirs.h. */
 #include "migrate/move/dirs.h"
 #include "migrate/move/transfer.h"
 
@@ -9,9 +9,15 @@ const struct transfer dirs_transfer = {
 	.depends = source_dirs_depends,
 	.source_stage = { [SOURCE_STAGE_CHECK] = source_dirs_check,
 			  [SOURCE_STAGE_PREPARE] = source_dirs_prepare,
+			  [SOURCE_STAGE_PAUSE] = source_dirs_await_commit,
 			  [SOURCE_STAGE_STOPPED] = source_dirs_thaw },
+	.check_files = source_private_check,
+	.pack_files = source_private_pack,
 	.stays = source_dirs_thaw,
 	.source_release = source_dirs_release,
-	.target_stage = { [TARGET_STAGE_RESUME] = target_dirs_resume },
+	.unpack_files = target_dirs_unpack,
+	.target_stage = { [TARGET_STAGE_MOUNT] = target_dirs_mount_overlay,
+			  [TARGET_STAGE_RESUME] = target_dirs_resume,
+			  [TARGET_STAGE_RUNNING] = target_dirs_settle },
 	.target_release = target_dirs_release,
 };

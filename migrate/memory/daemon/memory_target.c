@@ -180,17 +180,10 @@ static int start_receiver(struct target *t, struct rpc_req *rq, bool lazy)
 
 /* ---- messages ---- */
 
-static struct target *receiving(struct service *svc, uint64_t move)
-{
-	struct target *t = target_by_move(svc, move);
-
-	return t && t->state == TARGET_RECEIVING && t->guest ? t : NULL;
-}
-
 static void on_open(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_pages_open_req *req = msg;
-	struct target *t = receiving(ctx, req->move);
+	struct target *t = target_receiving(ctx, req->move);
 	_cleanup_close_ int uffd = (int)syscall(SYS_userfaultfd, O_CLOEXEC);
 	int r = -ESTALE;
 
@@ -240,7 +233,7 @@ static bool is_batch(const struct wire_blob *batch)
 static void on_put(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_pages_put_req *req = msg;
-	const struct target *t = receiving(ctx, req->move);
+	const struct target *t = target_receiving(ctx, req->move);
 	struct receiver *receiver = t ? receiver_of(t) : NULL;
 	int r = receiver ? receiver->error : -ESTALE;
 
@@ -278,9 +271,8 @@ void memory_target_handlers(struct service *svc)
 
 static void fail_on(struct target *t, int error)
 {
-	if (error && !t->reason[0])
-		snprintf(t->reason, sizeof(t->reason), "cfs-pages has lost the memory: %s",
-			 strerror(-error));
+	if (error)
+		target_fail(t, "cfs-pages has lost the memory: %s", strerror(-error));
 }
 
 void memory_target_restore(struct target *t)

@@ -273,7 +273,7 @@ static void on_address(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 {
 	const struct msg_move_address_req *req = msg;
 	struct address_wish wish = { req->addresses, { req->uid }, .mac = req->mac.p };
-	const struct target *t = target_by_move(ctx, req->move);
+	const struct target *t = target_receiving(ctx, req->move);
 	char reason[REASON_MAX];
 	struct job_ips ips;
 
@@ -282,7 +282,7 @@ static void on_address(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 		rpc_reply(rq, -EBADMSG, NULL);
 	else if (!req->move)
 		acquired(rq, address_fits_node(ctx, &ips, reason) ? NULL : reason);
-	else if (!t || t->state != TARGET_RECEIVING || !t->guest)
+	else if (!t)
 		rpc_reply(rq, -ESTALE, NULL);
 	else
 		address_acquire(t->guest, &wish, acquired, rq);

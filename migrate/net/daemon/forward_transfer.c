@@ -356,12 +356,11 @@ static void entered(void *ctx, int status, const struct job_packet *rep, int fd)
 static void on_prepare(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_forward_prepare_req *req = msg;
-	struct target *t = target_by_move(ctx, req->move);
+	struct target *t = target_receiving(ctx, req->move);
 	struct preparation *p;
 	int r;
 
-	if (!t || !t->guest || t->state != TARGET_RECEIVING ||
-	    t->source != rpc_conn_peer(conn)->node_id) {
+	if (!t || t->source != rpc_conn_peer(conn)->node_id) {
 		rpc_reply(rq, -ESRCH, NULL);
 		return;
 	}

@@ -430,13 +430,13 @@ static void restored(struct target *t)
 		r = inet_state_restore(&(struct wire_blob){ bytes, (uint32_t)r },
 				       t->guest->job.root, &option);
 	if (option)
-		snprintf(t->reason, sizeof(t->reason),
-			 "socket option %s: this kernel lacks the option or its value, so choose "
-			 "another node",
-			 option);
+		target_fail(
+			t,
+			"socket option %s: this kernel lacks the option or its value, so choose "
+			"another node",
+			option);
 	else if (r)
-		snprintf(t->reason, sizeof(t->reason), "cannot restore the sockets: %s",
-			 strerror(-r));
+		target_fail(t, "cannot restore the sockets: %s", strerror(-r));
 }
 
 /* The cfs-job was started by move_begin, before the source began to count. */

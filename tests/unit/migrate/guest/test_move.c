@@ -547,3 +547,25 @@ Test(move, target_without_a_vote_gives_up_with_its_source)
 	cr_expect_eq(t, TARGET_GONE);
 	cr_expect_eq(target_step(&t, TARGET_COMMIT), ACT_DENY);
 }
+
+Test(move_status, cancel_is_refused_from_the_decision_on)
+{
+	for (enum source_state s = SOURCE_IDLE; s <= SOURCE_FAILED; s++)
+		cr_assert_eq(source_can_cancel(s), s < SOURCE_DECIDING || s == SOURCE_ABORTING || s == SOURCE_FAILED, "%s", source_state_name(s));
+}
+
+Test(move_status, the_phase_says_commit_exactly_when_it_is_too_late_to_cancel)
+{
+	for (enum source_state s = SOURCE_IDLE; s < SOURCE_DONE; s++)
+		cr_assert_eq(move_phase_of(s, true, true) == MOVE_PHASE_COMMIT, !source_can_cancel(s), "%s", source_state_name(s));
+}
+
+Test(move_status, phases_before_the_commit)
+{
+	cr_assert_eq(move_phase_of(SOURCE_PREPARING, false, false), MOVE_PHASE_CHECK);
+	cr_assert_eq(move_phase_of(SOURCE_PREPARING, true, false), MOVE_PHASE_PRECOPY);
+	cr_assert_eq(move_phase_of(SOURCE_DUMPING, true, false), MOVE_PHASE_PRECOPY);
+	cr_assert_eq(move_phase_of(SOURCE_SENDING, false, false), MOVE_PHASE_COPY);
+	cr_assert_eq(move_phase_of(SOURCE_SENDING, false, true), MOVE_PHASE_RESTORE);
+	cr_assert_eq(move_phase_of(SOURCE_FAILED, false, true), MOVE_PHASE_NONE);
+}

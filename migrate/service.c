@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The start of cfs-migrated's parts, and the requests about a process: goto, cantmove, depends, where. */
 #include "migrate/guest/away_check.h"
-#include "migrate/guest/guest_home.h"
+#include "migrate/files/daemon/guest_home.h"
 #include "migrate/service.h"
 
 #include <errno.h>

@@ -62,7 +62,7 @@ struct plan_conf {
 	struct plan_logs *logs; /* filled in; NULL: there may be none */
 	struct depends *depends; /* for depends_add(); NULL: not wanted */
 	uint32_t node; /* this one */
-	bool as_copies; /* the tree's local files travel as copies (migrate/move/dirs.h) */
+	bool as_copies; /* the tree's local files travel as copies (migrate/files/daemon/dirs.h) */
 	pid_t tracer; /* CRIU, when it holds the tree stopped: no reason, and what it has open is the tree's; 0: it runs */
 };
 

@@ -14,8 +14,8 @@ objects='
 cfsd/core/repl cfsd/core/repl_member cfsd/core/repl_server
 cluster/member/config_io cluster/member/heartbeat cluster/member/propose cluster/member/raft_io cluster/member/sole_voter
 cluster/raft/raft_core cluster/raft/raft_exited cluster/raft/raft_member cluster/raft/raft_restored
-migrate/move/source migrate/move/source_dirs migrate/move/source_files migrate/move/source_io migrate/move/source_private migrate/move/source_save migrate/move/source_save_copies migrate/move/source_send migrate/move/source_stub
-migrate/move/target migrate/move/target_dirs migrate/move/target_files
+migrate/move/source migrate/move/source_files migrate/move/source_io migrate/move/source_save migrate/move/source_save_copies migrate/move/source_send migrate/move/source_stub
+migrate/move/target migrate/move/target_files
 cli/monitor/doctor_accounts cli/monitor/doctor_corosync cli/monitor/doctor_judge cli/monitor/doctor_rdma
 procfs-cluster/mount/events_file procfs-cluster/mount/failures procfs-cluster/mount/mirror procfs-cluster/mount/show_balance procfs-cluster/mount/show_combined procfs-cluster/mount/show_error procfs-cluster/mount/show_mirror procfs-cluster/mount/show_node procfs-cluster/mount/show_proc procfs-cluster/mount/show_quota procfs-cluster/mount/show_service procfs-cluster/mount/show_summary procfs-cluster/mount/tree
 procfs-cluster/node/local procfs-cluster/node/local_file procfs-cluster/node/local_owners

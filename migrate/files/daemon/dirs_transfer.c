@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Joins the two sides of dirs.h. */
-#include "migrate/move/dirs.h"
+#include "migrate/files/daemon/dirs.h"
 #include "migrate/move/transfer.h"
 
 const struct transfer dirs_transfer = {

@@ -7,7 +7,7 @@
 
 #include "common/cleanup.h"
 #include "migrate/files/homefs/homefs.h"
-#include "migrate/move/dirs.h"
+#include "migrate/files/daemon/dirs.h"
 #include "migrate/move/source_internal.h"
 
 #define MOUNT_TIMEOUT_MS 60000 /* The target may wait for the home node. */

@@ -13,7 +13,7 @@
 #include "common/log.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/guest.h"
-#include "migrate/guest/guest_home.h"
+#include "migrate/files/daemon/guest_home.h"
 #include "migrate/files/homefs/homefs.h"
 
 struct errand {

@@ -17,7 +17,7 @@
 #include "common/nsec.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/logs.h"
-#include "migrate/move/dirs.h"
+#include "migrate/files/daemon/dirs.h"
 #include "migrate/process/rights.h"
 #include "migrate/move/source_internal.h"
 

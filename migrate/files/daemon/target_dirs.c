@@ -9,9 +9,9 @@
 
 #include "common/cleanup.h"
 #include "common/escape.h"
-#include "migrate/guest/guest_home.h"
+#include "migrate/files/daemon/guest_home.h"
 #include "migrate/files/homefs/homefs.h"
-#include "migrate/move/dirs.h"
+#include "migrate/files/daemon/dirs.h"
 #include "migrate/move/target_internal.h"
 #include "migrate/plan/plan.h"
 

@@ -13,7 +13,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/proc.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 #include "migrate/route.h"
 
 static const char *const phase_names[] = {
@@ -49,10 +49,8 @@ static uint64_t anonymous_bytes(const struct tree *tree)
 		_cleanup_free_ char *statm = NULL;
 		struct text rest, size, resident, shared;
 		uint64_t nr_resident, nr_shared;
-		char path[32];
 
-		snprintf(path, sizeof(path), "/proc/%d/statm", tree->procs[i].pid);
-		if (proc_load(AT_FDCWD, path, &statm))
+		if (proc_load(AT_FDCWD, PROC_PATH("%d/statm", tree->procs[i].pid), &statm))
 			continue;
 		rest = text_of(statm, strlen(statm));
 		if (text_word(&rest, &size) && text_word(&rest, &resident) &&

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The start of cfs-migrated's parts, and the requests about a process: goto, cantmove, depends, where. */
+#include "common/proc.h"
 #include "migrate/guest/away_check.h"
 #include "migrate/files/daemon/guest_home.h"
 #include "migrate/service.h"
@@ -248,11 +249,9 @@ static void dry_run_done(void *ctx, int error, const char *reason)
 /* The kernel's rule for /proc/PID/fd: the files of a process that is not dumpable belong to root. */
 static bool may_inspect(pid_t pid, const struct wire_cred *by)
 {
-	char path[32];
 	struct stat st;
 
-	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	return !by->uid || (!stat(path, &st) && st.st_uid == by->uid && st.st_gid == by->gid);
+	return !by->uid || (!stat(PROC_PATH("%d/fd", pid), &st) && st.st_uid == by->uid && st.st_gid == by->gid);
 }
 
 static void goto_flags_here(struct service *svc, struct rpc_req *rq, const struct msg_goto_flags_req *req, const struct location *p)

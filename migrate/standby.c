@@ -14,6 +14,7 @@
 #include "cluster/config/tree_shape.h"
 #include "common/boot.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 #include "common/log.h"
 #include "migrate/guest/context.h"
@@ -71,17 +72,13 @@ static bool was_taken_over(const struct service *svc, const struct msg_job_stand
 
 static void remove_old_markers(const char *path)
 {
-	DIR *dir = file_open_dir(path);
-	const struct dirent *e;
+	_cleanup_dir_ DIR *dir = file_open_dir(path);
 	struct stat st;
 
-	if (!dir)
-		return;
-	while (file_next_entry(dir, &e) > 0)
+	DIR_FOREACH(dir, e)
 		if (!fstatat(dirfd(dir), e->d_name, &st, 0) &&
 		    st.st_mtime < time(NULL) - MARKER_AGE_MAX_S)
 			unlinkat(dirfd(dir), e->d_name, 0);
-	closedir(dir);
 }
 
 static int write_marker(const struct standby *s)

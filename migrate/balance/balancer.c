@@ -13,6 +13,7 @@
 #include "cluster/config/config_balance.h"
 #include "common/by_id.h"
 #include "common/cleanup.h"
+#include "common/proc.h"
 #include "migrate/balance/best.h"
 #include "migrate/balance/decisions.h"
 #include "migrate/balance/loads.h"
@@ -118,11 +119,9 @@ static void reserved(void *ctx, int status, const void *rep)
 /* The files of a process that its user may not inspect belong to root. */
 static uint32_t owner_of(uint32_t pid)
 {
-	char path[32];
 	struct stat st;
 
-	snprintf(path, sizeof(path), "/proc/%u/fd", pid);
-	return stat(path, &st) ? 0 : st.st_uid;
+	return stat(PROC_PATH("%u/fd", pid), &st) ? 0 : st.st_uid;
 }
 
 static void explain(struct service *svc, const struct node_load *self,

@@ -12,7 +12,7 @@
 #include "common/escape.h"
 #include "migrate/balance/loads.h"
 #include "migrate/balance/survey.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 #include "wire/errors.h"
 
 struct choice {

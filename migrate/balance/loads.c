@@ -14,7 +14,7 @@
 #include "migrate/balance/capacity.h"
 #include "migrate/balance/survey.h"
 #include "migrate/move/mount_check.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/target_state.h"
 
 enum {
 	FRESH_MS = 200, /* a load of this age is not measured or asked for again */

@@ -11,8 +11,8 @@
 #include "common/file.h"
 #include "common/proc.h"
 #include "migrate/balance/loads.h"
-#include "migrate/move/source_internal.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/source_state.h"
+#include "migrate/move/target_state.h"
 #include "migrate/process/mobility.h"
 #include "wire/text.h"
 

@@ -10,7 +10,7 @@
 #include "migrate/balance/files.h"
 #include "migrate/balance/mignodes.h"
 #include "migrate/balance/mobility_transfer.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 #include "migrate/process/mobility.h"
 
 /* ---- reading ---- */

@@ -55,12 +55,10 @@ static int count_thread(void *count, pid_t tid)
 static uint32_t runnable_in(pid_t pid, const struct proc_stat *stat)
 {
 	uint32_t count = 0;
-	char path[32];
 
 	if (stat->nr_threads <= 1)
 		return stat->state == 'R';
-	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	each_number(path, count_thread, &count);
+	each_number(PROC_PATH("%d/task", pid), count_thread, &count);
 	return count;
 }
 

@@ -13,6 +13,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/escape.h"
 
 enum { LINKS_MAX = 40 };
@@ -135,23 +136,14 @@ bool hooks_may_exist(const char *event)
 		.resolve = RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV,
 	};
 	_cleanup_close_ int etc = open("/etc", O_PATH | O_DIRECTORY | O_CLOEXEC);
-	const struct dirent *e;
-	bool any = false;
+	_cleanup_dir_ DIR *dir = NULL;
 	char path[64];
-	DIR *dir;
 	int fd;
 
 	snprintf(path, sizeof(path), HOOKS_BELOW_ETC "/%s", event);
 	fd = (int)syscall(SYS_openat2, etc, path, &how, sizeof(how));
 	if (fd < 0)
 		return errno != ENOENT;
-	dir = fdopendir(fd);
-	if (!dir) {
-		close(fd);
-		return true;
-	}
-	while (!any && (e = readdir(dir)))
-		any = strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0;
-	closedir(dir);
-	return any;
+	dir = dir_from_fd(fd);
+	return !dir || dir_next(dir);
 }

@@ -40,10 +40,8 @@ struct job_identity job_identity_read(pid_t pid)
 	_cleanup_close_ int dir = -1;
 	struct proc_status status;
 	struct stat st;
-	char path[32];
 
-	snprintf(path, sizeof(path), "/proc/%d", pid);
-	dir = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	dir = open(PROC_PATH("%d", pid), O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (dir < 0 || proc_status_read(pid, &status) || proc_load(dir, "comm", &comm) ||
 	    fstatat(dir, "fd", &st, 0) < 0)
 		return id;

@@ -5,7 +5,6 @@
  * Life of a guest: spawned (an empty cfs-job) -> received or started -> running -> left (serves its last output) or
  * ended -> cfs-job goes down -> freed. The registry's file exists while its processes are here.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -19,6 +18,7 @@
 #include "cluster/config/tree_shape.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/log.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/jobctl.h"
@@ -406,18 +406,15 @@ static void adopt(struct service *svc, const char *id, uint32_t moves)
 
 void guests_adopt(struct service *svc)
 {
-	DIR *d = opendir(svc->jobs_dir);
-	struct dirent *e;
+	_cleanup_dir_ DIR *d = opendir(svc->jobs_dir);
 
-	while (d && (e = readdir(d))) {
+	DIR_FOREACH(d, e) {
 		char id[JOB_ID_MAX], ext[8];
 		unsigned moves;
 
 		if (sscanf(e->d_name, "%63[^@]@%u%7s", id, &moves, ext) == 3 && !strcmp(ext, ".sock"))
 			adopt(svc, id, moves);
 	}
-	if (d)
-		closedir(d);
 	if (svc->adopting == 0)
 		svc->guest_events->all_adopted(svc);
 }

@@ -11,19 +11,18 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "common/proc.h"
 #include "migrate/guest/guest.h"
 #include "migrate/process/cpu.h"
 
 int cpu_history_load(int dir, char **ret_history)
 {
-	char path[32];
 	size_t len;
 	int r;
 
 	if (dir < 0)
 		return -EBADF;
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", dir);
-	r = file_load(path, CPU_HISTORY_FILE, CPU_HISTORY_MAX, ret_history, &len);
+	r = file_load(FD_PATH(dir), CPU_HISTORY_FILE, CPU_HISTORY_MAX, ret_history, &len);
 	if (r == -ENOENT)
 		*ret_history = NULL;
 	return r == -ENOENT ? 0 : r;

@@ -15,6 +15,7 @@
 
 #include "common/cleanup.h"
 #include "common/file.h"
+#include "common/proc.h"
 #include "migrate/dump/image_edit.h"
 #include "migrate/images.pb-c.h"
 #include "migrate/move/file_offer.h"
@@ -119,10 +120,7 @@ static int create_unlinked(int mount, const char *path)
 
 static int reopen(int fd)
 {
-	char path[32];
-
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
+	fd = open(FD_PATH(fd), O_RDONLY | O_CLOEXEC);
 	return fd < 0 ? -errno : fd;
 }
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/move/record.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -14,6 +13,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 
 #define PATH_LEN 4096
 
@@ -189,17 +189,15 @@ void record_release(struct record *rec)
 int record_each(const char *state_dir, int (*fn)(void *ctx, struct record *rec), void *ctx)
 {
 	int dir = open_dir(state_dir), r = 0;
-	DIR *d = dir < 0 ? NULL : fdopendir(dir);
+	_cleanup_dir_ DIR *d = dir_from_fd(dir);
 	struct record rec;
-	struct dirent *e;
 
 	if (!d)
 		return dir < 0 ? dir : -errno;
-	while (r >= 0 && (e = readdir(d)))
-		if (e->d_name[0] != '.' && read_one(dirfd(d), e->d_name, &rec) == 0) {
+	DIR_FOREACH(d, e)
+		if (r >= 0 && e->d_name[0] != '.' && read_one(dirfd(d), e->d_name, &rec) == 0) {
 			r = fn(ctx, &rec);
 			record_release(&rec);
 		}
-	closedir(d);
 	return r < 0 ? r : 0;
 }

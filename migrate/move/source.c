@@ -9,14 +9,12 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
 
 #include "common/bytes.h"
-#include "common/escape.h"
 #include "common/fault.h"
 #include "common/log.h"
 #include "migrate/guest/jobctl.h"
@@ -25,21 +23,8 @@
 #include "migrate/move/target.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/plan/plan.h"
-#include "wire/errors.h"
 
 #define DECIDE_TIMEOUT_MS 10000
-
-void source_fail(struct source *s, int error, const char *fmt, ...)
-{
-	va_list ap;
-
-	if (s->error)
-		return;
-	s->error = error;
-	va_start(ap, fmt);
-	vformat_line(s->reason, sizeof(s->reason), fmt, ap);
-	va_end(ap);
-}
 
 void source_refuse(struct source *s, const char *reasons)
 {
@@ -47,23 +32,6 @@ void source_refuse(struct source *s, const char *reasons)
 		return;
 	s->error = -EOPNOTSUPP;
 	snprintf(s->reason, sizeof(s->reason), "%s", reasons);
-}
-
-void source_take_answer(struct source *s, int status, const char *reason)
-{
-	const char *node = service_node_name(s->svc, s->p.target);
-
-	if (status)
-		source_fail(s, -EHOSTUNREACH, "%s cannot be reached: %s", node,
-			    wire_error_text(status));
-	else if (*reason)
-		source_fail(s, -EOPNOTSUPP, "%s: %s", node, reason);
-}
-
-void source_call(struct source *s, enum msg_type type, const void *req, uint32_t timeout_ms, rpc_done done)
-{
-	s->pending++;
-	service_call(s->svc, s->p.target, type, req, timeout_ms, done, s);
 }
 
 static void source_release(struct source *s)

@@ -17,6 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "migrate/move/file_copy.h"
 #include "migrate/move/file_offer.h"
@@ -54,7 +55,7 @@ struct source_files {
 	struct plan_devs cfs;
 	char *mounted[PLAN_MOUNTS_MAX]; /* for each of cfs.dev, one path that the tree uses there; or NULL */
 	struct file *v;
-	size_t nr, cap, nr_asked;
+	size_t nr, nr_asked;
 	struct rights **rights;
 	size_t nr_rights;
 	struct wire_writer uses;
@@ -228,15 +229,8 @@ static int add_file(struct source_files *f, const struct held *h, const char *ke
 	snprintf(v.key, sizeof(v.key), "%s", key);
 	v.how = *key ? OFFER_EXTERNAL : 0;
 	note_use(&v, h);
-	if (f->nr == f->cap) {
-		size_t cap = f->cap ? 2 * f->cap : 32;
-		struct file *bigger = realloc(f->v, cap * sizeof(*bigger));
-
-		if (!bigger)
-			return -ENOMEM;
-		f->v = bigger;
-		f->cap = cap;
-	}
+	if (ARRAY_RESERVE(f->v, f->nr + 1))
+		return -ENOMEM;
 	if (S_ISREG(h->mode) && (nscd_is_cache(h) ? read_cache(f, h, &v) : read_content(f, h, &v))) {
 		if (v.fd >= 0)
 			close(v.fd);
@@ -323,7 +317,7 @@ static int take(void *ctx, const struct held *h)
 
 static int take_rights(struct source_files *f, pid_t pid)
 {
-	struct rights **bigger, *r = malloc(sizeof(*r));
+	struct rights *r = malloc(sizeof(*r));
 	int err = r ? rights_of(pid, r) : -ENOMEM;
 
 	for (size_t i = 0; i < f->nr_rights && !err; i++)
@@ -332,14 +326,12 @@ static int take_rights(struct source_files *f, pid_t pid)
 			free(r);
 			return 0;
 		}
-	bigger = err ? NULL : realloc(f->rights, (f->nr_rights + 1) * sizeof(struct rights *));
-	if (!bigger) {
+	err = err ? err : ARRAY_ADD(f->rights, f->nr_rights, r);
+	if (err)
 		free(r);
-		return err ? err : -ENOMEM;
-	}
-	f->rights = bigger;
-	f->now = f->rights[f->nr_rights++] = r;
-	return 0;
+	else
+		f->now = r;
+	return err;
 }
 
 static int look(struct source *s)

@@ -6,7 +6,6 @@
  * starts), writes the images, waits at post-dump | the job's pipes are drained and its files on CFS flushed, in a worker
  * thread, so that the target finds everything | DUMPED. source_send.c sends meanwhile.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -19,7 +18,9 @@
 
 #include "cluster/local/barrier.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/fault.h"
+#include "common/proc.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/move/file_copy.h"
 #include "migrate/dump/filelocks.h"
@@ -190,17 +191,10 @@ static void write_back(int dir, const char *name, const struct plan_devs *cfs)
 static void sync_files(const struct source *s, const struct plan_devs *cfs)
 {
 	for (size_t i = 0; i < s->tree.nr && cfs->nr; i++) {
-		char path[64];
-		struct dirent *e;
-		DIR *d;
+		_cleanup_dir_ DIR *d = opendir(PROC_PATH("%d/map_files", s->tree.procs[i].pid));
 
-		snprintf(path, sizeof(path), "/proc/%d/map_files", s->tree.procs[i].pid);
-		d = opendir(path);
-		while (d && (e = readdir(d)))
-			if (e->d_name[0] != '.')
-				write_back(dirfd(d), e->d_name, cfs);
-		if (d)
-			closedir(d);
+		DIR_FOREACH(d, e)
+			write_back(dirfd(d), e->d_name, cfs);
 	}
 }
 

@@ -6,7 +6,6 @@
  * While it stands still only the files that it has open for writing are seen to: small ones are copied, and of large ones the mount is
  * told to keep what they are now. All the rest is done when it runs again.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -17,8 +16,10 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "common/proc.h"
 #include "migrate/plan/files.h"
 #include "migrate/plan/replaced.h"
 #include "migrate/process/rights.h"
@@ -125,12 +126,10 @@ static void take_error(struct source *s)
 static bool is_open_to(const struct tree *tree, uint32_t uid)
 {
 	struct rights rights;
-	char path[64];
 	struct stat st;
 
 	for (size_t i = 0; i < tree->nr && uid; i++) {
-		snprintf(path, sizeof(path), "/proc/%d/status", tree->procs[i].pid);
-		if (stat(path, &st) || st.st_uid != uid /* not dumpable: root's */ || rights_of_plain(tree->procs[i].pid, uid, &rights))
+		if (stat(PROC_PATH("%d/status", tree->procs[i].pid), &st) || st.st_uid != uid /* not dumpable: root's */ || rights_of_plain(tree->procs[i].pid, uid, &rights))
 			return false;
 	}
 	return true;
@@ -344,20 +343,17 @@ void source_save_files(struct source *s)
 
 static int add_images(struct source_save *sv)
 {
-	DIR *d = opendir(sv->images);
-	struct dirent *e;
+	_cleanup_dir_ DIR *d = opendir(sv->images);
 	int r = d ? 0 : -errno;
 
-	while (!r && (e = readdir(d))) {
+	DIR_FOREACH(d, e) {
 		_cleanup_close_ int fd = -1;
 
-		if (!strstr(e->d_name, ".img"))
+		if (r || !strstr(e->d_name, ".img"))
 			continue;
 		fd = openat(dirfd(d), e->d_name, O_RDONLY | O_CLOEXEC);
 		r = fd < 0 ? -errno : saved_add_file(&sv->saved, e->d_name, fd);
 	}
-	if (d)
-		closedir(d);
 	return r;
 }
 

@@ -7,6 +7,7 @@
 
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "common/proc.h"
 #include "migrate/move/file_copy.h"
 #include "migrate/move/file_offer.h"
 #include "migrate/move/source_internal.h"
@@ -23,11 +24,9 @@ struct saving {
 
 static int open_to_read(void *ctx)
 {
-	char path[32];
 	int fd;
 
-	(void)snprintf(path, sizeof(path), "/proc/self/fd/%d", *(const int *)ctx);
-	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	fd = open(FD_PATH(*(const int *)ctx), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	return fd < 0 ? -errno : fd;
 }
 

@@ -14,8 +14,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/proc.h"
 #include "migrate/move/file_copy.h"
 #include "migrate/move/file_offer.h"
 #include "migrate/plan/digest.h"
@@ -136,15 +138,13 @@ static bool has_same_owner(const struct msg_move_file_req *req, const struct sta
 static int compare_content(struct question *q, int at, const struct stat *st)
 {
 	struct digest digest;
-	char path[64];
 	int r;
 
 	if (!S_ISREG(st->st_mode) || (uint64_t)st->st_size != q->req->size || q->req->digest.len != DIGEST_LEN) {
 		refuse(q, -ESTALE, "other-file", "the target has a different file: install the same one, or put it on /cluster");
 		return q->error;
 	}
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", at);
-	q->found.fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	q->found.fd = open(FD_PATH(at), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	r = q->found.fd < 0 ? -errno : digest_get(q->digests, q->found.fd, DIGEST_MAX, &digest);
 	if (r == -EAGAIN)
 		refuse(q, r, "busy-file", "it is being written on the target: try again");
@@ -233,10 +233,8 @@ static void look(uv_work_t *work)
 {
 	struct question *q = work->data;
 	_cleanup_close_ int root = -1;
-	char path[64];
 
-	snprintf(path, sizeof(path), "/proc/%d/root", q->job);
-	root = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	root = open(PROC_PATH("%d/root", q->job), O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (root < 0)
 		refuse_missing(q, -errno);
 	else if (q->offer)
@@ -261,12 +259,9 @@ static int keep(struct target_files *f, uint32_t nr, const struct found *found)
 	if (nr >= FILES_MAX)
 		return -E2BIG;
 	if (nr >= f->nr) {
-		struct found *bigger = realloc(f->v, (nr + 1) * sizeof(*bigger));
-
-		if (!bigger)
+		if (ARRAY_RESERVE(f->v, nr + 1))
 			return -ENOMEM;
-		memset(bigger + f->nr, 0, (nr + 1 - f->nr) * sizeof(*bigger));
-		f->v = bigger;
+		memset(f->v + f->nr, 0, (nr + 1 - f->nr) * sizeof(*f->v));
 		f->nr = nr + 1;
 	}
 	if (f->v[nr].fd)

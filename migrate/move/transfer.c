@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/move/transfer.h"
 
-#include <assert.h>
-#include <errno.h>
-#include <stdlib.h>
-
 #include "migrate/move/source_internal.h"
 #include "migrate/move/target_internal.h"
 
@@ -94,27 +90,6 @@ void source_stage_release(struct source *s)
 	if (--s->transfers.holds == 0)
 		s->transfers.next(s);
 	s->transfers.unpend(s);
-}
-
-void *source_state_new(struct source *s, enum transfer_id id, size_t size)
-{
-	s->transfers.state[id] = calloc(1, size);
-	if (!s->transfers.state[id])
-		source_fail(s, -ENOMEM, "out of memory");
-	return s->transfers.state[id];
-}
-
-static void stage_answered(void *s, int status, const void *reason)
-{
-	source_take_answer(s, status, status ? "" : *(const wire_str *)reason);
-	source_stage_release(s);
-}
-
-void source_stage_ask(struct source *s, enum msg_type type, const void *req, uint32_t timeout_ms)
-{
-	assert(msg_info((uint16_t)type)->rep_size == sizeof(wire_str));
-	source_stage_hold(s);
-	service_call(s->svc, s->p.target, type, req, timeout_ms, stage_answered, s);
 }
 
 void source_stage_run(struct source *s, enum source_stage stage, void (*next)(struct source *s))

@@ -18,8 +18,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "wire/message.h"
-
 struct criu_options;
 struct depends;
 struct guest;
@@ -68,7 +66,7 @@ enum {
 };
 
 /*
- * `committed`, `stays`, the stages from TARGET_STAGE_RESUME on and `discarded` are also called for
+ * `committed`, `stays`, `discarded` and the stages from TARGET_STAGE_RESUME on are also called for
  * a move that a restarted cfs-migrated has found. The transfer's state is NULL then.
  */
 struct transfer {
@@ -137,10 +135,6 @@ bool transfer_is_understood(const struct source *s, enum transfer_id id);
 void source_stage_hold(struct source *s);
 /* May free S. */
 void source_stage_release(struct source *s);
-/* Holds the stage for a call whose reply is one reason. Unless that is empty, the move fails. */
-void source_stage_ask(struct source *s, enum msg_type type, const void *req, uint32_t timeout_ms);
-/* Makes the transfer's state, all zero, which it frees. NULL if that has failed the move. */
-void *source_state_new(struct source *s, enum transfer_id id, size_t size);
 void target_stage_hold(struct target *t);
 /* May free T. */
 void target_stage_release(struct target *t);

@@ -13,7 +13,7 @@
 #include "migrate/balance/file_reply.h"
 #include "migrate/deputy/order.h"
 #include "migrate/guest/guest_lease.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 #include "migrate/pair/obstacles.h"
 #include "migrate/pair/pair.h"
 

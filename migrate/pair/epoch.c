@@ -16,7 +16,7 @@
 #include "migrate/memory/batch.h"
 #include "migrate/memory/precopy.h"
 #include "migrate/memory/track.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 #include "migrate/pair/recording.h"
 #include "migrate/pair/replica.h"
 #include "migrate/pair/upload.h"
@@ -252,8 +252,8 @@ static void stop_job(struct epochs *e)
 	}
 	e->busy++;
 	source_start(e->conf.svc,
-		     &(struct source_params){ e->conf.subject.root, g, g->cpid, .kind = SOURCE_EPOCH,
-					      .pair_term = e->conf.term },
+		     &(struct source_params){ e->conf.subject.root, g, g->cpid,
+					      .kind = SOURCE_EPOCH, .pair_term = e->conf.term },
 		     resumed, e);
 }
 

@@ -11,7 +11,7 @@
 #include "common/cleanup.h"
 #include "migrate/deputy/restart.h"
 #include "migrate/net/guest/guest_address.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 #include "migrate/pair/notice.h"
 #include "migrate/pair/sweep.h"
 #include "migrate/pair/term.h"

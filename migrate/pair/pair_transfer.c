@@ -7,8 +7,8 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "migrate/move/source_internal.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/source_state.h"
+#include "migrate/move/target_state.h"
 #include "migrate/pair/epoch.h"
 #include "migrate/pair/pair.h"
 #include "migrate/pair/standby.h"

@@ -9,7 +9,7 @@
 #include "migrate/net/guest/guest_address.h"
 #include "migrate/files/private.h"
 #include "migrate/move/file_copy.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 
 static int put(struct wire_writer *w, enum msg_type type, const void *req)
 {

@@ -10,7 +10,7 @@
 #include "common/cleanup.h"
 #include "migrate/balance/capacity.h"
 #include "migrate/guest/quorum.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/target_state.h"
 #include "migrate/pair/fencing.h"
 #include "migrate/pair/promotion.h"
 

@@ -3,7 +3,6 @@
  * Carries the processor affinity of threads, which CRIU does not save. The job's layers remember
  * what each thread wanted, so that it gets its old processors back after a stay on a smaller node.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -11,9 +10,10 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/proc.h"
-#include "migrate/move/source_internal.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/source_state.h"
+#include "migrate/move/target_state.h"
 #include "migrate/process/affinity.h"
 
 #define FILE_NAME "affinity.img"
@@ -36,17 +36,12 @@ static int each_thread(const struct tree *tree, thread_fn fn, struct threads *al
 	int r = 0;
 
 	for (size_t i = 0; i < tree->nr && !r; i++) {
-		struct dirent *e;
-		char path[64];
-		DIR *d;
+		const struct tree_proc *p = &tree->procs[i];
+		_cleanup_dir_ DIR *d = p->state == 'Z' ? NULL :
+							 opendir(PROC_PATH("%d/task", p->pid));
 
-		snprintf(path, sizeof(path), "/proc/%d/task", tree->procs[i].pid);
-		d = tree->procs[i].state == 'Z' ? NULL : opendir(path);
-		while (d && !r && (e = readdir(d)))
-			if (e->d_name[0] != '.')
-				r = fn(all, tree->procs[i].pid, (pid_t)strtol(e->d_name, NULL, 10));
-		if (d)
-			closedir(d);
+		DIR_FOREACH_NUMBER(d, tid)
+			r = r ?: fn(all, p->pid, tid);
 	}
 	return r;
 }

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 
 #include "migrate/events/job_events.h"
-#include "migrate/move/source_internal.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/source_state.h"
+#include "migrate/move/target_state.h"
 
 static void begin(struct source *s, enum event_kind kind, struct event_draft *d)
 {

@@ -10,8 +10,8 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/file.h"
-#include "migrate/move/source_internal.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/source_state.h"
+#include "migrate/move/target_state.h"
 
 #define FILE_NAME "foreground.img" /* the job's process group, le32 */
 

@@ -3,8 +3,8 @@
 #include <errno.h>
 
 #include "migrate/guest/guest_lease.h"
-#include "migrate/move/source_internal.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/source_state.h"
+#include "migrate/move/target_state.h"
 
 static void check(struct source *s)
 {

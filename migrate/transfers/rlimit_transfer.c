@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* CRIU carries the resource limits. This asks before the stop whether the target can set them. */
 #include "common/bytes.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 #include "migrate/process/rlimits.h"
 
 #define TIMEOUT_MS 10000

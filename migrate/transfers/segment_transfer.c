@@ -14,8 +14,8 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "migrate/dump/saved.h"
-#include "migrate/move/source_internal.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/source_state.h"
+#include "migrate/move/target_state.h"
 #include "migrate/process/segment.h"
 
 #define LIST_NAME "segments.img" /* encoded move_segment requests */

@@ -11,8 +11,8 @@
 #include "common/log.h"
 #include "migrate/clocks/hook_install.h"
 #include "migrate/clocks/hook_reserve.h"
-#include "migrate/move/source_internal.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/source_state.h"
+#include "migrate/move/target_state.h"
 
 /* The guest can end while a worker runs, so the worker has its own copy of what it needs. */
 struct times_work {

@@ -10,6 +10,7 @@
 
 #include "common/cleanup.h"
 #include "common/net/netns.h"
+#include "common/proc.h"
 #include "migrate/vm/dhcp.h"
 #include "migrate/vm/router.h"
 
@@ -24,11 +25,9 @@ static FILE *open_resolv_conf(pid_t job)
 {
 	struct open_how how = { .flags = O_RDONLY | O_CLOEXEC, .resolve = RESOLVE_IN_ROOT };
 	_cleanup_close_ int root = -1;
-	char path[32];
 	int fd;
 
-	snprintf(path, sizeof(path), "/proc/%d/root", job);
-	root = open(path, O_PATH | O_CLOEXEC);
+	root = open(PROC_PATH("%d/root", job), O_PATH | O_CLOEXEC);
 	fd = (int)syscall(SYS_openat2, root, "/etc/resolv.conf", &how, sizeof(how));
 	return fd < 0 ? NULL : fdopen(fd, "r");
 }

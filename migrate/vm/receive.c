@@ -15,7 +15,7 @@
 #include "common/file.h"
 #include "common/input.h"
 #include "migrate/net/guest/address_acquire.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/target_state.h"
 #include "migrate/vm/launch.h"
 
 struct receiver {

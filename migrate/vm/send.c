@@ -8,9 +8,10 @@
 #include "common/escape.h"
 #include "common/fault.h"
 #include "common/log.h"
+#include "common/proc.h"
 #include "migrate/job/job_vm.h"
 #include "migrate/move/load.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 #include "migrate/plan/replaced.h"
 #include "migrate/process/inherit.h"
 #include "migrate/vm/disk_guard.h"
@@ -141,11 +142,9 @@ static void read_stream(struct sender *tx)
 
 static int read_disk_name(pid_t qemu, char ret_name[PATH_MAX])
 {
-	char link[64];
 	ssize_t len;
 
-	snprintf(link, sizeof(link), "/proc/%d/fd/%d", qemu, VM_FD_DISK);
-	len = readlink(link, ret_name, PATH_MAX - 1);
+	len = readlink(PROC_PATH("%d/fd/%d", qemu, VM_FD_DISK), ret_name, PATH_MAX - 1);
 	if (len < 0)
 		return -errno;
 	ret_name[len] = 0;

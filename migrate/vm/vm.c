@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 #include "common/log.h"
 #include "common/unix.h"
@@ -100,10 +101,9 @@ static int open_monitor(const struct guest *g, bool listens)
 /* Removes the files of jobs that ended while no cfs-migrated ran. */
 static void sweep(const char *jobs_dir)
 {
-	DIR *dir = file_open_dir(jobs_dir);
-	const struct dirent *e;
+	_cleanup_dir_ DIR *dir = file_open_dir(jobs_dir);
 
-	while (dir && file_next_entry(dir, &e) > 0) {
+	DIR_FOREACH(dir, e) {
 		const char *suffix = strrchr(e->d_name, '.') ?: "";
 		char sock[NAME_MAX + 1];
 
@@ -113,8 +113,6 @@ static void sweep(const char *jobs_dir)
 		if (faccessat(dirfd(dir), sock, F_OK, 0))
 			unlinkat(dirfd(dir), e->d_name, 0);
 	}
-	if (dir)
-		closedir(dir);
 }
 
 /* ---- the life of a struct vm ---- */

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # Checks that every source folder uses only the folders below it, by its #include lines and by
-# the undefined symbols of its objects, and that no folder grows too large.
+# the undefined symbols of its objects, and that no folder grows too large. A header named
+# *_internal.h is for its own folder.
 # The tree must have been built. With --includes the script skips the symbols and needs no build.
 set -o pipefail
 
@@ -193,6 +194,9 @@ fi
 	}
 	$1 == "include" && ($4 in is_source) && !may_use($2, $4) {
 		fail($2 ":" $3 ": " folder_of($2) " must not include " $4)
+	}
+	$1 == "include" && $4 ~ /_internal\.h$/ && folder_of($2) != folder_of($4) {
+		fail($2 ":" $3 ": only " folder_of($4) " may include " $4)
 	}
 	$1 == "symbol" && $4 ~ /^[Uvw]$/ { needs[$2, $3]; next }
 	$1 == "symbol" { defined_in[$3] = defined_in[$3] " " $2 }

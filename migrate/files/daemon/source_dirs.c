@@ -8,7 +8,7 @@
 #include "common/cleanup.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/daemon/dirs.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 
 #define MOUNT_TIMEOUT_MS 60000 /* The target may wait for the home node. */
 #define COMMIT_WAIT_NS UINT64_C(5000000000)

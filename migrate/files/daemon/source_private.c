@@ -19,7 +19,7 @@
 #include "migrate/files/logs.h"
 #include "migrate/files/daemon/dirs.h"
 #include "migrate/process/rights.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 
 #define SLACK_NS 30000000u /* Processes and files are dated by clocks that tick. */
 #define TICK_NS ((uint64_t)NSEC_PER_SEC / (uint64_t)sysconf(_SC_CLK_TCK))

@@ -12,7 +12,7 @@
 #include "migrate/files/daemon/guest_home.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/daemon/dirs.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/target_state.h"
 #include "migrate/plan/plan.h"
 
 enum target_dirs_mode { DIRS_AS_COPIES, DIRS_FROM_HOME, DIRS_AT_HOME };

@@ -4,7 +4,6 @@
  * holds a /proc/PID/mem of each process, and cfs-migrated reads it for the target. A file in the
  * run directory lets the next cfs-migrated find the keeper again.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -15,12 +14,14 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "common/proc.h"
 #include "common/unix.h"
 #include "migrate/memory/batch.h"
 #include "migrate/memory/daemon/memory.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 
 #define ASK_EVERY_MS 2000
 #define ASK_TIMEOUT_MS 10000
@@ -189,12 +190,10 @@ static int spawn_keeper(struct loan *l, struct keeper *k, const char **args, int
 static int open_memory(const struct tree_proc *id)
 {
 	struct tree_proc now;
-	char path[64];
 
 	if (tree_proc_read(id->pid, &now) || now.start != id->start || now.state == 'Z')
 		return -1;
-	snprintf(path, sizeof(path), "/proc/%d/mem", id->pid);
-	return open(path, O_RDONLY | O_CLOEXEC);
+	return open(PROC_PATH("%d/mem", id->pid), O_RDONLY | O_CLOEXEC);
 }
 
 int memory_loan_open(struct source *s, const struct precopy *p,
@@ -390,17 +389,14 @@ static void adopt(struct service *svc, const char *name)
 
 void memory_loan_handlers(struct service *svc)
 {
-	DIR *d = file_open_dir(svc->jobs_dir);
-	const struct dirent *e;
+	_cleanup_dir_ DIR *d = file_open_dir(svc->jobs_dir);
 
-	while (d && file_next_entry(d, &e) > 0) {
+	DIR_FOREACH(d, e) {
 		const char *suffix = strrchr(e->d_name, '.');
 
 		if (suffix && !strcmp(suffix, LOAN_SUFFIX))
 			adopt(svc, e->d_name);
 	}
-	if (d)
-		closedir(d);
 	rpc_handle(svc->rpc, MSG_pages_fetch, on_fetch, svc);
 	rpc_handle(svc->rpc, MSG_pages_release, on_release, svc);
 	uv_timer_init(svc->loop, &ask_timer);

@@ -16,7 +16,7 @@
 #include "migrate/memory/batch.h"
 #include "migrate/memory/track.h"
 #include "migrate/memory/daemon/memory.h"
-#include "migrate/move/source_internal.h"
+#include "migrate/move/source_state.h"
 #include "migrate/plan/depends.h"
 #include "wire/errors.h"
 

@@ -23,7 +23,7 @@
 #include "migrate/memory/batch.h"
 #include "migrate/memory/guard.h"
 #include "migrate/memory/daemon/memory.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/target_state.h"
 
 #define STREAM_BUFFER (1 << 20)
 

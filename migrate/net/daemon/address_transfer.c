@@ -10,8 +10,8 @@
 #include <utlist.h>
 
 #include "migrate/net/guest/address_acquire.h"
-#include "migrate/move/source_internal.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/source_state.h"
+#include "migrate/move/target_state.h"
 #include "migrate/net/capture.h"
 #include "wire/errors.h"
 

@@ -7,7 +7,7 @@
 
 #include "common/cleanup.h"
 #include "common/log.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/target_state.h"
 
 enum { WATCH_MS = 500 };
 

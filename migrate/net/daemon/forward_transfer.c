@@ -16,8 +16,8 @@
 #include "migrate/net/guest/guest_net.h"
 #include "common/net/inet_diag.h"
 #include "migrate/net/daemon/forward_service.h"
-#include "migrate/move/source_internal.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/source_state.h"
+#include "migrate/move/target_state.h"
 #include "common/net/netns.h"
 #include "wire/errors.h"
 

@@ -4,9 +4,7 @@
  * them. This file keeps their state from changing meanwhile, and carries what CRIU loses. Other
  * transfers see to it that packets reach the copy.
  */
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,14 +13,16 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "common/proc.h"
 #include "common/net/inet_diag.h"
 #include "migrate/net/inet_lock.h"
 #include "migrate/net/inet_state.h"
 #include "migrate/net/daemon/forward_transfer.h"
-#include "migrate/move/source_internal.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/source_state.h"
+#include "migrate/move/target_state.h"
 #include "common/net/netns.h"
 
 #define IMAGE "cfs-inet.img"
@@ -106,20 +106,17 @@ static int silence_one(void *ctx, const struct inet_socket *socket, int fd)
 /* A move that has a record gets `stays` or `committed` later. */
 static void unlock_unrecorded(struct service *svc)
 {
-	const struct dirent *e;
+	_cleanup_dir_ DIR *d = NULL;
 	char path[PATH_MAX];
-	DIR *d;
 
 	snprintf(path, sizeof(path), "%s/" LOCKS_DIR, svc->conf.run_dir);
 	mkdir(path, 0700);
 	d = opendir(path);
-	while (d && (e = readdir(d))) {
+	DIR_FOREACH(d, e) {
 		snprintf(path, sizeof(path), "%s/migrate/moves/%s", svc->conf.state_dir, e->d_name);
-		if (e->d_name[0] != '.' && access(path, F_OK))
+		if (access(path, F_OK))
 			note_finish(svc, strtoull(e->d_name, NULL, 16), unlock_one);
 	}
-	if (d)
-		closedir(d);
 }
 
 /* ---- the source ---- */
@@ -386,41 +383,31 @@ static void release_source(struct source *s)
 
 /* ---- the target ---- */
 
-static int open_image(const struct target *t)
+static bool has_image(const struct target *t)
 {
 	char path[PATH_MAX];
-	int fd;
 
 	snprintf(path, sizeof(path), "%s/" IMAGE, t->images_path);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	return fd < 0 ? -errno : fd;
+	return !access(path, F_OK);
 }
 
 /* Returns the length, or -errno; -ENOENT if the tree has no sockets. */
-static int read_image(const struct target *t, void **ret_bytes)
+static int read_image(const struct target *t, char **ret_bytes)
 {
-	_cleanup_close_ int fd = open_image(t);
-	struct stat st;
+	size_t len;
 
-	if (fd < 0 || fstat(fd, &st))
-		return fd < 0 ? fd : -errno;
-	*ret_bytes = st.st_size < INT32_MAX ? malloc((size_t)st.st_size + 1) : NULL;
-	if (!*ret_bytes)
-		return -ENOMEM;
-	return read(fd, *ret_bytes, (size_t)st.st_size) == st.st_size ? (int)st.st_size : -EIO;
+	return file_load(t->images_path, IMAGE, INT32_MAX - 1, ret_bytes, &len) ?: (int)len;
 }
 
 static int restore_options(struct target *t, struct criu_options *o)
 {
-	_cleanup_close_ int fd = open_image(t);
-
-	o->tcp_established = fd >= 0;
+	o->tcp_established = has_image(t);
 	return 0;
 }
 
 static void restored(struct target *t)
 {
-	_cleanup_free_ void *bytes = NULL;
+	_cleanup_free_ char *bytes = NULL;
 	int r = read_image(t, &bytes);
 	const char *option = NULL;
 
@@ -453,7 +440,7 @@ static uint32_t ms_since_start(pid_t job)
 
 static void resume(struct target *t)
 {
-	_cleanup_free_ void *bytes = NULL;
+	_cleanup_free_ char *bytes = NULL;
 	pid_t job = t->guest->job.root;
 	int r = read_image(t, &bytes);
 
@@ -470,9 +457,8 @@ static void resume(struct target *t)
 static void discarded(struct target *t)
 {
 	_cleanup_inet_sockets_ struct inet_sockets sockets = { 0 };
-	_cleanup_close_ int fd = open_image(t);
 
-	if (fd >= 0 && t->guest && !inet_sockets_list(&sockets, t->guest->job.root))
+	if (has_image(t) && t->guest && !inet_sockets_list(&sockets, t->guest->job.root))
 		inet_sockets_each(&sockets, silence_one, NULL);
 }
 

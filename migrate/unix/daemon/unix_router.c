@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/unix/daemon/unix_router.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -12,6 +11,7 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/log.h"
 #include "common/unix.h"
 #include "migrate/guest/guest.h"
@@ -340,26 +340,23 @@ static bool parse_name(char *text, struct unix_end_name *ret_name)
 
 void unix_router_start(struct service *svc)
 {
+	_cleanup_dir_ DIR *dir = NULL;
 	char path[PATH_MAX];
-	struct dirent *entry;
-	DIR *dir;
 
 	rpc_handle(svc->rpc, MSG_unix_packet, on_packet, svc);
 	rpc_handle(svc->rpc, MSG_unix_absent, on_absent, svc);
 	snprintf(path, sizeof(path), "%s/relays", svc->conf.run_dir);
 	mkdir(path, 0700);
 	dir = opendir(path);
-	if (!dir) {
+	if (!dir)
 		log_warn("migrate", "processes with Unix sockets cannot move: %s: %s", path,
 			 strerror(errno));
-		return;
-	}
-	while ((entry = readdir(dir))) {
+	DIR_FOREACH(dir, entry) {
 		struct unix_end_name name;
 		struct unix_end *end;
 
-		if (parse_name(entry->d_name, &name))
+		snprintf(path, sizeof(path), "%s", entry->d_name);
+		if (parse_name(path, &name))
 			connect_end(svc, &name, &end);
 	}
-	closedir(dir);
 }

@@ -8,18 +8,19 @@
  * The ends wait for the verdict, which names the job and the move. So it needs no state here, and a
  * restarted cfs-migrated can give it too.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/escape.h"
 #include "migrate/unix/daemon/unix_router.h"
-#include "migrate/move/source_internal.h"
-#include "migrate/move/target_internal.h"
+#include "migrate/move/source_state.h"
+#include "migrate/move/target_state.h"
 #include "migrate/plan/plan_relay.h"
 
 struct leaving {
@@ -312,21 +313,16 @@ static int start_job_end(struct target *t, int images, const char *image)
 					       .arg = (uint32_t)t->guest->job.root };
 	struct unix_end_name name = { .moves = t->moves };
 	struct arriving *a = arriving_of(t);
-	uint64_t *relays = reallocarray(a->relays, a->nr_relays + 1, sizeof(*relays));
 	struct unix_end *end;
 	char *rest;
 	int r;
 
-	if (!relays)
-		return -ENOMEM;
-	a->relays = relays;
 	memcpy(name.job, t->id, sizeof(name.job));
 	name.relay = strtoull(image, &rest, 16);
 	if (*rest != '-')
 		return -EBADMSG;
 	name.node = (uint32_t)strtoul(rest + 1, NULL, 10);
-	a->relays[a->nr_relays++] = name.relay;
-	r = unix_end_spawn(t->svc, &name, &end);
+	r = ARRAY_ADD(a->relays, a->nr_relays, name.relay) ?: unix_end_spawn(t->svc, &name, &end);
 	if (!r)
 		r = unix_end_call(end, &request, &images, 1, job_end_started, t);
 	if (!r)
@@ -338,19 +334,16 @@ static int start_job_end(struct target *t, int images, const char *image)
 static int each_image(struct target *t, bool start)
 {
 	const size_t prefix_len = strlen(RELAY_IMAGE_PREFIX);
-	DIR *dir = opendir(t->images_path);
-	const struct dirent *entry;
+	_cleanup_dir_ DIR *dir = opendir(t->images_path);
 	int r = dir ? 0 : -errno, nr = 0;
 
-	while (dir && !r && (entry = readdir(dir))) {
-		if (strncmp(entry->d_name, RELAY_IMAGE_PREFIX, prefix_len) != 0)
+	DIR_FOREACH(dir, entry) {
+		if (r || strncmp(entry->d_name, RELAY_IMAGE_PREFIX, prefix_len) != 0)
 			continue;
 		nr++;
 		if (start)
 			r = start_job_end(t, dirfd(dir), entry->d_name + prefix_len);
 	}
-	if (dir)
-		closedir(dir);
 	return r ? r : nr;
 }
 

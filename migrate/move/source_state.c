@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* How transfers and the source's own steps fail a move, and ask its target. */
+#include "migrate/move/source_state.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include "common/escape.h"
+#include "wire/errors.h"
+
+void source_fail(struct source *s, int error, const char *fmt, ...)
+{
+	va_list ap;
+
+	if (s->error)
+		return;
+	s->error = error;
+	va_start(ap, fmt);
+	vformat_line(s->reason, sizeof(s->reason), fmt, ap);
+	va_end(ap);
+}
+
+void source_take_answer(struct source *s, int status, const char *reason)
+{
+	const char *node = service_node_name(s->svc, s->p.target);
+
+	if (status)
+		source_fail(s, -EHOSTUNREACH, "%s cannot be reached: %s", node,
+			    wire_error_text(status));
+	else if (*reason)
+		source_fail(s, -EOPNOTSUPP, "%s: %s", node, reason);
+}
+
+void source_call(struct source *s, enum msg_type type, const void *req, uint32_t timeout_ms,
+		 rpc_done done)
+{
+	s->pending++;
+	service_call(s->svc, s->p.target, type, req, timeout_ms, done, s);
+}
+
+void *source_state_new(struct source *s, enum transfer_id id, size_t size)
+{
+	s->transfers.state[id] = calloc(1, size);
+	if (!s->transfers.state[id])
+		source_fail(s, -ENOMEM, "out of memory");
+	return s->transfers.state[id];
+}
+
+static void stage_answered(void *s, int status, const void *reason)
+{
+	source_take_answer(s, status, status ? "" : *(const wire_str *)reason);
+	source_stage_release(s);
+}
+
+void source_stage_ask(struct source *s, enum msg_type type, const void *req, uint32_t timeout_ms)
+{
+	assert(msg_info((uint16_t)type)->rep_size == sizeof(wire_str));
+	source_stage_hold(s);
+	service_call(s->svc, s->p.target, type, req, timeout_ms, stage_answered, s);
+}

@@ -5,9 +5,9 @@
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/json.h"
 #include "cli/lib/published.h"
 #include "cli/status/status.h"
-#include "cluster/local/shared.h"
 
 struct options {
 	bool json, check, all;
@@ -70,8 +70,8 @@ static int print_published(const struct options *o)
 		return -1;
 	if (o->all && !o->json && !o->check && json_object_get(report, PUBLISHED_FULL_TABLE))
 		form = PUBLISHED_FULL_TABLE;
-	fputs(shared_text(report, form), stdout);
-	verdict = (int)json_integer_value(json_object_get(report, PUBLISHED_VERDICT));
+	fputs(field_text(report, form), stdout);
+	verdict = (int)field_integer(report, PUBLISHED_VERDICT);
 	json_decref(report);
 	return verdict;
 }

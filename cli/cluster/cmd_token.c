@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* cfs token: makes, lists and revokes the tokens with which machines join. */
 #include <errno.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -11,6 +10,7 @@
 #include "cli/lib/args.h"
 #include "cli/lib/ask.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/json.h"
 #include "cli/lib/units.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
@@ -89,17 +89,12 @@ static int make_token(const struct cli_node *n, uint32_t uses, uint32_t ttl_s, b
 		return 1;
 	}
 	token = uses > 1 ? ((struct msg_token_new_multi_rep *)rep)->token : ((struct msg_token_new_rep *)rep)->token;
-	if (json) {
+	if (json)
 		/* By this machine's date. The cluster counts the time itself, and only while it has a leader. */
-		json_t *j = json_pack("{s:s, s:i, s:I, s:I}", "token", token, "uses", (int)uses, "seconds", (json_int_t)ttl_s,
-				      "expires", (json_int_t)time(NULL) + ttl_s);
-
-		json_dumpf(j, stdout, JSON_INDENT(1));
-		puts("");
-		json_decref(j);
-	} else {
+		cli_print_json(json_pack("{s:s, s:i, s:I, s:I}", "token", token, "uses", (int)uses, "seconds", (json_int_t)ttl_s,
+					 "expires", (json_int_t)time(NULL) + ttl_s));
+	else
 		puts(token);
-	}
 	return 0;
 }
 

@@ -9,6 +9,7 @@
 #include "cli/lib/args.h"
 #include "cli/lib/ask.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/json.h"
 #include "cli/lib/quantity.h"
 #include "cli/lib/units.h"
 #include "cli/status/upgrade_rest.h"
@@ -76,18 +77,13 @@ static int survey(struct upgrade *u)
 	return versions_ask_programs(&u->node, u->config, u->target, &u->versions);
 }
 
-static const char *field(const json_t *obstacle, const char *name)
-{
-	return json_string_value(json_object_get(obstacle, name));
-}
-
 static void print_obstacles(FILE *to, const json_t *obstacles)
 {
 	for (size_t i = 0; i < json_array_size(obstacles); i++) {
 		const json_t *o = json_array_get(obstacles, i);
 
-		fprintf(to, "  %s: %s: %s\n", field(o, "node"), field(o, "problem"),
-			field(o, "remedy"));
+		fprintf(to, "  %s: %s: %s\n", field_text(o, "node"), field_text(o, "problem"),
+			field_text(o, "remedy"));
 	}
 }
 
@@ -181,9 +177,7 @@ static void print_json(const struct upgrade *u)
 				u->raised, "obstacles", u->obstacles);
 
 	upgrade_rest_add_json(&u->rest, all);
-	json_dumpf(all, stdout, JSON_INDENT(1));
-	puts("");
-	json_decref(all);
+	cli_print_json(all);
 }
 
 static void print_words(const struct upgrade *u)

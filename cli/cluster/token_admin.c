@@ -2,12 +2,13 @@
 #include "cli/cluster/token_admin.h"
 
 #include <errno.h>
-#include <jansson.h>
 #include <string.h>
 
 #include "cli/cluster/token_input.h"
 #include "cli/lib/ask.h"
+#include "cli/lib/json.h"
 #include "cli/lib/units.h"
+#include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
 
@@ -44,10 +45,8 @@ int token_list(const struct cli_node *n, bool as_json)
 			printf("%-12s %6u %6u  %s\n", id_of(t, id), uses, t->nr_used,
 			       units_time(seconds, time));
 	}
-	if (as_json) {
-		json_dumpf(list, stdout, JSON_INDENT(1));
-		puts("");
-	}
+	if (as_json)
+		cli_print_json(TAKE_PTR(list));
 	return 0;
 }
 

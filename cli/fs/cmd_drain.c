@@ -130,7 +130,7 @@ static int drain_and_report(struct cli_node *n, const struct args *a)
 	fflush(stdout);
 	dup2(out, STDOUT_FILENO);
 	close(out);
-	fs_print_json(json_pack("{ss sb sb sO sO}", "node", d.node.name, "dry_run", a->dry_run, "ok", !r, "processes", processes,
+	cli_print_json(json_pack("{ss sb sb sO sO}", "node", d.node.name, "dry_run", a->dry_run, "ok", !r, "processes", processes,
 				"unchecked", unchecked));
 	return r;
 }

@@ -212,7 +212,7 @@ static int report(const struct scrubs *s, const struct options *o, struct scrub_
 		status |= *failure || (judges && scrub_result_of(it) != SCRUB_RESULT_CLEAN);
 	}
 	if (o->json)
-		fs_print_json(json_pack("{s:O}", "filesystems", rows));
+		cli_print_json(json_pack("{s:O}", "filesystems", rows));
 	json_decref(rows);
 	return status;
 }

@@ -6,9 +6,9 @@
 #ifndef CFS_CLI_DRAIN_H
 #define CFS_CLI_DRAIN_H
 
-#include <jansson.h>
 #include <string.h>
 
+#include "cli/lib/json.h"
 #include "cli/lib/node.h"
 
 struct drain {
@@ -21,21 +21,9 @@ struct drain {
 	bool lacks_list; /* the drained node is among them */
 };
 
-static inline const char *drain_text(const json_t *object, const char *key)
-{
-	const char *text = json_string_value(json_object_get(object, key));
-
-	return text ? text : "";
-}
-
 static inline uint32_t drain_number(const json_t *object, const char *key)
 {
-	return (uint32_t)json_integer_value(json_object_get(object, key));
-}
-
-static inline bool drain_is(const json_t *object, const char *key, const char *value)
-{
-	return !strcmp(drain_text(object, key), value);
+	return (uint32_t)field_integer(object, key);
 }
 
 /* ---- drain_survey.c ---- */

@@ -67,7 +67,7 @@ static void move_one(struct drain *d, json_t *process, const char *position)
 	node = where(d, pid);
 	/* The least loaded node may lack what the node of the dry run has. */
 	if (!strcmp(node, d->node.name)) {
-		r = move_to(d, pid, drain_text(process, "node"), title, &answer);
+		r = move_to(d, pid, field_text(process, "node"), title, &answer);
 		node = where(d, pid);
 	}
 	if (!r)
@@ -101,7 +101,7 @@ void drain_move(struct drain *d)
 	sigaction(SIGINT, NULL, &before);
 	move_wait_catch_interrupt();
 	json_array_foreach(d->processes, i, process) {
-		if (!drain_is(process, "state", "movable"))
+		if (!field_is(process, "state", "movable"))
 			continue;
 		snprintf(position, sizeof(position), "%zu of %zu", ++done, total);
 		move_one(d, process, position);

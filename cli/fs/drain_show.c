@@ -34,7 +34,7 @@ size_t drain_count(const struct drain *d, const char *state)
 	size_t i, nr = 0;
 
 	json_array_foreach(d->processes, i, process)
-		nr += drain_is(process, "state", state);
+		nr += field_is(process, "state", state);
 	return nr;
 }
 
@@ -43,7 +43,7 @@ void drain_show_name(const json_t *process)
 	const uint32_t uid = drain_number(process, "uid");
 	const struct passwd *user = getpwuid(uid);
 
-	printf("  %u (%s, ", drain_number(process, "pid"), drain_text(process, "command"));
+	printf("  %u (%s, ", drain_number(process, "pid"), field_text(process, "command"));
 	if (user)
 		printf("%s)", ESCAPED_PATH(user->pw_name));
 	else
@@ -52,7 +52,7 @@ void drain_show_name(const json_t *process)
 
 static bool fits(const json_t *object, const char *key, const char *value)
 {
-	return !value || drain_is(object, key, value);
+	return !value || field_is(object, key, value);
 }
 
 static const struct effect *effect_of(const json_t *process, const json_t *dependency)
@@ -69,19 +69,19 @@ static const struct effect *effect_of(const json_t *process, const json_t *depen
 static void show_effect(const json_t *process, const json_t *depends, size_t first)
 {
 	const struct effect *effect = effect_of(process, json_array_get(depends, first));
-	const char *kind = drain_text(json_array_get(depends, first), "kind");
+	const char *kind = field_text(json_array_get(depends, first), "kind");
 	const json_t *one;
 	size_t i, nr = 0;
 
 	json_array_foreach(depends, i, one) {
-		if (!drain_is(one, "kind", kind) || effect_of(process, one) != effect)
+		if (!field_is(one, "kind", kind) || effect_of(process, one) != effect)
 			continue;
 		if (i < first)
 			return;
 		if (!nr)
-			printf("    %s (%s", kind, drain_text(one, "detail"));
+			printf("    %s (%s", kind, field_text(one, "detail"));
 		else if (nr <= DETAILS_MAX)
-			printf(", %s", nr < DETAILS_MAX ? drain_text(one, "detail") : "...");
+			printf(", %s", nr < DETAILS_MAX ? field_text(one, "detail") : "...");
 		nr++;
 	}
 	printf("): %s\n", effect->text);
@@ -94,8 +94,8 @@ static enum dependence dependence_of(const json_t *process, bool with_away)
 	const json_t *depends = json_object_get(process, "depends"), *one;
 	size_t i;
 
-	if (!drain_is(process, "state", "movable") &&
-	    !(with_away && drain_is(process, "state", "away")))
+	if (!field_is(process, "state", "movable") &&
+	    !(with_away && field_is(process, "state", "away")))
 		return INDEPENDENT;
 	json_array_foreach(depends, i, one)
 		if (!effect_of(process, one)->is_harmless)
@@ -136,8 +136,8 @@ void drain_show_dependents(const struct drain *d, bool with_away)
 			printf("%s: warning: these jobs still depend on it. If it stops:\n",
 			       d->node.name);
 		drain_show_name(process);
-		if (drain_is(process, "state", "away"))
-			printf(" on %s\n", drain_text(process, "node"));
+		if (field_is(process, "state", "away"))
+			printf(" on %s\n", field_text(process, "node"));
 		else
 			printf(" after its move\n");
 		for (size_t k = 0; k < json_array_size(depends); k++)
@@ -153,7 +153,7 @@ static void show_all(const struct drain *d, const char *state, const char *headi
 	if (drain_count(d, state))
 		printf("%s: %s (%zu):\n", d->node.name, heading, drain_count(d, state));
 	json_array_foreach(d->processes, i, process) {
-		if (!drain_is(process, "state", state))
+		if (!field_is(process, "state", state))
 			continue;
 		drain_show_name(process);
 		json_array_foreach(json_object_get(process, "reasons"), k, reason)

@@ -202,7 +202,7 @@ static void judge(struct drain *d, json_t *process)
 	json_object_set_new(process, "depends", json_array());
 	if (runs_this_command(d, drain_number(process, "pid")))
 		drain_set_state(process, "stays", here, "it runs this command");
-	else if (drain_is(process, "kind", "other"))
+	else if (field_is(process, "kind", "other"))
 		drain_set_state(process, "stays", here,
 				"it is no job, and not marked for balancing: cfs migrate moves it");
 	else if (!d->takes_processes)
@@ -220,7 +220,7 @@ static bool visit(struct drain *d, const json_t *list, json_t *process)
 	json_t *parent, *known;
 
 	if (json_object_get(process, "state"))
-		return drain_is(process, "state", "movable");
+		return field_is(process, "state", "movable");
 	drain_set_state(process, "stays", d->node.name, "");
 	parent = find(list, drain_number(process, "parent"));
 	if (parent && visit(d, list, parent)) {
@@ -228,14 +228,14 @@ static bool visit(struct drain *d, const json_t *list, json_t *process)
 		return true;
 	}
 	known = find(d->processes, drain_number(process, "pid"));
-	if (known && drain_is(known, "state", "stays"))
+	if (known && field_is(known, "state", "stays"))
 		return false;
 	judge(d, process);
 	if (known)
 		json_object_update(known, process);
 	else
 		json_array_append(d->processes, process);
-	return drain_is(process, "state", "movable");
+	return field_is(process, "state", "movable");
 }
 
 size_t drain_survey_node(struct drain *d)
@@ -252,7 +252,7 @@ size_t drain_survey_node(struct drain *d)
 		list = list_processes(d, &d->node);
 	d->lacks_list = !list;
 	json_array_foreach(d->processes, i, process)
-		if (list && drain_is(process, "node", d->node.name) &&
+		if (list && field_is(process, "node", d->node.name) &&
 		    !find(list, drain_number(process, "pid")))
 			drain_set_state(process, "ended", d->node.name, "");
 	json_array_foreach(list, i, process)

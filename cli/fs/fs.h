@@ -3,9 +3,8 @@
 #ifndef CFS_CLI_FS_H
 #define CFS_CLI_FS_H
 
-#include <jansson.h>
-
 #include "cli/lib/ask.h"
+#include "cli/lib/json.h"
 #include "cluster/lease/balance.h"
 #include "cluster/lease/placement.h"
 
@@ -95,7 +94,5 @@ int fs_use_node(const char *verb, struct cli_node *n, const char *node, enum nod
 int fs_wait_drained(struct cli_node *n, const struct config_node *node, uint64_t limit_s);
 /* Says what a drain would do with the replicas of NODE. */
 int fs_check_drain(const struct cli_node *n, const struct config_node *node);
-/* Prints O, and frees it. */
-void fs_print_json(json_t *o);
 
 #endif

@@ -117,10 +117,3 @@ void fs_pause(void)
 {
 	nanosleep(&(struct timespec){ 0, FS_LOOK_MS * 1000000L }, NULL);
 }
-
-void fs_print_json(json_t *o)
-{
-	json_dumpf(o, stdout, JSON_INDENT(1));
-	puts("");
-	json_decref(o);
-}

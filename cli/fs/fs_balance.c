@@ -55,7 +55,7 @@ static void print_json(const struct cli_node *n, const struct plan *p)
 		json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "filesystem", config_fs_by_id(n->config, m->fs)->name, "moves",
 						      what_moves(m), "from", fs_node_name(n, m->from), "to", fs_node_name(n, m->to), "by", whys[m->why],
 						      "reason", m->reason));
-	fs_print_json(list);
+	cli_print_json(list);
 }
 
 static void print_words(const struct cli_node *n, const struct plan *p, bool applies)
@@ -123,7 +123,7 @@ int fs_policy(struct cli_node *n, const struct fs_args *a)
 	if (r < 0)
 		cli_explain("fs", n, r);
 	else if (a->json)
-		fs_print_json(json_pack("{s:s}", "policy", is_auto ? "auto" : "manual"));
+		cli_print_json(json_pack("{s:s}", "policy", is_auto ? "auto" : "manual"));
 	else if (is_auto)
 		printf("auto: the cluster makes a move once cfs fs balance has proposed it for a minute, unless a replica is missing\n");
 	else

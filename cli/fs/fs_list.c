@@ -182,7 +182,7 @@ static void print_list(json_t *rows, bool as_json)
 		width = len > width ? len : width;
 	}
 	if (as_json) {
-		fs_print_json(rows);
+		cli_print_json(rows);
 		return;
 	}
 	printf("%-*s %-20s " COLUMNS "\n", (int)width, "NAME", "PATH", "SERVER", "COPIES", "IN-SYNC", "ACK", "USED", "FILES");
@@ -325,7 +325,7 @@ int fs_show(struct cli_node *n, const struct fs_args *a)
 		return 1;
 	fs_ask_usages(n, &all);
 	if (a->json)
-		fs_print_json(add_path(fs_json(n, &all, shared, fs)));
+		cli_print_json(add_path(fs_json(n, &all, shared, fs)));
 	else
 		show_words(n, &all, fs);
 	json_decref(shared);

@@ -28,9 +28,9 @@ static void show(const struct config *c, uint32_t seconds, bool as_json)
 	char buf[UNITS_LEN];
 
 	if (as_json)
-		fs_print_json(json_pack("{so}", "rebuild_after_seconds",
-					seconds == CONFIG_REBUILD_NEVER ? json_null() :
-									  json_integer(seconds)));
+		cli_print_json(json_pack("{so}", "rebuild_after_seconds",
+					 seconds == CONFIG_REBUILD_NEVER ? json_null() :
+									   json_integer(seconds)));
 	else if (c->level < CONFIG_REBUILD_LEVEL)
 		printf("never: the cluster rebuilds replicas by itself only after cfs upgrade\n");
 	else if (seconds == CONFIG_REBUILD_NEVER)

@@ -171,15 +171,3 @@ json_t *cluster_proc_find_node(const char *program, json_t *members, const char 
 	print_error("%s: %s\n", program, node_name_explain(&c, wanted, why));
 	return NULL;
 }
-
-const char *field_text(const json_t *object, const char *name)
-{
-	const char *text = json_string_value(json_object_get(object, name));
-
-	return text ? text : "";
-}
-
-double field_number(const json_t *object, const char *name)
-{
-	return json_number_value(json_object_get(object, name));
-}

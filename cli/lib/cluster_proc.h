@@ -3,9 +3,10 @@
 #ifndef CFS_CLI_CLUSTER_PROC_H
 #define CFS_CLI_CLUSTER_PROC_H
 
-#include <jansson.h>
 #include <stddef.h>
 #include <stdint.h>
+
+#include "cli/lib/json.h"
 
 /* Returns an O_PATH descriptor of the directory, -ENODEV if it is not mounted, or -errno. */
 int cluster_proc_open(void);
@@ -30,9 +31,5 @@ int cluster_proc_loads(int proc, json_t **ret_nodes);
 int cluster_proc_summary(int proc, json_t **ret_nodes);
 /* The one of MEMBERS that a user means by WORD; or NULL, after "PROGRAM: reason" on stderr. */
 json_t *cluster_proc_find_node(const char *program, json_t *members, const char *word);
-
-/* A missing field is "" or 0. */
-const char *field_text(const json_t *object, const char *name);
-double field_number(const json_t *object, const char *name);
 
 #endif

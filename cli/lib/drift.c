@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/lib/json.h"
 #include "cli/lib/reach.h"
 #include "cluster/local/shared.h"
 #include "common/by_id.h"
@@ -13,11 +14,6 @@
 enum { ASK_MS = 3000 };
 
 /* ---- judging ---- */
-
-static bool is_in_state(const json_t *node, const char *state)
-{
-	return !strcmp(shared_text(node, "state"), state);
-}
 
 /* Appends to BUF the options of A that B lacks. Returns whether there are any. */
 static bool lacks(const char *a, const char *b, char *buf, size_t size)
@@ -56,7 +52,7 @@ static const char *most_common(json_t *nodes)
 	json_object_foreach (nodes, name, node) {
 		json_t *differs;
 
-		if (!is_in_state(node, SHARED_MOUNTED))
+		if (!field_is(node, "state", SHARED_MOUNTED))
 			continue;
 		if (!lead)
 			best = name;
@@ -70,9 +66,9 @@ static const char *most_common(json_t *nodes)
 static json_t *trouble(const json_t *node)
 {
 	const char *why = shared_text(node, "why");
-	const char *what = is_in_state(node, SHARED_FAILED)   ? "not mounted" :
-			   is_in_state(node, SHARED_MOUNTING) ? "not mounted yet" :
-			   is_in_state(node, SHARED_HANGS)    ? "mounted, but not usable" :
+	const char *what = field_is(node, "state", SHARED_FAILED)   ? "not mounted" :
+			   field_is(node, "state", SHARED_MOUNTING) ? "not mounted yet" :
+			   field_is(node, "state", SHARED_HANGS)    ? "mounted, but not usable" :
 								"not known";
 
 	return json_sprintf("%s%s%s", what, *why ? ": " : "", why);
@@ -85,7 +81,7 @@ void drift_judge(json_t *nodes)
 
 	json_object_foreach (nodes, name, node)
 		json_object_set_new(node, "drift",
-				    is_in_state(node, SHARED_MOUNTED) ? difference(node, json_object_get(nodes, common), common) : trouble(node));
+				    field_is(node, "state", SHARED_MOUNTED) ? difference(node, json_object_get(nodes, common), common) : trouble(node));
 }
 
 size_t drift_count(const json_t *shared, const char *state)
@@ -95,13 +91,13 @@ size_t drift_count(const json_t *shared, const char *state)
 	size_t nr = 0;
 
 	json_object_foreach (json_object_get(shared, "nodes"), name, node)
-		nr += is_in_state(node, state);
+		nr += field_is(node, "state", state);
 	return nr;
 }
 
 static json_t *public_state(const json_t *node)
 {
-	const char *drift = is_in_state(node, SHARED_MOUNTED) ? "differs from the other nodes; root sees how" : "not usable; root sees why";
+	const char *drift = field_is(node, "state", SHARED_MOUNTED) ? "differs from the other nodes; root sees how" : "not usable; root sees why";
 
 	return json_pack("{s:s, s:s*}", "state", shared_text(node, "state"), "drift", *shared_text(node, "drift") ? drift : NULL);
 }

@@ -10,8 +10,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "cli/lib/json.h"
 #include "cluster/identity/state_dir.h"
-#include "cluster/local/shared.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/unix.h"
@@ -92,8 +92,8 @@ json_t *published_fetch(const char *verb)
 
 	if (json_is_integer(json_object_get(report, PUBLISHED_VERDICT)))
 		return report;
-	if (*shared_text(report, PUBLISHED_ERROR))
-		print_error("cfs %s: %s\n", verb, shared_text(report, PUBLISHED_ERROR));
+	if (*field_text(report, PUBLISHED_ERROR))
+		print_error("cfs %s: %s\n", verb, field_text(report, PUBLISHED_ERROR));
 	else
 		explain(verb, fd < 0 ? fd : -ENODATA);
 	json_decref(report);

@@ -6,9 +6,9 @@
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/json.h"
 #include "cli/monitor/doctor.h"
 #include "cluster/config/tree_shape.h"
-#include "cluster/local/shared.h"
 #include "common/escape.h"
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -29,20 +29,16 @@ static int count(const struct doctor *d, enum doctor_result result)
 	int nr = 0;
 
 	json_array_foreach(d->findings, i, finding)
-		nr += strcmp(shared_text(finding, "result"), doctor_result_name(result)) == 0;
+		nr += field_is(finding, "result", doctor_result_name(result));
 	return nr;
 }
 
 static void print_json(const struct doctor *d)
 {
-	json_t *all = json_pack("{s:s, s:i, s:i, s:i, s:O}", "cluster", d->status->config->name,
-				"problems", count(d, DOCTOR_PROBLEM), "warnings",
-				count(d, DOCTOR_WARNING), "not_checked", count(d, DOCTOR_UNCHECKED),
-				"findings", d->findings);
-
-	json_dumpf(all, stdout, JSON_INDENT(1));
-	puts("");
-	json_decref(all);
+	cli_print_json(json_pack("{s:s, s:i, s:i, s:i, s:O}", "cluster", d->status->config->name,
+				 "problems", count(d, DOCTOR_PROBLEM), "warnings",
+				 count(d, DOCTOR_WARNING), "not_checked",
+				 count(d, DOCTOR_UNCHECKED), "findings", d->findings));
 }
 
 /* Findings in a row that have the same remedy show it once, after the last of them. */
@@ -55,11 +51,11 @@ static void print_table(const struct doctor *d)
 
 	printf("%-9s %-12s %s\n", "CHECK", "RESULT", "FINDING");
 	json_array_foreach(shown, i, finding) {
-		const char *remedy = shared_text(finding, "remedy");
-		const char *next = shared_text(json_array_get(shown, i + 1), "remedy");
+		const char *remedy = field_text(finding, "remedy");
+		const char *next = field_text(json_array_get(shown, i + 1), "remedy");
 
-		printf("%-9s %-12s %s\n", shared_text(finding, "check"),
-		       shared_text(finding, "result"), ESCAPED_PATH(shared_text(finding, "text")));
+		printf("%-9s %-12s %s\n", field_text(finding, "check"),
+		       field_text(finding, "result"), ESCAPED_PATH(field_text(finding, "text")));
 		if (*remedy && strcmp(remedy, next) != 0)
 			printf("%-22s Remedy: %s\n", "", remedy);
 	}

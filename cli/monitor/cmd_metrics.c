@@ -5,10 +5,10 @@
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/json.h"
 #include "cli/lib/published.h"
 #include "cli/monitor/exporter.h"
 #include "cli/monitor/metrics.h"
-#include "cluster/local/shared.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 
@@ -102,7 +102,7 @@ static bool write_published(FILE *out)
 
 	if (!report)
 		return false;
-	fputs(shared_text(report, PUBLISHED_METRICS), out);
+	fputs(field_text(report, PUBLISHED_METRICS), out);
 	json_decref(report);
 	return true;
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/lib/json.h"
 #include "cli/monitor/doctor.h"
 
 /* The ids that useradd gives to people. Packages take lower ones, in the order of installation. */
@@ -55,7 +56,7 @@ static void compare_name(const struct comparison *c, size_t node, const char *na
 {
 	const json_t *first = json_object_get(c->node_of_name, name);
 	size_t other = (size_t)json_integer_value(first);
-	json_int_t other_id = json_integer_value(json_object_get(accounts_at(c, other), name));
+	json_int_t other_id = field_integer(accounts_at(c, other), name);
 
 	if (!first)
 		json_object_set_new(c->node_of_name, name, json_integer((json_int_t)node));
@@ -79,7 +80,7 @@ static void compare_id(const struct comparison *c, size_t node, const char *name
 		return;
 	}
 	/* Two names of one id on the same node are aliases. */
-	if (json_integer_value(json_object_get(accounts_at(c, node), other_name)) != id)
+	if (field_integer(accounts_at(c, node), other_name) != id)
 		report(c, DOCTOR_PROBLEM, name_at(c, node),
 		       json_sprintf("%s id %lld is %s on %s, but %s on %s", c->kind->noun, id, name,
 				    name_at(c, node), other_name, name_at(c, (size_t)other)));

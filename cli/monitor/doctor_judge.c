@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/lib/json.h"
 #include "cli/lib/units.h"
 #include "cli/monitor/doctor.h"
-#include "cluster/local/shared.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 
@@ -33,11 +33,6 @@ static const char *name_at(const struct doctor *d, size_t node)
 	return d->status->config->nodes[node].name;
 }
 
-static json_int_t number(const json_t *object, const char *key)
-{
-	return json_integer_value(json_object_get(object, key));
-}
-
 /* ---- the cluster, and the nodes that sent no facts ---- */
 
 static const char *remedy_for(const char *kind)
@@ -57,7 +52,7 @@ static void check_cluster(struct doctor *d)
 	size_t i;
 
 	json_array_foreach(d->status->problems, i, problem) {
-		const char *kind = shared_text(problem, "kind");
+		const char *kind = field_text(problem, "kind");
 
 		/* These have checks of their own. */
 		if (strcmp(kind, "unreachable") != 0 && strcmp(kind, "disk_full") != 0 &&
@@ -209,10 +204,10 @@ static void check_versions(struct doctor *d)
 	size_t nr_nodes = d->status->config->nr_nodes, before = json_array_size(d->findings);
 
 	for (size_t i = 0; i < nr_nodes; i++)
-		if (strverscmp(shared_text(d->nodes[i].facts, "version"), newest) > 0)
-			newest = shared_text(d->nodes[i].facts, "version");
+		if (strverscmp(field_text(d->nodes[i].facts, "version"), newest) > 0)
+			newest = field_text(d->nodes[i].facts, "version");
 	for (size_t i = 0; i < nr_nodes; i++) {
-		const char *version = shared_text(d->nodes[i].facts, "version");
+		const char *version = field_text(d->nodes[i].facts, "version");
 
 		if (d->nodes[i].facts ? strcmp(version, newest) == 0 : d->nodes[i].error != -ENOSYS)
 			continue;
@@ -247,10 +242,10 @@ static void check_level(struct doctor *d)
 			remedy);
 	json_array_foreach(rest->mounts, i, mount)
 		doctor_report(
-			d, DOCTOR_WARNING, shared_text(mount, "node"),
+			d, DOCTOR_WARNING, field_text(mount, "node"),
 			json_sprintf("the mount %s on %s was made before the level was raised, "
 				     "and does not evaluate ACLs",
-				     shared_text(mount, "path"), shared_text(mount, "node")),
+				     field_text(mount, "path"), field_text(mount, "node")),
 			"Unmount it, and mount it again.");
 }
 
@@ -319,22 +314,22 @@ static void check_release(struct doctor *d, const char *name, const char *releas
 
 static void check_kernel(struct doctor *d, const char *name, const json_t *facts)
 {
-	check_release(d, name, shared_text(facts, "kernel"));
+	check_release(d, name, field_text(facts, "kernel"));
 	for (size_t i = 0; i < ARRAY_LEN(features); i++)
 		if (json_is_false(json_object_get(facts, features[i].key)))
 			doctor_report(d, features[i].result, name,
 				      json_sprintf("%s lacks %s", name, features[i].lack),
 				      features[i].remedy);
 	for (size_t i = 0; i < ARRAY_LEN(capabilities); i++)
-		if (!((uint64_t)number(facts, "capabilities") >> capabilities[i].bit & 1))
+		if (!(field_count(facts, "capabilities") >> capabilities[i].bit & 1))
 			doctor_report(
 				d, capabilities[i].result, name,
 				json_sprintf("cfsd on %s lacks %s", name, capabilities[i].lack),
 				"Run cfsd as root, and give its container or unit the capability.");
-	if (*shared_text(facts, "criu_problem"))
+	if (*field_text(facts, "criu_problem"))
 		doctor_report(d, DOCTOR_WARNING, name,
 			      json_sprintf("no process can move from or to %s: %s", name,
-					   shared_text(facts, "criu_problem")),
+					   field_text(facts, "criu_problem")),
 			      "Install the package of CFS there again, or run install-deps.");
 }
 
@@ -363,27 +358,29 @@ static enum doctor_result judge_free(json_int_t available, json_int_t total)
 
 static void check_disk(struct doctor *d, const char *name, const json_t *disk)
 {
-	enum doctor_result space = judge_free(number(disk, "free"), number(disk, "size"));
-	enum doctor_result inodes = judge_free(number(disk, "free_inodes"), number(disk, "inodes"));
-	const char *dir = shared_text(disk, "dir");
+	enum doctor_result space = judge_free(field_integer(disk, "free"),
+					      field_integer(disk, "size"));
+	enum doctor_result inodes = judge_free(field_integer(disk, "free_inodes"),
+					       field_integer(disk, "inodes"));
+	const char *dir = field_text(disk, "dir");
 	char a[UNITS_LEN], b[UNITS_LEN];
 
-	if (*shared_text(disk, "error"))
+	if (*field_text(disk, "error"))
 		doctor_report(d, DOCTOR_PROBLEM, name,
 			      json_sprintf("%s on %s cannot be examined: %s", dir, name,
-					   shared_text(disk, "error")),
+					   field_text(disk, "error")),
 			      "Read the kernel's log there; the disk may have failed.");
 	if (space != DOCTOR_OK)
 		doctor_report(d, space, name,
 			      json_sprintf("%s on %s has %s of %s free", dir, name,
-					   units_size((uint64_t)number(disk, "free"), a),
-					   units_size((uint64_t)number(disk, "size"), b)),
+					   units_size(field_count(disk, "free"), a),
+					   units_size(field_count(disk, "size"), b)),
 			      DISK_REMEDY);
 	if (inodes != DOCTOR_OK)
 		doctor_report(d, inodes, name,
 			      json_sprintf("%s on %s has %s of %s inodes free", dir, name,
-					   units_count((uint64_t)number(disk, "free_inodes"), a),
-					   units_count((uint64_t)number(disk, "inodes"), b)),
+					   units_count(field_count(disk, "free_inodes"), a),
+					   units_count(field_count(disk, "inodes"), b)),
 			      DISK_REMEDY);
 }
 

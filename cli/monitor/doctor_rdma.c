@@ -1,21 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The check "rdma" of cfs doctor. TCP is no fault where a node has no device, or RDMA is off. */
-#include <string.h>
 
+#include "cli/lib/json.h"
 #include "cli/status/transports.h"
 #include "cli/lib/units.h"
 #include "cli/monitor/doctor.h"
-#include "cluster/local/shared.h"
 #include "wire/rdma_mode.h"
 
 static bool has_obstacle(const json_t *row, enum rdma_obstacle obstacle)
 {
-	return strcmp(shared_text(row, "obstacle"), rdma_obstacle_name(obstacle)) == 0;
+	return field_is(row, "obstacle", rdma_obstacle_name(obstacle));
 }
 
 static enum doctor_result judge(const json_t *row, bool is_required)
 {
-	if (!*shared_text(row, "obstacle"))
+	if (!*field_text(row, "obstacle"))
 		return DOCTOR_OK;
 	/* This may be a command or a relayed connection, which never use RDMA. */
 	if (has_obstacle(row, RDMA_NOT_OFFERED))
@@ -34,32 +33,32 @@ static void report(struct doctor *d, const json_t *row, bool is_required, const 
 	enum doctor_result result = judge(row, is_required);
 
 	doctor_report(d, result, node, text,
-		      result == DOCTOR_OK ? NULL : shared_text(row, "remedy"));
+		      result == DOCTOR_OK ? NULL : field_text(row, "remedy"));
 }
 
 static void check_node(struct doctor *d, const json_t *node)
 {
-	const char *name = shared_text(node, "name"), *cause = shared_text(node, "cause");
-	bool is_required = strcmp(shared_text(node, "mode"), rdma_mode_name(RDMA_REQUIRE)) == 0;
+	const char *name = field_text(node, "name"), *cause = field_text(node, "cause");
+	bool is_required = field_is(node, "mode", rdma_mode_name(RDMA_REQUIRE));
 
 	report(d, node, is_required, name,
 	       *cause ? json_sprintf("%s uses TCP%s: %s", name,
 				     is_required ? ", although it requires RDMA" : "", cause) :
-			json_sprintf("%s has the device %s", name, shared_text(node, "device")));
+			json_sprintf("%s has the device %s", name, field_text(node, "device")));
 }
 
 static void check_link(struct doctor *d, const json_t *link)
 {
-	const char *cause = shared_text(link, "cause"), *node = shared_text(link, "obstacle_node");
+	const char *cause = field_text(link, "cause"), *node = field_text(link, "obstacle_node");
 	bool is_required = json_is_true(json_object_get(link, "required"));
 	char rdma[UNITS_LEN], tcp[UNITS_LEN];
 
-	report(d, link, is_required, *node ? node : shared_text(link, "to"),
+	report(d, link, is_required, *node ? node : field_text(link, "to"),
 	       json_sprintf("%s to %s, %s: %s (%s by RDMA, %s by TCP)%s%s%s%s%s",
-			    shared_text(link, "from"), shared_text(link, "to"),
-			    shared_text(link, "kind"), shared_text(link, "transport"),
-			    units_size(transports_count(link, "rdma_bytes"), rdma),
-			    units_size(transports_count(link, "tcp_bytes"), tcp),
+			    field_text(link, "from"), field_text(link, "to"),
+			    field_text(link, "kind"), field_text(link, "transport"),
+			    units_size(field_count(link, "rdma_bytes"), rdma),
+			    units_size(field_count(link, "tcp_bytes"), tcp),
 			    *cause && is_required ? ", although RDMA is required" : "",
 			    *cause ? ": " : "", cause, *node ? " on " : "", node));
 }

@@ -3,8 +3,8 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "cli/lib/json.h"
 #include "cli/monitor/doctor.h"
-#include "cluster/local/shared.h"
 #include "common/cleanup.h"
 
 enum { SHOWN_MAX = 3 };
@@ -12,7 +12,7 @@ enum { SHOWN_MAX = 3 };
 /* Returns the text without its digits and without the name of its node; free() it. */
 static char *pattern_of(const json_t *finding)
 {
-	const char *node = shared_text(finding, "node"), *text = shared_text(finding, "text");
+	const char *node = field_text(finding, "node"), *text = field_text(finding, "text");
 	const size_t len = strlen(node);
 	char *pattern = calloc(strlen(text) + 1, 1), *end = pattern;
 
@@ -30,14 +30,11 @@ static char *pattern_of(const json_t *finding)
 static void add_to_group(json_t *groups, json_t *finding)
 {
 	_cleanup_free_ char *pattern = pattern_of(finding);
-	json_auto_t *joined = json_sprintf("%s %s %s", shared_text(finding, "check"),
-					   shared_text(finding, "result"),
-					   pattern ?: shared_text(finding, "text"));
-	const char *key = json_string_value(joined) ?: "";
+	json_auto_t *joined = json_sprintf("%s %s %s", field_text(finding, "check"),
+					   field_text(finding, "result"),
+					   pattern ?: field_text(finding, "text"));
 
-	if (!json_object_get(groups, key))
-		json_object_set_new(groups, key, json_array());
-	json_array_append(json_object_get(groups, key), finding);
+	field_append(groups, json_string_value(joined) ?: "", finding);
 }
 
 static void add_group(json_t *summary, json_t *group)

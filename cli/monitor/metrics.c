@@ -5,8 +5,8 @@
 
 #include <inttypes.h>
 
+#include "cli/lib/json.h"
 #include "cli/status/transports.h"
-#include "cluster/local/shared.h"
 #include "common/bytes.h"
 
 struct writer {
@@ -191,8 +191,7 @@ static void write_external(struct writer *w)
 	      "1 if an external filesystem is missing on the node, or differs from the others.");
 	json_object_foreach(w->s->shared, fs, shared) {
 		json_object_foreach(json_object_get(shared, "nodes"), node, state)
-			SAMPLE(w, *shared_text(state, "drift") != 0, "filesystem", fs, "node",
-			       node);
+			SAMPLE(w, *field_text(state, "drift") != 0, "filesystem", fs, "node", node);
 	}
 }
 
@@ -310,8 +309,8 @@ static void write_scrubs(struct writer *w)
 static void write_link_sample(const struct writer *w, uint64_t value, const json_t *link,
 			      const char *transport)
 {
-	SAMPLE(w, value, "from", shared_text(link, "from"), "to", shared_text(link, "to"), "kind",
-	       shared_text(link, "kind"), transport ? "transport" : NULL, transport);
+	SAMPLE(w, value, "from", field_text(link, "from"), "to", field_text(link, "to"), "kind",
+	       field_text(link, "kind"), transport ? "transport" : NULL, transport);
 }
 
 static void write_transports(struct writer *w)
@@ -325,22 +324,22 @@ static void write_transports(struct writer *w)
 	SAMPLE(w, w->s->health.nr_left_out, NULL);
 	begin(w, "cfs_node_rdma_usable", "1 if cfsd on the node can use an RDMA device.");
 	json_array_foreach(json_object_get(w->s->transports, "nodes"), i, row)
-		SAMPLE(w, !*shared_text(row, "obstacle"), "node", shared_text(row, "name"));
+		SAMPLE(w, !*field_text(row, "obstacle"), "node", field_text(row, "name"));
 	begin(w, "cfs_link_connections", "Open connections that have carried bulk data.");
 	json_array_foreach(links, i, row) {
-		uint64_t on_rdma = transports_count(row, "rdma_connections");
+		uint64_t on_rdma = field_count(row, "rdma_connections");
 
 		write_link_sample(w, on_rdma, row, "rdma");
-		write_link_sample(w, transports_count(row, "connections") - on_rdma, row, "tcp");
+		write_link_sample(w, field_count(row, "connections") - on_rdma, row, "tcp");
 	}
 	begin(w, "cfs_link_bytes_total", "Bytes of such connections, in both directions.");
 	json_array_foreach(links, i, row) {
-		write_link_sample(w, transports_count(row, "rdma_bytes"), row, "rdma");
-		write_link_sample(w, transports_count(row, "tcp_bytes"), row, "tcp");
+		write_link_sample(w, field_count(row, "rdma_bytes"), row, "rdma");
+		write_link_sample(w, field_count(row, "tcp_bytes"), row, "tcp");
 	}
 	begin(w, "cfs_link_rdma_fallbacks_total", "Times that a connection fell back to TCP.");
 	json_array_foreach(links, i, row)
-		write_link_sample(w, transports_count(row, "fallbacks"), row, NULL);
+		write_link_sample(w, field_count(row, "fallbacks"), row, NULL);
 }
 
 /* ---- the cluster ---- */

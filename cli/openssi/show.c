@@ -43,8 +43,7 @@ static int print_json(json_t *nodes)
 
 	json_object_foreach(nodes, name, node)
 		json_array_append(array, node);
-	return json_dumpf(array, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(12)) < 0 ||
-	       puts("") < 0;
+	return !cli_print_json_as(array, JSON_INDENT(2) | JSON_REAL_PRECISION(12));
 }
 
 int openssi_fastnode(const struct request *rq)

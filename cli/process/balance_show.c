@@ -39,8 +39,7 @@ static char *next_line(char **rest)
 
 static void print_json(json_t *all)
 {
-	json_dumpf(all, stdout, JSON_INDENT(2) | JSON_REAL_PRECISION(10));
-	putchar('\n');
+	cli_print_json_as(all, JSON_INDENT(2) | JSON_REAL_PRECISION(10));
 	json_decref(all);
 }
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* cfs errors: shows the file cluster/errors of each mount. */
 #include <errno.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/json.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
@@ -33,11 +33,6 @@ static json_t *string_of(struct text t)
 	return copy ? json_string(ESCAPED_PATH(copy)) : NULL;
 }
 
-static json_int_t time_of(const json_t *error)
-{
-	return json_integer_value(json_object_get(error, "time"));
-}
-
 /* Adds LINE, "TIME FILE REASON", to ERRORS, which are sorted by time. */
 static void add_line(json_t *errors, struct text line)
 {
@@ -47,7 +42,7 @@ static void add_line(json_t *errors, struct text line)
 
 	if (!text_word(&line, &word) || !text_i64(word, &when) || !text_word(&line, &file))
 		return;
-	while (at && time_of(json_array_get(errors, at - 1)) > when)
+	while (at && field_integer(json_array_get(errors, at - 1), "time") > when)
 		at--;
 	json_array_insert_new(errors, at,
 			      json_pack("{sI so so}", "time", (json_int_t)when, "file",
@@ -103,14 +98,13 @@ static void print_lines(const json_t *errors)
 		puts("No failed write to a control file is recorded for you on this node.");
 	for (size_t i = 0; i < json_array_size(errors); i++) {
 		const json_t *e = json_array_get(errors, i);
-		time_t when = (time_t)time_of(e);
+		time_t when = (time_t)field_integer(e, "time");
 		char clock[32] = "";
 		struct tm tm;
 
 		if (localtime_r(&when, &tm))
 			strftime(clock, sizeof(clock), "%T", &tm);
-		printf("%s %s: %s\n", clock, json_string_value(json_object_get(e, "file")),
-		       json_string_value(json_object_get(e, "reason")));
+		printf("%s %s: %s\n", clock, field_text(e, "file"), field_text(e, "reason"));
 	}
 }
 
@@ -133,7 +127,7 @@ int cmd_errors(int argc, char **argv)
 		{ 0 },
 	};
 	bool json = false;
-	json_t *errors;
+	json_auto_t *errors = json_array();
 	int r;
 
 	cli_parse(argc, argv, options, parse, "",
@@ -141,16 +135,12 @@ int cmd_errors(int argc, char **argv)
 		  "on this node within the last hour.\vThe newest failure comes last. More: "
 		  "cfs-errors(1).",
 		  &json);
-	errors = json_array();
 	r = errors ? read_mounts(errors) : -ENOMEM;
-	if (r < 0) {
+	if (r < 0)
 		explain(r);
-	} else if (json) {
-		json_dumpf(errors, stdout, JSON_INDENT(2));
-		putchar('\n');
-	} else {
+	else if (json)
+		cli_print_json_as(errors, JSON_INDENT(2));
+	else
 		print_lines(errors);
-	}
-	json_decref(errors);
 	return r < 0;
 }

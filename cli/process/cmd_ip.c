@@ -2,7 +2,6 @@
 /* cfs ip: the address ranges for cfs run --ip, and the jobs that have an address. */
 #include <errno.h>
 #include <grp.h>
-#include <jansson.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +10,7 @@
 #include "cli/lib/args.h"
 #include "cli/lib/ask.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/json.h"
 #include "cluster/config/config_address.h"
 #include "common/escape.h"
 
@@ -205,9 +205,7 @@ static void list_json(const struct config *c)
 						k->cpid ? json_integer(k->cpid) : json_null(),
 						"uid", (json_int_t)k->uid));
 	}
-	json_dumpf(all, stdout, JSON_INDENT(1));
-	puts("");
-	json_decref(all);
+	cli_print_json(all);
 }
 
 static void print_range(const struct config_range *r)

@@ -8,6 +8,7 @@
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/json.h"
 #include "cli/process/goto.h"
 #include "cli/process/move_wait.h"
 #include "cli/process/order.h"
@@ -91,11 +92,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 /* ---- the outcome of a dry run ---- */
 
-static const char *field(const json_t *object, const char *name)
-{
-	return json_string_value(json_object_get(object, name));
-}
-
 static void print_dry_run(const char *pid, const char *node, const struct move_wait *w)
 {
 	const json_t *one;
@@ -103,8 +99,9 @@ static void print_dry_run(const char *pid, const char *node, const struct move_w
 
 	printf("%s can move to %s\n", pid, node);
 	json_array_foreach(w->depends, i, one)
-		printf("  will depend on %s: %s%s%s\n", field(one, "node"), field(one, "kind"),
-		       *field(one, "detail") ? ", " : "", field(one, "detail"));
+		printf("  will depend on %s: %s%s%s\n", field_text(one, "node"),
+		       field_text(one, "kind"), *field_text(one, "detail") ? ", " : "",
+		       field_text(one, "detail"));
 	fflush(stdout);
 	if (w->lacks_depends)
 		print_error("cfs migrate: a node runs an older version of CFS, which cannot list "
@@ -210,7 +207,7 @@ int cmd_migrate(int argc, char **argv)
 	_cleanup_free_ const char **words = calloc((size_t)argc, sizeof(*words));
 	struct args a = { .pids = words };
 	bool has_failed = false;
-	json_t *results;
+	json_auto_t *results = NULL;
 	uint32_t pid;
 	int i;
 
@@ -235,10 +232,7 @@ int cmd_migrate(int argc, char **argv)
 		print_error("cfs migrate: %s and the pids after it were not moved\n", a.pids[i]);
 	if (move_wait_was_interrupted())
 		move_wait_exit_interrupted();
-	if (results) {
-		json_dumpf(results, stdout, JSON_INDENT(2));
-		putchar('\n');
-		json_decref(results);
-	}
+	if (results)
+		cli_print_json_as(results, JSON_INDENT(2));
 	return has_failed;
 }

@@ -2,13 +2,13 @@
 #include "cli/quota/quota_show.h"
 
 #include <grp.h>
-#include <jansson.h>
 #include <limits.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/lib/json.h"
 #include "cli/lib/units.h"
 #include "common/escape.h"
 
@@ -173,13 +173,6 @@ static json_t *pack_sum(const struct quota_sum *s)
 			 "grace_s", s->grace_s == UINT64_MAX ? json_null() : json_integer((json_int_t)s->grace_s));
 }
 
-static void print_json(json_t *all)
-{
-	json_dumpf(all, stdout, JSON_INDENT(1));
-	puts("");
-	json_decref(all);
-}
-
 void quota_show_json(const struct quota_lines *l)
 {
 	json_t *all = json_array();
@@ -195,7 +188,7 @@ void quota_show_json(const struct quota_lines *l)
 						     q->path ? json_string_value(name) : q->id, "name", name, "bytes", pack_sum(&q->bytes), "files",
 						     pack_sum(&q->files)));
 	}
-	print_json(all);
+	cli_print_json(all);
 }
 
 void quota_show_wrong_json(const char *fs, const char *text)
@@ -209,5 +202,5 @@ void quota_show_wrong_json(const char *fs, const char *text)
 		json_array_append_new(all, json_pack("{s:s, s:s, s:s, s:{s:I, s:I}, s:{s:I, s:I}}", "filesystem", fs, "type", type, "id", id,
 						     "noted", "bytes", (json_int_t)noted[0], "files", (json_int_t)noted[1],
 						     "found", "bytes", (json_int_t)found[0], "files", (json_int_t)found[1]));
-	print_json(all);
+	cli_print_json(all);
 }

@@ -2,7 +2,6 @@
 /* cfs export: lists this node's replicas, or finds one and writes it. */
 #include <errno.h>
 #include <inttypes.h>
-#include <jansson.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,6 +13,7 @@
 #include "cfsd/readonly/store_readonly.h"
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/json.h"
 #include "cli/recovery/export_replica.h"
 #include "cli/recovery/replica.h"
 #include "cluster/config/junction.h"
@@ -94,14 +94,13 @@ static int list(const char *state_dir, bool json)
 {
 	_cleanup_config_ const struct config *c = NULL;
 	struct node_identity id = { 0 };
-	json_t *rows;
+	json_auto_t *rows = json ? json_array() : NULL;
 	int r = 0;
 
 	if (load_config(state_dir, &c) < 0 || replica_lock("export", state_dir, true) < 0)
 		return 1;
 	/* Without an identity no replica is known to be in sync. */
 	node_identity_load(state_dir, &id);
-	rows = json ? json_array() : NULL;
 	if (!json)
 		printf("%-20s %5s  %-10s  %-23s  %s\n", "FILESYSTEM", "ID", "REPLICA",
 		       "LAST CHANGE", "IN SYNC");
@@ -117,14 +116,13 @@ static int list(const char *state_dir, bool json)
 				r > REPLICA_INCOMPLETE && (config_fs_in_sync(fs, id.id) ||
 							   stop_note_has(state_dir, fs->id)));
 	}
-	if (rows && r >= 0 && json_dumpf(rows, stdout, JSON_INDENT(1)) == 0)
-		putchar('\n');
+	if (rows && r >= 0)
+		cli_print_json_as(rows, JSON_INDENT(1));
 	if (!json && r >= 0)
 		printf("\nIN SYNC is what this node last knew, at configuration version %" PRIu64
 		       ". Whatever was written\n"
 		       "after it stopped or lost contact is missing here, even if it was synced.\n",
 		       c->version);
-	json_decref(rows);
 	return r < 0;
 }
 

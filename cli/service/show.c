@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/service/show.h"
 
-#include <jansson.h>
 #include <string.h>
 #include <sys/param.h>
 
+#include "cli/lib/json.h"
 #include "cli/service/state.h"
 #include "cluster/config/service_text.h"
 #include "common/escape.h"
@@ -132,13 +132,6 @@ static json_t *service_json(const struct config *c, const struct service_reports
 	return all;
 }
 
-static void print_json(json_t *value)
-{
-	json_dumpf(value, stdout, JSON_INDENT(1));
-	puts("");
-	json_decref(value);
-}
-
 /* ---- text ---- */
 
 size_t service_print_problems(const struct config *c, const struct service_reports *reports,
@@ -185,7 +178,7 @@ void services_list(const struct config *c, const struct service_reports *reports
 	for (size_t i = 0; as_json && i < c->nr_services; i++)
 		json_array_append_new(services, service_json(c, reports, &c->services[i]));
 	if (as_json)
-		print_json(json_pack("{s:o}", "services", services));
+		cli_print_json(json_pack("{s:o}", "services", services));
 	else if (c->nr_services)
 		list_text(c, reports);
 	else
@@ -198,7 +191,7 @@ void service_show(const struct config *c, const struct service_reports *reports,
 	const struct service_report *director = service_director(c, reports, s);
 
 	if (as_json) {
-		print_json(service_json(c, reports, s));
+		cli_print_json(service_json(c, reports, s));
 		return;
 	}
 	printf("%-16s%s\n%-16s%s\n", "service", s->name, "state", state_of(c, reports, s));

@@ -186,8 +186,7 @@ int shm_list(char **paths, bool as_json)
 	s.segments = json_array();
 	search(&s, paths);
 	if (as_json) {
-		json_dumpf(s.segments, stdout, JSON_INDENT(2));
-		putchar('\n');
+		cli_print_json_as(s.segments, JSON_INDENT(2));
 	} else if (json_array_size(s.segments)) {
 		puts("MODE  OWNER            SIZE  NODES  PROCESSES  MANAGER    PATH");
 		for (size_t i = 0; i < json_array_size(s.segments); i++)

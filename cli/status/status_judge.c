@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <stdarg.h>
 
+#include "cli/lib/json.h"
 #include "cli/status/status.h"
 #include "cluster/lease/placement.h"
-#include "cluster/local/shared.h"
 
 bool status_node_is_up(const struct status *s, size_t node)
 {
@@ -204,7 +204,7 @@ static void judge_external(struct status *s)
 
 	json_object_foreach(s->shared, fs, shared) {
 		json_object_foreach(json_object_get(shared, "nodes"), node, state) {
-			if (*shared_text(state, "drift"))
+			if (*field_text(state, "drift"))
 				report(s, STATUS_DEGRADED, "drift",
 				       "external filesystem %s is missing or different on %s", fs,
 				       node);

@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "cli/lib/drift.h"
+#include "cli/lib/json.h"
 #include "cli/status/status.h"
 #include "cli/status/transports.h"
 #include "cli/lib/units.h"
 #include "cluster/config/junction.h"
 #include "cluster/config/tree_shape.h"
-#include "cluster/local/shared.h"
 
 /* A summary cuts each list of nodes or problems at this length. */
 enum { SHOWN_MAX = 8 };
@@ -80,9 +80,7 @@ void status_print_json(const struct status *s)
 	upgrade_rest_add_json(&s->upgrade, all);
 	json_object_set_new(all, "health", json_string(status_verdict_name(s->verdict)));
 	json_object_set(all, "problems", s->problems);
-	json_dumpf(all, stdout, JSON_INDENT(1));
-	puts("");
-	json_decref(all);
+	cli_print_json(all);
 }
 
 static void print_names(const struct config *c, const uint32_t *ids, size_t nr)
@@ -296,16 +294,12 @@ static void print_problems(const struct status *s)
 	const char *kind;
 	size_t i;
 
-	json_array_foreach(s->problems, i, problem) {
-		kind = shared_text(problem, "kind");
-		if (!json_object_get(kinds, kind))
-			json_object_set_new(kinds, kind, json_array());
-		json_array_append(json_object_get(kinds, kind), problem);
-	}
+	json_array_foreach(s->problems, i, problem)
+		field_append(kinds, field_text(problem, "kind"), problem);
 	printf("health: %s\n", status_verdict_name(s->verdict));
 	json_object_foreach(kinds, kind, list) {
 		for (i = 0; i < json_array_size(list) && i < SHOWN_MAX; i++)
-			printf("  %s\n", shared_text(json_array_get(list, i), "text"));
+			printf("  %s\n", field_text(json_array_get(list, i), "text"));
 		if (json_array_size(list) > SHOWN_MAX)
 			printf("  and %zu more of this kind\n", json_array_size(list) - SHOWN_MAX);
 	}
@@ -323,8 +317,7 @@ static void print_totals(const struct status *s)
 	for (size_t i = 0; i < s->config->nr_nodes; i++) {
 		nr_drained += s->config->nodes[i].use == NODE_DRAINED;
 		state = status_node_state(s, i);
-		count = json_object_get(counts, state);
-		json_object_set_new(counts, state, json_integer(json_integer_value(count) + 1));
+		json_object_set_new(counts, state, json_integer(field_integer(counts, state) + 1));
 	}
 	printf("\n%zu nodes", s->config->nr_nodes);
 	json_object_foreach(counts, state, count) {
@@ -451,5 +444,5 @@ void status_print_check(const struct status *s)
 	printf("%s: cluster %s%s", words[s->verdict], s->config->name,
 	       s->verdict == STATUS_HEALTHY ? "\n" : ": ");
 	json_array_foreach(s->problems, i, problem)
-		puts(shared_text(problem, "text"));
+		puts(field_text(problem, "text"));
 }

@@ -5,9 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/lib/json.h"
 #include "cli/lib/reach.h"
 #include "cli/lib/units.h"
-#include "cluster/local/shared.h"
 #include "common/escape.h"
 #include "wire/rdma_mode.h"
 
@@ -59,13 +59,11 @@ static const char *name_of(const struct asking *a, uint32_t id)
 
 static void add_obstacle(json_t *object, unsigned obstacle)
 {
-	json_t *fields = json_pack("{s:s?, s:s?, s:s?}", "obstacle",
-				   obstacle ? rdma_obstacle_name(obstacle) : NULL, "cause",
-				   obstacle ? rdma_obstacle_text(obstacle) : NULL, "remedy",
-				   obstacle ? rdma_obstacle_remedy(obstacle) : NULL);
-
-	json_object_update(object, fields);
-	json_decref(fields);
+	json_object_update_new(object,
+			       json_pack("{s:s?, s:s?, s:s?}", "obstacle",
+					 obstacle ? rdma_obstacle_name(obstacle) : NULL, "cause",
+					 obstacle ? rdma_obstacle_text(obstacle) : NULL, "remedy",
+					 obstacle ? rdma_obstacle_remedy(obstacle) : NULL));
 }
 
 static void add_node(struct asking *a, const char *name, const struct msg_links_get_rep *rep)
@@ -131,8 +129,8 @@ static int compare_rows(const void *left, const void *right)
 	int order = 0;
 
 	for (const char *const *key = keys; *key && !order; key++)
-		order = strverscmp(shared_text(*(json_t *const *)left, *key),
-				   shared_text(*(json_t *const *)right, *key));
+		order = strverscmp(field_text(*(json_t *const *)left, *key),
+				   field_text(*(json_t *const *)right, *key));
 	return order;
 }
 
@@ -181,13 +179,12 @@ json_t *transports_ask(const struct cli_node *n, const struct config *c,
 
 static void print_link(const json_t *link)
 {
-	const char *cause = shared_text(link, "cause"), *node = shared_text(link, "obstacle_node");
+	const char *cause = field_text(link, "cause"), *node = field_text(link, "obstacle_node");
 	char rdma[UNITS_LEN], tcp[UNITS_LEN];
 
-	printf("%-16s %-16s %-12s %10s %10s %s", shared_text(link, "from"), shared_text(link, "to"),
-	       shared_text(link, "kind"), units_size(transports_count(link, "rdma_bytes"), rdma),
-	       units_size(transports_count(link, "tcp_bytes"), tcp),
-	       shared_text(link, "transport"));
+	printf("%-16s %-16s %-12s %10s %10s %s", field_text(link, "from"), field_text(link, "to"),
+	       field_text(link, "kind"), units_size(field_count(link, "rdma_bytes"), rdma),
+	       units_size(field_count(link, "tcp_bytes"), tcp), field_text(link, "transport"));
 	if (*cause)
 		printf(" (%s%s%s)", node, *node ? ": " : "", cause);
 	putchar('\n');
@@ -207,15 +204,15 @@ void transports_print(const json_t *transports)
 		if (i < LINKS_SHOWN)
 			print_link(link);
 		nr_unmet += json_is_true(json_object_get(link, "required")) &&
-			    *shared_text(link, "cause");
+			    *field_text(link, "cause");
 	}
 	if (json_array_size(links) > LINKS_SHOWN)
 		printf("and %zu more links: see cfs status --json\n",
 		       json_array_size(links) - LINKS_SHOWN);
-	if (transports_count(transports, "not_asked"))
+	if (field_count(transports, "not_asked"))
 		printf("links to %" PRIu64
 		       " more nodes are not shown: run cfs status --all as root\n",
-		       transports_count(transports, "not_asked"));
+		       field_count(transports, "not_asked"));
 	if (nr_unmet)
 		printf("\nWARNING: RDMA is required, but %zu %s TCP. cfs doctor gives the "
 		       "remedy.\n",

@@ -11,12 +11,6 @@
 #include "cli/status/health.h"
 #include "cli/lib/node.h"
 
-/* The counter KEY of a link. */
-static inline uint64_t transports_count(const json_t *link, const char *key)
-{
-	return (uint64_t)json_integer_value(json_object_get(link, key));
-}
-
 /* Nodes that do not answer are left out, and so are ports that MAP shows as closed. With ONLY_MAP,
  * so are the nodes outside MAP, which "not_asked" counts. */
 json_t *transports_ask(const struct cli_node *n, const struct config *c,

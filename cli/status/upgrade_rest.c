@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/lib/json.h"
 #include "cli/lib/reach.h"
-#include "cluster/local/shared.h"
 #include "common/escape.h"
 
 enum { ANSWER_MS = 1000 };
@@ -141,7 +141,7 @@ void upgrade_rest_print(const struct upgrade_rest *rest, size_t max_mounts)
 	for (size_t i = 0; i < nr && i < max_mounts; i++) {
 		const json_t *mount = json_array_get(rest->mounts, i);
 
-		printf("  %s: %s\n", shared_text(mount, "node"), shared_text(mount, "path"));
+		printf("  %s: %s\n", field_text(mount, "node"), field_text(mount, "path"));
 	}
 	if (nr > max_mounts)
 		printf("  and %zu more: see cfs status --all\n", nr - max_mounts);

@@ -78,8 +78,7 @@ static int print_sample(const struct top_options *o, json_t *sample)
 		return -ENOMEM;
 	if (!o->json)
 		return print_tables(sample, processes);
-	json_dumpf(shown, stdout, JSON_REAL_PRECISION(12));
-	putchar('\n');
+	cli_print_json_as(shown, JSON_REAL_PRECISION(12));
 	return 0;
 }
 

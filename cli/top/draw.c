@@ -5,7 +5,7 @@
 #include <sys/param.h>
 #include <time.h>
 
-#include "cli/lib/cluster_proc.h"
+#include "cli/lib/json.h"
 #include "cli/lib/units.h"
 #include "cli/top/paint.h"
 #include "cli/top/sample.h"
@@ -77,7 +77,7 @@ static void draw_row(int y, const struct layout *t, const json_t *row, enum styl
 {
 	if (style == STYLE_PLAIN && list_has_problem(row))
 		style = STYLE_BAD;
-	else if (style == STYLE_PLAIN && !strcmp(field_text(row, "state"), "R"))
+	else if (style == STYLE_PLAIN && field_is(row, "state", "R"))
 		style = STYLE_GOOD;
 	paint_line(y, style);
 	paint_text(y, 0, 1, style, style == STYLE_CURSOR ? ">" : list_has_problem(row) ? "!" : "");
@@ -172,7 +172,7 @@ static int draw_filesystems_in_state(int y, int x, const json_t *all, const char
 	size_t i, nr = 0;
 
 	json_array_foreach(all, i, fs) {
-		if (!strcmp(field_text(fs, "state"), state) && !nr++)
+		if (field_is(fs, "state", state) && !nr++)
 			name = field_text(fs, "name");
 	}
 	if (!nr)

@@ -6,7 +6,7 @@
 #include <sys/ttydefaults.h>
 #include <utlist.h>
 
-#include "cli/lib/cluster_proc.h"
+#include "cli/lib/json.h"
 #include "cli/top/view.h"
 #include "common/escape.h"
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "cli/lib/cluster_proc.h"
+#include "cli/lib/json.h"
 #include "cli/lib/units.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -122,7 +122,7 @@ static bool is_of_user(const json_t *row, const char *user)
 
 	if (input_number(input_of(user), 0, UINT32_MAX, &uid) == 0)
 		return (uint64_t)field_number(row, "uid") == uid;
-	return !strcmp(field_text(row, "user"), user);
+	return field_is(row, "user", user);
 }
 
 static bool is_selected(const json_t *row, const struct query *q)

@@ -4,14 +4,14 @@
 #include <math.h>
 #include <stdio.h>
 
-#include "cli/lib/cluster_proc.h"
+#include "cli/lib/json.h"
 #include "cli/top/sample.h"
 
 enum { KEY_LEN = 32 };
 
 static const char *key_of(const json_t *row, const char *field, char buf[KEY_LEN])
 {
-	snprintf(buf, KEY_LEN, "%lld", json_integer_value(json_object_get(row, field)));
+	snprintf(buf, KEY_LEN, "%lld", field_integer(row, field));
 	return buf;
 }
 

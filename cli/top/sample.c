@@ -117,7 +117,7 @@ static void read_node(const struct reader *rd, json_t *node, const json_t *load)
 {
 	json_t *row = json_object_get(rd->summary, field_text(node, "name"));
 	const bool is_drained = field_number(row, "drained") > 0 ||
-				!strcmp(field_text(load, "state"), "drained");
+				field_is(load, "state", "drained");
 	char lower[32];
 	const char *state = lower;
 	bool answers;

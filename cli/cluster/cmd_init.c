@@ -21,23 +21,14 @@ error_t new_node_parse(int key, char *arg, struct argp_state *state)
 	struct new_node *a = state->input;
 
 	switch (key) {
-	case 'n':
-		a->name = arg;
-		return 0;
-	case 'c':
-		a->cluster = arg;
-		return 0;
-	case 'a':
-		a->address = arg;
-		return 0;
 	case 'm':
 		a->max_nodes = quantity_number(state, "--max-nodes", arg, 1, CONFIG_NODES_MAX);
 		return 0;
 	case 'l':
 		a->level = (unsigned)quantity_number(state, "--level", arg, LEVEL_FIRST, LEVEL_NEWEST);
 		return 0;
-	case 'w':
-		a->witness = true;
+	case ARGP_KEY_ARG:
+		argp_error(state, "Too many arguments");
 		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
@@ -111,15 +102,15 @@ int new_node_init(const struct new_node *a, struct node_identity *ret_id)
 
 int cmd_init(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
-		{ "name", 'n', "NAME", 0, "The node's name [the host name]", 0 },
-		{ "cluster", 'c', "NAME", 0, "The cluster's name [cfs]", 0 },
-		{ "address", 'a', "HOST[:PORT]", 0, "Address at which other nodes reach this node [its first address, port 7480]", 0 },
+	struct new_node a = { .verb = "init" };
+	const struct cli_option options[] = {
+		{ "name", 'n', "NAME", 0, "The node's name [the host name]", .text = &a.name },
+		{ "cluster", 'c', "NAME", 0, "The cluster's name [cfs]", .text = &a.cluster },
+		{ "address", 'a', "HOST[:PORT]", 0, "Address at which other nodes reach this node [its first address, port 7480]", .text = &a.address },
 		{ "max-nodes", 'm', "N", 0, "How many nodes may ever join; a larger N leaves fewer pids per node [511]", 0 },
 		{ "level", 'l', "N", 0, NEW_NODE_LEVEL_HELP, 0 },
 		{ 0 },
 	};
-	struct new_node a = { .verb = "init" };
 	struct node_identity id;
 	int status;
 

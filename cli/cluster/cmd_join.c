@@ -27,9 +27,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct new_node *a = state->input;
 
 	switch (key) {
-	case OPT_NO_CHECK:
-		a->no_check = true;
-		return 0;
 	case ARGP_KEY_ARG:
 		if (state->arg_num > 1)
 			usage_error(state, "unexpected argument %s, or the token is incomplete", arg);
@@ -40,7 +37,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			argp_error(state, "HOST and TOKEN are needed: the address of a cluster node, and the output of cfs token on that node");
 		return 0;
 	default:
-		return new_node_parse(key, arg, state);
+		return ARGP_ERR_UNKNOWN;
 	}
 }
 
@@ -205,14 +202,14 @@ int new_node_join(const struct new_node *a, struct node_identity *ret_id)
 
 int cmd_join(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
-		{ "name", 'n', "NAME", 0, "The node's name [the host name]", 0 },
-		{ "address", 'a', "HOST[:PORT]", 0, "Address at which other nodes reach this node [its first address, port 7480]", 0 },
-		{ "witness", 'w', NULL, 0, "Join as a witness, which votes but stores no files", 0 },
-		{ "no-check", OPT_NO_CHECK, NULL, 0, "Join even if other nodes cannot connect to this node", 0 },
+	struct new_node a = { .verb = "join" };
+	const struct cli_option options[] = {
+		{ "name", 'n', "NAME", 0, "The node's name [the host name]", .text = &a.name },
+		{ "address", 'a', "HOST[:PORT]", 0, "Address at which other nodes reach this node [its first address, port 7480]", .text = &a.address },
+		{ "witness", 'w', NULL, 0, "Join as a witness, which votes but stores no files", .flag = &a.witness },
+		{ "no-check", OPT_NO_CHECK, NULL, 0, "Join even if other nodes cannot connect to this node", .flag = &a.no_check },
 		{ 0 },
 	};
-	struct new_node a = { .verb = "join" };
 	struct node_identity id;
 	char why[PID_MAX_WHY_LEN], merged[TOKEN_INPUT_MAX];
 	int status;

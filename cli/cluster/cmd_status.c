@@ -13,23 +13,6 @@ struct options {
 	bool json, check, all;
 };
 
-static error_t parse(int key, char *arg, struct argp_state *state)
-{
-	struct options *o = state->input;
-
-	if (key == 'j')
-		o->json = true;
-	else if (key == 'a')
-		o->all = true;
-	else if (key == 'c')
-		o->check = true;
-	else if (key == ARGP_KEY_ARG)
-		usage_error(state, "unexpected argument %s", arg);
-	else
-		return ARGP_ERR_UNKNOWN;
-	return 0;
-}
-
 /* Returns the verdict, or -1 after saying on stderr why there is none. */
 static int print_own(const struct options *o)
 {
@@ -78,25 +61,25 @@ static int print_published(const struct options *o)
 
 int cmd_status(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
+	struct options o = { 0 };
+	const struct cli_option options[] = {
 		{ "all", 'a', NULL, 0,
 		  "List every node of a cluster that has more than 32; as root, also ask each one",
-		  0 },
+		  .flag = &o.all },
 		{ "check", 'c', NULL, 0,
 		  "Print only the verdict and the problems; exit with 0 (healthy), 1 (degraded) or "
 		  "2 (down)",
-		  0 },
-		{ "json", 'j', NULL, 0, "As JSON", 0 },
+		  .flag = &o.check },
+		{ "json", 'j', NULL, 0, "As JSON", .flag = &o.json },
 		{ 0 },
 	};
-	struct options o = { 0 };
 	int verdict;
 
-	cli_parse(argc, argv, options, parse, "",
+	cli_parse(argc, argv, options, NULL, "",
 		  "Shows the state of the cluster's nodes and filesystems. Reports filesystems "
 		  "that are not served, blocked connections, and nodes whose failure would stop "
 		  "the cluster or a filesystem. Every user may run it.",
-		  &o);
+		  NULL);
 	verdict = published_is_needed() ? print_published(&o) : print_own(&o);
 	if (!o.check)
 		return verdict < 0;

@@ -41,15 +41,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			usage_error(state, "give --revoke once: it takes one token, or all");
 		a->revoke = arg;
 		return 0;
-	case 'l':
-		a->list = true;
-		return 0;
-	case 'j':
-		a->json = true;
-		return 0;
-	case ARGP_KEY_ARG:
-		usage_error(state, "unexpected argument %s", arg);
-		return 0;
 	case ARGP_KEY_END:
 		if (a->revoke && (a->list || a->json))
 			usage_error(state, "--revoke cannot be combined with --list or --json");
@@ -122,15 +113,15 @@ static int run(struct cli_node *n, const struct token_args *a)
 
 int cmd_token(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
+	struct token_args a = { 0 };
+	const struct cli_option options[] = {
 		{ "uses", 'u', "N", 0, "How many machines can join with the token [1]", 0 },
 		{ "ttl", 't', "TIME", 0, "How long the token is valid, at most 7d [1h]", 0 },
-		{ "list", 'l', NULL, 0, "List the valid tokens by id", 0 },
+		{ "list", 'l', NULL, 0, "List the valid tokens by id", .flag = &a.list },
 		{ "revoke", 'r', "ID", 0, "Revoke a token. ID can also be the token, - for standard input, or all", 0 },
-		{ "json", 'j', NULL, 0, "Print the new token or the list as JSON", 0 },
+		{ "json", 'j', NULL, 0, "Print the new token or the list as JSON", .flag = &a.json },
 		{ 0 },
 	};
-	struct token_args a = { 0 };
 	struct cli_node n;
 	int status;
 

@@ -38,27 +38,15 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct upgrade *u = state->input;
 
 	switch (key) {
-	case 'n':
-		u->dry_run = true;
-		return 0;
-	case 'j':
-		u->json = true;
-		return 0;
 	case 'l':
 		u->target = (unsigned)quantity_number(state, "--level", arg, LEVEL_FIRST,
 						      LEVEL_NEWEST);
-		return 0;
-	case OPT_FORCE:
-		u->force = true;
 		return 0;
 	case OPT_WAIT:
 		u->wait_s = UINT64_MAX;
 		if (arg && units_parse_time(arg, &u->wait_s) < 0)
 			usage_error(state, "--wait takes a time such as 90s, 30m or 2h, not '%s'",
 				    arg);
-		return 0;
-	case ARGP_KEY_ARG:
-		usage_error(state, "unexpected argument %s", arg);
 		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
@@ -235,18 +223,20 @@ static int upgrade(struct upgrade *u)
 
 int cmd_upgrade(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
-		{ "dry-run", 'n', NULL, 0, "Check only, and leave the level as it is", 0 },
+	struct upgrade u = { .target = LEVEL_NEWEST };
+	const struct cli_option options[] = {
+		{ "dry-run", 'n', NULL, 0, "Check only, and leave the level as it is",
+		  .flag = &u.dry_run },
 		{ "level", 'l', "N", 0, "Raise it only to level N [the highest of this version]",
 		  0 },
 		{ "wait", OPT_WAIT, "TIME", OPTION_ARG_OPTIONAL,
 		  "Wait until nothing is in the way, for TIME at most", 0 },
 		{ "force", OPT_FORCE, NULL, 0,
-		  "Go on although nodes are down, or mounts and jobs run old programs", 0 },
-		{ "json", 'j', NULL, 0, "As JSON", 0 },
+		  "Go on although nodes are down, or mounts and jobs run old programs",
+		  .flag = &u.force },
+		{ "json", 'j', NULL, 0, "As JSON", .flag = &u.json },
 		{ 0 },
 	};
-	struct upgrade u = { .target = LEVEL_NEWEST };
 	int status;
 
 	cli_parse(

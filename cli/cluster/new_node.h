@@ -29,7 +29,7 @@ struct new_node {
 	bool witness, no_check;
 };
 
-/* The argp parser for the options that fill a new_node. */
+/* The argp parser for --max-nodes and --level. It refuses arguments. */
 error_t new_node_parse(int key, char *arg, struct argp_state *state);
 
 /* These three return the command's exit status, and explain a failure on standard error. */

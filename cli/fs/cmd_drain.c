@@ -27,21 +27,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case 'd':
 		a->deadline_s = quantity_time(state, "--deadline", arg, !a->node);
 		return 0;
-	case 'j':
-		a->json = true;
-		return 0;
-	case 'n':
-		a->dry_run = true;
-		return 0;
-	case 'p':
-		a->processes = true;
-		return 0;
-	case 'u':
-		a->undo = true;
-		return 0;
-	case 'W':
-		a->no_wait = true;
-		return 0;
 	case ARGP_KEY_ARG:
 		if (a->node)
 			usage_error(state, "unexpected argument %s: name one node at a time", arg);
@@ -137,16 +122,16 @@ static int drain_and_report(struct cli_node *n, const struct args *a)
 
 int cmd_drain(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
-		{ "processes", 'p', NULL, 0, "Also move the node's jobs, and the processes that are marked for balancing", 0 },
-		{ "dry-run", 'n', NULL, 0, "Change nothing; show what would move, stay and depend on the node", 0 },
-		{ "json", 'j', NULL, 0, "Print the result as JSON, and the progress on standard error", 0 },
+	struct args a = { 0 };
+	const struct cli_option options[] = {
+		{ "processes", 'p', NULL, 0, "Also move the node's jobs, and the processes that are marked for balancing", .flag = &a.processes },
+		{ "dry-run", 'n', NULL, 0, "Change nothing; show what would move, stay and depend on the node", .flag = &a.dry_run },
+		{ "json", 'j', NULL, 0, "Print the result as JSON, and the progress on standard error", .flag = &a.json },
 		{ "deadline", 'd', "TIME", 0, "Fail if the drain takes longer than TIME; replicas continue to leave, processes do not", 0 },
-		{ "undo", 'u', NULL, 0, "Let the node store replicas again", 0 },
-		{ "no-wait", 'W', NULL, 0, "Return at once; the drain continues in the background", 0 },
+		{ "undo", 'u', NULL, 0, "Let the node store replicas again", .flag = &a.undo },
+		{ "no-wait", 'W', NULL, 0, "Return at once; the drain continues in the background", .flag = &a.no_wait },
 		{ 0 },
 	};
-	struct args a = { 0 };
 	struct cli_node n;
 	int r;
 

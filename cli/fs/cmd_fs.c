@@ -13,32 +13,13 @@
 #include "common/cleanup.h"
 #include "common/input.h"
 
-static const struct argp_option options[] = {
-	{ "json", 'j', NULL, 0, "list, show, balance, policy, rebuild-after: as JSON", 0 },
-	{ "at", 'a', "PATH", 0, "create: where the filesystem appears, a new name below /cluster", 0 },
-	{ "copies", 'k', "N", 0, "create: the number of replicas, 1 to 8 (default: 3, or one on each node of --on)", 0 },
-	{ "on", 'o', "NODE,...", 0, "create: the nodes that get replicas (default: the nodes that have the fewest)", 0 },
-	{ "server", 'n', "NODE", 0, "create: the node that serves the filesystem (default: the node that serves the fewest)", 0 },
-	{ "type", 't', "TYPE", 0, "create: cfs (default), or shared: an external filesystem, which every node mounts", 0 },
-	{ "source", 'S', "TYPE:WHAT", 0, "create, shared: what to mount, as nfs:server:/export", 0 },
-	{ "options", 'O', "LIST", 0, "create, shared: options of mount(8), without passwords", 0 },
-	{ "before", 'B', "COMMAND", 0, "create, shared: run on each node before the mount", 0 },
-	{ "after", 'E', "COMMAND", 0, "create, shared: run on each node after the unmount", 0 },
-	{ "force", 'f', NULL, 0, "destroy: even if the filesystem is not empty", 0 },
-	{ "yes", 'y', NULL, 0, "destroy, give-up: do not ask", 0 },
-	{ "cancel", 'c', NULL, 0, "move: cancel the pending move", 0 },
-	{ "apply", 'A', NULL, 0, "balance: make the moves", 0 },
-	{ "undo", 'u', NULL, 0, "witness: let the node store replicas again", 0 },
-	{ "no-wait", 'W', NULL, 0, "move, copies, set, balance, witness: return at once; the work continues in the background", 0 },
-	{ 0 },
-};
-
 struct verb;
 
 struct words {
 	struct fs_args a;
 	const struct verb *verb;
-	char given[sizeof(options) / sizeof(options[0])]; /* keys of options */
+	const struct cli_option *options;
+	char given[UCHAR_MAX]; /* keys of options */
 	char *on;
 };
 
@@ -147,7 +128,7 @@ static void check_words(struct words *w, const struct argp_state *state)
 		argp_error(state, "the subcommand is missing, such as list");
 		return;
 	}
-	for (const struct argp_option *o = options; o->name; o++)
+	for (const struct cli_option *o = w->options; o->name; o++)
 		if (strchr(w->given, o->key) && !strchr(v->keys, o->key))
 			usage_error(state, "--%s does not apply to %s", o->name, v->name);
 	if (w->a.nr_words < v->least)
@@ -196,39 +177,11 @@ static void take_word(struct words *w, char *word, struct argp_state *state)
 	}
 }
 
-static bool *flag_of(struct fs_args *a, int key)
-{
-	switch (key) {
-	case 'j': return &a->json;
-	case 'f': return &a->force;
-	case 'y': return &a->yes;
-	case 'c': return &a->cancel;
-	case 'A': return &a->apply;
-	case 'u': return &a->undo;
-	case 'W': return &a->no_wait;
-	default: return NULL;
-	}
-}
-
-static const char **string_of(struct fs_args *a, int key)
-{
-	switch (key) {
-	case 'a': return &a->at;
-	case 'n': return &a->server;
-	case 't': return &a->type;
-	case 'S': return &a->share.source;
-	case 'O': return &a->share.options;
-	case 'B': return &a->share.before;
-	case 'E': return &a->share.after;
-	default: return NULL;
-	}
-}
-
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct words *w = state->input;
 
-	for (const struct argp_option *o = options; o->name; o++)
+	for (const struct cli_option *o = w->options; o->name; o++)
 		if (o->key == key && !strchr(w->given, key))
 			w->given[strlen(w->given)] = (char)key;
 	switch (key) {
@@ -245,13 +198,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		check_words(w, state);
 		return 0;
 	default:
-		if (string_of(&w->a, key))
-			*string_of(&w->a, key) = arg;
-		else if (flag_of(&w->a, key))
-			*flag_of(&w->a, key) = true;
-		else
-			return ARGP_ERR_UNKNOWN;
-		return 0;
+		return ARGP_ERR_UNKNOWN;
 	}
 }
 
@@ -259,6 +206,25 @@ int cmd_fs(int argc, char **argv)
 {
 	_cleanup_free_ char **list = calloc((size_t)argc, sizeof(*list));
 	struct words w = { .a = { .words = list, .type = "cfs", .share = { .options = "", .before = "", .after = "" } } };
+	const struct cli_option options[] = {
+		{ "json", 'j', NULL, 0, "list, show, balance, policy, rebuild-after: as JSON", .flag = &w.a.json },
+		{ "at", 'a', "PATH", 0, "create: where the filesystem appears, a new name below /cluster", .text = &w.a.at },
+		{ "copies", 'k', "N", 0, "create: the number of replicas, 1 to 8 (default: 3, or one on each node of --on)", 0 },
+		{ "on", 'o', "NODE,...", 0, "create: the nodes that get replicas (default: the nodes that have the fewest)", 0 },
+		{ "server", 'n', "NODE", 0, "create: the node that serves the filesystem (default: the node that serves the fewest)", .text = &w.a.server },
+		{ "type", 't', "TYPE", 0, "create: cfs (default), or shared: an external filesystem, which every node mounts", .text = &w.a.type },
+		{ "source", 'S', "TYPE:WHAT", 0, "create, shared: what to mount, as nfs:server:/export", .text = &w.a.share.source },
+		{ "options", 'O', "LIST", 0, "create, shared: options of mount(8), without passwords", .text = &w.a.share.options },
+		{ "before", 'B', "COMMAND", 0, "create, shared: run on each node before the mount", .text = &w.a.share.before },
+		{ "after", 'E', "COMMAND", 0, "create, shared: run on each node after the unmount", .text = &w.a.share.after },
+		{ "force", 'f', NULL, 0, "destroy: even if the filesystem is not empty", .flag = &w.a.force },
+		{ "yes", 'y', NULL, 0, "destroy, give-up: do not ask", .flag = &w.a.yes },
+		{ "cancel", 'c', NULL, 0, "move: cancel the pending move", .flag = &w.a.cancel },
+		{ "apply", 'A', NULL, 0, "balance: make the moves", .flag = &w.a.apply },
+		{ "undo", 'u', NULL, 0, "witness: let the node store replicas again", .flag = &w.a.undo },
+		{ "no-wait", 'W', NULL, 0, "move, copies, set, balance, witness: return at once; the work continues in the background", .flag = &w.a.no_wait },
+		{ 0 },
+	};
 	char usage[1024], *end = usage;
 	struct cli_node n;
 	int r;
@@ -267,6 +233,7 @@ int cmd_fs(int argc, char **argv)
 		end += sprintf(end, "%s%s%s", v == verbs ? "" : "\n", v->name, v->usage);
 	if (!list)
 		return 1;
+	w.options = options;
 	cli_parse(argc, argv, options, parse, usage,
 		  "Creates and destroys the filesystems of the cluster, and chooses their replicas "
 		  "and servers while they are in use.\v"

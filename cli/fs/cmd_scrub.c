@@ -55,9 +55,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct options *o = state->input;
 
 	switch (key) {
-	case 'j':
-		o->json = true;
-		return 0;
 	case 'r':
 		arg = quantity_join(state, arg, parse_rate, 0);
 		if (parse_rate(arg, &o->rate) < 0 || o->rate < RATE_MIN || o->rate > INT64_MAX)
@@ -245,7 +242,9 @@ static int run(struct cli_node *n, const struct options *o)
 
 int cmd_scrub(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
+	_cleanup_free_ char **names = calloc((size_t)argc, sizeof(*names));
+	struct options o = { .names = names };
+	const struct cli_option options[] = {
 		{ "rate", 'r', "RATE", 0,
 		  "Read at most RATE bytes per second from each replica (default 100M)", 0 },
 		{ "no-wait", OPT_NO_WAIT, NULL, 0, "Start the scrub and return", 0 },
@@ -256,11 +255,9 @@ int cmd_scrub(int argc, char **argv)
 		  "Set the time between automatic scrubs (default 7d), or turn them off with "
 		  "\"never\"",
 		  0 },
-		{ "json", 'j', NULL, 0, "As JSON", 0 },
+		{ "json", 'j', NULL, 0, "As JSON", .flag = &o.json },
 		{ 0 },
 	};
-	_cleanup_free_ char **names = calloc((size_t)argc, sizeof(*names));
-	struct options o = { .names = names };
 	struct cli_node n;
 	int r;
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/lib/args.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <ifaddrs.h>
 #include <net/if.h>
@@ -14,7 +15,7 @@
 #include "common/escape.h"
 #include "common/input.h"
 
-enum { OPT_STATE_DIR = 0x100 };
+enum { OPT_STATE_DIR = 0x100, OPTIONS_MAX = 64 };
 
 /* Without these, argp would call -5G an invalid option 5. */
 #define DIGIT(key) { NULL, key, "REST", OPTION_HIDDEN | OPTION_ARG_OPTIONAL, NULL, 0 }
@@ -29,7 +30,33 @@ static error_t parse_common(int key, char *arg, struct argp_state *state)
 	return setenv(STATE_DIR_ENV, arg, 1) < 0 ? errno : 0;
 }
 
-void cli_parse(int argc, char **argv, const struct argp_option *options, argp_parser_t parse, const char *args_doc,
+struct verb_parser {
+	const struct cli_option *options;
+	argp_parser_t parse;
+	void *input;
+};
+
+static error_t parse_verb(int key, char *arg, struct argp_state *state)
+{
+	const struct verb_parser *p = state->input;
+	const struct cli_option *o = p->options;
+	error_t r;
+
+	while (o->doc && o->key != key)
+		o++;
+	if (o->flag)
+		*o->flag = true;
+	if (o->text)
+		*o->text = arg;
+	/* argp sets this again before each call. */
+	state->input = p->input;
+	r = p->parse ? p->parse(key, arg, state) : ARGP_ERR_UNKNOWN;
+	if (r == ARGP_ERR_UNKNOWN && key == ARGP_KEY_ARG)
+		usage_error(state, "unexpected argument %s", arg);
+	return o->flag || o->text ? 0 : r;
+}
+
+void cli_parse(int argc, char **argv, const struct cli_option *options, argp_parser_t parse, const char *args_doc,
 	       const char *doc, void *input)
 {
 	static const struct argp_option common_options[] = {
@@ -40,14 +67,20 @@ void cli_parse(int argc, char **argv, const struct argp_option *options, argp_pa
 	};
 	static const struct argp common = { .options = common_options, .parser = parse_common };
 	const struct argp_child children[] = { { &common, 0, NULL, 0 }, { 0 } };
-	const struct argp argp = { options, parse, args_doc, doc, children, NULL, NULL };
+	struct argp_option rows[OPTIONS_MAX + 1] = { 0 }, *row = rows;
+	const struct argp argp = { rows, parse_verb, args_doc, doc, children, NULL, NULL };
+	struct verb_parser parser = { options ?: &(struct cli_option){ 0 }, parse, input };
 	char name[64];
 
+	for (const struct cli_option *o = parser.options; o->doc; o++) {
+		assert(row < rows + OPTIONS_MAX);
+		*row++ = (struct argp_option){ o->name, o->key, o->arg, o->flags, o->doc, o->group };
+	}
 	snprintf(name, sizeof(name), "cfs %s", argv[0]);
 	argv[0] = name;
 	argp_err_exit_status = EXIT_USAGE;
 	/* In order: a command to run has options of its own. */
-	if (argp_parse(&argp, argc, argv, ARGP_IN_ORDER, NULL, input) != 0)
+	if (argp_parse(&argp, argc, argv, ARGP_IN_ORDER, NULL, &parser) != 0)
 		exit(EXIT_USAGE);
 }
 

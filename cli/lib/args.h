@@ -4,17 +4,31 @@
 #define CFS_CLI_ARGS_H
 
 #include <argp.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #include "cluster/identity/state_dir.h"
 
 enum { EXIT_USAGE = 2 };
 
+/* The fields of an argp_option, and where cli_parse() stores the option. A row without `doc` ends the table. */
+struct cli_option {
+	const char *name;
+	int key;
+	const char *arg;
+	int flags;
+	const char *doc;
+	int group;
+	bool *flag; /* becomes true; may be NULL */
+	const char **text; /* becomes the argument; may be NULL */
+};
+
 /*
  * Parses argv by OPTIONS and PARSE, and --state-dir, which every verb has. ARGS_DOC and DOC are those of argp; the verb
- * is argv[0]. Ends the program after --help and on wrong use (EXIT_USAGE).
+ * is argv[0]. PARSE may be NULL. It also sees the options that are stored, and may ignore them. An argument that it does
+ * not take is wrong use. Ends the program after --help and on wrong use (EXIT_USAGE).
  */
-void cli_parse(int argc, char **argv, const struct argp_option *options, argp_parser_t parse, const char *args_doc,
+void cli_parse(int argc, char **argv, const struct cli_option *options, argp_parser_t parse, const char *args_doc,
 	       const char *doc, void *input);
 
 /* argp_error() for a message that repeats an argument, which may hold a newline. */

@@ -11,17 +11,6 @@
 #include "cluster/config/tree_shape.h"
 #include "common/escape.h"
 
-static error_t parse(int key, char *arg, struct argp_state *state)
-{
-	if (key == 'j')
-		*(bool *)state->input = true;
-	else if (key == ARGP_KEY_ARG)
-		usage_error(state, "unexpected argument %s", arg);
-	else
-		return ARGP_ERR_UNKNOWN;
-	return 0;
-}
-
 static int count(const struct doctor *d, enum doctor_result result)
 {
 	json_t *finding;
@@ -85,19 +74,19 @@ static int examine(const struct cli_node *n, const struct status *s, bool json)
 
 int cmd_doctor(int argc, char **argv)
 {
-	static const struct argp_option options[] = { { "json", 'j', NULL, 0, "As JSON", 0 },
-						      { 0 } };
 	struct cli_node n;
 	struct status *s;
 	bool json = false;
+	const struct cli_option options[] = { { "json", 'j', NULL, 0, "As JSON", .flag = &json },
+					      { 0 } };
 	int r;
 
-	cli_parse(argc, argv, options, parse, "",
+	cli_parse(argc, argv, options, NULL, "",
 		  "Checks the links, RDMA devices, clocks, versions, kernels, disks and accounts "
 		  "of all nodes, "
 		  "and gives a remedy for each finding. Exits with 1 if it finds a problem. It "
 		  "changes nothing.\vMore: cfs-doctor(1).",
-		  &json);
+		  NULL);
 	if (cli_node_load("doctor", &n) < 0)
 		return 1;
 	s = status_ask("doctor", &n, STATUS_ALL);

@@ -137,7 +137,7 @@ static int serve(const struct options *o)
 
 int cmd_metrics(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
+	static const struct cli_option options[] = {
 		{ "listen", 'l', "ADDRESS", OPTION_ARG_OPTIONAL,
 		  "Serve /metrics over HTTP at PORT, HOST or HOST:PORT (default " DEFAULT_HOST
 		  ":" DEFAULT_PORT ")",

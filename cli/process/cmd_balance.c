@@ -51,9 +51,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct args *a = state->input;
 
-	if (key == 'j')
-		a->json = true;
-	else if (key == ARGP_KEY_ARG)
+	if (key == ARGP_KEY_ARG)
 		a->words[a->nr_words++] = arg;
 	else if (key == ARGP_KEY_END && a->nr_words)
 		take_words(state, a);
@@ -157,12 +155,12 @@ static int change(struct cli_node *n, const struct args *a)
 
 int cmd_balance(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
-		{ "json", 'j', NULL, 0, "status, decisions: as JSON", 0 },
-		{ 0 },
-	};
 	_cleanup_free_ char **words = calloc((size_t)argc, sizeof(*words));
 	struct args a = { .words = words };
+	const struct cli_option options[] = {
+		{ "json", 'j', NULL, 0, "status, decisions: as JSON", .flag = &a.json },
+		{ 0 },
+	};
 	struct cli_node n;
 	int status;
 

@@ -26,7 +26,7 @@ struct args {
 	unsigned keep;
 };
 
-static const struct argp_option options[] = {
+static const struct cli_option options[] = {
 	{ "every", 'e', "TIME", 0, "Repeat at this interval until the process exits: 90 (seconds), "
 				   "10m, 1h. Each checkpoint gets a subdirectory of DIR, named by "
 				   "its time", 0 },

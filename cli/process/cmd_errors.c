@@ -13,18 +13,6 @@
 #include "common/input.h"
 #include "common/mounts.h"
 
-static error_t parse(int key, char *arg, struct argp_state *state)
-{
-	bool *json = state->input;
-
-	if (key == ARGP_KEY_ARG)
-		usage_error(state, "unexpected argument %s", arg);
-	if (key != 'j')
-		return ARGP_ERR_UNKNOWN;
-	*json = true;
-	return 0;
-}
-
 /* JSON needs UTF-8, which a user may not have written. */
 static json_t *string_of(struct text t)
 {
@@ -122,19 +110,19 @@ static void explain(int r)
 
 int cmd_errors(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
-		{ "json", 'j', NULL, 0, "As JSON", 0 },
+	bool json = false;
+	const struct cli_option options[] = {
+		{ "json", 'j', NULL, 0, "As JSON", .flag = &json },
 		{ 0 },
 	};
-	bool json = false;
 	json_auto_t *errors = json_array();
 	int r;
 
-	cli_parse(argc, argv, options, parse, "",
+	cli_parse(argc, argv, options, NULL, "",
 		  "Shows why your writes to control files in /cluster/proc, such as goto, failed "
 		  "on this node within the last hour.\vThe newest failure comes last. More: "
 		  "cfs-errors(1).",
-		  &json);
+		  NULL);
 	r = errors ? read_mounts(errors) : -ENOMEM;
 	if (r < 0)
 		explain(r);

@@ -25,23 +25,6 @@ struct listing {
 	size_t nr_printed;
 };
 
-static error_t parse(int key, char *arg, struct argp_state *state)
-{
-	struct listing *l = state->input;
-
-	if (key == 'f')
-		l->follow = true;
-	else if (key == 'n')
-		l->follow = l->only_new = true;
-	else if (key == 'j')
-		l->json = true;
-	else if (key == ARGP_KEY_ARG)
-		usage_error(state, "unexpected argument %s", arg);
-	else
-		return ARGP_ERR_UNKNOWN;
-	return 0;
-}
-
 static json_t *json_of_field(struct text key, const char *value)
 {
 	static const char *const numbers[] = { "pid",	 "uid",	    "by",   "status",
@@ -169,19 +152,23 @@ static const char *explain(int error)
 
 int cmd_events(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
-		{ "follow", 'f', NULL, 0, "Keep printing events as they happen", 0 },
-		{ "new", 'n', NULL, 0, "Like --follow, but without the past events", 0 },
-		{ "json", 'j', NULL, 0, "As a JSON array; when following, one object a line", 0 },
+	struct listing l = { 0 };
+	const struct cli_option options[] = {
+		{ "follow", 'f', NULL, 0, "Keep printing events as they happen",
+		  .flag = &l.follow },
+		{ "new", 'n', NULL, 0, "Like --follow, but without the past events",
+		  .flag = &l.only_new },
+		{ "json", 'j', NULL, 0, "As a JSON array; when following, one object a line",
+		  .flag = &l.json },
 		{ 0 },
 	};
-	struct listing l = { 0 };
 	int r;
 
-	cli_parse(argc, argv, options, parse, "",
+	cli_parse(argc, argv, options, NULL, "",
 		  "Shows the recent events of the cluster's jobs, nodes and filesystems.\vThe "
 		  "newest event comes last. More: cfs-events(1).",
-		  &l);
+		  NULL);
+	l.follow |= l.only_new;
 	r = show(&l);
 	if (r < 0)
 		print_error("cfs events: cannot read the events: %s\n", explain(r));

@@ -123,12 +123,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case 'g':
 		take_id(state, false, arg, &a->range.groups);
 		return 0;
-	case 'e':
-		a->range.everybody = true;
-		return 0;
-	case 'j':
-		a->json = true;
-		return 0;
 	case ARGP_KEY_ARG:
 		take_word(state, arg, a);
 		return 0;
@@ -313,15 +307,15 @@ static int run(struct cli_node *n, const struct args *a)
 
 int cmd_ip(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
+	struct args a = { 0 };
+	const struct cli_option options[] = {
 		{ "user", 'u', "USER", 0, "add: this user may use the range; can be repeated", 0 },
 		{ "group", 'g', "GROUP", 0, "add: the members of this group may; can be repeated",
 		  0 },
-		{ "everybody", 'e', NULL, 0, "add: every user may", 0 },
-		{ "json", 'j', NULL, 0, "list: as JSON", 0 },
+		{ "everybody", 'e', NULL, 0, "add: every user may", .flag = &a.range.everybody },
+		{ "json", 'j', NULL, 0, "list: as JSON", .flag = &a.json },
 		{ 0 },
 	};
-	struct args a = { 0 };
 	struct cli_node n;
 	int status;
 

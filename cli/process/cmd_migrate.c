@@ -24,24 +24,6 @@ struct args {
 	bool force, json;
 };
 
-static const struct argp_option options[] = {
-	{ "dry-run", 'n', NULL, 0,
-	  "Only check on both nodes whether the process could move. Print the obstacles, or what "
-	  "it would still need from other nodes",
-	  0 },
-	{ "json", 'j', NULL, 0, "With --dry-run: as JSON", 0 },
-	{ "lazy", 'l', NULL, 0,
-	  "Resume the process at once, and fetch its memory afterwards. Until that is done it dies "
-	  "if the node that it left does",
-	  0 },
-	{ "cancel", 'c', NULL, 0, "Cancel the move of PID that is under way", 0 },
-	{ "force", 'f', NULL, 0,
-	  "Resume PID, which an interrupted move left suspended on NODE. Use only if the source "
-	  "node is permanently off",
-	  0 },
-	{ 0 },
-};
-
 static void check_args(struct argp_state *state, struct args *a)
 {
 	if (!a->nr_pids)
@@ -66,12 +48,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	switch (key) {
 	case 'c':
 		a->flags |= GOTO_CANCEL;
-		return 0;
-	case 'f':
-		a->force = true;
-		return 0;
-	case 'j':
-		a->json = true;
 		return 0;
 	case 'l':
 		a->flags |= GOTO_LAZY;
@@ -206,6 +182,26 @@ int cmd_migrate(int argc, char **argv)
 {
 	_cleanup_free_ const char **words = calloc((size_t)argc, sizeof(*words));
 	struct args a = { .pids = words };
+	const struct cli_option options[] = {
+		{ "dry-run", 'n', NULL, 0,
+		  "Only check on both nodes whether the process could move. Print the obstacles, "
+		  "or what "
+		  "it would still need from other nodes",
+		  0 },
+		{ "json", 'j', NULL, 0, "With --dry-run: as JSON", .flag = &a.json },
+		{ "lazy", 'l', NULL, 0,
+		  "Resume the process at once, and fetch its memory afterwards. Until that is done "
+		  "it dies "
+		  "if the node that it left does",
+		  0 },
+		{ "cancel", 'c', NULL, 0, "Cancel the move of PID that is under way", 0 },
+		{ "force", 'f', NULL, 0,
+		  "Resume PID, which an interrupted move left suspended on NODE. Use only if the "
+		  "source "
+		  "node is permanently off",
+		  .flag = &a.force },
+		{ 0 },
+	};
 	bool has_failed = false;
 	json_auto_t *results = NULL;
 	uint32_t pid;

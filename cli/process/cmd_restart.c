@@ -24,12 +24,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct args *a = state->input;
 
 	switch (key) {
-	case 'n':
-		a->node = arg;
-		return 0;
-	case 'f':
-		a->force = true;
-		return 0;
 	case ARGP_KEY_ARG:
 		if (state->arg_num)
 			usage_error(state, "unexpected argument %s", arg);
@@ -78,13 +72,13 @@ static int restart(const char *dir, const struct args *a)
 
 int cmd_restart(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
-		{ "node", 'n', "NODE", 0, "The node on which the job starts [this node]", 0 },
-		{ "force", 'f', NULL, 0, "Start even if a running process has the pid of the saved process", 0 },
-		{ 0 },
-	};
 	char dir[PATH_MAX];
 	struct args a = { 0 };
+	const struct cli_option options[] = {
+		{ "node", 'n', "NODE", 0, "The node on which the job starts [this node]", .text = &a.node },
+		{ "force", 'f', NULL, 0, "Start even if a running process has the pid of the saved process", .flag = &a.force },
+		{ 0 },
+	};
 
 	cli_parse(argc, argv, options, parse, "DIR",
 		  "Starts the processes that were saved in DIR, relays their input and output, and ends with the exit status of the first of them.\v"

@@ -59,32 +59,14 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct args *a = state->input;
 
 	switch (key) {
-	case 'b':
-		a->balance = true;
-		return 0;
-	case 'l':
-		a->lock = true;
-		return 0;
 	case 'i':
 		add_address(state, arg, a);
-		return 0;
-	case 'n':
-		a->node = arg;
-		return 0;
-	case 'p':
-		a->show_pid = true;
-		return 0;
-	case 'P':
-		a->pair = true;
 		return 0;
 	case 'e':
 		a->epoch_ms = (uint32_t)quantity_number(state, "--epoch", arg, PAIR_EPOCH_MIN_MS, PAIR_EPOCH_MAX_MS);
 		return 0;
 	case 'r':
 		a->restarts = arg ? (uint32_t)quantity_number(state, "--restart", arg, 0, RESTARTS_MAX) : RESTARTS_DEFAULT;
-		return 0;
-	case 't':
-		a->tty = true;
 		return 0;
 	case ARGP_KEY_ARG:
 		if (a->vm.is_wanted)
@@ -165,16 +147,17 @@ static int run(const struct args *a)
 
 int cmd_run(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
-		{ "node", 'n', "NODE", 0, "The node on which the job starts, or best for the least loaded one [this node]", 0 },
-		{ "balance", 'b', NULL, 0, "Let the job move by itself to where it runs faster", 0 },
-		{ "lock", 'l', NULL, 0, "Pin the job to its node", 0 },
+	struct args a = { 0 };
+	const struct cli_option options[] = {
+		{ "node", 'n', "NODE", 0, "The node on which the job starts, or best for the least loaded one [this node]", .text = &a.node },
+		{ "balance", 'b', NULL, 0, "Let the job move by itself to where it runs faster", .flag = &a.balance },
+		{ "lock", 'l', NULL, 0, "Pin the job to its node", .flag = &a.lock },
 		{ "ip", 'i', "ADDRESS|auto", 0, "Give the job an address of its own, which moves with it; see cfs ip", 0 },
 		{ "restart", 'r', "N", OPTION_ARG_OPTIONAL, "Start the job again on another node if it fails or its node dies, at most N times [5]", 0 },
-		{ "pair", 'P', NULL, 0, "Keep a standby copy on another node, which continues the job if its node dies", 0 },
+		{ "pair", 'P', NULL, 0, "Keep a standby copy on another node, which continues the job if its node dies", .flag = &a.pair },
 		{ "epoch", 'e', "MS", 0, "With --pair: update the standby every MS milliseconds, 100 to 2000; output waits that long [500]", 0 },
-		{ "tty", 't', NULL, 0, "Connect the job to this terminal", 0 },
-		{ "pid", 'p', NULL, 0, "Print the job's cluster pid on standard error", 0 },
+		{ "tty", 't', NULL, 0, "Connect the job to this terminal", .flag = &a.tty },
+		{ "pid", 'p', NULL, 0, "Print the job's cluster pid on standard error", .flag = &a.show_pid },
 		{ NULL, 0, NULL, 0, "Virtual machines; see cfs-vm(7):", 0 },
 		{ "vm", RUN_VM, NULL, 0, "Boot DISK, an image in /cluster, with QEMU; the job's input and output are the serial console", 0 },
 		{ "memory", RUN_VM_MEMORY, "SIZE", 0, "The guest's memory, such as 512M or 4G [1G]", 0 },
@@ -187,7 +170,6 @@ int cmd_run(int argc, char **argv)
 		{ "migration", RUN_VM_MIGRATION, "live|stop", 0, "Copy the memory while the guest runs, or while it is paused [live with KVM, else stop]", 0 },
 		{ 0 },
 	};
-	struct args a = { 0 };
 
 	cli_parse(argc, argv, options, parse, "COMMAND...\n--vm DISK",
 		  "Starts a command as a job that can move, relays its input and output, and ends "

@@ -32,24 +32,6 @@ struct args {
 	char id[4 * PATH_MAX];
 };
 
-static const struct argp_option options[] = {
-	{ NULL, 0, NULL, 0, "Whose quota:", 1 },
-	{ "user", 'u', "USER", 0, "A user, by name or number", 1 },
-	{ "group", 'g', "GROUP", 0, "A group", 1 },
-	{ "tree", 't', "DIR", 0, "A directory with all that is below it", 1 },
-	{ "default-user", OPT_DEFAULT_USER, NULL, 0, "The default for each limit that a user lacks", 1 },
-	{ "default-group", OPT_DEFAULT_GROUP, NULL, 0, "The default for each limit that a group lacks", 1 },
-	{ NULL, 0, NULL, 0, "Limits, besides the hard LIMIT on bytes (10G):", 2 },
-	{ "soft", OPT_SOFT, "LIMIT", 0, "Soft limit on bytes, which may be exceeded for the grace period", 2 },
-	{ "files", OPT_FILES, "LIMIT", 0, "Hard limit on files (100k); with grace: the grace period for files", 2 },
-	{ "soft-files", OPT_SOFT_FILES, "LIMIT", 0, "Soft limit on files", 2 },
-	{ NULL, 0, NULL, 0, "Other options:", 3 },
-	{ "fs", OPT_FS, "NAME", 0, "A filesystem [set, grace, check: root; show, report: all]", 3 },
-	{ "cluster", OPT_CLUSTER, NULL, 0, "All filesystems together, for a user or a group", 3 },
-	{ "json", 'j', NULL, 0, "As JSON: show, report, check", 3 },
-	{ 0 },
-};
-
 static void choose(struct args *a, struct argp_state *state, const char *type, const char *who)
 {
 	if (a->type)
@@ -101,15 +83,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case OPT_SOFT_FILES:
 		a->soft_files = quantity_join(state, arg, units_parse_count, 0);
-		return 0;
-	case OPT_FS:
-		a->fs = arg;
-		return 0;
-	case OPT_CLUSTER:
-		a->cluster = true;
-		return 0;
-	case 'j':
-		a->json = true;
 		return 0;
 	case ARGP_KEY_ARG:
 		if (a->value)
@@ -499,6 +472,23 @@ int cmd_quota(int argc, char **argv)
 		"grace   TIME: how long a soft limit may be exceeded; with --user, --group or --tree: the time that remains now\n"
 		"check   recounts a filesystem in use, and compares with the recorded usage";
 	struct args a = { 0 };
+	const struct cli_option options[] = {
+		{ NULL, 0, NULL, 0, "Whose quota:", 1 },
+		{ "user", 'u', "USER", 0, "A user, by name or number", 1 },
+		{ "group", 'g', "GROUP", 0, "A group", 1 },
+		{ "tree", 't', "DIR", 0, "A directory with all that is below it", 1 },
+		{ "default-user", OPT_DEFAULT_USER, NULL, 0, "The default for each limit that a user lacks", 1 },
+		{ "default-group", OPT_DEFAULT_GROUP, NULL, 0, "The default for each limit that a group lacks", 1 },
+		{ NULL, 0, NULL, 0, "Limits, besides the hard LIMIT on bytes (10G):", 2 },
+		{ "soft", OPT_SOFT, "LIMIT", 0, "Soft limit on bytes, which may be exceeded for the grace period", 2 },
+		{ "files", OPT_FILES, "LIMIT", 0, "Hard limit on files (100k); with grace: the grace period for files", 2 },
+		{ "soft-files", OPT_SOFT_FILES, "LIMIT", 0, "Soft limit on files", 2 },
+		{ NULL, 0, NULL, 0, "Other options:", 3 },
+		{ "fs", OPT_FS, "NAME", 0, "A filesystem [set, grace, check: root; show, report: all]", 3, .text = &a.fs },
+		{ "cluster", OPT_CLUSTER, NULL, 0, "All filesystems together, for a user or a group", 3, .flag = &a.cluster },
+		{ "json", 'j', NULL, 0, "As JSON: show, report, check", 3, .flag = &a.json },
+		{ 0 },
+	};
 
 	cli_parse(argc, argv, options, parse, "set LIMIT\nshow\nreport\ngrace TIME\ncheck", doc, &a);
 	if (a.cluster && check_cluster(&a))

@@ -34,12 +34,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct export_args *args = state->input;
 
 	switch (key) {
-	case 'l':
-		args->list = true;
-		return 0;
-	case OPT_JSON:
-		args->json = true;
-		return 0;
 	case ARGP_KEY_ARG:
 		if (args->what)
 			usage_error(state,
@@ -213,12 +207,13 @@ static int run_child(const char *dir)
 
 int cmd_export(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
-		{ "list", 'l', NULL, 0, "list this node's replicas and their state", 0 },
-		{ "json", OPT_JSON, NULL, 0, "print that list as JSON", 0 },
+	struct export_args args = { 0 };
+	const struct cli_option options[] = {
+		{ "list", 'l', NULL, 0, "list this node's replicas and their state",
+		  .flag = &args.list },
+		{ "json", OPT_JSON, NULL, 0, "print that list as JSON", .flag = &args.json },
 		{ 0 },
 	};
-	struct export_args args = { 0 };
 	const char *state_dir;
 	char dir[PATH_MAX];
 

@@ -29,24 +29,9 @@ struct recover_args {
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
-	struct recover_args *args = state->input;
-
-	switch (key) {
-	case 'y':
-		args->yes = true;
-		return 0;
-	case 'n':
-		args->dry_run = true;
-		return 0;
-	case OPT_ADDRESS:
-		args->address = arg;
-		return 0;
-	case ARGP_KEY_ARG:
+	if (key == ARGP_KEY_ARG)
 		usage_error(state, "unexpected argument %s: run cfs recover on the survivor", arg);
-		return 0;
-	default:
-		return ARGP_ERR_UNKNOWN;
-	}
+	return ARGP_ERR_UNKNOWN;
 }
 
 /* ---- is the quorum really gone? ---- */
@@ -296,13 +281,14 @@ static int recover(struct recover_plan *plan, const struct recover_args *args)
 
 int cmd_recover(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
-		{ "dry-run", 'n', NULL, 0, "only say what would be lost", 0 },
-		{ "yes", 'y', NULL, 0, "do not ask for confirmation", 0 },
-		{ "address", OPT_ADDRESS, "HOST[:PORT]", 0, "give this node another address", 0 },
+	struct recover_args args = { 0 };
+	const struct cli_option options[] = {
+		{ "dry-run", 'n', NULL, 0, "only say what would be lost", .flag = &args.dry_run },
+		{ "yes", 'y', NULL, 0, "do not ask for confirmation", .flag = &args.yes },
+		{ "address", OPT_ADDRESS, "HOST[:PORT]", 0, "give this node another address",
+		  .text = &args.address },
 		{ 0 },
 	};
-	struct recover_args args = { 0 };
 	struct recover_plan plan = { 0 };
 	const char *state_dir;
 	int status;
@@ -312,7 +298,7 @@ int cmd_recover(int argc, char **argv)
 		  "are lost for good. Stop cfsd first.\v"
 		  "Says what each filesystem may lose, and asks. All other nodes are removed for "
 		  "good. See cfs-recover(1).",
-		  &args);
+		  NULL);
 	state_dir = state_dir_choose(NULL);
 	/* First, because the certificates of a half-finished recovery may not load. */
 	if (recovery_is_unfinished(state_dir))

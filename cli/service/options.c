@@ -10,7 +10,7 @@
 #include "common/escape.h"
 #include "common/input.h"
 
-const struct argp_option service_options[] = {
+const struct cli_option service_options[] = {
 	{ "json", OPTION_JSON, NULL, 0, "list, show: as JSON", 0 },
 	{ NULL, 0, NULL, 0, "Where a service is:", 1 },
 	{ "address", OPTION_ADDRESS, "ADDRESS", 0, "Its IPv4 or IPv6 address", 1 },
@@ -58,7 +58,7 @@ const struct argp_option service_options[] = {
 
 const char *service_option_name(enum service_option option)
 {
-	const struct argp_option *o = service_options;
+	const struct cli_option *o = service_options;
 
 	while (o->key != (int)option)
 		o++;

@@ -3,8 +3,7 @@
 #ifndef CFS_CLI_SERVICE_OPTIONS_H
 #define CFS_CLI_SERVICE_OPTIONS_H
 
-#include <argp.h>
-
+#include "cli/lib/args.h"
 #include "cluster/config/config_service.h"
 
 enum service_option {
@@ -40,7 +39,7 @@ struct setting {
 	const char *value; /* NULL for an option without one */
 };
 
-extern const struct argp_option service_options[];
+extern const struct cli_option service_options[];
 
 const char *service_option_name(enum service_option option);
 /*

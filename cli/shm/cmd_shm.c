@@ -57,12 +57,6 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	struct arguments *a = state->input;
 
 	switch (key) {
-	case 'j':
-		a->json = true;
-		return 0;
-	case 'f':
-		a->force = true;
-		return 0;
 	case 'm':
 		a->mode = parse_mode(state, arg);
 		a->has_mode = true;
@@ -121,15 +115,16 @@ static int report(const char *path, int r)
 
 int cmd_shm(int argc, char **argv)
 {
-	static const struct argp_option options[] = {
-		{ "json", 'j', NULL, 0, "list: as JSON", 0 },
-		{ "mode", 'm', "MODE", 0, "create: the permissions, in octal (default 600)", 0 },
-		{ "force", 'f', NULL, 0, "remove: even if processes use the segment", 0 },
-		{ 0 },
-	};
 	char *everywhere[] = { (char[]){ MOUNT_POINT }, NULL };
 	_cleanup_free_ char **words = calloc((size_t)argc + 1, sizeof(*words));
 	struct arguments a = { .words = words, .mode = 0600 };
+	const struct cli_option options[] = {
+		{ "json", 'j', NULL, 0, "list: as JSON", .flag = &a.json },
+		{ "mode", 'm', "MODE", 0, "create: the permissions, in octal (default 600)", 0 },
+		{ "force", 'f', NULL, 0, "remove: even if processes use the segment",
+		  .flag = &a.force },
+		{ 0 },
+	};
 	int status = 0;
 
 	if (!words)

@@ -20,23 +20,6 @@ struct args {
 	bool batch;
 };
 
-static const struct argp_option options[] = {
-	{ "all", 'a', NULL, 0,
-	  "With more than 32 nodes, read the processes of all, not only of the busiest", 0 },
-	{ "batch", 'b', NULL, 0, "Print plain tables; the default without a terminal", 0 },
-	{ "json", 'j', NULL, 0, "Print each sample as one line of JSON", 0 },
-	{ "iterations", 'n', "N", 0, "Print N samples; 0 for no end [1]", 0 },
-	{ "delay", 'd', "TIME", 0, "The time between samples [2s]", 0 },
-	{ "sort", 's', "COLUMN", 0, "Sort by pid, node, user, s, cpu, mem, time or command [cpu]",
-	  0 },
-	{ "reverse", 'r', NULL, 0, "Reverse the order", 0 },
-	{ "filter", 'f', "WORDS", 0, "Only the processes whose row has all WORDS", 0 },
-	{ "user", 'u', "USER", 0, "Only the processes of USER", 0 },
-	{ "node", OPT_NODE, "NODE", 0, "Only the processes on NODE", 0 },
-	{ "no-color", OPT_NO_COLOR, NULL, 0, "Use no colors [NO_COLOR]", 0 },
-	{ 0 },
-};
-
 static void copy_filter(struct argp_state *state, const char *option, const char *arg, char *ret)
 {
 	if (snprintf(ret, LIST_FILTER_LEN, "%s", arg) >= LIST_FILTER_LEN)
@@ -44,45 +27,13 @@ static void copy_filter(struct argp_state *state, const char *option, const char
 			    LIST_FILTER_LEN - 1);
 }
 
-static error_t parse_query(int key, const char *arg, struct argp_state *state, struct query *q)
-{
-	uint64_t uid;
-
-	switch (key) {
-	case 's':
-		q->sort = list_find_column(LIST_PROCESSES, arg);
-		if (q->sort < 0)
-			usage_error(state,
-				    "--sort %s: give pid, node, user, s, cpu, mem, time or command",
-				    arg);
-		return 0;
-	case 'a':
-		q->wants_all = true;
-		return 0;
-	case 'r':
-		q->is_reversed = true;
-		return 0;
-	case 'f':
-		copy_filter(state, "--filter", arg, q->words);
-		return 0;
-	case 'u':
-		copy_filter(state, "--user", arg, q->user);
-		if (input_number(input_of(arg), 0, UINT32_MAX, &uid) < 0 && !getpwnam(arg))
-			usage_error(state, "there is no user %s; give a name or a uid", arg);
-		return 0;
-	default:
-		return ARGP_ERR_UNKNOWN;
-	}
-}
-
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct args *a = state->input;
+	struct query *q = &a->top.processes;
+	uint64_t uid;
 
 	switch (key) {
-	case 'b':
-		a->batch = true;
-		return 0;
 	case 'j':
 		a->batch = a->top.json = true;
 		return 0;
@@ -95,17 +46,23 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		if (a->top.delay_ms / 1000 > DELAY_MAX_S)
 			usage_error(state, "--delay: the time is too long; the limit is one day");
 		return 0;
-	case OPT_NODE:
-		a->node = arg;
+	case 's':
+		q->sort = list_find_column(LIST_PROCESSES, arg);
+		if (q->sort < 0)
+			usage_error(state,
+				    "--sort %s: give pid, node, user, s, cpu, mem, time or command",
+				    arg);
 		return 0;
-	case OPT_NO_COLOR:
-		a->top.no_color = true;
+	case 'f':
+		copy_filter(state, "--filter", arg, q->words);
 		return 0;
-	case ARGP_KEY_ARG:
-		usage_error(state, "unexpected argument %s", arg);
+	case 'u':
+		copy_filter(state, "--user", arg, q->user);
+		if (input_number(input_of(arg), 0, UINT32_MAX, &uid) < 0 && !getpwnam(arg))
+			usage_error(state, "there is no user %s; give a name or a uid", arg);
 		return 0;
 	default:
-		return parse_query(key, arg, state, &a->top.processes);
+		return ARGP_ERR_UNKNOWN;
 	}
 }
 
@@ -135,6 +92,26 @@ int cmd_top(int argc, char **argv)
 		.top.iterations = 1,
 		.top.no_color = no_color && *no_color,
 		.batch = !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO),
+	};
+	const struct cli_option options[] = {
+		{ "all", 'a', NULL, 0,
+		  "With more than 32 nodes, read the processes of all, not only of the busiest",
+		  .flag = &a.top.processes.wants_all },
+		{ "batch", 'b', NULL, 0, "Print plain tables; the default without a terminal",
+		  .flag = &a.batch },
+		{ "json", 'j', NULL, 0, "Print each sample as one line of JSON", 0 },
+		{ "iterations", 'n', "N", 0, "Print N samples; 0 for no end [1]", 0 },
+		{ "delay", 'd', "TIME", 0, "The time between samples [2s]", 0 },
+		{ "sort", 's', "COLUMN", 0,
+		  "Sort by pid, node, user, s, cpu, mem, time or command [cpu]", 0 },
+		{ "reverse", 'r', NULL, 0, "Reverse the order",
+		  .flag = &a.top.processes.is_reversed },
+		{ "filter", 'f', "WORDS", 0, "Only the processes whose row has all WORDS", 0 },
+		{ "user", 'u', "USER", 0, "Only the processes of USER", 0 },
+		{ "node", OPT_NODE, "NODE", 0, "Only the processes on NODE", .text = &a.node },
+		{ "no-color", OPT_NO_COLOR, NULL, 0, "Use no colors [NO_COLOR]",
+		  .flag = &a.top.no_color },
+		{ 0 },
 	};
 
 	cli_parse(

@@ -19,20 +19,6 @@
 #define LOCK_DIR "/run/cfs"
 #define LOCK_FILE LOCK_DIR "/up.lock"
 
-static const struct argp_option options[] = {
-	{ "name", 'n', "NAME", 0, "The node's name [the host name]", 0 },
-	{ "address", 'a', "HOST[:PORT]", 0,
-	  "Address at which other nodes reach this node [its first address, port 7480]", 0 },
-	{ NULL, 0, NULL, 0, "On the first machine:", 1 },
-	{ "cluster", 'c', "NAME", 0, "The cluster's name [cfs]", 0 },
-	{ "max-nodes", 'm', "N", 0,
-	  "How many nodes may ever join; a larger N leaves fewer pids per node [511]", 0 },
-	{ "level", 'l', "N", 0, NEW_NODE_LEVEL_HELP, 0 },
-	{ NULL, 0, NULL, 0, "With TOKEN:", 2 },
-	{ "witness", 'w', NULL, 0, "Join as a witness, which votes but stores no files", 0 },
-	{ 0 },
-};
-
 /* An option that was given and is only for a new cluster, or NULL. */
 static const char *option_of_new_cluster(const struct new_node *a)
 {
@@ -119,6 +105,21 @@ int cmd_up(int argc, char **argv)
 {
 	char merged[TOKEN_INPUT_MAX], text[TOKEN_INPUT_MAX];
 	struct new_node a = { .verb = "up" };
+	const struct cli_option options[] = {
+		{ "name", 'n', "NAME", 0, "The node's name [the host name]", .text = &a.name },
+		{ "address", 'a', "HOST[:PORT]", 0,
+		  "Address at which other nodes reach this node [its first address, port 7480]",
+		  .text = &a.address },
+		{ NULL, 0, NULL, 0, "On the first machine:", 1 },
+		{ "cluster", 'c', "NAME", 0, "The cluster's name [cfs]", .text = &a.cluster },
+		{ "max-nodes", 'm', "N", 0,
+		  "How many nodes may ever join; a larger N leaves fewer pids per node [511]", 0 },
+		{ "level", 'l', "N", 0, NEW_NODE_LEVEL_HELP, 0 },
+		{ NULL, 0, NULL, 0, "With TOKEN:", 2 },
+		{ "witness", 'w', NULL, 0, "Join as a witness, which votes but stores no files",
+		  .flag = &a.witness },
+		{ 0 },
+	};
 	struct join_token token;
 	int status;
 

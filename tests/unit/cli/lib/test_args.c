@@ -41,6 +41,40 @@ Test(args, what_is_no_address)
 	cr_assert_eq(cli_split_address("a-name-that-is-longer-than-the-buffer", h, sizeof(h), &p), -EINVAL);
 }
 
+static error_t count_json(int key, char *arg, struct argp_state *state)
+{
+	(void)arg;
+	*(int *)state->input += key == 'j';
+	return ARGP_ERR_UNKNOWN;
+}
+
+#define WORD(text) ((char[]){ text })
+
+Test(args, options_are_stored_and_shown_to_the_parser)
+{
+	char *argv[] = { WORD("verb"), WORD("--node=a"), WORD("-jn"), WORD("b"), WORD("--json"), NULL };
+	bool json = false, all = false;
+	const char *node = NULL;
+	const struct cli_option options[] = {
+		{ "all", 'a', NULL, 0, "All", .flag = &all },
+		{ NULL, 0, NULL, 0, "A heading:", 1 },
+		{ "json", 'j', NULL, 0, "As JSON", .flag = &json },
+		{ "node", 'n', "NODE", 0, "A node", .text = &node },
+		{ 0 },
+	};
+	int nr_seen = 0;
+
+	cli_parse(5, argv, options, count_json, "", "", &nr_seen);
+	cr_expect(json && !all);
+	cr_expect_str_eq(node, "b");
+	cr_expect_eq(nr_seen, 2);
+}
+
+Test(args, an_argument_that_nobody_takes_is_wrong_use, .exit_code = EXIT_USAGE)
+{
+	cli_parse(2, (char *[]){ WORD("verb"), WORD("extra"), NULL }, NULL, NULL, "", "", NULL);
+}
+
 Test(args, identity)
 {
 	struct node_identity id;

@@ -5,6 +5,7 @@
 
 #include "cli/lib/ask.h"
 #include "cli/lib/json.h"
+#include "cli/lib/lookup.h"
 #include "cluster/lease/balance.h"
 #include "cluster/lease/placement.h"
 
@@ -28,7 +29,6 @@ struct msg_fs_stat_rep *fs_ask_stat(const struct cli_node *n, uint32_t node, uin
 /* What the leader has heard within the last seconds. 0, or -errno and nothing. */
 int fs_ask_usages(const struct cli_node *n, struct usages *ret_all);
 const char *fs_node_name(const struct cli_node *n, uint32_t id);
-bool fs_node_is_up(const struct cli_node *n, uint32_t id);
 /* NULL after saying that there is none. */
 const struct config_fs *fs_find(const struct cli_node *n, const char *name);
 /* The same for one that has a server and copies. */

@@ -49,16 +49,7 @@ int fs_ask_usages(const struct cli_node *n, struct usages *ret_all)
 
 const char *fs_node_name(const struct cli_node *n, uint32_t id)
 {
-	const struct config_node *cn = config_node_by_id(n->config, id);
-
-	return cn ? cn->name : "-";
-}
-
-bool fs_node_is_up(const struct cli_node *n, uint32_t id)
-{
-	const struct config_node *cn = config_node_by_id(n->config, id);
-
-	return cn && cn->state == NODE_UP;
+	return node_name_or(n->config, id, "-");
 }
 
 const struct config_fs *fs_find(const struct cli_node *n, const char *name)

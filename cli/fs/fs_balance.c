@@ -19,7 +19,7 @@ struct plan {
 static bool all_were_heard(const struct cli_node *n, const struct usages *all)
 {
 	for (const struct config_fs *fs = n->config->fs; fs < n->config->fs + n->config->nr_fs; fs++)
-		if (fs_node_is_up(n, fs->server) && !usages_find(all, fs->id, fs->server))
+		if (node_is_up(n->config, fs->server) && !usages_find(all, fs->id, fs->server))
 			return false;
 	return true;
 }

@@ -336,7 +336,7 @@ static bool stands_alone(const struct cli_node *n, const struct config_fs *fs, b
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		if (strcmp(c->fs[i].parent, fs->name))
 			continue;
-		if (fs_node_is_up(n, fs->server)) {
+		if (node_is_up(n->config, fs->server)) {
 			print_error("cfs fs: %s contains filesystem %s: destroy the inner filesystem first\n", fs->name, c->fs[i].name);
 			return false;
 		}

@@ -45,23 +45,6 @@ static const char *ack_of(const struct config_fs *fs)
 	return fs->ack_copies ? "copies" : "node";
 }
 
-static size_t copies_due(const struct cli_node *n, const struct config_fs *fs)
-{
-	PLACEMENT_SCOPE(p);
-
-	return placement_init(&p, n->config, NULL, NULL, NULL) < 0 ? fs->copies : placement_due(&p, fs);
-}
-
-/* The last ones in sync stay so when they die. */
-static size_t copies_at_hand(const struct cli_node *n, const struct config_fs *fs)
-{
-	size_t nr = 0;
-
-	for (size_t i = 0; i < fs->nr_in_sync; i++)
-		nr += fs_node_is_up(n, fs->in_sync[i]);
-	return nr;
-}
-
 static enum serving serving_of(const struct config_fs *fs, const struct msg_fs_stat_rep *st)
 {
 	return st && st->epoch <= fs->epoch ? serving_by_status(st->status) : SERVING_UNKNOWN;
@@ -82,15 +65,6 @@ static bool describe(const struct cli_node *n, const struct usages *all, const s
 }
 
 /* ---- JSON ---- */
-
-static json_t *names(const struct cli_node *n, const uint32_t *ids, size_t nr)
-{
-	json_t *a = json_array();
-
-	for (size_t i = 0; i < nr; i++)
-		json_array_append_new(a, json_string(fs_node_name(n, ids[i])));
-	return a;
-}
 
 static json_t *members_json(const struct cli_node *n, const struct config_fs *fs)
 {
@@ -119,11 +93,11 @@ static json_t *json_row(const struct cli_node *n, const struct usages *all, cons
 {
 	char waits[FS_LINE_MAX];
 	json_t *o = json_pack("{s:s, s:s?, s:s?, s:o, s:s?, s:s, s:I}", "name", fs->name, "path", fixed_path(fs), "server",
-			      fs->server ? fs_node_name(n, fs->server) : NULL, "in_sync", names(n, fs->in_sync, fs->nr_in_sync), "wanted",
+			      fs->server ? fs_node_name(n, fs->server) : NULL, "in_sync", node_names_json(n->config, fs->in_sync, fs->nr_in_sync, "-"), "wanted",
 			      fs->want ? fs_node_name(n, fs->want) : NULL, "ack", ack_of(fs), "epoch", (json_int_t)fs->epoch);
 
 	json_object_set_new(o, "unserved", json_boolean(describe(n, all, fs, serving_of(fs, st), waits)));
-	json_object_update_new(o, json_pack("{s:i, s:i, s:o, s:s?}", "copies", fs->copies, "copies_due", (int)copies_due(n, fs), "members",
+	json_object_update_new(o, json_pack("{s:i, s:i, s:o, s:s?}", "copies", fs->copies, "copies_due", (int)replicas_due(n->config, fs), "members",
 					    members_json(n, fs), "pending", *waits ? waits : NULL));
 	json_object_set_new(o, "rate", !fs->rate ? json_null() : json_integer(fs->rate == CONFIG_RATE_ANY ? 0 : (json_int_t)fs->rate));
 	if (st)
@@ -154,7 +128,7 @@ static json_t *own_columns(const struct cli_node *n, const struct usages *all, c
 
 	for (size_t i = 0; i < fs->nr_in_sync; i++)
 		len += (size_t)snprintf(in_sync + len, sizeof(in_sync) - len, "%s%s", i ? "," : "", fs_node_name(n, fs->in_sync[i]));
-	snprintf(copies, sizeof(copies), "%zu/%zu", copies_at_hand(n, fs), copies_due(n, fs));
+	snprintf(copies, sizeof(copies), "%zu/%zu", replicas_ready(n->config, fs), replicas_due(n->config, fs));
 	describe(n, all, fs, serving, waits);
 	return json_sprintf(COLUMNS "%s%s", fs_node_name(n, fs->server), copies, in_sync, ack_of(fs), u ? units_size(u->bytes, used) : "-",
 			    u ? units_count(u->files, files) : "-", *waits ? "  " : "", waits);
@@ -277,8 +251,8 @@ static void show_copies(const struct cli_node *n, const struct usages *all, cons
 {
 	char used[UNITS_LEN], size[UNITS_LEN];
 
-	printf("copies   %zu up and in sync, of %u%s\n", copies_at_hand(n, fs), fs->copies,
-	       copies_due(n, fs) < fs->copies ? " once there are enough nodes" : "");
+	printf("copies   %zu up and in sync, of %u%s\n", replicas_ready(n->config, fs), fs->copies,
+	       replicas_due(n->config, fs) < fs->copies ? " once there are enough nodes" : "");
 	for (const uint32_t *id = fs->members; id < fs->members + fs->nr_members; id++) {
 		const struct wire_usage *disk = usages_find(all, 0, *id);
 

@@ -172,7 +172,7 @@ static uint32_t other_member(const struct cli_node *n, const struct config_fs *f
 	uint32_t other = 0;
 
 	for (const uint32_t *id = fs->members; id < fs->members + fs->nr_members; id++)
-		if (*id != node && config_fs_in_sync(fs, *id) == in_sync && !fs_node_is_up(n, other) && may_have_copy(n, fs, *id))
+		if (*id != node && config_fs_in_sync(fs, *id) == in_sync && !node_is_up(n->config, other) && may_have_copy(n, fs, *id))
 			other = *id;
 	return other;
 }
@@ -188,7 +188,7 @@ static bool tell_cost(const struct cli_node *n, const struct config_fs *fs, cons
 		printf("  %s continues with what the other replicas had on their disks. Changes of "
 		       "the last half minute or so before they lost power\n"
 		       "    may be LOST, unless they were synced.\n", fs->name);
-	else if (fs_node_is_up(n, stale))
+	else if (node_is_up(n->config, stale))
 		printf("  %s continues with an OLD replica. ALL changes since that replica fell "
 		       "behind are LOST, even those that were synced.\n", fs->name);
 	else if (stale)
@@ -198,7 +198,7 @@ static bool tell_cost(const struct cli_node *n, const struct config_fs *fs, cons
 		print_error("cfs fs: %s has its only replica on %s, so all its files would be "
 			    "lost: to accept that, run cfs fs destroy --force %s first\n", fs->name,
 			node->name, fs->name);
-	return !config_fs_in_sync(fs, node->id) || peer || fs_node_is_up(n, stale);
+	return !config_fs_in_sync(fs, node->id) || peer || node_is_up(n->config, stale);
 }
 
 static bool may_give_up(const struct cli_node *n, const struct fs_args *a, const struct config_node *node)

@@ -37,7 +37,7 @@ static uint32_t stale_member(const struct cli_node *n, const struct config_fs *f
 	for (size_t i = 0; i < fs->nr_members; i++) {
 		uint32_t id = fs->members[i];
 
-		if (!config_fs_in_sync(fs, id) && !config_fs_is_leaving(n->config, fs, id) && !fs_node_is_up(n, stale))
+		if (!config_fs_in_sync(fs, id) && !config_fs_is_leaving(n->config, fs, id) && !node_is_up(n->config, stale))
 			stale = id;
 	}
 	return stale;
@@ -47,23 +47,23 @@ static uint32_t stale_member(const struct cli_node *n, const struct config_fs *f
 static uint32_t absent_member(const struct cli_node *n, const struct config_fs *fs)
 {
 	for (size_t i = 0; i < fs->nr_in_sync; i++)
-		if (!fs_node_is_up(n, fs->in_sync[i]))
+		if (!node_is_up(n->config, fs->in_sync[i]))
 			return fs->in_sync[i];
 	return 0;
 }
 
 static void describe_unsettled(const struct cli_node *n, const struct usages *all, const struct placement *p, const struct config_fs *fs, char *text)
 {
-	uint32_t stale = stale_member(n, fs), awaited = fs->want && !fs_node_is_up(n, stale) ? fs->want : stale;
+	uint32_t stale = stale_member(n, fs), awaited = fs->want && !node_is_up(n->config, stale) ? fs->want : stale;
 	size_t staying = 0;
 
 	for (size_t i = 0; i < fs->nr_members; i++)
 		staying += !config_fs_is_leaving(n->config, fs, fs->members[i]);
-	if (!fs_node_is_up(n, fs->server))
+	if (!node_is_up(n->config, fs->server))
 		snprintf(text, FS_LINE_MAX, "waits for its server %s, which is down", fs_node_name(n, fs->server));
-	else if (awaited && !fs_node_is_up(n, awaited) && !fs->want && staying == fs->nr_members)
+	else if (awaited && !node_is_up(n->config, awaited) && !fs->want && staying == fs->nr_members)
 		snprintf(text, FS_LINE_MAX, "continues without its replica on %s, which is down", fs_node_name(n, awaited));
-	else if (awaited && !fs_node_is_up(n, awaited))
+	else if (awaited && !node_is_up(n->config, awaited))
 		snprintf(text, FS_LINE_MAX, "waits for %s, which is down", fs_node_name(n, awaited));
 	else if (absent_member(n, fs))
 		snprintf(text, FS_LINE_MAX, "waits for %s, which is down", fs_node_name(n, absent_member(n, fs)));
@@ -101,7 +101,7 @@ static size_t count_pending(const struct cli_node *n, const struct fs_wait *w, c
 	if (placement_init(&p, c, NULL, NULL, NULL) < 0)
 		return 1;
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
-		if (w->is_pending(&p, fs, w->ctx) && (!nr++ || !fs_node_is_up(n, stale_member(n, *ret_shown))))
+		if (w->is_pending(&p, fs, w->ctx) && (!nr++ || !node_is_up(n->config, stale_member(n, *ret_shown))))
 			*ret_shown = fs;
 	return nr;
 }

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/lib/lookup.h"
+
 #define SAY(text, ...) snprintf(text, sizeof(text), __VA_ARGS__)
 
 /* Every release words it as "NODE serves", and may add a comma and more. */
@@ -17,13 +19,6 @@ enum serving serving_by_status(const char *status)
 	return !strcmp(verb, " serves") || !strncmp(verb, " serves,", 8) ? SERVING_YES : SERVING_NO;
 }
 
-static bool is_up(const struct config *c, uint32_t id)
-{
-	const struct config_node *n = config_node_by_id(c, id);
-
-	return n && n->state == NODE_UP;
-}
-
 /* The name of the first member that is IN_SYNC and UP as asked, or NULL. */
 static const char *find_member(const struct config *c, const struct config_fs *fs, bool in_sync,
 			       bool up)
@@ -31,7 +26,7 @@ static const char *find_member(const struct config *c, const struct config_fs *f
 	for (const uint32_t *id = fs->members; id < fs->members + fs->nr_members; id++) {
 		const struct config_node *n = config_node_by_id(c, *id);
 
-		if (n && config_fs_in_sync(fs, *id) == in_sync && is_up(c, *id) == up)
+		if (n && config_fs_in_sync(fs, *id) == in_sync && node_is_up(c, *id) == up)
 			return n->name;
 	}
 	return NULL;
@@ -71,7 +66,7 @@ static void explain_away(const struct config *c, const struct config_fs *fs, con
 static const struct config_node *find_barred(const struct config *c, const struct config_fs *fs)
 {
 	for (size_t i = 0; i < fs->nr_in_sync; i++)
-		if (is_up(c, fs->in_sync[i]) && site_quorum_bars(c, fs->in_sync[i]))
+		if (node_is_up(c, fs->in_sync[i]) && site_quorum_bars(c, fs->in_sync[i]))
 			return config_node_by_id(c, fs->in_sync[i]);
 	return NULL;
 }
@@ -85,7 +80,7 @@ bool outage_find(const struct config *c, const struct config_fs *fs, enum servin
 	const char *stale = find_member(c, fs, false, false);
 	struct outage *o = ret_outage;
 
-	if (!fs->copies || (is_up(c, fs->server) && serving != SERVING_NO))
+	if (!fs->copies || (node_is_up(c, fs->server) && serving != SERVING_NO))
 		return false;
 	/* First, because giving up a node that is down would not help. */
 	if (barred) {

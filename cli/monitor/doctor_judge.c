@@ -92,7 +92,7 @@ static const char *other_direction(const struct health_map *m, size_t from, size
 {
 	if (from >= m->nr_targets || !m->has_answered[to])
 		return "was not checked";
-	return status_closed_ports(m, to, from) ? "fails too" : "works";
+	return health_closed_ports(m, to, from) ? "fails too" : "works";
 }
 
 static void check_link(struct doctor *d, size_t from, size_t to)

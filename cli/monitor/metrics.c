@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #include "cli/lib/json.h"
+#include "cli/lib/lookup.h"
 #include "cli/status/transports.h"
 #include "common/bytes.h"
 
@@ -48,13 +49,6 @@ static void write_sample(const struct writer *w, uint64_t value, const char *con
 }
 
 #define SAMPLE(w, value, ...) write_sample(w, value, (const char *const[]){ __VA_ARGS__, NULL })
-
-static const char *name_of(const struct status *s, uint32_t id)
-{
-	const struct config_node *n = config_node_by_id(s->config, id);
-
-	return n ? n->name : "";
-}
 
 /* ---- nodes ---- */
 
@@ -150,9 +144,9 @@ static int64_t fs_value(const struct status *s, enum fs_metric metric, size_t fs
 	case EPOCH:
 		return (int64_t)f->epoch;
 	case REPLICAS_DUE:
-		return (int64_t)status_fs_replicas_due(s, fs);
+		return (int64_t)replicas_due(s->config, f);
 	case REPLICAS_READY:
-		return (int64_t)status_fs_replicas_ready(s, fs);
+		return (int64_t)replicas_ready(s->config, f);
 	case USED:
 		return usage ? (int64_t)usage->bytes : -1;
 	case FILES:
@@ -179,7 +173,8 @@ static void write_filesystems(struct writer *w)
 	begin(w, "cfs_filesystem_server_info", "The node that has the primary replica.");
 	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
 		if (fs->server)
-			SAMPLE(w, 1, "filesystem", fs->name, "node", name_of(w->s, fs->server));
+			SAMPLE(w, 1, "filesystem", fs->name, "node",
+			       node_name_or(w->s->config, fs->server, ""));
 }
 
 static void write_external(struct writer *w)
@@ -352,9 +347,9 @@ static void write_links(struct writer *w)
 	for (size_t from = 0; from < m->nr_sources; from++)
 		for (size_t to = 0; to < m->nr_targets && m->has_answered[from]; to++)
 			if (from != to)
-				SAMPLE(w, status_closed_ports(m, from, to), "from",
-				       name_of(w->s, m->ids[from]), "to",
-				       name_of(w->s, m->ids[to]));
+				SAMPLE(w, health_closed_ports(m, from, to), "from",
+				       node_name_or(w->s->config, m->ids[from], ""), "to",
+				       node_name_or(w->s->config, m->ids[to], ""));
 }
 
 void metrics_write(FILE *out, const struct status *s)

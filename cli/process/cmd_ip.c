@@ -11,6 +11,7 @@
 #include "cli/lib/ask.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/json.h"
+#include "cli/lib/lookup.h"
 #include "cluster/config/config_address.h"
 #include "common/escape.h"
 
@@ -158,13 +159,6 @@ static bool is_superseded(const struct config *c, size_t nr)
 	return !c->claims[nr].cpid && config_claim_of(c, &c->claims[nr].ip, 0) != &c->claims[nr];
 }
 
-static const char *node_of(const struct config *c, const struct config_claim *claim)
-{
-	const struct config_node *n = config_node_by_id(c, claim->node);
-
-	return n ? n->name : "?";
-}
-
 static json_t *ids_json(const struct wire_u32s *ids)
 {
 	json_t *list = json_array();
@@ -195,7 +189,7 @@ static void list_json(const struct config *c)
 			continue;
 		json_array_append_new(addresses,
 				      json_pack("{s:s, s:s, s:o, s:I}", "address", IP_TEXT(&k->ip),
-						"node", node_of(c, k), "pid",
+						"node", node_name_of(c, k->node), "pid",
 						k->cpid ? json_integer(k->cpid) : json_null(),
 						"uid", (json_int_t)k->uid));
 	}
@@ -232,8 +226,8 @@ static void list_text(const struct config *c)
 		if (k->cpid)
 			snprintf(pid, sizeof(pid), "%u", k->cpid);
 		if (!is_superseded(c, i))
-			printf("%-34s %-12s %-10s %s\n", IP_TEXT(&k->ip), node_of(c, k), pid,
-			       id_name(true, k->uid, user));
+			printf("%-34s %-12s %-10s %s\n", IP_TEXT(&k->ip), node_name_of(c, k->node),
+			       pid, id_name(true, k->uid, user));
 	}
 }
 

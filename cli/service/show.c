@@ -5,16 +5,10 @@
 #include <sys/param.h>
 
 #include "cli/lib/json.h"
+#include "cli/lib/lookup.h"
 #include "cli/service/state.h"
 #include "cluster/config/service_text.h"
 #include "common/escape.h"
-
-static const char *name_of(const struct config *c, uint32_t node)
-{
-	const struct config_node *n = config_node_by_id(c, node);
-
-	return n ? n->name : "?";
-}
 
 static bool is_of(const struct config *c, const struct service_report *report,
 		  const struct config_service *s)
@@ -54,12 +48,7 @@ static uint64_t connections_of(const struct service_reports *reports,
 
 static json_t *nodes_json(const struct config *c, const struct wire_u32s *ids)
 {
-	json_t *names = ids->n ? json_array() : json_null();
-
-	for (uint32_t i = 0; i < ids->n; i++)
-		if (config_node_by_id(c, ids->v[i]))
-			json_array_append_new(names, json_string(name_of(c, ids->v[i])));
-	return names;
+	return ids->n ? node_names_json(c, ids->v, ids->n, NULL) : json_null();
 }
 
 static json_t *servers_json(const struct config *c, const struct service_reports *reports,
@@ -71,7 +60,7 @@ static json_t *servers_json(const struct config *c, const struct service_reports
 		if (is_of(c, r, s))
 			json_array_append_new(servers,
 					      json_pack("{s:s, s:s, s:I, s:I, s:I, s:s?}", "node",
-							name_of(c, r->node), "state",
+							node_name_of(c, r->node), "state",
 							service_report_state(c, r), "weight",
 							(json_int_t)config_service_weight(s,
 											  r->node),
@@ -123,9 +112,9 @@ static json_t *service_json(const struct config *c, const struct service_reports
 		json_pack("{s:s, s:s, s:o, s:s, s:s, s:s?, s:s?, s:I}", "name", s->name, "address",
 			  IP_TEXT(&vip->ip), "port", s->port ? json_integer(s->port) : json_null(),
 			  "protocol", service_protocol_name(s), "state", state_of(c, reports, s),
-			  "director", director ? name_of(c, director->node) : NULL, "engine_in_use",
-			  director && s->port ? engine_of(vip, director) : NULL, "connections",
-			  (json_int_t)connections_of(reports, s));
+			  "director", director ? node_name_of(c, director->node) : NULL,
+			  "engine_in_use", director && s->port ? engine_of(vip, director) : NULL,
+			  "connections", (json_int_t)connections_of(reports, s));
 
 	json_object_update_new(all, settings_json(c, s));
 	json_object_set_new(all, "servers", servers_json(c, reports, s));
@@ -142,7 +131,7 @@ size_t service_print_problems(const struct config *c, const struct service_repor
 	for (const struct service_report *r = reports->v; r < reports->v + reports->nr; r++) {
 		if (!is_of(c, r, s) || !r->problem[0])
 			continue;
-		printf("%s on %s: %s\n", s->name, name_of(c, r->node), r->problem);
+		printf("%s on %s: %s\n", s->name, node_name_of(c, r->node), r->problem);
 		nr++;
 	}
 	return nr;
@@ -164,7 +153,8 @@ static void list_text(const struct config *c, const struct service_reports *repo
 
 		printf("%-*s  %-*s  %-11s  %-12s  %7zu  %11llu\n", name_width, s->name, place_width,
 		       SERVICE_PLACE(c, s), state_of(c, reports, s),
-		       director ? name_of(c, director->node) : "-", service_nr_ready(c, reports, s),
+		       director ? node_name_of(c, director->node) : "-",
+		       service_nr_ready(c, reports, s),
 		       (unsigned long long)connections_of(reports, s));
 	}
 	for (const struct config_service *s = c->services; s < end; s++)
@@ -195,7 +185,7 @@ void service_show(const struct config *c, const struct service_reports *reports,
 		return;
 	}
 	printf("%-16s%s\n%-16s%s\n", "service", s->name, "state", state_of(c, reports, s));
-	printf("%-16s%s", "director", director ? name_of(c, director->node) : "none");
+	printf("%-16s%s", "director", director ? node_name_of(c, director->node) : "none");
 	if (director && s->port)
 		printf(", by %s", engine_of(config_vip_by_id(c, s->vip), director));
 	puts("");
@@ -205,7 +195,7 @@ void service_show(const struct config *c, const struct service_reports *reports,
 	printf("\n%-16s%-15s%6s  %11s\n", "NODE", "STATE", "WEIGHT", "CONNECTIONS");
 	for (const struct service_report *r = reports->v; r < reports->v + reports->nr; r++)
 		if (is_of(c, r, s))
-			printf("%-15s %-15s%6u  %11u\n", name_of(c, r->node),
+			printf("%-15s %-15s%6u  %11u\n", node_name_of(c, r->node),
 			       service_report_state(c, r), service_report_weight(c, r),
 			       r->connections);
 	service_print_problems(c, reports, s);

@@ -108,13 +108,6 @@ static void warn_of_last_node(const struct config *c, const struct service_repor
 	}
 }
 
-static bool is_drained(const struct config *c, uint32_t node)
-{
-	const struct config_node *n = config_node_by_id(c, node);
-
-	return n && n->use == NODE_DRAINED;
-}
-
 int services_wait_drained(struct cli_node *n, uint32_t node, uint64_t deadline_ms)
 {
 	__attribute__((cleanup(service_reports_release))) struct service_reports reports = { 0 };
@@ -130,7 +123,7 @@ int services_wait_drained(struct cli_node *n, uint32_t node, uint64_t deadline_m
 			continue;
 		if (r)
 			cli_explain("drain", n, r);
-		if (r || !is_drained(n->config, node))
+		if (r || !self || self->use != NODE_DRAINED)
 			return r;
 		heard_ms = now_ms;
 		if (is_first)

@@ -5,22 +5,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/lib/lookup.h"
+
 enum { NODES_TO_SURVIVE = 3 };
 
 /* ---- whom to ask ---- */
 
-static size_t index_of(const struct health_map *m, uint32_t id)
-{
-	size_t i = 0;
-
-	while (i < m->nr_sources && m->ids[i] != id)
-		i++;
-	return i;
-}
-
 static void add(struct health_map *m, uint32_t id, size_t max)
 {
-	if (m->nr_sources < max && index_of(m, id) == m->nr_sources)
+	if (m->nr_sources < max && health_index_of(m, id) == m->nr_sources)
 		m->ids[m->nr_sources++] = id;
 }
 
@@ -55,16 +48,9 @@ void health_choose(const struct config *c, const bool *up, uint32_t self, bool w
 
 /* ---- what is known ---- */
 
-static bool is_up(const struct config *c, uint32_t id)
-{
-	const struct config_node *n = config_node_by_id(c, id);
-
-	return n && n->state == NODE_UP;
-}
-
 static uint8_t state_between(const struct health_map *m, uint32_t from, uint32_t to, unsigned port)
 {
-	size_t f = index_of(m, from), t = index_of(m, to);
+	size_t f = health_index_of(m, from), t = health_index_of(m, to);
 
 	if (f == t || f == m->nr_sources || t >= m->nr_targets)
 		return PORT_UNKNOWN;
@@ -196,10 +182,10 @@ static bool could_serve(const struct health_map *m, uint32_t node, uint32_t dead
 static uint32_t last_replica(const struct config *c, const struct health_map *m,
 			     const struct config_fs *fs)
 {
-	uint32_t node = is_up(c, fs->server) ? fs->server : 0;
+	uint32_t node = node_is_up(c, fs->server) ? fs->server : 0;
 
 	for (size_t i = 0; i < fs->nr_in_sync; i++) {
-		if (fs->in_sync[i] == node || !is_up(c, fs->in_sync[i]))
+		if (fs->in_sync[i] == node || !node_is_up(c, fs->in_sync[i]))
 			continue;
 		if (!node)
 			node = fs->in_sync[i];
@@ -214,7 +200,7 @@ static void blame(const struct config *c, const struct health_map *m,
 		  const struct config_node *other, struct health_risk *r)
 {
 	r->other = other->id;
-	if (!is_up(c, other->id)) {
+	if (!node_is_up(c, other->id)) {
 		r->remedy = REMEDY_START;
 	} else if (!could_serve(m, other->id, r->node)) {
 		r->remedy = REMEDY_CONNECT;
@@ -308,7 +294,7 @@ bool health_is_left_behind(const struct config *known, const struct config *curr
 	size_t nr_voters = 0, nr_up = 0;
 	bool self_votes = false, has_changed = false;
 
-	if (known->version >= current->version || is_up(current, self))
+	if (known->version >= current->version || node_is_up(current, self))
 		return false;
 	for (size_t i = 0; i < known->nr_nodes; i++) {
 		const struct config_node *was = &known->nodes[i];
@@ -317,7 +303,7 @@ bool health_is_left_behind(const struct config *known, const struct config *curr
 		if (!was->voter)
 			continue;
 		nr_voters++;
-		nr_up += is_up(current, was->id);
+		nr_up += node_is_up(current, was->id);
 		self_votes |= was->id == self;
 		has_changed |= !is || !is->voter;
 	}

@@ -18,6 +18,26 @@ struct health_map {
 	uint8_t states[HEALTH_SOURCES_MAX][HEALTH_TARGETS_MAX][NODE_PORTS]; /* enum port_state */
 };
 
+/* The index of a node in the map; nr_sources: it has none. */
+static inline size_t health_index_of(const struct health_map *m, uint32_t id)
+{
+	size_t i = 0;
+
+	while (i < m->nr_sources && m->ids[i] != id)
+		i++;
+	return i;
+}
+
+/* The number of ports of TARGET that SOURCE cannot connect to; both are indexes. */
+static inline unsigned health_closed_ports(const struct health_map *m, size_t source, size_t target)
+{
+	unsigned nr = 0;
+
+	for (unsigned port = 0; port < NODE_PORTS; port++)
+		nr += port_state_is_closed(m->states[source][target][port]);
+	return nr;
+}
+
 enum health_remedy {
 	REMEDY_JOIN, /* the cluster has too few nodes */
 	REMEDY_START, /* `other` is not up */

@@ -18,16 +18,6 @@ struct asking {
 	size_t own; /* this node's index in the map */
 };
 
-/* Its index in the map; nr_sources: it has none. */
-static size_t source_of(const struct health_map *m, uint32_t id)
-{
-	size_t i = 0;
-
-	while (i < m->nr_sources && m->ids[i] != id)
-		i++;
-	return i;
-}
-
 static void take_states(struct health_map *m, size_t source, const uint8_t *states, size_t len)
 {
 	if (len != m->nr_targets * NODE_PORTS)
@@ -42,7 +32,7 @@ static void take_states(struct health_map *m, size_t source, const uint8_t *stat
 static uint32_t connect_ms(void *ctx, size_t node)
 {
 	const struct asking *a = ctx;
-	size_t source = source_of(a->map, a->config->nodes[node].id);
+	size_t source = health_index_of(a->map, a->config->nodes[node].id);
 
 	if (source == a->map->nr_sources)
 		return 0;
@@ -54,7 +44,7 @@ static void answered(void *ctx, size_t node, const void *reply)
 	const struct msg_ports_probe_rep *rep = reply;
 	const struct asking *a = ctx;
 
-	take_states(a->map, source_of(a->map, a->config->nodes[node].id), rep->states.p,
+	take_states(a->map, health_index_of(a->map, a->config->nodes[node].id), rep->states.p,
 		    rep->states.len);
 }
 
@@ -90,7 +80,7 @@ static void probe_here(struct asking *a)
 static int fill_map(const struct cli_node *n, const struct config *c, struct health_map *m)
 {
 	struct msg_ports_probe_req req = { .nodes.n = (uint32_t)m->nr_targets };
-	struct asking a = { c, m, source_of(m, n->id.id) };
+	struct asking a = { c, m, health_index_of(m, n->id.id) };
 	struct cli_round round = { .type = MSG_ports_probe,
 				   .req = &req,
 				   .timeout_ms = ANSWER_MS,

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/lib/lookup.h"
 #include "cli/status/health_report.h"
 #include "cluster/config/times.h"
 
@@ -12,17 +13,10 @@ static const struct config_node *node_at(const struct health_report *r, size_t i
 	return config_node_by_id(r->config, r->map.ids[index]);
 }
 
-static const char *name_of(const struct config *c, uint32_t id)
-{
-	const struct config_node *n = config_node_by_id(c, id);
-
-	return n ? n->name : "?";
-}
-
 static const char *remedy_text(const struct config *c, const struct health_risk *risk,
 			       char buf[REMEDY_LEN])
 {
-	const char *other = name_of(c, risk->other);
+	const char *other = node_name_of(c, risk->other);
 
 	switch (risk->remedy) {
 	case REMEDY_JOIN:
@@ -63,14 +57,6 @@ static const char *remedy_text(const struct config *c, const struct health_risk 
 
 /* ---- text ---- */
 
-static bool has_closed(const uint8_t states[NODE_PORTS])
-{
-	for (unsigned p = 0; p < NODE_PORTS; p++)
-		if (port_state_is_closed(states[p]))
-			return true;
-	return false;
-}
-
 /* One line for all nodes from FIRST on that found the same at TARGET; marks them as TOLD. */
 static void print_blocked(const struct health_report *r, size_t first, size_t target, bool *told)
 {
@@ -101,7 +87,7 @@ static void print_unreachable(const struct health_report *r)
 		bool told[HEALTH_SOURCES_MAX] = { 0 };
 
 		for (size_t f = 0; f < r->map.nr_sources; f++) {
-			if (told[f] || !has_closed(r->map.states[f][t]))
+			if (told[f] || !health_closed_ports(&r->map, f, t))
 				continue;
 			if (!nr_lines++)
 				putchar('\n');
@@ -141,7 +127,7 @@ static void print_risk(const struct config *c, const struct health_risk *risks, 
 	if (!risks->fs) {
 		printf("the cluster: its quorum needs");
 		for (size_t i = 0; i < nr; i++)
-			printf("%s %s", i ? " and" : "", name_of(c, risks[i].node));
+			printf("%s %s", i ? " and" : "", node_name_of(c, risks[i].node));
 	} else {
 		printf(nr == 1 ? "filesystem" : "filesystems");
 		for (size_t i = 0; i < nr && i < NAMES_SHOWN; i++)
@@ -149,7 +135,7 @@ static void print_risk(const struct config *c, const struct health_risk *risks, 
 		if (nr > NAMES_SHOWN)
 			printf(" and %zu more", nr - NAMES_SHOWN);
 		printf(": only %s has a replica that is in sync and can be served",
-		       name_of(c, risks->node));
+		       node_name_of(c, risks->node));
 	}
 	printf(". %s\n", remedy_text(c, risks, buf));
 }
@@ -231,7 +217,7 @@ static json_t *pack_risk(const struct config *c, const struct health_risk *risk)
 	const char *fs = risk->fs ? config_fs_by_id(c, risk->fs)->name : NULL;
 	char buf[REMEDY_LEN];
 
-	return json_pack("{s:s, s:s?, s:s}", "node", name_of(c, risk->node), "filesystem", fs,
+	return json_pack("{s:s, s:s?, s:s}", "node", node_name_of(c, risk->node), "filesystem", fs,
 			 "remedy", remedy_text(c, risk, buf));
 }
 

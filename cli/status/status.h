@@ -55,12 +55,8 @@ void status_free(struct status *s);
 /* status_judge.c, pure. NODE and FS are indexes into the configuration. */
 bool status_node_is_up(const struct status *s, size_t node);
 const char *status_node_state(const struct status *s, size_t node);
-/* These three need a quorum. */
+/* Needs a quorum. */
 bool status_fs_is_served(const struct status *s, size_t fs);
-size_t status_fs_replicas_ready(const struct status *s, size_t fs); /* up and in sync */
-size_t status_fs_replicas_due(const struct status *s, size_t fs);
-/* The number of ports of TARGET that SOURCE cannot connect to; both are indexes into MAP. */
-unsigned status_closed_ports(const struct health_map *map, size_t source, size_t target);
 /* Sets verdict and problems. */
 void status_judge(struct status *s);
 const char *status_verdict_name(enum status_verdict verdict);

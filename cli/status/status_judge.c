@@ -4,8 +4,8 @@
 #include <stdarg.h>
 
 #include "cli/lib/json.h"
+#include "cli/lib/lookup.h"
 #include "cli/status/status.h"
-#include "cluster/lease/placement.h"
 
 bool status_node_is_up(const struct status *s, size_t node)
 {
@@ -24,37 +24,6 @@ bool status_fs_is_served(const struct status *s, size_t fs)
 	struct outage outage;
 
 	return !outage_find(s->config, &s->config->fs[fs], s->health.serving[fs], &outage);
-}
-
-size_t status_fs_replicas_ready(const struct status *s, size_t fs)
-{
-	const struct config_fs *f = &s->config->fs[fs];
-	size_t nr = 0;
-
-	for (size_t i = 0; i < f->nr_in_sync; i++) {
-		const struct config_node *n = config_node_by_id(s->config, f->in_sync[i]);
-
-		nr += n && n->state == NODE_UP;
-	}
-	return nr;
-}
-
-size_t status_fs_replicas_due(const struct status *s, size_t fs)
-{
-	PLACEMENT_SCOPE(p);
-
-	if (placement_init(&p, s->config, NULL, NULL, NULL) < 0)
-		return s->config->fs[fs].copies;
-	return placement_due(&p, &s->config->fs[fs]);
-}
-
-unsigned status_closed_ports(const struct health_map *map, size_t source, size_t target)
-{
-	unsigned nr = 0;
-
-	for (unsigned port = 0; port < NODE_PORTS; port++)
-		nr += port_state_is_closed(map->states[source][target][port]);
-	return nr;
 }
 
 const char *status_verdict_name(enum status_verdict verdict)
@@ -79,13 +48,6 @@ __attribute__((format(printf, 4, 5))) static void report(struct status *s,
 					status_verdict_name(severity), "kind", kind, "text", text));
 	if (severity > s->verdict)
 		s->verdict = severity;
-}
-
-static const char *name_of(const struct status *s, uint32_t id)
-{
-	const struct config_node *n = config_node_by_id(s->config, id);
-
-	return n ? n->name : "?";
 }
 
 static void judge_service(struct status *s)
@@ -126,7 +88,7 @@ static void judge_replicas(struct status *s)
 {
 	for (size_t i = 0; i < s->config->nr_fs; i++) {
 		const struct config_fs *fs = &s->config->fs[i];
-		size_t ready = status_fs_replicas_ready(s, i), due = status_fs_replicas_due(s, i);
+		size_t ready = replicas_ready(s->config, fs), due = replicas_due(s->config, fs);
 
 		if (!fs->copies || !status_fs_is_served(s, i))
 			continue;
@@ -178,10 +140,11 @@ static void judge_links(struct status *s)
 
 	for (size_t from = 0; from < m->nr_sources; from++)
 		for (size_t to = 0; to < m->nr_targets; to++)
-			if (status_closed_ports(m, from, to))
+			if (health_closed_ports(m, from, to))
 				report(s, STATUS_DEGRADED, "unreachable",
 				       "%s cannot connect to all ports of %s",
-				       name_of(s, m->ids[from]), name_of(s, m->ids[to]));
+				       node_name_of(s->config, m->ids[from]),
+				       node_name_of(s->config, m->ids[to]));
 }
 
 /* A cluster of one or two nodes is as its administrator built it, so that is no problem. */
@@ -193,7 +156,7 @@ static void judge_votes(struct status *s)
 		if (!risk->fs && risk->remedy != REMEDY_JOIN)
 			report(s, STATUS_DEGRADED, "quorum_at_risk",
 			       "the quorum would not survive the failure of %s",
-			       name_of(s, risk->node));
+			       node_name_of(s->config, risk->node));
 	}
 }
 

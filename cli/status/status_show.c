@@ -7,6 +7,7 @@
 
 #include "cli/lib/drift.h"
 #include "cli/lib/json.h"
+#include "cli/lib/lookup.h"
 #include "cli/status/status.h"
 #include "cli/status/transports.h"
 #include "cli/lib/units.h"
@@ -15,22 +16,6 @@
 
 /* A summary cuts each list of nodes or problems at this length. */
 enum { SHOWN_MAX = 8 };
-
-static const char *name_of(const struct config *c, uint32_t id)
-{
-	const struct config_node *n = config_node_by_id(c, id);
-
-	return n ? n->name : NULL;
-}
-
-static json_t *names(const struct config *c, const uint32_t *ids, size_t nr)
-{
-	json_t *a = json_array();
-
-	for (size_t i = 0; i < nr; i++)
-		json_array_append_new(a, json_string(name_of(c, ids[i])));
-	return a;
-}
 
 void status_print_json(const struct status *s)
 {
@@ -54,13 +39,13 @@ void status_print_json(const struct status *s)
 		/* Only their servers know the other paths: cfs fs list asks them. */
 		const char *path = fs->id == JUNCTION_ROOT_FS ? "/" : NULL;
 
-		json_array_append_new(filesystems,
-				      json_pack("{s:s, s:s?, s:s?, s:I, s:o, s:o}", "name",
-						fs->name, "path", path, "server",
-						name_of(c, fs->server), "epoch",
-						(json_int_t)fs->epoch, "in_sync",
-						names(c, fs->in_sync, fs->nr_in_sync), "members",
-						names(c, fs->members, fs->nr_members)));
+		json_array_append_new(
+			filesystems,
+			json_pack("{s:s, s:s?, s:s?, s:I, s:o, s:o}", "name", fs->name, "path",
+				  path, "server", node_name_or(c, fs->server, NULL), "epoch",
+				  (json_int_t)fs->epoch, "in_sync",
+				  node_names_json(c, fs->in_sync, fs->nr_in_sync, NULL), "members",
+				  node_names_json(c, fs->members, fs->nr_members, NULL)));
 	}
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		const struct integrity unknown = { .err = -ENODATA };
@@ -70,9 +55,9 @@ void status_print_json(const struct status *s)
 				   json_array_get(filesystems, i));
 	}
 	all = json_pack("{s:s, s:s?, s:b, s:I, s:o, s:o}", "cluster", c->name, "leader",
-			s->quorum ? name_of(c, s->leader) : NULL, "quorum", (int)s->quorum,
-			"version", (json_int_t)c->version, "nodes", nodes, "filesystems",
-			filesystems);
+			s->quorum ? node_name_or(c, s->leader, NULL) : NULL, "quorum",
+			(int)s->quorum, "version", (json_int_t)c->version, "nodes", nodes,
+			"filesystems", filesystems);
 	json_object_set(all, "shared", s->shared);
 	json_object_set(all, "transports", s->transports);
 	health_add_json(&s->health, all);
@@ -85,11 +70,8 @@ void status_print_json(const struct status *s)
 
 static void print_names(const struct config *c, const uint32_t *ids, size_t nr)
 {
-	for (size_t i = 0; i < nr; i++) {
-		const char *name = name_of(c, ids[i]);
-
-		printf("%s%s", i ? " " : "", name ? name : "?");
-	}
+	for (size_t i = 0; i < nr; i++)
+		printf("%s%s", i ? " " : "", node_name_of(c, ids[i]));
 }
 
 static void print_scrub(const struct integrity *it)
@@ -377,10 +359,10 @@ static void print_table(const struct status *s, bool is_short)
 {
 	const size_t max_names = is_short ? SHOWN_MAX : SIZE_MAX;
 	const struct config *c = s->config;
-	const char *name = name_of(c, s->leader);
 
 	if (s->quorum)
-		printf("cluster %s: quorum, led by %s\n\n", c->name, name ? name : "nobody");
+		printf("cluster %s: quorum, led by %s\n\n", c->name,
+		       node_name_or(c, s->leader, "nobody"));
 	else
 		printf("cluster %s: NO QUORUM\n\n", c->name);
 	if (is_short) {
@@ -391,11 +373,10 @@ static void print_table(const struct status *s, bool is_short)
 	printf("\n%-16s %-16s %6s %s\n", "FILESYSTEM", "SERVER", "EPOCH", "IN SYNC (OF)");
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		const struct config_fs *fs = &c->fs[i];
-		const char *server = name_of(c, fs->server);
 
 		if (config_shared_by_fs(c, fs->id))
 			continue;
-		printf("%-16s %-16s %6llu ", fs->name, server ? server : "-",
+		printf("%-16s %-16s %6llu ", fs->name, node_name_or(c, fs->server, "-"),
 		       (unsigned long long)fs->epoch);
 		print_names(c, fs->in_sync, fs->nr_in_sync);
 		printf(" (");

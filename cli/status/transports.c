@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/lib/json.h"
+#include "cli/lib/lookup.h"
 #include "cli/lib/reach.h"
 #include "cli/lib/units.h"
 #include "common/escape.h"
@@ -24,22 +25,13 @@ struct asking {
 
 /* ---- asking ---- */
 
-/* nr_sources: it is not in the map. */
-static size_t index_in(const struct health_map *map, uint32_t id)
-{
-	size_t i = 0;
-
-	while (i < map->nr_sources && map->ids[i] != id)
-		i++;
-	return i;
-}
-
 /* A node or a port that has just been silent is not worth another wait. */
 static uint32_t connect_ms(void *ctx, size_t node)
 {
 	const struct asking *a = ctx;
 	const struct health_map *m = a->map;
-	size_t from = index_in(m, a->self), to = index_in(m, a->config->nodes[node].id);
+	size_t from = health_index_of(m, a->self),
+	       to = health_index_of(m, a->config->nodes[node].id);
 
 	if (a->config->nodes[node].state != NODE_UP)
 		return 0;
@@ -48,13 +40,6 @@ static uint32_t connect_ms(void *ctx, size_t node)
 	if (from < m->nr_sources && port_state_is_closed(m->states[from][to][a->port_offset]))
 		return 0;
 	return m->has_answered[to] ? ANSWER_MS : 0;
-}
-
-static const char *name_of(const struct asking *a, uint32_t id)
-{
-	const struct config_node *n = config_node_by_id(a->config, id);
-
-	return n ? n->name : NULL;
 }
 
 static void add_obstacle(json_t *object, unsigned obstacle)
@@ -96,12 +81,13 @@ static const char *transport_of(const struct wire_link_traffic *t)
 static void add_link(struct asking *a, const char *to, const struct wire_link_traffic *t)
 {
 	json_t *link = json_pack("{s:s, s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:I, s:b, s:s?}", "from",
-				 name_of(a, t->node), "to", to, "kind", kind_of(a, t), "transport",
-				 transport_of(t), "connections", (json_int_t)t->connections,
-				 "rdma_connections", (json_int_t)t->on_rdma, "rdma_bytes",
-				 (json_int_t)t->rdma_bytes, "tcp_bytes", (json_int_t)t->tcp_bytes,
-				 "fallbacks", (json_int_t)t->fallbacks, "required",
-				 (int)t->required, "obstacle_node", name_of(a, t->obstacle_node));
+				 node_name_or(a->config, t->node, NULL), "to", to, "kind",
+				 kind_of(a, t), "transport", transport_of(t), "connections",
+				 (json_int_t)t->connections, "rdma_connections",
+				 (json_int_t)t->on_rdma, "rdma_bytes", (json_int_t)t->rdma_bytes,
+				 "tcp_bytes", (json_int_t)t->tcp_bytes, "fallbacks",
+				 (json_int_t)t->fallbacks, "required", (int)t->required,
+				 "obstacle_node", node_name_or(a->config, t->obstacle_node, NULL));
 
 	add_obstacle(link, t->obstacle);
 	json_array_append_new(a->links, link);
@@ -119,7 +105,7 @@ static void answered(void *ctx, size_t node, const void *reply)
 	if (a->port_offset == PORT_FILES)
 		add_node(a, name, rep);
 	while (rows.p < rows.end && wire_get_link_traffic(&rows, &t) == 0)
-		if (name_of(a, t.node))
+		if (config_node_by_id(a->config, t.node))
 			add_link(a, name, &t);
 }
 
@@ -170,7 +156,7 @@ json_t *transports_ask(const struct cli_node *n, const struct config *c,
 	sort_rows(a.links);
 	for (size_t i = 0; only_map && i < c->nr_nodes; i++)
 		nr_not_asked += c->nodes[i].state == NODE_UP &&
-				index_in(map, c->nodes[i].id) >= map->nr_targets;
+				health_index_of(map, c->nodes[i].id) >= map->nr_targets;
 	return json_pack("{s:b, s:o, s:o, s:i}", "has_rdma", (int)a.is_relevant, "nodes", a.nodes,
 			 "links", a.links, "not_asked", nr_not_asked);
 }

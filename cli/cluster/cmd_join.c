@@ -145,7 +145,7 @@ static void explain(int r, const struct new_node *a, const char *where, const st
 /* The node is not up yet, so it has not been given a copy. */
 int new_node_become_witness(const char *verb)
 {
-	struct cli_node n;
+	_cleanup_node_ struct cli_node n = { 0 };
 	int r = cli_node_load(verb, &n);
 
 	if (r < 0)
@@ -160,7 +160,6 @@ int new_node_become_witness(const char *verb)
 	if (r < 0)
 		print_error("cfs %s: %s has joined, but is not a witness yet (%s): run cfs fs witness %s before you start cfsd\n", verb, n.id.name,
 			wire_error_text(r), n.id.name);
-	cli_node_release(&n);
 	return r < 0;
 }
 

@@ -125,7 +125,7 @@ static void stop_mounting_at_boot(void)
 
 int cmd_leave(int argc, char **argv)
 {
-	struct cli_node n;
+	_cleanup_node_ struct cli_node n = { 0 };
 	int status = 1;
 
 	cli_parse(argc, argv, NULL, parse, "",
@@ -152,6 +152,5 @@ int cmd_leave(int argc, char **argv)
 		printf("%s (node %u) has left cluster %s. Remove %s before this machine joins or makes a cluster.\n", n.id.name, n.id.id,
 		       n.id.cluster_name, n.state_dir);
 	}
-	cli_node_release(&n);
 	return status;
 }

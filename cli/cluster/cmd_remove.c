@@ -31,7 +31,7 @@ int cmd_remove(int argc, char **argv)
 {
 	const struct config_node *node;
 	const char *name = NULL;
-	struct cli_node n;
+	_cleanup_node_ struct cli_node n = { 0 };
 	int status = 1;
 
 	cli_parse(argc, argv, NULL, parse, "NODE",
@@ -49,6 +49,5 @@ int cmd_remove(int argc, char **argv)
 		status = cli_remove_node("remove", &n, node->id, node->name);
 	if (!status)
 		printf("%s (node %u) was removed from cluster %s.\n", node->name, node->id, n.id.cluster_name);
-	cli_node_release(&n);
 	return status;
 }

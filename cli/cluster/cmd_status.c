@@ -16,9 +16,8 @@ struct options {
 /* Returns the verdict, or -1 after saying on stderr why there is none. */
 static int print_own(const struct options *o)
 {
-	struct cli_node n;
-	struct status *s;
-	int verdict;
+	_cleanup_node_ struct cli_node n = { 0 };
+	_cleanup_status_ struct status *s = NULL;
 
 	if (cli_node_load("status", &n) < 0)
 		return -1;
@@ -26,37 +25,31 @@ static int print_own(const struct options *o)
 		       o->all  ? STATUS_ALL :
 		       o->json ? STATUS_EXTERNAL :
 				 STATUS_SUMMARY);
-	if (s && (o->json || !o->check))
-		status_ask_transports(s, &n);
-	cli_node_release(&n);
 	if (!s)
 		return -1;
+	if (o->json || !o->check)
+		status_ask_transports(s, &n);
 	if (o->json)
 		status_print_json(s);
 	else if (o->check)
 		status_print_check(s);
 	else
 		status_print_table(s);
-	verdict = (int)s->verdict;
-	status_free(s);
-	return verdict;
+	return (int)s->verdict;
 }
 
 /* As print_own(). */
 static int print_published(const struct options *o)
 {
 	const char *form = o->json ? PUBLISHED_JSON : o->check ? PUBLISHED_CHECK : PUBLISHED_TABLE;
-	json_t *report = published_fetch("status");
-	int verdict;
+	json_auto_t *report = published_fetch("status");
 
 	if (!report)
 		return -1;
 	if (o->all && !o->json && !o->check && json_object_get(report, PUBLISHED_FULL_TABLE))
 		form = PUBLISHED_FULL_TABLE;
 	fputs(field_text(report, form), stdout);
-	verdict = (int)field_integer(report, PUBLISHED_VERDICT);
-	json_decref(report);
-	return verdict;
+	return (int)field_integer(report, PUBLISHED_VERDICT);
 }
 
 int cmd_status(int argc, char **argv)

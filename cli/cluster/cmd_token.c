@@ -122,13 +122,10 @@ int cmd_token(int argc, char **argv)
 		{ "json", 'j', NULL, 0, "Print the new token or the list as JSON", .flag = &a.json },
 		{ 0 },
 	};
-	struct cli_node n;
-	int status;
+	_cleanup_node_ struct cli_node n = { 0 };
 
 	cli_parse(argc, argv, options, parse, "", "Prints a token with which machines can join the cluster.", &a);
 	if (cli_node_load("token", &n) < 0)
 		return 1;
-	status = run(&n, &a);
-	cli_node_release(&n);
-	return status;
+	return run(&n, &a);
 }

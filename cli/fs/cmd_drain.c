@@ -132,8 +132,7 @@ int cmd_drain(int argc, char **argv)
 		{ "no-wait", 'W', NULL, 0, "Return at once; the drain continues in the background", .flag = &a.no_wait },
 		{ 0 },
 	};
-	struct cli_node n;
-	int r;
+	_cleanup_node_ struct cli_node n = { 0 };
 
 	cli_parse(argc, argv, options, parse, "NODE",
 		  "Moves all servers and replicas off a node, while the filesystems stay in use.\v"
@@ -145,15 +144,7 @@ int cmd_drain(int argc, char **argv)
 		  "until its connections of services have ended. More: "
 		  "cfs-fs(1).",
 		  &a);
-	if (cli_node_load("drain", &n) < 0)
+	if (cli_connect("drain", &n, FS_ASK_MS) < 0)
 		return 1;
-	r = fs_refresh(&n);
-	if (r < 0)
-		cli_explain("drain", &n, r);
-	else if (a.undo)
-		r = fs_use_node("drain", &n, a.node, NODE_STORES, a.no_wait, a.deadline_s);
-	else
-		r = drain_and_report(&n, &a);
-	cli_node_release(&n);
-	return r != 0;
+	return a.undo ? fs_use_node("drain", &n, a.node, NODE_STORES, a.no_wait, a.deadline_s) : drain_and_report(&n, &a);
 }

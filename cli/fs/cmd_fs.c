@@ -226,7 +226,7 @@ int cmd_fs(int argc, char **argv)
 		{ 0 },
 	};
 	char usage[1024], *end = usage;
-	struct cli_node n;
+	_cleanup_node_ struct cli_node n = { 0 };
 	int r;
 
 	for (const struct verb *v = verbs; v->name; v++)
@@ -242,15 +242,7 @@ int cmd_fs(int argc, char **argv)
 		  &w);
 	if (w.verb->run == fs_list && published_is_needed())
 		return fs_list_published(&w.a);
-	r = cli_node_load("fs", &n);
-	if (r == 0) {
-		r = fs_refresh(&n);
-		if (r < 0)
-			cli_explain("fs", &n, r);
-		else
-			r = w.verb->run(&n, &w.a);
-		cli_node_release(&n);
-	}
+	r = cli_connect("fs", &n, FS_ASK_MS) ?: w.verb->run(&n, &w.a);
 	free(w.on);
 	return r != 0;
 }

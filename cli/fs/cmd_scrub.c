@@ -258,8 +258,7 @@ int cmd_scrub(int argc, char **argv)
 		{ "json", 'j', NULL, 0, "As JSON", .flag = &o.json },
 		{ 0 },
 	};
-	struct cli_node n;
-	int r;
+	_cleanup_node_ struct cli_node n = { 0 };
 
 	if (!names)
 		abort();
@@ -269,12 +268,7 @@ int cmd_scrub(int argc, char **argv)
 		  "only if every replica was read and no damage remains. Ctrl-C leaves the scrub "
 		  "running.\vMore: cfs-scrub(1).",
 		  &o);
-	if (cli_node_load("scrub", &n) < 0)
+	if (cli_connect("scrub", &n, FS_ASK_MS) < 0 || !check_names(n.config, &o))
 		return 1;
-	r = fs_refresh(&n);
-	if (r < 0)
-		cli_explain("scrub", &n, r);
-	r = r < 0 || !check_names(n.config, &o) ? 1 : run(&n, &o);
-	cli_node_release(&n);
-	return r;
+	return run(&n, &o);
 }

@@ -46,10 +46,9 @@ static int move_to(const struct drain *d, uint32_t pid, const char *target, cons
 /* "": not known, as after its end. */
 static const char *where(const struct drain *d, uint32_t pid)
 {
-	const struct once_peer peer = cli_peer(&d->node, PORT_MIGRATE);
 	_cleanup_free_ struct msg_where_rep *rep = NULL;
-	int r = once_call(&peer, 1, &d->cli->self, d->cli->tls, MSG_where,
-			  &(struct msg_where_req){ .cpid = pid }, WHERE_TIMEOUT_MS, (void **)&rep);
+	int r = cli_ask_node(d->cli, &d->node, PORT_MIGRATE, MSG_where,
+			     &(struct msg_where_req){ .cpid = pid }, WHERE_TIMEOUT_MS, &rep);
 
 	return r || rep->error ? "" : fs_node_name(d->cli, rep->node);
 }

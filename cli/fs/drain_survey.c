@@ -23,11 +23,8 @@ enum {
 static int ask(const struct drain *d, const struct config_node *node, enum msg_type type,
 	       const void *req, void *ret_rep)
 {
-	const struct once_peer peer = cli_peer(node, PORT_MIGRATE);
-
-	return once_call(&peer, 1, &d->cli->self, d->cli->tls, type, req,
-			 type == MSG_goto_flags ? DRY_RUN_TIMEOUT_MS : ASK_TIMEOUT_MS,
-			 (void **)ret_rep);
+	return cli_ask_node(d->cli, node, PORT_MIGRATE, type, req,
+			    type == MSG_goto_flags ? DRY_RUN_TIMEOUT_MS : ASK_TIMEOUT_MS, ret_rep);
 }
 
 bool drain_is_overdue(const struct drain *d)

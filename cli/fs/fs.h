@@ -9,7 +9,7 @@
 #include "cluster/lease/balance.h"
 #include "cluster/lease/placement.h"
 
-enum { FS_LOOK_MS = 50, FS_STAT_MS = 1000, FS_WANT_MS = 6000, FS_LINE_MAX = 600 };
+enum { FS_ASK_MS = 4000, FS_LOOK_MS = 50, FS_STAT_MS = 1000, FS_WANT_MS = 6000, FS_LINE_MAX = 600 };
 
 struct fs_args {
 	char **words; /* behind the verb */

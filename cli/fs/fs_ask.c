@@ -9,25 +9,19 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 
-enum { ASK_MS = 4000 };
-
 int fs_refresh(struct cli_node *n)
 {
-	int r = cli_ask_config(n, ASK_MS, &n->config, NULL);
-
-	return r < 0 ? r : r ? 0 : -EHOSTUNREACH;
+	return cli_refresh(n, FS_ASK_MS);
 }
 
 static void *ask_node(const struct cli_node *n, uint32_t node, unsigned port_offset, enum msg_type type, const void *req)
 {
 	const struct config_node *cn = config_node_by_id(n->config, node);
-	struct once_peer peer;
 	void *rep = NULL;
 
 	if (!cn || cn->state != NODE_UP)
 		return NULL;
-	peer = cli_peer(cn, port_offset);
-	return once_call(&peer, 1, &n->self, n->tls, type, req, FS_STAT_MS, &rep) < 0 ? NULL : rep;
+	return cli_ask_node(n, cn, port_offset, type, req, FS_STAT_MS, &rep) < 0 ? NULL : rep;
 }
 
 struct msg_fs_stat_rep *fs_ask_stat(const struct cli_node *n, uint32_t node, uint32_t fs)
@@ -42,7 +36,7 @@ int fs_ask_usages(const struct cli_node *n, struct usages *ret_all)
 	uint32_t leader = 0;
 
 	*ret_all = (struct usages){ 0 };
-	if (cli_ask_config(n, ASK_MS, &c, &leader) > 0)
+	if (cli_ask_config(n, FS_ASK_MS, &c, &leader) > 0)
 		rep = ask_node(n, leader, PORT_CLUSTER, MSG_usage_get, &(struct msg_usage_get_req){});
 	return rep ? usages_unpack(&rep->rows, ret_all) : -EHOSTUNREACH;
 }

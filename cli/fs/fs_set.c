@@ -16,12 +16,8 @@ enum { OWNERS_MS = 30000, RATE_MIN = 1 << 20 };
 static bool is_unowned(const struct cli_node *n, const struct config_fs *fs)
 {
 	const struct config_node *server = config_node_by_id(n->config, fs->server);
-	struct once_peer peer;
 
-	if (!server)
-		return false;
-	peer = cli_peer(server, PORT_FILES);
-	return once_call(&peer, 1, &n->self, n->tls, MSG_fs_unowned, &(struct msg_fs_unowned_req){ fs->id, fs->epoch }, FS_STAT_MS, NULL) == 0;
+	return server && cli_ask_node(n, server, PORT_FILES, MSG_fs_unowned, &(struct msg_fs_unowned_req){ fs->id, fs->epoch }, FS_STAT_MS, NULL) == 0;
 }
 
 struct owned {

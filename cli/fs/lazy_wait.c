@@ -19,10 +19,9 @@ enum { ASK_TIMEOUT_MS = 10000 };
 static int ask_unfetched(const struct cli_node *n, const struct config_node *node,
 			 uint64_t *ret_bytes)
 {
-	const struct once_peer peer = cli_peer(node, PORT_MIGRATE);
 	_cleanup_free_ struct msg_move_unfetched_rep *rep = NULL;
-	int r = once_call(&peer, 1, &n->self, n->tls, MSG_move_unfetched,
-			  &(struct msg_move_unfetched_req){}, ASK_TIMEOUT_MS, (void **)&rep);
+	int r = cli_ask_node(n, node, PORT_MIGRATE, MSG_move_unfetched,
+			     &(struct msg_move_unfetched_req){}, ASK_TIMEOUT_MS, &rep);
 
 	*ret_bytes = r ? 0 : rep->bytes;
 	/* A node without cfs-migrated, or with an older one, serves no memory. */

@@ -10,9 +10,17 @@
 #include "common/escape.h"
 #include "wire/errors.h"
 
-struct once_peer cli_peer(const struct config_node *n, unsigned port_offset)
+static struct once_peer cli_peer(const struct config_node *n, unsigned port_offset)
 {
 	return (struct once_peer){ n->host, (uint16_t)(n->port + port_offset), config_key_is_known(n) ? n->key : NULL };
+}
+
+int cli_ask_node(const struct cli_node *n, const struct config_node *node, unsigned port_offset, enum msg_type type,
+		 const void *req, uint32_t timeout_ms, void *ret_rep)
+{
+	const struct once_peer peer = cli_peer(node, port_offset);
+
+	return once_call(&peer, 1, &n->self, n->tls, type, req, timeout_ms, ret_rep);
 }
 
 /* The nodes share the time of a question: with more of them none would have enough to be reached. */
@@ -73,6 +81,25 @@ int cli_ask_config(const struct cli_node *n, uint32_t timeout_ms, const struct c
 	if (!r && ret_leader)
 		*ret_leader = rep->leader;
 	return r < 0 ? r : rep->quorum != 0;
+}
+
+int cli_refresh(struct cli_node *n, uint32_t timeout_ms)
+{
+	int r = cli_ask_config(n, timeout_ms, &n->config, NULL);
+
+	return r < 0 ? r : r ? 0 : -EHOSTUNREACH;
+}
+
+int cli_connect(const char *verb, struct cli_node *n, uint32_t timeout_ms)
+{
+	int r = cli_node_load(verb, n);
+
+	if (r < 0)
+		return r;
+	r = cli_refresh(n, timeout_ms);
+	if (r < 0)
+		cli_explain(verb, n, r);
+	return r;
 }
 
 void cli_explain(const char *verb, const struct cli_node *n, int err)

@@ -8,8 +8,9 @@
 #include "cli/lib/node.h"
 #include "wire/rpc/once.h"
 
-/* N, and nobody else at its address: for once_call(). */
-struct once_peer cli_peer(const struct config_node *n, unsigned port_offset);
+/* As once_call(), to NODE and nobody else at its address. RET_REP is the address of a pointer to the reply, or NULL. */
+int cli_ask_node(const struct cli_node *n, const struct config_node *node, unsigned port_offset, enum msg_type type,
+		 const void *req, uint32_t timeout_ms, void *ret_rep);
 /* As once_call(), in silence. The reply is free()d by the caller. SELF_TOO: this node is asked, too. */
 int cli_ask_as(const struct cli_node *n, bool self_too, enum msg_type type, const void *req, uint32_t timeout_ms,
 	       void **ret_rep);
@@ -22,6 +23,10 @@ int cli_ask_files(const struct cli_node *n, enum msg_type type, const void *req,
  * NULL): as in the message `status`.
  */
 int cli_ask_config(const struct cli_node *n, uint32_t timeout_ms, const struct config **slot, uint32_t *ret_leader);
+/* The same into N, whose old configuration becomes invalid. 0, -EHOSTUNREACH without a quorum, or -errno, in silence. */
+int cli_refresh(struct cli_node *n, uint32_t timeout_ms);
+/* cli_node_load() and cli_refresh(); says on stderr why not. N must be released either way. */
+int cli_connect(const char *verb, struct cli_node *n, uint32_t timeout_ms);
 /* Says on stderr why a question was not answered, or that it was refused. */
 void cli_explain(const char *verb, const struct cli_node *n, int err);
 

@@ -58,7 +58,7 @@ int cli_node_load(const char *verb, struct cli_node *ret_node)
 	r = config_file_load(n->state_dir, &n->config);
 	if (r) {
 		explain(verb, n->state_dir, "config", r);
-		tls_identity_free(n->tls);
+		cli_node_release(n);
 		return r;
 	}
 	n->self = (struct rpc_self){

@@ -22,6 +22,8 @@ struct cli_node {
 /* Loads it; prints why not on stderr ("cfs VERB: ..."). 0 or -errno. */
 int cli_node_load(const char *verb, struct cli_node *ret_node);
 void cli_node_release(struct cli_node *node);
+/* For a node that starts zeroed. It may have failed to load. */
+#define _cleanup_node_ __attribute__((cleanup(cli_node_release)))
 /* By name or number; NULL after saying so on stderr. */
 const struct config_node *cli_node_find(const char *verb, const struct cli_node *node, const char *name);
 

@@ -74,12 +74,11 @@ static int examine(const struct cli_node *n, const struct status *s, bool json)
 
 int cmd_doctor(int argc, char **argv)
 {
-	struct cli_node n;
-	struct status *s;
+	_cleanup_node_ struct cli_node n = { 0 };
+	_cleanup_status_ struct status *s = NULL;
 	bool json = false;
 	const struct cli_option options[] = { { "json", 'j', NULL, 0, "As JSON", .flag = &json },
 					      { 0 } };
-	int r;
 
 	cli_parse(argc, argv, options, NULL, "",
 		  "Checks the links, RDMA devices, clocks, versions, kernels, disks and accounts "
@@ -90,10 +89,8 @@ int cmd_doctor(int argc, char **argv)
 	if (cli_node_load("doctor", &n) < 0)
 		return 1;
 	s = status_ask("doctor", &n, STATUS_ALL);
-	if (s)
-		status_ask_transports(s, &n);
-	r = s ? examine(&n, s, json) : 1;
-	status_free(s);
-	cli_node_release(&n);
-	return r;
+	if (!s)
+		return 1;
+	status_ask_transports(s, &n);
+	return examine(&n, s, json);
 }

@@ -78,32 +78,27 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 static bool write_own(FILE *out)
 {
-	struct cli_node n;
-	struct status *s;
+	_cleanup_node_ struct cli_node n = { 0 };
+	_cleanup_status_ struct status *s = NULL;
 
 	if (cli_node_load("metrics", &n) < 0)
 		return false;
 	s = status_ask("metrics", &n, STATUS_SUMMARY);
-	if (s) {
-		status_ask_usages(s, &n);
-		status_ask_transports(s, &n);
-		metrics_write(out, s);
-	}
-	cli_node_release(&n);
 	if (!s)
 		return false;
-	status_free(s);
+	status_ask_usages(s, &n);
+	status_ask_transports(s, &n);
+	metrics_write(out, s);
 	return true;
 }
 
 static bool write_published(FILE *out)
 {
-	json_t *report = published_fetch("metrics");
+	json_auto_t *report = published_fetch("metrics");
 
 	if (!report)
 		return false;
 	fputs(field_text(report, PUBLISHED_METRICS), out);
-	json_decref(report);
 	return true;
 }
 

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "cli/lib/args.h"
@@ -10,10 +11,8 @@
 #include "cli/lib/cmd.h"
 #include "cli/process/balance_show.h"
 #include "cluster/config/config_balance.h"
-#include "cluster/config/node_name.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
-#include "common/input.h"
 
 enum { ASK_MS = 5000, PROGRAM_MAX = 1024 };
 enum action { STATUS, DECISIONS, ON, OFF, ADD, REMOVE, ACTIONS };
@@ -76,15 +75,10 @@ static int order(const struct cli_node *n, enum config_cmd type, const void *cmd
 static int switch_nodes(const struct cli_node *n, const struct args *a)
 {
 	struct cmd_balance_switch cmd = { .on = a->action == ON };
-	char why[NODE_NAME_WHY_MAX];
 
-	for (int i = 0; i < a->nr_words; i++) {
-		if (config_node_called(n->config, a->words[i]))
-			continue;
-		print_error("cfs balance: %s\n",
-			    node_name_explain(n->config, input_of(a->words[i]), why));
-		return 1;
-	}
+	for (int i = 0; i < a->nr_words; i++)
+		if (!cli_node_find("balance", n, a->words[i]))
+			return 1;
 	for (int i = 0; i < a->nr_words; i++) {
 		cmd.node = config_node_called(n->config, a->words[i])->id;
 		if (order(n, CMD_balance_switch, &cmd))
@@ -136,12 +130,6 @@ static int change_programs(const struct cli_node *n, const char *given, bool is_
 
 static int change(struct cli_node *n, const struct args *a)
 {
-	int r = cli_ask_config(n, ASK_MS, &n->config, NULL);
-
-	if (r <= 0) {
-		cli_explain("balance", n, r ?: -EHOSTUNREACH);
-		return 1;
-	}
 	if (n->config->level >= CONFIG_BALANCE_LEVEL)
 		return a->action >= ADD ? change_programs(n, a->words[0], a->action == ADD) :
 					  switch_nodes(n, a);
@@ -161,8 +149,7 @@ int cmd_balance(int argc, char **argv)
 		{ "json", 'j', NULL, 0, "status, decisions: as JSON", .flag = &a.json },
 		{ 0 },
 	};
-	struct cli_node n;
-	int status;
+	_cleanup_node_ struct cli_node n = { 0 };
 
 	if (!words)
 		return 1;
@@ -181,9 +168,7 @@ int cmd_balance(int argc, char **argv)
 			    "yours, write 1 or 0 to /cluster/proc/PID/balance\n");
 		return 1;
 	}
-	if (cli_node_load("balance", &n) < 0)
+	if (cli_connect("balance", &n, ASK_MS) < 0)
 		return 1;
-	status = change(&n, &a);
-	cli_node_release(&n);
-	return status;
+	return change(&n, &a);
 }

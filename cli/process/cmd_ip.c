@@ -284,12 +284,6 @@ static int remove_range(const struct cli_node *n, const struct config_range *r)
 
 static int run(struct cli_node *n, const struct args *a)
 {
-	int r = cli_ask_config(n, ASK_MS, &n->config, NULL);
-
-	if (r <= 0) {
-		cli_explain("ip", n, r ? r : -EHOSTUNREACH);
-		return 1;
-	}
 	if (a->action != LIST)
 		return a->action == ADD ? add(n, &a->range) : remove_range(n, &a->range);
 	if (a->json)
@@ -310,8 +304,7 @@ int cmd_ip(int argc, char **argv)
 		{ "json", 'j', NULL, 0, "list: as JSON", .flag = &a.json },
 		{ 0 },
 	};
-	struct cli_node n;
-	int status;
+	_cleanup_node_ struct cli_node n = { 0 };
 
 	cli_parse(
 		argc, argv, options, parse, "[list]\nadd RANGE\nremove RANGE",
@@ -321,9 +314,7 @@ int cmd_ip(int argc, char **argv)
 		"of the nodes' LAN that its DHCP server does not give out. Root may use every "
 		"range. Adding a range again replaces who may use it.",
 		&a);
-	if (cli_node_load("ip", &n) < 0)
+	if (cli_connect("ip", &n, ASK_MS) < 0)
 		return 1;
-	status = run(&n, &a);
-	cli_node_release(&n);
-	return status;
+	return run(&n, &a);
 }

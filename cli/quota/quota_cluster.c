@@ -16,7 +16,7 @@ enum { LOOK_US = 50000, LOOKS_MAX = 200 };
 /* Servers ask for their shares only in a cluster that has ever had such a limit. */
 static int announce(void)
 {
-	struct cli_node n;
+	_cleanup_node_ struct cli_node n = { 0 };
 	int r = cli_node_load("quota", &n);
 
 	if (r < 0)
@@ -24,7 +24,6 @@ static int announce(void)
 	r = cli_order(&n, CMD_cluster_quota, &(struct cmd_cluster_quota){ .on = true });
 	if (r < 0)
 		cli_explain("quota", &n, r);
-	cli_node_release(&n);
 	return r;
 }
 

@@ -285,7 +285,7 @@ int cmd_service(int argc, char **argv)
 {
 	struct service_reports reports = { 0 };
 	struct args a = { NO_ACTION };
-	struct cli_node n;
+	_cleanup_node_ struct cli_node n = { 0 };
 	int r;
 
 	cli_parse(
@@ -307,6 +307,5 @@ int cmd_service(int argc, char **argv)
 	else
 		r = run(&n, &reports, &a);
 	service_reports_release(&reports);
-	cli_node_release(&n);
 	return r != 0;
 }

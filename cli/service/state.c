@@ -27,8 +27,7 @@ int services_ask(struct cli_node *n, struct service_reports *reports)
 
 	/* A cluster with an older node has no services. */
 	r = r == -ENOSYS ? 0 : r ?: service_reports_unpack(&rep->reports, reports);
-	r = r ?: cli_ask_config(n, ASK_MS, &n->config, NULL);
-	return r > 0 ? 0 : r ?: -EHOSTUNREACH;
+	return r ?: cli_refresh(n, ASK_MS);
 }
 
 size_t service_nr_ready(const struct config *c, const struct service_reports *reports,

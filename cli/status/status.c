@@ -55,12 +55,10 @@ static int ask_leader(const struct cli_node *n, const struct status *s, unsigned
 		      enum msg_type type, const void *req, uint32_t timeout_ms, void **ret_rep)
 {
 	const struct config_node *leader = config_node_by_id(s->config, s->leader);
-	struct once_peer peer;
 
 	if (!s->quorum || !leader)
 		return -EHOSTUNREACH;
-	peer = cli_peer(leader, port_offset);
-	return once_call(&peer, 1, &n->self, n->tls, type, req, timeout_ms, ret_rep);
+	return cli_ask_node(n, leader, port_offset, type, req, timeout_ms, ret_rep);
 }
 
 /* The nodes that the summary lacks are asked directly, so a failure only costs time. */
@@ -120,18 +118,16 @@ static int fill(const char *verb, const struct cli_node *n, enum status_scope sc
 
 struct status *status_ask(const char *verb, const struct cli_node *n, enum status_scope scope)
 {
-	struct status *s = calloc(1, sizeof(*s));
+	_cleanup_status_ struct status *s = calloc(1, sizeof(*s));
 
 	if (!s) {
 		print_error("cfs %s: out of memory\n", verb);
 		return NULL;
 	}
-	if (fill(verb, n, scope, s) < 0) {
-		status_free(s);
+	if (fill(verb, n, scope, s) < 0)
 		return NULL;
-	}
 	status_judge(s);
-	return s;
+	return TAKE_PTR(s);
 }
 
 void status_ask_usages(struct status *s, const struct cli_node *n)
@@ -148,8 +144,10 @@ void status_ask_transports(struct status *s, const struct cli_node *n)
 	s->transports = transports_ask(n, s->config, &s->health.map, s->is_summarized);
 }
 
-void status_free(struct status *s)
+void status_free_p(struct status **slot)
 {
+	struct status *s = *slot;
+
 	if (!s)
 		return;
 	health_release(&s->health);

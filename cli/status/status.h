@@ -50,7 +50,8 @@ struct status *status_ask(const char *verb, const struct cli_node *n, enum statu
 void status_ask_usages(struct status *s, const struct cli_node *n);
 /* Adds the RDMA devices, and the traffic of the links. */
 void status_ask_transports(struct status *s, const struct cli_node *n);
-void status_free(struct status *s);
+void status_free_p(struct status **slot);
+#define _cleanup_status_ __attribute__((cleanup(status_free_p)))
 
 /* status_judge.c, pure. NODE and FS are indexes into the configuration. */
 bool status_node_is_up(const struct status *s, size_t node);

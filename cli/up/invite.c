@@ -6,6 +6,7 @@
 
 #include "cli/cluster/join_retry.h"
 #include "cli/lib/ask.h"
+#include "cli/lib/lookup.h"
 #include "cli/up/steps.h"
 #include "cluster/config/address.h"
 #include "common/cleanup.h"
@@ -17,12 +18,7 @@ enum { WAIT_MS = 30000, QUIET_MS = 3000, ASK_MS = 5000, PAUSE_US = 100000 };
 /* 0; -EINPROGRESS: the cluster works, but does not count this node as up; other -errno. */
 static int ask_is_up(struct cli_node *n)
 {
-	int r = cli_ask_config(n, ASK_MS, &n->config, NULL);
-	const struct config_node *self = config_node_by_id(n->config, n->id.id);
-
-	if (r <= 0)
-		return r < 0 ? r : -EHOSTUNREACH;
-	return self && self->state == NODE_UP ? 0 : -EINPROGRESS;
+	return cli_refresh(n, ASK_MS) ?: node_is_up(n->config, n->id.id) ? 0 : -EINPROGRESS;
 }
 
 static int print_command(const struct cli_node *n)
@@ -60,7 +56,7 @@ int up_invite(bool one_of_many)
 	unsigned wait_ms = one_of_many ? JOIN_RETRY_LIMIT_MS : WAIT_MS;
 	uint64_t start_ms = monotonic_ms();
 	bool has_told = false;
-	struct cli_node n;
+	_cleanup_node_ struct cli_node n = { 0 };
 	int r;
 
 	if (cli_node_load("up", &n) < 0)
@@ -79,6 +75,5 @@ int up_invite(bool one_of_many)
 	}
 	if (r < 0)
 		explain(&n, r);
-	cli_node_release(&n);
 	return r < 0;
 }

@@ -191,7 +191,7 @@ static int check_cluster(struct cli_node *n, const struct new_node *a)
 
 int up_check_member(const struct new_node *a, const struct join_token *token)
 {
-	struct cli_node n;
+	_cleanup_node_ struct cli_node n = { 0 };
 	int status;
 
 	if (cli_node_load("up", &n) < 0)
@@ -201,6 +201,5 @@ int up_check_member(const struct new_node *a, const struct join_token *token)
 		status = check_options(&n.id, a);
 	if (!status)
 		status = check_cluster(&n, a);
-	cli_node_release(&n);
 	return status;
 }

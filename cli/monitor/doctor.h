@@ -27,12 +27,13 @@ int doctor_ask(struct doctor *d, const struct cli_node *n);
 
 /* doctor_judge.c, pure. Fills d->findings. */
 void doctor_judge(struct doctor *d);
+
+/* doctor_findings.c, pure. */
 const char *doctor_result_name(enum doctor_result result);
 /* Adds a finding of the running check, and takes TEXT. NODE and REMEDY may be NULL. */
 void doctor_report(struct doctor *d, enum doctor_result result, const char *node, json_t *text,
 		   const char *remedy);
-
-/* doctor_summary.c, pure. Returns a new array with the first few FINDINGS of each kind. */
+/* Returns a new array with the first few FINDINGS of each kind. */
 json_t *doctor_summarize(const json_t *findings);
 
 /* doctor_corosync.c, pure. */

@@ -13,21 +13,6 @@
 
 enum { CLOCK_LIMIT_MS = 1000, DISK_WARNING_PERCENT = 10, DISK_PROBLEM_PERCENT = 5 };
 
-const char *doctor_result_name(enum doctor_result result)
-{
-	static const char *const names[] = { "ok", "not checked", "warning", "problem" };
-
-	return names[result];
-}
-
-void doctor_report(struct doctor *d, enum doctor_result result, const char *node, json_t *text,
-		   const char *remedy)
-{
-	json_array_append_new(d->findings, json_pack("{s:s, s:s, s:s?, s:o?, s:s?}", "check",
-						     d->check, "result", doctor_result_name(result),
-						     "node", node, "text", text, "remedy", remedy));
-}
-
 static const char *name_at(const struct doctor *d, size_t node)
 {
 	return d->status->config->nodes[node].name;

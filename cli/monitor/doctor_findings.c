@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* In a large cluster, one finding on every node would fill the table and hide the others. */
+/* Collects the findings of cfs doctor, and shortens their list. */
 #include <ctype.h>
 #include <string.h>
 
@@ -7,7 +7,23 @@
 #include "cli/monitor/doctor.h"
 #include "common/cleanup.h"
 
+/* In a large cluster, one finding on every node would fill the table and hide the others. */
 enum { SHOWN_MAX = 3 };
+
+const char *doctor_result_name(enum doctor_result result)
+{
+	static const char *const names[] = { "ok", "not checked", "warning", "problem" };
+
+	return names[result];
+}
+
+void doctor_report(struct doctor *d, enum doctor_result result, const char *node, json_t *text,
+		   const char *remedy)
+{
+	json_array_append_new(d->findings, json_pack("{s:s, s:s, s:s?, s:o?, s:s?}", "check",
+						     d->check, "result", doctor_result_name(result),
+						     "node", node, "text", text, "remedy", remedy));
+}
 
 /* Returns the text without its digits and without the name of its node; free() it. */
 static char *pattern_of(const json_t *finding)

@@ -7,6 +7,7 @@
 
 #include "cli/fs/fs.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 
 /* A new leader, or a new server, has been heard within so long. */
 enum { HEARD_MS = 2500 };
@@ -29,7 +30,7 @@ static int make_plan(const struct cli_node *n, struct plan *p)
 	struct usages all;
 	int r = fs_ask_usages(n, &all);
 
-	for (uint64_t end_ns = uv_hrtime() + HEARD_MS * UINT64_C(1000000); !all_were_heard(n, &all) && uv_hrtime() < end_ns;) {
+	for (uint64_t end_ms = monotonic_ms() + HEARD_MS; !all_were_heard(n, &all) && monotonic_ms() < end_ms;) {
 		free(all.v);
 		fs_pause();
 		r = fs_ask_usages(n, &all);

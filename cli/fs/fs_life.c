@@ -3,7 +3,6 @@
  * cfs fs create, rename, destroy. A filesystem is in the configuration for longer than its junction is in its parent, so no junction
  * leads nowhere, and a command that was interrupted can be repeated.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -19,6 +18,7 @@
 #include "cluster/config/inode32.h"
 #include "cluster/config/junction.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/escape.h"
 #include "common/input.h"
 
@@ -350,17 +350,11 @@ static bool stands_alone(const struct cli_node *n, const struct config_fs *fs, b
 
 static bool has_no_names(const char *path)
 {
-	DIR *dir = opendir(path);
-	struct dirent *e = NULL;
-	bool empty;
+	_cleanup_dir_ DIR *dir = opendir(path);
 
+	/* A read error must not pass for the end. */
 	errno = 0;
-	while (dir && (e = readdir(dir)) && (!strcmp(e->d_name, ".") || !strcmp(e->d_name, "..")))
-		;
-	empty = dir && !e && !errno;
-	if (dir)
-		closedir(dir);
-	return empty;
+	return dir && !dir_next(dir) && !errno;
 }
 
 /* What would be lost, into TEXT. True: nothing. Files without a name, which somebody still has open, count for nothing. */

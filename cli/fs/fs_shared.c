@@ -10,6 +10,7 @@
 #include "cli/fs/fs.h"
 #include "cluster/local/shared.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/escape.h"
 
 enum { MOUNT_MS = 30000 };
@@ -99,7 +100,7 @@ uint32_t fs_shared_record(const struct cli_node *n, const struct fs_args *a, con
 int fs_shared_report(struct cli_node *n, const struct fs_args *a)
 {
 	const char *name = a->words[0];
-	uint64_t end_ns = uv_hrtime() + MOUNT_MS * UINT64_C(1000000);
+	uint64_t end_ms = monotonic_ms() + MOUNT_MS;
 	json_t *all = NULL, *shared;
 	size_t nr_mounted;
 
@@ -109,7 +110,7 @@ int fs_shared_report(struct cli_node *n, const struct fs_args *a)
 		fs_refresh(n);
 		all = drift_ask(n, n->config);
 		shared = json_object_get(all, name);
-	} while ((!shared || drift_count(shared, SHARED_MOUNTING) || drift_count(shared, DRIFT_UNKNOWN)) && uv_hrtime() < end_ns);
+	} while ((!shared || drift_count(shared, SHARED_MOUNTING) || drift_count(shared, DRIFT_UNKNOWN)) && monotonic_ms() < end_ms);
 	nr_mounted = drift_count(shared, SHARED_MOUNTED);
 	printf("%s is at %s, mounted on %zu of %zu nodes\n", name, ESCAPED_PATH(a->at), nr_mounted, json_object_size(json_object_get(shared, "nodes")));
 	drift_print(name, shared);

@@ -170,16 +170,12 @@ static void serve_round(int listener)
 /* cfsd holds the lock of the state directory, so an existing socket is that of an earlier run. */
 static int start_listening(const struct sockaddr_un *address)
 {
-	_cleanup_close_ int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	mode_t mask = umask(0);
 
 	mkdir(PUBLISHED_DIR, 0755);
 	umask(mask);
-	unlink(address->sun_path);
-	if (fd < 0 || bind(fd, (const struct sockaddr *)address, sizeof(*address)) < 0 ||
-	    chmod(address->sun_path, 0666) < 0 || listen(fd, CLIENTS_MAX) < 0)
-		return -errno;
-	return TAKE_FD(fd);
+	return unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0666, CLIENTS_MAX, "%s",
+			   address->sun_path);
 }
 
 int publisher_run(void)

@@ -2,7 +2,6 @@
 /* cfs checkpoint PID DIR: the same as writing DIR into /cluster/proc/PID/checkpoint, without the mount. */
 #include <dirent.h>
 #include <errno.h>
-#include <ftw.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +15,7 @@
 #include "cli/lib/quantity.h"
 #include "cli/process/goto.h"
 #include "common/escape.h"
+#include "common/file_tree.h"
 #include "common/input.h"
 
 #define KEEP 5
@@ -112,24 +112,16 @@ static bool next_name(const char *dir, char ret_name[NAME_LEN + 1])
 	return now >= newest;
 }
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)
-{
-	(void)st;
-	(void)type;
-	(void)ftw;
-	return remove(path);
-}
-
 static void remove_old(const char *dir, unsigned keep)
 {
 	struct dirent **names;
-	int nr = scandir(dir, &names, is_ours, alphasort);
+	int nr = scandir(dir, &names, is_ours, alphasort), r;
 	char path[3 * PATH_MAX];
 
 	for (int i = 0; i < nr; i++) {
 		snprintf(path, sizeof(path), "%s/%s", dir, names[i]->d_name);
-		if ((unsigned)(nr - i) > keep && nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS))
-			print_error("cfs checkpoint: cannot delete the old checkpoint %s: %s\n", path, strerror(errno));
+		if ((unsigned)(nr - i) > keep && (r = file_remove_tree(path)) < 0)
+			print_error("cfs checkpoint: cannot delete the old checkpoint %s: %s\n", path, strerror(-r));
 		free(names[i]);
 	}
 	if (nr >= 0)

@@ -9,7 +9,6 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -21,18 +20,6 @@
 
 #define TRIES 50 /* while too many of this user's ask at once */
 #define AGAIN_US 100000
-
-static int reach(void)
-{
-	struct sockaddr_un at = { .sun_family = AF_UNIX, .sun_path = ORDER_RUN_DIR "/" ORDER_SOCKET };
-	int sock = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
-
-	if (sock >= 0 && connect(sock, (struct sockaddr *)&at, sizeof(at)) == 0)
-		return sock;
-	if (sock >= 0)
-		close(sock);
-	return -errno;
-}
 
 static int put(int sock, const struct order_conf *c, int request)
 {
@@ -49,14 +36,12 @@ static int put(int sock, const struct order_conf *c, int request)
 /* Asked once: what is not answered may have been done. */
 static int ask_once(const struct order_conf *c, int request, struct run_answer *ret_answer)
 {
-	int sock = reach(), r = sock < 0 ? sock : put(sock, c, request);
+	_cleanup_close_ int sock = unix_connect(SOCK_SEQPACKET, ORDER_RUN_DIR "/" ORDER_SOCKET);
+	int r = sock < 0 ? sock : put(sock, c, request);
 	ssize_t n;
 
-	if (r) {
-		if (sock >= 0)
-			close(sock);
+	if (r)
 		return r == -EPIPE || r == -ECONNRESET ? -EAGAIN : r;
-	}
 	if (c->wait)
 		c->wait(c->ctx, sock);
 	/* That it has not read what we sent is said before what it has answered. */
@@ -64,8 +49,7 @@ static int ask_once(const struct order_conf *c, int request, struct run_answer *
 		n = recv(sock, ret_answer, sizeof(*ret_answer), 0);
 	while (n < 0 && (errno == EINTR || errno == ECONNRESET));
 	if (n == sizeof(*ret_answer) && ret_answer->error != -EAGAIN)
-		return sock;
-	close(sock);
+		return TAKE_FD(sock);
 	return n == sizeof(*ret_answer) ? -EAGAIN : -ECONNRESET;
 }
 

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/kcmp.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -13,6 +12,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "common/proc.h"
 #include "migrate/plan/plan.h"
 #include "migrate/job/spec.h"
 
@@ -49,13 +49,11 @@ static bool is_everywhere(int fd, const struct stat *st, const struct plan_devs 
 static void describe_fd(struct run_spec *s, int fd, const struct plan_devs *cfs)
 {
 	struct wire_stdfd *d = &s->std[fd];
-	char link[32];
 	struct stat st;
 	ssize_t n;
 	off_t off;
 	int flags;
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
 	d->path = "";
 	d->kind = STDFD_CLOSED;
 	if (fcntl(fd, F_GETFD) & FD_CLOEXEC || fstat(fd, &st))
@@ -64,7 +62,7 @@ static void describe_fd(struct run_spec *s, int fd, const struct plan_devs *cfs)
 	if (S_ISCHR(st.st_mode) && st.st_rdev == makedev(1, 3))
 		return;
 	d->kind = STDFD_RELAY;
-	n = readlink(link, s->paths[fd], sizeof(s->paths[fd]) - 1);
+	n = readlink(FD_PATH(fd), s->paths[fd], sizeof(s->paths[fd]) - 1);
 	if (n <= 0 || !is_everywhere(fd, &st, cfs, s->paths[fd]))
 		return;
 	off = lseek(fd, 0, SEEK_CUR);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cli/quota/quota_file.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -14,7 +13,9 @@
 #include <unistd.h>
 
 #include "cli/lib/mounted.h"
+#include "common/array.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/escape.h"
 
 /* ---- where things are ---- */
@@ -108,22 +109,9 @@ static int parse_line(const char *fs, char *text, struct quota_line *ret_line)
 	return 0;
 }
 
-/* Room for one more. */
-static int grow(struct quota_lines *lines)
-{
-	struct quota_line *more = lines->of;
-
-	if (!(lines->nr & (lines->nr - 1)))
-		more = realloc(lines->of, (lines->nr ? 2 * lines->nr : 1) * sizeof(*more));
-	if (!more)
-		return -ENOMEM;
-	lines->of = more;
-	return 0;
-}
-
 static int add_line(struct quota_lines *lines, const char *fs, char *text)
 {
-	int r = grow(lines);
+	int r = ARRAY_RESERVE(lines->of, lines->nr + 1);
 
 	if (!r)
 		r = parse_line(fs, text, &lines->of[lines->nr]);
@@ -133,7 +121,7 @@ static int add_line(struct quota_lines *lines, const char *fs, char *text)
 
 int quota_add(struct quota_lines *lines, const struct quota_line *l)
 {
-	char *id = grow(lines) < 0 ? NULL : strdup(l->id);
+	char *id = ARRAY_RESERVE(lines->of, lines->nr + 1) < 0 ? NULL : strdup(l->id);
 
 	if (!id)
 		return -ENOMEM;
@@ -152,7 +140,7 @@ int quota_add_unused(struct quota_lines *lines, const char *type, const char *id
 		    (!all->bytes.soft && !all->bytes.hard && !all->files.soft && !all->files.hard))
 			continue;
 		l.bytes.grace_s = l.files.grace_s = UINT64_MAX;
-		l.id = grow(lines) < 0 ? NULL : strdup(id);
+		l.id = ARRAY_RESERVE(lines->of, lines->nr + 1) < 0 ? NULL : strdup(id);
 		if (!l.id)
 			return -ENOMEM;
 		memmove(&lines->of[i + 1], &lines->of[i], (lines->nr++ - i) * sizeof(l));
@@ -246,24 +234,23 @@ static int read_lines(const char *fs, bool needs_all, struct quota_lines *ret_li
 {
 	struct quota_lines lines = { 0 };
 	char control[PATH_MAX];
-	struct dirent *e;
 	int r = find_control(control);
-	DIR *d = r || fs ? NULL : opendir(control);
+	_cleanup_dir_ DIR *d = r || fs ? NULL : opendir(control);
 
 	if (!r && fs)
 		r = read_one(control, fs, true, &lines);
 	else if (!r && !d)
 		r = -errno;
-	while (!r && d && (e = readdir(d))) {
+	DIR_FOREACH(d, e) {
 		if (e->d_name[0] != '.')
 			r = read_one(control, e->d_name, false, &lines);
 		if (r == -EIO && !needs_all) {
 			lines.is_partial = true;
 			r = 0;
 		}
+		if (r)
+			break;
 	}
-	if (d)
-		closedir(d);
 	if (r < 0)
 		quota_lines_release(&lines);
 	else

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cfsd/store/damage.h"
@@ -15,33 +14,26 @@
 #include "cli/lib/units.h"
 #include "cli/recovery/export_walk.h"
 #include "cli/recovery/replica.h"
+#include "common/clock.h"
 #include "common/escape.h"
 #include "common/file_tree.h"
 #include "fs/inode/blocks.h"
 
-enum { TERMINAL_PROGRESS_S = 2, LOG_PROGRESS_S = 30 };
+enum { TERMINAL_PROGRESS_MS = 2000, LOG_PROGRESS_MS = 30000 };
 
 struct progress {
 	uint64_t nr_inodes, nr_bytes; /* in the replica */
-	time_t interval_s, next_s;
+	uint64_t interval_ms, next_ms;
 };
-
-static time_t now_s(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
-	return now.tv_sec;
-}
 
 static void show_progress(struct export *x)
 {
 	char done[UNITS_LEN], all[UNITS_LEN], entries[UNITS_LEN], inodes[UNITS_LEN];
 	struct progress *p = x->ctx;
 
-	if (now_s() < p->next_s)
+	if (monotonic_ms() < p->next_ms)
 		return;
-	p->next_s = now_s() + p->interval_s;
+	p->next_ms = monotonic_ms() + p->interval_ms;
 	print_error("cfs export: %s of about %s, %s of about %s files\n",
 		    units_size(x->nr_bytes, done), units_size(p->nr_bytes, all),
 		    units_count(x->nr_entries, entries), units_count(p->nr_inodes, inodes));
@@ -163,15 +155,15 @@ static int write_archive(const char *dir, const char *state_dir, struct export *
 
 static int open_and_write(const char *dir, const char *state_dir)
 {
-	struct progress p = { .interval_s = isatty(STDERR_FILENO) ? TERMINAL_PROGRESS_S :
-								    LOG_PROGRESS_S };
+	struct progress p = { .interval_ms = isatty(STDERR_FILENO) ? TERMINAL_PROGRESS_MS :
+								     LOG_PROGRESS_MS };
 	struct export x = { .progress = show_progress, .ctx = &p };
 	struct store_readonly replica = { 0 };
 	int status = 1;
 
 	if (open_replica(dir, &p, &replica) == 0) {
 		x.store = replica.store;
-		p.next_s = now_s() + p.interval_s;
+		p.next_ms = monotonic_ms() + p.interval_ms;
 		status = write_archive(dir, state_dir, &x);
 	}
 	store_readonly_close(&replica);

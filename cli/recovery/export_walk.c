@@ -13,6 +13,7 @@
 #include "cfsd/readonly/store_readonly.h"
 #include "cli/recovery/replica.h"
 #include "cluster/config/junction.h"
+#include "common/array.h"
 #include "fs/inode/dentry.h"
 
 /* A directory, or a file with several names, that is in the stream. */
@@ -36,7 +37,6 @@ struct walk {
 	struct open_dir *dir;
 	struct seen *seen;
 	char *path;
-	size_t path_size;
 };
 
 static const struct seen *find_seen(const struct walk *w, uint64_t ino)
@@ -63,15 +63,8 @@ static int add_seen(struct walk *w, uint64_t ino, const char *path)
 /* The path becomes its first AT bytes, a slash and NAME. */
 static int set_path(struct walk *w, size_t at, const char *name, size_t len)
 {
-	if (at + len + 2 > w->path_size) {
-		size_t size = 2 * (at + len + 2);
-		char *bigger = realloc(w->path, size);
-
-		if (!bigger)
-			return -ENOMEM;
-		w->path = bigger;
-		w->path_size = size;
-	}
+	if (ARRAY_RESERVE(w->path, at + len + 2) < 0)
+		return -ENOMEM;
 	if (at)
 		w->path[at++] = '/';
 	memcpy(w->path + at, name, len);

@@ -11,23 +11,11 @@
 
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/proc.h"
 #include "fs/inode/acl.h"
 
 enum { PROTECTING_FLAGS = PAX_IMMUTABLE | PAX_APPEND_ONLY };
 _Static_assert(PAX_IMMUTABLE == FS_IMMUTABLE_FL && PAX_APPEND_ONLY == FS_APPEND_FL, "as in Linux");
-
-/* Calls on this path reach the open file itself, even a symbolic link. */
-struct fd_path {
-	char text[32];
-};
-
-static struct fd_path path_of(int fd)
-{
-	struct fd_path path;
-
-	snprintf(path.text, sizeof(path.text), "/proc/self/fd/%d", fd);
-	return path;
-}
 
 unsigned import_failed(const struct pax_entry *e, const char *action, int err)
 {
@@ -94,24 +82,24 @@ unsigned import_set_attributes(int fd, const struct pax_entry *e)
 {
 	/* An ACL sets the permissions itself. If it fails, the mode alone would grant too much. */
 	const mode_t mode = e->mode & (has_xattr(e, ACL_ACCESS_NAME) ? 07700 : 07777);
-	const struct fd_path path = path_of(fd);
+	/* Calls on this path reach the open file itself, even a symbolic link. */
+	const char *path = FD_PATH(fd);
 	unsigned nr_failed;
 
 	/* The mode and the capabilities were not meant for a file of root. */
 	if (fchownat(fd, "", e->uid, e->gid, AT_EMPTY_PATH) < 0)
 		return import_failed(e, "set its owner", -errno);
-	nr_failed = remove_other_xattrs(path.text, e);
-	if (!S_ISLNK(e->mode) && chmod(path.text, mode) < 0)
+	nr_failed = remove_other_xattrs(path, e);
+	if (!S_ISLNK(e->mode) && chmod(path, mode) < 0)
 		nr_failed += import_failed(e, "set its mode", -errno);
-	nr_failed += set_xattrs(path.text, e);
-	if (utimensat(AT_FDCWD, path.text, (struct timespec[]){ e->atime, e->mtime }, 0) < 0)
+	nr_failed += set_xattrs(path, e);
+	if (utimensat(AT_FDCWD, path, (struct timespec[]){ e->atime, e->mtime }, 0) < 0)
 		nr_failed += import_failed(e, "set its times", -errno);
 	return nr_failed;
 }
 
 int import_swap_flags(int fd, uint32_t flags)
 {
-	const struct fd_path path = path_of(fd);
 	_cleanup_close_ int file = -1;
 	unsigned old, new;
 	struct stat st;
@@ -120,7 +108,7 @@ int import_swap_flags(int fd, uint32_t flags)
 		return -errno;
 	if (!S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode))
 		return flags ? -ENOTTY : 0;
-	file = open(path.text, O_RDONLY | O_NOATIME | O_NONBLOCK | O_CLOEXEC);
+	file = open(FD_PATH(fd), O_RDONLY | O_NOATIME | O_NONBLOCK | O_CLOEXEC);
 	if (file < 0 || ioctl(file, FS_IOC_GETFLAGS, &old) < 0)
 		return flags ? -errno : 0;
 	new = (old & ~(unsigned)PROTECTING_FLAGS) | flags;

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/array.h"
+
 void pax_entry_release(struct pax_entry *e)
 {
 	for (size_t i = 0; i < e->nr_xattrs; i++) {
@@ -19,40 +21,23 @@ void pax_entry_release(struct pax_entry *e)
 	*e = (struct pax_entry){ 0 };
 }
 
-/* Makes room for one more element. The array doubles whenever NR is a power of two. */
-static void *grow(void *array, size_t nr, size_t size)
-{
-	return nr & (nr - 1) ? array : reallocarray(array, nr ? 2 * nr : 1, size);
-}
-
 int pax_add_xattr(struct pax_entry *e, const char *name, const void *value, size_t len)
 {
-	struct pax_xattr *all = grow(e->xattrs, e->nr_xattrs, sizeof(*all)), x;
+	const struct pax_xattr x = { strdup(name), malloc(len + 1), len };
 
-	if (!all)
-		return -ENOMEM;
-	e->xattrs = all;
-	x = (struct pax_xattr){ strdup(name), malloc(len + 1), len };
-	if (!x.name || !x.value) {
+	if (!x.name || !x.value || ARRAY_ADD(e->xattrs, e->nr_xattrs, x) < 0) {
 		free(x.name);
 		free(x.value);
 		return -ENOMEM;
 	}
 	if (len)
 		memcpy(x.value, value, len);
-	all[e->nr_xattrs++] = x;
 	return 0;
 }
 
 int pax_add_extent(struct pax_entry *e, struct pax_extent extent)
 {
-	struct pax_extent *all = grow(e->extents, e->nr_extents, sizeof(*all));
-
-	if (!all)
-		return -ENOMEM;
-	e->extents = all;
-	all[e->nr_extents++] = extent;
-	return 0;
+	return ARRAY_ADD(e->extents, e->nr_extents, extent);
 }
 
 const struct pax_xattr *pax_find_xattr(const struct pax_entry *e, const char *name)

@@ -12,6 +12,7 @@
 #include "cluster/config/config.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
+#include "common/dir.h"
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/input.h"
@@ -63,12 +64,7 @@ static int64_t number_after(const char *content, const char *key)
 
 static DIR *open_listing(int proc, const char *path)
 {
-	int fd = openat(proc, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-
-	if (!dir && fd >= 0)
-		close(fd);
-	return dir;
+	return dir_from_fd(openat(proc, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
 }
 
 /* ---- nodes ---- */
@@ -321,7 +317,7 @@ static int read_filesystem(const struct reader *rd, const char *name)
 
 static int read_filesystems(const struct reader *rd)
 {
-	DIR *dir = open_listing(rd->proc, "cluster/cfs");
+	_cleanup_dir_ DIR *dir = open_listing(rd->proc, "cluster/cfs");
 	const struct dirent *entry;
 	int r;
 
@@ -332,7 +328,6 @@ static int read_filesystems(const struct reader *rd)
 		if (r < 0 && r != -ENOENT)
 			break;
 	}
-	closedir(dir);
 	return r;
 }
 

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* cfs up: /cluster is mounted, and is mounted at boot. */
-#include <dirent.h>
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -16,6 +15,7 @@
 #include "cli/lib/fstab.h"
 #include "cli/up/steps.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/escape.h"
 #include "common/unix.h"
 
@@ -52,9 +52,9 @@ static int read_fstab(struct fstab_entry *ret_entry)
 
 static int check_directory(void)
 {
+	_cleanup_dir_ DIR *dir = NULL;
 	const struct dirent *e;
 	struct stat st;
-	DIR *dir;
 
 	if (lstat(MOUNT_POINT, &st) < 0 && errno == ENOENT)
 		return 0;
@@ -63,19 +63,14 @@ static int check_directory(void)
 		print_error("cfs up: " MOUNT_POINT
 			    " cannot be the mount point (%s): move it away, " UP_AGAIN "\n",
 			    dir ? "it is a symbolic link" : strerror(errno));
-		if (dir)
-			closedir(dir);
 		return 1;
 	}
-	do
-		e = readdir(dir);
-	while (e && (!strcmp(e->d_name, ".") || !strcmp(e->d_name, "..")));
+	e = dir_next(dir);
 	if (e)
 		print_error("cfs up: " MOUNT_POINT " is not empty, and the mount would hide its "
 			    "files, such as %s: move them away (after chattr -i " MOUNT_POINT
 			    ", if that is refused), " UP_AGAIN "\n",
 			    e->d_name);
-	closedir(dir);
 	return e != NULL;
 }
 

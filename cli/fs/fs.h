@@ -53,7 +53,7 @@ struct fs_wait {
 /* Shows progress until none is pending: 0; or -ETIMEDOUT. */
 int fs_wait(struct cli_node *n, const struct fs_wait *w);
 /* Until the filesystem of this id is as it was asked for, or gone. */
-int fs_wait_settled(struct cli_node *n, uint32_t id, uint64_t limit_ms);
+int fs_wait_settled(struct cli_node *n, uint32_t id);
 
 /* ---- fs_shared.c: others' filesystems (cluster/local/shared.h) ---- */
 /* Puts it into the configuration, with a place in the open directory DIR of filesystem PARENT. Its id, or 0 after saying why not. */

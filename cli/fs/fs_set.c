@@ -78,7 +78,7 @@ static int set_copies(struct cli_node *n, const struct fs_args *a, uint32_t id, 
 	printf("%s is set to %u %s%s\n", a->words[0], (unsigned)copies, copies == 1 ? "replica" : "replicas",
 	       copies > config_nr_stores(n->config) ? " once there are enough nodes" : "");
 	fflush(stdout);
-	return a->no_wait ? 0 : fs_wait_settled(n, id, 0);
+	return a->no_wait ? 0 : fs_wait_settled(n, id);
 }
 
 /* ---- rate ---- */

@@ -113,7 +113,7 @@ int fs_shared_report(struct cli_node *n, const struct fs_args *a)
 	} while ((!shared || drift_count(shared, SHARED_MOUNTING) || drift_count(shared, DRIFT_UNKNOWN)) && monotonic_ms() < end_ms);
 	nr_mounted = drift_count(shared, SHARED_MOUNTED);
 	printf("%s is at %s, mounted on %zu of %zu nodes\n", name, ESCAPED_PATH(a->at), nr_mounted, json_object_size(json_object_get(shared, "nodes")));
-	drift_print(name, shared);
+	drift_print(name, shared, SIZE_MAX);
 	json_decref(all);
 	fflush(stdout);
 	if (!nr_mounted)
@@ -133,6 +133,6 @@ void fs_shared_show(const struct cli_node *n, const struct config_fs *fs)
 		if (*shared_text(shared, keys[i]))
 			printf("%-8s %s\n", keys[i], escape_name(shared_text(shared, keys[i]), buf, sizeof(buf)));
 	printf("mounted  on %zu of %zu nodes\n", drift_count(shared, SHARED_MOUNTED), json_object_size(json_object_get(shared, "nodes")));
-	drift_print(fs->name, shared);
+	drift_print(fs->name, shared, SIZE_MAX);
 	json_decref(all);
 }

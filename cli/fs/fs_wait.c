@@ -154,7 +154,7 @@ static bool is_unsettled(const struct placement *p, const struct config_fs *fs, 
 	return fs->id == *(const uint32_t *)id && !placement_is_settled(p, fs);
 }
 
-int fs_wait_settled(struct cli_node *n, uint32_t id, uint64_t limit_ms)
+int fs_wait_settled(struct cli_node *n, uint32_t id)
 {
-	return fs_wait(n, &(struct fs_wait){ is_unsettled, &id, limit_ms });
+	return fs_wait(n, &(struct fs_wait){ is_unsettled, &id });
 }

@@ -11,6 +11,7 @@
 #include "cli/fs/fs.h"
 #include "cli/lib/bar.h"
 #include "cli/lib/units.h"
+#include "cli/process/move_wait.h"
 #include "common/clock.h"
 
 enum {
@@ -170,18 +171,9 @@ static void on_interrupt(int signo)
 	raise(signo);
 }
 
-static void replace_interrupt_handler(void (*handler)(int))
-{
-	const struct sigaction action = { .sa_handler = handler, .sa_flags = (int)SA_RESETHAND };
-	struct sigaction old;
-
-	if (!sigaction(SIGINT, NULL, &old) && old.sa_handler != SIG_IGN)
-		sigaction(SIGINT, &action, NULL);
-}
-
 void scrubs_catch_interrupt(void)
 {
-	replace_interrupt_handler(on_interrupt);
+	interrupt_catch_once(on_interrupt);
 }
 
 void scrubs_wait(struct scrubs *s)
@@ -197,7 +189,7 @@ void scrubs_wait(struct scrubs *s)
 		ask_once(s, fs_refresh(s->node) == 0, FAILOVER_S);
 	}
 	bar_clear();
-	replace_interrupt_handler(SIG_DFL);
+	interrupt_catch_once(SIG_DFL);
 	/* The replicas were asked before the servers, so their counters may be behind. */
 	began_ms = monotonic_ms();
 	scrubs_ask(s, FAILOVER_S);

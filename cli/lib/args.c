@@ -168,7 +168,8 @@ static int first_of(const struct ifaddrs *list, int family, char ret_host[CONFIG
 	return -EADDRNOTAVAIL;
 }
 
-int cli_own_address(char ret_host[CONFIG_ADDRESS_MAX])
+/* The first address of this machine that others can reach. -EADDRNOTAVAIL. */
+static int cli_own_address(char ret_host[CONFIG_ADDRESS_MAX])
 {
 	struct ifaddrs *list;
 	int r;

@@ -39,8 +39,6 @@ void usage_error(const struct argp_state *state, const char *fmt, ...)
 int cli_split_address(const char *text, char *ret_host, size_t size, uint16_t *ret_port);
 /* As above, the host as a numeric address. -EINVAL, -ENOENT: the name cannot be resolved. */
 int cli_resolve_address(const char *text, char ret_host[CONFIG_ADDRESS_MAX], uint16_t *ret_port);
-/* The first address of this machine that others can reach. -EADDRNOTAVAIL. */
-int cli_own_address(char ret_host[CONFIG_ADDRESS_MAX]);
 
 /* Name and address of this node, from arguments that may be NULL; says on stderr what is wrong with them. 0 or -errno. */
 int cli_identity(const char *verb, const char *name, const char *address, struct node_identity *ret_id);

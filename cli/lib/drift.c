@@ -224,7 +224,7 @@ json_t *drift_ask_few(const struct cli_node *n, const struct config *c, const st
 
 /* ---- printing ---- */
 
-static size_t print_nodes(const char *name, const json_t *shared, size_t max)
+void drift_print(const char *name, const json_t *shared, size_t max)
 {
 	const char *node_name;
 	char buf[4096];
@@ -238,12 +238,6 @@ static size_t print_nodes(const char *name, const json_t *shared, size_t max)
 	}
 	if (nr > max)
 		printf("DRIFT: %s on %zu more nodes\n", name, nr - max);
-	return nr;
-}
-
-size_t drift_print(const char *name, const json_t *shared)
-{
-	return print_nodes(name, shared, SIZE_MAX);
 }
 
 void drift_print_all(const json_t *all, size_t max_nodes)
@@ -260,5 +254,5 @@ void drift_print_all(const json_t *all, size_t max_nodes)
 		printf("%-16s %-16s %s\n", name, count, escape_name(shared_text(shared, "source"), buf, sizeof(buf)));
 	}
 	json_object_foreach ((json_t *)all, name, shared)
-		print_nodes(name, shared, max_nodes);
+		drift_print(name, shared, max_nodes);
 }

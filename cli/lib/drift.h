@@ -23,8 +23,8 @@ void drift_judge(json_t *nodes);
 void drift_hide_private(json_t *all);
 /* How many nodes of SHARED, one of those objects, have that state. */
 size_t drift_count(const json_t *shared, const char *state);
-/* A line for each node that drifts. Returns their number. */
-size_t drift_print(const char *name, const json_t *shared);
+/* A line for each node that drifts, up to MAX. */
+void drift_print(const char *name, const json_t *shared, size_t max);
 /* The table for cfs status, if there is anything in it, and the drift of MAX_NODES for each filesystem. */
 void drift_print_all(const json_t *all, size_t max_nodes);
 

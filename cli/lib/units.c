@@ -83,3 +83,10 @@ const char *units_time(uint64_t s, char buf[UNITS_LEN])
 		snprintf(buf, UNITS_LEN, "%" PRIu64 "%c", s / parts[i].s, parts[i].name);
 	return buf;
 }
+
+const char *units_date(time_t when, bool with_day, char buf[UNITS_LEN])
+{
+	struct tm tm;
+
+	return localtime_r(&when, &tm) && strftime(buf, UNITS_LEN, with_day ? "%F %T" : "%T", &tm) ? buf : "";
+}

@@ -3,7 +3,9 @@
 #ifndef CFS_CLI_UNITS_H
 #define CFS_CLI_UNITS_H
 
+#include <stdbool.h>
 #include <stdint.h>
+#include <time.h>
 
 enum { UNITS_LEN = 32 };
 
@@ -17,5 +19,7 @@ int units_parse_time(const char *text, uint64_t *ret_s);
 const char *units_size(uint64_t bytes, char buf[UNITS_LEN]);
 const char *units_count(uint64_t n, char buf[UNITS_LEN]);
 const char *units_time(uint64_t s, char buf[UNITS_LEN]);
+/* "2026-01-31 04:00:00" in the local time zone, or only the time; "" if WHEN is out of range. */
+const char *units_date(time_t when, bool with_day, char buf[UNITS_LEN]);
 
 #endif

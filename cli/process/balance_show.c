@@ -5,9 +5,9 @@
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "cli/lib/cluster_proc.h"
+#include "cli/lib/units.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/proc.h"
@@ -92,22 +92,12 @@ int balance_show_status(bool json)
 	return 0;
 }
 
-static void print_decision(time_t when, const char *sentence)
-{
-	char date[32] = "";
-	struct tm tm;
-
-	if (localtime_r(&when, &tm))
-		strftime(date, sizeof(date), "%F %T", &tm);
-	printf("%s %s\n", date, sentence);
-}
-
 int balance_show_decisions(bool json)
 {
 	_cleanup_close_ int proc = cluster_proc_open();
 	_cleanup_free_ char *content = NULL;
 	int r = proc < 0 ? proc : load(proc, "cluster/decisions", &content);
-	char *rest = content, *line;
+	char *rest = content, *line, date[UNITS_LEN];
 	json_t *all;
 
 	if (r)
@@ -123,7 +113,7 @@ int balance_show_decisions(bool json)
 			json_array_append_new(all, json_pack("{sI ss}", "time", when, "text",
 							     ESCAPED_PATH(line)));
 		else
-			print_decision((time_t)when, line);
+			printf("%s %s\n", units_date((time_t)when, true, date), line);
 	}
 	if (json)
 		print_json(all);

@@ -3,11 +3,11 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/json.h"
+#include "cli/lib/units.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
@@ -86,13 +86,10 @@ static void print_lines(const json_t *errors)
 		puts("No failed write to a control file is recorded for you on this node.");
 	for (size_t i = 0; i < json_array_size(errors); i++) {
 		const json_t *e = json_array_get(errors, i);
-		time_t when = (time_t)field_integer(e, "time");
-		char clock[32] = "";
-		struct tm tm;
+		char clock[UNITS_LEN];
 
-		if (localtime_r(&when, &tm))
-			strftime(clock, sizeof(clock), "%T", &tm);
-		printf("%s %s: %s\n", clock, field_text(e, "file"), field_text(e, "reason"));
+		printf("%s %s: %s\n", units_date(field_integer(e, "time"), false, clock),
+		       field_text(e, "file"), field_text(e, "reason"));
 	}
 }
 

@@ -4,11 +4,11 @@
 #include <jansson.h>
 #include <poll.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/mounted.h"
+#include "cli/lib/units.h"
 #include "cluster/events/event.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -55,13 +55,10 @@ static void print_json(const struct listing *l, double when, struct text name, s
 
 static void print_text(time_t when, struct text name, struct text fields)
 {
-	char date[32] = "";
-	struct tm tm;
+	char date[UNITS_LEN];
 
-	if (localtime_r(&when, &tm))
-		strftime(date, sizeof(date), "%F %T", &tm);
-	printf("%s %-15.*s %.*s\n", date, (int)text_len(name), name.p, (int)text_len(fields),
-	       fields.p);
+	printf("%s %-15.*s %.*s\n", units_date(when, true, date), (int)text_len(name), name.p,
+	       (int)text_len(fields), fields.p);
 }
 
 static void print_line(struct listing *l, const char *line)

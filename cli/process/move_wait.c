@@ -23,14 +23,18 @@ static void on_interrupt(int signo)
 	was_interrupted = 1;
 }
 
-void move_wait_catch_interrupt(void)
+void interrupt_catch_once(void (*handler)(int))
 {
-	const struct sigaction action = { .sa_handler = on_interrupt,
-					  .sa_flags = (int)SA_RESETHAND };
+	const struct sigaction action = { .sa_handler = handler, .sa_flags = (int)SA_RESETHAND };
 	struct sigaction old;
 
 	if (!sigaction(SIGINT, NULL, &old) && old.sa_handler != SIG_IGN)
 		sigaction(SIGINT, &action, NULL);
+}
+
+void move_wait_catch_interrupt(void)
+{
+	interrupt_catch_once(on_interrupt);
 }
 
 bool move_wait_was_interrupted(void)

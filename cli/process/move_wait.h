@@ -14,6 +14,8 @@ struct move_wait {
 	bool lacks_depends; /* a node is too old to list them */
 };
 
+/* Gives the next SIGINT to HANDLER, unless the program was started with that signal ignored. */
+void interrupt_catch_once(void (*handler)(int));
 /* From here on ^C cancels the move that is waited for, and a second ^C ends the program. */
 void move_wait_catch_interrupt(void);
 bool move_wait_was_interrupted(void);

@@ -8,6 +8,7 @@
 
 #include "cli/lib/args.h"
 #include "cli/lib/quantity.h"
+#include "cli/lib/units.h"
 #include "cli/process/vm_image.h"
 #include "common/escape.h"
 #include "common/input.h"
@@ -29,17 +30,12 @@ static const char *choose(struct argp_state *state, const char *option, const ch
 	return other;
 }
 
-static int parse_size(const char *text, uint64_t *ret_bytes)
-{
-	return input_size(input_of(text), ret_bytes);
-}
-
 static void take_memory(struct run_vm *vm, char *arg, struct argp_state *state)
 {
 	uint64_t bytes = 0;
 
-	arg = quantity_join(state, arg, parse_size, !vm->spec.disk);
-	if (parse_size(arg, &bytes) || bytes < VM_MEMORY_MIN || bytes > VM_MEMORY_MAX)
+	arg = quantity_join(state, arg, units_parse_size, !vm->spec.disk);
+	if (units_parse_size(arg, &bytes) || bytes < VM_MEMORY_MIN || bytes > VM_MEMORY_MAX)
 		usage_error(state, "--memory %s: give a size from 8M to 512G, with its unit", arg);
 	snprintf(vm->memory, sizeof(vm->memory), "%" PRIu64, bytes);
 	vm->spec.memory = vm->memory;

@@ -216,7 +216,7 @@ static void print_result(const struct args *a, const struct quota_line *l)
 		printf("no limit any more\n");
 		return;
 	}
-	if (!b->hard && !b->soft && !f->hard && !f->soft)
+	if (!quota_has_limits(l))
 		printf("no limit, ");
 	if (b->hard)
 		printf("%s, ", units_size(b->hard, limit));
@@ -364,11 +364,6 @@ static bool is_ours(const struct quota_line *l)
 	return false;
 }
 
-static bool has_limits(const struct quota_line *l)
-{
-	return l->bytes.soft || l->bytes.hard || l->files.soft || l->files.hard;
-}
-
 /* Keeps what is asked for: of one whose name is given, of who asks, or (ALL) everything. */
 static void select_lines(struct quota_lines *l, const struct args *a, bool all)
 {
@@ -377,7 +372,7 @@ static void select_lines(struct quota_lines *l, const struct args *a, bool all)
 	for (size_t i = 0; i < l->nr; i++) {
 		struct quota_line *q = &l->of[i];
 		bool keep = a->type ? !strcmp(q->type, a->type) && !strcmp(q->id, a->id) :
-			    all	    ? strcmp(q->id, "default") || has_limits(q) :
+			    all	    ? strcmp(q->id, "default") || quota_has_limits(q) :
 				      is_ours(q);
 
 		/* One filesystem alone does not tell what is used of a limit for the cluster. */

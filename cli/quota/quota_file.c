@@ -137,7 +137,7 @@ int quota_add_unused(struct quota_lines *lines, const char *type, const char *id
 		struct quota_line l = *all;
 
 		if (strcmp(all->id, "default") || strcmp(all->type, type) || !strcmp(id, "0") || quota_find(lines, all->fs, type, id) ||
-		    (!all->bytes.soft && !all->bytes.hard && !all->files.soft && !all->files.hard))
+		    !quota_has_limits(all))
 			continue;
 		l.bytes.grace_s = l.files.grace_s = UINT64_MAX;
 		l.id = ARRAY_RESERVE(lines->of, lines->nr + 1) < 0 ? NULL : strdup(id);

@@ -34,6 +34,11 @@ static inline bool quota_is_of_cluster(const struct quota_line *l)
 	return !*l->fs;
 }
 
+static inline bool quota_has_limits(const struct quota_line *l)
+{
+	return l->bytes.soft || l->bytes.hard || l->files.soft || l->files.hard;
+}
+
 struct quota_lines {
 	struct quota_line *of;
 	size_t nr;

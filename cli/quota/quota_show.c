@@ -30,7 +30,8 @@ static const char *name_of(const struct quota_line *l)
 	return l->id;
 }
 
-const char *quota_who(const struct quota_line *l, char *buf, size_t size)
+/* "user alice": names instead of numbers. */
+static const char *quota_who(const struct quota_line *l, char *buf, size_t size)
 {
 	char name[NAME_LEN];
 

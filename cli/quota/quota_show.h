@@ -9,8 +9,6 @@ void quota_show_table(const struct quota_lines *l);
 void quota_show_json(const struct quota_lines *l);
 /* What quota-check of FS says (TEXT). */
 void quota_show_wrong_json(const char *fs, const char *text);
-/* "user alice": names instead of numbers. */
-const char *quota_who(const struct quota_line *l, char *buf, size_t size);
 /* The fullest first: closest to one of its limits, or beyond it. */
 void quota_sort(struct quota_lines *l);
 

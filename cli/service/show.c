@@ -123,18 +123,12 @@ static json_t *service_json(const struct config *c, const struct service_reports
 
 /* ---- text ---- */
 
-size_t service_print_problems(const struct config *c, const struct service_reports *reports,
-			      const struct config_service *s)
+void service_print_problems(const struct config *c, const struct service_reports *reports,
+			    const struct config_service *s)
 {
-	size_t nr = 0;
-
-	for (const struct service_report *r = reports->v; r < reports->v + reports->nr; r++) {
-		if (!is_of(c, r, s) || !r->problem[0])
-			continue;
-		printf("%s on %s: %s\n", s->name, node_name_of(c, r->node), r->problem);
-		nr++;
-	}
-	return nr;
+	for (const struct service_report *r = reports->v; r < reports->v + reports->nr; r++)
+		if (is_of(c, r, s) && r->problem[0])
+			printf("%s on %s: %s\n", s->name, node_name_of(c, r->node), r->problem);
 }
 
 static void list_text(const struct config *c, const struct service_reports *reports)

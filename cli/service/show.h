@@ -8,8 +8,8 @@
 void services_list(const struct config *c, const struct service_reports *reports, bool as_json);
 void service_show(const struct config *c, const struct service_reports *reports,
 		  const struct config_service *s, bool as_json);
-/* Prints the problems that S's nodes report, one a line. Returns how many there are. */
-size_t service_print_problems(const struct config *c, const struct service_reports *reports,
-			      const struct config_service *s);
+/* Prints the problems that S's nodes report, one a line. */
+void service_print_problems(const struct config *c, const struct service_reports *reports,
+			    const struct config_service *s);
 
 #endif

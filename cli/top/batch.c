@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "cli/lib/cluster_proc.h"
+#include "cli/lib/units.h"
 #include "cli/top/rates.h"
 #include "cli/top/sample.h"
 #include "cli/top/top.h"
@@ -55,10 +55,9 @@ static int print_tables(const json_t *sample, const json_t *processes)
 	json_auto_t *nodes = list_select(sample, &(struct query){ LIST_NODES, order });
 	json_auto_t *filesystems = list_select(sample, &(struct query){ .list = LIST_FILESYSTEMS });
 	const time_t when = (time_t)field_number(sample, "time");
-	char date[32];
+	char date[UNITS_LEN];
 
-	strftime(date, sizeof(date), "%F %T", localtime(&when));
-	printf("cluster %s at %s\n", field_text(sample, "cluster"), date);
+	printf("cluster %s at %s\n", field_text(sample, "cluster"), units_date(when, true, date));
 	if (scope)
 		shorten(nodes, scope);
 	if (!filesystems || json_array_insert_new(nodes, 0, list_total_row(sample)) < 0)

@@ -3,6 +3,7 @@
 
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <stdlib.h>
 
 typedef int (*parse_fn)(const char *text, uint64_t *ret);
 
@@ -89,4 +90,15 @@ Test(units, what_is_printed_is_accepted)
 	round_trip(units_size, units_parse_size, (uint64_t)15 << 60);
 	round_trip(units_count, units_parse_count, (uint64_t)15 << 60);
 	round_trip(units_time, units_parse_time, UINT32_MAX);
+}
+
+Test(units, dates_are_local)
+{
+	char buf[UNITS_LEN];
+
+	setenv("TZ", "EET-2", 1);
+	tzset();
+	cr_assert_str_eq(units_date(86401, true, buf), "1970-01-02 02:00:01");
+	cr_assert_str_eq(units_date(86401, false, buf), "02:00:01");
+	cr_assert_str_eq(units_date(INT64_MAX, false, buf), "");
 }

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "common/cleanup.h"
 #include "common/escape.h"
 #include "wire/errors.h"
 
@@ -94,15 +95,12 @@ static int add_node(json_t *list, const struct versions *v, size_t i, unsigned t
 
 json_t *upgrade_obstacles(const struct versions *v, unsigned target)
 {
-	json_t *list = json_array();
+	json_auto_t *list = json_array();
 
-	for (size_t i = 0; list && i < v->config->nr_nodes; i++) {
-		if (add_node(list, v, i, target) != 0) {
-			json_decref(list);
+	for (size_t i = 0; list && i < v->config->nr_nodes; i++)
+		if (add_node(list, v, i, target) != 0)
 			return NULL;
-		}
-	}
-	return list;
+	return TAKE_PTR(list);
 }
 
 bool upgrade_can_be_forced(const struct versions *v, unsigned target)

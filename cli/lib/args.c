@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "cluster/config/address.h"
+#include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
 
@@ -230,8 +231,8 @@ static bool is_broadcast(const char *host)
 {
 	const struct addrinfo hints = { .ai_socktype = SOCK_DGRAM, .ai_flags = AI_NUMERICHOST };
 	struct addrinfo *ai;
+	_cleanup_close_ int fd = -1;
 	bool is;
-	int fd;
 
 	if (getaddrinfo(host, "1", &hints, &ai))
 		return false;
@@ -239,8 +240,6 @@ static bool is_broadcast(const char *host)
 	is = fd >= 0 && connect(fd, ai->ai_addr, ai->ai_addrlen) < 0 && errno == EACCES &&
 	     setsockopt(fd, SOL_SOCKET, SO_BROADCAST, &(int){ 1 }, sizeof(int)) == 0 &&
 	     connect(fd, ai->ai_addr, ai->ai_addrlen) == 0;
-	if (fd >= 0)
-		close(fd);
 	freeaddrinfo(ai);
 	return is;
 }

@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "cli/process/order.h"
+#include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
 
@@ -14,12 +14,9 @@ int cli_goto(const char *verb, const char *at, const struct msg_goto_req *req, u
 {
 	const struct order_conf conf = { .verb = verb, .node = at, .type = MSG_goto, .request = req, .flags = flags };
 	struct run_answer answer;
-	int sock = order_ask(&conf, &answer);
+	_cleanup_close_ int sock = order_ask(&conf, &answer);
 
-	if (sock < 0)
-		return answer.error;
-	close(sock);
-	return 0;
+	return sock < 0 ? answer.error : 0;
 }
 
 int cli_parse_pid(const char *verb, const char *text, uint32_t *ret_pid)

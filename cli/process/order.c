@@ -69,12 +69,10 @@ static int ask(const struct order_conf *c, int request, struct run_answer *ret_a
 static char **own_arguments(void)
 {
 	static char text[1 << 16], *args[1024];
-	int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
+	_cleanup_close_ int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
 	ssize_t len = fd < 0 ? 0 : read(fd, text, sizeof(text) - 1);
 	size_t nr = 0;
 
-	if (fd >= 0)
-		close(fd);
 	for (char *p = text; p < text + len && nr < sizeof(args) / sizeof(args[0]) - 1; p += strlen(p) + 1)
 		args[nr++] = p;
 	if (!nr)

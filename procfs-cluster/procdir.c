@@ -10,7 +10,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
+#include "common/file.h"
 #include "wire/text.h"
 
 #define CHUNK 4096u
@@ -92,44 +95,27 @@ static int by_number(const void *a, const void *b)
 
 int procdir_numbers(int proc_fd, const char *path, uint32_t **ret_numbers, size_t *ret_nr)
 {
-	int fd = openat(proc_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), r = 0;
-	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-	uint32_t *numbers = NULL;
-	size_t nr = 0, cap = 0;
-	struct dirent *d;
+	_cleanup_dir_ DIR *dir = dir_from_fd(openat(proc_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+	_cleanup_free_ uint32_t *numbers = NULL;
+	const struct dirent *d;
+	size_t nr = 0;
+	int r;
 
-	if (!dir) {
-		r = -errno;
-		if (fd >= 0)
-			close(fd);
-		return r;
-	}
-	while ((errno = 0, d = readdir(dir))) {
+	if (!dir)
+		return -errno;
+	while ((r = file_next_entry(dir, &d)) > 0) {
 		uint64_t v;
 
 		if (!text_u64(text_of(d->d_name, strlen(d->d_name)), &v) || v > UINT32_MAX)
 			continue;
-		if (nr == cap) {
-			uint32_t *more = reallocarray(numbers, cap = cap ? cap * 2 : 256, sizeof(*numbers));
-
-			if (!more) {
-				r = -ENOMEM;
-				break;
-			}
-			numbers = more;
-		}
-		numbers[nr++] = (uint32_t)v;
+		if (ARRAY_ADD(numbers, nr, (uint32_t)v))
+			return -ENOMEM;
 	}
-	if (!r && errno)
-		r = -errno;
-	closedir(dir);
-	if (r < 0) {
-		free(numbers);
+	if (r < 0)
 		return r;
-	}
 	if (nr)
 		qsort(numbers, nr, sizeof(*numbers), by_number);
-	*ret_numbers = numbers;
+	*ret_numbers = TAKE_PTR(numbers);
 	*ret_nr = nr;
 	return 0;
 }

@@ -8,6 +8,7 @@
 #include <utlist.h>
 
 #include "cfsd/core/multimap.h"
+#include "common/array.h"
 
 enum claim_state { YOURS, RECALLED, SHARED, AWAITED };
 
@@ -55,7 +56,7 @@ struct locks {
 	struct away *away;
 	uint64_t last_yours, last_request;
 	struct lock_action *actions; /* [first, end) are to be done */
-	size_t first, end, cap;
+	size_t first, end;
 };
 
 int locks_new(const struct lock_conf *conf, struct locks **ret_t)
@@ -77,13 +78,8 @@ int locks_new(const struct lock_conf *conf, struct locks **ret_t)
 
 static void act(struct locks *t, const struct lock_action *a)
 {
-	if (t->end == t->cap) {
-		t->cap = t->cap ? 2 * t->cap : 64;
-		t->actions = realloc(t->actions, t->cap * sizeof(*t->actions));
-		if (!t->actions)
-			abort(); /* out of memory: neither doing nor forgetting it would be right */
-	}
-	t->actions[t->end++] = *a;
+	if (ARRAY_ADD(t->actions, t->end, *a))
+		abort(); /* out of memory: neither doing nor forgetting it would be right */
 }
 
 const struct lock_action *lock_next_action(struct locks *t)

@@ -43,9 +43,9 @@
 #include "cfsd/replica/resync_prepare.h"
 #include "cfsd/replica/resync_spool.h"
 #include "cfsd/replica/verify.h"
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "common/log.h"
-#include "common/u64_array.h"
 #include "fs/kv/txn.h"
 #include "fs/inode/inode.h"
 #include "fs/kv/meta_key.h"
@@ -69,6 +69,11 @@ struct fetch {
 	struct known_sums known;
 };
 
+struct wanted_file {
+	uint64_t ino, size;
+	enum transfer_base base;
+};
+
 struct resync {
 	struct volume *v; /* holds a reference while refs > 0 */
 	uint64_t epoch;
@@ -84,9 +89,10 @@ struct resync {
 	bool eof;
 	struct batch page;  /* what will be applied when the data of its inodes is here */
 	struct txn unsure;  /* these inodes without their stamps, applied before */
-	struct u64_array fetched, stale; /* of this page: whose data is to be fetched, whose is to go before */
-	struct u64_array sizes, bases;	 /* of those in `fetched` */
-	struct u64_array kept;		 /* whose data is here already, as far as the backing file is whole */
+	struct wanted_file *fetched; /* of this page: whose data is to be fetched */
+	uint64_t *stale;	     /* whose data is to go before */
+	uint64_t *kept;		     /* whose data is here already, as far as the backing file is whole */
+	size_t nr_fetched, nr_stale, nr_kept;
 	size_t next_fetched, next_stale, next_kept; /* the first entry of each that is still to do */
 	struct fetch fetches[FETCHES];
 	unsigned nr_busy, nr_refusals;
@@ -112,11 +118,9 @@ static void unref(struct resync *rs)
 	spool_close(&rs->spool);
 	batch_release(&rs->page);
 	txn_release(&rs->unsure);
-	free(rs->fetched.v);
-	free(rs->stale.v);
-	free(rs->sizes.v);
-	free(rs->bases.v);
-	free(rs->kept.v);
+	free(rs->fetched);
+	free(rs->stale);
+	free(rs->kept);
 	verify_release(&rs->verify);
 	free(rs);
 	volume_unref(v);
@@ -611,15 +615,15 @@ static void verify_page(struct resync *rs)
 
 static void next_fetches(struct resync *rs)
 {
-	for (size_t i = 0; !rs->over && i < FETCHES && rs->next_fetched < rs->fetched.n; i++) {
+	for (size_t i = 0; !rs->over && i < FETCHES && rs->next_fetched < rs->nr_fetched; i++) {
+		const struct wanted_file *file = &rs->fetched[rs->next_fetched];
 		struct fetch *f = &rs->fetches[i];
 
 		if (f->busy)
 			continue;
 		wire_writer_release(&f->known.sums);
-		*f = (struct fetch){ .rs = rs, .ino = rs->fetched.v[rs->next_fetched], .busy = true };
-		f->base = (enum transfer_base)rs->bases.v[rs->next_fetched];
-		f->size = rs->sizes.v[rs->next_fetched++];
+		*f = (struct fetch){ .rs = rs, .ino = file->ino, .size = file->size, .base = file->base, .busy = true };
+		rs->next_fetched++;
 		rs->nr_busy++;
 		fetch_data(f);
 	}
@@ -632,15 +636,11 @@ static void next_fetches(struct resync *rs)
 static int want_data(struct resync *rs, struct inode *in, enum transfer_base base)
 {
 	bool is_new = !transfer_can_update(rs->v->store, in->ino);
-	int r = u64_array_add(&rs->fetched, in->ino);
+	int r = ARRAY_ADD(rs->fetched, rs->nr_fetched, (struct wanted_file){ in->ino, in->size, is_new ? TRANSFER_BASE_NONE : base });
 
-	if (!r)
-		r = u64_array_add(&rs->sizes, in->size);
-	if (!r)
-		r = u64_array_add(&rs->bases, is_new ? TRANSFER_BASE_NONE : base);
 	/* What is there is of another time, and of use only as far as checksums can show it equal. */
 	if (!r && is_new)
-		r = u64_array_add(&rs->stale, in->ino);
+		r = ARRAY_ADD(rs->stale, rs->nr_stale, in->ino);
 	if (r < 0)
 		return r;
 	in->stamp.epoch = base == TRANSFER_BASE_SAME_STAMP ? in->stamp.epoch | STAMP_DOUBTED : STAMP_NONE;
@@ -651,7 +651,7 @@ static int want_data(struct resync *rs, struct inode *in, enum transfer_base bas
 /* We may have a backing file of the inode, and the server has none. */
 static int drop_data(struct resync *rs, uint64_t ino)
 {
-	int r = u64_array_add(&rs->stale, ino);
+	int r = ARRAY_ADD(rs->stale, rs->nr_stale, ino);
 
 	damage_retry(store_damage(rs->v->store), ino, 0, UINT64_MAX);
 	return r < 0 ? r : lengths_replace(store_lengths(rs->v->store), ino, 0, &rs->page);
@@ -669,11 +669,11 @@ static int check_inode(struct resync *rs, uint64_t ino, const struct batch_item 
 	known = ours && inode_decode(ino, ours, ours_len, &us) == 0;
 	/* The data is among the keys; what we have of it in a file was before. */
 	if (them.layout == INODE_INLINE && !ours)
-		return u64_array_add(&rs->stale, ino);
+		return ARRAY_ADD(rs->stale, rs->nr_stale, ino);
 	if (them.layout == INODE_INLINE)
 		return !known || us.layout != INODE_INLINE ? drop_data(rs, ino) : 0;
 	if (known && us.stamp.epoch == them.stamp.epoch && us.stamp.lsn == them.stamp.lsn)
-		return u64_array_add(&rs->kept, ino);
+		return ARRAY_ADD(rs->kept, rs->nr_kept, ino);
 	if (known && us.stamp.epoch == (them.stamp.epoch | STAMP_DOUBTED) && us.stamp.lsn == them.stamp.lsn)
 		return want_data(rs, &them, TRANSFER_BASE_SAME_STAMP);
 	return want_data(rs, &them, TRANSFER_BASE_OTHER);
@@ -779,8 +779,8 @@ static int take_page(struct resync *rs, const struct msg_copy_keys_rep *rep)
 	txn_clear(&rs->unsure);
 	copy_state_put_mixed(&rs->page);
 	copy_state_put_mixed(&rs->unsure.meta);
-	rs->fetched.n = rs->next_fetched = rs->stale.n = rs->next_stale = 0;
-	rs->sizes.n = rs->bases.n = rs->kept.n = rs->next_kept = 0;
+	rs->nr_fetched = rs->next_fetched = rs->nr_stale = rs->next_stale = 0;
+	rs->nr_kept = rs->next_kept = 0;
 	rs->eof = rep->eof;
 	rs->key_bytes += rep->items.len;
 	count_bytes(rs, rep->items.len);
@@ -788,7 +788,7 @@ static int take_page(struct resync *rs, const struct msg_copy_keys_rep *rep)
 	c.m->ops->iter_free(c.it);
 	if (!r && !rs->eof && !rep->items.len)
 		r = -EBADMSG;
-	if (!r && rs->fetched.n)
+	if (!r && rs->nr_fetched)
 		r = c.m->ops->apply(c.m, rs->unsure.meta.buf, rs->unsure.meta.len, false);
 	return r;
 }
@@ -799,8 +799,8 @@ static int remove_some(struct store *s, void *ctx)
 	struct resync *rs = ctx;
 	int r = 0;
 
-	for (size_t n = 0; !r && n < REMOVES && rs->next_stale < rs->stale.n; n++) {
-		r = checksums_remove_file_some(store_meta(s), store_data(s), rs->stale.v[rs->next_stale]);
+	for (size_t n = 0; !r && n < REMOVES && rs->next_stale < rs->nr_stale; n++) {
+		r = checksums_remove_file_some(store_meta(s), store_data(s), rs->stale[rs->next_stale]);
 		rs->next_stale += !r;
 	}
 	return r < 0 ? r : 0;
@@ -812,8 +812,8 @@ static int check_some(struct store *s, void *ctx)
 	struct resync *rs = ctx;
 	int r = 0;
 
-	for (size_t n = 0; !r && n < REMOVES && rs->next_kept < rs->kept.n; n++)
-		r = lengths_verify(store_lengths(s), rs->kept.v[rs->next_kept++]);
+	for (size_t n = 0; !r && n < REMOVES && rs->next_kept < rs->nr_kept; n++)
+		r = lengths_verify(store_lengths(s), rs->kept[rs->next_kept++]);
 	return r;
 }
 
@@ -824,7 +824,7 @@ static void removed(void *ctx, int status)
 	struct resync *rs = ctx;
 
 	if (!rs->over && status == -ENODATA)
-		status = lengths_save_missing(store_lengths(rs->v->store), rs->kept.v[rs->next_kept - 1]);
+		status = lengths_save_missing(store_lengths(rs->v->store), rs->kept[rs->next_kept - 1]);
 	if (!rs->over && status < 0)
 		fail(rs, "old data cannot be checked or removed", status);
 	else if (!rs->over)
@@ -834,10 +834,10 @@ static void removed(void *ctx, int status)
 
 static void remove_stale(struct resync *rs)
 {
-	bool checks = rs->next_kept < rs->kept.n;
+	bool checks = rs->next_kept < rs->nr_kept;
 	int r;
 
-	if (!checks && rs->next_stale == rs->stale.n) {
+	if (!checks && rs->next_stale == rs->nr_stale) {
 		next_fetches(rs);
 		return;
 	}

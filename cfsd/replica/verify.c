@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "cfsd/store/copy_state.h"
+#include "common/array.h"
 #include "common/cleanup.h"
 
 /* A copy that is given up waits for its worker, so that takes only so many pieces at a time. */
@@ -35,17 +36,7 @@ void verify_note_key(struct verify *vf, const void *key, size_t klen, const void
 
 int verify_note_data(struct verify *vf, uint64_t ino, uint64_t off, const void *buf, size_t len)
 {
-	if (vf->nr_pieces == vf->max_pieces) {
-		size_t max = MAX(2 * vf->max_pieces, STEP_PIECES);
-		struct verify_piece *more = reallocarray(vf->pieces, max, sizeof(*more));
-
-		if (!more)
-			return -ENOMEM;
-		vf->pieces = more;
-		vf->max_pieces = max;
-	}
-	vf->pieces[vf->nr_pieces++] = (struct verify_piece){ ino, off, XXH64(buf, len, 0), len };
-	return 0;
+	return ARRAY_ADD(vf->pieces, vf->nr_pieces, (struct verify_piece){ ino, off, XXH64(buf, len, 0), len });
 }
 
 bool verify_has_data(const struct verify *vf)

@@ -13,7 +13,7 @@
 struct verify {
 	uint64_t key_sum;
 	struct verify_piece *pieces;
-	size_t nr_pieces, max_pieces, next;
+	size_t nr_pieces, next;
 };
 
 void verify_release(struct verify *vf);

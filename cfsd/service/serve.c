@@ -21,6 +21,7 @@
 #include "cfsd/clients/token_io.h"
 #include "cfsd/service/walk_io.h"
 #include "cluster/config/times.h"
+#include "common/array.h"
 #include "common/log.h"
 #include "common/nsec.h"
 #include "fs/kv/store_keys.h"
@@ -33,21 +34,10 @@ enum { GRANTS_MAX = 1 << 21 };
 static void let_go(void *ctx, uint64_t ino)
 {
 	struct serving *s = ctx;
-	uint64_t *more;
 
-	if (s->nr_reap == s->cap_reap) {
-		size_t cap = s->cap_reap ? 2 * s->cap_reap : 64;
-
-		more = realloc(s->reap, cap * sizeof(*more));
-		if (!more) {
-			/* All leftovers are looked through instead. */
-			s->orphans_due = true;
-			return;
-		}
-		s->reap = more;
-		s->cap_reap = cap;
-	}
-	s->reap[s->nr_reap++] = ino;
+	/* Without memory, all leftovers are looked through instead. */
+	if (ARRAY_ADD(s->reap, s->nr_reap, ino))
+		s->orphans_due = true;
 }
 
 static int note_orphan(void *ctx, uint64_t ino)

@@ -29,6 +29,7 @@
 #include <uthash.h>
 
 #include "cfsd/store/data.h"
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/log.h"
@@ -576,23 +577,8 @@ static uint64_t file_blocks(struct data *data, uint64_t ino)
 
 struct listing {
 	struct data_item *v;
-	size_t n, cap;
+	size_t n;
 };
-
-static int listing_add(struct listing *l, uint64_t ino, uint64_t size)
-{
-	if (l->n == l->cap) {
-		size_t cap = l->cap ? 2 * l->cap : 1024;
-		struct data_item *more = realloc(l->v, cap * sizeof(*more));
-
-		if (!more)
-			return -ENOMEM;
-		l->v = more;
-		l->cap = cap;
-	}
-	l->v[l->n++] = (struct data_item){ ino, size };
-	return 0;
-}
 
 static int list_entry(int dir, const char *name, struct listing *l)
 {
@@ -604,7 +590,7 @@ static int list_entry(int dir, const char *name, struct listing *l)
 		return 0;
 	if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
 		return errno == ENOENT ? 0 : -errno;
-	return listing_add(l, ino, (uint64_t)st.st_size);
+	return ARRAY_ADD(l->v, l->n, (struct data_item){ ino, (uint64_t)st.st_size });
 }
 
 static int list_directory(int fd, struct listing *l)

@@ -8,6 +8,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "common/array.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 
@@ -118,7 +119,6 @@ struct decoder {
 	const struct intent_format *format;
 	struct intent_contents *c;
 	size_t len; /* of the file */
-	size_t capacity; /* of c->records */
 	/* With sectors, c->bytes holds their payloads, one behind the other. */
 	struct sector *sectors;
 	size_t nr_sectors;
@@ -146,19 +146,7 @@ static size_t usable_extents(const struct decoder *d, size_t at, size_t len)
 
 static int add_record(struct decoder *d, const struct intent_record *record)
 {
-	struct intent_contents *c = d->c;
-
-	if (c->nr_records == d->capacity) {
-		size_t capacity = MAX(64, 2 * d->capacity);
-		struct intent_record *more = realloc(c->records, capacity * sizeof(*more));
-
-		if (!more)
-			return -ENOMEM;
-		c->records = more;
-		d->capacity = capacity;
-	}
-	c->records[c->nr_records++] = *record;
-	return 0;
+	return ARRAY_ADD(d->c->records, d->c->nr_records, *record);
 }
 
 /* Adds the records of the entry from byte AT of the contents up to END, as far as they are found.

@@ -7,6 +7,7 @@
 
 #include "cfsd/store/checksum.h"
 #include "cfsd/store/key_cache.h"
+#include "common/array.h"
 #include "fs/inode/inode.h"
 
 enum {
@@ -40,7 +41,7 @@ struct reading {
 	bool untold; /* it has read something that `seen` does not tell of */
 	int status;
 	struct seen *seen;
-	size_t nr_seen, cap_seen;
+	size_t nr_seen;
 };
 
 /*
@@ -109,18 +110,7 @@ void reading_tables_note(struct reading_tables *t, uint64_t era, const struct re
 /* Takes WHAT.fetched. */
 static void note_seen(struct reading *rd, struct seen what)
 {
-	if (what.ino && rd->nr_seen == rd->cap_seen) {
-		size_t cap = rd->cap_seen ? 4 * rd->cap_seen : 8;
-		struct seen *more = realloc(rd->seen, cap * sizeof(*more));
-
-		if (more) {
-			rd->seen = more;
-			rd->cap_seen = cap;
-		}
-	}
-	if (what.ino && rd->nr_seen < rd->cap_seen) {
-		rd->seen[rd->nr_seen++] = what;
-	} else {
+	if (!what.ino || ARRAY_ADD(rd->seen, rd->nr_seen, what)) {
 		rd->untold = true;
 		free(what.fetched);
 	}

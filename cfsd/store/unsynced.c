@@ -7,8 +7,8 @@
 #include <uthash.h>
 
 #include "cfsd/store/dirty.h"
+#include "common/array.h"
 #include "common/cleanup.h"
-#include "common/u64_array.h"
 
 /* With more files than this to make durable, one syncfs(2) is cheaper than a sync of each. */
 enum { SYNC_SINGLE_MAX = 64 };
@@ -128,28 +128,29 @@ static int sync_file(struct unsynced *u, uint64_t ino)
 }
 
 /* Lists the files whose changes begin at FROM or later, or that rely on the log LOG. */
-static int list_files(struct unsynced *u, uint64_t from, uint64_t log, struct u64_array *inodes)
+static int list_files(struct unsynced *u, uint64_t from, uint64_t log, uint64_t **inodes,
+		      size_t *nr)
 {
 	LOCK_SCOPE(&u->lock);
 	int r = 0;
 
-	for (const struct unsynced_file *f = u->files; !r && f && inodes->n <= SYNC_SINGLE_MAX;
+	for (const struct unsynced_file *f = u->files; !r && f && *nr <= SYNC_SINGLE_MAX;
 	     f = f->hh.next)
 		if (f->first <= f->last && (f->first >= from || (log && f->relies_on == log)))
-			r = u64_array_add(inodes, f->ino);
+			r = ARRAY_ADD(*inodes, *nr, f->ino);
 	return r;
 }
 
 static int sync_files(struct unsynced *u, uint64_t from, uint64_t log)
 {
-	struct u64_array inodes = { 0 };
-	int r = list_files(u, from, log, &inodes);
+	_cleanup_free_ uint64_t *inodes = NULL;
+	size_t nr = 0;
+	int r = list_files(u, from, log, &inodes, &nr);
 
-	if (!r && inodes.n > SYNC_SINGLE_MAX)
+	if (!r && nr > SYNC_SINGLE_MAX)
 		r = sync_file(u, 0);
-	for (size_t i = 0; !r && inodes.n <= SYNC_SINGLE_MAX && i < inodes.n; i++)
-		r = sync_file(u, inodes.v[i]);
-	free(inodes.v);
+	for (size_t i = 0; !r && nr <= SYNC_SINGLE_MAX && i < nr; i++)
+		r = sync_file(u, inodes[i]);
 	return r;
 }
 

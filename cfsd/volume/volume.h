@@ -78,7 +78,7 @@ struct serving {
 	uint64_t usage_at_ms;		   /* when WAIT_USAGE is tried again */
 	uint64_t doubted_version;	   /* of the configuration, at the last sessions_doubt() */
 	uint64_t *reap;			   /* inodes that were let go */
-	size_t nr_reap, cap_reap;
+	size_t nr_reap;
 	bool orphans_due;     /* leftovers of earlier servers are still to be reaped */
 	uint64_t unnamed_ms;  /* when an inode lost its last name: who was on the way to it may hold it for a moment */
 	uint64_t round_at_ms; /* when absent clients are counted again */

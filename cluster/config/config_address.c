@@ -10,6 +10,7 @@
 #include "cluster/config/config_apply.h"
 #include "cluster/config/config_balance.h"
 #include "cluster/config/config_service.h"
+#include "common/array.h"
 #include "common/by_id.h"
 
 struct wire_blob config_ip_blob(const struct ip *ip)
@@ -83,20 +84,6 @@ static bool has_node(const struct config *c, uint32_t id)
 	return BY_ID_FIND(c->nodes, c->nr_nodes, id) != NULL;
 }
 
-/* Adds a place to the array that POINTER_TO_V points to, and returns it. NULL: no memory. */
-static void *append(void *pointer_to_v, size_t *nr, size_t size)
-{
-	char *v;
-
-	/* The caller's pointer is of another type, so it is read and written as bytes. */
-	memcpy(&v, pointer_to_v, sizeof(v));
-	v = reallocarray(v, *nr + 1, size);
-	if (!v)
-		return NULL;
-	memcpy(pointer_to_v, &v, sizeof(v));
-	return v + (*nr)++ * size;
-}
-
 static bool is_range(const struct config_range *range)
 {
 	return config_ip_is_usable(&range->first) && config_ip_is_usable(&range->last) &&
@@ -124,19 +111,17 @@ int apply_range_set(struct config *c, const struct cmd_range_set *cmd)
 		return -EOPNOTSUPP;
 	if (!is_range(&new))
 		return -EINVAL;
-	if (!range) {
-		if (config_range_overlapping(c, &new.first, &new.last))
-			return -EEXIST;
-		if (config_vip_between(c, &new.first, &new.last))
-			return -EADDRINUSE;
-		if (c->nr_ranges == CONFIG_RANGES_MAX)
-			return -EMLINK;
-		range = append(&c->ranges, &c->nr_ranges, sizeof(*range));
+	if (range) {
+		*range = new;
+		return 0;
 	}
-	if (!range)
-		return -ENOMEM;
-	*range = new;
-	return 0;
+	if (config_range_overlapping(c, &new.first, &new.last))
+		return -EEXIST;
+	if (config_vip_between(c, &new.first, &new.last))
+		return -EADDRINUSE;
+	if (c->nr_ranges == CONFIG_RANGES_MAX)
+		return -EMLINK;
+	return ARRAY_ADD(c->ranges, c->nr_ranges, new);
 }
 
 int apply_range_remove(struct config *c, const struct cmd_range_remove *cmd)
@@ -172,9 +157,9 @@ int apply_address_claim(struct config *c, const struct cmd_address_claim *cmd)
 		return -EADDRINUSE;
 	if (!claim && c->nr_claims == CONFIG_CLAIMS_MAX)
 		return -EMLINK;
-	claim = claim ? claim : append(&c->claims, &c->nr_claims, sizeof(*claim));
-	if (!claim)
+	if (!claim && ARRAY_RESERVE(c->claims, c->nr_claims + 1))
 		return -ENOMEM;
+	claim = claim ? claim : &c->claims[c->nr_claims++];
 	*claim = (struct config_claim){ .ip = ip,
 					.node = cmd->node,
 					.cpid = cmd->cpid,

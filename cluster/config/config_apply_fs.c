@@ -2,12 +2,12 @@
 /* The commands about filesystems, as config_apply.c says. */
 #include <assert.h>
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "cluster/config/config_apply.h"
 #include "cluster/config/junction.h"
+#include "common/array.h"
 #include "common/by_id.h"
 
 static struct config_fs *fs_of(struct config *c, uint32_t id)
@@ -156,15 +156,13 @@ static int may_share(const struct config *c, const struct config_shared *new)
 int apply_fs_share(struct config *c, const struct cmd_fs_share *cmd)
 {
 	const struct config_fs *same = config_fs_by_name(c, cmd->fs_name);
-	struct config_shared new = { .fs = same ? same->id : 0 }, *bigger;
+	struct config_shared new = { .fs = same ? same->id : 0 };
 	int r = !c->nr_fs ? -ENOENT : fill_shared(&new, cmd) ? may_share(c, &new) : -ENAMETOOLONG;
 
 	if (r < 0)
 		return r;
-	bigger = realloc(c->shared, (c->nr_shared + 1) * sizeof(*bigger));
-	if (!bigger)
+	if (ARRAY_RESERVE(c->shared, c->nr_shared + 1))
 		return -ENOMEM;
-	c->shared = bigger;
 	r = apply_add_fs(c, cmd->fs_name, cmd->parent, &(struct config_fs){ .epoch = 1 });
 	if (r > 0 && !new.fs) {
 		new.fs = (uint32_t)r;

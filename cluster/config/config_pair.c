@@ -2,9 +2,9 @@
 #include "cluster/config/config_pair.h"
 
 #include <errno.h>
-#include <stdlib.h>
 
 #include "cluster/config/config_apply.h"
+#include "common/array.h"
 #include "common/by_id.h"
 
 static bool has_node(const struct config *c, uint32_t id)
@@ -18,17 +18,6 @@ static struct config_pair *find(struct config *c, uint64_t term)
 		if (c->pairs[i].term == term)
 			return &c->pairs[i];
 	return NULL;
-}
-
-static int add(struct config *c, const struct config_pair *pair)
-{
-	struct config_pair *more = reallocarray(c->pairs, c->nr_pairs + 1, sizeof(*more));
-
-	if (!more)
-		return -ENOMEM;
-	c->pairs = more;
-	c->pairs[c->nr_pairs++] = *pair;
-	return 0;
 }
 
 static void end(struct config *c, struct config_pair *pair)
@@ -50,7 +39,8 @@ int apply_pair_begin(struct config *c, const struct cmd_pair_begin *cmd)
 		return -EAGAIN;
 	if (c->nr_pairs == CONFIG_PAIRS_MAX)
 		return -EMLINK;
-	return add(c, &(struct config_pair){ cmd->term, cmd->primary, cmd->standby, 0 });
+	return ARRAY_ADD(c->pairs, c->nr_pairs,
+			 (struct config_pair){ cmd->term, cmd->primary, cmd->standby, 0 });
 }
 
 int apply_pair_decide(struct config *c, const struct cmd_pair_decide *cmd)
@@ -118,7 +108,7 @@ int config_pairs_get(struct wire_reader *r, struct config *c)
 		if (wire_get_u64(r, &pair.term) || wire_get_u32(r, &pair.primary) ||
 		    wire_get_u32(r, &pair.standby) || wire_get_u32(r, &pair.winner))
 			return -EBADMSG;
-		if (add(c, &pair))
+		if (ARRAY_ADD(c->pairs, c->nr_pairs, pair))
 			return -ENOMEM;
 	}
 	return config_had_pairs(c) ? 0 : -EBADMSG;

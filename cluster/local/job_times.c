@@ -5,6 +5,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 
 #define ROW_FORMAT "[ibIIIIII]"
@@ -18,15 +19,12 @@ uint64_t job_time_total(const struct job_time *time, int which, uint64_t ticks)
 
 int job_times_append(struct job_times *times, const struct job_times *more)
 {
-	struct job_time *v;
-
 	if (!more->nr)
 		return 0;
-	v = reallocarray(times->v, times->nr + more->nr, sizeof(*v));
-	if (!v)
+	if (ARRAY_RESERVE(times->v, times->nr + more->nr))
 		return -ENOMEM;
-	memcpy(v + times->nr, more->v, more->nr * sizeof(*v));
-	*times = (struct job_times){ v, times->nr + more->nr };
+	memcpy(times->v + times->nr, more->v, more->nr * sizeof(*more->v));
+	times->nr += more->nr;
 	return 0;
 }
 

@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/file.h"
@@ -52,12 +53,9 @@ int old_programs_unpack(const struct wire_blob *packed, struct old_program **lis
 	struct wire_reader r = { packed->p, (const uint8_t *)packed->p + packed->len };
 
 	while (r.p != r.end) {
-		struct old_program *more = reallocarray(*list, *nr + 1, sizeof(*more));
-
-		if (!more)
+		if (ARRAY_RESERVE(*list, *nr + 1))
 			return -ENOMEM;
-		*list = more;
-		if (old_program_get(&r, &more[*nr]) < 0)
+		if (old_program_get(&r, *list + *nr) < 0)
 			return -EBADMSG;
 		++*nr;
 	}

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cluster/raft/raft_internal.h"
+#include "common/array.h"
 
 void raft_actions_init(struct raft_actions *a)
 {
@@ -20,19 +21,11 @@ void raft_actions_release(struct raft_actions *a)
 
 struct raft_action *raft_action_add(struct raft_actions *a, enum raft_action_kind kind)
 {
-	if (a->nr == a->cap) {
-		size_t cap = a->cap ? 2 * a->cap : 8;
-		struct raft_action *v = realloc(a->v, cap * sizeof(*v));
-
-		if (!v) {
-			a->oom = true;
-			return NULL;
-		}
-		a->v = v;
-		a->cap = cap;
+	if (ARRAY_ADD(a->v, a->nr, (struct raft_action){ .kind = kind })) {
+		a->oom = true;
+		return NULL;
 	}
-	a->v[a->nr] = (struct raft_action){ .kind = kind };
-	return &a->v[a->nr++];
+	return &a->v[a->nr - 1];
 }
 
 struct raft_action *raft_action_add_data(struct raft_actions *a, enum raft_action_kind kind, const void *data, size_t len)

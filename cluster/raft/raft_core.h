@@ -113,7 +113,7 @@ struct raft_action {
 /* Filled by steps, in order; reset by raft_actions_release(). */
 struct raft_actions {
 	struct raft_action *v;
-	size_t nr, cap;
+	size_t nr;
 	bool oom;
 };
 

@@ -14,7 +14,7 @@ _Static_assert(RAFT_VERSION_NUMBER == 2201, "raft_buffers.c and raft_guards.c ar
 struct raft_mem_log {
 	uint64_t start;
 	struct raft_core_entry *v;
-	size_t nr, cap;
+	size_t nr;
 };
 
 /* An owned snapshot; buf holds conf and state. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cluster/raft/raft_internal.h"
+#include "common/array.h"
 
 uint64_t raft_log_last(const struct raft_mem_log *l)
 {
@@ -21,15 +22,8 @@ int raft_log_append(struct raft_mem_log *l, const struct raft_core_entry *e)
 {
 	void *data;
 
-	if (l->nr == l->cap) {
-		size_t cap = l->cap ? 2 * l->cap : 64;
-		struct raft_core_entry *v = realloc(l->v, cap * sizeof(*v));
-
-		if (!v)
-			return -ENOMEM;
-		l->v = v;
-		l->cap = cap;
-	}
+	if (ARRAY_RESERVE(l->v, l->nr + 1))
+		return -ENOMEM;
 	data = malloc(e->len ? e->len : 1);
 	if (!data)
 		return -ENOMEM;

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/array.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/leveldb/ldb_env.h"
@@ -31,7 +32,6 @@ struct raft_job {
 struct loaded {
 	struct raft_core_disk disk;
 	struct raft_core_entry *entries;
-	size_t cap;
 	char *snap;
 };
 
@@ -243,15 +243,8 @@ static int load_entry(struct loaded *l, const char *key, size_t klen, const char
 		l->disk.start_index = get_be64(key + 2);
 	if (get_be64(key + 2) != l->disk.start_index + l->disk.nr_entries)
 		return -EBADMSG; /* a hole */
-	if (l->disk.nr_entries == l->cap) {
-		size_t cap = l->cap ? 2 * l->cap : 256;
-		struct raft_core_entry *v = realloc(l->entries, cap * sizeof(*v));
-
-		if (!v)
-			return -ENOMEM;
-		l->entries = v;
-		l->cap = cap;
-	}
+	if (ARRAY_RESERVE(l->entries, l->disk.nr_entries + 1))
+		return -ENOMEM;
 	copy = malloc(data.len ? data.len : 1);
 	if (!copy)
 		return -ENOMEM;

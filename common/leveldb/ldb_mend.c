@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/boot.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -22,7 +23,6 @@
 #include "common/leveldb/ldb_log.h"
 #include "common/leveldb/ldb_synced.h"
 #include "common/log.h"
-#include "common/u64_array.h"
 
 enum { BATCH_HEADER = 12, OP_DELETE = 0 };
 #define FILE_BYTES_MAX ((size_t)2 << 30)
@@ -164,7 +164,8 @@ static int read_manifest(const char *dir, const char *name, uint64_t *first_log,
 
 /* One or two; but an opening that failed leaves one, too, and on a full disk there can be many of those. */
 struct logs {
-	struct u64_array numbers;
+	uint64_t *numbers;
+	size_t nr;
 	bool has_older; /* there is also one that is not needed any more */
 };
 
@@ -186,12 +187,12 @@ static int find_logs(const char *dir, uint64_t first, struct logs *ret_logs)
 	while (!r && (r = file_next_entry(d, &e)) > 0) {
 		uint64_t n = ldb_log_number(e->d_name);
 
-		r = n && n >= first ? u64_array_add(&ret_logs->numbers, n) : 0;
+		r = n && n >= first ? ARRAY_ADD(ret_logs->numbers, ret_logs->nr, n) : 0;
 		ret_logs->has_older |= n && n < first;
 	}
 	closedir(d);
-	if (ret_logs->numbers.n)
-		qsort(ret_logs->numbers.v, ret_logs->numbers.n, sizeof(uint64_t), compare);
+	if (ret_logs->nr)
+		qsort(ret_logs->numbers, ret_logs->nr, sizeof(uint64_t), compare);
 	return r;
 }
 
@@ -200,11 +201,11 @@ int ldb_sync_names(const char *dir, uint64_t *known)
 	struct logs newer = { 0 };
 	int r = find_logs(dir, *known + 1, &newer);
 
-	if (!r && newer.numbers.n)
+	if (!r && newer.nr)
 		r = file_sync_dir(dir);
-	if (!r && newer.numbers.n)
-		*known = newer.numbers.v[newer.numbers.n - 1];
-	free(newer.numbers.v);
+	if (!r && newer.nr)
+		*known = newer.numbers[newer.nr - 1];
+	free(newer.numbers);
 	return r;
 }
 
@@ -299,11 +300,11 @@ static int cut_logs(struct ldb_place end, const char *dir, const struct logs *lo
 {
 	int r = 0;
 
-	for (size_t i = logs->numbers.n; !r && i > 0 && logs->numbers.v[i - 1] >= end.log; i--) {
+	for (size_t i = logs->nr; !r && i > 0 && logs->numbers[i - 1] >= end.log; i--) {
 		char name[32];
 
-		snprintf(name, sizeof(name), "%06" PRIu64 ".log", logs->numbers.v[i - 1]);
-		r = cut(dir, name, logs->numbers.v[i - 1] == end.log ? end.at : 0);
+		snprintf(name, sizeof(name), "%06" PRIu64 ".log", logs->numbers[i - 1]);
+		r = cut(dir, name, logs->numbers[i - 1] == end.log ? end.at : 0);
 	}
 	return r;
 }
@@ -313,8 +314,8 @@ static int mend_logs(const char *dir, struct judge j, const struct logs *logs)
 	char name[32];
 	int r = 0;
 
-	for (size_t i = 0; !r && i < logs->numbers.n; i++)
-		r = see_log(&j, dir, logs->numbers.v[i]);
+	for (size_t i = 0; !r && i < logs->nr; i++)
+		r = see_log(&j, dir, logs->numbers[i]);
 	if (r < 0 || !j.gap)
 		return r;
 	snprintf(name, sizeof(name), "%06" PRIu64 ".log", j.cut.log);
@@ -335,7 +336,7 @@ static int check_first_log(const char *dir, uint64_t first, const struct logs *l
 {
 	char name[32];
 
-	if (!first || logs->has_older || (logs->numbers.n && logs->numbers.v[0] == first))
+	if (!first || logs->has_older || (logs->nr && logs->numbers[0] == first))
 		return 0;
 	snprintf(name, sizeof(name), "%06" PRIu64 ".log", first);
 	return missing(dir, name);
@@ -416,7 +417,7 @@ int ldb_mend(const char *dir, uint64_t boot, enum ldb_synced synced)
 		r = mend_logs(dir, j, &logs);
 	if (!r && gap != SIZE_MAX)
 		r = cut(dir, name, gap);
-	free(logs.numbers.v);
+	free(logs.numbers);
 	return r;
 }
 
@@ -429,7 +430,7 @@ void ldb_cut_at_power_loss(const char *dir, uint64_t boot)
 
 	if (find_logs(dir, 0, &logs) == 0)
 		mend_logs(dir, j, &logs);
-	free(logs.numbers.v);
+	free(logs.numbers);
 }
 
 static int void_in_log(const char *dir, uint64_t number)
@@ -465,9 +466,9 @@ int ldb_void_damaged_records(const char *dir)
 	struct logs logs = { 0 };
 	int r = find_logs(dir, 0, &logs);
 
-	for (size_t i = 0; !r && i < logs.numbers.n; i++)
-		r = void_in_log(dir, logs.numbers.v[i]);
-	free(logs.numbers.v);
+	for (size_t i = 0; !r && i < logs.nr; i++)
+		r = void_in_log(dir, logs.numbers[i]);
+	free(logs.numbers);
 	return r;
 }
 

@@ -8,6 +8,8 @@
 #include <uthash.h>
 #include <utlist.h>
 
+#include "common/array.h"
+#include "common/cleanup.h"
 #include "fs/lock/filelock_tree.h"
 #include "common/share.h"
 
@@ -609,26 +611,16 @@ void filelocks_free(struct filelocks *t)
 int filelock_decode(const struct wire_blob *b, struct wire_filelock **ret_locks, size_t *ret_n)
 {
 	struct wire_reader r = { b->p, (const uint8_t *)b->p + b->len };
-	struct wire_filelock *locks = NULL, *more;
-	size_t n = 0, cap = 0;
+	_cleanup_free_ struct wire_filelock *locks = NULL;
+	size_t n = 0;
 
-	while (r.p < r.end) {
-		if (n == cap) {
-			cap = cap ? 2 * cap : 16;
-			more = realloc(locks, cap * sizeof(*locks));
-			if (!more) {
-				free(locks);
-				return -ENOMEM;
-			}
-			locks = more;
-		}
-		if (wire_get_filelock(&r, &locks[n]) < 0 || !filelock_is_valid(&locks[n])) {
-			free(locks);
+	for (; r.p < r.end; n++) {
+		if (ARRAY_RESERVE(locks, n + 1))
+			return -ENOMEM;
+		if (wire_get_filelock(&r, &locks[n]) < 0 || !filelock_is_valid(&locks[n]))
 			return -EBADMSG;
-		}
-		n++;
 	}
-	*ret_locks = locks;
+	*ret_locks = TAKE_PTR(locks);
 	*ret_n = n;
 	return 0;
 }

@@ -11,6 +11,7 @@
 #include <sys/param.h>
 #include <utlist.h>
 
+#include "common/array.h"
 #include "fs/inode/dentry.h"
 #include "fs/inode/inode.h"
 #include "fs/quota/promise.h"
@@ -101,15 +102,8 @@ static size_t size_of(const struct owned_key *k)
 
 static int make_place(struct owned_inode *in, size_t at)
 {
-	if (in->nr_keys == in->cap_keys) {
-		size_t cap = in->cap_keys ? 2 * in->cap_keys : 2;
-		struct owned_key **more = reallocarray(in->keys, cap, sizeof(*more));
-
-		if (!more)
-			return -ENOMEM;
-		in->keys = more;
-		in->cap_keys = cap;
-	}
+	if (ARRAY_RESERVE(in->keys, in->nr_keys + 1))
+		return -ENOMEM;
 	memmove(in->keys + at + 1, in->keys + at, (in->nr_keys++ - at) * sizeof(*in->keys));
 	return 0;
 }

@@ -25,7 +25,7 @@ struct owned_inode {
 	uint32_t nr_changes; /* of a directory's names, since some of them were asked for */
 
 	struct owned_key **keys; /* in their order */
-	size_t nr_keys, cap_keys;
+	size_t nr_keys;
 	size_t nr_names; /* So many of the keys are names, the first ones. */
 	bool first_known; /* no name comes before the first that is here */
 };

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/array.h"
 #include "wire/fileop.h"
 #include "wire/message.h"
 
@@ -45,15 +46,8 @@ int dirh_add(struct dirh *d, const char *name, uint64_t ino, uint32_t mode)
 	uint8_t *p;
 
 	d->started = true;
-	if (d->nr_entries == d->cap_entries) {
-		size_t cap = d->cap_entries ? d->cap_entries * 2 : 64;
-		struct dirh_entry *more = reallocarray(d->entries, cap, sizeof(*more));
-
-		if (!more)
-			return -ENOMEM;
-		d->entries = more;
-		d->cap_entries = cap;
-	}
+	if (ARRAY_RESERVE(d->entries, d->nr_entries + 1))
+		return -ENOMEM;
 	p = wire_reserve(&d->names, len);
 	if (!p)
 		return -ENOMEM;

@@ -21,7 +21,7 @@ struct dirh_entry {
 struct dirh {
 	uint64_t ino;
 	struct dirh_entry *entries;
-	size_t nr_entries, cap_entries;
+	size_t nr_entries;
 	size_t first;	 /* place of the first entry: not 0 when what comes before it was read from an earlier daemon */
 	size_t nr_local; /* at the front, not the server's: "." and the like */
 	struct wire_writer names; /* NUL-ended, one after the other */

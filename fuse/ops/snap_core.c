@@ -8,15 +8,14 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/array.h"
+
 static int insert(struct snap_core *c, size_t i, struct snap_range r)
 {
-	struct snap_range *more = realloc(c->missing, (c->nr_missing + 1) * sizeof(r));
-
-	if (!more)
+	if (ARRAY_RESERVE(c->missing, c->nr_missing + 1))
 		return -ENOMEM;
-	memmove(more + i + 1, more + i, (c->nr_missing++ - i) * sizeof(r));
-	more[i] = r;
-	c->missing = more;
+	memmove(c->missing + i + 1, c->missing + i, (c->nr_missing++ - i) * sizeof(r));
+	c->missing[i] = r;
 	return 0;
 }
 

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "fuse/restart/cargo.h"
 
 #define FORMAT UINT64_C(0x4346534b00000006) /* "CFSK", 6: never raised, see kept_layout.c */
@@ -47,7 +48,7 @@ struct kept {
 	struct shares shares[KEPT_KINDS];
 	struct {
 		uint32_t *numbers; /* free records below the top */
-		size_t nr, cap;
+		size_t nr;
 	} free[KEPT_KINDS];
 };
 
@@ -82,18 +83,7 @@ static struct record *record_of(const void *data)
 
 static int note_free(struct kept *k, enum kept_kind kind, uint32_t i)
 {
-	size_t cap = k->free[kind].cap ? k->free[kind].cap * 2 : 64;
-	uint32_t *more;
-
-	if (k->free[kind].nr == k->free[kind].cap) {
-		more = reallocarray(k->free[kind].numbers, cap, sizeof(*more));
-		if (!more)
-			return -ENOMEM;
-		k->free[kind].numbers = more;
-		k->free[kind].cap = cap;
-	}
-	k->free[kind].numbers[k->free[kind].nr++] = i;
-	return 0;
+	return ARRAY_ADD(k->free[kind].numbers, k->free[kind].nr, i);
 }
 
 static int map(struct kept *k, int fd)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "procfs-cluster/node/pidmap.h"
 
-#include <errno.h>
 #include <stdlib.h>
 
 #include "cluster/local/process.h"
+#include "common/array.h"
 
 void pidmap_init(struct pidmap *m, unsigned pid_bits, uint32_t node)
 {
@@ -19,17 +19,7 @@ void pidmap_release(struct pidmap *m)
 
 int pidmap_add(struct pidmap *m, const struct pidmap_guest *g)
 {
-	if (m->nr == m->cap) {
-		size_t cap = m->cap ? m->cap * 2 : 64;
-		struct pidmap_guest *guests = reallocarray(m->guests, cap, sizeof(*guests));
-
-		if (!guests)
-			return -ENOMEM;
-		m->guests = guests;
-		m->cap = cap;
-	}
-	m->guests[m->nr++] = *g;
-	return 0;
+	return ARRAY_ADD(m->guests, m->nr, *g);
 }
 
 static int by_pid(const void *a, const void *b)

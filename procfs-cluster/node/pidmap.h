@@ -21,7 +21,7 @@ struct pidmap_guest {
 struct pidmap {
 	uint32_t node;
 	unsigned pid_bits;
-	size_t nr, cap;
+	size_t nr;
 	struct pidmap_guest *guests; /* by ascending pid */
 };
 

@@ -6,6 +6,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/array.h"
+
 void deadlines_release(struct deadlines *ds)
 {
 	free(ds->heap);
@@ -43,15 +45,8 @@ static void sift_down(struct deadlines *ds, struct deadline *d, size_t i)
 int deadline_add(struct deadlines *ds, struct deadline *d, uint64_t due)
 {
 	assert(!d->pos);
-	if (ds->len == ds->cap) {
-		size_t cap = ds->cap ? 2 * ds->cap : 64;
-		struct deadline **heap = realloc(ds->heap, cap * sizeof(*heap));
-
-		if (!heap)
-			return -ENOMEM;
-		ds->heap = heap;
-		ds->cap = cap;
-	}
+	if (ARRAY_RESERVE(ds->heap, ds->len + 1))
+		return -ENOMEM;
 	d->due = due;
 	sift_up(ds, d, ds->len++);
 	return 0;

@@ -14,7 +14,7 @@ struct deadline {
 
 struct deadlines {
 	struct deadline **heap;
-	size_t len, cap;
+	size_t len;
 };
 
 void deadlines_release(struct deadlines *ds);

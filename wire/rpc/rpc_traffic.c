@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/array.h"
 #include "wire/rdma/host.h"
 #include "wire/rdma/port.h"
 #include "wire/rpc/rpc_internal.h"
@@ -23,17 +24,12 @@ static bool is_counted(const struct rpc_conn *conn)
 /* The row for the peer of CONN. NULL: out of memory. */
 static struct wire_link_traffic *row_of(struct rpc_links *links, const struct rpc_conn *conn)
 {
-	struct wire_link_traffic *v;
+	const struct wire_link_traffic new = { conn->peer.node_id, (uint8_t)conn->peer.role };
 
 	for (size_t i = 0; i < links->nr; i++)
 		if (links->v[i].node == conn->peer.node_id && links->v[i].role == conn->peer.role)
 			return &links->v[i];
-	v = reallocarray(links->v, links->nr + 1, sizeof(*v));
-	if (!v)
-		return NULL;
-	links->v = v;
-	v[links->nr] = (struct wire_link_traffic){ conn->peer.node_id, (uint8_t)conn->peer.role };
-	return &v[links->nr++];
+	return ARRAY_ADD(links->v, links->nr, new) ? NULL : &links->v[links->nr - 1];
 }
 
 static void add_counts(struct wire_link_traffic *row, const struct rpc_conn *conn)

@@ -2,7 +2,8 @@
 #include "common/share.h"
 
 #include <stdlib.h>
-#include <uthash.h>
+
+#include "common/hash.h"
 
 struct share {
 	uint32_t uid, nr;
@@ -11,10 +12,7 @@ struct share {
 
 static struct share *find(const struct shares *s, uint32_t uid)
 {
-	struct share *u;
-
-	HASH_FIND(hh, s->users, &uid, sizeof(uid), u);
-	return u;
+	return HASH_LOOKUP(s->users, uid, uid);
 }
 
 bool share_may_take(const struct shares *s, uint32_t uid, uint32_t nr)
@@ -31,19 +29,14 @@ bool share_may_take(const struct shares *s, uint32_t uid, uint32_t nr)
 
 void share_take(struct shares *s, uint32_t uid, uint32_t nr)
 {
-	struct share *u = find(s, uid);
+	struct share *u = HASH_LOOKUP_OR_ADD(s->users, uid, uid);
 
 	if (s->whole)
 		share_take(s->whole, uid, nr);
 	s->nr += nr;
-	if (!u) {
-		u = calloc(1, sizeof(*u));
-		if (!u)
-			return; /* counted in the sum only */
-		u->uid = uid;
-		HASH_ADD(hh, s->users, uid, sizeof(u->uid), u);
-	}
-	u->nr += nr;
+	/* Without memory it is counted in the sum only. */
+	if (u)
+		u->nr += nr;
 }
 
 void share_give_back(struct shares *s, uint32_t uid, uint32_t nr)
@@ -61,10 +54,5 @@ void share_give_back(struct shares *s, uint32_t uid, uint32_t nr)
 
 void shares_release(struct shares *s)
 {
-	struct share *u, *next;
-
-	HASH_ITER(hh, s->users, u, next) {
-		HASH_DEL(s->users, u);
-		free(u);
-	}
+	HASH_FREE_ALL(s->users);
 }

@@ -3,9 +3,9 @@
 #include "cfsd/core/late.h"
 
 #include <stdlib.h>
-#include <uthash.h>
 #include <utlist.h>
 
+#include "common/hash.h"
 #include "fs/lock/filelock.h"
 
 enum { OTHERS = 1, LATECOMER = 2 };
@@ -31,10 +31,7 @@ static struct wire_filelock range(uint64_t ino, uint64_t off, uint64_t len)
 
 static struct late *file_of(struct late *table, uint64_t ino)
 {
-	struct late *f;
-
-	HASH_FIND(hh, table, &ino, sizeof(ino), f);
-	return f;
+	return HASH_LOOKUP(table, ino, ino);
 }
 
 bool late_any(struct late *table, uint64_t ino)
@@ -59,15 +56,11 @@ bool late_has(struct late *table, uint64_t session, uint64_t ino)
 void late_begin(struct late **table, uint64_t session, uint64_t ino, bool long_ago)
 {
 	const struct wire_filelock all = range(ino, 0, UINT64_MAX);
-	struct late *f = file_of(*table, ino);
+	struct late *f = HASH_LOOKUP_OR_ADD(*table, ino, ino);
 	struct latecomer *l;
 
 	if (find(f, session))
 		return;
-	if (!f && (f = calloc(1, sizeof(*f)))) {
-		f->ino = ino;
-		HASH_ADD(hh, *table, ino, sizeof(ino), f);
-	}
 	l = malloc(sizeof(*l));
 	if (!f || !l || filelocks_new(&l->changed) < 0 || (long_ago && filelocks_put(l->changed, &all, 0) < 0))
 		abort(); /* out of memory: what was synced could be written over */

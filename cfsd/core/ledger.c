@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/by_id.h"
+#include "common/hash.h"
 
 /* A filesystem that does not answer is mostly just getting another server. It is probed alone, for a round disturbs the mounts of all. */
 enum { PROBE_MS = 50, PROBE_UNASKED_MS = 250, WHOLE_MS = 3000 };
@@ -24,22 +25,13 @@ void ledger_release(struct ledger *l)
 
 struct account *ledger_find(const struct ledger *l, struct quota_id id)
 {
-	struct account *a;
-
-	HASH_FIND(hh, l->accounts, &id, sizeof(id), a);
-	return a;
+	return HASH_LOOKUP(l->accounts, id, id);
 }
 
 struct account *ledger_open(struct ledger *l, struct quota_id id)
 {
-	struct account *a = ledger_find(l, id);
-
-	if (!a && (a = calloc(1, sizeof(*a)))) {
-		a->id = id;
-		HASH_ADD(hh, l->accounts, id, sizeof(a->id), a);
-	}
 	l->has_news = true;
-	return a;
+	return HASH_LOOKUP_OR_ADD(l->accounts, id, id);
 }
 
 void ledger_tick(struct ledger *l, uint64_t committed, uint64_t now_ms)

@@ -4,11 +4,11 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <uthash.h>
 #include <utlist.h>
 
 #include "cfsd/core/multimap.h"
 #include "common/array.h"
+#include "common/hash.h"
 
 enum claim_state { YOURS, RECALLED, SHARED, AWAITED };
 
@@ -107,24 +107,12 @@ static void note(struct locks *t, const struct file *f, uint64_t session, bool m
 
 static struct file *file_find(const struct locks *t, uint64_t ino)
 {
-	struct file *f;
-
-	HASH_FIND(hh, t->files, &ino, sizeof(ino), f);
-	return f;
+	return HASH_LOOKUP(t->files, ino, ino);
 }
 
 static struct file *file_get(struct locks *t, uint64_t ino)
 {
-	struct file *f = file_find(t, ino);
-
-	if (f)
-		return f;
-	f = calloc(1, sizeof(*f));
-	if (!f)
-		return NULL;
-	f->ino = ino;
-	HASH_ADD(hh, t->files, ino, sizeof(f->ino), f);
-	return f;
+	return HASH_LOOKUP_OR_ADD(t->files, ino, ino);
 }
 
 static void file_put(struct locks *t, struct file *f)
@@ -179,9 +167,8 @@ static void claim_drop(struct locks *t, struct file *f, struct claim *c)
 
 static bool is_void(const struct locks *t, const struct claim *c, uint64_t now_ms)
 {
-	const struct away *a;
+	const struct away *a = HASH_LOOKUP(t->away, session, c->session);
 
-	HASH_FIND(hh, t->away, &c->session, sizeof(c->session), a);
 	return a && now_ms >= a->since_ms + t->conf.keep_ms;
 }
 
@@ -489,9 +476,8 @@ void lock_released(struct locks *t, uint64_t session, uint64_t ino, uint64_t now
 
 static int set_away(struct locks *t, uint64_t session, uint64_t now_ms)
 {
-	struct away *a;
+	struct away *a = HASH_LOOKUP(t->away, session, session);
 
-	HASH_FIND(hh, t->away, &session, sizeof(session), a);
 	if (a)
 		return 0;
 	a = calloc(1, sizeof(*a));
@@ -506,9 +492,8 @@ static int set_away(struct locks *t, uint64_t session, uint64_t now_ms)
 
 static void set_here(struct locks *t, uint64_t session)
 {
-	struct away *a;
+	struct away *a = HASH_LOOKUP(t->away, session, session);
 
-	HASH_FIND(hh, t->away, &session, sizeof(session), a);
 	if (!a)
 		return;
 	HASH_DEL(t->away, a);
@@ -631,7 +616,6 @@ bool locks_need_tick(const struct locks *t, uint64_t now_ms)
 void locks_free(struct locks *t)
 {
 	struct file *f, *next;
-	struct away *a, *anext;
 
 	if (!t)
 		return;
@@ -649,10 +633,7 @@ void locks_free(struct locks *t)
 		}
 		file_put(t, f);
 	}
-	HASH_ITER(hh, t->away, a, anext) {
-		HASH_DEL(t->away, a);
-		free(a);
-	}
+	HASH_FREE_ALL(t->away);
 	multimap_release(&t->claims);
 	filelocks_free(t->held);
 	free(t->actions);

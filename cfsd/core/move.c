@@ -4,7 +4,8 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
-#include <uthash.h>
+
+#include "common/hash.h"
 
 enum { TRIES_MAX = 4 };
 
@@ -27,10 +28,7 @@ struct move {
 
 static struct asked *find_asked(const struct move *m, uint64_t session)
 {
-	struct asked *a;
-
-	HASH_FIND(hh, m->asked, &session, sizeof(session), a);
-	return a;
+	return HASH_LOOKUP(m->asked, session, session);
 }
 
 static void add_asked(struct move *m, uint64_t session, uint64_t until_ms)

@@ -7,10 +7,10 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <uthash.h>
 #include <utlist.h>
 
 #include "cfsd/core/multimap.h"
+#include "common/hash.h"
 #include "wire/rpc/deadline.h"
 
 #define SESSION_OF(pointer, member) ((struct session *)((char *)(pointer) - offsetof(struct session, member)))
@@ -141,25 +141,16 @@ static void unindex(struct sessions *s, struct session *ses)
 
 static struct hold *hold_of(struct hold *const *table, uint64_t ino)
 {
-	struct hold *h, *head = *table;
-
-	HASH_FIND(hh, head, &ino, sizeof(ino), h);
-	return h;
+	return HASH_LOOKUP(*table, ino, ino);
 }
 
 /* NULL: no memory. */
 static struct hold *hold_add(struct hold **table, uint64_t ino, uint64_t n)
 {
-	struct hold *h = hold_of(table, ino);
+	struct hold *h = HASH_LOOKUP_OR_ADD(*table, ino, ino);
 
-	if (!h) {
-		h = calloc(1, sizeof(*h));
-		if (!h)
-			return NULL;
-		h->ino = ino;
-		HASH_ADD(hh, *table, ino, sizeof(h->ino), h);
-	}
-	h->count += n;
+	if (h)
+		h->count += n;
 	return h;
 }
 
@@ -216,10 +207,7 @@ static void release_all(struct sessions *s, struct session *ses)
 
 static struct session *find(const struct sessions *s, uint64_t id)
 {
-	struct session *ses;
-
-	HASH_FIND(hh, s->all, &id, sizeof(id), ses);
-	return ses;
+	return HASH_LOOKUP(s->all, id, id);
 }
 
 static int add(struct sessions *s, uint64_t id, struct session **ret_ses)

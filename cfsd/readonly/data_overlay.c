@@ -9,10 +9,10 @@
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
-#include <uthash.h>
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/hash.h"
 
 /* What replaces the bytes from OFF up to END. */
 struct patch {
@@ -55,10 +55,7 @@ static int open_file(struct overlay *o, uint64_t ino)
 
 static struct changed_file *find_changed(const struct overlay *o, uint64_t ino)
 {
-	struct changed_file *f;
-
-	HASH_FIND(hh, o->changed, &ino, sizeof(ino), f);
-	return f;
+	return HASH_LOOKUP(o->changed, ino, ino);
 }
 
 /* ---- reading ---- */
@@ -156,7 +153,7 @@ static int add_patch(struct data *d, uint64_t ino, uint64_t off, uint64_t end, c
 		     uint64_t min_length)
 {
 	struct overlay *o = (struct overlay *)d;
-	struct changed_file *f = find_changed(o, ino);
+	struct changed_file *f;
 	size_t len = bytes ? end - off : 0;
 	uint64_t length = 0;
 	struct patch *p;
@@ -164,13 +161,9 @@ static int add_patch(struct data *d, uint64_t ino, uint64_t off, uint64_t end, c
 
 	if (r < 0)
 		return r;
-	if (!f) {
-		f = calloc(1, sizeof(*f));
-		if (!f)
-			return -ENOMEM;
-		f->ino = ino;
-		HASH_ADD(hh, o->changed, ino, sizeof(f->ino), f);
-	}
+	f = HASH_LOOKUP_OR_ADD(o->changed, ino, ino);
+	if (!f)
+		return -ENOMEM;
 	f->length = MAX(length, min_length);
 	p = malloc(sizeof(*p) + len);
 	if (!p)
@@ -222,16 +215,12 @@ static int overlay_sync(struct data *d, uint64_t ino)
 static void overlay_close(struct data *d)
 {
 	struct overlay *o = (struct overlay *)d;
-	struct changed_file *f = o->changed, *next_file;
 	struct patch *p, *next;
 
-	HASH_CLEAR(hh, o->changed);
-	for (; f; f = next_file) {
-		next_file = f->hh.next;
+	for (struct changed_file *f = o->changed; f; f = f->hh.next)
 		DL_FOREACH_SAFE(f->patches, p, next)
 			free(p);
-		free(f);
-	}
+	HASH_FREE_ALL(o->changed);
 	if (o->fd >= 0)
 		close(o->fd);
 	if (o->dir >= 0)

@@ -3,11 +3,11 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "cfsd/store/store_repair.h"
+#include "common/hash.h"
 #include "fs/ops/content.h"
 
 /* ---- counting names ---- */
@@ -15,24 +15,13 @@
 /* NULL: there is no memory. */
 static struct mention *mention_get(struct census *c, uint64_t ino)
 {
-	struct mention *m;
-
-	HASH_FIND(hh, c->mentions, &ino, sizeof(ino), m);
-	if (m)
-		return m;
-	m = calloc(1, sizeof(*m));
-	if (!m)
-		return NULL;
-	m->ino = ino;
-	HASH_ADD(hh, c->mentions, ino, sizeof(m->ino), m);
-	return m;
+	return HASH_LOOKUP_OR_ADD(c->mentions, ino, ino);
 }
 
 struct mention census_of(const struct census *c, uint64_t ino)
 {
-	struct mention *m;
+	const struct mention *m = HASH_LOOKUP(c->mentions, ino, ino);
 
-	HASH_FIND(hh, c->mentions, &ino, sizeof(ino), m);
 	return m ? *m : (struct mention){ .ino = ino };
 }
 
@@ -52,13 +41,7 @@ int census_add_name(struct census *c, uint64_t parent, struct dentry d)
 
 void census_release(struct census *c)
 {
-	struct mention *m = c->mentions, *next;
-
-	HASH_CLEAR(hh, c->mentions);
-	for (; m; m = next) {
-		next = m->hh.next;
-		free(m);
-	}
+	HASH_FREE_ALL(c->mentions);
 }
 
 int census_take(struct census *c)

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "common/cleanup.h"
+#include "common/hash.h"
 
 static const uint8_t zeros[BLOCK_SIZE];
 
@@ -345,13 +346,8 @@ int checksum_update_finish(struct checksum_update *u, const void *extents, size_
 
 void checksum_update_release(struct checksum_update *u)
 {
-	struct changed_row *r = u->rows, *next;
-
-	HASH_CLEAR(hh, u->rows);
-	for (; r; r = next) {
-		next = r->hh.next;
+	for (struct changed_row *r = u->rows; r; r = r->hh.next)
 		for (size_t i = 0; r->owned && i < CHUNK_BLOCKS; i++)
 			set_block(r, i, NULL, CHECKSUM_NONE);
-		free(r);
-	}
+	HASH_FREE_ALL(u->rows);
 }

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "common/bytes.h"
+#include "common/hash.h"
 #include "common/log.h"
 
 enum {
@@ -123,13 +124,7 @@ int damage_load(struct damage *d, struct meta *m)
 
 void damage_release(struct damage *d)
 {
-	struct damaged_chunk *chunk = d->chunks, *next;
-
-	HASH_CLEAR(hh, d->chunks);
-	for (; chunk; chunk = next) {
-		next = chunk->hh.next;
-		free(chunk);
-	}
+	HASH_FREE_ALL(d->chunks);
 }
 
 static int add_to_count(struct damage *d, uint8_t kind, uint64_t *count, uint64_t nr_blocks)
@@ -159,10 +154,7 @@ int damage_count_replaced(struct damage *d, const struct damaged_chunk *chunk, u
 
 struct damaged_chunk *damage_find(const struct damage *d, struct chunk_id id)
 {
-	struct damaged_chunk *chunk;
-
-	HASH_FIND(hh, d->chunks, &id, sizeof(id), chunk);
-	return chunk;
+	return HASH_LOOKUP(d->chunks, id, id);
 }
 
 struct damaged_chunk *damage_next(struct damage *d)

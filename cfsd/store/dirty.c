@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <uthash.h>
 
 #include "cfsd/store/store_length.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/hash.h"
 #include "fs/inode/inode.h"
 
 enum { KIND_FILE = 'U', KIND_STATE = 'W', KIND_AT = 9, KEY_LEN = 18, VALUE_LEN = 16 };
@@ -43,29 +43,15 @@ void dirty_init(struct dirty *d, struct meta *meta, struct data *data)
 	pthread_mutex_init(&d->lock, NULL);
 }
 
-static void free_files(struct dirty *d)
-{
-	struct dirty_file *f = d->files, *next;
-
-	HASH_CLEAR(hh, d->files);
-	for (; f; f = next) {
-		next = f->hh.next;
-		free(f);
-	}
-}
-
 void dirty_release(struct dirty *d)
 {
-	free_files(d);
+	HASH_FREE_ALL(d->files);
 	pthread_mutex_destroy(&d->lock);
 }
 
 static struct dirty_file *find(const struct dirty *d, uint64_t ino)
 {
-	struct dirty_file *f;
-
-	HASH_FIND(hh, d->files, &ino, sizeof(ino), f);
-	return f;
+	return HASH_LOOKUP(d->files, ino, ino);
 }
 
 /* NULL: there is no memory. */
@@ -148,7 +134,7 @@ int dirty_load(struct dirty *d)
 		return r;
 	d->state = r < 0 ? DIRTY_OFF : DIRTY_ON;
 	d->covers_all = !r && (val.len != 1 || *(const uint8_t *)val.p);
-	free_files(d);
+	HASH_FREE_ALL(d->files);
 	return load_files(d, &view);
 }
 

@@ -14,6 +14,7 @@
 
 #include "cfsd/store/dirty.h"
 #include "common/bytes.h"
+#include "common/hash.h"
 #include "common/log.h"
 #include "fs/inode/blocks.h"
 #include "fs/inode/inode.h"
@@ -112,10 +113,7 @@ static uint64_t pending_end(const struct lengths *l, uint64_t ino)
 
 struct missing *lengths_find_missing(const struct lengths *l, uint64_t ino)
 {
-	struct missing *m;
-
-	HASH_FIND(hh, l->missing, &ino, sizeof(ino), m);
-	return m;
+	return HASH_LOOKUP(l->missing, ino, ino);
 }
 
 bool lengths_has_missing(const struct lengths *l, uint64_t ino)
@@ -214,12 +212,7 @@ static void report(const struct lengths *l, uint64_t ino, uint64_t off, uint64_t
 
 void lengths_release(struct lengths *l)
 {
-	struct missing *m, *next;
-
-	HASH_ITER(hh, l->missing, m, next) {
-		HASH_DEL(l->missing, m);
-		free(m);
-	}
+	HASH_FREE_ALL(l->missing);
 }
 
 static int load_missing(struct lengths *l)

@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <uthash.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/hash.h"
 
 enum { RANGE_LEN = 16, MANY = 256 };
 
@@ -28,10 +28,7 @@ struct trimmed {
 
 static struct trimmed *find(const struct trims *t, uint64_t ino)
 {
-	struct trimmed *f;
-
-	HASH_FIND(hh, t->files, &ino, sizeof(ino), f);
-	return f;
+	return HASH_LOOKUP(t->files, ino, ino);
 }
 
 static void drop(struct trims *t, struct trimmed *f)
@@ -43,16 +40,7 @@ static void drop(struct trims *t, struct trimmed *f)
 
 static struct trimmed *get(struct trims *t, uint64_t ino)
 {
-	struct trimmed *f = find(t, ino);
-
-	if (f)
-		return f;
-	f = calloc(1, sizeof(*f));
-	if (!f)
-		return NULL;
-	f->ino = ino;
-	HASH_ADD(hh, t->files, ino, sizeof(f->ino), f);
-	return f;
+	return HASH_LOOKUP_OR_ADD(t->files, ino, ino);
 }
 
 static void drop_all(struct trims *t)

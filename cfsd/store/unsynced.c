@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <uthash.h>
 
 #include "cfsd/store/dirty.h"
 #include "common/array.h"
 #include "common/cleanup.h"
+#include "common/hash.h"
 
 /* With more files than this to make durable, one syncfs(2) is cheaper than a sync of each. */
 enum { SYNC_SINGLE_MAX = 64 };
@@ -31,22 +31,13 @@ void unsynced_init(struct unsynced *u, struct data *data, struct dirty *dirty)
 
 void unsynced_release(struct unsynced *u)
 {
-	struct unsynced_file *f = u->files, *next;
-
-	HASH_CLEAR(hh, u->files);
-	for (; f; f = next) {
-		next = f->hh.next;
-		free(f);
-	}
+	HASH_FREE_ALL(u->files);
 	pthread_mutex_destroy(&u->lock);
 }
 
 static struct unsynced_file *find(const struct unsynced *u, uint64_t ino)
 {
-	struct unsynced_file *f;
-
-	HASH_FIND(hh, u->files, &ino, sizeof(ino), f);
-	return f;
+	return HASH_LOOKUP(u->files, ino, ino);
 }
 
 int unsynced_note(struct unsynced *u, uint64_t ino, uint64_t rewrite_lsn)

@@ -13,10 +13,10 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
-#include <uthash.h>
 
 #include "common/cleanup.h"
 #include "common/file.h"
+#include "common/hash.h"
 #include "common/proc.h"
 
 /* Directory times have the grain of the kernel's tick: a change this soon after a look may not show. */
@@ -340,25 +340,11 @@ struct jobs {
 
 static void clear_jobs(struct jobs *jobs)
 {
-	struct job_entry *e, *next;
-
-	HASH_ITER(hh, jobs->by_pidns, e, next) {
-		HASH_DEL(jobs->by_pidns, e);
+	for (struct job_entry *e = jobs->by_pidns; e; e = e->hh.next)
 		job_release(&e->job);
-		free(e);
-	}
+	HASH_FREE_ALL(jobs->by_pidns);
 	free(jobs->times.v);
 	jobs->times = (struct job_times){ 0 };
-}
-
-static void clear_away(struct jobs *jobs)
-{
-	struct away_entry *e, *next;
-
-	HASH_ITER(hh, jobs->away, e, next) {
-		HASH_DEL(jobs->away, e);
-		free(e);
-	}
 }
 
 int jobs_new(const char *state_dir, struct jobs **ret_jobs)
@@ -382,7 +368,7 @@ void jobs_free(struct jobs *jobs)
 	if (!jobs)
 		return;
 	clear_jobs(jobs);
-	clear_away(jobs);
+	HASH_FREE_ALL(jobs->away);
 	free(jobs->state_dir);
 	free(jobs);
 }
@@ -420,9 +406,8 @@ static int load_away(struct jobs *jobs, const char *id)
 	if (r < 0)
 		return r == -ENOMEM ? r : 0;
 	for (size_t i = 0; i < away.nr_cpids && !r; i++) {
-		struct away_entry *e = NULL;
+		struct away_entry *e = HASH_LOOKUP(jobs->away, cpid, away.cpids[i]);
 
-		HASH_FIND(hh, jobs->away, &away.cpids[i], sizeof(uint32_t), e);
 		if (e) {
 			e->node = away.node;
 			continue;
@@ -501,7 +486,7 @@ int jobs_refresh(struct jobs *jobs)
 	snprintf(path, sizeof(path), "%s/%s", jobs->state_dir, away_dir);
 	r = dir_changed(path, &jobs->away_mtime);
 	if (r > 0) {
-		clear_away(jobs);
+		HASH_FREE_ALL(jobs->away);
 		r = load_dir(jobs, path, load_away);
 	}
 	if (r < 0)
@@ -516,9 +501,8 @@ size_t jobs_count(const struct jobs *jobs)
 
 const struct job *jobs_by_pidns(const struct jobs *jobs, uint64_t pidns)
 {
-	struct job_entry *e;
+	const struct job_entry *e = HASH_LOOKUP(jobs->by_pidns, job.pidns, pidns);
 
-	HASH_FIND(hh, jobs->by_pidns, &pidns, sizeof(pidns), e);
 	return e ? &e->job : NULL;
 }
 
@@ -537,9 +521,8 @@ const struct job_times *jobs_times(const struct jobs *jobs)
 
 uint32_t jobs_away_node(const struct jobs *jobs, uint32_t cpid)
 {
-	struct away_entry *e;
+	const struct away_entry *e = HASH_LOOKUP(jobs->away, cpid, cpid);
 
-	HASH_FIND(hh, jobs->away, &cpid, sizeof(cpid), e);
 	return e ? e->node : 0;
 }
 

@@ -5,11 +5,11 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
-#include <uthash.h>
 #include <utlist.h>
 
 #include "common/array.h"
 #include "common/cleanup.h"
+#include "common/hash.h"
 #include "fs/lock/filelock_tree.h"
 #include "common/share.h"
 
@@ -75,24 +75,12 @@ bool filelock_is_valid(const struct wire_filelock *l)
 
 static struct file *file_find(const struct filelocks *t, uint64_t ino)
 {
-	struct file *f;
-
-	HASH_FIND(hh, t->files, &ino, sizeof(ino), f);
-	return f;
+	return HASH_LOOKUP(t->files, ino, ino);
 }
 
 static struct file *file_get(struct filelocks *t, uint64_t ino)
 {
-	struct file *f = file_find(t, ino);
-
-	if (f)
-		return f;
-	f = calloc(1, sizeof(*f));
-	if (!f)
-		return NULL;
-	f->ino = ino;
-	HASH_ADD(hh, t->files, ino, sizeof(f->ino), f);
-	return f;
+	return HASH_LOOKUP_OR_ADD(t->files, ino, ino);
 }
 
 static void file_put(struct filelocks *t, struct file *f)

@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <uthash.h>
 
+#include "common/hash.h"
 #include "fs/kv/store_keys.h"
 #include "fs/ops/tree.h"
 
@@ -23,10 +23,7 @@ struct counting_place {
 
 static struct counting_place *place_of(const struct counting *c, uint64_t ino)
 {
-	struct counting_place *p;
-
-	HASH_FIND(hh, c->places, &ino, sizeof(ino), p);
-	return p;
+	return HASH_LOOKUP(c->places, ino, ino);
 }
 
 /* A rename cannot take a file into another tree, so the directory need not be kept up to date. */
@@ -51,13 +48,7 @@ void counting_note_place(struct counting *c, const struct fs_view *view, uint64_
 
 void counting_release(struct counting *c)
 {
-	struct counting_place *p = c->places, *next;
-
-	HASH_CLEAR(hh, c->places);
-	for (; p; p = next) {
-		next = p->hh.next;
-		free(p);
-	}
+	HASH_FREE_ALL(c->places);
 	*c = (struct counting){ 0 };
 }
 

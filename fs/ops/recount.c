@@ -4,8 +4,8 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <uthash.h>
 
+#include "common/hash.h"
 #include "fs/inode/inode.h"
 #include "fs/quota/promise.h"
 
@@ -23,17 +23,9 @@ struct sum {
 static struct quota *sum_of(struct sum **sums, enum quota_type type, uint32_t id)
 {
 	struct sum_id of = { type, id };
-	struct sum *s;
+	struct sum *s = HASH_LOOKUP_OR_ADD(*sums, of, of);
 
-	HASH_FIND(hh, *sums, &of, sizeof(of), s);
-	if (!s) {
-		s = calloc(1, sizeof(*s));
-		if (!s)
-			return NULL;
-		s->of = of;
-		HASH_ADD(hh, *sums, of, sizeof(s->of), s);
-	}
-	return &s->counted;
+	return s ? &s->counted : NULL;
 }
 
 static int add(struct sum **sums, enum quota_type type, uint32_t id, uint64_t blocks)
@@ -82,9 +74,8 @@ static bool is_same(const struct quota_amount *a, const struct quota_amount *b)
 static int compare_row(struct sum **sums, struct sum_id of, const struct quota *row, recount_fn fn, void *ctx)
 {
 	struct quota counted = { 0 };
-	struct sum *s;
+	struct sum *s = HASH_LOOKUP(*sums, of, of);
 
-	HASH_FIND(hh, *sums, &of, sizeof(of), s);
 	if (s) {
 		counted = s->counted;
 		HASH_DEL(*sums, s);

@@ -1,26 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "fs/quota/cap.h"
 
-#include <stdlib.h>
 #include <sys/param.h>
+
+#include "common/hash.h"
 
 void caps_release(struct caps *cs)
 {
-	struct cap *c = cs->all, *next;
-
-	HASH_CLEAR(hh, cs->all);
-	for (; c; c = next) {
-		next = c->hh.next;
-		free(c);
-	}
+	HASH_FREE_ALL(cs->all);
 }
 
 struct cap *cap_find(const struct caps *cs, struct quota_id id)
 {
-	struct cap *c;
-
-	HASH_FIND(hh, cs->all, &id, sizeof(id), c);
-	return c;
+	return HASH_LOOKUP(cs->all, id, id);
 }
 
 uint64_t cap_of(const struct caps *cs, struct quota_id id, enum quota_kind kind, bool forced)
@@ -62,12 +54,8 @@ int cap_check(const struct caps *cs, const struct fs_view *view, const struct qu
 
 uint64_t cap_ask(struct caps *cs, struct quota_id id)
 {
-	struct cap *c = cap_find(cs, id);
+	struct cap *c = HASH_LOOKUP_OR_ADD(cs->all, id, id);
 
-	if (!c && (c = calloc(1, sizeof(*c)))) {
-		c->id = id;
-		HASH_ADD(hh, cs->all, id, sizeof(c->id), c);
-	}
 	if (!c || c->ticket)
 		return 0;
 	c->is_overtaken = false;

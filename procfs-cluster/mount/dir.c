@@ -10,10 +10,10 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <uthash.h>
 
 #include "cluster/config/config_service.h"
 #include "cluster/local/cpid.h"
+#include "common/hash.h"
 
 struct dir {
 	struct procfs *fs;
@@ -431,9 +431,8 @@ static void read_dir(fuse_req_t req, const struct reading *r, const struct dir *
 static void read_or_collect(struct procfs *fs, fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi,
 			    struct reading reading)
 {
-	struct dir *d;
+	struct dir *d = HASH_LOOKUP(fs->dirs, fi.fh, fi->fh);
 
-	HASH_FIND(hh, fs->dirs, &fi->fh, sizeof(fi->fh), d);
 	if (d)
 		read_dir(req, &reading, d);
 	else
@@ -453,10 +452,9 @@ void dir_readplus(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off, struct
 void dir_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct procfs *fs = subtree_ctx(req);
-	struct dir *d;
+	struct dir *d = HASH_LOOKUP(fs->dirs, fi.fh, fi->fh);
 
 	(void)ino;
-	HASH_FIND(hh, fs->dirs, &fi->fh, sizeof(fi->fh), d);
 	if (d) {
 		HASH_DEL(fs->dirs, d);
 		dir_free(d);

@@ -3,7 +3,8 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
-#include <uthash.h>
+
+#include "common/hash.h"
 
 enum {
 	GET_TIMEOUT_MS = 2000,
@@ -181,9 +182,8 @@ static void fetch(struct origin *o)
 
 static struct origin *origin_get(struct events_feed *f, const struct config_node *n)
 {
-	struct origin *o;
+	struct origin *o = HASH_LOOKUP(f->origins, id, n->id);
 
-	HASH_FIND(hh, f->origins, &n->id, sizeof(n->id), o);
 	if (o)
 		return o;
 	o = calloc(1, sizeof(*o));
@@ -275,13 +275,8 @@ int events_feed_new(const struct events_feed_conf *conf, struct events_feed **re
 static void timer_closed(uv_handle_t *timer)
 {
 	struct events_feed *f = timer->data;
-	struct origin *o = f->origins, *next;
 
-	HASH_CLEAR(hh, f->origins);
-	for (; o; o = next) {
-		next = o->hh.next;
-		free(o);
-	}
+	HASH_FREE_ALL(f->origins);
 	free(f);
 }
 

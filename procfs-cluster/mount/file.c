@@ -10,9 +10,9 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <uthash.h>
 #include <utlist.h>
 
+#include "common/hash.h"
 #include "common/share.h"
 #include "procfs-cluster/mount/control.h"
 #include "procfs-cluster/mount/follow.h"
@@ -50,10 +50,7 @@ struct file {
 
 static struct file *file_find(const struct procfs *fs, uint64_t fh)
 {
-	struct file *f;
-
-	HASH_FIND(hh, fs->files, &fh, sizeof(fh), f);
-	return f;
+	return HASH_LOOKUP(fs->files, fi.fh, fh);
 }
 
 static void file_add(struct file *f, uint64_t fh)

@@ -5,9 +5,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <uthash.h>
 #define XXH_INLINE_ALL
 #include <xxhash.h>
+
+#include "common/hash.h"
 
 struct mirror_entry {
 	uint64_t ino, nr_lookups;
@@ -17,21 +18,12 @@ struct mirror_entry {
 
 static struct mirror_entry *find(const struct mirror *m, uint64_t ino)
 {
-	struct mirror_entry *e;
-
-	HASH_FIND(hh, m->entries, &ino, sizeof(ino), e);
-	return e;
+	return HASH_LOOKUP(m->entries, ino, ino);
 }
 
 void mirror_release(struct mirror *m)
 {
-	struct mirror_entry *e = m->entries, *next;
-
-	HASH_CLEAR(hh, m->entries);
-	for (; e; e = next) {
-		next = e->hh.next;
-		free(e);
-	}
+	HASH_FREE_ALL(m->entries);
 }
 
 int mirror_place_of(const struct mirror *m, const struct tree_node *node, struct mirror_place *ret)

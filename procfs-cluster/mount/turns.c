@@ -4,8 +4,9 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <uthash.h>
 #include <utlist.h>
+
+#include "common/hash.h"
 
 struct turn_user {
 	uint32_t uid;
@@ -17,16 +18,10 @@ struct turn_user {
 
 int turn_join(struct turns *s, struct turn *f, uint32_t uid)
 {
-	struct turn_user *u;
+	struct turn_user *u = HASH_LOOKUP_OR_ADD(s->users, uid, uid);
 
-	HASH_FIND(hh, s->users, &uid, sizeof(uid), u);
-	if (!u) {
-		u = calloc(1, sizeof(*u));
-		if (!u)
-			return -ENOMEM;
-		u->uid = uid;
-		HASH_ADD(hh, s->users, uid, sizeof(u->uid), u);
-	}
+	if (!u)
+		return -ENOMEM;
 	u->nr_files++;
 	*f = (struct turn){ .user = u };
 	return 0;
@@ -113,10 +108,5 @@ void turn_made(struct turn *f, size_t bytes, uint64_t now)
 
 void turns_release(struct turns *s)
 {
-	struct turn_user *u, *next;
-
-	HASH_ITER(hh, s->users, u, next) {
-		HASH_DEL(s->users, u);
-		free(u);
-	}
+	HASH_FREE_ALL(s->users);
 }

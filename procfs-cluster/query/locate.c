@@ -6,6 +6,7 @@
 
 #include "cluster/local/cpid.h"
 #include "common/cleanup.h"
+#include "common/hash.h"
 
 #define WHERE_TIMEOUT_MS 1000u
 /* A process is found after as many moves in a row as it can make while one asks. */
@@ -39,45 +40,28 @@ int locator_new(const struct subtree_host *host, struct remote *remote, struct n
 	return 0;
 }
 
-static void drop_all(struct locator *l)
-{
-	struct known *k, *next;
-
-	HASH_ITER(hh, l->known, k, next) {
-		HASH_DEL(l->known, k);
-		free(k);
-	}
-}
-
 void locator_free(struct locator *l)
 {
 	if (!l)
 		return;
-	drop_all(l);
+	HASH_FREE_ALL(l->known);
 	free(l);
 }
 
 static struct known *find(struct locator *l, uint32_t cpid)
 {
-	struct known *k;
-
-	HASH_FIND(hh, l->known, &cpid, sizeof(cpid), k);
-	return k;
+	return HASH_LOOKUP(l->known, id.cpid, cpid);
 }
 
 static void learn(struct locator *l, const struct ident *id)
 {
-	struct known *k = find(l, id->cpid);
+	struct known *k;
 
-	if (!k && HASH_COUNT(l->known) >= KNOWN_MAX)
-		drop_all(l);
-	if (!k) {
-		k = calloc(1, sizeof(*k));
-		if (!k)
-			return;
-		k->id = *id;
-		HASH_ADD(hh, l->known, id.cpid, sizeof(k->id.cpid), k);
-	}
+	if (HASH_COUNT(l->known) >= KNOWN_MAX && !find(l, id->cpid))
+		HASH_FREE_ALL(l->known);
+	k = HASH_LOOKUP_OR_ADD(l->known, id.cpid, id->cpid);
+	if (!k)
+		return;
 	k->id = *id;
 	k->at_ms = uv_now(l->host->loop);
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/by_id.h"
+#include "common/hash.h"
 #include "procfs-cluster/scan.h"
 
 #define KINDS_MAX PROC_FILE_NR
@@ -44,14 +45,9 @@ struct snapshot *snapshot_ref(struct snapshot *s)
 
 void snapshot_unref(struct snapshot *s)
 {
-	struct snapshot_proc *p, *next;
-
 	if (!s || --s->refs)
 		return;
-	HASH_ITER(hh, s->procs, p, next) {
-		HASH_DEL(s->procs, p);
-		free(p);
-	}
+	HASH_FREE_ALL(s->procs);
 	for (struct piece *piece = s->pieces, *after; piece; piece = after) {
 		after = piece->next;
 		free(piece);
@@ -137,10 +133,7 @@ void snapshot_sort(struct snapshot *s)
 
 struct snapshot_proc *snapshot_find(const struct snapshot *s, uint32_t cpid)
 {
-	struct snapshot_proc *p;
-
-	HASH_FIND(hh, s->procs, &cpid, sizeof(cpid), p);
-	return p;
+	return HASH_LOOKUP(s->procs, id.cpid, cpid);
 }
 
 uint32_t snapshot_kinds(const struct snapshot *s, uint32_t node)

@@ -2,7 +2,6 @@
 /* Start order: certificate, listening, file service, cluster. Stop order: others serve, goodbye to the cluster, stores closed. */
 #include "cfsd/cfsd.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -18,6 +17,7 @@
 #include "cluster/events/event.h"
 #include "cluster/identity/origin.h"
 #include "common/by_id.h"
+#include "common/dir.h"
 #include "common/file.h"
 #include "common/log.h"
 #include "common/mailbox.h"
@@ -212,19 +212,17 @@ static void post_event(void *ctx, const struct event_draft *draft)
 
 static void find_leftovers(struct cfsd *d)
 {
+	_cleanup_dir_ DIR *dir = NULL;
 	char path[4096];
-	DIR *dir;
 
 	snprintf(path, sizeof(path), "%s/fs", d->state_dir);
 	dir = file_open_dir(path);
-	for (struct dirent *e; dir && (e = readdir(dir));) {
+	DIR_FOREACH(dir, e) {
 		unsigned long id = strtoul(e->d_name, NULL, 10);
 
 		if (id && id <= UINT32_MAX)
 			(void)BY_ID_ADD(d->leftovers, d->nr_leftovers, (uint32_t)id);
 	}
-	if (dir)
-		closedir(dir);
 }
 
 /* Once this node is a member, the copy is the file service's to remove. */

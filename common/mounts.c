@@ -8,6 +8,7 @@
 #include <sys/sysmacros.h>
 
 #include "common/escape.h"
+#include "common/proc.h"
 
 /* The kernel writes blanks, line ends and backslashes as three octal digits. */
 static const char *next_word(char **line)
@@ -57,15 +58,13 @@ int mounts_parse(struct mounts *m, char *text)
 
 int mounts_read(struct mounts *m, pid_t pid)
 {
-	char path[64] = "/proc/self/mountinfo", *text = NULL;
+	char *text = NULL;
 	size_t size = 0;
 	ssize_t n;
 	FILE *f;
 
 	*m = (struct mounts){ 0 };
-	if (pid)
-		snprintf(path, sizeof(path), "/proc/%d/mountinfo", pid);
-	f = fopen(path, "re");
+	f = fopen(pid ? PROC_PATH("%d/mountinfo", pid) : "/proc/self/mountinfo", "re");
 	if (!f)
 		return -errno;
 	n = getdelim(&text, &size, '\0', f);

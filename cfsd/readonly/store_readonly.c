@@ -15,6 +15,7 @@
 #include "cfsd/readonly/data_overlay.h"
 #include "cluster/identity/origin.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 #include "common/file_tree.h"
 #include "common/leveldb/ldb_log.h"
@@ -76,7 +77,7 @@ static int mirror_meta(const char *replica, const char *to, enum store_how how)
 {
 	_cleanup_free_ char *given = file_join(replica, "meta");
 	_cleanup_free_ char *from = given ? realpath(given, NULL) : NULL;
-	DIR *dir = from ? file_open_dir(from) : NULL;
+	_cleanup_dir_ DIR *dir = from ? file_open_dir(from) : NULL;
 	const struct dirent *e;
 	int r;
 
@@ -85,7 +86,6 @@ static int mirror_meta(const char *replica, const char *to, enum store_how how)
 	r = mkdir(to, 0700) < 0 ? -errno : 0;
 	while (!r && (r = file_next_entry(dir, &e)) > 0)
 		r = mirror_file(from, to, e->d_name, how);
-	closedir(dir);
 	return r;
 }
 

@@ -8,7 +8,6 @@
  * take long runs without it, the reference keeps the descriptor open meanwhile: reading, writing, syncing, cutting, and the
  * close that frees a file without a name.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -31,6 +30,7 @@
 #include "cfsd/store/data.h"
 #include "common/array.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 #include "common/log.h"
 #include "common/disk/uncached.h"
@@ -595,18 +595,14 @@ static int list_entry(int dir, const char *name, struct listing *l)
 
 static int list_directory(int fd, struct listing *l)
 {
-	DIR *dir = fdopendir(fd);
+	_cleanup_dir_ DIR *dir = dir_from_fd(fd);
 	const struct dirent *e;
 	int r = 0;
 
-	if (!dir) {
-		r = -errno;
-		close(fd);
-		return r;
-	}
+	if (!dir)
+		return -errno;
 	while (!r && (r = file_next_entry(dir, &e)) > 0)
 		r = list_entry(fd, e->d_name, l);
-	closedir(dir);
 	return r;
 }
 

@@ -3,7 +3,6 @@
  * A store in a directory: DIR/meta (LevelDB) and DIR/data (backing files). Opening it, and what can be done with one that
  * is damaged: give it up for a new one, or only its metadata.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -17,6 +16,7 @@
 #include "cfsd/disk/witness.h"
 #include "cfsd/store/store_repair.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 #include "common/leveldb/ldb_log.h"
 
@@ -103,24 +103,16 @@ static int open_dir(int parent, const char *name)
 /* Closes FD. It goes on after errors, since another thread may be removing the same files. */
 static void empty_dir(int fd)
 {
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
-	const struct dirent *e;
+	_cleanup_dir_ DIR *d = dir_from_fd(fd);
 	struct stat st;
 
-	if (!d) {
-		if (fd >= 0)
-			close(fd);
-		return;
-	}
-	while (file_next_entry(d, &e) > 0) {
-		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, "..") ||
-		    fstatat(fd, e->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+	DIR_FOREACH(d, e) {
+		if (fstatat(fd, e->d_name, &st, AT_SYMLINK_NOFOLLOW) < 0)
 			continue;
 		if (S_ISDIR(st.st_mode))
 			empty_dir(open_dir(fd, e->d_name));
 		unlinkat(fd, e->d_name, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0);
 	}
-	closedir(d);
 }
 
 /*

@@ -16,6 +16,7 @@
 #include "cluster/raft/raft_store.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/fault.h"
 #include "common/file.h"
 #include "common/file_tree.h"
@@ -115,7 +116,7 @@ static int set_unused_replicas_aside(const char *state_dir, const struct config 
 {
 	_cleanup_free_ char *from = file_join(state_dir, "fs");
 	_cleanup_free_ char *to = file_join(state_dir, RECOVERY_UNUSED);
-	DIR *dir = from && to ? file_open_dir(from) : NULL;
+	_cleanup_dir_ DIR *dir = from && to ? file_open_dir(from) : NULL;
 	const struct dirent *e;
 	int r;
 
@@ -127,7 +128,6 @@ static int set_unused_replicas_aside(const char *state_dir, const struct config 
 		if (r < 0)
 			break;
 	}
-	closedir(dir);
 	return r < 0 ? r : file_sync_dir(from);
 }
 

@@ -4,7 +4,6 @@
 #include "cluster/local/jobs.h"
 
 #include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
@@ -15,6 +14,7 @@
 #include <time.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 #include "common/hash.h"
 #include "common/proc.h"
@@ -90,13 +90,11 @@ static int start_time(pid_t pid, uint64_t *ret_start)
 
 int job_identify(struct job *job)
 {
-	char path[64];
 	struct stat st;
 	uint64_t start;
 	int r;
 
-	snprintf(path, sizeof(path), "/proc/%d/ns/pid", job->root);
-	if (stat(path, &st) < 0)
+	if (stat(PROC_PATH("%d/ns/pid", job->root), &st) < 0)
 		return errno == ENOENT ? -ESRCH : -errno;
 	r = start_time(job->root, &start);
 	if (r < 0)
@@ -429,13 +427,12 @@ static int load_away(struct jobs *jobs, const char *id)
 
 static int load_dir(struct jobs *jobs, const char *path, int (*load)(struct jobs *jobs, const char *id))
 {
-	DIR *dir = file_open_dir(path);
-	struct dirent *d;
+	_cleanup_dir_ DIR *dir = file_open_dir(path);
 	int r = 0;
 
 	if (!dir)
 		return errno == ENOENT ? 0 : -errno;
-	while (!r && (d = readdir(dir))) {
+	for (const struct dirent *d; !r && (d = dir_next(dir));) {
 		char id[JOB_ID_MAX];
 		size_t len = strlen(d->d_name);
 
@@ -445,7 +442,6 @@ static int load_dir(struct jobs *jobs, const char *path, int (*load)(struct jobs
 		id[len - 5] = 0;
 		r = load(jobs, id);
 	}
-	closedir(dir);
 	return r;
 }
 

@@ -14,6 +14,7 @@
 #include "common/array.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 #include "common/proc.h"
 #include "common/unix.h"
@@ -110,10 +111,7 @@ unsigned program_level(int fd)
 
 static int open_in_proc(pid_t pid, const char *name)
 {
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/%s", pid, name);
-	return open(path, O_RDONLY | O_CLOEXEC);
+	return open(PROC_PATH("%d/%s", pid, name), O_RDONLY | O_CLOEXEC);
 }
 
 /* Returns the length; BUF ends in a NUL, and is empty if the process is gone. */
@@ -220,11 +218,9 @@ static bool is_of_this_node(pid_t pid)
 {
 	struct proc_status status;
 	struct stat ours, theirs;
-	char path[64];
 
-	snprintf(path, sizeof(path), "/proc/%d/ns/net", pid);
 	return !proc_status_read(pid, &status) && status.uid[PROC_ID_SAVED] == geteuid() &&
-	       !stat("/proc/self/ns/net", &ours) && !stat(path, &theirs) &&
+	       !stat("/proc/self/ns/net", &ours) && !stat(PROC_PATH("%d/ns/net", pid), &theirs) &&
 	       ours.st_ino == theirs.st_ino;
 }
 
@@ -251,7 +247,7 @@ static int check_process(pid_t pid, uint32_t node, unsigned wanted, struct wire_
 
 int old_programs_find(uint32_t node, unsigned wanted, struct wire_writer *found)
 {
-	DIR *dir = file_open_dir("/proc");
+	_cleanup_dir_ DIR *dir = file_open_dir("/proc");
 	const struct dirent *entry;
 	int r;
 
@@ -264,6 +260,5 @@ int old_programs_find(uint32_t node, unsigned wanted, struct wire_writer *found)
 		if (r < 0)
 			break;
 	}
-	closedir(dir);
 	return r;
 }

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cluster/local/pid_max.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -9,19 +8,17 @@
 
 #include "cluster/local/cpid.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 
 /* A number of more than BITS among the names of PATH or, with THREADS, of the task/ below each; 0: there is none. */
 static unsigned long find_misfit(const char *path, unsigned bits, bool threads)
 {
-	DIR *d = file_open_dir(path);
+	_cleanup_dir_ DIR *d = file_open_dir(path); /* NULL: the process has ended */
 	unsigned long found = 0;
-	const struct dirent *e;
 	char below[PATH_MAX];
 
-	if (!d)
-		return 0; /* the process has ended */
-	while (!found && (e = readdir(d))) {
+	for (const struct dirent *e; !found && (e = dir_next(d));) {
 		unsigned long pid = strtoul(e->d_name, NULL, 10);
 
 		if (pid >> bits)
@@ -29,7 +26,6 @@ static unsigned long find_misfit(const char *path, unsigned bits, bool threads)
 		else if (pid && threads && snprintf(below, sizeof(below), "%s/%lu/task", path, pid) < PATH_MAX)
 			found = find_misfit(below, bits, false);
 	}
-	closedir(d);
 	return found;
 }
 

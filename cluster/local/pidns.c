@@ -4,10 +4,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/nsfs.h>
-#include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "common/proc.h"
 
 #ifndef NS_GET_PID_IN_PIDNS
 #define NS_GET_PID_IN_PIDNS _IOR(NSIO, 0x8, int)
@@ -30,10 +31,7 @@ static int take_fd(int fd, struct pidns *ret_ns)
 
 int pidns_open(uint32_t thread, struct pidns *ret_ns)
 {
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%u/ns/pid", thread);
-	return take_fd(open(path, O_RDONLY | O_CLOEXEC), ret_ns);
+	return take_fd(open(PROC_PATH("%u/ns/pid", thread), O_RDONLY | O_CLOEXEC), ret_ns);
 }
 
 int pidns_contains_by_proc(const struct pidns *ns, uint32_t thread)

@@ -2,7 +2,6 @@
 #include "cluster/local/shared.h"
 
 #include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 
 char *shared_path(uint32_t fs, const char *file, char buf[SHARED_PATH_LEN])
@@ -56,16 +56,14 @@ static bool is_of_other_cluster(uint32_t fs, uint64_t cluster_id)
 
 void shared_for_each(uint64_t cluster_id, void (*fn)(void *ctx, uint32_t fs), void *ctx)
 {
-	DIR *dir = file_open_dir(SHARED_DIR);
+	_cleanup_dir_ DIR *dir = file_open_dir(SHARED_DIR);
 
-	for (struct dirent *e; dir && (e = readdir(dir));) {
+	DIR_FOREACH(dir, e) {
 		uint32_t fs = (uint32_t)strtoul(e->d_name, NULL, 10);
 
 		if (fs && !is_of_other_cluster(fs, cluster_id))
 			fn(ctx, fs);
 	}
-	if (dir)
-		closedir(dir);
 }
 
 /* ---- mounts ---- */

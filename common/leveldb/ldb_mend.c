@@ -4,7 +4,6 @@
  * early and the next one is there. The manifest is a log, too, of which every record is synced; it says from which number on
  * logs are still needed.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -19,6 +18,7 @@
 #include "common/boot.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 #include "common/leveldb/ldb_log.h"
 #include "common/leveldb/ldb_synced.h"
@@ -178,7 +178,7 @@ static int compare(const void *a, const void *b)
 
 static int find_logs(const char *dir, uint64_t first, struct logs *ret_logs)
 {
-	DIR *d = file_open_dir(dir);
+	_cleanup_dir_ DIR *d = file_open_dir(dir);
 	const struct dirent *e;
 	int r = 0;
 
@@ -190,7 +190,6 @@ static int find_logs(const char *dir, uint64_t first, struct logs *ret_logs)
 		r = n && n >= first ? ARRAY_ADD(ret_logs->numbers, ret_logs->nr, n) : 0;
 		ret_logs->has_older |= n && n < first;
 	}
-	closedir(d);
 	if (ret_logs->nr)
 		qsort(ret_logs->numbers, ret_logs->nr, sizeof(uint64_t), compare);
 	return r;
@@ -372,7 +371,7 @@ static bool holds_keys(const char *dir, const char *name)
 /* Without CURRENT, LevelDB would begin an empty database and remove the tables that it finds. */
 static int check_is_new(const char *dir)
 {
-	DIR *d = file_open_dir(dir);
+	_cleanup_dir_ DIR *d = file_open_dir(dir);
 	const struct dirent *e;
 	int r;
 
@@ -380,7 +379,6 @@ static int check_is_new(const char *dir)
 		return errno == ENOENT ? 0 : -errno;
 	while ((r = file_next_entry(d, &e)) > 0 && !holds_keys(dir, e->d_name))
 		;
-	closedir(d);
 	return r > 0 ? missing(dir, "CURRENT") : r;
 }
 
@@ -496,29 +494,23 @@ static void correct_file(const char *dir, const char *name)
 
 void ldb_correct_flipped_bits(const char *dir)
 {
-	DIR *d = file_open_dir(dir);
-	const struct dirent *e;
+	_cleanup_dir_ DIR *d = file_open_dir(dir);
 
-	while (d && file_next_entry(d, &e) > 0)
+	DIR_FOREACH(d, e)
 		if (ldb_log_number(e->d_name) || !strncmp(e->d_name, "MANIFEST-", 9))
 			correct_file(dir, e->d_name);
-	if (d)
-		closedir(d);
 }
 
 void ldb_restore_current(const char *dir)
 {
 	_cleanup_free_ char *current = NULL;
-	DIR *d = file_open_dir(dir);
-	const struct dirent *e;
+	_cleanup_dir_ DIR *d = file_open_dir(dir);
 	char line[NAME_MAX + 2];
 	size_t nr = 0, len;
 
-	while (d && file_next_entry(d, &e) > 0)
+	DIR_FOREACH(d, e)
 		if (!strncmp(e->d_name, "MANIFEST-", 9) && !nr++)
 			snprintf(line, sizeof(line), "%s\n", e->d_name);
-	if (d)
-		closedir(d);
 	if (nr != 1 || (!file_load(dir, "CURRENT", 64, &current, &len) && len == strlen(line) && !strcmp(current, line)))
 		return;
 	if (!file_replace(dir, "CURRENT", line, strlen(line), 0600))

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -13,9 +12,9 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/proc.h"
 
 #define OWN_NAMESPACE "/proc/thread-self/ns/net"
-#define SETTING_PATH_MAX 128
 
 /* A new namespace starts with the kernel's defaults, not with the administrator's settings. */
 static const char *const settings[] = {
@@ -96,10 +95,7 @@ int netns_open(int ns, const char *path, int flags)
 
 static int open_setting(int ns, const char *name, int flags)
 {
-	char path[SETTING_PATH_MAX];
-
-	snprintf(path, sizeof(path), "/proc/sys/net/%s", name);
-	return netns_open(ns, path, flags);
+	return netns_open(ns, PROC_PATH("sys/net/%s", name), flags);
 }
 
 int netns_set(int ns, const char *name, const char *value)
@@ -137,18 +133,14 @@ int netns_new(void)
 
 int netns_of(pid_t pid)
 {
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/ns/net", pid);
-	return netns_open(NETNS_HERE, path, O_RDONLY);
+	return netns_open(NETNS_HERE, PROC_PATH("%d/ns/net", pid), O_RDONLY);
 }
 
 bool netns_is_other(pid_t pid)
 {
 	struct stat its, own;
-	char path[64];
 
-	snprintf(path, sizeof(path), "/proc/%d/ns/net", pid);
 	/* Not the process's: that is its first thread's, which may be inside netns_run(). */
-	return !stat(path, &its) && (stat(OWN_NAMESPACE, &own) || its.st_ino != own.st_ino);
+	return !stat(PROC_PATH("%d/ns/net", pid), &its) &&
+	       (stat(OWN_NAMESPACE, &own) || its.st_ino != own.st_ino);
 }

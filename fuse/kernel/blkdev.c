@@ -16,6 +16,7 @@
 
 #include "common/cleanup.h"
 #include "common/fault.h"
+#include "common/proc.h"
 
 /* Others may take the device that the kernel has just called free. */
 enum { TRIES = 100 };
@@ -64,14 +65,11 @@ int blkdev_new(void)
  */
 static int mount_by_link(int device, const char *source, const char *dir, unsigned long flags, const char *options)
 {
-	char path[32];
-	int r;
+	int r = fault_hit(FAULT_blkdev_mount);
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", device);
-	r = fault_hit(FAULT_blkdev_mount);
 	if (r < 0)
 		return r;
-	if (symlink(path, source) < 0)
+	if (symlink(FD_PATH(device), source) < 0)
 		return -errno;
 	r = mount(source, dir, "fuseblk.cfs", flags, options) < 0 ? -errno : 0;
 	unlink(source);

@@ -41,14 +41,6 @@ static void list_end(struct wire_writer *w, size_t start)
 		put_le32(w->buf + start - 4, (uint32_t)((w->len - start) / 4));
 }
 
-static FILE *open_of(uint32_t thread, const char *file)
-{
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%" PRIu32 "/%s", thread, file);
-	return fopen(path, "re");
-}
-
 static int put_status(struct wire_writer *w, uint32_t thread)
 {
 	_cleanup_free_ char *text = NULL;
@@ -69,7 +61,7 @@ static int put_status(struct wire_writer *w, uint32_t thread)
 
 static int put_map(struct wire_writer *w, uint32_t thread, const char *file)
 {
-	FILE *f = open_of(thread, file);
+	FILE *f = fopen(PROC_PATH("%" PRIu32 "/%s", thread, file), "re");
 	uint32_t inside, here, count;
 	size_t start;
 
@@ -108,13 +100,9 @@ int caller_proof(uint32_t thread, struct wire_blob *ret_proof)
 
 int caller_read(uint32_t thread, const char *file, char *text, size_t size)
 {
-	_cleanup_close_ int fd = -1;
-	char path[64];
-	ssize_t n;
+	_cleanup_close_ int fd = open(PROC_PATH("%" PRIu32 "/task/%" PRIu32 "/%s", thread, thread, file), O_RDONLY | O_CLOEXEC);
+	ssize_t n = fd < 0 ? -1 : read(fd, text, size - 1);
 
-	snprintf(path, sizeof(path), "/proc/%" PRIu32 "/task/%" PRIu32 "/%s", thread, thread, file);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	n = fd < 0 ? -1 : read(fd, text, size - 1);
 	if (n < 0)
 		return -errno;
 	text[n] = 0;

@@ -22,13 +22,13 @@
  */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <utlist.h>
 
 #include "common/bytes.h"
 #include "common/log.h"
+#include "common/proc.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/kernel/inval.h"
 #include "fuse/restart/kept.h"
@@ -393,13 +393,9 @@ static void lock_asked(fuse_req_t req, fuse_ino_t ino, uint64_t fh, const struct
 static uint64_t lock_move_of(const struct mount *m, uint32_t thread)
 {
 	const struct lock_take *lt;
-	char path[64];
 	struct stat st;
 
-	if (!m->lock_takes)
-		return 0;
-	snprintf(path, sizeof(path), "/proc/%u/ns/pid", thread);
-	if (stat(path, &st) < 0)
+	if (!m->lock_takes || stat(PROC_PATH("%u/ns/pid", thread), &st) < 0)
 		return 0;
 	LL_FOREACH(m->lock_takes, lt)
 		if (lt->what.pidns == st.st_ino && uv_now(m->loop) < lt->until_ms)

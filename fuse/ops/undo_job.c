@@ -5,6 +5,7 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 
 enum { PID_MASK = (1 << 23) - 1 };
@@ -108,7 +109,7 @@ int undo_job_load(struct mount *m, uint64_t log)
 
 int undo_job_load_all(struct mount *m)
 {
-	DIR *dir = file_open_dir(UNDO_DIR);
+	_cleanup_dir_ DIR *dir = file_open_dir(UNDO_DIR);
 	const struct dirent *e;
 	int r;
 
@@ -119,7 +120,6 @@ int undo_job_load_all(struct mount *m)
 		if (r < 0 && r != -ENOENT && r != -ESRCH && r != -EEXIST)
 			break;
 	}
-	closedir(dir);
 	return r;
 }
 

@@ -3,7 +3,6 @@
  * Serves the files of this node's /proc by path: those of the node, and those of a process that
  * extra.def names. cfsd reads as root, so it checks the modes for other readers itself.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -12,6 +11,8 @@
 #include <unistd.h>
 
 #include "common/bytes.h"
+#include "common/dir.h"
+#include "common/file.h"
 #include "procfs-cluster/node/local_internal.h"
 #include "procfs-cluster/procdir.h"
 
@@ -89,27 +90,18 @@ static int walk(const struct reader *rd, char *path, size_t start)
 static int list(const struct reader *rd, const char *path, struct wire_writer *out)
 {
 	int fd = openat(rd->local->proc_fd, *path ? path : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+	_cleanup_dir_ DIR *dir = dir_from_fd(fd);
 	const struct dirent *d;
 	int r = dir ? 0 : -errno;
 
-	if (!dir) {
-		if (fd >= 0)
-			close(fd);
-		return r;
-	}
-	while (!r && (errno = 0, d = readdir(dir))) {
+	while (!r && (r = file_next_entry(dir, &d)) > 0) {
 		char child[2 * PROC_PATH_MAX + 32];
 		int kind;
 
 		snprintf(child, sizeof(child), "%s%s%s", path, *path ? "/" : "", d->d_name);
 		kind = d->d_name[0] == '.' ? -ENOENT : kind_of(rd, child);
-		if (kind > 0)
-			r = path_put_entry(out, (enum path_kind)kind, d->d_name);
+		r = kind > 0 ? path_put_entry(out, (enum path_kind)kind, d->d_name) : 0;
 	}
-	if (!r)
-		r = -errno;
-	closedir(dir);
 	return r;
 }
 

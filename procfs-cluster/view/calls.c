@@ -95,11 +95,8 @@ struct answerer {
 
 static int open_control(uint64_t cpid, const char *file)
 {
-	char path[64];
-	int fd;
+	int fd = open(PROC_PATH("%u/%s", (unsigned)cpid, file), O_WRONLY | O_CLOEXEC);
 
-	snprintf(path, sizeof(path), "/proc/%u/%s", (unsigned)cpid, file);
-	fd = open(path, O_WRONLY | O_CLOEXEC);
 	return fd >= 0 ? fd : errno == ENOENT ? -ESRCH : errno == EACCES ? -EPERM : -errno;
 }
 
@@ -148,12 +145,11 @@ static int open_memory(const struct answerer *a)
 static long get_affinity(const struct answerer *a, uint64_t cpid, size_t len, uint64_t to)
 {
 	_cleanup_close_ int memory = open_memory(a), fd = -1;
-	char path[64], text[AFFINITY_TEXT_MAX + 1];
+	char text[AFFINITY_TEXT_MAX + 1];
 	struct affinity mask;
 	ssize_t n;
 
-	snprintf(path, sizeof(path), "/proc/%u/affinity", (unsigned)cpid);
-	fd = memory < 0 ? -1 : open(path, O_RDONLY | O_CLOEXEC);
+	fd = memory < 0 ? -1 : open(PROC_PATH("%u/affinity", (unsigned)cpid), O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return memory < 0 ? memory : errno == ENOENT ? -ESRCH : -errno;
 	n = read(fd, text, sizeof(text));

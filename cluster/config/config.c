@@ -378,6 +378,27 @@ static void put_shared(struct wire_writer *w, const struct config *c)
 	}
 }
 
+/* Writes them up to the last that is in use, so nothing below level 8. */
+static void put_optional_parts(struct wire_writer *w, const struct config *c)
+{
+	const struct {
+		bool is_used;
+		void (*put)(struct wire_writer *w, const struct config *c);
+	} parts[] = {
+		{ c->nr_ranges != 0, config_addresses_put },
+		{ c->last_service_id != 0, config_services_put },
+		{ !config_balance_is_default(c), config_balance_put },
+		{ c->rebuild_after_s != 0, config_rebuild_put },
+		{ config_had_pairs(c), config_pairs_put },
+	};
+	size_t nr = ARRAY_LEN(parts);
+
+	while (nr && !parts[nr - 1].is_used)
+		nr--;
+	for (size_t i = 0; i < nr; i++)
+		parts[i].put(w, c);
+}
+
 /*
  * The first field is the format. 2: tokens with node and key, 4: wishes, 5: pid_bits, 6: ack_copies, 7: placement, shared
  * filesystems. From 7 on it is the cluster's level, and all versions must give the same bytes at one level (voices.h compares
@@ -416,11 +437,7 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 		put_u8(&w, c->fs[i].ack_copies);
 	put_since_7(&w, c);
 	put_shared(&w, c);
-	config_addresses_put(&w, c);
-	config_services_put(&w, c);
-	config_balance_put(&w, c);
-	config_rebuild_put(&w, c);
-	config_pairs_put(&w, c);
+	put_optional_parts(&w, c);
 	if (w.err) {
 		int r = w.err;
 

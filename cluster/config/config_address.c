@@ -8,7 +8,6 @@
 #include <sys/socket.h>
 
 #include "cluster/config/config_apply.h"
-#include "cluster/config/config_balance.h"
 #include "cluster/config/config_service.h"
 #include "common/array.h"
 #include "common/by_id.h"
@@ -211,11 +210,8 @@ int config_ip_get(struct wire_reader *r, struct ip *ret_ip)
 	return 0;
 }
 
-/* Writes nothing unless there is a range or services follow, so nothing below level 8. */
 void config_addresses_put(struct wire_writer *w, const struct config *c)
 {
-	if (!c->nr_ranges && !c->last_service_id && config_balance_is_default(c))
-		return;
 	wire_put_u32(w, &(uint32_t){ (uint32_t)c->nr_ranges });
 	wire_put_u32(w, &(uint32_t){ (uint32_t)c->nr_claims });
 	for (const struct config_range *r = c->ranges; r < c->ranges + c->nr_ranges; r++) {

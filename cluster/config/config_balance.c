@@ -95,16 +95,13 @@ bool config_balance_is_default(const struct config *c)
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		if (c->nodes[i].is_balancing_exception)
 			return false;
-	return !c->balancing_is_off && !*c->balanced_programs && !c->rebuild_after_s &&
-	       !config_had_pairs(c);
+	return !c->balancing_is_off && !*c->balanced_programs;
 }
 
 void config_balance_put(struct wire_writer *w, const struct config *c)
 {
 	const char *programs = c->balanced_programs;
 
-	if (config_balance_is_default(c))
-		return;
 	wire_put_str(w, &programs);
 	wire_put_u8(w, &(uint8_t){ c->balancing_is_off });
 	for (size_t i = 0; i < c->nr_nodes; i++)

@@ -21,7 +21,7 @@ const char *balance_programs_find(const char *programs, const char *program);
  */
 bool balance_programs_match(const char *programs, const char *path, const char *name);
 
-/* For config.c. Default settings take no bytes, if those that are encoded after them are too. */
+/* For config.c. */
 bool config_balance_is_default(const struct config *c);
 void config_balance_put(struct wire_writer *w, const struct config *c);
 int config_balance_get(struct wire_reader *r, struct config *c);

@@ -83,8 +83,6 @@ void config_pairs_prune(struct config *c)
 
 void config_pairs_put(struct wire_writer *w, const struct config *c)
 {
-	if (!config_had_pairs(c))
-		return;
 	wire_put_u64(w, &c->pairs_ended);
 	wire_put_u32(w, &(uint32_t){ (uint32_t)c->nr_pairs });
 	for (size_t i = 0; i < c->nr_pairs; i++) {

@@ -22,8 +22,7 @@ int apply_rebuild_after(struct config *c, const struct cmd_rebuild_after *cmd)
 
 void config_rebuild_put(struct wire_writer *w, const struct config *c)
 {
-	if (c->rebuild_after_s || config_had_pairs(c))
-		wire_put_u32(w, &c->rebuild_after_s);
+	wire_put_u32(w, &c->rebuild_after_s);
 }
 
 int config_rebuild_get(struct wire_reader *r, struct config *c)

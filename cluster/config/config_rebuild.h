@@ -12,7 +12,7 @@
 /* The time in force. Below the level it is CONFIG_REBUILD_NEVER, because nobody could change it. */
 uint32_t config_rebuild_after_s(const struct config *c);
 
-/* For config.c. The default takes no bytes. */
+/* For config.c. */
 void config_rebuild_put(struct wire_writer *w, const struct config *c);
 int config_rebuild_get(struct wire_reader *r, struct config *c);
 

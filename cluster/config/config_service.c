@@ -9,7 +9,6 @@
 
 #include "cluster/config/config_address.h"
 #include "cluster/config/config_apply.h"
-#include "cluster/config/config_balance.h"
 #include "common/by_id.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_.-"
@@ -393,11 +392,9 @@ int config_services_copy(struct config *to, const struct config *from)
 	return 0;
 }
 
-/* Writes nothing until the first service is added. Each service repeats its address's fields. */
+/* Each service repeats its address's fields. */
 void config_services_put(struct wire_writer *w, const struct config *c)
 {
-	if (!c->last_service_id && config_balance_is_default(c))
-		return;
 	wire_put_u32(w, &c->last_service_id);
 	wire_put_u32(w, &(uint32_t){ (uint32_t)c->nr_services });
 	for (size_t i = 0; i < c->nr_services; i++) {

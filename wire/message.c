@@ -16,9 +16,7 @@
 		fields                                                           \
 		return r;                                                        \
 	}
-#define F(type, field)  \
-	if (!r)         \
-		r = wire_put_##type(w, &v->field);
+#define F(type, field) ROW_PUT(type, field)
 #include "wire/types.def"
 #undef TYPE
 #undef F
@@ -33,9 +31,7 @@
 			*ret_v = v;                                              \
 		return r;                                                        \
 	}
-#define F(type, field)  \
-	if (!r)         \
-		r = wire_get_##type(rd, &v.field);
+#define F(type, field) ROW_GET(type, field)
 #include "wire/types.def"
 #undef TYPE
 #undef F

@@ -3,36 +3,16 @@
 #include <errno.h>
 
 #include "cluster/config/config.h"
+#include "wire/row_codec.h"
 
-#define CMD(number, name, fields)                                                        \
-	static int encode_##name(struct wire_writer *w, const struct cmd_##name *v)      \
-	{                                                                                \
-		int r = 0;                                                               \
-		fields                                                                   \
-		return r;                                                                \
-	}
-#define F(type, field)  \
-	if (!r)         \
-		r = wire_put_##type(w, &v->field);
+#define CMD(number, name, fields) ROW_ENCODER(encode_##name, struct cmd_##name, fields)
+#define F(type, field) ROW_PUT(type, field)
 #include "cluster/config/commands.def"
 #undef CMD
 #undef F
 
-#define CMD(number, name, fields)                                                        \
-	static int decode_##name(struct wire_reader *rd, struct cmd_##name *ret_v)       \
-	{                                                                                \
-		struct cmd_##name v = { 0 };                                             \
-		int r = 0;                                                               \
-		fields                                                                   \
-		if (!r && rd->p != rd->end)                                              \
-			r = -EBADMSG;                                                    \
-		if (!r)                                                                  \
-			*ret_v = v;                                                      \
-		return r;                                                                \
-	}
-#define F(type, field)  \
-	if (!r)         \
-		r = wire_get_##type(rd, &v.field);
+#define CMD(number, name, fields) ROW_DECODER(decode_##name, struct cmd_##name, fields)
+#define F(type, field) ROW_GET(type, field)
 #include "cluster/config/commands.def"
 #undef CMD
 #undef F

@@ -50,16 +50,19 @@ uint16_t tcp_format_address(const struct sockaddr_storage *ss, char *ret_text, s
 	return port;
 }
 
-static void connected(uv_connect_t *req, int status)
+void tcp_connected(struct stream *s, int status)
 {
-	struct stream *s = req->data;
-
 	if (status == UV_ECANCELED || s->closing)
 		return;
 	if (status < 0)
 		tcp_stream_end(s, status, uv_strerror(status));
 	else
 		tcp_stream_start(s);
+}
+
+static void connected(uv_connect_t *req, int status)
+{
+	tcp_connected(req->data, status);
 }
 
 static int tcp_connect(struct transport *base, const char *host, uint16_t port, const struct stream_events *ev,

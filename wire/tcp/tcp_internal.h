@@ -72,6 +72,8 @@ static inline bool tcp_stream_wants_bytes(const struct stream *s)
 
 /* An open handle of the transport less. */
 void tcp_unref(struct tcp *t);
+/* Starts or ends a dialled stream. STATUS is from libuv. */
+void tcp_connected(struct stream *s, int status);
 
 int tcp_stream_new(struct tcp *t, bool server, struct stream **ret_s);
 int tcp_stream_new_local(struct tcp *t, struct stream **ret_s);

@@ -66,14 +66,7 @@ static int admit(struct stream *s)
 
 static void connected(uv_write_t *req, int status)
 {
-	struct stream *s = req->data;
-
-	if (status == UV_ECANCELED || s->closing)
-		return;
-	if (status < 0)
-		tcp_stream_end(s, status, uv_strerror(status));
-	else
-		tcp_stream_start(s);
+	tcp_connected(req->data, status);
 }
 
 int tcp_local_connect(struct transport *base, const char *path, const struct stream_events *ev,

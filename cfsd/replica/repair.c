@@ -138,12 +138,6 @@ static void synced(void *ctx, int status)
 	loss_check(v, status);
 }
 
-static int sync_metadata(struct store *s, void *ctx)
-{
-	(void)ctx;
-	return store_meta(s)->ops->apply(store_meta(s), NULL, 0, true);
-}
-
 /* After a power loss these blocks would otherwise pass for unsynced writes, and be served. */
 static int remember_damage(struct volume *v, struct damaged_chunk *c)
 {
@@ -152,7 +146,7 @@ static int remember_damage(struct volume *v, struct damaged_chunk *c)
 	int saved = damage_save(store_damage(v->store), c);
 
 	if (r > 0 || saved > 0)
-		v->repairing.is_busy = errand_work(v, sync_metadata, synced, v) == 0;
+		v->repairing.is_busy = errand_work(v, errand_sync_meta, synced, v) == 0;
 	return MIN(MIN(r, saved), 0);
 }
 

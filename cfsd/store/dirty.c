@@ -254,7 +254,7 @@ int dirty_note_extent(struct dirty *d, const struct trims *t, const struct exten
 {
 	int r = note_extent(d, t, e, b);
 
-	return r > 0 ? d->meta->ops->apply(d->meta, NULL, 0, true) : r;
+	return r > 0 ? meta_sync(d->meta) : r;
 }
 
 int dirty_note_growth(struct dirty *d, uint64_t ino, uint64_t length, struct batch *b)

@@ -218,12 +218,9 @@ static int join_checkpoint(struct intent_log *l, uint64_t nr_begun)
 
 int intent_log_checkpoint(struct intent_log *l)
 {
-	struct meta *m = l->file.meta;
-
 	if (intent_log_is_used(l))
 		return join_checkpoint(l, l->nr_checkpoints);
-	/* An empty batch, made durable, makes all before it durable. */
-	return m->ops->apply(m, NULL, 0, true);
+	return meta_sync(l->file.meta);
 }
 
 /* ---- beginning and end ---- */

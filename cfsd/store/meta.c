@@ -30,3 +30,9 @@ int meta_commit(struct meta *m, const struct batch *b, bool sync)
 		m->nr_commits++;
 	return r;
 }
+
+int meta_sync(struct meta *m)
+{
+	/* An empty batch, made durable, makes all before it durable. */
+	return m->ops->apply(m, NULL, 0, true);
+}

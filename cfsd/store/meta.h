@@ -47,6 +47,8 @@ struct meta {
 struct fs_view meta_view(struct meta *m);
 /* Applies B, unless it has failed or is empty. */
 int meta_commit(struct meta *m, const struct batch *b, bool sync);
+/* Makes all that was applied durable. */
+int meta_sync(struct meta *m);
 
 /* DIR is created. -EIO, -EBADMSG: damaged, with the reason logged. */
 int meta_leveldb_open(const char *dir, struct meta **ret_m);

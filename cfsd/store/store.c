@@ -554,7 +554,7 @@ static int replay(struct store *s, const struct intent_contents *log)
 		log_info("data", "replayed %zu changes from the intent log", log->nr_records);
 	if (!needs_repair)
 		return intent_log_note_replayed(&s->intent_log);
-	r = s->meta->ops->apply(s->meta, NULL, 0, true);
+	r = meta_sync(s->meta);
 	return r < 0 ? r : -EBADMSG;
 }
 

@@ -59,7 +59,7 @@ static int free_removed(struct freeing *f, struct meta *m, struct data *d)
 		r = removed_list(f, m, &keys);
 	/* An empty batch, made durable, makes all before it durable. */
 	if (!r)
-		r = m->ops->apply(m, NULL, 0, true);
+		r = meta_sync(m);
 	if (!r)
 		r = remove_files(f, m, d, &keys, &done);
 	if (!r)

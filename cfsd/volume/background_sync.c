@@ -28,12 +28,6 @@ static bool may_sync(const struct volume *v)
 	       !v->is_syncing && !v->distrust && !v->store_broken && !v->recovering && !v->resync;
 }
 
-static int sync_metadata(struct store *s, void *ctx)
-{
-	(void)ctx;
-	return store_meta(s)->ops->apply(store_meta(s), NULL, 0, true);
-}
-
 /*
  * Nodes often lose power seconds apart. The first must not return with more than the others, or
  * the leader would take those for restored snapshots and report a loss.
@@ -45,7 +39,7 @@ static void sync_after_departure(struct volume *v)
 	if (v->synced_epoch == fs->epoch)
 		return;
 	if (fs->nr_in_sync < v->nr_in_sync && config_fs_in_sync(fs, v->svc->conf.self))
-		v->is_syncing = errand_work(v, sync_metadata, done, v) == 0;
+		v->is_syncing = errand_work(v, errand_sync_meta, done, v) == 0;
 	v->synced_epoch = fs->epoch;
 	v->nr_in_sync = fs->nr_in_sync;
 }

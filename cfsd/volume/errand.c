@@ -95,3 +95,9 @@ int errand_work(struct volume *v, int (*fn)(struct store *s, void *ctx), void (*
 	v->nr_workers++;
 	return 0;
 }
+
+int errand_sync_meta(struct store *s, void *ctx)
+{
+	(void)ctx;
+	return meta_sync(store_meta(s));
+}

@@ -23,5 +23,7 @@ int errand_call(struct volume *v, enum msg_type type, const void *req, struct er
 bool errand_was_answered(int status);
 /* Calls FN in one of libuv's workers, then DONE on the loop; the store stays open meanwhile. 0 or -errno: neither is called. */
 int errand_work(struct volume *v, int (*fn)(struct store *s, void *ctx), void (*done)(void *ctx, int status), void *ctx);
+/* An FN for errand_work(): makes the metadata durable. */
+int errand_sync_meta(struct store *s, void *ctx);
 
 #endif

@@ -55,6 +55,16 @@ uint64_t ldb_log_number(const char *name)
 	return end != name && !strcmp(end, ".log") ? n : 0;
 }
 
+enum { LOG_NAME_SIZE = 32 };
+/* Valid until the enclosing block ends. */
+#define LOG_NAME(number) log_name((char[LOG_NAME_SIZE]){ 0 }, number)
+
+static const char *log_name(char buf[LOG_NAME_SIZE], uint64_t number)
+{
+	snprintf(buf, LOG_NAME_SIZE, "%06" PRIu64 ".log", number);
+	return buf;
+}
+
 /* ---- the manifest ---- */
 
 bool ldb_get_varint(const uint8_t **p, const uint8_t *end, uint64_t *ret)
@@ -271,12 +281,9 @@ static int see_log(struct judge *j, const char *dir, uint64_t number)
 	_cleanup_free_ char *buf = NULL;
 	struct ldb_reader reader;
 	struct ldb_record rec;
-	char name[32];
 	size_t len;
-	int r, found;
+	int r = file_load(dir, LOG_NAME(number), FILE_BYTES_MAX, &buf, &len), found;
 
-	snprintf(name, sizeof(name), "%06" PRIu64 ".log", number);
-	r = file_load(dir, name, FILE_BYTES_MAX, &buf, &len);
 	if (r < 0)
 		return r;
 	ldb_reader_init(&reader, buf, len);
@@ -299,30 +306,24 @@ static int cut_logs(struct ldb_place end, const char *dir, const struct logs *lo
 {
 	int r = 0;
 
-	for (size_t i = logs->nr; !r && i > 0 && logs->numbers[i - 1] >= end.log; i--) {
-		char name[32];
-
-		snprintf(name, sizeof(name), "%06" PRIu64 ".log", logs->numbers[i - 1]);
-		r = cut(dir, name, logs->numbers[i - 1] == end.log ? end.at : 0);
-	}
+	for (size_t i = logs->nr; !r && i > 0 && logs->numbers[i - 1] >= end.log; i--)
+		r = cut(dir, LOG_NAME(logs->numbers[i - 1]), logs->numbers[i - 1] == end.log ? end.at : 0);
 	return r;
 }
 
 static int mend_logs(const char *dir, struct judge j, const struct logs *logs)
 {
-	char name[32];
 	int r = 0;
 
 	for (size_t i = 0; !r && i < logs->nr; i++)
 		r = see_log(&j, dir, logs->numbers[i]);
 	if (r < 0 || !j.gap)
 		return r;
-	snprintf(name, sizeof(name), "%06" PRIu64 ".log", j.cut.log);
 	if (is_damage(&j))
-		r = damaged(dir, name, j.cut.at);
+		r = damaged(dir, LOG_NAME(j.cut.log), j.cut.at);
 	else
 		log_warn("store", "%s/%s: power was lost while this log was written: truncating it "
-				  "at byte %" PRIu64, dir, name, j.cut.at);
+				  "at byte %" PRIu64, dir, LOG_NAME(j.cut.log), j.cut.at);
 	return r < 0 ? r : cut_logs(j.cut, dir, logs);
 }
 
@@ -333,23 +334,20 @@ static int mend_logs(const char *dir, struct judge j, const struct logs *logs)
  */
 static int check_first_log(const char *dir, uint64_t first, const struct logs *logs)
 {
-	char name[32];
-
 	if (!first || logs->has_older || (logs->nr && logs->numbers[0] == first))
 		return 0;
-	snprintf(name, sizeof(name), "%06" PRIu64 ".log", first);
-	return missing(dir, name);
+	return missing(dir, LOG_NAME(first));
 }
 
 /* Log SYNCED.log was durable up to SYNCED.at. The manifest says when it may be gone. */
 static int check_synced_length(const char *dir, uint64_t first, struct ldb_place synced)
 {
-	char name[32], path[PATH_MAX];
+	const char *name = LOG_NAME(synced.log);
+	char path[PATH_MAX];
 	struct stat st;
 
 	if (!synced.log || synced.log < first)
 		return 0;
-	snprintf(name, sizeof(name), "%06" PRIu64 ".log", synced.log);
 	snprintf(path, sizeof(path), "%s/%s", dir, name);
 	if (stat(path, &st) < 0)
 		return errno == ENOENT ? missing(dir, name) : -errno;
@@ -436,11 +434,11 @@ static int void_in_log(const char *dir, uint64_t number)
 	_cleanup_free_ char *buf = NULL;
 	_cleanup_close_ int fd = -1;
 	struct ldb_reader reader;
-	char name[32], path[PATH_MAX];
+	const char *name = LOG_NAME(number);
+	char path[PATH_MAX];
 	size_t len, at;
 	int r;
 
-	snprintf(name, sizeof(name), "%06" PRIu64 ".log", number);
 	snprintf(path, sizeof(path), "%s/%s", dir, name);
 	r = file_load(dir, name, FILE_BYTES_MAX, &buf, &len);
 	if (r < 0)

@@ -17,6 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/clock.h"
 #include "common/escape.h"
 #include "common/proc.h"
 #include "common/unix.h"
@@ -94,10 +95,7 @@ static int wait_for(pid_t pid, pid_t *stuck)
 
 static time_t now(void)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return ts.tv_sec;
+	return (time_t)(monotonic_ms() / 1000);
 }
 
 int main(int argc, char **argv)

@@ -4,12 +4,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/capability.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "common/array.h"
+#include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/file.h"
@@ -85,13 +85,6 @@ int procdir_readlink(int proc_fd, const char *path, struct wire_writer *out)
 	return text_put(out, target, (size_t)n);
 }
 
-static int by_number(const void *a, const void *b)
-{
-	const uint32_t *x = a, *y = b;
-
-	return *x < *y ? -1 : *x > *y;
-}
-
 int procdir_numbers(int proc_fd, const char *path, uint32_t **ret_numbers, size_t *ret_nr)
 {
 	_cleanup_dir_ DIR *dir = dir_from_fd(openat(proc_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
@@ -112,8 +105,7 @@ int procdir_numbers(int proc_fd, const char *path, uint32_t **ret_numbers, size_
 	}
 	if (r < 0)
 		return r;
-	if (nr)
-		qsort(numbers, nr, sizeof(*numbers), by_number);
+	BY_ID_SORT(numbers, nr);
 	*ret_numbers = TAKE_PTR(numbers);
 	*ret_nr = nr;
 	return 0;

@@ -21,6 +21,7 @@
 #include "cluster/raft/raft_store.h"
 #include "common/cleanup.h"
 #include "common/file.h"
+#include "common/file_tree.h"
 #include "wire/tls/tls.h"
 
 /* At a higher level the format of `node` is the level. An old cfsd starts without a usable `config`, but not without `node`. */
@@ -32,13 +33,6 @@ const char *state_dir_choose(const char *given)
 	const char *env = getenv(STATE_DIR_ENV);
 
 	return given ? given : env && *env ? env : STATE_DIR_DEFAULT;
-}
-
-static char *path_of(const char *dir, const char *name)
-{
-	char *p;
-
-	return asprintf(&p, "%s/%s", dir, name) < 0 ? NULL : p;
 }
 
 /* ---- node ---- */
@@ -251,7 +245,7 @@ int config_file_store(const char *state_dir, const struct config *c)
 /* A descriptor that holds the lock, or -errno. A holder that is stopped must not hang the others. */
 static int lock_learned(const char *state_dir)
 {
-	_cleanup_free_ char *path = path_of(state_dir, "config.lock");
+	_cleanup_free_ char *path = file_join(state_dir, "config.lock");
 	_cleanup_close_ int fd = path ? open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600) : -1;
 
 	if (fd < 0)
@@ -311,7 +305,7 @@ static int put_node(struct config *c, const struct node_voter *v, bool votes)
 /* Of this node's certificate; zeros when there is none that can be read. */
 static void own_key(const char *state_dir, uint8_t ret_key[32])
 {
-	_cleanup_free_ char *tls = path_of(state_dir, "tls");
+	_cleanup_free_ char *tls = file_join(state_dir, "tls");
 
 	if (!tls || tls_node_key(tls, ret_key) < 0)
 		memset(ret_key, 0, 32);
@@ -358,7 +352,7 @@ int config_recall(const char *state_dir, const struct node_identity *id, const s
 int state_dir_is_free(const char *state_dir)
 {
 	struct node_identity id;
-	_cleanup_free_ char *cluster = path_of(state_dir, "cluster");
+	_cleanup_free_ char *cluster = file_join(state_dir, "cluster");
 	int r = node_identity_load(state_dir, &id);
 
 	if (!cluster)
@@ -442,7 +436,7 @@ int state_dir_make(const char *state_dir)
 
 int state_dir_init(const char *state_dir, struct node_identity *id)
 {
-	_cleanup_free_ char *tls = path_of(state_dir, "tls"), *cluster = path_of(state_dir, "cluster");
+	_cleanup_free_ char *tls = file_join(state_dir, "tls"), *cluster = file_join(state_dir, "cluster");
 	_cleanup_config_ struct config *c = NULL;
 	int r = state_dir_is_free(state_dir);
 

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -104,22 +105,25 @@ int job_identify(struct job *job)
 	return 0;
 }
 
+static int path_of(const char *state_dir, const char *sub, const char *id, char ret_path[PATH_MAX])
+{
+	int n;
+
+	if (!job_id_is_valid(id))
+		return -EINVAL;
+	n = snprintf(ret_path, PATH_MAX, "%s/%s/%s.json", state_dir, sub, id);
+	return n < 0 || n >= PATH_MAX ? -ENAMETOOLONG : 0;
+}
+
 /* ---- writing ---- */
 
-static int make_dirs(const char *state_dir, const char *sub, char *ret_dir, size_t size)
+static int make_dir(const char *state_dir, const char *sub, char *ret_dir, size_t size)
 {
-	int n = snprintf(ret_dir, size, "%s/migrate", state_dir);
+	int n = snprintf(ret_dir, size, "%s/%s", state_dir, sub);
 
 	if (n < 0 || (size_t)n >= size)
 		return -ENAMETOOLONG;
-	if (mkdir(ret_dir, 0755) < 0 && errno != EEXIST)
-		return -errno;
-	n = snprintf(ret_dir, size, "%s/%s", state_dir, sub);
-	if (n < 0 || (size_t)n >= size)
-		return -ENAMETOOLONG;
-	if (mkdir(ret_dir, 0755) < 0 && errno != EEXIST)
-		return -errno;
-	return 0;
+	return mkdir(ret_dir, 0755) < 0 && errno != EEXIST ? -errno : 0;
 }
 
 static int file_write(const char *state_dir, const char *sub, const char *id, json_t *object)
@@ -132,7 +136,9 @@ static int file_write(const char *state_dir, const char *sub, const char *id, js
 		return -EINVAL;
 	if (!object)
 		return -ENOMEM;
-	r = make_dirs(state_dir, sub, dir, sizeof(dir));
+	r = make_dir(state_dir, "migrate", dir, sizeof(dir));
+	if (!r)
+		r = make_dir(state_dir, sub, dir, sizeof(dir));
 	if (r < 0)
 		return r;
 	snprintf(name, sizeof(name), "%s.json", id);
@@ -142,14 +148,11 @@ static int file_write(const char *state_dir, const char *sub, const char *id, js
 
 static int file_remove(const char *state_dir, const char *sub, const char *id)
 {
-	char path[4096];
-	int n;
+	char path[PATH_MAX];
+	int r = path_of(state_dir, sub, id, path);
 
-	if (!job_id_is_valid(id))
-		return -EINVAL;
-	n = snprintf(path, sizeof(path), "%s/%s/%s.json", state_dir, sub, id);
-	if (n < 0 || (size_t)n >= sizeof(path))
-		return -ENAMETOOLONG;
+	if (r < 0)
+		return r;
 	return unlink(path) < 0 && errno != ENOENT ? -errno : 0;
 }
 
@@ -225,16 +228,13 @@ static int get_id(const json_t *object, char ret_id[JOB_ID_MAX])
 
 static int file_read(const char *state_dir, const char *sub, const char *id, json_t **ret_object)
 {
-	char path[4096];
+	char path[PATH_MAX];
 	json_error_t error;
 	json_t *object;
-	int n;
+	int r = path_of(state_dir, sub, id, path);
 
-	if (!job_id_is_valid(id))
-		return -EINVAL;
-	n = snprintf(path, sizeof(path), "%s/%s/%s.json", state_dir, sub, id);
-	if (n < 0 || (size_t)n >= sizeof(path))
-		return -ENAMETOOLONG;
+	if (r < 0)
+		return r;
 	object = json_load_file(path, JSON_REJECT_DUPLICATES, &error);
 	if (!object)
 		return access(path, F_OK) < 0 ? -errno : -EBADMSG;
@@ -500,14 +500,6 @@ const struct job *jobs_by_pidns(const struct jobs *jobs, uint64_t pidns)
 	const struct job_entry *e = HASH_LOOKUP(jobs->by_pidns, job.pidns, pidns);
 
 	return e ? &e->job : NULL;
-}
-
-const struct job *jobs_by_id(const struct jobs *jobs, const char *id)
-{
-	for (struct job_entry *e = jobs->by_pidns; e; e = e->hh.next)
-		if (!strcmp(e->job.id, id))
-			return &e->job;
-	return NULL;
 }
 
 const struct job_times *jobs_times(const struct jobs *jobs)

@@ -93,7 +93,6 @@ int jobs_refresh(struct jobs *jobs);
 size_t jobs_count(const struct jobs *jobs);
 /* The job that has this pid namespace, NULL when none has. */
 const struct job *jobs_by_pidns(const struct jobs *jobs, uint64_t pidns);
-const struct job *jobs_by_id(const struct jobs *jobs, const char *id);
 /* The times of all jobs that run here, sorted. */
 const struct job_times *jobs_times(const struct jobs *jobs);
 /* The node a process of this cluster pid left to, 0 when it did not leave from here. */

@@ -1,18 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What all files of the cluster thread use: its clock and the reference count of its state. */
 #include <stdlib.h>
-#include <time.h>
 #include <utlist.h>
 
 #include "cluster/member/internal.h"
+#include "common/boot.h"
 
 uint64_t cluster_now_ms(void)
 {
-	struct timespec ts;
-
 	/* Goes on while the machine sleeps: a lease must not survive that. */
-	clock_gettime(CLOCK_BOOTTIME, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+	return boot_time_ms();
 }
 
 struct cluster *cluster_ref(struct cluster *cl)

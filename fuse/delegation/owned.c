@@ -58,9 +58,7 @@ struct owned {
 
 static int compare(const struct owned_key *k, const void *key, size_t klen)
 {
-	int r = memcmp(k->bytes, key, MIN(k->klen, klen));
-
-	return r ? r : (k->klen > klen) - (k->klen < klen);
+	return meta_key_compare(k->bytes, k->klen, key, klen);
 }
 
 static bool is_name(const void *key)

@@ -66,9 +66,8 @@ struct records {
 static int by_key(const void *a_, const void *b_)
 {
 	const struct batch_item *a = a_, *b = b_;
-	int r = memcmp(a->key, b->key, MIN(a->klen, b->klen));
 
-	return r ? r : (a->klen > b->klen) - (a->klen < b->klen);
+	return meta_key_compare(a->key, a->klen, b->key, b->klen);
 }
 
 static int by_key_and_age(const void *a_, const void *b_)

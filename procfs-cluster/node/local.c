@@ -184,6 +184,18 @@ uint32_t local_find(struct local *l, const struct pidmap *map, uint32_t cpid)
 	return pid && faccessat(l->proc_fd, path, F_OK, 0) == 0 ? pid : 0;
 }
 
+int local_find_now(struct local *l, uint32_t cpid, uint32_t *ret_pid)
+{
+	struct pidmap map;
+	int r = local_map(l, &map);
+
+	if (r < 0)
+		return r;
+	*ret_pid = local_find(l, &map, cpid);
+	pidmap_release(&map);
+	return 0;
+}
+
 /* ---- scans ---- */
 
 /* A file of the kernel onto OUT, its pids rewritten. PATH is below /proc. */
@@ -319,14 +331,11 @@ int local_node(struct local *l, uint32_t node_files, struct wire_writer *out)
 int local_where(struct local *l, uint32_t cpid, struct local_place *ret_place)
 {
 	struct scan_proc who;
-	struct pidmap map;
 	uint32_t pid, node;
-	int r = local_map(l, &map);
+	int r = local_find_now(l, cpid, &pid);
 
 	if (r < 0)
 		return r;
-	pid = local_find(l, &map, cpid);
-	pidmap_release(&map);
 	/* A job that comes back is restored before that is decided; until then it counts as where it was. */
 	node = jobs_away_node(l->jobs, cpid);
 	if (node && node != l->node) {
@@ -400,14 +409,11 @@ int local_resolve(struct local *l, uint32_t pid, uint32_t caller, uint32_t *ret_
 
 int local_may_signal(struct local *l, uint32_t cpid, uint32_t uid, uint32_t *ret_pid)
 {
-	struct pidmap map;
 	uint32_t pid;
-	int r = local_map(l, &map);
+	int r = local_find_now(l, cpid, &pid);
 
 	if (r < 0)
 		return r;
-	pid = local_find(l, &map, cpid);
-	pidmap_release(&map);
 	r = pid ? process_may_signal(l->proc_dir, (pid_t)pid, uid) : -ESRCH;
 	if (r < 0)
 		return r;

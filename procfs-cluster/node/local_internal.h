@@ -34,6 +34,8 @@ int local_raw_bulk(struct local *l, const char *path);
 int local_map(struct local *l, struct pidmap *ret_map);
 /* The pid of a process that is here; 0 when it is not. */
 uint32_t local_find(struct local *l, const struct pidmap *map, uint32_t cpid);
+/* The same for a caller without a map. 0 or -errno. */
+int local_find_now(struct local *l, uint32_t cpid, uint32_t *ret_pid);
 /* What the node's /proc hides; to be asked once for each request. */
 enum proc_hide local_hides(struct local *l);
 /* Fills the four ids of RET; its files are root's when its user may not look into it. -ESRCH. Uses l->raw. */

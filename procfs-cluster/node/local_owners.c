@@ -105,14 +105,11 @@ int local_check_reader(struct local *l, uint32_t pid, const struct local_request
 
 int local_find_for(struct local *l, const struct local_request *rq, unsigned flags, uint32_t *ret_pid)
 {
-	struct pidmap map;
 	uint32_t pid;
-	int r = local_map(l, &map);
+	int r = local_find_now(l, rq->cpid, &pid);
 
 	if (r < 0)
 		return r;
-	pid = local_find(l, &map, rq->cpid);
-	pidmap_release(&map);
 	r = pid ? local_check_reader(l, pid, rq, flags) : -ESRCH;
 	if (!r)
 		*ret_pid = pid;

@@ -5,6 +5,7 @@
 
 #include "cluster/local/process.h"
 #include "common/array.h"
+#include "common/by_id.h"
 
 void pidmap_init(struct pidmap *m, unsigned pid_bits, uint32_t node)
 {
@@ -22,24 +23,14 @@ int pidmap_add(struct pidmap *m, const struct pidmap_guest *g)
 	return ARRAY_ADD(m->guests, m->nr, *g);
 }
 
-static int by_pid(const void *a, const void *b)
-{
-	const struct pidmap_guest *x = a, *y = b;
-
-	return x->pid < y->pid ? -1 : x->pid > y->pid;
-}
-
 void pidmap_sort(struct pidmap *m)
 {
-	if (m->nr)
-		qsort(m->guests, m->nr, sizeof(*m->guests), by_pid);
+	BY_ID_SORT(m->guests, m->nr);
 }
 
 const struct pidmap_guest *pidmap_guest(const struct pidmap *m, uint32_t pid)
 {
-	const struct pidmap_guest key = { .pid = pid };
-
-	return m->nr ? bsearch(&key, m->guests, m->nr, sizeof(key), by_pid) : NULL;
+	return BY_ID_FIND(m->guests, m->nr, pid);
 }
 
 uint32_t pidmap_cpid(void *ctx, uint32_t pid)

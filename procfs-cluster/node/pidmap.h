@@ -13,7 +13,7 @@
 struct jobs;
 
 struct pidmap_guest {
-	uint32_t pid, cpid, nspid;
+	uint32_t pid, cpid, nspid; /* pid first: it is the id of by_id.h */
 	uint64_t pidns;
 	bool is_parent; /* he has the number of one who is elsewhere (job_is_parent()), and is not himself that one */
 };

@@ -133,8 +133,8 @@ Test(jobs, reader_sees_every_change)
 	cr_assert_eq(jobs_refresh(jobs), 0);
 	cr_assert(jobs_by_pidns(jobs, job.pidns));
 	cr_assert_eq(jobs_count(jobs), 1u);
-	cr_assert_eq(jobs_by_id(jobs, "1-77")->moves, 3u);
-	cr_assert_null(jobs_by_id(jobs, "1-78"));
+	cr_assert_eq(jobs_by_pidns(jobs, job.pidns)->moves, 3u);
+	cr_assert_str_eq(jobs_by_pidns(jobs, job.pidns)->id, "1-77");
 	cr_assert_eq(jobs_away_node(jobs, cpids[1]), 3u);
 	jobs_each_away(jobs, add_cpid, &sum);
 	cr_assert_eq(sum, cpids[0] + cpids[1]);
@@ -145,7 +145,7 @@ Test(jobs, reader_sees_every_change)
 	cr_assert_eq(job_write(dir, &job), 0);
 	cr_assert_eq(away_write(dir, &away), 0);
 	cr_assert_eq(jobs_refresh(jobs), 0);
-	cr_assert_eq(jobs_by_id(jobs, "1-77")->moves, 4u);
+	cr_assert_eq(jobs_by_pidns(jobs, job.pidns)->moves, 4u);
 	cr_assert_eq(jobs_away_node(jobs, cpids[0]), 2u);
 
 	/* and when the first look was long ago */
@@ -196,7 +196,7 @@ Test(jobs, bad_files_are_refused_and_left_out)
 		cr_expect_eq(job_read(dir, "x", &job), -EBADMSG, "%s", bad[i]);
 		cr_expect_eq(away_read(dir, "y", &away), -EBADMSG, "%s", bad[i]);
 		cr_expect_eq(jobs_refresh(jobs), 0);
-		cr_expect(jobs_by_id(jobs, "1-77"));
+		cr_expect_str_eq(jobs_by_pidns(jobs, job.pidns)->id, "1-77");
 	}
 	jobs_free(jobs);
 }

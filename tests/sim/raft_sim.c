@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/array.h"
 #include "common/bytes.h"
 #include "tests/sim/net.h"
 #include "tests/sim/raft_disk.h"
@@ -172,12 +173,8 @@ static void send_or_wait(struct server *s, struct raft_action *a)
 		send_now(s, a);
 		return;
 	}
-	if (o->nr == o->cap) {
-		o->cap = o->cap ? 2 * o->cap : 16;
-		o->v = realloc(o->v, o->cap * sizeof(*o->v));
-		assert(o->v);
-	}
-	o->v[o->nr++] = *a;
+	if (ARRAY_ADD(o->v, o->nr, *a))
+		abort();
 	a->data = NULL;
 }
 

@@ -19,52 +19,6 @@
 /* How old an answer to "where is it?" may be: a wrong one costs one more question. */
 #define LOCATE_AGE_MS 1000u
 
-void show_init(struct show *s, struct procfs *fs, fuse_req_t req, show_done done, void *ctx)
-{
-	const struct fuse_ctx *who = fuse_req_ctx(req);
-
-	s->fs = fs;
-	s->uid = who->uid;
-	s->gid = who->gid;
-	s->caller = (uint32_t)who->pid;
-	s->done = done;
-	s->ctx = ctx;
-	wire_writer_init(&s->out);
-}
-
-void show_start(struct show *s)
-{
-	s->entry = tree_entry(s->node.id);
-	s->id = (struct ident){ 0 };
-	s->located_again = false;
-	wire_writer_init(&s->out);
-	if (s->entry->show)
-		s->entry->show(s);
-	else
-		show_end(s, 0);
-}
-
-void show_release(struct show *s)
-{
-	wire_writer_release(&s->out);
-}
-
-void show_end(struct show *s, int status)
-{
-	s->done(s->ctx, status ? status : s->out.err);
-}
-
-const char *show_node_name(const struct procfs *fs, uint32_t node, char buf[16])
-{
-	const struct config *c = fs->host->config(fs->host->ctx);
-	const struct config_node *n = c ? config_node_by_id(c, node) : NULL;
-
-	if (n)
-		return n->name;
-	snprintf(buf, 16, "%u", node);
-	return buf;
-}
-
 /* ---- stat is shown as the reader may see it ---- */
 
 /* Boot times and the numbers of processors seldom change. */

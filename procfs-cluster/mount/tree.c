@@ -142,3 +142,15 @@ void tree_path(enum tree_id id, char *buf, size_t size)
 	else
 		snprintf(buf, size, "%s/%s/%s", entries[parent->parent].name, parent->name, e->name);
 }
+
+void show_start(struct show *s)
+{
+	s->entry = tree_entry(s->node.id);
+	s->id = (struct ident){ 0 };
+	s->located_again = false;
+	wire_writer_init(&s->out);
+	if (s->entry->show)
+		s->entry->show(s);
+	else
+		show_end(s, 0);
+}

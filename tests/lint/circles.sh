@@ -16,7 +16,7 @@ cluster/member/config_io cluster/member/heartbeat cluster/member/propose cluster
 cluster/raft/raft_core cluster/raft/raft_exited cluster/raft/raft_member cluster/raft/raft_restored
 migrate/move/source migrate/move/source_files migrate/move/source_io migrate/move/source_save migrate/move/source_save_copies migrate/move/source_send migrate/move/source_stub
 migrate/move/target migrate/move/target_files
-procfs-cluster/mount/events_file procfs-cluster/mount/failures procfs-cluster/mount/mirror procfs-cluster/mount/show_balance procfs-cluster/mount/show_combined procfs-cluster/mount/show_error procfs-cluster/mount/show_mirror procfs-cluster/mount/show_node procfs-cluster/mount/show_proc procfs-cluster/mount/show_quota procfs-cluster/mount/show_service procfs-cluster/mount/show_summary procfs-cluster/mount/tree
+procfs-cluster/mount/events_file procfs-cluster/mount/failures procfs-cluster/mount/mirror procfs-cluster/mount/show_error procfs-cluster/mount/show_mirror procfs-cluster/mount/show_node procfs-cluster/mount/tree
 procfs-cluster/node/local procfs-cluster/node/local_file procfs-cluster/node/local_owners
 wire/rpc/rpc wire/rpc/rpc_ahead wire/rpc/rpc_branch wire/rpc/rpc_conn wire/rpc/rpc_level wire/rpc/rpc_rdma wire/rpc/rpc_traffic
 wire/tcp/tcp wire/tcp/tcp_listen wire/tcp/tcp_local wire/tcp/tcp_offload wire/tcp/tcp_rdma wire/tcp/tcp_relay wire/tcp/tcp_stream

@@ -10,14 +10,9 @@ struct share {
 	UT_hash_handle hh;
 };
 
-static struct share *find(const struct shares *s, uint32_t uid)
-{
-	return HASH_LOOKUP(s->users, uid, uid);
-}
-
 bool share_may_take(const struct shares *s, uint32_t uid, uint32_t nr)
 {
-	const struct share *u = find(s, uid);
+	const struct share *u = HASH_LOOKUP(s->users, uid, uid);
 	uint32_t left = s->max > s->nr ? s->max - s->nr : 0;
 
 	if (s->whole && !share_may_take(s->whole, uid, nr))
@@ -41,7 +36,7 @@ void share_take(struct shares *s, uint32_t uid, uint32_t nr)
 
 void share_give_back(struct shares *s, uint32_t uid, uint32_t nr)
 {
-	struct share *u = find(s, uid);
+	struct share *u = HASH_LOOKUP(s->users, uid, uid);
 
 	if (s->whole)
 		share_give_back(s->whole, uid, nr);

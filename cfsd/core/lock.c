@@ -110,11 +110,6 @@ static struct file *file_find(const struct locks *t, uint64_t ino)
 	return HASH_LOOKUP(t->files, ino, ino);
 }
 
-static struct file *file_get(struct locks *t, uint64_t ino)
-{
-	return HASH_LOOKUP_OR_ADD(t->files, ino, ino);
-}
-
 static void file_put(struct locks *t, struct file *f)
 {
 	bool is_contended = f->pending || f->parked || (f->claims && filelocks_is_waited_for(t->held, f->ino));
@@ -372,7 +367,7 @@ static void go(struct locks *t, struct file *f, uint64_t now_ms)
 
 void lock_ask(struct locks *t, const struct lock_request *rq, uint64_t now_ms)
 {
-	struct file *f = file_get(t, rq->lock.ino);
+	struct file *f = HASH_LOOKUP_OR_ADD(t->files, ino, rq->lock.ino);
 	struct pending *p = f ? malloc(sizeof(*p)) : NULL;
 
 	if (!p) {
@@ -502,7 +497,7 @@ static void set_here(struct locks *t, uint64_t session)
 
 int lock_restore(struct locks *t, uint64_t session, uint64_t ino, uint64_t now_ms)
 {
-	struct file *f = file_get(t, ino);
+	struct file *f = HASH_LOOKUP_OR_ADD(t->files, ino, ino);
 
 	if (!f || !claim_add(t, f, session, AWAITED)) {
 		if (f)

@@ -26,11 +26,6 @@ struct move {
 	} *asked; /* by session; the first has the earliest deadline */
 };
 
-static struct asked *find_asked(const struct move *m, uint64_t session)
-{
-	return HASH_LOOKUP(m->asked, session, session);
-}
-
 static void add_asked(struct move *m, uint64_t session, uint64_t until_ms)
 {
 	struct asked *a = malloc(sizeof(*a));
@@ -43,7 +38,7 @@ static void add_asked(struct move *m, uint64_t session, uint64_t until_ms)
 
 static void answered(struct move *m, uint64_t session)
 {
-	for (struct asked *a; (a = find_asked(m, session)); free(a))
+	for (struct asked *a; (a = HASH_LOOKUP(m->asked, session, session)); free(a))
 		HASH_DEL(m->asked, a);
 }
 
@@ -128,7 +123,7 @@ static void note(struct move *m, const struct move_event *ev)
 	case MOVE_EV_GONE:
 		/* Counted from here: it was fenced first, so nothing it asked later was answered. Who has answered the recall has
 		   nothing to trust. */
-		if (move_grants(m) || find_asked(m, ev->session))
+		if (move_grants(m) || HASH_LOOKUP(m->asked, session, ev->session))
 			m->fresh_until_ms = ev->now_ms + m->conf.fresh_ms;
 		answered(m, ev->session);
 		break;

@@ -180,6 +180,17 @@ static void progress(struct resync *rs)
 		 " records waiting", rs->v->name, rs->keys, rs->files, rs->bytes >> 20, rs->nr_spooled - rs->nr_applied);
 }
 
+/* WHAT: the reason for the log, if no worker can be started. */
+static void start_work(struct resync *rs, int (*fn)(struct store *s, void *ctx), void (*done)(void *ctx, int status), const char *what)
+{
+	int r = errand_work(rs->v, fn, done, rs);
+
+	if (r < 0)
+		fail(rs, what, r);
+	else
+		rs->refs++;
+}
+
 /* What is there cannot be built on. */
 static void fail_verifying(struct resync *rs, int err)
 {
@@ -342,16 +353,6 @@ static int sync_everything(struct store *s, void *ctx)
 	if (!r)
 		r = store_sync(s, 0);
 	return r < 0 ? r : verify_keys(&((struct resync *)ctx)->verify, store_meta(s));
-}
-
-static void finish_copy(struct resync *rs)
-{
-	int r = errand_work(rs->v, sync_everything, durable, rs);
-
-	if (r < 0)
-		fail(rs, "the copy cannot be made durable", r);
-	else
-		rs->refs++;
 }
 
 /* ---- data ---- */
@@ -575,7 +576,7 @@ static void apply_page(struct resync *rs)
 	if (r < 0)
 		fail(rs, "metadata cannot be stored", r);
 	else if (rs->eof)
-		finish_copy(rs);
+		start_work(rs, sync_everything, durable, "the copy cannot be made durable");
 	else
 		next_page(rs);
 }
@@ -600,17 +601,10 @@ static void verified(void *ctx, int status)
 
 static void verify_page(struct resync *rs)
 {
-	int r;
-
-	if (!verify_has_data(&rs->verify)) {
-		apply_page(rs);
-		return;
-	}
-	r = errand_work(rs->v, verify_some, verified, rs);
-	if (r < 0)
-		fail(rs, "the copy cannot be read back", r);
+	if (verify_has_data(&rs->verify))
+		start_work(rs, verify_some, verified, "the copy cannot be read back");
 	else
-		rs->refs++;
+		apply_page(rs);
 }
 
 static void next_fetches(struct resync *rs)
@@ -835,17 +829,11 @@ static void removed(void *ctx, int status)
 static void remove_stale(struct resync *rs)
 {
 	bool checks = rs->next_kept < rs->nr_kept;
-	int r;
 
-	if (!checks && rs->next_stale == rs->nr_stale) {
+	if (!checks && rs->next_stale == rs->nr_stale)
 		next_fetches(rs);
-		return;
-	}
-	r = errand_work(rs->v, checks ? check_some : remove_some, removed, rs);
-	if (r < 0)
-		fail(rs, "old data cannot be checked or removed", r);
 	else
-		rs->refs++;
+		start_work(rs, checks ? check_some : remove_some, removed, "old data cannot be checked or removed");
 }
 
 static void keys_done(void *ctx, int status, const void *msg)

@@ -38,11 +38,6 @@ static void drop(struct trims *t, struct trimmed *f)
 	free(f);
 }
 
-static struct trimmed *get(struct trims *t, uint64_t ino)
-{
-	return HASH_LOOKUP_OR_ADD(t->files, ino, ino);
-}
-
 static void drop_all(struct trims *t)
 {
 	struct trimmed *f, *next;
@@ -96,7 +91,7 @@ static int save(struct trims *t, struct trimmed *f, struct batch *b)
 
 static int load(struct trims *t, uint64_t ino, const uint8_t *val, size_t vlen)
 {
-	struct trimmed *f = vlen % RANGE_LEN ? NULL : get(t, ino);
+	struct trimmed *f = vlen % RANGE_LEN ? NULL : HASH_LOOKUP_OR_ADD(t->files, ino, ino);
 
 	if (!f)
 		return vlen % RANGE_LEN ? -EBADMSG : -ENOMEM;
@@ -178,7 +173,7 @@ static int change(struct trimmed *f, uint64_t off, uint64_t end, bool cut)
 
 int trims_cut(struct trims *t, uint64_t ino, uint64_t off, uint64_t end, struct batch *b)
 {
-	struct trimmed *f = get(t, ino);
+	struct trimmed *f = HASH_LOOKUP_OR_ADD(t->files, ino, ino);
 	int r = f ? change(f, off, end, true) : -ENOMEM;
 
 	return r < 0 ? r : save(t, f, b);

@@ -337,13 +337,6 @@ void heartbeat_lead(struct cluster *cl, bool leads)
 	pace_tick_now(cl);
 }
 
-static void ignore(void *ctx, int status, uint32_t result)
-{
-	(void)ctx;
-	(void)status;
-	(void)result;
-}
-
 static void describe_state(struct cluster *cl, const struct cmd_node_set_state *st)
 {
 	const struct config_node *n = config_node_by_id(cl->applied, st->node);
@@ -421,7 +414,7 @@ static void lead_tick(struct cluster *cl, uint64_t now)
 	lease_leader_step(&cl->lease_leader, &ev, cl->applied, &out);
 	for (size_t i = 0; i < out.nr_proposals; i++) {
 		describe(cl, &out.proposals[i]);
-		propose_as_leader(cl, out.proposals[i].buf, out.proposals[i].len, ignore, NULL);
+		propose_as_leader(cl, out.proposals[i].buf, out.proposals[i].len, propose_ignore, NULL);
 	}
 	if (cl->lease_leader.leading) {
 		cl->vote_goes = out.nr_voters == 1 && out.voters[0] != cl->id.id;

@@ -290,6 +290,8 @@ void propose(struct cluster *cl, const void *cmd, size_t len, propose_done done,
 /* Only into the log of this term: a later leader may have granted leases that CMD knows nothing of. */
 void propose_as_leader(struct cluster *cl, const void *cmd, size_t len, propose_done done, void *ctx);
 void propose_cmd(struct cluster *cl, enum config_cmd type, const void *cmd, propose_done done, void *ctx);
+/* A DONE for proposals whose result nobody needs. */
+void propose_ignore(void *ctx, int status, uint32_t result);
 /* Only what an administrator may command; else -EPERM. */
 void propose_order(struct cluster *cl, const struct wire_blob *command, propose_done done, void *ctx);
 /* Entry INDEX, TERM was applied with RESULT. */

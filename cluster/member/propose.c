@@ -380,3 +380,8 @@ void propose_serve(struct cluster *cl)
 	rpc_handle(cl->rpc, MSG_order, serve_order, cl);
 	rpc_handle(cl->rpc, MSG_propose, serve_propose, cl);
 }
+
+void propose_ignore(void *ctx, int status, uint32_t result)
+{
+	(void)ctx, (void)status, (void)result;
+}

@@ -92,12 +92,6 @@ static void serve_list(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	wire_writer_release(&reports);
 }
 
-/* A command that had no effect is proposed again. */
-static void ignore(void *ctx, int status, uint32_t result)
-{
-	(void)ctx, (void)status, (void)result;
-}
-
 static void log_choice(const struct config *c, const struct cmd_vip_direct *cmd)
 {
 	const struct config_vip *vip = config_vip_by_id(c, cmd->vip);
@@ -110,6 +104,7 @@ static void log_choice(const struct config *c, const struct cmd_vip_direct *cmd)
 			 IP_TEXT(&vip->ip));
 }
 
+/* A command that had no effect is proposed again. */
 void services_tick(struct cluster *cl)
 {
 	struct cmd_vip_direct commands[CONFIG_VIPS_MAX];
@@ -122,7 +117,7 @@ void services_tick(struct cluster *cl)
 	nr = director_leader_tick(&cl->directors, &view, commands);
 	for (size_t i = 0; i < nr; i++) {
 		log_choice(cl->applied, &commands[i]);
-		propose_cmd(cl, CMD_vip_direct, &commands[i], ignore, NULL);
+		propose_cmd(cl, CMD_vip_direct, &commands[i], propose_ignore, NULL);
 	}
 }
 

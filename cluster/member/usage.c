@@ -77,13 +77,6 @@ static void serve_get(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 }
 
 /* A move that was not recorded is proposed again when its filesystem has rested. */
-static void ignore(void *ctx, int status, uint32_t result)
-{
-	(void)ctx;
-	(void)status;
-	(void)result;
-}
-
 static void make_move(struct cluster *cl, const struct balance_move *m)
 {
 	const struct config_fs *fs = config_fs_by_id(cl->applied, m->fs);
@@ -91,9 +84,9 @@ static void make_move(struct cluster *cl, const struct balance_move *m)
 	log_info("balance", "%s: its %s moves to %s. %s", fs->name, m->why == BALANCE_DISK ? "copy" : "server",
 		 config_node_by_id(cl->applied, m->to)->name, m->reason);
 	if (m->why == BALANCE_DISK)
-		propose_cmd(cl, CMD_fs_place, &(struct cmd_fs_place){ m->fs, m->to, m->from }, ignore, NULL);
+		propose_cmd(cl, CMD_fs_place, &(struct cmd_fs_place){ m->fs, m->to, m->from }, propose_ignore, NULL);
 	else
-		propose_cmd(cl, CMD_fs_want, &(struct cmd_fs_want){ m->fs, fs->epoch, m->to }, ignore, NULL);
+		propose_cmd(cl, CMD_fs_want, &(struct cmd_fs_want){ m->fs, fs->epoch, m->to }, propose_ignore, NULL);
 }
 
 static void balance(struct cluster *cl, uint64_t now)

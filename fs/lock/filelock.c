@@ -78,11 +78,6 @@ static struct file *file_find(const struct filelocks *t, uint64_t ino)
 	return HASH_LOOKUP(t->files, ino, ino);
 }
 
-static struct file *file_get(struct filelocks *t, uint64_t ino)
-{
-	return HASH_LOOKUP_OR_ADD(t->files, ino, ino);
-}
-
 static void file_put(struct filelocks *t, struct file *f)
 {
 	if (f->parts || f->nr_waiters)
@@ -200,7 +195,7 @@ int filelocks_keep(struct filelocks *t, const struct filelock_memory *mem)
 			add_spare(t, e);
 			continue;
 		}
-		f = file_get(t, e->l.ino);
+		f = HASH_LOOKUP_OR_ADD(t->files, ino, e->l.ino);
 		p = f ? part_get(f, e->l.session) : NULL;
 		if (!p) {
 			if (f)
@@ -322,7 +317,7 @@ static void set(struct filelocks *t, struct file *f, struct part *p, const struc
 
 static int set_if(struct filelocks *t, const struct wire_filelock *l, uint32_t uid, bool ask)
 {
-	struct file *f = reserve(t) ? NULL : file_get(t, l->ino);
+	struct file *f = reserve(t) ? NULL : HASH_LOOKUP_OR_ADD(t->files, ino, l->ino);
 	struct part *p = NULL;
 	int r = -ENOLCK;
 

@@ -21,15 +21,10 @@ struct counting_place {
 
 /* ---- where files are ---- */
 
-static struct counting_place *place_of(const struct counting *c, uint64_t ino)
-{
-	return HASH_LOOKUP(c->places, ino, ino);
-}
-
 /* A rename cannot take a file into another tree, so the directory need not be kept up to date. */
 void counting_note_place(struct counting *c, const struct fs_view *view, uint64_t ino, uint64_t dir)
 {
-	struct counting_place *p = place_of(c, ino);
+	struct counting_place *p = HASH_LOOKUP(c->places, ino, ino);
 	struct inode in;
 
 	/* Of several names this one may go, and leave another that is in a tree. */
@@ -281,7 +276,9 @@ static int check_unplaced(const struct op_env *env, const struct inode *in,
 static int check_saved(const struct op_env *env, const struct inode *in,
 		       const int64_t more[QUOTA_AMOUNTS])
 {
-	const struct counting_place *p = in->nlink == 1 ? place_of(env->counting, in->ino) : NULL;
+	const struct counting_place *p = in->nlink == 1 ?
+						 HASH_LOOKUP(env->counting->places, ino, in->ino) :
+						 NULL;
 	uint32_t id = in->project;
 	int r = 0;
 

@@ -258,7 +258,6 @@ int tls_identity_joining(const uint8_t ca_sha256[32], struct tls_identity **ret_
 
 	if (r < 0)
 		return r;
-	id->joining = true;
 	memcpy(id->ca_sha256, ca_sha256, TLS_FINGERPRINT_LEN);
 	SSL_CTX_set_cert_verify_callback(id->ctx, verify_joining, id);
 	*ret_id = id;

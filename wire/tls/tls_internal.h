@@ -14,7 +14,6 @@ enum { TLS_FINGERPRINT_LEN = 32, TLS_PEM_MAX = 65536 };
 struct tls_identity {
 	SSL_CTX *ctx;
 	BIO_METHOD *bio; /* between a stream's buffers and OpenSSL (tls_stream.c) */
-	bool joining;
 	uint8_t ca_sha256[TLS_FINGERPRINT_LEN]; /* when joining */
 };
 

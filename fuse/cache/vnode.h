@@ -83,6 +83,7 @@ struct vnode {
 	uint8_t nr_asked_now;  /* So many of them have ended; only differences count. */
 	uint32_t nr_asks;      /* So many inval_ask() are. */
 	uint32_t nr_upsets;    /* replies to changes and short READs: the kernel ignores attributes asked for before */
+	uint32_t nr_failed_asks; /* the notifier's requests for its size that found no server */
 	uint64_t kernel_size;  /* of the file, as the kernel has it, or VNODE_SIZE_UNSURE */
 	uint64_t size_before_ask; /* kernel_size before the inval_ask() that has its turn */
 	uint64_t kernel_change; /* of the attributes that it was told last */

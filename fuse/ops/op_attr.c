@@ -82,7 +82,8 @@ static void answer_removed(struct request *rq, const struct wire_attr *attr)
 static void answer(struct request *rq, const struct wire_attr *attr)
 {
 	struct vnode *in = vnode_find(rq->t->vnodes, attr->ino);
-	bool tell = in && in->nr_opens && S_ISREG(attr->mode) && !rq->believed && !rq->told;
+	bool is_told = rq->told && (!in || in->nr_failed_asks == rq->failed_asks);
+	bool tell = in && in->nr_opens && S_ISREG(attr->mode) && !rq->believed && !is_told;
 
 	if (waits_for_old_names(rq, attr))
 		return;
@@ -98,6 +99,7 @@ static void answer(struct request *rq, const struct wire_attr *attr)
 			return;
 	}
 	rq->told = true;
+	rq->failed_asks = in ? in->nr_failed_asks : 0;
 	if (attr->ino == FUSE_ROOT_ID)
 		rq->t->root = *attr;
 	if (attr->ino == FUSE_ROOT_ID && rq->t->root_guessed)
@@ -142,6 +144,8 @@ static void getattr_done(struct request *rq, int status, const void *rep_)
 		reply_err(rq, waits);
 	if (waits)
 		return;
+	if (status == -EIO && rq->believed && vnode_find(rq->t->vnodes, rq->ino))
+		vnode_find(rq->t->vnodes, rq->ino)->nr_failed_asks++;
 	if (status == -EIO && rq->soft_ms && rq->ino == FUSE_ROOT_ID) {
 		fstree_note_guess(rq->t);
 		reply_attr(rq, &rq->t->root);

@@ -46,6 +46,7 @@ struct request {
 	uint64_t write_end; /* where the kernel thinks that a write(2) has ended; 0 for a write-back */
 	uint64_t soft_ms; /* how long the call may wait for a server; 0: as all of the mount */
 	uint64_t guesses_at_start, guesses_at_ask; /* GETATTR: the tree's count when it came, and when it last had the notifier ask */
+	uint32_t failed_asks; /* the vnode's count when `told` was set */
 	int failure; /* of the first of several calls that failed */
 	uint64_t nr_changes; /* a sync of everything: the tree's count when it was asked for */
 	bool is_syncfs;	     /* That is the kernel's, not `cfs sync`. */

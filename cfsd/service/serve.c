@@ -46,6 +46,15 @@ static int note_orphan(void *ctx, uint64_t ino)
 	return 0;
 }
 
+/* The last server may have let it linger for a mount that is on the way to it. */
+static int note_inherited_orphan(void *ctx, uint64_t ino)
+{
+	struct volume *v = ctx;
+
+	v->serving->unnamed_ms = volume_now_ms(v);
+	return session_linger(v->serving->sessions, ino, volume_patience_ms(v)) ? note_orphan(v->serving, ino) : 0;
+}
+
 bool serve_reap(struct volume *v)
 {
 	struct serving *s = v->serving;
@@ -58,7 +67,11 @@ bool serve_reap(struct volume *v)
 	/* Leftovers go before the next request runs, which a quota might refuse because of them. */
 	if (s->orphans_due) {
 		s->orphans_due = false;
-		op_orphans(store_view(v->store), note_orphan, s);
+		if (s->saw_orphans)
+			op_orphans(store_view(v->store), note_orphan, s);
+		else
+			op_orphans(store_view(v->store), note_inherited_orphan, v);
+		s->saw_orphans = true;
 	}
 	if (!s->nr_reap)
 		return false;

@@ -80,6 +80,7 @@ struct serving {
 	uint64_t *reap;			   /* inodes that were let go */
 	size_t nr_reap;
 	bool orphans_due;     /* leftovers of earlier servers are still to be reaped */
+	bool saw_orphans; /* those that the last server left */
 	uint64_t unnamed_ms;  /* when an inode lost its last name: who was on the way to it may hold it for a moment */
 	uint64_t round_at_ms; /* when absent clients are counted again */
 	uint64_t expect_ms;   /* after a planned move the members must be here by then */

@@ -15,6 +15,7 @@
  */
 #include <errno.h>
 #include <inttypes.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "tests/sim/oracle/history.h"
@@ -58,6 +59,24 @@ static bool may_be_left(const struct history *h, const struct state *r, const st
 	return false;
 }
 
+/* Damage in a block that was being written can pass for that write, with a warning (docs/design/checksums.md). */
+static bool may_be_uncertain(const struct history *h, const struct state *r, const struct model_inode *left, unsigned cell)
+{
+	const struct state *synced = last_synced(h, r, left->ino);
+	const struct model_inode *before = model_find(synced->model, left->ino);
+	const unsigned first = cell - cell % PAGE_CELLS;
+
+	if (left->cells[cell] != CELL_GARBAGE || !h->has_warned_of_blocks || !before)
+		return false;
+	for (size_t i = synced->index + 1; i < r->index; i++) {
+		const struct model_inode *in = model_find(h->states[i]->model, left->ino);
+
+		if (in && memcmp(in->cells + first, before->cells + first, PAGE_CELLS * sizeof(*in->cells)))
+			return true;
+	}
+	return false;
+}
+
 static void check_contents(struct history *h, const struct state *r, const struct model_inode *left)
 {
 	const struct model_inode *kept = model_find(r->parent->model, left->ino);
@@ -65,7 +84,7 @@ static void check_contents(struct history *h, const struct state *r, const struc
 	for (unsigned i = 0; i < left->size; i++)
 		if (left->cells[i] && !(left->blocks & 1u << i / PAGE_CELLS))
 			sim_fail(h->sim, "inode %" PRIu64 " was recovered with data in a hole", left->ino);
-		else if (left->cells[i] != kept->cells[i] && !may_be_left(h, r, left, i))
+		else if (left->cells[i] != kept->cells[i] && !may_be_left(h, r, left, i) && !may_be_uncertain(h, r, left, i))
 			sim_fail(h->sim, "cell %u of inode %" PRIu64 " was recovered as %u, which it has not been since it was synced", i,
 				 left->ino, left->cells[i]);
 }

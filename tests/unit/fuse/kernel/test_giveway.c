@@ -5,7 +5,7 @@
 
 #include "fuse/kernel/giveway.h"
 
-enum { LONG_MS = 600000 };
+enum { LONG_MS = 600000, PATIENCE_MS = 60000 };
 
 static struct giveway *g;
 
@@ -37,9 +37,11 @@ Test(giveway, lasts_until_it_is_ended)
 Test(giveway, ends_without_the_threads_help)
 {
 	giveway_for(g, LONG_MS);
+	cr_assert_eq(sched_getscheduler(0), SCHED_IDLE);
 	giveway_for(g, 1);
-	while (sched_getscheduler(0) != SCHED_OTHER)
+	for (int ms = 0; ms < PATIENCE_MS && sched_getscheduler(0) == SCHED_IDLE; ms++)
 		usleep(1000);
+	cr_assert_eq(sched_getscheduler(0), SCHED_OTHER);
 }
 
 Test(giveway, an_administrators_policy_stays)

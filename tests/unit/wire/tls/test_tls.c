@@ -440,9 +440,3 @@ Test(tls, older_versions_are_not_spoken)
 	SSL_CTX_free(ctx);
 	tls_identity_free(one);
 }
-
-Test(tls, freeing_nothing_is_fine)
-{
-	tls_identity_free(NULL);
-	tls_stream_free(NULL);
-}

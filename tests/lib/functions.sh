@@ -32,6 +32,17 @@ fail() { printf 'FAILED: %s\n' "$*" >&2; exit 1; }
 skip() { printf 'skipped: %s\n' "$*"; exit 77; }
 step() { printf '%s %s\n' "$(date +%T.%3N)" "$*"; }
 
+# With CFS_SHORT=1, which the quick stage of ./check sets, a test runs only its main scenes.
+is_short() { [[ -n ${CFS_SHORT:-} ]]; }
+short_or_full() { if is_short; then echo "$1"; else echo "$2"; fi; } # SHORT-VALUE FULL-VALUE
+end_if_short() # [TEMPORARY-FILE...]
+{
+	is_short || return 0
+	step "the short test ends here"
+	rm -rf "$@"
+	exit 0
+}
+
 requires_root() { [[ $(id -u) == 0 ]] || skip "needs root"; }
 requires_program() { command -v "$1" >/dev/null || skip "needs the program $1"; }
 requires_lab()

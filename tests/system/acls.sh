@@ -70,6 +70,7 @@ for node in node1 node2; do
 done
 must_be "whether node3 evaluates ACLs" "$(xattr node3 /cluster system.cfs.acl)" 0
 must_fail "Permission denied" as node3 5002 5000 cat /cluster/private
+end_if_short
 
 step "random calls through two mounts end as on a local disk"
 mkdir -m 777 "$local/random"

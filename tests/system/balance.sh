@@ -22,23 +22,26 @@ end_all() # PROGRAM
 lab up 3 --cpu 50
 must_be "the processors of the nodes" "$(on node1 awk 'NR > 1 { print $4 }' /cluster/proc/cluster/loads | xargs)" "0.50 0.50 0.50"
 
-step "twelve jobs even out"
-start 'for i in $(seq 12); do cfs run --balance sha1sum /dev/zero & done'
-eventually 60 "eight jobs have moved" has_decisions 8 '(sha1sum) moved from node1 to node[23], because it should run'
-decisions
-must_be "the jobs of the nodes" "$(counts sha1sum)" "4 4 4"
+if ! is_short; then
+	step "twelve jobs even out"
+	start 'for i in $(seq 12); do cfs run --balance sha1sum /dev/zero & done'
+	eventually 60 "eight jobs have moved" has_decisions 8 '(sha1sum) moved from node1 to node[23], because it should run'
+	decisions
+	must_be "the jobs of the nodes" "$(counts sha1sum)" "4 4 4"
 
-step "they stay put, beyond the 30 s for which a move binds them"
-sleep 45
-must_be "the number of decisions" "$(decisions | wc -l)" 8
-must_be "the moves in mighist" "$(on node1 sh -c 'for p in $(cut -d" " -f2 /cluster/proc/cluster/decisions); do cat /cluster/proc/$p/mighist; done' | grep -c 'balancer$')" 8
-must_be "the names that another user sees" "$(on node2 setpriv --reuid 1234 cfs balance decisions | grep moved | grep -vc sha1sum)" 8
-end_all sha1sum
+	step "they stay put, beyond the 30 s for which a move binds them"
+	sleep 45
+	must_be "the number of decisions" "$(decisions | wc -l)" 8
+	must_be "the moves in mighist" "$(on node1 sh -c 'for p in $(cut -d" " -f2 /cluster/proc/cluster/decisions); do cat /cluster/proc/$p/mighist; done' | grep -c 'balancer$')" 8
+	must_be "the names that another user sees" "$(on node2 setpriv --reuid 1234 cfs balance decisions | grep moved | grep -vc sha1sum)" 8
+	end_all sha1sum
+fi
 
 step "the busy children of one job spread"
 start 'cfs run --balance sh -c "for i in 1 2 3; do md5sum /dev/zero & done; wait"'
 eventually 30 "one child runs on each node" has_counts md5sum "1 1 1"
 end_all md5sum
+end_if_short
 
 step "of a shell's children, only those move that may"
 start 'cksum /dev/zero'

@@ -9,7 +9,7 @@ requires_program python3
 lib=$CFS_SRCDIR/tests/lib
 built=${CFS_BUILDDIR:-$CFS_SRCDIR/build}/tests/lib
 [[ -x $built/coherence ]] || skip "needs tests/lib/coherence (make)"
-seconds=${CFS_HELD_SECONDS:-5}
+seconds=${CFS_HELD_SECONDS:-$(short_or_full 1 5)}
 trap lab_cleanup EXIT
 
 lab up 1
@@ -42,6 +42,7 @@ for signal in STOP KILL; do
 	on node1 sh -ec 'cd /cluster/stopped; : >$0; sleep 0.1; test -e /run/new/stopped/$0; kill -$0 $1; rm $0
 		(sleep 0.3; kill -CONT $1 2>/dev/null) & test ! -e /run/new/stopped/$0; wait' $signal "$daemon" || fail "after SIG$signal"
 done
+end_if_short
 
 # Otherwise the server would free the file after half a minute, and until then none that others remove.
 step "a mount that is fenced comes back though no program asks it for anything"

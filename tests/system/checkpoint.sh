@@ -72,6 +72,7 @@ wait $restart || status=$?
 must_be "its exit status" $status 6
 must_be "what it said" "$(on node1 cat /cluster/w/out)" "lines $(lines) right"
 on node1 sh -c 'seq "$(wc -l </cluster/w/log)" | cmp - /cluster/w/log' || fail "a line is missing, or there twice"
+end_if_short
 
 step "a large file is copied while the process changes it, and fits its memory"
 on node1 tee /cluster/w/count.py >/dev/null <<'END'

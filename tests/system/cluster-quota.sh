@@ -33,13 +33,13 @@ on node2 cfs quota set --cluster --user 1000 2000k --files 30
 writers=()
 for n in 1 2 3; do
 	for i in 0 1; do
-		on node$n python3 "$quota" fill "${dirs[(n + i) % 3]}" 1000 9 $i >"$out/calls.$n.$i" &
+		on node$n python3 "$quota" fill "${dirs[(n + i) % 3]}" 1000 "$(short_or_full 2 9)" $i >"$out/calls.$n.$i" &
 		writers+=($!)
 	done
 done
 sleep 1
 on node1 sh -c 'cfs fs move root node2 && cfs fs move a node1'
-for node in node2 node3; do
+for node in $(short_or_full "" "node2 node3"); do
 	sleep 1
 	lab kill $node cfsd
 	lab start $node
@@ -63,6 +63,7 @@ must_be "what the user is told" "$(sums node3 1000 --user 1000)" "2048000 204800
 for fs in root a b c; do on node1 cfs quota check --fs $fs; done
 on node1 cfs quota set --cluster --user 1000 none --files none
 fill node1 1000 /cluster/a/d/more 10 || fail "a limit that has ended still holds"
+end_if_short "$out"
 
 step "a group's limit counts what was there, and what root gives"
 fill node1 1001 /cluster/a/d/before 100

@@ -70,6 +70,7 @@ start node3
 wait "$waiting"
 node1_serves_again
 must_show "corosync has a quorum" on node1 cfs doctor
+end_if_short
 for node in "${nodes[@]}"; do start_peer "$node" 80; done
 service add web --address 10.99.0.100 --port 80
 must_reach "${nodes[*]}" tcp 10.99.0.100 80 30

@@ -53,6 +53,19 @@ finish() # NUMBER
 	on node2 env -C /cluster/work python3 chain.py "$1" verify
 }
 
+if is_short; then
+	step "a job leaves a drained node, and outlives it"
+	spawn node2 "exec cfs run --node node1 python3 chain.py 0 >out0"
+	pid=$(pid_of node1 "python3 chain.py 0")
+	eventually 60 "three replicas are in sync" copies_in_sync node1 3
+	on node2 cfs drain --processes node1
+	[[ $(where node2 "$pid") == node[23] ]] || fail "the job has not left node1"
+	lab crash node1
+	eventually 20 "the job goes on" on node2 awk 'END { exit NR <= 10 }' /cluster/work/out0
+	finish 0
+	exit
+fi
+
 step "ten jobs on node1, and other processes"
 pids=()
 for ((i = 0; i < JOBS; i++)); do

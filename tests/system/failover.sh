@@ -7,7 +7,7 @@
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 trap lab_cleanup EXIT
-rounds=${CFS_ROUNDS:-4}
+rounds=${CFS_ROUNDS:-$(short_or_full 1 4)}
 recorder=${CFS_BUILDDIR:-$CFS_SRCDIR/build}/tests/lib/recorder
 out=$(mktemp -d)
 

@@ -20,6 +20,14 @@ if not pid: os.execvp("cfs", sys.argv[2:])
 os.write(master, sys.argv[1].encode() + b"\n")
 sys.exit(os.waitpid(pid, 0)[1] != 0)' "$@"; }	# TYPED COMMAND...
 
+nothing_was_lost()
+{
+	step "nothing was lost"
+	on node3 touch /run/enough
+	wait $writer || fail "the writer"
+	on node3 sh -ec 'cmp /tmp/big /cluster/a/big; for f in a b; do seq "$(cat /run/count)" | cmp - /cluster/$f/log; done'
+}
+
 lab up 4
 eventually 60 "three copies are in sync" copies_in_sync node1 3
 
@@ -46,6 +54,8 @@ fs copies remove a node4
 has_copies a node1 node2 || fail "a is elsewhere"
 eventually 10 "node4 removes its copy" stores node4
 must_fail "would have no replica" fs copies remove b node1
+! is_short || nothing_was_lost
+end_if_short
 
 step "the same by files"
 on node2 sh -c "echo add node3 >$control/b/copies"
@@ -116,7 +126,4 @@ on node4 test -d /var/lib/cfs/fs/4
 lab start node4
 eventually 20 "node4 removes what was destroyed" on node4 test ! -e /var/lib/cfs/fs/4 -a ! -e /var/lib/cfs/fs/4.old
 
-step "nothing was lost"
-on node3 touch /run/enough
-wait $writer || fail "the writer"
-on node3 sh -ec 'cmp /tmp/big /cluster/a/big; for f in a b; do seq "$(cat /run/count)" | cmp - /cluster/$f/log; done'
+nothing_was_lost

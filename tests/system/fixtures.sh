@@ -119,6 +119,7 @@ check_raise()
 	on node2 "$fixtures/manifest.py" files | diff <(echo "$before") - || fail "the raise has changed files"
 }
 
+! is_short || (($#)) || set -- 7b423747-level8
 (($#)) || set -- 85d9a03 19acdda 7b423747-level7 7b423747-level8
 for release; do
 	fixture=$fixtures/$release
@@ -129,8 +130,10 @@ for release; do
 	must_be "the level" "$(says node1 's["level"]')" "$level"
 	step "$release: the files"
 	check_files
-	step "$release: checksums"
-	check_checksums
+	if ! is_short; then
+		step "$release: checksums"
+		check_checksums
+	fi
 	step "$release: quota"
 	check_quota
 	if [[ -e $fixture/machine ]]; then

@@ -11,7 +11,7 @@ requires_program python3
 traffic=${CFS_BUILDDIR:-$CFS_SRCDIR/build}/tests/lib/traffic
 [[ -x $traffic ]] || skip "needs tests/lib/traffic (make)"
 trap lab_cleanup EXIT
-moves=${CFS_MOVES:-10}
+moves=${CFS_MOVES:-$(short_or_full 3 10)}
 out=$(mktemp -d -p /var/tmp)	# every node sees it
 install "$traffic" "$out/traffic"
 export ON_LIMIT=$((moves * 30 + 600))

@@ -77,6 +77,7 @@ signal_caller node3 INT
 wait "$caller" && fail "the interrupted write has succeeded"
 must_contain "$(on node3 cat "$proc/error")" "the move was cancelled, and the process continues on node1"
 must_have_stayed node2
+end_if_short
 
 step "a terminal shows a bar, and ^C cancels while the target restores"
 start_caller node3 "python3 $CFS_SRCDIR/tests/lib/type_interrupt.py restoring /tmp/type cfs migrate $pid $other node2"

@@ -53,6 +53,7 @@ for node in node2 node3 node1; do
 	move_during_farewell $node $((port++))
 	makes_progress job outside inside
 	must_be "the state of the job's sockets" "$(tell 7001 check)" intact
+	end_if_short
 done
 eventually 10 "nothing is forwarded once the job is home" nothing_is_forwarded node1 node2 node3
 

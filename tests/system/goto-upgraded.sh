@@ -87,6 +87,7 @@ move node3
 must_have node3 v1 "(deleted)"
 reads node3 v1.03
 must_be "node3's own files" "$(on node3 sh -c "cd $app; find . -type f | sort | xargs tail -qn 1" | xargs)" "v3 v3 v3"
+end_if_short
 
 step "the copies cannot be changed, and travel on, also to a node without the program"
 must_fail "Read-only" on node3 chmod u+s "/proc/$(local_pid node3)/exe"

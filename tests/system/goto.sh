@@ -7,7 +7,7 @@
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 trap lab_cleanup EXIT
-moves=${CFS_MOVES:-20}
+moves=${CFS_MOVES:-$(short_or_full 3 20)}
 bin=${CFS_BUILDDIR:-$CFS_SRCDIR/build}/tests
 out=$(mktemp -d)
 
@@ -17,6 +17,24 @@ where() { on "$1" cat "/cluster/proc/$2/where"; }
 pid_of_job() { sed -n 's/^pid //p' "$1"; }
 has_pid() { [[ -n $(pid_of_job "$1") ]]; }
 round() { echo "node$((($1 % 3) + 1))"; } # 1 -> node2, 2 -> node3, 3 -> node1
+
+move_programs() # MOVES-OF-EACH
+{
+	for program in move_file move_threads move_tree move_signals move_fds move_maps move_attrs; do
+		step "$program: $1 moves"
+		on node1 cfs run -- sh -c "cd /cluster/w; echo pid \$\$; exec $bin/migrate/$program 300" >"$out/$program" &
+		job=$!
+		eventually 10 "$program has started" has_pid "$out/$program"
+		pid=$(pid_of_job "$out/$program")
+		for ((i = 1; i <= $1; i++)); do
+			goto node1 "$(cpid node1 "$pid")" "$(round "$i")" || fail "move $i of $program"
+		done
+		on node1 touch /cluster/w/moved
+		wait "$job" || fail "$program: $(cat "$out/$program")"
+		must_be "its verdict" "$(tail -n 1 "$out/$program")" PASS
+		on node1 rm /cluster/w/moved
+	done
+}
 
 lab up 3
 on node1 mkdir /cluster/w
@@ -42,6 +60,8 @@ lines=$(cat "$out/lines")
 for ((i = 1; i <= lines; i++)); do echo "line $i by $pid"; done >"$out/expected"
 sed 1d "$out/run" | cmp - "$out/expected" || fail "its output is not what it was given"
 must_be "its stderr" "$(cat "$out/run.err")" "read $lines"
+! is_short || move_programs 1
+end_if_short "$out"
 
 step "signals to cfs run are the job's, but for those it was told to ignore"
 run_and_signal() # COMMAND...: the exit status of a cfs run that got SIGHUP, and of the job when it ignores that
@@ -104,20 +124,7 @@ must_be "the sum of much output" "$(on node1 bash -c 'cfs run seq 200000 | { sle
 must_be "O_NONBLOCK of its stdin" "$(sleep 3 | on node1 bash -c 'cfs run true
 	python3 -c "import fcntl, os; print(fcntl.fcntl(0, fcntl.F_GETFL) & os.O_NONBLOCK)"')" 0
 
-for program in move_file move_threads move_tree move_signals move_fds move_maps move_attrs; do
-	step "$program: 6 moves"
-	on node1 cfs run -- sh -c "cd /cluster/w; echo pid \$\$; exec $bin/migrate/$program 300" >"$out/$program" &
-	job=$!
-	eventually 10 "$program has started" has_pid "$out/$program"
-	pid=$(pid_of_job "$out/$program")
-	for ((i = 1; i <= 6; i++)); do
-		goto node1 "$(cpid node1 "$pid")" "$(round "$i")" || fail "move $i of $program"
-	done
-	on node1 touch /cluster/w/moved
-	wait "$job" || fail "$program: $(cat "$out/$program")"
-	must_be "its verdict" "$(tail -n 1 "$out/$program")" PASS
-	on node1 rm /cluster/w/moved
-done
+move_programs 6
 
 ended() { ! on node1 pgrep -x "$1" >/dev/null; }
 counts_or_ended() { on node1 test -s /cluster/w/count || ended 'setsid|refuse'; }

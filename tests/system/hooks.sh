@@ -41,6 +41,7 @@ on node1 test ! -e /run/later
 await_event node2 "move-failed node=node1 pid=$pid .* by=1000 reason=$said"
 await_line node1 $log "^move-failed $pid"
 has_line node1 $log "^pre-move $pid 1000 sleep node1 node2 1 "
+end_if_short
 
 step "the daemon answers while a hook runs, and the move can be cancelled"
 on node1 sh -c "echo 10min >$hooks/timeout"

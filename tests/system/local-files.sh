@@ -37,6 +37,7 @@ os.rename("d", "e"); os.chmod("doc", 0o640); os.setxattr("doc", "user.a", b"x");
 at_home 'cd /var/log/work; echo *; stat -Lc "%a %h" e/soft; tail -c 6 log; echo 2 >doc' $'doc e log who\n640 2\na\nb\nc'
 gives 'open("doc").read().strip(), os.getxattr("doc", "user.a")' "('2', b'x')"
 must_be "the target's own directory" "$(on node2 ls /var/log/work)" who
+end_if_short
 
 step "a log that was rotated at home moves on, and so does a mapping"
 on node1 sh -c 'cd /var/log/work; mv log log.1; touch log'

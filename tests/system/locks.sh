@@ -19,6 +19,7 @@ lab up 3
 step "rules"
 timeout 300 python3 "$locks" rules "$(seen_from node1)" "$(seen_from node2)" "$(seen_from node3)"
 on node2 env -u CFS_BOUNDS python3 "$locks" rules /cluster /cluster || fail "on one node"
+end_if_short "$out"
 
 step "one user"
 before=$(sent)

@@ -66,6 +66,7 @@ on node4 cfs join 10.99.0.1 "$token" --name node4 --address 10.99.0.4
 must_be "nodes after the same join twice" "$(says node1 'len(s["nodes"])')" 4
 on node4 sh -c 'rm -rf /var/lib/cfs/* /var/lib/cfs/.[!.]*' || true
 must_fail "used before" on node4 cfs join 10.99.0.1 "$token" --name node5 --address 10.99.0.4
+end_if_short
 
 step "a cluster that cannot be reached"
 token=$(on node1 cfs token)

@@ -78,6 +78,7 @@ on node1 python3 - <<-'END'
 	status, kind, body = ask("GET", "/metrics")
 	assert status == 200 and "version=0.0.4" in kind and b"\ncfs_up 1\n" in body, body
 END
+end_if_short
 
 step "Prometheus"
 on node1 sh -c 'cat >/tmp/alerts.yml' <"$rules"

@@ -59,6 +59,7 @@ step "migrate and where_pid"
 pid=$(user 'setsid sleep 600 >/dev/null 2>&1 </dev/null & echo $((4194304 + $!))')
 prints "where_pid $pid; migrate $pid 2; where_pid $pid; migrate $pid home; where_pid --names $pid" "1|2|node1"
 must_fail "pid 4000000: No such process" user "where_pid 4000000"
+end_if_short
 
 step "loads and balancing"
 eventually 10 "each node has a load" matches loads '1: [0-9.]+\|2: [0-9.]+\|3: [0-9.]+'

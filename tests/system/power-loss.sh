@@ -152,6 +152,7 @@ up() # FILESYSTEM
 	eventually 60 "all nodes are in sync" in_sync
 }
 
+! is_short || (($#)) || set -- ext4 4
 if [[ $# -gt 0 ]]; then
 	up "$1"
 	shift

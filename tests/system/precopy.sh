@@ -24,6 +24,7 @@ step "first and later hops, and home again, each before the last one's memory is
 start 48
 move node1 node2
 is_intact
+end_if_short
 move node2 node3
 is_intact
 on node1 sh -c "cfs migrate $pid node1 && cfs migrate $pid node2"

@@ -81,6 +81,7 @@ total=$(awk '/^Tasks:/ { print $2 }' "$dir/top")
 ((total > 3 * procs)) || fail "top says $(head -3 "$dir/top")"
 must_be "pgrep's count" "$(view pgrep -xfc "sleep $naps")" $((3 * procs))
 must_be "the parent of a process" "$(view ps -o ppid= -p $cpid | tr -d ' ')" $((node + $$))
+end_if_short
 step "threads"
 /usr/bin/python3 -c 'import threading, time; [threading.Thread(target=time.sleep, args=(1000,), daemon=True).start() for _ in range(300)]; time.sleep(1000)' &
 threaded=$!

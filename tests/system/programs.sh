@@ -71,6 +71,7 @@ must_be "checksum of a mapping" "$(on node2 python3 -c '
 import hashlib, mmap
 with open("/cluster/w/map", "rb") as f: print(hashlib.sha256(mmap.mmap(f.fileno(), 0, prot=mmap.PROT_READ)).hexdigest())')" \
 	"$(sh_on node3 'sha256sum map' | cut -d' ' -f1)"
+end_if_short
 
 step "git"
 sh_on node1 'export HOME=/tmp GIT_CONFIG_GLOBAL=/dev/null; git init -q r; cd r; git config user.email a@b; git config user.name a

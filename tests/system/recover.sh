@@ -92,6 +92,7 @@ must_be "the nodes" "$(names node1)" node1
 must_be "the files" "$(sums node1)" "$expected"
 on node1 sh -ec 'echo new >/cluster/a/after; echo new >>/cluster/a/from-node2; sync /cluster/a/*'
 expected=$(sums node1)
+end_if_short
 
 step "the old nodes return, and work as a majority out of reach"
 lab cut node1

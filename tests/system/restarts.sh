@@ -8,7 +8,7 @@
 requires_lab
 requires_program python3
 trap lab_cleanup EXIT
-kills=${CFS_KILLS:-15}
+kills=${CFS_KILLS:-$(short_or_full 3 15)}
 out=$(mktemp)
 
 lab up 3
@@ -43,6 +43,7 @@ for i in 1 2 3 4 5; do
 done
 is_locked replaced
 worked replaced
+end_if_short "$out"
 
 step "killed with the server"
 server=$(says node1 'f["server"]')

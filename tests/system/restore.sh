@@ -73,6 +73,7 @@ export_both
 # Whatever is made in this directory inherits its default ACL.
 run 'chattr -i /cluster; mkdir /cluster/copies'
 check list-all "$all" filesystem import_root import_home
+end_if_short
 check list-all "$all" filesystem import_home import_root
 check list-all "$all" directory import_root import_home import_root
 check list-all "$unprotected" filesystem import_all

@@ -64,6 +64,7 @@ for i in 1 2; do
 	must_be "the client's address" "$(on "node$i" "$peers" ask fd99::ff)" "fd99::$i"
 done
 [[ $(on node2 cfs ip) =~ 10.99.0.253\ +node1\ +$pid\ +root ]] || fail "cfs ip does not show the job"
+end_if_short
 
 step "nobody else gets its address"
 must_fail "in use by a job on node1" run --node node2 --ip fd99::ff true &

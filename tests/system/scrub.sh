@@ -42,6 +42,7 @@ for node in node2 node3; do is_intact "$node" "$file" || fail "$node is not repa
 must_contain "a user's status" "$(on node3 "${user[@]}" cfs status)" "scrub of root: finished" \
 	"blocks repaired: 1 on node1, 1 on node2, 2 on node3"
 must_fail "as root" on node3 "${user[@]}" cfs scrub
+end_if_short
 
 step "a block is damaged on every replica"
 file=$(backing_file node1 "/cluster/dir/$lost")

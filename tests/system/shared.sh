@@ -48,6 +48,7 @@ on node1 sh -c 'cfs quota report && cfs fs list && cfs fs show data && cfs fs ba
 must_be "its path" "$(on node1 cfs fs list | awk '$1 == "data" { print $2 }')" /old/data
 must_be "the JSON" "$(on node1 cfs fs show data --json | grep -c '"mounted"')" 3
 status_has "3 of 3 nodes" || fail "cfs status does not list it"
+end_if_short
 
 step "it follows its parent, and keeps its place under another name"
 on node1 mv /cluster/old /cluster/new

@@ -31,6 +31,7 @@ must_fail "in use" as_user node2 cfs shm remove matrix
 as_user node2 cfs shm remove --force matrix
 must_progress 2
 finish_workers
+end_if_short
 
 step "owner and mode"
 as_user node1 cfs shm create private 1M

@@ -52,6 +52,7 @@ expect free "$memory" pipe "free | awk '/^Mem/ { print \$2 }'"
 expect "vmstat's share of that" 1.00000 pipe "vmstat -s | awk '/total memory/ { printf \"%.5f\", \$1 / $memory }'"
 same_uptime() { [[ $(view uptime -p) == "$(on node1 uptime -p)" ]]; }
 eventually 3 uptime same_uptime
+end_if_short
 
 step "the processors of all nodes"
 expect mpstat "$cpus" pipe "mpstat -P ALL | awk '\$2 ~ /^[0-9]+$/ && \$NF > 0' | wc -l"

@@ -53,6 +53,7 @@ on node2 sync /cluster/a/1 /cluster/second/a/1 || fail "fsync tells of a loss, t
 on node3 sync -f /cluster || fail "syncfs tells a mount of a loss that has only read"
 # The mount cannot know that the servers have kept what was synced.
 must_fail "Input/output error" on node2 sync -f /cluster
+end_if_short
 
 step "so does what an earlier daemon has changed"
 write_all /cluster/b

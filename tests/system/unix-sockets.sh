@@ -10,6 +10,7 @@ trap lab_cleanup EXIT
 
 has_no_relay() { [[ -z $(on "$1" find /run/cfs/relays -mindepth 1) ]]; }
 
+! is_short || (($#)) || set -- listeners waiting_data
 lab up 3
 on node1 python3 "$CFS_SRCDIR/tests/lib/unix_sockets.py" "$@" </dev/null > >(cat) 2>&1
 for node in node1 node2 node3; do

@@ -64,6 +64,7 @@ must_be "the administrator's fstab" "$(on node3 cat /etc/fstab)" "cfs /cluster f
 must_work node3
 eventually 20 "two replicas" copies_in_sync node1 2
 must_be "the use of the third node" "$(says node1 's["nodes"][2]["use"]')" witness
+end_if_short
 
 step "repeated, it changes nothing and prints a fresh token"
 daemons() { on "$1" sh -c 'pgrep -x cfsd; pgrep -x cfs-holder; cat /etc/fstab /proc/mounts'; }

@@ -52,6 +52,7 @@ the same' <<'END'
 ignored() { "$@" sed -n 's/SigIgn:.//p' /proc/self/status; }
 (trap '' HUP; [ "$(ignored)" = "$(ignored cfs run -n node2)" ] && echo the same)
 END
+end_if_short
 
 step "a stream that is closed here is closed there"
 user_says 'the same' <<'END'

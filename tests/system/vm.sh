@@ -68,6 +68,7 @@ eventually 30 "all input has arrived once" has_echoed
 must_be "the moves in mighist" "$(on node1 grep -c . "/cluster/proc/$vm/mighist")" 4
 must_be "the rights of QEMU" "$(on node1 grep -E '^(Uid|Gid|Groups|CapPrm|Seccomp):' "/cluster/proc/$vm/status" | xargs)" \
 	"Uid: 65534 65534 65534 65534 Gid: 65534 65534 65534 65534 Groups: CapPrm: 0000000000000000 Seccomp: 2"
+end_if_short
 
 step "moves that are refused"
 refused "leave out --lazy" migrate --lazy "$vm" node3

@@ -22,6 +22,7 @@ on node3 sh -c 'echo old >/cluster/f; sync /cluster/f'
 lab kill node1
 must_be "the file" "$(on node3 cat /cluster/f)" old
 on node3 test ! -e /var/lib/cfs/fs
+end_if_short
 
 step "the other one dies for good, with changes that the first has not"
 on node3 sh -c 'echo new >/cluster/f; sync /cluster/f'

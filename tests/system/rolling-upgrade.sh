@@ -6,6 +6,9 @@
 # and hold locks, some of them away from their home nodes. Each keeps a journal of its acknowledged
 # writes outside the cluster. No write may be lost, and no program may see an error.
 #
+# From 0.2.0 on, servers with a TCP socket, a Unix socket and local files take part. The old release
+# moves them, and the new one moves them again. It also restarts the old release's checkpoints.
+#
 #   rolling-upgrade.sh [COMMIT LEVEL]     default: 19acdda 7
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/releases.sh"
@@ -17,9 +20,10 @@ release=${1:-19acdda} level=${2:-7}
 nodes=(node1 node2 node3)
 diary=$CFS_SRCDIR/tests/lib/diary.py
 journal=$CFS_SRCDIR/tests/lib/journal.py
+line_server=$CFS_SRCDIR/tests/lib/line_server.py
 export ON_LIMIT=1800
 declare -A diaries journals	# the pid of each program's `on`, by name
-declare -A homes
+declare -A homes server_pids server_ports
 out=$(mktemp -d -p /var/tmp)	# every node sees it
 trap 'remove_after_lab "$out"' EXIT
 stage_release "$release" "$out/old"
@@ -88,6 +92,8 @@ locks_are_held() # NODE
 	on "$1" python3 - "${!journals[@]}" <<-'END'
 		import fcntl, sys
 		for name in sys.argv[1:]:
+		    if name.startswith("client-"):
+		        continue
 		    for kind, lock in ("flock", fcntl.flock), ("posix", fcntl.lockf):
 		        with open(f"/cluster/{name}/{kind}", "r+") as file:
 		            try:
@@ -107,6 +113,86 @@ all_go_on()
 	for name in "${!journals[@]}"; do
 		eventually 30 "$name goes on" goes_on "$name" "$(grep -c '' "$out/$name.journal")"
 	done
+}
+
+# ---- servers and checkpoints ----
+
+moves_sockets() { [[ $release != 19acdda ]]; }
+server_answers() { on node1 "$line_server" where "/run/$1" &>/dev/null; }
+
+# Its home is node1. Each of its two clients keeps one connection, and a journal of the answers.
+start_server() # NAME PORT
+{
+	on node1 env -C / setsid -f sh -c 'exec "$0" serve "$1" "$2" </dev/null >/dev/null 2>&1' "$line_server" "$@"
+	eventually 30 "$1 answers" server_answers "$1"
+	server_pids[$1]=$(on node1 pgrep -f "line_server.py serve $1 ") server_ports[$1]=$2
+	start_journal "client-$1.tcp" node3 "$line_server" count "10.99.0.1:$2"
+	start_journal "client-$1.unix" node1 "$line_server" count "/run/$1"
+}
+
+server_runs_on() # NAME NODE
+{
+	local name
+	must_be "the node of $1, by TCP" "$(on node3 "$line_server" where "10.99.0.1:${server_ports[$1]}")" "$2"
+	must_be "the node of $1, by its Unix socket" "$(on node1 "$line_server" where "/run/$1")" "$2"
+	for name in "client-$1".{tcp,unix}; do
+		eventually 30 "$name goes on" goes_on "$name" "$(grep -c '' "$out/$name.journal")"
+	done
+}
+
+move_server() # NAME NODE
+{
+	on node1 cfs migrate "${server_pids[$1]}" "$2" || fail "$1 did not move to $2"
+	server_runs_on "$@"
+}
+
+stop_server() # NAME
+{
+	local kind name
+	on node3 pkill -TERM -f "^python3 $line_server count 10.99.0.1:${server_ports[$1]}\$"
+	on node1 pkill -TERM -f "^python3 $line_server count /run/$1\$"
+	for kind in tcp unix; do
+		name=client-$1.$kind
+		wait "${journals[$name]}" || fail "$name has failed: $(tail "$out/$name.journal")"
+		unset "journals[$name]"
+		on node1 cmp "/tmp/$1.$kind" "$out/$name.journal" ||
+			fail "the local file of $1 differs from the journal of $name"
+	done
+	on node1 sh -c "kill -TERM ${server_pids[$1]}"
+}
+
+# The job logs the hash of its memory before the checkpoint, and again when the file `go` exists.
+save_job() # NAME NODE
+{
+	local dir=/cluster/$1 pid
+	on node1 mkdir "$dir"
+	on node1 tee "$dir/job.py" >/dev/null <<-'END'
+		import hashlib, os, sys, time
+		memory = os.urandom(1 << 20)
+		with open("log", "w", buffering=1) as log:
+		    print(hashlib.sha256(memory).hexdigest(), file=log)
+		    while not os.path.exists("go"):
+		        time.sleep(0.1)
+		    print(hashlib.sha256(memory).hexdigest(), file=log)
+		sys.exit(7)
+	END
+	on node1 env -C "$dir" setsid -f sh -c 'exec python3 job.py "$0" </dev/null >/dev/null 2>&1' "$1"
+	eventually 30 "$1 runs" on node1 test -s "$dir/log"
+	pid=$(on node1 pgrep -fx "python3 job.py $1")
+	[[ $2 == node1 ]] || on node1 cfs migrate "$pid" "$2"
+	on node1 cfs checkpoint "$pid" "$dir/checkpoint"
+	on node1 touch "$dir/go"
+	eventually 30 "$1 ends" on node1 test ! -e "/proc/$pid"
+}
+
+restart_job() # NAME NODE
+{
+	local dir=/cluster/$1 hash status=0
+	hash=$(on node1 head -n 1 "$dir/log")
+	on node1 truncate -s 0 "$dir/log"
+	on "$2" cfs restart "$dir/checkpoint" </dev/null || status=$?
+	must_be "the exit status of $1" "$status" 7
+	must_be "the log of $1" "$(on node1 cat "$dir/log")" "$hash"$'\n'"$hash"
 }
 
 # ---- the upgrade ----
@@ -188,6 +274,15 @@ done
 start_journal moved-by-old node1 "$journal" /cluster/moved-by-old
 move moved-by-old node2
 start_journal run-by-old node2 cfs run --node node3 -- "$journal" /cluster/run-by-old
+if moves_sockets; then
+	step "the old release moves two servers, and saves two jobs"
+	start_server hops 7000
+	start_server returns 7001
+	move_server hops node2
+	move_server returns node3
+	save_job saved-at-home node1
+	save_job saved-away node2
+fi
 all_go_on
 
 switch_node node1 new
@@ -213,6 +308,19 @@ switch_node node1 new
 step "the moved jobs move on"
 move moved-by-old node3
 move moved-by-new node2
+if moves_sockets; then
+	server_runs_on hops node2
+	server_runs_on returns node3
+	move_server hops node3
+	move_server hops node1
+	move_server returns node1
+	move_server returns node2
+	stop_server hops
+	stop_server returns
+	step "the checkpoints of the old release restart"
+	restart_job saved-at-home node2
+	restart_job saved-away node3
+fi
 
 step "cfs upgrade waits for the jobs that have old helpers, and raises the level"
 must_fail "cfs-deputy" on node2 cfs upgrade
@@ -231,6 +339,11 @@ eventually 30 "cfs status names the mounts from level 7" outdated_mounts_are nod
 all_go_on
 move moved-by-new node3
 switch_node node1 new
+if moves_sockets; then
+	step "the old checkpoints restart at the new level, too"
+	restart_job saved-at-home node1
+	restart_job saved-away node2
+fi
 
 step "every acknowledged write is there"
 all_go_on

@@ -8,7 +8,8 @@
 #include <sys/param.h>
 #include <time.h>
 
-#include "common/cleanup.h"
+#include "common/array.h"
+#include "common/text_file.h"
 #include "migrate/clocks/site.h"
 #include "migrate/clocks/symbols.h"
 #include "migrate/dump/image_edit.h"
@@ -17,49 +18,31 @@
 /* Bits of vma_entry.status. CRIU lists guard regions behind all mappings. */
 enum { VMA_REGULAR = 1 << 0, VMA_ANON_PRIVATE = 1 << 9, VMA_GUARD = 1 << 16 };
 
-/* Does /proc/PID/NAME, whose entries end in END, have an entry that MATCHES? */
-static bool has_entry(pid_t pid, const char *name, int end, bool (*matches)(const char *entry))
+static bool has_opted_out(pid_t pid)
 {
-	_cleanup_free_ char *entry = NULL;
-	bool found = false;
-	size_t size = 0;
-	char path[64];
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/%s", pid, name);
-	f = fopen(path, "re");
-	if (!f)
-		return false;
-	while (!found && getdelim(&entry, &size, end, f) > 0)
-		found = matches(entry);
-	fclose(f);
-	return found;
+	TEXT_FILE_FOREACH(PROC_PATH("%d/environ", pid), 0, f)
+		if (!strcmp(f.line, "CFS_CLOCK_HOOK=0"))
+			return true;
+	return false;
 }
 
-static bool is_opt_out(const char *variable)
+static bool has_cpu_timer(pid_t pid)
 {
-	return !strcmp(variable, "CFS_CLOCK_HOOK=0");
-}
+	long id;
 
-static bool is_cpu_clock(const char *line)
-{
-	static const char key[] = "ClockID:";
-	long id = strncmp(line, key, strlen(key)) ? 0 : strtol(line + strlen(key), NULL, 10);
-
-	return id < 0 || id == CLOCK_PROCESS_CPUTIME_ID || id == CLOCK_THREAD_CPUTIME_ID;
+	TEXT_FILE_FOREACH(PROC_PATH("%d/timers", pid), '\n', f)
+		if (sscanf(f.line, "ClockID: %ld", &id) == 1 &&
+		    (id < 0 || id == CLOCK_PROCESS_CPUTIME_ID || id == CLOCK_THREAD_CPUTIME_ID))
+			return true;
+	return false;
 }
 
 static int add_mapping(MmEntry *mm, uint64_t start, uint64_t size, uint32_t prot, int advice)
 {
-	VmaEntry **all = (VmaEntry **)reallocarray((void *)mm->vmas, mm->n_vmas + 1,
-						   sizeof(void *));
-	VmaEntry *vma;
+	VmaEntry *vma = ARRAY_RESERVE(mm->vmas, mm->n_vmas + 1) ? NULL : malloc(sizeof(*vma));
+	VmaEntry **all = mm->vmas;
 	size_t at = 0;
 
-	if (!all)
-		return -ENOMEM;
-	mm->vmas = all;
-	vma = malloc(sizeof(*vma));
 	if (!vma)
 		return -ENOMEM;
 	vma_entry__init(vma);
@@ -143,7 +126,7 @@ static bool wants_hook(const struct space *s, pid_t pid)
 
 	if (symbols_open(&lib, s, s->vdso) && symbols_open(&lib, s, s->libc))
 		return false;
-	return space_find_hook(s, s->vdso) || !has_entry(pid, "environ", 0, is_opt_out);
+	return space_find_hook(s, s->vdso) || !has_opted_out(pid);
 }
 
 int hook_reserve(const char *dir, struct sample *process, size_t nr_threads)
@@ -156,7 +139,7 @@ int hook_reserve(const char *dir, struct sample *process, size_t nr_threads)
 	if (r || !wants_hook(&s, process->local_id))
 		return r;
 	process->flags |= SAMPLE_HOOK;
-	if (has_entry(process->local_id, "timers", '\n', is_cpu_clock))
+	if (has_cpu_timer(process->local_id))
 		process->flags |= SAMPLE_CPU_TIMER;
 	r = add_hooks(dir, process->id, &s);
 	for (size_t i = 1; i <= nr_threads && !r; i++) {

@@ -3,15 +3,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/nsec.h"
+#include "common/text_file.h"
+#include "migrate/process/tree.h"
 
 #define IMAGE_NAME "cpu-times.img"
 #define IMAGE_MAX (1u << 30)
@@ -27,21 +28,6 @@ enum {
 	RECORD_SIZE = 88,
 };
 
-static int append(struct samples *all, const struct sample *s)
-{
-	if (all->nr == all->cap) {
-		size_t cap = all->cap * 2 + 16;
-		struct sample *v = reallocarray(all->v, cap, sizeof(*v));
-
-		if (!v)
-			return -ENOMEM;
-		all->v = v;
-		all->cap = cap;
-	}
-	all->v[all->nr++] = *s;
-	return 0;
-}
-
 static uint64_t process_run_ns(pid_t pid)
 {
 	struct timespec ts;
@@ -53,11 +39,7 @@ static uint64_t process_run_ns(pid_t pid)
 /* Only its own process may read the clock of a thread. */
 static uint64_t thread_run_ns(pid_t pid, pid_t tid)
 {
-	_cleanup_free_ char *text = NULL;
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/task/%d/schedstat", pid, tid);
-	return proc_load(AT_FDCWD, path, &text) ? 0 : strtoull(text, NULL, 10);
+	return text_file_number(PROC_PATH("%d/task/%d/schedstat", pid, tid), "", 10);
 }
 
 /* TID 0: the whole process. */
@@ -77,18 +59,15 @@ static int add_task(struct samples *all, pid_t pid, pid_t tid)
 	s.run_ns = tid ? thread_run_ns(pid, tid) : process_run_ns(pid);
 	s.start_ticks = st.start_ticks;
 	memcpy(s.ticks, st.time_ticks, sizeof(s.ticks));
-	return append(all, &s);
+	return ARRAY_ADD(all->v, all->nr, s);
 }
 
 int samples_add_process(struct samples *all, pid_t pid)
 {
+	_cleanup_dir_ DIR *dir = tree_threads(pid);
 	const struct dirent *e;
-	char path[64];
-	DIR *dir;
 	int r;
 
-	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	dir = file_open_dir(path);
 	if (!dir)
 		return errno == ENOENT ? -ESRCH : -errno;
 	r = add_task(all, pid, 0);
@@ -97,7 +76,6 @@ int samples_add_process(struct samples *all, pid_t pid)
 
 		r = tid ? add_task(all, pid, tid) : 0;
 	}
-	closedir(dir);
 	return r;
 }
 
@@ -114,7 +92,6 @@ int samples_store(const struct samples *all, const char *dir)
 {
 	_cleanup_free_ uint8_t *image = calloc(all->nr + 1, RECORD_SIZE);
 	_cleanup_close_ int fd = -1;
-	char path[PATH_MAX];
 
 	if (!image)
 		return -ENOMEM;
@@ -131,8 +108,7 @@ int samples_store(const struct samples *all, const char *dir)
 			put_le64(record + AT_TOTAL_TICKS + 8 * k, s->total_ticks[k]);
 		}
 	}
-	snprintf(path, sizeof(path), "%s/" IMAGE_NAME, dir);
-	fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+	fd = open(PATH_JOIN(dir, IMAGE_NAME), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	return fd < 0 ? -errno : file_write_all(fd, image, all->nr * RECORD_SIZE, 0);
 }
 
@@ -168,7 +144,7 @@ int samples_load(struct samples *all, const char *dir)
 			s.ticks[k] = get_le64(record + AT_TICKS + 8 * k);
 			s.total_ticks[k] = get_le64(record + AT_TOTAL_TICKS + 8 * k);
 		}
-		r = append(all, &s);
+		r = ARRAY_ADD(all->v, all->nr, s);
 	}
 	if (all->nr)
 		qsort(all->v, all->nr, sizeof(*all->v), compare);

@@ -36,7 +36,7 @@ struct sample {
 /* Init to zero, release with free(v). */
 struct samples {
 	struct sample *v;
-	size_t nr, cap;
+	size_t nr;
 };
 
 /* Appends the kernel's figures for PID, and then for each of its threads. 0 or -errno. */

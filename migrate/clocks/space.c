@@ -9,8 +9,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/proc_maps.h"
 #include "migrate/clocks/site.h"
 #include "migrate/memory/areas.h"
 
@@ -31,45 +33,30 @@ static bool is_libc(const char *path)
 	return name && (strstr(name, "libc.so.6") || strstr(name, "/libc-2."));
 }
 
-int space_parse(struct space *s)
+int space_read_maps(struct space *s, const char *maps)
 {
-	char *rest = s->maps, *line;
-	size_t lines = 1;
+	_cleanup_proc_maps_ struct proc_map map = proc_maps_open(maps);
 
-	for (const char *p = rest; (p = strchr(p, '\n')); p++)
-		lines++;
-	s->v = calloc(lines, sizeof(*s->v));
-	if (!s->v)
-		return -ENOMEM;
-	while ((line = strsep(&rest, "\n")) && *line) {
-		enum { START, END, MODE, OFFSET, DEVICE, INODE, FIELDS };
-		struct mapping *m = &s->v[s->nr];
-		char *field[FIELDS];
+	while (proc_maps_next(&map)) {
+		struct mapping m = { map.start, map.end };
 
-		for (int i = START; i < FIELDS; i++)
-			if (!(field[i] = strsep(&line, i == START ? "-" : " ")))
-				return -EBADMSG;
-		m->start = strtoull(field[START], NULL, 16);
-		m->end = strtoull(field[END], NULL, 16);
-		m->mode = field[MODE];
-		m->name = line ? line + strspn(line, " ") : "";
+		strcpy(m.mode, map.mode);
+		snprintf(m.name, sizeof(m.name), "%s", map.name);
 		/* The code is in the first or the second mapping of a loaded library. */
-		if (!strcmp(m->mode, "r-xp") && is_libc(m->name))
-			s->libc = m->start - strtoull(field[OFFSET], NULL, 16);
-		s->nr += m->end <= USER_END;
+		if (!strcmp(map.mode, "r-xp") && is_libc(map.name))
+			s->libc = map.start - map.offset;
+		if (map.end <= USER_END && ARRAY_ADD(s->v, s->nr, m))
+			return -ENOMEM;
 	}
-	return 0;
+	return map.err;
 }
 
 /* After a move to another kernel, the process calls CRIU's proxy and not the mapping [vdso]. */
 static int find_vdso(struct space *s, pid_t pid)
 {
+	_cleanup_close_ int fd = open(PROC_PATH("%d/auxv", pid), O_RDONLY | O_CLOEXEC);
 	Elf64_auxv_t auxv[64] = { 0 };
-	_cleanup_close_ int fd = -1;
-	char path[64];
 
-	snprintf(path, sizeof(path), "/proc/%d/auxv", pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0 || read(fd, auxv, sizeof(auxv)) < 0)
 		return -errno;
 	for (size_t i = 0; i < ARRAY_LEN(auxv); i++)
@@ -80,22 +67,15 @@ static int find_vdso(struct space *s, pid_t pid)
 
 int space_open(struct space *s, pid_t pid)
 {
-	char path[64];
-	int r;
-
-	snprintf(path, sizeof(path), "/proc/%d/mem", pid);
-	*s = (struct space){ .mem = open(path, O_RDWR | O_CLOEXEC) };
+	*s = (struct space){ .mem = open(PROC_PATH("%d/mem", pid), O_RDWR | O_CLOEXEC) };
 	if (s->mem < 0)
 		return -errno;
-	r = areas_load(pid, "maps", &s->maps);
-	r = r ? r : space_parse(s);
-	return r ? r : find_vdso(s, pid);
+	return space_read_maps(s, PROC_PATH("%d/maps", pid)) ?: find_vdso(s, pid);
 }
 
 void space_release(struct space *s)
 {
 	cleanup_close_p(&s->mem);
-	free(s->maps);
 	free(s->v);
 }
 

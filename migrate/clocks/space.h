@@ -10,12 +10,11 @@
 
 struct mapping {
 	uint64_t start, end;
-	const char *mode, *name; /* as in /proc/PID/maps */
+	char mode[5], name[16]; /* as in /proc/PID/maps; a longer name is cut */
 };
 
 struct space {
 	int mem;
-	char *maps; /* holds the strings of the mappings */
 	struct mapping *v; /* by address */
 	size_t nr;
 	uint64_t vdso, libc; /* the addresses of their ELF headers; 0: none */
@@ -23,8 +22,8 @@ struct space {
 
 /* 0 or -errno. Release S in either case. */
 int space_open(struct space *s, pid_t pid);
-/* The part of space_open() that fills `v`, `nr` and `libc` from `maps`. Pure. */
-int space_parse(struct space *s);
+/* The part of space_open() that fills `v`, `nr` and `libc` from the file MAPS. */
+int space_read_maps(struct space *s, const char *maps);
 void space_release(struct space *s);
 
 /* Both return 0 or -errno. Writing gives the process its own copy of a read-only page. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/deputy/inject.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/close_range.h>
@@ -23,11 +22,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
+#include "common/text_file.h"
 #include "common/unix.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/held.h"
-#include "migrate/process/regs.h"
+#include "migrate/process/tracee.h"
 
 enum { SCRATCH = 256 << 10, ARGS_MAX = 128 << 10 };
 
@@ -40,37 +41,20 @@ struct injection {
 	pid_t root;
 	struct thread *threads; /* the root's own first */
 	size_t nr;
-	uint64_t syscall_at; /* such an instruction in the root's memory */
-	uint64_t scratch;    /* memory of its own, for what system calls read and write */
+	struct tracee tracee; /* the root */
+	uint64_t scratch; /* memory of its own, for what system calls read and write */
 };
 
 /* ---- all threads of the tree, stopped by us ---- */
 
 static int add_threads(struct injection *in, pid_t pid)
 {
-	char path[64];
-	struct dirent *e;
-	int r = 0;
-	DIR *d;
+	_cleanup_dir_ DIR *threads = tree_threads(pid);
 
-	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	d = opendir(path);
-	while (d && !r && (e = readdir(d))) {
-		struct thread *bigger;
-
-		if (e->d_name[0] == '.')
-			continue;
-		bigger = realloc(in->threads, (in->nr + 1) * sizeof(*bigger));
-		if (!bigger) {
-			r = -ENOMEM;
-			break;
-		}
-		in->threads = bigger;
-		in->threads[in->nr++] = (struct thread){ atoi(e->d_name), pid == in->root };
-	}
-	if (d)
-		closedir(d);
-	return r;
+	DIR_FOREACH_NUMBER(threads, tid)
+		if (ARRAY_ADD(in->threads, in->nr, (struct thread){ tid, pid == in->root }))
+			return -ENOMEM;
+	return 0;
 }
 
 /* No handler of theirs may run when the cgroup is thawed; and what is sent to the root from now on waits for the new program. */
@@ -120,73 +104,13 @@ static int get(const struct injection *in, uint64_t at, void *buf, size_t len)
 	return process_vm_readv(in->root, &ours, 1, &theirs, 1, 0) == (ssize_t)len ? 0 : -EFAULT;
 }
 
-/* There is always one in the vDSO. */
-static int find_syscall(struct injection *in)
-{
-	_cleanup_free_ uint8_t *code = NULL;
-	unsigned long long from = 0, to = 0;
-	char path[64], line[512];
-	const uint8_t *at;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/maps", in->root);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f))
-		if (strstr(line, "[vdso]"))
-			sscanf(line, "%llx-%llx", &from, &to);
-	if (f)
-		fclose(f);
-	code = malloc(to - from + 1);
-	if (!to || !code || get(in, from, code, to - from))
-		return -ENOEXEC;
-	at = regs_find_syscall(code, to - from);
-	in->syscall_at = from + (uint64_t)(at - code);
-	return at ? 0 : -ENOEXEC;
-}
-
-static bool is_exec(int status)
-{
-	return status >> 8 == (SIGTRAP | PTRACE_EVENT_EXEC << 8);
-}
-
-/* The next stop of the root's. Others are reaped on the way: an execve(2) waits for them. */
-static int wait_root(const struct injection *in, int *ret_status)
-{
-	pid_t pid;
-
-	do
-		pid = waitpid(-1, ret_status, __WALL);
-	while (pid > 0 && pid != in->root);
-	return pid > 0 && WIFSTOPPED(*ret_status) ? 0 : -ESRCH;
-}
-
 /* Its result, or that of our part in it. One that became an execve(2) gives 0. */
-static long call(const struct injection *in, long nr, uint64_t a, uint64_t b, uint64_t c, uint64_t d)
+static long call(struct injection *in, long nr, uint64_t a, uint64_t b, uint64_t c, uint64_t d)
 {
 	struct regs regs;
-	bool entered = false;
-	int status, r = regs_get(in->root, &regs);
+	int r = regs_get(in->root, &regs);
 
-	if (r)
-		return r;
-	regs_start_call(&regs, in->syscall_at, &(struct regs_call){ nr, { a, b, c, d, UINT64_MAX } });
-	for (;;) {
-		/* What stops it before it is there (the SIGSTOP that CRIU left) is swallowed. */
-		r = entered ? 0 : regs_set(in->root, &regs);
-		if (r)
-			return r;
-		if (ptrace(PTRACE_SYSCALL, in->root, 0, 0) || wait_root(in, &status))
-			return -ESRCH;
-		if (is_exec(status))
-			return 0;
-		if (WSTOPSIG(status) != (SIGTRAP | 0x80))
-			continue;
-		if (entered)
-			break;
-		entered = true;
-	}
-	r = regs_get(in->root, &regs);
-	return r ? r : regs_result(&regs);
+	return r ? r : tracee_call(&in->tracee, regs, &(struct regs_call){ nr, { a, b, c, d, UINT64_MAX } });
 }
 
 /* ---- the steps ---- */
@@ -202,7 +126,7 @@ static int make_scratch(struct injection *in)
 }
 
 /* The root's children by then, so that nobody else hears of them; it never waits for them, the new program does. */
-static void end_others(const struct injection *in, const struct tree *tree)
+static void end_others(struct injection *in, const struct tree *tree)
 {
 	size_t left = 0;
 	int status;
@@ -218,7 +142,7 @@ static void end_others(const struct injection *in, const struct tree *tree)
 }
 
 /* Timers survive an execve(2), and their signals would be the new program's. */
-static void end_timers(const struct injection *in)
+static void end_timers(struct injection *in)
 {
 	struct itimerval none = { 0 };
 
@@ -228,7 +152,7 @@ static void end_timers(const struct injection *in)
 }
 
 /* A signalfd takes thousands of signals in one call, so a full queue fits into the deputy's time limit. */
-static void discard_signals(const struct injection *in, int signo, unsigned count)
+static void discard_signals(struct injection *in, int signo, unsigned count)
 {
 	const uint64_t set = 1ULL << (signo - 1);
 	uint64_t left = count * sizeof(struct signalfd_siginfo);
@@ -244,7 +168,7 @@ static void discard_signals(const struct injection *in, int signo, unsigned coun
 	call(in, SYS_close, (uint64_t)fd, 0, 0, 0);
 }
 
-static int take_fds(const struct injection *in, int pidfd, const struct inject_conf *conf, struct injected *ret)
+static int take_fds(struct injection *in, int pidfd, const struct inject_conf *conf, struct injected *ret)
 {
 	for (int i = 0; i < 3; i++) {
 		if (!conf->take[i])
@@ -261,7 +185,7 @@ static int take_fds(const struct injection *in, int pidfd, const struct inject_c
  * The deputy takes the terminal from the new program, and writes its own messages to the standard
  * error. Node.js, for one, makes its standard streams close-on-exec.
  */
-static void keep_streams(const struct injection *in)
+static void keep_streams(struct injection *in)
 {
 	for (int i = 0; i < 3; i++) {
 		struct held h;
@@ -272,7 +196,7 @@ static void keep_streams(const struct injection *in)
 }
 
 /* RET_THEIRS: the number of the root's end, which is all it has open from 3 on. */
-static int connect_to(const struct injection *in, int pidfd, int *ret_theirs, int *ret_ours)
+static int connect_to(struct injection *in, int pidfd, int *ret_theirs, int *ret_ours)
 {
 	int pair[2];
 	long r;
@@ -291,24 +215,8 @@ static int connect_to(const struct injection *in, int pidfd, int *ret_theirs, in
 	return 0;
 }
 
-static size_t read_proc(pid_t pid, const char *name, char *buf, size_t size)
-{
-	char path[64];
-	ssize_t n;
-	int fd;
-
-	snprintf(path, sizeof(path), "/proc/%d/%s", pid, name);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	n = fd < 0 ? 0 : read(fd, buf, size - 1);
-	if (fd >= 0)
-		close(fd);
-	n = n < 0 ? 0 : n;
-	buf[n] = 0;
-	return (size_t)n;
-}
-
 /* With the arguments that it has, for ps: strings first, then the vectors of pointers to them. */
-static int exec_program(const struct injection *in, const struct inject_conf *conf, int sock)
+static int exec_program(struct injection *in, const struct inject_conf *conf, int sock)
 {
 	_cleanup_free_ char *text = calloc(1, ARGS_MAX + 8192);
 	_cleanup_free_ uint64_t *argv = calloc(ARGS_MAX, sizeof(*argv));
@@ -319,11 +227,11 @@ static int exec_program(const struct injection *in, const struct inject_conf *co
 
 	if (!text || !argv)
 		return -ENOMEM;
-	len = read_proc(in->root, "cmdline", text, ARGS_MAX);
+	len = text_file_read(PROC_PATH("%d/cmdline", in->root), text, ARGS_MAX);
 	for (size_t at = 0; at < len && nr < max; at += strlen(text + at) + 1)
 		argv[nr++] = strings + at;
 	argv[nr++] = 0;
-	read_proc(in->root, "comm", name, sizeof(name));
+	text_file_read(PROC_PATH("%d/comm", in->root), name, sizeof(name));
 	name[strcspn(name, "\n")] = 0;
 	program = len + 1;
 	variable = program + (size_t)sprintf(text + program, "%.4000s", conf->program) + 1;
@@ -343,7 +251,7 @@ static int replace(struct injection *in, const struct tree *tree, const struct i
 	int sock = -1, r = pidfd < 0 ? -errno : cgroup_freeze(conf->cgroup, false);
 
 	if (!r)
-		r = find_syscall(in);
+		r = tracee_find_syscall(&in->tracee);
 	if (!r)
 		r = make_scratch(in);
 	if (r)
@@ -362,7 +270,8 @@ static int replace(struct injection *in, const struct tree *tree, const struct i
 
 int inject(const struct tree *tree, const struct inject_conf *conf, struct injected *ret)
 {
-	struct injection in = { .root = tree->procs[0].pid };
+	const pid_t root = tree->procs[0].pid;
+	struct injection in = { .root = root, .tracee = { .tid = root, .is_expendable = true } };
 	int r;
 
 	*ret = (struct injected){ -1, { -1, -1, -1 } };

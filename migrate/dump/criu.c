@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "migrate/dump/criu_log.h"
 #include "migrate/rpc.pb-c.h"
@@ -169,11 +170,8 @@ void criu_free(struct criu *c)
 
 void criu_options_inherit(struct criu_options *o, const char *key, int fd)
 {
-	struct criu_inherit *more = reallocarray(o->inherit, o->nr_inherit + 1, sizeof(*more));
-	char *copy = more ? strdup(key) : NULL;
+	char *copy = ARRAY_RESERVE(o->inherit, o->nr_inherit + 1) ? NULL : strdup(key);
 
-	if (more)
-		o->inherit = more;
 	if (copy)
 		o->inherit[o->nr_inherit++] = (struct criu_inherit){ copy, fd };
 	else
@@ -182,11 +180,8 @@ void criu_options_inherit(struct criu_options *o, const char *key, int fd)
 
 void criu_options_external(struct criu_options *o, const char *key)
 {
-	char **more = reallocarray(o->external, o->nr_external + 1, sizeof(*more));
-	char *copy = more ? strdup(key) : NULL;
+	char *copy = ARRAY_RESERVE(o->external, o->nr_external + 1) ? NULL : strdup(key);
 
-	if (more)
-		o->external = more;
 	if (copy)
 		o->external[o->nr_external++] = copy;
 	else

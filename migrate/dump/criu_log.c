@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/dump/criu_log.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -11,9 +10,10 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/nsec.h"
+#include "common/text_file.h"
 
-#define LINE_LEN 512
 #define LOGS_KEPT 20
 
 const char *criu_log_text(const char *line)
@@ -39,33 +39,25 @@ static bool is_harmless(const char *text)
 
 bool criu_log_reason(const char *path, char *ret_text, size_t size)
 {
-	FILE *f = fopen(path, "re");
-	char line[LINE_LEN];
-	bool found = false;
-
-	while (f && !found && fgets(line, sizeof(line), f)) {
-		if (!strstr(line, "Error (") || is_harmless(criu_log_text(line)))
+	TEXT_FILE_FOREACH(path, '\n', f) {
+		if (!strstr(f.line, "Error (") || is_harmless(criu_log_text(f.line)))
 			continue;
-		line[strcspn(line, "\n")] = 0;
-		snprintf(ret_text, size, "%s", criu_log_text(line));
-		found = true;
+		snprintf(ret_text, size, "%s", criu_log_text(f.line));
+		return true;
 	}
-	if (f)
-		fclose(f);
-	return found;
+	return false;
 }
 
 /* The log whose time is furthest from now: one from the future was written before the clock was set back. */
 static void remove_oldest(int dir)
 {
-	DIR *d = fdopendir(dup(dir));
+	_cleanup_dir_ DIR *d = dir_from_fd(dup(dir));
 	char oldest[NAME_MAX + 1] = "";
 	uint64_t now = nsec_now(), greatest = 0, age;
-	struct dirent *e;
 	struct stat st;
 	int nr = 0;
 
-	while (d && (e = readdir(d))) {
+	DIR_FOREACH(d, e) {
 		if (fstatat(dir, e->d_name, &st, 0) || !S_ISREG(st.st_mode))
 			continue;
 		age = (uint64_t)llabs((long long)(now - nsec_of(st.st_mtim)));
@@ -74,8 +66,6 @@ static void remove_oldest(int dir)
 			strcpy(oldest, e->d_name);
 		}
 	}
-	if (d)
-		closedir(d);
 	if (nr > LOGS_KEPT)
 		unlinkat(dir, oldest, 0);
 }

@@ -2,12 +2,8 @@
 /* See filelocks.h. CRIU's image is written here byte by byte: it is one message of six numbers. */
 #include "migrate/dump/filelocks.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
-#include <mntent.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -16,8 +12,10 @@
 #include "cluster/local/lock_ioctl.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "common/mounts.h"
+#include "common/text_file.h"
 #include "common/unix.h"
 #include "migrate/files/homefs/homefs.h"
 
@@ -58,13 +56,10 @@ static size_t encode(uint8_t buf[80], const struct lock_ioctl_next *l, pid_t nsp
 /* CRIU makes the image only when it has something to put in. */
 static int image_open(const char *images)
 {
-	char path[PATH_MAX];
+	int fd = open(PATH_JOIN(images, "filelocks.img"), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
 	uint8_t head[8];
 	struct stat st;
-	int fd;
 
-	snprintf(path, sizeof(path), "%s/filelocks.img", images);
-	fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
 	if (fd < 0 || fstat(fd, &st) < 0 || st.st_size)
 		return fd;
 	put_le32(head, IMG_COMMON_MAGIC);
@@ -148,33 +143,23 @@ static int dump_home_fd(void *ctx, const struct held *fd)
 static int dump_proc(struct dump *d, const struct tree_proc *p)
 {
 	_cleanup_close_ int pidfd = unix_pidfd_open(p->pid);
-	struct dirent *e;
-	char path[64];
-	struct stat st;
-	int r = 0;
-	DIR *dir;
+	_cleanup_dir_ DIR *dir = file_open_dir(PROC_PATH("%d/fd", p->pid));
 
-	snprintf(path, sizeof(path), "/proc/%d/fd", p->pid);
-	dir = opendir(path);
-	if (pidfd < 0 || !dir) {
-		r = -errno;
-		if (dir)
-			closedir(dir);
-		return r;
-	}
-	while (!r && (e = readdir(dir))) {
-		int fd = atoi(e->d_name), own;
+	if (pidfd < 0 || !dir)
+		return -errno;
+	DIR_FOREACH(dir, e) {
+		_cleanup_close_ int own = -1;
+		int fd = atoi(e->d_name), r;
+		struct stat st;
 
-		if (e->d_name[0] == '.' || fstatat(dirfd(dir), e->d_name, &st, 0) || !S_ISREG(st.st_mode) ||
-		    !plan_devs_has(d->cfs, st.st_dev))
+		if (fstatat(dirfd(dir), e->d_name, &st, 0) || !S_ISREG(st.st_mode) || !plan_devs_has(d->cfs, st.st_dev))
 			continue;
 		own = unix_pidfd_getfd(pidfd, fd);
 		r = own < 0 ? -errno : dump_fd(d, p, fd, own);
-		if (own >= 0)
-			close(own);
+		if (r)
+			return r;
 	}
-	closedir(dir);
-	return r;
+	return 0;
 }
 
 void filelocks_dump(const struct tree *tree, const struct plan_devs *cfs, uint64_t move, const char *images,
@@ -199,17 +184,15 @@ void filelocks_dump(const struct tree *tree, const struct plan_devs *cfs, uint64
 
 void filelocks_open(struct filelocks_mounts *m, const char *type)
 {
-	FILE *f = setmntent("/proc/self/mounts", "re");
-	struct mntent *e;
+	_cleanup_mounts_ struct mounts all = { 0 };
 
-	while (f && (e = getmntent(f)) && m->nr < sizeof(m->fds) / sizeof(m->fds[0])) {
-		int fd = mounts_is_type(e->mnt_type, type) ? open(e->mnt_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+	mounts_read(&all, 0); /* A failure leaves the table empty. */
+	for (size_t i = 0; i < all.nr && m->nr < ARRAY_LEN(m->fds); i++) {
+		int fd = mounts_is_type(all.v[i].type, type) ? open(all.v[i].dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
 
 		if (fd >= 0)
 			m->fds[m->nr++] = fd;
 	}
-	if (f)
-		endmntent(f);
 }
 
 void filelocks_close(struct filelocks_mounts *m)

@@ -3,15 +3,15 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/file.h"
+#include "common/text_file.h"
 
 enum { MAGIC_LEN = 8, LENGTH_LEN = 4 };
 
@@ -76,31 +76,24 @@ int image_edit(const char *dir, const char *name, const ProtobufCMessageDescript
 	       image_editor edit, void *ctx)
 {
 	struct editing e = { .type = type, .edit = edit, .ctx = ctx };
-	_cleanup_free_ uint8_t *before = NULL;
-	_cleanup_free_ char *after = NULL;
+	_cleanup_free_ char *before = NULL, *after = NULL;
 	_cleanup_close_ int fd = -1;
-	char path[PATH_MAX];
-	struct stat st;
-	size_t len = 0;
-	int r;
+	size_t size, len = 0;
+	int r = file_load(dir, name, SIZE_MAX, &before, &size);
 
-	snprintf(path, sizeof(path), "%s/%s", dir, name);
-	fd = open(path, O_RDWR | O_CLOEXEC);
-	if (fd < 0 || fstat(fd, &st))
-		return -errno;
-	before = malloc((size_t)st.st_size + 1);
-	if (!before)
-		return -ENOMEM;
-	if (read(fd, before, (size_t)st.st_size) != st.st_size)
-		return -EIO;
+	if (r)
+		return r;
 	e.out = open_memstream(&after, &len);
 	if (!e.out)
 		return -ENOMEM;
-	r = edit_all(&e, before, (size_t)st.st_size);
+	r = edit_all(&e, (const uint8_t *)before, size);
 	if (fclose(e.out) && !r)
 		r = -ENOMEM;
 	if (r || !e.changed)
 		return r;
+	fd = open(PATH_JOIN(dir, name), O_WRONLY | O_CLOEXEC);
+	if (fd < 0)
+		return -errno;
 	if (pwrite(fd, after, len, 0) != (ssize_t)len)
 		return -ENOSPC;
 	return ftruncate(fd, (off_t)len) ? -errno : 0;

@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/dump/images.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +10,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
+#include "common/file.h"
+#include "common/text_file.h"
 
 /*
  * A tmpfs of its own, mounted once: the node's other files in its run directory cannot be crowded out by a large process,
@@ -22,12 +24,10 @@ int images_base(const char *base)
 {
 	const unsigned long flags = MS_NOSUID | MS_NODEV | MS_NOEXEC;
 	struct stat st, parent;
-	char above[PATH_MAX];
 
 	if (mkdir(base, 0700) && errno != EEXIST)
 		return -errno;
-	snprintf(above, sizeof(above), "%s/..", base);
-	if (stat(base, &st) || stat(above, &parent))
+	if (stat(base, &st) || stat(PATH_JOIN(base, ".."), &parent))
 		return -errno;
 	if (st.st_dev != parent.st_dev)
 		return 0;
@@ -43,33 +43,25 @@ int images_create(const char *path)
 
 void images_remove(const char *path)
 {
-	DIR *d = opendir(path);
-	struct dirent *e;
+	_cleanup_dir_ DIR *d = file_open_dir(path);
 
 	if (!d)
 		return;
-	while ((e = readdir(d)))
-		if (strcmp(e->d_name, ".") && strcmp(e->d_name, ".."))
-			unlinkat(dirfd(d), e->d_name, 0);
-	closedir(d);
+	DIR_FOREACH(d, e)
+		unlinkat(dirfd(d), e->d_name, 0);
 	rmdir(path);
 }
 
 void images_sweep(const char *base, bool (*keep)(void *ctx, const char *path), void *ctx)
 {
-	DIR *d = opendir(base);
-	char path[PATH_MAX];
-	struct dirent *e;
+	_cleanup_dir_ DIR *d = file_open_dir(base);
 
-	while (d && (e = readdir(d))) {
-		if (e->d_name[0] == '.')
-			continue;
-		snprintf(path, sizeof(path), "%s/%s", base, e->d_name);
-		if (!keep(ctx, path))
+	DIR_FOREACH(d, e) {
+		const char *path = PATH_JOIN(base, e->d_name);
+
+		if (e->d_name[0] != '.' && !keep(ctx, path))
 			images_remove(path);
 	}
-	if (d)
-		closedir(d);
 }
 
 static bool is_image(const char *name)
@@ -81,15 +73,11 @@ static bool is_image(const char *name)
 
 static int add_name(struct images *im, const char *name)
 {
-	char **bigger = realloc(im->names, (im->nr + 1) * sizeof(*bigger));
+	char *copy = ARRAY_RESERVE(im->names, im->nr + 1) ? NULL : strdup(name);
 
-	if (!bigger)
+	if (!copy)
 		return -ENOMEM;
-	im->names = bigger;
-	im->names[im->nr] = strdup(name);
-	if (!im->names[im->nr])
-		return -ENOMEM;
-	im->nr++;
+	im->names[im->nr++] = copy;
 	return 0;
 }
 
@@ -122,15 +110,12 @@ static bool is_followed(const struct images *im, const char *name)
 
 int images_complete(struct images *im, const char *path)
 {
-	DIR *d = opendir(path);
-	struct dirent *e;
+	_cleanup_dir_ DIR *d = file_open_dir(path);
 	int r = d ? 0 : -errno;
 
-	while (!r && (e = readdir(d)))
-		if (is_image(e->d_name) && !is_followed(im, e->d_name))
+	DIR_FOREACH(d, e)
+		if (!r && is_image(e->d_name) && !is_followed(im, e->d_name))
 			r = add_name(im, e->d_name);
-	if (d)
-		closedir(d);
 	im->complete = true;
 	return r;
 }
@@ -219,22 +204,10 @@ int images_next(struct images *im, void *buf, const char **ret_name, uint64_t *r
 int images_write(const char *path, const char *name, uint64_t off, const void *buf, size_t len)
 {
 	_cleanup_close_ int dir = -1, fd = -1;
-	const char *p = buf;
 
 	if (!is_image(name) || strchr(name, '/') || strlen(name) >= IMAGES_NAME_MAX || !*name)
 		return -EINVAL;
 	dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	fd = dir < 0 ? -1 : openat(dir, name, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
-	if (fd < 0)
-		return -errno;
-	while (len > 0) {
-		ssize_t n = pwrite(fd, p, len, (off_t)off);
-
-		if (n < 0)
-			return -errno;
-		p += n;
-		off += (uint64_t)n;
-		len -= (size_t)n;
-	}
-	return 0;
+	return fd < 0 ? -errno : file_write_all(fd, buf, len, off);
 }

@@ -15,6 +15,7 @@
 #include "cluster/local/snap_ioctl.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "wire/tls/tls.h"
 
 #define BLOCK (1u << 20)
@@ -55,18 +56,7 @@ static bool is_zero(const uint8_t *p, size_t len)
 /* Blocks of zeros are left out: the file is cut to its length at the end. */
 static int put_block(int to, const uint8_t *buf, size_t len, off_t at)
 {
-	size_t done = 0;
-
-	if (is_zero(buf, len))
-		return 0;
-	while (done < len) {
-		ssize_t n = pwrite(to, buf + done, len - done, at + (off_t)done);
-
-		if (n < 0 && errno != EINTR)
-			return -errno;
-		done += n > 0 ? (size_t)n : 0;
-	}
-	return 0;
+	return is_zero(buf, len) ? 0 : file_write_all(to, buf, len, (uint64_t)at);
 }
 
 static void to_hex(const uint8_t *hash, char ret_hex[HEX_LEN + 1])
@@ -312,27 +302,31 @@ static int write_plain(const struct saved *s, const char *name, const void *buf,
 	return fsync(fd) ? -errno : 0;
 }
 
+/* The first SIZE bytes of FD, malloc'ed, with a NUL behind them. */
+static int read_contents(int fd, size_t size, char **ret_buf, size_t *ret_len)
+{
+	_cleanup_free_ char *buf = malloc(size + 1);
+
+	if (!buf)
+		return -ENOMEM;
+	if (pread(fd, buf, size, 0) != (ssize_t)size)
+		return -EIO;
+	buf[size] = 0;
+	*ret_buf = TAKE_PTR(buf);
+	*ret_len = size;
+	return 0;
+}
+
 static int read_whole(int dir, const char *name, char **ret_buf, size_t *ret_len)
 {
 	_cleanup_close_ int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
 	struct stat st;
-	char *buf;
 
 	if (fd < 0 || fstat(fd, &st))
 		return -errno;
 	if (!S_ISREG(st.st_mode) || st.st_size > SMALL_MAX)
 		return -EFBIG;
-	buf = malloc((size_t)st.st_size + 1);
-	if (!buf)
-		return -ENOMEM;
-	if (read(fd, buf, (size_t)st.st_size) != st.st_size) {
-		free(buf);
-		return -EIO;
-	}
-	buf[st.st_size] = 0;
-	*ret_buf = buf;
-	*ret_len = (size_t)st.st_size;
-	return 0;
+	return read_contents(fd, (size_t)st.st_size, ret_buf, ret_len);
 }
 
 int saved_seal(struct saved *s, const char *head, const char *tls_dir)
@@ -464,19 +458,10 @@ int saved_read(const struct saved *s, const char *name, char **ret_buf, size_t *
 	_cleanup_close_ int fd = memfd_create("saved", MFD_CLOEXEC);
 	int r = fd < 0 ? -errno : saved_extract(s, name, fd);
 	struct stat st;
-	char *buf;
 
 	if (r || fstat(fd, &st))
 		return r ? r : -errno;
-	buf = malloc((size_t)st.st_size + 1);
-	if (!buf || pread(fd, buf, (size_t)st.st_size, 0) != st.st_size) {
-		free(buf);
-		return -ENOMEM;
-	}
-	buf[st.st_size] = 0;
-	*ret_buf = buf;
-	*ret_len = (size_t)st.st_size;
-	return 0;
+	return read_contents(fd, (size_t)st.st_size, ret_buf, ret_len) ? -ENOMEM : 0;
 }
 
 /* ---- messages ---- */

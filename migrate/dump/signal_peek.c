@@ -13,10 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "migrate/process/regs.h"
+#include "migrate/process/tracee.h"
 #include "migrate/process/tree.h"
-
-enum { SYSCALL_STOP = SIGTRAP | 0x80 };
 
 /* Returns the status of the stop, or -ESRCH. The end of a child of ours is left to libuv. */
 static int wait_stop(pid_t pid)
@@ -38,7 +36,7 @@ static int run_to_syscall(pid_t pid)
 {
 	int status = 0;
 
-	while (status >= 0 && status != SYSCALL_STOP) {
+	while (status >= 0 && status != TRACEE_SYSCALL) {
 		ptrace(PTRACE_SYSCALL, pid, 0, (long)(status >> 8 ? 0 : status));
 		status = wait_stop(pid);
 	}

@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/dump/timers.h"
 
-#include <dirent.h>
 #include <inttypes.h>
 #include <linux/timerfd.h>
-#include <stdbool.h>
-#include <stdint.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/syscall.h>
@@ -15,24 +11,21 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "common/unix.h"
+#include "common/dir.h"
+#include "common/file.h"
+#include "common/text_file.h"
+#include "migrate/process/held.h"
 
 /* True when it stands, but should not. Who disarms a timer (timerfd_settime(2)) clears its ticks, too. */
-static bool read_timer(pid_t pid, const char *fd, struct itimerspec *ret_its, uint64_t *ret_ticks)
+static bool read_timer(pid_t pid, int fd, struct itimerspec *ret_its, uint64_t *ret_ticks)
 {
 	struct itimerspec its = { 0 };
 	uint64_t ticks = 0;
-	char path[320], line[128];
-	FILE *f;
 
-	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%.20s", pid, fd);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f))
-		if (sscanf(line, "ticks: %" SCNu64, &ticks) != 1 &&
-		    sscanf(line, " it_value: (%ld, %ld)", &its.it_value.tv_sec, &its.it_value.tv_nsec) != 2)
-			sscanf(line, " it_interval: (%ld, %ld)", &its.it_interval.tv_sec, &its.it_interval.tv_nsec);
-	if (f)
-		fclose(f);
+	TEXT_FILE_FOREACH(PROC_PATH("%d/fdinfo/%d", pid, fd), '\n', f)
+		if (sscanf(f.line, "ticks: %" SCNu64, &ticks) != 1 &&
+		    sscanf(f.line, " it_value: (%ld, %ld)", &its.it_value.tv_sec, &its.it_value.tv_nsec) != 2)
+			sscanf(f.line, " it_interval: (%ld, %ld)", &its.it_interval.tv_sec, &its.it_interval.tv_nsec);
 	*ret_its = its;
 	*ret_ticks = ticks;
 	return ticks && !its.it_value.tv_sec && !its.it_value.tv_nsec && (its.it_interval.tv_sec || its.it_interval.tv_nsec);
@@ -40,8 +33,7 @@ static bool read_timer(pid_t pid, const char *fd, struct itimerspec *ret_its, ui
 
 static void rearm(pid_t pid, int fd, struct itimerspec its, uint64_t ticks)
 {
-	_cleanup_close_ int pidfd = unix_pidfd_open(pid);
-	_cleanup_close_ int timer = pidfd < 0 ? -1 : unix_pidfd_getfd(pidfd, fd);
+	_cleanup_close_ int timer = held_dup(&(struct held){ .pid = pid, .fd = fd });
 
 	its.it_value = its.it_interval;
 	if (timer >= 0 && syscall(SYS_timerfd_settime, timer, 0, &its, NULL) == 0)
@@ -50,21 +42,15 @@ static void rearm(pid_t pid, int fd, struct itimerspec its, uint64_t ticks)
 
 void timers_rearm(pid_t pid)
 {
-	static const char timerfd[] = "anon_inode:[timerfd]";
-	char path[64], link[64];
-	struct dirent *e;
-	DIR *d;
+	_cleanup_dir_ DIR *d = file_open_dir(PROC_PATH("%d/fd", pid));
 
-	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	d = opendir(path);
-	while (d && (e = readdir(d))) {
-		ssize_t n = readlinkat(dirfd(d), e->d_name, link, sizeof(link));
+	DIR_FOREACH_NUMBER(d, fd) {
 		struct itimerspec its;
 		uint64_t ticks;
+		char link[64];
 
-		if (n == sizeof(timerfd) - 1 && !memcmp(link, timerfd, (size_t)n) && read_timer(pid, e->d_name, &its, &ticks))
-			rearm(pid, atoi(e->d_name), its, ticks);
+		text_file_read_link(PROC_PATH("%d/fd/%d", pid, fd), link, sizeof(link));
+		if (!strcmp(link, "anon_inode:[timerfd]") && read_timer(pid, fd, &its, &ticks))
+			rearm(pid, fd, its, ticks);
 	}
-	if (d)
-		closedir(d);
 }

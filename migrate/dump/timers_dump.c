@@ -6,11 +6,8 @@
  */
 #include "migrate/dump/timers_dump.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/timerfd.h>
 
 #include "common/proc.h"
@@ -114,28 +111,22 @@ static int compare_thread(void *ctx, ProtobufCMessage *msg)
 
 static int compare_threads(struct process *p)
 {
-	struct dirent *e;
-	char path[64];
-	int r = 0;
-	DIR *d;
+	_cleanup_dir_ DIR *threads = tree_threads(p->proc->pid);
 
-	snprintf(path, sizeof(path), "/proc/%d/task", p->proc->pid);
-	d = opendir(path);
-	if (!d)
+	if (!threads)
 		return -errno;
-	while (!r && (e = readdir(d))) {
+	DIR_FOREACH_NUMBER(threads, tid) {
 		struct proc_status st;
+		int r = proc_status_read_thread(p->proc->pid, tid, &st);
 
-		if (e->d_name[0] == '.')
-			continue;
-		r = proc_status_read_thread(p->proc->pid, atoi(e->d_name), &st);
 		if (!r && st.sig_pending) {
 			p->nstid = st.nspid;
 			r = edit_core(p, compare_thread);
 		}
+		if (r)
+			return r;
 	}
-	closedir(d);
-	return r;
+	return 0;
 }
 
 static int correct_process(void *ctx, ProtobufCMessage *msg)

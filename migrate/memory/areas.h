@@ -5,7 +5,6 @@
 
 #include <stdbool.h>
 #include <stdint.h>
-#include <sys/types.h>
 
 #include "migrate/memory/ranges.h"
 
@@ -32,10 +31,8 @@ struct areas {
 	struct ranges uninherited;
 };
 
-/* Reads /proc/PID/NAME, "maps" or "smaps", which come in parts. 0 or -errno. Blocking. */
-int areas_load(pid_t pid, const char *name, char **ret_text);
-/* SMAPS is the text of /proc/PID/smaps. Returns 0 or -ENOMEM. */
-int areas_parse(const char *smaps, struct areas *a);
+/* SMAPS is the path of that file. Returns 0, -ENOMEM, or an error of struct proc_map. Blocking. */
+int areas_read(const char *smaps, struct areas *a);
 void areas_release(struct areas *a);
 
 #endif

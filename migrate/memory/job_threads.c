@@ -1,13 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/memory/job_threads.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
-#include "common/cleanup.h"
 #include "common/proc.h"
 #include "migrate/memory/areas.h"
 #include "migrate/process/tree.h"
@@ -15,35 +11,28 @@
 /* A list of children can miss one while another ends. A parent that was killed is never found. */
 #define SEARCHES_MAX 3
 
-#define _cleanup_tree_ __attribute__((cleanup(tree_release)))
-
 /*
- * Loads the smaps of PID if one of its threads may be waiting in fork(2); else -ESRCH. Such a
+ * Reads the areas of PID if one of its threads may be waiting in fork(2); else -ESRCH. Such a
  * thread sleeps, but every other event that is read wakes it, and it is runnable until it gets a
  * processor.
  */
-static int load_smaps_if_waiting(pid_t pid, char **ret_smaps)
+static int read_areas_if_waiting(pid_t pid, struct areas *areas)
 {
-	const struct dirent *e;
-	char path[64];
-	int r = -ESRCH;
-	DIR *d;
+	_cleanup_dir_ DIR *threads = tree_threads(pid);
 
-	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	d = opendir(path);
-	/* A thread that is ending has no smaps. */
-	while (d && r == -ESRCH && (e = readdir(d))) {
-		pid_t tid = (pid_t)strtol(e->d_name, NULL, 10);
+	DIR_FOREACH_NUMBER(threads, tid) {
 		struct proc_stat st;
+		int r;
 
-		if (tid > 0 && !proc_stat_read_thread(pid, tid, &st) &&
-		    (st.state == 'D' || st.state == 'R'))
-			r = areas_load(tid, "smaps", ret_smaps);
-		r = r == -ENOENT ? -ESRCH : r;
+		if (proc_stat_read_thread(pid, tid, &st) || (st.state != 'D' && st.state != 'R'))
+			continue;
+		r = areas_read(PROC_PATH("%d/smaps", tid), areas);
+		/* A thread that is ending has no smaps. */
+		if (r != -ESRCH && r != -ENOENT)
+			return r;
+		areas_release(areas);
 	}
-	if (d)
-		closedir(d);
-	return r;
+	return -ESRCH;
 }
 
 static bool are_equal(const struct ranges *a, const struct ranges *b)
@@ -55,12 +44,10 @@ static bool are_equal(const struct ranges *a, const struct ranges *b)
 static int add_areas_of(pid_t pid, bool *is_first, struct ranges *areas)
 {
 	__attribute__((cleanup(areas_release))) struct areas its = { 0 };
-	_cleanup_free_ char *smaps = NULL;
-	int r = load_smaps_if_waiting(pid, &smaps);
+	int r = read_areas_if_waiting(pid, &its);
 
 	if (r == -ESRCH)
 		return 0;
-	r = r ? r : areas_parse(smaps, &its);
 	if (r || !its.is_being_filled)
 		return r;
 	if (!*is_first)
@@ -94,13 +81,7 @@ bool job_threads_exist(pid_t job)
 	_cleanup_tree_ struct tree tree = { 0 };
 	bool found = tree_read(&tree, job) == -ENOMEM;
 
-	for (size_t i = 1; i < tree.nr && !found; i++) {
-		char path[64];
-		struct stat st;
-
-		/* The directory has two links, and one for each thread. */
-		snprintf(path, sizeof(path), "/proc/%d/task", tree.procs[i].pid);
-		found = !stat(path, &st) && st.st_nlink > 3;
-	}
+	for (size_t i = 1; i < tree.nr && !found; i++)
+		found = tree_has_threads(tree.procs[i].pid);
 	return found;
 }

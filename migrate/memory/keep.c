@@ -12,7 +12,8 @@
 #include <sys/uio.h>
 
 #include "common/cleanup.h"
-#include "migrate/memory/areas.h"
+#include "common/proc_maps.h"
+#include "migrate/memory/ranges.h"
 
 #define FAULT_TIMEOUT_MS 10000
 
@@ -33,17 +34,15 @@ static void *read_forever(void *arg)
 /* A writable anonymous page, such as one of its stack. */
 static int find_readable(pid_t pid, uint64_t *ret_address)
 {
-	_cleanup_free_ char *maps = NULL;
-	int r = areas_load(pid, "maps", &maps);
+	_cleanup_proc_maps_ struct proc_map map = proc_maps_open(PROC_PATH("%d/maps", pid));
 
-	for (char *line = maps, *end; !r && (end = strchr(line, '\n')); line = end + 1) {
-		*end = 0;
-		if (strstr(line, " rw-p 00000000 00:00 0 ")) {
-			*ret_address = strtoull(line, NULL, 16);
+	while (proc_maps_next(&map)) {
+		if (!strcmp(map.mode, "rw-p") && !map.offset && !map.dev && !map.ino) {
+			*ret_address = map.start;
 			return 0;
 		}
 	}
-	return r ? r : -EFAULT;
+	return map.err ? map.err : -EFAULT;
 }
 
 /* Returns the userfaultfd that holds up every access to *RET_PAGE, or -errno. */

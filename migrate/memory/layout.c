@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/array.h"
+
 /* ---- lists of pieces ---- */
 
 static void append(struct pieces *list, struct piece piece)
@@ -17,18 +19,8 @@ static void append(struct pieces *list, struct piece piece)
 		last->end = piece.end;
 		return;
 	}
-	if (list->nr == list->cap) {
-		size_t cap = list->cap ? 2 * list->cap : 16;
-		struct piece *v = reallocarray(list->v, cap, sizeof(*v));
-
-		if (!v) {
-			list->err = -ENOMEM;
-			return;
-		}
-		list->v = v;
-		list->cap = cap;
-	}
-	list->v[list->nr++] = piece;
+	if (ARRAY_ADD(list->v, list->nr, piece))
+		list->err = -ENOMEM;
 }
 
 static void append_all(struct pieces *list, const struct pieces *from)

@@ -34,7 +34,7 @@ struct piece {
 
 struct pieces {
 	struct piece *v;
-	size_t nr, cap;
+	size_t nr;
 	int err; /* sticky -ENOMEM */
 };
 

@@ -12,6 +12,7 @@
 #include <sys/socket.h>
 
 #include "common/cleanup.h"
+#include "common/daemon.h"
 #include "common/unix.h"
 #include "migrate/memory/fetch.h"
 #include "migrate/memory/fill.h"
@@ -247,7 +248,6 @@ static void start_fetch(struct filler *f, char **args)
 static _Noreturn void fill(const char *images, const char *status_path, pid_t job, char **lazy)
 {
 	struct filler f = { .guard = { FILL_FD_GUARD_SENDER, FILL_FD_GUARD_RECEIVER } };
-	struct rlimit files;
 
 	f.images = images;
 	f.job = job;
@@ -255,8 +255,7 @@ static _Noreturn void fill(const char *images, const char *status_path, pid_t jo
 	/* The job ends first, and then we do. */
 	signal(SIGTERM, SIG_IGN);
 	/* Each child that the job forks takes a descriptor. */
-	if (!getrlimit(RLIMIT_NOFILE, &files))
-		setrlimit(RLIMIT_NOFILE, &(struct rlimit){ files.rlim_max, files.rlim_max });
+	daemon_raise_file_limit();
 	check(&f, uv_loop_init(&f.loop), "start");
 	uv_timer_init(&f.loop, &f.status_timer);
 	f.status_timer.data = &f;

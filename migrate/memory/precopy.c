@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/syscall.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "common/proc.h"
 #include "migrate/memory/areas.h"
@@ -35,11 +36,8 @@ bool precopy_goes_on(unsigned round, uint64_t bytes, uint64_t before)
 
 static int open_proc(pid_t pid, const char *name)
 {
-	char path[64];
-	int fd;
+	int fd = open(PROC_PATH("%d/%s", pid, name), O_RDONLY | O_CLOEXEC);
 
-	snprintf(path, sizeof(path), "/proc/%d/%s", pid, name);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
 	return fd < 0 ? -errno : fd;
 }
 
@@ -49,10 +47,8 @@ static bool is_big(pid_t pid)
 	static const char *const keys[] = { "\nRssAnon:", "\nRssShmem:", "\nVmSwap:" };
 	_cleanup_free_ char *status = NULL;
 	uint64_t kib = 0;
-	char path[64];
 
-	snprintf(path, sizeof(path), "/proc/%d/status", pid);
-	if (proc_load(AT_FDCWD, path, &status))
+	if (proc_load(AT_FDCWD, PROC_PATH("%d/status", pid), &status))
 		return false;
 	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
 		const char *at = strstr(status, keys[i]);
@@ -72,17 +68,13 @@ bool precopy_is_worth_it(const struct tree *tree)
 
 static struct precopy_process *get_process(struct precopy *p, const struct tree_proc *id)
 {
-	struct precopy_process *procs;
-
 	for (size_t i = 0; i < p->nr; i++)
 		if (p->procs[i].id.pid == id->pid && p->procs[i].id.start == id->start)
 			return &p->procs[i];
-	procs = reallocarray(p->procs, p->nr + 1, sizeof(*procs));
-	if (!procs)
+	if (ARRAY_ADD(p->procs, p->nr,
+		      (struct precopy_process){ .id = *id, .uffd = -1, .mem = -1 }))
 		return NULL;
-	p->procs = procs;
-	procs[p->nr] = (struct precopy_process){ .id = *id, .uffd = -1, .mem = -1 };
-	return &procs[p->nr++];
+	return &p->procs[p->nr - 1];
 }
 
 /* Returns its pagemap. Both files are opened for each round, because an exec replaces them. */
@@ -172,16 +164,13 @@ static int scan_process(struct precopy *p, const struct tree_proc *id)
 {
 	__attribute__((cleanup(areas_release))) struct areas areas = { 0 };
 	struct precopy_process *proc = get_process(p, id);
-	_cleanup_free_ char *smaps = NULL;
 	int r;
 
 	if (!proc)
 		return -ENOMEM;
-	if (areas_load(id->pid, "smaps", &smaps))
-		return 0; /* it has ended */
-	r = areas_parse(smaps, &areas);
+	r = areas_read(PROC_PATH("%d/smaps", id->pid), &areas);
 	if (r)
-		return r;
+		return r == -ENOMEM ? r : 0; /* 0: it has ended */
 	note(p, proc, areas.locked_bytes, "are locked", "");
 	note(p, proc, areas.shared_bytes, "are shared between processes", "");
 	if (areas.movable_bytes >= PROCESS_MIN / 2 && (p->lazy || track(p, proc, &areas)))
@@ -213,17 +202,15 @@ static void count_round(struct precopy *p)
 
 int precopy_scan(struct precopy *p)
 {
-	struct tree tree;
+	_cleanup_tree_ struct tree tree = { 0 };
 	int r;
 
 	clear_round(p);
 	p->note[0] = 0;
-	tree_init(&tree);
 	r = tree_read(&tree, p->root);
 	for (size_t i = 0; i < tree.nr && !r; i++)
 		if (is_big(tree.procs[i].pid) && !shares_tracked_memory(p, &tree.procs[i]))
 			r = scan_process(p, &tree.procs[i]);
-	tree_release(&tree);
 	count_round(p);
 	return r;
 }

@@ -2,10 +2,11 @@
 #include "migrate/memory/ranges.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
+
+#include "common/array.h"
+#include "common/text_file.h"
 
 void ranges_release(struct ranges *r)
 {
@@ -20,18 +21,8 @@ static void append(struct ranges *r, uint64_t start, uint64_t end)
 			r->v[r->nr - 1].end = end;
 		return;
 	}
-	if (r->nr == r->cap) {
-		size_t cap = r->cap ? 2 * r->cap : 16;
-		struct range *v = reallocarray(r->v, cap, sizeof(*v));
-
-		if (!v) {
-			r->err = -ENOMEM;
-			return;
-		}
-		r->v = v;
-		r->cap = cap;
-	}
-	r->v[r->nr++] = (struct range){ start, end };
+	if (ARRAY_ADD(r->v, r->nr, (struct range){ start, end }))
+		r->err = -ENOMEM;
 }
 
 void ranges_add(struct ranges *r, uint64_t start, uint64_t end)
@@ -154,16 +145,10 @@ const struct ranges *range_table_get(const struct range_table *t, uint32_t pid)
 static struct ranges *make_row(struct range_table *t, uint32_t pid)
 {
 	struct ranges *r = find_row(t, pid);
-	struct range_row *rows;
 
-	if (r)
+	if (r || ARRAY_ADD(t->rows, t->nr, (struct range_row){ .pid = pid }))
 		return r;
-	rows = reallocarray(t->rows, t->nr + 1, sizeof(*rows));
-	if (!rows)
-		return NULL;
-	t->rows = rows;
-	rows[t->nr] = (struct range_row){ .pid = pid };
-	return &rows[t->nr++].ranges;
+	return &t->rows[t->nr - 1].ranges;
 }
 
 int range_table_add(struct range_table *t, uint32_t pid, const struct ranges *r)
@@ -174,14 +159,6 @@ int range_table_add(struct range_table *t, uint32_t pid, const struct ranges *r)
 		return -ENOMEM;
 	ranges_unite(row, r);
 	return row->err;
-}
-
-static FILE *open_in(const char *dir, const char *name, const char *mode)
-{
-	char path[PATH_MAX];
-
-	snprintf(path, sizeof(path), "%s/%s", dir, name);
-	return fopen(path, mode);
 }
 
 static int add_record(struct range_table *t, const struct record *rec)
@@ -199,7 +176,7 @@ static int add_record(struct range_table *t, const struct record *rec)
 
 int range_table_read(struct range_table *t, const char *dir, const char *name)
 {
-	FILE *f = open_in(dir, name, "re");
+	FILE *f = fopen(PATH_JOIN(dir, name), "re");
 	struct record rec;
 	int r = 0;
 
@@ -219,7 +196,7 @@ int range_table_read(struct range_table *t, const char *dir, const char *name)
 
 int range_table_write(const struct range_table *t, const char *dir, const char *name)
 {
-	FILE *f = open_in(dir, name, "we");
+	FILE *f = fopen(PATH_JOIN(dir, name), "we");
 	int r = 0;
 
 	if (!f)

@@ -19,7 +19,7 @@ struct range {
 /* Sorted, and no two ranges touch. Starts zeroed. */
 struct ranges {
 	struct range *v;
-	size_t nr, cap;
+	size_t nr;
 	int err; /* sticky -ENOMEM; it passes on to every set that is computed from this one */
 };
 

@@ -10,6 +10,8 @@
 #include <sys/mman.h>
 #include <uthash.h>
 
+#include "common/array.h"
+
 #define CHUNK_PAGES 512u
 #define CHUNK_BYTES (CHUNK_PAGES * PAGE_BYTES)
 
@@ -58,21 +60,16 @@ static uint8_t *data_of(const struct store *s, uint32_t entry)
 static int add_chunk(struct store *s)
 {
 	size_t nr = s->nr_slots / CHUNK_PAGES;
-	struct store_chunk *chunks;
 	uint8_t *data;
 
-	if (s->nr_slots > UINT32_MAX - 2 * CHUNK_PAGES)
+	if (s->nr_slots > UINT32_MAX - 2 * CHUNK_PAGES || ARRAY_RESERVE(s->chunks, nr + 1))
 		return -ENOMEM;
-	chunks = reallocarray(s->chunks, nr + 1, sizeof(*chunks));
-	if (!chunks)
-		return -ENOMEM;
-	s->chunks = chunks;
 	/* Linux aligns a mapping of this size to a huge page. */
 	data = mmap(NULL, CHUNK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 	if (data == MAP_FAILED)
 		return -ENOMEM;
 	madvise(data, CHUNK_BYTES, MADV_HUGEPAGE);
-	chunks[nr] = (struct store_chunk){ .data = data };
+	s->chunks[nr] = (struct store_chunk){ .data = data };
 	return 0;
 }
 

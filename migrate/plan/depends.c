@@ -7,17 +7,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/array.h"
 #include "common/escape.h"
 
 #define DETAIL_MAX (PATH_MAX + 256)
 
 static void append(struct depends *d, const char *kind, uint32_t node, const char *detail)
 {
-	struct dependency *bigger = reallocarray(d->v, d->nr + 1, sizeof(*d->v));
-	char *copy = bigger ? strdup(detail) : NULL;
+	char *copy = ARRAY_RESERVE(d->v, d->nr + 1) ? NULL : strdup(detail);
 
-	if (bigger)
-		d->v = bigger;
 	if (copy)
 		d->v[d->nr++] = (struct dependency){ .kind = kind, .node = node, .detail = copy };
 	else

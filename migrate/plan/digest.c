@@ -11,10 +11,10 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
-#include <time.h>
 #include <uthash.h>
 
 #include "common/cleanup.h"
+#include "common/nsec.h"
 
 #define REMEMBERED_MAX 16384u
 #define PIECE (256u << 10)
@@ -120,11 +120,6 @@ static int read_all(int fd, uint8_t *ret_digest)
 	return r;
 }
 
-static int64_t ns_of(const struct timespec *t)
-{
-	return (int64_t)t->tv_sec * 1000000000 + t->tv_nsec;
-}
-
 static int take_lease(int fd, bool *ret_leased)
 {
 	struct statfs fs;
@@ -147,7 +142,6 @@ bool digest_has_writer(int fd)
 int digest_get(struct digests *d, int fd, uint64_t max, struct digest *ret_digest)
 {
 	struct digest new = { 0 };
-	struct timespec now;
 	struct stat st;
 	struct key key;
 	int r = take_lease(fd, &new.leased);
@@ -157,14 +151,13 @@ int digest_get(struct digests *d, int fd, uint64_t max, struct digest *ret_diges
 	if (fstat(fd, &st))
 		return -errno;
 	new.size = (uint64_t)st.st_size;
-	new.changed_ns = (uint64_t)ns_of(&st.st_ctim);
+	new.changed_ns = nsec_of(st.st_ctim);
 	key = (struct key){ st.st_dev, st.st_ino, new.size, new.changed_ns };
 	if (!new.leased || !recall(d, &key, new.sha256)) {
 		r = new.size > max ? -EFBIG : read_all(fd, new.sha256);
 		if (r)
 			return r;
-		clock_gettime(CLOCK_REALTIME, &now);
-		if (new.leased && ns_of(&now) - ns_of(&st.st_ctim) > TICK_NS)
+		if (new.leased && (int64_t)(nsec_now() - new.changed_ns) > TICK_NS)
 			remember(d, &key, new.sha256);
 	}
 	*ret_digest = new;
@@ -177,5 +170,5 @@ bool digest_is_kept(int fd, const struct digest *digest)
 
 	if (digest->leased)
 		return fcntl(fd, F_GETLEASE) == F_RDLCK;
-	return fstat(fd, &st) == 0 && (uint64_t)st.st_size == digest->size && (uint64_t)ns_of(&st.st_ctim) == digest->changed_ns;
+	return fstat(fd, &st) == 0 && (uint64_t)st.st_size == digest->size && nsec_of(st.st_ctim) == digest->changed_ns;
 }

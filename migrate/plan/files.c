@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
-#include <sys/vfs.h>
 
 #include "common/bytes.h"
 #include "migrate/plan/nscd.h"
@@ -15,12 +14,9 @@
 
 static bool is_of_kernel(const struct held *h)
 {
-	struct statfs fs;
-	char path[128];
+	long type = held_fs_type(h);
 
-	held_path(h, path, sizeof(path));
-	return statfs(path, &fs) == 0 &&
-	       (fs.f_type == PROC_SUPER_MAGIC || fs.f_type == SYSFS_MAGIC || fs.f_type == CGROUP2_SUPER_MAGIC);
+	return type == PROC_SUPER_MAGIC || type == SYSFS_MAGIC || type == CGROUP2_SUPER_MAGIC;
 }
 
 enum file_class file_class_of(const struct held *h, const struct plan_devs *cfs)

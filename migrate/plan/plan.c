@@ -1,10 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/plan/plan.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -13,7 +11,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "common/proc.h"
+#include "common/text_file.h"
 #include "migrate/plan/plan_inet.h"
 #include "migrate/plan/files.h"
 #include "migrate/plan/nscd.h"
@@ -190,20 +188,10 @@ static void check_status(struct checker *c, pid_t pid)
 }
 
 /* A parent in vfork(2) cannot be stopped before its child calls exec(2); CRIU would wait for it with the others stopped. */
-static bool is_in_vfork(pid_t pid, const char *tid)
+static bool is_in_vfork(pid_t pid, pid_t tid)
 {
-	char path[320], text[64] = "";
-	FILE *f;
-	long nr;
+	long nr = tree_thread_call(pid, tid).nr;
 
-	snprintf(path, sizeof(path), "/proc/%d/task/%.20s/syscall", pid, tid);
-	f = fopen(path, "re");
-	if (f && !fgets(text, sizeof(text), f))
-		text[0] = 0;
-	if (f)
-		fclose(f);
-	if (sscanf(text, "%ld", &nr) != 1)
-		return false;
 #ifdef SYS_vfork
 	if (nr == SYS_vfork)
 		return true;
@@ -211,12 +199,12 @@ static bool is_in_vfork(pid_t pid, const char *tid)
 	return nr == SYS_clone || nr == SYS_clone3;
 }
 
-static void check_thread(struct checker *c, pid_t pid, const char *tid)
+static void check_thread(struct checker *c, pid_t pid, pid_t tid)
 {
 	struct proc_status s;
 	int tries;
 
-	if (proc_status_read_thread(pid, atoi(tid), &s) || s.state != 'D')
+	if (proc_status_read_thread(pid, tid, &s) || s.state != 'D')
 		return;
 	for (tries = 0; tries < VFORK_TRIES && is_in_vfork(pid, tid); tries++)
 		usleep(1000);
@@ -226,17 +214,10 @@ static void check_thread(struct checker *c, pid_t pid, const char *tid)
 
 static void check_threads(struct checker *c, pid_t pid)
 {
-	struct dirent *e;
-	char path[64];
-	DIR *d;
+	_cleanup_dir_ DIR *threads = c->conf->tracer ? NULL : tree_threads(pid);
 
-	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	d = c->conf->tracer ? NULL : opendir(path);
-	while (d && (e = readdir(d)))
-		if (e->d_name[0] != '.')
-			check_thread(c, pid, e->d_name);
-	if (d)
-		closedir(d);
+	DIR_FOREACH_NUMBER(threads, tid)
+		check_thread(c, pid, tid);
 }
 
 /* By its flags: a process on its way out has no executable either, and is no obstacle. */
@@ -252,8 +233,7 @@ static bool is_kernel_thread(pid_t pid)
 static bool check_what(struct checker *c, pid_t pid)
 {
 	static const char *const ours[] = { "cfsd", "cfs-migrated", "cfs-job", "cfs-deputy", "cfs-forward", "cfs-holder", "cfs-home", "cfs-unix", "mount.fuse.cfs", "criu" };
-	char path[64], link[4096], *base;
-	ssize_t n;
+	char link[4096], *base;
 
 	if (pid == 1) {
 		reasons_add(c->reasons, "init process 1 belongs to its node");
@@ -274,14 +254,9 @@ static bool check_what(struct checker *c, pid_t pid)
 			reasons_add(c->reasons, "daemon %d is %s, a part of its node", pid, ours[i]);
 			return false;
 		}
-	snprintf(path, sizeof(path), "/proc/%d/root", pid);
-	n = readlink(path, link, sizeof(link) - 1);
-	link[n > 0 ? n : 0] = 0;
-	if (n > 0 && strcmp(link, "/"))
+	if (text_file_read_link(PROC_PATH("%d/root", pid), link, sizeof(link)) && strcmp(link, "/"))
 		reasons_add(c->reasons, "chroot of %d %s", pid, link);
-	snprintf(path, sizeof(path), "/proc/%d/cwd", pid);
-	n = readlink(path, link, sizeof(link) - 1);
-	link[n > 0 ? n : 0] = 0;
+	text_file_read_link(PROC_PATH("%d/cwd", pid), link, sizeof(link));
 	if (strstr(link, " (deleted)"))
 		reasons_add(c->reasons, "gone-file cwd of %d %s", pid, link);
 	return true;

@@ -19,6 +19,7 @@
 #include "migrate/process/held.h"
 #include "migrate/files/private.h"
 #include "migrate/process/tree.h"
+#include "migrate/process/unix_diag.h"
 
 /* Lines of reasons; init to zero, release with free(text). */
 struct reasons {
@@ -128,12 +129,16 @@ struct object {
 
 struct objects {
 	struct object **v;
-	size_t nr, cap;
+	size_t nr;
 };
 
 /* NULL: -ENOMEM. Valid until objects_release(). */
 struct object *objects_add(struct objects *o, const char *reason, unsigned by, const struct held *h);
 void objects_release(struct objects *o);
+/* Does the tree itself hold the socket INO? */
+bool objects_have_socket(const struct objects *o, uint32_t ino);
+/* Reads the Unix sockets of the node and of the tree, unless no object is a socket. 0 or -errno. */
+int objects_read_sockets(const struct objects *o, struct unix_socks *u);
 /* Looks at all processes that stay, and adds a reason for each object in use by one. 0 or -errno. */
 int objects_check(struct objects *o, const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons);
 /* Sockets among them: adds reasons for those that cannot move, and the other ends of those that can. 0 or -errno. */

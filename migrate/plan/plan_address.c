@@ -17,7 +17,7 @@ static bool is_helper(pid_t pid)
 int plan_address_check(const struct plan_conf *conf, const struct tree *tree,
 		       struct reasons *reasons)
 {
-	struct tree job;
+	_cleanup_tree_ struct tree job = { 0 };
 	int r;
 
 	if (!conf->has_address)
@@ -27,7 +27,6 @@ int plan_address_check(const struct plan_conf *conf, const struct tree *tree,
 			    tree->procs[0].pid);
 		return 0;
 	}
-	tree_init(&job);
 	r = tree_read(&job, conf->relay);
 	/* Children of cfs-job: their parents have ended. */
 	for (size_t i = 1; i < job.nr && !r; i++) {
@@ -37,6 +36,5 @@ int plan_address_check(const struct plan_conf *conf, const struct tree *tree,
 			reasons_add(reasons, "address of %d: it runs in the background of the job",
 				    pid);
 	}
-	tree_release(&job);
 	return r;
 }

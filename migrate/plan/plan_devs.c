@@ -2,13 +2,13 @@
 /* Where the files of a process are: on the cluster's filesystem, in its private directories (private.h), or elsewhere. */
 #include <fcntl.h>
 #include <linux/magic.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
 #include "common/cleanup.h"
 #include "common/mounts.h"
+#include "common/text_file.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/plan/plan.h"
 
@@ -56,13 +56,10 @@ static void scan_data_dirs(pid_t pid, const struct mounts *m, struct data_dirs *
 
 static void add_working_dirs(const struct tree *tree, struct data_dirs *dirs)
 {
-	for (size_t i = 0; i < tree->nr; i++) {
-		char path[64], link[PATH_MAX];
-		ssize_t n;
+	char link[PATH_MAX];
 
-		snprintf(path, sizeof(path), "/proc/%d/cwd", tree->procs[i].pid);
-		n = readlink(path, link, sizeof(link) - 1);
-		link[n > 0 ? n : 0] = 0;
+	for (size_t i = 0; i < tree->nr; i++) {
+		text_file_read_link(PROC_PATH("%d/cwd", tree->procs[i].pid), link, sizeof(link));
 		if (*link == '/')
 			data_dirs_add_cwd(dirs, link + 1);
 	}

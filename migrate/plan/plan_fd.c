@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
+#include "common/proc.h"
 #include "migrate/plan/plan.h"
 
 /* anon_inode names CRIU can dump (its files.c), without the brackets some kernels put round them */
@@ -99,12 +100,10 @@ unsigned plan_tty_streams(pid_t root)
 	uint64_t pipe[3] = { 0 }; /* inode numbers */
 	unsigned found = 0;
 	struct statx st;
-	char path[64];
 
 	for (int i = 0; i < 3; i++) {
-		snprintf(path, sizeof(path), "/proc/%d/fd/%d", root, i);
 		/* The loop asks this, and must not wait for a file's server, which it may be itself. */
-		if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO | STATX_NLINK, &st))
+		if (statx(AT_FDCWD, PROC_PATH("%d/fd/%d", root, i), AT_STATX_DONT_SYNC, STATX_TYPE | STATX_INO | STATX_NLINK, &st))
 			continue;
 		pipe[i] = S_ISFIFO(st.stx_mode) ? st.stx_ino : 0;
 		if (S_ISCHR(st.stx_mode) && st.stx_nlink && st.stx_rdev_major >= 136 && st.stx_rdev_major <= 143)

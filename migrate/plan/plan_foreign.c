@@ -6,15 +6,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 
 #include "cluster/local/shared.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "migrate/files/path.h"
 #include "migrate/plan/plan.h"
 
 static void add_places(const struct mounts *theirs, const struct mounts_entry *source, struct plan_devs *devs)
@@ -44,22 +43,10 @@ void plan_places_read(pid_t pid, struct plan_devs *devs)
 /* The device alone does not tell: a source may be one directory of a filesystem that has others. */
 const struct plan_foreign *plan_place_of(const struct plan_devs *devs, const struct held *h)
 {
-	for (const struct plan_foreign *p = devs->places; p < devs->places + devs->nr_places; p++) {
-		size_t len = strlen(p->dir);
-
-		if (h->dev == p->dev && !strncmp(h->link, p->dir, len) && (!h->link[len] || h->link[len] == '/'))
+	for (const struct plan_foreign *p = devs->places; p < devs->places + devs->nr_places; p++)
+		if (h->dev == p->dev && path_is_within(h->link, p->dir))
 			return p;
-	}
 	return NULL;
-}
-
-/* A description of our own, so that the locks of the process are somebody else's. */
-static int open_again(const struct held *h)
-{
-	char path[128];
-
-	held_path(h, path, sizeof(path));
-	return open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 }
 
 /*
@@ -70,13 +57,11 @@ static bool has_hidden_lock(const struct held *fd)
 {
 	struct flock lock = { .l_type = F_WRLCK };
 	_cleanup_close_ int own = -1;
-	struct statfs fs;
-	char path[128];
 
-	held_path(fd, path, sizeof(path));
-	if (statfs(path, &fs) < 0 || fs.f_type != FUSE_SUPER_MAGIC)
+	if (held_fs_type(fd) != FUSE_SUPER_MAGIC)
 		return false;
-	own = open_again(fd);
+	/* A description of our own, so that the locks of the process are somebody else's. */
+	own = held_open(fd);
 	if (own < 0)
 		return errno != ENOENT;
 	if (fcntl(own, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK)
@@ -108,7 +93,7 @@ static int sync_one(void *ctx, const struct held *h)
 
 	if (!is_written || !S_ISREG(h->mode) || !plan_place_of(s->devs, h))
 		return 0;
-	fd = h->kind == HELD_FD ? held_dup(h) : open_again(h);
+	fd = h->kind == HELD_FD ? held_dup(h) : held_open(h);
 	if (fd < 0 || fsync(fd) < 0)
 		reasons_add(s->reasons, "unsent: %s of %d cannot be written back: %s", h->link, h->pid, strerror(errno));
 	return 0;

@@ -4,12 +4,12 @@
 #include <errno.h>
 #include <linux/sock_diag.h>
 #include <poll.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 
 #include "common/cleanup.h"
 #include "common/net/inet_diag.h"
+#include "common/text_file.h"
 #include "migrate/net/inet_lock.h"
 #include "migrate/net/inet_options.h"
 #include "migrate/net/inet_sockets.h"
@@ -41,21 +41,18 @@ static void add_group(struct checker *c, unsigned link, int family, const void *
 /* igmp has a line for each interface, and below it an indented one for each group. */
 static void read_groups(struct checker *c, pid_t pid, const char *name)
 {
-	char path[64], line[256], *rest;
 	unsigned link = 0;
 	uint8_t v6[16];
 	uint32_t v4;
-	FILE *f;
+	char *rest;
 
-	snprintf(path, sizeof(path), "/proc/%d/net/%s", pid, name);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f)) {
-		if (line[0] == '\t') {
-			v4 = (uint32_t)strtoul(line, NULL, 16);
+	TEXT_FILE_FOREACH(PROC_PATH("%d/net/%s", pid, name), '\n', f) {
+		if (f.line[0] == '\t') {
+			v4 = (uint32_t)strtoul(f.line, NULL, 16);
 			add_group(c, link, AF_INET, &v4);
 			continue;
 		}
-		link = (unsigned)strtoul(line, &rest, 10);
+		link = (unsigned)strtoul(f.line, &rest, 10);
 		rest += strspn(rest, " ");
 		rest += strcspn(rest, " ");
 		rest += strspn(rest, " ");
@@ -66,8 +63,6 @@ static void read_groups(struct checker *c, pid_t pid, const char *name)
 						 16);
 		add_group(c, link, AF_INET6, v6);
 	}
-	if (f)
-		fclose(f);
 }
 
 /* No call lists a socket's groups, but only a member has a source filter for a group. */

@@ -1,20 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Reasons for System V objects and POSIX message queues that a tree uses, or may use (ipc.h). */
-#include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <linux/magic.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "common/nsec.h"
-#include "common/proc.h"
 #include "migrate/process/ipc.h"
 #include "migrate/process/job_ipc.h"
 #include "migrate/process/segment.h"
@@ -55,39 +51,26 @@ bool ipc_may_use(const struct ipc_process *p, const struct ipc_object *o)
 	       o->changed_s >= p->since_s;
 }
 
-/* TEXT is a thread's file "syscall": the number of the call, then its arguments. */
-static bool is_waiting_for(const char *text, const struct ipc_object *o)
+static bool is_waiting_for(const struct thread_call *call, const struct ipc_object *o)
 {
-	unsigned long id;
-	long nr;
-
-	if (sscanf(text, "%ld %lx", &nr, &id) != 2 || (int)id != o->id)
+	if ((int)call->args[0] != o->id)
 		return false;
 	if (o->kind == IPC_KIND_MSG)
-		return nr == SYS_msgrcv || nr == SYS_msgsnd;
-	return o->kind == IPC_KIND_SEM && (nr == SYS_semop || nr == SYS_semtimedop);
+		return call->nr == SYS_msgrcv || call->nr == SYS_msgsnd;
+	return o->kind == IPC_KIND_SEM && (call->nr == SYS_semop || call->nr == SYS_semtimedop);
 }
 
 static void note_waiters(pid_t pid, struct ipc_objects *objects)
 {
-	char path[NAME_MAX + 16];
-	struct dirent *e;
-	DIR *d;
+	_cleanup_dir_ DIR *threads = tree_threads(pid);
 
-	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	d = opendir(path);
-	while (d && (e = readdir(d))) {
-		_cleanup_free_ char *text = NULL;
+	DIR_FOREACH_NUMBER(threads, tid) {
+		const struct thread_call call = tree_thread_call(pid, tid);
 
-		snprintf(path, sizeof(path), "%s/syscall", e->d_name);
-		if (e->d_name[0] == '.' || proc_load(dirfd(d), path, &text))
-			continue;
 		for (size_t i = 0; i < objects->nr; i++)
-			if (is_waiting_for(text, &objects->v[i]))
+			if (is_waiting_for(&call, &objects->v[i]))
 				objects->v[i].user = pid;
 	}
-	if (d)
-		closedir(d);
 }
 
 static time_t start_of(const struct tree_proc *p)
@@ -158,20 +141,14 @@ static bool is_outside(const struct tree *tree, pid_t pid)
 /* A process that stays and has attached the segment, created it or used it last; 0: none. */
 static pid_t find_outside_user(const struct tree *tree, const struct segment *seg)
 {
-	pid_t user = 0;
-	struct dirent *e;
-	DIR *d = seg->ds.shm_nattch == seg->nr_mappings ? NULL : opendir("/proc");
+	_cleanup_dir_ DIR *d = seg->ds.shm_nattch == seg->nr_mappings ? NULL :
+									file_open_dir("/proc");
 
-	while (d && !user && (e = readdir(d))) {
-		pid_t pid = atoi(e->d_name);
-
+	DIR_FOREACH_NUMBER(d, pid)
 		if (is_outside(tree, pid) && segment_is_attached_by(pid, seg->id))
-			user = pid;
-	}
-	if (d)
-		closedir(d);
-	if (user || seg->ds.shm_perm.mode & SHM_DEST)
-		return user;
+			return pid;
+	if (seg->ds.shm_perm.mode & SHM_DEST)
+		return 0;
 	if (is_outside(tree, seg->ds.shm_cpid))
 		return seg->ds.shm_cpid;
 	return is_outside(tree, seg->ds.shm_lpid) ? seg->ds.shm_lpid : 0;
@@ -248,9 +225,5 @@ int plan_ipc_check(const struct plan_conf *conf, const struct tree *tree, struct
 
 bool plan_is_posix_queue(const struct held *fd)
 {
-	struct statfs fs;
-	char path[128];
-
-	held_path(fd, path, sizeof(path));
-	return S_ISREG(fd->mode) && statfs(path, &fs) == 0 && fs.f_type == MQUEUE_MAGIC;
+	return S_ISREG(fd->mode) && held_fs_type(fd) == MQUEUE_MAGIC;
 }

@@ -157,13 +157,13 @@ static bool has_only_wal_locks(const struct plan_devs *devs, const struct held *
 static int is_watch_of(void *file, const struct held *fd)
 {
 	_cleanup_free_ char *text = NULL;
-	char path[64], ino[32];
+	char ino[32];
 
 	if (strcmp(fd->link, "anon_inode:inotify"))
 		return false;
-	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", fd->pid, fd->fd);
 	snprintf(ino, sizeof(ino), " ino:%llx ", (unsigned long long)((struct held *)file)->ino);
-	return !proc_load(AT_FDCWD, path, &text) && strstr(text, ino);
+	return !proc_load(AT_FDCWD, PROC_PATH("%d/fdinfo/%d", fd->pid, fd->fd), &text) &&
+	       strstr(text, ino);
 }
 
 bool plan_locks_may_wait(const struct held *fd)
@@ -240,12 +240,9 @@ static bool is_java_counters(const struct held *map)
 
 static bool tree_took_lock(const struct tree *tree, const struct held *map)
 {
-	_cleanup_close_ int fd = -1;
+	_cleanup_close_ int fd = open(HELD_PATH(map), O_RDONLY | O_CLOEXEC);
 	uint32_t thread = 0;
-	char path[64];
 
-	held_path(map, path, sizeof(path));
-	fd = open(path, O_RDONLY | O_CLOEXEC);
 	while (fd >= 0 && !ioctl(fd, LOCK_IOCTL_TAKER, &thread))
 		if (tree_has(tree, tree_process_of((pid_t)thread)))
 			return true;

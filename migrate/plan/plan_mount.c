@@ -4,18 +4,17 @@
  * was unmounted since, may show a name that looks right, but that name is not the way to it.
  */
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "common/proc.h"
 #include "migrate/plan/plan.h"
 
 static bool is_chrooted(pid_t pid)
 {
-	char path[64], link[2];
+	char link[2];
 
-	snprintf(path, sizeof(path), "/proc/%d/root", pid);
-	return readlink(path, link, sizeof(link)) != 1;
+	return readlink(PROC_PATH("%d/root", pid), link, sizeof(link)) != 1;
 }
 
 int plan_mounts_read(struct mounts *m, pid_t pid)

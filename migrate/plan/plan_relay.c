@@ -3,19 +3,18 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/sysmacros.h>
 #include <sys/un.h>
 #include <termios.h>
 
+#include "common/array.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "common/proc.h"
+#include "common/text_file.h"
 #include "migrate/plan/depends.h"
 #include "migrate/plan/plan.h"
-#include "migrate/process/unix_diag.h"
 
 #ifndef SO_PASSPIDFD
 #define SO_PASSPIDFD 76 /* Linux 6.5 */
@@ -24,50 +23,34 @@
 #define SO_PASSRIGHTS 83 /* Linux 6.16 */
 #endif
 
-static bool runs(pid_t pid, const char *name)
-{
-	char exe[PATH_MAX];
-	const char *base = proc_exe(pid, exe, sizeof(exe)) ? NULL : strrchr(exe, '/');
-
-	return base && !strcmp(base + 1, name);
-}
-
 bool plan_is_relay(pid_t pid)
 {
-	return runs(pid, "cfs-unix");
+	return tree_runs(pid, "cfs-unix");
 }
 
 /* The job end has made the stand-in or its peer, and its last argument is that node. */
 uint32_t plan_relay_node(int sock)
 {
 	socklen_t len = sizeof(struct ucred);
-	_cleanup_close_ int fd = -1;
-	char path[64], args[256];
 	struct ucred maker;
 	const char *last;
-	ssize_t n;
+	char args[257];
+	size_t n;
 
 	if (getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &maker, &len) || !plan_is_relay(maker.pid))
 		return 0;
-	snprintf(path, sizeof(path), "/proc/%d/cmdline", maker.pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	n = read(fd, args, sizeof(args));
-	last = n > 0 && !args[n - 1] ? memrchr(args, 0, (size_t)n - 1) : NULL;
+	n = text_file_read(PROC_PATH("%d/cmdline", maker.pid), args, sizeof(args));
+	last = n && !args[n - 1] ? memrchr(args, 0, n - 1) : NULL;
 	return last ? (uint32_t)strtoul(last + 1, NULL, 10) : 0;
 }
 
 /* A client of screen names its pid. The server checks that it exists, and signals it to detach. */
 static bool signals_clients(pid_t pid)
 {
-	return runs(pid, "screen");
+	return tree_runs(pid, "screen");
 }
 
 /* ---- which descriptors ---- */
-
-static bool is_socket(const struct held *h)
-{
-	return h->kind == HELD_FD && !strncmp(h->link, "socket:[", 8);
-}
 
 static bool is_stand_in(const struct held *h)
 {
@@ -88,11 +71,9 @@ static int add(struct relayed_fds *list, const struct held *h, const struct unix
 	struct relayed_fd *f = find(list, h);
 
 	if (!f) {
-		f = reallocarray(list->v, list->nr + 1, sizeof(*f));
-		if (!f)
+		if (ARRAY_RESERVE(list->v, list->nr + 1))
 			return -ENOMEM;
-		list->v = f;
-		f += list->nr++;
+		f = &list->v[list->nr++];
 		*f = (struct relayed_fd){
 			.dev = h->dev, .ino = h->ino, .pid = h->pid, .fd = h->fd
 		};
@@ -109,19 +90,11 @@ static int add(struct relayed_fds *list, const struct held *h, const struct unix
 	return 0;
 }
 
-static bool holds_socket(const struct objects *o, uint32_t ino)
-{
-	for (size_t i = 0; i < o->nr; i++)
-		if (o->v[i]->h.ino == ino && is_socket(&o->v[i]->h))
-			return true;
-	return false;
-}
-
 static bool needs_relay(const struct objects *o, const struct unix_sock *sk)
 {
 	if (sk->listens)
 		return true;
-	if (sk->peer && holds_socket(o, sk->peer))
+	if (sk->peer && objects_have_socket(o, sk->peer))
 		return false;
 	if (sk->type == SOCK_DGRAM)
 		return sk->peer && !sk->named;
@@ -132,20 +105,13 @@ static bool needs_relay(const struct objects *o, const struct unix_sock *sk)
 static int list_sockets(const struct objects *o, struct relayed_fds *list)
 {
 	struct unix_socks u = { 0 };
-	bool is_read = false;
-	int r = 0;
+	int r = objects_read_sockets(o, &u);
 
 	for (size_t i = 0; i < o->nr && !r; i++) {
 		const struct held *h = &o->v[i]->h;
-		const struct unix_sock *sk;
+		const struct unix_sock *sk = held_is_socket(h) ? unix_socks_find(&u, h->ino) : NULL;
 
-		if (!is_socket(h))
-			continue;
-		if (!is_read)
-			r = unix_socks_read(&u, h->pid);
-		is_read = true;
-		sk = unix_socks_find(&u, h->ino);
-		if (!r && sk && needs_relay(o, sk))
+		if (sk && needs_relay(o, sk))
 			r = add(list, h, sk);
 	}
 	unix_socks_release(&u);
@@ -208,7 +174,7 @@ static int list_objects(const struct objects *o, pid_t root, struct relayed_fds 
 
 static int collect(void *objects, const struct held *h)
 {
-	if (!is_socket(h) && !is_stand_in(h) && !held_is_slave(h) && !held_is_master(h))
+	if (!held_is_socket(h) && !is_stand_in(h) && !held_is_slave(h) && !held_is_master(h))
 		return 0;
 	return objects_add(objects, "", 0, h) ? 0 : -ENOMEM;
 }
@@ -230,13 +196,7 @@ int plan_relay_list(const struct tree *tree, struct relayed_fds *list)
 
 static bool has_queued_fds(const struct held *h)
 {
-	_cleanup_free_ char *text = NULL;
-	const char *line;
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", h->pid, h->fd);
-	line = proc_load(AT_FDCWD, path, &text) ? NULL : strstr(text, "scm_fds:");
-	return line && strtoul(line + strlen("scm_fds:"), NULL, 10);
+	return text_file_number(PROC_PATH("%d/fdinfo/%d", h->pid, h->fd), "scm_fds:", 10);
 }
 
 /* A stand-in would not have them. */
@@ -326,11 +286,11 @@ int objects_check_relayed(struct objects *o, const struct plan_conf *conf, pid_t
 		const struct held *h = &object->h;
 		const struct relayed_fd *f = find(&list, h);
 
-		if (f && is_socket(h))
+		if (f && held_is_socket(h))
 			check_socket(object, f, conf, reasons);
 		else if (f && !is_stand_in(h) && signals_clients(h->pid))
 			reasons_add(reasons, "attached fd %d of %d %s", h->fd, h->pid, h->link);
-		if (f && !is_socket(h))
+		if (f && !held_is_socket(h))
 			free(object);
 		else
 			o->v[kept++] = object;

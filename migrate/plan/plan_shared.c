@@ -3,8 +3,6 @@
  * What the tree shares with processes that would stay behind: pipes and sockets, files whose offset somebody else moves
  * too, counters, memory. One list of objects, one look at all descriptors and shared mappings of the node.
  */
-#include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/kcmp.h>
@@ -17,6 +15,8 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/file.h"
+#include "common/proc_maps.h"
 #include "common/unix.h"
 #include "migrate/files/logs.h"
 #include "migrate/plan/plan.h"
@@ -91,11 +91,9 @@ static uint64_t find_line(const struct objects *o, const struct tree *tree, int 
 /* WHAT: S_IRUSR or S_IWUSR; the link shows what a descriptor may do. */
 static bool can(pid_t pid, int fd, mode_t what)
 {
-	char path[64];
 	struct stat st;
 
-	snprintf(path, sizeof(path), "/proc/%d/fd/%d", pid, fd);
-	return lstat(path, &st) || st.st_mode & what;
+	return lstat(PROC_PATH("%d/fd/%d", pid, fd), &st) || st.st_mode & what;
 }
 
 /* Each can do with a copy of its own: both only read it, or it is a log that one writes and the other reads, or that both append to. */
@@ -169,34 +167,19 @@ static void take_use(const struct look *l, uint64_t dev, uint64_t ino, int fd)
 /* Cheaper than held_fds(), and asks no server: these are all descriptors of the node. */
 static void look_at_fds(const struct look *l)
 {
-	char path[64];
+	_cleanup_dir_ DIR *d = file_open_dir(PROC_PATH("%d/fd", l->pid));
 	struct statx st;
-	struct dirent *e;
-	DIR *d;
 
-	snprintf(path, sizeof(path), "/proc/%d/fd", l->pid);
-	d = opendir(path);
-	while (d && (e = readdir(d)))
-		if (e->d_name[0] != '.' && statx(dirfd(d), e->d_name, AT_STATX_DONT_SYNC, STATX_INO, &st) == 0)
+	DIR_FOREACH(d, e)
+		if (statx(dirfd(d), e->d_name, AT_STATX_DONT_SYNC, STATX_INO, &st) == 0)
 			take_use(l, makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino, atoi(e->d_name));
-	if (d)
-		closedir(d);
 }
 
 static void look_at_maps(const struct look *l)
 {
-	char path[64], line[8192], perms[8];
-	unsigned long long ino;
-	unsigned maj, min;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/maps", l->pid);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f))
-		if (sscanf(line, "%*s %7s %*s %x:%x %llu", perms, &maj, &min, &ino) == 4 && ino && perms[3] == 's')
-			take_use(l, makedev(maj, min), ino, -1);
-	if (f)
-		fclose(f);
+	PROC_MAPS_FOREACH(l->pid, map)
+		if (map.ino && map.mode[3] == 's')
+			take_use(l, map.dev, map.ino, -1);
 }
 
 static void look_at_session(const struct look *l)
@@ -230,20 +213,6 @@ static bool is_told(const struct objects *o, size_t nr)
 	return false;
 }
 
-static void read_name(pid_t pid, char *ret_name, size_t size)
-{
-	char path[64];
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/comm", pid);
-	f = fopen(path, "re");
-	if (!f || !fgets(ret_name, (int)size, f))
-		snprintf(ret_name, size, "?");
-	if (f)
-		fclose(f);
-	ret_name[strcspn(ret_name, "\n")] = 0;
-}
-
 static void tell(const struct object *o, struct reasons *reasons)
 {
 	const char *path = o->h.link[0] == '/' ? o->h.link : "", *space = *path ? " " : "";
@@ -255,7 +224,9 @@ static void tell(const struct object *o, struct reasons *reasons)
 		reasons_add(reasons, "%s %s of %d has its peer outside", o->reason, what, o->h.pid);
 		return;
 	}
-	read_name(o->other, name, sizeof(name));
+	if (!text_file_read(PROC_PATH("%d/comm", o->other), name, sizeof(name)))
+		strcpy(name, "?");
+	name[strcspn(name, "\n")] = 0;
 	if (o->nr_others > 1)
 		snprintf(more, sizeof(more), " and %u more", o->nr_others - 1);
 	reasons_add(reasons, "%s %s of %d%s%s %s process %d (%s)%s", o->reason, what, o->h.pid, space, path,
@@ -265,17 +236,9 @@ static void tell(const struct object *o, struct reasons *reasons)
 
 static uint64_t offset_of(const struct held *h)
 {
-	char path[64];
-	long long at = -1;
-	FILE *f;
+	uint64_t at = text_file_number(PROC_PATH("%d/fdinfo/%d", h->pid, h->fd), "pos:", 10);
 
-	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", h->pid, h->fd);
-	f = fopen(path, "re");
-	if (f && fscanf(f, "pos: %lld", &at) != 1)
-		at = -1;
-	if (f)
-		fclose(f);
-	return at < 0 ? 0 : (uint64_t)at;
+	return at > INT64_MAX ? 0 : at;
 }
 
 /* Who writes to it just now has changed the size before the offset. */
@@ -323,9 +286,8 @@ int plan_append(const struct plan_logs *logs)
 int objects_check(struct objects *o, const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons)
 {
 	struct look l = { .conf = conf, .tree = tree, .objects = o };
+	_cleanup_dir_ DIR *d = NULL;
 	unsigned by = 0;
-	struct dirent *e;
-	DIR *d;
 
 	if (conf->pipes)
 		memset(conf->pipes, 0, 3 * sizeof(*conf->pipes));
@@ -333,15 +295,15 @@ int objects_check(struct objects *o, const struct plan_conf *conf, const struct 
 		by |= o->v[i]->by;
 	if (!by)
 		return 0;
-	d = opendir("/proc");
+	d = file_open_dir("/proc");
 	if (!d)
 		return -errno;
 	qsort(o->v, o->nr, sizeof(struct object *), by_place);
 	for (int i = 0; i < 3 && conf->pipes && !conf->relay; i++)
 		l.line[i] = find_line(o, tree, i);
-	while ((e = readdir(d))) {
-		l.pid = isdigit((unsigned char)e->d_name[0]) ? atoi(e->d_name) : 0;
-		if (!l.pid || l.pid == conf->tracer || tree_has(tree, l.pid))
+	DIR_FOREACH_NUMBER(d, pid) {
+		l.pid = pid;
+		if (pid == conf->tracer || tree_has(tree, pid))
 			continue;
 		if (by & (BY_INODE | BY_OPEN | BY_LOCK))
 			look_at_fds(&l);
@@ -350,7 +312,6 @@ int objects_check(struct objects *o, const struct plan_conf *conf, const struct 
 		if (by & BY_SESSION)
 			look_at_session(&l);
 	}
-	closedir(d);
 	for (size_t i = 0; i < o->nr; i++)
 		if (o->v[i]->other ? !is_told(o, i) && !note_log(conf, o->v[i]) : o->v[i]->is_peer)
 			tell(o->v[i], reasons);

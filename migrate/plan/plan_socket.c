@@ -3,30 +3,12 @@
 #include <errno.h>
 #include <linux/netlink.h>
 #include <netinet/in.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "common/cleanup.h"
 #include "migrate/plan/plan.h"
-#include "common/net/netns.h"
-#include "migrate/process/unix_diag.h"
-
-static bool is_socket(const struct object *o)
-{
-	return o->h.kind == HELD_FD && !strncmp(o->h.link, "socket:[", 8);
-}
-
-static bool ours(const struct objects *o, uint32_t ino)
-{
-	for (size_t i = 0; i < o->nr; i++)
-		if (is_socket(o->v[i]) && !o->v[i]->is_peer && o->v[i]->h.ino == ino)
-			return true;
-	return false;
-}
 
 static int option_of(int fd, int name)
 {
@@ -57,15 +39,6 @@ static const char *socket_protocol(int fd)
 	}
 }
 
-/* To connect or to send gives it a port, too. That has the same place in both families. */
-static bool is_unused_inet(int fd)
-{
-	struct sockaddr_in6 sa = { 0 };
-	socklen_t len = sizeof(sa);
-
-	return getsockname(fd, (struct sockaddr *)&sa, &len) == 0 && !sa.sin6_port;
-}
-
 static bool is_unused_netlink(int fd)
 {
 	struct sockaddr_nl sa = { 0 };
@@ -75,23 +48,16 @@ static bool is_unused_netlink(int fd)
 }
 
 /*
- * A socket with no address and nobody at its other end is the same anywhere. Programs make them to ask for interfaces, or early.
- * Raw and packet sockets hear their node's traffic without an address, and who may make one for ICMP is each node's own affair
- * (ping_group_range). Netlink goes by the rights of who made the socket, and the copy is made by root.
+ * A netlink socket without an address is the same anywhere. Programs make them to ask for interfaces. But netlink goes by the rights of
+ * who made the socket, and the copy is made by root. Raw and packet sockets hear their node's traffic without an address, and who may
+ * make one for ICMP is each node's own affair (ping_group_range).
  */
-static bool is_unused(int fd, const char *protocol, uint32_t owner)
-{
-	if (!strcmp(protocol, "netlink"))
-		return owner == 0 && is_unused_netlink(fd);
-	return (!strncmp(protocol, "tcp", 3) || !strncmp(protocol, "udp", 3)) && is_unused_inet(fd);
-}
-
 static bool check_network(const struct held *h, struct reasons *reasons)
 {
 	_cleanup_close_ int fd = held_dup(h);
 	const char *protocol = socket_protocol(fd);
 
-	if (is_unused(fd, protocol, h->uid))
+	if (!strcmp(protocol, "netlink") && h->uid == 0 && is_unused_netlink(fd))
 		return true;
 	if (!strncmp(protocol, "tcp", 3) || !strncmp(protocol, "udp", 3))
 		return true; /* plan_inet.c looks at it */
@@ -113,11 +79,9 @@ static bool check_socket(const struct unix_sock *sk, const struct held *h, struc
 /* A busy server closes connections all the time. */
 static bool is_closed(const struct held *h)
 {
-	char path[64];
 	struct stat st;
 
-	held_path(h, path, sizeof(path));
-	return stat(path, &st) || st.st_ino != h->ino;
+	return stat(HELD_PATH(h), &st) || st.st_ino != h->ino;
 }
 
 /* One reason is enough for a socket: what has one is not looked for elsewhere. */
@@ -134,7 +98,7 @@ static int take_socket(struct objects *o, struct object *own, const struct unix_
 		own->by = 0;
 		return 0;
 	}
-	if (!sk || !sk->peer || ours(o, sk->peer))
+	if (!sk || !sk->peer || objects_have_socket(o, sk->peer))
 		return 0;
 	own->by = 0;
 	peer = objects_add(o, own->reason, BY_INODE, &own->h);
@@ -149,15 +113,10 @@ int objects_check_sockets(struct objects *o, struct reasons *reasons)
 {
 	struct unix_socks u = { 0 };
 	size_t nr = o->nr;
-	pid_t holder = 0;
-	int r = 0;
+	int r = objects_read_sockets(o, &u);
 
-	for (size_t i = 0; i < nr && !holder; i++)
-		holder = is_socket(o->v[i]) ? o->v[i]->h.pid : 0;
-	if (holder)
-		r = unix_socks_read(&u, holder);
 	for (size_t i = 0; i < nr && !r; i++)
-		if (is_socket(o->v[i]))
+		if (held_is_socket(&o->v[i]->h))
 			r = take_socket(o, o->v[i], &u, reasons);
 	unix_socks_release(&u);
 	return r;

@@ -60,12 +60,10 @@ bool replaced_may_be_copied(const struct held *h)
 void replaced_check(const struct held *h, struct reasons *reasons)
 {
 	bool is_unlinked = replaced_is_unlinked(h);
-	char path[128], use[32] = "map";
-	_cleanup_close_ int fd = -1;
+	_cleanup_close_ int fd = S_ISREG(h->mode) ? held_open(h) : -1;
+	char use[32] = "map";
 	struct statfs fs;
 
-	held_path(h, path, sizeof(path));
-	fd = S_ISREG(h->mode) ? open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK) : -1;
 	if (fd < 0)
 		return; /* closed meanwhile; the move reports any other error */
 	if (h->kind == HELD_FD)

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 
 void cpus_add(struct cpus *set, unsigned cpu)
@@ -72,17 +73,7 @@ int cpus_bind_thread(pid_t tid, const struct cpus *set)
 
 int affinities_add(struct affinities *a, const struct affinity *thread)
 {
-	if (a->nr == a->cap) {
-		size_t cap = a->cap ? 2 * a->cap : 8;
-		struct affinity *bigger = reallocarray(a->v, cap, sizeof(*bigger));
-
-		if (!bigger)
-			return -ENOMEM;
-		a->v = bigger;
-		a->cap = cap;
-	}
-	a->v[a->nr++] = *thread;
-	return 0;
+	return ARRAY_ADD(a->v, a->nr, *thread);
 }
 
 const struct affinity *affinities_find(const struct affinities *a, pid_t tid)

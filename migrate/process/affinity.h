@@ -33,7 +33,7 @@ struct affinity {
 /* Init to zero, release with free(v). */
 struct affinities {
 	struct affinity *v;
-	size_t nr, cap;
+	size_t nr;
 };
 
 /* 0 or -ENOMEM. */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/process/cgroup.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -11,45 +10,36 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
+#include "common/file.h"
+#include "common/text_file.h"
 
 #define ENTER_TRIES 50
 
 int cgroup_top(char ret_dir[CGROUP_PATH_MAX])
 {
-	FILE *f = fopen("/proc/self/mounts", "re");
 	char dir[CGROUP_PATH_MAX], type[64];
-	int r = -ENOENT;
 
-	while (f && r && fscanf(f, "%*s %1023s %63s %*[^\n]", dir, type) == 2)
-		if (!strcmp(type, "cgroup2")) {
+	TEXT_FILE_FOREACH("/proc/self/mounts", '\n', f)
+		if (sscanf(f.line, "%*s %1023s %63s", dir, type) == 2 && !strcmp(type, "cgroup2")) {
 			strcpy(ret_dir, dir);
-			r = 0;
+			return 0;
 		}
-	if (f)
-		fclose(f);
-	return r;
+	return -ENOENT;
 }
 
 int cgroup_of(pid_t pid, char ret_dir[CGROUP_PATH_MAX])
 {
-	char mount[CGROUP_PATH_MAX], path[64], line[CGROUP_PATH_MAX];
+	_cleanup_text_file_ struct text_file f = text_file_open(PROC_PATH("%d/cgroup", pid), '\n');
+	char mount[CGROUP_PATH_MAX];
 	int r = cgroup_top(mount), n = -1;
-	FILE *f;
 
-	if (r)
-		return r;
-	snprintf(path, sizeof(path), "/proc/%d/cgroup", pid);
-	f = fopen(path, "re");
-	if (!f)
-		return -ESRCH;
-	while (n < 0 && fgets(line, sizeof(line), f)) {
-		if (strncmp(line, "0::/", 4))
-			continue;
-		line[strcspn(line, "\n")] = 0;
-		/* The root cgroup is "/": its children's names have one slash, too, or they are not recognised. */
-		n = snprintf(ret_dir, CGROUP_PATH_MAX, "%s%s", mount, line[4] ? line + 3 : "");
-	}
-	fclose(f);
+	if (r || f.err)
+		return r ? r : -ESRCH;
+	/* The root cgroup is "/": its children's names have one slash, too, or they are not recognised. */
+	while (n < 0 && text_file_next(&f))
+		if (!strncmp(f.line, "0::/", 4))
+			n = snprintf(ret_dir, CGROUP_PATH_MAX, "%s%s", mount, f.line[4] ? f.line + 3 : "");
 	if (n < 0)
 		return -ENOENT;
 	/* A record that cannot be read again (record.c) would be no decision. */
@@ -58,25 +48,13 @@ int cgroup_of(pid_t pid, char ret_dir[CGROUP_PATH_MAX])
 	return n < CGROUP_PATH_MAX - 64 ? 0 : -ENAMETOOLONG;
 }
 
-static int write_file(const char *dir, const char *name, const char *text)
-{
-	char path[CGROUP_PATH_MAX + 64];
-	_cleanup_close_ int fd = -1;
-
-	snprintf(path, sizeof(path), "%s/%s", dir, name);
-	fd = open(path, O_WRONLY | O_CLOEXEC);
-	if (fd < 0)
-		return -errno;
-	return write(fd, text, strlen(text)) < 0 ? -errno : 0;
-}
-
 int cgroup_join(const char *dir, pid_t pid)
 {
 	char num[16];
 	int r;
 
 	snprintf(num, sizeof(num), "%d", pid);
-	r = write_file(dir, "cgroup.procs", num);
+	r = text_file_write(PATH_JOIN(dir, "cgroup.procs"), num);
 	return r == -ESRCH ? 0 : r;
 }
 
@@ -120,17 +98,11 @@ int cgroup_enter(const char *dir, struct tree *t)
 
 static int move_all(const char *dir, const char *to)
 {
-	char path[CGROUP_PATH_MAX + 64];
-	int pid, r = 0;
-	FILE *f;
+	_cleanup_text_file_ struct text_file f = text_file_open(PATH_JOIN(dir, "cgroup.procs"), '\n');
+	int r = f.err;
 
-	snprintf(path, sizeof(path), "%s/cgroup.procs", dir);
-	f = fopen(path, "re");
-	if (!f)
-		return -errno;
-	while (!r && fscanf(f, "%d", &pid) == 1)
-		r = cgroup_join(to, pid);
-	fclose(f);
+	while (!r && text_file_next(&f))
+		r = cgroup_join(to, atoi(f.line));
 	return r;
 }
 
@@ -146,8 +118,8 @@ int cgroup_leave(const char *dir)
 	*strrchr(parent, '/') = 0;
 	for (int i = 0; i < ENTER_TRIES; i++) {
 		r = move_all(dir, parent);
-		if (!r)
-			r = cgroup_remove(dir);
+		if (!r && rmdir(dir) && errno != ENOENT)
+			r = -errno;
 		if (r != -EBUSY)
 			break;
 	}
@@ -156,19 +128,7 @@ int cgroup_leave(const char *dir)
 
 int cgroup_freeze(const char *dir, bool frozen)
 {
-	return write_file(dir, "cgroup.freeze", frozen ? "1" : "0");
-}
-
-int cgroup_kill(const char *dir)
-{
-	int r = write_file(dir, "cgroup.kill", "1");
-
-	return r == -ENOENT ? 0 : r;
-}
-
-int cgroup_remove(const char *dir)
-{
-	return rmdir(dir) && errno != ENOENT ? -errno : 0;
+	return text_file_write(PATH_JOIN(dir, "cgroup.freeze"), frozen ? "1" : "0");
 }
 
 /* Where systemd runs only it makes cgroups that are not below a unit's; elsewhere nobody but us does. */
@@ -201,17 +161,12 @@ int cgroup_jobs(char ret_dir[CGROUP_PATH_MAX])
 /* Each by itself: one that others use otherwise does not keep the rest back. */
 static void share_controllers(const char *dir)
 {
-	char path[CGROUP_PATH_MAX + 64], name[32], word[40];
-	FILE *f;
+	char word[40];
 
-	snprintf(path, sizeof(path), "%s/cgroup.controllers", dir);
-	f = fopen(path, "re");
-	while (f && fscanf(f, "%31s", name) == 1) {
-		snprintf(word, sizeof(word), "+%s", name);
-		write_file(dir, "cgroup.subtree_control", word);
+	TEXT_FILE_FOREACH(PATH_JOIN(dir, "cgroup.controllers"), ' ', f) {
+		snprintf(word, sizeof(word), "+%.*s", (int)strcspn(f.line, "\n"), f.line);
+		text_file_write(PATH_JOIN(dir, "cgroup.subtree_control"), word);
 	}
-	if (f)
-		fclose(f);
 }
 
 int cgroup_make(const char *dir, pid_t pid)
@@ -237,12 +192,9 @@ int cgroup_join_daemons(const char *job, pid_t pid)
 
 void cgroup_sweep(const char *jobs)
 {
-	DIR *d = opendir(jobs);
-	struct dirent *e;
+	_cleanup_dir_ DIR *d = file_open_dir(jobs);
 
-	while (d && (e = readdir(d)))
+	DIR_FOREACH(d, e)
 		if (e->d_type == DT_DIR && e->d_name[0] != '.')
 			unlinkat(dirfd(d), e->d_name, AT_REMOVEDIR);
-	if (d)
-		closedir(d);
 }

@@ -25,10 +25,6 @@ int cgroup_enter(const char *dir, struct tree *t);
 /* Back to where it was (the parent directory), and DIR removed. A missing DIR is fine. */
 int cgroup_leave(const char *dir);
 int cgroup_freeze(const char *dir, bool frozen);
-/* Kills what is in it; a missing DIR is fine. */
-int cgroup_kill(const char *dir);
-/* Removes an empty one. -EBUSY: somebody is still in it. */
-int cgroup_remove(const char *dir);
 
 /*
  * Jobs have cgroups of their own below one that nobody else uses, so that its controllers can be given to them: that of the

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/process/goto_file.h"
 
-#include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/bytes.h"
+#include "common/dir.h"
+#include "common/file.h"
+#include "common/text_file.h"
 
 bool goto_file_is(const char *path)
 {
@@ -48,23 +49,15 @@ bool goto_file_of(const char *path, const struct tree *t, const uint8_t *pids, s
 
 void goto_file_find(const struct tree *t, const uint8_t *pids, struct goto_file *ret_file)
 {
-	bool found = false;
+	char link[GOTO_PATH_MAX];
 
 	ret_file->open_as[0] = ret_file->path[0] = 0;
-	for (size_t i = 0; i < t->nr && !found; i++) {
-		char path[64], link[GOTO_PATH_MAX];
-		struct dirent *e;
-		DIR *d;
+	for (size_t i = 0; i < t->nr; i++) {
+		_cleanup_dir_ DIR *d = file_open_dir(PROC_PATH("%d/fd", t->procs[i].pid));
 
-		snprintf(path, sizeof(path), "/proc/%d/fd", t->procs[i].pid);
-		d = opendir(path);
-		while (d && !found && (e = readdir(d))) {
-			ssize_t n = readlinkat(dirfd(d), e->d_name, link, sizeof(link) - 1);
-
-			link[n > 0 ? n : 0] = 0;
-			found = goto_file_of(link, t, pids, ret_file);
-		}
-		if (d)
-			closedir(d);
+		DIR_FOREACH_NUMBER(d, fd)
+			if (text_file_read_link(PROC_PATH("%d/fd/%d", t->procs[i].pid, fd), link, sizeof(link)) &&
+			    goto_file_of(link, t, pids, ret_file))
+				return;
 	}
 }

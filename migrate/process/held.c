@@ -1,21 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/process/held.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
+#include "common/file.h"
+#include "common/proc_maps.h"
 #include "common/unix.h"
 
-void held_path(const struct held *h, char *ret_path, size_t size)
+const char *held_path(const struct held *h, char *ret_path, size_t size)
 {
 	switch (h->kind) {
 	case HELD_FD: snprintf(ret_path, size, "/proc/%d/fd/%d", h->pid, h->fd); break;
@@ -26,6 +28,19 @@ void held_path(const struct held *h, char *ret_path, size_t size)
 	case HELD_CWD: snprintf(ret_path, size, "/proc/%d/cwd", h->pid); break;
 	case HELD_ROOT: snprintf(ret_path, size, "/proc/%d/root", h->pid); break;
 	}
+	return ret_path;
+}
+
+int held_open(const struct held *h)
+{
+	return open(HELD_PATH(h), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+}
+
+long held_fs_type(const struct held *h)
+{
+	struct statfs fs;
+
+	return statfs(HELD_PATH(h), &fs) ? 0 : fs.f_type;
 }
 
 int held_dup(const struct held *fd)
@@ -34,6 +49,11 @@ int held_dup(const struct held *fd)
 	int own = pidfd < 0 ? -1 : unix_pidfd_getfd(pidfd, fd->fd);
 
 	return own < 0 ? -errno : own;
+}
+
+bool held_is_socket(const struct held *h)
+{
+	return h->kind == HELD_FD && !strncmp(h->link, "socket:[", 8);
 }
 
 bool held_is_master(const struct held *h)
@@ -53,11 +73,9 @@ bool held_is_hung_up(const struct held *h)
 
 uint64_t held_devpts(pid_t pid)
 {
-	char path[64];
 	struct stat st;
 
-	snprintf(path, sizeof(path), "/proc/%d/root/dev/pts", pid);
-	return stat(path, &st) ? 0 : st.st_dev;
+	return stat(PROC_PATH("%d/root/dev/pts", pid), &st) ? 0 : st.st_dev;
 }
 
 static void take_stat(struct held *h, const struct stat *st)
@@ -72,47 +90,38 @@ static void take_stat(struct held *h, const struct stat *st)
 	h->size = (uint64_t)st->st_size;
 }
 
-/* The link NAME in DIR. False when there is none any more. */
-static bool read_link(struct held *h, int dir, const char *name)
+/* False when there is none any more. */
+static bool read_link(struct held *h)
 {
-	ssize_t n = readlinkat(dir, name, h->link, sizeof(h->link) - 1);
+	const char *path = HELD_PATH(h);
+	ssize_t n = readlink(path, h->link, sizeof(h->link) - 1);
 	struct stat st;
 
 	if (n <= 0)
 		return false;
 	h->link[n] = 0;
-	if (fstatat(dir, name, &st, 0) == 0)
+	if (stat(path, &st) == 0)
 		take_stat(h, &st);
 	return true;
 }
 
 static void read_fdinfo(struct held *h)
 {
-	char path[64], line[128];
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", h->pid, h->fd);
-	f = fopen(path, "re");
-	while (f && fgets(line, sizeof(line), f)) {
-		h->has_lock |= !strncmp(line, "lock:", 5);
-		h->has_advisory_lock |= !strncmp(line, "lock:", 5) && strstr(line, " ADVISORY ");
-		sscanf(line, "pos: %" SCNu64, &h->pos);
-		sscanf(line, "flags: %o", (unsigned *)&h->flags);
-		sscanf(line, "mnt_id: %d", &h->mount);
-		sscanf(line, "tty-index: %u", &h->pty);
-		sscanf(line, "Pid: %d", &h->target);
+	TEXT_FILE_FOREACH(PROC_PATH("%d/fdinfo/%d", h->pid, h->fd), '\n', f) {
+		h->has_lock |= !strncmp(f.line, "lock:", 5);
+		h->has_advisory_lock |= !strncmp(f.line, "lock:", 5) && strstr(f.line, " ADVISORY ");
+		sscanf(f.line, "pos: %" SCNu64, &h->pos);
+		sscanf(f.line, "flags: %o", (unsigned *)&h->flags);
+		sscanf(f.line, "mnt_id: %d", &h->mount);
+		sscanf(f.line, "tty-index: %u", &h->pty);
+		sscanf(f.line, "Pid: %d", &h->target);
 	}
-	if (f)
-		fclose(f);
 }
 
 bool held_fd(pid_t pid, int fd, struct held *ret_held)
 {
-	char path[64];
-
 	*ret_held = (struct held){ .pid = pid, .kind = HELD_FD, .fd = fd };
-	held_path(ret_held, path, sizeof(path));
-	if (!read_link(ret_held, AT_FDCWD, path))
+	if (!read_link(ret_held))
 		return false;
 	read_fdinfo(ret_held);
 	return true;
@@ -120,97 +129,59 @@ bool held_fd(pid_t pid, int fd, struct held *ret_held)
 
 int held_fds(pid_t pid, held_fn fn, void *ctx)
 {
-	char path[64];
-	struct dirent *e;
-	int r = 0;
-	DIR *d;
+	_cleanup_dir_ DIR *d = file_open_dir(PROC_PATH("%d/fd", pid));
 
-	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	d = opendir(path);
-	while (d && !r && (e = readdir(d))) {
+	DIR_FOREACH_NUMBER(d, fd) {
 		struct held h;
+		int r = held_fd(pid, fd, &h) ? fn(ctx, &h) : 0;
 
-		if (e->d_name[0] != '.' && held_fd(pid, atoi(e->d_name), &h))
-			r = fn(ctx, &h);
+		if (r)
+			return r;
 	}
-	if (d)
-		closedir(d);
-	return r;
-}
-
-/* A line of maps: "start-end perms offset maj:min inode   path". False: there is nothing behind it. */
-static bool parse_map(struct held *h, const char *line)
-{
-	unsigned long long start, end, ino;
-	unsigned maj, min;
-	char perms[8];
-	int at = 0;
-
-	if (sscanf(line, "%llx-%llx %7s %*s %x:%x %llu %n", &start, &end, perms, &maj, &min, &ino, &at) != 6 || !at ||
-	    (line[at] != '/' && strncmp(line + at, "anon_inode:", 11)))
-		return false;
-	h->start = start;
-	h->end = end;
-	h->shared = perms[3] == 's';
-	h->flags = perms[1] == 'w' ? O_RDWR : O_RDONLY;
-	h->dev = makedev(maj, min);
-	h->ino = ino;
-	snprintf(h->link, sizeof(h->link), "%s", line + at);
-	return true;
-}
-
-/* The parts of one program or library stand side by side, with one file behind them. DEV: BEFORE's, as maps has it. */
-static bool is_same_file(const struct held *h, const struct held *before, uint64_t dev)
-{
-	return before->ino == h->ino && dev == h->dev && !strcmp(before->link, h->link);
+	return 0;
 }
 
 int held_maps(pid_t pid, held_fn fn, void *ctx)
 {
 	struct held h = { 0 };
-	char path[128], line[8192];
+	/* H's, as maps has it. On some filesystems (btrfs, overlay) stat(2) has another device number. */
 	uint64_t dev = 0;
-	int r = 0;
-	FILE *f;
 
-	snprintf(path, sizeof(path), "/proc/%d/maps", pid);
-	f = fopen(path, "re");
-	while (f && !r && fgets(line, sizeof(line), f)) {
-		struct held next = { .pid = pid, .kind = HELD_MAP };
+	PROC_MAPS_FOREACH(pid, map) {
+		bool is_same_file;
+		int r;
 
-		line[strcspn(line, "\n")] = 0;
-		if (!parse_map(&next, line))
+		if (map.name[0] != '/' && strncmp(map.name, "anon_inode:", 11))
 			continue;
-		if (is_same_file(&next, &h, dev)) {
-			h.start = next.start;
-			h.end = next.end;
-			h.shared = next.shared;
-			h.flags = next.flags;
-		} else {
-			/* On some filesystems (btrfs, overlay) maps has another device number than stat(2). */
-			dev = next.dev;
-			held_path(&next, path, sizeof(path));
-			read_link(&next, AT_FDCWD, path);
-			h = next;
+		/* The parts of one program or library stand side by side, with one file behind them. */
+		is_same_file = map.ino == h.ino && map.dev == dev && !strcmp(map.name, h.link);
+		if (!is_same_file) {
+			h = (struct held){ .pid = pid, .kind = HELD_MAP, .dev = map.dev, .ino = map.ino };
+			snprintf(h.link, sizeof(h.link), "%s", map.name);
+			dev = map.dev;
 		}
+		h.start = map.start;
+		h.end = map.end;
+		h.shared = map.mode[3] == 's';
+		h.flags = map.mode[1] == 'w' ? O_RDWR : O_RDONLY;
+		if (!is_same_file)
+			read_link(&h);
 		r = fn(ctx, &h);
+		if (r)
+			return r;
 	}
-	if (f)
-		fclose(f);
-	return r;
+	return 0;
 }
 
 int held_paths(pid_t pid, held_fn fn, void *ctx)
 {
 	static const enum held_kind kinds[] = { HELD_EXE, HELD_CWD, HELD_ROOT };
-	char path[128];
 	int r = 0;
 
 	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]) && !r; i++) {
 		struct held h = { .pid = pid, .kind = kinds[i], .flags = O_PATH };
 
-		held_path(&h, path, sizeof(path));
-		if (read_link(&h, AT_FDCWD, path))
+		if (read_link(&h))
 			r = fn(ctx, &h);
 	}
 	return r;

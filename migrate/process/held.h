@@ -30,10 +30,17 @@ struct held {
 };
 
 /* Leads to it, too: of /proc, and without following a name. */
-void held_path(const struct held *h, char *ret_path, size_t size);
+const char *held_path(const struct held *h, char *ret_path, size_t size);
+/* The same, valid until the enclosing block ends. */
+#define HELD_PATH(h) held_path(h, (char[128]){ 0 }, 128)
+/* Opens the file anew, for reading. As open(2), returns -1 and sets errno on failure. */
+int held_open(const struct held *h);
+/* The f_type of statfs(2); 0 on failure. */
+long held_fs_type(const struct held *h);
 /* A descriptor of our own for the same open file, or -errno. */
 int held_dup(const struct held *fd);
 
+bool held_is_socket(const struct held *h);
 /* The two ends of a pseudo-terminal. */
 bool held_is_master(const struct held *h);
 bool held_is_slave(const struct held *h);

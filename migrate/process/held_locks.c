@@ -1,16 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/process/held_locks.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
 
-#include "common/cleanup.h"
-#include "common/proc.h"
+#include "common/text_file.h"
+#include "migrate/process/tree.h"
 
 /* LINE is "lock:\t1: FLOCK  ADVISORY  WRITE 4711 00:2f:12 0 EOF". */
 static bool parse_lock(const char *line, struct held_lock *ret_lock)
@@ -33,50 +31,32 @@ static bool parse_lock(const char *line, struct held_lock *ret_lock)
 
 int held_locks(const struct held *fd, held_lock_fn fn, void *ctx)
 {
-	struct held_lock lock;
-	char path[64], line[256];
-	int r = 0;
-	FILE *f;
+	TEXT_FILE_FOREACH(PROC_PATH("%d/fdinfo/%d", fd->pid, fd->fd), '\n', f) {
+		struct held_lock lock;
+		int r = parse_lock(f.line, &lock) ? fn(ctx, fd, &lock) : 0;
 
-	snprintf(path, sizeof(path), "/proc/%d/fdinfo/%d", fd->pid, fd->fd);
-	f = fopen(path, "re");
-	while (f && !r && fgets(line, sizeof(line), f))
-		if (parse_lock(line, &lock))
-			r = fn(ctx, fd, &lock);
-	if (f)
-		fclose(f);
-	return r;
+		if (r)
+			return r;
+	}
+	return 0;
 }
 
-/* TEXT is a thread's file "syscall": the number of the call, then its arguments. */
-static bool is_lock_request(const char *text, int fd)
+static bool is_lock_request(struct thread_call call, int fd)
 {
-	unsigned long first, cmd;
-	long nr;
+	int cmd = (int)call.args[1];
 
-	if (sscanf(text, "%ld %lx %lx", &nr, &first, &cmd) != 3 || (int)first != fd)
+	if ((int)call.args[0] != fd)
 		return false;
-	return nr == SYS_flock ||
-	       (nr == SYS_fcntl && ((int)cmd == F_SETLKW || (int)cmd == F_OFD_SETLKW));
+	return call.nr == SYS_flock ||
+	       (call.nr == SYS_fcntl && (cmd == F_SETLKW || cmd == F_OFD_SETLKW));
 }
 
 bool held_waits_for_lock(const struct held *fd)
 {
-	char path[NAME_MAX + 16];
-	bool waits = false;
-	struct dirent *e;
-	DIR *d;
+	_cleanup_dir_ DIR *threads = tree_threads(fd->pid);
 
-	snprintf(path, sizeof(path), "/proc/%d/task", fd->pid);
-	d = opendir(path);
-	while (d && !waits && (e = readdir(d))) {
-		_cleanup_free_ char *text = NULL;
-
-		snprintf(path, sizeof(path), "%s/syscall", e->d_name);
-		if (e->d_name[0] != '.' && !proc_load(dirfd(d), path, &text))
-			waits = is_lock_request(text, fd->fd);
-	}
-	if (d)
-		closedir(d);
-	return waits;
+	DIR_FOREACH_NUMBER(threads, tid)
+		if (is_lock_request(tree_thread_call(fd->pid, tid), fd->fd))
+			return true;
+	return false;
 }

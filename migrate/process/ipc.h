@@ -29,7 +29,7 @@ struct ipc_object {
 /* Init to zero, release with free(v). */
 struct ipc_objects {
 	struct ipc_object *v;
-	size_t nr, cap;
+	size_t nr;
 	bool has_attached; /* some process has attached a segment, perhaps a removed one */
 	char posix_queue[NAME_MAX + 1]; /* the name of one; "": none, or not asked for */
 };

@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <link.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -16,6 +15,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/proc.h"
 #include "migrate/process/held.h"
 #include "migrate/process/ipc.h"
 
@@ -209,14 +209,12 @@ static int scan_file(void *ctx, const struct held *h)
 		.start = h->start,
 		.is_program = h->dev == s->program.st_dev && h->ino == s->program.st_ino,
 	};
-	char path[128];
 
 	if (!S_ISREG(h->mode) || h->shared || (h->dev == s->dev && h->ino == s->ino))
 		return 0;
 	s->dev = h->dev;
 	s->ino = h->ino;
-	held_path(h, path, sizeof(path));
-	fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	fd = held_open(h);
 	if (fd >= 0)
 		s->calls |= ipc_calls_of_file(fd, &at);
 	else if (errno != ENOENT)
@@ -228,13 +226,10 @@ unsigned ipc_calls_of_process(pid_t pid)
 {
 	_cleanup_close_ int mem = -1;
 	struct scan s = { 0 };
-	char path[64];
 
-	snprintf(path, sizeof(path), "/proc/%d/exe", pid);
-	if (stat(path, &s.program))
+	if (stat(PROC_PATH("%d/exe", pid), &s.program))
 		return 0; /* the process has ended */
-	snprintf(path, sizeof(path), "/proc/%d/mem", pid);
-	s.mem = mem = open(path, O_RDONLY | O_CLOEXEC);
+	s.mem = mem = open(PROC_PATH("%d/mem", pid), O_RDONLY | O_CLOEXEC);
 	held_maps(pid, scan_file, &s);
 	return s.calls;
 }

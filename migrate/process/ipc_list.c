@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Lists the objects of an IPC namespace. The kernel gives pids as the caller sees them. */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/mount.h>
 #include <sys/msg.h>
 #include <sys/sem.h>
 #include <sys/shm.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
+#include "common/proc.h"
 #include "migrate/process/ipc.h"
 
 union semun {
@@ -26,21 +26,6 @@ struct listing {
 	struct ipc_objects *objects;
 	bool with_posix_queues;
 };
-
-static int add(struct ipc_objects *o, struct ipc_object object)
-{
-	if (o->nr == o->cap) {
-		size_t cap = o->cap ? 2 * o->cap : 16;
-		struct ipc_object *bigger = reallocarray(o->v, cap, sizeof(*bigger));
-
-		if (!bigger)
-			return -ENOMEM;
-		o->v = bigger;
-		o->cap = cap;
-	}
-	o->v[o->nr++] = object;
-	return 0;
-}
 
 /* The one of A and B that belongs to the tree; 0: neither. */
 static pid_t member(const struct listing *l, pid_t a, pid_t b)
@@ -65,7 +50,7 @@ static int list_queues(const struct listing *l)
 		o.perm = u.ds.msg_perm;
 		o.changed_s = u.ds.msg_ctime;
 		o.user = member(l, u.ds.msg_lspid, u.ds.msg_lrpid);
-		r = add(l->objects, o);
+		r = ARRAY_ADD(l->objects->v, l->objects->nr, o);
 	}
 	return r;
 }
@@ -86,7 +71,7 @@ static int list_semaphores(const struct listing *l)
 		o.changed_s = ds.sem_ctime;
 		for (int nr = 0; nr < (int)ds.sem_nsems && !o.user; nr++)
 			o.user = member(l, semctl(o.id, nr, GETPID), 0);
-		r = add(l->objects, o);
+		r = ARRAY_ADD(l->objects->v, l->objects->nr, o);
 	}
 	return r;
 }
@@ -110,7 +95,7 @@ static int list_segments(const struct listing *l)
 		o.perm = u.ds.shm_perm;
 		o.changed_s = u.ds.shm_ctime;
 		o.user = member(l, u.ds.shm_cpid, u.ds.shm_lpid);
-		r = add(l->objects, o);
+		r = ARRAY_ADD(l->objects->v, l->objects->nr, o);
 	}
 	return r;
 }
@@ -118,21 +103,18 @@ static int list_segments(const struct listing *l)
 /* Only a mount shows the names, and the node need not have one. */
 static int find_posix_queue(struct ipc_objects *o)
 {
-	_cleanup_close_ int fs = fsopen("mqueue", FSOPEN_CLOEXEC), mnt = -1, fd = -1;
-	struct dirent *e;
-	DIR *d;
+	_cleanup_close_ int fs = fsopen("mqueue", FSOPEN_CLOEXEC), mnt = -1;
+	_cleanup_dir_ DIR *d = NULL;
 
 	if (fs < 0)
 		return errno == ENODEV ? 0 : -errno;
 	if (fsconfig(fs, FSCONFIG_CMD_CREATE, NULL, NULL, 0) ||
 	    (mnt = fsmount(fs, FSMOUNT_CLOEXEC, 0)) < 0 ||
-	    (fd = openat(mnt, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0 || !(d = fdopendir(fd)))
+	    !(d = dir_from_fd(openat(mnt, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC))))
 		return -errno;
-	fd = -1;
-	while (!o->posix_queue[0] && (e = readdir(d)))
-		if (e->d_type == DT_REG)
+	DIR_FOREACH(d, e)
+		if (e->d_type == DT_REG && !o->posix_queue[0])
 			snprintf(o->posix_queue, sizeof(o->posix_queue), "%s", e->d_name);
-	closedir(d);
 	return 0;
 }
 
@@ -172,12 +154,10 @@ int ipc_run(pid_t where, int (*fn)(void *ctx), void *ctx)
 	struct visit v = { .ns = -1, .fn = fn, .ctx = ctx };
 	_cleanup_close_ int ns = -1;
 	pthread_t thread;
-	char path[64];
 	int r;
 
 	if (!shares_namespace(where)) {
-		snprintf(path, sizeof(path), "/proc/%d/ns/ipc", where);
-		v.ns = ns = open(path, O_RDONLY | O_CLOEXEC);
+		v.ns = ns = open(PROC_PATH("%d/ns/ipc", where), O_RDONLY | O_CLOEXEC);
 		if (ns < 0)
 			return errno == ENOENT ? -ESRCH : -errno;
 	}

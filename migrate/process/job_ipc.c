@@ -2,7 +2,6 @@
 #include "migrate/process/job_ipc.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sched.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,9 +10,9 @@
 #include <unistd.h>
 
 #include "common/bytes.h"
-#include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "common/text_file.h"
 #include "migrate/process/ipc.h"
 
 #define VALUE_MAX 64
@@ -36,27 +35,16 @@ static const char *const limits[] = {
 	"/proc/sys/fs/mqueue/queues_max",
 };
 
-/* "" if this kernel does not have it. */
-static void read_limit(const char *path, char ret_value[VALUE_MAX])
-{
-	_cleanup_close_ int fd = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t n = fd < 0 ? 0 : read(fd, ret_value, VALUE_MAX - 1);
-
-	ret_value[n > 0 ? n : 0] = 0;
-}
-
 /* A failure only warns: /proc/sys is read-only in many containers. */
 static void set_limit(const char *path, const char *value)
 {
-	_cleanup_close_ int fd = -1;
 	char current[VALUE_MAX];
+	int r;
 
-	read_limit(path, current);
-	if (!strcmp(current, value))
-		return;
-	fd = open(path, O_WRONLY | O_CLOEXEC);
-	if (fd < 0 || write(fd, value, strlen(value)) < 0)
-		log_warn("job", "cannot give the job the node's %s: %s", path, strerror(errno));
+	text_file_read(path, current, sizeof(current));
+	r = strcmp(current, value) ? text_file_write(path, value) : 0;
+	if (r)
+		log_warn("job", "cannot give the job the node's %s: %s", path, strerror(-r));
 }
 
 int job_ipc_isolate(void)
@@ -65,7 +53,7 @@ int job_ipc_isolate(void)
 	struct statfs fs;
 
 	for (size_t i = 0; i < ARRAY_LEN(limits); i++)
-		read_limit(limits[i], values[i]);
+		text_file_read(limits[i], values[i], VALUE_MAX); /* "" if this kernel lacks it */
 	if (unshare(CLONE_NEWIPC))
 		return -errno;
 	for (size_t i = 0; i < ARRAY_LEN(limits); i++)

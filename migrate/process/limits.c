@@ -2,14 +2,13 @@
 #include "migrate/process/limits.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "common/cleanup.h"
+#include "common/text_file.h"
 #include "migrate/process/cgroup.h"
 
 #define PATH_LEN 1152
@@ -49,21 +48,6 @@ struct value {
 	uint64_t amount, period;
 };
 
-/* The first line of a file of DIR; false: there is none. */
-static bool read_line(const char *dir, const char *name, char *ret_line, size_t size)
-{
-	char path[PATH_LEN];
-	bool ok;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "%s/%s", dir, name);
-	f = fopen(path, "re");
-	ok = f && fgets(ret_line, (int)size, f);
-	if (f)
-		fclose(f);
-	return ok;
-}
-
 static struct value parse(enum kind kind, const char *line)
 {
 	struct value v = { .period = 1 };
@@ -71,7 +55,7 @@ static struct value parse(enum kind kind, const char *line)
 
 	if (kind == WEIGHT && !strncmp(line, "default ", 8))
 		line += 8;
-	n = sscanf(line, "%" SCNu64 " %" SCNu64, &v.amount, &v.period);
+	n = sscanf(line, "%" SCNu64 "%*[ ]%" SCNu64, &v.amount, &v.period);
 	switch (kind) {
 	case MOST: v.holds = n >= 1; break;
 	case QUOTA: v.holds = n == 2 && v.period; break;
@@ -106,7 +90,7 @@ static struct value least(const char *top, const char *dir, const struct limit *
 	do {
 		struct value v = { 0 };
 
-		if (read_line(at, l->name, line, sizeof(line)))
+		if (text_file_read(PATH_JOIN(at, l->name), line, sizeof(line)))
 			v = parse(l->kind, line);
 		if (v.holds && (!min.holds || is_less(&v, &min)))
 			min = v;
@@ -152,7 +136,7 @@ bool limits_have_disk(const char *top, const char *dir)
 
 	snprintf(at, sizeof(at), "%s", dir);
 	do
-		found = read_line(at, "io.max", line, sizeof(line));
+		found = text_file_read(PATH_JOIN(at, "io.max"), line, sizeof(line));
 	while (!found && go_up(top, at));
 	return found;
 }
@@ -173,13 +157,12 @@ static int next_limit(const char **text, char ret_name[LIMIT_NAME_LEN], char ret
 
 int limits_check(const char *dir, const char *text, char ret_name[LIMIT_NAME_LEN])
 {
-	char path[PATH_LEN], value[64];
+	char value[64];
 	int r = 0;
 
 	while (!r && *text) {
 		r = next_limit(&text, ret_name, value);
-		snprintf(path, sizeof(path), "%s/%s", dir, ret_name);
-		if (!r && access(path, W_OK))
+		if (!r && access(PATH_JOIN(dir, ret_name), W_OK))
 			r = -errno;
 	}
 	return r;
@@ -187,19 +170,13 @@ int limits_check(const char *dir, const char *text, char ret_name[LIMIT_NAME_LEN
 
 int limits_write(const char *dir, const char *text, char ret_name[LIMIT_NAME_LEN])
 {
-	char path[PATH_LEN], value[64];
+	char value[64];
 	int r = 0;
 
 	while (!r && *text) {
-		_cleanup_close_ int fd = -1;
-
 		r = next_limit(&text, ret_name, value);
-		if (r)
-			break;
-		snprintf(path, sizeof(path), "%s/%s", dir, ret_name);
-		fd = open(path, O_WRONLY | O_CLOEXEC);
-		if (fd < 0 || write(fd, value, strlen(value)) < 0)
-			r = -errno;
+		if (!r)
+			r = text_file_write(PATH_JOIN(dir, ret_name), value);
 	}
 	return r;
 }

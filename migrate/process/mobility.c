@@ -8,9 +8,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/bytes.h"
 #include "common/proc.h"
-#include "migrate/process/inherit.h"
+#include "migrate/process/rlimits.h"
 
 /* Checkpoints store this layout. Bit 51 is free. */
 enum { BALANCE_SHIFT = 48, LOCK_SHIFT = 50, TAG_SHIFT = 52, TAG = 0x4cf };
@@ -35,14 +34,13 @@ struct mobility mobility_decode(uint64_t limit)
 
 struct mobility mobility_of(pid_t pid)
 {
-	uint8_t all[INHERITED_LEN];
-	struct rlimit limit;
+	struct rlimit limit, all[RLIM_NLIMITS];
 
 	if (prlimit(pid, RLIMIT_LOCKS, NULL, &limit) == 0)
 		return mobility_decode(limit.rlim_cur);
-	if (errno == ESRCH || inherit_read(pid, all))
+	if (errno == ESRCH || !rlimits_read(pid, all))
 		return (struct mobility){ 0 };
-	return mobility_decode(get_le64(all + (size_t)16 * RLIMIT_LOCKS));
+	return mobility_decode(all[RLIMIT_LOCKS].rlim_cur);
 }
 
 static int set_limit(pid_t pid, uint64_t value)

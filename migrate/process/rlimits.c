@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/process/rlimits.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <linux/capability.h>
 #include <stdio.h>
@@ -9,10 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/cleanup.h"
-#include "common/proc.h"
+#include "common/text_file.h"
 
-#define HARD_COLUMN 47 /* in /proc/PID/limits */
+#define NAME_WIDTH 26 /* in /proc/PID/limits */
 
 /* As prlimit(1) calls them. nproc and sigpending belong to the node, and are lowered to its own. */
 static const char *const names[RLIM_NLIMITS] = {
@@ -23,35 +21,45 @@ static const char *const names[RLIM_NLIMITS] = {
 	[RLIMIT_RTPRIO] = "rtprio", [RLIMIT_RTTIME] = "rttime",
 };
 
-/* prlimit(2) would need the capability even to read the limits of another user. */
+static rlim_t parse_limit(const char *word)
+{
+	return strcmp(word, "unlimited") ? strtoull(word, NULL, 10) : RLIM_INFINITY;
+}
+
+/*
+ * prlimit(2) would need the capability even to read the limits of another user. Below its title the
+ * file has a line for each limit, by number.
+ */
+bool rlimits_read(pid_t pid, struct rlimit ret_limits[RLIM_NLIMITS])
+{
+	char soft[32], hard[32];
+	unsigned i = 0;
+
+	TEXT_FILE_FOREACH(PROC_PATH("%d/limits", pid), '\n', f) {
+		if (!strncmp(f.line, "Limit ", 6))
+			continue;
+		if (i == RLIM_NLIMITS || strlen(f.line) <= NAME_WIDTH ||
+		    sscanf(f.line + NAME_WIDTH, "%31s %31s", soft, hard) != 2)
+			break;
+		ret_limits[i++] = (struct rlimit){ parse_limit(soft), parse_limit(hard) };
+	}
+	return i == RLIM_NLIMITS;
+}
+
 void rlimits_include(pid_t pid, struct rlimits *most)
 {
-	_cleanup_free_ char *text = NULL;
-	char path[64], *rest, *line;
+	struct rlimit its[RLIM_NLIMITS];
 
-	snprintf(path, sizeof(path), "/proc/%d/limits", pid);
-	if (proc_load(AT_FDCWD, path, &text))
+	if (!rlimits_read(pid, its))
 		return;
-	rest = text;
-	strsep(&rest, "\n");
-	for (int i = 0; i < RLIM_NLIMITS && (line = strsep(&rest, "\n")); i++) {
-		uint64_t hard;
-
-		if (strlen(line) <= HARD_COLUMN)
-			return;
-		line += HARD_COLUMN;
-		hard = *line == 'u' ? RLIM_INFINITY : strtoull(line, NULL, 10);
-		if (hard > most->hard[i])
-			most->hard[i] = hard;
-	}
+	for (int i = 0; i < RLIM_NLIMITS; i++)
+		if (its[i].rlim_max > most->hard[i])
+			most->hard[i] = its[i].rlim_max;
 }
 
 static uint64_t most_open_files(void)
 {
-	_cleanup_free_ char *text = NULL;
-
-	return proc_load(AT_FDCWD, "/proc/sys/fs/nr_open", &text) ? RLIM_INFINITY :
-								    strtoull(text, NULL, 10);
+	return text_file_number("/proc/sys/fs/nr_open", "", 10) ?: RLIM_INFINITY;
 }
 
 bool rlimits_can_grant(const struct rlimits *wanted, char *ret_reason, size_t size)

@@ -14,6 +14,8 @@ struct rlimits {
 	uint64_t hard[RLIM_NLIMITS];
 };
 
+/* The limits of process PID. False: it has ended. */
+bool rlimits_read(pid_t pid, struct rlimit ret_limits[RLIM_NLIMITS]);
 /* Raises each of MOST to the limit of process PID, unless that has ended. */
 void rlimits_include(pid_t pid, struct rlimits *most);
 /* Can a child of this process get WANTED? If not, the reason names a limit. */

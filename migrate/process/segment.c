@@ -6,12 +6,12 @@
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/proc_maps.h"
 #include "migrate/process/ipc.h"
 
 #define NEXT_ID "/proc/sys/kernel/shm_next_id"
@@ -26,50 +26,13 @@ bool segment_is_name(const char *link)
 	       !strcmp(link + 13, " (deleted)");
 }
 
-/* A line of maps is "start-end perms offset device inode name", and the inode is the id. */
-static bool parse_mapping(char *line, struct segment *seg)
-{
-	char *name = strchr(line, '/'), *p;
-
-	line[strcspn(line, "\n")] = 0;
-	if (!name || !segment_is_name(name))
-		return false;
-	seg->start = strtoull(line, &p, 16);
-	seg->end = strtoull(p + 1, &p, 16);
-	for (int skipped = 0; skipped < 3 && p; skipped++)
-		p = strchr(p + 1, ' ');
-	seg->id = p ? (int)strtol(p, NULL, 10) : -1;
-	return p;
-}
-
-/* A result of FN that is not 0 ends the walk, and is returned. */
-static int each_mapping(pid_t pid, int (*fn)(void *ctx, const struct segment *seg), void *ctx)
-{
-	struct segment seg = { .pid = pid, .nr_mappings = 1 };
-	_cleanup_free_ char *line = NULL;
-	size_t size = 0;
-	char path[64];
-	int r = 0;
-	FILE *f;
-
-	snprintf(path, sizeof(path), "/proc/%d/maps", pid);
-	f = fopen(path, "re");
-	while (f && !r && getline(&line, &size, f) > 0)
-		if (parse_mapping(line, &seg))
-			r = fn(ctx, &seg);
-	if (f)
-		fclose(f);
-	return r;
-}
-
-static int has_id(void *ctx, const struct segment *seg)
-{
-	return seg->id == *(const int *)ctx;
-}
-
+/* The inode number of a segment is its id. */
 bool segment_is_attached_by(pid_t pid, int id)
 {
-	return each_mapping(pid, has_id, &id);
+	PROC_MAPS_FOREACH(pid, map)
+		if (segment_is_name(map.name) && (int)map.ino == id)
+			return true;
+	return false;
 }
 
 const struct segment *segments_find(const struct segments *all, int id)
@@ -80,17 +43,25 @@ const struct segment *segments_find(const struct segments *all, int id)
 	return NULL;
 }
 
-static int add_mapping(void *ctx, const struct segment *seg)
+static int add_mappings(struct segments *all, pid_t pid)
 {
-	struct segments *all = ctx;
-	const struct segment *known = segments_find(all, seg->id);
+	PROC_MAPS_FOREACH(pid, map) {
+		const struct segment *known;
 
-	if (known)
-		all->v[known - all->v].nr_mappings++;
-	else if (all->nr < SEGMENTS_MAX)
-		all->v[all->nr++] = *seg;
-	else
-		return -E2BIG;
+		if (!segment_is_name(map.name))
+			continue;
+		known = segments_find(all, (int)map.ino);
+		if (known)
+			all->v[known - all->v].nr_mappings++;
+		else if (all->nr < SEGMENTS_MAX)
+			all->v[all->nr++] = (struct segment){ .id = (int)map.ino,
+							      .nr_mappings = 1,
+							      .pid = pid,
+							      .start = map.start,
+							      .end = map.end };
+		else
+			return -E2BIG;
+	}
 	return 0;
 }
 
@@ -116,17 +87,15 @@ int segments_of(const struct tree *tree, struct segments *ret_segments)
 
 	ret_segments->nr = 0;
 	for (size_t i = 0; i < tree->nr && !r; i++)
-		r = each_mapping(tree->procs[i].pid, add_mapping, ret_segments);
+		r = add_mappings(ret_segments, tree->procs[i].pid);
 	return r || !ret_segments->nr ? r : ipc_run(tree->procs[0].pid, stat_all, ret_segments);
 }
 
 static int open_mapping(pid_t pid, uint64_t start, uint64_t end, int flags)
 {
-	char path[96];
-	int fd;
+	int fd = open(PROC_PATH("%d/map_files/%" PRIx64 "-%" PRIx64, pid, start, end),
+		      flags | O_CLOEXEC);
 
-	snprintf(path, sizeof(path), "/proc/%d/map_files/%" PRIx64 "-%" PRIx64, pid, start, end);
-	fd = open(path, flags | O_CLOEXEC);
 	return fd < 0 ? -errno : fd;
 }
 

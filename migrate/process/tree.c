@@ -2,15 +2,17 @@
 #include "migrate/process/tree.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <dirent.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/proc.h"
+#include "common/array.h"
+#include "common/file.h"
+#include "common/text_file.h"
 
 /* The kernel takes no pid below the first once it has wrapped round; up to the second every node has them. */
 #define PID_FIRST 300
@@ -46,17 +48,37 @@ int tree_proc_read(pid_t pid, struct tree_proc *ret_proc)
 	return 0;
 }
 
+DIR *tree_threads(pid_t pid)
+{
+	return file_open_dir(PROC_PATH("%d/task", pid));
+}
+
+bool tree_has_threads(pid_t pid)
+{
+	struct stat st;
+
+	/* The directory has two links, and one for each thread. */
+	return !stat(PROC_PATH("%d/task", pid), &st) && st.st_nlink > 3;
+}
+
+struct thread_call tree_thread_call(pid_t pid, pid_t tid)
+{
+	struct thread_call call = { .nr = -1 };
+	char text[256];
+
+	text_file_read(PROC_PATH("%d/task/%d/syscall", pid, tid), text, sizeof(text));
+	sscanf(text, "%ld %" SCNx64 " %" SCNx64 " %" SCNx64, &call.nr, &call.args[0], &call.args[1], &call.args[2]);
+	return call;
+}
+
 bool tree_has_ended(pid_t pid)
 {
 	struct proc_stat proc;
-	char path[64];
-	struct stat st;
 
 	if (!proc_stat_read(pid, &proc) && proc.state != 'Z')
 		return false;
 	/* The main thread can be a zombie while other threads run. */
-	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	return stat(path, &st) || st.st_nlink <= 3;
+	return !tree_has_threads(pid);
 }
 
 bool tree_has(const struct tree *t, pid_t pid)
@@ -73,45 +95,19 @@ static int tree_add(struct tree *t, pid_t pid)
 
 	if (tree_has(t, pid) || tree_proc_read(pid, &proc))
 		return 0;
-	if (t->nr == t->cap) {
-		size_t cap = t->cap ? 2 * t->cap : 16;
-		struct tree_proc *bigger = realloc(t->procs, cap * sizeof(*bigger));
-
-		if (!bigger)
-			return -ENOMEM;
-		t->procs = bigger;
-		t->cap = cap;
-	}
-	t->procs[t->nr++] = proc;
-	return 0;
+	return ARRAY_ADD(t->procs, t->nr, proc);
 }
 
 /* Children belong to the thread that made them. */
 static int add_children(struct tree *t, pid_t pid)
 {
-	char path[320];
-	struct dirent *e;
-	int r = 0;
-	DIR *d;
+	_cleanup_dir_ DIR *threads = tree_threads(pid);
 
-	snprintf(path, sizeof(path), "/proc/%d/task", pid);
-	d = opendir(path);
-	while (d && !r && (e = readdir(d))) {
-		FILE *f;
-		int child;
-
-		if (e->d_name[0] == '.')
-			continue;
-		snprintf(path, sizeof(path), "/proc/%d/task/%.20s/children", pid, e->d_name);
-		f = fopen(path, "re");
-		while (f && !r && fscanf(f, "%d", &child) == 1)
-			r = tree_add(t, child);
-		if (f)
-			fclose(f);
-	}
-	if (d)
-		closedir(d);
-	return r;
+	DIR_FOREACH_NUMBER(threads, tid)
+		TEXT_FILE_FOREACH(PROC_PATH("%d/task/%d/children", pid, tid), ' ', f)
+			if (tree_add(t, atoi(f.line)))
+				return -ENOMEM;
+	return 0;
 }
 
 int tree_read(struct tree *t, pid_t root)
@@ -129,11 +125,9 @@ int tree_read(struct tree *t, pid_t root)
 
 uint64_t tree_namespace(pid_t pid, const char *name)
 {
-	char path[64];
 	struct stat st;
 
-	snprintf(path, sizeof(path), "/proc/%d/ns/%s", pid, name);
-	return stat(path, &st) ? 0 : st.st_ino;
+	return stat(PROC_PATH("%d/ns/%s", pid, name), &st) ? 0 : st.st_ino;
 }
 
 pid_t tree_process_of(pid_t tid)
@@ -141,12 +135,17 @@ pid_t tree_process_of(pid_t tid)
 	return status_of(tid).tgid;
 }
 
-bool tree_is_stub(pid_t pid)
+bool tree_runs(pid_t pid, const char *name)
 {
 	char link[PATH_MAX];
 	const char *base = proc_exe(pid, link, sizeof(link)) ? NULL : strrchr(link, '/');
 
-	return base && !strcmp(base + 1, "cfs-stub");
+	return base && !strcmp(base + 1, name);
+}
+
+bool tree_is_stub(pid_t pid)
+{
+	return tree_runs(pid, "cfs-stub");
 }
 
 pid_t tree_foreground_job(const struct tree *t)
@@ -171,74 +170,40 @@ pid_t tree_parent(pid_t pid)
 	return status_of(pid).ppid;
 }
 
-static int pids_add(struct pids *p, pid_t pid)
-{
-	if (p->nr == p->cap) {
-		size_t cap = p->cap ? 2 * p->cap : 64;
-		pid_t *bigger = realloc(p->pids, cap * sizeof(*bigger));
-
-		if (!bigger)
-			return -ENOMEM;
-		p->pids = bigger;
-		p->cap = cap;
-	}
-	p->pids[p->nr++] = pid;
-	return 0;
-}
-
 /* A thread's own number, and its group and session: when their leader has ended, CRIU makes one for the time of the restore. */
-static int add_thread(struct pids *p, pid_t pid, const char *tid)
+static int add_thread(struct pids *p, pid_t pid, pid_t tid)
 {
 	struct proc_status s;
 	int r;
 
-	if (proc_status_read_thread(pid, atoi(tid), &s))
+	if (proc_status_read_thread(pid, tid, &s))
 		return 0;
-	r = pids_add(p, s.nspid);
+	r = ARRAY_ADD(p->pids, p->nr, s.nspid);
 	if (!r)
-		r = pids_add(p, s.nspgid);
-	return r ? r : pids_add(p, s.nssid);
+		r = ARRAY_ADD(p->pids, p->nr, s.nspgid);
+	return r ? r : ARRAY_ADD(p->pids, p->nr, s.nssid);
 }
 
 int tree_pids(const struct tree *t, struct pids *pids)
 {
-	int r = 0;
+	for (size_t i = 0; i < t->nr; i++) {
+		_cleanup_dir_ DIR *threads = tree_threads(t->procs[i].pid);
 
-	for (size_t i = 0; i < t->nr && !r; i++) {
-		char path[64];
-		struct dirent *e;
-		DIR *d;
-
-		snprintf(path, sizeof(path), "/proc/%d/task", t->procs[i].pid);
-		d = opendir(path);
-		while (d && !r && (e = readdir(d)))
-			if (e->d_name[0] != '.')
-				r = add_thread(pids, t->procs[i].pid, e->d_name);
-		if (d)
-			closedir(d);
+		DIR_FOREACH_NUMBER(threads, tid)
+			if (add_thread(pids, t->procs[i].pid, tid))
+				return -ENOMEM;
 	}
-	return r;
-}
-
-struct leaders {
-	pid_t group, session;
-};
-
-/* As the process sees them. */
-static struct leaders read_leaders(pid_t pid)
-{
-	struct proc_status s = status_of(pid);
-
-	return (struct leaders){ s.nspgid, s.nssid };
+	return 0;
 }
 
 bool tree_has_leader(const struct tree *t, pid_t number)
 {
-	struct leaders root = read_leaders(t->procs[0].pid), l;
+	const struct proc_status root = status_of(t->procs[0].pid);
 
 	for (size_t i = 1; i < t->nr; i++) {
-		l = read_leaders(t->procs[i].pid);
-		if ((l.group == number && root.group != number) || (l.session == number && root.session != number))
+		const struct proc_status s = status_of(t->procs[i].pid);
+
+		if ((s.nspgid == number && root.nspgid != number) || (s.nssid == number && root.nssid != number))
 			return true;
 	}
 	return false;

@@ -8,6 +8,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "common/dir.h"
+
 struct tree_proc {
 	pid_t pid;	/* as we see it */
 	pid_t nspid;	/* in its own pid namespace */
@@ -16,12 +18,13 @@ struct tree_proc {
 };
 
 struct tree {
-	size_t nr, cap;
+	size_t nr;
 	struct tree_proc *procs; /* the root first */
 };
 
 void tree_init(struct tree *t);
 void tree_release(struct tree *t);
+#define _cleanup_tree_ __attribute__((cleanup(tree_release)))
 /* Reads the tree of ROOT. 0, -ESRCH: no such process, -ENOMEM. A process that ends meanwhile is left out. */
 int tree_read(struct tree *t, pid_t root);
 bool tree_has(const struct tree *t, pid_t pid);
@@ -35,6 +38,8 @@ uint64_t tree_namespace(pid_t pid, const char *name);
 pid_t tree_process_of(pid_t tid);
 /* 0: it is gone. */
 pid_t tree_parent(pid_t pid);
+/* True if the file of the program that PID runs has the base name NAME. */
+bool tree_runs(pid_t pid, const char *name);
 /* True if PID runs cfs-stub, and so only stands for a process elsewhere. */
 bool tree_is_stub(pid_t pid);
 /* Who traces PID; 0: nobody. */
@@ -44,9 +49,22 @@ uint64_t tree_terminal(pid_t pid);
 /* If the root's terminal has another group of the tree in the foreground: its id in their pid namespace. Else 0. */
 pid_t tree_foreground_job(const struct tree *t);
 
+/* The threads of PID, for DIR_FOREACH_NUMBER(). NULL, with errno set, on failure. */
+DIR *tree_threads(pid_t pid);
+/* True if PID has more than one. */
+bool tree_has_threads(pid_t pid);
+
+struct thread_call {
+	long nr; /* -1: the thread is running, is in no system call, or is gone */
+	uint64_t args[3];
+};
+
+/* The system call in which a thread waits. */
+struct thread_call tree_thread_call(pid_t pid, pid_t tid);
+
 /* A set of pids; init to zero. */
 struct pids {
-	size_t nr, cap;
+	size_t nr;
 	pid_t *pids;
 };
 

@@ -2,6 +2,7 @@
 #include "migrate/process/unix_diag.h"
 
 #include <errno.h>
+#include <libmnl/libmnl.h>
 #include <linux/rtnetlink.h>
 #include <linux/sock_diag.h>
 #include <linux/unix_diag.h>
@@ -9,10 +10,17 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "common/net/netns.h"
+#include "common/net/rtnl.h"
 
 enum { BOTH_DIRECTIONS = 3 };
+
+struct listing {
+	struct unix_socks *socks;
+	int err;
+};
 
 static void take_attribute(struct unix_sock *s, const struct rtattr *a)
 {
@@ -31,9 +39,10 @@ static void take_attribute(struct unix_sock *s, const struct rtattr *a)
 	}
 }
 
-static int add(struct unix_socks *u, struct nlmsghdr *h)
+static void add(void *ctx, const struct nlmsghdr *h)
 {
-	struct unix_diag_msg *m = NLMSG_DATA(h);
+	struct listing *l = ctx;
+	struct unix_diag_msg *m = mnl_nlmsg_get_payload(h);
 	long left = (long)(h->nlmsg_len - NLMSG_LENGTH(sizeof(*m)));
 	struct unix_sock s = {
 		.ino = m->udiag_ino,
@@ -44,63 +53,30 @@ static int add(struct unix_socks *u, struct nlmsghdr *h)
 
 	for (struct rtattr *a = (struct rtattr *)(m + 1); RTA_OK(a, left); a = RTA_NEXT(a, left))
 		take_attribute(&s, a);
-	if (u->nr == u->cap) {
-		size_t cap = u->cap ? 2 * u->cap : 16;
-		struct unix_sock *bigger = reallocarray(u->v, cap, sizeof(*bigger));
-
-		if (!bigger)
-			return -ENOMEM;
-		u->v = bigger;
-		u->cap = cap;
-	}
-	u->v[u->nr++] = s;
-	return 0;
-}
-
-/* Returns 1 if more is to come, 0 at the end, or -errno. */
-static int take_answer(struct unix_socks *u, struct nlmsghdr *h, long len)
-{
-	for (; NLMSG_OK(h, len); h = NLMSG_NEXT(h, len)) {
-		if (h->nlmsg_type == NLMSG_ERROR)
-			return ((const struct nlmsgerr *)NLMSG_DATA(h))->error;
-		if (h->nlmsg_type == SOCK_DIAG_BY_FAMILY && add(u, h))
-			return -ENOMEM;
-		if (h->nlmsg_type == NLMSG_DONE || !(h->nlmsg_flags & NLM_F_MULTI))
-			return 0;
-	}
-	return 1;
+	if (ARRAY_ADD(l->socks->v, l->socks->nr, s))
+		l->err = -ENOMEM;
 }
 
 /* INO 0: all sockets. */
 static int query(struct unix_socks *u, int ns, uint32_t ino)
 {
-	const struct {
-		struct nlmsghdr h;
-		struct unix_diag_req req;
-	} q = {
-		.h = { .nlmsg_len = sizeof(q),
-		       .nlmsg_type = SOCK_DIAG_BY_FAMILY,
-		       .nlmsg_flags = NLM_F_REQUEST | (ino ? 0 : NLM_F_DUMP) },
-		.req = { .sdiag_family = AF_UNIX,
-			 .udiag_states = ~0U,
-			 .udiag_ino = ino,
-			 .udiag_show = UDIAG_SHOW_PEER | UDIAG_SHOW_NAME | UDIAG_SHOW_RQLEN,
-			 .udiag_cookie = { ~0U, ~0U } },
+	const struct unix_diag_req req = {
+		.sdiag_family = AF_UNIX,
+		.udiag_states = ~0U,
+		.udiag_ino = ino,
+		.udiag_show = UDIAG_SHOW_PEER | UDIAG_SHOW_NAME | UDIAG_SHOW_RQLEN,
+		.udiag_cookie = { ~0U, ~0U },
 	};
-	_cleanup_close_ int sock = netns_socket(ns, AF_NETLINK, SOCK_RAW, NETLINK_SOCK_DIAG);
-	struct nlmsghdr buf[32768 / sizeof(struct nlmsghdr)];
-	int r = 1;
+	_cleanup_rtnl_ struct rtnl *diag = NULL;
+	struct listing l = { .socks = u };
+	struct nlmsghdr *h;
+	int r = rtnl_new_for(ns, NETLINK_SOCK_DIAG, &diag);
 
-	if (sock < 0)
-		return sock;
-	if (send(sock, &q, sizeof(q), 0) < 0)
-		return -errno;
-	while (r > 0) {
-		ssize_t n = recv(sock, buf, sizeof(buf), 0);
-
-		r = n < 0 ? -errno : take_answer(u, buf, n);
-	}
-	return r;
+	if (r)
+		return r;
+	h = rtnl_begin(diag, SOCK_DIAG_BY_FAMILY, ino ? 0 : NLM_F_DUMP);
+	memcpy(mnl_nlmsg_put_extra_header(h, sizeof(req)), &req, sizeof(req));
+	return rtnl_send(diag, add, &l) ?: l.err;
 }
 
 static int by_ino(const void *a, const void *b)

@@ -20,7 +20,7 @@ struct unix_sock {
 /* Starts zeroed. */
 struct unix_socks {
 	struct unix_sock *v;
-	size_t nr, cap;
+	size_t nr;
 };
 
 /* Reads those of the network namespaces of PID and of the caller. 0 or -errno. */

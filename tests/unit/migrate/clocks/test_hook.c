@@ -3,8 +3,10 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/cleanup.h"
 #include "migrate/clocks/offsets.h"
 #include "migrate/clocks/site.h"
 #include "migrate/clocks/symbols.h"
@@ -42,15 +44,16 @@ Test(site, allows_only_moves_that_keep_the_number)
 
 static uint64_t gap_above_libc(const char *more_maps)
 {
+	_cleanup_close_ int fd = memfd_create("maps", MFD_CLOEXEC);
 	struct space s = { .mem = -1 };
 	uint64_t gap;
 
-	cr_assert_gt(asprintf(&s.maps, "%s%s",
-			      "7f0000026000-7f0000100000 r-xp 00026000 08:01 7  /lib/libc.so.6 "
-			      "(deleted)\n",
-			      more_maps),
+	cr_assert_gt(dprintf(fd, "%s%s",
+			     "7f0000026000-7f0000100000 r-xp 00026000 08:01 7  /lib/libc.so.6 "
+			     "(deleted)\n",
+			     more_maps),
 		     0);
-	cr_assert_eq(space_parse(&s), 0);
+	cr_assert_eq(space_read_maps(&s, FD_PATH(fd)), 0);
 	cr_assert_eq(s.libc, 0x7f0000000000);
 	gap = space_find_gap(&s, s.libc);
 	space_release(&s);
@@ -100,7 +103,7 @@ Test(offsets, add_the_stay_and_leave_out_the_restore)
 		{ .id = 7, .run_ns = 13000000, .ticks = { 0, 1 } },
 		{ .id = 7, .flags = SAMPLE_THREAD, .run_ns = 100 },
 	};
-	const struct samples source = { originals, 2, 2 };
+	const struct samples source = { originals, 2 };
 
 	offsets_advance(&(struct clock_move){ &source, copies, 1 }, &old, &new);
 	cr_assert_eq(new.generation, 5);

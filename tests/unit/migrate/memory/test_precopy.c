@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* When pre-copy stops, and which areas it takes. */
 #include <criterion/criterion.h>
+#include <sys/mman.h>
 
+#include "common/cleanup.h"
+#include "common/text_file.h"
 #include "migrate/memory/areas.h"
 #include "migrate/memory/precopy.h"
 
@@ -61,9 +64,11 @@ Test(precopy, it_takes_private_anonymous_areas_that_have_pages)
 {
 	const struct range movable[] = { { 0x3000, 0x4000 }, { 0xe000, 0xf000 } };
 	const struct range around[] = { { 0x2000, 0x7000 }, { 0xd000, 0x10000 } };
+	_cleanup_close_ int fd = memfd_create("smaps", MFD_CLOEXEC);
 	struct areas a = { 0 };
 
-	cr_assert_eq(areas_parse(smaps, &a), 0);
+	cr_assert_eq(text_file_write(FD_PATH(fd), smaps), 0);
+	cr_assert_eq(areas_read(FD_PATH(fd), &a), 0);
 	cr_assert(a.movable.nr == 2 && a.around.nr == 2);
 	cr_assert_arr_eq(a.movable.v, movable, sizeof(movable));
 	cr_assert_arr_eq(a.around.v, around, sizeof(around));

@@ -196,7 +196,7 @@ Test(record, says_after_a_restart_what_was_decided)
 {
 	char dir[] = "/tmp/cfs-rec.XXXXXX", path[256];
 	struct tree_proc procs[] = { { 100, 10, 12345, 'S' }, { 200, 20, 67890, 'S' } };
-	struct tree tree = { 2, 2, procs };
+	struct tree tree = { 2, procs };
 	struct record rec = { .move = 0xfeed, .target = 3, .cpid = 4194404 }, got = { 0 };
 	uint8_t pids[16], *back;
 	uint32_t len;

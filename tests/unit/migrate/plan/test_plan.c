@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Why a process cannot move: descriptors by what /proc says of them, and whole processes of our own. */
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
@@ -444,4 +445,32 @@ Test(plan, foreign_namespaces_are_named, .timeout = 240)
 	cr_expect(strstr(r.text, "namespace mnt of"), "%s", r.text);
 	free(r.text);
 	tree_release(&t);
+}
+
+Test(plan, one_unix_socket_is_found_until_it_is_closed)
+{
+	skip_if_emulated("sock_diag");
+
+	struct unix_sock sock;
+	struct stat st[2];
+	int pair[2];
+
+	cr_assert_eq(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
+	cr_assert(!fstat(pair[0], &st[0]) && !fstat(pair[1], &st[1]));
+	cr_assert_eq(write(pair[1], "abc", 3), 3);
+	cr_assert_eq(unix_sock_read(st[0].st_ino, &sock), 0);
+	cr_assert(sock.peer == st[1].st_ino && sock.waiting == 3 && sock.connected && !sock.named);
+	close(pair[0]);
+	cr_assert_eq(unix_sock_read(st[0].st_ino, &sock), -ENOENT);
+	close(pair[1]);
+}
+
+Test(plan, a_place_has_the_files_below_its_directory)
+{
+	const struct plan_devs devs = { .places = { { 7, "/cluster/nfs" } }, .nr_places = 1 };
+
+	cr_expect_eq(plan_place_of(&devs, &(struct held){ .dev = 7, .link = "/cluster/nfs" }), devs.places);
+	cr_expect_eq(plan_place_of(&devs, &(struct held){ .dev = 7, .link = "/cluster/nfs/a" }), devs.places);
+	cr_expect_null(plan_place_of(&devs, &(struct held){ .dev = 7, .link = "/cluster/nfs2/a" }));
+	cr_expect_null(plan_place_of(&devs, &(struct held){ .dev = 8, .link = "/cluster/nfs/a" }));
 }

@@ -57,7 +57,7 @@ Test(tree, own_namespaces_have_numbers)
 
 static pid_t gap_of(const pid_t *list, size_t nr)
 {
-	struct pids p = { .nr = nr, .cap = nr, .pids = calloc(nr + 1, sizeof(pid_t)) };
+	struct pids p = { .nr = nr, .pids = calloc(nr + 1, sizeof(pid_t)) };
 	pid_t gap;
 
 	for (size_t i = 0; i < nr; i++)

@@ -19,6 +19,7 @@
 #include "cluster/local/lock_ioctl.h"
 #include "common/cleanup.h"
 #include "common/proc.h"
+#include "common/text_file.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/process/held_locks.h"
 #include "migrate/plan/plan.h"
@@ -273,6 +274,14 @@ static void check_cluster_map(const struct tree *tree, const struct held *map,
 		    map->pid, map->link);
 }
 
+/* malloc'ed, or NULL. proc_load() would stop after the first page of this file. */
+static char *load_locks(void)
+{
+	_cleanup_text_file_ struct text_file f = text_file_open("/proc/locks", 0);
+
+	return text_file_next(&f) ? TAKE_PTR(f.line) : NULL;
+}
+
 void plan_locks_check_map(const struct plan_conf *conf, const struct plan_devs *devs,
 			  const struct tree *tree, const struct held *map, char **locks,
 			  struct reasons *reasons)
@@ -283,7 +292,7 @@ void plan_locks_check_map(const struct plan_conf *conf, const struct plan_devs *
 	if (conf->tracer || !map->nlink || !plan_is_private(devs, map) ||
 	    !is_local(conf, devs, map) || is_java_counters(map))
 		return;
-	if (!*locks && proc_load(AT_FDCWD, "/proc/locks", locks))
+	if (!*locks && !(*locks = load_locks()))
 		return;
 	for (const char *line = *locks, *end; (end = strchr(line, '\n')); line = end + 1) {
 		if (locks_mapping(line, tree, map)) {

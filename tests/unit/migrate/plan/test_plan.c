@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
@@ -473,4 +474,30 @@ Test(plan, a_place_has_the_files_below_its_directory)
 	cr_expect_eq(plan_place_of(&devs, &(struct held){ .dev = 7, .link = "/cluster/nfs/a" }), devs.places);
 	cr_expect_null(plan_place_of(&devs, &(struct held){ .dev = 7, .link = "/cluster/nfs2/a" }));
 	cr_expect_null(plan_place_of(&devs, &(struct held){ .dev = 8, .link = "/cluster/nfs/a" }));
+}
+
+/* /proc/locks lists each processor's newest locks first, and one read gives about a page. */
+Test(plan, the_lock_of_a_mapping_is_found_among_many, .timeout = 60)
+{
+	struct held map = { .pid = getpid(), .kind = HELD_MAP, .mode = S_IFREG, .nlink = 1, .link = "/tmp/mapped" };
+	const struct tree tree = { .nr = 1, .procs = &(struct tree_proc){ .pid = getpid() } };
+	struct plan_devs devs = { 0 };
+	struct reasons r = { 0 };
+	char *locks = NULL;
+	int fd = memfd();
+	struct stat st;
+	cpu_set_t one;
+
+	CPU_ZERO(&one);
+	CPU_SET((size_t)sched_getcpu(), &one);
+	cr_assert_eq(sched_setaffinity(0, sizeof(one), &one), 0);
+	cr_assert(!flock(fd, LOCK_EX) && !fstat(fd, &st));
+	for (int i = 0; i < 200; i++)
+		cr_assert_eq(flock(memfd(), LOCK_EX), 0);
+	map.dev = devs.own[PRIVATE_TMP] = st.st_dev;
+	map.ino = st.st_ino;
+	plan_locks_check_map(&(struct plan_conf){ 0 }, &devs, &tree, &map, &locks, &r);
+	cr_expect(r.text && strstr(r.text, "local-lock map of"));
+	free(r.text);
+	free(locks);
 }

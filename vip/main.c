@@ -14,7 +14,7 @@
 #include <sys/resource.h>
 
 #include "cluster/client/confwatch.h"
-#include "cluster/identity/state_dir.h"
+#include "cluster/client/node_client.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/escape.h"
@@ -23,7 +23,6 @@
 #include "common/net/netns.h"
 #include "vip/ipvs_sync.h"
 #include "vip/member.h"
-#include "wire/tls/tls.h"
 
 enum {
 	NICE = -10,
@@ -35,10 +34,8 @@ enum {
 struct daemon {
 	struct vip_node node; /* first */
 	uv_loop_t loop;
-	const char *state_dir;
 	bool only_cleans;
-	struct node_identity id;
-	struct rpc *rpc;
+	struct node_client client;
 	struct confwatch *watch;
 	struct member member;
 	uv_timer_t timer;
@@ -199,26 +196,17 @@ static int open_cluster(struct daemon *d)
 		.loop = &d->loop, .own_only = true, .changed = on_config, .ctx = d
 	};
 	struct peers_conf peers = { .port_offset = PORT_FILES, .connect_ms = CONNECT_MS };
-	struct tls_identity *tls = NULL;
-	char dir[PATH_MAX];
-	int r = node_identity_load(d->state_dir, &d->id);
+	int r = node_client_load(&d->client) ?: node_client_open(&d->client, &d->loop);
 
-	snprintf(dir, sizeof(dir), "%s/tls", d->state_dir);
-	r = r ?: tls_identity_load(dir, &tls);
-	r = r	  ?:
-		    rpc_new(&d->loop,
-			    &(struct rpc_self){ d->id.cluster_id, d->id.id, RPC_ROLE_CLIENT,
-						d->id.name },
-			    tls, &d->rpc);
-	r = r ?: config_file_load(d->state_dir, &d->node.config);
+	r = r ?: config_file_load(d->client.state_dir, &d->node.config);
 	d->no_config = config_new();
 	r = r ?: d->no_config ? 0 : -ENOMEM;
-	watch.own_node = d->node.id = d->id.id;
-	watch.rpc = peers.rpc = d->rpc;
+	watch.own_node = d->node.id = d->client.id.id;
+	watch.rpc = peers.rpc = d->client.rpc;
 	r = r ?: confwatch_new(&watch, d->node.config, &d->watch);
 	r = r ?: peers_new(&peers, &d->node.peers);
 	if (r)
-		log_error("service", "cannot read this node's state in %s: %s", d->state_dir,
+		log_error("service", "cannot read this node's state in %s: %s", d->client.state_dir,
 			  strerror(-r));
 	return r;
 }
@@ -257,7 +245,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 	switch (key) {
 	case 's':
-		d->state_dir = arg;
+		d->client.state_dir = arg;
 		return 0;
 	case 'c':
 		d->only_cleans = true;
@@ -284,7 +272,7 @@ int main(int argc, char **argv)
 
 	escape_stderr();
 	argp_parse(&argp, argc, argv, 0, NULL, &d);
-	d.state_dir = state_dir_choose(d.state_dir);
+	d.client.state_dir = state_dir_choose(d.client.state_dir);
 	if (!d.only_cleans)
 		prctl(PR_SET_PDEATHSIG, SIGTERM);
 	if (open_kernel(&d))

@@ -15,7 +15,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cluster/client/doors.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
@@ -26,7 +25,6 @@
 #include "migrate/process/rights.h"
 #include "migrate/deputy/stub.h"
 #include "migrate/process/tree.h"
-#include "wire/tls/tls.h"
 
 /* ---- the process, for the stub ---- */
 
@@ -329,14 +327,7 @@ int deputy_find_stub(char *ret_path, size_t size)
 
 int deputy_load(struct deputy *d)
 {
-	char dir[4096];
-	int r = node_identity_load(d->state_dir, &d->id);
-
-	d->self = (struct rpc_self){ .cluster_id = d->id.cluster_id, .node_id = d->id.id, .role = RPC_ROLE_CLIENT, .node_name = d->id.name };
-	snprintf(dir, sizeof(dir), "%s/tls", d->state_dir);
-	if (!r)
-		r = tls_identity_load(dir, &d->tls);
-	return r ? r : config_file_load(d->state_dir, &d->config);
+	return node_client_load(&d->client) ?: config_file_load(d->client.state_dir, &d->client.config);
 }
 
 static int load_config(const char *state_dir, const struct config **slot)
@@ -356,20 +347,9 @@ static bool job_outlives_node(struct deputy *d)
 
 	if (d->has_standby)
 		return true;
-	load_config(d->state_dir, &d->config);
-	own = config_node_by_id(d->config, d->id.id);
+	load_config(d->client.state_dir, &d->client.config);
+	own = config_node_by_id(d->client.config, d->client.id.id);
 	return own && own->use == NODE_DRAINED && (!d->tty || d->plain);
-}
-
-static int connect_cluster(struct deputy *d)
-{
-	int r;
-
-	uv_loop_init(&d->loop);
-	r = rpc_new(&d->loop, &d->self, d->tls, &d->rpc);
-	if (!r)
-		doors_guard(d->rpc, &d->config);
-	return r;
 }
 
 /* One stream may be open for reading or for writing only, as after `</dev/pts/3`. */
@@ -428,21 +408,22 @@ int deputy_open(struct deputy *d)
 {
 	struct follow_conf conf = {
 		.loop = &d->loop,
-		.home = d->id.id,
-		.state_dir = d->state_dir,
+		.home = d->client.id.id,
+		.state_dir = d->client.state_dir,
 		.load_config = load_config,
-		.config = &d->config,
+		.config = &d->client.config,
 		.fd = { d->fd[0], d->fd[1], d->fd[2] },
 		.typed = -1,
 		.events = &events,
 		.ctx = d,
 	};
+	int r;
 
-	int r = connect_cluster(d);
-
+	uv_loop_init(&d->loop);
+	r = node_client_open(&d->client, &d->loop);
 	if (r)
 		return r;
-	conf.rpc = d->rpc;
+	conf.rpc = d->client.rpc;
 	if (d->tty && open_terminal(d, &conf))
 		log_warn("deputy", "cannot relay the terminal of process %d to the node where it runs", d->root);
 	d->follow = follow_new(&conf);

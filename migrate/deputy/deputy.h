@@ -17,13 +17,13 @@
 #include <sys/types.h>
 #include <uv.h>
 
-#include "cluster/identity/state_dir.h"
+#include "cluster/client/node_client.h"
 #include "migrate/deputy/deputy_signals.h"
 #include "migrate/deputy/follow.h"
 #include "migrate/deputy/terminal.h"
 
 struct deputy {
-	const char *state_dir;
+	struct node_client client;
 	pid_t root;	 /* the stub; 0: there is none (takeover.h) */
 	int pidfd;	 /* of it */
 	uint32_t user;	 /* who may signal the stub, and perhaps not what the process is by now */
@@ -46,11 +46,6 @@ struct deputy {
 	bool gone;    /* it is no more */
 	bool over;    /* nor is the process, nor its children */
 	uv_loop_t loop;
-	struct node_identity id;
-	const struct config *config;
-	struct rpc_self self;
-	struct tls_identity *tls;
-	struct rpc *rpc;
 	struct follow *follow;
 	struct terminal *terminal; /* NULL: it has none */
 	struct deputy_signals signals;

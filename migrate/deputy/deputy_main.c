@@ -205,7 +205,7 @@ int main(int argc, char **argv)
 	}
 	setpriority(PRIO_PROCESS, 0, 0);
 	signal(SIGPIPE, SIG_IGN);
-	d.state_dir = argv[1];
+	d.client.state_dir = argv[1];
 	if (argc == 2)
 		return deputy_run(&d, ASKED_FD);
 	if (argc == 3)

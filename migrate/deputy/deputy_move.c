@@ -40,7 +40,7 @@ static void stop_serving(struct move *m)
 static void finish(struct move *m, int error, const char *reason)
 {
 	struct run_answer answer = { .error = error };
-	const struct config_node *target = config_node_called(m->d->config, m->req.node);
+	const struct config_node *target = config_node_called(m->d->client.config, m->req.node);
 
 	stop_serving(m);
 	if (target && target->use == NODE_DRAINED)
@@ -248,14 +248,14 @@ int deputy_move(struct deputy *d, uint32_t node, const struct msg_goto_req *req,
 	int r = uv_loop_init(&d->loop);
 
 	m = (struct move){ .d = d,
-			   .node = config_node_by_id(d->config, node),
+			   .node = config_node_by_id(d->client.config, node),
 			   .req = *req,
 			   .gid = gid,
 			   .flags = flags };
 	if (!r)
-		r = rpc_new(&d->loop, &d->self, d->tls, &d->rpc);
+		r = rpc_new(&d->loop, &d->client.self, d->client.tls, &d->client.rpc);
 	if (!r)
-		r = peers_new(&(struct peers_conf){ .rpc = d->rpc,
+		r = peers_new(&(struct peers_conf){ .rpc = d->client.rpc,
 						    .port_offset = PORT_MIGRATE,
 						    .connect_ms = CONNECT_MS },
 			      &peers);

@@ -11,15 +11,14 @@
 #include "migrate/deputy/restart.h"
 #include "migrate/job/chan.h"
 #include "wire/errors.h"
-#include "wire/rpc/once.h"
 
 enum { PAIR_TIMEOUT_MS = 10 * 60 * 1000, KILL_TIMEOUT_MS = 3000 };
 
 const char *deputy_pair_obstacle(const struct deputy *d, uint32_t node)
 {
-	if (d->config->level < CONFIG_PAIR_LEVEL)
+	if (d->client.config->level < CONFIG_PAIR_LEVEL)
 		return PAIR_NEEDS_UPGRADE;
-	return restart_next_node(d->config, node, node) ?
+	return restart_next_node(d->client.config, node, node) ?
 		       NULL :
 		       "--pair needs a second node that is up and not drained: see cfs status";
 }
@@ -27,12 +26,11 @@ const char *deputy_pair_obstacle(const struct deputy *d, uint32_t node)
 static int call(struct deputy *d, enum msg_type type, const void *req, uint32_t timeout_ms,
 		void **ret_rep)
 {
-	const struct config_node *n = config_node_by_id(d->config, follow_node(d->follow));
+	const struct config_node *n = config_node_by_id(d->client.config, follow_node(d->follow));
 
 	if (!n)
 		return -EHOSTUNREACH;
-	return once_call(&(struct once_peer){ n->host, (uint16_t)(n->port + PORT_MIGRATE) }, 1,
-			 &d->self, d->tls, type, req, timeout_ms, ret_rep);
+	return node_client_call_migrated(&d->client, n, type, req, timeout_ms, ret_rep);
 }
 
 static void kill_job(struct deputy *d, const char *job)

@@ -40,7 +40,6 @@
 #include "migrate/deputy/supervisor.h"
 #include "migrate/process/tree.h"
 #include "wire/errors.h"
-#include "wire/rpc/once.h"
 
 #define ORDER_S 10
 #define PLACE_TIMEOUT_MS 20000
@@ -137,7 +136,7 @@ static int know_peer(struct deputy *d, struct asked *a)
 	d->pidfd = open_peer(d->sock, a->peer.pid);
 	if (d->pidfd < 0)
 		return d->pidfd;
-	r = caller_find(&a->caller, d->state_dir, &a->peer);
+	r = caller_find(&a->caller, d->client.state_dir, &a->peer);
 	if (r == -EPERM)
 		return refuse(a, r, "this command does not work in a sandbox or a container, and only for root under "
 			      "globalview: run it outside");
@@ -260,7 +259,7 @@ static void say_who(struct asked *a)
 /* A caller in a job names processes by the job's pids. */
 static int resolve_pid(const struct deputy *d, struct asked *a)
 {
-	int r = a->order.type == MSG_goto ? caller_resolve_pid(&a->caller, &d->id, &a->msg.go.cpid) : 0;
+	int r = a->order.type == MSG_goto ? caller_resolve_pid(&a->caller, &d->client.id, &a->msg.go.cpid) : 0;
 
 	return r == -ESRCH ? refuse(a, r, "there is no such process") : r;
 }
@@ -306,7 +305,7 @@ static void hint_at_node(const struct deputy *d, struct asked *a)
 
 	if (*a->order.node || !argv->len)
 		return;
-	n = node_name_find(d->config, text_of(argv->p, strnlen(argv->p, argv->len)));
+	n = node_name_find(d->client.config, text_of(argv->p, strnlen(argv->p, argv->len)));
 	if (n)
 		snprintf(a->reason + len, sizeof(a->reason) - len, "; to run a command on that node, use cfs run --node %s COMMAND", n->name);
 }
@@ -333,20 +332,19 @@ static void started(struct deputy *d, int status, const struct msg_job_start_rep
 /* Replaces `best` in the order by a name, and has the job's node told which nodes the job may move to. */
 static int place_job(struct deputy *d, struct asked *a)
 {
-	const struct config_node *own = config_node_by_id(d->config, d->id.id), *n = config_node_called(d->config, a->order.node);
+	const struct config_node *own = config_node_by_id(d->client.config, d->client.id.id), *n = config_node_called(d->client.config, a->order.node);
 	const struct msg_job_place_req req = { n ? n->id : 0, a->order.type == MSG_job_start ? mobility_of(a->peer.pid).list : 0, a->peer.uid };
 	_cleanup_free_ void *out = NULL;
 	const struct msg_job_place_rep *rep;
 	int r;
 
-	if (!own || (n ? !req.list || n->state == NODE_DOWN : !node_name_is_best(d->config, input_of(a->order.node))))
+	if (!own || (n ? !req.list || n->state == NODE_DOWN : !node_name_is_best(d->client.config, input_of(a->order.node))))
 		return 0;
-	r = once_call(&(struct once_peer){ own->host, (uint16_t)(own->port + PORT_MIGRATE) }, 1, &d->self, d->tls, MSG_job_place, &req,
-		      PLACE_TIMEOUT_MS, &out);
+	r = node_client_call_migrated(&d->client, own, MSG_job_place, &req, PLACE_TIMEOUT_MS, &out);
 	if (r)
 		return refuse(a, -ECANCELED, "cfs-migrated does not answer on %s: %s", own->name, wire_error_text(r));
 	rep = out;
-	n = config_node_by_id(d->config, rep->node);
+	n = config_node_by_id(d->client.config, rep->node);
 	if (!n)
 		return refuse(a, rep->node ? -EAGAIN : -ECANCELED, "%s", rep->reason);
 	snprintf(a->order.node, sizeof(a->order.node), "%s", n->name);
@@ -356,13 +354,13 @@ static int place_job(struct deputy *d, struct asked *a)
 static int find_node(struct deputy *d, struct asked *a, uint32_t *ret_node)
 {
 	int r = a->order.type == MSG_goto ? 0 : place_job(d, a);
-	const struct config_node *n = *a->order.node ? config_node_called(d->config, a->order.node) : config_node_by_id(d->config, d->id.id);
+	const struct config_node *n = *a->order.node ? config_node_called(d->client.config, a->order.node) : config_node_by_id(d->client.config, d->client.id.id);
 	char why[NODE_NAME_WHY_MAX];
 
 	if (r)
 		return r;
 	if (!n)
-		return refuse(a, -ENODEV, "%s", node_name_explain(d->config, input_of(a->order.node), why));
+		return refuse(a, -ENODEV, "%s", node_name_explain(d->client.config, input_of(a->order.node), why));
 	if (n->state == NODE_DOWN)
 		return refuse(a, -EHOSTDOWN, "%s is down: start it, or choose another node", n->name);
 	if (n->id != a->files_node)
@@ -375,16 +373,15 @@ static int find_node(struct deputy *d, struct asked *a, uint32_t *ret_node)
 
 static int ask(struct deputy *d, struct asked *a, uint32_t node, void **ret_rep)
 {
-	const struct config_node *n = config_node_by_id(d->config, node);
-	struct once_peer peer = { n->host, (uint16_t)(n->port + PORT_MIGRATE) };
-	int r = once_call(&peer, 1, &d->self, d->tls, (enum msg_type)a->order.type, &a->msg, MOVE_TIMEOUT_MS, ret_rep);
+	const struct config_node *n = config_node_by_id(d->client.config, node);
+	int r = node_client_call_migrated(&d->client, n, (enum msg_type)a->order.type, &a->msg, MOVE_TIMEOUT_MS, ret_rep);
 
 	return r ? refuse(a, r, "cfs-migrated does not answer on %s: %s", n->name, wire_error_text(r)) : 0;
 }
 
 static int move(struct deputy *d, struct asked *a, uint32_t node)
 {
-	const char *target = node_name_target(d->config, input_of(a->msg.go.node));
+	const char *target = node_name_target(d->client.config, input_of(a->msg.go.node));
 	struct msg_goto_rep *rep;
 	void *out = NULL;
 	int r;
@@ -406,7 +403,7 @@ static int load(struct deputy *d, struct asked *a)
 {
 	struct msg_job_load_rep *rep;
 	void *out = NULL;
-	int r = ask(d, a, d->id.id, &out);
+	int r = ask(d, a, d->client.id.id, &out);
 
 	if (r)
 		return r;
@@ -434,7 +431,7 @@ static int begin(struct deputy *d, struct asked *a)
 
 	if (!r && a->order.type == MSG_goto)
 		return move(d, a, node);
-	if (!r && a->addresses && d->config->level < CONFIG_ADDRESS_LEVEL)
+	if (!r && a->addresses && d->client.config->level < CONFIG_ADDRESS_LEVEL)
 		return refuse(a, -EOPNOTSUPP,
 			      "--ip needs cluster level %u and a range of addresses: root must run cfs upgrade, and then cfs ip add RANGE",
 			      CONFIG_ADDRESS_LEVEL);
@@ -484,7 +481,7 @@ int deputy_run(struct deputy *d, int sock)
 	setsid();
 	say_who(a);
 	r = check_directory(a);
-	a->files_node = a->caller.job ? a->caller.job->home : d->id.id;
+	a->files_node = a->caller.job ? a->caller.job->home : d->client.id.id;
 	caller_release(&a->caller);
 	if (!r)
 		r = begin(d, a);

@@ -138,7 +138,7 @@ void deputy_signals_from_stub(struct deputy *d, const struct signalfd_siginfo *s
 		return;
 	req.whom = (uint8_t)receivers(d, si);
 	if (si->ssi_code != SI_KERNEL && si->ssi_pid)
-		req.pid = cpid_make(d->id.pid_bits, d->id.id, si->ssi_pid);
+		req.pid = cpid_make(d->client.id.pid_bits, d->client.id.id, si->ssi_pid);
 	/* sigqueue(3) and its like, with their negative codes, cannot address a group. */
 	is_known = si->ssi_code < 0 || is_key(req.signo, si->ssi_code);
 	signal_merge_add(&s->merge, is_known ? FROM_BOTH : FROM_STUB, &req);

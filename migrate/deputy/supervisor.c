@@ -88,7 +88,7 @@ static void had_quorum(void *ctx)
 {
 	struct supervisor *s = ctx;
 
-	config_set(&s->d->config, s->cluster.config);
+	config_set(&s->d->client.config, s->cluster.config);
 	standby_view_had_quorum(&s->standby.view, s->cluster.own_quorum_at);
 	advance_soon(s);
 }
@@ -112,8 +112,8 @@ static void send_lease(struct supervisor *s)
 	if (standby_view_is_in_doubt(&s->standby.view, boot_time_ms()))
 		action = LEASE_ASK;
 	if (guess != s->lease.node)
-		lease_link_send(&s->lease, config_node_by_id(s->d->config, guess), action);
-	lease_link_send(&s->lease, config_node_by_id(s->d->config, s->lease.node), action);
+		lease_link_send(&s->lease, config_node_by_id(s->d->client.config, guess), action);
+	lease_link_send(&s->lease, config_node_by_id(s->d->client.config, s->lease.node), action);
 }
 
 /* Schedules a restart, or ends with STATUS. WHAT says how the run has ended. */
@@ -195,7 +195,7 @@ static void start_run(struct supervisor *s, uint32_t node)
 static void beat_standby(struct supervisor *s)
 {
 	if (s->request.has_standby && s->has_run)
-		standby_link_beat(&s->standby, s->cluster.config, s->d->id.id);
+		standby_link_beat(&s->standby, s->cluster.config, s->d->client.id.id);
 }
 
 static void started(void *ctx, int status, const struct msg_job_start_rep *rep)
@@ -303,7 +303,7 @@ static void report_standby(struct supervisor *s, uint64_t now)
 		tell(s,
 		     "warning: the job is not restarted if %s dies: no other node is up, not "
 		     "drained, and of a version that can take it over",
-		     s->d->id.name);
+		     s->d->client.id.name);
 	}
 }
 
@@ -416,10 +416,10 @@ static int supervisor_new(struct deputy *d, const struct msg_job_standby_req *re
 	int r = s ? msg_info(MSG_job_start)->decode_req(&rd, &s->start) : -ENOMEM;
 
 	if (!r)
-		r = peers_new(&(struct peers_conf){ d->rpc, PORT_CLUSTER, TIMEOUT_MS },
+		r = peers_new(&(struct peers_conf){ d->client.rpc, PORT_CLUSTER, TIMEOUT_MS },
 			      &s->cluster.cfsds);
 	if (!r)
-		r = peers_new(&(struct peers_conf){ d->rpc, PORT_MIGRATE, TIMEOUT_MS },
+		r = peers_new(&(struct peers_conf){ d->client.rpc, PORT_MIGRATE, TIMEOUT_MS },
 			      &s->lease.peers);
 	if (r)
 		return r;
@@ -430,7 +430,7 @@ static int supervisor_new(struct deputy *d, const struct msg_job_standby_req *re
 	s->request = (struct msg_job_start_supervised_req){ s->lease.job, record->limit,
 							    has_standby, s->addresses,
 							    record->start };
-	s->cluster = (struct cluster_link){ s->cluster.cfsds, s->lease.peers, d->id.id,
+	s->cluster = (struct cluster_link){ s->cluster.cfsds, s->lease.peers, d->client.id.id,
 					    had_quorum,	      placed,	      s };
 	s->lease.answered = advance_soon;
 	s->lease.ctx = s;
@@ -439,7 +439,7 @@ static int supervisor_new(struct deputy *d, const struct msg_job_standby_req *re
 	s->standby.record.pid = (uint32_t)getpid();
 	s->standby.record.term++;
 	s->standby.record.stamp = 0;
-	config_set(&s->cluster.config, d->config);
+	config_set(&s->cluster.config, d->client.config);
 	d->has_standby = has_standby;
 	follow_supervise(d->follow, &hooks, s, s->start.in.kind == STDFD_RELAY && !d->plain);
 	start_handles(s);
@@ -460,7 +460,7 @@ int supervisor_start(struct deputy *d, uint32_t node,
 	int r = proc_status_read(d->root, &caller);
 
 	wire_writer_init(&w);
-	w.level = d->config->level;
+	w.level = d->client.config->level;
 	if (!r && getrandom(&record.key, sizeof(record.key), 0) != sizeof(record.key))
 		r = -EIO;
 	if (!r)
@@ -489,7 +489,8 @@ int supervisor_take_over(struct deputy *d, uint32_t from, const struct msg_job_s
 	s->protected_at = boot_time_ms();
 	lease_link_begin(&s->lease, record->key, record->count, record->node);
 	tell(s, "%s has taken over the job %.*s, because its cfs run on %s does not answer",
-	     d->id.name, (int)s->start.argv.len, (const char *)s->start.argv.p, name_of(s, from));
+	     d->client.id.name, (int)s->start.argv.len, (const char *)s->start.argv.p,
+	     name_of(s, from));
 	follow_adopt(d->follow, record->node, s->lease.job);
 	on_beat(&s->beat);
 	return 0;

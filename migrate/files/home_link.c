@@ -5,14 +5,11 @@
  */
 #include <errno.h>
 #include <poll.h>
-#include <stdio.h>
 #include <string.h>
 
-#include "cluster/client/doors.h"
-#include "cluster/identity/state_dir.h"
+#include "cluster/client/node_client.h"
 #include "common/cleanup.h"
 #include "migrate/files/home.h"
-#include "wire/rpc/rpc.h"
 #include "wire/tls/tls.h"
 
 enum { CONNECT_MS = 3000, TICK_MS = 250 };
@@ -24,14 +21,10 @@ enum { DISK_MS = 600000 };
 enum { BYTES_PER_MS = 5000 };
 
 struct home_link {
-	const char *state_dir;
 	const struct wire_origin *origin;
 	uv_loop_t loop;
 	uv_timer_t tick; /* runs while somebody waits, and while home is away */
-	struct node_identity id;
-	const struct config *config;
-	struct tls_identity *tls;
-	struct rpc *rpc;
+	struct node_client client;
 	struct rpc_conn *conn; /* NULL: none */
 	bool is_open, is_away;
 	enum { UNSENT, SENT, ANSWERED } call;
@@ -79,20 +72,9 @@ static void conn_down(void *ctx, struct rpc_conn *conn, int err)
 }
 
 /* Many jobs never ask anything, and none shall stand still for this. */
-static int load_identity(struct home_link *l)
+static int load_identity(struct node_client *c, uv_loop_t *loop)
 {
-	int r = node_identity_load(l->state_dir, &l->id);
-	const struct rpc_self self = { .cluster_id = l->id.cluster_id, .node_id = l->id.id, .role = RPC_ROLE_CLIENT, .node_name = l->id.name };
-	char dir[PATH_MAX];
-
-	snprintf(dir, sizeof(dir), "%s/tls", l->state_dir);
-	if (!r && !l->tls)
-		r = tls_identity_load(dir, &l->tls);
-	if (!r)
-		r = rpc_new(&l->loop, &self, l->tls, &l->rpc);
-	if (!r)
-		doors_guard(l->rpc, &l->config);
-	return r ? r : rpc_inherit_rdma(l->rpc);
+	return node_client_load(c) ?: node_client_open(c, loop) ?: rpc_inherit_rdma(c->rpc);
 }
 
 static void on_tick(uv_timer_t *t)
@@ -101,10 +83,10 @@ static void on_tick(uv_timer_t *t)
 	struct home_link *l = t->data;
 	const struct config_node *n;
 
-	if ((!l->rpc && load_identity(l)) || config_recall(l->state_dir, &l->id, &l->config) < 0)
+	if ((!l->client.rpc && load_identity(&l->client, &l->loop)) || node_client_recall(&l->client) < 0)
 		return;
-	n = config_node_by_id(l->config, l->origin->node);
-	if (n && !l->conn && !rpc_connect(l->rpc, n->host, (uint16_t)(n->port + PORT_MIGRATE), CONNECT_MS, &events, l, &l->conn))
+	n = config_node_by_id(l->client.config, l->origin->node);
+	if (n && !l->conn && !rpc_connect(l->client.rpc, n->host, (uint16_t)(n->port + PORT_MIGRATE), CONNECT_MS, &events, l, &l->conn))
 		rpc_conn_expect(l->conn, n->id);
 }
 
@@ -122,7 +104,7 @@ static void answered(void *ctx, int status, const void *rep)
 
 static uint64_t patience_ms(const struct home_link *l, enum msg_type type, const void *req)
 {
-	const struct config_node *n = l->config ? config_node_by_id(l->config, l->origin->node) : NULL;
+	const struct config_node *n = l->client.config ? config_node_by_id(l->client.config, l->origin->node) : NULL;
 
 	if (!n || n->state == NODE_DOWN)
 		return DOWN_MS;
@@ -193,7 +175,7 @@ struct home_link *home_link_new(const char *state_dir, const struct wire_origin 
 		free(l);
 		return NULL;
 	}
-	l->state_dir = state_dir;
+	l->client.state_dir = state_dir;
 	l->origin = origin;
 	uv_timer_init(&l->loop, &l->tick);
 	l->tick.data = l;
@@ -206,12 +188,12 @@ void home_link_free(struct home_link *l)
 	if (!l)
 		return;
 	hang_up(l);
-	rpc_free(l->rpc);
+	rpc_free(l->client.rpc);
 	uv_close((uv_handle_t *)&l->tick, NULL);
 	uv_run(&l->loop, UV_RUN_DEFAULT);
 	uv_loop_close(&l->loop);
-	tls_identity_free(l->tls);
-	config_unref(l->config);
+	tls_identity_free(l->client.tls);
+	config_unref(l->client.config);
 	wire_writer_release(&l->data);
 	free(l);
 }

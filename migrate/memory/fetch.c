@@ -2,18 +2,13 @@
 #include "migrate/memory/fetch.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <utlist.h>
 
-#include "cluster/client/doors.h"
-#include "cluster/config/config.h"
-#include "cluster/identity/state_dir.h"
+#include "cluster/client/node_client.h"
 #include "common/cleanup.h"
 #include "wire/errors.h"
-#include "wire/rpc/rpc.h"
-#include "wire/tls/tls.h"
 
 #define CONNECT_MS 3000
 #define TICK_MS 250
@@ -27,10 +22,7 @@
 struct fetch {
 	struct fetch_conf conf;
 	uv_timer_t tick;
-	struct node_identity id;
-	const struct config *config;
-	struct tls_identity *tls;
-	struct rpc *rpc;
+	struct node_client client;
 	struct rpc_conn *conn; /* NULL: none */
 	bool is_started, is_over;
 	unsigned nr_calls;
@@ -39,7 +31,7 @@ struct fetch {
 
 static void fail(struct fetch *f, const char *what, const char *detail)
 {
-	const struct config_node *n = config_node_by_id(f->config, f->conf.source);
+	const struct config_node *n = config_node_by_id(f->client.config, f->conf.source);
 	char reason[512];
 
 	if (f->is_over)
@@ -128,8 +120,8 @@ static void connect_to(struct fetch *f, const struct config_node *n)
 {
 	static const struct rpc_conn_events events = { .up = conn_up, .down = conn_down };
 
-	if (!rpc_connect(f->rpc, n->host, (uint16_t)(n->port + PORT_MIGRATE), CONNECT_MS, &events,
-			 f, &f->conn))
+	if (!rpc_connect(f->client.rpc, n->host, (uint16_t)(n->port + PORT_MIGRATE), CONNECT_MS,
+			 &events, f, &f->conn))
 		rpc_conn_expect(f->conn, n->id);
 }
 
@@ -141,8 +133,8 @@ static void on_tick(uv_timer_t *tick)
 
 	if (f->is_over || (f->conn && silence_ms < TICK_MS))
 		return;
-	config_recall(f->conf.state_dir, &f->id, &f->config);
-	n = config_node_by_id(f->config, f->conf.source);
+	node_client_recall(&f->client);
+	n = config_node_by_id(f->client.config, f->conf.source);
 	if (n && !f->conn)
 		connect_to(f, n);
 	if (f->is_started && f->conf.intake->absent &&
@@ -150,27 +142,15 @@ static void on_tick(uv_timer_t *tick)
 		fail(f, "does not answer", "");
 }
 
-static int open_rpc(struct fetch *f)
+static int open_rpc(struct node_client *c, uv_loop_t *loop)
 {
-	int r = node_identity_load(f->conf.state_dir, &f->id);
-	const struct rpc_self self = { .cluster_id = f->id.cluster_id,
-				       .node_id = f->id.id,
-				       .role = RPC_ROLE_CLIENT,
-				       .node_name = f->id.name };
-	char dir[PATH_MAX];
+	int r = node_client_load(c);
 
-	snprintf(dir, sizeof(dir), "%s/tls", f->conf.state_dir);
-	if (!r)
-		config_recall(f->conf.state_dir, &f->id, &f->config);
-	if (!r)
-		r = f->config ? tls_identity_load(dir, &f->tls) : -ENOMEM;
-	if (!r)
-		r = rpc_new(f->conf.loop, &self, f->tls, &f->rpc);
-	if (!r)
-		r = rpc_inherit_rdma(f->rpc);
-	if (!r)
-		doors_guard(f->rpc, &f->config);
-	return r;
+	if (r)
+		return r;
+	node_client_recall(c);
+	r = c->config ? node_client_open(c, loop) : -ENOMEM;
+	return r ?: rpc_inherit_rdma(c->rpc);
 }
 
 int fetch_new(const struct fetch_conf *conf, struct fetch **ret_fetch)
@@ -181,7 +161,8 @@ int fetch_new(const struct fetch_conf *conf, struct fetch **ret_fetch)
 	if (!f)
 		return -ENOMEM;
 	f->conf = *conf;
-	r = open_rpc(f);
+	f->client.state_dir = conf->state_dir;
+	r = open_rpc(&f->client, conf->loop);
 	if (r)
 		return r;
 	uv_timer_init(conf->loop, &f->tick);

@@ -10,7 +10,6 @@
 #include "shm/agent/member_io.h"
 #include "shm/agent/prober.h"
 #include "shm/inbox.h"
-#include "wire/tls/tls.h"
 
 struct program {
 	struct shm_agent agent;
@@ -33,7 +32,7 @@ static void on_inbox(uv_poll_t *poll, int status, int events)
 	if (kind == SHM_INBOX_PROCESS)
 		shm_clients_add(a, TAKE_FD(fd));
 	else if (a->manager)
-		rpc_adopt(a->rpc, TAKE_FD(fd));
+		rpc_adopt(a->client.rpc, TAKE_FD(fd));
 }
 
 /* Makes the next set_alarm() set the timer, which also clears this expiry. */
@@ -60,31 +59,22 @@ static void on_heartbeat(uv_timer_t *timer)
 
 static void on_config(void *agent)
 {
-	rpc_check_gate(((struct shm_agent *)agent)->rpc);
+	rpc_check_gate(((struct shm_agent *)agent)->client.rpc);
 }
 
-static int open_cluster(struct shm_agent *a, const char *state_dir)
+static int open_cluster(struct shm_agent *a)
 {
 	struct confwatch_conf watch = {
 		.loop = &a->loop, .own_only = true, .changed = on_config, .ctx = a
 	};
-	const struct config *config = NULL;
-	struct tls_identity *tls = NULL;
-	char dir[PATH_MAX];
-	int r = node_identity_load(state_dir, &a->node);
-	struct rpc_self self = { a->node.cluster_id, a->node.id, RPC_ROLE_CLIENT, a->node.name };
+	_cleanup_config_ const struct config *config = NULL;
+	struct node_client *c = &a->client;
+	int r = node_client_load(c) ?: node_client_open(c, &a->loop);
 
-	snprintf(dir, sizeof(dir), "%s/tls", state_dir);
-	r = r ?: tls_identity_load(dir, &tls);
-	r = r ?: rpc_new(&a->loop, &self, tls, &a->rpc);
-	r = r ?: config_file_load(state_dir, &config);
-	if (r)
-		return r;
-	watch.own_node = a->node.id;
-	watch.rpc = a->rpc;
-	r = confwatch_new(&watch, config, &a->watch);
-	config_unref(config);
-	return r;
+	watch.own_node = c->id.id;
+	watch.rpc = c->rpc;
+	r = r ?: config_file_load(c->state_dir, &config);
+	return r ?: confwatch_new(&watch, config, &a->watch);
 }
 
 static int start_handles(struct program *p)
@@ -134,7 +124,8 @@ int shm_agent_run(const struct shm_segment *segment, const char *state_dir, int 
 	struct shm_agent *a = &p.agent;
 	int r = uv_loop_init(&a->loop);
 
-	r = r ?: open_cluster(a, state_dir);
+	a->client.state_dir = state_dir;
+	r = r ?: open_cluster(a);
 	r = r ?: shm_member_io_init(a);
 	r = r ?: start_handles(&p);
 	r = r ?: shm_prober_init(&p.prober, a);

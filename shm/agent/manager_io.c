@@ -117,9 +117,9 @@ void shm_manager_io_start(struct shm_agent *a, struct shm_manager *m)
 	a->manager = m;
 	shm_manager_start(m);
 	shm_manager_io_reset_silence(a);
-	rpc_on_accept(a->rpc, &(struct rpc_conn_events){ on_up, on_down }, a);
-	rpc_handle(a->rpc, MSG_shm_join, on_join, a);
-	rpc_handle(a->rpc, MSG_shm_heartbeat, on_heartbeat, a);
+	rpc_on_accept(a->client.rpc, &(struct rpc_conn_events){ on_up, on_down }, a);
+	rpc_handle(a->client.rpc, MSG_shm_join, on_join, a);
+	rpc_handle(a->client.rpc, MSG_shm_heartbeat, on_heartbeat, a);
 	shm_agent_route(a, MSG_shm_ready, on_message);
 	shm_agent_route(a, MSG_shm_want, on_message);
 	shm_agent_route(a, MSG_shm_update, on_message);

@@ -124,8 +124,8 @@ void shm_member_io_connect(struct shm_agent *a, uint32_t node)
 	a->link_node = node;
 	if (a->manager)
 		on_up(a, NULL);
-	else if (!n || rpc_connect_handed(a->rpc, n->host, (uint16_t)(n->port + PORT_FILES), node,
-					  a->segment.file.inode, SHM_TIMEOUT_MS, &events, a,
+	else if (!n || rpc_connect_handed(a->client.rpc, n->host, (uint16_t)(n->port + PORT_FILES),
+					  node, a->segment.file.inode, SHM_TIMEOUT_MS, &events, a,
 					  &a->link) < 0)
 		a->link_error = -EHOSTUNREACH;
 }
@@ -175,7 +175,7 @@ int shm_member_io_init(struct shm_agent *a)
 	};
 	struct shm_member_conf conf = {
 		.slot = a->segment.slot,
-		.node = a->node.id,
+		.node = a->client.id.id,
 		.nr_pages = shm_pages(a->segment.file.size),
 		.ops = &ops,
 		.ctx = a,

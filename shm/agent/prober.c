@@ -29,7 +29,7 @@ static int seek_manager(struct shm_agent *a, struct shm_probe *probe)
 					 (struct shm_outlet){ shm_manager_io_send, a });
 	if (!probe->manager)
 		return -ENOMEM;
-	return shm_file_take_over(f, probe->last_commit, a->node.id, probe->manager);
+	return shm_file_take_over(f, probe->last_commit, a->client.id.id, probe->manager);
 }
 
 static void run_probe(void *prober)

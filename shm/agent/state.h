@@ -4,7 +4,7 @@
 #define CFS_SHM_AGENT_STATE_H
 
 #include "cluster/client/confwatch.h"
-#include "cluster/identity/state_dir.h"
+#include "cluster/client/node_client.h"
 #include "common/worker.h"
 #include "shm/agent/memory.h"
 #include "shm/agent/segment.h"
@@ -43,8 +43,7 @@ struct shm_route {
 struct shm_agent {
 	struct shm_segment segment;
 	uv_loop_t loop;
-	struct node_identity node;
-	struct rpc *rpc;
+	struct node_client client; /* `watch` has the configuration */
 	struct shm_route routes[256]; /* by the low byte of the type */
 	struct confwatch *watch;
 	uint64_t lease_ms; /* until when its file locks are certain */
@@ -70,7 +69,7 @@ struct shm_agent {
 static inline void shm_agent_route(struct shm_agent *a, enum msg_type type, rpc_handler handler)
 {
 	a->routes[type & 0xff] = (struct shm_route){ a, type };
-	rpc_handle(a->rpc, type, handler, &a->routes[type & 0xff]);
+	rpc_handle(a->client.rpc, type, handler, &a->routes[type & 0xff]);
 }
 
 #endif

@@ -1,39 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/net/forward/forwarder.h"
 
-#include <stdio.h>
 #include <unistd.h>
 
 #include "cluster/client/doors.h"
-#include "wire/tls/tls.h"
 
 enum { BATCH_BYTES = 192 << 10, BACKLOG_MAX = 16 << 20 };
 
 int forwarder_init(struct forwarder *f, const char *state_dir, const char *run_dir,
 		   const char *name)
 {
-	struct tls_identity *tls = NULL;
-	char dir[PATH_MAX];
 	int r = forward_record_read(state_dir, name, &f->rec);
 
-	f->state_dir = state_dir;
+	f->client.state_dir = state_dir;
 	f->run_dir = run_dir;
-	snprintf(dir, sizeof(dir), "%s/tls", state_dir);
 	r = r ? r : uv_loop_init(&f->loop);
-	r = r ? r : node_identity_load(state_dir, &f->id);
-	r = r ? r : tls_identity_load(dir, &tls);
-	r = r ? r : config_recall(state_dir, &f->id, &f->config);
-	if (!r) {
-		const struct rpc_self self = { .cluster_id = f->id.cluster_id,
-					       .node_id = f->id.id,
-					       .role = RPC_ROLE_CLIENT,
-					       .node_name = f->id.name };
-
-		r = rpc_new(&f->loop, &self, tls, &f->rpc);
-	}
-	if (!r)
-		doors_guard(f->rpc, &f->config);
-	return r;
+	r = r ? r : node_client_load(&f->client);
+	r = r ? r : node_client_recall(&f->client);
+	return r ? r : node_client_open(&f->client, &f->loop);
 }
 
 static void step_waits(uv_poll_t *poll, int status, int events)
@@ -58,10 +42,10 @@ int forwarder_run(struct forwarder *f, steps_fn on_step, void *ctx)
 
 void forwarder_refresh(struct forwarder *f)
 {
-	if (config_recall(f->state_dir, &f->id, &f->config) < 0)
+	if (node_client_recall(&f->client) < 0)
 		return;
-	doors_guard(f->rpc, &f->config);
-	rpc_check_gate(f->rpc);
+	doors_guard(f->client.rpc, &f->client.config);
+	rpc_check_gate(f->client.rpc);
 }
 
 void forwarder_exit(struct forwarder *f)
@@ -69,8 +53,8 @@ void forwarder_exit(struct forwarder *f)
 	char name[FORWARD_NAME_MAX];
 
 	steps_unlink(f->run_dir, forward_record_name(&f->rec, name));
-	forward_record_remove(f->state_dir, &f->rec);
-	rpc_free(f->rpc); /* sends the last replies */
+	forward_record_remove(f->client.state_dir, &f->rec);
+	rpc_free(f->client.rpc); /* sends the last replies */
 	_exit(0);
 }
 

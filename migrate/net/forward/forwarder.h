@@ -3,22 +3,18 @@
 #ifndef CFS_MIGRATE_FORWARDER_H
 #define CFS_MIGRATE_FORWARDER_H
 
-#include "cluster/config/config.h"
-#include "cluster/identity/state_dir.h"
+#include "cluster/client/node_client.h"
 #include "migrate/net/forward/record.h"
 #include "migrate/net/forward/steps.h"
 #include "migrate/net/inet_packet.h"
-#include "wire/rpc/rpc.h"
 
 enum { FORWARDER_LISTENER_FD = 3, FORWARDER_LOCK_FD = 4 };
 
 struct forwarder {
-	const char *state_dir, *run_dir;
+	const char *run_dir;
 	struct forward_record rec;
 	uv_loop_t loop;
-	struct node_identity id;
-	const struct config *config;
-	struct rpc *rpc;
+	struct node_client client;
 	uv_poll_t listener;
 	steps_fn on_step;
 	void *ctx;

@@ -58,7 +58,7 @@ static void check_stay(struct gateway *g, struct stay *stay)
 {
 	struct question *q;
 
-	if (config_node_was_removed(g->f->config, stay->node)) {
+	if (config_node_was_removed(g->f->client.config, stay->node)) {
 		gateway_end_stay(g, stay);
 		return;
 	}
@@ -66,7 +66,7 @@ static void check_stay(struct gateway *g, struct stay *stay)
 	if (!q)
 		return;
 	*q = (struct question){ g, stay->id };
-	peers_get(g->peers, config_node_by_id(g->f->config, stay->node), ask, q);
+	peers_get(g->peers, config_node_by_id(g->f->client.config, stay->node), ask, q);
 }
 
 /* Runs after the loop has handled what arrived, and before the rpc sends. */
@@ -260,7 +260,7 @@ static void on_local_step(void *ctx, int caller, const struct msg_forward_step_r
 	struct gateway *g = ctx;
 
 	if (step->step == STEP_CONNECT)
-		steps_answer(caller, rpc_adopt(g->f->rpc, fd));
+		steps_answer(caller, rpc_adopt(g->f->client.rpc, fd));
 	else
 		steps_answer(caller, move_step(g, STAY_HERE, step));
 }
@@ -305,17 +305,18 @@ int gateway_run(struct forwarder *f)
 								  IPPORT_RESERVED);
 	r = open_sockets(g);
 	r = r ? r :
-		peers_new(&(struct peers_conf){ f->rpc, PORT_MIGRATE, ASK_TIMEOUT_MS, NULL, g },
+		peers_new(&(struct peers_conf){ f->client.rpc, PORT_MIGRATE, ASK_TIMEOUT_MS, NULL,
+						g },
 			  &g->peers);
 	if (r)
 		return r;
 	if (!gateway_add_stay(g, f->rec.stay, f->rec.node, f->rec.moves))
 		return -ENOMEM;
-	rpc_on_accept(f->rpc, &(struct rpc_conn_events){ .down = conn_down }, g);
-	rpc_handle(f->rpc, MSG_forward_attach, on_attach, g);
-	rpc_handle(f->rpc, MSG_forward_packets, on_packets, g);
-	rpc_handle(f->rpc, MSG_forward_report, on_report, g);
-	rpc_handle(f->rpc, MSG_forward_step, on_step, g);
+	rpc_on_accept(f->client.rpc, &(struct rpc_conn_events){ .down = conn_down }, g);
+	rpc_handle(f->client.rpc, MSG_forward_attach, on_attach, g);
+	rpc_handle(f->client.rpc, MSG_forward_packets, on_packets, g);
+	rpc_handle(f->client.rpc, MSG_forward_report, on_report, g);
+	rpc_handle(f->client.rpc, MSG_forward_step, on_step, g);
 	uv_check_init(&f->loop, &g->flush);
 	uv_check_start(&g->flush, flush);
 	uv_timer_init(&f->loop, &g->uncover);

@@ -121,7 +121,7 @@ void move_abort(struct gateway *g)
 static int go_live(struct gateway *g, struct stay *stay)
 {
 	struct forward_record *rec = &g->f->rec;
-	bool is_return = stay->node == g->f->id.id;
+	bool is_return = stay->node == g->f->client.id.id;
 
 	stay->is_live = true;
 	/* After a restart of the gateway, the stays attach in any order. */
@@ -133,7 +133,7 @@ static int go_live(struct gateway *g, struct stay *stay)
 	rec->stay = stay->id;
 	rec->node = stay->node;
 	rec->moves = stay->moves;
-	forward_record_update(g->f->state_dir, rec);
+	forward_record_update(g->f->client.state_dir, rec);
 	if (is_return)
 		gateway_end_stay(g, stay);
 	return 0;
@@ -148,7 +148,8 @@ static int open_move(struct gateway *g, uint64_t from, const struct msg_forward_
 	if (!gateway_stay(g, step->move) &&
 	    !gateway_add_stay(g, step->move, step->node, step->moves))
 		return -ENOMEM;
-	g->move = (struct move){ from, step->move, step->node == g->f->id.id, .kept = { 0 } };
+	g->move = (struct move){ from, step->move, step->node == g->f->client.id.id,
+				 .kept = { 0 } };
 	return 0;
 }
 

@@ -51,7 +51,7 @@ struct tunnel {
 
 static const char *gateway_name(const struct tunnel *t)
 {
-	const struct config_node *n = config_node_by_id(t->f->config, t->f->rec.node);
+	const struct config_node *n = config_node_by_id(t->f->client.config, t->f->rec.node);
 
 	return n ? n->name : "a removed node";
 }
@@ -367,12 +367,13 @@ static void conn_up(void *ctx, struct rpc_conn *conn)
 static void dial(struct tunnel *t)
 {
 	static const struct rpc_conn_events events = { conn_up, conn_down };
-	const struct config_node *n = config_node_by_id(t->f->config, t->f->rec.node);
+	const struct config_node *n = config_node_by_id(t->f->client.config, t->f->rec.node);
 	int r = -ENXIO;
 
 	if (n)
-		r = rpc_connect_handed(t->f->rpc, n->host, (uint16_t)(n->port + PORT_MIGRATE),
-				       n->id, t->f->rec.gateway, CONNECT_MS, &events, t, &t->conn);
+		r = rpc_connect_handed(t->f->client.rpc, n->host,
+				       (uint16_t)(n->port + PORT_MIGRATE), n->id, t->f->rec.gateway,
+				       CONNECT_MS, &events, t, &t->conn);
 	if (r)
 		conn_down(t, NULL, r);
 }
@@ -446,7 +447,7 @@ int tunnel_run(struct forwarder *f)
 	r = r ? r : uv_poll_init(&f->loop, &t->tun_poll, t->tun);
 	if (r)
 		return r;
-	rpc_handle(f->rpc, MSG_forward_packets, on_packets, t);
+	rpc_handle(f->client.rpc, MSG_forward_packets, on_packets, t);
 	uv_timer_init(&f->loop, &t->resume);
 	uv_timer_init(&f->loop, &t->tick);
 	uv_timer_start(&t->tick, tick, 0, TICK_MS);

@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "migrate/files/logs.h"
 #include "migrate/process/rights.h"
 
 enum { TRIES = 3, LINES_MAX = 20 };
@@ -213,11 +212,10 @@ static int put_into_directory(struct merge *m, struct wire_pfile f)
 /* The logs go first: what has come home under another name of the same file would be appended once more. */
 static int put_all(struct merge *m)
 {
-	const struct logs_conf logs = { .layers = m->conf->layers, .root = -1, .base = m->conf->base, .call = m->conf->call, .ctx = m->conf->ctx };
 	_cleanup_files_ struct private_file *complete = NULL;
 
 	PRIVATE_FOREACH(m->changed, e)
-		if (log_complete(&logs, e->f.path) && private_set(&complete, &e->f))
+		if (m->conf->complete_log(m->conf, e->f.path) && private_set(&complete, &e->f))
 			return -ENOMEM;
 	PRIVATE_FOREACH(m->changed, e) {
 		int r = private_find(complete, e->f.path) ? 0 : put_into_directory(m, e->f);

@@ -21,6 +21,7 @@ struct give_back_conf {
 	struct private_base *base; /* learns what went home, so the next time only sends what has changed since */
 	home_call call;
 	void *ctx;
+	bool (*complete_log)(const struct give_back_conf *conf, const char *path); /* log_complete() of overlay/logs.h */
 	/* The directory in which is kept what cannot go home. NULL: the job goes on, and such files and conflicts wait for its end. */
 	const char *keep;
 	bool is_return; /* the job is about to run at home, so its shared memory goes there too */

@@ -18,7 +18,7 @@
 /* Asks one of the home_* messages and waits; RET_DATA reads its answer until the next call. -EHOSTUNREACH: home does not answer. */
 typedef int (*home_call)(void *ctx, enum msg_type type, const void *req, struct wire_reader *ret_data);
 
-/* ---- at home (home_answer.c) ---- */
+/* ---- at home (homefs/dispatch.c) ---- */
 
 struct home {
 	int root;

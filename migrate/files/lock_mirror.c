@@ -192,7 +192,7 @@ static bool is_still_held(const struct mirrored *l)
 	       now.ino == l->fd.ino && !strcmp(now.link, l->fd.link);
 }
 
-/* ---- lock files that home lacks ---- */
+/* ---- only for overlays: lock files that home lacks ---- */
 
 /* The base learns of the file, so the merge fills it or removes it. */
 static int create_at_home(struct mirror *m, struct mirrored *l)

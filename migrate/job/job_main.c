@@ -79,6 +79,7 @@ struct jobd {
 	uint64_t lease_until; /* of JOB_LEASE; 0: it needs none */
 	struct job_pair pair;
 	struct relay relay;
+	int layers; /* -1: the job has not moved */
 	struct job_private private;
 	struct job_tty tty; /* when it came from one, or was given one */
 	uint8_t keep[KEEP_MAX];
@@ -731,10 +732,10 @@ static void do_request(struct jobd *j, int fd)
 	case JOB_FOREGROUND: reply_status(j, &j->in, job_tty_set_foreground(&j->tty, (pid_t)j->in.arg[0])); break;
 	case JOB_LAYERS:
 		reply_begin(j);
-		reply_fd(j, &j->in, 0, j->private.layers);
+		reply_fd(j, &j->in, 0, j->layers);
 		break;
-	case JOB_DIRS: reply_status(j, &j->in, j->state == JOB_EMPTY ? job_dirs_mount(j->private.layers, fd) : -EBUSY); break;
-	case JOB_SHOW: reply_status(j, &j->in, job_private_show(&j->private, fd)); break;
+	case JOB_DIRS: reply_status(j, &j->in, j->state == JOB_EMPTY ? job_dirs_mount(j->layers, fd) : -EBUSY); break;
+	case JOB_SHOW: reply_status(j, &j->in, job_private_show(&j->private, j->layers, fd)); break;
 	case JOB_NETWORK: do_network(j, fd); break;
 	case JOB_LEASE:
 		if ((uint64_t)j->in.arg[0] > j->lease_until)
@@ -934,10 +935,11 @@ static int setup_namespaces(struct jobd *j, bool has_moved, bool is_away)
 	if (mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) || mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL))
 		return -errno;
 	setsid();
-	j->private.layers = -1;
+	j->layers = -1;
 	if (!has_moved)
 		return 0;
-	r = job_private_make(&j->private);
+	j->layers = job_dirs_make_layers();
+	r = MIN(j->layers, 0);
 	if (!r && is_away)
 		r = job_ipc_isolate();
 	return r ? r : job_pts_mount();

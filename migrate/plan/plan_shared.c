@@ -18,7 +18,7 @@
 #include "common/file.h"
 #include "common/proc_maps.h"
 #include "common/unix.h"
-#include "migrate/files/logs.h"
+#include "migrate/files/overlay/logs.h"
 #include "migrate/plan/plan.h"
 #include "migrate/plan/plan_relay.h"
 

@@ -16,8 +16,8 @@
 #include "common/cleanup.h"
 #include "common/nsec.h"
 #include "migrate/files/homefs/homefs.h"
-#include "migrate/files/logs.h"
 #include "migrate/files/daemon/dirs.h"
+#include "migrate/files/overlay/logs.h"
 #include "migrate/process/rights.h"
 #include "migrate/move/source_state.h"
 

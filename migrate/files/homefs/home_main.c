@@ -28,7 +28,7 @@
 #include "migrate/files/overlay/home_view.h"
 #include "migrate/process/job_ipc.h"
 #include "migrate/files/lock_mirror.h"
-#include "migrate/files/logs.h"
+#include "migrate/files/overlay/logs.h"
 
 #define KEEP_DIR "/var/tmp"
 
@@ -53,6 +53,7 @@ static int give(struct private_base *base, struct home_link *link, const char *n
 		.base = base,
 		.call = home_link_call,
 		.ctx = link,
+		.complete_log = log_complete,
 		.keep = is_end ? KEEP_DIR : NULL,
 		.node = node,
 		.say = fdopen(OTHER_FD, "a"),

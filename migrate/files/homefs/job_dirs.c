@@ -141,6 +141,17 @@ static int replace_root(const struct data_dirs *dirs)
 
 /* ---- all of it ---- */
 
+int job_dirs_make_layers(void)
+{
+	int layers;
+
+	if (mount(PRIVATE_SOURCE, "/tmp", "tmpfs", MS_NOSUID | MS_NODEV, "mode=700") ||
+	    mkdir("/tmp/dev", 0700) || mkdir("/tmp/view", 0700))
+		return -errno;
+	layers = open("/tmp", O_PATH | O_DIRECTORY | O_CLOEXEC);
+	return layers < 0 ? -errno : layers;
+}
+
 static int mount_all(struct clones *c, const struct data_dirs *dirs, int layers, int fs)
 {
 	_cleanup_close_ int top = -1;

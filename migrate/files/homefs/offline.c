@@ -15,7 +15,7 @@
 #include "common/log.h"
 #include "common/nsec.h"
 #include "migrate/files/homefs/fs.h"
-#include "migrate/files/give_back.h"
+#include "migrate/files/overlay/logs.h"
 
 #define MERGE_RETRY_MS 10000
 
@@ -124,6 +124,7 @@ static int merge(struct homefs *fs, struct private_base *base, bool is_return)
 		.base = base,
 		.call = home_link_call,
 		.ctx = fs->link,
+		.complete_log = log_complete,
 		.node = fs->node_name,
 		.say = notes < 0 ? NULL : fdopen(notes, "a"),
 		.is_return = is_return,

@@ -7,5 +7,7 @@
 
 /* Answers the kernel at the descriptor FUSE until the mount is gone. 0 or -errno. */
 int home_view_serve(int fuse, int layers, struct private_base *base, struct home_link *link);
+/* At home: answers the messages of the view and of logs.h into H->data. 0 or -errno; -ENOSYS for any other. */
+int home_view_answer(struct home *h, enum msg_type type, const void *req);
 
 #endif

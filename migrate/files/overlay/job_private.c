@@ -14,14 +14,6 @@
    as a whole and under its own name, as it must be to travel and to go home. */
 #define OPTIONS "xino=on,redirect_dir=off,metacopy=off,index=off"
 
-int job_private_make(struct job_private *p)
-{
-	if (mount(PRIVATE_SOURCE, "/tmp", "tmpfs", MS_NOSUID | MS_NODEV, "mode=700") || mkdir("/tmp/dev", 0700) || mkdir("/tmp/view", 0700))
-		return -errno;
-	p->layers = open("/tmp", O_PATH | O_DIRECTORY | O_CLOEXEC);
-	return p->layers < 0 ? -errno : 0;
-}
-
 static int keep_mount(struct job_private *p, const char *path)
 {
 	int fd = open(path, O_PATH | O_CLOEXEC);
@@ -50,9 +42,9 @@ static int show(struct job_private *p, enum private_dir nr)
 	return keep_mount(p, path);
 }
 
-int job_private_show(struct job_private *p, int view)
+int job_private_show(struct job_private *p, int layers, int view)
 {
-	int r = p->nr_mounts ? -EEXIST : fchdir(p->layers) || move_mount(view, "", AT_FDCWD, "view", MOVE_MOUNT_F_EMPTY_PATH) ? -errno : 0;
+	int r = p->nr_mounts ? -EEXIST : fchdir(layers) || move_mount(view, "", AT_FDCWD, "view", MOVE_MOUNT_F_EMPTY_PATH) ? -errno : 0;
 
 	for (enum private_dir i = 0; i < PRIVATE_DIRS && !r; i++)
 		r = show(p, i);

@@ -11,16 +11,13 @@
 #include "migrate/files/private.h"
 
 struct job_private {
-	int layers; /* -1: the job has not moved */
 	int mounts[PRIVATE_DIRS + 1]; /* the overlays, then the view */
 	size_t nr_mounts;
 	time_t refreshed_s;
 };
 
-/* Makes the layers, empty. 0 or -errno. */
-int job_private_make(struct job_private *p);
-/* They are filled: mounts each directory that they have, above VIEW, a mount that is nowhere yet. 0 or -errno. */
-int job_private_show(struct job_private *p, int view);
+/* The LAYERS (job_dirs.h) are filled: mounts each directory that they have, above VIEW, a mount that is nowhere yet. 0 or -errno. */
+int job_private_show(struct job_private *p, int layers, int view);
 /* Once a second the kernel forgets the names that nobody uses, so the job finds what was made or removed at home. */
 void job_private_refresh(struct job_private *p, time_t now_s);
 

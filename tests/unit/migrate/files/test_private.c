@@ -10,7 +10,7 @@
 
 #include "common/cleanup.h"
 #include "migrate/files/give_back.h"
-#include "migrate/files/logs.h"
+#include "migrate/files/overlay/logs.h"
 #include "migrate/process/rights.h"
 #include "tests/lib/tmpdir.h"
 #include "tests/lib/emulated.h"
@@ -160,7 +160,8 @@ static int call(void *ctx, enum msg_type type, const void *req, struct wire_read
 static const char *come_back(const char *keep)
 {
 	const struct give_back_conf conf = {
-		.layers = w.layers, .base = &w.base, .call = call, .keep = keep, .node = "node2", .say = fmemopen(w.said, sizeof(w.said), "w+")
+		.layers = w.layers, .base = &w.base, .call = call, .keep = keep, .node = "node2", .say = fmemopen(w.said, sizeof(w.said), "w+"),
+		.complete_log = log_complete,
 	};
 
 	w.nr_calls = 0;

@@ -8,7 +8,7 @@
 #define CFS_MIGRATE_LOGS_H
 
 #include "migrate/process/held.h"
-#include "migrate/files/home.h"
+#include "migrate/files/give_back.h"
 
 enum log_use { LOG_NONE, LOG_WRITTEN, LOG_READ };
 
@@ -34,7 +34,7 @@ struct log_file {
 int log_continue(const struct logs_conf *conf, struct log_file *log);
 
 /* Sends what is left of PATH, durably. False: it is no log, or not any more, and goes home as a whole. */
-bool log_complete(const struct logs_conf *conf, const char *path);
+bool log_complete(const struct give_back_conf *merge, const char *path);
 
 /* Continues what the job of cfs-job JOB has open now, until its process FIRST, by its number in there, ends or has left. 0 or -errno. */
 int logs_serve(pid_t job, pid_t first, int layers, struct private_base *base, struct home_link *link);

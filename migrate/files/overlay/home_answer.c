@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What home answers to a job that left (home.h), with the rights that the calling thread has. */
+/* What home answers to a job with overlays (home_view.h, logs.h), with the rights that the calling thread has. */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -9,7 +9,7 @@
 
 #include "common/cleanup.h"
 #include "common/nsec.h"
-#include "migrate/files/home.h"
+#include "migrate/files/overlay/home_view.h"
 
 static int look(struct home *h, const struct msg_home_look_req *req)
 {
@@ -106,34 +106,13 @@ static int append(struct home *h, const struct msg_home_append_req *req)
 	return r ? r : wire_put_pfile(&h->data, &s.found.f);
 }
 
-int home_answer(void *ctx, enum msg_type type, const void *req, struct wire_reader *ret_data)
+int home_view_answer(struct home *h, enum msg_type type, const void *req)
 {
-	struct home *h = ctx;
-	int r = -ENOSYS;
-
-	h->data.len = 0;
 	switch ((int)type) {
-	case MSG_home_look: r = look(h, req); break;
-	case MSG_home_list: r = list(h, req); break;
-	case MSG_home_read: r = read_piece(h, req); break;
-	case MSG_home_append: r = append(h, req); break;
-	case MSG_home_write: r = put_back_write(h->root, &h->spool, req); break;
-	case MSG_home_put: r = put_back(h->root, &h->spool, req, &h->data); break;
-	case MSG_home_create: r = home_locks_create(h->root, req, &h->data); break;
-	case MSG_home_lock: r = home_locks_take(&h->locks, h->root, req); break;
-	case MSG_home_unlock:
-		home_locks_drop(&h->locks, ((const struct msg_home_unlock_req *)req)->id);
-		r = 0;
-		break;
+	case MSG_home_look: return look(h, req);
+	case MSG_home_list: return list(h, req);
+	case MSG_home_read: return read_piece(h, req);
+	case MSG_home_append: return append(h, req);
 	}
-	*ret_data = (struct wire_reader){ h->data.buf, h->data.len ? h->data.buf + h->data.len : h->data.buf };
-	return r;
-}
-
-void home_release(struct home *h)
-{
-	spool_release(&h->spool);
-	home_locks_release(&h->locks);
-	wire_writer_release(&h->data);
-	cleanup_close_p(&h->root);
+	return -ENOSYS;
 }

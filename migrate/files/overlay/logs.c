@@ -3,7 +3,7 @@
  * Of a log the base has the size and the sum up to which both ends have it. Once home's is no true copy any more, the base's dates are 0: then no version
  * of home's counts as unchanged, and the merge replaces none.
  */
-#include "migrate/files/logs.h"
+#include "migrate/files/overlay/logs.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -196,13 +196,14 @@ int log_continue(const struct logs_conf *conf, struct log_file *log)
 	return r;
 }
 
-bool log_complete(const struct logs_conf *conf, const char *path)
+bool log_complete(const struct give_back_conf *merge, const char *path)
 {
+	const struct logs_conf conf = { .layers = merge->layers, .root = -1, .base = merge->base, .call = merge->call, .ctx = merge->ctx };
 	struct log_file log = { .use = LOG_WRITTEN };
 	int r;
 
 	snprintf(log.path, sizeof(log.path), "%s", path);
-	while ((r = carry_piece(conf, &log, true)) > 0)
+	while ((r = carry_piece(&conf, &log, true)) > 0)
 		;
 	return !r;
 }

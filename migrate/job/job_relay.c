@@ -272,6 +272,16 @@ bool relay_in_push(struct relay_in *in)
 	return true;
 }
 
+int relay_in_continue(struct relay_in *in, uint64_t end, const void *unread, size_t len, bool has_ended)
+{
+	int r;
+
+	in->off = end - len;
+	r = relay_in_put(in, in->off, unread, len, has_ended);
+	relay_in_push(in);
+	return r;
+}
+
 /* Opens the pipe INO as PID has it; -1 when it has not. */
 static int open_from_process(const char *pid, uint64_t ino)
 {

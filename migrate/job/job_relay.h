@@ -82,6 +82,8 @@ static inline uint64_t relay_out_end(const struct relay_out *out)
 
 /* Takes LEN bytes that belong at OFF; -EAGAIN: not finished with the last ones, -EINVAL: another offset is due. */
 int relay_in_put(struct relay_in *in, uint64_t off, const void *buf, size_t len, bool eof);
+/* After a move: what the job had not read goes first. The offset END already counts it. Returns what relay_in_put() does. */
+int relay_in_continue(struct relay_in *in, uint64_t end, const void *unread, size_t len, bool has_ended);
 /* Writes what the pipe takes. True when nothing is left to write (or nobody reads any more). */
 bool relay_in_push(struct relay_in *in);
 /* Copies what the job has not read yet; it stays in the pipe. Bytes, or -errno. */

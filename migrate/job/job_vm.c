@@ -17,18 +17,6 @@ void job_vm_close_files(void)
 	close(VM_FD_TAP);
 }
 
-/* The offset END counts the unread bytes. */
-static int continue_input(struct relay_in *in, int64_t end, const uint8_t *unread, uint32_t len,
-			  bool has_ended)
-{
-	int r;
-
-	in->off = (uint64_t)end - len;
-	r = relay_in_put(in, in->off, unread, len, has_ended);
-	relay_in_push(in);
-	return r;
-}
-
 int job_vm_continue_streams(struct relay *relay, struct job_tty *tty, const struct job_packet *rq)
 {
 	int r;
@@ -40,8 +28,9 @@ int job_vm_continue_streams(struct relay *relay, struct job_tty *tty, const stru
 	}
 	relay->out.start = (uint64_t)rq->arg[4];
 	relay->err.start = (uint64_t)rq->arg[5];
-	r = continue_input(&relay->in, rq->arg[3], rq->data, rq->len[0], rq->arg[7] & JOB_IN_ENDED);
-	return r     ?:
-		       continue_input(&relay->typed, rq->arg[6], rq->data + rq->len[0], rq->len[1],
-				      false);
+	r = relay_in_continue(&relay->in, (uint64_t)rq->arg[3], rq->data, rq->len[0],
+			      rq->arg[7] & JOB_IN_ENDED);
+	return r ? r :
+		   relay_in_continue(&relay->typed, (uint64_t)rq->arg[6], rq->data + rq->len[0],
+				     rq->len[1], false);
 }

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
-#include "common/cleanup.h"
 #include "common/unix.h"
 
 struct sockaddr_un shm_inbox_address(uint64_t inode, const char *role)
@@ -20,11 +19,9 @@ struct sockaddr_un shm_inbox_address(uint64_t inode, const char *role)
 
 int shm_inbox_connect(const struct sockaddr_un *address, int flags)
 {
-	_cleanup_close_ int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | flags, 0);
+	int fd = unix_connect(SOCK_DGRAM | flags, "%s", address->sun_path);
 
-	if (fd < 0 || connect(fd, (const struct sockaddr *)address, sizeof(*address)) < 0)
-		return errno == ENOENT || errno == ECONNREFUSED ? -ESRCH : -errno;
-	return TAKE_FD(fd);
+	return fd == -ENOENT || fd == -ECONNREFUSED ? -ESRCH : fd;
 }
 
 int shm_inbox_send(int inbox, enum shm_inbox_kind kind, int connection)

@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 
+#include "common/array.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/file.h"
@@ -44,17 +45,6 @@ static struct change *find(const struct changes *ch, enum change_kind kind, cons
 	return NULL;
 }
 
-static int append(struct changes *ch, const struct change *change)
-{
-	struct change *v = reallocarray(ch->v, ch->nr + 1, sizeof(*v));
-
-	if (!v)
-		return -ENOMEM;
-	ch->v = v;
-	v[ch->nr++] = *change;
-	return 0;
-}
-
 /* ---- the file ---- */
 
 static int save(const struct changes *ch)
@@ -87,7 +77,7 @@ static int load_line(struct changes *ch, struct text line)
 		change.kind++;
 	change.old_value = (int)old_value;
 	memcpy(change.object, line.p + 1, text_len(line) - 1);
-	return change.kind < ARRAY_LEN(kind_names) ? append(ch, &change) : 0;
+	return change.kind < ARRAY_LEN(kind_names) ? ARRAY_ADD(ch->v, ch->nr, change) : 0;
 }
 
 static int load(struct changes *ch)
@@ -151,7 +141,7 @@ static int want(struct changes *ch, enum change_kind kind, const char *object, i
 	}
 	if (!memccpy(change.object, object, 0, sizeof(change.object)))
 		return -ENAMETOOLONG;
-	r = append(ch, &change);
+	r = ARRAY_ADD(ch->v, ch->nr, change);
 	if (r)
 		return r;
 	r = save(ch);

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 
 struct ipvs {
@@ -87,18 +88,14 @@ static int on_server(struct nl_msg *msg, void *ctx)
 	struct nlattr *nest = nlmsg_find_attr(nlmsg_hdr(msg), GENL_HDRLEN, IPVS_CMD_ATTR_DEST);
 	struct nlattr *a[IPVS_DEST_ATTR_MAX + 1];
 	struct call *call = ctx;
-	struct ipvs_server *v;
+	struct ipvs_server server = { 0 };
 
 	if (!nest || nla_parse_nested(a, IPVS_DEST_ATTR_MAX, nest, NULL) ||
 	    !a[IPVS_DEST_ATTR_ADDR] || !a[IPVS_DEST_ATTR_PORT])
 		return NL_OK;
-	v = reallocarray(call->servers, call->nr_servers + 1, sizeof(*v));
-	if (!v)
-		return NL_OK;
-	call->servers = v;
-	v[call->nr_servers++] =
-		(struct ipvs_server){ ip_from_bytes(call->family, nla_data(a[IPVS_DEST_ATTR_ADDR])),
-				      ntohs(nla_get_u16(a[IPVS_DEST_ATTR_PORT])) };
+	server.ip = ip_from_bytes(call->family, nla_data(a[IPVS_DEST_ATTR_ADDR]));
+	server.port = ntohs(nla_get_u16(a[IPVS_DEST_ATTR_PORT]));
+	ARRAY_ADD(call->servers, call->nr_servers, server);
 	return NL_OK;
 }
 

@@ -18,6 +18,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "common/proc.h"
 #include "common/unix.h"
 #include "migrate/job/chan.h"
 #include "migrate/deputy/order.h"
@@ -355,12 +356,9 @@ static bool job_outlives_node(struct deputy *d)
 /* One stream may be open for reading or for writing only, as after `</dev/pts/3`. */
 static int open_both_ways(int tty)
 {
-	char path[64];
-
 	if ((fcntl(tty, F_GETFL) & O_ACCMODE) == O_RDWR)
 		return fcntl(tty, F_DUPFD_CLOEXEC, 3);
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", tty);
-	return open(path, O_RDWR | O_NOCTTY | O_CLOEXEC);
+	return open(FD_PATH(tty), O_RDWR | O_NOCTTY | O_CLOEXEC);
 }
 
 /* The terminal at the stub's standard streams, for reading and writing if possible. -1: none. */

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
-#include <stdio.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -19,12 +18,10 @@ static bool is_same(pid_t one, pid_t other, const char *what)
 {
 	/* A directory may be its mount's root in several places. */
 	const unsigned mask = STATX_INO | STATX_MNT_ID;
-	char path_a[64], path_b[64];
 	struct statx a, b;
 
-	snprintf(path_a, sizeof(path_a), "/proc/%d/%s", one, what);
-	snprintf(path_b, sizeof(path_b), "/proc/%d/%s", other, what);
-	return !statx(AT_FDCWD, path_a, 0, mask, &a) && !statx(AT_FDCWD, path_b, 0, mask, &b) &&
+	return !statx(AT_FDCWD, PROC_PATH("%d/%s", one, what), 0, mask, &a) &&
+	       !statx(AT_FDCWD, PROC_PATH("%d/%s", other, what), 0, mask, &b) &&
 	       a.stx_dev_major == b.stx_dev_major && a.stx_dev_minor == b.stx_dev_minor &&
 	       a.stx_ino == b.stx_ino && a.stx_mnt_id == b.stx_mnt_id;
 }

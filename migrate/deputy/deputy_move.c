@@ -164,9 +164,9 @@ static void goto_answered(void *ctx, int status, const void *msg)
 		finish(ctx, error_of(rep->error), rep->reason);
 }
 
-static void send_goto(struct move *m)
+static void send_request(struct move *m, enum msg_type type, const void *req, rpc_done done)
 {
-	int r = rpc_call(m->conn, MSG_goto, &m->req, 0, goto_answered, m);
+	int r = rpc_call(m->conn, type, req, 0, done, m);
 
 	if (r)
 		finish_unanswered(m, r);
@@ -193,7 +193,7 @@ static void goto_flags_answered(void *ctx, int status, const void *msg)
 	if (error == -ENOSYS && m->flags == GOTO_DRY) {
 		send_news(m, &(struct goto_news){ .kind = GOTO_NEWS_NO_DEPENDS });
 		m->req.dry = 1;
-		send_goto(m);
+		send_request(m, MSG_goto, &m->req, goto_answered);
 	} else if (error == -ENOSYS) {
 		finish(m, -EOPNOTSUPP,
 		       "a node runs an older version of CFS, which has no lazy moves: upgrade it, "
@@ -215,10 +215,8 @@ static void send_goto_flags(struct move *m)
 		.writer = m->req.writer,
 		.flags = m->flags,
 	};
-	int r = rpc_call(m->conn, MSG_goto_flags, &req, 0, goto_flags_answered, m);
 
-	if (r)
-		finish_unanswered(m, r);
+	send_request(m, MSG_goto_flags, &req, goto_flags_answered);
 }
 
 static void connected(void *ctx, int status, struct rpc_conn *conn)
@@ -235,7 +233,7 @@ static void connected(void *ctx, int status, struct rpc_conn *conn)
 		if (m->flags)
 			send_goto_flags(m);
 		else
-			send_goto(m);
+			send_request(m, MSG_goto, &m->req, goto_answered);
 	}
 }
 

@@ -113,13 +113,11 @@ static int open_peer(int sock, pid_t pid)
 
 static int know_groups(struct asked *a, int sock)
 {
-	gid_t groups[WIRE_U32S_MAX];
-	socklen_t size = sizeof(groups);
+	socklen_t size = sizeof(a->groups.v);
 
-	if (getsockopt(sock, SOL_SOCKET, SO_PEERGROUPS, groups, &size))
+	if (getsockopt(sock, SOL_SOCKET, SO_PEERGROUPS, a->groups.v, &size))
 		return refuse(a, -errno, "user %u is in too many groups", a->peer.uid);
-	for (size_t i = 0; i < size / sizeof(*groups); i++)
-		a->groups.v[a->groups.n++] = groups[i];
+	a->groups.n = size / sizeof(a->groups.v[0]);
 	return 0;
 }
 
@@ -187,20 +185,19 @@ static int unwrap_start(struct asked *a, struct wire_reader *rd)
 		return r;
 	a->order.type = MSG_job_start;
 	a->addresses = outer.addresses;
-	*rd = (struct wire_reader){ outer.start.p, (const uint8_t *)outer.start.p + outer.start.len };
+	*rd = wire_reader_of(&outer.start);
 	return 0;
 }
 
 static int unwrap_supervised(struct asked *a, struct wire_reader *rd)
 {
-	const struct wire_blob *start = &a->supervised.start;
 	int r = msg_info(MSG_job_start_supervised)->decode_req(rd, &a->supervised);
 
 	if (r)
 		return r;
 	a->order.type = MSG_job_start;
 	a->addresses = *a->supervised.addresses ? a->supervised.addresses : NULL;
-	*rd = (struct wire_reader){ start->p, (const uint8_t *)start->p + start->len };
+	*rd = wire_reader_of(&a->supervised.start);
 	return 0;
 }
 

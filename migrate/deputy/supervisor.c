@@ -410,8 +410,7 @@ static void start_handles(struct supervisor *s)
 static int supervisor_new(struct deputy *d, const struct msg_job_standby_req *record,
 			  bool has_standby, struct supervisor **ret_supervisor)
 {
-	struct wire_reader rd = { record->start.p,
-				  (const uint8_t *)record->start.p + record->start.len };
+	struct wire_reader rd = wire_reader_of(&record->start);
 	_cleanup_free_ struct supervisor *s = calloc(1, sizeof(*s));
 	int r = s ? msg_info(MSG_job_start)->decode_req(&rd, &s->start) : -ENOMEM;
 

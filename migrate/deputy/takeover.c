@@ -32,8 +32,7 @@ static int read_record(int file, struct msg_job_standby_req *ret_record,
 	rd = (struct wire_reader){ p, p + st.st_size };
 	if (msg_info(MSG_job_standby)->decode_req(&rd, ret_record))
 		return -EBADMSG;
-	p = ret_record->start.p;
-	rd = (struct wire_reader){ p, p + ret_record->start.len };
+	rd = wire_reader_of(&ret_record->start);
 	if (msg_info(MSG_job_start)->decode_req(&rd, ret_start))
 		return -EBADMSG;
 	return ret_start->inherited.len == INHERITED_LEN ? 0 : -EBADMSG;

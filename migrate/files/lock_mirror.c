@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/files/lock_mirror.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -16,9 +15,11 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/escape.h"
 #include "common/log.h"
 #include "common/nsec.h"
+#include "common/proc.h"
 #include "common/unix.h"
 #include "migrate/process/held_locks.h"
 #include "migrate/process/rights.h"
@@ -139,13 +140,10 @@ static bool may_be_mirrored(const struct mirror *m, pid_t pid, int fd, const cha
 /* The names come first, since a stat(2) of other files could wait for a server. */
 static void scan_process(struct mirror *m, pid_t pid)
 {
+	_cleanup_dir_ DIR *d = opendir(PROC_PATH("%d/fd", pid));
 	char path[PATH_MAX];
-	struct dirent *e;
-	DIR *d;
 
-	snprintf(path, sizeof(path), "/proc/%d/fd", pid);
-	d = opendir(path);
-	while (d && (e = readdir(d))) {
+	DIR_FOREACH(d, e) {
 		ssize_t n = readlinkat(dirfd(d), e->d_name, path, sizeof(path) - 1);
 		struct held fd;
 
@@ -156,8 +154,6 @@ static void scan_process(struct mirror *m, pid_t pid)
 		    (m->homefs ? fd.dev == m->homefs : is_private(m, &fd)))
 			held_locks(&fd, note_lock, m);
 	}
-	if (d)
-		closedir(d);
 }
 
 static void scan_job(struct mirror *m, pid_t job)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/files/private.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/openat2.h>
@@ -16,7 +15,10 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/dir.h"
+#include "common/file.h"
 #include "common/nsec.h"
+#include "common/proc.h"
 #include "migrate/files/path.h"
 
 enum { BLOCK = PRIVATE_BLOCK, PIECE = 64 * BLOCK, OPEN_TRIES = 8 };
@@ -75,42 +77,41 @@ bool private_parent(const char *path, char ret_parent[PATH_MAX])
 
 int private_root(pid_t pid)
 {
-	char path[64];
-	int fd;
+	int fd = open(PROC_PATH("%d/root", pid), O_PATH | O_DIRECTORY | O_CLOEXEC);
 
-	snprintf(path, sizeof(path), "/proc/%d/root", pid);
-	fd = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
+}
+
+int private_open_beneath(int dir, const char *path, int flags, uint64_t resolve)
+{
+	struct open_how how = { .flags = (unsigned)(flags | O_NOFOLLOW | O_CLOEXEC),
+				.resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | resolve };
+	int fd = -1;
+
+	/* EAGAIN says that something was renamed just then. */
+	for (int i = 0; i < OPEN_TRIES && fd < 0 && (i == 0 || errno == EAGAIN); i++)
+		fd = (int)syscall(SYS_openat2, dir, path, &how, sizeof(how));
 	return fd < 0 ? -errno : fd;
 }
 
 int private_open(int root, const char *path, int flags)
 {
-	struct open_how how = { .flags = (unsigned)(flags | O_NOFOLLOW | O_CLOEXEC),
-				.resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS };
 	size_t len = private_top_len(path);
 	_cleanup_close_ int top = -1;
 	char name[NAME_MAX + 1];
-	int fd = -1;
 
 	if (!len)
 		return -EINVAL;
-	/* An overlay needs one device below it; the other directories are never overlays. */
-	if (private_dir_of(path) >= 0)
-		how.resolve |= RESOLVE_NO_XDEV;
 	snprintf(name, sizeof(name), "%.*s", (int)len, path);
 	top = openat(root, name, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	if (top < 0)
 		return -errno;
-	path += len;
-	/* EAGAIN says that something was renamed just then. */
-	for (int i = 0; i < OPEN_TRIES && fd < 0 && (i == 0 || errno == EAGAIN); i++)
-		fd = (int)syscall(SYS_openat2, top, *path ? path + 1 : ".", &how, sizeof(how));
-	return fd < 0 ? -errno : fd;
+	/* An overlay needs one device below it; the other directories are never overlays. */
+	return private_open_beneath(top, path[len] ? path + len + 1 : ".", flags, private_dir_of(path) >= 0 ? RESOLVE_NO_XDEV : 0);
 }
 
 int private_reopen(int at, int flags)
 {
-	char path[64];
 	struct stat st;
 	int fd;
 
@@ -118,8 +119,7 @@ int private_reopen(int at, int flags)
 		return at < 0 ? at : -errno;
 	if (!S_ISREG(st.st_mode))
 		return -ESTALE;
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", at);
-	fd = open(path, flags | O_NONBLOCK | O_CLOEXEC);
+	fd = open(FD_PATH(at), flags | O_NONBLOCK | O_CLOEXEC);
 	return fd < 0 ? -errno : fd;
 }
 
@@ -234,16 +234,20 @@ int private_read(int fd, uint64_t size, private_piece_fn fn, void *ctx, uint64_t
 	return r ? r : (int)n;
 }
 
-int private_write(void *ctx, uint64_t off, const void *buf, size_t len)
+ssize_t private_load(int fd, char **ret_data)
 {
-	ssize_t n;
+	_cleanup_free_ char *data = NULL;
+	struct stat st;
 
-	for (size_t done = 0; done < len; done += (size_t)n) {
-		n = pwrite(*(int *)ctx, (const uint8_t *)buf + done, len - done, (off_t)(off + done));
-		if (n < 0)
-			return -errno;
-	}
-	return 0;
+	if (fstat(fd, &st))
+		return -errno;
+	data = calloc(1, (size_t)st.st_size + 1);
+	if (!data)
+		return -ENOMEM;
+	if (pread(fd, data, (size_t)st.st_size, 0) != st.st_size)
+		return -EIO;
+	*ret_data = TAKE_PTR(data);
+	return st.st_size;
 }
 
 bool private_has(int fd, uint64_t off, const void *buf, size_t len)
@@ -283,7 +287,7 @@ void private_get_xattrs(int fd, struct wire_writer *w)
 
 void private_set_xattrs(int fd, const struct wire_blob *packed)
 {
-	struct wire_reader rd = { packed->p, packed->len ? (const uint8_t *)packed->p + packed->len : packed->p };
+	struct wire_reader rd = wire_reader_of(packed);
 	struct wire_blob value;
 	const char *name;
 
@@ -347,26 +351,34 @@ void private_clear(struct private_file **table)
 
 int private_each(int root, const char *path, int (*fn)(void *ctx, int dir, const char *name, const char *path), void *ctx)
 {
-	int fd = private_open(root, path, O_RDONLY | O_DIRECTORY), r = 0;
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
+	int fd = private_open(root, path, O_RDONLY | O_DIRECTORY), r;
+	_cleanup_dir_ DIR *d = dir_from_fd(fd);
 	char below[PATH_MAX];
 	bool is_too_long = false;
-	struct dirent *e;
 
-	if (!d) {
-		cleanup_close_p(&fd);
+	if (!d)
 		return fd < 0 ? fd : -ENOMEM;
-	}
-	while (!r && (e = readdir(d))) {
-		if (!strcmp(e->d_name, ".") || !strcmp(e->d_name, ".."))
-			continue;
-		if (snprintf(below, sizeof(below), "%s/%s", path, e->d_name) < PATH_MAX)
-			r = fn(ctx, fd, e->d_name, below);
-		else
+	DIR_FOREACH(d, e) {
+		if (snprintf(below, sizeof(below), "%s/%s", path, e->d_name) >= PATH_MAX)
 			is_too_long = true;
+		else if ((r = fn(ctx, fd, e->d_name, below)))
+			return r;
 	}
-	closedir(d);
-	return !r && is_too_long ? -ENAMETOOLONG : r;
+	return is_too_long ? -ENAMETOOLONG : 0;
+}
+
+int private_list(int fd, uint64_t off, size_t max, struct wire_writer *w)
+{
+	_cleanup_dir_ DIR *d = dir_from_fd(fd);
+	const struct dirent *e;
+	int r = 0;
+
+	if (!d)
+		return -errno;
+	seekdir(d, (long)off);
+	while (w->len < max && (r = file_next_entry(d, &e)) > 0)
+		wire_put_pentry(w, &(struct wire_pentry){ .entry = e->d_name, .type = e->d_type, .ino = e->d_ino, .next = (uint64_t)e->d_off });
+	return r < 0 ? r : w->err;
 }
 
 static int add_of_layers(void *table, int dir, const char *name, const char *path)
@@ -385,20 +397,12 @@ static int add_of_layers(void *table, int dir, const char *name, const char *pat
 
 static int add_tops(int layers, struct private_file **table)
 {
-	int fd = openat(layers, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), r;
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
-	struct dirent *e;
+	_cleanup_dir_ DIR *d = dir_from_fd(openat(layers, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+	int r = d ? add_of_layers(table, layers, private_dirs[PRIVATE_SHM], private_dirs[PRIVATE_SHM]) : -errno;
 
-	if (!d) {
-		r = -errno;
-		cleanup_close_p(&fd);
-		return r;
-	}
-	r = add_of_layers(table, layers, private_dirs[PRIVATE_SHM], private_dirs[PRIVATE_SHM]);
-	while (!r && (e = readdir(d)))
-		if (e->d_type == DT_DIR && private_top_len(e->d_name))
+	DIR_FOREACH(d, e)
+		if (!r && e->d_type == DT_DIR && private_top_len(e->d_name))
 			r = add_of_layers(table, layers, e->d_name, e->d_name);
-	closedir(d);
 	return r;
 }
 

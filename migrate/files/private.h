@@ -41,6 +41,8 @@ bool private_parent(const char *path, char ret_parent[PATH_MAX]);
 int private_root(pid_t pid);
 /* Opens PATH below ROOT. It follows no symbolic link and enters no mount below one of private_dirs. The descriptor or -errno. */
 int private_open(int root, const char *path, int flags);
+/* openat2(2) of PATH below DIR, following no symbolic link. RESOLVE has further flags. The descriptor or -errno. */
+int private_open_beneath(int dir, const char *path, int flags, uint64_t resolve);
 /* Opens what AT (O_PATH) names, if that is a regular file. */
 int private_reopen(int at, int flags);
 
@@ -65,8 +67,8 @@ int private_read(int fd, uint64_t size, private_piece_fn fn, void *ctx, uint64_t
 uint64_t private_sum(uint64_t off, const void *buf, size_t len);
 /* Has FD these bytes at OFF? */
 bool private_has(int fd, uint64_t off, const void *buf, size_t len);
-/* A private_piece_fn that writes to the descriptor at CTX. */
-int private_write(void *ctx, uint64_t off, const void *buf, size_t len);
+/* The contents of FD and a zero byte, which the caller frees. Their length, or -errno. */
+ssize_t private_load(int fd, char **ret_data);
 /* Stands for all that a job can change of F, whose contents have SUM, and is the same on every node. Always odd. */
 uint64_t private_mark(const struct wire_pfile *f, uint64_t sum);
 
@@ -100,6 +102,8 @@ void private_clear(struct private_file **table);
 
 /* Calls FN for each entry of the directory PATH, which is open as DIR, until it fails. */
 int private_each(int root, const char *path, int (*fn)(void *ctx, int dir, const char *name, const char *path), void *ctx);
+/* Packs the entries of the directory FD from OFF on, until W has MAX bytes. Takes FD, as dir_from_fd() does. 0 or -errno. */
+int private_list(int fd, uint64_t off, size_t max, struct wire_writer *w);
 /* Adds all that is in a job's LAYERS. There a character device stands for a file of home's that the job has removed.
    -ENAMETOOLONG: all but those whose paths are too long. */
 int private_read_layers(int layers, struct private_file **table);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "migrate/files/private.h"
 
 /* One write(2) keeps it in one piece between those of other processes. A part of it would spoil all that follows, so it is taken back. */
@@ -67,7 +68,7 @@ int private_base_amend(struct private_base *b, const struct wire_pfile *f)
 	same.link = e->f.link;
 	wire_writer_init(&w);
 	r = wire_put_pfile(&w, &same);
-	r = r ? r : private_write(&fd, e->off, w.buf, w.len);
+	r = r ? r : file_write_all(fd, w.buf, w.len, e->off);
 	wire_writer_release(&w);
 	if (!r)
 		e->f = same;

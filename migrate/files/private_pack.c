@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "common/nsec.h"
 #include "migrate/files/private.h"
 
@@ -33,7 +34,7 @@ static int put_piece(void *ctx, uint64_t off, const void *buf, size_t len)
 
 	wire_put_u64(&p->w, &off);
 	wire_put_blob(&p->w, &(struct wire_blob){ buf, (uint32_t)len });
-	r = p->w.err ? p->w.err : p->end > p->max ? -EFBIG : private_write(&p->archive, p->end, p->w.buf, p->w.len);
+	r = p->w.err ? p->w.err : p->end > p->max ? -EFBIG : file_write_all(p->archive, p->w.buf, p->w.len, p->end);
 	p->end += p->w.len;
 	p->w.len = 0;
 	return r;
@@ -137,7 +138,7 @@ static int fill(struct wire_reader *rd, int fd, const struct wire_pfile *f)
 	int r = wire_get_blob(rd, &xattrs);
 
 	while (!r && !(r = wire_get_u64(rd, &off)) && !(r = wire_get_blob(rd, &piece)) && piece.len)
-		r = private_write(&fd, off, piece.p, piece.len);
+		r = file_write_all(fd, piece.p, piece.len, off);
 	if (r || fd < 0)
 		return r;
 	private_set_xattrs(fd, &xattrs);

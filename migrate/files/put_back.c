@@ -13,7 +13,9 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "common/nsec.h"
+#include "common/proc.h"
 
 enum { BESIDE_MAX = 1000, SUFFIX_MAX = 16 };
 
@@ -58,16 +60,14 @@ static int spool_enter(int root, struct spool *s, const char *path)
 
 static int spool_make(struct spool *s, mode_t type, const char *link)
 {
-	char path[64];
 	uint64_t nr;
 	int r;
 
 	if (getrandom(&nr, sizeof(nr), 0) < 0)
 		return -errno;
 	snprintf(s->name, sizeof(s->name), ".cfs-%016" PRIx64, nr);
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", s->fd);
 	if (s->fd >= 0)
-		r = linkat(AT_FDCWD, path, s->dir, s->name, AT_SYMLINK_FOLLOW);
+		r = linkat(AT_FDCWD, FD_PATH(s->fd), s->dir, s->name, AT_SYMLINK_FOLLOW);
 	else if (S_ISREG(type))
 		r = s->fd = openat(s->dir, s->name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	else
@@ -91,7 +91,7 @@ int put_back_write(int root, struct spool *s, const struct msg_home_write_req *r
 	if (!r && s->fd < 0 && (s->fd = openat(s->dir, ".", O_TMPFILE | O_RDWR | O_CLOEXEC, 0600)) < 0)
 		r = spool_make(s, S_IFREG, "");
 	if (!r)
-		r = private_write(&s->fd, req->off, req->data.p, req->data.len);
+		r = file_write_all(s->fd, req->data.p, req->data.len, req->off);
 	if (r)
 		spool_release(s);
 	return r;
@@ -136,17 +136,15 @@ struct put {
 static void set_attributes(int at, const struct wire_pfile *f)
 {
 	const struct timespec times[2] = { { .tv_nsec = UTIME_NOW }, nsec_to_timespec(f->mtime) };
-	char path[64];
 	struct stat st;
 
 	if (fstat(at, &st) || (st.st_mode & S_IFMT) != (f->mode & S_IFMT))
 		return;
 	if ((fchownat(at, "", f->uid, f->gid, AT_EMPTY_PATH) && errno != EPERM) || S_ISLNK(f->mode))
 		return;
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", at);
-	chmod(path, f->mode & (S_ISDIR(f->mode) ? 03777 : 0777));
+	chmod(FD_PATH(at), f->mode & (S_ISDIR(f->mode) ? 03777 : 0777));
 	if (S_ISREG(f->mode))
-		utimensat(AT_FDCWD, path, times, 0);
+		utimensat(AT_FDCWD, FD_PATH(at), times, 0);
 }
 
 static int find(const struct put *p, const char *name)
@@ -200,10 +198,15 @@ static int exchange(struct put *p, int at)
 	return -errno;
 }
 
+static int write_piece(void *fd, uint64_t off, const void *buf, size_t len)
+{
+	return file_write_all(*(int *)fd, buf, len, off);
+}
+
 static int write_in_place(const struct put *p, int fd)
 {
 	uint64_t sum;
-	int r = private_read(p->spool->fd, p->now->size, private_write, &fd, &sum);
+	int r = private_read(p->spool->fd, p->now->size, write_piece, &fd, &sum);
 
 	if (!r && (ftruncate(fd, (off_t)p->now->size) || fdatasync(fd)))
 		r = -errno;
@@ -233,7 +236,7 @@ static int append(struct put *p, int at)
 	if (fd < 0)
 		return exchange(p, at);
 	for (uint64_t off = p->home.f.size; !r && (n = pread(p->spool->fd, buf, sizeof(buf), (off_t)off)); off += (uint64_t)n)
-		r = n < 0 ? -errno : private_write(&fd, off, buf, (size_t)n);
+		r = n < 0 ? -errno : file_write_all(fd, buf, (size_t)n, off);
 	set_attributes(fd, p->now);
 	return !r && fdatasync(fd) ? -errno : r;
 }

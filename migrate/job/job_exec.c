@@ -4,18 +4,17 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
-#include <linux/sched.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "migrate/process/inherit.h"
+#include "migrate/job/job_parent.h"
 #include "migrate/job/spec.h"
 
 #define PID_TRIES 200
@@ -40,19 +39,6 @@ static char **strings_split(const struct wire_blob *b)
 	return v;
 }
 
-/* With PID in the innermost LEVELS pid namespaces. */
-static pid_t clone_at(pid_t pid, unsigned levels)
-{
-	pid_t tids[2] = { pid, pid };
-	struct clone_args args = {
-		.exit_signal = SIGCHLD,
-		.set_tid = (uint64_t)(uintptr_t)tids,
-		.set_tid_size = levels,
-	};
-
-	return (pid_t)syscall(SYS_clone3, &args, sizeof(args));
-}
-
 /* The same free number in both namespaces; should the kernel refuse all, any two numbers do. */
 static pid_t clone_same_pid(pid_t first)
 {
@@ -61,9 +47,9 @@ static pid_t clone_same_pid(pid_t first)
 
 		if (want < PID_FIRST)
 			want += PID_FIRST;
-		pid = clone_at(want, 2);
+		pid = job_clone_at(want, 2);
 		if (pid < 0 && errno == EINVAL)
-			pid = clone_at(PID_FIRST + i, 2); /* beyond pid_max */
+			pid = job_clone_at(PID_FIRST + i, 2); /* beyond pid_max */
 		if (pid >= 0 || (errno != EEXIST && errno != EINVAL))
 			return pid;
 	}
@@ -148,11 +134,7 @@ static int open_stdio(const struct msg_job_start_req *spec, struct relay *relay,
 
 static int become_user(const struct msg_job_start_req *spec)
 {
-	gid_t groups[WIRE_U32S_MAX];
-
-	for (uint32_t i = 0; i < spec->groups.n; i++)
-		groups[i] = spec->groups.v[i];
-	if (setgroups(spec->groups.n, groups) || setresgid(spec->cred.gid, spec->cred.gid, spec->cred.gid) ||
+	if (setgroups(spec->groups.n, spec->groups.v) || setresgid(spec->cred.gid, spec->cred.gid, spec->cred.gid) ||
 	    setresuid(spec->cred.uid, spec->cred.uid, spec->cred.uid))
 		return -errno;
 	umask(spec->umask & 0777);
@@ -240,7 +222,7 @@ int job_exec(const struct msg_job_start_req *spec, struct relay *relay, struct j
 		return r ? r : -errno;
 	said = pair[0];
 	says = pair[1];
-	pid = is_exact ? clone_at(first, 1) : clone_same_pid(first);
+	pid = is_exact ? job_clone_at(first, 1) : clone_same_pid(first);
 	if (pid < 0)
 		return -errno;
 	if (pid == 0) {

@@ -45,9 +45,10 @@ static void tell_of_children(int to)
 	_exit(0);
 }
 
-static pid_t clone_as(pid_t number)
+pid_t job_clone_at(pid_t pid, unsigned levels)
 {
-	struct clone_args args = { .exit_signal = SIGCHLD, .set_tid = (uint64_t)(uintptr_t)&number, .set_tid_size = 1 };
+	pid_t tids[2] = { pid, pid };
+	struct clone_args args = { .exit_signal = SIGCHLD, .set_tid = (uint64_t)(uintptr_t)tids, .set_tid_size = levels };
 
 	return (pid_t)syscall(SYS_clone3, &args, sizeof(args));
 }
@@ -59,7 +60,7 @@ pid_t job_parent_fork(struct job_parent *p, pid_t number)
 
 	if (number <= 1 || pipe2(ends, O_CLOEXEC))
 		return fork();
-	pid = clone_as(number);
+	pid = job_clone_at(number, 1);
 	if (pid == 0) {
 		pid = fork();
 		if (pid == 0)

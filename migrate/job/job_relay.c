@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/job/job_relay.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -12,6 +11,8 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
+#include "common/proc.h"
 
 void relay_init(struct relay *r)
 {
@@ -283,45 +284,35 @@ int relay_in_continue(struct relay_in *in, uint64_t end, const void *unread, siz
 }
 
 /* Opens the pipe INO as PID has it; -1 when it has not. */
-static int open_from_process(const char *pid, uint64_t ino)
+static int open_from_process(pid_t pid, uint64_t ino)
 {
-	char dir[320], path[640], want[64], link[64];
-	struct dirent *e;
-	int fd = -1;
-	DIR *d;
+	_cleanup_dir_ DIR *d = opendir(PROC_PATH("%d/fd", pid));
+	char want[64], link[64];
+	int fd;
 
-	snprintf(dir, sizeof(dir), "/proc/%s/fd", pid);
 	snprintf(want, sizeof(want), "pipe:[%" PRIu64 "]", ino);
-	d = opendir(dir);
-	while (d && fd < 0 && (e = readdir(d))) {
-		ssize_t n;
+	DIR_FOREACH(d, e) {
+		ssize_t n = readlinkat(dirfd(d), e->d_name, link, sizeof(link));
 
-		snprintf(path, sizeof(path), "%s/%s", dir, e->d_name);
-		n = readlink(path, link, sizeof(link) - 1);
-		if (n > 0 && (size_t)n == strlen(want) && !memcmp(link, want, (size_t)n))
-			fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+		if (n > 0 && text_is(text_of(link, (size_t)n), want) && (fd = openat(dirfd(d), e->d_name, O_RDONLY | O_NONBLOCK | O_CLOEXEC)) >= 0)
+			return fd;
 	}
-	if (d)
-		closedir(d);
-	return fd;
+	return -1;
 }
 
 /* Our own end is closed once the input has ended; then the pipe is only known to those who still read it. */
 static int open_reader(const struct relay_in *in)
 {
-	struct dirent *e;
-	int fd = -1;
-	DIR *d;
+	_cleanup_dir_ DIR *proc = NULL;
+	int fd;
 
 	if (in->fd >= 0)
-		return open_from_process("self", in->ino);
-	d = opendir("/proc");
-	while (d && fd < 0 && (e = readdir(d)))
-		if (e->d_name[0] >= '1' && e->d_name[0] <= '9')
-			fd = open_from_process(e->d_name, in->ino);
-	if (d)
-		closedir(d);
-	return fd;
+		return open_from_process(getpid(), in->ino);
+	proc = opendir("/proc");
+	DIR_FOREACH_NUMBER(proc, pid)
+		if ((fd = open_from_process(pid, in->ino)) >= 0)
+			return fd;
+	return -1;
 }
 
 int relay_in_unread(const struct relay_in *in, void *buf, size_t size)

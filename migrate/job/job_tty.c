@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <pty.h>
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <termios.h>
@@ -13,6 +12,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/proc.h"
 
 int job_tty_open(struct job_tty *t)
 {
@@ -29,10 +29,8 @@ int job_tty_open(struct job_tty *t)
 
 void job_tty_close(struct job_tty *t)
 {
-	if (t->master >= 0)
-		close(t->master);
-	if (t->slave >= 0)
-		close(t->slave);
+	cleanup_close_p(&t->master);
+	cleanup_close_p(&t->slave);
 	t->master = t->slave = -1;
 }
 
@@ -86,12 +84,10 @@ size_t job_tty_unread(struct job_tty *t, void *buf, size_t size)
 	pid_t front = tcgetpgrp(t->slave);
 	struct termios s;
 	size_t len = 0;
-	char path[64];
 	ssize_t n;
 
 	/* A description of our own: that of the slave is the job's, too. */
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", t->slave);
-	fd = open(path, O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
+	fd = open(FD_PATH(t->slave), O_RDWR | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
 	if (fd < 0 || tcgetattr(fd, &s) || (front >= 0 && tcsetpgrp(t->slave, getpgrp())))
 		return 0;
 	while (len < size && (n = read(fd, (uint8_t *)buf + len, size - len)) >= 0) {

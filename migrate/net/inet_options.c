@@ -231,7 +231,7 @@ static int restore_value(int fd, const struct option *o, const struct wire_blob 
 
 int inet_options_restore(int fd, const struct wire_blob *options, const char **ret_name)
 {
-	struct wire_reader reader = { options->p, (const uint8_t *)options->p + options->len };
+	struct wire_reader reader = wire_reader_of(options);
 
 	while (reader.p < reader.end) {
 		struct wire_blob value;

@@ -1,16 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/net/inet_sockets.h"
 
-#include <dirent.h>
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
-#include "common/unix.h"
+#include "common/dir.h"
+#include "common/proc.h"
+#include "migrate/process/held.h"
 #include "migrate/process/tree.h"
 
 int inet_option_get(int fd, int level, int name)
@@ -53,12 +54,11 @@ bool inet_socket_read(int fd, struct inet_socket *socket)
 
 int inet_socket_open(const struct inet_socket *socket)
 {
-	_cleanup_close_ int pidfd = unix_pidfd_open(socket->pid);
-	_cleanup_close_ int fd = pidfd < 0 ? -1 : unix_pidfd_getfd(pidfd, socket->fd);
+	_cleanup_close_ int fd = held_dup(&(struct held){ .pid = socket->pid, .fd = socket->fd });
 	struct stat st;
 
 	if (fd < 0)
-		return errno == ESRCH ? -EBADF : -errno;
+		return fd == -ESRCH ? -EBADF : fd;
 	/* The number may be a file's by now, whose server this process must not wait for. */
 	if (inet_option_get(fd, SOL_SOCKET, SO_TYPE) < 0 || fstat(fd, &st) ||
 	    st.st_ino != socket->inode)
@@ -81,31 +81,18 @@ static int add(struct inet_sockets *sockets, struct inet_socket *socket, bool wi
 		return 0;
 	socket->uid = st.st_uid;
 	socket->reuses_address = inet_option_get(fd, SOL_SOCKET, SO_REUSEADDR) > 0;
-	/* The capacity is one less than a power of two. */
-	if (!(sockets->nr & (sockets->nr + 1))) {
-		struct inet_socket *v = reallocarray(sockets->v, 2 * sockets->nr + 1, sizeof(*v));
-
-		if (!v)
-			return -ENOMEM;
-		sockets->v = v;
-	}
-	sockets->v[sockets->nr++] = *socket;
-	return 0;
+	return ARRAY_ADD(sockets->v, sockets->nr, *socket);
 }
 
 static int add_process(struct inet_sockets *sockets, const struct tree_proc *proc, bool with_port)
 {
 	static const char prefix[] = "socket:[";
-	const struct dirent *e;
-	char path[64];
-	int r = 0;
-	DIR *d;
+	_cleanup_dir_ DIR *d = opendir(PROC_PATH("%d/fd", proc->pid));
+	int r;
 
-	snprintf(path, sizeof(path), "/proc/%d/fd", proc->pid);
-	d = opendir(path);
 	if (!d)
 		return errno == ENOENT || errno == ESRCH ? 0 : -errno;
-	while (!r && (e = readdir(d))) {
+	DIR_FOREACH(d, e) {
 		struct inet_socket socket = { .pid = proc->pid, .nspid = proc->nspid };
 		char link[32] = "";
 
@@ -115,9 +102,10 @@ static int add_process(struct inet_sockets *sockets, const struct tree_proc *pro
 		socket.fd = (int)strtol(e->d_name, NULL, 10);
 		socket.inode = (uint32_t)strtoul(link + strlen(prefix), NULL, 10);
 		r = add(sockets, &socket, with_port);
+		if (r)
+			return r;
 	}
-	closedir(d);
-	return r;
+	return 0;
 }
 
 static int by_inode(const void *a, const void *b)

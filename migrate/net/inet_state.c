@@ -9,12 +9,12 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "common/unix.h"
 #include "migrate/net/inet_datagram.h"
 #include "migrate/net/inet_lock.h"
 #include "migrate/net/inet_options.h"
 #include "migrate/net/inet_raw.h"
 #include "common/net/netns.h"
+#include "migrate/process/held.h"
 #include "migrate/process/tree.h"
 
 /* The numbers are part of the format. */
@@ -191,12 +191,11 @@ static int open_copy(const struct tree *tree, const struct record *rec)
 {
 	for (size_t i = 1; i < tree->nr; i++) {
 		if ((uint32_t)tree->procs[i].nspid == rec->nspid) {
-			_cleanup_close_ int pidfd = unix_pidfd_open(tree->procs[i].pid);
-			_cleanup_close_ int fd = pidfd < 0 ? -1 :
-							     unix_pidfd_getfd(pidfd, (int)rec->fd);
+			const struct held copy = { .pid = tree->procs[i].pid, .fd = (int)rec->fd };
+			_cleanup_close_ int fd = held_dup(&copy);
 
 			if (fd < 0)
-				return -errno;
+				return fd;
 			return inet_option_get(fd, SOL_SOCKET, SO_TYPE) < 0 ? -ENOTSOCK :
 									      TAKE_FD(fd);
 		}
@@ -207,7 +206,7 @@ static int open_copy(const struct tree *tree, const struct record *rec)
 static int each_copy(const struct wire_blob *state, struct copy *c,
 		     int (*fn)(struct copy *c, const struct record *rec, int fd))
 {
-	struct wire_reader r = { state->p, (const uint8_t *)state->p + state->len };
+	struct wire_reader r = wire_reader_of(state);
 	struct record rec;
 	struct tree tree;
 	int first;
@@ -305,7 +304,7 @@ static int restore_error(const struct record *rec, int fd)
 
 static int send_packets(struct copy *c, const struct wire_blob *packets)
 {
-	struct wire_reader reader = { packets->p, (const uint8_t *)packets->p + packets->len };
+	struct wire_reader reader = wire_reader_of(packets);
 	struct inet_packet packet;
 	int r = 0;
 

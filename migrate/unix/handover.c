@@ -11,7 +11,7 @@
 #include <sys/socket.h>
 
 #include "common/cleanup.h"
-#include "common/unix.h"
+#include "migrate/process/held.h"
 #include "migrate/process/unix_diag.h"
 #include "migrate/unix/relay.h"
 
@@ -83,12 +83,11 @@ static struct relayed_fd *find_held(const struct relayed_fds *list, const struct
 /* Root's rights are needed. Returns the bytes that the job has not read, or -errno. */
 static int inspect(const struct relayed_fd *f, struct image_fd *ret_held)
 {
-	_cleanup_close_ int pidfd = unix_pidfd_open(f->pid);
-	_cleanup_close_ int fd = pidfd < 0 ? -1 : unix_pidfd_getfd(pidfd, f->fd);
+	_cleanup_close_ int fd = held_dup(&(struct held){ .pid = f->pid, .fd = f->fd });
 	int unread = 0;
 
 	if (fd < 0)
-		return -errno;
+		return fd;
 	*ret_held = (struct image_fd){ .dev = f->dev, .ino = f->ino };
 	options_read(fd, &ret_held->options);
 	/* A terminal counts its input only after it was polled. */

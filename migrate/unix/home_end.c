@@ -19,17 +19,12 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "common/proc.h"
 #include "common/unix.h"
 #include "migrate/files/private.h"
+#include "migrate/net/inet_sockets.h"
+#include "migrate/process/held.h"
 #include "migrate/unix/relay.h"
-
-static int option_of(int fd, int name)
-{
-	socklen_t len = sizeof(int);
-	int value;
-
-	return getsockopt(fd, SOL_SOCKET, name, &value, &len) ? -errno : value;
-}
 
 static uint32_t size_of(int terminal)
 {
@@ -41,11 +36,8 @@ static uint32_t size_of(int terminal)
 
 static void path_of(int fd, char ret_path[PATH_MAX])
 {
-	char link[32];
-	ssize_t n;
+	ssize_t n = readlink(FD_PATH(fd), ret_path, PATH_MAX - 1);
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	n = readlink(link, ret_path, PATH_MAX - 1);
 	ret_path[n > 0 ? n : 0] = 0;
 }
 
@@ -69,11 +61,9 @@ static pid_t read_peer(const struct relay_end *e, int sock, struct rights *ret_p
 /* A description of our own can be non-blocking without an effect on the client's. */
 static int reopen(int fd)
 {
-	char link[32];
-	int own;
+	int access = fcntl(fd, F_GETFL) & O_ACCMODE;
+	int own = open(FD_PATH(fd), access | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	own = open(link, (fcntl(fd, F_GETFL) & O_ACCMODE) | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
 	if (own < 0)
 		return fd;
 	close(fd);
@@ -97,7 +87,7 @@ static struct channel *add_channel(struct relay_end *e, struct channel_spec *spe
 	    (spec->kind == CHANNEL_PIPE && fcntl(fd, F_GETFL) & O_WRONLY))
 		fd = reopen(fd);
 	if (spec->kind == CHANNEL_SOCKET || spec->kind == CHANNEL_LISTENER)
-		spec->type = (uint32_t)option_of(fd, SO_TYPE);
+		spec->type = (uint32_t)inet_option_get(fd, SOL_SOCKET, SO_TYPE);
 	spec->access = spec->kind == CHANNEL_PROCESS ? O_WRONLY :
 						       (uint32_t)fcntl(fd, F_GETFL) & O_ACCMODE;
 	spec->real_fd = (uint32_t)fd;
@@ -183,18 +173,18 @@ static int take_descriptor(struct relay_end *e, const struct relayed_fd *f,
 		[RELAYED_PIPE] = CHANNEL_PIPE,
 		[RELAYED_TERMINAL] = CHANNEL_TERMINAL,
 	};
-	_cleanup_close_ int pidfd = unix_pidfd_open(f->pid);
-	int fd = pidfd < 0 ? -1 : unix_pidfd_getfd(pidfd, f->fd), r = 0;
+	int fd = held_dup(&(struct held){ .pid = f->pid, .fd = f->fd }), r = 0;
 	struct image_fd held = { .dev = f->dev, .ino = f->ino };
 	struct channel_spec spec = { .kind = kinds[f->kind] };
 	struct channel *c;
 
 	if (fd < 0)
-		return -errno;
+		return fd;
 	options_read(fd, &held.options);
 	if (f->kind == RELAYED_CONNECTION)
 		read_peer(e, fd, &spec.peer);
-	if (f->kind == RELAYED_PIPE || (f->is_stdio && option_of(fd, SO_TYPE) == SOCK_STREAM))
+	if (f->kind == RELAYED_PIPE ||
+	    (f->is_stdio && inet_option_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_STREAM))
 		spec.flags = CHANNEL_SHARED;
 	c = add_channel(e, &spec, fd);
 	if (!c || c->is_dead)
@@ -322,9 +312,9 @@ static uint32_t kind_of(int fd, const struct stat *st, const char *path)
 	if (S_ISCHR(st->st_mode)) /* Only the master of a pseudo-terminal knows its number. */
 		return isatty(fd) && ioctl(fd, TIOCGPTN, &number) ? CHANNEL_TERMINAL : 0;
 	if (S_ISSOCK(st->st_mode))
-		return option_of(fd, SO_DOMAIN) == AF_UNIX &&
-				       option_of(fd, SO_TYPE) == SOCK_STREAM &&
-				       !option_of(fd, SO_ACCEPTCONN) ?
+		return inet_option_get(fd, SOL_SOCKET, SO_DOMAIN) == AF_UNIX &&
+				       inet_option_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_STREAM &&
+				       !inet_option_get(fd, SOL_SOCKET, SO_ACCEPTCONN) ?
 			       CHANNEL_SOCKET :
 			       0;
 	if ((flags & O_ACCMODE) == O_RDWR)
@@ -396,11 +386,10 @@ void home_end_look(struct relay_end *e)
 void home_end_set_rights(const struct channel *listener, struct wire_reader *body)
 {
 	uint32_t mode, owner, group;
-	char link[32];
+	const char *link = FD_PATH(listener->file);
 
 	if (wire_get_u32(body, &mode) || wire_get_u32(body, &owner) || wire_get_u32(body, &group))
 		return;
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", listener->file);
 	if (chmod(link, mode & ACCESSPERMS) || chown(link, owner, group))
 		log_warn("unix",
 			 "cannot change the owner or mode of the socket %s as its job has: %s",

@@ -9,7 +9,9 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/proc.h"
 #include "common/unix.h"
+#include "migrate/process/held.h"
 #include "migrate/process/unix_diag.h"
 #include "migrate/unix/relay.h"
 
@@ -45,12 +47,11 @@ static int aim_at_listener(struct relay_end *e, struct channel *c)
 /* Back on the node of the home end, the job gets the real descriptor. */
 static bool take_real(struct relay_end *e, struct channel *c)
 {
-	_cleanup_close_ int pidfd = -1, fd = -1;
+	_cleanup_close_ int fd = -1;
 	struct stat st;
 
 	privilege_raise();
-	pidfd = unix_pidfd_open(e->home_pid);
-	fd = unix_pidfd_getfd(pidfd, (int)c->spec.real_fd);
+	fd = held_dup(&(struct held){ .pid = e->home_pid, .fd = (int)c->spec.real_fd });
 	c->is_returned = fd >= 0 && !fstat(fd, &st) && st.st_dev == c->spec.real_dev &&
 			 st.st_ino == c->spec.real_ino;
 	if (c->is_returned && c->spec.kind == CHANNEL_LISTENER)
@@ -106,21 +107,13 @@ static int restore_channel(struct relay_end *e, struct channel *c, const struct 
 	return 0;
 }
 
-static int open_of_job(pid_t job, const char *name, int flags)
-{
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/%s", job, name);
-	return open(path, flags | O_CLOEXEC);
-}
-
 /* Abstract names and the kernel's list of sockets belong to a network namespace. */
 static int join_job(struct relay_end *e, pid_t job)
 {
 	e->job_pidfd = unix_pidfd_open(job);
-	e->job_root = open_of_job(job, "root", O_PATH);
-	e->job_mounts = open_of_job(job, "ns/mnt", O_RDONLY);
-	e->job_pids = open_of_job(job, "ns/pid", O_RDONLY);
+	e->job_root = open(PROC_PATH("%d/root", job), O_PATH | O_CLOEXEC);
+	e->job_mounts = open(PROC_PATH("%d/ns/mnt", job), O_RDONLY | O_CLOEXEC);
+	e->job_pids = open(PROC_PATH("%d/ns/pid", job), O_RDONLY | O_CLOEXEC);
 	if (e->job_pidfd < 0 || e->job_root < 0 || e->job_mounts < 0 || e->job_pids < 0)
 		return -ESRCH;
 	if (setns(e->job_pidfd, CLONE_NEWNET) || unshare(CLONE_NEWNS))
@@ -130,14 +123,10 @@ static int join_job(struct relay_end *e, pid_t job)
 
 static int listen_for_criu(struct relay_end *e)
 {
-	struct sockaddr_un name = { .sun_family = AF_UNIX };
-
-	snprintf(name.sun_path, sizeof(name.sun_path), "/proc/self/fd/%d/" RELAY_STAND_INS,
-		 e->request_fds[0], e->id);
-	e->stand_ins = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
-	if (e->stand_ins < 0 || bind(e->stand_ins, (struct sockaddr *)&name, sizeof(name)) ||
-	    listen(e->stand_ins, 1))
-		return -errno;
+	e->stand_ins = unix_listen(SOCK_SEQPACKET, 0, 1, "%s/" RELAY_STAND_INS,
+				   FD_PATH(e->request_fds[0]), e->id);
+	if (e->stand_ins < 0)
+		return e->stand_ins;
 	return relay_watch(e, e->stand_ins, EPOLLIN, &e->stand_ins);
 }
 

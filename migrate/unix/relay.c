@@ -11,8 +11,8 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
 #include "common/log.h"
-#include "common/nsec.h"
 #include "common/unix.h"
 
 enum {
@@ -341,14 +341,6 @@ static int run_round(struct relay_end *e, uint64_t *look_at_ms)
 	return more || at <= e->now_ms ? 0 : (int)(at - e->now_ms);
 }
 
-static uint64_t clock_ms(void)
-{
-	struct timespec now;
-
-	clock_gettime(CLOCK_MONOTONIC, &now);
-	return nsec_of(now) / 1000000;
-}
-
 int relay_run(struct relay_end *e)
 {
 	static const struct job_end_callbacks job_end = {
@@ -366,7 +358,7 @@ int relay_run(struct relay_end *e)
 		struct epoll_event events[256];
 		int n = epoll_wait(e->epoll, events, ARRAY_LEN(events), timeout_ms);
 
-		e->now_ms = clock_ms();
+		e->now_ms = monotonic_ms();
 		for (int i = 0; i < n; i++)
 			take_event(e, &events[i]);
 		timeout_ms = e->state == RELAY_RUNNING ? run_round(e, &look_at_ms) : -1;

@@ -14,18 +14,9 @@
 #include <sys/resource.h>
 
 #include "common/cleanup.h"
+#include "common/daemon.h"
 #include "common/log.h"
 #include "migrate/unix/relay.h"
-
-static void raise_file_limit(void)
-{
-	struct rlimit limit;
-
-	if (getrlimit(RLIMIT_NOFILE, &limit))
-		return;
-	limit.rlim_cur = limit.rlim_max;
-	setrlimit(RLIMIT_NOFILE, &limit);
-}
 
 int main(int argc, char **argv)
 {
@@ -47,7 +38,7 @@ int main(int argc, char **argv)
 	setpriority(PRIO_PROCESS, 0, 0);
 	signal(SIGPIPE, SIG_IGN);
 	signal(SIGCHLD, SIG_IGN);
-	raise_file_limit();
+	daemon_raise_file_limit();
 	r = relay_run(&e);
 	if (r)
 		log_error("unix", "the relay for the Unix sockets of job %s has failed: %s", e.job,

@@ -6,11 +6,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "migrate/files/private.h"
+#include "migrate/net/inet_sockets.h"
 #include "migrate/unix/relay.h"
 
 enum { IMAGE_VERSION = 1, USEC_PER_S = 1000000 };
@@ -103,11 +105,9 @@ static void set_timeout(int fd, int option, uint64_t us)
 
 static uint32_t send_buffer_of(int fd)
 {
-	socklen_t len = sizeof(int);
-	int size = 0;
+	int size = inet_option_get(fd, SOL_SOCKET, SO_SNDBUF);
 
-	getsockopt(fd, SOL_SOCKET, SO_SNDBUF, &size, &len);
-	return (uint32_t)size;
+	return (uint32_t)MAX(size, 0);
 }
 
 void options_read(int fd, struct fd_options *ret_options)
@@ -206,32 +206,18 @@ static int read_channel(struct relay_end *e, struct wire_reader *rd, struct chan
 	return r ? r : inbox_load(&c->inbox, rd);
 }
 
-/* The caller frees *RET_BYTES, also after a failure. */
-static int read_file(int fd, void **ret_bytes, size_t *ret_len)
-{
-	struct stat st;
-
-	if (fd < 0 || fstat(fd, &st))
-		return fd < 0 ? -EBADF : -errno;
-	*ret_len = (size_t)st.st_size;
-	*ret_bytes = malloc(*ret_len + 1);
-	if (!*ret_bytes)
-		return -ENOMEM;
-	return pread(fd, *ret_bytes, *ret_len, 0) == st.st_size ? 0 : -EIO;
-}
-
 int image_read(struct relay_end *e,
 	       int (*each)(struct relay_end *e, struct channel *c, const struct image_fd *held))
 {
 	_cleanup_close_ int fd = open_image(e, e->peer_node, O_RDONLY);
-	_cleanup_free_ void *bytes = NULL;
+	_cleanup_free_ char *bytes = NULL;
+	ssize_t len = fd < 0 ? fd : private_load(fd, &bytes);
 	struct wire_reader rd;
-	size_t len = 0;
-	int r = fd < 0 ? fd : read_file(fd, &bytes, &len);
+	int r;
 
-	if (r)
-		return r;
-	rd = (struct wire_reader){ bytes, (const uint8_t *)bytes + len };
+	if (len < 0)
+		return (int)len;
+	rd = (struct wire_reader){ (uint8_t *)bytes, (uint8_t *)bytes + len };
 	for (r = read_head(e, &rd); !r && rd.p < rd.end;) {
 		struct image_fd held;
 		struct channel *c;
@@ -245,13 +231,13 @@ int image_read(struct relay_end *e,
 
 int request_list_read(const struct relay_end *e, struct relayed_fds *list)
 {
-	void *bytes = NULL;
-	size_t len = 0;
-	int r = read_file(e->request_fds[1], &bytes, &len);
+	char *bytes = NULL;
+	ssize_t len = private_load(e->request_fds[1], &bytes);
 
-	list->v = bytes;
-	list->nr = r ? 0 : len / sizeof(*list->v);
-	return r;
+	if (len < 0)
+		return (int)len;
+	*list = (struct relayed_fds){ (void *)bytes, (size_t)len / sizeof(*list->v) };
+	return 0;
 }
 
 int request_list_write(const struct relay_end *e, const struct relayed_fds *list)

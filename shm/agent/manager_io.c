@@ -39,11 +39,6 @@ static void close_connection(struct shm_agent *a, struct shm_peer *p)
 	forget_connection(a, p);
 }
 
-static void on_up(void *agent, struct rpc_conn *conn)
-{
-	(void)agent, (void)conn;
-}
-
 static void on_down(void *agent, struct rpc_conn *conn, int err)
 {
 	struct shm_agent *a = agent;
@@ -117,7 +112,7 @@ void shm_manager_io_start(struct shm_agent *a, struct shm_manager *m)
 	a->manager = m;
 	shm_manager_start(m);
 	shm_manager_io_reset_silence(a);
-	rpc_on_accept(a->client.rpc, &(struct rpc_conn_events){ on_up, on_down }, a);
+	rpc_on_accept(a->client.rpc, &(struct rpc_conn_events){ .down = on_down }, a);
 	rpc_handle(a->client.rpc, MSG_shm_join, on_join, a);
 	rpc_handle(a->client.rpc, MSG_shm_heartbeat, on_heartbeat, a);
 	shm_agent_route(a, MSG_shm_ready, on_message);

@@ -4,13 +4,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/userfaultfd.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <unistd.h>
 #include <utlist.h>
 
+#include "common/proc.h"
 #include "shm/format.h"
 #include "shm/local.h"
 #include "shm/mapping.h"
@@ -76,10 +76,9 @@ static int fill(const struct shm_view *view, uint32_t page, const void *data, bo
 
 static bool is_userfaultfd(int fd)
 {
-	char path[32], target[32] = "";
+	char target[32] = "";
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-	return readlink(path, target, sizeof(target) - 1) > 0 &&
+	return readlink(FD_PATH(fd), target, sizeof(target) - 1) > 0 &&
 	       !strcmp(target, "anon_inode:[userfaultfd]");
 }
 

@@ -15,6 +15,7 @@
 #include "common/escape.h"
 #include "common/log.h"
 #include "common/mounts.h"
+#include "common/proc.h"
 #include "common/unix.h"
 #include "shm/inbox.h"
 
@@ -88,11 +89,10 @@ static int open_inbox(struct shm_segment *s)
 /* The locks need an open file of their own, and a reader's agent can become the manager too. */
 static int reopen(int fd, struct shm_segment *s)
 {
-	char link[32];
+	const char *link = FD_PATH(fd);
 	struct stat st;
 	int slot;
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
 	s->file.fd = open(link, O_RDWR | O_DIRECT | O_CLOEXEC);
 	if (s->file.fd < 0 || fstat(s->file.fd, &st) < 0 ||
 	    readlink(link, s->path, sizeof(s->path) - 1) < 0)

@@ -17,11 +17,6 @@
 
 #define RECOVERIES_MAX 3
 
-static bool is_disconnected(int status)
-{
-	return status == -EHOSTUNREACH || status == -ENOTCONN;
-}
-
 static void fill_strings(struct msg_home_file_req *req)
 {
 	req->path = req->path ? req->path : "";

@@ -11,6 +11,7 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "migrate/files/homefs/fs.h"
 
 #define COPIES_MAX 4096
@@ -133,12 +134,12 @@ void copy_write(struct homefs *fs, struct node *n, const struct wire_hattr *befo
 	if (!charge(fs, n))
 		return;
 	if (fs->fetching == n && fs->previous.is_complete &&
-	    (!len || private_write(&fs->previous.fd, off, data, len)))
+	    (!len || file_write_all(fs->previous.fd, data, len, off)))
 		copies_drop_previous(fs);
 	/* If others have written too, the copy stays the old version for the merge. */
 	if (attr_is_same_version(&c->of, before))
 		c->of = n->attr;
-	if (len ? private_write(&c->fd, off, data, len) : ftruncate(c->fd, (off_t)n->attr.size))
+	if (len ? file_write_all(c->fd, data, len, off) : ftruncate(c->fd, (off_t)n->attr.size))
 		copy_drop(fs, n);
 	else if (!n->is_wanted)
 		copy_want(fs, n);
@@ -180,7 +181,7 @@ static void fetch_piece(struct homefs *fs, struct node *n)
 		n->is_database = true;
 	/* What others append meanwhile waits for the next fetch. */
 	if (!r && c->filled < c->of.size)
-		r = private_write(&c->fd, c->filled, a.data.p, MIN(len, c->of.size - c->filled));
+		r = file_write_all(c->fd, a.data.p, MIN(len, c->of.size - c->filled), c->filled);
 	if (n->is_database)
 		copy_drop(fs, n);
 	else if (r)
@@ -195,7 +196,7 @@ static void fetch_piece(struct homefs *fs, struct node *n)
 
 static bool begin_next_fetch(struct homefs *fs)
 {
-	uint64_t now = now_ms();
+	uint64_t now = monotonic_ms();
 	struct node *n;
 
 	DL_FOREACH(fs->nodes, n) {

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/files/homefs/data_dirs.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -11,6 +10,7 @@
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/path.h"
 #include "migrate/files/private.h"
@@ -122,18 +122,11 @@ static void scan_entry(struct data_dirs *d, int root, const struct mounts *m, co
 
 void data_dirs_scan(struct data_dirs *d, int root, const struct mounts *m)
 {
-	int fd = openat(root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-	struct dirent *e;
+	_cleanup_dir_ DIR *dir = dir_from_fd(openat(root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
 
-	if (!dir) {
-		cleanup_close_p(&fd);
-		return;
-	}
-	while ((e = readdir(dir)))
+	DIR_FOREACH(dir, e)
 		if (private_top_len(e->d_name) && !is_among(system_names, e->d_name))
 			scan_entry(d, root, m, e->d_name);
-	closedir(dir);
 }
 
 void data_dirs_add_cwd(struct data_dirs *d, const char *path)

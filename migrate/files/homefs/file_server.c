@@ -1,11 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/files/homefs/file_server.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
-#include <linux/openat2.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,7 +12,6 @@
 #include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <sys/vfs.h>
@@ -26,7 +23,6 @@
 #include "migrate/files/private.h"
 #include "migrate/process/rights.h"
 
-#define OPEN_TRIES 8
 #define OPEN_FLAGS (O_ACCMODE | O_TRUNC | O_NOATIME)
 
 struct served_file {
@@ -82,17 +78,13 @@ static bool is_of_kernel(int fd)
 
 static int find(int root, const char *path)
 {
-	struct open_how how = { .flags = O_PATH | O_NOFOLLOW | O_CLOEXEC,
-				.resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS };
 	_cleanup_close_ int fd = -1;
 
 	if (!private_top_len(path))
 		return -EINVAL;
-	/* EAGAIN: something was renamed just then. */
-	for (int i = 0; i < OPEN_TRIES && fd < 0 && (i == 0 || errno == EAGAIN); i++)
-		fd = (int)syscall(SYS_openat2, root, path, &how, sizeof(how));
+	fd = private_open_beneath(root, path, O_PATH, 0);
 	if (fd < 0)
-		return errno == ELOOP ? -ESTALE : -errno;
+		return fd == -ELOOP ? -ESTALE : fd;
 	return is_of_kernel(fd) ? -EACCES : TAKE_FD(fd);
 }
 
@@ -271,25 +263,9 @@ static int do_xattr(struct call *c)
 
 static int do_list(struct call *c)
 {
-	int fd = openat(c->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC), r;
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
-	size_t max = c->out->len + MIN(c->req->len, FILE_DATA_MAX);
-	struct dirent *e;
+	int fd = openat(c->fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-	if (!d) {
-		r = -errno;
-		cleanup_close_p(&fd);
-		return r;
-	}
-	seekdir(d, (long)c->req->off);
-	for (errno = 0; c->out->len < max && (e = readdir(d)); errno = 0)
-		wire_put_pentry(c->out, &(struct wire_pentry){ .entry = e->d_name,
-							       .type = e->d_type,
-							       .ino = e->d_ino,
-							       .next = (uint64_t)e->d_off });
-	r = -errno;
-	closedir(d);
-	return r;
+	return private_list(fd, c->req->off, c->out->len + MIN(c->req->len, FILE_DATA_MAX), c->out);
 }
 
 static int make(const struct msg_home_file_req *req, int dir, const char *name)
@@ -585,8 +561,7 @@ static int execute(void *ctx)
 static int execute_as_caller(struct call *c)
 {
 	const struct msg_home_file_req *whole = c->req;
-	const uint8_t *data = whole->data.p;
-	struct wire_reader rd = { data, whole->data.len ? data + whole->data.len : data };
+	struct wire_reader rd = wire_reader_of(&whole->data);
 	struct msg_home_file_req rest = *whole;
 	struct rights caller;
 	int r;

@@ -8,10 +8,11 @@
 #define CFS_MIGRATE_HOMEFS_FS_H
 
 #define FUSE_USE_VERSION 314
+#include <errno.h>
 #include <fuse_lowlevel.h>
-#include <time.h>
 
 #include "common/boot.h"
+#include "common/clock.h"
 #include "migrate/files/homefs/data_dirs.h"
 #include "migrate/files/homefs/file_server.h"
 #include "migrate/files/homefs/homefs.h"
@@ -131,12 +132,10 @@ static inline struct open_file *open_file_of(const struct fuse_file_info *fi)
 	return (struct open_file *)(uintptr_t)fi->fh; /* NOLINT(performance-no-int-to-ptr) */
 }
 
-static inline uint64_t now_ms(void)
+/* Does this result of backend_ask_home() say that the connection was lost? */
+static inline bool is_disconnected(int status)
 {
-	struct timespec ts;
-
-	clock_gettime(CLOCK_MONOTONIC, &ts);
-	return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+	return status == -EHOSTUNREACH || status == -ENOTCONN;
 }
 
 /* ---- callers.c: all but the last return 0 or -errno ---- */
@@ -188,7 +187,7 @@ void nodes_release(struct homefs *fs);
 
 /* ---- backend.c: all return 0 or -errno ---- */
 
-/* One attempt at home. -EHOSTUNREACH and -ENOTCONN say that the connection was lost. */
+/* One attempt at home: see is_disconnected(). */
 int backend_ask_home(struct homefs *fs, struct msg_home_file_req req, struct answer *ret);
 int backend_ask_copies(struct homefs *fs, struct msg_home_file_req req, struct answer *ret);
 /* On the paths in REQ: at home, or on the copies if that does not answer. */

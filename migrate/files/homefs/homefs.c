@@ -3,11 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
+#include "common/file.h"
+#include "common/proc.h"
 
 bool homefs_is_mount(const struct mounts_entry *e)
 {
@@ -17,11 +18,9 @@ bool homefs_is_mount(const struct mounts_entry *e)
 
 int homefs_request(pid_t job, unsigned long request)
 {
-	_cleanup_close_ int dir = -1;
-	char path[64];
+	_cleanup_close_ int dir = open(PROC_PATH("%d/root/tmp", job),
+				       O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-	snprintf(path, sizeof(path), "/proc/%d/root/tmp", job);
-	dir = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	return dir < 0 || ioctl(dir, request) ? -errno : 0;
 }
 
@@ -56,7 +55,7 @@ int homefs_store(int dir, const char *name, const void *data, size_t len)
 {
 	_cleanup_close_ int fd = openat(dir, name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 
-	return fd < 0 ? -errno : private_write(&fd, 0, data, len);
+	return fd < 0 ? -errno : file_write_all(fd, data, len, 0);
 }
 
 int homefs_store_wanted(int dir, struct private_file **files)
@@ -80,18 +79,8 @@ int homefs_store_wanted(int dir, struct private_file **files)
 ssize_t homefs_load(int dir, const char *name, char **ret_data)
 {
 	_cleanup_close_ int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
-	_cleanup_free_ char *data = NULL;
-	struct stat st;
 
-	if (fd < 0 || fstat(fd, &st))
-		return -errno;
-	data = calloc(1, (size_t)st.st_size + 1);
-	if (!data)
-		return -ENOMEM;
-	if (pread(fd, data, (size_t)st.st_size, 0) != st.st_size)
-		return -EIO;
-	*ret_data = TAKE_PTR(data);
-	return st.st_size;
+	return fd < 0 ? -errno : private_load(fd, ret_data);
 }
 
 static bool ends_with(const char *path, const char *suffix)

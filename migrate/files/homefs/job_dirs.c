@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/files/homefs/job_dirs.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -12,6 +11,7 @@
 #include <sys/syscall.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "migrate/files/homefs/data_dirs.h"
 #include "migrate/files/homefs/homefs.h"
 
@@ -102,10 +102,9 @@ static int add_own_entry(int root, const struct dirent *e)
 
 static int fill_root(int root, const struct data_dirs *dirs)
 {
+	_cleanup_dir_ DIR *own = opendir(".");
+	int r = own ? 0 : -errno;
 	char name[NAME_MAX + 1];
-	struct dirent *e;
-	int r = 0;
-	DIR *own;
 
 	DATA_DIRS_FOREACH(dirs, DATA_DIR, path)
 		if (!strchr(path, '/') && mkdirat(root, path, 0755))
@@ -113,12 +112,8 @@ static int fill_root(int root, const struct data_dirs *dirs)
 	DATA_DIRS_FOREACH(dirs, DATA_LINK, entry)
 		if (symlinkat(split_link(entry, name), root, name))
 			return -errno;
-	own = opendir(".");
-	if (!own)
-		return -errno;
-	while (!r && (e = readdir(own)))
-		r = add_own_entry(root, e);
-	closedir(own);
+	DIR_FOREACH(own, e)
+		r = r ? r : add_own_entry(root, e);
 	return r;
 }
 

@@ -40,11 +40,6 @@ static uint64_t length_of(const struct file_lock *l)
 	return l->end >= LOCK_END ? 0 : l->end - l->start + 1;
 }
 
-static bool is_disconnected(int status)
-{
-	return status == -EHOSTUNREACH || status == -ENOTCONN;
-}
-
 static bool has_guard(const struct node *n)
 {
 	for (size_t i = 0; i < n->locks.nr; i++)
@@ -358,11 +353,11 @@ static bool serve(struct homefs *fs, const struct lock_waiter *w)
 		backend_recover(fs);
 		r = try_once(fs, n, &w->lock);
 	}
-	if (r == -EINPROGRESS &&
-	    (now_ms() - w->since_ms >= SOLE_WAIT_MS || now_ms() < n->impatient_until_ms)) {
+	if (r == -EINPROGRESS && (monotonic_ms() - w->since_ms >= SOLE_WAIT_MS ||
+				  monotonic_ms() < n->impatient_until_ms)) {
 		release(fs, database_of(fs, n), guard);
-		if (now_ms() >= n->impatient_until_ms)
-			n->impatient_until_ms = now_ms() + SOLE_PAUSE_MS;
+		if (monotonic_ms() >= n->impatient_until_ms)
+			n->impatient_until_ms = monotonic_ms() + SOLE_PAUSE_MS;
 		r = -EAGAIN;
 	}
 	if (r == -EINPROGRESS || (r == -EAGAIN && w->blocks))
@@ -394,7 +389,7 @@ void locks_retry(struct homefs *fs)
 
 static void request(fuse_req_t req, struct node *n, struct file_lock lock, bool blocks)
 {
-	struct lock_waiter first = { req, n, lock, blocks, now_ms(), NULL, NULL }, *w;
+	struct lock_waiter first = { req, n, lock, blocks, monotonic_ms(), NULL, NULL }, *w;
 	struct homefs *fs = homefs_of(req);
 
 	if (lock.type == F_UNLCK) {

@@ -14,6 +14,7 @@
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/nsec.h"
+#include "common/proc.h"
 #include "migrate/files/homefs/fs.h"
 #include "migrate/files/overlay/logs.h"
 
@@ -28,8 +29,6 @@ static int by_path(const struct node *a, const struct node *b)
 
 static int make_entry(const struct node *n, int dir, const char *name)
 {
-	char link[32];
-
 	if (S_ISDIR(n->attr.mode))
 		return mkdirat(dir, name, 0700);
 	if (S_ISFIFO(n->attr.mode) || S_ISSOCK(n->attr.mode))
@@ -39,8 +38,7 @@ static int make_entry(const struct node *n, int dir, const char *name)
 	if (!n->copy.is_complete || n->is_database || sqlite_is_side_file(n->path) ||
 	    private_has(n->copy.fd, 0, "SQLite format 3", 16))
 		return -1;
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", n->copy.fd);
-	return linkat(AT_FDCWD, link, dir, name, AT_SYMLINK_FOLLOW);
+	return linkat(AT_FDCWD, FD_PATH(n->copy.fd), dir, name, AT_SYMLINK_FOLLOW);
 }
 
 /* The base gets home's version, and the mark of the entry that stands for it. */
@@ -167,7 +165,7 @@ static int note_losses(struct homefs *fs, struct private_base *base)
 		if (!n || !(n->is_wanted || n->files))
 			continue;
 		r = backend_ask_home(fs, look, &a);
-		if (r == -EHOSTUNREACH || r == -ENOTCONN)
+		if (is_disconnected(r))
 			return r;
 		if (r == -ENOENT ||
 		    (!r && node_is_written(n) &&
@@ -249,7 +247,7 @@ void offline_try_leave(struct homefs *fs)
 	}
 	if (r) {
 		fs->is_greeted = false;
-		fs->merge_due_ms = now_ms() + MERGE_RETRY_MS;
+		fs->merge_due_ms = monotonic_ms() + MERGE_RETRY_MS;
 		return;
 	}
 	log_info("home", "the home node of the job of cfs-job %d is back, and has its changes",

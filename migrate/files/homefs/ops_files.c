@@ -20,7 +20,7 @@ static void attach(struct homefs *fs, struct open_file *f, struct node *n,
 {
 	f->node = n;
 	if (!n->files && !n->copy.is_complete && !fs->is_restoring)
-		n->copy.due_ms = now_ms() + COPY_DELAY_MS;
+		n->copy.due_ms = monotonic_ms() + COPY_DELAY_MS;
 	DL_APPEND(n->files, f);
 	fi->fh = (uintptr_t)f;
 }

@@ -115,7 +115,7 @@ static void tick(struct homefs *fs)
 	fs->may_fetch = true;
 	if (!fs->is_offline)
 		poll_open_files(fs);
-	else if (now_ms() >= fs->merge_due_ms)
+	else if (monotonic_ms() >= fs->merge_due_ms)
 		offline_try_leave(fs);
 }
 
@@ -124,9 +124,9 @@ static int work(struct homefs *fs, uint64_t *tick_ms)
 {
 	check_restored(fs);
 	locks_retry(fs);
-	if (now_ms() >= *tick_ms) {
+	if (monotonic_ms() >= *tick_ms) {
 		tick(fs);
-		*tick_ms = now_ms() + TICK_MS;
+		*tick_ms = monotonic_ms() + TICK_MS;
 	}
 	if (copies_step(fs))
 		return 0;

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What home answers to a job with overlays (home_view.h, logs.h), with the rights that the calling thread has. */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/param.h>
@@ -8,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "common/nsec.h"
 #include "migrate/files/overlay/home_view.h"
 
@@ -21,20 +21,9 @@ static int look(struct home *h, const struct msg_home_look_req *req)
 
 static int list(struct home *h, const struct msg_home_list_req *req)
 {
-	int fd = private_open(h->root, req->path, O_RDONLY | O_DIRECTORY), r;
-	DIR *d = fd < 0 ? NULL : fdopendir(fd);
-	struct dirent *e;
+	int fd = private_open(h->root, req->path, O_RDONLY | O_DIRECTORY);
 
-	if (!d) {
-		cleanup_close_p(&fd);
-		return fd < 0 ? fd : -ENOMEM;
-	}
-	seekdir(d, (long)req->off);
-	for (errno = 0; h->data.len < HOME_PIECE_MAX && (e = readdir(d)); errno = 0)
-		wire_put_pentry(&h->data, &(struct wire_pentry){ .entry = e->d_name, .type = e->d_type, .ino = e->d_ino, .next = (uint64_t)e->d_off });
-	r = errno ? -errno : h->data.err;
-	closedir(d);
-	return r;
+	return fd < 0 ? fd : private_list(fd, req->off, HOME_PIECE_MAX, &h->data);
 }
 
 static int read_piece(struct home *h, const struct msg_home_read_req *req)
@@ -97,7 +86,7 @@ static int append(struct home *h, const struct msg_home_append_req *req)
 	if (h->is_first_append || !private_has(fd, at, req->data.p, has))
 		has = 0;
 	h->is_first_append = !req->base.asked_at;
-	r = has < req->data.len ? private_write(&fd, 0, (const uint8_t *)req->data.p + has, req->data.len - has) : 0;
+	r = has < req->data.len ? file_write_all(fd, (const uint8_t *)req->data.p + has, req->data.len - has, 0) : 0;
 	if (!r && req->mtime)
 		futimens(fd, (const struct timespec[]){ { .tv_nsec = UTIME_OMIT }, nsec_to_timespec(req->mtime) });
 	if (!r && req->sync && fdatasync(fd))

@@ -15,7 +15,9 @@
 #include <sys/timerfd.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "common/nsec.h"
 #include "common/unix.h"
 #include "migrate/process/rights.h"
@@ -147,7 +149,7 @@ static int take_piece(struct copy *c, const uint8_t *piece, size_t len, uint64_t
 	if (r || c->now.f.size != c->base.size || private_mark(&c->now.f, c->base.sum) != c->base.mark)
 		return r ? r : -ESTALE;
 	if (len && len >= old && private_has(fd, off, piece, old)) {
-		r = private_write(&fd, 0, piece + old, len - old);
+		r = file_write_all(fd, piece + old, len - old, 0);
 		grow(&c->base, piece, len);
 	} else {
 		r = ftruncate(fd, 0) ? -errno : 0;
@@ -227,7 +229,7 @@ static int add_log(void *ctx, const struct held *h)
 	struct logs *l = ctx;
 	enum log_use use = log_use_of(h);
 	const struct wire_pfile *f = use == LOG_NONE ? NULL : private_find(l->conf.base->files, h->link + 1);
-	struct log_file *more;
+	struct log_file log = { .use = use };
 
 	if (!f)
 		return 0;
@@ -236,14 +238,8 @@ static int add_log(void *ctx, const struct held *h)
 			l->v[i].use = use == LOG_WRITTEN ? use : l->v[i].use;
 			return 0;
 		}
-	more = reallocarray(l->v, l->nr + 1, sizeof(*more));
-	if (!more)
-		return -ENOMEM;
-	l->v = more;
-	more += l->nr++;
-	*more = (struct log_file){ .use = use };
-	snprintf(more->path, sizeof(more->path), "%s", f->path);
-	return 0;
+	snprintf(log.path, sizeof(log.path), "%s", f->path);
+	return ARRAY_ADD(l->v, l->nr, log);
 }
 
 /* A pidfd of FIRST; -1: it has ended. */

@@ -82,7 +82,7 @@ void link_add(struct link *link, const struct inet_packet *packet)
 
 void link_each(const struct wire_blob *batch, inet_packet_fn fn, void *ctx)
 {
-	struct wire_reader r = reader_of(batch);
+	struct wire_reader r = wire_reader_of(batch);
 	struct inet_packet packet;
 
 	while (!inet_packet_get(&r, &packet))

@@ -200,7 +200,7 @@ static int mark_connection(struct gateway *g, const struct inet_key *key, bool m
 
 static int mark(struct gateway *g, const struct wire_blob *sockets, bool connections)
 {
-	struct wire_reader reader = reader_of(sockets);
+	struct wire_reader reader = wire_reader_of(sockets);
 	enum socket_use use;
 	struct inet_key key;
 	int r = 0;

@@ -286,7 +286,8 @@ void ports_report(struct gateway *g, const struct stay *stay, const struct wire_
 	for (c = g->claims.by_key; c; c = c->hh.next)
 		c->nr_missed += c->stay == stay->id;
 	for (int connections = 0; connections <= 1; connections++)
-		for (struct wire_reader r = reader_of(sockets); socket_entry_get(&r, &key, &use);)
+		for (struct wire_reader r = wire_reader_of(sockets);
+		     socket_entry_get(&r, &key, &use);)
 			if ((key.peer.port != 0) == connections && !take_entry(g, stay, &key))
 				socket_entry_put(denied, &key, use);
 	HASH_ITER(hh, g->claims.by_key, c, next) {

@@ -61,7 +61,7 @@ void leftovers_clear(int diag, const struct claims *claims, const struct wire_bl
 
 	inet_diag_each(diag, IPPROTO_TCP, INET_STATE(TCP_TIME_WAIT), end_time_wait,
 		       &(struct search){ claims, second_diag });
-	for (struct wire_reader r = reader_of(sockets); socket_entry_get(&r, &key, &use);) {
+	for (struct wire_reader r = wire_reader_of(sockets); socket_entry_get(&r, &key, &use);) {
 		const struct inet_packet sent = { key.local, key.peer, .protocol = IPPROTO_TCP };
 		const struct claim *other_end = claims_receiver(claims, &sent);
 

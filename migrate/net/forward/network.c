@@ -34,10 +34,8 @@ struct item {
 unsigned network_setting(const char *name, unsigned fallback)
 {
 	_cleanup_free_ char *text = NULL;
-	char path[128];
 
-	snprintf(path, sizeof(path), "/proc/sys/net/ipv4/%s", name);
-	if (proc_load(AT_FDCWD, path, &text))
+	if (proc_load(AT_FDCWD, PROC_PATH("sys/net/ipv4/%s", name), &text))
 		return fallback;
 	return (unsigned)strtoul(strchr(text, '\t') ? strchr(text, '\t') : text, NULL, 10);
 }
@@ -240,8 +238,7 @@ static int add_rules(int ns, struct rtnl *rtnl, int link, bool has_v6)
 
 int network_apply(int ns, const struct wire_blob *description)
 {
-	struct wire_reader reader = { description->p,
-				      (const uint8_t *)description->p + description->len };
+	struct wire_reader reader = wire_reader_of(description);
 	bool has_v6 = !netns_set(ns, "ipv6/conf/" DEVICE "/disable_ipv6", "0");
 	_cleanup_rtnl_ struct rtnl *rtnl = NULL;
 	struct rtnl_link link = { 0 };

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/net/forward/record.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -12,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/file.h"
 
 #define DIR_FORMAT "%s/migrate/forward"
@@ -125,18 +125,15 @@ int forward_record_lock(const char *state_dir, const struct forward_record *rec)
 bool forward_record_each(const char *state_dir,
 			 bool (*fn)(void *ctx, const struct forward_record *rec), void *ctx)
 {
+	_cleanup_dir_ DIR *d = NULL;
 	struct forward_record rec;
-	const struct dirent *e;
 	char dir[PATH_MAX];
-	bool found = false;
-	DIR *d;
 
 	snprintf(dir, sizeof(dir), DIR_FORMAT, state_dir);
 	d = opendir(dir);
-	while (d && !found && (e = readdir(d)))
-		if (e->d_name[0] != '.' && !forward_record_read(state_dir, e->d_name, &rec))
-			found = fn(ctx, &rec);
-	if (d)
-		closedir(d);
-	return found;
+	DIR_FOREACH(d, e)
+		if (e->d_name[0] != '.' && !forward_record_read(state_dir, e->d_name, &rec) &&
+		    fn(ctx, &rec))
+			return true;
+	return false;
 }

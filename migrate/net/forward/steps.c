@@ -2,15 +2,18 @@
 #include "migrate/net/forward/steps.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/unix.h"
+
+#define SOCKET_FORMAT "%s/forward/%s" /* the run directory, the name */
+#define SOCKET_TYPE (SOCK_SEQPACKET | SOCK_NONBLOCK)
 
 enum { CALL_TIMEOUT_MS = 30000, SEND_TIMEOUT_S = 5 };
 
@@ -38,32 +41,21 @@ bool socket_entry_get(struct wire_reader *r, struct inet_key *ret_key, enum sock
 	return true;
 }
 
-/* Without NAME, the address is that of the directory. */
-static struct sockaddr_un address_of(const char *run_dir, const char *name)
-{
-	struct sockaddr_un sa = { .sun_family = AF_UNIX };
-
-	snprintf(sa.sun_path, sizeof(sa.sun_path), "%s/forward/%s", run_dir, name);
-	return sa;
-}
-
 int steps_listen(const char *run_dir, const char *name)
 {
-	const struct sockaddr_un dir = address_of(run_dir, ""), sa = address_of(run_dir, name);
-	_cleanup_close_ int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	char dir[PATH_MAX];
 
-	mkdir(dir.sun_path, 0700);
-	unlink(sa.sun_path);
-	if (fd < 0 || bind(fd, (const struct sockaddr *)&sa, sizeof(sa)) || listen(fd, SOMAXCONN))
-		return -errno;
-	return TAKE_FD(fd);
+	snprintf(dir, sizeof(dir), SOCKET_FORMAT, run_dir, "");
+	mkdir(dir, 0700);
+	return unix_listen(SOCKET_TYPE, 0, SOMAXCONN, SOCKET_FORMAT, run_dir, name);
 }
 
 void steps_unlink(const char *run_dir, const char *name)
 {
-	const struct sockaddr_un sa = address_of(run_dir, name);
+	char path[PATH_MAX];
 
-	unlink(sa.sun_path);
+	snprintf(path, sizeof(path), SOCKET_FORMAT, run_dir, name);
+	unlink(path);
 }
 
 static void handle_closed(uv_handle_t *h)
@@ -115,15 +107,10 @@ int steps_call(uv_loop_t *loop, const char *run_dir, const char *name,
 	       const struct msg_forward_step_req *step, int fd, void (*done)(void *ctx, int status),
 	       void *ctx)
 {
-	const struct sockaddr_un sa = address_of(run_dir, name);
-	_cleanup_close_ int sock = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK,
-					  0);
+	_cleanup_close_ int sock = unix_connect(SOCKET_TYPE, SOCKET_FORMAT, run_dir, name);
 	_cleanup_free_ struct call *c = NULL;
-	int r;
+	int r = sock < 0 ? sock : send_step(sock, step, fd);
 
-	if (sock < 0 || connect(sock, (const struct sockaddr *)&sa, sizeof(sa)))
-		return -errno;
-	r = send_step(sock, step, fd);
 	if (r || !done)
 		return r;
 	c = malloc(sizeof(*c));

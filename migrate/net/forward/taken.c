@@ -60,7 +60,7 @@ void taken_update(struct taken_port **ports, int ns, const struct wire_blob *lis
 	enum socket_use use;
 	struct inet_key key;
 
-	for (struct wire_reader r = reader_of(list); socket_entry_get(&r, &key, &use);)
+	for (struct wire_reader r = wire_reader_of(list); socket_entry_get(&r, &key, &use);)
 		if ((p = find(*ports, &key)) || (p = add(ports, ns, &key)))
 			p->is_listed = true;
 	HASH_ITER(hh, *ports, p, next) {

@@ -218,7 +218,7 @@ static void close_if_denied(void *ctx, const struct inet_entry *e)
 	enum socket_use use;
 	struct inet_key key;
 
-	for (struct wire_reader r = reader_of(d->list); socket_entry_get(&r, &key, &use);)
+	for (struct wire_reader r = wire_reader_of(d->list); socket_entry_get(&r, &key, &use);)
 		if (!memcmp(&key, &e->key, sizeof(key)) && !inet_diag_destroy(d->diag, e))
 			log_warn("forward",
 				 "closed socket %s of job %s: %s cannot give it that port",

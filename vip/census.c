@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "vip/census.h"
 
+#include <fcntl.h>
 #include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -12,7 +12,7 @@
 #include "common/clock.h"
 #include "common/net/inet_diag.h"
 #include "common/net/netns.h"
-#include "common/text.h"
+#include "common/proc.h"
 
 enum {
 	LISTENERS_MS = 200,
@@ -132,21 +132,14 @@ static void start_counting(struct census *c)
 
 /* ---- idle time ---- */
 
-static void measure_idle(struct census *c)
+void census_note_ticks(struct census *c, struct text line)
 {
 	enum { IDLE_FIELD = 3, WAIT_FIELD = 4, FIELDS = 8 }; /* the later ones repeat these */
-	FILE *stat = fopen("/proc/stat", "re");
 	uint64_t ticks = 0, idle = 0, value;
-	char line[256] = "";
-	struct text rest, word;
+	struct text word;
 
-	if (stat && !fgets(line, sizeof(line), stat))
-		line[0] = 0;
-	if (stat)
-		fclose(stat);
-	rest = text_of(line, strlen(line));
-	text_word(&rest, &word);
-	for (int i = 0; i < FIELDS && text_word(&rest, &word) && text_u64(word, &value); i++) {
+	text_word(&line, &word);
+	for (int i = 0; i < FIELDS && text_word(&line, &word) && text_u64(word, &value); i++) {
 		ticks += value;
 		idle += i == IDLE_FIELD || i == WAIT_FIELD ? value : 0;
 	}
@@ -158,6 +151,14 @@ static void measure_idle(struct census *c)
 		c->idle_tenths = (uint8_t)MAX(1, lround(10 * c->idle));
 	c->ticks = ticks;
 	c->idle_ticks = idle;
+}
+
+static void measure_idle(struct census *c)
+{
+	_cleanup_free_ char *stat = NULL;
+	const char *text = proc_load(AT_FDCWD, "/proc/stat", &stat) ? "" : stat;
+
+	census_note_ticks(c, text_of(text, strcspn(text, "\n")));
 }
 
 void census_step(struct census *c, int diag, uint64_t now_ms)

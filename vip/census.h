@@ -25,5 +25,7 @@ struct census {
 void census_init(struct census *c, uv_loop_t *loop);
 /* Once in every pass. Sets `listens` and, later, `connections` of the servers. */
 void census_step(struct census *c, int diag, uint64_t now_ms);
+/* Updates `idle_tenths` from the first LINE of /proc/stat. */
+void census_note_ticks(struct census *c, struct text line);
 
 #endif

@@ -16,26 +16,12 @@
 #include "common/file.h"
 #include "common/log.h"
 #include "common/net/netns.h"
-#include "common/text.h"
 #include "vip/routing.h"
 #include "vip/rules.h"
 
-enum { OBJECT_MAX = 96, FILE_MAX = 1 << 20, LOCK_TRIES = 150, LOCK_PAUSE_US = 20000 };
+enum { FILE_MAX = 1 << 20, LOCK_TRIES = 150, LOCK_PAUSE_US = 20000 };
 
 static const char *const kind_names[] = { "sysctl", "address", "table", "ipvs", "route", "link" };
-
-struct change {
-	enum change_kind kind;
-	int old_value;
-	char object[OBJECT_MAX];
-	bool is_wanted, has_failed;
-};
-
-struct changes {
-	struct kernel *kernel;
-	struct change *v;
-	size_t nr;
-};
 
 static struct change *find(const struct changes *ch, enum change_kind kind, const char *object)
 {
@@ -71,7 +57,7 @@ static int load_line(struct changes *ch, struct text line)
 	int64_t old_value;
 
 	if (!text_word(&line, &kind) || !text_word(&line, &value) || !text_i64(value, &old_value) ||
-	    text_len(line) < 2 || text_len(line) > OBJECT_MAX)
+	    text_len(line) < 2 || text_len(line) > CHANGE_OBJECT_MAX)
 		return 0;
 	while (change.kind < ARRAY_LEN(kind_names) && !text_is(kind, kind_names[change.kind]))
 		change.kind++;
@@ -80,18 +66,25 @@ static int load_line(struct changes *ch, struct text line)
 	return change.kind < ARRAY_LEN(kind_names) ? ARRAY_ADD(ch->v, ch->nr, change) : 0;
 }
 
+int changes_parse(struct changes *ch, struct text file)
+{
+	struct text line;
+	int r = 0;
+
+	while (!r && text_line(&file, &line))
+		r = load_line(ch, line);
+	return r;
+}
+
 static int load(struct changes *ch)
 {
 	_cleanup_free_ char *bytes = NULL;
-	struct text rest, line;
 	size_t len;
 	int r = file_load(CHANGES_DIR, CHANGES_FILE, FILE_MAX, &bytes, &len);
 
 	if (r)
 		return r == -ENOENT ? 0 : r;
-	for (rest = text_of(bytes, len); !r && text_line(&rest, &line);)
-		r = load_line(ch, line);
-	return r;
+	return changes_parse(ch, text_of(bytes, len));
 }
 
 static int take_lock(int fd)
@@ -164,7 +157,7 @@ int sysctl_read(const char *path)
 {
 	_cleanup_free_ char *text = NULL;
 	size_t len;
-	int r = file_load("/proc/sys/net", path, OBJECT_MAX, &text, &len);
+	int r = file_load("/proc/sys/net", path, CHANGE_OBJECT_MAX, &text, &len);
 
 	return r ?: (int)strtol(text, NULL, 10);
 }
@@ -227,7 +220,6 @@ static int undo(struct kernel *k, const struct change *c)
 	return 0;
 }
 
-/* False: the change is still there, and the next sweep tries again. */
 static bool undo_and_log(struct kernel *k, struct change *c)
 {
 	int r = undo(k, c);
@@ -241,9 +233,8 @@ static bool undo_and_log(struct kernel *k, struct change *c)
 	return false;
 }
 
-unsigned changes_sweep(struct changes *ch)
+unsigned changes_undo_unwanted(struct changes *ch, change_undo_fn undo_one)
 {
-	size_t before = ch->nr;
 	unsigned failed = 0;
 
 	/* Settings go last: without them the kernel would answer for an address that is left. */
@@ -253,7 +244,7 @@ unsigned changes_sweep(struct changes *ch)
 
 			if (c->is_wanted || (c->kind == CHANGE_SYSCTL) != settings)
 				continue;
-			if (undo_and_log(ch->kernel, c))
+			if (undo_one(ch->kernel, c))
 				memmove(c, c + 1, (--ch->nr - i) * sizeof(*c));
 			else
 				failed++;
@@ -261,6 +252,14 @@ unsigned changes_sweep(struct changes *ch)
 	}
 	for (size_t i = 0; i < ch->nr; i++)
 		ch->v[i].is_wanted = false;
+	return failed;
+}
+
+unsigned changes_sweep(struct changes *ch)
+{
+	size_t before = ch->nr;
+	unsigned failed = changes_undo_unwanted(ch, undo_and_log);
+
 	/* If this fails, a later process only undoes them once more. */
 	if (ch->nr != before)
 		save(ch);

@@ -12,6 +12,7 @@
 
 #include "common/net/rtnl.h"
 #include "common/net/ruleset.h"
+#include "common/text.h"
 #include "vip/ipvs.h"
 
 #define CHANGES_DIR "/run/cfs"
@@ -33,7 +34,20 @@ struct kernel {
 	int diag;
 };
 
-struct changes;
+enum { CHANGE_OBJECT_MAX = 96 };
+
+struct change {
+	enum change_kind kind;
+	int old_value;
+	char object[CHANGE_OBJECT_MAX];
+	bool is_wanted, has_failed;
+};
+
+struct changes {
+	struct kernel *kernel;
+	struct change *v;
+	size_t nr;
+};
 
 /* Waits for an earlier process to end, and takes over its changes. 0, -EBUSY or -errno. */
 int changes_open(struct kernel *kernel, struct changes **ret_changes);
@@ -44,6 +58,12 @@ bool changes_have(const struct changes *ch, enum change_kind kind, const char *o
 int changes_want_sysctl(struct changes *ch, const char *path, int value);
 /* Undoes, the newest first, what was not wanted since the last call. Returns how many failed. */
 unsigned changes_sweep(struct changes *ch);
+
+/* The parts of changes_open() and changes_sweep() that use neither the file nor the kernel. */
+int changes_parse(struct changes *ch, struct text file);
+/* False: the change is still there, and the next sweep tries again. */
+typedef bool (*change_undo_fn)(struct kernel *k, struct change *c);
+unsigned changes_undo_unwanted(struct changes *ch, change_undo_fn undo_one);
 
 /* The number in /proc/sys/net/PATH, or -errno. */
 int sysctl_read(const char *path);

@@ -107,7 +107,7 @@ static int started_as(struct guest *g, pid_t root, uint32_t cpid)
 static void reply_not_started(struct run_call *c, int error, const struct job_packet *rep)
 {
 	const char *path = rep && rep->len[0] ? (const char *)rep->data : NULL, *node = service_node_name(c->svc, c->svc->conf.node_id);
-	bool is_command = path && rep->arg[1];
+	bool is_command = path && rep->args.exec.is_command;
 	char text[REASON_MAX];
 
 	if (!path)
@@ -144,8 +144,8 @@ static void started(void *ctx, int status, const struct job_packet *rep, int fd)
 		return;
 	}
 	/* cfs-job gave it the same number in both namespaces; or, when it could not, we name it by its own. */
-	cpid = cpid_make(c->svc->conf.pid_bits, c->svc->conf.node_id, (uint32_t)rep->arg[0]);
-	r = started_as(g, (pid_t)rep->arg[0], cpid);
+	cpid = cpid_make(c->svc->conf.pid_bits, c->svc->conf.node_id, (uint32_t)rep->args.exec.pid);
+	r = started_as(g, (pid_t)rep->args.exec.pid, cpid);
 	if (r) {
 		guest_kill(g);
 		reply_start(c, r, "cannot record the job on the node that runs it", 0);
@@ -182,19 +182,14 @@ static void boot_vm(struct run_call *c, struct guest *g)
 
 static void exec_command(struct run_call *c, struct guest *g)
 {
-	_cleanup_free_ struct job_packet *p = calloc(1, sizeof(*p));
 	_cleanup_close_ int spec = TAKE_FD(c->spec);
-	int r = -ENOMEM;
+	int r;
 
 	if (vm_spec_is_command(&c->start.argv)) {
 		boot_vm(c, g);
 		return;
 	}
-	if (p) {
-		p->op = JOB_EXEC;
-		p->arg[0] = g->job.root + 1;
-		r = jobctl_call(g->jc, p, spec, started, c);
-	}
+	r = jobctl_ask(g->jc, JOB_EXEC, JOB_ARGS(.exec.pid = g->job.root + 1), spec, started, c);
 	if (r) {
 		guest_kill(g);
 		reply_not_started(c, r, NULL);
@@ -353,8 +348,8 @@ static void news(void *ctx, int status, const struct job_packet *rep, int fd)
 
 	(void)fd;
 	/* The shutdown has ended the job with SIGTERM. Its supervisor must take it as lost, and not as finished. */
-	if (!status && rep->arg[2] & JOB_EXITED && g && guest_is_supervised(g) && machine_is_stopping()) {
-		if (rep->arg[2] & JOB_EMPTIED)
+	if (!status && rep->args.news.flags & JOB_EXITED && g && guest_is_supervised(g) && machine_is_stopping()) {
+		if (rep->args.news.flags & JOB_EMPTIED)
 			guest_kill(g);
 		status = -ESRCH;
 	}
@@ -363,12 +358,12 @@ static void news(void *ctx, int status, const struct job_packet *rep, int fd)
 		free(c);
 		return;
 	}
-	out.out_off = (uint64_t)rep->arg[0];
-	out.err_off = (uint64_t)rep->arg[1];
-	out.flags = (uint32_t)rep->arg[2];
-	out.status = (uint32_t)rep->arg[3];
-	out.stopped = (uint32_t)rep->arg[4];
-	out.settings = (uint32_t)rep->arg[5];
+	out.out_off = (uint64_t)rep->args.news.out_off;
+	out.err_off = (uint64_t)rep->args.news.err_off;
+	out.flags = (uint32_t)rep->args.news.flags;
+	out.status = (uint32_t)rep->args.news.wait_status;
+	out.stopped = (uint32_t)rep->args.news.stopped_by;
+	out.settings = (uint32_t)rep->args.news.tty_changes;
 	out.tty = (struct wire_blob){ rep->tty, JOB_TTY_SETTINGS };
 	out.out = (struct wire_blob){ rep->data, rep->len[0] };
 	out.err = (struct wire_blob){ rep->data + rep->len[0], rep->len[1] };
@@ -385,7 +380,7 @@ static void on_read(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 	const struct msg_job_read_req *req = msg;
 	struct service *svc = ctx;
 	struct guest *g = guest_to_read(svc, req->job);
-	int64_t args[] = { (int64_t)req->out_off, (int64_t)req->err_off, req->stopped, req->settings };
+	const union job_args args = { .read = { (int64_t)req->out_off, (int64_t)req->err_off, req->stopped, req->settings } };
 	struct run_call *c;
 	int r;
 
@@ -397,7 +392,7 @@ static void on_read(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 	g->reader = conn;
 	g->alone_since = 0;
 	c = call_new(svc, rq, req->job);
-	r = c ? jobctl_ask(g->jc, JOB_READ, args, 4, news, c) : -ENOMEM;
+	r = c ? jobctl_ask(g->jc, JOB_READ, &args, -1, news, c) : -ENOMEM;
 	if (r) {
 		free(c);
 		rpc_reply(rq, r, NULL);
@@ -411,8 +406,8 @@ static void written(void *ctx, int status, const struct job_packet *rep, int fd)
 
 	(void)fd;
 	if (!status) {
-		out.off = (uint64_t)rep->arg[0];
-		out.flags = (uint32_t)rep->arg[1];
+		out.off = (uint64_t)rep->args.written.off;
+		out.flags = (uint32_t)rep->args.written.flags;
 	}
 	rpc_reply(c->rq, status, &out);
 	free(c);
@@ -434,9 +429,9 @@ static void on_write(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 		r = -EMSGSIZE;
 	if (!r) {
 		p->op = JOB_WRITE;
-		p->arg[0] = (int64_t)req->off;
-		p->arg[1] = req->eof;
-		p->arg[2] = req->typed;
+		p->args.write.off = (int64_t)req->off;
+		p->args.write.is_end = req->eof;
+		p->args.write.input = req->typed;
 		p->len[0] = req->data.len;
 		memcpy(p->data, req->data.p, req->data.len);
 		r = jobctl_call(g->jc, p, -1, written, c);
@@ -459,11 +454,11 @@ static void op_done(void *ctx, int status, const struct job_packet *rep, int fd)
 	free(c);
 }
 
-static void pass(struct service *svc, struct rpc_req *rq, const char *id, enum job_op op, const int64_t *args, size_t nr)
+static void pass(struct service *svc, struct rpc_req *rq, const char *id, enum job_op op, const union job_args *args)
 {
 	struct guest *g = guest_by_id(svc, id);
 	struct run_call *c = g ? call_new(svc, rq, id) : NULL;
-	int r = !g || !g->running ? -EREMCHG : !c ? -ENOMEM : jobctl_ask(g->jc, op, args, nr, op_done, c);
+	int r = !g || !g->running ? -EREMCHG : !c ? -ENOMEM : jobctl_ask(g->jc, op, args, -1, op_done, c);
 
 	if (r) {
 		free(c);
@@ -475,19 +470,19 @@ static void on_signal(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 {
 	const struct msg_job_signal_req *req = msg;
 
-	int64_t args[] = { req->signo, req->whom, req->pid, req->uid, (int64_t)req->value, req->by };
+	const union job_args args = { .signal = { req->signo, req->whom, req->pid, req->uid, (int64_t)req->value, req->by } };
 
 	(void)conn;
-	pass(ctx, rq, req->job, JOB_SIGNAL, args, 6);
+	pass(ctx, rq, req->job, JOB_SIGNAL, &args);
 }
 
 static void on_tty(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_job_tty_req *req = msg;
-	const int64_t args[] = { req->rows, req->cols };
+	const union job_args args = { .window = { req->rows, req->cols } };
 
 	(void)conn;
-	pass(ctx, rq, req->job, JOB_TTY, args, 2);
+	pass(ctx, rq, req->job, JOB_TTY, &args);
 }
 
 static void on_end(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -499,7 +494,7 @@ static void on_end(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const v
 	/* Who collects it has seen to its files. */
 	if (g && g->layers >= 0)
 		close(TAKE_FD(g->layers));
-	pass(ctx, rq, req->job, JOB_COLLECTED, NULL, 0);
+	pass(ctx, rq, req->job, JOB_COLLECTED, NULL);
 }
 
 /*
@@ -577,7 +572,7 @@ void run_tick(struct service *svc)
 			continue; /* its lease decides */
 		if (!g->running || g->went_to || !g->waited || !g->alone_since || uv_now(svc->loop) - g->alone_since < ALONE_MS)
 			continue;
-		g->waited = jobctl_op(g->jc, JOB_HANGUP, g->goes_on, 0, hung_up, g) != 0;
+		g->waited = jobctl_ask(g->jc, JOB_HANGUP, JOB_ARGS(.goes_on = g->goes_on), -1, hung_up, g) != 0;
 	}
 }
 

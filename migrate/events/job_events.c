@@ -146,7 +146,7 @@ static void exited(void *ctx, int status, const struct job_packet *rep, int fd)
 
 	(void)fd;
 	if (!status)
-		publish_exit(w, (int)rep->arg[0]);
+		publish_exit(w, (int)rep->args.wait_status);
 	else if (status == -EALREADY)
 		w->owes_exit = false;
 }
@@ -155,7 +155,7 @@ static void exited(void *ctx, int status, const struct job_packet *rep, int fd)
 static void await_exit(struct watched_job *w)
 {
 	w->owes_exit = true;
-	jobctl_op(w->guest->jc, JOB_AWAIT_EXIT, 0, 0, exited, w);
+	jobctl_ask(w->guest->jc, JOB_AWAIT_EXIT, NULL, -1, exited, w);
 }
 
 void job_events_starting(struct guest *g, const struct msg_job_start_req *req)

@@ -288,6 +288,14 @@ int guest_set_pids(struct guest *g, const struct wire_blob *packed)
 	return 0;
 }
 
+void guest_ask(const struct guest *g, enum job_op op, const union job_args *args, int fd, jobctl_done done, void *ctx)
+{
+	int r = g ? jobctl_ask(g->jc, op, args, fd, done, ctx) : -ESRCH;
+
+	if (r && done)
+		done(ctx, r, NULL, -1);
+}
+
 void guest_keep(struct guest *g, uint64_t move, uint32_t source, jobctl_done done, void *ctx)
 {
 	_cleanup_free_ struct job_packet *rq = calloc(1, sizeof(*rq));
@@ -299,7 +307,7 @@ void guest_keep(struct guest *g, uint64_t move, uint32_t source, jobctl_done don
 						g->job.home, g->job.moves, g->cpid, g->waited + 2 * g->goes_on, move, source);
 		r = jobctl_call(g->jc, rq, -1, done, ctx);
 	}
-	if (r)
+	if (r && done)
 		done(ctx, r, NULL, -1);
 }
 
@@ -327,18 +335,18 @@ static void take_up(struct guest *g, int status, const struct job_packet *rep, i
 	uint32_t source = 0;
 	int waited = 0, n = 0;
 
-	if (!status && rep->arg[0] > JOB_VERSION) {
+	if (!status && rep->args.hello.version > JOB_VERSION) {
 		log_warn("migrate", "job %s was started by a newer version of CFS: it keeps running, but cannot be "
 			 "managed until that version is installed again", g->job.id);
 		cleanup_close_p(&fd);
 		return;
 	}
-	if (!status && rep->arg[0] >= JOB_VERSION_OLDEST && rep->len[0] < sizeof(text)) {
+	if (!status && rep->args.hello.version >= JOB_VERSION_OLDEST && rep->len[0] < sizeof(text)) {
 		memcpy(text, rep->data, rep->len[0]);
 		text[rep->len[0]] = 0;
 		n = sscanf(text, "%63s %u %u %u %d %" SCNx64 " %u", id, &g->job.home, &g->job.moves, &g->cpid, &waited, &move, &source);
 	}
-	if (n != 7 || rep->arg[1] == JOB_EMPTY || strcmp(id, g->job.id)) {
+	if (n != 7 || rep->args.hello.state == JOB_EMPTY || strcmp(id, g->job.id)) {
 		log_warn("migrate", "job %s is discarded: it was not complete when cfs-migrated ended", g->job.id);
 		guest_kill(g);
 		if (fd >= 0)
@@ -348,20 +356,20 @@ static void take_up(struct guest *g, int status, const struct job_packet *rep, i
 	g->waited = waited & 1;
 	g->goes_on = waited & 2;
 	g->last_move = move;
-	g->root = (pid_t)rep->arg[2];
-	g->is_vm = rep->arg[7];
-	if (rep->arg[1] == JOB_HELD) {
+	g->root = (pid_t)rep->args.hello.root;
+	g->is_vm = rep->args.hello.is_vm;
+	if (rep->args.hello.state == JOB_HELD) {
 		/* cfs-job only knows the move when the copy was complete: else it was killed above. */
 		g->svc->guest_events->adopted_while_received(g, move, source, fd);
 		return;
 	}
 	if (fd >= 0)
 		close(fd);
-	if (rep->arg[1] == JOB_AWAY) {
+	if (rep->args.hello.state == JOB_AWAY) {
 		g->went_to = guest_went_to(g->svc, g->job.id) ?: g->svc->conf.node_id;
 		return;
 	}
-	g->leaving = rep->arg[1] == JOB_LEAVING;
+	g->leaving = rep->args.hello.state == JOB_LEAVING;
 	guest_load_record(g);
 	g->running = true;
 	guest_publish(g);
@@ -398,7 +406,7 @@ static void adopt(struct service *svc, const char *id, uint32_t moves)
 		return;
 	}
 	g->job.root = jobctl_pid(g->jc);
-	if (jobctl_op(g->jc, JOB_LAYERS, 0, 0, got_layers, g) || jobctl_op(g->jc, JOB_HELLO, JOB_VERSION, 0, adopted, g))
+	if (jobctl_ask(g->jc, JOB_LAYERS, NULL, -1, got_layers, g) || jobctl_ask(g->jc, JOB_HELLO, JOB_ARGS(.hello.version = JOB_VERSION), -1, adopted, g))
 		guest_kill(g);
 	else
 		svc->adopting++;

@@ -89,6 +89,10 @@ int guest_publish(struct guest *g);
 void guest_load_record(struct guest *g);
 /* Sets the map of cluster pids from packed le32 pairs (move_restore.pids). 0, -EBADMSG, -ENOMEM. */
 int guest_set_pids(struct guest *g, const struct wire_blob *packed);
+/* jobctl_ask() of its cfs-job. DONE is called once, perhaps before return; with -ESRCH if G is
+ * NULL. */
+void guest_ask(const struct guest *g, enum job_op op, const union job_args *args, int fd,
+	       jobctl_done done, void *ctx);
 /* What cfs-job shall remember for the next cfs-migrated. MOVE: that brings it here; 0: it was
  * started here. */
 void guest_keep(struct guest *g, uint64_t move, uint32_t source, jobctl_done done, void *ctx);

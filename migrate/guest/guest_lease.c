@@ -21,7 +21,9 @@ static void extended(void *ctx, int status, const struct job_packet *rep, int fd
 
 static int extend(struct guest *g, uint64_t from)
 {
-	return jobctl_op(g->jc, JOB_LEASE, (int64_t)(from + RESTART_LEASE_MS), 0, extended, g);
+	return jobctl_ask(g->jc, JOB_LEASE,
+			  JOB_ARGS(.lease_until = (int64_t)(from + RESTART_LEASE_MS)), -1, extended,
+			  g);
 }
 
 void guest_lease_begin(struct guest *g)

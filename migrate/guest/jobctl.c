@@ -247,6 +247,12 @@ pid_t jobctl_pid(const struct jobctl *jc)
 	return jc->pid;
 }
 
+static void ignore_answer(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	(void)ctx, (void)status, (void)rep;
+	cleanup_close_p(&fd);
+}
+
 int jobctl_call(struct jobctl *jc, struct job_packet *req, int fd, jobctl_done done, void *ctx)
 {
 	struct call *c;
@@ -259,7 +265,7 @@ int jobctl_call(struct jobctl *jc, struct job_packet *req, int fd, jobctl_done d
 		return -ENOMEM;
 	req->seq = c->seq = ++jc->seq;
 	req->reply = 0;
-	c->done = done;
+	c->done = done ? done : ignore_answer;
 	c->ctx = ctx;
 	r = chan_send(jc->sock, req, fd);
 	if (r) {
@@ -270,19 +276,14 @@ int jobctl_call(struct jobctl *jc, struct job_packet *req, int fd, jobctl_done d
 	return 0;
 }
 
-int jobctl_ask(struct jobctl *jc, enum job_op op, const int64_t *args, size_t nr, jobctl_done done, void *ctx)
+int jobctl_ask(struct jobctl *jc, enum job_op op, const union job_args *args, int fd, jobctl_done done, void *ctx)
 {
 	_cleanup_free_ struct job_packet *req = calloc(1, sizeof(*req));
 
 	if (!req)
 		return -ENOMEM;
 	req->op = op;
-	for (size_t i = 0; i < nr; i++)
-		req->arg[i] = args[i];
-	return jobctl_call(jc, req, -1, done, ctx);
-}
-
-int jobctl_op(struct jobctl *jc, enum job_op op, int64_t arg0, int64_t arg1, jobctl_done done, void *ctx)
-{
-	return jobctl_ask(jc, op, (int64_t[]){ arg0, arg1 }, 2, done, ctx);
+	if (args)
+		req->args = *args;
+	return jobctl_call(jc, req, fd, done, ctx);
 }

@@ -37,10 +37,10 @@ void jobctl_kill(struct jobctl *jc);
 void jobctl_free(struct jobctl *jc);
 pid_t jobctl_pid(const struct jobctl *jc);
 
-/* Sends REQ (op, arg, len, data filled in; FD -1: none). DONE follows unless a negative errno is returned. */
+/* Sends REQ (op, args, len, data filled in; FD -1: none). DONE, which may be NULL, follows unless a negative errno is returned. */
 int jobctl_call(struct jobctl *jc, struct job_packet *req, int fd, jobctl_done done, void *ctx);
-/* The same for requests without data. NR: of ARGS, at most 8. */
-int jobctl_ask(struct jobctl *jc, enum job_op op, const int64_t *args, size_t nr, jobctl_done done, void *ctx);
-int jobctl_op(struct jobctl *jc, enum job_op op, int64_t arg0, int64_t arg1, jobctl_done done, void *ctx);
+/* The same for requests without data. ARGS may be NULL. */
+int jobctl_ask(struct jobctl *jc, enum job_op op, const union job_args *args, int fd, jobctl_done done, void *ctx);
+#define JOB_ARGS(...) (&(const union job_args){ __VA_ARGS__ })
 
 #endif

@@ -111,20 +111,20 @@ static void do_criu(struct jobd *j)
 		reply_status(j, &j->in, -errno);
 		return;
 	}
-	if (j->in.arg[1] > 0)
-		set_last_pid(j->in.arg[1]);
-	pid = job_parent_fork(&j->parent, (pid_t)j->in.arg[3]);
+	if (j->in.args.criu.last_pid > 0)
+		set_last_pid(j->in.args.criu.last_pid);
+	pid = job_parent_fork(&j->parent, (pid_t)j->in.args.criu.parent);
 	if (pid == 0)
 		criu_child(j, pair[1], file);
 	close(pair[1]);
 	close_inherited(j);
 	reply_begin(j);
-	j->out.arg[0] = file;
+	j->out.args.criu_fd = file;
 	reply_fd(j, &j->in, pid < 0 ? -errno : 0, pair[0]);
-	if (pid > 0 && j->in.arg[0] == CRIU_FOR_RESTORE) {
+	if (pid > 0 && j->in.args.criu.purpose == CRIU_FOR_RESTORE) {
 		/* At pre-resume CRIU goes on when its socket breaks: our copy keeps it waiting if cfs-migrated dies. */
 		j->criu_sock = pair[0];
-		j->root = (pid_t)j->in.arg[2];
+		j->root = (pid_t)j->in.args.criu.root;
 		j->state = JOB_HELD;
 	} else {
 		close(pair[0]);
@@ -139,7 +139,7 @@ static void do_criu_file(struct jobd *j, int fd)
 	if (r)
 		cleanup_close_p(&own);
 	reply_begin(j);
-	j->out.arg[0] = r ? r : own;
+	j->out.args.criu_fd = r ? r : own;
 	reply_fd(j, &j->in, r, -1);
 }
 
@@ -162,11 +162,11 @@ static void do_exec(struct jobd *j, int spec_fd)
 	rd = (struct wire_reader){ map, (const uint8_t *)map + st.st_size };
 	r = msg_info(MSG_job_start)->decode_req(&rd, &spec);
 	if (!r)
-		r = job_exec(&spec, &j->relay, &j->tty, (pid_t)j->in.arg[0], is_held, &j->root, &path);
+		r = job_exec(&spec, &j->relay, &j->tty, (pid_t)j->in.args.exec.pid, is_held, &j->root, &path);
 	if (j->is_vm)
 		job_vm_close_files();
 	if (path) {
-		j->out.arg[1] = path == spec.argv.p;
+		j->out.args.exec.is_command = path == spec.argv.p;
 		/* What is longer is no path. */
 		snprintf((char *)j->out.data, PATH_MAX, "%s", path);
 		j->out.len[0] = (uint32_t)strlen((char *)j->out.data) + 1;
@@ -177,19 +177,19 @@ static void do_exec(struct jobd *j, int spec_fd)
 		j->waited = j->children = true;
 	}
 out:
-	j->out.arg[0] = j->root;
+	j->out.args.exec.pid = j->root;
 	reply_fd(j, &j->in, r, -1);
 }
 
 static void do_hello(struct jobd *j)
 {
 	reply_begin(j);
-	j->out.arg[0] = JOB_VERSION;
-	j->out.arg[1] = j->state;
-	j->out.arg[2] = j->root;
-	j->out.arg[3] = j->exited ? j->status : -1;
-	j->out.arg[4] = j->waited;
-	j->out.arg[7] = j->is_vm;
+	j->out.args.hello.version = JOB_VERSION;
+	j->out.args.hello.state = j->state;
+	j->out.args.hello.root = j->root;
+	j->out.args.hello.wait_status = j->exited ? j->status : -1;
+	j->out.args.hello.waited = j->waited;
+	j->out.args.hello.is_vm = j->is_vm;
 	j->out.len[0] = j->keep_len;
 	memcpy(j->out.data, j->keep, j->keep_len);
 	reply_fd(j, &j->in, 0, j->state == JOB_HELD ? j->criu_sock : -1);
@@ -202,7 +202,7 @@ static void serve_exit(struct jobd *j)
 	reply_begin(j);
 	j->out.op = JOB_AWAIT_EXIT;
 	j->out.seq = j->exit_seq;
-	j->out.arg[0] = j->status;
+	j->out.args.wait_status = j->status;
 	reply_fd(j, &j->out, j->exit_told ? -EALREADY : 0, -1);
 	j->exit_awaited = false;
 	j->exit_told |= j->conn >= 0;
@@ -216,8 +216,8 @@ static void do_keep(struct jobd *j)
 
 static void do_resumed(struct jobd *j)
 {
-	j->root = (pid_t)j->in.arg[0];
-	j->waited = j->in.arg[1] == 1;
+	j->root = (pid_t)j->in.args.resumed.root;
+	j->waited = j->in.args.resumed.waited == 1;
 	j->state = JOB_RUNNING;
 	j->children = true;
 	if (j->criu_sock >= 0)
@@ -261,7 +261,7 @@ static void restore_nosymfollow(struct mounts *before)
 static int do_links(struct jobd *j)
 {
 	static const char *const kernels[] = { "/proc", "/dev", "/sys" };
-	bool follow = j->in.arg[0] == 1;
+	bool follow = j->in.args.follows_links == 1;
 	int r = follow || j->before.nr ? 0 : mounts_read(&j->before, 0);
 
 	if (!r)
@@ -278,10 +278,10 @@ static int do_links(struct jobd *j)
 
 static int do_network(struct jobd *j, int ns)
 {
-	int r = j->state == JOB_EMPTY ? job_net_enter(ns, (unsigned)j->in.arg[0]) : -EBUSY;
+	int r = j->state == JOB_EMPTY ? job_net_enter(ns, (unsigned)j->in.args.net_flags) : -EBUSY;
 
 	if (!r)
-		j->has_address = j->in.arg[0] & JOB_NET_OWN_ADDRESS;
+		j->has_address = j->in.args.net_flags & JOB_NET_OWN_ADDRESS;
 	return r;
 }
 
@@ -295,7 +295,7 @@ static int execute(struct jobd *j, int *fd)
 		return j->pages_guard < 0 ? -EBADF : 0;
 	case JOB_VM_FILE:
 		j->is_vm = true;
-		return job_vm_add_file(*fd, (int)j->in.arg[0]);
+		return job_vm_add_file(*fd, (int)j->in.args.vm_fd);
 	case JOB_VM_STREAMS: return job_vm_continue_streams(&j->relay, &j->tty, &j->in);
 	case JOB_RESUMED: do_resumed(j); return 0;
 	case JOB_STAY:
@@ -306,12 +306,12 @@ static int execute(struct jobd *j, int *fd)
 	case JOB_SIGNAL: return signals_send(j);
 	case JOB_HANGUP: return signals_hang_up(j);
 	case JOB_TTY: return streams_set_tty(j);
-	case JOB_FOREGROUND: return job_tty_set_foreground(&j->tty, (pid_t)j->in.arg[0]);
+	case JOB_FOREGROUND: return job_tty_set_foreground(&j->tty, (pid_t)j->in.args.group);
 	case JOB_DIRS: return j->state == JOB_EMPTY ? job_dirs_mount(j->layers, *fd) : -EBUSY;
 	case JOB_SHOW: return job_private_show(&j->private, j->layers, *fd);
 	case JOB_NETWORK: return do_network(j, *fd);
 	case JOB_LEASE:
-		j->lease_until = MAX(j->lease_until, (uint64_t)j->in.arg[0]);
+		j->lease_until = MAX(j->lease_until, (uint64_t)j->in.args.lease_until);
 		return 0;
 	case JOB_COLLECTED:
 		j->waited = false;

@@ -28,16 +28,16 @@ struct stream_marks job_pair_visible(const struct job_pair *p, const struct rela
 
 static int hold(struct job_pair *p, const struct relay *r, const struct job_packet *rq, int freezer)
 {
-	if (p->freezer < 0 && rq->arg[0]) {
+	if (p->freezer < 0 && rq->args.hold.term) {
 		p->freezer = fcntl(freezer, F_DUPFD_CLOEXEC, 3);
 		if (p->freezer < 0)
 			return -errno;
 	}
 	if (!p->term)
 		p->committed = marks_now(r);
-	p->term = (uint64_t)rq->arg[0];
-	p->standby = (uint32_t)rq->arg[1];
-	p->lease_until = (uint64_t)rq->arg[2];
+	p->term = (uint64_t)rq->args.hold.term;
+	p->standby = (uint32_t)rq->args.hold.standby;
+	p->lease_until = (uint64_t)rq->args.hold.lease_until;
 	return 0;
 }
 
@@ -117,13 +117,13 @@ static int save(struct job_pair *p, const struct relay *r, int file, struct job_
 	if (unread < 0)
 		return unread;
 	reply->len[0] = (uint32_t)unread;
-	reply->arg[0] = (int64_t)r->in.ino;
-	reply->arg[1] = (int64_t)r->out.ino;
-	reply->arg[2] = (int64_t)r->err.ino;
-	reply->arg[3] = (int64_t)r->in.off;
-	reply->arg[4] = (int64_t)r->out.start;
-	reply->arg[5] = (int64_t)r->err.start;
-	reply->arg[7] = r->in.ended ? JOB_IN_ENDED : 0;
+	reply->args.streams.ino[0] = (int64_t)r->in.ino;
+	reply->args.streams.ino[1] = (int64_t)r->out.ino;
+	reply->args.streams.ino[2] = (int64_t)r->err.ino;
+	reply->args.streams.off[0] = (int64_t)r->in.off;
+	reply->args.streams.off[1] = (int64_t)r->out.start;
+	reply->args.streams.off[2] = (int64_t)r->err.start;
+	reply->args.streams.flags = r->in.ended ? JOB_IN_ENDED : 0;
 	p->saved = marks_now(r);
 	return save_output(&r->out, file, &p->saved.out) ?:
 							   save_output(&r->err, file, &p->saved.err);
@@ -134,14 +134,14 @@ int job_pair_request(struct job_pair *p, struct relay *r, const struct job_packe
 {
 	switch (rq->op) {
 	case JOB_PAIR_SET:
-		p->epoch_ms = (uint32_t)rq->arg[0];
+		p->epoch_ms = (uint32_t)rq->args.pair.epoch_ms;
 		p->was_set = true;
 		/* During a term, the standby may have other bytes at these offsets. */
 		return r->err.buf && !p->term ? relay_out_append(&r->err, rq->data, rq->len[0]) : 0;
 	case JOB_PAIR_GET:
-		reply->arg[0] = p->epoch_ms;
-		reply->arg[1] = (int64_t)p->term;
-		reply->arg[2] = p->standby;
+		reply->args.pair.epoch_ms = p->epoch_ms;
+		reply->args.pair.term = (int64_t)p->term;
+		reply->args.pair.standby = p->standby;
 		return 0;
 	case JOB_PAIR_HOLD:
 		return hold(p, r, rq, fd);

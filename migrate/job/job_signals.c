@@ -104,15 +104,15 @@ static int signal_members(const struct jobd *j, bool with_root, int signo, uint3
 
 /* Only the kernel may say that somebody called kill(2): what comes from elsewhere looks like
  * sigqueue(3). */
-static int signal_root(const struct jobd *j, int signo, const int64_t *from)
+static int signal_root(const struct jobd *j, int signo, const struct job_signal *from)
 {
 	siginfo_t info = { .si_signo = signo, .si_code = SI_QUEUE };
 	int r = can_signal(j);
 
-	info.si_pid = (pid_t)from[0];
-	info.si_uid = (uid_t)from[1];
-	info.si_value.sival_ptr = (void *)(uintptr_t)from[2];
-	if (!r && process_may_signal("/proc", j->root, (uint32_t)from[3]) < 0)
+	info.si_pid = (pid_t)from->pid;
+	info.si_uid = (uid_t)from->uid;
+	info.si_value.sival_ptr = (void *)(uintptr_t)from->value;
+	if (!r && process_may_signal("/proc", j->root, (uint32_t)from->by) < 0)
 		r = -EPERM;
 	return !r && syscall(SYS_rt_sigqueueinfo, j->root, signo, &info) ? -errno : r;
 }
@@ -126,10 +126,10 @@ static int signal_parent(const struct jobd *j, int signo)
 
 int signals_send(const struct jobd *j)
 {
-	int signo = (int)j->in.arg[0];
-	uint32_t by = (uint32_t)j->in.arg[5];
+	int signo = (int)j->in.args.signal.signo;
+	uint32_t by = (uint32_t)j->in.args.signal.by;
 
-	switch (j->in.arg[1]) {
+	switch (j->in.args.signal.whom) {
 	case JOB_TO_GROUP:
 		return signal_job(j, signo, by);
 	case JOB_TO_MEMBERS:
@@ -138,7 +138,7 @@ int signals_send(const struct jobd *j)
 		return signal_members(j, false, signo, by);
 	case JOB_TO_ROOT_OR_GROUP:
 	case JOB_TO_ROOT:
-		return signal_root(j, signo, j->in.arg + 2);
+		return signal_root(j, signo, &j->in.args.signal);
 	case JOB_TO_ALL:
 		return kill(-1, signo) ? -errno : 0;
 	case JOB_TO_PARENT:
@@ -150,14 +150,14 @@ int signals_send(const struct jobd *j)
 
 int signals_hang_up(struct jobd *j)
 {
-	int r = j->in.arg[0] ? can_signal(j) : signal_job(j, SIGHUP, 0);
+	int r = j->in.args.goes_on ? can_signal(j) : signal_job(j, SIGHUP, 0);
 
 	if (r == -EBUSY)
 		return r;
 	/* As the kernel does, so that a stopped process gets the signal too. */
-	if (!j->in.arg[0])
+	if (!j->in.args.goes_on)
 		signal_job(j, SIGCONT, 0);
-	if ((j->has_address || j->pair.was_set) && j->in.arg[0])
+	if ((j->has_address || j->pair.was_set) && j->in.args.goes_on)
 		relay_hang_up_input(&j->relay);
 	else
 		relay_hang_up(&j->relay);

@@ -46,16 +46,16 @@ void streams_serve_read(struct jobd *j)
 	if (j->state == JOB_AWAY && streams_empty(j) && streams_ended(j))
 		flags |= JOB_GONE;
 	j->told_gone |= flags & JOB_GONE;
-	if (!out_len && !err_len && !flags && j->read_rq.arg[2] == j->stopped_by &&
-	    j->read_rq.arg[3] == j->tty.changes)
+	if (!out_len && !err_len && !flags && j->read_rq.args.read.stopped_by == j->stopped_by &&
+	    j->read_rq.args.read.tty_changes == j->tty.changes)
 		return;
 	reply_begin(j);
-	j->out.arg[0] = (int64_t)out->start;
-	j->out.arg[1] = (int64_t)err->start;
-	j->out.arg[2] = flags | (j->pair.epoch_ms ? JOB_PAIRED : 0);
-	j->out.arg[3] = j->status;
-	j->out.arg[4] = j->stopped_by;
-	j->out.arg[5] = j->tty.changes;
+	j->out.args.news.out_off = (int64_t)out->start;
+	j->out.args.news.err_off = (int64_t)err->start;
+	j->out.args.news.flags = flags | (j->pair.epoch_ms ? JOB_PAIRED : 0);
+	j->out.args.news.wait_status = j->status;
+	j->out.args.news.stopped_by = j->stopped_by;
+	j->out.args.news.tty_changes = j->tty.changes;
 	if (j->tty.master >= 0)
 		job_tty_settings(j->tty.master, j->out.tty);
 	j->out.len[0] = out_len;
@@ -77,10 +77,10 @@ static int acknowledge(const struct jobd *j, struct relay_out *o, uint64_t off)
 
 void streams_read(struct jobd *j)
 {
-	int r = acknowledge(j, &j->relay.out, (uint64_t)j->in.arg[0]);
+	int r = acknowledge(j, &j->relay.out, (uint64_t)j->in.args.read.out_off);
 
 	if (!r)
-		r = acknowledge(j, &j->relay.err, (uint64_t)j->in.arg[1]);
+		r = acknowledge(j, &j->relay.err, (uint64_t)j->in.args.read.err_off);
 	if (r) {
 		reply_status(j, &j->in, r);
 		return;
@@ -94,15 +94,16 @@ void streams_read(struct jobd *j)
 
 static void answer_write(struct jobd *j, const struct job_packet *rq, int status)
 {
-	const struct relay_in *in = input(j, (enum job_input)rq->arg[2]);
+	const struct relay_in *in = input(j, (enum job_input)rq->args.write.input);
 
 	reply_begin(j);
-	j->out.arg[0] = (int64_t)in->off;
-	j->out.arg[1] = in->broken || j->state == JOB_AWAY ? JOB_BROKEN : 0;
+	j->out.args.written.off = (int64_t)in->off;
+	j->out.args.written.flags = in->broken || j->state == JOB_AWAY ? JOB_BROKEN : 0;
 	if (j->pair.term) { /* The writer keeps what the standby lacks. */
-		j->out.arg[0] = (int64_t)j->pair.committed.in;
-		j->out.arg[1] = j->pair.committed.in_broken ? JOB_BROKEN : 0;
-		status = rq->arg[1] == 1 && !j->pair.committed.in_ended ? -EBUSY : status;
+		j->out.args.written.off = (int64_t)j->pair.committed.in;
+		j->out.args.written.flags = j->pair.committed.in_broken ? JOB_BROKEN : 0;
+		status = rq->args.write.is_end == 1 && !j->pair.committed.in_ended ? -EBUSY :
+										     status;
 	}
 	reply_fd(j, rq, status, -1);
 }
@@ -122,12 +123,12 @@ void streams_serve_write(struct jobd *j)
 
 void streams_write(struct jobd *j)
 {
-	enum job_input which = j->in.arg[2] == JOB_TYPED ? JOB_TYPED : JOB_STDIN;
+	enum job_input which = j->in.args.write.input == JOB_TYPED ? JOB_TYPED : JOB_STDIN;
 	struct relay_in *in = input(j, which);
 	int r;
 
 	/* No offset could tell the writer that its end of the input was not taken. */
-	if (j->state == JOB_LEAVING && j->in.arg[1] == 1 && !in->ended) {
+	if (j->state == JOB_LEAVING && j->in.args.write.is_end == 1 && !in->ended) {
 		answer_write(j, &j->in, -EBUSY);
 		return;
 	}
@@ -135,7 +136,8 @@ void streams_write(struct jobd *j)
 		answer_write(j, &j->in, 0);
 		return;
 	}
-	r = relay_in_put(in, (uint64_t)j->in.arg[0], j->in.data, j->in.len[0], j->in.arg[1] == 1);
+	r = relay_in_put(in, (uint64_t)j->in.args.write.off, j->in.data, j->in.len[0],
+			 j->in.args.write.is_end == 1);
 	if (r) {
 		answer_write(j, &j->in, r == -EINVAL ? 0 : r);
 		return;
@@ -149,16 +151,16 @@ void streams_write(struct jobd *j)
 static int open_in(struct jobd *j, const struct job_packet *rq)
 {
 	struct relay_in *in = &j->relay.in;
-	bool is_tty = rq->arg[7] & 1 << 0;
+	bool is_tty = rq->args.streams.flags & 1 << 0;
 	int r;
 
-	if (!rq->arg[0] && !is_tty)
+	if (!rq->args.streams.ino[0] && !is_tty)
 		return 0;
 	r = is_tty ? relay_in_tty(in, &j->tty) : relay_in_open(in, &j->job_ends[0]);
 	if (r)
 		return r;
-	return relay_in_continue(in, (uint64_t)rq->arg[3], rq->data, rq->len[0],
-				 rq->arg[7] & JOB_IN_ENDED);
+	return relay_in_continue(in, (uint64_t)rq->args.streams.off[0], rq->data, rq->len[0],
+				 rq->args.streams.flags & JOB_IN_ENDED);
 }
 
 static int open_typed(struct jobd *j, const struct job_packet *rq)
@@ -167,26 +169,30 @@ static int open_typed(struct jobd *j, const struct job_packet *rq)
 	const uint8_t *unread = rq->data + rq->len[0];
 	int r = relay_in_tty(in, &j->tty);
 
-	return r ? r : relay_in_continue(in, (uint64_t)rq->arg[6], unread, rq->len[1], false);
+	return r ? r :
+		   relay_in_continue(in, (uint64_t)rq->args.streams.typed_off, unread, rq->len[1],
+				     false);
 }
 
 static int open_out(struct jobd *j, struct relay_out *o, const struct job_packet *rq, int stream)
 {
 	int r = 0;
 
-	if (rq->arg[7] & 1 << stream)
+	if (rq->args.streams.flags & 1 << stream)
 		r = relay_out_tty(o, &j->tty);
-	else if (rq->arg[stream])
+	else if (rq->args.streams.ino[stream])
 		r = relay_out_open(o, &j->job_ends[stream]);
-	o->start = (uint64_t)rq->arg[3 + stream];
+	o->start = (uint64_t)rq->args.streams.off[stream];
 	return r;
 }
 
 void streams_open(struct jobd *j)
 {
 	const struct job_packet *rq = &j->in;
-	int64_t tty = rq->arg[7] & JOB_TTY_STREAMS;
-	int r = tty ? job_pts_open_tty(&j->tty, (unsigned)(rq->arg[7] >> JOB_TTY_NUMBER_SHIFT)) : 0;
+	int64_t tty = rq->args.streams.flags & JOB_TTY_STREAMS;
+	int r = tty ? job_pts_open_tty(&j->tty,
+				       (unsigned)(rq->args.streams.flags >> JOB_TTY_NUMBER_SHIFT)) :
+		      0;
 
 	job_tty_pass_on(&j->tty);
 	if (!r)
@@ -199,7 +205,7 @@ void streams_open(struct jobd *j)
 		r = open_out(j, &j->relay.err, rq, 2);
 	reply_begin(j);
 	for (int i = 0; i < 3; i++)
-		j->out.arg[i] = j->job_ends[i];
+		j->out.args.pipe_fds[i] = j->job_ends[i];
 	reply_fd(j, rq, r, -1);
 }
 
@@ -224,15 +230,15 @@ void streams_leave(struct jobd *j)
 		j->out.len[0] = (uint32_t)in;
 		j->out.len[1] = (uint32_t)typed;
 	}
-	j->out.arg[0] = (int64_t)r->in.ino;
-	j->out.arg[1] = (int64_t)r->out.ino;
-	j->out.arg[2] = (int64_t)r->err.ino;
-	j->out.arg[3] = (int64_t)r->in.off;
-	j->out.arg[4] = (int64_t)relay_out_end(&r->out);
-	j->out.arg[5] = (int64_t)relay_out_end(&r->err);
-	j->out.arg[6] = (int64_t)r->typed.off;
-	j->out.arg[7] = !!r->in.tty << 0 | !!r->out.tty << 1 | !!r->err.tty << 2 |
-			(r->in.ended ? JOB_IN_ENDED : 0);
+	j->out.args.streams.ino[0] = (int64_t)r->in.ino;
+	j->out.args.streams.ino[1] = (int64_t)r->out.ino;
+	j->out.args.streams.ino[2] = (int64_t)r->err.ino;
+	j->out.args.streams.off[0] = (int64_t)r->in.off;
+	j->out.args.streams.off[1] = (int64_t)relay_out_end(&r->out);
+	j->out.args.streams.off[2] = (int64_t)relay_out_end(&r->err);
+	j->out.args.streams.typed_off = (int64_t)r->typed.off;
+	j->out.args.streams.flags = !!r->in.tty << 0 | !!r->out.tty << 1 | !!r->err.tty << 2 |
+				    (r->in.ended ? JOB_IN_ENDED : 0);
 	reply_fd(j, &j->in, err, -1);
 }
 
@@ -251,7 +257,7 @@ static int hang_up_tty(struct jobd *j)
 
 int streams_set_tty(struct jobd *j)
 {
-	unsigned rows = (unsigned)j->in.arg[0], cols = (unsigned)j->in.arg[1];
+	unsigned rows = (unsigned)j->in.args.window.rows, cols = (unsigned)j->in.args.window.cols;
 
 	if (!rows)
 		return hang_up_tty(j);

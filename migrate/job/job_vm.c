@@ -22,15 +22,15 @@ int job_vm_continue_streams(struct relay *relay, struct job_tty *tty, const stru
 	int r;
 
 	/* It may have been hung up since the job started. */
-	if (!(rq->arg[7] & JOB_TTY_STREAMS)) {
+	if (!(rq->args.streams.flags & JOB_TTY_STREAMS)) {
 		relay_drop_tty(relay);
 		job_tty_close(tty);
 	}
-	relay->out.start = (uint64_t)rq->arg[4];
-	relay->err.start = (uint64_t)rq->arg[5];
-	r = relay_in_continue(&relay->in, (uint64_t)rq->arg[3], rq->data, rq->len[0],
-			      rq->arg[7] & JOB_IN_ENDED);
+	relay->out.start = (uint64_t)rq->args.streams.off[1];
+	relay->err.start = (uint64_t)rq->args.streams.off[2];
+	r = relay_in_continue(&relay->in, (uint64_t)rq->args.streams.off[0], rq->data, rq->len[0],
+			      rq->args.streams.flags & JOB_IN_ENDED);
 	return r ? r :
-		   relay_in_continue(&relay->typed, (uint64_t)rq->arg[6], rq->data + rq->len[0],
-				     rq->len[1], false);
+		   relay_in_continue(&relay->typed, (uint64_t)rq->args.streams.typed_off,
+				     rq->data + rq->len[0], rq->len[1], false);
 }

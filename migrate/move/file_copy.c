@@ -253,7 +253,7 @@ static void passed(void *ctx, int status, const struct job_packet *rep, int fd)
 		finish(t, status);
 		return;
 	}
-	all->passing->criu_fd = (int)rep->arg[0];
+	all->passing->criu_fd = (int)rep->args.criu_fd;
 	all->passing = all->passing->next;
 	pass_next(t);
 }
@@ -262,20 +262,11 @@ static void passed(void *ctx, int status, const struct job_packet *rep, int fd)
 static void pass_next(struct target *t)
 {
 	const struct copy *c = copies_of(t)->passing;
-	_cleanup_free_ struct job_packet *rq = NULL;
-	int r = -ENOMEM;
 
-	if (!c || !t->guest) {
+	if (c && t->guest)
+		guest_ask(t->guest, JOB_CRIU_FILE, NULL, c->fd, passed, t);
+	else
 		finish(t, c ? -ECANCELED : 0);
-		return;
-	}
-	rq = calloc(1, sizeof(*rq));
-	if (rq) {
-		rq->op = JOB_CRIU_FILE;
-		r = jobctl_call(t->guest->jc, rq, c->fd, passed, t);
-	}
-	if (r)
-		finish(t, r);
 }
 
 static void prepare_restore(struct target *t)

@@ -69,20 +69,12 @@ static struct guest *its_guest(struct source *s)
 	return guest_by_id(s->svc, s->job);
 }
 
-static void ignore_answer(void *ctx, int status, const struct job_packet *rep, int fd)
-{
-	(void)ctx;
-	(void)status;
-	(void)rep;
-	(void)fd;
-}
-
 static void tell_job(struct source *s, enum job_op op)
 {
 	struct guest *g = its_guest(s);
 
 	if (s->left && g && g->jc)
-		jobctl_op(g->jc, op, 0, 0, ignore_answer, NULL);
+		jobctl_ask(g->jc, op, NULL, -1, NULL, NULL);
 }
 
 /* ---- actions ---- */
@@ -646,7 +638,7 @@ void sources_restart(struct service *svc)
 	LL_FOREACH(svc->guests, g)
 	{
 		if (g->leaving && !g->went_to && g->jc)
-			jobctl_op(g->jc, JOB_STAY, 0, 0, ignore_answer, NULL);
+			jobctl_ask(g->jc, JOB_STAY, NULL, -1, NULL, NULL);
 		g->leaving = false;
 	}
 }

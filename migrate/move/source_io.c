@@ -299,9 +299,7 @@ static void at_post_dump(struct source *s)
 	}
 	s->left = true;
 	s->pending++;
-	r = jobctl_op(s->p.guest->jc, JOB_LEAVE, 0, 0, job_left, s);
-	if (r)
-		job_left(s, r, NULL, -1);
+	guest_ask(s->p.guest, JOB_LEAVE, NULL, -1, job_left, s);
 }
 
 static void stopped(struct source *s)
@@ -467,9 +465,7 @@ static void start_dump(struct source *s)
 		return; /* given up meanwhile */
 	if (s->p.guest) {
 		s->pending++;
-		r = jobctl_op(s->p.guest->jc, JOB_CRIU, CRIU_FOR_DUMP, 0, criu_in_job, s);
-		if (r)
-			criu_in_job(s, r, NULL, -1);
+		guest_ask(s->p.guest, JOB_CRIU, JOB_ARGS(.criu.purpose = CRIU_FOR_DUMP), -1, criu_in_job, s);
 		return;
 	}
 	r = criu_here(s, &sock);

@@ -91,16 +91,16 @@ static struct wire_jobio io_of(const struct source *s)
 	if (!l)
 		return (struct wire_jobio){ 0 };
 	return (struct wire_jobio){
-		.in_ino = (uint64_t)l->arg[0],
-		.out_ino = (uint64_t)l->arg[1],
-		.err_ino = (uint64_t)l->arg[2],
-		.in_off = (uint64_t)l->arg[3],
-		.out_off = (uint64_t)l->arg[4],
-		.err_off = (uint64_t)l->arg[5],
-		.in_ended = l->arg[7] & JOB_IN_ENDED ? 1 : 0,
+		.in_ino = (uint64_t)l->args.streams.ino[0],
+		.out_ino = (uint64_t)l->args.streams.ino[1],
+		.err_ino = (uint64_t)l->args.streams.ino[2],
+		.in_off = (uint64_t)l->args.streams.off[0],
+		.out_off = (uint64_t)l->args.streams.off[1],
+		.err_off = (uint64_t)l->args.streams.off[2],
+		.in_ended = l->args.streams.flags & JOB_IN_ENDED ? 1 : 0,
 		.unread = { l->data, l->len[0] },
-		.tty = (uint8_t)(l->arg[7] & ~JOB_IN_ENDED),
-		.typed_off = (uint64_t)l->arg[6],
+		.tty = (uint8_t)(l->args.streams.flags & ~JOB_IN_ENDED),
+		.typed_off = (uint64_t)l->args.streams.typed_off,
 		.typed = { l->data + l->len[0], l->len[1] },
 	};
 }

@@ -137,7 +137,6 @@ static bool is_restart(const struct target *t)
 static void take_over(struct target *t)
 {
 	struct guest *g = t->guest;
-	int r;
 
 	fault_hit(FAULT_move_target_resumed);
 	g->running = true;
@@ -145,9 +144,7 @@ static void take_over(struct target *t)
 	away_remove(t->svc->conf.state_dir, t->id);
 	job_events_running(g, is_restart(t) ? 0 : t->taken_from ?: t->source);
 	t->pending++;
-	r = jobctl_op(g->jc, JOB_RESUMED, g->root, g->waited, resumed, t);
-	if (r)
-		resumed(t, r, NULL, -1);
+	guest_ask(g, JOB_RESUMED, JOB_ARGS(.resumed = { g->root, g->waited }), -1, resumed, t);
 }
 
 static void criu_over(void *ctx, int status, const char *reason)
@@ -220,8 +217,6 @@ static void links_back(void *ctx, int status, const struct job_packet *rep, int 
 /* Nothing of the copy has run yet. */
 static void files_checked(struct target *t, const char *reason)
 {
-	int r;
-
 	if (!t->guest || t->state != TARGET_RESTORING)
 		return; /* given up meanwhile: cfs-job dies, and all with it */
 	if (reason) {
@@ -230,9 +225,7 @@ static void files_checked(struct target *t, const char *reason)
 		return;
 	}
 	t->pending++;
-	r = jobctl_op(t->guest->jc, JOB_LINKS, 1, 0, links_back, t);
-	if (r)
-		links_back(t, r, NULL, -1);
+	guest_ask(t->guest, JOB_LINKS, JOB_ARGS(.follows_links = 1), -1, links_back, t);
 }
 
 static void links_off(void *ctx, int status, const struct job_packet *rep, int fd)
@@ -289,9 +282,7 @@ static void criu_hook(void *ctx, enum criu_hook hook, pid_t pid)
 		return;
 	}
 	t->pending++;
-	r = jobctl_op(t->guest->jc, JOB_LINKS, 0, 0, links_off, t);
-	if (r)
-		links_off(t, r, NULL, -1);
+	guest_ask(t->guest, JOB_LINKS, JOB_ARGS(.follows_links = 0), -1, links_off, t);
 }
 
 static const struct criu_events criu_events = { .hook = criu_hook, .done = criu_over };
@@ -302,11 +293,11 @@ static void criu_started(void *ctx, int status, const struct job_packet *rep, in
 	struct criu_options o = { 0 };
 	int r = status;
 
-	if (!r && rep->arg[0] >= 0) /* CRIU's names of files have no slash in front */
-		criu_options_inherit(&o, t->goto_file.open_as + 1, (int)rep->arg[0]);
+	if (!r && rep->args.criu_fd >= 0) /* CRIU's names of files have no slash in front */
+		criu_options_inherit(&o, t->goto_file.open_as + 1, (int)rep->args.criu_fd);
 	for (int i = 0; i < 3 && t->pipes; i++)
-		if (t->pipes->arg[i] >= 0)
-			criu_options_inherit(&o, t->keys[i], (int)t->pipes->arg[i]);
+		if (t->pipes->args.pipe_fds[i] >= 0)
+			criu_options_inherit(&o, t->keys[i], (int)t->pipes->args.pipe_fds[i]);
 	if (!r)
 		r = criu_new(t->svc->loop, fd, &criu_events, t, &t->criu);
 	if (!r)
@@ -326,10 +317,10 @@ static int ask_for_criu(struct target *t)
 	if (!rq)
 		return -ENOMEM;
 	rq->op = JOB_CRIU;
-	rq->arg[0] = CRIU_FOR_RESTORE;
-	rq->arg[1] = t->spare;
-	rq->arg[2] = t->guest->root;
-	rq->arg[3] = t->guest->job.parent.nspid;
+	rq->args.criu.purpose = CRIU_FOR_RESTORE;
+	rq->args.criu.last_pid = t->spare;
+	rq->args.criu.root = t->guest->root;
+	rq->args.criu.parent = t->guest->job.parent.nspid;
 	rq->len[0] = t->goto_file.open_as[0] ? (uint32_t)strlen(t->goto_file.path) + 1 : 0;
 	memcpy(rq->data, t->goto_file.path, rq->len[0]);
 	return jobctl_call(t->guest->jc, rq, -1, criu_started, t);
@@ -411,12 +402,8 @@ static void got_layers(void *ctx, int status, const struct job_packet *rep, int 
 
 static void start_criu(struct target *t)
 {
-	int r;
-
 	t->pending++;
-	r = jobctl_op(t->guest->jc, JOB_LAYERS, 0, 0, got_layers, t);
-	if (r)
-		got_layers(t, r, NULL, -1);
+	guest_ask(t->guest, JOB_LAYERS, NULL, -1, got_layers, t);
 }
 
 static void pipes_made(void *ctx, int status, const struct job_packet *rep, int fd)

@@ -118,14 +118,14 @@ static int take_io(struct target *t, const struct wire_jobio *io, unsigned tty_n
 		return -ENOMEM;
 	p->op = JOB_PIPES;
 	for (int i = 0; i < 3; i++) {
-		p->arg[i] = (int64_t)inos[i];
+		p->args.streams.ino[i] = (int64_t)inos[i];
 		snprintf(t->keys[i], sizeof(t->keys[i]), "pipe:[%" PRIu64 "]", inos[i]);
 	}
-	p->arg[3] = (int64_t)io->in_off;
-	p->arg[4] = (int64_t)io->out_off;
-	p->arg[5] = (int64_t)io->err_off;
-	p->arg[6] = (int64_t)io->typed_off;
-	p->arg[7] = (io->tty & 7) | (io->in_ended ? JOB_IN_ENDED : 0) | (int64_t)tty_number << JOB_TTY_NUMBER_SHIFT;
+	p->args.streams.off[0] = (int64_t)io->in_off;
+	p->args.streams.off[1] = (int64_t)io->out_off;
+	p->args.streams.off[2] = (int64_t)io->err_off;
+	p->args.streams.typed_off = (int64_t)io->typed_off;
+	p->args.streams.flags = (io->tty & 7) | (io->in_ended ? JOB_IN_ENDED : 0) | (int64_t)tty_number << JOB_TTY_NUMBER_SHIFT;
 	p->len[0] = io->unread.len;
 	p->len[1] = io->typed.len;
 	memcpy(p->data, io->unread.p, io->unread.len);

@@ -128,8 +128,7 @@ static void committed(void *ctx)
 
 	e->committed = e->current;
 	net_gate_release(e->gate);
-	pairs_ask_job(guest_by_id(e->conf.svc, e->conf.job), JOB_PAIR_COMMIT, NULL, -1,
-		      pairs_ignore_answer, NULL);
+	guest_ask(guest_by_id(e->conf.svc, e->conf.job), JOB_PAIR_COMMIT, NULL, -1, NULL, NULL);
 	work(e, forget_changes, succeed);
 }
 
@@ -237,7 +236,7 @@ void epoch_dumped(struct source *s)
 
 	e->source = s;
 	source_stage_hold(s);
-	pairs_ask_job(s->p.guest, JOB_PAIR_SAVE, NULL, output, streams_saved, s);
+	guest_ask(s->p.guest, JOB_PAIR_SAVE, NULL, output, streams_saved, s);
 	source_stage_hold(s);
 	work(e, read_stopped, NULL);
 }

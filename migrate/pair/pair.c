@@ -72,13 +72,13 @@ static void tell_job(const struct pair *p, const struct guest *g, const char *re
 	if (!rq)
 		return;
 	rq->op = JOB_PAIR_SET;
-	rq->arg[0] = p->wish.epoch_ms;
+	rq->args.pair.epoch_ms = p->wish.epoch_ms;
 	if (reason)
 		rq->len[0] = (uint32_t)snprintf((char *)rq->data, sizeof(rq->data),
 						"cfs: warning: the job has no standby for now (see "
 						"/cluster/proc/%u/pair): %s\n",
 						g->cpid, reason);
-	jobctl_call(g->jc, rq, -1, pairs_ignore_answer, NULL);
+	jobctl_call(g->jc, rq, -1, NULL, NULL);
 }
 
 static void report(const struct pair *p, const struct guest *g, const char *reason)
@@ -151,7 +151,7 @@ static void start_term(struct pair *p, struct guest *g)
 	p->conf.standby = next_candidate(p);
 	/* It must outlive the node of its stub. */
 	g->goes_on = true;
-	guest_keep(g, g->last_move, 0, pairs_ignore_answer, NULL);
+	guest_keep(g, g->last_move, 0, NULL, NULL);
 	tell_job(p, g, NULL);
 	if (!p->conf.standby) {
 		p->delay_ms = 0;
@@ -337,13 +337,13 @@ static void adopt(void *ctx, int status, const struct job_packet *rep, int fd)
 
 	(void)fd;
 	g->svc->pairs->nr_unanswered--;
-	if (status || (!rep->arg[0] && !rep->arg[1]))
+	if (status || (!rep->args.pair.epoch_ms && !rep->args.pair.term))
 		return;
 	p = get(g);
 	set_up(p, g);
-	p->wish.epoch_ms = (uint32_t)rep->arg[0];
-	p->conf.standby = (uint32_t)rep->arg[2];
-	if (rep->arg[1] && !(p->term = term_adopt(&p->conf, (uint64_t)rep->arg[1])))
+	p->wish.epoch_ms = (uint32_t)rep->args.pair.epoch_ms;
+	p->conf.standby = (uint32_t)rep->args.pair.standby;
+	if (rep->args.pair.term && !(p->term = term_adopt(&p->conf, (uint64_t)rep->args.pair.term)))
 		abort();
 }
 
@@ -355,7 +355,7 @@ void pairs_adopt(struct service *svc)
 		if (!g->running)
 			continue;
 		svc->pairs->nr_unanswered++;
-		pairs_ask_job(g, JOB_PAIR_GET, NULL, -1, adopt, g);
+		guest_ask(g, JOB_PAIR_GET, NULL, -1, adopt, g);
 	}
 }
 

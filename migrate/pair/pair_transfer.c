@@ -100,7 +100,7 @@ static void restore(struct target *t)
 		return;
 	output = open_image(t, PAIR_OUTPUT_IMAGE);
 	target_stage_hold(t);
-	pairs_ask_job(t->guest, JOB_PAIR_RESTORE, NULL, output, output_restored, t);
+	guest_ask(t->guest, JOB_PAIR_RESTORE, NULL, output, output_restored, t);
 }
 
 static void resume(struct target *t)

@@ -1,11 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/pair/pairs.h"
 
-#include <errno.h>
-#include <string.h>
-
 #include "common/bytes.h"
-#include "common/cleanup.h"
 #include "common/log.h"
 #include "migrate/dump/images.h"
 
@@ -39,28 +35,4 @@ int pairs_write_image(const char *images, uint32_t epoch_ms, uint32_t primary)
 	put_le32(bytes, epoch_ms);
 	put_le32(bytes + 4, primary);
 	return images_write(images, PAIR_IMAGE, 0, bytes, sizeof(bytes));
-}
-
-void pairs_ignore_answer(void *ctx, int status, const struct job_packet *rep, int fd)
-{
-	(void)ctx;
-	(void)status;
-	(void)rep;
-	(void)fd;
-}
-
-void pairs_ask_job(const struct guest *g, enum job_op op, const int64_t *args, int fd,
-		   jobctl_done done, void *ctx)
-{
-	_cleanup_free_ struct job_packet *rq = calloc(1, sizeof(*rq));
-	int r = g ? -ENOMEM : -ESRCH;
-
-	if (g && rq) {
-		rq->op = op;
-		if (args)
-			memcpy(rq->arg, args, 3 * sizeof(*args));
-		r = jobctl_call(g->jc, rq, fd, done, ctx);
-	}
-	if (r)
-		done(ctx, r, NULL, -1);
 }

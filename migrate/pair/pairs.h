@@ -29,10 +29,5 @@ static inline bool pairs_are_known(const struct service *svc)
 void pairs_report(struct service *svc, const struct job_event *e, const char *reason);
 /* Writes PAIR_IMAGE. 0 or -errno. */
 int pairs_write_image(const char *images, uint32_t epoch_ms, uint32_t primary);
-/* For jobctl_call(): only a cfs-job that has ended fails these requests. */
-void pairs_ignore_answer(void *ctx, int status, const struct job_packet *rep, int fd);
-/* Sends cfs-job a request with the three ARGS, which may be NULL, and FD. DONE is called once. */
-void pairs_ask_job(const struct guest *g, enum job_op op, const int64_t *args, int fd,
-		   jobctl_done done, void *ctx);
 
 #endif

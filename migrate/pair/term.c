@@ -230,10 +230,10 @@ static void job_answered(void *ctx, int status, const struct job_packet *rep, in
 
 static void give_lease(struct term *t, int freezer, jobctl_done done)
 {
-	const int64_t args[] = { (int64_t)t->id, t->conf.standby,
-				 (int64_t)fence_primary_lease(&t->fence) };
+	const union job_args args = { .hold = { (int64_t)t->id, t->conf.standby,
+						(int64_t)fence_primary_lease(&t->fence) } };
 
-	pairs_ask_job(guest_of(t), JOB_PAIR_HOLD, args, freezer, done, t);
+	guest_ask(guest_of(t), JOB_PAIR_HOLD, &args, freezer, done, t);
 }
 
 static void hold_output(struct term *t, const struct guest *g)
@@ -314,7 +314,7 @@ static void beat_answered(void *ctx, int status, const void *rep)
 	if (!status)
 		fence_primary_answered(&t->fence, t->beat_at);
 	if (!status && (t->fence.state == FENCE_ARMED || t->fence.state == FENCE_DECIDING))
-		give_lease(t, -1, pairs_ignore_answer);
+		give_lease(t, -1, NULL);
 	unref(t);
 }
 
@@ -390,7 +390,7 @@ static void release_job(struct term *t, const struct guest *g)
 		log_error("pair", "pid %u cannot send: the nftables table cfs_pair was not removed",
 			  g->cpid);
 	t->busy++;
-	pairs_ask_job(g, JOB_PAIR_HOLD, NULL, -1, job_answered, t);
+	guest_ask(g, JOB_PAIR_HOLD, NULL, -1, job_answered, t);
 }
 
 /* [worker] */

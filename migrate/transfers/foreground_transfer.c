@@ -60,8 +60,8 @@ static void restore(struct target *t)
 	if (r == -ENOENT || !t->guest)
 		return;
 	if (!r)
-		r = len == 4 ? jobctl_op(t->guest->jc, JOB_FOREGROUND, get_le32((uint8_t *)bytes),
-					 0, answered, t) :
+		r = len == 4 ? jobctl_ask(t->guest->jc, JOB_FOREGROUND,
+					  JOB_ARGS(.group = get_le32(bytes)), -1, answered, t) :
 			       -EBADMSG;
 	if (r)
 		finish(t, r);

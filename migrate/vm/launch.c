@@ -113,30 +113,25 @@ static void file_passed(void *ctx, int status, const struct job_packet *rep, int
 			 strerror(-status));
 }
 
-static int call_job(struct guest *g, enum job_op op, int64_t arg, int fd, jobctl_done done,
-		    void *ctx)
-{
-	_cleanup_free_ struct job_packet *rq = calloc(1, sizeof(*rq));
-
-	if (!rq)
-		return -ENOMEM;
-	rq->op = op;
-	rq->arg[0] = arg;
-	return jobctl_call(g->jc, rq, fd, done, ctx);
-}
-
 static int exec_in_job(struct guest *g, const struct vm_start *start, int tap, jobctl_done done,
 		       void *ctx)
 {
 	_cleanup_close_ int request = -1, listener = -1;
 	int r = vm_create(g, start, &request, &listener);
 
-	r = r ?: call_job(g, JOB_VM_FILE, VM_FD_MONITOR, listener, file_passed, NULL);
+	r = r	  ?:
+		    jobctl_ask(g->jc, JOB_VM_FILE, JOB_ARGS(.vm_fd = VM_FD_MONITOR), listener,
+			       file_passed, NULL);
 	if (!r && tap >= 0)
-		r = call_job(g, JOB_VM_FILE, VM_FD_TAP, tap, file_passed, NULL);
+		r = jobctl_ask(g->jc, JOB_VM_FILE, JOB_ARGS(.vm_fd = VM_FD_TAP), tap, file_passed,
+			       NULL);
 	if (start->spec.incoming)
-		return r ?: call_job(g, JOB_VM_RECEIVE, g->root, request, done, ctx);
-	return r ?: call_job(g, JOB_EXEC, g->job.root + 1, request, done, ctx);
+		return r     ?:
+			       jobctl_ask(g->jc, JOB_VM_RECEIVE, JOB_ARGS(.exec.pid = g->root),
+					  request, done, ctx);
+	return r     ?:
+		       jobctl_ask(g->jc, JOB_EXEC, JOB_ARGS(.exec.pid = g->job.root + 1), request,
+				  done, ctx);
 }
 
 static bool launch(struct guest *g, struct vm_start start, jobctl_done done, void *ctx,

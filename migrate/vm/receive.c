@@ -111,10 +111,9 @@ static void got_output(void *ctx, int status, const struct job_packet *rep, int 
 /* The guest has not run, so all output is QEMU's. No signal is -1, so the answer comes at once. */
 static void qemu_failed(struct target *t, const char *reason)
 {
-	const int64_t args[] = { 0, 0, -1 };
-
 	snprintf(receiver_of(t)->error, REASON_MAX, "%s", reason);
-	if (!t->guest || jobctl_ask(t->guest->jc, JOB_READ, args, 3, got_output, t))
+	if (!t->guest ||
+	    jobctl_ask(t->guest->jc, JOB_READ, JOB_ARGS(.read.stopped_by = -1), -1, got_output, t))
 		got_output(t, -ECHILD, NULL, -1);
 }
 
@@ -172,7 +171,7 @@ static void got_layers(void *ctx, int status, const struct job_packet *rep, int 
 /* Other transfers keep their files in the job's layers. */
 static void get_layers(struct target *t)
 {
-	int r = t->guest ? jobctl_op(t->guest->jc, JOB_LAYERS, 0, 0, got_layers, t) : -ECHILD;
+	int r = t->guest ? jobctl_ask(t->guest->jc, JOB_LAYERS, NULL, -1, got_layers, t) : -ECHILD;
 
 	if (r)
 		got_layers(t, r, NULL, -1);
@@ -308,7 +307,7 @@ static void restart(struct target *t, struct receiver *rx)
 						   start->job.groups };
 
 		/* As after cfs run --ip, it outlives the node of the command. */
-		t->guest->goes_on = !t->pipes || !(t->pipes->arg[7] & JOB_TTY_STREAMS);
+		t->guest->goes_on = !t->pipes || !(t->pipes->args.streams.flags & JOB_TTY_STREAMS);
 		address_acquire(t->guest, &wish, got_address, t);
 	} else {
 		get_layers(t);

@@ -298,13 +298,9 @@ static void input_held(void *ctx, int status, const struct job_packet *rep, int 
 /* The serial port of a paused guest still takes input, which is lost once its state is sent. */
 static void stopped(struct source *s)
 {
-	int r;
-
 	source_stage_hold(s);
 	s->left = true;
-	r = jobctl_op(s->p.guest->jc, JOB_LEAVE, 0, 0, input_held, s);
-	if (r)
-		input_held(s, r, NULL, -1);
+	guest_ask(s->p.guest, JOB_LEAVE, NULL, -1, input_held, s);
 }
 
 /* ---- the stage DUMPED ---- */

@@ -82,7 +82,6 @@ void source_dirs_check(struct source *s)
 	struct state *st = source_state_new(s, TRANSFER_dirs, sizeof(*st));
 	const struct guest *g = s->p.guest;
 	struct plan_place place = source_place(g);
-	int r;
 
 	if (!st)
 		return;
@@ -101,9 +100,7 @@ void source_dirs_check(struct source *s)
 	if (!s->whole)
 		memcpy(st->dirs.within, g->job.id, sizeof(st->dirs.within));
 	source_stage_hold(s);
-	r = jobctl_op(g->jc, JOB_LAYERS, 0, 0, got_layers, s);
-	if (r)
-		got_layers(s, r, NULL, -1);
+	guest_ask(g, JOB_LAYERS, NULL, -1, got_layers, s);
 }
 
 /* ---- the target mounts the directories while the tree runs ---- */

@@ -137,13 +137,12 @@ static int fill_layers(const struct state *st, int layers)
 /* Takes LAYERS. */
 static int mount_dirs(struct target *t, int layers)
 {
-	_cleanup_free_ struct job_packet *rq = calloc(1, sizeof(*rq));
 	const struct state *st = state_of(t);
 	_cleanup_close_ int fs = -1;
 
-	if (!rq || !t->guest || t->state != TARGET_RECEIVING) {
+	if (!t->guest || t->state != TARGET_RECEIVING) {
 		cleanup_close_p(&layers);
-		return rq ? -ECANCELED : -ENOMEM;
+		return -ECANCELED;
 	}
 	t->guest->layers = layers;
 	if (st->mode == DIRS_FROM_HOME) {
@@ -153,8 +152,7 @@ static int mount_dirs(struct target *t, int layers)
 		if (fs < 0)
 			return fs;
 	}
-	rq->op = JOB_DIRS;
-	return jobctl_call(t->guest->jc, rq, fs, mounted, t);
+	return jobctl_ask(t->guest->jc, JOB_DIRS, NULL, fs, mounted, t);
 }
 
 static void got_layers(void *ctx, int status, const struct job_packet *rep, int fd)
@@ -197,9 +195,7 @@ static void on_dirs(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 	st->rq = rq;
 	st->req = req;
 	t->pending++;
-	r = jobctl_op(t->guest->jc, JOB_LAYERS, 0, 0, got_layers, t);
-	if (r)
-		mounted(t, r, NULL, -1);
+	guest_ask(t->guest, JOB_LAYERS, NULL, -1, got_layers, t);
 }
 
 void target_dirs_handlers(struct service *svc)
@@ -243,20 +239,16 @@ static void overlay_mounted(void *t, int status, const struct job_packet *rep, i
 
 void target_dirs_mount_overlay(struct target *t)
 {
-	_cleanup_free_ struct job_packet *rq = NULL;
 	_cleanup_close_ int view = -1;
-	int r;
 
 	if (mode_of(t) != DIRS_AS_COPIES)
 		return;
-	rq = calloc(1, sizeof(*rq));
-	view = rq ? guest_view_home(t->guest) : -ENOMEM;
-	if (rq)
-		rq->op = JOB_SHOW;
+	view = guest_view_home(t->guest);
 	target_stage_hold(t);
-	r = view < 0 ? view : jobctl_call(t->guest->jc, rq, view, overlay_mounted, t);
-	if (r)
-		overlay_mounted(t, r, NULL, -1);
+	if (view < 0)
+		overlay_mounted(t, view, NULL, -1);
+	else
+		guest_ask(t->guest, JOB_SHOW, NULL, view, overlay_mounted, t);
 }
 
 /* ---- the job runs ---- */

@@ -153,8 +153,7 @@ static void guarded(void *rq, int status, const struct job_packet *rep, int fd)
 /* RQ is answered when cfs-job holds the guard, unless -errno is returned. */
 static int start_receiver(struct target *t, struct rpc_req *rq, bool lazy)
 {
-	_cleanup_free_ struct job_packet *packet = calloc(1, sizeof(*packet));
-	struct receiver *r = packet ? calloc(1, sizeof(*r)) : NULL;
+	struct receiver *r = calloc(1, sizeof(*r));
 	int fds[FILL_FDS], error;
 
 	if (!r)
@@ -168,9 +167,9 @@ static int start_receiver(struct target *t, struct rpc_req *rq, bool lazy)
 	error = open_descriptors(r, fds);
 	if (!error)
 		error = spawn(r, fds, lazy);
-	packet->op = JOB_GUARD_PAGES;
 	if (!error)
-		error = jobctl_call(t->guest->jc, packet, fds[FILL_FD_GUARD_RECEIVER], guarded, rq);
+		error = jobctl_ask(t->guest->jc, JOB_GUARD_PAGES, NULL, fds[FILL_FD_GUARD_RECEIVER],
+				   guarded, rq);
 	if (error)
 		unlink(r->status_path);
 	for (int i = 0; i < FILL_FDS; i++)

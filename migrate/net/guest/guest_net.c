@@ -21,13 +21,7 @@ int guest_net_new(void)
 
 int guest_net_enter(struct guest *g, int ns, unsigned flags, jobctl_done done, void *ctx)
 {
-	_cleanup_free_ struct job_packet *rq = calloc(1, sizeof(*rq));
-
-	if (!rq)
-		return -ENOMEM;
-	rq->op = JOB_NETWORK;
-	rq->arg[0] = flags;
-	return jobctl_call(g->jc, rq, ns, done, ctx);
+	return jobctl_ask(g->jc, JOB_NETWORK, JOB_ARGS(.net_flags = flags), ns, done, ctx);
 }
 
 int guest_net_open(const struct guest *g)

@@ -372,10 +372,11 @@ static void restore(struct target *t)
 	}
 	t->transfers.state[TRANSFER_unix_sockets] = calloc(1, sizeof(struct arriving));
 	target_stage_hold(t);
-	r = arriving_of(t) ? jobctl_op(t->guest->jc, JOB_HELLO, JOB_VERSION, 0, job_is_ready, t) :
-			     -ENOMEM;
-	if (r)
-		job_is_ready(t, r, NULL, -1);
+	if (arriving_of(t))
+		guest_ask(t->guest, JOB_HELLO, JOB_ARGS(.hello.version = JOB_VERSION), -1,
+			  job_is_ready, t);
+	else
+		job_is_ready(t, -ENOMEM, NULL, -1);
 }
 
 static int restore_options(struct target *t, struct criu_options *o)

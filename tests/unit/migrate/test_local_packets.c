@@ -26,7 +26,7 @@ FIELD(job_packet, op, 0, 4);
 FIELD(job_packet, seq, 4, 4);
 FIELD(job_packet, status, 8, 4);
 FIELD(job_packet, reply, 12, 4);
-FIELD(job_packet, arg, 16, 64);
+FIELD(job_packet, args, 16, 64);
 FIELD(job_packet, tty, 80, 40);
 FIELD(job_packet, len, 120, 8);
 FIELD(job_packet, data, 128, 131072);

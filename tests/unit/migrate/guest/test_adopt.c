@@ -65,8 +65,8 @@ static void answer_requests(int sock, int version, const char *identity)
 
 	while (poll(&readable, 1, -1) == 1 && chan_recv(sock, &packet, &fd) == 0) {
 		packet.reply = 1;
-		packet.arg[0] = version;
-		packet.arg[1] = JOB_RUNNING;
+		packet.args.raw[0] = version;
+		packet.args.raw[1] = JOB_RUNNING;
 		packet.len[0] = (uint32_t)sprintf((char *)packet.data, "%s", identity);
 		chan_send(sock, &packet, -1);
 	}

@@ -132,7 +132,7 @@ static int start_in(struct fixture *f, const char *dir, const char *script)
 	fd = memfd_create("spec", MFD_CLOEXEC);
 	cr_assert_eq(write(fd, w.buf, w.len), (ssize_t)w.len);
 	wire_writer_release(&w);
-	f->req.arg[0] = f->pid + 1;
+	f->req.args.raw[0] = f->pid + 1;
 	r = ask(f, JOB_EXEC, fd);
 	close(fd);
 	return r;
@@ -145,9 +145,9 @@ static int start(struct fixture *f, const char *script)
 
 static int put_to(struct fixture *f, enum job_input which, const char *text, int64_t off, bool eof)
 {
-	f->req.arg[0] = off;
-	f->req.arg[1] = eof;
-	f->req.arg[2] = which;
+	f->req.args.raw[0] = off;
+	f->req.args.raw[1] = eof;
+	f->req.args.raw[2] = which;
 	f->req.len[0] = (uint32_t)strlen(text);
 	memcpy(f->req.data, text, strlen(text));
 	return ask(f, JOB_WRITE, -1);
@@ -165,15 +165,15 @@ static void read_until(struct fixture *f, int64_t flag, char *out, char *err)
 
 	*out = *err = 0;
 	do {
-		f->req.arg[0] = offs[0];
-		f->req.arg[1] = offs[1];
+		f->req.args.raw[0] = offs[0];
+		f->req.args.raw[1] = offs[1];
 		cr_assert_eq(ask(f, JOB_READ, -1), 0);
-		cr_assert(f->rep.arg[0] == offs[0] && f->rep.arg[1] == offs[1]);
+		cr_assert(f->rep.args.raw[0] == offs[0] && f->rep.args.raw[1] == offs[1]);
 		strncat(out, (char *)f->rep.data, f->rep.len[0]);
 		strncat(err, (char *)f->rep.data + f->rep.len[0], f->rep.len[1]);
 		offs[0] += f->rep.len[0];
 		offs[1] += f->rep.len[1];
-	} while (!(f->rep.arg[2] & flag));
+	} while (!(f->rep.args.raw[2] & flag));
 }
 
 Test(job, runs_a_command_to_its_end, .timeout = 240)
@@ -183,13 +183,13 @@ Test(job, runs_a_command_to_its_end, .timeout = 240)
 
 	begin(&f);
 	cr_assert_eq(start(&f, "read l; echo \"got $l by $$\"; echo wrong >&2; exit 5"), 0);
-	snprintf(want, sizeof(want), "got hello by %d\n", (int)f.rep.arg[0]);
+	snprintf(want, sizeof(want), "got hello by %d\n", (int)f.rep.args.raw[0]);
 	cr_expect_eq(put(&f, "hello\n", 0, true), 0);
-	cr_expect_eq(f.rep.arg[0], 6);
+	cr_expect_eq(f.rep.args.raw[0], 6);
 	read_until(&f, JOB_EXITED, out, err);
 	cr_expect_str_eq(out, want);
 	cr_expect_str_eq(err, "wrong\n");
-	cr_expect(WIFEXITED((int)f.rep.arg[3]) && WEXITSTATUS((int)f.rep.arg[3]) == 5);
+	cr_expect(WIFEXITED((int)f.rep.args.raw[3]) && WEXITSTATUS((int)f.rep.args.raw[3]) == 5);
 	cr_expect(!f.down, "its status is still owed");
 	cr_expect_eq(ask(&f, JOB_COLLECTED, -1), 0);
 	while (!f.down)
@@ -204,7 +204,7 @@ Test(job, has_the_same_number_inside_and_outside, .timeout = 240)
 
 	begin(&f);
 	cr_assert_eq(start(&f, "sleep 300"), 0);
-	snprintf(path, sizeof(path), "/proc/%d/stat", (int)f.rep.arg[0]);
+	snprintf(path, sizeof(path), "/proc/%d/stat", (int)f.rep.args.raw[0]);
 	cr_expect_eq(access(path, F_OK), 0);
 	end(&f);
 }
@@ -217,16 +217,16 @@ Test(job, signals_reach_the_command, .timeout = 240)
 	begin(&f);
 	cr_assert_eq(start(&f, "echo ready; exec sleep 100"), 0);
 	for (int one = 0; one < 2 && !getuid(); one++) {
-		f.req.arg[0] = SIGTERM;
-		f.req.arg[1] = one;
-		f.req.arg[5] = 65534;
+		f.req.args.raw[0] = SIGTERM;
+		f.req.args.raw[1] = one;
+		f.req.args.raw[5] = 65534;
 		cr_expect_eq(ask(&f, JOB_SIGNAL, -1), -EPERM, "of another user");
 	}
-	f.req.arg[0] = SIGTERM;
+	f.req.args.raw[0] = SIGTERM;
 	cr_expect_eq(ask(&f, JOB_SIGNAL, -1), 0);
 	read_until(&f, JOB_EXITED, out, err);
-	cr_expect(WIFSIGNALED((int)f.rep.arg[3]) && WTERMSIG((int)f.rep.arg[3]) == SIGTERM);
-	f.req.arg[0] = SIGTERM;
+	cr_expect(WIFSIGNALED((int)f.rep.args.raw[3]) && WTERMSIG((int)f.rep.args.raw[3]) == SIGTERM);
+	f.req.args.raw[0] = SIGTERM;
 	cr_expect_eq(ask(&f, JOB_SIGNAL, -1), -ESRCH);
 	end(&f);
 }
@@ -237,11 +237,11 @@ Test(job, a_hangup_ends_it_and_who_goes_on_finds_closed_pipes, .timeout = 240)
 
 	begin(&f);
 	cr_assert_eq(start(&f, "trap '' PIPE; trap 'read l; echo x 2>/dev/null || exit 0; sleep 100' HUP; echo ready; while :; do sleep 0.05; done"), 0);
-	f.req.arg[0] = 0;
+	f.req.args.raw[0] = 0;
 	cr_assert_eq(ask(&f, JOB_READ, -1), 0);
 	cr_expect_eq(f.rep.len[0], 6, "the traps are set");
 	cr_expect_eq(ask(&f, JOB_LEAVE, -1), 0);
-	f.req.arg[0] = SIGTERM;
+	f.req.args.raw[0] = SIGTERM;
 	cr_expect_eq(ask(&f, JOB_SIGNAL, -1), -EBUSY, "its image may be made already");
 	cr_expect_eq(ask(&f, JOB_HANGUP, -1), -EBUSY);
 	cr_expect_eq(ask(&f, JOB_STAY, -1), 0);
@@ -259,14 +259,14 @@ Test(job, one_with_an_address_can_write_after_a_hangup, .timeout = 240)
 
 	begin(&f);
 	ns = netns_new();
-	f.req.arg[0] = JOB_NET_OWN_ADDRESS;
+	f.req.args.raw[0] = JOB_NET_OWN_ADDRESS;
 	cr_assert_eq(ask(&f, JOB_NETWORK, ns), 0);
 	snprintf(done_file, sizeof(done_file), "%s/done", f.dir);
 	snprintf(script, sizeof(script), "cat; head -c 2000000 /dev/zero && touch %s", done_file);
 	cr_assert_eq(start(&f, script), 0);
 	cr_expect_eq(ask(&f, JOB_NETWORK, ns), -EBUSY);
 	close(ns);
-	f.req.arg[0] = 1;
+	f.req.args.raw[0] = 1;
 	cr_expect_eq(ask(&f, JOB_HANGUP, -1), 0);
 	while (!f.down)
 		uv_run(&f.loop, UV_RUN_ONCE);
@@ -281,10 +281,10 @@ Test(job, what_cannot_be_started_is_said, .timeout = 240)
 	begin(&f);
 	cr_expect_eq(start(&f, ""), -ENOENT);
 	cr_expect_str_eq((char *)f.rep.data, "/no/such");
-	cr_expect_eq(f.rep.arg[1], 1, "it is the command");
+	cr_expect_eq(f.rep.args.raw[1], 1, "it is the command");
 	cr_expect_eq(start_in(&f, "/no/directory", "true"), -ENOENT);
 	cr_expect_str_eq((char *)f.rep.data, "/no/directory");
-	cr_expect_eq(f.rep.arg[1], 0);
+	cr_expect_eq(f.rep.args.raw[1], 0);
 	cr_expect_eq(ask(&f, JOB_EXEC, -1), -EINVAL, "a request without its command");
 	cr_expect_eq(ask(&f, (enum job_op)99, -1), -ENOSYS);
 	end(&f);
@@ -297,7 +297,7 @@ Test(job, outlives_who_started_it, .timeout = 240)
 
 	begin(&f);
 	cr_assert_eq(start(&f, "sleep 300"), 0);
-	root = f.rep.arg[0];
+	root = f.rep.args.raw[0];
 	strcpy((char *)f.req.data, "who I am");
 	f.req.len[0] = 8;
 	cr_expect_eq(ask(&f, JOB_KEEP, -1), 0);
@@ -306,7 +306,7 @@ Test(job, outlives_who_started_it, .timeout = 240)
 	cr_assert_eq(jobctl_connect(&f.loop, f.sock, 0, went_down, &f, &f.jc), 0);
 	cr_expect_eq(jobctl_pid(f.jc), f.pid, "the socket tells whose it is");
 	cr_expect_eq(ask(&f, JOB_HELLO, -1), 0);
-	cr_expect(f.rep.arg[0] == JOB_VERSION && f.rep.arg[1] == JOB_RUNNING && f.rep.arg[2] == root && f.rep.arg[3] == -1);
+	cr_expect(f.rep.args.raw[0] == JOB_VERSION && f.rep.args.raw[1] == JOB_RUNNING && f.rep.args.raw[2] == root && f.rep.args.raw[3] == -1);
 	cr_expect(f.rep.len[0] == 8 && !memcmp(f.rep.data, "who I am", 8));
 	end(&f);
 }
@@ -332,10 +332,10 @@ Test(job, leaves_with_what_is_in_its_pipes, .timeout = 240)
 
 	begin(&f);
 	cr_assert_eq(start(&f, "echo before; read a; echo $a; kill -STOP $$; read b; echo $b"), 0);
-	root = (pid_t)f.rep.arg[0];
+	root = (pid_t)f.rep.args.raw[0];
 	cr_expect_eq(put(&f, "one\n", 0, false), 0);
 	do {
-		f.req.arg[0] = 0;
+		f.req.args.raw[0] = 0;
 		cr_assert_eq(ask(&f, JOB_READ, -1), 0);
 	} while (f.rep.len[0] < strlen("before\none\n"));
 	/* A SIGCONT that came before its stop would leave it stopped. */
@@ -343,8 +343,8 @@ Test(job, leaves_with_what_is_in_its_pipes, .timeout = 240)
 		usleep(1000);
 	cr_expect_eq(put(&f, "two\n", 4, false), 0);
 	cr_expect_eq(ask(&f, JOB_LEAVE, -1), 0);
-	cr_expect(f.rep.arg[0] && f.rep.arg[1] && f.rep.arg[2], "its pipes");
-	cr_expect(f.rep.arg[3] == 8 && f.rep.arg[4] == 11 && f.rep.arg[5] == 0 && f.rep.arg[6] == 0, "their offsets");
+	cr_expect(f.rep.args.raw[0] && f.rep.args.raw[1] && f.rep.args.raw[2], "its pipes");
+	cr_expect(f.rep.args.raw[3] == 8 && f.rep.args.raw[4] == 11 && f.rep.args.raw[5] == 0 && f.rep.args.raw[6] == 0, "their offsets");
 	cr_expect(f.rep.len[0] == 4 && !memcmp(f.rep.data, "two\n", 4), "the job has not read that");
 	cr_expect_eq(put(&f, "", 8, true), -EBUSY, "the end of the input must be sent again");
 	/* Called off: it reads it here. */
@@ -365,16 +365,16 @@ Test(job, has_keys_beside_its_standard_input, .timeout = 240)
 	begin(&f);
 	f.has_tty = true;
 	cr_assert_eq(start(&f, "cat; kill -STOP $$; read a </dev/tty; read b </dev/tty; echo keys $a $b"), 0);
-	root = (pid_t)f.rep.arg[0];
+	root = (pid_t)f.rep.args.raw[0];
 	cr_expect_eq(put_to(&f, JOB_TYPED, "x\n", 0, false), 0);
 	cr_expect_eq(put(&f, "text\n", 0, true), 0);
 	do {
-		f.req.arg[0] = 0;
+		f.req.args.raw[0] = 0;
 		cr_assert_eq(ask(&f, JOB_READ, -1), 0);
-	} while (!f.rep.arg[4]);
+	} while (!f.rep.args.raw[4]);
 	cr_expect_eq(put_to(&f, JOB_TYPED, "y\n", 2, false), 0);
 	cr_expect_eq(ask(&f, JOB_LEAVE, -1), 0);
-	cr_expect(f.rep.arg[3] == 5 && f.rep.arg[6] == 4 && f.rep.arg[7] == (1 << 1 | JOB_IN_ENDED), "each has its offset");
+	cr_expect(f.rep.args.raw[3] == 5 && f.rep.args.raw[6] == 4 && f.rep.args.raw[7] == (1 << 1 | JOB_IN_ENDED), "each has its offset");
 	cr_expect(f.rep.len[0] == 0 && f.rep.len[1] == 4 && !memcmp(f.rep.data, "x\ny\n", 4), "nobody has read them");
 	cr_expect_eq(ask(&f, JOB_STAY, -1), 0);
 	cr_expect_eq(kill(root, SIGCONT), 0);
@@ -391,14 +391,14 @@ Test(job, serves_what_is_left_after_it_left, .timeout = 240)
 
 	begin(&f);
 	cr_assert_eq(start(&f, "echo last words; kill -STOP $$; sleep 100"), 0);
-	root = (pid_t)f.rep.arg[0];
-	f.req.arg[0] = 0;
+	root = (pid_t)f.rep.args.raw[0];
+	f.req.args.raw[0] = 0;
 	cr_assert_eq(ask(&f, JOB_READ, -1), 0);
 	cr_expect_eq(ask(&f, JOB_LEAVE, -1), 0);
 	cr_expect_eq(ask(&f, JOB_LEFT, -1), 0);
 	kill(root, SIGKILL); /* as CRIU ends the original */
 	read_until(&f, JOB_GONE, out, err);
 	cr_expect_str_eq(out, "last words\n");
-	cr_expect_eq(f.rep.arg[2] & JOB_EXITED, 0, "its end is not this node's to tell");
+	cr_expect_eq(f.rep.args.raw[2] & JOB_EXITED, 0, "its end is not this node's to tell");
 	end(&f);
 }

@@ -132,13 +132,13 @@ Test(chan, packets_keep_their_bounds_and_carry_a_descriptor)
 	cr_assert(out && in && socketpair(AF_UNIX, SOCK_SEQPACKET, 0, pair) == 0);
 	cr_expect_eq(chan_recv(pair[0], in, &fd), -EAGAIN);
 	out->op = JOB_READ;
-	out->arg[7] = -9;
+	out->args.raw[7] = -9;
 	out->len[0] = 5;
 	out->len[1] = 6;
 	memcpy(out->data, "hello world", 11);
 	cr_assert_eq(chan_send(pair[1], out, STDIN_FILENO), 0);
 	cr_assert_eq(chan_recv(pair[0], in, &fd), 0);
-	cr_expect(in->op == JOB_READ && in->arg[7] == -9 && in->len[1] == 6 && !memcmp(in->data, "hello world", 11));
+	cr_expect(in->op == JOB_READ && in->args.raw[7] == -9 && in->len[1] == 6 && !memcmp(in->data, "hello world", 11));
 	cr_expect_geq(fd, 0);
 	cr_expect(fcntl(fd, F_GETFD) & FD_CLOEXEC);
 	close(fd);

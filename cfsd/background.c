@@ -11,7 +11,7 @@
 
 #include "cluster/member/cluster.h"
 #include "common/cleanup.h"
-#include "common/daemon.h"
+#include "common/process/daemon.h"
 #include "common/log.h"
 
 enum {

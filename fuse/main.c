@@ -19,7 +19,7 @@
 #include "cluster/local/barrier.h"
 #include "cluster/config/junction.h"
 #include "cluster/identity/state_dir.h"
-#include "common/daemon.h"
+#include "common/process/daemon.h"
 #include "common/escape.h"
 #include "common/log.h"
 #include "fuse/kernel/attach.h"

@@ -16,7 +16,7 @@
 #include "cluster/client/confwatch.h"
 #include "cluster/client/peers.h"
 #include "common/bytes.h"
-#include "common/heap.h"
+#include "common/process/heap.h"
 #include "common/log.h"
 #include "fuse/kernel/affinity.h"
 #include "fuse/kernel/attach.h"

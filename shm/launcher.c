@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "common/child.h"
+#include "common/process/child.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/unix.h"

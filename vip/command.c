@@ -9,7 +9,7 @@
 #include <sys/resource.h>
 
 #include "common/cleanup.h"
-#include "common/spawn.h"
+#include "common/process/spawn.h"
 
 enum { VARIABLES_MAX = 8 };
 

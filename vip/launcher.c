@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cluster/client/peers.h"
-#include "common/child.h"
+#include "common/process/child.h"
 #include "common/log.h"
 #include "vip/changes.h"
 #include "vip/flows.h"

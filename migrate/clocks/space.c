@@ -12,7 +12,7 @@
 #include "common/array.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "common/proc_maps.h"
+#include "common/process/proc_maps.h"
 #include "migrate/clocks/site.h"
 #include "migrate/memory/areas.h"
 

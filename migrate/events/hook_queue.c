@@ -11,7 +11,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
-#include "common/spawn.h"
+#include "common/process/spawn.h"
 #include "migrate/events/hook_files.h"
 #include "wire/text.h"
 

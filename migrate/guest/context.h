@@ -15,7 +15,7 @@
 #include "cluster/client/tree_port.h"
 #include "cluster/config/config.h"
 #include "cluster/local/jobs.h"
-#include "common/spawn.h"
+#include "common/process/spawn.h"
 #include "migrate/dump/criu_version.h"
 #include "wire/rpc/rpc.h"
 

@@ -4,7 +4,7 @@
 #include <errno.h>
 #include <string.h>
 
-#include "common/proc_maps.h"
+#include "common/process/proc_maps.h"
 
 /*
  * After a fork, CRIU makes parent and child share their equal pages again. Pages that travel

@@ -12,7 +12,7 @@
 #include <sys/uio.h>
 
 #include "common/cleanup.h"
-#include "common/proc_maps.h"
+#include "common/process/proc_maps.h"
 #include "migrate/memory/ranges.h"
 
 #define FAULT_TIMEOUT_MS 10000

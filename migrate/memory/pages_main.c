@@ -12,7 +12,7 @@
 #include <sys/socket.h>
 
 #include "common/cleanup.h"
-#include "common/daemon.h"
+#include "common/process/daemon.h"
 #include "common/unix.h"
 #include "migrate/memory/fetch.h"
 #include "migrate/memory/fill.h"

@@ -16,7 +16,7 @@
 
 #include "common/cleanup.h"
 #include "common/file.h"
-#include "common/proc_maps.h"
+#include "common/process/proc_maps.h"
 #include "common/unix.h"
 #include "migrate/files/overlay/logs.h"
 #include "migrate/plan/plan.h"

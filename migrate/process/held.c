@@ -14,7 +14,7 @@
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/file.h"
-#include "common/proc_maps.h"
+#include "common/process/proc_maps.h"
 #include "common/unix.h"
 
 const char *held_path(const struct held *h, char *ret_path, size_t size)

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
-#include "common/proc_maps.h"
+#include "common/process/proc_maps.h"
 #include "migrate/process/ipc.h"
 
 #define NEXT_ID "/proc/sys/kernel/shm_next_id"

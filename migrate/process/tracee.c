@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 
 #include "common/cleanup.h"
-#include "common/proc_maps.h"
+#include "common/process/proc_maps.h"
 
 static int find_in_code(struct tracee *t, uint64_t start, size_t size)
 {

@@ -14,7 +14,7 @@
 #include <sys/resource.h>
 
 #include "common/cleanup.h"
-#include "common/daemon.h"
+#include "common/process/daemon.h"
 #include "common/log.h"
 #include "migrate/unix/relay.h"
 

@@ -14,7 +14,7 @@
 
 #include "cluster/identity/state_dir.h"
 #include "common/cleanup.h"
-#include "common/daemon.h"
+#include "common/process/daemon.h"
 #include "common/escape.h"
 #include "common/unix.h"
 #include "shm/agent/agent.h"

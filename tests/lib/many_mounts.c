@@ -18,7 +18,7 @@
 
 #include "cluster/client/confwatch.h"
 #include "cluster/identity/state_dir.h"
-#include "common/daemon.h"
+#include "common/process/daemon.h"
 #include "common/input.h"
 #include "common/log.h"
 #include "fs/inode/inode.h"

@@ -100,7 +100,7 @@ wire: common
 	wire/rdma wire/tls
 	wire
 common:
-	common/leveldb common/net
+	common/leveldb common/net common/process
 	common/disk
 	common
 '

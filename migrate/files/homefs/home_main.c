@@ -20,7 +20,7 @@
 #include <sys/resource.h>
 
 #include "common/cleanup.h"
-#include "common/daemon.h"
+#include "common/process/daemon.h"
 #include "common/log.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/homefs/serve.h"

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/daemon.h"
+#include "common/process/daemon.h"
 #include "common/log.h"
 #include "migrate/net/forward/forwarder.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* One uv_process_t at a time, one timer: for the pause before a restart, and for the patience at the end. */
-#include "common/child.h"
+#include "common/process/child.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The reader of maps and smaps, on prepared text and on real processes. */
-#include "common/proc_maps.h"
+#include "common/process/proc_maps.h"
 
 #include <criterion/criterion.h>
 #include <errno.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "common/daemon.h"
+#include "common/process/daemon.h"
 
 #include <errno.h>
 #include <fcntl.h>

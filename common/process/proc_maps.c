@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "common/proc_maps.h"
+#include "common/process/proc_maps.h"
 
 #include <errno.h>
 #include <inttypes.h>

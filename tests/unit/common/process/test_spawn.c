@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A program gets its arguments and descriptors, and its end is reported once. */
-#include "common/spawn.h"
+#include "common/process/spawn.h"
 
 #include <criterion/criterion.h>
 #include <fcntl.h>

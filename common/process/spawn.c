@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "common/spawn.h"
+#include "common/process/spawn.h"
 
 #include <stdarg.h>
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "common/heap.h"
+#include "common/process/heap.h"
 
 #include <malloc.h>
 #include <sys/resource.h>

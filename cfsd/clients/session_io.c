@@ -274,9 +274,6 @@ static int attach(struct volume *v, struct rpc_conn *conn, const struct msg_sess
 	/* A session that seems new may have been forgotten. Without its slots it would repeat changes. */
 	if (s > 0 && (s = restore_slots(v, m->session)) < 0)
 		session_close(v->serving->sessions, m->session);
-	/* The last server may have told it of any inode a moment ago. */
-	if (!s)
-		recent_note_all(v->serving->told, m->session, volume_now_ms(v));
 	if (s >= 0)
 		token_io_attached(v, m->session, s > 0, opens, n);
 	free(opens);

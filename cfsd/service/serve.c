@@ -46,13 +46,17 @@ static int note_orphan(void *ctx, uint64_t ino)
 	return 0;
 }
 
-/* The last server may have let it linger for a mount that is on the way to it. */
+/* The last server may have let it linger for another mount that is on the way to it. */
 static int note_inherited_orphan(void *ctx, uint64_t ino)
 {
 	struct volume *v = ctx;
+	struct serving *s = v->serving;
 
-	v->serving->unnamed_ms = volume_now_ms(v);
-	return session_linger(v->serving->sessions, ino, volume_patience_ms(v)) ? note_orphan(v->serving, ino) : 0;
+	if (sessions_count(s->sessions) > 1 && !session_is_open(s->sessions, ino)) {
+		s->unnamed_ms = volume_now_ms(v);
+		session_linger(s->sessions, ino, volume_patience_ms(v));
+	}
+	return note_orphan(s, ino);
 }
 
 bool serve_reap(struct volume *v)

@@ -675,6 +675,25 @@ Test(service, unlinked_file_lives_while_open_also_after_failover)
 	world_free(w);
 }
 
+Test(service, removed_file_waits_for_a_lookup_from_before_the_failover)
+{
+	struct world *w = world_of(2);
+	struct client *c = client_new(w, 100), *d = client_new(w, 101);
+	struct msg_getattr_rep a;
+	uint64_t ino;
+
+	cr_assert_eq(create_at(c, next(c), "a", &ino), 0);
+	cr_assert_eq(release(c, ino), 0);
+	cr_assert_eq(lookup(d, "a", &(struct msg_lookup_rep){ 0 }), 0);
+	fail_over(w);
+	client_open(c, NULL, 0);
+	cr_assert_eq(unlink_name(c, "a"), 0);
+	client_open(d, NULL, 0);
+	cr_assert_eq(getattr(d, ino, &a), 0);
+	UNTIL(w, getattr(d, ino, &a) == -ESTALE);
+	world_free(w);
+}
+
 Test(service, orphan_of_a_client_that_never_came_back_goes)
 {
 	struct world *w = world_of(2);

@@ -102,6 +102,8 @@ static bool read_link(struct held *h)
 	h->link[n] = 0;
 	if (stat(path, &st) == 0)
 		take_stat(h, &st);
+	else if (readlink(path, &(char){ 0 }, 1) < 0)
+		return false; /* It was closed meanwhile, or its process has ended. */
 	return true;
 }
 

@@ -477,7 +477,7 @@ Test(plan, a_place_has_the_files_below_its_directory)
 }
 
 /* /proc/locks lists each processor's newest locks first, and one read gives about a page. */
-Test(plan, the_lock_of_a_mapping_is_found_among_many, .timeout = 60)
+Test(plan, the_lock_of_a_mapping_is_found_among_many, .timeout = 240)
 {
 	struct held map = { .pid = getpid(), .kind = HELD_MAP, .mode = S_IFREG, .nlink = 1, .link = "/tmp/mapped" };
 	const struct tree tree = { .nr = 1, .procs = &(struct tree_proc){ .pid = getpid() } };

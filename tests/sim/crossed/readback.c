@@ -69,7 +69,7 @@ static void judge_piece(struct readback *rb, const struct tally_file *f, unsigne
 	int64_t version = tally_version(f, i, bytes);
 
 	if (version < 0 && may_be_uncertain(rb->tally, f, i))
-		rb->has_uncertain = true;
+		rb->is_uncertain[f->id - 1] = true;
 	else if (version < 0)
 		note(rb, WRONG_RESULT, "piece %u of inode %" PRIu64 " has wrong bytes", i, f->ino);
 	else if (version < p->synced)

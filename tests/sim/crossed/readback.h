@@ -7,7 +7,7 @@
  * - If no node has good keys for something, it may also be missing or have an earlier state. Nobody
  *   can know which keys a lost log record or an old backup lacks.
  * - No read returns bytes that were never written to that place. The exception is a block without a
- *   good copy in a file that may have unsynced writes; CFS must then warn.
+ *   good copy in a file that may have unsynced writes; CFS must then warn of that file.
  */
 #ifndef CFS_TESTS_SIM_CROSSED_READBACK_H
 #define CFS_TESTS_SIM_CROSSED_READBACK_H
@@ -17,7 +17,7 @@
 struct readback {
 	struct tally *tally;
 	struct kernel *k;
-	bool has_uncertain; /* wrong bytes, of which CFS must have warned */
+	bool is_uncertain[TALLY_FILES_MAX]; /* wrong bytes, of which CFS must have warned */
 	bool is_done;
 	char loss[128]; /* the first one that the tally explains; empty: none was seen */
 	char fault[160]; /* the first one that it does not explain */

@@ -14,6 +14,7 @@
 
 #include "tests/sim/crossed/readback.h"
 #include "tests/sim/crossed/stage.h"
+#include "tests/sim/oracle/warnings.h"
 #include "tests/sim/os/console.h"
 #include "tests/sim/os/status.h"
 
@@ -138,6 +139,14 @@ static void read_back(struct stage *s)
 
 /* ---- the status ---- */
 
+static bool lacks_warning(const struct stage *s)
+{
+	TALLY_EACH(s->tally, f)
+		if (readback.is_uncertain[f->id - 1] && !warnings_name(f->ino))
+			return true;
+	return false;
+}
+
 static void check_status(struct stage *s)
 {
 	struct status st;
@@ -154,7 +163,7 @@ static void check_status(struct stage *s)
 			sim_fail(&s->run->sim, "the status is healthy, and %s", readback.loss);
 		stage_pass(s, AGAIN_MS);
 	}
-	while (readback.has_uncertain && !s->run->has_warned_of_blocks && !has_failed(s)) {
+	while (lacks_warning(s) && !has_failed(s)) {
 		if (s->w->now > until)
 			sim_fail(&s->run->sim, "damaged bytes were served without a warning");
 		stage_pass(s, AGAIN_MS);

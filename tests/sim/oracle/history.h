@@ -82,7 +82,6 @@ struct history {
 	bool disks_fail; /* then a call may, too */
 	bool disks_fill; /* then any change may be refused */
 	bool mounts_stray; /* then one may be away for so long that its tenure is voided */
-	bool has_warned_of_blocks; /* a node has posted the event fs-uncertain-blocks */
 	size_t nr_calls, nr_answers, nr_states, nr_line, nr_locals, nr_moments, nr_openings;
 	struct call *calls[HISTORY_MAX], *answers[HISTORY_MAX]; /* in the order of calling, and of answering */
 	struct state *states[HISTORY_MAX], *line[HISTORY_MAX];

@@ -19,6 +19,7 @@
 #include <sys/param.h>
 
 #include "tests/sim/oracle/history.h"
+#include "tests/sim/oracle/warnings.h"
 
 /* In the line. It is what the servers had when the fsync C began, and all that its own mount had changed by then. */
 static size_t covered_by(const struct history *h, const struct call *c)
@@ -66,7 +67,7 @@ static bool may_be_uncertain(const struct history *h, const struct state *r, con
 	const struct model_inode *before = model_find(synced->model, left->ino);
 	const unsigned first = cell - cell % PAGE_CELLS;
 
-	if (left->cells[cell] != CELL_GARBAGE || !h->has_warned_of_blocks || !before)
+	if (left->cells[cell] != CELL_GARBAGE || !warnings_name(left->ino) || !before)
 		return false;
 	for (size_t i = synced->index + 1; i < r->index; i++) {
 		const struct model_inode *in = model_find(h->states[i]->model, left->ino);

@@ -302,9 +302,8 @@ bool oracle_awaits_ships(struct wire_logpos last)
 	return owners_have_more(state_at(last));
 }
 
-void oracle_check(struct wire_logpos last, bool has_warned_of_blocks)
+void oracle_check(struct wire_logpos last)
 {
-	history->has_warned_of_blocks = has_warned_of_blocks;
 	history_draw_line(history, state_at(last));
 	if (!history->sim->failed)
 		history_draw_moments(history);

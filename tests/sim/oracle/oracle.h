@@ -39,7 +39,7 @@ void oracle_survived(struct wire_logpos pos);
 /* Has a mount changed something that a server at LAST has still to get? */
 bool oracle_awaits_ships(struct wire_logpos last);
 /* At the end: the last server is at LAST. */
-void oracle_check(struct wire_logpos last, bool has_warned_of_blocks);
+void oracle_check(struct wire_logpos last);
 void oracle_check_copy(uint32_t node, struct store *s);
 
 /* How many calls programs have begun, and whether a later one was an fsync that succeeded. */

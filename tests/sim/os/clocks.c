@@ -7,6 +7,7 @@
 #include <time.h>
 
 #include "common/log.h"
+#include "tests/sim/oracle/warnings.h"
 #include "tests/sim/os/os.h"
 #include "tests/sim/os/wraps.h"
 
@@ -69,11 +70,13 @@ void __wrap_log_write(enum log_level level, const char *part, const char *fmt, .
 	char text[1024];
 	va_list ap;
 
-	if (os_self && !os_self->w->trace)
+	if (os_self && !os_self->w->trace && level != LOG_LEVEL_WARN)
 		return;
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
+	if (level == LOG_LEVEL_WARN)
+		warnings_note_line(text);
 	if (os_self)
 		world_log(os_self->w, os_self->proc, "%s: %s", part, text);
 	else

@@ -13,6 +13,7 @@
 #include "cfsd/replica/resync.h"
 #include "cfsd/volume/volume.h"
 #include "cluster/events/event.h"
+#include "tests/sim/oracle/warnings.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
@@ -52,7 +53,7 @@ WRAPS(event_begin);
 void __wrap_event_begin(struct event_draft *d, enum event_kind kind)
 {
 	if (kind == EVENT_FS_UNCERTAIN_BLOCKS)
-		((struct node *)os_self)->run->has_warned_of_blocks = true;
+		warnings_note_event();
 	__real_event_begin(d, kind);
 }
 

@@ -273,7 +273,7 @@ static void run(struct run *r)
 	calm_down(r);
 	/* The last server has the history that counts. */
 	if (!r->sim.failed)
-		oracle_check(store_position(node_server(r)->store), r->has_warned_of_blocks);
+		oracle_check(store_position(node_server(r)->store));
 	if (is_quiet(&r->scenario) && r->scenario.work == WORK_OWNERS && r->scenario.eager && !r->sim.changes.local)
 		sim_fail(&r->sim, "no mount has changed anything by itself, so nothing was shown about owners");
 	for (unsigned i = 0; i < SIM_NODES && !r->sim.failed; i++)

@@ -136,7 +136,6 @@ struct run {
 	struct programs *programs;
 	unsigned nr_calls; /* of programs that were answered */
 	unsigned nr_copies; /* that nodes began to make */
-	bool has_warned_of_blocks; /* a node has posted the event fs-uncertain-blocks */
 	unsigned nr_unopened; /* how often a node could not open a replica */
 	uint64_t hurry_until; /* programs hardly rest: something is wrong now, or never */
 	bool learning; /* only the looker is in a hurry yet, to know much */

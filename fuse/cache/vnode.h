@@ -81,6 +81,7 @@ struct vnode {
 	bool has_store_pages;  /* It has got pages under TOKEN_STORE since. */
 	bool asking_now;       /* An inval_ask_now() is under way. */
 	uint8_t nr_asked_now;  /* So many of them have ended; only differences count. */
+	uint8_t nr_asks_heard; /* So many of the notifier's requests for its size have come; only differences count. */
 	uint32_t nr_asks;      /* So many inval_ask() are. */
 	uint32_t nr_upsets;    /* replies to changes and short READs: the kernel ignores attributes asked for before */
 	uint32_t nr_failed_asks; /* the notifier's requests for its size that found no server */

@@ -11,6 +11,7 @@
 #include "common/log.h"
 #include "fs/ops/op_row.h"
 #include "fs/ops/own.h"
+#include "fuse/coherence/pages.h"
 #include "fuse/kernel/caller.h"
 #include "fuse/coherence/loans.h"
 #include "fuse/coherence/stores.h"
@@ -125,6 +126,11 @@ static bool went_on(void *ctx, uint32_t thread, bool first, uint64_t *mark)
 {
 	(void)ctx;
 	return caller_went_on(thread, first, mark);
+}
+
+static void gave_up(void *ctx, uint64_t ino)
+{
+	pages_warn_of_stale(((struct lender *)ctx)->t, ino, "it got no processor time, so this machine is overloaded");
 }
 
 static void end_attr(void *ctx, const struct loan_id *id)
@@ -442,7 +448,7 @@ uint64_t lend_wind_up(struct fstree *t)
 
 int lend_start(struct fstree *t)
 {
-	static const struct loans_host host = { now_ms, went_on, end_attr, end_name };
+	static const struct loans_host host = { now_ms, went_on, end_attr, end_name, gave_up };
 	struct lender *ld = calloc(1, sizeof(*ld));
 
 	if (!ld)

@@ -323,11 +323,18 @@ static void tell_kernel(struct loans *l, struct loan *n)
 		l->host.end_attr(l->ctx, &id);
 }
 
-static bool is_awaited(const struct loans *l, const struct taker *t)
+static const struct loan *recalled_loan(const struct taker *t)
 {
 	for (size_t i = 0; i < t->nr_lent; i++)
 		if (t->lent[i]->recalled)
-			return true;
+			return t->lent[i];
+	return NULL;
+}
+
+static bool is_awaited(const struct loans *l, const struct taker *t)
+{
+	if (recalled_loan(t))
+		return true;
 	return l->waiters && (t->changed[0] || t->changed[1]);
 }
 
@@ -336,8 +343,13 @@ static void look_at(struct loans *l, struct taker *t, uint64_t now)
 	if (!t->answered || (now < t->looked_ms + LOANS_LOOK_MS / 2 && !is_awaited(l, t)))
 		return;
 	t->looked_ms = now;
-	if (now >= t->answered_ms + LOANS_LIMIT_MS || l->host.went_on(l->ctx, t->thread, t->first, &t->mark))
-		taker_free(l, t);
+	if (!l->host.went_on(l->ctx, t->thread, t->first, &t->mark)) {
+		if (now < t->answered_ms + LOANS_LIMIT_MS)
+			return;
+		if (recalled_loan(t))
+			l->host.gave_up(l->ctx, recalled_loan(t)->ino);
+	}
+	taker_free(l, t);
 }
 
 static void advance(struct loans *l, struct loan *n, uint64_t now)

@@ -59,6 +59,8 @@ struct loans_host {
 	void (*end_attr)(void *ctx, const struct loan_id *id);
 	/* loans_name_ended() follows, or nothing if the kernel cannot be told. */
 	void (*end_name)(void *ctx, const struct loan_id *id, uint64_t ticket);
+	/* Something of INO is recalled, and a thread that may yet give it to the kernel is no longer waited for. */
+	void (*gave_up)(void *ctx, uint64_t ino);
 };
 
 /* Somebody who waits; embedded by its owner. */

@@ -131,6 +131,14 @@ static void warn_of_haste(struct vnode *in, const struct revoke *rv, const char 
 	log_warn("mount", "cannot make other nodes wait any longer for inode %" PRIu64 " of filesystem %u: %s", in->ino, t->fs, what);
 }
 
+void pages_warn_of_stale(struct fstree *t, uint64_t ino, const char *why)
+{
+	if (uv_now(t->loop) < t->warn_of_stale_at_ms)
+		return;
+	t->warn_of_stale_at_ms = uv_now(t->loop) + WARN_MS;
+	log_warn("mount", "a program may have missed another node's change of inode %" PRIu64 " of filesystem %u: %s", ino, t->fs, why);
+}
+
 static void finish(struct vnode *in, struct revoke *rv)
 {
 	bool late = is_late(in, rv);
@@ -647,6 +655,8 @@ struct asking {
 	struct fstree *t;
 	uint64_t ino, size;
 	uint32_t nr_upsets, passes;
+	uint8_t nr_asks_heard;
+	bool is_news; /* Somebody waits, and another mount has just changed the file. */
 	uint32_t late_number; /* of the reply that it waits for; a later one is newer than the question */
 	mailbox_fn go;
 	void *ctx;
@@ -662,8 +672,10 @@ static void watch_ask_for_end(uv_timer_t *timer)
 
 static void send_ask(struct asking *a, const struct vnode *in)
 {
-	if (in)
+	if (in) {
 		a->nr_upsets = in->nr_upsets;
+		a->nr_asks_heard = in->nr_asks_heard;
+	}
 	uv_timer_start(&a->timer, watch_ask_for_end, STUCK_MS, STUCK_MS);
 	inval_ask(a->m->inval, fstree_fuse_ino(a->t, a->ino), on_asked, a);
 }
@@ -689,6 +701,14 @@ static void ask_after_late_reply(struct asking *a, struct vnode *in)
 		send_ask(a, in);
 }
 
+void pages_ask_heard(struct fstree *t, uint64_t ino)
+{
+	struct vnode *in = vnode_find(t->vnodes, ino);
+
+	if (in)
+		in->nr_asks_heard++;
+}
+
 /* A WRITE or a short READ makes the kernel ignore even the answer to the notifier, and it may keep too large a size. */
 static void on_asked(void *ctx)
 {
@@ -701,6 +721,10 @@ static void on_asked(void *ctx)
 			ask_after_late_reply(a, in);
 			return;
 		}
+		if (a->is_news)
+			pages_warn_of_stale(a->t, a->ino, "the kernel takes no new size while programs here write to the file. Use a lock");
+	} else if (in && a->is_news && in->nr_opens && in->nr_asks_heard == a->nr_asks_heard) {
+		pages_warn_of_stale(a->t, a->ino, "the mount was detached or moved while the file was open. Open it again");
 	}
 	if (in && in->nr_asks) {
 		in->nr_asks--;
@@ -728,6 +752,7 @@ bool pages_tell_size(struct fstree *t, struct vnode *in, uint64_t size, mailbox_
 	if (!a)
 		return false;
 	*a = (struct asking){ .m = t->m, .t = t, .ino = in->ino, .size = size, .go = go, .ctx = ctx };
+	a->is_news = go && (pages_contended(t, in) || append_end_moves(t, in));
 	uv_timer_init(t->loop, &a->timer);
 	a->timer.data = a;
 	if (!in->nr_asks++)

@@ -61,6 +61,10 @@ bool pages_may_outgrow(const struct fstree *t, uint64_t ino, uint64_t size);
  * For the same reason this also waits for the pages of a revoke that was answered before they were dropped.
  */
 bool pages_tell_size(struct fstree *t, struct vnode *in, uint64_t size, mailbox_fn go, void *ctx);
+/* The kernel has passed on such a question for INO. */
+void pages_ask_heard(struct fstree *t, uint64_t ino);
+/* Logs that programs may see an old state of INO, and WHY. It does so at most every few seconds. */
+void pages_warn_of_stale(struct fstree *t, uint64_t ino, const char *why);
 
 /*
  * The server's answer to a READ ends with the file, at SIZE. The kernel fills the rest of the pages with zeros, and if a notification has

@@ -206,6 +206,8 @@ void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
 	rq->believed = inval_is_asking(rq->t->m->inval, request_thread(rq));
 	rq->needs_stores = !fi && !rq->believed;
 	if (rq->believed)
+		pages_ask_heard(rq->t, rq->ino);
+	if (rq->believed)
 		rq->soft_ms = 1; /* when the session is lost it has other things to do */
 	else if (rq->ino == FUSE_ROOT_ID && fuse_req_ctx(req)->uid == 0)
 		rq->soft_ms = FSTREE_PATIENCE_MS;

@@ -12,7 +12,7 @@ static const struct loan_id file = { FILE_INO, FILE_INO, "" }, dir = { DIR_INO, 
 static const struct loan_id names[] = { { DIR_INO, DIR_INO, "a" }, { OTHER_DIR, OTHER_DIR, "b" } };
 
 static struct loans *l;
-static uint64_t now = 1000, ticket;
+static uint64_t now = 1000, ticket, given_up;
 static uint32_t late; /* the thread that has not taken its reply */
 static unsigned nr_attrs_ended;
 static struct loans_waiter waiter;
@@ -41,9 +41,15 @@ static void end_name(void *ctx, const struct loan_id *id, uint64_t number)
 	ticket = number;
 }
 
+static void gave_up(void *ctx, uint64_t ino)
+{
+	(void)ctx;
+	given_up = ino;
+}
+
 static void up(void)
 {
-	cr_assert_eq(loans_new(&(struct loans_host){ now_ms, went_on, end_attr, end_name }, NULL, &l), 0);
+	cr_assert_eq(loans_new(&(struct loans_host){ now_ms, went_on, end_attr, end_name, gave_up }, NULL, &l), 0);
 }
 
 static void down(void)
@@ -119,6 +125,15 @@ Test(loans, but_not_for_ever)
 	cr_assert(loans_recall_all(l, 0));
 	pass(LOANS_LIMIT_MS);
 	cr_assert(!loans_recall_all(l, 0));
+	cr_assert_eq(given_up, FILE_INO);
+}
+
+Test(loans, a_late_thread_is_not_reported_if_nobody_has_recalled_its_loan)
+{
+	late = THREAD;
+	lend(&file);
+	pass(LOANS_LIMIT_MS);
+	cr_assert_eq(given_up, 0);
 }
 
 Test(loans, a_name_ends_when_the_kernel_was_told)

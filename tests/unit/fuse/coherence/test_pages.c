@@ -3,6 +3,7 @@
 #include "fuse/coherence/pages.h"
 
 #include <criterion/criterion.h>
+#include <criterion/redirect.h>
 #include <errno.h>
 #include <linux/fuse.h>
 #include <pthread.h>
@@ -237,6 +238,30 @@ Test(pages, a_size_is_not_relied_on_before_the_question_has_ended)
 	run_until_done(1);
 	cr_expect_not(pages_tell_size(&t, in, 9, done, NULL), "questions must not go on for ever");
 	run_until_done(2);
+}
+
+static void expect_warning(const char *part)
+{
+	char line[300] = "";
+
+	append_end_moved(&t, in, 9);
+	cr_assert(pages_tell_size(&t, in, 9, done, NULL));
+	run_until_done(1);
+	fclose(stderr);
+	cr_assert_not_null(fgets(line, sizeof(line), cr_get_redirected_stderr()));
+	cr_assert_not_null(strstr(line, part), "%s", line);
+}
+
+Test(pages, a_size_that_the_kernel_keeps_ignoring_is_logged, .init = cr_redirect_stderr)
+{
+	in->nr_writes = 1;
+	expect_warning("takes no new size");
+}
+
+/* This test's mount point is no FUSE mount, so the question never comes back. */
+Test(pages, a_size_that_does_not_reach_a_detached_mount_is_logged, .init = cr_redirect_stderr)
+{
+	expect_warning("was detached");
 }
 
 /* A reply with this time stays untaken until the test says otherwise. */

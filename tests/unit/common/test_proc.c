@@ -134,11 +134,12 @@ Test(proc, a_program_keeps_its_path_when_its_file_is_replaced)
 	close(to);
 	close(from);
 	r = posix_spawn(&pid, name, NULL, NULL, (char *[]){ zero, one, NULL }, environ);
+	/* posix_spawn() can return before the kernel has switched the link, or opened the file. */
+	while (!r && !(r = proc_exe(pid, exe, sizeof(exe))) && !strstr(exe, "cfs-exe-"))
+		usleep(1000);
 	unlink(name);
 	cr_assert_eq(r, 0);
-	/* posix_spawn() can return a moment before the kernel has switched the link. */
-	while (!(r = proc_exe(pid, exe, sizeof(exe))) && !strstr(exe, "cfs-exe-"))
-		usleep(1000);
+	r = proc_exe(pid, exe, sizeof(exe));
 	kill(pid, SIGKILL);
 	waitpid(pid, NULL, 0);
 	cr_assert_eq(r, 0);

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "cfsd/store/store_repair.h"
+#include "common/bytes.h"
 #include "common/hash.h"
 #include "fs/ops/content.h"
 
@@ -39,6 +40,18 @@ int census_add_name(struct census *c, uint64_t parent, struct dentry d)
 	return 0;
 }
 
+void census_remove_name(struct census *c, uint64_t parent, struct dentry d)
+{
+	struct mention *dir = HASH_LOOKUP(c->mentions, ino, parent);
+	struct mention *target = HASH_LOOKUP(c->mentions, ino, d.ino);
+
+	if (!dir || !target)
+		return;
+	dir->nr_entries--;
+	dir->nr_subdirs -= d.type == DT_DIR;
+	target->nr_names--;
+}
+
 void census_release(struct census *c)
 {
 	HASH_FREE_ALL(c->mentions);
@@ -65,8 +78,7 @@ int census_take(struct census *c)
 
 /* ---- names that have come back ---- */
 
-/* 1: VIEW has the entry. */
-static int find_entry(const struct fs_view *view, const struct meta_key *k, struct dentry *ret_d)
+int census_find_entry(const struct fs_view *view, const struct meta_key *k, struct dentry *ret_d)
 {
 	VIEW_VALUE(val);
 	int r = view_get(view, k, &val);
@@ -79,23 +91,19 @@ static int drop_if_surplus(struct census *c, const struct fs_view *other, const 
 			   struct batch *b)
 {
 	struct dentry ours, theirs = { 0 };
-	struct mention *target;
 	struct inode in;
-	int r = find_entry(&c->view, k, &ours);
+	int r = census_find_entry(&c->view, k, &ours);
 
 	if (r > 0)
 		r = census_find_inode(&c->view, ours.ino, &in);
 	if (r <= 0)
 		return r;
-	target = mention_get(c, ours.ino);
-	if (!target)
-		return -ENOMEM;
-	if (target->nr_names <= (S_ISDIR(in.mode) ? MIN(in.nlink, 1) : in.nlink))
+	if (census_of(c, ours.ino).nr_names <= (S_ISDIR(in.mode) ? MIN(in.nlink, 1) : in.nlink))
 		return 0;
-	r = other ? find_entry(other, k, &theirs) : 0;
+	r = other ? census_find_entry(other, k, &theirs) : 0;
 	if (r < 0 || theirs.ino == ours.ino)
 		return MIN(r, 0);
-	target->nr_names--;
+	census_remove_name(c, get_be64(k->b + 1), ours);
 	return batch_del_key(b, k) < 0 ? b->err : 1;
 }
 
@@ -157,10 +165,41 @@ int census_lacks_content(const struct fs_view *view, const struct inode *in)
 	return len < 0 ? (int)len : len > CONTENT_HEAD;
 }
 
+struct inode_sum census_sum(const struct inode *in, uint8_t kind)
+{
+	if (kind == META_CONTENT)
+		return in->head_sum;
+	return kind == META_XATTR ? in->xattr_sum : (struct inode_sum){ 0 };
+}
+
+uint32_t census_hash(const struct batch_item *k)
+{
+	return inode_part_hash((const uint8_t *)k->key + VIEW_SAME_NUMBER,
+			       k->klen - VIEW_SAME_NUMBER, k->val, k->vlen);
+}
+
+static int64_t add_up(const struct fs_view *view, const struct meta_key *from, uint32_t sum)
+{
+	VIEW_SCAN(s, view, from, VIEW_SAME_NUMBER);
+
+	while (view_next(&s))
+		sum ^= census_hash(&s.at);
+	return s.err < 0 ? s.err : (int64_t)sum;
+}
+
+int64_t census_sum_error(const struct fs_view *view, const struct inode *in, uint8_t kind)
+{
+	struct inode_sum sum = census_sum(in, kind);
+
+	return sum.is_known ? add_up(view, KEY_OF(kind, in->ino), sum.value) : 0;
+}
+
 int census_lacks(const struct census *c, const struct inode *in, uint8_t kind)
 {
-	int64_t n = 0;
+	int64_t n = census_sum_error(&c->view, in, kind);
 
+	if (n)
+		return n < 0 ? (int)n : 1;
 	if (kind == META_DENTRY)
 		return S_ISDIR(in->mode) && census_of(c, in->ino).nr_entries < in->size;
 	if (kind == META_CONTENT)

@@ -35,6 +35,7 @@ extern const uint8_t census_parts[CENSUS_PARTS];
 int census_take(struct census *c);
 void census_release(struct census *c);
 int census_add_name(struct census *c, uint64_t parent, struct dentry d);
+void census_remove_name(struct census *c, uint64_t parent, struct dentry d);
 struct mention census_of(const struct census *c, uint64_t ino);
 
 /*
@@ -44,14 +45,21 @@ struct mention census_of(const struct census *c, uint64_t ino);
  */
 int census_drop_old_names(struct census *c, const struct fs_view *other, struct batch *b);
 
-/* 1, 0 if it is missing or torn, or -errno. */
+/* These give 1, 0 if it is missing or torn, or -errno. */
+int census_find_entry(const struct fs_view *view, const struct meta_key *k, struct dentry *ret_d);
 int census_find_inode(const struct fs_view *view, uint64_t ino, struct inode *ret_inode);
 int64_t census_count_keys(const struct fs_view *view, uint8_t kind, uint64_t ino);
 /* The length of the inline part; 0: there is none; more than CONTENT_HEAD: it is lost. */
 int64_t census_content_length(const struct fs_view *view, const struct inode *in);
 /* 1: a repair has marked the inline part as lost. */
 int census_lacks_content(const struct fs_view *view, const struct inode *in);
-/* 1: the inode lacks keys of this KIND, or of any. */
+/* The inode's sum of its keys of this KIND; not every kind has one. */
+struct inode_sum census_sum(const struct inode *in, uint8_t kind);
+/* What the key K adds to such a sum. */
+uint32_t census_hash(const struct batch_item *k);
+/* The XOR of the inode's sum and that of its keys; 0 if they match or it has none; or -errno. */
+int64_t census_sum_error(const struct fs_view *view, const struct inode *in, uint8_t kind);
+/* 1: the inode lacks keys of this KIND, or of any, or they are outdated. */
 int census_lacks(const struct census *c, const struct inode *in, uint8_t kind);
 int census_lacks_any(const struct census *c, const struct inode *in);
 

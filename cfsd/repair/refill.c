@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "cfsd/repair/census.h"
+#include "cfsd/repair/dispute.h"
 #include "cfsd/store/store_repair.h"
 #include "fs/ops/content.h"
 
@@ -137,6 +138,43 @@ static int take_names(struct refill *rf, const struct inode *dir, bool is_same)
 	return s.err;
 }
 
+/* NR is the result of a function of dispute.h, which has filled B. */
+static int take_batch(struct refill *rf, int nr, struct batch *b)
+{
+	int r = nr <= 0 ? nr : meta_commit(rf->meta, b, false);
+
+	rf->nr_taken += (size_t)MAX(nr, 0);
+	b->len = 0;
+	return r;
+}
+
+/* Our names may be outdated too, and can then make the directory look complete. */
+static int merge_names(struct refill *rf, const struct inode *ours, const struct inode *theirs)
+{
+	const struct fs_view *view = &rf->source->view;
+	BATCH_SCOPE(b);
+	int r = rf->source->quality == KEYS_WHOLE ?
+			take_names(rf, ours, false) :
+			take_batch(rf, dispute_add_names(&rf->census, view, ours, theirs, &b), &b);
+
+	/* Who has a name twice shows only when all other names and their inodes are there. */
+	if (r < 0 || !rf->takes_lost_targets)
+		return r;
+	return take_batch(rf, dispute_settle_names(&rf->census, view, ours->ino, &b), &b);
+}
+
+/* 1: the keys match the inode's sum now. */
+static int take_by_sum(struct refill *rf, const struct inode *in, uint8_t kind)
+{
+	const struct fs_view *view = &rf->census.view;
+	BATCH_SCOPE(b);
+	int64_t r = take_batch(rf, dispute_settle_parts(view, &rf->source->view, in, kind, &b), &b);
+
+	if (!r)
+		r = census_sum_error(view, in, kind);
+	return r < 0 ? (int)r : !r;
+}
+
 /* Are the inode's keys of this KIND the same in both versions? */
 static bool is_unchanged(const struct inode *ours, const struct inode *theirs, uint8_t kind)
 {
@@ -144,15 +182,6 @@ static bool is_unchanged(const struct inode *ours, const struct inode *theirs, u
 	    ours->stamp.epoch == theirs->stamp.epoch && ours->stamp.lsn == theirs->stamp.lsn)
 		return true;
 	return kind == META_TARGET || is_same_version(ours, theirs);
-}
-
-/* This proves nothing, because an older version may have changed the head and not its sum. */
-static bool matches_head_sum(const struct fs_view *view, const struct inode *in)
-{
-	VIEW_VALUE(val);
-
-	return in->head_sum && !view_get(view, KEY_CONTENT(in->ino), &val) &&
-	       content_head_sum(val.p, val.len) == in->head_sum;
 }
 
 static bool can_have(const struct inode *in, uint8_t kind)
@@ -170,23 +199,21 @@ static int take_part(struct refill *rf, const struct inode *ours, const struct i
 	const struct refill_source *src = rf->source;
 	const struct meta_key *from = KEY_OF(kind, ours->ino);
 	bool is_same = is_unchanged(ours, theirs, kind);
-	int r;
+	int r = census_sum(ours, kind).is_known ? take_by_sum(rf, ours, kind) : 0;
 
-	if (!can_have(ours, kind))
-		return 0;
+	if (r || !can_have(ours, kind))
+		return MIN(r, 0);
 	if (is_same && src->may_replace && src->quality == KEYS_WHOLE)
 		return replace_all(rf, from);
-	/* Old entries that have come back can make a directory look complete. */
-	r = is_new || (kind == META_DENTRY && src->may_replace) ?
-		    1 :
-		    census_lacks(&rf->census, ours, kind);
+	if (kind == META_DENTRY && src->may_replace)
+		return merge_names(rf, ours, theirs);
+	r = is_new ? 1 : census_lacks(&rf->census, ours, kind);
 	if (r <= 0)
 		return r;
 	if (kind == META_DENTRY)
 		return take_names(rf, ours, is_same && src->quality != KEYS_MIXED);
 	/* Outdated bytes are worse than an error. */
-	if (kind == META_CONTENT && !is_same && !src->is_current(src->ctx, from) &&
-	    !matches_head_sum(&src->view, ours))
+	if (kind == META_CONTENT && !is_same && !src->is_current(src->ctx, from))
 		return 0;
 	return take_missing(rf, from, VIEW_SAME_NUMBER, is_same);
 }

@@ -44,6 +44,20 @@ static struct inode make_lost_inode(const struct mention *n)
 	return in;
 }
 
+/* Contents of another version are kept, unless zeros would have to fill them up. */
+static int fit_sums(const struct census *c, struct inode *in, struct txn *txn)
+{
+	int64_t error = census_sum_error(&c->view, in, META_CONTENT);
+	int64_t len = census_content_length(&c->view, in);
+
+	if (error < 0 || len < 0)
+		return (int)MIN(error, len);
+	if (error && (uint64_t)len < MIN(in->size, CONTENT_HEAD))
+		content_lose_head(in, txn);
+	in->head_sum.is_known = in->xattr_sum.is_known = false;
+	return 0;
+}
+
 /* Makes the inode's counts those of its keys. */
 static int fit_inode(const struct census *c, const struct mention *n, struct inode *in)
 {
@@ -70,7 +84,7 @@ static int finish_inode(struct remains *rm, const struct mention *n)
 	struct txn *txn = &rm->txn;
 	struct inode in, was;
 	int r = census_find_inode(&c->view, n->ino, &in);
-	bool is_lost = !r;
+	bool is_lost = !r, is_incomplete = false;
 
 	if (r < 0 || (is_lost && !n->nr_names))
 		return r;
@@ -87,11 +101,13 @@ static int finish_inode(struct remains *rm, const struct mention *n)
 	} else if (r > 0) {
 		log_error("fs", "%s: no replica has %s inode %" PRIu64, rm->fs_name,
 			  is_lost ? "the" : "all of", n->ino);
-		r = store_repair_put_exact(&txn->meta, false);
+		store_repair_put_exact(&txn->meta, false);
+		is_incomplete = true;
+		r = fit_sums(c, &in, txn);
 	}
 	if (!r && (!is_lost || S_ISDIR(in.mode)))
 		r = fit_inode(c, n, &in);
-	if (!r && (is_lost || in.size != was.size || in.nlink != was.nlink ||
+	if (!r && (is_lost || is_incomplete || in.size != was.size || in.nlink != was.nlink ||
 		   in.nr_xattrs != was.nr_xattrs))
 		inode_save(txn, &in);
 	return r;

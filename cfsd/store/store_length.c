@@ -18,6 +18,7 @@
 #include "common/log.h"
 #include "fs/inode/blocks.h"
 #include "fs/inode/inode.h"
+#include "fs/ops/content.h"
 
 enum kind { KIND_ADOPTED = 'A', KIND_LENGTH = 'L', KIND_MISSING = 'M', KIND_SYNCED = 'S' };
 enum { KIND_AT = 9, KEY_LEN = 18, NUMBERS_MAX = 3, ADOPT_INODES = 256, ADOPT_US = 2000 };
@@ -498,6 +499,11 @@ int lengths_note_replay(struct lengths *l, const void *extents, size_t len)
 	return r;
 }
 
+static bool may_use_backing_file(const struct inode *in)
+{
+	return in->layout == INODE_FILE || (in->layout == INODE_HEAD && in->size > CONTENT_HEAD);
+}
+
 static int recover_length(struct lengths *l, const struct fs_view *view, bool has_marks,
 			  struct length *n)
 {
@@ -508,7 +514,7 @@ static int recover_length(struct lengths *l, const struct fs_view *view, bool ha
 	/* A repair may have left a length of another time than the inode's. */
 	if (r < 0 && r != -ESTALE && r != -EBADMSG)
 		return r;
-	lower(n, r < 0 || in.layout == INODE_INLINE ? 0 : in.size);
+	lower(n, r < 0 || !may_use_backing_file(&in) ? 0 : in.size);
 	r = n->lsn > l->synced ? find_early_end(l, n->ino, n->bytes, &ends) : 0;
 	lower(n, MAX(ends, has_marks ? dirty_durable_length(l->dirty, n->ino) : 0));
 	return r;

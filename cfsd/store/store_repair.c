@@ -79,6 +79,25 @@ static int drop_unreadable(const struct fs_view *view, struct txn *txn)
 	return s.err;
 }
 
+/*
+ * A range that was truncated and then written again can be back on the list of those to empty. The
+ * recovery cuts each file to its size and empties its holes anyway.
+ */
+static int drop_pending_cuts(const struct fs_view *view, struct txn *txn)
+{
+	static const uint8_t kinds[] = { META_TRIMMED, META_REWRITTEN };
+	int r = 0;
+
+	for (size_t i = 0; !r && i < sizeof(kinds) && !store_repair_is_exact(view); i++) {
+		VIEW_SCAN(s, view, KEY_KIND(kinds[i]), VIEW_SAME_KIND);
+
+		while (view_next(&s) && s.number != LENGTHS_NUMBER)
+			batch_del(&txn->meta, s.at.key, s.at.klen);
+		r = s.err;
+	}
+	return r;
+}
+
 int store_mend(struct meta *m, int (*fn)(const struct fs_view *view, struct txn *txn))
 {
 	const struct fs_view view = meta_view(m);
@@ -125,8 +144,8 @@ static int restore_system_keys(const struct fs_view *view, struct txn *txn)
 int store_repair_keys(struct meta *m)
 {
 	static int (*const steps[])(const struct fs_view *view, struct txn *txn) = {
-		drop_unreadable,   restore_system_keys, blocks_repair,
-		content_mark_lost, recount_repair,
+		drop_unreadable, drop_pending_cuts, restore_system_keys,
+		blocks_repair,	 content_mark_lost, recount_repair,
 	};
 	int r = 0;
 

@@ -3,6 +3,8 @@
 
 #include <errno.h>
 #include <string.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 #include "common/bytes.h"
 #include "fs/inode/blocks.h"
@@ -13,7 +15,8 @@ enum { INODE_VERSION = 2 };
  * Optional fields: u8 number of them, then of each u8 tag, u8 length and its bytes. What has a tag below MORE_NEEDED must be
  * understood by who changes the inode; others are kept as they are.
  */
-enum { MORE_NEEDED = 128, MORE_OWNER = 128, MORE_RESERVED = 129, MORE_HEAD_SUM = 130, NUMBER_LEN = 2 + sizeof(uint64_t) };
+enum { MORE_NEEDED = 128, MORE_OWNER = 128, MORE_RESERVED = 129, MORE_HEAD_SUM = 130, MORE_XATTR_SUM = 131,
+       NUMBER_LEN = 2 + sizeof(uint64_t) };
 
 /* The known fields come first, in the order of their tags. 0: the next one is not TAG. */
 static uint64_t take_number(struct inode_more *m, uint8_t tag)
@@ -37,6 +40,24 @@ static void put_number(struct wire_writer *w, uint8_t tag, uint64_t number)
 	wire_put_u64(w, &number);
 }
 
+uint32_t inode_part_hash(const void *name, size_t name_len, const void *value, size_t len)
+{
+	return (uint32_t)XXH3_64bits_withSeed(value, len, XXH3_64bits(name, name_len));
+}
+
+/* An older version keeps the field as it is, so the field says for which change of the inode it holds. */
+static uint64_t encode_sum(const struct inode *in, struct inode_sum sum)
+{
+	return sum.is_known ? in->change << 32 | sum.value : 0;
+}
+
+static struct inode_sum take_sum(struct inode *in, uint8_t tag)
+{
+	uint64_t number = take_number(&in->more, tag);
+
+	return (struct inode_sum){ number && number >> 32 == (uint32_t)in->change, (uint32_t)number };
+}
+
 static uint64_t blocks_beyond_end(const struct inode *in)
 {
 	return in->reserved_end > blocks_of(in->size) ? in->reserved_end - blocks_of(in->size) : 0;
@@ -45,12 +66,14 @@ static uint64_t blocks_beyond_end(const struct inode *in)
 static void put_more(struct wire_writer *w, const struct inode *in)
 {
 	const uint64_t reserved_end = in->reserved_end * BLOCK_SIZE > in->size ? in->reserved_end : 0;
-	const uint8_t nr = (uint8_t)(in->more.nr + !!in->owner + !!reserved_end + !!in->head_sum);
+	const uint64_t head_sum = encode_sum(in, in->head_sum), xattr_sum = encode_sum(in, in->xattr_sum);
+	const uint8_t nr = (uint8_t)(in->more.nr + !!in->owner + !!reserved_end + !!head_sum + !!xattr_sum);
 
 	wire_put_u8(w, &nr);
 	put_number(w, MORE_OWNER, in->owner);
 	put_number(w, MORE_RESERVED, reserved_end);
-	put_number(w, MORE_HEAD_SUM, in->head_sum);
+	put_number(w, MORE_HEAD_SUM, head_sum);
+	put_number(w, MORE_XATTR_SUM, xattr_sum);
 	wire_put_bytes(w, in->more.bytes, in->more.len);
 }
 
@@ -149,7 +172,8 @@ int inode_decode(uint64_t ino, const void *val, size_t vlen, struct inode *ret_i
 		return -EBADMSG;
 	in.owner = take_number(&in.more, MORE_OWNER);
 	in.reserved_end = take_number(&in.more, MORE_RESERVED);
-	in.head_sum = take_number(&in.more, MORE_HEAD_SUM);
+	in.head_sum = take_sum(&in, MORE_HEAD_SUM);
+	in.xattr_sum = take_sum(&in, MORE_XATTR_SUM);
 	note_charge(&in);
 	*ret_inode = in;
 	return 0;

@@ -65,8 +65,11 @@ struct inode {
 	/* Another: the blocks from the end of a file up to this one are reserved (FALLOC_FL_KEEP_SIZE), and not in `blocks`. The backing
 	   file has zeros there. 0: none are. */
 	uint64_t reserved_end;
-	/* Another, with INODE_HEAD: content_head_sum() of the key F. Older versions leave it outdated. 0: none. */
-	uint64_t head_sum;
+	/* Two more: by these a repair tells current keys F and X from outdated ones. */
+	struct inode_sum {
+		bool is_known;
+		uint32_t value; /* the XOR of inode_part_hash() of each such key */
+	} head_sum, xattr_sum;
 	/* Optional fields that this version does not know, as they are stored. */
 	struct inode_more {
 		uint8_t nr, len, bytes[INODE_MORE_MAX];
@@ -79,6 +82,8 @@ int inode_load(const struct fs_view *view, uint64_t ino, struct inode *ret_inode
 void inode_save(struct txn *txn, struct inode *in);
 /* The inode goes, and what it was charged for with it. */
 void inode_uncharge(struct txn *txn, struct inode *in);
+/* NAME is that of an extended attribute, or empty for the inline contents. */
+uint32_t inode_part_hash(const void *name, size_t name_len, const void *value, size_t len);
 int inode_decode(uint64_t ino, const void *val, size_t vlen, struct inode *ret_inode);
 /*
  * What it takes, for quotas and st_blocks: its contents, and what else somebody could fill a disk with. A short link, a few

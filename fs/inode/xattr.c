@@ -19,11 +19,22 @@ static void count_bytes(struct inode *in, size_t more, size_t less)
 		in->xattr_bytes += (uint32_t)more - (uint32_t)less;
 }
 
+/* Adds the attribute to the inode's sum, or takes it out again. */
+static void toggle_in_sum(struct inode *in, const char *name, const void *value, size_t len)
+{
+	in->xattr_sum.value ^= inode_part_hash(name, strlen(name), value, len);
+}
+
 int xattr_store(struct txn *txn, struct inode *in, const char *name, const struct view_value *old,
 		struct wire_blob value)
 {
 	if (!old && in->nr_xattrs >= INODE_XATTR_MAX)
 		return -ENOSPC;
+	if (!in->nr_xattrs)
+		in->xattr_sum = (struct inode_sum){ .is_known = true };
+	if (old)
+		toggle_in_sum(in, name, old->p, old->len);
+	toggle_in_sum(in, name, value.p, value.len);
 	in->nr_xattrs += !old;
 	count_bytes(in, (old ? 0 : strlen(name)) + value.len, old ? old->len : 0);
 	if (strcmp(name, XATTR_CAPABILITY) == 0)
@@ -33,6 +44,7 @@ int xattr_store(struct txn *txn, struct inode *in, const char *name, const struc
 
 int xattr_delete(struct txn *txn, struct inode *in, const char *name, const struct view_value *old)
 {
+	toggle_in_sum(in, name, old->p, old->len);
 	in->nr_xattrs--;
 	count_bytes(in, 0, strlen(name) + old->len);
 	if (strcmp(name, XATTR_CAPABILITY) == 0)

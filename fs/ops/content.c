@@ -4,8 +4,6 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/param.h>
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 #include "fs/inode/blocks.h"
 
@@ -50,16 +48,10 @@ static int load(const struct op_env *env, const struct inode *in, uint8_t ret_by
 	return 0;
 }
 
-uint64_t content_head_sum(const void *bytes, size_t len)
-{
-	return len ? XXH3_64bits(bytes, len) : 0;
-}
-
 /* LEN 0: no key. */
 static int save(struct txn *txn, struct inode *in, const void *bytes, size_t len)
 {
-	if (in->layout == INODE_HEAD)
-		in->head_sum = content_head_sum(bytes, len);
+	in->head_sum = (struct inode_sum){ true, len ? inode_part_hash("", 0, bytes, len) : 0 };
 	return len ? batch_put_key(&txn->meta, KEY_CONTENT(in->ino), bytes, len) : batch_del_key(&txn->meta, KEY_CONTENT(in->ino));
 }
 
@@ -115,7 +107,7 @@ static int begin_file(struct op_env *env, struct inode *in)
 	if (r < 0)
 		return r;
 	in->layout = have ? INODE_HEAD : INODE_FILE;
-	in->head_sum = content_head_sum(bytes, have);
+	in->head_sum = (struct inode_sum){ have, inode_part_hash("", 0, bytes, have) };
 	return 0;
 }
 
@@ -323,10 +315,16 @@ int content_measure(const struct fs_view *view, struct inode *in, struct txn *tx
 	return r;
 }
 
+int content_lose_head(struct inode *in, struct txn *txn)
+{
+	static const uint8_t nothing[LOST_LEN];
+
+	return save(txn, in, nothing, sizeof(nothing));
+}
+
 /* A file that begins with a hole has lost nothing. After blocks_repair() its holes can be believed. */
 int content_mark_lost(const struct fs_view *view, struct txn *txn)
 {
-	static const uint8_t nothing[LOST_LEN];
 	VIEW_SCAN(s, view, KEY_INODE(0), VIEW_SAME_KIND);
 	struct inode in;
 
@@ -336,11 +334,11 @@ int content_mark_lost(const struct fs_view *view, struct txn *txn)
 
 		if (inode_decode(s.number, s.at.val, s.at.vlen, &in) < 0 || !S_ISREG(in.mode) || !has_head(&in) || !in.size)
 			continue;
-		if (!blocks_seek(view, &in, 0, true, &hole) && !hole)
+		if ((in.head_sum.is_known && !in.head_sum.value) || (!blocks_seek(view, &in, 0, true, &hole) && !hole))
 			continue;
 		s.err = view_get(view, KEY_CONTENT(in.ino), &head);
 		if (s.err == -ENOENT)
-			s.err = save(txn, &in, nothing, sizeof(nothing));
+			s.err = content_lose_head(&in, txn);
 	}
 	return s.err;
 }

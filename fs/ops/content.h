@@ -38,8 +38,8 @@ int content_free(struct op_env *env, struct inode *in, struct txn *txn);
 /* Finds and notes the holes of a file that has none noted, from where its contents are. */
 int content_measure(const struct fs_view *view, struct inode *in, struct txn *txn);
 
-/* By this a repair recognizes the head of a file in a replica that lacks later changes behind the head. */
-uint64_t content_head_sum(const void *bytes, size_t len);
+/* The head gives EIO until it is written anew. */
+int content_lose_head(struct inode *in, struct txn *txn);
 /* After a repair of the metadata: files whose beginning may have been lost give EIO there until that is written anew, and
    no zeros. */
 int content_mark_lost(const struct fs_view *view, struct txn *txn);

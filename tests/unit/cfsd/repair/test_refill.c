@@ -114,7 +114,7 @@ Test(refill, the_head_of_a_file_that_has_grown_since_is_taken_if_its_sum_matches
 	file.layout = INODE_HEAD;
 	file.size = 2 * CONTENT_HEAD;
 	file.blocks = 2;
-	file.head_sum = content_head_sum("abc", SIZE);
+	file.head_sum = (struct inode_sum){ true, inode_part_hash("", 0, "abc", SIZE) };
 	inode_save(&t, &file);
 	cr_assert_eq(meta_commit(ours, &t.meta, false), 0);
 	txn_release(&t);

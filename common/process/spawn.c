@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "common/process/spawn.h"
 
+#include <fcntl.h>
+#include <spawn.h>
 #include <stdarg.h>
+#include <unistd.h>
 
 #include "common/cleanup.h"
 
@@ -66,4 +69,22 @@ pid_t spawn_program(uv_loop_t *loop, const struct spawn_options *o)
 	if (r)
 		uv_close((uv_handle_t *)&p->handle, on_closed);
 	return r ?: p->handle.pid;
+}
+
+pid_t spawn_without_loop(const char *path, const char *const *args, int output, bool is_quiet)
+{
+	posix_spawn_file_actions_t actions;
+	pid_t pid = 0;
+	int r = posix_spawn_file_actions_init(&actions);
+
+	if (r)
+		return -r;
+	r = posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+	if (!r && is_quiet)
+		r = posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY,
+						     0);
+	if (!r)
+		r = posix_spawn(&pid, path, &actions, NULL, (char **)(uintptr_t)args, environ);
+	posix_spawn_file_actions_destroy(&actions);
+	return r ? -r : pid;
 }

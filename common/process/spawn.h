@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Starts a program from an event loop, and reports its end there. */
+/* Starts programs: from an event loop, which hears of their end, or from a thread that waits. */
 #ifndef CFS_COMMON_SPAWN_H
 #define CFS_COMMON_SPAWN_H
 
@@ -31,5 +31,10 @@ const char *spawn_number(char *buf, const char *format, ...) __attribute__((form
 
 /* Returns the pid, which stays valid until `exited` is called; or -errno, and nothing is called. */
 pid_t spawn_program(uv_loop_t *loop, const struct spawn_options *o);
+/*
+ * For a caller that will call waitpid(). OUTPUT becomes the program's standard output, and with
+ * IS_QUIET its errors go to /dev/null. Returns the pid, or -errno.
+ */
+pid_t spawn_without_loop(const char *path, const char *const *args, int output, bool is_quiet);
 
 #endif

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The files about balancing at the top of /cluster/proc (files.h). */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The files about balancing in a process's directory of /cluster/proc (files.h). */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/nsec.h"
+#include "common/process/spawn.h"
 
 #define VERSION_MIN 40200u
 #define PATCHES_MIN 8 /* PATCH_LEVEL of install-deps */
@@ -35,26 +35,6 @@ unsigned criu_version_number(const char *text)
 	return minor > 99 || sub > 99 || major > 999 ? 0 : major * 10000 + minor * 100 + sub;
 }
 
-/* Starts `PROGRAM --version` with its output in OUT. The pid, or -errno. */
-static pid_t spawn_version(const char *program, int out)
-{
-	char name[] = "criu", option[] = "--version", *argv[] = { name, option, NULL };
-	posix_spawn_file_actions_t actions;
-	pid_t pid = 0;
-	int r = posix_spawn_file_actions_init(&actions);
-
-	if (r)
-		return -r;
-	r = posix_spawn_file_actions_adddup2(&actions, out, STDOUT_FILENO);
-	if (!r)
-		r = posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY,
-						     0);
-	if (!r)
-		r = posix_spawn(&pid, program, &actions, NULL, argv, environ);
-	posix_spawn_file_actions_destroy(&actions);
-	return r ? -r : pid;
-}
-
 static int read_version(const char *program, char *ret_text, size_t size)
 {
 	struct pollfd p = { .events = POLLIN };
@@ -65,7 +45,8 @@ static int read_version(const char *program, char *ret_text, size_t size)
 
 	if (pipe2(ends, O_CLOEXEC))
 		return -errno;
-	pid = spawn_version(program, ends[1]);
+	pid = spawn_without_loop(program, (const char *[]){ "criu", "--version", NULL }, ends[1],
+				 true);
 	close(ends[1]);
 	p.fd = ends[0];
 	while (pid > 0 && len < size - 1) {

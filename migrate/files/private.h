@@ -120,6 +120,8 @@ struct private_base {
 
 /* Writes a new one into DIR. 0 or -errno, as the others. */
 int private_base_write(int dir, const struct wire_origin *origin, struct private_file *files);
+/* The files of a restarted checkpoint belong to NODE, this one, from now on. Their user stays the one who was saved. */
+int private_base_adopt(const char *images_path, uint32_t node);
 /* RET_BASE must be released whatever comes of it. */
 int private_base_open(int dir, struct private_base *ret_base);
 /* Reads what was appended since, by whichever process. */

@@ -138,3 +138,19 @@ void private_base_release(struct private_base *b)
 	cleanup_close_p(&b->fd);
 	private_clear(&b->files);
 }
+
+int private_base_adopt(const char *images_path, uint32_t node)
+{
+	_cleanup_close_ int images = open(images_path, O_PATH | O_DIRECTORY | O_CLOEXEC), root = private_root(getpid());
+	struct private_version here;
+	_cleanup_base_ struct private_base base = { .fd = -1 };
+	int r = private_base_open(images, &base);
+
+	/* What it had made and this node lacks has to come home, changed or not: no file has an even mark. */
+	PRIVATE_FOREACH(base.files, e)
+		if (e->f.mark && private_look(root, e->f.path, &here) == -ENOENT)
+			e->f.mark = 2;
+	base.origin.node = node;
+	base.origin.within = "";
+	return r ? r : private_base_write(images, &base.origin, base.files);
+}

@@ -4,8 +4,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/userfaultfd.h>
-#include <spawn.h>
-#include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
@@ -13,6 +11,7 @@
 #include <sys/wait.h>
 
 #include "common/cleanup.h"
+#include "common/process/spawn.h"
 #include "common/unix.h"
 
 /* The kernel's interface, under names of our own: older headers lack it. */
@@ -46,34 +45,19 @@ static int enable(int uffd)
 	return ioctl(uffd, UFFDIO_API, &api) ? -errno : 0;
 }
 
-static int spawn_tracer(const char *program, pid_t pid, pid_t spared, int sock, pid_t *ret_child)
-{
-	char name[] = "cfs-pages", verb[] = "track", process[16], thread[16];
-	char *args[] = { name, verb, process, thread, NULL };
-	posix_spawn_file_actions_t actions;
-	int r = posix_spawn_file_actions_init(&actions);
-
-	if (r)
-		return -r;
-	snprintf(process, sizeof(process), "%d", pid);
-	snprintf(thread, sizeof(thread), "%d", spared);
-	r = posix_spawn_file_actions_adddup2(&actions, sock, STDOUT_FILENO);
-	if (!r)
-		r = posix_spawn(ret_child, program, &actions, NULL, args, environ);
-	posix_spawn_file_actions_destroy(&actions);
-	return -r;
-}
-
 int track_open(const char *program, pid_t pid, pid_t spared)
 {
+	const char *args[] = { "cfs-pages", "track", SPAWN_NUMBER("%d", pid),
+			       SPAWN_NUMBER("%d", spared), NULL };
 	_cleanup_close_ int uffd = -1;
 	int pair[2], status = 0, r;
-	pid_t child = 0;
+	pid_t child;
 	char byte;
 
 	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
 		return -errno;
-	r = spawn_tracer(program, pid, spared, pair[1], &child);
+	child = spawn_without_loop(program, args, pair[1], false);
+	r = child < 0 ? child : 0;
 	while (!r && waitpid(child, &status, 0) < 0 && errno == EINTR)
 		;
 	unix_recv_fds(pair[0], &byte, 1, MSG_DONTWAIT, &uffd, 1);

@@ -286,23 +286,6 @@ static int put_back_files(struct load *l)
 	return r;
 }
 
-/* Its private files belong to this node from now on. Their user stays the one who was saved. */
-static int make_home(const struct load *l)
-{
-	_cleanup_close_ int images = open(l->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC), root = private_root(getpid());
-	struct private_version here;
-	_cleanup_base_ struct private_base base = { .fd = -1 };
-	int r = private_base_open(images, &base);
-
-	/* What it had made and this node lacks has to come home, changed or not: no file has an even mark. */
-	PRIVATE_FOREACH(base.files, e)
-		if (e->f.mark && private_look(root, e->f.path, &here) == -ENOENT)
-			e->f.mark = 2;
-	base.origin.node = l->svc->conf.node_id;
-	base.origin.within = "";
-	return r ? r : private_base_write(images, &base.origin, base.files);
-}
-
 static int take_optional(void *ctx, const char *name)
 {
 	struct load *l = ctx;
@@ -330,7 +313,7 @@ static int read_all(struct load *l, struct saved *s)
 	if (r)
 		return r;
 	r = file_load(l->images_path, IMAGES_VM, IMAGES_VM_MAX, &l->vm.buf, &l->vm.len);
-	return r == -ENOENT ? make_home(l) : r;
+	return r == -ENOENT ? private_base_adopt(l->images_path, l->svc->conf.node_id) : r;
 }
 
 static void read_directory(uv_work_t *w)

@@ -376,7 +376,7 @@ void source_files_look_again(struct source *s)
 		if (v->fd < 0)
 			continue;
 		/* A checkpoint reads it later, and one that is new may have to be sent. */
-		if (v->may_be_copied && s->save)
+		if (v->may_be_copied && s->p.kind == SOURCE_CHECKPOINT)
 			fcntl(v->fd, F_SETLEASE, F_UNLCK);
 		else if (!v->may_be_copied || i < f->nr_asked)
 			close(TAKE_FD(v->fd));
@@ -586,7 +586,7 @@ static void look_first(uv_work_t *work)
 
 	if (s->is_vm)
 		return; /* the target runs its own QEMU */
-	if (s->save || transfer_is_at_target(s, TRANSFER_file_copy))
+	if (s->p.kind == SOURCE_CHECKPOINT || transfer_is_at_target(s, TRANSFER_file_copy))
 		nscd_each_path(note_cache, f);
 	r = look(s);
 	if (r)

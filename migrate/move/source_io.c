@@ -431,7 +431,7 @@ static int make_room(struct source *s)
 		r = store_cpu_history(s);
 	if (!r)
 		r = cgroup_enter(s->rec.cgroup, &s->tree);
-	if (!r && !s->save)
+	if (!r && s->p.kind != SOURCE_CHECKPOINT)
 		r = source_send_open(s);
 	if (r)
 		source_fail(s, r, "cannot prepare the dump of the process: %s", strerror(-r));

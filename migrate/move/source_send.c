@@ -214,7 +214,7 @@ void source_send(struct source *s)
 		source_feed(s, SOURCE_VOTE_NO);
 		return;
 	}
-	if (s->save) {
+	if (s->p.kind == SOURCE_CHECKPOINT) {
 		source_save_files(s);
 		return;
 	}

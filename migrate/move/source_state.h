@@ -75,7 +75,7 @@ struct source {
 	bool telling;
 	uv_work_t sync_work;
 	struct source_files *files; /* NULL: not looked at yet */
-	struct source_save *save; /* NULL: it moves */
+	struct source_save *save; /* of a checkpoint that has begun; else NULL */
 };
 
 /* Remembers why, the first time. */

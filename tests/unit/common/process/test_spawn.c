@@ -3,7 +3,9 @@
 #include "common/process/spawn.h"
 
 #include <criterion/criterion.h>
+#include <errno.h>
 #include <fcntl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 static uv_loop_t loop;
@@ -64,4 +66,20 @@ Test(spawn, a_missing_program_is_an_error_and_no_exit)
 {
 	cr_assert_eq(run((struct spawn_options){ "/no/such/program", SPAWN_ARGS("x") }), -ENOENT);
 	cr_assert_eq(nr_exits, 0);
+}
+
+Test(spawn, a_thread_without_a_loop_gets_the_output_and_the_status)
+{
+	const char *args[] = { "sh", "-c", "echo out; echo noise >&2; exit 3", NULL };
+	char text[16] = "";
+	int ends[2], status;
+	pid_t pid;
+
+	cr_assert_eq(pipe2(ends, O_CLOEXEC), 0);
+	pid = spawn_without_loop("/bin/sh", args, ends[1], true);
+	cr_assert_eq(waitpid(pid, &status, 0), pid);
+	cr_expect_eq(WEXITSTATUS(status), 3);
+	cr_expect_eq(read(ends[0], text, sizeof(text)), 4);
+	cr_expect_str_eq(text, "out\n");
+	cr_expect_eq(spawn_without_loop("/no/such/program", args, ends[1], true), -ENOENT);
 }

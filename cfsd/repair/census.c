@@ -220,3 +220,17 @@ int census_lacks_any(const struct census *c, const struct inode *in)
 		r = census_lacks(c, in, census_parts[i]);
 	return r;
 }
+
+int census_lacks_names(const struct fs_view *view)
+{
+	CENSUS_SCOPE(c, *view);
+	int r = census_take(&c);
+
+	for (const struct mention *n = c.mentions; !r && n; n = n->hh.next) {
+		struct inode in;
+
+		r = census_find_inode(view, n->ino, &in);
+		r = r > 0 ? census_lacks(&c, &in, META_DENTRY) : r ? r : 1;
+	}
+	return r;
+}

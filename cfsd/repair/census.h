@@ -62,5 +62,7 @@ int64_t census_sum_error(const struct fs_view *view, const struct inode *in, uin
 /* 1: the inode lacks keys of this KIND, or of any, or they are outdated. */
 int census_lacks(const struct census *c, const struct inode *in, uint8_t kind);
 int census_lacks_any(const struct census *c, const struct inode *in);
+/* 1: a directory lacks entries, or an entry its inode. */
+int census_lacks_names(const struct fs_view *view);
 
 #endif

@@ -14,6 +14,7 @@ struct refill {
 	struct meta *meta;
 	struct census census;
 	const struct refill_source *source;
+	bool source_has_all_names; /* of one moment, and their inodes */
 	bool takes_lost_targets; /* names whose inodes are missing too */
 	size_t nr_taken; /* keys, in this round */
 };
@@ -153,7 +154,7 @@ static int merge_names(struct refill *rf, const struct inode *ours, const struct
 {
 	const struct fs_view *view = &rf->source->view;
 	BATCH_SCOPE(b);
-	int r = rf->source->quality == KEYS_WHOLE ?
+	int r = rf->source_has_all_names ?
 			take_names(rf, ours, false) :
 			take_batch(rf, dispute_add_names(&rf->census, view, ours, theirs, &b), &b);
 
@@ -203,7 +204,8 @@ static int take_part(struct refill *rf, const struct inode *ours, const struct i
 
 	if (r || !can_have(ours, kind))
 		return MIN(r, 0);
-	if (is_same && src->may_replace && src->quality == KEYS_WHOLE)
+	if (is_same && src->may_replace &&
+	    (kind == META_DENTRY ? rf->source_has_all_names : src->quality == KEYS_WHOLE))
 		return replace_all(rf, from);
 	if (kind == META_DENTRY && src->may_replace)
 		return merge_names(rf, ours, theirs);
@@ -300,7 +302,7 @@ static int take_round(struct refill *rf)
 	VIEW_SCAN(s, &rf->source->view, KEY_INODE(0), VIEW_SAME_KIND);
 
 	rf->nr_taken = 0;
-	if (!s.err && rf->source->may_replace && rf->source->quality == KEYS_WHOLE)
+	if (!s.err && rf->source->may_replace && rf->source_has_all_names)
 		s.err = drop_outdated_names(rf);
 	if (!s.err)
 		s.err = census_take(&rf->census);
@@ -323,8 +325,11 @@ int refill_from(struct meta *m, const struct refill_source *source)
 	/* Nothing refers to these, so only their absence shows that they may be lost. */
 	static const uint8_t settings[] = { META_JUNCTION, META_POOL, META_QUOTA };
 	struct refill rf = { .meta = m, .census.view = meta_view(m), .source = source };
-	int r = mark_lost_contents(m);
+	int r = source->quality == KEYS_EXACT ? census_lacks_names(&source->view) : 0;
 
+	rf.source_has_all_names = source->quality != KEYS_MIXED && !r;
+	if (r >= 0)
+		r = mark_lost_contents(m);
 	for (size_t i = 0; !r && i < sizeof(settings); i++)
 		r = take_missing(&rf, KEY_KIND(settings[i]), VIEW_SAME_KIND, true);
 	while (!r) {

@@ -180,6 +180,14 @@ static bool names_removed_inode(const struct fs_view *view, const struct batch_i
 	       view_get(view, KEY_INODE(d.ino), &val) == -ENOENT;
 }
 
+static bool matches_head_sum(const struct fs_view *view, uint64_t ino, const struct batch_item *k)
+{
+	struct inode in;
+
+	return !inode_load(view, ino, &in) && in.head_sum.is_known &&
+	       in.head_sum.value == inode_part_hash("", 0, k->val, k->vlen);
+}
+
 /* The key's latest value may be in a damaged block, and the repair would leave an older one. */
 static void plan_for_key(void *ctx, const struct batch_item *old)
 {
@@ -189,7 +197,9 @@ static void plan_for_key(void *ctx, const struct batch_item *old)
 	char kind = *(const char *)key;
 	uint64_t ino;
 
-	if (meta_key_is_system(key, klen, BOOT_NOTE_KEY))
+	if (meta_key_is_system(key, klen, BOOT_NOTE_KEY) ||
+	    (meta_key_number(key, klen, META_CONTENT, &ino) &&
+	     matches_head_sum(&p->view, ino, old)))
 		return;
 	/* Under a readable inode, no contents are better than old ones. */
 	if (copy_state_is_key(key, klen) || names_removed_inode(&p->view, old) ||

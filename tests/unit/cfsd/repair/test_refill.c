@@ -2,7 +2,10 @@
 /* A repaired replica takes from another one what that is known to have unchanged. */
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <glob.h>
+#include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cfsd/repair/census.h"
 #include "cfsd/repair/refill.h"
@@ -10,6 +13,7 @@
 #include "fs/kv/txn.h"
 #include "fs/ops/content.h"
 #include "tests/lib/mem.h"
+#include "tests/lib/tmpdir.h"
 
 enum { INO = 5, SIZE = 3 };
 
@@ -62,13 +66,19 @@ static bool is_never_current(void *ctx, const struct meta_key *k)
 	return false;
 }
 
-static void refill(void)
+static void refill_with(enum key_quality quality, bool may_replace)
 {
 	const struct refill_source source = { .view = meta_view(theirs),
-					      .quality = KEYS_WHOLE,
+					      .quality = quality,
+					      .may_replace = may_replace,
 					      .is_current = is_never_current };
 
 	cr_assert_eq(refill_from(ours, &source), 0);
+}
+
+static void refill(void)
+{
+	refill_with(KEYS_WHOLE, false);
 }
 
 /* The replay of the intent log leaves such an inode, after the repair has marked the lost ones. */
@@ -150,4 +160,75 @@ Test(refill, of_two_names_for_one_link_the_one_goes_that_the_other_replica_lacks
 	refill();
 	cr_assert_eq(look_up("file"), 0);
 	cr_assert_eq(look_up("renamed"), -ENOENT);
+}
+
+/* The other replica has seen the file removed. Its directory has this many entries, and has lost
+ * all. */
+static void refill_after_removal(uint64_t nr_lost_entries)
+{
+	struct inode root = {
+		.ino = INODE_ROOT, .mode = S_IFDIR, .nlink = 2, .size = nr_lost_entries, .change = 2
+	};
+	struct txn t = { 0 };
+
+	put_file(ours, 1, "abc");
+	inode_save(&t, &root);
+	cr_assert_eq(meta_commit(theirs, &t.meta, false), 0);
+	txn_release(&t);
+	refill_with(KEYS_EXACT, true);
+}
+
+Test(refill, a_removal_is_taken_from_a_repaired_replica_that_has_all_names)
+{
+	refill_after_removal(0);
+	cr_assert_eq(look_up("file"), -ENOENT);
+}
+
+Test(refill, a_name_stays_if_the_other_replica_may_have_lost_it)
+{
+	refill_after_removal(1);
+	cr_assert_eq(look_up("file"), 0);
+}
+
+/* Each opening turns the changes of the one before into a table. */
+static void put_file_in_table(const char *path, uint64_t version, const char *content)
+{
+	struct inode file = file_in_version(version);
+	struct txn t = { 0 };
+	struct meta *m;
+
+	cr_assert_eq(meta_leveldb_open(path, &m), 0);
+	put_file(m, version, content);
+	file.head_sum = (struct inode_sum){ true, inode_part_hash("", 0, "abc", SIZE) };
+	inode_save(&t, &file);
+	cr_assert_eq(meta_commit(m, &t.meta, true), 0);
+	txn_release(&t);
+	m->ops->close(m);
+}
+
+Test(refill, a_repair_keeps_contents_below_a_damaged_table_if_they_match_their_sum)
+{
+	const struct inode file = file_in_version(3);
+	char path[256], pattern[300];
+	struct fs_view view;
+	struct tmpdir dir;
+	struct meta *m;
+	glob_t tables;
+
+	tmpdir_make(&dir);
+	snprintf(path, sizeof(path), "%s/meta", dir.path);
+	snprintf(pattern, sizeof(pattern), "%s/*.ldb", path);
+	put_file_in_table(path, 1, "abc");
+	put_file_in_table(path, 2, NULL);
+	put_file_in_table(path, 3, NULL);
+	cr_assert(!glob(pattern, 0, NULL, &tables) && tables.gl_pathc == 2);
+	cr_assert_eq(truncate(tables.gl_pathv[1], 10), 0);
+	globfree(&tables);
+
+	cr_assert_eq(store_repair_disk(dir.path), 0);
+	cr_assert_eq(meta_leveldb_open(path, &m), 0);
+	view = meta_view(m);
+	cr_expect_eq(census_content_length(&view, &file), SIZE);
+	m->ops->close(m);
+	tmpdir_remove(&dir);
 }

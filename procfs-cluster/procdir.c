@@ -85,7 +85,7 @@ int procdir_readlink(int proc_fd, const char *path, struct wire_writer *out)
 	return text_put(out, target, (size_t)n);
 }
 
-int procdir_numbers(int proc_fd, const char *path, uint32_t **ret_numbers, size_t *ret_nr)
+int procdir_listing(int proc_fd, const char *path, uint32_t **ret_numbers, size_t *ret_nr)
 {
 	_cleanup_dir_ DIR *dir = dir_from_fd(openat(proc_fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
 	_cleanup_free_ uint32_t *numbers = NULL;
@@ -105,10 +105,18 @@ int procdir_numbers(int proc_fd, const char *path, uint32_t **ret_numbers, size_
 	}
 	if (r < 0)
 		return r;
-	BY_ID_SORT(numbers, nr);
 	*ret_numbers = TAKE_PTR(numbers);
 	*ret_nr = nr;
 	return 0;
+}
+
+int procdir_numbers(int proc_fd, const char *path, uint32_t **ret_numbers, size_t *ret_nr)
+{
+	int r = procdir_listing(proc_fd, path, ret_numbers, ret_nr);
+
+	if (!r)
+		BY_ID_SORT(*ret_numbers, *ret_nr);
+	return r;
 }
 
 int procdir_inode(int proc_fd, const char *path, uint64_t *ret_ino)

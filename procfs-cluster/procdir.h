@@ -18,6 +18,8 @@ int procdir_read_for(int proc_fd, const char *path, uint32_t uid, size_t max, st
 int procdir_readlink(int proc_fd, const char *path, struct wire_writer *out);
 /* The directory's names that are numbers, ascending; malloc'ed. */
 int procdir_numbers(int proc_fd, const char *path, uint32_t **ret_numbers, size_t *ret_nr);
+/* The same in the kernel's order. It lists threads by age, which differs once the pids have wrapped. */
+int procdir_listing(int proc_fd, const char *path, uint32_t **ret_numbers, size_t *ret_nr);
 /* Inode number of what PATH leads to (a namespace). */
 int procdir_inode(int proc_fd, const char *path, uint64_t *ret_ino);
 

@@ -112,7 +112,7 @@ int local_list(struct local *l, struct pidmap *map, uint32_t pid, unsigned dir, 
 	int r;
 
 	snprintf(path, sizeof(path), "%u/%s", pid, proc_file_info(dir)->name);
-	r = procdir_numbers(l->proc_fd, path, &numbers, &nr);
+	r = procdir_listing(l->proc_fd, path, &numbers, &nr);
 	for (size_t i = 0; i < nr && !r; i++) {
 		uint32_t name = dir == PROC_FILE_task ? local_thread_cpid(l, map, pid, numbers[i]) : numbers[i];
 
@@ -135,7 +135,7 @@ int local_threads(struct local *l, struct pidmap *map, uint32_t pid, struct wire
 	int r;
 
 	snprintf(path, sizeof(path), "%u/task", pid);
-	r = procdir_numbers(l->proc_fd, path, &tids, &nr);
+	r = procdir_listing(l->proc_fd, path, &tids, &nr);
 	for (size_t i = 0; i < nr && !r; i++) {
 		struct scan_proc t = { .pid = tids[i], .cpid = local_thread_cpid(l, map, pid, tids[i]) };
 		struct thread_map thread = { map, t.pid, t.cpid };
@@ -173,7 +173,7 @@ static int find_thread(struct local *l, struct pidmap *map, uint32_t pid, uint32
 	int r;
 
 	snprintf(path, sizeof(path), "%u/task", pid);
-	r = procdir_numbers(l->proc_fd, path, &tids, &nr);
+	r = procdir_listing(l->proc_fd, path, &tids, &nr);
 	for (size_t i = 0; i < nr && !r; i++) {
 		uint32_t cpid = local_thread_cpid(l, map, pid, tids[i]);
 

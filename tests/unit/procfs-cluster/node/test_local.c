@@ -12,6 +12,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -441,6 +442,55 @@ Test(local, threads)
 	cr_assert_eq(local_resolve(l, 0, (uint32_t)tid, &cpid, &tcpid), 0);
 	cr_assert_eq(cpid, self());
 	cr_assert_eq(tcpid, cpid_make(CPID_BITS_ALL, NODE, (uint32_t)tid));
+}
+
+static bool set_last_pid(const char *pid)
+{
+	int fd = open("/proc/sys/kernel/ns_last_pid", O_WRONLY);
+
+	return fd >= 0 && write(fd, pid, strlen(pid)) > 0 && !close(fd);
+}
+
+/* In a new pid namespace. Returns 0 if the main thread is listed before a thread with a lower number. */
+static int list_threads_after_a_wrap(void)
+{
+	struct local_conf conf = { .proc_dir = "/proc", .state_dir = dir, .node_id = NODE, .pid_bits = CPID_BITS_ALL };
+	volatile pid_t tid = 0;
+	pthread_t thread;
+	int status;
+
+	if (unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
+	    mount("proc", "/proc", "proc", 0, NULL) || !set_last_pid("1000"))
+		return 77;
+	if (fork())
+		return wait(&status) > 0 && WIFEXITED(status) ? WEXITSTATUS(status) : 2;
+	if (!set_last_pid("500") || pthread_create(&thread, NULL, sleep_thread, (void *)&tid))
+		return 2;
+	while (!tid)
+		usleep(1000);
+	if (tid > getpid() || local_new(&conf, &l) || local_read(l, self(), 0, 0, "task", &w))
+		return 2;
+	return (uint32_t)atoi((char *)w.buf) != self();
+}
+
+Test(local, the_main_thread_is_first_after_the_pids_wrap)
+{
+	skip_if_emulated("pid namespaces");
+
+	pid_t child = fork();
+	int status;
+
+	if (!child) {
+		if (unshare(CLONE_NEWPID))
+			_exit(77);
+		if (!fork())
+			_exit(list_threads_after_a_wrap());
+		_exit(wait(&status) > 0 && WIFEXITED(status) ? WEXITSTATUS(status) : 2);
+	}
+	cr_assert_eq(waitpid(child, &status, 0), child);
+	if (status == W_EXITCODE(77, 0))
+		cr_skip_test("needs root, for a pid namespace");
+	cr_assert_eq(status, 0);
 }
 
 /* How many threads of CPID a scan finds, and the record of the last. */

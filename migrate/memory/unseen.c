@@ -71,6 +71,7 @@ static void add_robust_futexes(pid_t tid, int mem, struct ranges *pages)
 	if (syscall(SYS_get_robust_list, tid, &first, &len) ||
 	    !peek(mem, first, &head, sizeof(head)))
 		return;
+	add_pages(pages, first, sizeof(head)); /* robust_lists_clear() writes there */
 	offset = (uint64_t)head.futex_offset;
 	if (head.list_op_pending)
 		add_pages(pages, ((uintptr_t)head.list_op_pending & ~is_pi) + offset, 4);

@@ -169,7 +169,7 @@ int record_get_pids(const struct record *rec, uint8_t **ret_pids, uint32_t *ret_
 	return 0;
 }
 
-void record_kill_procs(const struct record *rec)
+void record_each_proc(const struct record *rec, void (*fn)(pid_t pid))
 {
 	const char *p = rec->procs;
 	struct tree_proc now;
@@ -177,7 +177,17 @@ void record_kill_procs(const struct record *rec)
 
 	while (next_proc(&p, &one))
 		if (tree_proc_read(one.pid, &now) == 0 && now.start == one.start)
-			kill(one.pid, SIGKILL);
+			fn(one.pid);
+}
+
+static void kill_proc(pid_t pid)
+{
+	kill(pid, SIGKILL);
+}
+
+void record_kill_procs(const struct record *rec)
+{
+	record_each_proc(rec, kill_proc);
 }
 
 void record_release(struct record *rec)

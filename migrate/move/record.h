@@ -31,7 +31,9 @@ int record_set_procs(struct record *rec, const struct tree *tree, const uint8_t 
 int record_get_pids(const struct record *rec, uint8_t **ret_pids, uint32_t *ret_len);
 /* The root of the tree. -ENOENT: there was none yet. */
 int record_root(const struct record *rec, pid_t *ret_pid, uint64_t *ret_start);
-/* Kills those of procs that still are who they were. */
+/* Calls FN for those of procs that still are who they were. */
+void record_each_proc(const struct record *rec, void (*fn)(pid_t pid));
+/* Kills those. */
 void record_kill_procs(const struct record *rec);
 void record_release(struct record *rec);
 

@@ -22,6 +22,7 @@
 #include "migrate/move/load.h"
 #include "migrate/move/target.h"
 #include "migrate/process/cgroup.h"
+#include "migrate/process/robust.h"
 #include "migrate/plan/plan.h"
 
 #define DECIDE_TIMEOUT_MS 10000
@@ -145,6 +146,7 @@ static void act_kill(struct source *s)
 {
 	struct guest *g = its_guest(s);
 
+	record_each_proc(&s->rec, robust_lists_clear);
 	transfers_committed(s);
 	if (s->pids)
 		write_away(s);

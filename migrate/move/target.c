@@ -28,6 +28,7 @@
 #include "migrate/events/job_events.h"
 #include "migrate/process/tree.h"
 #include "migrate/move/target_internal.h"
+#include "migrate/process/robust.h"
 #include "migrate/dump/timers.h"
 #include "wire/errors.h"
 
@@ -494,6 +495,7 @@ static void act_discard(struct target *t)
 	if (!g)
 		return;
 	job_remove(t->svc->conf.state_dir, t->id);
+	robust_lists_clear_below(g->job.root);
 	guest_kill(g); /* guest_down() finds no target and nothing published */
 }
 

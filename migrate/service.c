@@ -40,6 +40,7 @@
 #include "migrate/move/target.h"
 #include "migrate/transfers/transfer_list.h"
 #include "migrate/process/cgroup.h"
+#include "migrate/process/limits_v1.h"
 #include "migrate/process/tree.h"
 #include "migrate/plan/depends.h"
 #include "migrate/progress.h"
@@ -231,7 +232,7 @@ static void listing_reply(struct listing *l, enum msg_type type, int error, cons
 	else if (type == MSG_depends)
 		rpc_reply(l->rq, 0, &(struct msg_depends_rep){ .lines = lines });
 	else
-		rpc_reply(l->rq, 0, &(struct msg_goto_flags_rep){ .reason = "", .depends = lines });
+		rpc_reply(l->rq, 0, &(struct msg_goto_flags_rep){ .reason = reason, .depends = lines });
 	depends_release(&l->depends);
 	free(l);
 }
@@ -486,8 +487,10 @@ static void sweep_cgroups(struct service *svc)
 	unsigned ticks = svc->guests ? 0 : ++svc->ticks_without_jobs;
 	char jobs[CGROUP_PATH_MAX];
 
-	if ((ticks <= SWEEP_TICKS || ticks % IDLE_SWEEP_TICKS == 0) && cgroup_jobs(jobs) == 0)
+	if ((ticks <= SWEEP_TICKS || ticks % IDLE_SWEEP_TICKS == 0) && cgroup_jobs(jobs) == 0) {
 		cgroup_sweep(jobs);
+		limits_v1_sweep();
+	}
 }
 
 static void on_tick(uv_timer_t *timer)

@@ -43,4 +43,19 @@ struct lock_ioctl_take {
  */
 #define LOCK_IOCTL_TAKER _IOWR('c', 0x44, uint32_t)
 
+/*
+ * SQLite finds the other connections of its process by a file's device number, and relies on that,
+ * because the locks of fcntl(2) do not exclude their own process. If a move changes the number, the
+ * locks through the restored descriptors count as those of another process.
+ */
+struct lock_ioctl_apart {
+	uint64_t move;
+	uint64_t st_ino;
+};
+
+/* On the mount's root, before LOCK_IOCTL_TAKE: keeps apart the descriptors that the move opens. */
+#define LOCK_IOCTL_APART _IOW('c', 0x45, struct lock_ioctl_apart)
+/* On a descriptor: 0 if it is kept apart, else -ENODATA. */
+#define LOCK_IOCTL_IS_APART _IO('c', 0x46)
+
 #endif

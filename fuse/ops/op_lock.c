@@ -389,8 +389,7 @@ static void lock_asked(fuse_req_t req, fuse_ino_t ino, uint64_t fh, const struct
 		find_kind(rq, 0);
 }
 
-/* The move that brings the process of THREAD here; 0: none. */
-static uint64_t lock_move_of(const struct mount *m, uint32_t thread)
+uint64_t lock_move_of(const struct mount *m, uint32_t thread)
 {
 	const struct lock_take *lt;
 	struct stat st;
@@ -403,11 +402,17 @@ static uint64_t lock_move_of(const struct mount *m, uint32_t thread)
 	return 0;
 }
 
+/* The kernel's owners are encrypted addresses, so the complement is nobody else's. */
+static uint64_t owner_of(const struct fuse_file_info *fi)
+{
+	return fi->fh & FH_APART ? ~fi->lock_owner : fi->lock_owner;
+}
+
 static struct wire_filelock range_lock(fuse_req_t req, const struct fuse_file_info *fi, const struct flock *fl)
 {
 	uint32_t thread = (uint32_t)fuse_req_ctx(req)->pid;
 
-	return (struct wire_filelock){ .owner = fi->lock_owner,
+	return (struct wire_filelock){ .owner = owner_of(fi),
 				       .move = lock_move_of(mount_of(req), thread),
 				       .type = fl->l_type == F_RDLCK ? FILELOCK_SHARED :
 					       fl->l_type == F_WRLCK ? FILELOCK_EXCLUSIVE :
@@ -463,10 +468,10 @@ void fuse_op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	/* A daemon that was killed may have taken the user out, and not told the server. */
 	bool any = in && channel_unique(t->m->channel) & CHANNEL_AGAIN;
 
-	while (in && user_take(t, in, 0, fi->lock_owner, &u))
+	while (in && user_take(t, in, 0, owner_of(fi), &u))
 		any = true;
 	if (any)
-		unlock(t, req, in->ino, fi->lock_owner, FILELOCK_PROCESS);
+		unlock(t, req, in->ino, owner_of(fi), FILELOCK_PROCESS);
 	else
 		reply_raw_err(req, 0);
 }

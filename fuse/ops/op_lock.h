@@ -13,9 +13,13 @@ struct request *lock_new(struct fstree *t, fuse_req_t req, uint64_t ino, const s
 /* Locks or unlocks, here or at the server, and answers. */
 void lock_go(struct request *rq);
 
+/* The move that brings the process of THREAD here; 0: none. */
+uint64_t lock_move_of(const struct mount *m, uint32_t thread);
+
 /* Processes that are being moved here. */
 struct lock_take {
 	struct lock_ioctl_take what;
+	uint64_t apart_ino; /* of LOCK_IOCTL_APART, which has no pid namespace; else 0 */
 	uint64_t until_ms;
 	struct lock_take *next;
 };

@@ -83,16 +83,27 @@ static void next_taker(struct fstree *t, fuse_req_t req, uint64_t ino, const uin
 
 /* ---- target ---- */
 
-static int take(struct fstree *t, const struct lock_ioctl_take *what)
+static int take(struct fstree *t, const struct lock_ioctl_take *what, uint64_t apart_ino)
 {
 	struct lock_take *lt = malloc(sizeof(*lt));
 
 	if (!lt)
 		return -ENOMEM;
 	lt->what = *what;
+	lt->apart_ino = apart_ino;
 	lt->until_ms = uv_now(t->loop) + TAKE_MS;
 	LL_PREPEND(t->m->lock_takes, lt);
 	return 0;
+}
+
+bool locks_are_apart(const struct fstree *t, uint64_t ino, uint32_t thread)
+{
+	const struct lock_take *lt;
+
+	LL_FOREACH(t->m->lock_takes, lt)
+		if (lt->apart_ino == fstree_st_ino(t, ino) && lt->what.move == lock_move_of(t->m, thread))
+			return true;
+	return false;
 }
 
 static void stop(struct fstree *t, uint64_t move)
@@ -122,11 +133,12 @@ static int moved(struct fstree *t, uint64_t move)
 void locks_ioctl(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh, unsigned int cmd, const void *in, size_t len)
 {
 	const struct lock_ioctl_take *what = in;
+	const struct lock_ioctl_apart *apart = in;
 	int r = 0;
 
 	/* The kernel has brought as many bytes as the number says. */
 	if (cmd != LOCK_IOCTL_NEXT && cmd != LOCK_IOCTL_TAKE && cmd != LOCK_IOCTL_STOP && cmd != LOCK_IOCTL_MOVED &&
-	    cmd != LOCK_IOCTL_TAKER) {
+	    cmd != LOCK_IOCTL_TAKER && cmd != LOCK_IOCTL_APART && cmd != LOCK_IOCTL_IS_APART) {
 		reply_raw_err(req, -ENOTTY);
 		return;
 	}
@@ -143,7 +155,11 @@ void locks_ioctl(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh, un
 		return;
 	}
 	if (cmd == LOCK_IOCTL_TAKE)
-		r = take(t, what);
+		r = take(t, what, 0);
+	else if (cmd == LOCK_IOCTL_APART)
+		r = take(t, &(struct lock_ioctl_take){ .move = apart->move }, apart->st_ino);
+	else if (cmd == LOCK_IOCTL_IS_APART)
+		r = fh & FH_APART ? 0 : -ENODATA;
 	else if (cmd == LOCK_IOCTL_STOP)
 		stop(t, what->move);
 	else

@@ -244,6 +244,8 @@ static void set_reply_flags(struct request *rq, const struct vnode *in)
 		rq->fi.fh |= FH_DIRECT;
 	if (rq->fi.flags & OPEN_FOR_EXEC)
 		rq->fi.fh |= FH_PROGRAM;
+	if (t->m->lock_takes && locks_are_apart(t, ino, request_thread(rq)))
+		rq->fi.fh |= FH_APART;
 }
 
 /* MADE: the attributes of a file that RQ has created, else NULL. */

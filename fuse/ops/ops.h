@@ -73,6 +73,8 @@ void fuse_op_removexattr(fuse_req_t req, fuse_ino_t ino, const char *name);
 #define FH_DIRECT (UINT64_C(1) << 63)
 /* Set if execve(2) has opened it. */
 #define FH_PROGRAM (UINT64_C(1) << 62)
+/* Its locks count as those of another process (LOCK_IOCTL_APART). */
+#define FH_APART (UINT64_C(1) << 61)
 void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 void fuse_op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi);
 /* The reply to a create has brought an inode and a hold of it: counts the open and answers. */
@@ -96,6 +98,8 @@ void locks_recall(struct fstree *t, uint64_t ino, struct rpc_req *rq);
 void locks_confirm(struct fstree *t, uint64_t ino, struct rpc_req *rq);
 void locks_lost(struct fstree *t, const struct wire_blob *inos);
 int locks_refuse(struct fstree *t, const struct client_op *op);
+/* op_lock_move.c: does THREAD open INO for a move that keeps its descriptors apart? */
+bool locks_are_apart(const struct fstree *t, uint64_t ino, uint32_t thread);
 /* op_lock_move.c: CMD is one of cluster/local/lock_ioctl.h, on the open file FH. */
 void locks_ioctl(struct fstree *t, fuse_req_t req, uint64_t ino, uint64_t fh, unsigned int cmd, const void *in, size_t len);
 

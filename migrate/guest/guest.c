@@ -24,6 +24,7 @@
 #include "migrate/guest/jobctl.h"
 #include "migrate/guest/guest.h"
 #include "migrate/process/cgroup.h"
+#include "migrate/process/limits_v1.h"
 #include "migrate/process/limits.h"
 #include "migrate/process/tree.h"
 
@@ -96,7 +97,7 @@ bool guest_check_limits(const struct guest *g, const char *limits, char ret_reas
 {
 	char name[LIMIT_NAME_LEN] = "";
 
-	if (!*limits || (g->cgroup[0] && limits_check(g->cgroup, limits, name) == 0))
+	if (!*limits || (g->cgroup[0] && limits_prepare(g->cgroup, g->job.root, limits, name) == 0))
 		return true;
 	snprintf(ret_reason, REASON_MAX, "the cgroup limit %.*s cannot be applied on the target: %s",
 		 (int)strcspn(name[0] ? name : limits, " "),
@@ -112,6 +113,8 @@ int guest_limit(struct guest *g, const char *limits, char ret_name[LIMIT_NAME_LE
 		return 0;
 	snprintf(ret_name, LIMIT_NAME_LEN, "cgroup.procs");
 	r = cgroup_join_daemons(g->cgroup, g->job.root);
+	if (*limits)
+		limits_v1_leave(g->cgroup, g->job.root);
 	return r ? r : limits_write(g->cgroup, limits, ret_name);
 }
 

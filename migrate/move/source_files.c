@@ -63,6 +63,7 @@ struct source_files {
 	char caches[CACHES_MAX][KEY_SIZE]; /* the keys of nscd's, which a process may map at any time */
 	size_t nr_caches;
 	bool compares_private; /* the copy gets its own node's local files */
+	bool knows_linked; /* the target accepts file_linked_hash() */
 	bool stopped; /* the process stands still */
 	/* the process that is being looked at */
 	const struct rights *now;
@@ -305,7 +306,9 @@ static int take(void *ctx, const struct held *h)
 		if (f->now->uid)
 			refuse(f, h, "kernel-file", "only root can move a process that has this kernel file open");
 		break;
-	case FILE_PRIVATE: what = file_private_hash(h); break;
+	case FILE_PRIVATE:
+		what = h->kind == HELD_MAP && h->nlink > 1 && f->knows_linked ? file_linked_hash(h) : file_private_hash(h);
+		break;
 	case FILE_FOREIGN: what = file_foreign_hash(h); break;
 	case FILE_COMPARED: r = compared(f, h, &what); break;
 	}
@@ -619,6 +622,7 @@ void source_files_compare(struct source *s, void (*done)(struct source *s))
 	s->files = f;
 	f->digests = s->svc->digests;
 	f->compares_private = s->p.kind == SOURCE_EPOCH;
+	f->knows_linked = transfer_is_understood(s, TRANSFER_device); /* they came in one version */
 	f->done = done;
 	f->work.data = s;
 	wire_writer_init(&f->uses);

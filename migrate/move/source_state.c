@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/escape.h"
 #include "wire/errors.h"
@@ -20,6 +21,20 @@ void source_fail(struct source *s, int error, const char *fmt, ...)
 	va_start(ap, fmt);
 	vformat_line(s->reason, sizeof(s->reason), fmt, ap);
 	va_end(ap);
+}
+
+void source_warn(struct source *s, const char *fmt, ...)
+{
+	const size_t len = strlen(s->reason);
+	char line[sizeof(s->reason)];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vformat_line(line, sizeof(line), fmt, ap);
+	va_end(ap);
+	if (!s->error && !strstr(s->reason, line))
+		format_line(s->reason + len, sizeof(s->reason) - len, "%s%s", len ? "; " : "",
+			    line);
 }
 
 void source_take_answer(struct source *s, int status, const char *reason)

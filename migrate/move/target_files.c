@@ -402,7 +402,7 @@ static bool is_same(const struct target_files *f, const struct file_use *u, cons
 	case FILE_CLUSTER: return h->ino == u->what;
 	case FILE_GONE: return ((uint64_t)h->uid << 32 | h->gid) == u->what;
 	case FILE_DEVICE: return h->rdev == u->what;
-	case FILE_PRIVATE: return file_private_hash(h) == u->what;
+	case FILE_PRIVATE: return file_private_hash(h) == u->what || (h->kind == HELD_MAP && file_linked_hash(h) == u->what);
 	case FILE_FOREIGN: return file_foreign_hash(h) == u->what;
 	case FILE_KERNEL: return file_name_hash(h->link) == u->what;
 	case FILE_COMPARED: break;

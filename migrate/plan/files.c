@@ -53,6 +53,16 @@ uint64_t file_name_hash(const char *path)
 	return hash;
 }
 
+static uint64_t owner_hash(const struct held *h)
+{
+	return ((uint64_t)h->uid << 32 | h->gid) ^ h->mode * 0x9e3779b97f4a7c15;
+}
+
+uint64_t file_linked_hash(const struct held *h)
+{
+	return owner_hash(h) ^ (h->size + 1) * 0xc2b2ae3d27d4eb4f;
+}
+
 uint64_t file_private_hash(const struct held *h)
 {
 	/* CRIU opens a file under this name if another file has taken its own. */
@@ -61,7 +71,7 @@ uint64_t file_private_hash(const struct held *h)
 
 	snprintf(name, sizeof(name), "%.*s%s", mark ? (int)(mark - h->link) : (int)strlen(h->link),
 		 h->link, mark ? " (deleted)" : "");
-	return file_name_hash(name) ^ ((uint64_t)h->uid << 32 | h->gid) ^ h->mode * 0x9e3779b97f4a7c15;
+	return file_name_hash(name) ^ owner_hash(h);
 }
 
 uint64_t file_foreign_hash(const struct held *h)

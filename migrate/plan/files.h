@@ -42,6 +42,8 @@ enum file_class file_class_of(const struct held *h, const struct plan_devs *cfs)
 uint64_t file_name_hash(const char *path);
 /* Of name, owner and mode: a user who exchanges a private file for somebody else's does not get that one opened. */
 uint64_t file_private_hash(const struct held *h);
+/* For a mapping of a private file with several names: CRIU opens all its mappings by one of them. Of size, owner and mode. */
+uint64_t file_linked_hash(const struct held *h);
 uint64_t file_foreign_hash(const struct held *h);
 
 /* H as a use of process PID. */

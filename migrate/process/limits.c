@@ -10,6 +10,7 @@
 
 #include "common/text_file.h"
 #include "migrate/process/cgroup.h"
+#include "migrate/process/limits_v1.h"
 
 #define PATH_LEN 1152
 
@@ -98,7 +99,7 @@ static struct value least(const char *top, const char *dir, const struct limit *
 	return min;
 }
 
-void limits_read(const char *top, const char *dir, char ret_text[LIMITS_LEN])
+void limits_read(const char *top, const char *dir, pid_t pid, char ret_text[LIMITS_LEN])
 {
 	size_t len = 0;
 
@@ -106,6 +107,8 @@ void limits_read(const char *top, const char *dir, char ret_text[LIMITS_LEN])
 	for (size_t i = 0; i < NR_LIMITS; i++) {
 		struct value v = least(top, dir, &limits[i]);
 
+		if (!v.holds && pid)
+			v.holds = limits_v1_read(pid, limits[i].name, &v.amount, &v.period);
 		if (v.holds)
 			len += (size_t)snprintf(ret_text + len, LIMITS_LEN - len, "%s %" PRIu64, limits[i].name, v.amount);
 		if (v.holds && limits[i].kind == QUOTA)
@@ -125,7 +128,7 @@ int cgroup_limits(pid_t pid, char ret_text[LIMITS_LEN])
 		return 0;
 	r = cgroup_of(pid, dir);
 	if (!r)
-		limits_read(top, dir, ret_text);
+		limits_read(top, dir, pid, ret_text);
 	return r;
 }
 
@@ -155,7 +158,7 @@ static int next_limit(const char **text, char ret_name[LIMIT_NAME_LEN], char ret
 	return -EBADMSG;
 }
 
-int limits_check(const char *dir, const char *text, char ret_name[LIMIT_NAME_LEN])
+int limits_prepare(const char *dir, pid_t pid, const char *text, char ret_name[LIMIT_NAME_LEN])
 {
 	char value[64];
 	int r = 0;
@@ -163,7 +166,7 @@ int limits_check(const char *dir, const char *text, char ret_name[LIMIT_NAME_LEN
 	while (!r && *text) {
 		r = next_limit(&text, ret_name, value);
 		if (!r && access(PATH_JOIN(dir, ret_name), W_OK))
-			r = -errno;
+			r = errno == ENOENT && pid ? limits_v1_join(dir, ret_name, pid) : -errno;
 	}
 	return r;
 }
@@ -177,6 +180,11 @@ int limits_write(const char *dir, const char *text, char ret_name[LIMIT_NAME_LEN
 		r = next_limit(&text, ret_name, value);
 		if (!r)
 			r = text_file_write(PATH_JOIN(dir, ret_name), value);
+		if (r == -ENOENT) {
+			struct value v = parse(MOST, value);
+
+			r = limits_v1_write(dir, ret_name, v.amount, v.period);
+		}
 	}
 	return r;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The limits of cgroup v2 that hold a process, as text to take along: a line "name value" for each, with the kernel's names
+ * The limits of cgroups that hold a process, as text to take along: a line "name value" for each, with the kernel's names
  * and values. What a group shares with others is given as a whole: nobody gets more than he could have had.
  */
 #ifndef CFS_MIGRATE_LIMITS_H
@@ -12,14 +12,14 @@
 #define LIMITS_LEN 1024
 #define LIMIT_NAME_LEN 32
 
-/* Of each limit the least of the cgroup DIR and all above it, up to TOP. "": none. */
-void limits_read(const char *top, const char *dir, char ret_text[LIMITS_LEN]);
+/* Of each limit the least of the cgroup DIR and all above it, up to TOP, or else of PID's groups of v1 (0: none). "": none. */
+void limits_read(const char *top, const char *dir, pid_t pid, char ret_text[LIMITS_LEN]);
 /* The same of process PID. 0; -errno: it has a cgroup, but what holds it there cannot be said. */
 int cgroup_limits(pid_t pid, char ret_text[LIMITS_LEN]);
 /* One of them has a limit for a disk (io.max): that says nothing about the disks of another node. */
 bool limits_have_disk(const char *top, const char *dir);
-/* Can DIR have them? 0, -EBADMSG, -ENOENT and the name of the first that it cannot. */
-int limits_check(const char *dir, const char *text, char ret_name[LIMIT_NAME_LEN]);
+/* Can DIR have them? 0, -EBADMSG, -ENOENT and the name of the first that it cannot. PID, unless it is 0, joins the groups of v1 that are needed. */
+int limits_prepare(const char *dir, pid_t pid, const char *text, char ret_name[LIMIT_NAME_LEN]);
 /* Sets them. 0 or -errno, and the name of the one that could not be set. */
 int limits_write(const char *dir, const char *text, char ret_name[LIMIT_NAME_LEN]);
 

@@ -68,9 +68,7 @@ __attribute__((format(printf, 2, 3))) static void tell_pause(struct source *s, c
 	vsnprintf(why, sizeof(why), fmt, ap);
 	va_end(ap);
 	log_info("migrate", "pid %u is stopped while memory is copied, because %s", s->p.cpid, why);
-	if (!s->error)
-		snprintf(s->reason, sizeof(s->reason),
-			 "it was stopped while memory was copied, because %s", why);
+	source_warn(s, "it was stopped while memory was copied, because %s", why);
 }
 
 /* ---- a round ---- */

@@ -58,7 +58,7 @@ Test(limits, the_least_of_all_above_holds)
 {
 	char text[LIMITS_LEN];
 
-	limits_read(top, service, text);
+	limits_read(top, service, 0, text);
 	cr_expect_str_eq(text, "");
 	put(slice, "pids.max", "20\n");
 	put(service, "pids.max", "30\n");
@@ -71,10 +71,10 @@ Test(limits, the_least_of_all_above_holds)
 	put(service, "cpu.weight", "1000\n");
 	put(slice, "io.weight", "default 100\n");
 	put(service, "cpu.idle", "0\n");
-	limits_read(top, service, text);
+	limits_read(top, service, 0, text);
 	cr_expect_str_eq(text, "pids.max 20\nmemory.max 1073741824\ncpu.max 500000 500000\ncpu.weight 50\n");
 	/* Of the one above only its own. */
-	limits_read(top, slice, text);
+	limits_read(top, slice, 0, text);
 	cr_expect_str_eq(text, "pids.max 20\ncpu.max 300000 100000\ncpu.weight 50\n");
 }
 
@@ -85,7 +85,7 @@ Test(limits, zero_is_a_limit)
 	put(service, "memory.swap.max", "0\n");
 	put(slice, "cpu.idle", "1\n");
 	put(slice, "cpu.weight", "0\n");
-	limits_read(top, service, text);
+	limits_read(top, service, 0, text);
 	cr_expect_str_eq(text, "memory.swap.max 0\ncpu.idle 1\n");
 }
 
@@ -103,10 +103,10 @@ Test(limits, they_are_set_elsewhere)
 	char name[LIMIT_NAME_LEN], got[64];
 
 	put(service, "pids.max", "");
-	cr_expect_eq(limits_check(service, text, name), -ENOENT);
+	cr_expect_eq(limits_prepare(service, 0, text, name), -ENOENT);
 	cr_expect_str_eq(name, "cpu.max");
 	put(service, "cpu.max", "");
-	cr_expect_eq(limits_check(service, text, name), 0);
+	cr_expect_eq(limits_prepare(service, 0, text, name), 0);
 	cr_expect_eq(limits_write(service, text, name), 0);
 	get(service, "pids.max", got);
 	cr_expect_str_eq(got, "20");
@@ -123,7 +123,7 @@ Test(limits, no_other_file_is_written)
 	put(service, "pids.max", "");
 	put(slice, "x", "");
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-		cr_expect_eq(limits_check(service, bad[i], name), -EBADMSG, "%s", bad[i]);
+		cr_expect_eq(limits_prepare(service, 0, bad[i], name), -EBADMSG, "%s", bad[i]);
 		cr_expect_eq(limits_write(service, bad[i], name), -EBADMSG, "%s", bad[i]);
 	}
 }

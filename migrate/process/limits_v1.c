@@ -1,0 +1,192 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/process/limits_v1.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/cleanup.h"
+#include "common/dir.h"
+#include "common/file.h"
+#include "common/mounts.h"
+#include "common/text_file.h"
+#include "migrate/process/cgroup.h"
+
+#define PREFIX "cfs-job-"
+#define JOIN_TRIES 3
+#define UNLIMITED (UINT64_C(1) << 62) /* memory's "no limit" is just below 2^63 */
+
+static const struct limit {
+	const char *name, *controller, *file;
+	const char *period_file; /* NULL: none */
+	uint64_t normal_v1, normal_v2; /* of a weight, which limits only below these; else 0 */
+} limits[] = {
+	{ "pids.max", "pids", "pids.max", NULL, 0, 0 },
+	{ "memory.max", "memory", "memory.limit_in_bytes", NULL, 0, 0 },
+	{ "hugetlb.2MB.max", "hugetlb", "hugetlb.2MB.limit_in_bytes", NULL, 0, 0 },
+	{ "hugetlb.1GB.max", "hugetlb", "hugetlb.1GB.limit_in_bytes", NULL, 0, 0 },
+	{ "cpu.max", "cpu", "cpu.cfs_quota_us", "cpu.cfs_period_us", 0, 0 },
+	{ "cpu.weight", "cpu", "cpu.shares", NULL, 1024, 100 },
+};
+
+#define NR_LIMITS (sizeof(limits) / sizeof(limits[0]))
+
+static const struct limit *find_limit(const char *name)
+{
+	for (size_t i = 0; i < NR_LIMITS; i++)
+		if (!strcmp(limits[i].name, name))
+			return &limits[i];
+	return NULL;
+}
+
+/* A line of /proc/PID/cgroup is "ID:CONTROLLER,...:PATH". */
+static bool read_path(pid_t pid, const char *controller, char ret_path[PATH_MAX])
+{
+	TEXT_FILE_FOREACH(PROC_PATH("%d/cgroup", pid), '\n', f) {
+		char *path = f.line;
+		const char *controllers = strsep(&path, ":") ? strsep(&path, ":") : NULL;
+
+		if (path && mounts_has_option(controllers, controller))
+			return snprintf(ret_path, PATH_MAX, "%s", path[1] ? path : "") < PATH_MAX;
+	}
+	return false;
+}
+
+/* The directory of PID's group, without a slash at the end. */
+static bool find_group(pid_t pid, const struct limit *l, char ret_dir[PATH_MAX])
+{
+	_cleanup_mounts_ struct mounts m = { 0 };
+	char path[PATH_MAX];
+
+	if (!l || !read_path(pid, l->controller, path) || mounts_read(&m, 0))
+		return false;
+	for (const struct mounts_entry *e = m.v; e < m.v + m.nr; e++) {
+		const size_t skip = e->root[1] ? strlen(e->root) : 0;
+
+		if (!strcmp(e->type, "cgroup") && mounts_has_option(e->options, l->controller) &&
+		    !strncmp(path, e->root, skip))
+			return snprintf(ret_dir, PATH_MAX, "%s%s", e->dir, path + skip) < PATH_MAX;
+	}
+	return false;
+}
+
+static bool find_job_group(const char *job, const struct limit *l, char ret_dir[PATH_MAX])
+{
+	char own[PATH_MAX];
+
+	return find_group(getpid(), l, own) && snprintf(ret_dir, PATH_MAX, "%s/" PREFIX "%s", own,
+							strrchr(job, '/') + 1) < PATH_MAX;
+}
+
+/* "max" and -1 are no numbers. */
+static bool read_number(const char *dir, const char *file, uint64_t *ret_number)
+{
+	char line[64];
+	size_t len = text_file_read(PATH_JOIN(dir, file), line, sizeof(line));
+
+	return len && text_u64(text_of(line, strcspn(line, "\n")), ret_number);
+}
+
+static bool read_limit(const char *dir, const struct limit *l, uint64_t *amount, uint64_t *period)
+{
+	*period = 1;
+	if (!read_number(dir, l->file, amount) || *amount >= (l->normal_v1 ?: UNLIMITED))
+		return false;
+	if (l->normal_v1)
+		*amount = (*amount * l->normal_v2 + l->normal_v1 / 2) / l->normal_v1 ?: 1;
+	return !l->period_file || (read_number(dir, l->period_file, period) && *period);
+}
+
+static bool contains(const char *group, const char *other)
+{
+	const size_t len = strlen(group);
+
+	return !strncmp(group, other, len) && (!other[len] || other[len] == '/');
+}
+
+bool limits_v1_read(pid_t pid, const char *name, uint64_t *ret_amount, uint64_t *ret_period)
+{
+	const struct limit *l = find_limit(name);
+	char dir[PATH_MAX], own[PATH_MAX];
+	uint64_t amount, period;
+	bool is_found = false;
+
+	if (!l || !read_path(pid, l->controller, dir) || !read_path(getpid(), l->controller, own) ||
+	    contains(dir, own))
+		return false; /* the usual case, without reading the mounts */
+	if (!find_group(pid, l, dir) || !find_group(getpid(), l, own))
+		return false;
+	for (; !contains(dir, own); *strrchr(dir, '/') = 0) {
+		if (!read_limit(dir, l, &amount, &period) ||
+		    (is_found &&
+		     (double)amount / (double)period >= (double)*ret_amount / (double)*ret_period))
+			continue;
+		*ret_amount = amount;
+		*ret_period = period;
+		is_found = true;
+	}
+	return is_found;
+}
+
+int limits_v1_join(const char *job, const char *name, pid_t pid)
+{
+	char dir[PATH_MAX];
+	int r = -ENOENT;
+
+	if (!find_job_group(job, find_limit(name), dir))
+		return -ENOENT;
+	/* Another node on this kernel may sweep the group away while it is empty. */
+	for (int i = 0; i < JOIN_TRIES && (r == -ENOENT || r == -ENODEV); i++)
+		r = mkdir(dir, 0755) && errno != EEXIST ? -errno : cgroup_join(dir, pid);
+	return r;
+}
+
+static int write_number(const char *dir, const char *file, uint64_t number)
+{
+	char text[24];
+
+	snprintf(text, sizeof(text), "%" PRIu64, number);
+	return text_file_write(PATH_JOIN(dir, file), text);
+}
+
+int limits_v1_write(const char *job, const char *name, uint64_t amount, uint64_t period)
+{
+	const struct limit *l = find_limit(name);
+	char dir[PATH_MAX];
+	int r;
+
+	if (!find_job_group(job, l, dir))
+		return -ENOENT;
+	if (l->normal_v1)
+		amount = amount * l->normal_v1 / l->normal_v2;
+	r = l->period_file ? write_number(dir, l->period_file, period) : 0;
+	return r ? r : write_number(dir, l->file, amount);
+}
+
+void limits_v1_leave(const char *job, pid_t pid)
+{
+	char path[PATH_MAX], own[PATH_MAX];
+
+	for (const struct limit *l = limits; l < limits + NR_LIMITS; l++)
+		if (read_path(pid, l->controller, path) && strstr(path, "/" PREFIX) &&
+		    strstr(path, strrchr(job, '/') + 1) && find_group(getpid(), l, own))
+			cgroup_join(own, pid);
+}
+
+void limits_v1_sweep(void)
+{
+	char own[PATH_MAX];
+
+	for (const struct limit *l = limits; l < limits + NR_LIMITS; l++) {
+		const bool is_new = l == limits || strcmp(l->controller, l[-1].controller) != 0;
+		_cleanup_dir_ DIR *d = is_new && find_group(getpid(), l, own) ? file_open_dir(own) :
+										NULL;
+
+		DIR_FOREACH(d, e)
+			if (!strncmp(e->d_name, PREFIX, strlen(PREFIX)))
+				unlinkat(dirfd(d), e->d_name, AT_REMOVEDIR);
+	}
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The limits of limits.h on a node whose controllers are in hierarchies of cgroup v1. They keep the
+ * names and units of v2. A job gets a group below the caller's own, named after its cgroup JOB of
+ * v2.
+ */
+#ifndef CFS_MIGRATE_PROCESS_LIMITS_V1_H
+#define CFS_MIGRATE_PROCESS_LIMITS_V1_H
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+/*
+ * The strictest limit NAME of PID's groups; false if there is none. A group that also holds the
+ * caller limits the node and not the process, and is left out.
+ */
+bool limits_v1_read(pid_t pid, const char *name, uint64_t *ret_amount, uint64_t *ret_period);
+/* Puts PID into the job's group for the limit NAME. 0; -ENOENT: the node has no such controller. */
+int limits_v1_join(const char *job, const char *name, pid_t pid);
+/* Sets a limit of that group. 0 or -errno. */
+int limits_v1_write(const char *job, const char *name, uint64_t amount, uint64_t period);
+/* Takes PID out of the job's groups. */
+void limits_v1_leave(const char *job, pid_t pid);
+/* Removes the groups of jobs that have ended. */
+void limits_v1_sweep(void);
+
+#endif

@@ -22,6 +22,7 @@
 #include "common/proc.h"
 #include "common/unix.h"
 #include "fuse/held.h"
+#include "fuse/kernel/blkdev.h"
 #include "fuse/startup.h"
 
 /* So many that live no longer are started again at once, the next with a pause. */
@@ -118,8 +119,10 @@ int main(int argc, char **argv)
 		held_signals(SIG_UNBLOCK);
 		status = daemon_pid > 0 ? wait_for(daemon_pid, &stuck) : SIGKILL;
 		held_signals(SIG_BLOCK);
-		if (WIFEXITED(status) && (WEXITSTATUS(status) == 0 || WEXITSTATUS(status) == HELD_OVER))
+		if (WIFEXITED(status) && (WEXITSTATUS(status) == 0 || WEXITSTATUS(status) == HELD_OVER)) {
+			blkdev_remove_unused();
 			return 0;
+		}
 		quick = now() - began <= QUICK_S ? quick + 1 : 0;
 		if (quick > QUICK_MAX)
 			sleep(1);

@@ -13,6 +13,7 @@
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -25,6 +26,7 @@
 #include "fuse/kernel/attach.h"
 #include "fuse/request/await.h"
 #include "fuse/kernel/blkdev.h"
+#include "fuse/kernel/devnum.h"
 #include "fuse/held.h"
 #include "fuse/restart/kept.h"
 #include "fuse/options.h"
@@ -45,7 +47,9 @@ struct program {
 	uint32_t alone; /* the id of options.fs */
 	int fs_fd, proc_fd, kept_fd;
 	int device;	     /* The mount is made on it (blkdev.h), unless it is -1. */
-	char no_device[200]; /* This says why there is none, though one was wanted. */
+	char no_device[200]; /* This says why syncfs(2) does not reach the mount, though that was wanted. */
+	struct devnum numbers;
+	char no_number[512]; /* the warning that a mount has another one */
 };
 
 /* Who we are and where the cluster is. A message, or NULL. */
@@ -124,23 +128,63 @@ static const char *find_fs(struct program *p, char *text, size_t len)
 	return text;
 }
 
+/* Notes why the mount on DIR has another number than WANTED. The first cause is the one to remove. */
+static void miss_number(struct program *p, const char *dir, dev_t wanted, const char *cause, const char *remedy)
+{
+	if (!*p->no_number)
+		snprintf(p->no_number, sizeof(p->no_number), "%.200s lacks the cluster's device number %u:%u (%s), so processes "
+			 "that depend on it cannot move: %s", dir, major(wanted), minor(wanted), cause, remedy);
+}
+
+static void miss_number_by_error(struct program *p, const char *dir, dev_t wanted, int r)
+{
+	if (r == -EBUSY)
+		miss_number(p, dir, wanted, "it is in use, for example after umount -l", "mount again when it is free");
+	else if (major(wanted))
+		miss_number(p, dir, wanted, strerror(-r), "mount again after modprobe loop, or with nosyncfs on all nodes");
+	else
+		miss_number(p, dir, wanted, strerror(-r), r == -EMFILE ? "mount again after ulimit -n 4096" : "mount again");
+}
+
+/* The device with the cluster's number; or else any, if that is good for syncfs. A descriptor or -errno. */
+static int take_device(struct program *p, bool hears_syncfs)
+{
+	int r;
+
+	if (p->options.fake)
+		return blkdev_new();
+	blkdev_remove_unused();
+	r = blkdev_new_numbered(p->numbers.loop);
+	if (r >= 0)
+		return r;
+	miss_number_by_error(p, p->dir, p->numbers.loop, r);
+	return hears_syncfs ? blkdev_new() : r;
+}
+
 /* A message, or NULL. */
 static const char *find_device(struct program *p, char *text, size_t len)
 {
+	const struct devnum_key key = { p->identity.cluster_id, p->alone, p->options.inode32, p->dir };
 	struct utsname kernel;
-	int r;
+	bool hears_syncfs = uname(&kernel) < 0 || blkdev_hears_syncfs(kernel.release);
+	bool can_show = blkdev_can_show(p->options.source);
+	int r = -1;
 
+	p->numbers = devnum_of(&key);
 	p->device = -1;
 	if (p->options.syncfs == SYNCFS_NEVER)
 		return NULL;
-	if (uname(&kernel) == 0 && !blkdev_hears_syncfs(kernel.release))
-		snprintf(p->no_device, sizeof(p->no_device), "Linux 6.18 or later, and this is %s", kernel.release);
-	else if (!blkdev_can_show(p->options.source))
-		snprintf(p->no_device, sizeof(p->no_device), "a source that is a plain word, such as cfs");
-	else if ((r = blkdev_new()) < 0)
-		snprintf(p->no_device, sizeof(p->no_device), "a loop device (%s; try modprobe loop)", strerror(-r));
-	else
+	/* Old kernels get a device too, so that a cluster with both kinds has one number. */
+	if (!can_show)
+		miss_number(p, p->dir, p->numbers.loop, "the source is no plain word", "mount again with the source cfs");
+	else if ((hears_syncfs || p->options.syncfs == SYNCFS_IF_POSSIBLE) && (r = take_device(p, hears_syncfs)) >= 0)
 		p->device = r;
+	if (!hears_syncfs)
+		snprintf(p->no_device, sizeof(p->no_device), "Linux 6.18 or later, and this is %s", kernel.release);
+	else if (!can_show)
+		snprintf(p->no_device, sizeof(p->no_device), "a source that is a plain word, such as cfs");
+	else if (r < 0)
+		snprintf(p->no_device, sizeof(p->no_device), "a loop device (%s; try modprobe loop)", strerror(-r));
 	if (p->device >= 0 || p->options.syncfs == SYNCFS_IF_POSSIBLE)
 		return NULL;
 	snprintf(text, len, "syncfs needs %s: mount without that option, and use cfs sync", p->no_device);
@@ -259,23 +303,41 @@ static int run_daemon(struct program *p, const char *held)
 
 /* ---- the command ---- */
 
-/* Both mounts or none. */
-static int attach(struct program *p, struct kept_head *head)
+static int attach_files(struct program *p, bool *ret_has_number)
 {
-	int r = attach_fs(p->options.source, p->dir, p->options.flags, p->options.security, p->device, &p->fs_fd);
+	struct attach_device device = { .loop = p->device, .number = p->numbers.anonymous };
+	int r = attach_fs(p->options.source, p->dir, p->options.flags, p->options.security, &device, &p->fs_fd);
 
 	/* A security policy may allow the one type and not the other. */
 	if (r < 0 && p->device >= 0 && p->options.syncfs == SYNCFS_IF_POSSIBLE) {
 		snprintf(p->no_device, sizeof(p->no_device), "a mount of the type fuseblk (%s)", strerror(-r));
-		r = attach_fs(p->options.source, p->dir, p->options.flags, p->options.security, -1, &p->fs_fd);
+		miss_number(p, p->dir, p->numbers.loop, "the type fuseblk is refused", "allow it, or mount with nosyncfs on all nodes");
+		device.loop = -1;
+		r = attach_fs(p->options.source, p->dir, p->options.flags, p->options.security, &device, &p->fs_fd);
 	}
+	if (device.error)
+		miss_number_by_error(p, p->dir, device.number, device.error);
+	*ret_has_number = device.loop >= 0 ? !*p->no_number : !device.error;
+	return r;
+}
+
+/* Both mounts or none. */
+static int attach(struct program *p, struct kept_head *head)
+{
+	bool has_number;
+	int r = attach_files(p, &has_number);
+	/* The number of the processes takes time to get, and is of no use without that of the files or without a link to them. */
+	struct attach_device proc = { .loop = -1, .number = has_number && p->alone <= JUNCTION_ROOT_FS ? p->numbers.proc : 0 };
+
 	if (r < 0)
 		return r;
 	/* The places of shared filesystems (cluster/local/shared.h) must reach the mount namespaces of jobs, whatever the parent mount hands on. */
 	mount(NULL, p->dir, NULL, MS_SHARED, NULL);
-	r = attach_proc(p->dir, head->proc_dir, sizeof(head->proc_dir), &p->proc_fd);
+	r = attach_proc(p->dir, head->proc_dir, sizeof(head->proc_dir), &proc, &p->proc_fd);
 	if (r < 0)
 		umount2(p->dir, MNT_DETACH);
+	else if (proc.error)
+		miss_number_by_error(p, head->proc_dir, proc.number, proc.error);
 	return r;
 }
 
@@ -332,6 +394,8 @@ static int start_holder(const struct program *p, const char *proc_dir, int argc,
 		if (*p->no_device)
 			log_warn("mount", "use cfs sync for %s: sync(2) and syncfs(2) reach this mount only with %s",
 				 p->dir, p->no_device);
+		if (*p->no_number)
+			log_warn("mount", "%s", p->no_number);
 		startup_export(&s);
 		r = become_holder(p, argc, argv);
 	}

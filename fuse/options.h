@@ -9,7 +9,7 @@
 #include "cluster/config/config.h"
 #include "wire/rdma_mode.h"
 
-/* Whether the mount is made on a device, so that it hears of syncfs(2) (blkdev.h). */
+/* Whether the mount is made on a loop device, so that it can hear of syncfs(2) (blkdev.h). */
 enum options_syncfs { SYNCFS_IF_POSSIBLE, SYNCFS_ALWAYS, SYNCFS_NEVER };
 
 /* Whether the kernel evaluates ACLs. */

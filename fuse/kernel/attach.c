@@ -16,11 +16,14 @@
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/mounts.h"
+#include "fuse/kernel/anondev.h"
 #include "fuse/kernel/blkdev.h"
 #include "wire/fileop.h"
 
 #define RUN_DIR "/run/cfs"
 #define PROC_DIR RUN_DIR "/proc"
+#define NUMBER_LOCK RUN_DIR "/devnum.lock"
+#define NUMBER_TRIES 3
 #define SAME_NAME_MAX 100 /* mounts on the same directory, in different mount namespaces or on each other */
 
 /* On a DEVICE the type is that of blkdev.h. */
@@ -47,31 +50,73 @@ static int attach(const char *source, const char *dir, const char *type, unsigne
 	return 0;
 }
 
+/* Of the last mount on DIR; 0 if unknown. stat(2) would wait for the daemon. */
+static dev_t device_number(const char *dir)
+{
+	_cleanup_mounts_ struct mounts mounts = { 0 };
+	const struct mounts_entry *m = mounts_read(&mounts, 0) < 0 ? NULL : mounts_at(&mounts, dir);
+
+	return m ? m->dev : 0;
+}
+
+static int make_run_dir(void)
+{
+	return mkdir(RUN_DIR, 0755) < 0 && errno != EEXIST ? -errno : 0;
+}
+
+static int attach_on(const char *source, const char *dir, const char *type, unsigned long flags, const char *more,
+		     struct attach_device *device, int *ret_fd)
+{
+	bool wants_number = device->loop < 0 && device->number;
+
+	device->error = wants_number ? make_run_dir() : 0;
+	if (!wants_number || device->error)
+		return attach(source, dir, type, flags, more, device->loop, ret_fd);
+	for (int tries = 1;; tries++) {
+		struct anondev lower;
+		int r, fd = -1;
+
+		device->error = anondev_init(&lower, device->number, NUMBER_LOCK);
+		r = attach(source, dir, type, flags, more, -1, &fd);
+		anondev_release(&lower);
+		if (r < 0)
+			return r;
+		/* Another program has mounted or unmounted something at the wrong moment. */
+		if (!device->error && device_number(dir) != device->number)
+			device->error = -EAGAIN;
+		if (device->error != -EAGAIN || tries == NUMBER_TRIES) {
+			*ret_fd = fd;
+			return 0;
+		}
+		close(fd);
+		umount2(dir, MNT_DETACH);
+	}
+}
+
 /*
  * The answer to INIT can only narrow the kernel's window of 128 KiB, which is a round trip for every eighth of what one READ may carry.
  * Where /sys cannot be written, as in a container, the window stays as it is.
  */
 static void widen_read_ahead(const char *dir, bool on_device)
 {
-	_cleanup_mounts_ struct mounts mounts = { 0 };
-	const struct mounts_entry *m = mounts_read(&mounts, 0) < 0 ? NULL : mounts_at(&mounts, dir);
+	dev_t dev = device_number(dir);
 	_cleanup_close_ int fd = -1;
 	char path[64];
 
-	if (!m)
+	if (!dev)
 		return;
-	snprintf(path, sizeof(path), "/sys/class/bdi/%u:%u%s/read_ahead_kb", major(m->dev), minor(m->dev), on_device ? "-fuseblk" : "");
+	snprintf(path, sizeof(path), "/sys/class/bdi/%u:%u%s/read_ahead_kb", major(dev), minor(dev), on_device ? "-fuseblk" : "");
 	fd = open(path, O_WRONLY | O_CLOEXEC);
 	if (fd >= 0)
 		dprintf(fd, "%u\n", FILE_IO_MAX >> 10);
 }
 
-int attach_fs(const char *source, const char *dir, unsigned long flags, const char *more, int device, int *ret_fd)
+int attach_fs(const char *source, const char *dir, unsigned long flags, const char *more, struct attach_device *device, int *ret_fd)
 {
-	int r = attach(source, dir, MOUNTS_TYPE, flags, more, device, ret_fd);
+	int r = attach_on(source, dir, MOUNTS_TYPE, flags, more, device, ret_fd);
 
 	if (r == 0)
-		widen_read_ahead(dir, device >= 0);
+		widen_read_ahead(dir, device->loop >= 0);
 	return r;
 }
 
@@ -108,7 +153,7 @@ static int make_place(const char *path)
 	return mkdir(path, 0755) < 0 ? -errno : 0;
 }
 
-int attach_proc(const char *dir, char *path, size_t len, int *ret_fd)
+int attach_proc(const char *dir, char *path, size_t len, struct attach_device *device, int *ret_fd)
 {
 	size_t n = (size_t)snprintf(path, len, PROC_DIR "/%s", dir[1] ? dir + 1 : "root");
 	int r = -EEXIST;
@@ -117,7 +162,7 @@ int attach_proc(const char *dir, char *path, size_t len, int *ret_fd)
 		return -ENAMETOOLONG;
 	for (char *p = path + strlen(PROC_DIR "/"); (p = strchr(p, '/'));)
 		*p = '-';
-	if ((mkdir(RUN_DIR, 0755) < 0 && errno != EEXIST) || (mkdir(PROC_DIR, 0755) < 0 && errno != EEXIST))
+	if (make_run_dir() < 0 || (mkdir(PROC_DIR, 0755) < 0 && errno != EEXIST))
 		return -errno;
 	for (int i = 1; i < SAME_NAME_MAX && r == -EEXIST; i++) {
 		if (i > 1)
@@ -125,7 +170,7 @@ int attach_proc(const char *dir, char *path, size_t len, int *ret_fd)
 		r = make_place(path);
 	}
 	if (r == 0)
-		r = attach(MOUNTS_PROC_SOURCE, path, MOUNTS_PROC_TYPE, MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL, -1, ret_fd);
+		r = attach_on(MOUNTS_PROC_SOURCE, path, MOUNTS_PROC_TYPE, MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL, device, ret_fd);
 	return r;
 }
 

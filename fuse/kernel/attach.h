@@ -10,16 +10,24 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 struct statx;
 
+/* What a mount is made on. It is made even if it cannot have the number. */
+struct attach_device {
+	int loop;     /* one of blkdev.h, or -1 */
+	dev_t number; /* that it shall have without one (anondev.h); 0: any */
+	int error;    /* set to 0, or to the -errno for which it has another */
+};
+
 /*
- * Both return 0 and the descriptor, non-blocking and closed on exec, or -errno. FLAGS: MS_*. DEVICE is one of blkdev.h, or -1.
+ * Both return 0 and the descriptor, non-blocking and closed on exec, or -errno. FLAGS: MS_*.
  * MORE: further options for the kernel, each after a comma, or NULL.
  */
-int attach_fs(const char *source, const char *dir, unsigned long flags, const char *more, int device, int *ret_fd);
+int attach_fs(const char *source, const char *dir, unsigned long flags, const char *more, struct attach_device *device, int *ret_fd);
 /* PATH (LEN bytes) is set to where it is, a directory made for it. */
-int attach_proc(const char *dir, char *path, size_t len, int *ret_fd);
+int attach_proc(const char *dir, char *path, size_t len, struct attach_device *device, int *ret_fd);
 /* Takes the second away again. */
 void attach_remove_proc(const char *path);
 /*

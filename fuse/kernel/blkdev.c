@@ -6,20 +6,30 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/loop.h>
+#include <linux/major.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/mount.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/fault.h"
 #include "common/proc.h"
+#include "common/text_file.h"
+#include "fuse/kernel/devnum.h"
 
 /* Others may take the device that the kernel has just called free. */
 enum { TRIES = 100 };
+/*
+ * The device of a mount that has just ended may still be open, in udev for one, or be on its way out.
+ * The first can also last for ever, so it gets less patience.
+ */
+enum { PAUSE_US = 20000, TRIES_IN_USE = 10, TRIES_GOING = 500 };
 
 bool blkdev_hears_syncfs(const char *release)
 {
@@ -32,31 +42,100 @@ bool blkdev_can_show(const char *source)
 	return *source && *source != '.' && !strchr(source, '/') && strlen(source) <= NAME_MAX;
 }
 
-static int take_free(int control, int contents)
+static int take(int number, int contents)
 {
 	const struct loop_config config = { .fd = (unsigned)contents, .info.lo_flags = LO_FLAGS_AUTOCLEAR };
-	int number = ioctl(control, LOOP_CTL_GET_FREE);
 	_cleanup_close_ int device = -1;
 	char path[32];
 
-	if (number < 0)
-		return -errno;
 	snprintf(path, sizeof(path), "/dev/loop%d", number);
 	device = open(path, O_RDWR | O_CLOEXEC);
 	return device < 0 || ioctl(device, LOOP_CONFIGURE, &config) < 0 ? -errno : TAKE_FD(device);
 }
 
-int blkdev_new(void)
+/* ENXIO and ENOENT: it is being detached or removed. */
+static bool is_going(int r)
+{
+	return r == -ENXIO || r == -ENOENT;
+}
+
+static int take_free(int control, int contents)
+{
+	int r = -EBUSY;
+
+	for (int i = 0; i < TRIES && (r == -EBUSY || is_going(r)); i++) {
+		int number = ioctl(control, LOOP_CTL_GET_FREE);
+
+		r = number < 0 ? -errno : take(number, contents);
+	}
+	return r;
+}
+
+static int take_numbered(int control, int number, int contents)
+{
+	for (int in_use = 0, going = 0;; usleep(PAUSE_US)) {
+		bool is_new = ioctl(control, LOOP_CTL_ADD, number) >= 0;
+		int r = is_new || errno == EEXIST ? take(number, contents) : -errno;
+
+		if (r >= 0)
+			return r;
+		/* If it is neither in use nor going, the failure is final: /dev of a container does not show new devices. */
+		if (is_new || r == -ENOENT) {
+			if (ioctl(control, LOOP_CTL_REMOVE, number) >= 0)
+				return r;
+			r = errno == EBUSY ? -EBUSY : r;
+		}
+		if (r == -EBUSY ? ++in_use == TRIES_IN_USE : !is_going(r) || ++going == TRIES_GOING)
+			return r;
+	}
+}
+
+static int open_control(void)
+{
+	return open("/dev/loop-control", O_RDWR | O_CLOEXEC);
+}
+
+/* Each device has this many minor numbers, for itself and its partitions. Opening the control device loads the module. */
+static unsigned minors_per_device(void)
+{
+	return (unsigned)text_file_number("/sys/module/loop/parameters/max_part", "", 10) + 1;
+}
+
+/* DEV 0: any. */
+static int new_device(dev_t dev)
 {
 	_cleanup_close_ int contents = memfd_create("cfs-syncfs", MFD_CLOEXEC);
-	_cleanup_close_ int control = contents < 0 ? -1 : open("/dev/loop-control", O_RDWR | O_CLOEXEC);
-	int r = -EBUSY;
+	_cleanup_close_ int control = contents < 0 ? -1 : open_control();
+	unsigned minors;
 
 	if (control < 0)
 		return -errno;
-	for (int i = 0; i < TRIES && r == -EBUSY; i++)
-		r = take_free(control, contents);
-	return r;
+	if (!dev)
+		return take_free(control, contents);
+	minors = minors_per_device();
+	return minor(dev) % minors ? -ERANGE : take_numbered(control, (int)(minor(dev) / minors), contents);
+}
+
+int blkdev_new(void)
+{
+	return new_device(0);
+}
+
+int blkdev_new_numbered(dev_t dev)
+{
+	return new_device(dev);
+}
+
+void blkdev_remove_unused(void)
+{
+	_cleanup_close_ int control = open_control();
+	_cleanup_dir_ DIR *disks = control < 0 ? NULL : opendir("/sys/block");
+	unsigned minors = minors_per_device(), number;
+
+	/* The kernel refuses to remove a device that is attached or open. */
+	DIR_FOREACH(disks, e)
+		if (sscanf(e->d_name, "loop%u", &number) == 1 && devnum_is_loop(makedev(LOOP_MAJOR, number * minors)))
+			ioctl(control, LOOP_CTL_REMOVE, number);
 }
 
 /*

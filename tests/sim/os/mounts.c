@@ -91,7 +91,7 @@ static void mount_main(void *arg)
 				   .removed = removed };
 
 	if (!m->fuse_fd)
-		must(attach_fs("sim", conf.dir, 0, NULL, -1, &m->fuse_fd));
+		must(attach_fs("sim", conf.dir, 0, NULL, &(struct attach_device){ .loop = -1 }, &m->fuse_fd));
 	conf.fd = m->fuse_fd;
 	must(uv_loop_init(&m->loop));
 	must(kept_new(m->kept_fd, &conf.kept));

@@ -24,6 +24,7 @@
 #define PROC_DIR RUN_DIR "/proc"
 #define NUMBER_LOCK RUN_DIR "/devnum.lock"
 #define NUMBER_TRIES 3
+#define NUMBER_PAUSE_US 100000
 #define SAME_NAME_MAX 100 /* mounts on the same directory, in different mount namespaces or on each other */
 
 /* On a DEVICE the type is that of blkdev.h. */
@@ -77,6 +78,12 @@ static int attach_on(const char *source, const char *dir, const char *type, unsi
 		int r, fd = -1;
 
 		device->error = anondev_init(&lower, device->number, NUMBER_LOCK);
+		/* The daemon of a mount that has just ended may not have unmounted its processes yet. */
+		if (device->error == -EBUSY && tries < NUMBER_TRIES) {
+			anondev_release(&lower);
+			usleep(NUMBER_PAUSE_US);
+			continue;
+		}
 		r = attach(source, dir, type, flags, more, -1, &fd);
 		anondev_release(&lower);
 		if (r < 0)

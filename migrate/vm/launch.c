@@ -3,22 +3,24 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/kvm.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#ifdef __x86_64__
-#include <cpuid.h>
-#endif
+#include <sys/wait.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "common/process/spawn.h"
 #include "migrate/net/guest/guest_address.h"
 #include "migrate/job/job_vm.h"
-#include "migrate/process/rights.h"
+#include "migrate/vm/kvm.h"
+#include "migrate/vm/qemu_output.h"
 #include "migrate/vm/router.h"
+
+enum { LIST_SIZE = 32768, LIST_TIMEOUT_MS = 3000 };
 
 /* ---- what this node has ---- */
 
@@ -32,51 +34,54 @@ static const char *find_qemu(void)
 	return NULL;
 }
 
-/* Without VT-x or AMD-V a /dev/kvm may still exist, but it cannot run an ordinary guest. */
-static bool may_virtualize(void)
+/* QEMU's machine types. It answers within a few hundredths of a second; else the list is empty. */
+static struct text list_machines(char buf[LIST_SIZE])
 {
-#ifdef __x86_64__
-	enum { VMX = 1 << 5, SVM = 1 << 2 };
-	unsigned a, b, c, d;
+	const char *args[] = { find_qemu(), "-machine", "help", NULL };
+	size_t len = 0;
+	ssize_t n = -1;
+	int ends[2];
+	pid_t pid;
 
-	return (__get_cpuid(1, &a, &b, &c, &d) && c & VMX) ||
-	       (__get_cpuid(0x80000001, &a, &b, &c, &d) && c & SVM);
-#else
-	return true;
-#endif
-}
-
-static int try_kvm(void *ctx)
-{
-	_cleanup_close_ int kvm = open("/dev/kvm", O_RDWR | O_CLOEXEC);
-	_cleanup_close_ int machine = kvm < 0 ? -1 : ioctl(kvm, KVM_CREATE_VM, 0);
-
-	(void)ctx;
-	return machine < 0 ? -errno : 0;
-}
-
-/* NULL if the user of JOB can use KVM. */
-static const char *why_no_kvm(const struct msg_job_start_req *job)
-{
-	const struct rights user = { job->cred.uid, job->cred.gid, job->groups };
-
-	if (!may_virtualize())
-		return "the node's processor has neither VT-x nor AMD-V";
-	switch (rights_use(&user, try_kvm, NULL)) {
-	case 0:
-		return NULL;
-	case -EACCES:
-		return "the user is not in the group of /dev/kvm";
-	case -ENOENT:
-		return "the node has no /dev/kvm";
-	default:
-		return "the node's /dev/kvm does not work";
+	if (!args[0] || pipe2(ends, O_CLOEXEC))
+		return text_of(buf, 0);
+	pid = spawn_without_loop(args[0], args, ends[1], true);
+	close(ends[1]);
+	while (len < LIST_SIZE &&
+	       TEMP_FAILURE_RETRY(
+		       poll(&(struct pollfd){ ends[0], POLLIN, 0 }, 1, LIST_TIMEOUT_MS)) > 0 &&
+	       (n = read(ends[0], buf + len, LIST_SIZE - len)) > 0)
+		len += (size_t)n;
+	close(ends[0]);
+	if (pid > 0) {
+		kill(pid, SIGKILL);
+		(void)TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
 	}
+	return text_of(buf, n ? 0 : len);
 }
 
-bool vm_fits_node(const struct vm_start *start, char ret_reason[REASON_MAX])
+/* Without a list, QEMU itself will say what is wrong. */
+static bool lacks_machine(struct text list, const struct vm_spec *spec)
 {
-	const char *no_kvm = vm_spec_has_kvm(&start->spec) ? why_no_kvm(&start->job) : NULL;
+	return text_len(list) && !qemu_output_has_machine(list, vm_spec_machine(spec));
+}
+
+static struct kvm_offer kvm_for(const struct msg_job_start_req *job)
+{
+	return kvm_probe(&(struct rights){ job->cred.uid, job->cred.gid, job->groups });
+}
+
+static const char *why_no_kvm(const struct vm_start *start)
+{
+	const struct kvm_offer offer = kvm_for(&start->job);
+
+	return kvm_why_not(&offer, &start->spec);
+}
+
+/* Leaves out the machine type. */
+static bool can_run(const struct vm_start *start, char ret_reason[REASON_MAX])
+{
+	const char *no_kvm = vm_spec_has_kvm(&start->spec) ? why_no_kvm(start) : NULL;
 	const char *arch = vm_spec_arch(&start->spec), *firmware = vm_spec_firmware(&start->spec);
 
 	if (strcmp(arch, VM_ARCH))
@@ -98,6 +103,25 @@ bool vm_fits_node(const struct vm_start *start, char ret_reason[REASON_MAX])
 	else
 		return true;
 	return false;
+}
+
+static bool has_machine(struct text list, const struct vm_spec *spec, char ret_reason[REASON_MAX])
+{
+	if (!lacks_machine(list, spec))
+		return true;
+	format_line(ret_reason, REASON_MAX,
+		    "its QEMU lacks the machine type %s: install a version that has it, or choose "
+		    "another node",
+		    vm_spec_machine(spec));
+	return false;
+}
+
+bool vm_fits_node(const struct vm_start *start, char ret_reason[REASON_MAX])
+{
+	char buf[LIST_SIZE];
+
+	return can_run(start, ret_reason) &&
+	       has_machine(list_machines(buf), &start->spec, ret_reason);
 }
 
 /* ---- the start ---- */
@@ -142,8 +166,6 @@ static bool launch(struct guest *g, struct vm_start start, jobctl_done done, voi
 	_cleanup_close_ int tap = -1;
 	int r;
 
-	if (!vm_fits_node(&start, ret_reason))
-		return false;
 	tap = address ? router_create(address->link, start.job.cred.uid) : -1;
 	if (address && tap < 0) {
 		format_line(ret_reason, REASON_MAX,
@@ -160,14 +182,41 @@ static bool launch(struct guest *g, struct vm_start start, jobctl_done done, voi
 	return !r;
 }
 
-static void choose_mode(struct vm_start *start)
+/* An older node would refuse another type, so the first one stays for as long as QEMU has it. */
+static bool choose_machine(struct vm_spec *spec, bool may_differ, char type[VM_MACHINE_SIZE],
+			   char ret_reason[REASON_MAX])
+{
+	char buf[LIST_SIZE];
+	const struct text list = list_machines(buf);
+
+	if (spec->machine &&
+	    !strcmp(spec->machine + strlen(vm_spec_family(spec)), VM_MACHINE_FIRST))
+		spec->machine = NULL;
+	else if (!spec->machine && lacks_machine(list, spec) &&
+		 qemu_output_next_machine(list, vm_spec_family(spec), type))
+		spec->machine = type;
+	if (!spec->machine || may_differ)
+		return has_machine(list, spec, ret_reason);
+	format_line(ret_reason, REASON_MAX,
+		    "the machine type %s needs cluster level %d: run `cfs upgrade`", spec->machine,
+		    VM_LEVEL_HARDWARE);
+	return false;
+}
+
+static void choose_mode(struct vm_start *start, bool may_differ)
 {
 	struct vm_spec *spec = &start->spec;
 
-	if (!spec->accel) {
-		spec->no_kvm = why_no_kvm(&start->job);
+	if (!spec->accel || vm_spec_has_kvm(spec)) {
+		const struct kvm_offer offer = kvm_for(&start->job);
+
+		spec->gic = may_differ ? kvm_choose_gic(&offer) : NULL;
+		if (!spec->accel)
+			spec->no_kvm = kvm_why_not(&offer, spec);
 		spec->accel = spec->no_kvm ? "tcg" : "kvm";
 	}
+	if (!vm_spec_has_kvm(spec))
+		spec->gic = NULL;
 	if (!spec->migration)
 		spec->migration = vm_spec_has_kvm(spec) ? "live" : "stop";
 }
@@ -175,12 +224,15 @@ static void choose_mode(struct vm_start *start)
 bool vm_boot(struct guest *g, const struct msg_job_start_req *req, jobctl_done done, void *ctx,
 	     char ret_reason[REASON_MAX])
 {
-	char reason[REASON_MAX] = VM_UNKNOWN_SPEC;
+	const bool may_differ = g->svc->config->level >= VM_LEVEL_HARDWARE;
+	char reason[REASON_MAX] = VM_UNKNOWN_SPEC, type[VM_MACHINE_SIZE];
 	struct vm_start start = { .job = *req };
 
 	if (!vm_spec_parse(&req->argv, &start.spec) && !start.spec.incoming) {
-		choose_mode(&start);
-		if (launch(g, start, done, ctx, reason))
+		choose_mode(&start, may_differ);
+		if (can_run(&start, reason) &&
+		    choose_machine(&start.spec, may_differ, type, reason) &&
+		    launch(g, start, done, ctx, reason))
 			return true;
 	}
 	format_line(ret_reason, REASON_MAX, "%s: %s",
@@ -192,5 +244,5 @@ bool vm_launch_incoming(struct guest *g, struct vm_start start, jobctl_done done
 			char ret_reason[REASON_MAX])
 {
 	start.spec.incoming = "yes";
-	return launch(g, start, done, ctx, ret_reason);
+	return can_run(&start, ret_reason) && launch(g, start, done, ctx, ret_reason);
 }

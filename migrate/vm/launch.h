@@ -8,7 +8,7 @@
 #define VM_UNKNOWN_SPEC \
 	"its CFS does not understand the options of this virtual machine: upgrade it"
 
-/* Has this node got QEMU, and KVM for the user if the machine needs it? */
+/* Has this node got QEMU with its machine type, and KVM for the user if the machine needs it? */
 bool vm_fits_node(const struct vm_start *start, char ret_reason[REASON_MAX]);
 /* For cfs run --vm. DONE gets the answer to JOB_EXEC. */
 bool vm_boot(struct guest *g, const struct msg_job_start_req *req, jobctl_done done, void *ctx,

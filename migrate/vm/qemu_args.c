@@ -10,11 +10,8 @@
 #include "migrate/job/job_vm.h"
 #include "wire/text.h"
 
-/* The newest type that Debian 12 has. */
-#define MACHINE "pc-i440fx-7.2"
 /* x86-64-v2 with AES. With `enforce`, QEMU refuses a node that lacks a feature. */
 #define PROCESSOR "qemu64,+aes,+pni,+popcnt,+sse4.1,+sse4.2,+ssse3,enforce"
-#define ARM64_MACHINE "virt-7.2,gic-version=3"
 #define SANDBOX "on,obsolete=deny,elevateprivileges=deny,spawn=deny"
 
 /* Also ends a word that was begun. */
@@ -53,14 +50,16 @@ static void put_disk(struct wire_writer *w, const struct vm_spec *spec)
 
 static void put_board(struct wire_writer *w, const struct vm_spec *spec)
 {
+	put_word(w, "-machine");
+	text_printf(w, "%s", vm_spec_machine(spec));
 	if (!strcmp(vm_spec_arch(spec), "aarch64")) {
-		put_option(w, "-machine", ARM64_MACHINE);
+		put_word(w, spec->gic ? ",gic-version=2" : ",gic-version=3");
 		/* KVM on arm64 offers no other model than the node's own. */
 		put_option(w, "-cpu", vm_spec_has_kvm(spec) ? "host" : "cortex-a72");
 		put_option(w, "-bios", vm_spec_firmware(spec));
 		return;
 	}
-	put_option(w, "-machine", spec->hide_bios ? MACHINE : MACHINE ",graphics=off");
+	put_word(w, spec->hide_bios ? "" : ",graphics=off");
 	put_option(w, "-global", "PIIX4_PM.disable_s3=1");
 	put_option(w, "-cpu", PROCESSOR);
 }
@@ -95,7 +94,7 @@ int qemu_args_put(struct wire_writer *w, const struct vm_spec *spec)
 	put_option(w, "-initrd", spec->initrd);
 	put_option(w, "-append", spec->append);
 	put_with_fd(w, "-chardev", "socket,id=monitor,server=on,wait=off", VM_FD_MONITOR);
-	put_option(w, "-mon", "chardev=monitor,mode=control");
+	put_option(w, "-qmp", "chardev:monitor");
 	if (spec->incoming) {
 		put_option(w, "-incoming", "defer");
 		put_word(w, "-S");

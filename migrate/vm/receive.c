@@ -17,12 +17,16 @@
 #include "migrate/net/guest/address_acquire.h"
 #include "migrate/move/target_state.h"
 #include "migrate/vm/launch.h"
+#include "migrate/vm/qemu_output.h"
 
 struct receiver {
 	struct vm_start start; /* until QEMU is launched */
 	char *saved; /* in a restart: what `start` borrows from */
 	int stream; /* QEMU's end, until the monitor has it; -1 */
-	uv_pipe_t pipe; /* in a move: our end */
+	uv_pipe_t pipe; /* our end */
+	int image; /* in a restart: the saved stream; -1 */
+	char *part; /* of it, for `write` */
+	uv_write_t write;
 	uv_shutdown_t shutdown;
 	struct rpc_req *rq; /* vm_receive, until it is answered */
 	bool is_loading; /* the chain holds a count in `pending` */
@@ -101,7 +105,7 @@ static void got_output(void *ctx, int status, const struct job_packet *rep, int 
 	(void)fd;
 	if (!status)
 		said = text_of((const char *)rep->data, rep->len[0] + rep->len[1]);
-	if (!*t->reason && text_line(&said, &line))
+	if (!*t->reason && qemu_output_error(said, &line))
 		format_line(t->reason, sizeof(t->reason), "%s: %.*s", receiver_of(t)->error,
 			    (int)text_len(line), line.p);
 	set_reason(t, receiver_of(t)->error);
@@ -183,7 +187,7 @@ static struct receiver *begin_chain(struct target *t)
 
 	if (!rx)
 		return NULL;
-	rx->stream = -1;
+	rx->stream = rx->image = -1;
 	rx->is_loading = true;
 	uv_pipe_init(t->svc->loop, &rx->pipe, 0);
 	rx->pipe.data = rx;
@@ -273,6 +277,22 @@ void vm_receive_handlers(struct service *svc)
 
 /* ---- a restart ---- */
 
+/* Newer versions of QEMU take no regular file. If this fails, QEMU reports an incomplete stream. */
+static void feed_saved(uv_write_t *write, int status)
+{
+	struct receiver *rx = write->data;
+	uv_stream_t *pipe = (uv_stream_t *)&rx->pipe;
+	ssize_t n;
+	uv_buf_t buf;
+
+	if (uv_is_closing((uv_handle_t *)pipe))
+		return;
+	n = status ? -1 : read(rx->image, rx->part, IMAGES_PIECE);
+	buf = uv_buf_init(rx->part, (unsigned)n);
+	if (n <= 0 || uv_write(write, pipe, &buf, 1, feed_saved))
+		uv_shutdown(&rx->shutdown, pipe, NULL);
+}
+
 static int open_saved(const struct target *t, struct receiver *rx)
 {
 	char path[PATH_MAX];
@@ -282,9 +302,15 @@ static int open_saved(const struct target *t, struct receiver *rx)
 	if (r)
 		return r;
 	snprintf(path, sizeof(path), "%s/" VM_STREAM_IMAGE, t->images_path);
-	rx->stream = open(path, O_RDONLY | O_CLOEXEC);
-	if (rx->stream < 0)
+	rx->image = open(path, O_RDONLY | O_CLOEXEC);
+	if (rx->image < 0)
 		return -errno;
+	rx->part = malloc(IMAGES_PIECE);
+	rx->stream = rx->part ? vm_open_stream(&rx->pipe) : -ENOMEM;
+	if (rx->stream < 0)
+		return rx->stream;
+	rx->write.data = rx;
+	feed_saved(&rx->write, 0);
 	return vm_start_decode(&(struct wire_blob){ rx->saved, (uint32_t)len }, &rx->start);
 }
 
@@ -359,6 +385,8 @@ static void pipe_closed(uv_handle_t *pipe)
 	struct receiver *rx = pipe->data;
 
 	cleanup_close_p(&rx->stream);
+	cleanup_close_p(&rx->image);
+	free(rx->part);
 	free(rx->saved);
 	free(rx);
 }

@@ -10,15 +10,17 @@
 #include "wire/text.h"
 
 #define ARM64_UEFI "/usr/share/qemu-efi-aarch64/QEMU_EFI.fd"
+#define PC "pc-i440fx-"
+#define VIRT "virt-"
 #define KEY(name) { #name "=", offsetof(struct vm_spec, name) }
 
 static const struct {
 	const char *prefix;
 	size_t offset;
 } keys[] = {
-	KEY(disk),     KEY(format), KEY(memory),    KEY(cpus),	KEY(kernel), KEY(initrd),
-	KEY(append),   KEY(accel),  KEY(migration), KEY(quiet), KEY(qemu),   KEY(addresses),
-	KEY(incoming), KEY(no_kvm), KEY(hide_bios), KEY(arch),
+	KEY(disk),     KEY(format), KEY(memory),    KEY(cpus),	KEY(kernel),  KEY(initrd),
+	KEY(append),   KEY(accel),  KEY(migration), KEY(quiet), KEY(qemu),    KEY(addresses),
+	KEY(incoming), KEY(no_kvm), KEY(hide_bios), KEY(arch),	KEY(machine), KEY(gic),
 };
 
 static const char **value_of(struct vm_spec *spec, size_t key)
@@ -62,6 +64,8 @@ static bool is_valid(const struct vm_spec *s)
 	       is_number(s->memory, VM_MEMORY_MIN, VM_MEMORY_MAX) &&
 	       is_number(s->cpus, 1, VM_CPUS_MAX) &&
 	       (!s->arch || is(s->arch, "x86_64") || is(s->arch, "aarch64")) &&
+	       (!s->machine || vm_machine_is_of(s->machine, vm_spec_family(s))) &&
+	       (!s->gic || (is(s->gic, "2") && is(s->arch, "aarch64"))) &&
 	       (!s->accel || vm_spec_has_kvm(s) || is(s->accel, "tcg")) &&
 	       (!s->migration || vm_spec_is_live(s) || is(s->migration, "stop"));
 }
@@ -101,6 +105,26 @@ int vm_spec_put(struct wire_writer *w, const char *program, const struct vm_spec
 const char *vm_spec_arch(const struct vm_spec *spec)
 {
 	return spec->arch ?: "x86_64";
+}
+
+const char *vm_spec_family(const struct vm_spec *spec)
+{
+	return is(spec->arch, "aarch64") ? VIRT : PC;
+}
+
+const char *vm_spec_machine(const struct vm_spec *spec)
+{
+	if (spec->machine)
+		return spec->machine;
+	return is(spec->arch, "aarch64") ? VIRT VM_MACHINE_FIRST : PC VM_MACHINE_FIRST;
+}
+
+bool vm_machine_is_of(const char *type, const char *family)
+{
+	const size_t len = strlen(type), prefix = strlen(family);
+
+	return len > prefix && len < VM_MACHINE_SIZE && !strncmp(type, family, prefix) &&
+	       strspn(type + prefix, "0123456789.") == len - prefix;
 }
 
 const char *vm_spec_firmware(const struct vm_spec *spec)

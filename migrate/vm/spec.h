@@ -24,6 +24,11 @@
 #define VM_MEMORY_MAX (UINT64_C(512) << 30)
 #define VM_CPUS_MAX 240
 #define VM_APPEND_MAX 2047 /* of Linux on x86 and arm64 */
+/* The version of QEMU's machine type if the spec names none: the newest that Debian 12 has. */
+#define VM_MACHINE_FIRST "7.2"
+#define VM_MACHINE_SIZE 32
+/* From this cluster level on, a new machine may get the keys `machine` and `gic`. */
+#define VM_LEVEL_HARDWARE 9
 /* Only the job's network namespace sees it, so all guests can have the same. */
 #define VM_GUEST_MAC "52:54:00:12:34:56"
 
@@ -34,6 +39,8 @@ struct vm_spec {
 	const char *format; /* raw or qcow2 */
 	const char *memory; /* in bytes */
 	const char *cpus;
+	const char *machine; /* QEMU's machine type; see vm_spec_machine() */
+	const char *gic; /* 2: on arm64, the interrupt controller is a GICv2 and no GICv3 */
 	const char *kernel, *initrd, *append;
 	const char *accel; /* kvm or tcg; the node that boots it fills it in */
 	const char *migration; /* live or stop; likewise */
@@ -53,6 +60,12 @@ int vm_spec_parse(const struct wire_blob *argv, struct vm_spec *ret_spec);
 int vm_spec_put(struct wire_writer *w, const char *program, const struct vm_spec *spec);
 /* x86_64 if SPEC names none. */
 const char *vm_spec_arch(const struct vm_spec *spec);
+/* What the names of its machine types begin with. A version follows. */
+const char *vm_spec_family(const struct vm_spec *spec);
+/* That of VM_MACHINE_FIRST if SPEC names none. */
+const char *vm_spec_machine(const struct vm_spec *spec);
+/* Is TYPE made of FAMILY and a version? */
+bool vm_machine_is_of(const char *type, const char *family);
 /* The file that the machine boots from, if QEMU does not bring it along; else NULL. */
 const char *vm_spec_firmware(const struct vm_spec *spec);
 bool vm_spec_has_kvm(const struct vm_spec *spec);

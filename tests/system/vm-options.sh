@@ -25,13 +25,14 @@ runs_only_on node2
 power_off
 check_console
 
-step "a restart looks for the backing file first, and says if it fails after it has replaced the disk"
+step "a restart looks for the backing file first, and a failure leaves the disk"
 sum=$(as_user node1 cksum top.qcow2)
 as_user node1 mv disk.img aside
 must_fail "disk.img: No such file or directory: the saved disk needs" as_user node1 cfs restart saved
 must_be "the disk" "$(as_user node1 cksum top.qcow2)" "$sum"
 as_user node1 mkdir disk.img
-must_fail "top.qcow2 was already replaced" as_user node1 cfs restart saved
+must_fail "disk.img" as_user node1 cfs restart saved
+must_be "the disk" "$(as_user node1 cksum top.qcow2)" "$sum"
 as_user node1 sh -c 'rmdir disk.img; mv aside disk.img; rm top.qcow2'
 start_vm restart saved
 power_off

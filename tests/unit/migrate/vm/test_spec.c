@@ -42,6 +42,11 @@ Test(vm_spec, bad_words_are_refused)
 		WORDS(VALID "\0cpus=1,sockets=2"),
 		WORDS(VALID "\0accel=xen"),
 		WORDS(VALID "\0migration="),
+		WORDS(VALID "\0machine=pc-i440fx-7.2,usb=on"),
+		WORDS(VALID "\0machine=pc-i440fx-"),
+		WORDS(VALID "\0machine=virt-7.2"),
+		WORDS(VALID "\0gic=2"),
+		WORDS(VALID "\0arch=aarch64\0gic=4"),
 		&(struct wire_blob){ VALID, sizeof(VALID) - 1 },
 		&(struct wire_blob){ 0 },
 		NULL,
@@ -57,6 +62,27 @@ Test(vm_spec, other_commands_are_no_machines)
 	cr_expect(vm_spec_is_command(WORDS(VALID)));
 	cr_expect_not(vm_spec_is_command(WORDS("cfs-vmstat")));
 	cr_expect_not(vm_spec_is_command(WORDS("cfs")));
+}
+
+static bool gives(const struct wire_blob *words, const struct wire_blob *args)
+{
+	struct wire_writer w = { 0 };
+	struct vm_spec spec;
+	const bool found = !vm_spec_parse(words, &spec) && !qemu_args_put(&w, &spec) &&
+			   has(&w, args);
+
+	wire_writer_release(&w);
+	return found;
+}
+
+Test(vm_spec, a_machine_without_a_type_keeps_the_first_hardware)
+{
+	cr_expect(gives(WORDS(VALID), WORDS("-machine\0pc-i440fx-7.2,graphics=off")));
+	cr_expect(gives(WORDS(VALID "\0arch=aarch64"), WORDS("-machine\0virt-7.2,gic-version=3")));
+	cr_expect(gives(WORDS(VALID "\0machine=pc-i440fx-10.0\0hide_bios=yes"),
+			WORDS("-machine\0pc-i440fx-10.0")));
+	cr_expect(gives(WORDS(VALID "\0arch=aarch64\0machine=virt-10.0\0gic=2"),
+			WORDS("-machine\0virt-10.0,gic-version=2")));
 }
 
 Test(vm_spec, qemu_takes_names_as_text_and_a_copy_starts_paused)

@@ -162,6 +162,7 @@ int cmd_run(int argc, char **argv)
 		{ "vm", RUN_VM, NULL, 0, "Boot DISK, an image in /cluster, with QEMU; the job's input and output are the serial console", 0 },
 		{ "memory", RUN_VM_MEMORY, "SIZE", 0, "The guest's memory, such as 512M or 4G [1G]", 0 },
 		{ "cpus", RUN_VM_CPUS, "N", 0, "The guest's processors [1]", 0 },
+		{ "machine", RUN_VM_MACHINE, "TYPE", 0, "QEMU's machine type, such as pc-i440fx-10.0 [that of QEMU 7.2]", 0 },
 		{ "format", RUN_VM_FORMAT, "raw|qcow2", 0, "The format of DISK [qcow2 if its name ends in .qcow2, else raw]", 0 },
 		{ "kernel", RUN_VM_KERNEL, "FILE", 0, "Boot this Linux kernel, and not the boot loader on DISK", 0 },
 		{ "initrd", RUN_VM_INITRD, "FILE", 0, "The initial RAM disk for --kernel", 0 },

@@ -41,6 +41,16 @@ static void take_memory(struct run_vm *vm, char *arg, struct argp_state *state)
 	vm->spec.memory = vm->memory;
 }
 
+static void take_machine(struct run_vm *vm, const char *arg, struct argp_state *state)
+{
+	const char *family = vm_spec_family(&(struct vm_spec){ .arch = VM_ARCH });
+
+	if (!vm_machine_is_of(arg, family))
+		usage_error(state, "--machine %s: give a type with its version, such as %s10.0",
+			    arg, family);
+	vm->spec.machine = arg;
+}
+
 static error_t take_option(struct run_vm *vm, int key, char *arg, struct argp_state *state)
 {
 	switch (key) {
@@ -51,6 +61,9 @@ static error_t take_option(struct run_vm *vm, int key, char *arg, struct argp_st
 		snprintf(vm->cpus, sizeof(vm->cpus), "%" PRIu64,
 			 quantity_number(state, "--cpus", arg, 1, VM_CPUS_MAX));
 		vm->spec.cpus = vm->cpus;
+		break;
+	case RUN_VM_MACHINE:
+		take_machine(vm, arg, state);
 		break;
 	case RUN_VM_FORMAT:
 		vm->spec.format = choose(state, "--format", arg, "raw", "qcow2");

@@ -19,6 +19,7 @@ enum run_vm_key {
 	RUN_VM_APPEND,
 	RUN_VM_ACCEL,
 	RUN_VM_MIGRATION,
+	RUN_VM_MACHINE,
 };
 
 struct run_vm {

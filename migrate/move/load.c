@@ -29,6 +29,7 @@
 #include "migrate/guest/quorum.h"
 #include "migrate/move/file_offer.h"
 #include "migrate/move/load.h"
+#include "migrate/move/load_vm.h"
 #include "migrate/process/cpu.h"
 #include "migrate/process/rights.h"
 #include "migrate/dump/saved.h"
@@ -36,7 +37,6 @@
 #include "wire/errors.h"
 
 #define TIMEOUT_MS 120000
-#define VM_WRITTEN_MAX 3 /* standard output, standard error and the disk */
 
 /* A file of encoded messages, read whole. */
 struct messages {
@@ -58,9 +58,9 @@ struct load {
 	struct messages offers; /* none if an older version saved it */
 	struct messages vm; /* IMAGES_VM; none for a process */
 	struct messages backing; /* SAVED_BACKING */
-	int locked[VM_WRITTEN_MAX]; /* a virtual machine's files that were overwritten */
-	unsigned nr_locked, nr_overwritten;
-	char overwritten[400]; /* the last such file, which is a virtual machine's disk */
+	struct load_vm vm_files;
+	unsigned nr_overwritten; /* files of a process */
+	char overwritten[400]; /* the last one */
 	bool is_offer_required; /* of the file at hand */
 	char *cpu_history; /* NULL: an older version saved it */
 	struct wire_reader at; /* in files */
@@ -94,8 +94,6 @@ static void load_free(struct load *l)
 	free(l->offers.buf);
 	free(l->vm.buf);
 	free(l->backing.buf);
-	while (l->nr_locked)
-		close(l->locked[--l->nr_locked]);
 	free(l->restore.buf);
 	free(l->cpu_history);
 	free(l->piece);
@@ -182,39 +180,42 @@ static const char *explain(int error)
 	return error == -ENODATA	? "the checkpoint is not complete" :
 	       error == -EKEYREJECTED	? "the checkpoint was changed since it was saved, or was not saved by a node of this "
 	       "cluster" :
-	       error == -EBUSY		? "a virtual machine or another program uses this file: end it first" :
 	       error == -EPROTONOSUPPORT ? "the checkpoint was saved by an incompatible version of CFS" :
 					  strerror(-error);
 }
 
-/* Keeps the read lock of cfs-vm until the restart is over, so that no other machine boots the disk before ours has it. */
-static int keep_locked(struct load *l, int fd)
-{
-	if (l->nr_locked == VM_WRITTEN_MAX)
-		return -E2BIG;
-	if (fsync(fd) || fcntl(fd, F_OFD_SETLK, &(struct flock){ .l_type = F_RDLCK, .l_len = 1 }) ||
-	    fcntl(fd, F_OFD_SETLK, &(struct flock){ .l_type = F_UNLCK, .l_start = 1 }))
-		return -errno;
-	fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-	if (fd < 0)
-		return -errno;
-	l->locked[l->nr_locked++] = fd;
-	return 0;
-}
-
-/* A virtual machine that runs has a lock on its disk. */
 static int replace_contents(struct load *l, const char *path, int from, int to)
 {
-	int r;
-
-	if (l->vm.buf && fcntl(to, F_OFD_SETLK, &(struct flock){ .l_type = F_WRLCK }))
-		return errno == EAGAIN ? -EBUSY : -errno;
 	if (ftruncate(to, 0))
 		return -errno;
 	l->nr_overwritten++;
 	format_line(l->overwritten, sizeof(l->overwritten), "%s", path);
-	r = saved_copy(from, to);
-	return r || !l->vm.buf ? r : keep_locked(l, to);
+	return saved_copy(from, to);
+}
+
+static int open_spool(const struct load *l)
+{
+	int fd = saved_spool(&l->saved);
+
+	/* The checkpoint's directory may be read-only. */
+	if (fd < 0)
+		fd = open(l->images_path, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+	return fd < 0 ? -errno : fd;
+}
+
+static int take_vm_result(struct load *l, int error)
+{
+	if (error)
+		refuse(l, error, "%s", l->vm_files.problem);
+	return error;
+}
+
+static int add_vm_file(struct load *l, const struct msg_move_file_req *f, int saved, int fd)
+{
+	const struct rights user = { f->user.uid, f->user.gid, f->groups };
+	_cleanup_close_ int spare = open_spool(l);
+
+	return spare < 0 ? spare : take_vm_result(l, load_vm_add(&l->vm_files, &user, f->path, fd, saved, spare));
 }
 
 static int check_backing_files(struct load *l, int root)
@@ -238,20 +239,17 @@ static int check_backing_files(struct load *l, int root)
 /* Nothing is written over before it is known to be what was saved. */
 static int put_back_file(struct load *l, const struct msg_move_file_req *f, int root, uint64_t *ret_ino)
 {
-	_cleanup_close_ int spool = saved_spool(&l->saved), fd = -1;
+	_cleanup_close_ int spool = open_spool(l), fd = -1;
 	char name[32];
 	struct stat st;
 	int r;
 
 	snprintf(name, sizeof(name), "files.%u", f->nr);
-	/* Where nothing can be written beside them. */
-	if (spool < 0)
-		spool = open(l->images_path, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
-	r = spool < 0 ? -errno : saved_extract(&l->saved, name, spool);
+	r = spool < 0 ? spool : saved_extract(&l->saved, name, spool);
 	if (!r)
 		fd = open_copy(f, root, l->vm.buf ? O_RDWR : O_WRONLY);
 	if (!r)
-		r = fd < 0 ? fd : replace_contents(l, f->path, spool, fd);
+		r = fd < 0 ? fd : l->vm.buf ? add_vm_file(l, f, spool, fd) : replace_contents(l, f->path, spool, fd);
 	if (!r && fstat(fd, &st))
 		r = -errno;
 	if (!r)
@@ -283,7 +281,7 @@ static int put_back_files(struct load *l)
 			refuse(l, r, "%.800s: %s", f.path, explain(r));
 	}
 	free(copies.buf);
-	return r;
+	return r ?: take_vm_result(l, load_vm_prepare(&l->vm_files));
 }
 
 static int take_optional(void *ctx, const char *name)
@@ -441,6 +439,40 @@ static void were_put_back(uv_work_t *w, int status)
 		ask_restore(l);
 }
 
+/* [worker] */
+static void replace_vm_files(uv_work_t *w)
+{
+	struct load *l = w->data;
+
+	take_vm_result(l, load_vm_replace(&l->vm_files));
+}
+
+static void vm_files_replaced(uv_work_t *w, int status)
+{
+	struct load *l = w->data;
+
+	(void)status;
+	decide(l, !l->error);
+}
+
+/* [worker] */
+static void finish_vm_files(uv_work_t *w)
+{
+	struct load *l = w->data;
+	char cause[REASON_MAX];
+
+	if (!load_vm_finish(&l->vm_files, l->error))
+		return;
+	memcpy(cause, l->reason, sizeof(cause));
+	format_line(l->reason, sizeof(l->reason), "%.400s; %s", cause, l->vm_files.problem);
+}
+
+static void vm_files_finished(uv_work_t *w, int status)
+{
+	(void)status;
+	finish(w->data);
+}
+
 static void ask_next(struct load *l);
 
 /* [worker] */
@@ -592,12 +624,18 @@ static void answered(void *ctx, int status, const void *rep)
 	if (l->type == MSG_move_decide) {
 		if (l->decided && status)
 			refuse(l, status, "the restored process ended before it could run: %s", wire_error_text(status));
-		finish(l);
+		l->decided = !l->error;
+		if (l->vm_files.nr)
+			uv_queue_work(l->svc->loop, &l->work, finish_vm_files, vm_files_finished);
+		else
+			finish(l);
 		return;
 	}
 	take_answer(l, status, rep);
 	if (l->error)
 		decide(l, false);
+	else if (l->type == MSG_move_restore && l->vm_files.nr)
+		uv_queue_work(l->svc->loop, &l->work, replace_vm_files, vm_files_replaced);
 	else if (l->type == MSG_move_restore)
 		decide(l, true);
 	else

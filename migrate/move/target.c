@@ -531,6 +531,11 @@ static void act_ask(struct target *t)
 	if (!t->held_at)
 		t->held_at = uv_hrtime();
 	if (config_node_was_removed(t->svc->config, t->source)) {
+		/* The source may not have put the disk back. */
+		if (t->guest && t->guest->is_vm && is_restart(t)) {
+			target_feed(t, TARGET_ABORT);
+			return;
+		}
 		log_info("migrate", "process %u resumes here: its source node was removed from the cluster", t->cpid);
 		target_feed(t, TARGET_COMMIT);
 		return;

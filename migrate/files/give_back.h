@@ -24,7 +24,7 @@ struct give_back_conf {
 	bool (*complete_log)(const struct give_back_conf *conf, const char *path); /* log_complete() of overlay/logs.h */
 	/* The directory in which is kept what cannot go home. NULL: the job goes on, and such files and conflicts wait for its end. */
 	const char *keep;
-	bool is_return; /* the job is about to run at home, so its shared memory goes there too */
+	bool is_return; /* its /dev/shm goes home too */
 	bool is_reunion; /* it goes on with home's files, so conflicts cannot wait */
 	bool *ret_is_incomplete; /* may be NULL; set if a file did not go home */
 	const char *node; /* this one's name */

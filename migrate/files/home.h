@@ -48,5 +48,13 @@ void home_link_wait_for(struct home_link *l, int fd, int max_ms);
 /* Home is known to be away: calls fail at once until it is back. */
 void home_link_give_up(struct home_link *l);
 bool home_link_is_away(const struct home_link *l);
+/* From now on a call waits only briefly for a connection. */
+void home_link_be_impatient(struct home_link *l);
+/* Did the connection break while the last call was under way, so that home may have executed it? */
+bool home_link_was_cut(const struct home_link *l);
+
+enum home_standing { HOME_IN_USE, HOME_DRAINED, HOME_REMOVED };
+/* Reads the cluster's configuration. */
+enum home_standing home_link_standing(struct home_link *l);
 
 #endif

@@ -14,7 +14,7 @@
 
 enum { CONNECT_MS = 3000, TICK_MS = 250 };
 /* So long home is waited for; less when the cluster takes it for dead. */
-enum { PATIENCE_MS = 30000, DOWN_MS = 10000 };
+enum { PATIENCE_MS = 30000, DOWN_MS = 10000, IMPATIENT_MS = 2000 };
 /* For an operation that a living home node has received, such as an fsync(2) of gigabytes. */
 enum { DISK_MS = 600000 };
 /* Home reads a file that has come before it answers, at least so fast. */
@@ -26,7 +26,7 @@ struct home_link {
 	uv_timer_t tick; /* runs while somebody waits, and while home is away */
 	struct node_client client;
 	struct rpc_conn *conn; /* NULL: none */
-	bool is_open, is_away;
+	bool is_open, is_away, is_impatient, was_cut;
 	enum { UNSENT, SENT, ANSWERED } call;
 	int status;
 	struct wire_writer data;
@@ -96,6 +96,7 @@ static void answered(void *ctx, int status, const void *rep)
 	struct home_link *l = ctx;
 
 	l->call = status == -ECONNRESET || status == -ETIMEDOUT || status == -ECANCELED ? UNSENT : ANSWERED;
+	l->was_cut |= l->call == UNSENT;
 	l->data.len = 0;
 	if (!status && data->len && wire_reserve(&l->data, data->len))
 		memcpy(l->data.buf, data->p, data->len);
@@ -106,6 +107,8 @@ static uint64_t patience_ms(const struct home_link *l, enum msg_type type, const
 {
 	const struct config_node *n = l->client.config ? config_node_by_id(l->client.config, l->origin->node) : NULL;
 
+	if (l->is_impatient && l->call == UNSENT)
+		return IMPATIENT_MS;
 	if (!n || n->state == NODE_DOWN)
 		return DOWN_MS;
 	if (type == MSG_home_file && l->call == SENT)
@@ -118,6 +121,7 @@ int home_link_call(void *ctx, enum msg_type type, const void *req, struct wire_r
 	struct home_link *l = ctx;
 	uint64_t since;
 
+	l->was_cut = false;
 	if (l->is_away)
 		return -EHOSTUNREACH;
 	uv_update_time(&l->loop);
@@ -125,6 +129,7 @@ int home_link_call(void *ctx, enum msg_type type, const void *req, struct wire_r
 	uv_timer_start(&l->tick, on_tick, l->conn ? TICK_MS : 0, TICK_MS);
 	for (l->call = UNSENT; l->call != ANSWERED; uv_run(&l->loop, UV_RUN_ONCE)) {
 		if (uv_now(&l->loop) - since > patience_ms(l, type, req)) {
+			l->was_cut |= l->call == SENT;
 			hang_up(l);
 			l->is_away = true;
 			return -EHOSTUNREACH;
@@ -165,6 +170,27 @@ void home_link_give_up(struct home_link *l)
 bool home_link_is_away(const struct home_link *l)
 {
 	return l->is_away;
+}
+
+void home_link_be_impatient(struct home_link *l)
+{
+	l->is_impatient = true;
+}
+
+bool home_link_was_cut(const struct home_link *l)
+{
+	return l->was_cut;
+}
+
+/* The stand-in for a damaged configuration lists the voters only, and proves no removal. */
+enum home_standing home_link_standing(struct home_link *l)
+{
+	const struct config_node *n;
+
+	if (!l->client.rpc || node_client_recall(&l->client))
+		return HOME_IN_USE;
+	n = config_node_by_id(l->client.config, l->origin->node);
+	return !n ? HOME_REMOVED : n->use == NODE_DRAINED ? HOME_DRAINED : HOME_IN_USE;
 }
 
 struct home_link *home_link_new(const char *state_dir, const struct wire_origin *origin)

@@ -21,6 +21,8 @@
 #include "common/nsec.h"
 #include "common/proc.h"
 #include "common/unix.h"
+#include "common/text_file.h"
+#include "migrate/files/watches.h"
 #include "migrate/process/held_locks.h"
 #include "migrate/process/rights.h"
 #include "migrate/process/tree.h"
@@ -34,6 +36,10 @@
 #define LOCK_FILE_MAX 4096 /* A larger file holds data, and must not appear empty at home. */
 /* A job that has just released the lock on another node may still have it at home. */
 #define REFUSALS_TO_REPORT 3
+#define GOOD_WATCHES 251
+#define BLIND_WATCH \
+	"warning: the process watches a local file or directory with inotify, and misses the " \
+	"changes made on its home node: move it home, or watch a directory on /cluster"
 
 struct mirrored {
 	uint32_t id; /* 0: the slot is free */
@@ -55,6 +61,8 @@ struct mirror {
 	struct home_link *link;
 	uint32_t last_id;
 	bool is_full;
+	bool has_blind_watch; /* the user has been told */
+	uint64_t good_watches[GOOD_WATCHES]; /* inode numbers, by their remainder */
 	struct mirrored v[HOME_LOCKS_MAX];
 };
 
@@ -66,6 +74,28 @@ static uint64_t clock_ns(clockid_t clock)
 
 	clock_gettime(clock, &ts);
 	return nsec_of(ts);
+}
+
+/* The descriptor is the user's, so a child writes with the user's rights, and cannot hang. */
+static void tell_user(const struct mirror *m, pid_t pid, const char *text)
+{
+	const struct wire_origin *o = &m->base->origin;
+	_cleanup_close_ int fd = -1;
+	struct held err;
+	pid_t child;
+
+	if (!held_fd(pid, STDERR_FILENO, &err) ||
+	    (S_ISREG(err.mode) && (err.flags & O_ACCMODE) != O_WRONLY))
+		return;
+	fd = held_dup(&err);
+	child = fd < 0 ? -1 : fork();
+	if (!child) {
+		alarm(1);
+		_exit(rights_become(&(struct rights){ o->uid, o->gid, o->groups }) ||
+		      dprintf(fd, "cfs: %s\n", text) < 0);
+	}
+	if (child > 0)
+		waitpid(child, NULL, 0);
 }
 
 /* ---- the job's locks ---- */
@@ -137,6 +167,25 @@ static bool may_be_mirrored(const struct mirror *m, pid_t pid, int fd, const cha
 	return private_dir_of(path + 1) >= 0;
 }
 
+/* The kernel does not tell a filesystem of a new watch either. */
+static void check_watches(struct mirror *m, pid_t pid, int fd)
+{
+	struct watch w;
+
+	TEXT_FILE_FOREACH(PROC_PATH("%d/fdinfo/%d", pid, fd), '\n', f) {
+		if (!watch_parse(f.line, &w) || w.dev != m->homefs ||
+		    m->good_watches[w.ino % GOOD_WATCHES] == w.ino)
+			continue;
+		if (!watch_is_on_open_file(&w, pid)) {
+			m->has_blind_watch = true;
+			log_warn("home", "process %d: " BLIND_WATCH, pid);
+			tell_user(m, pid, BLIND_WATCH);
+			return;
+		}
+		m->good_watches[w.ino % GOOD_WATCHES] = w.ino;
+	}
+}
+
 /* The names come first, since a stat(2) of other files could wait for a server. */
 static void scan_process(struct mirror *m, pid_t pid)
 {
@@ -148,6 +197,8 @@ static void scan_process(struct mirror *m, pid_t pid)
 		struct held fd;
 
 		path[MAX(n, 0)] = 0;
+		if (m->homefs && !m->has_blind_watch && !strcmp(path, WATCHES_LINK))
+			check_watches(m, pid, atoi(e->d_name));
 		if (path[0] == '/' && may_be_mirrored(m, pid, atoi(e->d_name), path) &&
 		    held_fd(pid, atoi(e->d_name), &fd) && fd.has_advisory_lock && fd.nlink &&
 		    !strcmp(fd.link, path) &&
@@ -239,28 +290,6 @@ static void remove_at_home(struct mirror *m, const char *path)
 }
 
 /* ---- home's locks ---- */
-
-/* The descriptor is the user's, so a child writes with the user's rights, and cannot hang. */
-static void tell_user(const struct mirror *m, pid_t pid, const char *text)
-{
-	const struct wire_origin *o = &m->base->origin;
-	_cleanup_close_ int fd = -1;
-	struct held err;
-	pid_t child;
-
-	if (!held_fd(pid, STDERR_FILENO, &err) ||
-	    (S_ISREG(err.mode) && (err.flags & O_ACCMODE) != O_WRONLY))
-		return;
-	fd = held_dup(&err);
-	child = fd < 0 ? -1 : fork();
-	if (!child) {
-		alarm(1);
-		_exit(rights_become(&(struct rights){ o->uid, o->gid, o->groups }) ||
-		      dprintf(fd, "cfs: %s\n", text) < 0);
-	}
-	if (child > 0)
-		waitpid(child, NULL, 0);
-}
 
 static void report(const struct mirror *m, struct mirrored *l, int error)
 {

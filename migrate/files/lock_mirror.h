@@ -7,7 +7,8 @@
  * (home_locks.h). The job has its lock before home is asked: a conflict can only be reported.
  *
  * The same holds for the locks on directories and FIFOs in data directories (homefs.h), which the
- * kernel does not pass to a FUSE filesystem.
+ * kernel does not pass to a FUSE filesystem. The same scan warns of inotify watches there
+ * (watches.h).
  */
 #ifndef CFS_MIGRATE_LOCK_MIRROR_H
 #define CFS_MIGRATE_LOCK_MIRROR_H

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Where the files of a process are: on the cluster's filesystem, in its private directories (private.h), or elsewhere. */
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <string.h>
@@ -10,6 +11,7 @@
 #include "common/mounts.h"
 #include "common/text_file.h"
 #include "migrate/files/homefs/homefs.h"
+#include "migrate/files/watches.h"
 #include "migrate/plan/plan.h"
 
 #define ZFS_MAGIC 0x2fc12fc1
@@ -56,8 +58,13 @@ static void scan_data_dirs(pid_t pid, const struct mounts *m, struct data_dirs *
 
 static void add_working_dirs(const struct tree *tree, struct data_dirs *dirs)
 {
+	_cleanup_close_ int root = private_root(tree->procs[0].pid);
+	_cleanup_mounts_ struct mounts m = { 0 };
 	char link[PATH_MAX];
+	struct rights user;
 
+	if (!rights_of_user(tree->procs[0].pid, &user) && !mounts_read(&m, tree->procs[0].pid))
+		data_dirs_add_writable(dirs, root, &m, &user);
 	for (size_t i = 0; i < tree->nr; i++) {
 		text_file_read_link(PROC_PATH("%d/cwd", tree->procs[i].pid), link, sizeof(link));
 		if (*link == '/')
@@ -177,6 +184,50 @@ bool plan_is_private(const struct plan_devs *devs, const struct held *h)
 	int dir = dir_of(h);
 
 	return plan_stays_at_home(devs, h) || (dir >= 0 && h->dev && h->dev == devs->own[dir]);
+}
+
+bool plan_awaits_home(const struct plan_devs *devs, const struct tree *tree, struct reasons *reasons)
+{
+	if (!devs->homefs || homefs_request(tree->procs[0].pid, HOMEFS_IOCTL_WAITS) != -EHOSTDOWN)
+		return false;
+	reasons_add(reasons, "waiting: the job waits for the local files of its home node: start that node, or remove it with cfs remove");
+	return true;
+}
+
+/* Where the filesystem has no file handles, the mount point has to stand for the path. */
+static bool is_watch_at_home(const struct plan_devs *devs, const struct mounts *m, const struct watch *w, char ret_path[PATH_MAX])
+{
+	const char *mount_point = NULL;
+
+	for (size_t i = 0; i < m->nr; i++) {
+		const struct mounts_entry *e = &m->v[i];
+		bool is_data = data_dirs_contain(&devs->data, e->dir + 1);
+
+		if (e->dev != w->dev || !data_dirs_is_local_type(e->type))
+			continue;
+		if (watch_find(w, e, ret_path))
+			return data_dirs_contain(&devs->data, ret_path + 1);
+		mount_point = is_data ? e->dir : mount_point;
+	}
+	return mount_point && snprintf(ret_path, PATH_MAX, "below %s", mount_point) > 0;
+}
+
+void plan_watches_check(const struct plan_devs *devs, const struct held *fd, struct reasons *reasons)
+{
+	_cleanup_mounts_ struct mounts m = { 0 };
+	char path[PATH_MAX];
+	struct watch w;
+
+	/* A job that is away has been warned, and must be able to return. */
+	if (strcmp(fd->link, WATCHES_LINK) || devs->homefs || !devs->data.len || mounts_read(&m, 0))
+		return;
+	TEXT_FILE_FOREACH(PROC_PATH("%d/fdinfo/%d", fd->pid, fd->fd), '\n', f) {
+		if (!watch_parse(f.line, &w) || !is_watch_at_home(devs, &m, &w, path) || watch_is_on_open_file(&w, fd->pid))
+			continue;
+		reasons_add(reasons, "local-watch fd %d of %d %s: inotify would miss the changes made on this node: put it on /cluster, or let the "
+			    "program poll", fd->fd, fd->pid, path);
+		return;
+	}
 }
 
 bool plan_must_travel(const struct held *h)

@@ -49,6 +49,14 @@ static int is_not_sqlite(void *ctx, const struct held *fd, const struct held_loc
 	return lock->is_flock || !sqlite_is_lock(fd->link, lock->start, lock->len);
 }
 
+/* A shared flock(2), as HDF5 takes for reading, passes as SQLite's read locks do. */
+static int cannot_pass(void *ctx, const struct held *fd, const struct held_lock *lock)
+{
+	if (lock->is_flock)
+		return lock->is_exclusive || !S_ISREG(fd->mode);
+	return is_not_sqlite(ctx, fd, lock);
+}
+
 static int is_transaction(void *ctx, const struct held *fd, const struct held_lock *lock)
 {
 	return lock->is_exclusive && !is_not_sqlite(ctx, fd, lock);
@@ -194,7 +202,7 @@ int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *de
 		check_connections(fd, reasons);
 	if (has_lock && fd->nlink) {
 		if (!has_only_leases && plan_stays_at_home(devs, fd) &&
-		    !each_lock(devs, fd, is_not_sqlite, NULL)) {
+		    !each_lock(devs, fd, cannot_pass, NULL)) {
 			check_database(conf, devs, fd, reasons);
 			return 0;
 		}

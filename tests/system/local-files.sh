@@ -84,7 +84,7 @@ at_home 'cat /var/log/work/doc /dev/shm/made; head -c 3 /tmp/map; flock -n /tmp/
 gives 'b"new" in os.read(watch, 100)' True
 
 step "it leaves again, with a working directory among the system's"
-does 'fcntl.flock(f, fcntl.LOCK_UN); os.chdir("/usr/src/work")'
+does 'os.close(watch); fcntl.flock(f, fcntl.LOCK_UN); os.chdir("/usr/src/work")'
 move_to node2
 gives "$where" "['node1', 'node1', 'node2']"
 move_to home

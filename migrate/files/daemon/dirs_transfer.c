@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Joins the two sides of dirs.h. */
 #include "migrate/files/daemon/dirs.h"
+#include "migrate/files/daemon/guest_home.h"
 #include "migrate/move/transfer.h"
 
 const struct transfer dirs_transfer = {
 	.skips = SKIP_VMS,
 	.handlers = target_dirs_handlers,
 	.depends = source_dirs_depends,
+	.guest_progress = guest_awaits_home,
 	.source_stage = { [SOURCE_STAGE_CHECK] = source_dirs_check,
 			  [SOURCE_STAGE_PREPARE] = source_dirs_prepare,
 			  [SOURCE_STAGE_PAUSE] = source_dirs_await_commit,

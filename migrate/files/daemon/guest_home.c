@@ -13,6 +13,7 @@
 #include "common/log.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/guest.h"
+#include "migrate/guest/progress.h"
 #include "migrate/files/daemon/guest_home.h"
 #include "migrate/files/homefs/homefs.h"
 
@@ -126,6 +127,17 @@ void guest_mirror_locks(const struct guest *g)
 	if (r)
 		log_warn("migrate", "the file locks of job %s do not apply on its home node: cannot start cfs-home: %s",
 			 g->job.id, strerror(-r));
+}
+
+bool guest_awaits_home(const struct guest *g, struct move_progress *ret)
+{
+	_cleanup_free_ char *home = NULL;
+
+	if (g->layers < 0 || homefs_load(g->layers, HOMEFS_WAITING, &home) != sizeof(ret->source))
+		return false;
+	*ret = (struct move_progress){ .phase = MOVE_PHASE_WAIT };
+	memcpy(&ret->source, home, sizeof(ret->source));
+	return true;
 }
 
 void guest_give_back(const struct guest *g, bool is_end, guest_given done, void *ctx)

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 struct guest;
+struct move_progress;
 struct rpc_conn;
 struct rpc_req;
 
@@ -19,6 +20,8 @@ int guest_mount_home(const struct guest *g, uint32_t uid);
 /* It has begun to run here (logs.h). */
 void guest_continue_logs(const struct guest *g);
 void guest_mirror_locks(const struct guest *g);
+/* If it waits for its home node: fills RET and returns true. */
+bool guest_awaits_home(const struct guest *g, struct move_progress *ret);
 /* SAID: lines for its user. */
 typedef void (*guest_given)(void *ctx, int status, const char *said);
 /* What it has changed goes home; G need not live that long. DONE (may be NULL) is called once,

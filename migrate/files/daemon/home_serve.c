@@ -12,11 +12,14 @@
 #include "migrate/guest/context.h"
 #include "migrate/guest/quorum.h"
 #include "migrate/guest/guest.h"
+#include "migrate/files/daemon/home_reboot.h"
 #include "migrate/files/daemon/home_serve.h"
 #include "migrate/process/rights.h"
 
 struct visitor {
 	const struct rpc_conn *conn; /* NULL: it has ended */
+	const char *state_dir;
+	uint32_t uid;
 	struct worker *worker;
 	bool is_over; /* the worker has nothing more to do */
 	struct rpc_req *rq; /* NULL: no question is under way; else what follows is the worker's */
@@ -60,6 +63,7 @@ static void work(void *arg)
 	if (v->type == MSG_home_open) {
 		const struct wire_origin *o = &((const struct msg_home_open_req *)v->req)->origin;
 
+		home_reboot_await(v->state_dir, v->files.shut_down);
 		v->status = v->home.root < 0 ? v->home.root : rights_become(&(struct rights){ o->uid, o->gid, o->groups });
 		v->has_rights = !v->status;
 	} else if (v->type == MSG_home_file && v->has_rights) {
@@ -97,6 +101,8 @@ static void on_open(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 		return;
 	}
 	v->conn = conn;
+	v->state_dir = svc->conf.state_dir;
+	v->uid = ((const struct msg_home_open_req *)msg)->origin.uid;
 	v->home = (struct home){ .root = g ? private_root(g->job.root) : *within ? -ESRCH : private_root(getpid()), .spool = SPOOL_NONE };
 	wire_writer_init(&v->home.data);
 	LL_PREPEND(svc->visitors, v);
@@ -145,6 +151,20 @@ void home_tick(struct service *svc)
 	}
 }
 
+void home_stop(struct service *svc)
+{
+	_cleanup_free_ uint32_t *uids = NULL;
+	const struct visitor *v;
+	size_t nr;
+
+	LL_COUNT(svc->visitors, v, nr);
+	uids = calloc(nr + 1, sizeof(*uids));
+	nr = 0;
+	LL_FOREACH(uids ? svc->visitors : NULL, v)
+		uids[nr++] = v->uid;
+	home_reboot_prepare(svc, uids, nr);
+}
+
 #define QUESTIONS(X)                                                                    \
 	X(home_look) X(home_list) X(home_read) X(home_write) X(home_put) X(home_append) \
 	X(home_lock) X(home_unlock) X(home_create) X(home_file)
@@ -158,6 +178,7 @@ QUESTIONS(HANDLER)
 
 void home_handlers(struct service *svc)
 {
+	home_reboot_finish(svc);
 	quorum_handle(svc, MSG_home_open, on_open);
 	QUESTIONS(HANDLE)
 }

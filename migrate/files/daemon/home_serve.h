@@ -9,5 +9,7 @@ struct service;
 void home_handlers(struct service *svc);
 void home_conn_down(struct service *svc, const struct rpc_conn *conn);
 void home_tick(struct service *svc);
+/* cfs-migrated exits next. */
+void home_stop(struct service *svc);
 
 #endif

@@ -389,7 +389,7 @@ static int check_data_dirs(struct choice *c)
 	if (dirs->list.is_full)
 		reasons_add(c->reasons, "local-file /: the root directory has too many subdirectories: remove some");
 	if (dirs->is_offline && (c->dirs->own_layers < 0 || dirs->home == c->s->p.target))
-		reasons_add(c->reasons, "local-file: the job's changes to local files have not reached its home node: see cfs status and this node's log");
+		reasons_add(c->reasons, "local-file: the job's home node is away, or has not got its local files back: see cfs status and this node's log");
 	for (size_t i = 0; i < c->s->tree.nr && !r; i++)
 		r = held_all(c->s->tree.procs[i].pid, check_at_home, c);
 	return r;
@@ -496,7 +496,7 @@ static int flush_mapping(void *ctx, const struct held *h)
 		return 0;
 	held_path(h, path, sizeof(path));
 	fd = open(path, O_RDONLY | O_CLOEXEC);
-	return fd >= 0 && close(fd) ? -errno : 0;
+	return (fd < 0 ? errno == EIO : close(fd)) ? -errno : 0;
 }
 
 /* Brings home up to date. A job that returns takes nothing along: it gets home's own /dev/shm. */
@@ -510,7 +510,7 @@ static int leave_homefs(struct choice *c)
 		r = held_maps(s->tree.procs[i].pid, flush_mapping, c);
 	for (size_t i = 0; i < s->tree.nr && !r && returns; i++)
 		r = held_fds(s->tree.procs[i].pid, check_return, c);
-	if (!r && c->dirs->is_offline != homefs_has(c->dirs->layers, HOMEFS_OFFLINE))
+	if (!r && (c->dirs->is_offline != homefs_has(c->dirs->layers, HOMEFS_OFFLINE) || homefs_has(c->dirs->layers, HOMEFS_WAITING)))
 		reasons_add(c->reasons, "local-file: the job's home node has failed or come back during the move: try again");
 	if (r || !returns || c->reasons->text)
 		return r;

@@ -87,7 +87,7 @@ static int take_list(const struct target *t, const struct wire_blob *sent, struc
 	return add_exceptions(&t->svc->conf, ret);
 }
 
-/* cfs-job makes up for missing top-level directories only. */
+/* cfs-job makes up for a missing directory, but not for another kind of file in its place. */
 static const char *find_missing(const struct data_dirs *list)
 {
 	char path[PATH_MAX];
@@ -95,7 +95,7 @@ static const char *find_missing(const struct data_dirs *list)
 
 	DATA_DIRS_FOREACH(list, DATA_DIR, dir) {
 		snprintf(path, sizeof(path), "/%s", dir);
-		if (strchr(dir, '/') && (lstat(path, &st) || !S_ISDIR(st.st_mode)))
+		if (strchr(dir, '/') && (lstat(path, &st) ? errno != ENOENT : !S_ISDIR(st.st_mode)))
 			return dir;
 	}
 	return NULL;
@@ -185,10 +185,11 @@ static void on_dirs(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 	}
 	st->mode = req->origin.node == t->svc->conf.node_id ? DIRS_AT_HOME : DIRS_FROM_HOME;
 	if (st->mode == DIRS_FROM_HOME && find_missing(&st->list)) {
-		format_line(reason, sizeof(reason),
-			    "missing-directory /%.600s: it does not exist on the target: create it "
-			    "there, or put it on /cluster",
-			    find_missing(&st->list));
+		format_line(
+			reason, sizeof(reason),
+			"missing-directory /%.600s: it is no directory on the target: create it "
+			"there, or put it on /cluster",
+			find_missing(&st->list));
 		rpc_reply(rq, 0, &(struct msg_move_dirs_rep){ reason });
 		return;
 	}

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Sends each operation to the home node, or executes it on the copies while that is unreachable.
+ * Sends each operation to the home node, or executes it on the copies if that is removed.
  * The home node forgets open files and locks with the connection, so a new one gets them again.
  */
 #include <errno.h>
@@ -10,12 +10,15 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/escape.h"
 #include "common/log.h"
 #include "common/nsec.h"
 #include "migrate/files/homefs/fs.h"
 #include "migrate/process/rights.h"
 
 #define RECOVERIES_MAX 3
+/* By then home's kernel has written a change to its disk. */
+#define WRITE_BACK_MS 120000
 
 static void fill_strings(struct msg_home_file_req *req)
 {
@@ -32,10 +35,14 @@ int backend_ask_home(struct homefs *fs, struct msg_home_file_req req, struct ans
 	fill_strings(&req);
 	r = home_link_call(fs->link, MSG_home_file, &req, &ret->data);
 	/* The home node has gone back to an older version. */
-	if (r == -ENOSYS)
+	if (r == -ENOSYS) {
+		fs->is_abandoned = true;
 		r = -EHOSTUNREACH;
+	}
 	if (is_disconnected(r))
 		fs->is_greeted = false;
+	else if (req.op != FILE_HELLO)
+		fs->heard_ms = monotonic_ms();
 	return r ? r : wire_get_hattr(&ret->data, &ret->attr);
 }
 
@@ -116,6 +123,18 @@ static void reopen_on_copy(struct homefs *fs, struct open_file *f)
 									    OPEN_ON_COPY;
 }
 
+/* Without a copy, the job must not go on writing behind a gap. */
+static void check_size(struct homefs *fs, struct node *n, const struct wire_hattr *found)
+{
+	if (!n->may_lack_writes || n->is_lost || found->size >= n->attr.size)
+		return;
+	n->is_lost = true;
+	notify_user(fs,
+		    "/%s has lost its end in a crash of the home node, and gives I/O errors "
+		    "until it is closed",
+		    ESCAPED_PATH(n->path));
+}
+
 /* Sets *HAS_CHANGED if the file is not as the job last saw it. */
 static int reopen_at_home(struct homefs *fs, struct open_file *f, bool *has_changed)
 {
@@ -129,7 +148,10 @@ static int reopen_at_home(struct homefs *fs, struct open_file *f, bool *has_chan
 	/* Device numbers can change with a reboot. */
 	if (!r && a.attr.btime && a.attr.btime == n->key.btime && a.attr.ino == n->key.ino)
 		node_rekey(fs, n, &a.attr);
+	if (!r)
+		node_follow_reboot(fs, n, &a.attr);
 	if (!r && node_is(n, &a.attr)) {
+		check_size(fs, n, &a.attr);
 		*has_changed |= !attr_is_same_version(&n->attr, &a.attr);
 		backend_close(fs, f);
 		f->where = OPEN_AT_HOME;
@@ -178,18 +200,66 @@ int backend_reopen(struct homefs *fs)
 
 int backend_greet(struct homefs *fs)
 {
+	const struct msg_home_file_req hello = { .op = FILE_HELLO, .flags = 1 };
 	struct answer a;
 	struct node *n;
-	int r = backend_ask_home(fs, (struct msg_home_file_req){ .op = FILE_HELLO }, &a);
+	int r = backend_ask_home(fs, hello, &a);
+	size_t len = r ? 0 : (size_t)(a.data.end - a.data.p);
 
 	fs->is_greeted = !r;
-	if (r || a.data.end - a.data.p != BOOT_ID_LEN || !memcmp(fs->boot, a.data.p, BOOT_ID_LEN))
+	fs->is_abandoned &= r != 0;
+	if (len < BOOT_ID_LEN || !memcmp(fs->boot, a.data.p, BOOT_ID_LEN))
 		return r;
+	fs->has_rebooted = *fs->boot || fs->is_offline;
+	fs->may_have_lost |= fs->has_rebooted;
+	fs->was_shut_down = *fs->boot && len == (size_t)2 * BOOT_ID_LEN &&
+			    !memcmp(fs->boot, a.data.p + BOOT_ID_LEN, BOOT_ID_LEN);
 	/* A job that came here without its home node does not know what home had. */
-	DL_FOREACH(fs->nodes, n)
+	DL_FOREACH(fs->nodes, n) {
+		n->is_unsynced &= !fs->was_shut_down &&
+				  n->written_ms + WRITE_BACK_MS > fs->heard_ms;
 		n->may_lack_writes |= *fs->boot ? n->is_unsynced : node_is_written(n);
+	}
 	memcpy(fs->boot, a.data.p, BOOT_ID_LEN);
 	return 0;
+}
+
+/* -EUCLEAN: home may need one of the copies. backend_reopen() looks for the open files. */
+static int find_losses(struct homefs *fs)
+{
+	bool has_lost = false;
+	struct answer a;
+	struct node *n;
+
+	DL_FOREACH(fs->nodes, n) {
+		const struct msg_home_file_req look = { .op = FILE_STAT, .path = n->path };
+		int r;
+
+		if (!n->path || !(n->is_wanted || n->files))
+			continue;
+		r = backend_ask_home(fs, look, &a);
+		if (is_disconnected(r))
+			return r;
+		if (!r)
+			node_follow_reboot(fs, n, &a.attr);
+		if (node_may_be_lost(fs, n) && (!S_ISREG(n->attr.mode) || n->copy.is_complete))
+			has_lost |= n->may_lack_writes || (r == -ENOENT && !n->files) ||
+				    (!r && node_is_newer_than(n, &a.attr));
+	}
+	return has_lost ? -EUCLEAN : 0;
+}
+
+static void set_away(struct homefs *fs, bool is_away)
+{
+	if (is_away && !fs->is_away)
+		log_warn("home",
+			 "the home node of the job of cfs-job %d does not answer: the job waits "
+			 "if it needs its local files",
+			 fs->job);
+	else if (!is_away && fs->is_away)
+		log_info("home", "the home node of the job of cfs-job %d is back", fs->job);
+	fs->is_away = fs->may_have_lost = is_away;
+	fs->is_greeted &= !is_away;
 }
 
 bool backend_recover(struct homefs *fs)
@@ -198,15 +268,22 @@ bool backend_recover(struct homefs *fs)
 
 	for (int i = 0; i < RECOVERIES_MAX && r == -ENOTCONN; i++) {
 		r = backend_greet(fs);
+		r = r || !fs->may_have_lost ? r : find_losses(fs);
 		r = r ? r : backend_reopen(fs);
 	}
 	/* A job that is being restored has no copies yet, and its move must fail. */
-	if (!r || fs->is_restoring)
+	if (r && fs->is_restoring)
+		return false;
+	if (!r)
+		fs->has_rebooted = fs->was_shut_down = false;
+	if (!r || (r != -EUCLEAN && !fs->is_abandoned)) {
+		set_away(fs, r != 0);
 		return !r;
+	}
 	fs->recovery->enter_offline(fs);
 	if (r == -EUCLEAN)
 		fs->recovery->try_leave_offline(fs);
-	return !fs->is_offline;
+	return !fs->is_offline && !fs->is_away;
 }
 
 /* ---- operations ---- */
@@ -238,15 +315,26 @@ static int call(struct homefs *fs, const struct node *n, const struct open_file 
 {
 	for (int i = 0; i <= RECOVERIES_MAX; i++) {
 		bool was_greeted = fs->is_greeted;
-		int r = is_barred(fs, n, &req) ? -EIO : attempt(fs, f, req, ret);
+		int r;
 
+		/* Others never wait. Offline they get the copies, so that CRIU can dump the job. */
+		if (home_is_awaited(fs) && !callers_is_outsider(fs))
+			return -ERESTART;
+		if (home_is_awaited(fs) && !fs->is_offline)
+			return -EIO;
+		req.again |= fs->request.is_again ? FILE_AGAIN : 0;
+		r = is_barred(fs, n, &req) ? -EIO : attempt(fs, f, req, ret);
 		if (!is_disconnected(r))
 			return r;
-		req.again |= was_greeted ? FILE_AGAIN : 0;
-		if (!backend_recover(fs) && !fs->is_offline)
-			break;
+		fs->request.is_again |= was_greeted && home_link_was_cut(fs->link);
+		if (!backend_recover(fs) && !fs->is_offline && fs->is_restoring)
+			return -EIO;
 	}
-	return -EIO;
+	/* The connection keeps breaking. */
+	if (fs->is_restoring || callers_is_outsider(fs))
+		return -EIO;
+	set_away(fs, true);
+	return -ERESTART;
 }
 
 int backend_call(struct homefs *fs, struct msg_home_file_req req, struct answer *ret)
@@ -284,7 +372,8 @@ int backend_find(struct homefs *fs, const char *path, struct node **ret_node)
 	int r = backend_call(fs, (struct msg_home_file_req){ .op = FILE_STAT, .path = path }, &a);
 
 	/* A file that stayed at home exists, and cannot be read. */
-	if (r == -ENOENT && fs->is_offline) {
+	if ((r == -ENOENT && fs->is_offline) || (r == -EIO && fs->is_away) ||
+	    (r == -ERESTART && node_leads_to_run(node_at(fs, path)))) {
 		*ret_node = node_at(fs, path);
 		return *ret_node ? 0 : r;
 	}

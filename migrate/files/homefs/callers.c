@@ -8,8 +8,11 @@
  * In another user's job home cannot do that, and other users must not get that user's rights.
  */
 #include <errno.h>
+#include <signal.h>
+#include <string.h>
 #include <sys/param.h>
 
+#include "common/text_file.h"
 #include "migrate/files/homefs/fs.h"
 
 static bool is_stranger(fuse_req_t req)
@@ -57,6 +60,41 @@ int callers_may_create(fuse_req_t req)
 bool callers_is_restore(fuse_req_t req)
 {
 	return homefs_of(req)->is_restoring && !fuse_req_ctx(req)->uid;
+}
+
+bool callers_is_outsider(const struct homefs *fs)
+{
+	const struct request *rq = &fs->request;
+	char own[64], theirs[64];
+
+	if (!rq->pid || rq->is_write_back)
+		return !rq->is_write_back;
+	text_file_read(PROC_PATH("%d/comm", rq->pid), theirs, sizeof(theirs));
+	if (rq->pid == fs->job || (!rq->uid && !strcmp(theirs, "criu\n")))
+		return true;
+	text_file_read_link("/proc/self/ns/pid", own, sizeof(own));
+	text_file_read_link(PROC_PATH("%d/ns/pid", rq->pid), theirs, sizeof(theirs));
+	return !strcmp(own, theirs);
+}
+
+bool callers_is_killed(pid_t thread)
+{
+	struct homefs_signals s = { 0 };
+	bool exists = false;
+
+	TEXT_FILE_FOREACH(PROC_PATH("%d/status", thread), '\n', f) {
+		uint64_t *mask = !strncmp(f.line, "SigPnd:", 7) ? &s.pending :
+				 !strncmp(f.line, "ShdPnd:", 7) ? &s.pending :
+				 !strncmp(f.line, "SigBlk:", 7) ? &s.blocked :
+				 !strncmp(f.line, "SigIgn:", 7) ? &s.ignored :
+				 !strncmp(f.line, "SigCgt:", 7) ? &s.caught :
+								  NULL;
+
+		if (mask)
+			*mask |= strtoull(f.line + 7, NULL, 16);
+		exists = true;
+	}
+	return exists ? homefs_signals_are_fatal(&s) : kill(thread, 0) && errno == ESRCH;
 }
 
 int callers_attach(fuse_req_t req, struct msg_home_file_req *call)

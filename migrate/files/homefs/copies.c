@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The copies that let a job outlive its home node: of the files that it has open or has written,
- * and of those that it made before it left. Nothing reads them while the home node answers. They
- * are fetched between the job's requests, and the job's own writes keep them up to date.
+ * The copies that outlive a crash or the removal of the home node: of the files that it has open or
+ * has written, and of those that it made before it left. Nothing reads them while the home node
+ * answers. They are fetched between the job's requests, and the job's own writes keep them up to
+ * date.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -12,6 +13,7 @@
 
 #include "common/cleanup.h"
 #include "common/file.h"
+#include "common/text_file.h"
 #include "migrate/files/homefs/fs.h"
 
 #define COPIES_MAX 4096
@@ -23,6 +25,21 @@
 static uint64_t cost_of(const struct wire_hattr *a)
 {
 	return MAX(a->size, PRIVATE_BLOCK);
+}
+
+/* A drained node is likely to reboot. The copies may then take a quarter of the free memory. */
+void copies_set_limit(struct homefs *fs, bool is_drained)
+{
+	uint64_t free_kib = is_drained ? text_file_number("/proc/meminfo", "MemAvailable:", 10) : 0;
+
+	fs->copy_max = MAX(PRIVATE_MAX, is_drained ? (free_kib * 1024 + fs->copy_bytes) / 4 : 0);
+}
+
+/* Only what a reboot would remove is worth a large copy. */
+static bool is_too_large(const struct homefs *fs, const struct node *n)
+{
+	return n->attr.size >
+	       (!n->path || homefs_is_volatile(n->path) ? fs->copy_max : PRIVATE_MAX);
 }
 
 void copies_abort_fetch(struct homefs *fs)
@@ -44,7 +61,7 @@ void copies_abort_fetch(struct homefs *fs)
 
 static bool fits(const struct homefs *fs, const struct node *n)
 {
-	return fs->copy_bytes - n->copy.cost + cost_of(&n->attr) <= PRIVATE_MAX &&
+	return fs->copy_bytes - n->copy.cost + cost_of(&n->attr) <= fs->copy_max &&
 	       fs->nr_copies + (n->copy.fd < 0) <= COPIES_MAX;
 }
 
@@ -53,7 +70,7 @@ static bool make_room(struct homefs *fs, const struct node *n)
 {
 	struct node *other, *next;
 
-	if (cost_of(&n->attr) > PRIVATE_MAX)
+	if (is_too_large(fs, n))
 		return false;
 	DL_FOREACH_SAFE(fs->nodes, other, next) {
 		if (fits(fs, n) || !n->files)
@@ -129,9 +146,13 @@ void copy_write(struct homefs *fs, struct node *n, const struct wire_hattr *befo
 {
 	struct copy *c = &n->copy;
 
-	if (fs->is_offline || c->fd < 0 || !n->files || n->files->where != OPEN_AT_HOME)
+	if (fs->is_offline || !n->files || n->files->where != OPEN_AT_HOME)
 		return;
-	if (!charge(fs, n))
+	/* A shell's >> closes the file before its copy is due. */
+	if (c->fd < 0 && !n->is_wanted && fs->nr_copies < COPIES_MAX && may_have_copy(fs, n) &&
+	    !is_too_large(fs, n))
+		copy_want(fs, n);
+	if (c->fd < 0 || !charge(fs, n))
 		return;
 	if (fs->fetching == n && fs->previous.is_complete &&
 	    (!len || file_write_all(fs->previous.fd, data, len, off)))
@@ -150,7 +171,7 @@ void copy_write(struct homefs *fs, struct node *n, const struct wire_hattr *befo
 static bool needs_fetch(const struct homefs *fs, const struct node *n, uint64_t now)
 {
 	return (n->files || n->is_wanted) && may_have_copy(fs, n) && n->copy.due_ms <= now &&
-	       n->attr.size <= PRIVATE_MAX &&
+	       !is_too_large(fs, n) &&
 	       (!n->copy.is_complete || !attr_is_same_version(&n->copy.of, &n->attr));
 }
 
@@ -263,6 +284,8 @@ static void enter_next_wanted(struct homefs *fs)
 
 bool copies_step(struct homefs *fs)
 {
+	if (fs->is_away && !fs->is_offline)
+		return false;
 	if (fs->wanted)
 		enter_next_wanted(fs);
 	else if (fs->is_restoring || !fs->is_greeted)

@@ -11,11 +11,14 @@
 
 #include "common/cleanup.h"
 #include "common/dir.h"
+#include "common/text_file.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/path.h"
 #include "migrate/files/private.h"
 
 #define GRANT_SIZE 48
+/* Levels of /opt and /usr/local that are searched, as for /opt/app/data. */
+#define WRITABLE_DEPTH 2
 
 /* cfs-proc(5) lists these for users. */
 static const char *const system_names[] = {
@@ -23,6 +26,18 @@ static const char *const system_names[] = {
 	"nix", "opt",  "proc",	  "run", "sbin", "snap", "sys", "usr",	 "lost+found", NULL,
 };
 static const char *const work_places[] = { "opt", "usr/src", "usr/local/src", NULL };
+static const char *const run_places[] = { "run/lock", "run/user", NULL };
+static const char *const writable_places[] = { "opt", "usr/local", "usr/src", NULL };
+/* These hold the running node's software, also where the group staff may write to them. */
+static const char *const software[] = {
+	"usr/local/bin",
+	"usr/local/sbin",
+	"usr/local/lib",
+	"usr/local/libexec",
+	"usr/local/etc",
+	"usr/local/include",
+	NULL,
+};
 /* Other nodes may mount any other type too, as /home over NFS. */
 static const char *const local_types[] = {
 	"ext2", "ext3",	    "ext4", "xfs",   "btrfs", "f2fs",	 "zfs",
@@ -92,6 +107,11 @@ bool data_dirs_contain(const struct data_dirs *d, const char *path)
 	return false;
 }
 
+bool data_dirs_is_local_type(const char *type)
+{
+	return is_among(local_types, type);
+}
+
 /* The mount table decides, since a call to a network filesystem can hang. */
 static void scan_entry(struct data_dirs *d, int root, const struct mounts *m, const char *name)
 {
@@ -123,10 +143,56 @@ static void scan_entry(struct data_dirs *d, int root, const struct mounts *m, co
 void data_dirs_scan(struct data_dirs *d, int root, const struct mounts *m)
 {
 	_cleanup_dir_ DIR *dir = dir_from_fd(openat(root, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+	struct stat st;
 
 	DIR_FOREACH(dir, e)
 		if (private_top_len(e->d_name) && !is_among(system_names, e->d_name))
 			scan_entry(d, root, m, e->d_name);
+	for (const char *const *place = run_places; *place; place++)
+		if (!fstatat(root, *place, &st, AT_SYMLINK_NOFOLLOW) && S_ISDIR(st.st_mode))
+			data_dirs_add(d, DATA_DIR, *place);
+}
+
+static bool may_write(const struct rights *user, const struct stat *st)
+{
+	bool is_member = st->st_gid == user->gid;
+
+	for (uint32_t i = 0; i < user->groups.n; i++)
+		is_member |= st->st_gid == user->groups.v[i];
+	return st->st_mode & (st->st_uid == user->uid ? S_IWUSR : is_member ? S_IWGRP : S_IWOTH);
+}
+
+struct search {
+	struct data_dirs *dirs;
+	int root;
+	const struct mounts *mounts;
+	const struct rights *user;
+	unsigned depth;
+};
+
+static int search_entry(void *ctx, int dir, const char *name, const char *path)
+{
+	struct search s = *(const struct search *)ctx;
+	const struct mounts_entry *mount = mounts_at(s.mounts, PATH_JOIN("", path));
+	struct stat st;
+
+	if ((mount && !data_dirs_is_local_type(mount->type)) || is_among(software, path) ||
+	    fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT) || !S_ISDIR(st.st_mode))
+		return 0;
+	if (may_write(s.user, &st) && strcmp(path, "usr/local") != 0)
+		data_dirs_add(s.dirs, DATA_DIR, path);
+	else if (s.depth++ < WRITABLE_DEPTH)
+		private_each(s.root, path, search_entry, &s);
+	return 0;
+}
+
+void data_dirs_add_writable(struct data_dirs *d, int root, const struct mounts *m,
+			    const struct rights *user)
+{
+	struct search s = { d, root, m, user, 0 };
+
+	for (const char *const *place = writable_places; *place && user->uid; place++)
+		search_entry(&s, root, *place, *place);
 }
 
 void data_dirs_add_cwd(struct data_dirs *d, const char *path)

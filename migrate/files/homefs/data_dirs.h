@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Which directories a job takes from its home node: all top-level directories on local disks,
- * except those of the system. Paths are from "/", without it.
+ * except those of the system, and the places in those where users keep files.
+ * Paths are from "/", without it.
  */
 #ifndef CFS_MIGRATE_DATA_DIRS_H
 #define CFS_MIGRATE_DATA_DIRS_H
@@ -11,6 +12,7 @@
 #include <stdint.h>
 
 #include "common/mounts.h"
+#include "migrate/process/rights.h"
 
 /* The C library maps the caches of the running node's nscd. */
 #define DATA_NSCD_CACHE "var/cache/nscd"
@@ -48,6 +50,11 @@ bool data_dirs_is_granted(const struct data_dirs *d, uint64_t ino, uint64_t btim
 bool data_dirs_contain(const struct data_dirs *d, const char *path);
 /* Adds those of the directory ROOT, which has the mounts M. */
 void data_dirs_scan(struct data_dirs *d, int root, const struct mounts *m);
+/* Adds the directories in /opt and /usr/local that USER, unless that is root, may write to. */
+void data_dirs_add_writable(struct data_dirs *d, int root, const struct mounts *m,
+			    const struct rights *user);
+/* Does only one node have a filesystem of this type? */
+bool data_dirs_is_local_type(const char *type);
 /* Adds a working directory that is in a system directory where people keep their own work. */
 void data_dirs_add_cwd(struct data_dirs *d, const char *path);
 /* 0, or -EBADMSG if TEXT is not a list of entries with plain paths. */

@@ -284,6 +284,18 @@ static int make(const struct msg_home_file_req *req, int dir, const char *name)
 	return -1;
 }
 
+/* After a lost answer, an empty file of the caller's is the one that the first attempt has made. */
+static int open_created(const struct call *c)
+{
+	_cleanup_close_ int at = openat(c->entry.dir, c->entry.name,
+					O_PATH | O_NOFOLLOW | O_CLOEXEC);
+	struct wire_hattr attr = attr_of(at);
+
+	if (!S_ISREG(attr.mode) || attr.size || attr.uid != (uid_t)setfsuid((uid_t)-1))
+		return -EEXIST;
+	return private_reopen(at, (int)c->req->flags & O_ACCMODE);
+}
+
 static int do_make(struct call *c)
 {
 	const struct msg_home_file_req *req = c->req;
@@ -293,7 +305,7 @@ static int do_make(struct call *c)
 	r = r < 0 ? -errno : r;
 	umask(mask);
 	if (req->op == FILE_CREATE) {
-		c->fd = r;
+		c->fd = r = r == -EEXIST && req->again ? open_created(c) : r;
 		return r < 0 ? r : file_server_adopt(c->server, req->off, r);
 	}
 	if (r && !(r == -EEXIST && req->again))
@@ -490,7 +502,10 @@ static int do_hello(struct call *c)
 	if (unshare(CLONE_FS))
 		return -errno;
 	c->server->is_greeted = true;
-	return boot_id(boot) ? 0 : wire_put_bytes(c->out, boot, sizeof(boot));
+	if (boot_id(boot))
+		return 0;
+	wire_put_bytes(c->out, boot, sizeof(boot));
+	return c->req->flags & 1 ? wire_put_bytes(c->out, c->server->shut_down, BOOT_ID_LEN) : 0;
 }
 
 /* What is found before an operation runs. */
@@ -581,8 +596,8 @@ static int execute_as_caller(struct call *c)
  */
 static int hide_link_error(int status)
 {
-	static const int errors[] = { ENOTCONN,	 EHOSTUNREACH, ECONNRESET,
-				      ETIMEDOUT, ECANCELED,    ENOSYS };
+	static const int errors[] = { ENOTCONN,	 EHOSTUNREACH, ECONNRESET, ETIMEDOUT,
+				      ECANCELED, ENOSYS,       ERESTART };
 
 	for (size_t i = 0; i < sizeof(errors) / sizeof(errors[0]); i++)
 		if (status == -errors[i])

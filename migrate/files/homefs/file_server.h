@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Executes the file operations of one job (the message home_file) with the rights of the calling
- * thread. It runs on the home node, and in cfs-home on the job's copies while home is unreachable.
+ * thread. It runs on the home node, and in cfs-home on the job's copies (offline.c).
  * It follows no symbolic link, and opens neither devices nor the kernel's own files.
  */
 #ifndef CFS_MIGRATE_FILE_SERVER_H
 #define CFS_MIGRATE_FILE_SERVER_H
 
+#include "common/boot.h"
 #include "wire/message.h"
 
 #define FILE_DATA_MAX (1u << 20) /* bytes that one operation reads */
@@ -17,7 +18,8 @@
  * Its answer is the file's attributes (wire_hattr), and then what follows the arrow.
  */
 enum file_op {
-	FILE_HELLO = 0, /* closes all files; before it, all others give -ENOTCONN -> the boot id */
+	/* Closes all files; before it, all others give -ENOTCONN. */
+	FILE_HELLO = 0, /* -> the boot id; flags 1: also `shut_down` */
 	FILE_STAT = 1,
 	FILE_ACCESS = 2, /* mode */
 	FILE_READLINK = 3, /* -> the target */
@@ -73,6 +75,7 @@ enum {
 /* Initialise with zeros. */
 struct file_server {
 	bool is_greeted;
+	char shut_down[BOOT_ID_LEN]; /* the id of an earlier boot that has lost no write */
 	struct served_file *handles;
 };
 

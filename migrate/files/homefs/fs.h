@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * cfs-home's side of the filesystem (homefs.h): what its files share. One thread serves the
- * kernel, and waits for each answer of the home node. A second one makes the calls that wait for
- * the first (notify.c).
+ * kernel, and waits for each answer of the home node, unless that is away (waiting.c). A second one
+ * makes the calls that wait for the first (notify.c).
  */
 #ifndef CFS_MIGRATE_HOMEFS_FS_H
 #define CFS_MIGRATE_HOMEFS_FS_H
@@ -23,7 +23,7 @@ struct inode_key {
 	uint64_t dev, ino, btime, type;
 };
 
-/* The job's own copy of a regular file, for the time when the home node does not answer. */
+/* The job's own copy of a regular file, in case the home node loses it or is removed. */
 struct copy {
 	int fd; /* -1: none */
 	uint64_t filled; /* while it is fetched, up to here */
@@ -51,6 +51,7 @@ struct node {
 	bool is_database; /* SQLite's, so a copy would fork its history */
 	bool is_lost; /* its locks were lost: operations fail until it is closed */
 	bool is_unsynced; /* the job has written to it at home since its last fsync(2) */
+	uint64_t written_ms; /* when it last did */
 	bool may_lack_writes; /* home has rebooted since such a write: the next fsync(2) fails */
 	bool has_lost_page; /* the user has been told */
 	bool is_sole; /* a database in WAL mode that no process at home uses */
@@ -73,6 +74,16 @@ struct open_file {
 	struct open_file *prev, *next;
 };
 
+/* The kernel's request that is being handled; zeros for the work of cfs-home itself. */
+struct request {
+	pid_t pid;
+	uid_t uid;
+	bool is_write_back; /* of a mapping's pages */
+	bool must_wait;
+	bool is_again; /* home may have executed it before the connection broke */
+	uint64_t append_at; /* the file's size before the first attempt */
+};
+
 struct homefs;
 
 /* What backend.c runs when it has lost the connection. These functions use backend.c in turn. */
@@ -91,7 +102,16 @@ struct homefs {
 	pid_t job;
 	int layers;
 	struct data_dirs dirs;
-	bool is_restoring, is_offline;
+	bool is_restoring;
+	bool is_away; /* home does not answer */
+	bool is_offline; /* the copies have names, and the open files are on them */
+	bool is_abandoned; /* home is removed, or of a version that cannot serve the job */
+	bool may_have_lost; /* home was away, and the copies are yet to be compared with it */
+	bool has_rebooted, was_shut_down; /* home, since the files were last opened there */
+	uint64_t heard_ms; /* home's last answer */
+	struct request request;
+	struct waiting *waiting;
+	size_t write_behind; /* bytes of the waiting requests that the kernel takes for done */
 	bool is_greeted; /* the current connection has the job's open files and locks */
 	char boot[BOOT_ID_LEN]; /* home's, at the last connection; zeros: not known */
 	uint64_t last_handle;
@@ -99,7 +119,7 @@ struct homefs {
 	struct file_server local; /* serves the copies */
 	struct wire_writer local_answer;
 	struct wire_writer caller; /* the data of callers_attach() */
-	uint64_t copy_bytes;
+	uint64_t copy_bytes, copy_max;
 	unsigned nr_copies;
 	struct node *fetching;
 	struct copy previous; /* of that node, until the new one is complete */
@@ -109,6 +129,7 @@ struct homefs {
 	fuse_req_t copied_req; /* waits for HOMEFS_IOCTL_COPIED */
 	uint64_t merge_due_ms;
 	bool has_failed_merge; /* the user has been told */
+	unsigned ticks;
 	unsigned poll_from; /* the open file that is polled next */
 	struct lock_waiter *waiters;
 	int notices; /* the pipe to the second thread */
@@ -138,7 +159,23 @@ static inline bool is_disconnected(int status)
 	return status == -EHOSTUNREACH || status == -ENOTCONN;
 }
 
-/* ---- callers.c: all but the last return 0 or -errno ---- */
+/* The job's requests then end with -ERESTART, and wait. */
+static inline bool home_is_awaited(const struct homefs *fs)
+{
+	return (fs->is_away || fs->is_offline) && !fs->is_abandoned && !fs->is_restoring;
+}
+
+/* As fuse_reply_err(). ERESTART leaves the request unanswered, for waiting.c. */
+static inline void reply_error(fuse_req_t req, int error)
+{
+	homefs_of(req)->request.must_wait = error == ERESTART;
+	if (error == ERESTART)
+		fuse_reply_none(req);
+	else
+		fuse_reply_err(req, error);
+}
+
+/* ---- callers.c: 0 or -errno, where the result is a number ---- */
 
 /* WANT: R_OK, W_OK or both. */
 int callers_may_open(fuse_req_t req, const struct node *n, unsigned want);
@@ -150,6 +187,10 @@ int callers_may_create(fuse_req_t req);
 int callers_attach(fuse_req_t req, struct msg_home_file_req *call);
 /* Does CRIU make the request, to restore the job? */
 bool callers_is_restore(fuse_req_t req);
+/* Does the current request come from CRIU, CFS or another process that is not the job's? */
+bool callers_is_outsider(const struct homefs *fs);
+/* Has this thread got a fatal signal, or is it gone? */
+bool callers_is_killed(pid_t thread);
 
 /* ---- copy_drop.c ---- */
 
@@ -169,11 +210,19 @@ struct node *node_enter(struct homefs *fs, const char *path, const struct wire_h
 bool node_is(const struct node *n, const struct wire_hattr *attr);
 /* N is the file with these attributes from here on. */
 void node_rekey(struct homefs *fs, struct node *n, const struct wire_hattr *attr);
+/* The same, if home has rebooted and FOUND, at N's path, is N put back. */
+void node_follow_reboot(struct homefs *fs, struct node *n, const struct wire_hattr *found);
 /* The inode number that the job sees for a file of home. */
 uint64_t node_ino_to_show(const struct wire_hattr *a);
 /* PATH is gone, with all below it. */
 void nodes_remove(struct homefs *fs, const char *path);
 void nodes_rename(struct homefs *fs, const char *from, const char *to, bool is_exchange);
+/* Is N /var/run or /var/lock, a known link to a directory of the running node? */
+bool node_leads_to_run(const struct node *n);
+/* Should N's copy go home if home lacks the file? Else somebody has removed it there. */
+bool node_may_be_lost(const struct homefs *fs, const struct node *n);
+/* Is the file FOUND at N's path an older copy of N, which another job has put back? */
+bool node_is_newer_than(const struct node *n, const struct wire_hattr *found);
 /* Is N open for writing? */
 bool node_is_written(const struct node *n);
 /* Frees N if nothing needs it. */
@@ -190,7 +239,7 @@ void nodes_release(struct homefs *fs);
 /* One attempt at home: see is_disconnected(). */
 int backend_ask_home(struct homefs *fs, struct msg_home_file_req req, struct answer *ret);
 int backend_ask_copies(struct homefs *fs, struct msg_home_file_req req, struct answer *ret);
-/* On the paths in REQ: at home, or on the copies if that does not answer. */
+/* On the paths in REQ: at home, or offline on the copies. -ERESTART: see home_is_awaited(). */
 int backend_call(struct homefs *fs, struct msg_home_file_req req, struct answer *ret);
 /* The same on N, through F or another of its open files if there is one. Updates N. */
 int backend_call_on(struct homefs *fs, struct node *n, struct open_file *f,
@@ -199,7 +248,7 @@ int backend_call_on(struct homefs *fs, struct node *n, struct open_file *f,
 int backend_find(struct homefs *fs, const char *path, struct node **ret_node);
 /* Begins a connection, on which no file is open yet. */
 int backend_greet(struct homefs *fs);
-/* Restores the connection, or goes offline. True: home answers. */
+/* Restores the connection, and the files that home has lost. True: home answers. */
 bool backend_recover(struct homefs *fs);
 /* Opens all open files again: at home, or offline on their copies. -EUCLEAN: home lacks one. */
 int backend_reopen(struct homefs *fs);
@@ -215,6 +264,8 @@ void copy_begin(struct homefs *fs, struct node *n);
 /* Repeats on the copy a change that turned the version BEFORE into N's. */
 void copy_write(struct homefs *fs, struct node *n, const struct wire_hattr *before, uint64_t off,
 		const void *data, size_t len);
+/* Sets the limit for all copies, which is higher while home is drained. */
+void copies_set_limit(struct homefs *fs, bool is_drained);
 /* Stops fetching, and goes back to the earlier copy of that file. */
 void copies_abort_fetch(struct homefs *fs);
 /* Marks N and the directories above it as wanted. */
@@ -260,6 +311,14 @@ void notify_user(const struct homefs *fs, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
 /* Wakes the job's inotify watches of N. False: try later. */
 bool notify_watchers(struct homefs *fs, const struct node *n);
+
+/* ---- waiting.c ---- */
+
+/* Handles the kernel's request in BUF, or keeps it until home is back. */
+void waiting_handle(struct homefs *fs, const struct fuse_buf *buf);
+/* Handles the kept requests in their order, if home is back. */
+void waiting_resume(struct homefs *fs);
+void waiting_end_killed(struct homefs *fs);
 
 /* ---- ops_names.c, ops_files.c ---- */
 

@@ -14,6 +14,11 @@
  *   locks    repeats at home the locks that the kernel keeps to itself
  *   return   gives back what a job has changed that goes on
  *   end      the same for good; what its user should know is written to descriptor 4
+ *
+ * Two verbs run at home, with the store of tmp_files.h at descriptor 3:
+ *
+ *   save     saves the files in /tmp of the users in JOB, a list of uids
+ *   restore  puts them back
  */
 #include <errno.h>
 #include <string.h>
@@ -29,6 +34,7 @@
 #include "migrate/process/job_ipc.h"
 #include "migrate/files/lock_mirror.h"
 #include "migrate/files/overlay/logs.h"
+#include "migrate/files/tmp_files.h"
 
 #define KEEP_DIR "/var/tmp"
 
@@ -57,6 +63,7 @@ static int give(struct private_base *base, struct home_link *link, const char *n
 		.keep = is_end ? KEEP_DIR : NULL,
 		.node = node,
 		.say = fdopen(OTHER_FD, "a"),
+		.is_return = is_end && homefs_has(LAYERS_FD, HOMEFS_DIRS),
 	};
 	int r;
 
@@ -72,6 +79,24 @@ static int give(struct private_base *base, struct home_link *link, const char *n
 	}
 	r = give_back(&conf);
 	fclose(conf.say);
+	return r;
+}
+
+static int keep_tmp_files(const char *verb, char *list)
+{
+	_cleanup_free_ uint32_t *uids = calloc(strlen(list) + 1, sizeof(*uids));
+	_cleanup_close_ int root = private_root(getpid());
+	size_t nr = 0;
+	int r = uids ? 0 : -ENOMEM;
+
+	for (const char *uid; !r && (uid = strsep(&list, ",")) && *uid;)
+		uids[nr++] = (uint32_t)strtoul(uid, NULL, 10);
+	if (!r)
+		r = !strcmp(verb, "save") ? tmp_files_save(root, LAYERS_FD, uids, nr) :
+					    tmp_files_restore(root, LAYERS_FD);
+	if (r)
+		log_error("home", "cannot %s the files in /tmp of the jobs that are away: %s", verb,
+			  strerror(-r));
 	return r;
 }
 
@@ -91,6 +116,8 @@ int main(int argc, char **argv)
 	}
 	setpriority(PRIO_PROCESS, 0, 0);
 	daemon_raise_file_limit();
+	if (!strcmp(argv[3], "save") || !strcmp(argv[3], "restore"))
+		return -keep_tmp_files(argv[3], argv[4]);
 	link = home_link_new(argv[1], &base.origin);
 	if (!strcmp(argv[3], "end"))
 		lock_mirror_await_release(LAYERS_FD);

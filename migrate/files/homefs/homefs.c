@@ -3,12 +3,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/proc.h"
+#include "migrate/files/path.h"
 
 bool homefs_is_mount(const struct mounts_entry *e)
 {
@@ -81,6 +83,32 @@ ssize_t homefs_load(int dir, const char *name, char **ret_data)
 	_cleanup_close_ int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
 
 	return fd < 0 ? -errno : private_load(fd, ret_data);
+}
+
+bool homefs_signals_are_fatal(const struct homefs_signals *s)
+{
+	static const int harmless[] = { SIGCHLD, SIGCONT, SIGSTOP, SIGTSTP,
+					SIGTTIN, SIGTTOU, SIGURG,  SIGWINCH };
+	uint64_t fatal = s->pending & ~(s->blocked | s->ignored | s->caught);
+
+	for (size_t i = 0; i < sizeof(harmless) / sizeof(harmless[0]); i++)
+		fatal &= ~(UINT64_C(1) << (harmless[i] - 1));
+	return fatal;
+}
+
+bool homefs_is_volatile(const char *path)
+{
+	return path_is_within(path, "tmp") || path_is_within(path, "run");
+}
+
+bool homefs_is_successor(const char *path, const struct wire_hattr *known,
+			 const struct wire_hattr *found)
+{
+	if (!S_ISREG(found->mode) || found->uid != known->uid)
+		return false;
+	if (homefs_is_volatile(path))
+		return found->size >= known->size && found->mtime >= known->mtime;
+	return found->size == known->size && found->mtime == known->mtime;
 }
 
 static bool ends_with(const char *path, const char *suffix)

@@ -21,6 +21,7 @@
 #define HOMEFS_RESTORING "home-restoring" /* exists until the job resumes */
 #define HOMEFS_NOTES "home-notes" /* lines for the user, shown when the job ends */
 #define HOMEFS_OFFLINE "home-offline" /* exists while the job works on its copies */
+#define HOMEFS_WAITING "home-waiting" /* exists while the job waits; home's id as a uint32_t */
 /* The files to copy, each as a letter, the path and a zero byte. Also among CRIU's images. */
 #define HOMEFS_WANTED "home-wanted.img"
 
@@ -33,13 +34,14 @@ enum {
 /* Where the descriptor of a database was opened, and so which device number SQLite has noted. */
 enum homefs_opened { HOMEFS_OPENED_AT_HOME, HOMEFS_OPENED_ELSEWHERE, HOMEFS_OPENED_HERE };
 
-/* Requests of cfs-migrated. The first four go to a directory. */
+/* Requests of cfs-migrated. All but LOCK and OPENED go to a directory. */
 #define HOMEFS_IOCTL_PROBE _IO('c', 0x50) /* goes online or offline, as the home node answers */
 #define HOMEFS_IOCTL_WANTED _IO('c', 0x51) /* writes HOMEFS_WANTED */
 #define HOMEFS_IOCTL_RETURN _IO('c', 0x52) /* copies /dev/shm home; EEXIST: not all of it */
 #define HOMEFS_IOCTL_COPIED _IO('c', 0x53) /* waits until the wanted files are copied */
 #define HOMEFS_IOCTL_LOCK _IOWR('c', 0x54, struct homefs_lock_query) /* ENODATA: no more */
 #define HOMEFS_IOCTL_OPENED _IO('c', 0x55) /* returns enum homefs_opened; ENODATA: no database */
+#define HOMEFS_IOCTL_WAITS _IO('c', 0x56) /* EHOSTDOWN: the job waits for its home node */
 
 struct homefs_lock_query {
 	uint32_t pid, index; /* the process, and which of its locks through this open file */
@@ -62,6 +64,22 @@ int homefs_store(int dir, const char *name, const void *data, size_t len);
 int homefs_store_wanted(int dir, struct private_file **files);
 /* The contents of NAME in DIR, followed by a zero byte; the caller frees them. Length or -errno. */
 ssize_t homefs_load(int dir, const char *name, char **ret_data);
+
+/* The signals of a thread, as /proc/PID/status shows them. */
+struct homefs_signals {
+	uint64_t pending, blocked, ignored, caught;
+};
+
+/* Will one of them end the thread when its system call returns? */
+bool homefs_signals_are_fatal(const struct homefs_signals *s);
+/* Does a reboot remove PATH? */
+bool homefs_is_volatile(const char *path);
+/*
+ * After a reboot of home, PATH leads to another inode. Is that still the file which the job knew as
+ * KNOWN? The node or another job has then put it back, and others may have added to it since.
+ */
+bool homefs_is_successor(const char *path, const struct wire_hattr *known,
+			 const struct wire_hattr *found);
 
 /* SQLite's locks, from its documented file formats. */
 enum {

@@ -15,6 +15,8 @@
 #include "migrate/files/homefs/data_dirs.h"
 #include "migrate/files/homefs/homefs.h"
 
+#define COVER_SOURCE "cfs-root"
+
 /* Mounts that are cloned before anything covers them, and attached afterwards. */
 struct clones {
 	struct {
@@ -123,7 +125,7 @@ static int replace_root(const struct data_dirs *dirs)
 	_cleanup_close_ int root = -1;
 	int r;
 
-	if (mount("cfs-root", "/tmp", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755"))
+	if (mount(COVER_SOURCE, "/tmp", "tmpfs", MS_NOSUID | MS_NODEV, "mode=755"))
 		return -errno;
 	root = open("/tmp", O_PATH | O_DIRECTORY | O_CLOEXEC);
 	r = root < 0 ? -errno : fill_root(root, dirs);
@@ -131,6 +133,46 @@ static int replace_root(const struct data_dirs *dirs)
 	    (mount(NULL, "/tmp", NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL) || fchdir(root) ||
 	     syscall(SYS_pivot_root, ".", ".") || umount2(".", MNT_DETACH) || chdir("/")))
 		r = -errno;
+	return r;
+}
+
+/* ---- the same for a directory below the top level ---- */
+
+/* Covers ABOVE with a tmpfs that has the same entries. */
+static int cover(const char *above)
+{
+	_cleanup_dir_ DIR *own = chdir(above) ? NULL : opendir(".");
+	_cleanup_close_ int top = -1;
+	int r = 0;
+
+	if (!own || mount(COVER_SOURCE, above, "tmpfs", MS_NOSUID | MS_NODEV, "mode=755") ||
+	    (top = open(above, O_PATH | O_DIRECTORY | O_CLOEXEC)) < 0)
+		return -errno;
+	DIR_FOREACH(own, e)
+		r = r ? r : add_own_entry(top, e);
+	return chdir("/") ? -errno : r;
+}
+
+/* The node's own /opt and /usr stay as they are. Its /run lasts for one boot only. */
+static int make_mount_point(const char *path)
+{
+	char at[PATH_MAX];
+	size_t len = strcspn(path, "/");
+	bool is_ours = !strncmp(path, "run/", 4);
+	int r = 0;
+
+	for (size_t end; !r && path[len]; len = end) {
+		end = len + 1 + strcspn(path + len + 1, "/");
+		snprintf(at, sizeof(at), "/%.*s", (int)end, path);
+		if (!faccessat(AT_FDCWD, at, F_OK, AT_SYMLINK_NOFOLLOW))
+			continue;
+		at[len + 1] = 0;
+		r = is_ours ? 0 : cover(at);
+		at[len + 1] = '/';
+		is_ours = true;
+		if (!r && mkdir(at, 0755) && errno != EEXIST)
+			r = -errno;
+	}
 	return r;
 }
 
@@ -162,6 +204,8 @@ static int mount_all(struct clones *c, const struct data_dirs *dirs, int layers,
 	r = r ? r : clone_all(c, dirs, DATA_EXCEPT, AT_FDCWD);
 	if (!r && !has_all_names(dirs))
 		r = replace_root(dirs);
+	DATA_DIRS_FOREACH(dirs, DATA_DIR, path)
+		r = r ? r : make_mount_point(path);
 	for (size_t i = 0; i < c->nr && !r; i++)
 		if (move_mount(c->v[i].fd, "", AT_FDCWD, c->v[i].path, MOVE_MOUNT_F_EMPTY_PATH))
 			r = -errno;

@@ -328,6 +328,8 @@ static int try_once(struct homefs *fs, struct node *n, const struct file_lock *l
 	struct node *db = l->is_flock ? NULL : database_of(fs, n);
 	int r = 0;
 
+	if (home_is_awaited(fs))
+		return -ERESTART;
 	if (n->is_lost || (fs->is_offline && n->is_database))
 		return -EIO;
 	if (lock_table_conflict(&n->locks, l))
@@ -360,7 +362,7 @@ static bool serve(struct homefs *fs, const struct lock_waiter *w)
 			n->impatient_until_ms = monotonic_ms() + SOLE_PAUSE_MS;
 		r = -EAGAIN;
 	}
-	if (r == -EINPROGRESS || (r == -EAGAIN && w->blocks))
+	if (r == -EINPROGRESS || r == -ERESTART || (r == -EAGAIN && w->blocks))
 		return false;
 	if (r)
 		fuse_reply_err(w->req, is_disconnected(r) ? EIO : -r);
@@ -394,14 +396,14 @@ static void request(fuse_req_t req, struct node *n, struct file_lock lock, bool 
 
 	if (lock.type == F_UNLCK) {
 		release(fs, n, lock);
-		fuse_reply_err(req, 0);
+		reply_error(req, 0);
 		return;
 	}
 	if (serve(fs, &first))
 		return;
-	w = malloc(sizeof(*w));
+	w = home_is_awaited(fs) ? NULL : malloc(sizeof(*w));
 	if (!w) {
-		fuse_reply_err(req, ENOLCK);
+		reply_error(req, home_is_awaited(fs) ? ERESTART : ENOLCK);
 		return;
 	}
 	*w = first;
@@ -436,6 +438,15 @@ static void op_setlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 	request(req, n, lock, blocks);
 }
 
+static bool has_flock(const struct node *n, const struct file_lock *l)
+{
+	for (size_t i = 0; i < n->locks.nr; i++)
+		if (n->locks.v[i].is_flock && n->locks.v[i].owner == l->owner &&
+		    n->locks.v[i].type == l->type)
+			return true;
+	return false;
+}
+
 static void op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, int how)
 {
 	struct flock all = { .l_type = how & LOCK_UN ? F_UNLCK :
@@ -446,7 +457,8 @@ static void op_flock(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 
 	lock.is_flock = true;
 	/* flock(2) gives up the old lock before it converts it, also at home. */
-	release(homefs_of(req), n, lock);
+	if (!has_flock(n, &lock))
+		release(homefs_of(req), n, lock);
 	request(req, n, lock, !(how & LOCK_NB));
 }
 
@@ -456,7 +468,7 @@ static void op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 	struct homefs *fs = homefs_of(req);
 	struct node *n = node_of(req, ino);
 	struct flock found = { .l_type = F_UNLCK };
-	int r = n->is_lost ? -EIO : 0;
+	int r = home_is_awaited(fs) ? -ERESTART : n->is_lost ? -EIO : 0;
 	const struct file_lock *own;
 
 	wanted.owner = owner_of(open_file_of(fi), &wanted);
@@ -471,7 +483,7 @@ static void op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 	if (is_disconnected(r) && backend_recover(fs))
 		r = test_at_home(fs, n, &wanted, &found);
 	if (r)
-		fuse_reply_err(req, is_disconnected(r) ? EIO : -r);
+		reply_error(req, home_is_awaited(fs) ? ERESTART : is_disconnected(r) ? EIO : -r);
 	else
 		fuse_reply_lock(req, &found);
 }

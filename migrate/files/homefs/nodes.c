@@ -70,6 +70,25 @@ void node_put(struct homefs *fs, struct node *n)
 		node_free(fs, n);
 }
 
+bool node_leads_to_run(const struct node *n)
+{
+	return n && n->target && n->path &&
+	       (!strcmp(n->path, "var/run") || !strcmp(n->path, "var/lock"));
+}
+
+bool node_may_be_lost(const struct homefs *fs, const struct node *n)
+{
+	return n->files || n->may_lack_writes ||
+	       (n->is_wanted && homefs_is_volatile(n->path) && !fs->was_shut_down);
+}
+
+bool node_is_newer_than(const struct node *n, const struct wire_hattr *found)
+{
+	return homefs_is_volatile(n->path) && S_ISREG(n->attr.mode) && S_ISREG(found->mode) &&
+	       found->uid == n->attr.uid && found->mtime < n->attr.mtime &&
+	       found->btime > n->attr.mtime;
+}
+
 bool node_is_written(const struct node *n)
 {
 	const struct open_file *f;
@@ -116,6 +135,17 @@ void node_rekey(struct homefs *fs, struct node *n, const struct wire_hattr *attr
 		return;
 	n->key = key_of(attr);
 	HASH_ADD(by_inode, fs->inodes, key, sizeof(n->key), n);
+}
+
+void node_follow_reboot(struct homefs *fs, struct node *n, const struct wire_hattr *found)
+{
+	if (!fs->has_rebooted || !S_ISREG(n->attr.mode) || node_is(n, found) ||
+	    !homefs_is_successor(n->path, &n->attr, found))
+		return;
+	node_rekey(fs, n, found);
+	n->attr.ino = n->copy.of.ino = found->ino;
+	n->attr.btime = found->btime;
+	n->attr.ctime = found->ctime;
 }
 
 /*

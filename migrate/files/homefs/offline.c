@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * While the home node does not answer, the job works on its copies. They get their names in the
- * job's layers, and the base records which versions they are (private.h). When home is back, the
- * three-way merge of give_back.h brings the changes there, and the layers are emptied again.
+ * Offline, the copies have their names in the job's layers, and the base records which versions
+ * they are (private.h). So they can move with the job, and the three-way merge of give_back.h can
+ * bring them home, after which the layers are emptied again. The job itself works on them only if
+ * its home node is removed.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -91,10 +92,6 @@ void offline_enter(struct homefs *fs)
 	struct node *n, *next;
 	int r = private_base_open(fs->layers, &base);
 
-	log_warn("home",
-		 "the job of cfs-job %d has lost its files on the home node, and "
-		 "continues on its copies of local files",
-		 fs->job);
 	copies_abort_fetch(fs);
 	HASH_SRT(by_path, fs->paths, by_path);
 	HASH_ITER(by_path, fs->paths, n, next) {
@@ -149,6 +146,16 @@ int offline_return_shm(struct homefs *fs)
 	return r ? r : merge(fs, &base, true);
 }
 
+/* With FOUND as its base, the job's version replaces it. */
+static void supersede(struct wire_pfile *base, const struct wire_hattr *found)
+{
+	base->ino = found->ino;
+	base->size = found->size;
+	base->mtime = found->mtime;
+	base->ctime = found->ctime;
+	base->mark = 2;
+}
+
 /*
  * A file of the job that home has lost must go there, changed or not; so must one that is open for
  * writing and has lost its name to another file, and one whose last writes a crash of home may have
@@ -162,15 +169,17 @@ static int note_losses(struct homefs *fs, struct private_base *base)
 		struct answer a;
 		int r;
 
-		if (!n || !(n->is_wanted || n->files))
+		if (!n || !node_may_be_lost(fs, n))
 			continue;
 		r = backend_ask_home(fs, look, &a);
 		if (is_disconnected(r))
 			return r;
-		if (r == -ENOENT ||
-		    (!r && node_is_written(n) &&
-		     (a.attr.ino != e->f.ino || a.attr.btime != e->f.btime)) ||
-		    (!r && n->may_lack_writes && a.attr.ctime <= e->f.ctime))
+		if (!r && node_is_newer_than(n, &a.attr))
+			supersede(&e->f, &a.attr);
+		else if (r == -ENOENT ||
+			 (!r && node_is_written(n) &&
+			  (a.attr.ino != e->f.ino || a.attr.btime != e->f.btime)) ||
+			 (!r && n->may_lack_writes && a.attr.ctime <= e->f.ctime))
 			e->f.mark = 2;
 	}
 	return 0;
@@ -197,6 +206,7 @@ static void adopt_merged(struct homefs *fs, struct node *n, const struct private
 	/* A descriptor must not lead to a file that has taken the name of the job's file. */
 	if (a.attr.ino == merged->ino && a.attr.btime == merged->btime)
 		node_rekey(fs, n, &a.attr);
+	node_follow_reboot(fs, n, &a.attr);
 	if (a.attr.ino == merged->ino && a.attr.ctime == merged->ctime)
 		n->is_unsynced = n->may_lack_writes = false;
 	n->copy.due_ms = 0;
@@ -240,9 +250,10 @@ void offline_try_leave(struct homefs *fs)
 			adopt_merged(fs, n, &base);
 	r = r ? r : empty_layers(fs, &base);
 	if (r == -EEXIST && !fs->has_failed_merge && !home_link_is_away(fs->link)) {
-		notify_user(fs,
-			    "the home node is back but cannot take all changed files, so the job "
-			    "stays on its copies: check the free space and the permissions there");
+		notify_user(
+			fs,
+			"the home node is back but cannot take back the job's files, so the job "
+			"waits: check the free space and the permissions there");
 		fs->has_failed_merge = true;
 	}
 	if (r) {
@@ -250,9 +261,8 @@ void offline_try_leave(struct homefs *fs)
 		fs->merge_due_ms = monotonic_ms() + MERGE_RETRY_MS;
 		return;
 	}
-	log_info("home", "the home node of the job of cfs-job %d is back, and has its changes",
-		 fs->job);
-	fs->is_offline = fs->has_failed_merge = false;
+	log_info("home", "the home node of the job of cfs-job %d has got its copies", fs->job);
+	fs->is_offline = fs->has_failed_merge = fs->may_have_lost = false;
 	fs->may_fetch = true;
 	backend_recover(fs);
 }

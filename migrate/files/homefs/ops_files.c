@@ -19,10 +19,15 @@ static void attach(struct homefs *fs, struct open_file *f, struct node *n,
 		   struct fuse_file_info *fi)
 {
 	f->node = n;
-	if (!n->files && !n->copy.is_complete && !fs->is_restoring)
+	if (!n->files && !n->is_wanted && !fs->is_restoring)
 		n->copy.due_ms = monotonic_ms() + COPY_DELAY_MS;
 	DL_APPEND(n->files, f);
 	fi->fh = (uintptr_t)f;
+	/* What the job wrote before the move may not be on home's disk yet. */
+	if (fs->is_restoring && node_is_written(n)) {
+		n->is_unsynced = true;
+		n->written_ms = monotonic_ms();
+	}
 }
 
 static void detach(struct homefs *fs, struct open_file *f)
@@ -48,6 +53,15 @@ static struct open_file *open_file_new(fuse_req_t req, int flags)
 	return f;
 }
 
+/* CRIU and the plan read the files that the job has open, whatever mode it has given them since. */
+static bool is_inspection(fuse_req_t req, const struct node *n, unsigned want)
+{
+	const struct homefs *fs = homefs_of(req);
+
+	return want == R_OK && n->files && fs->origin->uid && !fuse_req_ctx(req)->uid &&
+	       callers_is_outsider(fs);
+}
+
 static int make_opening(fuse_req_t req, const struct node *n, const struct open_file *f,
 			struct msg_home_file_req *ret)
 {
@@ -56,7 +70,8 @@ static int make_opening(fuse_req_t req, const struct node *n, const struct open_
 			(access != O_RDONLY || f->flags & O_TRUNC ? W_OK : 0);
 	int r = callers_may_open(req, n, want);
 
-	*ret = backend_opening(homefs_of(req), n, f, callers_is_restore(req));
+	*ret = backend_opening(homefs_of(req), n, f,
+			       callers_is_restore(req) || is_inspection(req, n, want));
 	return r || f->flags & OPEN_TO_EXECUTE ? r : callers_attach(req, ret);
 }
 
@@ -71,7 +86,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	int r;
 
 	if (!f) {
-		fuse_reply_err(req, ENOMEM);
+		reply_error(req, ENOMEM);
 		return;
 	}
 	r = make_opening(req, n, f, &opening);
@@ -82,7 +97,7 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	if (r == -ESTALE)
 		backend_close(fs, f);
 	if (r) {
-		fuse_reply_err(req, r == -ENOENT ? ESTALE : -r);
+		reply_error(req, r == -ENOENT ? ESTALE : -r);
 		return;
 	}
 	n->cached = n->attr;
@@ -102,7 +117,7 @@ static int create(fuse_req_t req, const char *path, mode_t mode, struct open_fil
 	int r;
 
 	/* A journal that came home later could undo the commits of others. */
-	if (fs->is_offline && sqlite_is_side_file(path))
+	if (fs->is_offline && !home_is_awaited(fs) && sqlite_is_side_file(path))
 		return -EIO;
 	creation.op = FILE_CREATE;
 	creation.off = f->handle;
@@ -133,7 +148,7 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
 	if (!n) {
 		if (!r)
 			backend_close(fs, f);
-		fuse_reply_err(req, r ? -r : ENOMEM);
+		reply_error(req, r ? -r : ENOMEM);
 		return;
 	}
 	attach(fs, TAKE_PTR(f), n, fi);
@@ -157,7 +172,7 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 				&a);
 
 	if (r || (size_t)(a.data.end - a.data.p) > size)
-		fuse_reply_err(req, r ? -r : EIO);
+		reply_error(req, r ? -r : EIO);
 	else
 		fuse_reply_buf(req, (const char *)a.data.p, (size_t)(a.data.end - a.data.p));
 }
@@ -177,24 +192,28 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	struct homefs *fs = homefs_of(req);
 	struct node *n = node_of(req, ino);
 	bool appends = fi->flags & O_APPEND && !fi->writepage;
+	uint64_t end = fs->request.is_again ? fs->request.append_at : n->attr.size;
 	const struct msg_home_file_req change = { .op = FILE_WRITE,
-						  .off = appends ? n->attr.size : (uint64_t)off,
+						  .off = appends ? end : (uint64_t)off,
 						  .flags = appends ? O_APPEND : 0,
 						  .data = { buf, (uint32_t)size } };
 	struct wire_hattr before;
 	uint64_t at, len;
 	struct answer a;
-	int r = backend_call_on(fs, n, open_file_of(fi), change, &a);
+	int r;
 
+	fs->request.append_at = end;
+	r = backend_call_on(fs, n, open_file_of(fi), change, &a);
 	if (r || wire_get_hattr(&a.data, &before) || wire_get_u64(&a.data, &at) ||
 	    wire_get_u64(&a.data, &len) || len > size) {
 		r = r ? r : -EIO;
-		if (fi->writepage)
+		if (fi->writepage && r != -ERESTART)
 			report_lost_page(fs, n, r);
-		fuse_reply_err(req, -r);
+		reply_error(req, -r);
 		return;
 	}
 	n->is_unsynced |= open_file_of(fi)->where == OPEN_AT_HOME;
+	n->written_ms = monotonic_ms();
 	copy_write(fs, n, &before, at, buf, len);
 	fuse_reply_write(req, len);
 }
@@ -203,14 +222,14 @@ static void op_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	(void)ino;
 	locks_flush(homefs_of(req), open_file_of(fi), fi->lock_owner);
-	fuse_reply_err(req, 0);
+	reply_error(req, 0);
 }
 
 static void op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	(void)ino;
 	detach(homefs_of(req), open_file_of(fi));
-	fuse_reply_err(req, 0);
+	reply_error(req, 0);
 }
 
 static void op_fsync(fuse_req_t req, fuse_ino_t ino, int only_data, struct fuse_file_info *fi)
@@ -224,7 +243,7 @@ static void op_fsync(fuse_req_t req, fuse_ino_t ino, int only_data, struct fuse_
 		r = n->may_lack_writes ? -EIO : 0;
 		n->is_unsynced = n->may_lack_writes = false;
 	}
-	fuse_reply_err(req, -r);
+	reply_error(req, -r);
 }
 
 static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, off_t len,
@@ -245,7 +264,7 @@ static void op_fallocate(fuse_req_t req, fuse_ino_t ino, int mode, off_t off, of
 		copy_drop(fs, n);
 	else if (!r)
 		copy_write(fs, n, &before, 0, NULL, 0);
-	fuse_reply_err(req, -r);
+	reply_error(req, -r);
 }
 
 /* ---- extended attributes ---- */
@@ -266,11 +285,11 @@ static void xattr(fuse_req_t req, fuse_ino_t ino, struct msg_home_file_req call,
 	r = r ? r : backend_call_on(homefs_of(req), node_of(req, ino), NULL, call, &a);
 	len = r ? 0 : (size_t)(a.data.end - a.data.p);
 	if (r || !reads)
-		fuse_reply_err(req, -r);
+		reply_error(req, -r);
 	else if (!size)
 		fuse_reply_xattr(req, len);
 	else if (len > size)
-		fuse_reply_err(req, ERANGE);
+		reply_error(req, ERANGE);
 	else
 		fuse_reply_buf(req, (const char *)a.data.p, len);
 }

@@ -61,7 +61,7 @@ static void reply_entry(fuse_req_t req, int status, struct node *n)
 	struct fuse_entry_param e;
 
 	if (status || !n) {
-		fuse_reply_err(req, status ? -status : ENOMEM);
+		reply_error(req, status ? -status : ENOMEM);
 		return;
 	}
 	e = names_entry(n);
@@ -128,7 +128,7 @@ static void reply_attr(fuse_req_t req, int status, const struct node *n)
 	struct stat st = stat_of(n);
 
 	if (status)
-		fuse_reply_err(req, -status);
+		reply_error(req, -status);
 	else
 		fuse_reply_attr(req, &st, timeout_of(n));
 }
@@ -146,7 +146,8 @@ static void op_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 		n->attr.nlink = 0;
 		r = 0;
 	}
-	reply_attr(req, n->is_fixed || r == -EIO ? 0 : r, n);
+	reply_attr(req,
+		   n->is_fixed || r == -EIO || (r == -ERESTART && node_leads_to_run(n)) ? 0 : r, n);
 }
 
 static struct msg_home_file_req setattr_request(const struct stat *st, int valid)
@@ -208,7 +209,7 @@ static void op_access(fuse_req_t req, fuse_ino_t ino, int mask)
 							    .mode = (uint32_t)mask },
 				&a);
 
-	fuse_reply_err(req, -r);
+	reply_error(req, -r);
 }
 
 static void op_readlink(fuse_req_t req, fuse_ino_t ino)
@@ -222,8 +223,10 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 		free(n->target);
 		n->target = strndup((const char *)a.data.p, (size_t)(a.data.end - a.data.p));
 	}
+	if (r == -ERESTART && node_leads_to_run(n))
+		r = 0;
 	if (r || !n->target)
-		fuse_reply_err(req, r ? -r : ENOMEM);
+		reply_error(req, r ? -r : ENOMEM);
 	else
 		fuse_reply_readlink(req, n->target);
 }
@@ -329,7 +332,7 @@ static void remove_name(fuse_req_t req, fuse_ino_t parent, const char *name, uin
 		if (is_open && n->old_path)
 			names_recover(fs, n);
 	}
-	fuse_reply_err(req, -r);
+	reply_error(req, -r);
 }
 
 static void op_unlink(fuse_req_t req, fuse_ino_t parent, const char *name)
@@ -364,7 +367,7 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 		if (n && n->is_wanted)
 			copy_want(fs, n);
 	}
-	fuse_reply_err(req, -r);
+	reply_error(req, -r);
 }
 
 /* ---- directories ---- */
@@ -381,7 +384,7 @@ static void op_opendir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi
 	if (!r && !n->is_fixed)
 		r = backend_call_on(homefs_of(req), n, NULL, check, &a);
 	if (r)
-		fuse_reply_err(req, -r);
+		reply_error(req, -r);
 	else
 		fuse_reply_open(req, fi);
 }
@@ -418,7 +421,7 @@ static void op_readdir(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 		len += need;
 	}
 	if (r)
-		fuse_reply_err(req, -r);
+		reply_error(req, -r);
 	else
 		fuse_reply_buf(req, buf, len);
 }
@@ -427,11 +430,15 @@ static void op_statfs(fuse_req_t req, fuse_ino_t ino)
 {
 	uint64_t v[6] = { PRIVATE_BLOCK };
 	struct answer a;
+	int r = backend_call_on(homefs_of(req), node_of(req, ino), NULL,
+				(struct msg_home_file_req){ .op = FILE_STATFS }, &a);
 
-	if (!backend_call_on(homefs_of(req), node_of(req, ino), NULL,
-			     (struct msg_home_file_req){ .op = FILE_STATFS }, &a))
-		for (size_t i = 0; i < 6; i++)
-			wire_get_u64(&a.data, &v[i]);
+	if (r == -ERESTART) {
+		reply_error(req, ERESTART);
+		return;
+	}
+	for (size_t i = 0; i < 6 && !r; i++)
+		wire_get_u64(&a.data, &v[i]);
 	fuse_reply_statfs(req, &(struct statvfs){ .f_bsize = v[0],
 						  .f_frsize = v[0],
 						  .f_blocks = v[1],

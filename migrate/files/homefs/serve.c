@@ -11,7 +11,9 @@
 #include "migrate/files/homefs/fs.h"
 
 enum { TICK_MS = 500, LOCK_RETRY_MS = 20, RESTORE_POLL_MS = 10 };
-enum { WATCHED_PER_TICK = 64 };
+enum { WATCHED_PER_TICK = 64, TICKS_PER_SURVEY = 4 };
+/* Reads ahead that wait for home must not hold up the writes and closes of a killed process. */
+enum { BACKGROUND_MAX = 4096 };
 
 static void op_init(void *fs, struct fuse_conn_info *conn)
 {
@@ -20,6 +22,7 @@ static void op_init(void *fs, struct fuse_conn_info *conn)
 	conn->want |= conn->capable & FUSE_CAP_DONT_MASK;
 	conn->want &= ~(unsigned)(FUSE_CAP_HANDLE_KILLPRIV | FUSE_CAP_SPLICE_READ);
 	conn->max_write = FILE_DATA_MAX;
+	conn->max_background = BACKGROUND_MAX;
 }
 
 static void check_restored(struct homefs *fs)
@@ -27,6 +30,8 @@ static void check_restored(struct homefs *fs)
 	if (!fs->is_restoring || homefs_has(fs->layers, HOMEFS_RESTORING))
 		return;
 	fs->is_restoring = false;
+	home_link_be_impatient(fs->link);
+	copies_set_limit(fs, home_link_standing(fs->link) == HOME_DRAINED);
 	copies_load_wanted(fs);
 	locks_guard_databases(fs);
 }
@@ -37,6 +42,8 @@ static void probe(struct homefs *fs)
 
 	if (fs->is_offline)
 		offline_try_leave(fs);
+	else if (fs->is_away)
+		backend_recover(fs);
 	else
 		backend_call(fs, (struct msg_home_file_req){ .op = FILE_STAT, .path = "tmp" }, &a);
 }
@@ -55,6 +62,11 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 	switch (fuse_req_ctx(req)->uid ? 0 : cmd) {
 	case HOMEFS_IOCTL_PROBE:
 		probe(fs);
+		if (fs->is_away && !fs->is_offline)
+			offline_enter(fs);
+		break;
+	case HOMEFS_IOCTL_WAITS:
+		r = fs->waiting ? -EHOSTDOWN : 0;
 		break;
 	case HOMEFS_IOCTL_WANTED:
 		r = copies_store_wanted(fs);
@@ -108,15 +120,33 @@ static void poll_open_files(struct homefs *fs)
 	fs->poll_from = fs->poll_from + polled < seen ? fs->poll_from + polled : 0;
 }
 
+/* The probe lets an idle job notice a reboot of its home node. */
+static void survey(struct homefs *fs)
+{
+	enum home_standing standing = home_link_standing(fs->link);
+
+	copies_set_limit(fs, standing == HOME_DRAINED);
+	if (standing == HOME_REMOVED && home_is_awaited(fs)) {
+		notify_user(fs, "its home node was removed from the cluster: the job continues on "
+				"its copies of local files, and other local files give I/O errors");
+		fs->is_abandoned = true;
+	}
+	if (!fs->is_offline)
+		probe(fs);
+}
+
 static void tick(struct homefs *fs)
 {
 	if (fs->is_restoring)
 		return;
 	fs->may_fetch = true;
-	if (!fs->is_offline)
+	waiting_end_killed(fs);
+	if (fs->ticks++ % TICKS_PER_SURVEY == 0)
+		survey(fs);
+	if (!fs->is_offline && !fs->is_away)
 		poll_open_files(fs);
 	else if (monotonic_ms() >= fs->merge_due_ms)
-		offline_try_leave(fs);
+		probe(fs);
 }
 
 /* Returns how long the loop may sleep. */
@@ -128,6 +158,7 @@ static int work(struct homefs *fs, uint64_t *tick_ms)
 		tick(fs);
 		*tick_ms = monotonic_ms() + TICK_MS;
 	}
+	waiting_resume(fs);
 	if (copies_step(fs))
 		return 0;
 	if (fs->copied_req)
@@ -149,9 +180,12 @@ static void run(struct homefs *fs)
 		r = fuse_session_receive_buf(fs->session, &buf);
 		check_restored(fs);
 		if (r > 0)
-			fuse_session_process_buf(fs->session, &buf);
+			waiting_handle(fs, &buf);
 	} while (r > 0 || r == -EINTR || r == -EAGAIN);
 	free(buf.mem);
+	/* The job has ended, but its last stores are not at home yet. */
+	while (fs->write_behind)
+		home_link_wait_for(fs->link, -1, work(fs, &tick_ms));
 }
 
 static int mount_and_run(struct homefs *fs, int fuse)
@@ -193,6 +227,7 @@ int homefs_serve(const struct homefs_conf *conf)
 		.job = conf->job,
 		.layers = conf->layers,
 		.is_restoring = true,
+		.copy_max = PRIVATE_MAX,
 		.is_offline = homefs_has(conf->layers, HOMEFS_OFFLINE),
 	};
 	struct answer a;

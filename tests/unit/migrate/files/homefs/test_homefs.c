@@ -2,13 +2,17 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "migrate/files/homefs/data_dirs.h"
 #include "migrate/files/homefs/file_server.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/homefs/lock_table.h"
+#include "migrate/files/watches.h"
 #include "tests/lib/emulated.h"
 
 enum { OWNERS = 3, BYTES = 12 };
@@ -116,4 +120,43 @@ Test(homefs, the_server_refuses_what_is_no_data_file)
 	cr_assert_eq(stat_at(&s, root, "proc/version"), -EACCES);
 	cr_assert_eq(stat_at(&s, root, "proc/self/cwd"), -ESTALE);
 	close(root);
+}
+
+#define BIT(signo) (UINT64_C(1) << ((signo) - 1))
+#define IS_FATAL(...) homefs_signals_are_fatal(&(struct homefs_signals){ __VA_ARGS__ })
+
+Test(homefs, only_a_fatal_signal_ends_a_wait)
+{
+	cr_assert(IS_FATAL(.pending = BIT(SIGKILL)));
+	cr_assert(IS_FATAL(.pending = BIT(SIGQUIT) | BIT(SIGCHLD), .caught = BIT(SIGCHLD)));
+	cr_assert(!IS_FATAL(.pending = BIT(SIGTERM), .caught = BIT(SIGTERM)));
+	cr_assert(!IS_FATAL(.pending = BIT(SIGTERM), .blocked = BIT(SIGTERM)));
+	cr_assert(!IS_FATAL(.pending = BIT(SIGSTOP) | BIT(SIGWINCH)));
+}
+
+Test(homefs, a_file_that_was_put_back_after_a_reboot_is_the_same)
+{
+	const struct wire_hattr known = { .mode = S_IFREG, .uid = 7, .size = 10, .mtime = 100 };
+	struct wire_hattr found = known;
+
+	cr_assert(homefs_is_successor("var/log/a", &known, &found));
+	found.size++;
+	found.mtime++;
+	cr_assert(homefs_is_successor("tmp/a", &known, &found));
+	cr_assert(!homefs_is_successor("var/log/a", &known, &found));
+	cr_assert(!homefs_is_successor("tmp/a", &found, &known));
+	found.uid++;
+	cr_assert(!homefs_is_successor("tmp/a", &known, &found));
+}
+
+Test(homefs, a_watch_is_read_from_fdinfo)
+{
+	struct watch w;
+
+	cr_assert(!watch_parse("ino:\t1057", &w));
+	cr_assert(watch_parse("inotify wd:1 ino:1f sdev:800013 mask:100 ignored_mask:0 "
+			      "fhandle-bytes:2 fhandle-type:81 f_handle:7e0c",
+			      &w));
+	cr_assert(w.dev == makedev(8, 0x13) && w.ino == 0x1f && w.handle_type == 0x81);
+	cr_assert(w.handle_len == 2 && w.handle[0] == 0x7e && w.handle[1] == 0x0c);
 }

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A reboot empties /tmp, but the jobs that have left the node live on. So the node saves their
+ * users' files there when it stops, and puts them back at the next boot. Blocking, and for root.
+ * STORE is the directory TMP_FILES_STORE of the state directory, and ROOT stands for "/".
+ */
+#ifndef CFS_MIGRATE_TMP_FILES_H
+#define CFS_MIGRATE_TMP_FILES_H
+
+#include "wire/codec.h"
+
+#define TMP_FILES_STORE "tmp-files"
+#define TMP_FILES_ARCHIVE "archive"
+
+/* Both return 0 or -errno. */
+int tmp_files_save(int root, int store, const uint32_t *uids, size_t nr_uids);
+/* Replaces no name that exists, and removes the archive. */
+int tmp_files_restore(int root, int store);
+
+#endif

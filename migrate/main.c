@@ -23,6 +23,7 @@
 #include "common/log.h"
 #include "migrate/dump/criu_version.h"
 #include "migrate/events/events.h"
+#include "migrate/files/daemon/home_serve.h"
 #include "migrate/service.h"
 #include "wire/rpc/rpc.h"
 #include "wire/tls/tls.h"
@@ -211,5 +212,6 @@ int main(int argc, char **argv)
 		return 1;
 	log_info("migrate", "listens on %s port %u", d->id.host, d->id.port + PORT_MIGRATE);
 	uv_run(&d->loop, UV_RUN_DEFAULT);
+	home_stop(d->svc);
 	return 0;
 }

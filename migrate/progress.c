@@ -21,6 +21,7 @@ static const char *const phase_names[] = {
 	[MOVE_PHASE_PRECOPY] = "precopy", [MOVE_PHASE_COPY] = "copy",
 	[MOVE_PHASE_RESTORE] = "restore", [MOVE_PHASE_COMMIT] = "commit",
 	[MOVE_PHASE_ABORT] = "abort",	  [MOVE_PHASE_FETCH] = "fetch",
+	[MOVE_PHASE_WAIT] = "wait",
 };
 
 /* The move from this node that takes CPID along. PID is its pid here; 0: it has left. */

@@ -200,6 +200,27 @@ static json_t *read_command(int proc, const char *pid, const char *name)
 	return escaped_string(line);
 }
 
+/* Only a sleeping process can wait for its home node, and only while some node does not answer. */
+static void read_awaited_node(const struct reader *rd, const char *pid, json_t *row)
+{
+	char progress[512], from[CONFIG_NAME_MAX + 1];
+	bool all_answer = true;
+	const char *name;
+	json_t *node;
+
+	json_object_foreach(rd->nodes, name, node)
+		all_answer &= json_is_true(json_object_get(node, "ok"));
+	json_object_set_new(row, "waits_for", json_null());
+	if (all_answer || !(field_is(row, "state", "S") || field_is(row, "state", "D")) ||
+	    cluster_proc_read(rd->proc, progress, sizeof(progress), "%s/progress", pid) <= 0 ||
+	    sscanf(progress, "phase wait from %63s", from) != 1)
+		return;
+	json_object_set_new(row, "waits_for", escaped_string(from));
+	json_object_set_new(row, "command",
+			    json_sprintf("[waits for %s] %s", field_text(row, "waits_for"),
+					 field_text(row, "command")));
+}
+
 static int read_process(const struct reader *rd, const char *pid)
 {
 	/* The numbers of the fields in proc_pid_stat(5). */
@@ -227,6 +248,7 @@ static int read_process(const struct reader *rd, const char *pid)
 			"cpu_percent", "cpu_seconds",
 			(double)(f[UTIME] + f[STIME]) / rd->ticks_per_s, "age_seconds",
 			age_s > 0 ? age_s : 0);
+	read_awaited_node(rd, pid, row);
 	set_integer(row, "ppid", f[PPID]);
 	set_integer(row, "uid", st.st_uid);
 	set_integer(row, "nice", f[NICE]);

@@ -14,6 +14,7 @@ enum move_phase {
 	MOVE_PHASE_COMMIT,
 	MOVE_PHASE_ABORT,
 	MOVE_PHASE_FETCH, /* it runs at the target, and fetches its memory from the source */
+	MOVE_PHASE_WAIT, /* no move: the job waits for its home node, which is `source` */
 };
 
 /*

@@ -105,6 +105,7 @@ static int check_fd(void *ctx, const struct held *h)
 	case FD_FILE: return add_object(c, "shared-offset", BY_OPEN, h);
 	case FD_MEMORY: return add_object(c, "shared-memory", BY_INODE | BY_MAP, h);
 	case FD_EVENTS:
+		plan_watches_check(&c->cfs, h, c->reasons);
 		plan_anon_name(h->link, name, sizeof(name));
 		return add_object(c, name, BY_OPEN, h);
 	case FD_PIDFD:
@@ -316,6 +317,10 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 		return plan_vm_check(conf, tree, reasons);
 	r = plan_mounts_read(&c.mounts, tree->procs[0].pid);
 	plan_devs_of_tree(tree, conf->cfs_type, conf->as_copies, &c.cfs);
+	if (plan_awaits_home(&c.cfs, tree, reasons)) {
+		mounts_release(&c.mounts);
+		return reasons->err;
+	}
 	if (plan_tty_streams(tree->procs[0].pid))
 		c.tty = tree_terminal(tree->procs[0].pid);
 	for (size_t i = 0; i < tree->nr && !r; i++)

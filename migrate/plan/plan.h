@@ -181,6 +181,10 @@ bool plan_stays_at_home(const struct plan_devs *devs, const struct held *h);
 bool plan_is_local_cwd(struct plan_devs *devs, const char *cwd);
 /* Does it stay at home, or does the tree take it along? (private.h) */
 bool plan_is_private(const struct plan_devs *devs, const struct held *h);
+/* If the tree's job waits for its home node: adds the reason. Nothing may then look at its files, whose locks the kernel may hold. */
+bool plan_awaits_home(const struct plan_devs *devs, const struct tree *tree, struct reasons *reasons);
+/* Adds a reason if FD has an inotify watch that would miss the changes made at home. */
+void plan_watches_check(const struct plan_devs *devs, const struct held *fd, struct reasons *reasons);
 /* Is it one of those that cannot be read from home instead? */
 bool plan_must_travel(const struct held *h);
 

@@ -347,7 +347,7 @@ status 0
 [0, 1, 2] True kept [1, 2]
 END
 
-step "home dies: what was not read is an error, what came along stays, and nobody hangs"
+step "home is cut off: the job waits for its files"
 on node3 bash -c 'rm -rf /tmp/*; for f in read other unread; do echo $f >/tmp/$f; done; cat >/tmp/script; sleep 0.1; rm -f /cluster/at* /cluster/go*
 	cd /cluster; setsid bash /tmp/script >out 2>&1 </dev/null & p=$!; until [ -e /cluster/at1 ]; do sleep 0.05; done
 	echo node2 >/cluster/proc/$p/goto || cat /cluster/proc/$p/cantmove; touch /cluster/go1; until [ -e /cluster/at2 ]; do sleep 0.05; done' <<'END'
@@ -363,6 +363,8 @@ on node1 touch /cluster/go2
 eventually 20 "a new cfs-migrated answers" on node1 test -e /cluster/at3
 lab cut node3
 on node1 touch /cluster/go3
+eventually 60 "the script waits" on node2 sh -c 'grep -qs "^phase wait" /cluster/proc/[0-9]*/progress'
+lab heal node3
 eventually 60 "the script goes on" on node1 test -e /cluster/at4
-must_be "what it found" "$(on node1 cat /cluster/out)" $'read\nother\nown\ncat: /tmp/unread: Input/output error\nmade\nnode2'
+must_be "what it found" "$(on node1 cat /cluster/out)" $'read\nother\nown\nunread\nmade\nnode2'
 rm -rf "$work"

@@ -37,6 +37,9 @@ enum relay_op {
 	/* The verdict on the move. There is no reply. node: the target. */
 	RELAY_COMMIT,
 	RELAY_ABORT,
+
+	/* From a job end whose home end is gone, for a new one (reopen.c). node: home. */
+	RELAY_REOPEN,
 };
 
 struct relay_control {

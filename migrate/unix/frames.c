@@ -82,6 +82,12 @@ static void take_stop(const struct relay_end *e, struct channel *c)
 		shutdown(c->fd, SHUT_RD);
 }
 
+static void take_unlinked(struct channel *c)
+{
+	c->spec.flags |= CHANNEL_UNLINKED;
+	home_end_remove_file(c);
+}
+
 void channel_take_frame(struct relay_end *e, struct link_frame *f)
 {
 	struct channel *c = channel_find(e, f->channel);
@@ -92,6 +98,8 @@ void channel_take_frame(struct relay_end *e, struct link_frame *f)
 		take_open(e, f);
 	else if (f->type == FRAME_DATA)
 		take_data(e, c, &f->body);
+	else if (f->type == FRAME_REOPENED && !e->is_home)
+		reopen_take_frame(e, f);
 	else if (!c)
 		return;
 	else if (f->type == FRAME_CREDIT && !wire_get_u64(&f->body, &offset))
@@ -113,7 +121,7 @@ void channel_take_frame(struct relay_end *e, struct link_frame *f)
 	else if (f->type == FRAME_RIGHTS)
 		home_end_set_rights(c, &f->body);
 	else if (f->type == FRAME_UNLINKED)
-		home_end_remove_file(c);
+		take_unlinked(c);
 	else if (f->type == FRAME_TAKEN && c->nr_waiting)
 		c->nr_waiting--;
 }

@@ -143,8 +143,10 @@ static int describe_listener(struct channel *c, const struct relayed_fd *f)
 	c->spec.name_len = len < sizeof(c->spec.name) ? len : sizeof(c->spec.name);
 	c->spec.number = f->backlog;
 	c->spec.flags = f->signals_clients ? CHANNEL_SIGNALS : 0;
-	if (!c->spec.name.sun_path[0])
+	if (!c->spec.name.sun_path[0]) {
+		reopen_prepare(c);
 		return 0;
+	}
 	c->file = names_open_file(c->fd);
 	if (c->file < 0 || fstat(c->file, &st))
 		return c->file < 0 ? c->file : -errno;
@@ -158,10 +160,14 @@ static int describe_listener(struct channel *c, const struct relayed_fd *f)
 			 c->spec.name.sun_path);
 	if (!leads_to(f->pid, path, &st))
 		return 0;
-	if (!leads_to(getpid(), path, &st) && !plan_relay_node(c->fd))
-		c->spec.flags |= CHANNEL_REPLACED;
 	c->spec.path = strdup(path);
-	return c->spec.path ? 0 : -ENOMEM;
+	if (!c->spec.path)
+		return -ENOMEM;
+	if (leads_to(getpid(), path, &st))
+		reopen_prepare(c);
+	else if (!plan_relay_node(c->fd))
+		c->spec.flags |= CHANNEL_REPLACED;
+	return 0;
 }
 
 static int take_descriptor(struct relay_end *e, const struct relayed_fd *f,
@@ -246,6 +252,13 @@ int home_end_start(struct relay_end *e)
 		r = request_list_write(e, &list);
 	wire_writer_release(&image);
 	free(list.v);
+	return r ? r : become_user(&e->user);
+}
+
+int home_end_start_again(struct relay_end *e, struct wire_reader *request)
+{
+	int r = reopen_start(e, request);
+
 	return r ? r : become_user(&e->user);
 }
 
@@ -372,7 +385,8 @@ void home_end_look(struct relay_end *e)
 		uint32_t size = c->spec.kind == CHANNEL_TERMINAL ? size_of(c->fd) : 0;
 		uint8_t body[4];
 
-		c->can_read |= c->spec.kind == CHANNEL_LISTENER;
+		reopen_look(e, c);
+		c->can_read |= c->spec.kind == CHANNEL_LISTENER && c->fd >= 0;
 		if (!size || size == c->spec.size || c->is_dead)
 			continue;
 		c->spec.size = size;
@@ -383,12 +397,17 @@ void home_end_look(struct relay_end *e)
 
 /* ---- a listener's file ---- */
 
-void home_end_set_rights(const struct channel *listener, struct wire_reader *body)
+void home_end_set_rights(struct channel *listener, struct wire_reader *body)
 {
 	uint32_t mode, owner, group;
 	const char *link = FD_PATH(listener->file);
 
 	if (wire_get_u32(body, &mode) || wire_get_u32(body, &owner) || wire_get_u32(body, &group))
+		return;
+	listener->spec.mode = mode;
+	listener->spec.owner = owner == UINT32_MAX ? listener->spec.owner : owner;
+	listener->spec.group = group == UINT32_MAX ? listener->spec.group : group;
+	if (listener->file < 0)
 		return;
 	if (chmod(link, mode & ACCESSPERMS) || chown(link, owner, group))
 		log_warn("unix",

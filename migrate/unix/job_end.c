@@ -297,6 +297,8 @@ void job_end_look(struct relay_end *e)
 			job_end_look_at_terminal(e, c);
 		if (listens)
 			look_at_file(e, c);
+		if (c->remount_tries && !e->awaits_home)
+			c->remount_tries = names_mount_again(e, c) ? c->remount_tries - 1 : 0;
 		if (!listens && (c->spec.kind != CHANNEL_SOCKET || c->spec.type != SOCK_DGRAM))
 			continue;
 		if (unix_sock_read(c->given_ino, &sock) == -ENOENT) {

@@ -305,6 +305,11 @@ void names_show_real(struct relay_end *e, struct channel *c)
 	c->changes.is_mounted = false; /* It stays for as long as the job does. */
 }
 
+int names_mount_again(struct relay_end *e, struct channel *c)
+{
+	return leads_to_file(e->job_root, c) ? 0 : mount_in_job(e, c);
+}
+
 static void unmount_in_job(struct relay_end *e, const struct channel *c)
 {
 	_cleanup_close_ int at = rights_find(NULL, e->job_root, c->spec.path, 0);

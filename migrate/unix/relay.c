@@ -62,11 +62,21 @@ static void send_packets(struct relay_end *e)
 
 /* ---- from cfs-migrated ---- */
 
-static void lose_peer(struct relay_end *e)
+/* IS_ABSENT: the other end does not exist any more, so a new home end can take its place. */
+static void lose_peer(struct relay_end *e, bool is_absent)
 {
 	bool has_open = false;
 
+	e->awaits_home = is_absent && !e->is_home;
+	if (e->awaits_home) {
+		link_release(&e->link);
+		e->link = (struct link){ 0 };
+		e->pauses = 0;
+	}
 	FOREACH_CHANNEL(e, c) {
+		c->spec.real_ino = 0;
+		if (e->awaits_home && reopen_is_for(c))
+			continue;
 		has_open |= !c->got_close && !c->is_dead;
 		c->got_close = true;
 	}
@@ -114,6 +124,8 @@ static void take_packet(struct relay_end *e, const struct control_packet *in, si
 		.data = { in->data + PACKET_HEAD, (uint32_t)(len - PACKET_HEAD) },
 	};
 
+	if (len >= PACKET_HEAD && e->awaits_home && e->state == RELAY_RUNNING)
+		e->awaits_home = e->peer_is_gone = false;
 	if (len < PACKET_HEAD || e->peer_is_gone || (e->is_home && generation < e->generation))
 		return;
 	/* A job end speaks only after the commit. */
@@ -127,7 +139,7 @@ static void take_packet(struct relay_end *e, const struct control_packet *in, si
 	e->peer_node = in->head.node;
 	e->heard_ms = e->now_ms;
 	if (link_receive(&e->link, e->now_ms, &p))
-		lose_peer(e);
+		lose_peer(e, false);
 	else
 		take_frames(e);
 	if (e->is_paused) /* A move waits for the acknowledgement. */
@@ -142,7 +154,7 @@ static void take_absent(struct relay_end *e, const struct relay_control *head)
 	if (head->node)
 		e->peer_node = head->node;
 	else
-		lose_peer(e);
+		lose_peer(e, true);
 }
 
 static void take_verdict(struct relay_end *e, const struct relay_control *head)
@@ -173,6 +185,20 @@ static void start(struct relay_end *e)
 		r = reply.err;
 	e->state = relay_reply(e, r, reply.buf, reply.len) || r ? RELAY_OVER : RELAY_WAITING;
 	wire_writer_release(&reply);
+}
+
+/* The job end repeats its request until a packet of this end reaches it. */
+static void take_reopen(struct relay_end *e, const struct control_packet *in, size_t len)
+{
+	int r;
+
+	if (!e->is_home || e->state != RELAY_NEW)
+		return;
+	r = home_end_start_again(e, &(struct wire_reader){ in->data, in->data + len });
+	if (r)
+		log_error("unix", "cannot listen again at the Unix sockets of job %s: %s", e->job,
+			  strerror(-r));
+	e->state = r ? RELAY_OVER : RELAY_RUNNING;
 }
 
 static void take_request(struct relay_end *e, const struct relay_control *head, int fds[2])
@@ -225,6 +251,8 @@ static void read_control(struct relay_end *e)
 			lose_control(e);
 		else if (in.head.op == RELAY_PACKET)
 			take_packet(e, &in, (size_t)n - sizeof(in.head));
+		else if (in.head.op == RELAY_REOPEN)
+			take_reopen(e, &in, (size_t)n - sizeof(in.head));
 		else if (in.head.op == RELAY_ABSENT)
 			take_absent(e, &in.head);
 		else if (in.head.op == RELAY_COMMIT || in.head.op == RELAY_ABORT)
@@ -324,6 +352,7 @@ static int run_round(struct relay_end *e, uint64_t *look_at_ms)
 		handover_step(e);
 	channels_free_dead(e);
 	send_packets(e);
+	reopen_ask(e);
 	if (e->state == RELAY_RUNNING && is_finished(e)) {
 		e->state = RELAY_OVER;
 	} else if (e->state == RELAY_RUNNING && is_orphan(e)) {

@@ -50,6 +50,7 @@ enum frame_type {
 	FRAME_RETIRE, /* to home: accept the clients that wait, then close the listener */
 	FRAME_TAKEN, /* to home, for a listener: one of its connections does not wait any more */
 	FRAME_UNLINKED, /* to home: the job has removed a listener's file */
+	FRAME_REOPENED, /* from a new home end: u32 its pid; real_fd, real_dev and real_ino */
 };
 
 enum channel_kind {
@@ -69,6 +70,7 @@ enum channel_flags {
 	CHANNEL_REPLACED = 1 << 2,
 	CHANNEL_WAITING = 1 << 3, /* a connection for which FRAME_TAKEN is not sent yet */
 	CHANNEL_UNLINKED = 1 << 4, /* a listener whose file the job has removed */
+	CHANNEL_REOPENS = 1 << 5, /* a listener that a new home end can bind again */
 };
 
 /* What both ends know of a channel. */
@@ -83,7 +85,15 @@ struct channel_spec {
 	uint32_t size; /* of a terminal: rows << 16 | columns */
 	uint32_t real_fd; /* in the home end */
 	uint64_t real_dev, real_ino;
-	struct rights peer; /* of a connection */
+	union {
+		struct rights peer; /* of a connection */
+		/* Of a listener: owner, group and mode of each directory in `path`. It is encoded
+		   as `peer`, so that older ends pass it on. */
+		struct {
+			uint32_t unused[2];
+			struct wire_u32s list;
+		} dirs;
+	};
 	uint8_t settings[JOB_TTY_SETTINGS];
 	struct sockaddr_un name; /* of a listener */
 	uint32_t name_len;
@@ -109,11 +119,13 @@ struct channel {
 	struct channel_spec spec;
 	int fd; /* -1: not connected yet, or a listener at the job end */
 	int file; /* O_PATH: the file of the listener; -1 */
-	int given; /* job end: the job's side, until it is handed over; -1 */
+	int given; /* job end: the job's side, until it is handed over; home: bound anew; -1 */
 	uint64_t given_dev, given_ino; /* 0 for a connection that the job accepts */
 	struct name_changes changes;
 	uint32_t seen_owner, seen_group; /* job end: of `file`, at the last look */
 	uint64_t listener_ino; /* job end: the socket to connect to */
+	unsigned remount_tries; /* job end: left to mount a listener over its new file */
+	int reopen_error; /* home: the last one that was logged */
 	unsigned nr_waiting; /* home: a listener's connections without their FRAME_TAKEN */
 	/* Home: what was sent of a shared descriptor. Of a file, only where that began. */
 	uint8_t *peeked;
@@ -162,6 +174,9 @@ struct relay_end {
 	struct link link;
 	uint64_t heard_ms; /* when the last packet came */
 	bool peer_is_gone;
+	bool awaits_home; /* job end: the peer is gone, and a new one may come */
+	bool has_reopened; /* home: it is such a new one */
+	uint64_t reopen_at_ms; /* when to ask for it again */
 	bool is_paused; /* home: by FRAME_PAUSE; job end: FRAME_PAUSED has come */
 	bool look_soon; /* a channel waits for something that causes no event */
 
@@ -264,14 +279,30 @@ ssize_t sender_send(const struct relay_end *e, int sock, struct msghdr *msg, str
 
 /* RELAY_START_HOME. Drops root's rights for good. 0 or -errno. */
 int home_end_start(struct relay_end *e);
+/* The same for RELAY_REOPEN. */
+int home_end_start_again(struct relay_end *e, struct wire_reader *request);
 void home_end_accept(struct relay_end *e, struct channel *listener);
 void home_end_retire(struct relay_end *e, struct channel *listener);
 /* Opens a channel for FD, which a client has passed over VIA. False: VIA was cut. */
 bool home_end_take_passed(struct relay_end *e, struct channel *via, int fd, uint32_t *ret_id);
 /* Tells the job end of terminals whose size has changed. */
 void home_end_look(struct relay_end *e);
-void home_end_set_rights(const struct channel *listener, struct wire_reader *body);
+void home_end_set_rights(struct channel *listener, struct wire_reader *body);
 void home_end_remove_file(const struct channel *listener);
+
+/* ---- reopen.c: listeners that outlive their home end ---- */
+
+/* The first home end: notes what a later one needs, for a listener that the node can reach. */
+void reopen_prepare(struct channel *c);
+bool reopen_is_for(const struct channel *c);
+/* Job end: sends RELAY_REOPEN if that is due. */
+void reopen_ask(struct relay_end *e);
+/* Job end: FRAME_REOPENED. */
+void reopen_take_frame(struct relay_end *e, struct link_frame *f);
+/* Makes the channels of a RELAY_REOPEN, as root. 0 or -errno. */
+int reopen_start(struct relay_end *e, struct wire_reader *rd);
+/* Home: listens at the name of C, unless it does already. */
+void reopen_look(struct relay_end *e, struct channel *c);
 
 /* ---- job_end.c ---- */
 
@@ -310,6 +341,8 @@ int names_prepare(void);
 int names_listen(struct relay_end *e, struct channel *c);
 /* For a real listener: a job with private directories does not see its file without this. */
 void names_show_real(struct relay_end *e, struct channel *c);
+/* The mount over a listener's file is lost when home replaces that file. 0 or -errno. */
+int names_mount_again(struct relay_end *e, struct channel *c);
 void names_withdraw(struct relay_end *e, struct channel *c);
 /* The name belongs to the job from now on. */
 void names_keep(struct relay_end *e, struct channel *c);

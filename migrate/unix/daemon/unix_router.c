@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <utlist.h>
 
+#include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/log.h"
@@ -21,6 +22,9 @@ enum {
 	PACKETS_AT_ONCE = 16,
 	BACKLOG_MAX = 16 << 20, /* of the connection to a node; beyond it, packets are dropped */
 };
+
+/* unix_packet.home. An older node takes the last for the second, and says that the end is gone. */
+enum recipient { TO_JOB_END, TO_HOME_END, TO_NEW_HOME_END };
 
 struct unix_end {
 	struct service *svc;
@@ -38,6 +42,7 @@ struct unix_end {
 /* A packet that waits for the connection to its node. */
 struct outgoing {
 	struct unix_end_name from;
+	enum recipient to;
 	uint32_t len;
 	uint8_t data[];
 };
@@ -83,6 +88,18 @@ static void tell_absent(struct service *svc, const struct msg_unix_absent_req *r
 			    (struct wire_blob){ 0 });
 }
 
+static void reopen(struct service *svc, const struct msg_unix_packet_req *req, uint32_t from)
+{
+	struct unix_end_name name = { .relay = req->relay, .node = from };
+	struct unix_end *end = find_end(svc, req->relay, true);
+
+	if (svc->adopting || machine_is_stopping() || !job_id_is_valid(req->job))
+		return;
+	snprintf(name.job, sizeof(name.job), "%s", req->job);
+	if (end || !unix_end_spawn(svc, &name, &end))
+		send_to_end(end, (struct relay_control){ .op = RELAY_REOPEN }, req->data);
+}
+
 /* CONN is NULL for a packet from this node. */
 static void deliver(struct service *svc, struct rpc_conn *conn,
 		    const struct msg_unix_packet_req *req)
@@ -91,6 +108,10 @@ static void deliver(struct service *svc, struct rpc_conn *conn,
 	const struct unix_end *end = find_end(svc, req->relay, req->home);
 	struct msg_unix_absent_req absent = { .relay = req->relay, .home = req->home };
 
+	if (req->home == TO_NEW_HOME_END) {
+		reopen(svc, req, from);
+		return;
+	}
 	if (end) {
 		send_to_end(end, (struct relay_control){ .op = RELAY_PACKET, .node = from },
 			    req->data);
@@ -122,17 +143,18 @@ static void on_absent(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 	tell_absent(ctx, msg, rpc_conn_peer(conn)->node_id);
 }
 
-static struct msg_unix_packet_req packet_of(const struct unix_end_name *from, struct wire_blob data)
+static struct msg_unix_packet_req packet_of(const struct unix_end_name *from, enum recipient to,
+					    struct wire_blob data)
 {
 	return (struct msg_unix_packet_req){
-		.job = from->job, .relay = from->relay, .home = from->moves != 0, .data = data
+		.job = from->job, .relay = from->relay, .home = (uint8_t)to, .data = data
 	};
 }
 
 static void connected(void *ctx, int status, struct rpc_conn *conn)
 {
 	struct outgoing *out = ctx;
-	struct msg_unix_packet_req req = packet_of(&out->from,
+	struct msg_unix_packet_req req = packet_of(&out->from, out->to,
 						   (struct wire_blob){ out->data, out->len });
 
 	if (!status && rpc_conn_backlog(conn) < BACKLOG_MAX)
@@ -140,9 +162,9 @@ static void connected(void *ctx, int status, struct rpc_conn *conn)
 	free(out);
 }
 
-static void route(struct unix_end *end, uint32_t node, struct wire_blob data)
+static void route(struct unix_end *end, uint32_t node, enum recipient to, struct wire_blob data)
 {
-	struct msg_unix_packet_req req = packet_of(&end->name, data);
+	struct msg_unix_packet_req req = packet_of(&end->name, to, data);
 	struct service *svc = end->svc;
 	struct outgoing *out;
 
@@ -157,7 +179,7 @@ static void route(struct unix_end *end, uint32_t node, struct wire_blob data)
 	out = malloc(sizeof(*out) + data.len);
 	if (!out)
 		return;
-	*out = (struct outgoing){ end->name, data.len };
+	*out = (struct outgoing){ end->name, to, data.len };
 	memcpy(out->data, data.p, data.len);
 	service_connect(svc, node, connected, out);
 }
@@ -217,7 +239,9 @@ static void readable(uv_poll_t *poll, int status, int events)
 			return;
 		}
 		if (in.head.op == RELAY_PACKET)
-			route(end, in.head.node, data);
+			route(end, in.head.node, end->name.moves ? TO_HOME_END : TO_JOB_END, data);
+		else if (in.head.op == RELAY_REOPEN && end->name.moves)
+			route(end, in.head.node, TO_NEW_HOME_END, data);
 		else if (in.head.op == end->request.op && in.head.move == end->request.move)
 			answer(end, in.head.status, data);
 	}

@@ -16,7 +16,7 @@
 struct args {
 	const char *node;
 	uint64_t deadline_s;
-	bool undo, no_wait, processes, dry_run, json;
+	bool undo, no_wait, processes, detached, force, dry_run, json;
 };
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -35,6 +35,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_END:
 		if (!a->node)
 			argp_error(state, "the node is missing");
+		a->processes |= a->detached;
+		if (a->force && !a->processes)
+			argp_error(state, "--force applies to processes: add --processes");
 		if (a->no_wait && a->deadline_s)
 			argp_error(state, "--deadline limits the wait, so it cannot be combined with --no-wait");
 		if (a->no_wait && a->processes)
@@ -74,24 +77,44 @@ static uint64_t seconds_left(const struct drain *d)
 	return !d->deadline_ms ? 0 : now < d->deadline_ms ? (d->deadline_ms - now + 999) / 1000 : 1;
 }
 
+/* Says why the node must not be rebooted yet. False: it may be. */
+static bool show_objections(const struct drain *d, size_t nr_at_risk, const char *prefix)
+{
+	const char *name = d->node.name;
+	const json_t *process;
+	size_t i;
+
+	fflush(stdout);
+	if (d->lacks_list)
+		print_error("%s%s may still run processes: repeat the command when it answers, or leave out --processes if the machine is off\n",
+			    prefix, name);
+	if (d->lacks_dependents)
+		print_error("%sjobs on the nodes that were not checked may depend on %s: repeat the command when those answer\n", prefix, name);
+	if (drain_count(d, "failed"))
+		print_error("%snot all processes %s %s: see the reasons above, and repeat the command\n", prefix,
+			    d->is_dry ? "can leave" : "have left", name);
+	if (nr_at_risk)
+		print_error("%sthese jobs may not outlive a reboot of %s, for the reasons above:\n", prefix, name);
+	json_array_foreach(d->processes, i, process)
+		if (json_is_true(json_object_get(process, "at_risk")))
+			fprintf(stderr, "  %u (%s)\n", drain_number(process, "pid"), field_text(process, "command"));
+	return d->lacks_list || d->lacks_dependents || nr_at_risk;
+}
+
 static int drain(struct drain *d, const struct args *a)
 {
 	int r = a->dry_run ? fs_check_drain(d->cli, &d->node) : fs_use_node("drain", d->cli, a->node, NODE_DRAINED, true, 0);
+	size_t nr_at_risk;
 
 	if (r)
 		return r;
 	handle_processes(d);
+	nr_at_risk = drain_assess(d);
 	if (!a->dry_run && !a->no_wait)
 		r = fs_wait_drained(d->cli, &d->node, seconds_left(d));
-	if (!a->processes || (!d->lacks_list && !drain_count(d, "failed")))
+	if (!a->processes || !show_objections(d, nr_at_risk, a->force ? "cfs drain: warning: " : "cfs drain: ") || a->force)
 		return r;
-	fflush(stdout);
-	if (d->lacks_list)
-		print_error("cfs drain: %s may still run processes: repeat the command when it answers, or leave out --processes if the machine is off\n",
-			    d->node.name);
-	else
-		print_error("cfs drain: not all processes %s %s: see the reasons above, and repeat the command\n",
-			    a->dry_run ? "can leave" : "have left", d->node.name);
+	print_error("cfs drain: do not reboot %s yet; to accept the loss, add --force\n", d->node.name);
 	return 1;
 }
 
@@ -105,6 +128,7 @@ static int drain_and_report(struct cli_node *n, const struct args *a)
 	if (!node)
 		return 1;
 	d.node = *node;
+	d.takes_detached = a->detached;
 	d.deadline_ms = a->deadline_s ? monotonic_ms() + a->deadline_s * 1000 : 0;
 	if (!a->json)
 		return drain(&d, a);
@@ -124,7 +148,9 @@ int cmd_drain(int argc, char **argv)
 {
 	struct args a = { 0 };
 	const struct cli_option options[] = {
-		{ "processes", 'p', NULL, 0, "Also move the node's jobs, and the processes that are marked for balancing", .flag = &a.processes },
+		{ "processes", 'p', NULL, 0, "Also move the node's jobs, and the processes that are marked for balancing; fail unless all jobs will outlive a reboot", .flag = &a.processes },
+		{ "detached", 'D', NULL, 0, "As --processes, and also move what users started with nohup, setsid, tmux or screen", .flag = &a.detached },
+		{ "force", 'f', NULL, 0, "Succeed even if jobs may not outlive a reboot", .flag = &a.force },
 		{ "dry-run", 'n', NULL, 0, "Change nothing; show what would move, stay and depend on the node", .flag = &a.dry_run },
 		{ "json", 'j', NULL, 0, "Print the result as JSON, and the progress on standard error", .flag = &a.json },
 		{ "deadline", 'd', "TIME", 0, "Fail if the drain takes longer than TIME; replicas continue to leave, processes do not", 0 },

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The processes that cfs drain deals with. Each is an object of migrate/inventory.h, with the
- * further members `state`, `node`, `reasons` and `depends` that cfs-fs(1) describes.
+ * further members `state`, `node`, `reasons`, `depends` and `at_risk` that cfs-fs(1) describes.
  */
 #ifndef CFS_CLI_DRAIN_H
 #define CFS_CLI_DRAIN_H
@@ -11,14 +11,17 @@
 #include "cli/lib/json.h"
 #include "cli/lib/node.h"
 
+#define DRAIN_RUNS_COMMAND "it runs this command"
+
 struct drain {
 	struct cli_node *cli;
 	struct config_node node;
-	bool takes_processes, is_dry;
+	bool takes_processes, takes_detached, is_dry;
 	uint64_t deadline_ms; /* of monotonic_ms(); 0: none */
 	json_t *processes;
 	json_t *unchecked; /* the names of the nodes that could not list their processes */
 	bool lacks_list; /* the drained node is among them */
+	bool lacks_dependents; /* so is another node that is up */
 };
 
 static inline uint32_t drain_number(const json_t *object, const char *key)
@@ -48,6 +51,9 @@ void drain_show_name(const json_t *process);
 /* Of the processes that are about to move, and WITH_AWAY of those that run elsewhere. */
 void drain_show_dependents(const struct drain *d, bool with_away);
 void drain_show_result(const struct drain *d);
+/* Sets `at_risk` of each process, and `effect` and `remedy` of each dependency. Returns the number
+ * at risk. */
+size_t drain_assess(struct drain *d);
 size_t drain_count(const struct drain *d, const char *state);
 
 #endif

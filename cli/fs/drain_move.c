@@ -84,6 +84,8 @@ static void move_one(struct drain *d, json_t *process, const char *position)
 		printf(" has moved to %s (%s)\n", *node ? node : "another node", position);
 	else
 		printf(" has %s (%s)\n", r == -ESRCH ? "ended" : "not moved", position);
+	if (!r && *answer.reason)
+		printf("    warning: %s\n", ESCAPED_PATH(answer.reason));
 	fflush(stdout);
 }
 

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What cfs drain prints about processes. */
+#include <fnmatch.h>
 #include <pwd.h>
 #include <stdio.h>
 
@@ -8,24 +9,38 @@
 
 #define DETAILS_MAX 4 /* of one kind; --json has all */
 
-/* The first row that fits says what happens when the node stops. NULL fits anything. */
+#define KEEP_OUTPUT "restart it with >>/cluster/FILE 2>&1, or let it finish"
+#define NO_TERMINAL "restart it with nohup or in tmux, or let it finish"
+#define OWN_ADDRESS "wait until they are closed, or restart it with cfs run --ip"
+
+/*
+ * The first row that fits says what happens when the node stops. The first three members are
+ * patterns, and NULL fits anything.
+ */
 static const struct effect {
 	const char *kind, *restart, *detail, *text;
-	bool is_harmless; /* nearly every job has this, and continues without it */
+	const char *remedy; /* NULL: the job outlives a reboot */
+	bool is_harmless; /* nearly every job has this */
 } effects[] = {
-	{ "parent", "tied", NULL, "it is KILLED, and not restarted" },
-	{ "parent", "standby", NULL, "another node takes over", true },
-	{ "terminal", NULL, NULL, "it gets SIGHUP, which ENDS most programs" },
-	{ "memory", NULL, NULL, "it is KILLED" },
-	{ "pipe", NULL, "standard input", "its input ends" },
+	{ "parent", "tied", NULL, "it is KILLED, and not restarted",
+	  "restart it without --tty and with </dev/null" },
+	{ "parent", "standby", NULL, "another node takes over", NULL, true },
+	{ "terminal", NULL, NULL, "it gets SIGHUP, which ENDS most programs", NO_TERMINAL },
+	{ "memory", NULL, NULL, "it is KILLED, so the drain waits for this" },
+	{ "pipe", NULL, "standard input", "its input ends",
+	  "restart it with </dev/null or </cluster/FILE, or let it finish" },
 	{ "pipe", "standby", NULL, "its output continues in a file cfs-run-*.out" },
-	{ "pipe", NULL, NULL, "its next output ENDS it by SIGPIPE" },
-	{ "socket", NULL, NULL, "it loses the network" },
-	{ "unix-socket", NULL, NULL, "it loses these connections" },
-	{ "file", NULL, NULL, "it works on copies, or gets I/O errors" },
-	{ "directory", NULL, NULL, "it cannot open the other files there", true },
-	{ "parent", NULL, NULL, "its exit status is lost", true },
-	{ NULL, NULL, NULL, "it loses this" },
+	{ "pipe", NULL, NULL, "its next output ENDS it by SIGPIPE", KEEP_OUTPUT },
+	{ "socket", NULL, "* to *", "it loses these connections", OWN_ADDRESS },
+	{ "socket", NULL, "*(and more)", "it may lose connections", OWN_ADDRESS },
+	{ "socket", NULL, NULL, "it has no network until the node is back" },
+	{ "unix-socket", NULL, "* listening", "nobody reaches it there until the node is back" },
+	{ "unix-socket", NULL, NULL, "it loses these connections",
+	  "detach or end the programs at their other ends" },
+	{ "file", NULL, NULL, "it waits for them until the node is back", NULL, true },
+	{ "directory", NULL, NULL, "it waits for them until the node is back", NULL, true },
+	{ "parent", NULL, NULL, "its exit status is lost", NULL, true },
+	{ NULL, NULL, NULL, "it loses this", "let it finish" },
 };
 
 size_t drain_count(const struct drain *d, const char *state)
@@ -50,9 +65,9 @@ void drain_show_name(const json_t *process)
 		printf("user %u)", uid);
 }
 
-static bool fits(const json_t *object, const char *key, const char *value)
+static bool fits(const json_t *object, const char *key, const char *pattern)
 {
-	return !value || field_is(object, key, value);
+	return !pattern || !fnmatch(pattern, field_text(object, key), 0);
 }
 
 static const struct effect *effect_of(const json_t *process, const json_t *dependency)
@@ -85,9 +100,55 @@ static void show_effect(const json_t *process, const json_t *depends, size_t fir
 		nr++;
 	}
 	printf("): %s\n", effect->text);
+	if (effect->remedy)
+		printf("      remedy: %s\n", effect->remedy);
 }
 
-enum dependence { INDEPENDENT, HARMLESS, AT_RISK };
+static bool assess_depends(const json_t *process)
+{
+	bool is_at_risk = false;
+	json_t *one;
+	size_t i;
+
+	json_array_foreach(json_object_get(process, "depends"), i, one) {
+		const struct effect *effect = effect_of(process, one);
+
+		json_object_set_new(one, "effect", json_string(effect->text));
+		json_object_set_new(one, "remedy", json_pack("s?", effect->remedy));
+		is_at_risk |= effect->remedy != NULL;
+	}
+	return is_at_risk;
+}
+
+/* Logins end with their node, and so does the one from which it is rebooted. */
+static bool is_job_that_stays(const json_t *process)
+{
+	const char *reason =
+		json_string_value(json_array_get(json_object_get(process, "reasons"), 0));
+
+	if (!field_is(process, "state", "stays") || (reason && !strcmp(reason, DRAIN_RUNS_COMMAND)))
+		return false;
+	return !field_is(process, "kind", "other") ||
+	       json_is_true(json_object_get(process, "detached"));
+}
+
+size_t drain_assess(struct drain *d)
+{
+	size_t i, nr = 0;
+	json_t *process;
+
+	json_array_foreach(d->processes, i, process) {
+		const bool is_at_risk =
+			(assess_depends(process) && !field_is(process, "state", "ended")) ||
+			field_is(process, "state", "failed") || is_job_that_stays(process);
+
+		json_object_set_new(process, "at_risk", json_boolean(is_at_risk));
+		nr += is_at_risk;
+	}
+	return nr;
+}
+
+enum dependence { INDEPENDENT, HARMLESS, AFFECTED };
 
 static enum dependence dependence_of(const json_t *process, bool with_away)
 {
@@ -99,7 +160,7 @@ static enum dependence dependence_of(const json_t *process, bool with_away)
 		return INDEPENDENT;
 	json_array_foreach(depends, i, one)
 		if (!effect_of(process, one)->is_harmless)
-			return AT_RISK;
+			return AFFECTED;
 	return json_array_size(depends) ? HARMLESS : INDEPENDENT;
 }
 
@@ -112,9 +173,8 @@ static void show_harmless(const struct drain *d, bool with_away)
 		if (dependence_of(process, with_away) != HARMLESS)
 			continue;
 		if (!nr++)
-			printf("%s: if it stops, these jobs continue, but cannot open its local "
-			       "files "
-			       "or report to a parent there:\n",
+			printf("%s: if it stops, these jobs continue, but wait when they use its "
+			       "local files, and cannot report to a parent there:\n",
 			       d->node.name);
 		drain_show_name(process);
 		putchar('\n');
@@ -130,7 +190,7 @@ void drain_show_dependents(const struct drain *d, bool with_away)
 	json_array_foreach(d->processes, i, process) {
 		const json_t *depends = json_object_get(process, "depends");
 
-		if (dependence_of(process, with_away) != AT_RISK)
+		if (dependence_of(process, with_away) != AFFECTED)
 			continue;
 		if (!nr++)
 			printf("%s: warning: these jobs still depend on it. If it stops:\n",

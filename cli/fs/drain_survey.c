@@ -69,6 +69,7 @@ static void note_unchecked(struct drain *d, const struct config_node *node, int 
 	print_error("cfs drain: warning: cannot check the processes on %s: %s\n", node->name,
 		    error == -ENOSYS ? "its CFS is too old" : wire_error_text(error));
 	json_array_append_new(d->unchecked, json_string(node->name));
+	d->lacks_dependents |= node->id != d->node.id;
 }
 
 /* Jobs outlive cfsd, so a node that is down may still run some. */
@@ -163,7 +164,7 @@ static bool try_target(struct drain *d, json_t *process, const char *target)
 		drain_set_state(process, "failed", d->node.name, rep->reason);
 		return false;
 	} else {
-		drain_set_state(process, "movable", target, "");
+		drain_set_state(process, "movable", target, rep->reason);
 		set_depends(d, process, &rep->depends);
 	}
 	return true;
@@ -194,12 +195,17 @@ static bool runs_this_command(const struct drain *d, uint32_t cpid)
 
 static void judge(struct drain *d, json_t *process)
 {
+	const bool is_detached = json_is_true(json_object_get(process, "detached"));
+	const bool is_other = field_is(process, "kind", "other");
 	const char *here = d->node.name;
 
 	json_object_set_new(process, "depends", json_array());
 	if (runs_this_command(d, drain_number(process, "pid")))
-		drain_set_state(process, "stays", here, "it runs this command");
-	else if (field_is(process, "kind", "other"))
+		drain_set_state(process, "stays", here, DRAIN_RUNS_COMMAND);
+	else if (is_other && is_detached && !d->takes_detached)
+		drain_set_state(process, "stays", here,
+				"it is a detached job: only --detached moves it");
+	else if (is_other && !is_detached)
 		drain_set_state(process, "stays", here,
 				"it is no job, and not marked for balancing: cfs migrate moves it");
 	else if (!d->takes_processes)

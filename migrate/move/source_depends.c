@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/move/source_depends.h"
 
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "common/proc.h"
 #include "migrate/guest/guest.h"
 #include "migrate/net/guest/guest_address.h"
 #include "migrate/move/transfer.h"
@@ -28,6 +30,48 @@ static int add_file(void *ctx, const struct held *h)
 	return 0;
 }
 
+static int is_same_pipe(void *ctx, const struct held *h)
+{
+	const struct held *pipe = ctx;
+
+	return h->dev == pipe->dev && h->ino == pipe->ino;
+}
+
+struct stream_walk {
+	const struct plan_conf *conf;
+	struct held pipe; /* of cfs-job */
+};
+
+static int add_stream(void *ctx, const struct held *h)
+{
+	struct stream_walk *w = ctx;
+	const int stream = (h->flags & O_ACCMODE) == O_RDONLY ? 0 : h->fd == 2 ? 2 : 1;
+
+	if (!is_same_pipe(&w->pipe, h))
+		return 0;
+	depends_add(w->conf->depends, "pipe", DEPENDS_READER, "%s", stream_names[stream]);
+	return 1;
+}
+
+/* A shell keeps its streams at other numbers during a redirection, and a child may have the last
+ * copy. */
+static void add_hidden_streams(const struct plan_conf *conf, const struct tree *tree)
+{
+	_cleanup_dir_ DIR *fds = opendir(PROC_PATH("%d/fd", conf->relay));
+	struct stream_walk w = { .conf = conf };
+	struct held std;
+
+	DIR_FOREACH_NUMBER(fds, fd) {
+		bool is_found = !held_fd(conf->relay, fd, &w.pipe) || !S_ISFIFO(w.pipe.mode);
+
+		for (int i = 0; i < 3 && !is_found; i++)
+			is_found = held_fd(tree->procs[0].pid, i, &std) &&
+				   is_same_pipe(&w.pipe, &std);
+		for (size_t i = 0; i < tree->nr && !is_found; i++)
+			is_found = held_fds(tree->procs[i].pid, add_stream, &w);
+	}
+}
+
 void source_depends_add_files(const struct plan_conf *conf, const struct tree *tree)
 {
 	struct file_walk w = { .depends = conf->depends };
@@ -35,6 +79,8 @@ void source_depends_add_files(const struct plan_conf *conf, const struct tree *t
 	plan_devs_of_tree(tree, conf->cfs_type, false, &w.devs);
 	for (size_t i = 0; i < tree->nr; i++)
 		held_all(tree->procs[i].pid, add_file, &w);
+	if (conf->relay)
+		add_hidden_streams(conf, tree);
 }
 
 /* ---- what a deputy relays ---- */
@@ -64,13 +110,6 @@ static void add_for_new_stub(struct service *svc, const struct source_params *p,
 			       cpid_make(svc->conf.pid_bits, here, (uint32_t)parent.pid));
 }
 
-static int is_same_pipe(void *ctx, const struct held *h)
-{
-	const struct held *pipe = ctx;
-
-	return h->dev == pipe->dev && h->ino == pipe->ino;
-}
-
 /* What the job's cfs-job exchanges with a deputy. With cfs run --node, that one is not at the job's
  * home. */
 static void add_for_job(struct service *svc, const struct source_params *p, bool is_first)
@@ -82,6 +121,9 @@ static void add_for_job(struct service *svc, const struct source_params *p, bool
 
 	if (!p->guest->waited)
 		return;
+	for (size_t i = 0; i < p->depends->nr; i++)
+		if (p->depends->v[i].node == DEPENDS_READER)
+			p->depends->v[i].node = node;
 	if (first && plan_tty_streams(first) && tree_terminal(first) == tree_terminal(p->root))
 		add_terminal(p->depends, node);
 	for (int i = 0; i < 3; i++)
@@ -124,7 +166,7 @@ char *source_depends_format(struct service *svc, const struct depends *d, uint32
 	for (size_t i = 0; i < d->nr; i++) {
 		const struct dependency *one = &d->v[i];
 
-		if (one->node == target)
+		if (one->node == target || one->node == DEPENDS_READER)
 			continue;
 		if (service_node(svc, one->node))
 			fprintf(f, "%s %s", one->kind, service_node_name(svc, one->node));

@@ -6,7 +6,7 @@
 #include "migrate/move/source.h"
 #include "migrate/plan/plan.h"
 
-/* [worker] Adds the files of the home node that TREE uses. */
+/* [worker] Adds the files of the home node that TREE uses, and the streams that its root hides. */
 void source_depends_add_files(const struct plan_conf *conf, const struct tree *tree);
 /* Adds the terminal, the pipes, the parent, and what the transfers know. PIPES: of plan_conf. */
 void source_depends_add(struct service *svc, const struct source_params *p, const struct tree *tree,

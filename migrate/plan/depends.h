@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #define DEPENDS_HOME 0 /* in place of a node's id */
+#define DEPENDS_READER UINT32_MAX /* likewise: the node that gets the job's output */
 #define DEPENDS_PER_KIND 16 /* further ones are left out */
 
 struct dependency {

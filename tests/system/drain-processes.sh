@@ -143,11 +143,12 @@ said=$(on node1 cfs drain --processes node1 2>&1) && fail "the drain has succeed
 echo "$said"
 has_said "these processes have not moved"
 has_said "$stuck (sleep, user 1234): local-lock"
-has_said "$ordinary (sleep, user 1234): it is no job"
+has_said "$ordinary (sleep, user 1234): it is a detached job"
 has_said "$locked (sleep, user 1234): lock"
 signal node2 "$locked" TERM
 signal node2 "$stuck" TERM
-on node2 cfs drain --processes node1 >/dev/null
+must_fail "$earlier (sleep)" on node2 cfs drain --processes node1
+on node2 cfs drain --processes --force node1 >/dev/null
 must_be "the number of jobs elsewhere" "$(for pid in "${pids[@]}"; do where node2 "$pid"; done | grep -cx 'node[23]')" $JOBS
 
 step "node1 begins to shut down, and dies"

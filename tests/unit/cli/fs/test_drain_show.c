@@ -8,6 +8,9 @@
 
 #define JOB "  7 (solver, root)"
 #define WARNING "node1: warning: these jobs still depend on it. If it stops:\n" JOB " on node2\n"
+#define INPUT_ENDS \
+	"    pipe (standard input): its input ends\n" \
+	"      remedy: restart it with </dev/null or </cluster/FILE, or let it finish\n"
 
 TestSuite(drain_show, .init = cr_redirect_stdout);
 
@@ -31,14 +34,15 @@ static void show(const char *restart, const char *const *depends)
 Test(drain_show, a_job_with_nothing_open_gets_no_warning)
 {
 	show("no", (const char *[]){ "parent", "process 5", "directory", "/tmp", NULL });
-	cr_expect_stdout_eq_str("node1: if it stops, these jobs continue, but cannot open its "
-				"local files or report to a parent there:\n" JOB "\n");
+	cr_expect_stdout_eq_str(
+		"node1: if it stops, these jobs continue, but wait when they use its "
+		"local files, and cannot report to a parent there:\n" JOB "\n");
 }
 
 Test(drain_show, an_input_pipe_ends_no_job)
 {
 	show("no", (const char *[]){ "pipe", "standard input", NULL });
-	cr_expect_stdout_eq_str(WARNING "    pipe (standard input): its input ends\n");
+	cr_expect_stdout_eq_str(WARNING INPUT_ENDS);
 }
 
 Test(drain_show, each_effect_has_one_line)
@@ -46,9 +50,9 @@ Test(drain_show, each_effect_has_one_line)
 	show("no", (const char *[]){ "pipe", "standard input", "pipe", "standard output", "parent",
 				     "process 5", "pipe", "standard error", NULL });
 	cr_expect_stdout_eq_str(
-		WARNING
-		"    pipe (standard input): its input ends\n"
+		WARNING INPUT_ENDS
 		"    pipe (standard output, standard error): its next output ENDS it by SIGPIPE\n"
+		"      remedy: restart it with >>/cluster/FILE 2>&1, or let it finish\n"
 		"    parent (process 5): its exit status is lost\n");
 }
 
@@ -56,11 +60,45 @@ Test(drain_show, a_job_that_dies_with_its_parent_gets_a_warning)
 {
 	show("tied", (const char *[]){ "parent", "process 5", NULL });
 	cr_expect_stdout_eq_str(WARNING
-				"    parent (process 5): it is KILLED, and not restarted\n");
+				"    parent (process 5): it is KILLED, and not restarted\n"
+				"      remedy: restart it without --tty and with </dev/null\n");
 }
 
 Test(drain_show, a_kind_of_a_later_release_gets_a_warning)
 {
 	show("no", (const char *[]){ "device", "/dev/x", NULL });
-	cr_expect_stdout_eq_str(WARNING "    device (/dev/x): it loses this\n");
+	cr_expect_stdout_eq_str(
+		WARNING "    device (/dev/x): it loses this\n      remedy: let it finish\n");
+}
+
+static bool is_at_risk(const char *state, const char *restart, const char *kind, const char *detail)
+{
+	json_auto_t *processes = json_pack("[{ss ss ss s[{ss ss}]}]", "state", state, "kind", "job",
+					   "restart", restart, "depends", "kind", kind, "detail",
+					   detail);
+
+	return drain_assess(&(struct drain){ .processes = processes });
+}
+
+Test(drain_show, what_comes_back_with_the_node_is_no_risk)
+{
+	cr_expect_not(is_at_risk("moved", "no", "file", "/home/ann/results"));
+	cr_expect_not(is_at_risk("moved", "no", "socket", "tcp 10.0.0.1:80 listening"));
+	cr_expect_not(is_at_risk("away", "no", "socket", "any that it opens"));
+	cr_expect_not(is_at_risk("movable", "no", "unix-socket", "/tmp/tmux-0/default listening"));
+	cr_expect_not(is_at_risk("moved", "standby", "pipe", "standard output"));
+	cr_expect_not(is_at_risk("ended", "no", "pipe", "standard output"));
+}
+
+Test(drain_show, what_ends_with_the_node_is_a_risk)
+{
+	cr_expect(is_at_risk("moved", "no", "pipe", "standard output"));
+	cr_expect(is_at_risk("away", "no", "pipe", "standard input"));
+	cr_expect(is_at_risk("movable", "no", "terminal", "controlling terminal"));
+	cr_expect(is_at_risk("moved", "no", "socket", "tcp 10.0.0.1:4000 to 10.0.0.9:5432"));
+	cr_expect(is_at_risk("moved", "no", "socket", "tcp 10.0.0.1:80 listening (and more)"));
+	cr_expect(is_at_risk("moved", "no", "unix-socket", "/run/db connected"));
+	cr_expect(is_at_risk("moved", "tied", "parent", "process 5"));
+	cr_expect(is_at_risk("failed", "no", "parent", "process 5"));
+	cr_expect(is_at_risk("stays", "no", "parent", "process 5"));
 }

@@ -132,6 +132,20 @@ static int open_stdio(const struct msg_job_start_req *spec, struct relay *relay,
 	return tty->master < 0 ? 0 : relay_tty(spec, relay, tty);
 }
 
+/* Only their owner can open them again, as /dev/stderr does. */
+static int give_streams(const struct msg_job_start_req *spec, const int fds[3])
+{
+	const struct wire_stdfd *want[3] = { &spec->in, &spec->out, &spec->err };
+
+	for (int i = 0; i < 3; i++) {
+		if (want[i]->kind == STDFD_RELAY && fchown(fds[i], spec->cred.uid, spec->cred.gid))
+			return -errno;
+		if (want[i]->kind == STDFD_TTY && fchown(fds[i], spec->cred.uid, (gid_t)-1))
+			return -errno;
+	}
+	return 0;
+}
+
 static int become_user(const struct msg_job_start_req *spec)
 {
 	if (setgroups(spec->groups.n, spec->groups.v) || setresgid(spec->cred.gid, spec->cred.gid, spec->cred.gid) ||
@@ -186,6 +200,8 @@ static struct failure child_run(const struct msg_job_start_req *spec, const stru
 	sigemptyset(&none);
 	r = inherit_use(&spec->inherited);
 	sigprocmask(SIG_SETMASK, &none, NULL);
+	if (!r)
+		r = give_streams(spec, fds);
 	if (!r)
 		r = become_user(spec);
 	if (r)

@@ -118,7 +118,7 @@ static int run(const struct args *a)
 {
 	static struct run_spec spec; /* kilobytes of paths */
 	struct order_conf conf = { .verb = "run", .node = a->node, .type = MSG_job_start, .request = &spec.start, .show_pid = a->show_pid };
-	int e = run_spec_init(&spec, a->command ? a->command : (char *[]){ NULL }, a->tty);
+	int e = run_spec_init(&spec, a->command ? a->command : (char *[]){ NULL }, a->tty, !a->restarts && !a->pair && !a->vm.is_wanted);
 
 	if (e) {
 		print_error("cfs run: %s\n", e == -ENOTTY ? "--tty: none of standard input, output and error is a terminal" : strerror(-e));

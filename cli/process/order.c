@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -80,6 +81,14 @@ static char **own_arguments(void)
 	return args;
 }
 
+/* The stub keeps such a stream, so that another cfs run sees that its offset is in use. */
+static bool is_regular(int fd)
+{
+	struct stat st;
+
+	return !fstat(fd, &st) && S_ISREG(st.st_mode);
+}
+
 /* The job has the other ends of the streams now. No signal is lost on the way: the stub reads them all. */
 static void become_stub(const struct order_conf *c, int sock, const char *program)
 {
@@ -90,7 +99,7 @@ static void become_stub(const struct order_conf *c, int sock, const char *progra
 	snprintf(variable, sizeof(variable), STUB_VARIABLE "=%d cfs", sock);
 	fcntl(sock, F_SETFD, 0);
 	for (int i = 0; i < 3; i++)
-		if (c->streams & 1u << i && !isatty(i))
+		if (c->streams & 1u << i && !isatty(i) && !is_regular(i))
 			fcntl(i, F_SETFD, FD_CLOEXEC); /* it can still be said when that fails */
 	execve(program, own_arguments(), env);
 	print_error("cfs %s: cannot execute %s: %s\n", c->verb, program, strerror(errno));

@@ -16,7 +16,8 @@ struct run_spec {
 	bool has_local_cwd; /* other nodes have another directory of that name, or none */
 };
 
-/* TTY: what is our terminal shall be one there. 0; -ENOTTY: there is none, or -errno. */
-int run_spec_init(struct run_spec *spec, char **argv, bool tty);
+/* TTY: what is our terminal shall be one there. OPENS_ONCE: the job will not open its files again, as after a restart.
+   0; -ENOTTY: there is none, or -errno. */
+int run_spec_init(struct run_spec *spec, char **argv, bool tty, bool opens_once);
 
 #endif

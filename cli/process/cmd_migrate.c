@@ -68,7 +68,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 /* ---- the outcome of a dry run ---- */
 
-static void print_dry_run(const char *pid, const char *node, const struct move_wait *w)
+static void print_dry_run(const char *pid, const char *node, const struct move_wait *w,
+			  const char *warning)
 {
 	const json_t *one;
 	size_t i;
@@ -79,6 +80,8 @@ static void print_dry_run(const char *pid, const char *node, const struct move_w
 		       field_text(one, "kind"), *field_text(one, "detail") ? ", " : "",
 		       field_text(one, "detail"));
 	fflush(stdout);
+	if (*warning)
+		print_error("cfs migrate: warning: %s\n", warning);
 	if (w->lacks_depends)
 		print_error("cfs migrate: a node runs an older version of CFS, which cannot list "
 			    "what the process would depend on\n");
@@ -93,9 +96,11 @@ static json_t *dry_run_json(uint32_t pid, const char *node, const struct move_wa
 
 	while (answer->error && (line = strsep(&rest, "\n")) && *line)
 		json_array_append_new(reasons, json_string(ESCAPED_PATH(line)));
-	return json_pack("{sI ss sb so sO?}", "pid", (json_int_t)pid, "node", ESCAPED_PATH(node),
-			 "can_move", !answer->error, "reasons", reasons, "depends",
-			 answer->error || w->lacks_depends ? NULL : w->depends);
+	return json_pack("{sI ss sb so sO? ss?}", "pid", (json_int_t)pid, "node",
+			 ESCAPED_PATH(node), "can_move", !answer->error, "reasons", reasons,
+			 "depends", answer->error || w->lacks_depends ? NULL : w->depends,
+			 "warning",
+			 answer->error || !*answer->reason ? NULL : ESCAPED_PATH(answer->reason));
 }
 
 /* ---- moves ---- */
@@ -149,7 +154,7 @@ static int migrate_one(const struct args *a, int index, uint32_t pid, json_t *re
 	else if (answer.error && *answer.reason)
 		print_refusal(a, conf, pid, &answer);
 	else if (!answer.error && is_dry)
-		print_dry_run(a->pids[index], a->node, &w);
+		print_dry_run(a->pids[index], a->node, &w, answer.reason);
 	else if (!answer.error && move_wait_was_interrupted())
 		print_error("cfs migrate: it was too late to cancel: %u has moved to %s\n", pid,
 			    a->node);

@@ -113,7 +113,7 @@ must_be "a job named like a helper, and a process without its main thread" \
 	"$(result "*[p.get(i, {}).get('state') for i in ($named, $headless)]")" "failed stays"
 signal node2 "$named" TERM
 must_be "the obstacle" "$(result "p[$stuck]['reasons'][0].split()[0]")" local-lock
-must_be "a dependency" "$(result "{'kind': 'file', 'detail': '/tmp/notes'} in p[$earlier]['depends']")" True
+must_be "a dependency" "$(result "('file', '/tmp/notes') in [(o['kind'], o['detail']) for o in p[$earlier]['depends']]")" True
 must_be "where a job is" "$(where node2 "${pids[0]}")" node1
 copies_in_sync node2 3 || fail "the dry run has moved a replica"
 

@@ -13,6 +13,7 @@
 #include "common/file.h"
 #include "common/proc.h"
 #include "migrate/guest/guest_lease.h"
+#include "migrate/process/detached.h"
 #include "migrate/process/mobility.h"
 #include "migrate/process/own_programs.h"
 #include "migrate/process/tree.h"
@@ -66,11 +67,12 @@ static void add(struct service *svc, json_t *list, const struct location *at,
 
 	if (command)
 		json_array_append_new(list,
-				      json_pack("{sI sI sI ss ss ss}", "pid",
+				      json_pack("{sI sI sI ss ss ss sb}", "pid",
 						(json_int_t)route_cpid(svc, at), "parent", parent,
 						"uid", (json_int_t)st->uid[PROC_ID_REAL], "command",
 						ESCAPED_PATH(command), "kind", kind, "restart",
-						restart));
+						restart, "detached",
+						!g && detached_is_job(at->pid)));
 }
 
 /* A job has more than one root if a process has outlived its parent. */

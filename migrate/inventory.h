@@ -8,6 +8,7 @@
  *   uid, command
  *   kind          "job", "balanced" (its file `balance` reads 1) or "other"
  *   restart       "standby" or "tied" for a job of cfs run --restart, else "no"
+ *   detached      true for the first process of a job of nohup, setsid, tmux or screen
  */
 #ifndef CFS_MIGRATE_INVENTORY_H
 #define CFS_MIGRATE_INVENTORY_H

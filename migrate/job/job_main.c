@@ -33,6 +33,7 @@
 #include "migrate/job/job_exec.h"
 #include "migrate/process/job_ipc.h"
 #include "migrate/net/job_net.h"
+#include "migrate/job/job_owner.h"
 #include "migrate/job/job_pages.h"
 #include "migrate/job/job_pts.h"
 #include "migrate/job/job_vm.h"
@@ -273,6 +274,8 @@ static int do_links(struct jobd *j)
 		set_links(kernels[i], 0, true); /* may be no mount of its own */
 	if (follow)
 		job_tty_to_front(&j->tty, j->root);
+	if (follow && !r)
+		r = job_owner_restore(j->root, &j->tty);
 	return r;
 }
 

@@ -2,7 +2,6 @@
 #include "migrate/net/inet_lock.h"
 
 #include <errno.h>
-#include <linux/filter.h>
 
 #include "migrate/net/inet_packet.h"
 #include "migrate/net/inet_sockets.h"
@@ -12,12 +11,14 @@
 
 enum { LOCK_LEN_MAX = 6, TCP_FLAGS_AT = 13 };
 
+const struct sock_filter inet_lock_all[INET_LOCK_ALL_LEN] = {
+	BPF_STMT(BPF_LD | BPF_IMM, SIGNATURE),
+	BPF_STMT(BPF_RET | BPF_K, 0),
+};
+
 int inet_lock(int fd, enum inet_lock lock)
 {
-	struct sock_filter all[] = {
-		BPF_STMT(BPF_LD | BPF_IMM, SIGNATURE),
-		BPF_STMT(BPF_RET | BPF_K, 0),
-	};
+	struct sock_filter all[] = { inet_lock_all[0], inet_lock_all[1] };
 	struct sock_filter new[LOCK_LEN_MAX] = {
 		BPF_STMT(BPF_LD | BPF_IMM, SIGNATURE),
 		BPF_STMT(BPF_LD | BPF_B | BPF_ABS, TCP_FLAGS_AT),

@@ -6,12 +6,16 @@
 #ifndef CFS_MIGRATE_INET_LOCK_H
 #define CFS_MIGRATE_INET_LOCK_H
 
+#include <linux/filter.h>
 #include <stdbool.h>
 
 enum inet_lock {
 	INET_LOCK_NEW, /* drops only the packets that open a connection */
 	INET_LOCK_ALL,
 };
+
+#define INET_LOCK_ALL_LEN 2
+extern const struct sock_filter inet_lock_all[INET_LOCK_ALL_LEN];
 
 /* These return 0 or -errno. Unlocking leaves a filter of the program's own alone. */
 int inet_lock(int fd, enum inet_lock lock);

@@ -261,7 +261,8 @@ const char *inet_options_obstacle(int fd)
 		const struct value v = applies(&fixed[i], kind) ? read_value(fd, &fixed[i]) :
 								  (struct value){ 0 };
 
-		if (memcmp(v.bytes, unset, v.len) != 0)
+		/* The kernel builds an MPTCP listener from this upper layer. */
+		if (memcmp(v.bytes, unset, v.len) != 0 && memcmp(v.bytes, "mptcp", 6) != 0)
 			return fixed[i].text;
 	}
 	/* This fails for a socket that has no keys. */

@@ -215,6 +215,38 @@ int inet_packet_parse(const uint8_t *bytes, size_t len, struct inet_packet *ret_
 	return r;
 }
 
+bool inet_packet_parse_echo(const uint8_t *bytes, size_t len, struct inet_packet *ret_packet)
+{
+	struct inet_packet p = { 0 };
+	int at = parse_ip(bytes, len, &p);
+
+	if (at < 0 || len < (size_t)at + ICMP_LEN ||
+	    p.protocol != (is_v4(&p) ? IPPROTO_ICMP : IPPROTO_ICMPV6) ||
+	    bytes[at] != (is_v4(&p) ? ICMP_ECHO : ICMP6_ECHO_REQUEST))
+		return false;
+	p.data = bytes + at;
+	p.len = (uint32_t)(len - (size_t)at);
+	*ret_packet = p;
+	return true;
+}
+
+struct inet_packet inet_packet_readdress(const struct inet_packet *packet,
+					 const struct inet_end *from, const struct inet_end *to,
+					 uint8_t ret_data[INET_PACKET_MAX])
+{
+	struct inet_packet p = *packet;
+
+	p.from = *from;
+	p.to = *to;
+	if (p.protocol == IPPROTO_UDP && !p.error_type)
+		return p;
+	p.data = memcpy(ret_data, p.data, p.len);
+	/* An error quotes a packet that went the other way. */
+	put_be16(ret_data, p.error_type ? to->port : from->port);
+	put_be16(ret_data + 2, p.error_type ? from->port : to->port);
+	return p;
+}
+
 struct inet_packet inet_packet_refusal(const struct inet_end *local, const struct inet_end *peer,
 				       uint8_t ret_quoted[INET_QUOTED_LEN])
 {

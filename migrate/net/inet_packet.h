@@ -38,6 +38,12 @@ int inet_packet_parse(const uint8_t *bytes, size_t len, struct inet_packet *ret_
 /* The same without that header. PACKET has its addresses, and gets the rest. */
 int inet_packet_parse_transport(struct inet_packet *packet, int protocol, const uint8_t *bytes,
 				size_t len);
+/* Reads an ICMP echo request with an IP header. The data of the result is the ICMP message. */
+bool inet_packet_parse_echo(const uint8_t *bytes, size_t len, struct inet_packet *ret_packet);
+/* PACKET with other addresses and ports. The result may point into RET_DATA. */
+struct inet_packet inet_packet_readdress(const struct inet_packet *packet,
+					 const struct inet_end *from, const struct inet_end *to,
+					 uint8_t ret_data[INET_PACKET_MAX]);
 /* For TCP. Also true if the sender has left the checksum to a device, as on loopback. */
 bool inet_packet_is_intact(const struct inet_packet *packet);
 /* Does it open a TCP connection? */

@@ -29,7 +29,10 @@ int inet_option_set(int fd, int level, int name, int value)
 
 bool inet_socket_read(int fd, struct inet_socket *socket)
 {
-	int protocol = inet_option_get(fd, SOL_SOCKET, SO_PROTOCOL);
+	const int own_protocol = inet_option_get(fd, SOL_SOCKET, SO_PROTOCOL);
+	const bool is_mptcp = own_protocol == IPPROTO_MPTCP &&
+			      inet_option_get(fd, SOL_SOCKET, SO_ACCEPTCONN) > 0;
+	const int protocol = is_mptcp ? IPPROTO_TCP : own_protocol;
 	struct inet_key key = { .protocol = (uint8_t)protocol };
 	union inet_sockaddr sa = { 0 };
 	socklen_t len = sizeof(sa), state_len = 1;
@@ -48,7 +51,8 @@ bool inet_socket_read(int fd, struct inet_socket *socket)
 	    state != TCP_CLOSE && !getsockopt(fd, SOL_SOCKET, SO_PEERNAME, &sa, &len))
 		key.peer = inet_end_of(&sa);
 	socket->key = key;
-	socket->state = state;
+	socket->state = is_mptcp ? TCP_LISTEN : state;
+	socket->is_mptcp = is_mptcp;
 	return key.local.port;
 }
 

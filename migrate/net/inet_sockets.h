@@ -18,6 +18,7 @@ struct inet_socket {
 	struct inet_key key;
 	uint8_t state; /* TCP_*; of UDP: TCP_CLOSE */
 	bool reuses_address; /* SO_REUSEADDR, which repair mode changes */
+	bool is_mptcp; /* a listener, whose key says TCP */
 };
 
 /* Starts zeroed. Sorted by inode. */

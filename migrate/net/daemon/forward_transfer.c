@@ -11,8 +11,9 @@
 #include <string.h>
 
 #include "common/cleanup.h"
+#include "common/log.h"
 #include "common/proc.h"
-#include "migrate/net/forward/tap.h"
+#include "migrate/net/forward/network.h"
 #include "migrate/net/guest/guest_net.h"
 #include "common/net/inet_diag.h"
 #include "migrate/net/daemon/forward_service.h"
@@ -21,10 +22,12 @@
 #include "common/net/netns.h"
 #include "wire/errors.h"
 
-enum { PREPARE_TIMEOUT_MS = 60000 };
+enum { PREPARE_TIMEOUT_MS = 60000, NOBODY = 65534 };
 
 struct forward_source {
 	bool is_first; /* the sockets are in this node's own network */
+	bool has_sockets;
+	bool is_wanted; /* the tree gets a gateway, or keeps it */
 	bool is_prepared; /* the gateway and the target know of the move */
 	bool has_udp;
 	uint64_t gateway;
@@ -74,35 +77,19 @@ static void add_dependencies(struct service *svc, const struct source_params *p,
 				depends_add(p->depends, "socket", fs.gateway_node, "%s%s",
 					    INET_KEY_TEXT(&sockets.v[i].key),
 					    sockets.v[i].state == TCP_LISTEN ? " listening" : "");
-	if (!sockets.nr && !fs.is_first && !p->dry)
-		depends_add(p->depends, "socket", fs.gateway_node, "any that it opens");
 }
 
 /* Returns whether the tree has sockets that can be forwarded. */
-static bool check_sockets(struct source *s, const struct forward_source *fs,
-			  const struct inet_sockets *sockets)
+static bool check_sockets(struct source *s, const struct inet_sockets *sockets)
 {
 	const struct inet_socket *first = sockets->v;
 
-	if (sockets->nr && !fs->is_first && !s->whole)
-		source_fail(s, -EOPNOTSUPP,
-			    "socket fd %d of %d %s: %s forwards it for the whole job, so move the "
-			    "job's first process",
-			    first->fd, first->pid, INET_KEY_TEXT(&first->key),
-			    service_node_name(s->svc, fs->gateway_node));
-	else if (sockets->nr && !transfer_is_at_target(s, TRANSFER_forward))
+	if (sockets->nr && !transfer_is_at_target(s, TRANSFER_forward))
 		source_fail(s, -EOPNOTSUPP,
 			    "socket fd %d of %d %s: the target cannot take sockets, so upgrade CFS "
 			    "there",
 			    first->fd, first->pid, INET_KEY_TEXT(&first->key));
 	return sockets->nr && !s->error;
-}
-
-static bool has_sockets(struct source *s, const struct forward_source *fs)
-{
-	_cleanup_inet_sockets_ struct inet_sockets sockets = { 0 };
-
-	return !inet_sockets_list(&sockets, s->p.root) && check_sockets(s, fs, &sockets);
 }
 
 /* ---- the source ---- */
@@ -112,19 +99,42 @@ static struct forward_source *state_of(const struct source *s)
 	return s->transfers.state[TRANSFER_forward];
 }
 
-static void check(struct source *s)
+/* A tree with sockets cannot move without its gateway. Any other can, with a warning. */
+static void cannot_forward(struct source *s, uint32_t node, const char *why)
 {
-	struct forward_source found, *fs;
+	struct forward_source *fs = state_of(s);
+	const char *name = service_node_name(s->svc, node);
 
-	if (!find_gateway(s->svc, s->p.guest, &found))
-		return;
-	fs = source_state_new(s, TRANSFER_forward, sizeof(*fs));
-	if (!fs)
-		return;
-	*fs = found;
-	if (fs->is_first)
-		fs->gateway = fs->id = s->rec.move;
-	has_sockets(s, fs);
+	fs->is_wanted = false;
+	if (fs->has_sockets)
+		source_fail(s, -EOPNOTSUPP, "socket: %s %s", name, why);
+	else
+		source_warn(s, "127.0.0.1 and its new sockets then belong to %s, because %s %s",
+			    service_node_name(s->svc, s->p.target), name, why);
+}
+
+static void gateway_refuses(struct source *s, int status)
+{
+	const struct forward_source *fs = state_of(s);
+	char why[256];
+
+	if (status == -EADDRNOTAVAIL) {
+		source_fail(
+			s, -EOPNOTSUPP,
+			"socket: a connection leaves through %s and not through the gateway %s, so "
+			"try again when it is closed",
+			service_node_name(s->svc, s->svc->conf.node_id),
+			service_node_name(s->svc, fs->gateway_node));
+	} else if (status == -EBUSY) {
+		source_fail(s, -EBUSY, "another part of the job is being moved, so try again");
+	} else if (status == -ESRCH && !fs->is_first && !s->whole) {
+		cannot_forward(s, fs->gateway_node,
+			       "forwards only for the whole job, so move the job's first process");
+	} else {
+		snprintf(why, sizeof(why), "cannot forward the packets of the process: %s",
+			 wire_error_text(status));
+		cannot_forward(s, fs->gateway_node, why);
+	}
 }
 
 static void tell(struct source *s, enum forward_step step, void (*done)(void *s, int status))
@@ -139,16 +149,72 @@ static void tell(struct source *s, enum forward_step step, void (*done)(void *s,
 		done(s, r);
 }
 
-static void told(void *ctx, int status)
+static void target_checked(void *ctx, int status, const void *rep)
+{
+	struct source *s = ctx;
+
+	(void)rep;
+	/* With the tunnel of version 0.2.0, a job has no network at all while its gateway is down.
+	 */
+	if ((status == -ESRCH || status == -ENOSYS) && !state_of(s)->has_sockets)
+		cannot_forward(s, s->p.target, "runs an older version of CFS");
+	else if (status == -EOPNOTSUPP)
+		cannot_forward(s, s->p.target, "lacks TUN devices or nftables, see its log");
+	source_stage_release(s);
+}
+
+static void tunnel_checked(void *ctx, int status)
 {
 	struct source *s = ctx;
 	const struct forward_source *fs = state_of(s);
 
+	if (status && (status != -ESRCH || !s->whole))
+		gateway_refuses(s, status);
+	if (fs->is_wanted && s->p.target != fs->gateway_node)
+		service_call(s->svc, s->p.target, MSG_forward_prepare,
+			     &(struct msg_forward_prepare_req){ 0 }, PREPARE_TIMEOUT_MS,
+			     target_checked, s);
+	else
+		source_stage_release(s);
+}
+
+static void check(struct source *s)
+{
+	_cleanup_inet_sockets_ struct inet_sockets sockets = { 0 };
+	struct forward_source found, *fs;
+
+	if (!find_gateway(s->svc, s->p.guest, &found))
+		return;
+	fs = source_state_new(s, TRANSFER_forward, sizeof(*fs));
+	if (!fs)
+		return;
+	*fs = found;
+	if (fs->is_first)
+		fs->gateway = fs->id = s->rec.move;
+	fs->has_sockets = !inet_sockets_list(&sockets, s->p.root) && check_sockets(s, &sockets);
+	/* A job that is away without a gateway has lost its home's network at an earlier move. */
+	fs->is_wanted = fs->has_sockets || (s->p.target != fs->gateway_node &&
+					    (!fs->is_first || s->home == fs->gateway_node));
+	if (!fs->is_wanted || s->error)
+		return;
+	source_stage_hold(s);
+	if (fs->is_first) {
+		tunnel_checked(s, 0);
+		return;
+	}
+	for (size_t i = 0; i < sockets.nr; i++)
+		socket_entry_put(&fs->sockets, &sockets.v[i].key, SOCKET_ACTIVE);
+	tell(s, STEP_CHECK, tunnel_checked);
+	fs->sockets.len = 0;
+}
+
+static void told(void *ctx, int status)
+{
+	struct source *s = ctx;
+
 	if (status)
-		source_fail(s, -EOPNOTSUPP,
-			    "socket: %s cannot forward the packets of the process: %s",
-			    service_node_name(s->svc, fs->gateway_node), wire_error_text(status));
-	fs->next(s);
+		gateway_refuses(s, status);
+	state_of(s)->next(s);
 }
 
 static void tell_step(struct source *s)
@@ -174,17 +240,34 @@ static void target_prepared(void *ctx, int status, const void *rep)
 	tell_step(s);
 }
 
+/* After a restart this does not know which process was told, and the other one does not exist. */
+static void stays(struct source *s)
+{
+	const struct msg_forward_step_req step = { .step = STEP_ABORT, .move = s->rec.move };
+	struct forward_record rec;
+
+	if (forward_find(s->svc, s->p.guest ?: guest_by_id(s->svc, s->job), &rec))
+		forward_call(s->svc, FORWARD_TUNNEL, rec.stay, &step, NULL, NULL);
+	forward_call(s->svc, FORWARD_GATEWAY, s->rec.move, &step, NULL, NULL);
+}
+
 static void opened(void *ctx, int status)
 {
 	struct source *s = ctx;
 	const struct forward_source *fs = state_of(s);
 	const struct msg_forward_prepare_req req = { s->rec.move, fs->gateway, fs->gateway_node };
 
-	if (status)
-		told(s, status);
-	else
+	if (!status) {
 		service_call(s->svc, s->p.target, MSG_forward_prepare, &req, PREPARE_TIMEOUT_MS,
 			     target_prepared, s);
+		return;
+	}
+	stays(s); /* The move may go on without the gateway. */
+	if (fs->is_first) /* One that cannot start must not be started again and again. */
+		forward_record_remove(s->svc->conf.state_dir,
+				      &(struct forward_record){ FORWARD_GATEWAY,
+								.gateway = fs->id });
+	told(s, status);
 }
 
 static int start_gateway(struct source *s)
@@ -218,14 +301,14 @@ static void proceed(struct source *s, enum forward_step step, void (*next)(struc
 	if (r)
 		told(s, r);
 	else
-		tell(s, STEP_OPEN, opened);
+		tell(s, fs->is_first || s->whole ? STEP_OPEN : STEP_OPEN_PART, opened);
 }
 
 static void prepare(struct source *s)
 {
 	const struct forward_source *fs = state_of(s);
 
-	if (!fs || !has_sockets(s, fs))
+	if (!fs || !fs->is_wanted)
 		return;
 	source_stage_hold(s);
 	proceed(s, STEP_OPEN, source_stage_release);
@@ -271,10 +354,11 @@ void forward_before_lock(struct source *s, enum forward_step step,
 	struct forward_source *fs = state_of(s);
 	int r;
 
-	if (!fs || !check_sockets(s, fs, sockets)) {
+	if (!fs || !check_sockets(s, sockets)) {
 		next(s);
 		return;
 	}
+	fs->has_sockets = true;
 	r = list_sockets(&(struct listing){ sockets, &fs->sockets, fs->is_first,
 					    .ports = { { 0 } } },
 			 step, diag);
@@ -300,17 +384,6 @@ static void dumped(struct source *s)
 	fs->sockets.len = 0;
 	source_stage_hold(s);
 	proceed(s, STEP_TAKE, source_stage_release);
-}
-
-/* After a restart this does not know which process was told, and the other one does not exist. */
-static void stays(struct source *s)
-{
-	const struct msg_forward_step_req step = { .step = STEP_ABORT, .move = s->rec.move };
-	struct forward_record rec;
-
-	if (forward_find(s->svc, guest_by_id(s->svc, s->job), &rec))
-		forward_call(s->svc, FORWARD_TUNNEL, rec.stay, &step, NULL, NULL);
-	forward_call(s->svc, FORWARD_GATEWAY, s->rec.move, &step, NULL, NULL);
 }
 
 static void release_source(struct source *s)
@@ -353,6 +426,22 @@ static void entered(void *ctx, int status, const struct job_packet *rep, int fd)
 		prepared(p, status);
 }
 
+/* 0 or -EOPNOTSUPP. Only a success is remembered, because a module can be loaded later. */
+static int try_network(void)
+{
+	static bool works;
+	_cleanup_close_ int ns = works ? -1 : guest_net_new();
+	int r = works ? 0 : ns < 0 ? ns : network_try(ns);
+
+	works = !r;
+	if (r)
+		log_warn("migrate",
+			 "cannot give moved jobs the network of their home node, which needs "
+			 "/dev/net/tun and nftables: %s",
+			 strerror(-r));
+	return r ? -EOPNOTSUPP : 0;
+}
+
 static void on_prepare(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_forward_prepare_req *req = msg;
@@ -360,6 +449,10 @@ static void on_prepare(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	struct preparation *p;
 	int r;
 
+	if (!req->move) { /* The source only asks whether this can work. */
+		rpc_reply(rq, try_network(), NULL);
+		return;
+	}
 	if (!t || t->source != rpc_conn_peer(conn)->node_id) {
 		rpc_reply(rq, -ESRCH, NULL);
 		return;
@@ -372,7 +465,7 @@ static void on_prepare(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	*p = (struct preparation){ t,
 				   rq,
 				   { FORWARD_TUNNEL, .gateway = req->gateway, req->move, req->node,
-				     t->moves, .init = t->guest->job.root } };
+				     t->moves, NOBODY, NOBODY, .init = t->guest->job.root } };
 	snprintf(p->rec.job, sizeof(p->rec.job), "%s", t->id);
 	t->pending++;
 	if (req->node == t->svc->conf.node_id) {
@@ -390,6 +483,7 @@ static void on_prepare(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 static void resume(struct target *t)
 {
 	const struct msg_forward_step_req step = { .step = STEP_LIVE, .move = t->move };
+	struct proc_status status;
 	struct forward_record rec;
 
 	if (!forward_find(t->svc, t->guest, &rec))
@@ -401,6 +495,10 @@ static void resume(struct target *t)
 	}
 	/* A tunnel that has died reads this when it is started again. */
 	rec.is_live = true;
+	if (!proc_status_read(guest_first_process(t->guest), &status)) {
+		rec.uid = status.uid[PROC_ID_REAL];
+		rec.gid = status.gid[PROC_ID_REAL];
+	}
 	forward_record_update(t->svc->conf.state_dir, &rec);
 	forward_call(t->svc, FORWARD_TUNNEL, rec.stay, &step, NULL, NULL);
 }

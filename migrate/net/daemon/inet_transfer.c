@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/file.h"
@@ -19,6 +20,8 @@
 #include "common/proc.h"
 #include "common/net/inet_diag.h"
 #include "migrate/net/inet_lock.h"
+#include "migrate/net/forward/shadow.h"
+#include "migrate/net/inet_mptcp.h"
 #include "migrate/net/inet_state.h"
 #include "migrate/net/daemon/forward_transfer.h"
 #include "migrate/move/source_state.h"
@@ -43,6 +46,9 @@ struct inet_source {
 	uint64_t wait_since_ms;
 	const struct inet_socket *with_queue; /* a listener with connections to accept */
 	bool has_handshakes;
+	int *covers; /* the locks of MPTCP listeners */
+	size_t nr_covers;
+	unsigned nr_locked; /* listeners */
 };
 
 static struct inet_source *state_of(const struct source *s)
@@ -92,8 +98,7 @@ static void note_finish(const struct service *svc, uint64_t move,
 static int unlock_one(void *ctx, const struct inet_socket *socket, int fd)
 {
 	(void)ctx;
-	(void)socket;
-	return inet_unlock(fd);
+	return socket->is_mptcp ? 0 : inet_unlock(fd);
 }
 
 /* If cfs-migrated has died meanwhile, CRIU has taken the connections out of repair mode. */
@@ -156,6 +161,9 @@ static void check(struct source *s)
 	uv_timer_init(s->svc->loop, &is->timer);
 	is->timer.data = is;
 	list(s);
+	for (size_t i = 0; i < is->sockets.nr; i++)
+		if (is->sockets.v[i].is_mptcp)
+			source_warn(s, "its listeners change from MPTCP to TCP");
 }
 
 static void start_waiting(struct inet_source *is, uv_timer_cb poll)
@@ -220,33 +228,72 @@ static void await_accept(uv_timer_t *timer)
 	source_stage_release(is->s);
 }
 
-static int lock_listener(void *nr, const struct inet_socket *socket, int fd)
+static int open_cover(void *key)
 {
+	return shadow_open(key, SHADOW_TAKEN_PORT, (struct socket_owner){ 0 });
+}
+
+/* MPTCP takes no filter. But of two listeners on one address, the newer gets the SYNs. */
+static int cover(struct inet_source *is, const struct inet_socket *socket)
+{
+	struct inet_key key = socket->key;
+	int fd = netns_run(is->ns, open_cover, &key);
+	int r = fd < 0 ? fd : ARRAY_ADD(is->covers, is->nr_covers, fd);
+
+	if (r)
+		cleanup_close_p(&fd);
+	return r;
+}
+
+static void uncover(struct inet_source *is)
+{
+	while (is->nr_covers)
+		close(is->covers[--is->nr_covers]);
+}
+
+static int lock_listener(void *ctx, const struct inet_socket *socket, int fd)
+{
+	struct inet_source *is = ctx;
+
 	if (socket->state != TCP_LISTEN || inet_has_own_filter(fd))
 		return 0;
-	++*(unsigned *)nr;
-	return inet_lock(fd, INET_LOCK_NEW);
+	is->nr_locked++;
+	return socket->is_mptcp ? cover(is, socket) : inet_lock(fd, INET_LOCK_NEW);
+}
+
+static int keep_from_criu(struct source *s, int fd)
+{
+	char name[INET_MPTCP_NAME_MAX];
+	int r = inet_mptcp_name(fd, name);
+
+	if (!r && s->criu)
+		criu_add_external(s->criu, name);
+	return r;
 }
 
 /* UDP sockets go on queueing datagrams, as those of any stopped process do. */
-static int lock_tcp(void *nr, const struct inet_socket *socket, int fd)
+static int lock_tcp(void *ctx, const struct inet_socket *socket, int fd)
 {
+	struct inet_source *is = ctx;
+
 	if (socket->key.protocol != IPPROTO_TCP || inet_has_own_filter(fd))
 		return 0; /* The plan refuses such a filter after the dump. */
-	*(unsigned *)nr += socket->state == TCP_LISTEN;
+	is->nr_locked += socket->state == TCP_LISTEN;
+	if (socket->is_mptcp)
+		return cover(is, socket) ?: keep_from_criu(is->s, fd);
 	return inet_lock(fd, INET_LOCK_ALL);
 }
 
 /* Returns true if it has locked listeners. */
-static bool lock(struct inet_source *is, int (*fn)(void *nr, const struct inet_socket *, int fd))
+static bool lock(struct inet_source *is, int (*fn)(void *is, const struct inet_socket *, int fd))
 {
-	unsigned nr_listeners = 0;
 	int r = is->s->error ? is->s->error : note_write(is->s);
 
-	r = r ? r : inet_sockets_each(&is->sockets, fn, &nr_listeners);
+	is->nr_locked = 0;
+	r = r ? r : inet_sockets_each(&is->sockets, fn, is);
 	if (r)
 		source_fail(is->s, r, "cannot lock the sockets of the process: %s", strerror(-r));
-	return !r && nr_listeners;
+	return !r && is->nr_locked;
 }
 
 static void lock_running(struct source *s)
@@ -315,6 +362,13 @@ static int dump_options(struct source *s, struct criu_options *o)
 	return 0;
 }
 
+static int replace_mptcp(void *ctx, const struct inet_socket *socket, int fd)
+{
+	const struct source *s = ctx;
+
+	return socket->is_mptcp ? inet_mptcp_replace(s->images_path, socket, fd) : 0;
+}
+
 static void dumped(struct source *s)
 {
 	const struct inet_source *is = state_of(s);
@@ -328,6 +382,8 @@ static void dumped(struct source *s)
 	if (!r && !is->sockets.nr && !unbound.nr)
 		return;
 	wire_writer_init(&w);
+	if (!r && is->nr_covers)
+		r = inet_sockets_each(&is->sockets, replace_mptcp, s);
 	r = r ? r :
 		inet_state_save(&is->sockets, is->ns, elapsed_ms, !forward_takes_datagrams(s), &w);
 	r = r ? r : inet_state_save(&unbound, is->ns, elapsed_ms, false, &w);
@@ -344,8 +400,8 @@ static int report_lost_program(void *ctx, const struct inet_socket *socket, int 
 
 	if (inet_option_set(fd, SOL_SOCKET, SO_DETACH_REUSEPORT_BPF, 0))
 		return 0;
-	snprintf(
-		s->reason, sizeof(s->reason),
+	source_warn(
+		s,
 		"socket %s has lost its SO_REUSEPORT program: restart the process if it needs that",
 		INET_KEY_TEXT(&socket->key));
 	log_warn("migrate", "pid %u has moved, but %s", s->p.cpid, s->reason);
@@ -361,6 +417,8 @@ static void committed(struct source *s)
 
 static void stays(struct source *s)
 {
+	if (state_of(s))
+		uncover(state_of(s));
 	note_finish(s->svc, s->rec.move, unlock_one);
 }
 
@@ -375,6 +433,8 @@ static void release_source(struct source *s)
 
 	if (!is)
 		return;
+	uncover(is);
+	free(is->covers);
 	inet_sockets_release(&is->sockets);
 	cleanup_close_p(&is->diag);
 	cleanup_close_p(&is->ns);

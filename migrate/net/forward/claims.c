@@ -114,3 +114,21 @@ bool claims_wanted_port(const struct claims *claims, const struct inet_packet *p
 	*ret_key = key;
 	return true;
 }
+
+/* The shares get smaller as ports get scarce, so that 16 + 64 + 384 jobs fit. */
+unsigned claims_share(unsigned port)
+{
+	return port >= 57344 ? 512 : port >= 49152 ? 128 : port >= 36864 ? 32 : 0;
+}
+
+bool claims_takes_detour(const struct inet_packet *p, enum gateway_state state)
+{
+	if (p->from.port < CLAIMS_WELL_KNOWN_END || !is_unicast(&p->to) ||
+	    inet_end_is_loopback(&p->from) || inet_end_is_loopback(&p->to) ||
+	    !memcmp(p->from.address, p->to.address, sizeof(p->to.address)))
+		return false;
+	/* A datagram may be an answer, which must come from the address that was asked. */
+	if (p->protocol == IPPROTO_UDP)
+		return state == GATEWAY_AWAY;
+	return state != GATEWAY_UP && inet_packet_is_syn(p);
+}

@@ -14,6 +14,11 @@
 #define CLAIMS_MAX 100000
 #define CLAIMS_ADDRESSES_MAX 256
 
+/* From here on most ports are ephemeral. */
+#define CLAIMS_WELL_KNOWN_END 32768
+
+enum gateway_state { GATEWAY_UP, GATEWAY_DRAINED, GATEWAY_AWAY };
+
 struct shadow;
 
 struct claim {
@@ -52,5 +57,10 @@ bool claims_may_bind(const struct claims *claims, const struct inet_key *key);
 /* The port of PACKET's sender, if the packet starts something and that port has no claim. */
 bool claims_wanted_port(const struct claims *claims, const struct inet_packet *packet,
 			struct inet_key *ret_key);
+
+/* A new stay has enough ephemeral ports with so many, if the highest free one is PORT. */
+unsigned claims_share(unsigned port);
+/* Does the job's PACKET leave through the node where the job runs? (detour.h) */
+bool claims_takes_detour(const struct inet_packet *packet, enum gateway_state state);
 
 #endif

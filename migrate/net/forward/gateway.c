@@ -13,7 +13,9 @@
 #include "common/net/inet_diag.h"
 #include "common/net/netns.h"
 
-enum { TICK_MS = 1000, ASK_TIMEOUT_MS = 5000, EPHEMERAL_FIRST = 512, UDP_BATCH = 64 };
+enum { TICK_MS = 1000, ASK_TIMEOUT_MS = 5000, UDP_BATCH = 64 };
+/* After a reboot, the tunnels of all jobs have found their gateways within this time. */
+enum { SETTLE_MS = 10000 };
 
 /* ---- stays ---- */
 
@@ -23,6 +25,11 @@ static struct stay *stay_of(const struct gateway *g, const struct rpc_conn *conn
 
 	LL_SEARCH_SCALAR(g->stays, stay, link.conn, conn);
 	return stay;
+}
+
+static bool is_settled(const struct gateway *g)
+{
+	return uv_now(&g->f->loop) - g->started_at_ms > SETTLE_MS;
 }
 
 struct question {
@@ -89,8 +96,10 @@ static void tick(uv_timer_t *timer)
 	forwarder_refresh(g->f);
 	if (g->move.abort_at_ms && uv_now(timer->loop) >= g->move.abort_at_ms)
 		move_abort(g);
-	LL_FOREACH_SAFE(g->stays, stay, next)
-		check_stay(g, stay);
+	/* The stay of the record may have ended, while others have yet to attach again. */
+	if (!g->f->rec.is_shared || is_settled(g))
+		LL_FOREACH_SAFE(g->stays, stay, next)
+			check_stay(g, stay);
 	flush(&g->flush);
 }
 
@@ -103,8 +112,8 @@ static void from_network(void *ctx, const struct inet_packet *p)
 	struct stay *stay;
 
 	/* The peer uses its port again, so the connection that stayed behind has ended. */
-	if (c && c->key.peer.port && !c->is_moving && c->stay != g->current &&
-	    inet_packet_is_syn(p)) {
+	if (c && c->key.peer.port && !c->is_moving && inet_packet_is_syn(p) &&
+	    !gateway_is_current(g, c->stay)) {
 		ports_release(g, c);
 		c = claims_receiver(&g->claims, p);
 	}
@@ -149,9 +158,9 @@ static void from_job(void *ctx, const struct inet_packet *p)
 	struct inet_key port;
 
 	/* The job has bound a port since its last report. */
-	if (!c && from->stay->id == g->current && claims_wanted_port(&g->claims, p, &port) &&
-	    !ports_grant(g, g->current, &port) && !ports_update_tap(g))
-		c = claims_sender(&g->claims, g->current, p);
+	if (!c && !from->stay->has_left && claims_wanted_port(&g->claims, p, &port) &&
+	    !ports_grant(g, from->stay->id, &port) && !ports_update_tap(g))
+		c = claims_sender(&g->claims, from->stay->id, p);
 	if (!c || !c->shadows)
 		return;
 	if (p->protocol == IPPROTO_TCP)
@@ -172,9 +181,21 @@ static void on_packets(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 
 /* ---- requests ---- */
 
-static struct wire_blob ephemeral_of(const struct stay *stay)
+/* Empty if the tunnel has to keep the ports that it has. */
+static struct wire_blob take_ephemeral(struct stay *stay)
 {
-	return (struct wire_blob){ stay->ephemeral.bits, sizeof(stay->ephemeral.bits) };
+	const bool is_news = stay->ephemeral_changed && stay->nr_ephemeral;
+
+	stay->ephemeral_changed = false;
+	return (struct wire_blob){ stay->ephemeral.bits,
+				   is_news ? sizeof(stay->ephemeral.bits) : 0 };
+}
+
+/* A gateway that was started again must not take the port of another job's listener. */
+static void reserve(struct gateway *g, struct stay *stay, unsigned wanted)
+{
+	if (!stay->has_left && (stay->nr_ephemeral || is_settled(g)))
+		ports_reserve(g, stay, wanted);
 }
 
 static int attach(struct gateway *g, struct rpc_conn *conn,
@@ -190,8 +211,9 @@ static int attach(struct gateway *g, struct rpc_conn *conn,
 		return -ESRCH;
 	rpc_conn_close(stay->link.conn);
 	stay->link.conn = conn;
-	ports_reserve(g, stay, EPHEMERAL_FIRST);
-	return stay->nr_ephemeral ? ports_update_tap(g) : -EADDRINUSE;
+	reserve(g, stay, 0);
+	stay->ephemeral_changed = true;
+	return ports_update_tap(g);
 }
 
 static void on_attach(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -207,7 +229,7 @@ static void on_attach(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 	else
 		rpc_reply(rq, 0,
 			  &(struct msg_forward_attach_rep){ blob_of(&network),
-							    ephemeral_of(stay_of(g, conn)) });
+							    take_ephemeral(stay_of(g, conn)) });
 	wire_writer_release(&network);
 }
 
@@ -217,7 +239,6 @@ static void on_report(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 	struct gateway *g = ctx;
 	struct stay *stay = stay_of(g, conn);
 	struct wire_writer denied, taken;
-	unsigned before;
 
 	if (!stay || !stay->is_live) {
 		rpc_reply(rq, -ESRCH, NULL);
@@ -225,18 +246,16 @@ static void on_report(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 	}
 	wire_writer_init(&denied);
 	wire_writer_init(&taken);
-	before = stay->nr_ephemeral;
 	ports_report(g, stay, &req->sockets, &denied);
-	ports_reserve(g, stay, req->nr_ephemeral);
+	reserve(g, stay, req->nr_ephemeral);
 	ports_update_tap(g);
 	ports_list_taken(g, &taken);
 	rpc_reply(rq, 0,
 		  &(struct msg_forward_report_rep){
-			  .is_current = stay->id == g->current,
+			  .is_current = !stay->has_left,
 			  .denied = blob_of(&denied),
 			  .taken = blob_of(&taken),
-			  .ephemeral = stay->nr_ephemeral > before ? ephemeral_of(stay) :
-								     (struct wire_blob){ 0 },
+			  .ephemeral = take_ephemeral(stay),
 		  });
 	wire_writer_release(&denied);
 	wire_writer_release(&taken);
@@ -298,6 +317,7 @@ int gateway_run(struct forwarder *f)
 	int r;
 
 	g->f = f;
+	g->started_at_ms = uv_now(&f->loop);
 	g->owner = (struct socket_owner){ f->rec.uid, f->rec.gid };
 	g->udp_poll.data = g->flush.data = g->tick.data = g->uncover.data = g;
 	if (!f->rec.may_bind_low)

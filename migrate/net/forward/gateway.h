@@ -18,9 +18,11 @@ struct stay {
 	uint64_t id;
 	uint32_t node, moves;
 	bool is_live;
+	bool has_left; /* its processes have moved on */
 	struct link link;
 	struct port_set ephemeral;
 	unsigned nr_ephemeral;
+	bool ephemeral_changed; /* since the tunnel was told */
 	struct stay *next;
 };
 
@@ -34,6 +36,7 @@ struct shadow {
 struct move {
 	uint64_t from, to; /* stays; `to` is 0 while no move is under way */
 	bool is_return; /* to the gateway's node */
+	bool is_part; /* other processes remain in `from` */
 	uint64_t abort_at_ms; /* set when the target has given up */
 	struct wire_writer kept; /* packets that the locked sockets have dropped */
 };
@@ -43,7 +46,7 @@ struct gateway {
 	struct socket_owner owner; /* the job's */
 	struct claims claims;
 	struct stay *stays;
-	uint64_t current; /* the stay in which the job runs */
+	uint64_t started_at_ms;
 	struct move move;
 	struct tap *tap;
 	bool ports_changed; /* since the tap was told */
@@ -58,6 +61,8 @@ struct gateway {
 
 /* ---- gateway_stays.c ---- */
 struct stay *gateway_stay(const struct gateway *g, uint64_t id);
+/* Does the job, or a part of it, run in that stay? ID may be STAY_HERE. */
+bool gateway_is_current(const struct gateway *g, uint64_t id);
 struct stay *gateway_add_stay(struct gateway *g, uint64_t id, uint32_t node, uint32_t moves);
 /* Releases its claims, except those that are moving. */
 void gateway_end_stay(struct gateway *g, struct stay *stay);
@@ -78,7 +83,7 @@ void ports_watch(struct gateway *g, struct claim *c, bool watch);
 void ports_release(struct gateway *g, struct claim *c);
 /* A new port for STAY, if its user could bind it here. */
 int ports_grant(struct gateway *g, uint64_t stay, const struct inet_key *key);
-/* Raises the number of the stay's ephemeral ports to WANTED, as far as the node has free ones. */
+/* Raises the stay's ephemeral ports to its share, and to WANTED, as far as there are free ones. */
 void ports_reserve(struct gateway *g, struct stay *stay, unsigned wanted);
 /* Makes the stay's claims match its SOCKETS. DENIED gets those that cannot have their ports. */
 void ports_report(struct gateway *g, const struct stay *stay, const struct wire_blob *sockets,

@@ -118,18 +118,45 @@ void move_abort(struct gateway *g)
 		gateway_end_stay(g, to);
 }
 
+/* The processes that remain must not pick a port that the others have taken along. */
+static void give_up_moving_ports(struct gateway *g, struct stay *from)
+{
+	for (const struct claim *c = g->claims.by_key; c; c = c->hh.next) {
+		if (!c->is_moving || !port_set_has(&from->ephemeral, c->key.local.port))
+			continue;
+		port_set_remove(&from->ephemeral, c->key.local.port);
+		from->nr_ephemeral--;
+		from->ephemeral_changed = true;
+	}
+}
+
+static void complete(struct gateway *g, uint64_t stay)
+{
+	struct stay *from = gateway_stay(g, g->move.from);
+
+	if (from && g->move.is_part)
+		give_up_moving_ports(g, from);
+	else if (from)
+		from->has_left = true;
+	finish(g, stay);
+}
+
 static int go_live(struct gateway *g, struct stay *stay)
 {
 	struct forward_record *rec = &g->f->rec;
 	bool is_return = stay->node == g->f->client.id.id;
 
 	stay->is_live = true;
-	/* After a restart of the gateway, the stays attach in any order. */
-	if (stay->id != g->move.to && stay->moves < rec->moves)
+	if (stay->id == g->move.to) {
+		complete(g, is_return ? STAY_HERE : stay->id);
+	} else if (!rec->is_shared) { /* After a restart of the gateway, stays attach in any order.
+				       */
+		stay->has_left |= stay->moves < rec->moves;
+		for (struct stay *other = g->stays; other; other = other->next)
+			other->has_left |= other->moves < stay->moves;
+	}
+	if (stay->has_left)
 		return 0;
-	g->current = is_return ? STAY_HERE : stay->id;
-	if (stay->id == g->move.to)
-		finish(g, g->current);
 	rec->stay = stay->id;
 	rec->node = stay->node;
 	rec->moves = stay->moves;
@@ -141,16 +168,30 @@ static int go_live(struct gateway *g, struct stay *stay)
 
 static int open_move(struct gateway *g, uint64_t from, const struct msg_forward_step_req *step)
 {
-	if (from != g->current || !step->move || step->move == from)
+	struct forward_record *rec = &g->f->rec;
+	struct stay *to;
+
+	if (!gateway_is_current(g, from) || !step->move || step->move == from)
 		return -EINVAL;
+	if (g->move.to && !g->move.abort_at_ms && g->move.from != from &&
+	    gateway_is_current(g, g->move.from))
+		return -EBUSY;
 	move_abort(g);
 	/* The first stay is known from the record. */
-	if (!gateway_stay(g, step->move) &&
-	    !gateway_add_stay(g, step->move, step->node, step->moves))
+	to = gateway_stay(g, step->move) ?:
+					   gateway_add_stay(g, step->move, step->node, step->moves);
+	if (!to)
 		return -ENOMEM;
-	g->move = (struct move){ from, step->move, step->node == g->f->client.id.id,
-				 .kept = { 0 } };
-	return 0;
+	g->move = (struct move){ from, to->id, step->node == g->f->client.id.id,
+				 .is_part = step->step == STEP_OPEN_PART };
+	if (g->move.is_part && !rec->is_shared) {
+		rec->is_shared = true;
+		forward_record_update(g->f->client.state_dir, rec);
+	}
+	if (g->move.is_return)
+		return 0;
+	ports_reserve(g, to, 0);
+	return to->nr_ephemeral ? 0 : -EADDRINUSE;
 }
 
 /* ---- the sockets of the move ---- */
@@ -286,7 +327,7 @@ int move_step(struct gateway *g, uint64_t from, const struct msg_forward_step_re
 	struct stay *stay = gateway_stay(g, step->move);
 	int r;
 
-	if (step->step == STEP_OPEN)
+	if (step->step == STEP_OPEN || step->step == STEP_OPEN_PART)
 		return open_move(g, from, step);
 	if (step->step == STEP_LIVE)
 		return stay && (from == stay->id || from == STAY_HERE) ? go_live(g, stay) : -ESRCH;

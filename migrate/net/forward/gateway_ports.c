@@ -11,8 +11,6 @@
 #include "migrate/net/inet_sockets.h"
 
 enum { UNCOVER_MS = 50, EPHEMERAL_MAX = 4096 };
-/* From here on most ports are ephemeral, and change too fast to be worth a list. */
-enum { WELL_KNOWN_END = 32768 };
 
 /* ---- shadows ---- */
 
@@ -237,19 +235,32 @@ static int reserve_one(struct gateway *g, struct stay *stay, uint16_t port)
 	first->is_ephemeral = second->is_ephemeral = true;
 	port_set_add(&stay->ephemeral, port);
 	stay->nr_ephemeral++;
+	stay->ephemeral_changed = true;
 	return 0;
+}
+
+static void note_listener(void *ports, const struct inet_entry *e)
+{
+	port_set_add(ports, e->key.local.port);
 }
 
 /* From the top down, because the node does not hand out the highest ports itself. */
 void ports_reserve(struct gateway *g, struct stay *stay, unsigned wanted)
 {
+	struct port_set busy = { 0 };
 	int r = 0;
 
 	wanted = wanted < EPHEMERAL_MAX ? wanted : EPHEMERAL_MAX;
-	for (unsigned port = UINT16_MAX;
-	     port >= WELL_KNOWN_END && stay->nr_ephemeral < wanted && (!r || r == -EADDRINUSE);
-	     port--)
-		r = reserve_one(g, stay, (uint16_t)port);
+	if (stay->nr_ephemeral && stay->nr_ephemeral >= wanted)
+		return;
+	/* That is faster than trying the ports of all other jobs. */
+	inet_diag_each(g->diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), note_listener, &busy);
+	for (unsigned port = UINT16_MAX; claims_share(port) && (!r || r == -EADDRINUSE); port--) {
+		if (stay->nr_ephemeral >= wanted && stay->nr_ephemeral >= claims_share(port))
+			break;
+		if (!port_set_has(&busy, port))
+			r = reserve_one(g, stay, (uint16_t)port);
+	}
 }
 
 /* ---- reports ---- */
@@ -261,7 +272,7 @@ static bool take_entry(struct gateway *g, const struct stay *stay, const struct 
 
 	/* An earlier stay lists the original's sockets until they are closed. */
 	if (!c)
-		return stay->id != g->current || !ports_grant(g, stay->id, key);
+		return stay->has_left || !ports_grant(g, stay->id, key);
 	if (c->stay != stay->id)
 		return true;
 	if (!key->peer.port || c->key.peer.port) {
@@ -312,7 +323,8 @@ static void add_taken(void *ctx, const struct inet_entry *e)
 {
 	const struct taken *t = ctx;
 
-	if (e->key.local.port < WELL_KNOWN_END && !claims_find(t->claims, &e->key))
+	/* The others change too fast to be worth a list. */
+	if (e->key.local.port < CLAIMS_WELL_KNOWN_END && !claims_find(t->claims, &e->key))
 		socket_entry_put(t->w, &e->key, SOCKET_ACTIVE);
 }
 

@@ -16,6 +16,14 @@ struct stay *gateway_stay(const struct gateway *g, uint64_t id)
 	return stay;
 }
 
+bool gateway_is_current(const struct gateway *g, uint64_t id)
+{
+	for (const struct stay *stay = g->stays; stay; stay = stay->next)
+		if (stay->is_live && !stay->has_left && (id == stay->id || id == STAY_HERE))
+			return id != STAY_HERE;
+	return id == STAY_HERE;
+}
+
 struct stay *gateway_add_stay(struct gateway *g, uint64_t id, uint32_t node, uint32_t moves)
 {
 	struct stay *stay = calloc(1, sizeof(*stay));

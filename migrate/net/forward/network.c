@@ -267,6 +267,14 @@ int network_apply(int ns, const struct wire_blob *description)
 	return r ? r : add_rules(ns, rtnl, link.index, has_v6);
 }
 
+int network_try(int ns)
+{
+	_cleanup_close_ int tun = network_open_tun(ns);
+	static const uint8_t nothing[sizeof(uint32_t)];
+
+	return tun < 0 ? tun : network_apply(ns, &(struct wire_blob){ nothing, sizeof(nothing) });
+}
+
 int network_set_ephemeral(int ns, const struct port_set *ports)
 {
 	_cleanup_free_ char *reserved = NULL;

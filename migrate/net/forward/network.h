@@ -18,6 +18,8 @@ int network_open_tun(int ns);
  * go to the device too, so 127.0.0.1 means the job, or else the gateway's node. 0 or -errno.
  */
 int network_apply(int ns, const struct wire_blob *description);
+/* Can this node do all that? NS is a namespace that is used only for the test. 0 or -errno. */
+int network_try(int ns);
 /* The kernel of NS picks its ephemeral ports only among PORTS. 0 or -errno. */
 int network_set_ephemeral(int ns, const struct port_set *ports);
 

@@ -51,7 +51,7 @@ static int write_record(const char *state_dir, const struct forward_record *rec,
 
 	snprintf(text, sizeof(text), MAGIC "%" PRIu64 " %" PRIu64 " %u %u %u %u %d %d %d %s\n",
 		 rec->gateway, rec->stay, rec->node, rec->moves, rec->uid, rec->gid,
-		 rec->may_bind_low, rec->init, rec->is_live, rec->job);
+		 rec->may_bind_low, rec->init, rec->is_live | rec->is_shared << 1, rec->job);
 	r = fd < 0 ? -errno : file_write_all(fd, text, sizeof(text), 0);
 	return !r && sync && fsync(fd) ? -errno : r;
 }
@@ -99,7 +99,8 @@ int forward_record_read(const char *state_dir, const char *name, struct forward_
 					    (uint32_t)n[5],
 					    n[6],
 					    (pid_t)n[7],
-					    n[8] };
+					    n[8] & 1,
+					    n[8] & 2 };
 	snprintf(ret_rec->job, sizeof(ret_rec->job), "%.*s", (int)strcspn(p, "\n"), p);
 	return 0;
 }

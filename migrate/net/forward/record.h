@@ -29,10 +29,11 @@ struct forward_record {
 	uint64_t stay; /* of a gateway: the latest */
 	uint32_t node; /* of the other end */
 	uint32_t moves; /* the job's, up to that stay */
-	uint32_t uid, gid; /* gateway: the job's user and group */
+	uint32_t uid, gid; /* the job's user and group */
 	bool may_bind_low; /* gateway: the job has CAP_NET_BIND_SERVICE */
 	pid_t init; /* the stay's cfs-job; of a gateway: the process that moved */
 	bool is_live; /* that stay's move is committed */
+	bool is_shared; /* gateway: a part of the job has moved, so several stays are current */
 };
 
 /* Of the record, and of the process's socket in <run>/forward. Returns RET_NAME. */

@@ -23,6 +23,12 @@ enum forward_step {
 	STEP_END = 6, /* From a tunnel: its stay has no sockets left. */
 	STEP_READY = 7, /* To a tunnel: answered when the job's network is set up. */
 	STEP_CONNECT = 8, /* To a gateway, with the descriptor of a tunnel's connection. */
+	/*
+	 * To a tunnel: can `sockets` move? -EHOSTUNREACH: there is no gateway. -EADDRNOTAVAIL: one
+	 * is on a detour. -ESRCH: the tunnel is of version 0.2.0.
+	 */
+	STEP_CHECK = 9,
+	STEP_OPEN_PART = 10, /* As STEP_OPEN, but other processes of the job remain. */
 };
 
 /* The numbers are wire format. */

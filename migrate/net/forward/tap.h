@@ -22,6 +22,11 @@ static inline void port_set_add(struct port_set *set, uint16_t port)
 	set->bits[port / 8] |= (uint8_t)(1 << port % 8);
 }
 
+static inline void port_set_remove(struct port_set *set, uint16_t port)
+{
+	set->bits[port / 8] &= (uint8_t)~(1 << port % 8);
+}
+
 static inline bool port_set_has(const struct port_set *set, unsigned port)
 {
 	return port <= UINT16_MAX && set->bits[port / 8] >> port % 8 & 1;

@@ -13,6 +13,8 @@
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/unix.h"
+#include "migrate/net/forward/detour.h"
+#include "migrate/net/forward/echo.h"
 #include "migrate/net/forward/forwarder.h"
 #include "migrate/net/forward/network.h"
 #include "migrate/net/forward/taken.h"
@@ -28,7 +30,6 @@ enum {
 	CALL_TIMEOUT_MS = 20000,
 	READS_PER_TURN = 256,
 	BACKLOG_PAUSE = 1 << 20, /* the job's packets wait in the device while more is unsent */
-	SYNS_PER_REPORT = 64, /* so that the ephemeral ports grow before they run out */
 };
 
 struct tunnel {
@@ -37,12 +38,15 @@ struct tunnel {
 	struct inet_raw raw;
 	struct link link; /* has its connection once the gateway has accepted the stay */
 	struct rpc_conn *conn;
-	bool has_network, has_complained, is_reporting, is_ending;
+	bool has_network, is_reporting, is_ending;
+	bool is_cut_off; /* the job runs, and the last connection to the gateway has failed */
 	bool is_current; /* the job has not moved on */
 	int waiting_caller; /* for STEP_READY; -1 */
 	struct port_set ephemeral;
 	unsigned nr_ephemeral, nr_syns;
 	struct taken_port *taken;
+	struct detours detours;
+	struct echoes echoes;
 	uint64_t ports_sum; /* of the bound ports, as last reported */
 	uint64_t report_at_ms, connect_at_ms;
 	uv_poll_t tun_poll;
@@ -54,6 +58,15 @@ static const char *gateway_name(const struct tunnel *t)
 	const struct config_node *n = config_node_by_id(t->f->client.config, t->f->rec.node);
 
 	return n ? n->name : "a removed node";
+}
+
+static enum gateway_state gateway_state(const struct tunnel *t)
+{
+	const struct config_node *n = config_node_by_id(t->f->client.config, t->f->rec.node);
+
+	if (t->is_cut_off)
+		return GATEWAY_AWAY;
+	return n && n->use == NODE_DRAINED ? GATEWAY_DRAINED : GATEWAY_UP;
 }
 
 static bool has_job_ended(const struct tunnel *t)
@@ -72,10 +85,12 @@ static void conn_down(void *ctx, struct rpc_conn *conn, int err)
 	struct tunnel *t = ctx;
 
 	(void)conn;
-	if (t->f->rec.is_live && !t->has_complained)
-		log_warn("forward", "job %s has no network until %s forwards its packets again: %s",
+	if (t->f->rec.is_live && !t->is_cut_off)
+		log_warn("forward",
+			 "job %s has only outgoing connections until %s forwards its packets "
+			 "again: %s",
 			 t->f->rec.job, gateway_name(t), wire_error_text(err));
-	t->has_complained = t->f->rec.is_live;
+	t->is_cut_off = t->f->rec.is_live;
 	t->conn = t->link.conn = NULL;
 	t->connect_at_ms = uv_now(&t->f->loop) + RECONNECT_MS;
 	answer_ready(t, err);
@@ -94,6 +109,8 @@ static void hang_up(struct tunnel *t, int err)
 static void read_packets(struct tunnel *t)
 {
 	static uint8_t bytes[sizeof(struct virtio_net_hdr) + INET_PACKET_MAX];
+	const uint8_t *ip = bytes + sizeof(struct virtio_net_hdr);
+	const enum gateway_state state = gateway_state(t);
 	struct virtio_net_hdr offload;
 	struct inet_packet p;
 
@@ -102,26 +119,36 @@ static void read_packets(struct tunnel *t)
 
 		if (n < (ssize_t)sizeof(offload))
 			break;
-		if (inet_packet_parse(bytes + sizeof(offload), (size_t)n - sizeof(offload), &p) ||
-		    p.error_type)
+		n -= (ssize_t)sizeof(offload);
+		if (inet_packet_parse(ip, (size_t)n, &p) || p.error_type) {
+			if (inet_packet_parse_echo(ip, (size_t)n, &p))
+				echoes_send(&t->echoes, &p);
 			continue;
+		}
 		memcpy(&offload, bytes, sizeof(offload));
 		p.size = offload.gso_type == VIRTIO_NET_HDR_GSO_NONE ? 0 : offload.gso_size;
 		t->nr_syns += inet_packet_is_syn(&p);
-		link_add(&t->link, &p);
+		if (!detours_send(&t->detours, &p, state))
+			link_add(&t->link, &p);
 	}
 	link_flush(&t->link);
 }
 
 static void tun_readable(uv_poll_t *poll, int status, int events);
 
+/* A tunnel that was started again leaves the packets in the device until it has dialled. */
+static bool takes_packets(const struct tunnel *t)
+{
+	return t->f->rec.is_live && (t->link.conn || t->is_cut_off);
+}
+
 static void pace(uv_timer_t *timer)
 {
 	struct tunnel *t = timer->data;
 
-	if (!t->link.conn || !t->f->rec.is_live) {
+	if (!takes_packets(t)) {
 		uv_poll_stop(&t->tun_poll);
-	} else if (rpc_conn_backlog(t->link.conn) > BACKLOG_PAUSE) {
+	} else if (t->link.conn && rpc_conn_backlog(t->link.conn) > BACKLOG_PAUSE) {
 		uv_poll_stop(&t->tun_poll);
 		uv_timer_start(&t->resume, pace, 1, 0);
 	} else if (!uv_is_active((uv_handle_t *)&t->tun_poll)) {
@@ -157,10 +184,11 @@ static void on_packets(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 /* ---- reports ---- */
 
 struct scan {
-	const struct tunnel *t;
+	struct tunnel *t;
 	struct wire_writer sockets;
 	struct port_set used;
 	unsigned nr_used; /* ephemeral ports */
+	bool has_detours;
 	uint64_t ports_sum;
 };
 
@@ -173,7 +201,7 @@ static void sum_port(void *ctx, const struct inet_entry *e)
 }
 
 /* This is cheaper than a report, which reads a table of all connections on the node. */
-static uint64_t sum_ports(const struct tunnel *t)
+static uint64_t sum_ports(struct tunnel *t)
 {
 	struct scan s = { .t = t };
 
@@ -191,12 +219,18 @@ static void add_socket(void *ctx, const struct inet_entry *e)
 		port_set_add(&s->used, port);
 		s->nr_used++;
 	}
-	if (e->state != TCP_TIME_WAIT && !taken_has(s->t->taken, e))
+	if (e->state == TCP_TIME_WAIT || taken_has(s->t->taken, e))
+		return;
+	if (detours_keep(&s->t->detours, &e->key))
+		s->has_detours = true;
+	else
 		socket_entry_put(&s->sockets, &e->key, SOCKET_ACTIVE);
 }
 
 static int set_ephemeral(struct tunnel *t, const struct wire_blob *bits)
 {
+	if (!bits->len)
+		return 0;
 	if (bits->len != sizeof(t->ephemeral.bits))
 		return -EBADMSG;
 	memcpy(t->ephemeral.bits, bits->p, bits->len);
@@ -247,8 +281,7 @@ static void reported(void *ctx, int status, const void *msg)
 	if (status)
 		return;
 	t->is_current = rep->is_current;
-	if (rep->ephemeral.len)
-		set_ephemeral(t, &rep->ephemeral);
+	set_ephemeral(t, &rep->ephemeral);
 	if (rep->denied.len)
 		close_denied(t, &rep->denied);
 	taken_update(&t->taken, t->ns, &rep->taken);
@@ -284,13 +317,15 @@ static void report(struct tunnel *t, bool has_ended)
 	r = r ? r : inet_diag_each(t->diag, IPPROTO_UDP, INET_STATES_ALL, add_socket, &s);
 	r = r ? r : s.sockets.err;
 	/* The last packets of closed sockets must pass while those still have their ports. */
-	if (t->link.conn)
+	if (takes_packets(t))
 		read_packets(t);
+	if (!r)
+		detours_sweep(&t->detours);
 	t->nr_syns = 0;
 	req = (struct msg_forward_report_req){ blob_of(&s.sockets), t->nr_ephemeral };
 	if (s.nr_used > t->nr_ephemeral / 4)
 		req.nr_ephemeral *= 2;
-	if (!r && !s.sockets.len && (has_ended || !t->is_current))
+	if (!r && !s.sockets.len && !s.has_detours && (has_ended || !t->is_current))
 		end(t);
 	else if (!r && t->link.conn)
 		t->is_reporting = !rpc_call(t->link.conn, MSG_forward_report, &req, 0, reported, t);
@@ -301,7 +336,8 @@ static void report_if_due(struct tunnel *t, bool has_ended)
 {
 	uint64_t now = uv_now(&t->f->loop), sum = sum_ports(t) + has_ended;
 
-	if (sum == t->ports_sum && now < t->report_at_ms && t->nr_syns < SYNS_PER_REPORT)
+	/* The ephemeral ports must grow before they run out. */
+	if (sum == t->ports_sum && now < t->report_at_ms && t->nr_syns <= t->nr_ephemeral / 8)
 		return;
 	t->ports_sum = sum;
 	t->report_at_ms = now + REPORT_MS;
@@ -342,10 +378,10 @@ static void attached(void *ctx, int status, const void *msg)
 		hang_up(t, status);
 		return;
 	}
-	if (t->has_complained)
+	if (t->is_cut_off)
 		log_info("forward", "%s forwards the packets of job %s again", gateway_name(t),
 			 t->f->rec.job);
-	t->has_complained = false;
+	t->is_cut_off = false;
 	t->has_network = true;
 	t->link.conn = t->conn;
 	answer_ready(t, 0);
@@ -387,6 +423,7 @@ static void tick(uv_timer_t *timer)
 		return;
 	if (!t->conn && uv_now(timer->loop) >= t->connect_at_ms)
 		dial(t);
+	pace(&t->resume);
 	if (!t->f->rec.is_live && has_ended)
 		end(t);
 	else if (t->f->rec.is_live && !t->is_reporting)
@@ -399,6 +436,27 @@ static void passed_on(void *caller, int status, const void *msg)
 {
 	(void)msg;
 	steps_answer((int)(intptr_t)caller, status);
+}
+
+static bool has_detour(const struct tunnel *t, const struct wire_blob *sockets)
+{
+	enum socket_use use;
+	struct inet_key key;
+
+	for (struct wire_reader r = wire_reader_of(sockets); socket_entry_get(&r, &key, &use);)
+		if (use == SOCKET_ACTIVE && detours_have(&t->detours, &key))
+			return true;
+	return false;
+}
+
+/* The record has the owner from the commit on. */
+static void read_owner(struct tunnel *t)
+{
+	struct forward_record rec = t->f->rec;
+	char name[FORWARD_NAME_MAX];
+
+	forward_record_read(t->f->client.state_dir, forward_record_name(&rec, name), &rec);
+	t->detours.owner = t->echoes.owner = (struct socket_owner){ rec.uid, rec.gid };
 }
 
 static void on_step(void *ctx, int caller, const struct msg_forward_step_req *step, int fd)
@@ -414,9 +472,15 @@ static void on_step(void *ctx, int caller, const struct msg_forward_step_req *st
 	}
 	if (step->step == STEP_LIVE) {
 		t->f->rec.is_live = true;
+		read_owner(t);
 		go_live(t);
 	}
-	if (step->step == STEP_LIVE || step->step == STEP_READY) {
+	if (has_detour(t, &step->sockets)) {
+		steps_answer(caller, -EADDRNOTAVAIL);
+		return;
+	}
+	if (step->step == STEP_LIVE || step->step == STEP_READY ||
+	    (step->step == STEP_CHECK && t->link.conn)) {
 		steps_answer(caller, 0);
 		return;
 	}
@@ -441,6 +505,10 @@ int tunnel_run(struct forwarder *f)
 	if (t->init < 0)
 		return -errno;
 	t->ns = netns_is_other(f->rec.init) ? netns_of(f->rec.init) : -ESRCH;
+	t->detours.loop = t->echoes.loop = &f->loop;
+	t->detours.to_job = &t->raw;
+	t->echoes.ns = t->ns;
+	read_owner(t);
 	t->diag = inet_diag_open(t->ns);
 	t->tun = network_open_tun(t->ns);
 	r = t->tun < 0 ? t->tun : inet_raw_open(&t->raw, t->ns, INET_RAW_MARK);

@@ -152,3 +152,35 @@ Test(claims, new_ports_need_the_users_rights)
 	cr_expect(may_bind("0.0.0.0", 1));
 	cr_expect_not(may_bind("0.0.0.0", 0));
 }
+
+Test(claims, only_new_outgoing_traffic_avoids_a_gateway_that_is_away_or_drained)
+{
+	const struct inet_end job = end("192.0.2.1", 60000), peer = end("192.0.2.9", 80);
+	struct inet_packet p = tcp(job, peer, INET_SYN);
+
+	cr_assert_not(claims_takes_detour(&p, GATEWAY_UP));
+	cr_assert(claims_takes_detour(&p, GATEWAY_DRAINED));
+	cr_assert(claims_takes_detour(&p, GATEWAY_AWAY));
+	p.protocol = IPPROTO_UDP;
+	cr_assert_not(claims_takes_detour(&p, GATEWAY_DRAINED));
+	cr_assert(claims_takes_detour(&p, GATEWAY_AWAY));
+	p.from.port = 53;
+	cr_assert_not(claims_takes_detour(&p, GATEWAY_AWAY), "a server's answer");
+	p = tcp(job, peer, INET_SYN | INET_ACK);
+	cr_assert_not(claims_takes_detour(&p, GATEWAY_AWAY));
+	p = tcp(job, end("192.0.2.1", 80), INET_SYN);
+	cr_assert_not(claims_takes_detour(&p, GATEWAY_AWAY), "to the gateway itself");
+	p = tcp(end("127.0.0.1", 60000), end("127.0.0.2", 80), INET_SYN);
+	cr_assert_not(claims_takes_detour(&p, GATEWAY_AWAY));
+}
+
+Test(claims, hundreds_of_jobs_get_ports_and_the_node_keeps_some)
+{
+	unsigned nr_jobs = 0, port = UINT16_MAX;
+
+	cr_assert_eq(claims_share(port), 512);
+	for (; claims_share(port); nr_jobs++)
+		port -= claims_share(port);
+	cr_assert_geq(nr_jobs, 450);
+	cr_assert_geq(port - CLAIMS_WELL_KNOWN_END, 4000);
+}

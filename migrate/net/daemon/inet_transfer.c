@@ -21,7 +21,7 @@
 #include "common/net/inet_diag.h"
 #include "migrate/net/inet_lock.h"
 #include "migrate/net/forward/shadow.h"
-#include "migrate/net/inet_mptcp.h"
+#include "migrate/net/daemon/inet_mptcp.h"
 #include "migrate/net/inet_state.h"
 #include "migrate/net/daemon/forward_transfer.h"
 #include "migrate/move/source_state.h"

@@ -12,6 +12,7 @@
 
 #include "common/cleanup.h"
 #include "common/log.h"
+#include "common/text_file.h"
 #include "common/unix.h"
 #include "migrate/net/forward/detour.h"
 #include "migrate/net/forward/echo.h"
@@ -48,6 +49,8 @@ struct tunnel {
 	struct detours detours;
 	struct echoes echoes;
 	uint64_t ports_sum; /* of the bound ports, as last reported */
+	bool is_idle; /* The last report found no socket of the job. */
+	uint64_t nr_in_use; /* count_sockets() before that report */
 	uint64_t report_at_ms, connect_at_ms;
 	uv_poll_t tun_poll;
 	uv_timer_t tick, resume;
@@ -200,6 +203,17 @@ static void sum_port(void *ctx, const struct inet_entry *e)
 		s->ports_sum += e->inode;
 }
 
+/* This is much cheaper than any list. It includes the sockets of taken.h. */
+static uint64_t count_sockets(const struct tunnel *t)
+{
+	const pid_t pid = t->f->rec.init;
+
+	return text_file_number(PROC_PATH("%d/net/sockstat", pid), "TCP: inuse", 10) +
+	       text_file_number(PROC_PATH("%d/net/sockstat", pid), "UDP: inuse", 10) +
+	       text_file_number(PROC_PATH("%d/net/sockstat6", pid), "TCP6: inuse", 10) +
+	       text_file_number(PROC_PATH("%d/net/sockstat6", pid), "UDP6: inuse", 10);
+}
+
 /* This is cheaper than a report, which reads a table of all connections on the node. */
 static uint64_t sum_ports(struct tunnel *t)
 {
@@ -322,6 +336,7 @@ static void report(struct tunnel *t, bool has_ended)
 	if (!r)
 		detours_sweep(&t->detours);
 	t->nr_syns = 0;
+	t->is_idle = !r && !s.sockets.len && !s.has_detours;
 	req = (struct msg_forward_report_req){ blob_of(&s.sockets), t->nr_ephemeral };
 	if (s.nr_used > t->nr_ephemeral / 4)
 		req.nr_ephemeral *= 2;
@@ -334,12 +349,16 @@ static void report(struct tunnel *t, bool has_ended)
 
 static void report_if_due(struct tunnel *t, bool has_ended)
 {
-	uint64_t now = uv_now(&t->f->loop), sum = sum_ports(t) + has_ended;
+	const uint64_t now = uv_now(&t->f->loop), nr_in_use = count_sockets(t);
+	uint64_t sum;
 
+	t->is_idle &= nr_in_use == t->nr_in_use;
+	sum = (t->is_idle ? 0 : sum_ports(t)) + has_ended;
 	/* The ephemeral ports must grow before they run out. */
 	if (sum == t->ports_sum && now < t->report_at_ms && t->nr_syns <= t->nr_ephemeral / 8)
 		return;
 	t->ports_sum = sum;
+	t->nr_in_use = nr_in_use;
 	t->report_at_ms = now + REPORT_MS;
 	forwarder_refresh(t->f);
 	report(t, has_ended);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/net/inet_mptcp.h"
+#include "migrate/net/daemon/inet_mptcp.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -231,7 +231,7 @@ static void listing_reply(struct listing *l, enum msg_type type, int error, cons
 	else if (type == MSG_depends)
 		rpc_reply(l->rq, 0, &(struct msg_depends_rep){ .lines = lines });
 	else
-		rpc_reply(l->rq, 0, &(struct msg_goto_flags_rep){ .reason = "", .depends = lines });
+		rpc_reply(l->rq, 0, &(struct msg_goto_flags_rep){ .reason = reason, .depends = lines });
 	depends_release(&l->depends);
 	free(l);
 }

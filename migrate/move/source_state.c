@@ -5,7 +5,9 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/escape.h"
 #include "wire/errors.h"
@@ -20,6 +22,19 @@ void source_fail(struct source *s, int error, const char *fmt, ...)
 	va_start(ap, fmt);
 	vformat_line(s->reason, sizeof(s->reason), fmt, ap);
 	va_end(ap);
+}
+
+void source_warn(struct source *s, const char *fmt, ...)
+{
+	const size_t len = strlen(s->reason);
+	char text[REASON_MAX / 2];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vformat_line(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	if (!s->error && !strstr(s->reason, text))
+		snprintf(s->reason + len, sizeof(s->reason) - len, "%s%s", len ? "; " : "", text);
 }
 
 void source_take_answer(struct source *s, int status, const char *reason)

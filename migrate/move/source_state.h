@@ -81,6 +81,8 @@ struct source {
 /* Remembers why, the first time. */
 void source_fail(struct source *s, int error, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
+/* Adds to what the output of a move or dry run says if it succeeds. A repeated text is dropped. */
+void source_warn(struct source *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Fails the move if a call to the target has ended with STATUS, or REASON is not empty. */
 void source_take_answer(struct source *s, int status, const char *reason);
 /* service_call() to the target. DONE gets S, and a count in `pending`. */

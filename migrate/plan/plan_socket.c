@@ -61,6 +61,8 @@ static bool check_network(const struct held *h, struct reasons *reasons)
 		return true;
 	if (!strncmp(protocol, "tcp", 3) || !strncmp(protocol, "udp", 3))
 		return true; /* plan_inet.c looks at it */
+	if (!strcmp(protocol, "mptcp") && option_of(fd, SO_ACCEPTCONN) > 0)
+		return true; /* It moves as a TCP listener. */
 	reasons_add(reasons, "socket fd %d of %d %s", h->fd, h->pid, protocol);
 	return false;
 }

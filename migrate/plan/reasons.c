@@ -173,6 +173,8 @@ static const struct {
 
 static const char *advice_for(const char *line)
 {
+	if (has_same_name("socket", line) && strstr(line, " mptcp"))
+		return "of MPTCP only listeners move, so wait until it is closed, or start a Go program with GODEBUG=multipathtcp=0";
 	for (size_t i = 0; i < sizeof(advices) / sizeof(advices[0]); i++)
 		if (has_same_name(advices[i].name, line))
 			return advices[i].advice;

@@ -332,11 +332,10 @@ def refused():
     old = connect(name, "echo")
     for source in "node1", "node3":
         move(server.pid, source)
-        said = refusal("migrate", server.pid, "node2")
-        assert "@taken: cannot listen at this name: Address already in use" in said, said
+        move(server.pid, "node2")  # Each job has its own abstract names.
         old.sendall(b"still")
-        same(receive(old, 5), b"still", "a connection after a failed move")
-        same(ask("@taken", "who"), f"{source} 0 0", "the server after a failed move")
+        same(receive(old, 5), b"still", "a connection after the move")
+        same(ask("@taken", "who"), "node2 0 0", "the server beside another job with its name")
     ask("/tmp/other", "exit")
     other.wait()
     stop(server, name)

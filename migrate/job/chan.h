@@ -83,6 +83,13 @@ enum job_op {
 	JOB_VM_RECEIVE = 101,
 	/* Continues the streams of that root. The request is the answer to JOB_LEAVE. */
 	JOB_VM_STREAMS = 102,
+	JOB_PIDS = 112, /* The descriptor is a socket to the job's cfs-pids. */
+};
+
+/* What cfs-job writes to that socket, one byte each. */
+enum {
+	JOB_PIDS_PARENT_ENDS = 'p', /* the SIGKILL that the parent's placeholder gets next is not from the job */
+	JOB_PIDS_JOB_ENDS = 'e', /* cfs-pids closes the socket when it has the job's last signals */
 };
 
 /* Whom a signal is for. Numbers are wire format. */

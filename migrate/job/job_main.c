@@ -293,6 +293,9 @@ static int execute(struct jobd *j, int *fd)
 	case JOB_GUARD_PAGES:
 		j->pages_guard = TAKE_FD(*fd);
 		return j->pages_guard < 0 ? -EBADF : 0;
+	case JOB_PIDS:
+		j->pids = TAKE_FD(*fd);
+		return j->pids < 0 ? -EBADF : 0;
 	case JOB_VM_FILE:
 		j->is_vm = true;
 		return job_vm_add_file(*fd, (int)j->in.args.vm_fd);
@@ -543,7 +546,7 @@ int main(int argc, char **argv)
 	j->tty = JOB_TTY_NONE;
 	j->pair = JOB_PAIR_NONE;
 	j->parent = JOB_PARENT_NONE;
-	j->conn = j->criu_sock = j->pages_guard = -1;
+	j->conn = j->criu_sock = j->pages_guard = j->pids = -1;
 	j->job_ends[0] = j->job_ends[1] = j->job_ends[2] = -1;
 	j->path = argv[1];
 	j->sigfd = r ? r : setup_signals();
@@ -554,6 +557,8 @@ int main(int argc, char **argv)
 		return 1;
 	}
 	run(j);
+	if (!j->children)
+		signals_flush(j);
 	unlink(j->path);
 	relay_release(&j->relay);
 	free(j->criu_files);

@@ -45,6 +45,27 @@ static void tell_of_children(int to)
 	_exit(0);
 }
 
+static void set_user(int signo, siginfo_t *info, void *context)
+{
+	const int saved = errno;
+
+	(void)signo;
+	(void)context;
+	if (info->si_code == SI_QUEUE && !info->si_pid)
+		syscall(SYS_setresuid, -1, -1, info->si_value.sival_int);
+	errno = saved;
+}
+
+static void await_user(void)
+{
+	sigset_t set;
+
+	sigaction(JOB_PARENT_SET_USER, &(struct sigaction){ .sa_sigaction = set_user, .sa_flags = SA_SIGINFO | SA_RESTART }, NULL);
+	sigemptyset(&set);
+	sigaddset(&set, JOB_PARENT_SET_USER);
+	sigprocmask(SIG_UNBLOCK, &set, NULL);
+}
+
 pid_t job_clone_at(pid_t pid, unsigned levels)
 {
 	pid_t tids[2] = { pid, pid };
@@ -68,6 +89,7 @@ pid_t job_parent_fork(struct job_parent *p, pid_t number)
 		/* What the job has open must end when the job closes it. */
 		dup2(ends[1], 3);
 		close_range(4, ~0u, 0);
+		await_user();
 		tell_of_children(3);
 	}
 	close(ends[1]);

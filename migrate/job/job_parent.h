@@ -6,7 +6,11 @@
 #ifndef CFS_MIGRATE_JOB_PARENT_H
 #define CFS_MIGRATE_JOB_PARENT_H
 
+#include <signal.h>
 #include <sys/types.h>
+
+/* By sigqueue(3), from cfs-pids: the value is the user who may signal the placeholder from now on. */
+#define JOB_PARENT_SET_USER SIGUSR1
 
 struct job_parent {
 	pid_t pid;   /* 0: there is none */

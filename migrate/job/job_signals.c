@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* cfs-job's requests to signal the job. Pids and groups are those of the job's own /proc. */
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 
 #include "cluster/local/process.h"
 #include "common/dir.h"
 #include "migrate/job/jobd.h"
+
+#define FLUSH_MS 10000
 
 /* ---- process groups ---- */
 
@@ -117,10 +121,23 @@ static int signal_root(const struct jobd *j, int signo, const struct job_signal 
 	return !r && syscall(SYS_rt_sigqueueinfo, j->root, signo, &info) ? -errno : r;
 }
 
+static bool tell_pids(const struct jobd *j, char word)
+{
+	return j->pids >= 0 && send(j->pids, &word, 1, MSG_DONTWAIT | MSG_NOSIGNAL) == 1;
+}
+
+void signals_flush(const struct jobd *j)
+{
+	if (tell_pids(j, JOB_PIDS_JOB_ENDS))
+		poll(&(struct pollfd){ .fd = j->pids, .events = POLLIN }, 1, FLUSH_MS);
+}
+
 static int signal_parent(const struct jobd *j, int signo)
 {
 	int r = can_signal(j);
 
+	if (!r && j->parent.pid)
+		tell_pids(j, JOB_PIDS_PARENT_ENDS);
 	return !r && j->parent.pid && kill(j->parent.pid, signo) ? -errno : r;
 }
 

@@ -37,6 +37,7 @@ struct jobd {
 	int *criu_files; /* of JOB_CRIU_FILE, until the next CRIU inherits them */
 	size_t nr_criu_files;
 	int pages_guard; /* while cfs-pages fills the job's memory; -1 */
+	int pids; /* of JOB_PIDS; -1 */
 	uint64_t lease_until; /* of JOB_LEASE; 0: it needs none */
 	struct job_pair pair;
 	struct relay relay;
@@ -109,6 +110,9 @@ bool streams_ended(const struct jobd *j);
 /* JOB_SIGNAL and JOB_HANGUP. 0 or -errno. */
 int signals_send(const struct jobd *j);
 int signals_hang_up(struct jobd *j);
+/* Before cfs-job ends: waits until cfs-pids has the signals that the job has sent to processes at
+ * home. */
+void signals_flush(const struct jobd *j);
 /* Does the root's group have a member other than the root? */
 bool signals_group_has_others(const struct jobd *j);
 

@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/pids/daemon/pids_home.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <utlist.h>
+
+#include "common/by_id.h"
+#include "common/cleanup.h"
+#include "common/unix.h"
+#include "migrate/move/source_state.h"
+#include "wire/errors.h"
+
+enum {
+	SCAN_MS = 100,
+	RECHECK_ROUNDS = 5, /* tables are checked this often while no process here changes */
+	WATCH_MS = 5000,
+	PROBE_MS = 400,
+	FORGET_MS = 60000,
+	CALL_TIMEOUT_MS = 5000,
+	HOPS_MAX = 8,
+};
+
+struct pids_watcher {
+	struct rpc_req *rq;
+	uint64_t until_ms;
+	bool is_checked;
+	struct pids_watcher *prev, *next;
+	struct pid_table table;
+};
+
+/* A process that has moved, and has no stub here: a child, or any after a reboot. */
+struct pids_absent {
+	uint32_t pid;
+	unsigned misses; /* answers in a row that it does not exist */
+	bool is_asking;
+	uint64_t asked_ms;
+};
+
+struct question {
+	struct pids_home *home;
+	uint32_t pid;
+};
+
+/* ---- processes that have moved ---- */
+
+static uint32_t cpid_of(const struct service *svc, uint32_t pid)
+{
+	return cpid_make(svc->conf.pid_bits, svc->conf.node_id, pid);
+}
+
+/* The guest that has brought process CPID here, or is about to. */
+static const struct guest *guest_with(const struct service *svc, uint32_t cpid)
+{
+	const struct guest *g;
+
+	LL_FOREACH(svc->guests, g)
+		for (size_t i = 0; i < g->job.nr_pids && !g->went_to; i++)
+			if (g->job.pids[i].cpid == cpid)
+				return g;
+	return NULL;
+}
+
+/* Such a pid is given to no other process (holds.h). */
+static bool is_reserved(const struct service *svc, uint32_t cpid)
+{
+	return guest_with(svc, cpid) || jobs_away_node(svc->registry, cpid);
+}
+
+static void probe_answered(void *ctx, int status, const void *msg)
+{
+	_cleanup_free_ struct question *q = ctx;
+	struct pids_absent *a = BY_ID_FIND(q->home->absent, q->home->nr_absent, q->pid);
+	const struct msg_pids_signal_rep *rep = msg;
+
+	if (!a)
+		return;
+	if (!status)
+		status = wire_status_to_errno((uint16_t)rep->error);
+	a->misses = status == -ESRCH ? a->misses + 1 : 0;
+	a->is_asking = false;
+}
+
+/* Probes with signal 0. One miss may come from a move that the probe has crossed. */
+static bool has_moved(void *ctx, uint32_t pid)
+{
+	struct pids_home *home = ctx;
+	struct service *svc = home->svc;
+	const struct msg_pids_signal_req req = { .cpid = cpid_of(svc, pid) };
+	struct pids_absent *a;
+	struct question *q;
+
+	if (!is_reserved(svc, req.cpid))
+		return false;
+	a = BY_ID_ADD(home->absent, home->nr_absent, pid);
+	if (!a)
+		return true;
+	if (a->misses > 1)
+		return false;
+	q = a->is_asking || uv_now(svc->loop) < a->asked_ms + PROBE_MS ? NULL : malloc(sizeof(*q));
+	if (q) {
+		*q = (struct question){ home, pid };
+		a->is_asking = true;
+		a->asked_ms = uv_now(svc->loop);
+		service_call(svc, svc->conf.node_id, MSG_pids_signal, &req, CALL_TIMEOUT_MS,
+			     probe_answered, q);
+	}
+	return true;
+}
+
+static void forget_absent(struct pids_home *home)
+{
+	for (size_t i = home->nr_absent; i-- > 0;)
+		if (uv_now(home->svc->loop) > home->absent[i].asked_ms + FORGET_MS)
+			BY_ID_REMOVE(home->absent, home->nr_absent, home->absent[i].pid);
+}
+
+/* ---- tables ---- */
+
+static void check(struct pids_home *home, struct pids_watcher *w)
+{
+	uint8_t bytes[PID_TABLE_PACKED_MAX];
+	struct msg_pids_watch_rep rep = { .table.p = bytes };
+
+	w->is_checked = true;
+	if (!pid_table_update(&w->table, &home->scan.view) && uv_now(home->svc->loop) < w->until_ms)
+		return;
+	rep.table.len = (uint32_t)pid_table_pack(&w->table, bytes);
+	rpc_reply(w->rq, 0, &rep);
+	DL_DELETE(home->watchers, w);
+	free(w);
+}
+
+/* A process is in the registry before it ends here, so the registry is read second. */
+int pids_home_refresh(struct pids_home *home)
+{
+	const int changed = home_scan_refresh(&home->scan);
+	const int r = changed < 0 ? changed : jobs_refresh(home->svc->registry);
+	struct pids_watcher *w, *tmp;
+
+	if (r < 0 || home->svc->adopting)
+		return r < 0 ? r : 0;
+	forget_absent(home);
+	DL_FOREACH_SAFE(home->watchers, w, tmp)
+		if (changed || !w->is_checked || home->scan.round % RECHECK_ROUNDS == 0)
+			check(home, w);
+	return 0;
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+	struct pids_home *home = timer->data;
+
+	if (home->watchers)
+		pids_home_refresh(home);
+	else
+		uv_timer_stop(timer);
+}
+
+/* The view may be older than the asker's table, so the answer waits for the next scan. */
+static void on_watch(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_pids_watch_req *req = msg;
+	struct pids_home *home = ctx;
+	struct pids_watcher *w = calloc(1, sizeof(*w));
+	const int r = w ? pid_table_unpack(req->table.p, req->table.len, &w->table) : -ENOMEM;
+
+	(void)conn;
+	if (r) {
+		free(w);
+		rpc_reply(rq, r, NULL);
+		return;
+	}
+	w->rq = rq;
+	w->until_ms = uv_now(home->svc->loop) + WATCH_MS;
+	DL_APPEND(home->watchers, w);
+	if (!uv_is_active((uv_handle_t *)&home->timer))
+		uv_timer_start(&home->timer, on_timer, 0, SCAN_MS);
+}
+
+/* ---- signals ---- */
+
+/* START_TICKS may be NULL. Only the kernel may say that kill(2) was called. */
+static int deliver(uint32_t pid, const uint64_t *start_ticks, const struct msg_pids_signal_req *req)
+{
+	_cleanup_close_ int pidfd = unix_pidfd_open((pid_t)pid);
+	siginfo_t info = { .si_signo = (int)req->signo, .si_code = SI_QUEUE };
+	struct home_process p;
+
+	if (pidfd < 0 || home_process_read(pid, &p) ||
+	    (start_ticks && p.start_ticks != *start_ticks))
+		return -ESRCH;
+	if (req->by && req->by != p.uid && req->by != p.saved_uid)
+		return -EPERM;
+	info.si_pid = (pid_t)req->sender;
+	info.si_uid = req->by;
+	info.si_value.sival_ptr = (void *)(uintptr_t)req->value;
+	return unix_pidfd_send_signal(pidfd, info.si_signo, &info) ? -errno : 0;
+}
+
+static void forwarded(void *ctx, int status, const void *rep)
+{
+	rpc_reply(ctx, status, rep);
+}
+
+static void answer(struct rpc_req *rq, int error)
+{
+	rpc_reply(rq, 0, &(struct msg_pids_signal_rep){ wire_status_from_errno(error) });
+}
+
+static bool is_leaving(const struct guest *g)
+{
+	const struct source *s;
+
+	LL_FOREACH(g->svc->sources, s)
+		if (s->p.guest == g && s->p.kind == SOURCE_MOVE && s->state != SOURCE_DONE &&
+		    s->state != SOURCE_FAILED && s->state != SOURCE_REPLACED)
+			return true;
+	return false;
+}
+
+/* In the middle of a move a signal would be lost with the original, so the asker must try again. */
+static void signal_moved(struct service *svc, struct rpc_req *rq, struct msg_pids_signal_req req)
+{
+	const struct guest *host = guest_with(svc, req.cpid);
+	struct guest *g;
+	const pid_t pid = guest_find_cpid(svc, req.cpid, &g);
+	const uint32_t node = jobs_away_node(svc->registry, req.cpid);
+
+	if ((host && (!host->running || is_leaving(host))) || req.hops++ == HOPS_MAX)
+		rpc_reply(rq, -EAGAIN, NULL);
+	else if (pid)
+		answer(rq, deliver((uint32_t)pid, NULL, &req));
+	else if (!node || config_node_was_removed(svc->config, node))
+		answer(rq, -ESRCH);
+	else
+		service_call(svc, node, MSG_pids_signal, &req, CALL_TIMEOUT_MS, forwarded, rq);
+}
+
+static void on_signal(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	struct msg_pids_signal_req req = *(const struct msg_pids_signal_req *)msg;
+	struct pids_home *home = ctx;
+	struct service *svc = home->svc;
+	int r = svc->adopting ? -EAGAIN : jobs_refresh(svc->registry);
+
+	(void)conn;
+	if (!r && !req.cpid && !home->scan.view.boot)
+		r = pids_home_refresh(home);
+	if (r) {
+		rpc_reply(rq, r, NULL);
+		return;
+	}
+	if (!req.cpid) {
+		r = req.boot == home->scan.view.boot ? deliver(req.pid, &req.start_ticks, &req) :
+						       -ESRCH;
+		req.cpid = cpid_of(svc, req.pid);
+		if (r != -ESRCH || !is_reserved(svc, req.cpid)) {
+			answer(rq, r);
+			return;
+		}
+	}
+	signal_moved(svc, rq, req);
+}
+
+void pids_home_start(struct pids_home *home, struct service *svc)
+{
+	home->svc = svc;
+	home->scan.view.has_moved = has_moved;
+	home->scan.view.ctx = home;
+	uv_timer_init(svc->loop, &home->timer);
+	home->timer.data = home;
+	rpc_handle(svc->rpc, MSG_pids_watch, on_watch, home);
+	rpc_handle(svc->rpc, MSG_pids_signal, on_signal, home);
+}

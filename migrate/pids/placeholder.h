@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A process that only occupies a pid in a job. Its keeper, outside the job, is its parent and its
+ * tracer, and so sees every signal but SIGKILL before it has an effect.
+ *
+ * It runs as root, and only its saved user id is the user's. That lets the user signal it, but not
+ * trace it, and keeps it out of `pkill -u` and of the user's RLIMIT_NPROC.
+ */
+#ifndef CFS_MIGRATE_PIDS_PLACEHOLDER_H
+#define CFS_MIGRATE_PIDS_PLACEHOLDER_H
+
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+/* In memory that the keeper shares with its placeholders. */
+struct placeholder_user {
+	_Atomic uint32_t wanted, applied;
+};
+
+/* Starts one with PID (0: any) in the namespace of the caller's children. Its pid here, or -errno.
+ */
+pid_t placeholder_start(pid_t pid, struct placeholder_user *user, uint32_t uid);
+/* Takes effect when `applied` equals `wanted`. */
+void placeholder_set_user(struct placeholder_user *user, uint32_t uid);
+/* Kills and reaps it. */
+void placeholder_end(pid_t process);
+/* True if it sleeps, so that the keeper has seen all signals that were sent to it. */
+bool placeholder_is_quiet(pid_t process);
+
+/* Traces the placeholder of job_parent.h, and lets UID signal it. 0 or -errno. */
+int placeholder_adopt(pid_t process, uint32_t uid);
+
+/*
+ * For another program that needs PID in the pid namespace PID_NS, a descriptor. If a placeholder
+ * has that pid, its keeper frees it for a moment. True if it has done so. Blocks.
+ */
+bool placeholder_evict(int pid_ns, pid_t pid);
+/* True for the signal by which placeholder_evict() asks. */
+bool placeholder_is_eviction(const siginfo_t *info);
+
+#endif

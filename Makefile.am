@@ -83,6 +83,7 @@ include cli/openssi/Makemodule.am
 include packaging/systemd/Makemodule.am
 include tests/Makemodule.am
 include migrate/pair/Makemodule.am
+include migrate/pids/Makemodule.am
 include migrate/vm/Makemodule.am
 include shm/Makemodule.am
 include packaging/packages.am

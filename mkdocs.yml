@@ -75,6 +75,7 @@ nav:
       - Balancing: design/balancing.md
       - Libraries that travel: design/libraries.md
       - Unix socket relay: design/unix-sockets.md
+      - Home's processes by pid: design/pids.md
       - Events and hooks: design/events.md
       - Local files: design/local-files.md
       - Cluster addresses: design/services.md

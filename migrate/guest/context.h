@@ -30,6 +30,7 @@ struct hold;
 struct load;
 struct node_loads;
 struct pairs;
+struct pids_service;
 struct process_balancer;
 struct service;
 struct source;
@@ -95,6 +96,7 @@ struct service {
 	uv_timer_t tick;
 	unsigned ticks_without_jobs;
 	size_t adopting; /* cfs-jobs that have not said yet what they are */
+	struct pids_service *pids;
 };
 
 const struct config_node *service_node(struct service *svc, uint32_t id);

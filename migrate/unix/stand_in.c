@@ -21,6 +21,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "migrate/pids/placeholder.h"
 #include "migrate/process/unix_diag.h"
 #include "migrate/unix/relay.h"
 
@@ -200,9 +201,13 @@ static int make_process(struct relay_end *e, const struct channel *c, int ret_fd
 	own_pids = open("/proc/self/ns/pid", O_RDONLY | O_CLOEXEC);
 	if (own_pids >= 0 && !setns(e->job_pids, CLONE_NEWPID))
 		child = syscall(SYS_clone3, &args, sizeof(args));
+	r = child < 0 ? -errno : 0;
+	if (r == -EEXIST && placeholder_evict(e->job_pids, pid)) {
+		child = syscall(SYS_clone3, &args, sizeof(args));
+		r = child < 0 ? -errno : 0;
+	}
 	if (child == 0)
 		report_signals(e, far);
-	r = child < 0 ? -errno : 0;
 	setns(own_pids, CLONE_NEWPID);
 	privilege_drop(e);
 	sigprocmask(SIG_SETMASK, &before, NULL);

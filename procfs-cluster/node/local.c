@@ -110,6 +110,14 @@ enum proc_hide local_hides(struct local *l)
 
 /* ---- who is who ---- */
 
+/* By its STATUS: it only occupies the pid of a process at the job's home (migrate/pids/placeholder.h). */
+static bool is_placeholder(struct text status)
+{
+	static const char name[] = "Name:\tcfs-pids\n";
+
+	return text_len(status) >= strlen(name) && !memcmp(status.p, name, strlen(name)) && !proc_status_parse(status).uid[PROC_ID_REAL];
+}
+
 static int add_guest(struct local *l, struct pidmap *m, uint32_t pid)
 {
 	struct pidmap_guest g = { .pid = pid };
@@ -127,7 +135,7 @@ static int add_guest(struct local *l, struct pidmap *m, uint32_t pid)
 	if (local_raw(l, path) < 0 || !status_nspid(local_text(&l->raw), &g.nspid, &depth))
 		return 0;
 	g.cpid = job_cpid(job, l->pid_bits, l->node, g.nspid, pid);
-	g.is_parent = job_is_parent(job, g.nspid);
+	g.is_parent = job_is_parent(job, g.nspid) || is_placeholder(local_text(&l->raw));
 	return pidmap_add(m, &g);
 }
 

@@ -56,12 +56,13 @@ migrate: cluster wire common
 	migrate/transfers
 	migrate/pair migrate/vm
 	migrate/balance
-	migrate/files/daemon migrate/memory/daemon migrate/net/daemon migrate/unix/daemon
+	migrate/files/daemon migrate/memory/daemon migrate/net/daemon migrate/pids/daemon migrate/unix/daemon
 	migrate/move
 	migrate/events migrate/net/guest
 	migrate/guest
 	migrate/deputy
 	migrate/unix
+	migrate/pids
 	migrate/job
 	migrate/clocks
 	migrate/memory

@@ -162,8 +162,6 @@ static int migrate_one(const struct args *a, int index, uint32_t pid, json_t *re
 		print_error("cfs migrate: %u has moved; %s\n", pid, answer.reason);
 	else if (!answer.error && *answer.reason)
 		print_error("cfs migrate: %u has moved, but %s\n", pid, answer.reason);
-	if (!answer.error && is_dry && *answer.reason)
-		print_error("cfs migrate: warning: %u can move, but %s\n", pid, answer.reason);
 	if (!answer.error && *answer.drained_node)
 		print_error("cfs migrate: warning: %s " DRAINED_WARNING "\n", answer.drained_node);
 	json_decref(w.depends);

@@ -195,10 +195,10 @@ static void check(struct source *s)
 	if (r >= 0 && !transfer_is_at_target(s, TRANSFER_pids))
 		check_older_target(s, named, &t);
 	else if (r > 0)
-		log_warn("migrate",
-			 "process %u will not find %d of its user's other processes by pid: a job "
-			 "finds %u, and those in its arguments",
-			 s->p.cpid, r, t.own_max);
+		source_warn(s,
+			    "it will not find %d of its user's other processes by pid: a job finds "
+			    "%u, and those in its arguments",
+			    r, t.own_max);
 }
 
 /*

@@ -100,6 +100,12 @@ static void getxattr_done(struct request *rq, int status, const void *rep_)
 		reply_xattr(rq, rep->value.p, rep->value.len, rq->size);
 }
 
+/* Root's `ls -l` must get past the top directory of a filesystem without a server (op_attr.c). It gets EIO for the label and ACL. */
+static uint64_t listing_patience_ms(const struct request *rq)
+{
+	return rq->ino == FUSE_ROOT_ID && !request_cred(rq).uid ? FSTREE_PATIENCE_MS : 0;
+}
+
 void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t size)
 {
 	struct request *rq;
@@ -117,6 +123,8 @@ void fuse_op_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t s
 		reply_err(rq, status_if_absent(rq->t->m, name));
 		return;
 	}
+	if (!strcmp(name, "security.selinux") || acl_is_name(name))
+		rq->soft_ms = listing_patience_ms(rq);
 	rq->size = size;
 	rq->msg.getxattr.ino = rq->ino;
 	rq->msg.getxattr.attr_name = rq->name;
@@ -233,6 +241,7 @@ void fuse_op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)
 		reply_xattr(rq, NULL, 0, size);
 		return;
 	}
+	rq->soft_ms = listing_patience_ms(rq);
 	rq->size = size;
 	rq->msg.listxattr.ino = rq->ino;
 	request_call(rq, MSG_listxattr, listxattr_done);

@@ -61,6 +61,11 @@ on node1 cfs recover --yes
 on node1 cfs up >/dev/null
 must_be "the files on the survivor" "$(checksums node1)" "$sums"
 on node1 sh -c 'echo recovered >/cluster/after'
+reports_loss() { [[ $(on node1 cfs status) == *"DATA LOSS: filesystem $1"* ]]; }
+for fs in root second; do
+	eventually 60 "the status reports a possible loss in $fs" reports_loss $fs
+	on node1 cfs fs acknowledge-loss $fs
+done
 
 step "new machines take their place"
 add_node node2 "$second"

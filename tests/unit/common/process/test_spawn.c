@@ -8,6 +8,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tests/lib/emulated.h"
+
 static uv_loop_t loop;
 static int nr_exits, last_status, last_signo;
 
@@ -81,5 +83,12 @@ Test(spawn, a_thread_without_a_loop_gets_the_output_and_the_status)
 	cr_expect_eq(WEXITSTATUS(status), 3);
 	cr_expect_eq(read(ends[0], text, sizeof(text)), 4);
 	cr_expect_str_eq(text, "out\n");
-	cr_expect_eq(spawn_without_loop("/no/such/program", args, ends[1], true), -ENOENT);
+}
+
+Test(spawn, a_thread_without_a_loop_learns_that_the_program_is_missing)
+{
+	const char *args[] = { "program", NULL };
+
+	skip_if_emulated("a vfork(2) that shares memory");
+	cr_expect_eq(spawn_without_loop("/no/such/program", args, STDOUT_FILENO, true), -ENOENT);
 }

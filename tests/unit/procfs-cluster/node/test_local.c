@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "cluster/local/jobs.h"
+#include "common/text_file.h"
 #include "procfs-cluster/files.h"
 #include "procfs-cluster/rewrite.h"
 #include "procfs-cluster/scan.h"
@@ -446,9 +447,7 @@ Test(local, threads)
 
 static bool set_last_pid(const char *pid)
 {
-	int fd = open("/proc/sys/kernel/ns_last_pid", O_WRONLY);
-
-	return fd >= 0 && write(fd, pid, strlen(pid)) > 0 && !close(fd);
+	return !text_file_write("/proc/sys/kernel/ns_last_pid", pid);
 }
 
 /* In a new pid namespace. Returns 0 if the main thread is listed before a thread with a lower number. */

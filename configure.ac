@@ -195,6 +195,9 @@ AC_ARG_WITH([mount-helper-dir], [AS_HELP_STRING([--with-mount-helper-dir=DIR],
 	[where mount.fuse.cfs is installed @<:@/usr/sbin@:>@])],
 	[helperexecdir=$withval], [helperexecdir=/usr/sbin])
 AC_SUBST([helperexecdir])
+# needrestart reads only /etc. An installation that stays out of /usr/sbin stays out of /etc too.
+AS_IF([test "$helperexecdir" = /usr/sbin], [needrestartdir=/etc], [needrestartdir='${sysconfdir}'])
+AC_SUBST([needrestartdir], [$needrestartdir/needrestart/conf.d])
 
 AC_ARG_WITH([systemdsystemunitdir], [AS_HELP_STRING([--with-systemdsystemunitdir=DIR],
 	[where cfsd.service is installed @<:@PREFIX/lib/systemd/system@:>@])],

@@ -74,6 +74,7 @@ fi
 
 %files
 %license COPYING
+%config(noreplace) %{_sysconfdir}/needrestart/conf.d/cfs-needrestart.conf
 %{_prefix}/bin/*
 %{_prefix}/sbin/*
 %{_includedir}/cfs-shm.h

@@ -23,7 +23,8 @@ for file in /libexec/cfs/criu /systemd/system/cfsd.service /systemd/system/cfs-j
 	/bash-completion/completions/cfs /doc/cfs/copyright /doc/cfs/docs/install.md /doc/cfs/bundled-versions; do
 	grep -q "$file\$" <<<"$files" || fail "the .deb lacks $file"
 done
-! grep -E '^/(var|etc|opt|cluster|usr/local)/' <<<"$files" || fail "the .deb owns paths that are not its own"
+! grep -E '^/(var|opt|cluster|usr/local)/' <<<"$files" || fail "the .deb owns paths that are not its own"
+must_be "the files in /etc" "$(grep '^/etc/.*[^/]$' <<<"$files")" /etc/needrestart/conf.d/cfs-needrestart.conf
 
 step "the RPM"
 compile_cheaply

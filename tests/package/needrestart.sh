@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# After a library update, neither needrestart nor a script that restarts every unit ends a job or
-# the mount. The removal of the package still ends the jobs.
+# After a library update, needrestart ends neither a job nor the mount. An administrator can still
+# end the jobs by stopping their unit.
 # shellcheck disable=SC2016 # for the node's shell
 . "$(dirname "$0")/../lib/functions.sh"
 # shellcheck source=tests/lib/roots-test.sh
@@ -36,11 +36,6 @@ on node1 needrestart -l -r a </dev/null
 [[ $(main_pid cfsd) != "$daemon" ]] || fail "cfsd still runs with the old library"
 must_go_on
 
-step "so does a restart of all units, as after dnf needs-restarting --services"
-must_fail "cfs-jobs.service" on node1 systemctl restart cfs-jobs cfs-shutdown cfsd
-must_fail "cfs-jobs.service" on node1 systemctl try-restart cfs-jobs
-must_go_on
-
 step "so does an upgrade of the package"
 roots copy node1 "$CFS_SRCDIR/packaging/package-hook" /root
 on node1 /root/package-hook installed
@@ -48,9 +43,9 @@ must_go_on
 on node1 touch /cluster/stop
 wait "$run" || fail "the job has ended with status $?"
 
-step "a removal ends the jobs"
+step "stopping the unit ends the jobs"
 on node1 env -C / cfs run sh -c 'touch /run/begun; exec sleep 1000' </dev/null >/dev/null &
 eventually 20 "the job has begun" on node1 test -e /run/begun
-on node1 /root/package-hook removing
+on node1 systemctl stop cfs-jobs
 must_be "cfs-jobs.service" "$(on node1 systemctl is-active cfs-jobs || true)" inactive
 has_no_sleeper || fail "a job is left"

@@ -167,6 +167,7 @@ static const char *find_device(struct program *p, char *text, size_t len)
 	const struct devnum_key key = { p->identity.cluster_id, p->alone, p->options.inode32, p->dir };
 	struct utsname kernel;
 	bool hears_syncfs = uname(&kernel) < 0 || blkdev_hears_syncfs(kernel.release);
+	bool wants_device = hears_syncfs || (p->options.blockdev && p->options.syncfs == SYNCFS_IF_POSSIBLE);
 	bool can_show = blkdev_can_show(p->options.source);
 	int r = -1;
 
@@ -174,10 +175,9 @@ static const char *find_device(struct program *p, char *text, size_t len)
 	p->device = -1;
 	if (p->options.syncfs == SYNCFS_NEVER)
 		return NULL;
-	/* Old kernels get a device too, so that a cluster with both kinds has one number. */
-	if (!can_show)
+	if (wants_device && !can_show)
 		miss_number(p, p->dir, p->numbers.loop, "the source is no plain word", "mount again with the source cfs");
-	else if ((hears_syncfs || p->options.syncfs == SYNCFS_IF_POSSIBLE) && (r = take_device(p, hears_syncfs)) >= 0)
+	else if (wants_device && (r = take_device(p, hears_syncfs)) >= 0)
 		p->device = r;
 	if (!hears_syncfs)
 		snprintf(p->no_device, sizeof(p->no_device), "Linux 6.18 or later, and this is %s", kernel.release);

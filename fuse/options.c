@@ -20,7 +20,7 @@ const char options_usage[] =
 	"       mount.fuse.cfs --help | --version\n"
 	"options: fs=NAME state_dir=DIR log=FILE hard soft timeo=TENTHS retry=SECONDS\n"
 	"         ack=node|copies rdma=auto|off|require syncfs nosyncfs acl noacl inode32 foreground\n"
-	"         longcache\n"
+	"         longcache blockdev\n"
 	"         and those of every filesystem: ro rw nosuid nodev noexec noatime remount ...\n";
 
 /* Options that are flags of mount(2), or that say nothing to a helper (SET and CLEAR 0). */
@@ -194,6 +194,8 @@ static int parse_fixed(const struct parse *p, const char *opt)
 		o->syncfs = SYNCFS_ALWAYS;
 	} else if (!strcmp(opt, "nosyncfs")) {
 		o->syncfs = SYNCFS_NEVER;
+	} else if (!strcmp(opt, "blockdev")) {
+		o->blockdev = true;
 	} else if (!strcmp(opt, "inode32") || !strcmp(opt, "inode64")) {
 		o->inode32 = !strcmp(opt, "inode32");
 	} else if (!strcmp(opt, "longcache") || !strcmp(opt, "nolongcache")) {

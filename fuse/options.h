@@ -27,6 +27,7 @@ struct options {
 	unsigned int retry_s;	     /* with has_retry: how long the command waits for the cluster */
 	bool has_retry;
 	enum options_syncfs syncfs;
+	bool blockdev; /* use a loop device even if the kernel does not forward syncfs(2) */
 	enum options_acl acl;
 	enum rdma_mode rdma;
 	bool ack_copies, inode32, long_cache;

@@ -102,7 +102,7 @@ check_daemon_restart()
 # Neither kernel passes syncfs on, and the remedy that cfs doctor names must work.
 check_sync()
 {
-	must_be "the mount's type" "$(in_guest node1 findmnt -no FSTYPE -M /cluster)" fuseblk.cfs
+	must_be "the mount's type" "$(in_guest node1 findmnt -no FSTYPE -M /cluster)" fuse.cfs
 	in_guest node1 sh -c 'echo durable >/cluster/synced && cfs sync' || fail "cfs sync"
 	guests kill node1
 	guests boot node1

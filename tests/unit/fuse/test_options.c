@@ -29,6 +29,8 @@ Test(options, syncfs_is_an_option_or_a_type)
 
 	cr_assert(parse(&o, "cfs /cluster") == 0 && o.syncfs == SYNCFS_IF_POSSIBLE);
 	options_release(&o);
+	cr_assert(parse(&o, "cfs /cluster -o blockdev") == 0 && o.blockdev && o.syncfs == SYNCFS_IF_POSSIBLE);
+	options_release(&o);
 	cr_assert(parse(&o, "cfs /cluster -o syncfs") == 0 && o.syncfs == SYNCFS_ALWAYS);
 	options_release(&o);
 	cr_assert(parse(&o, "cfs /cluster -o syncfs,nosyncfs") == 0 && o.syncfs == SYNCFS_NEVER);

@@ -51,6 +51,7 @@ struct fill {
 	struct space *spaces;
 	size_t nr_spaces;
 	bool is_started, is_over;
+	const char *warning;
 	struct intake_process *proc; /* the work in the background has come to here */
 	uint64_t at;
 };
@@ -95,6 +96,11 @@ static uint64_t find_page(const struct space *s, const struct piece *piece, enum
 	return 0;
 }
 
+static uint64_t find_missing(const struct space *s, const struct piece *piece)
+{
+	return find_page(s, piece, PAGE_STORED) ?: find_page(s, piece, PAGE_ABSENT);
+}
+
 /*
  * A piece that is still there has the pages that we gave it, whereas an area that has grown over
  * its place has none. If we gave it none, only a job without threads leaves no doubt.
@@ -103,12 +109,10 @@ static int resolve_doubt(struct space *s)
 {
 	const struct piece *piece = &s->layout.doubts.v[0];
 	uint64_t placed = find_page(s, piece, PAGE_PLACED);
-	uint64_t missing = find_page(s, piece, PAGE_STORED);
+	uint64_t missing = find_missing(s, piece);
 	struct uffdio_zeropage zero = { .range = { placed, PAGE_BYTES } };
 	int r = 0;
 
-	if (!missing)
-		missing = find_page(s, piece, PAGE_ABSENT);
 	if (missing && placed)
 		r = ioctl(s->uffd, UFFDIO_ZEROPAGE, &zero) ? -errno : 0;
 	else if (missing)
@@ -121,6 +125,30 @@ static int resolve_doubt(struct space *s)
 		return r;
 	layout_resolve(&s->layout, r == -EEXIST);
 	return layout_error(&s->layout);
+}
+
+/* Reports can cross only if there are threads. */
+static void warn_of_crossing(struct fill *f, const char *warning)
+{
+	if (!f->warning && job_threads_exist(f->conf.job))
+		f->warning = warning;
+}
+
+/* PARENT has reported these before the fork of CHILD, but may have freed them after it. */
+static bool may_lack_pages(const struct space *parent, const struct space *child)
+{
+	const struct layout *l = &parent->layout;
+
+	for (size_t i = 0; i < l->discarded.nr; i++)
+		if (find_missing(parent, &l->discarded.v[i]))
+			return true;
+	for (size_t i = 0; i < l->unmapped.nr; i++) {
+		const uint64_t missing = find_missing(parent, &l->unmapped.v[i]);
+
+		if (missing && probe(child, missing) != -ENOENT)
+			return true;
+	}
+	return false;
 }
 
 /* Comes before each use of the layout. Returns as copy_range() does. */
@@ -376,6 +404,10 @@ static int take_event(struct space *s, const struct uffd_msg *m)
 	default:
 		return -EPROTO;
 	}
+	if (s->layout.is_ambiguous)
+		warn_of_crossing(s->fill,
+				 "several threads moved memory to the same address at once, "
+				 "and may find each other's data");
 	return layout_error(&s->layout);
 }
 
@@ -426,6 +458,9 @@ static int take_fork(struct space *s)
 		r = take_event(s, &m);
 	if (!r)
 		r = add_space(s->fill, s->proc, &child, (int)m.arg.fork.ufd);
+	if (!r && may_lack_pages(s, s->fill->spaces->prev))
+		warn_of_crossing(s->fill, "a thread freed memory while another one forked, and the "
+					  "child may find zeros there");
 	ranges_release(&uninherited);
 	layout_release(&child);
 	return r;
@@ -572,6 +607,11 @@ void fill_start(struct fill *f)
 	}
 	f->is_started = true;
 	fill_continue(f);
+}
+
+const char *fill_warning(const struct fill *f)
+{
+	return f->warning;
 }
 
 void fill_continue(struct fill *f)

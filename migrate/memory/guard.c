@@ -39,25 +39,34 @@ void guard_drop(struct guard_queue *g, size_t nr)
 		g->nr_queued--;
 }
 
-void guard_finish(struct guard_queue *g)
+static void send_text(const struct guard_queue *g, char kind, const char *text)
 {
-	send(g->sender, &(char){ FINISHED }, 1, MSG_NOSIGNAL);
+	char packet[GUARD_REASON_MAX];
+
+	snprintf(packet, sizeof(packet), "%c%s", kind, text);
+	send(g->sender, packet, strlen(packet), MSG_NOSIGNAL);
+}
+
+void guard_finish(struct guard_queue *g, const char *warning)
+{
+	send_text(g, FINISHED, warning ? warning : "");
 	guard_drop(g, g->nr_queued);
 }
 
 void guard_fail(struct guard_queue *g, const char *reason)
 {
-	char packet[GUARD_REASON_MAX];
-
-	snprintf(packet, sizeof(packet), "%c%s", FAILED, reason);
-	send(g->sender, packet, strlen(packet), MSG_NOSIGNAL);
+	send_text(g, FAILED, reason);
 }
 
-bool guard_has_finished(int receiver)
+bool guard_has_finished(int receiver, char ret_warning[GUARD_REASON_MAX])
 {
-	char kind;
+	char packet[GUARD_REASON_MAX];
+	const ssize_t len = recv(receiver, packet, sizeof(packet), MSG_PEEK);
 
-	return recv(receiver, &kind, 1, MSG_PEEK) == 1 && kind == FINISHED;
+	if (len < 1 || packet[0] != FINISHED)
+		return false;
+	snprintf(ret_warning, GUARD_REASON_MAX, "%.*s", (int)len - 1, packet + 1);
+	return true;
 }
 
 void guard_take_reason(int receiver, char ret_reason[GUARD_REASON_MAX])

@@ -107,12 +107,14 @@ void layout_release(struct layout *l)
 {
 	free(l->pieces.v);
 	free(l->doubts.v);
+	free(l->unmapped.v);
+	free(l->discarded.v);
 	*l = (struct layout){ 0 };
 }
 
 int layout_error(const struct layout *l)
 {
-	return l->pieces.err ? l->pieces.err : l->doubts.err;
+	return l->pieces.err ?: l->doubts.err ?: l->unmapped.err ?: l->discarded.err;
 }
 
 /* A report cannot be about an earlier area if it begins inside the piece: that had no room then. */
@@ -126,6 +128,30 @@ static void drop_covered_doubts(struct layout *l)
 	for (size_t i = 0; i < l->pieces.nr && l->doubts.nr; i++)
 		if (l->pieces.v[i].kind != PIECE_VACATED)
 			cut(&l->doubts, l->pieces.v[i].start, l->pieces.v[i].end);
+}
+
+/* A report has taken PIECE. It may have been about a piece that overlaps it. */
+static void note_rivals(struct layout *l, const struct piece *piece, bool is_move,
+			struct pieces *kept)
+{
+	if (piece->kind == PIECE_VACATED)
+		return;
+	l->is_ambiguous |= piece->has_lost_to_move || (piece->has_lost_to_unmap && is_move);
+	for (struct piece *p = kept->v; p != kept->v + kept->nr; p++) {
+		if (p->kind == PIECE_VACATED || p->start >= piece->end || piece->start >= p->end ||
+		    (p->kind == PIECE_EMPTY && piece->kind == PIECE_EMPTY))
+			continue;
+		p->has_lost_to_move |= is_move;
+		p->has_lost_to_unmap |= !is_move;
+	}
+}
+
+static void note_freed(struct layout *l, struct pieces *list, struct piece piece)
+{
+	if (piece.kind != PIECE_ORIGINAL)
+		return;
+	append(list, piece);
+	l->needs_confirming = true;
 }
 
 /* Takes the oldest piece at each address out. A move takes none that is vacated, but leaves one. */
@@ -147,6 +173,8 @@ static void take(struct layout *l, uint64_t start, uint64_t end, bool is_move, s
 		for (size_t i = first; i < taken->nr && is_doubtful(p, start); i++)
 			append(&l->doubts, taken->v[i]);
 	}
+	for (size_t i = 0; i < taken->nr; i++)
+		note_rivals(l, &taken->v[i], is_move, &kept);
 	for (size_t i = 0; i < wanted.nr; i++)
 		append(taken, (struct piece){ wanted.v[i].start, wanted.v[i].end, 0, PIECE_EMPTY });
 	if (wanted.err || taken->err)
@@ -160,6 +188,8 @@ void layout_unmap(struct layout *l, uint64_t start, uint64_t end)
 	struct pieces taken = { 0 };
 
 	take(l, start, end, false, &taken);
+	for (size_t i = 0; i < taken.nr; i++)
+		note_freed(l, &l->unmapped, taken.v[i]);
 	drop_covered_doubts(l);
 	free(taken.v);
 }
@@ -202,8 +232,11 @@ void layout_discard(struct layout *l, uint64_t start, uint64_t end)
 				ranges_subtract(&wanted, &(struct ranges){ .v = &newer, .nr = 1 });
 		}
 		for (size_t i = 0; i < wanted.nr; at = wanted.v[i++].end) {
+			const struct piece part = part_of(*p, wanted.v[i].start, wanted.v[i].end);
+
 			append(&out, part_of(*p, at, wanted.v[i].start));
-			append(&out, emptied(part_of(*p, wanted.v[i].start, wanted.v[i].end)));
+			append(&out, emptied(part));
+			note_freed(l, &l->discarded, part);
 		}
 		append(&out, part_of(*p, at, UINT64_MAX));
 		out.err = out.err ? out.err : wanted.err;
@@ -253,11 +286,12 @@ void layout_confirm(struct layout *l)
 	for (size_t i = 0; i < l->pieces.nr; i++) {
 		struct piece piece = l->pieces.v[i];
 
-		piece.is_new = false;
+		piece.is_new = piece.has_lost_to_move = piece.has_lost_to_unmap = false;
 		if (piece.kind != PIECE_VACATED)
 			append(&out, piece);
 	}
 	replace(&l->pieces, out);
+	l->unmapped.nr = l->discarded.nr = 0;
 	l->needs_confirming = false;
 }
 

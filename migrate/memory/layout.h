@@ -10,6 +10,10 @@
  * The kernel does not report that an area grows. A late report about the grown part finds no older
  * piece, and takes the one that has just arrived. So such a piece is kept as a doubt, until the
  * caller has looked whether it is still there.
+ *
+ * Two orders of reports cannot be told from harmless ones, and the caller warns of them. If two
+ * reports take two overlapping pieces, each may be about the other's. And memory that is reported
+ * as freed before a fork may have been freed after it.
  */
 #ifndef CFS_MIGRATE_LAYOUT_H
 #define CFS_MIGRATE_LAYOUT_H
@@ -30,6 +34,8 @@ struct piece {
 	uint64_t start, end, origin;
 	enum piece_kind kind;
 	bool is_new; /* it has moved here since layout_confirm() */
+	/* Since then a report about its addresses has taken an older piece. */
+	bool has_lost_to_move, has_lost_to_unmap;
 };
 
 struct pieces {
@@ -42,7 +48,9 @@ struct pieces {
 struct layout {
 	struct pieces pieces; /* the oldest first */
 	struct pieces doubts; /* no piece overlaps them, except vacated ones */
-	bool needs_confirming; /* something has moved since layout_confirm() */
+	struct pieces unmapped, discarded; /* the original pieces since layout_confirm() */
+	bool needs_confirming; /* something has moved or was freed since then */
+	bool is_ambiguous; /* two pieces may have been swapped; it stays set */
 };
 
 /* Everything in AREAS is where it was. */

@@ -2,14 +2,21 @@
 #include "migrate/memory/unseen.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/futex.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
 
+#include "common/array.h"
+#include "common/cleanup.h"
 #include "common/file.h"
 #include "common/text_file.h"
 #include "migrate/process/tree.h"
+
+#define SETTLE_NS 2000000 /* a read blocks within so much processor time of pinning its pages */
+#define PAUSE_US 1000
+#define PAUSES_MAX 2000
 
 bool unseen_device_writes(pid_t pid)
 {
@@ -53,12 +60,53 @@ static void add_buffers_of(struct thread_call call, int mem, struct ranges *page
 			add_pages(pages, (uintptr_t)part.iov_base, part.iov_len);
 }
 
+struct runner {
+	pid_t tid;
+	uint64_t ns; /* its processor time */
+	bool is_exact; /* NS has changed once; the kernel updates it only at a tick or switch */
+};
+
+static uint64_t run_time(pid_t pid, pid_t tid)
+{
+	return text_file_number(PROC_PATH("%d/task/%d/schedstat", pid, tid), "", 10);
+}
+
+/* False: the thread may have pinned a buffer that is not yet to be seen. */
+static bool add_when_settled(pid_t pid, struct runner *thread, int mem, struct ranges *pages)
+{
+	const struct thread_call call = tree_thread_call(pid, thread->tid);
+	const uint64_t ns = call.is_running ? run_time(pid, thread->tid) : 0;
+
+	add_buffers_of(call, mem, pages);
+	if (!ns) /* also if the kernel has no schedstat */
+		return true;
+	if (thread->is_exact)
+		return ns >= thread->ns + SETTLE_NS;
+	thread->is_exact = thread->ns && ns != thread->ns;
+	thread->ns = ns;
+	return false;
+}
+
 void unseen_read_buffers(pid_t pid, int mem, struct ranges *pages)
 {
 	_cleanup_dir_ DIR *threads = tree_threads(pid);
+	_cleanup_free_ struct runner *runners = NULL;
+	size_t nr = 0;
 
-	DIR_FOREACH_NUMBER(threads, tid)
-		add_buffers_of(tree_thread_call(pid, tid), mem, pages);
+	DIR_FOREACH_NUMBER(threads, tid) {
+		struct runner thread = { .tid = tid };
+
+		if (!add_when_settled(pid, &thread, mem, pages) && ARRAY_ADD(runners, nr, thread))
+			pages->err = -ENOMEM;
+	}
+	for (int pauses = 0; nr && pauses < PAUSES_MAX; pauses++) {
+		usleep(PAUSE_US);
+		for (size_t i = nr; i-- > 0;)
+			if (add_when_settled(pid, &runners[i], mem, pages))
+				runners[i] = runners[--nr];
+	}
+	if (nr)
+		ranges_add(pages, 0, ADDRESS_END);
 }
 
 static void add_robust_futexes(pid_t tid, int mem, struct ranges *pages)

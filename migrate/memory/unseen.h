@@ -13,6 +13,8 @@ bool unseen_device_writes(pid_t pid);
 /*
  * Adds the buffers of the reads in which PID's threads wait. A FUSE filesystem with direct I/O
  * takes hold of those pages first, and fills them later. MEM is PID's open /proc/PID/mem.
+ * A runnable thread may be between these steps, so this waits until it blocks or has run for a
+ * while. If it gets no processor, all of the memory is added.
  */
 void unseen_read_buffers(pid_t pid, int mem, struct ranges *pages);
 /*

@@ -68,6 +68,7 @@ struct thread_call tree_thread_call(pid_t pid, pid_t tid)
 
 	text_file_read(PROC_PATH("%d/task/%d/syscall", pid, tid), text, sizeof(text));
 	sscanf(text, "%ld %" SCNx64 " %" SCNx64 " %" SCNx64, &call.nr, &call.args[0], &call.args[1], &call.args[2]);
+	call.is_running = !strcmp(text, "running\n");
 	return call;
 }
 

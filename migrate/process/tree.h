@@ -57,6 +57,7 @@ bool tree_has_threads(pid_t pid);
 struct thread_call {
 	long nr; /* -1: the thread is running, is in no system call, or is gone */
 	uint64_t args[3];
+	bool is_running; /* or waiting for a processor */
 };
 
 /* The system call in which a thread waits. */

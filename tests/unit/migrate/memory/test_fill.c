@@ -18,6 +18,7 @@
 #include "common/unix.h"
 #include "migrate/memory/fill.h"
 #include "migrate/memory/job_threads.h"
+#include "migrate/process/tree.h"
 
 #define NR_PAGES 4096
 #define PART (32 * PAGE_BYTES) /* a fault places half of it */
@@ -30,6 +31,8 @@
 	 UFFD_FEATURE_EVENT_UNMAP)
 
 static uint8_t *memory;
+static long awaited_call; /* the filler starts when the process waits in this one; 0: at once */
+static const char *warning; /* of the last fill */
 
 TestSuite(fill, .timeout = 120);
 
@@ -144,6 +147,7 @@ static void fill_until_the_end(struct run *run, int uffd)
 	uv_poll_start(&ended, UV_READABLE, on_ended);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	uv_close((uv_handle_t *)&ended, NULL);
+	warning = fill_warning(fill);
 	fill_free(fill);
 	uv_run(&loop, UV_RUN_DEFAULT);
 	uv_loop_close(&loop);
@@ -169,6 +173,8 @@ static int play(void (*scene)(void))
 	uffd = -1;
 	unix_recv_fds(pair[0], &byte, 1, 0, &uffd, 1);
 	cr_assert_geq(uffd, 0);
+	while (awaited_call && tree_thread_call(run.child, run.child).nr != awaited_call)
+		usleep(1000);
 	fill_until_the_end(&run, uffd);
 	cr_assert_eq(waitpid(run.child, &status, 0), run.child);
 	cr_assert(run.error || !status, "the scene ended with status %#x", status);
@@ -291,6 +297,56 @@ static void grow_over_what_has_just_left(void)
 Test(fill, an_area_gets_zeros_where_it_grows_over_the_place_of_another)
 {
 	cr_assert_eq(play(grow_over_what_has_just_left), 0);
+}
+
+static _Atomic pid_t discarder;
+
+static void *discard_a_part(void *unused)
+{
+	discarder = gettid();
+	MUST(!madvise(part(1), PART, MADV_DONTNEED));
+	pause();
+	return unused;
+}
+
+static void check_another_part(void)
+{
+	MUST(holds(part(2), part(2), PART));
+}
+
+static void fork_during_a_discard(void)
+{
+	pthread_t thread;
+
+	MUST(!pthread_create(&thread, NULL, discard_a_part, NULL));
+	while (!discarder || tree_thread_call(getpid(), discarder).nr != SYS_madvise)
+		usleep(1000);
+	in_child(check_another_part, NULL);
+}
+
+Test(fill, a_fork_that_races_with_a_discard_gives_a_warning)
+{
+	awaited_call = SYS_clone;
+	cr_assert_eq(play(fork_during_a_discard), 0);
+	cr_assert(warning && strstr(warning, "another one forked"));
+}
+
+static void fork_after_a_discard(void)
+{
+	pthread_t thread;
+
+	MUST(!pthread_create(&thread, NULL, discard_a_part, NULL));
+	while (!discarder || tree_thread_call(getpid(), discarder).nr == SYS_madvise ||
+	       tree_thread_call(getpid(), discarder).nr < 0)
+		usleep(1000);
+	check_another_part(); /* a fault, which is served only when no report is outstanding */
+	in_child(check_another_part, NULL);
+}
+
+Test(fill, a_fork_after_a_discard_gives_no_warning)
+{
+	cr_assert_eq(play(fork_after_a_discard), 0);
+	cr_assert_null(warning);
 }
 
 /* As realloc(3) and free(3) do with large blocks. The kernel reuses each hole at once. */

@@ -89,6 +89,36 @@ Test(layout, an_area_passes_through_a_hole_whose_unmapping_is_late)
 	cr_assert_eq(l.pieces.nr, 2);
 }
 
+/* The second report about 100 may be that of the first area, or that of the one that moved in. */
+Test(layout, two_reports_about_overlapping_areas_are_ambiguous)
+{
+	layout_move(&l, 300, 100, 100);
+	layout_unmap(&l, 100, 200);
+	cr_assert_not(l.is_ambiguous);
+	layout_move(&l, 100, 500, 100);
+	cr_assert(l.is_ambiguous);
+}
+
+Test(layout, two_unmappings_are_not_ambiguous)
+{
+	layout_move(&l, 300, 100, 100);
+	layout_unmap(&l, 100, 200);
+	layout_unmap(&l, 100, 200);
+	cr_assert_not(l.is_ambiguous);
+}
+
+Test(layout, reports_do_not_cross_a_confirmation)
+{
+	layout_move(&l, 300, 100, 100);
+	layout_move(&l, 100, 500, 100);
+	layout_discard(&l, 500, 510);
+	cr_assert_eq(l.discarded.nr, 1);
+	layout_confirm(&l);
+	cr_assert_eq(l.discarded.nr, 0);
+	layout_unmap(&l, 100, 200);
+	cr_assert_not(l.is_ambiguous);
+}
+
 Test(layout, a_child_keeps_the_layout_of_the_fork)
 {
 	struct layout child;

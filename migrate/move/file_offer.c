@@ -108,6 +108,8 @@ static void answered(void *ctx, int status, const void *msg)
 	const struct msg_move_file_offer_rep *rep = msg;
 	struct sending *s = ctx;
 
+	if (!status && !rep->error && rep->wanted && s->offer.wanted)
+		s->offer.wanted(s->offer.ctx, s->offer.req.nr);
 	if (status || rep->error)
 		finish(s, status, status ? NULL : rep->reason);
 	else if (rep->wanted && s->offer.open)

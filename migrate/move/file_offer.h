@@ -23,6 +23,7 @@ struct file_offer {
 	struct msg_move_file_offer_req req; /* what it points to must live until DONE */
 	/* [worker] Returns a new descriptor of the contents, or -errno. NULL: send nothing. */
 	int (*open)(void *ctx, uint32_t nr);
+	void (*wanted)(void *ctx, uint32_t nr); /* the target lacks these contents; may be NULL */
 	const int *error; /* the sending ends when this is not 0 */
 	/* STATUS: 0, or the error of the connection. REASON: why the target cannot have the file.
 	 */

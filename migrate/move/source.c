@@ -148,6 +148,9 @@ static void act_kill(struct source *s)
 
 	record_each_proc(&s->rec, robust_lists_clear);
 	transfers_committed(s);
+	/* A writer of `goto` and the balancer get no output. */
+	if (!s->error && s->reason[0])
+		log_warn("migrate", "pid %u has moved, but %s", s->p.cpid, s->reason);
 	if (s->pids)
 		write_away(s);
 	tell_job(s, JOB_LEFT);

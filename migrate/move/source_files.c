@@ -56,6 +56,7 @@ struct source_files {
 	char *mounted[PLAN_MOUNTS_MAX]; /* for each of cfs.dev, one path that the tree uses there; or NULL */
 	struct file *v;
 	size_t nr, nr_asked;
+	bool has_warned;
 	struct rights **rights;
 	size_t nr_rights;
 	struct wire_writer uses;
@@ -495,6 +496,19 @@ static int open_offered(void *ctx, uint32_t nr)
 	return fd < 0 ? -errno : fd;
 }
 
+/* A file that was replaced here too is no difference between the nodes. */
+static void warn_of_other_version(void *ctx, uint32_t nr)
+{
+	struct source *s = ctx;
+	const struct file *v = &s->files->v[nr];
+
+	if (v->how & (OFFER_EXTERNAL | OFFER_STAND_IN) || s->files->has_warned)
+		return;
+	s->files->has_warned = true;
+	source_warn(s, "%s has another version of %s, so programs and plugins that it loads later may differ too",
+		    service_node_name(s->svc, s->p.target), v->name);
+}
+
 static int ask(struct source *s, struct rpc_conn *conn, size_t nr)
 {
 	struct msg_move_file_req req = source_files_request(s, nr);
@@ -504,7 +518,7 @@ static int ask(struct source *s, struct rpc_conn *conn, size_t nr)
 	if (v->may_be_copied && transfer_is_at_target(s, TRANSFER_file_copy)) {
 		file_offer_send(&(struct file_offer){
 			.svc = s->svc, .node = s->p.target, .req = offer_of(s, nr), .open = s->p.dry ? NULL : open_offered,
-			.error = &s->error, .done = got_answer, .ctx = s,
+			.wanted = warn_of_other_version, .error = &s->error, .done = got_answer, .ctx = s,
 		});
 		return 0;
 	}

@@ -107,6 +107,40 @@ static bool contains(const char *group, const char *other)
 	return !strncmp(group, other, len) && (!other[len] || other[len] == '/');
 }
 
+/* The directories of PID's group and of our own. False if the first contains the second. */
+static bool find_groups(pid_t pid, const struct limit *l, char dir[PATH_MAX], char own[PATH_MAX])
+{
+	if (!l || !read_path(pid, l->controller, dir) || !read_path(getpid(), l->controller, own) ||
+	    contains(dir, own))
+		return false; /* the usual case, without reading the mounts */
+	return find_group(pid, l, dir) && find_group(getpid(), l, own);
+}
+
+bool limits_v1_has_others(pid_t pid)
+{
+	static const struct limit others[] = {
+		{ .controller = "memory", .file = "memory.memsw.limit_in_bytes" },
+		{ .controller = "blkio", .file = "blkio.throttle.read_bps_device" },
+		{ .controller = "blkio", .file = "blkio.throttle.write_bps_device" },
+		{ .controller = "blkio", .file = "blkio.throttle.read_iops_device" },
+		{ .controller = "blkio", .file = "blkio.throttle.write_iops_device" },
+	};
+	char dir[PATH_MAX], own[PATH_MAX], line[64];
+	uint64_t amount;
+
+	for (const struct limit *l = others; l < others + sizeof(others) / sizeof(*l); l++) {
+		if (!find_groups(pid, l, dir, own))
+			continue;
+		/* The file of a disk's limit is empty, or has lines such as "8:0 1000". */
+		for (; !contains(dir, own); *strrchr(dir, '/') = 0)
+			if (read_number(dir, l->file, &amount) ?
+				    amount < UNLIMITED :
+				    text_file_read(PATH_JOIN(dir, l->file), line, sizeof(line)) > 0)
+				return true;
+	}
+	return false;
+}
+
 bool limits_v1_read(pid_t pid, const char *name, uint64_t *ret_amount, uint64_t *ret_period)
 {
 	const struct limit *l = find_limit(name);
@@ -114,10 +148,7 @@ bool limits_v1_read(pid_t pid, const char *name, uint64_t *ret_amount, uint64_t 
 	uint64_t amount, period;
 	bool is_found = false;
 
-	if (!l || !read_path(pid, l->controller, dir) || !read_path(getpid(), l->controller, own) ||
-	    contains(dir, own))
-		return false; /* the usual case, without reading the mounts */
-	if (!find_group(pid, l, dir) || !find_group(getpid(), l, own))
+	if (!find_groups(pid, l, dir, own))
 		return false;
 	for (; !contains(dir, own); *strrchr(dir, '/') = 0) {
 		if (!read_limit(dir, l, &amount, &period) ||

@@ -16,6 +16,8 @@
  * caller limits the node and not the process, and is left out.
  */
 bool limits_v1_read(pid_t pid, const char *name, uint64_t *ret_amount, uint64_t *ret_period);
+/* True if PID's groups limit swap or a disk. Such a limit does not move. */
+bool limits_v1_has_others(pid_t pid);
 /* Puts PID into the job's group for the limit NAME. 0; -ENOENT: the node has no such controller. */
 int limits_v1_join(const char *job, const char *name, pid_t pid);
 /* Sets a limit of that group. 0 or -errno. */

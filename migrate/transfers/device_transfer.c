@@ -133,9 +133,6 @@ static int note_open_file(void *ctx, const struct held *fd)
 static const char *find_changing(struct look *l, pid_t pid, const struct device_user *user,
 				 const char *cmdline, size_t len)
 {
-	l->has_directory = false;
-	l->directory[0] = l->file[0] = 0;
-	held_fds(pid, note_open_file, l);
 	if (user->walks && l->has_directory)
 		return l->directory[0] ? l->directory : NULL;
 	if (l->file[0])
@@ -165,6 +162,14 @@ static void check_program(struct look *l, pid_t pid)
 		return;
 	name[strcspn(name, "\n")] = 0;
 	user = device_user_find(name, cmdline, len);
+	l->has_directory = false;
+	l->directory[0] = l->file[0] = 0;
+	held_fds(pid, note_open_file, l);
+	/* An unknown program with an open directory may be in the middle of a tree. */
+	if (!user && l->directory[0] && !l->state->warning[0])
+		format_line(l->state->warning, sizeof(l->state->warning),
+			    "%s gets a new device number, which matters if %s compares it",
+			    l->directory, name);
 	path = user ? find_changing(l, pid, user, cmdline, len) : NULL;
 	if (path && user->is_certain)
 		reasons_add(l->reasons,
@@ -253,11 +258,8 @@ static void warn(struct source *s)
 {
 	const struct state *state = s->transfers.state[TRANSFER_device];
 
-	if (!state || !state->warning[0])
-		return;
-	source_warn(s, "%s", state->warning);
-	if (!s->p.dry)
-		log_warn("migrate", "pid %u has moved, but %s", s->p.cpid, state->warning);
+	if (state && state->warning[0])
+		source_warn(s, "%s", state->warning);
 }
 
 static void warn_if_dry(struct source *s)

@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* CRIU carries the resource limits. This asks before the stop whether the target can set them. */
+/*
+ * CRIU carries the resource limits. This asks before the stop whether the target can set them, and
+ * warns of the limits that no move can keep.
+ */
+#include <linux/ioprio.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
 #include "common/bytes.h"
 #include "migrate/move/source_state.h"
+#include "migrate/process/limits_v1.h"
 #include "migrate/process/rlimits.h"
 
 #define TIMEOUT_MS 10000
@@ -25,12 +33,29 @@ static void handlers(struct service *svc)
 	rpc_handle(svc->rpc, MSG_move_rlimits, on_rlimits, svc);
 }
 
+static void warn_of_lost_limits(struct source *s, pid_t pid)
+{
+	const long priority = syscall(SYS_ioprio_get, IOPRIO_WHO_PROCESS, pid);
+	struct rlimit limits[RLIM_NLIMITS];
+
+	if (rlimits_read(pid, limits) && limits[RLIMIT_CPU].rlim_cur != RLIM_INFINITY)
+		source_warn(s, "its limit of processor time (ulimit -t) starts again");
+	/* Some kernels report the default as best effort. */
+	if (priority > 0 && IOPRIO_PRIO_CLASS(priority) != IOPRIO_CLASS_NONE &&
+	    priority != IOPRIO_PRIO_VALUE(IOPRIO_CLASS_BE, IOPRIO_NORM))
+		source_warn(s, "it loses its I/O priority (ionice)");
+}
+
 static void check(struct source *s)
 {
 	struct rlimits most = { 0 };
 	uint8_t packed[sizeof(most.hard)];
 	struct msg_move_rlimits_req req = { .hard = { packed, sizeof(packed) } };
 
+	for (size_t i = 0; i < s->tree.nr && s->p.kind == SOURCE_MOVE; i++)
+		warn_of_lost_limits(s, s->tree.procs[i].pid);
+	if (s->p.kind == SOURCE_MOVE && limits_v1_has_others(s->p.root))
+		source_warn(s, "it loses its limits on swap or disks of cgroup v1");
 	if (!transfer_is_at_target(s, TRANSFER_rlimit))
 		return;
 	for (size_t i = 0; i < s->tree.nr; i++)

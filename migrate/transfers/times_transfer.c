@@ -223,7 +223,19 @@ static void restore(struct target *t)
 		restored(&w->work, r);
 }
 
+/* The kernel's sum of a child's times, which time(1) prints, cannot be corrected. */
+static void warn_if_timed(struct source *s)
+{
+	bool is_timed = tree_runs(tree_parent(s->p.root), "time");
+
+	for (size_t i = 0; i < s->tree.nr && !is_timed; i++)
+		is_timed = tree_runs(s->tree.procs[i].pid, "time");
+	if (is_timed && s->p.kind == SOURCE_MOVE)
+		source_warn(s, "time(1) will show only a part of its processor time");
+}
+
 const struct transfer times_transfer = {
+	.source_stage[SOURCE_STAGE_CHECK] = warn_if_timed,
 	.source_stage[SOURCE_STAGE_DUMPED] = save,
 	.target_stage[TARGET_STAGE_RESTORED] = restore,
 };

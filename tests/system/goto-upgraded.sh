@@ -117,7 +117,8 @@ begin
 must_fail "missing-file $app/" move node2
 upgrade node2 v2
 on node2 rm $app/lib/libc.so.6
-move node2
+said=$(move node2 2>&1)
+[[ $said == *"but node2 has another version of $app/lib/libc.so.6"* ]] || fail "the move says: $said"
 must_be "its library" "$(files_on node2 | sed -n 2p)" "$app/lib/libc.so.6 (deleted) 0 755 v2"
 reads node2 v2.01
 finish node2

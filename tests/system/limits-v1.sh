@@ -43,6 +43,16 @@ for node in node2 node3 home; do
 done
 on node1 touch /cluster/stop
 
+step "a limit on swap does not move, and the move says so"
+if [[ -e ${group[memory]}/memory.memsw.limit_in_bytes ]]; then
+	echo $((300 << 20)) >"${group[memory]}/memory.memsw.limit_in_bytes"
+	said=$(on node1 sh -c "cd /cluster; setsid -f sh -c '$enter; echo \$\$ >sleeper; exec sleep 600' </dev/null >/dev/null 2>&1
+		until [ -s sleeper ]; do sleep .1; done; cfs migrate --dry-run \$(cat sleeper) node2 2>&1; kill \$(cat sleeper)")
+	[[ $said == *"loses its limits on swap"* ]] || fail "the dry run says: $said"
+else
+	echo "skipped this step: the kernel has no memory.memsw"
+fi
+
 step "cfs run"
 must_be "the limits of a job" \
 	"$(on node1 sh -c "cd /cluster; $enter; cfs run --node node2 sh show")" "$expected"

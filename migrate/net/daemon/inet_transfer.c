@@ -404,7 +404,6 @@ static int report_lost_program(void *ctx, const struct inet_socket *socket, int 
 		s,
 		"socket %s has lost its SO_REUSEPORT program: restart the process if it needs that",
 		INET_KEY_TEXT(&socket->key));
-	log_warn("migrate", "pid %u has moved, but %s", s->p.cpid, s->reason);
 	return 0;
 }
 

@@ -28,14 +28,14 @@ Test(detached, setsid_tmux_and_screen_count)
 	cr_expect(FITS("tmux: server", "init", "", DAEMON));
 	cr_expect(FITS("tmux: server", "systemd", MANAGER "/app.slice/vte-spawn-1.scope", CHILD,
 		       .leads_session = true));
-	cr_expect(FITS("solver", "systemd", "/system.slice/ssh.service", DAEMON,
-		       .has_login = true));
+	cr_expect(
+		FITS("solver", "systemd", "/system.slice/ssh.service", DAEMON, .has_login = true));
 }
 
 Test(detached, logins_and_their_commands_do_not)
 {
-	cr_expect_not(FITS("bash", "sshd", SESSION, CHILD, .leads_session = true,
-			   .has_terminal = true));
+	cr_expect_not(
+		FITS("bash", "sshd", SESSION, CHILD, .leads_session = true, .has_terminal = true));
 	cr_expect_not(FITS("rsync", "sshd-session", SESSION, CHILD, .leads_session = true));
 	cr_expect_not(FITS("vim", "bash", SESSION, CHILD, .has_terminal = true));
 	cr_expect_not(FITS("login", "systemd", SESSION, DAEMON, .has_login = true));

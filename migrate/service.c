@@ -436,13 +436,10 @@ static void accepted_up(void *ctx, struct rpc_conn *conn)
 
 static void accepted_down(void *ctx, struct rpc_conn *conn, int err)
 {
-	const struct rpc_peer *peer = rpc_conn_peer(conn);
-
 	(void)err;
 	run_conn_down(ctx, conn);
 	home_conn_down(ctx, conn);
-	if (peer->role == RPC_ROLE_NODE && peer->node_id)
-		target_peer_lost(ctx, peer->node_id);
+	target_peer_lost(ctx, conn);
 }
 
 static const struct rpc_conn_events accepted = { .up = accepted_up, .down = accepted_down };

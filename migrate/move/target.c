@@ -616,30 +616,32 @@ struct target *target_new(struct service *svc, uint64_t move, uint32_t source, c
 
 /* ---- the world around ---- */
 
-static void feed_all(struct service *svc, uint32_t source, enum target_event event)
+static void feed_all(struct service *svc, const struct rpc_conn *conn, enum target_event event)
 {
 	struct target *t, *tmp;
 
 	LL_FOREACH_SAFE(svc->targets, t, tmp)
 	{
-		if (source && t->source != source)
+		if (conn && t->conn != conn)
 			continue;
-		if (event == TARGET_PEER_LOST)
+		if (event == TARGET_PEER_LOST) {
+			t->conn = NULL;
 			target_fail(t, "the connection to the source node was lost");
+		}
 		t->pending++;
 		target_feed(t, event);
 		target_unpend(t);
 	}
 }
 
-void target_peer_lost(struct service *svc, uint32_t node)
+void target_peer_lost(struct service *svc, const struct rpc_conn *conn)
 {
-	feed_all(svc, node, TARGET_PEER_LOST);
+	feed_all(svc, conn, TARGET_PEER_LOST);
 }
 
 void targets_tick(struct service *svc)
 {
-	feed_all(svc, 0, TARGET_TICK);
+	feed_all(svc, NULL, TARGET_TICK);
 }
 
 struct target *target_held(struct service *svc, uint32_t cpid)

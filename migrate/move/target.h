@@ -11,7 +11,9 @@ struct service;
 struct target;
 
 void target_handlers(struct service *svc);
-void target_peer_lost(struct service *svc, uint32_t node);
+/* Fails the moves that began on CONN. An earlier connection of the same node may end at any time.
+ */
+void target_peer_lost(struct service *svc, const struct rpc_conn *conn);
 void targets_tick(struct service *svc);
 /* A guest's cfs-job ended while it was being received. */
 void target_guest_down(struct target *t);

@@ -45,6 +45,7 @@ static void on_begin(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 		return;
 	}
 	t->begin_rq = rq;
+	t->conn = conn;
 	t->home = req->home;
 	t->moves = req->moves;
 	t->cpid = req->cpid;

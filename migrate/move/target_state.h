@@ -20,6 +20,7 @@ struct target {
 	unsigned pending;
 	uint64_t move;
 	uint32_t source, home, moves, cpid;
+	const struct rpc_conn *conn; /* on which the move began; NULL: none, or it is down */
 	uint32_t taken_from; /* of a takeover, whose source is this node: the former primary; else 0
 			      */
 	char limits[LIMITS_LEN]; /* that held it at the source */

@@ -39,7 +39,7 @@ struct moved {
 	const char *images; /* NULL from an older cfs-migrated */
 	uint32_t node; /* where it is */
 	uint64_t start; /* of the original: names it for good */
-	bool pipes[3];	/* at its descriptors, and lead to processes that stay */
+	int pipes[3];	/* for each stream, its descriptor of a pipe that leads to processes that stay; -1: none */
 	char stub[4096];
 	int report; /* written to when all is in place; -1 afterwards */
 	uv_timer_t timeout;
@@ -176,8 +176,13 @@ static int parse(char **argv, struct deputy *d, struct moved *m)
 	m->start = strtoull(argv[5], NULL, 10);
 	m->cgroup = argv[6];
 	m->images = argv[8];
-	for (int i = 0; i < 3; i++)
-		m->pipes[i] = strchr(argv[7], '0' + i);
+	m->pipes[0] = m->pipes[1] = m->pipes[2] = -1;
+	/* As `pipes` of struct record. */
+	for (char *p = argv[7]; *p >= '0' && *p <= '2'; p += *p == ',') {
+		const int stream = *p++ - '0';
+
+		m->pipes[stream] = *p == '=' ? (int)strtol(p + 1, &p, 10) : stream;
+	}
 	return 0;
 }
 

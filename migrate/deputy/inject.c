@@ -171,12 +171,12 @@ static void discard_signals(struct injection *in, int signo, unsigned count)
 static int take_fds(struct injection *in, int pidfd, const struct inject_conf *conf, struct injected *ret)
 {
 	for (int i = 0; i < 3; i++) {
-		if (!conf->take[i])
+		if (conf->take[i] < 0)
 			continue;
-		ret->fd[i] = unix_pidfd_getfd(pidfd, i);
+		ret->fd[i] = unix_pidfd_getfd(pidfd, conf->take[i]);
 		if (ret->fd[i] < 0)
 			return -errno;
-		call(in, SYS_close, (uint64_t)i, 0, 0, 0);
+		call(in, SYS_close, (uint64_t)conf->take[i], 0, 0, 0);
 	}
 	return 0;
 }

@@ -21,7 +21,7 @@ struct inject_conf {
 	const char *cgroup; /* is thawed when nothing can run any more */
 	long trace_options; /* PTRACE_O_* for the new program */
 	unsigned discard[NSIG]; /* by number: how many of its oldest pending signals the new program does not get */
-	bool take[3];	    /* of its descriptors 0 to 2 these are ours from then on, and no longer its own */
+	int take[3];	    /* for each stream, its descriptor that is ours from then on, and no longer its own; -1: none */
 };
 
 /* What is ours afterwards; -1: nothing. */

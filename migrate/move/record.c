@@ -91,7 +91,7 @@ static int read_one(int dir, const char *name, struct record *ret_rec)
 
 	if (!f)
 		return -errno;
-	n = fscanf(f, "cfs-move 1 move %" SCNx64 " target %u cpid %u decided %d pipes %3s job %63s cgroup %1023s procs %ms %7s", &rec.move,
+	n = fscanf(f, "cfs-move 1 move %" SCNx64 " target %u cpid %u decided %d pipes %47s job %63s cgroup %1023s procs %ms %7s", &rec.move,
 		   &rec.target, &rec.cpid, &decided, rec.pipes, rec.job, rec.cgroup, &rec.procs, end);
 	fclose(f);
 	if (n != 9 || strcmp(end, "end")) {

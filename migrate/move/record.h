@@ -18,7 +18,8 @@ struct record {
 	uint32_t target; /* node */
 	uint32_t cpid;
 	bool decided;
-	char pipes[4]; /* which of the root's descriptors 0 to 2 are pipes that lead to who stays: "012", "-" */
+	/* Which of the streams 0 to 2 are pipes that lead to who stays: "012", "-". "01=7,": stream 1 is the root's descriptor 7. */
+	char pipes[48];
 	char job[JOB_ID_MAX];
 	char cgroup[CGROUP_PATH_MAX];
 	/* "pid:start:nspid:cpid,..." of the tree, owned; NULL: none. What a restart has to kill after a decision. */

@@ -108,9 +108,12 @@ static void act_record(struct source *s)
 		source_feed(s, SOURCE_RECORD_FAILED);
 		return;
 	}
-	for (int i = 0; i < 3; i++)
-		if (s->pipes[i])
-			*p++ = (char)('0' + i);
+	for (int i = 0; i < 3; i++) {
+		const int fd = s->pipes[i] ? plan_pipe_fd(s->p.root, i, s->pipes[i]) : -1;
+
+		if (fd >= 0)
+			p += fd == i ? sprintf(p, "%d", i) : sprintf(p, "%d=%d,", i, fd);
+	}
 	s->rec.decided = true;
 	r = record_write(s->svc->conf.state_dir, &s->rec);
 	if (r) {

@@ -56,8 +56,8 @@ struct plan_conf {
 	pid_t relay; /* cfs-job when the tree is a whole job: it may hold the other ends of pipes; 0: nobody may */
 	/*
 	 * Filled in: of the pipes at descriptors 0 to 2 of the first process those that are shared with who stays, their inode numbers. Who
-	 * follows it can carry that on: it is only read at 0 and only written at 1 and 2, and nobody else reads what is at 0. NULL: none
-	 * may be shared.
+	 * follows it can carry that on: it is only read at 0 and only written at 1 and 2, and nobody else reads what is at 0. If 1 or
+	 * 2 is no such pipe, another one that the process only writes to takes its place. NULL: none may be shared.
 	 */
 	uint64_t *pipes;
 	struct plan_logs *logs; /* filled in; NULL: there may be none */
@@ -97,6 +97,8 @@ const char *plan_local_reason(const char *path);
 /* Which of the streams 0 to 2 of the tree's first process carry its terminal's input and output, as bits; 0: it has none there. A pipe
    has a stream of its own. */
 unsigned plan_tty_streams(pid_t root);
+/* ROOT's descriptor of the pipe INO, which is STREAM of plan_conf.pipes. Does not block. */
+int plan_pipe_fd(pid_t root, int stream, uint64_t ino);
 /* "anon_inode:[eventfd]" -> "eventfd" */
 void plan_anon_name(const char *link, char *ret_name, size_t size);
 

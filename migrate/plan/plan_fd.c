@@ -5,8 +5,11 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <unistd.h>
 
+#include "common/dir.h"
 #include "common/proc.h"
+#include "common/text_file.h"
 #include "migrate/plan/plan.h"
 
 /* anon_inode names CRIU can dump (its files.c), without the brackets some kernels put round them */
@@ -113,6 +116,24 @@ unsigned plan_tty_streams(pid_t root)
 		return 0;
 	/* After 2>&1 one stream carries the pipe, and the other is free. */
 	return (found & 1) | (!pipe[1] ? 1u << 1 : !pipe[2] || pipe[2] == pipe[1] ? 1u << 2 : 0);
+}
+
+static bool is_pipe_at(pid_t pid, int fd, uint64_t ino)
+{
+	char link[48], wanted[48];
+
+	snprintf(wanted, sizeof(wanted), "pipe:[%llu]", (unsigned long long)ino);
+	return text_file_read_link(PROC_PATH("%d/fd/%d", pid, fd), link, sizeof(link)) && !strcmp(link, wanted);
+}
+
+int plan_pipe_fd(pid_t root, int stream, uint64_t ino)
+{
+	_cleanup_dir_ DIR *fds = is_pipe_at(root, stream, ino) ? NULL : opendir(PROC_PATH("%d/fd", root));
+
+	DIR_FOREACH_NUMBER(fds, fd)
+		if (fd > STDERR_FILENO && is_pipe_at(root, fd, ino))
+			return fd;
+	return stream;
 }
 
 enum fd_kind plan_fd_check(const struct held *fd, bool travels, uint64_t tty, struct reasons *reasons)

@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/kcmp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -86,6 +87,27 @@ static uint64_t find_line(const struct objects *o, const struct tree *tree, int 
 		if (o->v[i]->h.ino == ino && !strcmp(o->v[i]->reason, "pipe") && (o->v[i]->h.flags & O_ACCMODE) != mode)
 			return 0;
 	return ino;
+}
+
+/*
+ * A program that redirects or captures its own output keeps the original at another descriptor, as a Jupyter kernel or
+ * `exec 3>&1 >log` does. Returns the lowest such pipe that no stream of LINE carries yet.
+ */
+static uint64_t find_saved_line(const struct objects *o, const struct tree *tree, const uint64_t line[3])
+{
+	int lowest = INT_MAX;
+	uint64_t found = 0;
+
+	for (size_t i = 0; i < o->nr; i++) {
+		const struct held *h = &o->v[i]->h;
+
+		if (h->pid != tree->procs[0].pid || h->fd <= STDERR_FILENO || h->fd >= lowest || strcmp(o->v[i]->reason, "pipe") != 0 ||
+		    h->ino == line[1] || h->ino == line[2] || !find_line(o, tree, h->fd))
+			continue;
+		lowest = h->fd;
+		found = h->ino;
+	}
+	return found;
 }
 
 /* WHAT: S_IRUSR or S_IWUSR; the link shows what a descriptor may do. */
@@ -301,6 +323,9 @@ int objects_check(struct objects *o, const struct plan_conf *conf, const struct 
 	qsort(o->v, o->nr, sizeof(struct object *), by_place);
 	for (int i = 0; i < 3 && conf->pipes && !conf->relay; i++)
 		l.line[i] = find_line(o, tree, i);
+	for (int i = 1; i < 3 && conf->pipes && !conf->relay; i++)
+		if (!l.line[i] && !plan_tty_streams(tree->procs[0].pid))
+			l.line[i] = find_saved_line(o, tree, l.line);
 	DIR_FOREACH_NUMBER(d, pid) {
 		l.pid = pid;
 		if (pid == conf->tracer || tree_has(tree, pid))

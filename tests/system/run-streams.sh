@@ -36,6 +36,7 @@ move='echo node2 >/cluster/proc/$$/goto; hostname'
 gives $'node2\nin\nerr' "echo in | sh -c '$move; . ./by-name' 2>&1 | cat"
 gives $'node2\nnode1\nin\nerr' "echo in | sh -c '$move; ${move/node2/node1}; . ./by-name' 2>&1 | cat"
 gives $'node2\ninner' "bash -c 'exec 5< <(echo inner); wait \$!; $move; cat /dev/fd/5' 2>&1 | cat"
+gives $'node2\nnode1' "sh -c 'exec 7>&1 >/dev/null 2>&1; $move >&7; ${move/node2/node1} >&7' | cat"
 gives $'node2\nerr' "echo '$move; echo err >/dev/stderr' >moves; script -qc 'sh moves; :' /dev/null"
 
 step "the job writes a log itself, in turn with the script"

@@ -115,7 +115,9 @@ static bool can(pid_t pid, int fd, mode_t what)
 {
 	struct stat st;
 
-	return lstat(PROC_PATH("%d/fd/%d", pid, fd), &st) || st.st_mode & what;
+	if (lstat(PROC_PATH("%d/fd/%d", pid, fd), &st))
+		return errno != ENOENT && errno != ESRCH; /* or else it has just ended */
+	return st.st_mode & what;
 }
 
 /* Each can do with a copy of its own: both only read it, or it is a log that one writes and the other reads, or that both append to. */

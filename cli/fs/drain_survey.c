@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Finds the processes that a drain concerns, whether they can move, and what they depend on. */
 #include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "cli/fs/drain.h"
 #include "cli/lib/ask.h"
 #include "cluster/local/cpid.h"
+#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/escape.h"
@@ -24,7 +26,9 @@ static int ask(const struct drain *d, const struct config_node *node, enum msg_t
 	       const void *req, void *ret_rep)
 {
 	return cli_ask_node(d->cli, node, PORT_MIGRATE, type, req,
-			    type == MSG_goto_flags ? DRY_RUN_TIMEOUT_MS : ASK_TIMEOUT_MS, ret_rep);
+			    type == MSG_goto_flags || type == MSG_tmp_room ? DRY_RUN_TIMEOUT_MS :
+									     ASK_TIMEOUT_MS,
+			    ret_rep);
 }
 
 bool drain_is_overdue(const struct drain *d)
@@ -241,6 +245,62 @@ static bool visit(struct drain *d, const json_t *list, json_t *process)
 	return field_is(process, "state", "movable");
 }
 
+static bool depends_on(const json_t *process, const char *kind)
+{
+	const json_t *one;
+	size_t i;
+
+	json_array_foreach(json_object_get(process, "depends"), i, one)
+		if (field_is(one, "kind", kind))
+			return true;
+	return false;
+}
+
+static bool uses_tmp(const json_t *process)
+{
+	return !field_is(process, "state", "ended") && depends_on(process, "directory");
+}
+
+/* The node saves the /tmp files of the jobs' users over a reboot (migrate/files/tmp_files.h). */
+static void check_tmp_room(struct drain *d)
+{
+	_cleanup_free_ uint8_t *uids = calloc(json_array_size(d->processes) + 1, sizeof(uint32_t));
+	_cleanup_free_ struct msg_tmp_room_rep *rep = NULL;
+	struct msg_tmp_room_req req = { { uids, 0 } };
+	json_t *process;
+	size_t i;
+	int r;
+
+	json_array_foreach(d->processes, i, process) {
+		if (!uids || !uses_tmp(process))
+			continue;
+		put_le32(uids + req.uids.len, drain_number(process, "uid"));
+		req.uids.len += sizeof(uint32_t);
+	}
+	if (uids && !req.uids.len)
+		return;
+	r = uids ? ask(d, &d->node, MSG_tmp_room, &req, &rep) : -ENOMEM;
+	if (r == -ENOSYS)
+		print_error("cfs drain: warning: the CFS on %s is too old to save the jobs' files "
+			    "in /tmp over a reboot\n",
+			    d->node.name);
+	else if (r)
+		note_unchecked(d, &d->node, r);
+	d->lacks_list |= r && r != -ENOSYS;
+	if (r || rep->needed <= rep->room)
+		return;
+	json_array_foreach(d->processes, i, process)
+		if (uses_tmp(process) && !depends_on(process, "tmp-space"))
+			json_array_append_new(
+				json_object_get(process, "depends"),
+				json_pack(
+					"{ss so}", "kind", "tmp-space", "detail",
+					json_sprintf("the jobs' users have %" PRIu64
+						     " MiB in /tmp, and the node can save %" PRIu64
+						     " MiB",
+						     (rep->needed >> 20) + 1, rep->room >> 20)));
+}
+
 size_t drain_survey_node(struct drain *d)
 {
 	json_auto_t *list = NULL;
@@ -260,5 +320,7 @@ size_t drain_survey_node(struct drain *d)
 			drain_set_state(process, "ended", d->node.name, "");
 	json_array_foreach(list, i, process)
 		visit(d, list, process);
+	if (list)
+		check_tmp_room(d);
 	return drain_count(d, "movable");
 }

@@ -89,6 +89,26 @@ static int write_archive(const struct selection *s, int store)
 	return r;
 }
 
+/* The cluster's files may be on the same disk. */
+static uint64_t room_on(const struct statvfs *disk)
+{
+	return disk->f_bavail * disk->f_frsize / 2;
+}
+
+int tmp_files_measure(int root, int store, const uint32_t *uids, size_t nr_uids,
+		      struct tmp_files_size *ret_size)
+{
+	struct selection s = { .root = root, .uids = uids, .nr_uids = nr_uids, .room = UINT64_MAX };
+	struct statvfs disk;
+	int r = fstatvfs(store, &disk) ? -errno : private_each(root, "tmp", select_entry, &s);
+
+	private_clear(&s.files);
+	if (r && r != -ENAMETOOLONG)
+		return r;
+	*ret_size = (struct tmp_files_size){ UINT64_MAX - s.room, room_on(&disk) };
+	return 0;
+}
+
 int tmp_files_save(int root, int store, const uint32_t *uids, size_t nr_uids)
 {
 	struct selection s = { .root = root, .uids = uids, .nr_uids = nr_uids };
@@ -98,8 +118,7 @@ int tmp_files_save(int root, int store, const uint32_t *uids, size_t nr_uids)
 
 	if (r)
 		return r;
-	/* The cluster's files may be on the same disk. */
-	s.room = disk.f_bavail * disk.f_frsize / 2;
+	s.room = room_on(&disk);
 	r = private_each(root, "tmp", select_entry, &s);
 	if ((!r || r == -ENAMETOOLONG) && s.files && !(r = private_set(&s.files, &tmp.f))) {
 		private_sort(&s.files);

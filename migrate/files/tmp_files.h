@@ -12,7 +12,13 @@
 #define TMP_FILES_STORE "tmp-files"
 #define TMP_FILES_ARCHIVE "archive"
 
-/* Both return 0 or -errno. */
+struct tmp_files_size {
+	uint64_t needed, room; /* bytes */
+};
+
+/* All return 0 or -errno. Here STORE can be any directory on the store's filesystem. */
+int tmp_files_measure(int root, int store, const uint32_t *uids, size_t nr_uids,
+		      struct tmp_files_size *ret_size);
 int tmp_files_save(int root, int store, const uint32_t *uids, size_t nr_uids);
 /* Replaces no name that exists, and removes the archive. */
 int tmp_files_restore(int root, int store);

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/text_file.h"
@@ -80,6 +81,55 @@ void home_reboot_finish(struct service *svc)
 	} else if (homefs_has(store, TMP_FILES_ARCHIVE)) {
 		start(svc, store, "restore", "0");
 	}
+}
+
+struct measurement {
+	uv_work_t work;
+	struct rpc_req *rq;
+	const char *state_dir;
+	int status;
+	struct tmp_files_size size;
+	size_t nr_uids;
+	uint32_t uids[];
+};
+
+/* [worker] */
+static void measure(uv_work_t *work)
+{
+	struct measurement *m = work->data;
+	_cleanup_close_ int root = private_root(getpid()), store = open_store(m->state_dir);
+
+	if (store < 0)
+		store = open(m->state_dir, O_PATH | O_CLOEXEC);
+	m->status = tmp_files_measure(root, store, m->uids, m->nr_uids, &m->size);
+}
+
+static void measured(uv_work_t *work, int status)
+{
+	_cleanup_free_ struct measurement *m = work->data;
+
+	rpc_reply(m->rq, status ? status : m->status,
+		  &(struct msg_tmp_room_rep){ m->size.needed, m->size.room });
+}
+
+void home_reboot_on_tmp_room(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct wire_blob *uids = &((const struct msg_tmp_room_req *)msg)->uids;
+	struct measurement *m = calloc(1, sizeof(*m) + uids->len);
+	struct service *svc = ctx;
+
+	(void)conn;
+	if (!m) {
+		rpc_reply(rq, -ENOMEM, NULL);
+		return;
+	}
+	m->work.data = m;
+	m->rq = rq;
+	m->state_dir = svc->conf.state_dir;
+	m->nr_uids = uids->len / sizeof(uint32_t);
+	for (size_t i = 0; i < m->nr_uids; i++)
+		m->uids[i] = get_le32((const uint8_t *)uids->p + i * sizeof(uint32_t));
+	uv_queue_work(svc->loop, &m->work, measure, measured);
 }
 
 void home_reboot_await(const char *state_dir, char ret_boot[BOOT_ID_LEN])

@@ -9,6 +9,8 @@
 
 #include "common/boot.h"
 
+struct rpc_conn;
+struct rpc_req;
 struct service;
 
 /* cfs-migrated stops. If a reboot is likely, saves the files in /tmp of these users. */
@@ -20,5 +22,7 @@ void home_reboot_finish(struct service *svc);
  * orderly shutdown, and otherwise stays as it is.
  */
 void home_reboot_await(const char *state_dir, char ret_boot[BOOT_ID_LEN]);
+/* The handler of tmp_room. CTX is the service. */
+void home_reboot_on_tmp_room(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);
 
 #endif

@@ -179,6 +179,7 @@ QUESTIONS(HANDLER)
 void home_handlers(struct service *svc)
 {
 	home_reboot_finish(svc);
+	rpc_handle(svc->rpc, MSG_tmp_room, home_reboot_on_tmp_room, svc);
 	quorum_handle(svc, MSG_home_open, on_open);
 	QUESTIONS(HANDLE)
 }

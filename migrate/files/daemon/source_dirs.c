@@ -220,4 +220,6 @@ void source_dirs_depends(struct service *svc, const struct source_params *p,
 		plan_data_dirs(tree, &list);
 	DATA_DIRS_FOREACH(&list, DATA_DIR, path)
 		depends_add(p->depends, "directory", home, "/%s", path);
+	if (homefs_has(layers, PRIVATE_BASE) && !homefs_has(layers, HOMEFS_DIRS))
+		depends_add(p->depends, "overlay", home, "/tmp");
 }

@@ -37,6 +37,7 @@ struct choice {
 	uint64_t since; /* when the tree began, as files are dated */
 	struct private_file *layers, *files; /* what goes along of its layers, and of ROOT */
 	struct private_file *wanted; /* what the target copies from home */
+	struct private_file *places; /* the directories that it holds, or has a file in */
 	uint64_t bytes, max;
 	bool is_first; /* round: what must go along */
 	bool has_all;  /* of the directory at hand */
@@ -47,6 +48,7 @@ static void choice_release(struct choice *c)
 	private_clear(&c->layers);
 	private_clear(&c->files);
 	private_clear(&c->wanted);
+	private_clear(&c->places);
 	cleanup_close_p(&c->root);
 }
 
@@ -107,6 +109,9 @@ static int choose_held(void *ctx, const struct held *h)
 	char above[PATH_MAX];
 	int r;
 
+	if (plan_is_private(&c->devs, h) && (S_ISDIR(h->mode) || private_parent(h->link + 1, above)) &&
+	    private_set(&c->places, &(struct wire_pfile){ .path = S_ISDIR(h->mode) ? h->link + 1 : above, .link = "", .mode = S_IFDIR }))
+		return -ENOMEM;
 	if (!plan_is_private(&c->devs, h) || is_chosen(c, h->link + 1) || (c->is_first && plan_stays_at_home(&c->devs, h)))
 		return 0;
 	if (c->is_first ? S_ISREG(h->mode) && can_stay(c, h) : c->bytes + h->size > c->max)
@@ -162,6 +167,12 @@ static void keep_open(struct choice *c, const char *path)
 		private_find(c->files, path)->opaque = false;
 }
 
+/* New files in a directory that only leads to the tree's own are mostly those of other jobs. Home's disk keeps them, unless it is /tmp. */
+static bool is_worth_search(const struct choice *c, int at, const char *path)
+{
+	return c->s->as_copies || homefs_is_volatile(path) || private_dir_of(path) == PRIVATE_SHM || private_find(c->places, path) || is_born(c, at, "");
+}
+
 /*
  * Only directories that go along are looked into, the new ones among them, too. One that goes along with all that is in it is closed to home's
  * files, as if the job had made it there: an overlay cannot rename the others. One that may be a moment older than the tree stays open, for
@@ -178,7 +189,7 @@ static int choose_born(struct choice *c)
 			continue;
 		c->has_all = is_born(c, at, "") && e->f.btime >= c->since + SLACK_NS + TICK_NS;
 		e->f.opaque = c->has_all;
-		r = e->f.ctime >= c->since ? private_each(c->root, e->f.path, choose_if_born, c) : 0;
+		r = e->f.ctime >= c->since && is_worth_search(c, at, e->f.path) ? private_each(c->root, e->f.path, choose_if_born, c) : 0;
 		if (r == -ENOMEM)
 			return r;
 		if (r || !c->has_all)

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,6 +38,8 @@
 /* A job that has just released the lock on another node may still have it at home. */
 #define REFUSALS_TO_REPORT 3
 #define GOOD_WATCHES 251
+#define CHECK_NS (2000 * MS)
+#define WARNINGS_MAX 16
 #define BLIND_WATCH \
 	"warning: the process watches a local file or directory with inotify, and misses the " \
 	"changes made on its home node: move it home, or watch a directory on /cluster"
@@ -63,6 +66,8 @@ struct mirror {
 	bool is_full;
 	bool has_blind_watch; /* the user has been told */
 	uint64_t good_watches[GOOD_WATCHES]; /* inode numbers, by their remainder */
+	uint64_t warned[WARNINGS_MAX]; /* inode numbers */
+	size_t nr_warned;
 	struct mirrored v[HOME_LOCKS_MAX];
 };
 
@@ -96,6 +101,41 @@ static void tell_user(const struct mirror *m, pid_t pid, const char *text)
 	}
 	if (child > 0)
 		waitpid(child, NULL, 0);
+}
+
+bool mirror_has_warned(const struct mirror_check *check, uint64_t ino)
+{
+	const struct mirror *m = check->mirror;
+
+	for (size_t i = 0; i < m->nr_warned; i++)
+		if (m->warned[i] == ino)
+			return true;
+	return m->nr_warned == WARNINGS_MAX;
+}
+
+void mirror_warn(const struct mirror_check *check, pid_t pid, uint64_t ino, const char *text)
+{
+	struct mirror *m = check->mirror;
+
+	if (mirror_has_warned(check, ino))
+		return;
+	m->warned[m->nr_warned++] = ino;
+	log_warn("home", "process %d: %s", pid, text);
+	tell_user(m, pid, text);
+}
+
+/* Returns when the next check is due. Both nodes read much of /proc for it. */
+static uint64_t check_job(struct mirror *m, pid_t job, mirror_check_fn fn)
+{
+	const struct mirror_check check = { m, m->homefs, m->link };
+	const uint64_t start_ns = clock_ns(CLOCK_MONOTONIC);
+	_cleanup_tree_ struct tree t;
+
+	tree_init(&t);
+	for (size_t i = 1, nr = tree_read(&t, job) ? 0 : t.nr; i < nr; i++)
+		fn(&check, t.procs[i].pid);
+	return start_ns + MIN(CHECK_NS + PAUSE_PER_SCAN * (clock_ns(CLOCK_MONOTONIC) - start_ns),
+			      15 * CHECK_NS);
 }
 
 /* ---- the job's locks ---- */
@@ -151,6 +191,24 @@ static bool is_private(const struct mirror *m, const struct held *fd)
 	       st.st_dev == fd->dev;
 }
 
+/* The server of a network filesystem has the lock already, and would refuse home's. */
+static bool is_kept_by_this_node(const struct mirror *m, const struct held *fd)
+{
+	static const uint32_t types[] = {
+		TMPFS_MAGIC,	   EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC,
+		BTRFS_SUPER_MAGIC, F2FS_SUPER_MAGIC, OVERLAYFS_SUPER_MAGIC
+	};
+	bool is_local = false;
+	uint32_t type;
+
+	if (fd->dev == m->homefs || S_ISDIR(fd->mode))
+		return true;
+	type = S_ISREG(fd->mode) ? (uint32_t)held_fs_type(fd) : 0;
+	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
+		is_local |= type == types[i];
+	return is_local;
+}
+
 static int is_any(void *ctx, const struct held *fd, const struct held_lock *lock)
 {
 	(void)ctx;
@@ -159,7 +217,6 @@ static int is_any(void *ctx, const struct held *fd, const struct held_lock *lock
 	return true;
 }
 
-/* In data directories the kernel keeps only the locks of directories and FIFOs. */
 static bool may_be_mirrored(const struct mirror *m, pid_t pid, int fd, const char *path)
 {
 	if (m->homefs)
@@ -202,7 +259,7 @@ static void scan_process(struct mirror *m, pid_t pid)
 		if (path[0] == '/' && may_be_mirrored(m, pid, atoi(e->d_name), path) &&
 		    held_fd(pid, atoi(e->d_name), &fd) && fd.has_advisory_lock && fd.nlink &&
 		    !strcmp(fd.link, path) &&
-		    (m->homefs ? fd.dev == m->homefs : is_private(m, &fd)))
+		    (m->homefs ? is_kept_by_this_node(m, &fd) : is_private(m, &fd)))
 			held_locks(&fd, note_lock, m);
 	}
 }
@@ -330,12 +387,12 @@ static void take(struct mirror *m, struct mirrored *l)
 	/* A lock that is gone by the next scan is not worth a file. */
 	if (r == -ENOENT && l->is_new)
 		return;
-	if (r == -ENOENT && S_ISREG(l->fd.mode) && l->fd.size <= LOCK_FILE_MAX) {
+	if (r == -ENOENT && !m->homefs && S_ISREG(l->fd.mode) && l->fd.size <= LOCK_FILE_MAX) {
 		r = create_at_home(m, l);
 		r = r ? r : ask_home(m, l);
 	}
 	held_path(&l->fd, path, sizeof(path));
-	if (!r && l->pin < 0)
+	if (!r && l->pin < 0 && (!m->homefs || l->fd.dev == m->homefs))
 		l->pin = open(path, O_PATH | O_CLOEXEC);
 	if (r && l->pin >= 0)
 		close(TAKE_FD(l->pin));
@@ -374,12 +431,13 @@ static void update_home(struct mirror *m, int busy)
 }
 
 int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_base *base,
-		      struct home_link *link)
+		      struct home_link *link, mirror_check_fn check)
 {
 	_cleanup_close_ int pidfd = unix_pidfd_open(job), root = private_root(job);
 	_cleanup_close_ int busy = openat(layers, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_cleanup_close_ int timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
 	_cleanup_free_ struct mirror *m = calloc(1, sizeof(*m));
+	uint64_t check_ns = clock_ns(CLOCK_MONOTONIC) + CHECK_NS;
 
 	if (pidfd < 0 || root < 0)
 		return 0; /* The job has ended. */
@@ -399,6 +457,8 @@ int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_bas
 		pause_ns = PAUSE_PER_SCAN * (clock_ns(CLOCK_THREAD_CPUTIME_ID) - start_ns);
 		pause_ns = MIN(MAX(pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
 		update_home(m, busy);
+		if (homefs && clock_ns(CLOCK_MONOTONIC) >= check_ns)
+			check_ns = check_job(m, job, check);
 		pause.it_value = nsec_to_timespec(pause_ns);
 		timerfd_settime(timer, 0, &pause, NULL);
 		home_link_wait(link, timer);

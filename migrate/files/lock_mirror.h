@@ -7,20 +7,33 @@
  * (home_locks.h). The job has its lock before home is asked: a conflict can only be reported.
  *
  * The same holds for the locks on directories and FIFOs in data directories (homefs.h), which the
- * kernel does not pass to a FUSE filesystem. The same scan warns of inotify watches there
- * (watches.h).
+ * kernel does not pass to a FUSE filesystem, and for such a job's locks in /dev/shm and in system
+ * directories. The same scan warns of inotify watches in data directories (watches.h).
  */
 #ifndef CFS_MIGRATE_LOCK_MIRROR_H
 #define CFS_MIGRATE_LOCK_MIRROR_H
 
 #include "migrate/files/home.h"
 
+/* A further check of each process of a job that has data directories, every few seconds. */
+struct mirror_check {
+	struct mirror *mirror;
+	uint64_t homefs;
+	struct home_link *link;
+};
+
+typedef void (*mirror_check_fn)(const struct mirror_check *check, pid_t pid);
+/* Logs TEXT, and writes it to the process's standard error. INO is the file that it is about. */
+void mirror_warn(const struct mirror_check *check, pid_t pid, uint64_t ino, const char *text);
+/* Also true for all files after too many warnings. */
+bool mirror_has_warned(const struct mirror_check *check, uint64_t ino);
+
 /*
  * Runs until JOB, the job's cfs-job, has ended. HOMEFS is the device of its data directories, or 0
  * if it has overlays. Returns 0 or -errno.
  */
 int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_base *base,
-		      struct home_link *link);
+		      struct home_link *link, mirror_check_fn check);
 /* Waits briefly until home has released the job's locks, so that its successor can take them. */
 void lock_mirror_await_release(int layers);
 

@@ -3,7 +3,7 @@
  * Locks that the node's kernel keeps: flock(2), POSIX and OFD locks and leases on anything but the
  * regular files of the cluster. CRIU would take them again on the target's file, or on the job's
  * private copy, where they exclude none of the processes that they were taken against. In a data
- * directory the copy locks the same file, but only a read lock passes to it without a gap.
+ * directory the copy locks the same file (files/daemon/locks_transfer.c).
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -30,9 +30,7 @@
 static int each_lock(const struct plan_devs *devs, const struct held *fd, held_lock_fn fn,
 		     void *ctx)
 {
-	if (devs->homefs && fd->dev == devs->homefs)
-		return homefs_locks(fd, fn, ctx);
-	return held_locks(fd, fn, ctx);
+	return homefs_each_lock(devs->homefs, fd, fn, ctx);
 }
 
 static int is_any(void *ctx, const struct held *fd, const struct held_lock *lock)
@@ -49,12 +47,48 @@ static int is_not_sqlite(void *ctx, const struct held *fd, const struct held_loc
 	return lock->is_flock || !sqlite_is_lock(fd->link, lock->start, lock->len);
 }
 
-/* A shared flock(2), as HDF5 takes for reading, passes as SQLite's read locks do. */
-static int cannot_pass(void *ctx, const struct held *fd, const struct held_lock *lock)
+/* The cfs-home of version 0.2.0 passes only a shared flock(2) and SQLite's read locks. */
+static int is_new_kind(void *ctx, const struct held *fd, const struct held_lock *lock)
 {
-	if (lock->is_flock)
-		return lock->is_exclusive || !S_ISREG(fd->mode);
-	return is_not_sqlite(ctx, fd, lock);
+	return lock->is_flock ? lock->is_exclusive : is_not_sqlite(ctx, fd, lock);
+}
+
+/* Any record lock but one that keeps all other users out. */
+static int admits_others(void *ctx, const struct held *fd, const struct held_lock *lock)
+{
+	return !lock->is_flock && is_not_sqlite(ctx, fd, lock) &&
+	       !(lock->is_exclusive && !lock->start && !lock->len);
+}
+
+static int is_same_file(void *ctx, const struct held *fd)
+{
+	const struct held *file = ctx;
+
+	return fd->dev == file->dev && fd->ino == file->ino;
+}
+
+static int is_shared_mapping(void *file, const struct held *map)
+{
+	return map->shared && is_same_file(file, map);
+}
+
+/* Why the locks of FD, a regular file in a data directory, cannot move; or NULL. */
+static const char *find_obstacle(const struct plan_conf *conf, const struct plan_devs *devs,
+				 const struct held *fd)
+{
+	const unsigned kinds = homefs_locks_to_pass(devs->homefs, fd);
+	struct held file = *fd;
+
+	if (fd->dev == devs->homefs && !homefs_passes_locks(fd) &&
+	    each_lock(devs, fd, is_new_kind, NULL))
+		return "the job came here under an older CFS: try again when it is unlocked";
+	if (fd->dev == devs->homefs && kinds & PASS_EXCLUSIVE && !conf->relay)
+		return "this lock moves only with the whole job: move the job's first process";
+	if (!(kinds & PASS_LMDB) && each_lock(devs, fd, admits_others, NULL) &&
+	    held_maps(fd->pid, is_shared_mapping, &file))
+		return "its record locks guard a mapping, which other nodes cannot share: try "
+		       "again when it is closed";
+	return NULL;
 }
 
 static int is_transaction(void *ctx, const struct held *fd, const struct held_lock *lock)
@@ -191,6 +225,7 @@ int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *de
 	bool is_through_home = devs->homefs && fd->dev == devs->homefs;
 	bool has_lock = fd->has_lock || (is_through_home && homefs_locks(fd, is_any, NULL));
 	bool has_only_leases = fd->has_lock && !fd->has_advisory_lock;
+	bool is_at_home = S_ISREG(fd->mode) && fd->nlink && plan_stays_at_home(devs, fd);
 	unsigned by;
 
 	/* cfs-home keeps the file open while the home node holds the lock (lock_mirror.h). */
@@ -201,8 +236,12 @@ int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *de
 	if (is_through_home)
 		check_connections(fd, reasons);
 	if (has_lock && fd->nlink) {
-		if (!has_only_leases && plan_stays_at_home(devs, fd) &&
-		    !each_lock(devs, fd, cannot_pass, NULL)) {
+		if (!has_only_leases && is_at_home) {
+			const char *obstacle = find_obstacle(conf, devs, fd);
+
+			if (obstacle)
+				reasons_add(reasons, "local-lock fd %d of %d %s: %s", fd->fd,
+					    fd->pid, fd->link, obstacle);
 			check_database(conf, devs, fd, reasons);
 			return 0;
 		}
@@ -211,7 +250,7 @@ int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *de
 		reasons_add(reasons, "local-lock fd %d of %d %s", fd->fd, fd->pid, fd->link);
 		return 0;
 	}
-	if (!S_ISREG(fd->mode) && !S_ISDIR(fd->mode))
+	if (is_at_home || (!S_ISREG(fd->mode) && !S_ISDIR(fd->mode)))
 		return 0;
 	/*
 	 * The lock of a nameless file matters only to processes that have it open. A process that
@@ -258,11 +297,19 @@ static bool tree_took_lock(const struct tree *tree, const struct held *map)
 	return false;
 }
 
-static int is_same_file(void *ctx, const struct held *fd)
+static int is_locked_through(void *file, const struct held *fd)
 {
-	const struct held *file = ctx;
+	return fd->has_advisory_lock && is_same_file(file, fd);
+}
 
-	return fd->dev == file->dev && fd->ino == file->ino;
+static bool has_locked_descriptor(const struct tree *tree, const struct held *map)
+{
+	struct held file = *map;
+
+	for (size_t i = 0; i < tree->nr; i++)
+		if (held_fds(tree->procs[i].pid, is_locked_through, &file))
+			return true;
+	return false;
 }
 
 /* A lock on a file of the cluster moves through a descriptor, so it would be lost without one. */
@@ -304,7 +351,9 @@ void plan_locks_check_map(const struct plan_conf *conf, const struct plan_devs *
 		return;
 	for (const char *line = *locks, *end; (end = strchr(line, '\n')); line = end + 1) {
 		if (locks_mapping(line, tree, map)) {
-			reasons_add(reasons, "local-lock map of %d %s", map->pid, map->link);
+			if (!plan_stays_at_home(devs, map) || !has_locked_descriptor(tree, map))
+				reasons_add(reasons, "local-lock map of %d %s", map->pid,
+					    map->link);
 			return;
 		}
 	}

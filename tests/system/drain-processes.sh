@@ -79,7 +79,7 @@ for ((i = 0; i < JOBS; i++)); do
 done
 spawn node1 'exec sleep 1001'
 ordinary=$(pid_of node1 'sleep 1001')
-spawn node1 'exec cfs run sh -c "exec 9>/tmp/lock; flock 9; exec sleep 1002"'
+spawn node1 'exec cfs run sh -c "exec 9</tmp; flock 9; exec sleep 1002"'
 stuck=$(pid_of node1 'sleep 1002')
 spawn node1 'exec cfs run --lock sleep 1005'
 locked=$(pid_of node1 'sleep 1005')

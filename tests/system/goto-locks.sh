@@ -1,8 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
-# A lock that the node's kernel keeps cannot follow a process.  The move of its holder, or of a
-# process that waits for it, is refused, and the lock stays held.
+# Of the locks that the node's kernel keeps, only those on regular files in data directories follow
+# a process (local-locks.sh). For the others, the move of the holder or of a process that waits is
+# refused, and the lock stays held.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 requires_program python3
@@ -30,8 +31,9 @@ elif kind in ("wal", "exclusive"):
     db.execute("insert into t values(1)")
 elif kind not in ("waits", "open"):
     fcntl.flock(fd, fcntl.LOCK_EX)
-if kind == "mapped":
+if kind.startswith("mapped"):
     ctypes.CDLL(None).mmap(None, 4096, 1, 1, fd, 0)  # Python's own mmap keeps a descriptor
+if kind == "mapped":
     os.close(fd)
 if kind == "nameless":
     os.unlink(path)
@@ -65,33 +67,36 @@ is_refused() # TEXT
 }
 
 step "every kind of lock, on private files and on others of the node"
-for node in node1 node2; do on $node sh -c 'echo text >/run/lock/job; mkdir /tmp/dir'; done
+for node in node1 node2; do on $node sh -c 'echo text >/run/job; mkdir /tmp/dir'; done
 on node1 mkdir /cluster/dir
-for what in "flock /tmp/flock" "posix /tmp/posix" "ofd /dev/shm/ofd" "lease /tmp/lease" \
-	"flock /run/lock/job" "flock /tmp/dir" "flock /cluster/dir"; do
+for what in "flock /dev/shm/flock" "posix /dev/shm/posix" "ofd /dev/shm/ofd" "lease /tmp/lease" \
+	"flock /run/job" "flock /tmp/dir" "flock /cluster/dir"; do
 	hold "${what% *}" "${what#* }"
 	is_refused "local-lock fd 3 of $pid ${what#* }: "
 done
 hold mapped /tmp/mapped
 is_refused "local-lock map of $pid /tmp/mapped: "
-for path in /tmp/flock /run/lock/job /tmp/dir /cluster/dir /tmp/mapped; do
+for path in /dev/shm/flock /run/job /tmp/dir /cluster/dir /tmp/mapped; do
 	! on node1 flock -n $path true || fail "a second process got the lock of $path"
 done
 
 step "a process that waits for such a lock"
-for path in /tmp/flock /run/lock/job; do
+for path in /dev/shm/flock /run/job; do
 	hold waits $path
 	eventually 30 "it waits" on node1 grep -q -- "-> FLOCK .* $pid " /proc/locks
 	is_refused "local-lock fd 3 of $pid $path is locked by process"
 done
 
 step "one that may poll for it"
-on node1 touch /tmp/empty
-hold flock /tmp/empty
-hold open /tmp/empty
-is_refused "local-lock fd 3 of $pid /tmp/empty is locked by process"
+on node1 touch /run/empty
+hold flock /run/empty
+hold open /run/empty
+is_refused "local-lock fd 3 of $pid /run/empty is locked by process"
 
 step "a reader of a file that another process has locked moves"
+on node1 touch /tmp/empty
+hold flock /tmp/flock
+hold flock /tmp/empty
 follows() { on node1 sh -c "grep -qs '^inotify' /proc/$pid/fdinfo/*"; }
 for path in /tmp/flock /tmp/empty; do
 	on node1 sh -c "cd /cluster; setsid -f tail -f $path </dev/null >followed 2>&1"
@@ -118,6 +123,11 @@ hold wal /tmp/shared.db
 is_refused "/tmp/shared.db-shm is shared with process"
 hold exclusive /tmp/exclusive.db
 is_refused "local-lock fd 3 of $pid /tmp/exclusive.db: "
+
+step "a mapped file whose descriptor has the lock moves"
+hold mapped-open /tmp/mapped-open
+on node1 cfs migrate "$pid" node2
+! on node1 flock -n /tmp/mapped-open true || fail "a second process got the lock"
 
 step "a process that locks its counters as Java does moves"
 on node1 mkdir -p /tmp/hsperfdata_root

@@ -51,7 +51,7 @@ step "locks exclude the processes at home, and wait for them"
 does 'l = open("/tmp/lock", "w"); fcntl.flock(l, fcntl.LOCK_EX); fcntl.lockf(f, fcntl.LOCK_EX, 10, 100)'
 try_range='python3 -c "import fcntl, sys; fcntl.lockf(open(\"/tmp/map\", \"r+\"), fcntl.LOCK_EX | fcntl.LOCK_NB, 1, int(sys.argv[1]))"'
 at_home "flock -n /tmp/lock true; echo \$?; for at in 109 110; do $try_range \$at 2>/dev/null; echo \$?; done" $'1\n1\n0'
-must_fail "local-lock" on node1 cfs migrate "$pid" node2
+must_fail "its record locks guard a mapping" on node1 cfs migrate "$pid" node2
 does 'fcntl.flock(l, fcntl.LOCK_UN); fcntl.lockf(f, fcntl.LOCK_UN)'
 on node1 sh -c 'exec 5</tmp/lock; flock 5; setsid -f sleep 6000 </dev/null >/dev/null 2>&1'
 gives 'fcntl.flock(l, fcntl.LOCK_EX | fcntl.LOCK_NB)' EAGAIN

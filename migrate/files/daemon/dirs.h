@@ -11,6 +11,8 @@
 #include "cluster/local/jobs.h"
 #include "migrate/process/rights.h"
 
+struct plan_devs;
+struct private_file;
 struct reasons;
 struct service;
 struct source;
@@ -19,6 +21,9 @@ struct target;
 struct tree;
 
 /* ---- the source (source_dirs.c) ---- */
+
+enum { DIRS_WARN_WATCHER, DIRS_WARN_SHM, DIRS_WARNINGS };
+#define DIRS_WARNING_MAX 400
 
 struct source_dirs {
 	pid_t job; /* the cfs-job, if the tree uses home's directories now; else 0 */
@@ -30,6 +35,7 @@ struct source_dirs {
 	struct rights user; /* with whose rights it serves them */
 	struct data_dirs list;
 	bool is_offline, has_database;
+	char warnings[DIRS_WARNINGS][DIRS_WARNING_MAX]; /* "": none */
 };
 
 /* Valid from SOURCE_STAGE_CHECK on. */
@@ -47,6 +53,10 @@ void source_dirs_release(struct source *s);
 /* source_private.c */
 void source_private_check(struct source *s, struct reasons *reasons);
 void source_private_pack(struct source *s, struct reasons *reasons);
+/* source_warnings.c. [worker] TAKEN has the files below ROOT that go along. */
+void source_warnings_find(struct source *s, int root, const struct plan_devs *devs,
+			  struct private_file *taken);
+void source_warnings_tell(struct source *s);
 
 /* ---- the target (target_dirs.c) ---- */
 

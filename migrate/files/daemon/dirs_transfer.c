@@ -2,7 +2,14 @@
 /* Joins the two sides of dirs.h. */
 #include "migrate/files/daemon/dirs.h"
 #include "migrate/files/daemon/guest_home.h"
-#include "migrate/move/transfer.h"
+#include "migrate/move/source_state.h"
+
+static void stay(struct source *s)
+{
+	source_dirs_thaw(s);
+	if (s->p.dry)
+		source_warnings_tell(s);
+}
 
 const struct transfer dirs_transfer = {
 	.skips = SKIP_VMS,
@@ -15,7 +22,8 @@ const struct transfer dirs_transfer = {
 			  [SOURCE_STAGE_STOPPED] = source_dirs_thaw },
 	.check_files = source_private_check,
 	.pack_files = source_private_pack,
-	.stays = source_dirs_thaw,
+	.committed = source_warnings_tell,
+	.stays = stay,
 	.source_release = source_dirs_release,
 	.unpack_files = target_dirs_unpack,
 	.target_stage = { [TARGET_STAGE_MOUNT] = target_dirs_mount_overlay,

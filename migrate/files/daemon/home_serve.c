@@ -9,6 +9,7 @@
 #include "common/worker.h"
 #include "migrate/files/homefs/file_server.h"
 #include "migrate/files/home.h"
+#include "migrate/files/lock_gate.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/quorum.h"
 #include "migrate/guest/guest.h"
@@ -64,6 +65,7 @@ static void work(void *arg)
 		const struct wire_origin *o = &((const struct msg_home_open_req *)v->req)->origin;
 
 		home_reboot_await(v->state_dir, v->files.shut_down);
+		v->files.has_gate = lock_gate_is_supported();
 		v->status = v->home.root < 0 ? v->home.root : rights_become(&(struct rights){ o->uid, o->gid, o->groups });
 		v->has_rights = !v->status;
 	} else if (v->type == MSG_home_file && v->has_rights) {

@@ -403,6 +403,7 @@ static int check_data_dirs(struct choice *c)
 		reasons_add(c->reasons, "local-file: the job's home node is away, or has not got its local files back: see cfs status and this node's log");
 	for (size_t i = 0; i < c->s->tree.nr && !r; i++)
 		r = held_all(c->s->tree.procs[i].pid, check_at_home, c);
+	source_warnings_find(c->s, c->root, &c->devs, c->files);
 	return r;
 }
 

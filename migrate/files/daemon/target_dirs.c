@@ -130,7 +130,7 @@ static int fill_layers(const struct state *st, int layers)
 
 	r = r ? r : private_base_write(layers, &st->req->origin, NULL);
 	r = r ? r : homefs_store(layers, HOMEFS_DIRS, st->list.text, st->list.len);
-	r = r ? r : homefs_store(layers, HOMEFS_RESTORING, "", 0);
+	r = r ? r : homefs_store(layers, HOMEFS_RESTORING, &st->req->move, sizeof(st->req->move));
 	return r || !st->req->is_offline ? r : homefs_store(layers, HOMEFS_OFFLINE, "", 0);
 }
 

@@ -20,7 +20,9 @@
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/nsec.h"
+#include "migrate/files/lock_depot.h"
 #include "migrate/files/private.h"
+#include "migrate/files/sharing.h"
 #include "migrate/process/rights.h"
 
 #define OPEN_FLAGS (O_ACCMODE | O_TRUNC | O_NOATIME)
@@ -109,6 +111,7 @@ static struct served_file *handle_of(const struct file_server *s, uint64_t id)
 static void handle_close(struct file_server *s, struct served_file *h)
 {
 	HASH_DEL(s->handles, h);
+	lock_depot_withdraw(h->fd);
 	close(h->fd);
 	free(h);
 }
@@ -138,6 +141,7 @@ void file_server_release(struct file_server *s)
 	HASH_CLEAR(hh, s->handles);
 	for (; h; h = next) {
 		next = h->hh.next;
+		lock_depot_withdraw(h->fd);
 		close(h->fd);
 		free(h);
 	}
@@ -482,15 +486,51 @@ static int do_lock(struct call *c)
 			       .l_start = (off_t)req->off,
 			       .l_len = (off_t)req->len };
 	int how = req->mode == F_UNLCK ? LOCK_UN : req->mode == F_WRLCK ? LOCK_EX : LOCK_SH;
+	bool is_gated = lock_depot_await(req->atime, c->fd);
 
-	if (req->op == FILE_LOCK)
-		return status_of(req->flags & 1 ? flock(c->fd, how | LOCK_NB) :
-						  fcntl(c->fd, F_OFD_SETLK, &range));
+	if (req->op == FILE_LOCK) {
+		const struct held_lock lock = { .start = req->off, .len = req->len };
+		int r = status_of(req->flags & 1 ? flock(c->fd, how | LOCK_NB) :
+						   fcntl(c->fd, F_OFD_SETLK, &range));
+
+		/* The job's original has it. */
+		if (r == -EAGAIN && is_gated && !(req->flags & 1) && req->mode == F_WRLCK)
+			return lock_depot_owe(req->atime, c->fd, &lock);
+		return r;
+	}
 	if (fcntl(c->fd, F_OFD_GETLK, &range))
 		return -errno;
 	wire_put_u64(c->out, &(uint64_t){ (uint64_t)range.l_type });
 	wire_put_u64(c->out, &(uint64_t){ (uint64_t)range.l_start });
 	return wire_put_u64(c->out, &(uint64_t){ (uint64_t)range.l_len });
+}
+
+static int do_offer(struct call *c)
+{
+	const struct msg_home_file_req *req = c->req;
+
+	if (!req->len)
+		return req->mode && !c->server->has_gate ? -ENOLCK : 0;
+	if (!req->handle)
+		return -EBADF;
+	return lock_depot_offer(req->len,
+				&(struct locked_file){ .fd = c->fd,
+						       .is_flock = req->flags & 1,
+						       .needs_gate = req->mode },
+				(uint32_t)setfsuid((uid_t)-1));
+}
+
+static int do_claim(struct call *c)
+{
+	int fd = lock_depot_claim(c->req->len, c->fd, c->req->flags & 1);
+
+	return fd < 0 ? fd : file_server_adopt(c->server, c->req->off, fd);
+}
+
+static int do_sharer(struct call *c)
+{
+	return wire_put_u64(c->out,
+			    &(uint64_t){ (uint64_t)sharing_find(c->fd, c->req->flags & 1) });
 }
 
 /* The thread gets a umask of its own. */
@@ -539,6 +579,9 @@ static const struct {
 	[FILE_LISTXATTR] = { do_xattr, ON_FILE },
 	[FILE_SETXATTR] = { do_xattr, ON_FILE },
 	[FILE_REMOVEXATTR] = { do_xattr, ON_FILE },
+	[FILE_OFFER] = { do_offer, ON_FILE },
+	[FILE_CLAIM] = { do_claim, ON_FILE },
+	[FILE_SHARER] = { do_sharer, ON_FILE },
 };
 
 static int find_file(struct call *c)

@@ -37,12 +37,17 @@ enum file_op {
 	FILE_WRITE = 15, /* off, data; flags: O_APPEND -> earlier attributes, offset, length */
 	FILE_SYNC = 16, /* flags 1: only the data */
 	FILE_ALLOCATE = 17, /* mode, off, len -> earlier attributes */
-	FILE_LOCK = 18, /* mode: F_RDLCK, F_WRLCK or F_UNLCK; off, len; flags 1: flock(2) */
+	/* flags 1: flock(2); atime: the move, if the job is being restored */
+	FILE_LOCK = 18, /* mode: F_RDLCK, F_WRLCK or F_UNLCK; off, len */
 	FILE_TEST_LOCK = 19, /* mode, off, len -> type, start and length of a conflicting lock */
 	FILE_GETXATTR = 20, /* name -> the value */
 	FILE_LISTXATTR = 21, /* -> the names */
 	FILE_SETXATTR = 22, /* name, data, flags */
 	FILE_REMOVEXATTR = 23, /* name */
+	/* See lock_depot.h. len: the move; flags 1: for flock(2). */
+	FILE_OFFER = 24, /* len 0: only ask; mode 1: the locks need a gate */
+	FILE_CLAIM = 25, /* off: the new handle */
+	FILE_SHARER = 26, /* flags 1: the job writes -> the pid of sharing_find(), or 0 */
 	FILE_OPS,
 };
 
@@ -75,6 +80,7 @@ enum {
 /* Initialise with zeros. */
 struct file_server {
 	bool is_greeted;
+	bool has_gate; /* lock_gate_is_supported(), which takes root to find out */
 	char shut_down[BOOT_ID_LEN]; /* the id of an earlier boot that has lost no write */
 	struct served_file *handles;
 };

@@ -55,11 +55,15 @@ struct node {
 	bool may_lack_writes; /* home has rebooted since such a write: the next fsync(2) fails */
 	bool has_lost_page; /* the user has been told */
 	bool is_sole; /* a database in WAL mode that no process at home uses */
+	bool is_lmdb; /* the lock file of an LMDB environment */
+	bool is_masked; /* see lmdb.c */
+	bool is_offered; /* the copy of a move may share the lock handles */
 	bool has_news; /* it has changed at home, and the job's inotify watches do not know */
 	struct copy copy;
 	struct lock_table locks;
 	uint64_t impatient_until_ms; /* requests do not wait for the users at home until then */
 	uint64_t lock_handles[2]; /* hold the record locks and the flock(2) at home; 0: not open */
+	bool is_claimed[2]; /* they came with their locks, from the job's original */
 	UT_hash_handle by_path, by_inode;
 	struct node *prev, *next;
 };
@@ -70,6 +74,7 @@ struct open_file {
 	int flags;
 	enum homefs_opened opened;
 	bool has_other_locks; /* it was locked before its file was known as a database */
+	uint64_t ofd_owner; /* of its OFD locks; 0: not known */
 	enum { OPEN_AT_HOME, OPEN_ON_COPY, OPEN_NOWHERE } where;
 	struct open_file *prev, *next;
 };
@@ -103,6 +108,7 @@ struct homefs {
 	int layers;
 	struct data_dirs dirs;
 	bool is_restoring;
+	uint64_t move; /* that restores the job; 0: not known */
 	bool is_away; /* home does not answer */
 	bool is_offline; /* the copies have names, and the open files are on them */
 	bool is_abandoned; /* home is removed, or of a version that cannot serve the job */
@@ -284,6 +290,24 @@ void offline_try_leave(struct homefs *fs);
 /* Copies /dev/shm home. 0, -EEXIST if a file stays behind, or -errno. */
 int offline_return_shm(struct homefs *fs);
 
+/* ---- lmdb.c ---- */
+
+/* Sets `is_lmdb` if the request L shows that N is such a file. */
+void lmdb_recognise(struct homefs *fs, struct node *n, const struct file_lock *l);
+/* Is L the lock that each user of the environment holds? */
+bool lmdb_is_use(const struct node *n, const struct file_lock *l);
+/* Does the job hold any lock on that byte? */
+bool lmdb_is_locked(const struct node *n);
+/* The job has got that lock. WAS_LOCKED: lmdb_is_locked() before. */
+void lmdb_begin_use(struct homefs *fs, struct node *n, bool was_locked);
+/* Makes home's file agree with `is_masked`. */
+void lmdb_write_magic(struct homefs *fs, struct node *n);
+/* An allocated copy of DATA with MAGIC, if it is the start of a masked file. Else NULL. */
+void *lmdb_translate(const struct node *n, uint64_t off, const void *data, size_t len,
+		     uint32_t magic);
+/* The environment's data file, or NULL. */
+struct node *lmdb_data_of(const struct homefs *fs, const struct node *n);
+
 /* ---- locks.c ---- */
 
 void locks_add_ops(struct fuse_lowlevel_ops *ops);
@@ -294,9 +318,13 @@ void locks_close(struct homefs *fs, const struct open_file *f);
 int locks_retake(struct homefs *fs, struct node *n, bool has_changed);
 /* Retries the requests that wait. */
 void locks_retry(struct homefs *fs);
-/* Keeps the processes at home out of the databases in WAL mode that the job came with. */
+/* Keeps the processes at home out of the mapped databases that the job came with. */
 void locks_guard_databases(struct homefs *fs);
 int locks_query(const struct open_file *f, struct homefs_lock_query *q);
+/* Answers HOMEFS_IOCTL_KINDS. */
+bool locks_has_records(const struct open_file *f);
+/* Answers HOMEFS_IOCTL_OFFER. */
+int locks_offer(struct homefs *fs, struct node *n, const struct homefs_offer *offer);
 /* Answers HOMEFS_IOCTL_OPENED. */
 int locks_database_opened(struct homefs *fs, struct open_file *f);
 

@@ -29,6 +29,7 @@
 #include "common/log.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/homefs/serve.h"
+#include "migrate/files/homefs/unshared.h"
 #include "migrate/files/give_back.h"
 #include "migrate/files/overlay/home_view.h"
 #include "migrate/process/job_ipc.h"
@@ -135,7 +136,7 @@ int main(int argc, char **argv)
 		r = logs_serve(atoi(argv[4]), atoi(argv[5]), LAYERS_FD, &base, link);
 	else if (!r && !strcmp(argv[3], "locks"))
 		r = lock_mirror_serve(atoi(argv[4]), find_homefs(atoi(argv[4])), LAYERS_FD, &base,
-				      link);
+				      link, unshared_check);
 	else if (!r)
 		r = home_view_serve(OTHER_FD, LAYERS_FD, &base, link);
 	if (r)

@@ -10,6 +10,7 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/proc.h"
+#include "common/text_file.h"
 #include "migrate/files/path.h"
 
 bool homefs_is_mount(const struct mounts_entry *e)
@@ -29,16 +30,71 @@ int homefs_request(pid_t job, unsigned long request)
 int homefs_locks(const struct held *fd, held_lock_fn fn, void *ctx)
 {
 	_cleanup_close_ int own = S_ISREG(fd->mode) ? held_dup(fd) : -1;
+	struct flock probe = { .l_type = F_RDLCK, .l_start = HOMEFS_OFD_PROBE };
 	int r = 0;
 
+	if (own >= 0 && ioctl(own, HOMEFS_IOCTL_KINDS) > 0)
+		fcntl(own, F_OFD_GETLK, &probe);
 	for (uint32_t i = 0; own >= 0 && !r; i++) {
 		struct homefs_lock_query q = { .pid = (uint32_t)fd->pid, .index = i };
 
 		if (ioctl(own, HOMEFS_IOCTL_LOCK, &q))
 			break;
-		r = fn(ctx, fd, &(struct held_lock){ q.is_flock, q.is_exclusive, q.start, q.len });
+		r = fn(ctx, fd,
+		       &(struct held_lock){ .is_flock = q.kind == HOMEFS_LOCK_FLOCK,
+					    .is_exclusive = q.is_exclusive,
+					    .start = q.start,
+					    .len = q.len,
+					    .is_ofd = q.kind == HOMEFS_LOCK_OFD });
 	}
 	return r;
+}
+
+int homefs_each_lock(uint64_t homefs, const struct held *fd, held_lock_fn fn, void *ctx)
+{
+	if (homefs && fd->dev == homefs)
+		return homefs_locks(fd, fn, ctx);
+	return fd->has_advisory_lock ? held_locks(fd, fn, ctx) : 0;
+}
+
+static int add_kind(void *ctx, const struct held *fd, const struct held_lock *lock)
+{
+	unsigned *kinds = ctx;
+
+	if (lock->is_flock)
+		*kinds |= lock->is_exclusive ? PASS_FLOCK : PASS_SHARED;
+	else if (!lock->start && lock->len == 1 && lmdb_is_lock_file(fd->link))
+		*kinds |= PASS_LMDB;
+	else if (lock->is_exclusive && !sqlite_is_lock(fd->link, lock->start, lock->len))
+		*kinds |= PASS_RECORDS;
+	else
+		*kinds |= PASS_SHARED;
+	return 0;
+}
+
+unsigned homefs_locks_to_pass(uint64_t homefs, const struct held *fd)
+{
+	unsigned kinds = 0;
+
+	if (S_ISREG(fd->mode) && fd->nlink)
+		homefs_each_lock(homefs, fd, add_kind, &kinds);
+	return kinds;
+}
+
+bool homefs_passes_locks(const struct held *fd)
+{
+	_cleanup_close_ int own = held_dup(fd);
+
+	return own < 0 || ioctl(own, HOMEFS_IOCTL_KINDS) >= 0 || errno != ENOTTY;
+}
+
+int homefs_offer_locks(const struct held *fd, uint64_t move, bool returns)
+{
+	_cleanup_close_ int own = held_dup(fd);
+
+	if (own < 0)
+		return own;
+	return ioctl(own, HOMEFS_IOCTL_OFFER, &(struct homefs_offer){ move, returns }) ? -errno : 0;
 }
 
 int homefs_database_opened(const struct held *fd)
@@ -137,4 +193,18 @@ bool sqlite_is_lock(const char *path, uint64_t start, uint64_t len)
 		end = SQLITE_INDEX_USERS + 1;
 	}
 	return len && start >= first && start < end && len <= end - start;
+}
+
+bool lmdb_is_lock_file(const char *path)
+{
+	return ends_with(path, "/" LMDB_LOCK_NAME) || ends_with(path, LMDB_LOCK_SUFFIX);
+}
+
+void lmdb_unmask(int fd)
+{
+	char path[PATH_MAX];
+
+	if (text_file_read_link(FD_PATH(fd), path, sizeof(path)) && lmdb_is_lock_file(path) &&
+	    private_has(fd, 0, &(uint32_t){ LMDB_MASKED_MAGIC }, sizeof(uint32_t)))
+		file_write_all(fd, &(uint32_t){ LMDB_MAGIC }, sizeof(uint32_t), 0);
 }

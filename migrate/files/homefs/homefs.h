@@ -18,7 +18,8 @@
 
 /* Files in the job's layers (private.h). */
 #define HOMEFS_DIRS "home-dirs" /* a struct data_dirs */
-#define HOMEFS_RESTORING "home-restoring" /* exists until the job resumes */
+#define HOMEFS_RESTORING "home-restoring" /* the move's number, until the job resumes */
+#define HOMEFS_LEFT "home-left" /* exists once the job's move from here is committed */
 #define HOMEFS_NOTES "home-notes" /* lines for the user, shown when the job ends */
 #define HOMEFS_OFFLINE "home-offline" /* exists while the job works on its copies */
 #define HOMEFS_WAITING "home-waiting" /* exists while the job waits; home's id as a uint32_t */
@@ -34,7 +35,7 @@ enum {
 /* Where the descriptor of a database was opened, and so which device number SQLite has noted. */
 enum homefs_opened { HOMEFS_OPENED_AT_HOME, HOMEFS_OPENED_ELSEWHERE, HOMEFS_OPENED_HERE };
 
-/* Requests of cfs-migrated. All but LOCK and OPENED go to a directory. */
+/* Requests of cfs-migrated. LOCK, OPENED, KINDS and OFFER go to an open file. */
 #define HOMEFS_IOCTL_PROBE _IO('c', 0x50) /* goes online or offline, as the home node answers */
 #define HOMEFS_IOCTL_WANTED _IO('c', 0x51) /* writes HOMEFS_WANTED */
 #define HOMEFS_IOCTL_RETURN _IO('c', 0x52) /* copies /dev/shm home; EEXIST: not all of it */
@@ -42,11 +43,35 @@ enum homefs_opened { HOMEFS_OPENED_AT_HOME, HOMEFS_OPENED_ELSEWHERE, HOMEFS_OPEN
 #define HOMEFS_IOCTL_LOCK _IOWR('c', 0x54, struct homefs_lock_query) /* ENODATA: no more */
 #define HOMEFS_IOCTL_OPENED _IO('c', 0x55) /* returns enum homefs_opened; ENODATA: no database */
 #define HOMEFS_IOCTL_WAITS _IO('c', 0x56) /* EHOSTDOWN: the job waits for its home node */
+/* Version 0.2.0 lacks these. KINDS returns 1 if the open file has record locks. */
+#define HOMEFS_IOCTL_KINDS _IO('c', 0x57)
+#define HOMEFS_IOCTL_OFFER _IOW('c', 0x58, struct homefs_offer)
+
+/*
+ * FUSE does not say whether a record lock is an OFD lock. Root's F_OFD_GETLK of this byte shows
+ * cfs-home which owner stands for the open file.
+ */
+#define HOMEFS_OFD_PROBE INT64_MAX
+
+enum homefs_lock_kind { HOMEFS_LOCK_POSIX, HOMEFS_LOCK_FLOCK, HOMEFS_LOCK_OFD };
 
 struct homefs_lock_query {
 	uint32_t pid, index; /* the process, and which of its locks through this open file */
-	uint32_t is_flock, is_exclusive; /* out, as the rest */
+	uint32_t kind, is_exclusive; /* out, as the rest */
 	uint64_t start, len;
+};
+
+struct homefs_offer {
+	uint64_t move, returns;
+};
+
+/* The locks of a descriptor. The copy cannot take exclusive ones while the original has them. */
+enum {
+	PASS_SHARED = 1 << 0,
+	PASS_FLOCK = 1 << 1,
+	PASS_RECORDS = 1 << 2,
+	PASS_LMDB = 1 << 3,
+	PASS_EXCLUSIVE = PASS_FLOCK | PASS_RECORDS | PASS_LMDB,
 };
 
 bool homefs_is_mount(const struct mounts_entry *e);
@@ -54,6 +79,17 @@ bool homefs_is_mount(const struct mounts_entry *e);
 int homefs_request(pid_t job, unsigned long request);
 /* held_locks() for a descriptor on this filesystem, whose locks the kernel does not keep. */
 int homefs_locks(const struct held *fd, held_lock_fn fn, void *ctx);
+/* held_locks() or homefs_locks(). HOMEFS is this filesystem's device, or 0. */
+int homefs_each_lock(uint64_t homefs, const struct held *fd, held_lock_fn fn, void *ctx);
+/* PASS_* bits. SQLite's locks count as shared, since a move waits for the commit. */
+unsigned homefs_locks_to_pass(uint64_t homefs, const struct held *fd);
+/* Can the cfs-home that serves FD pass all kinds of locks on? */
+bool homefs_passes_locks(const struct held *fd);
+/*
+ * Makes home offer the file's locks to the copy of MOVE; with 0, only asks. RETURNS: the target is
+ * home. 0, -EOPNOTSUPP: home is too old, -ENOLCK: it has no gate (lock_gate.h), or another -errno.
+ */
+int homefs_offer_locks(const struct held *fd, uint64_t move, bool returns);
 /* The enum homefs_opened of a descriptor on this filesystem; negative if it is no database. */
 int homefs_database_opened(const struct held *fd);
 /* Does NAME exist in the directory DIR, which may be -1? */
@@ -95,5 +131,16 @@ bool sqlite_is_index(const char *path);
 bool sqlite_is_side_file(const char *path);
 /* Is this record lock on PATH one of SQLite's? LEN 0 means up to the end. */
 bool sqlite_is_lock(const char *path, uint64_t start, uint64_t len);
+
+/* LMDB's lock file (lmdb.c). It begins with one of these numbers. */
+#define LMDB_LOCK_NAME "lock.mdb"
+#define LMDB_LOCK_SUFFIX "-lock" /* with MDB_NOSUBDIR */
+#define LMDB_MAGIC UINT32_C(0xbeefc0de)
+#define LMDB_MASKED_MAGIC UINT32_C(0xbeef0cf5)
+
+/* By the name only. */
+bool lmdb_is_lock_file(const char *path);
+/* Gives FD its magic number back, if it is a masked lock file. */
+void lmdb_unmask(int fd);
 
 #endif

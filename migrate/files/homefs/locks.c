@@ -5,7 +5,10 @@
  *
  * A database in WAL mode needs more: its users share the mapping of NAME-shm, which works on one
  * node only. So the job gets locks on that file only while no process at home is connected, and a
- * guard lock on the database keeps new connections out.
+ * guard lock on the database keeps new connections out. lmdb.c does the like for LMDB.
+ *
+ * In a move, the original and the copy share the open files at home that hold the locks
+ * (lock_depot.h). Only the one that runs may unlock them.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -67,11 +70,18 @@ static int open_lock_handle(struct homefs *fs, struct node *n, bool is_flock)
 			widest = f;
 	if (!widest)
 		return -ENOLCK;
-	req = (struct msg_home_file_req){ .op = FILE_OPEN,
+	req = (struct msg_home_file_req){ .op = FILE_CLAIM,
 					  .handle = widest->handle,
 					  .off = ++fs->last_handle,
-					  .flags = is_flock ? O_RDONLY : O_RDWR };
-	r = backend_ask_home(fs, req, &a);
+					  .len = fs->move,
+					  .flags = is_flock };
+	r = fs->move ? backend_ask_home(fs, req, &a) : -ENOENT;
+	n->is_claimed[is_flock] = !r;
+	if (r && !is_disconnected(r)) {
+		req.op = FILE_OPEN;
+		req.flags = is_flock ? O_RDONLY : O_RDWR;
+		r = backend_ask_home(fs, req, &a);
+	}
 	if (r && !is_disconnected(r)) {
 		req = backend_opening(fs, n, widest, true);
 		req.handle = widest->handle;
@@ -88,6 +98,8 @@ static int ask(struct homefs *fs, struct node *n, enum file_op op, const struct 
 {
 	int r = n->lock_handles[l->is_flock] ? 0 : open_lock_handle(fs, n, l->is_flock);
 
+	if (!r && op == FILE_LOCK && fs->is_restoring && n->is_claimed[l->is_flock])
+		return 0;
 	r = r ? r :
 		backend_ask_home(fs,
 				 (struct msg_home_file_req){ .op = (uint8_t)op,
@@ -95,7 +107,8 @@ static int ask(struct homefs *fs, struct node *n, enum file_op op, const struct 
 							     .flags = l->is_flock,
 							     .mode = (uint32_t)l->type,
 							     .off = l->start,
-							     .len = length_of(l) },
+							     .len = length_of(l),
+							     .atime = fs->move },
 				 ret);
 	/* A file that the job uses under a lock must not seem changed after a reconnect. */
 	if (!r)
@@ -125,6 +138,8 @@ static int take_at_home(struct homefs *fs, struct node *n, const struct file_loc
 {
 	struct answer a;
 
+	if (lmdb_is_use(n, l))
+		return ask(fs, n, FILE_LOCK, &(struct file_lock){ .type = F_WRLCK }, &a);
 	if (!l->is_guard && !l->is_flock && l->type == F_RDLCK && l->start <= guard.start &&
 	    l->end >= guard.end && has_guard(n))
 		return l->start == l->end ? 0 : -EAGAIN;
@@ -134,6 +149,11 @@ static int take_at_home(struct homefs *fs, struct node *n, const struct file_loc
 static bool is_only_here(const struct homefs *fs, const struct node *n)
 {
 	return fs->is_offline || (n->files && n->files->where == OPEN_ON_COPY);
+}
+
+static bool runs_elsewhere(const struct homefs *fs, const struct node *n)
+{
+	return fs->is_restoring || (n->is_offered && homefs_has(fs->layers, HOMEFS_LEFT));
 }
 
 /* If the connection is lost meanwhile, the locks at home are gone with it. */
@@ -150,6 +170,12 @@ static void release(struct homefs *fs, struct node *n, struct file_lock l)
 		l = (struct file_lock){ .end = LOCK_END, .type = F_UNLCK };
 	}
 	n->is_sole &= has_guard(n);
+	if (runs_elsewhere(fs, n))
+		return;
+	if (n->is_masked && !lmdb_is_locked(n)) {
+		n->is_masked = false;
+		lmdb_write_magic(fs, n);
+	}
 	while (n->lock_handles[l.is_flock] && lock_table_gap(&n->locks, &l, &gap)) {
 		ask(fs, n, FILE_LOCK, &gap, &a);
 		l.start = gap.end + 1;
@@ -197,9 +223,12 @@ void locks_guard_databases(struct homefs *fs)
 {
 	struct node *n;
 
-	DL_FOREACH(fs->nodes, n)
+	DL_FOREACH(fs->nodes, n) {
 		if (n->locks.nr && database_of(fs, n))
 			take_guard(fs, database_of(fs, n));
+		if (n->is_masked)
+			lmdb_write_magic(fs, n);
+	}
 }
 
 static void mark_lost(struct node *n)
@@ -207,7 +236,7 @@ static void mark_lost(struct node *n)
 	if (!n || !n->files)
 		return;
 	n->is_lost = true;
-	n->is_sole = false;
+	n->is_sole = n->is_masked = false;
 	lock_table_release(&n->locks);
 }
 
@@ -239,6 +268,7 @@ static void lose(struct homefs *fs, struct node *n)
 		mark_lost(node_beside(fs, n, 0, suffixes[i]));
 		close_lock_handles(fs, node_beside(fs, n, 0, suffixes[i]));
 	}
+	mark_lost(lmdb_data_of(fs, n));
 	mark_lost(n);
 	close_lock_handles(fs, n);
 }
@@ -253,7 +283,7 @@ int locks_retake(struct homefs *fs, struct node *n, bool has_changed)
 		lose(fs, node_beside(fs, n, strlen("-wal"), ""));
 	if (!n->locks.nr || is_only_here(fs, n))
 		return 0;
-	if (has_changed && n->is_database)
+	if (has_changed && (n->is_database || n->is_lmdb))
 		r = -ESTALE;
 	for (size_t i = 0; i < n->locks.nr && !r; i++)
 		r = take_at_home(fs, n, &n->locks.v[i]);
@@ -326,6 +356,7 @@ int locks_database_opened(struct homefs *fs, struct open_file *f)
 static int try_once(struct homefs *fs, struct node *n, const struct file_lock *l)
 {
 	struct node *db = l->is_flock ? NULL : database_of(fs, n);
+	bool was_locked;
 	int r = 0;
 
 	if (home_is_awaited(fs))
@@ -339,9 +370,14 @@ static int try_once(struct homefs *fs, struct node *n, const struct file_lock *l
 	/* During a restore the original is still connected. */
 	if (db && !db->is_sole && !fs->is_restoring)
 		r = become_sole(fs, db, n);
+	lmdb_recognise(fs, n, l);
+	was_locked = lmdb_is_locked(n);
 	if (!r && !is_only_here(fs, n))
 		r = take_at_home(fs, n, l);
-	return r ? r : lock_table_set(&n->locks, l);
+	r = r ? r : lock_table_set(&n->locks, l);
+	if (!r && lmdb_is_use(n, l) && !is_only_here(fs, n))
+		lmdb_begin_use(fs, n, was_locked);
+	return r;
 }
 
 /* False: W has to wait. Else it is answered. */
@@ -362,7 +398,7 @@ static bool serve(struct homefs *fs, const struct lock_waiter *w)
 			n->impatient_until_ms = monotonic_ms() + SOLE_PAUSE_MS;
 		r = -EAGAIN;
 	}
-	if (r == -EINPROGRESS || r == -ERESTART || (r == -EAGAIN && w->blocks))
+	if (r == -EINPROGRESS || r == -ERESTART || (r == -EAGAIN && w->blocks && !fs->is_restoring))
 		return false;
 	if (r)
 		fuse_reply_err(w->req, is_disconnected(r) ? EIO : -r);
@@ -471,6 +507,11 @@ static void op_getlk(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, 
 	int r = home_is_awaited(fs) ? -ERESTART : n->is_lost ? -EIO : 0;
 	const struct file_lock *own;
 
+	if (wanted.start == HOMEFS_OFD_PROBE && !fuse_req_ctx(req)->uid) {
+		open_file_of(fi)->ofd_owner = wanted.owner;
+		fuse_reply_lock(req, &found);
+		return;
+	}
 	wanted.owner = owner_of(open_file_of(fi), &wanted);
 	own = lock_table_conflict(&n->locks, &wanted);
 	if (own)
@@ -514,8 +555,48 @@ void locks_close(struct homefs *fs, const struct open_file *f)
 	if (n->files == f && !f->next) {
 		close_lock_handles(fs, n);
 		lock_table_release(&n->locks);
-		n->is_lost = n->is_sole = false;
+		n->is_lost = n->is_sole = n->is_masked = false;
 	}
+}
+
+bool locks_has_records(const struct open_file *f)
+{
+	for (size_t i = 0; i < f->node->locks.nr; i++)
+		if (f->node->locks.v[i].handle == f->handle && !f->node->locks.v[i].is_flock)
+			return true;
+	return false;
+}
+
+static bool is_exclusive_at_home(const struct node *n, bool is_flock)
+{
+	for (size_t i = 0; i < n->locks.nr; i++) {
+		const struct file_lock *l = &n->locks.v[i];
+
+		if (l->is_flock == is_flock && !l->is_guard &&
+		    (l->type == F_WRLCK || lmdb_is_use(n, l)))
+			return true;
+	}
+	return false;
+}
+
+int locks_offer(struct homefs *fs, struct node *n, const struct homefs_offer *offer)
+{
+	struct answer a;
+	int r = 0;
+
+	for (int is_flock = 0; is_flock < 2 && !r && !is_only_here(fs, n); is_flock++) {
+		const struct msg_home_file_req req = { .op = FILE_OFFER,
+						       .handle = n->lock_handles[is_flock],
+						       .flags = (uint32_t)is_flock,
+						       .mode = offer->returns &&
+							       is_exclusive_at_home(n, is_flock),
+						       .len = offer->move };
+
+		if (req.handle)
+			r = backend_ask_home(fs, req, &a);
+	}
+	n->is_offered |= offer->move != 0;
+	return r;
 }
 
 int locks_query(const struct open_file *f, struct homefs_lock_query *q)
@@ -524,10 +605,15 @@ int locks_query(const struct open_file *f, struct homefs_lock_query *q)
 
 	for (size_t i = 0; i < f->node->locks.nr; i++) {
 		const struct file_lock *l = &f->node->locks.v[i];
+		const bool is_ofd = l->owner == f->ofd_owner ||
+				    l->owner == second_owner(f->ofd_owner);
 
-		if (l->handle != f->handle || (!l->is_flock && l->pid != q->pid) || skip--)
+		if (l->handle != f->handle || (!l->is_flock && !is_ofd && l->pid != q->pid) ||
+		    skip--)
 			continue;
-		q->is_flock = l->is_flock;
+		q->kind = l->is_flock ? HOMEFS_LOCK_FLOCK :
+			  is_ofd      ? HOMEFS_LOCK_OFD :
+					HOMEFS_LOCK_POSIX;
 		q->is_exclusive = l->type == F_WRLCK;
 		q->start = l->start;
 		q->len = length_of(l);

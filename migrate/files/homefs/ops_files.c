@@ -170,11 +170,15 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 				(struct msg_home_file_req){
 					.op = FILE_READ, .off = (uint64_t)off, .len = size },
 				&a);
+	size_t len = r ? 0 : (size_t)(a.data.end - a.data.p);
+	_cleanup_free_ char *unmasked = r ? NULL :
+					    lmdb_translate(node_of(req, ino), (uint64_t)off,
+							   a.data.p, len, LMDB_MAGIC);
 
-	if (r || (size_t)(a.data.end - a.data.p) > size)
+	if (r || len > size)
 		reply_error(req, r ? -r : EIO);
 	else
-		fuse_reply_buf(req, (const char *)a.data.p, (size_t)(a.data.end - a.data.p));
+		fuse_reply_buf(req, unmasked ? unmasked : (const char *)a.data.p, len);
 }
 
 /* The kernel tells only a later msync(2) or close(2) on this node, and drops the page. */
@@ -193,10 +197,13 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	struct node *n = node_of(req, ino);
 	bool appends = fi->flags & O_APPEND && !fi->writepage;
 	uint64_t end = fs->request.is_again ? fs->request.append_at : n->attr.size;
+	_cleanup_free_ char *masked = lmdb_translate(n, (uint64_t)off, buf, size,
+						     LMDB_MASKED_MAGIC);
 	const struct msg_home_file_req change = { .op = FILE_WRITE,
 						  .off = appends ? end : (uint64_t)off,
 						  .flags = appends ? O_APPEND : 0,
-						  .data = { buf, (uint32_t)size } };
+						  .data = { masked ? masked : buf,
+							    (uint32_t)size } };
 	struct wire_hattr before;
 	uint64_t at, len;
 	struct answer a;
@@ -214,7 +221,7 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	}
 	n->is_unsynced |= open_file_of(fi)->where == OPEN_AT_HOME;
 	n->written_ms = monotonic_ms();
-	copy_write(fs, n, &before, at, buf, len);
+	copy_write(fs, n, &before, at, change.data.p, len);
 	fuse_reply_write(req, len);
 }
 

@@ -30,6 +30,7 @@ static void check_restored(struct homefs *fs)
 	if (!fs->is_restoring || homefs_has(fs->layers, HOMEFS_RESTORING))
 		return;
 	fs->is_restoring = false;
+	fs->move = 0;
 	home_link_be_impatient(fs->link);
 	copies_set_limit(fs, home_link_standing(fs->link) == HOME_DRAINED);
 	copies_load_wanted(fs);
@@ -54,6 +55,7 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 {
 	struct homefs *fs = homefs_of(req);
 	struct homefs_lock_query q;
+	struct homefs_offer offer;
 	int r = 0;
 
 	(void)ino;
@@ -82,6 +84,14 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 	case HOMEFS_IOCTL_LOCK:
 		r = in_size == sizeof(q) && fi->fh ? 0 : -EINVAL;
 		r = r ? r : locks_query(open_file_of(fi), memcpy(&q, in, sizeof(q)));
+		break;
+	case HOMEFS_IOCTL_KINDS:
+		r = fi->fh && locks_has_records(open_file_of(fi));
+		break;
+	case HOMEFS_IOCTL_OFFER:
+		r = in_size == sizeof(offer) && fi->fh ? 0 : -EINVAL;
+		r = r ? r :
+			locks_offer(fs, open_file_of(fi)->node, memcpy(&offer, in, sizeof(offer)));
 		break;
 	case HOMEFS_IOCTL_OPENED:
 		r = fi->fh ? locks_database_opened(fs, open_file_of(fi)) : -ENODATA;
@@ -230,9 +240,12 @@ int homefs_serve(const struct homefs_conf *conf)
 		.copy_max = PRIVATE_MAX,
 		.is_offline = homefs_has(conf->layers, HOMEFS_OFFLINE),
 	};
+	_cleanup_free_ char *move = NULL;
 	struct answer a;
 	int r = data_dirs_load(fs.layers, &fs.dirs);
 
+	if (homefs_load(fs.layers, HOMEFS_RESTORING, &move) == sizeof(fs.move))
+		memcpy(&fs.move, move, sizeof(fs.move));
 	wire_writer_init(&fs.local_answer);
 	wire_writer_init(&fs.caller);
 	if (fs.is_offline)

@@ -122,14 +122,16 @@ PIN(STUB_END == 1 && STUB_STOP == 2 && STUB_FRONT == 3 && STUB_WATCH_GROUP == 4)
 PIN(sizeof(struct homefs_lock_query) == 32);
 FIELD(homefs_lock_query, pid, 0, 4);
 FIELD(homefs_lock_query, index, 4, 4);
-FIELD(homefs_lock_query, is_flock, 8, 4);
+FIELD(homefs_lock_query, kind, 8, 4);
 FIELD(homefs_lock_query, is_exclusive, 12, 4);
 FIELD(homefs_lock_query, start, 16, 8);
 FIELD(homefs_lock_query, len, 24, 8);
 
 PIN(HOMEFS_IOCTL_PROBE == 0x6350 && HOMEFS_IOCTL_WANTED == 0x6351 && HOMEFS_IOCTL_RETURN == 0x6352);
 PIN(HOMEFS_IOCTL_COPIED == 0x6353 && HOMEFS_IOCTL_LOCK == 0xc0206354);
-PIN(HOMEFS_IOCTL_OPENED == 0x6355);
+PIN(HOMEFS_IOCTL_OPENED == 0x6355 && HOMEFS_IOCTL_KINDS == 0x6357);
+PIN(HOMEFS_IOCTL_OFFER == 0x40106358);
+PIN(HOMEFS_LOCK_POSIX == 0 && HOMEFS_LOCK_FLOCK == 1 && HOMEFS_LOCK_OFD == 2);
 PIN(HOMEFS_OPENED_AT_HOME == 0 && HOMEFS_OPENED_ELSEWHERE == 1 && HOMEFS_OPENED_HERE == 2);
 
 Test(local_packets, a_packet_of_cfs_job_ends_with_its_data)

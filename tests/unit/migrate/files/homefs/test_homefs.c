@@ -2,16 +2,20 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/file.h>
+#include <sys/mman.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "common/proc.h"
 #include "migrate/files/homefs/data_dirs.h"
 #include "migrate/files/homefs/file_server.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/homefs/lock_table.h"
+#include "migrate/files/lock_depot.h"
 #include "migrate/files/watches.h"
 #include "tests/lib/emulated.h"
 
@@ -124,6 +128,51 @@ Test(homefs, the_server_refuses_what_is_no_data_file)
 
 #define BIT(signo) (UINT64_C(1) << ((signo) - 1))
 #define IS_FATAL(...) homefs_signals_are_fatal(&(struct homefs_signals){ __VA_ARGS__ })
+
+static int open_again(int fd)
+{
+	return open(FD_PATH(fd), O_RDWR | O_CLOEXEC);
+}
+
+Test(homefs, an_offered_lock_goes_only_to_its_move_and_outlives_the_offer)
+{
+	int holder = memfd_create("lock", MFD_CLOEXEC), other = open_again(holder);
+	int unrelated = memfd_create("lock", MFD_CLOEXEC), claimed;
+
+	cr_assert_eq(flock(holder, LOCK_EX), 0);
+	cr_assert_eq(lock_depot_offer(7, &(struct locked_file){ .fd = holder, .is_flock = true },
+				      0),
+		     0);
+	cr_expect_eq(lock_depot_claim(8, other, true), -ENOENT);
+	cr_expect_eq(lock_depot_claim(7, other, false), -ENOENT);
+	cr_expect_eq(lock_depot_claim(7, unrelated, true), -ENOENT);
+	claimed = lock_depot_claim(7, other, true);
+	lock_depot_withdraw(holder);
+	close(holder);
+	cr_expect_eq(lock_depot_claim(7, other, true), -ENOENT);
+	cr_expect_eq(flock(other, LOCK_SH | LOCK_NB), -1);
+	close(claimed);
+	cr_expect_eq(flock(other, LOCK_SH | LOCK_NB), 0);
+}
+
+Test(homefs, an_owed_lock_is_taken_only_if_the_move_pays)
+{
+	int heir = memfd_create("lock", MFD_CLOEXEC), other = open_again(heir);
+
+	for (int pays = 0; pays < 2; pays++) {
+		struct flock found = { .l_type = F_RDLCK };
+
+		cr_assert_eq(lock_depot_reserve(7, heir), 0);
+		cr_expect(lock_depot_await(7, other));
+		cr_assert_eq(lock_depot_owe(7, heir, &(struct held_lock){ .start = 5, .len = 10 }),
+			     0);
+		cr_assert_eq(lock_depot_settle(7, pays), 0);
+		cr_expect_not(lock_depot_await(0, other));
+		cr_assert_eq(fcntl(other, F_OFD_GETLK, &found), 0);
+		cr_expect_eq(found.l_type, pays ? F_WRLCK : F_UNLCK);
+		cr_expect_eq(found.l_start, pays ? 5 : 0);
+	}
+}
 
 Test(homefs, only_a_fatal_signal_ends_a_wait)
 {

@@ -1,0 +1,93 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# What a moved job cannot share with the processes at home gives a warning, and only when such a
+# process exists. cfs drain objects to jobs whose local files would not outlive a reboot.
+# shellcheck disable=SC2016 # for the nodes' shells
+. "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/driven.sh"
+requires_lab
+requires_program python3
+trap lab_cleanup EXIT
+lab up 3
+on node1 cfs balance off
+
+export PATH=/usr/bin:$PATH
+ann=(setpriv --reuid 1234 --regid 1234 --clear-groups env -C /tmp)
+spawn() { on node1 sh -c 'setsid -f "$@" </dev/null >/dev/null 2>&1' sh "${ann[@]}" "$@"; }
+is_warned() { on node1 grep -q "$1" /cluster/driven/warnings; }
+has_said() { [[ $said == *"$1"* ]] || fail "it said: $said; expected to see: $1"; }
+
+step "a move warns of a watcher at home, and of the files that stay in /dev/shm"
+on node1 "${ann[@]}" mkdir out
+on node1 touch /dev/shm/input
+start_driven job "${ann[@]}"
+does 'os.dup2(os.open("/cluster/driven/warnings", os.O_WRONLY | os.O_CREAT | os.O_APPEND), 2)
+result = open("out/result", "w")'
+must_be "the dry run's warnings" "$(on node1 cfs migrate --dry-run "$pid" node2 2>&1 | grep -c 'inotify\|/dev/shm')" 0
+on node1 chown 1234 /dev/shm/input
+spawn python3 -c 'import ctypes, signal
+libc = ctypes.CDLL(None)
+libc.inotify_add_watch(libc.inotify_init(), b"out", 8)
+open("watching", "w")
+signal.pause()'
+eventually 30 "the watcher runs" on node1 test -e /tmp/watching
+for option in --dry-run ""; do
+	said=$(on node1 cfs migrate $option "$pid" node2 2>&1)
+	has_said "watches /tmp/out/result with inotify"
+	has_said "such as /dev/shm/input"
+done
+
+step "a mapping and FIFOs that a process at home uses too"
+does 'for name in ("own", "both"):
+    save(name, "x" * 4096)
+    os.mkfifo(name + ".fifo")
+os.mkfifo("awaited.fifo")
+maps = [mmap.mmap(os.open(name, os.O_RDWR), 4096) for name in ("own", "both")]
+fifos = [os.open(name + ".fifo", os.O_RDWR) for name in ("own", "both")]
+import threading; threading.Thread(target=open, args=["awaited.fifo"]).start()'
+spawn python3 -c 'import mmap, os
+m = mmap.mmap(os.open("both", os.O_RDWR), 4096)
+os.open("both.fifo", os.O_RDWR)
+open("awaited.fifo", "w")'
+for what in "mapping of /tmp/both" "FIFO /tmp/both.fifo" "FIFO /tmp/awaited.fifo"; do
+	eventually 60 "the job is told of the $what" is_warned "the $what is not shared with process"
+done
+! is_warned /tmp/own || fail "the job was warned of a file that it has to itself"
+
+step "locks in a system directory and in /dev/shm"
+for node in node1 node2; do on $node sh -c 'install -m 666 /dev/null /run/free.lock; install -d -m 777 /run/app'; done
+spawn sh -c 'exec 8>/run/app/lock 9>/dev/shm/lock; flock 8; flock 9; touch locked; exec sleep 1000'
+eventually 30 "a process at home has its locks" on node1 test -e /tmp/locked
+does 'locks = [open(name, "w") for name in ("/run/free.lock", "/run/app/lock", "/dev/shm/lock")]
+for f in locks: fcntl.flock(f, fcntl.LOCK_EX)'
+for file in /run/app/lock /dev/shm/lock; do
+	eventually 30 "the job is told of $file" is_warned "the lock on $file does not exclude"
+done
+must_fail "" on node1 flock -n /run/free.lock true
+stop_driven
+
+step "a drain objects if the files in /tmp will not fit"
+spawn cfs run --node node1 sleep 1001
+eventually 30 "the job runs" on node1 pgrep -fx 'sleep 1001' >/dev/null
+on node1 pkill -u 1234 -f 'python3|sleep 1000'
+on node1 sh -c 'mkdir -p /var/lib/cfs/tmp-files; mount -t tmpfs -o size=8m store /var/lib/cfs/tmp-files'
+on node1 "${ann[@]}" fallocate -l 5M large
+said=$(on node1 cfs drain --processes node1 2>&1) && fail "the drain has succeeded"
+has_said "and the node can save 4 MiB"
+must_fail "and the node can save 4 MiB" on node2 cfs drain --processes node1
+on node1 rm /tmp/large
+on node1 cfs drain --processes node1
+
+step "and to a job that works on copies"
+on node1 cfs drain --undo node1
+on node1 sh -c 'cd /cluster; setsid -f sleep 1002 </dev/null >/dev/null 2>&1'
+eventually 30 "the process runs" on node1 pgrep -fx 'sleep 1002' >/dev/null
+pid=$(running node1 -fx 'sleep 1002')
+on node1 cfs checkpoint "$pid" /cluster/saved
+on node1 kill "$pid"
+on node1 sh -c 'setsid -f cfs restart /cluster/saved </dev/null >/dev/null 2>&1'
+eventually 30 "it runs again" on node1 pgrep -fx 'sleep 1002' >/dev/null
+is_objected() { [[ $(on node1 cfs drain --processes --dry-run node1 2>&1) == *"overlay (/tmp)"* ]]; }
+eventually 30 "the dry run names it" is_objected
+must_fail "overlay (/tmp)" on node1 cfs drain --processes node1

@@ -312,14 +312,12 @@ static bool has_locked_descriptor(const struct tree *tree, const struct held *ma
 	return false;
 }
 
-/* A lock on a file of the cluster moves through a descriptor, so it would be lost without one. */
-static void check_cluster_map(const struct tree *tree, const struct held *map,
-			      struct reasons *reasons)
+/* A lock that FUSE keeps moves through a descriptor, so it would be lost without one. */
+static void check_locked_map(const struct tree *tree, const struct held *map,
+			     struct reasons *reasons)
 {
 	struct held file = *map;
 
-	if (!tree_took_lock(tree, map))
-		return;
 	for (size_t i = 0; i < tree->nr; i++)
 		if (held_fds(tree->procs[i].pid, is_same_file, &file))
 			return;
@@ -341,8 +339,12 @@ void plan_locks_check_map(const struct plan_conf *conf, const struct plan_devs *
 			  const struct tree *tree, const struct held *map, char **locks,
 			  struct reasons *reasons)
 {
-	if (!conf->tracer && S_ISREG(map->mode) && plan_devs_has(devs, map->dev))
-		check_cluster_map(tree, map, reasons);
+	if (!conf->tracer && S_ISREG(map->mode) && plan_devs_has(devs, map->dev) &&
+	    tree_took_lock(tree, map))
+		check_locked_map(tree, map, reasons);
+	if (conf->relay && map->shared && devs->homefs && map->dev == devs->homefs && map->nlink &&
+	    !is_java_counters(map) && homefs_is_locked(map))
+		check_locked_map(tree, map, reasons);
 	/* Reading /proc/locks waits for an RCU grace period, which a stopped tree should not. */
 	if (conf->tracer || !map->nlink || !plan_is_private(devs, map) ||
 	    !is_local(conf, devs, map) || is_java_counters(map))

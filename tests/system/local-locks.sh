@@ -97,6 +97,12 @@ eventually 30 "the OFD lock is free" have_won 9
 step "record locks that guard a mapping stay"
 does 'b.truncate(4096); m = mmap.mmap(b.fileno(), 4096); fcntl.lockf(b, fcntl.LOCK_SH, 1, 4)'
 must_fail "its record locks guard a mapping" on node1 cfs migrate "$pid" node2
+
+step "so does a lock that only a mapping keeps"
+does 'm.close()'
+move_to node2
+does 'fcntl.flock(b, fcntl.LOCK_EX); ctypes.CDLL(None).mmap(None, 4096, 1, 1, b.fileno(), 0); b.close()'
+must_fail "only a mapping keeps its lock" on node1 cfs migrate "$pid" home
 stop_driven
 
 step "two scripts under flock(1): the second waits, and both move"

@@ -67,6 +67,16 @@ done
 must_fail "" on node1 flock -n /run/free.lock true
 stop_driven
 
+step "a job wants copies of the new files beside its own, but not of other jobs' files"
+on node1 sh -c 'mount -t tmpfs home /home; install -d -o 1234 /home/ann /home/ann/own'
+start_driven tidy "${ann[@]}"
+does 'os.chdir("/home/ann/own"); save("made", "1")'
+on node1 "${ann[@]}" sh -c 'mkdir /home/ann/other; echo 2 >/home/ann/other/made'
+move_to node3
+wanted=$(on node3 sh -c 'grep -az made$ /proc/$(pgrep -of "^cfs-home .* files ")/fd/3/home-wanted.img | tr -d "\0"')
+must_be "the wanted files" "$wanted" fhome/ann/own/made
+stop_driven
+
 step "a drain objects if the files in /tmp will not fit"
 spawn cfs run --node node1 sleep 1001
 eventually 30 "the job runs" on node1 pgrep -fx 'sleep 1001' >/dev/null

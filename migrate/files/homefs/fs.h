@@ -321,8 +321,6 @@ void locks_retry(struct homefs *fs);
 /* Keeps the processes at home out of the mapped databases that the job came with. */
 void locks_guard_databases(struct homefs *fs);
 int locks_query(const struct open_file *f, struct homefs_lock_query *q);
-/* Answers HOMEFS_IOCTL_KINDS. */
-bool locks_has_records(const struct open_file *f);
 /* Answers HOMEFS_IOCTL_OFFER. */
 int locks_offer(struct homefs *fs, struct node *n, const struct homefs_offer *offer);
 /* Answers HOMEFS_IOCTL_OPENED. */

@@ -33,7 +33,7 @@ int homefs_locks(const struct held *fd, held_lock_fn fn, void *ctx)
 	struct flock probe = { .l_type = F_RDLCK, .l_start = HOMEFS_OFD_PROBE };
 	int r = 0;
 
-	if (own >= 0 && ioctl(own, HOMEFS_IOCTL_KINDS) > 0)
+	if (own >= 0 && ioctl(own, HOMEFS_IOCTL_COUNT) > 0)
 		fcntl(own, F_OFD_GETLK, &probe);
 	for (uint32_t i = 0; own >= 0 && !r; i++) {
 		struct homefs_lock_query q = { .pid = (uint32_t)fd->pid, .index = i };
@@ -81,11 +81,18 @@ unsigned homefs_locks_to_pass(uint64_t homefs, const struct held *fd)
 	return kinds;
 }
 
+bool homefs_is_locked(const struct held *h)
+{
+	_cleanup_close_ int fd = held_open(h);
+
+	return fd >= 0 && ioctl(fd, HOMEFS_IOCTL_COUNT) > 0;
+}
+
 bool homefs_passes_locks(const struct held *fd)
 {
 	_cleanup_close_ int own = held_dup(fd);
 
-	return own < 0 || ioctl(own, HOMEFS_IOCTL_KINDS) >= 0 || errno != ENOTTY;
+	return own < 0 || ioctl(own, HOMEFS_IOCTL_COUNT) >= 0 || errno != ENOTTY;
 }
 
 int homefs_offer_locks(const struct held *fd, uint64_t move, bool returns)

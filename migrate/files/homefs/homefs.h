@@ -35,7 +35,7 @@ enum {
 /* Where the descriptor of a database was opened, and so which device number SQLite has noted. */
 enum homefs_opened { HOMEFS_OPENED_AT_HOME, HOMEFS_OPENED_ELSEWHERE, HOMEFS_OPENED_HERE };
 
-/* Requests of cfs-migrated. LOCK, OPENED, KINDS and OFFER go to an open file. */
+/* Requests of cfs-migrated. LOCK, OPENED, COUNT and OFFER go to an open file. */
 #define HOMEFS_IOCTL_PROBE _IO('c', 0x50) /* goes online or offline, as the home node answers */
 #define HOMEFS_IOCTL_WANTED _IO('c', 0x51) /* writes HOMEFS_WANTED */
 #define HOMEFS_IOCTL_RETURN _IO('c', 0x52) /* copies /dev/shm home; EEXIST: not all of it */
@@ -43,8 +43,8 @@ enum homefs_opened { HOMEFS_OPENED_AT_HOME, HOMEFS_OPENED_ELSEWHERE, HOMEFS_OPEN
 #define HOMEFS_IOCTL_LOCK _IOWR('c', 0x54, struct homefs_lock_query) /* ENODATA: no more */
 #define HOMEFS_IOCTL_OPENED _IO('c', 0x55) /* returns enum homefs_opened; ENODATA: no database */
 #define HOMEFS_IOCTL_WAITS _IO('c', 0x56) /* EHOSTDOWN: the job waits for its home node */
-/* Version 0.2.0 lacks these. KINDS returns 1 if the open file has record locks. */
-#define HOMEFS_IOCTL_KINDS _IO('c', 0x57)
+/* Version 0.2.0 lacks these. COUNT returns the number of the job's locks on the file. */
+#define HOMEFS_IOCTL_COUNT _IO('c', 0x57)
 #define HOMEFS_IOCTL_OFFER _IOW('c', 0x58, struct homefs_offer)
 
 /*
@@ -83,6 +83,8 @@ int homefs_locks(const struct held *fd, held_lock_fn fn, void *ctx);
 int homefs_each_lock(uint64_t homefs, const struct held *fd, held_lock_fn fn, void *ctx);
 /* PASS_* bits. SQLite's locks count as shared, since a move waits for the commit. */
 unsigned homefs_locks_to_pass(uint64_t homefs, const struct held *fd);
+/* Does the job hold a lock on the file of H, on this filesystem? */
+bool homefs_is_locked(const struct held *h);
 /* Can the cfs-home that serves FD pass all kinds of locks on? */
 bool homefs_passes_locks(const struct held *fd);
 /*

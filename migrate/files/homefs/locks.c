@@ -559,14 +559,6 @@ void locks_close(struct homefs *fs, const struct open_file *f)
 	}
 }
 
-bool locks_has_records(const struct open_file *f)
-{
-	for (size_t i = 0; i < f->node->locks.nr; i++)
-		if (f->node->locks.v[i].handle == f->handle && !f->node->locks.v[i].is_flock)
-			return true;
-	return false;
-}
-
 static bool is_exclusive_at_home(const struct node *n, bool is_flock)
 {
 	for (size_t i = 0; i < n->locks.nr; i++) {

@@ -85,8 +85,8 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 		r = in_size == sizeof(q) && fi->fh ? 0 : -EINVAL;
 		r = r ? r : locks_query(open_file_of(fi), memcpy(&q, in, sizeof(q)));
 		break;
-	case HOMEFS_IOCTL_KINDS:
-		r = fi->fh && locks_has_records(open_file_of(fi));
+	case HOMEFS_IOCTL_COUNT:
+		r = fi->fh ? (int)open_file_of(fi)->node->locks.nr : 0;
 		break;
 	case HOMEFS_IOCTL_OFFER:
 		r = in_size == sizeof(offer) && fi->fh ? 0 : -EINVAL;

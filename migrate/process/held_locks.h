@@ -9,6 +9,7 @@ struct held_lock {
 	bool is_flock; /* else a POSIX or OFD lock */
 	bool is_exclusive;
 	uint64_t start, len; /* len 0: to the end of the file */
+	bool is_ofd; /* only from homefs_locks() */
 };
 
 /* A result other than 0 ends the walk, and is returned. */

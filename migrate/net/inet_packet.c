@@ -269,7 +269,7 @@ struct inet_packet inet_packet_refusal(const struct inet_end *local, const struc
 
 /* ---- writing ---- */
 
-/* LEN bytes follow the header. Returns its length. The kernel sets IPv4's id and checksum. */
+/* LEN bytes follow the header. Returns its length. The kernel sets IPv4's id. */
 static size_t put_ip(uint8_t *h, const struct inet_packet *p, int protocol, size_t len)
 {
 	if (!is_v4(p)) {
@@ -290,6 +290,7 @@ static size_t put_ip(uint8_t *h, const struct inet_packet *p, int protocol, size
 	h[9] = (uint8_t)protocol;
 	memcpy(h + 12, inet_end_bytes(&p->from), 4);
 	memcpy(h + 16, inet_end_bytes(&p->to), 4);
+	put_checksum(h + 10, sum_bytes(0, h, IP4_LEN));
 	return IP4_LEN;
 }
 

@@ -9,7 +9,7 @@
 
 #include "common/cleanup.h"
 #include "common/net/inet_diag.h"
-#include "common/text_file.h"
+#include "migrate/net/inet_groups.h"
 #include "migrate/net/inet_lock.h"
 #include "migrate/net/inet_options.h"
 #include "migrate/net/inet_sockets.h"
@@ -17,69 +17,28 @@
 
 #define URGENT "has urgent data: try again when the program has read it"
 
-enum { GROUPS_MAX = 256 };
-
 struct checker {
 	struct inet_sockets sockets;
 	struct reasons *reasons;
 	bool is_stopped, has_groups;
-	size_t nr_groups;
-	struct group_req groups[GROUPS_MAX]; /* that any socket of the namespace has joined */
+	struct inet_groups groups;
 };
-
-static void add_group(struct checker *c, unsigned link, int family, const void *address)
-{
-	const struct inet_end group = inet_end_make(family, address, 0);
-	union inet_sockaddr sa;
-
-	if (c->nr_groups == GROUPS_MAX)
-		return;
-	c->groups[c->nr_groups].gr_interface = link;
-	memcpy(&c->groups[c->nr_groups++].gr_group, &sa, inet_end_sockaddr(&group, family, &sa));
-}
-
-/* igmp has a line for each interface, and below it an indented one for each group. */
-static void read_groups(struct checker *c, pid_t pid, const char *name)
-{
-	unsigned link = 0;
-	uint8_t v6[16];
-	uint32_t v4;
-	char *rest;
-
-	TEXT_FILE_FOREACH(PROC_PATH("%d/net/%s", pid, name), '\n', f) {
-		if (f.line[0] == '\t') {
-			v4 = (uint32_t)strtoul(f.line, NULL, 16);
-			add_group(c, link, AF_INET, &v4);
-			continue;
-		}
-		link = (unsigned)strtoul(f.line, &rest, 10);
-		rest += strspn(rest, " ");
-		rest += strcspn(rest, " ");
-		rest += strspn(rest, " ");
-		if (strspn(rest, "0123456789abcdef") != 2 * sizeof(v6))
-			continue;
-		for (size_t i = 0; i < sizeof(v6); i++)
-			v6[i] = (uint8_t)strtoul((char[]){ rest[2 * i], rest[2 * i + 1], 0 }, NULL,
-						 16);
-		add_group(c, link, AF_INET6, v6);
-	}
-}
 
 /* No call lists a socket's groups, but only a member has a source filter for a group. */
 static bool has_joined_group(struct checker *c, pid_t pid, int fd)
 {
-	if (!c->has_groups) {
-		read_groups(c, pid, "igmp");
-		read_groups(c, pid, "igmp6");
-		c->has_groups = true;
-	}
-	for (size_t i = 0; i < c->nr_groups; i++) {
-		const struct group_req *g = &c->groups[i];
-		struct group_filter filter = { .gf_interface = g->gr_interface,
-					       .gf_group = g->gr_group };
-		int level = g->gr_group.ss_family == AF_INET ? IPPROTO_IP : IPPROTO_IPV6;
+	if (!c->has_groups)
+		inet_groups_read(&c->groups, pid);
+	c->has_groups = true;
+	for (size_t i = 0; i < c->groups.nr; i++) {
+		const struct inet_group *g = &c->groups.v[i];
+		const int family = inet_end_family(&g->address);
+		struct group_filter filter = { .gf_interface = g->link };
+		int level = family == AF_INET ? IPPROTO_IP : IPPROTO_IPV6;
+		union inet_sockaddr sa;
 		socklen_t len = sizeof(filter);
 
+		memcpy(&filter.gf_group, &sa, inet_end_sockaddr(&g->address, family, &sa));
 		if (!getsockopt(fd, level, MCAST_MSFILTER, &filter, &len))
 			return true;
 	}

@@ -5,6 +5,7 @@ Evaluates the expression in the file NAME.ask, and writes the result or the erro
 """
 import errno
 import os
+import resource
 import select
 import socket
 import struct
@@ -97,6 +98,96 @@ def ask_udp(host, port):
 def hold(host, port, **how):
     kept["held"] = connect(host, port, **how)
     return talk(kept["held"])
+
+
+def ask_from(source, host, port):
+    with socket.create_connection((host, port), 60, (source, 0)) as s:
+        return talk(s)
+
+
+def burst(host, port, nr):
+    """Starts NR connections without waiting. Returns the errors."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    kept["burst"] = [socket.socket(type=socket.SOCK_STREAM | socket.SOCK_NONBLOCK) for _ in range(nr)]
+    errors = {s.connect_ex((host, port)) for s in kept["burst"]} - {0, errno.EINPROGRESS}
+    return sorted(errno.errorcode[e] for e in errors)
+
+
+def churn(nr):
+    """Opens and closes NR connections to itself."""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        for _ in range(nr):
+            with socket.create_connection(listener.getsockname()):
+                accepted = listener.accept()[0]
+            accepted.close()
+    return nr
+
+
+def group_socket(group):
+    s = socket.socket(family_of(group), socket.SOCK_DGRAM)
+    s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    return s
+
+
+def join(group, port):
+    """Collects the datagrams in kept[GROUP], and answers each."""
+    def serve():
+        while True:
+            data, peer = s.recvfrom(100)
+            kept[group].append(data.decode())
+            if data == b"?":
+                s.sendto(name.encode(), peer)
+
+    s = group_socket(group)
+    s.bind(("", port))
+    address = socket.inet_pton(s.family, group)
+    if s.family == socket.AF_INET:
+        s.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, address + bytes(4))
+    else:
+        s.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_JOIN_GROUP, address + bytes(4))
+    kept[group] = []
+    threading.Thread(target=serve, daemon=True).start()
+    return "joined"
+
+
+def shout(group, port, text):
+    """Returns the first answer to a question mark."""
+    with group_socket(group) as s:
+        s.settimeout(2)
+        s.sendto(text.encode(), (group, port))
+        return s.recv(100).decode() if text == "?" else "sent"
+
+
+def peer_user(s):
+    return struct.unpack("3i", s.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[1]
+
+
+def listen_unix(path, mode=0o777, kind=socket.SOCK_STREAM):
+    def serve():
+        while True:
+            connection = s.accept()[0]
+            text = f"{name} sees {peer_user(connection)}".encode()
+            threading.Thread(target=answer, args=(connection, text), daemon=True).start()
+
+    kept[path] = s = socket.socket(socket.AF_UNIX, kind)
+    s.bind(path)
+    if path[0] == "/":
+        os.chmod(path, mode)
+    if kind != socket.SOCK_DGRAM:
+        s.listen()
+        threading.Thread(target=serve, daemon=True).start()
+    return "bound"
+
+
+def connect_unix(path, kind=socket.SOCK_STREAM):
+    s = socket.socket(socket.AF_UNIX, kind)
+    s.connect(path)
+    return s
+
+
+def ask_unix(path, **how):
+    with connect_unix(path, **how) as s:
+        return talk(s)
 
 
 def ping(host):

@@ -21,10 +21,13 @@ agent() # NAME EXPRESSION
 agent_says() { must_be "the answer of $1 to $2" "$(agent "$1" "$2")" "$3"; } # NAME EXPRESSION ANSWER
 agent_would_say() { [[ $(agent "$1" "$2") == "$3" ]]; }
 
+agent_was_told() { on node3 grep -q "^cfs: warning: .*$2" "$work/$1.err"; } # NAME PATTERN
+agent_was_not_told() { must_be "the standard error of $1" "$(on node3 cat "$work/$1.err")" ""; } # NAME
+
 agent_start() # NODE NAME [WRAPPER...]
 {
-	on "$1" setpriv --reuid 65534 --regid 65534 --clear-groups sh -c \
-		'cd "$0"; exec setsid -f "$@" </dev/null >/dev/null 2>&1' \
+	on "$1" env ERRORS="$2.err" setpriv --reuid 65534 --regid 65534 --clear-groups sh -c \
+		'cd "$0"; exec setsid -f "$@" </dev/null >/dev/null 2>>"$ERRORS"' \
 		$work "${@:3}" /usr/bin/python3 net_agent.py "$2"
 	agent_says "$2" 1 1
 }

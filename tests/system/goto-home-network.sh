@@ -86,6 +86,8 @@ port=$(agent server "listen('127.0.0.1', 0)")
 agent_says server "listen('127.0.0.1', 7003)" 7003
 is_served server 7003
 is_served server "$port"
+agent_says server "kept.update(inner=connect('127.0.0.1', 7003)), talk(kept['inner'])" "(None, 'server sees 127.0.0.1')"
+must_be "its own connection in depends" "$(on node3 grep -c "^socket.* to " "/cluster/proc/$server/depends")" 0
 
 step "while home is down, new connections leave through the job's node"
 agent_start node1 idle
@@ -108,6 +110,7 @@ is_served server 7003
 is_served server "$port"
 is_served part 7002
 reaches_home job
+agent_says server "talk(kept['inner'])" "server sees 127.0.0.1"
 agent_says server "talk(kept['held'])" "node3 sees ::ffff:10.99.0.2"
 must_fail "try again when it is closed" on node3 cfs migrate --dry-run "$server" node3
 agent_says server "kept.pop('held').close()" None

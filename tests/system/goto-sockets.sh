@@ -74,7 +74,7 @@ on node1 nft 'table inet f { chain out { type filter hook output priority 0
 	udp dport 7100 ip ttl 7 meta skuid 65534 meta skgid 65534 accept; udp dport 7100 udp length 12 drop; }; }'
 must_be "the user's answer" "$(tell 7201 aim 10.99.0.3 7100)" aimed
 must_be "the echo" "$(tell 7201 shoot)" shot
-must_be "a multicast datagram" "$(tell 7201 multicast)" EPERM
+must_be "a multicast datagram" "$(tell 7201 multicast)" 1
 
 step "the user's sockets are still the user's at home, and the loss of a program is reported"
 must_be "the user's answer" "$(tell 7201 steer)" steered

@@ -62,6 +62,20 @@ static bool find_gateway(const struct service *svc, const struct guest *g,
 	return true;
 }
 
+/* The packets of a connection within the tree do not pass the gateway. */
+static bool is_internal(const struct inet_sockets *sockets, const struct inet_key *key)
+{
+	if (!key->peer.port ||
+	    (!inet_end_is_loopback(&key->peer) &&
+	     memcmp(key->local.address, key->peer.address, sizeof(key->peer.address)) != 0))
+		return false;
+	for (const struct inet_socket *s = sockets->v; s < sockets->v + sockets->nr; s++)
+		if (!memcmp(&s->key.local, &key->peer, sizeof(key->peer)) &&
+		    !memcmp(&s->key.peer, &key->local, sizeof(key->peer)))
+			return true;
+	return false;
+}
+
 static void add_dependencies(struct service *svc, const struct source_params *p,
 			     const struct tree *tree)
 {
@@ -73,7 +87,8 @@ static void add_dependencies(struct service *svc, const struct source_params *p,
 	/* Those without a peer first: the list is cut short, and they say more. */
 	for (int connections = 0; connections <= 1; connections++)
 		for (size_t i = 0; i < sockets.nr; i++)
-			if ((sockets.v[i].key.peer.port != 0) == connections)
+			if ((sockets.v[i].key.peer.port != 0) == connections &&
+			    !is_internal(&sockets, &sockets.v[i].key))
 				depends_add(p->depends, "socket", fs.gateway_node, "%s%s",
 					    INET_KEY_TEXT(&sockets.v[i].key),
 					    sockets.v[i].state == TCP_LISTEN ? " listening" : "");
@@ -121,8 +136,8 @@ static void gateway_refuses(struct source *s, int status)
 	if (status == -EADDRNOTAVAIL) {
 		source_fail(
 			s, -EOPNOTSUPP,
-			"socket: a connection leaves through %s and not through the gateway %s, so "
-			"try again when it is closed",
+			"socket: one uses an address of %s and not of the gateway %s, so try again "
+			"when it is closed",
 			service_node_name(s->svc, s->svc->conf.node_id),
 			service_node_name(s->svc, fs->gateway_node));
 	} else if (status == -EBUSY) {
@@ -480,6 +495,24 @@ static void on_prepare(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	}
 }
 
+static void add_listener(void *list, const struct inet_entry *e)
+{
+	socket_entry_put(list, &e->key, SOCKET_ACTIVE);
+}
+
+/* The copy does not run yet, so these are the listeners that it has brought. */
+static void tell_tunnel_live(struct target *t, const struct forward_record *rec)
+{
+	_cleanup_close_ int ns = netns_of(rec->init), diag = inet_diag_open(ns);
+	struct msg_forward_step_req step = { .step = STEP_LIVE, .move = t->move };
+	struct wire_writer listeners = { 0 };
+
+	inet_diag_each(diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), add_listener, &listeners);
+	step.sockets = blob_of(&listeners);
+	forward_call(t->svc, FORWARD_TUNNEL, rec->stay, &step, NULL, NULL);
+	wire_writer_release(&listeners);
+}
+
 static void resume(struct target *t)
 {
 	const struct msg_forward_step_req step = { .step = STEP_LIVE, .move = t->move };
@@ -500,7 +533,7 @@ static void resume(struct target *t)
 		rec.gid = status.gid[PROC_ID_REAL];
 	}
 	forward_record_update(t->svc->conf.state_dir, &rec);
-	forward_call(t->svc, FORWARD_TUNNEL, rec.stay, &step, NULL, NULL);
+	tell_tunnel_live(t, &rec);
 }
 
 static void add_handlers(struct service *svc)

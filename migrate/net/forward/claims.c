@@ -115,10 +115,17 @@ bool claims_wanted_port(const struct claims *claims, const struct inet_packet *p
 	return true;
 }
 
-/* The shares get smaller as ports get scarce, so that 16 + 64 + 384 jobs fit. */
+/* The shares get smaller as ports get scarce, so that 4 + 8 + 64 + 384 jobs fit. */
 unsigned claims_share(unsigned port)
 {
+	if (port >= 61440)
+		return 1024;
 	return port >= 57344 ? 512 : port >= 49152 ? 128 : port >= 36864 ? 32 : 0;
+}
+
+unsigned claims_port_at(unsigned place, uint32_t node)
+{
+	return place >= 61440 ? place ^ node % 4 * 1024 : place;
 }
 
 bool claims_takes_detour(const struct inet_packet *p, enum gateway_state state)

@@ -60,6 +60,11 @@ bool claims_wanted_port(const struct claims *claims, const struct inet_packet *p
 
 /* A new stay has enough ephemeral ports with so many, if the highest free one is PORT. */
 unsigned claims_share(unsigned port);
+/*
+ * The port that NODE tries in place of PLACE. Nodes begin with different ones, because a job that
+ * binds its host's address needs its port there too.
+ */
+unsigned claims_port_at(unsigned place, uint32_t node);
 /* Does the job's PACKET leave through the node where the job runs? (detour.h) */
 bool claims_takes_detour(const struct inet_packet *packet, enum gateway_state state);
 

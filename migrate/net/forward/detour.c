@@ -2,8 +2,10 @@
 #include "migrate/net/forward/detour.h"
 
 #include <errno.h>
+#include <linux/virtio_net.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "common/bytes.h"
@@ -12,17 +14,19 @@
 #include "common/net/netns.h"
 #include "common/text_file.h"
 #include "migrate/net/inet_datagram.h"
+#include "migrate/net/inet_sockets.h"
 
 enum { DETOURS_MAX = 8192, UDP_BATCH = 64 };
 /* A long list of sockets can miss one while others open and close. */
 enum { MISSES_MAX = 2 };
 
 struct detour {
-	struct inet_key key; /* in the job; has a peer also for UDP */
+	struct inet_key key; /* in the job; has a peer also for UDP, unless it is a port */
 	struct inet_key shadow; /* on this node, without a peer */
 	struct detours *all;
 	int fd;
 	unsigned nr_missed;
+	bool was_used;
 	uv_poll_t poll; /* only UDP starts it */
 	UT_hash_handle hh, shadow_hh;
 };
@@ -37,6 +41,32 @@ static struct detour *find(const struct detours *all, const struct inet_key *key
 
 /* ---- packets ---- */
 
+/* The job's kernel has given its own sockets a copy of what it has sent to a group. */
+static bool is_jobs_own(const struct detours *all, const struct inet_end *from)
+{
+	const struct inet_key shadow = { inet_end_make(inet_end_family(from), &in6addr_any,
+						       from->port),
+					 .protocol = IPPROTO_UDP };
+	struct detour *d;
+
+	HASH_FIND(shadow_hh, all->by_shadow, &shadow, sizeof(shadow), d);
+	return d && (network_find_host(&all->addresses, from) || inet_end_is_link_local(from));
+}
+
+/* For datagrams whose addresses belong to a link. */
+static void write_to_device(const struct detours *all, const struct inet_packet *p)
+{
+	struct virtio_net_hdr offload = { 0 };
+	struct inet_segment s;
+
+	inet_packet_segment(p, &(size_t){ 0 }, &s);
+	(void)!writev(all->tun,
+		      (struct iovec[]){ { &offload, sizeof(offload) },
+					{ s.headers, s.headers_len },
+					{ (void *)(uintptr_t)s.payload, s.payload_len } },
+		      3);
+}
+
 static void to_job(void *ctx, const struct inet_packet *packet)
 {
 	static uint8_t data[INET_PACKET_MAX];
@@ -44,7 +74,10 @@ static void to_job(void *ctx, const struct inet_packet *packet)
 	const struct inet_packet p = inet_packet_readdress(packet, &packet->from, &d->key.local,
 							   data);
 
-	inet_raw_send(d->all->to_job, &p);
+	if (!inet_end_is_multicast(&p.to) && !inet_end_is_link_local(&p.to))
+		inet_raw_send(d->all->to_job, &p);
+	else if (!is_jobs_own(d->all, &p.from))
+		write_to_device(d->all, &p);
 }
 
 static void tapped(void *ctx, const struct inet_packet *p)
@@ -54,8 +87,10 @@ static void tapped(void *ctx, const struct inet_packet *p)
 	struct detour *d;
 
 	HASH_FIND(shadow_hh, all->by_shadow, &shadow, sizeof(shadow), d);
-	if (d && !memcmp(&d->key.peer, &p->from, sizeof(p->from)))
-		to_job(d, p);
+	if (!d || (d->key.peer.port && memcmp(&d->key.peer, &p->from, sizeof(p->from)) != 0))
+		return;
+	d->was_used = true;
+	to_job(d, p);
 }
 
 static void udp_readable(uv_poll_t *poll, int status, int events)
@@ -117,23 +152,44 @@ static int local_end(int fd, struct inet_end *ret_end)
 }
 
 /* Connecting a UDP socket sends nothing, and tells which address this node would use. */
-static int open_shadow(struct detour *d)
+static int source_for(const struct inet_end *to, struct inet_end *ret_end)
 {
-	const int family = inet_end_family(&d->key.peer);
+	const int family = inet_end_family(to);
 	_cleanup_close_ int probe = netns_socket(NETNS_HERE, family, SOCK_DGRAM, 0);
 	union inet_sockaddr sa;
-	int r;
 
 	if (probe < 0)
 		return probe;
-	if (connect(probe, &sa.any, inet_end_sockaddr(&d->key.peer, family, &sa)))
+	if (connect(probe, &sa.any, inet_end_sockaddr(to, family, &sa)))
 		return -errno;
-	r = local_end(probe, &d->shadow.local);
-	if (r)
-		return r;
-	d->shadow.local.port = 0;
-	d->fd = shadow_open(&d->shadow, SHADOW_FREE_PORT, d->all->owner);
-	return d->fd < 0 ? d->fd : local_end(d->fd, &d->shadow.local);
+	return local_end(probe, ret_end);
+}
+
+static int set_multicast_link(int fd, int family, int link)
+{
+	const struct ip_mreqn v4 = { .imr_ifindex = link };
+
+	if (family == AF_INET6)
+		return inet_option_set(fd, IPPROTO_IPV6, IPV6_MULTICAST_IF, link);
+	return setsockopt(fd, IPPROTO_IP, IP_MULTICAST_IF, &v4, sizeof(v4)) ? -errno : 0;
+}
+
+/* Returns a shadow for packets to PEER, and gives SHADOW its address and port; or -errno. */
+static int open_shadow(const struct detours *all, const struct inet_end *peer, int link,
+		       struct inet_key *shadow)
+{
+	const int family = inet_end_family(peer);
+	_cleanup_close_ int fd = -1;
+	int r;
+
+	shadow->local = inet_end_make(family, &in6addr_any, 0);
+	r = inet_end_is_multicast(peer) ? 0 : source_for(peer, &shadow->local);
+	shadow->local.port = 0;
+	fd = r ? r : shadow_open(shadow, SHADOW_FREE_PORT, all->owner);
+	r = fd < 0 ? fd : local_end(fd, &shadow->local);
+	if (!r && link)
+		r = set_multicast_link(fd, family, link);
+	return r ? r : TAKE_FD(fd);
 }
 
 static void closed(uv_handle_t *poll)
@@ -151,20 +207,18 @@ static void end(struct detours *all, struct detour *d)
 	uv_close((uv_handle_t *)&d->poll, closed);
 }
 
-static struct detour *begin(struct detours *all, const struct inet_key *key)
+/* Takes FD, which may be -errno. */
+static struct detour *add(struct detours *all, const struct inet_key *key,
+			  const struct inet_key *shadow, int fd)
 {
 	const bool is_tcp = key->protocol == IPPROTO_TCP;
-	struct detour *d;
+	struct detour *d = malloc(sizeof(*d));
 
-	if (HASH_COUNT(all->by_key) >= DETOURS_MAX || (is_tcp && !all->tap && open_tap(all)))
-		return NULL;
-	d = malloc(sizeof(*d));
-	if (!d)
-		return NULL;
-	*d = (struct detour){ .key = *key, .shadow.protocol = key->protocol, .all = all, .fd = -1 };
-	d->poll.data = d;
-	if (open_shadow(d) || uv_poll_init(all->loop, &d->poll, d->fd)) {
-		cleanup_close_p(&d->fd);
+	if (d)
+		*d = (struct detour){ *key, *shadow, all, fd, .poll.data = d };
+	if (!d || fd < 0 || HASH_COUNT(all->by_key) >= DETOURS_MAX ||
+	    (is_tcp && !all->tap && open_tap(all)) || uv_poll_init(all->loop, &d->poll, fd)) {
+		cleanup_close_p(&fd);
 		free(d);
 		return NULL;
 	}
@@ -174,6 +228,19 @@ static struct detour *begin(struct detours *all, const struct inet_key *key)
 		return d;
 	end(all, d);
 	return NULL;
+}
+
+static struct detour *begin(struct detours *all, const struct inet_key *key, int link)
+{
+	struct inet_key shadow = { .protocol = key->protocol };
+	const int fd = open_shadow(all, &key->peer, link, &shadow);
+
+	return add(all, key, &shadow, fd);
+}
+
+int detours_add_port(struct detours *all, const struct inet_key *key, int fd)
+{
+	return add(all, key, key, fd) ? 0 : -ENOMEM;
 }
 
 /* The job reads this node's resolv.conf, so a stub resolver that it finds there is this node's. */
@@ -193,6 +260,48 @@ static bool is_own_resolver(const struct inet_end *to)
 	return false;
 }
 
+static bool send_on(struct detour *d, const struct inet_packet *p)
+{
+	if (!d)
+		return false;
+	d->nr_missed = 0;
+	from_job(d, p);
+	return true;
+}
+
+bool detours_force(struct detours *all, const struct inet_packet *p, int link)
+{
+	const struct inet_key key = { p->from, p->to, .protocol = p->protocol };
+	struct detour *d = find(all, &key);
+
+	if (!d && (p->protocol == IPPROTO_UDP || inet_packet_is_syn(p)))
+		d = begin(all, &key, link);
+	return send_on(d, p);
+}
+
+bool detours_send_from_port(struct detours *all, const struct inet_packet *p)
+{
+	const struct inet_key key = { p->from, p->to, .protocol = p->protocol };
+	const struct inet_key port = inet_key_port(&key);
+
+	return send_on(find(all, &key) ?: find(all, &port), p);
+}
+
+void detours_use(struct detours *all, const struct inet_key *key)
+{
+	struct detour *d = find(all, key);
+
+	if (d)
+		d->was_used = true;
+}
+
+bool detours_was_used(const struct detours *all, const struct inet_key *key)
+{
+	const struct detour *d = find(all, key);
+
+	return d && d->was_used;
+}
+
 bool detours_send(struct detours *all, const struct inet_packet *p, enum gateway_state state)
 {
 	const struct inet_key key = { p->from, p->to, .protocol = p->protocol };
@@ -205,13 +314,9 @@ bool detours_send(struct detours *all, const struct inet_packet *p, enum gateway
 				end(all, d);
 			return false;
 		}
-		d = d ? d : begin(all, &key);
+		d = d ? d : begin(all, &key, 0);
 	}
-	if (!d)
-		return false;
-	d->nr_missed = 0;
-	from_job(d, p);
-	return true;
+	return send_on(d, p);
 }
 
 bool detours_have(const struct detours *all, const struct inet_key *key)
@@ -236,7 +341,7 @@ void detours_sweep(struct detours *all)
 	struct detour *d, *next;
 
 	HASH_ITER(hh, all->by_key, d, next) {
-		if (d->key.protocol == IPPROTO_UDP &&
+		if (d->key.protocol == IPPROTO_UDP && d->key.peer.port &&
 		    port_set_has(&all->udp_in_use, d->key.local.port))
 			d->nr_missed = 0;
 		if (d->nr_missed++ > MISSES_MAX)

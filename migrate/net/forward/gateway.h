@@ -47,6 +47,7 @@ struct gateway {
 	struct claims claims;
 	struct stay *stays;
 	uint64_t started_at_ms;
+	uint64_t released_at_ms; /* of the last claim, by monotonic_ms() */
 	struct move move;
 	struct tap *tap;
 	bool ports_changed; /* since the tap was told */

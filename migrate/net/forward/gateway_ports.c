@@ -1,16 +1,24 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A gateway's claims with their shadows: granting and releasing ports. */
 #include <errno.h>
+#include <stdio.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 #include <utlist.h>
 
+#include "common/bytes.h"
+#include "common/cleanup.h"
+#include "common/clock.h"
+#include "common/file.h"
+#include "common/text_file.h"
 #include "migrate/net/forward/gateway.h"
 #include "migrate/net/forward/network.h"
 #include "common/net/inet_diag.h"
 #include "migrate/net/inet_sockets.h"
 
-enum { UNCOVER_MS = 50, EPHEMERAL_MAX = 4096 };
+#define BOUND_FILE "bound-ports" /* in the run directory */
+
+enum { UNCOVER_MS = 50, EPHEMERAL_MAX = 4096, BOUND_FRESH_MS = 500, BOUND_FILE_MAX = 4 << 20 };
 
 /* ---- shadows ---- */
 
@@ -131,6 +139,7 @@ int ports_shadow_connection(struct gateway *g, struct claim *c)
 void ports_release(struct gateway *g, struct claim *c)
 {
 	ports_close_shadows(g, c);
+	g->released_at_ms = monotonic_ms();
 	claims_remove(&g->claims, c);
 	g->ports_changed = true;
 }
@@ -255,7 +264,9 @@ void ports_reserve(struct gateway *g, struct stay *stay, unsigned wanted)
 		return;
 	/* That is faster than trying the ports of all other jobs. */
 	inet_diag_each(g->diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), note_listener, &busy);
-	for (unsigned port = UINT16_MAX; claims_share(port) && (!r || r == -EADDRINUSE); port--) {
+	for (unsigned at = UINT16_MAX; claims_share(at) && (!r || r == -EADDRINUSE); at--) {
+		const unsigned port = claims_port_at(at, g->f->client.id.id);
+
 		if (stay->nr_ephemeral >= wanted && stay->nr_ephemeral >= claims_share(port))
 			break;
 		if (!port_set_has(&busy, port))
@@ -314,24 +325,62 @@ void ports_report(struct gateway *g, const struct stay *stay, const struct wire_
 	}
 }
 
-struct taken {
-	const struct claims *claims;
-	struct wire_writer *w;
-};
+/* ---- the node's other ports ---- */
 
-static void add_taken(void *ctx, const struct inet_entry *e)
+static void add_if_well_known(void *list, const struct inet_entry *e)
 {
-	const struct taken *t = ctx;
-
 	/* The others change too fast to be worth a list. */
-	if (e->key.local.port < CLAIMS_WELL_KNOWN_END && !claims_find(t->claims, &e->key))
-		socket_entry_put(t->w, &e->key, SOCKET_ACTIVE);
+	if (e->key.local.port < CLAIMS_WELL_KNOWN_END)
+		socket_entry_put(list, &e->key, SOCKET_ACTIVE);
+}
+
+/* An older list than the gateway's last release could have that shadow. */
+static bool load_bound(const struct gateway *g, struct wire_writer *list)
+{
+	_cleanup_free_ char *bytes = NULL;
+	uint64_t made_ms;
+	size_t len;
+
+	if (file_load(g->f->run_dir, BOUND_FILE, BOUND_FILE_MAX, &bytes, &len) ||
+	    len < sizeof(made_ms))
+		return false;
+	made_ms = get_le64((const uint8_t *)bytes);
+	return made_ms > g->released_at_ms && monotonic_ms() - made_ms < BOUND_FRESH_MS &&
+	       !wire_put_bytes(list, bytes, len);
+}
+
+/*
+ * LIST gets the time, and the node's well-known ports. Each listing walks the shadows of all jobs,
+ * so the gateways share the result.
+ */
+static void list_bound(const struct gateway *g, struct wire_writer *list)
+{
+	char own[sizeof(BOUND_FILE) + 16];
+	uint8_t now[sizeof(uint64_t)];
+
+	if (load_bound(g, list))
+		return;
+	put_le64(now, monotonic_ms());
+	wire_put_bytes(list, now, sizeof(now));
+	inet_diag_each(g->diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), add_if_well_known, list);
+	inet_diag_each(g->diag, IPPROTO_UDP, INET_STATE(TCP_CLOSE), add_if_well_known, list);
+	snprintf(own, sizeof(own), BOUND_FILE "-%d", getpid());
+	if (!list->err && !file_replace(g->f->run_dir, own, list->buf, list->len, 0600))
+		(void)!rename(PATH_JOIN(g->f->run_dir, own), PATH_JOIN(g->f->run_dir, BOUND_FILE));
 }
 
 void ports_list_taken(struct gateway *g, struct wire_writer *w)
 {
-	struct taken t = { &g->claims, w };
+	struct wire_writer list = { 0 };
+	struct wire_reader r = { 0 };
+	enum socket_use use;
+	struct inet_key key;
 
-	inet_diag_each(g->diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), add_taken, &t);
-	inet_diag_each(g->diag, IPPROTO_UDP, INET_STATE(TCP_CLOSE), add_taken, &t);
+	list_bound(g, &list);
+	if (!list.err)
+		r = (struct wire_reader){ list.buf + sizeof(uint64_t), list.buf + list.len };
+	while (r.p != r.end && socket_entry_get(&r, &key, &use))
+		if (!claims_find(&g->claims, &key))
+			socket_entry_put(w, &key, use);
+	wire_writer_release(&list);
 }

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <unistd.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -20,8 +21,12 @@
 #include "common/net/netns.h"
 
 #define DEVICE "home"
+/* These addresses are reserved for such purposes. */
+#define NEXT_HOP_V4 "192.0.0.8"
+#define NEXT_HOP_V6 "100::1"
 
 enum { ROUTES_MAX = 1024, LARGEST_MTU = 65535, TCP_V4_HEADERS = 40, TCP_V6_HEADERS = 60 };
+enum { ROUTE_WAIT_MS = 1000 };
 /* The numbers are wire format. */
 enum { ITEM_ADDRESS = 0, ITEM_ROUTE = 1 };
 
@@ -72,9 +77,11 @@ static void note_address(void *ctx, int link, const struct ip *ip)
 /* The last places are for the default routes, which make up for the routes that are left out. */
 static void note_route(void *ctx, const struct rtnl_route *route)
 {
+	const struct inet_end to = inet_end_make(route->to.family, route->to.bytes, 0);
 	struct survey *s = ctx;
 
-	if (is_forwarded(&route->to) && s->nr_routes < ROUTES_MAX - (route->to.prefix ? 16u : 0))
+	if ((is_forwarded(&route->to) || inet_end_is_multicast(&to)) &&
+	    s->nr_routes < ROUTES_MAX - (route->to.prefix ? 16u : 0))
 		s->routes[s->nr_routes++] = *route;
 }
 
@@ -197,10 +204,7 @@ static int add_route(struct rtnl *rtnl, int link, const struct item *item)
 	return rtnl_send(rtnl, NULL, NULL);
 }
 
-/*
- * NEXT_HOP is an address that is reserved for such purposes. Port 0 is for inet_state.c. The
- * gateway forwards nothing to MULTICAST, so a program that sends a datagram there gets an error.
- */
+/* Port 0 is for inet_state.c. The chain `host` is for network_add_host(). */
 static int add_family_rules(struct rtnl *rtnl, struct ruleset *rules, int link, const char *family,
 			    const char *next_hop, const char *multicast)
 {
@@ -209,13 +213,12 @@ static int add_family_rules(struct rtnl *rtnl, struct ruleset *rules, int link, 
 	int r = ip_parse(next_hop, &route.ip);
 
 	snprintf(commands, sizeof(commands),
+		 "table %s cfs { chain host { }; }\n"
 		 "table %s cfs { chain loopback { type filter hook prerouting priority 0;"
-		 " meta mark %u accept; meta l4proto != tcp meta l4proto != udp accept; th dport 0 "
-		 "accept;"
-		 " socket transparent 0 accept; dup to %s device \"" DEVICE "\"; drop; };"
-		 " chain out { type filter hook output priority 0;"
-		 " meta l4proto udp %s daddr %s drop; }; }",
-		 family, INET_RAW_MARK, next_hop, family, multicast);
+		 " meta mark %u accept; meta l4proto != tcp meta l4proto != udp accept;"
+		 " th dport 0 accept; %s daddr %s accept; iifname \"" DEVICE "\" accept; jump host;"
+		 " socket transparent 0 accept; dup to %s device \"" DEVICE "\"; drop; }; }",
+		 family, family, INET_RAW_MARK, family, multicast, next_hop);
 	r = r ? r : add_route(rtnl, link, &route);
 	if (!r && (r = ruleset_apply(rules, commands)))
 		log_error("forward", "cannot set up nftables for a job: %s", ruleset_error(rules));
@@ -229,9 +232,9 @@ static int add_rules(int ns, struct rtnl *rtnl, int link, bool has_v6)
 
 	if (r)
 		return r;
-	r = add_family_rules(rtnl, rules, link, "ip", "192.0.0.8", "224.0.0.0/4");
+	r = add_family_rules(rtnl, rules, link, "ip", NEXT_HOP_V4, "224.0.0.0/4");
 	if (!r && has_v6)
-		r = add_family_rules(rtnl, rules, link, "ip6", "100::1", "ff00::/8");
+		r = add_family_rules(rtnl, rules, link, "ip6", NEXT_HOP_V6, "ff00::/8");
 	ruleset_free(rules);
 	return r;
 }
@@ -264,7 +267,141 @@ int network_apply(int ns, const struct wire_blob *description)
 	r = r ? r : netns_set(ns, "ipv4/ip_unprivileged_port_start", text);
 	/* The job has few ephemeral ports, so those in TIME_WAIT must be usable again soon. */
 	r = r ? r : netns_set(ns, "ipv4/tcp_tw_reuse", "1");
+	/* Multicast arrives on the device, also from the addresses of the gateway and the host. */
+	r = r ? r : netns_set(ns, "ipv4/conf/" DEVICE "/accept_local", "1");
+	r = r ? r : netns_set(ns, "ipv4/conf/" DEVICE "/rp_filter", "0");
+	r = r ? r : netns_set(ns, "ipv4/conf/all/rp_filter", "0");
 	return r ? r : add_rules(ns, rtnl, link.index, has_v6);
+}
+
+/* ---- the host ---- */
+
+bool network_find_host(const struct host_addresses *host, const struct inet_end *end)
+{
+	for (size_t i = 0; i < host->nr; i++)
+		if (!memcmp(host->v[i].end.address, end->address, sizeof(end->address)))
+			return true;
+	return false;
+}
+
+static int survey_addresses(int ns, struct survey *s)
+{
+	_cleanup_rtnl_ struct rtnl *rtnl = NULL;
+	int r = s ? rtnl_new(ns, &rtnl) : -ENOMEM;
+
+	return r ? r : rtnl_each_address(rtnl, note_address, s);
+}
+
+static bool is_gateways(const struct survey *job, const struct ip *ip)
+{
+	for (size_t i = 0; i < job->nr_addresses; i++)
+		if (job->addresses[i].link != RTNL_LOOPBACK &&
+		    !ip_compare(&job->addresses[i].ip, ip))
+			return true;
+	return false;
+}
+
+int network_list_host(int ns, struct host_addresses *ret_host)
+{
+	_cleanup_free_ struct survey *job = calloc(1, sizeof(*job));
+	_cleanup_free_ struct survey *node = calloc(1, sizeof(*node));
+	int r = survey_addresses(ns, job) ?: survey_addresses(NETNS_HERE, node);
+
+	if (r)
+		return r;
+	ret_host->nr = 0;
+	for (size_t i = 0; i < node->nr_addresses && ret_host->nr < HOST_ADDRESSES_MAX; i++) {
+		const struct ip *ip = &node->addresses[i].ip;
+
+		if (!is_gateways(job, ip))
+			ret_host->v[ret_host->nr++] = (struct host_address){
+				inet_end_make(ip->family, ip->bytes, 0), node->addresses[i].link
+			};
+	}
+	return 0;
+}
+
+/* The address from which the job reaches TO; family 0: it has no route. */
+static struct ip source_for(int ns, const struct inet_end *to)
+{
+	const int family = inet_end_family(to);
+	_cleanup_close_ int probe = netns_socket(ns, family, SOCK_DGRAM, 0);
+	union inet_sockaddr sa;
+	socklen_t len = inet_end_sockaddr(to, family, &sa);
+	struct inet_end source;
+
+	if (connect(probe, &sa.any, len) || getsockname(probe, &sa.any, &len))
+		return (struct ip){ 0 };
+	source = inet_end_of(&sa);
+	return ip_from_bytes(family, inet_end_bytes(&source));
+}
+
+static int change_local_route(struct rtnl *rtnl, uint16_t type, const struct ip *to,
+			      const struct ip *source)
+{
+	const bool is_new = type == RTM_NEWROUTE;
+	struct nlmsghdr *h = rtnl_begin(rtnl, type, is_new ? NLM_F_CREATE | NLM_F_REPLACE : 0);
+	struct rtmsg *msg = mnl_nlmsg_put_extra_header(h, sizeof(*msg));
+
+	*msg = (struct rtmsg){ .rtm_family = to->family,
+			       .rtm_dst_len = to->prefix,
+			       .rtm_table = RT_TABLE_LOCAL,
+			       .rtm_protocol = is_new ? RTPROT_STATIC : RTPROT_KERNEL,
+			       .rtm_scope = RT_SCOPE_HOST,
+			       .rtm_type = RTN_LOCAL };
+	mnl_attr_put(h, RTA_DST, ip_size(to->family), to->bytes);
+	mnl_attr_put_u32(h, RTA_OIF, RTNL_LOOPBACK);
+	if (is_new && source->family)
+		mnl_attr_put(h, RTA_PREFSRC, ip_size(source->family), source->bytes);
+	return rtnl_send(rtnl, NULL, NULL);
+}
+
+/*
+ * The route keeps the gateway's address as the source, so a connection to the host can move on.
+ * IPv6 binds only the addresses of a link, and adds a route of its own for those a moment later.
+ */
+static int add_host_address(int ns, struct rtnl *rtnl, const struct inet_end *end)
+{
+	const struct ip ip = ip_from_bytes(inet_end_family(end), inet_end_bytes(end));
+	const struct ip source = source_for(ns, end);
+	int r = change_local_route(rtnl, RTM_NEWROUTE, &ip, &source);
+
+	if (r || ip.family == AF_INET)
+		return r;
+	r = rtnl_address_add(rtnl, RTNL_LOOPBACK, &ip);
+	for (int i = 0;
+	     !r && i < ROUTE_WAIT_MS && change_local_route(rtnl, RTM_DELROUTE, &ip, NULL); i++)
+		usleep(1000);
+	return r;
+}
+
+/* Only the tunnel knows whether a listener on all addresses has its port on the host (host.h). */
+static int divert_wildcards(struct ruleset *rules, const struct inet_end *end)
+{
+	const struct ip ip = ip_from_bytes(inet_end_family(end), inet_end_bytes(end));
+	const char *family = ip.family == AF_INET ? "ip" : "ip6";
+	char command[256];
+
+	snprintf(command, sizeof(command),
+		 "add rule %s cfs host %s daddr %s socket wildcard 1 dup to %s device \"" DEVICE
+		 "\" drop",
+		 family, family, IP_TEXT(&ip), ip.family == AF_INET ? NEXT_HOP_V4 : NEXT_HOP_V6);
+	return ruleset_apply(rules, command);
+}
+
+int network_add_host(int ns, const struct host_addresses *host)
+{
+	const bool has_v6 = !netns_set(ns, "ipv6/conf/" DEVICE "/disable_ipv6", "0");
+	_cleanup_rtnl_ struct rtnl *rtnl = NULL;
+	struct ruleset *rules = NULL;
+	int r = rtnl_new(ns, &rtnl) ?: ruleset_new(ns, &rules);
+
+	for (size_t i = 0; i < host->nr && !r; i++)
+		if (has_v6 || inet_end_family(&host->v[i].end) == AF_INET)
+			r = divert_wildcards(rules, &host->v[i].end) ?:
+				    add_host_address(ns, rtnl, &host->v[i].end);
+	ruleset_free(rules);
+	return r;
 }
 
 int network_try(int ns)
@@ -275,7 +412,7 @@ int network_try(int ns)
 	return tun < 0 ? tun : network_apply(ns, &(struct wire_blob){ nothing, sizeof(nothing) });
 }
 
-int network_set_ephemeral(int ns, const struct port_set *ports)
+int network_set_ephemeral(int ns, const struct port_set *ports, unsigned nr)
 {
 	_cleanup_free_ char *reserved = NULL;
 	unsigned first = 0, last = 0;
@@ -297,6 +434,9 @@ int network_set_ephemeral(int ns, const struct port_set *ports)
 	}
 	if (fclose(f))
 		return -ENOMEM;
+	/* Otherwise a loop of short connections would fill all ports within the time for reuse. */
+	snprintf(range, sizeof(range), "%u", nr / 4);
+	netns_set(ns, "ipv4/tcp_max_tw_buckets", range);
 	snprintf(range, sizeof(range), "%u %u", first, last);
 	r = netns_set(ns, "ipv4/ip_local_reserved_ports", reserved);
 	return r ? r : netns_set(ns, "ipv4/ip_local_port_range", range);

@@ -19,7 +19,7 @@ enum forward_step {
 	STEP_TAKE =
 		3, /* Only on the gateway's node: it takes the UDP sockets of the process `pid`. */
 	STEP_ABORT = 4, /* The original goes on, unlocked. */
-	STEP_LIVE = 5, /* The copy goes on, unlocked. */
+	STEP_LIVE = 5, /* The copy goes on, unlocked. To a tunnel: with its listeners. */
 	STEP_END = 6, /* From a tunnel: its stay has no sockets left. */
 	STEP_READY = 7, /* To a tunnel: answered when the job's network is set up. */
 	STEP_CONNECT = 8, /* To a gateway, with the descriptor of a tunnel's connection. */

@@ -2,6 +2,7 @@
 #include "migrate/net/forward/taken.h"
 
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include <uthash.h>
 
@@ -13,11 +14,15 @@
 struct taken_port {
 	struct inet_key key;
 	int fd;
+	ino_t inode;
 	bool is_listed;
 	UT_hash_handle hh;
 };
 
-/* A TCP socket that does not listen gets no packets. network.c's rule skips a transparent one. */
+/*
+ * A TCP socket that does not listen gets no packets. network.c's rule skips a transparent one.
+ * The members of a multicast group share a UDP port.
+ */
 static int hold(int ns, const struct inet_key *key)
 {
 	int family = inet_end_family(&key->local);
@@ -27,6 +32,7 @@ static int hold(int ns, const struct inet_key *key)
 	union inet_sockaddr sa;
 
 	if (fd < 0 || inet_option_set(fd, IPPROTO_IP, IP_TRANSPARENT, 1) ||
+	    inet_option_set(fd, SOL_SOCKET, SO_REUSEADDR, key->protocol == IPPROTO_UDP) ||
 	    (family == AF_INET6 && inet_option_set(fd, IPPROTO_IPV6, IPV6_V6ONLY, !key->is_dual)) ||
 	    bind(fd, &sa.any, inet_end_sockaddr(&key->local, family, &sa)))
 		return -1;
@@ -44,11 +50,13 @@ static struct taken_port *find(struct taken_port *ports, const struct inet_key *
 static struct taken_port *add(struct taken_port **ports, int ns, const struct inet_key *key)
 {
 	_cleanup_close_ int fd = hold(ns, key);
-	struct taken_port *p = fd < 0 ? NULL : calloc(1, sizeof(*p));
+	struct stat st;
+	struct taken_port *p = fstat(fd, &st) ? NULL : calloc(1, sizeof(*p));
 
 	if (!p)
 		return NULL;
 	p->key = *key;
+	p->inode = st.st_ino;
 	p->fd = TAKE_FD(fd);
 	HASH_ADD(hh, *ports, key, sizeof(p->key), p);
 	return p;
@@ -76,5 +84,7 @@ void taken_update(struct taken_port **ports, int ns, const struct wire_blob *lis
 
 bool taken_has(struct taken_port *ports, const struct inet_entry *entry)
 {
-	return find(ports, &entry->key);
+	const struct taken_port *p = find(ports, &entry->key);
+
+	return p && p->inode == entry->inode;
 }

@@ -17,9 +17,11 @@
 #include "migrate/net/forward/detour.h"
 #include "migrate/net/forward/echo.h"
 #include "migrate/net/forward/forwarder.h"
+#include "migrate/net/forward/host.h"
 #include "migrate/net/forward/network.h"
 #include "migrate/net/forward/taken.h"
 #include "migrate/net/inet_raw.h"
+#include "migrate/process/tell_user.h"
 #include "common/net/netns.h"
 #include "wire/errors.h"
 
@@ -45,8 +47,10 @@ struct tunnel {
 	int waiting_caller; /* for STEP_READY; -1 */
 	struct port_set ephemeral;
 	unsigned nr_ephemeral, nr_syns;
+	bool told_shortage;
 	struct taken_port *taken;
 	struct detours detours;
+	struct host host;
 	struct echoes echoes;
 	uint64_t ports_sum; /* of the bound ports, as last reported */
 	bool is_idle; /* The last report found no socket of the job. */
@@ -109,6 +113,12 @@ static void hang_up(struct tunnel *t, int err)
 
 /* ---- packets ---- */
 
+/* IGMP, or the hop-by-hop header with which MLD begins. */
+static bool is_membership_report(const uint8_t *ip, size_t len)
+{
+	return len > 9 && (ip[0] >> 4 == 4 ? ip[9] == IPPROTO_IGMP : ip[6] == IPPROTO_HOPOPTS);
+}
+
 static void read_packets(struct tunnel *t)
 {
 	static uint8_t bytes[sizeof(struct virtio_net_hdr) + INET_PACKET_MAX];
@@ -126,18 +136,27 @@ static void read_packets(struct tunnel *t)
 		if (inet_packet_parse(ip, (size_t)n, &p) || p.error_type) {
 			if (inet_packet_parse_echo(ip, (size_t)n, &p))
 				echoes_send(&t->echoes, &p);
+			else if (is_membership_report(ip, (size_t)n))
+				t->report_at_ms = 0;
 			continue;
 		}
 		memcpy(&offload, bytes, sizeof(offload));
 		p.size = offload.gso_type == VIRTIO_NET_HDR_GSO_NONE ? 0 : offload.gso_size;
 		t->nr_syns += inet_packet_is_syn(&p);
-		if (!detours_send(&t->detours, &p, state))
+		if (!host_send(&t->host, &p) && !detours_send(&t->detours, &p, state))
 			link_add(&t->link, &p);
 	}
 	link_flush(&t->link);
 }
 
 static void tun_readable(uv_poll_t *poll, int status, int events);
+static void tick(uv_timer_t *timer);
+
+/* The ephemeral ports must grow before they run out. */
+static bool is_in_burst(const struct tunnel *t)
+{
+	return t->nr_syns > t->nr_ephemeral / 8;
+}
 
 /* A tunnel that was started again leaves the packets in the device until it has dialled. */
 static bool takes_packets(const struct tunnel *t)
@@ -168,6 +187,8 @@ static void tun_readable(uv_poll_t *poll, int status, int events)
 	pace(&t->resume);
 	if (uv_is_active((uv_handle_t *)poll))
 		read_packets(t);
+	if (is_in_burst(t) && !t->is_reporting && t->link.conn)
+		uv_timer_start(&t->tick, tick, 0, TICK_MS);
 }
 
 static void to_job(void *raw, const struct inet_packet *p)
@@ -190,7 +211,7 @@ struct scan {
 	struct tunnel *t;
 	struct wire_writer sockets;
 	struct port_set used;
-	unsigned nr_used; /* ephemeral ports */
+	unsigned nr_used, nr_waiting; /* ephemeral ports, and those of them in TIME_WAIT */
 	bool has_detours;
 	uint64_t ports_sum;
 };
@@ -198,8 +219,11 @@ struct scan {
 static void sum_port(void *ctx, const struct inet_entry *e)
 {
 	struct scan *s = ctx;
+	const bool is_known = port_set_has(&s->t->ephemeral, e->key.local.port) &&
+			      e->state != TCP_LISTEN &&
+			      !network_find_host(&s->t->detours.addresses, &e->key.local);
 
-	if (!port_set_has(&s->t->ephemeral, e->key.local.port) && !taken_has(s->t->taken, e))
+	if (!is_known && !taken_has(s->t->taken, e))
 		s->ports_sum += e->inode;
 }
 
@@ -224,34 +248,65 @@ static uint64_t sum_ports(struct tunnel *t)
 	return s.ports_sum;
 }
 
-static void add_socket(void *ctx, const struct inet_entry *e)
+static void count_port(void *ctx, const struct inet_entry *e)
 {
 	struct scan *s = ctx;
 	uint16_t port = e->key.local.port;
 
-	if (port_set_has(&s->t->ephemeral, port) && !port_set_has(&s->used, port)) {
-		port_set_add(&s->used, port);
-		s->nr_used++;
-	}
+	if (!port_set_has(&s->t->ephemeral, port) || port_set_has(&s->used, port))
+		return;
+	port_set_add(&s->used, port);
+	s->nr_used++;
+	s->nr_waiting += e->state == TCP_TIME_WAIT;
+}
+
+static void add_socket(void *ctx, const struct inet_entry *e)
+{
+	struct scan *s = ctx;
+
+	count_port(s, e);
 	if (e->state == TCP_TIME_WAIT || taken_has(s->t->taken, e))
 		return;
-	if (detours_keep(&s->t->detours, &e->key))
+	if (host_keep(&s->t->host, e) || detours_keep(&s->t->detours, &e->key))
 		s->has_detours = true;
 	else
 		socket_entry_put(&s->sockets, &e->key, SOCKET_ACTIVE);
 }
 
+/* The kernel does not report its EADDRNOTAVAIL, so a full set of ports is the only sign. */
+static void check_shortage(struct tunnel *t, const struct scan *s)
+{
+	if (t->told_shortage || !t->nr_ephemeral || s->nr_used < t->nr_ephemeral)
+		return;
+	t->told_shortage = true;
+	tell_user("forward", tell_user_of_job(t->f->rec.init),
+		  "the job has used all %u ports that it has from %s, so a new connection may have "
+		  "failed: open fewer at once, or move the job home",
+		  t->nr_ephemeral, gateway_name(t));
+}
+
 static int set_ephemeral(struct tunnel *t, const struct wire_blob *bits)
 {
+	struct scan old = { .t = t };
+	struct port_set ports;
+	unsigned nr = 0;
+	int r;
+
 	if (!bits->len)
 		return 0;
-	if (bits->len != sizeof(t->ephemeral.bits))
+	if (bits->len != sizeof(ports.bits))
 		return -EBADMSG;
-	memcpy(t->ephemeral.bits, bits->p, bits->len);
-	t->nr_ephemeral = 0;
+	memcpy(ports.bits, bits->p, bits->len);
 	for (unsigned port = 0; port <= UINT16_MAX; port++)
-		t->nr_ephemeral += port_set_has(&t->ephemeral, port);
-	return network_set_ephemeral(t->ns, &t->ephemeral);
+		nr += port_set_has(&ports, port);
+	r = network_set_ephemeral(t->ns, &ports, nr);
+	/* The old ports may have run out while the gateway reserved these. */
+	if (t->nr_ephemeral &&
+	    !inet_diag_each(t->diag, IPPROTO_TCP, INET_STATES_ALL, count_port, &old))
+		check_shortage(t, &old);
+	t->ephemeral = ports;
+	t->nr_ephemeral = nr;
+	return r;
 }
 
 struct denial {
@@ -267,7 +322,8 @@ static void close_if_denied(void *ctx, const struct inet_entry *e)
 	struct inet_key key;
 
 	for (struct wire_reader r = wire_reader_of(d->list); socket_entry_get(&r, &key, &use);)
-		if (!memcmp(&key, &e->key, sizeof(key)) && !inet_diag_destroy(d->diag, e))
+		if (!memcmp(&key, &e->key, sizeof(key)) && !taken_has(d->t->taken, e) &&
+		    !host_is_member(&d->t->host, &key) && !inet_diag_destroy(d->diag, e))
 			log_warn("forward",
 				 "closed socket %s of job %s: %s cannot give it that port",
 				 INET_KEY_TEXT(&key), d->t->f->rec.job, gateway_name(d->t));
@@ -327,6 +383,7 @@ static void report(struct tunnel *t, bool has_ended)
 	int r;
 
 	wire_writer_init(&s.sockets);
+	host_begin_list(&t->host);
 	r = inet_diag_each(t->diag, IPPROTO_TCP, INET_STATES_ALL, add_socket, &s);
 	r = r ? r : inet_diag_each(t->diag, IPPROTO_UDP, INET_STATES_ALL, add_socket, &s);
 	r = r ? r : s.sockets.err;
@@ -335,11 +392,12 @@ static void report(struct tunnel *t, bool has_ended)
 		read_packets(t);
 	if (!r)
 		detours_sweep(&t->detours);
+	check_shortage(t, &s);
 	t->nr_syns = 0;
 	t->is_idle = !r && !s.sockets.len && !s.has_detours;
 	req = (struct msg_forward_report_req){ blob_of(&s.sockets), t->nr_ephemeral };
-	if (s.nr_used > t->nr_ephemeral / 4)
-		req.nr_ephemeral *= 2;
+	if (s.nr_used - s.nr_waiting > t->nr_ephemeral / 8)
+		req.nr_ephemeral *= 4;
 	if (!r && !s.sockets.len && !s.has_detours && (has_ended || !t->is_current))
 		end(t);
 	else if (!r && t->link.conn)
@@ -354,8 +412,9 @@ static void report_if_due(struct tunnel *t, bool has_ended)
 
 	t->is_idle &= nr_in_use == t->nr_in_use;
 	sum = (t->is_idle ? 0 : sum_ports(t)) + has_ended;
-	/* The ephemeral ports must grow before they run out. */
-	if (sum == t->ports_sum && now < t->report_at_ms && t->nr_syns <= t->nr_ephemeral / 8)
+	/* The job's connections to itself do not pass the device. */
+	if (sum == t->ports_sum && now < t->report_at_ms && !is_in_burst(t) &&
+	    nr_in_use <= t->nr_in_use + t->nr_ephemeral / 4)
 		return;
 	t->ports_sum = sum;
 	t->nr_in_use = nr_in_use;
@@ -383,6 +442,21 @@ static void go_live(struct tunnel *t)
 	pace(&t->resume);
 }
 
+/* Few programs need the host's addresses, so the move does not fail for them. */
+static int set_up_network(struct tunnel *t, const struct wire_blob *description)
+{
+	int r = network_apply(t->ns, description);
+
+	if (r)
+		return r;
+	r = network_list_host(t->ns, &t->detours.addresses);
+	r = r ? r : network_add_host(t->ns, &t->detours.addresses);
+	if (r)
+		log_warn("forward", "job %s cannot bind the addresses of this node: %s",
+			 t->f->rec.job, strerror(-r));
+	return 0;
+}
+
 static void attached(void *ctx, int status, const void *msg)
 {
 	const struct msg_forward_attach_rep *rep = msg;
@@ -391,7 +465,7 @@ static void attached(void *ctx, int status, const void *msg)
 	if (status == -ECONNRESET || status == -ECANCELED)
 		return;
 	if (!status && !t->has_network)
-		status = network_apply(t->ns, &rep->network);
+		status = set_up_network(t, &rep->network);
 	status = status ? status : set_ephemeral(t, &rep->ephemeral);
 	if (status) {
 		hang_up(t, status);
@@ -463,9 +537,19 @@ static bool has_detour(const struct tunnel *t, const struct wire_blob *sockets)
 	struct inet_key key;
 
 	for (struct wire_reader r = wire_reader_of(sockets); socket_entry_get(&r, &key, &use);)
-		if (use == SOCKET_ACTIVE && detours_have(&t->detours, &key))
+		if (use == SOCKET_ACTIVE &&
+		    (detours_have(&t->detours, &key) || host_holds(&t->host, &key)))
 			return true;
 	return false;
+}
+
+static void note_brought(struct tunnel *t, const struct wire_blob *listeners)
+{
+	enum socket_use use;
+	struct inet_key key;
+
+	for (struct wire_reader r = wire_reader_of(listeners); socket_entry_get(&r, &key, &use);)
+		port_set_add(&t->host.brought, key.local.port);
 }
 
 /* The record has the owner from the commit on. */
@@ -490,11 +574,13 @@ static void on_step(void *ctx, int caller, const struct msg_forward_step_req *st
 		return;
 	}
 	if (step->step == STEP_LIVE) {
+		if (!t->f->rec.is_live)
+			note_brought(t, &step->sockets);
 		t->f->rec.is_live = true;
 		read_owner(t);
 		go_live(t);
 	}
-	if (has_detour(t, &step->sockets)) {
+	if (step->step != STEP_LIVE && has_detour(t, &step->sockets)) {
 		steps_answer(caller, -EADDRNOTAVAIL);
 		return;
 	}
@@ -508,6 +594,19 @@ static void on_step(void *ctx, int caller, const struct msg_forward_step_req *st
 			     (void *)(intptr_t)caller);
 	if (r)
 		steps_answer(caller, r);
+}
+
+static void note_listener(void *ports, const struct inet_entry *e)
+{
+	port_set_add(ports, e->key.local.port);
+}
+
+/* A tunnel that was started again cannot tell which listeners are new. */
+static int find_host_again(struct tunnel *t)
+{
+	inet_diag_each(t->diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), note_listener,
+		       &t->host.brought);
+	return network_list_host(t->ns, &t->detours.addresses);
 }
 
 int tunnel_run(struct forwarder *f)
@@ -529,9 +628,12 @@ int tunnel_run(struct forwarder *f)
 	t->echoes.ns = t->ns;
 	read_owner(t);
 	t->diag = inet_diag_open(t->ns);
-	t->tun = network_open_tun(t->ns);
+	t->host = (struct host){ &t->detours, &t->ephemeral, f->rec.init, .diag = t->diag };
+	t->tun = t->detours.tun = network_open_tun(t->ns);
 	r = t->tun < 0 ? t->tun : inet_raw_open(&t->raw, t->ns, INET_RAW_MARK);
 	r = r ? r : uv_poll_init(&f->loop, &t->tun_poll, t->tun);
+	if (!r && t->has_network)
+		r = find_host_again(t);
 	if (r)
 		return r;
 	rpc_handle(f->client.rpc, MSG_forward_packets, on_packets, t);

@@ -174,11 +174,24 @@ Test(claims, only_new_outgoing_traffic_avoids_a_gateway_that_is_away_or_drained)
 	cr_assert_not(claims_takes_detour(&p, GATEWAY_AWAY));
 }
 
+Test(claims, nodes_try_the_same_ports_in_different_orders)
+{
+	static bool is_tried[UINT16_MAX + 1];
+
+	cr_assert_neq(claims_port_at(UINT16_MAX, 1), claims_port_at(UINT16_MAX, 2));
+	for (unsigned place = UINT16_MAX; claims_share(place); place--) {
+		const unsigned port = claims_port_at(place, 3);
+
+		cr_assert(claims_share(port) == claims_share(place) && !is_tried[port]);
+		is_tried[port] = true;
+	}
+}
+
 Test(claims, hundreds_of_jobs_get_ports_and_the_node_keeps_some)
 {
 	unsigned nr_jobs = 0, port = UINT16_MAX;
 
-	cr_assert_eq(claims_share(port), 512);
+	cr_assert_eq(claims_share(port), 1024);
 	for (; claims_share(port); nr_jobs++)
 		port -= claims_share(port);
 	cr_assert_geq(nr_jobs, 450);

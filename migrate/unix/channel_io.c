@@ -10,6 +10,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/unix.h"
+#include "migrate/process/tell_user.h"
 #include "migrate/process/unix_diag.h"
 #include "migrate/unix/relay.h"
 
@@ -216,6 +217,24 @@ static bool is_end(const struct channel *c, const struct input *in)
 	       !count_of(c->fd, FIONREAD);
 }
 
+/* A client, as of tmux, would only say that its server has gone. */
+static void refuse_descriptor(struct relay_end *e, struct channel *c)
+{
+	socklen_t len = sizeof(struct ucred);
+	struct ucred client;
+
+	if (c->id & CHANNEL_OF_JOB && !getsockopt(c->fd, SOL_SOCKET, SO_PEERCRED, &client, &len) &&
+	    client.pid != getpid()) {
+		privilege_raise();
+		tell_user("unix", client.pid,
+			  "the process has passed a descriptor to %s on its home node, which ends "
+			  "the connection: move it home",
+			  c->spec.path);
+		privilege_drop(e);
+	}
+	channel_cut(e, c, "the job passed a descriptor, which cannot leave its node");
+}
+
 /* Fills IDS. False: the connection was cut. */
 static bool pass_descriptors(struct relay_end *e, struct channel *c, struct input *in, uint8_t *ids)
 {
@@ -228,7 +247,7 @@ static bool pass_descriptors(struct relay_end *e, struct channel *c, struct inpu
 	else if (in->flags & MSG_CTRUNC)
 		channel_cut(e, c, "a message has more than %d descriptors", CHANNEL_PASSED_MAX);
 	else if (in->nr_fds && !e->is_home)
-		channel_cut(e, c, "the job passed a descriptor, which cannot leave its node");
+		refuse_descriptor(e, c);
 	for (size_t i = 0; i < in->nr_fds; i++) {
 		uint32_t id;
 

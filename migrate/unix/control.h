@@ -40,6 +40,13 @@ enum relay_op {
 
 	/* From a job end whose home end is gone, for a new one (reopen.c). node: home. */
 	RELAY_REOPEN,
+
+	/*
+	 * A request to a job end, which it may start. The descriptors are the directory of proxies,
+	 * and a file with a struct proxy_request. The reply has the name of the proxy. node and
+	 * arg: as for RELAY_START_JOB.
+	 */
+	RELAY_PROXY,
 };
 
 struct relay_control {

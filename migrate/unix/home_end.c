@@ -41,8 +41,7 @@ static void path_of(int fd, char ret_path[PATH_MAX])
 	ret_path[n > 0 ? n : 0] = 0;
 }
 
-/* Returns the peer's pid, or 0. */
-static pid_t read_peer(const struct relay_end *e, int sock, struct rights *ret_peer)
+pid_t home_end_read_peer(const struct relay_end *e, int sock, struct rights *ret_peer)
 {
 	socklen_t len = sizeof(struct ucred), groups_len = sizeof(ret_peer->groups.v);
 	struct ucred cred;
@@ -188,7 +187,7 @@ static int take_descriptor(struct relay_end *e, const struct relayed_fd *f,
 		return fd;
 	options_read(fd, &held.options);
 	if (f->kind == RELAYED_CONNECTION)
-		read_peer(e, fd, &spec.peer);
+		home_end_read_peer(e, fd, &spec.peer);
 	if (f->kind == RELAYED_PIPE ||
 	    (f->is_stdio && inet_option_get(fd, SOL_SOCKET, SO_TYPE) == SOCK_STREAM))
 		spec.flags = CHANNEL_SHARED;
@@ -294,7 +293,7 @@ void home_end_accept(struct relay_end *e, struct channel *listener)
 	listener->can_read = fd >= 0;
 	if (fd < 0)
 		return;
-	pid = read_peer(e, fd, &spec.peer);
+	pid = home_end_read_peer(e, fd, &spec.peer);
 	if (listener->spec.flags & CHANNEL_SIGNALS)
 		spec.process = open_process(e, pid);
 	c = open_channel(e, &spec, fd);
@@ -370,7 +369,7 @@ bool home_end_take_passed(struct relay_end *e, struct channel *via, int fd, uint
 	}
 	spec.flags = spec.kind == CHANNEL_TERMINAL ? 0 : CHANNEL_SHARED;
 	if (spec.kind == CHANNEL_SOCKET)
-		read_peer(e, fd, &spec.peer);
+		home_end_read_peer(e, fd, &spec.peer);
 	c = open_channel(e, &spec, fd);
 	if (c)
 		*ret_id = c->id;

@@ -11,6 +11,7 @@
 #include "common/cleanup.h"
 #include "common/proc.h"
 #include "common/unix.h"
+#include "migrate/files/homefs/proxy_request.h"
 #include "migrate/process/held.h"
 #include "migrate/process/unix_diag.h"
 #include "migrate/unix/relay.h"
@@ -151,6 +152,22 @@ int job_end_start(struct relay_end *e, struct wire_writer *terminals)
 	return r;
 }
 
+int job_end_start_empty(struct relay_end *e)
+{
+	struct proxy_request request;
+	int r = proxy_read_request(e, &request) ?: join_job(e, (pid_t)e->request.arg);
+
+	r = r ? r : names_prepare();
+	if (r)
+		return r;
+	e->proxy_dir = TAKE_FD(e->request_fds[0]);
+	e->user = request.user;
+	e->has_proxies = e->awaits_home = e->peer_is_gone = true;
+	umask(S_IRWXG | S_IRWXO);
+	privilege_drop(e);
+	return 0;
+}
+
 void job_end_give_stand_ins(struct relay_end *e)
 {
 	_cleanup_close_ int criu = accept4(e->stand_ins, NULL, NULL, SOCK_CLOEXEC);
@@ -287,6 +304,7 @@ static void look_at_file(struct relay_end *e, struct channel *c)
 
 void job_end_look(struct relay_end *e)
 {
+	proxies_accept(e);
 	FOREACH_CHANNEL(e, c) {
 		bool listens = c->spec.kind == CHANNEL_LISTENER;
 		struct unix_sock sock;

@@ -72,6 +72,7 @@ static void lose_peer(struct relay_end *e, bool is_absent)
 		link_release(&e->link);
 		e->link = (struct link){ 0 };
 		e->pauses = 0;
+		e->is_probing = false;
 	}
 	FOREACH_CHANNEL(e, c) {
 		c->spec.real_ino = 0;
@@ -108,7 +109,7 @@ static void take_frames(struct relay_end *e)
 			e->is_paused = e->pauses && --e->pauses == 0 && e->wants_pause;
 		} else if (f.type == FRAME_RESUME) {
 			resume_home(e);
-		} else {
+		} else if (!proxy_take_frame(e, &f)) {
 			channel_take_frame(e, &f);
 		}
 	}
@@ -149,6 +150,9 @@ static void take_packet(struct relay_end *e, const struct control_packet *in, si
 /* HEAD->arg is the node that was tried. */
 static void take_absent(struct relay_end *e, const struct relay_control *head)
 {
+	/* Only a node that cannot start a home end answers RELAY_REOPEN so. */
+	if (e->request.op == RELAY_PROXY && e->awaits_home && !e->heard_ms)
+		relay_reply(e, -ENOSYS, NULL, 0);
 	if (e->state != RELAY_RUNNING || e->peer_is_gone || head->arg != e->peer_node)
 		return;
 	if (head->node)
@@ -187,6 +191,19 @@ static void start(struct relay_end *e)
 	wire_writer_release(&reply);
 }
 
+static void start_for_proxies(struct relay_end *e)
+{
+	int r;
+
+	e->node = e->request.node;
+	r = job_end_start_empty(e);
+	e->state = r ? RELAY_OVER : RELAY_RUNNING;
+	if (r)
+		relay_reply(e, r, NULL, 0);
+	else
+		proxy_take_request(e);
+}
+
 /* The job end repeats its request until a packet of this end reaches it. */
 static void take_reopen(struct relay_end *e, const struct control_packet *in, size_t len)
 {
@@ -212,12 +229,16 @@ static void take_request(struct relay_end *e, const struct relay_control *head, 
 	    e->state == RELAY_NEW) {
 		e->move = head->move;
 		start(e);
+	} else if (head->op == RELAY_PROXY && !e->is_home && e->state == RELAY_NEW) {
+		start_for_proxies(e);
 	} else if (e->is_home || e->state != RELAY_RUNNING) {
 		relay_reply(e, -EBUSY, NULL, 0);
 	} else if (head->op == RELAY_PAUSE) {
 		handover_pause(e);
 	} else if (head->op == RELAY_FREEZE) {
 		handover_freeze(e);
+	} else if (head->op == RELAY_PROXY) {
+		proxy_take_request(e);
 	} else {
 		relay_reply(e, -ENOSYS, NULL, 0);
 	}
@@ -298,6 +319,9 @@ static void take_event(struct relay_end *e, const struct epoll_event *event)
 		read_control(e);
 	} else if (event->data.ptr == &e->stand_ins) {
 		job_end_give_stand_ins(e);
+	} else if (event->data.ptr == &e->proxies) {
+		if (e->state == RELAY_RUNNING)
+			proxies_accept(e);
 	} else if (event->data.ptr == &e->job_pidfd) {
 		e->job_ended_ms = e->now_ms;
 		if (e->state == RELAY_WAITING)
@@ -334,6 +358,8 @@ static bool is_finished(const struct relay_end *e)
 {
 	if (e->channels || e->request.op)
 		return false;
+	if (e->has_proxies && !e->job_ended_ms && (!e->peer_is_gone || e->awaits_home))
+		return false;
 	return e->peer_is_gone || (!link_unacked(&e->link) && e->link.told == e->link.received);
 }
 
@@ -348,7 +374,9 @@ static int run_round(struct relay_end *e, uint64_t *look_at_ms)
 		*look_at_ms = e->now_ms + LOOK_MS;
 	}
 	more = serve_channels(e);
-	if (e->request.op)
+	if (e->request.op == RELAY_PROXY)
+		proxy_step(e);
+	else if (e->request.op)
 		handover_step(e);
 	channels_free_dead(e);
 	send_packets(e);
@@ -377,10 +405,11 @@ int relay_run(struct relay_end *e)
 		.look = job_end_look,
 		.look_at_terminal = job_end_look_at_terminal,
 	};
+	static const struct job_end_callbacks home_end = { .connect = proxy_connect };
 	uint64_t look_at_ms = 0;
 	int r, timeout_ms = -1;
 
-	e->job_end = &job_end;
+	e->job_end = e->is_home ? &home_end : &job_end;
 	e->epoll = epoll_create1(EPOLL_CLOEXEC);
 	r = e->epoll < 0 ? -errno : relay_watch(e, RELAY_LISTENER_FD, EPOLLIN, &listener_tag);
 	while (!r && e->state != RELAY_OVER) {
@@ -396,6 +425,7 @@ int relay_run(struct relay_end *e)
 	FOREACH_CHANNEL(e, c)
 		c->is_dead = true;
 	channels_free_dead(e);
+	proxies_release(e);
 	link_release(&e->link);
 	return r;
 }

@@ -32,6 +32,8 @@ enum {
 	CHANNEL_NULL = 0, /* as the id of a passed descriptor: /dev/null */
 };
 
+#define CHANNEL_OF_JOB 0x80000000u /* in the id of a channel that the job end has opened */
+
 /* The numbers of the next three enums are wire format. */
 enum frame_type {
 	FRAME_OPEN = 1, /* from home: struct channel_spec */
@@ -51,6 +53,11 @@ enum frame_type {
 	FRAME_TAKEN, /* to home, for a listener: one of its connections does not wait any more */
 	FRAME_UNLINKED, /* to home: the job has removed a listener's file */
 	FRAME_REOPENED, /* from a new home end: u32 its pid; real_fd, real_dev and real_ino */
+	/* For proxies. In place of a channel, the first two have the number of the probe. */
+	FRAME_PROBE, /* to home: str path of a socket */
+	FRAME_PROBED, /* from home: u32 errno of a connect(2); owner and group of the file */
+	FRAME_CONNECT, /* to home: struct channel_spec, with the path to connect to */
+	FRAME_CONNECTED, /* from home: as FRAME_REOPENED */
 };
 
 enum channel_kind {
@@ -97,7 +104,7 @@ struct channel_spec {
 	uint8_t settings[JOB_TTY_SETTINGS];
 	struct sockaddr_un name; /* of a listener */
 	uint32_t name_len;
-	char *path; /* of a listener's file; NULL: it has none */
+	char *path; /* of a listener's file, or of the server of a proxy; NULL: none */
 };
 
 /* What the job has set on its descriptor. */
@@ -148,6 +155,8 @@ struct channel {
 
 enum relay_state { RELAY_NEW, RELAY_WAITING, RELAY_RUNNING, RELAY_FROZEN, RELAY_OVER };
 
+struct proxy;
+struct proxy_request;
 struct relay_end;
 
 /* How channel_io.c notifies job_end.c, which is above it: the job_end_*() of the same names. */
@@ -178,14 +187,16 @@ struct relay_end {
 	bool has_reopened; /* home: it is such a new one */
 	uint64_t reopen_at_ms; /* when to ask for it again */
 	bool is_paused; /* home: by FRAME_PAUSE; job end: FRAME_PAUSED has come */
+	bool has_proxies; /* so it lasts without channels; home: as long as the job end */
 	bool look_soon; /* a channel waits for something that causes no event */
 
 	struct channel *channels;
 	uint32_t last_id;
 	unsigned nr_passed; /* channels that are no listener and no plain connection */
 
+	const struct job_end_callbacks *job_end; /* at home only `connect`: proxy_connect() */
+
 	/* The job end alone. */
-	const struct job_end_callbacks *job_end;
 	int job_pidfd, job_root, job_mounts, job_pids;
 	uint64_t job_ended_ms; /* 0: it runs */
 	uint32_t full_listener; /* its queue had no room in this round */
@@ -196,6 +207,10 @@ struct relay_end {
 	unsigned pauses; /* FRAME_PAUSE without their FRAME_PAUSED */
 	bool wants_pause;
 	char reason[512]; /* why the request has failed */
+	struct proxy *proxies; /* that of the last RELAY_PROXY first */
+	int proxy_dir;
+	uint32_t nr_probes;
+	bool is_probing; /* the link has FRAME_PROBE for the request */
 };
 
 #define FOREACH_CHANNEL(e, c) for (struct channel *c = (e)->channels; c; c = c->hh.next)
@@ -281,6 +296,8 @@ ssize_t sender_send(const struct relay_end *e, int sock, struct msghdr *msg, str
 int home_end_start(struct relay_end *e);
 /* The same for RELAY_REOPEN. */
 int home_end_start_again(struct relay_end *e, struct wire_reader *request);
+/* Returns the pid of SOCK's peer, or 0. */
+pid_t home_end_read_peer(const struct relay_end *e, int sock, struct rights *ret_peer);
 void home_end_accept(struct relay_end *e, struct channel *listener);
 void home_end_retire(struct relay_end *e, struct channel *listener);
 /* Opens a channel for FD, which a client has passed over VIA. False: VIA was cut. */
@@ -304,10 +321,26 @@ int reopen_start(struct relay_end *e, struct wire_reader *rd);
 /* Home: listens at the name of C, unless it does already. */
 void reopen_look(struct relay_end *e, struct channel *c);
 
+/* ---- proxy.c: the job's new connections to home ---- */
+
+/* The file of e->request. 0 or -errno. */
+int proxy_read_request(const struct relay_end *e, struct proxy_request *ret_request);
+void proxy_take_request(struct relay_end *e);
+/* Goes on with e->request. */
+void proxy_step(struct relay_end *e);
+/* False: F is of another kind. */
+bool proxy_take_frame(struct relay_end *e, struct link_frame *f);
+/* Home: connects C, or tries again later. */
+void proxy_connect(struct relay_end *e, struct channel *c);
+void proxies_accept(struct relay_end *e);
+void proxies_release(struct relay_end *e);
+
 /* ---- job_end.c ---- */
 
 /* RELAY_START_JOB. Fills TERMINALS for the reply. 0 or -errno. */
 int job_end_start(struct relay_end *e, struct wire_writer *terminals);
+/* The first RELAY_PROXY: starts without channels, and without a home end. 0 or -errno. */
+int job_end_start_empty(struct relay_end *e);
 void job_end_give_stand_ins(struct relay_end *e);
 /* The move is committed. */
 void job_end_begin(struct relay_end *e);

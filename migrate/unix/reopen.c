@@ -2,7 +2,8 @@
 /*
  * Brings a job's listeners back at home when their home end is gone, as after a reboot. The job
  * end starts a new link, and asks for a new home end until one speaks. The request is u32
- * generation, the user, u32 highest channel, and the id and spec of each listener.
+ * generation, the user, u32 highest channel, and the id and spec of each listener. A relay for
+ * proxies has no listeners, and gets its first home end in the same way.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -78,7 +79,7 @@ void reopen_ask(struct relay_end *e)
 		return;
 	e->reopen_at_ms = e->now_ms + ASK_MS;
 	FOREACH_CHANNEL(e, c)
-		last_id = MAX(last_id, c->id);
+		last_id = c->id & CHANNEL_OF_JOB ? last_id : MAX(last_id, c->id);
 	wire_put_u32(&w, &e->generation);
 	wire_put_u32(&w, &e->user.uid);
 	wire_put_u32(&w, &e->user.gid);
@@ -92,7 +93,7 @@ void reopen_ask(struct relay_end *e)
 		spec_encode(&c->spec, &w);
 		len = w.len <= RELAY_DATA_MAX ? w.len : len;
 	}
-	if (len > head_len && !w.err)
+	if ((len > head_len || e->has_proxies) && !w.err)
 		relay_send_control(e,
 				   (struct iovec[]){ { &control, sizeof(control) },
 						     { w.buf, len } },
@@ -295,6 +296,7 @@ int reopen_start(struct relay_end *e, struct wire_reader *rd)
 	    wire_get_u32(rd, &e->last_id))
 		return -EBADMSG;
 	e->has_reopened = true;
+	e->has_proxies = rd->p == rd->end;
 	while (rd->p < rd->end) {
 		struct channel_spec spec;
 		struct channel *c;

@@ -338,6 +338,19 @@ def refused():
         same(ask("@taken", "who"), "node2 0 0", "the server beside another job with its name")
     ask("/tmp/other", "exit")
     other.wait()
+
+    # At home the job shares the node's abstract names, so its restore fails there.
+    ask(name, "listen", "@late")
+    with socket.socket(socket.AF_UNIX) as squatter:
+        squatter.bind("\0late")
+        for source in "node2", "node3":
+            move(server.pid, source)
+            said = refusal("migrate", server.pid, "node1")
+            assert "@late: cannot listen at this name: Address already in use" in said, said
+            old.sendall(b"still")
+            same(receive(old, 5), b"still", "a connection after a failed move")
+            same(ask("@taken", "who"), f"{source} 0 0", "the server after a failed move")
+            same(ask(name, "ask", "@late"), f"{source} 0 0", "its new listener after a failed move")
     stop(server, name)
 
     for setup, reason in (

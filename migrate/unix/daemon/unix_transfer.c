@@ -18,6 +18,8 @@
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/escape.h"
+#include "migrate/unix/daemon/unix_named.h"
+#include "migrate/unix/daemon/unix_proxies.h"
 #include "migrate/unix/daemon/unix_router.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
@@ -130,6 +132,8 @@ static void list(struct source *s)
 
 static void check(struct source *s)
 {
+	if (s->p.kind == SOURCE_MOVE && s->home == s->svc->conf.node_id)
+		unix_named_check(s);
 	if (s->p.kind != SOURCE_MOVE || !transfer_is_at_target(s, TRANSFER_unix_sockets))
 		list(s);
 }
@@ -426,9 +430,15 @@ static void release_target(struct target *t)
 	free(a);
 }
 
+static void handlers(struct service *svc)
+{
+	unix_router_start(svc);
+	unix_proxies_start(svc);
+}
+
 const struct transfer unix_sockets_transfer = {
 	.skips = SKIP_VMS,
-	.handlers = unix_router_start,
+	.handlers = handlers,
 	.source_stage = {
 		[SOURCE_STAGE_CHECK] = check,
 		[SOURCE_STAGE_QUIESCE] = pause_relays,

@@ -1,0 +1,154 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/unix/daemon/unix_proxies.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+
+#include "common/cleanup.h"
+#include "common/log.h"
+#include "common/text_file.h"
+#include "common/unix.h"
+#include "migrate/files/homefs/proxy_request.h"
+#include "migrate/guest/guest.h"
+#include "migrate/unix/daemon/unix_router.h"
+
+#define PROXY_DIR "proxies"
+
+struct asker {
+	struct service *svc;
+	int sock;
+	uv_poll_t poll;
+};
+
+static void closed(uv_handle_t *poll)
+{
+	struct asker *a = poll->data;
+
+	close(a->sock);
+	free(a);
+}
+
+static void answer(void *ctx, int status, struct wire_blob name)
+{
+	struct asker *a = ctx;
+	struct proxy_reply reply = { .status = status };
+
+	if (!status)
+		snprintf(reply.path, sizeof(reply.path), "%s/" PROXY_DIR "/%.*s",
+			 a->svc->conf.run_dir, (int)name.len, (const char *)name.p);
+	send(a->sock, &reply, sizeof(reply), MSG_NOSIGNAL);
+	uv_close((uv_handle_t *)&a->poll, closed);
+}
+
+static uint64_t mix(uint64_t hash, uint64_t value)
+{
+	return (hash ^ value) * UINT64_C(0x100000001b3);
+}
+
+/* There is one relay for each stay and each set of rights. A restarted daemon finds it by this. */
+static uint64_t relay_for(const struct guest *g, const struct rights *user)
+{
+	uint64_t id = mix(mix(mix(g->job.root_start, g->job.moves), user->uid), user->gid);
+
+	for (const char *c = g->job.id; *c; c++)
+		id = mix(id, (uint8_t)*c);
+	for (uint32_t i = 0; i < user->groups.n && i < WIRE_U32S_MAX; i++)
+		id = mix(id, user->groups.v[i]);
+	return id;
+}
+
+static int find_end(struct service *svc, const struct proxy_request *request,
+		    struct unix_end **ret_end)
+{
+	const struct guest *g = svc->guests;
+	struct unix_end_name name;
+
+	while (g && g->job.root != request->job)
+		g = g->next;
+	if (!g || !g->job.moves)
+		return svc->adopting ? -EBUSY : -ESRCH;
+	name = (struct unix_end_name){ .relay = relay_for(g, &request->user),
+				       g->job.moves,
+				       request->home };
+	memcpy(name.job, g->job.id, sizeof(name.job));
+	for (*ret_end = NULL; (*ret_end = unix_end_next(svc, name.job, *ret_end));)
+		if (unix_end_name(*ret_end)->relay == name.relay)
+			return 0;
+	return unix_end_spawn(svc, &name, ret_end);
+}
+
+static int pass_on(struct asker *a, const struct proxy_request *request)
+{
+	const struct relay_control head = { .op = RELAY_PROXY,
+					    .node = a->svc->conf.node_id,
+					    .arg = (uint32_t)request->job };
+	_cleanup_close_ int dir = open(PATH_JOIN(a->svc->conf.run_dir, PROXY_DIR),
+				       O_PATH | O_CLOEXEC);
+	_cleanup_close_ int file = memfd_create("cfs-proxy", MFD_CLOEXEC);
+	struct unix_end *end;
+
+	if (dir < 0 || file < 0 || write(file, request, sizeof(*request)) < 0)
+		return -errno;
+	return find_end(a->svc, request, &end) ?:
+		       unix_end_call(end, &head, (int[]){ dir, file }, 2, answer, a);
+}
+
+static void asked(uv_poll_t *poll, int status, int events)
+{
+	struct asker *a = poll->data;
+	struct proxy_request request;
+	int r = -EBADMSG;
+
+	(void)events;
+	uv_poll_stop(poll);
+	if (!status && recv(a->sock, &request, sizeof(request), 0) == sizeof(request) &&
+	    memchr(request.path, 0, sizeof(request.path)))
+		r = pass_on(a, &request);
+	if (r)
+		answer(a, r, (struct wire_blob){ 0 });
+}
+
+static void knocked(uv_poll_t *poll, int status, int events)
+{
+	const struct asker *listener = poll->data;
+	_cleanup_close_ int sock = accept4(listener->sock, NULL, NULL,
+					   SOCK_CLOEXEC | SOCK_NONBLOCK);
+	struct asker *a = sock < 0 ? NULL : malloc(sizeof(*a));
+
+	(void)status;
+	(void)events;
+	if (!a || uv_poll_init(poll->loop, &a->poll, sock)) {
+		free(a);
+		return;
+	}
+	a->svc = listener->svc;
+	a->sock = TAKE_FD(sock);
+	a->poll.data = a;
+	uv_poll_start(&a->poll, UV_READABLE, asked);
+}
+
+void unix_proxies_start(struct service *svc)
+{
+	static struct asker listener;
+	const char *dir = PATH_JOIN(svc->conf.run_dir, PROXY_DIR);
+	int r;
+
+	mkdir(dir, 0711);
+	listener.svc = svc;
+	listener.poll.data = &listener;
+	listener.sock = chmod(dir, 0711) ?
+				-errno :
+				unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0600, SOMAXCONN,
+					    "%s/" PROXY_SOCKET, svc->conf.run_dir);
+	r = listener.sock < 0 ? listener.sock :
+				uv_poll_init(svc->loop, &listener.poll, listener.sock);
+	if (r || (r = uv_poll_start(&listener.poll, UV_READABLE, knocked)))
+		log_warn("migrate",
+			 "moved jobs cannot connect to the Unix sockets of their home: %s",
+			 strerror(-r));
+}

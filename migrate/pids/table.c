@@ -88,35 +88,34 @@ void pid_table_add_named(struct pid_table *t, const struct home_process *p)
 	add(t, p);
 }
 
-/* Adds processes with FLAGS up to their limit. Returns how many did not fit. */
-static size_t add_kind(struct pid_table *t, const struct home_view *view, uint32_t flags,
-		       bool with_young)
+static bool is_candidate(const struct pid_table *t, const struct home_process *p, uint32_t flags)
+{
+	return !p->is_minor && p->start_ticks >= t->since_ticks && flags_of(t, p) == flags;
+}
+
+/* Adds processes with FLAGS up to their limit. */
+static void add_kind(struct pid_table *t, const struct home_view *view, uint32_t flags,
+		     bool with_young)
 {
 	const size_t max = flags & PID_OWN ? t->own_max : t->others_max;
-	size_t nr = 0, left_out = 0;
+	size_t nr = 0;
 
 	for (size_t i = 0; i < t->nr; i++)
 		nr += t->v[i].flags == flags;
-	for (size_t i = 0; i < view->nr; i++) {
-		const struct home_process *p = &view->v[i];
-
-		if (p->is_minor || p->start_ticks < t->since_ticks || flags_of(t, p) != flags ||
-		    (p->is_young && !with_young))
-			continue;
-		if (nr < max)
-			nr += add(t, p);
-		else
-			left_out += !find_any(t, p->pid);
-	}
-	return left_out;
+	for (size_t i = 0; i < view->nr && nr < max; i++)
+		if (is_candidate(t, &view->v[i], flags) && (with_young || !view->v[i].is_young))
+			nr += add(t, &view->v[i]);
 }
 
 size_t pid_table_fill(struct pid_table *t, const struct home_view *view)
 {
-	const size_t left_out = add_kind(t, view, PID_OWN, true);
+	size_t left_out = 0;
 
 	t->boot = view->boot;
+	add_kind(t, view, PID_OWN, true);
 	add_kind(t, view, 0, true);
+	for (size_t i = 0; i < view->nr; i++)
+		left_out += is_candidate(t, &view->v[i], PID_OWN) && !find_any(t, view->v[i].pid);
 	return left_out;
 }
 

@@ -16,6 +16,7 @@
 #include "common/text_file.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
+#include "migrate/pids/daemon/pids_habits.h"
 #include "migrate/pids/daemon/pids_home.h"
 #include "migrate/pids/daemon/pids_link.h"
 
@@ -192,6 +193,8 @@ static void check(struct source *s)
 	if (s->p.guest && !s->whole)
 		check_rest_of_job(s, named);
 	r = get_table(s, named, &t);
+	if (r >= 0 && !s->error)
+		pids_habits_check(s);
 	if (r >= 0 && !transfer_is_at_target(s, TRANSFER_pids))
 		check_older_target(s, named, &t);
 	else if (r > 0)

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include <criterion/criterion.h>
+#include <string.h>
+
+#include "migrate/pids/habits.h"
+
+#define ARGS(text) text, sizeof(text)
+
+static unsigned of_script(const char *text)
+{
+	return habits_find(text, strlen(text), true);
+}
+
+Test(habits, a_search_by_name_is_found)
+{
+	cr_assert_eq(of_script("date\nwhile pgrep -x make; do :; done"), HABIT_SEARCHES);
+	cr_assert_eq(of_script("n=$(/bin/pidof make)"), HABIT_SEARCHES);
+	cr_assert_eq(of_script("ps aux | grep make"), HABIT_SEARCHES);
+	cr_assert_eq(of_script("for p in psutil.process_iter():"), HABIT_SEARCHES);
+	cr_assert_eq(habits_find(ARGS("watch\0pgrep\0make"), false), HABIT_SEARCHES);
+}
+
+Test(habits, a_pid_file_of_a_new_process_is_found)
+{
+	cr_assert_eq(of_script("server & echo $! >pid"), HABIT_PUBLISHES);
+	cr_assert_eq(of_script("echo \"$BASHPID\" >>pids"), HABIT_PUBLISHES);
+	cr_assert_eq(of_script("server --pidfile=x"), HABIT_PUBLISHES);
+}
+
+Test(habits, harmless_uses_are_not)
+{
+	cr_assert_eq(of_script(""), 0);
+	cr_assert_eq(of_script("  # pkill make\npkill -P $$\nps -p 7 | grep make"), 0);
+	cr_assert_eq(of_script("echo $$ >pid; wait $!; echo $! >&2; my_pgrep; steps | grep x"), 0);
+	cr_assert_eq(habits_find(ARGS("server\0--pidfile\0x"), false), 0);
+}
+
+Test(habits, the_script_of_an_interpreter_is_its_first_operand)
+{
+	cr_assert_str_eq(habits_script(ARGS("/usr/bin/python3.11\0-u\0job.py\0x")), "job.py");
+	cr_assert_str_eq(habits_script(ARGS("sh\0job")), "job");
+	cr_assert_null(habits_script(ARGS("sh\0-c\0job")));
+	cr_assert_null(habits_script(ARGS("gzip\0job")));
+	cr_assert_null(habits_script(ARGS("bash")));
+	cr_assert_null(habits_script("", 0));
+}

@@ -8,6 +8,7 @@
 #include "common/escape.h"
 
 #define DETAILS_MAX 4 /* of one kind; --json has all */
+#define REOPEN_LEVEL 9 /* from here on, all nodes bring relayed listeners back after a reboot */
 
 #define KEEP_OUTPUT "restart it with >>/cluster/FILE 2>&1, or let it finish"
 #define NO_TERMINAL "restart it with nohup or in tmux, or let it finish"
@@ -21,6 +22,7 @@ static const struct effect {
 	const char *kind, *restart, *detail, *text;
 	const char *remedy; /* NULL: the job outlives a reboot */
 	bool is_harmless; /* nearly every job has this */
+	unsigned below_level; /* the row fits only a cluster below this level; 0: any */
 } effects[] = {
 	{ "parent", "tied", NULL, "it is KILLED, and not restarted",
 	  "restart it without --tty and with </dev/null" },
@@ -33,7 +35,11 @@ static const struct effect {
 	{ "pipe", NULL, NULL, "its next output ENDS it by SIGPIPE", KEEP_OUTPUT },
 	{ "socket", NULL, "* to *", "it loses these connections", OWN_ADDRESS },
 	{ "socket", NULL, "*(and more)", "it may lose connections", OWN_ADDRESS },
-	{ "socket", NULL, NULL, "it has no network until the node is back" },
+	{ "socket", NULL, NULL, "nobody reaches these ports until the node is back" },
+	{ "unix-socket", NULL, "* listening",
+	  "nobody reaches it there again if CFS 0.2.0 or older relays it",
+	  "finish the upgrade and move it home once, or let it finish",
+	  .below_level = REOPEN_LEVEL },
 	{ "unix-socket", NULL, "* listening", "nobody reaches it there until the node is back" },
 	{ "unix-socket", NULL, NULL, "it loses these connections",
 	  "detach or end the programs at their other ends" },
@@ -70,26 +76,29 @@ static bool fits(const json_t *object, const char *key, const char *pattern)
 	return !pattern || !fnmatch(pattern, field_text(object, key), 0);
 }
 
-static const struct effect *effect_of(const json_t *process, const json_t *dependency)
+static const struct effect *effect_of(const struct drain *d, const json_t *process,
+				      const json_t *dependency)
 {
 	const struct effect *e = effects;
 
 	while (!fits(dependency, "kind", e->kind) || !fits(dependency, "detail", e->detail) ||
-	       !fits(process, "restart", e->restart))
+	       !fits(process, "restart", e->restart) ||
+	       (e->below_level && d->cli->config->level >= e->below_level))
 		e++;
 	return e;
 }
 
 /* Prints the line of the effect that the dependency FIRST has, unless an earlier one has it too. */
-static void show_effect(const json_t *process, const json_t *depends, size_t first)
+static void show_effect(const struct drain *d, const json_t *process, const json_t *depends,
+			size_t first)
 {
-	const struct effect *effect = effect_of(process, json_array_get(depends, first));
+	const struct effect *effect = effect_of(d, process, json_array_get(depends, first));
 	const char *kind = field_text(json_array_get(depends, first), "kind");
 	const json_t *one;
 	size_t i, nr = 0;
 
 	json_array_foreach(depends, i, one) {
-		if (!field_is(one, "kind", kind) || effect_of(process, one) != effect)
+		if (!field_is(one, "kind", kind) || effect_of(d, process, one) != effect)
 			continue;
 		if (i < first)
 			return;
@@ -104,14 +113,14 @@ static void show_effect(const json_t *process, const json_t *depends, size_t fir
 		printf("      remedy: %s\n", effect->remedy);
 }
 
-static bool assess_depends(const json_t *process)
+static bool assess_depends(const struct drain *d, const json_t *process)
 {
 	bool is_at_risk = false;
 	json_t *one;
 	size_t i;
 
 	json_array_foreach(json_object_get(process, "depends"), i, one) {
-		const struct effect *effect = effect_of(process, one);
+		const struct effect *effect = effect_of(d, process, one);
 
 		json_object_set_new(one, "effect", json_string(effect->text));
 		json_object_set_new(one, "remedy", json_pack("s?", effect->remedy));
@@ -139,7 +148,7 @@ size_t drain_assess(struct drain *d)
 
 	json_array_foreach(d->processes, i, process) {
 		const bool is_at_risk =
-			(assess_depends(process) && !field_is(process, "state", "ended")) ||
+			(assess_depends(d, process) && !field_is(process, "state", "ended")) ||
 			field_is(process, "state", "failed") || is_job_that_stays(process);
 
 		json_object_set_new(process, "at_risk", json_boolean(is_at_risk));
@@ -150,7 +159,7 @@ size_t drain_assess(struct drain *d)
 
 enum dependence { INDEPENDENT, HARMLESS, AFFECTED };
 
-static enum dependence dependence_of(const json_t *process, bool with_away)
+static enum dependence dependence_of(const struct drain *d, const json_t *process, bool with_away)
 {
 	const json_t *depends = json_object_get(process, "depends"), *one;
 	size_t i;
@@ -159,7 +168,7 @@ static enum dependence dependence_of(const json_t *process, bool with_away)
 	    !(with_away && field_is(process, "state", "away")))
 		return INDEPENDENT;
 	json_array_foreach(depends, i, one)
-		if (!effect_of(process, one)->is_harmless)
+		if (!effect_of(d, process, one)->is_harmless)
 			return AFFECTED;
 	return json_array_size(depends) ? HARMLESS : INDEPENDENT;
 }
@@ -170,7 +179,7 @@ static void show_harmless(const struct drain *d, bool with_away)
 	size_t i, nr = 0;
 
 	json_array_foreach(d->processes, i, process) {
-		if (dependence_of(process, with_away) != HARMLESS)
+		if (dependence_of(d, process, with_away) != HARMLESS)
 			continue;
 		if (!nr++)
 			printf("%s: if it stops, these jobs continue, but wait when they use its "
@@ -190,7 +199,7 @@ void drain_show_dependents(const struct drain *d, bool with_away)
 	json_array_foreach(d->processes, i, process) {
 		const json_t *depends = json_object_get(process, "depends");
 
-		if (dependence_of(process, with_away) != AFFECTED)
+		if (dependence_of(d, process, with_away) != AFFECTED)
 			continue;
 		if (!nr++)
 			printf("%s: warning: these jobs still depend on it. If it stops:\n",
@@ -201,7 +210,7 @@ void drain_show_dependents(const struct drain *d, bool with_away)
 		else
 			printf(" after its move\n");
 		for (size_t k = 0; k < json_array_size(depends); k++)
-			show_effect(process, depends, k);
+			show_effect(d, process, depends, k);
 	}
 }
 

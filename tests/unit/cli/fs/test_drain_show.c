@@ -12,13 +12,16 @@
 	"    pipe (standard input): its input ends\n" \
 	"      remedy: restart it with </dev/null or </cluster/FILE, or let it finish\n"
 
+static struct config config = { .level = 9 };
+static struct cli_node cli = { .config = &config };
+
 TestSuite(drain_show, .init = cr_redirect_stdout);
 
 /* DEPENDS has pairs of a kind and a detail, and ends with NULL. */
 static void show(const char *restart, const char *const *depends)
 {
 	json_t *list = json_array();
-	struct drain d = { .node.name = "node1" };
+	struct drain d = { .cli = &cli, .node.name = "node1" };
 
 	for (; *depends; depends += 2)
 		json_array_append_new(list, json_pack("{ss ss}", "kind", depends[0], "detail",
@@ -77,7 +80,7 @@ static bool is_at_risk(const char *state, const char *restart, const char *kind,
 					   "restart", restart, "depends", "kind", kind, "detail",
 					   detail);
 
-	return drain_assess(&(struct drain){ .processes = processes });
+	return drain_assess(&(struct drain){ .cli = &cli, .processes = processes });
 }
 
 Test(drain_show, what_comes_back_with_the_node_is_no_risk)
@@ -88,6 +91,13 @@ Test(drain_show, what_comes_back_with_the_node_is_no_risk)
 	cr_expect_not(is_at_risk("movable", "no", "unix-socket", "/tmp/tmux-0/default listening"));
 	cr_expect_not(is_at_risk("moved", "standby", "pipe", "standard output"));
 	cr_expect_not(is_at_risk("ended", "no", "pipe", "standard output"));
+}
+
+Test(drain_show, an_older_relay_does_not_bring_a_listener_back)
+{
+	config.level = 8;
+	cr_expect(is_at_risk("moved", "no", "unix-socket", "/tmp/tmux-0/default listening"));
+	cr_expect_not(is_at_risk("moved", "no", "socket", "tcp 10.0.0.1:80 listening"));
 }
 
 Test(drain_show, what_ends_with_the_node_is_a_risk)

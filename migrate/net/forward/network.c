@@ -26,7 +26,7 @@
 #define NEXT_HOP_V6 "100::1"
 
 enum { ROUTES_MAX = 1024, LARGEST_MTU = 65535, TCP_V4_HEADERS = 40, TCP_V6_HEADERS = 60 };
-enum { ROUTE_WAIT_MS = 1000 };
+enum { ROUTE_WAIT_MS = 1000, TIME_WAIT_S = 60 };
 /* The numbers are wire format. */
 enum { ITEM_ADDRESS = 0, ITEM_ROUTE = 1 };
 
@@ -245,7 +245,7 @@ int network_apply(int ns, const struct wire_blob *description)
 	bool has_v6 = !netns_set(ns, "ipv6/conf/" DEVICE "/disable_ipv6", "0");
 	_cleanup_rtnl_ struct rtnl *rtnl = NULL;
 	struct rtnl_link link = { 0 };
-	uint32_t unprivileged = 0;
+	uint32_t unprivileged = 0, fin_s;
 	struct item item;
 	char text[16];
 	int r = rtnl_new(ns, &rtnl);
@@ -267,6 +267,14 @@ int network_apply(int ns, const struct wire_blob *description)
 	r = r ? r : netns_set(ns, "ipv4/ip_unprivileged_port_start", text);
 	/* The job has few ephemeral ports, so those in TIME_WAIT must be usable again soon. */
 	r = r ? r : netns_set(ns, "ipv4/tcp_tw_reuse", "1");
+	/*
+	 * A closed socket in FIN_WAIT2 must not fall victim to the limit on TIME_WAIT. With this
+	 * timeout Linux keeps it whole for the first half of the node's own.
+	 */
+	fin_s = network_setting("tcp_fin_timeout", TIME_WAIT_S);
+	snprintf(text, sizeof(text), "%u",
+		 fin_s > TIME_WAIT_S ? fin_s : TIME_WAIT_S + (fin_s + 1) / 2);
+	r = r ? r : netns_set(ns, "ipv4/tcp_fin_timeout", text);
 	/* Multicast arrives on the device, also from the addresses of the gateway and the host. */
 	r = r ? r : netns_set(ns, "ipv4/conf/" DEVICE "/accept_local", "1");
 	r = r ? r : netns_set(ns, "ipv4/conf/" DEVICE "/rp_filter", "0");

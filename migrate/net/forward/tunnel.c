@@ -142,6 +142,8 @@ static void read_packets(struct tunnel *t)
 		}
 		memcpy(&offload, bytes, sizeof(offload));
 		p.size = offload.gso_type == VIRTIO_NET_HDR_GSO_NONE ? 0 : offload.gso_size;
+		/* The rule that brings these to the device has counted a hop. */
+		p.hop_limit += network_find_host(&t->detours.addresses, &p.to);
 		t->nr_syns += inet_packet_is_syn(&p);
 		if (!host_send(&t->host, &p) && !detours_send(&t->detours, &p, state))
 			link_add(&t->link, &p);

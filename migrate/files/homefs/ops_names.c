@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "common/nsec.h"
 #include "migrate/files/homefs/fs.h"
+#include "migrate/files/homefs/sockets.h"
 
 #define DIRECTORY_S 1.0
 #define FOR_EVER_S 1e9
@@ -111,6 +112,8 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 
 	if (!r && !(n && n->is_fixed))
 		r = parent == FUSE_ROOT_ID ? -ENOENT : backend_find(fs, path, &n);
+	if (!r && n)
+		r = sockets_redirect(fs, &n);
 	reply_entry(req, !r && is_hidden(fs, n) ? -ENOENT : r, n);
 }
 
@@ -216,9 +219,14 @@ static void op_readlink(fuse_req_t req, fuse_ino_t ino)
 {
 	struct node *n = node_of(req, ino);
 	struct answer a;
-	int r = backend_call_on(homefs_of(req), n, NULL,
-				(struct msg_home_file_req){ .op = FILE_READLINK }, &a);
+	int r;
 
+	if (sockets_is_link(n)) {
+		fuse_reply_readlink(req, n->target);
+		return;
+	}
+	r = backend_call_on(homefs_of(req), n, NULL,
+			    (struct msg_home_file_req){ .op = FILE_READLINK }, &a);
 	if (!r) {
 		free(n->target);
 		n->target = strndup((const char *)a.data.p, (size_t)(a.data.end - a.data.p));

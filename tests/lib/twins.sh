@@ -1,0 +1,39 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+# shellcheck shell=bash
+#
+# For the tests that run the programs of tests/twins. They set the array "programs"; empty means all.
+. "$CFS_SRCDIR/tests/lib/servers.sh"
+
+TOOLS=/opt/cfs-test-tools
+seed=${CFS_SEED:-$RANDOM}
+programs=()
+twins_driver=("${with_servers[@]}" sh -c 'PATH=$PATH:$0/usr/bin:$0/usr/sbin exec python3 -B "$@"' "$TOOLS"
+	"$CFS_SRCDIR/tests/twins/driver.py")
+
+# Skips the test if a chosen program is missing. Of all programs, some may be.
+requires_twins()
+{
+	requires_program python3
+	missing=$("${twins_driver[@]}" missing "$seed" "${programs[@]}")
+	[[ -z $missing ]] || echo "$missing"
+	[[ -z $missing || ${#programs[@]} == 0 ]] || skip "needs ./install-deps --programs"
+	step "CFS_SEED=$seed"
+}
+
+# The test defines on_node NODE COMMAND..., which passes the standard input on.
+twins() # NODE COMMAND
+{
+	ON_LIMIT=3000 on_node "$1" "${as_ordinary_user[@]}" "${twins_driver[@]}" "$2" "$seed" "${programs[@]}"
+}
+
+# The jobs that a drain names as unsafe finish before the next drain.
+drain_twins()
+{
+	local json round
+	for round in 1 2 3 4; do
+		step "drain $round"
+		if json=$(ON_LIMIT=3000 on_node node1 cfs drain --detached --json node1 </dev/null); then return; fi
+		twins node1 leave-out <<<"$json"
+	done
+	on_node node1 cfs drain --detached node1 </dev/null || fail "the drain does not succeed"
+}

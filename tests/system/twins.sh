@@ -1,0 +1,57 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# Real programs give the same output, files and exit status with and without moves. See tests/twins/README.md.
+#
+#   twins.sh [--drain] [--quick | NAME...]      default: all, or the quick ones with CFS_SHORT=1
+# shellcheck disable=SC2016 # for the nodes' shells
+. "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/twins.sh"
+requires_lab
+
+QUICK=(awk bc bzip2 fifo gzip openssl perl pipeline sort tar)
+DOWN_S=40
+
+on_node() { on "$@"; }
+
+reboot_node1()
+{
+	on node1 sh -c ': >/run/cfs/shutting-down; kill $(pgrep -U cfs-user) || true
+		kill -STOP $(pgrep -x cfsd); kill $(pgrep -x cfs-migrated)'
+	eventually 60 "cfs-migrated ends" on node1 sh -c '! pgrep -r R,S,D -x cfs-migrated >/dev/null'
+	lab crash node1
+	lab cut node1
+	on node1 sh -c 'find /tmp /dev/shm -mindepth 1 -delete; rm /run/cfs/shutting-down
+		cat /proc/sys/kernel/random/uuid >/run/boot; mount --bind /run/boot /proc/sys/kernel/random/boot_id'
+	eventually 30 "node1 is down" on node2 grep -q 'node1.*DOWN' /cluster/proc/cluster/members
+	twins node2 advance
+	sleep "$DOWN_S"
+	lab heal node1
+	lab start node1
+}
+
+drains=
+[[ ${1:-} != --drain ]] || { drains=yes; shift; }
+programs=("$@")
+if [[ $* == --quick ]] || { [[ $# == 0 ]] && is_short; }; then programs=("${QUICK[@]}"); fi
+requires_twins
+exec </dev/null
+trap lab_cleanup EXIT
+
+lab up 3
+on node1 cfs balance off
+add_ordinary_user node1 node2 node3
+on node1 install -d -o cfs-user /cluster/twins
+if [[ $drains ]]; then
+	twins node1 start
+	twins node1 advance
+	drain_twins
+	step "node1 reboots"
+	reboot_node1
+	twins node1 finish
+else
+	twins node1 move
+fi
+
+[[ -z $missing ]] || (($(find "$CFS_SRCDIR/tests/twins/programs" -type f | wc -l) - $(wc -l <<<"$missing") >= 50)) ||
+	skip "fewer than 50 programs are installed (./install-deps --programs)"

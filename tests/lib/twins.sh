@@ -2,9 +2,11 @@
 # shellcheck shell=bash
 #
 # For the tests that run the programs of tests/twins. They set the array "programs"; empty means all.
+# shellcheck disable=SC2016 # for the nodes' shells
 . "$CFS_SRCDIR/tests/lib/servers.sh"
 
 TOOLS=/opt/cfs-test-tools
+DOWN_S=40
 seed=${CFS_SEED:-$RANDOM}
 programs=()
 twins_driver=("${with_servers[@]}" sh -c 'PATH=$PATH:$0/usr/bin:$0/usr/sbin exec python3 -B "$@"' "$TOOLS"
@@ -36,4 +38,19 @@ drain_twins()
 		twins node1 leave-out <<<"$json"
 	done
 	on_node node1 cfs drain --detached node1 </dev/null || fail "the drain does not succeed"
+}
+
+# What an orderly shutdown does before the power goes off.
+shut_down_node1()
+{
+	on_node node1 sh -c ': >/run/cfs/shutting-down; kill $(pgrep -U cfs-user) 2>/dev/null
+		kill -STOP $(pgrep -x cfsd); kill $(pgrep -x cfs-migrated)'
+	eventually 60 "cfs-migrated ends" on_node node1 sh -c '! pgrep -r R,S,D -x cfs-migrated >/dev/null'
+}
+
+let_twins_miss_node1()
+{
+	eventually 30 "node1 is down" on_node node2 grep -q 'node1.*DOWN' /cluster/proc/cluster/members
+	twins node2 advance
+	sleep "$DOWN_S"
 }

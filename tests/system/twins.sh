@@ -10,22 +10,17 @@
 requires_lab
 
 QUICK=(awk bc bzip2 fifo gzip openssl perl pipeline sort tar)
-DOWN_S=40
 
 on_node() { on "$@"; }
 
 reboot_node1()
 {
-	on node1 sh -c ': >/run/cfs/shutting-down; kill $(pgrep -U cfs-user) || true
-		kill -STOP $(pgrep -x cfsd); kill $(pgrep -x cfs-migrated)'
-	eventually 60 "cfs-migrated ends" on node1 sh -c '! pgrep -r R,S,D -x cfs-migrated >/dev/null'
+	shut_down_node1
 	lab crash node1
 	lab cut node1
 	on node1 sh -c 'find /tmp /dev/shm -mindepth 1 -delete; rm /run/cfs/shutting-down
 		cat /proc/sys/kernel/random/uuid >/run/boot; mount --bind /run/boot /proc/sys/kernel/random/boot_id'
-	eventually 30 "node1 is down" on node2 grep -q 'node1.*DOWN' /cluster/proc/cluster/members
-	twins node2 advance
-	sleep "$DOWN_S"
+	let_twins_miss_node1
 	lab heal node1
 	lab start node1
 }

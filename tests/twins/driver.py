@@ -25,6 +25,7 @@ from inputs import write_inputs
 from twin import DEADLINE_S, HERE, HOME, SLOW_STEPS, STEPS, Failure, Twin, wait_until
 
 AT_ONCE = 4
+ATTEMPTS = 3
 ROUTE = "node2", "node3", "node1"
 STEPS_PER_MOVE = 12
 LAUNCHERS = {
@@ -86,15 +87,17 @@ def where(pid):
         raise Failure(f"it has ended: {error}") from None
 
 
-def move_once(pid, node):
-    """Returns whether the process has moved, and what the command said."""
-    source = where(pid)
-    status, said = migrate(pid, node)
-    if status not in (0, 1) or (status and not said) or where(pid) != (source if status else node):
-        raise Failure(f"it is on {where(pid)} after a move to {node} with the status {status}: {said}")
-    if status and not migrate("--dry-run", pid, node)[0]:
-        said += " (a dry run does not predict this)"
-    return not status, said
+def move_to(node, pid):
+    """Returns whether the process has moved, and what the command said. Like a user, it tries again if a dry run agrees."""
+    source, messages = where(pid), []
+    for _ in range(ATTEMPTS):
+        status, said = migrate(pid, node)
+        if status not in (0, 1) or (status and not said) or where(pid) != (source if status else node):
+            raise Failure(f"it is on {where(pid)} after a move to {node} with the status {status}: {said}")
+        if not status or migrate("--dry-run", pid, node)[0]:
+            return not status, "; ".join(filter(None, messages + [said]))
+        messages.append(f"{said} (a dry run does not predict this)")
+    return False, messages[-1]
 
 
 def move_around(twin, chance):
@@ -109,7 +112,7 @@ def move_around(twin, chance):
             pid = (twin.gate / "pid").read_text().strip() or str(twin.process.pid)
             if where(pid) == node:
                 continue
-            has_moved, said = move_once(pid, node)
+            has_moved, said = move_to(node, pid)
             notes.append(f"{'to' if has_moved else 'not to'} {node} at step {step}" + (f" [{said}]" if said else ""))
             outcome = outcome if has_moved else "refused"
         twin.finish()

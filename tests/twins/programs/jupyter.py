@@ -15,3 +15,4 @@ for step in map(int, sys.stdin):
     client.execute_interactive(f"total += {step} ** 2; print(total)")
 client.stop_channels()
 manager.shutdown_kernel()
+del client, manager  # at exit their destructors would fail

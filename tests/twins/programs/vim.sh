@@ -3,5 +3,5 @@
 # Edits a file in batch mode, with a swap file.
 # needs: vim
 head -n 500 "$DATA/text" >text
-{ pace | sed -u 's/.*/&,+99s,e,<&>,e | write/'; echo quit; } | vim -es -u NONE -i NONE --cmd 'set updatecount=1' text
+{ pace | sed -u 's/.*/&;+99s,e,<&>,e | write/'; echo quit; } | vim -es -u NONE -i NONE --cmd 'set updatecount=1' text
 cksum text

@@ -32,6 +32,10 @@ if __name__ == "__main__":
 END
 has_lines() { [[ $(as_user 'wc -l <out') -ge $1 ]]; }
 
+# The names that CRIU gives to such semaphores must not collide with those of another dump, or stay behind.
+on node1 touch /dev/shm/link_remap.{1..200}
+has_no_names_left() { [[ -z $(on node1 find /dev/shm -name 'link_remap.*' -user 1500) ]]; }
+
 for method in fork spawn forkserver; do
 	step "$method"
 	as_user "rm -f stop; : >ask; setsid -f python3 pool.py $method </dev/null >out 2>&1"
@@ -39,6 +43,7 @@ for method in fork spawn forkserver; do
 	for node in node2 node3 home; do
 		eventually 120 "the pool answers" has_lines $((lines++))
 		as_user "cfs migrate \$(head -n 1 out) $node && : >ask"
+		eventually 10 "CRIU's names are gone" has_no_names_left
 	done
 	eventually 120 "the pool answers" has_lines $((lines++))
 	as_user ': >stop'

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from jupyter_client.manager import start_new_kernel
 
+os.environ["PYDEVD_DISABLE_FILE_VALIDATION"] = "1"  # its warning has a time
 manager, client = start_new_kernel(startup_timeout=600, stderr=subprocess.DEVNULL)
 Path(os.environ["TWIN_GATE"], "pid").write_text(str(manager.provisioner.pid))
 client.execute_interactive("total = 0")

@@ -108,9 +108,12 @@ static void act_record(struct source *s)
 		source_feed(s, SOURCE_RECORD_FAILED);
 		return;
 	}
-	for (int i = 0; i < 3; i++)
-		if (s->pipes[i])
-			*p++ = (char)('0' + i);
+	for (int i = 0; i < 3; i++) {
+		const int fd = s->pipes[i] ? plan_pipe_fd(s->p.root, i, s->pipes[i]) : -1;
+
+		if (fd >= 0)
+			p += fd == i ? sprintf(p, "%d", i) : sprintf(p, "%d=%d,", i, fd);
+	}
 	s->rec.decided = true;
 	r = record_write(s->svc->conf.state_dir, &s->rec);
 	if (r) {
@@ -148,6 +151,9 @@ static void act_kill(struct source *s)
 
 	record_each_proc(&s->rec, robust_lists_clear);
 	transfers_committed(s);
+	/* A writer of `goto` and the balancer get no output. */
+	if (!s->error && s->reason[0])
+		log_warn("migrate", "pid %u has moved, but %s", s->p.cpid, s->reason);
 	if (s->pids)
 		write_away(s);
 	tell_job(s, JOB_LEFT);

@@ -9,6 +9,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "migrate/unix/names.h"
 #include "migrate/unix/relay.h"
 
 bool channel_is_connection(const struct channel *c)

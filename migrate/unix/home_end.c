@@ -24,6 +24,7 @@
 #include "migrate/files/private.h"
 #include "migrate/net/inet_sockets.h"
 #include "migrate/process/held.h"
+#include "migrate/unix/names.h"
 #include "migrate/unix/relay.h"
 
 static uint32_t size_of(int terminal)

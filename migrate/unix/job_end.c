@@ -14,6 +14,8 @@
 #include "migrate/files/homefs/proxy_request.h"
 #include "migrate/process/held.h"
 #include "migrate/process/unix_diag.h"
+#include "migrate/unix/proxy.h"
+#include "migrate/unix/names.h"
 #include "migrate/unix/relay.h"
 
 /* Until CRIU has a descriptor, given_dev and given_ino name the one that it replaces. */

@@ -22,6 +22,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "migrate/unix/names.h"
 #include "migrate/unix/relay.h"
 
 #ifndef SIOCUNIXFILE

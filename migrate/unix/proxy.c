@@ -16,6 +16,7 @@
 #include "common/text_file.h"
 #include "common/unix.h"
 #include "migrate/files/homefs/proxy_request.h"
+#include "migrate/unix/proxy.h"
 #include "migrate/unix/relay.h"
 
 enum { PROXIES_MAX = 64, PROBE_MS = 20000 };

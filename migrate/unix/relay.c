@@ -3,6 +3,7 @@
  * The loop of a relay's end, and its connection to cfs-migrated. A packet for the other end is le32
  * generation of the job end, le64 offset, le64 acknowledgement, u8 resend, and the data.
  */
+#include "migrate/unix/proxy.h"
 #include "migrate/unix/relay.h"
 
 #include <errno.h>

@@ -156,7 +156,6 @@ struct channel {
 enum relay_state { RELAY_NEW, RELAY_WAITING, RELAY_RUNNING, RELAY_FROZEN, RELAY_OVER };
 
 struct proxy;
-struct proxy_request;
 struct relay_end;
 
 /* How channel_io.c notifies job_end.c, which is above it: the job_end_*() of the same names. */
@@ -321,20 +320,6 @@ int reopen_start(struct relay_end *e, struct wire_reader *rd);
 /* Home: listens at the name of C, unless it does already. */
 void reopen_look(struct relay_end *e, struct channel *c);
 
-/* ---- proxy.c: the job's new connections to home ---- */
-
-/* The file of e->request. 0 or -errno. */
-int proxy_read_request(const struct relay_end *e, struct proxy_request *ret_request);
-void proxy_take_request(struct relay_end *e);
-/* Goes on with e->request. */
-void proxy_step(struct relay_end *e);
-/* False: F is of another kind. */
-bool proxy_take_frame(struct relay_end *e, struct link_frame *f);
-/* Home: connects C, or tries again later. */
-void proxy_connect(struct relay_end *e, struct channel *c);
-void proxies_accept(struct relay_end *e);
-void proxies_release(struct relay_end *e);
-
 /* ---- job_end.c ---- */
 
 /* RELAY_START_JOB. Fills TERMINALS for the reply. 0 or -errno. */
@@ -365,22 +350,6 @@ void privilege_act_as(const struct rights *who);
 int stand_in_make(struct relay_end *e, struct channel *c);
 /* Connects to the listener C->file or C->spec.name as the real client. A descriptor, or -errno. */
 int stand_in_connect(struct relay_end *e, const struct channel *c);
-
-/* ---- names.c: a listener's name in the job ---- */
-
-/* Needs root's rights and a mount namespace of the caller's own. 0 or -errno. */
-int names_prepare(void);
-/* Sets c->given and c->file. 0 or -errno. */
-int names_listen(struct relay_end *e, struct channel *c);
-/* For a real listener: a job with private directories does not see its file without this. */
-void names_show_real(struct relay_end *e, struct channel *c);
-/* The mount over a listener's file is lost when home replaces that file. 0 or -errno. */
-int names_mount_again(struct relay_end *e, struct channel *c);
-void names_withdraw(struct relay_end *e, struct channel *c);
-/* The name belongs to the job from now on. */
-void names_keep(struct relay_end *e, struct channel *c);
-/* The O_PATH descriptor of a socket's file, or -errno. Needs root's rights. */
-int names_open_file(int sock);
 
 /* ---- handover.c: the old job end during a move ---- */
 

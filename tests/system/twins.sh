@@ -3,7 +3,7 @@
 #
 # Real programs give the same output, files and exit status with and without moves. See tests/twins/README.md.
 #
-#   twins.sh [--drain] [--quick | NAME...]      default: all, or the quick ones with CFS_SHORT=1
+#   twins.sh [--drain] [--quick | NAME...]      default: all
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/twins.sh"
@@ -28,7 +28,7 @@ reboot_node1()
 drains=
 [[ ${1:-} != --drain ]] || { drains=yes; shift; }
 programs=("$@")
-if [[ $* == --quick ]] || { [[ $# == 0 ]] && is_short; }; then programs=("${QUICK[@]}"); fi
+[[ $* != --quick ]] || programs=("${QUICK[@]}")
 requires_twins
 exec </dev/null
 trap lab_cleanup EXIT

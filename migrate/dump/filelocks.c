@@ -123,7 +123,7 @@ static int add_home_lock(void *ctx, const struct held *fd, const struct held_loc
 {
 	const struct home_locks_dump *h = ctx;
 	const struct lock_ioctl_next l = {
-		.kind = lock->is_flock ? FILELOCK_WHOLE : FILELOCK_PROCESS,
+		.kind = lock->is_flock ? FILELOCK_WHOLE : lock->is_ofd ? FILELOCK_OPEN_FILE : FILELOCK_PROCESS,
 		.type = lock->is_exclusive ? FILELOCK_EXCLUSIVE : FILELOCK_SHARED,
 		.start = lock->start,
 		.end = lock->len ? lock->start + lock->len - 1 : FILELOCK_MAX_END,

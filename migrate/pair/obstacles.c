@@ -12,6 +12,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "migrate/net/inet_sockets.h"
+#include "migrate/files/homefs/homefs.h"
 #include "migrate/plan/files.h"
 #include "migrate/plan/nscd.h"
 #include "migrate/plan/replaced.h"
@@ -57,6 +58,8 @@ static bool is_locked(const struct plan_devs *devs, const struct held *h)
 	struct lock_ioctl_next next = { .pid = (uint32_t)h->pid, .writable = 1, .readable = 1 };
 	_cleanup_close_ int fd = -1;
 
+	if (h->kind == HELD_FD && homefs_locks_to_pass(devs->homefs, h) & PASS_EXCLUSIVE)
+		return true;
 	if (h->kind != HELD_FD || !S_ISREG(h->mode) || h->flags & O_PATH ||
 	    !plan_devs_has(devs, h->dev))
 		return false;

@@ -26,7 +26,11 @@ static const char *const system_names[] = {
 	"nix", "opt",  "proc",	  "run", "sbin", "snap", "sys", "usr",	 "lost+found", NULL,
 };
 static const char *const work_places[] = { "opt", "usr/src", "usr/local/src", NULL };
-static const char *const run_places[] = { "run/lock", "run/user", NULL };
+/* Servers keep their sockets in the last ones. */
+static const char *const run_places[] = {
+	"run/lock",  "run/user",    "run/postgresql", "run/mysqld",
+	"run/redis", "run/mongodb", "run/memcached",  NULL,
+};
 static const char *const writable_places[] = { "opt", "usr/local", "usr/src", NULL };
 /* These hold the running node's software, also where the group staff may write to them. */
 static const char *const software[] = {

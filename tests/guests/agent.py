@@ -16,7 +16,7 @@ import time
 
 POLL_S = 0.05
 POLL_MAX_S = 0.5  # each question costs the guest a good part of its processor
-ANSWER_S = 20
+ANSWER_S = 120  # an emulated guest that runs many jobs is slow to answer
 
 
 class Agent:

@@ -264,7 +264,7 @@ static bool uses_tmp(const json_t *process)
 /* The node saves the /tmp files of the jobs' users over a reboot (migrate/files/tmp_files.h). */
 static void check_tmp_room(struct drain *d)
 {
-	_cleanup_free_ uint8_t *uids = calloc(json_array_size(d->processes) + 1, sizeof(uint32_t));
+	_cleanup_free_ uint8_t *uids = calloc(json_array_size(d->processes) + 1, 4);
 	_cleanup_free_ struct msg_tmp_room_rep *rep = NULL;
 	struct msg_tmp_room_req req = { { uids, 0 } };
 	json_t *process;

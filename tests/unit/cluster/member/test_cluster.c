@@ -568,6 +568,15 @@ static void usurp(uint32_t id, uint32_t prey)
 	free(members);
 }
 
+/* As cfs remove does: a renewal that was under way can bring a dead node up once more. */
+static void remove_dead_node(uint32_t id)
+{
+	int r;
+
+	WAIT((r = remove_node(1, 1, id)) != -EBUSY && r != -EAGAIN, 3000);
+	cr_assert_eq(r, 0, "%s", strerror(-r));
+}
+
 /* Node 4 does not vote, and is away while node 3, which does, is removed. */
 static void remove_3_behind_the_back_of_4(void)
 {
@@ -576,7 +585,7 @@ static void remove_3_behind_the_back_of_4(void)
 	kill_node(4);
 	kill_node(3);
 	WAIT(node_is(1, 3, NODE_DOWN), 3000);
-	cr_assert_eq(remove_node(1, 1, 3), 0);
+	remove_dead_node(3);
 }
 
 Test(cluster, a_removed_voter_deceives_nobody_who_is_alone_with_it)
@@ -627,7 +636,7 @@ Test(cluster, a_node_that_was_away_while_most_voters_went_says_so)
 	WAIT(voters(1) == 1, 8000);
 	kill_node(2);
 	WAIT(node_is(1, 2, NODE_DOWN), 3000);
-	cr_assert_eq(remove_node(1, 1, 2), 0);
+	remove_dead_node(2);
 	start_node(4);
 	pause_ms(10000); /* STRANDED_MS */
 	WAIT(leader_seen_by(4) == 1, 1000);

@@ -119,7 +119,7 @@ bool mounts_has_option(const char *list, const char *word)
 {
 	size_t len = strlen(word);
 
-	for (const char *p = list; (p = strstr(p, word)); p++)
+	for (const char *p = list; len && (p = strstr(p, word)); p++)
 		if ((p == list || p[-1] == ',') && (!p[len] || p[len] == ','))
 			return true;
 	return false;

@@ -175,9 +175,14 @@ static struct common share(enum what what)
 	return c;
 }
 
+/* Only root can write to a system directory. Elsewhere a removed file stays if it is too large. */
 static int local_file(void)
 {
-	return open("/run/lock", O_RDWR | O_TMPFILE, 0600);
+	int fd = open("/run", O_RDWR | O_TMPFILE, 0600);
+
+	if (fd < 0 && (fd = open("/run/lock", O_RDWR | O_TMPFILE, 0600)) >= 0 && ftruncate(fd, 65 << 20))
+		_exit(1);
+	return fd;
 }
 
 static void hold(enum what what, const int pipe_out[2], const int unix_out[2])

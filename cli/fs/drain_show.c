@@ -48,6 +48,10 @@ static const struct effect {
 	  "let it finish, or save it with cfs checkpoint and restart it afterwards" },
 	{ "tmp-space", NULL, NULL, "some of these files are LOST",
 	  "remove files from /tmp, or free space in /var/lib/cfs" },
+	{ "lock", NULL, NULL,
+	  "after the boot another process can TAKE the lock first, and the job then gets I/O "
+	  "ERRORS",
+	  "put the file on /cluster, or give --force if nothing else uses it" },
 	{ "file", NULL, NULL, "it waits for them until the node is back", NULL, true },
 	{ "directory", NULL, NULL, "it waits for them until the node is back", NULL, true },
 	{ "parent", NULL, NULL, "its exit status is lost", NULL, true },

@@ -22,6 +22,7 @@
 #include "common/text_file.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/process/held_locks.h"
+#include "migrate/plan/depends.h"
 #include "migrate/plan/plan.h"
 
 #define COMMIT_WAIT_NS 300000000u /* cantmove waits for three plans */
@@ -243,6 +244,7 @@ int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *de
 				reasons_add(reasons, "local-lock fd %d of %d %s: %s", fd->fd,
 					    fd->pid, fd->link, obstacle);
 			check_database(conf, devs, fd, reasons);
+			depends_add(conf->depends, "lock", DEPENDS_HOME, "%s", fd->link);
 			return 0;
 		}
 		if (!has_only_leases && has_only_wal_locks(devs, fd))

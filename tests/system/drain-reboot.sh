@@ -63,6 +63,7 @@ spawn 'exec nohup sh count nohup >nohup.out'
 spawn 'exec python3 server.py'
 spawn 'exec cfs run sleep 1001 >/tmp/local'
 spawn 'exec cfs run sh -c "exec 7>&1 >/dev/null; exec sleep 1002" >/tmp/local'
+spawn 'exec sh -c "exec 9>/tmp/lock; flock 9; exec sleep 1004"'
 as_user node1 tmux new -d 'sh count tmux >tmux.out'
 as_user node1 sleep 1003 >/dev/null 2>&1 &
 tmux=$((4194304 + $(as_user node1 tmux display -p '#{pid}')))
@@ -71,24 +72,27 @@ server=$(pid_of 'python3 server.py')
 piped=$(pid_of 'sleep 1001')
 hidden=$(pid_of 'sleep 1002')
 attached=$(pid_of 'sleep 1003')
+locker=$(pid_of 'sleep 1004')
 for name in log out; do pid_of "sh count $name" >/dev/null; done
 eventually 30 "the server listens" as_user node1 python3 client.py @abstract >/dev/null
 before=$(rights)
 
 step "a dry run names those that would not outlive a reboot"
 json=$(on node2 cfs drain --processes --dry-run --json node1) && fail "the dry run has succeeded"
-must_be "the jobs at risk" "$(at_risk <<<"$json")" "$(sorted "$piped" "$hidden" "$nohup" "$server" "$tmux")"
+must_be "the jobs at risk" "$(at_risk <<<"$json")" "$(sorted "$piped" "$hidden" "$locker" "$nohup" "$server" "$tmux")"
 must_fail "add --processes" on node2 cfs drain --force node1
 
 step "so does the drain, also when it is repeated"
 said=$(on node1 cfs drain --detached node1 2>&1 | tee >(cat >&2)) && fail "the drain has succeeded"
 has_said "remedy: restart it with >>/cluster/FILE"
+has_said "lock (/tmp/lock): after the boot another process can TAKE the lock"
 has_said "$attached (sleep, ann): it is no job"
 json=$(on node1 cfs drain --detached --json node1) && fail "the second drain has succeeded"
-must_be "the jobs at risk" "$(at_risk <<<"$json")" "$(sorted "$piped" "$hidden")"
+must_be "the jobs at risk" "$(at_risk <<<"$json")" "$(sorted "$piped" "$hidden" "$locker")"
 on node1 cfs drain --detached --force node1 >/dev/null
 end "$piped"
 end "$hidden"
+end "$locker"
 on node1 cfs drain --detached node1
 
 step "node1 reboots"

@@ -80,8 +80,7 @@ static void warn_of_other_writer(struct source *s)
 		if (!text_file_read_link(PROC_PATH("%d/fd/1", pid), theirs, sizeof(theirs)) || strcmp(ours, theirs) ||
 		    !may_write_meanwhile(s, pid))
 			continue;
-		snprintf(s->reason, sizeof(s->reason),
-			 "process %d writes to the same pipe. Lines stay whole, but binary records can be mixed: give each writer of those its own output", pid);
+		source_warn(s, "process %d writes to the same pipe. Lines stay whole, but binary records can be mixed: give each writer of those its own output", pid);
 		return;
 	}
 }

@@ -35,3 +35,9 @@ move_says "exec 3</tmp; sh hold" "/tmp gets a new device number, which matters i
 # Any program of that name counts.
 on node1 cp /usr/bin/timeout /cluster/time
 move_says "./time 600 sh hold" "time(1) will show only a part of its processor time"
+
+step "one warning does not replace another"
+on node1 sh -c "cd /cluster; rm pid; setsid -f sh -c 'ulimit -t 1000; { sleep 600 & sh hold; :; } | cat' </dev/null >/dev/null 2>&1"
+eventually 30 "the program runs" on node1 test -s /cluster/pid
+said=$(on node1 sh -c 'cfs migrate --dry-run "$(cat /cluster/pid)" node2' 2>&1)
+[[ $said == *"(ulimit -t) starts again"*"writes to the same pipe"* ]] || fail "the dry run says: $said"

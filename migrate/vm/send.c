@@ -329,13 +329,18 @@ static void check_disk(struct source *s)
 /* cfs migrate prints the reason of a move that has worked. */
 static void committed(struct source *s)
 {
+	char warnings[sizeof(s->reason)];
+
 	if (!sender_of(s))
 		return;
+	memcpy(warnings, s->reason, sizeof(warnings));
 	format_line(s->reason, sizeof(s->reason), VM_PAUSED " %.0f ms, %s",
 		    (double)(uv_hrtime() - s->frozen_at) / 1e6,
 		    sender_of(s)->is_live ? "at the end of a live migration" :
 					    "while all its memory was copied");
 	log_info("migrate", "pid %u: %s", s->p.cpid, s->reason);
+	if (warnings[0])
+		source_warn(s, "%s", warnings);
 	s->bytes += s->progress.sent;
 }
 

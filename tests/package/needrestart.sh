@@ -40,6 +40,11 @@ step "so does an upgrade of the package"
 roots copy node1 "$CFS_SRCDIR/packaging/package-hook" /root
 on node1 /root/package-hook installed
 must_go_on
+
+step "so does killall sleep"
+on node1 pkill -x sleep
+sleep 1
+must_go_on
 on node1 touch /cluster/stop
 wait "$run" || fail "the job has ended with status $?"
 

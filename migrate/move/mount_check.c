@@ -5,8 +5,8 @@
 
 #include "common/escape.h"
 #include "common/mounts.h"
+#include "common/path.h"
 #include "migrate/guest/context.h"
-#include "migrate/files/path.h"
 #include "migrate/plan/plan.h"
 
 /* In doubt the answer is yes: the target checks every file again after the restore. */

@@ -72,3 +72,11 @@ const struct device_user *device_user_find(const char *program, const char *cmdl
 	}
 	return NULL;
 }
+
+bool device_user_is_indifferent(const char *program)
+{
+	return mounts_has_option("sh,dash,bash,ksh,zsh,sleep,timeout,time,env,nohup,setsid,flock,"
+				 "xargs,cat,tee,head,tail,dd,wc,cut,tr,sort,uniq,sed,awk,gawk,mawk,"
+				 "grep,bc,gzip,bzip2,xz,zstd,tar,make,screen,tmux",
+				 program);
+}

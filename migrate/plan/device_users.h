@@ -22,5 +22,7 @@ struct device_user {
 /* CMDLINE is as in /proc: LEN bytes, and a NUL after each argument. NULL: not known to be harmed.
  */
 const struct device_user *device_user_find(const char *program, const char *cmdline, size_t len);
+/* Is PROGRAM known not to compare them, unless device_user_find() says so? */
+bool device_user_is_indifferent(const char *program);
 
 #endif

@@ -12,6 +12,7 @@
 #include "common/dir.h"
 #include "common/file.h"
 #include "common/mounts.h"
+#include "common/path.h"
 #include "common/text_file.h"
 #include "migrate/process/cgroup.h"
 
@@ -100,18 +101,11 @@ static bool read_limit(const char *dir, const struct limit *l, uint64_t *amount,
 	return !l->period_file || (read_number(dir, l->period_file, period) && *period);
 }
 
-static bool contains(const char *group, const char *other)
-{
-	const size_t len = strlen(group);
-
-	return !strncmp(group, other, len) && (!other[len] || other[len] == '/');
-}
-
 /* The directories of PID's group and of our own. False if the first contains the second. */
 static bool find_groups(pid_t pid, const struct limit *l, char dir[PATH_MAX], char own[PATH_MAX])
 {
 	if (!l || !read_path(pid, l->controller, dir) || !read_path(getpid(), l->controller, own) ||
-	    contains(dir, own))
+	    path_is_within(own, dir))
 		return false; /* the usual case, without reading the mounts */
 	return find_group(pid, l, dir) && find_group(getpid(), l, own);
 }
@@ -132,7 +126,7 @@ bool limits_v1_has_others(pid_t pid)
 		if (!find_groups(pid, l, dir, own))
 			continue;
 		/* The file of a disk's limit is empty, or has lines such as "8:0 1000". */
-		for (; !contains(dir, own); *strrchr(dir, '/') = 0)
+		for (; !path_is_within(own, dir); *strrchr(dir, '/') = 0)
 			if (read_number(dir, l->file, &amount) ?
 				    amount < UNLIMITED :
 				    text_file_read(PATH_JOIN(dir, l->file), line, sizeof(line)) > 0)
@@ -150,7 +144,7 @@ bool limits_v1_read(pid_t pid, const char *name, uint64_t *ret_amount, uint64_t 
 
 	if (!find_groups(pid, l, dir, own))
 		return false;
-	for (; !contains(dir, own); *strrchr(dir, '/') = 0) {
+	for (; !path_is_within(own, dir); *strrchr(dir, '/') = 0) {
 		if (!read_limit(dir, l, &amount, &period) ||
 		    (is_found &&
 		     (double)amount / (double)period >= (double)*ret_amount / (double)*ret_period))

@@ -14,8 +14,8 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "common/path.h"
 #include "common/text_file.h"
-#include "migrate/files/path.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
 #include "migrate/plan/device_users.h"
@@ -23,6 +23,7 @@
 
 #define TIMEOUT_MS 10000
 #define CMDLINE_MAX 65536
+#define UNKNOWN_USER "%s gets a new device number, which matters if %s compares it"
 
 struct state {
 	char *target_mounts; /* the reply to move_devices; NULL: the target is too old to say */
@@ -148,6 +149,41 @@ static const char *find_changing(struct look *l, pid_t pid, const struct device_
 	return l->directory[0] && !keeps_number(l, l->directory) ? l->directory : NULL;
 }
 
+struct unknown {
+	struct look *look;
+	const char *name;
+};
+
+static int warn_if_local(void *ctx, const struct held *h)
+{
+	const struct unknown *u = ctx;
+	struct state *state = u->look->state;
+
+	if ((h->kind != HELD_CWD && (h->kind != HELD_FD || h->fd <= STDERR_FILENO)) ||
+	    !plan_stays_at_home(&u->look->devs, h))
+		return 0;
+	format_line(state->warning, sizeof(state->warning), UNKNOWN_USER, h->link, u->name);
+	return 1;
+}
+
+/* Nothing shows whether a program has remembered a number, so any use of local files counts. */
+static void check_unknown(struct look *l, pid_t pid, const char *name)
+{
+	char exe[PATH_MAX];
+	struct unknown u = { l, name };
+
+	if (l->directory[0]) { /* It may be in the middle of a tree. */
+		format_line(l->state->warning, sizeof(l->state->warning), UNKNOWN_USER,
+			    l->directory, name);
+		return;
+	}
+	if (!text_file_read_link(PROC_PATH("%d/exe", pid), exe, sizeof(exe)) ||
+	    device_user_is_indifferent(strrchr(exe, '/') ? strrchr(exe, '/') + 1 : exe))
+		return;
+	if (!held_paths(pid, warn_if_local, &u))
+		held_fds(pid, warn_if_local, &u);
+}
+
 static void check_program(struct look *l, pid_t pid)
 {
 	_cleanup_free_ char *cmdline = malloc(CMDLINE_MAX);
@@ -165,11 +201,8 @@ static void check_program(struct look *l, pid_t pid)
 	l->has_directory = false;
 	l->directory[0] = l->file[0] = 0;
 	held_fds(pid, note_open_file, l);
-	/* An unknown program with an open directory may be in the middle of a tree. */
-	if (!user && l->directory[0] && !l->state->warning[0])
-		format_line(l->state->warning, sizeof(l->state->warning),
-			    "%s gets a new device number, which matters if %s compares it",
-			    l->directory, name);
+	if (!user && !l->state->warning[0])
+		check_unknown(l, pid, name);
 	path = user ? find_changing(l, pid, user, cmdline, len) : NULL;
 	if (path && user->is_certain)
 		reasons_add(l->reasons,

@@ -32,6 +32,14 @@ move_says "sh hold" ""
 move_says "ulimit -t 1000; sh hold" "its limit of processor time (ulimit -t) starts again"
 move_says "ionice -c idle sh hold" "it loses its I/O priority (ionice)"
 move_says "exec 3</tmp; sh hold" "/tmp gets a new device number, which matters if sleep compares it"
+# Nothing is known of this program. sleep, in the same places, is known not to compare the numbers.
+on node1 sh -c 'cp /usr/bin/sleep /cluster/unknown; : >/tmp/input'
+move_says "cd /tmp; echo \$\$ >/cluster/pid; exec /cluster/unknown 600" \
+	"/tmp gets a new device number, which matters if unknown compares it"
+move_says "exec 3</tmp/input; echo \$\$ >pid; exec ./unknown 600" \
+	"/tmp/input gets a new device number, which matters if unknown compares it"
+move_says "exec sh hold 3</tmp/input" ""
+move_says "cd /tmp; sh /cluster/hold" ""
 # Any program of that name counts.
 on node1 cp /usr/bin/timeout /cluster/time
 move_says "./time 600 sh hold" "time(1) will show only a part of its processor time"

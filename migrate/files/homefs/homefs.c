@@ -9,9 +9,9 @@
 
 #include "common/cleanup.h"
 #include "common/file.h"
+#include "common/path.h"
 #include "common/proc.h"
 #include "common/text_file.h"
-#include "migrate/files/path.h"
 
 bool homefs_is_mount(const struct mounts_entry *e)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Paths as text, without a look at the filesystem. */
-#ifndef CFS_MIGRATE_LOCALFILES_PATH_H
-#define CFS_MIGRATE_LOCALFILES_PATH_H
+#ifndef CFS_COMMON_PATH_H
+#define CFS_COMMON_PATH_H
 
 #include <stdbool.h>
 #include <string.h>

@@ -344,7 +344,7 @@ static int look(struct source *s)
 	struct source_files *f = s->files;
 	int r = 0;
 
-	plan_devs_of_tree(tree, s->svc->conf.cfs_type, s->as_copies, &f->cfs);
+	source_devs(s, s->as_copies, &f->cfs);
 	f->uses.len = 0;
 	for (size_t i = 0; i < tree->nr && !r; i++) {
 		pid_t pid = tree->procs[i].pid;

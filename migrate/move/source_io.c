@@ -248,6 +248,23 @@ static void wait_for_mounts(struct source *s, const struct plan_devs *cfs)
 			    r == -ETIMEDOUT ? "cannot be written back now, see cfs status" : "were lost, see the log of the mount");
 }
 
+static void look_again(struct source *s, const struct plan_devs *cfs)
+{
+	sync_files(s, cfs);
+	plan_foreign_sync(&s->tree, cfs, &s->reasons);
+	wait_for_mounts(s, cfs);
+	if (plan_check(&s->conf, &s->tree, &s->reasons))
+		reasons_add(&s->reasons, "unknown: the stopped processes cannot be read");
+	if (s->is_vm)
+		return;
+	if (s->p.kind != SOURCE_EPOCH) /* A pair refuses locks. */
+		filelocks_dump(&s->tree, cfs, s->rec.move, s->images_path, &s->reasons);
+	if (!s->reasons.text)
+		source_files_look_again(s);
+	if (!s->reasons.text && s->p.kind != SOURCE_EPOCH)
+		transfers_pack_files(s, &s->reasons);
+}
+
 /* [worker] Nothing changes any more: what came between the plan and the stop (a child that left the tree with one of its pipes,
    say) is found now. */
 static void sync_and_look_again(uv_work_t *work)
@@ -255,20 +272,10 @@ static void sync_and_look_again(uv_work_t *work)
 	struct source *s = work->data;
 	struct plan_devs cfs;
 
-	plan_devs_read(s->p.root, s->svc->conf.cfs_type, &cfs);
-	sync_files(s, &cfs);
-	plan_foreign_sync(&s->tree, &cfs, &s->reasons);
-	wait_for_mounts(s, &cfs);
-	if (plan_check(&s->conf, &s->tree, &s->reasons))
-		reasons_add(&s->reasons, "unknown: the stopped processes cannot be read");
-	if (s->is_vm)
-		return;
-	if (s->p.kind != SOURCE_EPOCH) /* A pair refuses locks. */
-		filelocks_dump(&s->tree, &cfs, s->rec.move, s->images_path, &s->reasons);
-	if (!s->reasons.text)
-		source_files_look_again(s);
-	if (!s->reasons.text && s->p.kind != SOURCE_EPOCH)
-		transfers_pack_files(s, &s->reasons);
+	source_devs(s, s->as_copies, &cfs);
+	s->conf.devs = &cfs;
+	look_again(s, &cfs);
+	s->conf.devs = NULL;
 }
 
 static void dumped(struct source *s)

@@ -38,6 +38,14 @@ void source_warn(struct source *s, const char *fmt, ...)
 			    line);
 }
 
+void source_devs(const struct source *s, bool as_copies, struct plan_devs *ret_devs)
+{
+	if (s->conf.devs && as_copies == s->as_copies)
+		*ret_devs = *s->conf.devs;
+	else
+		plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, as_copies, ret_devs);
+}
+
 void source_take_answer(struct source *s, int status, const char *reason)
 {
 	const char *node = service_node_name(s->svc, s->p.target);

@@ -83,6 +83,8 @@ void source_fail(struct source *s, int error, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 /* Adds to what the user is told after a move or a dry run that succeeds: "... has moved, but". */
 void source_warn(struct source *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* [worker] As plan_devs_of_tree(), but reads them only once while the tree is stopped. */
+void source_devs(const struct source *s, bool as_copies, struct plan_devs *ret_devs);
 /* Fails the move if a call to the target has ended with STATUS, or REASON is not empty. */
 void source_take_answer(struct source *s, int status, const char *reason);
 /* service_call() to the target. DONE gets S, and a count in `pending`. */

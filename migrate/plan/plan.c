@@ -316,7 +316,10 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 	if (conf->is_vm)
 		return plan_vm_check(conf, tree, reasons);
 	r = plan_mounts_read(&c.mounts, tree->procs[0].pid);
-	plan_devs_of_tree(tree, conf->cfs_type, conf->as_copies, &c.cfs);
+	if (conf->devs)
+		c.cfs = *conf->devs;
+	else
+		plan_devs_of_tree(tree, conf->cfs_type, conf->as_copies, &c.cfs);
 	if (plan_awaits_home(&c.cfs, tree, reasons)) {
 		mounts_release(&c.mounts);
 		return reasons->err;

@@ -64,6 +64,7 @@ struct plan_conf {
 	struct depends *depends; /* for depends_add(); NULL: not wanted */
 	uint32_t node; /* this one */
 	bool as_copies; /* the tree's local files travel as copies (migrate/files/daemon/dirs.h) */
+	const struct plan_devs *devs; /* of the stopped tree; NULL: plan_check() reads them */
 	pid_t tracer; /* CRIU, when it holds the tree stopped: no reason, and what it has open is the tree's; 0: it runs */
 };
 

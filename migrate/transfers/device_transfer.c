@@ -260,7 +260,7 @@ static void look(struct source *s, struct reasons *reasons, bool is_dumped)
 	int r = databases_load(&l.before, l.state->layers);
 
 	l.state->warning[0] = 0;
-	plan_devs_read(s->p.root, s->svc->conf.cfs_type, &l.devs);
+	source_devs(s, false, &l.devs);
 	mounts_read(&l.mounts, s->p.root); /* A failure leaves the table empty. */
 	for (size_t i = 0; i < s->tree.nr && !r; i++) {
 		if (s->p.kind == SOURCE_MOVE)

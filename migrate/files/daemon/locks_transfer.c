@@ -255,7 +255,7 @@ static bool survey(struct source *s, uint64_t move, struct handover *h, struct r
 	/* The plan refuses the locks on files that travel as copies. */
 	if (s->as_copies || s->p.kind != SOURCE_MOVE || reasons->text)
 		return false;
-	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, false, &v.devs);
+	source_devs(s, false, &v.devs);
 	for (size_t i = 0; i < s->tree.nr && !r; i++)
 		r = held_fds(s->tree.procs[i].pid, survey_fd, &v);
 	if (r) {

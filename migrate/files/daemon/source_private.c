@@ -282,7 +282,7 @@ static int choose_all(struct choice *c, struct source *s, struct reasons *reason
 	*c = (struct choice){
 		.s = s, .dirs = dirs, .reasons = reasons, .root = private_root(s->p.root), .since = begin_of(&s->tree), .max = s->p.kind == SOURCE_CHECKPOINT ? SAVED_MAX : PRIVATE_MAX
 	};
-	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, s->as_copies, &c->devs);
+	source_devs(s, s->as_copies, &c->devs);
 	r = c->root < 0 ? c->root : rights_of_user(s->p.root, &c->user);
 	/* It may have begun a program that made it root since its user asked, and its children would have root's rights at home. */
 	if (!r && !has_layers && s->p.uid && s->p.uid != c->user.uid)
@@ -417,6 +417,7 @@ static int plan_as_copies(struct source *s, struct reasons *reasons)
 	int r;
 
 	conf.as_copies = true;
+	conf.devs = NULL;
 	conf.pipes = pipes;
 	conf.logs = &logs;
 	r = plan_check(&conf, &s->tree, &found);

@@ -2,13 +2,16 @@
 #include "migrate/clocks/hook_reserve.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <time.h>
 
 #include "common/array.h"
+#include "common/cleanup.h"
 #include "common/text_file.h"
 #include "migrate/clocks/site.h"
 #include "migrate/clocks/symbols.h"
@@ -149,4 +152,23 @@ int hook_reserve(const char *dir, struct sample *process, size_t nr_threads)
 		r = image_edit(dir, name, &core_entry__descriptor, rewind_thread, &s);
 	}
 	return r;
+}
+
+/* Go makes its system calls itself. Its linker puts a note with this header into the first page. */
+static bool is_go_program(pid_t pid)
+{
+	static const char note[] = "\4\0\0\0Go\0";
+	_cleanup_close_ int exe = open(PROC_PATH("%d/exe", pid), O_RDONLY | O_CLOEXEC);
+	char page[4096];
+	const ssize_t len = exe < 0 ? -1 : read(exe, page, sizeof(page));
+
+	return len > 0 && memmem(page, (size_t)len, note, sizeof(note));
+}
+
+bool hook_misses_calls(pid_t pid)
+{
+	__attribute__((cleanup(space_release))) struct space s = { .mem = -1 };
+
+	return !space_open(&s, pid) && !has_opted_out(pid) &&
+	       (!s.libc || has_cpu_timer(pid) || is_go_program(pid));
 }

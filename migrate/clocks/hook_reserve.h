@@ -10,5 +10,7 @@
  * empty mappings to the images in DIR. The threads follow PROCESS. 0 or -errno. Blocking.
  */
 int hook_reserve(const char *dir, struct sample *process, size_t nr_threads);
+/* Does the hook miss calls of PID, which has not opted out of it? Blocking. */
+bool hook_misses_calls(pid_t pid);
 
 #endif

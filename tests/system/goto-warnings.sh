@@ -6,6 +6,7 @@
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 requires_program ionice
+requires_program cc
 trap lab_cleanup EXIT
 
 lab up 2
@@ -40,6 +41,9 @@ move_says "exec 3</tmp/input; echo \$\$ >pid; exec ./unknown 600" \
 	"/tmp/input gets a new device number, which matters if unknown compares it"
 move_says "exec sh hold 3</tmp/input" ""
 move_says "cd /tmp; sh /cluster/hold" ""
+on node1 cc -static -x c -o /cluster/static - <<<'int pause(void); int main(void) { return pause(); }'
+move_says "echo \$\$ >pid; exec ./static" "the processor time that static reads of itself starts again"
+move_says "echo \$\$ >pid; CFS_CLOCK_HOOK=0 exec ./static" ""
 # Any program of that name counts.
 on node1 cp /usr/bin/timeout /cluster/time
 move_says "./time 600 sh hold" "time(1) will show only a part of its processor time"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * A node's disk with a filesystem on it, in memory. It knows of every page, size and name what programs see and what is
- * durable, and a loss of power leaves some state in between: the rules D1... of docs/testing.md. disk_calls.c has the system calls
+ * durable, and a loss of power leaves some state in between: the rules D1... of ../README.md. disk_calls.c has the system calls
  * over it, so the product's stores and LevelDB run on it as they are.
  */
 #ifndef CFS_TESTS_SIM_OS_DISK_H

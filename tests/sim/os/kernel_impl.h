@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Inside the simulated kernel: kernel.c (the device: requests, replies, notifications), kernel_cache.c (attributes, names
- * and pages), sys_*.c (what programs call). K1... are the rules of docs/testing.md that a line follows.
+ * and pages), sys_*.c (what programs call). K1... are the rules of ../README.md that a line follows.
  */
 #ifndef CFS_TESTS_SIM_OS_KERNEL_IMPL_H
 #define CFS_TESTS_SIM_OS_KERNEL_IMPL_H

@@ -28,14 +28,6 @@ enum {
 	RECORD_SIZE = 88,
 };
 
-static uint64_t process_run_ns(pid_t pid)
-{
-	struct timespec ts;
-	clockid_t clock;
-
-	return clock_getcpuclockid(pid, &clock) || clock_gettime(clock, &ts) ? 0 : nsec_of(ts);
-}
-
 /* Only its own process may read the clock of a thread. */
 static uint64_t thread_run_ns(pid_t pid, pid_t tid)
 {
@@ -56,7 +48,7 @@ static int add_task(struct samples *all, pid_t pid, pid_t tid)
 	s.id = status.nspid;
 	s.flags = (tid ? SAMPLE_THREAD : 0) | (st.child_faults ? SAMPLE_HAS_REAPED : 0) |
 		  (status.seccomp ? SAMPLE_SECCOMP : 0);
-	s.run_ns = tid ? thread_run_ns(pid, tid) : process_run_ns(pid);
+	s.run_ns = tid ? thread_run_ns(pid, tid) : tree_process_run_ns(pid);
 	s.start_ticks = st.start_ticks;
 	memcpy(s.ticks, st.time_ticks, sizeof(s.ticks));
 	return ARRAY_ADD(all->v, all->nr, s);

@@ -62,6 +62,8 @@ struct mirror {
 	uint64_t homefs; /* the device of the job's data directories; 0: it has overlays */
 	struct private_base *base;
 	struct home_link *link;
+	struct tree tree; /* of the last scan */
+	uint64_t run_ns; /* tree_run_ns() before that scan */
 	uint32_t last_id;
 	bool is_full;
 	bool has_blind_watch; /* the user has been told */
@@ -266,21 +268,23 @@ static void scan_process(struct mirror *m, pid_t pid)
 
 static void scan_job(struct mirror *m, pid_t job)
 {
-	struct tree t;
-
-	tree_init(&t);
-	for (size_t i = 1, nr = tree_read(&t, job) ? 0 : t.nr; i < nr; i++)
-		scan_process(m, t.procs[i].pid);
-	tree_release(&t);
+	for (size_t i = 1, nr = tree_read(&m->tree, job) ? 0 : m->tree.nr; i < nr; i++)
+		scan_process(m, m->tree.procs[i].pid);
 }
 
 /* A scan misses a lock that passes from one process or descriptor to another just then. */
 static void scan(struct mirror *m, pid_t job)
 {
+	const uint64_t run_ns = tree_run_ns(&m->tree);
 	bool has_lost = false;
 
 	FOREACH_LOCK(m, l)
-		l->is_seen = l->is_new = false;
+		l->is_new = false;
+	if (m->tree.nr && run_ns == m->run_ns)
+		return;
+	m->run_ns = run_ns;
+	FOREACH_LOCK(m, l)
+		l->is_seen = false;
 	scan_job(m, job);
 	FOREACH_LOCK(m, l)
 		has_lost |= l->id && !l->is_seen;
@@ -463,6 +467,7 @@ int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_bas
 		timerfd_settime(timer, 0, &pause, NULL);
 		home_link_wait(link, timer);
 	}
+	tree_release(&m->tree);
 	return 0;
 }
 

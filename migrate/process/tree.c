@@ -12,6 +12,7 @@
 
 #include "common/array.h"
 #include "common/file.h"
+#include "common/nsec.h"
 #include "common/text_file.h"
 
 /* The kernel takes no pid below the first once it has wrapped round; up to the second every node has them. */
@@ -90,6 +91,23 @@ bool tree_has(const struct tree *t, pid_t pid)
 	return false;
 }
 
+uint64_t tree_process_run_ns(pid_t pid)
+{
+	struct timespec ts;
+	clockid_t clock;
+
+	return clock_getcpuclockid(pid, &clock) || clock_gettime(clock, &ts) ? 0 : nsec_of(ts);
+}
+
+uint64_t tree_run_ns(const struct tree *t)
+{
+	uint64_t ns = 0;
+
+	for (size_t i = 0; i < t->nr; i++)
+		ns += tree_process_run_ns(t->procs[i].pid);
+	return ns;
+}
+
 static int tree_add(struct tree *t, pid_t pid)
 {
 	struct tree_proc proc;
@@ -147,6 +165,11 @@ bool tree_runs(pid_t pid, const char *name)
 bool tree_is_stub(pid_t pid)
 {
 	return tree_runs(pid, "cfs-stub");
+}
+
+bool tree_is_forwarder(pid_t pid)
+{
+	return tree_runs(pid, "cfs-forward");
 }
 
 pid_t tree_foreground_job(const struct tree *t)

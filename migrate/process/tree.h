@@ -28,6 +28,10 @@ void tree_release(struct tree *t);
 /* Reads the tree of ROOT. 0, -ESRCH: no such process, -ENOMEM. A process that ends meanwhile is left out. */
 int tree_read(struct tree *t, pid_t root);
 bool tree_has(const struct tree *t, pid_t pid);
+/* The processor time of its processes on this node. While it stays the same, none of them has done anything. */
+uint64_t tree_run_ns(const struct tree *t);
+/* The same for one process; 0 if it is gone. */
+uint64_t tree_process_run_ns(pid_t pid);
 /* Fills one. 0 or -ESRCH. */
 int tree_proc_read(pid_t pid, struct tree_proc *ret_proc);
 /* True if PID is gone, or is a zombie without other threads. */
@@ -42,6 +46,8 @@ pid_t tree_parent(pid_t pid);
 bool tree_runs(pid_t pid, const char *name);
 /* True if PID runs cfs-stub, and so only stands for a process elsewhere. */
 bool tree_is_stub(pid_t pid);
+/* True if PID runs cfs-forward. It has thousands of descriptors, and none of a process that runs here. */
+bool tree_is_forwarder(pid_t pid);
 /* Who traces PID; 0: nobody. */
 pid_t tree_tracer(pid_t pid);
 /* The device number of its controlling terminal; 0: it has none. */

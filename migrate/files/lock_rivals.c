@@ -136,7 +136,7 @@ static int search_once(struct search *s)
 	if (!proc)
 		return -errno;
 	DIR_FOREACH_NUMBER(proc, pid)
-		if (!r && !lock_rivals_spare(s->files, pid))
+		if (!r && !lock_rivals_spare(s->files, pid) && !tree_is_forwarder(pid))
 			r = search_process(s, pid);
 	return !r && s->paused.nr > before ? -EBUSY : r;
 }

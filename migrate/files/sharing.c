@@ -100,7 +100,7 @@ pid_t sharing_find(int at, bool writes)
 	if (fstat(at, &st))
 		return 0;
 	DIR_FOREACH_NUMBER(proc, pid) {
-		if (pid == getpid())
+		if (pid == getpid() || tree_is_forwarder(pid))
 			continue;
 		if (S_ISFIFO(st.st_mode) ?
 			    has_open(pid, &st, true) || waits_to_open(pid, &st) :

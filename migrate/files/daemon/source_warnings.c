@@ -51,8 +51,8 @@ static void find_watchers(struct watchers *all, const struct tree *tree)
 	char link[sizeof(WATCHES_LINK) + 1];
 
 	DIR_FOREACH_NUMBER(proc, pid) {
-		_cleanup_dir_ DIR *fds = tree_has(tree, pid) ? NULL :
-							       opendir(PROC_PATH("%d/fd", pid));
+		const bool is_left_out = tree_has(tree, pid) || tree_is_forwarder(pid);
+		_cleanup_dir_ DIR *fds = is_left_out ? NULL : opendir(PROC_PATH("%d/fd", pid));
 
 		DIR_FOREACH_NUMBER(fds, fd)
 			if (text_file_read_link(PROC_PATH("%d/fd/%d", pid, fd), link,

@@ -13,6 +13,13 @@ struct walk {
 	int protocol;
 	inet_entry_fn fn;
 	void *ctx;
+	uint16_t last_port; /* The kernel leaves out the higher local ports. 0: none. */
+};
+
+/* A jump to the end of the code accepts the socket, and one beyond it rejects it. */
+struct port_filter {
+	struct nlattr attr;
+	struct inet_diag_bc_op compare, port;
 };
 
 int inet_diag_open(int ns)
@@ -60,14 +67,23 @@ static int ask(int diag, uint16_t type, const struct inet_diag_req_v2 *body, str
 	struct {
 		struct nlmsghdr h;
 		struct inet_diag_req_v2 body;
-	} request = { { sizeof(request), type, NLM_F_REQUEST, 0, 0 }, *body };
+		struct port_filter filter;
+	} request = {
+		{ sizeof(request), type, NLM_F_REQUEST, 0, 0 },
+		*body,
+		{ { sizeof(struct port_filter), INET_DIAG_REQ_BYTECODE },
+		  { INET_DIAG_BC_S_LE, .yes = 8, .no = 12 },
+		  { .no = walk ? walk->last_port : 0 } },
+	};
 	_Alignas(8) char buf[32768];
 	int r = MNL_CB_OK;
 
 	request.h.nlmsg_flags |= walk ? NLM_F_DUMP : NLM_F_ACK;
+	if (!request.filter.port.no)
+		request.h.nlmsg_len = sizeof(request) - sizeof(request.filter);
 	if (diag < 0)
 		return diag;
-	if (send(diag, &request, sizeof(request), 0) < 0)
+	if (send(diag, &request, request.h.nlmsg_len, 0) < 0)
 		return -errno;
 	while (r == MNL_CB_OK) {
 		ssize_t n = recv(diag, buf, sizeof(buf), 0);
@@ -102,6 +118,12 @@ int inet_diag_each_on_port(int diag, int protocol, uint32_t states, uint16_t por
 			   void *ctx)
 {
 	return dump(diag, states, 0, port, (struct walk){ protocol, fn, ctx });
+}
+
+int inet_diag_each_up_to(int diag, int protocol, uint32_t states, uint16_t last_port,
+			 inet_entry_fn fn, void *ctx)
+{
+	return dump(diag, states, 0, 0, (struct walk){ protocol, fn, ctx, last_port });
 }
 
 int inet_diag_each_detailed(int diag, inet_entry_fn fn, void *ctx)

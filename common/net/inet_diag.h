@@ -34,6 +34,9 @@ int inet_diag_each(int diag, int protocol, uint32_t states, inet_entry_fn fn, vo
 /* The same for the sockets with this local port; 0: with any. */
 int inet_diag_each_on_port(int diag, int protocol, uint32_t states, uint16_t port, inet_entry_fn fn,
 			   void *ctx);
+/* The same for the sockets with a local port up to this one. */
+int inet_diag_each_up_to(int diag, int protocol, uint32_t states, uint16_t last_port,
+			 inet_entry_fn fn, void *ctx);
 /* The same for TCP's listeners and connections. It is slower. */
 int inet_diag_each_detailed(int diag, inet_entry_fn fn, void *ctx);
 /* Closes the socket: its process gets ECONNABORTED. 0 or -errno. */

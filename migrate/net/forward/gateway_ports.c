@@ -327,11 +327,17 @@ void ports_report(struct gateway *g, const struct stay *stay, const struct wire_
 
 /* ---- the node's other ports ---- */
 
-static void add_if_well_known(void *list, const struct inet_entry *e)
+static void add_entry(void *list, const struct inet_entry *e)
 {
-	/* The others change too fast to be worth a list. */
-	if (e->key.local.port < CLAIMS_WELL_KNOWN_END)
-		socket_entry_put(list, &e->key, SOCKET_ACTIVE);
+	socket_entry_put(list, &e->key, SOCKET_ACTIVE);
+}
+
+/* The others change too fast to be worth a list. */
+static void add_well_known(const struct gateway *g, int protocol, int state,
+			   struct wire_writer *list)
+{
+	inet_diag_each_up_to(g->diag, protocol, INET_STATE(state), CLAIMS_WELL_KNOWN_END - 1,
+			     add_entry, list);
 }
 
 /* An older list than the gateway's last release could have that shadow. */
@@ -362,8 +368,8 @@ static void list_bound(const struct gateway *g, struct wire_writer *list)
 		return;
 	put_le64(now, monotonic_ms());
 	wire_put_bytes(list, now, sizeof(now));
-	inet_diag_each(g->diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), add_if_well_known, list);
-	inet_diag_each(g->diag, IPPROTO_UDP, INET_STATE(TCP_CLOSE), add_if_well_known, list);
+	add_well_known(g, IPPROTO_TCP, TCP_LISTEN, list);
+	add_well_known(g, IPPROTO_UDP, TCP_CLOSE, list);
 	snprintf(own, sizeof(own), BOUND_FILE "-%d", getpid());
 	if (!list->err && !file_replace(g->f->run_dir, own, list->buf, list->len, 0600))
 		(void)!rename(PATH_JOIN(g->f->run_dir, own), PATH_JOIN(g->f->run_dir, BOUND_FILE));

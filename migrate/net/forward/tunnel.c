@@ -8,6 +8,7 @@
 #include <linux/virtio_net.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -28,11 +29,19 @@
 enum {
 	TICK_MS = 50, /* a new listener gets its port within this time */
 	REPORT_MS = 1000,
+	IDLE_LIST_MS = 10000,
+	PAUSE_PER_SUM = 200,
 	CONNECT_MS = 5000,
 	RECONNECT_MS = 250,
 	CALL_TIMEOUT_MS = 20000,
 	READS_PER_TURN = 256,
 	BACKLOG_PAUSE = 1 << 20, /* the job's packets wait in the device while more is unsent */
+};
+
+/* They include the sockets of taken.h. */
+struct socket_counts {
+	uint64_t in_use; /* TCP and UDP, without those of TCP that are only bound */
+	uint64_t all; /* of any family */
 };
 
 struct tunnel {
@@ -53,9 +62,10 @@ struct tunnel {
 	struct host host;
 	struct echoes echoes;
 	uint64_t ports_sum; /* of the bound ports, as last reported */
-	bool is_idle; /* The last report found no socket of the job. */
-	uint64_t nr_in_use; /* count_sockets() before that report */
-	uint64_t report_at_ms, connect_at_ms;
+	bool had_ended; /* the job, at the last report */
+	bool is_idle; /* The last list had no socket of the job. */
+	struct socket_counts reported, summed; /* before the last report, and the last sum */
+	uint64_t report_at_ms, list_at_ms, sum_at_ms, connect_at_ms;
 	uv_poll_t tun_poll;
 	uv_timer_t tick, resume;
 };
@@ -229,24 +239,47 @@ static void sum_port(void *ctx, const struct inet_entry *e)
 		s->ports_sum += e->inode;
 }
 
-/* This is much cheaper than any list. It includes the sockets of taken.h. */
-static uint64_t count_sockets(const struct tunnel *t)
+static uint64_t number_after(const char *text, const char *key)
 {
-	const pid_t pid = t->f->rec.init;
+	const char *at = strstr(text, key);
 
-	return text_file_number(PROC_PATH("%d/net/sockstat", pid), "TCP: inuse", 10) +
-	       text_file_number(PROC_PATH("%d/net/sockstat", pid), "UDP: inuse", 10) +
-	       text_file_number(PROC_PATH("%d/net/sockstat6", pid), "TCP6: inuse", 10) +
-	       text_file_number(PROC_PATH("%d/net/sockstat6", pid), "UDP6: inuse", 10);
+	return at ? strtoull(at + strlen(key), NULL, 10) : 0;
 }
 
-/* This is cheaper than a report, which reads a table of all connections on the node. */
-static uint64_t sum_ports(struct tunnel *t)
+/* This is much cheaper than any list. */
+static struct socket_counts count_sockets(const struct tunnel *t)
 {
+	char v4[512] = "", v6[512] = "";
+
+	text_file_read(PROC_PATH("%d/net/sockstat", t->f->rec.init), v4, sizeof(v4));
+	text_file_read(PROC_PATH("%d/net/sockstat6", t->f->rec.init), v6, sizeof(v6));
+	return (struct socket_counts){
+		number_after(v4, "TCP: inuse") + number_after(v4, "UDP: inuse") +
+			number_after(v6, "TCP6: inuse") + number_after(v6, "UDP6: inuse"),
+		number_after(v4, "sockets: used"),
+	};
+}
+
+static bool counts_differ(struct socket_counts a, struct socket_counts b)
+{
+	return a.in_use != b.in_use || a.all != b.all;
+}
+
+/*
+ * This is cheaper than a report, which reads a table of all connections on the node. It still walks
+ * the listeners of all jobs. So while the job's counts stay the same, a slow sum is repeated later.
+ */
+static uint64_t sum_ports(struct tunnel *t, struct socket_counts counts)
+{
+	const uint64_t now = uv_now(&t->f->loop), start_ns = uv_hrtime();
 	struct scan s = { .t = t };
 
+	if (now < t->sum_at_ms && !counts_differ(counts, t->summed))
+		return t->ports_sum;
 	inet_diag_each(t->diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), sum_port, &s);
 	inet_diag_each(t->diag, IPPROTO_UDP, INET_STATES_ALL, sum_port, &s);
+	t->summed = counts;
+	t->sum_at_ms = now + MIN(PAUSE_PER_SUM * (uv_hrtime() - start_ns) / 1000000, REPORT_MS);
 	return s.ports_sum;
 }
 
@@ -378,6 +411,20 @@ static void end(struct tunnel *t)
 		forwarder_exit(t->f);
 }
 
+/* Each list walks the kernel's tables for all namespaces, so few are made for an idle job. */
+static int list_sockets(struct tunnel *t, struct scan *s)
+{
+	const uint64_t now = uv_now(&t->f->loop);
+	int r;
+
+	if (t->is_idle && !t->nr_syns && now < t->list_at_ms)
+		return 0;
+	t->list_at_ms = now + IDLE_LIST_MS;
+	r = inet_diag_each(t->diag, IPPROTO_TCP, INET_STATES_ALL, add_socket, s);
+	r = r ? r : inet_diag_each(t->diag, IPPROTO_UDP, INET_STATES_ALL, add_socket, s);
+	return r ? r : s->sockets.err;
+}
+
 static void report(struct tunnel *t, bool has_ended)
 {
 	struct scan s = { .t = t };
@@ -386,9 +433,7 @@ static void report(struct tunnel *t, bool has_ended)
 
 	wire_writer_init(&s.sockets);
 	host_begin_list(&t->host);
-	r = inet_diag_each(t->diag, IPPROTO_TCP, INET_STATES_ALL, add_socket, &s);
-	r = r ? r : inet_diag_each(t->diag, IPPROTO_UDP, INET_STATES_ALL, add_socket, &s);
-	r = r ? r : s.sockets.err;
+	r = list_sockets(t, &s);
 	/* The last packets of closed sockets must pass while those still have their ports. */
 	if (takes_packets(t))
 		read_packets(t);
@@ -409,17 +454,21 @@ static void report(struct tunnel *t, bool has_ended)
 
 static void report_if_due(struct tunnel *t, bool has_ended)
 {
-	const uint64_t now = uv_now(&t->f->loop), nr_in_use = count_sockets(t);
+	const struct socket_counts counts = count_sockets(t);
+	const uint64_t now = uv_now(&t->f->loop);
 	uint64_t sum;
 
-	t->is_idle &= nr_in_use == t->nr_in_use;
-	sum = (t->is_idle ? 0 : sum_ports(t)) + has_ended;
+	t->is_idle &= counts.in_use == t->reported.in_use;
+	if (counts_differ(counts, t->reported))
+		t->list_at_ms = 0;
+	sum = t->is_idle ? 0 : sum_ports(t, counts);
 	/* The job's connections to itself do not pass the device. */
-	if (sum == t->ports_sum && now < t->report_at_ms && !is_in_burst(t) &&
-	    nr_in_use <= t->nr_in_use + t->nr_ephemeral / 4)
+	if (sum == t->ports_sum && has_ended == t->had_ended && now < t->report_at_ms &&
+	    !is_in_burst(t) && counts.in_use <= t->reported.in_use + t->nr_ephemeral / 4)
 		return;
 	t->ports_sum = sum;
-	t->nr_in_use = nr_in_use;
+	t->had_ended = has_ended;
+	t->reported = counts;
 	t->report_at_ms = now + REPORT_MS;
 	forwarder_refresh(t->f);
 	report(t, has_ended);

@@ -3,6 +3,7 @@
 #include <fnmatch.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "cli/fs/drain.h"
 #include "common/escape.h"
@@ -14,6 +15,14 @@
 #define NO_TERMINAL "restart it with nohup or in tmux, or let it finish"
 #define OWN_ADDRESS "wait until they are closed, or restart it with cfs run --ip"
 
+/* What the drain says about an effect, from the most to the least. */
+enum mention {
+	WARNED,
+	NOTED,
+	IMPLIED, /* nearly every job has this, so the heading says it */
+	NO_EFFECT,
+};
+
 /*
  * The first row that fits says what happens when the node stops. The first three members are
  * patterns, and NULL fits anything.
@@ -21,26 +30,27 @@
 static const struct effect {
 	const char *kind, *restart, *detail, *text;
 	const char *remedy; /* NULL: the job outlives a reboot */
-	bool is_harmless; /* nearly every job has this */
+	enum mention mention;
 	unsigned below_level; /* the row fits only a cluster below this level; 0: any */
 } effects[] = {
 	{ "parent", "tied", NULL, "it is KILLED, and not restarted",
 	  "restart it without --tty and with </dev/null" },
-	{ "parent", "standby", NULL, "another node takes over", NULL, true },
+	{ "parent", "standby", NULL, "another node takes over", NULL, IMPLIED },
 	{ "terminal", NULL, NULL, "it gets SIGHUP, which ENDS most programs", NO_TERMINAL },
 	{ "memory", NULL, NULL, "it is KILLED, so the drain waits for this" },
 	{ "pipe", NULL, "standard input", "its input ends",
 	  "restart it with </dev/null or </cluster/FILE, or let it finish" },
-	{ "pipe", "standby", NULL, "its output continues in a file cfs-run-*.out" },
+	{ "pipe", "standby", NULL, "its output continues in a file cfs-run-*.out", NULL, NOTED },
 	{ "pipe", NULL, NULL, "its next output ENDS it by SIGPIPE", KEEP_OUTPUT },
 	{ "socket", NULL, "* to *", "it loses these connections", OWN_ADDRESS },
 	{ "socket", NULL, "*(and more)", "it may lose connections", OWN_ADDRESS },
-	{ "socket", NULL, NULL, "nobody reaches these ports until the node is back" },
+	{ "socket", NULL, NULL, "nobody reaches these ports until the node is back", NULL, NOTED },
 	{ "unix-socket", NULL, "* listening",
 	  "nobody reaches it there again if CFS 0.2.0 or older relays it",
 	  "finish the upgrade and move it home once, or let it finish",
 	  .below_level = REOPEN_LEVEL },
-	{ "unix-socket", NULL, "* listening", "nobody reaches it there until the node is back" },
+	{ "unix-socket", NULL, "* listening", "nobody reaches it there until the node is back",
+	  NULL, NOTED },
 	{ "unix-socket", NULL, NULL, "it loses these connections",
 	  "detach or end the programs at their other ends" },
 	{ "overlay", NULL, NULL,
@@ -52,9 +62,9 @@ static const struct effect {
 	  "after the boot another process can TAKE the lock first, and the job then gets I/O "
 	  "ERRORS",
 	  "put the file on /cluster, or give --force if nothing else uses it" },
-	{ "file", NULL, NULL, "it waits for them until the node is back", NULL, true },
-	{ "directory", NULL, NULL, "it waits for them until the node is back", NULL, true },
-	{ "parent", NULL, NULL, "its exit status is lost", NULL, true },
+	{ "file", NULL, NULL, "it waits for them until the node is back", NULL, IMPLIED },
+	{ "directory", NULL, NULL, "it waits for them until the node is back", NULL, IMPLIED },
+	{ "parent", NULL, NULL, "its exit status is lost", NULL, IMPLIED },
 	{ NULL, NULL, NULL, "it loses this", "let it finish" },
 };
 
@@ -166,29 +176,30 @@ size_t drain_assess(struct drain *d)
 	return nr;
 }
 
-enum dependence { INDEPENDENT, HARMLESS, AFFECTED };
-
-static enum dependence dependence_of(const struct drain *d, const json_t *process, bool with_away)
+static enum mention mention_of(const struct drain *d, const json_t *process, bool with_away)
 {
-	const json_t *depends = json_object_get(process, "depends"), *one;
+	enum mention most = NO_EFFECT;
+	const json_t *one;
 	size_t i;
 
 	if (!field_is(process, "state", "movable") &&
 	    !(with_away && field_is(process, "state", "away")))
-		return INDEPENDENT;
-	json_array_foreach(depends, i, one)
-		if (!effect_of(d, process, one)->is_harmless)
-			return AFFECTED;
-	return json_array_size(depends) ? HARMLESS : INDEPENDENT;
+		return NO_EFFECT;
+	json_array_foreach(json_object_get(process, "depends"), i, one)
+		most = MIN(most, effect_of(d, process, one)->mention);
+	return most;
 }
 
 static void show_harmless(const struct drain *d, bool with_away)
 {
-	const json_t *process;
-	size_t i, nr = 0;
+	const json_t *process, *one;
+	size_t i, k, nr = 0;
 
 	json_array_foreach(d->processes, i, process) {
-		if (dependence_of(d, process, with_away) != HARMLESS)
+		const enum mention mention = mention_of(d, process, with_away);
+		const json_t *depends = json_object_get(process, "depends");
+
+		if (mention == WARNED || mention == NO_EFFECT)
 			continue;
 		if (!nr++)
 			printf("%s: if it stops, these jobs continue, but wait when they use its "
@@ -196,6 +207,9 @@ static void show_harmless(const struct drain *d, bool with_away)
 			       d->node.name);
 		drain_show_name(process);
 		putchar('\n');
+		json_array_foreach(depends, k, one)
+			if (effect_of(d, process, one)->mention == NOTED)
+				show_effect(d, process, depends, k);
 	}
 }
 
@@ -208,7 +222,7 @@ void drain_show_dependents(const struct drain *d, bool with_away)
 	json_array_foreach(d->processes, i, process) {
 		const json_t *depends = json_object_get(process, "depends");
 
-		if (dependence_of(d, process, with_away) != AFFECTED)
+		if (mention_of(d, process, with_away) != WARNED)
 			continue;
 		if (!nr++)
 			printf("%s: warning: these jobs still depend on it. If it stops:\n",

@@ -8,6 +8,9 @@
 
 #define JOB "  7 (solver, root)"
 #define WARNING "node1: warning: these jobs still depend on it. If it stops:\n" JOB " on node2\n"
+#define CONTINUES \
+	"node1: if it stops, these jobs continue, but wait when they use its local files, and " \
+	"cannot report to a parent there:\n" JOB "\n"
 #define INPUT_ENDS \
 	"    pipe (standard input): its input ends\n" \
 	"      remedy: restart it with </dev/null or </cluster/FILE, or let it finish\n"
@@ -37,9 +40,15 @@ static void show(const char *restart, const char *const *depends)
 Test(drain_show, a_job_with_nothing_open_gets_no_warning)
 {
 	show("no", (const char *[]){ "parent", "process 5", "directory", "/tmp", NULL });
-	cr_expect_stdout_eq_str(
-		"node1: if it stops, these jobs continue, but wait when they use its "
-		"local files, and cannot report to a parent there:\n" JOB "\n");
+	cr_expect_stdout_eq_str(CONTINUES);
+}
+
+Test(drain_show, a_listener_is_noted_without_a_warning)
+{
+	show("no", (const char *[]){ "file", "/home/ann/results", "unix-socket",
+				     "/tmp/tmux-0/default listening", NULL });
+	cr_expect_stdout_eq_str(CONTINUES "    unix-socket (/tmp/tmux-0/default listening): nobody "
+					  "reaches it there until the node is back\n");
 }
 
 Test(drain_show, an_input_pipe_ends_no_job)

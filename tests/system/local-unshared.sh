@@ -21,6 +21,7 @@ has_said() { [[ $said == *"$1"* ]] || fail "it said: $said; expected to see: $1"
 step "a move warns of a watcher at home, and of the files that stay in /dev/shm"
 on node1 "${ann[@]}" mkdir out
 on node1 touch /dev/shm/input
+on node1 "${ann[@]}" touch /dev/shm/PostgreSQL.123
 start_driven job "${ann[@]}"
 does 'os.dup2(os.open("/cluster/driven/warnings", os.O_WRONLY | os.O_CREAT | os.O_APPEND), 2)
 result = open("out/result", "w")'

@@ -7,6 +7,7 @@
 #include <sys/sysmacros.h>
 
 #include "common/array.h"
+#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/text_file.h"
@@ -119,13 +120,32 @@ struct left_behind {
 	struct private_file *taken;
 };
 
+/* These libraries make up a name, and tell it only to the other processes of their program. */
+static bool is_internal_name(const char *name)
+{
+	static const char *const prefixes[] = {
+		"sem.mp-", /* Python's multiprocessing */
+		"sem.loky-", /* joblib */
+		"joblib_memmapping_folder_",
+		"vader_segment.", /* Open MPI 4 */
+		"sm_segment.", /* Open MPI 5 */
+		"__KMP_REGISTERED_LIB_", /* OpenMP */
+		"PostgreSQL.",
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
+		if (!strncmp(name, prefixes[i], strlen(prefixes[i])))
+			return true;
+	return false;
+}
+
 static int warn_if_left(void *ctx, int dir, const char *name, const char *path)
 {
 	const struct left_behind *l = ctx;
 	struct stat st;
 
-	if (private_find(l->taken, path) || fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) ||
-	    st.st_uid != l->dirs->user.uid)
+	if (private_find(l->taken, path) || is_internal_name(name) ||
+	    fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) || st.st_uid != l->dirs->user.uid)
 		return 0;
 	format_line(l->dirs->warnings[DIRS_WARN_SHM], DIRS_WARNING_MAX,
 		    "it does not see its user's other files in /dev/shm, such as /%.200s: if it "

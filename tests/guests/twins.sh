@@ -15,11 +15,7 @@ trap guests_cleanup EXIT
 on_node() { timeout -k 2 "$ON_LIMIT" "$CFS_SRCDIR/tests/guests/guests" exec "$1" --name "$CFS_LAB" -- "${@:2}"; }
 boot_id() { in_guest node1 cat /proc/sys/kernel/random/boot_id; }
 # A guest forgets all but its disks.
-set_up() # NODE
-{
-	in_guest "$1" sh -ec 'ln -sf /proc/self/fd/2 /dev/stderr
-		useradd --non-unique --uid 1500 --create-home --shell /bin/bash cfs-user'
-}
+set_up() { in_guest "$1" useradd --non-unique --uid 1500 --create-home --shell /bin/bash cfs-user; } # NODE
 
 slow_guests_up 3 --shared-disks
 in_guest node1 sh -ec 'mkfs.ext4 -q /dev/vdb; mount /dev/vdb /home'

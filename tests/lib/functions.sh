@@ -166,6 +166,7 @@ guests_cleanup()
 			echo "--- $node, end of cfsd.log"
 			in_guest "$node" tail -n 30 /run/cfsd.log || true
 		done
+		[[ -z ${CFS_KEEP_FAILED:-} ]] || { echo "the guests stay: tests/guests/guests down --name $CFS_LAB"; exit "$status"; }
 	fi
 	guests down || status=1
 	exit "$status"

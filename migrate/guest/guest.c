@@ -211,6 +211,17 @@ struct guest *guest_by_pidns(struct service *svc, uint64_t pidns)
 	return NULL;
 }
 
+/* The process came with the job, or else it was born on this node. */
+static bool may_have(const struct guest *g, uint32_t cpid)
+{
+	const struct service_conf *conf = &g->svc->conf;
+
+	for (size_t i = 0; i < g->job.nr_pids; i++)
+		if (g->job.pids[i].cpid == cpid)
+			return true;
+	return cpid_node(conf->pid_bits, cpid) == conf->node_id && !kill((pid_t)cpid_pid(conf->pid_bits, cpid), 0);
+}
+
 static pid_t find_in_guest(struct guest *g, uint32_t cpid)
 {
 	struct tree t;
@@ -233,7 +244,7 @@ pid_t guest_find_cpid(struct service *svc, uint32_t cpid, struct guest **ret_gue
 
 	LL_FOREACH(svc->guests, g)
 	{
-		pid_t pid = g->running && !g->went_to ? find_in_guest(g, cpid) : 0;
+		pid_t pid = g->running && !g->went_to && may_have(g, cpid) ? find_in_guest(g, cpid) : 0;
 
 		if (pid) {
 			*ret_guest = g;

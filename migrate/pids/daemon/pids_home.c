@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 #include "common/by_id.h"
@@ -17,6 +18,7 @@ enum {
 	RECHECK_ROUNDS = 5, /* tables are checked this often while no process here changes */
 	WATCH_MS = 5000,
 	PROBE_MS = 400,
+	PROBES_PER_S = 50, /* of all processes that have moved */
 	FORGET_MS = 60000,
 	CALL_TIMEOUT_MS = 5000,
 	HOPS_MAX = 8,
@@ -82,6 +84,14 @@ static void probe_answered(void *ctx, int status, const void *msg)
 	a->is_asking = false;
 }
 
+static bool is_probe_due(const struct pids_home *home, const struct pids_absent *a)
+{
+	const uint64_t round_ms = a->misses ? 0 : home->nr_absent * 1000 / PROBES_PER_S;
+
+	return !a->is_asking &&
+	       uv_now(home->svc->loop) >= a->asked_ms + MIN(MAX(round_ms, PROBE_MS), FORGET_MS / 2);
+}
+
 /* Probes with signal 0. One miss may come from a move that the probe has crossed. */
 static bool has_moved(void *ctx, uint32_t pid)
 {
@@ -98,7 +108,7 @@ static bool has_moved(void *ctx, uint32_t pid)
 		return true;
 	if (a->misses > 1)
 		return false;
-	q = a->is_asking || uv_now(svc->loop) < a->asked_ms + PROBE_MS ? NULL : malloc(sizeof(*q));
+	q = is_probe_due(home, a) ? malloc(sizeof(*q)) : NULL;
 	if (q) {
 		*q = (struct question){ home, pid };
 		a->is_asking = true;

@@ -7,9 +7,10 @@
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 requires_program strace
+requires_program socat
 trap lab_cleanup EXIT
 
-start_sleeper() { on node1 sh -c 'cd /tmp; setsid sleep 1000 </dev/null >>out 2>&1 & echo $!'; }
+start_sleeper() { on node1 sh -c 'cd /tmp; setsid $0 </dev/null >>out 2>&1 & echo $!' "${1:-sleep 1000}"; }
 
 # Prints the system calls CALLS that all processes NAME make while COMMAND runs.
 trace() # NODE NAME CALLS COMMAND
@@ -44,11 +45,20 @@ calls=$(trace node1 cfs-migrated openat "cfs migrate --dry-run $(start_sleeper) 
 [[ $calls != *"\"/proc/$gateway/fd\""* ]] || fail "the plan of another move looks at each of them"
 
 step "gateways that start at once, as after a reboot"
-on node1 cfs migrate "$(start_sleeper)" node2
-on node1 cfs migrate "$(start_sleeper)" node2
+second=$(start_sleeper)
+on node1 cfs migrate "$second" node2
+on node1 cfs migrate "$(start_sleeper 'socat TCP-LISTEN:7000 /dev/null')" node2
 on node1 sh -c 'cat >/run/await-ports' <<-'END'
 	until [ "$(ss -Hltn sport ge 49152 | wc -l)" -ge 3072 ]; do sleep 0.5; done
 END
 on node1 sh -c 'old=$(pgrep -x cfs-forward); kill -KILL $old
 	until [ "$(pgrep -x cfs-forward | grep -cvxF "$old")" = 3 ]; do sleep 0.1; done'
 must_be "the ports that they tried in vain" "$(trace node1 cfs-forward bind "sh /run/await-ports" | grep -c EADDRINUSE)" 0
+
+step "a server without clients"
+# A request for all states, as strace shows that of another namespace.
+eventually 15 "its connections are not listed" never_does node2 cfs-forward sendto '\\x02\\x06\\x00\\x00\\xff'
+
+step "a search for one process"
+calls=$(trace node2 cfs-migrated openat "cfs migrate --dry-run $((4194304 + second)) node1")
+must_be "the jobs that it reads" "$(grep -oE "/proc/($(on node2 pgrep -d'|' -x cfs-job))/task\"" <<<"$calls" | sort -u | wc -l)" 1

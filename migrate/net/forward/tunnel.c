@@ -11,6 +11,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/text_file.h"
@@ -29,7 +30,7 @@
 enum {
 	TICK_MS = 50, /* a new listener gets its port within this time */
 	REPORT_MS = 1000,
-	IDLE_LIST_MS = 10000,
+	LIST_AGE_MAX_MS = 10000,
 	PAUSE_PER_SUM = 200,
 	CONNECT_MS = 5000,
 	RECONNECT_MS = 250,
@@ -42,6 +43,12 @@ enum {
 struct socket_counts {
 	uint64_t in_use; /* TCP and UDP, without those of TCP that are only bound */
 	uint64_t all; /* of any family */
+};
+
+struct socket_list {
+	struct inet_entry *v;
+	size_t nr;
+	int err;
 };
 
 struct tunnel {
@@ -62,6 +69,7 @@ struct tunnel {
 	struct host host;
 	struct echoes echoes;
 	uint64_t ports_sum; /* of the bound ports, as last reported */
+	struct socket_list list; /* the last one */
 	bool had_ended; /* the job, at the last report */
 	bool is_idle; /* The last list had no socket of the job. */
 	struct socket_counts reported, summed; /* before the last report, and the last sum */
@@ -143,6 +151,7 @@ static void read_packets(struct tunnel *t)
 		if (n < (ssize_t)sizeof(offload))
 			break;
 		n -= (ssize_t)sizeof(offload);
+		t->list_at_ms = 0;
 		if (inet_packet_parse(ip, (size_t)n, &p) || p.error_type) {
 			if (inet_packet_parse_echo(ip, (size_t)n, &p))
 				echoes_send(&t->echoes, &p);
@@ -214,6 +223,7 @@ static void on_packets(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 
 	(void)conn;
 	(void)rq;
+	t->list_at_ms = 0;
 	link_each(&((const struct msg_forward_packets_req *)msg)->packets, to_job, &t->raw);
 }
 
@@ -411,18 +421,43 @@ static void end(struct tunnel *t)
 		forwarder_exit(t->f);
 }
 
-/* Each list walks the kernel's tables for all namespaces, so few are made for an idle job. */
-static int list_sockets(struct tunnel *t, struct scan *s)
+static void add_to_list(void *ctx, const struct inet_entry *e)
+{
+	struct socket_list *list = ctx;
+
+	if (ARRAY_ADD(list->v, list->nr, *e))
+		list->err = -ENOMEM;
+}
+
+static bool are_alike(const struct socket_list *a, const struct socket_list *b)
+{
+	bool is_alike = a->nr == b->nr;
+
+	for (size_t i = 0; i < a->nr && is_alike; i++)
+		is_alike = a->v[i].inode == b->v[i].inode && a->v[i].state == b->v[i].state;
+	return is_alike;
+}
+
+/*
+ * Each list walks the kernel's tables for all namespaces. So one that equals the one before serves
+ * until the job's counts or ports change, or a packet passes.
+ */
+static int refresh_list(struct tunnel *t)
 {
 	const uint64_t now = uv_now(&t->f->loop);
+	struct socket_list list = { 0 };
 	int r;
 
-	if (t->is_idle && !t->nr_syns && now < t->list_at_ms)
+	if (now < t->list_at_ms)
 		return 0;
-	t->list_at_ms = now + IDLE_LIST_MS;
-	r = inet_diag_each(t->diag, IPPROTO_TCP, INET_STATES_ALL, add_socket, s);
-	r = r ? r : inet_diag_each(t->diag, IPPROTO_UDP, INET_STATES_ALL, add_socket, s);
-	return r ? r : s->sockets.err;
+	r = inet_diag_each(t->diag, IPPROTO_TCP, INET_STATES_ALL, add_to_list, &list);
+	r = r ? r : inet_diag_each(t->diag, IPPROTO_UDP, INET_STATES_ALL, add_to_list, &list);
+	r = r ? r : list.err;
+	if (!r && are_alike(&list, &t->list))
+		t->list_at_ms = now + LIST_AGE_MAX_MS;
+	free(t->list.v);
+	t->list = list;
+	return r;
 }
 
 static void report(struct tunnel *t, bool has_ended)
@@ -433,7 +468,10 @@ static void report(struct tunnel *t, bool has_ended)
 
 	wire_writer_init(&s.sockets);
 	host_begin_list(&t->host);
-	r = list_sockets(t, &s);
+	r = refresh_list(t);
+	for (size_t i = 0; i < t->list.nr; i++)
+		add_socket(&s, &t->list.v[i]);
+	r = r ? r : s.sockets.err;
 	/* The last packets of closed sockets must pass while those still have their ports. */
 	if (takes_packets(t))
 		read_packets(t);
@@ -459,9 +497,10 @@ static void report_if_due(struct tunnel *t, bool has_ended)
 	uint64_t sum;
 
 	t->is_idle &= counts.in_use == t->reported.in_use;
-	if (counts_differ(counts, t->reported))
-		t->list_at_ms = 0;
 	sum = t->is_idle ? 0 : sum_ports(t, counts);
+	if (counts_differ(counts, t->reported) || sum != t->ports_sum || has_ended ||
+	    !t->is_current)
+		t->list_at_ms = 0;
 	/* The job's connections to itself do not pass the device. */
 	if (sum == t->ports_sum && has_ended == t->had_ended && now < t->report_at_ms &&
 	    !is_in_burst(t) && counts.in_use <= t->reported.in_use + t->nr_ephemeral / 4)
@@ -489,7 +528,7 @@ static void go_live(struct tunnel *t)
 
 	if (t->link.conn)
 		rpc_call(t->link.conn, MSG_forward_step, &step, 0, told_live, t);
-	t->report_at_ms = 0;
+	t->report_at_ms = t->list_at_ms = 0;
 	pace(&t->resume);
 }
 

@@ -66,6 +66,10 @@ static void handle_processes(struct drain *d)
 		if (drain_is_overdue(d))
 			break;
 	}
+	if (drain_count(d, "moved")) {
+		drain_survey_moved(d);
+		drain_show_new_risks(d);
+	}
 	drain_show_result(d);
 }
 
@@ -121,13 +125,14 @@ static int drain(struct drain *d, const struct args *a)
 static int drain_and_report(struct cli_node *n, const struct args *a)
 {
 	const struct config_node *node = cli_node_find("drain", n, a->node);
-	json_auto_t *processes = json_array(), *unchecked = json_array();
+	json_auto_t *processes = json_array(), *unchecked = json_array(), *warned = json_array();
 	struct drain d = { .cli = n, .takes_processes = a->processes, .is_dry = a->dry_run, .processes = processes, .unchecked = unchecked };
 	int out, r;
 
 	if (!node)
 		return 1;
 	d.node = *node;
+	d.warned = warned;
 	d.takes_detached = a->detached;
 	d.deadline_ms = a->deadline_s ? monotonic_ms() + a->deadline_s * 1000 : 0;
 	if (!a->json)

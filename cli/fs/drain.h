@@ -20,6 +20,7 @@ struct drain {
 	uint64_t deadline_ms; /* of monotonic_ms(); 0: none */
 	json_t *processes;
 	json_t *unchecked; /* the names of the nodes that could not list their processes */
+	json_t *warned; /* the pids of the processes that have been shown with a warning */
 	bool lacks_list; /* the drained node is among them */
 	bool lacks_dependents; /* so is another node that is up */
 };
@@ -31,10 +32,12 @@ static inline uint32_t drain_number(const json_t *object, const char *key)
 
 /* ---- drain_survey.c ---- */
 
-/* Adds the jobs on other nodes that depend on the drained node. */
+/* Adds or updates the jobs on other nodes that depend on the drained node. */
 void drain_survey_others(struct drain *d);
 /* Adds or updates the processes on the drained node. Returns how many of them can move. */
 size_t drain_survey_node(struct drain *d);
+/* After the moves: a job may have opened more since its dry run, which can be minutes old. */
+void drain_survey_moved(struct drain *d);
 /* REASONS has one on each line. */
 void drain_set_state(json_t *process, const char *state, const char *node, const char *reasons);
 bool drain_is_overdue(const struct drain *d);
@@ -50,6 +53,8 @@ void drain_move(struct drain *d);
 void drain_show_name(const json_t *process);
 /* Of the processes that are about to move, and WITH_AWAY of those that run elsewhere. */
 void drain_show_dependents(const struct drain *d, bool with_away);
+/* Of the processes elsewhere that need a warning, and have not had one. */
+void drain_show_new_risks(const struct drain *d);
 void drain_show_result(const struct drain *d);
 /* Sets `at_risk` of each process, and `effect` and `remedy` of each dependency. Returns the number
  * at risk. */

@@ -176,15 +176,18 @@ size_t drain_assess(struct drain *d)
 	return nr;
 }
 
-static enum mention mention_of(const struct drain *d, const json_t *process, bool with_away)
+static bool is_due(const json_t *process, bool with_away)
+{
+	return field_is(process, "state", "movable") ||
+	       (with_away && field_is(process, "state", "away"));
+}
+
+static enum mention mention_of(const struct drain *d, const json_t *process)
 {
 	enum mention most = NO_EFFECT;
 	const json_t *one;
 	size_t i;
 
-	if (!field_is(process, "state", "movable") &&
-	    !(with_away && field_is(process, "state", "away")))
-		return NO_EFFECT;
 	json_array_foreach(json_object_get(process, "depends"), i, one)
 		most = MIN(most, effect_of(d, process, one)->mention);
 	return most;
@@ -196,10 +199,10 @@ static void show_harmless(const struct drain *d, bool with_away)
 	size_t i, k, nr = 0;
 
 	json_array_foreach(d->processes, i, process) {
-		const enum mention mention = mention_of(d, process, with_away);
+		const enum mention mention = mention_of(d, process);
 		const json_t *depends = json_object_get(process, "depends");
 
-		if (mention == WARNED || mention == NO_EFFECT)
+		if (!is_due(process, with_away) || mention == WARNED || mention == NO_EFFECT)
 			continue;
 		if (!nr++)
 			printf("%s: if it stops, these jobs continue, but wait when they use its "
@@ -213,28 +216,53 @@ static void show_harmless(const struct drain *d, bool with_away)
 	}
 }
 
+static void show_warning(const struct drain *d, const json_t *process, bool is_first)
+{
+	const json_t *depends = json_object_get(process, "depends");
+
+	if (is_first)
+		printf("%s: warning: these jobs still depend on it. If it stops:\n", d->node.name);
+	drain_show_name(process);
+	if (field_is(process, "state", "movable"))
+		printf(" after its move\n");
+	else
+		printf(" on %s\n", field_text(process, "node"));
+	for (size_t i = 0; i < json_array_size(depends); i++)
+		show_effect(d, process, depends, i);
+	json_array_append(d->warned, json_object_get(process, "pid"));
+}
+
 void drain_show_dependents(const struct drain *d, bool with_away)
 {
 	const json_t *process;
 	size_t i, nr = 0;
 
 	show_harmless(d, with_away);
-	json_array_foreach(d->processes, i, process) {
-		const json_t *depends = json_object_get(process, "depends");
+	json_array_foreach(d->processes, i, process)
+		if (is_due(process, with_away) && mention_of(d, process) == WARNED)
+			show_warning(d, process, !nr++);
+}
 
-		if (mention_of(d, process, with_away) != WARNED)
-			continue;
-		if (!nr++)
-			printf("%s: warning: these jobs still depend on it. If it stops:\n",
-			       d->node.name);
-		drain_show_name(process);
-		if (field_is(process, "state", "away"))
-			printf(" on %s\n", field_text(process, "node"));
-		else
-			printf(" after its move\n");
-		for (size_t k = 0; k < json_array_size(depends); k++)
-			show_effect(d, process, depends, k);
-	}
+static bool was_warned_of(const struct drain *d, const json_t *process)
+{
+	const json_t *pid;
+	size_t i;
+
+	json_array_foreach(d->warned, i, pid)
+		if (json_equal(pid, json_object_get(process, "pid")))
+			return true;
+	return false;
+}
+
+void drain_show_new_risks(const struct drain *d)
+{
+	const json_t *process;
+	size_t i, nr = 0;
+
+	json_array_foreach(d->processes, i, process)
+		if ((field_is(process, "state", "moved") || field_is(process, "state", "away")) &&
+		    mention_of(d, process) == WARNED && !was_warned_of(d, process))
+			show_warning(d, process, !nr++);
 }
 
 static void show_all(const struct drain *d, const char *state, const char *heading)

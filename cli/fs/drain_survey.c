@@ -100,46 +100,6 @@ static json_t *list_processes(struct drain *d, const struct config_node *node)
 	return list;
 }
 
-/* ---- the other nodes ---- */
-
-static void survey_other(struct drain *d, const struct config_node *node)
-{
-	json_auto_t *list = list_processes(d, node);
-	json_t *process;
-	size_t i;
-
-	json_array_foreach(list, i, process) {
-		const struct msg_depends_req req = { .cpid = drain_number(process, "pid") };
-		_cleanup_free_ struct msg_depends_rep *rep = NULL;
-		int r = ask(d, node, MSG_depends, &req, &rep);
-
-		r = r ? r : rep->error ? wire_status_to_errno((uint16_t)rep->error) : 0;
-		if (r && r != -ESRCH) {
-			note_unchecked(d, node, r);
-			return;
-		}
-		drain_set_state(process, "away", node->name, "");
-		if (!r && set_depends(d, process, &rep->lines))
-			json_array_append(d->processes, process);
-	}
-}
-
-void drain_survey_others(struct drain *d)
-{
-	const struct config *c = d->cli->config;
-
-	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++) {
-		if (n->id == d->node.id)
-			continue;
-		if (n->state == NODE_UP)
-			survey_other(d, n);
-		else if (n->state == NODE_DOWN)
-			note_down(d, n);
-	}
-}
-
-/* ---- the drained node ---- */
-
 static json_t *find(const json_t *list, uint32_t pid)
 {
 	json_t *process;
@@ -150,6 +110,60 @@ static json_t *find(const json_t *list, uint32_t pid)
 			return process;
 	return NULL;
 }
+
+/* ---- the other nodes ---- */
+
+static void survey_other(struct drain *d, const struct config_node *node)
+{
+	json_auto_t *list = list_processes(d, node);
+	json_t *process;
+	size_t i;
+
+	json_array_foreach(list, i, process) {
+		const struct msg_depends_req req = { .cpid = drain_number(process, "pid") };
+		json_t *known = find(d->processes, req.cpid);
+		_cleanup_free_ struct msg_depends_rep *rep = NULL;
+		int r = ask(d, node, MSG_depends, &req, &rep);
+
+		r = r ? r : rep->error ? wire_status_to_errno((uint16_t)rep->error) : 0;
+		if (r && r != -ESRCH) {
+			note_unchecked(d, node, r);
+			return;
+		}
+		drain_set_state(process, "away", node->name, "");
+		if (!r && known)
+			set_depends(d, known, &rep->lines);
+		else if (!r && set_depends(d, process, &rep->lines))
+			json_array_append(d->processes, process);
+	}
+}
+
+static bool is_unchecked(const struct drain *d, const struct config_node *node)
+{
+	const json_t *name;
+	size_t i;
+
+	json_array_foreach(d->unchecked, i, name)
+		if (!strcmp(json_string_value(name), node->name))
+			return true;
+	return false;
+}
+
+void drain_survey_others(struct drain *d)
+{
+	const struct config *c = d->cli->config;
+
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++) {
+		if (n->id == d->node.id || is_unchecked(d, n))
+			continue;
+		if (n->state == NODE_UP)
+			survey_other(d, n);
+		else if (n->state == NODE_DOWN)
+			note_down(d, n);
+	}
+}
+
+/* ---- the drained node ---- */
 
 /* False if another target is worth a try. */
 static bool try_target(struct drain *d, json_t *process, const char *target)
@@ -323,4 +337,11 @@ size_t drain_survey_node(struct drain *d)
 	if (list)
 		check_tmp_room(d);
 	return drain_count(d, "movable");
+}
+
+void drain_survey_moved(struct drain *d)
+{
+	drain_survey_others(d);
+	if (!d->lacks_list)
+		check_tmp_room(d);
 }

@@ -95,6 +95,35 @@ end "$hidden"
 end "$locker"
 on node1 cfs drain --detached node1
 
+step "a job connects between its dry run and its move"
+on node1 tee /cluster/work/late.py >/dev/null <<'END'
+import os, signal, socket, time
+while not os.path.exists("connect"):
+    time.sleep(0.1)
+s = socket.create_connection(("127.0.0.1", 7000))
+signal.pause()
+END
+spawn 'exec python3 late.py'
+late=$(pid_of 'python3 late.py')
+# A full pipe holds the drain at its first output, which follows the dry runs.
+said=$(on node1 python3 - 2>&1 <<'END'
+import fcntl, os, pathlib, socket, subprocess, time
+listener = socket.create_server(("127.0.0.1", 7000))
+reader, writer = os.pipe()
+os.write(writer, b"\n" * fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ))
+drain = subprocess.Popen(["cfs", "drain", "--detached", "node1"], stdout=writer)
+os.close(writer)
+while "pipe_write" not in pathlib.Path(f"/proc/{drain.pid}/wchan").read_text():
+    time.sleep(0.1)
+pathlib.Path("/cluster/work/connect").touch()
+connection = listener.accept()
+print(open(reader).read().strip())
+exit(drain.wait())
+END
+) && fail "the drain has succeeded: $said"
+has_said "to 127.0.0.1:7000): it loses these connections"
+end "$late"
+
 step "node1 reboots"
 lab crash node1
 died=$SECONDS

@@ -41,6 +41,30 @@ static bool searches(const char *line)
 	return false;
 }
 
+/* REST follows a command that takes a pid. Is that other than the shell's own or its child's? */
+static bool is_of_other(const char *rest)
+{
+	const char *variable = rest ? rest + strcspn(rest, "$;&|") : NULL;
+
+	return rest && strncmp(variable, "$!", 2) != 0 && strncmp(variable, "$$", 2) != 0;
+}
+
+static bool waits(const char *line, bool is_script)
+{
+	static const char *const words[] = { "kill",	   "--pid",	     "pidfd_open",
+					     "pid_exists", "psutil.Process", "start-stop-daemon" };
+	const char *rest = after(line, "ps");
+
+	/* Arguments without a variable or a substitution hold the pid itself. */
+	if (!is_script && !strpbrk(line, "$`("))
+		return false;
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+		if (is_of_other(after(line, words[i])))
+			return true;
+	return strstr(line, "/proc/$") || strstr(line, "/proc/{") ||
+	       (rest && strstr(rest, "p ") && strchr(rest, '$'));
+}
+
 static bool is_redirected(const char *rest)
 {
 	if (!rest)
@@ -76,7 +100,8 @@ unsigned habits_find(const char *text, size_t len, bool is_script)
 		n = 0;
 		if (line[strspn(line, " \t")] != '#')
 			found |= (searches(line) ? HABIT_SEARCHES : 0) |
-				 (publishes(line, is_script) ? HABIT_PUBLISHES : 0);
+				 (publishes(line, is_script) ? HABIT_PUBLISHES : 0) |
+				 (waits(line, is_script) ? HABIT_WAITS : 0);
 	}
 	return found;
 }

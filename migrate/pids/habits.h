@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * What a script does with pids that goes wrong in a moved tree. Linux reports neither a search
+ * What a script does with pids that needs care in a moved tree. Linux reports neither a search
  * through /proc nor where a pid ends up, so this looks at the script's words. Pure.
  */
 #ifndef CFS_MIGRATE_PIDS_HABITS_H
@@ -12,6 +12,7 @@
 enum {
 	HABIT_SEARCHES = 1 << 0, /* looks for processes by name */
 	HABIT_PUBLISHES = 1 << 1, /* puts the pid of a new process into a file */
+	HABIT_WAITS = 1 << 2, /* tests or signals a pid that it may learn later */
 };
 
 /* TEXT is a script, or arguments with a NUL after each. Returns HABIT_* bits. */

@@ -17,6 +17,7 @@
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "common/text_file.h"
+#include "common/unix.h"
 #include "migrate/job/chan.h"
 #include "migrate/pids/placeholders.h"
 
@@ -28,6 +29,7 @@ struct keeper {
 	int job; /* -1: it has ended */
 	bool job_is_ending;
 	bool has_table, told_table, told_signal;
+	uint32_t serial; /* of the table */
 	struct keeper_packet packet;
 };
 
@@ -40,8 +42,10 @@ static void drop_connection(struct keeper *k)
 
 static bool tell(struct keeper *k, enum keeper_op op)
 {
-	k->packet = (struct keeper_packet){ op, k->all.error, k->all.signals[0], k->all.table };
-	if (send(k->conn, &k->packet, sizeof(k->packet), MSG_NOSIGNAL) >= 0)
+	k->packet = (struct keeper_packet){ op, k->all.error,	   k->serial,
+					    0,	k->all.signals[0], k->all.table };
+	if (!unix_send_fds(k->conn, &k->packet, sizeof(k->packet), &k->all.mounts.copies,
+			   k->all.mounts.copies >= 0))
 		return true;
 	drop_connection(k);
 	return false;
@@ -54,8 +58,10 @@ static void read_daemon(struct keeper *k)
 	if (n != sizeof(k->packet) || k->packet.table.nr > PID_TABLE_MAX) {
 		drop_connection(k);
 	} else if (k->packet.op == KEEPER_TABLE && k->job >= 0) {
-		placeholders_set_table(&k->all, &k->packet.table);
+		placeholders_set_table(&k->all, &k->packet.table, k->packet.parent);
+		k->serial = k->packet.serial;
 		k->has_table = true;
+		k->told_table = false;
 	} else if (k->packet.op == KEEPER_SIGNAL && k->told_signal) {
 		placeholders_drop_first_signal(&k->all);
 		k->told_signal = false;
@@ -130,7 +136,7 @@ static void run(struct keeper *k)
 	}
 }
 
-static int set_up(struct keeper *k, pid_t parent)
+static int set_up(struct keeper *k)
 {
 	sigset_t set;
 
@@ -138,6 +144,7 @@ static int set_up(struct keeper *k, pid_t parent)
 	sigprocmask(SIG_SETMASK, &set, NULL);
 	sigemptyset(&set);
 	sigaddset(&set, SIGCHLD);
+	srandom((unsigned)getpid());
 	k->conn = -1;
 	k->job = KEEPER_FD_JOB;
 	k->signals = signalfd(-1, &set, SFD_NONBLOCK);
@@ -145,7 +152,7 @@ static int set_up(struct keeper *k, pid_t parent)
 		return -errno;
 	/* A placeholder that is killed for its memory would take its process at home along. */
 	text_file_write("/proc/self/oom_score_adj", "-1000");
-	return placeholders_init(&k->all, parent);
+	return placeholders_init(&k->all);
 }
 
 int main(int argc, char **argv)
@@ -153,12 +160,12 @@ int main(int argc, char **argv)
 	static struct keeper keeper;
 	int r;
 
-	if (argc != 3) {
+	if (argc != 2) {
 		fprintf(stderr,
 			"cfs-pids: only cfs-migrated starts this program; see cfs-migrated(8)\n");
 		return 2;
 	}
-	r = set_up(&keeper, (pid_t)strtol(argv[2], NULL, 10));
+	r = set_up(&keeper);
 	if (r) {
 		log_error("pids", "cannot start cfs-pids: %s", strerror(-r));
 		return 1;

@@ -3,6 +3,8 @@
 
 #include <errno.h>
 #include <linux/futex.h>
+#include <linux/sched.h>
+#include <stdlib.h>
 #include <sys/ptrace.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -10,7 +12,7 @@
 #include <unistd.h>
 
 #include "common/file.h"
-#include "common/proc.h"
+#include "common/text_file.h"
 #include "migrate/job/job_parent.h"
 #include "migrate/pids/keeper.h"
 #include "migrate/process/tree.h"
@@ -18,6 +20,7 @@
 #define NO_USER UINT32_MAX
 
 enum { EVICTION_VALUE = 0x63667370, EVICTION_TRIES = 2000, EVICTION_PAUSE_US = 1000 };
+enum { PID_FIRST = 300, ASIDE_TRIES = 8 };
 
 /* Signals stay blocked until the keeper, which traces us by then, has named a user. */
 static _Noreturn void occupy(struct placeholder_user *user)
@@ -39,13 +42,35 @@ static _Noreturn void occupy(struct placeholder_user *user)
 	}
 }
 
-pid_t placeholder_start(pid_t pid, struct placeholder_user *user, uint32_t uid)
+/*
+ * This node may be a home too. If a placeholder for a next pid used up a next pid, there would be
+ * no end. A pid that is asked for does not count, and the one farthest from the next is long
+ * unused.
+ */
+static pid_t clone_aside(pid_t pid)
+{
+	const uint64_t range = text_file_number("/proc/sys/kernel/pid_max", "", 10) - PID_FIRST;
+	const uint64_t far = text_file_number("/proc/sys/kernel/ns_last_pid", "", 10) + range / 2;
+	pid_t tids[2] = { pid }, process = -1;
+	struct clone_args args = { .exit_signal = SIGCHLD,
+				   .set_tid = (uint64_t)(uintptr_t)tids,
+				   .set_tid_size = 2 };
+
+	errno = EEXIST;
+	for (int i = 0; i < ASIDE_TRIES && process < 0 && errno == EEXIST; i++) {
+		tids[1] = (pid_t)(PID_FIRST + (far + (uint64_t)random() % (range / 4)) % range);
+		process = (pid_t)syscall(SYS_clone3, &args, sizeof(args));
+	}
+	return process;
+}
+
+pid_t placeholder_start(pid_t pid, bool is_aside, struct placeholder_user *user, uint32_t uid)
 {
 	pid_t process;
 	int r;
 
 	user->wanted = user->applied = NO_USER;
-	process = pid ? job_clone_at(pid, 1) : fork();
+	process = !pid ? fork() : is_aside ? clone_aside(pid) : job_clone_at(pid, 1);
 	if (process < 0)
 		return -errno;
 	if (process == 0)

@@ -6,9 +6,11 @@
 #include <sys/mman.h>
 #include <sys/ptrace.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "migrate/pids/proc_copy.h"
 #include "migrate/process/tree.h"
 
 enum {
@@ -21,12 +23,13 @@ enum {
 #define FOR_EACH(all, p) \
 	for (typeof(&(all)->v[0]) p = (all)->v; (p) < (all)->v + PID_TABLE_MAX; (p)++)
 
-int placeholders_init(struct placeholders *all, pid_t parent)
+int placeholders_init(struct placeholders *all)
 {
-	all->parent = parent;
 	all->users = mmap(NULL, (PID_TABLE_MAX + 1) * sizeof(*all->users), PROT_READ | PROT_WRITE,
 			  MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-	return all->users == MAP_FAILED ? -errno : 0;
+	if (all->users == MAP_FAILED)
+		return -errno;
+	return proc_mounts_init(&all->mounts, KEEPER_FD_MOUNT_NAMESPACE, KEEPER_FD_COPIES);
 }
 
 static struct placeholder_user *user_of(const struct placeholders *all, const struct placeholder *p)
@@ -54,6 +57,45 @@ static void end(struct placeholder *p)
 	p->process = 0;
 }
 
+/* ---- process groups: a signal to one reaches each member, and goes home from there ---- */
+
+static void join(struct placeholder *p, pid_t leader)
+{
+	if (p->process && p->leader != leader && !setpgid(p->process, leader ?: getpgrp()))
+		p->leader = leader;
+}
+
+static void set_group(struct placeholder *p, uint32_t group)
+{
+	if (group != p->group)
+		join(p, 0);
+	p->group = group;
+}
+
+/* Members keep a group's number in use, so its leader could not start again. */
+static void dissolve_group(struct placeholders *all, uint32_t group)
+{
+	FOR_EACH(all, p)
+	if (p->group == group)
+		join(p, 0);
+}
+
+/* As at home, the members stay when their leader ends. The parent is not our child. */
+static void form_groups(struct placeholders *all)
+{
+	FOR_EACH(all, p)
+	if (p->group && p->group == p->entry.pid && !p->is_parent)
+		join(p, p->process);
+	FOR_EACH(all, p)
+	{
+		const struct placeholder *leader = p->group && !p->is_parent ? find(all, p->group) :
+									       NULL;
+
+		if (leader && leader->process && leader->leader == leader->process)
+			join(p, leader->process);
+	}
+}
+
 /* ---- signals ---- */
 
 static void queue(struct placeholders *all, const struct placeholder *p, struct keeper_signal s)
@@ -65,6 +107,7 @@ static void queue(struct placeholders *all, const struct placeholder *p, struct 
 	s.boot = p->boot;
 	s.pid = p->entry.pid;
 	s.start_ticks = p->entry.start_ticks;
+	s.is_ahead = p->entry.flags & PID_AHEAD;
 	/* The kernel merges these too. The first in the queue may have been delivered. */
 	if (last && last->pid == s.pid && last->signo == s.signo && last->by == s.by &&
 	    s.signo < (uint32_t)SIGRTMIN)
@@ -91,6 +134,7 @@ static void take_signal(struct placeholders *all, struct placeholder *p, const s
 	const bool is_kill = info->si_code == SI_USER || info->si_code == SI_TKILL;
 
 	if (placeholder_is_eviction(info) && !p->is_parent) {
+		dissolve_group(all, p->entry.pid);
 		end(p);
 		p->start_ms = monotonic_ms() + ABSENCE_MS;
 	} else if ((is_kill || info->si_code == SI_QUEUE) && info->si_pid > 1) {
@@ -159,28 +203,39 @@ void placeholders_reap(struct placeholders *all)
 
 /* ---- the table ---- */
 
-static void adopt_parent(struct placeholders *all)
+static void adopt_parent(struct placeholders *all, pid_t process)
 {
 	struct tree_proc parent;
-	struct placeholder *p = tree_proc_read(all->parent, &parent) ?
+	struct placeholder *p = tree_proc_read(process, &parent) ?
 					NULL :
 					find(all, (uint32_t)parent.nspid);
 
-	if (p && !placeholder_adopt(all->parent, uid_of(all, p))) {
-		p->process = all->parent;
+	if (p && !p->process && !placeholder_adopt(process, uid_of(all, p))) {
+		p->process = process;
 		p->is_parent = true;
 	}
-	all->parent = 0;
 }
 
-void placeholders_set_table(struct placeholders *all, const struct pid_table *table)
+/* A pid that was only expected must not vanish for a moment when its process appears. */
+static bool continues(const struct placeholder *p, const struct pid_entry *e)
+{
+	return e && !(e->flags & PID_HELD_BACK) &&
+	       (e->start_ticks == p->entry.start_ticks || p->entry.flags & PID_AHEAD);
+}
+
+static void end_canary(struct placeholders *all)
+{
+	if (all->canary)
+		placeholder_end(all->canary);
+	all->canary = 0;
+}
+
+void placeholders_set_table(struct placeholders *all, const struct pid_table *table, pid_t parent)
 {
 	all->table = *table;
 	FOR_EACH(all, p)
 	{
-		const struct pid_entry *e = pid_table_find(table, p->entry.pid);
-
-		if (e && e->start_ticks == p->entry.start_ticks)
+		if (!p->entry.pid || continues(p, pid_table_find(table, p->entry.pid)))
 			continue;
 		end(p);
 		*p = (struct placeholder){ 0 };
@@ -188,26 +243,34 @@ void placeholders_set_table(struct placeholders *all, const struct pid_table *ta
 	for (const struct pid_entry *e = table->v; e < table->v + table->nr; e++) {
 		struct placeholder *p = find(all, e->pid) ?: find(all, 0);
 
-		if (e->flags & PID_RETIRED)
+		if (e->flags & (PID_RETIRED | PID_HELD_BACK))
 			continue;
+		if (e->looks.identity != p->entry.looks.identity)
+			set_group(p, proc_copy_group(all->mounts.copies, e->pid));
 		p->entry = *e;
 		p->boot = table->boot;
 		p->was_own |= e->flags & PID_OWN;
 		if (p->process && !p->is_parent)
 			placeholder_set_user(user_of(all, p), uid_of(all, p));
 	}
-	if (all->parent)
-		adopt_parent(all);
+	if (!table->spare)
+		end_canary(all);
+	if (parent)
+		adopt_parent(all, parent);
 }
 
 static void start(struct placeholders *all, struct placeholder *p, uint64_t now_ms)
 {
-	const pid_t r = placeholder_start((pid_t)p->entry.pid, user_of(all, p), uid_of(all, p));
+	const pid_t r = placeholder_start((pid_t)p->entry.pid, p->entry.flags & PID_AHEAD,
+					  user_of(all, p), uid_of(all, p));
 
-	p->is_parent = false;
+	if (r == -EEXIST)
+		dissolve_group(all, p->entry.pid);
+	p->is_parent = p->is_covered = false;
+	p->leader = 0;
 	p->process = r > 0 ? r : 0;
 	p->start_ms = r > 0 ? 0 : now_ms + RETRY_MS;
-	if (r < 0 && r != -EEXIST && p->entry.flags & PID_OWN)
+	if (r < 0 && r != -EEXIST && p->entry.flags == PID_OWN)
 		all->error = r;
 }
 
@@ -217,19 +280,42 @@ static void start(struct placeholders *all, struct placeholder *p, uint64_t now_
  */
 static bool start_canary(struct placeholders *all, uint64_t now_ms)
 {
+	struct placeholder_user *user = &all->users[PID_TABLE_MAX];
+
 	if (!all->canary && now_ms >= all->canary_ms &&
 	    (!all->canary_ms || placeholders_are_quiet(all))) {
-		const pid_t r = placeholder_start(0, &all->users[PID_TABLE_MAX], all->table.uid);
+		pid_t r = placeholder_start((pid_t)all->table.spare, false, user, all->table.uid);
 
+		if (r < 0)
+			r = placeholder_start(0, false, user, all->table.uid);
 		all->canary = r > 0 ? r : 0;
 	}
 	return all->canary;
 }
 
+/* A placeholder without a copy shows as it is. Its entry changes when the copy comes. */
+static void cover_all(struct placeholders *all)
+{
+	if (all->table.spare)
+		all->error = proc_mounts_attach(&all->mounts) ?: all->error;
+	FOR_EACH(all, p)
+	{
+		int r;
+
+		if (!p->process || p->is_covered || !p->entry.looks.identity)
+			continue;
+		r = proc_mounts_cover(&all->mounts, p->entry.pid);
+		p->is_covered = r != -ENOENT;
+		if (r && r != -ENOENT)
+			all->error = r;
+	}
+	proc_mounts_leave(&all->mounts);
+}
+
 int placeholders_tend(struct placeholders *all)
 {
 	const uint64_t now_ms = monotonic_ms();
-	bool is_judging = false, is_missing = all->table.nr && !start_canary(all, now_ms);
+	bool is_judging = false, is_missing = all->table.spare && !start_canary(all, now_ms);
 
 	FOR_EACH(all, p)
 	{
@@ -240,6 +326,8 @@ int placeholders_tend(struct placeholders *all)
 		is_judging |= p->killed_ms != 0;
 		is_missing |= p->entry.pid && !p->process;
 	}
+	cover_all(all);
+	form_groups(all);
 	if (is_judging)
 		return TEND_MS;
 	return is_missing ? RETRY_MS : -1;
@@ -273,8 +361,7 @@ void placeholders_end(struct placeholders *all)
 		end(p);
 		*p = (struct placeholder){ 0 };
 	}
-	if (all->canary)
-		placeholder_end(all->canary);
-	all->canary = 0;
-	all->table.nr = 0;
+	end_canary(all);
+	proc_mounts_release(&all->mounts);
+	all->table.nr = all->table.spare = 0;
 }

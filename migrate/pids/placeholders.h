@@ -5,6 +5,7 @@
 
 #include "migrate/pids/keeper.h"
 #include "migrate/pids/placeholder.h"
+#include "migrate/pids/proc_mounts.h"
 
 enum { PLACEHOLDERS_SIGNALS_MAX = 1024 };
 
@@ -14,6 +15,9 @@ struct placeholder {
 	pid_t process; /* as a pid of the node; 0: there is none now */
 	bool is_parent; /* it is the one of job_parent.h */
 	bool was_own; /* at any time */
+	bool is_covered; /* nothing is left to mount on its directory in the job's /proc */
+	uint32_t group; /* of the process at home; 0: not known */
+	pid_t leader; /* the placeholder whose group it has joined, as a pid of the node; 0: none */
 	uint64_t killed_ms; /* when SIGKILL ended it, until that is judged; else 0 */
 	uint64_t start_ms; /* it is not started before */
 };
@@ -25,16 +29,17 @@ struct placeholders {
 	/* Nobody knows its pid, so it dies only if somebody kills processes wholesale. */
 	pid_t canary;
 	uint64_t canary_ms; /* it is not started before */
-	pid_t parent; /* until it is adopted */
+	struct proc_mounts mounts;
 	bool parent_is_dismissed; /* cfs-job kills it */
 	int error; /* why a process of the user has no placeholder */
 	struct keeper_signal signals[PLACEHOLDERS_SIGNALS_MAX]; /* the oldest first */
 	size_t nr_signals;
 };
 
-/* ALL is zeroed. PARENT as in keeper.h. 0 or -errno. */
-int placeholders_init(struct placeholders *all, pid_t parent);
-void placeholders_set_table(struct placeholders *all, const struct pid_table *table);
+/* ALL is zeroed. 0 or -errno. */
+int placeholders_init(struct placeholders *all);
+/* PARENT as in keeper.h. */
+void placeholders_set_table(struct placeholders *all, const struct pid_table *table, pid_t parent);
 /* Takes what waitpid(2) has to say. */
 void placeholders_reap(struct placeholders *all);
 /* Does what is due. Returns the milliseconds until the next call, or -1. */

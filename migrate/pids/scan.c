@@ -15,90 +15,140 @@
 #include "common/dir.h"
 #include "common/file.h"
 #include "common/proc.h"
+#include "common/text_file.h"
 #include "migrate/process/own_programs.h"
 
 #define KERNEL_THREAD_FLAG 0x00200000u
+#define BEFORE_EXEC_FLAG 0x00000040u
 
 enum {
 	YOUNG_MS = 2000,
-	ROUNDS = 32, /* an older process is read again once in so many: it may change its user */
+	ROUNDS = 32, /* an older process is read again once in so many: it may change its name */
+	OUTDATED_MS = 4000, /* after such a gap between two scans, all are read again */
 };
 
-/* A stub stands for a user's process, and the cfs command is one. */
-static bool is_helper(const char *name)
+/* A stub stands for a user's process, and the cfs command is one. CRIU is our child. */
+static bool is_helper(const struct proc_stat *stat)
 {
-	return own_programs_have(name) && strcmp(name, "cfs") != 0 && strcmp(name, "cfs-stub") != 0;
+	return stat->ppid == getpid() ||
+	       (own_programs_have(stat->name) && strcmp(stat->name, "cfs") != 0 &&
+		strcmp(stat->name, "cfs-stub") != 0);
+}
+
+static uint64_t now_ticks(void)
+{
+	return boot_time_ms() * (uint64_t)sysconf(_SC_CLK_TCK) / 1000;
+}
+
+static uint64_t mix(uint64_t hash, const void *bytes, size_t len)
+{
+	for (size_t i = 0; i < len; i++)
+		hash = hash * 1000003 + ((const unsigned char *)bytes)[i];
+	return hash;
+}
+
+/* The text of status counts context switches, so it changes whenever the process has run. */
+static struct pid_looks looks_of(const struct proc_stat *stat, const struct proc_status *status,
+				 const char *status_text)
+{
+	const uint32_t traits[] = { (uint32_t)stat->ppid, (uint32_t)stat->pgrp,
+				    stat->flags & BEFORE_EXEC_FLAG, stat->state == 'Z',
+				    stat->state == 'T' };
+	uint64_t identity = mix(0, stat->name, strlen(stat->name));
+	const uint64_t activity = mix(0, stat->time_ticks, sizeof(stat->time_ticks));
+
+	identity = mix(identity, traits, sizeof(traits));
+	identity = mix(identity, status->uid, sizeof(status->uid));
+	return (struct pid_looks){ (uint32_t)identity ?: 1,
+				   (uint32_t)mix(activity, status_text, strlen(status_text)) };
 }
 
 int home_process_read(uint32_t pid, struct home_process *ret_process)
 {
+	_cleanup_free_ char *text = NULL;
 	struct proc_status status;
 	struct proc_stat stat;
+	bool is_ours;
 	int r = proc_stat_read((pid_t)pid, &stat);
 
 	if (!r)
-		r = proc_status_read((pid_t)pid, &status);
-	if (r)
-		return r;
+		r = proc_status_load((pid_t)pid, 0, &status, &text);
+	if (r || status.tgid != (pid_t)pid)
+		return r ? r : -ESRCH;
+	is_ours = stat.flags & KERNEL_THREAD_FLAG || is_helper(&stat);
 	*ret_process = (struct home_process){
 		.pid = pid,
 		.uid = status.uid[PROC_ID_REAL],
 		.saved_uid = status.uid[PROC_ID_SAVED],
-		.is_minor = stat.flags & KERNEL_THREAD_FLAG || status.ns_depth > 1 ||
-			    is_helper(stat.name),
+		.is_minor = is_ours || status.ns_depth > 1,
+		.is_nested = !is_ours && status.ns_depth > 1,
+		.is_young = stat.start_ticks + YOUNG_MS * (uint64_t)sysconf(_SC_CLK_TCK) / 1000 >
+			    now_ticks(),
 		.start_ticks = stat.start_ticks,
+		.looks = looks_of(&stat, &status, text),
 	};
 	return 0;
 }
 
 /* A pid's next process has another inode number in /proc. */
-static int look_at(const struct home_scan *scan, uint32_t pid, uint64_t inode, uint64_t now_ms,
+static int look_at(const struct home_scan *scan, uint32_t pid, uint64_t inode, bool is_outdated,
 		   struct home_process *ret_process)
 {
 	const struct home_process *old = BY_ID_FIND(scan->view.v, scan->view.nr, pid);
 	int r;
 
-	if (old && old->inode == inode && !old->is_young && (pid + scan->round) % ROUNDS) {
+	if (old && old->inode == inode && !old->is_young && !is_outdated &&
+	    (pid + scan->round) % ROUNDS) {
 		*ret_process = *old;
 		return 0;
 	}
 	r = home_process_read(pid, ret_process);
-	if (r)
-		return r;
-	ret_process->inode = inode;
-	ret_process->seen_ms = old && old->start_ticks == ret_process->start_ticks ? old->seen_ms :
-										     now_ms;
-	ret_process->is_young = now_ms - ret_process->seen_ms < YOUNG_MS;
-	return 0;
+	if (!r)
+		ret_process->inode = inode;
+	return r;
 }
 
 static bool are_alike(const struct home_process *a, const struct home_process *b)
 {
 	return a->pid == b->pid && a->start_ticks == b->start_ticks && a->uid == b->uid &&
 	       a->saved_uid == b->saved_uid && a->is_minor == b->is_minor &&
-	       a->is_young == b->is_young;
+	       a->is_young == b->is_young && a->looks.identity == b->looks.identity;
 }
 
-static int read_boot(struct home_view *view)
+int home_scan_read_boot(struct home_scan *scan)
 {
 	char id[BOOT_ID_LEN];
-	int r = view->boot ? 0 : boot_id(id);
+	const int r = scan->view.boot ? 0 : boot_id(id);
 
-	if (r || view->boot)
-		return r;
-	for (size_t i = 0; i < sizeof(id); i++)
-		view->boot = view->boot * 1000003 + (unsigned char)id[i];
-	return 0;
+	if (!r && !scan->view.boot)
+		scan->view.boot = mix(0, id, sizeof(id));
+	return r;
+}
+
+/* Before the list is read. Returns true if the kernel has handed out pids lately. */
+static bool read_last_pid(struct home_view *view, bool is_outdated)
+{
+	const uint32_t before = view->settled_pid;
+
+	view->now_ticks = now_ticks();
+	view->settled_pid = view->last_pid;
+	view->last_pid = (uint32_t)text_file_number("/proc/sys/kernel/ns_last_pid", "", 10);
+	if (is_outdated) {
+		view->settled_pid = view->last_pid;
+		view->pid_max = (uint32_t)text_file_number("/proc/sys/kernel/pid_max", "", 10);
+	}
+	return view->last_pid != before;
 }
 
 int home_scan_refresh(struct home_scan *scan)
 {
 	_cleanup_dir_ DIR *proc = file_open_dir("/proc");
 	_cleanup_free_ struct home_process *v = NULL;
-	int r = proc ? read_boot(&scan->view) : -errno;
+	int r = proc ? home_scan_read_boot(scan) : -errno;
 	const uint64_t now_ms = monotonic_ms();
+	const bool is_outdated = !scan->scanned_ms || now_ms > scan->scanned_ms + OUTDATED_MS;
+	bool has_changed = read_last_pid(&scan->view, is_outdated);
 	const struct dirent *e;
-	bool has_changed;
 	size_t nr = 0;
 
 	scan->round++;
@@ -106,7 +156,7 @@ int home_scan_refresh(struct home_scan *scan)
 		const uint32_t pid = (uint32_t)strtoul(e->d_name, NULL, 10);
 		struct home_process p;
 
-		r = pid > 1 ? look_at(scan, pid, e->d_ino, now_ms, &p) : -ESRCH;
+		r = pid > 1 ? look_at(scan, pid, e->d_ino, is_outdated, &p) : -ESRCH;
 		if (!r)
 			r = ARRAY_ADD(v, nr, p);
 		else if (r == -ESRCH)
@@ -115,7 +165,8 @@ int home_scan_refresh(struct home_scan *scan)
 	if (r)
 		return r;
 	BY_ID_SORT(v, nr);
-	has_changed = nr != scan->view.nr;
+	scan->scanned_ms = now_ms;
+	has_changed |= nr != scan->view.nr;
 	for (size_t i = 0; i < nr && !has_changed; i++)
 		has_changed = !are_alike(&v[i], &scan->view.v[i]);
 	free(scan->view.v);

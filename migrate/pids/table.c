@@ -3,16 +3,19 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "common/by_id.h"
 #include "common/bytes.h"
+#include "migrate/pids/habits.h"
 
 enum {
 	JOBS_WITH_FULL_LIMITS = 8,
 	PID_LIMIT = 1 << 22, /* of Linux */
-	HEAD_SIZE = 36,
-	ENTRY_SIZE = 16,
+	PID_AFTER_WRAP = 300,
+	HEAD_SIZE = 52,
+	ENTRY_SIZE = 24,
 };
 
 static void add_number(uint32_t number, uint32_t *numbers, size_t *nr, size_t max)
@@ -55,6 +58,15 @@ void pid_table_init(struct pid_table *t, uint32_t home, uint32_t uid, size_t job
 	};
 }
 
+void pid_table_widen(struct pid_table *t, unsigned habits)
+{
+	t->habits = habits;
+	if (habits & HABIT_WAITS)
+		t->ahead_max = t->own_max * PID_TABLE_AHEAD_MAX / PID_TABLE_OWN_MAX;
+	if (habits & (HABIT_SEARCHES | HABIT_WAITS))
+		t->own_max = t->others_max = t->own_max * PID_TABLE_WIDE_MAX / PID_TABLE_OWN_MAX;
+}
+
 static const struct pid_entry *find_any(const struct pid_table *t, uint32_t pid)
 {
 	for (size_t i = 0; i < t->nr; i++)
@@ -79,7 +91,7 @@ static bool add(struct pid_table *t, const struct home_process *p)
 {
 	if (t->nr == PID_TABLE_MAX || find_any(t, p->pid))
 		return false;
-	t->v[t->nr++] = (struct pid_entry){ p->pid, flags_of(t, p), p->start_ticks };
+	t->v[t->nr++] = (struct pid_entry){ p->pid, flags_of(t, p), p->start_ticks, p->looks };
 	return true;
 }
 
@@ -93,18 +105,30 @@ static bool is_candidate(const struct pid_table *t, const struct home_process *p
 	return !p->is_minor && p->start_ticks >= t->since_ticks && flags_of(t, p) == flags;
 }
 
-/* Adds processes with FLAGS up to their limit. */
-static void add_kind(struct pid_table *t, const struct home_view *view, uint32_t flags,
-		     bool with_young)
+static size_t room_for(const struct pid_table *t, uint32_t flags)
 {
 	const size_t max = flags & PID_OWN ? t->own_max : t->others_max;
 	size_t nr = 0;
 
 	for (size_t i = 0; i < t->nr; i++)
 		nr += t->v[i].flags == flags;
-	for (size_t i = 0; i < view->nr && nr < max; i++)
+	return max - MIN(nr, max);
+}
+
+bool pid_table_hampers_search(const struct pid_table *t)
+{
+	return t->habits & HABIT_SEARCHES && (!room_for(t, PID_OWN) || !room_for(t, 0));
+}
+
+/* Adds processes with FLAGS up to their limit. */
+static void add_kind(struct pid_table *t, const struct home_view *view, uint32_t flags,
+		     bool with_young)
+{
+	size_t room = room_for(t, flags);
+
+	for (size_t i = 0; i < view->nr && room; i++)
 		if (is_candidate(t, &view->v[i], flags) && (with_young || !view->v[i].is_young))
-			nr += add(t, &view->v[i]);
+			room -= add(t, &view->v[i]);
 }
 
 size_t pid_table_fill(struct pid_table *t, const struct home_view *view)
@@ -115,9 +139,50 @@ size_t pid_table_fill(struct pid_table *t, const struct home_view *view)
 	add_kind(t, view, PID_OWN, true);
 	add_kind(t, view, 0, true);
 	for (size_t i = 0; i < view->nr; i++)
-		left_out += is_candidate(t, &view->v[i], PID_OWN) && !find_any(t, view->v[i].pid);
+		if (is_candidate(t, &view->v[i], PID_OWN) ||
+		    (t->habits & HABIT_SEARCHES && is_candidate(t, &view->v[i], 0)))
+			left_out += !find_any(t, view->v[i].pid);
 	return left_out;
 }
+
+/* ---- home's next pids ---- */
+
+static uint32_t next_pid(const struct home_view *view, uint32_t pid)
+{
+	return pid + 1 < view->pid_max ? pid + 1 : PID_AFTER_WRAP;
+}
+
+/* How many pids the kernel passes after FROM until it has reached TO. */
+static uint32_t distance(const struct home_view *view, uint32_t from, uint32_t to)
+{
+	return to >= from ? to - from : view->pid_max - from + to - PID_AFTER_WRAP;
+}
+
+/* A pid stays for one more view after it is handed out, since its fork may be under way. */
+static bool is_ahead(const struct pid_table *t, const struct home_view *view, uint32_t pid)
+{
+	return pid != view->settled_pid && !BY_ID_FIND(view->v, view->nr, pid) &&
+	       distance(view, view->settled_pid, pid) <=
+		       distance(view, view->settled_pid, view->last_pid) + t->ahead_max;
+}
+
+/* If home uses the pids up faster than the job's node hears of them, placeholders are in vain. */
+static void add_ahead(struct pid_table *t, const struct home_view *view)
+{
+	uint32_t pid = view->last_pid;
+
+	if (!pid || distance(view, view->settled_pid, view->last_pid) > t->ahead_max)
+		return;
+	for (uint32_t i = 0; i < t->ahead_max && t->nr < PID_TABLE_MAX; i++) {
+		pid = next_pid(view, pid);
+		if (!find_any(t, pid) && is_ahead(t, view, pid))
+			t->v[t->nr++] = (struct pid_entry){ .pid = pid,
+							    .flags = PID_OWN | PID_AHEAD,
+							    .start_ticks = view->now_ticks };
+	}
+}
+
+/* ---- updates ---- */
 
 /* Updates E. False: it goes. */
 static bool survives(const struct pid_table *t, const struct home_view *view, struct pid_entry *e)
@@ -127,8 +192,11 @@ static bool survives(const struct pid_table *t, const struct home_view *view, st
 
 	if (e->flags & PID_RETIRED)
 		return !has_rebooted;
+	if (e->flags & PID_AHEAD)
+		return !has_rebooted && is_ahead(t, view, e->pid);
 	if (!has_rebooted && p && p->start_ticks == e->start_ticks) {
 		e->flags = flags_of(t, p);
+		e->looks = p->looks;
 		return true;
 	}
 	if (view->has_moved(view->ctx, e->pid))
@@ -149,7 +217,8 @@ bool pid_table_update(struct pid_table *t, const struct home_view *view)
 		struct pid_entry e = t->v[i];
 		const bool stays = survives(t, view, &e);
 
-		has_changed |= !stays || e.flags != t->v[i].flags;
+		has_changed |= !stays || e.flags != t->v[i].flags ||
+			       e.looks.identity != t->v[i].looks.identity;
 		if (stays)
 			t->v[kept++] = e;
 	}
@@ -158,9 +227,58 @@ bool pid_table_update(struct pid_table *t, const struct home_view *view)
 		t->since_ticks = 0;
 	t->boot = view->boot;
 	add_kind(t, view, PID_OWN, true);
-	add_kind(t, view, 0, false);
+	add_kind(t, view, 0, t->habits & (HABIT_SEARCHES | HABIT_WAITS));
+	add_ahead(t, view);
 	return has_changed || t->nr != kept;
 }
+
+static void drop(struct pid_table *t, uint32_t pid)
+{
+	const struct pid_entry *e = find_any(t, pid);
+
+	if (e)
+		t->v[e - t->v] = t->v[--t->nr];
+}
+
+/* After a reboot nothing changes before the whole table does. */
+void pid_table_update_one(struct pid_table *t, const struct home_view *view, uint32_t pid)
+{
+	const struct home_process *p = BY_ID_FIND(view->v, view->nr, pid);
+	const struct pid_entry *e = find_any(t, pid);
+
+	if (t->boot != view->boot)
+		return;
+	if (e && (e->flags & PID_AHEAD ? p != NULL : !survives(t, view, &t->v[e - t->v])))
+		drop(t, pid);
+	if (p && (!p->is_minor || p->is_nested))
+		add(t, p);
+}
+
+int pid_table_copy_entry(struct pid_table *t, const struct pid_table *from, uint32_t pid)
+{
+	const struct pid_entry *old = find_any(t, pid), *e = find_any(from, pid);
+
+	if (t->boot != from->boot || (old && e ? !memcmp(old, e, sizeof(*e)) : !old && !e))
+		return 0;
+	drop(t, pid);
+	if (e && t->nr == PID_TABLE_MAX)
+		return -ENOSPC;
+	if (e)
+		t->v[t->nr++] = *e;
+	return 1;
+}
+
+bool pid_entry_is_news(const struct pid_entry *e, const struct pid_table *known)
+{
+	const struct pid_entry *old = pid_table_find(known, e->pid);
+
+	return e->looks.identity && !(e->flags & PID_RETIRED) &&
+	       (!old || old->start_ticks != e->start_ticks ||
+		old->looks.identity != e->looks.identity ||
+		old->looks.activity != e->looks.activity);
+}
+
+/* ---- bytes ---- */
 
 size_t pid_table_pack(const struct pid_table *t, uint8_t ret_bytes[PID_TABLE_PACKED_MAX])
 {
@@ -173,10 +291,16 @@ size_t pid_table_pack(const struct pid_table *t, uint8_t ret_bytes[PID_TABLE_PAC
 	put_le32(ret_bytes + 24, t->has_root);
 	put_le32(ret_bytes + 28, t->own_max);
 	put_le32(ret_bytes + 32, t->others_max);
+	put_le32(ret_bytes + 36, t->ahead_max);
+	put_le32(ret_bytes + 40, t->gid);
+	put_le32(ret_bytes + 44, t->habits);
+	put_le32(ret_bytes + 48, t->spare);
 	for (size_t i = 0; i < t->nr; i++, p += ENTRY_SIZE) {
 		put_le32(p, t->v[i].pid);
 		put_le32(p + 4, t->v[i].flags);
 		put_le64(p + 8, t->v[i].start_ticks);
+		put_le32(p + 16, t->v[i].looks.identity);
+		put_le32(p + 20, t->v[i].looks.activity);
 	}
 	return (size_t)(p - ret_bytes);
 }
@@ -196,9 +320,16 @@ int pid_table_unpack(const void *bytes, size_t len, struct pid_table *ret_table)
 		.has_root = get_le32(head + 24),
 		.own_max = get_le32(head + 28),
 		.others_max = get_le32(head + 32),
+		.ahead_max = MIN(get_le32(head + 36), PID_TABLE_AHEAD_MAX),
+		.gid = get_le32(head + 40),
+		.habits = get_le32(head + 44),
+		.spare = get_le32(head + 48),
 	};
 	for (const uint8_t *p = head + HEAD_SIZE; p < head + len; p += ENTRY_SIZE) {
-		const struct pid_entry e = { get_le32(p), get_le32(p + 4), get_le64(p + 8) };
+		const struct pid_entry e = { get_le32(p),
+					     get_le32(p + 4),
+					     get_le64(p + 8),
+					     { get_le32(p + 16), get_le32(p + 20) } };
 
 		if (e.pid <= 1 || e.pid >= PID_LIMIT || find_any(&t, e.pid))
 			return -EBADMSG;

@@ -170,7 +170,7 @@ if said=$(on node2 cfs migrate --dry-run "$(on node2 globalview pgrep -x tail)" 
 fi
 [[ $said == *"another process of its job"* ]] || fail "the refusal says: $said"
 
-step "a move warns of a script that searches by name or writes pid files, and of no other"
+step "a move warns of a script that writes pid files, or searches more processes than it finds"
 is_warned() # SCRIPT-LINE WARNING
 {
 	local pid said flag
@@ -184,7 +184,11 @@ is_warned() # SCRIPT-LINE WARNING
 	done
 	on node1 kill "$pid"
 }
+is_warned 'pgrep make' ""
+crowd=$(start setpriv --reuid 1501 sh -c 'trap "kill 0" TERM; for i in $(seq 230); do sleep 1000 & done; wait')
+eventually 10 "more processes run than a job finds" on node1 sh -c '[ "$(pgrep -cu 1501)" -gt 230 ]'
 is_warned 'pgrep make' "*looks for processes by name*"
+on node1 kill "$crowd"
 is_warned 'make & echo $! >make.pid' "*writes pid files*"
 is_warned 'make & wait $!' ""
 

@@ -135,6 +135,7 @@ struct homefs {
 	fuse_req_t copied_req; /* waits for HOMEFS_IOCTL_COPIED */
 	uint64_t merge_due_ms;
 	bool has_failed_merge; /* the user has been told */
+	bool has_missed_pid, has_published_pid; /* the same */
 	unsigned ticks;
 	unsigned poll_from; /* the open file that is polled next */
 	struct lock_waiter *waiters;
@@ -337,6 +338,13 @@ void notify_user(const struct homefs *fs, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
 /* Wakes the job's inotify watches of N. False: try later. */
 bool notify_watchers(struct homefs *fs, const struct node *n);
+
+/* ---- pid_files.c: DATA is at the start of N ---- */
+
+/* Returns when the job finds the process at home that DATA names, if any. */
+void pid_files_read(struct homefs *fs, const struct node *n, const void *data, size_t len);
+/* Warns if DATA is a pid that only the job knows. */
+void pid_files_written(struct homefs *fs, const struct node *n, const void *data, size_t len);
 
 /* ---- waiting.c ---- */
 

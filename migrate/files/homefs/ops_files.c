@@ -175,6 +175,8 @@ static void op_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t off,
 					    lmdb_translate(node_of(req, ino), (uint64_t)off,
 							   a.data.p, len, LMDB_MAGIC);
 
+	if (!r && !off)
+		pid_files_read(homefs_of(req), node_of(req, ino), a.data.p, len);
 	if (r || len > size)
 		reply_error(req, r ? -r : EIO);
 	else
@@ -222,6 +224,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 	n->is_unsynced |= open_file_of(fi)->where == OPEN_AT_HOME;
 	n->written_ms = monotonic_ms();
 	copy_write(fs, n, &before, at, change.data.p, len);
+	if (!at)
+		pid_files_written(fs, n, buf, len);
 	fuse_reply_write(req, len);
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/pids/daemon/pids_habits.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -9,6 +10,7 @@
 #include "common/text_file.h"
 #include "migrate/move/source_state.h"
 #include "migrate/pids/habits.h"
+#include "migrate/pids/table.h"
 #include "migrate/process/rights.h"
 
 enum { ARGS_MAX = 16384, SCRIPT_MAX = 128 << 10 };
@@ -17,7 +19,8 @@ struct reading {
 	uv_work_t work;
 	struct source *s;
 	pid_t root;
-	pid_t searcher, publisher; /* the first process with each habit; 0: none */
+	struct tree_habits *habits;
+	void (*done)(struct source *s);
 	int dir;
 	const char *name;
 	size_t len;
@@ -55,6 +58,8 @@ static unsigned habits_of(struct reading *r, pid_t pid)
 	const char *name = habits_script(r->args, len);
 	struct rights user;
 
+	pid_table_find_numbers(r->args, len, r->habits->numbers, &r->habits->nr_numbers,
+			       TREE_NUMBERS_MAX);
 	r->len = 0;
 	if (name && !rights_of_user(pid, &user)) {
 		read_from(r, PROC_PATH("%d/%s", pid, name[0] == '/' ? "root" : "cwd"),
@@ -75,10 +80,11 @@ static void read_tree(uv_work_t *work)
 	for (size_t i = 0; i < tree.nr; i++) {
 		const unsigned habits = habits_of(r, tree.procs[i].pid);
 
-		if (habits & HABIT_SEARCHES && !r->searcher)
-			r->searcher = tree.procs[i].nspid;
-		if (habits & HABIT_PUBLISHES && !r->publisher)
-			r->publisher = tree.procs[i].nspid;
+		r->habits->all |= habits;
+		if (habits & HABIT_SEARCHES && !r->habits->searcher)
+			r->habits->searcher = tree.procs[i].nspid;
+		if (habits & HABIT_PUBLISHES && !r->habits->publisher)
+			r->habits->publisher = tree.procs[i].nspid;
 	}
 }
 
@@ -87,29 +93,24 @@ static void tree_is_read(uv_work_t *work, int status)
 	_cleanup_free_ struct reading *r = work->data;
 
 	(void)status;
-	if (r->searcher)
-		source_warn(r->s,
-			    "process %d looks for processes by name, as pgrep does, and will find "
-			    "only those of its job: use pids, or globalview pgrep",
-			    r->searcher);
-	if (r->publisher)
-		source_warn(
-			r->s,
-			"process %d writes pid files, and the pid of a process that starts after "
-			"the move is wrong outside the job: find it with globalview ps",
-			r->publisher);
+	if (!r->s->error)
+		r->done(r->s);
 	source_stage_release(r->s);
 }
 
-void pids_habits_check(struct source *s)
+void pids_habits_read(struct source *s, struct tree_habits *habits, void (*done)(struct source *s))
 {
 	struct reading *r = calloc(1, sizeof(*r));
 
-	if (!r)
+	if (!r) {
+		source_fail(s, -ENOMEM, "out of memory");
 		return;
+	}
 	r->work.data = r;
 	r->s = s;
 	r->root = s->p.root;
+	r->habits = habits;
+	r->done = done;
 	source_stage_hold(s);
 	if (uv_queue_work(s->svc->loop, &r->work, read_tree, tree_is_read))
 		tree_is_read(&r->work, 0);

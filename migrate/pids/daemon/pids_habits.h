@@ -1,11 +1,24 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Warns of a tree whose commands or scripts use pids in a way that a move breaks (habits.h). */
+/* Reads a tree's arguments and scripts, to learn what it does with pids (habits.h). */
 #ifndef CFS_MIGRATE_PIDS_DAEMON_HABITS_H
 #define CFS_MIGRATE_PIDS_DAEMON_HABITS_H
 
+#include <stddef.h>
+#include <stdint.h>
+#include <sys/types.h>
+
 struct source;
 
-/* Holds the source's stage meanwhile. */
-void pids_habits_check(struct source *s);
+enum { TREE_NUMBERS_MAX = 256 };
+
+struct tree_habits {
+	unsigned all; /* HABIT_* */
+	pid_t searcher, publisher; /* the first process with each habit; 0: none */
+	uint32_t numbers[TREE_NUMBERS_MAX]; /* in the arguments */
+	size_t nr_numbers;
+};
+
+/* Fills the zeroed HABITS on a worker, and holds the source's stage until DONE has returned. */
+void pids_habits_read(struct source *s, struct tree_habits *habits, void (*done)(struct source *s));
 
 #endif

@@ -29,7 +29,7 @@ struct pids_watcher {
 	uint64_t until_ms;
 	bool is_checked;
 	struct pids_watcher *prev, *next;
-	struct pid_table table;
+	struct pid_table table, known; /* known: as the request has it */
 };
 
 /* A process that has moved, and has no stub here: a child, or any after a reboot. */
@@ -128,18 +128,43 @@ static void forget_absent(struct pids_home *home)
 
 /* ---- tables ---- */
 
+static void copied(void *ctx, int error, const struct wire_blob *copies)
+{
+	_cleanup_free_ struct pids_watcher *w = ctx;
+	uint8_t bytes[PID_TABLE_PACKED_MAX];
+	const struct msg_pids_watch_rep rep = {
+		{ bytes, (uint32_t)pid_table_pack(&w->table, bytes) }, *copies
+	};
+
+	(void)error;
+	rpc_reply(w->rq, 0, &rep);
+}
+
 static void check(struct pids_home *home, struct pids_watcher *w)
 {
-	uint8_t bytes[PID_TABLE_PACKED_MAX];
-	struct msg_pids_watch_rep rep = { .table.p = bytes };
-
 	w->is_checked = true;
 	if (!pid_table_update(&w->table, &home->scan.view) && uv_now(home->svc->loop) < w->until_ms)
 		return;
-	rep.table.len = (uint32_t)pid_table_pack(&w->table, bytes);
-	rpc_reply(w->rq, 0, &rep);
 	DL_DELETE(home->watchers, w);
-	free(w);
+	pids_copier_run(&home->copier, -1, &w->table, &w->known, copied, w);
+}
+
+/* As pids_home_refresh() and check(), without a scan. */
+static void check_one(struct pids_home *home, struct pids_watcher *w, uint32_t pid)
+{
+	struct home_process p;
+	const int r = home_process_read(pid, &p);
+
+	if ((!r || r == -ESRCH) && !home_scan_read_boot(&home->scan) &&
+	    jobs_refresh(home->svc->registry) >= 0 && !home->svc->adopting)
+		pid_table_update_one(&w->table,
+				     &(struct home_view){ .boot = home->scan.view.boot,
+							  .v = &p,
+							  .nr = !r,
+							  .has_moved = has_moved,
+							  .ctx = home },
+				     pid);
+	pids_copier_run(&home->copier, -1, &w->table, &w->known, copied, w);
 }
 
 /* A process is in the registry before it ends here, so the registry is read second. */
@@ -183,6 +208,11 @@ static void on_watch(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 		return;
 	}
 	w->rq = rq;
+	w->known = w->table;
+	if (req->only) {
+		check_one(home, w, req->only);
+		return;
+	}
 	w->until_ms = uv_now(home->svc->loop) + WATCH_MS;
 	DL_APPEND(home->watchers, w);
 	if (!uv_is_active((uv_handle_t *)&home->timer))
@@ -199,7 +229,8 @@ static int deliver(uint32_t pid, const uint64_t *start_ticks, const struct msg_p
 	struct home_process p;
 
 	if (pidfd < 0 || home_process_read(pid, &p) ||
-	    (start_ticks && p.start_ticks != *start_ticks))
+	    (start_ticks && (req->is_ahead ? p.start_ticks < *start_ticks || p.is_minor :
+					     p.start_ticks != *start_ticks)))
 		return -ESRCH;
 	if (req->by && req->by != p.uid && req->by != p.saved_uid)
 		return -EPERM;
@@ -256,8 +287,8 @@ static void on_signal(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 	int r = svc->adopting ? -EAGAIN : jobs_refresh(svc->registry);
 
 	(void)conn;
-	if (!r && !req.cpid && !home->scan.view.boot)
-		r = pids_home_refresh(home);
+	if (!r)
+		r = home_scan_read_boot(&home->scan);
 	if (r) {
 		rpc_reply(rq, r, NULL);
 		return;
@@ -266,7 +297,7 @@ static void on_signal(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 		r = req.boot == home->scan.view.boot ? deliver(req.pid, &req.start_ticks, &req) :
 						       -ESRCH;
 		req.cpid = cpid_of(svc, req.pid);
-		if (r != -ESRCH || !is_reserved(svc, req.cpid)) {
+		if (r != -ESRCH || req.is_ahead || !is_reserved(svc, req.cpid)) {
 			answer(rq, r);
 			return;
 		}
@@ -277,6 +308,7 @@ static void on_signal(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, cons
 void pids_home_start(struct pids_home *home, struct service *svc)
 {
 	home->svc = svc;
+	home->copier.loop = svc->loop;
 	home->scan.view.has_moved = has_moved;
 	home->scan.view.ctx = home;
 	uv_timer_init(svc->loop, &home->timer);

@@ -4,6 +4,7 @@
 #define CFS_MIGRATE_PIDS_HOME_H
 
 #include "migrate/guest/context.h"
+#include "migrate/pids/daemon/pids_copier.h"
 #include "migrate/pids/scan.h"
 
 struct pids_watcher;
@@ -13,6 +14,7 @@ struct pids_absent;
 struct pids_home {
 	struct service *svc;
 	struct home_scan scan;
+	struct pids_copier copier;
 	uv_timer_t timer; /* runs while there are watchers */
 	struct pids_watcher *watchers;
 	struct pids_absent *absent; /* by pid */

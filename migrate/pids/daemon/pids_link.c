@@ -16,27 +16,49 @@
 #include "common/proc.h"
 #include "common/text_file.h"
 #include "common/unix.h"
+#include "migrate/pids/daemon/pids_questions.h"
 #include "migrate/pids/keeper.h"
+#include "migrate/pids/proc_copy.h"
+#include "migrate/process/tell_user.h"
 #include "migrate/process/tree.h"
 
 #define SOCKET_SUFFIX ".pids"
 
 enum { RETRY_MS = 500, CALL_TIMEOUT_MS = 15000, SOCKET_PATH_MAX = 256 };
 
-struct pids_link {
-	struct pids_links *links;
-	char path[SOCKET_PATH_MAX];
-	int sock; /* -1: cfs-pids has ended */
-	uv_poll_t poll;
-	uv_timer_t retry;
-	unsigned users; /* the two handles, and calls under way */
+struct waiter {
+	uint32_t serial;
 	pids_link_ready ready;
 	void *ctx;
-	bool is_watching, has_signal, is_signalling;
-	bool is_stale; /* cfs-pids has not got this table yet */
+	struct waiter *next;
+};
+
+struct pids_link {
+	struct pids_links *links;
+	pid_t job; /* its cfs-job */
+	int sock; /* -1: cfs-pids has ended */
+	int copies, listener; /* of proc_copy.h and home_pids.h; -1: none */
+	uv_poll_t poll, questions;
+	uv_timer_t retry;
+	unsigned users; /* the handles, and calls under way */
+	struct waiter *waiters;
+	const struct watch *watch; /* the call whose answer counts; NULL: none */
+	bool has_namespaces; /* cfs-job has made them its own */
+	bool is_restored;
+	bool has_warned; /* of a search beyond the limits */
+	bool has_signal, is_signalling;
+	uint32_t serial, told_serial, done_serial; /* the table's; sent; in effect */
+	int error; /* that cfs-pids has reported */
+	pid_t parent; /* for the next packet */
 	struct keeper_signal signal;
 	struct pid_table table; /* home 0: not known yet */
 	struct pids_link *next;
+};
+
+struct watch {
+	struct pids_link *link;
+	uint32_t only;
+	struct pids_question *question; /* with `only` */
 };
 
 static void on_retry(uv_timer_t *timer);
@@ -52,35 +74,95 @@ static void handle_closed(uv_handle_t *handle)
 	link_put(handle->data);
 }
 
-static void report(struct pids_link *l, int error)
+static void report(struct pids_link *l)
 {
-	const pids_link_ready ready = l->ready;
+	struct waiter *w;
 
-	l->ready = NULL;
-	if (ready)
-		ready(l->ctx, error);
+	while ((w = l->waiters) && (l->sock < 0 || (int32_t)(l->done_serial - w->serial) >= 0)) {
+		LL_DELETE(l->waiters, w);
+		w->ready(w->ctx, l->error);
+		free(w);
+	}
 }
+
+void pids_link_await(struct pids_link *l, pids_link_ready ready, void *ctx)
+{
+	const bool is_done = l->sock < 0 || l->done_serial == l->serial;
+	struct waiter *w = is_done ? NULL : malloc(sizeof(*w));
+
+	if (!w) {
+		ready(ctx, is_done ? l->error : -ENOMEM);
+		return;
+	}
+	*w = (struct waiter){ l->serial, ready, ctx, NULL };
+	LL_APPEND(l->waiters, w);
+}
+
+/* Named after the cfs-job, because a move that is tried again has the same job id. */
+static const char *path_of(const struct service *svc, pid_t job, char buf[SOCKET_PATH_MAX])
+{
+	snprintf(buf, SOCKET_PATH_MAX, "%s/%d" SOCKET_SUFFIX, svc->jobs_dir, job);
+	return buf;
+}
+
+#define PATH_OF(svc, job) path_of(svc, job, (char[SOCKET_PATH_MAX]){ 0 })
 
 static void link_close(struct pids_link *l)
 {
 	/* cfs-pids removes its socket when it ends in order. */
-	if (unlink(l->path) == 0)
+	if (unlink(PATH_OF(l->links->svc, l->job)) == 0)
 		log_error("migrate",
-			  "cfs-pids of %s has died: that job no longer sees processes at home end, "
-			  "and cannot signal them",
-			  l->path);
+			  "cfs-pids of cfs-job %d has died: that job no longer sees processes at "
+			  "home "
+			  "end, and cannot signal them",
+			  l->job);
 	LL_DELETE(l->links->list, l);
 	uv_close((uv_handle_t *)&l->poll, handle_closed);
 	uv_close((uv_handle_t *)&l->retry, handle_closed);
 	close(TAKE_FD(l->sock));
-	report(l, -ECONNRESET);
+	if (l->listener >= 0) {
+		unlinkat(l->copies, HOME_PIDS_SOCKET, 0);
+		uv_close((uv_handle_t *)&l->questions, handle_closed);
+		close(TAKE_FD(l->listener));
+	}
+	if (l->copies >= 0)
+		close(TAKE_FD(l->copies));
+	l->error = -ECONNRESET;
+	report(l);
 }
 
 static bool tell(const struct pids_link *l, enum keeper_op op)
 {
-	const struct keeper_packet packet = { .op = op, .table = l->table };
+	const struct keeper_packet packet = {
+		.op = op, .serial = l->serial, .parent = l->parent, .table = l->table
+	};
 
 	return send(l->sock, &packet, sizeof(packet), MSG_NOSIGNAL) >= 0;
+}
+
+static void tell_table(struct pids_link *l)
+{
+	if (l->told_serial == l->serial || !l->has_namespaces || !tell(l, KEEPER_TABLE))
+		return;
+	l->told_serial = l->serial;
+	l->parent = 0;
+}
+
+/* The copies are there before cfs-pids looks for them. */
+static int set_table(struct pids_link *l, const struct pid_table *table,
+		     const struct wire_blob *copies)
+{
+	int r = 0;
+
+	if (l->copies >= 0) {
+		proc_copies_prune(l->copies, &l->table, table);
+		r = proc_copies_unpack(l->copies, table, copies);
+	}
+	l->table = *table;
+	l->serial++;
+	if (l->sock >= 0)
+		tell_table(l);
+	return r;
 }
 
 /* ---- calls to home ---- */
@@ -92,29 +174,88 @@ static void call_ended(struct pids_link *l, int status)
 	link_put(l);
 }
 
+static void update(struct pids_link *l, const struct pid_table *table,
+		   const struct wire_blob *copies)
+{
+	const bool is_news = !l->has_warned && pid_table_hampers_search(table) &&
+			     !pid_table_hampers_search(&l->table);
+	const int r = set_table(l, table, copies);
+
+	l->has_warned |= is_news;
+	if (is_news)
+		tell_user("migrate", tell_user_of_job(l->job),
+			  "the job's home node now has more processes than a search by name finds: "
+			  "use globalview pgrep");
+	if (r)
+		log_warn("migrate", "cannot show cfs-job %d the names of the processes at home: %s",
+			 l->job, strerror(-r));
+}
+
+static void learnt(void *question, int error)
+{
+	(void)error;
+	pids_question_answer(question, 0);
+}
+
+/* A watch that is under way has a table without the process, so its answer no longer counts. */
+static void take_one(const struct watch *w, const struct pid_table *answer,
+		     const struct wire_blob *copies)
+{
+	struct pids_link *l = w->link;
+	struct pid_table table = l->table;
+	const int r = pid_table_copy_entry(&table, answer, w->only);
+	const struct pid_entry *old = pid_table_find(&l->table, w->only),
+			       *e = pid_table_find(&table, w->only);
+
+	if (r > 0 && (!old || !e || old->start_ticks != e->start_ticks || old->flags != e->flags))
+		l->watch = NULL;
+	if (r > 0)
+		update(l, &table, copies);
+	if (r < 0)
+		pids_question_answer(w->question, r);
+	else
+		pids_link_await(l, learnt, w->question);
+}
+
 /* Without an answer the table stays: the processes may still run. */
 static void watch_answered(void *ctx, int status, const void *msg)
 {
 	const struct msg_pids_watch_rep *rep = msg;
-	struct pids_link *l = ctx;
+	_cleanup_free_ struct watch *w = ctx;
+	struct pids_link *l = w->link;
+	struct pid_table table;
 
 	if (!status)
-		status = pid_table_unpack(rep->table.p, rep->table.len, &l->table);
-	l->is_stale |= !status;
-	l->is_watching = false;
+		status = pid_table_unpack(rep->table.p, rep->table.len, &table);
+	if (w->only && status)
+		pids_question_answer(w->question, 0);
+	else if (w->only)
+		take_one(w, &table, &rep->copies);
+	else if (w == l->watch && !status)
+		update(l, &table, &rep->copies);
+	if (w == l->watch)
+		l->watch = NULL;
 	call_ended(l, status);
 }
 
-static void watch(struct pids_link *l)
+/* ONLY and QUESTION as in struct watch. False: no memory. */
+static bool watch(struct pids_link *l, const struct pid_table *table, uint32_t only,
+		  struct pids_question *question)
 {
 	uint8_t bytes[PID_TABLE_PACKED_MAX];
-	const struct msg_pids_watch_req req = { { bytes,
-						  (uint32_t)pid_table_pack(&l->table, bytes) } };
+	const struct msg_pids_watch_req req = { { bytes, (uint32_t)pid_table_pack(table, bytes) },
+						only };
+	struct watch *w = malloc(sizeof(*w));
 
-	l->is_watching = true;
+	if (!w)
+		return false;
+	*w = (struct watch){ l, only, question };
+	if (!only)
+		l->watch = w;
 	l->users++;
-	service_call(l->links->svc, l->table.home, MSG_pids_watch, &req, CALL_TIMEOUT_MS,
-		     watch_answered, l);
+	service_call(l->links->svc, table->home, MSG_pids_watch, &req, CALL_TIMEOUT_MS,
+		     watch_answered, w);
+	return true;
 }
 
 static void finish_signal(struct pids_link *l)
@@ -143,7 +284,8 @@ static void send_signal(struct pids_link *l)
 						 .signo = s->signo,
 						 .value = s->value,
 						 .sender = s->sender,
-						 .by = s->by };
+						 .by = s->by,
+						 .is_ahead = s->is_ahead };
 
 	l->is_signalling = true;
 	l->users++;
@@ -155,18 +297,19 @@ static void proceed(struct pids_link *l)
 {
 	const bool is_removed = config_node_was_removed(l->links->svc->config, l->table.home);
 
-	if (is_removed) {
-		l->is_stale |= l->table.nr > 0;
-		l->table.nr = 0;
-		if (l->has_signal && !l->is_signalling)
-			finish_signal(l);
+	if (is_removed && l->table.nr) {
+		struct pid_table none = l->table;
+
+		none.nr = 0;
+		update(l, &none, &(struct wire_blob){ 0 });
 	}
-	if (l->is_stale)
-		l->is_stale = !tell(l, KEEPER_TABLE);
+	if (is_removed && l->has_signal && !l->is_signalling)
+		finish_signal(l);
+	tell_table(l);
 	if (!is_removed && l->has_signal && !l->is_signalling)
 		send_signal(l);
-	if (!is_removed && !l->is_watching)
-		watch(l);
+	if (!is_removed && l->is_restored && !l->watch && !watch(l, &l->table, 0, NULL))
+		uv_timer_start(&l->retry, on_retry, RETRY_MS, 0);
 }
 
 static void on_retry(uv_timer_t *timer)
@@ -174,24 +317,119 @@ static void on_retry(uv_timer_t *timer)
 	proceed(timer->data);
 }
 
+/* ---- pids that the job reads and writes ---- */
+
+static struct pids_link *link_of(const struct pids_links *links, pid_t job)
+{
+	struct pids_link *l;
+
+	LL_SEARCH_SCALAR(links->list, l, job, job);
+	return l;
+}
+
+static bool is_in_job(const struct pids_link *l, uint32_t pid)
+{
+	return pid != l->table.spare && !pid_table_find(&l->table, pid) &&
+	       !access(PROC_PATH("%d/root/proc/%u", l->job, pid), F_OK);
+}
+
+/* Home keeps the pids of the processes that were born there. */
+static bool is_known_at_home(const struct pids_link *l, uint32_t pid)
+{
+	const struct service *svc = l->links->svc;
+	const struct guest *g;
+
+	LL_SEARCH_SCALAR(svc->guests, g, job.root, l->job);
+	return !g || job_cpid(&g->job, svc->conf.pid_bits, 0, pid, 0) ==
+			     cpid_make(svc->conf.pid_bits, l->table.home, pid);
+}
+
+static bool ask_for(struct pids_link *l, uint32_t pid, struct pids_question *q)
+{
+	struct pid_table one = l->table;
+
+	one.nr = 0;
+	pid_table_copy_entry(&one, &l->table, pid);
+	return pid > 1 && watch(l, &one, pid, q);
+}
+
+static void on_question(void *links, pid_t job, const struct home_pids_question *text,
+			struct pids_question *q)
+{
+	struct pids_link *l = link_of(links, job);
+
+	if (!l || !l->is_restored)
+		pids_question_answer(q, 0);
+	else if (is_in_job(l, text->pid))
+		pids_question_answer(q, text->event == HOME_PIDS_PUBLISHES &&
+							!is_known_at_home(l, text->pid) ?
+						-ESRCH :
+						0);
+	else if (text->event != HOME_PIDS_LEARNS || !ask_for(l, text->pid, q))
+		pids_question_answer(q, 0);
+}
+
+static void on_connection(uv_poll_t *poll, int status, int events)
+{
+	struct pids_link *l = poll->data;
+
+	(void)status;
+	(void)events;
+	pids_question_accept(l->links->svc->loop, l->listener, l->job, on_question, l->links);
+}
+
+/* Takes COPIES. */
+static void take_copies(struct pids_link *l, int copies)
+{
+	const int listener = unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0600, 16,
+					 "/proc/self/fd/%d/" HOME_PIDS_SOCKET, copies);
+
+	l->copies = copies;
+	if (listener < 0) {
+		log_warn("migrate", "cannot listen for the pid files of cfs-job %d: %s", l->job,
+			 strerror(-listener));
+		return;
+	}
+	l->listener = listener;
+	l->users++;
+	uv_poll_init(l->links->svc->loop, &l->questions, listener);
+	l->questions.data = l;
+	uv_poll_start(&l->questions, UV_READABLE, on_connection);
+}
+
 /* ---- cfs-pids ---- */
+
+static void take_table(struct pids_link *l, const struct keeper_packet *packet)
+{
+	if (!l->table.home) {
+		l->table = packet->table;
+		l->serial = l->told_serial = packet->serial;
+		l->has_namespaces = l->is_restored = true;
+	}
+	l->done_serial = packet->serial;
+	l->error = packet->error;
+	report(l);
+}
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
 	struct pids_link *l = poll->data;
 	struct keeper_packet packet;
-	const ssize_t n = status ? 0 : recv(l->sock, &packet, sizeof(packet), 0);
+	_cleanup_close_ int copies = -1;
+	const ssize_t n = status ? 0 :
+				   unix_recv_fds(l->sock, &packet, sizeof(packet), 0, &copies, 1);
 
 	(void)events;
-	if (n < 0 && errno == EAGAIN)
+	if (n == -EAGAIN)
 		return;
 	if (n != sizeof(packet) || packet.table.nr > PID_TABLE_MAX) {
 		link_close(l);
 		return;
 	}
+	if (copies >= 0 && l->copies < 0)
+		take_copies(l, TAKE_FD(copies));
 	if (packet.op == KEEPER_TABLE) {
-		l->table = packet.table;
-		report(l, packet.error);
+		take_table(l, &packet);
 	} else if (packet.op == KEEPER_SIGNAL) {
 		l->signal = packet.signal;
 		l->has_signal = true;
@@ -199,9 +437,10 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 	proceed(l);
 }
 
-static int link_connect(struct pids_links *links, const char *path, struct pids_link **ret_link)
+static int link_connect(struct pids_links *links, pid_t job, struct pids_link **ret_link)
 {
-	_cleanup_close_ int sock = unix_connect(SOCK_SEQPACKET | SOCK_NONBLOCK, "%s", path);
+	_cleanup_close_ int sock = unix_connect(SOCK_SEQPACKET | SOCK_NONBLOCK, "%s",
+						PATH_OF(links->svc, job));
 	struct pids_link *l;
 
 	if (sock < 0)
@@ -210,9 +449,10 @@ static int link_connect(struct pids_links *links, const char *path, struct pids_
 	if (!l)
 		return -ENOMEM;
 	l->links = links;
+	l->job = job;
 	l->sock = TAKE_FD(sock);
+	l->copies = l->listener = -1;
 	l->users = 2;
-	snprintf(l->path, sizeof(l->path), "%s", path);
 	uv_timer_init(links->svc->loop, &l->retry);
 	uv_poll_init(links->svc->loop, &l->poll, l->sock);
 	l->poll.data = l->retry.data = l;
@@ -220,12 +460,6 @@ static int link_connect(struct pids_links *links, const char *path, struct pids_
 	LL_PREPEND(links->list, l);
 	*ret_link = l;
 	return 0;
-}
-
-/* Named after the cfs-job, because a move that is tried again has the same job id. */
-static void path_of(const struct guest *g, char ret_path[SOCKET_PATH_MAX])
-{
-	snprintf(ret_path, SOCKET_PATH_MAX, "%s/%d" SOCKET_SUFFIX, g->svc->jobs_dir, g->job.root);
 }
 
 /* The placeholder of job_parent.h, if it stands for the process of its pid at HOME; else 0. */
@@ -244,65 +478,106 @@ static pid_t find_parent(const struct guest *g, uint32_t home)
 	return 0;
 }
 
-static int spawn(const struct guest *g, const char *path, pid_t parent)
+static int spawn(const struct guest *g, int job_socket, int copies)
 {
+	const char *path = PATH_OF(g->svc, g->job.root);
 	_cleanup_close_ int listener = unix_listen(SOCK_SEQPACKET | SOCK_NONBLOCK, 0600, 4, "%s",
 						   path);
-	_cleanup_close_ int ns = open(PROC_PATH("%d/ns/pid", g->job.root), O_RDONLY | O_CLOEXEC);
-	int pair[2], r;
+	_cleanup_close_ int pids = open(PROC_PATH("%d/ns/pid", g->job.root), O_RDONLY | O_CLOEXEC);
+	_cleanup_close_ int mounts = open(PROC_PATH("%d/ns/mnt", g->job.root),
+					  O_RDONLY | O_CLOEXEC);
+	int r;
 
 	if (listener < 0)
 		return listener;
-	if (ns < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+	if (pids < 0 || mounts < 0)
 		return -errno;
-	r = jobctl_ask(g->jc, JOB_PIDS, NULL, pair[0], NULL, NULL);
-	if (!r)
-		r = service_spawn(g->svc,
-				  (struct spawn_options){
-					  SPAWN_ARGS(KEEPER_PROGRAM, path,
-						     SPAWN_NUMBER("%d", parent)),
-					  SPAWN_FDS(-1, -1, STDERR_FILENO, listener, ns, pair[1]),
-					  .is_detached = true });
-	close(pair[0]);
-	close(pair[1]);
+	r = service_spawn(g->svc,
+			  (struct spawn_options){ SPAWN_ARGS(KEEPER_PROGRAM, path),
+						  SPAWN_FDS(-1, -1, STDERR_FILENO, listener, pids,
+							    mounts, job_socket, copies),
+						  .is_detached = true });
 	if (r > 0 && g->cgroup[0])
 		r = cgroup_join_daemons(g->cgroup, r);
 	return r < 0 ? r : 0;
 }
 
-int pids_link_new(struct pids_links *links, const struct guest *g, const struct pid_table *table,
-		  pids_link_ready ready, void *ctx)
+/* Before its first answer, a mount in the job could reach the node. After an error cfs-pids ends.
+ */
+static void job_answered(void *ctx, int status, const struct job_packet *rep, int fd)
 {
-	char path[SOCKET_PATH_MAX];
-	struct pids_link *l;
-	int r;
+	struct pids_link *l = ctx;
 
-	path_of(g, path);
-	r = spawn(g, path, find_parent(g, table->home));
+	(void)rep;
+	(void)fd;
+	l->has_namespaces = !status;
+	if (l->sock >= 0)
+		tell_table(l);
+	link_put(l);
+}
+
+static int link_new(struct pids_links *links, const struct guest *g, struct pids_link **ret_link)
+{
+	_cleanup_close_ int copies = proc_copies_new();
+	struct pids_link *l = NULL;
+	int pair[2], r;
+
+	if (copies < 0)
+		return copies;
+	if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+		return -errno;
+	r = spawn(g, pair[1], copies);
 	if (!r)
-		r = link_connect(links, path, &l);
+		r = link_connect(links, g->job.root, &l);
+	if (!r)
+		r = jobctl_ask(g->jc, JOB_PIDS, NULL, pair[0], job_answered, l);
+	close(pair[0]);
+	close(pair[1]);
 	if (r) {
-		unlink(path);
+		unlink(PATH_OF(g->svc, g->job.root));
 		return r;
 	}
-	l->table = *table;
-	if (!tell(l, KEEPER_TABLE))
-		return -errno;
-	l->ready = ready;
-	l->ctx = ctx;
+	l->users++;
+	take_copies(l, TAKE_FD(copies));
+	*ret_link = l;
 	return 0;
 }
 
-const struct pid_table *pids_link_table(const struct pids_links *links, const struct guest *g)
+struct pids_link *pids_link_of(const struct pids_links *links, const struct guest *g)
 {
-	char path[SOCKET_PATH_MAX];
-	const struct pids_link *l;
+	return link_of(links, g->job.root);
+}
 
-	path_of(g, path);
-	LL_FOREACH(links->list, l)
-		if (!strcmp(l->path, path))
-			return l->table.home ? &l->table : NULL;
-	return NULL;
+int pids_link_set(struct pids_links *links, const struct guest *g, const struct pid_table *table,
+		  const struct wire_blob *copies, bool is_restored)
+{
+	struct pids_link *l = pids_link_of(links, g);
+	const int r = l ? 0 : link_new(links, g, &l);
+
+	if (r)
+		return r;
+	l->is_restored = is_restored;
+	l->parent = is_restored ? find_parent(g, table->home) : 0;
+	return set_table(l, table, copies);
+}
+
+void pids_link_vacate(struct pids_link *l)
+{
+	for (size_t i = 0; i < l->table.nr; i++)
+		l->table.v[i].flags |= PID_HELD_BACK;
+	l->table.spare = 0;
+	l->serial++;
+	tell_table(l);
+}
+
+const struct pid_table *pids_link_table(const struct pids_link *l)
+{
+	return l->table.home ? &l->table : NULL;
+}
+
+int pids_link_copies(const struct pids_link *l)
+{
+	return l->copies;
 }
 
 void pids_links_start(struct pids_links *links, struct service *svc)
@@ -311,12 +586,11 @@ void pids_links_start(struct pids_links *links, struct service *svc)
 
 	links->svc = svc;
 	DIR_FOREACH(dir, e) {
-		const char *suffix = strrchr(e->d_name, '.'),
-			   *path = PATH_JOIN(svc->jobs_dir, e->d_name);
+		char *suffix;
+		const pid_t job = (pid_t)strtol(e->d_name, &suffix, 10);
 		struct pids_link *l;
 
-		if (suffix && !strcmp(suffix, SOCKET_SUFFIX) &&
-		    link_connect(links, path, &l) == -ECONNREFUSED)
-			unlink(path);
+		if (!strcmp(suffix, SOCKET_SUFFIX) && link_connect(links, job, &l) == -ECONNREFUSED)
+			unlink(PATH_OF(svc, job));
 	}
 }

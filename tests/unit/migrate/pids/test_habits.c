@@ -44,3 +44,14 @@ Test(habits, the_script_of_an_interpreter_is_its_first_operand)
 	cr_assert_null(habits_script(ARGS("bash")));
 	cr_assert_null(habits_script("", 0));
 }
+
+Test(habits, a_wait_for_a_pid_that_comes_later_is_found)
+{
+	cr_assert_eq(of_script("while kill -0 $(cat pid); do :; done"), HABIT_WAITS);
+	cr_assert_eq(of_script("tail --pid=$p -f /dev/null"), HABIT_WAITS);
+	cr_assert_eq(of_script("[ -d /proc/$p ]"), HABIT_WAITS);
+	cr_assert_eq(of_script("ps -p $p"), HABIT_WAITS);
+	cr_assert_eq(of_script("os.kill(pid, 0)"), HABIT_WAITS);
+	cr_assert_eq(of_script("trap 'kill $!' EXIT; kill -STOP $$"), 0);
+	cr_assert_eq(habits_find(ARGS("tail\0--pid=412"), false), 0);
+}

@@ -2,6 +2,7 @@
 #include <criterion/criterion.h>
 #include <errno.h>
 
+#include "migrate/pids/habits.h"
 #include "migrate/pids/table.h"
 
 enum { USER = 1500, MOVED = 700 };
@@ -142,4 +143,84 @@ Test(pid_table, packs_and_refuses_bad_bytes)
 	cr_expect_eq(pid_table_unpack(bytes, pid_table_pack(&t, bytes), &copy), -EBADMSG);
 	t.v[1].pid = 1;
 	cr_expect_eq(pid_table_unpack(bytes, pid_table_pack(&t, bytes), &copy), -EBADMSG);
+}
+
+Test(pid_table, a_new_name_is_a_change_and_activity_is_only_news)
+{
+	struct home_view view = empty_view(1);
+	struct home_process *p = add(&view, 20, USER, 6);
+	struct pid_table t, known;
+
+	p->looks = (struct pid_looks){ 1, 1 };
+	known = t = filled(&view);
+	cr_expect_not(pid_entry_is_news(t.v, &known));
+	p->looks.activity++;
+	cr_expect_not(pid_table_update(&t, &view));
+	cr_expect(pid_entry_is_news(t.v, &known));
+	p->looks.identity++;
+	cr_expect(pid_table_update(&t, &view));
+}
+
+Test(pid_table, the_pid_of_a_pid_file_passes_the_limits)
+{
+	struct home_view view = empty_view(1);
+	struct pid_table t = filled(&view), answer;
+
+	t.own_max = 0;
+	t.since_ticks = 9;
+	answer = t;
+	add(&view, 20, USER, 6);
+	add(&view, 21, 0, 6)->is_minor = true;
+	pid_table_update_one(&answer, &view, 20);
+	pid_table_update_one(&answer, &view, 21);
+	cr_assert_eq(answer.nr, 1);
+	cr_expect_eq(pid_table_copy_entry(&t, &answer, 20), 1);
+	cr_expect_eq(pid_table_copy_entry(&t, &answer, 20), 0);
+	cr_expect_not(pid_table_update(&t, &view));
+	cr_expect(pid_table_find(&t, 20));
+
+	view.nr = 0;
+	pid_table_update_one(&answer, &view, 20);
+	cr_expect_eq(pid_table_copy_entry(&t, &answer, 20), 1);
+	cr_expect_eq(t.nr, 0);
+
+	pid_table_add_named(&answer, &view.v[0]);
+	t.nr = PID_TABLE_MAX;
+	t.v[0].pid = 0;
+	cr_expect_eq(pid_table_copy_entry(&t, &answer, 20), -ENOSPC);
+}
+
+static void hand_out(struct home_view *view, uint32_t last_pid)
+{
+	view->settled_pid = view->last_pid ?: last_pid;
+	view->last_pid = last_pid;
+}
+
+Test(pid_table, a_job_that_waits_has_the_next_pids)
+{
+	struct home_view view = empty_view(1);
+	struct pid_table t = filled(&view);
+
+	view.pid_max = 1000;
+	hand_out(&view, 990);
+	cr_expect_not(pid_table_update(&t, &view));
+	pid_table_widen(&t, HABIT_WAITS);
+	cr_expect(pid_table_update(&t, &view));
+	cr_expect_eq(t.nr, PID_TABLE_AHEAD_MAX);
+	cr_expect(pid_table_find(&t, 999) && pid_table_find(&t, 300));
+	cr_expect_not(pid_table_update(&t, &view));
+
+	hand_out(&view, 301);
+	add(&view, 992, 0, 7)->is_young = true;
+	cr_expect(pid_table_update(&t, &view));
+	cr_expect_eq(pid_table_find(&t, 992)->flags, 0);
+	cr_expect(pid_table_find(&t, 301), "its fork may be under way");
+	hand_out(&view, 301);
+	cr_expect(pid_table_update(&t, &view));
+	cr_expect_null(pid_table_find(&t, 301));
+	cr_expect_eq(t.nr, PID_TABLE_AHEAD_MAX + 1);
+
+	hand_out(&view, 600);
+	pid_table_update(&t, &view);
+	cr_expect_null(pid_table_find(&t, 601), "home is too fast");
 }

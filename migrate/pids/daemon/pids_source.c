@@ -1,0 +1,400 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/pids/daemon/pids_source.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "common/array.h"
+#include "common/by_id.h"
+#include "common/cleanup.h"
+#include "common/file.h"
+#include "migrate/move/source_state.h"
+#include "migrate/pids/daemon/pids_habits.h"
+#include "migrate/pids/daemon/pids_service.h"
+#include "migrate/pids/habits.h"
+
+enum {
+	/* The kernel reuses no lower pid, so such a number is hardly a user's process. */
+	USER_PID_MIN = 300,
+	PID_MAX_LEAST = 32768,
+	PREPARE_TIMEOUT_MS = 30000,
+};
+
+struct leaving {
+	struct tree_habits habits;
+	struct pid_table table; /* home 0: the job has none */
+	struct pid_table prepared; /* that the target has */
+	bool has_clash; /* the tree has taken a pid of that one */
+};
+
+static struct leaving *leaving_of(const struct source *s)
+{
+	return s->transfers.state[TRANSFER_pids];
+}
+
+static struct pids_link *link_of(const struct source *s)
+{
+	return s->p.guest ? pids_link_of(&s->svc->pids->links, s->p.guest) : NULL;
+}
+
+/* ---- the table ---- */
+
+static void count_job(void *ctx, const char *id)
+{
+	(void)id;
+	++*(size_t *)ctx;
+}
+
+/* A tree that root has started for a user, as with su, counts as that user's. */
+static void init_table(const struct source *s, const struct tree_habits *habits,
+		       struct pid_table *t)
+{
+	struct proc_status status;
+	size_t jobs = 0;
+
+	jobs_each_away_job(s->svc->registry, count_job, &jobs);
+	pid_table_init(t, s->svc->conf.node_id, 0, jobs);
+	pid_table_widen(t, habits->all);
+	for (size_t i = 0; i < s->tree.nr; i++) {
+		if (proc_status_read(s->tree.procs[i].pid, &status))
+			continue;
+		t->gid = t->uid ? t->gid : status.gid[PROC_ID_REAL];
+		t->uid = t->uid ?: status.uid[PROC_ID_REAL];
+		t->has_root |= !status.uid[PROC_ID_REAL];
+	}
+}
+
+static void add_named(struct pid_table *t, const struct home_view *view, uint32_t pid)
+{
+	const struct home_process *p = BY_ID_FIND(view->v, view->nr, pid);
+
+	if (p && t->nr < PID_TABLE_NAMED_MAX)
+		pid_table_add_named(t, p);
+}
+
+/* For a tree that leaves home. Returns how many of the processes are left out, or -errno. */
+static int make_table(const struct source *s, const struct tree_habits *habits, struct pid_table *t)
+{
+	struct pids_home *home = &s->svc->pids->home;
+	_cleanup_free_ struct home_process *others = NULL;
+	struct home_view view = { 0 };
+	int r = pids_home_refresh(home);
+
+	for (size_t i = 0; i < home->scan.view.nr && !r; i++)
+		if (!tree_has(&s->tree, (pid_t)home->scan.view.v[i].pid))
+			r = ARRAY_ADD(others, view.nr, home->scan.view.v[i]);
+	if (r)
+		return r;
+	view.v = others;
+	view.boot = home->scan.view.boot;
+	init_table(s, habits, t);
+	add_named(t, &view, (uint32_t)tree_parent(s->p.root));
+	for (size_t i = 0; i < habits->nr_numbers; i++)
+		add_named(t, &view, habits->numbers[i]);
+	r = (int)pid_table_fill(t, &view);
+	/* So no update adds the tree's own stub. */
+	for (size_t i = 0; i < s->tree.nr; i++)
+		t->since_ticks = MAX(t->since_ticks, s->tree.procs[i].start + 1);
+	return r;
+}
+
+/* As make_table(), for any tree. -ENOENT: its job has never seen the processes of its home. */
+static int get_table(const struct source *s, struct leaving *v)
+{
+	const struct pid_table *current = link_of(s) ? pids_link_table(link_of(s)) : NULL;
+
+	if (!s->p.guest)
+		return make_table(s, &v->habits, &v->table);
+	if (!current)
+		return -ENOENT;
+	v->table = *current;
+	return 0;
+}
+
+/* ---- refusals and warnings ---- */
+
+static bool has_number(const struct tree_habits *n, uint32_t pid)
+{
+	for (size_t i = 0; i < n->nr_numbers; i++)
+		if (n->numbers[i] == pid)
+			return pid >= USER_PID_MIN;
+	return false;
+}
+
+/* A part of a job gets no placeholders for the rest of that job, except for its parent. */
+static void check_rest_of_job(struct source *s, const struct tree_habits *named)
+{
+	_cleanup_tree_ struct tree job = { 0 };
+	const pid_t parent = tree_parent(s->p.root);
+
+	tree_read(&job, s->p.guest->job.root);
+	for (size_t i = 1; i < job.nr; i++) {
+		const struct tree_proc *p = &job.procs[i];
+
+		if (p->pid != parent && has_number(named, (uint32_t)p->nspid) &&
+		    !tree_has(&s->tree, p->pid))
+			source_fail(s, -EOPNOTSUPP,
+				    "pid %d in its arguments is another process of its job, which "
+				    "it would no longer find: move a parent of both",
+				    p->nspid);
+	}
+}
+
+static void check_older_target(struct source *s, const struct tree_habits *named,
+			       const struct pid_table *t)
+{
+	struct tree_proc parent = { 0 };
+
+	tree_proc_read(tree_parent(s->p.root), &parent);
+	for (const struct pid_entry *e = t->v; e < t->v + t->nr; e++)
+		if (e->flags == PID_OWN && e->pid != (uint32_t)parent.nspid &&
+		    has_number(named, e->pid))
+			source_fail(s, -EOPNOTSUPP,
+				    "%s: pid %u in the arguments is a process that the job would "
+				    "not find with that version of CFS: upgrade the node, or wait "
+				    "until that process has ended",
+				    service_node_name(s->svc, s->p.target), e->pid);
+}
+
+static void warn(struct source *s, const struct leaving *v, int left_out)
+{
+	const bool has_names = transfer_is_at_target(s, TRANSFER_pids);
+
+	if (v->habits.searcher && (left_out || !has_names || !(v->table.habits & HABIT_SEARCHES)))
+		source_warn(
+			s,
+			"process %d looks for processes by name, as pgrep does, and will not find "
+			"all of its home node's: use pids, or globalview pgrep",
+			v->habits.searcher);
+	else if (left_out && has_names)
+		source_warn(
+			s,
+			"it will not find %d of its user's other processes: a job finds %u, and "
+			"those in its arguments and pid files",
+			left_out, v->table.own_max);
+	if (v->habits.publisher)
+		source_warn(
+			s,
+			"process %d writes pid files, and the pid of a process that starts after "
+			"the move is wrong outside the job: find it with globalview ps",
+			v->habits.publisher);
+}
+
+static void judge(struct source *s)
+{
+	struct leaving *v = leaving_of(s);
+	int r;
+
+	if (s->p.guest && !s->whole)
+		check_rest_of_job(s, &v->habits);
+	r = get_table(s, v);
+	if (r < 0 || s->error)
+		return;
+	if (!transfer_is_at_target(s, TRANSFER_pids))
+		check_older_target(s, &v->habits, &v->table);
+	warn(s, v, r);
+}
+
+/* Arguments are read here, while the tree runs: in the pause its memory may be on its way. */
+void pids_source_check(struct source *s)
+{
+	struct leaving *v = s->p.kind == SOURCE_MOVE ?
+				    source_state_new(s, TRANSFER_pids, sizeof(*v)) :
+				    NULL;
+
+	if (v)
+		pids_habits_read(s, &v->habits, judge);
+}
+
+/* ---- the pids that the restore needs ---- */
+
+static int find_needed(const struct source *s, struct pids *needed)
+{
+	struct tree_proc parent;
+	const int r = tree_pids(&s->tree, needed);
+
+	if (r || tree_proc_read(tree_parent(s->p.root), &parent))
+		return r;
+	return ARRAY_ADD(needed->pids, needed->nr, parent.nspid);
+}
+
+static bool is_among(const struct pids *pids, uint32_t pid)
+{
+	for (size_t i = 0; i < pids->nr; i++)
+		if ((uint32_t)pids->pids[i] == pid)
+			return true;
+	return false;
+}
+
+static bool clashes(const struct pid_table *prepared, const struct pids *needed)
+{
+	for (const struct pid_entry *e = prepared->v; e < prepared->v + prepared->nr; e++)
+		if (!(e->flags & (PID_HELD_BACK | PID_RETIRED)) && is_among(needed, e->pid))
+			return true;
+	return prepared->spare && is_among(needed, prepared->spare);
+}
+
+/*
+ * The tree's new pids, and CRIU's, begin in the middle of the widest gap. Home's own next pids are
+ * likely to follow one of the existing ones. Adds those to PIDS. Returns the pid, or -errno.
+ */
+static pid_t choose_spare(struct pids *pids, const struct pid_table *t)
+{
+	pid_t from, to = PID_MAX_LEAST;
+
+	for (size_t i = 0; i < t->nr; i++)
+		if (ARRAY_ADD(pids->pids, pids->nr, (pid_t)t->v[i].pid))
+			return -ENOMEM;
+	from = pids_widest_gap(pids);
+	for (size_t i = 0; i < pids->nr; i++)
+		if (pids->pids[i] > from)
+			to = to > from ? MIN(to, pids->pids[i]) : pids->pids[i];
+	return to > from ? from + (to - from + 1) / 2 : from + 1;
+}
+
+static void fail(struct source *s, int error)
+{
+	source_fail(s, error, "cannot list the processes of the home node: %s", strerror(-error));
+}
+
+static void copy_news(struct source *s, struct pid_table *table, const struct pid_table *known,
+		      pids_copied done)
+{
+	const struct pids_link *link = link_of(s);
+
+	source_stage_hold(s);
+	if (s->p.guest && (!link || pids_link_copies(link) < 0))
+		done(s, 0, &(struct wire_blob){ 0 });
+	else
+		pids_copier_run(&s->svc->pids->home.copier, link ? pids_link_copies(link) : -1,
+				table, known, done, s);
+}
+
+static void warn_of_names(struct source *s, int error)
+{
+	if (error)
+		source_warn(s, "it will not see the names of its home node's processes for now: %s",
+			    strerror(-error));
+}
+
+/* ---- before the pause ---- */
+
+static void send_prepared(void *ctx, int error, const struct wire_blob *copies)
+{
+	struct source *s = ctx;
+	uint8_t bytes[PID_TABLE_PACKED_MAX];
+	const struct msg_pids_prepare_req req = {
+		s->rec.move,
+		{ bytes, (uint32_t)pid_table_pack(&leaving_of(s)->prepared, bytes) },
+		*copies
+	};
+
+	(void)error; /* the image gets another try */
+	if (!s->error)
+		source_stage_ask(s, MSG_pids_prepare, &req, PREPARE_TIMEOUT_MS);
+	source_stage_release(s);
+}
+
+void pids_source_prepare(struct source *s)
+{
+	static const struct pid_table none;
+	struct leaving *v = leaving_of(s);
+	struct pids needed = { 0 };
+	int r;
+
+	if (!v || !v->table.home || !transfer_is_at_target(s, TRANSFER_pids))
+		return;
+	r = s->p.guest ? get_table(s, v) : 0;
+	if (!r)
+		r = find_needed(s, &needed);
+	v->prepared = v->table;
+	for (size_t i = 0; i < v->prepared.nr; i++)
+		if (is_among(&needed, v->prepared.v[i].pid))
+			v->prepared.v[i].flags |= PID_HELD_BACK;
+	if (!r)
+		r = choose_spare(&needed, &v->prepared);
+	pids_release(&needed);
+	if (r < 0) {
+		fail(s, r);
+		return;
+	}
+	v->prepared.spare = (uint32_t)r;
+	copy_news(s, &v->prepared, &none, send_prepared);
+}
+
+void pids_source_quiesce(struct source *s)
+{
+	if (!s->p.guest && leaving_of(s))
+		pids_home_refresh(&s->svc->pids->home);
+}
+
+/* ---- in the pause ---- */
+
+static void write_image(void *ctx, int error, const struct wire_blob *copies)
+{
+	struct source *s = ctx;
+	const struct leaving *v = leaving_of(s);
+	uint8_t bytes[PID_TABLE_PACKED_MAX];
+	struct wire_writer w;
+	int r;
+
+	warn_of_names(s, error);
+	wire_writer_init(&w);
+	wire_put_u8(&w, &(uint8_t){ v->has_clash });
+	wire_put_blob(&w, &(struct wire_blob){ bytes, (uint32_t)pid_table_pack(&v->table, bytes) });
+	r = wire_put_blob(&w, copies) ?:
+					file_replace(s->images_path, PIDS_IMAGE, w.buf, w.len, 0600);
+	wire_writer_release(&w);
+	if (r)
+		fail(s, r);
+	source_stage_release(s);
+}
+
+/* What home can send later stays out of the pause, and out of each epoch of a pair. */
+static void postpone_copies(const struct source *s, struct leaving *v)
+{
+	for (struct pid_entry *e = v->table.v; e < v->table.v + v->table.nr; e++) {
+		const struct pid_entry *old = pid_table_find(&v->prepared, e->pid);
+
+		if (s->p.kind != SOURCE_MOVE)
+			e->looks = (struct pid_looks){ 0 };
+		else if (old && old->looks.identity == e->looks.identity)
+			e->looks = old->looks;
+	}
+}
+
+void pids_source_save(struct source *s)
+{
+	struct leaving *v = leaving_of(s);
+	struct pids needed = { 0 };
+	int r;
+
+	if (!transfer_is_understood(s, TRANSFER_pids) || (!v && !link_of(s)))
+		return;
+	v = v ?: source_state_new(s, TRANSFER_pids, sizeof(*v));
+	r = v ? get_table(s, v) : -ENOMEM;
+	if (r == -ENOENT && !v->prepared.home)
+		return;
+	if (r >= 0)
+		r = find_needed(s, &needed);
+	if (!r) {
+		v->has_clash = clashes(&v->prepared, &needed);
+		r = choose_spare(&needed, &v->table);
+	}
+	pids_release(&needed);
+	if (r < 0) {
+		fail(s, r);
+		return;
+	}
+	s->spare = r;
+	v->table.spare = v->prepared.spare && !v->has_clash ? v->prepared.spare : (uint32_t)r;
+	postpone_copies(s, v);
+	copy_news(s, &v->table, &v->prepared, write_image);
+}
+
+void pids_source_release(struct source *s)
+{
+	free(leaving_of(s));
+}

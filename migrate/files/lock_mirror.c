@@ -23,7 +23,6 @@
 #include "common/proc.h"
 #include "common/unix.h"
 #include "common/text_file.h"
-#include "migrate/files/watches.h"
 #include "migrate/process/held_locks.h"
 #include "migrate/process/rights.h"
 #include "migrate/process/tree.h"
@@ -37,12 +36,8 @@
 #define LOCK_FILE_MAX 4096 /* A larger file holds data, and must not appear empty at home. */
 /* A job that has just released the lock on another node may still have it at home. */
 #define REFUSALS_TO_REPORT 3
-#define GOOD_WATCHES 251
 #define CHECK_NS (2000 * MS)
 #define WARNINGS_MAX 16
-#define BLIND_WATCH \
-	"warning: the process watches a local file or directory with inotify, and misses the " \
-	"changes made on its home node: move it home, or watch a directory on /cluster"
 
 struct mirrored {
 	uint32_t id; /* 0: the slot is free */
@@ -66,8 +61,6 @@ struct mirror {
 	uint64_t run_ns; /* tree_run_ns() before that scan */
 	uint32_t last_id;
 	bool is_full;
-	bool has_blind_watch; /* the user has been told */
-	uint64_t good_watches[GOOD_WATCHES]; /* inode numbers, by their remainder */
 	uint64_t warned[WARNINGS_MAX]; /* inode numbers */
 	size_t nr_warned;
 	struct mirrored v[HOME_LOCKS_MAX];
@@ -226,25 +219,6 @@ static bool may_be_mirrored(const struct mirror *m, pid_t pid, int fd, const cha
 	return private_dir_of(path + 1) >= 0;
 }
 
-/* The kernel does not tell a filesystem of a new watch either. */
-static void check_watches(struct mirror *m, pid_t pid, int fd)
-{
-	struct watch w;
-
-	TEXT_FILE_FOREACH(PROC_PATH("%d/fdinfo/%d", pid, fd), '\n', f) {
-		if (!watch_parse(f.line, &w) || w.dev != m->homefs ||
-		    m->good_watches[w.ino % GOOD_WATCHES] == w.ino)
-			continue;
-		if (!watch_is_on_open_file(&w, pid)) {
-			m->has_blind_watch = true;
-			log_warn("home", "process %d: " BLIND_WATCH, pid);
-			tell_user(m, pid, BLIND_WATCH);
-			return;
-		}
-		m->good_watches[w.ino % GOOD_WATCHES] = w.ino;
-	}
-}
-
 /* The names come first, since a stat(2) of other files could wait for a server. */
 static void scan_process(struct mirror *m, pid_t pid)
 {
@@ -256,8 +230,6 @@ static void scan_process(struct mirror *m, pid_t pid)
 		struct held fd;
 
 		path[MAX(n, 0)] = 0;
-		if (m->homefs && !m->has_blind_watch && !strcmp(path, WATCHES_LINK))
-			check_watches(m, pid, atoi(e->d_name));
 		if (path[0] == '/' && may_be_mirrored(m, pid, atoi(e->d_name), path) &&
 		    held_fd(pid, atoi(e->d_name), &fd) && fd.has_advisory_lock && fd.nlink &&
 		    !strcmp(fd.link, path) &&

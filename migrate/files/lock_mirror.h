@@ -8,7 +8,7 @@
  *
  * The same holds for the locks on directories and FIFOs in data directories (homefs.h), which the
  * kernel does not pass to a FUSE filesystem, and for such a job's locks in /dev/shm and in system
- * directories. The same scan warns of inotify watches in data directories (watches.h).
+ * directories.
  */
 #ifndef CFS_MIGRATE_LOCK_MIRROR_H
 #define CFS_MIGRATE_LOCK_MIRROR_H

@@ -393,6 +393,7 @@ int source_final_tree(struct source *s)
 	if (!r) {
 		s->conf = source_plan_conf(&s->svc->conf, &place, &s->tree, s->pipes);
 		s->conf.as_copies = s->as_copies;
+		s->conf.is_move = s->p.kind == SOURCE_MOVE;
 		s->conf.tracer = tree_tracer(s->p.root);
 		r = pack_pids(s);
 	}

@@ -86,6 +86,7 @@ static void look(struct planning *p)
 	conf = source_plan_conf(&p->svc->conf, &p->place, &p->tree, p->pipes);
 	conf.depends = p->params.depends;
 	conf.logs = &p->logs;
+	conf.is_move = p->params.kind == SOURCE_MOVE;
 	if (*p->criu_problem)
 		reasons_add(&p->reasons, "%s", p->criu_problem);
 	if (p->params.kind == SOURCE_MOVE)

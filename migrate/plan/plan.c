@@ -13,6 +13,7 @@
 #include "common/cleanup.h"
 #include "common/text_file.h"
 #include "migrate/plan/plan_inet.h"
+#include "migrate/plan/plan_watches.h"
 #include "migrate/plan/files.h"
 #include "migrate/plan/nscd.h"
 #include "migrate/plan/replaced.h"
@@ -105,7 +106,6 @@ static int check_fd(void *ctx, const struct held *h)
 	case FD_FILE: return add_object(c, "shared-offset", BY_OPEN, h);
 	case FD_MEMORY: return add_object(c, "shared-memory", BY_INODE | BY_MAP, h);
 	case FD_EVENTS:
-		plan_watches_check(&c->cfs, h, c->reasons);
 		plan_anon_name(h->link, name, sizeof(name));
 		return add_object(c, name, BY_OPEN, h);
 	case FD_PIDFD:
@@ -341,6 +341,8 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 		r = plan_ipc_check(conf, tree, reasons);
 	if (!r)
 		r = plan_address_check(conf, tree, reasons);
+	if (!r && (conf->is_move || !c.cfs.homefs))
+		plan_watches_check(&c.cfs, tree, conf->is_move, reasons);
 	objects_release(&c.objects);
 	mounts_release(&c.mounts);
 	free(c.locks);

@@ -65,6 +65,7 @@ struct plan_conf {
 	uint32_t node; /* this one */
 	bool as_copies; /* the tree's local files travel as copies (migrate/files/daemon/dirs.h) */
 	const struct plan_devs *devs; /* of the stopped tree; NULL: plan_check() reads them */
+	bool is_move; /* not a checkpoint or an epoch */
 	pid_t tracer; /* CRIU, when it holds the tree stopped: no reason, and what it has open is the tree's; 0: it runs */
 };
 
@@ -186,8 +187,6 @@ bool plan_is_local_cwd(struct plan_devs *devs, const char *cwd);
 bool plan_is_private(const struct plan_devs *devs, const struct held *h);
 /* If the tree's job waits for its home node: adds the reason. Nothing may then look at its files, whose locks the kernel may hold. */
 bool plan_awaits_home(const struct plan_devs *devs, const struct tree *tree, struct reasons *reasons);
-/* Adds a reason if FD has an inotify watch that would miss the changes made at home. */
-void plan_watches_check(const struct plan_devs *devs, const struct held *fd, struct reasons *reasons);
 /* Is it one of those that cannot be read from home instead? */
 bool plan_must_travel(const struct held *h);
 

@@ -11,7 +11,6 @@
 #include "common/mounts.h"
 #include "common/text_file.h"
 #include "migrate/files/homefs/homefs.h"
-#include "migrate/files/watches.h"
 #include "migrate/plan/plan.h"
 
 #define ZFS_MAGIC 0x2fc12fc1
@@ -192,42 +191,6 @@ bool plan_awaits_home(const struct plan_devs *devs, const struct tree *tree, str
 		return false;
 	reasons_add(reasons, "waiting: the job waits for the local files of its home node: start that node, or remove it with cfs remove");
 	return true;
-}
-
-/* Where the filesystem has no file handles, the mount point has to stand for the path. */
-static bool is_watch_at_home(const struct plan_devs *devs, const struct mounts *m, const struct watch *w, char ret_path[PATH_MAX])
-{
-	const char *mount_point = NULL;
-
-	for (size_t i = 0; i < m->nr; i++) {
-		const struct mounts_entry *e = &m->v[i];
-		bool is_data = data_dirs_contain(&devs->data, e->dir + 1);
-
-		if (e->dev != w->dev || !data_dirs_is_local_type(e->type))
-			continue;
-		if (watch_find(w, e, ret_path))
-			return data_dirs_contain(&devs->data, ret_path + 1);
-		mount_point = is_data ? e->dir : mount_point;
-	}
-	return mount_point && snprintf(ret_path, PATH_MAX, "below %s", mount_point) > 0;
-}
-
-void plan_watches_check(const struct plan_devs *devs, const struct held *fd, struct reasons *reasons)
-{
-	_cleanup_mounts_ struct mounts m = { 0 };
-	char path[PATH_MAX];
-	struct watch w;
-
-	/* A job that is away has been warned, and must be able to return. */
-	if (strcmp(fd->link, WATCHES_LINK) || devs->homefs || !devs->data.len || mounts_read(&m, 0))
-		return;
-	TEXT_FILE_FOREACH(PROC_PATH("%d/fdinfo/%d", fd->pid, fd->fd), '\n', f) {
-		if (!watch_parse(f.line, &w) || !is_watch_at_home(devs, &m, &w, path) || watch_is_on_open_file(&w, fd->pid))
-			continue;
-		reasons_add(reasons, "local-watch fd %d of %d %s: inotify would miss the changes made on this node: put it on /cluster, or let the "
-			    "program poll", fd->fd, fd->pid, path);
-		return;
-	}
 }
 
 bool plan_must_travel(const struct held *h)

@@ -27,6 +27,11 @@ gives "$type_of_tmp" fuse
 must_fail "/var/log/log" on node1 cfs migrate "$pid" node3
 does 'log.close(); print(2, file=f); save("/tmp/made", "made"); save("/dev/shm/own", "own")'
 
+step "so is a watch, which would miss the changes at home"
+does 'libc = ctypes.CDLL(None); watch = libc.inotify_init(); libc.inotify_add_watch(watch, b"/var/log", 0x100)'
+must_fail "local-watch" on node1 cfs migrate --dry-run "$pid" node3
+does 'os.close(watch)'
+
 step "a checkpoint of the job has copies"
 on node1 cfs checkpoint "$pid" /cluster/saved >/dev/null
 

@@ -3,7 +3,6 @@
 #
 # The places among the system's directories where users keep files are the home node's too. A file
 # without a name moves on whatever its mode, and so does a shared lock.
-# A watch that would miss changes is reported.
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/driven.sh"
 requires_lab
@@ -44,24 +43,3 @@ step "what it leaves in /dev/shm is at home when it has ended"
 does 'save("/dev/shm/result", "42")'
 stop_driven
 at_home 'cat /dev/shm/result' 42
-
-step "a watch that would miss the changes at home prevents the move"
-on node1 install -d -o 1000 /tmp/spool /cluster/spool
-start_driven watcher "${user[@]}"
-does 'libc = ctypes.CDLL(None); fd = libc.inotify_init(); wd = libc.inotify_add_watch(fd, b"/tmp/spool", 0x100)
-log = open("/tmp/spool/log", "w"); libc.inotify_add_watch(fd, b"/tmp/spool/log", 2); libc.inotify_add_watch(fd, b"/usr/src/app", 0x100)
-os.dup2(os.open("/cluster/spool/errors", os.O_WRONLY | os.O_CREAT), 2)'
-must_fail "/tmp/spool: inotify would miss" on node1 cfs migrate --dry-run "$pid" node2
-must_fail "local-watch" on node1 cfs migrate "$pid" node2
-does 'os.close(fd); fd = libc.inotify_init(); libc.inotify_add_watch(fd, b"/tmp/spool/log", 2)'
-move_to node2
-
-step "one that is added later gives a warning"
-on node1 sh -c 'echo line >>/tmp/spool/log'
-gives 'len(os.read(fd, 16))' 16
-at_home 'cat /cluster/spool/errors' ""
-does 'libc.inotify_add_watch(fd, b"/tmp/spool", 0x100)'
-eventually 30 "the user is told" on node1 grep -q "warning: .* misses the changes made on its home node" /cluster/spool/errors
-move_to home
-on node1 touch /tmp/spool/new
-gives 'b"new" in os.read(fd, 999)' True

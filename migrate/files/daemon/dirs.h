@@ -35,6 +35,11 @@ struct source_dirs {
 	struct rights user; /* with whose rights it serves them */
 	struct data_dirs list;
 	bool is_offline, has_database;
+	/*
+	 * [worker] For a frozen TREE with inotify; else NULL. False: it must run on, and read its
+	 * events. watches_transfer.c sets it.
+	 */
+	bool (*cut_watches)(struct source *s, const struct tree *tree);
 	char warnings[DIRS_WARNINGS][DIRS_WARNING_MAX]; /* "": none */
 };
 
@@ -46,7 +51,8 @@ void source_dirs_depends(struct service *svc, const struct source_params *p,
 			 const struct tree *tree);
 void source_dirs_check(struct source *s);
 void source_dirs_prepare(struct source *s);
-/* Freezes the tree at a moment when it is in no write transaction of SQLite. */
+/* Freezes the tree at a moment when it is in no write transaction of SQLite, and has no inotify
+ * event to read. */
 void source_dirs_await_commit(struct source *s);
 void source_dirs_thaw(struct source *s);
 void source_dirs_release(struct source *s);

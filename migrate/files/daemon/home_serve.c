@@ -10,6 +10,7 @@
 #include "migrate/files/homefs/file_server.h"
 #include "migrate/files/home.h"
 #include "migrate/files/lock_gate.h"
+#include "migrate/files/watch/watch_feed.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/quorum.h"
 #include "migrate/guest/guest.h"
@@ -142,6 +143,7 @@ void home_tick(struct service *svc)
 {
 	struct visitor *v, *next;
 
+	watch_feeds_expire();
 	LL_FOREACH_SAFE(svc->visitors, v, next)
 	{
 		if (!v->is_over)

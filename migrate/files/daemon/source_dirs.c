@@ -12,7 +12,8 @@
 
 #define MOUNT_TIMEOUT_MS 60000 /* The target may wait for the home node. */
 #define COMMIT_WAIT_NS UINT64_C(5000000000)
-#define RUN_MAX_US 300
+#define RUN_MAX_US 300u
+#define RUN_DOUBLINGS 7 /* A watcher may need longer to read its events. */
 #define FROZEN_POLL_US 100
 
 struct state {
@@ -144,6 +145,7 @@ static bool freeze(const char *cgroup, uint64_t end_ns)
 static void freeze_between_transactions(uv_work_t *work)
 {
 	struct source *s = work->data;
+	const struct source_dirs *dirs = source_dirs_of(s);
 	uint64_t end = uv_hrtime() + COMMIT_WAIT_NS;
 	struct plan_devs devs;
 	struct tree tree;
@@ -151,10 +153,15 @@ static void freeze_between_transactions(uv_work_t *work)
 	tree_init(&tree);
 	plan_devs_of_tree(&s->tree, s->svc->conf.cfs_type, false, &devs);
 	/* After the deadline, the plan's second look refuses the move. */
-	while (freeze(s->rec.cgroup, end) && !tree_read(&tree, s->p.root) &&
-	       plan_locks_in_transaction(&devs, &tree)) {
+	for (unsigned i = 0; freeze(s->rec.cgroup, end) && !tree_read(&tree, s->p.root); i++) {
+		const bool is_in_transaction = dirs->has_database &&
+					       plan_locks_in_transaction(&devs, &tree);
+		const unsigned max_us = RUN_MAX_US << (is_in_transaction ? 0 : i % RUN_DOUBLINGS);
+
+		if (!is_in_transaction && (!dirs->cut_watches || dirs->cut_watches(s, &tree)))
+			break;
 		cgroup_freeze(s->rec.cgroup, false);
-		usleep((useconds_t)(uv_hrtime() % RUN_MAX_US));
+		usleep((useconds_t)(uv_hrtime() % max_us));
 	}
 	tree_release(&tree);
 }
@@ -183,7 +190,7 @@ void source_dirs_await_commit(struct source *s)
 	struct state *st = state_of(s);
 
 	/* A tree that moves itself is frozen already. */
-	if (!st->dirs.has_database || s->from_inside)
+	if ((!st->dirs.has_database && !st->dirs.cut_watches) || s->from_inside)
 		return;
 	st->work.data = s;
 	source_stage_hold(s);

@@ -16,6 +16,7 @@
 #include "common/cleanup.h"
 #include "common/nsec.h"
 #include "migrate/files/homefs/homefs.h"
+#include "migrate/files/watch/watches.h"
 #include "migrate/files/daemon/dirs.h"
 #include "migrate/files/overlay/logs.h"
 #include "migrate/process/rights.h"
@@ -180,6 +181,8 @@ static bool is_worth_search(const struct choice *c, int at, const char *path)
  */
 static int choose_born(struct choice *c)
 {
+	const bool is_watched = !c->s->as_copies && watches_have_event(&c->s->tree, WATCHES_READS);
+
 	private_sort(&c->files);
 	PRIVATE_FOREACH(c->files, e) {
 		_cleanup_close_ int at = S_ISDIR(e->f.mode) ? private_open(c->root, e->f.path, O_PATH) : -1;
@@ -187,6 +190,11 @@ static int choose_born(struct choice *c)
 
 		if (at < 0)
 			continue;
+		/* The tree would see the search. Only the copies in case of a crash depend on it. */
+		if (is_watched && private_dir_of(e->f.path) != PRIVATE_SHM) {
+			keep_open(c, e->f.path);
+			continue;
+		}
 		c->has_all = is_born(c, at, "") && e->f.btime >= c->since + SLACK_NS + TICK_NS;
 		e->f.opaque = c->has_all;
 		r = e->f.ctime >= c->since && is_worth_search(c, at, e->f.path) ? private_each(c->root, e->f.path, choose_if_born, c) : 0;

@@ -12,7 +12,7 @@
 #include "common/escape.h"
 #include "common/text_file.h"
 #include "migrate/files/daemon/dirs.h"
-#include "migrate/files/watches.h"
+#include "migrate/files/watch/watches.h"
 #include "migrate/move/source_state.h"
 
 /* ---- IN_CLOSE_WRITE ---- */
@@ -29,19 +29,12 @@ struct watchers {
 	char *warning;
 };
 
-static bool reports_close(const char *line)
-{
-	const char *mask = strstr(line, " mask:");
-
-	return mask && strtoul(mask + strlen(" mask:"), NULL, 16) & IN_CLOSE_WRITE;
-}
-
 static void add_watches(struct watchers *all, pid_t pid, int fd)
 {
 	struct watch w;
 
 	TEXT_FILE_FOREACH(PROC_PATH("%d/fdinfo/%d", pid, fd), '\n', f)
-		if (watch_parse(f.line, &w) && reports_close(f.line) &&
+		if (watch_parse(f.line, &w) && w.mask & IN_CLOSE_WRITE &&
 		    ARRAY_ADD(all->v, all->nr, (struct watcher){ pid, w.dev, w.ino }))
 			return;
 }

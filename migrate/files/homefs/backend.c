@@ -200,7 +200,7 @@ int backend_reopen(struct homefs *fs)
 
 int backend_greet(struct homefs *fs)
 {
-	const struct msg_home_file_req hello = { .op = FILE_HELLO, .flags = 1 };
+	const struct msg_home_file_req hello = { .op = FILE_HELLO, .flags = 1, .off = fs->feed };
 	struct answer a;
 	struct node *n;
 	int r = backend_ask_home(fs, hello, &a);

@@ -23,9 +23,12 @@
 #include "migrate/files/lock_depot.h"
 #include "migrate/files/private.h"
 #include "migrate/files/sharing.h"
+#include "migrate/files/watch/watch_feed.h"
 #include "migrate/process/rights.h"
 
 #define OPEN_FLAGS (O_ACCMODE | O_TRUNC | O_NOATIME)
+#define CTIME_TICK_MS 10 /* A file's times lag behind the clock by at most this. */
+#define CHANGES (IN_MODIFY | IN_ATTRIB | IN_CREATE | IN_DELETE | IN_MOVE)
 
 struct served_file {
 	uint64_t id;
@@ -108,12 +111,24 @@ static struct served_file *handle_of(const struct file_server *s, uint64_t id)
 	return h;
 }
 
-static void handle_close(struct file_server *s, struct served_file *h)
+static void handle_free(struct file_server *s, struct served_file *h)
 {
-	HASH_DEL(s->handles, h);
+	struct watch_own own = { .mask = IN_CLOSE };
+	const bool is_watched = watch_own_begin(s->feed, &own);
+
+	if (is_watched)
+		watch_own_add_file(&own, h->fd);
 	lock_depot_withdraw(h->fd);
 	close(h->fd);
 	free(h);
+	if (is_watched)
+		watch_own_end(s->feed, &own);
+}
+
+static void handle_close(struct file_server *s, struct served_file *h)
+{
+	HASH_DEL(s->handles, h);
+	handle_free(s, h);
 }
 
 int file_server_adopt(struct file_server *s, uint64_t handle, int fd)
@@ -141,10 +156,10 @@ void file_server_release(struct file_server *s)
 	HASH_CLEAR(hh, s->handles);
 	for (; h; h = next) {
 		next = h->hh.next;
-		lock_depot_withdraw(h->fd);
-		close(h->fd);
-		free(h);
+		handle_free(s, h);
 	}
+	watch_feed_close(TAKE_PTR(s->feed), false);
+	watch_feed_close(TAKE_PTR(s->next_feed), false);
 }
 
 static uint64_t nsec_of_stamp(struct statx_timestamp t)
@@ -533,6 +548,77 @@ static int do_sharer(struct call *c)
 			    &(uint64_t){ (uint64_t)sharing_find(c->fd, c->req->flags & 1) });
 }
 
+/* ---- inotify ---- */
+
+static int do_feed(struct call *c)
+{
+	struct file_server *s = c->server;
+
+	watch_feed_close(TAKE_PTR(s->feed), !c->req->off);
+	if (!c->req->off)
+		return 0;
+	return (c->req->flags & 1 ? watch_feed_new : watch_feed_open)(c->req->off, &s->feed);
+}
+
+static int put_id(struct call *c, int id)
+{
+	return id < 0 ? id : wire_put_u32(c->out, &(uint32_t){ (uint32_t)id });
+}
+
+static int do_watch(struct call *c)
+{
+	int r = put_id(c, watch_feed_add(c->server->feed, c->fd, c->req->mode));
+	const uint64_t now_ns = nsec_now();
+	const uint64_t from_ns = now_ns - (c->req->len + CTIME_TICK_MS) * 1000000;
+	const uint32_t has_changed = !r && c->req->len &&
+				     watch_has_changed(c->fd, MAX(from_ns, c->server->changed_ns),
+						       now_ns);
+
+	return r ? r : wire_put_u32(c->out, &has_changed);
+}
+
+static int do_find_watch(struct call *c)
+{
+	return put_id(c, watch_feed_find(c->server->feed, c->req->off, c->req->len));
+}
+
+static int do_unwatch(struct call *c)
+{
+	watch_feed_remove(c->server->feed, (uint32_t)c->req->off);
+	return 0;
+}
+
+static int do_events(struct call *c)
+{
+	return watch_feed_read(c->server->feed, c->req->off, c->out);
+}
+
+/* An event that comes while the watches are added may or may not reach the next feed. */
+static int begin_next_feed(struct call *c, struct watch_position *ret_position)
+{
+	const struct msg_home_file_req *req = c->req;
+	struct file_server *s = c->server;
+	int r;
+
+	watch_feed_close(TAKE_PTR(s->next_feed), true);
+	*ret_position = watch_feed_position(s->feed);
+	r = watch_feed_prepare(req->off, c->root, wire_reader_of(&req->data), req->flags & 1,
+			       &s->next_feed);
+	return r ? r : watch_feed_position(s->feed).bytes == ret_position->bytes ? 0 : -EAGAIN;
+}
+
+static int do_next_feed(struct call *c)
+{
+	struct watch_position at = watch_feed_position(c->server->feed);
+	int r = c->req->data.len ? begin_next_feed(c, &at) : 0;
+
+	wire_put_u64(c->out, &at.bytes);
+	wire_put_u64(c->out, &at.nr_own);
+	return r;
+}
+
+/* ---- dispatch ---- */
+
 /* The thread gets a umask of its own. */
 static int do_hello(struct call *c)
 {
@@ -542,6 +628,7 @@ static int do_hello(struct call *c)
 	if (unshare(CLONE_FS))
 		return -errno;
 	c->server->is_greeted = true;
+	watch_feed_open(c->req->off, &c->server->feed);
 	if (boot_id(boot))
 		return 0;
 	wire_put_bytes(c->out, boot, sizeof(boot));
@@ -549,39 +636,46 @@ static int do_hello(struct call *c)
 }
 
 /* What is found before an operation runs. */
-enum { ON_FILE = 1, ON_ENTRY = 2, ON_NEW_ENTRY = 4 };
+enum { ON_FILE = 1, ON_ENTRY = 2, ON_NEW_ENTRY = 4, ON_FEED = 8 };
 
 static const struct {
 	int (*fn)(struct call *c);
 	unsigned needs;
+	uint32_t events; /* of inotify, that it can cause; handle_free() has the closes */
 } operations[FILE_OPS] = {
 	[FILE_HELLO] = { do_hello, 0 },
 	[FILE_STAT] = { do_stat, ON_FILE },
 	[FILE_ACCESS] = { do_access, ON_FILE },
 	[FILE_READLINK] = { do_readlink, ON_FILE },
-	[FILE_LIST] = { do_list, ON_FILE },
+	[FILE_LIST] = { do_list, ON_FILE, WATCHES_READS },
 	[FILE_STATFS] = { do_statfs, ON_FILE },
-	[FILE_SETATTR] = { do_setattr, ON_FILE },
-	[FILE_OPEN] = { do_open, ON_FILE },
-	[FILE_CREATE] = { do_make, ON_ENTRY },
-	[FILE_MAKE] = { do_make, ON_ENTRY },
-	[FILE_LINK] = { do_link, ON_FILE | ON_NEW_ENTRY },
-	[FILE_REMOVE] = { do_remove, ON_ENTRY },
-	[FILE_RENAME] = { do_rename, ON_ENTRY | ON_NEW_ENTRY },
+	[FILE_SETATTR] = { do_setattr, ON_FILE, IN_MODIFY | IN_ATTRIB | IN_ACCESS },
+	[FILE_OPEN] = { do_open, ON_FILE, IN_OPEN },
+	[FILE_CREATE] = { do_make, ON_ENTRY, IN_CREATE | IN_OPEN },
+	[FILE_MAKE] = { do_make, ON_ENTRY, IN_CREATE },
+	[FILE_LINK] = { do_link, ON_FILE | ON_NEW_ENTRY, IN_CREATE | IN_ATTRIB },
+	[FILE_REMOVE] = { do_remove, ON_ENTRY, IN_DELETE | IN_ATTRIB },
+	[FILE_RENAME] = { do_rename, ON_ENTRY | ON_NEW_ENTRY, IN_MOVE | IN_MOVE_SELF | IN_ATTRIB },
 	[FILE_CLOSE] = { do_close, 0 },
-	[FILE_READ] = { do_read, ON_FILE },
-	[FILE_WRITE] = { do_write, ON_FILE },
-	[FILE_SYNC] = { do_sync, ON_FILE },
-	[FILE_ALLOCATE] = { do_allocate, ON_FILE },
+	[FILE_READ] = { do_read, ON_FILE, WATCHES_READS },
+	[FILE_WRITE] = { do_write, ON_FILE, IN_MODIFY },
+	[FILE_SYNC] = { do_sync, ON_FILE, WATCHES_READS },
+	[FILE_ALLOCATE] = { do_allocate, ON_FILE, IN_MODIFY },
 	[FILE_LOCK] = { do_lock, ON_FILE },
 	[FILE_TEST_LOCK] = { do_lock, ON_FILE },
 	[FILE_GETXATTR] = { do_xattr, ON_FILE },
 	[FILE_LISTXATTR] = { do_xattr, ON_FILE },
-	[FILE_SETXATTR] = { do_xattr, ON_FILE },
-	[FILE_REMOVEXATTR] = { do_xattr, ON_FILE },
+	[FILE_SETXATTR] = { do_xattr, ON_FILE, IN_ATTRIB },
+	[FILE_REMOVEXATTR] = { do_xattr, ON_FILE, IN_ATTRIB },
 	[FILE_OFFER] = { do_offer, ON_FILE },
 	[FILE_CLAIM] = { do_claim, ON_FILE },
 	[FILE_SHARER] = { do_sharer, ON_FILE },
+	[FILE_FEED] = { do_feed, 0 },
+	[FILE_WATCH] = { do_watch, ON_FEED | ON_FILE, WATCHES_READS },
+	[FILE_FIND_WATCH] = { do_find_watch, ON_FEED },
+	[FILE_UNWATCH] = { do_unwatch, ON_FEED },
+	[FILE_EVENTS] = { do_events, ON_FEED },
+	[FILE_NEXT_FEED] = { do_next_feed, 0 },
 };
 
 static int find_file(struct call *c)
@@ -599,8 +693,10 @@ static int find_file(struct call *c)
 static int find_all(struct call *c)
 {
 	unsigned needs = operations[c->req->op].needs;
-	int r = needs & ON_FILE ? find_file(c) : 0;
+	int r = needs & ON_FEED && !c->server->feed ? -ESRCH : 0;
 
+	if (!r && needs & ON_FILE)
+		r = find_file(c);
 	if (!r && needs & ON_ENTRY)
 		r = find_parent(c->root, c->req->path, &c->entry);
 	if (!r && needs & ON_NEW_ENTRY)
@@ -632,6 +728,40 @@ static int execute_as_caller(struct call *c)
 	c->req = &rest;
 	r = rights_use(&caller, execute, c);
 	c->req = whole;
+	return r;
+}
+
+static uint32_t events_of(const struct msg_home_file_req *req)
+{
+	const uint32_t events = operations[req->op].events;
+
+	if (req->op == FILE_OPEN)
+		return events | (req->flags & O_TRUNC ? IN_MODIFY : 0) |
+		       (req->mode ? IN_ATTRIB : 0);
+	if (req->op == FILE_WRITE && req->again & FILE_AGAIN)
+		return events | WATCHES_READS;
+	/* Only an operation without a handle opens its file. */
+	return req->handle ? events & ~(unsigned)(IN_OPEN | IN_CLOSE) : events;
+}
+
+/* The job's own kernel tells its inotify watches of the operation, so the feed must not. */
+static int execute_unwatched(struct call *c)
+{
+	struct watch_own own = { .mask = events_of(c->req) };
+	const bool is_watched = watch_own_begin(c->server->feed, &own);
+	int r;
+
+	if (is_watched && c->fd >= 0)
+		watch_own_add_file(&own, c->fd);
+	if (is_watched && c->entry.dir >= 0)
+		watch_own_add_entry(&own, c->entry.dir, c->entry.name);
+	if (is_watched && c->new_entry.dir >= 0)
+		watch_own_add_entry(&own, c->new_entry.dir, c->new_entry.name);
+	r = c->req->again & FILE_AS_CALLER ? execute_as_caller(c) : execute(c);
+	if (is_watched)
+		watch_own_end(c->server->feed, &own);
+	if (own.mask & CHANGES)
+		c->server->changed_ns = nsec_now();
 	return r;
 }
 
@@ -670,8 +800,7 @@ int file_server_answer(struct file_server *s, int root, const struct msg_home_fi
 		return -ENOTCONN;
 	r = wire_put_hattr(out, &attr);
 	r = r ? r : find_all(&c);
-	if (!r)
-		r = req->again & FILE_AS_CALLER ? execute_as_caller(&c) : execute(&c);
+	r = r ? r : execute_unwatched(&c);
 	r = r ? r : out->err;
 	len = r ? 0 : out->len;
 	out->len = 0;

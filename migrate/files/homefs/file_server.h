@@ -19,7 +19,7 @@
  */
 enum file_op {
 	/* Closes all files; before it, all others give -ENOTCONN. */
-	FILE_HELLO = 0, /* -> the boot id; flags 1: also `shut_down` */
+	FILE_HELLO = 0, /* -> the boot id; flags 1: also `shut_down`; off: as for FILE_FEED */
 	FILE_STAT = 1,
 	FILE_ACCESS = 2, /* mode */
 	FILE_READLINK = 3, /* -> the target */
@@ -48,6 +48,15 @@ enum file_op {
 	FILE_OFFER = 24, /* len 0: only ask; mode 1: the locks need a gate */
 	FILE_CLAIM = 25, /* off: the new handle */
 	FILE_SHARER = 26, /* flags 1: the job writes -> the pid of sharing_find(), or 0 */
+	/* See watch_feed.h. Without a feed, the four after FILE_FEED give -ESRCH. */
+	FILE_FEED = 27, /* off: the key; 0 ends the feed; flags 1: make it */
+	FILE_WATCH =
+		28, /* mode: the mask; len: ms -> the id; 1 if others changed it in that time */
+	FILE_FIND_WATCH = 29, /* off: the device; len: the inode -> the id */
+	FILE_UNWATCH = 30, /* off: the id */
+	FILE_EVENTS = 31, /* off: the bytes that have arrived -> events */
+	/* -> the watch_position at which it begins. Without data: -> only the current one. */
+	FILE_NEXT_FEED = 32, /* off: the move; data: its watches; flags 1: the job returns */
 	FILE_OPS,
 };
 
@@ -83,6 +92,8 @@ struct file_server {
 	bool has_gate; /* lock_gate_is_supported(), which takes root to find out */
 	char shut_down[BOOT_ID_LEN]; /* the id of an earlier boot that has lost no write */
 	struct served_file *handles;
+	struct watch_feed *feed, *next_feed; /* the job's, and that of its move; NULL: none */
+	uint64_t changed_ns; /* when the job last changed a file */
 };
 
 /* Paths are below ROOT. Replaces the contents of OUT with the answer. 0 or -errno. */

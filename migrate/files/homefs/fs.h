@@ -2,7 +2,7 @@
 /*
  * cfs-home's side of the filesystem (homefs.h): what its files share. One thread serves the
  * kernel, and waits for each answer of the home node, unless that is away (waiting.c). A second one
- * makes the calls that wait for the first (notify.c).
+ * makes the calls that wait for the first (notify.c). Two more serve inotify (watching.h).
  */
 #ifndef CFS_MIGRATE_HOMEFS_FS_H
 #define CFS_MIGRATE_HOMEFS_FS_H
@@ -59,6 +59,7 @@ struct node {
 	bool is_masked; /* see lmdb.c */
 	bool is_offered; /* the copy of a move may share the lock handles */
 	bool has_news; /* it has changed at home, and the job's inotify watches do not know */
+	uint64_t uncached_until_ms; /* a directory that the job may be about to watch */
 	struct copy copy;
 	struct lock_table locks;
 	uint64_t impatient_until_ms; /* requests do not wait for the users at home until then */
@@ -141,7 +142,8 @@ struct homefs {
 	struct lock_waiter *waiters;
 	int notices; /* the pipe to the second thread */
 	pthread_t notify_thread;
-	_Atomic pid_t notifier;
+	struct watching *watching;
+	uint64_t feed; /* the key of the job's feed at home (watch_feed.h); 0: none */
 };
 
 /* Valid until the next call. */
@@ -211,6 +213,9 @@ void copies_end_fetch(struct homefs *fs);
 
 struct node *node_of(fuse_req_t req, fuse_ino_t ino);
 struct node *node_at(const struct homefs *fs, const char *path);
+/* 0 or -errno. */
+int node_join(const struct node *dir, const char *name, char ret_path[PATH_MAX]);
+struct stat node_stat(const struct node *n);
 /* The node of the file that was found at PATH. NULL: no memory. */
 struct node *node_enter(struct homefs *fs, const char *path, const struct wire_hattr *attr);
 /* Do these attributes, which come from home, belong to N? */
@@ -336,8 +341,6 @@ void notify_invalidate(struct homefs *fs, const struct node *n, fuse_req_t req);
 /* A line for the node's log, which the user is shown when the job ends. */
 void notify_user(const struct homefs *fs, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
-/* Wakes the job's inotify watches of N. False: try later. */
-bool notify_watchers(struct homefs *fs, const struct node *n);
 
 /* ---- pid_files.c: DATA is at the start of N ---- */
 
@@ -358,8 +361,6 @@ void waiting_end_killed(struct homefs *fs);
 
 void names_add_ops(struct fuse_lowlevel_ops *ops);
 void files_add_ops(struct fuse_lowlevel_ops *ops);
-/* 0 or -errno. */
-int names_join(const struct node *dir, const char *name, char ret_path[PATH_MAX]);
 /* Looks for another name of N beside its old one, as a log has after a rotation. */
 void names_recover(struct homefs *fs, struct node *n);
 /* Counts a lookup of N. */

@@ -41,17 +41,6 @@
 
 enum { LAYERS_FD = 3, OTHER_FD = 4 };
 
-static uint64_t find_homefs(pid_t job)
-{
-	_cleanup_mounts_ struct mounts m = { 0 };
-
-	mounts_read(&m, job);
-	for (size_t i = 0; i < m.nr; i++)
-		if (homefs_is_mount(&m.v[i]))
-			return m.v[i].dev;
-	return 0;
-}
-
 static int give(struct private_base *base, struct home_link *link, const char *node, pid_t job,
 		bool is_end)
 {
@@ -135,7 +124,7 @@ int main(int argc, char **argv)
 	else if (!r && !strcmp(argv[3], "logs"))
 		r = logs_serve(atoi(argv[4]), atoi(argv[5]), LAYERS_FD, &base, link);
 	else if (!r && !strcmp(argv[3], "locks"))
-		r = lock_mirror_serve(atoi(argv[4]), find_homefs(atoi(argv[4])), LAYERS_FD, &base,
+		r = lock_mirror_serve(atoi(argv[4]), homefs_device(atoi(argv[4])), LAYERS_FD, &base,
 				      link, unshared_check);
 	else if (!r)
 		r = home_view_serve(OTHER_FD, LAYERS_FD, &base, link);

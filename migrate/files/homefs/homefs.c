@@ -19,10 +19,25 @@ bool homefs_is_mount(const struct mounts_entry *e)
 	       mounts_has_option(e->options, "user_id=0");
 }
 
+uint64_t homefs_device(pid_t pid)
+{
+	_cleanup_mounts_ struct mounts m = { 0 };
+
+	mounts_read(&m, pid);
+	for (size_t i = 0; i < m.nr; i++)
+		if (homefs_is_mount(&m.v[i]))
+			return m.v[i].dev;
+	return 0;
+}
+
+int homefs_open(pid_t pid)
+{
+	return open(PROC_PATH("%d/root/tmp", pid), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
 int homefs_request(pid_t job, unsigned long request)
 {
-	_cleanup_close_ int dir = open(PROC_PATH("%d/root/tmp", job),
-				       O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	_cleanup_close_ int dir = homefs_open(job);
 
 	return dir < 0 || ioctl(dir, request) ? -errno : 0;
 }

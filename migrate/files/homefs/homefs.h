@@ -23,6 +23,7 @@
 #define HOMEFS_NOTES "home-notes" /* lines for the user, shown when the job ends */
 #define HOMEFS_OFFLINE "home-offline" /* exists while the job works on its copies */
 #define HOMEFS_WAITING "home-waiting" /* exists while the job waits; home's id as a uint32_t */
+#define HOMEFS_WATCHES "home-watches" /* for HOMEFS_IOCTL_NEXT_FEED, from watch_put() */
 /* The files to copy, each as a letter, the path and a zero byte. Also among CRIU's images. */
 #define HOMEFS_WANTED "home-wanted.img"
 
@@ -46,6 +47,9 @@ enum homefs_opened { HOMEFS_OPENED_AT_HOME, HOMEFS_OPENED_ELSEWHERE, HOMEFS_OPEN
 /* Version 0.2.0 lacks these. COUNT returns the number of the job's locks on the file. */
 #define HOMEFS_IOCTL_COUNT _IO('c', 0x57)
 #define HOMEFS_IOCTL_OFFER _IOW('c', 0x58, struct homefs_offer)
+/* Makes home prepare the feed of a move (watch_feed.h). EAGAIN: the job has events to come. */
+#define HOMEFS_IOCTL_NEXT_FEED _IOW('c', 0x5c, struct homefs_offer)
+#define HOMEFS_IOCTL_WATCHED _IOWR('c', 0x5d, struct homefs_watched) /* EOPNOTSUPP: no feed */
 
 /*
  * FUSE does not say whether a record lock is an OFD lock. Root's F_OFD_GETLK of this byte shows
@@ -65,6 +69,11 @@ struct homefs_offer {
 	uint64_t move, returns;
 };
 
+struct homefs_watched {
+	uint64_t node; /* watch_fuse_node() */
+	char path[PATH_MAX]; /* out; "": it has none */
+};
+
 /* The locks of a descriptor. The copy cannot take exclusive ones while the original has them. */
 enum {
 	PASS_SHARED = 1 << 0,
@@ -75,6 +84,10 @@ enum {
 };
 
 bool homefs_is_mount(const struct mounts_entry *e);
+/* The device of this filesystem among the mounts of PID; 0: it has none. */
+uint64_t homefs_device(pid_t pid);
+/* Opens a directory for requests to the filesystem that PID uses. As open(2). */
+int homefs_open(pid_t pid);
 /* Sends REQUEST to the filesystem of the job whose cfs-job is JOB. Blocks. 0 or -errno. */
 int homefs_request(pid_t job, unsigned long request);
 /* held_locks() for a descriptor on this filesystem, whose locks the kernel does not keep. */

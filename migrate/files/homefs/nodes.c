@@ -7,6 +7,7 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/nsec.h"
 #include "migrate/files/homefs/fs.h"
 
 struct node *node_of(fuse_req_t req, fuse_ino_t ino)
@@ -21,6 +22,34 @@ struct node *node_at(const struct homefs *fs, const char *path)
 
 	HASH_FIND(by_path, fs->paths, path, strlen(path), n);
 	return n;
+}
+
+int node_join(const struct node *dir, const char *name, char ret_path[PATH_MAX])
+{
+	if (!dir->path && !dir->is_fixed)
+		return -ENOENT;
+	if (snprintf(ret_path, PATH_MAX, "%s%s%s", dir->path ? dir->path : "", dir->path ? "/" : "",
+		     name) >= PATH_MAX)
+		return -ENAMETOOLONG;
+	return 0;
+}
+
+struct stat node_stat(const struct node *n)
+{
+	const struct wire_hattr *a = &n->attr;
+
+	return (struct stat){
+		.st_ino = n->ino,
+		.st_mode = a->mode,
+		.st_nlink = a->nlink,
+		.st_uid = a->uid,
+		.st_gid = a->gid,
+		.st_size = (off_t)a->size,
+		.st_blocks = (blkcnt_t)a->blocks,
+		.st_atim = nsec_to_timespec(a->atime),
+		.st_mtim = nsec_to_timespec(a->mtime),
+		.st_ctim = nsec_to_timespec(a->ctime),
+	};
 }
 
 struct node *node_beside(const struct homefs *fs, const struct node *n, size_t cut,

@@ -1,26 +1,21 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The second thread. It makes the calls for which the kernel may first send requests to the main
- * thread: dropping cached pages, and waking inotify watches.
+ * The second thread. It drops cached pages, for which the kernel may first send requests to the
+ * main thread.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
-#include <sys/stat.h>
 
 #include "common/cleanup.h"
 #include "common/log.h"
 #include "migrate/files/homefs/fs.h"
 
-#define BACKLOG_MAX 8192 /* bytes of the pipe; the rest is for notices that cannot wait */
-
 struct notice {
 	fuse_ino_t ino; /* 0: none */
 	fuse_req_t req;
-	char *path; /* allocated */
 };
 
 struct notifier {
@@ -28,30 +23,16 @@ struct notifier {
 	int pipe;
 };
 
-/* The kernel reports a new modification time as IN_MODIFY. op_setattr() ignores this thread. */
-static void touch(pid_t job, const char *path)
-{
-	const struct timespec times[2] = { { .tv_nsec = UTIME_OMIT }, { .tv_nsec = UTIME_NOW } };
-	_cleanup_close_ int root = private_root(job), at = private_open(root, path, O_PATH);
-
-	if (at >= 0)
-		utimensat(at, "", times, AT_EMPTY_PATH);
-}
-
 static void *run(void *arg)
 {
 	_cleanup_free_ struct notifier *self = arg;
 	struct notice n;
 
-	self->fs->notifier = gettid();
 	while (read(self->pipe, &n, sizeof(n)) == sizeof(n)) {
 		if (n.ino)
 			fuse_lowlevel_notify_inval_inode(self->fs->session, n.ino, 0, 0);
 		if (n.req)
 			fuse_reply_err(n.req, 0);
-		if (n.path)
-			touch(self->fs->job, n.path);
-		free(n.path);
 	}
 	close(self->pipe);
 	return NULL;
@@ -106,18 +87,4 @@ void notify_user(const struct homefs *fs, const char *fmt, ...)
 	log_warn("home", "the job of cfs-job %d: %s", fs->job, text);
 	if (notes >= 0)
 		dprintf(notes, "%s\n", text);
-}
-
-bool notify_watchers(struct homefs *fs, const struct node *n)
-{
-	int backlog = 0;
-	char *path;
-
-	if (ioctl(fs->notices, FIONREAD, &backlog) || backlog > BACKLOG_MAX)
-		return false;
-	path = strdup(n->path);
-	if (path && post(fs, (struct notice){ .path = path }))
-		return true; /* NOLINT(clang-analyzer-unix.Malloc): the thread frees it */
-	free(path);
-	return false;
 }

@@ -139,7 +139,7 @@ static void op_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_
 	char path[PATH_MAX];
 	struct answer a;
 	struct node *n;
-	int r = f ? names_join(node_of(req, parent), name, path) : -ENOMEM;
+	int r = f ? node_join(node_of(req, parent), name, path) : -ENOMEM;
 
 	r = r ? r : create(req, path, mode, f, &a);
 	if (!r)

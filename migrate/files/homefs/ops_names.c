@@ -10,40 +10,15 @@
 #include "common/nsec.h"
 #include "migrate/files/homefs/fs.h"
 #include "migrate/files/homefs/sockets.h"
+#include "migrate/files/homefs/watching.h"
 
 #define DIRECTORY_S 1.0
 #define FOR_EVER_S 1e9
 
-int names_join(const struct node *dir, const char *name, char ret_path[PATH_MAX])
-{
-	if (!dir->path && !dir->is_fixed)
-		return -ENOENT;
-	if (snprintf(ret_path, PATH_MAX, "%s%s%s", dir->path ? dir->path : "", dir->path ? "/" : "",
-		     name) >= PATH_MAX)
-		return -ENAMETOOLONG;
-	return 0;
-}
-
-static struct stat stat_of(const struct node *n)
-{
-	const struct wire_hattr *a = &n->attr;
-
-	return (struct stat){
-		.st_ino = n->ino,
-		.st_mode = a->mode,
-		.st_nlink = a->nlink,
-		.st_uid = a->uid,
-		.st_gid = a->gid,
-		.st_size = (off_t)a->size,
-		.st_blocks = (blkcnt_t)a->blocks,
-		.st_atim = nsec_to_timespec(a->atime),
-		.st_mtim = nsec_to_timespec(a->mtime),
-		.st_ctim = nsec_to_timespec(a->ctime),
-	};
-}
-
 static double timeout_of(const struct node *n)
 {
+	if (n->uncached_until_ms > monotonic_ms())
+		return 0;
 	return S_ISDIR(n->attr.mode) && n->attr.dev ? DIRECTORY_S : 0;
 }
 
@@ -51,7 +26,7 @@ struct fuse_entry_param names_entry(struct node *n)
 {
 	n->lookups++;
 	return (struct fuse_entry_param){ .ino = (uintptr_t)n,
-					  .attr = stat_of(n),
+					  .attr = node_stat(n),
 					  .attr_timeout = timeout_of(n),
 					  .entry_timeout = n->is_fixed ? FOR_EVER_S :
 									 timeout_of(n) };
@@ -107,13 +82,15 @@ static void op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 {
 	struct homefs *fs = homefs_of(req);
 	char path[PATH_MAX];
-	int r = names_join(node_of(req, parent), name, path);
+	int r = node_join(node_of(req, parent), name, path);
 	struct node *n = r ? NULL : node_at(fs, path);
 
 	if (!r && !(n && n->is_fixed))
 		r = parent == FUSE_ROOT_ID ? -ENOENT : backend_find(fs, path, &n);
 	if (!r && n)
 		r = sockets_redirect(fs, &n);
+	if (!r && n)
+		watching_note_lookup(fs, n);
 	reply_entry(req, !r && is_hidden(fs, n) ? -ENOENT : r, n);
 }
 
@@ -128,7 +105,7 @@ static void op_forget(fuse_req_t req, fuse_ino_t ino, uint64_t count)
 
 static void reply_attr(fuse_req_t req, int status, const struct node *n)
 {
-	struct stat st = stat_of(n);
+	struct stat st = node_stat(n);
 
 	if (status)
 		reply_error(req, -status);
@@ -183,7 +160,7 @@ static void op_setattr(fuse_req_t req, fuse_ino_t ino, struct stat *st, int vali
 	struct answer a;
 	int r;
 
-	if (fuse_req_ctx(req)->pid == fs->notifier || (fs->is_restoring && n->is_bound)) {
+	if (fs->is_restoring && n->is_bound) {
 		reply_attr(req, 0, n);
 		return;
 	}
@@ -254,7 +231,7 @@ static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
 	struct homefs *fs = homefs_of(req);
 	char path[PATH_MAX];
 	struct msg_home_file_req creation = names_creation(req, path, mode);
-	int r = names_join(node_of(req, parent), name, path);
+	int r = node_join(node_of(req, parent), name, path);
 	struct node *n = r ? NULL : node_at(fs, path);
 	struct answer a;
 
@@ -298,7 +275,7 @@ static void op_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const cha
 	struct homefs *fs = homefs_of(req);
 	char path[PATH_MAX];
 	struct msg_home_file_req linking = { .op = FILE_LINK, .name = path };
-	int r = names_join(node_of(req, parent), name, path);
+	int r = node_join(node_of(req, parent), name, path);
 	struct answer a;
 
 	r = r ? r : callers_may_change(req);
@@ -322,7 +299,7 @@ static void remove_name(fuse_req_t req, fuse_ino_t parent, const char *name, uin
 {
 	struct homefs *fs = homefs_of(req);
 	char path[PATH_MAX];
-	int r = names_join(node_of(req, parent), name, path);
+	int r = node_join(node_of(req, parent), name, path);
 	struct node *n = r ? NULL : node_at(fs, path);
 	struct answer a;
 
@@ -361,11 +338,11 @@ static void op_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 	const struct msg_home_file_req renaming = {
 		.op = FILE_RENAME, .path = from, .name = to, .flags = flags
 	};
-	int r = names_join(node_of(req, parent), name, from);
+	int r = node_join(node_of(req, parent), name, from);
 	struct answer a;
 	struct node *n;
 
-	r = r ? r : names_join(node_of(req, new_parent), new_name, to);
+	r = r ? r : node_join(node_of(req, new_parent), new_name, to);
 	r = r ? r : change_name(req, renaming, &a);
 	if (!r) {
 		nodes_rename(fs, from, to, flags & RENAME_EXCHANGE);

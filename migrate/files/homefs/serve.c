@@ -5,10 +5,12 @@
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 #include "common/cleanup.h"
 #include "migrate/files/homefs/fs.h"
+#include "migrate/files/homefs/watching.h"
 
 enum { TICK_MS = 500, LOCK_RETRY_MS = 20, RESTORE_POLL_MS = 10 };
 enum { WATCHED_PER_TICK = 64, TICKS_PER_SURVEY = 4 };
@@ -30,6 +32,7 @@ static void check_restored(struct homefs *fs)
 	if (!fs->is_restoring || homefs_has(fs->layers, HOMEFS_RESTORING))
 		return;
 	fs->is_restoring = false;
+	watching_resume(fs);
 	fs->move = 0;
 	home_link_be_impatient(fs->link);
 	copies_set_limit(fs, home_link_standing(fs->link) == HOME_DRAINED);
@@ -93,6 +96,13 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 		r = r ? r :
 			locks_offer(fs, open_file_of(fi)->node, memcpy(&offer, in, sizeof(offer)));
 		break;
+	case HOMEFS_IOCTL_NEXT_FEED:
+		r = in_size == sizeof(offer) ? 0 : -EINVAL;
+		r = r ? r : watching_hand_over(fs, memcpy(&offer, in, sizeof(offer)));
+		break;
+	case HOMEFS_IOCTL_WATCHED:
+		watching_tell_path(req, in, in_size);
+		return;
 	case HOMEFS_IOCTL_OPENED:
 		r = fi->fh ? locks_database_opened(fs, open_file_of(fi)) : -ENODATA;
 		break;
@@ -106,8 +116,8 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 }
 
 /*
- * The home node reports no changes, so the open files are polled in turn: for `tail -f`, for their
- * copies, and to notice a lost connection while the job holds locks.
+ * The open files are polled in turn: for their copies, to notice a lost connection while the job
+ * holds locks, and for `tail -f` if home is too old to report changes.
  */
 static void poll_open_files(struct homefs *fs)
 {
@@ -124,8 +134,9 @@ static void poll_open_files(struct homefs *fs)
 		}
 		if (n->files && n->old_path && !fs->is_offline)
 			names_recover(fs, n);
-		if (n->has_news && (!n->files || !n->path || notify_watchers(fs, n)))
-			n->has_news = false;
+		if (n->has_news)
+			watching_note_change(fs, n);
+		n->has_news = false;
 	}
 	fs->poll_from = fs->poll_from + polled < seen ? fs->poll_from + polled : 0;
 }
@@ -162,6 +173,8 @@ static void tick(struct homefs *fs)
 /* Returns how long the loop may sleep. */
 static int work(struct homefs *fs, uint64_t *tick_ms)
 {
+	int sleep_ms;
+
 	check_restored(fs);
 	locks_retry(fs);
 	if (monotonic_ms() >= *tick_ms) {
@@ -169,11 +182,14 @@ static int work(struct homefs *fs, uint64_t *tick_ms)
 		*tick_ms = monotonic_ms() + TICK_MS;
 	}
 	waiting_resume(fs);
+	sleep_ms = watching_work(fs);
 	if (copies_step(fs))
 		return 0;
 	if (fs->copied_req)
 		fuse_reply_ioctl(TAKE_PTR(fs->copied_req), 0, NULL, 0);
-	return fs->is_restoring ? RESTORE_POLL_MS : fs->waiters ? LOCK_RETRY_MS : TICK_MS;
+	if (fs->is_restoring)
+		return RESTORE_POLL_MS;
+	return MIN(sleep_ms, fs->waiters ? LOCK_RETRY_MS : TICK_MS);
 }
 
 static void run(struct homefs *fs)
@@ -189,7 +205,7 @@ static void run(struct homefs *fs)
 		home_link_wait_for(fs->link, fuse_session_fd(fs->session), work(fs, &tick_ms));
 		r = fuse_session_receive_buf(fs->session, &buf);
 		check_restored(fs);
-		if (r > 0)
+		if (r > 0 && !watching_handle(fs, &buf))
 			waiting_handle(fs, &buf);
 	} while (r > 0 || r == -EINTR || r == -EAGAIN);
 	free(buf.mem);
@@ -215,7 +231,10 @@ static int mount_and_run(struct homefs *fs, int fuse)
 	snprintf(path, sizeof(path), "/dev/fd/%d", fuse);
 	r = fuse_session_mount(fs->session, path) ? -EBADF : notify_start(fs);
 	if (!r) {
-		run(fs);
+		r = watching_start(fs);
+		if (!r)
+			run(fs);
+		watching_stop(fs);
 		notify_stop(fs);
 	}
 	fuse_session_destroy(fs->session);

@@ -16,7 +16,7 @@
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/homefs/lock_table.h"
 #include "migrate/files/lock_depot.h"
-#include "migrate/files/watches.h"
+#include "migrate/files/watch/watches.h"
 #include "tests/lib/emulated.h"
 
 enum { OWNERS = 3, BYTES = 12 };
@@ -207,5 +207,6 @@ Test(homefs, a_watch_is_read_from_fdinfo)
 			      "fhandle-bytes:2 fhandle-type:81 f_handle:7e0c",
 			      &w));
 	cr_assert(w.dev == makedev(8, 0x13) && w.ino == 0x1f && w.handle_type == 0x81);
+	cr_assert(w.wd == 1 && w.mask == IN_CREATE);
 	cr_assert(w.handle_len == 2 && w.handle[0] == 0x7e && w.handle[1] == 0x0c);
 }

@@ -20,6 +20,8 @@ enum {
 	ABSENCE_MS = 2000, /* after a kill or an eviction */
 };
 
+#define NEVER UINT64_MAX
+
 #define FOR_EACH(all, p) \
 	for (typeof(&(all)->v[0]) p = (all)->v; (p) < (all)->v + PID_TABLE_MAX; (p)++)
 
@@ -247,6 +249,8 @@ void placeholders_set_table(struct placeholders *all, const struct pid_table *ta
 			continue;
 		if (e->looks.identity != p->entry.looks.identity)
 			set_group(p, proc_copy_group(all->mounts.copies, e->pid));
+		if (p->start_ms == NEVER && !(e->flags & PID_AHEAD))
+			p->start_ms = 0;
 		p->entry = *e;
 		p->boot = table->boot;
 		p->was_own |= e->flags & PID_OWN;
@@ -270,6 +274,9 @@ static void start(struct placeholders *all, struct placeholder *p, uint64_t now_
 	p->leader = 0;
 	p->process = r > 0 ? r : 0;
 	p->start_ms = r > 0 ? 0 : now_ms + RETRY_MS;
+	/* Else a child of the job would seem to live on after its end. */
+	if (r == -EEXIST && p->entry.flags & PID_AHEAD)
+		p->start_ms = NEVER;
 	if (r < 0 && r != -EEXIST && p->entry.flags == PID_OWN)
 		all->error = r;
 }
@@ -324,7 +331,7 @@ int placeholders_tend(struct placeholders *all)
 		if (p->entry.pid && !p->process && !p->killed_ms && now_ms >= p->start_ms)
 			start(all, p, now_ms);
 		is_judging |= p->killed_ms != 0;
-		is_missing |= p->entry.pid && !p->process;
+		is_missing |= p->entry.pid && !p->process && p->start_ms != NEVER;
 	}
 	cover_all(all);
 	form_groups(all);

@@ -248,7 +248,7 @@ void pid_table_update_one(struct pid_table *t, const struct home_view *view, uin
 
 	if (t->boot != view->boot)
 		return;
-	if (e && (e->flags & PID_AHEAD ? p != NULL : !survives(t, view, &t->v[e - t->v])))
+	if (e && (e->flags & PID_AHEAD || !survives(t, view, &t->v[e - t->v])))
 		drop(t, pid);
 	if (p && (!p->is_minor || p->is_nested))
 		add(t, p);

@@ -6,6 +6,7 @@
 requires_lab
 requires_program pgrep
 requires_program pidof
+requires_program python3
 trap lab_cleanup EXIT
 
 user=(setpriv --reuid 1500 --regid 1500 --clear-groups)
@@ -143,3 +144,38 @@ move node2
 on node1 sh -c "kill $early; touch /cluster/w/moved"
 eventually 10 "the job ends" on node1 test -e /cluster/w/done
 on node1 test ! -e /cluster/w/lost || fail "the job has missed a process that it knew at home"
+
+step "a placeholder gives way if the job gets its process as a parent during the move"
+lab kill node3
+CFS_FAULT=move_target_pages:stop lab start node3
+eventually 60 "three replicas are in sync" copies_in_sync node1 3
+on node1 tee /cluster/w/family.py >/dev/null <<'END_OF_FAMILY'
+import ctypes, os, time
+
+PR_SET_CHILD_SUBREAPER = 36
+ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+if os.fork() or os.fork():
+    time.sleep(1000)
+memory = os.urandom(64 << 20)
+with open("child", "w") as f:
+    print(os.getpid(), os.getppid(), file=f)
+while not os.path.exists("arrived"):
+    time.sleep(0.05)
+with open("parent", "w") as f:
+    print(os.getppid(), file=f)
+END_OF_FAMILY
+reaper=$(start "${user[@]}" python3 family.py)
+eventually 10 "the child runs" on node1 test -s /cluster/w/child
+read -r job parent < <(on node1 cat /cluster/w/child)
+move node3 &
+is_stopped() { on node3 pgrep -r T -x cfs-migrated >/dev/null; }
+is_stopped_or_done() { is_stopped || ! kill -0 $! 2>/dev/null; }
+eventually 20 "the first memory has arrived" is_stopped_or_done
+is_stopped || { wait $!; echo "this kernel has no pre-copy"; exit 0; }
+on node1 kill -KILL "$parent"
+eventually 5 "the child has a new parent" on node1 grep -q "^PPid:.$reaper\$" "/proc/$job/status"
+on node3 pkill -CONT -x cfs-migrated
+wait $!
+on node1 touch /cluster/w/arrived
+eventually 5 "the job answers" on node1 test -s /cluster/w/parent
+must_be "its parent" "$(on node1 cat /cluster/w/parent)" "$reaper"

@@ -220,6 +220,9 @@ Test(pid_table, a_job_that_waits_has_the_next_pids)
 	cr_expect_null(pid_table_find(&t, 301));
 	cr_expect_eq(t.nr, PID_TABLE_AHEAD_MAX + 1);
 
+	pid_table_update_one(&t, &view, 302);
+	cr_expect_null(pid_table_find(&t, 302), "a stale pid file names it");
+
 	hand_out(&view, 600);
 	pid_table_update(&t, &view);
 	cr_expect_null(pid_table_find(&t, 601), "home is too fast");

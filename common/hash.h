@@ -6,7 +6,9 @@
 #ifndef CFS_COMMON_HASH_H
 #define CFS_COMMON_HASH_H
 
+#include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <uthash.h>
 
 /* The record with KEY, or NULL. */
@@ -39,5 +41,23 @@
 			free(record_); \
 		} \
 	} while (0)
+
+/* ---- FNV-1a: a short hash that is the same on all nodes. It resists no attacker. ---- */
+
+#define FNV_START UINT64_C(0xcbf29ce484222325)
+
+/* HASH is FNV_START, or the result for the bytes before. */
+static inline uint64_t fnv_add(uint64_t hash, const void *bytes, size_t len)
+{
+	for (size_t i = 0; i < len; i++)
+		hash = (hash ^ ((const uint8_t *)bytes)[i]) * UINT64_C(0x100000001b3);
+	return hash;
+}
+
+/* Without its terminating zero. */
+static inline uint64_t fnv_add_text(uint64_t hash, const char *text)
+{
+	return fnv_add(hash, text, strlen(text));
+}
 
 #endif

@@ -9,6 +9,7 @@
 
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/hash.h"
 #include "vip/ipvs_sync.h"
 
 enum { PIN_FAILURES_MAX = 200 }; /* transactions, for one part of a server's connections */
@@ -53,19 +54,12 @@ static struct ipvs_server ipvs_server_of(const struct config_service *s,
 				     target->weight };
 }
 
-/* FNV-1a. */
-static uint64_t hash(uint64_t h, const void *bytes, size_t len)
-{
-	for (size_t i = 0; i < len; i++)
-		h = (h ^ ((const uint8_t *)bytes)[i]) * 0x100000001b3u;
-	return h;
-}
-#define HASH(h, value) hash((h), &(value), sizeof(value))
+#define HASH(h, value) fnv_add((h), &(value), sizeof(value))
 
 static uint64_t fingerprint_of(const struct rules *rules)
 {
 	const struct targets *targets = rules->targets;
-	uint64_t h = HASH(0xcbf29ce484222325u, rules->service->revision);
+	uint64_t h = HASH(FNV_START, rules->service->revision);
 
 	h = HASH(HASH(HASH(h, rules->mode), rules->lacks_flows), rules->link->mac);
 	for (const struct target *t = targets->v; t < targets->v + targets->nr; t++) {

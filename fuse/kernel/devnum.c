@@ -6,6 +6,9 @@
 #include <stdio.h>
 #include <sys/sysmacros.h>
 
+#include "common/hash.h"
+
+
 /*
  * The step leaves room for the partitions of loop.max_part=63. The end keeps st_dev below 2^31, for
  * programs that store it in an int.
@@ -13,13 +16,6 @@
 enum { LOOP_FIRST = 1 << 16, LOOP_END = 1 << 19, LOOP_STEP = 64 };
 /* Above what a machine has in use at boot. A higher number takes longer to get (anondev.h). */
 enum { PROC_FIRST = 512, ANONYMOUS_FIRST = 1024, ANONYMOUS_END = 3072 };
-
-static uint64_t fnv1a(uint64_t hash, const char *text)
-{
-	for (; *text; text++)
-		hash = (hash ^ (unsigned char)*text) * UINT64_C(0x100000001b3);
-	return hash;
-}
 
 static unsigned pick(uint64_t hash, unsigned first, unsigned end, unsigned step)
 {
@@ -33,7 +29,7 @@ struct devnum devnum_of(const struct devnum_key *key)
 
 	snprintf(head, sizeof(head), "%" PRIx64 " %" PRIu32 " %d ", key->cluster_id, key->fs,
 		 key->inode32);
-	hash = fnv1a(fnv1a(UINT64_C(0xcbf29ce484222325), head), key->dir);
+	hash = fnv_add_text(fnv_add_text(FNV_START, head), key->dir);
 	return (struct devnum){
 		.loop = makedev(LOOP_MAJOR, pick(hash, LOOP_FIRST, LOOP_END, LOOP_STEP)),
 		.anonymous = makedev(0, pick(hash, ANONYMOUS_FIRST, ANONYMOUS_END, 1)),

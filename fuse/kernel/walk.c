@@ -7,6 +7,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/hash.h"
+
+
 /* The second walk follows at once. But it asks the server for each directory on the way, and that may be busy. */
 enum { AGAIN_MS = 1000, FOUND_MS = 10000 };
 
@@ -52,14 +55,9 @@ void walks_free(struct walks *w)
 	free(w);
 }
 
-/* FNV-1a */
 static struct entry entry_of(uint64_t dir, const char *name)
 {
-	uint64_t h = 0xcbf29ce484222325u;
-
-	for (; *name; name++)
-		h = (h ^ (uint8_t)*name) * 0x100000001b3u;
-	return (struct entry){ dir, h };
+	return (struct entry){ dir, fnv_add_text(FNV_START, name) };
 }
 
 uint64_t walk_hash(uint64_t dir, const char *name)

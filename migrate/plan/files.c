@@ -8,6 +8,7 @@
 #include <sys/sysmacros.h>
 
 #include "common/bytes.h"
+#include "common/hash.h"
 #include "migrate/plan/nscd.h"
 #include "migrate/process/goto_file.h"
 #include "migrate/process/segment.h"
@@ -46,11 +47,7 @@ enum file_class file_class_of(const struct held *h, const struct plan_devs *cfs)
 /* FNV-1a: it only tells names of the kernel's own files apart. */
 uint64_t file_name_hash(const char *path)
 {
-	uint64_t hash = 0xcbf29ce484222325;
-
-	for (; *path; path++)
-		hash = (hash ^ (uint8_t)*path) * 0x100000001b3;
-	return hash;
+	return fnv_add_text(FNV_START, path);
 }
 
 static uint64_t owner_hash(const struct held *h)

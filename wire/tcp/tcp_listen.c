@@ -15,6 +15,7 @@
 #include <utlist.h>
 
 #include "common/bytes.h"
+#include "common/hash.h"
 #include "wire/tcp/tcp_internal.h"
 
 enum { QUEUES = 16, BACKLOG = 256, NEIGHBOUR_BACKLOG = 1024, ACCEPT_PAUSE_MS = 2 };
@@ -176,14 +177,12 @@ static size_t merge_ranges(struct address_range *v, size_t nr)
 	return n;
 }
 
-/* FNV-1a */
 static uint64_t hash_hosts(const char *const *hosts, size_t nr)
 {
-	uint64_t hash = UINT64_C(0xcbf29ce484222325);
+	uint64_t hash = FNV_START;
 
 	for (size_t i = 0; i < nr; i++)
-		for (size_t k = 0; !k || hosts[i][k - 1]; k++)
-			hash = (hash ^ (uint8_t)hosts[i][k]) * UINT64_C(0x100000001b3);
+		hash = fnv_add(hash, hosts[i], strlen(hosts[i]) + 1);
 	return hash;
 }
 

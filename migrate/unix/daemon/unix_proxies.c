@@ -6,10 +6,12 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
+#include "common/hash.h"
 #include "common/log.h"
 #include "common/text_file.h"
 #include "common/unix.h"
@@ -45,21 +47,13 @@ static void answer(void *ctx, int status, struct wire_blob name)
 	uv_close((uv_handle_t *)&a->poll, closed);
 }
 
-static uint64_t mix(uint64_t hash, uint64_t value)
-{
-	return (hash ^ value) * UINT64_C(0x100000001b3);
-}
-
 /* There is one relay for each stay and each set of rights. A restarted daemon finds it by this. */
 static uint64_t relay_for(const struct guest *g, const struct rights *user)
 {
-	uint64_t id = mix(mix(mix(g->job.root_start, g->job.moves), user->uid), user->gid);
+	const uint64_t numbers[] = { g->job.root_start, g->job.moves, user->uid, user->gid };
+	const uint64_t id = fnv_add(fnv_add_text(FNV_START, g->job.id), numbers, sizeof(numbers));
 
-	for (const char *c = g->job.id; *c; c++)
-		id = mix(id, (uint8_t)*c);
-	for (uint32_t i = 0; i < user->groups.n && i < WIRE_U32S_MAX; i++)
-		id = mix(id, user->groups.v[i]);
-	return id;
+	return fnv_add(id, user->groups.v, MIN(user->groups.n, WIRE_U32S_MAX) * sizeof(uint32_t));
 }
 
 static int find_end(struct service *svc, const struct proxy_request *request,

@@ -12,7 +12,6 @@
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/timerfd.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -24,7 +23,7 @@
 #include "common/unix.h"
 #include "common/text_file.h"
 #include "migrate/process/held_locks.h"
-#include "migrate/process/rights.h"
+#include "migrate/process/tell_user.h"
 #include "migrate/process/tree.h"
 
 #define MS UINT64_C(1000000)
@@ -76,28 +75,6 @@ static uint64_t clock_ns(clockid_t clock)
 	return nsec_of(ts);
 }
 
-/* The descriptor is the user's, so a child writes with the user's rights, and cannot hang. */
-static void tell_user(const struct mirror *m, pid_t pid, const char *text)
-{
-	const struct wire_origin *o = &m->base->origin;
-	_cleanup_close_ int fd = -1;
-	struct held err;
-	pid_t child;
-
-	if (!held_fd(pid, STDERR_FILENO, &err) ||
-	    (S_ISREG(err.mode) && (err.flags & O_ACCMODE) != O_WRONLY))
-		return;
-	fd = held_dup(&err);
-	child = fd < 0 ? -1 : fork();
-	if (!child) {
-		alarm(1);
-		_exit(rights_become(&(struct rights){ o->uid, o->gid, o->groups }) ||
-		      dprintf(fd, "cfs: %s\n", text) < 0);
-	}
-	if (child > 0)
-		waitpid(child, NULL, 0);
-}
-
 bool mirror_has_warned(const struct mirror_check *check, uint64_t ino)
 {
 	const struct mirror *m = check->mirror;
@@ -115,8 +92,7 @@ void mirror_warn(const struct mirror_check *check, pid_t pid, uint64_t ino, cons
 	if (mirror_has_warned(check, ino))
 		return;
 	m->warned[m->nr_warned++] = ino;
-	log_warn("home", "process %d: %s", pid, text);
-	tell_user(m, pid, text);
+	tell_user("home", pid, "%s", text);
 }
 
 /* Returns when the next check is due. Both nodes read much of /proc for it. */
@@ -335,9 +311,10 @@ static void report(const struct mirror *m, struct mirrored *l, int error)
 		 error == -EAGAIN ? "another process holds it there" :
 		 error == -ENOSYS ? "that node runs an older version" :
 				    strerror(-error));
-	log_warn("home", "process %d: %s", l->fd.pid, text);
 	if (error == -EAGAIN || (m->homefs && error != -EHOSTUNREACH))
-		tell_user(m, l->fd.pid, text);
+		tell_user("home", l->fd.pid, "%s", text);
+	else
+		log_warn("home", "process %d: %s", l->fd.pid, text);
 	l->is_reported = true;
 }
 

@@ -101,7 +101,7 @@ on node1 sh -c 'setsid -f flock -F /tmp/taken sleep 6000 </dev/null >/dev/null 2
 eventually 30 "the other process has the lock" is_locked /tmp/taken
 other=$(on node1 pgrep -fx 'sleep 6000')
 run 'k = open("/tmp/taken"); fcntl.flock(k, fcntl.LOCK_EX)'
-eventually 30 "the job's user is told" has_said '^cfs: the lock on /tmp/taken does not exclude'
+eventually 30 "the job's user is told" has_said '^cfs: warning: the lock on /tmp/taken does not exclude'
 on node1 kill "$other"
 eventually 30 "the other process has ended" on node1 test ! -e "/proc/$other"
 eventually 30 "home holds the lock" is_locked /tmp/taken

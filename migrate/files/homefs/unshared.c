@@ -40,7 +40,7 @@ static void warn(const struct mirror_check *check, pid_t pid, uint64_t ino, cons
 	char text[ESCAPE_SIZE(PATH_MAX) + 256];
 
 	snprintf(text, sizeof(text),
-		 "warning: the %s %s is not shared with process %" PRIu64
+		 "the %s %s is not shared with process %" PRIu64
 		 " on the home node, which uses it too: run both on one node",
 		 kind, ESCAPED_PATH(path), sharer);
 	mirror_warn(check, pid, ino, text);

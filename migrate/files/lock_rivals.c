@@ -8,7 +8,6 @@
 #include <sys/ptrace.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/sysmacros.h>
 
 #include "common/array.h"
 #include "common/cleanup.h"
@@ -99,25 +98,18 @@ static int meet(struct search *s, const struct locked_file *file, const struct h
 	return r;
 }
 
-/* AT_STATX_DONT_SYNC asks no server about the other files. */
-static int search_process(struct search *s, pid_t pid)
+static int search_fd(void *ctx, pid_t pid, int nr, uint64_t dev, uint64_t ino)
 {
-	_cleanup_dir_ DIR *fds = opendir(PROC_PATH("%d/fd", pid));
-	struct statx st;
+	struct search *s = ctx;
 	struct held fd;
 	int r = 0;
 
-	DIR_FOREACH(fds, e) {
-		if (statx(dirfd(fds), e->d_name, AT_STATX_DONT_SYNC, STATX_INO, &st))
+	for (size_t i = 0; i < s->files->nr && !r; i++) {
+		if (s->inodes[i].st_ino != ino || s->inodes[i].st_dev != dev ||
+		    !held_fd(pid, nr, &fd))
 			continue;
-		for (size_t i = 0; i < s->files->nr && !r; i++) {
-			if (s->inodes[i].st_ino != st.stx_ino ||
-			    s->inodes[i].st_dev != makedev(st.stx_dev_major, st.stx_dev_minor) ||
-			    !held_fd(pid, (int)strtol(e->d_name, NULL, 10), &fd))
-				continue;
-			s->rival = (struct lock_rival){ pid, s->files->v[i].fd };
-			r = meet(s, &s->files->v[i], &fd);
-		}
+		s->rival = (struct lock_rival){ pid, s->files->v[i].fd };
+		r = meet(s, &s->files->v[i], &fd);
 	}
 	return r;
 }
@@ -137,7 +129,7 @@ static int search_once(struct search *s)
 		return -errno;
 	DIR_FOREACH_NUMBER(proc, pid)
 		if (!r && !lock_rivals_spare(s->files, pid) && !tree_is_forwarder(pid))
-			r = search_process(s, pid);
+			r = held_fd_inodes(pid, search_fd, s);
 	return !r && s->paused.nr > before ? -EBUSY : r;
 }
 

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/sysmacros.h>
 
 #include "common/cleanup.h"
 #include "common/proc.h"
@@ -47,27 +46,23 @@ int sharing_awaited_fifo(pid_t pid, pid_t tid)
 	return at >= 0 && !fstat(at, &st) && S_ISFIFO(st.st_mode) ? TAKE_FD(at) : -1;
 }
 
-/* AT_STATX_DONT_SYNC asks no server about the other files. */
-static bool is_file(int dir, const char *name, const struct stat *file)
-{
-	struct statx st;
+struct wanted {
+	const struct stat *file;
+	bool counts_reading;
+};
 
-	return !statx(dir, name, AT_STATX_DONT_SYNC | AT_EMPTY_PATH, STATX_INO, &st) &&
-	       st.stx_ino == file->st_ino &&
-	       makedev(st.stx_dev_major, st.stx_dev_minor) == file->st_dev;
+static int is_use(void *ctx, pid_t pid, int nr, uint64_t dev, uint64_t ino)
+{
+	const struct wanted *w = ctx;
+	struct held fd;
+
+	return ino == w->file->st_ino && dev == w->file->st_dev && held_fd(pid, nr, &fd) &&
+	       !(fd.flags & O_PATH) && (w->counts_reading || (fd.flags & O_ACCMODE) != O_RDONLY);
 }
 
 static bool has_open(pid_t pid, const struct stat *file, bool counts_reading)
 {
-	_cleanup_dir_ DIR *fds = opendir(PROC_PATH("%d/fd", pid));
-	struct held fd;
-
-	DIR_FOREACH(fds, e)
-		if (is_file(dirfd(fds), e->d_name, file) &&
-		    held_fd(pid, (int)strtol(e->d_name, NULL, 10), &fd) && !(fd.flags & O_PATH) &&
-		    (counts_reading || (fd.flags & O_ACCMODE) != O_RDONLY))
-			return true;
-	return false;
+	return held_fd_inodes(pid, is_use, &(struct wanted){ file, counts_reading });
 }
 
 static bool has_mapped(pid_t pid, const struct stat *file, bool counts_reading)
@@ -85,8 +80,9 @@ static bool waits_to_open(pid_t pid, const struct stat *fifo)
 
 	DIR_FOREACH_NUMBER(threads, tid) {
 		_cleanup_close_ int at = sharing_awaited_fifo(pid, tid);
+		struct stat st;
 
-		if (at >= 0 && is_file(at, "", fifo))
+		if (!fstat(at, &st) && st.st_ino == fifo->st_ino && st.st_dev == fifo->st_dev)
 			return true;
 	}
 	return false;

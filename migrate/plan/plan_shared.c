@@ -12,7 +12,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -188,15 +187,11 @@ static void take_use(const struct look *l, uint64_t dev, uint64_t ino, int fd)
 	}
 }
 
-/* Cheaper than held_fds(), and asks no server: these are all descriptors of the node. */
-static void look_at_fds(const struct look *l)
+static int look_at_fd(void *look, pid_t pid, int fd, uint64_t dev, uint64_t ino)
 {
-	_cleanup_dir_ DIR *d = file_open_dir(PROC_PATH("%d/fd", l->pid));
-	struct statx st;
-
-	DIR_FOREACH(d, e)
-		if (statx(dirfd(d), e->d_name, AT_STATX_DONT_SYNC, STATX_INO, &st) == 0)
-			take_use(l, makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino, atoi(e->d_name));
+	(void)pid;
+	take_use(look, dev, ino, fd);
+	return 0;
 }
 
 static void look_at_maps(const struct look *l)
@@ -333,7 +328,7 @@ int objects_check(struct objects *o, const struct plan_conf *conf, const struct 
 		if (pid == conf->tracer || tree_has(tree, pid) || tree_is_forwarder(pid))
 			continue;
 		if (by & (BY_INODE | BY_OPEN | BY_LOCK))
-			look_at_fds(&l);
+			held_fd_inodes(pid, look_at_fd, &l);
 		if (by & BY_MAP)
 			look_at_maps(&l);
 		if (by & BY_SESSION)

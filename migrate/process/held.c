@@ -143,6 +143,18 @@ int held_fds(pid_t pid, held_fn fn, void *ctx)
 	return 0;
 }
 
+int held_fd_inodes(pid_t pid, held_inode_fn fn, void *ctx)
+{
+	_cleanup_dir_ DIR *d = file_open_dir(PROC_PATH("%d/fd", pid));
+	struct statx st;
+	int r = 0;
+
+	DIR_FOREACH(d, e)
+		if (!r && !statx(dirfd(d), e->d_name, AT_STATX_DONT_SYNC, STATX_INO, &st))
+			r = fn(ctx, pid, atoi(e->d_name), makedev(st.stx_dev_major, st.stx_dev_minor), st.stx_ino);
+	return r;
+}
+
 int held_maps(pid_t pid, held_fn fn, void *ctx)
 {
 	struct held h = { 0 };

@@ -332,7 +332,7 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 		r = objects_check_relayed(&c.objects, conf, tree->procs[0].pid, reasons);
 	objects_check_ptys(&c.objects, tree->procs[0].pid, c.tty, reasons);
 	if (!r)
-		r = objects_check_sockets(&c.objects, reasons);
+		r = objects_check_sockets(&c.objects, &c.cfs, reasons);
 	if (!r)
 		r = objects_check(&c.objects, conf, tree, reasons);
 	if (!r)

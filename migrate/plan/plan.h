@@ -146,7 +146,8 @@ int objects_read_sockets(const struct objects *o, struct unix_socks *u);
 /* Looks at all processes that stay, and adds a reason for each object in use by one. 0 or -errno. */
 int objects_check(struct objects *o, const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons);
 /* Sockets among them: adds reasons for those that cannot move, and the other ends of those that can. 0 or -errno. */
-int objects_check_sockets(struct objects *o, struct reasons *reasons);
+struct plan_devs;
+int objects_check_sockets(struct objects *o, const struct plan_devs *devs, struct reasons *reasons);
 /* Is it one for objects_check_ptys()? TTY is as of plan_fd_check(). */
 bool plan_is_pty(const struct held *fd, uint64_t tty);
 /* Adds a reason when FD writes to the session's terminal TTY, and pipes take both output streams of ROOT. */

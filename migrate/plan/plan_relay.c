@@ -44,8 +44,15 @@ uint32_t plan_relay_node(int sock)
 	return last ? (uint32_t)strtoul(last + 1, NULL, 10) : 0;
 }
 
+bool plan_relay_is_bound_away(int sock)
+{
+	struct stat st;
+
+	return !fstat(sock, &st) && st.st_mode & RELAYED_MARK;
+}
+
 /* A client of screen names its pid. The server checks that it exists, and signals it to detach. */
-static bool signals_clients(pid_t pid)
+bool plan_relay_signals_clients(pid_t pid)
 {
 	return tree_runs(pid, "screen");
 }
@@ -86,7 +93,7 @@ static int add(struct relayed_fds *list, const struct held *h, const struct unix
 	f->peer = sk->peer;
 	f->backlog = sk->backlog;
 	f->is_stdio |= !sk->listens && h->fd <= STDERR_FILENO;
-	f->signals_clients |= sk->listens && signals_clients(h->pid);
+	f->signals_clients |= sk->listens && plan_relay_signals_clients(h->pid);
 	return 0;
 }
 
@@ -243,7 +250,6 @@ static const char *obstacle(const struct held *h, int fd, const struct plan_conf
 static void add_dependency(const struct plan_conf *conf, const struct relayed_fd *f, int fd)
 {
 	uint32_t node = plan_relay_node(fd);
-
 	struct sockaddr_storage room = { 0 };
 	struct sockaddr_un *name = (struct sockaddr_un *)&room;
 	socklen_t len = sizeof(room);
@@ -254,7 +260,10 @@ static void add_dependency(const struct plan_conf *conf, const struct relayed_fd
 	}
 	if (len > sizeof(sa_family_t) && !name->sun_path[0])
 		name->sun_path[0] = '@';
-	depends_add(conf->depends, "unix-socket", node ? node : conf->node, "%s %s",
+	if (!node)
+		node = f->kind == RELAYED_LISTENER && plan_relay_is_bound_away(fd) ? DEPENDS_HOME :
+										     conf->node;
+	depends_add(conf->depends, "unix-socket", node, "%s %s",
 		    name->sun_path[0] ? name->sun_path : "unnamed",
 		    f->kind == RELAYED_LISTENER ? "listening" : "connected");
 }
@@ -288,7 +297,7 @@ int objects_check_relayed(struct objects *o, const struct plan_conf *conf, pid_t
 
 		if (f && held_is_socket(h))
 			check_socket(object, f, conf, reasons);
-		else if (f && !is_stand_in(h) && signals_clients(h->pid))
+		else if (f && !is_stand_in(h) && plan_relay_signals_clients(h->pid))
 			reasons_add(reasons, "attached fd %d of %d %s", h->fd, h->pid, h->link);
 		if (f && !held_is_socket(h))
 			free(object);

@@ -17,7 +17,8 @@ struct reasons;
 
 #define RELAYED_MAX 2000 /* in one move */
 #define RELAYED_KEY "fd[%" PRIx64 ":%" PRIx64 "]" /* CRIU's name for one: device and inode */
-/* This bit of the mode marks the pipes and terminals that a relay has made. */
+/* This bit of the mode marks the pipes and terminals that a relay has made, and the sockets
+   that it listens for at home. */
 #define RELAYED_MARK S_ISVTX
 
 enum relayed_kind { RELAYED_LISTENER = 1, RELAYED_CONNECTION, RELAYED_PIPE, RELAYED_TERMINAL };
@@ -53,5 +54,9 @@ int objects_check_relayed(struct objects *o, const struct plan_conf *conf, pid_t
 bool plan_is_relay(pid_t pid);
 /* If SOCK is a stand-in, the node that has the real socket; else 0. */
 uint32_t plan_relay_node(int sock);
+/* Has a job bound SOCK away from home, and does a relay listen for it there? */
+bool plan_relay_is_bound_away(int sock);
+/* Does the program of PID send signals to the processes that connect to it? */
+bool plan_relay_signals_clients(pid_t pid);
 
 #endif

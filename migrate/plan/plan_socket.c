@@ -67,11 +67,25 @@ static bool check_network(const struct held *h, struct reasons *reasons)
 	return false;
 }
 
+/* After a move nothing would report its listen(2), so the clients at home would be refused. */
+static bool may_listen_later(const struct unix_sock *sk, const struct held *h, const struct plan_devs *devs)
+{
+	const bool is_early = sk->named && sk->type != SOCK_DGRAM && !sk->listens && !sk->connected;
+	_cleanup_close_ int sock = is_early ? held_dup(h) : -1, at = sock < 0 ? -1 : unix_sock_open_file(sock);
+	struct held file;
+
+	return at >= 0 && held_fd(getpid(), at, &file) && file.nlink && plan_stays_at_home(devs, &file);
+}
+
 /* True when it can move, as far as can be seen of it alone. */
-static bool check_socket(const struct unix_sock *sk, const struct held *h, struct reasons *reasons)
+static bool check_socket(const struct unix_sock *sk, const struct held *h, const struct plan_devs *devs, struct reasons *reasons)
 {
 	if (!sk)
 		return check_network(h, reasons);
+	if (may_listen_later(sk, h, devs)) {
+		reasons_add(reasons, "ext-unix-socket fd %d of %d is bound to a local file but does not listen yet: try again when it does", h->fd, h->pid);
+		return false;
+	}
 	if (!sk->named || sk->type != SOCK_DGRAM || sk->peer)
 		return true;
 	reasons_add(reasons, "ext-unix-socket fd %d of %d has a name that others may send datagrams to", h->fd, h->pid);
@@ -87,7 +101,7 @@ static bool is_closed(const struct held *h)
 }
 
 /* One reason is enough for a socket: what has one is not looked for elsewhere. */
-static int take_socket(struct objects *o, struct object *own, const struct unix_socks *u, struct reasons *reasons)
+static int take_socket(struct objects *o, struct object *own, const struct unix_socks *u, const struct plan_devs *devs, struct reasons *reasons)
 {
 	const struct unix_sock *sk = unix_socks_find(u, own->h.ino);
 	struct object *peer;
@@ -96,7 +110,7 @@ static int take_socket(struct objects *o, struct object *own, const struct unix_
 		return 0;
 	if (!sk)
 		strcpy(own->reason, "socket");
-	if (!check_socket(sk, &own->h, reasons)) {
+	if (!check_socket(sk, &own->h, devs, reasons)) {
 		own->by = 0;
 		return 0;
 	}
@@ -111,7 +125,7 @@ static int take_socket(struct objects *o, struct object *own, const struct unix_
 	return 0;
 }
 
-int objects_check_sockets(struct objects *o, struct reasons *reasons)
+int objects_check_sockets(struct objects *o, const struct plan_devs *devs, struct reasons *reasons)
 {
 	struct unix_socks u = { 0 };
 	size_t nr = o->nr;
@@ -119,7 +133,7 @@ int objects_check_sockets(struct objects *o, struct reasons *reasons)
 
 	for (size_t i = 0; i < nr && !r; i++)
 		if (held_is_socket(&o->v[i]->h))
-			r = take_socket(o, o->v[i], &u, reasons);
+			r = take_socket(o, o->v[i], &u, devs, reasons);
 	unix_socks_release(&u);
 	return r;
 }

@@ -5,15 +5,21 @@
 #include <libmnl/libmnl.h>
 #include <linux/rtnetlink.h>
 #include <linux/sock_diag.h>
+#include <linux/sockios.h>
 #include <linux/unix_diag.h>
 #include <netinet/tcp.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "common/array.h"
 #include "common/cleanup.h"
 #include "common/net/netns.h"
 #include "common/net/rtnl.h"
+
+#ifndef SIOCUNIXFILE
+#define SIOCUNIXFILE (SIOCPROTOPRIVATE + 0) /* of <linux/un.h>, which clashes with <sys/un.h> */
+#endif
 
 enum { BOTH_DIRECTIONS = 3 };
 
@@ -124,4 +130,11 @@ int unix_sock_read(uint64_t ino, struct unix_sock *ret_sock)
 		*ret_sock = u.v[0];
 	unix_socks_release(&u);
 	return r;
+}
+
+int unix_sock_open_file(int sock)
+{
+	int fd = ioctl(sock, SIOCUNIXFILE);
+
+	return fd < 0 ? -errno : fd;
 }

@@ -31,5 +31,7 @@ void unix_socks_release(struct unix_socks *u);
 
 /* One socket of the caller's network namespace. 0, -ENOENT if it is closed, or -errno. */
 int unix_sock_read(uint64_t ino, struct unix_sock *ret_sock);
+/* The O_PATH descriptor of a socket's file, or -errno. Needs root's rights. */
+int unix_sock_open_file(int sock);
 
 #endif

@@ -49,6 +49,14 @@ struct channel *channel_find(const struct relay_end *e, uint32_t id)
 	return c && !c->is_dead ? c : NULL;
 }
 
+uint32_t channel_next_of_job(struct relay_end *e)
+{
+	do
+		e->last_id = (e->last_id + 1) | CHANNEL_OF_JOB;
+	while (channel_find(e, e->last_id));
+	return e->last_id;
+}
+
 void channel_attach(struct relay_end *e, struct channel *c, int fd)
 {
 	int r = relay_watch(e, fd, EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET, c);

@@ -12,6 +12,7 @@
 #include "common/unix.h"
 #include "migrate/process/tell_user.h"
 #include "migrate/process/unix_diag.h"
+#include "migrate/unix/bind.h"
 #include "migrate/unix/relay.h"
 
 enum { TERMINAL_BUFFER = 128 << 10 }; /* more than the kernel keeps for a pseudo-terminal */
@@ -541,15 +542,19 @@ static bool serve_listener(struct relay_end *e, struct channel *c, bool may_read
 	/* Without its home end, a stand-in still serves the job's own processes. */
 	if (!e->is_home) {
 		c->is_dead = c->got_close && c->spec.flags & CHANNEL_REPLACED;
+		if (c->spec.flags & CHANNEL_EARLY)
+			bind_look(e, c);
 		return false;
 	}
 	if (c->got_close) {
-		home_end_remove_file(c);
+		if (!(c->spec.flags & CHANNEL_BOUND_AWAY))
+			home_end_remove_file(c);
 		c->is_dead = true;
 		return false;
 	}
 	/* Further clients wait in the real queue, so a job that accepts none gets no more data. */
-	if (!may_read || !c->can_read || c->nr_waiting >= LISTENER_WAITING_MAX)
+	if (!may_read || !c->can_read || c->nr_waiting >= LISTENER_WAITING_MAX ||
+	    c->spec.flags & CHANNEL_EARLY)
 		return false;
 	home_end_accept(e, c);
 	return c->can_read;

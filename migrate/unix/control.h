@@ -43,8 +43,8 @@ enum relay_op {
 
 	/*
 	 * A request to a job end, which it may start. The descriptors are the directory of proxies,
-	 * and a file with a struct proxy_request. The reply has the name of the proxy. node and
-	 * arg: as for RELAY_START_JOB.
+	 * and a file with a struct proxy_request. The reply has the name of the proxy, if any.
+	 * node and arg: as for RELAY_START_JOB.
 	 */
 	RELAY_PROXY,
 };

@@ -24,7 +24,7 @@
 #include "migrate/files/private.h"
 #include "migrate/net/inet_sockets.h"
 #include "migrate/process/held.h"
-#include "migrate/unix/names.h"
+#include "migrate/process/unix_diag.h"
 #include "migrate/unix/relay.h"
 
 static uint32_t size_of(int terminal)
@@ -147,7 +147,7 @@ static int describe_listener(struct channel *c, const struct relayed_fd *f)
 		reopen_prepare(c);
 		return 0;
 	}
-	c->file = names_open_file(c->fd);
+	c->file = unix_sock_open_file(c->fd);
 	if (c->file < 0 || fstat(c->file, &st))
 		return c->file < 0 ? c->file : -errno;
 	c->spec.mode = st.st_mode & ACCESSPERMS;
@@ -165,7 +165,7 @@ static int describe_listener(struct channel *c, const struct relayed_fd *f)
 		return -ENOMEM;
 	if (leads_to(getpid(), path, &st))
 		reopen_prepare(c);
-	else if (!plan_relay_node(c->fd))
+	else if (!plan_relay_node(c->fd) && !plan_relay_is_bound_away(c->fd))
 		c->spec.flags |= CHANNEL_REPLACED;
 	return 0;
 }

@@ -58,7 +58,7 @@ static bool take_real(struct relay_end *e, struct channel *c)
 	c->is_returned = fd >= 0 && !fstat(fd, &st) && st.st_dev == c->spec.real_dev &&
 			 st.st_ino == c->spec.real_ino;
 	if (c->is_returned && c->spec.kind == CHANNEL_LISTENER)
-		c->file = names_open_file(fd);
+		c->file = unix_sock_open_file(fd);
 	privilege_drop(e);
 	if (c->is_returned && c->spec.kind == CHANNEL_LISTENER)
 		names_show_real(e, c);
@@ -322,6 +322,9 @@ void job_end_look(struct relay_end *e)
 		if (!listens && (c->spec.kind != CHANNEL_SOCKET || c->spec.type != SOCK_DGRAM))
 			continue;
 		if (unix_sock_read(c->given_ino, &sock) == -ENOENT) {
+			/* The mount has kept the job from removing the file. */
+			if (c->spec.flags & CHANNEL_BOUND_AWAY && c->changes.is_mounted)
+				relay_put(e, FRAME_UNLINKED, c->id, NULL, 0);
 			channel_drain(e, c);
 			channel_close(e, c);
 		}

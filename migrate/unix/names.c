@@ -11,10 +11,8 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/magic.h>
-#include <linux/sockios.h>
 #include <sched.h>
 #include <stdio.h>
-#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
 #include <sys/vfs.h>
@@ -22,12 +20,9 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "migrate/process/unix_diag.h"
 #include "migrate/unix/names.h"
 #include "migrate/unix/relay.h"
-
-#ifndef SIOCUNIXFILE
-#define SIOCUNIXFILE (SIOCPROTOPRIVATE + 0) /* of <linux/un.h>, which clashes with <sys/un.h> */
-#endif
 
 static int own_root = -1, own_mounts = -1, scratch = -1;
 
@@ -41,13 +36,6 @@ int names_prepare(void)
 	own_root = open("/", O_PATH | O_CLOEXEC);
 	own_mounts = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
 	return scratch < 0 || own_root < 0 || own_mounts < 0 ? -errno : 0;
-}
-
-int names_open_file(int sock)
-{
-	int fd = ioctl(sock, SIOCUNIXFILE);
-
-	return fd < 0 ? -errno : fd;
 }
 
 static int enter(const struct relay_end *e, int root)
@@ -260,7 +248,7 @@ int names_listen(struct relay_end *e, struct channel *c)
 	if (!has_file)
 		return 0;
 	privilege_raise();
-	c->file = names_open_file(c->given);
+	c->file = unix_sock_open_file(c->given);
 	privilege_drop(e);
 	if (c->file < 0)
 		return c->file;

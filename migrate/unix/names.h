@@ -16,7 +16,5 @@ int names_mount_again(struct relay_end *e, struct channel *c);
 void names_withdraw(struct relay_end *e, struct channel *c);
 /* The name belongs to the job from now on. */
 void names_keep(struct relay_end *e, struct channel *c);
-/* The O_PATH descriptor of a socket's file, or -errno. Needs root's rights. */
-int names_open_file(int sock);
 
 #endif

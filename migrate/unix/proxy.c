@@ -16,6 +16,7 @@
 #include "common/text_file.h"
 #include "common/unix.h"
 #include "migrate/files/homefs/proxy_request.h"
+#include "migrate/unix/bind.h"
 #include "migrate/unix/proxy.h"
 #include "migrate/unix/relay.h"
 
@@ -178,10 +179,13 @@ void proxy_take_request(struct relay_end *e)
 	struct proxy_request request;
 	int r = e->has_proxies ? proxy_read_request(e, &request) : -EBUSY;
 
+	bind_cancel(e);
+	if (!r)
+		e->binder = request.bind;
 	e->nr_probes++;
 	e->is_probing = false;
 	e->request_deadline_ms = e->now_ms + PROBE_MS;
-	r = r ? r : put_first(e, &request);
+	r = r || request.bind.pid ? r : put_first(e, &request);
 	if (r)
 		relay_reply(e, r, NULL, 0);
 }
@@ -209,11 +213,8 @@ static void open_connection(struct relay_end *e, const struct proxy *p, int fd)
 	struct wire_writer w = { 0 };
 	struct channel *c;
 
-	do
-		e->last_id = (e->last_id + 1) | CHANNEL_OF_JOB;
-	while (channel_find(e, e->last_id));
 	spec_encode(&spec, &w);
-	c = channel_new(e, e->last_id, &spec);
+	c = channel_new(e, channel_next_of_job(e), &spec);
 	if (c) {
 		c->is_dead = w.err;
 		senders_ask(e, c, fd);
@@ -246,17 +247,27 @@ static void take_connected(struct relay_end *e, struct link_frame *f)
 		e->home_pid = (pid_t)pid;
 }
 
-void proxy_step(struct relay_end *e)
+static void ask_home(struct relay_end *e)
 {
+	struct proxy_request request;
 	struct wire_writer w = { 0 };
 
+	if (proxy_read_request(e, &request))
+		return;
+	if (request.bind.pid)
+		bind_ask(e, &request);
+	else if (!wire_put_str(&w, &(const char *){ request.path }))
+		relay_put(e, FRAME_PROBE, e->nr_probes, w.buf, w.len);
+	wire_writer_release(&w);
+}
+
+void proxy_step(struct relay_end *e)
+{
 	if (e->now_ms >= e->request_deadline_ms) {
 		relay_reply(e, -ETIMEDOUT, NULL, 0);
 	} else if (!e->is_probing && !e->peer_is_gone) {
 		e->is_probing = true;
-		if (!wire_put_str(&w, &(const char *){ e->proxies->path }))
-			relay_put(e, FRAME_PROBE, e->nr_probes, w.buf, w.len);
-		wire_writer_release(&w);
+		ask_home(e);
 	}
 }
 

@@ -3,6 +3,7 @@
  * The loop of a relay's end, and its connection to cfs-migrated. A packet for the other end is le32
  * generation of the job end, le64 offset, le64 acknowledgement, u8 resend, and the data.
  */
+#include "migrate/unix/bind.h"
 #include "migrate/unix/proxy.h"
 #include "migrate/unix/relay.h"
 
@@ -105,12 +106,13 @@ static void take_frames(struct relay_end *e)
 	while (link_take(&e->link, &f)) {
 		if (f.type == FRAME_PAUSE) {
 			e->is_paused = true;
+			bind_follow_files(e);
 			relay_put(e, FRAME_PAUSED, 0, NULL, 0);
 		} else if (f.type == FRAME_PAUSED) {
 			e->is_paused = e->pauses && --e->pauses == 0 && e->wants_pause;
 		} else if (f.type == FRAME_RESUME) {
 			resume_home(e);
-		} else if (!proxy_take_frame(e, &f)) {
+		} else if (!proxy_take_frame(e, &f) && !bind_take_frame(e, &f)) {
 			channel_take_frame(e, &f);
 		}
 	}
@@ -359,7 +361,8 @@ static bool is_finished(const struct relay_end *e)
 {
 	if (e->channels || e->request.op)
 		return false;
-	if (e->has_proxies && !e->job_ended_ms && (!e->peer_is_gone || e->awaits_home))
+	if (e->has_proxies && !e->binder.is_alone && !e->job_ended_ms &&
+	    (!e->peer_is_gone || e->awaits_home))
 		return false;
 	return e->peer_is_gone || (!link_unacked(&e->link) && e->link.told == e->link.received);
 }
@@ -372,6 +375,8 @@ static int run_round(struct relay_end *e, uint64_t *look_at_ms)
 
 	if (e->now_ms >= *look_at_ms) {
 		(e->is_home ? home_end_look : job_end_look)(e);
+		if (e->is_home)
+			bind_follow_files(e);
 		*look_at_ms = e->now_ms + LOOK_MS;
 	}
 	more = serve_channels(e);
@@ -379,6 +384,8 @@ static int run_round(struct relay_end *e, uint64_t *look_at_ms)
 		proxy_step(e);
 	else if (e->request.op)
 		handover_step(e);
+	if (e->request.op != RELAY_PROXY)
+		bind_cancel(e);
 	channels_free_dead(e);
 	send_packets(e);
 	reopen_ask(e);

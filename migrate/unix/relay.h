@@ -16,6 +16,7 @@
 #include <sys/un.h>
 #include <uthash.h>
 
+#include "migrate/files/homefs/proxy_request.h"
 #include "migrate/job/job_tty.h"
 #include "migrate/plan/plan_relay.h"
 #include "migrate/process/rights.h"
@@ -58,6 +59,11 @@ enum frame_type {
 	FRAME_PROBED, /* from home: u32 errno of a connect(2); owner and group of the file */
 	FRAME_CONNECT, /* to home: struct channel_spec, with the path to connect to */
 	FRAME_CONNECTED, /* from home: as FRAME_REOPENED */
+	/* For the sockets that the job binds. The first three have a u32 and a channel_spec. */
+	FRAME_BIND, /* to home */
+	FRAME_BOUND, /* from home: the number is its pid, or -errno without a spec */
+	FRAME_RENAMED, /* from home: the file has another path */
+	FRAME_LISTENS, /* to home: u32 backlog; ends CHANNEL_EARLY */
 };
 
 enum channel_kind {
@@ -78,6 +84,8 @@ enum channel_flags {
 	CHANNEL_WAITING = 1 << 3, /* a connection for which FRAME_TAKEN is not sent yet */
 	CHANNEL_UNLINKED = 1 << 4, /* a listener whose file the job has removed */
 	CHANNEL_REOPENS = 1 << 5, /* a listener that a new home end can bind again */
+	CHANNEL_BOUND_AWAY = 1 << 6, /* a listener that the job has bound away from home */
+	CHANNEL_EARLY = 1 << 7, /* such a one that does not listen yet in the job */
 };
 
 /* What both ends know of a channel. */
@@ -132,6 +140,7 @@ struct channel {
 	uint32_t seen_owner, seen_group; /* job end: of `file`, at the last look */
 	uint64_t listener_ino; /* job end: the socket to connect to */
 	unsigned remount_tries; /* job end: left to mount a listener over its new file */
+	uint64_t bound_ms; /* job end: when CHANNEL_EARLY began */
 	int reopen_error; /* home: the last one that was logged */
 	unsigned nr_waiting; /* home: a listener's connections without their FRAME_TAKEN */
 	/* Home: what was sent of a shared descriptor. Of a file, only where that began. */
@@ -209,7 +218,9 @@ struct relay_end {
 	struct proxy *proxies; /* that of the last RELAY_PROXY first */
 	int proxy_dir;
 	uint32_t nr_probes;
-	bool is_probing; /* the link has FRAME_PROBE for the request */
+	bool is_probing; /* the link has FRAME_PROBE or FRAME_BIND for the request */
+	uint32_t binding; /* the channel of a FRAME_BIND without an answer; 0: none */
+	struct proxy_bind binder; /* of the last RELAY_PROXY */
 };
 
 #define FOREACH_CHANNEL(e, c) for (struct channel *c = (e)->channels; c; c = c->hh.next)
@@ -241,6 +252,8 @@ void nonblocking_end(int fd, int flags);
 struct channel *channel_new(struct relay_end *e, uint32_t id, struct channel_spec *spec);
 /* NULL if there is none, or it is dead. */
 struct channel *channel_find(const struct relay_end *e, uint32_t id);
+/* Job end: the id for a new channel. */
+uint32_t channel_next_of_job(struct relay_end *e);
 /* Takes over FD. */
 void channel_attach(struct relay_end *e, struct channel *c, int fd);
 /* Drops it, and tells the other end. */
@@ -317,6 +330,8 @@ void reopen_ask(struct relay_end *e);
 void reopen_take_frame(struct relay_end *e, struct link_frame *f);
 /* Makes the channels of a RELAY_REOPEN, as root. 0 or -errno. */
 int reopen_start(struct relay_end *e, struct wire_reader *rd);
+/* Home: binds and listens. Without CHANNEL_REOPENS the name must be free. 0 or -errno. */
+int reopen_listen(struct relay_end *e, struct channel *c);
 /* Home: listens at the name of C, unless it does already. */
 void reopen_look(struct relay_end *e, struct channel *c);
 

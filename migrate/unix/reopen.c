@@ -105,7 +105,7 @@ void reopen_ask(struct relay_end *e)
 void reopen_take_frame(struct relay_end *e, struct link_frame *f)
 {
 	struct channel *c = channel_find(e, f->channel);
-	uint8_t rights[12];
+	uint8_t rights[12], backlog[4];
 	uint32_t pid;
 
 	if (!c || !reopen_is_for(c)) {
@@ -123,6 +123,9 @@ void reopen_take_frame(struct relay_end *e, struct link_frame *f)
 	put_le32(rights + 4, c->spec.owner);
 	put_le32(rights + 8, c->spec.group);
 	relay_put(e, FRAME_RIGHTS, c->id, rights, sizeof(rights));
+	put_le32(backlog, c->spec.number);
+	if ((c->spec.flags & (CHANNEL_BOUND_AWAY | CHANNEL_EARLY)) == CHANNEL_BOUND_AWAY)
+		relay_put(e, FRAME_LISTENS, c->id, backlog, sizeof(backlog));
 }
 
 /* ---- the new home end ---- */
@@ -194,9 +197,20 @@ static void remove_stale(const struct channel *c, const struct sockaddr_un *name
 		unlink(name->sun_path);
 }
 
+static int open_parent(const char *path)
+{
+	char dir[PATH_MAX];
+	int fd;
+
+	snprintf(dir, sizeof(dir), "%.*s/", (int)(strrchr(path, '/') - path), path);
+	fd = open(dir, O_PATH | O_CLOEXEC);
+	return fd < 0 ? -errno : fd;
+}
+
 static int bind_file(const struct relay_end *e, struct channel *c, int sock)
 {
-	_cleanup_close_ int dir = make_dirs(e, &c->spec);
+	const bool is_again = c->spec.flags & CHANNEL_REOPENS;
+	_cleanup_close_ int dir = is_again ? make_dirs(e, &c->spec) : open_parent(c->spec.path);
 	const char *base = strrchr(c->spec.path, '/') + 1;
 	struct sockaddr_un name = { .sun_family = AF_UNIX };
 	int r;
@@ -207,11 +221,13 @@ static int bind_file(const struct relay_end *e, struct channel *c, int sock)
 		 strlen(c->spec.path) < sizeof(name.sun_path) ? c->spec.path : base);
 	if (fchdir(dir))
 		return -errno;
-	remove_stale(c, &name);
+	if (is_again)
+		remove_stale(c, &name);
 	umask(~c->spec.mode & ACCESSPERMS);
 	r = bind(sock, (const struct sockaddr *)&name, sizeof(name)) ? -errno : 0;
 	umask(0);
-	if (!r && fchownat(dir, base, c->spec.owner, c->spec.group, AT_SYMLINK_NOFOLLOW)) {
+	if (!r && is_again &&
+	    fchownat(dir, base, c->spec.owner, c->spec.group, AT_SYMLINK_NOFOLLOW)) {
 		r = -errno;
 		unlinkat(dir, base, 0);
 	}
@@ -236,21 +252,33 @@ static int bind_again(const struct relay_end *e, struct channel *c)
 }
 
 /* Clients see the user who has called listen(2). */
-static int listen_again(struct relay_end *e, struct channel *c)
+int reopen_listen(struct relay_end *e, struct channel *c)
 {
 	int r = c->given < 0 ? bind_again(e, c) : 0;
-	uint8_t body[24];
 	struct stat st;
 
 	if (r)
 		return r;
 	if (listen(c->given, (int)c->spec.number) || fstat(c->given, &st))
 		return -errno;
+	c->spec.real_fd = (uint32_t)c->given;
+	c->spec.real_dev = st.st_dev;
+	c->spec.real_ino = st.st_ino;
 	channel_attach(e, c, TAKE_FD(c->given));
+	return 0;
+}
+
+static int listen_again(struct relay_end *e, struct channel *c)
+{
+	const int r = reopen_listen(e, c);
+	uint8_t body[24];
+
+	if (r)
+		return r;
 	put_le32(body, (uint32_t)getpid());
-	put_le32(body + 4, (uint32_t)c->fd);
-	put_le64(body + 8, st.st_dev);
-	put_le64(body + 16, st.st_ino);
+	put_le32(body + 4, c->spec.real_fd);
+	put_le64(body + 8, c->spec.real_dev);
+	put_le64(body + 16, c->spec.real_ino);
 	relay_put(e, FRAME_REOPENED, c->id, body, sizeof(body));
 	return 0;
 }
@@ -295,8 +323,7 @@ int reopen_start(struct relay_end *e, struct wire_reader *rd)
 	    wire_get_u32(rd, &e->user.gid) || wire_get_u32s(rd, &e->user.groups) ||
 	    wire_get_u32(rd, &e->last_id))
 		return -EBADMSG;
-	e->has_reopened = true;
-	e->has_proxies = rd->p == rd->end;
+	e->has_reopened = e->has_proxies = true;
 	while (rd->p < rd->end) {
 		struct channel_spec spec;
 		struct channel *c;

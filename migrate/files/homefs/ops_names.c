@@ -239,7 +239,8 @@ static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
 	r = r ? r : S_ISREG(mode) ? callers_may_create(req) : callers_may_change(req);
 	r = r ? r : callers_attach(req, &creation);
 	if (!r && !(S_ISSOCK(mode) && is_hidden(fs, n))) {
-		r = backend_call(fs, creation, &a);
+		r = S_ISSOCK(mode) ? sockets_make(fs, creation, &a) :
+				     backend_call(fs, creation, &a);
 		if (!r)
 			nodes_remove(fs, path);
 		n = r ? NULL : node_enter(fs, path, &a.attr);

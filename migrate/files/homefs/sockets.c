@@ -25,18 +25,25 @@ bool sockets_is_link(const struct node *n)
 	return n->ino == LINK_INO && !n->path && n->target;
 }
 
-/* The type of the socket that THREAD is connecting or sending from; 0: it does something else. */
-static int type_in_use(pid_t thread)
+/* The call shows only once the thread has gone to sleep. */
+static struct thread_call call_of(pid_t thread)
 {
 	struct thread_call call = tree_thread_call(thread, thread);
-	_cleanup_close_ int sock = -1;
-	int type;
 
-	/* The call shows only once the thread has gone to sleep. */
 	for (int i = 0; call.nr < 0 && i < SLEEP_TRIES && !tree_has_ended(thread); i++) {
 		usleep(1000);
 		call = tree_thread_call(thread, thread);
 	}
+	return call;
+}
+
+/* The type of the socket that THREAD is connecting or sending from; 0: it does something else. */
+static int type_in_use(pid_t thread)
+{
+	const struct thread_call call = call_of(thread);
+	_cleanup_close_ int sock = -1;
+	int type;
+
 	if (call.nr != SYS_connect && call.nr != SYS_sendto && call.nr != SYS_sendmsg &&
 	    call.nr != SYS_sendmmsg)
 		return 0;
@@ -53,7 +60,7 @@ static bool is_covered(pid_t thread, const char *path)
 	return !mounts_read(&m, thread) && mounts_at(&m, path);
 }
 
-/* -EBUSY: cfs-migrated is starting, or the relay has another request. */
+/* -EBUSY: cfs-migrated is starting, or the relay has another request or has just ended. */
 static int ask_once(const struct proxy_request *request, struct proxy_reply *reply)
 {
 	_cleanup_close_ int sock = unix_connect(SOCK_SEQPACKET, "/run/cfs/" PROXY_SOCKET);
@@ -63,7 +70,7 @@ static int ask_once(const struct proxy_request *request, struct proxy_reply *rep
 	if (send(sock, request, sizeof(*request), MSG_NOSIGNAL) < 0 ||
 	    recv(sock, reply, sizeof(*reply), 0) != sizeof(*reply))
 		return -EBUSY;
-	return reply->status;
+	return reply->status == -ECONNRESET ? -EBUSY : reply->status;
 }
 
 static int ask(const struct proxy_request *request, struct proxy_reply *reply)
@@ -96,17 +103,22 @@ static int replace_by_link(struct homefs *fs, struct node **node, const char *ta
 	return 0;
 }
 
+static const char *explain(int error)
+{
+	return error == -EPROTONOSUPPORT ? "it takes datagrams" :
+	       error == -ENOSYS		 ? "a node runs an older version of CFS" :
+					   strerror(-error);
+}
+
 /* One connect(2) can look its name up twice, and programs try again. */
-static void warn_once(pid_t thread, const char *path, const char *why)
+static bool is_news(const char *path)
 {
 	static char told[PATH_MAX];
 
 	if (!strcmp(told, path))
-		return;
+		return false;
 	snprintf(told, sizeof(told), "%s", path);
-	tell_user("home", tree_process_of(thread),
-		  "the process cannot reach the socket %s of its home node (%s): move it home",
-		  path, why);
+	return true;
 }
 
 int sockets_redirect(struct homefs *fs, struct node **node)
@@ -132,10 +144,54 @@ int sockets_redirect(struct homefs *fs, struct node **node)
 		*node = NULL;
 		return r;
 	}
-	if (r != -ECONNREFUSED && r != -ENOENT && r != -EPROTOTYPE)
-		warn_once(thread, request.path,
-			  r == -EPROTONOSUPPORT ? "it takes datagrams" :
-			  r == -ENOSYS		? "a node runs an older version of CFS" :
-						  strerror(-r));
+	if (r != -ECONNREFUSED && r != -ENOENT && r != -EPROTOTYPE && is_news(request.path))
+		tell_user("home", tree_process_of(thread),
+			  "the process cannot reach the socket %s of its home node (%s): move it "
+			  "home",
+			  request.path, explain(r));
 	return 0;
+}
+
+/* Completes REQUEST. False: THREAD is not binding a socket. */
+static bool describe_bind(pid_t thread, struct proxy_request *request)
+{
+	const struct thread_call call = call_of(thread);
+	const struct held fd = { .pid = tree_process_of(thread), .fd = (int)call.args[0] };
+	_cleanup_close_ int sock = call.nr == SYS_bind ? held_dup(&fd) : -1;
+	struct stat st;
+
+	if (sock < 0 || fstat(sock, &st) || rights_of(thread, &request->user))
+		return false;
+	request->type = (uint32_t)inet_option_get(sock, SOL_SOCKET, SO_TYPE);
+	request->bind.pid = fd.pid;
+	request->bind.fd = fd.fd;
+	request->bind.ino = st.st_ino;
+	return true;
+}
+
+/*
+ * In root's job the kernel asks this thread for the socket's mode whenever a relay connects to it.
+ * So such a relay must never be one that this thread waits for.
+ */
+int sockets_make(struct homefs *fs, struct msg_home_file_req creation, struct answer *ret)
+{
+	const struct msg_home_file_req look = { .op = FILE_STAT, .path = creation.path };
+	struct proxy_request request = { fs->job, fs->origin->node,
+					 .bind = { .mode = creation.mode & ACCESSPERMS,
+						   .is_alone = !fs->origin->uid } };
+	struct proxy_reply reply;
+	int error, r;
+
+	if (fs->is_restoring || fs->is_offline || fs->is_away || callers_is_outsider(fs) ||
+	    !describe_bind(fs->request.pid, &request))
+		return backend_call(fs, creation, ret);
+	snprintf(request.path, sizeof(request.path), "/%s", creation.path);
+	error = request.type == SOCK_DGRAM ? -EPROTONOSUPPORT : ask(&request, &reply);
+	r = backend_call(fs, error ? creation : look, ret);
+	if (error && !r && is_news(request.path))
+		tell_user("home", request.bind.pid,
+			  "the processes on the home node cannot reach the new socket %s (%s): "
+			  "move the process home before it binds that socket",
+			  request.path, explain(error));
+	return r;
 }

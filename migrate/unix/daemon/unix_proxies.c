@@ -48,9 +48,11 @@ static void answer(void *ctx, int status, struct wire_blob name)
 }
 
 /* There is one relay for each stay and each set of rights. A restarted daemon finds it by this. */
-static uint64_t relay_for(const struct guest *g, const struct rights *user)
+static uint64_t relay_for(const struct guest *g, const struct proxy_request *request)
 {
-	const uint64_t numbers[] = { g->job.root_start, g->job.moves, user->uid, user->gid };
+	const struct rights *user = &request->user;
+	const uint64_t numbers[] = { g->job.root_start, g->job.moves, user->uid, user->gid,
+				     request->bind.is_alone ? request->bind.ino : 0 };
 	const uint64_t id = fnv_add(fnv_add_text(FNV_START, g->job.id), numbers, sizeof(numbers));
 
 	return fnv_add(id, user->groups.v, MIN(user->groups.n, WIRE_U32S_MAX) * sizeof(uint32_t));
@@ -66,7 +68,7 @@ static int find_end(struct service *svc, const struct proxy_request *request,
 		g = g->next;
 	if (!g || !g->job.moves)
 		return svc->adopting ? -EBUSY : -ESRCH;
-	name = (struct unix_end_name){ .relay = relay_for(g, &request->user),
+	name = (struct unix_end_name){ .relay = relay_for(g, request),
 				       g->job.moves,
 				       request->home };
 	memcpy(name.job, g->job.id, sizeof(name.job));

@@ -1,0 +1,142 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# Clients at home reach the Unix sockets that a job binds in a data directory after its move.
+# shellcheck disable=SC2016 # for the nodes' shells
+. "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/net_agent.sh"
+requires_lab
+requires_program tmux
+trap lab_cleanup EXIT
+
+ANSWER='job sees 65534'
+detached=(sh -c 'exec setsid -f "$@" </dev/null >/dev/null 2>&1' sh)
+as_user() { on "$1" setpriv --reuid 65534 --regid 65534 --clear-groups env -C /tmp SHELL=/bin/sh "${@:2}" </dev/null; }
+moves() { must_be "the output of the move" "$(on node3 cfs migrate "${2:-$job}" "$1" 2>&1)" ""; } # NODE [PID]
+is_reached() { agent_would_say home "{ask_unix(name) for name in ('/tmp/s', '/tmp/relative', '/tmp/linked', '/tmp/renamed')}" "{'$ANSWER'}"; }
+has_no_relay() { [[ -z $(on "$1" find /run/cfs/relays -mindepth 1) ]]; }
+has_few_relays() { (($(on node2 ls /run/cfs/relays | wc -l) <= 2)); }
+tmux_runs_on() { as_user node1 tmux new-window -d "uname -n >/tmp/$1"; eventually 20 "tmux runs on $1" on node1 grep -qx "$1" "/tmp/$1"; }
+
+lab up 3
+agents_prepare
+agent_start node1 home
+agent_start node1 job
+job=$(agent_pid node1 job)
+moves node2
+
+step "a client at home reaches a new socket"
+agent_says job "listen_unix('/tmp/s', 0o700)" bound
+agent_says home "ask_unix('/tmp/s'), peer_user(connect_unix('/tmp/s')), oct(os.stat('/tmp/s').st_mode)" "('$ANSWER', 65534, '0o140700')"
+agent_says job "ask_unix('/tmp/s')" "$ANSWER"
+agent_says job "listen_unix('/tmp/packets', kind=socket.SOCK_SEQPACKET)" bound
+agent_says home "ask_unix('/tmp/packets', kind=socket.SOCK_SEQPACKET)" "$ANSWER"
+agent_says job "os.chdir('/tmp'), os.umask(0o027), listen_unix('relative'), os.chdir('$work')" "(None, 18, 'bound', None)"
+must_be "the mode of the file" "$(on node1 stat -c %a /tmp/relative)" 750
+
+step "also under a later name"
+agent_says job "listen_unix('/tmp/1'), os.link('/tmp/1', '/tmp/linked'), os.unlink('/tmp/1')" "('bound', None, None)"
+agent_says job "listen_unix('/tmp/2'), os.rename('/tmp/2', '/tmp/renamed')" "('bound', None)"
+is_reached || fail "the sockets are not reached"
+
+step "a bind fails as it would at home"
+agent_says home "listen_unix('/tmp/taken')" bound
+agent_says job "listen_unix('/tmp/taken')" EADDRINUSE
+agent_says job "listen_unix('/var/log/s')" EACCES
+
+step "a closed socket leaves its file"
+agent_says job "(s := socket.socket(socket.AF_UNIX)).bind('/tmp/closed'), s.listen(), s.close()" "(None, None, None)"
+eventually 10 "it refuses" agent_would_say home "ask_unix('/tmp/closed')" ECONNREFUSED
+
+step "a client waits for the listen, and a move is refused until then"
+agent_says job "kept.update(early=socket.socket(socket.AF_UNIX)), kept['early'].bind('/tmp/early')" "(None, None)"
+agent_says home "kept.update(early=connect_unix('/tmp/early'))" None
+must_fail "does not listen yet" on node3 cfs migrate --dry-run "$job" node3
+agent_says job "kept['early'].listen(), kept['early'].accept()[0].send(b'late')" "(None, 4)"
+agent_says home "kept['early'].recv(9)" "b'late'"
+agent_was_not_told job
+
+step "the job is told that datagrams do not reach it"
+agent_says job "(s := socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)).bind('/tmp/log'), s.close()" "(None, None)"
+eventually 10 "of datagrams" agent_was_told job "/tmp/log.*takes datagrams"
+
+step "a server that binds again and again is reached as soon as it listens"
+on node1 tee $work/rebind.py >/dev/null <<'END'
+import os, socket, sys, threading, time
+role, name = sys.argv[1:]
+def wait_for(path):
+    while not os.path.exists(path):
+        time.sleep(0.001)
+def connect(path):
+    with socket.socket(socket.AF_UNIX) as s:
+        s.connect(path)
+        return s.recv(9)
+def serve(s):
+    while True:
+        s.accept()[0].close()
+def disturb():
+    while True:
+        connect(name + "-busy")
+if role == "server":
+    wait_for(name + "-go")
+    threading.Thread(target=serve, args=(socket.create_server(name + "-busy", family=socket.AF_UNIX),), daemon=True).start()
+for i in range(30):
+    if role == "server":
+        with socket.create_server(name, family=socket.AF_UNIX) as s:
+            open(f"{name}-{i}", "w").close()
+            s.accept()[0].send(b"%d" % i)
+        os.unlink(name)
+    else:
+        wait_for(f"{name}-{i}")
+        if not i:
+            threading.Thread(target=disturb, daemon=True).start()
+        assert connect(name) == b"%d" % i
+if role == "server":
+    wait_for(name + "-end")
+END
+for uid in 65534 0; do
+	on node1 setpriv --reuid $uid --regid $uid --clear-groups "${detached[@]}" /usr/bin/python3 $work/rebind.py server /tmp/r$uid
+	moves node2 $((4194304 + $(on node1 pgrep -f "rebind.py server /tmp/r$uid")))
+	on node1 touch /tmp/r$uid-go
+	on node1 timeout 25 python3 $work/rebind.py client /tmp/r$uid
+	eventually 10 "the closed sockets have no relay" has_few_relays
+	on node1 touch /tmp/r$uid-end
+done
+
+step "a moved shell starts tmux, which then moves alone"
+as_user node1 "${detached[@]}" sh -c 'until [ -e go ]; do sleep 0.1; done; tmux new -d; touch started
+	until [ -e end ]; do sleep 0.1; done'
+moves node2 $((4194304 + $(on node1 pgrep -of '^sh -c until')))
+on node1 touch /tmp/go
+eventually 20 "tmux has started" on node1 test -e /tmp/started
+tmux_runs_on node2
+server=$(on node2 pgrep -x 'tmux: server')
+on node2 cfs migrate "$server" node3
+tmux_runs_on node3
+as_user node1 tmux kill-server
+on node1 touch /tmp/end
+
+step "the sockets move on"
+on node3 grep -q "^unix-socket.*node1.*/tmp/s listening" "/cluster/proc/$job/depends" || fail "the job does not depend on home"
+agent_says home "kept.update(held=connect_unix('/tmp/s')), talk(kept['held'])" "(None, '$ANSWER')"
+moves node3
+is_reached || fail "the sockets are not reached after a move"
+agent_says home "talk(kept['held'])" "$ANSWER"
+agent_says job "os.path.exists('/tmp/1'), os.path.exists('/tmp/2'), listen_unix('/tmp/third')" "(False, False, 'bound')"
+
+step "they come back after a reboot of home"
+lab crash node1
+on node1 sh -c 'find /tmp -type s -delete'
+lab start node1
+agent_start node1 home
+eventually 60 "the sockets are back" is_reached
+eventually 10 "so is the newest" agent_would_say home "ask_unix('/tmp/third')" "$ANSWER"
+agent_says job "listen_unix('/tmp/fourth')" bound
+
+step "at home the job has the real ones"
+moves node1
+is_reached || fail "the sockets are not reached at home"
+agent_says home "ask_unix('/tmp/third'), ask_unix('/tmp/fourth')" "('$ANSWER', '$ANSWER')"
+for node in node1 node2 node3; do
+	eventually 20 "no relay is left on $node" has_no_relay $node
+done

@@ -7,8 +7,11 @@
 
 #include "cli/fs/drain.h"
 #include "common/escape.h"
+#include "migrate/files/kept_locks.h"
 
 #define DETAILS_MAX 4 /* of one kind; --json has all */
+#define LOSES_LOCK \
+	"after the boot another process can TAKE the lock first, and the job then gets I/O ERRORS"
 #define REOPEN_LEVEL 9 /* from here on, all nodes bring relayed listeners back after a reboot */
 
 #define KEEP_OUTPUT "restart it with >>/cluster/FILE 2>&1, or let it finish"
@@ -58,10 +61,12 @@ static const struct effect {
 	  "let it finish, or save it with cfs checkpoint and restart it afterwards" },
 	{ "tmp-space", NULL, NULL, "some of these files are LOST",
 	  "remove files from /tmp, or free space in /var/lib/cfs" },
-	{ "lock", NULL, NULL,
-	  "after the boot another process can TAKE the lock first, and the job then gets I/O "
-	  "ERRORS",
+	{ "lock", NULL, NULL, LOSES_LOCK,
 	  "put the file on /cluster, or give --force if nothing else uses it" },
+	{ "kept-lock", NULL, NULL, LOSES_LOCK,
+	  "run cfs upgrade, or give --force if nothing else uses the file",
+	  .below_level = KEPT_LOCKS_LEVEL },
+	{ "kept-lock", NULL, NULL, "the node keeps the lock for it", NULL, IMPLIED },
 	{ "file", NULL, NULL, "it waits for them until the node is back", NULL, IMPLIED },
 	{ "directory", NULL, NULL, "it waits for them until the node is back", NULL, IMPLIED },
 	{ "parent", NULL, NULL, "its exit status is lost", NULL, IMPLIED },

@@ -8,7 +8,6 @@
 
 #include "common/hash.h"
 
-
 /*
  * The step leaves room for the partitions of loop.max_part=63. The end keeps st_dev below 2^31, for
  * programs that store it in an int.

@@ -15,13 +15,13 @@
 #define EXIT_WAIT_MS 120000
 #define RETRY_US 1000
 
-enum entry_kind { OFFERED, RESERVED, OWED };
+enum entry_kind { OFFERED, RESERVED, OWED, NOTED, KEPT };
 
 struct entry {
 	enum entry_kind kind;
-	uint64_t move;
+	uint64_t move; /* NOTED, KEPT: the job */
 	uint64_t dev, ino;
-	int fd; /* OWED: the entry's own */
+	int fd; /* OWED, KEPT: the entry's own */
 	uint32_t uid;
 	bool needs_gate;
 	struct held_lock lock;
@@ -44,6 +44,12 @@ static struct entry entry_of(enum entry_kind kind, uint64_t move, int fd)
 	};
 }
 
+static bool is_for_same_locks(const struct entry *a, const struct entry *b)
+{
+	return a->move == b->move && a->dev == b->dev && a->ino == b->ino &&
+	       a->lock.is_flock == b->lock.is_flock;
+}
+
 static bool is_alike(const struct entry *a, const struct entry *b)
 {
 	return a->kind == b->kind && a->dev == b->dev && a->ino == b->ino;
@@ -61,13 +67,14 @@ static int add(const struct entry *entry)
 	return 0;
 }
 
-/* Removes an entry of KIND for MOVE, or if that is 0 for FD. The caller frees it. NULL: none. */
+/* Removes an entry of KIND for MOVE, or if that is 0 for FD, or for any if that is -1. The caller
+ * frees it. NULL: none. */
 static struct entry *take(enum entry_kind kind, uint64_t move, int fd)
 {
 	LOCK_SCOPE(&depot.mutex);
 
 	for (struct entry **at = &depot.entries, *e; (e = *at); at = &e->next) {
-		if (e->kind != kind || (move ? e->move != move : e->fd != fd))
+		if (e->kind != kind || (move ? e->move != move : fd >= 0 && e->fd != fd))
 			continue;
 		*at = e->next;
 		pthread_cond_broadcast(&depot.settled);
@@ -85,15 +92,21 @@ static int duplicate(int fd)
 
 /* ---- shared open files ---- */
 
+static int add_file(enum entry_kind kind, uint64_t move, const struct locked_file *file,
+		    uint32_t uid)
+{
+	struct entry e = entry_of(kind, move, file->fd);
+
+	e.lock.is_flock = file->is_flock;
+	e.needs_gate = file->needs_gate;
+	e.uid = uid;
+	return add(&e);
+}
+
 int lock_depot_offer(uint64_t move, const struct locked_file *file, uint32_t uid)
 {
-	struct entry offer = entry_of(OFFERED, move, file->fd);
-
-	offer.lock.is_flock = file->is_flock;
-	offer.needs_gate = file->needs_gate;
-	offer.uid = uid;
 	lock_depot_withdraw(file->fd);
-	return add(&offer);
+	return add_file(OFFERED, move, file, uid);
 }
 
 void lock_depot_withdraw(int fd)
@@ -103,11 +116,13 @@ void lock_depot_withdraw(int fd)
 
 int lock_depot_claim(uint64_t move, int fd, bool is_flock)
 {
-	const struct entry wanted = entry_of(OFFERED, move, fd), *e;
+	struct entry wanted = entry_of(OFFERED, move, fd);
+	const struct entry *e;
 	LOCK_SCOPE(&depot.mutex);
 
+	wanted.lock.is_flock = is_flock;
 	LL_FOREACH(depot.entries, e)
-		if (is_alike(e, &wanted) && e->move == move && e->lock.is_flock == is_flock)
+		if ((e->kind == OFFERED || e->kind == KEPT) && is_for_same_locks(e, &wanted))
 			return duplicate(e->fd);
 	return -ENOENT;
 }
@@ -130,6 +145,66 @@ int lock_depot_claim_all(uint64_t move, bool needs_gate, struct locked_files *fi
 		files->uid = e->uid;
 	}
 	return 0;
+}
+
+/* ---- the locks of absent jobs ---- */
+
+int lock_depot_note(uint64_t job, const struct locked_file *file, uint32_t uid)
+{
+	return add_file(NOTED, job, file, uid);
+}
+
+void lock_depot_close(int fd)
+{
+	lock_depot_withdraw(fd);
+	free(take(NOTED, 0, fd));
+	close(fd);
+}
+
+int lock_depot_keep(uint64_t job, const struct locked_file *file, uint32_t uid)
+{
+	return add_file(KEPT, job, file, uid);
+}
+
+unsigned lock_depot_release(uint64_t job)
+{
+	unsigned nr = 0;
+
+	for (struct entry *e; (e = take(KEPT, job, -1)); nr++) {
+		close(e->fd);
+		free(e);
+	}
+	return nr;
+}
+
+bool lock_depot_keeps_any(void)
+{
+	const struct entry *e;
+	LOCK_SCOPE(&depot.mutex);
+
+	LL_SEARCH_SCALAR(depot.entries, e, kind, KEPT);
+	return e;
+}
+
+static bool is_of_job(const struct entry *e)
+{
+	return e->kind == NOTED || e->kind == KEPT;
+}
+
+/* The oldest entry counts: a later one shares its open file, or has not got the lock. */
+void lock_depot_each_of_jobs(lock_depot_fn fn, void *ctx)
+{
+	const struct entry *e, *older;
+	LOCK_SCOPE(&depot.mutex);
+
+	LL_FOREACH(depot.entries, e) {
+		LL_FOREACH(e->next, older)
+			if (is_of_job(older) && is_for_same_locks(older, e))
+				break;
+		if (is_of_job(e) && !older)
+			fn(ctx, e->move,
+			   &(struct locked_file){ e->fd, .is_flock = e->lock.is_flock }, e->uid);
+	}
 }
 
 /* ---- owed locks ---- */

@@ -20,6 +20,22 @@ int lock_depot_claim(uint64_t move, int fd, bool is_flock);
 /* Adds duplicates of those that do or do not need a gate to FILES, and sets its user. */
 int lock_depot_claim_all(uint64_t move, bool needs_gate, struct locked_files *files);
 
+/* ---- the open files that hold the locks of absent jobs, by the job's key (kept_locks.h) ---- */
+
+/* A connection holds locks through FILE. The descriptor is borrowed until it is closed. */
+int lock_depot_note(uint64_t job, const struct locked_file *file, uint32_t uid);
+/* Withdraws FD, forgets its note, and closes it. */
+void lock_depot_close(int fd);
+/* Takes the descriptor over. The job can claim it, with its key in place of a move. */
+int lock_depot_keep(uint64_t job, const struct locked_file *file, uint32_t uid);
+/* Closes those that are kept for JOB, or with 0 for any job. Returns their number. */
+unsigned lock_depot_release(uint64_t job);
+bool lock_depot_keeps_any(void);
+/* Calls FN once for each job, file and kind of lock, noted or kept. FN must not use the depot. */
+typedef void (*lock_depot_fn)(void *ctx, uint64_t job, const struct locked_file *file,
+			      uint32_t uid);
+void lock_depot_each_of_jobs(lock_depot_fn fn, void *ctx);
+
 /* ---- locks that are free for a moment, behind a gate (lock_gate.h) ---- */
 
 /* Until the move is settled, jobs that run wait before they lock the file of FD. */

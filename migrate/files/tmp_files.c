@@ -10,11 +10,13 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/escape.h"
 #include "common/log.h"
 #include "common/proc.h"
+#include "common/text_file.h"
 #include "migrate/files/private.h"
 
 #define UNFINISHED TMP_FILES_ARCHIVE ".new"
@@ -37,11 +39,22 @@ static bool is_of_users(const struct selection *s, const struct wire_pfile *f)
 	return false;
 }
 
-/* Services make these anew at each boot. */
-static bool is_of_system(const struct wire_pfile *f)
+int tmp_files_open_store(const char *state_dir)
 {
-	return !f->uid &&
-	       (!strncmp(f->path, "tmp/.", 5) || !strncmp(f->path, "tmp/systemd-private-", 20));
+	return open(PATH_JOIN(state_dir, TMP_FILES_STORE), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+bool tmp_files_are_of_this_boot(int store)
+{
+	_cleanup_close_ int saved_in = openat(store, TMP_FILES_SAVED_IN, O_RDONLY | O_CLOEXEC);
+	char boot[BOOT_ID_LEN];
+
+	return boot_id(boot) || private_has(saved_in, 0, boot, sizeof(boot));
+}
+
+bool tmp_files_is_of_system(const char *path, uint32_t owner)
+{
+	return !owner && (!strncmp(path, "tmp/.", 5) || !strncmp(path, "tmp/systemd-private-", 20));
 }
 
 static int select_entry(void *ctx, int dir, const char *name, const char *path)
@@ -51,7 +64,7 @@ static int select_entry(void *ctx, int dir, const char *name, const char *path)
 	struct private_version v;
 	int r = 0;
 
-	if (private_stat(dir, name, path, &v) || is_of_system(&v.f) ||
+	if (private_stat(dir, name, path, &v) || tmp_files_is_of_system(path, v.f.uid) ||
 	    !(S_ISREG(v.f.mode) || S_ISDIR(v.f.mode) || S_ISLNK(v.f.mode) || S_ISFIFO(v.f.mode)))
 		return 0;
 	if (S_ISDIR(v.f.mode) && s->depth < DEPTH_MAX) {

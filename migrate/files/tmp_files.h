@@ -11,10 +11,18 @@
 
 #define TMP_FILES_STORE "tmp-files"
 #define TMP_FILES_ARCHIVE "archive"
+#define TMP_FILES_SAVED_IN "saved-in" /* the boot id */
 
 struct tmp_files_size {
 	uint64_t needed, room; /* bytes */
 };
+
+/* Opens the store. As open(2). */
+int tmp_files_open_store(const char *state_dir);
+/* Has there been no reboot since the files were saved? */
+bool tmp_files_are_of_this_boot(int store);
+/* Services make such a file of this owner anew at each boot, so it is not saved. */
+bool tmp_files_is_of_system(const char *path, uint32_t owner);
 
 /* All return 0 or -errno. Here STORE can be any directory on the store's filesystem. */
 int tmp_files_measure(int root, int store, const uint32_t *uids, size_t nr_uids,

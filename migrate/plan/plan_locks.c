@@ -244,7 +244,11 @@ int plan_locks_check_fd(const struct plan_conf *conf, const struct plan_devs *de
 				reasons_add(reasons, "local-lock fd %d of %d %s: %s", fd->fd,
 					    fd->pid, fd->link, obstacle);
 			check_database(conf, devs, fd, reasons);
-			depends_add(conf->depends, "lock", DEPENDS_HOME, "%s", fd->link);
+			if (conf->depends)
+				depends_add(conf->depends,
+					    homefs_keeps_locks(devs->homefs, fd) ? "kept-lock" :
+										   "lock",
+					    DEPENDS_HOME, "%s", fd->link);
 			return 0;
 		}
 		if (!has_only_leases && has_only_wal_locks(devs, fd))

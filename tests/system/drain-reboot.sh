@@ -63,7 +63,7 @@ spawn 'exec nohup sh count nohup >nohup.out'
 spawn 'exec python3 server.py'
 spawn 'exec cfs run sleep 1001 >/tmp/local'
 spawn 'exec cfs run sh -c "exec 7>&1 >/dev/null; exec sleep 1002" >/tmp/local'
-spawn 'exec sh -c "exec 9>/tmp/lock; flock 9; exec sleep 1004"'
+spawn 'exec sh -c "exec 9>/run/user/1234/lock; flock 9; exec sleep 1004"'
 as_user node1 tmux new -d 'sh count tmux >tmux.out'
 as_user node1 sleep 1003 >/dev/null 2>&1 &
 tmux=$((4194304 + $(as_user node1 tmux display -p '#{pid}')))
@@ -85,7 +85,7 @@ must_fail "add --processes" on node2 cfs drain --force node1
 step "so does the drain, also when it is repeated"
 said=$(on node1 cfs drain --detached node1 2>&1 | tee >(cat >&2)) && fail "the drain has succeeded"
 has_said "remedy: restart it with >>/cluster/FILE"
-has_said "lock (/tmp/lock): after the boot another process can TAKE the lock"
+has_said "lock (/run/user/1234/lock): after the boot another process can TAKE the lock"
 has_said "$attached (sleep, ann): it is no job"
 json=$(on node1 cfs drain --detached --json node1) && fail "the second drain has succeeded"
 must_be "the jobs at risk" "$(at_risk <<<"$json")" "$(sorted "$piped" "$hidden" "$locker")"

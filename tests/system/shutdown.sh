@@ -52,7 +52,14 @@ cat >"$roots_stage/usr/local/bin/appender" <<-'END'
 		sleep 0.1
 	done
 END
-chmod 755 "$roots_stage"/usr/local/bin/{writer,appender}
+cat >"$roots_stage/usr/local/bin/locker" <<-'END'
+	#!/bin/bash
+	exec 9>/var/tmp/lock
+	flock 9 && echo node2 >/cluster/proc/$$/goto || exit
+	echo ready >/cluster/ready/locker
+	until [[ -e /cluster/unlock ]]; do sleep 0.2; done
+END
+chmod 755 "$roots_stage"/usr/local/bin/{writer,appender,locker}
 roots_install_build "${NODES[@]}"
 for node in "${NODES[@]}"; do
 	if [[ $node == node1 ]]; then
@@ -76,6 +83,26 @@ on node1 touch /cluster/without-node3
 roots boot node3
 eventually 20 "three replicas again" copies_in_sync node1 3
 eventually 5 "the mount of node3" on node3 test -e /cluster/without-node3
+
+step "a drained node reboots, and a service there cannot take the lock of a job"
+on node3 systemd-run --quiet -p StandardOutput=null -p StandardError=null locker
+eventually 20 "the start of the job" is_ready node1 locker
+on node3 tee /etc/systemd/system/rival.service >/dev/null <<-'END'
+	[Service]
+	ExecStart=sh -c "flock -n /var/tmp/lock true; echo $$? >/var/tmp/rival"
+	[Install]
+	WantedBy=multi-user.target
+END
+on node3 systemctl enable --quiet rival
+on node3 cfs drain --processes node3 >/dev/null
+power_off 10 node3
+roots boot node3
+eventually 10 "the service has run" on node3 test -s /var/tmp/rival
+must_be "the exit status of the rival's flock" "$(on node3 cat /var/tmp/rival)" 1
+on node1 touch /cluster/unlock
+eventually 20 "the job releases its lock" on node3 flock -n /var/tmp/lock true
+on node3 cfs drain --undo node3 >/dev/null
+eventually 30 "three replicas after the drain" copies_in_sync node1 3
 
 step "add an external filesystem, and a mount made by hand"
 for node in "${NODES[@]}"; do on "$node" mkdir /srv/data /mnt/by-hand; done

@@ -97,7 +97,7 @@ int guest_view_home(const struct guest *g)
 /* Home checks the rights of the job's user. Root's children may be other users, whom this node's kernel must check. */
 int guest_mount_home(const struct guest *g, uint32_t uid)
 {
-	return mount_fuse(g, "files", HOMEFS_SOURCE, 0, uid == 0);
+	return homefs_store(g->layers, HOMEFS_JOB, g->job.id, strlen(g->job.id)) ?: mount_fuse(g, "files", HOMEFS_SOURCE, 0, uid == 0);
 }
 
 /* A job that is back on the node of its files has no base. */

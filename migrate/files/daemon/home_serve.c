@@ -144,6 +144,7 @@ void home_tick(struct service *svc)
 	struct visitor *v, *next;
 
 	watch_feeds_expire();
+	home_reboot_tick(svc);
 	LL_FOREACH_SAFE(svc->visitors, v, next)
 	{
 		if (!v->is_over)

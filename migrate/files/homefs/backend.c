@@ -264,6 +264,8 @@ static void set_away(struct homefs *fs, bool is_away)
 
 bool backend_recover(struct homefs *fs)
 {
+	const struct msg_home_file_req reclaimed = { .op = FILE_RECLAIMED, .len = fs->key };
+	struct answer a;
 	int r = -ENOTCONN;
 
 	for (int i = 0; i < RECOVERIES_MAX && r == -ENOTCONN; i++) {
@@ -274,6 +276,8 @@ bool backend_recover(struct homefs *fs)
 	/* A job that is being restored has no copies yet, and its move must fail. */
 	if (r && fs->is_restoring)
 		return false;
+	if (!r && !fs->is_restoring)
+		backend_ask_home(fs, reclaimed, &a);
 	if (!r)
 		fs->has_rebooted = fs->was_shut_down = false;
 	if (!r || (r != -EUCLEAN && !fs->is_abandoned)) {

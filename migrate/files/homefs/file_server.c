@@ -20,6 +20,7 @@
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/nsec.h"
+#include "migrate/files/kept_locks.h"
 #include "migrate/files/lock_depot.h"
 #include "migrate/files/private.h"
 #include "migrate/files/sharing.h"
@@ -118,8 +119,7 @@ static void handle_free(struct file_server *s, struct served_file *h)
 
 	if (is_watched)
 		watch_own_add_file(&own, h->fd);
-	lock_depot_withdraw(h->fd);
-	close(h->fd);
+	lock_depot_close(h->fd);
 	free(h);
 	if (is_watched)
 		watch_own_end(s->feed, &own);
@@ -405,6 +405,18 @@ static int open_granted(const struct call *c)
 	return g.fd;
 }
 
+/* Takes FD, which may be -errno, as the new handle. */
+static int adopt(struct call *c, int fd)
+{
+	const struct msg_home_file_req *req = c->req;
+	int r = fd < 0 ? fd : file_server_adopt(c->server, req->off, fd);
+
+	if (r || !req->mtime)
+		return r;
+	return lock_depot_note(req->mtime, &(struct locked_file){ fd, .is_flock = req->uid & 1 },
+			       (uint32_t)setfsuid((uid_t)-1));
+}
+
 static int do_open(struct call *c)
 {
 	int flags = (int)c->req->flags & OPEN_FLAGS, fd = open_regular(c, flags);
@@ -418,7 +430,7 @@ static int do_open(struct call *c)
 		fd = open_regular(c, flags);
 		chmod(c->link, st.st_mode);
 	}
-	return fd < 0 ? fd : file_server_adopt(c->server, c->req->off, fd);
+	return adopt(c, fd);
 }
 
 static int do_close(struct call *c)
@@ -537,9 +549,19 @@ static int do_offer(struct call *c)
 
 static int do_claim(struct call *c)
 {
-	int fd = lock_depot_claim(c->req->len, c->fd, c->req->flags & 1);
+	return adopt(c, lock_depot_claim(c->req->len, c->fd, c->req->flags & 1));
+}
 
-	return fd < 0 ? fd : file_server_adopt(c->server, c->req->off, fd);
+static int do_keeps_locks(struct call *c)
+{
+	return kept_locks_are_possible(c->fd, (uint32_t)setfsuid((uid_t)-1)) ? 0 : -ENOLCK;
+}
+
+static int do_reclaimed(struct call *c)
+{
+	if (c->req->len)
+		lock_depot_release(c->req->len);
+	return 0;
 }
 
 static int do_sharer(struct call *c)
@@ -676,6 +698,8 @@ static const struct {
 	[FILE_UNWATCH] = { do_unwatch, ON_FEED },
 	[FILE_EVENTS] = { do_events, ON_FEED },
 	[FILE_NEXT_FEED] = { do_next_feed, 0 },
+	[FILE_KEEPS_LOCKS] = { do_keeps_locks, ON_FILE },
+	[FILE_RECLAIMED] = { do_reclaimed, 0 },
 };
 
 static int find_file(struct call *c)

@@ -57,8 +57,16 @@ enum file_op {
 	FILE_EVENTS = 31, /* off: the bytes that have arrived -> events */
 	/* -> the watch_position at which it begins. Without data: -> only the current one. */
 	FILE_NEXT_FEED = 32, /* off: the move; data: its watches; flags 1: the job returns */
+	/* See kept_locks.h. */
+	FILE_KEEPS_LOCKS = 33, /* -ENOLCK: a reboot would free the locks on this file */
+	FILE_RECLAIMED = 34, /* len: the job, which has claimed all kept locks that it needs */
 	FILE_OPS,
 };
+
+/*
+ * A FILE_OPEN or FILE_CLAIM of a handle for locks has the job's key in `mtime`, and 1 in `uid` if
+ * they are those of flock(2).
+ */
 
 /* The job had the file open before, perhaps with rights that its user lacks. */
 enum file_reopen {

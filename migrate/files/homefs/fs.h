@@ -64,7 +64,7 @@ struct node {
 	struct lock_table locks;
 	uint64_t impatient_until_ms; /* requests do not wait for the users at home until then */
 	uint64_t lock_handles[2]; /* hold the record locks and the flock(2) at home; 0: not open */
-	bool is_claimed[2]; /* they came with their locks, from the job's original */
+	bool is_claimed[2]; /* they came with their locks, from the job's original or from home */
 	UT_hash_handle by_path, by_inode;
 	struct node *prev, *next;
 };
@@ -110,6 +110,8 @@ struct homefs {
 	struct data_dirs dirs;
 	bool is_restoring;
 	uint64_t move; /* that restores the job; 0: not known */
+	uint64_t key; /* names the job to a home that keeps its locks; 0: not known */
+	bool is_retaking; /* the locks of a node, on a new connection */
 	bool is_away; /* home does not answer */
 	bool is_offline; /* the copies have names, and the open files are on them */
 	bool is_abandoned; /* home is removed, or of a version that cannot serve the job */
@@ -329,6 +331,8 @@ void locks_guard_databases(struct homefs *fs);
 int locks_query(const struct open_file *f, struct homefs_lock_query *q);
 /* Answers HOMEFS_IOCTL_OFFER. */
 int locks_offer(struct homefs *fs, struct node *n, const struct homefs_offer *offer);
+/* Answers HOMEFS_IOCTL_KEPT. */
+int locks_are_kept(struct homefs *fs, const struct open_file *f);
 /* Answers HOMEFS_IOCTL_OPENED. */
 int locks_database_opened(struct homefs *fs, struct open_file *f);
 

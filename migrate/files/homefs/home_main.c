@@ -17,11 +17,18 @@
  *
  * Two verbs run at home, with the store of tmp_files.h at descriptor 3:
  *
- *   save     saves the files in /tmp of the users in JOB, a list of uids
- *   restore  puts them back
+ *   save     takes the jobs' locks (kept_locks.h), closes descriptor 4, saves the files in /tmp of
+ *            the users in JOB, a list of uids, and stays to hold the locks
+ *   restore  puts the files back
+ *
+ * cfs-away.service runs two more:
+ *
+ *   boot     puts the files back, takes the locks, and leaves a process that holds them
+ *   release  ends the process that holds them
  */
 #include <errno.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/resource.h>
 
 #include "common/cleanup.h"
@@ -31,6 +38,7 @@
 #include "migrate/files/homefs/serve.h"
 #include "migrate/files/homefs/unshared.h"
 #include "migrate/files/give_back.h"
+#include "migrate/files/kept_locks.h"
 #include "migrate/files/overlay/home_view.h"
 #include "migrate/process/job_ipc.h"
 #include "migrate/files/lock_mirror.h"
@@ -72,7 +80,7 @@ static int give(struct private_base *base, struct home_link *link, const char *n
 	return r;
 }
 
-static int keep_tmp_files(const char *verb, char *list)
+static int keep_tmp_files(int store, const char *verb, char *list)
 {
 	_cleanup_free_ uint32_t *uids = calloc(strlen(list) + 1, sizeof(*uids));
 	_cleanup_close_ int root = private_root(getpid());
@@ -82,12 +90,71 @@ static int keep_tmp_files(const char *verb, char *list)
 	for (const char *uid; !r && (uid = strsep(&list, ",")) && *uid;)
 		uids[nr++] = (uint32_t)strtoul(uid, NULL, 10);
 	if (!r)
-		r = !strcmp(verb, "save") ? tmp_files_save(root, LAYERS_FD, uids, nr) :
-					    tmp_files_restore(root, LAYERS_FD);
+		r = !strcmp(verb, "save") ? tmp_files_save(root, store, uids, nr) :
+					    tmp_files_restore(root, store);
 	if (r)
 		log_error("home", "cannot %s the files in /tmp of the jobs that are away: %s", verb,
 			  strerror(-r));
 	return r;
+}
+
+static bool list_locks(int store)
+{
+	const int r = kept_locks_list(store, true);
+
+	if (r < 0)
+		log_error("home", "cannot keep the locks of the jobs that are away: %s",
+			  strerror(-r));
+	return r > 0;
+}
+
+/* The next cfs-migrated waits for the store, and ends this process. */
+static _Noreturn void hold_locks(int store)
+{
+	close(store);
+	for (;;)
+		pause();
+}
+
+static int save(char *uids)
+{
+	bool has_locks;
+	int r;
+
+	kept_locks_take(LAYERS_FD);
+	close(OTHER_FD);
+	has_locks = list_locks(LAYERS_FD);
+	r = keep_tmp_files(LAYERS_FD, "save", uids);
+	if (has_locks)
+		hold_locks(LAYERS_FD);
+	return r;
+}
+
+static int boot(int store)
+{
+	pid_t child;
+	int r = flock(store, LOCK_EX) ? -errno : 0;
+
+	if (!r && !tmp_files_are_of_this_boot(store))
+		keep_tmp_files(store, "restore", (char[]){ "" });
+	if (!r)
+		kept_locks_take(store);
+	child = r ? 1 : fork();
+	if (!child && list_locks(store))
+		hold_locks(store);
+	return child < 0 ? -errno : r;
+}
+
+static int serve_unit(const char *state_dir, const char *verb)
+{
+	_cleanup_close_ int store = tmp_files_open_store(state_dir);
+
+	if (store < 0)
+		return errno == ENOENT ? 0 : -errno;
+	if (!strcmp(verb, "boot"))
+		return boot(store);
+	kept_locks_end_holder(store);
+	return 0;
 }
 
 /* The exit status is an errno. */
@@ -106,8 +173,12 @@ int main(int argc, char **argv)
 	}
 	setpriority(PRIO_PROCESS, 0, 0);
 	daemon_raise_file_limit();
-	if (!strcmp(argv[3], "save") || !strcmp(argv[3], "restore"))
-		return -keep_tmp_files(argv[3], argv[4]);
+	if (!strcmp(argv[3], "save"))
+		return -save(argv[4]);
+	if (!strcmp(argv[3], "restore"))
+		return -keep_tmp_files(LAYERS_FD, argv[3], argv[4]);
+	if (!strcmp(argv[3], "boot") || !strcmp(argv[3], "release"))
+		return -serve_unit(argv[1], argv[3]);
 	link = home_link_new(argv[1], &base.origin);
 	if (!strcmp(argv[3], "end"))
 		lock_mirror_await_release(LAYERS_FD);

@@ -12,6 +12,8 @@
 #include "common/path.h"
 #include "common/proc.h"
 #include "common/text_file.h"
+#include "migrate/files/kept_locks.h"
+#include "migrate/process/rights.h"
 
 bool homefs_is_mount(const struct mounts_entry *e)
 {
@@ -117,6 +119,15 @@ int homefs_offer_locks(const struct held *fd, uint64_t move, bool returns)
 	if (own < 0)
 		return own;
 	return ioctl(own, HOMEFS_IOCTL_OFFER, &(struct homefs_offer){ move, returns }) ? -errno : 0;
+}
+
+bool homefs_keeps_locks(uint64_t homefs, const struct held *fd)
+{
+	_cleanup_close_ int own = held_dup(fd);
+
+	if (homefs && fd->dev == homefs)
+		return !ioctl(own, HOMEFS_IOCTL_KEPT);
+	return kept_locks_are_possible(own, rights_owner(fd->pid));
 }
 
 int homefs_database_opened(const struct held *fd)

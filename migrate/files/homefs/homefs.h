@@ -18,6 +18,7 @@
 
 /* Files in the job's layers (private.h). */
 #define HOMEFS_DIRS "home-dirs" /* a struct data_dirs */
+#define HOMEFS_JOB "home-job" /* the job's id */
 #define HOMEFS_RESTORING "home-restoring" /* the move's number, until the job resumes */
 #define HOMEFS_LEFT "home-left" /* exists once the job's move from here is committed */
 #define HOMEFS_NOTES "home-notes" /* lines for the user, shown when the job ends */
@@ -47,6 +48,7 @@ enum homefs_opened { HOMEFS_OPENED_AT_HOME, HOMEFS_OPENED_ELSEWHERE, HOMEFS_OPEN
 /* Version 0.2.0 lacks these. COUNT returns the number of the job's locks on the file. */
 #define HOMEFS_IOCTL_COUNT _IO('c', 0x57)
 #define HOMEFS_IOCTL_OFFER _IOW('c', 0x58, struct homefs_offer)
+#define HOMEFS_IOCTL_KEPT _IO('c', 0x59) /* to an open file; see homefs_keeps_locks() */
 /* Makes home prepare the feed of a move (watch_feed.h). EAGAIN: the job has events to come. */
 #define HOMEFS_IOCTL_NEXT_FEED _IOW('c', 0x5c, struct homefs_offer)
 #define HOMEFS_IOCTL_WATCHED _IOWR('c', 0x5d, struct homefs_watched) /* EOPNOTSUPP: no feed */
@@ -105,6 +107,8 @@ bool homefs_passes_locks(const struct held *fd);
  * home. 0, -EOPNOTSUPP: home is too old, -ENOLCK: it has no gate (lock_gate.h), or another -errno.
  */
 int homefs_offer_locks(const struct held *fd, uint64_t move, bool returns);
+/* Would home keep the locks on the file of FD across its reboot? HOMEFS is as above. */
+bool homefs_keeps_locks(uint64_t homefs, const struct held *fd);
 /* The enum homefs_opened of a descriptor on this filesystem; negative if it is no database. */
 int homefs_database_opened(const struct held *fd);
 /* Does NAME exist in the directory DIR, which may be -1? */

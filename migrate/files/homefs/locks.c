@@ -60,6 +60,7 @@ static bool has_guard(const struct node *n)
 static int open_lock_handle(struct homefs *fs, struct node *n, bool is_flock)
 {
 	const struct open_file *f, *widest = NULL;
+	const uint64_t offered_to = fs->move || !fs->is_retaking ? fs->move : fs->key;
 	struct msg_home_file_req req;
 	struct answer a;
 	int r;
@@ -73,9 +74,11 @@ static int open_lock_handle(struct homefs *fs, struct node *n, bool is_flock)
 	req = (struct msg_home_file_req){ .op = FILE_CLAIM,
 					  .handle = widest->handle,
 					  .off = ++fs->last_handle,
-					  .len = fs->move,
-					  .flags = is_flock };
-	r = fs->move ? backend_ask_home(fs, req, &a) : -ENOENT;
+					  .len = offered_to,
+					  .flags = is_flock,
+					  .uid = is_flock,
+					  .mtime = fs->key };
+	r = offered_to ? backend_ask_home(fs, req, &a) : -ENOENT;
 	n->is_claimed[is_flock] = !r;
 	if (r && !is_disconnected(r)) {
 		req.op = FILE_OPEN;
@@ -86,6 +89,8 @@ static int open_lock_handle(struct homefs *fs, struct node *n, bool is_flock)
 		req = backend_opening(fs, n, widest, true);
 		req.handle = widest->handle;
 		req.off = fs->last_handle;
+		req.uid = is_flock;
+		req.mtime = fs->key;
 		r = backend_ask_home(fs, req, &a);
 	}
 	if (!r)
@@ -156,12 +161,21 @@ static bool runs_elsewhere(const struct homefs *fs, const struct node *n)
 	return fs->is_restoring || (n->is_offered && homefs_has(fs->layers, HOMEFS_LEFT));
 }
 
-/* If the connection is lost meanwhile, the locks at home are gone with it. */
-static void release(struct homefs *fs, struct node *n, struct file_lock l)
+/* Unlocks at home the parts of L that the job does not hold. */
+static void release_gaps(struct homefs *fs, struct node *n, struct file_lock l)
 {
 	struct file_lock gap;
 	struct answer a;
 
+	while (n->lock_handles[l.is_flock] && lock_table_gap(&n->locks, &l, &gap)) {
+		ask(fs, n, FILE_LOCK, &gap, &a);
+		l.start = gap.end + 1;
+	}
+}
+
+/* If the connection is lost meanwhile, the next one leaves these locks out. */
+static void release(struct homefs *fs, struct node *n, struct file_lock l)
+{
 	l.type = F_UNLCK;
 	if (!n->locks.nr || lock_table_set(&n->locks, &l))
 		return;
@@ -176,10 +190,7 @@ static void release(struct homefs *fs, struct node *n, struct file_lock l)
 		n->is_masked = false;
 		lmdb_write_magic(fs, n);
 	}
-	while (n->lock_handles[l.is_flock] && lock_table_gap(&n->locks, &l, &gap)) {
-		ask(fs, n, FILE_LOCK, &gap, &a);
-		l.start = gap.end + 1;
-	}
+	release_gaps(fs, n, l);
 }
 
 /* ---- databases ---- */
@@ -285,8 +296,13 @@ int locks_retake(struct homefs *fs, struct node *n, bool has_changed)
 		return 0;
 	if (has_changed && (n->is_database || n->is_lmdb))
 		r = -ESTALE;
+	fs->is_retaking = true;
 	for (size_t i = 0; i < n->locks.nr && !r; i++)
 		r = take_at_home(fs, n, &n->locks.v[i]);
+	fs->is_retaking = false;
+	/* Home may have kept more than the job holds by now. */
+	if (!r && n->is_claimed[0] && !runs_elsewhere(fs, n))
+		release_gaps(fs, n, (struct file_lock){ .end = LOCK_END, .type = F_UNLCK });
 	if (is_disconnected(r))
 		return r;
 	if (r)
@@ -589,6 +605,14 @@ int locks_offer(struct homefs *fs, struct node *n, const struct homefs_offer *of
 	}
 	n->is_offered |= offer->move != 0;
 	return r;
+}
+
+int locks_are_kept(struct homefs *fs, const struct open_file *f)
+{
+	const struct msg_home_file_req req = { .op = FILE_KEEPS_LOCKS, .handle = f->handle };
+	struct answer a;
+
+	return fs->key && f->where == OPEN_AT_HOME ? backend_ask_home(fs, req, &a) : -ENOLCK;
 }
 
 int locks_query(const struct open_file *f, struct homefs_lock_query *q)

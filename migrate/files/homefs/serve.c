@@ -9,6 +9,7 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/hash.h"
 #include "migrate/files/homefs/fs.h"
 #include "migrate/files/homefs/watching.h"
 
@@ -103,6 +104,9 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 	case HOMEFS_IOCTL_WATCHED:
 		watching_tell_path(req, in, in_size);
 		return;
+	case HOMEFS_IOCTL_KEPT:
+		r = fi->fh ? locks_are_kept(fs, open_file_of(fi)) : -EINVAL;
+		break;
 	case HOMEFS_IOCTL_OPENED:
 		r = fi->fh ? locks_database_opened(fs, open_file_of(fi)) : -ENODATA;
 		break;
@@ -259,12 +263,14 @@ int homefs_serve(const struct homefs_conf *conf)
 		.copy_max = PRIVATE_MAX,
 		.is_offline = homefs_has(conf->layers, HOMEFS_OFFLINE),
 	};
-	_cleanup_free_ char *move = NULL;
+	_cleanup_free_ char *move = NULL, *id = NULL;
 	struct answer a;
 	int r = data_dirs_load(fs.layers, &fs.dirs);
 
 	if (homefs_load(fs.layers, HOMEFS_RESTORING, &move) == sizeof(fs.move))
 		memcpy(&fs.move, move, sizeof(fs.move));
+	if (homefs_load(fs.layers, HOMEFS_JOB, &id) > 0)
+		fs.key = fnv_add_text(FNV_START, id);
 	wire_writer_init(&fs.local_answer);
 	wire_writer_init(&fs.caller);
 	if (fs.is_offline)

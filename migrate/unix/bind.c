@@ -19,6 +19,7 @@
 #include "migrate/files/homefs/proxy_request.h"
 #include "migrate/process/held.h"
 #include "migrate/process/unix_diag.h"
+#include "migrate/unix/privilege.h"
 
 enum {
 	EAGER_MS = 2000, /* after a bind(2), the listen(2) is looked for in each round */

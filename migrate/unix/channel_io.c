@@ -13,6 +13,7 @@
 #include "migrate/process/tell_user.h"
 #include "migrate/process/unix_diag.h"
 #include "migrate/unix/bind.h"
+#include "migrate/unix/privilege.h"
 #include "migrate/unix/relay.h"
 
 enum { TERMINAL_BUFFER = 128 << 10 }; /* more than the kernel keeps for a pseudo-terminal */

@@ -13,6 +13,7 @@
 #include "common/cleanup.h"
 #include "migrate/process/held.h"
 #include "migrate/process/unix_diag.h"
+#include "migrate/unix/privilege.h"
 #include "migrate/unix/relay.h"
 
 enum {

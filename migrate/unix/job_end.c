@@ -14,6 +14,7 @@
 #include "migrate/files/homefs/proxy_request.h"
 #include "migrate/process/held.h"
 #include "migrate/process/unix_diag.h"
+#include "migrate/unix/privilege.h"
 #include "migrate/unix/proxy.h"
 #include "migrate/unix/names.h"
 #include "migrate/unix/relay.h"

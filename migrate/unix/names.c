@@ -22,6 +22,7 @@
 #include "common/log.h"
 #include "migrate/process/unix_diag.h"
 #include "migrate/unix/names.h"
+#include "migrate/unix/privilege.h"
 #include "migrate/unix/relay.h"
 
 static int own_root = -1, own_mounts = -1, scratch = -1;

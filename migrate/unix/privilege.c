@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/log.h"
+#include "migrate/unix/privilege.h"
 #include "migrate/unix/relay.h"
 
 static void must(int failed)

@@ -17,6 +17,7 @@
 #include "common/unix.h"
 #include "migrate/files/homefs/proxy_request.h"
 #include "migrate/unix/bind.h"
+#include "migrate/unix/privilege.h"
 #include "migrate/unix/proxy.h"
 #include "migrate/unix/relay.h"
 

@@ -4,6 +4,7 @@
  * generation of the job end, le64 offset, le64 acknowledgement, u8 resend, and the data.
  */
 #include "migrate/unix/bind.h"
+#include "migrate/unix/privilege.h"
 #include "migrate/unix/proxy.h"
 #include "migrate/unix/relay.h"
 

@@ -252,8 +252,7 @@ void nonblocking_end(int fd, int flags);
 struct channel *channel_new(struct relay_end *e, uint32_t id, struct channel_spec *spec);
 /* NULL if there is none, or it is dead. */
 struct channel *channel_find(const struct relay_end *e, uint32_t id);
-/* Job end: the id for a new channel. */
-uint32_t channel_next_of_job(struct relay_end *e);
+uint32_t channel_next_of_job(struct relay_end *e); /* the id for a new one */
 /* Takes over FD. */
 void channel_attach(struct relay_end *e, struct channel *c, int fd);
 /* Drops it, and tells the other end. */
@@ -350,14 +349,6 @@ void job_end_connect(struct relay_end *e, struct channel *c);
 /* Finds what causes no event: closed listeners, changes of their files, new terminal settings. */
 void job_end_look(struct relay_end *e);
 void job_end_look_at_terminal(struct relay_end *e, struct channel *c);
-
-/* ---- privilege.c: the user of a job end ---- */
-
-/* Root's rights, for the few calls that need them. */
-void privilege_raise(void);
-void privilege_drop(const struct relay_end *e);
-/* Takes the effective user and groups of WHO, until privilege_drop(). */
-void privilege_act_as(const struct rights *who);
 
 /* ---- stand_in.c: what the job gets in place of a real descriptor ---- */
 

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "migrate/unix/privilege.h"
 #include "migrate/unix/relay.h"
 
 static bool is_worth_asking(const struct relay_end *e, const struct channel *c)

@@ -23,6 +23,7 @@
 #include "common/cleanup.h"
 #include "migrate/pids/placeholder.h"
 #include "migrate/process/unix_diag.h"
+#include "migrate/unix/privilege.h"
 #include "migrate/unix/relay.h"
 
 enum { DEVPTS_MAX = 16, TERMINAL_NUMBER_MAX = 1000 };

@@ -71,3 +71,10 @@ int text_file_write(const char *path, const char *text)
 
 	return fd < 0 || write(fd, text, strlen(text)) < 0 ? -errno : 0;
 }
+
+bool path_is_within(const char *path, const char *dir)
+{
+	const size_t len = strcmp(dir, "/") ? strlen(dir) : 0;
+
+	return !strncmp(path, dir, len) && (!path[len] || path[len] == '/');
+}

@@ -19,7 +19,6 @@
 #include "common/file.h"
 #include "common/log.h"
 #include "common/nsec.h"
-#include "common/path.h"
 #include "common/text_file.h"
 #include "migrate/files/lock_depot.h"
 #include "migrate/files/private.h"

@@ -18,8 +18,8 @@
 #include "common/dir.h"
 #include "common/file.h"
 #include "common/nsec.h"
-#include "common/path.h"
 #include "common/proc.h"
+#include "common/text_file.h"
 
 enum { BLOCK = PRIVATE_BLOCK, PIECE = 64 * BLOCK, OPEN_TRIES = 8 };
 

@@ -5,7 +5,7 @@
 
 #include "common/escape.h"
 #include "common/mounts.h"
-#include "common/path.h"
+#include "common/text_file.h"
 #include "migrate/guest/context.h"
 #include "migrate/plan/plan.h"
 

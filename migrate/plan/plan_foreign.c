@@ -13,7 +13,7 @@
 #include "cluster/local/shared.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "common/path.h"
+#include "common/text_file.h"
 #include "migrate/plan/plan.h"
 
 static void add_places(const struct mounts *theirs, const struct mounts_entry *source, struct plan_devs *devs)

@@ -12,7 +12,6 @@
 #include "common/dir.h"
 #include "common/file.h"
 #include "common/mounts.h"
-#include "common/path.h"
 #include "common/text_file.h"
 #include "migrate/process/cgroup.h"
 

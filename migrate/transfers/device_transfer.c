@@ -14,7 +14,6 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/log.h"
-#include "common/path.h"
 #include "common/text_file.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"

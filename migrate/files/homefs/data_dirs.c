@@ -11,7 +11,6 @@
 
 #include "common/cleanup.h"
 #include "common/dir.h"
-#include "common/path.h"
 #include "common/text_file.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/private.h"

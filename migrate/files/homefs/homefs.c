@@ -9,7 +9,6 @@
 
 #include "common/cleanup.h"
 #include "common/file.h"
-#include "common/path.h"
 #include "common/proc.h"
 #include "common/text_file.h"
 #include "migrate/files/kept_locks.h"

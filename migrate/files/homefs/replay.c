@@ -15,7 +15,7 @@
 #include <utlist.h>
 
 #include "common/cleanup.h"
-#include "common/path.h"
+#include "common/text_file.h"
 #include "migrate/files/watch/replayer.h"
 
 #define LOOK_AHEAD 256 /* events in which the close of an open is searched */

@@ -205,9 +205,12 @@ int watch_feed_add(struct watch_feed *feed, int fd, uint32_t mask)
 
 int watch_feed_find(struct watch_feed *feed, uint64_t dev, uint64_t ino)
 {
-	const struct mark_key key = { dev, ino };
+	struct mark_key key;
 	struct mark *m;
 
+	memset(&key, 0, sizeof(key)); /* It is hashed byte by byte. */
+	key.dev = dev;
+	key.ino = ino;
 	LOCK_SCOPE(&feed->lock);
 	HASH_FIND(by_key, feed->keys, &key, sizeof(key), m);
 	return m ? (int)m->id : -ENOENT;
@@ -280,6 +283,7 @@ static void collect(struct watch_feed *feed, const struct watch_own *own)
 	ssize_t len;
 
 	do {
+		/* NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): IN_NONBLOCK */
 		len = read(feed->inotify, buf, sizeof(buf));
 		for (ssize_t at = 0; at < len;) {
 			const struct inotify_event *k = (const void *)(buf + at);

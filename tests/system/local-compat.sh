@@ -34,6 +34,7 @@ does 'os.close(watch)'
 
 step "a checkpoint of the job has copies"
 on node1 cfs checkpoint "$pid" /cluster/saved >/dev/null
+saved_n=$n
 
 step "from a new node to an older one, and on to a new one"
 move_to node3
@@ -49,5 +50,5 @@ at_home 'cd /tmp; cat log made; echo; echo *' $'1\n2\n3\n4\nmade and changed\nlo
 
 step "the checkpoint restarts with them"
 on node1 sh -c 'rm /tmp/made /cluster/driven/main.[0-9]*; setsid -f cfs restart --node node2 /cluster/saved </dev/null >/dev/null 2>&1'
-n=3
+n=$saved_n
 gives "$files, open('/tmp/log').read().split()" "(['stayed', 'made', 'own'], ['1', '2'])"

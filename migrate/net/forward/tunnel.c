@@ -360,6 +360,16 @@ struct denial {
 	int diag;
 };
 
+/* A connection between two sockets of the job needs no port of the gateway. */
+static bool is_inner(const struct tunnel *t, const struct inet_key *key)
+{
+	for (const struct inet_entry *e = t->list.v; e < t->list.v + t->list.nr; e++)
+		if (key->peer.port && !memcmp(&e->key.local, &key->peer, sizeof(key->peer)) &&
+		    !memcmp(&e->key.peer, &key->local, sizeof(key->local)))
+			return true;
+	return false;
+}
+
 static void close_if_denied(void *ctx, const struct inet_entry *e)
 {
 	const struct denial *d = ctx;
@@ -368,7 +378,8 @@ static void close_if_denied(void *ctx, const struct inet_entry *e)
 
 	for (struct wire_reader r = wire_reader_of(d->list); socket_entry_get(&r, &key, &use);)
 		if (!memcmp(&key, &e->key, sizeof(key)) && !taken_has(d->t->taken, e) &&
-		    !host_is_member(&d->t->host, &key) && !inet_diag_destroy(d->diag, e))
+		    !is_inner(d->t, &key) && !host_is_member(&d->t->host, &key) &&
+		    !inet_diag_destroy(d->diag, e))
 			log_warn("forward",
 				 "closed socket %s of job %s: %s cannot give it that port",
 				 INET_KEY_TEXT(&key), d->t->f->rec.job, gateway_name(d->t));

@@ -29,3 +29,19 @@ eventually 30 "home has the port" on node1 test -e /run/listens
 on node1 sh -c 'cd /cluster; setsid python3 job.py </dev/null >>out 2>&1 & sleep 1; cfs migrate $! node2'
 eventually 30 "the job ends" on node1 test -s /cluster/out
 must_be "its output" "$(on node1 cat /cluster/out)" intact
+
+step "a gateway that starts again takes its former ports, although higher ones are free"
+ports() { on node1 ss -Htln 'sport > :36000' | awk '{ print $4 }' | sort | md5sum; }
+has_ports() { [[ $(ports) == "$1" ]]; }
+gateways() { on node1 pgrep -x cfs-forward; }
+has_gateways() { [[ $(gateways | wc -l) == "$1" ]]; }
+move_sleep() { on node1 sh -c 'cd /; setsid sleep 600 </dev/null >/dev/null 2>&1 & sleep 0.2; cfs migrate $! node2 && echo $!'; }
+eventually 60 "the first gateway ends" has_gateways 0
+first=$(move_sleep)
+move_sleep >/dev/null
+on node1 kill "$first"
+eventually 60 "one gateway is left" has_gateways 1
+before=$(ports)
+on node1 kill -KILL "$(gateways)"
+sleep 1
+eventually 60 "the ports are back" has_ports "$before"

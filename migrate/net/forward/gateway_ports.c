@@ -253,6 +253,19 @@ static void note_listener(void *ports, const struct inet_entry *e)
 	port_set_add(ports, e->key.local.port);
 }
 
+/* The job has gone on using them, so the gateways must not exchange their ports in a reboot. */
+static void reserve_former(struct gateway *g, struct stay *stay)
+{
+	struct port_set former;
+
+	if (stay->id != g->f->rec.stay ||
+	    !forward_ports_load(g->f->client.state_dir, &g->f->rec, &former))
+		return;
+	for (unsigned port = UINT16_MAX; port; port--)
+		if (port_set_has(&former, port))
+			reserve_one(g, stay, (uint16_t)port);
+}
+
 /* From the top down, because the node does not hand out the highest ports itself. */
 void ports_reserve(struct gateway *g, struct stay *stay, unsigned wanted)
 {
@@ -260,6 +273,11 @@ void ports_reserve(struct gateway *g, struct stay *stay, unsigned wanted)
 	int r = 0;
 
 	wanted = wanted < EPHEMERAL_MAX ? wanted : EPHEMERAL_MAX;
+	if (wanted && !stay->nr_ephemeral) {
+		reserve_former(g, stay);
+		/* Those that are missing are in use, by the job as a rule. */
+		wanted = stay->nr_ephemeral > wanted / 2 ? 0 : wanted;
+	}
 	if (stay->nr_ephemeral && stay->nr_ephemeral >= wanted)
 		return;
 	/* That is faster than trying the ports of all other jobs. */
@@ -272,6 +290,8 @@ void ports_reserve(struct gateway *g, struct stay *stay, unsigned wanted)
 		if (!port_set_has(&busy, port))
 			r = reserve_one(g, stay, (uint16_t)port);
 	}
+	/* Without the file the job only gets other ports after a restart. */
+	forward_ports_store(g->f->client.state_dir, &g->f->rec, &stay->ephemeral);
 }
 
 /* ---- reports ---- */

@@ -13,6 +13,7 @@
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/file.h"
+#include "migrate/net/forward/tap.h"
 
 #define DIR_FORMAT "%s/migrate/forward"
 #define MAGIC "cfs-forward 1 "
@@ -105,10 +106,41 @@ int forward_record_read(const char *state_dir, const char *name, struct forward_
 	return 0;
 }
 
+/* A hidden name, so that it is not taken for a record. */
+static const char *ports_path(const char *state_dir, const struct forward_record *rec,
+			      char ret_path[PATH_MAX])
+{
+	char name[FORWARD_NAME_MAX];
+
+	snprintf(ret_path, PATH_MAX, DIR_FORMAT "/.%s.ports", state_dir,
+		 forward_record_name(rec, name));
+	return ret_path;
+}
+
+int forward_ports_store(const char *state_dir, const struct forward_record *rec,
+			const struct port_set *ports)
+{
+	char path[PATH_MAX];
+	_cleanup_close_ int fd = open(ports_path(state_dir, rec, path),
+				      O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+	return fd < 0 ? -errno : file_write_all(fd, ports, sizeof(*ports), 0);
+}
+
+bool forward_ports_load(const char *state_dir, const struct forward_record *rec,
+			struct port_set *ret_ports)
+{
+	char path[PATH_MAX];
+	_cleanup_close_ int fd = open(ports_path(state_dir, rec, path), O_RDONLY | O_CLOEXEC);
+
+	return fd >= 0 && read(fd, ret_ports, sizeof(*ret_ports)) == sizeof(*ret_ports);
+}
+
 void forward_record_remove(const char *state_dir, const struct forward_record *rec)
 {
 	char path[PATH_MAX];
 
+	unlink(ports_path(state_dir, rec, path));
 	unlink(path_of(state_dir, rec, path));
 }
 

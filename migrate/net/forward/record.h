@@ -22,6 +22,8 @@ enum forward_role {
 };
 
 /* A stay is named by the move that began it, and a gateway by the job's first stay behind it. */
+struct port_set;
+
 struct forward_record {
 	enum forward_role role;
 	char job[JOB_ID_MAX];
@@ -45,6 +47,11 @@ int forward_record_create(const char *state_dir, const struct forward_record *re
 int forward_record_update(const char *state_dir, const struct forward_record *rec);
 int forward_record_read(const char *state_dir, const char *name, struct forward_record *ret_rec);
 void forward_record_remove(const char *state_dir, const struct forward_record *rec);
+/* A gateway's ephemeral ports, which it takes again after a restart. They are not synced. */
+int forward_ports_store(const char *state_dir, const struct forward_record *rec,
+			const struct port_set *ports);
+bool forward_ports_load(const char *state_dir, const struct forward_record *rec,
+			struct port_set *ret_ports);
 /* A descriptor that holds the lock; -EAGAIN while the record's process runs. */
 int forward_record_lock(const char *state_dir, const struct forward_record *rec);
 /* Calls FN for each record until it returns true. Returns whether it has. */

@@ -77,6 +77,6 @@ bool device_user_is_indifferent(const char *program)
 {
 	return mounts_has_option("sh,dash,bash,ksh,zsh,sleep,timeout,time,env,nohup,setsid,flock,"
 				 "xargs,cat,tee,head,tail,dd,wc,cut,tr,sort,uniq,sed,awk,gawk,mawk,"
-				 "grep,bc,gzip,bzip2,xz,zstd,tar,make,screen,tmux",
+				 "grep,bc,gzip,bzip2,xz,zstd,tar,make,screen,tmux,inotifywait",
 				 program);
 }

@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Pid files, through which the job and the processes at home learn each other's pids. */
+#include <string.h>
+#include <sys/utsname.h>
+
 #include "common/escape.h"
 #include "migrate/files/homefs/fs.h"
 #include "migrate/files/home_pids.h"
@@ -28,11 +31,20 @@ void pid_files_read(struct homefs *fs, const struct node *n, const void *data, s
 		  pid, ESCAPED_PATH(n->path ? n->path : "(deleted)"));
 }
 
+/* With the host's name, as in the locks of git and gpg, home knows that the pid is not its own. */
+static bool names_this_node(const void *data, size_t len)
+{
+	struct utsname node;
+
+	return !uname(&node) && node.nodename[0] &&
+	       memmem(data, len, node.nodename, strlen(node.nodename));
+}
+
 void pid_files_written(struct homefs *fs, const struct node *n, const void *data, size_t len)
 {
 	const uint32_t pid = pid_in(fs, n, data, len);
 
-	if (!pid || fs->has_published_pid ||
+	if (!pid || fs->has_published_pid || names_this_node(data, len) ||
 	    home_pids_tell(fs->job, HOME_PIDS_PUBLISHES, pid) != -ESRCH)
 		return;
 	fs->has_published_pid = true;

@@ -164,6 +164,8 @@ static int make_terminal(struct relay_end *e, struct channel *c, int ret_fds[2])
 
 /* ---- processes ---- */
 
+enum { PID_FREE_MS = 1500 };
+
 /* Writes the number of each signal that it gets to SOCK, until SOCK is closed. */
 static _Noreturn void report_signals(const struct relay_end *e, int sock)
 {
@@ -203,10 +205,13 @@ static int make_process(struct relay_end *e, const struct channel *c, int ret_fd
 	if (own_pids >= 0 && !setns(e->job_pids, CLONE_NEWPID))
 		child = syscall(SYS_clone3, &args, sizeof(args));
 	r = child < 0 ? -errno : 0;
-	if (r == -EEXIST && placeholder_evict(e->job_pids, pid)) {
-		child = syscall(SYS_clone3, &args, sizeof(args));
-		r = child < 0 ? -errno : 0;
-	}
+	if (r == -EEXIST && placeholder_evict(e->job_pids, pid))
+		/* The kernel frees the pid only after it has unmounted the copy in /proc. */
+		for (int ms = 0; r == -EEXIST && ms < PID_FREE_MS; ms++) {
+			usleep(1000);
+			child = syscall(SYS_clone3, &args, sizeof(args));
+			r = child < 0 ? -errno : 0;
+		}
 	if (child == 0)
 		report_signals(e, far);
 	setns(own_pids, CLONE_NEWPID);

@@ -401,6 +401,17 @@ static void dumped(struct source *s)
 	proceed(s, STEP_TAKE, source_stage_release);
 }
 
+/* The cfs-job of the old stay can wait ten minutes for a reader, and its tunnel would keep the
+ * ports. */
+static void committed(struct source *s)
+{
+	const struct forward_source *fs = state_of(s);
+
+	if (fs && !fs->is_first && !fs->is_prepared && s->whole)
+		forward_call(s->svc, FORWARD_TUNNEL, fs->id,
+			     &(struct msg_forward_step_req){ .step = STEP_END }, NULL, NULL);
+}
+
 static void release_source(struct source *s)
 {
 	struct forward_source *fs = state_of(s);
@@ -551,6 +562,7 @@ const struct transfer forward_transfer = {
 		[SOURCE_STAGE_PREPARE] = prepare,
 		[SOURCE_STAGE_DUMPED] = dumped,
 	},
+	.committed = committed,
 	.stays = stays,
 	.source_release = release_source,
 	.target_stage = { [TARGET_STAGE_RESUME] = resume },

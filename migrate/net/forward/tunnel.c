@@ -70,6 +70,7 @@ struct tunnel {
 	struct echoes echoes;
 	uint64_t ports_sum; /* of the bound ports, as last reported */
 	struct socket_list list; /* the last one */
+	bool job_has_left; /* in a move that the gateway was not told of */
 	bool had_ended; /* the job, at the last report */
 	bool is_idle; /* The last list had no socket of the job. */
 	struct socket_counts reported, summed; /* before the last report, and the last sum */
@@ -96,7 +97,7 @@ static enum gateway_state gateway_state(const struct tunnel *t)
 
 static bool has_job_ended(const struct tunnel *t)
 {
-	return poll(&(struct pollfd){ t->init, POLLIN, 0 }, 1, 0) > 0;
+	return t->job_has_left || poll(&(struct pollfd){ t->init, POLLIN, 0 }, 1, 0) > 0;
 }
 
 static void answer_ready(struct tunnel *t, int status)
@@ -672,6 +673,11 @@ static void on_step(void *ctx, int caller, const struct msg_forward_step_req *st
 	if (step->step == STEP_READY && !t->link.conn) {
 		answer_ready(t, -ECANCELED);
 		t->waiting_caller = caller;
+		return;
+	}
+	if (step->step == STEP_END) {
+		t->job_has_left = true;
+		steps_answer(caller, 0);
 		return;
 	}
 	if (step->step == STEP_LIVE) {

@@ -178,9 +178,12 @@ def serve(s):
 
 def accept_all(listener, obeys):
     with listener:
-        while not obeys or accepting.wait():
+        is_last = False
+        while not is_last or accepting.wait():
             try:
-                threading.Thread(target=serve, args=(listener.accept()[0],)).start()
+                client = listener.accept()[0]
+                is_last = obeys and not accepting.is_set()
+                threading.Thread(target=serve, args=(client,)).start()
             except OSError:
                 return
 

@@ -7,7 +7,15 @@
 . "$CFS_SRCDIR/tests/lib/net_agent.sh"
 requires_lab
 disk=$(mktemp -d /var/tmp/cfs-locks.XXXXXX) # A node's own directories are in memory.
-trap 'status=$?; set +e; rm -rf "$disk"; (exit $status); lab_cleanup' EXIT
+clean_up()
+{
+	local status=$?
+	set +e
+	rm -rf "$disk"
+	(exit $status)
+	lab_cleanup
+}
+trap clean_up EXIT
 chown 65534 "$disk"
 [[ $(stat -f -c %T "$disk") != tmpfs ]] || skip "needs /var/tmp on a disk"
 

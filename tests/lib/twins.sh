@@ -45,8 +45,9 @@ shut_down_node1()
 {
 	on_node node1 sh -c ': >/run/cfs/shutting-down; kill $(pgrep -U cfs-user) 2>/dev/null
 		kill -STOP $(pgrep -x cfsd); kill $(pgrep -x cfs-migrated)'
-	eventually 60 "the files in /tmp are saved" \
-		on_node node1 sh -c '! { pgrep -r R,S,D -x cfs-migrated || pgrep -r R,S,D -x cfs-home; } >/dev/null'
+	eventually 60 "cfs-migrated ends" on_node node1 sh -c '! pgrep -r R,S,D -x cfs-migrated >/dev/null'
+	# As cfsd.service does. The cfs-home that has saved /tmp stays, if it holds the jobs' locks.
+	on_node node1 sh -c '[ ! -d /var/lib/cfs/tmp-files ] || flock /var/lib/cfs/tmp-files true' </dev/null
 }
 
 let_twins_miss_node1()

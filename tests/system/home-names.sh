@@ -103,7 +103,7 @@ hand_over /tmp/w 'stat -c %u /proc/$p' 1501 "${stranger[@]}"
 must_be "warnings" "$(errors)" ""
 
 step "a pid that only the job knows is warned of when it goes into a local file"
-gives 'echo $$ $(hostname) >/tmp/w/host.lock; sleep 1' ""
+gives 'echo $$ $(hostname) >/tmp/w/host.lock; echo $$ >/tmp/w/lock.$(hostname); sleep 1' ""
 gives "echo $job >/tmp/w/job.pid; echo $own >/tmp/w/own.pid; echo 31999 >/tmp/w/count" ""
 must_be "warnings" "$(errors)" ""
 gives 'echo $$ >/tmp/w/new.pid; sleep 1' ""

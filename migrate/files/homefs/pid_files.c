@@ -31,20 +31,24 @@ void pid_files_read(struct homefs *fs, const struct node *n, const void *data, s
 		  pid, ESCAPED_PATH(n->path ? n->path : "(deleted)"));
 }
 
-/* With the host's name, as in the locks of git and gpg, home knows that the pid is not its own. */
-static bool names_this_node(const void *data, size_t len)
+/*
+ * With the host's name, home knows that the pid is not its own. git writes both at once. gpg writes
+ * the pid first, but has the host in the name of the file.
+ */
+static bool names_this_node(const struct node *n, const void *data, size_t len)
 {
-	struct utsname node;
+	struct utsname host;
 
-	return !uname(&node) && node.nodename[0] &&
-	       memmem(data, len, node.nodename, strlen(node.nodename));
+	return !uname(&host) && host.nodename[0] &&
+	       (memmem(data, len, host.nodename, strlen(host.nodename)) ||
+		(n->path && strstr(basename(n->path), host.nodename)));
 }
 
 void pid_files_written(struct homefs *fs, const struct node *n, const void *data, size_t len)
 {
 	const uint32_t pid = pid_in(fs, n, data, len);
 
-	if (!pid || fs->has_published_pid || names_this_node(data, len) ||
+	if (!pid || fs->has_published_pid || names_this_node(n, data, len) ||
 	    home_pids_tell(fs->job, HOME_PIDS_PUBLISHES, pid) != -ESRCH)
 		return;
 	fs->has_published_pid = true;

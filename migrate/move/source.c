@@ -151,6 +151,7 @@ static void act_kill(struct source *s)
 
 	record_each_proc(&s->rec, robust_lists_clear);
 	transfers_committed(s);
+	source_tell_kept_warnings(s);
 	/* A writer of `goto` and the balancer get no output. */
 	if (!s->error && s->reason[0])
 		log_warn("migrate", "pid %u has moved, but %s", s->p.cpid, s->reason);
@@ -296,6 +297,8 @@ static void act_reply(struct source *s)
 {
 	if (s->state == SOURCE_FAILED)
 		transfers_stay(s);
+	if (s->p.dry)
+		source_tell_kept_warnings(s);
 	s->thawed_at = uv_hrtime();
 	if (s->save && !s->error)
 		source_save_finish(s);

@@ -38,6 +38,19 @@ void source_warn(struct source *s, const char *fmt, ...)
 			    line);
 }
 
+void source_keep_warning(struct source *s, enum transfer_id id, const char *text)
+{
+	free(s->transfers.warning[id]);
+	s->transfers.warning[id] = *text ? strdup(text) : NULL;
+}
+
+void source_tell_kept_warnings(struct source *s)
+{
+	for (int i = 0; i < TRANSFERS_MAX; i++)
+		if (s->transfers.warning[i])
+			source_warn(s, "%s", s->transfers.warning[i]);
+}
+
 void source_devs(const struct source *s, bool as_copies, struct plan_devs *ret_devs)
 {
 	if (s->conf.devs && as_copies == s->as_copies)

@@ -83,6 +83,12 @@ void source_fail(struct source *s, int error, const char *fmt, ...)
 	__attribute__((format(printf, 3, 4)));
 /* Adds to what the user is told after a move or a dry run that succeeds: "... has moved, but". */
 void source_warn(struct source *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/*
+ * [worker] For `check_files` and `pack_files`, which must not call source_warn(). TEXT replaces the
+ * transfer's last one, and may be "". The user gets it at the commit, or at the end of a dry run.
+ */
+void source_keep_warning(struct source *s, enum transfer_id id, const char *text);
+void source_tell_kept_warnings(struct source *s);
 /* [worker] As plan_devs_of_tree(), but reads them only once while the tree is stopped. */
 void source_devs(const struct source *s, bool as_copies, struct plan_devs *ret_devs);
 /* Fails the move if a call to the target has ended with STATUS, or REASON is not empty. */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/move/transfer.h"
 
+#include <stdlib.h>
+
 #include "migrate/move/source_internal.h"
 #include "migrate/move/target_internal.h"
 
@@ -142,6 +144,8 @@ void transfers_release_source(struct source *s)
 {
 	FOR_EACH_WITH(i, source_release)
 		transfers[i]->source_release(s);
+	for (int i = 0; i < TRANSFERS_MAX; i++)
+		free(s->transfers.warning[i]);
 }
 
 /* ---- the target ---- */

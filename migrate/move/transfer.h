@@ -112,6 +112,7 @@ struct transfer {
 /* The part of a source that belongs to the transfers. */
 struct source_transfers {
 	void *state[TRANSFERS_MAX]; /* each transfer's own */
+	char *warning[TRANSFERS_MAX]; /* of source_keep_warning(); NULL: none */
 	uint64_t at_target; /* the bits of those that the target has */
 	unsigned holds;
 	void (*next)(struct source *s);

@@ -27,7 +27,6 @@
 struct state {
 	char *target_mounts; /* the reply to move_devices; NULL: the target is too old to say */
 	int layers; /* the job's; -1: none */
-	char warning[REASON_MAX / 2];
 };
 
 /* One look at the tree, in a worker. */
@@ -38,6 +37,7 @@ struct look {
 	struct plan_devs devs;
 	struct mounts mounts;
 	struct databases before, databases;
+	char warning[REASON_MAX / 2];
 	/* of the process at hand */
 	bool has_directory;
 	char directory[PATH_MAX], file[PATH_MAX]; /* an open one whose number changes; or "" */
@@ -156,12 +156,12 @@ struct unknown {
 static int warn_if_local(void *ctx, const struct held *h)
 {
 	const struct unknown *u = ctx;
-	struct state *state = u->look->state;
+	struct look *l = u->look;
 
 	if ((h->kind != HELD_CWD && (h->kind != HELD_FD || h->fd <= STDERR_FILENO)) ||
-	    !plan_stays_at_home(&u->look->devs, h))
+	    !plan_stays_at_home(&l->devs, h))
 		return 0;
-	format_line(state->warning, sizeof(state->warning), UNKNOWN_USER, h->link, u->name);
+	format_line(l->warning, sizeof(l->warning), UNKNOWN_USER, h->link, u->name);
 	return 1;
 }
 
@@ -172,8 +172,7 @@ static void check_unknown(struct look *l, pid_t pid, const char *name)
 	struct unknown u = { l, name };
 
 	if (l->directory[0]) { /* It may be in the middle of a tree. */
-		format_line(l->state->warning, sizeof(l->state->warning), UNKNOWN_USER,
-			    l->directory, name);
+		format_line(l->warning, sizeof(l->warning), UNKNOWN_USER, l->directory, name);
 		return;
 	}
 	if (!text_file_read_link(PROC_PATH("%d/exe", pid), exe, sizeof(exe)) ||
@@ -200,7 +199,7 @@ static void check_program(struct look *l, pid_t pid)
 	l->has_directory = false;
 	l->directory[0] = l->file[0] = 0;
 	held_fds(pid, note_open_file, l);
-	if (!user && !l->state->warning[0])
+	if (!user && !l->warning[0])
 		check_unknown(l, pid, name);
 	path = user ? find_changing(l, pid, user, cmdline, len) : NULL;
 	if (path && user->is_certain)
@@ -209,7 +208,7 @@ static void check_program(struct look *l, pid_t pid)
 			    "when it has ended",
 			    pid, path, name, user->harm);
 	else if (path)
-		format_line(l->state->warning, sizeof(l->state->warning),
+		format_line(l->warning, sizeof(l->warning),
 			    "its files get new device numbers, so %s may %s", name, user->harm);
 }
 
@@ -258,7 +257,6 @@ static void look(struct source *s, struct reasons *reasons, bool is_dumped)
 			  .reasons = reasons };
 	int r = databases_load(&l.before, l.state->layers);
 
-	l.state->warning[0] = 0;
 	source_devs(s, false, &l.devs);
 	mounts_read(&l.mounts, s->p.root); /* A failure leaves the table empty. */
 	for (size_t i = 0; i < s->tree.nr && !r; i++) {
@@ -271,6 +269,7 @@ static void look(struct source *s, struct reasons *reasons, bool is_dumped)
 	if (r)
 		reasons_add(reasons, "unknown: the SQLite databases cannot be listed: %s",
 			    strerror(-r));
+	source_keep_warning(s, TRANSFER_device, l.warning);
 	mounts_release(&l.mounts);
 	free(l.before.v);
 	free(l.databases.v);
@@ -284,20 +283,6 @@ static void check_files(struct source *s, struct reasons *reasons)
 static void pack_files(struct source *s, struct reasons *reasons)
 {
 	look(s, reasons, true);
-}
-
-static void warn(struct source *s)
-{
-	const struct state *state = s->transfers.state[TRANSFER_device];
-
-	if (state && state->warning[0])
-		source_warn(s, "%s", state->warning);
-}
-
-static void warn_if_dry(struct source *s)
-{
-	if (s->p.dry)
-		warn(s);
 }
 
 static void release(struct source *s)
@@ -336,8 +321,6 @@ const struct transfer device_transfer = {
 	.source_stage[SOURCE_STAGE_CHECK] = ask_target,
 	.check_files = check_files,
 	.pack_files = pack_files,
-	.committed = warn,
-	.stays = warn_if_dry,
 	.source_release = release,
 	.unpack_files = unpack_files,
 };

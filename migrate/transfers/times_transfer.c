@@ -226,40 +226,20 @@ static void restore(struct target *t)
 
 /* ---- what cannot be corrected ---- */
 
-struct missed {
-	char program[32]; /* one whose calls the hook does not reach; or "" */
-};
-
-/* [worker] */
-static void find_missed(struct source *s, struct reasons *reasons)
+/* [worker] Finds a program whose calls the hook does not reach. */
+static void warn_if_missed(struct source *s, struct reasons *reasons)
 {
-	struct missed *m = s->transfers.state[TRANSFER_times];
+	char program[32] = "", warning[128];
 
 	(void)reasons;
-	for (size_t i = 0; m && i < s->tree.nr && !m->program[0]; i++)
+	for (size_t i = 0; s->p.kind == SOURCE_MOVE && i < s->tree.nr && !program[0]; i++)
 		if (hook_misses_calls(s->tree.procs[i].pid))
-			text_file_read(PROC_PATH("%d/comm", s->tree.procs[i].pid), m->program,
-				       sizeof(m->program));
-}
-
-static void warn_if_missed(struct source *s)
-{
-	const struct missed *m = s->transfers.state[TRANSFER_times];
-
-	if (m && m->program[0])
-		source_warn(s, "the processor time that %.*s reads of itself starts again",
-			    (int)strcspn(m->program, "\n"), m->program);
-}
-
-static void warn_if_dry(struct source *s)
-{
-	if (s->p.dry)
-		warn_if_missed(s);
-}
-
-static void release(struct source *s)
-{
-	free(s->transfers.state[TRANSFER_times]);
+			text_file_read(PROC_PATH("%d/comm", s->tree.procs[i].pid), program,
+				       sizeof(program));
+	snprintf(warning, sizeof(warning),
+		 "the processor time that %.*s reads of itself starts again",
+		 (int)strcspn(program, "\n"), program);
+	source_keep_warning(s, TRANSFER_times, program[0] ? warning : "");
 }
 
 /* The kernel's sum of a child's times, which time(1) prints, cannot be corrected. */
@@ -273,19 +253,9 @@ static void warn_if_timed(struct source *s)
 		source_warn(s, "time(1) will show only a part of its processor time");
 }
 
-static void check(struct source *s)
-{
-	warn_if_timed(s);
-	if (s->p.kind == SOURCE_MOVE && !s->is_vm)
-		source_state_new(s, TRANSFER_times, sizeof(struct missed));
-}
-
 const struct transfer times_transfer = {
-	.source_stage[SOURCE_STAGE_CHECK] = check,
+	.source_stage[SOURCE_STAGE_CHECK] = warn_if_timed,
 	.source_stage[SOURCE_STAGE_DUMPED] = save,
-	.check_files = find_missed,
-	.committed = warn_if_missed,
-	.stays = warn_if_dry,
-	.source_release = release,
+	.check_files = warn_if_missed,
 	.target_stage[TARGET_STAGE_RESTORED] = restore,
 };

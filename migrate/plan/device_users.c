@@ -31,6 +31,10 @@ static const struct device_user users[] = {
 	{ "rm,grep", "rR", "--recursive", .walks = true, .harm = DEEP },
 	{ "chmod,chown,chgrp", "R", "--recursive", .walks = true, .harm = DEEP },
 	{ "nano", NULL, NULL, .walks = true, .harm = "report that its file was modified" },
+	{ "sh,dash,bash,ksh,zsh,sleep,timeout,time,env,nohup,setsid,flock,xargs,cat,tee,head,tail,"
+	  "dd,wc,cut,tr,sort,uniq,sed,awk,gawk,mawk,grep,bc,gzip,bzip2,xz,zstd,tar,make,screen,"
+	  "tmux,inotifywait",
+	  .harm = NULL },
 };
 
 /* OPTIONS are short ones, without their dash. A value may follow them, as in -f/tmp/x. */
@@ -71,12 +75,4 @@ const struct device_user *device_user_find(const char *program, const char *cmdl
 			return u;
 	}
 	return NULL;
-}
-
-bool device_user_is_indifferent(const char *program)
-{
-	return mounts_has_option("sh,dash,bash,ksh,zsh,sleep,timeout,time,env,nohup,setsid,flock,"
-				 "xargs,cat,tee,head,tail,dd,wc,cut,tr,sort,uniq,sed,awk,gawk,mawk,"
-				 "grep,bc,gzip,bzip2,xz,zstd,tar,make,screen,tmux,inotifywait",
-				 program);
 }

@@ -16,13 +16,10 @@ struct device_user {
 	bool is_inverse; /* it is harmed unless it has one of these options */
 	bool is_certain; /* a new number changes its result; false: only with some files */
 	bool walks; /* through directories; false: it compares only the files that it has open */
-	const char *harm; /* continues "... would" or "... may" */
+	const char *harm; /* continues "... would" or "... may"; NULL: it compares no numbers */
 };
 
-/* CMDLINE is as in /proc: LEN bytes, and a NUL after each argument. NULL: not known to be harmed.
- */
+/* CMDLINE is as in /proc: LEN bytes, and a NUL after each argument. NULL: an unknown program. */
 const struct device_user *device_user_find(const char *program, const char *cmdline, size_t len);
-/* Is PROGRAM known not to compare them, unless device_user_find() says so? */
-bool device_user_is_indifferent(const char *program);
 
 #endif

@@ -166,8 +166,10 @@ static int warn_if_local(void *ctx, const struct held *h)
 }
 
 /* Nothing shows whether a program has remembered a number, so any use of local files counts. */
-static void check_unknown(struct look *l, pid_t pid, const char *name)
+static void check_unknown(struct look *l, pid_t pid, const char *name, const char *cmdline,
+			  size_t len)
 {
+	const struct device_user *user;
 	char exe[PATH_MAX];
 	struct unknown u = { l, name };
 
@@ -175,8 +177,10 @@ static void check_unknown(struct look *l, pid_t pid, const char *name)
 		format_line(l->warning, sizeof(l->warning), UNKNOWN_USER, l->directory, name);
 		return;
 	}
-	if (!text_file_read_link(PROC_PATH("%d/exe", pid), exe, sizeof(exe)) ||
-	    device_user_is_indifferent(strrchr(exe, '/') ? strrchr(exe, '/') + 1 : exe))
+	if (!text_file_read_link(PROC_PATH("%d/exe", pid), exe, sizeof(exe)))
+		return;
+	user = device_user_find(basename(exe), cmdline, len);
+	if (user && !user->harm)
 		return;
 	if (!held_paths(pid, warn_if_local, &u))
 		held_fds(pid, warn_if_local, &u);
@@ -199,9 +203,12 @@ static void check_program(struct look *l, pid_t pid)
 	l->has_directory = false;
 	l->directory[0] = l->file[0] = 0;
 	held_fds(pid, note_open_file, l);
-	if (!user && !l->warning[0])
-		check_unknown(l, pid, name);
-	path = user ? find_changing(l, pid, user, cmdline, len) : NULL;
+	if (!user || !user->harm) {
+		if (!l->warning[0])
+			check_unknown(l, pid, name, cmdline, len);
+		return;
+	}
+	path = find_changing(l, pid, user, cmdline, len);
 	if (path && user->is_certain)
 		reasons_add(l->reasons,
 			    "device-number of %d %s changes in the move, so %s would %s: try again "

@@ -6,7 +6,7 @@
 
 #include "migrate/plan/device_users.h"
 
-enum verdict { FINE, WARNED, REFUSED };
+enum verdict { UNKNOWN, FINE, WARNED, REFUSED };
 
 static enum verdict verdict_of(const char *command)
 {
@@ -18,6 +18,8 @@ static enum verdict verdict_of(const char *command)
 		*blank = 0;
 	user = device_user_find(cmdline, cmdline, len);
 	if (!user)
+		return UNKNOWN;
+	if (!user->harm)
 		return FINE;
 	return user->is_certain ? REFUSED : WARNED;
 }
@@ -46,8 +48,13 @@ Test(device_users, possible_harm)
 
 Test(device_users, no_harm)
 {
-	expect_all(FINE, (const char *[]){ "tar xzf cur.tgz", "tar -xf curves.tar", "cp a b",
-					   "cp -- -x b", "rsync -av x y", "tail -f log",
+	expect_all(FINE, (const char *[]){ "tar xzf cur.tgz", "tar -xf curves.tar", "tail -f log",
 					   "xz -2c big", "xz --keep big", "sh -x script",
-					   "python3 -xdev", "rm file", "grep x file", "", NULL });
+					   "grep x file", NULL });
+}
+
+Test(device_users, no_known_harm)
+{
+	expect_all(UNKNOWN, (const char *[]){ "cp a b", "cp -- -x b", "rsync -av x y",
+					      "python3 -xdev", "rm file", "", NULL });
 }

@@ -47,30 +47,35 @@ static _Noreturn void occupy(struct placeholder_user *user)
  * no end. A pid that is asked for does not count, and the one farthest from the next is long
  * unused.
  */
-static pid_t clone_aside(pid_t pid)
+static pid_t clone_aside(pid_t pid, struct node_pids *node)
 {
-	const uint64_t range = text_file_number("/proc/sys/kernel/pid_max", "", 10) - PID_FIRST;
-	const uint64_t far = text_file_number("/proc/sys/kernel/ns_last_pid", "", 10) + range / 2;
 	pid_t tids[2] = { pid }, process = -1;
 	struct clone_args args = { .exit_signal = SIGCHLD,
 				   .set_tid = (uint64_t)(uintptr_t)tids,
 				   .set_tid_size = 2 };
 
+	if (!node->range) {
+		node->range = text_file_number("/proc/sys/kernel/pid_max", "", 10) - PID_FIRST;
+		node->last = text_file_number("/proc/sys/kernel/ns_last_pid", "", 10);
+	}
 	errno = EEXIST;
 	for (int i = 0; i < ASIDE_TRIES && process < 0 && errno == EEXIST; i++) {
-		tids[1] = (pid_t)(PID_FIRST + (far + (uint64_t)random() % (range / 4)) % range);
+		const uint64_t far = node->range / 2 + (uint64_t)random() % (node->range / 4);
+
+		tids[1] = (pid_t)(PID_FIRST + (node->last + far) % node->range);
 		process = (pid_t)syscall(SYS_clone3, &args, sizeof(args));
 	}
 	return process;
 }
 
-pid_t placeholder_start(pid_t pid, bool is_aside, struct placeholder_user *user, uint32_t uid)
+pid_t placeholder_start(pid_t pid, struct node_pids *aside, struct placeholder_user *user,
+			uint32_t uid)
 {
 	pid_t process;
 	int r;
 
 	user->wanted = user->applied = NO_USER;
-	process = !pid ? fork() : is_aside ? clone_aside(pid) : job_clone_at(pid, 1);
+	process = !pid ? fork() : aside ? clone_aside(pid, aside) : job_clone_at(pid, 1);
 	if (process < 0)
 		return -errno;
 	if (process == 0)

@@ -20,11 +20,17 @@ struct placeholder_user {
 	_Atomic uint32_t wanted, applied;
 };
 
+/* Starts zeroed, and serves one batch of placeholders: the first one reads the numbers. */
+struct node_pids {
+	uint64_t range, last;
+};
+
 /*
  * Starts one with PID (0: any) in the namespace of the caller's children. Its pid here, or -errno.
- * IS_ASIDE: this node's next pid must stay the same.
+ * With ASIDE, this node's next pid must stay the same.
  */
-pid_t placeholder_start(pid_t pid, bool is_aside, struct placeholder_user *user, uint32_t uid);
+pid_t placeholder_start(pid_t pid, struct node_pids *aside, struct placeholder_user *user,
+			uint32_t uid);
 /* Takes effect when `applied` equals `wanted`. */
 void placeholder_set_user(struct placeholder_user *user, uint32_t uid);
 /* Kills and reaps it. */

@@ -263,10 +263,12 @@ void placeholders_set_table(struct placeholders *all, const struct pid_table *ta
 		adopt_parent(all, parent);
 }
 
-static void start(struct placeholders *all, struct placeholder *p, uint64_t now_ms)
+static void start(struct placeholders *all, struct placeholder *p, struct node_pids *node,
+		  uint64_t now_ms)
 {
-	const pid_t r = placeholder_start((pid_t)p->entry.pid, p->entry.flags & PID_AHEAD,
-					  user_of(all, p), uid_of(all, p));
+	const pid_t r = placeholder_start((pid_t)p->entry.pid,
+					  p->entry.flags & PID_AHEAD ? node : NULL, user_of(all, p),
+					  uid_of(all, p));
 
 	if (r == -EEXIST)
 		dissolve_group(all, p->entry.pid);
@@ -291,10 +293,10 @@ static bool start_canary(struct placeholders *all, uint64_t now_ms)
 
 	if (!all->canary && now_ms >= all->canary_ms &&
 	    (!all->canary_ms || placeholders_are_quiet(all))) {
-		pid_t r = placeholder_start((pid_t)all->table.spare, false, user, all->table.uid);
+		pid_t r = placeholder_start((pid_t)all->table.spare, NULL, user, all->table.uid);
 
 		if (r < 0)
-			r = placeholder_start(0, false, user, all->table.uid);
+			r = placeholder_start(0, NULL, user, all->table.uid);
 		all->canary = r > 0 ? r : 0;
 	}
 	return all->canary;
@@ -323,13 +325,14 @@ int placeholders_tend(struct placeholders *all)
 {
 	const uint64_t now_ms = monotonic_ms();
 	bool is_judging = false, is_missing = all->table.spare && !start_canary(all, now_ms);
+	struct node_pids node = { 0 };
 
 	FOR_EACH(all, p)
 	{
 		if (p->killed_ms)
 			judge_kill(all, p, now_ms);
 		if (p->entry.pid && !p->process && !p->killed_ms && now_ms >= p->start_ms)
-			start(all, p, now_ms);
+			start(all, p, &node, now_ms);
 		is_judging |= p->killed_ms != 0;
 		is_missing |= p->entry.pid && !p->process && p->start_ms != NEVER;
 	}

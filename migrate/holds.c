@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <linux/sched.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
@@ -16,13 +17,21 @@
 #include <uthash.h>
 #include <utlist.h>
 
+#include "common/array.h"
+#include "common/log.h"
+#include "common/text_file.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/guest.h"
 #include "migrate/holds.h"
+#include "migrate/process/own_programs.h"
+#include "migrate/process/tree.h"
+
+#define STRANGER_TICKS 6 /* by then an original has ended or become a stub */
 
 struct hold {
 	uint32_t pid;
 	bool held, wanted;
+	unsigned stranger_ticks;
 	UT_hash_handle hh;
 };
 
@@ -59,6 +68,27 @@ static bool take(uint32_t pid)
 	return got > 0;
 }
 
+/* Does a process of the node have PID, although the one that was born with it is away? */
+static bool has_stranger(const struct service *svc, uint32_t pid)
+{
+	struct proc_status status;
+	struct proc_stat stat;
+
+	return jobs_away_node(svc->registry, cpid_make(svc->conf.pid_bits, svc->conf.node_id, pid)) && !proc_status_read((pid_t)pid, &status) &&
+	       status.tgid == (pid_t)pid && status.state != 'Z' && !proc_stat_read((pid_t)pid, &stat) && !own_programs_have(stat.name) &&
+	       !tree_is_stub((pid_t)pid);
+}
+
+static void warn_of_stranger(const struct service *svc, struct hold *h)
+{
+	if (svc->sources || h->stranger_ticks == STRANGER_TICKS)
+		return;
+	h->stranger_ticks = has_stranger(svc, h->pid) ? h->stranger_ticks + 1 : 0;
+	if (h->stranger_ticks == STRANGER_TICKS)
+		log_warn("migrate", "process %u has the pid of a job that is away, so cluster pid %u means the job and not this process: restart the process",
+			 h->pid, cpid_make(svc->conf.pid_bits, svc->conf.node_id, h->pid));
+}
+
 void holds_update(struct service *svc)
 {
 	struct hold *h, *tmp;
@@ -77,6 +107,8 @@ void holds_update(struct service *svc)
 	{
 		if (h->wanted && !h->held) {
 			h->held = take(h->pid);
+			if (!h->held)
+				warn_of_stranger(svc, h);
 		} else if (!h->wanted) {
 			if (h->held)
 				waitpid((pid_t)h->pid, NULL, __WALL);
@@ -84,4 +116,39 @@ void holds_update(struct service *svc)
 			free(h);
 		}
 	}
+}
+
+struct absent {
+	const struct service_conf *conf;
+	struct pids pids;
+	int error;
+};
+
+static void add_absent(void *ctx, uint32_t cpid)
+{
+	struct absent *a = ctx;
+
+	if (!a->error && cpid_node(a->conf->pid_bits, cpid) == a->conf->node_id)
+		a->error = ARRAY_ADD(a->pids.pids, a->pids.nr, (pid_t)cpid_pid(a->conf->pid_bits, cpid));
+}
+
+int holds_avoid(const struct service_conf *conf)
+{
+	struct absent a = { .conf = conf };
+	struct jobs *registry;
+	char last[16];
+	int r = jobs_new(conf->state_dir, &registry);
+
+	if (r)
+		return r;
+	r = jobs_refresh(registry);
+	if (r >= 0)
+		jobs_each_away(registry, add_absent, &a);
+	jobs_free(registry);
+	r = r < 0 ? r : a.error;
+	snprintf(last, sizeof(last), "%d", pids_widest_gap(&a.pids));
+	if (!r && a.pids.nr)
+		r = text_file_write("/proc/sys/kernel/ns_last_pid", last);
+	pids_release(&a.pids);
+	return r;
 }

@@ -24,6 +24,7 @@
 #include "migrate/dump/criu_version.h"
 #include "migrate/events/events.h"
 #include "migrate/files/daemon/home_serve.h"
+#include "migrate/holds.h"
 #include "migrate/service.h"
 #include "wire/rpc/rpc.h"
 #include "wire/tls/tls.h"
@@ -31,6 +32,7 @@
 #define NICE (-10)
 
 struct daemon {
+	bool is_boot;
 	uv_loop_t loop;
 	const char *state_dir, *run_dir, *cfs_type;
 	struct node_identity id;
@@ -121,6 +123,15 @@ static int start_service(struct daemon *d)
 	return service_new(&d->loop, d->rpc, &conf, &d->svc);
 }
 
+static int prepare_boot(const struct daemon *d)
+{
+	const int r = holds_avoid(&(struct service_conf){ .state_dir = d->state_dir, .node_id = d->id.id, .pid_bits = d->id.pid_bits });
+
+	if (r)
+		log_error("migrate", "cannot keep new processes off the pids of absent jobs: %s", strerror(-r));
+	return r ? 1 : 0;
+}
+
 static void warn_of_criu(void)
 {
 	struct criu_probe probe = { 0 };
@@ -161,6 +172,7 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
 	struct daemon *d = state->input;
 
 	switch (key) {
+	case 'b': d->is_boot = true; return 0;
 	case 's': d->state_dir = arg; return 0;
 	case 'r': d->run_dir = arg; return 0;
 	case 't': d->cfs_type = arg; return 0;
@@ -174,6 +186,7 @@ static void parse_options(int argc, char **argv, struct daemon *d)
 		{ "state-dir", 's', "DIR", 0, "State of this node (default $CFS_STATE_DIR, or " STATE_DIR_DEFAULT ")", 0 },
 		{ "run-dir", 'r', "DIR", 0, "Sockets of jobs and images of processes (default /run/cfs)", 0 },
 		{ "cfs-type", 't', "TYPE", 0, "Mounts of this type are the same on all nodes (default fuse.cfs)", 0 },
+		{ "boot", 'b', NULL, 0, "Keep new processes off the pids of absent jobs, and exit", 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
@@ -203,6 +216,8 @@ int main(int argc, char **argv)
 		log_error("migrate", "cannot read this node's state in %s: %s", d->state_dir, strerror(-r));
 		return 1;
 	}
+	if (d->is_boot)
+		exit(prepare_boot(d));
 	warn_of_criu();
 	hold_perf_event();
 	uv_loop_init(&d->loop);

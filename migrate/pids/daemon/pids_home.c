@@ -2,6 +2,7 @@
 #include "migrate/pids/daemon/pids_home.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -16,6 +17,7 @@
 enum {
 	SCAN_MS = 100,
 	RECHECK_ROUNDS = 5, /* tables are checked this often while no process here changes */
+	SKIP_MS = 500, /* times PID_TABLE_AHEAD_MAX: less than the minute that a move promises */
 	WATCH_MS = 5000,
 	PROBE_MS = 400,
 	PROBES_PER_S = 50, /* of all processes that have moved */
@@ -183,10 +185,35 @@ int pids_home_refresh(struct pids_home *home)
 	return 0;
 }
 
+static void *do_nothing(void *arg)
+{
+	return arg;
+}
+
+/*
+ * A job takes an expected pid for a process, and may wait for its end. So an idle node passes its
+ * next pids, each with a thread: a write to ns_last_pid could undo a fork's.
+ */
+static void skip_expected_pid(struct pids_home *home)
+{
+	const struct home_view *view = &home->scan.view;
+	const struct pids_watcher *w = home->watchers;
+	pthread_t thread;
+
+	while (w && !w->table.ahead_max)
+		w = w->next;
+	if (!w || view->last_pid != view->settled_pid || uv_now(home->svc->loop) < home->skip_at_ms)
+		return;
+	home->skip_at_ms = uv_now(home->svc->loop) + SKIP_MS;
+	if (!pthread_create(&thread, NULL, do_nothing, NULL))
+		pthread_join(thread, NULL);
+}
+
 static void on_timer(uv_timer_t *timer)
 {
 	struct pids_home *home = timer->data;
 
+	skip_expected_pid(home);
 	if (home->watchers)
 		pids_home_refresh(home);
 	else

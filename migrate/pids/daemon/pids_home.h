@@ -16,6 +16,7 @@ struct pids_home {
 	struct home_scan scan;
 	struct pids_copier copier;
 	uv_timer_t timer; /* runs while there are watchers */
+	uint64_t skip_at_ms; /* no unused pid is skipped before */
 	struct pids_watcher *watchers;
 	struct pids_absent *absent; /* by pid */
 	size_t nr_absent;

@@ -21,6 +21,7 @@
 #include "migrate/pids/proc_copy.h"
 #include "migrate/process/tell_user.h"
 #include "migrate/process/tree.h"
+#include "wire/errors.h"
 
 #define SOCKET_SUFFIX ".pids"
 
@@ -46,6 +47,7 @@ struct pids_link {
 	bool has_namespaces; /* cfs-job has made them its own */
 	bool is_restored;
 	bool has_warned; /* of a search beyond the limits */
+	bool has_missed; /* a signal has gone to an expected pid that had no process */
 	bool has_signal, is_signalling;
 	uint32_t serial, told_serial, done_serial; /* the table's; sent; in effect */
 	int error; /* that cfs-pids has reported */
@@ -263,12 +265,25 @@ static void finish_signal(struct pids_link *l)
 	l->has_signal = l->sock >= 0 && !tell(l, KEEPER_SIGNAL);
 }
 
-/* kill(2) has returned long ago, so nobody is left to hear of an error in the reply. */
-static void signal_answered(void *ctx, int status, const void *rep)
+static void warn_of_missed_signal(struct pids_link *l)
 {
+	if (!l->has_missed)
+		tell_user("migrate", tell_user_of_job(l->job),
+			  "signal %u to pid %u seemed to succeed, but the job's home node has no "
+			  "such "
+			  "process: pass pids in a local file",
+			  l->signal.signo, l->signal.pid);
+	l->has_missed = true;
+}
+
+/* kill(2) has returned long ago, so its caller cannot get the error in the reply. */
+static void signal_answered(void *ctx, int status, const void *msg)
+{
+	const struct msg_pids_signal_rep *rep = msg;
 	struct pids_link *l = ctx;
 
-	(void)rep;
+	if (!status && l->signal.is_ahead && wire_status_to_errno((uint16_t)rep->error) == -ESRCH)
+		warn_of_missed_signal(l);
 	l->is_signalling = false;
 	if (!status || status == -ENOSYS)
 		finish_signal(l);

@@ -130,8 +130,8 @@ enum {
 union job_args {
 	int64_t raw[8];
 	struct { int64_t version, state /* enum job_state */, root, wait_status, waited, unused[2], is_vm; } hello;
-	/* New pids follow last_pid; 0: any. A restore names its root, which may end as soon as it runs, and that one's parent; 0: any. */
-	struct { int64_t purpose /* CRIU_FOR_* */, last_pid, root, parent; } criu;
+	/* New pids follow last_pid; 0: any. A restore names its root, which may end as soon as it runs, and that one's parent and session; 0: any. */
+	struct { int64_t purpose /* CRIU_FOR_* */, last_pid, root, parent, session; } criu;
 	/* The pid to try first; in the answer, the root's. After a failure: whether the path in data is the command. */
 	struct { int64_t pid, is_command; } exec;
 	struct { int64_t root, waited /* somebody wants the exit status */; } resumed;

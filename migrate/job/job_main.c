@@ -114,7 +114,7 @@ static void do_criu(struct jobd *j)
 	}
 	if (j->in.args.criu.last_pid > 0)
 		set_last_pid(j->in.args.criu.last_pid);
-	pid = job_parent_fork(&j->parent, (pid_t)j->in.args.criu.parent);
+	pid = job_parent_fork(&j->parent, (pid_t)j->in.args.criu.parent, (pid_t)j->in.args.criu.session);
 	if (pid == 0)
 		criu_child(j, pair[1], file);
 	close(pair[1]);

@@ -74,14 +74,36 @@ pid_t job_clone_at(pid_t pid, unsigned levels)
 	return (pid_t)syscall(SYS_clone3, &args, sizeof(args));
 }
 
-pid_t job_parent_fork(struct job_parent *p, pid_t number)
+/* As fork(2), with the pid NUMBER (0: any) and in SESSION (0: ours). Without NUMBER, the parent learns only that it has worked. */
+static pid_t fork_into(pid_t number, pid_t session)
+{
+	struct clone_args sibling = { .flags = CLONE_PARENT, .set_tid = number ? (uint64_t)(uintptr_t)&number : 0, .set_tid_size = number ? 1 : 0 };
+	pid_t leader = session > 1 ? job_clone_at(session, 1) : -1, pid;
+	int status;
+
+	if (leader < 0)
+		return number ? job_clone_at(number, 1) : fork();
+	if (leader == 0)
+		setsid();
+	if (number == session)
+		return leader;
+	if (leader > 0)
+		return waitpid(leader, &status, 0) == leader && !status ? number ?: leader : -1;
+	/* The session outlives its leader. */
+	pid = (pid_t)syscall(SYS_clone3, &sibling, sizeof(sibling));
+	if (pid)
+		_exit(pid < 0);
+	return 0;
+}
+
+pid_t job_parent_fork(struct job_parent *p, pid_t number, pid_t session)
 {
 	int ends[2];
 	pid_t pid;
 
 	if (number <= 1 || pipe2(ends, O_CLOEXEC))
-		return fork();
-	pid = job_clone_at(number, 1);
+		return fork_into(0, session);
+	pid = fork_into(number, session);
 	if (pid == 0) {
 		pid = fork();
 		if (pid == 0)

@@ -21,8 +21,9 @@ struct job_parent {
 
 /* As fork(2), but the child gets PID in the innermost LEVELS pid namespaces: 1 or 2. */
 pid_t job_clone_at(pid_t pid, unsigned levels);
-/* As fork(2), but the child's parent has NUMBER (0: it need not), if that can be had. */
-pid_t job_parent_fork(struct job_parent *p, pid_t number);
+/* As fork(2), but the child's parent has NUMBER (0: it need not), if that can be had. Likewise for the child's SESSION, which is NUMBER
+   or else has no leader. */
+pid_t job_parent_fork(struct job_parent *p, pid_t number, pid_t session);
 /* As waitpid(2), for his children: the next that ended, stopped or went on. 0: none has. */
 pid_t job_parent_wait(const struct job_parent *p, int *ret_status);
 

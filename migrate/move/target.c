@@ -322,6 +322,7 @@ static int ask_for_criu(struct target *t)
 	rq->args.criu.last_pid = t->spare;
 	rq->args.criu.root = t->guest->root;
 	rq->args.criu.parent = t->guest->job.parent.nspid;
+	rq->args.criu.session = t->session;
 	rq->len[0] = t->goto_file.open_as[0] ? (uint32_t)strlen(t->goto_file.path) + 1 : 0;
 	memcpy(rq->data, t->goto_file.path, rq->len[0]);
 	return jobctl_call(t->guest->jc, rq, -1, criu_started, t);

@@ -6,7 +6,8 @@
 
 #include "common/mounts.h"
 
-#define INTERPRETERS "sh,ash,dash,bash,ksh,mksh,zsh,csh,tcsh,fish,python,perl,ruby"
+#define SHELLS "sh,ash,dash,bash,ksh,mksh,zsh,csh,tcsh,fish"
+#define INTERPRETERS SHELLS ",python,perl,ruby"
 
 enum { LINE_MAX_LEN = 1024 };
 
@@ -65,12 +66,62 @@ static bool waits(const char *line, bool is_script)
 	       (rest && strstr(rest, "p ") && strchr(rest, '$'));
 }
 
+/* Does P, which follows a `$`, name the shell, its last child or an argument? */
+static bool is_special(const char *p)
+{
+	return *p == '!' || *p == '$' || isdigit((unsigned char)*p);
+}
+
+/* Does TEXT assign one of those to the variable whose name starts at NAME? */
+static bool is_assigned_special(const char *name, const char *text, size_t len)
+{
+	const char *end = text + len;
+	size_t n = 0;
+
+	while (isalnum((unsigned char)name[n]) || name[n] == '_')
+		n++;
+	for (const char *p = text; n && (p = memmem(p, (size_t)(end - p), name, n)); p += n) {
+		const char *value = p + n + 1;
+
+		if (end - value < 2 || p[n] != '=' || (p > text && is_in_word(p[-1])))
+			continue;
+		value += *value == '"' && end - value > 2;
+		if (*value == '$' && is_special(value + 1))
+			return true;
+	}
+	return false;
+}
+
+/* REST follows a command that takes a pid. Does the script TEXT get that pid from elsewhere? */
+static bool is_learnt(const char *rest, const char *text, size_t len)
+{
+	const char *p = rest ? rest + strcspn(rest, "$`;&|") : "";
+
+	if (*p != '$')
+		return *p == '`';
+	p += p[1] == '{' ? 2 : 1;
+	return !is_special(p) && !is_assigned_special(p, text, len);
+}
+
+static bool probes(const char *line, const char *text, size_t len)
+{
+	const char *kill = after(line, "kill"), *ps = after(line, "ps");
+
+	if (kill && *kill == '(' && (strstr(kill, ", 0)") || strstr(kill, ",0)")))
+		return true;
+	return after(line, "pid_exists") || strstr(line, "/proc/{") ||
+	       (kill && is_learnt(after(kill, "-0") ?: after(kill, "0"), text, len)) ||
+	       is_learnt(after(line, "--pid"), text, len) ||
+	       is_learnt(strstr(line, "/proc/$"), text, len) ||
+	       (ps && is_learnt(after(ps, "-p"), text, len));
+}
+
 static bool is_redirected(const char *rest)
 {
 	if (!rest)
 		return false;
 	rest += strspn(rest, "\" \t");
-	return rest[0] == '>' && rest[1] != '&';
+	return (rest[0] == '>' && rest[1] != '&') || (rest[0] == '|' && rest[1] != '|');
 }
 
 static bool publishes(const char *line, bool is_script)
@@ -85,7 +136,44 @@ static bool publishes(const char *line, bool is_script)
 	return is_redirected(after(line, "$!")) || is_redirected(after(line, "$BASHPID"));
 }
 
-unsigned habits_find(const char *text, size_t len, bool is_script)
+static bool has_ps_column(const char *line, const char *column)
+{
+	const char *rest = after(line, "ps");
+
+	return rest && after(rest, column);
+}
+
+static bool reads_times(const char *line, bool is_shell)
+{
+	const char *command = line + strspn(line, " \t{(");
+
+	if (is_shell && !strncmp(command, "time ", 5))
+		return true;
+	return after(line, "/proc/self/stat") || after(line, "/proc/$$/stat");
+}
+
+static unsigned habits_of_line(const char *line, const char *text, size_t len,
+			       enum habits_text kind)
+{
+	const bool is_script = kind != HABITS_ARGUMENTS;
+	unsigned found = 0;
+
+	if (searches(line))
+		found |= HABIT_SEARCHES;
+	if (publishes(line, is_script))
+		found |= HABIT_PUBLISHES;
+	if (waits(line, is_script))
+		found |= HABIT_WAITS | (probes(line, text, len) ? HABIT_PROBES : 0);
+	if (after(line, "getsid") || has_ps_column(line, "sid") || has_ps_column(line, "sess"))
+		found |= HABIT_ASKS_SESSION;
+	if (after(line, "getpgrp") || strstr(line, "getpgid(0)") || has_ps_column(line, "pgid"))
+		found |= HABIT_ASKS_GROUP;
+	if (reads_times(line, kind == HABITS_SHELL_SCRIPT))
+		found |= HABIT_TIMES;
+	return found;
+}
+
+unsigned habits_find(const char *text, size_t len, enum habits_text kind)
 {
 	char line[LINE_MAX_LEN];
 	unsigned found = 0;
@@ -99,21 +187,38 @@ unsigned habits_find(const char *text, size_t len, bool is_script)
 		line[n] = 0;
 		n = 0;
 		if (line[strspn(line, " \t")] != '#')
-			found |= (searches(line) ? HABIT_SEARCHES : 0) |
-				 (publishes(line, is_script) ? HABIT_PUBLISHES : 0) |
-				 (waits(line, is_script) ? HABIT_WAITS : 0);
+			found |= habits_of_line(line, text, len, kind);
 	}
 	return found;
 }
 
-const char *habits_script(const char *cmdline, size_t len)
+bool habits_mention_pids(const char *text, size_t len)
+{
+	for (const char *p = text; (p = memmem(p, len - (size_t)(p - text), "pid", 3)); p++)
+		if (p == text || !isalpha((unsigned char)p[-1]))
+			return true;
+	return false;
+}
+
+/* Is the program of CMDLINE, without its version, in LIST? */
+static bool runs_one_of(const char *cmdline, const char *list)
 {
 	const char *program = strrchr(cmdline, '/') ? strrchr(cmdline, '/') + 1 : cmdline;
 	const size_t letters = strcspn(program, "0123456789");
 	char name[16] = "";
 
-	if (!letters || letters >= sizeof(name) ||
-	    !mounts_has_option(INTERPRETERS, memcpy(name, program, letters)))
+	return letters && letters < sizeof(name) &&
+	       mounts_has_option(list, memcpy(name, program, letters));
+}
+
+enum habits_text habits_script_kind(const char *cmdline)
+{
+	return runs_one_of(cmdline, SHELLS) ? HABITS_SHELL_SCRIPT : HABITS_SCRIPT;
+}
+
+const char *habits_script(const char *cmdline, size_t len)
+{
+	if (!runs_one_of(cmdline, INTERPRETERS))
 		return NULL;
 	for (const char *arg = cmdline + strlen(cmdline) + 1; arg < cmdline + len;
 	     arg += strlen(arg) + 1) {

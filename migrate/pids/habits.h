@@ -13,12 +13,28 @@ enum {
 	HABIT_SEARCHES = 1 << 0, /* looks for processes by name */
 	HABIT_PUBLISHES = 1 << 1, /* puts the pid of a new process into a file */
 	HABIT_WAITS = 1 << 2, /* tests or signals a pid that it may learn later */
+	HABIT_PROBES =
+		1 << 3, /* waits, and tests a pid that is neither a child's nor an argument */
+	HABIT_ASKS_SESSION = 1 << 4,
+	HABIT_ASKS_GROUP = 1 << 5,
+	HABIT_TIMES = 1 << 6, /* reads processor times that the clock hook does not correct */
+	HABIT_FORKS = 1 << 7, /* a compiled program that starts processes (program.h) */
+	HABITS = 8,
 };
 
-/* TEXT is a script, or arguments with a NUL after each. Returns HABIT_* bits. */
-unsigned habits_find(const char *text, size_t len, bool is_script);
+enum habits_text {
+	HABITS_ARGUMENTS /* with a NUL after each */,
+	HABITS_SCRIPT,
+	HABITS_SHELL_SCRIPT
+};
+
+/* Returns HABIT_* bits. */
+unsigned habits_find(const char *text, size_t len, enum habits_text kind);
+/* Is "pid" a word or the start of one in TEXT, which may be binary? */
+bool habits_mention_pids(const char *text, size_t len);
 /* If CMDLINE, as in /proc, is that of an interpreter with a script: the script's name; else NULL.
  */
 const char *habits_script(const char *cmdline, size_t len);
+enum habits_text habits_script_kind(const char *cmdline);
 
 #endif

@@ -4,12 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
 #include "common/text_file.h"
 #include "migrate/move/source_state.h"
-#include "migrate/pids/habits.h"
+#include "migrate/pids/channels.h"
+#include "migrate/pids/program.h"
 #include "migrate/pids/table.h"
 #include "migrate/process/rights.h"
 
@@ -19,12 +21,14 @@ struct reading {
 	uv_work_t work;
 	struct source *s;
 	pid_t root;
+	const char *cfs_type;
+	struct tree tree;
 	struct tree_habits *habits;
 	void (*done)(struct source *s);
 	int dir;
 	const char *name;
-	size_t len;
-	char args[ARGS_MAX], script[SCRIPT_MAX];
+	size_t args_len, len;
+	char args[ARGS_MAX], script[SCRIPT_MAX]; /* or the constants of a compiled program */
 };
 
 /* [worker] With the user's rights. Only a regular file is opened, since that has no effect. */
@@ -52,40 +56,105 @@ static void read_from(struct reading *r, const char *dir, const char *name,
 }
 
 /* [worker] A shell may have changed its directory, but keeps its script open: bash at 255. */
-static unsigned habits_of(struct reading *r, pid_t pid)
+static void find_script(struct reading *r, pid_t pid)
 {
-	const size_t len = text_file_read(PROC_PATH("%d/cmdline", pid), r->args, sizeof(r->args));
-	const char *name = habits_script(r->args, len);
+	const char *name = habits_script(r->args, r->args_len);
 	struct rights user;
 
-	pid_table_find_numbers(r->args, len, r->habits->numbers, &r->habits->nr_numbers,
-			       TREE_NUMBERS_MAX);
 	r->len = 0;
-	if (name && !rights_of_user(pid, &user)) {
-		read_from(r, PROC_PATH("%d/%s", pid, name[0] == '/' ? "root" : "cwd"),
-			  name + (name[0] == '/'), &user);
-		read_from(r, PROC_PATH("%d/fd", pid), "255", &user);
-		read_from(r, PROC_PATH("%d/fd", pid), "10", &user);
-	}
-	return habits_find(r->args, len, false) | habits_find(r->script, r->len, true);
+	if (!name || rights_of_user(pid, &user))
+		return;
+	read_from(r, PROC_PATH("%d/%s", pid, name[0] == '/' ? "root" : "cwd"),
+		  name + (name[0] == '/'), &user);
+	read_from(r, PROC_PATH("%d/fd", pid), "255", &user);
+	read_from(r, PROC_PATH("%d/fd", pid), "10", &user);
+}
+
+/*
+ * [worker] Returns CHANNEL_* bits. Standard streams carry all kinds of data, and a pid file is open
+ * only for a moment. So these count as CHANNEL_IN or CHANNEL_OUT only if the process MENTIONS_PIDS.
+ */
+static unsigned channels_of(const struct reading *r, pid_t pid, bool mentions_pids)
+{
+	const unsigned found = channels_find(&r->tree, pid, r->cfs_type);
+
+	if (!mentions_pids)
+		return found;
+	if (found & CHANNEL_NEAR_CLUSTER ||
+	    channels_name_cluster(pid, r->cfs_type, r->args, r->args_len) ||
+	    channels_name_cluster(pid, r->cfs_type, r->script, r->len))
+		return CHANNEL_IN | CHANNEL_OUT;
+	return found | (found & CHANNEL_STDIN ? CHANNEL_IN : 0) |
+	       (found & CHANNEL_STDOUT ? CHANNEL_OUT : 0);
 }
 
 /* [worker] */
+static unsigned habits_of_words(struct reading *r, pid_t pid)
+{
+	unsigned habits;
+
+	r->args_len = text_file_read(PROC_PATH("%d/cmdline", pid), r->args, sizeof(r->args));
+	find_script(r, pid);
+	habits = habits_find(r->args, r->args_len, HABITS_ARGUMENTS) |
+		 habits_find(r->script, r->len, habits_script_kind(r->args));
+	if (habits & HABIT_PROBES && !(channels_of(r, pid, true) & CHANNEL_IN))
+		habits &= ~(unsigned)HABIT_PROBES;
+	return habits;
+}
+
+/* [worker] An import is weak evidence, so it counts only with a channel for the pid. */
+static unsigned habits_of_program(struct reading *r, pid_t pid)
+{
+	const size_t name_len = strnlen(r->args, r->args_len);
+	unsigned habits = program_habits(pid, sizeof(r->script), r->script, &r->len), channels;
+
+	if (!(habits & (HABIT_WAITS | HABIT_FORKS)))
+		return habits;
+	channels = channels_of(r, pid,
+			       habits_mention_pids(r->args + name_len, r->args_len - name_len) ||
+				       habits_mention_pids(r->script, r->len));
+	/* Without children, it can only mean other processes. */
+	if (channels & CHANNEL_STDIN && !(habits & HABIT_FORKS))
+		channels |= CHANNEL_IN;
+	if (!(channels & CHANNEL_IN))
+		habits &= ~(unsigned)(HABIT_WAITS | HABIT_PROBES);
+	if (!(channels & CHANNEL_OUT))
+		habits &= ~(unsigned)HABIT_FORKS;
+	return habits;
+}
+
+static void add_habits(struct tree_habits *all, unsigned habits, pid_t nspid)
+{
+	for (int i = 0; i < HABITS; i++)
+		if (habits & ~all->all & 1u << i)
+			all->first[i] = nspid;
+	all->all |= habits;
+}
+
+/* [worker] */
+static void read_process(struct reading *r, const struct tree_proc *p)
+{
+	struct tree_habits *all = r->habits;
+
+	add_habits(all, habits_of_words(r, p->pid), p->nspid);
+	pid_table_find_numbers(r->args, r->args_len, all->numbers, &all->nr_numbers,
+			       TREE_NUMBERS_MAX);
+	if (!r->len)
+		add_habits(all, habits_of_program(r, p->pid), p->nspid);
+}
+
+/* [worker] The parent stays, but its script may be timing the tree. */
 static void read_tree(uv_work_t *work)
 {
 	struct reading *r = work->data;
-	_cleanup_tree_ struct tree tree = { 0 };
+	struct tree_proc parent;
 
-	tree_read(&tree, r->root);
-	for (size_t i = 0; i < tree.nr; i++) {
-		const unsigned habits = habits_of(r, tree.procs[i].pid);
-
-		r->habits->all |= habits;
-		if (habits & HABIT_SEARCHES && !r->habits->searcher)
-			r->habits->searcher = tree.procs[i].nspid;
-		if (habits & HABIT_PUBLISHES && !r->habits->publisher)
-			r->habits->publisher = tree.procs[i].nspid;
-	}
+	tree_read(&r->tree, r->root);
+	for (size_t i = 0; i < r->tree.nr; i++)
+		read_process(r, &r->tree.procs[i]);
+	if (!tree_proc_read(tree_parent(r->root), &parent))
+		add_habits(r->habits, habits_of_words(r, parent.pid) & HABIT_TIMES, parent.nspid);
+	tree_release(&r->tree);
 }
 
 static void tree_is_read(uv_work_t *work, int status)
@@ -109,9 +178,15 @@ void pids_habits_read(struct source *s, struct tree_habits *habits, void (*done)
 	r->work.data = r;
 	r->s = s;
 	r->root = s->p.root;
+	r->cfs_type = s->svc->conf.cfs_type;
 	r->habits = habits;
 	r->done = done;
 	source_stage_hold(s);
 	if (uv_queue_work(s->svc->loop, &r->work, read_tree, tree_is_read))
 		tree_is_read(&r->work, 0);
+}
+
+pid_t pids_habits_who(const struct tree_habits *habits, unsigned habit)
+{
+	return habits->first[__builtin_ctz(habit)];
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Reads a tree's arguments and scripts, to learn what it does with pids (habits.h). */
+/* Reads a tree's arguments, scripts and programs, to learn what it does with pids (habits.h). */
 #ifndef CFS_MIGRATE_PIDS_DAEMON_HABITS_H
 #define CFS_MIGRATE_PIDS_DAEMON_HABITS_H
 
@@ -7,18 +7,22 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "migrate/pids/habits.h"
+
 struct source;
 
 enum { TREE_NUMBERS_MAX = 256 };
 
 struct tree_habits {
 	unsigned all; /* HABIT_* */
-	pid_t searcher, publisher; /* the first process with each habit; 0: none */
+	pid_t first[HABITS]; /* for pids_habits_who() */
 	uint32_t numbers[TREE_NUMBERS_MAX]; /* in the arguments */
 	size_t nr_numbers;
 };
 
 /* Fills the zeroed HABITS on a worker, and holds the source's stage until DONE has returned. */
 void pids_habits_read(struct source *s, struct tree_habits *habits, void (*done)(struct source *s));
+/* The first process that has HABIT, one of HABIT_*; 0: none. */
+pid_t pids_habits_who(const struct tree_habits *habits, unsigned habit);
 
 #endif

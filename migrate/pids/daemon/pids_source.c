@@ -2,18 +2,20 @@
 #include "migrate/pids/daemon/pids_source.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "common/array.h"
 #include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/file.h"
+#include "common/proc.h"
 #include "migrate/move/source_state.h"
 #include "migrate/pids/daemon/pids_habits.h"
 #include "migrate/pids/daemon/pids_service.h"
-#include "migrate/pids/habits.h"
 
 enum {
 	/* The kernel reuses no lower pid, so such a number is hardly a user's process. */
@@ -113,6 +115,43 @@ static int get_table(const struct source *s, struct leaving *v)
 	return 0;
 }
 
+/* ---- the session ---- */
+
+static bool has_process(const struct tree *tree, pid_t nspid)
+{
+	for (size_t i = 0; i < tree->nr; i++)
+		if (tree->procs[i].nspid == nspid)
+			return true;
+	return false;
+}
+
+/*
+ * The number of the root's session, if the tree asks for it and the target must make it anew; else
+ * 0. -EOPNOTSUPP: that cannot be done (docs/design/migration.md).
+ */
+static pid_t session_to_make(const struct source *s, const struct leaving *v)
+{
+	const pid_t leader = getsid(s->p.root);
+	struct proc_status root;
+
+	if (!((v->habits.all | v->table.habits) & HABIT_ASKS_SESSION) ||
+	    proc_status_read(s->p.root, &root) || root.nssid <= 1 ||
+	    has_process(&s->tree, root.nssid))
+		return 0;
+	if (tree_terminal(s->p.root) || plan_tty_streams(s->p.root) ||
+	    tree_has_leader(&s->tree, root.nssid) || !transfer_is_understood(s, TRANSFER_pids) ||
+	    (leader != root.ppid && !kill(leader, 0)))
+		return -EOPNOTSUPP;
+	return root.nssid;
+}
+
+static bool leaves_group_leader(const struct source *s)
+{
+	struct proc_status root;
+
+	return !proc_status_read(s->p.root, &root) && !has_process(&s->tree, root.nspgid);
+}
+
 /* ---- refusals and warnings ---- */
 
 static bool has_number(const struct tree_habits *n, uint32_t pid)
@@ -158,28 +197,45 @@ static void check_older_target(struct source *s, const struct tree_habits *named
 				    service_node_name(s->svc, s->p.target), e->pid);
 }
 
+static void warn_of(struct source *s, unsigned habit, const char *text)
+{
+	const pid_t pid = pids_habits_who(&leaving_of(s)->habits, habit);
+
+	if (pid)
+		source_warn(s, "process %d %s", pid, text);
+}
+
 static void warn(struct source *s, const struct leaving *v, int left_out)
 {
 	const bool has_names = transfer_is_at_target(s, TRANSFER_pids);
 
-	if (v->habits.searcher && (left_out || !has_names || !(v->table.habits & HABIT_SEARCHES)))
-		source_warn(
-			s,
-			"process %d looks for processes by name, as pgrep does, and will not find "
-			"all of its home node's: use pids, or globalview pgrep",
-			v->habits.searcher);
+	if (v->habits.all & HABIT_SEARCHES &&
+	    (left_out || !has_names || !(v->table.habits & HABIT_SEARCHES)))
+		warn_of(s, HABIT_SEARCHES,
+			"looks for processes by name, as pgrep does, and will not find "
+			"all of its home node's: use pids, or globalview pgrep");
 	else if (left_out && has_names)
 		source_warn(
 			s,
 			"it will not find %d of its user's other processes: a job finds %u, and "
 			"those in its arguments and pid files",
 			left_out, v->table.own_max);
-	if (v->habits.publisher)
-		source_warn(
-			s,
-			"process %d writes pid files, and the pid of a process that starts after "
-			"the move is wrong outside the job: find it with globalview ps",
-			v->habits.publisher);
+	warn_of(s, HABIT_PUBLISHES,
+		"writes pid files, and the pid of a process that starts after "
+		"the move is wrong outside the job: find it with globalview ps");
+	if (!(v->habits.all & HABIT_PUBLISHES))
+		warn_of(s, HABIT_FORKS,
+			"may pass on the pids of new children, which are wrong outside the job: "
+			"find them with globalview ps");
+	warn_of(s, HABIT_PROBES,
+		"may test pids from /cluster, a pipe or a socket, and an unused one can look alive "
+		"for a minute: pass pids in a local file");
+	if (session_to_make(s, v) < 0)
+		warn_of(s, HABIT_ASKS_SESSION,
+			"asks for its session id, which becomes 1: start it with setsid");
+	if (v->habits.all & HABIT_ASKS_GROUP && leaves_group_leader(s))
+		warn_of(s, HABIT_ASKS_GROUP,
+			"asks for its process group, which gets a new id: start it with setsid");
 }
 
 static void judge(struct source *s)
@@ -189,6 +245,8 @@ static void judge(struct source *s)
 
 	if (s->p.guest && !s->whole)
 		check_rest_of_job(s, &v->habits);
+	warn_of(s, HABIT_TIMES,
+		"reads processor times from the shell's time or from /proc, which start again");
 	r = get_table(s, v);
 	if (r < 0 || s->error)
 		return;
@@ -337,6 +395,7 @@ static void write_image(void *ctx, int error, const struct wire_blob *copies)
 	struct source *s = ctx;
 	const struct leaving *v = leaving_of(s);
 	uint8_t bytes[PID_TABLE_PACKED_MAX];
+	const pid_t session = session_to_make(s, v);
 	struct wire_writer w;
 	int r;
 
@@ -344,8 +403,9 @@ static void write_image(void *ctx, int error, const struct wire_blob *copies)
 	wire_writer_init(&w);
 	wire_put_u8(&w, &(uint8_t){ v->has_clash });
 	wire_put_blob(&w, &(struct wire_blob){ bytes, (uint32_t)pid_table_pack(&v->table, bytes) });
-	r = wire_put_blob(&w, copies) ?:
-					file_replace(s->images_path, PIDS_IMAGE, w.buf, w.len, 0600);
+	wire_put_blob(&w, copies);
+	r = wire_put_u32(&w, &(uint32_t){ (uint32_t)MAX(session, 0) }) ?:
+		    file_replace(s->images_path, PIDS_IMAGE, w.buf, w.len, 0600);
 	wire_writer_release(&w);
 	if (r)
 		fail(s, r);

@@ -94,7 +94,7 @@ static int read_image(struct target *t)
 	a->bytes = TAKE_PTR(bytes);
 	rd = wire_reader_of(&(struct wire_blob){ a->bytes, (uint32_t)len });
 	if (wire_get_u8(&rd, &has_clash) || wire_get_blob(&rd, &table) ||
-	    wire_get_blob(&rd, &a->copies))
+	    wire_get_blob(&rd, &a->copies) || wire_get_u32(&rd, &t->session))
 		return -EBADMSG;
 	return pid_table_unpack(table.p, table.len, &a->table) ?: has_clash != 0;
 }

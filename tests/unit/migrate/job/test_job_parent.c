@@ -48,7 +48,7 @@ static pid_t start(struct job_parent *p)
 		cr_skip("needs root");
 	prctl(PR_SET_CHILD_SUBREAPER, 1);
 	*p = JOB_PARENT_NONE;
-	pid = job_parent_fork(p, number);
+	pid = job_parent_fork(p, number, 0);
 	if (pid == 0)
 		be_child(number);
 	cr_assert_eq(pid, number);
@@ -90,7 +90,7 @@ Test(job_parent, when_he_is_killed_the_child_is_ours)
 Test(job_parent, a_number_that_is_taken_is_done_without)
 {
 	struct job_parent p = JOB_PARENT_NONE;
-	pid_t pid = job_parent_fork(&p, getpid());
+	pid_t pid = job_parent_fork(&p, getpid(), 0);
 	int status;
 
 	if (pid == 0)

@@ -8,7 +8,7 @@
 
 static unsigned of_script(const char *text)
 {
-	return habits_find(text, strlen(text), true);
+	return habits_find(text, strlen(text), HABITS_SHELL_SCRIPT);
 }
 
 Test(habits, a_search_by_name_is_found)
@@ -17,13 +17,14 @@ Test(habits, a_search_by_name_is_found)
 	cr_assert_eq(of_script("n=$(/bin/pidof make)"), HABIT_SEARCHES);
 	cr_assert_eq(of_script("ps aux | grep make"), HABIT_SEARCHES);
 	cr_assert_eq(of_script("for p in psutil.process_iter():"), HABIT_SEARCHES);
-	cr_assert_eq(habits_find(ARGS("watch\0pgrep\0make"), false), HABIT_SEARCHES);
+	cr_assert_eq(habits_find(ARGS("watch\0pgrep\0make"), HABITS_ARGUMENTS), HABIT_SEARCHES);
 }
 
 Test(habits, a_pid_file_of_a_new_process_is_found)
 {
 	cr_assert_eq(of_script("server & echo $! >pid"), HABIT_PUBLISHES);
 	cr_assert_eq(of_script("echo \"$BASHPID\" >>pids"), HABIT_PUBLISHES);
+	cr_assert_eq(of_script("server & echo $! | nc host 7"), HABIT_PUBLISHES);
 	cr_assert_eq(of_script("server --pidfile=x"), HABIT_PUBLISHES);
 }
 
@@ -32,7 +33,7 @@ Test(habits, harmless_uses_are_not)
 	cr_assert_eq(of_script(""), 0);
 	cr_assert_eq(of_script("  # pkill make\npkill -P $$\nps -p 7 | grep make"), 0);
 	cr_assert_eq(of_script("echo $$ >pid; wait $!; echo $! >&2; my_pgrep; steps | grep x"), 0);
-	cr_assert_eq(habits_find(ARGS("server\0--pidfile\0x"), false), 0);
+	cr_assert_eq(habits_find(ARGS("server\0--pidfile\0x"), HABITS_ARGUMENTS), 0);
 }
 
 Test(habits, the_script_of_an_interpreter_is_its_first_operand)
@@ -47,11 +48,44 @@ Test(habits, the_script_of_an_interpreter_is_its_first_operand)
 
 Test(habits, a_wait_for_a_pid_that_comes_later_is_found)
 {
-	cr_assert_eq(of_script("while kill -0 $(cat pid); do :; done"), HABIT_WAITS);
-	cr_assert_eq(of_script("tail --pid=$p -f /dev/null"), HABIT_WAITS);
-	cr_assert_eq(of_script("[ -d /proc/$p ]"), HABIT_WAITS);
-	cr_assert_eq(of_script("ps -p $p"), HABIT_WAITS);
-	cr_assert_eq(of_script("os.kill(pid, 0)"), HABIT_WAITS);
+	cr_assert_eq(of_script("while kill -0 $(cat pid); do :; done"), HABIT_WAITS | HABIT_PROBES);
+	cr_assert_eq(of_script("tail --pid=$p -f /dev/null"), HABIT_WAITS | HABIT_PROBES);
+	cr_assert_eq(of_script("[ -d /proc/$p ]"), HABIT_WAITS | HABIT_PROBES);
+	cr_assert_eq(of_script("ps -p $p"), HABIT_WAITS | HABIT_PROBES);
+	cr_assert_eq(of_script("os.kill(pid, 0)"), HABIT_WAITS | HABIT_PROBES);
 	cr_assert_eq(of_script("trap 'kill $!' EXIT; kill -STOP $$"), 0);
-	cr_assert_eq(habits_find(ARGS("tail\0--pid=412"), false), 0);
+	cr_assert_eq(habits_find(ARGS("tail\0--pid=412"), HABITS_ARGUMENTS), 0);
+}
+
+Test(habits, a_signal_or_a_test_of_a_known_pid_is_no_probe)
+{
+	cr_assert_eq(of_script("kill $(cat pid); sleep 0.1; echo $x"), HABIT_WAITS);
+	cr_assert_eq(of_script("os.kill(pid, 10)"), HABIT_WAITS);
+	cr_assert_eq(of_script("kill -0 \"$1\""), HABIT_WAITS);
+	cr_assert_eq(of_script("a & p=$!\nkill -0 ${p}; ps -p $p"), HABIT_WAITS);
+	cr_assert_eq(of_script("p=\"$1\"\n[ -d /proc/$p ]"), HABIT_WAITS);
+	cr_assert_eq(of_script("tmp=$!; read p\nkill -s 0 $p; p="), HABIT_WAITS | HABIT_PROBES);
+}
+
+Test(habits, a_question_for_the_session_or_group_is_found)
+{
+	cr_assert_eq(of_script("print(os.getsid(0))"), HABIT_ASKS_SESSION);
+	cr_assert_eq(of_script("ps -o pid,sid"), HABIT_ASKS_SESSION);
+	cr_assert_eq(of_script("group = os.getpgrp()"), HABIT_ASKS_GROUP);
+	cr_assert_eq(of_script("setsid x; sid=1; os.getpgid(child)"), 0);
+}
+
+Test(habits, only_a_shell_has_the_keyword_time)
+{
+	cr_assert_eq(of_script("{ time make; } 2>log"), HABIT_TIMES);
+	cr_assert_eq(of_script("time=1; cat /proc/self/status"), 0);
+	cr_assert_eq(habits_find(ARGS("time to go"), habits_script_kind("/bin/python3")), 0);
+	cr_assert_eq(habits_find(ARGS("open('/proc/self/stat')"), HABITS_SCRIPT), HABIT_TIMES);
+}
+
+Test(habits, a_mention_of_pids_starts_a_word)
+{
+	cr_assert(habits_mention_pids(ARGS("rapid\0%s.pid")));
+	cr_assert(habits_mention_pids("pid", 3));
+	cr_assert_not(habits_mention_pids(ARGS("waitpid\0pi")));
 }

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/log.h"
 #include "common/text_file.h"
@@ -242,15 +243,33 @@ static void warn_if_missed(struct source *s, struct reasons *reasons)
 	source_keep_warning(s, TRANSFER_times, program[0] ? warning : "");
 }
 
+/* Nothing shows whether the user has typed `time` before a command, so any busy one may be timed.
+ */
+static bool is_busy_at_prompt(pid_t pid)
+{
+	struct proc_stat p;
+
+	return !proc_stat_read(pid, &p) && p.tpgid == p.pgrp && p.pgrp != p.session &&
+	       p.time_ticks[PROC_TIME_USER] + p.time_ticks[PROC_TIME_SYSTEM] >=
+		       (uint64_t)sysconf(_SC_CLK_TCK);
+}
+
 /* The kernel's sum of a child's times, which time(1) prints, cannot be corrected. */
 static void warn_if_timed(struct source *s)
 {
-	bool is_timed = tree_runs(tree_parent(s->p.root), "time");
+	bool is_timed = tree_runs(tree_parent(s->p.root), "time"), may_be_timed = false;
 
-	for (size_t i = 0; i < s->tree.nr && !is_timed; i++)
+	if (s->p.kind != SOURCE_MOVE)
+		return;
+	for (size_t i = 0; i < s->tree.nr && !is_timed; i++) {
 		is_timed = tree_runs(s->tree.procs[i].pid, "time");
-	if (is_timed && s->p.kind == SOURCE_MOVE)
+		may_be_timed |= is_busy_at_prompt(s->tree.procs[i].pid);
+	}
+	if (is_timed)
 		source_warn(s, "time(1) will show only a part of its processor time");
+	else if (may_be_timed)
+		source_warn(s, "the shell's time, if you have typed it, will show only a part of "
+			       "its processor time");
 }
 
 const struct transfer times_transfer = {

@@ -166,3 +166,7 @@ on node1 sh -c 'printf "echo \$\$ >job\ntime sleep 300\n" >/cluster/w/timed'
 is_warned 'bash timed' "*reads processor times from the shell's time*"
 on node1 sh -c 'echo "time ./plain" >/cluster/w/timer'
 is_warned 'bash timer' "*reads processor times from the shell's time*"
+on node1 tee /cluster/w/typed >/dev/null <<'END'
+time python3 -c 'exec("import os, time\nwhile time.process_time() < 1.2: pass\nprint(os.getpid(), file=open(\"job\", \"w\"), flush=True)\ntime.sleep(300)")'
+END
+is_warned '{ cat typed; sleep 300; } | script -qc "bash --norc -i" /dev/null' "*the shell's time, if you have typed it*"

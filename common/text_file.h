@@ -11,9 +11,9 @@
 
 /* DIR/NAME, valid until the enclosing block ends. */
 #define PATH_JOIN(dir, name) path_join_into((char[PATH_MAX]){ 0 }, dir, name)
+const char *path_join_into(char buf[PATH_MAX], const char *dir, const char *name);
 /* Is PATH the directory DIR, or below it? Both are normalized. */
 bool path_is_within(const char *path, const char *dir);
-const char *path_join_into(char buf[PATH_MAX], const char *dir, const char *name);
 
 struct text_file {
 	char *line; /* of any length, without its delimiter */

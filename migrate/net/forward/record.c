@@ -33,12 +33,16 @@ const char *forward_record_name(const struct forward_record *rec, char ret_name[
 			    ret_name);
 }
 
+/* The file of the ports is hidden, so that it is not taken for a record. */
+enum which_file { RECORD, PORTS };
+
 static const char *path_of(const char *state_dir, const struct forward_record *rec,
-			   char ret_path[PATH_MAX])
+			   enum which_file file, char ret_path[PATH_MAX])
 {
 	char name[FORWARD_NAME_MAX];
 
-	snprintf(ret_path, PATH_MAX, DIR_FORMAT "/%s", state_dir, forward_record_name(rec, name));
+	snprintf(ret_path, PATH_MAX, file == PORTS ? DIR_FORMAT "/.%s.ports" : DIR_FORMAT "/%s",
+		 state_dir, forward_record_name(rec, name));
 	return ret_path;
 }
 
@@ -46,8 +50,8 @@ static int write_record(const char *state_dir, const struct forward_record *rec,
 			bool sync)
 {
 	char path[PATH_MAX], text[RECORD_LEN] = "";
-	_cleanup_close_ int fd = open(path_of(state_dir, rec, path), O_WRONLY | O_CLOEXEC | flags,
-				      0600);
+	_cleanup_close_ int fd = open(path_of(state_dir, rec, RECORD, path),
+				      O_WRONLY | O_CLOEXEC | flags, 0600);
 	int r;
 
 	snprintf(text, sizeof(text), MAGIC "%" PRIu64 " %" PRIu64 " %u %u %u %u %d %d %d %s\n",
@@ -106,22 +110,11 @@ int forward_record_read(const char *state_dir, const char *name, struct forward_
 	return 0;
 }
 
-/* A hidden name, so that it is not taken for a record. */
-static const char *ports_path(const char *state_dir, const struct forward_record *rec,
-			      char ret_path[PATH_MAX])
-{
-	char name[FORWARD_NAME_MAX];
-
-	snprintf(ret_path, PATH_MAX, DIR_FORMAT "/.%s.ports", state_dir,
-		 forward_record_name(rec, name));
-	return ret_path;
-}
-
 int forward_ports_store(const char *state_dir, const struct forward_record *rec,
 			const struct port_set *ports)
 {
 	char path[PATH_MAX];
-	_cleanup_close_ int fd = open(ports_path(state_dir, rec, path),
+	_cleanup_close_ int fd = open(path_of(state_dir, rec, PORTS, path),
 				      O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 
 	return fd < 0 ? -errno : file_write_all(fd, ports, sizeof(*ports), 0);
@@ -131,7 +124,7 @@ bool forward_ports_load(const char *state_dir, const struct forward_record *rec,
 			struct port_set *ret_ports)
 {
 	char path[PATH_MAX];
-	_cleanup_close_ int fd = open(ports_path(state_dir, rec, path), O_RDONLY | O_CLOEXEC);
+	_cleanup_close_ int fd = open(path_of(state_dir, rec, PORTS, path), O_RDONLY | O_CLOEXEC);
 
 	return fd >= 0 && read(fd, ret_ports, sizeof(*ret_ports)) == sizeof(*ret_ports);
 }
@@ -140,14 +133,14 @@ void forward_record_remove(const char *state_dir, const struct forward_record *r
 {
 	char path[PATH_MAX];
 
-	unlink(ports_path(state_dir, rec, path));
-	unlink(path_of(state_dir, rec, path));
+	unlink(path_of(state_dir, rec, PORTS, path));
+	unlink(path_of(state_dir, rec, RECORD, path));
 }
 
 int forward_record_lock(const char *state_dir, const struct forward_record *rec)
 {
 	char path[PATH_MAX];
-	_cleanup_close_ int fd = open(path_of(state_dir, rec, path), O_RDONLY | O_CLOEXEC);
+	_cleanup_close_ int fd = open(path_of(state_dir, rec, RECORD, path), O_RDONLY | O_CLOEXEC);
 	struct stat st;
 
 	if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) || fstat(fd, &st))

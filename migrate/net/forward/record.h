@@ -21,9 +21,9 @@ enum forward_role {
 	FORWARD_RETURN = 'r', /* has no process: the job is about to arrive at its gateway's node */
 };
 
-/* A stay is named by the move that began it, and a gateway by the job's first stay behind it. */
 struct port_set;
 
+/* A stay is named by the move that began it, and a gateway by the job's first stay behind it. */
 struct forward_record {
 	enum forward_role role;
 	char job[JOB_ID_MAX];

@@ -3,21 +3,16 @@
 #include "migrate/net/forward/gateway.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sys/epoll.h>
-#include <sys/file.h>
 #include <utlist.h>
 
 #include "cluster/client/peers.h"
 #include "common/cleanup.h"
 #include "common/log.h"
-#include "common/text_file.h"
 #include "migrate/net/forward/network.h"
 #include "migrate/net/inet_datagram.h"
 #include "common/net/inet_diag.h"
 #include "common/net/netns.h"
-
-#define TURN_FILE "ephemeral-ports.lock" /* in the run directory */
 
 enum { TICK_MS = 1000, ASK_TIMEOUT_MS = 5000, UDP_BATCH = 64 };
 /* After a reboot, the tunnels of all jobs have found their gateways within this time. */
@@ -197,20 +192,10 @@ static struct wire_blob take_ephemeral(struct stay *stay)
 				   is_news ? sizeof(stay->ephemeral.bits) : 0 };
 }
 
-/*
- * A gateway that was started again must not take the port of another job's listener. After a reboot
- * the gateways take turns, or each would try the ports of all others. The next report tries again.
- */
+/* A gateway that was started again must not take the port of another job's listener. */
 static void reserve(struct gateway *g, struct stay *stay, unsigned wanted)
 {
-	_cleanup_close_ int turn = -1;
-
-	if (stay->has_left || (!stay->nr_ephemeral && !is_settled(g)))
-		return;
-	if (!stay->nr_ephemeral)
-		turn = open(PATH_JOIN(g->f->run_dir, TURN_FILE), O_RDONLY | O_CREAT | O_CLOEXEC,
-			    0600);
-	if (turn < 0 || !flock(turn, LOCK_EX | LOCK_NB))
+	if (!stay->has_left && (stay->nr_ephemeral || is_settled(g)))
 		ports_reserve(g, stay, wanted);
 }
 

@@ -15,6 +15,7 @@
 #define PAUSE_MIN_NS (100 * MS)
 #define PAUSE_MAX_NS (2000 * MS)
 #define SOON_NS (2 * MS)
+#define TICK_NS (10 * MS) /* The time of a thread that is running lags by at most this. */
 #define BRIEF_WAIT_NS (20 * MS)
 #define LONG_WAIT_NS (2000 * MS)
 /* The scans get one part in so many of a processor, and can save up this much. */
@@ -26,10 +27,13 @@ struct watch_scanner {
 	pthread_t thread;
 	_Atomic uint64_t dev;
 	_Atomic bool has_seen_inotify, has_result;
+	/* The thread's own. */
+	struct tree tree; /* of the last scan */
+	uint64_t run_ns; /* tree_run_ns() before that scan */
 
 	pthread_mutex_t lock; /* guards the rest */
 	pthread_cond_t changed;
-	bool is_stopping, is_stale;
+	bool is_stopping, is_stale, is_asked;
 	int64_t due_ns;
 	int64_t solvent_ns; /* the time at which the scans so far are paid for */
 	int64_t scanned_ns; /* the start of the last complete scan */
@@ -84,10 +88,11 @@ static void merge_equal(struct scan *scan)
 static int look(struct watch_scanner *s, struct scan *scan)
 {
 	_cleanup_watches_ struct watches list = { 0 };
-	_cleanup_tree_ struct tree tree = { 0 };
-	int r = tree_read(&tree, s->job);
+	int r;
 
-	r = r == -ESRCH ? 0 : r ? r : watches_list(&tree, &list);
+	s->run_ns = tree_run_ns(&s->tree);
+	r = tree_read(&s->tree, s->job);
+	r = r == -ESRCH ? 0 : r ? r : watches_list(&s->tree, &list);
 	scan->v = calloc(list.nr + 1, sizeof(*scan->v));
 	if (r || !scan->v)
 		return r ? r : -ENOMEM;
@@ -141,11 +146,28 @@ static void scan_once(struct watch_scanner *s)
 		statfs(PROC_PATH("%d/root/tmp", s->job), &unused);
 }
 
+/* A job without inotify cannot have got a watch unless it has run. */
+static bool is_needless(const struct watch_scanner *s)
+{
+	return !s->is_asked && !s->is_stale && !s->has_seen_inotify && s->tree.nr &&
+	       tree_run_ns(&s->tree) == s->run_ns;
+}
+
 static bool await_turn(struct watch_scanner *s)
 {
 	LOCK_SCOPE(&s->lock);
-	while (!s->is_stopping && clock_ns(CLOCK_MONOTONIC) < s->due_ns)
+	while (!s->is_stopping) {
+		const int64_t now_ns = clock_ns(CLOCK_MONOTONIC);
+
+		if (now_ns >= s->due_ns && !is_needless(s))
+			break;
+		if (now_ns >= s->due_ns) {
+			s->scanned_ns = now_ns - TICK_NS;
+			s->due_ns = now_ns + PAUSE_MIN_NS;
+		}
 		wait_until(s, s->due_ns);
+	}
+	s->is_asked = false;
 	s->due_ns = INT64_MAX;
 	return !s->is_stopping;
 }
@@ -183,6 +205,7 @@ void watch_scanner_free(struct watch_scanner *s)
 	pthread_cond_broadcast(&s->changed);
 	pthread_mutex_unlock(&s->lock);
 	pthread_join(s->thread, NULL);
+	tree_release(&s->tree);
 	free(s->last.v);
 	free(s);
 }
@@ -203,6 +226,7 @@ void watch_scanner_ask(struct watch_scanner *s, enum scan_urgency urgency)
 	LOCK_SCOPE(&s->lock);
 	if (urgency != SCAN_NOW && s->solvent_ns + reserve_ns > now_ns)
 		return;
+	s->is_asked = true;
 	if (due_ns < s->due_ns) {
 		s->due_ns = due_ns;
 		pthread_cond_broadcast(&s->changed);

@@ -5,6 +5,7 @@
  * committed, so nobody hears a copy that is discarded. It ends when the last socket has closed.
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/virtio_net.h>
 #include <poll.h>
 #include <string.h>
@@ -54,6 +55,7 @@ struct socket_list {
 struct tunnel {
 	struct forwarder *f;
 	int ns, init, tun, diag;
+	int sockstat, sockstat6; /* of the job's namespace; the second is -1 without IPv6 */
 	struct inet_raw raw;
 	struct link link; /* has its connection once the gateway has accepted the stay */
 	struct rpc_conn *conn;
@@ -262,8 +264,8 @@ static struct socket_counts count_sockets(const struct tunnel *t)
 {
 	char v4[512] = "", v6[512] = "";
 
-	text_file_read(PROC_PATH("%d/net/sockstat", t->f->rec.init), v4, sizeof(v4));
-	text_file_read(PROC_PATH("%d/net/sockstat6", t->f->rec.init), v6, sizeof(v6));
+	(void)!pread(t->sockstat, v4, sizeof(v4) - 1, 0);
+	(void)!pread(t->sockstat6, v6, sizeof(v6) - 1, 0);
 	return (struct socket_counts){
 		number_after(v4, "TCP: inuse") + number_after(v4, "UDP: inuse") +
 			number_after(v6, "TCP6: inuse") + number_after(v6, "UDP6: inuse"),
@@ -730,6 +732,8 @@ int tunnel_run(struct forwarder *f)
 	if (t->init < 0)
 		return -errno;
 	t->ns = netns_is_other(f->rec.init) ? netns_of(f->rec.init) : -ESRCH;
+	t->sockstat = open(PROC_PATH("%d/net/sockstat", f->rec.init), O_RDONLY | O_CLOEXEC);
+	t->sockstat6 = open(PROC_PATH("%d/net/sockstat6", f->rec.init), O_RDONLY | O_CLOEXEC);
 	t->detours.loop = t->echoes.loop = &f->loop;
 	t->detours.to_job = &t->raw;
 	t->echoes.ns = t->ns;

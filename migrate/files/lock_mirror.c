@@ -56,6 +56,7 @@ struct mirror {
 	uint64_t homefs; /* the device of the job's data directories; 0: it has overlays */
 	struct private_base *base;
 	struct home_link *link;
+	const struct mirror_checks *checks;
 	struct tree tree; /* of the last scan */
 	uint64_t run_ns; /* tree_run_ns() before that scan */
 	uint32_t last_id;
@@ -96,7 +97,7 @@ void mirror_warn(const struct mirror_check *check, pid_t pid, uint64_t ino, cons
 }
 
 /* Returns when the next check is due. Both nodes read much of /proc for it. */
-static uint64_t check_job(struct mirror *m, pid_t job, mirror_check_fn fn)
+static uint64_t check_job(struct mirror *m, pid_t job)
 {
 	const struct mirror_check check = { m, m->homefs, m->link };
 	const uint64_t start_ns = clock_ns(CLOCK_MONOTONIC);
@@ -104,7 +105,7 @@ static uint64_t check_job(struct mirror *m, pid_t job, mirror_check_fn fn)
 
 	tree_init(&t);
 	for (size_t i = 1, nr = tree_read(&t, job) ? 0 : t.nr; i < nr; i++)
-		fn(&check, t.procs[i].pid);
+		m->checks->process(&check, t.procs[i].pid);
 	return start_ns + MIN(CHECK_NS + PAUSE_PER_SCAN * (clock_ns(CLOCK_MONOTONIC) - start_ns),
 			      15 * CHECK_NS);
 }
@@ -238,6 +239,8 @@ static void scan(struct mirror *m, pid_t job)
 		has_lost |= l->id && !l->is_seen;
 	if (has_lost)
 		scan_job(m, job);
+	if (m->homefs && m->tree.nr)
+		m->checks->job(&(struct mirror_check){ m, m->homefs, m->link }, &m->tree);
 }
 
 static bool is_still_held(const struct mirrored *l)
@@ -384,7 +387,7 @@ static void update_home(struct mirror *m, int busy)
 }
 
 int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_base *base,
-		      struct home_link *link, mirror_check_fn check)
+		      struct home_link *link, const struct mirror_checks *checks)
 {
 	_cleanup_close_ int pidfd = unix_pidfd_open(job), root = private_root(job);
 	_cleanup_close_ int busy = openat(layers, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -401,6 +404,7 @@ int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_bas
 	m->layers = layers;
 	m->base = base;
 	m->link = link;
+	m->checks = checks;
 	/* After the job's end, home releases the locks with the connection. */
 	while (poll(&(struct pollfd){ .fd = pidfd, .events = POLLIN }, 1, 0) <= 0) {
 		uint64_t start_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID), pause_ns;
@@ -411,7 +415,7 @@ int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_bas
 		pause_ns = MIN(MAX(pause_ns, PAUSE_MIN_NS), PAUSE_MAX_NS);
 		update_home(m, busy);
 		if (homefs && clock_ns(CLOCK_MONOTONIC) >= check_ns)
-			check_ns = check_job(m, job, check);
+			check_ns = check_job(m, job);
 		pause.it_value = nsec_to_timespec(pause_ns);
 		timerfd_settime(timer, 0, &pause, NULL);
 		home_link_wait(link, timer);

@@ -15,14 +15,22 @@
 
 #include "migrate/files/home.h"
 
-/* A further check of each process of a job that has data directories, every few seconds. */
+struct tree;
+
 struct mirror_check {
 	struct mirror *mirror;
 	uint64_t homefs;
 	struct home_link *link;
 };
 
-typedef void (*mirror_check_fn)(const struct mirror_check *check, pid_t pid);
+/* Further checks of a job that has data directories. */
+struct mirror_checks {
+	/* With each poll that finds that the job has run. TREE begins with its cfs-job. */
+	void (*job)(const struct mirror_check *check, const struct tree *tree);
+	/* Every few seconds. */
+	void (*process)(const struct mirror_check *check, pid_t pid);
+};
+
 /* Logs TEXT, and writes it to the process's standard error. INO is the file that it is about. */
 void mirror_warn(const struct mirror_check *check, pid_t pid, uint64_t ino, const char *text);
 /* Also true for all files after too many warnings. */
@@ -33,7 +41,7 @@ bool mirror_has_warned(const struct mirror_check *check, uint64_t ino);
  * if it has overlays. Returns 0 or -errno.
  */
 int lock_mirror_serve(pid_t job, uint64_t homefs, int layers, struct private_base *base,
-		      struct home_link *link, mirror_check_fn check);
+		      struct home_link *link, const struct mirror_checks *checks);
 /* Waits briefly until home has released the job's locks, so that its successor can take them. */
 void lock_mirror_await_release(int layers);
 

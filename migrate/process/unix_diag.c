@@ -2,6 +2,7 @@
 #include "migrate/process/unix_diag.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <libmnl/libmnl.h>
 #include <linux/rtnetlink.h>
 #include <linux/sock_diag.h>
@@ -16,6 +17,9 @@
 #include "common/cleanup.h"
 #include "common/net/netns.h"
 #include "common/net/rtnl.h"
+#include "common/text_file.h"
+#include "migrate/process/held.h"
+#include "migrate/process/tree.h"
 
 #ifndef SIOCUNIXFILE
 #define SIOCUNIXFILE (SIOCPROTOPRIVATE + 0) /* of <linux/un.h>, which clashes with <sys/un.h> */
@@ -137,4 +141,41 @@ int unix_sock_open_file(int sock)
 	int fd = ioctl(sock, SIOCUNIXFILE);
 
 	return fd < 0 ? -errno : fd;
+}
+
+bool unix_server_parse(const char *line, struct unix_server *ret_server)
+{
+	char flags[16], type[8], inode[24];
+	struct unix_server server = { 0 };
+
+	/* Only listeners have flags. Type 2 is for datagrams. */
+	if (sscanf(line, "%*s %*s %*s %15s %7s %*s %23s %111[^\n]", flags, type, inode,
+		   server.name) != 4 ||
+	    (!strchr(flags, '1') && !strchr(type, '2')))
+		return false;
+	server.ino = strtoull(inode, NULL, 10);
+	*ret_server = server;
+	return true;
+}
+
+bool unix_server_find(const struct unix_server *server, const struct tree *tree,
+		      struct held *ret_fd)
+{
+	char wanted[48], link[48];
+
+	snprintf(wanted, sizeof(wanted), "socket:[%" PRIu64 "]", server->ino);
+	for (size_t i = 0; i < tree->nr; i++) {
+		const pid_t pid = tree->procs[i].pid;
+		_cleanup_dir_ DIR *dir = opendir(PROC_PATH("%d/fd", pid));
+
+		DIR_FOREACH_NUMBER(dir, fd) {
+			if (text_file_read_link(PROC_PATH("%d/fd/%d", pid, fd), link,
+						sizeof(link)) &&
+			    !strcmp(link, wanted)) {
+				*ret_fd = (struct held){ .pid = pid, .fd = fd };
+				return true;
+			}
+		}
+	}
+	return false;
 }

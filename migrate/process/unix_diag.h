@@ -7,6 +7,9 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+struct held;
+struct tree;
+
 struct unix_sock {
 	uint32_t ino;
 	uint32_t peer; /* 0: there is none, it is closed, or it is not accepted yet */
@@ -33,5 +36,17 @@ void unix_socks_release(struct unix_socks *u);
 int unix_sock_read(uint64_t ino, struct unix_sock *ret_sock);
 /* The O_PATH descriptor of a socket's file, or -errno. Needs root's rights. */
 int unix_sock_open_file(int sock);
+
+/* A socket that others can connect or send to. */
+struct unix_server {
+	uint64_t ino;
+	char name[112]; /* as it was bound; an abstract one begins with '@' */
+};
+
+/* Takes a line of /proc/net/unix. False: it is about another socket. */
+bool unix_server_parse(const char *line, struct unix_server *ret_server);
+/* Sets `pid` and `fd`. False: no process of TREE has that socket. */
+bool unix_server_find(const struct unix_server *server, const struct tree *tree,
+		      struct held *ret_fd);
 
 #endif

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # Clients at home reach the Unix sockets that a job binds in a data directory after its move.
+# The job is told of those that they do not reach.
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
 . "$CFS_SRCDIR/tests/lib/net_agent.sh"
@@ -23,7 +24,10 @@ agents_prepare
 agent_start node1 home
 agent_start node1 job
 job=$(agent_pid node1 job)
+agent_start node1 other
+agent_says other "listen_unix('$work/old'), listen_unix(chr(0) + 'old')" "('bound', 'bound')"
 moves node2
+on node3 cfs migrate "$(agent_pid node1 other)" node2
 
 step "a client at home reaches a new socket"
 agent_says job "listen_unix('/tmp/s', 0o700)" bound
@@ -59,6 +63,17 @@ agent_was_not_told job
 step "the job is told that datagrams do not reach it"
 agent_says job "(s := socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)).bind('/tmp/log'), s.close()" "(None, None)"
 eventually 10 "of datagrams" agent_was_told job "/tmp/log.*takes datagrams"
+
+step "a job is told of its new sockets outside the data directories, and only of those"
+agent_says other "kept.update(auto=socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)), kept['auto'].bind('')" "(None, None)"
+agent_says other "listen_unix(chr(0) + '/crtools-pr-1')" bound
+agent_says other "[listen_unix(name) for name in ('/tmp/other', '$work/new', '/dev/shm/new', chr(0) + 'new')]" "['bound', 'bound', 'bound', 'bound']"
+for name in $work/new /dev/shm/new @new; do
+	eventually 10 "of $name" agent_was_told other "cannot reach the new socket $name "
+done
+must_be "the number of warnings" "$(on node3 grep -c . $work/other.err)" 3
+agent_says home "ask_unix('$work/old'), ask_unix(chr(0) + 'old')" "('other sees 65534', 'other sees 65534')"
+on node2 kill "$(on node2 pgrep -fx "/usr/bin/python3 net_agent.py other")"
 
 step "a server that binds again and again is reached as soon as it listens"
 on node1 tee $work/rebind.py >/dev/null <<'END'

@@ -196,7 +196,7 @@ int main(int argc, char **argv)
 		r = logs_serve(atoi(argv[4]), atoi(argv[5]), LAYERS_FD, &base, link);
 	else if (!r && !strcmp(argv[3], "locks"))
 		r = lock_mirror_serve(atoi(argv[4]), homefs_device(atoi(argv[4])), LAYERS_FD, &base,
-				      link, unshared_check);
+				      link, &unshared_checks);
 	else if (!r)
 		r = home_view_serve(OTHER_FD, LAYERS_FD, &base, link);
 	if (r)

@@ -3,8 +3,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
@@ -12,10 +15,17 @@
 #include "common/escape.h"
 #include "common/proc.h"
 #include "common/process/proc_maps.h"
+#include "common/text_file.h"
 #include "migrate/files/homefs/file_server.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/sharing.h"
+#include "migrate/process/held.h"
 #include "migrate/process/tree.h"
+#include "migrate/process/unix_diag.h"
+
+enum { SERVERS_KNOWN = 256, AUTOBIND_DIGITS = 5 };
+
+/* ---- mappings and FIFOs ---- */
 
 /* 0: none, or home does not know. */
 static uint64_t sharer_at_home(struct home_link *link, const char *path, bool writes)
@@ -88,7 +98,7 @@ static void check_mapping(const struct mirror_check *check, pid_t pid, const str
 		warn(check, pid, map->ino, "mapping of", path, sharer);
 }
 
-void unshared_check(const struct mirror_check *check, pid_t pid)
+static void check_process(const struct mirror_check *check, pid_t pid)
 {
 	_cleanup_dir_ DIR *fds = opendir(PROC_PATH("%d/fd", pid)), *threads = tree_threads(pid);
 	uint64_t previous = 0;
@@ -108,3 +118,88 @@ void unshared_check(const struct mirror_check *check, pid_t pid)
 		check_mapping(check, pid, &map);
 	}
 }
+
+/* ---- sockets ---- */
+
+/* Each is looked at once, because a copy of its descriptor could delay the job's close(2). */
+static bool is_news(const struct unix_server *server)
+{
+	static uint64_t known[SERVERS_KNOWN];
+	static size_t nr;
+
+	for (size_t i = 0; i < SERVERS_KNOWN; i++)
+		if (known[i] == server->ino)
+			return false;
+	known[nr++ % SERVERS_KNOWN] = server->ino;
+	return true;
+}
+
+/* Nobody expects a socket at a name that the kernel has made up. */
+static bool is_autobound(const char *name)
+{
+	return name[0] == '@' && strspn(name + 1, "0123456789abcdef") == AUTOBIND_DIGITS &&
+	       !name[1 + AUTOBIND_DIGITS];
+}
+
+/* CRIU binds these in the processes while it dumps or restores them. */
+static bool is_of_criu(const char *name)
+{
+	return !fnmatch("@/crtools-*", name, 0) || !fnmatch("@/criu-*", name, 0);
+}
+
+/* It replaces a socket that the job had before its move. */
+static bool is_stand_in(int sock)
+{
+	struct ucred maker;
+
+	return !getsockopt(sock, SOL_SOCKET, SO_PEERCRED, &maker, &(socklen_t){ sizeof(maker) }) &&
+	       tree_runs(maker.pid, "cfs-unix");
+}
+
+/* Such a datagram socket takes nothing from others. */
+static bool is_connected(int sock)
+{
+	return !getpeername(sock, &(struct sockaddr){ 0 }, &(socklen_t){ sizeof(struct sockaddr) });
+}
+
+/* sockets.c has seen the bind(2) of those in the data directories. */
+static bool has_file_elsewhere(const struct mirror_check *check, int sock)
+{
+	_cleanup_close_ int at = unix_sock_open_file(sock);
+	struct statx st;
+
+	return at >= 0 && !statx(at, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_TYPE, &st) &&
+	       makedev(st.stx_dev_major, st.stx_dev_minor) != check->homefs;
+}
+
+static bool is_unreached(const struct mirror_check *check, const struct unix_server *server,
+			 const struct held *fd)
+{
+	_cleanup_close_ int sock = held_dup(fd);
+
+	return sock >= 0 && !is_connected(sock) && !is_stand_in(sock) &&
+	       (server->name[0] == '@' || has_file_elsewhere(check, sock));
+}
+
+static void check_sockets(const struct mirror_check *check, const struct tree *tree)
+{
+	const struct tree programs = { tree->nr - 1, tree->procs + 1 };
+	struct unix_server server;
+	char text[ESCAPE_SIZE(sizeof(server.name)) + 256];
+	struct held fd;
+
+	TEXT_FILE_FOREACH(PROC_PATH("%d/net/unix", tree->procs[0].pid), '\n', f) {
+		if (!unix_server_parse(f.line, &server) || is_autobound(server.name) ||
+		    is_of_criu(server.name) || !is_news(&server) ||
+		    !unix_server_find(&server, &programs, &fd) ||
+		    !is_unreached(check, &server, &fd))
+			continue;
+		snprintf(text, sizeof(text),
+			 "the processes on the home node cannot reach the new socket %s (it is not "
+			 "in a data directory): bind it in /tmp, or before the move",
+			 ESCAPED_PATH(server.name));
+		mirror_warn(check, fd.pid, server.ino, text);
+	}
+}
+
+const struct mirror_checks unshared_checks = { .job = check_sockets, .process = check_process };

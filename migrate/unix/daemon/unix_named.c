@@ -2,7 +2,6 @@
 #include "migrate/unix/daemon/unix_named.h"
 
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,6 +9,8 @@
 #include "common/text_file.h"
 #include "migrate/files/homefs/data_dirs.h"
 #include "migrate/move/source_state.h"
+#include "migrate/process/held.h"
+#include "migrate/process/unix_diag.h"
 
 enum { TEXT_MAX = 256 << 10 };
 
@@ -49,23 +50,6 @@ static bool is_in_data_dir(const char *path)
 	return data_dirs_contain(&dirs, path + 1);
 }
 
-static bool is_held(const struct tree *tree, const char *inode)
-{
-	char wanted[48], link[48];
-
-	snprintf(wanted, sizeof(wanted), "socket:[%s]", inode);
-	for (size_t i = 0; i < tree->nr; i++) {
-		_cleanup_dir_ DIR *dir = opendir(PROC_PATH("%d/fd", tree->procs[i].pid));
-
-		DIR_FOREACH_NUMBER(dir, fd)
-			if (text_file_read_link(PROC_PATH("%d/fd/%d", tree->procs[i].pid, fd), link,
-						sizeof(link)) &&
-			    !strcmp(link, wanted))
-				return true;
-	}
-	return false;
-}
-
 /* TEXT has TEXT_MAX bytes, and gets a NUL at both ends. Returns the length without the last. */
 static size_t read_names(const struct tree *tree, char *text)
 {
@@ -87,17 +71,16 @@ void unix_named_check(struct source *s)
 	const size_t len = text ? read_names(&s->tree, text) : 0;
 
 	TEXT_FILE_FOREACH("/proc/net/unix", '\n', f) {
-		char flags[16], type[8], inode[24], bound[112];
-		const char *name = bound;
+		struct unix_server server;
+		const char *name = server.name;
+		struct held own;
 
-		/* Only listeners have flags. Type 2 is for datagrams. */
-		if (sscanf(f.line, "%*s %*s %*s %15s %7s %*s %23s %111s", flags, type, inode,
-			   bound) != 4 ||
-		    (!strchr(flags, '1') && !strchr(type, '2')))
+		if (!unix_server_parse(f.line, &server))
 			continue;
 		name += strncmp(name, "/var/run/", 9) ? 0 : strlen("/var");
 		if ((name[0] == '@' || !strncmp(name, "/run/", 5)) && !is_of_system(s, name) &&
-		    len && is_named(text, len, name) && !is_held(&s->tree, inode) &&
+		    len && is_named(text, len, name) &&
+		    !unix_server_find(&server, &s->tree, &own) &&
 		    (name[0] == '@' || !is_in_data_dir(name)))
 			source_warn(
 				s,

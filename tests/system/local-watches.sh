@@ -75,6 +75,10 @@ mv ../other/renamed ../outside; mv ../outside/renamed back; rm back hard soft fi
 echo c >>kept; mv kept k; truncate -s 0 k; mv k kept; mv sub s; touch s/x; rm s/x; mv s sub; touch sub
 ln kept ../outside/link; rm ../outside/link; echo d >>../outside/file; touch ../outside/file'
 
+step "a move warns that the events of home can be late"
+said=$(on node1 cfs migrate --dry-run "$pid" node2 2>&1)
+[[ $said == *"watches /tmp/marks with inotify"*"its own can come first"* ]] || fail "the dry run said: $said"
+
 step "every kind of change, on each node"
 for node in node2 node3 home node2; do
 	move_to $node
@@ -157,6 +161,17 @@ os.chmod("own/b", 0o600); os.mkdir("own/d"); os.rmdir("own/d"); os.unlink("own/b
 settle
 at_home 'grep ^own /cluster/driven/moved.log | cut -d" " -f2,3 | xargs' \
 	"create a open a modify a close_write a from a to b attrib b create/ d delete/ d delete b"
+
+step "the user is told when one of them overtakes an earlier change at home"
+at_home 'cat /cluster/driven/moved.errors' ""
+tell 'for i in range(20):
+    time.sleep(0.2); os.mkdir(f"ask{i}")
+    while not os.path.exists(f"own/cause{i}"): pass
+    os.mkdir(f"own/effect{i}")
+"done"'
+as_user 'for i in {0..19}; do timeout 60 sh -c "until [ -e ask$i ]; do sleep 0.01; done"; mkdir own/cause$i; done'
+must_be "the answer" "$(answer)" "done"
+eventually 10 "the user is told" on node1 grep -q "watches /tmp/own .* after a later one of its own" /cluster/driven/moved.errors
 
 step "the user is told of changes that were lost meanwhile"
 server=$(on node2 pgrep -f 'cfs-home .* files ')

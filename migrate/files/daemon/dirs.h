@@ -22,7 +22,7 @@ struct tree;
 
 /* ---- the source (source_dirs.c) ---- */
 
-enum { DIRS_WARN_WATCHER, DIRS_WARN_SHM, DIRS_WARNINGS };
+enum { DIRS_WARN_WATCHER, DIRS_WARN_ORDER, DIRS_WARN_SHM, DIRS_WARNINGS };
 #define DIRS_WARNING_MAX 400
 
 struct source_dirs {

@@ -14,6 +14,7 @@
 #include "migrate/files/daemon/dirs.h"
 #include "migrate/files/watch/watches.h"
 #include "migrate/move/source_state.h"
+#include "migrate/plan/plan_watches.h"
 
 /* ---- IN_CLOSE_WRITE ---- */
 
@@ -106,6 +107,26 @@ static void check_watchers(const struct tree *tree, const struct plan_devs *devs
 	free(all.v);
 }
 
+/* ---- the tree's own watches ---- */
+
+/* The process may also hear of a change in another way, and then find no event yet. */
+static void check_order(const struct tree *tree, const struct plan_devs *devs, char *warning)
+{
+	_cleanup_watches_ struct watches list = { 0 };
+
+	if (plan_watches_list(devs, tree, &list))
+		return;
+	for (const struct watch *w = list.v; w < list.v + list.nr && !*warning; w++)
+		if (w->is_at_home && w->path && !plan_watch_is_modest(w))
+			format_line(
+				warning, DIRS_WARNING_MAX,
+				"process %d watches %.200s with inotify, and will get the changes "
+				"made on its home node up to 0.1 s late, so its own can come "
+				"first: "
+				"if the order matters, keep it at home",
+				w->pid, w->path);
+}
+
 /* ---- /dev/shm ---- */
 
 struct left_behind {
@@ -155,6 +176,7 @@ void source_warnings_find(struct source *s, int root, const struct plan_devs *de
 	if (dirs->job)
 		return;
 	check_watchers(&s->tree, devs, dirs->warnings[DIRS_WARN_WATCHER]);
+	check_order(&s->tree, devs, dirs->warnings[DIRS_WARN_ORDER]);
 	private_each(root, private_dirs[PRIVATE_SHM], warn_if_left,
 		     &(struct left_behind){ dirs, taken });
 }

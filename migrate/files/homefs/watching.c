@@ -39,6 +39,8 @@ struct watching {
 	uint64_t due_ms, warned_ms;
 	unsigned pause_ms;
 	uint32_t last_own_id;
+	uint32_t last_event_id; /* the watch that has got home's latest event */
+	bool has_told_of_order;
 	bool has_unsent;
 	bool is_home_old;
 };
@@ -173,9 +175,13 @@ static int ask_to_watch(struct homefs *fs, struct watched *w, uint32_t *ret_has_
 }
 
 /* For the watch of a file's contents, one IN_MODIFY stands for any number of them. */
+static bool is_modest(const struct watched *w)
+{
+	return S_ISREG(w->node->attr.mode) && w->mask == IN_MODIFY;
+}
+
 static void send_watch(struct homefs *fs, struct watched *w)
 {
-	const bool is_modest = S_ISREG(w->node->attr.mode) && w->mask == IN_MODIFY;
 	uint32_t has_changed = 0;
 	int r = ask_to_watch(fs, w, &has_changed);
 	char what[256];
@@ -190,9 +196,9 @@ static void send_watch(struct homefs *fs, struct watched *w)
 	w->blind_ms = 0;
 	if (has_changed && S_ISREG(w->node->attr.mode))
 		wake(fs->watching, w);
-	if (has_changed && !is_modest)
+	if (has_changed && !is_modest(w))
 		warn(fs, w, "may have missed a change that was just made on its home node");
-	if (!r || (is_modest && w->node->files))
+	if (!r || (is_modest(w) && w->node->files))
 		return;
 	snprintf(
 		what, sizeof(what),
@@ -214,6 +220,24 @@ static void send_all(struct homefs *fs)
 		send_watch(fs, w);
 }
 
+/*
+ * The job's call holds the lock of its directory, which a replay needs. So the call cannot wait for
+ * the earlier events. A program that only follows the contents of a file does not mind.
+ */
+static void warn_of_order(struct homefs *fs)
+{
+	struct watching *all = fs->watching;
+	const struct watched *w = watched_by_id(&all->table, all->last_event_id);
+
+	if (!w || is_modest(w) || all->has_told_of_order)
+		return;
+	all->has_told_of_order = true;
+	tell_user("home", w->pid,
+		  "the process watches /%s with inotify, and has got a change on its home node "
+		  "after a later one of its own: if the order matters, move it home",
+		  w->node->path ? w->node->path : "(deleted)");
+}
+
 static void take_event(struct homefs *fs, const struct watch_event *e)
 {
 	struct watching *all = fs->watching;
@@ -222,12 +246,16 @@ static void take_event(struct homefs *fs, const struct watch_event *e)
 	if (e->mask & IN_Q_OVERFLOW && all->table.nodes)
 		warn(fs, all->table.nodes,
 		     "has missed changes on its home node: they came too fast");
+	else if (e->mask == WATCH_OVERTAKEN)
+		warn_of_order(fs);
 	else if (w && e->mask & IN_UNMOUNT)
 		warn(fs, w, "its filesystem was unmounted on the home node");
 	else if (w && e->mask & IN_IGNORED)
 		w->is_gone = true;
 	else if (w)
 		replay_add(all->replay, e);
+	if (w && w->mask & e->mask)
+		all->last_event_id = w->id;
 }
 
 /* Returns the bytes that have come, or -errno. */
@@ -440,7 +468,7 @@ void watching_resume(struct homefs *fs)
 		if (find_prepared(fs, w))
 			continue;
 		w->blind_ms = all->fetched_ms;
-		if (S_ISREG(w->node->attr.mode) && w->mask == IN_MODIFY)
+		if (is_modest(w))
 			wake(all, w);
 	}
 	send_all(fs);

@@ -55,6 +55,7 @@ struct watch_feed {
 	struct wire_writer events;
 	uint64_t forgotten; /* bytes before those */
 	uint64_t nr_own;
+	bool has_unread; /* events that cfs-home has not fetched, and that nothing has overtaken */
 	bool has_overflowed;
 };
 
@@ -274,6 +275,15 @@ static void keep(struct watch_feed *feed, const struct watch_event *e)
 	if (!is_full || !feed->has_overflowed)
 		watch_event_put(&feed->events, is_full ? &overflow : e);
 	feed->has_overflowed = is_full;
+	feed->has_unread |= e->mask & IN_ALL_EVENTS;
+}
+
+static void leave_out(struct watch_feed *feed)
+{
+	feed->nr_own++;
+	if (feed->has_unread)
+		keep(feed, &(struct watch_event){ .mask = WATCH_OVERTAKEN, .name = "" });
+	feed->has_unread = false;
 }
 
 /* Empties the kernel's queue. OWN may be NULL. */
@@ -291,7 +301,7 @@ static void collect(struct watch_feed *feed, const struct watch_own *own)
 						       k->len ? k->name : "" };
 
 			if (is_own(feed, own, &e))
-				feed->nr_own++;
+				leave_out(feed);
 			else
 				keep(feed, &e);
 			at += (ssize_t)(sizeof(*k) + k->len);
@@ -318,6 +328,7 @@ int watch_feed_read(struct watch_feed *feed, uint64_t off, struct wire_writer *o
 	rest = wire_reader_of(&(struct wire_blob){ all->buf, (uint32_t)all->len });
 	while (out->len < end && watch_event_get(&rest, &e))
 		watch_event_put(out, &e);
+	feed->has_unread &= rest.p != rest.end;
 	return all->err;
 }
 
@@ -390,6 +401,7 @@ void watch_feed_restart(struct watch_feed *feed)
 	LOCK_SCOPE(&feed->lock);
 	collect(feed, NULL);
 	feed->events.len = 0;
+	feed->has_unread = false;
 }
 
 void watch_put(struct wire_writer *list, const struct watch *w)

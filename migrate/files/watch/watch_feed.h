@@ -20,6 +20,9 @@ struct watch_event {
 	const char *name; /* "": the watched file itself */
 };
 
+/* The mask of an event with the id 0: the job's kernel has reported one before those so far. */
+#define WATCH_OVERTAKEN 0
+
 void watch_event_put(struct wire_writer *w, const struct watch_event *e);
 bool watch_event_get(struct wire_reader *r, struct watch_event *ret_event);
 

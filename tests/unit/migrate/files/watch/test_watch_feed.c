@@ -37,7 +37,10 @@ static void create(const char *name)
 	cr_assert_eq(mknodat(dir, name, S_IFREG | 0600, 0), 0);
 }
 
-/* The events from OFF on must have NAMES, a letter each. Returns the offset behind them. */
+/*
+ * The events from OFF on must have NAMES, a letter each, and '!' for WATCH_OVERTAKEN. Returns the
+ * offset behind them.
+ */
 static uint64_t expect(uint64_t off, const char *names)
 {
 	struct wire_writer out;
@@ -48,7 +51,7 @@ static uint64_t expect(uint64_t off, const char *names)
 	cr_assert_eq(watch_feed_read(feed, off, &out), 0);
 	events = wire_reader_of(&(struct wire_blob){ out.buf, (uint32_t)out.len });
 	while (watch_event_get(&events, &e))
-		cr_assert_eq(*e.name, *names++);
+		cr_assert_eq(e.mask == WATCH_OVERTAKEN ? '!' : *e.name, *names++);
 	cr_assert_str_empty(names);
 	off += out.len;
 	wire_writer_release(&out);
@@ -83,8 +86,21 @@ Test(watch_feed, only_the_events_of_the_own_operation_are_left_out)
 	create("b");
 	create("c");
 	watch_own_end(feed, &own);
-	expect(0, "ac");
+	expect(0, "a!c");
 	cr_assert_eq(watch_feed_position(feed).nr_own, 1);
+}
+
+Test(watch_feed, an_own_operation_does_not_overtake_fetched_events)
+{
+	struct watch_own own = { .mask = IN_CREATE };
+
+	create("a");
+	expect(0, "a");
+	cr_assert(watch_own_begin(feed, &own));
+	watch_own_add_entry(&own, dir, "b");
+	create("b");
+	watch_own_end(feed, &own);
+	expect(0, "a");
 }
 
 Test(watch_feed, a_job_that_returns_gets_its_watch_descriptors)

@@ -12,6 +12,7 @@
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/proc.h"
+#include "common/text_file.h"
 #include "migrate/guest/guest_lease.h"
 #include "migrate/process/detached.h"
 #include "migrate/process/mobility.h"
@@ -55,6 +56,22 @@ static bool belongs_to_person(pid_t pid, const struct proc_status *st)
 	       (login && strtoul(login, NULL, 10) != PROC_NO_ID);
 }
 
+/* Without a terminal, ssh is a tunnel or a shared connection as a rule. */
+static bool is_agent(pid_t pid, const char *command)
+{
+	return !strcmp(command, "ssh-agent") || !strcmp(command, "gpg-agent") ||
+	       !strcmp(command, "gnome-keyring-d") ||
+	       (!strcmp(command, "ssh") && !tree_terminal(pid));
+}
+
+static json_t *home_of(pid_t pid)
+{
+	TEXT_FILE_FOREACH(PROC_PATH("%d/environ", pid), 0, f)
+		if (!strncmp(f.line, "HOME=", strlen("HOME=")))
+			return json_string(ESCAPED_PATH(f.line + strlen("HOME=")));
+	return json_string("");
+}
+
 static void add(struct service *svc, json_t *list, const struct location *at,
 		const struct proc_status *st, const char *kind)
 {
@@ -67,12 +84,13 @@ static void add(struct service *svc, json_t *list, const struct location *at,
 
 	if (command)
 		json_array_append_new(list,
-				      json_pack("{sI sI sI ss ss ss sb}", "pid",
+				      json_pack("{sI sI sI ss ss ss sb sb so}", "pid",
 						(json_int_t)route_cpid(svc, at), "parent", parent,
 						"uid", (json_int_t)st->uid[PROC_ID_REAL], "command",
 						ESCAPED_PATH(command), "kind", kind, "restart",
-						restart, "detached",
-						!g && detached_is_job(at->pid)));
+						restart, "detached", !g && detached_is_job(at->pid),
+						"agent", is_agent(at->pid, command), "home",
+						home_of(at->pid)));
 }
 
 /* A job has more than one root if a process has outlived its parent. */

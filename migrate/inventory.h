@@ -9,6 +9,8 @@
  *   kind          "job", "balanced" (its file `balance` reads 1) or "other"
  *   restart       "standby" or "tied" for a job of cfs run --restart, else "no"
  *   detached      true for the first process of a job of nohup, setsid, tmux or screen
+ *   agent         true for a process that keeps keys or connections for its user's other processes
+ *   home          its variable HOME; "" if that is not known
  */
 #ifndef CFS_MIGRATE_INVENTORY_H
 #define CFS_MIGRATE_INVENTORY_H

@@ -270,7 +270,7 @@ static bool depends_on(const json_t *process, const char *kind)
 	return false;
 }
 
-static bool uses_tmp(const json_t *process)
+static bool uses_directories(const json_t *process)
 {
 	return !field_is(process, "state", "ended") && depends_on(process, "directory");
 }
@@ -286,7 +286,7 @@ static void check_tmp_room(struct drain *d)
 	int r;
 
 	json_array_foreach(d->processes, i, process) {
-		if (!uids || !uses_tmp(process))
+		if (!uids || !uses_directories(process))
 			continue;
 		put_le32(uids + req.uids.len, drain_number(process, "uid"));
 		req.uids.len += sizeof(uint32_t);
@@ -304,7 +304,7 @@ static void check_tmp_room(struct drain *d)
 	if (r || rep->needed <= rep->room)
 		return;
 	json_array_foreach(d->processes, i, process)
-		if (uses_tmp(process) && !depends_on(process, "tmp-space"))
+		if (uses_directories(process) && !depends_on(process, "tmp-space"))
 			json_array_append_new(
 				json_object_get(process, "depends"),
 				json_pack(
@@ -313,6 +313,39 @@ static void check_tmp_room(struct drain *d)
 						     " MiB in /tmp, and the node can save %" PRIu64
 						     " MiB",
 						     (rep->needed >> 20) + 1, rep->room >> 20)));
+}
+
+/* A job connects anew for each request, so nothing shows a use. gpg finds its agent by HOME. */
+static bool may_use(const json_t *job, const json_t *agent)
+{
+	const char *ours = field_text(job, "home"), *theirs = field_text(agent, "home");
+
+	if (!json_is_true(json_object_get(agent, "agent")) || !field_is(agent, "state", "stays") ||
+	    drain_number(job, "uid") != drain_number(agent, "uid"))
+		return false;
+	return !field_is(agent, "command", "gpg-agent") || *ours != '/' || *theirs != '/' ||
+	       !strcmp(ours, theirs);
+}
+
+/* After the reboot an agent is gone, or lacks the keys and passphrases that its user has entered.
+ */
+static void check_agents(struct drain *d)
+{
+	json_t *job, *agent;
+	size_t i, k;
+
+	json_array_foreach(d->processes, i, job) {
+		if (!uses_directories(job) || depends_on(job, "agent"))
+			continue;
+		json_array_foreach(d->processes, k, agent)
+			if (may_use(job, agent))
+				json_array_append_new(
+					json_object_get(job, "depends"),
+					json_pack("{ss so}", "kind", "agent", "detail",
+						  json_sprintf("%s %u",
+							       field_text(agent, "command"),
+							       drain_number(agent, "pid"))));
+	}
 }
 
 size_t drain_survey_node(struct drain *d)
@@ -334,6 +367,7 @@ size_t drain_survey_node(struct drain *d)
 			drain_set_state(process, "ended", d->node.name, "");
 	json_array_foreach(list, i, process)
 		visit(d, list, process);
+	check_agents(d);
 	if (list)
 		check_tmp_room(d);
 	return drain_count(d, "movable");
@@ -342,6 +376,7 @@ size_t drain_survey_node(struct drain *d)
 void drain_survey_moved(struct drain *d)
 {
 	drain_survey_others(d);
+	check_agents(d);
 	if (!d->lacks_list)
 		check_tmp_room(d);
 }

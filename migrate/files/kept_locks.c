@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <mntent.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,6 +19,7 @@
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "common/mounts.h"
 #include "common/nsec.h"
 #include "common/text_file.h"
 #include "migrate/files/lock_depot.h"
@@ -104,6 +106,51 @@ static bool is_on_disk(int fd)
 	return false;
 }
 
+/* As in systemd.mount(5): local-fs.target waits for it, and cfs-away.service for that. */
+static bool is_awaited_by_boot(const char *dir)
+{
+	static const char *const late[] = { "noauto",
+					    "nofail",
+					    "_netdev",
+					    "x-systemd.automount",
+					    "x-systemd.wanted-by",
+					    "x-systemd.required-by" };
+	FILE *fstab = setmntent("/etc/fstab", "re");
+	char line[2 * PATH_MAX];
+	bool is_awaited = false;
+	struct mntent e;
+
+	while (fstab && getmntent_r(fstab, &e, line, sizeof(line))) {
+		if (strcmp(e.mnt_dir, dir) != 0 && strcmp(e.mnt_dir, PATH_JOIN(dir, "")) != 0)
+			continue;
+		is_awaited = true;
+		for (size_t i = 0; i < ARRAY_LEN(late); i++)
+			is_awaited &= !hasmntopt(&e, late[i]);
+	}
+	if (fstab)
+		endmntent(fstab);
+	return is_awaited;
+}
+
+/* ZFS has a service of its own before local-fs.target. */
+static bool is_mounted_early(const struct mounts_entry *e)
+{
+	return !strcmp(e->dir, "/") || !strcmp(e->dir, "/tmp") || !strcmp(e->type, "zfs") ||
+	       is_awaited_by_boot(e->dir);
+}
+
+static bool is_there_early(const char *path)
+{
+	_cleanup_mounts_ struct mounts m = { 0 };
+
+	if (mounts_read(&m, 0))
+		return false;
+	for (const struct mounts_entry *e = m.v; e < m.v + m.nr; e++)
+		if (path_is_within(path, e->dir) && !is_mounted_early(e))
+			return false;
+	return true;
+}
+
 bool kept_locks_are_possible(int fd, uint32_t uid)
 {
 	struct record rec = { .uid = uid };
@@ -111,9 +158,13 @@ bool kept_locks_are_possible(int fd, uint32_t uid)
 
 	if (!describe(fd, path, &rec))
 		return false;
+	if (path_is_within(rec.path, "run"))
+		return is_mere_lock_file(&rec);
+	if (!is_there_early(path))
+		return false;
 	if (path_is_within(rec.path, "tmp"))
 		return rec.owner == uid && !tmp_files_is_of_system(rec.path, uid);
-	return path_is_within(rec.path, "run") ? is_mere_lock_file(&rec) : is_on_disk(fd);
+	return is_on_disk(fd);
 }
 
 /* ---- the list ---- */

@@ -18,7 +18,7 @@ boot_id() { in_guest node1 cat /proc/sys/kernel/random/boot_id; }
 set_up() { in_guest "$1" useradd --non-unique --uid 1500 --create-home --shell /bin/bash cfs-user; } # NODE
 
 slow_guests_up 3 --shared-disks
-in_guest node1 sh -ec 'mkfs.ext4 -q /dev/vdb; mount /dev/vdb /home'
+in_guest node1 sh -ec 'mkfs.ext4 -q /dev/vdb; echo /dev/vdb /home ext4 defaults >>/etc/fstab; mount /dev/vdb /home'
 for node in node1 node2 node3; do set_up $node; done
 guests cluster
 in_guest node1 cfs balance off

@@ -56,6 +56,26 @@ locks = dict(tmp=flock("/tmp/lock"), run=flock("/run/lock/job"), read=flock(disk
 print(*(name for name, take in locks.items() if is_free(take)))
 END
 
+step "the drain names a lock on a disk that the boot does not wait for"
+fstab_has() { on node1 sh -c 'echo "$0" >/etc/fstab' "$1"; }
+drain_names_it() { must_fail "lock ($disk/late/lock): after the boot" on node1 cfs drain --processes --dry-run node1; }
+on node1 sh -c 'install -d -o 65534 $0; mount --bind $0 $0' "$disk/late"
+agent_start node1 late
+late=$(agent_pid node1 late)
+flock_says late "$disk/late/lock"
+on node1 sh -c 'echo 1 >/cluster/proc/$0/balance' "$late"
+fstab_has ""
+drain_names_it
+on node1 cfs migrate "$late" node2
+for option in nofail _netdev noauto,x-systemd.automount; do
+	fstab_has "/dev/late $disk/late ext4 noatime,$option"
+	drain_names_it
+done
+fstab_has "/dev/late $disk/late/ ext4 noatime"
+on node1 cfs drain --processes --dry-run node1
+on node1 sh -c 'echo KILL >/cluster/proc/$0/signal' "$late"
+eventually 30 "the job has ended" on node1 flock -n "$disk/late/lock" true
+
 step "two jobs take locks, before and after their move"
 agent_start node1 job
 agent_start node1 other

@@ -209,24 +209,48 @@ static int put_into_directory(struct merge *m, struct wire_pfile f)
 
 /* ---- all of them ---- */
 
+/* sem_open(3) maps a file by a name that it then removes, and CRIU makes another one for that mapping. Both must lead to one file at home. */
+static bool is_new_link(const struct merge *m, const struct wire_pfile *f)
+{
+	return S_ISREG(f->mode) && f->nlink > 1 && private_dir_of(f->path) == PRIVATE_SHM && !private_find(m->conf->base->files, f->path);
+}
+
+/* That is an old name, or else an earlier one of the new LINKS. */
+static struct wire_pfile with_other_name(const struct merge *m, struct private_file *links, struct wire_pfile f)
+{
+	for (const struct private_file *e = links; strcmp(e->f.path, f.path); e = e->hh.next)
+		if (e->f.ino == f.ino)
+			f.link = e->f.path;
+	PRIVATE_FOREACH(m->now, e)
+		if (e->f.ino == f.ino && private_find(m->conf->base->files, e->f.path))
+			f.link = e->f.path;
+	return f;
+}
+
+static int put_or_keep(struct merge *m, struct wire_pfile f)
+{
+	int r = put_into_directory(m, f);
+
+	/* A reunion is tried again. */
+	if (r && r != -ECANCELED && m->conf->keep)
+		say(m, "/%s is not copied back to the home node: %s\n", f.path, r == -EHOSTUNREACH ? "that node does not answer" : strerror(-r));
+	return r ? add_with_parents(m, &m->kept, private_find(m->now, f.path)) : 0;
+}
+
 /* The logs go first: what has come home under another name of the same file would be appended once more. */
 static int put_all(struct merge *m)
 {
-	_cleanup_files_ struct private_file *complete = NULL;
+	_cleanup_files_ struct private_file *complete = NULL, *links = NULL;
 
 	PRIVATE_FOREACH(m->changed, e)
 		if (m->conf->complete_log(m->conf, e->f.path) && private_set(&complete, &e->f))
 			return -ENOMEM;
-	PRIVATE_FOREACH(m->changed, e) {
-		int r = private_find(complete, e->f.path) ? 0 : put_into_directory(m, e->f);
-
-		/* A reunion is tried again. */
-		if (r && r != -ECANCELED && m->conf->keep)
-			say(m, "/%s is not copied back to the home node: %s\n",
-			    e->f.path, r == -EHOSTUNREACH ? "that node does not answer" : strerror(-r));
-		if (r && add_with_parents(m, &m->kept, &e->f))
+	PRIVATE_FOREACH(m->changed, e)
+		if (!private_find(complete, e->f.path) && (is_new_link(m, &e->f) ? private_set(&links, &e->f) : put_or_keep(m, e->f)))
 			return -ENOMEM;
-	}
+	PRIVATE_FOREACH(links, e)
+		if (put_or_keep(m, with_other_name(m, links, e->f)))
+			return -ENOMEM;
 	return 0;
 }
 

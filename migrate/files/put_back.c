@@ -125,6 +125,7 @@ static int spool_complete(struct spool *s, const struct msg_home_put_req *req)
 /* ---- into its place ---- */
 
 struct put {
+	int root;
 	struct spool *spool;
 	const struct wire_pfile *base, *now;
 	uint64_t sum;
@@ -262,6 +263,15 @@ static enum likeness likeness_of(const struct put *p, int at)
 	return has_sum(p->spool->fd, home->size, sum) ? LIKE_BEGINNING : LIKE_OTHER;
 }
 
+/* The `link` of a regular file is another name of it, which home has got before. An older home makes a copy. */
+static bool link_to_other_name(const struct put *p)
+{
+	_cleanup_close_ int at = S_ISREG(p->now->mode) && *p->now->link ? private_open(p->root, p->now->link, O_PATH) : -1;
+	_cleanup_close_ int fd = at < 0 ? -1 : private_reopen(at, O_RDONLY);
+
+	return has_sum(fd, p->now->size, p->sum) && !linkat(AT_FDCWD, FD_PATH(fd), p->spool->dir, p->name, AT_SYMLINK_FOLLOW);
+}
+
 /* -EEXIST: it needs another name. */
 static int put_as_named(struct put *p)
 {
@@ -278,7 +288,7 @@ static int put_as_named(struct put *p)
 		if (is_dir && private_is_unchanged(p->base, &p->home.f) && private_mark(p->base, 0) != private_mark(p->now, 0))
 			set_attributes(at, p->now);
 		return 0;
-	case PUT_NEW: return is_dir ? make_directory(p) : rename_spool(p, RENAME_NOREPLACE);
+	case PUT_NEW: return is_dir ? make_directory(p) : link_to_other_name(p) ? 0 : rename_spool(p, RENAME_NOREPLACE);
 	case PUT_APPEND: return append(p, at);
 	case PUT_REPLACE: return replace(p, at);
 	case PUT_REMOVE: return unlinkat(p->spool->dir, p->name, S_ISDIR(p->home.f.mode) ? AT_REMOVEDIR : 0) && errno != ENOTEMPTY ? -errno : 0;
@@ -309,7 +319,7 @@ static int put_somewhere(struct put *p, bool beside)
 
 int put_back(int root, struct spool *s, const struct msg_home_put_req *req, struct wire_writer *ret_put)
 {
-	struct put p = { .spool = s, .base = &req->base, .now = &req->now, .sum = req->sum };
+	struct put p = { .root = root, .spool = s, .base = &req->base, .now = &req->now, .sum = req->sum };
 	int r = spool_enter(root, s, req->now.path);
 
 	if (!r && req->now.mode && !S_ISDIR(req->now.mode))

@@ -17,15 +17,23 @@ import multiprocessing, os, sys, time
 def square(n):
     return n * n
 
+def release(semaphore):
+    semaphore.release()
+
 if __name__ == "__main__":
     context = multiprocessing.get_context(sys.argv[1])
     with context.Pool(2) as pool:
+        semaphores = [context.Semaphore(0)]
         print(os.getpid(), flush=True)
         while not os.path.exists("stop"):
             if os.path.exists("ask"):
                 os.remove("ask")
                 with context.Pool(1) as new_pool:
                     both = pool.map(square, range(10), 1) + new_pool.map(square, range(10))
+                for semaphore in semaphores:
+                    context.Process(target=release, args=(semaphore,)).start()
+                    both.append(0 if semaphore.acquire(timeout=30) else 1000)
+                semaphores.append(context.Semaphore(0))
                 print(sum(both), flush=True)
             time.sleep(0.05)
     print("done")

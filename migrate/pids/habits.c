@@ -2,12 +2,17 @@
 #include "migrate/pids/habits.h"
 
 #include <ctype.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/mounts.h"
 
 #define SHELLS "sh,ash,dash,bash,ksh,mksh,zsh,csh,tcsh,fish"
 #define INTERPRETERS SHELLS ",python,perl,ruby"
+/* What follows a `$` that names the shell or its last child; or also an argument. */
+#define OWN_PIDS "$!"
+#define KNOWN_PIDS OWN_PIDS "0123456789"
+#define COMMAND_ENDS ";&|"
 
 enum { LINE_MAX_LEN = 1024 };
 
@@ -25,6 +30,16 @@ static const char *after(const char *line, const char *word)
 		if ((p == line || !is_in_word(p[-1])) && !is_in_word(p[len]))
 			return p + len;
 	return NULL;
+}
+
+/* What follows the first of WORDS, which end with NULL, that LINE has; or NULL. */
+static const char *after_any(const char *line, const char *const *words)
+{
+	const char *rest = NULL;
+
+	while (*words && !rest)
+		rest = after(line, *words++);
+	return rest;
 }
 
 static bool searches(const char *line)
@@ -66,18 +81,15 @@ static bool waits(const char *line, bool is_script)
 	       (rest && strstr(rest, "p ") && strchr(rest, '$'));
 }
 
-/* Does P, which follows a `$`, name the shell, its last child or an argument? */
-static bool is_special(const char *p)
-{
-	return *p == '!' || *p == '$' || isdigit((unsigned char)*p);
-}
-
-/* Does TEXT assign one of those to the variable whose name starts at NAME? */
-static bool is_assigned_special(const char *name, const char *text, size_t len)
+/* NAME follows a `$`. Is it one of SPECIALS, or a variable to which TEXT assigns one? */
+static bool stands_for(const char *specials, const char *name, const char *text, size_t len)
 {
 	const char *end = text + len;
 	size_t n = 0;
 
+	name += *name == '{';
+	if (*name && strchr(specials, *name))
+		return true;
 	while (isalnum((unsigned char)name[n]) || name[n] == '_')
 		n++;
 	for (const char *p = text; n && (p = memmem(p, (size_t)(end - p), name, n)); p += n) {
@@ -86,7 +98,7 @@ static bool is_assigned_special(const char *name, const char *text, size_t len)
 		if (end - value < 2 || p[n] != '=' || (p > text && is_in_word(p[-1])))
 			continue;
 		value += *value == '"' && end - value > 2;
-		if (*value == '$' && is_special(value + 1))
+		if (*value == '$' && value[1] && strchr(specials, value[1]))
 			return true;
 	}
 	return false;
@@ -99,8 +111,7 @@ static bool is_learnt(const char *rest, const char *text, size_t len)
 
 	if (*p != '$')
 		return *p == '`';
-	p += p[1] == '{' ? 2 : 1;
-	return !is_special(p) && !is_assigned_special(p, text, len);
+	return !stands_for(KNOWN_PIDS, p + 1, text, len);
 }
 
 static bool probes(const char *line, const char *text, size_t len)
@@ -116,6 +127,74 @@ static bool probes(const char *line, const char *text, size_t len)
 	       (ps && is_learnt(after(ps, "-p"), text, len));
 }
 
+static bool signals(const char *line, const char *text, size_t len)
+{
+	const char *kill = after(line, "kill");
+
+	return after(line, "start-stop-daemon") || is_learnt(kill, text, len) ||
+	       (kill && kill[0] == '(' && kill[1] != ')');
+}
+
+/* Does the command that continues at REST mention neither the shell's pid nor its child's? */
+static bool is_for_other(const char *rest, const char *text, size_t len)
+{
+	for (; rest && *rest && !strchr(COMMAND_ENDS, *rest); rest++)
+		if (*rest == '$' && (stands_for(OWN_PIDS, rest + 1, text, len) ||
+				     !strncmp(rest + 1, "BASHPID", strlen("BASHPID"))))
+			return false;
+	return rest;
+}
+
+static bool inspects(const char *line, const char *text, size_t len)
+{
+	static const char *const files[] = { "/fd", "/environ", "/io", "/maps", "/smaps" };
+	const char *dir = strstr(line, "/proc/$") ?: strstr(line, "/proc/{");
+	const char *file = dir ? strpbrk(dir + strlen("/proc/"), "/ ") : NULL;
+
+	for (size_t i = 0; file && i < sizeof(files) / sizeof(files[0]); i++)
+		if (!strncmp(file, files[i], strlen(files[i])) && is_for_other(dir, text, len))
+			return true;
+	return after(line, "fuser") || after(line, "lsof");
+}
+
+/* Without -p before the name of a program, a tool such as taskset starts that program. */
+static bool has_pid_option(const char *rest)
+{
+	while (rest && *(rest += strspn(rest, " \t")) && strchr("-$\"0123456789", *rest)) {
+		const size_t n = strcspn(rest, " \t");
+
+		if (*rest == '-' && (rest[1] == '-' ? !strncmp(rest, "--pid", strlen("--pid")) :
+						      memchr(rest, 'p', n) != NULL))
+			return true;
+		rest += n;
+	}
+	return false;
+}
+
+/* ARGUMENT is at the bracket or comma before the pid in a function call. */
+static bool is_call_for_other(const char *argument)
+{
+	return argument && argument[1 + strspn(argument + 1, " ")] != '0' &&
+	       !strstr(argument, "getpid") && !strstr(argument, ".pid");
+}
+
+static bool tunes(const char *line, const char *text, size_t len)
+{
+	static const char *const tools[] = { "taskset", "prlimit", "ionice", "chrt" };
+	static const char *const pid_first[] = { "sched_getaffinity", "sched_setaffinity",
+						 "prlimit", NULL };
+	static const char *const pid_second[] = { "getpriority", "setpriority", NULL };
+	const char *first = after_any(line, pid_first), *second = after_any(line, pid_second);
+
+	for (size_t i = 0; i < sizeof(tools) / sizeof(tools[0]); i++)
+		if (has_pid_option(after(line, tools[i])) &&
+		    is_for_other(after(line, tools[i]), text, len))
+			return true;
+	return is_for_other(after(line, "renice"), text, len) ||
+	       (first && *first == '(' && is_call_for_other(first)) ||
+	       (second && *second == '(' && is_call_for_other(strchr(second, ',')));
+}
+
 static bool is_redirected(const char *rest)
 {
 	if (!rest)
@@ -124,14 +203,27 @@ static bool is_redirected(const char *rest)
 	return (rest[0] == '>' && rest[1] != '&') || (rest[0] == '|' && rest[1] != '|');
 }
 
+static bool starts_daemon(const char *command)
+{
+	static const char *const starters[] = { "daemonize", "--pidfile", "--pid-file", NULL };
+	static const char *const readers[] = { "--stop", "--status", "pgrep",
+					       "pkill",	 "pidwait",  NULL };
+	const char *rest = after(command, "start-stop-daemon");
+
+	if (after_any(command, readers))
+		return false;
+	return rest ? !after(rest, "-K") && !after(rest, "-T") :
+		      after_any(command, starters) != NULL;
+}
+
 static bool publishes(const char *line, bool is_script)
 {
-	static const char *const starters[] = { "start-stop-daemon", "daemonize", "--pidfile",
-						"--pid-file" };
+	char commands[LINE_MAX_LEN], *rest = commands;
 
+	snprintf(commands, sizeof(commands), "%s", line);
 	/* A process that has such an option itself keeps its pid. */
-	for (size_t i = 0; is_script && i < sizeof(starters) / sizeof(starters[0]); i++)
-		if (after(line, starters[i]))
+	while (is_script && rest)
+		if (starts_daemon(strsep(&rest, COMMAND_ENDS)))
 			return true;
 	return is_redirected(after(line, "$!")) || is_redirected(after(line, "$BASHPID"));
 }
@@ -164,6 +256,14 @@ static unsigned habits_of_line(const char *line, const char *text, size_t len,
 		found |= HABIT_PUBLISHES;
 	if (waits(line, is_script))
 		found |= HABIT_WAITS | (probes(line, text, len) ? HABIT_PROBES : 0);
+	if (found & HABIT_WAITS && !(found & HABIT_PROBES) && signals(line, text, len))
+		found |= HABIT_SIGNALS;
+	if (after(line, "killall"))
+		found |= HABIT_KILLALL;
+	if (inspects(line, text, len))
+		found |= HABIT_INSPECTS;
+	if (tunes(line, text, len))
+		found |= HABIT_TUNES;
 	if (after(line, "getsid") || has_ps_column(line, "sid") || has_ps_column(line, "sess"))
 		found |= HABIT_ASKS_SESSION;
 	if (after(line, "getpgrp") || strstr(line, "getpgid(0)") || has_ps_column(line, "pgid"))
@@ -180,6 +280,11 @@ unsigned habits_find(const char *text, size_t len, enum habits_text kind)
 	size_t n = 0;
 
 	for (size_t i = 0; i <= len; i++) {
+		if (i < len && text[i] == '\n' && n && line[n - 1] == '\\' &&
+		    !memchr(line, '#', n)) {
+			line[n - 1] = ' ';
+			continue;
+		}
 		if (i < len && text[i] != '\n' && n < sizeof(line) - 1) {
 			line[n++] = (char)(text[i] ? text[i] : ' ');
 			continue;

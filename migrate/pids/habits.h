@@ -19,7 +19,11 @@ enum {
 	HABIT_ASKS_GROUP = 1 << 5,
 	HABIT_TIMES = 1 << 6, /* reads processor times that the clock hook does not correct */
 	HABIT_FORKS = 1 << 7, /* a compiled program that starts processes (program.h) */
-	HABITS = 8,
+	HABIT_SIGNALS = 1 << 8, /* sends a real signal to a pid like that of HABIT_PROBES */
+	HABIT_KILLALL = 1 << 9, /* signals through /proc/PID, which a copy covers (proc_copy.h) */
+	HABIT_INSPECTS = 1 << 10, /* reads the open files, maps or environment of another process */
+	HABIT_TUNES = 1 << 11, /* reads or sets another's priority, processors or limits */
+	HABITS = 12,
 };
 
 enum habits_text {

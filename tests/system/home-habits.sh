@@ -161,6 +161,17 @@ on node1 sh -c 'sleep 1; echo $(($(cat /proc/sys/kernel/ns_last_pid) + 30)) >/cl
 must_be "how the pid looked at first" "$(answer 1)" alive
 eventually 5 "the warning comes" has_warned "seemed to succeed, but the job's home node has no such process"
 
+step "a move warns of tools that need the real process, and not of a pid file that is only read"
+line_is_warned() # LINE PATTERN
+{
+	on node1 sh -c 'printf "echo \$\$ >job; sleep 300\n%s\n" "$1" >/cluster/w/line' sh "$1"
+	is_warned 'exec sh line' "$2"
+}
+line_is_warned 'killall make' "*uses killall*use pkill*"
+line_is_warned 'fuser -s data' "*as fuser and lsof do*"
+line_is_warned 'renice 5 -p $1' "*the priority, processors or limits of another process*"
+line_is_warned 'start-stop-daemon --stop --pidfile c.pid' ""
+
 step "a move warns of the shell's time"
 on node1 sh -c 'printf "echo \$\$ >job\ntime sleep 300\n" >/cluster/w/timed'
 is_warned 'bash timed' "*reads processor times from the shell's time*"

@@ -230,6 +230,14 @@ static void warn(struct source *s, const struct leaving *v, int left_out)
 	warn_of(s, HABIT_PROBES,
 		"may test pids from /cluster, a pipe or a socket, and an unused one can look alive "
 		"for a minute: pass pids in a local file");
+	warn_of(s, HABIT_KILLALL,
+		"uses killall, which cannot signal the processes of its home node: use pkill");
+	warn_of(s, HABIT_INSPECTS,
+		"looks into other processes, as fuser and lsof do, and will not see the open files "
+		"or the environment of its home node's: wait for a pid or a lock instead");
+	warn_of(s, HABIT_TUNES,
+		"reads or sets the priority, processors or limits of another process, which goes "
+		"wrong for those of its home node: do that outside the job");
 	if (session_to_make(s, v) < 0)
 		warn_of(s, HABIT_ASKS_SESSION,
 			"asks for its session id, which becomes 1: start it with setsid");

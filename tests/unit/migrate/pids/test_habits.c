@@ -28,6 +28,41 @@ Test(habits, a_pid_file_of_a_new_process_is_found)
 	cr_assert_eq(of_script("server --pidfile=x"), HABIT_PUBLISHES);
 }
 
+Test(habits, a_command_that_only_reads_a_pid_file_does_not_publish)
+{
+	const unsigned stops = HABIT_WAITS | HABIT_SIGNALS;
+
+	cr_assert_eq(of_script("start-stop-daemon --stop --pidfile c.pid"), stops);
+	cr_assert_eq(of_script("start-stop-daemon -K \\\n  --pidfile c.pid"), stops);
+	cr_assert_eq(of_script("pkill --pidfile c.pid") & HABIT_PUBLISHES, 0);
+	cr_assert_eq(of_script("start-stop-daemon -K -p c; start-stop-daemon -S -mp c -x /c"),
+		     stops | HABIT_PUBLISHES);
+	cr_assert_eq(of_script("# no continuation \\\ndaemonize c"), HABIT_PUBLISHES);
+}
+
+Test(habits, tools_that_need_the_real_process_are_found)
+{
+	cr_assert_eq(of_script("killall -q make"), HABIT_SEARCHES | HABIT_KILLALL);
+	cr_assert_eq(of_script("while fuser -s data; do :; done"), HABIT_INSPECTS);
+	cr_assert_eq(of_script("n=$(lsof -t data)"), HABIT_INSPECTS);
+	cr_assert_eq(of_script("ls /proc/$1/fd"), HABIT_WAITS | HABIT_INSPECTS);
+	cr_assert_eq(of_script("renice -n 7 -p $1"), HABIT_TUNES);
+	cr_assert_eq(of_script("taskset -cp 0 412"), HABIT_TUNES);
+	cr_assert_eq(of_script("ionice -c 3 -p $other"), HABIT_TUNES);
+	cr_assert(of_script("prlimit --nofile=9 --pid $1") & HABIT_TUNES);
+	cr_assert_eq(of_script("os.getpriority(0, other)"), HABIT_TUNES);
+	cr_assert_eq(of_script("os.sched_setaffinity(other, {0})"), HABIT_TUNES);
+}
+
+Test(habits, their_use_on_the_own_tree_is_not)
+{
+	cr_assert_eq(of_script("renice -n $n -p $$; taskset -c 0 make -p; ionice -c3 cp -p a b"),
+		     0);
+	cr_assert_eq(of_script("make & p=$!\ntaskset -pc $cpu ${p}"), 0);
+	cr_assert_eq(of_script("ls /proc/$$/fd") & HABIT_INSPECTS, 0);
+	cr_assert_eq(of_script("os.sched_getaffinity(0); os.setpriority(which, 0, 5)"), 0);
+}
+
 Test(habits, harmless_uses_are_not)
 {
 	cr_assert_eq(of_script(""), 0);
@@ -59,8 +94,8 @@ Test(habits, a_wait_for_a_pid_that_comes_later_is_found)
 
 Test(habits, a_signal_or_a_test_of_a_known_pid_is_no_probe)
 {
-	cr_assert_eq(of_script("kill $(cat pid); sleep 0.1; echo $x"), HABIT_WAITS);
-	cr_assert_eq(of_script("os.kill(pid, 10)"), HABIT_WAITS);
+	cr_assert_eq(of_script("kill $(cat pid); sleep 0.1; echo $x"), HABIT_WAITS | HABIT_SIGNALS);
+	cr_assert_eq(of_script("os.kill(pid, 10)"), HABIT_WAITS | HABIT_SIGNALS);
 	cr_assert_eq(of_script("kill -0 \"$1\""), HABIT_WAITS);
 	cr_assert_eq(of_script("a & p=$!\nkill -0 ${p}; ps -p $p"), HABIT_WAITS);
 	cr_assert_eq(of_script("p=\"$1\"\n[ -d /proc/$p ]"), HABIT_WAITS);

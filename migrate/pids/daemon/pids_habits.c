@@ -8,11 +8,13 @@
 #include <sys/stat.h>
 
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "common/text_file.h"
 #include "migrate/move/source_state.h"
 #include "migrate/pids/channels.h"
 #include "migrate/pids/program.h"
 #include "migrate/pids/table.h"
+#include "migrate/process/own_programs.h"
 #include "migrate/process/rights.h"
 
 enum { ARGS_MAX = 16384, SCRIPT_MAX = 128 << 10 };
@@ -21,6 +23,7 @@ struct reading {
 	uv_work_t work;
 	struct source *s;
 	pid_t root;
+	bool is_whole_job;
 	const char *cfs_type;
 	struct tree tree;
 	struct tree_habits *habits;
@@ -61,7 +64,6 @@ static void find_script(struct reading *r, pid_t pid)
 	const char *name = habits_script(r->args, r->args_len);
 	struct rights user;
 
-	r->len = 0;
 	if (!name || rights_of_user(pid, &user))
 		return;
 	read_from(r, PROC_PATH("%d/%s", pid, name[0] == '/' ? "root" : "cwd"),
@@ -89,14 +91,21 @@ static unsigned channels_of(const struct reading *r, pid_t pid, bool mentions_pi
 }
 
 /* [worker] */
+static unsigned read_words(struct reading *r, pid_t pid, bool with_script)
+{
+	r->args_len = text_file_read(PROC_PATH("%d/cmdline", pid), r->args, sizeof(r->args));
+	r->len = 0;
+	if (with_script)
+		find_script(r, pid);
+	return habits_find(r->args, r->args_len, HABITS_ARGUMENTS) |
+	       habits_find(r->script, r->len, habits_script_kind(r->args));
+}
+
+/* [worker] */
 static unsigned habits_of_words(struct reading *r, pid_t pid)
 {
-	unsigned habits;
+	unsigned habits = read_words(r, pid, true);
 
-	r->args_len = text_file_read(PROC_PATH("%d/cmdline", pid), r->args, sizeof(r->args));
-	find_script(r, pid);
-	habits = habits_find(r->args, r->args_len, HABITS_ARGUMENTS) |
-		 habits_find(r->script, r->len, habits_script_kind(r->args));
 	if (habits & HABIT_PROBES && !(channels_of(r, pid, true) & CHANNEL_IN))
 		habits &= ~(unsigned)HABIT_PROBES;
 	return habits;
@@ -143,6 +152,72 @@ static void read_process(struct reading *r, const struct tree_proc *p)
 		add_habits(all, habits_of_program(r, p->pid), p->nspid);
 }
 
+/* A living child of the tree whose pid is a number in TEXT, or NULL. */
+static const struct tree_proc *child_named_in(const struct tree *tree, const char *text, size_t len)
+{
+	uint32_t numbers[TREE_NUMBERS_MAX];
+	size_t nr = 0;
+
+	pid_table_find_numbers(text, len, numbers, &nr, TREE_NUMBERS_MAX);
+	for (size_t i = 1; i < tree->nr; i++)
+		for (size_t k = 0; k < nr && tree->procs[i].state != 'Z'; k++)
+			if (numbers[k] == (uint32_t)tree->procs[i].nspid)
+				return &tree->procs[i];
+	return NULL;
+}
+
+/*
+ * [worker] Another user must not be able to stop the move. So that user's process is never a sure
+ * waiter, and its script is not read: it may be on a server that hangs.
+ */
+static void read_outsider(struct reading *r, const struct tree_proc *p, bool is_same_user)
+{
+	struct tree_waiters *w = &r->habits->waiters;
+	const unsigned habits = read_words(r, p->pid, is_same_user);
+	const bool takes_pids = (habits | habits_find(r->args, r->args_len, HABITS_SCRIPT)) &
+				HABIT_WAITS;
+	const struct tree_proc *child = child_named_in(&r->tree, r->args, r->args_len);
+	const bool was_given_pid = child && child->nspid >= USER_PID_MIN &&
+				   p->start >= child->start;
+
+	if (was_given_pid && takes_pids && is_same_user) {
+		w->sure = p->nspid;
+		w->child = child->nspid;
+	}
+	if (!(habits & (HABIT_SEARCHES | HABIT_PROBES | HABIT_SIGNALS)) && !was_given_pid &&
+	    !(takes_pids && (child || child_named_in(&r->tree, r->script, r->len))))
+		return;
+	if (w->nr < TREE_WAITERS_MAX)
+		w->pids[w->nr] = p->nspid;
+	w->nr++;
+}
+
+static bool has_living_child(const struct tree *tree)
+{
+	for (size_t i = 1; i < tree->nr; i++)
+		if (tree->procs[i].state != 'Z')
+			return true;
+	return false;
+}
+
+/* [worker] A waiter that has moved keeps finding the children, so its stub does not count. */
+static void find_waiters(struct reading *r)
+{
+	_cleanup_dir_ DIR *proc = file_open_dir("/proc");
+	const uint64_t pid_ns = tree_namespace(r->root, "pid");
+	const uint32_t uid = rights_owner(r->tree.procs[r->tree.nr - 1].pid);
+	char exe[PATH_MAX];
+	struct tree_proc p;
+
+	DIR_FOREACH_NUMBER(proc, pid)
+		if (!tree_has(&r->tree, pid) && !proc_exe(pid, exe, sizeof(exe)) &&
+		    !own_programs_have(basename(exe)) && tree_namespace(pid, "pid") == pid_ns &&
+		    !tree_proc_read(pid, &p))
+			read_outsider(r, &p,
+				      rights_owner(pid) == uid ||
+					      rights_owner(pid) == rights_owner(r->root));
+}
+
 /* [worker] The parent stays, but its script may be timing the tree. */
 static void read_tree(uv_work_t *work)
 {
@@ -154,6 +229,8 @@ static void read_tree(uv_work_t *work)
 		read_process(r, &r->tree.procs[i]);
 	if (!tree_proc_read(tree_parent(r->root), &parent))
 		add_habits(r->habits, habits_of_words(r, parent.pid) & HABIT_TIMES, parent.nspid);
+	if (!r->is_whole_job && has_living_child(&r->tree))
+		find_waiters(r);
 	tree_release(&r->tree);
 }
 
@@ -178,6 +255,7 @@ void pids_habits_read(struct source *s, struct tree_habits *habits, void (*done)
 	r->work.data = r;
 	r->s = s;
 	r->root = s->p.root;
+	r->is_whole_job = s->whole;
 	r->cfs_type = s->svc->conf.cfs_type;
 	r->habits = habits;
 	r->done = done;

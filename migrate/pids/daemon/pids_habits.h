@@ -11,13 +11,26 @@
 
 struct source;
 
-enum { TREE_NUMBERS_MAX = 256 };
+enum {
+	TREE_NUMBERS_MAX = 256,
+	TREE_WAITERS_MAX = 8,
+	/* The kernel reuses no lower pid, so such a number is hardly a user's process. */
+	USER_PID_MIN = 300,
+};
+
+/* Processes that stay, and may look for the tree's children. Only its root gets a stub. */
+struct tree_waiters {
+	pid_t pids[TREE_WAITERS_MAX];
+	size_t nr; /* may exceed that */
+	pid_t sure, child; /* one whose arguments name a child for kill or the like; 0: none */
+};
 
 struct tree_habits {
 	unsigned all; /* HABIT_* */
 	pid_t first[HABITS]; /* for pids_habits_who() */
 	uint32_t numbers[TREE_NUMBERS_MAX]; /* in the arguments */
 	size_t nr_numbers;
+	struct tree_waiters waiters;
 };
 
 /* Fills the zeroed HABITS on a worker, and holds the source's stage until DONE has returned. */

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -16,10 +17,9 @@
 #include "migrate/move/source_state.h"
 #include "migrate/pids/daemon/pids_habits.h"
 #include "migrate/pids/daemon/pids_service.h"
+#include "migrate/plan/depends.h"
 
 enum {
-	/* The kernel reuses no lower pid, so such a number is hardly a user's process. */
-	USER_PID_MIN = 300,
 	PID_MAX_LEAST = 32768,
 	PREPARE_TIMEOUT_MS = 30000,
 };
@@ -197,6 +197,42 @@ static void check_older_target(struct source *s, const struct tree_habits *named
 				    service_node_name(s->svc, s->p.target), e->pid);
 }
 
+static void check_waiters(struct source *s, const struct tree_waiters *w)
+{
+	char list[TREE_WAITERS_MAX * sizeof(", 4194304")] = "";
+
+	if (w->sure)
+		source_fail(s, -EOPNOTSUPP,
+			    "process %d stays and has the job's child %d in its arguments, which "
+			    "would seem to have ended: move process %d first, or wait until the "
+			    "child has ended",
+			    w->sure, w->child, w->sure);
+	for (size_t i = 0; i < MIN(w->nr, TREE_WAITERS_MAX); i++)
+		snprintf(list + strlen(list), sizeof(list) - strlen(list), "%s%d", i ? ", " : "",
+			 w->pids[i]);
+	if (w->nr)
+		source_warn(s,
+			    "its children will seem to have ended to processes that stay and look "
+			    "for others (%s%s): move those first, or let them use globalview pgrep",
+			    list, w->nr > TREE_WAITERS_MAX ? " and more" : "");
+}
+
+static void add_dependency(struct depends *d, const struct pid_table *t)
+{
+	if (t->habits & (HABIT_SEARCHES | HABIT_WAITS))
+		depends_add(d, "pids", t->home, "the processes that it looks for");
+}
+
+void pids_source_depends(struct service *svc, const struct source_params *p,
+			 const struct tree *tree)
+{
+	const struct pids_link *link = p->guest ? pids_link_of(&svc->pids->links, p->guest) : NULL;
+
+	(void)tree;
+	if (link && pids_link_table(link))
+		add_dependency(p->depends, pids_link_table(link));
+}
+
 static void warn_of(struct source *s, unsigned habit, const char *text)
 {
 	const pid_t pid = pids_habits_who(&leaving_of(s)->habits, habit);
@@ -253,6 +289,7 @@ static void judge(struct source *s)
 
 	if (s->p.guest && !s->whole)
 		check_rest_of_job(s, &v->habits);
+	check_waiters(s, &v->habits.waiters);
 	warn_of(s, HABIT_TIMES,
 		"reads processor times from the shell's time or from /proc, which start again");
 	r = get_table(s, v);
@@ -261,6 +298,8 @@ static void judge(struct source *s)
 	if (!transfer_is_at_target(s, TRANSFER_pids))
 		check_older_target(s, &v->habits, &v->table);
 	warn(s, v, r);
+	/* The plan has not known the habits of a tree that leaves home. */
+	add_dependency(s->p.depends, &v->table);
 }
 
 /* Arguments are read here, while the tree runs: in the pause its memory may be on its way. */

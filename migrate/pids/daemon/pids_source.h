@@ -3,8 +3,13 @@
 #ifndef CFS_MIGRATE_PIDS_SOURCE_H
 #define CFS_MIGRATE_PIDS_SOURCE_H
 
+struct service;
 struct source;
+struct source_params;
+struct tree;
 
+void pids_source_depends(struct service *svc, const struct source_params *p,
+			 const struct tree *tree);
 void pids_source_check(struct source *s);
 /* Has the target start the placeholders while the tree still runs. */
 void pids_source_prepare(struct source *s);

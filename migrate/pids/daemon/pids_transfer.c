@@ -156,6 +156,7 @@ static void release(struct target *t)
 const struct transfer pids_transfer = {
 	.skips = SKIP_CHECKPOINTS | SKIP_VMS,
 	.handlers = handlers,
+	.depends = pids_source_depends,
 	.source_stage[SOURCE_STAGE_CHECK] = pids_source_check,
 	.source_stage[SOURCE_STAGE_PREPARE] = pids_source_prepare,
 	.source_stage[SOURCE_STAGE_QUIESCE] = pids_source_quiesce,

@@ -40,11 +40,12 @@ size_t drain_survey_node(struct drain *d);
 void drain_survey_moved(struct drain *d);
 /* REASONS has one on each line. */
 void drain_set_state(json_t *process, const char *state, const char *node, const char *reasons);
+bool drain_depends_on(const json_t *process, const char *kind);
 bool drain_is_overdue(const struct drain *d);
 
 /* ---- drain_move.c ---- */
 
-/* Moves the processes whose state is "movable". */
+/* Moves the processes whose state is "movable", first those that look for others. */
 void drain_move(struct drain *d);
 
 /* ---- drain_show.c ---- */

@@ -89,11 +89,27 @@ static void move_one(struct drain *d, json_t *process, const char *position)
 	fflush(stdout);
 }
 
+/* A job that has moved finds the children of those that follow it, but not of earlier ones. */
+static json_t *next_to_move(const struct drain *d)
+{
+	json_t *process, *first = NULL;
+	size_t i;
+
+	json_array_foreach(d->processes, i, process) {
+		if (!field_is(process, "state", "movable"))
+			continue;
+		if (drain_depends_on(process, "pids"))
+			return process;
+		first = first ?: process;
+	}
+	return first;
+}
+
 void drain_move(struct drain *d)
 {
 	const size_t total = drain_count(d, "movable");
 	struct sigaction before;
-	size_t i, done = 0;
+	size_t done = 0;
 	char position[48];
 	json_t *process;
 
@@ -101,9 +117,7 @@ void drain_move(struct drain *d)
 	fflush(stdout);
 	sigaction(SIGINT, NULL, &before);
 	move_wait_catch_interrupt();
-	json_array_foreach(d->processes, i, process) {
-		if (!field_is(process, "state", "movable"))
-			continue;
+	while ((process = next_to_move(d))) {
 		snprintf(position, sizeof(position), "%zu of %zu", ++done, total);
 		move_one(d, process, position);
 	}

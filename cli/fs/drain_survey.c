@@ -259,7 +259,7 @@ static bool visit(struct drain *d, const json_t *list, json_t *process)
 	return field_is(process, "state", "movable");
 }
 
-static bool depends_on(const json_t *process, const char *kind)
+bool drain_depends_on(const json_t *process, const char *kind)
 {
 	const json_t *one;
 	size_t i;
@@ -272,7 +272,7 @@ static bool depends_on(const json_t *process, const char *kind)
 
 static bool uses_directories(const json_t *process)
 {
-	return !field_is(process, "state", "ended") && depends_on(process, "directory");
+	return !field_is(process, "state", "ended") && drain_depends_on(process, "directory");
 }
 
 /* The node saves the /tmp files of the jobs' users over a reboot (migrate/files/tmp_files.h). */
@@ -304,7 +304,7 @@ static void check_tmp_room(struct drain *d)
 	if (r || rep->needed <= rep->room)
 		return;
 	json_array_foreach(d->processes, i, process)
-		if (uses_directories(process) && !depends_on(process, "tmp-space"))
+		if (uses_directories(process) && !drain_depends_on(process, "tmp-space"))
 			json_array_append_new(
 				json_object_get(process, "depends"),
 				json_pack(
@@ -335,7 +335,7 @@ static void check_agents(struct drain *d)
 	size_t i, k;
 
 	json_array_foreach(d->processes, i, job) {
-		if (!uses_directories(job) || depends_on(job, "agent"))
+		if (!uses_directories(job) || drain_depends_on(job, "agent"))
 			continue;
 		json_array_foreach(d->processes, k, agent)
 			if (may_use(job, agent))

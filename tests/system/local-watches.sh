@@ -173,13 +173,25 @@ as_user 'for i in {0..19}; do timeout 60 sh -c "until [ -e ask$i ]; do sleep 0.0
 must_be "the answer" "$(answer)" "done"
 eventually 10 "the user is told" on node1 grep -q "watches /tmp/own .* after a later one of its own" /cluster/driven/moved.errors
 
-step "the user is told of changes that were lost meanwhile"
+step "new and written files are reported after a gap, and the user is told of it"
+as_user 'touch other/old other/idle'
+does 'reopened = open("reopened", "w")'
+settle
 server=$(on node2 pgrep -f 'cfs-home .* files ')
 on node2 kill -STOP "$server"
 restart_home
-as_user 'touch other/lost'
+as_user 'echo >other/gap1; mkdir other/gap2; echo >>other/old'
+on node1 "${user[@]}" setsid -f sh -c 'exec >other/gap3; echo; until [ -e let-gap3-go ]; do sleep 0.1; done'
+eventually 30 "the file is open" on node1 test -s /tmp/other/gap3
 on node2 kill -CONT "$server"
 eventually 60 "the user is told" on node1 grep -q "watches /tmp/other with inotify, and may have missed" /cluster/driven/moved.errors
+eventually 60 "the gap is reported" has_logged moved "^other modify gap3"
+settle
+since_gap() { echo "sed -n '/^other create gap1/,\$p' /cluster/driven/$1.log | grep ^other | sort"; } # WHO
+at_home "$(since_gap moved)" "$(on node1 sh -c "$(since_gap twin)")"
+as_user 'touch let-gap3-go'
+eventually 60 "the close is reported" has_logged moved "^other close_write gap3"
+does 'reopened.close()'
 
 step "a watch that would see the move itself is refused, and so is a checkpoint"
 does 'f = open("own/held", "w")'

@@ -587,16 +587,23 @@ static int put_id(struct call *c, int id)
 	return id < 0 ? id : wire_put_u32(c->out, &(uint32_t){ (uint32_t)id });
 }
 
+/* Of a watch that is new to the job too, the changes before its own last one do not matter. */
 static int do_watch(struct call *c)
 {
-	int r = put_id(c, watch_feed_add(c->server->feed, c->fd, c->req->mode));
+	const struct msg_home_file_req *req = c->req;
+	const int id = watch_feed_add(c->server->feed, c->fd, req->mode);
+	const bool was_lost = req->flags & 1;
 	const uint64_t now_ns = nsec_now();
-	const uint64_t from_ns = now_ns - (c->req->len + CTIME_TICK_MS) * 1000000;
-	const uint32_t has_changed = !r && c->req->len &&
-				     watch_has_changed(c->fd, MAX(from_ns, c->server->changed_ns),
-						       now_ns);
+	const uint64_t from_ns = MAX(now_ns - (req->len + CTIME_TICK_MS) * 1000000,
+				     was_lost ? 0 : c->server->changed_ns);
+	const uint32_t has_changed = id >= 0 && req->len &&
+				     watch_has_changed(c->fd, from_ns, now_ns);
+	const int r = put_id(c, id) ?: wire_put_u32(c->out, &has_changed);
 
-	return r ? r : wire_put_u32(c->out, &has_changed);
+	if (r || !has_changed || !was_lost)
+		return r;
+	return watch_feed_catch_up(c->server->feed, (uint32_t)id, c->fd, req->mode, from_ns,
+				   c->out);
 }
 
 static int do_find_watch(struct call *c)
@@ -784,7 +791,7 @@ static int execute_unwatched(struct call *c)
 	r = c->req->again & FILE_AS_CALLER ? execute_as_caller(c) : execute(c);
 	if (is_watched)
 		watch_own_end(c->server->feed, &own);
-	if (own.mask & CHANGES)
+	if (own.mask & CHANGES && !(c->req->op == FILE_OPEN && c->req->mode))
 		c->server->changed_ns = nsec_now();
 	return r;
 }

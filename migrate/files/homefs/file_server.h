@@ -50,8 +50,8 @@ enum file_op {
 	FILE_SHARER = 26, /* flags 1: the job writes -> the pid of sharing_find(), or 0 */
 	/* See watch_feed.h. Without a feed, the four after FILE_FEED give -ESRCH. */
 	FILE_FEED = 27, /* off: the key; 0 ends the feed; flags 1: make it */
-	FILE_WATCH =
-		28, /* mode: the mask; len: ms -> the id; 1 if others changed it in that time */
+	/* flags 1: it was in a feed that is lost, and the answer ends with the missed events. */
+	FILE_WATCH = 28, /* mode: the mask; len: ms -> the id; 1 if others changed it since */
 	FILE_FIND_WATCH = 29, /* off: the device; len: the inode -> the id */
 	FILE_UNWATCH = 30, /* off: the id */
 	FILE_EVENTS = 31, /* off: the bytes that have arrived -> events */

@@ -185,6 +185,10 @@ static int work(struct homefs *fs, uint64_t *tick_ms)
 		tick(fs);
 		*tick_ms = monotonic_ms() + TICK_MS;
 	}
+	/* Lost watches come back first, or they would take the job's next changes for missed ones.
+	 */
+	if (fs->waiting)
+		watching_work(fs);
 	waiting_resume(fs);
 	sleep_ms = watching_work(fs);
 	if (copies_step(fs))

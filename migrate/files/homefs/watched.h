@@ -15,6 +15,7 @@ struct watched {
 	uint64_t blind_ms; /* since when home may have missed changes; 0: it has not */
 	uint64_t kept_until_ms; /* its inotify_add_watch(2) is under way */
 	bool is_fed; /* the id is that of home's watch */
+	bool was_lost; /* with its feed, so the job has had it since before `blind_ms` */
 	bool is_gone; /* home's watch has ended with its file */
 	UT_hash_handle by_node, by_id;
 };

@@ -145,6 +145,7 @@ static void lose_feed(struct homefs *fs)
 	{
 		if (w->is_fed)
 			w->blind_ms = all->fetched_ms;
+		w->was_lost |= w->is_fed;
 		w->sent_mask = 0;
 		set_id(all, w, 0);
 	}
@@ -159,8 +160,10 @@ static int ask_to_watch(struct homefs *fs, struct watched *w, uint32_t *ret_has_
 		.handle = f ? f->handle : 0,
 		.path = f ? NULL : n->path,
 		.mode = w->mask,
+		.flags = w->was_lost,
 		.len = w->blind_ms ? monotonic_ms() - w->blind_ms + 1 : 0,
 	};
+	struct watch_event missed;
 	struct answer a;
 	uint32_t id;
 	int r = fs->feed ? 0 : make_feed(fs);
@@ -169,9 +172,13 @@ static int ask_to_watch(struct homefs *fs, struct watched *w, uint32_t *ret_has_
 	r = r ? r : wire_get_u32(&a.data, &id) ?: wire_get_u32(&a.data, ret_has_changed);
 	if (!r && !node_is(n, &a.attr))
 		r = -ENOENT;
-	if (!r)
-		set_id(fs->watching, w, id);
-	return r;
+	if (r)
+		return r;
+	set_id(fs->watching, w, id);
+	w->was_lost = false;
+	while (watch_event_get(&a.data, &missed))
+		replay_add(fs->watching->replay, &missed);
+	return 0;
 }
 
 /* For the watch of a file's contents, one IN_MODIFY stands for any number of them. */
@@ -303,7 +310,7 @@ static int fetch(struct homefs *fs)
 /* The kernel gives a directory that was removed and made again the node that it had. */
 static void renew(struct watching *all, struct watched *w, uint64_t blind_ms)
 {
-	w->is_gone = false;
+	w->is_gone = w->was_lost = false;
 	w->sent_mask = 0;
 	w->blind_ms = blind_ms;
 	set_id(all, w, 0);

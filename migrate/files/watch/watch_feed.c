@@ -11,11 +11,13 @@
 #include <utlist.h>
 
 #include "common/array.h"
+#include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/nsec.h"
 #include "common/text_file.h"
 #include "migrate/files/private.h"
+#include "migrate/files/watch/watch_gap.h"
 
 #ifndef INOTIFY_IOC_SETNEXTWD
 #define INOTIFY_IOC_SETNEXTWD _IOW('I', 0, int32_t)
@@ -23,6 +25,7 @@
 
 #define LINGER_MS 300000
 #define BACKLOG_MAX (16u << 20)
+#define CATCH_UP_MAX (1u << 20) /* bytes of one answer */
 /* The kernel charges the watches to root, whose other programs must still get some. */
 #define MARKS_MAX 65536
 
@@ -330,6 +333,50 @@ int watch_feed_read(struct watch_feed *feed, uint64_t off, struct wire_writer *o
 		watch_event_put(out, &e);
 	feed->has_unread &= rest.p != rest.end;
 	return all->err;
+}
+
+/* What the kernel has not reported of M, in the events from byte FROM on. */
+static uint32_t unreported(const struct watch_feed *feed, size_t from, uint32_t id,
+			   const struct watch_missed *m)
+{
+	struct wire_reader rest;
+	struct watch_event e;
+	uint32_t mask = m->mask;
+
+	if (from == feed->events.len)
+		return mask;
+	rest = (struct wire_reader){ feed->events.buf + from, feed->events.buf + feed->events.len };
+	while (watch_event_get(&rest, &e))
+		if (e.id == id && !strcmp(e.name, m->name))
+			mask = e.mask & (IN_CREATE | IN_MOVED_TO) ? 0 : mask & ~e.mask;
+	return mask;
+}
+
+int watch_feed_catch_up(struct watch_feed *feed, uint32_t id, int dir, uint32_t mask,
+			uint64_t from_ns, struct wire_writer *out)
+{
+	static const uint32_t order[] = { IN_CREATE, IN_MODIFY, IN_CLOSE_WRITE };
+	struct watch_gap gap = { 0 };
+	const int r = watch_gap_read(&gap, dir, mask, from_ns);
+	size_t from;
+
+	LOCK_SCOPE(&feed->lock);
+	from = feed->events.len;
+	collect(feed, NULL);
+	for (size_t i = 0; i < gap.nr && out->len < CATCH_UP_MAX; i++) {
+		const struct watch_missed *m = &gap.v[i];
+		const uint32_t missed = unreported(feed, from, id, m);
+
+		for (size_t k = 0; k < ARRAY_LEN(order); k++) {
+			const struct watch_event e = { id, order[k] | (m->mask & IN_ISDIR), 0,
+						       m->name };
+
+			if (missed & order[k])
+				watch_event_put(out, &e);
+		}
+	}
+	free(gap.v);
+	return r;
 }
 
 bool watch_own_begin(struct watch_feed *feed, const struct watch_own *own)

@@ -43,6 +43,9 @@ void watch_feed_remove(struct watch_feed *feed, uint32_t id);
 int watch_feed_read(struct watch_feed *feed, uint64_t off, struct wire_writer *out);
 /* Has the file FD, or an entry of it, a change time between these two? */
 bool watch_has_changed(int fd, uint64_t from_ns, uint64_t to_ns);
+/* Appends to OUT the events that the watch ID, just added for DIR, has missed since FROM_NS. */
+int watch_feed_catch_up(struct watch_feed *feed, uint32_t id, int dir, uint32_t mask,
+			uint64_t from_ns, struct wire_writer *out);
 
 /* ---- the job's own operations, which its kernel reports already ---- */
 

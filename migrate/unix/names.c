@@ -178,6 +178,45 @@ static int bind_in_scratch(struct relay_end *e, const struct channel *c)
 	return r;
 }
 
+/* Binds at NAME in the current root, and renames the file to FILE in DIR. */
+static int bind_and_rename(int sock, struct sockaddr_un *name, int dir, const char *file)
+{
+	unsigned nr_dirs = make_parents(name->sun_path);
+	int r = bind(sock, (struct sockaddr *)name, sizeof(*name)) ||
+				renameat(AT_FDCWD, name->sun_path, dir, file) ?
+			-errno :
+			0;
+
+	unlink(name->sun_path);
+	while (nr_dirs--) {
+		*strrchr(name->sun_path, '/') = 0;
+		rmdir(name->sun_path);
+	}
+	return r;
+}
+
+int names_bind_proxy(struct relay_end *e, int sock, const char *path, const char *file)
+{
+	struct sockaddr_un name = { .sun_family = AF_UNIX };
+	_cleanup_close_ int root = -1;
+	char temporary[NAME_MAX];
+	int r;
+
+	snprintf(name.sun_path, sizeof(name.sun_path), "%s",
+		 strlen(path) < sizeof(name.sun_path) ? path : basename(path));
+	snprintf(temporary, sizeof(temporary), "%s.root", file);
+	privilege_raise();
+	mkdirat(e->proxy_dir, temporary, 0700);
+	root = openat(e->proxy_dir, temporary, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	r = root < 0 ? -errno : enter(e, root);
+	privilege_raise();
+	if (!r)
+		r = bind_and_rename(sock, &name, e->proxy_dir, file);
+	unlinkat(e->proxy_dir, temporary, AT_REMOVEDIR);
+	leave(e);
+	return r;
+}
+
 /* Mounts TREE over the file AT in the job; with TREE -1, removes the mount whose root is AT. */
 static int change_job_mounts(struct relay_end *e, int tree, int at)
 {

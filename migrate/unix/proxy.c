@@ -13,10 +13,9 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
-#include "common/text_file.h"
-#include "common/unix.h"
 #include "migrate/files/homefs/proxy_request.h"
 #include "migrate/unix/bind.h"
+#include "migrate/unix/names.h"
 #include "migrate/unix/privilege.h"
 #include "migrate/unix/proxy.h"
 #include "migrate/unix/relay.h"
@@ -147,17 +146,23 @@ static int put_first(struct relay_end *e, const struct proxy_request *request)
 	return 0;
 }
 
+static int open_proxy(struct relay_end *e, struct proxy *p)
+{
+	_cleanup_close_ int sock = socket(AF_UNIX, (int)p->type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	const int r = sock < 0 ? -errno : names_bind_proxy(e, sock, p->path, p->name);
+
+	if (r)
+		return r;
+	p->fd = TAKE_FD(sock);
+	return relay_watch(e, p->fd, EPOLLIN | EPOLLET, &e->proxies);
+}
+
 /* Only the user may connect. The client sees the one who has called listen(2) as the server. */
 static int listen_at(struct relay_end *e, struct proxy *p)
 {
-	int r = 0;
+	int r = p->fd < 0 ? open_proxy(e, p) : 0;
 
 	privilege_raise();
-	if (p->fd < 0) {
-		p->fd = unix_listen((int)p->type | SOCK_NONBLOCK, S_IRUSR | S_IWUSR, SOMAXCONN,
-				    "%s/%s", FD_PATH(e->proxy_dir), p->name);
-		r = p->fd < 0 ? p->fd : relay_watch(e, p->fd, EPOLLIN | EPOLLET, &e->proxies);
-	}
 	if (!r && fchownat(e->proxy_dir, p->name, e->user.uid, e->user.gid, 0))
 		r = -errno;
 	privilege_act_as(&p->server);

@@ -26,6 +26,7 @@ step "the connection reaches home's server, as the job's user"
 moves node2
 reaches_home
 agent_says job "oct(os.lstat('/tmp/s').st_mode), peer_user(connect_unix('/tmp/s'))" "('0o140777', 65534)"
+agent_says job "connect_unix('/tmp/s').getpeername(), connect_unix('$database').getpeername()" "('/tmp/s', '$database')"
 agent_says job "{ask_unix('/tmp/s') for _ in range(50)}" "{'node1 sees 65534'}"
 agent_says node1 "listen_unix('/tmp/packets', kind=socket.SOCK_SEQPACKET)" bound
 agent_says job "ask_unix('/tmp/packets', kind=socket.SOCK_SEQPACKET)" "node1 sees 65534"

@@ -128,6 +128,7 @@ void reasons_fold(struct reasons *r)
 
 #define MOVE_BOTH "move a parent of both"
 #define SYSV_STAYS "System V objects cannot move, so wait until it is removed, or use ipcrm if it is left over"
+#define STAYS_ON_NODE "wait until it is closed, or start the program on the other node with cfs run"
 #define OF_NODE "move the programs that you started instead"
 
 static const struct {
@@ -175,11 +176,13 @@ static const char *advice_for(const char *line)
 {
 	if (has_same_name("socket", line) && strstr(line, " mptcp"))
 		return "of MPTCP only listeners move, so wait until it is closed, or start a Go program with GODEBUG=multipathtcp=0";
+	if (has_same_name("ext-unix-socket", line) && !strstr(line, " process "))
+		return STAYS_ON_NODE;
 	for (size_t i = 0; i < sizeof(advices) / sizeof(advices[0]); i++)
 		if (has_same_name(advices[i].name, line))
 			return advices[i].advice;
 	/* Sockets, devices and the kernel's other objects, which bring their own names, belong to their node. */
-	return "wait until it is closed, or start the program on the other node with cfs run";
+	return STAYS_ON_NODE;
 }
 
 static bool has_advice(const char *line)

@@ -93,7 +93,7 @@ static void add(struct service *svc, json_t *list, const struct location *at,
 						home_of(at->pid)));
 }
 
-/* A job has more than one root if a process has outlived its parent. */
+/* A job has more than one root if a process has outlived its parent. It stays if the job leaves. */
 static void add_job(json_t *list, struct guest *g)
 {
 	struct proc_status st;
@@ -105,7 +105,8 @@ static void add_job(json_t *list, struct guest *g)
 		const pid_t pid = tree.procs[i].pid;
 
 		if (!proc_status_read(pid, &st) &&
-		    (st.nspid == g->root || st.ppid == g->job.root) && is_workload(pid))
+		    (st.nspid == g->root ? !g->went_to : st.ppid == g->job.root) &&
+		    is_workload(pid))
 			add(g->svc, list, &(struct location){ pid, g }, &st, "job");
 	}
 	tree_release(&tree);
@@ -156,7 +157,7 @@ static void on_inventory(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 		/* The node may be turned off before the next tick. */
 		if (req->is_final)
 			run_outlive_node(g, req->node);
-		if (g->running && !g->went_to && (is_drained || may_need(g, req->node)))
+		if (g->running && (is_drained || may_need(g, req->node)))
 			add_job(list, g);
 	}
 	r = svc->adopting ? -EAGAIN : is_drained ? add_ordinary_processes(svc, list) : 0;

@@ -193,6 +193,8 @@ bool plan_must_travel(const struct held *h);
 
 /* plan_address.c: adds reasons unless a job with an address moves as a whole. 0 or -errno. */
 int plan_address_check(const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons);
+/* Is PID CRIU or a program of CFS, or has it ended? */
+bool plan_is_helper(pid_t pid);
 
 /* plan_vm.c: all of plan_check() for a virtual machine. */
 int plan_vm_check(const struct plan_conf *conf, const struct tree *tree, struct reasons *reasons);

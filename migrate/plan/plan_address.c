@@ -6,7 +6,7 @@
 #include "migrate/plan/plan.h"
 
 /* Those that work for the job are not a part of it. */
-static bool is_helper(pid_t pid)
+bool plan_is_helper(pid_t pid)
 {
 	char path[4096];
 	const char *name = proc_exe(pid, path, sizeof(path)) ? NULL : strrchr(path, '/');
@@ -32,7 +32,7 @@ int plan_address_check(const struct plan_conf *conf, const struct tree *tree,
 	for (size_t i = 1; i < job.nr && !r; i++) {
 		pid_t pid = job.procs[i].pid;
 
-		if (!tree_has(tree, pid) && tree_parent(pid) == conf->relay && !is_helper(pid))
+		if (!tree_has(tree, pid) && tree_parent(pid) == conf->relay && !plan_is_helper(pid))
 			reasons_add(reasons, "address of %d: it runs in the background of the job",
 				    pid);
 	}

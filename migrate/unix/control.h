@@ -31,7 +31,7 @@ enum relay_op {
 	 */
 	RELAY_PAUSE,
 	/* The job is stopped: write the image, and do nothing until the verdict. node: the target.
-	 */
+	   An end that serves a process outside the tree writes none, and goes on. */
 	RELAY_FREEZE,
 
 	/* The verdict on the move. There is no reply. node: the target. */

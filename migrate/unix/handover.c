@@ -3,7 +3,7 @@
  * A job end while its job moves on. Before the job stops, the home end is paused, so that little is
  * under way. After the dump, this end reads all that the job has written, and saves its state with
  * all that the job has not read. It changes nothing from then on, so it can go on if the move
- * fails.
+ * fails. An end that also serves a process outside the tree stays instead.
  */
 #include <errno.h>
 #include <poll.h>
@@ -21,6 +21,8 @@ enum {
 	READ_MS = 50, /* after that, for the job to read what has come */
 	SETTLE_MS = 200, /* at a return, for the clients to take what the job has written */
 };
+
+enum { END_STAYS = 1 };
 
 void handover_pause(struct relay_end *e)
 {
@@ -172,6 +174,19 @@ static int save_held(struct relay_end *e, struct channel *c, struct relayed_fd *
 	return r ? explain(e, f, r) : 0;
 }
 
+/* CRIU takes a socket that is shut down, with the data in it. */
+static bool is_for_criu(const struct channel *c)
+{
+	return c->got_close && c->spec.kind == CHANNEL_SOCKET && !c->inbox.next;
+}
+
+/* A daemon that the job has started holds it, or the home end of a part that has left. */
+static bool is_held_outside(const struct relayed_fds *list, const struct channel *c)
+{
+	return !find_held(list, c) && c->given < 0 && c->spec.kind != CHANNEL_PROCESS &&
+	       !is_unaccepted(c) && !is_for_criu(c);
+}
+
 static int save_channel(struct relay_end *e, struct channel *c, const struct relayed_fds *list,
 			struct wire_writer *image)
 {
@@ -189,12 +204,7 @@ static int save_channel(struct relay_end *e, struct channel *c, const struct rel
 		r = image_add(c, &none, inbox_kept(&c->inbox), image);
 		return r ? explain(e, NULL, r) : 0;
 	}
-	/* CRIU takes a socket that is shut down, with the data in it. */
-	if (c->got_close && c->spec.kind == CHANNEL_SOCKET && !c->inbox.next)
-		return 0;
-	return relay_fail(e, -EOPNOTSUPP,
-			  "ext-unix-socket: a process of the job that is not in this tree uses a "
-			  "relayed socket, or descriptors are waiting in its queue: try again");
+	return is_for_criu(c) ? 0 : explain(e, NULL, -EAGAIN);
 }
 
 /* The connections of the job's own processes that wait in a listener's queue would be lost. */
@@ -216,6 +226,32 @@ static int check_queue(struct relay_end *e, const struct channel *listener)
 		listener->spec.path ? listener->spec.path : "with an abstract name");
 }
 
+/* Returns 0, END_STAYS or -errno. A passed descriptor may only be waiting in a queue of the tree.
+ */
+static int save_channels(struct relay_end *e, const struct relayed_fds *list,
+			 struct wire_writer *image)
+{
+	bool lacks_passed = false;
+	int r = 0;
+
+	FOREACH_CHANNEL(e, c) {
+		if (c->is_dead)
+			continue;
+		if (is_held_outside(list, c)) {
+			if (c->spec.kind == CHANNEL_LISTENER || channel_is_connection(c))
+				return END_STAYS;
+			lacks_passed = true;
+			continue;
+		}
+		if (!r && c->spec.kind == CHANNEL_LISTENER)
+			r = check_queue(e, c);
+		if (!r)
+			r = save_channel(e, c, list, image);
+	}
+	return !r && lacks_passed ? END_STAYS : r;
+}
+
+/* An end that stays marks nothing in the list, so a new home end takes the tree's stand-ins. */
 static int save(struct relay_end *e)
 {
 	struct relayed_fds list = { 0 };
@@ -224,12 +260,10 @@ static int save(struct relay_end *e)
 
 	image_begin(e, &e->link, &image);
 	privilege_raise();
-	FOREACH_CHANNEL(e, c) {
-		if (!r && !c->is_dead && c->spec.kind == CHANNEL_LISTENER)
-			r = check_queue(e, c);
-		if (!r && !c->is_dead)
-			r = save_channel(e, c, &list, &image);
-	}
+	if (!r)
+		r = save_channels(e, &list, &image);
+	FOREACH_CHANNEL(e, c)
+		c->is_passed_on = r == END_STAYS && find_held(&list, c);
 	if (!r)
 		r = image_write(e, e->peer_node, &image);
 	privilege_drop(e);
@@ -277,7 +311,7 @@ static void step_freeze(struct relay_end *e)
 		return;
 	drain_all(e);
 	r = save(e);
-	if (relay_reply(e, r, NULL, 0) || r)
+	if (relay_reply(e, r == END_STAYS ? 0 : r, NULL, 0) || r)
 		handover_resume(e);
 	else
 		e->state = RELAY_FROZEN;

@@ -324,7 +324,8 @@ void job_end_look(struct relay_end *e)
 			continue;
 		if (unix_sock_read(c->given_ino, &sock) == -ENOENT) {
 			/* The mount has kept the job from removing the file. */
-			if (c->spec.flags & CHANNEL_BOUND_AWAY && c->changes.is_mounted)
+			if (c->spec.flags & CHANNEL_BOUND_AWAY &&
+			    (c->changes.is_mounted || c->is_passed_on))
 				relay_put(e, FRAME_UNLINKED, c->id, NULL, 0);
 			channel_drain(e, c);
 			channel_close(e, c);

@@ -178,6 +178,8 @@ static void take_verdict(struct relay_end *e, const struct relay_control *head)
 	} else if (e->state == RELAY_WAITING || (e->state == RELAY_FROZEN && commit)) {
 		e->state = RELAY_OVER;
 	} else if (!commit && !e->is_home) {
+		FOREACH_CHANNEL(e, c)
+			c->is_passed_on = false;
 		handover_resume(e);
 	}
 }

@@ -154,6 +154,7 @@ struct channel {
 	bool is_shut_down; /* for writing */
 	bool was_reset;
 	bool is_returned; /* job end: the job gets the real descriptor */
+	bool is_passed_on; /* job end: the job has left, and a second relay has the stand-in */
 	bool is_dead; /* freed after this round */
 
 	struct inbox inbox;

@@ -17,7 +17,7 @@ moves() { must_be "the output of the move" "$(on node3 cfs migrate "${2:-$job}" 
 is_reached() { agent_would_say home "{ask_unix(name) for name in ('/tmp/s', '/tmp/relative', '/tmp/linked', '/tmp/renamed')}" "{'$ANSWER'}"; }
 has_no_relay() { [[ -z $(on "$1" find /run/cfs/relays -mindepth 1) ]]; }
 has_few_relays() { (($(on node2 ls /run/cfs/relays | wc -l) <= 2)); }
-tmux_runs_on() { as_user node1 tmux new-window -d "uname -n >/tmp/$1"; eventually 20 "tmux runs on $1" on node1 grep -qx "$1" "/tmp/$1"; }
+tmux_runs_on() { on node1 rm -f "/tmp/$1"; as_user node1 tmux new-window -d "uname -n >/tmp/$1"; eventually 20 "tmux runs on $1" on node1 grep -qx "$1" "/tmp/$1"; }
 
 lab up 3
 agents_prepare
@@ -50,6 +50,9 @@ agent_says job "listen_unix('/var/log/s')" EACCES
 
 step "a closed socket leaves its file"
 agent_says job "(s := socket.socket(socket.AF_UNIX)).bind('/tmp/closed'), s.listen(), s.close()" "(None, None, None)"
+agent_says job "kept.update(stale=socket.create_server('/tmp/stale', family=socket.AF_UNIX))" None
+agent_says home "kept.update(stale=connect_unix('/tmp/stale'))" None
+agent_says job "kept['stale'].accept()[0].close(), kept['stale'].close(), connect_unix('/tmp/stale')" ECONNREFUSED
 eventually 10 "it refuses" agent_would_say home "ask_unix('/tmp/closed')" ECONNREFUSED
 
 step "a client waits for the listen, and a move is refused until then"
@@ -61,7 +64,9 @@ agent_says home "kept['early'].recv(9)" "b'late'"
 agent_was_not_told job
 
 step "the job is told that datagrams do not reach it"
-agent_says job "(s := socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)).bind('/tmp/log'), s.close()" "(None, None)"
+agent_says job "kept.update(log=socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)), kept['log'].bind('/tmp/log')" "(None, None)"
+must_fail "send datagrams to: wait until it is closed, or start the program on the other node" on node3 cfs migrate --dry-run "$job" node3
+agent_says job "kept['log'].close()" None
 eventually 10 "of datagrams" agent_was_told job "/tmp/log.*takes datagrams"
 
 step "a job is told of its new sockets outside the data directories, and only of those"
@@ -128,8 +133,62 @@ tmux_runs_on node2
 server=$(on node2 pgrep -x 'tmux: server')
 on node2 cfs migrate "$server" node3
 tmux_runs_on node3
+on node2 cfs migrate "$(on node2 pgrep -of '^sh -c until')" node1
+tmux_runs_on node3
 as_user node1 tmux kill-server
 on node1 touch /tmp/end
+
+step "a job moves on without the daemons that it has started, and still reaches them"
+agent_start node1 parent
+parent=$(agent_pid node1 parent)
+moves node2 "$parent"
+leaves_daemon() # NODE DAEMON [OPTION]
+{
+	local said
+	said=$(on node3 cfs migrate "${@:3}" "$parent" "$1" 2>&1) || fail "the move said: $said"
+	[[ $said == *"its daemon $2 (python3) does not move along"* ]] || fail "the move said: $said"
+	[[ $# == 2 || $said == *"on node2: unix-socket, relayed with"* ]] || fail "the dry run said: $said"
+}
+agent_says parent "os.system('setsid -f /usr/bin/python3 net_agent.py daemon')" 0
+agent_says daemon 1 1
+daemon=$(agent_pid node2 daemon)
+agent_says daemon "listen_unix('/tmp/daemon')" bound
+agent_says parent "listen_unix('/tmp/parent'), kept.update(held=connect_unix('/tmp/daemon'))" "('bound', None)"
+agent_says parent "kept.update(bare=socket.create_server('/tmp/bare', family=socket.AF_UNIX))" None
+both_answer()
+{
+	for who in home parent daemon; do
+		agent_says $who "ask_unix('/tmp/daemon'), ask_unix('/tmp/parent')" "('daemon sees 65534', 'parent sees 65534')"
+	done
+	agent_says parent "talk(kept['held'])" "daemon sees 65534"
+}
+leaves_daemon node3 "$daemon" --dry-run
+leaves_daemon node3 "$daemon"
+both_answer
+on node3 grep -q "^unix-socket node2" "/cluster/proc/$parent/depends" || fail "the job does not depend on node2"
+moves node1 "$parent"
+both_answer
+agent parent "os.system('rm /tmp/bare 2>/dev/null'), kept['bare'].close()" >/dev/null
+eventually 10 "the file of a closed socket is removed" on node1 test ! -e /tmp/bare
+on node1 globalview kill "$daemon"
+eventually 20 "the daemon has ended" agent_would_say home "ask_unix('/tmp/daemon')" ECONNREFUSED
+agent_says home "ask_unix('/tmp/parent')" "parent sees 65534"
+on node1 globalview kill "$parent"
+
+step "a daemon that stays gets a new relay if the job has taken theirs along"
+agent_start node1 parent2
+parent=$(agent_pid node1 parent2)
+moves node2 "$parent"
+agent_says parent2 "listen_unix('/tmp/parent2'), os.system('setsid -f /usr/bin/python3 net_agent.py late')" "('bound', 0)"
+agent_says late 1 1
+daemon=$(agent_pid node2 late)
+leaves_daemon node3 "$daemon"
+agent_says late "ask_unix('/tmp/parent2')" "parent2 sees 65534"
+said=$(on node1 cfs drain --processes --dry-run node2 2>&1) || true
+[[ $said == *"$daemon (python3"* ]] || fail "the drain said: $said"
+on node3 cfs migrate "$daemon" node3
+agent_says late "ask_unix('/tmp/parent2')" "parent2 sees 65534"
+on node1 globalview kill "$daemon" "$parent"
 
 step "the sockets move on"
 on node3 grep -q "^unix-socket.*node1.*/tmp/s listening" "/cluster/proc/$job/depends" || fail "the job does not depend on home"

@@ -48,6 +48,7 @@ struct node {
 	bool is_wanted; /* keeps its copy when it is closed, or is a directory for such files */
 	bool is_whole; /* a directory of the job's own making: the copies are all that is in it */
 	bool is_bound; /* a socket of the job */
+	uint64_t bound_ino; /* of that socket, if a relay listens for it at home; else 0 */
 	bool is_database; /* SQLite's, so a copy would fork its history */
 	bool is_lost; /* its locks were lost: operations fail until it is closed */
 	bool is_unsynced; /* the job has written to it at home since its last fsync(2) */

@@ -233,13 +233,14 @@ static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
 	struct msg_home_file_req creation = names_creation(req, path, mode);
 	int r = node_join(node_of(req, parent), name, path);
 	struct node *n = r ? NULL : node_at(fs, path);
+	uint64_t bound_ino = 0;
 	struct answer a;
 
 	creation.name = target;
 	r = r ? r : S_ISREG(mode) ? callers_may_create(req) : callers_may_change(req);
 	r = r ? r : callers_attach(req, &creation);
 	if (!r && !(S_ISSOCK(mode) && is_hidden(fs, n))) {
-		r = S_ISSOCK(mode) ? sockets_make(fs, creation, &a) :
+		r = S_ISSOCK(mode) ? sockets_make(fs, creation, &a, &bound_ino) :
 				     backend_call(fs, creation, &a);
 		if (!r)
 			nodes_remove(fs, path);
@@ -247,6 +248,7 @@ static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
 	}
 	if (!r && n) {
 		n->is_bound = S_ISSOCK(mode);
+		n->bound_ino = bound_ino;
 		n->is_whole = S_ISDIR(mode);
 		if (target && !n->target)
 			n->target = strdup(target);

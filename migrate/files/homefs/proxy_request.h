@@ -17,7 +17,7 @@
 /* The socket that a process of the job is binding. */
 struct proxy_bind {
 	int32_t pid, fd; /* pid 0: the job connects instead */
-	uint64_t ino;
+	uint64_t ino; /* with pid 0: of the socket that the job had at that name, if any */
 	uint32_t mode; /* of its file */
 	uint32_t is_alone; /* it gets a relay of its own */
 };

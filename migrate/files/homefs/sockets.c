@@ -15,6 +15,7 @@
 #include "migrate/process/held.h"
 #include "migrate/process/tell_user.h"
 #include "migrate/process/tree.h"
+#include "migrate/process/unix_diag.h"
 
 #define LINK_INO UINT64_MAX
 
@@ -121,6 +122,19 @@ static bool is_news(const char *path)
 	return true;
 }
 
+/* The socket is closed, or has left with the job, while a daemon of that job stays. */
+static bool is_unbound(const struct node *n, pid_t thread)
+{
+	struct unix_socks all = { 0 };
+	bool is_gone;
+
+	if (!n->bound_ino || unix_sock_read(n->bound_ino, &(struct unix_sock){ 0 }) != -ENOENT)
+		return false;
+	is_gone = !unix_socks_read(&all, thread) && !unix_socks_find(&all, n->bound_ino);
+	unix_socks_release(&all);
+	return is_gone;
+}
+
 int sockets_redirect(struct homefs *fs, struct node **node)
 {
 	const pid_t thread = fs->request.pid;
@@ -128,11 +142,14 @@ int sockets_redirect(struct homefs *fs, struct node **node)
 	struct proxy_reply reply;
 	int r;
 
-	if (!S_ISSOCK((*node)->attr.mode) || (*node)->is_bound || !(*node)->path ||
-	    fs->is_restoring || fs->is_offline || callers_is_outsider(fs))
+	if (!S_ISSOCK((*node)->attr.mode) || !(*node)->path || fs->is_restoring || fs->is_offline ||
+	    callers_is_outsider(fs))
+		return 0;
+	if ((*node)->is_bound && !is_unbound(*node, thread))
 		return 0;
 	request = (struct proxy_request){ fs->job, fs->origin->node,
-					  .type = (uint32_t)type_in_use(thread) };
+					  .type = (uint32_t)type_in_use(thread),
+					  .bind.ino = (*node)->bound_ino };
 	snprintf(request.path, sizeof(request.path), "/%s", (*node)->path);
 	if (!request.type || is_covered(thread, request.path) || rights_of(thread, &request.user))
 		return 0;
@@ -173,7 +190,8 @@ static bool describe_bind(pid_t thread, struct proxy_request *request)
  * In root's job the kernel asks this thread for the socket's mode whenever a relay connects to it.
  * So such a relay must never be one that this thread waits for.
  */
-int sockets_make(struct homefs *fs, struct msg_home_file_req creation, struct answer *ret)
+int sockets_make(struct homefs *fs, struct msg_home_file_req creation, struct answer *ret,
+		 uint64_t *ret_ino)
 {
 	const struct msg_home_file_req look = { .op = FILE_STAT, .path = creation.path };
 	struct proxy_request request = { fs->job, fs->origin->node,
@@ -188,6 +206,8 @@ int sockets_make(struct homefs *fs, struct msg_home_file_req creation, struct an
 	snprintf(request.path, sizeof(request.path), "/%s", creation.path);
 	error = request.type == SOCK_DGRAM ? -EPROTONOSUPPORT : ask(&request, &reply);
 	r = backend_call(fs, error ? creation : look, ret);
+	if (!error && !r)
+		*ret_ino = request.bind.ino;
 	if (error && !r && is_news(request.path))
 		tell_user("home", request.bind.pid,
 			  "the processes on the home node cannot reach the new socket %s (%s): "

@@ -11,8 +11,9 @@
 
 /* *NODE is what a lookup has found, and may be replaced by a link. 0 or -errno. */
 int sockets_redirect(struct homefs *fs, struct node **node);
-/* As backend_call(), for the FILE_MAKE of a socket. */
-int sockets_make(struct homefs *fs, struct msg_home_file_req creation, struct answer *ret);
+/* As backend_call(), for the FILE_MAKE of a socket. Also gives the node's `bound_ino`. */
+int sockets_make(struct homefs *fs, struct msg_home_file_req creation, struct answer *ret,
+		 uint64_t *ret_ino);
 /* Home does not know such a link. */
 bool sockets_is_link(const struct node *n);
 

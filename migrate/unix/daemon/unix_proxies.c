@@ -47,11 +47,15 @@ static void answer(void *ctx, int status, struct wire_blob name)
 	uv_close((uv_handle_t *)&a->poll, closed);
 }
 
-/* There is one relay for each stay and each set of rights. A restarted daemon finds it by this. */
+/*
+ * There is one relay for each stay and each set of rights. A restarted daemon finds it by this.
+ * It may leave with the job, so the processes that stay behind get another.
+ */
 static uint64_t relay_for(const struct guest *g, const struct proxy_request *request)
 {
 	const struct rights *user = &request->user;
-	const uint64_t numbers[] = { g->job.root_start, g->job.moves, user->uid, user->gid,
+	const uint64_t numbers[] = { g->job.root_start, g->job.moves | (uint64_t)g->went_to << 32,
+				     user->uid, user->gid,
 				     request->bind.is_alone ? request->bind.ino : 0 };
 	const uint64_t id = fnv_add(fnv_add_text(FNV_START, g->job.id), numbers, sizeof(numbers));
 
@@ -68,6 +72,9 @@ static int find_end(struct service *svc, const struct proxy_request *request,
 		g = g->next;
 	if (!g || !g->job.moves)
 		return svc->adopting ? -EBUSY : -ESRCH;
+	/* The job has closed it, though home may not know that yet. */
+	if (!request->bind.pid && request->bind.ino && !g->went_to)
+		return -ECONNREFUSED;
 	name = (struct unix_end_name){ .relay = relay_for(g, request),
 				       g->job.moves,
 				       request->home };

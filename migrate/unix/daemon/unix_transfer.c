@@ -18,12 +18,15 @@
 #include "common/cleanup.h"
 #include "common/dir.h"
 #include "common/escape.h"
+#include "common/text_file.h"
 #include "migrate/unix/daemon/unix_named.h"
 #include "migrate/unix/daemon/unix_proxies.h"
 #include "migrate/unix/daemon/unix_router.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
 #include "migrate/plan/plan_relay.h"
+
+enum { DAEMONS_NAMED = 3 };
 
 struct leaving {
 	uv_work_t work;
@@ -130,14 +133,6 @@ static void list(struct source *s)
 		listed(&l->work, r);
 }
 
-static void check(struct source *s)
-{
-	if (s->p.kind == SOURCE_MOVE && s->home == s->svc->conf.node_id)
-		unix_named_check(s);
-	if (s->p.kind != SOURCE_MOVE || !transfer_is_at_target(s, TRANSFER_unix_sockets))
-		list(s);
-}
-
 /* The job end that follows AFTER among those that move with the tree. */
 static struct unix_end *next_job_end(struct source *s, struct unix_end *after)
 {
@@ -147,6 +142,65 @@ static struct unix_end *next_job_end(struct source *s, struct unix_end *after)
 		after = unix_end_next(s->svc, s->job, after);
 	while (after && unix_end_name(after)->moves != s->moves);
 	return after;
+}
+
+/* The next process after *AT in JOB that has lost its parent, and so is not in the job's TREE. */
+static const struct tree_proc *next_daemon(const struct tree *job, const struct tree *tree,
+					   size_t *at)
+{
+	while (++*at < job->nr) {
+		const pid_t pid = job->procs[*at].pid;
+
+		if (!tree_has(tree, pid) && tree_parent(pid) == job->procs[0].pid &&
+		    (!plan_is_helper(pid) || tree_is_stub(pid)))
+			return &job->procs[*at];
+	}
+	return NULL;
+}
+
+static void warn_of_daemons(struct source *s)
+{
+	_cleanup_tree_ struct tree job = { 0 };
+	const struct tree_proc *p;
+	size_t at = 0;
+
+	tree_read(&job, s->p.guest->job.root);
+	for (int i = 0; i < DAEMONS_NAMED && (p = next_daemon(&job, &s->tree, &at)); i++) {
+		const uint32_t cpid = guest_cpid(s->svc, s->p.guest, p->nspid, p->pid);
+		char name[32];
+
+		text_file_read(PROC_PATH("%d/comm", p->pid), name, sizeof(name));
+		source_warn(s,
+			    "its daemon %u (%.*s) does not move along, and it will not find that "
+			    "one by pid: end it with globalview kill %u",
+			    cpid, (int)strcspn(name, "\n"), name, cpid);
+	}
+}
+
+static void check(struct source *s)
+{
+	if (s->p.kind == SOURCE_MOVE && s->home == s->svc->conf.node_id)
+		unix_named_check(s);
+	if (s->p.kind == SOURCE_MOVE && s->p.guest && next_job_end(s, NULL))
+		warn_of_daemons(s);
+	if (s->p.kind != SOURCE_MOVE || !transfer_is_at_target(s, TRANSFER_unix_sockets))
+		list(s);
+}
+
+/* Where the job ends stay, the tree's sockets lead through this node. */
+static void add_depends(struct service *svc, const struct source_params *p, const struct tree *tree)
+{
+	_cleanup_tree_ struct tree job = { 0 };
+	bool has_sockets = false;
+	size_t at = 0;
+
+	for (size_t i = 0; i < p->depends->nr; i++)
+		has_sockets |= !strcmp(p->depends->v[i].kind, "unix-socket");
+	if (!has_sockets || !p->dry || !p->guest || tree_read(&job, p->guest->job.root))
+		return;
+	if (tree->procs[0].nspid != p->guest->root || next_daemon(&job, tree, &at))
+		depends_add(p->depends, "unix-socket", svc->conf.node_id,
+			    "relayed with those of the rest of its job");
 }
 
 /* The pause only saves work, so the move goes on without it. */
@@ -439,6 +493,7 @@ static void handlers(struct service *svc)
 const struct transfer unix_sockets_transfer = {
 	.skips = SKIP_VMS,
 	.handlers = handlers,
+	.depends = add_depends,
 	.source_stage = {
 		[SOURCE_STAGE_CHECK] = check,
 		[SOURCE_STAGE_QUIESCE] = pause_relays,

@@ -157,11 +157,15 @@ def advance(twins, _seed):
 
 
 def program_of(process):
-    try:
-        found = re.search(rb"TWIN_GATE=[^\0]*/([^\0]*)", Path(f"/cluster/proc/{process['pid']}/environ").read_bytes())
-    except OSError:
-        return None
-    return found and found[1].decode()
+    """An agent hides its environment, but its arguments name its directory."""
+    for file, pattern in ("environ", r"TWIN_GATE=[^\0]*/([^\0]*)"), ("cmdline", rf"{HOME}/([^/\0]*)/"):
+        try:
+            found = re.search(pattern, Path(f"/cluster/proc/{process['pid']}/{file}").read_text(errors="replace"))
+        except OSError:
+            continue
+        if found:
+            return found[1]
+    return None
 
 
 def leave_out(twins, _seed):

@@ -124,13 +124,33 @@ END
 has_said "to 127.0.0.1:7000): it loses these connections"
 end "$late"
 
+step "a job is its own client"
+on node1 tee /cluster/work/own.py >/dev/null <<'END'
+import os, socket, time
+listener = socket.create_server("/tmp/own", family=socket.AF_UNIX)
+while not os.path.exists("stop"):
+    with socket.socket(socket.AF_UNIX) as client:
+        client.connect("/tmp/own")
+        listener.accept()[0].close()
+    time.sleep(0.2)
+print("finished")
+END
+spawn 'exec python3 own.py >own.out 2>&1'
+eventually 30 "it listens" on node1 test -S /tmp/own
+on node1 cfs drain --detached node1 >/dev/null
+
 step "node1 reboots"
 lab crash node1
 died=$SECONDS
-on node1 sh -c 'rm -r /tmp/tmux-1234 /tmp/taken /run/app /run/user/1234; install -d -o 999 -m 777 /tmp/taken'
+on node1 sh -c 'rm -r /tmp/own /tmp/tmux-1234 /tmp/taken /run/app /run/user/1234; install -d -o 999 -m 777 /tmp/taken'
 eventually 30 "node1 is down" on node2 grep -q 'node1.*DOWN' /cluster/proc/cluster/members
 while ((SECONDS < died + ALONE_S + 5)); do sleep 1; done
+on node1 sh -c 'cat /proc/sys/kernel/random/uuid >/run/boot; mount --bind /run/boot /proc/sys/kernel/random/boot_id'
+# The files come back before the sockets.
+for node in node2 node3; do on $node pkill -STOP -x cfs-unix || true; done
 lab start node1
+sleep 5
+for node in node2 node3; do on $node pkill -CONT -x cfs-unix || true; done
 
 step "the sockets are back as they were"
 eventually 60 "tmux answers" as_user node1 tmux ls
@@ -161,3 +181,5 @@ for file in log out nohup.out tmux.out; do
 	eventually 30 "$file is finished" on node2 grep -qx finished "/cluster/work/$file"
 	on node2 awk '$0 != NR && $0 != "finished" { exit 1 }' "/cluster/work/$file" || fail "$file has a gap"
 done
+eventually 30 "the job that is its own client ends" on node2 test -s /cluster/work/own.out
+must_be "its output" "$(on node2 cat /cluster/work/own.out)" finished

@@ -11,10 +11,13 @@
 
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/nsec.h"
 #include "migrate/files/homefs/fs.h"
 #include "migrate/process/rights.h"
+
+enum { SOCKETS_RETURN_MS = 30000, SOCKETS_LOOK_US = 100000 };
 
 #define RECOVERIES_MAX 3
 /* By then home's kernel has written a change to its disk. */
@@ -212,6 +215,8 @@ int backend_greet(struct homefs *fs)
 		return r;
 	fs->has_rebooted = *fs->boot || fs->is_offline;
 	fs->may_have_lost |= fs->has_rebooted;
+	if (fs->has_rebooted)
+		fs->sockets_due_ms = monotonic_ms() + SOCKETS_RETURN_MS;
 	fs->was_shut_down = *fs->boot && len == (size_t)2 * BOOT_ID_LEN &&
 			    !memcmp(fs->boot, a.data.p + BOOT_ID_LEN, BOOT_ID_LEN);
 	/* A job that came here without its home node does not know what home had. */
@@ -370,11 +375,22 @@ int backend_call_on(struct homefs *fs, struct node *n, struct open_file *f,
 	return 0;
 }
 
+/* After a reboot, home serves files before the relays have bound the job's sockets again. */
+static bool is_returning_socket(const struct homefs *fs, const char *path)
+{
+	const struct node *n = monotonic_ms() < fs->sockets_due_ms ? node_at(fs, path) : NULL;
+
+	return n && S_ISSOCK(n->attr.mode) && !fs->is_offline && !callers_is_outsider(fs);
+}
+
 int backend_find(struct homefs *fs, const char *path, struct node **ret_node)
 {
+	const struct msg_home_file_req look = { .op = FILE_STAT, .path = path };
 	struct answer a;
-	int r = backend_call(fs, (struct msg_home_file_req){ .op = FILE_STAT, .path = path }, &a);
+	int r;
 
+	while ((r = backend_call(fs, look, &a)) == -ENOENT && is_returning_socket(fs, path))
+		usleep(SOCKETS_LOOK_US);
 	/* A file that stayed at home exists, and cannot be read. */
 	if ((r == -ENOENT && fs->is_offline) || (r == -EIO && fs->is_away) ||
 	    (r == -ERESTART && node_leads_to_run(node_at(fs, path)))) {

@@ -118,6 +118,7 @@ struct homefs {
 	bool is_abandoned; /* home is removed, or of a version that cannot serve the job */
 	bool may_have_lost; /* home was away, and the copies are yet to be compared with it */
 	bool has_rebooted, was_shut_down; /* home, since the files were last opened there */
+	uint64_t sockets_due_ms; /* the job's sockets are back from that reboot by then */
 	uint64_t heard_ms; /* home's last answer */
 	struct request request;
 	struct waiting *waiting;

@@ -314,7 +314,7 @@ static int start_listening(struct cfsd *d)
 static int start_cluster(struct cfsd *d)
 {
 	static const struct cluster_events events = { on_config, on_lease };
-	struct cluster_conf conf = { .state_dir = d->state_dir, .site_quorum = d->site_quorum };
+	struct cluster_conf conf = { .state_dir = d->state_dir, .site_quorum = d->site_quorum, .renew_job_lease = d->renew_job_lease };
 	int r = mailbox_new(&d->loop, &d->mailbox);
 
 	if (!r)

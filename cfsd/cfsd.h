@@ -27,6 +27,7 @@ struct cfsd {
 	bool cramped; /* as in struct reading_load */
 	struct rdma_host *rdma; /* NULL: TCP only */
 	struct site_quorum_source site_quorum;
+	void (*renew_job_lease)(uint32_t epoch, uint64_t until_ms); /* as in struct cluster_conf */
 	void (*leaving)(struct cfsd *d); /* others serve now: whatever else uses rpc or loop has to end; may be NULL */
 	void (*configured)(struct cfsd *d); /* there is a newer configuration; may be NULL */
 	void (*happened)(struct cfsd *d, const struct event *e); /* in the file service; may be NULL */

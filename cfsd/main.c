@@ -24,6 +24,7 @@
 #include "cfsd/outdated_mounts.h"
 #include "cfsd/store/reading.h"
 #include "cluster/identity/stop_note.h"
+#include "cluster/local/job_lease.h"
 #include "cluster/local/pid_max.h"
 #include "common/process/daemon.h"
 #include "common/escape.h"
@@ -487,6 +488,7 @@ static int run(struct program *d)
 	daemon_raise_file_limit();
 	event_log_init(&d->events, &d->cfsd);
 	d->cfsd.happened = on_event;
+	d->cfsd.renew_job_lease = job_lease_renew;
 	d->cfsd.socket_dir = RPC_LOCAL_DIR;
 	d->cfsd.witness_dir = RPC_LOCAL_DIR "/replicas";
 	note_failed(d, stop_note_remove(d->cfsd.state_dir));

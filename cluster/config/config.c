@@ -10,6 +10,7 @@
 #include "cluster/config/config_address.h"
 #include "cluster/config/config_apply.h"
 #include "cluster/config/config_balance.h"
+#include "cluster/config/config_job.h"
 #include "cluster/config/config_pair.h"
 #include "cluster/config/config_rebuild.h"
 #include "cluster/config/config_service.h"
@@ -55,7 +56,8 @@ struct config *config_copy(const struct config *c)
 	copy->ranges = copy_list(c->ranges, c->nr_ranges * sizeof(*c->ranges));
 	copy->claims = copy_list(c->claims, c->nr_claims * sizeof(*c->claims));
 	copy->pairs = copy_list(c->pairs, c->nr_pairs * sizeof(*c->pairs));
-	if (config_services_copy(copy, c) < 0 || (c->nr_pairs && !copy->pairs) ||
+	/* Both run, because both replace pointers into C. */
+	if ((config_services_copy(copy, c) | config_jobs_copy(copy, c)) < 0 || (c->nr_pairs && !copy->pairs) ||
 	    (c->nr_nodes && !copy->nodes) || (c->nr_fs && !copy->fs) || (c->nr_shared && !copy->shared) ||
 	    (c->nr_ranges && !copy->ranges) || (c->nr_claims && !copy->claims)) {
 		config_unref(copy);
@@ -95,6 +97,7 @@ void config_unref(const struct config *c)
 	free(own->pairs);
 	free(own->vips);
 	free(own->services);
+	config_jobs_free(own);
 	free(own);
 }
 
@@ -390,6 +393,7 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
 		{ !config_balance_is_default(c), config_balance_put },
 		{ c->rebuild_after_s != 0, config_rebuild_put },
 		{ config_had_pairs(c), config_pairs_put },
+		{ c->last_job_id != 0, config_jobs_put },
 	};
 	size_t nr = ARRAY_LEN(parts);
 
@@ -403,6 +407,7 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
  * The first field is the format. 2: tokens with node and key, 4: wishes, 5: pid_bits, 6: ack_copies, 7: placement, shared
  * filesystems. From 7 on it is the cluster's level, and all versions must give the same bytes at one level (voices.h compares
  * their hashes). 8: the addresses of jobs, the services and the settings of balancing follow, up to the last that is in use.
+ * 9: so do the declared jobs.
  */
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
@@ -693,7 +698,7 @@ int config_decode(const void *buf, size_t len, const struct config **slot)
 	e = format >= 7 ? get_shared(&r, c) : 0;
 	if (e == 0 && format >= CONFIG_ADDRESS_LEVEL)
 		e = config_addresses_get(&r, c) ?: config_services_get(&r, c) ?: config_balance_get(&r, c) ?: config_rebuild_get(&r, c) ?:
-		    config_pairs_get(&r, c);
+		    config_pairs_get(&r, c) ?: config_jobs_get(&r, c);
 	if (e < 0 || r.p != r.end)
 		return e < 0 ? e : -EBADMSG;
 	config_set(slot, c);

@@ -68,6 +68,10 @@ struct config_node {
 	uint8_t key[32]; /* SHA-256 of its public key; zeros: not known, of a cluster that an older version made */
 	enum node_use use;
 	bool is_balancing_exception; /* to balancing_is_off of the cluster (config_balance.h) */
+	/* config_job.h */
+	uint32_t nr_evictions;
+	uint32_t nr_copies; /* of declared jobs that it holds; not encoded */
+	uint64_t job_stamp; /* of its last report */
 };
 
 /* One filesystem: PacificA's configuration. Changed only by compare-and-swap on epoch. */
@@ -162,6 +166,9 @@ struct config {
 	struct config_pair *pairs; /* config_pair.h */
 	size_t nr_pairs;
 	uint64_t pairs_ended;
+	struct config_job *jobs; /* config_job.h; sorted by id */
+	size_t nr_jobs;
+	uint32_t last_job_id;
 };
 
 static inline bool config_had_pairs(const struct config *c)

@@ -211,8 +211,9 @@ int apply_node_remove(struct config *c, const struct cmd_node_remove *cmd)
 
 		r = why ? why : r;
 	}
-	if (r < 0)
-		return r;
+	/* Its declared jobs may run until their lease has ended. */
+	if (r < 0 || n->nr_copies)
+		return r ?: -EAGAIN;
 	for (size_t i = 0; i < c->nr_fs; i++)
 		apply_take_out(&c->fs[i], n->id);
 	/* Whoever has the machine may have kept some. */

@@ -109,5 +109,5 @@ int config_pairs_get(struct wire_reader *r, struct config *c)
 		if (ARRAY_ADD(c->pairs, c->nr_pairs, pair))
 			return -ENOMEM;
 	}
-	return config_had_pairs(c) ? 0 : -EBADMSG;
+	return config_had_pairs(c) || r->p != r->end ? 0 : -EBADMSG;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cluster/config/config_address.h"
+#include "cluster/config/config_job.h"
 #include "cluster/config/config_pair.h"
 #include "common/cleanup.h"
 
@@ -72,6 +73,7 @@ int config_recover(const struct config *old, uint32_t survivor, const uint32_t *
 	keep_only_node(c, node);
 	config_claims_prune(c);
 	config_pairs_prune(c);
+	config_jobs_prune(c);
 	c->version += CONFIG_RECOVER_VERSIONS;
 	for (struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
 		if (!fs->copies)

@@ -19,6 +19,10 @@ enum {
 	TIME_LEASE_MS = 500,	 /* a server may serve this long after it sent a heartbeat that was answered */
 	TIME_MARGIN_MS = 100,	 /* the leader waits this long beyond a lease before it promotes another */
 
+	/* The leader and a node that runs declared jobs. Their end costs more than a failover, and cfsd can restart within the lease. */
+	TIME_JOB_LEASE_MS = 3000,
+	TIME_JOB_MARGIN_MS = 300, /* for the node to kill them */
+
 	/* The tree of a large cluster. No lease depends on these. */
 	TIME_ANNOUNCE_MS = 1000,     /* the leader announces the configuration, and nodes report, this often */
 	TIME_PARENT_SILENT_MS = 1350, /* a node leaves a parent that has sent nothing for this long */

@@ -42,7 +42,7 @@ bool tree_is_watched(const struct config *c, uint32_t node)
 {
 	const struct config_node *n = config_node_by_id(c, node);
 
-	if (!config_is_large(c) || (n && n->voter))
+	if (!config_is_large(c) || (n && (n->voter || n->nr_copies)))
 		return true;
 	for (size_t i = 0; i < c->nr_fs; i++)
 		if (config_fs_is_member(&c->fs[i], node))

@@ -33,6 +33,8 @@
  * - If a node knows a configuration or an epoch that the log never reached, the voters went back in
  *   time. The leader pauses, then moves both past those numbers and compares the copies as above.
  *   If the node has a filesystem that the log lacks, the pause does not end.
+ * - A node's declared jobs have one longer lease, at the node's job epoch. When it has ended, the leader
+ *   proposes jobs_evict, and grants nothing at that epoch from then on.
  *
  * The node's side: a lease is valid until lease_ms after the heartbeat that it answers was *sent*.
  */
@@ -108,6 +110,8 @@ struct lease_peer {
 	enum node_state proposed; /* state asked for, and when */
 	uint64_t proposed_ms;
 	uint64_t voter_proposed_ms, full_proposed_ms, down_since_ms;
+	uint64_t job_granted_ms, evict_proposed_ms;
+	uint32_t evicted_epoch; /* the job epoch whose end was proposed */
 	/* liveness.c */
 	uint64_t seen_ms;	/* its last heartbeat or report; 0: none that counts */
 	bool said_goodbye;	/* in that one */
@@ -186,6 +190,7 @@ struct lease_actions {
 	size_t nr_grants;
 	const struct lease_floor *floors; /* the same, for copies that seem to be below them */
 	size_t nr_floors;
+	uint32_t job_epoch; /* for the same answer: the lease of the node's declared jobs; 0: none */
 	struct wire_writer proposals[LEASE_PROPOSALS_MAX]; /* commands for the log; freed by lease_actions_release() */
 	size_t nr_proposals;
 	uint32_t voters[LEASE_VOTERS_MAX]; /* LEASE_TICK: who should vote (raft_core's RAFT_EV_MEMBERS) */

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cluster/config/config_job.h"
 #include "cluster/config/config_rebuild.h"
 #include "cluster/config/tree_shape.h"
 #include "cluster/lease/lease_choice.h"
@@ -194,6 +195,17 @@ static void grant(struct lease_leader *l, const struct config *c, uint32_t node,
 	out->grants = l->grants;
 }
 
+/* Also to a node that has said goodbye: its jobs outlive a restart of cfsd. */
+static void grant_jobs(const struct config *c, struct lease_peer *p, struct lease_actions *out)
+{
+	const struct config_node *n = config_node_by_id(c, p->id);
+
+	if (!c->last_job_id || p->evicted_epoch == config_job_epoch(n) || site_quorum_bars(c, n->id))
+		return;
+	p->job_granted_ms = p->heard_ms;
+	out->job_epoch = config_job_epoch(n);
+}
+
 static void heartbeat(struct lease_leader *l, const struct lease_event *ev, const struct config *c,
 		      struct lease_actions *out)
 {
@@ -211,7 +223,10 @@ static void heartbeat(struct lease_leader *l, const struct lease_event *ev, cons
 	p->tells_history = ev->tells_history;
 	note_positions(p, ev->pos, ev->nr_pos);
 	note_history(l, c, p);
-	if (p->leaving || !ev->sure || ev->now_ms < l->no_grant_until_ms)
+	if (!ev->sure || ev->now_ms < l->no_grant_until_ms)
+		return;
+	grant_jobs(c, p, out);
+	if (p->leaving)
 		return;
 	note_ahead(l, ev, c);
 	if (l->ahead.node)
@@ -245,6 +260,22 @@ static void take_over(struct lease_leader *l, const struct config *c, const stru
 		return;
 	if (propose(out, CMD_fs_change, &cmd))
 		t->epoch = fs->epoch;
+}
+
+static void evict_jobs(struct lease_leader *l, const struct config_node *n, uint64_t now, struct lease_actions *out)
+{
+	const struct cmd_jobs_evict cmd = { n->id, config_job_epoch(n) };
+	struct lease_peer *p = peer_get(l, n->id);
+
+	if (!p || now < MAX(p->job_granted_ms, l->since_ms) + TIME_JOB_LEASE_MS + TIME_JOB_MARGIN_MS)
+		return;
+	/* Once proposed it must take effect, or the node would never get a lease again. */
+	if (p->evicted_epoch == cmd.expected ? now < p->evict_proposed_ms + RETRY_MS : !n->nr_copies)
+		return;
+	if (propose(out, CMD_jobs_evict, &cmd)) {
+		p->evicted_epoch = cmd.expected;
+		p->evict_proposed_ms = now;
+	}
 }
 
 /* ---- members, states, voters ---- */
@@ -549,6 +580,8 @@ static void tick(struct lease_leader *l, const struct lease_event *ev, const str
 	/* A tick has room for few proposals, and users wait for these. */
 	for (size_t i = 0; i < c->nr_fs; i++)
 		take_over(l, c, &c->fs[i], ev->now_ms, out);
+	for (size_t i = 0; c->last_job_id && i < c->nr_nodes; i++)
+		evict_jobs(l, &c->nodes[i], ev->now_ms, out);
 	for (size_t i = 0; known && i < c->nr_fs && out->nr_proposals < LEASE_PROPOSALS_MAX; i++)
 		keep_members(l, &p, &c->fs[i], ev->now_ms, out);
 	for (size_t i = 0; i < c->nr_nodes; i++) {
@@ -582,6 +615,7 @@ void lease_leader_step(struct lease_leader *l, const struct lease_event *ev, con
 {
 	out->grants = NULL;
 	out->floors = NULL;
+	out->job_epoch = 0;
 	out->nr_grants = out->nr_floors = out->nr_proposals = out->nr_voters = 0;
 	if (ev->type == LEASE_LEAD) {
 		lead(l, ev);

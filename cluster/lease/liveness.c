@@ -28,7 +28,9 @@ static void expect_heartbeats(struct lease_leader *l, uint32_t node, bool expect
 static void find_senders(struct lease_leader *l, const struct config *c)
 {
 	for (size_t i = 0; i < c->nr_nodes; i++)
-		expect_heartbeats(l, c->nodes[i].id, c->nodes[i].voter || !config_is_large(c));
+		expect_heartbeats(l, c->nodes[i].id,
+				  c->nodes[i].voter || c->nodes[i].nr_copies ||
+					  !config_is_large(c));
 	for (size_t i = 0; i < c->nr_fs; i++)
 		for (size_t k = 0; k < c->fs[i].nr_members; k++)
 			expect_heartbeats(l, c->fs[i].members[k], true);

@@ -279,6 +279,7 @@ static struct cluster *make(const struct cluster_conf *conf)
 	uv_sem_init(&cl->started, 0);
 	cl->times = conf->times.heartbeat_ms ? conf->times : (struct cluster_times)CLUSTER_TIMES_DEFAULT;
 	cl->site.source = conf->site_quorum;
+	cl->renew_job_lease = conf->renew_job_lease;
 	cl->config = config_new();
 	cl->applied = config_new();
 	cl->state_dir = strdup(conf->state_dir);

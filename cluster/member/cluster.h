@@ -24,6 +24,8 @@ struct cluster_conf {
 	const char *state_dir; /* /var/lib/cfs */
 	struct cluster_times times; /* zeros: the defaults */
 	struct site_quorum_source site_quorum;
+	/* May be NULL. On the cluster thread: the node may run its declared jobs until then. */
+	void (*renew_job_lease)(uint32_t epoch, uint64_t until_ms);
 };
 
 struct cluster_events {

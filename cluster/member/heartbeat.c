@@ -141,6 +141,12 @@ static void granted(struct cluster *cl, const struct beat *b, const struct lease
 	tell_news(cl, cluster_now_ms());
 }
 
+static void jobs_granted(struct cluster *cl, const struct beat *b, uint32_t epoch)
+{
+	if (epoch && cl->renew_job_lease && site_quorum_may_serve(cl))
+		cl->renew_job_lease(epoch, b->sent_ms + TIME_JOB_LEASE_MS);
+}
+
 /* For the caller to free(). Without memory the heartbeat goes out without them. */
 static size_t copy_positions(struct cluster *cl, struct lease_position **ret)
 {
@@ -172,6 +178,7 @@ static void answered(const struct beat *b, int status, const struct msg_heartbea
 	else
 		config_fetch(cl);
 	cl->goodbye_said |= b->leaving;
+	jobs_granted(cl, b, rep->job_epoch);
 	if (!lease_unpack_floors(&rep->floors, &floors, &nr))
 		publish_floors(cl, floors, nr);
 	if (!lease_unpack_grants(&rep->grants, &grants, &nr))
@@ -271,6 +278,7 @@ void heartbeat_send(struct cluster *cl)
 		answer(cl, ev, &out);
 		publish_floors(cl, out.floors, out.nr_floors);
 		cl->goodbye_said |= cl->leaving && cl->lease_leader.leading;
+		jobs_granted(cl, &now, out.job_epoch);
 		granted(cl, &now, out.grants, out.nr_grants);
 		return;
 	}
@@ -362,6 +370,7 @@ static void describe(struct cluster *cl, const struct wire_writer *w)
 	struct cmd_fs_change fs;
 	struct cmd_node_set_state st;
 	struct cmd_nodes_set_state many;
+	struct cmd_jobs_evict evict;
 	const struct config_fs *old;
 
 	if (config_cmd_decode(w->buf, w->len, CMD_fs_change, &fs) == 0) {
@@ -375,6 +384,8 @@ static void describe(struct cluster *cl, const struct wire_writer *w)
 		describe_state(cl, &st);
 	} else if (config_cmd_decode(w->buf, w->len, CMD_nodes_set_state, &many) == 0) {
 		describe_states(cl, &many.states);
+	} else if (config_cmd_decode(w->buf, w->len, CMD_jobs_evict, &evict) == 0) {
+		log_info("lease", "node %u has lost the lease for its declared jobs, so other nodes start them", evict.node);
 	}
 }
 
@@ -457,6 +468,7 @@ static void serve_either(struct cluster *cl, struct rpc_conn *conn, struct rpc_r
 	rep.grants = lease_pack_grants(out.grants, grants ? out.nr_grants : 0, grants);
 	floors = calloc(out.nr_floors, LEASE_FLOOR_LEN);
 	rep.floors = lease_pack_floors(out.floors, floors ? out.nr_floors : 0, floors);
+	rep.job_epoch = out.job_epoch;
 	/* One that leaves is not made to wait for the tick. */
 	if (!r && req->leaving)
 		cl->lead_tick_ms = 0;

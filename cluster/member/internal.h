@@ -150,6 +150,8 @@ struct cluster {
 	uint64_t direct_since_ms, direct_until_ms;
 	struct deferred *deferred;
 
+	void (*renew_job_lease)(uint32_t epoch, uint64_t until_ms);
+
 	/* site_quorum_io.c */
 	struct {
 		struct site_quorum_source source;

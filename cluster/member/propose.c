@@ -13,6 +13,7 @@
 #include <string.h>
 #include <utlist.h>
 
+#include "cluster/config/config_job.h"
 #include "cluster/member/internal.h"
 
 enum { RETRY_MS = 40, MAX_WAITING = 256, CALL_MS = 500, COMMAND_MAX = 4096 };
@@ -296,6 +297,9 @@ static bool is_an_order(const struct wire_blob *b)
 		return b->len <= COMMAND_MAX;
 	case CMD_service_set:
 		return b->len <= SERVICES_COMMAND_MAX;
+	case CMD_jobs_change:
+	case CMD_jobs_report:
+		return b->len <= CONFIG_JOBS_COMMAND_MAX;
 	case CMD_level_raise:
 		return level_of_command(b->p, b->len) > LEVEL_FIRST && level_of_command(b->p, b->len) <= LEVEL_NEWEST;
 	default:

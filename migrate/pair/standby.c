@@ -22,6 +22,7 @@ enum {
 
 struct pair_standby {
 	struct promotion promotion; /* has the term, the primary and the number of the epoch */
+	char job[JOB_ID_MAX]; /* "" below level 9 */
 	struct fence fence;
 	uv_timer_t timer;
 	bool is_deciding;
@@ -50,6 +51,23 @@ static struct pair_standby *find(const struct service *svc, uint64_t term)
 bool pair_standby_exists(const struct service *svc, uint64_t term)
 {
 	return find(svc, term) != NULL;
+}
+
+void pair_standbys_list(const struct service *svc,
+			void (*each)(void *ctx, const char *job, uint64_t term), void *ctx)
+{
+	const struct pair_standby *s;
+
+	LL_FOREACH(svc->pairs->standbys, s)
+		each(ctx, s->job, s->promotion.term);
+}
+
+void pair_standby_resign(const struct service *svc, uint64_t term)
+{
+	struct pair_standby *s = find(svc, term);
+
+	if (s && fence_is_open(&s->fence))
+		s->fence.state = FENCE_LOST;
 }
 
 static struct wire_reader reader_of(const struct wire_writer *w)
@@ -205,6 +223,7 @@ static void on_open(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 					   .replica = &s->replica,
 					   .done = drop,
 					   .ctx = s };
+	snprintf(s->job, sizeof(s->job), "%s", req->job ?: "");
 	fence_standby_heard(&s->fence, boot_time_ms());
 	uv_timer_init(svc->loop, &s->timer);
 	s->timer.data = s->work.data = s;

@@ -7,5 +7,10 @@
 
 void pair_standby_handlers(struct service *svc);
 bool pair_standby_exists(const struct service *svc, uint64_t term);
+/* Calls EACH for every job whose standby this node is, until a takeover has ended. */
+void pair_standbys_list(const struct service *svc,
+			void (*each)(void *ctx, const char *job, uint64_t term), void *ctx);
+/* Unless a takeover has begun, this node stops being the standby, and the primary finds another. */
+void pair_standby_resign(const struct service *svc, uint64_t term);
 
 #endif

@@ -465,7 +465,7 @@ static struct term *term_new(const struct term_conf *conf, uint64_t id)
 			    .undo = { svc->conf.cfs_type, id },
 			    .freezer = -1 };
 	t->open = (struct msg_pair_open_req){ id, conf->identity.uid, conf->identity.inspector,
-					      t->conf.identity.command };
+					      t->conf.identity.command, t->conf.job };
 	t->epochs = epochs_new(&(struct epochs_conf){ svc, t->conf.job, conf->subject, id,
 						      conf->standby, step_done, t });
 	if (!t->epochs) {

@@ -16,19 +16,16 @@
 #include "migrate/guest/context.h"
 #include "migrate/guest/jobctl.h"
 #include "migrate/guest/quorum.h"
-#include "migrate/events/job_events.h"
 #include "migrate/net/guest/address_acquire.h"
 #include "migrate/guest/guest.h"
 #include "migrate/guest/guest_lease.h"
-#include "migrate/job/message_file.h"
 #include "migrate/plan/plan.h"
 #include "migrate/process/inherit.h"
-#include "migrate/process/limits.h"
 #include "migrate/process/mobility.h"
 #include "migrate/run.h"
 #include "migrate/job/job_tty.h"
 #include "migrate/job/spec.h"
-#include "migrate/vm/launch.h"
+#include "migrate/start/start.h"
 #include "wire/errors.h"
 
 /* Longer than a cfs run looks for its job (LOST_MS of cli/process/cmd_run.c), and than it takes it to notice that it must. */
@@ -39,13 +36,11 @@ struct run_call {
 	struct service *svc;
 	struct rpc_req *rq;
 	char id[JOB_ID_MAX];
-	const char *limits; /* of job_start, for its cgroup; lives until the answer */
 	bool with_address;  /* the request is job_start_ip */
 	bool is_supervised; /* the request is job_start_supervised */
 	struct wire_writer allowed; /* for its reply */
-	bool has_terminal;
-	struct msg_job_start_req start; /* what it points to lives until the answer */
-	int spec;	    /* the encoded job_start, until cfs-job has it; -1 */
+	bool goes_on;
+	const struct rpc_conn *conn; /* of the request, until start_job() returns */
 };
 
 static struct run_call *call_new(struct service *svc, struct rpc_req *rq, const char *id)
@@ -56,163 +51,32 @@ static struct run_call *call_new(struct service *svc, struct rpc_req *rq, const 
 		return NULL;
 	c->svc = svc;
 	c->rq = rq;
-	c->spec = -1;
 	snprintf(c->id, sizeof(c->id), "%s", id);
 	return c;
 }
 
 /* ---- start ---- */
 
-static void reply_start(struct run_call *c, int error, const char *reason, uint32_t cpid)
+static void reply_start(void *ctx, int error, const char *reason, uint32_t cpid)
 {
+	struct run_call *c = ctx;
 	struct msg_job_start_rep rep = { .error = wire_status_from_errno(error), .reason = reason, .job = c->id, .cpid = cpid };
 	struct msg_job_start_ip_rep with_address = { rep.error, rep.reason, rep.job, rep.cpid };
 	struct msg_job_start_supervised_rep supervised = { rep.error, rep.reason, rep.job, rep.cpid, { c->allowed.buf, (uint32_t)c->allowed.len } };
 
 	rpc_reply(c->rq, 0, c->is_supervised ? &supervised : c->with_address ? (const void *)&with_address : &rep);
-	cleanup_close_p(&c->spec);
 	wire_writer_release(&c->allowed);
 	free(c);
 }
 
-static void kept(void *ctx, int status, const struct job_packet *rep, int fd)
+static void spawned(void *ctx, struct guest *g)
 {
-	(void)ctx;
-	(void)rep;
-	(void)fd;
-	if (status)
-		log_warn("migrate", "cannot store the state of a job in its cfs-job process: %s", strerror(-status));
-}
+	const struct run_call *c = ctx;
 
-static int started_as(struct guest *g, pid_t root, uint32_t cpid)
-{
-	uint8_t pair[8];
-	struct wire_blob packed = { pair, sizeof(pair) };
-	int r;
-
-	put_le32(pair, (uint32_t)root);
-	put_le32(pair + 4, cpid);
-	g->root = root;
-	g->cpid = cpid;
-	g->running = g->waited = true;
-	r = guest_set_pids(g, &packed);
-	guest_keep(g, 0, 0, kept, NULL);
-	return r ? r : guest_publish(g);
-}
-
-/*
- * Of a command that cannot be run, cfs run says so by its exit status, as env(1) does: it knows it by the error. So whatever
- * else is missing or forbidden has another one.
- */
-static void reply_not_started(struct run_call *c, int error, const struct job_packet *rep)
-{
-	const char *path = rep && rep->len[0] ? (const char *)rep->data : NULL, *node = service_node_name(c->svc, c->svc->conf.node_id);
-	bool is_command = path && rep->args.exec.is_command;
-	char text[REASON_MAX];
-
-	if (!path)
-		snprintf(text, sizeof(text), "the job cannot be started on %s: %s", node, wire_error_text(error));
-	else if (!is_command && error == -ENOENT)
-		snprintf(text, sizeof(text), "%.*s does not exist on %s", REASON_MAX / 2, path, node);
-	else
-		snprintf(text, sizeof(text), "%.*s: %s", REASON_MAX / 2, path, strerror(-error));
-	reply_start(c, is_command ? error : -ECANCELED, text, 0);
-}
-
-static void started(void *ctx, int status, const struct job_packet *rep, int fd)
-{
-	struct run_call *c = ctx;
-	struct guest *g = guest_by_id(c->svc, c->id);
-	char name[LIMIT_NAME_LEN], text[REASON_MAX];
-	const struct guest_address *address;
-	uint32_t cpid;
-	int r = status;
-
-	(void)fd;
-	if (!g || r) {
-		reply_not_started(c, r ? r : -ECHILD, rep);
-		if (g)
-			guest_kill(g);
-		return;
-	}
-	r = *c->limits ? guest_limit(g, c->limits, name) : 0;
-	if (r) {
-		snprintf(text, sizeof(text), "the cgroup limit %s cannot be applied on %s: %s", name, service_node_name(c->svc, c->svc->conf.node_id),
-			 strerror(-r));
-		guest_kill(g);
-		reply_start(c, -ECANCELED, text, 0);
-		return;
-	}
-	/* cfs-job gave it the same number in both namespaces; or, when it could not, we name it by its own. */
-	cpid = cpid_make(c->svc->conf.pid_bits, c->svc->conf.node_id, (uint32_t)rep->args.exec.pid);
-	r = started_as(g, (pid_t)rep->args.exec.pid, cpid);
-	if (r) {
-		guest_kill(g);
-		reply_start(c, r, "cannot record the job on the node that runs it", 0);
-		return;
-	}
-	job_events_running(g, 0);
-	address = guest_address_of(g);
-	reply_start(c, 0, address ? JOB_IPS_TEXT(&address->ips) : "", cpid);
-}
-
-/* Before an instruction of it has run. Its cfs-job is under them until then, too. */
-static bool may_begin(struct guest *g, const char *limits, char ret_reason[REASON_MAX])
-{
-	char name[LIMIT_NAME_LEN] = "";
-	int r;
-
-	if (!guest_check_limits(g, limits, ret_reason))
-		return false;
-	r = *limits ? limits_write(g->cgroup, limits, name) : 0;
-	if (r)
-		snprintf(ret_reason, REASON_MAX, "the cgroup limit %s cannot be applied on the target: %s", name, strerror(-r));
-	return !r;
-}
-
-static void boot_vm(struct run_call *c, struct guest *g)
-{
-	char reason[REASON_MAX];
-
-	if (vm_boot(g, &c->start, started, c, reason))
-		return;
-	guest_kill(g);
-	reply_start(c, -ECANCELED, reason, 0);
-}
-
-static void exec_command(struct run_call *c, struct guest *g)
-{
-	_cleanup_close_ int spec = TAKE_FD(c->spec);
-	int r;
-
-	if (vm_spec_is_command(&c->start.argv)) {
-		boot_vm(c, g);
-		return;
-	}
-	r = jobctl_ask(g->jc, JOB_EXEC, JOB_ARGS(.exec.pid = g->job.root + 1), spec, started, c);
-	if (r) {
-		guest_kill(g);
-		reply_not_started(c, r, NULL);
-	}
-}
-
-static void got_address(void *ctx, const char *reason)
-{
-	struct run_call *c = ctx;
-	struct guest *g = guest_by_id(c->svc, c->id);
-	struct guest_address *address = guest_address_of(g);
-
-	if (reason || !address) {
-		if (g)
-			guest_kill(g);
-		reply_start(c, -ECANCELED, reason ? reason : "the job ended before it had its address", 0);
-		return;
-	}
-	guest_address_serve(address);
-	/* It must outlive the node on which cfs run waits. A job without its terminal is of no use. */
-	if (!c->is_supervised)
-		g->goes_on = !c->has_terminal;
-	exec_command(c, g);
+	g->reader = c->conn;
+	g->goes_on = c->goes_on;
+	guest_lease_begin(g);
+	guest_address_release_earlier(g);
 }
 
 /* The supervisor keeps the job's list of allowed nodes, since all nodes that have it may die. */
@@ -230,47 +94,25 @@ static void pack_allowed(struct run_call *c, const struct wire_blob *inherited)
 static void start(struct service *svc, struct rpc_conn *conn, struct rpc_req *rq, const struct msg_job_start_req *req, const char *addresses,
 		  const struct msg_job_start_supervised_req *supervised)
 {
+	const bool has_terminal = req->in.kind == STDFD_TTY || req->out.kind == STDFD_TTY || req->err.kind == STDFD_TTY;
 	struct run_call *c = call_new(svc, rq, "");
-	struct guest *g = NULL;
-	char reason[REASON_MAX];
-	int r;
 
 	if (!c) {
 		rpc_reply(rq, -ENOMEM, NULL);
 		return;
 	}
-	c->limits = req->limits;
-	c->start = *req;
+	c->conn = conn;
 	c->with_address = addresses != NULL;
-	c->has_terminal = req->in.kind == STDFD_TTY || req->out.kind == STDFD_TTY || req->err.kind == STDFD_TTY;
 	c->is_supervised = supervised != NULL;
+	/* A job with an address must outlive the node on which cfs run waits. A job without its terminal is of no use. */
+	c->goes_on = supervised ? supervised->has_standby : addresses && !has_terminal;
 	if (supervised)
 		pack_allowed(c, &req->inherited);
-	c->spec = message_file(MSG_job_start, req, svc->config->level);
 	if (supervised)
 		snprintf(c->id, sizeof(c->id), "%s", supervised->job);
 	else
 		snprintf(c->id, sizeof(c->id), "run-%u-%016llx", svc->conf.node_id, (unsigned long long)service_random());
-	r = c->spec < 0 ? c->spec : guest_spawn(svc, c->id, svc->conf.node_id, 0, &g);
-	if (r) {
-		reply_not_started(c, r, NULL);
-		return;
-	}
-	if (!may_begin(g, c->limits, reason)) {
-		guest_kill(g);
-		reply_start(c, -ECANCELED, reason, 0);
-		return;
-	}
-	g->reader = conn;
-	g->starting_since = uv_now(svc->loop);
-	job_events_starting(g, req);
-	g->goes_on = supervised && supervised->has_standby;
-	guest_lease_begin(g);
-	guest_address_release_earlier(g);
-	if (addresses)
-		address_acquire(g, &(struct address_wish){ addresses, req->cred, req->groups }, got_address, c);
-	else
-		exec_command(c, g);
+	start_job(svc, &(struct start_params){ c->id, *req, { addresses, req->cred, req->groups }, .spawned = spawned, .done = reply_start, .ctx = c });
 }
 
 static void on_start(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -547,7 +389,7 @@ void run_outlive_node(struct guest *g, uint32_t node)
 	    guest_is_supervised(g) || has_terminal(g))
 		return;
 	g->goes_on = true;
-	guest_keep(g, g->last_move, 0, kept, NULL);
+	guest_keep(g, g->last_move, 0, guest_warn_if_not_kept, NULL);
 }
 
 static void outlive_drained_node(struct guest *g)
@@ -568,7 +410,7 @@ void run_tick(struct service *svc)
 		if (!g->running && g->starting_since && uv_now(svc->loop) - g->starting_since > START_MS)
 			guest_kill(g);
 		outlive_drained_node(g);
-		if (guest_is_supervised(g))
+		if (guest_is_supervised(g) || guest_is_declared(g))
 			continue; /* its lease decides */
 		if (!g->running || g->went_to || !g->waited || !g->alone_since || uv_now(svc->loop) - g->alone_since < ALONE_MS)
 			continue;

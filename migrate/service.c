@@ -20,6 +20,7 @@
 #include "migrate/balance/balancer.h"
 #include "migrate/balance/best.h"
 #include "migrate/balance/files.h"
+#include "migrate/declared/daemon/declared.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/move/mount_check.h"
 #include "migrate/pair/control.h"
@@ -446,9 +447,10 @@ static const struct rpc_conn_events accepted = { .up = accepted_up, .down = acce
 
 static void guest_gone(struct guest *g)
 {
-	g->svc->ticks_without_jobs = 0;
+	g->svc->ticks_since_job_end = 0;
 	sources_guest_gone(g);
 	vm_guest_gone(g);
+	declared_guest_gone(g);
 }
 
 static void all_adopted(struct service *svc)
@@ -456,9 +458,11 @@ static void all_adopted(struct service *svc)
 	sources_restart(svc);
 	vms_adopt(svc);
 	pairs_adopt(svc);
+	declared_adopt(svc);
 }
 
 static const struct guest_events guest_events = {
+	.spawned = declared_guest_spawned,
 	.ended = guest_give_back_at_end,
 	.gone = guest_gone,
 	.down_while_received = target_guest_down,
@@ -478,10 +482,10 @@ static bool is_connection_needed(void *ctx, uint32_t node)
 	return source_moves_to(ctx, node) || load_goes_to(ctx, node);
 }
 
-/* This costs more than all the rest of a tick, so it becomes rare soon after the last job. */
+/* This costs more than all the rest of a tick, so it becomes rare soon after the last end of a job. */
 static void sweep_cgroups(struct service *svc)
 {
-	unsigned ticks = svc->guests ? 0 : ++svc->ticks_without_jobs;
+	unsigned ticks = ++svc->ticks_since_job_end;
 	char jobs[CGROUP_PATH_MAX];
 
 	if ((ticks <= SWEEP_TICKS || ticks % IDLE_SWEEP_TICKS == 0) && cgroup_jobs(jobs) == 0) {
@@ -505,6 +509,7 @@ static void on_tick(uv_timer_t *timer)
 	disk_guard_tick(svc);
 	standby_tick(svc);
 	pairs_tick(svc);
+	declared_tick(svc);
 	home_tick(svc);
 	door_tick(svc);
 }
@@ -568,6 +573,7 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	mount_check_handlers(svc);
 	transfers_start(svc, transfer_list);
 	run_handlers(svc);
+	declared_start(svc);
 	standby_handlers(svc);
 	inventory_handlers(svc);
 	home_handlers(svc);
@@ -587,4 +593,5 @@ void service_follow_config(struct service *svc)
 {
 	config_set(&svc->config, confwatch_config(svc->conf.watch));
 	doors_set_config(svc->rpc, &svc->config);
+	declared_wake(svc);
 }

@@ -32,6 +32,7 @@
 #include "migrate/process/cgroup.h"
 #include "migrate/deputy/deputy.h"
 #include "migrate/deputy/deputy_caller.h"
+#include "migrate/deputy/deputy_jobs.h"
 #include "migrate/deputy/deputy_move.h"
 #include "migrate/process/inherit.h"
 #include "migrate/process/limits.h"
@@ -57,6 +58,7 @@ struct asked {
 	char drained_node[64], other_node[64]; /* as of struct run_answer */
 	struct wire_u32s groups;
 	uint8_t *request;
+	struct wire_blob changes; /* of ORDER_JOBS, within REQUEST */
 	uint32_t epoch_ms; /* of --pair; 0: none */
 	const char *addresses; /* of job_start_ip, within REQUEST; NULL: none */
 	struct msg_job_start_supervised_req supervised; /* of --restart; limit 0: none */
@@ -213,6 +215,10 @@ static int read_request(struct asked *a, int file)
 	if (!a->request || pread(file, a->request, (size_t)st.st_size, 0) != st.st_size)
 		return -EBADMSG;
 	rd = (struct wire_reader){ a->request, a->request + st.st_size };
+	if (a->order.type == ORDER_JOBS) {
+		a->changes = (struct wire_blob){ a->request + 1, (uint32_t)st.st_size - 1 };
+		return 0;
+	}
 	if (a->order.type == MSG_job_start_ip && unwrap_start(a, &rd))
 		return -EBADMSG;
 	if (a->order.type == MSG_job_start_supervised && unwrap_supervised(a, &rd))
@@ -421,6 +427,18 @@ static int load(struct deputy *d, struct asked *a)
 	return 0;
 }
 
+static int serve_jobs(struct deputy *d, struct asked *a)
+{
+	bool has_quorum = false;
+	const int view = deputy_jobs(&d->client, &a->msg.start, &a->changes, &has_quorum);
+
+	/* The command would take EAGAIN for a full door, and ask the same again. */
+	if (view < 0)
+		return refuse(a, view == -EAGAIN ? -ESTALE : view, "%s", wire_error_text(view));
+	answer(d, 0, 0, "");
+	exit(unix_send_fds(d->sock, &(uint8_t){ has_quorum }, 1, &view, 1) != 0);
+}
+
 static int begin(struct deputy *d, struct asked *a)
 {
 	uint32_t node = 0;
@@ -481,7 +499,7 @@ int deputy_run(struct deputy *d, int sock)
 	a->files_node = a->caller.job ? a->caller.job->home : d->client.id.id;
 	caller_release(&a->caller);
 	if (!r)
-		r = begin(d, a);
+		r = a->order.type == ORDER_JOBS ? serve_jobs(d, a) : begin(d, a);
 	if (r)
 		return refused(d, a, r);
 	deputy_serve(d);

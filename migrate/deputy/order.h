@@ -28,6 +28,12 @@ enum { PAIR_EPOCH_MIN_MS = 100, PAIR_EPOCH_DEFAULT_MS = 500, PAIR_EPOCH_MAX_MS =
 /* From this bit on, the flags of a job are the milliseconds of an epoch of cfs run --pair. */
 #define ORDER_EPOCH_SHIFT 16
 
+/*
+ * In place of the type of a message, for cfs job: the file has a byte 0, and then any number of job_change. After a good answer comes a packet
+ * of one byte, 1 if the node has a quorum, with a file that holds the encoded configuration as the caller may see it.
+ */
+#define ORDER_JOBS 0x10000u
+
 struct run_order {
 	uint32_t type;	  /* of the request: job_start, job_start_ip, job_load or goto */
 	uint32_t streams; /* bits of the standard streams that come along */

@@ -55,15 +55,21 @@ bool restart_is_failure(const struct restart_policy *p, int status, uint64_t now
 	return signo != SIGHUP && signo != SIGINT && signo != SIGTERM && signo != SIGPIPE;
 }
 
+uint32_t restart_delay_ms(uint32_t failures)
+{
+	uint32_t delay_ms = RESTART_DELAY_MIN_MS;
+
+	for (uint32_t i = 1; i < failures && delay_ms < RESTART_DELAY_MAX_MS; i++)
+		delay_ms *= 2;
+	return MIN(delay_ms, RESTART_DELAY_MAX_MS);
+}
+
 uint32_t restart_count(struct restart_policy *p, uint64_t ran_ms)
 {
 	p->count++;
 	p->passed = 0;
-	if (!p->delay_ms || ran_ms >= RESTART_DELAY_MAX_MS)
-		p->delay_ms = RESTART_DELAY_MIN_MS;
-	else
-		p->delay_ms = MIN(2 * p->delay_ms, RESTART_DELAY_MAX_MS);
-	return p->delay_ms;
+	p->failures = ran_ms >= RESTART_DELAY_MAX_MS ? 1 : p->failures + 1;
+	return restart_delay_ms(p->failures);
 }
 
 uint32_t restart_next_node(const struct config *c, uint32_t after, uint32_t excluded)

@@ -50,7 +50,7 @@ struct restart_policy {
 	uint64_t passed; /* the signals that cfs run has passed to the current run */
 	int stop_signal; /* the user has asked the job to end; 0: not yet */
 	uint64_t hangup_until;
-	uint32_t delay_ms; /* before the last restart */
+	uint32_t failures; /* for restart_delay_ms() */
 };
 
 void restart_note_signal(struct restart_policy *p, int signo, uint64_t now);
@@ -58,6 +58,8 @@ void restart_note_signal(struct restart_policy *p, int signo, uint64_t now);
 int restart_stop_signal(const struct restart_policy *p, uint64_t now);
 /* STATUS is that of wait(2). */
 bool restart_is_failure(const struct restart_policy *p, int status, uint64_t now);
+/* The delay before a restart that follows so many short runs in a row. */
+uint32_t restart_delay_ms(uint32_t failures);
 /* Counts a restart after a run of RAN_MS, and returns the delay before it. */
 uint32_t restart_count(struct restart_policy *p, uint64_t ran_ms);
 /* The next node after AFTER that is up and not drained; AFTER itself comes last. 0: none. */

@@ -21,6 +21,7 @@
 
 struct asking;
 struct decisions;
+struct declared;
 struct digests;
 struct guarded;
 struct guest;
@@ -84,6 +85,7 @@ struct service {
 	struct decisions *decisions;
 	struct standby *standbys;
 	struct pairs *pairs;
+	struct declared *declared;
 	uint64_t away_check_at; /* uv_now() of the next one */
 	struct visitor *visitors;
 	struct unix_end *unix_ends;
@@ -94,7 +96,7 @@ struct service {
 	uv_poll_t door;
 	struct asking *asking;
 	uv_timer_t tick;
-	unsigned ticks_without_jobs;
+	unsigned ticks_since_job_end;
 	size_t adopting; /* cfs-jobs that have not said yet what they are */
 	struct pids_service *pids;
 };

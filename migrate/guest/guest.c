@@ -148,6 +148,8 @@ int guest_spawn(struct service *svc, const char *id, uint32_t home, uint32_t mov
 		return r;
 	}
 	g->job.root = pid;
+	if (svc->guest_events->spawned)
+		svc->guest_events->spawned(g);
 	*ret_guest = g;
 	return 0;
 }
@@ -323,6 +325,15 @@ void guest_keep(struct guest *g, uint64_t move, uint32_t source, jobctl_done don
 	}
 	if (r && done)
 		done(ctx, r, NULL, -1);
+}
+
+void guest_warn_if_not_kept(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	(void)ctx;
+	(void)rep;
+	(void)fd;
+	if (status)
+		log_warn("migrate", "cannot store the state of a job in its cfs-job process: %s", strerror(-status));
 }
 
 /* ---- restart ---- */

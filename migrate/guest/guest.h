@@ -33,6 +33,7 @@ struct guest {
 		       to go home */
 	bool is_vm; /* its root is the QEMU of cfs run --vm */
 	struct vm *vm; /* of migrate/vm/vm.h; NULL: none yet */
+	struct keeper *keeper; /* of a declared job (migrate/declared/daemon/keeper.h); else NULL */
 	char sock[256];
 	char cgroup[CGROUP_PATH_MAX]; /* of its processes; "": they are with ours */
 	struct jobctl *jc; /* NULL when it is gone */
@@ -43,6 +44,8 @@ struct guest {
 
 /* How guests notify the code that moves them. service_new() sets svc->guest_events. */
 struct guest_events {
+	/* G has got its cfs-job, and nothing else yet. May be NULL. */
+	void (*spawned)(struct guest *g);
 	/* The job has ended on this node. */
 	void (*ended)(const struct guest *g);
 	/* G is about to be freed. */
@@ -96,6 +99,8 @@ void guest_ask(const struct guest *g, enum job_op op, const union job_args *args
 /* What cfs-job shall remember for the next cfs-migrated. MOVE: that brings it here; 0: it was
  * started here. */
 void guest_keep(struct guest *g, uint64_t move, uint32_t source, jobctl_done done, void *ctx);
+/* A DONE for guest_keep(). */
+void guest_warn_if_not_kept(void *ctx, int status, const struct job_packet *rep, int fd);
 /* Takes up the jobs that an earlier cfs-migrated left. */
 void guests_adopt(struct service *svc);
 /* A job ended or moved: tells its home (node 0: ended; a small cluster tells all nodes). */

@@ -3,12 +3,18 @@
 
 #include <errno.h>
 
+#include "cluster/config/config_job.h"
 #include "common/boot.h"
 #include "migrate/deputy/restart.h"
 
 bool guest_is_supervised(const struct guest *g)
 {
 	return restart_id_key(g->job.id) != 0;
+}
+
+bool guest_is_declared(const struct guest *g)
+{
+	return copy_id_parse(g->job.id).job != 0;
 }
 
 static void extended(void *ctx, int status, const struct job_packet *rep, int fd)

@@ -6,6 +6,8 @@
 #include "migrate/guest/guest.h"
 
 bool guest_is_supervised(const struct guest *g);
+/* A run of a declared job has the lease of its node instead (migrate/declared/agent.h). */
+bool guest_is_declared(const struct guest *g);
 /* Gives a supervised job its first lease on this node. Call it before the job runs. */
 void guest_lease_begin(struct guest *g);
 void guest_lease_handlers(struct service *svc);

@@ -84,6 +84,7 @@ enum job_op {
 	/* Continues the streams of that root. The request is the answer to JOB_LEAVE. */
 	JOB_VM_STREAMS = 102,
 	JOB_PIDS = 112, /* The descriptor is a socket to the job's cfs-pids. */
+	JOB_NODE_LEASE = 113, /* The descriptor is a pidfd of cfs-lease. The job is killed when that ends. */
 };
 
 /* What cfs-job writes to that socket, one byte each. */

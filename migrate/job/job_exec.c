@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -220,7 +221,17 @@ static struct failure child_run(const struct msg_job_start_req *spec, const stru
 	return (struct failure){ -errno, argv[0] };
 }
 
-int job_exec(const struct msg_job_start_req *spec, struct relay *relay, struct job_tty *tty, pid_t first, bool is_exact, pid_t *ret_pid, const char **ret_path)
+/* Waits until the child has executed its command or has failed. */
+static bool loses_lease(int said, int lease)
+{
+	struct pollfd p[] = { { .fd = said, .events = POLLIN }, { .fd = lease, .events = POLLIN } };
+
+	while (poll(p, 2, -1) < 0 && errno == EINTR)
+		;
+	return p[1].revents;
+}
+
+int job_exec(const struct msg_job_start_req *spec, struct relay *relay, struct job_tty *tty, pid_t first, bool is_exact, int lease, pid_t *ret_pid, const char **ret_path)
 {
 	_cleanup_free_ char **argv = strings_split(&spec->argv), **envp = strings_split(&spec->env);
 	_cleanup_close_ int in = -1, out = -1, err = -1, said = -1, says = -1;
@@ -248,6 +259,10 @@ int job_exec(const struct msg_job_start_req *spec, struct relay *relay, struct j
 		_exit(127);
 	}
 	close(TAKE_FD(says));
+	if (loses_lease(said, lease)) {
+		kill(pid, SIGKILL);
+		return -ECANCELED;
+	}
 	if (read(said, &why, sizeof(why)) == sizeof(why)) {
 		*ret_path = why.path;
 		return why.error;

@@ -14,7 +14,8 @@
 /*
  * Pids from FIRST on are tried. 0 and the pid; or -errno and what it is about, when that is a path: the command, its
  * directory or a file of its stdio, as they stand in SPEC. IS_EXACT: it gets FIRST in the job, and any pid on the node.
+ * LEASE is a pidfd, or -1: its end ends the wait for a child whose files do not answer, with -ECANCELED.
  */
-int job_exec(const struct msg_job_start_req *spec, struct relay *relay, struct job_tty *tty, pid_t first, bool is_exact, pid_t *ret_pid, const char **ret_path);
+int job_exec(const struct msg_job_start_req *spec, struct relay *relay, struct job_tty *tty, pid_t first, bool is_exact, int lease, pid_t *ret_pid, const char **ret_path);
 
 #endif

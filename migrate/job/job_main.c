@@ -163,7 +163,7 @@ static void do_exec(struct jobd *j, int spec_fd)
 	rd = (struct wire_reader){ map, (const uint8_t *)map + st.st_size };
 	r = msg_info(MSG_job_start)->decode_req(&rd, &spec);
 	if (!r)
-		r = job_exec(&spec, &j->relay, &j->tty, (pid_t)j->in.args.exec.pid, is_held, &j->root, &path);
+		r = job_exec(&spec, &j->relay, &j->tty, (pid_t)j->in.args.exec.pid, is_held, j->node_lease, &j->root, &path);
 	if (j->is_vm)
 		job_vm_close_files();
 	if (path) {
@@ -299,6 +299,10 @@ static int execute(struct jobd *j, int *fd)
 	case JOB_PIDS:
 		j->pids = TAKE_FD(*fd);
 		return j->pids < 0 ? -EBADF : 0;
+	case JOB_NODE_LEASE:
+		cleanup_close_p(&j->node_lease);
+		j->node_lease = TAKE_FD(*fd);
+		return j->node_lease < 0 ? -EBADF : 0;
 	case JOB_VM_FILE:
 		j->is_vm = true;
 		return job_vm_add_file(*fd, (int)j->in.args.vm_fd);
@@ -427,7 +431,7 @@ static bool lease_has_expired(const struct jobd *j)
 {
 	if (!j->lease_until || boot_time_ms() < j->lease_until || j->state == JOB_AWAY || (j->exited && (!j->status || !j->children)))
 		return false;
-	log_warn("job", "process %d of cfs run --restart is killed: its lease has expired, so it may be restarted on another node", j->root);
+	log_warn("job", "process %d is killed: its lease has expired, so it may be restarted on another node", j->root);
 	return true;
 }
 
@@ -477,10 +481,16 @@ static void run(struct jobd *j)
 			{ .fd = streams_to_push(j, &j->relay.typed), .events = POLLOUT },
 			{ .fd = j->parent.pid ? j->parent.reports : -1, .events = POLLIN },
 			{ .fd = j->pages_guard }, /* only its hang-up */
+			{ .fd = j->node_lease, .events = POLLIN },
 		};
 
 		if (poll(p, sizeof(p) / sizeof(p[0]), job_pair_enforce(&j->pair, timeout_ms)) < 0 && errno != EINTR)
 			return;
+		if (p[9].revents) {
+			close(TAKE_FD(j->node_lease));
+			j->lease_until = 1;
+			continue;
+		}
 		if (p[1].revents)
 			drain_signals(j);
 		if (p[8].revents)
@@ -549,7 +559,7 @@ int main(int argc, char **argv)
 	j->tty = JOB_TTY_NONE;
 	j->pair = JOB_PAIR_NONE;
 	j->parent = JOB_PARENT_NONE;
-	j->conn = j->criu_sock = j->pages_guard = j->pids = -1;
+	j->conn = j->criu_sock = j->pages_guard = j->pids = j->node_lease = -1;
 	j->job_ends[0] = j->job_ends[1] = j->job_ends[2] = -1;
 	j->path = argv[1];
 	j->sigfd = r ? r : setup_signals();

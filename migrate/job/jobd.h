@@ -39,6 +39,7 @@ struct jobd {
 	int pages_guard; /* while cfs-pages fills the job's memory; -1 */
 	int pids; /* of JOB_PIDS; -1 */
 	uint64_t lease_until; /* of JOB_LEASE; 0: it needs none */
+	int node_lease; /* of JOB_NODE_LEASE; -1 */
 	struct job_pair pair;
 	struct relay relay;
 	int layers; /* -1: the job has not moved */

@@ -52,6 +52,20 @@ void inherit_limit(const uint8_t *packed, unsigned resource)
 	setrlimit(resource, &want);
 }
 
+void inherit_change_limit(uint8_t *packed, unsigned resource, struct rlimit limit, bool may_raise)
+{
+	uint8_t *p = packed + 16 * resource;
+	const rlim_t most = may_raise ? RLIM_INFINITY : get_le64(p + 8);
+
+	put_le64(p, limit.rlim_cur < most ? limit.rlim_cur : most);
+	put_le64(p + 8, limit.rlim_max < most ? limit.rlim_max : most);
+}
+
+void inherit_clear_signals(uint8_t *packed)
+{
+	put_le64(packed + AT_IGNORED, 0);
+}
+
 /* All 64: signal(3) does not touch those that the C library keeps for itself, and somebody may have ignored them. */
 static void use_signals(uint64_t ignored)
 {

@@ -20,6 +20,10 @@ int inherit_read(pid_t pid, uint8_t ret_packed[INHERITED_LEN]);
 /* Of them one resource limit alone; how soon it is ended. */
 void inherit_limit(const uint8_t *packed, unsigned resource);
 void inherit_oom(const uint8_t *packed);
+/* Without MAY_RAISE, the hard limit in PACKED bounds the new one. */
+void inherit_change_limit(uint8_t *packed, unsigned resource, struct rlimit limit, bool may_raise);
+/* No signal is ignored any more. */
+void inherit_clear_signals(uint8_t *packed);
 /* For this process, which may execute a program then. A hard limit that may not be raised stays as it is. 0; -EPERM: a capability cannot be given up. */
 int inherit_use(const struct wire_blob *packed);
 

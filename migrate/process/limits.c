@@ -158,6 +158,27 @@ static int next_limit(const char **text, char ret_name[LIMIT_NAME_LEN], char ret
 	return -EBADMSG;
 }
 
+void limits_tighten(char text[LIMITS_LEN], const char *name, uint64_t amount, uint64_t period)
+{
+	const struct value wanted = { true, amount, period };
+	char other[LIMIT_NAME_LEN], value[64];
+	const char *next = text;
+	size_t len;
+
+	for (char *line = text; *next && !next_limit(&next, other, value); line = text + (next - text)) {
+		const struct value old = parse(period == 1 ? MOST : QUOTA, value);
+
+		if (strcmp(other, name))
+			continue;
+		if (!is_less(&wanted, &old))
+			return;
+		memmove(line, next, strlen(next) + 1);
+		break;
+	}
+	len = strlen(text);
+	snprintf(text + len, LIMITS_LEN - len, period == 1 ? "%s %" PRIu64 "\n" : "%s %" PRIu64 " %" PRIu64 "\n", name, amount, period);
+}
+
 int limits_prepare(const char *dir, pid_t pid, const char *text, char ret_name[LIMIT_NAME_LEN])
 {
 	char value[64];

@@ -7,6 +7,7 @@
 #define CFS_MIGRATE_LIMITS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 #define LIMITS_LEN 1024
@@ -18,6 +19,8 @@ void limits_read(const char *top, const char *dir, pid_t pid, char ret_text[LIMI
 int cgroup_limits(pid_t pid, char ret_text[LIMITS_LEN]);
 /* One of them has a limit for a disk (io.max): that says nothing about the disks of another node. */
 bool limits_have_disk(const char *top, const char *dir);
+/* Puts the limit NAME into TEXT, unless that has a lower one. PERIOD is 1 except for cpu.max. */
+void limits_tighten(char text[LIMITS_LEN], const char *name, uint64_t amount, uint64_t period);
 /* Can DIR have them? 0, -EBADMSG, -ENOENT and the name of the first that it cannot. PID, unless it is 0, joins the groups of v1 that are needed. */
 int limits_prepare(const char *dir, pid_t pid, const char *text, char ret_name[LIMIT_NAME_LEN]);
 /* Sets them. 0 or -errno, and the name of the one that could not be set. */

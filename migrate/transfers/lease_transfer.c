@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* A supervised job needs a lease on every node that it moves to. */
+/* A supervised or declared job needs a lease on every node that it moves to. */
 #include <errno.h>
 
+#include "migrate/declared/daemon/declared.h"
 #include "migrate/guest/guest_lease.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
@@ -13,6 +14,7 @@ static void check(struct source *s)
 		source_fail(s, -EOPNOTSUPP,
 			    "the target's CFS is too old for a job of cfs run --restart: upgrade "
 			    "it, or choose another node");
+	declared_check_move(s);
 }
 
 /* Before the vote, so that a copy whose source dies cannot resume after the job's restart. */
@@ -20,6 +22,12 @@ static void restored(struct target *t)
 {
 	if (t->guest)
 		guest_lease_begin(t->guest);
+	declared_await_admission(t);
+}
+
+static void running(struct target *t)
+{
+	declared_wake(t->svc);
 }
 
 const struct transfer lease_transfer = {
@@ -27,4 +35,5 @@ const struct transfer lease_transfer = {
 	.handlers = guest_lease_handlers,
 	.source_stage[SOURCE_STAGE_CHECK] = check,
 	.target_stage[TARGET_STAGE_RESTORED] = restored,
+	.target_stage[TARGET_STAGE_RUNNING] = running,
 };

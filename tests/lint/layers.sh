@@ -16,7 +16,7 @@ cli: cfsd fuse procfs-cluster migrate vip shm fs cluster wire common
 	cli/up cli/top cli/openssi
 	cli/monitor
 	cli/fs
-	cli/quota
+	cli/quota cli/job
 	cli/recovery
 	cli/process
 	cli/service cli/shm
@@ -54,6 +54,8 @@ procfs-cluster: cluster wire common
 migrate: cluster wire common
 	migrate
 	migrate/transfers
+	migrate/declared/daemon
+	migrate/declared migrate/start
 	migrate/pair migrate/vm
 	migrate/balance
 	migrate/files/daemon migrate/memory/daemon migrate/net/daemon migrate/pids/daemon migrate/unix/daemon

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cluster/config/config_address.h"
+#include "cluster/config/config_job.h"
 #include "common/cleanup.h"
 #include "migrate/net/guest/guest_net.h"
 #include "common/net/neighbour.h"
@@ -160,6 +161,12 @@ static void make_link(struct acquisition *q, struct guest *g)
 
 enum { CHOSEN = -1 };
 
+/* A declared job keeps its address between two runs. */
+static bool is_reserved(const struct acquisition *q, const struct ip *ip)
+{
+	return config_job_at(q->svc->config, ip, copy_id_parse(q->a->job)) != NULL;
+}
+
 static int check_named(struct acquisition *q, const struct ip *ip)
 {
 	const struct config_range *range = config_range_of(q->svc->config, ip);
@@ -183,6 +190,11 @@ static int check_named(struct acquisition *q, const struct ip *ip)
 	if (uplink_node_has(ip))
 		return explain(q, 0, "%s is in use by %s itself: choose another address",
 			       IP_TEXT(ip), own_name(q->svc));
+	if (!claim && is_reserved(q, ip))
+		return explain(q, CONFIG_LAG_MS,
+			       "%s belongs to a declared job: remove that job, or choose another "
+			       "address",
+			       IP_TEXT(ip));
 	if (claim)
 		return explain(
 			q, RELEASE_LAG_MS,
@@ -212,7 +224,7 @@ static void search_range(struct acquisition *q, const struct config_range *range
 	for (; ip_compare(&ip, &range->last) <= 0 && ip_in_network(&ip, &uplink->network);
 	     ip_next(&ip)) {
 		if (config_claim_of(q->svc->config, &ip, 0) || uplink_reserves(uplink, &ip) ||
-		    uplink_node_has(&ip))
+		    uplink_node_has(&ip) || is_reserved(q, &ip))
 			continue;
 		if (!best->family || ip_compare(&ip, best) < 0) {
 			*best = ip;

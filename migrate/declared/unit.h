@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The settings of a declared job, and their text, a unit file as systemd has them (cfs-job(5)).
+ * The options of cfs job set the same keys. The text of an ordinary user is not trusted. Pure.
+ */
+#ifndef CFS_MIGRATE_DECLARED_UNIT_H
+#define CFS_MIGRATE_DECLARED_UNIT_H
+
+#include <sys/resource.h>
+
+#include "cluster/config/config_job.h"
+#include "migrate/declared/words.h"
+
+enum unit_key {
+#define KEY(id, ...) UNIT_##id,
+#include "migrate/declared/unit.def"
+#undef KEY
+	UNIT_KEYS,
+};
+
+enum { UNIT_FILE_MAX = 64 << 10, UNIT_ERROR_MAX = 400 };
+
+/* What holds unless a key says otherwise. */
+enum {
+	UNIT_START_TIMEOUT_S = 90,
+	UNIT_STOP_TIMEOUT_S = 30,
+	UNIT_CHECK_INTERVAL_S = 5,
+	UNIT_CHECK_TIMEOUT_S = 5,
+	UNIT_CHECK_FAILURES_MAX = 3,
+};
+
+/* Starts zeroed. */
+struct unit {
+	struct wire_writer values[UNIT_KEYS]; /* lists of words (words.h); most have one at most */
+	unsigned lines[UNIT_KEYS]; /* in the file; 0: the key was set in another way */
+};
+
+struct unit_error {
+	enum unit_key key; /* UNIT_KEYS: it is about no key */
+	unsigned line; /* 0: about no line */
+	char text[UNIT_ERROR_MAX]; /* the cause and the remedy, without the key */
+};
+
+void unit_release(struct unit *u);
+#define _cleanup_unit_ __attribute__((cleanup(unit_release)))
+
+/* Each function that returns bool fills in ERROR if it fails. This one always does. */
+bool unit_fail(const struct unit *u, enum unit_key key, struct unit_error *error, const char *fmt,
+	       ...) __attribute__((format(printf, 4, 5)));
+/* VALUE is as a program gets it, without quotes. A list gets it as a further word. "" clears. */
+bool unit_set(struct unit *u, enum unit_key key, const char *value, struct unit_error *error);
+/* Do the keys fit together? */
+bool unit_check(const struct unit *u, struct unit_error *error);
+bool unit_is_list(enum unit_key key);
+const char *unit_key_name(enum unit_key key);
+/* Must a job whose settings change from A to B begin a new run? */
+bool unit_needs_restart(const struct unit *a, const struct unit *b);
+
+/* The first word, or NULL. */
+const char *unit_text(const struct unit *u, enum unit_key key);
+/* Of a number, size, time, mode, signal, flag or choice. */
+uint64_t unit_number(const struct unit *u, enum unit_key key, uint64_t fallback);
+/* False if the key is not set. */
+bool unit_limit(const struct unit *u, enum unit_key key, struct rlimit *ret_limit);
+/* The words with blanks between them, and a NUL. Returns the text of W. */
+const char *unit_join(const struct unit *u, enum unit_key key, struct wire_writer *w);
+
+/* ---- unit_file.c ---- */
+
+/* Sets the keys that TEXT has, and ends with unit_check(). */
+bool unit_parse(struct unit *u, struct text text, struct unit_error *error);
+/* Appends the file. The same settings always give the same text. */
+void unit_format(const struct unit *u, struct wire_writer *w);
+
+#endif

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Reads and writes unit files: the syntax of systemd.syntax(7), and the keys of unit.def. */
+#include <stdlib.h>
+
+#include "common/cleanup.h"
+#include "common/input.h"
+#include "migrate/declared/unit_internal.h"
+
+struct parser {
+	struct unit *unit;
+	struct unit_error *error;
+	char section[16];
+	unsigned line; /* where the setting begins */
+};
+
+/* ---- reading ---- */
+
+#define FAIL(p, ...) unit_fail((p)->unit, UNIT_KEYS, (p)->error, __VA_ARGS__)
+
+/* systemd would replace any other letter after a percent sign, so no guess is safe. */
+static bool undouble_percents(char *value)
+{
+	char *to = value;
+
+	for (; *value; value++) {
+		if (*value == '%' && *++value != '%')
+			return false;
+		*to++ = *value;
+	}
+	*to = 0;
+	return true;
+}
+
+static bool set_words(struct parser *p, enum unit_key key, char *value)
+{
+	const enum unit_type type = unit_keys[key].type;
+	struct wire_writer words = { 0 };
+	const char *problem;
+	bool is_good = true;
+
+	for (char *comma; type > TYPE_VARIABLES && (comma = strchr(value, ','));)
+		*comma = ' ';
+	if (type == TYPE_COMMAND && unit_text(p->unit, key))
+		return unit_fail(p->unit, key, p->error,
+				 "a job has one command: run several from a script");
+	if (type == TYPE_COMMAND && strchr("@-:+!", *value))
+		return unit_fail(p->unit, key, p->error,
+				 "the prefix %c is not supported: leave it out", *value);
+	problem = words_split(value, &words);
+	if (problem || words.err)
+		is_good = unit_fail(p->unit, key, p->error, "%s", problem ?: "out of memory");
+	else
+		WORDS_FOREACH(word, &words)
+	is_good = is_good && unit_set(p->unit, key, word, p->error);
+	wire_writer_release(&words);
+	return is_good;
+}
+
+static bool set_key(struct parser *p, enum unit_key key, char *value)
+{
+	p->unit->lines[key] = p->line;
+	if (unit_keys[key].type <= TYPE_PATH && !undouble_percents(value))
+		return unit_fail(p->unit, key, p->error,
+				 "specifiers are not supported: write %%%% for a percent sign");
+	if (!*value) {
+		p->unit->values[key].len = 0;
+		return true;
+	}
+	return unit_is_list(key) ? set_words(p, key, value) :
+				   unit_set(p->unit, key, value, p->error);
+}
+
+/* These say what holds for each job anyway. */
+static bool is_implied(const struct parser *p, const char *name, const char *value)
+{
+	if (!strcmp(p->section, "Service") && !strcmp(name, "Type"))
+		return job_names_have("simple exec forking oneshot", value);
+	if (!strcmp(p->section, "Timer") && !strcmp(name, "Persistent"))
+		return job_names_have("yes true on 1", value);
+	return !strcmp(p->section, "Install") || !strncmp(p->section, "X-", 2) ||
+	       !strncmp(name, "X-", 2) || !strcmp(name, "Documentation");
+}
+
+static char *trim(char *text)
+{
+	const struct text t = input_trim(input_of(text));
+
+	text += t.p - text;
+	text[text_len(t)] = 0;
+	return text;
+}
+
+static bool take_setting(struct parser *p, char *line)
+{
+	char *value = strchr(line, '=');
+	const char *name;
+
+	if (!value)
+		return FAIL(p, "this is neither [SECTION] nor KEY=VALUE: begin a comment with #");
+	*value++ = 0;
+	name = trim(line);
+	value = trim(value);
+	if (!*p->section)
+		return FAIL(p, "%.60s stands before the first section: begin with [Service]", name);
+	if (is_implied(p, name, value))
+		return true;
+	for (enum unit_key key = 0; key < UNIT_KEYS; key++) {
+		const struct unit_key_info *k = &unit_keys[key];
+
+		if (strcasecmp(name, k->name) != 0)
+			continue;
+		if (strcmp(name, k->name) != 0 || strcmp(p->section, k->section) != 0)
+			return FAIL(p, "[%s] has no key %s: write %s in [%s]", p->section, name,
+				    k->name, k->section);
+		return set_key(p, key, value);
+	}
+	return FAIL(p, "%.60s=%.40s is not supported in [%s]: see cfs-job(5)", name, value,
+		    p->section);
+}
+
+static bool take_section(struct parser *p, const char *line)
+{
+	const size_t len = strlen(line) - 2;
+
+	*p->section = 0;
+	if (line[len + 1] == ']')
+		strncat(p->section, line + 1,
+			len < sizeof(p->section) ? len : sizeof(p->section) - 1);
+	if (job_names_have("Unit Service Timer VM Cluster Install", p->section) ||
+	    !strncmp(p->section, "X-", 2))
+		return true;
+	return FAIL(p, "%.60s is no section: give [Unit], [Service], [Timer], [VM] or [Cluster]",
+		    line);
+}
+
+static bool take_line(struct parser *p, struct wire_writer *joined)
+{
+	char *line;
+
+	if (text_put(joined, "", 1))
+		return FAIL(p, "out of memory");
+	line = trim((char *)joined->buf);
+	joined->len = 0;
+	if (*line == '[' && line[1])
+		return take_section(p, line);
+	return !*line || take_setting(p, line);
+}
+
+/* The last of an even number of backslashes is itself escaped. */
+static bool is_continued(struct text line)
+{
+	const char *p = line.end;
+
+	while (p > line.p && p[-1] == '\\')
+		p--;
+	return (line.end - p) % 2;
+}
+
+bool unit_parse(struct unit *u, struct text text, struct unit_error *error)
+{
+	struct parser p = { u, error };
+	struct wire_writer joined = { 0 };
+	bool is_good = true;
+	unsigned number = 0;
+	struct text line;
+
+	if (text_len(text) >= 3 && !memcmp(text.p, "\xef\xbb\xbf", 3))
+		text.p += 3;
+	while (is_good && text_line(&text, &line)) {
+		bool goes_on;
+
+		p.line = joined.len ? p.line : number + 1;
+		number++;
+		if (memchr(line.p, 0, text_len(line))) {
+			is_good = FAIL(&p, "the line has a NUL byte, so this is no unit file");
+			break;
+		}
+		line = input_trim(line);
+		if (text_len(line) && (*line.p == '#' || *line.p == ';'))
+			continue;
+		goes_on = is_continued(line);
+		text_put(&joined, line.p, text_len(line) - goes_on);
+		is_good = goes_on ? !text_put(&joined, " ", 1) || FAIL(&p, "out of memory") :
+				    take_line(&p, &joined);
+	}
+	is_good = is_good && take_line(&p, &joined);
+	wire_writer_release(&joined);
+	if (!is_good)
+		error->line = p.line;
+	return is_good && unit_check(u, error);
+}
+
+/* ---- writing ---- */
+
+static void put_line(struct wire_writer *w, const struct unit_key_info *key,
+		     struct wire_writer *value)
+{
+	text_printf(w, "%s=", key->name);
+	for (size_t i = 0; i < value->len; i++)
+		text_put(w,
+			 key->type <= TYPE_PATH && value->buf[i] == '%' ? "%%" :
+									  (char *)value->buf + i,
+			 key->type <= TYPE_PATH && value->buf[i] == '%' ? 2 : 1);
+	text_put(w, "\n", 1);
+	w->err = w->err ?: value->err;
+	value->len = 0;
+}
+
+static void put_key(struct wire_writer *w, const struct unit *u, enum unit_key key)
+{
+	const struct unit_key_info *info = &unit_keys[key];
+	struct wire_writer value = { 0 };
+
+	WORDS_FOREACH(word, &u->values[key])
+	{
+		if (value.len)
+			text_put(&value, " ", 1);
+		/* Quotes keep the first byte from being a prefix. */
+		else if (info->type == TYPE_COMMAND && strchr("@-:+!", *word))
+			text_put(&value, "\"\"", 2);
+		if (unit_is_list(key))
+			words_quote(&value, word);
+		else
+			text_put(&value, word, strlen(word));
+		if (info->type == TYPE_VARIABLES)
+			put_line(w, info, &value);
+	}
+	if (value.len)
+		put_line(w, info, &value);
+	wire_writer_release(&value);
+}
+
+void unit_format(const struct unit *u, struct wire_writer *w)
+{
+	const char *section = "";
+
+	for (enum unit_key key = 0; key < UNIT_KEYS; key++) {
+		if (!unit_text(u, key))
+			continue;
+		if (strcmp(section, unit_keys[key].section) != 0)
+			text_printf(w, "%s[%s]\n", *section ? "\n" : "", unit_keys[key].section);
+		section = unit_keys[key].section;
+		put_key(w, u, key);
+	}
+}

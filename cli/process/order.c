@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -14,6 +15,7 @@
 
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/file.h"
 #include "common/unix.h"
 #include "migrate/deputy/stub.h"
 #include "migrate/job/message_file.h"
@@ -115,9 +117,16 @@ void order_print_refusal(const struct order_conf *c, const struct run_answer *a)
 	fprintf(stderr, "cfs %s: %s%s%s", c->verb, object, a->reason, strchr(a->reason, '\n') ? "" : "\n");
 }
 
+static int file_of(const struct wire_blob *bytes)
+{
+	_cleanup_close_ int file = memfd_create("order", MFD_CLOEXEC);
+
+	return file < 0 ? -errno : file_write_all(file, bytes->p, bytes->len, 0) ?: TAKE_FD(file);
+}
+
 int order_ask(const struct order_conf *c, struct run_answer *ret_answer)
 {
-	_cleanup_close_ int request = message_file(c->type, c->request, 0);
+	_cleanup_close_ int request = c->bytes ? file_of(c->bytes) : message_file(c->type, c->request, 0);
 	int sock = request < 0 ? request : ask(c, request, ret_answer);
 
 	if (sock >= 0 && !ret_answer->error)

@@ -13,6 +13,7 @@ struct order_conf {
 	const char *node; /* NULL: this one */
 	enum msg_type type;
 	const void *request; /* of that type */
+	const struct wire_blob *bytes; /* not NULL: in place of `request` */
 	unsigned streams, tty; /* as of struct run_order */
 	unsigned flags; /* as of struct run_order */
 	bool plain, show_pid, show_addresses;

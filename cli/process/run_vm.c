@@ -177,14 +177,14 @@ int run_vm_describe(const struct run_vm *vm, struct run_spec *job, struct order_
 	if (!resolve(&spec.disk, R_OK | W_OK, disk) || !resolve(&spec.kernel, R_OK, kernel) ||
 	    !resolve(&spec.initrd, R_OK, initrd))
 		return -1;
-	spec.format = spec.format ?: vm_image_format(disk);
+	spec.format = spec.format ?: vm_image_format("run", disk);
 	if (!spec.format)
 		return -1;
 	spec.memory = spec.memory ?: DEFAULT_MEMORY;
 	spec.cpus = spec.cpus ?: "1";
 	spec.quiet = order->show_pid && !isatty(STDERR_FILENO) ? "yes" : NULL;
 	if (!strcmp(spec.format, "qcow2") && !spec.quiet)
-		vm_image_check_backing(disk);
+		vm_image_check_backing("run", disk);
 	if (isatty(STDOUT_FILENO))
 		hide_bios(&spec);
 	spec.arch = VM_ARCH;

@@ -29,25 +29,25 @@ static bool has_magic(int fd, unsigned offset, const char *magic)
 }
 
 /* Never by the contents: a guest could give its raw disk a header that names its user's files. */
-const char *vm_image_format(const char *disk)
+const char *vm_image_format(const char *verb, const char *disk)
 {
 	_cleanup_close_ int fd = open(disk, O_RDONLY | O_CLOEXEC);
 
 	for (size_t i = 0; i < ARRAY_LEN(other_formats); i++) {
 		if (!has_magic(fd, other_formats[i].offset, other_formats[i].magic))
 			continue;
-		print_error("cfs run: %s: it looks like %s, which is not supported: convert it "
+		print_error("cfs %s: %s: it looks like %s, which is not supported: convert it "
 			    "with qemu-img convert -O qcow2, or give --format raw if it is raw\n",
-			    disk, other_formats[i].name);
+			    verb, disk, other_formats[i].name);
 		return NULL;
 	}
 	if (!strcasecmp(strrchr(disk, '.') ?: "", ".qcow2"))
 		return "qcow2";
 	if (!has_magic(fd, 0, QCOW2_MAGIC))
 		return "raw";
-	print_error("cfs run: %s: it looks like qcow2, but its name does not end in .qcow2: give "
+	print_error("cfs %s: %s: it looks like qcow2, but its name does not end in .qcow2: give "
 		    "--format\n",
-		    disk);
+		    verb, disk);
 	return NULL;
 }
 
@@ -77,7 +77,7 @@ static bool follow_backing(char path[PATH_MAX])
 	return true;
 }
 
-void vm_image_check_backing(const char *disk)
+void vm_image_check_backing(const char *verb, const char *disk)
 {
 	char path[PATH_MAX];
 	struct plan_devs cfs;
@@ -88,10 +88,10 @@ void vm_image_check_backing(const char *disk)
 	for (int i = 0; i < BACKING_DEPTH_MAX && follow_backing(path); i++) {
 		if (!stat(path, &st) && plan_devs_has(&cfs, st.st_dev))
 			continue;
-		print_error("cfs run: warning: the backing file %s is not on a CFS filesystem, so "
+		print_error("cfs %s: warning: the backing file %s is not on a CFS filesystem, so "
 			    "the machine cannot move or be saved: copy it to /cluster, and run "
 			    "qemu-img rebase -u\n",
-			    path);
+			    verb, path);
 		return;
 	}
 }

@@ -1,0 +1,451 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cli/job/declare.h"
+
+#include <errno.h>
+#include <grp.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "cli/job/options.h"
+#include "cli/process/vm_image.h"
+#include "cluster/config/config_address.h"
+#include "cluster/config/node_name.h"
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "common/input.h"
+#include "migrate/plan/plan.h"
+#include "migrate/process/inherit.h"
+#include "migrate/vm/spec.h"
+
+enum { CALLER_ROOM = 2048 }; /* for what the deputy adds to a user's definition */
+
+struct draft {
+	const struct config *c;
+	struct declaration *all, *d;
+	size_t nr;
+	bool prunes;
+	const struct unit *unit;
+	const struct config_job *old; /* NULL: it is new */
+	struct wire_job_definition def; /* borrows from the following */
+	struct wire_writer after, apart, addresses, text, account;
+	uint8_t inherited[INHERITED_LEN];
+	struct unit_error error;
+};
+
+#define FAIL(t, key, ...) unit_fail((t)->unit, key, &(t)->error, __VA_ARGS__)
+
+static const char *name_of(const struct declaration *d)
+{
+	return unit_text(&d->unit, UNIT_NAME);
+}
+
+static const struct declaration *find(const struct declaration *v, size_t nr, uint32_t owner,
+				      const char *name)
+{
+	for (size_t i = 0; i < nr; i++)
+		if (v[i].owner == owner && !strcmp(name_of(&v[i]), name))
+			return &v[i];
+	return NULL;
+}
+
+bool declare_lacks(const struct declaration *v, size_t nr, const struct config_job *job)
+{
+	return job->owner == geteuid() && !find(v, nr, job->owner, job->name);
+}
+
+/* ---- files ---- */
+
+/* The name of the file without its directory and its suffix, as with systemd. */
+static bool name_after_file(const char *file, struct unit *u, struct unit_error *error)
+{
+	const char *base = strrchr(file, '/') ? strrchr(file, '/') + 1 : file;
+	const char *dot = strrchr(base, '.');
+	_cleanup_free_ char *name = strndup(base, dot ? (size_t)(dot - base) : strlen(base));
+
+	if (name && *name && unit_set(u, UNIT_NAME, name, error))
+		return true;
+	return unit_fail(u, UNIT_KEYS, error, "the job has no name: write Name=NAME in [Cluster]");
+}
+
+bool declare_read(const char *file, struct declaration *d)
+{
+	static char text[UNIT_FILE_MAX + 1];
+	FILE *in = strcmp(file, "-") != 0 ? fopen(file, "re") : stdin;
+	const size_t len = in ? fread(text, 1, sizeof(text), in) : 0;
+	const int cause = !in || ferror(in) ? errno : 0;
+	struct unit_error error;
+
+	if (in && in != stdin)
+		fclose(in);
+	d->file = file;
+	d->owner = geteuid();
+	if (cause)
+		unit_fail(&d->unit, UNIT_KEYS, &error, "cannot read it: %s", strerror(cause));
+	else if (len > UNIT_FILE_MAX)
+		unit_fail(&d->unit, UNIT_KEYS, &error,
+			  "it is larger than %d KiB, so it is no unit file", UNIT_FILE_MAX >> 10);
+	else if (unit_parse(&d->unit, text_of(text, len), &error) &&
+		 (name_of(d) || name_after_file(file, &d->unit, &error)))
+		return true;
+	job_print_error(file, &error);
+	return false;
+}
+
+/* ---- the user ---- */
+
+static bool find_group(struct draft *t, const char *name)
+{
+	const struct group *group = getgrnam(name);
+	uint64_t gid = group ? group->gr_gid : 0;
+
+	if (!group && input_number(input_of(name), 0, UINT32_MAX - 1, &gid))
+		return FAIL(t, UNIT_GROUP, "there is no group %.80s", name);
+	if (t->d->owner && gid != t->def.gid)
+		return FAIL(t, UNIT_GROUP, "only root can choose the group: leave it out");
+	t->def.gid = (uint32_t)gid;
+	return true;
+}
+
+static bool take_account(struct draft *t, const struct passwd *user)
+{
+	int nr = WIRE_U32S_MAX;
+
+	text_printf(&t->account, "HOME=%s%cUSER=%s%cLOGNAME=%s%cSHELL=%s%c", user->pw_dir, 0,
+		    user->pw_name, 0, user->pw_name, 0, user->pw_shell, 0);
+	t->def.account = wire_blob_of(&t->account);
+	if (t->d->owner)
+		return true;
+	t->def.gid = user->pw_gid;
+	if (getgrouplist(user->pw_name, user->pw_gid, t->def.groups.v, &nr) < 0)
+		return FAIL(t, UNIT_USER, "%s is in more than %u groups", user->pw_name,
+			    WIRE_U32S_MAX);
+	t->def.groups.n = (uint32_t)nr;
+	return true;
+}
+
+/* For an ordinary user the deputy puts in the truth. Root keeps that when it changes such a job. */
+static bool set_user(struct draft *t)
+{
+	const char *name = unit_text(t->unit, UNIT_USER), *group = unit_text(t->unit, UNIT_GROUP);
+	const struct passwd *user = name ? getpwnam(name) : NULL;
+	uint64_t uid = user ? user->pw_uid : t->d->owner;
+
+	if (name && !user && input_number(input_of(name), 0, UINT32_MAX - 1, &uid))
+		return FAIL(t, UNIT_USER, "there is no user %.80s", name);
+	if (t->d->owner && uid != t->d->owner)
+		return FAIL(t, UNIT_USER, "only root's jobs can run as another user: leave it out");
+	inherit_read(getpid(), t->inherited);
+	t->def.inherited = t->old ? t->old->def->inherited :
+				    (struct wire_blob){ t->inherited, INHERITED_LEN };
+	t->def.limits = t->old ? t->old->def->limits : "";
+	t->def.uid = (uint32_t)uid;
+	t->def.gid = t->d->owner ? getegid() : (uint32_t)uid;
+	if (t->d->owner != geteuid()) {
+		t->def.gid = t->old->def->gid;
+		t->def.groups = t->old->def->groups;
+	}
+	user = getpwuid((uid_t)uid);
+	return (!user || take_account(t, user)) && (!group || find_group(t, group));
+}
+
+/* ---- the cluster ---- */
+
+static bool set_nodes(struct draft *t)
+{
+	char why[NODE_NAME_WHY_MAX];
+
+	WORDS_FOREACH(name, &t->unit->values[UNIT_NODES])
+	{
+		const struct config_node *n = config_node_called(t->c, name);
+
+		if (!n)
+			return FAIL(t, UNIT_NODES, "%s",
+				    node_name_explain(t->c, input_of(name), why));
+		if (t->def.nodes.n == WIRE_U32S_MAX)
+			return FAIL(t, UNIT_NODES, "name at most %u nodes", WIRE_U32S_MAX);
+		t->def.nodes.v[t->def.nodes.n++] = n->id;
+	}
+	return true;
+}
+
+static bool may_use(const struct config_range *range, uint32_t owner)
+{
+	struct wire_u32s groups = { 0 };
+	const int nr = getgroups(WIRE_U32S_MAX, groups.v);
+
+	groups.n = nr < 0 ? 0 : (uint32_t)nr;
+	return range &&
+	       (owner != geteuid() ||
+		config_range_allows(range, &(struct wire_cred){ owner, getegid() }, &groups));
+}
+
+static bool check_addresses(struct draft *t)
+{
+	const struct copy_id own = { t->old ? t->old->id : 0 };
+	bool has_range = false;
+	struct ip ip;
+
+	for (size_t i = 0; i < t->c->nr_ranges; i++)
+		has_range |= may_use(&t->c->ranges[i], t->d->owner);
+	WORDS_FOREACH(word, &t->unit->values[UNIT_ADDRESS])
+	{
+		const bool is_auto = ip_parse(word, &ip);
+		const struct config_job *other = is_auto ? NULL : config_job_at(t->c, &ip, own);
+
+		if (is_auto ? !has_range : !may_use(config_range_of(t->c, &ip), t->d->owner))
+			return FAIL(
+				t, UNIT_ADDRESS,
+				"%s: you have no such range of addresses: root can add one with "
+				"cfs ip add",
+				word);
+		if (other && other != t->old)
+			return FAIL(t, UNIT_ADDRESS, "%s belongs to the job %s: choose another",
+				    word, JOB_LABEL(other));
+	}
+	return true;
+}
+
+/* NULL: it will not exist. */
+static const struct config_job *lasting_job(const struct draft *t, const char *name)
+{
+	const struct config_job *job = config_job_by_name(t->c, t->d->owner, name);
+
+	return job && job->wish != JOB_WISH_REMOVE && !t->prunes ? job : NULL;
+}
+
+/* Adds to SEEN the jobs that NAME starts after, as they will be. */
+static void add_predecessors(const struct draft *t, const char *name, struct unit *seen)
+{
+	const struct declaration *d = find(t->all, t->nr, t->d->owner, name);
+	const struct config_job *job = d ? NULL : lasting_job(t, name);
+	struct wire_writer joined = { 0 };
+	struct text rest = input_of(d	? unit_join(&d->unit, UNIT_AFTER, &joined) :
+				    job ? job->def->after :
+					  ""),
+		    word;
+	char other[CONFIG_NAME_MAX];
+
+	while (text_word(&rest, &word)) {
+		snprintf(other, sizeof(other), "%.*s", (int)text_len(word), word.p);
+		unit_set(seen, UNIT_AFTER, other, &(struct unit_error){ 0 });
+	}
+	wire_writer_release(&joined);
+}
+
+static bool check_order(struct draft *t)
+{
+	_cleanup_unit_ struct unit seen = { 0 };
+	const struct wire_writer *list = &seen.values[UNIT_AFTER];
+	char name[CONFIG_NAME_MAX];
+
+	add_predecessors(t, name_of(t->d), &seen);
+	for (size_t at = 0; at < list->len; at += strlen(name) + 1) {
+		snprintf(name, sizeof(name), "%s", (const char *)list->buf + at);
+		if (!strcmp(name, name_of(t->d)))
+			return FAIL(t, UNIT_AFTER,
+				    "the job would wait for itself: break the circle");
+		add_predecessors(t, name, &seen);
+	}
+	return true;
+}
+
+static bool check_names(struct draft *t, enum unit_key key)
+{
+	WORDS_FOREACH(name, &t->unit->values[key])
+	{
+		/* A job that was removed since does not keep this one from being changed. */
+		if (key == UNIT_APART && t->old && job_names_have(t->old->def->apart, name))
+			continue;
+		if (!find(t->all, t->nr, t->d->owner, name) && !lasting_job(t, name))
+			return FAIL(t, key,
+				    "there is no job %s: declare that first, or leave it out",
+				    name);
+	}
+	return true;
+}
+
+/* ---- files that the job needs ---- */
+
+static bool is_on_cluster(const struct stat *st)
+{
+	struct plan_devs cfs;
+
+	plan_devs_read(getpid(), "fuse.cfs", &cfs);
+	return plan_devs_has(&cfs, st->st_dev);
+}
+
+static bool check_image(struct draft *t, enum unit_key key)
+{
+	const char *path = unit_text(t->unit, key);
+	struct stat st;
+
+	if (path && stat(path, &st))
+		return FAIL(t, key, "%.200s: %s", path, strerror(errno));
+	if (path && (!S_ISREG(st.st_mode) || !st.st_size))
+		return FAIL(t, key, "%.200s is empty or no regular file: give an image file", path);
+	if (path && !is_on_cluster(&st))
+		return FAIL(t, key, "%.200s is not on a CFS filesystem: copy it to /cluster", path);
+	return true;
+}
+
+static bool check_vm(struct draft *t)
+{
+	const char *disk = unit_text(t->unit, UNIT_DISK), *type = unit_text(t->unit, UNIT_MACHINE);
+	const char *family = vm_spec_family(&(struct vm_spec){ .arch = VM_ARCH });
+	const char *format = unit_text(t->unit, UNIT_FORMAT);
+
+	if (!disk)
+		return true;
+	if (!check_image(t, UNIT_DISK) || !check_image(t, UNIT_KERNEL) ||
+	    !check_image(t, UNIT_INITRD))
+		return false;
+	if (type && !vm_machine_is_of(type, family))
+		return FAIL(t, UNIT_MACHINE, "give a type with its version, such as %s10.0",
+			    family);
+	format = format ?: vm_image_format("job", disk);
+	if (format && !strcmp(format, "qcow2"))
+		vm_image_check_backing("job", disk);
+	return format != NULL;
+}
+
+static void warn_of_directory(const struct draft *t)
+{
+	const char *dir = unit_text(t->unit, UNIT_DIRECTORY);
+	struct stat st;
+
+	if (!dir || !strcmp(dir, "/") || unit_text(t->unit, UNIT_DISK) || t->def.nodes.n == 1)
+		return;
+	if (stat(dir, &st))
+		print_error("cfs job: warning: %s: its directory %s: %s\n", name_of(t->d), dir,
+			    strerror(errno));
+	else if (!is_on_cluster(&st))
+		print_error(
+			"cfs job: warning: %s: its directory %s is local to each node; to share "
+			"files, work in /cluster\n",
+			name_of(t->d), dir);
+}
+
+/* ---- the change ---- */
+
+static bool build(struct draft *t)
+{
+	const struct unit *u = t->unit;
+
+	unit_format(u, &t->text);
+	t->def = (struct wire_job_definition){
+		.count = (uint32_t)unit_number(u, UNIT_COUNT, 1),
+		.after = unit_join(u, UNIT_AFTER, &t->after),
+		.apart = unit_join(u, UNIT_APART, &t->apart),
+		.every_s = (uint32_t)unit_number(u, UNIT_EVERY, 0),
+		.calendar = unit_text(u, UNIT_CALENDAR) ?: "",
+		.addresses = unit_join(u, UNIT_ADDRESS, &t->addresses),
+		.unit = wire_blob_of(&t->text),
+	};
+	t->def.restart = (uint8_t)unit_number(u, UNIT_RESTART,
+					      config_job_is_scheduled(&t->def) ?
+						      JOB_RESTART_NEVER :
+						      JOB_RESTART_ON_FAILURE);
+	if (find(t->all, t->nr, t->d->owner, name_of(t->d)) != t->d)
+		return FAIL(t, UNIT_NAME, "%s has the job %s too: give each job one file",
+			    find(t->all, t->nr, t->d->owner, name_of(t->d))->file, name_of(t->d));
+	if (t->d->owner && t->def.every_s && t->def.every_s < SCHEDULE_USER_GAP_S)
+		return FAIL(t, UNIT_EVERY, "only root's jobs can run more often than every %d s",
+			    SCHEDULE_USER_GAP_S);
+	if (t->text.len + t->after.len + t->apart.len > CONFIG_DEFINITION_MAX - CALLER_ROOM ||
+	    t->after.len > WIRE_STR_MAX || t->apart.len > WIRE_STR_MAX)
+		return FAIL(t, UNIT_KEYS,
+			    "the definition is longer than %d KiB: put the rest into a script in "
+			    "/cluster",
+			    (CONFIG_DEFINITION_MAX - CALLER_ROOM) >> 10);
+	return set_user(t) && set_nodes(t) && check_addresses(t) && check_names(t, UNIT_AFTER) &&
+	       check_names(t, UNIT_APART) && check_order(t);
+}
+
+static bool has_same_user(const struct draft *t)
+{
+	const struct wire_job_definition *old = t->old->def;
+
+	return t->d->owner ||
+	       (old->uid == t->def.uid && old->gid == t->def.gid &&
+		old->groups.n == t->def.groups.n &&
+		!memcmp(old->groups.v, t->def.groups.v, old->groups.n * sizeof(uint32_t)));
+}
+
+static bool is_unchanged(const struct draft *t)
+{
+	return t->old && t->old->wish != JOB_WISH_REMOVE && has_same_user(t) &&
+	       t->old->def->unit.len == t->text.len &&
+	       !memcmp(t->old->def->unit.p, t->text.buf, t->text.len) &&
+	       !memcmp(t->old->def->nodes.v, t->def.nodes.v, t->def.nodes.n * sizeof(uint32_t));
+}
+
+static bool needs_new_run(const struct draft *t)
+{
+	_cleanup_unit_ struct unit old = { 0 };
+
+	if (!t->old || t->old->wish == JOB_WISH_REMOVE || config_job_is_scheduled(t->old->def))
+		return true;
+	return !unit_parse(&old, text_of(t->old->def->unit.p, t->old->def->unit.len),
+			   &(struct unit_error){ 0 }) ||
+	       !has_same_user(t) || unit_needs_restart(&old, t->unit);
+}
+
+static void put_change(const struct draft *t, struct wire_writer *changes)
+{
+	const struct config_job *old = t->old;
+	const bool is_new = !old || old->wish == JOB_WISH_REMOVE;
+	struct wire_job_change change = { t->d->owner, name_of(t->d), old ? old->revision : 0,
+					  is_new ? JOB_WISH_RUN : old->wish };
+	struct wire_writer bytes = { 0 };
+
+	if (!config_job_is_scheduled(&t->def))
+		change.restarts = needs_new_run(t);
+	else if (is_new || old->def->every_s != t->def.every_s || old->def->count < t->def.count ||
+		 strcmp(old->def->calendar, t->def.calendar) != 0)
+		change.schedule_from = schedule_now(&t->def, wall_clock_now());
+	changes->err = changes->err ?: wire_put_job_definition(&bytes, &t->def);
+	change.definition = wire_blob_of(&bytes);
+	wire_put_job_change(changes, &change);
+	wire_writer_release(&bytes);
+	t->d->outcome = is_new ? "added" : "changed";
+}
+
+static bool declare(struct draft t, struct wire_writer *changes)
+{
+	bool is_good;
+
+	t.unit = &t.d->unit;
+	t.old = config_job_by_name(t.c, t.d->owner, name_of(t.d));
+	t.d->outcome = "unchanged";
+	is_good = build(&t) && (is_unchanged(&t) || check_vm(&t));
+	if (is_good && !is_unchanged(&t)) {
+		if (needs_new_run(&t))
+			warn_of_directory(&t);
+		put_change(&t, changes);
+	}
+	if (!is_good && *t.error.text)
+		job_print_error(t.d->file, &t.error);
+	wire_writer_release(&t.after);
+	wire_writer_release(&t.apart);
+	wire_writer_release(&t.addresses);
+	wire_writer_release(&t.text);
+	wire_writer_release(&t.account);
+	return is_good;
+}
+
+bool declare_jobs(const struct config *c, struct declaration *v, size_t nr, bool prunes,
+		  struct wire_writer *changes)
+{
+	bool is_good = true;
+
+	/* First, so that the new jobs have room. */
+	for (const struct config_job *job = c->jobs; prunes && job < c->jobs + c->nr_jobs; job++)
+		if (declare_lacks(v, nr, job))
+			wire_put_job_change(changes, &(struct wire_job_change){
+							     job->owner, job->name, job->revision,
+							     JOB_WISH_REMOVE });
+	for (size_t i = 0; i < nr; i++)
+		is_good &= declare((struct draft){ c, v, &v[i], nr, prunes }, changes);
+	return is_good;
+}

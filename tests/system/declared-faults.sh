@@ -1,0 +1,110 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+#
+# Declared jobs outlive faults, and two runs of one job never overlap. The lab's nodes share a
+# kernel, so a lock on a file outside of them tells.
+# shellcheck disable=SC2016 # for the jobs' shells
+. "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/declared.sh"
+requires_lab
+requires_program python3
+trap lab_cleanup EXIT
+
+is_up() { on "$asked" grep -q "$1.*UP" /cluster/proc/cluster/members; }
+is_drained() { [[ $(field counter node) == node* && $(field counter node) != "$1" ]]; }
+moves_from() { asked=$(other_than "$1"); await only node "node[!${1#node}]" 6; await only state running; }
+runs() { on "$1" pgrep -fx 'sleep 2000' >/dev/null; }
+stops() { ! runs "$1"; }
+overlaps() { job logs only | grep -c overlap || true; }
+
+lab up 3 --disk ext4:512M
+on node1 install -d -m 777 /cluster/w
+on node1 cfs balance off
+
+job add only --wait -- sh -c 'exec 9<"$0"; flock -n 9 || echo overlap; exec sleep 2000' "$(realpath "$0")"
+
+step "the test's lock works across nodes"
+node=$(field only node)
+on "$(other_than "$node")" sh -c '! flock -n "$0" true' "$(realpath "$0")" || fail "it does not"
+
+step "a restart of cfsd or cfs-migrated leaves the job alone"
+pid=$(field only pid)
+for program in cfs-migrated cfsd; do
+	lab kill "$node" $program
+	lab start "$node"
+	sleep 4
+	must_be "its pid after the end of $program" "$(field only pid) $(field only state)" "$pid running"
+done
+
+step "a node that is cut off ends the job before another starts it"
+lab cut "$node"
+moves_from "$node"
+stops "$node" || fail "it still runs on $node"
+on "$node" cfs job list 2>&1 >/dev/null | grep -q "no contact with the quorum" || fail "its list does not warn"
+lab heal "$node"
+eventually 20 "$node is back" is_up "$node"
+
+step "the same if its daemons are stopped, cfs-lease too"
+node=$(field only node)
+on "$node" pkill -STOP -x 'cfsd|cfs-migrated|cfs-lease'
+moves_from "$node"
+stops "$node" || fail "it still runs on $node"
+on "$node" pkill -CONT -x 'cfsd|cfs-migrated'
+eventually 20 "$node is back" is_up "$node"
+
+step "a job ends with its cfs-lease, and starts again"
+restarts=$(field only restarts)
+on "$(field only node)" pkill -KILL -x cfs-lease
+await only restarts $((restarts + 1))
+await only state running
+
+step "a drain moves a job live, and restarts one that cannot move"
+node=$(field only node)
+job add counter --wait --nodes "$node" -- sh -c 'i=0; while :; do echo $((i += 1)); sleep 0.1; done'
+job set counter --nodes ''
+pid=$(field counter pid)
+on "$node" cfs drain --processes "$node" >/dev/null
+is_drained "$node" || fail "the drain has not waited for the job"
+moves_from "$node"
+must_be "the pid of the job that has moved" "$(field counter pid)" "$pid"
+[[ $(field only last_end) == *"cannot move"* ]] || fail "the other says: $(field only last_end)"
+
+step "the job that has moved outlives its first node, and its log has no gap"
+lab crash "$node"
+sleep 5
+must_be "its pid" "$(field counter pid) $(field counter state)" "$pid running"
+job logs counter | awk '/^[0-9]+$/ && $1 != ++n { exit 1 }' || fail "the log has a gap"
+lab start "$node"
+on "$asked" cfs drain --undo "$node" >/dev/null
+job remove counter
+
+step "a pair continues after its node's death, and restarts after a failure"
+job add twin --pair --epoch 200 --wait -- sh -c 'i=0; while :; do echo $((i += 1)); sleep 0.1; done'
+await twin protected True 20
+node=$(field twin node)
+pid=$(field twin pid)
+asked=$(other_than "$node")
+lab crash "$node"
+await twin node "node[!${node#node}]"
+await twin protected True 20
+must_be "its pid and restarts" "$(field twin pid) $(field twin restarts)" "$pid 0"
+lab start "$node"
+signal_job twin KILL
+await twin restarts 1
+await twin protected True 20
+job remove twin
+
+step "all nodes lose power, and the job's node stays off"
+await only state running
+job add second --after only --wait -- sh -c 'flock -n "$0" echo too early; exec sleep 2001' "$(realpath "$0")"
+on "$asked" cfs sync
+node=$(field only node)
+for each in node1 node2 node3; do lab crash $each; done
+for each in node1 node2 node3; do [[ $each == "$node" ]] || lab start $each & done
+wait
+moves_from "$node"
+await second state running
+eventually 10 "the second job has started again" sh -c "[ \$(\"\$@\" | grep -c 'has started') -ge 2 ]" sh \
+	"$CFS_SRCDIR/tests/lab" exec "$asked" -- cfs job logs second
+! log_has second 'too early' || fail "the second job has started before the first"
+must_be "overlaps" "$(overlaps)" 0

@@ -24,6 +24,7 @@ nav:
       - Processes: processes.md
       - Balancing: balancing.md
       - Networking: networking.md
+      - Declared jobs: jobs.md
       - Jobs that restart: restarts.md
       - Process pairs: pairs.md
       - Virtual machines: virtual-machines.md
@@ -64,6 +65,7 @@ nav:
       - Migration: design/migration.md
       - TCP and UDP sockets: design/sockets.md
       - Addresses of jobs: design/addresses.md
+      - Declared jobs: design/declared-jobs.md
       - Restarting jobs: design/restarts.md
       - Process pairs: design/pairs.md
       - Undo logs: design/undo.md

@@ -157,7 +157,8 @@ static void on_inventory(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 		/* The node may be turned off before the next tick. */
 		if (req->is_final)
 			run_outlive_node(g, req->node);
-		if (g->running && (is_drained || may_need(g, req->node)))
+		/* A declared job leaves by itself, and restarts if it misses a former node. */
+		if (g->running && !guest_is_declared(g) && (is_drained || may_need(g, req->node)))
 			add_job(list, g);
 	}
 	r = svc->adopting ? -EAGAIN : is_drained ? add_ordinary_processes(svc, list) : 0;

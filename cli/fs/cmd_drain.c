@@ -97,12 +97,14 @@ static bool show_objections(const struct drain *d, size_t nr_at_risk, const char
 	if (drain_count(d, "failed"))
 		print_error("%snot all processes %s %s: see the reasons above, and repeat the command\n", prefix,
 			    d->is_dry ? "can leave" : "have left", name);
+	if (d->nr_declared_left)
+		print_error("%sa reboot of %s would interrupt the declared jobs that stay there: give them another node, or stop them\n", prefix, name);
 	if (nr_at_risk)
 		print_error("%sthese jobs may not outlive a reboot of %s, for the reasons above:\n", prefix, name);
 	json_array_foreach(d->processes, i, process)
 		if (json_is_true(json_object_get(process, "at_risk")))
 			fprintf(stderr, "  %u (%s)\n", drain_number(process, "pid"), field_text(process, "command"));
-	return d->lacks_list || d->lacks_dependents || nr_at_risk;
+	return d->lacks_list || d->lacks_dependents || d->nr_declared_left || nr_at_risk;
 }
 
 static int drain(struct drain *d, const struct args *a)
@@ -112,6 +114,7 @@ static int drain(struct drain *d, const struct args *a)
 
 	if (r)
 		return r;
+	drain_declared_jobs(d, !a->no_wait);
 	handle_processes(d);
 	nr_at_risk = drain_assess(d);
 	if (!a->dry_run && !a->no_wait)
@@ -125,7 +128,7 @@ static int drain(struct drain *d, const struct args *a)
 static int drain_and_report(struct cli_node *n, const struct args *a)
 {
 	const struct config_node *node = cli_node_find("drain", n, a->node);
-	json_auto_t *processes = json_array(), *unchecked = json_array(), *warned = json_array();
+	json_auto_t *processes = json_array(), *unchecked = json_array(), *warned = json_array(), *declared = json_array();
 	struct drain d = { .cli = n, .takes_processes = a->processes, .is_dry = a->dry_run, .processes = processes, .unchecked = unchecked };
 	int out, r;
 
@@ -133,6 +136,7 @@ static int drain_and_report(struct cli_node *n, const struct args *a)
 		return 1;
 	d.node = *node;
 	d.warned = warned;
+	d.declared = declared;
 	d.takes_detached = a->detached;
 	d.deadline_ms = a->deadline_s ? monotonic_ms() + a->deadline_s * 1000 : 0;
 	if (!a->json)
@@ -144,8 +148,8 @@ static int drain_and_report(struct cli_node *n, const struct args *a)
 	fflush(stdout);
 	dup2(out, STDOUT_FILENO);
 	close(out);
-	cli_print_json(json_pack("{ss sb sb sO sO}", "node", d.node.name, "dry_run", a->dry_run, "ok", !r, "processes", processes,
-				"unchecked", unchecked));
+	cli_print_json(json_pack("{ss sb sb sO sO sO}", "node", d.node.name, "dry_run", a->dry_run, "ok", !r, "processes", processes,
+				"unchecked", unchecked, "declared", declared));
 	return r;
 }
 
@@ -166,7 +170,7 @@ int cmd_drain(int argc, char **argv)
 	_cleanup_node_ struct cli_node n = { 0 };
 
 	cli_parse(argc, argv, options, parse, "NODE",
-		  "Moves all servers and replicas off a node, while the filesystems stay in use.\v"
+		  "Moves all servers, replicas and declared jobs off a node, while the filesystems stay in use.\v"
 		  "A replica is removed only when its replacement is in sync, or when no other "
 		  "node can take it. The node keeps its vote and its mounts, and without "
 		  "--processes its processes. The command lists the processes that stay, and the "

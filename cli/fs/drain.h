@@ -21,6 +21,8 @@ struct drain {
 	json_t *processes;
 	json_t *unchecked; /* the names of the nodes that could not list their processes */
 	json_t *warned; /* the pids of the processes that have been shown with a warning */
+	json_t *declared; /* the copies of declared jobs that the node had */
+	size_t nr_declared_left; /* those that it still has */
 	bool lacks_list; /* the drained node is among them */
 	bool lacks_dependents; /* so is another node that is up */
 };
@@ -42,6 +44,11 @@ void drain_survey_moved(struct drain *d);
 void drain_set_state(json_t *process, const char *state, const char *node, const char *reasons);
 bool drain_depends_on(const json_t *process, const char *kind);
 bool drain_is_overdue(const struct drain *d);
+
+/* ---- drain_declared.c ---- */
+
+/* WAITS: until each has left, or is known to stay. */
+void drain_declared_jobs(struct drain *d, bool waits);
 
 /* ---- drain_move.c ---- */
 

@@ -89,18 +89,6 @@ static void report_running(struct step *s, const struct stay *stay, const struct
 			       .state = state, .cpid = stay->cpid, .addresses = stay->addresses });
 }
 
-static bool has_other_ready_copy(const struct step *s, const struct config_job *job)
-{
-	for (uint32_t i = 0; i < job->def->count; i++) {
-		const struct config_copy *copy = &job->copies[i];
-
-		if (copy_is_ready(s->c, copy) &&
-		    config_node_by_id(s->c, copy->node)->use != NODE_DRAINED)
-			return true;
-	}
-	return false;
-}
-
 static enum stay_verdict judge_run(struct step *s, struct stay *stay)
 {
 	const struct config_job *job = config_job_by_id(s->c, stay->id.job);
@@ -117,7 +105,8 @@ static enum stay_verdict judge_run(struct step *s, struct stay *stay)
 		return STAY_KEEP;
 	stay->target = copy_best_node(s->c, job, index, s->a->node);
 	/* A drain does not take the last copy of a service away. */
-	if (!stay->target && s->self->use == NODE_DRAINED && !has_other_ready_copy(s, job))
+	if (!stay->target && s->self->use == NODE_DRAINED &&
+	    !copy_has_stand_in(s->c, job, s->a->node))
 		return STAY_KEEP;
 	return STAY_MOVE;
 }

@@ -124,6 +124,21 @@ bool copy_must_stop(const struct config *c, const struct config_job *job, uint32
 	return true;
 }
 
+bool copy_has_stand_in(const struct config *c, const struct config_job *job, uint32_t node)
+{
+	for (const struct config_copy *copy = job->copies; copy < job->copies + job->def->count;
+	     copy++)
+		if (copy->node != node && copy_is_ready(c, copy) &&
+		    config_node_by_id(c, copy->node)->use != NODE_DRAINED)
+			return true;
+	return false;
+}
+
+bool copy_may_restart(const struct config_job *job)
+{
+	return !config_job_is_scheduled(job->def) && job->def->restart != JOB_RESTART_NEVER;
+}
+
 bool copy_must_leave(const struct config *c, const struct config_job *job, uint32_t index,
 		     const struct config_node *node)
 {

@@ -30,6 +30,10 @@ struct text copy_awaited_job(const struct config *c, const struct config_job *jo
 const struct config_fs *copy_unserved_fs(const struct config *c);
 /* Must the run on a holder end? The copies of a changed job take turns. */
 bool copy_must_stop(const struct config *c, const struct config_job *job, uint32_t index);
+/* Is a copy of JOB ready on a node that is neither NODE nor drained? */
+bool copy_has_stand_in(const struct config *c, const struct config_job *job, uint32_t node);
+/* May CFS end a run in order to start it on another node? Otherwise its work would stay undone. */
+bool copy_may_restart(const struct config_job *job);
 /* Must the run leave NODE? */
 bool copy_must_leave(const struct config *c, const struct config_job *job, uint32_t index,
 		     const struct config_node *node);

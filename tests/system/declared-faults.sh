@@ -21,7 +21,8 @@ lab up 3 --disk ext4:512M
 on node1 install -d -m 777 /cluster/w
 on node1 cfs balance off
 
-job add only --wait -- sh -c 'exec 9<"$0"; flock -n 9 || echo overlap; exec sleep 2000' "$(realpath "$0")"
+# The open device keeps it from moving.
+job add only --wait -- sh -c 'exec 8</dev/fuse 9<"$0"; flock -n 9 || echo overlap; exec sleep 2000' "$(realpath "$0")"
 
 step "the test's lock works across nodes"
 node=$(field only node)

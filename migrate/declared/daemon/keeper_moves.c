@@ -15,10 +15,9 @@ enum {
 	HOME_DOWN_MS = 3000, /* longer than a restart of its cfsd */
 };
 
-/* Otherwise the rest of its work would stay undone. */
-static bool starts_again(const struct config_job *job)
+static bool starts_again(const struct keeper *k)
 {
-	return job && !config_job_is_scheduled(job->def) && job->def->restart != JOB_RESTART_NEVER;
+	return keeper_job(k) && copy_may_restart(keeper_job(k));
 }
 
 /* ---- leaving this node ---- */
@@ -28,7 +27,7 @@ static void stop_to_leave(struct keeper *k, const char *obstacle)
 	const bool had_warned = k->move_at_ms != 0;
 
 	k->move_at_ms = uv_now(k->all->svc->loop) + MOVE_AGAIN_MS;
-	if (starts_again(keeper_job(k)))
+	if (starts_again(k))
 		keeper_stop(k, COPY_STOPPED, "it must leave the node, and cannot move: %.*s",
 			    (int)strcspn(obstacle, "\n"), obstacle);
 	else if (!had_warned)
@@ -67,7 +66,7 @@ void keeper_move(struct keeper *k)
 		stop_to_leave(k, "no other node can take it");
 	} else if (!first) {
 		stop_to_leave(k, "its first process has ended");
-	} else if (def->count > 1 && !*def->addresses && starts_again(keeper_job(k))) {
+	} else if (def->count > 1 && !*def->addresses && starts_again(k)) {
 		stop_to_leave(k, "cfs service would still find its ports on this node");
 	} else {
 		k->is_moving = true;
@@ -143,7 +142,7 @@ void keeper_watch_home(struct keeper *k)
 		return;
 	}
 	k->home_down_ms = k->home_down_ms ?: now_ms;
-	if (now_ms < k->home_down_ms + HOME_DOWN_MS || !starts_again(keeper_job(k)))
+	if (now_ms < k->home_down_ms + HOME_DOWN_MS || !starts_again(k))
 		return;
 	if (transfers_guest_progress(g, &progress) && progress.phase == MOVE_PHASE_WAIT)
 		stop_for_home(k, "local files");

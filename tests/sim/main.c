@@ -18,6 +18,7 @@
 
 #include "common/log.h"
 #include "tests/sim/balance_sim.h"
+#include "tests/sim/declared_sim.h"
 #include "tests/sim/director_sim.h"
 #include "tests/sim/os/breaks.h"
 #include "tests/sim/os/real.h"
@@ -49,6 +50,7 @@ static const struct argp_option options[] = {
 	{ "raft", 'r', NULL, 0, "only consensus, with changing membership", 0 },
 	{ "shutdown", 'd', NULL, 0, "only the wait of nodes whose machines power off", 0 },
 	{ "director", 'v', NULL, 0, "only the lease of a cluster address", 0 },
+	{ "declared", 'D', NULL, 0, "only the placement and the lease of declared jobs", 0 },
 	{ "balance", 'B', NULL, 0, "only the policy that balances processes", 0 },
 	{ "scenario", 'c', "KIND[/WORK]", 0, "this one of os/scenarios.c instead of the seed's own", 0 },
 	{ "break", 'b', "RULE", 0, "break a rule, in the scenario that shows it unless another is given", 0 },
@@ -82,6 +84,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case 'B':
 		a->run = balance_sim_run;
 		return 0;
+	case 'D':
+		a->run = declared_sim_run;
+		return 0;
 	case 'v':
 		a->run = director_sim_run;
 		return 0;
@@ -99,7 +104,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_END:
 		if (!a->scenario)
 			a->scenario = a->rule_scenario;
-		if (a->scenario && !scenario_exists(a->scenario))
+		if (a->scenario && (a->run == declared_sim_run ? strcmp(a->scenario, "lease-ignored") != 0 : !scenario_exists(a->scenario)))
 			argp_error(state, "no such scenario: %s (tests/sim/README.md lists them)", a->scenario);
 		return 0;
 	case 'g':

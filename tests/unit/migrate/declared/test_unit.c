@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Unit files, and the commands that are made from them. */
+#include <criterion/criterion.h>
+
+#include "common/bytes.h"
+#include "common/input.h"
+#include "migrate/declared/command.h"
+
+static struct unit u;
+static struct command command;
+static struct unit_error error;
+
+static void tear_down(void)
+{
+	unit_release(&u);
+	command_release(&command);
+}
+
+TestSuite(unit, .fini = tear_down);
+
+static bool parses(const char *text)
+{
+	unit_release(&u);
+	return unit_parse(&u, input_of(text), &error);
+}
+
+/* The arguments, with | after each. */
+static const char *arguments(uint32_t owner, const char *limits)
+{
+	static uint8_t inherited[INHERITED_LEN];
+	static char text[256];
+	const struct wire_job_definition def = { .limits = limits,
+						 .inherited = { inherited, INHERITED_LEN } };
+	const struct config_job job = { .owner = owner, .name = "job", .def = &def };
+	char *end = text;
+
+	put_le64(inherited + 16 * (size_t)RLIMIT_NOFILE + 8, 100);
+	cr_assert_eq(command_build(&command, &(struct command_source){ &job, &u, 0, "10.0.0.9" }),
+		     0);
+	WORDS_FOREACH(word, &command.argv)
+	end = stpcpy(stpcpy(end, word), "|");
+	return text;
+}
+
+Test(unit, quotes_escapes_and_variables_are_those_of_systemd)
+{
+	cr_assert(parses("\xef\xbb\xbf[Service]\r\nType=simple\r\n"
+			 "ExecStart = run 'a b' \"c\\\"\" \\\n# a comment\n"
+			 " '' \\x41\\101 100%% $$A ${A}x $A $UNSET a$A ${CFS_JOB_IP}\n"
+			 "Environment=A=old\nEnvironment=\"A=1 2\"\n[Install]\nWantedBy=x\n"),
+		  "%s", error.text);
+	cr_assert_str_eq(arguments(0, ""), "run|a b|c\"||AA|100%|$A|1 2x|1|2|a$A|10.0.0.9|");
+}
+
+Test(unit, a_command_of_the_shell_comes_back_from_its_file)
+{
+	static const char *const words[] = { "-x",	 "$A",	   "${A}", "$$", "%i",
+					     "a'b\"c\\", "\n\033", "\xff", "" };
+	struct wire_writer text = { 0 };
+
+	for (size_t i = 0; i < ARRAY_LEN(words); i++)
+		words_add_literal(&u.values[UNIT_EXEC_START], words[i]);
+	unit_format(&u, &text);
+	text_put(&text, "", 1);
+	cr_assert_null(strchr((char *)text.buf, '\033'));
+	cr_assert(parses((char *)text.buf), "%s", error.text);
+	cr_assert_str_eq(arguments(0, ""), "-x|$A|${A}|$$|%i|a'b\"c\\|\n\033|\xff||");
+	wire_writer_release(&text);
+}
+
+Test(unit, a_mistake_has_its_line)
+{
+	static const struct {
+		const char *text;
+		unsigned line;
+		const char *says;
+	} cases[] = {
+		{ "ExecStart=a", 1, "before the first section" },
+		{ "[Servce]", 1, "is no section" },
+		{ "[Service]\n\nExecStart", 3, "KEY=VALUE" },
+		{ "[Service]\nExecStart=a \\\n 'b", 2, "not closed" },
+		{ "[Service]\nExecStart=a \\q", 2, "unknown escape" },
+		{ "[Service]\nExecStart=a \\x00", 2, "unknown escape" },
+		{ "[Service]\nExecStart=date +%s", 2, "%%" },
+		{ "[Service]\nExecStart=-a", 2, "prefix" },
+		{ "[Service]\nExecStart=a\nExecStart=b", 3, "one command" },
+		{ "[Service]\nProtectHome=yes", 2, "not supported" },
+		{ "[Service]\nType=notify", 2, "not supported" },
+		{ "[Service]\nCount=2", 2, "write Count in [Cluster]" },
+		{ "[Service]\nWorkingDirectory=here", 2, "absolute" },
+		{ "[Service]\nEnvironment=1=2", 2, "NAME=VALUE" },
+		{ "[Cluster]\nCount=0", 2, "out of range" },
+		{ "[Cluster]\nName=../x", 2, "a name has" },
+		{ "[Timer]\nOnCalendar=02-30", 2, "such as daily" },
+		{ "[Cluster]\nAddress=10.0.0.1\nCount=2\n[Service]\nExecStart=a", 2,
+		  "share an address" },
+		{ "[VM]\nDisk=/a\n[Cluster]\nPair=yes", 4, "cannot be paired" },
+		{ "[Unit]\nDescription=a", 0, "command is missing" },
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+		cr_assert_not(parses(cases[i].text), "%s", cases[i].text);
+		cr_expect(error.line == cases[i].line && strstr(error.text, cases[i].says),
+			  "%s: line %u: %s", cases[i].text, error.line, error.text);
+	}
+}
+
+Test(unit, a_user_can_only_lower_their_limits)
+{
+	const uint8_t *files = command.inherited + 16 * (size_t)RLIMIT_NOFILE;
+
+	cr_assert(parses("[Service]\nExecStart=a\nMemoryMax=1G\nTasksMax=5\nCPUQuota=50%\n"
+			 "LimitNOFILE=50:500"));
+	arguments(1000, "pids.max 10\nmemory.max 2000000\n");
+	cr_assert_str_eq(command.limits, "memory.max 2000000\npids.max 5\ncpu.max 50000 100000\n");
+	cr_assert(get_le64(files) == 50 && get_le64(files + 8) == 100);
+	arguments(0, "");
+	cr_assert_eq(get_le64(files + 8), 500);
+}

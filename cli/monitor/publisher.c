@@ -20,7 +20,6 @@
 #include <sys/wait.h>
 
 #include "cli/fs/fs.h"
-#include "cli/lib/drift.h"
 #include "cli/lib/published.h"
 #include "cli/status/status.h"
 #include "cli/monitor/metrics.h"
@@ -79,7 +78,7 @@ static void add_status(json_t *report, struct cli_node *n, struct status *s)
 {
 	status_ask_usages(s, n);
 	status_ask_transports(s, n);
-	drift_hide_private(s->shared);
+	status_hide_private(s);
 	json_object_set_new(report, PUBLISHED_VERDICT, json_integer(s->verdict));
 	add_form(report, PUBLISHED_TABLE, status_print_table, s);
 	if (s->is_summarized)

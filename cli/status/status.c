@@ -71,6 +71,19 @@ static void ask_summary(const struct cli_node *n, struct status *s)
 		summary_decode(rep, &s->summary);
 }
 
+static int summarize_jobs(struct status *s)
+{
+	const struct config *c = s->config;
+	const struct wall_clock now = wall_clock_now();
+
+	s->jobs = calloc(c->nr_jobs + 1, sizeof(*s->jobs));
+	if (!s->jobs)
+		return -ENOMEM;
+	for (size_t i = 0; i < c->nr_jobs; i++)
+		s->jobs[i] = job_summary(c, &c->jobs[i], now);
+	return 0;
+}
+
 static int ask_nodes(const struct cli_node *n, enum status_scope scope, struct status *s)
 {
 	int r;
@@ -91,7 +104,7 @@ static int ask_nodes(const struct cli_node *n, enum status_scope scope, struct s
 	if (!r)
 		r = upgrade_rest_ask(n, &s->versions, &s->upgrade);
 	if (!r && s->quorum)
-		r = ask_integrity(n, s);
+		r = ask_integrity(n, s) ?: summarize_jobs(s);
 	return r;
 }
 
@@ -144,6 +157,13 @@ void status_ask_transports(struct status *s, const struct cli_node *n)
 	s->transports = transports_ask(n, s->config, &s->health.map, s->is_summarized);
 }
 
+void status_hide_private(struct status *s)
+{
+	drift_hide_private(s->shared);
+	for (size_t i = 0; s->jobs && i < s->config->nr_jobs; i++)
+		s->jobs[i].why[0] = '\0';
+}
+
 void status_free_p(struct status **slot)
 {
 	struct status *s = *slot;
@@ -157,6 +177,7 @@ void status_free_p(struct status **slot)
 	config_unref(s->config);
 	free(s->answers);
 	free(s->integrity);
+	free(s->jobs);
 	free(s->usages.v);
 	json_decref(s->shared);
 	json_decref(s->transports);

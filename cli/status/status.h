@@ -8,6 +8,7 @@
 
 #include "cli/status/health_report.h"
 #include "cli/lib/integrity.h"
+#include "cli/lib/job_state.h"
 #include "cli/status/upgrade_rest.h"
 #include "cli/lib/versions.h"
 #include "cluster/lease/balance.h"
@@ -38,6 +39,7 @@ struct status {
 	struct upgrade_rest upgrade;
 	/* For each filesystem; an external one has fs 0. NULL without a quorum. */
 	struct integrity *integrity;
+	struct job_summary *jobs; /* for each declared job; NULL without a quorum */
 	struct usages usages; /* empty before status_ask_usages() */
 	json_t *transports; /* cli/status/transports.h; NULL before status_ask_transports() */
 	enum status_verdict verdict;
@@ -50,14 +52,18 @@ struct status *status_ask(const char *verb, const struct cli_node *n, enum statu
 void status_ask_usages(struct status *s, const struct cli_node *n);
 /* Adds the RDMA devices, and the traffic of the links. */
 void status_ask_transports(struct status *s, const struct cli_node *n);
+/* Leaves what ordinary users may see. Why a job is down can quote its check's output. */
+void status_hide_private(struct status *s);
 void status_free_p(struct status **slot);
 #define _cleanup_status_ __attribute__((cleanup(status_free_p)))
 
-/* status_judge.c, pure. NODE and FS are indexes into the configuration. */
+/* status_judge.c, pure. NODE, FS and JOB are indexes into the configuration. */
 bool status_node_is_up(const struct status *s, size_t node);
 const char *status_node_state(const struct status *s, size_t node);
 /* Needs a quorum. */
 bool status_fs_is_served(const struct status *s, size_t fs);
+/* Only root's jobs count for the cluster's health. Needs a quorum. */
+bool status_job_is_problem(const struct status *s, size_t job);
 /* Sets verdict and problems. */
 void status_judge(struct status *s);
 const char *status_verdict_name(enum status_verdict verdict);
@@ -68,5 +74,9 @@ void status_print_table(const struct status *s);
 void status_print_full_table(const struct status *s);
 void status_print_json(const struct status *s);
 void status_print_check(const struct status *s);
+
+/* status_jobs.c: the part of the table, and of the JSON, that is about declared jobs. */
+void status_print_jobs(const struct status *s, size_t max_shown);
+json_t *status_jobs_json(const struct status *s);
 
 #endif

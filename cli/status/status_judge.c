@@ -26,6 +26,11 @@ bool status_fs_is_served(const struct status *s, size_t fs)
 	return !outage_find(s->config, &s->config->fs[fs], s->health.serving[fs], &outage);
 }
 
+bool status_job_is_problem(const struct status *s, size_t job)
+{
+	return s->config->jobs[job].owner == 0 && s->jobs[job].is_down;
+}
+
 const char *status_verdict_name(enum status_verdict verdict)
 {
 	static const char *const names[] = { "healthy", "degraded", "down" };
@@ -175,6 +180,15 @@ static void judge_external(struct status *s)
 	}
 }
 
+/* Every user sees these texts, so they leave out the reason. */
+static void judge_jobs(struct status *s)
+{
+	for (size_t i = 0; s->jobs && i < s->config->nr_jobs; i++)
+		if (status_job_is_problem(s, i))
+			report(s, STATUS_DEGRADED, "job_down", "job %s is down",
+			       s->config->jobs[i].name);
+}
+
 void status_judge(struct status *s)
 {
 	json_decref(s->problems);
@@ -190,4 +204,5 @@ void status_judge(struct status *s)
 	judge_votes(s);
 	judge_external(s);
 	judge_unchecked(s);
+	judge_jobs(s);
 }

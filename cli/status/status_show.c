@@ -60,6 +60,7 @@ void status_print_json(const struct status *s)
 			"filesystems", filesystems);
 	json_object_set(all, "shared", s->shared);
 	json_object_set(all, "transports", s->transports);
+	json_object_set_new(all, "jobs", status_jobs_json(s));
 	health_add_json(&s->health, all);
 	versions_add_json(&s->versions, all);
 	upgrade_rest_add_json(&s->upgrade, all);
@@ -385,6 +386,7 @@ static void print_table(const struct status *s, bool is_short)
 	}
 	if (s->integrity)
 		print_scrubs(s);
+	status_print_jobs(s, max_names);
 	transports_print(s->transports);
 	drift_print_all(s->shared, max_names);
 	versions_print(&s->versions, max_names);

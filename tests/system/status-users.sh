@@ -51,6 +51,25 @@ done
 eventually 10 "drift degrades" verdict_is 1 "ext is missing or different on node3"
 on node1 cfs fs destroy ext --force --yes
 
+step "a job of root's degrades the cluster, a user's does not, and only root sees why"
+failing=(--restart no --env KEY=secret --check-interval 1s --property TimeoutStartSec=1 --check 'echo secret; false' -- sh -c 'sleep 600; : secret')
+jobs_are() { [[ $("${@:2}" node1 cfs status --json | python3 -c 'import json; j = json.load(open(0))["jobs"]
+print(j["count"], j["states"], j["down_of_users"], *((d["name"], bool(d["reason"])) for d in j["down"]))') == "$1" ]]; }
+as_user node1 env -C / cfs job add mine "${failing[@]}"
+eventually 10 "the user's job counts" exits 0 "of ordinary users' jobs, 1 down" on node1 cfs status
+eventually 20 "the cluster is healthy" verdict_is 0 HEALTHY
+on node1 env -C / cfs job add web "${failing[@]}"
+eventually 20 "root's JSON" jobs_are "2 {'failed': 2} 1 ('web', True)" on
+eventually 10 "a user's JSON" jobs_are "2 {'failed': 2} 1 ('web', False)" as_user
+eventually 10 "root's job degrades" verdict_is 1 "DEGRADED: cluster cfs: job web is down"
+on node1 cfs status | grep 'JOB DOWN: web (failed): .*secret.* cfs job start web'
+for command in "status --json" status "status --check" metrics; do
+	out=$(as_user node1 sh -c "cfs $command") || true
+	[[ $out == *web* && $out != *secret* ]] || fail "cfs $command shows a user: $out"
+done
+on node1 cfs job stop web
+eventually 20 "a stopped job is no problem" verdict_is 0 HEALTHY
+
 step "many users share one inquiry, and one who never reads delays nobody"
 as_user node1 python3 - <<-'END'
 	import glob, os, socket, subprocess, time

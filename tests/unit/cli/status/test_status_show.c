@@ -92,6 +92,32 @@ Test(large_status, json_omits_nothing)
 	cr_expect_eq(json_array_size(json_object_get(all, "problems")), 1100);
 }
 
+Test(large_status, only_the_jobs_of_root_are_problems_and_few_are_listed)
+{
+	enum { JOBS = 100 };
+	static struct config_job jobs[JOBS];
+	static struct job_summary summaries[JOBS];
+	struct config *c = (struct config *)status.config;
+
+	for (uint32_t i = 0; i < JOBS; i++) {
+		jobs[i].owner = i < 30 ? 1000 : 0;
+		sprintf(jobs[i].name, "j%u", i);
+		summaries[i] = i < 90 ? (struct job_summary){ PHASE_WAITING, "why", 1, 2, true } :
+					(struct job_summary){ PHASE_RUNNING, "", 1, 1, false };
+	}
+	c->jobs = jobs;
+	c->nr_jobs = JOBS;
+	status.jobs = summaries;
+	status_judge(&status);
+	cr_expect_eq(json_array_size(status.problems), 1100 + 60);
+	capture(status_print_table);
+	cr_expect(strstr(output,
+			 "declared jobs: 10 running, 90 waiting; of ordinary users' jobs, 30 down\n"
+			 "JOB DOWN: j30 (waiting, 1 of 2 copies run): why. Provide"),
+		  "%s", output);
+	cr_expect(strstr(output, "set j37 as root.\nand 52 more: see cfs job list"), "%s", output);
+}
+
 static uint32_t digest(const char *state, const char *options)
 {
 	json_auto_t *states = json_pack("{s:{s:s, s:s}}", "2", "state", state, "options", options);

@@ -298,6 +298,48 @@ static void write_scrubs(struct writer *w)
 	write_replicas(w, BLOCKS_UNSYNCED);
 }
 
+/* ---- declared jobs ---- */
+
+enum job_metric { COPIES_RUNNING, COPIES_WANTED, JOB_DOWN };
+
+static const char *const job_metrics[][2] = {
+	[COPIES_RUNNING] = { "cfs_job_copies_running", "Copies of a declared job that are ready." },
+	[COPIES_WANTED] = { "cfs_job_copies_wanted", "Its declared copies; 0 if it is stopped." },
+	[JOB_DOWN] = { "cfs_job_down",
+		       "1 if it should run or have succeeded, and does or has not." },
+};
+
+/* Prometheus has its own label "job". COPY counts from 1; 0: the sample is of the whole job. */
+static void write_job_sample(const struct writer *w, uint64_t value, const struct config_job *job,
+			     size_t copy)
+{
+	char uid[24], number[24];
+
+	snprintf(uid, sizeof(uid), "%u", job->owner);
+	snprintf(number, sizeof(number), "%zu", copy);
+	SAMPLE(w, value, "name", job->name, "uid", uid, copy ? "copy" : NULL, number);
+}
+
+static void write_jobs(struct writer *w)
+{
+	const struct config *c = w->s->config;
+
+	for (enum job_metric m = 0; m < ARRAY_LEN(job_metrics); m++) {
+		begin(w, job_metrics[m][0], job_metrics[m][1]);
+		for (size_t i = 0; i < c->nr_jobs; i++) {
+			const struct job_summary *sum = &w->s->jobs[i];
+			const uint64_t values[] = { sum->nr_running, sum->nr_wanted, sum->is_down };
+
+			write_job_sample(w, values[m], &c->jobs[i], 0);
+		}
+	}
+	/* A sum would fall when a job gets fewer copies, and a counter must not. */
+	begin(w, "cfs_job_restarts_total", "Runs of a copy that followed a failed or lost one.");
+	for (const struct config_job *job = c->jobs; job < c->jobs + c->nr_jobs; job++)
+		for (size_t i = 0; i < job->nr_copies; i++)
+			write_job_sample(w, job->copies[i].restarts, job, i + 1);
+}
+
 /* ---- transports ---- */
 
 /* TRANSPORT may be NULL. */
@@ -379,4 +421,5 @@ void metrics_write(FILE *out, const struct status *s)
 	write_filesystems(&w);
 	write_scrubs(&w);
 	write_external(&w);
+	write_jobs(&w);
 }

@@ -107,3 +107,20 @@ groups:
         annotations:
           summary: "{{ $labels.filesystem }} is missing or different on {{ $labels.node }}"
           description: cfs status, as root, says how.
+
+      # Only root's jobs. Remove uid="0" to watch those of all users.
+      - alert: CfsJobDown
+        expr: min by (cluster, name, uid) (cfs_job_down{uid="0"}) == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Job {{ $labels.name }} is down"
+          description: cfs job list says why.
+
+      # A job that fails again and again may never be down for two minutes.
+      - alert: CfsJobRestarting
+        expr: max by (cluster, name, uid) (increase(cfs_job_restarts_total{uid="0"}[15m])) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: "Job {{ $labels.name }} keeps failing"
+          description: Read cfs job logs.

@@ -213,3 +213,39 @@ tests:
             exp_annotations:
               summary: "n1 had damaged blocks"
               description: CFS has repaired them. Check the disk and the memory of that node.
+  - name: a job of root's that is down, a user's, and one that only restarts
+    interval: 1m
+    input_series:
+      - series: 'cfs_job_down{cluster="c",name="web",uid="0"}'
+        values: 0x4 1x30
+      - series: 'cfs_job_down{cluster="c",name="web",uid="1000"}'
+        values: 1x35
+      - series: 'cfs_job_down{cluster="c",name="db",uid="0"}'
+        values: 0x6 1 0x27
+    alert_rule_test:
+      - {alertname: CfsJobDown, eval_time: 6m}
+      - alertname: CfsJobDown
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: c, name: web, uid: "0"}
+            exp_annotations:
+              summary: "Job web is down"
+              description: cfs job list says why.
+  - name: a job that fails every minute, and one that has lost its node once
+    interval: 1m
+    input_series:
+      - series: 'cfs_job_restarts_total{cluster="c",name="web",uid="0",copy="1"}'
+        values: 0x15 1+1x20
+      - series: 'cfs_job_restarts_total{cluster="c",name="web",uid="1000",copy="1"}'
+        values: 0+1x35
+      - series: 'cfs_job_restarts_total{cluster="c",name="db",uid="0",copy="1"}'
+        values: 9x15 10x20
+    alert_rule_test:
+      - {alertname: CfsJobRestarting, eval_time: 17m}
+      - alertname: CfsJobRestarting
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: c, name: web, uid: "0"}
+            exp_annotations:
+              summary: "Job web keeps failing"
+              description: Read cfs job logs.

@@ -35,6 +35,13 @@ step "the text"
 eventually 20 "a healthy cluster" has_metric node1 'cfs_health{cluster="cfs"} 0'
 on node1 sh -c 'head -c 1M /dev/zero >/cluster/file && cfs sync'
 eventually 20 "the file counts" has_metric node2 'cfs_filesystem_files{cluster="cfs",filesystem="root"} 2'
+on node1 env -C / cfs job add web --count 2 -- sleep 600
+on node1 "${user[@]}" env -C / cfs job add web --restart no -- false
+for sample in 'copies_running{cluster="cfs",name="web",uid="0"} 2' 'copies_wanted{cluster="cfs",name="web",uid="0"} 2' \
+	'down{cluster="cfs",name="web",uid="0"} 0' 'down{cluster="cfs",name="web",uid="1000"} 1' \
+	'restarts_total{cluster="cfs",name="web",uid="0",copy="2"} 0'; do
+	eventually 20 "cfs_job_$sample" has_metric node2 "cfs_job_$sample"
+done
 text=$(on node1 cfs metrics)
 "$bin/promtool" check metrics <<<"$text"
 on node2 "${user[@]}" cfs metrics | "$bin/promtool" check metrics
@@ -95,6 +102,8 @@ eventually 30 "two exporters see three nodes" query_gives 'sum(cfs_node_up)' '=>
 lab kill node3
 eventually 30 "the alerts notice node3" query_gives 'ALERTS{alertname="CfsNodeDown"}' 'node="node3"'
 eventually 30 "and its replica" query_gives 'ALERTS{alertname="CfsReplicasMissing"}' 'filesystem="root"'
+on node1 env -C / cfs job add stuck --nodes node3 -- sleep 600
+eventually 30 "and a job that needs it" query_gives 'ALERTS{alertname="CfsJobDown"}' 'name="stuck"'
 lab kill node2 cfsd
 eventually 30 "and the lost quorum" query_gives 'ALERTS{alertname="CfsNoQuorum"}' 'cluster="cfs"'
 

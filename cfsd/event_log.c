@@ -95,6 +95,7 @@ void event_log_init(struct event_log *log, const struct cfsd *d)
 {
 	struct event_draft start;
 
+	log->node = d->id.id;
 	log->local.size = LOCAL_EVENTS_KEPT;
 	log->changes.size = CHANGES_KEPT;
 	config_recall(d->state_dir, &d->id, &log->seen);
@@ -121,14 +122,19 @@ void event_log_add(struct event_log *log, const struct event *e)
 		wake_waiters(log);
 }
 
-static void add_change(void *ring, const struct event_draft *d)
+static void add_change(void *ctx, const struct event_draft *d)
 {
-	event_ring_add(ring, &d->event);
+	struct event_log *log = ctx;
+
+	if (!d->keeper)
+		event_ring_add(&log->changes, &d->event);
+	else if (d->keeper == log->node)
+		event_ring_add(&log->local, &d->event);
 }
 
 void event_log_follow(struct event_log *log, const struct config *config)
 {
-	if (config_events_follow(&log->seen, config, add_change, &log->changes))
+	if (config_events_follow(&log->seen, config, add_change, log))
 		wake_waiters(log);
 }
 

@@ -11,6 +11,7 @@
 
 struct event_log {
 	uint64_t id; /* differs after each start of cfsd */
+	uint32_t node;
 	/* Two rings, so that a user's jobs cannot push out the events of nodes and filesystems. */
 	struct event_ring local, changes;
 	const struct config *seen;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cluster/events/config_events.h"
 
+#include "cluster/config/config_job.h"
+
 struct diff {
 	const struct config *before, *after;
 	config_event_fn fn;
@@ -135,6 +137,102 @@ static void diff_fs(struct diff *d, const struct config_fs *fs)
 	diff_replicas(d, old, fs);
 }
 
+/* ---- declared jobs ---- */
+
+static void begin_job(struct diff *d, enum event_kind kind, const struct config_job *job)
+{
+	event_begin(&d->draft, kind);
+	event_add(&d->draft, "name", job->name);
+	event_add_number(&d->draft, "uid", job->owner);
+}
+
+static void emit_job(struct diff *d, enum event_kind kind, const struct config_job *job)
+{
+	begin_job(d, kind, job);
+	if (kind == EVENT_JOB_CHANGED)
+		event_add(&d->draft, "wish", job->wish == JOB_WISH_RUN ? "run" : "stop");
+	emit(d);
+}
+
+/* About the last run of COPY. REASON may hold a check's output. */
+static void emit_copy(struct diff *d, enum event_kind kind, const struct config_job *job,
+		      const struct config_copy *copy, const char *reason)
+{
+	begin_job(d, kind, job);
+	event_add_number(&d->draft, "copy", (uint64_t)(copy - job->copies) + 1);
+	event_add_number(&d->draft, "run", copy->run);
+	add_node(d, "node", copy->node);
+	event_restrict(&d->draft, job->owner, false);
+	if (*reason)
+		event_add(&d->draft, "reason", reason);
+	/* Frequent runs must not push the events of nodes and filesystems out of all logs. */
+	d->draft.keeper = kind == EVENT_COPY_LOST ? 0 : copy->node;
+	emit(d);
+}
+
+static void emit_state(struct diff *d, const struct config_job *job, const struct config_copy *copy)
+{
+	if (copy->state == COPY_READY)
+		emit_copy(d, EVENT_COPY_READY, job, copy, "");
+	else if (copy->state == COPY_FINISHED)
+		emit_copy(d, EVENT_COPY_FINISHED, job, copy, "");
+	else if (copy->state == COPY_FAILED)
+		emit_copy(d, EVENT_COPY_FAILED, job, copy, copy->reason);
+	else if (copy->state == COPY_STOPPED)
+		emit_copy(d, EVENT_COPY_STOPPED, job, copy, copy->reason);
+	else if (copy->state == COPY_LOST)
+		emit_copy(d, EVENT_COPY_LOST, job, copy, "");
+}
+
+/* The ends of the runs of OLD that the new configuration does not show. JOB may be NULL. */
+static void diff_old_copies(struct diff *d, const struct config_job *old,
+			    const struct config_job *job)
+{
+	for (size_t i = 0; i < old->nr_copies; i++) {
+		const struct config_copy *was = &old->copies[i];
+		const struct config_copy *is = job && i < job->nr_copies ? &job->copies[i] : NULL;
+		const bool has_node = is_up(config_node_by_id(d->after, was->node));
+
+		if (!config_copy_is_active(was))
+			continue;
+		/* A copy that is no longer wanted goes in the change that ends its run. */
+		if (!is)
+			emit_copy(d, has_node ? EVENT_COPY_STOPPED : EVENT_COPY_LOST, old, was, "");
+		/* The restart has followed at once. A lost run leaves no reason. */
+		else if (is->run == was->run + 1 && is->restarts > was->restarts &&
+			 config_copy_is_active(is))
+			emit_copy(d, *is->reason ? EVENT_COPY_FAILED : EVENT_COPY_LOST, old, was,
+				  is->reason);
+	}
+}
+
+static void diff_old_job(struct diff *d, const struct config_job *old)
+{
+	if (config_job_by_id(d->after, old->id))
+		return;
+	diff_old_copies(d, old, NULL);
+	emit_job(d, EVENT_JOB_REMOVED, old);
+}
+
+static void diff_job(struct diff *d, const struct config_job *job)
+{
+	const struct config_job *old = config_job_by_id(d->before, job->id);
+
+	if (!old)
+		emit_job(d, EVENT_JOB_ADDED, job);
+	else if (old->revision != job->revision && job->wish != JOB_WISH_REMOVE)
+		emit_job(d, EVENT_JOB_CHANGED, job);
+	if (old)
+		diff_old_copies(d, old, job);
+	for (size_t i = 0; i < job->nr_copies; i++) {
+		const struct config_copy *is = &job->copies[i];
+
+		if (!old || i >= old->nr_copies || old->copies[i].run != is->run ||
+		    old->copies[i].state != is->state)
+			emit_state(d, job, is);
+	}
+}
+
 static void diff_all(struct diff *d)
 {
 	/* Removals come first, because a name may be in use again. */
@@ -147,6 +245,10 @@ static void diff_all(struct diff *d)
 			emit_fs(d, EVENT_FS_DESTROYED, &d->before->fs[i], 0);
 	for (size_t i = 0; i < d->after->nr_fs; i++)
 		diff_fs(d, &d->after->fs[i]);
+	for (size_t i = 0; i < d->before->nr_jobs; i++)
+		diff_old_job(d, &d->before->jobs[i]);
+	for (size_t i = 0; i < d->after->nr_jobs; i++)
+		diff_job(d, &d->after->jobs[i]);
 }
 
 size_t config_events_follow(const struct config **seen, const struct config *now,

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The events of nodes and filesystems: the differences between two configurations. */
+/* The events of nodes, filesystems and declared jobs: the differences between two configurations.
+ */
 #ifndef CFS_CLUSTER_CONFIG_EVENTS_H
 #define CFS_CLUSTER_CONFIG_EVENTS_H
 

@@ -40,6 +40,7 @@ void event_begin(struct event_draft *d, enum event_kind kind)
 	clock_gettime(CLOCK_REALTIME, &now);
 	d->kind = kind;
 	d->is_restricted = false;
+	d->keeper = 0;
 	d->event = (struct event){
 		.time_us = (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000,
 		.public_len = (uint16_t)snprintf(d->text, sizeof(d->text), "%s", kinds[kind].name),

@@ -34,6 +34,7 @@ struct event_draft {
 	struct event event;
 	enum event_kind kind;
 	bool is_restricted;
+	uint32_t keeper; /* of a change: the only node whose log keeps it; 0: all do */
 	char text[EVENT_TEXT_MAX];
 };
 

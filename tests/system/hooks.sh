@@ -74,3 +74,27 @@ must_be "the job's events" "$(on node1 cfs events --json |
 	python3 -c "import json, sys; print(*sorted(e['event'] for e in json.load(sys.stdin) if e.get('pid') == $pid))")" \
 	"job-exit$(printf ' %s' move-failed{,,,} post-move pre-move{,,,,})"
 [[ $(as_user node1 1001 cfs events) != *hook* ]] || fail "another user sees what hooks have said"
+
+step "declared jobs: hooks run on every node, and only the owner sees why a copy has failed"
+for node in node1 node2; do
+	add_hook $node 'echo $CFS_EVENT $CFS_NAME $CFS_UID $CFS_COPY $CFS_NODE $CFS_WISH >>/run/declared.log' \
+		{job-{added,changed,removed},copy-{ready,failed,stopped,finished}}/10-log
+done
+job() { as_user node1 1000 env -C / cfs job "$@"; }
+job add web --nodes node2 --restart no -- sh -c 'until test -e /run/end; do sleep 0.1; done; exit 3'
+await_line node1 /run/declared.log "^copy-ready web 1000 1 node2$"
+on node2 touch /run/end
+await_event node1 "copy-failed name=web uid=1000 copy=1 run=1 node=node2 reason=.*3"
+as_user node1 1000 cfs events | grep 'copy-failed.*reason='
+as_user node1 1001 cfs events | grep 'copy-failed.*node=node2$'
+job set web -- true
+await_event node1 "copy-finished name=web .* run=2"
+job set web --wait -- sleep 600
+job remove web
+for node in node1 node2; do
+	for line in "job-added web 1000" "job-changed web 1000 run" "job-removed web 1000" copy-{failed,finished,stopped}" web 1000 1 node2"; do
+		await_line $node /run/declared.log "^$line$"
+	done
+	await_event $node "job-removed name=web"
+	must_be "the number of failures" "$(on $node grep -c copy-failed $events)" 1
+done

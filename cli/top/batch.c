@@ -54,17 +54,20 @@ static int print_tables(const json_t *sample, const json_t *processes)
 	const int order = list_find_column(LIST_NODES, scope ? "cpu" : "node");
 	json_auto_t *nodes = list_select(sample, &(struct query){ LIST_NODES, order });
 	json_auto_t *filesystems = list_select(sample, &(struct query){ .list = LIST_FILESYSTEMS });
+	json_auto_t *jobs = list_select(sample, &(struct query){ .list = LIST_JOBS });
 	const time_t when = (time_t)field_number(sample, "time");
 	char date[UNITS_LEN];
 
 	printf("cluster %s at %s\n", field_text(sample, "cluster"), units_date(when, true, date));
 	if (scope)
 		shorten(nodes, scope);
-	if (!filesystems || json_array_insert_new(nodes, 0, list_total_row(sample)) < 0)
+	if (!filesystems || !jobs || json_array_insert_new(nodes, 0, list_total_row(sample)) < 0)
 		return -ENOMEM;
 	putchar('\n');
 	print_list(&lists[LIST_NODES], nodes);
 	print_list(&lists[LIST_FILESYSTEMS], filesystems);
+	if (json_array_size(jobs))
+		print_list(&lists[LIST_JOBS], jobs);
 	print_list(&lists[LIST_PROCESSES], processes);
 	return 0;
 }

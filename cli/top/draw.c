@@ -199,6 +199,31 @@ static int draw_filesystems(int y, const json_t *sample)
 	return y + 1;
 }
 
+static int draw_jobs(int y, const json_t *sample)
+{
+	const json_t *all = json_object_get(sample, "jobs"), *job;
+	const size_t nr = json_array_size(all);
+	const char *name = NULL;
+	size_t i, nr_down = 0;
+	int x;
+
+	if (!nr)
+		return y;
+	json_array_foreach(all, i, job) {
+		if (list_has_problem(job) && !nr_down++)
+			name = field_text(job, "name");
+	}
+	x = paint_format(y, 1, STYLE_STRONG, "%zu declared job%s: ", nr, nr == 1 ? "" : "s");
+	if (nr_down) {
+		paint_text(y, 0, 1, STYLE_BAD, "!");
+		paint_format(y, x, STYLE_BAD, "%zu down (%s%s)", nr_down, name,
+			     nr_down > 1 ? ", ..." : "");
+	} else {
+		paint_text(y, x, COLS, STYLE_PLAIN, "none down");
+	}
+	return y + 1;
+}
+
 /* ---- the list ---- */
 
 static void draw_tabs(int y, const struct view *v)
@@ -230,6 +255,8 @@ static void draw_list(int y, int end, struct view *v)
 	t = lay_out(v->list, v->rows, v->first_row, v->page_rows);
 	draw_tabs(y++, v);
 	draw_titles(y++, &t, STYLE_HEADER, &v->queries[v->list]);
+	if (json_is_null(json_object_get(v->sample, lists[v->list].field)))
+		paint_text(y, 1, COLS, STYLE_WARNING, "Not known: cfs job list says why");
 	for (int i = v->first_row; i < nr_rows && y < end; i++)
 		draw_row(y++, &t, json_array_get(v->rows, (size_t)i),
 			 i == v->cursor ? STYLE_CURSOR : STYLE_PLAIN);
@@ -316,6 +343,7 @@ static void draw_keys(int y, enum list_id list)
 		{ "k", "signal", LIST_PROCESSES },
 		{ "Enter", "details", LIST_PROCESSES },
 		{ "Enter", "its processes", LIST_NODES },
+		{ "Enter", "why", LIST_JOBS },
 	};
 	int x = 1;
 
@@ -330,7 +358,7 @@ static void draw_keys(int y, enum list_id list)
 static void draw_help(int y)
 {
 	static const char *const help[][2] = {
-		{ "1 2 3 Tab", "list the processes, the nodes or the filesystems" },
+		{ "1 2 3 4 Tab", "list the processes, nodes, filesystems or declared jobs" },
 		{ "Up Down", "select a row; also PgUp, PgDn, Home and End" },
 		{ "< > Left Right", "sort by the previous or the next column" },
 		{ "P M T N", "sort by processor use, memory, time or pid" },
@@ -363,7 +391,8 @@ static void draw_body(int y, struct view *v)
 
 	if (v->sample && LINES >= OVERVIEW_MIN_LINES) {
 		y = draw_nodes(y, v->sample, v->list == LIST_NODES ? 0 : LINES / 3 - 2);
-		y = draw_filesystems(y, v->sample) + 1;
+		y = draw_filesystems(y, v->sample);
+		y = draw_jobs(y, v->sample) + 1;
 	}
 	if (v->sample)
 		draw_list(y, message, v);

@@ -149,7 +149,10 @@ static void finish(struct view *v)
 int top_interactive(const struct top_options *o)
 {
 	struct view v = {
-		.queries = { o->processes, { .list = LIST_NODES }, { .list = LIST_FILESYSTEMS } },
+		.queries = { o->processes,
+			     { .list = LIST_NODES },
+			     { .list = LIST_FILESYSTEMS },
+			     { .list = LIST_JOBS } },
 	};
 	struct schedule s = { .delay_ms = o->delay_ms };
 

@@ -158,6 +158,10 @@ static void open_row(struct view *v)
 		format_line(v->queries[LIST_PROCESSES].node, LIST_FILTER_LEN, "%s",
 			    field_text(row, "name"));
 		view_show(v, LIST_PROCESSES);
+	} else if (row && v->list == LIST_JOBS) {
+		format_line(text, sizeof(text), "%s: %s", field_text(row, "name"),
+			    field_text(row, *field_text(row, "reason") ? "reason" : "state"));
+		view_say(v, list_has_problem(row), text);
 	} else if (v->list == LIST_PROCESSES && choose_process(v)) {
 		format_line(text, sizeof(text), "%.0f: %s", field_number(row, "pid"),
 			    field_text(row, "command"));

@@ -39,10 +39,21 @@ static const struct column filesystem_columns[] = {
 	{ "REQ/S", "requests_per_second", CELL_INTEGER, 6 },
 };
 
+static const struct column job_columns[] = {
+	{ "JOB", "name", CELL_TEXT, 8 },
+	{ "STATE", "state", CELL_TEXT, 10 },
+	{ "RUNNING", "running", CELL_INTEGER, 7 },
+	{ "COUNT", "count", CELL_INTEGER, 5 },
+	{ "RESTARTS", "restarts", CELL_INTEGER, 8 },
+	{ "NODES", "nodes", CELL_TEXT, 6 },
+	{ "WHY", "reason", CELL_TEXT, 3 },
+};
+
 const struct list lists[NR_LISTS] = {
 	{ "Processes", "processes", "pid", process_columns, ARRAY_LEN(process_columns) },
 	{ "Nodes", "nodes", "name", node_columns, ARRAY_LEN(node_columns) },
 	{ "Filesystems", "filesystems", "name", filesystem_columns, ARRAY_LEN(filesystem_columns) },
+	{ "Jobs", "jobs", "name", job_columns, ARRAY_LEN(job_columns) },
 };
 
 int list_find_column(enum list_id list, const char *title)

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The three lists of a sample: their columns, order and filter. Pure. */
+/* The lists of a sample: their columns, order and filter. Pure. */
 #ifndef CFS_CLI_TOP_LIST_H
 #define CFS_CLI_TOP_LIST_H
 
 #include <jansson.h>
 #include <stdbool.h>
 
-enum list_id { LIST_PROCESSES, LIST_NODES, LIST_FILESYSTEMS, NR_LISTS };
+enum list_id { LIST_PROCESSES, LIST_NODES, LIST_FILESYSTEMS, LIST_JOBS, NR_LISTS };
 enum { LIST_COLUMNS_MAX = 10, LIST_CELL_LEN = 32, LIST_FILTER_LEN = 128 };
 
 enum cell_kind {

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 
 #include "cli/lib/cluster_proc.h"
+#include "cli/top/jobs.h"
 #include "cluster/config/config.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
@@ -466,6 +467,8 @@ int sample_take(const struct query *q, json_t **ret_sample)
 			 q);
 	if (r < 0)
 		return r;
+	/* Last, so that the processes that ask for them are not in the sample. */
+	json_object_set_new(sample, "jobs", jobs_sample());
 	*ret_sample = TAKE_PTR(sample);
 	return 0;
 }

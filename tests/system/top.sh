@@ -91,6 +91,23 @@ shows "^> *$mine node2 +nobody +T"
 press k KILL Enter
 hides "sleep 7001"
 
+step "declared jobs"
+on node1 env -C / cfs job add roots --nodes node2 -- sleep 600
+on node1 "${nobody[@]}" env -C / cfs job add good --count 2 -- sleep 600
+on node1 "${nobody[@]}" env -C / cfs job add zero --restart no -- false
+press '=' 4
+shows '^[>!]zero +failed +0 +1 +0 +- +on node'
+shows '^[> ]good +running +2 +2 +0 +node[12],node[12]'
+shows '^!2 declared jobs: 1 down \(zero\)'
+press Home Enter
+shows '^ zero: on node.* it is set not to restart'
+has_jobs() { [[ $(on node1 cfs top --json | python3 -c 'import json
+print(*((j["name"], j["ok"], j["running"]) for j in json.load(open(0))["jobs"]))') == \
+	"('roots', True, 1) ('nobody/good', True, 2) ('nobody/zero', False, 0)" ]]; }
+eventually 10 "root's JSON has all jobs" has_jobs
+has_own_jobs() { out=$(top --filter no-such-process) && [[ $out =~ JOB.*zero\ +failed.*good\ +running && $out != *roots* ]]; }
+eventually 10 "a user's table has their own" has_own_jobs
+
 step "the other lists, and resizing"
 press '=' 3
 shows '^>root +[a-z]+ +node1'

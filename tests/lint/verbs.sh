@@ -55,6 +55,16 @@ done
 complete_after cfs run --node node2 --balance --re | grep -qx -- --restart ||
 	complain "cli/completions/cfs offers only the first option of cfs run"
 ! complete_after cfs run ls --re | grep -q -- --restart || complain "cli/completions/cfs offers options of cfs run to its command"
+offers() { [[ $(complete_after cfs job "${@:2}" | uniq | xargs) == "$1" ]] || complain "cli/completions/cfs: cfs job ${*:2} does not give \"$1\""; }
+offers "restart remove" re
+offers "--follow" logs web --f
+offers "--nodes" add web --check true --nod
+offers "always" add web --restart a
+offers "always" add web --restart = a
+offers "" add web --count ""
+offers "sha256sum" add web --count 2 -- sha256su
+offers "" add web -- ls --nod
+offers "configure.ac" apply configure.a
 is 0 "$cfs" --help
 is 0 "$cfs" --version
 is 2 "$cfs"

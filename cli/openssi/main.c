@@ -127,7 +127,6 @@ static int run(const struct command *c, int argc, char **argv)
 		if (c->options & HAS(i))
 			options[nr++] = all_options[i];
 	snprintf(help, sizeof(help), "%s\vMore: cfs-openssi(1).", c->help);
-	argp_err_exit_status = EXIT_USAGE;
 	if (argp_parse(&argp, argc, argv, c->max_operands == ANY ? ARGP_IN_ORDER : 0, NULL, &p))
 		return EXIT_USAGE;
 	status = c->run(&p.rq);
@@ -140,6 +139,11 @@ static int run(const struct command *c, int argc, char **argv)
 int main(int argc, char **argv)
 {
 	escape_stderr();
+	argp_err_exit_status = EXIT_USAGE;
+	if (!strcmp(program_invocation_short_name, "spawndaemon"))
+		return openssi_spawndaemon(argc, argv);
+	if (!strcmp(program_invocation_short_name, "keepalive"))
+		return openssi_keepalive(argc, argv);
 	for (size_t i = 0; i < ARRAY_LEN(commands); i++)
 		if (!strcmp(program_invocation_short_name, commands[i].name))
 			return run(&commands[i], argc, argv);

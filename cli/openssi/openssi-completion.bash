@@ -5,6 +5,7 @@
 
 _cfs_openssi_nodes() { timeout 2 cluster --names 2>/dev/null; }
 _cfs_openssi_pids() { timeout 2 ls /cluster/proc 2>/dev/null | sed -n '/^[0-9]/p'; }
+_cfs_openssi_jobs() { timeout 2 cfs job list 2>/dev/null | sed '1d; s/ .*//'; }
 
 _cfs_openssi()
 {
@@ -15,6 +16,10 @@ _cfs_openssi()
 	done
 	case $name:$operands:$prev:$cur in
 	*:0:*:-*) what=(-W "$("$name" --help | grep -oE -- '--[a-z]+')") ;;
+	spawndaemon:*:-[FB]:* | spawndaemon:*:--first:* | spawndaemon:*:--backup:*) what=(-W "$(_cfs_openssi_nodes)") ;;
+	spawndaemon:0:-d:* | spawndaemon:0:--delete:*) what=(-W "$(_cfs_openssi_jobs)") ;;
+	spawndaemon:0:-v:* | spawndaemon:0:--format:*) what=(-W "human machine") ;;
+	spawndaemon:*:[!-]*:*) ((operands == 0)) || what=(-f) ;;
 	load*:0:-n:* | load*:0:--node:* | onnode:0:* | cluster:0:*) what=(-W "$(_cfs_openssi_nodes)") ;;
 	loadlevel:0:-p:* | loadlevel:0:--pid:* | where_pid:0:* | migrate:0:* | migrate:*:*:[0-9]*)
 		what=(-W "$(_cfs_openssi_pids)")
@@ -29,4 +34,5 @@ _cfs_openssi()
 	COMPREPLY=()
 	word=$(compgen "${what[@]}" -- "$cur") && mapfile -t COMPREPLY <<<"$word"
 }
-complete -F _cfs_openssi onnode onall fast fastnode loads loadlevel where_pid migrate cluster clusternode_num
+complete -F _cfs_openssi onnode onall fast fastnode loads loadlevel where_pid migrate cluster clusternode_num \
+	spawndaemon keepalive

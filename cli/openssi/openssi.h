@@ -14,6 +14,11 @@ struct request {
 	int nr_operands;
 };
 
+enum { OWN_WORDS = 8 };
+
+/* In run.c. Runs cfs with those of WORDS that are not NULL, then the operands from FIRST on. */
+_Noreturn void exec_cfs(const struct request *rq, const char *const words[OWN_WORDS], int first);
+
 /* Each returns the exit status. In run.c: */
 int openssi_onnode(const struct request *rq);
 int openssi_onall(const struct request *rq);
@@ -27,5 +32,9 @@ int openssi_loads(const struct request *rq);
 int openssi_where_pid(const struct request *rq);
 int openssi_cluster(const struct request *rq);
 int openssi_clusternode_num(const struct request *rq);
+
+/* In keep.c. Their options mean other things than those of the rest, so they parse them. */
+int openssi_spawndaemon(int argc, char **argv);
+int openssi_keepalive(int argc, char **argv);
 
 #endif

@@ -13,11 +13,9 @@
 #include "common/escape.h"
 #include "common/input.h"
 
-enum { EXIT_NOT_STARTED = 125 /* as in cfs run */, OWN_WORDS = 8 };
+enum { EXIT_NOT_STARTED = 125 /* as in cfs run */ };
 
-/* Runs cfs with those of WORDS that are not NULL, and then with the operands from FIRST on. */
-static _Noreturn void exec_cfs(const struct request *rq, const char *const words[OWN_WORDS],
-			       int first)
+_Noreturn void exec_cfs(const struct request *rq, const char *const words[OWN_WORDS], int first)
 {
 	const char **argv = calloc(OWN_WORDS + (size_t)rq->nr_operands + 2, sizeof(*argv));
 	size_t nr = 0;

@@ -20,7 +20,7 @@ eventually 60 "three replicas are in sync" copies_in_sync node1 3
 
 step "help, manual and completion"
 ! on node1 sh -c 'command -v where_pid' || fail "the commands are in the default PATH"
-for name in onnode onall fast fastnode loads loadlevel where_pid migrate cluster clusternode_num; do
+for name in onnode onall fast fastnode loads loadlevel where_pid migrate cluster clusternode_num spawndaemon keepalive; do
 	help=$(user "$name --help && $name --version && complete -p $name")
 	[[ $help == "Usage: $name "* ]] || fail "$name --help printed: $help"
 	for word in "$name" $(grep -oE -- '--[a-z]+' <<<"$help"); do
@@ -28,7 +28,8 @@ for name in onnode onall fast fastnode loads loadlevel where_pid migrate cluster
 	done
 done
 for wrong in "onnode 2" onall "fast -x true" "fastnode 1" "where_pid ../1" "migrate 1" "loadlevel on" \
-	"loadlevel -a" "loadlevel -a -n 2 on" "loadlevel -n 1 -n 2 on" "cluster 1 2"; do
+	"loadlevel -a" "loadlevel -a -n 2 on" "loadlevel -n 1 -n 2 on" "cluster 1 2" spawndaemon "spawndaemon -L -d a" "spawndaemon -B 2 -r a true" \
+	"spawndaemon -U -F 2 -r a true" "spawndaemon -r --vm true" "spawndaemon -L -v all" "spawndaemon -k -p x" "keepalive now"; do
 	prints "$wrong 2>/dev/null; echo \$?" 2
 done
 completes "onnode -p no" "node1 node2 node3"
@@ -60,6 +61,31 @@ pid=$(user 'setsid sleep 600 >/dev/null 2>&1 </dev/null & echo $((4194304 + $!))
 prints "where_pid $pid; migrate $pid 2; where_pid $pid; migrate $pid home; where_pid --names $pid" "1|2|node1"
 must_fail "pid 4000000: No such process" user "where_pid 4000000"
 end_if_short
+
+step "spawndaemon and keepalive"
+must_fail "does not read OpenSSI's configuration files" user "spawndaemon -r ka_web"
+must_fail "add -k" user "spawndaemon -d web"
+for refused in "spawndaemon -R ka_web 1" "spawndaemon -Z round_robin -r a true" "spawndaemon -k -Q" "keepalive -t 5"; do
+	must_fail "has no equivalent in CFS: " user "$refused"
+done
+user "spawndaemon -F 2 -B node3 -r web /bin/sh -c 'sleep 600' -L; spawndaemon -U -r one /bin/sleep 600; spawndaemon -r two /bin/sleep 600"
+eventually 20 "the jobs run" matches "spawndaemon -L" 'NAME[^|]*\|one +running[^|]*\|two +running[^|]*\|web +running +1/1 +node[23] .*'
+prints "cfs job show --file web | grep -E '^(Restart|Nodes)='" "Restart=always|Nodes=2 node3"
+must_be "keepalive" "$(user keepalive)" "$(user "cfs job list")"
+completes "spawndaemon -k -d w" web
+completes "spawndaemon -F 2 -B no" "node1 node2 node3"
+cfs_completes() { prints ". $CFS_SRCDIR/cli/completions/cfs; COMP_WORDS=($1); COMP_CWORD=\$((\${#COMP_WORDS[@]} - 1)); _cfs; echo \${COMPREPLY[*]}" "$2"; }
+cfs_completes "cfs job stop one ''" "one two web"
+cfs_completes "cfs fs show ''" root
+cfs_completes "cfs job set web --after one,t" one,two
+cfs_completes "cfs job add x --nodes node1,node3" node1,node3
+must_fail "several copies or jobs" user "spawndaemon -k -d /bin/sleep"
+must_fail "no job of yours" root "spawndaemon -k -d /bin/sh"
+must_fail "no job's first process" user "spawndaemon -k -p $pid"
+first=$(user "spawndaemon -L -v machine" | python3 -c 'import json; print(json.load(open(0))["jobs"][0]["copies"][0]["pid"])')
+root "spawndaemon -k -p $first"
+user "spawndaemon -k -d /bin/sleep && spawndaemon -k -d web"
+matches keepalive "There are no declared jobs.*" || fail "jobs are left: $(user keepalive)"
 
 step "loads and balancing"
 eventually 10 "each node has a load" matches loads '1: [0-9.]+\|2: [0-9.]+\|3: [0-9.]+'

@@ -424,6 +424,30 @@ step_pair()
 	eventually 90 "node2 is in sync again" copies_in_sync node1 3
 }
 
+job_node() { on node1 cfs job list | awk '$1 == "web" && $2 == "running" { print $4 }'; }
+job_has_left() { job_node | grep -vx "$1" >/dev/null; } # NODE
+page_comes_from() { on node1 python3 -c "import urllib.request as u; u.urlopen('http://10.99.0.${1#node}:8001/page').read()"; } # NODE
+
+step_job()
+{
+	local first next
+	on node1 env -C /cluster/web cfs job add web --wait=1min --nodes node2,node3 --check-interval 1s \
+		--check 'ss -Hltn sport = :8001 | grep -q .' -- python3 -u -m http.server 8001 || fail "cfs job add"
+	first=$(job_node)
+	page_comes_from "$first" || fail "the declared web server on $first"
+	tell "Declared a web server with cfs job add. The cluster started it on $first."
+	lab crash "$first"
+	timed "the restart" eventually 60 "the job runs on another node" job_has_left "$first"
+	next=$(job_node)
+	page_comes_from "$next" || fail "the declared web server on $next"
+	tell "$first crashed, and $(seconds "$TIMED_MS") later the job was ready on $next. cfs job list:"
+	on node1 cfs job list | sed 's/^/          /'
+	eventually 10 "the loss is an event" on node1 sh -c "cfs events | grep -q 'copy-lost.*name=web .*node=$first'"
+	on node1 cfs job remove web || fail "cfs job remove"
+	lab start "$first"
+	eventually 90 "$first is in sync again" copies_in_sync node1 3
+}
+
 step_drain()
 {
 	in_background node1 "cfs run --node node3 sh -c 'echo started; until test -e drained; do sleep 1; done; hostname'"
@@ -469,6 +493,7 @@ main()
 	step_vm
 	step_failover
 	step_pair
+	step_job
 	step_drain
 	lab down
 	tell "All of it is verified, and nothing is left behind."

@@ -16,6 +16,8 @@
 #include "cluster/identity/state_dir.h"
 #include "common/cleanup.h"
 #include "migrate/job/chan.h"
+#include "common/boot.h"
+#include "migrate/deputy/cluster_link.h"
 #include "migrate/deputy/replay.h"
 #include "migrate/deputy/stdio.h"
 #include "wire/errors.h"
@@ -65,6 +67,8 @@ struct follow {
 	bool asks_home;
 	uv_timer_t retry, sig_retry, ping;
 	bool is_paired, was_started_paired;
+	struct cluster_link cluster; /* asked while a paired job is missing */
+	bool told_outage, has_waited, has_gap;
 	bool reading;
 	unsigned idle; /* replies in a row that brought no news */
 	struct stdio_output out, err;
@@ -159,6 +163,29 @@ static void not_reached(struct follow *f, int err)
 	report_start(f, 0, &(struct msg_job_start_rep){ .error = wire_status_from_errno(-ECANCELED), .reason = text });
 }
 
+static bool is_asked_to_end(const struct follow *f)
+{
+	const struct kept_signal *k;
+
+	DL_FOREACH(f->signals, k)
+		if (k->req.signo == SIGINT || k->req.signo == SIGQUIT || k->req.signo == SIGTERM)
+			return true;
+	return false;
+}
+
+/* A paired job outlasts any outage, so only the time with a quorum counts towards its loss. */
+static bool waits_for_quorum(struct follow *f, uint64_t now)
+{
+	if (!f->is_paired || f->hooks || is_asked_to_end(f) || boot_time_ms() - f->cluster.quorum_at < KNOWN_MS)
+		return false;
+	if (!f->lost_since || now - f->lost_since < KNOWN_MS)
+		return false;
+	if (!f->told_outage)
+		f->conf.events->say(f->conf.ctx, "this node has no contact with the quorum, and waits for it to find the paired job: see cfs status");
+	f->told_outage = f->has_waited = true;
+	return true;
+}
+
 static void not_here(struct follow *f, int err)
 {
 	uint64_t now = uv_now(f->conf.loop);
@@ -167,7 +194,7 @@ static void not_here(struct follow *f, int err)
 		not_reached(f, err);
 		return;
 	}
-	if (f->hooks || !f->lost_since || now - f->missed_at > KNOWN_MS)
+	if (f->hooks || !f->lost_since || now - f->missed_at > KNOWN_MS || waits_for_quorum(f, now))
 		f->lost_since = now;
 	f->missed_at = now;
 	if (now - f->lost_since <= LOST_MS) {
@@ -250,10 +277,32 @@ static void pinged(void *ctx, int status, const void *rep)
 		not_here(ctx, status);
 }
 
+static void had_quorum(void *ctx)
+{
+	struct follow *f = ctx;
+
+	f->told_outage = false;
+}
+
+static void ask_for_quorum(struct follow *f)
+{
+	struct cluster_link *l = &f->cluster;
+
+	if (!l->cfsds && peers_new(&(struct peers_conf){ f->conf.rpc, PORT_CLUSTER, CONNECT_TIMEOUT_MS }, &l->cfsds))
+		return;
+	l->self = f->conf.home;
+	l->had_quorum = had_quorum;
+	l->ctx = f;
+	config_set(&l->config, *f->conf.config);
+	cluster_link_refresh(l);
+}
+
 static void on_ping(uv_timer_t *t)
 {
 	struct follow *f = t->data;
 
+	if (!f->hooks && f->lost_since && uv_now(f->conf.loop) - f->missed_at <= KNOWN_MS)
+		ask_for_quorum(f);
 	if (f->reading && f->conn && rpc_conn_is_up(f->conn))
 		rpc_call(f->conn, MSG_ping, &(struct msg_ping_req){ 0 }, 2 * PING_MS, pinged, f);
 }
@@ -288,7 +337,7 @@ static void tell_end(struct follow *f)
 	if (f->told)
 		return;
 	f->told = true;
-	f->conf.events->over(f->conf.ctx, f->status, f->out.error || f->err.error);
+	f->conf.events->over(f->conf.ctx, f->status, f->out.error || f->err.error || f->has_gap);
 }
 
 static void ended(void *ctx, int status, const void *rep)
@@ -405,11 +454,21 @@ static void note_settings(struct follow *f, const struct msg_job_read_rep *rep)
 
 /* ---- news ---- */
 
+/* The job's node has taken this one for dead. */
+static void note_gap(struct follow *f)
+{
+	if (!f->has_gap)
+		f->conf.events->say(f->conf.ctx, "the job's further output is discarded, because this node was cut off for over a minute: append it to a file in /cluster with >>");
+	f->has_gap = true;
+}
+
 static void put(struct follow *f, struct stdio_output *o, uint64_t off, const struct wire_blob *part)
 {
 	char text[128];
 	bool had_error = o->error;
 
+	if (f->has_waited && off > o->off)
+		note_gap(f);
 	stdio_output_put(o, off, part);
 	if (!o->error || had_error)
 		return;
@@ -435,6 +494,15 @@ static void ask_again(struct follow *f, uint32_t node)
 		look_later(f, node);
 }
 
+static void skip_gap(struct follow *f)
+{
+	note_gap(f);
+	f->lost_since = 0;
+	f->out.off = f->out.off == JOB_UNREAD ? JOB_UNREAD : JOB_CONTINUE;
+	f->err.off = f->err.off == JOB_UNREAD ? JOB_UNREAD : JOB_CONTINUE;
+	read_more(f);
+}
+
 static void got_news(void *ctx, int status, const void *msg)
 {
 	const struct msg_job_read_rep *rep = msg;
@@ -445,6 +513,10 @@ static void got_news(void *ctx, int status, const void *msg)
 	f->reading = false;
 	if (status == -ECONNRESET && !f->conn)
 		return; /* conn_down looks further */
+	if (status == -EINVAL && f->has_waited) {
+		skip_gap(f);
+		return;
+	}
 	if (status) {
 		not_here(f, status);
 		return;

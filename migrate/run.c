@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 #include <utlist.h>
 
@@ -19,6 +20,8 @@
 #include "migrate/net/guest/address_acquire.h"
 #include "migrate/guest/guest.h"
 #include "migrate/guest/guest_lease.h"
+#include "migrate/deputy/order.h"
+#include "migrate/pair/pair.h"
 #include "migrate/plan/plan.h"
 #include "migrate/process/inherit.h"
 #include "migrate/process/mobility.h"
@@ -40,6 +43,7 @@ struct run_call {
 	bool is_supervised; /* the request is job_start_supervised */
 	struct wire_writer allowed; /* for its reply */
 	bool goes_on;
+	uint32_t epoch_ms;
 	const struct rpc_conn *conn; /* of the request, until start_job() returns */
 };
 
@@ -77,6 +81,8 @@ static void spawned(void *ctx, struct guest *g)
 	g->goes_on = c->goes_on;
 	guest_lease_begin(g);
 	guest_address_release_earlier(g);
+	if (c->epoch_ms)
+		pair_set(g, &(struct pair_wish){ c->epoch_ms });
 }
 
 /* The supervisor keeps the job's list of allowed nodes, since all nodes that have it may die. */
@@ -102,6 +108,7 @@ static void start(struct service *svc, struct rpc_conn *conn, struct rpc_req *rq
 		return;
 	}
 	c->conn = conn;
+	c->epoch_ms = req->epoch_ms ? MIN(MAX(req->epoch_ms, PAIR_EPOCH_MIN_MS), PAIR_EPOCH_MAX_MS) : 0;
 	c->with_address = addresses != NULL;
 	c->is_supervised = supervised != NULL;
 	/* A job with an address must outlive the node on which cfs run waits. A job without its terminal is of no use. */

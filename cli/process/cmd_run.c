@@ -141,6 +141,8 @@ static int run(const struct args *a)
 	conf.tty |= conf.plain;
 	if (a->pair && conf.may_warn)
 		warn_of_relayed_file(&spec);
+	spec.start.epoch_ms = a->epoch_ms;
+	conf.level = a->pair ? PAIR_START_LEVEL : 0;
 	conf.flags = a->epoch_ms << ORDER_EPOCH_SHIFT;
 	return *a->addresses || a->restarts ? order_wrapped_job(&conf, a->addresses, a->restarts) : order_job(&conf);
 }

@@ -126,7 +126,7 @@ static int file_of(const struct wire_blob *bytes)
 
 int order_ask(const struct order_conf *c, struct run_answer *ret_answer)
 {
-	_cleanup_close_ int request = c->bytes ? file_of(c->bytes) : message_file(c->type, c->request, 0);
+	_cleanup_close_ int request = c->bytes ? file_of(c->bytes) : message_file(c->type, c->request, c->level);
 	int sock = request < 0 ? request : ask(c, request, ret_answer);
 
 	if (sock >= 0 && !ret_answer->error)
@@ -196,6 +196,7 @@ int order_wrapped_job(const struct order_conf *start, const char *addresses, uin
 	int status = EXIT_LOST, e;
 
 	wire_writer_init(&w);
+	w.level = start->level;
 	e = msg_info(MSG_job_start)->encode_req(&w, start->request);
 	supervised.start = with_address.start = (struct wire_blob){ w.buf, (uint32_t)w.len };
 	conf.type = restarts ? MSG_job_start_supervised : MSG_job_start_ip;

@@ -14,6 +14,7 @@ struct order_conf {
 	enum msg_type type;
 	const void *request; /* of that type */
 	const struct wire_blob *bytes; /* not NULL: in place of `request` */
+	unsigned level; /* of its newest field; the deputy sends what the cluster's level allows */
 	unsigned streams, tty; /* as of struct run_order */
 	unsigned flags; /* as of struct run_order */
 	bool plain, show_pid, show_addresses;

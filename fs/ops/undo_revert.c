@@ -3,6 +3,7 @@
 #include "fs/ops/undo_revert.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "fs/inode/xattr.h"
 #include "fs/ops/content.h"
@@ -121,6 +122,11 @@ int op_undo_check(struct op_env *env, const struct msg_undo_check_req *req,
 	struct reverting rv = { .env = env };
 	int r = load_log(env->view, req->log, req->mark, &rv.log);
 
+	/* Before the fence, this tells whether a rollback would succeed now. */
+	if (r == -ERANGE && !rv.log.is_fenced) {
+		rv.log.floor = MAX(rv.log.floor, req->mark);
+		r = 0;
+	}
 	rep->cursor = req->cursor ? req->cursor : rv.log.top;
 	for (size_t n = 0; !r && n < CHECK_RECORDS; n++) {
 		UNDO_RECORD(rec);

@@ -24,6 +24,7 @@ enum goto_flags {
 };
 
 enum { PAIR_EPOCH_MIN_MS = 100, PAIR_EPOCH_DEFAULT_MS = 500, PAIR_EPOCH_MAX_MS = 2000 };
+enum { PAIR_START_LEVEL = 9 }; /* of job_start.epoch_ms */
 #define PAIR_NEEDS_UPGRADE "pairs need cluster level 8: root must run cfs upgrade"
 /* From this bit on, the flags of a job are the milliseconds of an epoch of cfs run --pair. */
 #define ORDER_EPOCH_SHIFT 16

@@ -350,7 +350,7 @@ static void do_request(struct jobd *j, int fd)
 		reply_begin(j);
 		reply_fd(j, &j->in, 0, j->layers);
 		break;
-	case JOB_PAIR_SET ... JOB_PAIR_RESTORE:
+	case JOB_PAIR_SET ... JOB_PAIR_PAUSE:
 		reply_begin(j);
 		reply_fd(j, &j->in, job_pair_request(&j->pair, &j->relay, &j->in, fd, &j->out), -1);
 		break;
@@ -482,6 +482,8 @@ static void run(struct jobd *j)
 			{ .fd = j->parent.pid ? j->parent.reports : -1, .events = POLLIN },
 			{ .fd = j->pages_guard }, /* only its hang-up */
 			{ .fd = j->node_lease, .events = POLLIN },
+			{ .fd = j->pair.written.contents, .events = POLLIN },
+			{ .fd = j->pair.written.names, .events = POLLIN },
 		};
 
 		if (poll(p, sizeof(p) / sizeof(p[0]), job_pair_enforce(&j->pair, timeout_ms)) < 0 && errno != EINTR)
@@ -495,6 +497,8 @@ static void run(struct jobd *j)
 			drain_signals(j);
 		if (p[8].revents)
 			job_pages_ended(TAKE_FD(j->pages_guard), &j->relay);
+		if (p[10].revents || p[11].revents)
+			job_written_update(&j->pair.written);
 		streams_pull(j, &j->relay.out);
 		streams_pull(j, &j->relay.err);
 		note_group(j);

@@ -4,6 +4,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -33,27 +36,93 @@ static int hold(struct job_pair *p, const struct relay *r, const struct job_pack
 		if (p->freezer < 0)
 			return -errno;
 	}
-	if (!p->term)
+	if (!p->term) {
 		p->committed = marks_now(r);
+		p->paused_until = 0;
+	}
 	p->term = (uint64_t)rq->args.hold.term;
 	p->standby = (uint32_t)rq->args.hold.standby;
 	p->lease_until = (uint64_t)rq->args.hold.lease_until;
 	return 0;
 }
 
+static int sooner(int timeout_ms, int64_t left_ms)
+{
+	return left_ms > 0 && (timeout_ms < 0 || left_ms < timeout_ms) ? (int)left_ms : timeout_ms;
+}
+
 int job_pair_enforce(struct job_pair *p, int timeout_ms)
 {
-	const int64_t left_ms = p->term ? (int64_t)(p->lease_until - boot_time_ms()) : 0;
-	const bool has_expired = p->term && left_ms <= 0;
+	const uint64_t now = boot_time_ms();
+	const int64_t lease_ms = p->term ? (int64_t)(p->lease_until - now) : 0;
+	const int64_t pause_ms = p->term ? (int64_t)(p->paused_until - now) : 0;
+	const bool must_freeze = p->term && (lease_ms <= 0 || pause_ms > 0);
 
-	if (has_expired != p->is_frozen) {
-		p->is_frozen = has_expired;
+	if (must_freeze != p->is_frozen) {
+		p->is_frozen = must_freeze;
 		/* This is PID 1 of the job. The cgroup of a job that has ended is gone. */
-		if (pwrite(p->freezer, has_expired ? "1" : "0", 1, 0) != 1 && !kill(-1, SIGKILL))
+		if (pwrite(p->freezer, must_freeze ? "1" : "0", 1, 0) != 1 && !kill(-1, SIGKILL))
 			log_error("job",
 				  "a paired job was killed: its cgroup's freezer has failed");
 	}
-	return left_ms > 0 && (timeout_ms < 0 || left_ms < timeout_ms) ? (int)left_ms : timeout_ms;
+	return sooner(sooner(timeout_ms, lease_ms), pause_ms);
+}
+
+static int pause_job(struct job_pair *p, const struct job_packet *rq)
+{
+	if (rq->args.pause.run_us) {
+		p->paused_until = 0;
+		job_pair_enforce(p, 0);
+		usleep((useconds_t)rq->args.pause.run_us);
+	}
+	p->paused_until = boot_time_ms() + (uint64_t)rq->args.pause.for_ms;
+	job_pair_enforce(p, 0);
+	return p->term ? 0 : -ESTALE;
+}
+
+/* ---- warnings, and files outside CFS ---- */
+
+/* An epoch also has what was still in the pipe, so those offsets are taken. */
+static int place_warning(struct job_pair *p, struct relay *r)
+{
+	const size_t len = strlen(p->warning);
+	int e;
+
+	if (!len || (p->term && relay_out_end(&r->err) < p->saved.err))
+		return 0;
+	e = r->err.buf ? relay_out_append(&r->err, p->warning, len) : 0;
+	*p->warning = 0;
+	return e;
+}
+
+static int set(struct job_pair *p, struct relay *r, const struct job_packet *rq)
+{
+	p->epoch_ms = (uint32_t)rq->args.pair.epoch_ms;
+	p->was_set = true;
+	if (!p->epoch_ms)
+		job_written_release(&p->written);
+	if (rq->len[0])
+		snprintf(p->warning, sizeof(p->warning), "%.*s", (int)rq->len[0], rq->data);
+	return place_warning(p, r);
+}
+
+static int watch(struct job_pair *p, const struct job_packet *rq)
+{
+	const char *data = (const char *)rq->data;
+
+	if (!rq->len[0] || data[rq->len[0] - 1])
+		return -EINVAL;
+	job_written_watch(&p->written, data);
+	job_written_add(&p->written, data + rq->len[0], rq->len[1]);
+	return 0;
+}
+
+static int list_written(struct job_pair *p, struct job_packet *reply)
+{
+	const ssize_t len = job_written_list(&p->written, (char *)reply->data, JOB_STREAM_CHUNK);
+
+	reply->len[0] = (uint32_t)MAX(len, 0);
+	return (int)MIN(len, 0);
 }
 
 /* ---- the output of an epoch: for each of the two streams, le64 length and the bytes ---- */
@@ -134,10 +203,7 @@ int job_pair_request(struct job_pair *p, struct relay *r, const struct job_packe
 {
 	switch (rq->op) {
 	case JOB_PAIR_SET:
-		p->epoch_ms = (uint32_t)rq->args.pair.epoch_ms;
-		p->was_set = true;
-		/* During a term, the standby may have other bytes at these offsets. */
-		return r->err.buf && !p->term ? relay_out_append(&r->err, rq->data, rq->len[0]) : 0;
+		return set(p, r, rq);
 	case JOB_PAIR_GET:
 		reply->args.pair.epoch_ms = p->epoch_ms;
 		reply->args.pair.term = (int64_t)p->term;
@@ -146,12 +212,18 @@ int job_pair_request(struct job_pair *p, struct relay *r, const struct job_packe
 	case JOB_PAIR_HOLD:
 		return hold(p, r, rq, fd);
 	case JOB_PAIR_SAVE:
-		return save(p, r, fd, reply);
+		return place_warning(p, r) ?: save(p, r, fd, reply);
 	case JOB_PAIR_COMMIT:
 		p->committed = p->saved;
 		return 0;
 	case JOB_PAIR_RESTORE:
 		return restore_output(&r->out, fd) ?: restore_output(&r->err, fd);
+	case JOB_PAIR_WATCH:
+		return watch(p, rq);
+	case JOB_PAIR_WRITTEN:
+		return list_written(p, reply);
+	case JOB_PAIR_PAUSE:
+		return pause_job(p, rq);
 	default:
 		return -ENOSYS;
 	}

@@ -9,6 +9,7 @@
 
 #include "migrate/job/chan.h"
 #include "migrate/job/job_relay.h"
+#include "migrate/job/job_written.h"
 
 /* How far the job's standard streams have come. */
 struct stream_marks {
@@ -20,14 +21,16 @@ struct stream_marks {
 struct job_pair {
 	uint32_t epoch_ms, standby;
 	uint64_t term; /* 0: nothing is held back */
-	uint64_t lease_until;
+	uint64_t lease_until, paused_until;
 	int freezer;
 	bool is_frozen;
 	bool was_set; /* The job outlives its reader from then on. */
 	struct stream_marks saved, committed;
+	struct job_written written;
+	char warning[2048]; /* that waits for its place in standard error */
 };
 
-#define JOB_PAIR_NONE ((struct job_pair){ .freezer = -1 })
+#define JOB_PAIR_NONE ((struct job_pair){ .freezer = -1, .written = JOB_WRITTEN_NONE })
 
 /* Executes a JOB_PAIR_* request, and fills REPLY. FD stays the caller's. 0 or -errno. */
 int job_pair_request(struct job_pair *p, struct relay *r, const struct job_packet *rq, int fd,

@@ -12,7 +12,9 @@
 #include <malloc.h>
 #include <string.h>
 
+#include "common/boot.h"
 #include "common/cleanup.h"
+#include "common/text_file.h"
 #include "migrate/memory/batch.h"
 #include "migrate/memory/precopy.h"
 #include "migrate/memory/track.h"
@@ -21,8 +23,18 @@
 #include "migrate/pair/replica.h"
 #include "migrate/pair/upload.h"
 #include "migrate/pair/undo.h"
+#include "migrate/pair/written.h"
 
-enum { READ_AHEAD = 4 << 20 }; /* bytes of a running job's pages that wait here */
+enum {
+	READ_AHEAD = 4 << 20, /* bytes of a running job's pages that wait here */
+	DOUBT_MS = 30000, /* a file counts as shared for this long after another program's change */
+	SEEK_MS = 1500, /* for a moment without locks, in one epoch */
+	SEEK_STEPS = 300, /* a busy node may take until SEEK_MAX_MS for as many */
+	SEEK_MAX_MS = 10000,
+	SEEK_STEP_US = 100, /* the job runs for at least this long between two looks */
+	PAUSE_MAX_MS = 5000, /* the job thaws by itself if this daemon dies */
+	FREEZE_WAIT_MS = 3000,
+};
 
 struct epochs {
 	struct epochs_conf conf;
@@ -34,6 +46,12 @@ struct epochs {
 	unsigned busy; /* workers and sources */
 	struct source *source;
 	struct epoch_figures current, committed;
+	char written[REASON_MAX]; /* an obstacle that cfs-job has seen */
+	void (*knows_written)(struct epochs *e);
+	char doubt[UNDO_REASON_MAX];
+	uint64_t doubt_until;
+	uint64_t seek_since, paused_at; /* boot_time_ms(), and uv_hrtime() or 0 */
+	unsigned nr_steps;
 
 	/* The worker's, while it runs. */
 	uv_work_t work;
@@ -41,6 +59,9 @@ struct epochs {
 	void (*then)(struct epochs *e);
 	int error;
 	char reason[REASON_MAX];
+	char conflict[UNDO_REASON_MAX];
+	bool has_lock; /* at the last look */
+	bool uses_locks;
 	char program[PATH_MAX], images[PATH_MAX];
 	struct precopy precopy;
 	unsigned round;
@@ -109,11 +130,44 @@ static int read_pages(struct epochs *e, size_t max)
 	return 0;
 }
 
+/* ---- cfs-job ---- */
+
+static void ask_job(struct epochs *e, enum job_op op, const union job_args *args, jobctl_done done)
+{
+	e->busy += done != NULL;
+	guest_ask(guest_by_id(e->conf.svc, e->conf.job), op, args, -1, done, e);
+}
+
+static void written_told(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	struct epochs *e = ctx;
+
+	(void)fd;
+	e->busy--;
+	written_explain(status, rep, e->written);
+	if (e->source || !e->is_cancelled)
+		e->knows_written(e);
+}
+
+static void ask_written(struct epochs *e, void (*then)(struct epochs *e))
+{
+	e->knows_written = then;
+	ask_job(e, JOB_PAIR_WRITTEN, NULL, written_told);
+}
+
+static void end_pause(struct epochs *e)
+{
+	if (e->paused_at)
+		ask_job(e, JOB_PAIR_PAUSE, NULL, NULL);
+}
+
 /* ---- after the stop ---- */
 
 /* [worker] */
 static int forget_changes(struct epochs *e)
 {
+	if (undo_check_own(&e->undo, e->committed.number, e->conflict) != -EBUSY)
+		*e->conflict = 0;
 	return undo_forget(&e->undo, e->committed.number, e->reason) ? -EIO : 0;
 }
 
@@ -122,14 +176,23 @@ static void succeed(struct epochs *e)
 	finish(e, 0, "");
 }
 
+static void note_conflict(struct epochs *e)
+{
+	if (*e->conflict) {
+		memcpy(e->doubt, e->conflict, sizeof(e->doubt));
+		e->doubt_until = boot_time_ms() + DOUBT_MS;
+	}
+	succeed(e);
+}
+
 static void committed(void *ctx)
 {
 	struct epochs *e = ctx;
 
 	e->committed = e->current;
 	net_gate_release(e->gate);
-	guest_ask(guest_by_id(e->conf.svc, e->conf.job), JOB_PAIR_COMMIT, NULL, -1, NULL, NULL);
-	work(e, forget_changes, succeed);
+	ask_job(e, JOB_PAIR_COMMIT, NULL, NULL);
+	work(e, forget_changes, note_conflict);
 }
 
 static void send_epoch(struct epochs *e)
@@ -155,8 +218,9 @@ static void resumed(void *ctx, int error, const char *reason)
 	struct source *s = TAKE_PTR(e->source);
 
 	e->busy--;
+	end_pause(e);
 	if (!error) {
-		e->current.pause_us = (s->thawed_at - s->frozen_at) / 1000;
+		e->current.pause_us = (s->thawed_at - (e->paused_at ?: s->frozen_at)) / 1000;
 		error = e->error = s->p.guest ? recording_begin(s, e->conf.standby, &e->recording,
 								&e->recording_end) :
 						-ESRCH;
@@ -185,14 +249,17 @@ int epoch_dump_options(struct source *s, struct criu_options *o)
 static int check_obstacles(struct epochs *e)
 {
 	e->conf.subject.is_stopped = e->source != NULL;
-	return pair_find_obstacle(&e->conf.subject, e->reason) ? -EAGAIN : 0;
+	if (!pair_find_obstacle(&e->conf.subject, e->reason))
+		memcpy(e->reason, e->written, sizeof(e->reason));
+	return *e->reason ? -EAGAIN : 0;
 }
 
 /* Before CRIU reads the sockets, so that the epoch knows of all that these frames say. */
 void epoch_stopped(struct source *s)
 {
-	const struct epochs *e = s->done_ctx;
+	struct epochs *e = s->done_ctx;
 
+	end_pause(e); /* CRIU has the processes, and lets them execute what it needs. */
 	net_gate_cut(e->gate);
 }
 
@@ -202,6 +269,7 @@ static int read_stopped(struct epochs *e)
 	struct precopy *p = &e->precopy;
 	int r = check_obstacles(e);
 
+	e->uses_locks |= r && pair_holds_lock(&e->conf.subject);
 	if (!r && undo_mark(&e->undo, e->current.number, e->reason))
 		r = -EIO;
 	if (!r && precopy_has_offer(p))
@@ -227,6 +295,11 @@ static void streams_saved(void *ctx, int status, const struct job_packet *rep, i
 	source_stage_release(s);
 }
 
+static void start_reading_stopped(struct epochs *e)
+{
+	work(e, read_stopped, NULL);
+}
+
 void epoch_dumped(struct source *s)
 {
 	struct epochs *e = s->done_ctx;
@@ -238,10 +311,10 @@ void epoch_dumped(struct source *s)
 	source_stage_hold(s);
 	guest_ask(s->p.guest, JOB_PAIR_SAVE, NULL, output, streams_saved, s);
 	source_stage_hold(s);
-	work(e, read_stopped, NULL);
+	ask_written(e, start_reading_stopped);
 }
 
-static void stop_job(struct epochs *e)
+static void dump_job(struct epochs *e)
 {
 	struct guest *g = guest_by_id(e->conf.svc, e->conf.job);
 
@@ -254,6 +327,69 @@ static void stop_job(struct epochs *e)
 		     &(struct source_params){ e->conf.subject.root, g, g->cpid,
 					      .kind = SOURCE_EPOCH, .pair_term = e->conf.term },
 		     resumed, e);
+}
+
+/* ---- a moment without locks: the freezer finds one far sooner than repeated dumps would ---- */
+
+/* [worker] A process that waits for the filesystem is frozen when it has its answer. */
+static int look_for_lock(struct epochs *e)
+{
+	const uint64_t until = boot_time_ms() + FREEZE_WAIT_MS;
+	char cgroup[CGROUP_PATH_MAX];
+	bool is_frozen = false;
+	int r = cgroup_of(e->conf.subject.root, cgroup);
+
+	while (!r && !is_frozen && boot_time_ms() < until) {
+		usleep(SEEK_STEP_US);
+		is_frozen = text_file_number(PATH_JOIN(cgroup, "cgroup.events"), "frozen ", 10);
+	}
+	e->has_lock = is_frozen && pair_holds_lock(&e->conf.subject);
+	return 0;
+}
+
+static void pause_job(struct epochs *e, int64_t run_us);
+
+static void looked_for_lock(struct epochs *e)
+{
+	const uint64_t sought_ms = boot_time_ms() - e->seek_since;
+	const bool has_time = sought_ms < (++e->nr_steps < SEEK_STEPS ? SEEK_MAX_MS : SEEK_MS);
+
+	/* Short steps stop after each system call. Longer ones get through a long transaction. */
+	if (e->has_lock && has_time)
+		pause_job(e, (int64_t)(SEEK_STEP_US + service_random() % (2 * e->nr_steps)));
+	else
+		dump_job(e);
+}
+
+static void paused(void *ctx, int status, const struct job_packet *rep, int fd)
+{
+	struct epochs *e = ctx;
+
+	(void)rep;
+	(void)fd;
+	e->busy--;
+	e->paused_at = status ? 0 : uv_hrtime();
+	if (e->is_cancelled)
+		return; /* The end of the term thaws the job. */
+	if (status)
+		dump_job(e);
+	else
+		work(e, look_for_lock, looked_for_lock);
+}
+
+static void pause_job(struct epochs *e, int64_t run_us)
+{
+	ask_job(e, JOB_PAIR_PAUSE, JOB_ARGS(.pause = { run_us, PAUSE_MAX_MS }), paused);
+}
+
+static void stop_job(struct epochs *e)
+{
+	e->seek_since = boot_time_ms();
+	e->nr_steps = 0;
+	if (e->uses_locks)
+		pause_job(e, 0);
+	else
+		dump_job(e);
 }
 
 /* ---- while the job runs ---- */
@@ -307,9 +443,14 @@ static void send_pages(struct epochs *e)
 				     .then = pages_sent });
 }
 
-void epochs_inspect(struct epochs *e)
+static void inspect(struct epochs *e)
 {
 	work(e, check_obstacles, succeed);
+}
+
+void epochs_inspect(struct epochs *e)
+{
+	ask_written(e, inspect);
 }
 
 void epochs_copy_memory(struct epochs *e)
@@ -322,7 +463,7 @@ void epochs_take(struct epochs *e, uint32_t epoch_ms, struct net_gate *gate)
 	e->epoch_ms = epoch_ms;
 	e->gate = gate;
 	e->current = (struct epoch_figures){ .number = e->current.number + 1 };
-	work(e, begin_round, send_pages);
+	ask_written(e, epochs_copy_memory);
 }
 
 /* ---- life ---- */
@@ -359,6 +500,11 @@ struct epoch_figures epochs_figures(const struct epochs *e)
 bool epochs_found_obstacle(const struct epochs *e)
 {
 	return e->has_obstacle;
+}
+
+const char *epochs_doubt(const struct epochs *e)
+{
+	return boot_time_ms() < e->doubt_until ? e->doubt : "";
 }
 
 void epochs_cancel(struct epochs *e)

@@ -39,6 +39,8 @@ void epochs_take(struct epochs *e, uint32_t epoch_ms, struct net_gate *gate);
 struct epoch_figures epochs_figures(const struct epochs *e);
 /* Did the last attempt fail because of the job itself, as it would with any standby? */
 bool epochs_found_obstacle(const struct epochs *e);
+/* Why a takeover would probably fail, although epochs succeed; "" if it would not. */
+const char *epochs_doubt(const struct epochs *e);
 /* `done` is not called any more, and the gate is not used. */
 void epochs_cancel(struct epochs *e);
 /* After epochs_cancel(). False: the job or its memory is still in use, so call this again later. */

@@ -81,6 +81,26 @@ static int check_file(void *ctx, const struct held *h)
 	return problem ? -EOPNOTSUPP : 0;
 }
 
+static int check_lock(void *devs, const struct held *h)
+{
+	return is_locked(devs, h) ? -EDEADLK : 0;
+}
+
+bool pair_holds_lock(const struct pair_subject *subject)
+{
+	struct plan_devs devs;
+	struct tree tree;
+	int r;
+
+	tree_init(&tree);
+	plan_devs_read(subject->root, subject->cfs_type, &devs);
+	r = tree_read(&tree, subject->root);
+	for (size_t i = 0; i < tree.nr && !r; i++)
+		r = held_fds(tree.procs[i].pid, check_lock, &devs);
+	tree_release(&tree);
+	return r == -EDEADLK;
+}
+
 static int check_files(const struct pair_subject *subject, const struct tree *tree,
 		       char ret_reason[REASON_MAX])
 {
@@ -141,4 +161,17 @@ int pair_find_obstacle(const struct pair_subject *subject, char ret_reason[REASO
 	if (r && !*ret_reason)
 		snprintf(ret_reason, REASON_MAX, "cannot inspect the job: %s", strerror(-r));
 	return r;
+}
+
+void pair_advise(const char *command, const char *reason, char ret_text[REASON_MAX])
+{
+	const bool is_postgres = !strcmp(command, "postgres") || !strcmp(command, "postmaster") ||
+				 !strncmp(command, "pg_ctl", strlen("pg_ctl"));
+
+	snprintf(ret_text, REASON_MAX, "%.*s%s", is_postgres ? REASON_MAX - 200 : REASON_MAX - 1,
+		 reason,
+		 is_postgres ? "; to pair PostgreSQL, run postgres itself, with --ip, its data in "
+			       "/cluster, and -c unix_socket_directories= -c "
+			       "dynamic_shared_memory_type=sysv" :
+			       "");
 }

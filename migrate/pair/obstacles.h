@@ -15,5 +15,9 @@ struct pair_subject {
 
 /* [worker] 0, or -errno and the first reason, with a remedy. */
 int pair_find_obstacle(const struct pair_subject *subject, char ret_reason[REASON_MAX]);
+/* [worker] The job is stopped. Is a file lock in the way of an epoch? */
+bool pair_holds_lock(const struct pair_subject *subject);
+/* REASON, with the settings that help if COMMAND is a server that needs several. */
+void pair_advise(const char *command, const char *reason, char ret_text[REASON_MAX]);
 
 #endif

@@ -15,6 +15,7 @@
 #include "migrate/pair/notice.h"
 #include "migrate/pair/sweep.h"
 #include "migrate/pair/term.h"
+#include "migrate/pair/written.h"
 #include "wire/text.h"
 
 enum {
@@ -32,7 +33,7 @@ struct pair {
 	uint32_t first_tried;
 	unsigned nr_tried;
 	uint64_t start_at, delay_ms, protected_at;
-	bool is_set_up, ends_on_request, has_warned;
+	bool is_set_up, ends_on_request, has_warned, is_in_doubt;
 	struct source *move;
 	bool holds_move;
 	char reason[REASON_MAX]; /* why the last term has ended */
@@ -75,7 +76,7 @@ static void tell_job(const struct pair *p, const struct guest *g, const char *re
 	rq->args.pair.epoch_ms = p->wish.epoch_ms;
 	if (reason)
 		rq->len[0] = (uint32_t)snprintf((char *)rq->data, sizeof(rq->data),
-						"cfs: warning: the job has no standby for now (see "
+						"cfs: warning: the job is unprotected for now (see "
 						"/cluster/proc/%u/pair): %s\n",
 						g->cpid, reason);
 	jobctl_call(g->jc, rq, -1, NULL, NULL);
@@ -119,7 +120,7 @@ static void failed(struct pair *p, const struct guest *g, const char *reason)
 {
 	const uint64_t now = boot_time_ms();
 
-	snprintf(p->reason, sizeof(p->reason), "%s", reason);
+	pair_advise(p->conf.identity.command, reason, p->reason);
 	if (p->wish.done) {
 		refuse_or_try_next(p);
 		return;
@@ -129,8 +130,8 @@ static void failed(struct pair *p, const struct guest *g, const char *reason)
 	p->start_at = now + p->delay_ms;
 	p->delay_ms = MIN(MAX(2 * p->delay_ms, DELAY_MIN_MS), DELAY_MAX_MS);
 	if (!p->has_warned) {
-		report(p, g, reason);
-		tell_job(p, g, reason);
+		report(p, g, p->reason);
+		tell_job(p, g, p->reason);
 	}
 	p->has_warned = true;
 }
@@ -153,6 +154,7 @@ static void start_term(struct pair *p, struct guest *g)
 	g->goes_on = true;
 	guest_keep(g, g->last_move, 0, NULL, NULL);
 	tell_job(p, g, NULL);
+	written_watch(g);
 	if (!p->conf.standby) {
 		p->delay_ms = 0;
 		failed(p, g, "no other node is up and not drained: see cfs status");
@@ -161,6 +163,20 @@ static void start_term(struct pair *p, struct guest *g)
 	p->term = term_start(&p->conf);
 	if (!p->term)
 		failed(p, g, "out of memory");
+}
+
+static void follow_term(struct pair *p, struct guest *g)
+{
+	const char *doubt = term_doubt(p->term);
+
+	if (term_figures(p->term).number && p->is_in_doubt != (*doubt != 0)) {
+		p->is_in_doubt = *doubt != 0;
+		report(p, g, *doubt ? doubt : NULL);
+		tell_job(p, g, *doubt ? doubt : NULL);
+	}
+	/* Without a quorum, the silence of cfs run does not mean that its node has died. */
+	if (g->alone_since && term_is_deciding(p->term))
+		g->alone_since = uv_now(g->svc->loop);
 }
 
 /* May free P. */
@@ -172,6 +188,8 @@ static void advance(struct pair *p)
 		p->holds_move = false;
 		source_stage_release(p->move);
 	}
+	if (p->term && g)
+		follow_term(p, g);
 	if (p->term || p->move)
 		return;
 	if (g && p->wish.epoch_ms) {
@@ -192,7 +210,7 @@ static void term_protects(void *ctx)
 	const struct guest *g = guest_of(p);
 
 	p->protected_at = boot_time_ms();
-	p->has_warned = false;
+	p->has_warned = p->is_in_doubt = false;
 	p->wish.standby = 0;
 	*p->reason = 0;
 	if (g)
@@ -258,6 +276,8 @@ void pair_set(struct guest *g, const struct pair_wish *wish)
 		wish->done(wish->ctx, 0, "");
 		return;
 	}
+	if (!p && wish->epoch_ms)
+		written_watch(g);
 	p = get(g);
 	if (!p->wish.done)
 		p->earlier_epoch_ms = p->wish.epoch_ms;
@@ -288,7 +308,11 @@ void pair_describe(const struct guest *g, bool with_reason, struct wire_writer *
 	if (p->term)
 		last = term_figures(p->term);
 	reason = p->term && *term_reason(p->term) ? term_reason(p->term) : p->reason;
-	text_printf(out, "state %s\nepoch_ms %u\n", last.number ? "protected" : "unprotected",
+	if (last.number)
+		reason = term_doubt(p->term);
+	else if (!*reason)
+		reason = "a standby is being made";
+	text_printf(out, "state %s\nepoch_ms %u\n", *reason ? "unprotected" : "protected",
 		    p->wish.epoch_ms);
 	if (last.number)
 		text_printf(out,
@@ -296,8 +320,8 @@ void pair_describe(const struct guest *g, bool with_reason, struct wire_writer *
 			    "\n",
 			    service_node_name(g->svc, p->conf.standby), last.number, last.pause_us,
 			    last.bytes);
-	else if (with_reason)
-		text_printf(out, "reason %s\n", *reason ? reason : "a standby is being made");
+	if (*reason && with_reason)
+		text_printf(out, "reason %s\n", reason);
 }
 
 void pair_yield_to_move(struct source *s)

@@ -12,6 +12,7 @@
 #include "migrate/pair/epoch.h"
 #include "migrate/pair/pair.h"
 #include "migrate/pair/standby.h"
+#include "migrate/pair/written.h"
 
 static void handlers(struct service *svc)
 {
@@ -51,6 +52,8 @@ static void dumped(struct source *s)
 
 	if (r)
 		source_fail(s, r, "cannot save the pairing of the job: %s", strerror(-r));
+	else if (epoch_ms)
+		written_save(s);
 	if (s->p.kind == SOURCE_EPOCH)
 		epoch_dumped(s);
 }
@@ -107,8 +110,10 @@ static void resume(struct target *t)
 {
 	const struct pair_wish wish = { read_image(t) };
 
-	if (wish.epoch_ms)
-		pair_set(t->guest, &wish);
+	if (!wish.epoch_ms)
+		return;
+	written_restore(t);
+	pair_set(t->guest, &wish);
 }
 
 const struct transfer pair_transfer = {

@@ -13,7 +13,7 @@ void pairs_report(struct service *svc, const struct job_event *e, const char *re
 		log_info("pair", "pid %u has a standby on %s", e->cpid,
 			 service_node_name(svc, e->to));
 	else if (e->kind == EVENT_PAIR_UNPROTECTED)
-		log_warn("pair", "pid %u runs without a standby: %s", e->cpid, reason);
+		log_warn("pair", "pid %u is unprotected: %s", e->cpid, reason);
 	else if (e->kind == EVENT_PAIR_TAKEOVER)
 		log_info("pair", "pid %u was taken over from %s", e->cpid,
 			 service_node_name(svc, e->from));

@@ -150,10 +150,26 @@ static void rolled_back(uv_work_t *work, int status)
 		ask(p, MSG_move_begin, &p->begin);
 }
 
-void promotion_start(struct promotion *p)
+static void read_begin(struct promotion *p)
 {
 	recording_next(&p->recording, &p->next); /* The standby has checked it. */
 	p->begin = p->next.req.begin;
+}
+
+void promotion_decline(struct promotion *p, const char *reason)
+{
+	read_begin(p);
+	snprintf(p->reason, sizeof(p->reason), "it is not taken over from %s: %.*s",
+		 service_node_name(p->svc, p->primary), UNDO_REASON_MAX, reason);
+	pairs_report(p->svc,
+		     &(struct job_event){ EVENT_PAIR_UNPROTECTED, p->begin.job, p->begin.cpid,
+					  p->begin.home, 0, p->svc->conf.node_id, &p->identity },
+		     p->reason);
+}
+
+void promotion_start(struct promotion *p)
+{
+	read_begin(p);
 	p->open.move = p->term;
 	p->batch = malloc(BATCH_MAX);
 	p->work.data = p;

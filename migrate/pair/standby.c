@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "cluster/config/config_pair.h"
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "migrate/balance/capacity.h"
@@ -13,6 +14,7 @@
 #include "migrate/move/target_state.h"
 #include "migrate/pair/fencing.h"
 #include "migrate/pair/promotion.h"
+#include "migrate/pair/undo.h"
 
 enum {
 	TICK_MS = 100,
@@ -25,11 +27,11 @@ struct pair_standby {
 	char job[JOB_ID_MAX]; /* "" below level 9 */
 	struct fence fence;
 	uv_timer_t timer;
-	bool is_deciding;
+	bool is_deciding, is_checked;
 	size_t unchecked_bytes;
 	struct pair_standby *next;
 
-	/* The worker's, while there is a `commit`. */
+	/* The worker's, while there is a `commit` or a check. */
 	struct rpc_req *rq;
 	const struct msg_pair_commit_req *commit;
 	uv_work_t work;
@@ -124,6 +126,45 @@ static void decided(void *ctx, int status, const void *rep)
 	promotion_start(&s->promotion);
 }
 
+static void tick(uv_timer_t *timer);
+
+static bool is_undecided(const struct pair_standby *s)
+{
+	const struct config *c = s->promotion.svc->config;
+
+	for (size_t i = 0; i < c->nr_pairs; i++)
+		if (c->pairs[i].term == s->promotion.term)
+			return !c->pairs[i].winner;
+	return false;
+}
+
+/* [worker] */
+static void check_files(uv_work_t *work)
+{
+	struct pair_standby *s = work->data;
+	const struct promotion *p = &s->promotion;
+
+	s->error = undo_check(&(struct undo_log){ p->svc->conf.cfs_type, p->term }, p->epoch,
+			      s->refusal);
+}
+
+/* To win and then fail would kill a job whose node is only cut off. */
+static void files_checked(uv_work_t *work, int status)
+{
+	struct pair_standby *s = work->data;
+
+	(void)status;
+	s->is_deciding = false;
+	s->is_checked = true;
+	if (s->error == -EBUSY && is_undecided(s)) {
+		s->promotion.recording = reader_of(&s->recording);
+		promotion_decline(&s->promotion, s->refusal);
+	}
+	if (s->error == -EBUSY)
+		s->fence.state = FENCE_LOST;
+	tick(&s->timer);
+}
+
 static void tick(uv_timer_t *timer)
 {
 	struct pair_standby *s = timer->data;
@@ -135,6 +176,8 @@ static void tick(uv_timer_t *timer)
 	fence_standby_tick(&s->fence, boot_time_ms());
 	if (s->fence.state == FENCE_LOST)
 		drop(s);
+	else if (s->fence.state == FENCE_DECIDING && !s->is_checked)
+		s->is_deciding = !uv_queue_work(timer->loop, &s->work, check_files, files_checked);
 	else if (s->fence.state == FENCE_DECIDING)
 		s->is_deciding = !service_order(svc, CMD_pair_decide, &cmd, decided, s);
 }

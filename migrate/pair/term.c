@@ -511,6 +511,16 @@ const char *term_reason(const struct term *t)
 	return t->reason;
 }
 
+const char *term_doubt(const struct term *t)
+{
+	return fence_is_open(&t->fence) ? epochs_doubt(t->epochs) : "";
+}
+
+bool term_is_deciding(const struct term *t)
+{
+	return t->fence.state == FENCE_DECIDING;
+}
+
 bool term_exists(const struct service *svc, uint64_t id)
 {
 	const struct term *t;

@@ -28,6 +28,10 @@ void term_leave(struct term *t, const char *reason);
 struct epoch_figures term_figures(const struct term *t);
 /* Why it is ending; "" if it is not. */
 const char *term_reason(const struct term *t);
+/* As epochs_doubt(). */
+const char *term_doubt(const struct term *t);
+/* The job waits for the cluster's decision. */
+bool term_is_deciding(const struct term *t);
 bool term_exists(const struct service *svc, uint64_t id);
 
 #endif

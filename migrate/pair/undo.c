@@ -232,7 +232,56 @@ int undo_forget(const struct undo_log *log, uint64_t epoch, char ret_reason[UNDO
 		      ret_reason);
 }
 
+static int finish_check(const struct call *c, int r, char *ret_reason)
+{
+	if (r == -EBUSY)
+		format_line(ret_reason, UNDO_REASON_MAX,
+			    "%s, so a takeover cannot undo the job's change: give the job files "
+			    "that only it writes",
+			    c->cause);
+	return r;
+}
+
+static int check_own_mount(struct call *c)
+{
+	struct call whole = *c;
+	struct undo_answer a;
+	int r = ask(c, UNDO_LIST, 0, &a);
+
+	whole.epoch = 0;
+	r = r < 0 ? r : ask_each(&whole, UNDO_CHECK, &a.filesystems);
+	memcpy(c->cause, whole.cause, sizeof(c->cause));
+	return r;
+}
+
+int undo_check_own(const struct undo_log *log, uint64_t epoch, char ret_reason[UNDO_REASON_MAX])
+{
+	struct call c = { .log = log, .epoch = epoch };
+
+	return finish_check(&c, for_each_mount(&c, check_own_mount), ret_reason);
+}
+
 /* ---- takeover and end ---- */
+
+/* To forget nothing is the way to read the root's list. */
+static int check_mount(struct call *c)
+{
+	struct undo_answer root;
+	int r = undo_mounts_ask(c->mount->dir,
+				(struct undo_command){ UNDO_FORGET, c->log->id, JUNCTION_ROOT_FS },
+				&root);
+
+	if (r < 0)
+		return r == -ENOENT ? 0 : r;
+	return ask_each(c, UNDO_CHECK, &root.filesystems);
+}
+
+int undo_check(const struct undo_log *log, uint64_t epoch, char ret_reason[UNDO_REASON_MAX])
+{
+	struct call c = { .log = log, .epoch = epoch };
+
+	return finish_check(&c, for_each_mount(&c, check_mount), ret_reason);
+}
 
 /* The root's fence makes its list final. A mount that has no such log is of another cluster. */
 static int roll_back_mount(struct call *c)

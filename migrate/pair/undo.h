@@ -29,6 +29,13 @@ int undo_mark(const struct undo_log *log, uint64_t epoch, char ret_reason[UNDO_R
 /* On the job's node: no rollback will go to a mark before EPOCH. */
 int undo_forget(const struct undo_log *log, uint64_t epoch, char ret_reason[UNDO_REASON_MAX]);
 /*
+ * These two change nothing. -EBUSY: a rollback would fail, because another program has changed one
+ * of the files. Servers of version 0.2.0 give -ERANGE. The first is for the job's node, before
+ * undo_forget(), and checks all that the log has. The second checks a rollback to EPOCH.
+ */
+int undo_check_own(const struct undo_log *log, uint64_t epoch, char ret_reason[UNDO_REASON_MAX]);
+int undo_check(const struct undo_log *log, uint64_t epoch, char ret_reason[UNDO_REASON_MAX]);
+/*
  * On any node: refuses the job's changes for ever, and reverts those since the mark. Repeatable.
  * -EBUSY: another program has changed one of the files.
  */

@@ -24,3 +24,21 @@ power_on()
 	lab start "$1"
 	eventually 30 "the files have their replicas" copies_in_sync "$1" 3
 }
+
+# cfs run --pair on node1, in the background. It leaves /tmp/out, /tmp/err and /tmp/status there.
+# shellcheck disable=SC2016 # for the node's shell
+start_paired()
+{
+	on node1 rm -f /tmp/out /tmp/err /tmp/status
+	on node1 sh -c 'cd /cluster; (cfs run --pair --pid "$@" >/tmp/out 2>/tmp/err; echo $? >/tmp/status) </dev/null >/dev/null 2>&1 &' - "$@"
+	eventually 30 "cfs run answers" on node1 test -s /tmp/err
+	pid=$(on node1 head -n 1 /tmp/err)
+	[[ $pid =~ ^[0-9]+$ ]] || fail "$pid"
+}
+has_said() { on node1 grep -q -- "$1" /tmp/err; }
+has_printed() { on node1 grep -qx -- "$1" /tmp/out; }
+ends_with() # STATUS OUTPUT
+{
+	eventually 40 "cfs run ends" on node1 test -s /tmp/status
+	must_be "the status and output ($(on node1 cat /tmp/err))" "$(on node1 cat /tmp/status /tmp/out | xargs)" "$*"
+}

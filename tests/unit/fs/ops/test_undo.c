@@ -93,22 +93,30 @@ static void tear_down(void)
 
 TestSuite(undo, .init = set_up, .fini = tear_down);
 
-/* Returns the inode in conflict, or 0. */
-static uint64_t roll_back(uint64_t mark)
+/* These two return the inode in conflict, or 0. */
+static uint64_t check_log(uint64_t mark)
 {
 	struct msg_undo_check_rep check = { .more = true };
-	struct msg_undo_revert_rep step = { .more = true };
 
-	cr_assert_eq(control(UNDO_FENCE, mark), 0);
 	while (check.more)
 		cr_assert_eq(FS_RUN(&fx, undo_check, &check, .log = tag.log, .mark = mark,
 				    .cursor = check.cursor),
 			     0);
-	while (step.more && !check.conflict)
+	return check.conflict;
+}
+
+static uint64_t roll_back(uint64_t mark)
+{
+	struct msg_undo_revert_rep step = { .more = true };
+	const uint64_t conflict = check_log(mark);
+
+	cr_assert_eq(control(UNDO_FENCE, mark), 0);
+	cr_assert_eq(check_log(mark), conflict, "the check before the fence has another result");
+	while (step.more && !conflict)
 		cr_assert_eq(FS_RUN(&fx, undo_revert, &step, .log = tag.log, .mark = mark,
 				    .cursor = step.cursor),
 			     0);
-	return check.conflict | step.conflict;
+	return conflict | step.conflict;
 }
 
 static void mix(uint64_t *sum, const void *p, size_t len)

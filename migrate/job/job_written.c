@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/job/job_written.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
+#include <string.h>
+#include <sys/fanotify.h>
+#include <sys/stat.h>
+#include <sys/statfs.h>
+#include <sys/sysmacros.h>
+
+#include "common/cleanup.h"
+#include "common/mounts.h"
+#include "common/text_file.h"
+
+/* ---- the list ---- */
+
+/* Asks no filesystem, because cfs-job must not wait. */
+static bool exists(int fd, struct statx *ret_st)
+{
+	return !statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO | STATX_NLINK,
+		      ret_st) &&
+	       ret_st->stx_nlink;
+}
+
+static void forget_removed(struct job_written *w)
+{
+	struct statx st;
+
+	for (size_t i = w->nr_files; i-- > 0;) {
+		if (exists(w->files[i].fd, &st))
+			continue;
+		close(w->files[i].fd);
+		w->files[i] = w->files[--w->nr_files];
+	}
+}
+
+/* A program makes these again when they are missing. */
+static bool is_cache(const char *path)
+{
+	static const char *const patterns[] = { "*/__pycache__", "*/.cache", "/run/criu.kdat*" };
+
+	for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
+		if (!fnmatch(patterns[i], path, FNM_LEADING_DIR))
+			return true;
+	return false;
+}
+
+static void add(struct job_written *w, int dir, const char *name, int flags)
+{
+	_cleanup_close_ int fd = openat(dir, name, O_PATH | O_CLOEXEC | flags);
+	char path[PATH_MAX];
+	struct statx st;
+	dev_t dev;
+
+	if (fd < 0 || !exists(fd, &st))
+		return;
+	dev = makedev(st.stx_dev_major, st.stx_dev_minor);
+	for (size_t i = 0; i < w->nr_files; i++)
+		if (w->files[i].dev == dev && w->files[i].ino == st.stx_ino)
+			return;
+	text_file_read_link(FD_PATH(fd), path, sizeof(path));
+	if (path_is_within(path, w->ignored) || is_cache(path))
+		return;
+	if (w->nr_files == WRITTEN_FILES_MAX)
+		forget_removed(w);
+	if (w->nr_files == WRITTEN_FILES_MAX)
+		w->error = -EOVERFLOW;
+	else
+		w->files[w->nr_files++] = (struct written_file){ TAKE_FD(fd), dev, st.stx_ino };
+}
+
+void job_written_add(struct job_written *w, const char *paths, size_t len)
+{
+	for (const char *p = paths; len && !paths[len - 1] && p < paths + len; p += strlen(p) + 1)
+		add(w, AT_FDCWD, p, O_NOFOLLOW);
+}
+
+ssize_t job_written_list(struct job_written *w, char *ret_paths, size_t size)
+{
+	size_t len = 0;
+
+	job_written_update(w);
+	forget_removed(w);
+	for (size_t i = 0; i < w->nr_files && len + PATH_MAX <= size; i++)
+		len += text_file_read_link(FD_PATH(w->files[i].fd), ret_paths + len, PATH_MAX) + 1;
+	return len ? (ssize_t)len : w->error;
+}
+
+/* ---- events ---- */
+
+static void add_name(struct job_written *w, struct fanotify_event_info_fid *info)
+{
+	struct file_handle *handle = (struct file_handle *)info->handle;
+
+	for (size_t i = 0; i < w->nr_filesystems; i++) {
+		_cleanup_close_ int mount = -1, dir = -1;
+
+		if (memcmp(w->filesystems[i].fsid, &info->fsid, sizeof(info->fsid)) != 0)
+			continue;
+		mount = open(w->filesystems[i].dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+		dir = open_by_handle_at(mount, handle, O_PATH | O_CLOEXEC);
+		add(w, dir, (const char *)handle->f_handle + handle->handle_bytes, O_NOFOLLOW);
+	}
+}
+
+/* The pid is that of our namespace, also of a process that has ended, and 0 for all others. */
+static void take_event(struct job_written *w, int group, char *event)
+{
+	struct fanotify_event_metadata e;
+
+	memcpy(&e, event, sizeof(e)); /* Events with names are aligned to only four bytes. */
+	if (e.mask & FAN_Q_OVERFLOW && group == w->contents)
+		w->error = -EOVERFLOW;
+	else if (e.pid > 1 && e.fd >= 0)
+		add(w, AT_FDCWD, FD_PATH(e.fd), 0);
+	else if (e.pid > 1 && e.event_len > e.metadata_len)
+		add_name(w, (struct fanotify_event_info_fid *)(event + e.metadata_len));
+	if (e.fd >= 0)
+		close(e.fd);
+}
+
+/* Bounded, because the events of other processes may never end. */
+static void read_events(struct job_written *w, int group)
+{
+	uint32_t events[1024];
+	ssize_t len;
+
+	for (int n = 0; group >= 0 && n < 128; n++) {
+		len = read(group, events, sizeof(events));
+		if (len < 0 && errno == EAGAIN)
+			return;
+		for (ssize_t at = 0; at < len; at += events[at / 4])
+			take_event(w, group, (char *)events + at);
+	}
+}
+
+void job_written_update(struct job_written *w)
+{
+	read_events(w, w->contents);
+	read_events(w, w->names);
+}
+
+/* ---- marks ---- */
+
+static bool holds_local_files(const struct mounts_entry *e)
+{
+	static const char others[] =
+		"autofs,binfmt_misc,bpf,cgroup,cgroup2,configfs,debugfs,devpts,devtmpfs,efivarfs,"
+		"fusectl,mqueue,nsfs,proc,pstore,securityfs,selinuxfs,sysfs,tracefs";
+
+	if (!mounts_has_option(e->flags, "rw") || mounts_has_option(others, e->type) ||
+	    mounts_is_files(e->type, e->source) || mounts_is_proc(e->type, e->source))
+		return false;
+	/* A user's FUSE daemon could keep us waiting. */
+	return strncmp(e->type, "fuse", 4) != 0 || mounts_has_option(e->options, "user_id=0");
+}
+
+/* The kernel reports new names only for a whole filesystem, and not for every type. */
+static void watch_names(struct job_written *w, const struct mounts_entry *e)
+{
+	struct written_filesystem *fs = &w->filesystems[w->nr_filesystems];
+	struct statfs st;
+
+	if (w->nr_filesystems == WRITTEN_FILESYSTEMS_MAX || !strncmp(e->type, "fuse", 4) ||
+	    fanotify_mark(w->names, FAN_MARK_ADD | FAN_MARK_FILESYSTEM | FAN_MARK_ONLYDIR,
+			  FAN_CREATE | FAN_MOVED_TO | FAN_ONDIR, AT_FDCWD, e->dir) ||
+	    statfs(e->dir, &st))
+		return;
+	memcpy(fs->fsid, &st.f_fsid, sizeof(fs->fsid));
+	for (const struct written_filesystem *known = w->filesystems; known < fs; known++)
+		if (!memcmp(known->fsid, fs->fsid, sizeof(fs->fsid)))
+			return;
+	fs->dir = strdup(e->dir);
+	w->nr_filesystems += fs->dir != NULL;
+}
+
+static int watch_mounts(struct job_written *w)
+{
+	_cleanup_mounts_ struct mounts all = { 0 };
+	int r = mounts_read(&all, 0);
+
+	for (const struct mounts_entry *e = all.v; !r && e < all.v + all.nr; e++) {
+		if (!holds_local_files(e) || mounts_at(&all, e->dir) != e)
+			continue;
+		/* Other errors mean that the job cannot reach the mount either. */
+		if (!fanotify_mark(w->contents, FAN_MARK_ADD | FAN_MARK_MOUNT, FAN_CLOSE_WRITE,
+				   AT_FDCWD, e->dir))
+			watch_names(w, e);
+		else if (errno == ENOSPC || errno == ENOMEM)
+			r = -errno;
+	}
+	return r;
+}
+
+static int open_group(int *group, unsigned flags)
+{
+	if (*group < 0)
+		*group = fanotify_init(FAN_CLASS_NOTIF | FAN_CLOEXEC | FAN_NONBLOCK | flags,
+				       O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	return *group < 0 ? -errno : 0;
+}
+
+void job_written_watch(struct job_written *w, const char *ignored)
+{
+	int r = open_group(&w->contents, 0) ?: open_group(&w->names, FAN_REPORT_DFID_NAME);
+
+	snprintf(w->ignored, sizeof(w->ignored), "%s", ignored);
+	r = r ?: watch_mounts(w);
+	w->error = w->error ?: r;
+}
+
+void job_written_release(struct job_written *w)
+{
+	cleanup_close_p(&w->contents);
+	cleanup_close_p(&w->names);
+	for (size_t i = 0; i < w->nr_files; i++)
+		close(w->files[i].fd);
+	for (size_t i = 0; i < w->nr_filesystems; i++)
+		free(w->filesystems[i].dir);
+	*w = JOB_WRITTEN_NONE;
+}

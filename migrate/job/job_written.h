@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The files outside CFS that a paired job has written or named, for as long as they exist. Its
+ * standby lacks them (docs/design/pairs.md). Only for cfs-job, which has the job's namespaces.
+ */
+#ifndef CFS_MIGRATE_JOB_JOB_WRITTEN_H
+#define CFS_MIGRATE_JOB_JOB_WRITTEN_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <sys/types.h>
+
+enum { WRITTEN_FILES_MAX = 256, WRITTEN_FILESYSTEMS_MAX = 64 };
+
+/* Starts as JOB_WRITTEN_NONE. */
+struct job_written {
+	int contents, names; /* fanotify groups; -1: none */
+	int error; /* -errno: the list is incomplete */
+	char ignored[PATH_MAX]; /* CRIU writes there from within the job */
+	size_t nr_files, nr_filesystems;
+	struct written_file {
+		int fd; /* follows a rename */
+		dev_t dev;
+		ino_t ino;
+	} files[WRITTEN_FILES_MAX];
+	struct written_filesystem {
+		int fsid[2];
+		char *dir;
+	} filesystems[WRITTEN_FILESYSTEMS_MAX];
+};
+
+#define JOB_WRITTEN_NONE ((struct job_written){ .contents = -1, .names = -1 })
+
+/* Begins to watch, or adds the mounts that are new. */
+void job_written_watch(struct job_written *w, const char *ignored);
+/* Stops watching, and forgets the files. */
+void job_written_release(struct job_written *w);
+/* Reads the events of both groups. */
+void job_written_update(struct job_written *w);
+/* Stores as many paths as fit, each with a NUL. Their length, or the `error` if there are none. */
+ssize_t job_written_list(struct job_written *w, char *ret_paths, size_t size);
+/* PATHS are from job_written_list() on the node that the job has left. */
+void job_written_add(struct job_written *w, const char *paths, size_t len);
+
+#endif

@@ -44,7 +44,7 @@ static void add_address(struct argp_state *state, const char *text, struct args 
 
 static void check_pair(struct argp_state *state, struct args *a)
 {
-	const char *other = a->restarts ? "--restart" : a->tty ? "--tty" : a->lock ? "--lock" : a->vm.is_wanted ? "--vm" : NULL;
+	const char *other = a->tty ? "--tty" : a->lock ? "--lock" : a->vm.is_wanted ? "--vm" : NULL;
 
 	if (a->epoch_ms && !a->pair)
 		usage_error(state, "--epoch applies to a pair: add --pair");

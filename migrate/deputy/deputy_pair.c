@@ -47,6 +47,7 @@ static void kill_job(struct deputy *d, const char *job)
 int deputy_pair(struct deputy *d, const struct msg_job_start_rep *job, uint32_t epoch_ms,
 		char *ret_reason, size_t size)
 {
+	const bool is_supervised = restart_id_key(job->job) != 0;
 	char text[32];
 	const struct msg_balance_file_req req = { job->cpid, d->user, "pair", 1, text };
 	const struct msg_balance_file_rep *rep;
@@ -54,13 +55,16 @@ int deputy_pair(struct deputy *d, const struct msg_job_start_rep *job, uint32_t 
 	int r;
 
 	snprintf(text, sizeof(text), "on %u", epoch_ms);
-	r = call(d, MSG_balance_file, &req, PAIR_TIMEOUT_MS, &out);
+	/* The lease of a supervised job is not renewed meanwhile. */
+	r = call(d, MSG_balance_file, &req, is_supervised ? RESTART_LEASE_MS / 2 : PAIR_TIMEOUT_MS,
+		 &out);
 	rep = r ? NULL : out;
 	if (rep && rep->error)
 		r = wire_status_to_errno((uint16_t)rep->error);
-	d->has_standby = !r;
+	if (!is_supervised)
+		d->has_standby = !r;
 	follow_pair(d->follow);
-	if (!r || r == -ESRCH)
+	if (!r || r == -ESRCH || (is_supervised && !rep))
 		return 0;
 	if (rep && rep->text.len)
 		snprintf(ret_reason, size, "the job cannot be paired, and was ended: %.*s",

@@ -15,7 +15,7 @@ struct call {
 	struct lease_link *link;
 	char job[JOB_ID_MAX];
 	uint32_t node;
-	bool is_expected; /* the node is known to have had the job */
+	bool is_expected; /* if the node lacks the job, the job is gone */
 	struct msg_job_lease_req req;
 };
 
@@ -61,7 +61,10 @@ void lease_link_send(struct lease_link *l, const struct config_node *node, enum 
 		return;
 	c->link = l;
 	c->node = node->id;
-	c->is_expected = l->has_started && node->id == l->node;
+	/* A pair's standby may go on with a job that its node has lost, but not with one that
+	 * exited. */
+	c->is_expected = l->has_started && node->id == l->node &&
+			 (!l->is_paired || action == LEASE_REVOKE);
 	c->req.job = memcpy(c->job, l->job, sizeof(c->job));
 	c->req.revoke = action == LEASE_REVOKE;
 	if (action == LEASE_RENEW && node->id == l->node)
@@ -71,7 +74,7 @@ void lease_link_send(struct lease_link *l, const struct config_node *node, enum 
 
 void lease_link_begin(struct lease_link *l, uint64_t key, uint32_t count, uint32_t node)
 {
-	restart_id_format(key, count, l->job);
+	restart_id_format(key, count, l->is_paired, l->job);
 	l->node = node;
 	l->stamp = 0;
 	l->heard_at = boot_time_ms();

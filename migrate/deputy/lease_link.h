@@ -10,6 +10,7 @@ struct lease_link {
 	struct peers *peers;
 	void (*answered)(void *ctx);
 	void *ctx;
+	bool is_paired;
 
 	char job[JOB_ID_MAX];
 	uint32_t node; /* that has the job, as far as is known */

@@ -10,10 +10,17 @@
 #include <sys/wait.h>
 
 #define ID_PREFIX "supervised-"
+#define ID_PAIRED "-paired"
 
-void restart_id_format(uint64_t key, uint32_t count, char ret_id[JOB_ID_MAX])
+void restart_id_format(uint64_t key, uint32_t count, bool is_paired, char ret_id[JOB_ID_MAX])
 {
-	snprintf(ret_id, JOB_ID_MAX, ID_PREFIX "%016" PRIx64 "-%u", key, count);
+	snprintf(ret_id, JOB_ID_MAX, ID_PREFIX "%016" PRIx64 "-%u%s", key, count,
+		 is_paired ? ID_PAIRED : "");
+}
+
+bool restart_id_is_paired(const char *id)
+{
+	return restart_id_key(id) && strstr(id, ID_PAIRED);
 }
 
 uint64_t restart_id_key(const char *id)

@@ -38,7 +38,9 @@ static_assert(STANDBY_EXPIRY_MS + 3 * RESTART_BEAT_MS < RESTART_LEASE_MS,
 
 /* ---- job ids: all runs of one command share KEY, and COUNT is the number of the restart ---- */
 
-void restart_id_format(uint64_t key, uint32_t count, char ret_id[JOB_ID_MAX]);
+void restart_id_format(uint64_t key, uint32_t count, bool is_paired, char ret_id[JOB_ID_MAX]);
+/* Its supervisor expects takeovers. No other supervised job may be paired. */
+bool restart_id_is_paired(const char *id);
 /* 0 if ID is not the id of a supervised job. */
 uint64_t restart_id_key(const char *id);
 

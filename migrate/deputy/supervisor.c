@@ -8,6 +8,7 @@
 #include <sys/random.h>
 #include <sys/wait.h>
 
+#include "cluster/config/config_pair.h"
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/ip.h"
@@ -19,6 +20,7 @@
 #include "migrate/deputy/standby_link.h"
 #include "migrate/job/chan.h"
 #include "migrate/job/spec.h"
+#include "wire/errors.h"
 
 enum {
 	TIMEOUT_MS = 3000,
@@ -116,6 +118,17 @@ static void send_lease(struct supervisor *s)
 	lease_link_send(&s->lease, config_node_by_id(s->d->client.config, s->lease.node), action);
 }
 
+/* A takeover may need longer than the lease that it has inherited. */
+static void seek_takeover(struct supervisor *s)
+{
+	const struct config *c = s->cluster.config;
+
+	cluster_link_refresh(&s->cluster);
+	for (const struct config_pair *p = c->pairs; p < c->pairs + c->nr_pairs; p++)
+		if (p->primary == s->lease.node && p->winner == p->standby)
+			lease_link_send(&s->lease, config_node_by_id(c, p->winner), LEASE_ASK);
+}
+
 /* Schedules a restart, or ends with STATUS. WHAT says how the run has ended. */
 static void run_failed(struct supervisor *s, int status, const char *what)
 {
@@ -175,6 +188,10 @@ static void run_lost(struct supervisor *s)
 	if (s->lease.is_gone)
 		snprintf(what, sizeof(what), "the job no longer exists on %s",
 			 name_of(s, s->lease.node));
+	else if (s->lease.is_paired)
+		snprintf(what, sizeof(what),
+			 "the pair is lost: neither %s nor a standby has had the job for %d s",
+			 name_of(s, s->lease.node), RESTART_LEASE_MS / 1000);
 	else
 		snprintf(what, sizeof(what), "the job is lost: %s has not answered for %d s",
 			 name_of(s, s->lease.node), RESTART_LEASE_MS / 1000);
@@ -364,6 +381,9 @@ static void on_beat(uv_timer_t *timer)
 
 	if (s->phase != WAITING && s->status < 0)
 		send_lease(s);
+	if (s->phase == RUNNING && s->lease.is_paired &&
+	    boot_time_ms() - s->lease.heard_at > 2 * RESTART_BEAT_MS)
+		seek_takeover(s);
 	if (s->phase == WAITING || misses_standby)
 		cluster_link_refresh(&s->cluster);
 	beat_standby(s);
@@ -433,6 +453,7 @@ static int supervisor_new(struct deputy *d, const struct msg_job_standby_req *re
 					    had_quorum,	      placed,	      s };
 	s->lease.answered = advance_soon;
 	s->lease.ctx = s;
+	s->lease.is_paired = s->start.epoch_ms != 0;
 	s->standby = (struct standby_link){ s->lease.peers, advance_soon, s, *record };
 	s->standby.record.addresses = s->addresses;
 	s->standby.record.pid = (uint32_t)getpid();
@@ -441,6 +462,8 @@ static int supervisor_new(struct deputy *d, const struct msg_job_standby_req *re
 	config_set(&s->cluster.config, d->client.config);
 	d->has_standby = has_standby;
 	follow_supervise(d->follow, &hooks, s, s->start.in.kind == STDFD_RELAY && !d->plain);
+	if (s->lease.is_paired)
+		follow_pair(d->follow);
 	start_handles(s);
 	*ret_supervisor = TAKE_PTR(s);
 	return 0;
@@ -458,6 +481,11 @@ int supervisor_start(struct deputy *d, uint32_t node,
 	struct wire_writer w;
 	int r = proc_status_read(d->root, &caller);
 
+	if (start->epoch_ms && d->client.config->level < PAIR_START_LEVEL)
+		d->started(d, 0, /* ends the program */
+			   &(struct msg_job_start_rep){ wire_status_from_errno(-EOPNOTSUPP),
+							"--pair with --restart needs cluster level "
+							"9: root must run cfs upgrade" });
 	wire_writer_init(&w);
 	w.level = d->client.config->level;
 	if (!r && getrandom(&record.key, sizeof(record.key), 0) != sizeof(record.key))

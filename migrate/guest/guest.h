@@ -25,6 +25,7 @@ struct guest {
 	uint64_t starting_since; /* uv_now() when cfs run asked for it; 0: it came from elsewhere */
 	uint64_t alone_since; /* uv_now() when that connection ended, and no other has come; 0: it
 				 has not */
+	uint64_t lease_until; /* of a supervised job, as far as this daemon has extended it */
 	bool running; /* resumed: may be seen and moved */
 	bool leaving; /* found so after a restart: its cfs-job waits for the outcome of a move */
 	uint32_t went_to; /* node it left to; 0: it is here */

@@ -2,6 +2,7 @@
 #include "migrate/guest/guest_lease.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "cluster/config/config_job.h"
 #include "common/boot.h"
@@ -25,20 +26,25 @@ static void extended(void *ctx, int status, const struct job_packet *rep, int fd
 		guest_kill(ctx);
 }
 
-static int extend(struct guest *g, uint64_t from)
+static int extend(struct guest *g, uint64_t until)
 {
-	return jobctl_ask(g->jc, JOB_LEASE,
-			  JOB_ARGS(.lease_until = (int64_t)(from + RESTART_LEASE_MS)), -1, extended,
+	g->lease_until = MAX(g->lease_until, until);
+	return jobctl_ask(g->jc, JOB_LEASE, JOB_ARGS(.lease_until = (int64_t)until), -1, extended,
 			  g);
+}
+
+void guest_lease_inherit(struct guest *g, uint64_t until)
+{
+	if (guest_is_supervised(g) && extend(g, until))
+		guest_kill(g);
 }
 
 void guest_lease_begin(struct guest *g)
 {
-	if (guest_is_supervised(g) && extend(g, boot_time_ms()))
-		guest_kill(g);
+	guest_lease_inherit(g, boot_time_ms() + RESTART_LEASE_MS);
 }
 
-static int take_request(struct service *svc, const struct msg_job_lease_req *req,
+int guest_lease_request(struct service *svc, const struct msg_job_lease_req *req,
 			struct msg_job_lease_rep *rep)
 {
 	struct guest *g = guest_by_id(svc, req->job);
@@ -57,18 +63,6 @@ static int take_request(struct service *svc, const struct msg_job_lease_req *req
 		return -ESRCH;
 	}
 	rep->stamp = boot_time_ms();
-	return req->stamp && req->stamp <= rep->stamp ? extend(g, req->stamp) : 0;
-}
-
-static void on_lease(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
-{
-	struct msg_job_lease_rep rep = { 0 };
-
-	(void)conn;
-	rpc_reply(rq, take_request(ctx, msg, &rep), &rep);
-}
-
-void guest_lease_handlers(struct service *svc)
-{
-	rpc_handle(svc->rpc, MSG_job_lease, on_lease, svc);
+	return req->stamp && req->stamp <= rep->stamp ? extend(g, req->stamp + RESTART_LEASE_MS) :
+							0;
 }

@@ -10,6 +10,10 @@ bool guest_is_supervised(const struct guest *g);
 bool guest_is_declared(const struct guest *g);
 /* Gives a supervised job its first lease on this node. Call it before the job runs. */
 void guest_lease_begin(struct guest *g);
-void guest_lease_handlers(struct service *svc);
+/* The same after a pair's takeover, which may happen without the supervisor's knowledge. */
+void guest_lease_inherit(struct guest *g, uint64_t until);
+/* Serves job_lease, and returns its status. REP starts zeroed. */
+int guest_lease_request(struct service *svc, const struct msg_job_lease_req *req,
+			struct msg_job_lease_rep *rep);
 
 #endif

@@ -12,6 +12,7 @@
 #include "common/input.h"
 #include "migrate/balance/file_reply.h"
 #include "migrate/deputy/order.h"
+#include "migrate/deputy/restart.h"
 #include "migrate/guest/guest_lease.h"
 #include "migrate/move/source_state.h"
 #include "migrate/pair/obstacles.h"
@@ -158,10 +159,10 @@ static int check(struct service *svc, const struct source_params *process,
 		return refuse(
 			ret_reason, -EOPNOTSUPP,
 			"a virtual machine cannot be paired: start it with --restart instead");
-	if (g && guest_is_supervised(g))
+	if (g && guest_is_supervised(g) && !restart_id_is_paired(g->job.id))
 		return refuse(ret_reason, -EOPNOTSUPP,
-			      "a job of cfs run --restart cannot be paired: start it with --pair "
-			      "instead");
+			      "a job of cfs run --restart cannot be paired later: start it with "
+			      "--pair as well");
 	if (g && guest_first_process(g) != process->root) {
 		snprintf(ret_reason, REASON_MAX,
 			 "a job is paired as a whole: use its first process, %u", g->cpid);

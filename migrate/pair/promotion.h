@@ -34,7 +34,7 @@ struct promotion {
 };
 
 void promotion_start(struct promotion *p);
-/* Reports that the job stays with its primary, dead or alive. `done` is not called. */
+/* Reports that there is no takeover. `done` is not called. */
 void promotion_decline(struct promotion *p, const char *reason);
 
 #endif

@@ -4,12 +4,15 @@
 #include <errno.h>
 #include <malloc.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 #include "cluster/config/config_pair.h"
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "migrate/balance/capacity.h"
+#include "migrate/deputy/restart.h"
 #include "migrate/guest/quorum.h"
 #include "migrate/move/target_state.h"
 #include "migrate/pair/fencing.h"
@@ -28,6 +31,8 @@ struct pair_standby {
 	struct fence fence;
 	uv_timer_t timer;
 	bool is_deciding, is_checked;
+	uint64_t beat_at; /* the primary sends its next heartbeat after this time */
+	uint64_t lease_until; /* of a supervised job; never later than on the primary */
 	size_t unchecked_bytes;
 	struct pair_standby *next;
 
@@ -77,6 +82,46 @@ static struct wire_reader reader_of(const struct wire_writer *w)
 	return (struct wire_reader){ w->buf, w->len ? w->buf + w->len : w->buf };
 }
 
+/* ---- the lease of a job of cfs run --restart ---- */
+
+static struct pair_standby *find_takeover(const struct service *svc, const char *job)
+{
+	const struct guest *g = guest_by_id((struct service *)svc, job);
+	struct pair_standby *s;
+
+	if (g && g->running && !g->went_to)
+		return NULL;
+	LL_FOREACH(svc->pairs->standbys, s)
+		if (s->fence.state == FENCE_WON && !strcmp(s->job, job))
+			break;
+	return s;
+}
+
+uint64_t pair_standby_lease(const struct service *svc, const char *job)
+{
+	const struct pair_standby *s = find_takeover(svc, job);
+
+	return s && restart_id_key(job) ? s->lease_until : 0;
+}
+
+bool pair_standby_renew(struct service *svc, const struct msg_job_lease_req *req,
+			struct msg_job_lease_rep *rep)
+{
+	struct pair_standby *s = req->revoke ? NULL : find_takeover(svc, req->job);
+
+	if (!s)
+		return false;
+	rep->stamp = boot_time_ms();
+	if (req->stamp && req->stamp <= rep->stamp)
+		s->lease_until = MAX(s->lease_until, req->stamp + RESTART_LEASE_MS);
+	return true;
+}
+
+static bool may_be_restarted(const struct pair_standby *s)
+{
+	return restart_id_key(s->job) && boot_time_ms() >= s->lease_until;
+}
+
 /* ---- the end ---- */
 
 /* [worker] */
@@ -123,7 +168,12 @@ static void decided(void *ctx, int status, const void *rep)
 	if (s->fence.state != FENCE_WON)
 		return;
 	s->promotion.recording = reader_of(&s->recording);
-	promotion_start(&s->promotion);
+	if (may_be_restarted(s)) {
+		promotion_decline(&s->promotion, "its lease has ended, so cfs run may restart it");
+		s->fence.state = FENCE_LOST;
+	} else {
+		promotion_start(&s->promotion);
+	}
 }
 
 static void tick(uv_timer_t *timer);
@@ -268,6 +318,7 @@ static void on_open(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 					   .ctx = s };
 	snprintf(s->job, sizeof(s->job), "%s", req->job ?: "");
 	fence_standby_heard(&s->fence, boot_time_ms());
+	s->beat_at = boot_time_ms();
 	uv_timer_init(svc->loop, &s->timer);
 	s->timer.data = s->work.data = s;
 	uv_timer_start(&s->timer, tick, TICK_MS, TICK_MS);
@@ -278,8 +329,13 @@ static void on_open(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 static void on_heartbeat(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_pair_heartbeat_req *req = msg;
+	struct pair_standby *s = hear(ctx, conn, req->term);
 
-	rpc_reply(rq, hear(ctx, conn, req->term) ? 0 : -ESTALE, NULL);
+	if (s) {
+		s->lease_until = MAX(s->lease_until, s->beat_at + req->supervised_ms);
+		s->beat_at = boot_time_ms();
+	}
+	rpc_reply(rq, s ? 0 : -ESTALE, NULL);
 }
 
 static bool has_room(struct pair_standby *s, size_t len)

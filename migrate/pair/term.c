@@ -147,6 +147,7 @@ static void opened(void *ctx, int status, const void *rep)
 	if (status)
 		leave(t, "%s cannot be the standby: %s", standby_name(t), wire_error_text(status));
 	fence_primary_answered(&t->fence, t->beat_at);
+	t->beat_at = 0; /* A supervised job's lease must reach the standby before an epoch does. */
 	step_done(t, 0, "");
 	unref(t);
 }
@@ -318,10 +319,12 @@ static void beat_answered(void *ctx, int status, const void *rep)
 	unref(t);
 }
 
-static void beat(struct term *t, uint64_t now)
+static void beat(struct term *t, const struct guest *g, uint64_t now)
 {
 	if (t->step <= STEP_OPEN || t->is_beating || now < t->beat_at + PAIR_HEARTBEAT_MS)
 		return;
+	t->heartbeat.supervised_ms = g && g->lease_until > now ? (uint32_t)(g->lease_until - now) :
+								 0;
 	t->is_beating = true;
 	t->beat_at = now;
 	t->refs++;
@@ -444,7 +447,7 @@ static void advance(uv_timer_t *timer)
 		wind_up(t, g);
 		return;
 	}
-	beat(t, now);
+	beat(t, g, now);
 	if (t->fence.state == FENCE_DECIDING && !t->is_deciding)
 		decide(t);
 	if (g && fence_is_open(&t->fence) && !t->is_stepping && !rests && !has_source(g))

@@ -22,7 +22,7 @@ must_be "a filter" "$(seq 50000 | paired --epoch 100 cat | cksum)" "$(seq 50000 
 step "what cannot be kept is refused, with the reason"
 must_fail "100" paired --epoch 99 true
 must_fail "add --pair" on node1 cfs run --epoch 200 true
-must_fail "not work with --restart" paired --restart true
+must_fail "not work with --lock" paired --lock true
 must_fail "/tmp/own: it is open for writing" paired sh -c 'exec sleep 30 >/tmp/own'
 must_fail "cannot pair itself" on node1 bash -c 'p=/cluster/proc/$((1 << 22 | $$)); echo on >$p/pair || ! cat $p/error >&2'
 eventually 5 "the refused job has ended" has_no_job node1

@@ -10,8 +10,13 @@ Test(restart, only_supervised_ids_have_a_key)
 {
 	char id[JOB_ID_MAX];
 
-	restart_id_format(UINT64_MAX - 1, RESTARTS_MAX, id);
+	restart_id_format(UINT64_MAX - 1, RESTARTS_MAX, false, id);
 	cr_expect(job_id_is_valid(id));
+	cr_expect_eq(restart_id_key(id), UINT64_MAX - 1);
+	cr_expect_not(restart_id_is_paired(id));
+	restart_id_format(UINT64_MAX - 1, RESTARTS_MAX, true, id);
+	cr_expect(job_id_is_valid(id));
+	cr_expect(restart_id_is_paired(id));
 	cr_expect_eq(restart_id_key(id), UINT64_MAX - 1);
 	cr_expect_eq(restart_id_key("run-1-00000000000000ff"), 0);
 }

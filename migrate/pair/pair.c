@@ -260,12 +260,15 @@ static struct pair *get(const struct guest *g)
 	return p;
 }
 
+static bool term_fits(const struct pair *p, const struct pair_wish *wish)
+{
+	return p->term && !*term_reason(p->term) && wish->epoch_ms == p->conf.epoch_ms &&
+	       (!wish->standby || wish->standby == p->conf.standby);
+}
+
 static bool is_met(const struct pair *p, const struct pair_wish *wish)
 {
-	if (!p)
-		return !wish->epoch_ms;
-	return p->term && term_figures(p->term).number && wish->epoch_ms == p->conf.epoch_ms &&
-	       (!wish->standby || wish->standby == p->conf.standby);
+	return p ? term_fits(p, wish) && term_figures(p->term).number : !wish->epoch_ms;
 }
 
 void pair_set(struct guest *g, const struct pair_wish *wish)
@@ -284,7 +287,8 @@ void pair_set(struct guest *g, const struct pair_wish *wish)
 	answer(p, -ECANCELED, "a later write to the file pair has replaced this one");
 	p->wish = *wish;
 	p->first_tried = p->nr_tried = 0;
-	end_term(p, "the file pair was written");
+	if (!term_fits(p, wish))
+		end_term(p, "the file pair was written");
 	advance(p);
 }
 

@@ -58,7 +58,7 @@ refusal=$(on node1 "${as_user[@]}" cfs run --pair --ip $address "${server[@]}" -
 read -ra settings <<<"${BASH_REMATCH[0]}"
 
 step "with them it survives its node"
-on node1 "${as_user[@]}" sh -c 'cfs run "$@" >>log 2>>err </dev/null &' - --pair --epoch 200 --node node2 --ip $address "${server[@]}" "${settings[@]}"
+on node1 "${as_user[@]}" sh -c 'cfs run "$@" >>log 2>>err </dev/null &' - --pair --epoch 1000 --node node2 --ip $address "${server[@]}" "${settings[@]}"
 eventually 40 "it answers" sql 'create table t(i int)'
 pid=$(holder $address pid)
 for i in 1 2 3; do sql "insert into t values($i)"; done

@@ -101,7 +101,7 @@ static void explain(int r, const struct new_node *a, const char *where, const st
 			    "or take the old node out with cfs remove\n", a->verb, id->name);
 		break;
 	case -EADDRINUSE:
-		print_error("cfs %s: %s port %u is the address of another node of the cluster: "
+		print_error("cfs %s: %s port %u is the address of another node of the cluster, or of a service or job: "
 			    "choose another --address or, if that node is gone, remove it with cfs "
 			    "remove\n", a->verb,
 			id->host, id->port);

@@ -233,6 +233,17 @@ static void list_text(const struct config *c)
 
 /* ---- add, remove ---- */
 
+static void name_nodes_within(const struct config *c, const struct config_range *r)
+{
+	struct ip own;
+
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++)
+		if (!ip_parse(n->host, &own) && ip_compare(&r->first, &own) <= 0 &&
+		    ip_compare(&own, &r->last) <= 0)
+			print_error("cfs ip: no job gets %s, which is the address of %s\n", n->host,
+				    n->name);
+}
+
 static int add(const struct cli_node *n, const struct config_range *r)
 {
 	const struct config_range *other = config_range_overlapping(n->config, &r->first, &r->last);
@@ -260,6 +271,8 @@ static int add(const struct cli_node *n, const struct config_range *r)
 			    CONFIG_RANGES_MAX);
 	else if (e < 0)
 		cli_explain("ip", n, e);
+	else
+		name_nodes_within(n->config, r);
 	return e < 0;
 }
 

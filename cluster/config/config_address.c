@@ -75,6 +75,16 @@ const struct config_claim *config_claim_of(const struct config *c, const struct 
 	return NULL;
 }
 
+const struct config_node *config_node_at(const struct config *c, const struct ip *ip)
+{
+	struct ip own;
+
+	for (size_t i = 0; i < c->nr_nodes; i++)
+		if (!ip_parse(c->nodes[i].host, &own) && !ip_compare(&own, ip))
+			return &c->nodes[i];
+	return NULL;
+}
+
 /* ---- commands ---- */
 
 /* config.c calls this file, so config_node_by_id() would make a call cycle. */
@@ -153,6 +163,8 @@ int apply_address_claim(struct config *c, const struct cmd_address_claim *cmd)
 	if (!config_range_of(c, &ip))
 		return -EADDRNOTAVAIL;
 	if (any && strcmp(any->job, cmd->job) != 0)
+		return -EADDRINUSE;
+	if (!any && c->level >= CONFIG_ONE_HOLDER_LEVEL && config_node_at(c, &ip))
 		return -EADDRINUSE;
 	if (!claim && c->nr_claims == CONFIG_CLAIMS_MAX)
 		return -EMLINK;

@@ -7,6 +7,8 @@
 #include "common/ip.h"
 
 #define CONFIG_ADDRESS_LEVEL 8
+/* From here on jobs and nodes exclude each other, and a job ends if another gets its address. */
+#define CONFIG_ONE_HOLDER_LEVEL 9
 #define CONFIG_RANGES_MAX 64
 #define CONFIG_CLAIMS_MAX 4096
 
@@ -18,7 +20,8 @@ struct config_range {
 
 /*
  * A node claims an address before a job's link has it there, and releases it when that link is
- * gone. So a moving job has claims on two nodes, and only a node's removal ends another's claim.
+ * gone. So a moving job has claims on two nodes. A node that is down keeps its claims, until it is
+ * removed or the job is replaced.
  */
 struct config_claim {
 	struct ip ip;
@@ -47,6 +50,8 @@ bool config_range_allows(const struct config_range *range, const struct wire_cre
 /* The claim of NODE; with NODE 0, that of any node. NULL: none. */
 const struct config_claim *config_claim_of(const struct config *c, const struct ip *ip,
 					   uint32_t node);
+/* The node whose own address is IP. */
+const struct config_node *config_node_at(const struct config *c, const struct ip *ip);
 
 /* For the other files of this folder. */
 void config_addresses_put(struct wire_writer *w, const struct config *c);

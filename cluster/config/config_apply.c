@@ -135,7 +135,8 @@ static bool is_cluster_address(const struct config *c, const char *host)
 {
 	struct ip ip;
 
-	return !ip_parse(host, &ip) && config_vip_between(c, &ip, &ip);
+	return !ip_parse(host, &ip) &&
+	       (config_vip_between(c, &ip, &ip) || (c->level >= CONFIG_ONE_HOLDER_LEVEL && config_claim_of(c, &ip, 0)));
 }
 
 static bool address_is_taken(const struct config *c, const char *host, uint16_t port)

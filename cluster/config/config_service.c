@@ -49,16 +49,6 @@ const struct config_service *config_service_rival(const struct config *c,
 	return NULL;
 }
 
-const struct config_node *config_node_at(const struct config *c, const struct ip *ip)
-{
-	struct ip own;
-
-	for (size_t i = 0; i < c->nr_nodes; i++)
-		if (!ip_parse(c->nodes[i].host, &own) && !ip_compare(&own, ip))
-			return &c->nodes[i];
-	return NULL;
-}
-
 bool config_service_has_node(const struct config_service *s, uint32_t node)
 {
 	return !s->nodes.n || config_ids_have(&s->nodes, node);

@@ -70,8 +70,6 @@ const struct config_service *config_service_by_name(const struct config *c, cons
 /* The other service that has the address, protocol and port of SPEC. */
 const struct config_service *config_service_rival(const struct config *c,
 						  const struct service_spec *spec);
-/* The node whose own address is IP. */
-const struct config_node *config_node_at(const struct config *c, const struct ip *ip);
 
 /* Inline, because config_address.c needs it and config_service.c calls that file. */
 static inline const struct config_vip *config_vip_between(const struct config *c,

@@ -34,7 +34,7 @@ must_fail "10.99.0.50 is in no range" run --ip 10.99.0.50 true
 must_fail "node1 has no Ethernet link to the network of 10.98.0.1" run --ip 10.98.0.1 true
 must_fail "reserved for its whole network" run --ip 10.99.0.255 true
 must_fail "in use by node1 itself" run --ip 10.99.0.1 true
-must_fail "10.99.0.1 is in use by the host" run --node node2 --ip 10.99.0.1 true
+must_fail "10.99.0.1 is the address of node1" run --node node2 --ip 10.99.0.1 true
 must_fail "10.99.0.254 is in use by the host" run --ip 10.99.0.254 true
 must_fail "fd99::fe is in use by the host" run --ip fd99::fe true
 must_fail "user 1234 may not use 10.99.0.253" user_run --ip 10.99.0.253 true

@@ -20,6 +20,7 @@ enum {
 	CONFIG_LAG_MS = 1000, /* until this node knows of a range that was just added */
 	RELEASE_LAG_MS = 5000, /* until the address of a job that has just ended is free */
 	PROBES = 4,
+	ABANDONED_PROBES = 20, /* for the address of a job on a node that is down */
 	PROBE_MS = 100,
 	PATIENCE_MS = 20000, /* less than cfs run waits */
 };
@@ -39,6 +40,7 @@ struct acquisition {
 	struct ip tried; /* of `auto`: the last one that was taken; family 0: none */
 	int probe_sock;
 	unsigned probes;
+	bool is_abandoned; /* the address that is being probed */
 	uint64_t begun_at;
 	uv_timer_t timer;
 	char reason[REASON_MAX];
@@ -157,9 +159,9 @@ static void make_link(struct acquisition *q, struct guest *g)
 		entered(q, r, NULL, -1);
 }
 
-/* ---- the choice: CHOSEN, or for how long the reason may still go away ---- */
+/* ---- the choice: CHOSEN, ABANDONED, or for how long the reason may still go away ---- */
 
-enum { CHOSEN = -1 };
+enum { CHOSEN = -1, ABANDONED = -2 };
 
 /* A declared job keeps its address between two runs. */
 static bool is_reserved(const struct acquisition *q, const struct ip *ip)
@@ -167,10 +169,44 @@ static bool is_reserved(const struct acquisition *q, const struct ip *ip)
 	return config_job_at(q->svc->config, ip, copy_id_parse(q->a->job)) != NULL;
 }
 
+/* Only nodes that are down claim IP. The leader frees the addresses of declared jobs. */
+static bool is_abandoned(const struct config *c, const struct ip *ip)
+{
+	for (const struct config_claim *k = c->claims; k < c->claims + c->nr_claims; k++) {
+		const struct config_node *node = config_node_by_id(c, k->node);
+
+		if (!ip_compare(&k->ip, ip) &&
+		    (!node || node->state != NODE_DOWN || copy_id_parse(k->job).job))
+			return false;
+	}
+	return c->level >= CONFIG_ONE_HOLDER_LEVEL;
+}
+
+/* The old job may be cut off and alive, and ends if it is replaced. So not everybody may. */
+static int check_claimed(struct acquisition *q, const struct config_claim *claim)
+{
+	const char *node = service_node_name(q->svc, claim->node);
+
+	if (!is_abandoned(q->svc->config, &claim->ip) || is_reserved(q, &claim->ip) ||
+	    has_taken(q, PATIENCE_MS - RELEASE_LAG_MS))
+		return explain(
+			q, RELEASE_LAG_MS,
+			"%s is in use by a job on %s: end that job, or choose another address",
+			IP_TEXT(&claim->ip), node);
+	if (q->user.uid && q->user.uid != claim->uid)
+		return explain(
+			q, 0,
+			"%s belongs to a job of user %u on %s, which is down: only that user "
+			"or root can start another job at this address",
+			IP_TEXT(&claim->ip), claim->uid, node);
+	return ABANDONED;
+}
+
 static int check_named(struct acquisition *q, const struct ip *ip)
 {
 	const struct config_range *range = config_range_of(q->svc->config, ip);
 	const struct config_claim *claim = config_claim_of(q->svc->config, ip, 0);
+	const struct config_node *owner = config_node_at(q->svc->config, ip);
 
 	if (q->is_move)
 		return fits(q->svc, ip, &q->uplink, q->reason) ? CHOSEN : 0;
@@ -190,17 +226,15 @@ static int check_named(struct acquisition *q, const struct ip *ip)
 	if (uplink_node_has(ip))
 		return explain(q, 0, "%s is in use by %s itself: choose another address",
 			       IP_TEXT(ip), own_name(q->svc));
+	if (owner)
+		return explain(q, 0, "%s is the address of %s: choose another address", IP_TEXT(ip),
+			       owner->name);
 	if (!claim && is_reserved(q, ip))
 		return explain(q, CONFIG_LAG_MS,
 			       "%s belongs to a declared job: remove that job, or choose another "
 			       "address",
 			       IP_TEXT(ip));
-	if (claim)
-		return explain(
-			q, RELEASE_LAG_MS,
-			"%s is in use by a job on %s: end that job, or choose another address",
-			IP_TEXT(ip), service_node_name(q->svc, claim->node));
-	return CHOSEN;
+	return claim ? check_claimed(q, claim) : CHOSEN;
 }
 
 static bool is_candidate(const struct acquisition *q, const struct config_range *range,
@@ -224,7 +258,8 @@ static void search_range(struct acquisition *q, const struct config_range *range
 	for (; ip_compare(&ip, &range->last) <= 0 && ip_in_network(&ip, &uplink->network);
 	     ip_next(&ip)) {
 		if (config_claim_of(q->svc->config, &ip, 0) || uplink_reserves(uplink, &ip) ||
-		    uplink_node_has(&ip) || is_reserved(q, &ip))
+		    config_node_at(q->svc->config, &ip) || uplink_node_has(&ip) ||
+		    is_reserved(q, &ip))
 			continue;
 		if (!best->family || ip_compare(&ip, best) < 0) {
 			*best = ip;
@@ -292,7 +327,7 @@ static void probe(uv_timer_t *timer)
 	bool taken = neighbour_answered(q->probe_sock, current(q), m);
 	int r;
 
-	if (!taken && q->probes++ < PROBES) {
+	if (!taken && q->probes++ < (q->is_abandoned ? ABANDONED_PROBES : PROBES)) {
 		r = neighbour_probe(q->probe_sock, &q->uplink.link, current(q));
 		if (r)
 			fail_step(q, "ask the LAN whether the address is in use", r);
@@ -301,6 +336,13 @@ static void probe(uv_timer_t *timer)
 		return;
 	}
 	address_close_later(q->svc->loop, TAKE_FD(q->probe_sock));
+	if (!taken && q->is_abandoned) {
+		if (is_abandoned(q->svc->config, current(q)))
+			guest_address_release_abandoned(q->a, current(q));
+		q->a->ips.nr--;
+		uv_timer_start(timer, advance, PROBE_MS, 0);
+		return;
+	}
 	if (!taken) {
 		next_address(q);
 		return;
@@ -356,7 +398,11 @@ static void take_address(struct acquisition *q)
 	struct ip ip = q->wanted.v[q->nr_done];
 	int r = q->is_auto ? choose_free(q, ip.family, &ip) : check_named(q, &ip);
 
-	if (r != CHOSEN) {
+	q->is_abandoned = r == ABANDONED;
+	if (q->is_abandoned) {
+		q->a->ips.v[q->a->ips.nr++] = ip;
+		start_probing(q);
+	} else if (r != CHOSEN) {
 		retry_or_fail(q, r);
 	} else if (!ip.family) {
 		next_address(q);

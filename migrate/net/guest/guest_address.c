@@ -11,18 +11,25 @@
 #include "common/log.h"
 #include "migrate/deputy/restart.h"
 #include "migrate/net/guest/guest_net.h"
+#include "migrate/process/tell_user.h"
 
 enum {
 	TICK_MS = 100,
 	IDLE_TICK_MS = 1000,
 	DELIVER_MS = 30000,
 	REPEATS = 2, /* of an announcement, in case one is lost */
+	RETURN_REPEATS = 20, /* until a node that has returned has muted its replaced jobs */
 };
 
 struct guest_addresses {
 	struct guest_address *list;
 	uv_timer_t timer;
 	bool adopted, ordering;
+	struct {
+		char job[JOB_ID_MAX];
+		struct ip ip;
+	} renewed; /* the claim that is being ordered */
+	size_t nr_down; /* nodes, at the last tick */
 };
 
 static void tick(uv_timer_t *timer);
@@ -94,8 +101,11 @@ struct guest *guest_address_guest(const struct guest_address *a)
 
 void guest_address_serve(struct guest_address *a)
 {
-	int r = job_link_unmute(a->link);
+	int r;
 
+	if (a->is_replaced)
+		return;
+	r = job_link_unmute(a->link);
 	if (r && !a->wants_unmute)
 		log_error("migrate", "job %s cannot use its address %s: %s", a->job,
 			  JOB_IPS_TEXT(&a->ips), strerror(-r));
@@ -221,6 +231,24 @@ void guest_address_release_earlier(const struct guest *g)
 	}
 }
 
+void guest_address_release_abandoned(const struct guest_address *a, const struct ip *ip)
+{
+	struct service *svc = a->svc;
+
+	for (size_t i = 0; i < svc->config->nr_claims; i++) {
+		const struct config_claim *claim = &svc->config->claims[i];
+		struct cmd_address_release cmd = { claim->node, claim->serial };
+
+		if (ip_compare(&claim->ip, ip))
+			continue;
+		log_warn("migrate",
+			 "job %s takes the address %s from job %s, which does not answer and whose "
+			 "node %s is down",
+			 a->job, IP_TEXT(ip), claim->job, service_node_name(svc, claim->node));
+		service_order(svc, CMD_address_release, &cmd, ordered, svc->addresses);
+	}
+}
+
 static bool is_needed(const struct guest_addresses *all, const struct config_claim *claim)
 {
 	const struct guest_address *a;
@@ -246,15 +274,47 @@ static bool release_one(struct service *svc)
 	return false;
 }
 
-/* The claim lacks the pid until the job runs. It is missing if the configuration was restored. */
+/*
+ * The claim lacks the pid until the job runs. It is missing if the configuration was restored, or
+ * if the job was replaced while this node was down.
+ */
 static bool should_renew(const struct guest_address *a, const struct ip *ip)
 {
 	const struct config *c = a->svc->config;
 	const struct config_claim *own = config_claim_of(c, ip, a->svc->conf.node_id);
-	const struct config_claim *any = config_claim_of(c, ip, 0);
 
-	return cpid_of(a) && (!own || own->cpid != cpid_of(a)) && config_range_of(c, ip) &&
-	       (!any || !strcmp(any->job, a->job));
+	return cpid_of(a) && !a->is_replaced && (!own || own->cpid != cpid_of(a)) &&
+	       config_range_of(c, ip);
+}
+
+/* Only the cluster's refusal proves that another job has the address: our configuration may lag. */
+static void renewed(void *ctx, int status, const void *rep)
+{
+	struct service *svc = ctx;
+	struct guest_addresses *all = svc->addresses;
+	struct guest *g = status == -EADDRINUSE ? guest_by_id(svc, all->renewed.job) : NULL;
+	struct guest_address *a = guest_address_of(g);
+
+	ordered(all, status, rep);
+	if (!a || a->is_replaced)
+		return;
+	a->is_replaced = true;
+	a->announcements = 0;
+	job_link_mute(a->link);
+	job_link_leave(a->link);
+	tell_user("migrate", guest_first_process(g),
+		  "the job is killed, because its address %s was given away while %s was down",
+		  IP_TEXT(&all->renewed.ip), service_node_name(svc, svc->conf.node_id));
+	guest_kill(g);
+}
+
+static bool renew(const struct guest_address *a, const struct ip *ip)
+{
+	struct guest_addresses *all = a->svc->addresses;
+
+	memcpy(all->renewed.job, a->job, sizeof(a->job));
+	all->renewed.ip = *ip;
+	return !guest_address_claim(a, ip, renewed, a->svc);
 }
 
 static bool renew_one(struct guest_addresses *all)
@@ -264,8 +324,24 @@ static bool renew_one(struct guest_addresses *all)
 	LL_FOREACH(all->list, a)
 		for (size_t i = 0; i < a->ips.nr && a->state == ADDRESS_ACTIVE; i++)
 			if (should_renew(a, &a->ips.v[i]))
-				return !guest_address_claim(a, &a->ips.v[i], ordered, all);
+				return renew(a, &a->ips.v[i]);
 	return false;
+}
+
+/* A replaced job on a node that has returned may have answered for an address for a moment. */
+static void announce_after_return(struct service *svc)
+{
+	struct guest_addresses *all = svc->addresses;
+	struct guest_address *a;
+	size_t nr_down = 0;
+
+	for (size_t i = 0; i < svc->config->nr_nodes; i++)
+		nr_down += svc->config->nodes[i].state == NODE_DOWN;
+	LL_FOREACH(all->list, a)
+		if (nr_down < all->nr_down && a->state == ADDRESS_ACTIVE && !a->link->is_muted &&
+		    config_claim_of(svc->config, &a->ips.v[0], svc->conf.node_id))
+			a->announcements = RETURN_REPEATS;
+	all->nr_down = nr_down;
 }
 
 static void tick(uv_timer_t *timer)
@@ -283,6 +359,7 @@ static void tick(uv_timer_t *timer)
 		job_links_sweep(is_node_side, all);
 		all->adopted = true;
 	}
+	announce_after_return(svc);
 	LL_FOREACH(all->list, a)
 		tend(a);
 	if (!all->ordering)

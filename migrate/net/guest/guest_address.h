@@ -26,6 +26,7 @@ struct guest_address {
 	struct job_ips ips;
 	struct job_link *link; /* NULL: none yet */
 	bool wants_unmute; /* that has failed so far */
+	bool is_replaced; /* another job has its address now */
 	unsigned announcements; /* still to be sent */
 	uint64_t deliver_until; /* uv_now() up to which an ended job's connections may send */
 	uv_work_t work;
@@ -49,6 +50,8 @@ struct guest_address *guest_address_new(const struct guest *g, uint32_t uid);
 struct guest *guest_address_guest(const struct guest_address *a);
 /* A link with the same MAC address as a new one may still exist. */
 bool guest_addresses_are_deleting(const struct service *svc);
+/* Ends all claims of IP, so that A can have it. */
+void guest_address_release_abandoned(const struct guest_address *a, const struct ip *ip);
 /* DONE gets the result of the command address_claim, unless -errno is returned. */
 int guest_address_claim(const struct guest_address *a, const struct ip *ip, rpc_done done,
 			void *ctx);

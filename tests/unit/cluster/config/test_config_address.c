@@ -102,6 +102,33 @@ Test(config_address, an_address_is_free_when_no_node_claims_it)
 	cr_assert_eq(claim("10.0.0.1", 2, "b", 6), 0);
 }
 
+static int join(const char *host)
+{
+	static const uint8_t secret[32] = { 1 };
+	const struct wire_blob blob = { secret, sizeof(secret) };
+
+	c->nr_tokens = 0;
+	cr_assert_geq(apply(CMD_token_add, &(struct cmd_token_add){ blob, .expires = 100 }), 0);
+	return apply(CMD_node_join, &(struct cmd_node_join){ .token = blob,
+							     .key = blob,
+							     .node_name = "new",
+							     .host = host,
+							     .port = 7480 });
+}
+
+Test(config_address, a_job_and_a_node_never_get_one_address)
+{
+	strcpy(c->nodes[1].host, "10.0.0.2");
+	cr_assert_eq(add("10.0.0.1", "10.0.0.9"), 0);
+	cr_assert_eq(claim("10.0.0.2", 1, "a", 1), 0, "the rule of level 8");
+	release(1, 1);
+	c->level = CONFIG_ONE_HOLDER_LEVEL;
+	cr_assert_eq(claim("10.0.0.2", 1, "a", 2), -EADDRINUSE);
+	cr_assert_eq(claim("10.0.0.3", 1, "a", 3), 0);
+	cr_assert_eq(join("10.0.0.3"), -EADDRINUSE);
+	cr_assert_eq(join("10.0.0.4"), 3);
+}
+
 Test(config_address, survives_encoding_and_torn_bytes_do_not)
 {
 	_cleanup_config_ const struct config *copy = NULL;

@@ -11,6 +11,7 @@
 #include "cluster/lease/liveness.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
+#include "common/hash.h"
 
 enum {
 	RETRY_MS = 500, /* a proposal that had no effect is made again */
@@ -21,6 +22,7 @@ enum {
 		1000, /* a director that was heard no longer than this doubles the patience */
 	LONG_TENURE_MS = 30000, /* and one that was heard this long resets it */
 	SETTLED_MS = 3000, /* a leader this old hands the addresses that it directs to others */
+	PREFERRED_MS = 10000, /* for a newly preferred node to get ready */
 };
 
 void director_leader_release(struct director_leader *d)
@@ -59,8 +61,9 @@ static struct director_grant *grant_of(struct director_leader *d, const struct d
 	struct director_grant *g = BY_ID_ADD(d->grants, d->nr_grants, vip->id);
 
 	if (g && g->epoch != vip->epoch)
-		*g = (struct director_grant){ vip->id, g->patience_ms ?: PATIENCE_MIN_MS,
-					      vip->epoch, view->now_ms, view->now_ms };
+		*g = (struct director_grant){ vip->id,	    g->patience_ms ?: PATIENCE_MIN_MS,
+					      vip->epoch,   view->now_ms,
+					      view->now_ms, .order = g->order };
 	return g;
 }
 
@@ -229,13 +232,14 @@ static bool has_portless_service(const struct config *c, const struct config_vip
  * The node with the lowest rank directs. The leader is avoided, because the death of a director
  * that also leads costs an election on top of the lease.
  */
-static uint64_t rank_of(const struct director_view *view, const struct config_vip *vip,
-			const struct config_node *n)
+static uint64_t rank_of(const struct director_view *view, const struct director_grant *g,
+			const struct config_vip *vip, const struct config_node *n)
 {
 	const struct lease_leader *l = view->leader;
 	const struct config *c = view->config;
 	bool directs = n->id == vip->director;
 	bool leads = n->id == l->self && !vip->directors.n;
+	bool stays = directs && view->now_ms >= g->order.until_ms;
 	uint64_t order = 0;
 
 	if (directs && (view->now_ms < l->since_ms + SETTLED_MS || has_portless_service(c, vip)))
@@ -245,7 +249,7 @@ static uint64_t rank_of(const struct director_view *view, const struct config_vi
 	for (size_t i = 0; !vip->directors.n && i < c->nr_vips; i++)
 		order += c->vips[i].director == n->id;
 	return (uint64_t)(n->use == NODE_DRAINED) << 34 | (uint64_t)leads << 33 |
-	       (uint64_t)!directs << 32 | order;
+	       (uint64_t)!stays << 32 | order;
 }
 
 static uint32_t choose(const struct director_leader *d, const struct director_view *view,
@@ -256,7 +260,7 @@ static uint32_t choose(const struct director_leader *d, const struct director_vi
 	uint32_t chosen = 0;
 
 	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++) {
-		uint64_t rank = rank_of(view, vip, n);
+		uint64_t rank = rank_of(view, g, vip, n);
 
 		if (rank < lowest && is_fit(d, view, g, vip, n->id)) {
 			lowest = rank;
@@ -264,6 +268,50 @@ static uint32_t choose(const struct director_leader *d, const struct director_vi
 		}
 	}
 	return chosen;
+}
+
+/* A new list of directors outranks the director, until its first node directs or the time is up. */
+static void follow_order(const struct director_view *view, struct director_order *order,
+			 const struct config_vip *vip)
+{
+	const struct wire_u32s *list = &vip->directors;
+	uint64_t hash = fnv_add(FNV_START, list->v, list->n * sizeof(list->v[0])) ?: 1;
+
+	/* A new leader cannot tell a new list from an old one. */
+	if (hash != order->hash && (order->hash || vip->epoch == VIP_FIRST_EPOCH))
+		order->until_ms = view->now_ms + PREFERRED_MS;
+	if (!list->n || list->v[0] == vip->director)
+		order->until_ms = 0;
+	order->hash = hash;
+}
+
+/* Is the node up, and has not said what keeps it from directing? */
+static bool may_become_fit(const struct director_leader *d, const struct director_view *view,
+			   const struct config_vip *vip, const struct config_node *n)
+{
+	const struct config *c = view->config;
+
+	for (const struct config_service *s = c->services; s < c->services + c->nr_services; s++)
+		if (s->vip == vip->id && report_of(d, view, s->id, n->id).problem[0])
+			return false;
+	return n->use != NODE_DRAINED &&
+	       liveness_of(view->leader, n->id, view->now_ms) == LIVENESS_ALIVE;
+}
+
+/* The members of a new address get ready in any order. */
+static bool awaits_preferred(const struct director_leader *d, const struct director_view *view,
+			     const struct director_grant *g, const struct config_vip *vip,
+			     uint32_t chosen)
+{
+	if (vip->epoch != VIP_FIRST_EPOCH || view->now_ms >= g->order.until_ms)
+		return false;
+	for (uint32_t i = 0; i < vip->directors.n && vip->directors.v[i] != chosen; i++) {
+		const struct config_node *n = config_node_by_id(view->config, vip->directors.v[i]);
+
+		if (n && may_become_fit(d, view, vip, n))
+			return true;
+	}
+	return false;
 }
 
 static bool may_replace(const struct director_view *view, const struct director_grant *g,
@@ -294,7 +342,10 @@ size_t director_leader_tick(struct director_leader *d, const struct director_vie
 		if (!g)
 			continue;
 		adapt_patience(d, view, g, vip);
+		follow_order(view, &g->order, vip);
 		chosen = choose(d, view, g, vip);
+		if (awaits_preferred(d, view, g, vip, chosen))
+			continue;
 		if (chosen == vip->director && (!g->is_ending || !chosen))
 			continue;
 		g->is_ending = true;

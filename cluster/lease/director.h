@@ -55,6 +55,10 @@ struct director_leader {
 		bool is_released;
 		bool has_doubled; /* the patience */
 		uint64_t proposed_ms;
+		struct director_order {
+			uint64_t hash; /* of the list of directors; 0: not seen yet */
+			uint64_t until_ms; /* the list is new */
+		} order; /* outlasts the epoch */
 	} *grants; /* common/by_id.h */
 	size_t nr_grants;
 };

@@ -213,6 +213,48 @@ Test(director, named_ones_go_by_their_order)
 	cr_assert_eq(holder(), 1);
 }
 
+static void start_with_a_slow_favourite(void)
+{
+	struct service_spec spec = spec_at("web", "10.0.0.100", 80);
+
+	spec.vip.directors = (struct wire_u32s){ 2, { 3, 2 } };
+	nodes[3].is_mute = true;
+	start(spec);
+	cr_assert_eq(c->vips[0].director, 0);
+}
+
+Test(director, a_new_address_waits_for_the_preferred_node)
+{
+	start_with_a_slow_favourite();
+	nodes[3].is_mute = false;
+	run(100);
+	cr_assert_eq(holder(), 3);
+}
+
+Test(director, but_not_for_ever)
+{
+	start_with_a_slow_favourite();
+	run(8000);
+	cr_assert_eq(holder(), 2);
+	nodes[3].is_mute = false;
+	run(5000);
+	cr_assert_eq(holder(), 2);
+}
+
+Test(director, a_new_order_moves_it_and_a_node_that_returns_does_not)
+{
+	start(spec_at("web", "10.0.0.100", 80));
+	cr_assert_eq(holder(), 2);
+	c->vips[0].directors = (struct wire_u32s){ 2, { 3, 2 } };
+	run(100);
+	cr_assert_eq(holder(), 3);
+	nodes[3].is_dead = true;
+	run(2000);
+	nodes[3].is_dead = false;
+	run(5000);
+	cr_assert_eq(holder(), 2);
+}
+
 Test(director, addresses_are_spread)
 {
 	start(spec_at("web", "10.0.0.100", 80));

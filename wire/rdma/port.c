@@ -12,6 +12,7 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/net/uplink.h"
 
 enum { GIDS_MAX = 256 };
 
@@ -43,6 +44,15 @@ static bool is_ipv4(const struct wire_rdma_address *address)
 	return !address->gid_prefix && (uint32_t)address->gid_interface == 0xffff0000;
 }
 
+/* The kernel also lists the addresses of jobs (cfs run --ip), which leave with their jobs. */
+static bool node_has(const struct in6_addr *gid)
+{
+	const struct ip ip = IN6_IS_ADDR_V4MAPPED(gid) ? ip_from_bytes(AF_INET, gid->s6_addr + 12) :
+							 ip_from_bytes(AF_INET6, gid->s6_addr);
+
+	return uplink_node_has(&ip);
+}
+
 static enum rank rank_gid(const struct search *s, const struct ibv_gid_entry *entry)
 {
 	struct in6_addr gid;
@@ -57,6 +67,8 @@ static enum rank rank_gid(const struct search *s, const struct ibv_gid_entry *en
 		return RANK_NONE;
 	if (memcmp(&gid, &s->local, sizeof(gid)) == 0)
 		return RANK_OWN_ADDRESS;
+	if (!node_has(&gid))
+		return RANK_NONE;
 	return is_v4 ? RANK_IPV4 : RANK_IPV6;
 }
 

@@ -167,15 +167,20 @@ static int put_on_loopback(struct address *a, struct vip_node *node, const struc
 	return r;
 }
 
-void address_step(struct address *a, struct vip_node *node, const struct config_vip *vip)
+void address_check(struct address *a, struct vip_node *node, const struct config_vip *vip)
 {
-	int r = 0;
-
 	if (node->is_thorough || !a->link.index || strcmp(a->interface, vip->interface) != 0)
 		find_link(a, node, vip);
 	a->state = check_link(a, vip);
 	if (a->state == ADDRESS_READY)
 		a->state = check_free(a, node, vip);
+}
+
+void address_step(struct address *a, struct vip_node *node, const struct config_vip *vip)
+{
+	int r = 0;
+
+	address_check(a, node, vip);
 	/* While a link is down the address stays, for the connections that outlast that. */
 	if (a->state == ADDRESS_READY ||
 	    changes_have(node->changes, CHANGE_ADDRESS, IP_TEXT(&vip->ip)))

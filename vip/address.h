@@ -26,6 +26,8 @@ struct address {
 
 void address_init(struct address *a);
 void address_release(struct address *a);
+/* Finds the state, and changes nothing on the node. */
+void address_check(struct address *a, struct vip_node *node, const struct config_vip *vip);
 /* Once in every pass. */
 void address_step(struct address *a, struct vip_node *node, const struct config_vip *vip);
 

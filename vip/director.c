@@ -58,11 +58,9 @@ static bool would_use_ipvs(const struct vip_node *node, const struct config_vip 
 	return node->kernel.ipvs && vip->engine != ENGINE_NFTABLES;
 }
 
-/* Writes what keeps this node from directing S to RET_PROBLEM. False: nothing does. */
-static bool has_obstacle(const struct director *d, const struct config_vip *vip,
-			 const struct config_service *s, char ret_problem[SERVICE_PROBLEM_MAX])
+bool director_has_obstacle(const struct vip_node *node, const struct config_vip *vip,
+			   const struct config_service *s, char ret_problem[SERVICE_PROBLEM_MAX])
 {
-	const struct vip_node *node = d->node;
 	const char *need = vip->engine == ENGINE_IPVS ? "this engine" : service_needs_ipvs(s);
 
 	if (!s->port)
@@ -95,7 +93,7 @@ static bool can_direct(const struct director *d, const struct config_vip *vip,
 	char problem[SERVICE_PROBLEM_MAX];
 
 	for (const struct config_service *s = c->services; s < c->services + c->nr_services; s++)
-		if (s->vip == vip->id && has_obstacle(d, vip, s, problem))
+		if (s->vip == vip->id && director_has_obstacle(node, vip, s, problem))
 			return false;
 	return a->state == ADDRESS_READY && node->now_ms >= d->failed_until_ms && !node->is_loading;
 }
@@ -121,8 +119,9 @@ void director_report(const struct director *d, const struct config_vip *vip,
 	if (node->now_ms < d->failed_until_ms)
 		memcpy(report->problem, d->failure, sizeof(report->problem));
 	else
-		has_obstacle(d, vip, config_service_by_id(node->config, report->service),
-			     report->problem);
+		director_has_obstacle(node, vip,
+				      config_service_by_id(node->config, report->service),
+				      report->problem);
 }
 
 /* ---- phases ---- */

@@ -44,6 +44,9 @@ void director_init(struct director *d, struct vip_node *node, const struct confi
 void director_release(struct director *d);
 /* Once in every pass. */
 void director_step(struct director *d, const struct config_vip *vip, const struct address *a);
+/* Writes what keeps this node from directing S to RET_PROBLEM. False: nothing does. */
+bool director_has_obstacle(const struct vip_node *node, const struct config_vip *vip,
+			   const struct config_service *s, char ret_problem[SERVICE_PROBLEM_MAX]);
 /* Adds its flags to REPORT, and a problem if that has none. */
 void director_report(const struct director *d, const struct config_vip *vip,
 		     const struct address *a, struct service_report *report);

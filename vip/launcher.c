@@ -2,15 +2,20 @@
 #include "vip/launcher.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "cluster/client/peers.h"
+#include "common/cleanup.h"
 #include "common/process/child.h"
+#include "common/process/spawn.h"
 #include "common/log.h"
 #include "vip/changes.h"
 #include "vip/flows.h"
+#include "vip/trial.h"
 
 enum { LIST_MS = 3000, LOOK_MS = 500 };
 
@@ -46,6 +51,56 @@ static void serve_list(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	(void)conn, (void)msg;
 	peers_get(l->cluster_port, l->config ? config_node_by_id(l->config, l->node) : NULL,
 		  on_connected, rq);
+}
+
+/* ---- service_try: a cfs-vipd of its own answers, since the node may run none yet ---- */
+
+struct attempt {
+	struct rpc_req *rq;
+	int output;
+};
+
+static void on_tried(void *ctx, int status, int signo)
+{
+	_cleanup_free_ struct attempt *a = ctx;
+	char problem[SERVICE_PROBLEM_MAX] = "";
+	bool has_result = pread(a->output, problem, sizeof(problem) - 1, 0) >= 0 && !signo &&
+			  (status == TRIAL_ABLE || problem[0]);
+
+	close(a->output);
+	rpc_reply(a->rq, has_result ? 0 : -EIO,
+		  &(struct msg_service_try_rep){ status == TRIAL_TAKEN, problem });
+}
+
+static int start_trial(uv_loop_t *loop, struct rpc_req *rq, const struct msg_service_try_req *req)
+{
+	_cleanup_close_ int input = memfd_create("services", MFD_CLOEXEC);
+	_cleanup_close_ int output = memfd_create("problem", MFD_CLOEXEC);
+	_cleanup_free_ struct attempt *a = malloc(sizeof(*a));
+	char path[PATH_MAX];
+	int r;
+
+	if (!a || input < 0 || output < 0 || pwrite(input, &req->is_new, 1, 0) != 1 ||
+	    pwrite(input, req->specs.p, req->specs.len, 1) != (ssize_t)req->specs.len)
+		return -ENOMEM;
+	r = child_find("cfs-vipd", "vip", path, sizeof(path)) ?:
+								spawn_program(loop,
+									      &(struct spawn_options){ path, SPAWN_ARGS(path, "--try"),
+												       SPAWN_FDS(input, output, STDERR_FILENO),
+												       .exited = on_tried, .ctx = a });
+	if (r < 0)
+		return r;
+	*TAKE_PTR(a) = (struct attempt){ rq, TAKE_FD(output) };
+	return 0;
+}
+
+static void serve_try(void *loop, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	int r = start_trial(loop, rq, msg);
+
+	(void)conn;
+	if (r)
+		rpc_reply(rq, r, NULL);
 }
 
 /* ---- the child ---- */
@@ -106,6 +161,7 @@ int launcher_new(uv_loop_t *loop, struct rpc *rpc, uint32_t node, struct launche
 	l->timer.data = l;
 	rpc_handle(rpc, MSG_service_list, serve_list, l);
 	rpc_handle(rpc, MSG_service_flows, flows_serve, loop);
+	rpc_handle(rpc, MSG_service_try, serve_try, loop);
 	*ret_launcher = l;
 	return 0;
 }

@@ -23,6 +23,7 @@
 #include "common/net/netns.h"
 #include "vip/ipvs_sync.h"
 #include "vip/member.h"
+#include "vip/trial.h"
 
 enum {
 	NICE = -10,
@@ -34,7 +35,7 @@ enum {
 struct daemon {
 	struct vip_node node; /* first */
 	uv_loop_t loop;
-	bool only_cleans;
+	bool only_cleans, only_tries;
 	struct node_client client;
 	struct confwatch *watch;
 	struct member member;
@@ -177,7 +178,7 @@ static int open_kernel(struct daemon *d)
 	if (!rtnl_new_for(NETNS_HERE, NETLINK_NETFILTER, &k->netfilter))
 		ruleset_new(here, &k->ruleset);
 	k->diag = inet_diag_open(NETNS_HERE);
-	r = r ?: k->diag < 0 ? k->diag : changes_open(k, &d->node.changes);
+	r = r ?: k->diag < 0 ? k->diag : d->only_tries ? 0 : changes_open(k, &d->node.changes);
 	if (r == -EBUSY)
 		log_error("service", "another cfs-vipd runs on this machine: stop cfsd first");
 	else if (r)
@@ -185,7 +186,7 @@ static int open_kernel(struct daemon *d)
 			  "cannot open the kernel's network settings, or " CHANGES_DIR
 			  "/" CHANGES_FILE ": %s; run cfs-vipd as root",
 			  strerror(-r));
-	else if (!ipvs_new(&k->ipvs))
+	else if (!ipvs_new(&k->ipvs) && !d->only_tries)
 		ipvs_sync_clean(k->ipvs, k->diag);
 	return r;
 }
@@ -237,6 +238,22 @@ static int run(struct daemon *d)
 	return 0;
 }
 
+static int try(struct daemon *d)
+{
+	int r = node_client_load(&d->client) ?:
+					       config_file_load(d->client.state_dir, &d->node.config);
+
+	if (r) {
+		log_error("service", "cannot read this node's state in %s: %s", d->client.state_dir,
+			  strerror(-r));
+		return TRIAL_FAILED;
+	}
+	uv_loop_init(&d->loop);
+	d->node.loop = &d->loop;
+	d->node.id = d->client.id.id;
+	return trial_run(&d->node);
+}
+
 const char *argp_program_version = "cfs-vipd (" PACKAGE_NAME ") " PACKAGE_VERSION;
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -250,6 +267,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case 'c':
 		d->only_cleans = true;
 		return 0;
+	case 't':
+		d->only_tries = true;
+		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
 	}
@@ -262,6 +282,7 @@ int main(int argc, char **argv)
 		  "State of this node (default $CFS_STATE_DIR, or " STATE_DIR_DEFAULT ")", 0 },
 		{ "clean", 'c', NULL, 0,
 		  "Remove all addresses and rules that cfs-vipd has made; stop cfsd first", 0 },
+		{ "try", 't', NULL, OPTION_HIDDEN, "For cfsd: see trial.h", 0 },
 		{ 0 },
 	};
 	static const struct argp argp = {
@@ -277,5 +298,7 @@ int main(int argc, char **argv)
 		prctl(PR_SET_PDEATHSIG, SIGTERM);
 	if (open_kernel(&d))
 		return 1;
+	if (d.only_tries)
+		return try(&d);
 	return d.only_cleans ? changes_sweep(d.node.changes) != 0 : run(&d);
 }

@@ -65,7 +65,7 @@ static bool may_use_ipvs(const struct vip_node *node)
  * The kernel never loads IPVS by itself. All schedulers are loaded with it, so that cfs service can
  * refuse a missing one before it changes a service that is in use.
  */
-static void load_modules(struct member *m)
+void member_load_modules(struct member *m)
 {
 	struct vip_node *node = m->node;
 	char command[256] = "modprobe -qa ip_vs";
@@ -175,7 +175,7 @@ void member_step(struct member *m)
 	drop_what_is_gone(m);
 	add_what_is_new(m);
 	if (!m->has_run_modprobe && may_use_ipvs(node))
-		load_modules(m);
+		member_load_modules(m);
 	census_step(&m->census, node->kernel.diag, node->now_ms);
 	for (size_t i = 0; i < m->nr_addresses; i++) {
 		const struct config_vip *vip = config_vip_by_id(c, m->addresses[i].vip);

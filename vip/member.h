@@ -19,6 +19,8 @@ struct member {
 };
 
 void member_init(struct member *m, struct vip_node *node);
+/* Starts to load IPVS. At the end the node knows its schedulers, and is woken. */
+void member_load_modules(struct member *m);
 /* One pass. */
 void member_step(struct member *m);
 /* Appends this node's reports, and lists the addresses whose reports it needs. */

@@ -9,6 +9,7 @@
 #include "cli/lib/ask.h"
 #include "cli/service/show.h"
 #include "cli/service/state.h"
+#include "cli/service/trial.h"
 #include "cluster/config/config_address.h"
 #include "common/clock.h"
 #include "common/escape.h"
@@ -148,6 +149,22 @@ static int order(const struct cli_node *n, const struct change_request *requests
 
 enum outcome { SETTLED, SERVERS_START, NO_DIRECTOR_YET, REFUSED };
 
+/* Has the list of directors changed, and can its first node take over from another? */
+static bool awaits_preferred(const struct config *c, const struct config *before,
+			     const struct service_reports *reports, const struct config_service *s)
+{
+	const struct config_vip *vip = config_vip_by_id(c, s->vip);
+	const struct config_vip *old = config_vip_by_id(before, s->vip);
+	const struct wire_u32s *list = &vip->directors;
+	const struct service_report *first =
+		list->n ? service_report_find(reports, s->id, list->v[0]) : NULL;
+
+	return old && first && first->node != vip->director && first->state != SERVER_DOWN &&
+	       !first->problem[0] &&
+	       (old->directors.n != list->n ||
+		memcmp(old->directors.v, list->v, list->n * sizeof(list->v[0])) != 0);
+}
+
 /* RET_REASON is set for REFUSED, and is NULL if no node that may direct it is up. */
 static enum outcome outcome_of(const struct config *c, const struct service_reports *reports,
 			       const struct config_service *s,
@@ -182,7 +199,7 @@ static enum outcome outcome_of(const struct config *c, const struct service_repo
 	return is_starting ? SERVERS_START : SETTLED;
 }
 
-/* Puts back the services as BEFORE has them. */
+/* Puts back the services as BEFORE has them, after an obstacle that the trial could not see. */
 static void take_back(struct cli_node *n, const struct config *before,
 		      const struct change_request *requests, size_t nr)
 {
@@ -242,7 +259,8 @@ static void print_result(const struct config *c, const struct service_reports *r
 }
 
 /* The worst outcome of all. Says why if it is REFUSED. */
-static enum outcome judge(const struct config *c, const struct service_reports *reports,
+static enum outcome judge(const struct config *c, const struct config *before,
+			  const struct service_reports *reports,
 			  const struct change_request *requests, size_t nr)
 {
 	enum outcome worst = SETTLED;
@@ -254,6 +272,8 @@ static enum outcome judge(const struct config *c, const struct service_reports *
 		enum outcome outcome = s ? outcome_of(c, reports, s, &reason) : NO_DIRECTOR_YET;
 		const struct config_node *node = reason ? config_node_by_id(c, reason->node) : NULL;
 
+		if (outcome == SETTLED && awaits_preferred(c, before, reports, s))
+			outcome = SERVERS_START;
 		worst = outcome > worst ? outcome : worst;
 		if (outcome == REFUSED && node)
 			(void)REFUSE(&requests[i], "%s cannot direct it: %s", node->name,
@@ -265,7 +285,8 @@ static enum outcome judge(const struct config *c, const struct service_reports *
 	return worst;
 }
 
-static enum outcome await_outcome(struct cli_node *n, struct service_reports *reports,
+static enum outcome await_outcome(struct cli_node *n, const struct config *before,
+				  struct service_reports *reports,
 				  const struct change_request *requests, size_t nr)
 {
 	uint64_t began_ms = monotonic_ms(), directed_ms = 0;
@@ -274,7 +295,7 @@ static enum outcome await_outcome(struct cli_node *n, struct service_reports *re
 	for (;; usleep(LOOK_MS * 1000)) {
 		enum outcome outcome = services_ask(n, reports) ?
 					       NO_DIRECTOR_YET :
-					       judge(n->config, reports, requests, nr);
+					       judge(n->config, before, reports, requests, nr);
 		uint64_t now_ms = monotonic_ms();
 
 		directed_ms = outcome == SERVERS_START ? directed_ms ?: now_ms : 0;
@@ -305,12 +326,14 @@ int services_change(struct cli_node *n, struct service_reports *reports,
 			    CONFIG_SERVICE_LEVEL);
 		return 1;
 	}
+	if (!services_try(n, requests, nr))
+		return 1;
 	r = order(n, requests, nr);
 	if (r < 0) {
 		explain(n, r);
 		return 1;
 	}
-	outcome = await_outcome(n, reports, requests, nr);
+	outcome = await_outcome(n, before, reports, requests, nr);
 	if (outcome == REFUSED)
 		take_back(n, before, requests, nr);
 	else if (outcome == NO_DIRECTOR_YET)

@@ -201,8 +201,7 @@ void service_spec_put(struct wire_writer *w, const struct service_spec *spec)
 #undef FLAG
 }
 
-/* 0, -EBADMSG, or -EINVAL for settings that have a fault. */
-static int spec_get(struct wire_reader *r, struct service_spec *spec)
+int service_spec_get(struct wire_reader *r, struct service_spec *spec)
 {
 	int e;
 
@@ -318,7 +317,7 @@ int apply_service_set(struct config *c, const struct cmd_service_set *cmd)
 				.nr_ranges = c->nr_ranges };
 	e = config_services_copy(&next, c);
 	while (!e && r.p != r.end)
-		e = spec_get(&r, &spec) ?: set_service(&next, &spec);
+		e = service_spec_get(&r, &spec) ?: set_service(&next, &spec);
 	free(e ? next.vips : c->vips);
 	free(e ? next.services : c->services);
 	if (e)
@@ -404,7 +403,7 @@ static int get_service(struct wire_reader *r, struct config *c)
 	struct config_service *s;
 	struct config_vip *vip;
 
-	if (spec_get(r, &spec) || wire_get_u32(r, &spec.service.id) ||
+	if (service_spec_get(r, &spec) || wire_get_u32(r, &spec.service.id) ||
 	    wire_get_u32(r, &spec.vip.id) || wire_get_u32(r, &spec.vip.director) ||
 	    wire_get_u64(r, &spec.vip.epoch) || !spec.service.id || !spec.vip.id ||
 	    config_service_by_id(c, spec.service.id))

@@ -96,6 +96,8 @@ const char *service_spec_fault(const struct service_spec *spec);
 /* What only IPVS can do for S, as words for the user; NULL: nftables can do it all. */
 const char *service_needs_ipvs(const struct config_service *s);
 void service_spec_put(struct wire_writer *w, const struct service_spec *spec);
+/* 0, -EBADMSG, or -EINVAL for settings that have a fault. */
+int service_spec_get(struct wire_reader *r, struct service_spec *spec);
 
 /* For the other files of this folder. */
 /* Overwrites the lists of TO without freeing them. After -ENOMEM they must still be freed. */

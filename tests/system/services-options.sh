@@ -15,8 +15,9 @@ service add web --address "$vip" --port 80 --engine nftables --scheduler rr
 
 refusals()
 {
-	local before
+	local before logged
 	before=$(service show web | sed '/^director /d')
+	logged=$(changes_logged)
 	must_fail "a service web exists already" service add web --address 10.99.0.101 --port 80
 	must_fail "the service web has $vip:80/tcp already" service add two --address "$vip" --port 80
 	must_fail "is the address of node2" service add two --address 10.99.0.2 --port 80
@@ -25,6 +26,8 @@ refusals()
 	must_fail "a name is made of" service add 'a"b' --address 10.99.0.101 --port 80
 	must_fail "has no interface eth7" service add two --address 10.99.0.101 --interface eth7
 	must_fail "has no interface eth7" service set web --interface eth7
+	must_fail "has no interface eth7" service add two --address "$vip" --port 81 --interface eth7
+	must_fail "is in use by the host" service add two --address 10.99.0.254 --port 80
 	must_fail "there is no node node9" service set web --nodes node1,node9
 	must_fail "needs IPVS" service set web --scheduler wlc
 	must_fail "needs IPVS" service add two --address "$vip" --port 81 --forwarding nat
@@ -35,7 +38,9 @@ refusals()
 	eventually 5 "web is up" shows web state up
 	must_be "the service" "$(service show web | sed '/^director /d')" "$before"
 	must_be "the services" "$(on node2 ls /cluster/proc/cluster/cvip)" web
+	must_be "what the nodes have noticed" "$(changes_logged)" "$logged"
 }
+changes_logged() { for node in "${nodes[@]}"; do lab log "$node"; done | grep -E "takes no part|directs it no more|no node can direct" || true; }
 
 schedulers()
 {

@@ -39,6 +39,7 @@ static struct rules rules_of(const struct balancer *b, const struct balancing *h
 		rules.mode = how->directs || s->forwarding == FORWARD_NAT ? RULES_IPVS : RULES_DROP;
 	rules.lacks_flows = how->uses_ipvs && how->is_taking_over;
 	rules.replaces = b->is_outdated;
+	rules.director = how->vip->director;
 	return rules;
 }
 
@@ -62,6 +63,7 @@ static uint64_t fingerprint_of(const struct rules *rules)
 	uint64_t h = HASH(FNV_START, rules->service->revision);
 
 	h = HASH(HASH(HASH(h, rules->mode), rules->lacks_flows), rules->link->mac);
+	h = HASH(h, rules->director);
 	for (const struct target *t = targets->v; t < targets->v + targets->nr; t++) {
 		h = HASH(HASH(h, t->weight), t->keeps_flows);
 		h = HASH(HASH(h, t->report.mac), t->report.ip);
@@ -170,7 +172,7 @@ bool balancer_is_lost(const struct balancer *b, const struct vip_node *node)
 static int pin_at_once(const struct balancing *how, const struct rules *rules,
 		       const struct target *target, const uint8_t *clients, size_t nr)
 {
-	_cleanup_free_ char *text = rules_flows_text(rules, clients, nr, target->report.mac);
+	_cleanup_free_ char *text = rules_flows_text(rules, clients, nr, target);
 
 	return text ? ruleset_apply(how->node->kernel.ruleset, text) : -ENOMEM;
 }

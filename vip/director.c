@@ -102,6 +102,7 @@ void director_report(const struct director *d, const struct config_vip *vip,
 		     const struct address *a, struct service_report *report)
 {
 	const struct vip_node *node = d->node;
+	const struct config_service *s = config_service_by_id(node->config, report->service);
 	uint8_t mac[MAC_LEN];
 
 	report->flags |= node->kernel.ipvs ? REPORT_HAS_IPVS : 0;
@@ -118,10 +119,27 @@ void director_report(const struct director *d, const struct config_vip *vip,
 		return;
 	if (node->now_ms < d->failed_until_ms)
 		memcpy(report->problem, d->failure, sizeof(report->problem));
-	else
-		director_has_obstacle(node, vip,
-				      config_service_by_id(node->config, report->service),
-				      report->problem);
+	else if (!director_has_obstacle(node, vip, s, report->problem) && d->is_forwarding_barred &&
+		 s->forwarding == FORWARD_NAT)
+		format_line(report->problem, sizeof(report->problem),
+			    "its firewall forwards only what a rule allows: allow answers from "
+			    "port %u, whatever their state, or use --forwarding dr",
+			    config_service_server_port(s));
+}
+
+static void look_at_firewall(struct director *d, const struct config_vip *vip)
+{
+	const struct vip_node *node = d->node;
+	const struct config *c = node->config;
+	bool has_nat = false;
+
+	for (const struct config_service *s = c->services; s < c->services + c->nr_services; s++)
+		has_nat |= s->vip == vip->id && s->forwarding == FORWARD_NAT;
+	if (!has_nat || !node->kernel.ruleset)
+		d->is_forwarding_barred = false;
+	else if (node->is_thorough || d->phase == DIRECTOR_PREPARING)
+		d->is_forwarding_barred = rules_bar_forwarding(node->kernel.netfilter,
+							       vip->ip.family);
 }
 
 /* ---- phases ---- */
@@ -317,6 +335,7 @@ void director_step(struct director *d, const struct config_vip *vip, const struc
 		d->named_ms = 0;
 	else if (can_direct(d, vip, a) && knows_members(d, vip))
 		r = begin(d, vip, a);
+	look_at_firewall(d, vip);
 	if (d->phase == DIRECTOR_FORMER && !d->link.index) {
 		d->link = a->link;
 		d->uses_ipvs = would_use_ipvs(node, vip);

@@ -37,6 +37,7 @@ struct director {
 	struct responder *responder;
 	char failure[SERVICE_PROBLEM_MAX];
 	uint64_t failed_until_ms;
+	bool is_forwarding_barred; /* by a firewall; known only if a service uses NAT */
 };
 
 /* It begins as a former director if an earlier process has left its rules. */

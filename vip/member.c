@@ -7,6 +7,7 @@
 
 #include "common/by_id.h"
 #include "common/clock.h"
+#include "vip/caller.h"
 #include "vip/director.h"
 #include "vip/ipvs_sync.h"
 
@@ -16,6 +17,7 @@ enum { THOROUGH_MS = 1000, MODPROBE_MS = 30000 };
 struct role {
 	struct address address;
 	struct director director;
+	struct caller caller;
 };
 
 void member_init(struct member *m, struct vip_node *node)
@@ -128,6 +130,7 @@ static void add_role(struct member *m, const struct config_vip *vip)
 		return;
 	}
 	a->role = role;
+	role->caller = (struct caller){ 0 };
 	address_init(&role->address);
 	director_init(&role->director, m->node, vip);
 }
@@ -189,6 +192,12 @@ void member_step(struct member *m)
 								      m->census.servers[i].service);
 
 		server_step(m->census.servers[i].server, s, &role_of(m, s->vip)->address);
+	}
+	for (size_t i = 0; i < m->nr_addresses; i++) {
+		struct role *role = m->addresses[i].role;
+
+		caller_step(&role->caller, node, config_vip_by_id(c, m->addresses[i].vip),
+			    &role->address, &m->census, role->director.phase >= DIRECTOR_PREPARING);
 	}
 	changes_sweep(node->changes);
 }

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "cluster/config/service_text.h"
+#include "common/by_id.h"
 #include "common/bytes.h"
 #include "common/net/neighbour.h"
 #include "vip/ipvs_sync.h"
@@ -29,6 +30,8 @@
 	"add table netdev %1$s\ndelete table netdev %1$s\nadd table inet %1$s\ndelete table inet " \
 	"%1$s\n"
 #define REFUSED_MARK 0x74800002u
+#define HIDDEN_MARK 0x74810000u /* plus the port */
+#define SERVER_MARK 0x74820000u /* plus the id of the node */
 #define NOT_SYN "tcp flags & (syn | ack) != syn"
 
 struct text_out {
@@ -98,6 +101,21 @@ static void server_set(struct text_out *t, const char *name, bool (*is_in)(const
 				name, MAC_BYTES(targets->v[i].report.mac));
 }
 
+/* What a member sends from its own address is a client's frame, unless the director sends it. */
+static void write_callers(struct text_out *t)
+{
+	const struct targets *targets = t->rules->targets;
+
+	fprintf(t->out,
+		"add set netdev %1$s callers { type ether_addr . ipv%2$c_addr; }\n"
+		"flush set netdev %1$s callers\n",
+		t->table, t->is_v4 ? '4' : '6');
+	for (const struct target *m = targets->v; m < targets->v + targets->nr; m++)
+		if (m->node != t->rules->director && m->report.ip.family == t->rules->ip->family)
+			fprintf(t->out, "add element netdev %s callers { " MAC_FORMAT " . %s }\n",
+				t->table, MAC_BYTES(m->report.mac), IP_TEXT(&m->report.ip));
+}
+
 static void server_map(struct text_out *t, const char *name, const char *key, const char *timeout)
 {
 	fprintf(t->out,
@@ -150,18 +168,21 @@ static void write_flow_chains(struct text_out *t)
 	rule(t, "goto send");
 }
 
-static void write_scheduler(struct text_out *t)
+/* For a client on this node it sets a server's mark, and for others the frame's destination. */
+static void write_scheduler(struct text_out *t, bool is_call)
 {
 	const struct config_service *s = t->rules->service;
 	const struct targets *targets = t->rules->targets;
-	bool hashes = !strcmp(s->scheduler, "sh") || !strcmp(s->scheduler, "mh");
+	bool hashes = !strcmp(s->scheduler, "sh") || !strcmp(s->scheduler, "mh") ||
+		      (is_call && s->persistence_s);
 	uint32_t slots[TARGET_SLOTS_MAX];
 	size_t nr = hashes ? targets_hash_slots(targets, slots) :
 			     targets_turn_slots(targets, !strcmp(s->scheduler, "wrr"), slots);
 
 	if (!nr)
 		return;
-	fprintf(t->out, "add rule netdev %s %s ether daddr set ", t->table, t->chain);
+	fprintf(t->out, "add rule netdev %s %s %s set ", t->table, t->chain,
+		is_call ? "meta mark" : "ether daddr");
 	/* The map has no name, because nft 1.0.6 crashes when it lists a named one with such keys.
 	 */
 	if (hashes)
@@ -169,10 +190,16 @@ static void write_scheduler(struct text_out *t)
 			s->sched_flags & SCHED_PORT && !s->persistence_s ? t->flow : t->client, nr);
 	else
 		fprintf(t->out, "numgen inc mod %zu map {", nr);
-	for (size_t i = 0; i < nr; i++)
-		fprintf(t->out, "%s %zu : " MAC_FORMAT, i ? "," : "", i,
-			MAC_BYTES(targets->v[slots[i]].report.mac));
-	fprintf(t->out, " } goto new_flow\n");
+	for (size_t i = 0; i < nr; i++) {
+		const struct target *target = &targets->v[slots[i]];
+
+		fprintf(t->out, "%s %zu : ", i ? "," : "", i);
+		if (is_call)
+			fprintf(t->out, "%u", SERVER_MARK + target->node);
+		else
+			fprintf(t->out, MAC_FORMAT, MAC_BYTES(target->report.mac));
+	}
+	fprintf(t->out, " } goto %s\n", is_call ? "send_call" : "new_flow");
 }
 
 static void follow_map(struct text_out *t, const char *condition, const char *key, const char *map,
@@ -201,10 +228,49 @@ static void write_forwarding(struct text_out *t)
 		follow_map(t, "", t->client, "clients", "ready", "new_flow");
 		rule(t, "delete @clients { %s : ether daddr }", t->client);
 	}
-	write_scheduler(t);
+	write_scheduler(t, false);
 	rule(t, "ether daddr set " MAC_FORMAT " meta mark set %u accept",
 	     MAC_BYTES(t->rules->link->mac), REFUSED_MARK);
 }
+
+/* ---- clients on this node (caller.h): nft has no Ethernet addresses for a frame on lo ---- */
+
+static void write_call_sending(struct text_out *t, const char *port)
+{
+	const struct targets *targets = t->rules->targets;
+
+	chain(t, "send_call", NULL);
+	if (!t->rules->service->one_packet)
+		rule(t, "update @calls { %s : meta mark }", port);
+	for (const struct target *m = targets->v; m < targets->v + targets->nr; m++)
+		if (m->node != t->rules->director && m->report.ip.family == t->rules->ip->family)
+			rule(t, "meta mark %u fwd %s to %s device \"%s\"", SERVER_MARK + m->node,
+			     t->ip, IP_TEXT(&m->report.ip), t->rules->link->name);
+}
+
+static void write_calls(struct text_out *t)
+{
+	const struct targets *targets = t->rules->targets;
+	const char *port = t->is_tcp ? "tcp sport" : "udp sport";
+
+	fprintf(t->out,
+		"add map netdev %s calls { typeof %s : meta mark; flags dynamic, timeout; "
+		"size 65536; timeout %s; }\n",
+		t->table, port, t->is_tcp ? "3h" : "5m");
+	write_call_sending(t, port);
+	chain(t, "call", NULL);
+	rule(t, "meta mark set %s map @calls", port);
+	for (const struct target *m = targets->v; m < targets->v + targets->nr; m++)
+		if (m->keeps_flows)
+			rule(t, "%s meta mark %u goto send_call",
+			     t->is_tcp && !m->weight ? NOT_SYN : "", SERVER_MARK + m->node);
+	rule(t, "%s daddr != @lease drop", t->ip);
+	rule(t, "delete @calls { %s : meta mark }", port);
+	write_scheduler(t, true);
+	rule(t, "meta mark set %u", REFUSED_MARK);
+}
+
+/* ---- other packets ---- */
 
 /* In a table of its own, because Debian's kernels cannot reject in the family netdev. */
 static void write_refusal(struct text_out *t)
@@ -216,6 +282,47 @@ static void write_refusal(struct text_out *t)
 		"add rule inet %1$s refusal meta mark %2$u meta l4proto %3$s reject%4$s\n",
 		t->table, REFUSED_MARK, service_protocol_name(t->rules->service),
 		t->is_tcp ? " with tcp reset" : "");
+}
+
+/*
+ * IPVS comes after the firewall, and discards each packet's entry of connection tracking. So a
+ * firewall would drop a client's FIN as invalid, and the destination NAT for a container's port
+ * would take every connection before IPVS sees it.
+ */
+static void write_untracking(struct text_out *t)
+{
+	const struct rules *rules = t->rules;
+
+	fprintf(t->out,
+		"add table inet %1$s\n"
+		"add chain inet %1$s requests { type filter hook prerouting priority -300; }\n"
+		"flush chain inet %1$s requests\n"
+		"add rule inet %1$s requests iif != lo %2$s daddr %3$s %4$s dport %5$u notrack\n"
+		"add chain inet %1$s answers { type filter hook output priority -300; }\n"
+		"flush chain inet %1$s answers\n"
+		"add rule inet %1$s answers oif != lo %2$s saddr %3$s %4$s sport %5$u notrack\n",
+		t->table, t->ip, IP_TEXT(rules->ip), service_protocol_name(rules->service),
+		rules->service->port);
+}
+
+/*
+ * IPVS would also schedule what this node sends to its own server, such as a health check. Another
+ * server would answer that to itself. So these packets have no port while they pass IPVS.
+ */
+static void write_hiding(struct text_out *t)
+{
+	const struct rules *rules = t->rules;
+
+	fprintf(t->out,
+		"add chain inet %1$s hide { type filter hook output priority -140; }\n"
+		"flush chain inet %1$s hide\n"
+		"add rule inet %1$s hide %2$s daddr %3$s %2$s saddr %3$s %4$s dport %5$u "
+		"%4$s dport set 0 meta mark set %6$u\n"
+		"add chain inet %1$s reveal { type filter hook input priority 200; }\n"
+		"flush chain inet %1$s reveal\n"
+		"add rule inet %1$s reveal meta mark %6$u %4$s dport 0 %4$s dport set %5$u\n",
+		t->table, t->ip, IP_TEXT(rules->ip), service_protocol_name(rules->service),
+		rules->service->port, HIDDEN_MARK + rules->service->port);
 }
 
 /* A router sends "packet too big" to the director. Any server may be the one that needs it. */
@@ -247,6 +354,7 @@ static void write_table(struct text_out *t)
 		"add set netdev %s lease { type ipv%c_addr; flags dynamic, timeout; size 64; }\n",
 		t->table, t->is_v4 ? '4' : '6');
 	server_set(t, "members", is_any);
+	write_callers(t);
 	if (rules->mode == RULES_FORWARD) {
 		server_set(t, "live", keeps_flows);
 		server_set(t, "ready", is_ready);
@@ -254,12 +362,16 @@ static void write_table(struct text_out *t)
 		server_map(t, "closing", t->flow, "30s");
 		server_map(t, "clients", t->is_v4 ? "ip saddr" : "ip6 saddr", "5m");
 		write_flow_chains(t);
+		write_calls(t);
 		write_refusal(t);
+	} else {
+		write_untracking(t);
+		write_hiding(t);
 	}
 
 	chain(t, "packet", NULL);
-	/* Only a director sends from these: a member that is a client reaches its own server. */
-	rule(t, "ether saddr @members accept");
+	/* A director has forwarded these. */
+	rule(t, "ether saddr @members ether saddr . %s saddr != @callers accept", t->ip);
 	if (rules->mode == RULES_FORWARD)
 		write_forwarding(t);
 	else if (rules->mode == RULES_IPVS && !rules->lacks_flows)
@@ -281,6 +393,10 @@ static void write_table(struct text_out *t)
 	chain(t, "loopback", "lo");
 	rule(t, "%s daddr %s meta l4proto %u goto renewal", t->ip, IP_TEXT(rules->ip),
 	     RENEWAL_PROTOCOL);
+	if (rules->mode == RULES_FORWARD)
+		rule(t, "meta mark %u %s daddr %s %s dport %u goto call", RULES_MARK_CALL, t->ip,
+		     IP_TEXT(rules->ip), service_protocol_name(rules->service),
+		     rules->service->port);
 	if (rules->mode == RULES_IPVS)
 		rule(t, "ip daddr " IPVS_SYNC_GROUP " udp dport %u meta mark != %u drop",
 		     IPVS_SYNC_PORT, IPVS_SYNC_MARK);
@@ -336,8 +452,21 @@ static void print_client(FILE *out, int family, const uint8_t *bytes)
 		fprintf(out, "%02x", bytes[i]);
 }
 
+static void print_call(FILE *out, const struct rules *rules, const uint8_t *client,
+		       const struct target *server)
+{
+	const struct target *self = BY_ID_FIND(rules->targets->v, rules->targets->nr,
+					       rules->director);
+	size_t size = ip_size(rules->ip->family);
+
+	if (self && !memcmp(client, self->report.ip.bytes, size))
+		fprintf(out, "add element netdev %s calls { %u : %u }\n",
+			RULES_TABLE(rules->service->id), get_be16(client + size),
+			SERVER_MARK + server->node);
+}
+
 char *rules_flows_text(const struct rules *rules, const uint8_t *clients, size_t nr,
-		       const uint8_t mac[MAC_LEN])
+		       const struct target *server)
 {
 	size_t size = ip_size(rules->ip->family), len;
 	char *text = NULL;
@@ -345,11 +474,14 @@ char *rules_flows_text(const struct rules *rules, const uint8_t *clients, size_t
 
 	if (!out)
 		return NULL;
+	for (size_t i = 0; i < nr; i++)
+		print_call(out, rules, clients + i * (size + sizeof(uint16_t)), server);
 	fprintf(out, "add element netdev %s open {", RULES_TABLE(rules->service->id));
 	for (size_t i = 0; i < nr; i++, clients += size + sizeof(uint16_t)) {
 		fputs(i ? ", " : " ", out);
 		print_client(out, rules->ip->family, clients);
-		fprintf(out, " . %u : " MAC_FORMAT, get_be16(clients + size), MAC_BYTES(mac));
+		fprintf(out, " . %u : " MAC_FORMAT, get_be16(clients + size),
+			MAC_BYTES(server->report.mac));
 	}
 	fprintf(out, " }\n");
 	return finish(out, &text);
@@ -381,4 +513,57 @@ bool rules_exist(struct rtnl *netfilter, const char *table)
 	mnl_attr_put_strz(h, NFTA_CHAIN_TABLE, table);
 	mnl_attr_put_strz(h, NFTA_CHAIN_NAME, "ingress");
 	return rtnl_send(netfilter, NULL, NULL) != -ENOENT;
+}
+
+struct forwarding_search {
+	uint8_t family; /* NFPROTO_* */
+	bool forwards, drops; /* of the chain at hand */
+	bool is_barred;
+};
+
+static int look_at_hook(const struct nlattr *attr, void *ctx)
+{
+	struct forwarding_search *search = ctx;
+
+	search->forwards |= mnl_attr_get_type(attr) == NFTA_HOOK_HOOKNUM &&
+			    get_be32(mnl_attr_get_payload(attr)) == NF_INET_FORWARD;
+	return MNL_CB_OK;
+}
+
+/* firewalld's chain has the policy accept, and rejects in its last rule. */
+static int look_at_attribute(const struct nlattr *attr, void *ctx)
+{
+	struct forwarding_search *search = ctx;
+	uint16_t type = mnl_attr_get_type(attr);
+
+	if (type == NFTA_CHAIN_HOOK)
+		return mnl_attr_parse_nested(attr, look_at_hook, search);
+	if (type == NFTA_CHAIN_POLICY)
+		search->drops |= get_be32(mnl_attr_get_payload(attr)) == NF_DROP;
+	if (type == NFTA_CHAIN_TABLE)
+		search->drops |= !strcmp(mnl_attr_get_str(attr), "firewalld");
+	return MNL_CB_OK;
+}
+
+static void look_at_chain(void *ctx, const struct nlmsghdr *h)
+{
+	const struct nfgenmsg *header = mnl_nlmsg_get_payload(h);
+	struct forwarding_search *search = ctx;
+
+	search->forwards = search->drops = false;
+	if (header->nfgen_family == search->family || header->nfgen_family == NFPROTO_INET)
+		mnl_attr_parse(h, sizeof(*header), look_at_attribute, search);
+	search->is_barred |= search->forwards && search->drops;
+}
+
+bool rules_bar_forwarding(struct rtnl *netfilter, int family)
+{
+	struct forwarding_search search = { family == AF_INET ? NFPROTO_IPV4 : NFPROTO_IPV6 };
+
+	mnl_nlmsg_put_extra_header(rtnl_begin(netfilter,
+					      NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_GETCHAIN,
+					      NLM_F_DUMP),
+				   sizeof(struct nfgenmsg));
+	rtnl_send(netfilter, look_at_chain, &search);
+	return search.is_barred;
 }

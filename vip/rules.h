@@ -13,6 +13,10 @@
 
 enum { RULES_NAME_MAX = 32 };
 
+/* Marks of the packets of a client on this node, and of their answers (caller.h). */
+#define RULES_MARK_CALL 0x74800003u
+#define RULES_MARK_ANSWER 0x74800004u
+
 enum rules_mode {
 	RULES_FORWARD, /* nftables forwards */
 	RULES_IPVS, /* IPVS has the service */
@@ -28,6 +32,7 @@ struct rules {
 	bool lacks_flows; /* RULES_IPVS: the local server would reset those that IPVS does not know
 			     yet */
 	bool replaces; /* the table is made anew, without its flows */
+	uint32_t director; /* the node */
 };
 
 const char *rules_table_name(uint32_t service, char ret_name[RULES_NAME_MAX]);
@@ -35,9 +40,9 @@ const char *rules_table_name(uint32_t service, char ret_name[RULES_NAME_MAX]);
 
 /* The commands that make or update the table; to be freed. NULL: no memory. */
 char *rules_text(const struct rules *rules);
-/* The command that pins NR clients, packed as in the message service_flows, to MAC. As above. */
+/* The command that pins NR clients, packed as in the message service_flows. As above. */
 char *rules_flows_text(const struct rules *rules, const uint8_t *clients, size_t nr,
-		       const uint8_t mac[MAC_LEN]);
+		       const struct target *server);
 
 /* These return 0 or -errno. A table that does not exist counts as deleted. */
 int rules_delete(struct ruleset *ruleset, const char *table);
@@ -45,5 +50,7 @@ int rules_delete(struct ruleset *ruleset, const char *table);
 int rules_close(struct ruleset *ruleset, const char *table);
 /* NETFILTER is a socket for NETLINK_NETFILTER. */
 bool rules_exist(struct rtnl *netfilter, const char *table);
+/* Has another program, such as ufw, firewalld or Docker, closed the way through this node? */
+bool rules_bar_forwarding(struct rtnl *netfilter, int family);
 
 #endif

@@ -13,7 +13,7 @@ requires_nginx
 
 vip=10.98.0.100 vip6=fd98::100 work=/run
 scenes=("$@")
-[[ $# -gt 0 ]] || scenes=(schedulers options ipv4 ipv6 nftables power_loss removal)
+[[ $# -gt 0 ]] || scenes=(schedulers options ipv4 ipv6 nftables firewall callers power_loss removal)
 on() { in_guest "$@"; }
 on_lan() { in_guest node4 "$@"; }
 ipvs_table() { on "$(shown "$1" director)" cat /proc/net/ip_vs; } # SERVICE
@@ -109,6 +109,39 @@ nftables()
 	service add two --address "$vip6" --port 80 --scheduler rr --engine nftables
 	shows two engine_in_use nftables
 	hand_over two "$vip6" 80
+	service remove two
+}
+
+# The rules are like those of ufw and firewalld, and of Docker for a published port.
+firewall()
+{
+	local director
+	service set web --scheduler rr
+	director=$(shown web director)
+	on "$director" nft "table ip wall {
+		chain input { type filter hook input priority 0; tcp dport 80 ct state invalid drop; }
+		chain published { type nat hook prerouting priority -100; tcp dport 80 dnat to 10.98.0.${director#node}; }
+		chain forward { type filter hook forward priority 0; policy drop; }; }"
+	must_be "the servers that saw a client's close" "$(on_lan "$service_peers" close "$vip" 80 6)" "node1=2 node2=2 node3=2"
+	service add two --address "$vip" --port 81 --server-port 80 --forwarding nat
+	eventually 10 "NAT warns of the firewall" shows two "'its firewall' in str(on['$director']['problem'])" True
+	on "$director" nft delete table ip wall
+	eventually 10 "the warning ends" shows two "on['$director']['problem']" None
+	service remove two
+}
+
+callers()
+{
+	local director
+	director=$(shown web director)
+	service set web --scheduler rr
+	calls "$director" "$director=3" tcp "$vip" 80 3 || fail "the director does not reach its own server"
+	service add two --address 10.98.0.101 --port 80 --nodes node3 --directors node1,node2
+	for director in node1 node2; do
+		service set two --directors "$director,node$((3 - ${director#node}))"
+		eventually 20 "$director directs" shows two director "$director"
+		eventually 10 "node1 reaches the server" calls node1 node3=2 tcp 10.98.0.101 80 2
+	done
 	service remove two
 }
 

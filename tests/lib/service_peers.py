@@ -5,6 +5,7 @@
 serve PORT                      answers each line or datagram with the host's name and the client's address
 spread tcp|udp ADDRESS PORT N [SOURCE]
                                 makes N flows, and prints who has answered: node1=10 node2=7 refused=3
+close ADDRESS PORT N            as spread, but each client closes its side and waits for the server to close too
 hold DIR ADDRESS PORT N         keeps N connections busy until DIR/stop exists; see hold()
 crowd DIR ADDRESS PORT N SOURCE holds N idle connections; see crowd()
 arp LINK ADDRESS [DIR]          prints the hardware addresses that answer; see arp()
@@ -16,6 +17,7 @@ import resource
 import selectors
 import socket
 import struct
+import subprocess
 import sys
 import time
 
@@ -76,13 +78,23 @@ def send_question(sock):
     sock.send(b"GET / HTTP/1.1\r\nHost: cfs\r\n\r\n" if sock.getpeername()[1] == HTTP_PORT else b"who\n")
 
 
+def address_of_node(family):
+    """A member's socket has the service's address at both ends, and other nodes see the member's own."""
+    words = subprocess.check_output(["ip", "-o", "-4" if family == socket.AF_INET else "-6", "address", "show",
+                                     "dev", "eth0", "scope", "global"], text=True).split()
+    return words[3].split("/")[0]
+
+
 def read_name(sock):
     """The server must have seen the client's true address; nginx does not say it."""
     answer = sock.recv(1000).decode()
     if not answer:
         raise ConnectionResetError
     name, client = answer.splitlines()[-1].split()
-    assert client in (sock.getsockname()[0], "answers"), f"{name} saw the client as {client}"
+    own = sock.getsockname()[0]
+    if own == sock.getpeername()[0] and name != socket.gethostname():
+        own = address_of_node(sock.family)
+    assert client in (own, "answers"), f"{name} saw the client as {client}"
     return name
 
 
@@ -103,6 +115,16 @@ def spread(protocol, address, port, count, source=None):
             answers["refused"] += 1
         except TimeoutError:
             answers["silent"] += 1
+    print(line_of(answers))
+
+
+def close(address, port, count):
+    answers = collections.Counter()
+    for _ in range(int(count)):
+        with connect(socket.SOCK_STREAM, address, port) as sock:
+            name = ask(sock)
+            sock.shutdown(socket.SHUT_WR)
+            answers[name] += not sock.recv(1)
     print(line_of(answers))
 
 
@@ -220,4 +242,4 @@ def arp(link, address, directory=None):
 
 
 if __name__ == "__main__":
-    {verb.__name__: verb for verb in (serve, spread, hold, crowd, arp)}[sys.argv[1]](*sys.argv[2:])
+    {verb.__name__: verb for verb in (serve, spread, close, hold, crowd, arp)}[sys.argv[1]](*sys.argv[2:])

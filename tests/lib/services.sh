@@ -41,6 +41,9 @@ must_reach() # "NODE..." SPREAD-ARGUMENT...
 }
 reaches() { [[ $(answerers "${@:2}") == "$1" ]]; }
 
+# A node as the client.
+calls() { [[ $(on "$1" env PEERS_TIMEOUT=2 "$service_peers" spread "${@:3}") == "$2" ]]; } # NODE ANSWER SPREAD-ARGUMENT...
+
 # ---- connections that stay open ----
 
 held() { on_lan python3 -c "import json; held = json.load(open('$work/hold/held')); print($1)"; } # EXPRESSION
@@ -82,7 +85,7 @@ network_of() # NODE
 {
 	on "$1" sh -c 'ip -o address show lo; ip rule; ip -6 rule; ip route show table all | grep "table 748"
 		ip -o link | grep cfs; nft list tables; tail -n +4 /proc/net/ip_vs 2>/dev/null
-		cd /proc/sys/net/ipv4/conf && grep . all/arp_* all/send_redirects eth0/send_redirects eth0/forwarding
+		cd /proc/sys/net/ipv4/conf && grep . all/arp_* lo/accept_local all/send_redirects eth0/send_redirects eth0/forwarding
 		ls /run/cfs/vip.changes 2>/dev/null; pgrep -x cfs-vipd; true'
 }
 has_network() { [[ $(network_of "$1") == "$2" ]]; } # NODE TEXT

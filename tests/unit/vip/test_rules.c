@@ -72,6 +72,14 @@ Test(rules, ipvs_gets_packets_only_when_it_knows_the_flows)
 	cr_assert(has("packet drop\n"));
 }
 
+Test(rules, connection_tracking_does_not_see_what_ipvs_gets)
+{
+	cr_assert_not(has("notrack"));
+	rules.mode = RULES_IPVS;
+	cr_assert(has("ip daddr 10.0.0.100 tcp dport 80 notrack"));
+	cr_assert(has("ip saddr 10.0.0.100 tcp sport 80 notrack"));
+}
+
 Test(rules, persistence_hashes_the_network_of_a_client)
 {
 	strcpy(service.scheduler, "sh");
@@ -89,7 +97,7 @@ Test(rules, flows_of_ipv6_are_pinned_by_the_end_of_their_address)
 	_cleanup_free_ char *text = NULL;
 
 	cr_assert_eq(ip_parse("fd00::100", &ip), 0);
-	text = rules_flows_text(&rules, client, 1, servers[0].report.mac);
+	text = rules_flows_text(&rules, client, 1, &servers[0]);
 	cr_assert_str_eq(text, "add element netdev cfs_service_7 open { "
 			       "0xab0000000000000000000001 . 1025 : 02:00:00:00:00:01 }\n");
 }

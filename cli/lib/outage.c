@@ -36,7 +36,10 @@ static void explain_away(const struct config *c, const struct config_fs *fs, con
 			 struct outage *o)
 {
 	const char *loss = "loses recent changes that were not synced";
+	size_t nr_up = 0;
 
+	for (size_t i = 0; i < fs->nr_in_sync; i++)
+		nr_up += node_is_up(c, fs->in_sync[i]);
 	if (fs->nr_members == 1) {
 		SAY(o->reason, "its only replica is on %s, which is down", away);
 		SAY(o->remedy,
@@ -58,8 +61,10 @@ static void explain_away(const struct config *c, const struct config_fs *fs, con
 		loss = "continues with an older replica, if there is one, and loses all later "
 		       "changes";
 	}
-	SAY(o->remedy, "Start cfsd on %s. If that node is gone for good, cfs fs give-up %s %s.",
-	    away, away, loss);
+	SAY(o->remedy, "Start cfsd on %s. %sIf that node is gone for good, cfs fs give-up %s %s.",
+	    away,
+	    2 * nr_up > fs->nr_in_sync ? "After a power loss the wait ends in a minute. " : "",
+	    away, loss);
 }
 
 /* A member that is up and in sync, but that its corosync keeps from serving; or NULL. */

@@ -19,6 +19,9 @@ enum {
 	TIME_LEASE_MS = 500,	 /* a server may serve this long after it sent a heartbeat that was answered */
 	TIME_MARGIN_MS = 100,	 /* the leader waits this long beyond a lease before it promotes another */
 
+	/* After most replicas have lost power, the leader waits this long for the others, which may have unsynced changes. */
+	TIME_POWER_LOSS_WAIT_MS = 60000,
+
 	/* The leader and a node that runs declared jobs. Their end costs more than a failover, and cfsd can restart within the lease. */
 	TIME_JOB_LEASE_MS = 3000,
 	TIME_JOB_MARGIN_MS = 300, /* for the node to kill them */

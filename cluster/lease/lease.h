@@ -18,6 +18,7 @@
  * - Only when every in-sync member is alive and has said, at this very epoch, that its copy is not whole, what was synced
  *   has to do: the longest copy that was whole before writes were lost (power) serves, alone in the in-sync set. Such a
  *   copy cannot become whole again before the epoch moves on, so what was said stays true until the compare-and-swap.
+ * - When most in-sync members are back from a power loss, the others are waited for during TIME_POWER_LOSS_WAIT_MS only.
  * - A dead node that an administrator has given up is not waited for. When all in-sync members are such, the longest copy
  *   of a living member serves though it is stale, and treats what it lacks as lost (stale_epoch).
  * - A node cannot know by itself that it went back in time, so a copy is unconfirmed from the

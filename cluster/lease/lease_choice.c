@@ -330,6 +330,30 @@ static uint32_t prefer_stale(const struct lease_view *v, struct longest best)
 	return stale.node ? stale.node : best.node;
 }
 
+/*
+ * Most in-sync copies are back from a power loss with all that was synced. One alone would not do:
+ * it may be an old disk snapshot.
+ */
+static bool have_most_survived(const struct lease_view *v)
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; i < v->fs->nr_in_sync; i++) {
+		const struct lease_position *pos = says(v, v->fs->in_sync[i]);
+
+		nr += pos && pos->copy == LEASE_COPY_SURVIVED && pos->unconfirmed &&
+		      !pos->restored && !pos->damaged;
+	}
+	return 2 * nr > v->fs->nr_in_sync;
+}
+
+static bool stays_away(const struct lease_view *v, uint32_t node)
+{
+	const struct lease_peer *p = peer_find(v->l, node);
+
+	return v->now >= MAX(p ? p->heard_ms : 0, v->l->since_ms) + TIME_POWER_LOSS_WAIT_MS;
+}
+
 /* The longest copy that is left, when no in-sync one is whole and all have said so; else 0. */
 static uint32_t pick_survivor(const struct lease_view *v)
 {
@@ -338,7 +362,7 @@ static uint32_t pick_survivor(const struct lease_view *v)
 	for (size_t i = 0; i < v->fs->nr_in_sync; i++) {
 		uint32_t id = v->fs->in_sync[i];
 
-		if (is_given_up(v, id))
+		if (is_given_up(v, id) || (stays_away(v, id) && have_most_survived(v)))
 			continue;
 		if (!says(v, id) || !is_lost(v, id) || said(v, id)->checking)
 			return 0;

@@ -100,12 +100,23 @@ await only state running
 job add second --after only --wait -- sh -c 'flock -n "$0" echo too early; exec sleep 2001' "$(realpath "$0")"
 on "$asked" cfs sync
 node=$(field only node)
+eventually 20 "all replicas are in sync" copies_in_sync "$asked" 3
+on "$asked" sh -c 'echo synced >/cluster/w/file && sync /cluster/w/file'
+lab lose-power node1 node2 node3
 for each in node1 node2 node3; do lab crash $each; done
 for each in node1 node2 node3; do [[ $each == "$node" ]] || lab start $each & done
 wait
+asked=$(other_than "$node")
+eventually 90 "the filesystem is served" on "$asked" timeout 5 cat /cluster/w/file
 moves_from "$node"
 await second state running
 eventually 10 "the second job has started again" sh -c "[ \$(\"\$@\" | grep -c 'has started') -ge 2 ]" sh \
 	"$CFS_SRCDIR/tests/lab" exec "$asked" -- cfs job logs second
 ! log_has second 'too early' || fail "the second job has started before the first"
+must_be "overlaps" "$(overlaps)" 0
+
+step "that node returns"
+lab start "$node"
+eventually 30 "all replicas are in sync" copies_in_sync "$node" 3
+must_be "the synced file" "$(on "$node" cat /cluster/w/file)" synced
 must_be "overlaps" "$(overlaps)" 0

@@ -442,3 +442,26 @@ Test(lease_choice, no_survivor_is_chosen_while_one_checks_its_metadata)
 	run(1000);
 	cr_assert_eq(change.server, 2);
 }
+
+Test(lease_choice, most_survivors_go_on_without_a_node_that_stays_off)
+{
+	begin("123");
+	starts(2, LEASE_COPY_SURVIVED, 49, 40);
+	starts(3, LEASE_COPY_SURVIVED, 50, 40);
+	nobody_serves(TIME_POWER_LOSS_WAIT_MS - 1000);
+	run(2000);
+	cr_assert_eq(change.server, 3);
+}
+
+Test(lease_choice, one_good_survivor_waits_for_ever)
+{
+	begin("123");
+	starts(2, LEASE_COPY_SURVIVED, 49, 40);
+	nobody_serves(2 * TIME_POWER_LOSS_WAIT_MS);
+	starts(3, LEASE_COPY_SURVIVED, 50, 40)->restored = true;
+	nobody_serves(3000);
+	starts(3, LEASE_COPY_SURVIVED, 50, 40)->damaged = true;
+	nobody_serves(3000);
+	starts(3, LEASE_COPY_BROKEN, 50, 40);
+	nobody_serves(3000);
+}

@@ -271,6 +271,15 @@ void monitor_free(struct monitor *m)
 	uv_close((uv_handle_t *)&m->timer, timer_closed);
 }
 
+bool monitor_press_power_button(struct monitor *m)
+{
+	if (m->batch || !m->qmp)
+		return false;
+	/* No goal waits for the answer. */
+	send_batch(m, BATCH_OF_EARLIER_GOAL, COMMAND("system_powerdown"), -1);
+	return true;
+}
+
 void monitor_set_stream(struct monitor *m, int fd)
 {
 	cleanup_close_p(&m->stream);

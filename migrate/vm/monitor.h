@@ -26,6 +26,8 @@ int monitor_new(uv_loop_t *loop, int sock, const char *job, monitor_disk_error d
 void monitor_free(struct monitor *m);
 /* Reports the loss to the owner. From now on every goal fails with VM_DISK_LOST. */
 void monitor_lose_disk(struct monitor *m);
+/* Asks the guest to shut down. False: QEMU is busy, so try again. */
+bool monitor_press_power_button(struct monitor *m);
 /* Takes FD, for the next goal that needs a stream. VM_RUN drops it. */
 void monitor_set_stream(struct monitor *m, int fd);
 /*

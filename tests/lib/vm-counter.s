@@ -5,6 +5,7 @@
 # as they would with a second running copy, or with a disk of another moment.
 # It prints B when it boots, and echoes each input byte as a line. Q powers it off; S makes it busy.
 # H halts it until the next input. After C, its writes are not flushed.
+# After the power button, it prints P and powers off.
 	.code16
 	.set SERIAL, 0x3f8
 	.set SECTOR, 0x8000
@@ -15,6 +16,9 @@
 	mov %ax, %es
 	movl $tick, 0x20	# the BIOS's handler would take the serial input
 	sti
+	mov $0x602, %dx		# ACPI's PM1 enable register
+	mov $0x100, %ax
+	out %ax, %dx
 	call newline
 	mov $'B', %al
 	call line
@@ -46,6 +50,14 @@ count:	call read
 	hlt
 4:	cmpb $0, ticked
 	je 3b
+
+	mov $0x600, %dx
+	in %dx, %ax
+	test $0x100, %ax
+	jz input
+	mov $'P', %al
+	call line
+	jmp off
 
 input:	mov $SERIAL + 5, %dx
 	in %dx, %al

@@ -18,11 +18,13 @@
 #include "migrate/move/target_state.h"
 #include "migrate/pair/pair.h"
 #include "migrate/start/start.h"
+#include "migrate/vm/vm.h"
 
 enum {
 	SOON_MS = 100,
 	FIRST_CHECKS_MS = 500, /* between the checks of a run that is not ready yet */
 	DAEMON_LOOK_MS = 1000,
+	POWER_BUTTON_MS = 5000, /* a guest that is still booting misses the button */
 	HUNG_STOP_MS = 5000, /* the time to end that a run gets after failed checks */
 };
 
@@ -136,6 +138,13 @@ static void send_stop_signal(struct keeper *k)
 	const int64_t signo = (int64_t)unit_number(&k->unit, UNIT_KILL_SIGNAL, SIGTERM);
 
 	k->signal_at_ms = 0;
+	/* A signal would cut the guest's power. */
+	if (k->guest->vm && !k->exit_ms && !unit_number(&k->unit, UNIT_KILL_SIGNAL, 0)) {
+		k->signal_at_ms = now_of(k) + (monitor_press_power_button(k->guest->vm->monitor) ?
+						       POWER_BUTTON_MS :
+						       SOON_MS);
+		return;
+	}
 	guest_ask(k->guest, JOB_SIGNAL, JOB_ARGS(.signal = { signo, whom }), -1, signal_answered,
 		  k);
 	guest_ask(k->guest, JOB_SIGNAL, JOB_ARGS(.signal = { SIGCONT, whom }), -1, NULL, NULL);

@@ -2,6 +2,7 @@
 /* cfs run: starts a command on a node as a job, is its terminal end wherever it moves, and ends with its status. */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -181,5 +182,9 @@ int cmd_run(int argc, char **argv)
 		  "command, 126 if the command cannot be run, and 125 if the job could not be "
 		  "started for another reason, or was lost.",
 		  &a);
+	if (getenv("CFS_JOB_NAME")) {
+		print_error("cfs run: a job that a declared job starts can outlive it, and then run twice: run the command directly, or unset CFS_JOB_NAME\n");
+		return EXIT_LOST;
+	}
 	return set_mobility(&a) ? EXIT_LOST : run(&a);
 }

@@ -14,6 +14,7 @@
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/input.h"
 
 enum action { LIST, SHOW, LOGS, ADD, SET, APPLY, START, RESTART, STOP, REMOVE, NO_ACTION };
 static const char *const action_names[] = { "list",  "show",  "logs",	 "add",	 "set",
@@ -105,6 +106,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	else if (key == OPTION_COPY)
 		a->logs.copy = (uint32_t)quantity_number(state, "--copy", arg, 1,
 							 CONFIG_JOB_COPIES_MAX);
+	else if (key == OPTION_WAIT && !arg && state->next < state->argc &&
+		 !input_time(input_of(state->argv[state->next]), &a->wait_s))
+		argp_error(state, "the time of --wait needs an equals sign: write --wait=%s",
+			   state->argv[state->next]);
 	else if (key == OPTION_WAIT)
 		a->wait_s = arg ? quantity_time(state, "--wait", arg, state->argc) : WAIT_S;
 	else if (key == ARGP_KEY_ARG)

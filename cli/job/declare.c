@@ -149,6 +149,19 @@ static bool set_user(struct draft *t)
 	return (!user || take_account(t, user)) && (!group || find_group(t, group));
 }
 
+/* The file that cfs job show prints for a user's job would declare a second one, of root's. */
+static bool check_owner(struct draft *t)
+{
+	const struct config_job *own = config_job_by_name(t->c, t->def.uid, name_of(t->d));
+
+	if (t->old || !own || own->wish == JOB_WISH_REMOVE)
+		return true;
+	return FAIL(t, UNIT_USER,
+		    "the job %s exists, and would run twice: declare it as that user, or choose "
+		    "another name",
+		    JOB_LABEL(own));
+}
+
 /* ---- the cluster ---- */
 
 static bool set_nodes(struct draft *t)
@@ -358,8 +371,8 @@ static bool build(struct draft *t)
 			    "the definition is longer than %d KiB: put the rest into a script in "
 			    "/cluster",
 			    (CONFIG_DEFINITION_MAX - CALLER_ROOM) >> 10);
-	return set_user(t) && set_nodes(t) && check_addresses(t) && check_names(t, UNIT_AFTER) &&
-	       check_names(t, UNIT_APART) && check_order(t);
+	return set_user(t) && check_owner(t) && set_nodes(t) && check_addresses(t) &&
+	       check_names(t, UNIT_AFTER) && check_names(t, UNIT_APART) && check_order(t);
 }
 
 static bool has_same_user(const struct draft *t)

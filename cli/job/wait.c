@@ -10,6 +10,8 @@
 #include "common/escape.h"
 
 enum { QUIET_MS = 2000, PAUSE_MIN_MS = 30, PAUSE_MAX_MS = 500 };
+/* Without a check, only its survival shows that a command has found its files and its port. */
+enum { UNCHECKED_MS = 2000 };
 enum progress { REACHED, UNDER_WAY, MISSED };
 
 static enum progress progress_of(const struct config *c, const struct config_job *job,
@@ -31,7 +33,8 @@ static enum progress progress_of(const struct config *c, const struct config_job
 		if (goal == GOAL_ENDED || !is_wanted)
 			continue;
 		if (job_copy_summary(c, job, i, now).phase > PHASE_RUNNING ||
-		    (config_job_is_scheduled(job->def) && config_copy_is_active(copy)))
+		    (config_copy_is_active(copy) &&
+		     (config_job_is_scheduled(job->def) || !config_job_allows(job, copy->node))))
 			worst = UNDER_WAY;
 	}
 	return worst;
@@ -56,6 +59,17 @@ static const struct config_job *find_late(const struct config *c, const uint32_t
 	return late;
 }
 
+static bool runs_unchecked(const struct config *c, const uint32_t *ids, size_t nr)
+{
+	for (size_t i = 0; i < nr; i++) {
+		const struct config_job *job = config_job_by_id(c, ids[i]);
+
+		if (job && job_summary(c, job, wall_clock_now()).nr_running && !job_has_check(job))
+			return true;
+	}
+	return false;
+}
+
 static void describe(const struct config *c, const struct config_job *job, size_t nr_late,
 		     char *ret_text, size_t size)
 {
@@ -71,6 +85,7 @@ static void describe(const struct config *c, const struct config_job *job, size_
 bool job_wait(struct view *v, const uint32_t *ids, size_t nr, enum job_goal goal, uint64_t limit_s)
 {
 	const uint64_t start_ms = monotonic_ms();
+	uint64_t reached_ms = UINT64_MAX;
 	char text[JOB_WHY_MAX + 200], shown[sizeof(text)] = "";
 
 	do {
@@ -81,8 +96,14 @@ bool job_wait(struct view *v, const uint32_t *ids, size_t nr, enum job_goal goal
 		const struct config_job *late = find_late(v->config, ids, nr, goal, &nr_late,
 							  &has_missed);
 
-		if (!late)
+		reached_ms = late ? UINT64_MAX : MIN(reached_ms, waited_ms);
+		if (!late && (goal != GOAL_READY || waited_ms >= reached_ms + UNCHECKED_MS ||
+			      !runs_unchecked(v->config, ids, nr)))
 			return true;
+		if (!late) {
+			usleep(1000 * UNCHECKED_MS / 10);
+			continue;
+		}
 		describe(v->config, late, nr_late, text, sizeof(text));
 		if (has_missed) {
 			print_error("cfs job: %s; see cfs job logs %s\n", text, JOB_LABEL(late));

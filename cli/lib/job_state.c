@@ -8,6 +8,7 @@
 #include "cli/lib/lookup.h"
 #include "cli/lib/units.h"
 #include "common/escape.h"
+#include "migrate/declared/unit.h"
 
 enum { AHEAD_S = 86400 }; /* more than time zones explain */
 
@@ -38,6 +39,15 @@ const char *job_user_name(uint32_t uid, char ret_name[JOB_USER_MAX])
 	else
 		snprintf(ret_name, JOB_USER_MAX, "%u", uid);
 	return ret_name;
+}
+
+bool job_has_check(const struct config_job *job)
+{
+	_cleanup_unit_ struct unit unit = { 0 };
+
+	return unit_parse(&unit, text_of(job->def->unit.p, job->def->unit.len),
+			  &(struct unit_error){ 0 }) &&
+	       unit_text(&unit, UNIT_CHECK);
 }
 
 /* Adds a clause to the reason. */
@@ -83,7 +93,9 @@ static void describe_held(const struct subject *s)
 		if (fs)
 			say(s, PHASE_STARTING, "the filesystem %s has no server", fs->name);
 		else if (copy->state == COPY_RUNNING)
-			say(s, PHASE_STARTING, "its check has not passed yet");
+			say(s, PHASE_STARTING,
+			    job_has_check(s->job) ? "its check has not passed yet" :
+						    "it has not finished yet");
 		if (copy->failures && *copy->reason)
 			say(s, PHASE_STARTING, "last time %s", copy->reason);
 	}

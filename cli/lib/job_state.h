@@ -28,6 +28,7 @@ struct job_summary {
 	bool is_down; /* it should run or have succeeded, and does not or has not */
 };
 
+bool job_has_check(const struct config_job *job);
 const char *job_phase_name(enum job_phase phase);
 struct job_summary job_copy_summary(const struct config *c, const struct config_job *job,
 				    uint32_t index, struct wall_clock now);

@@ -4,6 +4,7 @@
 #ifndef CFS_MIGRATE_DECLARED_COMMAND_H
 #define CFS_MIGRATE_DECLARED_COMMAND_H
 
+#include "migrate/declared/account.h"
 #include "migrate/declared/unit.h"
 #include "migrate/process/inherit.h"
 #include "migrate/process/limits.h"
@@ -14,6 +15,7 @@ struct command_source {
 	uint32_t index;
 	const char *addresses; /* for CFS_JOB_IP, separated by a blank */
 	bool is_check;
+	const struct account *account;
 };
 
 /* Starts zeroed. `start` borrows from the rest and from the source's job and unit. */

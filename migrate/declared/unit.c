@@ -23,6 +23,7 @@ const struct unit_key_info unit_keys[UNIT_KEYS] = {
 /* The position of a choice is its number. A flag is on if that is odd. */
 static const char *const choices[UNIT_TYPES] = {
 	[TYPE_FLAG] = "no yes false true off on 0 1",
+	[TYPE_KIND] = "simple exec forking oneshot",
 	[TYPE_RESTART] = "on-failure always no",
 	[TYPE_FORMAT] = "raw qcow2",
 	[TYPE_ACCEL] = "kvm tcg",
@@ -50,6 +51,7 @@ static const char *const remedies[UNIT_TYPES] = {
 	[TYPE_MODE] = "give an octal mask such as 0027",
 	[TYPE_SIGNAL] = "give a signal such as SIGINT",
 	[TYPE_FLAG] = "give yes or no",
+	[TYPE_KIND] = "other types are not supported, so give simple, exec, forking or oneshot",
 	[TYPE_RESTART] = "give on-failure, always or no",
 	[TYPE_FORMAT] = "give raw or qcow2",
 	[TYPE_ACCEL] = "give kvm or tcg",
@@ -264,6 +266,11 @@ uint64_t unit_number(const struct unit *u, enum unit_key key, uint64_t fallback)
 		       fallback;
 }
 
+bool unit_is_oneshot(const struct unit *u)
+{
+	return !strcasecmp(unit_text(u, UNIT_TYPE) ?: "", "oneshot");
+}
+
 bool unit_limit(const struct unit *u, enum unit_key key, struct rlimit *ret_limit)
 {
 	return unit_text(u, key) && parse_limit(unit_text(u, key), ret_limit);
@@ -329,6 +336,9 @@ bool unit_check(const struct unit *u, struct unit_error *error)
 	if (unit_text(u, UNIT_CALENDAR) && unit_text(u, UNIT_EVERY))
 		return unit_fail(u, UNIT_EVERY, error,
 				 "the job has a calendar time too: give only one");
+	if (unit_is_oneshot(u) && unit_text(u, UNIT_CHECK))
+		return unit_fail(u, UNIT_CHECK, error,
+				 "a oneshot job is ready when it has finished: leave it out");
 	if (unit_text(u, UNIT_EPOCH) && !unit_number(u, UNIT_PAIR, 0))
 		return unit_fail(u, UNIT_EPOCH, error, "it is for a pair: pair the job");
 	for (enum unit_key key = UNIT_CHECK_INTERVAL; key <= UNIT_CHECK_FAILURES; key++)

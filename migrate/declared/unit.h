@@ -60,6 +60,8 @@ bool unit_needs_restart(const struct unit *a, const struct unit *b);
 const char *unit_text(const struct unit *u, enum unit_key key);
 /* Of a number, size, time, mode, signal, flag or choice. */
 uint64_t unit_number(const struct unit *u, enum unit_key key, uint64_t fallback);
+/* Such a job is never ready, so the jobs after it wait until it has finished. */
+bool unit_is_oneshot(const struct unit *u);
 /* False if the key is not set. */
 bool unit_limit(const struct unit *u, enum unit_key key, struct rlimit *ret_limit);
 /* The words with blanks between them, and a NUL. Returns the text of W. */

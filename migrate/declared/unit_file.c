@@ -31,6 +31,14 @@ static bool undouble_percents(char *value)
 	return true;
 }
 
+/* No job starts before its node has the network and the files. */
+static bool is_target(const char *name)
+{
+	return job_names_have("network.target network-online.target local-fs.target "
+			      "remote-fs.target nss-lookup.target",
+			      name);
+}
+
 static bool set_words(struct parser *p, enum unit_key key, char *value)
 {
 	const enum unit_type type = unit_keys[key].type;
@@ -51,7 +59,8 @@ static bool set_words(struct parser *p, enum unit_key key, char *value)
 		is_good = unit_fail(p->unit, key, p->error, "%s", problem ?: "out of memory");
 	else
 		WORDS_FOREACH(word, &words)
-	is_good = is_good && unit_set(p->unit, key, word, p->error);
+	is_good = is_good && ((key == UNIT_AFTER && is_target(word)) ||
+			      unit_set(p->unit, key, word, p->error));
 	wire_writer_release(&words);
 	return is_good;
 }
@@ -73,8 +82,6 @@ static bool set_key(struct parser *p, enum unit_key key, char *value)
 /* These say what holds for each job anyway. */
 static bool is_implied(const struct parser *p, const char *name, const char *value)
 {
-	if (!strcmp(p->section, "Service") && !strcmp(name, "Type"))
-		return job_names_have("simple exec forking oneshot", value);
 	if (!strcmp(p->section, "Timer") && !strcmp(name, "Persistent"))
 		return job_names_have("yes true on 1", value);
 	return !strcmp(p->section, "Install") || !strncmp(p->section, "X-", 2) ||

@@ -30,7 +30,8 @@ static void build(const struct unit *u)
 	const struct config_job job = { .owner = 1000, .name = "job", .def = &def };
 	struct command command = { 0 };
 
-	command_build(&command, &(struct command_source){ &job, u, 0, "10.0.0.1" });
+	command_build(&command, &(struct command_source){ &job, u, 0, "10.0.0.1", false,
+							  &(struct account){ 0 } });
 	command_release(&command);
 }
 

@@ -27,8 +27,8 @@ all_work()
 	eventually 90 "the guest goes on" guest_has_passed "$(steps)"
 }
 
-# The nodes share this machine's kernel, so it sees all their processes. It must not run during a
-# move, when a job has stopped processes on both nodes.
+# The nodes share this machine's kernel, so it sees all their processes, checks too. It must not run
+# during a move, when a job has stopped processes on both nodes.
 watch_for_second_copies() # FILE: until it is removed
 {
 	python3 - "$1" <<-'END'
@@ -135,17 +135,18 @@ all_work
 rm "$flag"
 wait "$watcher" || fail "a job had two copies"
 
+# These nodes may not choose the id of a System V segment, so the drain restarts PostgreSQL.
 step "each node is drained and reboots"
 for node in "${nodes[@]}"; do
 	asked=$(other_than "$node")
-	before=$(for name in "${jobs[@]}"; do field "$name" pid; done)
+	before=$(for name in web guest; do field "$name" pid; done)
 	on "$node" cfs drain --processes "$node"
 	roots poweroff "$node"
 	roots boot "$node"
 	on "$node" cfs drain --undo "$node" >/dev/null
 	wait_until_whole
 	all_work
-	must_be "the pids" "$(for name in "${jobs[@]}"; do field "$name" pid; done)" "$before"
+	must_be "the pids" "$(for name in web guest; do field "$name" pid; done)" "$before"
 done
 
 step "a restart shuts the guest down"

@@ -79,6 +79,17 @@ lab start "$node"
 on "$asked" cfs drain --undo "$node" >/dev/null
 job remove counter
 
+step "a job that has moved restarts if it is cut off from its local files"
+job add local --wait -- sh -c 'while :; do echo >>/var/tmp/lines; sleep 0.1; done'
+node=$(field local node) pid=$(field local pid)
+on "$node" cfs migrate "$pid" "$(other_than "$node")" 2>/dev/null
+lab cut "$node" "$(other_than "$node")"
+asked=$(printf 'node%d\n' 1 2 3 | grep -vx -e "$node" -e "$(other_than "$node")")
+await local last_end '*does not answer*' 40
+lab heal "$node" "$(other_than "$node")"
+await local state running 20
+job remove local
+
 step "a pair continues after its node's death, and restarts after a failure"
 job add twin --pair --epoch 200 --wait -- sh -c 'i=0; while :; do echo $((i += 1)); sleep 0.1; done'
 await twin protected True 20

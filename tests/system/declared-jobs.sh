@@ -109,6 +109,31 @@ on "$(field daemon node)" pkill -fx 'sleep 1004'
 await daemon restarts 1
 job remove once daemon
 
+step "--wait notices a command that fails after its start, and a job after a oneshot waits for its end"
+must_fail "exited with status 4" job add late --wait -- sh -c 'sleep 0.5; exit 4'
+must_fail "write --wait=5s" job add slip --wait 5s -- true
+printf '[Unit]\nAfter=network.target\n[Service]\nType=oneshot\nExecStart=sh -c "sleep 3; touch /cluster/w/prepared"\n' | put prepare.service
+printf '[Unit]\nAfter=prepare\n[Service]\nExecStart=ls /cluster/w/prepared\n' | put use.service
+job apply --wait prepare.service use.service >/dev/null
+job remove late use prepare
+
+step "a job cannot start one that would outlive it"
+must_fail "exited with status 125" job add nested --wait -- cfs run sleep 1008
+job remove nested
+
+step "a scheduled run that cannot start on one node starts on another"
+on node3 mkdir /run/only-here
+job add nightly --calendar '2100-01-01 03:00' --dir /run/only-here -- touch /cluster/w/nightly 2>/dev/null
+job restart nightly
+eventually 20 "it has run" on node1 test -e /cluster/w/nightly
+job remove nightly
+
+step "a port follows --nodes"
+job add port --nodes node1 --wait -- python3 -m http.server 8099
+job set port --nodes node3 --wait
+eventually 10 "node3 answers" on node2 bash -c ': </dev/tcp/10.99.0.3/8099'
+job remove port
+
 step "the log is rotated, and a reader follows it"
 job add loud --wait -- sh -c 'until [ -e go ]; do sleep 0.1; done; seq 2600000; exec sleep 1005'
 on node2 sh -c 'timeout 100 cfs job logs -f loud | grep -m1 -x 2600000' >/dev/null &
@@ -148,3 +173,9 @@ eventually 5 "her own limit holds" log_has 1234/greedy '^200$'
 job set 1234/hello --env SECRET=other --wait
 eventually 5 "root's change leaves it hers" log_has 1234/hello '^1234 other$'
 job show --file 1234/hello | grep -qx 'User=1234' || fail "the file does not name her"
+job show --file 1234/greedy | put greedy.job
+must_fail "would run twice" job apply greedy.job
+
+step "a run has only the groups that its user still has"
+on node1 setpriv --reuid 65534 --regid 65534 --groups 4321 env -C /cluster/w cfs job add groups --wait -- id -G
+eventually 5 "the group is gone" log_has 65534/groups '^65534$'

@@ -10,6 +10,7 @@
 #include "common/escape.h"
 #include "common/input.h"
 #include "migrate/net/guest/guest_net.h"
+#include "migrate/declared/daemon/keeper.h"
 #include "migrate/start/start.h"
 
 struct check {
@@ -109,8 +110,14 @@ static void started(void *ctx, int error, const char *text, uint32_t cpid)
 static void spawned(void *ctx, struct guest *g)
 {
 	const struct check *c = ctx;
+	const struct node_lease *lease = &g->svc->declared->lease;
 
 	g->starting_since = 0; /* The check has a time limit of its own. */
+	/* A check may write to the job's files, so it must not overlap the next run either. */
+	if (lease->epoch)
+		guest_ask(g, JOB_NODE_LEASE, NULL, lease->pidfd, NULL, NULL);
+	else
+		guest_kill(g);
 	if (c->net >= 0)
 		guest_ask(g, JOB_NETWORK, NULL, c->net, NULL, NULL);
 }

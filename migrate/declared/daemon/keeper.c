@@ -17,6 +17,7 @@
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
 #include "migrate/pair/pair.h"
+#include "migrate/pair/written.h"
 #include "migrate/start/start.h"
 #include "migrate/vm/vm.h"
 
@@ -189,7 +190,12 @@ static uint32_t exited(void *ctx, int status, bool is_empty)
 			keeper_kill(k);
 		return is_empty ? 0 : SOON_MS;
 	}
-	if (!status && !is_empty && job && !config_job_is_scheduled(job->def)) {
+	if (!status && !is_empty && job && !config_job_is_scheduled(job->def) &&
+	    !unit_is_oneshot(&k->unit)) {
+		if (!k->is_daemon && now_of(k) - k->exit_ms >= DAEMON_LOOK_MS)
+			output_note(k->output,
+				    "warning: it has gone into the background, so it cannot move "
+				    "or have a standby: keep the command in the foreground");
 		k->is_daemon = now_of(k) - k->exit_ms >= DAEMON_LOOK_MS;
 		return DAEMON_LOOK_MS;
 	}
@@ -296,8 +302,12 @@ static const char *addresses_for_job(const struct keeper *k, const char *own)
 
 static void check(struct keeper *k)
 {
-	const struct command_source from = { keeper_job(k), &k->unit, k->stay.id.index,
-					     addresses_for_job(k, k->stay.addresses), true };
+	const struct command_source from = { keeper_job(k),
+					     &k->unit,
+					     k->stay.id.index,
+					     addresses_for_job(k, k->stay.addresses),
+					     true,
+					     &k->account };
 
 	k->check_at_ms = 0;
 	if (!from.job || !unit_text(&k->unit, UNIT_CHECK) || k->guest->went_to)
@@ -357,6 +367,7 @@ static bool load_unit(struct keeper *k, const struct config_job *job, struct uni
 	}
 	unit_release(&k->unit);
 	k->unit = unit;
+	account_find(job, &k->account);
 	k->unit_revision = job->revision;
 	return true;
 }
@@ -391,7 +402,7 @@ static void refresh_running(struct keeper *k, const struct config_job *job)
 	}
 	if (!load_unit(k, job, &(struct unit_error){ 0 }))
 		return;
-	k->stay.is_ready |= !unit_text(&k->unit, UNIT_CHECK) ||
+	k->stay.is_ready |= (!unit_text(&k->unit, UNIT_CHECK) && !unit_is_oneshot(&k->unit)) ||
 			    (copy && copy->run == k->stay.id.run && copy->state == COPY_READY);
 	if (unit_text(&k->unit, UNIT_CHECK))
 		schedule_check(k);
@@ -437,13 +448,17 @@ void keeper_admit(struct keeper *k)
 
 static void spawned(void *ctx, struct guest *g)
 {
-	(void)g;
-	keeper_admit(ctx);
+	struct keeper *k = ctx;
+
+	if (unit_number(&k->unit, UNIT_PAIR, 0))
+		written_watch(g);
+	keeper_admit(k);
 }
 
 static int build_command(struct keeper *k, const char *addresses)
 {
-	const struct command_source from = { keeper_job(k), &k->unit, k->stay.id.index, addresses };
+	const struct command_source from = { keeper_job(k), &k->unit, k->stay.id.index,
+					     addresses,	    false,    &k->account };
 
 	return from.job ? command_build(k->command, &from) : -ESRCH;
 }
@@ -465,7 +480,7 @@ static void started(void *ctx, int error, const char *text, uint32_t cpid)
 	command_release(k->command);
 	free(TAKE_PTR(k->command));
 	node_lease_update(&k->all->lease);
-	snprintf(reason, sizeof(reason), "it did not start: %s", text);
+	snprintf(reason, sizeof(reason), COPY_NOT_STARTED ": %s", text);
 	if (!error)
 		output_note(k->output, "it has started, with pid %u", cpid);
 	else if (k->all->lease.epoch && !k->is_killed)
@@ -501,8 +516,8 @@ void keeper_start(struct declared *all, struct copy_id id)
 						    { *earlier	      ? earlier :
 						      *def->addresses ? def->addresses :
 									NULL,
-						      { job->owner, def->gid },
-						      def->groups },
+						      { job->owner, k->account.gid },
+						      k->account.groups },
 						    .spawned = spawned,
 						    .complete = complete,
 						    .done = started,

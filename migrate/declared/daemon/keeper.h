@@ -36,6 +36,7 @@ struct keeper {
 	bool is_killed;
 	bool is_daemon; /* its first process has exited with 0, and has left others */
 	struct unit unit;
+	struct account account;
 	uint64_t unit_revision, pair_revision; /* of the job, when these were last applied */
 	struct output *output; /* NULL: none yet */
 

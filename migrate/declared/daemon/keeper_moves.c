@@ -68,6 +68,9 @@ void keeper_move(struct keeper *k)
 		stop_to_leave(k, "its first process has ended");
 	} else if (def->count > 1 && !*def->addresses && starts_again(k)) {
 		stop_to_leave(k, "cfs service would still find its ports on this node");
+	} else if (!*def->addresses && !g->is_vm &&
+		   !config_job_allows(keeper_job(k), g->job.home) && starts_again(k)) {
+		stop_to_leave(k, "its ports would stay on a node that it may not use");
 	} else {
 		k->is_moving = true;
 		k->all->nr_moving++;
@@ -87,7 +90,7 @@ struct survey {
 static void stop_for_home(struct keeper *k, const char *what)
 {
 	keeper_stop(k, COPY_STOPPED,
-		    "it needs its %s on %s, where it was started and which is down", what,
+		    "it needs its %s on %s, where it was started and which does not answer", what,
 		    service_node_name(k->all->svc, k->guest->job.home));
 }
 
@@ -131,12 +134,15 @@ void keeper_watch_home(struct keeper *k)
 	const struct config_node *home;
 	struct move_progress progress;
 	uint64_t now_ms;
+	bool is_waiting;
 
 	if (k->stay.state != STAY_RUNNING || !g->job.moves || k->stay.end.state)
 		return;
 	home = service_node(g->svc, g->job.home);
 	now_ms = uv_now(g->svc->loop);
-	if (home && home->state == NODE_UP) {
+	/* Home can be up for the cluster, and cut off from this node. */
+	is_waiting = transfers_guest_progress(g, &progress) && progress.phase == MOVE_PHASE_WAIT;
+	if (home && home->state == NODE_UP && !is_waiting) {
 		k->home_down_ms = 0;
 		k->has_asked_for_sockets = false;
 		return;
@@ -144,7 +150,7 @@ void keeper_watch_home(struct keeper *k)
 	k->home_down_ms = k->home_down_ms ?: now_ms;
 	if (now_ms < k->home_down_ms + HOME_DOWN_MS || !starts_again(k))
 		return;
-	if (transfers_guest_progress(g, &progress) && progress.phase == MOVE_PHASE_WAIT)
+	if (is_waiting)
 		stop_for_home(k, "local files");
 	else if (!k->has_asked_for_sockets)
 		ask_for_sockets(k);

@@ -35,7 +35,9 @@ static const char *arguments(uint32_t owner, const char *limits)
 	char *end = text;
 
 	put_le64(inherited + 16 * (size_t)RLIMIT_NOFILE + 8, 100);
-	cr_assert_eq(command_build(&command, &(struct command_source){ &job, &u, 0, "10.0.0.9" }),
+	cr_assert_eq(command_build(&command,
+				   &(struct command_source){ &job, &u, 0, "10.0.0.9", false,
+							     &(struct account){ 0 } }),
 		     0);
 	WORDS_FOREACH(word, &command.argv)
 	end = stpcpy(stpcpy(end, word), "|");

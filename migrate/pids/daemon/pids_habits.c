@@ -200,7 +200,10 @@ static bool has_living_child(const struct tree *tree)
 	return false;
 }
 
-/* [worker] A waiter that has moved keeps finding the children, so its stub does not count. */
+/*
+ * [worker] A waiter that has moved keeps finding the children, so its stub does not count. Nor does
+ * init, which in a container may be a script that can stop processes.
+ */
 static void find_waiters(struct reading *r)
 {
 	_cleanup_dir_ DIR *proc = file_open_dir("/proc");
@@ -210,7 +213,7 @@ static void find_waiters(struct reading *r)
 	struct tree_proc p;
 
 	DIR_FOREACH_NUMBER(proc, pid)
-		if (!tree_has(&r->tree, pid) && !proc_exe(pid, exe, sizeof(exe)) &&
+		if (pid != 1 && !tree_has(&r->tree, pid) && !proc_exe(pid, exe, sizeof(exe)) &&
 		    !own_programs_have(basename(exe)) && tree_namespace(pid, "pid") == pid_ns &&
 		    !tree_proc_read(pid, &p))
 			read_outsider(r, &p,

@@ -25,6 +25,8 @@ matches() { on "$1" "$fixtures/manifest.py" "$2" | diff "$fixture/$2" -; } # NOD
 start_from_fixture()
 {
 	local node pid pids=()
+	# Virtual machines often lack protection keys, and the saved program has none.
+	export CFS_CPU_IGNORE=pku,ospke
 	lab up 3 --no-start
 	for node in "${nodes[@]}"; do
 		on "$node" tar -C /var/lib/cfs --strip-components 1 --xattrs -xJf "$fixture/state.tar.xz" "$node"

@@ -286,7 +286,7 @@ Test(job, what_cannot_be_started_is_said, .timeout = 240)
 	cr_expect_str_eq((char *)f.rep.data, "/no/directory");
 	cr_expect_eq(f.rep.args.raw[1], 0);
 	cr_expect_eq(ask(&f, JOB_EXEC, -1), -EINVAL, "a request without its command");
-	cr_expect_eq(ask(&f, (enum job_op)99, -1), -ENOSYS);
+	cr_expect_eq(ask(&f, (enum job_op)250, -1), -ENOSYS);
 	end(&f);
 }
 

@@ -83,6 +83,7 @@ must_be "the MiB that node3 has fetched" "$(resyncs | tail -n 1)" 40
 in_sync
 
 step "without the lost file, the next scrub is clean"
-must_be "the scrub" "$(scrub_says node3 'status, f["result"], r["blocks_repaired"], r["bytes"] >> 20')" \
-	"0 clean 0 106"
+# After a failover, the server keeps a removed file until the mounts have said what they have open.
+is_clean() { [[ $(scrub_says node3 'status, f["result"], r["blocks_repaired"], r["bytes"] >> 20') == "0 clean 0 106" ]]; }
+eventually 30 "a scrub of 106 MiB is clean, and repairs nothing" is_clean
 must_be "the problems" "$(says node1 '[p for p in s["problems"] if p["kind"] == "damage"]')" "[]"

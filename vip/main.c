@@ -251,7 +251,7 @@ static int try(struct daemon *d)
 	uv_loop_init(&d->loop);
 	d->node.loop = &d->loop;
 	d->node.id = d->client.id.id;
-	return trial_run(&d->node);
+	return (int)trial_run(&d->node);
 }
 
 const char *argp_program_version = "cfs-vipd (" PACKAGE_NAME ") " PACKAGE_VERSION;

@@ -35,10 +35,10 @@ static size_t find_leavers(const struct drain *d, struct leaver **ret_leavers)
 
 			if (!config_copy_is_held(&job->copies[i], d->node.id))
 				continue;
-			snprintf(copy, sizeof(copy), job->nr_copies > 1 ? " (copy %u)" : "", i + 1);
+			snprintf(copy, sizeof(copy), " (copy %u)", i + 1);
 			snprintf(l.name, sizeof(l.name), "%s%s%s%s",
 				 job->owner ? job_user_name(job->owner, user) : "",
-				 job->owner ? "/" : "", job->name, copy);
+				 job->owner ? "/" : "", job->name, job->nr_copies > 1 ? copy : "");
 			if (ARRAY_ADD(*ret_leavers, nr, l))
 				abort();
 		}

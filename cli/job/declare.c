@@ -71,12 +71,13 @@ static bool name_after_file(const char *file, struct unit *u, struct unit_error 
 bool declare_read(const char *file, struct declaration *d)
 {
 	static char text[UNIT_FILE_MAX + 1];
-	FILE *in = strcmp(file, "-") != 0 ? fopen(file, "re") : stdin;
+	const bool is_stdin = !strcmp(file, "-");
+	FILE *in = is_stdin ? stdin : fopen(file, "re");
 	const size_t len = in ? fread(text, 1, sizeof(text), in) : 0;
 	const int cause = !in || ferror(in) ? errno : 0;
 	struct unit_error error;
 
-	if (in && in != stdin)
+	if (in && !is_stdin)
 		fclose(in);
 	d->file = file;
 	d->owner = geteuid();
@@ -141,7 +142,7 @@ static bool set_user(struct draft *t)
 	t->def.limits = t->old ? t->old->def->limits : "";
 	t->def.uid = (uint32_t)uid;
 	t->def.gid = t->d->owner ? getegid() : (uint32_t)uid;
-	if (t->d->owner != geteuid()) {
+	if (t->old && t->d->owner != geteuid()) {
 		t->def.gid = t->old->def->gid;
 		t->def.groups = t->old->def->groups;
 	}

@@ -389,6 +389,7 @@ int config_jobs_get(struct wire_reader *r, struct config *c)
 			return -EBADMSG;
 	if (wire_get_u32(r, &nr) || nr > CONFIG_JOB_COPIES_MAX)
 		return -EBADMSG;
+	c->nr_jobs = 0;
 	c->jobs = nr ? calloc(nr, sizeof(*c->jobs)) : NULL;
 	if (nr && !c->jobs)
 		return -ENOMEM;

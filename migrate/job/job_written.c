@@ -56,6 +56,9 @@ static void add(struct job_written *w, int dir, const char *name, int flags)
 
 	if (fd < 0 || !exists(fd, &st))
 		return;
+	/* CRIU mounts on directories that it makes, and a detached mount would exist for ever. */
+	if (dir != AT_FDCWD && st.stx_attributes & STATX_ATTR_MOUNT_ROOT)
+		return;
 	dev = makedev(st.stx_dev_major, st.stx_dev_minor);
 	for (size_t i = 0; i < w->nr_files; i++)
 		if (w->files[i].dev == dev && w->files[i].ino == st.stx_ino)

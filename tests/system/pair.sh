@@ -29,12 +29,12 @@ eventually 5 "the refused job has ended" has_no_job node1
 
 step "a running process is paired through its file"
 on node1 tee /cluster/counter.py >/dev/null <<'END'
-import itertools, signal, socket, time
+import itertools, os, signal, socket, time
 held = []
 signal.signal(signal.SIGUSR1, lambda *_: held.append(socket.create_server(("127.0.0.1", 0))))
 signal.signal(signal.SIGUSR2, lambda *_: held.pop().close())
 for n in itertools.count(1):
-    print(n, flush=True)
+    os.write(1, b"%d\n" % n)  # in one call, so that SIGTERM leaves no half line
     time.sleep(0.05)
 END
 pid=$((1 << 22 | $(on node1 sh -c 'cd /cluster; setsid python3 counter.py >>count 2>&1 </dev/null & echo $!')))

@@ -296,6 +296,7 @@ void config_jobs_prune(struct config *c)
 	F(u8, state) \
 	F(u32, node) \
 	F(u32, cpid) \
+	F(u32, lost_with) \
 	F(u32, failures) \
 	F(u32, restarts) \
 	F(u64, since) \

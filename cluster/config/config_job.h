@@ -53,6 +53,7 @@ struct config_copy {
 	uint8_t state; /* enum copy_state */
 	uint32_t holders[COPY_HOLDERS_MAX]; /* 0: free */
 	uint32_t node, cpid; /* of the last run */
+	uint32_t lost_with; /* the node with which the run before that was lost; 0: it was not */
 	uint32_t failures; /* runs in a row that ended soon after their start */
 	uint32_t restarts; /* runs that followed a failed or lost one */
 	uint64_t since; /* the date of the state, in seconds since 1970; 0: not known */

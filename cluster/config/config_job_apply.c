@@ -168,6 +168,7 @@ static void claim(const struct config_job *job, struct config_copy *copy,
 		copy->failures = 0;
 	else if (!report->occurrence)
 		copy->restarts += copy->state == COPY_FAILED || copy->state == COPY_LOST;
+	copy->lost_with = copy->state == COPY_LOST ? copy->node : 0;
 	copy->run = report->run;
 	copy->generation = job->generation;
 	copy->holders[0] = copy->node = cmd->node;

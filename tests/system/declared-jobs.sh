@@ -50,6 +50,8 @@ asked=$(other_than "$node")
 lab crash "$node"
 await hello node "[!N]*[!${node#node}]" 6
 await hello state running
+eventually 10 "the log names the loss" log_has hello "the run before was lost with $node, and its last output may be missing"
+must_be "such notes" "$(job logs hello | grep -c 'was lost')" 1
 lab start "$node"
 asked=node1
 end_if_short

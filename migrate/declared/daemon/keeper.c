@@ -495,10 +495,15 @@ void keeper_start(struct declared *all, struct copy_id id)
 	const struct config_job *job = keeper_job(k);
 	const struct wire_job_definition *def = job->def;
 	const char *earlier = job->copies[id.index].addresses;
+	const uint32_t lost_with = job->copies[id.index].lost_with;
 	struct unit_error error;
 	int r;
 
 	open_log(k, job);
+	if (lost_with)
+		output_note(k->output,
+			    "the run before was lost with %s, and its last output may be missing",
+			    service_node_name(all->svc, lost_with));
 	k->command = calloc(1, sizeof(*k->command));
 	if (!k->command)
 		abort();

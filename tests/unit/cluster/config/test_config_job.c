@@ -72,6 +72,15 @@ Test(config_job, a_new_run_needs_a_copy_without_holders)
 	cr_assert(report(3, DB(2), COPY_NEWS_CLAIM));
 }
 
+Test(config_job, a_run_knows_with_which_node_the_one_before_was_lost)
+{
+	report(2, DB(1), COPY_NEWS_CLAIM);
+	cr_assert_eq(c->jobs[0].copies[0].lost_with, 0);
+	cr_assert_eq(apply_command(c, CMD_jobs_evict, &(struct cmd_jobs_evict){ 2, 1 }), 0);
+	report(3, DB(2), COPY_NEWS_CLAIM);
+	cr_assert_eq(c->jobs[0].copies[0].lost_with, 2);
+}
+
 Test(config_job, a_delayed_release_has_no_effect)
 {
 	uint64_t stamp;

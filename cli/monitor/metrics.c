@@ -334,7 +334,7 @@ static void write_jobs(struct writer *w)
 		}
 	}
 	/* A sum would fall when a job gets fewer copies, and a counter must not. */
-	begin(w, "cfs_job_restarts_total", "Runs of a copy that followed a failed or lost one.");
+	begin(w, "cfs_job_restarts_total", "Runs of a copy after its own or a node's failure.");
 	for (const struct config_job *job = c->jobs; job < c->jobs + c->nr_jobs; job++)
 		for (size_t i = 0; i < job->nr_copies; i++)
 			write_job_sample(w, job->copies[i].restarts, job, i + 1);

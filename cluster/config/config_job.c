@@ -244,6 +244,7 @@ void config_copy_release(struct config_copy *copy, uint32_t node, uint64_t date)
 	if (config_copy_is_active(copy) && !config_copy_is_held(copy, 0)) {
 		copy->state = COPY_LOST;
 		copy->since = date;
+		copy->cause = COPY_CAUSE_OTHER;
 		memset(copy->reason, 0, sizeof(copy->reason));
 	}
 }
@@ -294,6 +295,7 @@ void config_jobs_prune(struct config *c)
 	F(u32, run) \
 	F(u32, generation) \
 	F(u8, state) \
+	F(u8, cause) \
 	F(u32, node) \
 	F(u32, cpid) \
 	F(u32, lost_with) \

@@ -38,6 +38,13 @@ enum copy_state {
 	COPY_LOST, /* with its node or its lease */
 };
 
+/* What the rules must know about the end of a run, beyond its state. Wire and disk format. */
+enum copy_cause {
+	COPY_CAUSE_OTHER,
+	COPY_CAUSE_NOT_STARTED, /* it has failed before its command began */
+	COPY_CAUSE_HOME_DOWN, /* it had moved, and was stopped because it needs its first node */
+};
+
 enum copy_news {
 	COPY_NEWS_CLAIM, /* the node becomes the only holder, of the next run */
 	COPY_NEWS_JOIN, /* it becomes a further holder, as the target of a move or as a standby */
@@ -55,11 +62,12 @@ struct config_copy {
 	uint32_t node, cpid; /* of the last run */
 	uint32_t lost_with; /* the node with which the run before that was lost; 0: it was not */
 	uint32_t failures; /* runs in a row that ended soon after their start */
-	uint32_t restarts; /* runs that followed a failed or lost one */
+	uint32_t restarts; /* runs that followed a failed or lost one, or COPY_CAUSE_HOME_DOWN */
 	uint64_t since; /* the date of the state, in seconds since 1970; 0: not known */
 	uint64_t occurrence; /* the schedule counts from here (migrate/declared/schedule.h) */
 	char addresses[2 * IP_TEXT_MAX]; /* that `auto` has given it; it keeps them */
 	char reason[COPY_REASON_MAX]; /* why the last run that failed or was stopped has ended */
+	uint8_t cause; /* enum copy_cause, of the same end as `reason` */
 };
 
 struct config_job {

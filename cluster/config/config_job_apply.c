@@ -167,7 +167,8 @@ static void claim(const struct config_job *job, struct config_copy *copy,
 	if (copy->generation != job->generation)
 		copy->failures = 0;
 	else if (!report->occurrence)
-		copy->restarts += copy->state == COPY_FAILED || copy->state == COPY_LOST;
+		copy->restarts += copy->state == COPY_FAILED || copy->state == COPY_LOST ||
+				  copy->cause == COPY_CAUSE_HOME_DOWN;
 	copy->lost_with = copy->state == COPY_LOST ? copy->node : 0;
 	copy->run = report->run;
 	copy->generation = job->generation;
@@ -202,6 +203,7 @@ static void note_end(struct config_copy *copy, const struct cmd_jobs_report *cmd
 	copy->failures = (report->was_stable ? 0 : copy->failures) +
 			 (report->state != COPY_STOPPED);
 	set_state(copy, report->state, cmd->date);
+	copy->cause = report->cause;
 	snprintf(copy->reason, sizeof(copy->reason), "%s", report->reason);
 }
 

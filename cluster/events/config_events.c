@@ -184,6 +184,14 @@ static void emit_state(struct diff *d, const struct config_job *job, const struc
 		emit_copy(d, EVENT_COPY_LOST, job, copy, "");
 }
 
+/* A lost run leaves no reason. */
+static enum event_kind end_before_restart(const struct config_copy *copy)
+{
+	if (copy->cause == COPY_CAUSE_HOME_DOWN)
+		return EVENT_COPY_STOPPED;
+	return *copy->reason ? EVENT_COPY_FAILED : EVENT_COPY_LOST;
+}
+
 /* The ends of the runs of OLD that the new configuration does not show. JOB may be NULL. */
 static void diff_old_copies(struct diff *d, const struct config_job *old,
 			    const struct config_job *job)
@@ -198,11 +206,10 @@ static void diff_old_copies(struct diff *d, const struct config_job *old,
 		/* A copy that is no longer wanted goes in the change that ends its run. */
 		if (!is)
 			emit_copy(d, has_node ? EVENT_COPY_STOPPED : EVENT_COPY_LOST, old, was, "");
-		/* The restart has followed at once. A lost run leaves no reason. */
+		/* The restart has followed at once. */
 		else if (is->run == was->run + 1 && is->restarts > was->restarts &&
 			 config_copy_is_active(is))
-			emit_copy(d, *is->reason ? EVENT_COPY_FAILED : EVENT_COPY_LOST, old, was,
-				  is->reason);
+			emit_copy(d, end_before_restart(is), old, was, is->reason);
 	}
 }
 

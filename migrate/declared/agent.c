@@ -119,6 +119,7 @@ static enum stay_verdict judge_end(struct step *s, const struct stay *stay)
 		return STAY_DISCARD;
 	report(s, stay->id, COPY_NEWS_END,
 	       (struct wire_copy_report){ .state = (uint8_t)stay->end.state,
+					  .cause = (uint8_t)stay->end.cause,
 					  .was_stable = stay->end.was_stable,
 					  .reason = stay->end.reason });
 	return STAY_KEEP;

@@ -47,6 +47,7 @@ struct stay {
 	char addresses[2 * IP_TEXT_MAX];
 	struct {
 		enum copy_state state;
+		enum copy_cause cause;
 		bool was_stable;
 		char reason[COPY_REASON_MAX];
 	} end;

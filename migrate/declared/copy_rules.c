@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/input.h"
 #include "migrate/deputy/restart.h"
@@ -69,8 +68,7 @@ bool copy_is_restarted(const struct config_job *job, const struct config_copy *c
 	if (copy->generation != job->generation)
 		return false;
 	/* Nothing runs twice by this, and another node may have what this one lacks. */
-	if (has_schedule && copy->state == COPY_FAILED &&
-	    !strncmp(copy->reason, COPY_NOT_STARTED, strlen(COPY_NOT_STARTED)))
+	if (has_schedule && copy->state == COPY_FAILED && copy->cause == COPY_CAUSE_NOT_STARTED)
 		return true;
 	if (copy->state == COPY_FAILED || copy->state == COPY_LOST)
 		return job->def->restart != JOB_RESTART_NEVER;

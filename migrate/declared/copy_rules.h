@@ -9,9 +9,6 @@
 #include "common/text.h"
 #include "migrate/declared/schedule.h"
 
-/* The reason of a run whose command has not begun starts with this. */
-#define COPY_NOT_STARTED "it did not start"
-
 enum copy_need {
 	COPY_NEED_NOTHING, /* it has a holder, is stopped, or has ended for good */
 	COPY_NEED_TIME, /* of its schedule */

@@ -88,6 +88,7 @@ asked=$(printf 'node%d\n' 1 2 3 | grep -vx -e "$node" -e "$(other_than "$node")"
 await local last_end '*does not answer*' 40
 lab heal "$node" "$(other_than "$node")"
 await local state running 20
+await local restarts '[1-9]'
 job remove local
 
 step "a pair continues after its node's death, and restarts after a failure"

@@ -480,11 +480,13 @@ static void started(void *ctx, int error, const char *text, uint32_t cpid)
 	command_release(k->command);
 	free(TAKE_PTR(k->command));
 	node_lease_update(&k->all->lease);
-	snprintf(reason, sizeof(reason), COPY_NOT_STARTED ": %s", text);
-	if (!error)
+	snprintf(reason, sizeof(reason), "it did not start: %s", text);
+	if (!error) {
 		output_note(k->output, "it has started, with pid %u", cpid);
-	else if (k->all->lease.epoch && !k->is_killed)
+	} else if (k->all->lease.epoch && !k->is_killed && !k->stay.end.state) {
 		set_end(k, COPY_FAILED, reason);
+		k->stay.end.cause = COPY_CAUSE_NOT_STARTED;
+	}
 	keeper_wake_agent(k->all);
 	settle(k);
 }

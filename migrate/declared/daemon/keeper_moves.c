@@ -89,6 +89,9 @@ struct survey {
 
 static void stop_for_home(struct keeper *k, const char *what)
 {
+	if (k->stay.end.state || k->guest->went_to)
+		return;
+	k->stay.end.cause = COPY_CAUSE_HOME_DOWN;
 	keeper_stop(k, COPY_STOPPED,
 		    "it needs its %s on %s, where it was started and which does not answer", what,
 		    service_node_name(k->all->svc, k->guest->job.home));

@@ -33,19 +33,24 @@ static void tear_down(void)
 
 TestSuite(config_job, .init = set_up, .fini = tear_down);
 
-static int report_at(uint64_t expected, uint32_t node, struct copy_id id, enum copy_news what)
+static int send_report(uint64_t expected, uint32_t node, struct wire_copy_report news)
 {
 	struct wire_writer w = { 0 };
 	int r;
 
-	wire_put_copy_report(&w,
-			     &(struct wire_copy_report){ id.job, id.index, id.run, (uint8_t)what,
-							 .addresses = "", .reason = "" });
+	news.addresses = news.reason = "";
+	wire_put_copy_report(&w, &news);
 	r = apply_command(c, CMD_jobs_report,
 			  &(struct cmd_jobs_report){ node, expected, c->version + 100, 1,
 						     wire_blob_of(&w) });
 	wire_writer_release(&w);
 	return r;
+}
+
+static int report_at(uint64_t expected, uint32_t node, struct copy_id id, enum copy_news what)
+{
+	return send_report(expected, node,
+			   (struct wire_copy_report){ id.job, id.index, id.run, (uint8_t)what });
 }
 
 /* Returns whether the node holds the copy afterwards. */
@@ -79,6 +84,21 @@ Test(config_job, a_run_knows_with_which_node_the_one_before_was_lost)
 	cr_assert_eq(apply_command(c, CMD_jobs_evict, &(struct cmd_jobs_evict){ 2, 1 }), 0);
 	report(3, DB(2), COPY_NEWS_CLAIM);
 	cr_assert_eq(c->jobs[0].copies[0].lost_with, 2);
+}
+
+Test(config_job, a_stop_counts_as_a_restart_only_if_the_home_node_was_down)
+{
+	struct wire_copy_report stop = { 1, 0, 1, COPY_NEWS_END, COPY_STOPPED };
+
+	report(1, DB(1), COPY_NEWS_CLAIM);
+	cr_assert_eq(send_report(c->nodes[0].job_stamp, 1, stop), 0);
+	cr_assert(report(1, DB(2), COPY_NEWS_CLAIM));
+	cr_assert_eq(c->jobs[0].copies[0].restarts, 0);
+	stop.run = 2;
+	stop.cause = COPY_CAUSE_HOME_DOWN;
+	cr_assert_eq(send_report(c->nodes[0].job_stamp, 1, stop), 0);
+	cr_assert(report(1, DB(3), COPY_NEWS_CLAIM));
+	cr_assert_eq(c->jobs[0].copies[0].restarts, 1);
 }
 
 Test(config_job, a_delayed_release_has_no_effect)

@@ -194,6 +194,17 @@ Test(config_events, a_restart_in_the_same_change_does_not_hide_the_end)
 	expect("copy-lost name=web uid=1000 copy=1 run=3 node=b;");
 }
 
+Test(config_events, a_restart_for_a_dead_home_node_is_no_failure)
+{
+	*add_ready_job() = (struct config_copy){ .run = 2,
+						 .state = COPY_STARTING,
+						 .node = 1,
+						 .restarts = 1,
+						 .reason = "x",
+						 .cause = COPY_CAUSE_HOME_DOWN };
+	expect("copy-stopped name=web uid=1000 copy=1 run=1 node=b reason=x;");
+}
+
 Test(config_events, a_job_that_is_removed_stops_first)
 {
 	add_ready_job();

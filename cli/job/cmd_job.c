@@ -136,7 +136,7 @@ static void watch(struct change *change, const struct config_job *job)
 
 	if (!job || ARRAY_ADD(change->ids, change->nr_ids, job->id))
 		return;
-	unit_parse(&u, text_of(job->def->unit.p, job->def->unit.len), &(struct unit_error){ 0 });
+	unit_parse_job(&u, job, NULL);
 	change->end_s =
 		MAX(change->end_s,
 		    (unit_number(&u, UNIT_STOP_TIMEOUT, UNIT_STOP_TIMEOUT_S) + END_SLACK_S) *

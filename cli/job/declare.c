@@ -400,9 +400,8 @@ static bool needs_new_run(const struct draft *t)
 
 	if (!t->old || t->old->wish == JOB_WISH_REMOVE || config_job_is_scheduled(t->old->def))
 		return true;
-	return !unit_parse(&old, text_of(t->old->def->unit.p, t->old->def->unit.len),
-			   &(struct unit_error){ 0 }) ||
-	       !has_same_user(t) || unit_needs_restart(&old, t->unit);
+	return !unit_parse_job(&old, t->old, NULL) || !has_same_user(t) ||
+	       unit_needs_restart(&old, t->unit);
 }
 
 static void put_change(const struct draft *t, struct wire_writer *changes)

@@ -164,7 +164,7 @@ bool view_unit(const struct config_job *job, struct unit *u)
 {
 	struct unit_error error;
 
-	if (unit_parse(u, text_of(job->def->unit.p, job->def->unit.len), &error)) {
+	if (unit_parse_job(u, job, &error)) {
 		memset(u->lines, 0, sizeof(u->lines));
 		return true;
 	}

@@ -45,9 +45,7 @@ bool job_has_check(const struct config_job *job)
 {
 	_cleanup_unit_ struct unit unit = { 0 };
 
-	return unit_parse(&unit, text_of(job->def->unit.p, job->def->unit.len),
-			  &(struct unit_error){ 0 }) &&
-	       unit_text(&unit, UNIT_CHECK);
+	return unit_parse_job(&unit, job, NULL) && unit_text(&unit, UNIT_CHECK);
 }
 
 /* Adds a clause to the reason. */

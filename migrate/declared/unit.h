@@ -71,6 +71,8 @@ const char *unit_join(const struct unit *u, enum unit_key key, struct wire_write
 
 /* Sets the keys that TEXT has, and ends with unit_check(). */
 bool unit_parse(struct unit *u, struct text text, struct unit_error *error);
+/* The same for the stored definition of JOB. ERROR may be NULL. */
+bool unit_parse_job(struct unit *u, const struct config_job *job, struct unit_error *error);
 /* Appends the file. The same settings always give the same text. */
 void unit_format(const struct unit *u, struct wire_writer *w);
 

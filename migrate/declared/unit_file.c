@@ -197,6 +197,13 @@ bool unit_parse(struct unit *u, struct text text, struct unit_error *error)
 	return is_good && unit_check(u, error);
 }
 
+bool unit_parse_job(struct unit *u, const struct config_job *job, struct unit_error *error)
+{
+	struct unit_error ignored;
+
+	return unit_parse(u, text_of(job->def->unit.p, job->def->unit.len), error ?: &ignored);
+}
+
 /* ---- writing ---- */
 
 static void put_line(struct wire_writer *w, const struct unit_key_info *key,

@@ -361,7 +361,7 @@ static bool load_unit(struct keeper *k, const struct config_job *job, struct uni
 
 	if (k->unit_revision == job->revision)
 		return true;
-	if (!unit_parse(&unit, text_of(job->def->unit.p, job->def->unit.len), error)) {
+	if (!unit_parse_job(&unit, job, error)) {
 		unit_release(&unit);
 		return false;
 	}

@@ -3,8 +3,20 @@
 
 #include <grp.h>
 #include <pwd.h>
+#include <stdlib.h>
+
+#include "common/worker.h"
 
 enum { ENTRY_MAX = 4096, GROUPS_MAX = 4096 };
+
+/* It has copies, because the configuration may be replaced meanwhile. */
+struct lookup {
+	struct worker *worker;
+	uint32_t owner, uid;
+	struct account account;
+	account_found done;
+	void *ctx;
+};
 
 static bool has(const gid_t *groups, int nr, gid_t gid)
 {
@@ -14,24 +26,56 @@ static bool has(const gid_t *groups, int nr, gid_t gid)
 	return false;
 }
 
-void account_find(const struct config_job *job, struct account *ret_account)
+/* [worker] */
+static void drop_revoked_groups(struct lookup *l)
 {
-	const struct wire_job_definition *def = job->def;
+	const struct wire_u32s stored = l->account.groups;
 	struct passwd entry, *user = NULL;
 	char strings[ENTRY_MAX];
 	gid_t groups[GROUPS_MAX];
 	int nr = GROUPS_MAX;
 
-	*ret_account = (struct account){ def->gid, def->groups };
-	if (!def->uid || getpwuid_r(def->uid, &entry, strings, sizeof(strings), &user) || !user)
+	if (getpwuid_r(l->uid, &entry, strings, sizeof(strings), &user) || !user)
 		return;
 	if (getgrouplist(user->pw_name, user->pw_gid, groups, &nr) < 0)
 		nr = GROUPS_MAX;
 	/* Root may have chosen any group. */
-	if (job->owner && !has(groups, nr, def->gid))
-		ret_account->gid = user->pw_gid;
-	ret_account->groups.n = 0;
-	for (size_t i = 0; i < def->groups.n; i++)
-		if (has(groups, nr, def->groups.v[i]))
-			ret_account->groups.v[ret_account->groups.n++] = def->groups.v[i];
+	if (l->owner && !has(groups, nr, l->account.gid))
+		l->account.gid = user->pw_gid;
+	l->account.groups.n = 0;
+	for (size_t i = 0; i < stored.n; i++)
+		if (has(groups, nr, stored.v[i]))
+			l->account.groups.v[l->account.groups.n++] = stored.v[i];
+}
+
+static void looked_up(void *arg)
+{
+	struct lookup *l = arg;
+
+	l->done(l->ctx, &l->account);
+	free(l);
+}
+
+/* [worker] */
+static void look_up(void *arg)
+{
+	struct lookup *l = arg;
+
+	drop_revoked_groups(l);
+	if (worker_back(l->worker, looked_up, l))
+		abort();
+}
+
+void account_find(struct worker *worker, const struct config_job *job, account_found done,
+		  void *ctx)
+{
+	struct lookup *l = malloc(sizeof(*l));
+
+	if (!l)
+		abort();
+	*l = (struct lookup){
+		worker, job->owner, job->def->uid, account_as_stored(job), done, ctx
+	};
+	if (worker_do(worker, look_up, l))
+		abort();
 }

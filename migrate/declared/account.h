@@ -10,8 +10,26 @@ struct account {
 	struct wire_u32s groups;
 };
 
-/* The stored groups that the user still has on this node; all, if the node does not know the user.
+struct worker;
+
+typedef void (*account_found)(void *ctx, const struct account *account);
+
+/* False for a job that runs as root, which keeps its groups whatever the name service says. */
+static inline bool account_needs_lookup(const struct config_job *job)
+{
+	return job->def->uid != 0;
+}
+
+static inline struct account account_as_stored(const struct config_job *job)
+{
+	return (struct account){ job->def->gid, job->def->groups };
+}
+
+/*
+ * Finds the stored groups that the user still has on this node; all, if the node does not know the
+ * user. WORKER asks the name service, which may hang. DONE is called once, later, on the loop.
  */
-void account_find(const struct config_job *job, struct account *ret_account);
+void account_find(struct worker *worker, const struct config_job *job, account_found done,
+		  void *ctx);
 
 #endif

@@ -181,3 +181,18 @@ must_fail "would run twice" job apply greedy.job
 step "a run has only the groups that its user still has"
 on node1 setpriv --reuid 65534 --regid 65534 --groups 4321 env -C /cluster/w cfs job add groups --wait -- id -G
 eventually 5 "the group is gone" log_has 65534/groups '^65534$'
+
+step "a name service that hangs holds up only the runs that need it"
+on node3 sh -c 'mv /etc/group /etc/group.saved && mkfifo /etc/group'
+job add patient --user 65534 --nodes node3 -- sh -c 'id -u; exec sleep 1009'
+job add hasty --user 65534 --nodes node3 --property TimeoutStartSec=1s -- sleep 1010
+await hasty last_end 'it did not start: the name service does not answer*'
+job add other --nodes node3 --wait=30s -- sleep 1011
+job add unwanted --user 65534 --nodes node3 -- sleep 1012
+job stop unwanted
+must_be "the states" "$(field patient state) $(field unwanted state)" "starting stopped"
+on node3 sh -c 'mv /etc/group /etc/group.fifo && mv /etc/group.saved /etc/group && : <>/etc/group.fifo'
+eventually 10 "the first has started" log_has patient '^65534$'
+await hasty state running 20
+! log_has unwanted 'has started' || fail "the job that was stopped has started"
+job remove patient hasty other unwanted

@@ -89,6 +89,8 @@ void keeper_drop(struct keeper *k)
 /* ---- the end ---- */
 
 static void tick(uv_timer_t *timer);
+static void started(void *ctx, int error, const char *text, uint32_t cpid);
+static void launch(struct keeper *k);
 
 static void arm(struct keeper *k)
 {
@@ -118,6 +120,8 @@ void keeper_kill(struct keeper *k)
 	k->is_killed = true;
 	if (k->guest)
 		guest_kill(k->guest);
+	else if (k->awaits_account)
+		started(k, -ECANCELED, "", 0);
 }
 
 static void signal_answered(void *ctx, int status, const struct job_packet *rep, int fd)
@@ -158,13 +162,13 @@ void keeper_stop(struct keeper *k, enum copy_state state, const char *fmt, ...)
 	char reason[REASON_MAX];
 	va_list ap;
 
-	if (k->stay.end.state || !k->guest || k->guest->went_to)
+	if (k->stay.end.state || (k->guest ? k->guest->went_to != 0 : !k->awaits_account))
 		return;
 	va_start(ap, fmt);
 	vsnprintf(reason, sizeof(reason), fmt, ap);
 	va_end(ap);
 	set_end(k, state, reason);
-	if (!k->guest->running) {
+	if (!k->guest || !k->guest->running) {
 		keeper_kill(k);
 		return;
 	}
@@ -232,6 +236,42 @@ void keeper_guest_gone(struct keeper *k)
 			    k->is_killed	  ? "the cluster has given it up" :
 					   "the node has lost its lease, or cfs-job was killed");
 	settle(k);
+}
+
+/* ---- the user's groups ---- */
+
+static void got_account(void *ctx, const struct account *account)
+{
+	struct keeper *k = ctx;
+
+	k->account = *account;
+	k->account_revision = k->lookup_revision;
+	k->lookup_revision = 0;
+	if (k->awaits_account)
+		launch(k);
+	keeper_wake_agent(k->all);
+	keeper_unref(k);
+}
+
+/* Is k->account that of the present definition? If not, it is looked up. */
+static bool load_account(struct keeper *k, const struct config_job *job)
+{
+	struct declared *all = k->all;
+
+	if (!account_needs_lookup(job)) {
+		k->account = account_as_stored(job);
+		k->account_revision = job->revision;
+	}
+	if (k->account_revision == job->revision)
+		return true;
+	if (k->lookup_revision)
+		return false;
+	if (!all->resolver && worker_new(all->svc->loop, &all->resolver))
+		abort();
+	k->lookup_revision = job->revision;
+	k->refs++;
+	account_find(all->resolver, job, got_account, k);
+	return false;
 }
 
 /* ---- health checks ---- */
@@ -310,7 +350,8 @@ static void check(struct keeper *k)
 					     &k->account };
 
 	k->check_at_ms = 0;
-	if (!from.job || !unit_text(&k->unit, UNIT_CHECK) || k->guest->went_to)
+	if (!from.job || !unit_text(&k->unit, UNIT_CHECK) || k->guest->went_to ||
+	    !load_account(k, from.job))
 		return;
 	k->is_checking = !check_run(k->guest, &from, checked, k);
 	k->refs += k->is_checking;
@@ -367,7 +408,6 @@ static bool load_unit(struct keeper *k, const struct config_job *job, struct uni
 	}
 	unit_release(&k->unit);
 	k->unit = unit;
-	account_find(job, &k->account);
 	k->unit_revision = job->revision;
 	return true;
 }
@@ -404,7 +444,7 @@ static void refresh_running(struct keeper *k, const struct config_job *job)
 		return;
 	k->stay.is_ready |= (!unit_text(&k->unit, UNIT_CHECK) && !unit_is_oneshot(&k->unit)) ||
 			    (copy && copy->run == k->stay.id.run && copy->state == COPY_READY);
-	if (unit_text(&k->unit, UNIT_CHECK))
+	if (unit_text(&k->unit, UNIT_CHECK) && load_account(k, job))
 		schedule_check(k);
 	apply_pairing(k);
 }
@@ -477,6 +517,9 @@ static void started(void *ctx, int error, const char *text, uint32_t cpid)
 	struct keeper *k = ctx;
 	char reason[REASON_MAX + 32];
 
+	if (k->awaits_account)
+		uv_timer_stop(&k->timer);
+	k->awaits_account = false;
 	command_release(k->command);
 	free(TAKE_PTR(k->command));
 	node_lease_update(&k->all->lease);
@@ -491,15 +534,65 @@ static void started(void *ctx, int error, const char *text, uint32_t cpid)
 	settle(k);
 }
 
+static void spawn(struct keeper *k, const struct config_job *job)
+{
+	const char *earlier = job->copies[k->stay.id.index].addresses;
+	const char *addresses = *earlier ? earlier : job->def->addresses;
+	const int r = build_command(k, "");
+
+	if (r) {
+		started(k, r, strerror(-r), 0);
+		return;
+	}
+	start_job(k->all->svc, &(struct start_params){ copy_id_format(k->stay.id, k->id),
+						       k->command->start,
+						       { *addresses ? addresses : NULL,
+							 { job->owner, k->account.gid },
+							 k->account.groups },
+						       .spawned = spawned,
+						       .complete = complete,
+						       .done = started,
+						       .ctx = k });
+}
+
+static void account_is_late(uv_timer_t *timer)
+{
+	started(timer->data, -ETIMEDOUT,
+		"the name service does not answer: check the node's directory server", 0);
+}
+
+/* Called again when the account is known. */
+static void launch(struct keeper *k)
+{
+	const struct config_job *job = keeper_job(k);
+	struct unit_error error;
+
+	/* Under a later lease, the node has been evicted, and the copy may run elsewhere. */
+	node_lease_update(&k->all->lease);
+	if (!config_copy_by_id(k->all->svc->config, k->stay.id) ||
+	    k->all->lease.epoch != k->claim_epoch) {
+		k->is_killed = true;
+		started(k, -ECANCELED, "", 0);
+	} else if (!load_unit(k, job, &error)) {
+		started(k, -EINVAL, error.text, 0);
+	} else if (load_account(k, job)) {
+		k->awaits_account = false;
+		uv_timer_stop(&k->timer);
+		spawn(k, job);
+	} else if (!k->awaits_account) {
+		k->awaits_account = true;
+		uv_timer_start(&k->timer, account_is_late,
+			       1000 * unit_number(&k->unit, UNIT_START_TIMEOUT,
+						  UNIT_START_TIMEOUT_S),
+			       0);
+	}
+}
+
 void keeper_start(struct declared *all, struct copy_id id)
 {
 	struct keeper *k = keeper_new(all, id, STAY_STARTING);
 	const struct config_job *job = keeper_job(k);
-	const struct wire_job_definition *def = job->def;
-	const char *earlier = job->copies[id.index].addresses;
 	const uint32_t lost_with = job->copies[id.index].lost_with;
-	struct unit_error error;
-	int r;
 
 	open_log(k, job);
 	if (lost_with)
@@ -509,24 +602,6 @@ void keeper_start(struct declared *all, struct copy_id id)
 	k->command = calloc(1, sizeof(*k->command));
 	if (!k->command)
 		abort();
-	if (!load_unit(k, job, &error)) {
-		started(k, -EINVAL, error.text, 0);
-		return;
-	}
-	r = build_command(k, "");
-	if (r) {
-		started(k, r, strerror(-r), 0);
-		return;
-	}
-	start_job(all->svc, &(struct start_params){ copy_id_format(id, k->id),
-						    k->command->start,
-						    { *earlier	      ? earlier :
-						      *def->addresses ? def->addresses :
-									NULL,
-						      { job->owner, k->account.gid },
-						      k->account.groups },
-						    .spawned = spawned,
-						    .complete = complete,
-						    .done = started,
-						    .ctx = k });
+	k->claim_epoch = config_job_epoch(service_node(all->svc, all->agent.node));
+	launch(k);
 }

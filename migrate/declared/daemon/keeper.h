@@ -19,6 +19,7 @@ struct declared {
 	struct stay *stays; /* each is a keeper's */
 	struct node_lease lease;
 	struct worker *writer; /* of the logs; NULL until the first */
+	struct worker *resolver; /* asks the name service; NULL until the first question */
 	uv_timer_t timer;
 	uv_timer_cb step; /* NULL until the jobs of an earlier cfs-migrated are known */
 	unsigned nr_moving; /* by keeper_move() */
@@ -37,12 +38,15 @@ struct keeper {
 	bool is_daemon; /* its first process has exited with 0, and has left others */
 	struct unit unit;
 	struct account account;
-	uint64_t unit_revision, pair_revision; /* of the job, when these were last applied */
+	uint64_t unit_revision, account_revision, pair_revision; /* of the job, when last applied */
+	uint64_t lookup_revision; /* for which the account is being looked up; 0: it is not */
 	struct output *output; /* NULL: none yet */
 
 	/* Until it runs. */
 	char id[COPY_ID_MAX];
 	struct command *command;
+	bool awaits_account; /* and has no guest yet */
+	uint32_t claim_epoch; /* of the lease under which it was claimed */
 
 	/* Times are uv_now(); 0: not due. */
 	uv_timer_t timer;

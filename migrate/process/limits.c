@@ -209,3 +209,11 @@ int limits_write(const char *dir, const char *text, char ret_name[LIMIT_NAME_LEN
 	}
 	return r;
 }
+
+bool limits_memory_was_exceeded(const char *dir)
+{
+	const char *events = PATH_JOIN(dir, "memory.events");
+
+	return (text_file_number(events, "\noom ", 10) && text_file_number(events, "\noom_kill ", 10)) ||
+	       limits_v1_memory_was_exceeded(dir);
+}

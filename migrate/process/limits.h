@@ -25,5 +25,7 @@ void limits_tighten(char text[LIMITS_LEN], const char *name, uint64_t amount, ui
 int limits_prepare(const char *dir, pid_t pid, const char *text, char ret_name[LIMIT_NAME_LEN]);
 /* Sets them. 0 or -errno, and the name of the one that could not be set. */
 int limits_write(const char *dir, const char *text, char ret_name[LIMIT_NAME_LEN]);
+/* Has the kernel killed a process of DIR for its memory limit, and not because the whole node had no memory? */
+bool limits_memory_was_exceeded(const char *dir);
 
 #endif

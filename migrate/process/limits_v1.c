@@ -190,6 +190,15 @@ int limits_v1_write(const char *job, const char *name, uint64_t amount, uint64_t
 	return r ? r : write_number(dir, l->file, amount);
 }
 
+bool limits_v1_memory_was_exceeded(const char *job)
+{
+	char dir[PATH_MAX];
+
+	return find_job_group(job, find_limit("memory.max"), dir) &&
+	       text_file_number(PATH_JOIN(dir, "memory.failcnt"), "", 10) &&
+	       text_file_number(PATH_JOIN(dir, "memory.oom_control"), "\noom_kill ", 10);
+}
+
 void limits_v1_leave(const char *job, pid_t pid)
 {
 	char path[PATH_MAX], own[PATH_MAX];

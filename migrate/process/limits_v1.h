@@ -22,6 +22,8 @@ bool limits_v1_has_others(pid_t pid);
 int limits_v1_join(const char *job, const char *name, pid_t pid);
 /* Sets a limit of that group. 0 or -errno. */
 int limits_v1_write(const char *job, const char *name, uint64_t amount, uint64_t period);
+/* Has the kernel killed a process of the job's group, which had reached its memory limit? */
+bool limits_v1_memory_was_exceeded(const char *job);
 /* Takes PID out of the job's groups. */
 void limits_v1_leave(const char *job, pid_t pid);
 /* Removes the groups of jobs that have ended. */

@@ -119,6 +119,16 @@ printf '[Unit]\nAfter=prepare\n[Service]\nExecStart=ls /cluster/w/prepared\n' | 
 job apply --wait prepare.service use.service >/dev/null
 job remove late use prepare
 
+step "a job that is killed for its memory says so"
+job add hog --restart no --property MemoryMax=32M -- python3 -c 'b"x" * (200 << 20)'
+await hog state 'f*'
+if [[ $(field hog last_end) == *"cannot be applied"* ]] || (($(wc -l </proc/swaps) > 1)); then
+	echo "not checked: this needs the memory controller, and no swap"
+else
+	must_be "its end" "$(field hog last_end)" "it was killed by signal 9 (Killed) after it exceeded its memory limit"
+fi
+job remove hog
+
 step "a job cannot start one that would outlive it"
 must_fail "exited with status 125" job add nested --wait -- cfs run sleep 1008
 job remove nested

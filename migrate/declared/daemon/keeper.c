@@ -178,12 +178,17 @@ void keeper_stop(struct keeper *k, enum copy_state state, const char *fmt, ...)
 	arm(k);
 }
 
+static bool has_exceeded_memory(const struct keeper *k)
+{
+	return k->guest && *k->guest->cgroup && limits_memory_was_exceeded(k->guest->cgroup);
+}
+
 static uint32_t exited(void *ctx, int status, bool is_empty)
 {
 	struct keeper *k = ctx;
 	const struct config_job *job = keeper_job(k);
 	const bool is_first = !k->exit_ms;
-	char how[64], reason[96];
+	char how[64], reason[COPY_REASON_MAX];
 
 	k->exit_ms = k->exit_ms ?: now_of(k);
 	if (is_first && k->stay.end.state && !is_empty)
@@ -203,9 +208,13 @@ static uint32_t exited(void *ctx, int status, bool is_empty)
 		k->is_daemon = now_of(k) - k->exit_ms >= DAEMON_LOOK_MS;
 		return DAEMON_LOOK_MS;
 	}
-	snprintf(reason, sizeof(reason), "it %s", check_describe_end(status, how));
-	set_end(k, status || k->is_daemon ? COPY_FAILED : COPY_FINISHED,
-		k->is_daemon ? "its processes in the background have ended" : reason);
+	snprintf(reason, sizeof(reason), "%s%s%s",
+		 k->is_daemon ? "its processes in the background have ended" : "it ",
+		 k->is_daemon ? "" : check_describe_end(status, how),
+		 (status || k->is_daemon) && has_exceeded_memory(k) ?
+			 " after it exceeded its memory limit" :
+			 "");
+	set_end(k, status || k->is_daemon ? COPY_FAILED : COPY_FINISHED, reason);
 	keeper_kill(k);
 	return 0;
 }

@@ -78,6 +78,17 @@ Test(limits, the_least_of_all_above_holds)
 	cr_expect_str_eq(text, "pids.max 20\ncpu.max 300000 100000\ncpu.weight 50\n");
 }
 
+Test(limits, only_a_kill_at_the_limit_counts_as_exceeded_memory)
+{
+	cr_expect_not(limits_memory_was_exceeded(service));
+	put(service, "memory.events", "low 0\nhigh 0\nmax 9\noom 1\noom_kill 0\n");
+	cr_expect_not(limits_memory_was_exceeded(service));
+	put(service, "memory.events", "low 0\nhigh 0\nmax 0\noom 0\noom_kill 1\n");
+	cr_expect_not(limits_memory_was_exceeded(service));
+	put(service, "memory.events", "low 0\nhigh 0\nmax 9\noom 1\noom_kill 1\n");
+	cr_expect(limits_memory_was_exceeded(service));
+}
+
 Test(limits, zero_is_a_limit)
 {
 	char text[LIMITS_LEN];

@@ -150,7 +150,7 @@ static const char *remark_of(const json_t *job)
 	size_t i;
 
 	json_array_foreach(json_object_get(job, "copies"), i, copy)
-		if (field_is(job, "state", "running") &&
+		if (field_is(job, "state", "running") && !*field_text(job, "reason") &&
 		    json_is_false(json_object_get(copy, "protected")))
 			return "it has no standby for now: see cfs job show";
 	return field_text(job, "reason");

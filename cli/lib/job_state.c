@@ -86,6 +86,9 @@ static void describe_held(const struct subject *s)
 		say(s, PHASE_STARTING, "another node is taking it over from %s", s->node);
 	} else if (copy->state == COPY_READY) {
 		s->out->phase = PHASE_RUNNING;
+		if (copy->is_failing)
+			say(s, PHASE_RUNNING, "its check is failing on %s: see cfs job logs",
+			    s->node);
 	} else {
 		s->out->phase = PHASE_STARTING;
 		if (fs)
@@ -226,7 +229,7 @@ struct job_summary job_summary(const struct config *c, const struct config_job *
 		all.nr_running += one.nr_running;
 		all.nr_wanted += one.nr_wanted;
 		all.is_down |= one.is_down;
-		if (one.phase > all.phase) {
+		if (one.phase > all.phase || (one.phase == all.phase && !*all.why)) {
 			all.phase = one.phase;
 			memcpy(all.why, one.why, sizeof(all.why));
 		}

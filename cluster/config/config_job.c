@@ -296,6 +296,7 @@ void config_jobs_prune(struct config *c)
 	F(u32, generation) \
 	F(u8, state) \
 	F(u8, cause) \
+	F(u8, is_failing) \
 	F(u32, node) \
 	F(u32, cpid) \
 	F(u32, lost_with) \

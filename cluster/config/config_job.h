@@ -58,6 +58,7 @@ struct config_copy {
 	uint32_t run; /* counts its runs */
 	uint32_t generation; /* of the job, when the last run began */
 	uint8_t state; /* enum copy_state */
+	uint8_t is_failing; /* 1: the run is ready, and its last health check has failed */
 	uint32_t holders[COPY_HOLDERS_MAX]; /* 0: free */
 	uint32_t node, cpid; /* of the last run */
 	uint32_t lost_with; /* the node with which the run before that was lost; 0: it was not */

@@ -174,6 +174,7 @@ static void claim(const struct config_job *job, struct config_copy *copy,
 	copy->generation = job->generation;
 	copy->holders[0] = copy->node = cmd->node;
 	copy->cpid = 0;
+	copy->is_failing = 0;
 	copy->occurrence = report->occurrence ?: copy->occurrence;
 	set_state(copy, COPY_STARTING, cmd->date);
 }
@@ -190,6 +191,7 @@ static void note_running(const struct config_job *job, struct config_copy *copy,
 {
 	copy->node = cmd->node;
 	copy->cpid = report->cpid;
+	copy->is_failing = report->is_failing;
 	set_state(copy, report->state == COPY_READY ? COPY_READY : COPY_RUNNING, cmd->date);
 	/* A run of an earlier generation may have the addresses of an earlier definition. */
 	if (copy->generation == job->generation)

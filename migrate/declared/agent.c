@@ -83,10 +83,13 @@ static void report_running(struct step *s, const struct stay *stay, const struct
 	const uint8_t state = stay->is_ready || copy->state == COPY_READY ? COPY_READY :
 									    COPY_RUNNING;
 
-	if (copy->state != state || copy->node != s->a->node || copy->cpid != stay->cpid)
+	if (copy->state != state || copy->node != s->a->node || copy->cpid != stay->cpid ||
+	    copy->is_failing != stay->is_failing)
 		report(s, stay->id, COPY_NEWS_RUNS,
-		       (struct wire_copy_report){
-			       .state = state, .cpid = stay->cpid, .addresses = stay->addresses });
+		       (struct wire_copy_report){ .state = state,
+						  .cpid = stay->cpid,
+						  .addresses = stay->addresses,
+						  .is_failing = stay->is_failing });
 }
 
 static enum stay_verdict judge_run(struct step *s, struct stay *stay)

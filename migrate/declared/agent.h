@@ -43,6 +43,7 @@ struct stay {
 	enum stay_state state;
 	uint32_t source; /* of the move that brings it; 0: none */
 	bool is_ready;
+	bool is_failing; /* its health check, since it was ready */
 	uint32_t cpid;
 	char addresses[2 * IP_TEXT_MAX];
 	struct {

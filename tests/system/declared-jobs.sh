@@ -75,6 +75,16 @@ job stop web
 must_fail "belongs to a declared job" on node1 cfs run --ip "$address" true
 job remove web app
 
+step "the list shows a check that fails, before the restart"
+job add sick --count 2 --check 'test ! -e sick-$CFS_JOB_COPY' --check-interval 1s --property CheckFailures=100 --wait -- sleep 1013
+on node1 touch /cluster/w/sick-2
+await sick reason 'its check is failing on node*'
+job list | grep '^sick  *running .* its check is failing' >/dev/null || fail "the list says: $(job list)"
+on node1 rm /cluster/w/sick-2
+await sick reason None
+must_be "its restarts" "$(field sick restarts)" 0
+job remove sick
+
 step "copies and jobs that are apart get different nodes"
 job add many --count 4 -- sh -c 'echo copy $CFS_JOB_COPY; exec sleep 1002'
 await many reason 'each node that could take it has a copy already'

@@ -332,9 +332,10 @@ static void checked(void *ctx, const char *failure)
 	if (k->guest && !k->guest->went_to && unit_text(&k->unit, UNIT_CHECK)) {
 		if (failure)
 			judge_failure(k, failure);
-		if (!failure && !k->stay.is_ready)
-			keeper_wake_agent(k->all);
 		k->nr_failed_checks *= failure != NULL;
+		if ((!failure && !k->stay.is_ready) ||
+		    k->stay.is_failing != (k->nr_failed_checks > 0))
+			keeper_wake_agent(k->all);
 		k->stay.is_ready |= !failure;
 		schedule_check(k);
 	}
@@ -453,6 +454,9 @@ static void refresh_running(struct keeper *k, const struct config_job *job)
 		return;
 	k->stay.is_ready |= (!unit_text(&k->unit, UNIT_CHECK) && !unit_is_oneshot(&k->unit)) ||
 			    (copy && copy->run == k->stay.id.run && copy->state == COPY_READY);
+	if (!unit_text(&k->unit, UNIT_CHECK))
+		k->nr_failed_checks = 0;
+	k->stay.is_failing = k->nr_failed_checks > 0;
 	if (unit_text(&k->unit, UNIT_CHECK) && load_account(k, job))
 		schedule_check(k);
 	apply_pairing(k);

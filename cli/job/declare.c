@@ -68,6 +68,13 @@ static bool name_after_file(const char *file, struct unit *u, struct unit_error 
 	return unit_fail(u, UNIT_KEYS, error, "the job has no name: write Name=NAME in [Cluster]");
 }
 
+static void print_mistake(void *ctx, const struct unit_error *error)
+{
+	const struct declaration *d = ctx;
+
+	job_print_error(d->file, error);
+}
+
 bool declare_read(const char *file, struct declaration *d)
 {
 	static char text[UNIT_FILE_MAX + 1];
@@ -86,8 +93,9 @@ bool declare_read(const char *file, struct declaration *d)
 	else if (len > UNIT_FILE_MAX)
 		unit_fail(&d->unit, UNIT_KEYS, &error,
 			  "it is larger than %d KiB, so it is no unit file", UNIT_FILE_MAX >> 10);
-	else if (unit_parse(&d->unit, text_of(text, len), &error) &&
-		 (name_of(d) || name_after_file(file, &d->unit, &error)))
+	else if (!unit_parse_all(&d->unit, text_of(text, len), print_mistake, d))
+		return false;
+	else if (name_of(d) || name_after_file(file, &d->unit, &error))
 		return true;
 	job_print_error(file, &error);
 	return false;
@@ -342,9 +350,19 @@ static void warn_of_directory(const struct draft *t)
 
 /* ---- the change ---- */
 
+/* Prints the mistake of a step that has failed, so that the next step can have its own. */
+static bool passes(struct draft *t, bool is_good)
+{
+	if (!is_good && *t->error.text)
+		job_print_error(t->d->file, &t->error);
+	*t->error.text = 0;
+	return is_good;
+}
+
 static bool build(struct draft *t)
 {
 	const struct unit *u = t->unit;
+	bool is_good;
 
 	unit_format(u, &t->text);
 	t->def = (struct wire_job_definition){
@@ -372,8 +390,12 @@ static bool build(struct draft *t)
 			    "the definition is longer than %d KiB: put the rest into a script in "
 			    "/cluster",
 			    (CONFIG_DEFINITION_MAX - CALLER_ROOM) >> 10);
-	return set_user(t) && check_owner(t) && set_nodes(t) && check_addresses(t) &&
-	       check_names(t, UNIT_AFTER) && check_names(t, UNIT_APART) && check_order(t);
+	is_good = passes(t, set_user(t) && check_owner(t));
+	is_good &= passes(t, set_nodes(t));
+	is_good &= passes(t, check_addresses(t));
+	is_good &= passes(t, check_names(t, UNIT_AFTER) && check_order(t));
+	is_good &= passes(t, check_names(t, UNIT_APART));
+	return is_good;
 }
 
 static bool has_same_user(const struct draft *t)
@@ -431,14 +453,12 @@ static bool declare(struct draft t, struct wire_writer *changes)
 	t.unit = &t.d->unit;
 	t.old = config_job_by_name(t.c, t.d->owner, name_of(t.d));
 	t.d->outcome = "unchanged";
-	is_good = build(&t) && (is_unchanged(&t) || check_vm(&t));
+	is_good = passes(&t, build(&t) && (is_unchanged(&t) || check_vm(&t)));
 	if (is_good && !is_unchanged(&t)) {
 		if (needs_new_run(&t))
 			warn_of_directory(&t);
 		put_change(&t, changes);
 	}
-	if (!is_good && *t.error.text)
-		job_print_error(t.d->file, &t.error);
 	wire_writer_release(&t.after);
 	wire_writer_release(&t.apart);
 	wire_writer_release(&t.addresses);

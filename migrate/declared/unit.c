@@ -327,24 +327,70 @@ static bool check_vm(const struct unit *u, struct unit_error *error)
 	return true;
 }
 
-bool unit_check(const struct unit *u, struct unit_error *error)
+static bool check_command(const struct unit *u, struct unit_error *error)
 {
 	const char *command = unit_text(u, UNIT_EXEC_START);
 
 	if (!unit_text(u, UNIT_DISK) && (!command || !*command))
 		return unit_fail(u, UNIT_EXEC_START, error, "the command is missing");
+	return true;
+}
+
+static bool check_schedule(const struct unit *u, struct unit_error *error)
+{
 	if (unit_text(u, UNIT_CALENDAR) && unit_text(u, UNIT_EVERY))
 		return unit_fail(u, UNIT_EVERY, error,
 				 "the job has a calendar time too: give only one");
+	return true;
+}
+
+static bool check_health(const struct unit *u, struct unit_error *error)
+{
 	if (unit_is_oneshot(u) && unit_text(u, UNIT_CHECK))
 		return unit_fail(u, UNIT_CHECK, error,
 				 "a oneshot job is ready when it has finished: leave it out");
-	if (unit_text(u, UNIT_EPOCH) && !unit_number(u, UNIT_PAIR, 0))
-		return unit_fail(u, UNIT_EPOCH, error, "it is for a pair: pair the job");
 	for (enum unit_key key = UNIT_CHECK_INTERVAL; key <= UNIT_CHECK_FAILURES; key++)
 		if (unit_text(u, key) && !unit_text(u, UNIT_CHECK))
 			return unit_fail(u, key, error, "the job has no health check: give one");
-	return check_vm(u, error) && check_addresses(u, error);
+	return true;
+}
+
+static bool check_pair(const struct unit *u, struct unit_error *error)
+{
+	if (unit_text(u, UNIT_EPOCH) && !unit_number(u, UNIT_PAIR, 0))
+		return unit_fail(u, UNIT_EPOCH, error, "it is for a pair: pair the job");
+	return true;
+}
+
+bool unit_check_all(const struct unit *u, unit_report report, void *ctx)
+{
+	static bool (*const checks[])(const struct unit *, struct unit_error *) = {
+		check_command, check_schedule, check_health, check_pair, check_vm, check_addresses,
+	};
+	struct unit_error error;
+	bool is_good = true;
+
+	for (size_t i = 0; i < ARRAY_LEN(checks); i++) {
+		if (checks[i](u, &error))
+			continue;
+		report(ctx, &error);
+		is_good = false;
+	}
+	return is_good;
+}
+
+void unit_keep_first(void *ctx, const struct unit_error *error)
+{
+	struct unit_error *first = ctx;
+
+	if (!*first->text)
+		*first = *error;
+}
+
+bool unit_check(const struct unit *u, struct unit_error *error)
+{
+	*error->text = 0;
+	return unit_check_all(u, unit_keep_first, error);
 }
 
 bool unit_needs_restart(const struct unit *a, const struct unit *b)

@@ -41,6 +41,9 @@ struct unit_error {
 	char text[UNIT_ERROR_MAX]; /* the cause and the remedy, without the key */
 };
 
+/* Is told of each mistake. */
+typedef void (*unit_report)(void *ctx, const struct unit_error *error);
+
 void unit_release(struct unit *u);
 #define _cleanup_unit_ __attribute__((cleanup(unit_release)))
 
@@ -73,6 +76,11 @@ const char *unit_join(const struct unit *u, enum unit_key key, struct wire_write
 bool unit_parse(struct unit *u, struct text text, struct unit_error *error);
 /* The same for the stored definition of JOB. ERROR may be NULL. */
 bool unit_parse_job(struct unit *u, const struct config_job *job, struct unit_error *error);
+/*
+ * As unit_parse(), but goes on after a mistake. It checks whether the keys fit together only if all
+ * lines are good, because a faulty line leaves its key unset.
+ */
+bool unit_parse_all(struct unit *u, struct text text, unit_report report, void *ctx);
 /* Appends the file. The same settings always give the same text. */
 void unit_format(const struct unit *u, struct wire_writer *w);
 

@@ -6,9 +6,14 @@
 #include "common/input.h"
 #include "migrate/declared/unit_internal.h"
 
+enum { MISTAKES_MAX = 20 }; /* a file with more is hardly a unit file */
+
 struct parser {
 	struct unit *unit;
 	struct unit_error *error;
+	unit_report report;
+	void *ctx;
+	unsigned nr_mistakes;
 	char section[16];
 	unsigned line; /* where the setting begins */
 };
@@ -136,6 +141,8 @@ static bool take_section(struct parser *p, const char *line)
 	if (job_names_have("Unit Service Timer VM Cluster Install", p->section) ||
 	    !strncmp(p->section, "X-", 2))
 		return true;
+	/* Its keys are skipped, as those of an extension are. */
+	strcpy(p->section, "X-");
 	return FAIL(p, "%.60s is no section: give [Unit], [Service], [Timer], [VM] or [Cluster]",
 		    line);
 }
@@ -163,38 +170,57 @@ static bool is_continued(struct text line)
 	return (line.end - p) % 2;
 }
 
-bool unit_parse(struct unit *u, struct text text, struct unit_error *error)
+static void report_line(struct parser *p)
 {
-	struct parser p = { u, error };
-	struct wire_writer joined = { 0 };
-	bool is_good = true;
-	unsigned number = 0;
+	p->error->line = p->line;
+	p->report(p->ctx, p->error);
+	p->nr_mistakes++;
+}
+
+/* False: the rest is not worth reading. */
+static bool take_lines(struct parser *p, struct text text, struct wire_writer *joined)
+{
 	struct text line;
 
-	if (text_len(text) >= 3 && !memcmp(text.p, "\xef\xbb\xbf", 3))
-		text.p += 3;
-	while (is_good && text_line(&text, &line)) {
+	for (unsigned number = 1; text_line(&text, &line); number++) {
 		bool goes_on;
 
-		p.line = joined.len ? p.line : number + 1;
-		number++;
-		if (memchr(line.p, 0, text_len(line))) {
-			is_good = FAIL(&p, "the line has a NUL byte, so this is no unit file");
-			break;
-		}
+		p->line = joined->len ? p->line : number;
+		if (memchr(line.p, 0, text_len(line)))
+			return FAIL(p, "the line has a NUL byte, so this is no unit file");
+		if (p->nr_mistakes == MISTAKES_MAX)
+			return FAIL(p, "too many mistakes: the rest is not checked");
 		line = input_trim(line);
 		if (text_len(line) && (*line.p == '#' || *line.p == ';'))
 			continue;
 		goes_on = is_continued(line);
-		text_put(&joined, line.p, text_len(line) - goes_on);
-		is_good = goes_on ? !text_put(&joined, " ", 1) || FAIL(&p, "out of memory") :
-				    take_line(&p, &joined);
+		text_put(joined, line.p, text_len(line) - goes_on);
+		if (goes_on && text_put(joined, " ", 1))
+			return FAIL(p, "out of memory");
+		if (!goes_on && !take_line(p, joined))
+			report_line(p);
 	}
-	is_good = is_good && take_line(&p, &joined);
+	return take_line(p, joined);
+}
+
+bool unit_parse_all(struct unit *u, struct text text, unit_report report, void *ctx)
+{
+	struct unit_error error;
+	struct parser p = { u, &error, report, ctx };
+	struct wire_writer joined = { 0 };
+
+	if (text_len(text) >= 3 && !memcmp(text.p, "\xef\xbb\xbf", 3))
+		text.p += 3;
+	if (!take_lines(&p, text, &joined))
+		report_line(&p);
 	wire_writer_release(&joined);
-	if (!is_good)
-		error->line = p.line;
-	return is_good && unit_check(u, error);
+	return !p.nr_mistakes && unit_check_all(u, report, ctx);
+}
+
+bool unit_parse(struct unit *u, struct text text, struct unit_error *error)
+{
+	*error->text = 0;
+	return unit_parse_all(u, text, unit_keep_first, error);
 }
 
 bool unit_parse_job(struct unit *u, const struct config_job *job, struct unit_error *error)

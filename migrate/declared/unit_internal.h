@@ -45,4 +45,9 @@ struct unit_key_info {
 
 extern const struct unit_key_info unit_keys[UNIT_KEYS];
 
+/* As unit_check(), but goes on after a mistake. */
+bool unit_check_all(const struct unit *u, unit_report report, void *ctx);
+/* A unit_report. CTX is a struct unit_error, whose text starts empty. */
+void unit_keep_first(void *ctx, const struct unit_error *error);
+
 #endif

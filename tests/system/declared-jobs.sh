@@ -170,8 +170,12 @@ job show --file hello | put hello.job
 pid=$(field hello pid)
 must_be "applying what was shown" "$(job apply hello.job)" "hello: unchanged"
 printf '[Service]\nExecStart=/bin/sleep \\\n  1006\n[Unit]\nAfter=hello\n' | put second.service
-printf '[Service]\nExecStart=true\n\nRestart=often\n' | put bad.job
+printf '[Service]\nExecStart=true\n\nRestart=often\nUMask=9\n' | put bad.job
 must_fail "bad.job:4: Restart: often is not valid" job apply second.service bad.job
+must_fail "bad.job:5: UMask: 9 is not valid" job apply bad.job
+printf '[Service]\nExecStart=true\nUser=no-such-user\n[Cluster]\nApart=nothing\n' | put worse.job
+must_fail "worse.job:3: User: there is no user" job apply worse.job
+must_fail "worse.job:5: Apart: there is no job nothing" job apply worse.job
 must_fail "there is no job second" job show second
 must_be "a dry run" "$(job apply --dry-run second.service)" "second: would be added"
 must_fail "second.service:5: After: there is no job hello" job apply --prune second.service

@@ -107,6 +107,37 @@ Test(unit, a_mistake_has_its_line)
 	}
 }
 
+static void add_line(void *ctx, const struct unit_error *mistake)
+{
+	text_printf(ctx, "%u ", mistake->line);
+	error = *mistake;
+}
+
+static void expect_mistakes(const char *text, const char *lines)
+{
+	struct wire_writer found = { 0 };
+
+	unit_release(&u);
+	cr_expect_not(unit_parse_all(&u, input_of(text), add_line, &found));
+	text_put(&found, "", 1);
+	cr_expect_str_eq((char *)found.buf, lines);
+	wire_writer_release(&found);
+}
+
+Test(unit, each_mistake_is_reported_and_none_that_follows_from_another)
+{
+	char garbage[2 * 30 + 1] = "";
+
+	expect_mistakes("[Service]\nExecStart=-a\nRestart=\\\n often\n[Clustr]\nCount=2\n"
+			"[Cluster]\nCount=0",
+			"2 3 5 8 ");
+	expect_mistakes("[Cluster]\nEpochMSec=100\nCheckFailures=2\n", "0 3 2 ");
+	for (size_t i = 0; i + 1 < sizeof(garbage); i++)
+		garbage[i] = i % 2 ? '\n' : 'x';
+	expect_mistakes(garbage, "1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 ");
+	cr_expect(strstr(error.text, "too many"), "%s", error.text);
+}
+
 Test(unit, a_user_can_only_lower_their_limits)
 {
 	const uint8_t *files = command.inherited + 16 * (size_t)RLIMIT_NOFILE;

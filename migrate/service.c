@@ -488,7 +488,8 @@ static void sweep_cgroups(struct service *svc)
 	unsigned ticks = ++svc->ticks_since_job_end;
 	char jobs[CGROUP_PATH_MAX];
 
-	if ((ticks <= SWEEP_TICKS || ticks % IDLE_SWEEP_TICKS == 0) && cgroup_jobs(jobs) == 0) {
+	if ((ticks <= SWEEP_TICKS || ticks % IDLE_SWEEP_TICKS == 0) && !declared_needs_empty_cgroup(svc) &&
+	    cgroup_jobs(jobs) == 0) {
 		cgroup_sweep(jobs);
 		limits_v1_sweep();
 	}

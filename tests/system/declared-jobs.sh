@@ -130,12 +130,15 @@ job apply --wait prepare.service use.service >/dev/null
 job remove late use prepare
 
 step "a job that is killed for its memory says so"
-job add hog --restart no --property MemoryMax=32M -- python3 -c 'b"x" * (200 << 20)'
-await hog state 'f*'
-if [[ $(field hog last_end) == *"cannot be applied"* ]] || (($(wc -l </proc/swaps) > 1)); then
-	echo "not checked: this needs the memory controller, and no swap"
+job add hog --property MemoryMax=32M -- python3 -c 'b"x" * (200 << 20)'
+await hog last_end 'it *' 20
+if [[ $(field hog last_end) == *"cannot be applied"* ]]; then
+	echo "not checked: this needs the memory controller"
+elif (($(wc -l </proc/swaps) > 1)); then
+	echo "not checked: the job can use swap"
 else
-	must_be "its end" "$(field hog last_end)" "it was killed by signal 9 (Killed) after it exceeded its memory limit"
+	# With cgroup v1, another node of the lab may remove the group of a run too early.
+	await hog last_end 'it was killed by signal 9 (Killed) after it exceeded its memory limit' 20
 fi
 job remove hog
 

@@ -229,6 +229,20 @@ void declared_tick(struct service *svc)
 	}
 }
 
+bool declared_needs_empty_cgroup(const struct service *svc)
+{
+	struct stay *stay;
+
+	DL_FOREACH(svc->declared->stays, stay) {
+		const struct keeper *k = keeper_of(stay);
+
+		if (stay->state == STAY_RUNNING && k->guest && !k->exit_ms &&
+		    unit_text(&k->unit, UNIT_MEMORY_MAX) && !guest_first_process(k->guest))
+			return true;
+	}
+	return false;
+}
+
 void declared_adopt(struct service *svc)
 {
 	struct guest *g;

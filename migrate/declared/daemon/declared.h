@@ -11,6 +11,8 @@ void declared_adopt(struct service *svc);
 /* The configuration or a guest has changed. */
 void declared_wake(struct service *svc);
 void declared_tick(struct service *svc);
+/* Has a run with MemoryMax ended unnoticed? Only its empty cgroup can then tell why. */
+bool declared_needs_empty_cgroup(const struct service *svc);
 
 /* These take any guest, source or target, and do nothing for other kinds of jobs. */
 void declared_guest_spawned(struct guest *g);

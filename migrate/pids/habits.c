@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/mounts.h"
+#include "migrate/pids/pid_output.h"
 
 #define SHELLS "sh,ash,dash,bash,ksh,mksh,zsh,csh,tcsh,fish"
 #define INTERPRETERS SHELLS ",python,perl,ruby"
@@ -216,6 +217,17 @@ static bool starts_daemon(const char *command)
 		      after_any(command, starters) != NULL;
 }
 
+/* As Python's `f.write(str(child.pid))`. The name of a pid file ends with a quote instead. */
+static bool writes_pid_attribute(const char *line)
+{
+	const char *p = strstr(line, "file=") ? line : strstr(line, ".write");
+
+	while (p && (p = strstr(p, ".pid")))
+		if (*(p += strlen(".pid")) && strchr("),} ", *p))
+			return !strstr(line, "stderr");
+	return false;
+}
+
 static bool publishes(const char *line, bool is_script)
 {
 	char commands[LINE_MAX_LEN], *rest = commands;
@@ -225,7 +237,8 @@ static bool publishes(const char *line, bool is_script)
 	while (is_script && rest)
 		if (starts_daemon(strsep(&rest, COMMAND_ENDS)))
 			return true;
-	return is_redirected(after(line, "$!")) || is_redirected(after(line, "$BASHPID"));
+	return is_redirected(after(line, "$!")) || is_redirected(after(line, "$BASHPID")) ||
+	       writes_pid_attribute(line);
 }
 
 static bool has_ps_column(const char *line, const char *column)
@@ -273,34 +286,57 @@ static unsigned habits_of_line(const char *line, const char *text, size_t len,
 	return found;
 }
 
+/* Copies the line of TEXT at *AT, with its continuations; a comment gives "". False at the end. */
+static bool next_line(const char *text, size_t len, size_t *at, char line[LINE_MAX_LEN])
+{
+	size_t i = *at, n = 0;
+
+	if (i > len)
+		return false;
+	for (; i < len; i++) {
+		if (text[i] == '\n' && n && line[n - 1] == '\\' && !memchr(line, '#', n))
+			line[n - 1] = ' ';
+		else if (text[i] != '\n' && n < LINE_MAX_LEN - 1)
+			line[n++] = (char)(text[i] ? text[i] : ' ');
+		else
+			break;
+	}
+	line[n] = 0;
+	if (line[strspn(line, " \t")] == '#')
+		line[0] = 0;
+	*at = i + 1;
+	return true;
+}
+
 unsigned habits_find(const char *text, size_t len, enum habits_text kind)
 {
+	struct pid_output output = { 0 };
 	char line[LINE_MAX_LEN];
 	unsigned found = 0;
-	size_t n = 0;
 
-	for (size_t i = 0; i <= len; i++) {
-		if (i < len && text[i] == '\n' && n && line[n - 1] == '\\' &&
-		    !memchr(line, '#', n)) {
-			line[n - 1] = ' ';
-			continue;
-		}
-		if (i < len && text[i] != '\n' && n < sizeof(line) - 1) {
-			line[n++] = (char)(text[i] ? text[i] : ' ');
-			continue;
-		}
-		line[n] = 0;
-		n = 0;
-		if (line[strspn(line, " \t")] != '#')
-			found |= habits_of_line(line, text, len, kind);
+	/* The second round finds a copy of a variable that is set further down. */
+	for (int round = 0; round < 2; round++)
+		for (size_t at = 0; next_line(text, len, &at, line);)
+			pid_output_learn(&output, line);
+	for (size_t at = 0; next_line(text, len, &at, line);) {
+		found |= habits_of_line(line, text, len, kind);
+		if (pid_output_escapes(&output, line))
+			found |= HABIT_PUBLISHES;
 	}
 	return found;
+}
+
+/* A static program has the assertions of its C library, such as "pid >= 0" and "sizeof (pid_t)". */
+static bool is_assertion(const char *rest, const char *end)
+{
+	return end - rest >= 3 && (!memcmp(rest, " >=", 3) || !memcmp(rest, "_t)", 3));
 }
 
 bool habits_mention_pids(const char *text, size_t len)
 {
 	for (const char *p = text; (p = memmem(p, len - (size_t)(p - text), "pid", 3)); p++)
-		if (p == text || !isalpha((unsigned char)p[-1]))
+		if ((p == text || !isalpha((unsigned char)p[-1])) &&
+		    !is_assertion(p + 3, text + len))
 			return true;
 	return false;
 }

@@ -28,6 +28,55 @@ Test(habits, a_pid_file_of_a_new_process_is_found)
 	cr_assert_eq(of_script("server --pidfile=x"), HABIT_PUBLISHES);
 }
 
+Test(habits, a_new_pid_is_followed_through_variables_and_commands)
+{
+	static const char *const scripts[] = {
+		"server & p=$!; echo $p >file",
+		"server &\nlocal p=\"${!}\"\nprintf '%s\\n' \"${p}\" >>file",
+		"server & printf 'pid %d; port %d' $! 80 2>/dev/null 1>file",
+		"server & p=$!; echo $p | tee file",
+		"server & p=$!; tee file <<<$p",
+		"server & p=$!; cat >file <<<\"$p\"",
+		"server & p=$!; >file echo $p",
+		"server & p=$!; echo $p &>file",
+		"server & p=$!; echo $p >&3",
+		"(server & p=$!; echo $p) >file",
+		"save() { echo $q >file; }\ncopy() { q=$p; }\nserver & p=$!",
+		"server & all+=($!); echo \"${all[@]}\" >file",
+		"server & all[$i]=$!; echo ${all[0]} >file",
+		"server & all=\"$all $!\"\nfor p in $all; do\n\techo $p\ndone >file",
+		"{ server & echo $!; if x; then y; fi; } >file",
+		"server & p=$!\ncat >file <<-END\n\tpid=$p\n\tEND",
+		"p=$(server >log & echo $!); echo $p >file",
+		"server & jobs -p >file",
+		"f.write(str(child.pid))",
+		"print(child.pid, file=f)",
+	};
+
+	for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++)
+		cr_expect_eq(of_script(scripts[i]), HABIT_PUBLISHES, "%s", scripts[i]);
+	cr_expect_eq(habits_find(ARGS("sh\0-c\0a & p=$!; echo $p >f"), HABITS_ARGUMENTS),
+		     HABIT_PUBLISHES);
+}
+
+Test(habits, a_new_pid_that_stays_in_the_script_is_not_published)
+{
+	static const char *const scripts[] = {
+		"server & p=$!; wait $p >log; echo $? $pp >file",
+		"server & p=$!; echo $p; echo $p >&2; echo $p 2>log; echo $p >/dev/null",
+		"server & p=$!; echo \"$p > 1\" || date >file",
+		"server & p=$!; size=$(measure $p); echo $size >file",
+		"p=$$; echo $p >file",
+		"{ server & echo $!; }; { date; } >file",
+		"server & p=$!\ncat >file <<END\ntext\nEND\nwait $p",
+		"server & p=$!\ncat >file <<'END'\n$p\nEND",
+		"open('job.pid', 'w').write(str(os.getpid()))",
+	};
+
+	for (size_t i = 0; i < sizeof(scripts) / sizeof(scripts[0]); i++)
+		cr_expect_eq(of_script(scripts[i]), 0, "%s", scripts[i]);
+}
+
 Test(habits, a_command_that_only_reads_a_pid_file_does_not_publish)
 {
 	const unsigned stops = HABIT_WAITS | HABIT_SIGNALS;
@@ -123,4 +172,5 @@ Test(habits, a_mention_of_pids_starts_a_word)
 	cr_assert(habits_mention_pids(ARGS("rapid\0%s.pid")));
 	cr_assert(habits_mention_pids("pid", 3));
 	cr_assert_not(habits_mention_pids(ARGS("waitpid\0pi")));
+	cr_assert_not(habits_mention_pids(ARGS("pid >= 0 && sizeof (pid_t) <= 4")));
 }

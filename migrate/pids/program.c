@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/pids/program.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 
@@ -8,8 +9,9 @@
 #include "common/cleanup.h"
 #include "common/process/imports.h"
 #include "common/text_file.h"
-#include "migrate/pids/habits.h"
 #include "migrate/process/held.h"
+
+#define ANY_CALL (PROGRAM_HIDES_CALLS | HABIT_WAITS | HABIT_PROBES | HABIT_FORKS)
 
 static const struct {
 	const char *name;
@@ -27,7 +29,7 @@ static const struct {
 };
 
 /* Interpreters and the tools of a distribution import far more than one run of them uses. */
-static bool serves_many_purposes(pid_t pid, const struct imports *e)
+static bool is_of_distribution(pid_t pid)
 {
 	static const char *const system_dirs[] = {
 		"/usr", "/bin", "/sbin", "/lib", "/nix", "/snap"
@@ -38,7 +40,7 @@ static bool serves_many_purposes(pid_t pid, const struct imports *e)
 	for (size_t i = 0; i < ARRAY_LEN(system_dirs); i++)
 		if (path_is_within(exe, system_dirs[i]) && !path_is_within(exe, "/usr/local"))
 			return true;
-	return imports_have(e, "dlopen");
+	return false;
 }
 
 struct place {
@@ -65,20 +67,38 @@ static bool has_called(pid_t pid, struct imports *e, const char *name)
 	return imports_use(e, name, mem, p.start) == IMPORT_CALLED;
 }
 
+static unsigned asked_session(pid_t pid, struct imports *e)
+{
+	return has_called(pid, e, "getsid") ? HABIT_ASKS_SESSION : 0;
+}
+
+static unsigned habits_of_imports(const struct imports *e)
+{
+	unsigned habits = 0;
+
+	for (size_t i = 0; i < ARRAY_LEN(functions); i++)
+		if (imports_have(e, functions[i].name))
+			habits |= functions[i].habits;
+	return habits;
+}
+
 unsigned program_habits(pid_t pid, size_t size, char *ret_constants, size_t *ret_len)
 {
 	_cleanup_close_ int fd = open(PROC_PATH("%d/exe", pid), O_RDONLY | O_CLOEXEC);
 	_cleanup_imports_ struct imports e = { 0 };
-	unsigned habits = 0;
+	unsigned habits;
 
-	if (fd < 0 || imports_read(&e, fd))
+	if (fd < 0 || imports_read(&e, fd) == -ENOEXEC || !e.segments)
 		return 0;
-	if (serves_many_purposes(pid, &e))
-		return has_called(pid, &e, "getsid") ? HABIT_ASKS_SESSION : 0;
-	for (size_t i = 0; i < ARRAY_LEN(functions); i++)
-		if (imports_have(&e, functions[i].name))
-			habits |= functions[i].habits;
-	if (habits & (HABIT_WAITS | HABIT_FORKS))
+	if (imports_are_static(&e))
+		habits = ANY_CALL;
+	else if (is_of_distribution(pid))
+		habits = asked_session(pid, &e);
+	else if (imports_have(&e, "dlopen"))
+		habits = ANY_CALL | asked_session(pid, &e);
+	else
+		habits = habits_of_imports(&e);
+	if (habits & (HABIT_WAITS | HABIT_FORKS) && e.sections)
 		*ret_len = imports_read_constants(&e, ret_constants, size);
 	return habits;
 }

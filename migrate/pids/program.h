@@ -6,6 +6,12 @@
 #include <stddef.h>
 #include <sys/types.h>
 
+#include "migrate/pids/habits.h"
+
+/* Beside the HABIT_* bits: it is static or uses dlopen, so it may both signal and start processes.
+ */
+enum { PROGRAM_HIDES_CALLS = 1 << HABITS };
+
 /*
  * Returns the HABIT_* bits of the program that PID runs. If it signals or starts processes, at most
  * SIZE bytes of its constants are stored, and their number.

@@ -74,7 +74,7 @@ int main(void)
 	}
 }
 END
-compile() { on node1 cc -o "/cluster/w/$1" "-DBEFORE=$2" "-DANSWER=$3" /cluster/w/program.c; }
+compile() { on node1 cc -o "/cluster/w/$1" "-DBEFORE=$2" "-DANSWER=$3" /cluster/w/program.c "${@:4}"; }
 compile session 'getsid(0)' 'getsid(0) == before'
 compile group 'getpgrp()' 'getpgrp() == before'
 compile tester 0 '({ int p; scanf("%d", &p); !kill(p, 0); })'

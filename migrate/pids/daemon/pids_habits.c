@@ -123,8 +123,9 @@ static unsigned habits_of_program(struct reading *r, pid_t pid)
 			       habits_mention_pids(r->args + name_len, r->args_len - name_len) ||
 				       habits_mention_pids(r->script, r->len));
 	/* Without children, it can only mean other processes. */
-	if (channels & CHANNEL_STDIN && !(habits & HABIT_FORKS))
+	if (channels & CHANNEL_STDIN && (habits & PROGRAM_HIDES_CALLS || !(habits & HABIT_FORKS)))
 		channels |= CHANNEL_IN;
+	habits &= ~(unsigned)PROGRAM_HIDES_CALLS;
 	if (!(channels & CHANNEL_IN))
 		habits &= ~(unsigned)(HABIT_WAITS | HABIT_PROBES);
 	if (!(channels & CHANNEL_OUT))

@@ -64,6 +64,10 @@ on()
 	timeout -k 2 "${ON_LIMIT:-300}" "$CFS_SRCDIR/tests/lab" exec "$node" -- env --default-signal "$@"
 }
 
+# The pattern of what cfs migrate says if its only warning is that the tree has children.
+# shellcheck disable=SC2034 # for the tests
+HAS_CHILDREN="*, but pgrep and kill will not find its children: use globalview"
+
 # What pgrep finds on NODE, without the stubs of processes that run elsewhere: they have the same names.
 running() # NODE PGREP-ARGUMENT...
 {

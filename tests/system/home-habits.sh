@@ -122,7 +122,16 @@ is_warned './starter children.pid' "*may pass on the pids of new children*"
 is_warned './starter | cat' ""
 is_warned './tester | cat' ""
 is_warned 'sleep 300 | ./plain | cat' ""
-is_warned 'sleep 300 | sh -c "echo \$\$ >job; exec timeout 300 sleep 300" | cat' ""
+is_warned 'sleep 300 | sh -c "echo \$\$ >job; exec timeout 300 sleep 300" | cat' "$HAS_CHILDREN"
+
+step "so is one whose imports show nothing"
+compile static 0 'printf("%d\n", fork())' -static
+compile loader 0 '!dlopen("plugin.so", RTLD_NOW)' -include dlfcn.h -ldl
+for program in 'env CFS_CLOCK_HOOK=0 ./static' ./loader; do
+	is_warned "exec $program 3>/cluster/w/list" "*may pass on the pids of new children*"
+	is_warned "sleep 300 | $program" "*may test pids from*"
+	is_warned "$program | cat" ""
+done
 
 step "one that tests pids from a pipe finds a new process at once"
 on node1 tee /cluster/w/teller >/dev/null <<'END'
@@ -137,14 +146,14 @@ first_move_says 'sh teller | ./tester' "*may test pids from /cluster, a pipe or 
 for i in 1 2 3 4 5 6; do must_be "what it says of new process $i" "$(answer $i)" 1; done
 on node1 kill "$job"
 
-step "a script that tests only its own child is not warned of"
+step "a script that tests only its own child is not warned of for that"
 on node1 tee /cluster/w/parent >/dev/null <<'END'
 echo $$ >job
 sleep 300 &
 child=$!
 while kill -0 $child; do sleep 0.2; done
 END
-is_warned 'sh parent' ""
+is_warned 'sh parent' "$HAS_CHILDREN"
 
 step "a signal to an unused pid is warned of, and a wait for one ends"
 on node1 tee /cluster/w/stale >/dev/null <<'END'
@@ -170,7 +179,7 @@ line_is_warned() # LINE PATTERN
 line_is_warned 'killall make' "*uses killall*use pkill*"
 line_is_warned 'fuser -s data' "*as fuser and lsof do*"
 line_is_warned 'renice 5 -p $1' "*the priority, processors or limits of another process*"
-line_is_warned 'start-stop-daemon --stop --pidfile c.pid' ""
+line_is_warned 'start-stop-daemon --stop --pidfile c.pid' "$HAS_CHILDREN"
 
 step "a move warns of the shell's time"
 on node1 sh -c 'printf "echo \$\$ >job\ntime sleep 300\n" >/cluster/w/timed'

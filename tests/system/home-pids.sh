@@ -184,13 +184,14 @@ is_warned() # SCRIPT-LINE WARNING
 	done
 	on node1 kill "$pid"
 }
-is_warned 'pgrep make' ""
+is_warned 'pgrep make' "$HAS_CHILDREN"
 crowd=$(start setpriv --reuid 1501 sh -c 'trap "kill 0" TERM; for i in $(seq 230); do sleep 1000 & done; wait')
 eventually 10 "more processes run than a job finds" on node1 sh -c '[ "$(pgrep -cu 1501)" -gt 230 ]'
 is_warned 'pgrep make' "*looks for processes by name*"
 on node1 kill "$crowd"
 is_warned 'make & echo $! >make.pid' "*writes pid files*"
-is_warned 'make & wait $!' ""
+is_warned 'make & p=$!; printf %s "$p" | tee make.pid' "*writes pid files*"
+is_warned 'make & wait $!' "$HAS_CHILDREN"
 
 step "after a reboot of home, only what has moved still exists"
 on node1 kill "$own"

@@ -47,7 +47,7 @@ WARNING="*its children will seem to have ended to processes that stay and look f
 step "a process that waits for the job's first process, or for its own child, is no obstacle"
 other=$(start 1500 sh by-pid "$job")
 own=$(start 1500 sh -c 'sleep 1000 & p=$!; wait; kill $p')
-says "" --dry-run "$job" node2
+says "$HAS_CHILDREN" --dry-run "$job" node2
 stop "$other"
 stop "$own"
 
@@ -72,6 +72,13 @@ says "$WARNING ($other)*" "$job" node2
 stop "$other"
 on node1 kill "$job"
 on node2 sh -c 'touch /cluster/w/end; while pgrep -x cfs-job >/dev/null; do sleep 0.1; done; rm /cluster/w/end'
+
+step "a waiter may start later, so a move says what it would miss and how to find that"
+start_job
+for flag in --dry-run --; do says "$HAS_CHILDREN" "$flag" "$job" node2; done
+on node1 globalview pgrep -fx "sh simulate" >/dev/null || fail "globalview does not find the child"
+says "" "$job" node3
+on node3 sh -c 'touch /cluster/w/end; while pgrep -x cfs-job >/dev/null; do sleep 0.1; done; rm /cluster/w/end'
 
 step "a drain moves the waiters first, and says what pgrep will miss"
 start_job

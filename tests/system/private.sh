@@ -191,7 +191,8 @@ END
 with_script() # SCRIPT COMMANDS [WHAT STARTS IT]
 {
 	on node1 sh -c 'cat >/cluster/script' <<<'at() { touch "/cluster/at$1"; until [ -e "/cluster/go$1" ]; do sleep 0.05; done; }'$'\n'"$1"
-	in_shell 'rm -f at* go*; is_at() { until [ -e "at$1" ]; do sleep 0.05; done; }; to() { cfs migrate "${2:-$p}" "$1" >/dev/null; }
+	in_shell 'rm -f at* go*; is_at() { until [ -e "at$1" ]; do sleep 0.05; done; }
+		to() { said=$(cfs migrate "${2:-$p}" "$1" 2>&1 >/dev/null); children="'"$HAS_CHILDREN"'"; [[ -z $said || $said == $children ]] || echo "$said"; }
 		sleep 0.1; '"${3:-}"' bash /cluster/script >out 2>&1 </dev/null & p=$!; is_at 1; '"$2"
 }
 

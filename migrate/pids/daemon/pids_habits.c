@@ -193,10 +193,11 @@ static void read_outsider(struct reading *r, const struct tree_proc *p, bool is_
 	w->nr++;
 }
 
+/* A shell that moves itself has the command for that as a child. */
 static bool has_living_child(const struct tree *tree)
 {
 	for (size_t i = 1; i < tree->nr; i++)
-		if (tree->procs[i].state != 'Z')
+		if (tree->procs[i].state != 'Z' && !tree_runs(tree->procs[i].pid, "cfs"))
 			return true;
 	return false;
 }
@@ -233,7 +234,8 @@ static void read_tree(uv_work_t *work)
 		read_process(r, &r->tree.procs[i]);
 	if (!tree_proc_read(tree_parent(r->root), &parent))
 		add_habits(r->habits, habits_of_words(r, parent.pid) & HABIT_TIMES, parent.nspid);
-	if (!r->is_whole_job && has_living_child(&r->tree))
+	r->habits->waiters.may_miss_children = !r->is_whole_job && has_living_child(&r->tree);
+	if (r->habits->waiters.may_miss_children)
 		find_waiters(r);
 	tree_release(&r->tree);
 }

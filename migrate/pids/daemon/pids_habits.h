@@ -3,6 +3,7 @@
 #ifndef CFS_MIGRATE_PIDS_DAEMON_HABITS_H
 #define CFS_MIGRATE_PIDS_DAEMON_HABITS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>
@@ -20,6 +21,7 @@ enum {
 
 /* Processes that stay, and may look for the tree's children. Only its root gets a stub. */
 struct tree_waiters {
+	bool may_miss_children; /* also true without any of these: one may start later */
 	pid_t pids[TREE_WAITERS_MAX];
 	size_t nr; /* may exceed that */
 	pid_t sure, child; /* one whose arguments name a child for kill or the like; 0: none */

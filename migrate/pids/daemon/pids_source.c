@@ -215,6 +215,9 @@ static void check_waiters(struct source *s, const struct tree_waiters *w)
 			    "its children will seem to have ended to processes that stay and look "
 			    "for others (%s%s): move those first, or let them use globalview pgrep",
 			    list, w->nr > TREE_WAITERS_MAX ? " and more" : "");
+	else if (w->may_miss_children)
+		source_keep_warning(s, TRANSFER_pids,
+				    "pgrep and kill will not find its children: use globalview");
 }
 
 static void add_dependency(struct depends *d, const struct pid_table *t)

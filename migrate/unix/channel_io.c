@@ -4,8 +4,11 @@
 #include <fcntl.h>
 #include <linux/sockios.h>
 #include <poll.h>
+#include <stdio.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/socket.h>
+#include <termios.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -77,6 +80,21 @@ uint64_t channel_unread_bound(const struct channel *c)
 	if (c->spec.kind == CHANNEL_TERMINAL)
 		return TERMINAL_BUFFER;
 	return count_of(c->fd, is_pipe(c) ? FIONREAD : SIOCOUTQ);
+}
+
+void channel_end_typing(struct relay_end *e, const struct channel *c)
+{
+	_cleanup_close_ int slave = -1;
+	uint8_t body[8];
+
+	if (e->is_home || c->spec.kind != CHANNEL_TERMINAL ||
+	    get_le32(c->spec.settings + 12) & ICANON)
+		return;
+	slave = ioctl(c->fd, TIOCGPTPEER, O_RDONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
+	/* A terminal counts its input only after it was polled. */
+	poll_now(slave);
+	put_le64(body, c->inbox.written - MIN(count_of(slave, FIONREAD), c->inbox.written));
+	relay_put(e, FRAME_INPUT_ENDS, c->id, body, sizeof(body));
 }
 
 static void send_credit(struct relay_end *e, struct channel *c, uint64_t offset)
@@ -317,6 +335,7 @@ static bool job_has_closed(const struct channel *c)
 static void end_input(struct relay_end *e, struct channel *c)
 {
 	c->read_ended = true;
+	channel_end_typing(e, c);
 	if (c->spec.kind != CHANNEL_SOCKET)
 		channel_close(e, c);
 	else if (job_has_closed(c))
@@ -454,6 +473,9 @@ static ssize_t write_piece(struct relay_end *e, struct channel *c, const struct 
 			unix_pidfd_send_signal(c->fd, *(const uint8_t *)piece->data.p, NULL);
 		return piece->data.len ? 1 : 0;
 	}
+	/* Input that follows the end of raw mode cannot be counted afterwards. */
+	if (!e->is_home && c->spec.kind == CHANNEL_TERMINAL)
+		e->job_end->look_at_terminal(e, c);
 	flags = nonblocking_begin(c->fd);
 	n = write(c->fd, piece->data.p, piece->data.len);
 	if (n < 0)
@@ -515,11 +537,23 @@ static uint64_t settle(struct relay_end *e, struct channel *c)
 
 /* ---- one round ---- */
 
+/* Only now, because the job's last output may clear the screen. */
+static void warn_of_lost_keys(const struct channel *c)
+{
+	const int flags = nonblocking_begin(c->fd);
+
+	dprintf(c->fd, "\r\ncfs: warning: the last keys that you typed went to a job on another "
+		       "node, which has not read them: type them again\r\n");
+	nonblocking_end(c->fd, flags);
+}
+
 /* Until the job has read a connection's last data, a move may have to carry that data. */
 static void finish(struct relay_end *e, struct channel *c, uint64_t unread)
 {
 	if (c->inbox.next || c->given >= 0)
 		return;
+	if (c->has_lost_keys)
+		warn_of_lost_keys(c);
 	if (!unread || e->is_home || !channel_is_connection(c)) {
 		channel_close(e, c);
 	} else if (!c->hung_up) {

@@ -66,6 +66,13 @@ static void take_settings(struct channel *c, const struct wire_reader *body)
 	c->can_read = true;
 }
 
+/* Keys cannot be put back into a terminal, so those beyond OFFSET miss its next reader. */
+static void take_input_end(struct channel *c, uint64_t offset)
+{
+	c->wants_input = false;
+	c->has_lost_keys = offset < c->sent;
+}
+
 static void take_size(struct channel *c, uint32_t size)
 {
 	struct winsize window = { .ws_row = (uint16_t)(size >> 16), .ws_col = (uint16_t)size };
@@ -116,6 +123,9 @@ void channel_take_frame(struct relay_end *e, struct link_frame *f)
 		c->is_dead = true;
 	else if (f->type == FRAME_SETTINGS && c->spec.kind == CHANNEL_TERMINAL)
 		take_settings(c, &f->body);
+	else if (f->type == FRAME_INPUT_ENDS && c->spec.kind == CHANNEL_TERMINAL &&
+		 !wire_get_u64(&f->body, &offset))
+		take_input_end(c, offset);
 	else if (f->type == FRAME_SIZE && !wire_get_u32(&f->body, &value))
 		take_size(c, value);
 	else if (f->type == FRAME_RIGHTS)

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <termios.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -268,6 +269,8 @@ void job_end_look_at_terminal(struct relay_end *e, struct channel *c)
 	job_tty_settings(c->fd, settings);
 	if (!memcmp(settings, c->spec.settings, sizeof(settings)))
 		return;
+	if (get_le32(settings + 12) & ICANON)
+		channel_end_typing(e, c);
 	memcpy(c->spec.settings, settings, sizeof(settings));
 	relay_put(e, FRAME_SETTINGS, c->id, settings, sizeof(settings));
 }

@@ -64,6 +64,7 @@ enum frame_type {
 	FRAME_BOUND, /* from home: the number is its pid, or -errno without a spec */
 	FRAME_RENAMED, /* from home: the file has another path */
 	FRAME_LISTENS, /* to home: u32 backlog; ends CHANNEL_EARLY */
+	FRAME_INPUT_ENDS, /* to home: u64 offset up to which the job has read a terminal's input */
 };
 
 enum channel_kind {
@@ -149,6 +150,7 @@ struct channel {
 
 	bool can_read, can_write, hung_up; /* from epoll */
 	bool wants_input; /* false for a terminal that the job has not made raw */
+	bool has_lost_keys; /* home: the job has given its terminal back with unread input */
 	bool read_ended, write_failed; /* told by FRAME_EOF and FRAME_STOP */
 	bool got_eof, got_stop, got_close;
 	bool is_shut_down; /* for writing */
@@ -280,6 +282,8 @@ bool channel_serve(struct relay_end *e, struct channel *c, bool may_read);
 void channel_drain(struct relay_end *e, struct channel *c);
 /* Job end: at least as many bytes as the job has not read; 0 if it has read all. */
 uint64_t channel_unread_bound(const struct channel *c);
+/* Job end: if the terminal C has been raw, tells home how much of its input the job has read. */
+void channel_end_typing(struct relay_end *e, const struct channel *c);
 
 /* ---- shared.c: descriptors at home that other processes may read too ---- */
 

@@ -4,13 +4,16 @@
 
 A NAME that starts with @ is abstract. Each client first sends one command of COMMAND_LEN bytes.
 """
+import fcntl
 import os
 import random
 import socket
 import struct
 import sys
+import termios
 import threading
 import time
+import tty
 
 COMMAND_LEN = 128
 released = threading.Event()
@@ -153,6 +156,21 @@ def do_copy(s, size):
         s.sendall(b".")
     for fd in fds:
         os.close(fd)
+
+
+def do_keys(s, count, ending):
+    """Gets a terminal, and gives it back when it has read COUNT of three keys."""
+    fd = socket.recv_fds(s, 1, 1)[1][0]
+    before = termios.tcgetattr(fd)
+    tty.setraw(fd)
+    s.sendall(b".")
+    while fcntl.ioctl(fd, termios.FIONREAD, bytes(4)) != struct.pack("i", 3):
+        time.sleep(0.02)
+    os.read(fd, int(count))
+    if ending == "restore":
+        termios.tcsetattr(fd, termios.TCSANOW, before)
+    os.write(fd, b"bye")
+    os.close(fd)
 
 
 def do_pass(s):

@@ -4,6 +4,7 @@
 
 Run on node1 by tests/system/unix-sockets.sh.
 """
+import contextlib
 import fcntl
 import os
 import random
@@ -276,6 +277,28 @@ def passed_streams():
     stop(server, name)
 
 
+def typed_keys():
+    name = "/tmp/keys"
+    server = start(name)
+    move(server.pid, "node2")
+    for ending in "restore", "close":
+        for count in 1, 3:
+            master, slave = os.openpty()
+            with connect(name, "keys", count, ending) as s:
+                socket.send_fds(s, [b"x"], [slave])
+                os.close(slave)
+                same(s.recv(1), b".", "the answer")
+                os.write(master, b"abc")
+                shown = b""
+                with contextlib.suppress(OSError):  # EIO when the relay has closed the terminal
+                    while more := os.read(master, 200):
+                        shown += more
+            os.close(master)
+            same((shown[:3], b"type them again" in shown), (b"bye", count < 3),
+                 f"the output and the warning after {count} keys and a {ending}")
+    stop(server, name)
+
+
 # Answers each line, logs it to a datagram socket, and asks a server that stays.
 CHILD = """
 import os, socket, sys
@@ -429,4 +452,4 @@ if __name__ == "__main__":
         keep_busy(*sys.argv[2:])
     else:
         run_scenes([listeners, busy_clients, waiting_data, other_user, passed_streams,
-                    socket_as_stdio, refused, bound_while_away, killed, many_clients])
+                    typed_keys, socket_as_stdio, refused, bound_while_away, killed, many_clients])

@@ -141,6 +141,19 @@ static const char *find_word(const char *start, const char *end, const char *wor
 	return NULL;
 }
 
+/* The name of a file, as in `>/proc/$!/oom_score_adj`, is no output. */
+static bool has_pid_argument(const struct pid_output *o, const char *p, const char *end)
+{
+	while (p < end) {
+		const char *redirection = find_unquoted(p, ">");
+
+		if (has_pid(o, p, MIN(redirection, end)))
+			return true;
+		p = find_unquoted(redirection + strspn(redirection, ">" BLANKS), BLANKS);
+	}
+	return false;
+}
+
 static bool prints_pid(const struct pid_output *o, const char *start, const char *end)
 {
 	const char *jobs = find_word(start, end, "jobs");
@@ -150,7 +163,7 @@ static bool prints_pid(const struct pid_output *o, const char *start, const char
 
 	if (!from && (find_word(start, end, "cat") || find_word(start, end, "tee")))
 		from = strstr(start, "<<<");
-	return (from && has_pid(o, from, end)) || (jobs && starts_with(jobs, "jobs -p"));
+	return (from && has_pid_argument(o, from, end)) || (jobs && starts_with(jobs, "jobs -p"));
 }
 
 static void note_here_document(struct pid_output *o, const char *start, const char *end)

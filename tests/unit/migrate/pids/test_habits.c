@@ -67,6 +67,7 @@ Test(habits, a_new_pid_that_stays_in_the_script_is_not_published)
 		"server & p=$!; echo \"$p > 1\" || date >file",
 		"server & p=$!; size=$(measure $p); echo $size >file",
 		"p=$$; echo $p >file",
+		"server & p=$!; echo node3 >$proc/$!/goto; echo up > log.$p",
 		"{ server & echo $!; }; { date; } >file",
 		"server & p=$!\ncat >file <<END\ntext\nEND\nwait $p",
 		"server & p=$!\ncat >file <<'END'\n$p\nEND",

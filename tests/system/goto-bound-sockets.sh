@@ -126,7 +126,9 @@ done
 step "a moved shell starts tmux, which then moves alone"
 as_user node1 "${detached[@]}" sh -c 'until [ -e go ]; do sleep 0.1; done; tmux new -d; touch started
 	until [ -e end ]; do sleep 0.1; done'
-moves node2 $((4194304 + $(on node1 pgrep -of '^sh -c until')))
+said=$(on node3 cfs migrate $((4194304 + $(on node1 pgrep -of '^sh -c until'))) node2 2>&1)
+# shellcheck disable=SC2053 # the shell is between two sleeps at times
+[[ -z $said || $said == $HAS_CHILDREN ]] || fail "the move said: $said"
 on node1 touch /tmp/go
 eventually 20 "tmux has started" on node1 test -e /tmp/started
 tmux_runs_on node2

@@ -55,8 +55,8 @@ warning="its files get new device numbers, so tar may treat two hard links"
 	fail "the dry run does not warn"
 [[ $(on node1 cfs migrate --dry-run --json "$pid" node2) == *"\"warning\": \"$warning"* ]] ||
 	fail "the JSON has no warning"
-[[ $(on node1 cfs migrate "$pid" node2 2>&1) == *"has moved, but $warning"* ]] ||
-	fail "the move does not warn"
+said=$(on node1 cfs migrate "$pid" node2 2>&1)
+[[ $said == *"has moved, but $warning"* ]] || fail "the move said: $said"
 finish
 must_be "files in the archive" "$(on node1 tar tf /cluster/a.tar | grep -c '/f[12]$')" 16
 

@@ -11,9 +11,13 @@ requires_program setpriv
 requires_program tc
 trap lab_cleanup EXIT
 
-move() # FROM TO: without a word, and with little in CRIU's images
+move() # FROM TO: without a word about memory, and with little in CRIU's images
 {
-	must_be "what the move said" "$(on node1 cfs migrate "$pid" "$2" 2>&1)" ""
+	local said expected=
+	[[ $1 != node1 ]] || expected=$HAS_CHILDREN
+	said=$(on node1 cfs migrate "$pid" "$2" 2>&1)
+	# shellcheck disable=SC2053
+	[[ $said == $expected ]] || fail "the move said: $said"
 	last_move "$1"
 	(($(image_mb "$1") < 16)) || fail "the memory was copied in the pause"
 }

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "cli/fs/drain.h"
 #include "cli/lib/ask.h"
@@ -166,14 +168,16 @@ void drain_survey_others(struct drain *d)
 /* ---- the drained node ---- */
 
 /* False if another target is worth a try. */
-static bool try_target(struct drain *d, json_t *process, const char *target)
+static bool try_target(struct drain *d, json_t *process, const char *target, uint32_t flags)
 {
 	const struct msg_goto_flags_req req = { .cpid = drain_number(process, "pid"),
 						.node = target,
-						.flags = GOTO_DRY };
+						.flags = GOTO_DRY | flags };
 	_cleanup_free_ struct msg_goto_flags_rep *rep = NULL;
 	int r = ask(d, &d->node, MSG_goto_flags, &req, &rep);
 
+	if (!r && flags && rep->error == wire_status_from_errno(-ENOSYS))
+		return true; /* An older node: the first answer stands. */
 	if (r) {
 		drain_set_state(process, "failed", d->node.name, wire_error_text(r));
 	} else if (rep->error == wire_status_from_errno(-ESRCH)) {
@@ -188,16 +192,18 @@ static bool try_target(struct drain *d, json_t *process, const char *target)
 	return true;
 }
 
-static void find_target(struct drain *d, json_t *process)
+static void find_target(struct drain *d, json_t *process, uint32_t flags)
 {
 	const struct config *c = d->cli->config;
 	const uint32_t spread = c->nodes[json_array_size(d->processes) % c->nr_nodes].id;
 	const uint32_t first = restart_next_node(c, spread, d->node.id);
 	uint32_t node = first;
 
-	drain_set_state(process, "failed", d->node.name, "no other node is up and not drained");
+	if (!flags)
+		drain_set_state(process, "failed", d->node.name,
+				"no other node is up and not drained");
 	for (int i = 0; node && i < TARGETS_MAX && (!i || node != first); i++) {
-		if (try_target(d, process, config_node_by_id(c, node)->name))
+		if (try_target(d, process, config_node_by_id(c, node)->name, flags))
 			return;
 		node = restart_next_node(c, node, d->node.id);
 	}
@@ -231,7 +237,7 @@ static void judge(struct drain *d, json_t *process)
 	else if (drain_is_overdue(d))
 		drain_set_state(process, "failed", here, "the deadline has passed");
 	else
-		find_target(d, process);
+		find_target(d, process, 0);
 }
 
 /* Judges PROCESS after its ancestors in LIST. True if it moves, by itself or with one of them. */
@@ -257,6 +263,32 @@ static bool visit(struct drain *d, const json_t *list, json_t *process)
 	else
 		json_array_append(d->processes, process);
 	return field_is(process, "state", "movable");
+}
+
+static bool waiter_can_move(const struct drain *d, const json_t *list, const json_t *process)
+{
+	const json_t *reason = json_array_get(json_object_get(process, "reasons"), 0);
+	const char *named = strstr(json_string_value(reason) ?: "", "process ");
+	char *rest;
+	uint32_t pid;
+
+	if (!named || !field_is(process, "state", "failed"))
+		return false;
+	pid = (uint32_t)strtoul(named + strlen("process "), &rest, 10);
+	return !strncmp(rest, WAITER_STAYS, strlen(WAITER_STAYS)) &&
+	       field_is(find(list, cpid_make(d->cli->id.pid_bits, d->node.id, pid)), "state",
+			"movable");
+}
+
+/* A job that is refused because another waits for its child moves in the round after that one. */
+static void predict_next_round(struct drain *d, const json_t *list)
+{
+	json_t *process;
+	size_t i;
+
+	json_array_foreach(d->processes, i, process)
+		if (waiter_can_move(d, list, process))
+			find_target(d, process, GOTO_WAITER_LEAVES);
 }
 
 bool drain_depends_on(const json_t *process, const char *kind)
@@ -367,6 +399,8 @@ size_t drain_survey_node(struct drain *d)
 			drain_set_state(process, "ended", d->node.name, "");
 	json_array_foreach(list, i, process)
 		visit(d, list, process);
+	if (d->is_dry)
+		predict_next_round(d, list);
 	check_agents(d);
 	if (list)
 		check_tmp_room(d);

@@ -19,9 +19,13 @@
 enum goto_flags {
 	GOTO_DRY = 1 << 0, /* check on both nodes, and move nothing */
 	GOTO_LAZY = 1 << 1, /* resume at once, and fetch the memory afterwards */
-	GOTO_KNOWN = GOTO_DRY | GOTO_LAZY,
+	GOTO_WAITER_LEAVES = 1 << 2, /* with GOTO_DRY: if only one process waits, it moves first */
+	GOTO_KNOWN = GOTO_DRY | GOTO_LAZY | GOTO_WAITER_LEAVES,
 	GOTO_CANCEL = 1 << 30, /* only in an order: cancel the move that is under way */
 };
+
+/* In a refusal, between the pids of a process that waits and of the child that it waits for. */
+#define WAITER_STAYS " stays and has the job's child "
 
 enum { PAIR_EPOCH_MIN_MS = 100, PAIR_EPOCH_DEFAULT_MS = 500, PAIR_EPOCH_MAX_MS = 2000 };
 enum { PAIR_START_LEVEL = 9 }; /* of job_start.epoch_ms */

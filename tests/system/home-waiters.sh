@@ -86,7 +86,12 @@ by_name=$(start 1500 sh by-name)
 script literal "while kill -0 $child 2>/dev/null; do sleep 0.2; done; echo literal \$(ls end)"
 start 1500 sh literal >/dev/null
 start_job # which is refused at first
+other=$(start 1500 flock --no-fork /var tail --pid="$child" -f /dev/null) # which cannot move
 start 1500 sh by-pid "$child" >/dev/null
+must_fail "has the job's child $child" on node1 cfs drain --detached --dry-run node1
+stop "$other"
+said=$(on node1 cfs drain --detached --dry-run node1) || fail "the dry run said: $said"
+[[ $said != *"cannot move"* ]] || fail "the dry run said: $said"
 said=$(on node1 cfs drain --detached node1)
 [[ $said == *"none after a reboot"*"use globalview pgrep"* ]] || fail "the drain said: $said"
 must_be "the jobs that have moved" "$(grep -c ' has moved to ' <<<"$said")" 5

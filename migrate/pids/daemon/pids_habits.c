@@ -182,8 +182,13 @@ static void read_outsider(struct reading *r, const struct tree_proc *p, bool is_
 				   p->start >= child->start;
 
 	if (was_given_pid && takes_pids && is_same_user) {
+		/* A shell's fork has the same arguments, and moves with it. */
+		if (w->sure && tree_parent(p->pid) == w->sure)
+			return;
 		w->sure = p->nspid;
 		w->child = child->nspid;
+		w->nr_sure++;
+		return;
 	}
 	if (!(habits & (HABIT_SEARCHES | HABIT_PROBES | HABIT_SIGNALS)) && !was_given_pid &&
 	    !(takes_pids && (child || child_named_in(&r->tree, r->script, r->len))))

@@ -25,6 +25,7 @@ struct tree_waiters {
 	pid_t pids[TREE_WAITERS_MAX];
 	size_t nr; /* may exceed that */
 	pid_t sure, child; /* one whose arguments name a child for kill or the like; 0: none */
+	size_t nr_sure;
 };
 
 struct tree_habits {

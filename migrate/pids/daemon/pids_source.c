@@ -14,6 +14,7 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/proc.h"
+#include "migrate/deputy/order.h"
 #include "migrate/move/source_state.h"
 #include "migrate/pids/daemon/pids_habits.h"
 #include "migrate/pids/daemon/pids_service.h"
@@ -201,9 +202,9 @@ static void check_waiters(struct source *s, const struct tree_waiters *w)
 {
 	char list[TREE_WAITERS_MAX * sizeof(", 4194304")] = "";
 
-	if (w->sure)
+	if (w->nr_sure > 1 || (w->sure && !s->p.waiter_leaves))
 		source_fail(s, -EOPNOTSUPP,
-			    "process %d stays and has the job's child %d in its arguments, which "
+			    "process %d" WAITER_STAYS "%d in its arguments, which "
 			    "would seem to have ended: move process %d first, or wait until the "
 			    "child has ended",
 			    w->sure, w->child, w->sure);

@@ -99,6 +99,22 @@ static int load_name(struct reverting *rv, const struct undo_item *item, uint64_
 	return r == -ENOENT ? 0 : r;
 }
 
+/* A directory that the job has made can go only if all its entries are the job's too. */
+static int check_new_directory(struct reverting *rv, uint64_t dir)
+{
+	VIEW_SCAN(s, rv->env->view, KEY_DENTRY(dir, ""), VIEW_SAME_NUMBER);
+	struct undo_claim claim;
+
+	while (view_next(&s)) {
+		const struct wire_blob entry = { s.at.val, (uint32_t)s.at.vlen };
+		int r = undo_claim_load(rv->env->view, undo_name_target(entry), &claim);
+
+		if (r < 0 || claim.log != rv->log.id)
+			return r < 0 ? r : conflict(rv, dir);
+	}
+	return s.err;
+}
+
 /* What can be told while later records are not reverted yet. */
 static int check_item(struct reverting *rv, const struct undo_item *item)
 {
@@ -107,8 +123,12 @@ static int check_item(struct reverting *rv, const struct undo_item *item)
 	uint64_t ino;
 	int r;
 
-	if (item->kind != META_DENTRY)
-		return load_inode(rv, item->ino, &in, &claim);
+	if (item->kind != META_DENTRY) {
+		r = load_inode(rv, item->ino, &in, &claim);
+		if (r || item->kind != META_INODE || item->before.p || !inode_is_dir(&in))
+			return r;
+		return check_new_directory(rv, item->ino);
+	}
 	r = load_name(rv, item, &ino);
 	if (r < 0 || !ino)
 		return r;

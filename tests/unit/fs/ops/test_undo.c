@@ -277,7 +277,13 @@ Test(undo, a_name_that_is_taken_again_is_a_conflict)
 Test(undo, a_file_in_the_jobs_new_directory_is_a_conflict)
 {
 	JOB(mknod, .parent = INODE_ROOT, .entry = "d", .mode = S_IFDIR | 0777);
-	OTHER(create, .parent = rep.mknod.attr.ino, .entry = "f");
+	const uint64_t dir = rep.mknod.attr.ino;
+
+	JOB(mknod, .parent = dir, .entry = "a", .mode = S_IFDIR | 0777);
+	cr_assert_eq(check_log(1), 0);
+	OTHER(create, .parent = dir, .entry = "f");
+	JOB(create, .parent = dir, .entry = "later");
+	cr_assert_eq(check_log(1), dir, "only the rollback would find the conflict");
 	expect_conflict("d");
 }
 

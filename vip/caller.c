@@ -18,6 +18,9 @@
 #define FLOW "meta l4proto . th sport . th dport"
 #define ANSWERED_FLOW "meta l4proto . th dport . th sport"
 #define HAS_PORTS "meta l4proto { tcp, udp }"
+#define FLOW_SET \
+	"{ type inet_proto . inet_service . inet_service; flags dynamic, timeout; size 1048576; " \
+	"timeout 3h; }"
 #define IS_SYN "tcp flags & (syn | ack) == syn"
 
 struct plan {
@@ -109,6 +112,22 @@ static void write_choice(FILE *out, const struct plan *p)
 			write_remote_port(out, p, s);
 }
 
+static void write_answers(FILE *out, const struct plan *p, const char *chain, const char *hook)
+{
+	const char *vip = IP_TEXT(&p->vip->ip);
+	char rule[256];
+
+	begin_chain(out, p, "inet", chain, hook);
+	snprintf(rule, sizeof(rule), "add rule inet %1$s %2$s %3$s saddr %4$s %3$s daddr %5$s",
+		 p->table, chain, p->ip, vip, IP_TEXT(&p->address->own));
+	fprintf(out,
+		"%1$s " HAS_PORTS " " ANSWERED_FLOW " @translated %2$s daddr set %3$s accept\n"
+		"%1$s " HAS_PORTS " " ANSWERED_FLOW " @away accept\n"
+		/* Firewalls trust lo, so nothing else may come in that way. */
+		"%1$s meta mark %4$u drop\n",
+		rule, p->ip, vip, RULES_MARK_ANSWER);
+}
+
 /* Connection tracking comes before `output` and after `answers`, and IPVS after `output`. */
 static void write_translation(FILE *out, const struct plan *p)
 {
@@ -116,10 +135,14 @@ static void write_translation(FILE *out, const struct plan *p)
 
 	fprintf(out,
 		"add table inet %1$s\n"
-		"add set inet %1$s away { type inet_proto . inet_service . inet_service; "
-		"flags dynamic, timeout; size 1048576; timeout 3h; }\n",
+		"add set inet %1$s away " FLOW_SET "\n"
+		"add set inet %1$s translated " FLOW_SET "\n",
 		p->table);
 	begin_chain(out, p, "inet", "leave", NULL);
+	fprintf(out,
+		"add rule inet %1$s leave %2$s saddr %3$s update @translated { " FLOW " }\n"
+		"add rule inet %1$s leave %2$s saddr %4$s delete @translated { " FLOW " }\n",
+		p->table, p->ip, vip, own);
 	fprintf(out,
 		"add rule inet %s leave update @away { " FLOW
 		" } %s saddr set %s meta mark set %u\n",
@@ -130,13 +153,14 @@ static void write_translation(FILE *out, const struct plan *p)
 		"add rule inet %1$s output %2$s daddr %3$s %2$s saddr %3$s " HAS_PORTS
 		" goto choice\n",
 		p->table, p->ip, vip);
-	begin_chain(out, p, "inet", "answers", "prerouting priority -310");
+	/* A client can bind the node's own address. What IPVS sends on has the mark already. */
 	fprintf(out,
-		"add rule inet %1$s answers %2$s saddr %3$s %2$s daddr %4$s " HAS_PORTS
-		" " ANSWERED_FLOW " @away %2$s daddr set %3$s accept\n"
-		/* Firewalls trust lo, so nothing else may come in that way. */
-		"add rule inet %1$s answers %2$s saddr %3$s meta mark %5$u drop\n",
-		p->table, p->ip, vip, own, RULES_MARK_ANSWER);
+		"add rule inet %1$s output %2$s daddr %3$s %2$s saddr %4$s oif lo "
+		"meta mark != %5$u " HAS_PORTS " goto choice\n",
+		p->table, p->ip, vip, own, RULES_MARK_CALL);
+	write_answers(out, p, "answers", "prerouting priority -310");
+	/* With NAT, IPVS gives an answer the service's address only in this hook. */
+	write_answers(out, p, "nat_answers", "input priority 110");
 }
 
 /* The kernel takes a packet from one of its own addresses only on lo. */

@@ -141,6 +141,12 @@ callers()
 		service set two --directors "$director,node$((3 - ${director#node}))"
 		eventually 20 "$director directs" shows two director "$director"
 		eventually 10 "node1 reaches the server" calls node1 node3=2 tcp 10.98.0.101 80 2
+		calls node1 node3=2 tcp 10.98.0.101 80 2 10.98.0.1 || fail "a client that binds its address"
+	done
+	service remove two
+	service add two --address 10.98.0.101 --port 81 --server-port 80 --forwarding nat --nodes node3 --directors node1
+	for node in node1 node2; do
+		eventually 20 "$node reaches the server through NAT" calls "$node" node3=2 tcp 10.98.0.101 81 2
 	done
 	service remove two
 }

@@ -24,6 +24,11 @@ for address in 10.99.0.100 fd99::100; do
 	done
 done
 
+step "so does a client that binds its node's address"
+for n in 1 2 3; do
+	for protocol in tcp udp; do must_call "node$n" node3=3 "$protocol" 10.99.0.100 80 3 "10.99.0.$n"; done
+done
+
 step "much data passes in both directions"
 on node3 sh -c 'setsid -f socat TCP-LISTEN:81,fork,reuseaddr EXEC:cat </dev/null >/dev/null 2>&1'
 service add echo --address 10.99.0.100 --port 81

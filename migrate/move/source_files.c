@@ -173,10 +173,14 @@ static struct file *find_file(struct source_files *f, const struct held *h, cons
 static int read_content(struct source_files *f, const struct held *h, struct file *v)
 {
 	char path[128];
+	struct stat st;
 	int r;
 
 	held_path(h, path, sizeof(path));
 	v->fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+	/* A running process may have another file there by now. */
+	if (v->fd >= 0 && !f->stopped && !fstat(v->fd, &st) && (st.st_dev != h->dev || st.st_ino != h->ino))
+		return -ENOENT;
 	r = v->fd < 0 ? -errno : digest_get(f->digests, v->fd, f->stopped ? STOPPED_MAX : DIGEST_MAX, &v->digest);
 	if (r == -ENOENT && !f->stopped)
 		return r;

@@ -90,21 +90,23 @@ static void take_stat(struct held *h, const struct stat *st)
 	h->size = (uint64_t)st->st_size;
 }
 
-/* False when there is none any more. */
+/* False when there is none any more. A running process may put another file in its place between two calls, so the name is read twice. */
 static bool read_link(struct held *h)
 {
 	const char *path = HELD_PATH(h);
-	ssize_t n = readlink(path, h->link, sizeof(h->link) - 1);
+	char again[sizeof(h->link)];
+	ssize_t n = readlink(path, again, sizeof(again) - 1), len = 0;
 	struct stat st;
 
-	if (n <= 0)
-		return false;
-	h->link[n] = 0;
-	if (stat(path, &st) == 0)
-		take_stat(h, &st);
-	else if (readlink(path, &(char){ 0 }, 1) < 0)
-		return false; /* It was closed meanwhile, or its process has ended. */
-	return true;
+	for (int tries = 0; tries < 4 && n > 0 && (n != len || memcmp(again, h->link, (size_t)n)); tries++) {
+		len = n;
+		memcpy(h->link, again, (size_t)len);
+		h->link[len] = 0;
+		if (!stat(path, &st))
+			take_stat(h, &st);
+		n = readlink(path, again, sizeof(again) - 1);
+	}
+	return n > 0;
 }
 
 static void read_fdinfo(struct held *h)
@@ -178,8 +180,11 @@ int held_maps(pid_t pid, held_fn fn, void *ctx)
 		h.end = map.end;
 		h.shared = map.mode[3] == 's';
 		h.flags = map.mode[1] == 'w' ? O_RDWR : O_RDONLY;
-		if (!is_same_file)
-			read_link(&h);
+		/* It was unmapped meanwhile, or its process has ended. */
+		if (!is_same_file && !read_link(&h) && (errno == ENOENT || errno == ESRCH || errno == EACCES)) {
+			h.link[0] = 0;
+			continue;
+		}
 		r = fn(ctx, &h);
 		if (r)
 			return r;

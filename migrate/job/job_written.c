@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <string.h>
 #include <sys/fanotify.h>
 #include <sys/stat.h>
@@ -13,6 +12,7 @@
 #include "common/cleanup.h"
 #include "common/mounts.h"
 #include "common/text_file.h"
+#include "migrate/files/homefs/cache_paths.h"
 
 /* ---- the list ---- */
 
@@ -36,17 +36,6 @@ static void forget_removed(struct job_written *w)
 	}
 }
 
-/* A program makes these again when they are missing. */
-static bool is_cache(const char *path)
-{
-	static const char *const patterns[] = { "*/__pycache__", "*/.cache", "/run/criu.kdat*" };
-
-	for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
-		if (!fnmatch(patterns[i], path, FNM_LEADING_DIR))
-			return true;
-	return false;
-}
-
 static void add(struct job_written *w, int dir, const char *name, int flags)
 {
 	_cleanup_close_ int fd = openat(dir, name, O_PATH | O_CLOEXEC | flags);
@@ -64,7 +53,7 @@ static void add(struct job_written *w, int dir, const char *name, int flags)
 		if (w->files[i].dev == dev && w->files[i].ino == st.stx_ino)
 			return;
 	text_file_read_link(FD_PATH(fd), path, sizeof(path));
-	if (path_is_within(path, w->ignored) || is_cache(path))
+	if (path_is_within(path, w->ignored) || path_is_cache(path))
 		return;
 	if (w->nr_files == WRITTEN_FILES_MAX)
 		forget_removed(w);

@@ -175,7 +175,7 @@ static void write_file(struct service *svc, struct rpc_req *rq,
 		       const struct msg_balance_file_req *req, const struct source_params *process)
 {
 	struct pair_wish wish = { pair_epoch_ms(process->guest) ?: PAIR_EPOCH_DEFAULT_MS, 0, reply,
-				  rq };
+				  rq, .is_late = true };
 	char reason[REASON_MAX] = "";
 	int r = process_may_signal("/proc", process->root, req->uid);
 

@@ -13,6 +13,7 @@
 #include "common/escape.h"
 #include "migrate/net/inet_sockets.h"
 #include "migrate/files/homefs/homefs.h"
+#include "migrate/pair/written.h"
 #include "migrate/plan/files.h"
 #include "migrate/plan/nscd.h"
 #include "migrate/plan/replaced.h"
@@ -105,12 +106,17 @@ static int check_files(const struct pair_subject *subject, const struct tree *tr
 		       char ret_reason[REASON_MAX])
 {
 	struct search search = { .is_stopped = subject->is_stopped, .reason = ret_reason };
+	char made[PATH_MAX];
 	int r = 0;
 
 	plan_devs_read(subject->root, subject->cfs_type, &search.devs);
 	for (size_t i = 0; i < tree->nr && !r; i++)
 		r = held_all(tree->procs[i].pid, check_file, &search);
-	return r;
+	/* cfs-job does not see these: fanotify reports no new names on FUSE. */
+	if (r || !search.devs.homefs || !homefs_made_directory(subject->root, made))
+		return r;
+	written_describe(made, ret_reason);
+	return -EOPNOTSUPP;
 }
 
 static int check_sockets(const struct pair_subject *subject, char ret_reason[REASON_MAX])

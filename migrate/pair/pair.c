@@ -25,6 +25,10 @@ enum {
 	CANDIDATES_MAX = 8, /* the nodes that are tried before a wish is refused */
 };
 
+#define LATE_WARNING \
+	"CFS does not know which files outside /cluster the job wrote before it was paired, and " \
+	"the standby lacks them: if the job needs such files, start it with cfs run --pair"
+
 struct pair {
 	struct term_conf conf; /* of the current or the last term */
 	struct term *term;
@@ -33,7 +37,7 @@ struct pair {
 	uint32_t first_tried;
 	unsigned nr_tried;
 	uint64_t start_at, delay_ms, protected_at;
-	bool is_set_up, ends_on_request, has_warned, is_in_doubt;
+	bool is_set_up, ends_on_request, has_warned, is_in_doubt, is_late;
 	struct source *move;
 	bool holds_move;
 	char reason[REASON_MAX]; /* why the last term has ended */
@@ -92,7 +96,7 @@ static void report(const struct pair *p, const struct guest *g, const char *reas
 				     p->conf.standby,
 				     &p->conf.identity };
 
-	pairs_report(g->svc, &e, reason);
+	pairs_report(g->svc, &e, reason ?: p->is_late ? LATE_WARNING : NULL);
 }
 
 /* ---- terms ---- */
@@ -279,8 +283,10 @@ void pair_set(struct guest *g, const struct pair_wish *wish)
 		wish->done(wish->ctx, 0, "");
 		return;
 	}
-	if (!p && wish->epoch_ms)
+	if (!p && wish->epoch_ms) {
 		written_watch(g);
+		get(g)->is_late = wish->is_late;
+	}
 	p = get(g);
 	if (!p->wish.done)
 		p->earlier_epoch_ms = p->wish.epoch_ms;
@@ -297,6 +303,13 @@ uint32_t pair_epoch_ms(const struct guest *g)
 	const struct pair *p = find(g);
 
 	return p ? p->wish.epoch_ms : 0;
+}
+
+bool pair_is_late(const struct guest *g)
+{
+	const struct pair *p = find(g);
+
+	return p && p->is_late;
 }
 
 void pair_describe(const struct guest *g, bool with_reason, struct wire_writer *out)
@@ -326,6 +339,8 @@ void pair_describe(const struct guest *g, bool with_reason, struct wire_writer *
 			    last.bytes);
 	if (*reason && with_reason)
 		text_printf(out, "reason %s\n", reason);
+	if (p->is_late)
+		text_printf(out, "warning %s\n", LATE_WARNING);
 }
 
 void pair_yield_to_move(struct source *s)

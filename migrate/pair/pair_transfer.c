@@ -7,12 +7,15 @@
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "migrate/dump/images.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
 #include "migrate/pair/epoch.h"
 #include "migrate/pair/pair.h"
 #include "migrate/pair/standby.h"
 #include "migrate/pair/written.h"
+
+#define LATE_IMAGE "cfs-pair-late.img" /* exists if pair_is_late() */
 
 static void handlers(struct service *svc)
 {
@@ -48,8 +51,10 @@ static void stopped(struct source *s)
 static void dumped(struct source *s)
 {
 	const uint32_t epoch_ms = s->p.kind != SOURCE_MOVE ? 0 : pair_epoch_ms(s->p.guest);
-	const int r = epoch_ms ? pairs_write_image(s->images_path, epoch_ms, 0) : 0;
+	int r = epoch_ms ? pairs_write_image(s->images_path, epoch_ms, 0) : 0;
 
+	if (!r && epoch_ms && pair_is_late(s->p.guest))
+		r = images_write(s->images_path, LATE_IMAGE, 0, "1", 1);
 	if (r)
 		source_fail(s, r, "cannot save the pairing of the job: %s", strerror(-r));
 	else if (epoch_ms)
@@ -108,7 +113,8 @@ static void restore(struct target *t)
 
 static void resume(struct target *t)
 {
-	const struct pair_wish wish = { read_image(t) };
+	_cleanup_close_ int late = open_image(t, LATE_IMAGE);
+	const struct pair_wish wish = { read_image(t), .is_late = late >= 0 };
 
 	if (!wish.epoch_ms)
 		return;

@@ -9,7 +9,10 @@ void pairs_report(struct service *svc, const struct job_event *e, const char *re
 {
 	struct event_draft d;
 
-	if (e->kind == EVENT_PAIR_PROTECTED)
+	if (e->kind == EVENT_PAIR_PROTECTED && reason)
+		log_warn("pair", "pid %u has a standby on %s; %s", e->cpid,
+			 service_node_name(svc, e->to), reason);
+	else if (e->kind == EVENT_PAIR_PROTECTED)
 		log_info("pair", "pid %u has a standby on %s", e->cpid,
 			 service_node_name(svc, e->to));
 	else if (e->kind == EVENT_PAIR_UNPROTECTED)
@@ -22,7 +25,7 @@ void pairs_report(struct service *svc, const struct job_event *e, const char *re
 			  reason);
 	job_event_begin(svc, e, &d);
 	if (reason)
-		event_add(&d, "reason", reason);
+		event_add(&d, e->kind == EVENT_PAIR_PROTECTED ? "warning" : "reason", reason);
 	events_record(svc, &d);
 	events_run_hooks(svc, &(struct hook_request){
 				      .event = &d, .job = e->job, .uid = e->identity->uid });

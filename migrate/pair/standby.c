@@ -31,6 +31,7 @@ struct pair_standby {
 	struct fence fence;
 	uv_timer_t timer;
 	bool is_deciding, is_checked;
+	bool shares_files; /* the job is unprotected, because others write its files too */
 	uint64_t beat_at; /* the primary sends its next heartbeat after this time */
 	uint64_t lease_until; /* of a supervised job; never later than on the primary */
 	size_t unchecked_bytes;
@@ -206,6 +207,12 @@ static void files_checked(uv_work_t *work, int status)
 	(void)status;
 	s->is_deciding = false;
 	s->is_checked = true;
+	/* That program's next change could come between this check and the rollback. */
+	if (s->error != -EBUSY && s->shares_files) {
+		s->error = -EBUSY;
+		snprintf(s->refusal, sizeof(s->refusal),
+			 "another program has lately changed a file that the job writes");
+	}
 	if (s->error == -EBUSY && is_undecided(s)) {
 		s->promotion.recording = reader_of(&s->recording);
 		promotion_decline(&s->promotion, s->refusal);
@@ -334,6 +341,7 @@ static void on_heartbeat(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 	if (s) {
 		s->lease_until = MAX(s->lease_until, s->beat_at + req->supervised_ms);
 		s->beat_at = boot_time_ms();
+		s->shares_files = req->shares_files;
 	}
 	rpc_reply(rq, s ? 0 : -ESTALE, NULL);
 }

@@ -321,8 +321,14 @@ static void beat_answered(void *ctx, int status, const void *rep)
 
 static void beat(struct term *t, const struct guest *g, uint64_t now)
 {
-	if (t->step <= STEP_OPEN || t->is_beating || now < t->beat_at + PAIR_HEARTBEAT_MS)
+	bool shares_files;
+
+	if (t->step <= STEP_OPEN || t->is_beating)
 		return;
+	shares_files = t->epochs && *epochs_doubt(t->epochs);
+	if (now < t->beat_at + PAIR_HEARTBEAT_MS && shares_files == t->heartbeat.shares_files)
+		return;
+	t->heartbeat.shares_files = shares_files;
 	t->heartbeat.supervised_ms = g && g->lease_until > now ? (uint32_t)(g->lease_until - now) :
 								 0;
 	t->is_beating = true;

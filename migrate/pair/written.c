@@ -30,17 +30,21 @@ void written_watch(const struct guest *g)
 	watch(g, "", 0);
 }
 
+void written_describe(const char *path, char ret_reason[REASON_MAX])
+{
+	format_line(ret_reason, REASON_MAX,
+		    "file %.600s: the job has written it outside CFS, so the standby lacks it: "
+		    "remove it, or keep such files in /cluster, for example with TMPDIR",
+		    path);
+}
+
 void written_explain(int status, const struct job_packet *rep, char ret_reason[REASON_MAX])
 {
 	/* A cfs-job of version 0.2.0 does not watch. */
 	if (!rep || status == -ENOSYS || (!status && !rep->len[0]))
 		*ret_reason = 0;
 	else if (!status)
-		format_line(
-			ret_reason, REASON_MAX,
-			"file %.600s: the job has written it outside CFS, so the standby lacks "
-			"it: remove it, or keep such files in /cluster, for example with TMPDIR",
-			(const char *)rep->data);
+		written_describe((const char *)rep->data, ret_reason);
 	else if (status == -EOVERFLOW)
 		snprintf(ret_reason, REASON_MAX,
 			 "the job has written too many files outside CFS to follow them: when they "

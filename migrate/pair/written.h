@@ -10,6 +10,8 @@ struct target;
 
 /* G need not run yet. It is watched until it is not paired any more. */
 void written_watch(const struct guest *g);
+/* Says that the job has written PATH. */
+void written_describe(const char *path, char ret_reason[REASON_MAX]);
 /* From the answer to JOB_PAIR_WRITTEN. "": there is no such obstacle. */
 void written_explain(int status, const struct job_packet *rep, char ret_reason[REASON_MAX]);
 /* A job that moves keeps its local files, so the list moves too. */

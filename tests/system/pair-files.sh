@@ -48,7 +48,19 @@ eventually 40 "the job is protected" pair_is state protected
 step "so does a file that it writes at home after the move"
 order 'echo >/tmp/later'
 eventually 10 "the job is unprotected" is_unprotected_by /tmp/later
-order 'rm /tmp/later; exit 3'
+order 'rm /tmp/later'
+eventually 40 "the job is protected" pair_is state protected
+
+step "and a directory that it makes there"
+order 'mkdir /tmp/.cache /tmp/empty'
+eventually 10 "the job is unprotected" is_unprotected_by /tmp/empty
+on node1 cfs migrate "$pid" node1
+sleep 2
+eventually 10 "the job is unprotected after another move" is_unprotected_by /tmp/empty
+must_be "the warning of a job that was paired from its start" "$(pair_field warning)" ""
+order 'rmdir /tmp/empty'
+eventually 40 "the job is protected" pair_is state protected
+order 'exit 3'
 ends_with 3 tidy
 
 step "a log with a second writer"

@@ -46,6 +46,9 @@ must_fail "100 to 2000" write_pair "node2 5"
 must_fail "" on node1 setpriv --reuid 1000 --regid 1000 --clear-groups sh -c "echo on >/cluster/proc/$pid/pair"
 write_pair "node3 200"
 must_be "its file" "$(proc_file pair | head -n 3 | xargs)" "state protected epoch_ms 200 standby node3"
+warns_of_earlier_files() { [[ $(pair_field warning) == *"wrote before it was paired"* ]]; }
+warns_of_earlier_files || fail "no warning: $(proc_file pair)"
+eventually 5 "an event has the warning" on node1 sh -c 'cfs events --json | grep -q "wrote before it was paired"'
 
 step "an obstacle ends the protection only while it lasts"
 signal USR1
@@ -57,6 +60,7 @@ await_protection
 step "it stays paired when it moves"
 on node1 cfs migrate "$pid" node2
 await_protection
+warns_of_earlier_files || fail "no warning after the move: $(proc_file pair)"
 write_pair node3
 
 step "it continues on the standby, and its file is as if nothing had happened"

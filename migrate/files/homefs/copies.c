@@ -236,14 +236,15 @@ static bool begin_next_fetch(struct homefs *fs)
 	return false;
 }
 
-static void enter_wanted(struct homefs *fs, const char *path, bool is_whole)
+static void enter_wanted(struct homefs *fs, const char *path, char letter)
 {
 	struct answer a;
 	struct node *n;
 
 	if (!data_dirs_contain(&fs->dirs, path) || backend_find(fs, path, &n))
 		return;
-	n->is_whole |= is_whole;
+	n->is_whole |= letter == HOMEFS_WANT_WHOLE || letter == HOMEFS_WANT_MADE;
+	n->is_made |= letter == HOMEFS_WANT_MADE;
 	copy_want(fs, n);
 	if (S_ISLNK(n->attr.mode) && !n->target &&
 	    !backend_call_on(fs, n, NULL, (struct msg_home_file_req){ .op = FILE_READLINK }, &a))
@@ -273,13 +274,13 @@ static void enter_next_wanted(struct homefs *fs)
 		if (*entry == HOMEFS_WANT_DATABASE)
 			enter_database(fs, entry + 1);
 		else if (*entry)
-			enter_wanted(fs, entry + 1, *entry == HOMEFS_WANT_WHOLE);
+			enter_wanted(fs, entry + 1, *entry);
 		return;
 	}
 	free(TAKE_PTR(fs->wanted));
 	/* These lead to the running node's /run, with or without the home node. */
-	enter_wanted(fs, "var/run", false);
-	enter_wanted(fs, "var/lock", false);
+	enter_wanted(fs, "var/run", HOMEFS_WANT_FILE);
+	enter_wanted(fs, "var/lock", HOMEFS_WANT_FILE);
 }
 
 bool copies_step(struct homefs *fs)
@@ -327,7 +328,9 @@ int copies_store_wanted(struct homefs *fs)
 			.link = "",
 			.mode = n->attr.mode,
 			.opaque = n->is_whole,
-			.mark = is_database_opened_away(n) ? HOMEFS_WANT_DATABASE : 0,
+			.mark = is_database_opened_away(n) ? HOMEFS_WANT_DATABASE :
+				n->is_made		   ? HOMEFS_WANT_MADE :
+							     0,
 		};
 
 		if ((n->is_wanted || f.mark) && n->path && !r)

@@ -47,6 +47,7 @@ struct node {
 	bool is_fixed; /* something is mounted on it or below it, so its name must stay */
 	bool is_wanted; /* keeps its copy when it is closed, or is a directory for such files */
 	bool is_whole; /* a directory of the job's own making: the copies are all that is in it */
+	bool is_made; /* a directory that the job has made after its move */
 	bool is_bound; /* a socket of the job */
 	uint64_t bound_ino; /* of that socket, if a relay listens for it at home; else 0 */
 	bool is_database; /* SQLite's, so a copy would fork its history */

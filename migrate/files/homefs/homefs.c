@@ -43,6 +43,13 @@ int homefs_request(pid_t job, unsigned long request)
 	return dir < 0 || ioctl(dir, request) ? -errno : 0;
 }
 
+bool homefs_made_directory(pid_t pid, char ret_path[PATH_MAX])
+{
+	_cleanup_close_ int dir = homefs_open(pid);
+
+	return dir >= 0 && !ioctl(dir, HOMEFS_IOCTL_MADE, ret_path);
+}
+
 int homefs_locks(const struct held *fd, held_lock_fn fn, void *ctx)
 {
 	_cleanup_close_ int own = S_ISREG(fd->mode) ? held_dup(fd) : -1;

@@ -31,6 +31,7 @@
 enum {
 	HOMEFS_WANT_FILE = 'f',
 	HOMEFS_WANT_WHOLE = 'w', /* a directory with all its entries */
+	HOMEFS_WANT_MADE = 'm', /* the same, made by the job after its move */
 	HOMEFS_WANT_DATABASE = 'd', /* no copy: a database that the job opened away from home */
 };
 
@@ -52,6 +53,7 @@ enum homefs_opened { HOMEFS_OPENED_AT_HOME, HOMEFS_OPENED_ELSEWHERE, HOMEFS_OPEN
 /* Makes home prepare the feed of a move (watch_feed.h). EAGAIN: the job has events to come. */
 #define HOMEFS_IOCTL_NEXT_FEED _IOW('c', 0x5c, struct homefs_offer)
 #define HOMEFS_IOCTL_WATCHED _IOWR('c', 0x5d, struct homefs_watched) /* EOPNOTSUPP: no feed */
+#define HOMEFS_IOCTL_MADE _IOR('c', 0x5e, char[PATH_MAX]) /* see homefs_made_directory() */
 
 /*
  * FUSE does not say whether a record lock is an OFD lock. Root's F_OFD_GETLK of this byte shows
@@ -92,6 +94,8 @@ uint64_t homefs_device(pid_t pid);
 int homefs_open(pid_t pid);
 /* Sends REQUEST to the filesystem of the job whose cfs-job is JOB. Blocks. 0 or -errno. */
 int homefs_request(pid_t job, unsigned long request);
+/* Names a directory that the job of PID has made at home, other than a cache. Blocks. */
+bool homefs_made_directory(pid_t pid, char ret_path[PATH_MAX]);
 /* held_locks() for a descriptor on this filesystem, whose locks the kernel does not keep. */
 int homefs_locks(const struct held *fd, held_lock_fn fn, void *ctx);
 /* held_locks() or homefs_locks(). HOMEFS is this filesystem's device, or 0. */

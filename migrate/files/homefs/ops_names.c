@@ -250,6 +250,7 @@ static void make(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mod
 		n->is_bound = S_ISSOCK(mode);
 		n->bound_ino = bound_ino;
 		n->is_whole = S_ISDIR(mode);
+		n->is_made = S_ISDIR(mode) && !fs->is_restoring && !callers_is_outsider(fs);
 		if (target && !n->target)
 			n->target = strdup(target);
 		copy_want(fs, n);

@@ -10,6 +10,7 @@
 
 #include "common/cleanup.h"
 #include "common/hash.h"
+#include "migrate/files/homefs/cache_paths.h"
 #include "migrate/files/homefs/fs.h"
 #include "migrate/files/homefs/watching.h"
 
@@ -51,6 +52,26 @@ static void probe(struct homefs *fs)
 		backend_recover(fs);
 	else
 		backend_call(fs, (struct msg_home_file_req){ .op = FILE_STAT, .path = "tmp" }, &a);
+}
+
+/* Asks home about the directory, because another program may have removed it there. */
+static void tell_made_directory(fuse_req_t req)
+{
+	struct homefs *fs = homefs_of(req);
+	char path[PATH_MAX] = "";
+	struct node *n;
+
+	do {
+		DL_FOREACH(fs->nodes, n)
+			if (n->is_made && n->path && !path_is_cache(n->path))
+				break;
+		if (!n) {
+			fuse_reply_err(req, ENODATA);
+			return;
+		}
+		snprintf(path, sizeof(path), "/%s", n->path);
+	} while (backend_find(fs, path + 1, &n) == -ENOENT && !node_at(fs, path + 1));
+	fuse_reply_ioctl(req, 0, path, sizeof(path));
 }
 
 static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg,
@@ -103,6 +124,9 @@ static void op_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 		break;
 	case HOMEFS_IOCTL_WATCHED:
 		watching_tell_path(req, in, in_size);
+		return;
+	case HOMEFS_IOCTL_MADE:
+		tell_made_directory(req);
 		return;
 	case HOMEFS_IOCTL_KEPT:
 		r = fi->fh ? locks_are_kept(fs, open_file_of(fi)) : -EINVAL;

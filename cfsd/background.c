@@ -71,7 +71,7 @@ void background_detach(struct background *b, struct cfsd *cfsd)
 		log_info("cfsd", "the log goes to the journal: journalctl -t cfsd");
 }
 
-static void release_caller(struct background *b)
+void background_release_caller(struct background *b)
 {
 	_cleanup_close_ int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
 
@@ -82,7 +82,7 @@ static void release_caller(struct background *b)
 	if (write(b->ready_fd, "", 1) < 0)
 		log_warn("cfsd", "cannot report the finished start: the command that started cfsd "
 				 "has exited");
-	close(b->ready_fd);
+	close(TAKE_FD(b->ready_fd));
 }
 
 static bool holds_its_leases(const struct cfsd *d)
@@ -107,13 +107,15 @@ static void on_look(uv_timer_t *t)
 	if (!has_stopped && now < b->until_ms)
 		return;
 	uv_close((uv_handle_t *)t, NULL);
-	release_caller(b);
+	background_release_caller(b);
 }
 
 void background_report_ready(struct background *b)
 {
+	if (b->ready_fd < 0)
+		return;
 	if (b->caller_fd < 0) {
-		release_caller(b);
+		background_release_caller(b);
 		return;
 	}
 	uv_update_time(&b->cfsd->loop);

@@ -25,5 +25,7 @@ void background_fork(struct background *b);
 void background_detach(struct background *b, struct cfsd *cfsd);
 /* The daemon has started and its loop is about to run. */
 void background_report_ready(struct background *b);
+/* Lets the caller exit with 0 now, although cfsd has not started yet. */
+void background_release_caller(struct background *b);
 
 #endif

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "cfsd/background.h"
+#include "cfsd/boot_wait.h"
 #include "cfsd/cfsd.h"
 #include "cfsd/corosync.h"
 #include "cfsd/event_log.h"
@@ -465,10 +466,21 @@ static void watch_signal(struct program *d, uv_signal_t *s, int signo)
 	uv_signal_start(s, on_signal, signo);
 }
 
+static void release_caller(void *ctx)
+{
+	struct program *d = ctx;
+
+	if (!d->foreground)
+		background_release_caller(&d->background);
+}
+
 static int run(struct program *d)
 {
-	int r = load_identity(d);
+	/* In the background, the log would be written to the wrong disk. */
+	int r = boot_wait_for_disks(d->cfsd.state_dir, d->foreground, &d->notify);
 
+	if (!r)
+		r = load_identity(d);
 	if (!r)
 		r = state_dir_make(d->cfsd.state_dir);
 	if (!r)
@@ -485,6 +497,7 @@ static int run(struct program *d)
 		return r;
 	if (!d->foreground)
 		background_detach(&d->background, &d->cfsd);
+	boot_wait_for_address(d->cfsd.state_dir, &d->cfsd.id, &d->notify, release_caller, d);
 	daemon_raise_file_limit();
 	event_log_init(&d->events, &d->cfsd);
 	d->cfsd.happened = on_event;

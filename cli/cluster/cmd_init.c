@@ -9,6 +9,7 @@
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/mount_point.h"
+#include "cli/lib/node.h"
 #include "cli/lib/quantity.h"
 #include "cluster/config/address.h"
 #include "cluster/local/cpid.h"
@@ -66,6 +67,8 @@ int new_node_init(const struct new_node *a, struct node_identity *ret_id)
 	struct node_identity id;
 	int r;
 
+	if (cli_check_disks(a->verb) < 0)
+		return 1;
 	if (cli_identity(a->verb, a->name, a->address, &id) < 0)
 		return EXIT_USAGE;
 	if (!config_node_name_is_good(cluster)) {

@@ -46,6 +46,8 @@ static int check_here(const struct new_node *a, const char *dir)
 {
 	int r = state_dir_is_free(dir);
 
+	if (cli_check_disks(a->verb) < 0)
+		return -1;
 	if (r == -EPROTONOSUPPORT)
 		print_error("cfs %s: %s was written by a newer version of CFS; to discard that state, delete the directory\n", a->verb, dir);
 	else if (r < 0)

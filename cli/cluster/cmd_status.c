@@ -2,12 +2,14 @@
 /* cfs status: prints the model of cli/status/status.h, or for an ordinary user its published form.
  */
 #include <stdio.h>
+#include <unistd.h>
 
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/json.h"
 #include "cli/lib/published.h"
 #include "cli/status/status.h"
+#include "common/text_file.h"
 
 struct options {
 	bool json, check, all;
@@ -27,6 +29,7 @@ static int print_own(const struct options *o)
 				 STATUS_SUMMARY);
 	if (!s)
 		return -1;
+	cli_node_tell_wait("status", &n);
 	if (o->json || !o->check)
 		status_ask_transports(s, &n);
 	if (o->json)
@@ -52,6 +55,13 @@ static int print_published(const struct options *o)
 	return (int)field_integer(report, PUBLISHED_VERDICT);
 }
 
+/* With a part of its state, the node can still ask the others. */
+static bool lacks_state(void)
+{
+	return cli_check_disks("status") < 0 &&
+	       access(PATH_JOIN(state_dir_choose(NULL), "node"), F_OK) < 0;
+}
+
 int cmd_status(int argc, char **argv)
 {
 	struct options o = { 0 };
@@ -73,7 +83,7 @@ int cmd_status(int argc, char **argv)
 		  "that are not served, blocked connections, and nodes whose failure would stop "
 		  "the cluster or a filesystem. Every user may run it.",
 		  NULL);
-	verdict = published_is_needed() ? print_published(&o) : print_own(&o);
+	verdict = lacks_state() ? -1 : published_is_needed() ? print_published(&o) : print_own(&o);
 	if (!o.check)
 		return verdict < 0;
 	if (verdict >= 0)

@@ -108,6 +108,8 @@ void cli_explain(const char *verb, const struct cli_node *n, int err)
 	case -ECONNREFUSED:
 	case -ETIMEDOUT:
 	case -ENETUNREACH:
+		if (cli_node_tell_wait(verb, n))
+			break;
 		print_error("cfs %s: cfsd does not answer on this machine (node %s)%s: %s. Start cfsd\n", verb, n->id.name,
 			n->config->nr_nodes > 1 ? ", nor on any other node of the cluster" : "", strerror(-err));
 		break;

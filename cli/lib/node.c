@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cluster/config/node_name.h"
+#include "cluster/identity/boot_needs.h"
 #include "common/escape.h"
 #include "common/input.h"
 
@@ -33,6 +34,25 @@ static void explain(const char *verb, const char *dir, const char *file, int err
 	}
 }
 
+int cli_check_disks(const char *verb)
+{
+	struct missing_disk disk;
+
+	if (!boot_lacks_disk(state_dir_choose(NULL), &disk))
+		return 0;
+	print_error("cfs %s: %s, so CFS waits: mount that disk or, if it is lost, remove that entry and join the cluster with a token\n", verb,
+		    disk.text);
+	return -ENODEV;
+}
+
+bool cli_node_tell_wait(const char *verb, const struct cli_node *n)
+{
+	if (!boot_lacks_address(n->id.host))
+		return false;
+	print_error("cfs %s: node %s waits for its address %s, which this machine does not have: see ip address\n", verb, n->id.name, n->id.host);
+	return true;
+}
+
 int cli_node_load(const char *verb, struct cli_node *ret_node)
 {
 	struct cli_node *n = ret_node;
@@ -42,6 +62,8 @@ int cli_node_load(const char *verb, struct cli_node *ret_node)
 	memset(n, 0, sizeof(*n));
 	n->state_dir = state_dir_choose(NULL);
 	r = node_identity_load(n->state_dir, &n->id);
+	if (r == -ENOENT && cli_check_disks(verb) < 0)
+		return -ENODEV;
 	if (r == -ENOENT)
 		print_error("cfs %s: this machine is not a node (there is no %s/node): run cfs up first, or cfs init or cfs join\n", verb,
 			n->state_dir);

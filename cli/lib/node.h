@@ -26,5 +26,9 @@ void cli_node_release(struct cli_node *node);
 #define _cleanup_node_ __attribute__((cleanup(cli_node_release)))
 /* By name or number; NULL after saying so on stderr. */
 const struct config_node *cli_node_find(const char *verb, const struct cli_node *node, const char *name);
+/* 0; or -ENODEV, with the reason on stderr, if a disk of the state directory is not mounted. */
+int cli_check_disks(const char *verb);
+/* Says on stderr that the machine lacks the node's address, if that is so. */
+bool cli_node_tell_wait(const char *verb, const struct cli_node *n);
 
 #endif

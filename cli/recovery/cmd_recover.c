@@ -300,7 +300,10 @@ int cmd_recover(int argc, char **argv)
 		  "good. See cfs-recover(1).",
 		  NULL);
 	state_dir = state_dir_choose(NULL);
-	/* First, because the certificates of a half-finished recovery may not load. */
+	/* A missing disk would look like lost replicas. */
+	if (cli_check_disks("recover") < 0)
+		return 1;
+	/* Early, because the certificates of a half-finished recovery may not load. */
 	if (recovery_is_unfinished(state_dir))
 		return replica_lock("recover", state_dir, false) < 0 ? 1 : resume(state_dir, &args);
 	if (cli_node_load("recover", &plan.node) < 0)

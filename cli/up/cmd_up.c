@@ -12,6 +12,7 @@
 #include "cli/cluster/token_input.h"
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/node.h"
 #include "cli/up/steps.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
@@ -90,7 +91,9 @@ static int run_steps(const struct new_node *a, const struct join_token *token)
 	/* sd_booted(3) */
 	bool has_systemd = access("/run/systemd/system", F_OK) == 0;
 	bool is_member = access(STATE_DIR_DEFAULT "/node", F_OK) == 0;
-	int status = lock_fd < 0 ? 1 : up_check_mount(is_member, has_systemd);
+	int status = lock_fd < 0 || cli_check_disks("up") < 0 ?
+			     1 :
+			     up_check_mount(is_member, has_systemd);
 
 	if (!status)
 		status = is_member ? up_check_member(a, token) : up_become_member(a, token);

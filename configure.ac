@@ -207,6 +207,14 @@ AC_ARG_WITH([bashcompletiondir], [AS_HELP_STRING([--with-bashcompletiondir=DIR],
 	[where bash completions are installed @<:@DATADIR/bash-completion/completions@:>@])],
 	[bashcompletiondir=$withval], [bashcompletiondir='${datadir}/bash-completion/completions'])
 AC_SUBST([bashcompletiondir])
+AC_ARG_WITH([zshcompletiondir], [AS_HELP_STRING([--with-zshcompletiondir=DIR],
+	[where zsh completions are installed @<:@DATADIR/zsh/site-functions@:>@])],
+	[zshcompletiondir=$withval], [zshcompletiondir='${datadir}/zsh/site-functions'])
+AC_SUBST([zshcompletiondir])
+AC_ARG_WITH([fishcompletiondir], [AS_HELP_STRING([--with-fishcompletiondir=DIR],
+	[where fish completions are installed @<:@DATADIR/fish/vendor_completions.d@:>@])],
+	[fishcompletiondir=$withval], [fishcompletiondir='${datadir}/fish/vendor_completions.d'])
+AC_SUBST([fishcompletiondir])
 
 AC_CONFIG_FILES([Makefile])
 AC_OUTPUT

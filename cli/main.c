@@ -2,7 +2,6 @@
 /* cfs: the command. Each verb is a row of commands.def and a file cmd_<verb>.c. */
 #include "cli/lib/cmd.h"
 
-#include <argp.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -10,30 +9,60 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/complete/complete.h"
+#include "cli/grammar/help.h"
+#include "cli/grammar/suggest.h"
+#include "cli/lib/args.h"
 #include "cli/monitor/publisher.h"
-#include "common/bytes.h"
 #include "common/escape.h"
 #include "common/log.h"
 
-/* argp's: what --version prints. */
-const char *argp_program_version = "cfs (CFS) " PACKAGE_VERSION;
-
-static const struct command {
-	const char *verb;
-	int (*run)(int argc, char **argv);
-	const char *args, *help;
-} commands[] = {
-#define CMD(verb, function, args, help) { verb, function, args, help },
-#include "cli/lib/commands.def"
-#undef CMD
+/* In the order of the rows of grammar[] that have one. */
+static int (*const functions[])(int argc, char **argv) = {
+#define CMD(name, function, ...) function,
+#define OWN_SUB CMD
+#include "cli/grammar/commands.def"
 };
 
-static void usage(FILE *out)
+static int run_row(const struct grammar_row *row, int argc, char **argv)
 {
-	fprintf(out, "usage: cfs VERB ...\n");
-	for (size_t i = 0; i < ARRAY_LEN(commands); i++)
-		fprintf(out, "  cfs %-10s %-32s %s\n", commands[i].verb, commands[i].args, commands[i].help);
-	fprintf(out, "More: cfs VERB --help, cfs(1).\n");
+	size_t nr = 0;
+
+	for (const struct grammar_row *before = grammar; before < row; before++)
+		nr += before->kind == ROW_COMMAND || before->has_function;
+	return functions[nr](argc, argv);
+}
+
+/* ARGV begins with the command. */
+static int run_command(int argc, char **argv)
+{
+	const struct grammar_row *sub, *command = strchr(argv[0], ' ') ? NULL : grammar_find(argv[0]);
+	char text[GRAMMAR_TEXT_MAX];
+	int at;
+
+	if (!command) {
+		print_error("cfs: there is no command %s: %s\n", argv[0], suggest(NULL, argv[0], text));
+		return EXIT_USAGE;
+	}
+	sub = grammar_find_own_sub(command, argv + 1, &at);
+	if (!sub)
+		return run_row(command, argc, argv);
+	/* Options before the subcommand are its own too. */
+	memmove((void *)&argv[2], (void *)&argv[1], (size_t)at * sizeof(*argv));
+	snprintf(text, sizeof(text), "%s %s", command->name, sub->name);
+	argv[1] = text;
+	return run_row(sub, argc - 1, argv + 1);
+}
+
+/* cfs help COMMAND [SUBCOMMAND]. WORDS end in NULL. */
+static int run_help(char **words)
+{
+	const struct grammar_row *command = grammar_find(words[0]);
+	char help[] = "--help";
+
+	if (command && words[1] && grammar_next_sub(command))
+		return run_command(3, (char *[]){ words[0], words[1], help, NULL });
+	return run_command(2, (char *[]){ words[0], help, NULL });
 }
 
 static bool is_one_of(const char *arg, const char *a, const char *b, const char *c)
@@ -72,29 +101,26 @@ int main(int argc, char **argv)
 	if (!getenv("CFS_LOG"))
 		log_set_level(LOG_LEVEL_NONE);
 	if (argc < 2) {
-		usage(stderr);
-		return 2;
+		help_print_overview(stderr);
+		return EXIT_USAGE;
 	}
 	if (argc == 2 && !strcmp(argv[1], "--serve-status"))
 		return publisher_run();
-	if (argc > 2 && !strcmp(argv[1], "help")) {
-		static char help[] = "--help";
-
-		argv[1] = argv[2];
-		argv[2] = help;
-		argc = 3;
+	if (argc > 2 && !strcmp(argv[1], "--complete"))
+		return complete(argv + 2, run_command);
+	if (argc == 2 && !strcmp(argv[1], "--synopses")) {
+		help_print_synopses();
+		return 0;
 	}
+	if (argc > 2 && !strcmp(argv[1], "help") && !is_one_of(argv[2], "--help", "-h", "help"))
+		return run_help(argv + 2);
 	if (is_one_of(argv[1], "--help", "-h", "help")) {
-		usage(stdout);
+		help_print_overview(stdout);
 		return 0;
 	}
 	if (is_one_of(argv[1], "--version", "-V", "version")) {
-		puts(argp_program_version);
+		puts(CLI_VERSION);
 		return 0;
 	}
-	for (size_t i = 0; i < ARRAY_LEN(commands); i++)
-		if (!strcmp(argv[1], commands[i].verb))
-			return commands[i].run(argc - 1, argv + 1);
-	print_error("cfs: there is no command %s: see cfs --help\n", argv[1]);
-	return 2;
+	return run_command(argc - 1, argv + 1);
 }

@@ -117,7 +117,7 @@ int cmd_init(int argc, char **argv)
 	struct node_identity id;
 	int status;
 
-	cli_parse(argc, argv, options, new_node_parse, "", "Makes this machine the first node of a new cluster.", &a);
+	cli_parse(argc, argv, options, new_node_parse, "Makes this machine the first node of a new cluster.", &a);
 	status = new_node_init(&a, &id);
 	if (status)
 		return status;

@@ -215,7 +215,7 @@ int cmd_join(int argc, char **argv)
 	char why[PID_MAX_WHY_LEN], merged[TOKEN_INPUT_MAX];
 	int status;
 
-	cli_parse(token_input_merge(argc, argv, merged), argv, options, parse, "HOST[:PORT] TOKEN",
+	cli_parse(token_input_merge(argc, argv, merged), argv, options, parse,
 		  "Makes this machine a node of the cluster that HOST belongs to.\v"
 		  "TOKEN is the output of cfs token on a node of the cluster. "
 		  "If TOKEN is -, it is read from standard input.",

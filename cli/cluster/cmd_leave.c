@@ -128,7 +128,7 @@ int cmd_leave(int argc, char **argv)
 	_cleanup_node_ struct cli_node n = { 0 };
 	int status = 1;
 
-	cli_parse(argc, argv, NULL, parse, "",
+	cli_parse(argc, argv, NULL, parse,
 		  "Takes this machine out of its cluster permanently. Unmount the cluster and stop cfsd first.\v"
 		  "Fails while the node holds the last in-sync replica of a filesystem. The state directory remains, but cannot be used again. "
 		  "The line that cfs up added to " FSTAB_PATH " is removed.",

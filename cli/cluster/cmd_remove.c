@@ -34,7 +34,7 @@ int cmd_remove(int argc, char **argv)
 	_cleanup_node_ struct cli_node n = { 0 };
 	int status = 1;
 
-	cli_parse(argc, argv, NULL, parse, "NODE",
+	cli_parse(argc, argv, NULL, parse,
 		  "Takes a node that is down out of the cluster permanently.\v"
 		  "The cluster drops the node's replicas, refuses its certificate and never reuses "
 		  "its id. Fails while the node is up or holds the last in-sync replica of a "

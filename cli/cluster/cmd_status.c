@@ -78,7 +78,7 @@ int cmd_status(int argc, char **argv)
 	};
 	int verdict;
 
-	cli_parse(argc, argv, options, NULL, "",
+	cli_parse(argc, argv, options, NULL,
 		  "Shows the state of the cluster's nodes and filesystems. Reports filesystems "
 		  "that are not served, blocked connections, and nodes whose failure would stop "
 		  "the cluster or a filesystem. Every user may run it.",

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
 #include "cli/cluster/new_node.h"
@@ -19,9 +20,42 @@ enum { TOKEN_MS = 10000 };
 
 struct token_args {
 	uint64_t uses, ttl_s; /* 0: not given */
-	const char *revoke;
+	const char *subcommand, *revoke, *show;
 	bool list, json;
 };
+
+static bool subcommand_is(const struct token_args *a, const char *name)
+{
+	return a->subcommand && !strcmp(a->subcommand, name);
+}
+
+static error_t take_word(struct token_args *a, const char *word)
+{
+	if (!a->subcommand)
+		a->subcommand = word;
+	else if (subcommand_is(a, "show") && !a->show)
+		a->show = word;
+	else if (subcommand_is(a, "remove") && !a->revoke)
+		a->revoke = word;
+	else
+		return ARGP_ERR_UNKNOWN;
+	return 0;
+}
+
+static void check_subcommand(struct token_args *a, const struct argp_state *state)
+{
+	const bool removes = subcommand_is(a, "remove"), shows = subcommand_is(a, "show");
+
+	if (a->list || (a->revoke && !removes))
+		usage_error(state, "--list and --revoke cannot be combined with %s", a->subcommand);
+	if ((removes && !a->revoke) || (shows && !a->show))
+		usage_error(state, "%s needs the id of a token: see cfs token list", a->subcommand);
+	if (removes && a->json)
+		usage_error(state, "--json does not apply to remove");
+	if (!subcommand_is(a, "create") && (a->uses || a->ttl_s))
+		usage_error(state, "--uses and --ttl are for a new token, not for %s", a->subcommand);
+	a->list = shows || subcommand_is(a, "list");
+}
 
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
@@ -41,7 +75,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			usage_error(state, "give --revoke once: it takes one token, or all");
 		a->revoke = arg;
 		return 0;
+	case ARGP_KEY_ARG:
+		return take_word(a, arg);
 	case ARGP_KEY_END:
+		if (a->subcommand)
+			check_subcommand(a, state);
 		if (a->revoke && (a->list || a->json))
 			usage_error(state, "--revoke cannot be combined with --list or --json");
 		if ((a->revoke || a->list) && (a->uses || a->ttl_s))
@@ -104,6 +142,8 @@ static int run(struct cli_node *n, const struct token_args *a)
 			    "CFS cannot join after that\n", a->revoke ? "--revoke" : "--uses", CONFIG_TOKEN_USES_LEVEL);
 		return 1;
 	}
+	if (a->show)
+		return token_show(n, a->show, a->json);
 	if (a->list)
 		return token_list(n, a->json);
 	if (a->revoke)
@@ -117,14 +157,14 @@ int cmd_token(int argc, char **argv)
 	const struct cli_option options[] = {
 		{ "uses", 'u', "N", 0, "How many machines can join with the token [1]", 0 },
 		{ "ttl", 't', "TIME", 0, "How long the token is valid, at most 7d [1h]", 0 },
-		{ "list", 'l', NULL, 0, "List the valid tokens by id", .flag = &a.list },
-		{ "revoke", 'r', "ID", 0, "Revoke a token. ID can also be the token, - for standard input, or all", 0 },
-		{ "json", 'j', NULL, 0, "Print the new token or the list as JSON", .flag = &a.json },
+		{ "list", 'l', NULL, 0, "The same as cfs token list", .flag = &a.list },
+		{ "revoke", 'r', "ID", 0, "The same as cfs token remove", 0 },
+		{ "json", 'j', NULL, 0, "As JSON", .flag = &a.json },
 		{ 0 },
 	};
 	_cleanup_node_ struct cli_node n = { 0 };
 
-	cli_parse(argc, argv, options, parse, "", "Prints a token with which machines can join the cluster.", &a);
+	cli_parse(argc, argv, options, parse, "Prints a token with which machines can join the cluster.\vIn place of an ID, give the token, or - to read it from standard input.", &a);
 	if (cli_node_load("token", &n) < 0)
 		return 1;
 	return run(&n, &a);

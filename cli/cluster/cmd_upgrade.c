@@ -240,11 +240,11 @@ int cmd_upgrade(int argc, char **argv)
 	int status;
 
 	cli_parse(
-		argc, argv, options, parse, "",
+		argc, argv, options, parse,
 		"Finishes an upgrade by raising the cluster's level.\v"
 		"Run it once, after the new version is installed on all nodes. It refuses while a "
 		"node is down, or a node, mount or job runs an old program, and names these. "
-		"Afterwards no node can go back to the old version. See cfs-upgrade(1).",
+		"Afterwards no node can go back to the old version.",
 		&u);
 	if (cli_node_load("upgrade", &u.node) < 0)
 		return 1;

@@ -22,28 +22,41 @@ static const char *id_of(const struct config_token *t, char buf[ID_SIZE])
 	return buf;
 }
 
+static json_t *token_json(const struct config *c, const struct config_token *t)
+{
+	char id[ID_SIZE];
+
+	return json_pack("{s:s, s:i, s:i, s:I}", "id", id_of(t, id), "uses", (int)(t->uses ?: 1),
+			 "used", (int)t->nr_used, "seconds", (json_int_t)(t->expires - c->clock));
+}
+
+static void print_heading(void)
+{
+	printf("%-12s %6s %6s  %s\n", "ID", "USES", "USED", "EXPIRES IN");
+}
+
+static void print_token(const struct config *c, const struct config_token *t)
+{
+	char id[ID_SIZE], time[UNITS_LEN];
+
+	printf("%-12s %6u %6u  %s\n", id_of(t, id), t->uses ?: 1, t->nr_used,
+	       units_time(t->expires - c->clock, time));
+}
+
 int token_list(const struct cli_node *n, bool as_json)
 {
 	const struct config *c = n->config;
 	json_auto_t *list = json_array();
-	char id[ID_SIZE], time[UNITS_LEN];
 
 	if (!as_json)
-		printf("%-12s %6s %6s  %s\n", "ID", "USES", "USED", "EXPIRES IN");
+		print_heading();
 	for (const struct config_token *t = c->tokens; t < c->tokens + c->nr_tokens; t++) {
-		uint64_t seconds = t->expires - c->clock;
-		uint32_t uses = t->uses ?: 1;
-
 		if (!config_token_is_valid(t, c->clock))
 			continue;
 		if (as_json)
-			json_array_append_new(list,
-					      json_pack("{s:s, s:i, s:i, s:I}", "id", id_of(t, id),
-							"uses", (int)uses, "used", (int)t->nr_used,
-							"seconds", (json_int_t)seconds));
+			json_array_append_new(list, token_json(c, t));
 		else
-			printf("%-12s %6u %6u  %s\n", id_of(t, id), uses, t->nr_used,
-			       units_time(seconds, time));
+			print_token(c, t);
 	}
 	if (as_json)
 		cli_print_json(TAKE_PTR(list));
@@ -71,6 +84,30 @@ static int find_hash(const struct config *c, const char *which, uint8_t ret_sha2
 	if (!r)
 		join_token_hash(token.secret, sizeof(token.secret), ret_sha256);
 	return r;
+}
+
+int token_show(const struct cli_node *n, const char *which, bool as_json)
+{
+	const struct config *c = n->config;
+	uint8_t sha256[32];
+
+	if (find_hash(c, which, sha256) < 0)
+		return 1;
+	for (const struct config_token *t = c->tokens; t < c->tokens + c->nr_tokens; t++) {
+		if (memcmp(t->sha256, sha256, sizeof(sha256)) != 0 ||
+		    !config_token_is_valid(t, c->clock))
+			continue;
+		if (as_json) {
+			cli_print_json(token_json(c, t));
+		} else {
+			print_heading();
+			print_token(c, t);
+		}
+		return 0;
+	}
+	print_error("cfs token: this token admits no machine to cluster %s: see cfs token list\n",
+		    n->id.cluster_name);
+	return 1;
 }
 
 int token_revoke(const struct cli_node *n, const char *which)

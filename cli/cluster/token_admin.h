@@ -6,6 +6,8 @@
 #include "cli/lib/node.h"
 
 int token_list(const struct cli_node *n, bool as_json);
+/* WHICH is an id, a token, or "-" for standard input. */
+int token_show(const struct cli_node *n, const char *which, bool as_json);
 /* WHICH is an id from the list, a token, "-" for a token on standard input, or "all". */
 int token_revoke(const struct cli_node *n, const char *which);
 

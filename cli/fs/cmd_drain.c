@@ -169,15 +169,14 @@ int cmd_drain(int argc, char **argv)
 	};
 	_cleanup_node_ struct cli_node n = { 0 };
 
-	cli_parse(argc, argv, options, parse, "NODE",
+	cli_parse(argc, argv, options, parse,
 		  "Moves all servers, replicas and declared jobs off a node, while the filesystems stay in use.\v"
 		  "A replica is removed only when its replacement is in sync, or when no other "
 		  "node can take it. The node keeps its vote and its mounts, and without "
 		  "--processes its processes. The command lists the processes that stay, and the "
 		  "jobs elsewhere that depend on the node. "
 		  "It also waits for memory that lazy moves have left on the node, and "
-		  "until its connections of services have ended. More: "
-		  "cfs-fs(1).",
+		  "until its connections of services have ended.",
 		  &a);
 	if (cli_connect("drain", &n, FS_ASK_MS) < 0)
 		return 1;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/grammar/synopsis.h"
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
 #include "cli/fs/fs.h"
@@ -98,43 +99,46 @@ static void check_rebuild(struct fs_args *a, const struct argp_state *state)
 }
 
 static const struct verb {
-	const char *name, *usage, *keys;
+	const char *name;
 	unsigned least, most; /* words */
 	void (*check)(struct fs_args *a, const struct argp_state *state);
 	int (*run)(struct cli_node *n, const struct fs_args *a);
 } verbs[] = {
-	{ "list", "", "j", 0, 0, NULL, fs_list },
-	{ "show", " NAME", "j", 1, 1, NULL, fs_show },
-	{ "create", " NAME --at PATH [--copies N] [--on NODE,...]", "akontSOBE", 0, UINT_MAX, check_create, fs_create },
-	{ "rename", " NAME NEW-NAME", "", 2, 2, NULL, fs_rename },
-	{ "destroy", " NAME [--force]", "fy", 1, 1, NULL, fs_destroy },
-	{ "copies", " add|remove NAME NODE", "W", 3, 3, check_copies, fs_copies },
-	{ "move", " NAME... NODE|--cancel", "cW", 0, UINT_MAX, check_move, fs_move },
-	{ "set", " NAME ack=copies|node copies=N rate=SIZE", "W", 2, UINT_MAX, check_set, fs_set },
-	{ "balance", " [--apply]", "jAW", 0, 0, NULL, fs_balance },
-	{ "policy", " [auto|manual]", "j", 0, 1, check_policy, fs_policy },
-	{ "rebuild-after", " [TIME|never|default]", "j", 0, 1, check_rebuild, fs_rebuild_after },
-	{ "witness", " [--undo] NODE", "uW", 1, 1, NULL, fs_witness },
-	{ "give-up", " NODE", "y", 1, 1, NULL, fs_give_up },
-	{ "acknowledge-loss", " NAME", "", 1, 1, NULL, fs_acknowledge_loss },
-	{ 0 },
+	{ "list", 0, 0, NULL, fs_list },
+	{ "show", 1, 1, NULL, fs_show },
+	{ "create", 0, UINT_MAX, check_create, fs_create },
+	{ "rename", 2, 2, NULL, fs_rename },
+	{ "destroy", 1, 1, NULL, fs_destroy },
+	{ "copies", 3, 3, check_copies, fs_copies },
+	{ "move", 0, UINT_MAX, check_move, fs_move },
+	{ "set", 2, UINT_MAX, check_set, fs_set },
+	{ "balance", 0, 0, NULL, fs_balance },
+	{ "policy", 0, 1, check_policy, fs_policy },
+	{ "rebuild-after", 0, 1, check_rebuild, fs_rebuild_after },
+	{ "witness", 1, 1, NULL, fs_witness },
+	{ "give-up", 1, 1, NULL, fs_give_up },
+	{ "acknowledge-loss", 1, 1, NULL, fs_acknowledge_loss },
 };
 
 static void check_words(struct words *w, const struct argp_state *state)
 {
 	const struct verb *v = w->verb;
+	const struct grammar_row *row;
+	char usage[GRAMMAR_TEXT_MAX];
 
 	if (!v) {
 		argp_error(state, "the subcommand is missing, such as list");
 		return;
 	}
+	row = grammar_find_sub(grammar_find("fs"), v->name);
+	synopsis_form(row, 0, usage);
 	for (const struct cli_option *o = w->options; o->name; o++)
-		if (strchr(w->given, o->key) && !strchr(v->keys, o->key))
+		if (strchr(w->given, o->key) && !synopsis_names(row->synopsis, o->name))
 			usage_error(state, "--%s does not apply to %s", o->name, v->name);
 	if (w->a.nr_words < v->least)
-		usage_error(state, "an argument is missing: %s%s", v->name, v->usage);
+		usage_error(state, "an argument is missing: %s %s", v->name, usage);
 	if (w->a.nr_words > v->most)
-		usage_error(state, "unexpected argument %s: %s%s", w->a.words[v->most], v->name, v->usage);
+		usage_error(state, "unexpected argument %s: %s %s", w->a.words[v->most], v->name, usage);
 	if (v->check)
 		v->check(&w->a, state);
 }
@@ -170,10 +174,8 @@ static void take_word(struct words *w, char *word, struct argp_state *state)
 			word = quantity_join(state, word, fs_rebuild_parse, 0);
 		w->a.words[w->a.nr_words++] = word;
 	} else {
-		for (w->verb = verbs; w->verb->name && strcmp(w->verb->name, word);)
+		for (w->verb = verbs; strcmp(w->verb->name, word);)
 			w->verb++;
-		if (!w->verb->name)
-			usage_error(state, "unknown subcommand %s", word);
 	}
 }
 
@@ -225,20 +227,17 @@ int cmd_fs(int argc, char **argv)
 		{ "no-wait", 'W', NULL, 0, "move, copies, set, balance, witness: return at once; the work continues in the background", .flag = &w.a.no_wait },
 		{ 0 },
 	};
-	char usage[1024], *end = usage;
 	_cleanup_node_ struct cli_node n = { 0 };
 	int r;
 
-	for (const struct verb *v = verbs; v->name; v++)
-		end += sprintf(end, "%s%s%s", v == verbs ? "" : "\n", v->name, v->usage);
 	if (!list)
 		return 1;
 	w.options = options;
-	cli_parse(argc, argv, options, parse, usage,
+	cli_parse(argc, argv, options, parse,
 		  "Creates and destroys the filesystems of the cluster, and chooses their replicas "
 		  "and servers while they are in use.\v"
 		  "A command that copies or moves shows its progress. The work continues if the "
-		  "command is interrupted. To empty a node, use cfs drain. More: cfs-fs(1).",
+		  "command is interrupted. To empty a node, use cfs drain.",
 		  &w);
 	if (w.verb->run == fs_list && published_is_needed())
 		return fs_list_published(&w.a);

@@ -262,11 +262,11 @@ int cmd_scrub(int argc, char **argv)
 
 	if (!names)
 		abort();
-	cli_parse(argc, argv, options, parse, "[FILESYSTEM...]",
+	cli_parse(argc, argv, options, parse,
 		  "Reads all replicas of the filesystems (by default all), compares them with "
 		  "their checksums and with each other, and repairs damaged blocks. Exits with 0 "
 		  "only if every replica was read and no damage remains. Ctrl-C leaves the scrub "
-		  "running.\vMore: cfs-scrub(1).",
+		  "running.",
 		  &o);
 	if (cli_connect("scrub", &n, FS_ASK_MS) < 0 || !check_names(n.config, &o))
 		return 1;

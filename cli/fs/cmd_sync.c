@@ -39,7 +39,7 @@ int cmd_sync(int argc, char **argv)
 {
 	const char *path = MOUNT_POINT;
 
-	cli_parse(argc, argv, NULL, parse, "[PATH]",
+	cli_parse(argc, argv, NULL, parse,
 		  "Returns when all changes made through this machine's mount of the cluster are on the disks of all replicas.\v"
 		  "PATH is any file of the mount [" MOUNT_POINT "]. On most kernels sync(1) does this only if the mount has the option syncfs.",
 		  &path);

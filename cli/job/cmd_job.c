@@ -37,13 +37,9 @@ struct args {
 static void take_word(struct argp_state *state, const char *word, struct args *a)
 {
 	if (a->action == NO_ACTION) {
-		for (a->action = LIST; a->action < NO_ACTION; a->action++)
+		for (a->action = LIST; a->action < REMOVE; a->action++)
 			if (!strcmp(word, action_names[a->action]))
 				return;
-		usage_error(state,
-			    "unknown command %s: give list, show, logs, add, set, apply, start, "
-			    "restart, stop or remove",
-			    word);
 	} else if ((a->action == ADD || a->action == SET) && a->nr_words) {
 		/* All from here on is the command's. */
 		a->settings.command = &state->argv[state->next - 1];
@@ -326,13 +322,11 @@ int cmd_job(int argc, char **argv)
 	bool is_good;
 
 	cli_parse(argc, argv, job_options, parse,
-		  "[list]\nadd NAME -- COMMAND...\nadd NAME --vm DISK\nset NAME [-- COMMAND...]\n"
-		  "show|logs NAME\nstart|stop|restart|remove NAME...\napply FILE...",
 		  "Declares jobs that the cluster keeps running: after a failure, the death of a "
 		  "node, or a power cut. Two runs of a job never overlap.\v"
 		  "The output goes to a log in /cluster. Each user has their own jobs; root names "
 		  "those of others as USER/NAME. FILE is a unit file as cfs job show --file prints "
-		  "it. More: cfs-job(1) and cfs-job(5).",
+		  "it; see cfs-job(5).",
 		  &a);
 	is_good = run(&v, &a, &change);
 	config_unref(v.config);

@@ -52,7 +52,7 @@ const struct cli_option job_options[] = {
 	{ "append", KEY(APPEND), "TEXT", 0, "The command line for --kernel" },
 	{ "accel", KEY(ACCEL), "kvm|tcg", 0, "Use KVM, or emulate the processor" },
 	{ "migration", KEY(MIGRATION), "live|stop", 0, "How a move copies the memory" },
-	{ NULL, 0, NULL, 0, "For the other commands:", 3 },
+	{ NULL, 0, NULL, 0, "Other options:", 3 },
 	{ "json", OPTION_JSON, NULL, 0, "list, show: print JSON" },
 	{ "file", OPTION_FILE, NULL, 0, "show: print the definition as a unit file" },
 	{ "follow", OPTION_FOLLOW, NULL, 0, "logs: keep printing new output" },

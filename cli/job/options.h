@@ -13,12 +13,12 @@ enum job_option {
 	OPTION_UNSET_ENV,
 	OPTION_PROPERTY,
 	/* These set no key. */
-	OPTION_JSON,
 	OPTION_FILE,
 	OPTION_PRUNE,
 	OPTION_DRY_RUN,
 	OPTION_WAIT,
 	OPTION_COPY,
+	OPTION_JSON = 'j',
 	OPTION_FOLLOW = 'f',
 	OPTION_LINES = 'n',
 };

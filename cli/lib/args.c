@@ -11,12 +11,24 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/grammar/help.h"
+#include "cli/grammar/suggest.h"
 #include "cluster/config/address.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
 
-enum { OPT_STATE_DIR = 0x100, OPTIONS_MAX = 64 };
+enum { OPT_STATE_DIR = 0x100, OPT_USAGE };
+
+static void (*interceptor)(const struct argp *argp);
+
+struct verb_parser {
+	const struct cli_option *options;
+	argp_parser_t parse;
+	void *input;
+	const struct argp *argp;
+	const struct grammar_row *row; /* the command, and from its first argument on the subcommand */
+};
 
 /* Without these, argp would call -5G an invalid option 5. */
 #define DIGIT(key) { NULL, key, "REST", OPTION_HIDDEN | OPTION_ARG_OPTIONAL, NULL, 0 }
@@ -31,18 +43,46 @@ static error_t parse_common(int key, char *arg, struct argp_state *state)
 	return setenv(STATE_DIR_ENV, arg, 1) < 0 ? errno : 0;
 }
 
-struct verb_parser {
-	const struct cli_option *options;
-	argp_parser_t parse;
-	void *input;
-};
+static error_t parse_help(int key, char *arg, struct argp_state *state)
+{
+	const struct verb_parser *p = state->input;
+
+	(void)arg;
+	if (key == 'h' || key == '?')
+		help_print(p->row, p->argp);
+	else if (key == OPT_USAGE)
+		help_print_usage(p->row);
+	else if (key == 'V')
+		puts(CLI_VERSION);
+	else
+		return ARGP_ERR_UNKNOWN;
+	exit(0);
+}
+
+/* Returns the name of the subcommand that WORD spells. */
+static char *take_subcommand(struct verb_parser *p, const char *word, const struct argp_state *state)
+{
+	const struct grammar_row *sub = grammar_find_sub(p->row, word);
+	char remedy[GRAMMAR_TEXT_MAX];
+
+	if (!sub || sub->has_function) {
+		usage_error(state, "unknown subcommand %s: %s", word, suggest(p->row, word, remedy));
+		exit(EXIT_USAGE);
+	}
+	p->row = sub;
+	return (char *)sub->name;
+}
 
 static error_t parse_verb(int key, char *arg, struct argp_state *state)
 {
-	const struct verb_parser *p = state->input;
+	struct verb_parser *p = state->input;
 	const struct cli_option *o = p->options;
 	error_t r;
 
+	if (key == ARGP_KEY_INIT)
+		state->child_inputs[1] = p;
+	if (key == ARGP_KEY_ARG && p->row->kind == ROW_COMMAND && grammar_next_sub(p->row))
+		arg = take_subcommand(p, arg, state);
 	while (o->doc && o->key != key)
 		o++;
 	if (o->flag)
@@ -57,8 +97,12 @@ static error_t parse_verb(int key, char *arg, struct argp_state *state)
 	return o->flag || o->text ? 0 : r;
 }
 
-void cli_parse(int argc, char **argv, const struct cli_option *options, argp_parser_t parse, const char *args_doc,
-	       const char *doc, void *input)
+void cli_parse_intercept(void (*function)(const struct argp *argp))
+{
+	interceptor = function;
+}
+
+void cli_parse(int argc, char **argv, const struct cli_option *options, argp_parser_t parse, const char *doc, void *input)
 {
 	static const struct argp_option common_options[] = {
 		{ "state-dir", OPT_STATE_DIR, "DIR", 0, "Where the node keeps its state [CFS_STATE_DIR, " STATE_DIR_DEFAULT "]", 0 },
@@ -66,22 +110,35 @@ void cli_parse(int argc, char **argv, const struct cli_option *options, argp_par
 		DIGIT('5'), DIGIT('6'), DIGIT('7'), DIGIT('8'), DIGIT('9'),
 		{ 0 },
 	};
+	static const struct argp_option help_options[] = {
+		{ "help", 'h', NULL, 0, "Print this help", -1 },
+		{ NULL, '?', NULL, OPTION_ALIAS, NULL, 0 },
+		{ "usage", OPT_USAGE, NULL, 0, "Print only the synopsis", 0 },
+		{ "version", 'V', NULL, 0, "Print the version", 0 },
+		{ 0 },
+	};
+	static const struct argp help = { .options = help_options, .parser = parse_help };
 	static const struct argp common = { .options = common_options, .parser = parse_common };
-	const struct argp_child children[] = { { &common, 0, NULL, 0 }, { 0 } };
-	struct argp_option rows[OPTIONS_MAX + 1] = { 0 }, *row = rows;
-	const struct argp argp = { rows, parse_verb, args_doc, doc, children, NULL, NULL };
-	struct verb_parser parser = { options ?: &(struct cli_option){ 0 }, parse, input };
+	const struct argp_child children[] = { { &common, 0, NULL, 0 }, { &help, 0, NULL, 0 }, { 0 } };
+	struct argp_option rows[HELP_OPTIONS_MAX + 1] = { 0 }, *row = rows;
+	const struct argp argp = { rows, parse_verb, NULL, doc, children, NULL, NULL };
+	struct verb_parser parser = { options ?: &(struct cli_option){ 0 }, parse, input, &argp, grammar_find(argv[0]) };
 	char name[64];
 
 	for (const struct cli_option *o = parser.options; o->doc; o++) {
-		assert(row < rows + OPTIONS_MAX);
+		assert(row < rows + HELP_OPTIONS_MAX);
 		*row++ = (struct argp_option){ o->name, o->key, o->arg, o->flags, o->doc, o->group };
+	}
+	assert(parser.row);
+	if (interceptor) {
+		interceptor(&argp);
+		exit(0);
 	}
 	snprintf(name, sizeof(name), "cfs %s", argv[0]);
 	argv[0] = name;
 	argp_err_exit_status = EXIT_USAGE;
 	/* In order: a command to run has options of its own. */
-	if (argp_parse(&argp, argc, argv, ARGP_IN_ORDER, NULL, &parser) != 0)
+	if (argp_parse(&argp, argc, argv, ARGP_IN_ORDER | ARGP_NO_HELP, NULL, &parser) != 0)
 		exit(EXIT_USAGE);
 }
 

@@ -11,6 +11,8 @@
 
 enum { EXIT_USAGE = 2 };
 
+#define CLI_VERSION "cfs (CFS) " PACKAGE_VERSION
+
 /* The fields of an argp_option, and where cli_parse() stores the option. A row without `doc` ends the table. */
 struct cli_option {
 	const char *name;
@@ -24,12 +26,13 @@ struct cli_option {
 };
 
 /*
- * Parses argv by OPTIONS and PARSE, and --state-dir, which every verb has. ARGS_DOC and DOC are those of argp; the verb
- * is argv[0]. PARSE may be NULL. It also sees the options that are stored, and may ignore them. An argument that it does
+ * Parses argv by OPTIONS and PARSE, and --state-dir, which every verb has. DOC is that of argp; argv[0] names
+ * the row of commands.def. PARSE may be NULL. It also sees the options that are stored, and may ignore them. An argument that it does
  * not take is wrong use. Ends the program after --help and on wrong use (EXIT_USAGE).
  */
-void cli_parse(int argc, char **argv, const struct cli_option *options, argp_parser_t parse, const char *args_doc,
-	       const char *doc, void *input);
+void cli_parse(int argc, char **argv, const struct cli_option *options, argp_parser_t parse, const char *doc, void *input);
+/* From now on cli_parse() parses nothing: it passes the command's options to FUNCTION and ends the program. */
+void cli_parse_intercept(void (*function)(const struct argp *argp));
 
 /* argp_error() for a message that repeats an argument, which may hold a newline. */
 void usage_error(const struct argp_state *state, const char *fmt, ...)

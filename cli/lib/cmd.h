@@ -3,8 +3,8 @@
 #ifndef CFS_CLI_CMD_H
 #define CFS_CLI_CMD_H
 
-#define CMD(verb, function, args, help) int function(int argc, char **argv);
-#include "cli/lib/commands.def"
-#undef CMD
+#define CMD(name, function, ...) int function(int argc, char **argv);
+#define OWN_SUB CMD
+#include "cli/grammar/commands.def"
 
 #endif

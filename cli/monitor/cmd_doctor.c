@@ -80,11 +80,11 @@ int cmd_doctor(int argc, char **argv)
 	const struct cli_option options[] = { { "json", 'j', NULL, 0, "As JSON", .flag = &json },
 					      { 0 } };
 
-	cli_parse(argc, argv, options, NULL, "",
+	cli_parse(argc, argv, options, NULL,
 		  "Checks the links, RDMA devices, clocks, versions, kernels, disks and accounts "
 		  "of all nodes, "
 		  "and gives a remedy for each finding. Exits with 1 if it finds a problem. It "
-		  "changes nothing.\vMore: cfs-doctor(1).",
+		  "changes nothing.",
 		  NULL);
 	if (cli_node_load("doctor", &n) < 0)
 		return 1;

@@ -141,9 +141,9 @@ int cmd_metrics(int argc, char **argv)
 	};
 	struct options o = { 0 };
 
-	cli_parse(argc, argv, options, parse, "",
+	cli_parse(argc, argv, options, parse,
 		  "Prints the state of the cluster in the text format of Prometheus. Every user "
-		  "may run it.\vMore: cfs-metrics(1).",
+		  "may run it.",
 		  &o);
 	return o.listens ? serve(&o) : !write_metrics(stdout);
 }

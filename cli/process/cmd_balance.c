@@ -30,14 +30,10 @@ static void take_words(struct argp_state *state, struct args *a)
 						    "off",    "add",	   "remove" };
 	const char *name = a->words[0];
 
-	while (a->action < ACTIONS && strcmp(names[a->action], name) != 0)
+	while (a->action < REMOVE && strcmp(names[a->action], name) != 0)
 		a->action++;
 	a->words++;
 	a->nr_words--;
-	if (a->action == ACTIONS)
-		usage_error(state,
-			    "unknown command %s: give status, decisions, on, off, add or remove",
-			    name);
 	if (a->action <= DECISIONS && a->nr_words)
 		usage_error(state, "unexpected argument %s", a->words[0]);
 	if (a->action >= ADD && a->nr_words != 1)
@@ -154,7 +150,6 @@ int cmd_balance(int argc, char **argv)
 	if (!words)
 		return 1;
 	cli_parse(argc, argv, options, parse,
-		  "[status]\ndecisions\non|off [NODE...]\nadd|remove PROGRAM",
 		  "Shows the nodes' loads and the automatic moves of processes. Root can switch "
 		  "these moves on or off, and list programs that are always balanced.\v"
 		  "Only processes that opt in are moved: see cfs-balance(1). To balance "

@@ -164,7 +164,7 @@ int cmd_checkpoint(int argc, char **argv)
 	char cwd[PATH_MAX] = "", dir[2 * PATH_MAX];
 	struct args a = { 0 };
 
-	cli_parse(argc, argv, options, parse, "PID DIR",
+	cli_parse(argc, argv, options, parse,
 		  "Saves the process tree of PID (a cluster pid, or a pid of this node) in the new "
 		  "directory DIR, and lets the processes continue.\v"
 		  "`cfs restart DIR` starts the saved processes, on any node if DIR is in a "

@@ -115,10 +115,9 @@ int cmd_errors(int argc, char **argv)
 	json_auto_t *errors = json_array();
 	int r;
 
-	cli_parse(argc, argv, options, NULL, "",
+	cli_parse(argc, argv, options, NULL,
 		  "Shows why your writes to control files in /cluster/proc, such as goto, failed "
-		  "on this node within the last hour.\vThe newest failure comes last. More: "
-		  "cfs-errors(1).",
+		  "on this node within the last hour.\vThe newest failure comes last.",
 		  NULL);
 	r = errors ? read_mounts(errors) : -ENOMEM;
 	if (r < 0)

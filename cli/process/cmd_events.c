@@ -161,9 +161,9 @@ int cmd_events(int argc, char **argv)
 	};
 	int r;
 
-	cli_parse(argc, argv, options, NULL, "",
+	cli_parse(argc, argv, options, NULL,
 		  "Shows the recent events of the cluster's jobs, nodes and filesystems.\vThe "
-		  "newest event comes last. More: cfs-events(1).",
+		  "newest event comes last.",
 		  NULL);
 	l.follow |= l.only_new;
 	r = show(&l);

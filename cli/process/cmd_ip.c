@@ -18,7 +18,7 @@
 enum { ASK_MS = 5000, RANGE_TEXT_MAX = 2 * IP_TEXT_MAX, ID_TEXT_MAX = 64 };
 
 struct args {
-	enum { NO_ACTION, LIST, ADD, REMOVE } action;
+	enum { NO_ACTION, LIST, SHOW, ADD, SET, REMOVE } action;
 	struct config_range range;
 	bool json;
 };
@@ -92,10 +92,10 @@ static void take_word(struct argp_state *state, const char *word, struct args *a
 		a->action = LIST;
 	else if (!a->action && !strcmp(word, "add"))
 		a->action = ADD;
-	else if (!a->action && !strcmp(word, "remove"))
-		a->action = REMOVE;
+	else if (!a->action && !strcmp(word, "show"))
+		a->action = SHOW;
 	else if (!a->action)
-		usage_error(state, "unknown command %s: give list, add or remove", word);
+		a->action = !strcmp(word, "set") ? SET : REMOVE;
 	else if (a->action != LIST && !a->range.first.family)
 		take_range(state, word, &a->range);
 	else
@@ -107,10 +107,12 @@ static void check_arguments(struct argp_state *state, struct args *a)
 	a->action = a->action ?: LIST;
 	if (a->action != LIST && !a->range.first.family)
 		argp_error(state, "the range is missing");
-	if (a->action != LIST && a->json)
-		argp_error(state, "--json is only for cfs ip list");
-	if (a->action != ADD && (a->range.everybody || a->range.users.n || a->range.groups.n))
-		argp_error(state, "--user, --group and --everybody are only for cfs ip add");
+	if (a->action > SHOW && a->json)
+		argp_error(state, "--json is only for cfs ip list and show");
+	if (a->action != ADD && a->action != SET &&
+	    (a->range.everybody || a->range.users.n || a->range.groups.n))
+		argp_error(state,
+			   "--user, --group and --everybody are only for cfs ip add and set");
 }
 
 static error_t parse(int key, char *arg, struct argp_state *state)
@@ -159,6 +161,20 @@ static bool is_superseded(const struct config *c, size_t nr)
 	return !c->claims[nr].cpid && config_claim_of(c, &c->claims[nr].ip, 0) != &c->claims[nr];
 }
 
+/* WITHIN is NULL for all addresses. */
+static bool overlaps(const struct config_range *within, const struct ip *first,
+		     const struct ip *last)
+{
+	return !within ||
+	       (ip_compare(&within->first, last) <= 0 && ip_compare(first, &within->last) <= 0);
+}
+
+static bool is_listed(const struct config *c, size_t claim, const struct config_range *within)
+{
+	return overlaps(within, &c->claims[claim].ip, &c->claims[claim].ip) &&
+	       !is_superseded(c, claim);
+}
+
 static json_t *ids_json(const struct wire_u32s *ids)
 {
 	json_t *list = json_array();
@@ -168,7 +184,7 @@ static json_t *ids_json(const struct wire_u32s *ids)
 	return list;
 }
 
-static void list_json(const struct config *c)
+static void list_json(const struct config *c, const struct config_range *within)
 {
 	json_t *ranges = json_array(), *addresses = json_array();
 	json_t *all = json_pack("{s:o, s:o}", "ranges", ranges, "addresses", addresses);
@@ -176,6 +192,8 @@ static void list_json(const struct config *c)
 	for (size_t i = 0; i < c->nr_ranges; i++) {
 		const struct config_range *r = &c->ranges[i];
 
+		if (!overlaps(within, &r->first, &r->last))
+			continue;
 		json_array_append_new(ranges, json_pack("{s:s, s:s, s:b, s:o, s:o}", "first",
 							IP_TEXT(&r->first), "last",
 							IP_TEXT(&r->last), "everybody",
@@ -185,7 +203,7 @@ static void list_json(const struct config *c)
 	for (size_t i = 0; i < c->nr_claims; i++) {
 		const struct config_claim *k = &c->claims[i];
 
-		if (is_superseded(c, i))
+		if (!is_listed(c, i, within))
 			continue;
 		json_array_append_new(addresses,
 				      json_pack("{s:s, s:s, s:o, s:I}", "address", IP_TEXT(&k->ip),
@@ -208,26 +226,30 @@ static void print_range(const struct config_range *r)
 	puts("");
 }
 
-static void list_text(const struct config *c)
+static void list_text(const struct config *c, const struct config_range *within)
 {
+	size_t nr_shown = 0;
+
 	if (!c->nr_ranges) {
 		puts("The cluster has no addresses for jobs: see cfs ip --help.");
 		return;
 	}
 	printf("%-34s %s\n", "RANGE", "FOR");
 	for (size_t i = 0; i < c->nr_ranges; i++)
-		print_range(&c->ranges[i]);
-	if (c->nr_claims)
-		printf("\n%-34s %-12s %-10s %s\n", "ADDRESS", "NODE", "PID", "USER");
+		if (overlaps(within, &c->ranges[i].first, &c->ranges[i].last))
+			print_range(&c->ranges[i]);
 	for (size_t i = 0; i < c->nr_claims; i++) {
 		const struct config_claim *k = &c->claims[i];
 		char pid[16] = "-", user[ID_TEXT_MAX];
 
 		if (k->cpid)
 			snprintf(pid, sizeof(pid), "%u", k->cpid);
-		if (!is_superseded(c, i))
-			printf("%-34s %-12s %-10s %s\n", IP_TEXT(&k->ip), node_name_of(c, k->node),
-			       pid, id_name(true, k->uid, user));
+		if (!is_listed(c, i, within))
+			continue;
+		if (!nr_shown++)
+			printf("\n%-34s %-12s %-10s %s\n", "ADDRESS", "NODE", "PID", "USER");
+		printf("%-34s %-12s %-10s %s\n", IP_TEXT(&k->ip), node_name_of(c, k->node), pid,
+		       id_name(true, k->uid, user));
 	}
 }
 
@@ -276,17 +298,19 @@ static int add(const struct cli_node *n, const struct config_range *r)
 	return e < 0;
 }
 
+static bool range_exists(const struct config *c, const struct config_range *r)
+{
+	const struct config_range *found = config_range_of(c, &r->first);
+
+	return found && !ip_compare(&found->first, &r->first) &&
+	       !ip_compare(&found->last, &r->last);
+}
+
 static int remove_range(const struct cli_node *n, const struct config_range *r)
 {
-	const struct config_range *found = config_range_of(n->config, &r->first);
 	struct cmd_range_remove cmd = { config_ip_blob(&r->first), config_ip_blob(&r->last) };
-	int e;
+	int e = cli_order(n, CMD_range_remove, &cmd);
 
-	if (!found || ip_compare(&found->first, &r->first) || ip_compare(&found->last, &r->last)) {
-		print_error("cfs ip: there is no range %s: see cfs ip list\n", RANGE_TEXT(r));
-		return 1;
-	}
-	e = cli_order(n, CMD_range_remove, &cmd);
 	if (e == -EBUSY)
 		print_error("cfs ip: a job has an address of %s: end it first, see cfs ip list\n",
 			    RANGE_TEXT(r));
@@ -297,12 +321,16 @@ static int remove_range(const struct cli_node *n, const struct config_range *r)
 
 static int run(struct cli_node *n, const struct args *a)
 {
-	if (a->action != LIST)
-		return a->action == ADD ? add(n, &a->range) : remove_range(n, &a->range);
-	if (a->json)
-		list_json(n->config);
-	else
-		list_text(n->config);
+	const struct config_range *r = &a->range;
+
+	if (a->action == SHOW ? !config_range_overlapping(n->config, &r->first, &r->last) :
+				a->action >= SET && !range_exists(n->config, r)) {
+		print_error("cfs ip: there is no range %s: see cfs ip list\n", RANGE_TEXT(r));
+		return 1;
+	}
+	if (a->action >= ADD)
+		return a->action == REMOVE ? remove_range(n, r) : add(n, r);
+	(a->json ? list_json : list_text)(n->config, a->action == SHOW ? r : NULL);
 	return 0;
 }
 
@@ -310,17 +338,19 @@ int cmd_ip(int argc, char **argv)
 {
 	struct args a = { 0 };
 	const struct cli_option options[] = {
-		{ "user", 'u', "USER", 0, "add: this user may use the range; can be repeated", 0 },
-		{ "group", 'g', "GROUP", 0, "add: the members of this group may; can be repeated",
+		{ "user", 'u', "USER", 0, "add, set: this user may use the range; can be repeated",
 		  0 },
-		{ "everybody", 'e', NULL, 0, "add: every user may", .flag = &a.range.everybody },
-		{ "json", 'j', NULL, 0, "list: as JSON", .flag = &a.json },
+		{ "group", 'g', "GROUP", 0,
+		  "add, set: the members of this group may; can be repeated", 0 },
+		{ "everybody", 'e', NULL, 0, "add, set: every user may",
+		  .flag = &a.range.everybody },
+		{ "json", 'j', NULL, 0, "list, show: as JSON", .flag = &a.json },
 		{ 0 },
 	};
 	_cleanup_node_ struct cli_node n = { 0 };
 
 	cli_parse(
-		argc, argv, options, parse, "[list]\nadd RANGE\nremove RANGE",
+		argc, argv, options, parse,
 		"Manages the addresses that jobs can get with cfs run, and shows which job has "
 		"which.\v"
 		"RANGE is FIRST-LAST, NETWORK/BITS or one address, IPv4 or IPv6. Choose addresses "

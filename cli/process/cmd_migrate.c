@@ -214,7 +214,7 @@ int cmd_migrate(int argc, char **argv)
 
 	if (!words)
 		return 1;
-	cli_parse(argc, argv, options, parse, "PID... NODE\n--cancel PID...",
+	cli_parse(argc, argv, options, parse,
 		  "Moves the process tree of each PID (a cluster pid, or a pid of this node) to "
 		  "NODE, \"home\", or \"best\" for the least loaded node.\v"
 		  "Returns when the processes run on NODE. If a process cannot move, the command "

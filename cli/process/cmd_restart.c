@@ -80,7 +80,7 @@ int cmd_restart(int argc, char **argv)
 		{ 0 },
 	};
 
-	cli_parse(argc, argv, options, parse, "DIR",
+	cli_parse(argc, argv, options, parse,
 		  "Starts the processes that were saved in DIR, relays their input and output, and ends with the exit status of the first of them.\v"
 		  "The exit status is 128 + N if signal N ended the job, and 125 if the job could not be started, or was lost.",
 		  &a);

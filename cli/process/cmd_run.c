@@ -175,7 +175,7 @@ int cmd_run(int argc, char **argv)
 		{ 0 },
 	};
 
-	cli_parse(argc, argv, options, parse, "COMMAND...\n--vm DISK",
+	cli_parse(argc, argv, options, parse,
 		  "Starts a command as a job that can move, relays its input and output, and ends "
 		  "with its exit status.\v"
 		  "The exit status is 128 + N if signal N ended the job, 127 if there is no such "

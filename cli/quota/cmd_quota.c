@@ -93,7 +93,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 			a->action = arg;
 		return 0;
 	case ARGP_KEY_NO_ARGS:
-		argp_usage(state);
+		argp_error(state, "the subcommand is missing, such as show");
 		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
@@ -316,6 +316,16 @@ static int set(struct args *a)
 	return r < 0 ? explain(a, r) : say_result(a, false);
 }
 
+static int remove_limits(struct args *a)
+{
+	if (!a->type)
+		return refuse("remove", "specify whose limits to remove: --user, --group, --tree, --default-user or --default-group");
+	if (a->soft || a->files || a->soft_files)
+		return refuse("remove", "this removes all limits; to remove one, set it to none");
+	a->value = a->soft = a->files = a->soft_files = "none";
+	return set(a);
+}
+
 static int grace(struct args *a)
 {
 	static const char *const types[] = { "user", "group", "tree" };
@@ -442,7 +452,7 @@ static int check(const struct args *a)
 /* 0, or the exit status. */
 static int check_cluster(const struct args *a)
 {
-	bool changes = !strcmp(a->action, "set") || !strcmp(a->action, "grace");
+	bool changes = !strcmp(a->action, "set") || !strcmp(a->action, "grace") || !strcmp(a->action, "remove");
 
 	if (a->fs)
 		return refuse("--cluster", "this option covers all filesystems together: leave --fs out");
@@ -461,14 +471,10 @@ int cmd_quota(int argc, char **argv)
 {
 	static const char doc[] =
 		"Shows the disk usage of users, groups and directory trees, and sets their limits.\v"
-		"set     LIMIT: the hard limit on bytes; none: use the default limit\n"
-		"show    your user, groups and accessible trees; or the one that you name\n"
-		"report  all users, groups and trees, the fullest first\n"
-		"grace   TIME: how long a soft limit may be exceeded; with --user, --group or --tree: the time that remains now\n"
-		"check   recounts a filesystem in use, and compares with the recorded usage";
+		"The LIMIT none makes the default apply. With a SUBJECT, grace sets the time that remains now.";
 	struct args a = { 0 };
 	const struct cli_option options[] = {
-		{ NULL, 0, NULL, 0, "Whose quota:", 1 },
+		{ NULL, 0, NULL, 0, "SUBJECT is one of:", 1 },
 		{ "user", 'u', "USER", 0, "A user, by name or number", 1 },
 		{ "group", 'g', "GROUP", 0, "A group", 1 },
 		{ "tree", 't', "DIR", 0, "A directory with all that is below it", 1 },
@@ -481,11 +487,11 @@ int cmd_quota(int argc, char **argv)
 		{ NULL, 0, NULL, 0, "Other options:", 3 },
 		{ "fs", OPT_FS, "NAME", 0, "A filesystem [set, grace, check: root; show, report: all]", 3, .text = &a.fs },
 		{ "cluster", OPT_CLUSTER, NULL, 0, "All filesystems together, for a user or a group", 3, .flag = &a.cluster },
-		{ "json", 'j', NULL, 0, "As JSON: show, report, check", 3, .flag = &a.json },
+		{ "json", 'j', NULL, 0, "show, report, check: as JSON", 3, .flag = &a.json },
 		{ 0 },
 	};
 
-	cli_parse(argc, argv, options, parse, "set LIMIT\nshow\nreport\ngrace TIME\ncheck", doc, &a);
+	cli_parse(argc, argv, options, parse, doc, &a);
 	if (a.cluster && check_cluster(&a))
 		return EXIT_USAGE;
 	if (!strcmp(a.action, "set"))
@@ -496,7 +502,7 @@ int cmd_quota(int argc, char **argv)
 		return refuse(a.value, "unexpected argument: select a quota with --user, --group or --tree");
 	if (!strcmp(a.action, "show") || !strcmp(a.action, "report"))
 		return show(&a, a.action[0] == 'r');
-	if (!strcmp(a.action, "check"))
-		return a.type ? refuse("check", "a check covers a whole filesystem: use --fs instead of a user, group or tree") : check(&a);
-	return refuse(a.action, "unknown subcommand: use set, show, report, grace or check");
+	if (!strcmp(a.action, "remove"))
+		return remove_limits(&a);
+	return a.type ? refuse("check", "a check covers a whole filesystem: use --fs instead of a user, group or tree") : check(&a);
 }

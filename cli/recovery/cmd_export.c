@@ -22,8 +22,6 @@
 #include "common/escape.h"
 #include "common/file_tree.h"
 
-enum { OPT_JSON = 0x100 };
-
 struct export_args {
 	bool list, json;
 	const char *what;
@@ -211,17 +209,17 @@ int cmd_export(int argc, char **argv)
 	const struct cli_option options[] = {
 		{ "list", 'l', NULL, 0, "list this node's replicas and their state",
 		  .flag = &args.list },
-		{ "json", OPT_JSON, NULL, 0, "print that list as JSON", .flag = &args.json },
+		{ "json", 'j', NULL, 0, "print that list as JSON", .flag = &args.json },
 		{ 0 },
 	};
 	const char *state_dir;
 	char dir[PATH_MAX];
 
-	cli_parse(argc, argv, options, parse, "[FILESYSTEM|DIRECTORY] >ARCHIVE",
+	cli_parse(argc, argv, options, parse,
 		  "Writes the files of one replica on this machine to standard output, as a tar "
 		  "archive. Needs no cluster. Stop cfsd first.\v"
 		  "The default is the root filesystem. An argument with a slash is a replica's "
-		  "directory. The replica is not changed. See cfs-export(1).",
+		  "directory. The replica is not changed.",
 		  &args);
 	state_dir = state_dir_choose(NULL);
 	if (args.list)

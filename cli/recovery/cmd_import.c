@@ -46,10 +46,10 @@ int cmd_import(int argc, char **argv)
 	_cleanup_close_ int top = -1;
 	char *dir = NULL;
 
-	cli_parse(argc, argv, NULL, parse, "DIRECTORY <ARCHIVE",
+	cli_parse(argc, argv, NULL, parse,
 		  "Restores an archive of cfs export or of GNU tar into DIRECTORY, with all "
 		  "attributes.\vDIRECTORY must exist, and gets the attributes of the archive's top "
-		  "directory. Files of the same names are replaced. See cfs-import(1).",
+		  "directory. Files of the same names are replaced.",
 		  &dir);
 	if (isatty(STDIN_FILENO)) {
 		print_error("cfs import: will not read an archive from a terminal: redirect the "

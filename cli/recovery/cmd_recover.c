@@ -293,11 +293,11 @@ int cmd_recover(int argc, char **argv)
 	const char *state_dir;
 	int status;
 
-	cli_parse(argc, argv, options, parse, "",
+	cli_parse(argc, argv, options, parse,
 		  "Makes this node the only node of its cluster, after half or more of the voters "
 		  "are lost for good. Stop cfsd first.\v"
 		  "Says what each filesystem may lose, and asks. All other nodes are removed for "
-		  "good. See cfs-recover(1).",
+		  "good.",
 		  NULL);
 	state_dir = state_dir_choose(NULL);
 	/* A missing disk would look like lost replicas. */

@@ -49,10 +49,9 @@ static void take_word(struct argp_state *state, const char *word, struct args *a
 		a->subject = word;
 		return;
 	}
-	for (a->action = LIST; a->action < NO_ACTION; a->action++)
+	for (a->action = LIST; a->action < IMPORT; a->action++)
 		if (!strcmp(word, action_names[a->action]))
 			return;
-	usage_error(state, "unknown command %s: give list, show, add, set, remove or import", word);
 }
 
 static void refuse_options(struct argp_state *state, const struct args *a,
@@ -111,7 +110,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 
 	if (key == OPTION_JSON)
 		a->json = true;
-	else if (key >= OPTION_ADDRESS && key < OPTION_JSON)
+	else if (key >= OPTION_ADDRESS && key <= OPTION_CHECK_TIMEOUT)
 		take_setting(state, (struct setting){ (enum service_option)key, arg }, a);
 	else if (key == ARGP_KEY_ARG)
 		take_word(state, arg, a);
@@ -290,14 +289,12 @@ int cmd_service(int argc, char **argv)
 
 	cli_parse(
 		argc, argv, service_options, parse,
-		"[list]\nshow NAME\nadd NAME --address ADDRESS [--port PORT]\nset NAME\nremove "
-		"NAME\nimport FILE",
 		"Gives servers on many nodes one address. One node, the director, answers for the "
 		"address and spreads its connections; another takes over when it fails.\v"
 		"Choose an address of the nodes' LAN that no host has. A node takes part while a "
 		"program there listens on the port. Without a port, the director takes all "
 		"connections "
-		"itself. FILE is OpenSSI's cvip.conf. More: cfs-service(1).",
+		"itself. FILE is OpenSSI's cvip.conf.",
 		&a);
 	if (cli_node_load("service", &n) < 0)
 		return 1;

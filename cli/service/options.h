@@ -29,7 +29,7 @@ enum service_option {
 	OPTION_CHECK,
 	OPTION_CHECK_INTERVAL,
 	OPTION_CHECK_TIMEOUT,
-	OPTION_JSON, /* not a setting */
+	OPTION_JSON = 'j', /* not a setting */
 };
 
 enum { SERVICE_ERROR_MAX = 512 };

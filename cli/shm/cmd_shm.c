@@ -16,7 +16,7 @@
 #include "shm/lib/cfs-shm.h"
 
 struct arguments {
-	enum { LIST, CREATE, REMOVE } action;
+	enum { LIST, SHOW, CREATE, REMOVE } action;
 	char **words; /* the action and its arguments, then NULL */
 	int nr_words;
 	uint64_t size;
@@ -38,8 +38,10 @@ static void parse_words(struct argp_state *state, struct arguments *a)
 		a->action = REMOVE;
 		if (a->nr_words < 2)
 			usage_error(state, "remove needs a path");
-	} else if (strcmp(words[0], "list") != 0) {
-		usage_error(state, "unknown action '%s': use list, create or remove", words[0]);
+	} else if (!strcmp(words[0], "show")) {
+		a->action = SHOW;
+		if (a->nr_words != 2)
+			usage_error(state, "show needs the path of one segment");
 	}
 }
 
@@ -67,11 +69,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_END:
 		if (a->nr_words)
 			parse_words(state, a);
-		if ((a->json && a->action != LIST) || (a->has_mode && a->action != CREATE) ||
+		if ((a->json && a->action > SHOW) || (a->has_mode && a->action != CREATE) ||
 		    (a->force && a->action != REMOVE))
-			usage_error(
-				state,
-				"--json is for list, --mode for create, and --force for remove");
+			usage_error(state, "--json is for list and show, --mode for create, and "
+					   "--force for remove");
 		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
@@ -119,7 +120,7 @@ int cmd_shm(int argc, char **argv)
 	_cleanup_free_ char **words = calloc((size_t)argc + 1, sizeof(*words));
 	struct arguments a = { .words = words, .mode = 0600 };
 	const struct cli_option options[] = {
-		{ "json", 'j', NULL, 0, "list: as JSON", .flag = &a.json },
+		{ "json", 'j', NULL, 0, "list, show: as JSON", .flag = &a.json },
 		{ "mode", 'm', "MODE", 0, "create: the permissions, in octal (default 600)", 0 },
 		{ "force", 'f', NULL, 0, "remove: even if processes use the segment",
 		  .flag = &a.force },
@@ -129,14 +130,16 @@ int cmd_shm(int argc, char **argv)
 
 	if (!words)
 		return report("arguments", -ENOMEM);
-	cli_parse(argc, argv, options, parse, "list [PATH...]\ncreate PATH SIZE\nremove PATH...",
+	cli_parse(argc, argv, options, parse,
 		  "Manages segments of memory that is shared across nodes.\vA segment is a file in "
 		  "the cluster. "
 		  "Without a path, list searches all of " MOUNT_POINT
-		  ". More: cfs-shm(1), libcfs-shm(3).",
+		  ". Programs use libcfs-shm(3).",
 		  &a);
 	if (a.action == LIST)
 		return shm_list(words[1] ? words + 1 : everywhere, a.json);
+	if (a.action == SHOW)
+		return shm_show(words[1], a.json);
 	if (a.action == CREATE) {
 		umask(0);
 		return report(words[1], cfs_shm_create(words[1], a.size, a.mode));

@@ -171,19 +171,27 @@ static void print_row(const json_t *segment)
 	       field_text(segment, "path"));
 }
 
-int shm_list(char **paths, bool as_json)
+/* False after a message. */
+static bool search_init(struct search *s)
 {
 	_cleanup_close_ int proc = cluster_proc_open();
-	struct search s = { .progress_ms = UINT64_MAX };
-	int r = proc < 0 ? proc : cluster_proc_members(proc, &s.nodes);
+	int r = proc < 0 ? proc : cluster_proc_members(proc, &s->nodes);
 
-	if (r < 0) {
+	if (r < 0)
 		print_error("cfs shm: %s\n", cluster_proc_strerror(r));
+	else
+		s->segments = json_array();
+	return r >= 0;
+}
+
+int shm_list(char **paths, bool as_json)
+{
+	struct search s = { .progress_ms = UINT64_MAX };
+
+	if (!search_init(&s))
 		return 1;
-	}
 	if (!as_json && isatty(STDOUT_FILENO) && isatty(STDERR_FILENO))
 		s.progress_ms = monotonic_ms() + PROGRESS_MS;
-	s.segments = json_array();
 	search(&s, paths);
 	if (as_json) {
 		cli_print_json_as(s.segments, JSON_INDENT(2));
@@ -197,4 +205,45 @@ int shm_list(char **paths, bool as_json)
 	json_decref(s.segments);
 	json_decref(s.nodes);
 	return s.has_failed;
+}
+
+static void print_segment(const json_t *segment)
+{
+	json_t *processes = json_object_get(segment, "processes"), *count;
+	const char *manager = field_text(segment, "manager"), *node;
+	char size[UNITS_LEN];
+
+	printf("path:      %s\n", field_text(segment, "path"));
+	printf("size:      %s\n", units_size(field_count(segment, "size"), size));
+	printf("owner:     %s\n", field_text(segment, "owner"));
+	printf("mode:      %s\n", field_text(segment, "mode"));
+	printf("manager:   %s\n", *manager ? manager : "-");
+	printf("deaths:    %lld\n", field_integer(segment, "deaths"));
+	printf("processes:");
+	json_object_foreach(processes, node, count)
+		printf(" %s=%lld", node, json_integer_value(count));
+	puts(json_object_size(processes) ? "" : " -");
+}
+
+int shm_show(const char *path, bool as_json)
+{
+	struct search s = { 0 };
+	struct stat st;
+	int r;
+
+	if (!search_init(&s))
+		return 1;
+	if (stat(path, &st) < 0)
+		r = -errno;
+	else
+		r = S_ISREG(st.st_mode) ? add_segment(&s, path, &st) : -EMEDIUMTYPE;
+	if (r < 0)
+		print_error("cfs shm: %s: %s\n", path, cfs_shm_strerror(r));
+	else if (as_json)
+		cli_print_json_as(json_array_get(s.segments, 0), JSON_INDENT(2));
+	else
+		print_segment(json_array_get(s.segments, 0));
+	json_decref(s.segments);
+	json_decref(s.nodes);
+	return r < 0;
 }

@@ -7,6 +7,8 @@
 
 /* Prints the segments at and below PATHS, which ends with NULL. Returns the exit status. */
 int shm_list(char **paths, bool as_json);
+/* The same for one segment, in detail. */
+int shm_show(const char *path, bool as_json);
 /* 1 if any node has the segment open, else 0; or -errno. */
 int shm_is_in_use(int fd);
 

@@ -68,7 +68,9 @@ bool status_job_is_problem(const struct status *s, size_t job);
 void status_judge(struct status *s);
 const char *status_verdict_name(enum status_verdict verdict);
 
-/* status_show.c. All print on stdout. */
+/* status_show.c */
+json_t *status_json(const struct status *s);
+/* These print on stdout. */
 void status_print_table(const struct status *s);
 /* The same, but it does not shorten the lists of a large cluster. */
 void status_print_full_table(const struct status *s);

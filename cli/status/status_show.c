@@ -11,13 +11,14 @@
 #include "cli/status/status.h"
 #include "cli/status/transports.h"
 #include "cli/lib/units.h"
+#include "cluster/config/config_balance.h"
 #include "cluster/config/junction.h"
 #include "cluster/config/tree_shape.h"
 
 /* A summary cuts each list of nodes or problems at this length. */
 enum { SHOWN_MAX = 8 };
 
-void status_print_json(const struct status *s)
+json_t *status_json(const struct status *s)
 {
 	const struct config *c = s->config;
 	json_t *nodes = json_array(), *filesystems = json_array(), *all;
@@ -33,6 +34,8 @@ void status_print_json(const struct status *s)
 						(int)n->disk_full, "use", node_use_name(n->use)));
 		json_object_set_new(json_array_get(nodes, i), "corosync",
 				    json_string(site_quorum_name(n->site_quorum)));
+		json_object_set_new(json_array_get(nodes, i), "balance",
+				    json_string(config_node_balances(c, n) ? "on" : "off"));
 	}
 	for (size_t i = 0; i < c->nr_fs; i++) {
 		const struct config_fs *fs = &c->fs[i];
@@ -66,7 +69,12 @@ void status_print_json(const struct status *s)
 	upgrade_rest_add_json(&s->upgrade, all);
 	json_object_set_new(all, "health", json_string(status_verdict_name(s->verdict)));
 	json_object_set(all, "problems", s->problems);
-	cli_print_json(all);
+	return all;
+}
+
+void status_print_json(const struct status *s)
+{
+	cli_print_json(status_json(s));
 }
 
 static void print_names(const struct config *c, const uint32_t *ids, size_t nr)

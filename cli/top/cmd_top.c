@@ -114,10 +114,9 @@ int cmd_top(int argc, char **argv)
 		{ 0 },
 	};
 
-	cli_parse(argc, argv, options, parse, "",
+	cli_parse(argc, argv, options, parse,
 		  "Shows the nodes, processes, filesystems and declared jobs of the cluster, and "
-		  "moves and signals processes. Every user may run it.\vThe key ? lists the keys. "
-		  "More: cfs-top(1).",
+		  "moves and signals processes. Every user may run it.\vThe key ? lists the keys.",
 		  &a);
 	a.top.processes.wants_all |= a.top.json && !a.node;
 	if (!find_cluster(&a))

@@ -126,13 +126,12 @@ int cmd_up(int argc, char **argv)
 	struct join_token token;
 	int status;
 
-	cli_parse(token_input_merge(argc, argv, merged), argv, options, parse, "[TOKEN]",
+	cli_parse(token_input_merge(argc, argv, merged), argv, options, parse,
 		  "Makes this machine a node, starts cfsd and mounts /cluster, now and at boot.\v"
 		  "Without TOKEN, the command creates a new cluster. With TOKEN, it joins the "
 		  "cluster "
 		  "that printed the token; - reads the token from standard input. On a node, it "
-		  "repairs what is missing. It ends by printing the command for the next machine. "
-		  "See cfs-up(1).",
+		  "repairs what is missing. It ends by printing the command for the next machine.",
 		  &a);
 	status = check_caller();
 	if (status)

@@ -85,6 +85,8 @@ fi
 %{_unitdir}/*
 %{_unitdir}-generators/cfs-generator
 %{_datadir}/bash-completion/completions/*
+%{_datadir}/zsh/site-functions/_cfs
+%{_datadir}/fish/vendor_completions.d/cfs.fish
 %{_datadir}/cfs
 %{_datadir}/doc/cfs
 %{_mandir}/man*/*

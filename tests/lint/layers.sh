@@ -13,7 +13,7 @@ set -o pipefail
 layers='
 cli: cfsd fuse procfs-cluster migrate vip shm fs cluster wire common
 	cli
-	cli/up cli/top cli/openssi
+	cli/up cli/top cli/openssi cli/node cli/complete
 	cli/monitor
 	cli/fs
 	cli/quota cli/job
@@ -23,6 +23,7 @@ cli: cfsd fuse procfs-cluster migrate vip shm fs cluster wire common
 	cli/cluster
 	cli/status
 	cli/lib
+	cli/grammar
 cfsd: fs cluster wire common
 	cfsd
 	cfsd/external

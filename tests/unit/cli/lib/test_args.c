@@ -52,7 +52,7 @@ static error_t count_json(int key, char *arg, struct argp_state *state)
 
 Test(args, options_are_stored_and_shown_to_the_parser)
 {
-	char *argv[] = { WORD("verb"), WORD("--node=a"), WORD("-jn"), WORD("b"), WORD("--json"), NULL };
+	char *argv[] = { WORD("status"), WORD("--node=a"), WORD("-jn"), WORD("b"), WORD("--json"), NULL };
 	bool json = false, all = false;
 	const char *node = NULL;
 	const struct cli_option options[] = {
@@ -64,7 +64,7 @@ Test(args, options_are_stored_and_shown_to_the_parser)
 	};
 	int nr_seen = 0;
 
-	cli_parse(5, argv, options, count_json, "", "", &nr_seen);
+	cli_parse(5, argv, options, count_json, "", &nr_seen);
 	cr_expect(json && !all);
 	cr_expect_str_eq(node, "b");
 	cr_expect_eq(nr_seen, 2);
@@ -72,7 +72,7 @@ Test(args, options_are_stored_and_shown_to_the_parser)
 
 Test(args, an_argument_that_nobody_takes_is_wrong_use, .exit_code = EXIT_USAGE)
 {
-	cli_parse(2, (char *[]){ WORD("verb"), WORD("extra"), NULL }, NULL, NULL, "", "", NULL);
+	cli_parse(2, (char *[]){ WORD("status"), WORD("extra"), NULL }, NULL, NULL, "", NULL);
 }
 
 Test(args, identity)

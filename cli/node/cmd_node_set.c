@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* cfs node set: what cfs fs witness and cfs balance on|off do, as settings of a node. */
+#include <string.h>
+
+#include "cli/fs/fs.h"
+#include "cli/lib/args.h"
+#include "cli/lib/cmd.h"
+#include "common/input.h"
+
+struct args {
+	char *node;
+	const char *balance; /* "on", "off" or NULL */
+	enum node_use use;
+	bool has_use, no_wait;
+};
+
+static void take_setting(struct argp_state *state, const char *word, struct args *a)
+{
+	const struct text setting = input_of(word);
+
+	if (input_is(setting, "use=stores") || input_is(setting, "use=witness")) {
+		a->use = input_is(setting, "use=stores") ? NODE_STORES : NODE_WITNESS;
+		a->has_use = true;
+	} else if (input_is(setting, "balance=on") || input_is(setting, "balance=off")) {
+		a->balance = input_is(setting, "balance=on") ? "on" : "off";
+	} else if (input_is(setting, "use=drained")) {
+		usage_error(state, "a drain also moves jobs: run cfs node drain %s", a->node);
+	} else {
+		usage_error(state,
+			    "%s is not a valid setting: give use=stores, use=witness, balance=on "
+			    "or balance=off",
+			    word);
+	}
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct args *a = state->input;
+
+	if (key == ARGP_KEY_ARG && !a->node)
+		a->node = arg;
+	else if (key == ARGP_KEY_ARG)
+		take_setting(state, arg, a);
+	else if (key == ARGP_KEY_END && !a->has_use && !a->balance)
+		argp_error(state, "give a node and a setting, such as node3 use=witness");
+	else
+		return ARGP_ERR_UNKNOWN;
+	return 0;
+}
+
+int cmd_node_set(int argc, char **argv)
+{
+	struct args a = { 0 };
+	const struct cli_option options[] = {
+		{ "no-wait", 'W', NULL, 0, "Return at once; the replicas move in the background",
+		  .flag = &a.no_wait },
+		{ 0 },
+	};
+	_cleanup_node_ struct cli_node n = { 0 };
+
+	cli_parse(argc, argv, options, parse,
+		  "Changes the settings of a node.\vSETTING is one of:\n"
+		  "  use=witness     it votes, but stores no files\n"
+		  "  use=stores      it stores replicas; this also ends a drain\n"
+		  "  balance=on|off  whether processes move to and from it automatically",
+		  &a);
+	if (cli_connect("node", &n, FS_ASK_MS) < 0 || !cli_node_find("node", &n, a.node))
+		return 1;
+	if (a.balance && cmd_balance(4, (char *[]){ (char *)"balance", (char *)a.balance,
+						    (char *)"--", a.node, NULL }))
+		return 1;
+	return a.has_use && fs_use_node("node", &n, a.node, a.use, a.no_wait, 0);
+}

@@ -2,7 +2,6 @@
 #include "cfsd/facts.h"
 
 #include <errno.h>
-#include <jansson.h>
 #include <linux/capability.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,6 +10,7 @@
 #include <sys/utsname.h>
 
 #include "common/cleanup.h"
+#include "common/encoding/json.h"
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/mounts.h"

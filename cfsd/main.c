@@ -17,7 +17,10 @@
 #include "cfsd/cfsd.h"
 #include "cfsd/corosync.h"
 #include "cfsd/event_log.h"
+#include "common/cleanup.h"
+#include "common/file.h"
 #include "common/process/child.h"
+#include "common/process/crlf.h"
 #include "cfsd/external/keepers.h"
 #include "cfsd/notify.h"
 #include "cfsd/shutdown_io.h"
@@ -86,7 +89,7 @@ static int set_level(const char *name)
 	static const char *const names[] = { "error", "warn", "info", "debug" };
 
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		if (strcmp(name, names[i]))
+		if (!input_is(input_of(name), names[i]))
 			continue;
 		log_set_level((enum log_level)i);
 		return 0;
@@ -527,6 +530,16 @@ static int run(struct program *d)
 	return 0;
 }
 
+/* systemd takes the mark for a part of the first variable's name. */
+static void warn_of_byte_order_mark(void)
+{
+	_cleanup_free_ char *text = NULL;
+	size_t len;
+
+	if (file_load("/etc/default", "cfsd", 1 << 16, &text, &len) == 0 && input_skip_bom(text_of(text, len)).p != text)
+		log_warn("cfsd", "/etc/default/cfsd begins with a byte order mark, so systemd ignores its first line: remove the mark with dos2unix");
+}
+
 int main(int argc, char **argv)
 {
 	static const struct argp argp = {
@@ -536,7 +549,8 @@ int main(int argc, char **argv)
 	char state_dir[PATH_MAX];
 
 	escape_stderr();
-	argp_parse(&argp, argc, argv, 0, NULL, &d);
+	argp_parse(&argp, crlf_strip_arguments(argc, argv), argv, 0, NULL, &d);
+	warn_of_byte_order_mark();
 	d.cfsd.state_dir = state_dir_choose(d.cfsd.state_dir);
 	/* The daemon leaves the directory that it was started in. */
 	if (d.cfsd.state_dir[0] != '/' && realpath(d.cfsd.state_dir, state_dir))

@@ -16,6 +16,7 @@
 #include "cli/monitor/publisher.h"
 #include "common/escape.h"
 #include "common/log.h"
+#include "common/process/crlf.h"
 
 /* In the order of the rows of grammar[] that have one. */
 static int (*const functions[])(int argc, char **argv) = {
@@ -92,11 +93,27 @@ static void close_output(void)
 	_exit(1);
 }
 
+/* The words of a job's command are the user's text. cfs run warns of a carriage return there. */
+static int take_line_ends(int argc, char **argv)
+{
+	bool declares = false;
+
+	/* Options may come before the subcommand. */
+	for (int i = 2; i < argc - 1 && !strcmp(argv[1], "job"); i++)
+		declares |= is_one_of(argv[i], "add", "create", "set");
+	if (declares && crlf_ends_word(argv[argc - 1])) {
+		print_error("cfs job: the last argument " CRLF_IN_ARGUMENT "\n");
+		exit(EXIT_USAGE);
+	}
+	return declares || (argc > 1 && !strcmp(argv[1], "run")) ? argc : crlf_strip_arguments(argc, argv);
+}
+
 int main(int argc, char **argv)
 {
 	open_streams();
 	escape_stderr();
 	atexit(close_output);
+	argc = take_line_ends(argc, argv);
 	/* The verbs say themselves what went wrong, in a user's words. */
 	if (!getenv("CFS_LOG"))
 		log_set_level(LOG_LEVEL_NONE);

@@ -9,34 +9,9 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/encoding/utf8.h"
 
 enum { OCTAL_LEN = 4 };
-
-/* One UTF-8 character, or one byte that begins none. */
-struct character {
-	uint32_t code;
-	size_t len;
-	bool is_utf8;
-};
-
-static struct character next_character(const unsigned char *p, size_t left)
-{
-	static const uint32_t least[] = { 0, 0, 0x80, 0x800, 0x10000 };
-	struct character byte = { *p, 1, *p < 0x80 };
-	size_t len = *p >= 0xf8 ? 1 : *p >= 0xf0 ? 4 : *p >= 0xe0 ? 3 : *p >= 0xc0 ? 2 : 1;
-	uint32_t code = *p & 0x7fu >> len;
-
-	if (len == 1 || len > left)
-		return byte;
-	for (size_t i = 1; i < len; i++) {
-		if ((p[i] & 0xc0) != 0x80)
-			return byte;
-		code = code << 6 | (p[i] & 0x3fu);
-	}
-	if (code < least[len] || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
-		return byte;
-	return (struct character){ code, len, true };
-}
 
 /* A terminal that is not in UTF-8 mode takes the single bytes 0x80 to 0x9f for controls too. */
 static bool is_control(uint32_t code)
@@ -71,7 +46,7 @@ size_t escape(const char *text, size_t len, unsigned flags, char *buf, size_t si
 
 	for (size_t at = 0; at < len;) {
 		const unsigned char *p = (const unsigned char *)text + at;
-		struct character c = next_character(p, len - at);
+		struct utf8_character c = utf8_next(text + at, len - at);
 		bool as_octal = must_escape(c.code, text + at, len - at, flags);
 
 		if (used + c.len * (as_octal ? OCTAL_LEN : 1) >= size)
@@ -93,7 +68,7 @@ const char *escape_name(const char *name, char *buf, size_t size)
 	size_t len = strlen(name);
 
 	for (size_t at = 0; at < len;) {
-		struct character c = next_character((const unsigned char *)name + at, len - at);
+		struct utf8_character c = utf8_next(name + at, len - at);
 
 		if (!c.is_utf8 || is_control(c.code)) {
 			escape(name, len, ESCAPE_BACKSLASH | ESCAPE_NON_ASCII, buf, size);

@@ -3,6 +3,7 @@
 #include "common/input.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <strings.h>
 
 #include "common/bytes.h"
@@ -47,8 +48,16 @@ static bool take_char(struct text *t, char c)
 	return found;
 }
 
+struct text input_skip_bom(struct text t)
+{
+	if (text_len(t) >= 3 && !memcmp(t.p, "\xef\xbb\xbf", 3))
+		t.p += 3;
+	return t;
+}
+
 struct text input_trim(struct text t)
 {
+	t = input_skip_bom(t);
 	take(&t, is_space);
 	while (t.p < t.end && is_space(t.end[-1]))
 		t.end--;
@@ -61,6 +70,25 @@ bool input_is(struct text t, const char *word)
 	return text_len(t) == strlen(word) && !strncasecmp(t.p, word, text_len(t));
 }
 
+/* Whether T is one of the keywords in LIST. */
+static bool is_one_of(struct text t, const char *list)
+{
+	for (struct text words = input_of(list), word; text_word(&words, &word);)
+		if (text_len(word) == text_len(t) && !strncasecmp(word.p, t.p, text_len(t)))
+			return true;
+	return false;
+}
+
+/* Takes SUFFIX off the end of T, if there is more to T than that. */
+static bool take_suffix(struct text *t, const char *suffix)
+{
+	const size_t len = strlen(suffix);
+	const bool found = text_len(*t) > len && !strncasecmp(t->end - len, suffix, len);
+
+	t->end -= found ? len : 0;
+	return found;
+}
+
 static bool is_in_item(char c)
 {
 	return !is_separator(c);
@@ -68,6 +96,7 @@ static bool is_in_item(char c)
 
 bool input_item(struct text *list, struct text *ret_item)
 {
+	*list = input_skip_bom(*list);
 	take(list, is_separator);
 	if (!text_len(*list))
 		return false;
@@ -90,7 +119,50 @@ void input_trim_slashes(char *path)
 		path[len - 1] = 0;
 }
 
+int input_flag(struct text t, bool *ret_is_on)
+{
+	const bool is_on = is_one_of(input_trim(t), "yes true on 1");
+
+	if (!is_on && !is_one_of(input_trim(t), "no false off 0"))
+		return -EINVAL;
+	*ret_is_on = is_on;
+	return 0;
+}
+
+int input_signal(struct text t, uint64_t *ret_number)
+{
+	struct text name = input_trim(t);
+
+	if (text_len(name) > 3 && !strncasecmp(name.p, "SIG", 3))
+		name.p += 3;
+	for (int i = 1; i < SIGRTMIN; i++) {
+		if (sigabbrev_np(i) && is_one_of(name, sigabbrev_np(i))) {
+			*ret_number = (uint64_t)i;
+			return 0;
+		}
+	}
+	return input_number(t, 0, NSIG - 1, ret_number);
+}
+
 /* ---- numbers ---- */
+
+int input_mode(struct text t, uint64_t *ret_mode)
+{
+	uint64_t mode = 0;
+
+	t = input_trim(t);
+	if (!text_len(t))
+		return -EINVAL;
+	for (; t.p < t.end; t.p++) {
+		if (*t.p < '0' || *t.p > '7')
+			return -EINVAL;
+		mode = mode << 3 | (uint64_t)(*t.p - '0');
+		if (mode > 0777)
+			return -ERANGE;
+	}
+	*ret_mode = mode;
+	return 0;
+}
 
 int input_number(struct text t, uint64_t min, uint64_t max, uint64_t *ret_n)
 {
@@ -108,6 +180,12 @@ int input_number(struct text t, uint64_t min, uint64_t max, uint64_t *ret_n)
 	return 0;
 }
 
+int input_percent(struct text t, uint64_t min, uint64_t max, uint64_t *ret_n)
+{
+	t = input_trim(t);
+	return take_suffix(&t, "%") ? input_number(t, min, max, ret_n) : -EINVAL;
+}
+
 /* A number and the letters that follow it. */
 struct quantity {
 	struct text whole, fraction, unit;
@@ -123,6 +201,25 @@ static bool take_quantity(struct text *t, struct quantity *ret_q)
 	q.unit = take(t, is_letter);
 	*ret_q = q;
 	return text_len(q.whole);
+}
+
+/* In much of the world, 100.000 is a hundred thousand. Before a prefix, as in 1.500G, it is not. */
+static bool may_be_grouped(const struct quantity *q)
+{
+	return text_len(q->whole) <= 3 && *q->whole.p != '0' && text_len(q->fraction) == 3;
+}
+
+static bool is_zero(char c)
+{
+	return c == '0';
+}
+
+static bool is_whole(const struct quantity *q)
+{
+	struct text rest = q->fraction;
+
+	take(&rest, is_zero);
+	return !text_len(rest);
 }
 
 /* Q times UNIT, which is at most 2^60, rounded up. A double would lose the low digits. */
@@ -143,11 +240,13 @@ static int multiply(const struct quantity *q, uint64_t unit, uint64_t *ret_n)
 	return 0;
 }
 
-/* 1,234,567. Every group after the first has three digits, so 1,5 is not mistaken for 15. */
+/* 1,234,567. Every group after the first has three digits, so 1,5 and 0,125 are no integers. */
 static int parse_grouped(struct text t, uint64_t *ret_n)
 {
 	uint64_t n = 0, group;
 
+	if (*t.p == '0')
+		return -EINVAL;
 	for (bool is_first = true; is_first || take_char(&t, ','); is_first = false) {
 		struct text digits = take(&t, is_digit);
 
@@ -195,12 +294,37 @@ static int parse_amount(struct text t, bool is_size, uint64_t *ret_n)
 		     (factor > 1 && (input_is(q.unit, "iB") || input_is(q.unit, "i")));
 	if (text_len(q.unit) && !(is_size && says_bytes))
 		return -EINVAL;
+	if (factor == 1 && (may_be_grouped(&q) || (!is_size && !is_whole(&q))))
+		return -EINVAL;
 	return multiply(&q, factor, ret_n);
 }
 
 int input_size(struct text t, uint64_t *ret_bytes)
 {
 	return parse_amount(t, true, ret_bytes);
+}
+
+static struct text without_per_second(struct text t)
+{
+	t = input_trim(t);
+	if (!take_suffix(&t, "/s"))
+		take_suffix(&t, "a second");
+	return input_trim(t);
+}
+
+/* Mb or Mib. Who writes mb does not care for the case, and means bytes. */
+static bool is_in_bits(struct text t)
+{
+	if (!text_len(t) || t.end[-1] != 'b' || !take_suffix(&t, "b"))
+		return false;
+	take_suffix(&t, "i");
+	return t.end[-1] >= 'A' && t.end[-1] <= 'Z';
+}
+
+int input_rate(struct text t, uint64_t *ret_bytes)
+{
+	t = without_per_second(t);
+	return is_in_bits(t) ? -EINVAL : input_size(t, ret_bytes);
 }
 
 int input_count(struct text t, uint64_t *ret_n)
@@ -228,10 +352,8 @@ static uint64_t seconds_in(struct text unit)
 	if (text_is(unit, "M"))
 		return 0;
 	for (size_t i = 0; i < ARRAY_LEN(units); i++)
-		for (struct text names = input_of(units[i].names), name; input_item(&names, &name);)
-			if (text_len(name) == text_len(unit) &&
-			    !strncasecmp(name.p, unit.p, text_len(unit)))
-				return units[i].s;
+		if (is_one_of(unit, units[i].names))
+			return units[i].s;
 	return 0;
 }
 
@@ -248,6 +370,10 @@ int input_time(struct text t, uint64_t *ret_s)
 		/* The units must descend: "1d 1d" is more likely a slip than two days. */
 		if (!unit || unit >= previous)
 			return -EINVAL;
+		/* 1h30 is not 30 seconds more than an hour. */
+		if (!text_len(q.unit) &&
+		    (may_be_grouped(&q) || (previous > 60 && previous != UINT64_MAX)))
+			return -EINVAL;
 		if (multiply(&q, unit, &part) < 0 || part > UINT32_MAX - sum)
 			return -ERANGE;
 		sum += part;
@@ -256,4 +382,47 @@ int input_time(struct text t, uint64_t *ret_s)
 	} while (text_len(t));
 	*ret_s = sum;
 	return 0;
+}
+
+/* ---- ambiguous text ---- */
+
+bool input_is_split_number(struct text first, struct text second)
+{
+	uint64_t n;
+
+	return text_len(first) <= 3 && text_u64(first, &n) && n && text_len(second) == 3 &&
+	       text_u64(second, &n);
+}
+
+/* Whether T has SEPARATOR between two digits. */
+static bool has_between_digits(struct text t, char separator)
+{
+	for (; text_len(t) >= 3; t.p++)
+		if (is_digit(t.p[0]) && t.p[1] == separator && is_digit(t.p[2]))
+			return true;
+	return false;
+}
+
+const char *input_remedy(struct text t, const char *usual)
+{
+	struct text rest = without_per_second(t);
+	struct quantity q, next;
+
+	take_char(&rest, '+');
+	if (!take_quantity(&rest, &q))
+		return usual;
+	if (may_be_grouped(&q) && (!text_len(q.unit) || is_one_of(q.unit, "B byte bytes")))
+		return "the point could separate thousands or begin a fraction: write the number "
+		       "without it";
+	if (has_between_digits(t, ','))
+		return "the comma could separate thousands or begin a fraction: leave it out, or "
+		       "write a decimal point";
+	if (has_between_digits(t, ' '))
+		return "write the number without blanks";
+	if (is_in_bits(q.unit) && input_size(without_per_second(t), &(uint64_t){ 0 }) == 0)
+		return "a small b means bits: give bytes, such as 100MB";
+	take(&rest, is_space);
+	if (seconds_in(q.unit) > 60 && take_quantity(&rest, &next) && !text_len(next.unit))
+		return "the last number has no unit: write it like 1h 30m";
+	return usual;
 }

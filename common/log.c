@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/escape.h"
+#include "common/input.h"
 #include "common/log_journal.h"
 
 static const char *const level_names[] = { "error", "warn", "info", "debug" };
@@ -30,7 +31,7 @@ static int level_from_env(void)
 	const char *env = getenv("CFS_LOG");
 
 	for (int i = 0; env && i <= LOG_LEVEL_DEBUG; i++)
-		if (!strcmp(env, level_names[i]))
+		if (input_is(input_of(env), level_names[i]))
 			return i;
 	return LOG_LEVEL_INFO;
 }

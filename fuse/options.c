@@ -105,7 +105,7 @@ static int parse_seconds(const struct parse *p, const char *opt, const char *val
 	uint64_t v;
 
 	if (input_time(input_of(value), &v) < 0 || v > SECONDS_MAX)
-		return complain(p, "not a number of seconds, or a time such as 2min, from 0 to 1 day", opt);
+		return complain(p, input_remedy(input_of(value), "not a number of seconds, or a time such as 2min, from 0 to 1 day"), opt);
 	*ret_s = (unsigned int)v;
 	return 0;
 }
@@ -172,8 +172,8 @@ static int parse_fixed(const struct parse *p, const char *opt)
 	} else if (!strcmp(opt, "ack")) {
 		r = complain(p, "the option needs a value, ack=node or ack=copies", opt);
 	} else if ((v = value_of(opt, "ack"))) {
-		o->ack_copies = !strcmp(v, "copies");
-		if (!o->ack_copies && strcmp(v, "node"))
+		o->ack_copies = input_is(input_of(v), "copies");
+		if (!o->ack_copies && !input_is(input_of(v), "node"))
 			r = complain(p, "ack must be node or copies", opt);
 	} else if (!strcmp(opt, "rdma") || (v = value_of(opt, "rdma"))) {
 		if (!v || rdma_mode_parse(v, &o->rdma) < 0)

@@ -3,12 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 #include <utlist.h>
 
 #include "common/cleanup.h"
+#include "common/encoding/json.h"
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/proc.h"

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/bytes.h"
+#include "common/input.h"
 
 static const char *const modes[] = {
 	[RDMA_AUTO] = "auto", [RDMA_OFF] = "off", [RDMA_REQUIRE] = "require"
@@ -54,7 +55,7 @@ static const struct description obstacles[] = {
 int rdma_mode_parse(const char *text, enum rdma_mode *ret_mode)
 {
 	for (size_t i = 0; i < ARRAY_LEN(modes); i++) {
-		if (strcmp(text, modes[i]) == 0) {
+		if (input_is(input_of(text), modes[i])) {
 			*ret_mode = (enum rdma_mode)i;
 			return 0;
 		}

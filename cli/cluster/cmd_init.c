@@ -72,7 +72,7 @@ int new_node_init(const struct new_node *a, struct node_identity *ret_id)
 	if (cli_identity(a->verb, a->name, a->address, &id) < 0)
 		return EXIT_USAGE;
 	if (!config_node_name_is_good(cluster)) {
-		print_error("cfs %s: %s cannot be the name of a cluster: choose a --cluster that "
+		print_error("cfs %s: %s cannot be the name of a cluster: choose a --cluster in UTF-8 that "
 			    "is not a number, home or none, and has no spaces, commas or slashes\n", a->verb,
 			cluster);
 		return EXIT_USAGE;

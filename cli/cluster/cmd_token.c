@@ -15,6 +15,7 @@
 #include "cli/lib/units.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/input.h"
 
 enum { TOKEN_MS = 10000 };
 
@@ -68,7 +69,8 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case 't':
 		if (units_parse_time(arg, &a->ttl_s) < 0 || a->ttl_s > TOKEN_TTL_MAX_S)
-			usage_error(state, "--ttl must be a time from 1s to 7d, not '%s'", arg);
+			usage_error(state, "--ttl must be a time from 1s to 7d, not '%s': %s", arg,
+				    input_remedy(input_of(arg), "write it like 30min or 2h"));
 		return 0;
 	case 'r':
 		if (a->revoke)

@@ -76,12 +76,12 @@ static void check_copies(struct fs_args *a, const struct argp_state *state)
 
 static void check_set(struct fs_args *a, const struct argp_state *state)
 {
+	static const char usual[] = "use ack=copies or ack=node, copies=1 to 8, or rate=SIZE (at least 1M), rate=none or rate=default";
+
 	for (unsigned i = 1; i < a->nr_words; i++)
 		if (!fs_setting_is_good(a->words[i]))
-			usage_error(state, "%s is not a valid setting: use ack=copies or ack=node, "
-					   "copies=1 to 8, or rate=SIZE (at least 1M), rate=none "
-					   "or rate=default",
-				   a->words[i]);
+			usage_error(state, "%s is not a valid setting: %s", a->words[i],
+				    strncmp(a->words[i], "rate=", 5) ? usual : input_remedy(input_of(a->words[i] + 5), usual));
 }
 
 static void check_policy(struct fs_args *a, const struct argp_state *state)
@@ -95,7 +95,8 @@ static void check_rebuild(struct fs_args *a, const struct argp_state *state)
 	uint64_t seconds;
 
 	if (a->nr_words && fs_rebuild_parse(a->words[0], &seconds) < 0)
-		usage_error(state, "%s is not a valid time: use a time above 0 such as 30m or 2h, never, or default", a->words[0]);
+		usage_error(state, "%s is not a valid time: %s", a->words[0],
+			    input_remedy(input_of(a->words[0]), "use a time above 0 such as 30m or 2h, never, or default"));
 }
 
 static const struct verb {

@@ -29,14 +29,9 @@ struct options {
 
 /* ---- options ---- */
 
-/* A size, with or without "/s". */
 static int parse_rate(const char *text, uint64_t *ret_rate)
 {
-	struct text t = input_trim(input_of(text));
-
-	if (text_len(t) > 2 && !strncmp(t.end - 2, "/s", 2))
-		t.end -= 2;
-	return input_size(t, ret_rate);
+	return input_rate(input_of(text), ret_rate);
 }
 
 static void set_mode(struct argp_state *state, int mode, const char *name)
@@ -58,8 +53,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case 'r':
 		arg = quantity_join(state, arg, parse_rate, 0);
 		if (parse_rate(arg, &o->rate) < 0 || o->rate < RATE_MIN || o->rate > INT64_MAX)
-			usage_error(state, "--rate %s: give the bytes per second, at least 1M",
-				    arg);
+			usage_error(state, "--rate %s: %s", arg,
+				    input_remedy(input_of(arg),
+						 "give the bytes per second, at least 1M"));
 		return 0;
 	case OPT_NO_WAIT:
 		set_mode(state, key, "--no-wait");

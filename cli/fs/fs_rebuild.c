@@ -9,14 +9,15 @@
 #include "cli/lib/units.h"
 #include "cluster/config/config_rebuild.h"
 #include "common/escape.h"
+#include "common/input.h"
 
 int fs_rebuild_parse(const char *word, uint64_t *ret_s)
 {
 	uint64_t seconds = 0;
 
-	if (!strcmp(word, "never"))
+	if (input_is(input_of(word), "never"))
 		seconds = CONFIG_REBUILD_NEVER;
-	else if (strcmp(word, "default") != 0 &&
+	else if (!input_is(input_of(word), "default") &&
 		 (units_parse_time(word, &seconds) < 0 || seconds >= CONFIG_REBUILD_NEVER))
 		return -EINVAL;
 	*ret_s = seconds;

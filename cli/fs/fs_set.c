@@ -83,23 +83,12 @@ static int set_copies(struct cli_node *n, const struct fs_args *a, uint32_t id, 
 
 /* ---- rate ---- */
 
-static struct text without_suffix(struct text t, const char *suffix)
-{
-	size_t len = strlen(suffix);
-
-	if (text_len(t) > len && input_is(text_of(t.end - len, len), suffix))
-		t.end -= len;
-	return t;
-}
-
-/* A size, also in the form that set and show print. */
 static bool parse_rate(const char *text, uint64_t *ret_value)
 {
 	struct text t = input_trim(input_of(text));
-	struct text size = without_suffix(without_suffix(t, "/s"), "a second");
 
 	*ret_value = input_is(t, "none") ? CONFIG_RATE_ANY : 0;
-	return *ret_value || input_is(t, "default") || (input_size(size, ret_value) == 0 && *ret_value >= RATE_MIN);
+	return *ret_value || input_is(t, "default") || (input_rate(t, ret_value) == 0 && *ret_value >= RATE_MIN);
 }
 
 static int set_rate(struct cli_node *n, const struct fs_args *a, uint32_t id, uint64_t rate)

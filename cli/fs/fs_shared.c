@@ -11,22 +11,19 @@
 #include "cluster/local/shared.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
+#include "common/encoding/utf8.h"
 #include "common/escape.h"
 
 enum { MOUNT_MS = 30000 };
 
 static bool check_text(const char *option, const char *text, size_t size)
 {
-	json_t *as_json = json_string(text);
-	bool is_utf8 = as_json;
-
-	json_decref(as_json);
 	if (shared_has_secret(text))
 		print_error("cfs fs: %s seems to hold a password or a key, which every node and "
 			    "listing would show. Put the secret into a file that only root can "
 			    "read, on each node, and name the file: credentials=FILE (CIFS), "
 			    "secretfile=FILE (Ceph), mfspassfile=FILE (MooseFS)\n", option);
-	else if (strlen(text) >= size || !is_utf8)
+	else if (strlen(text) >= size || !utf8_is_valid(text, strlen(text)))
 		print_error("cfs fs: %s must be at most %zu bytes of UTF-8: put the rest into a script or a file of settings\n", option, size - 1);
 	else
 		return true;

@@ -14,6 +14,7 @@
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
+#include "common/process/crlf.h"
 #include "migrate/plan/plan.h"
 #include "migrate/process/inherit.h"
 #include "migrate/vm/spec.h"
@@ -331,6 +332,25 @@ static bool check_vm(struct draft *t)
 	return format != NULL;
 }
 
+/* Only by its path: the job does not have our $PATH. */
+static bool check_script(struct draft *t)
+{
+	const char *command = unit_text(t->unit, UNIT_EXEC_START) ?: "";
+	const char *dir = *command == '/' ? "" : unit_text(t->unit, UNIT_DIRECTORY);
+	struct script_fault fault;
+	char path[PATH_MAX];
+
+	if (!dir || !strchr(command, '/'))
+		return true;
+	snprintf(path, sizeof(path), "%s/%s", dir, command);
+	fault = crlf_check_script(path);
+	if (fault.is_fatal)
+		return FAIL(t, UNIT_EXEC_START, "%.200s: %s", command, fault.text);
+	if (fault.text)
+		print_error("cfs job: warning: %s: %s: %s\n", name_of(t->d), command, fault.text);
+	return true;
+}
+
 static void warn_of_directory(const struct draft *t)
 {
 	const char *dir = unit_text(t->unit, UNIT_DIRECTORY);
@@ -453,7 +473,7 @@ static bool declare(struct draft t, struct wire_writer *changes)
 	t.unit = &t.d->unit;
 	t.old = config_job_by_name(t.c, t.d->owner, name_of(t.d));
 	t.d->outcome = "unchanged";
-	is_good = passes(&t, build(&t) && (is_unchanged(&t) || check_vm(&t)));
+	is_good = passes(&t, build(&t) && (is_unchanged(&t) || (check_vm(&t) && check_script(&t))));
 	if (is_good && !is_unchanged(&t)) {
 		if (needs_new_run(&t))
 			warn_of_directory(&t);

@@ -163,6 +163,21 @@ void usage_error(const struct argp_state *state, const char *fmt, ...)
 	argp_error(state, "%s", line);
 }
 
+/* The resolver reads 192.168.001.010 as 192.168.1.8. */
+static bool has_octal_part(const char *host)
+{
+	if (host[strspn(host, "0123456789.")])
+		return false;
+	for (const char *part = host; *part; part += strspn(part, ".")) {
+		const size_t len = strcspn(part, ".");
+
+		if (*part == '0' && len - strspn(part, "0") > 1)
+			return true;
+		part += len;
+	}
+	return false;
+}
+
 int cli_split_address(const char *text, char *ret_host, size_t size, uint16_t *ret_port)
 {
 	const char *host = text, *end, *colon;
@@ -186,7 +201,7 @@ int cli_split_address(const char *text, char *ret_host, size_t size, uint16_t *r
 		return -EINVAL;
 	memcpy(ret_host, host, (size_t)(end - host));
 	ret_host[end - host] = 0;
-	return 0;
+	return has_octal_part(ret_host) ? -EINVAL : 0;
 }
 
 static int numeric(const struct sockaddr *sa, socklen_t len, char ret_host[CONFIG_ADDRESS_MAX])
@@ -262,7 +277,7 @@ int cli_identity(const char *verb, const char *name, const char *address, struct
 	if (!r && !config_node_name_is_good(id.name))
 		r = -EINVAL;
 	if (r < 0) {
-		print_error("cfs %s: %s cannot be the name of a node: choose a --name that is not "
+		print_error("cfs %s: %s cannot be the name of a node: choose a --name in UTF-8 that is not "
 			    "a number, home or none, and has no spaces, commas or slashes\n",
 			verb, name ? name : id.name[0] ? id.name : "the host's name");
 		return r;
@@ -271,7 +286,7 @@ int cli_identity(const char *verb, const char *name, const char *address, struct
 	if (r < 0) {
 		if (address)
 			print_error("cfs %s: %s is not an address (--address): %s\n", verb, address,
-				r == -ENOENT ? "the name cannot be resolved" : "it must be HOST or HOST:PORT");
+				r == -ENOENT ? "the name cannot be resolved" : "it must be HOST or HOST:PORT, without leading zeros");
 		else
 			print_error("cfs %s: this machine has no address that other nodes can reach: specify --address\n", verb);
 		return r;

@@ -115,7 +115,7 @@ void drift_hide_private(json_t *all)
 		json_object_foreach (json_object_get(shared, "nodes"), node_name, node)
 			json_object_set_new(nodes, node_name, public_state(node));
 		json_object_set_new(all, name,
-				    json_pack("{s:s#+, s:n, s:n, s:n, s:o}", "source", source, (int)strcspn(source, ":"), ":(hidden)",
+				    json_pack("{s:o, s:n, s:n, s:n, s:o}", "source", json_sprintf("%.*s:(hidden)", (int)strcspn(source, ":"), source),
 					      "options", "before", "after", "nodes", nodes));
 	}
 }

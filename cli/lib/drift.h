@@ -3,9 +3,8 @@
 #ifndef CFS_CLI_DRIFT_H
 #define CFS_CLI_DRIFT_H
 
-#include <jansson.h>
-
 #include "cli/lib/node.h"
+#include "common/encoding/json.h"
 #include "procfs-cluster/combine/summary.h"
 
 #define DRIFT_UNKNOWN "unknown" /* the state on a node that does not answer */

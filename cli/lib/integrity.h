@@ -6,9 +6,8 @@
 #ifndef CFS_CLI_INTEGRITY_H
 #define CFS_CLI_INTEGRITY_H
 
-#include <jansson.h>
-
 #include "cli/lib/node.h"
+#include "common/encoding/json.h"
 #include "wire/scrub.h"
 
 enum { INTEGRITY_INODES_MAX = 16, INTEGRITY_DATE_LEN = 32 };

@@ -3,8 +3,9 @@
 #ifndef CFS_CLI_LIB_JOB_LIST_H
 #define CFS_CLI_LIB_JOB_LIST_H
 
-#include <jansson.h>
 #include <stdbool.h>
+
+#include "common/encoding/json.h"
 
 /*
  * Runs cfs job list --json, and kills it after TIMEOUT_MS. CFS is the program; NULL: the one in

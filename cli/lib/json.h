@@ -3,9 +3,10 @@
 #ifndef CFS_CLI_JSON_H
 #define CFS_CLI_JSON_H
 
-#include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "common/encoding/json.h"
 
 /* Prints VALUE and a newline on stdout, with the FLAGS of json_dumpf(). False if that fails. */
 bool cli_print_json_as(const json_t *value, size_t flags);

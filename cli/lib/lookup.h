@@ -3,9 +3,8 @@
 #ifndef CFS_CLI_LOOKUP_H
 #define CFS_CLI_LOOKUP_H
 
-#include <jansson.h>
-
 #include "cluster/lease/placement.h"
+#include "common/encoding/json.h"
 
 static inline const char *node_name_or(const struct config *c, uint32_t id, const char *unknown)
 {

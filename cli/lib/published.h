@@ -7,9 +7,10 @@
 #ifndef CFS_CLI_PUBLISHED_H
 #define CFS_CLI_PUBLISHED_H
 
-#include <jansson.h>
 #include <stdbool.h>
 #include <sys/un.h>
+
+#include "common/encoding/json.h"
 
 #define PUBLISHED_DIR "/run/cfs"
 

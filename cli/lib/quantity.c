@@ -66,6 +66,8 @@ uint64_t quantity_time(struct argp_state *state, const char *option, char *arg, 
 
 	if (r == -ERANGE)
 		usage_error(state, "%s %s: " UNITS_TIME_TOO_LONG, option, text);
+	else if (r < 0 && input_remedy(input_of(text), NULL))
+		usage_error(state, "%s %s: %s", option, text, input_remedy(input_of(text), NULL));
 	else if (r < 0)
 		usage_error(state, "%s %s is not a time above 0, such as 90s, 30min or 1h 30m",
 			    option, text);

@@ -3,10 +3,9 @@
 #ifndef CFS_CLI_VERSIONS_H
 #define CFS_CLI_VERSIONS_H
 
-#include <jansson.h>
-
 #include "cli/lib/node.h"
 #include "cluster/local/old_programs.h"
+#include "common/encoding/json.h"
 #include "procfs-cluster/combine/summary.h"
 
 struct node_version {

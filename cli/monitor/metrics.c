@@ -9,6 +9,8 @@
 #include "cli/lib/lookup.h"
 #include "cli/status/transports.h"
 #include "common/bytes.h"
+#include "common/cleanup.h"
+#include "common/encoding/utf8.h"
 
 struct writer {
 	FILE *out;
@@ -27,8 +29,11 @@ static void begin(struct writer *w, const char *name, const char *help)
 
 static void write_label(FILE *out, const char *name, const char *value)
 {
+	/* Prometheus rejects the whole page for one byte that is not UTF-8. */
+	_cleanup_free_ char *valid = utf8_escape_invalid(value, strlen(value));
+
 	fprintf(out, "%s=\"", name);
-	for (; *value; value++) {
+	for (value = valid ?: ""; *value; value++) {
 		if (*value == '\\' || *value == '"' || *value == '\n')
 			fputc('\\', out);
 		fputc(*value == '\n' ? 'n' : *value, out);

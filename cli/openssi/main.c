@@ -7,6 +7,7 @@
 #include "cli/openssi/openssi.h"
 #include "common/bytes.h"
 #include "common/escape.h"
+#include "common/process/crlf.h"
 
 enum { OPT_VERSION = 0x100, OPT_NAMES, ANY = INT_MAX };
 
@@ -118,7 +119,7 @@ static int run(const struct command *c, int argc, char **argv)
 	struct argp_option options[NR_OPTIONS + 2] = {
 		{ "version", OPT_VERSION, NULL, 0, "Print program version", 0 },
 	};
-	struct parser p = { c, { .name = c->name, .operands = argv + argc } };
+	struct parser p = { c, { .name = c->name } };
 	char help[256];
 	const struct argp argp = { options, parse, c->usage, help, NULL, NULL, NULL };
 	int status;
@@ -127,6 +128,10 @@ static int run(const struct command *c, int argc, char **argv)
 		if (c->options & HAS(i))
 			options[nr++] = all_options[i];
 	snprintf(help, sizeof(help), "%s\vMore: cfs-openssi(1).", c->help);
+	/* The words of a command are the user's text. */
+	if (!c->usage || !strstr(c->usage, "COMMAND"))
+		argc = crlf_strip_arguments(argc, argv);
+	p.rq.operands = argv + argc;
 	if (argp_parse(&argp, argc, argv, c->max_operands == ANY ? ARGP_IN_ORDER : 0, NULL, &p))
 		return EXIT_USAGE;
 	status = c->run(&p.rq);

@@ -3,10 +3,10 @@
 #ifndef CFS_CLI_OPENSSI_NEED_H
 #define CFS_CLI_OPENSSI_NEED_H
 
-#include <jansson.h>
 #include <stdint.h>
 
 #include "cli/openssi/openssi.h"
+#include "common/encoding/json.h"
 
 /* STATUS is the result of reading the file PATH below /cluster/proc. */
 void need_success(const struct request *rq, int status, const char *path);

@@ -2,13 +2,13 @@
 #include "cli/process/balance_show.h"
 
 #include <errno.h>
-#include <jansson.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "cli/lib/cluster_proc.h"
 #include "cli/lib/units.h"
 #include "common/cleanup.h"
+#include "common/encoding/json.h"
 #include "common/escape.h"
 #include "common/proc.h"
 

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* cfs events: shows and follows the file cluster/events. */
 #include <errno.h>
-#include <jansson.h>
 #include <poll.h>
 #include <stdio.h>
 
@@ -12,6 +11,7 @@
 #include "cluster/events/event.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/encoding/json.h"
 #include "common/escape.h"
 #include "common/input.h"
 

@@ -15,6 +15,7 @@
 #include "cli/process/run_vm.h"
 #include "common/escape.h"
 #include "common/ip.h"
+#include "common/process/crlf.h"
 #include "migrate/deputy/restart.h"
 #include "migrate/job/spec.h"
 #include "migrate/process/mobility.h"
@@ -115,6 +116,20 @@ static void warn_of_relayed_file(const struct run_spec *spec)
 		print_error("cfs run: warning: the job's further output is lost if this node dies: append it to a file in /cluster with >>\n");
 }
 
+/* False if the command cannot start. The node would only say that a file is missing. */
+static bool check_line_ends(char *const *command, bool may_warn)
+{
+	const struct script_fault fault = crlf_check_command(command[0]);
+
+	if (fault.is_fatal || (fault.text && may_warn))
+		print_error("cfs run: %s%s: %s\n", fault.is_fatal ? "" : "warning: ", command[0], fault.text);
+	while (command[1])
+		command++;
+	if (may_warn && crlf_ends_word(*command))
+		print_error("cfs run: warning: the last argument " CRLF_IN_ARGUMENT "\n");
+	return !fault.is_fatal;
+}
+
 static int run(const struct args *a)
 {
 	static struct run_spec spec; /* kilobytes of paths */
@@ -132,6 +147,8 @@ static int run(const struct args *a)
 			conf.streams |= 1u << i;
 	/* A script reads standard error as data if the pid goes there, or if it is joined with standard output. */
 	conf.may_warn = isatty(2) || (!a->show_pid && (spec.std[2].kind == STDFD_RELAY || spec.std[2].kind == STDFD_FILE));
+	if (a->command && !check_line_ends(a->command, conf.may_warn))
+		return 126;
 	if (spec.has_local_cwd && conf.may_warn)
 		conf.local_cwd = spec.start.cwd;
 	/* As cfs-job does it (relay_tty()). */
@@ -182,6 +199,8 @@ int cmd_run(int argc, char **argv)
 		  "command, 126 if the command cannot be run, and 125 if the job could not be "
 		  "started for another reason, or was lost.",
 		  &a);
+	if (a.vm.is_wanted)
+		crlf_strip_arguments(argc, argv);
 	if (getenv("CFS_JOB_NAME")) {
 		print_error("cfs run: a job that a declared job starts can outlive it, and then run twice: run the command directly, or unset CFS_JOB_NAME\n");
 		return EXIT_LOST;

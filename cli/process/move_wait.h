@@ -3,9 +3,10 @@
 #ifndef CFS_CLI_MOVE_WAIT_H
 #define CFS_CLI_MOVE_WAIT_H
 
-#include <jansson.h>
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "common/encoding/json.h"
 
 struct move_wait {
 	const char *title; /* of the bar; NULL: there is none */

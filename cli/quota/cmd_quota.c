@@ -53,6 +53,16 @@ static bool is_grace(const struct args *a)
 	return a->action && !strcmp(a->action, "grace");
 }
 
+/* In --files 100 000, the second word is not the limit for bytes. */
+static char *take_count(struct argp_state *state, char *arg)
+{
+	const char *next = state->next < state->argc ? state->argv[state->next] : "";
+
+	if (input_is_split_number(input_of(arg), input_of(next)))
+		usage_error(state, "%s %s: write the number without blanks, or give the size a unit", arg, next);
+	return quantity_join(state, arg, units_parse_count, 0);
+}
+
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct args *a = state->input;
@@ -79,10 +89,10 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case OPT_FILES:
 		/* In grace --files 2d 12h, the second word is the period for bytes. */
 		a->files = is_grace(a) ? quantity_join(state, arg, parse_time, !a->value) :
-					 quantity_join(state, arg, units_parse_count, 0);
+					 take_count(state, arg);
 		return 0;
 	case OPT_SOFT_FILES:
-		a->soft_files = quantity_join(state, arg, units_parse_count, 0);
+		a->soft_files = take_count(state, arg);
 		return 0;
 	case ARGP_KEY_ARG:
 		if (a->value)
@@ -170,7 +180,7 @@ static int put_limit(char *line, const char *text, int (*unit)(const char *text,
 	else if ((r = unit(text, &n)) == -ERANGE)
 		return refuse(text, unit == parse_time ? UNITS_TIME_TOO_LONG : "the number is too large; for no limit use unlimited");
 	else if (r < 0)
-		return refuse(text, example);
+		return refuse(text, input_remedy(input_of(text), example));
 	else
 		sprintf(line, " %llu", (unsigned long long)n);
 	return 0;

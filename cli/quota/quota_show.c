@@ -10,6 +10,7 @@
 
 #include "cli/lib/json.h"
 #include "cli/lib/units.h"
+#include "common/encoding/utf8.h"
 #include "common/escape.h"
 
 enum { NAME_LEN = 4 * 3 * PATH_MAX }; /* a mount point, a filesystem and a tree, all escaped */
@@ -181,9 +182,9 @@ void quota_show_json(const struct quota_lines *l)
 	for (size_t i = 0; i < l->nr; i++) {
 		const struct quota_line *q = &l->of[i];
 		char buf[NAME_LEN];
-		json_t *name = json_string(name_of(q));
+		const char *raw = name_of(q);
+		json_t *name = json_string(utf8_is_valid(raw, strlen(raw)) ? raw : escape_name(raw, buf, sizeof(buf)));
 
-		name = name ? name : json_string(escape_name(name_of(q), buf, sizeof(buf)));
 		json_array_append_new(all, json_pack("{s:s?, s:s, s:s, s:o, s:o, s:o}", "filesystem", quota_is_of_cluster(q) ? NULL : q->fs,
 						     "type", q->type, "id",
 						     q->path ? json_string_value(name) : q->id, "name", name, "bytes", pack_sum(&q->bytes), "files",

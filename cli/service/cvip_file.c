@@ -252,7 +252,7 @@ static struct text find_declaration(struct text rest)
  */
 static bool parse_all(XML_Parser xml, const char *bytes, size_t len)
 {
-	size_t mark = len >= 3 && !memcmp(bytes, "\xef\xbb\xbf", 3) ? 3 : 0;
+	const size_t mark = len - text_len(input_skip_bom(text_of(bytes, len)));
 	const struct text declaration = find_declaration(text_of(bytes + mark, len - mark));
 	const struct text parts[] = { { bytes, bytes + mark },
 				      declaration,

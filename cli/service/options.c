@@ -106,7 +106,9 @@ static bool take_time(const struct value *v, uint32_t min_s, uint32_t *ret_s)
 	uint64_t s;
 
 	if (input_time(v->text, &s) || s < min_s || s > SERVICE_TIME_MAX_S)
-		return complain(v, "give a time such as 30s or 5min, of at most 31 days");
+		return complain(
+			v, input_remedy(v->text,
+					"give a time such as 30s or 5min, of at most 31 days"));
 	*ret_s = (uint32_t)s;
 	return true;
 }
@@ -130,13 +132,9 @@ static bool take_choice(const struct value *v, struct text word, const char *con
 
 static bool take_flag(const struct value *v, bool *ret_flag)
 {
-	uint8_t index = 1;
-
-	if (v->setting->value &&
-	    !take_choice(v, v->text, (const char *const[]){ "no", "yes", NULL }, &index))
-		return false;
-	*ret_flag = index;
-	return true;
+	*ret_flag = true;
+	return !v->setting->value || !input_flag(v->text, ret_flag) ||
+	       complain(v, "give one of no, yes");
 }
 
 static bool take_text(const struct value *v, struct text text, char *ret_text, size_t size)

@@ -12,6 +12,7 @@
 #include "cli/shm/list.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
+#include "common/input.h"
 #include "shm/format.h"
 #include "shm/lib/cfs-shm.h"
 
@@ -32,7 +33,11 @@ static void parse_words(struct argp_state *state, struct arguments *a)
 		a->action = CREATE;
 		if (a->nr_words != 3)
 			usage_error(state, "create needs a path and a size");
-		if (units_parse_size(words[2], &a->size) < 0 || !a->size || a->size > SHM_SIZE_MAX)
+		if (units_parse_size(words[2], &a->size) == -EINVAL &&
+		    input_remedy(input_of(words[2]), NULL))
+			usage_error(state, "%s: %s", words[2],
+				    input_remedy(input_of(words[2]), NULL));
+		if (!a->size || a->size > SHM_SIZE_MAX)
 			usage_error(state, "the size must be from 1 to 4G, not '%s'", words[2]);
 	} else if (!strcmp(words[0], "remove")) {
 		a->action = REMOVE;
@@ -47,9 +52,9 @@ static void parse_words(struct argp_state *state, struct arguments *a)
 
 static mode_t parse_mode(struct argp_state *state, const char *text)
 {
-	unsigned long mode = strtoul(text, NULL, 8);
+	uint64_t mode = 0;
 
-	if (!*text || text[strspn(text, "01234567")] || mode > 0777)
+	if (input_mode(input_of(text), &mode) < 0)
 		usage_error(state, "--mode must be an octal number up to 777, not '%s'", text);
 	return (mode_t)mode;
 }

@@ -3,11 +3,10 @@
 #ifndef CFS_CLI_HEALTH_REPORT_H
 #define CFS_CLI_HEALTH_REPORT_H
 
-#include <jansson.h>
-
 #include "cli/status/health.h"
 #include "cli/lib/node.h"
 #include "cli/lib/outage.h"
+#include "common/encoding/json.h"
 
 struct health_report {
 	const struct config *config; /* borrowed */

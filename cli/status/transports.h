@@ -6,10 +6,9 @@
 #ifndef CFS_CLI_TRANSPORTS_H
 #define CFS_CLI_TRANSPORTS_H
 
-#include <jansson.h>
-
 #include "cli/status/health.h"
 #include "cli/lib/node.h"
+#include "common/encoding/json.h"
 
 /* Nodes that do not answer are left out, and so are ports that MAP shows as closed. With ONLY_MAP,
  * so are the nodes outside MAP, which "not_asked" counts. */

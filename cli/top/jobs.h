@@ -3,7 +3,7 @@
 #ifndef CFS_CLI_TOP_JOBS_H
 #define CFS_CLI_TOP_JOBS_H
 
-#include <jansson.h>
+#include "common/encoding/json.h"
 
 /* A new array with a row for each job that the user may see; JSON's null if they are unknown. */
 json_t *jobs_sample(void);

@@ -3,8 +3,9 @@
 #ifndef CFS_CLI_TOP_LIST_H
 #define CFS_CLI_TOP_LIST_H
 
-#include <jansson.h>
 #include <stdbool.h>
+
+#include "common/encoding/json.h"
 
 enum list_id { LIST_PROCESSES, LIST_NODES, LIST_FILESYSTEMS, LIST_JOBS, NR_LISTS };
 enum { LIST_COLUMNS_MAX = 10, LIST_CELL_LEN = 32, LIST_FILTER_LEN = 128 };

@@ -3,7 +3,7 @@
 #ifndef CFS_CLI_TOP_RATES_H
 #define CFS_CLI_TOP_RATES_H
 
-#include <jansson.h>
+#include "common/encoding/json.h"
 
 /* Without a PREVIOUS sample, the use of the processors stays unknown. */
 void rates_add(json_t *sample, const json_t *previous);

@@ -14,6 +14,7 @@
 #include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/dir.h"
+#include "common/encoding/utf8.h"
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/input.h"
@@ -41,7 +42,8 @@ static json_t *escaped_string(const char *text)
 
 	/* One newline, as in a script after -c, must not turn all of its UTF-8 into octal. */
 	escape(text, strlen(text), 0, buf, sizeof(buf));
-	return json_string(buf) ?: json_string(escape_name(text, buf, sizeof(buf)));
+	return json_string(utf8_is_valid(buf, strlen(buf)) ? buf :
+							     escape_name(text, buf, sizeof(buf)));
 }
 
 /* A word that is missing or is no number leaves its element as it is. */

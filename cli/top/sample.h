@@ -6,9 +6,8 @@
 #ifndef CFS_CLI_TOP_SAMPLE_H
 #define CFS_CLI_TOP_SAMPLE_H
 
-#include <jansson.h>
-
 #include "cli/top/list.h"
+#include "common/encoding/json.h"
 
 /* Rates need two samples. The second follows the first after this time. */
 enum { SAMPLE_FIRST_DELAY_MS = 500 };

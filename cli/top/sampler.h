@@ -3,9 +3,8 @@
 #ifndef CFS_CLI_TOP_SAMPLER_H
 #define CFS_CLI_TOP_SAMPLER_H
 
-#include <jansson.h>
-
 #include "cli/top/list.h"
+#include "common/encoding/json.h"
 
 struct sampler;
 

@@ -15,6 +15,7 @@
 #include "cluster/config/tree_shape.h"
 #include "common/by_id.h"
 #include "common/bytes.h"
+#include "common/encoding/utf8.h"
 
 /* A used or expired token is remembered this long, so that its use is refused with the right reason. */
 enum { TOKEN_KEEP_S = 24 * 3600 };
@@ -34,7 +35,7 @@ bool config_node_name_is_good(const char *name)
 {
 	/* A number would be taken for a node's id, and a list of names is divided by commas. */
 	return apply_name_is_good(name, CONFIG_NAME_MAX) && strcmp(name, "home") && strcmp(name, "none") && !strchr(name, ',') &&
-	       strspn(name, "0123456789") < strlen(name);
+	       strspn(name, "0123456789") < strlen(name) && utf8_is_valid(name, strlen(name));
 }
 
 int apply_bootstrap(struct config *c, const struct cmd_bootstrap *cmd)

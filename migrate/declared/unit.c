@@ -2,11 +2,11 @@
 #include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/bytes.h"
+#include "common/encoding/utf8.h"
 #include "common/escape.h"
 #include "common/input.h"
 #include "migrate/declared/schedule.h"
@@ -20,9 +20,8 @@ const struct unit_key_info unit_keys[UNIT_KEYS] = {
 #undef KEY
 };
 
-/* The position of a choice is its number. A flag is on if that is odd. */
+/* The position of a choice is its number. */
 static const char *const choices[UNIT_TYPES] = {
-	[TYPE_FLAG] = "no yes false true off on 0 1",
 	[TYPE_KIND] = "simple exec forking oneshot",
 	[TYPE_RESTART] = "on-failure always no",
 	[TYPE_FORMAT] = "raw qcow2",
@@ -100,63 +99,54 @@ static int parse_choice(const char *list, struct text t, uint64_t *ret_n)
 	return -EINVAL;
 }
 
-static int parse_signal(struct text t, uint64_t *ret_n)
-{
-	static const int numbers[] = { SIGHUP,	SIGINT,	 SIGQUIT, SIGABRT,  SIGKILL,
-				       SIGUSR1, SIGUSR2, SIGTERM, SIGWINCH, SIGPWR };
-
-	if (text_len(t) > 3 && !strncasecmp(t.p, "SIG", 3))
-		t.p += 3;
-	if (parse_choice("HUP INT QUIT ABRT KILL USR1 USR2 TERM WINCH PWR", t, ret_n))
-		return input_number(t, 1, 64, ret_n);
-	*ret_n = (uint64_t)numbers[*ret_n];
-	return 0;
-}
-
 static int parse_number(const struct unit_key_info *key, const char *value, uint64_t *ret_n)
 {
 	const struct text t = input_of(value);
-	char *end;
+	bool is_on = false;
 	int r;
 
 	switch ((int)key->type) {
 	case TYPE_NUMBER:
 		return input_number(t, key->min, key->max, ret_n);
 	case TYPE_PERCENT:
-		return t.end[-1] == '%' ? input_number(text_of(value, text_len(t) - 1), key->min,
-						       key->max, ret_n) :
-					  -EINVAL;
+		return input_percent(t, key->min, key->max, ret_n);
 	case TYPE_SIZE:
 	case TYPE_TIME:
 		r = (key->type == TYPE_SIZE ? input_size : input_time)(t, ret_n);
 		return r ?: *ret_n < key->min || *ret_n > key->max ? -ERANGE : 0;
 	case TYPE_MODE:
-		*ret_n = strtoul(value, &end, 8);
-		return *end || *ret_n > 0777 ? -EINVAL : 0;
+		return input_mode(t, ret_n);
 	case TYPE_SIGNAL:
-		return parse_signal(t, ret_n);
-	default:
-		r = parse_choice(choices[key->type], t, ret_n);
-		*ret_n &= key->type == TYPE_FLAG ? 1 : UINT64_MAX;
+		r = input_signal(t, ret_n);
+		return r ?: *ret_n ? 0 : -EINVAL;
+	case TYPE_FLAG:
+		r = input_flag(t, &is_on);
+		*ret_n = is_on;
 		return r;
+	default:
+		return parse_choice(choices[key->type], t, ret_n);
 	}
 }
 
-static bool parse_bound(struct text t, rlim_t *ret_bound)
+static bool parse_bound(const struct unit_key_info *key, struct text t, rlim_t *ret_bound)
 {
 	uint64_t n = RLIM_INFINITY;
-	const bool is_good = input_is(t, "infinity") || !input_size(t, &n);
+	const bool is_count = key == &unit_keys[UNIT_LIMIT_NOFILE] ||
+			      key == &unit_keys[UNIT_LIMIT_NPROC];
+	const bool is_good = input_is(t, "infinity") ||
+			     !(is_count ? input_count : input_size)(t, &n);
 
 	*ret_bound = n;
 	return is_good;
 }
 
-static bool parse_limit(const char *value, struct rlimit *ret_limit)
+static bool parse_limit(const struct unit_key_info *key, const char *value,
+			struct rlimit *ret_limit)
 {
 	const char *colon = strchr(value, ':');
 
-	return parse_bound(text_of(value, strcspn(value, ":")), &ret_limit->rlim_cur) &&
-	       parse_bound(input_of(colon ? colon + 1 : value), &ret_limit->rlim_max) &&
+	return parse_bound(key, text_of(value, strcspn(value, ":")), &ret_limit->rlim_cur) &&
+	       parse_bound(key, input_of(colon ? colon + 1 : value), &ret_limit->rlim_max) &&
 	       ret_limit->rlim_cur <= ret_limit->rlim_max;
 }
 
@@ -199,7 +189,7 @@ static int check_value(const struct unit_key_info *key, const char *value)
 		is_good = is_good && calendar_is_good(value);
 		break;
 	case TYPE_LIMIT:
-		is_good = is_good && parse_limit(value, &(struct rlimit){ 0 });
+		is_good = is_good && parse_limit(key, value, &(struct rlimit){ 0 });
 		break;
 	default:
 		if (is_good && key->type >= TYPE_NUMBER)
@@ -221,6 +211,15 @@ static bool fail_range(const struct unit *u, enum unit_key key, const char *valu
 						"");
 }
 
+static const char *remedy_of(enum unit_type type, const char *value)
+{
+	if (type != TYPE_VARIABLES && !utf8_is_valid(value, strlen(value)))
+		return "it is not UTF-8: rename or convert it";
+	if (type >= TYPE_LIMIT && type <= TYPE_TIME)
+		return input_remedy(input_of(value), remedies[type]);
+	return remedies[type];
+}
+
 static bool has_word(const struct wire_writer *list, const char *wanted)
 {
 	WORDS_FOREACH(word, list)
@@ -238,7 +237,8 @@ bool unit_set(struct unit *u, enum unit_key key, const char *value, struct unit_
 	if (r == -ERANGE && unit_keys[key].max)
 		return fail_range(u, key, value, error);
 	if (r)
-		return unit_fail(u, key, error, "%.80s is not valid: %s", value, remedies[type]);
+		return unit_fail(u, key, error, "%.80s is not valid: %s", value,
+				 remedy_of(type, value));
 	if (!unit_is_list(key) || (!*value && type != TYPE_COMMAND))
 		list->len = 0;
 	if (type == TYPE_VARIABLES && *value)
@@ -273,7 +273,7 @@ bool unit_is_oneshot(const struct unit *u)
 
 bool unit_limit(const struct unit *u, enum unit_key key, struct rlimit *ret_limit)
 {
-	return unit_text(u, key) && parse_limit(unit_text(u, key), ret_limit);
+	return unit_text(u, key) && parse_limit(&unit_keys[key], unit_text(u, key), ret_limit);
 }
 
 const char *unit_join(const struct unit *u, enum unit_key key, struct wire_writer *w)

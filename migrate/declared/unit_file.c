@@ -87,8 +87,10 @@ static bool set_key(struct parser *p, enum unit_key key, char *value)
 /* These say what holds for each job anyway. */
 static bool is_implied(const struct parser *p, const char *name, const char *value)
 {
+	bool is_on;
+
 	if (!strcmp(p->section, "Timer") && !strcmp(name, "Persistent"))
-		return job_names_have("yes true on 1", value);
+		return !input_flag(input_of(value), &is_on) && is_on;
 	return !strcmp(p->section, "Install") || !strncmp(p->section, "X-", 2) ||
 	       !strncmp(name, "X-", 2) || !strcmp(name, "Documentation");
 }
@@ -209,9 +211,7 @@ bool unit_parse_all(struct unit *u, struct text text, unit_report report, void *
 	struct parser p = { u, &error, report, ctx };
 	struct wire_writer joined = { 0 };
 
-	if (text_len(text) >= 3 && !memcmp(text.p, "\xef\xbb\xbf", 3))
-		text.p += 3;
-	if (!take_lines(&p, text, &joined))
+	if (!take_lines(&p, input_skip_bom(text), &joined))
 		report_line(&p);
 	wire_writer_release(&joined);
 	return !p.nr_mistakes && unit_check_all(u, report, ctx);

@@ -12,6 +12,7 @@
 #include "common/clock.h"
 #include "common/escape.h"
 #include "common/input.h"
+#include "common/process/crlf.h"
 #include "common/unix.h"
 
 struct output {
@@ -94,8 +95,10 @@ bool hook_exec(const char *path, unsigned timeout_s, char ret_reason[HOOK_REASON
 {
 	struct output out = { 0 };
 	int r = run(path, timeout_s, &out);
+	/* Not after a timeout: the hook's filesystem may hang. */
+	const char *fault = r > 0 ? crlf_check_script(path).text : NULL;
 	struct text said = input_trim(text_of(out.text, out.len));
-	char cause[80];
+	char cause[160];
 
 	if (r == 0)
 		return true;
@@ -106,7 +109,8 @@ bool hook_exec(const char *path, unsigned timeout_s, char ret_reason[HOOK_REASON
 	else if (WIFSIGNALED(r))
 		snprintf(cause, sizeof(cause), "killed by signal %d", WTERMSIG(r));
 	else
-		snprintf(cause, sizeof(cause), "exit status %d", WEXITSTATUS(r));
+		snprintf(cause, sizeof(cause), "exit status %d%s%s", WEXITSTATUS(r),
+			 fault ? "; " : "", fault ?: "");
 	if (text_len(said))
 		format_line(ret_reason, HOOK_REASON_MAX, "%.*s (%s)", (int)text_len(said), said.p,
 			    cause);

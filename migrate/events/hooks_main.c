@@ -8,7 +8,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <jansson.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/resource.h>
@@ -16,9 +15,11 @@
 
 #include "cluster/events/event.h"
 #include "common/cleanup.h"
+#include "common/encoding/json.h"
 #include "common/escape.h"
 #include "common/file.h"
 #include "common/input.h"
+#include "common/process/crlf.h"
 #include "migrate/events/hook_exec.h"
 
 #define TIMEOUT_NAME "timeout"
@@ -122,6 +123,7 @@ static bool run_hook(const struct program *p, const char *path, char ret_reason[
 static void visit_hook(struct program *p, const char *path)
 {
 	char reason[HOOK_REASON_MAX];
+	const char *fault;
 
 	if (p->any_failed && p->event && !strcmp(p->event, event_kind_name(EVENT_PRE_MOVE)))
 		return;
@@ -129,6 +131,8 @@ static void visit_hook(struct program *p, const char *path)
 		ignore(p, path, reason);
 	else if (p->event && !run_hook(p, path, reason))
 		fail(p, path, reason);
+	else if (!p->event && (fault = crlf_check_script(path).text))
+		fail(p, path, fault);
 	else
 		report(p, "ok", path, "");
 }
@@ -203,7 +207,7 @@ int main(int argc, char **argv)
 
 	escape_stderr();
 	argp_err_exit_status = 2;
-	argp_parse(&argp, argc, argv, 0, NULL, &p);
+	argp_parse(&argp, crlf_strip_arguments(argc, argv), argv, 0, NULL, &p);
 	alarm(FILES_TIMEOUT_S);
 	if (is_usable(&p, "/etc/cfs", S_IFDIR) && is_usable(&p, HOOKS_DIR, S_IFDIR)) {
 		read_timeout(&p);

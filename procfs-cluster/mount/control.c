@@ -6,11 +6,9 @@
 #include "procfs-cluster/mount/control.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 #include <time.h>
 
 #include "cluster/config/node_name.h"
@@ -59,23 +57,10 @@ int control_parse_goto(const struct config *c, const char *buf, size_t len, char
 
 int control_parse_signal(const char *buf, size_t len, char ret_number[CONFIG_NAME_MAX])
 {
-	struct text word;
-	char name[16];
-	uint64_t number = 0;
+	uint64_t number;
 
-	if (!input_line(text_of(buf, len), &word) || text_len(word) >= sizeof(name))
+	if (input_signal(text_of(buf, len), &number) < 0)
 		return -EINVAL;
-	if (input_number(word, 0, NSIG - 1, &number) < 0) {
-		snprintf(name, sizeof(name), "%.*s", (int)text_len(word), word.p);
-		for (int i = 1; i < SIGRTMIN && !number; i++) {
-			const char *abbreviation = sigabbrev_np(i);
-
-			if (abbreviation && !strcasecmp(name + (strncasecmp(name, "SIG", 3) ? 0 : 3), abbreviation))
-				number = (uint64_t)i;
-		}
-		if (!number)
-			return -EINVAL;
-	}
 	snprintf(ret_number, CONFIG_NAME_MAX, "%u", (unsigned)number);
 	return 0;
 }
@@ -134,11 +119,11 @@ static int parse_affinity(struct control *c, const char *buf, size_t len)
 
 static int parse_flag(struct control *c, const char *buf, size_t len)
 {
-	const struct text t = text_of(buf, len);
-	bool is_on = input_is(t, "1") || input_is(t, "on");
+	bool is_on = false;
+	int r = input_flag(text_of(buf, len), &is_on);
 
 	strcpy(c->argument, is_on ? "1" : "0");
-	return is_on || input_is(t, "0") || input_is(t, "off") ? 0 : -EINVAL;
+	return r;
 }
 
 /* The process's node looks the names up. */

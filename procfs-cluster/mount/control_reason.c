@@ -76,6 +76,18 @@ static bool find_node_name(enum tree_id file, struct text *rest)
 	return file == TREE_GOTO || file == TREE_FS_SERVER;
 }
 
+/* NULL unless a value in the LINE for a quota file is ambiguous. */
+static const char *quota_remedy(struct text line)
+{
+	const char *remedy = NULL;
+
+	for (struct text word; !remedy && text_word(&line, &word);)
+		if (input_size(word, &(uint64_t){ 0 }) == -EINVAL &&
+		    input_time(word, &(uint64_t){ 0 }) == -EINVAL)
+			remedy = input_remedy(word, NULL);
+	return remedy;
+}
+
 static const char *own_reason(const struct config *c, enum tree_id file, const char *written,
 			      int status, char why[NODE_NAME_WHY_MAX])
 {
@@ -84,6 +96,8 @@ static const char *own_reason(const struct config *c, enum tree_id file, const c
 
 	if (status == -EINVAL && find_node_name(file, &name) && !node_name_find(c, name))
 		return node_name_explain(c, name, why);
+	if (status == -EINVAL && file == TREE_FS_QUOTA && quota_remedy(name))
+		return quota_remedy(name);
 	for (size_t i = 0; i < ARRAY_LEN(reasons); i++)
 		if (reasons[i].error == -status &&
 		    (reasons[i].file == file || reasons[i].file == dir || reasons[i].file == ANY))

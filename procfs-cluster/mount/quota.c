@@ -195,6 +195,20 @@ static int parse_grace(struct text *t, uint32_t bit, uint32_t *set, uint64_t *re
 	return mul_overflows(*ret, (uint64_t)1000, ret) ? -EINVAL : 0;
 }
 
+/* Words after the last limit are ignored, which must not turn 100 000 or 100 KiB into 100 files. */
+static bool is_cut_short(struct text rest)
+{
+	struct text limit, next;
+	uint64_t n;
+
+	if (!text_word(&rest, &limit) || !text_word(&rest, &next))
+		return false;
+	if (input_is_split_number(limit, next))
+		return *next.p == '0' || !text_word(&rest, &next);
+	limit.end = next.end;
+	return input_size(limit, &n) == 0 && input_count(limit, &n) < 0;
+}
+
 int quota_text_parse(struct text t, char path[WIRE_STR_MAX + 1], struct msg_quota_set_req *ret_req)
 {
 	struct msg_quota_set_req req = { .quota.path = path };
@@ -224,6 +238,8 @@ int quota_text_parse(struct text t, char path[WIRE_STR_MAX + 1], struct msg_quot
 			r = parse_number(&line, input_size, QUOTA_BLOCK, QUOTA_SET_HARD, &req.set, &q->hard_blocks);
 		if (!r)
 			r = parse_number(&line, input_count, 1, QUOTA_SET_SOFT << QUOTA_SET_INODES, &req.set, &q->soft_inodes);
+		if (!r && is_cut_short(line))
+			r = -EINVAL;
 		if (!r)
 			r = parse_number(&line, input_count, 1, QUOTA_SET_HARD << QUOTA_SET_INODES, &req.set, &q->hard_inodes);
 	}

@@ -107,6 +107,7 @@ common:
 	common/leveldb common/net common/process
 	common/disk
 	common
+	common/encoding
 '
 
 # There are two exceptions. The main file of a program (main.c, *_main.c) may use any other part

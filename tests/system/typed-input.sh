@@ -49,6 +49,17 @@ must_fail "--keep -1: give a number from 1" on node1 cfs checkpoint --every 1h 3
 must_fail "--keep 4294967297: give" on node1 cfs checkpoint --every 30min --keep 4294967297 1 /cluster/x
 must_fail "give a number from 1" on node1 cfs init --max-nodes -18446744073709551615
 
+step "numbers that can be read in two ways"
+must_fail "100.000: the point could" on node1 cfs quota set --user 1000 --files 100.000
+must_fail "100 000: write the number without blanks" on node1 cfs quota set --user 1000 --files 100 000
+must_fail "means bits" on node1 cfs fs set root rate=100Mb/s
+must_fail "1h30: the last number has no unit" on node1 cfs scrub --every 1h30
+must_explain "the point could" 'user 1001 - - - 100.000\n' cluster/cfs/root/quota
+must_explain "write TYPE ID" 'user 1001 - - - 100 000\n' cluster/cfs/root/quota
+must_explain "write TYPE ID" 'user 1001 - - - 100 KiB\n' cluster/cfs/root/quota
+write '\357\273\277user 1001 - - - 2k\r\n' cluster/cfs/root/quota
+must_say "user 1001 0 2147483648 0 2000 " on node1 cat /cluster/proc/cluster/cfs/root/quota
+
 step "node names and lists"
 on node1 cfs fs create a --at /cluster/a/ --on "Node1, node2.example.org" --server NODE2
 must_be "the server" "$(on node1 cat /cluster/proc/cluster/cfs/a/server)" node2
@@ -99,6 +110,34 @@ own=$(as_nobody sh -c "$start_sleeper")
 must_be "the user's own reasons" \
 	"$(as_nobody cfs errors --json | python3 -c 'import json, sys; print(*(e["reason"][:7] for e in json.load(sys.stdin)))')" '"x\377"'
 must_be "what root reads" "$(on node1 cat "/cluster/proc/$own/error")" ""
+
+step "CRLF line ends"
+must_say "root" on node1 cfs fs list $'\r'
+on node1 cfs fs create crlf$'\r' --at /cluster/crlf$'\r'
+on node1 test -d /cluster/crlf -a -d /cluster/proc/cluster/cfs/crlf
+must_say "warning: the last argument ends in a carriage return" on node1 sh -c 'cfs run true "$0" 2>&1 >/dev/null' x$'\r'
+must_be "a job's argument" "$(on node1 cfs run echo x$'\r' 2>/dev/null)" x$'\r'
+must_fail "ends in a carriage return" on node1 cfs job add crlf sleep 5$'\r'
+hook=/etc/cfs/hooks.d/pre-move/crlf
+on node1 sh -c "mkdir -p ${hook%/*}; printf '#!/bin/sh\r\nexit 0\r\n' >$hook; chmod 755 $hook"
+must_fail "$hook it has CRLF line ends" on node1 cfs-hooks
+must_fail "it has CRLF line ends" on node1 cfs migrate --dry-run "$pid" node2
+must_fail "$hook: it has CRLF line ends" on node1 cfs run "$hook"
+must_fail "$hook: it has CRLF line ends" on node1 cfs job add crlf "$hook"
+on node1 rm "$hook"
+must_fail "begins with a byte order mark" on node1 unshare --mount sh -c \
+	'mount -t tmpfs none /etc/default && printf "\357\273\277CFSD_OPTIONS=\r\n" >/etc/default/cfsd && cfsd --state-dir /run/none'
+
+step "names that are not UTF-8"
+must_fail "--name in UTF-8" on node1 cfs init --name $'caf\351' --state-dir /run/latin
+must_fail "--cluster in UTF-8" on node1 cfs init --cluster $'caf\351' --state-dir /run/latin
+on node1 mkdir $'/cluster/caf\351'
+must_fail "it is not UTF-8" on node1 env -C $'/cluster/caf\351' cfs job add latin true
+on node1 env -C /cluster cfs job add latin --restart no $'/cluster/caf\351/missing'
+names_it() { on node1 "$@" --json | python3 -m json.tool | grep -F 'caf\\351' >/dev/null; }
+eventually 30 "the job's failure is listed" names_it cfs job list
+eventually 30 "the status has it" names_it cfs status
+on node1 cfs job remove latin
 
 step "mount sources"
 on node1 mkdir /run/m

@@ -3,6 +3,7 @@
 
 #include <criterion/criterion.h>
 #include <errno.h>
+#include <signal.h>
 
 typedef int (*parse_fn)(struct text t, uint64_t *ret);
 
@@ -71,6 +72,84 @@ Test(input, times)
 	all_fail(input_time, -EINVAL,
 		 TEXTS("", "-1h", "1h -30m", "30m 1h", "1 2", "1M", "5ms", "1 month", "h"));
 	all_fail(input_time, -ERANGE, TEXTS("49710d 6h 28m 16s", "99999999999999999999s"));
+}
+
+Test(input, ambiguous_text_is_refused_with_the_cause)
+{
+	static const struct {
+		parse_fn parse;
+		const char *text, *remedy;
+	} cases[] = {
+		{ input_count, "100.000", "the point" },
+		{ input_count, "1.000.000", "the point" },
+		{ input_count, "1.5", "usual" },
+		{ input_count, "0,125", "the comma" },
+		{ input_count, "100 000", "without blanks" },
+		{ input_count, "1e3", "usual" },
+		{ input_count, "0x10", "usual" },
+		{ input_count, "-0", "usual" },
+		{ input_count, "\xef\xbc\x91", "usual" },
+		{ input_size, "4.096", "the point" },
+		{ input_size, "+4.096 bytes", "the point" },
+		{ input_size, "1,5G", "the comma" },
+		{ input_rate, "100Mb", "bits" },
+		{ input_rate, "1 Gib/s", "bits" },
+		{ input_rate, "100Mbps", "usual" },
+		{ input_time, "3.600", "the point" },
+		{ input_time, "1,5h", "the comma" },
+		{ input_time, "1h30", "no unit" },
+		{ input_time, "1d 12", "no unit" },
+	};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+		const char *remedy = input_remedy(input_of(cases[i].text), "usual");
+
+		all_fail(cases[i].parse, -EINVAL, TEXTS(cases[i].text));
+		cr_expect(strstr(remedy, cases[i].remedy), "%s: %s", cases[i].text, remedy);
+	}
+}
+
+Test(input, text_with_a_usual_meaning_keeps_it)
+{
+	all_mean(input_count, 1500, TEXTS("1.500k", "1500.0", "1500.000", "01500", "1,500"));
+	all_mean(input_size, 1536,
+		 TEXTS("1.500K", "1.5Kb",
+		       "\xef\xbb\xbf"
+		       "1536\r\n"));
+	all_mean(input_time, 90, TEXTS("1m30", "1.500m", "89.500s", "090"));
+	all_mean(input_time, 1, TEXTS("0.500"));
+	all_mean(input_rate, 20 << 20,
+		 TEXTS("20M", "20MB/s", "20mb/s", "20 MiB/S", "20 MiB a second"));
+}
+
+static int flag(struct text t, uint64_t *ret)
+{
+	bool is_on;
+	int r = input_flag(t, &is_on);
+
+	if (!r)
+		*ret = is_on;
+	return r;
+}
+
+static int percent(struct text t, uint64_t *ret)
+{
+	return input_percent(t, 1, 200, ret);
+}
+
+Test(input, flags_signals_modes_and_percentages)
+{
+	all_mean(flag, 1, TEXTS("yes", "True", "ON\r\n", "1"));
+	all_mean(flag, 0, TEXTS("no", "false", " off", "0"));
+	all_fail(flag, -EINVAL, TEXTS("", "2", "yes no", "o"));
+	all_mean(input_signal, SIGTERM, TEXTS("15", "term", "SIGTERM\r\n"));
+	all_fail(input_signal, -EINVAL, TEXTS("", "SIG", "SIG15", "-15", "SIG TERM"));
+	all_fail(input_signal, -ERANGE, TEXTS("200"));
+	all_mean(input_mode, 027, TEXTS("27", "0027\r"));
+	all_fail(input_mode, -EINVAL, TEXTS("", "-0", "8", "0x1"));
+	all_fail(input_mode, -ERANGE, TEXTS("4755", "2000000000000000000000000"));
+	all_mean(percent, 150, TEXTS("150%", "150 %\r\n"));
+	all_fail(percent, -EINVAL, TEXTS("150", "%", "1,5%"));
 }
 
 Test(input, lists)

@@ -25,6 +25,7 @@ Test(args, addresses)
 	good("node1", "node1", 7480);
 	good("10.0.0.1:99", "10.0.0.1", 99);
 	good("10.0.0.1:65535", "10.0.0.1", 65535);
+	good("10.0.0.007", "10.0.0.007", 7480);
 	good("fd00::1", "fd00::1", 7480);
 	good("[fd00::1]", "fd00::1", 7480);
 	good("[fd00::1]:99", "fd00::1", 99);
@@ -32,7 +33,7 @@ Test(args, addresses)
 
 Test(args, what_is_no_address)
 {
-	static const char *const bad[] = { "", ":99", "a:", "a:0", "a:65536", "a:9x", "a: 9", "a:-1", "[fd00::1", "[]:9", "[fd00::1]x" };
+	static const char *const bad[] = { "", ":99", "a:", "a:0", "a:65536", "a:9x", "a: 9", "a:-1", "[fd00::1", "[]:9", "[fd00::1]x", "10.0.0.010" };
 	char h[16];
 	uint16_t p;
 
@@ -85,6 +86,7 @@ Test(args, identity)
 	cr_assert_eq(id.port, 5);
 	cr_assert_eq(cli_identity("init", "a b", "127.0.0.1", &id), -EINVAL);
 	cr_assert_eq(cli_identity("init", ".", "127.0.0.1", &id), -EINVAL);
+	cr_assert_eq(cli_identity("init", "caf\351", "127.0.0.1", &id), -EINVAL);
 	cr_assert_eq(cli_identity("init", "home", "127.0.0.1", &id), -EINVAL);
 	cr_assert_eq(cli_identity("init", "n1", "127.0.0.1:x", &id), -EINVAL);
 	cr_assert_eq(cli_identity("init", "n1", "no..host", &id), -ENOENT);

@@ -61,14 +61,19 @@ static int run_help(char **words)
 	const struct grammar_row *command = grammar_find(words[0]);
 	char help[] = "--help";
 
-	if (command && words[1] && grammar_next_sub(command))
+	if (command && words[1] && grammar_find_sub(command, words[1]))
 		return run_command(3, (char *[]){ words[0], words[1], help, NULL });
 	return run_command(2, (char *[]){ words[0], help, NULL });
 }
 
-static bool is_one_of(const char *arg, const char *a, const char *b, const char *c)
+static bool is_help(const char *arg)
 {
-	return !strcmp(arg, a) || !strcmp(arg, b) || !strcmp(arg, c);
+	return !strcmp(arg, "--help") || !strcmp(arg, "-h") || !strcmp(arg, "help");
+}
+
+static bool is_version(const char *arg)
+{
+	return !strcmp(arg, "--version") || !strcmp(arg, "-V") || !strcmp(arg, "version");
 }
 
 /* Started with a standard stream closed: the first file that we open shall not be taken for it. What takes its place is closed on exec, as
@@ -129,13 +134,16 @@ int main(int argc, char **argv)
 		help_print_synopses();
 		return 0;
 	}
-	if (argc > 2 && !strcmp(argv[1], "help") && !is_one_of(argv[2], "--help", "-h", "help"))
-		return run_help(argv + 2);
-	if (is_one_of(argv[1], "--help", "-h", "help")) {
+	if (argc > 2 && !strcmp(argv[1], "help")) {
+		if (!is_help(argv[2]) && !is_version(argv[2]))
+			return run_help(argv + 2);
+		argv++;
+	}
+	if (is_help(argv[1])) {
 		help_print_overview(stdout);
 		return 0;
 	}
-	if (is_one_of(argv[1], "--version", "-V", "version")) {
+	if (is_version(argv[1])) {
 		puts(CLI_VERSION);
 		return 0;
 	}

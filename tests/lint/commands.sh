@@ -80,6 +80,8 @@ says "Usage: cfs node drain" node --state-dir drain drain -h
 [[ $("$cfs" job logs -h) != *--prune* ]] || complain "cfs job logs -h has the options of apply"
 is 0 "$cfs" --help
 is 0 "$cfs" --version
+is 0 "$cfs" help version
+is 0 "$cfs" help fs anything
 is 2 "$cfs"
 is 2 "$cfs" no-such-verb
 for args in "status extra" "token extra" "leave extra" "sync a b" "remove" "remove a b" "join a" "join a b c" "migrate 1" "migrate x node" \

@@ -66,14 +66,19 @@ static int run_help(char **words)
 	return run_command(2, (char *[]){ words[0], help, NULL });
 }
 
+static bool is_one_of(const char *arg, const char *a, const char *b, const char *c)
+{
+	return !strcmp(arg, a) || !strcmp(arg, b) || !strcmp(arg, c);
+}
+
 static bool is_help(const char *arg)
 {
-	return !strcmp(arg, "--help") || !strcmp(arg, "-h") || !strcmp(arg, "help");
+	return is_one_of(arg, "--help", "-h", "help");
 }
 
 static bool is_version(const char *arg)
 {
-	return !strcmp(arg, "--version") || !strcmp(arg, "-V") || !strcmp(arg, "version");
+	return is_one_of(arg, "--version", "-V", "version");
 }
 
 /* Started with a standard stream closed: the first file that we open shall not be taken for it. What takes its place is closed on exec, as

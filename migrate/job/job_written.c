@@ -12,7 +12,7 @@
 #include "common/cleanup.h"
 #include "common/mounts.h"
 #include "common/text_file.h"
-#include "migrate/files/homefs/cache_paths.h"
+#include "migrate/files/cache_paths.h"
 
 /* ---- the list ---- */
 

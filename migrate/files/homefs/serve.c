@@ -10,7 +10,7 @@
 
 #include "common/cleanup.h"
 #include "common/hash.h"
-#include "migrate/files/homefs/cache_paths.h"
+#include "migrate/files/cache_paths.h"
 #include "migrate/files/homefs/fs.h"
 #include "migrate/files/homefs/watching.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Local files that a program makes again when they are missing. A pair's standby may lack them. */
-#ifndef CFS_MIGRATE_HOMEFS_CACHE_PATHS_H
-#define CFS_MIGRATE_HOMEFS_CACHE_PATHS_H
+#ifndef CFS_MIGRATE_FILES_CACHE_PATHS_H
+#define CFS_MIGRATE_FILES_CACHE_PATHS_H
 
 #include <fnmatch.h>
 #include <stdbool.h>

@@ -21,6 +21,7 @@
 #include "migrate/balance/best.h"
 #include "migrate/balance/files.h"
 #include "migrate/declared/daemon/declared.h"
+#include "migrate/events/disk_events.h"
 #include "migrate/move/cpu_check.h"
 #include "migrate/move/mount_check.h"
 #include "migrate/pair/control.h"
@@ -561,6 +562,7 @@ int service_new(uv_loop_t *loop, struct rpc *rpc, const struct service_conf *con
 	r = events_start(svc);
 	if (r)
 		return r;
+	disk_events_start(svc);
 	quorum_handle(svc, MSG_goto, on_goto);
 	quorum_handle(svc, MSG_goto_flags, on_goto_flags);
 	rpc_handle(rpc, MSG_cantmove, on_cantmove, svc);

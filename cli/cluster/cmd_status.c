@@ -30,8 +30,10 @@ static int print_own(const struct options *o)
 	if (!s)
 		return -1;
 	cli_node_tell_wait("status", &n);
-	if (o->json || !o->check)
+	if (o->json || !o->check) {
+		status_ask_usages(s, &n);
 		status_ask_transports(s, &n);
+	}
 	if (o->json)
 		status_print_json(s);
 	else if (o->check)

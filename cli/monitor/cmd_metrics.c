@@ -9,6 +9,7 @@
 #include "cli/lib/published.h"
 #include "cli/monitor/exporter.h"
 #include "cli/monitor/metrics.h"
+#include "cli/monitor/quota_metrics.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 
@@ -89,6 +90,8 @@ static bool write_own(FILE *out)
 	status_ask_usages(s, &n);
 	status_ask_transports(s, &n);
 	metrics_write(out, s);
+	if (s->quorum)
+		quota_metrics_write(out, s);
 	return true;
 }
 

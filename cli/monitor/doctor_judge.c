@@ -10,8 +10,13 @@
 #include "cli/monitor/doctor.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/disk/filling.h"
 
-enum { CLOCK_LIMIT_MS = 1000, DISK_WARNING_PERCENT = 10, DISK_PROBLEM_PERCENT = 5 };
+enum {
+	CLOCK_LIMIT_MS = 1000,
+	DISK_WARNING_PERCENT = 100 - DISK_FILLING_PERCENT,
+	DISK_PROBLEM_PERCENT = 5
+};
 
 static const char *name_at(const struct doctor *d, size_t node)
 {

@@ -345,6 +345,35 @@ static void write_jobs(struct writer *w)
 			write_job_sample(w, job->copies[i].restarts, job, i + 1);
 }
 
+/* ---- quotas ---- */
+
+void metrics_write_quotas(FILE *out, const struct status *s, const struct quota_lines *lines)
+{
+	static const char *const metrics[][2] = {
+		{ "cfs_quota_used_bytes", "Space that counts against a quota." },
+		{ "cfs_quota_soft_limit_bytes", "The soft limit on space." },
+		{ "cfs_quota_hard_limit_bytes", "The hard limit on space." },
+		{ "cfs_quota_used_files", "Inodes that count against a quota." },
+		{ "cfs_quota_soft_limit_files", "The soft limit on inodes." },
+		{ "cfs_quota_hard_limit_files", "The hard limit on inodes." },
+	};
+	struct writer w = { out, s };
+
+	for (size_t m = 0; m < ARRAY_LEN(metrics); m++) {
+		begin(&w, metrics[m][0], metrics[m][1]);
+		for (size_t i = 0; i < lines->nr; i++) {
+			const struct quota_line *l = &lines->of[i];
+			const struct quota_sum *sum = m < 3 ? &l->bytes : &l->files;
+			const uint64_t values[] = { sum->used, sum->soft, sum->hard };
+
+			/* A limit of 0 is none. */
+			if (m % 3 == 0 || values[m % 3])
+				SAMPLE(&w, values[m % 3], "filesystem", l->fs, "type", l->type,
+				       "id", l->id);
+		}
+	}
+}
+
 /* ---- transports ---- */
 
 /* TRANSPORT may be NULL. */

@@ -5,9 +5,11 @@
 
 #include <stdio.h>
 
+#include "cli/quota/quota_file.h"
 #include "cli/status/status.h"
 
 /* S is NULL if the cluster could not be asked. */
 void metrics_write(FILE *out, const struct status *s);
+void metrics_write_quotas(FILE *out, const struct status *s, const struct quota_lines *lines);
 
 #endif

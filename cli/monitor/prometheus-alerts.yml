@@ -92,6 +92,17 @@ groups:
           summary: "The disk of {{ $labels.node }} is over 90 % full"
           description: Enlarge the disk, delete files in /cluster, or run cfs fs balance.
 
+      - alert: CfsQuotaFilling
+        expr: >
+          max by (cluster, filesystem, type, id)
+          (cfs_quota_used_bytes / cfs_quota_hard_limit_bytes > 0.9
+          or cfs_quota_used_files / cfs_quota_hard_limit_files > 0.9)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The quota of {{ $labels.type }} {{ $labels.id }} is over 90 % used"
+          description: Delete files, or raise the limit with cfs quota set.
+
       - alert: CfsLinkBlocked
         expr: max by (cluster, from, to) (cfs_link_closed_ports) > 0
         for: 5m

@@ -14,9 +14,19 @@
 #include "cluster/config/config_balance.h"
 #include "cluster/config/junction.h"
 #include "cluster/config/tree_shape.h"
+#include "common/disk/filling.h"
 
 /* A summary cuts each list of nodes or problems at this length. */
 enum { SHOWN_MAX = 8 };
+
+/* A full disk has its own report. */
+static bool is_filling(const struct status *s, const struct config_node *n)
+{
+	const struct wire_usage *disk = usages_find(&s->usages, 0, n->id);
+
+	return disk && !n->disk_full &&
+	       disk_use_exceeds(disk->bytes, disk->size, DISK_FILLING_PERCENT);
+}
 
 json_t *status_json(const struct status *s)
 {
@@ -32,6 +42,8 @@ json_t *status_json(const struct status *s)
 						status_node_state(s, i), "host", n->host, "port",
 						(int)n->port, "voter", (int)n->voter, "disk_full",
 						(int)n->disk_full, "use", node_use_name(n->use)));
+		json_object_set_new(json_array_get(nodes, i), "disk_filling",
+				    json_boolean(is_filling(s, n)));
 		json_object_set_new(json_array_get(nodes, i), "corosync",
 				    json_string(site_quorum_name(n->site_quorum)));
 		json_object_set_new(json_array_get(nodes, i), "balance",
@@ -185,6 +197,22 @@ static void print_damage(const struct status *s)
 		       scrub_run_left_damage(last) || scrub_run_left_damage(now) ? "--status " : "",
 		       it->name);
 	}
+}
+
+static void print_filling(const struct status *s, size_t max_names)
+{
+	const struct config *c = s->config;
+	size_t nr = 0;
+
+	for (size_t i = 0; i < c->nr_nodes; i++)
+		if (is_filling(s, &c->nodes[i]) && nr++ < max_names)
+			printf("%s %s", nr > 1 ? "," : "\nDISK FILLING:", c->nodes[i].name);
+	if (nr > max_names)
+		printf(" and %zu more", nr - max_names);
+	if (nr)
+		printf(". The disk of the state directory is over %d %% full. Enlarge it, delete "
+		       "files in /cluster, or run cfs fs balance.\n",
+		       DISK_FILLING_PERCENT);
 }
 
 /* Last, where it is seen. */
@@ -410,6 +438,7 @@ static void print_table(const struct status *s, bool is_short)
 		print_uncertain(s);
 	}
 	print_corosync(s);
+	print_filling(s, max_names);
 	print_full(c, max_names);
 	if (!s->quorum)
 		(s->leader ? print_stranded : print_no_quorum)(s);

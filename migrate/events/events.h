@@ -15,6 +15,8 @@ struct events {
 	struct hook_queue hooks;
 	const struct config *seen; /* the hooks for all changes up to it have been queued */
 	struct watched_job *jobs; /* of job_events.c */
+	uv_timer_t disk_timer; /* these two are of disk_events.c */
+	bool is_disk_filling;
 
 	struct peers *cfsd;
 	struct event_ring outbox;

@@ -139,6 +139,22 @@ tests:
             exp_annotations:
               summary: "The disk of n1 is over 90 % full"
               description: Enlarge the disk, delete files in /cluster, or run cfs fs balance.
+  - name: a quota that fills
+    interval: 1m
+    input_series:
+      - series: 'cfs_quota_used_files{cluster="c",filesystem="root",type="user",id="7"}'
+        values: 90x4 91x30
+      - series: 'cfs_quota_hard_limit_files{cluster="c",filesystem="root",type="user",id="7"}'
+        values: 100x35
+    alert_rule_test:
+      - {alertname: CfsQuotaFilling, eval_time: 19m}
+      - alertname: CfsQuotaFilling
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: c, filesystem: root, type: user, id: "7"}
+            exp_annotations:
+              summary: "The quota of user 7 is over 90 % used"
+              description: Delete files, or raise the limit with cfs quota set.
   - name: a firewall in one direction
     interval: 1m
     input_series:

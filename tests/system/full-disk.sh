@@ -15,6 +15,19 @@ free_mib() { on node2 df -m --output=avail /cluster | tail -n 1; }
 
 lab up 3 --disk 400m
 eventually 30 "all are in sync" in_sync 3
+step "a warning comes first"
+has_event() { [[ $(on node1 cfs events) == *"$1"*" node=node3 size="* ]]; }
+warns() { [[ $(on node1 cfs status) == *"DISK FILLING: node3."* ]]; }
+is_silent() { ! warns; }
+# shellcheck disable=SC2016 # for the node's shell
+on node3 sh -c 'fallocate -l $(($(df -k --output=avail /var/lib/cfs | tail -n 1) - 36000))K /var/lib/cfs/ballast'
+eventually 10 "cfs status warns" warns
+eventually 10 "there is an event" has_event disk-filling
+full "" || fail "the disk is full already"
+on node3 rm /var/lib/cfs/ballast
+eventually 10 "the warning ends" has_event disk-recovered
+eventually 10 "cfs status is silent again" is_silent
+
 step "one disk is full"
 on node3 mount -o remount,size=80m /var/lib/cfs
 smallest() { [[ $(free_mib) -lt 80 ]]; }

@@ -42,6 +42,16 @@ for sample in 'copies_running{cluster="cfs",name="web",uid="0"} 2' 'copies_wante
 	'restarts_total{cluster="cfs",name="web",uid="0",copy="2"} 0'; do
 	eventually 20 "cfs_job_$sample" has_metric node2 "cfs_job_$sample"
 done
+on node1 cfs quota set --user 1000 2M --soft-files 7
+on node1 cfs quota set --cluster --user 1000 3M
+on node1 mkdir $'/cluster/caf\351'
+on node1 cfs quota set --tree $'/cluster/caf\351' 1M
+for sample in 'hard_limit_bytes{cluster="cfs",filesystem="root",type="user",id="1000"} 2097152' \
+	'soft_limit_files{cluster="cfs",filesystem="root",type="user",id="1000"} 7' \
+	'hard_limit_bytes{cluster="cfs",filesystem="",type="user",id="1000"} 3145728' \
+	'used_files{cluster="cfs",filesystem="root",type="tree",id="caf\\351"} 1'; do
+	eventually 20 "cfs_quota_$sample" has_metric node2 "cfs_quota_$sample"
+done
 text=$(on node1 cfs metrics)
 "$bin/promtool" check metrics <<<"$text"
 on node2 "${user[@]}" cfs metrics | "$bin/promtool" check metrics

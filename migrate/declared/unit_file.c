@@ -95,12 +95,14 @@ static bool is_implied(const struct parser *p, const char *name, const char *val
 	       !strncmp(name, "X-", 2) || !strcmp(name, "Documentation");
 }
 
+/* Not input_trim(): a byte order mark at the start of a value is the user's text. */
 static char *trim(char *text)
 {
-	const struct text t = input_trim(input_of(text));
+	static const char blanks[] = " \t\n\v\f\r";
 
-	text += t.p - text;
-	text[text_len(t)] = 0;
+	text += strspn(text, blanks);
+	for (size_t len = strlen(text); len && strchr(blanks, text[len - 1]); len--)
+		text[len - 1] = 0;
 	return text;
 }
 

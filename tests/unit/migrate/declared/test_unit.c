@@ -150,3 +150,13 @@ Test(unit, a_user_can_only_lower_their_limits)
 	arguments(0, "");
 	cr_assert_eq(get_le64(files + 8), 500);
 }
+
+Test(unit, a_value_keeps_its_byte_order_mark)
+{
+	struct unit parsed = { 0 };
+	struct unit_error why;
+
+	cr_assert(unit_parse(&parsed, input_of("[Service]\nExecStart=\xef\xbb\xbfx\n"), &why));
+	cr_expect_str_eq(unit_text(&parsed, UNIT_EXEC_START), "\xef\xbb\xbfx");
+	unit_release(&parsed);
+}

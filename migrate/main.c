@@ -55,7 +55,8 @@ static void on_config(void *ctx)
 
 static int watch_config(struct daemon *d)
 {
-	struct confwatch_conf conf = { .loop = &d->loop, .rpc = d->rpc, .own_node = d->id.id, .own_only = true, .changed = on_config, .ctx = d };
+	struct confwatch_conf conf = { .loop = &d->loop, .rpc = d->rpc, .own_node = d->id.id, .own_only = true,
+				       .state_dir = d->state_dir, .changed = on_config, .ctx = d };
 	_cleanup_config_ const struct config *c = NULL;
 
 	/* Even if the file is damaged this has our own key, by which cfsd is recognised. */

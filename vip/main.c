@@ -203,6 +203,7 @@ static int open_cluster(struct daemon *d)
 	d->no_config = config_new();
 	r = r ?: d->no_config ? 0 : -ENOMEM;
 	watch.own_node = d->node.id = d->client.id.id;
+	watch.state_dir = d->client.state_dir;
 	watch.rpc = peers.rpc = d->client.rpc;
 	r = r ?: confwatch_new(&watch, d->node.config, &d->watch);
 	r = r ?: peers_new(&peers, &d->node.peers);

@@ -19,7 +19,9 @@
 #include "cluster/client/doors.h"
 #include "cluster/client/voices.h"
 #include "cluster/config/config_feed.h"
+#include "cluster/config/config_node.h"
 #include "cluster/config/tree_shape.h"
+#include "cluster/identity/state_dir.h"
 #include "common/by_id.h"
 #include "common/cleanup.h"
 #include "common/log.h"
@@ -31,6 +33,7 @@
 #define OWN_POLL_MS 6000u /* in a large cluster, where nobody else is being asked */
 #define RETRY_MS 100u
 #define REFUSED_MS 2000u /* it would say the same again, and log it: a mount may outlive its cluster */
+#define OWN_ADDRESS_MS 1000u
 #define DISSENTS 2 /* a node that has just found the leader may still be catching up */
 
 struct poller {
@@ -62,6 +65,8 @@ struct confwatch {
 	size_t nr_attempts;
 	uint32_t last_node;
 	bool own_fails; /* this node's cfsd does not answer, or went back in time */
+	struct node_address own; /* by the file `node`; port 0: not read */
+	uint64_t own_read_ms; /* not again before */
 	int nr_open; /* timers to be closed */
 	bool closing;
 };
@@ -312,11 +317,30 @@ static void on_down(void *ctx, struct rpc_conn *conn, int err)
 	pause_poller(p, err);
 }
 
+/* This node's cfsd may be the only one that can tell of its new address, so the file `node` counts. */
+static struct node_address address_of(struct confwatch *w, const struct config_node *n)
+{
+	uint64_t now = uv_now(w->conf.loop);
+	struct node_identity id;
+
+	if (n->id != w->conf.own_node || !w->conf.state_dir)
+		return node_address_of(n);
+	if (w->own_fails && now >= w->own_read_ms) {
+		w->own_read_ms = now + OWN_ADDRESS_MS;
+		w->own.port = 0;
+		if (node_identity_load(w->conf.state_dir, &id) == 0 && id.id == n->id &&
+		    id.cluster_id == w->config->cluster_id)
+			w->own = node_address_make(id.id, id.host, id.port);
+	}
+	return w->own.port ? w->own : node_address_of(n);
+}
+
 static void start(struct poller *p)
 {
 	static const struct rpc_conn_events events = { on_up, on_down };
 	struct confwatch *w = p->owner;
 	const struct config_node *n;
+	struct node_address at;
 	int r;
 
 	/* confwatch_refresh() comes here before the timer does, which would then start a second connection. */
@@ -329,7 +353,8 @@ static void start(struct poller *p)
 		pause_poller(p, 0);
 		return;
 	}
-	r = rpc_connect(w->conf.rpc, n->host, n->port, CONNECT_MS, &events, p, &p->conn);
+	at = address_of(w, n);
+	r = rpc_connect(w->conf.rpc, at.host, at.port, CONNECT_MS, &events, p, &p->conn);
 	if (r < 0) {
 		note(w, p->node, r);
 		pause_poller(p, r);

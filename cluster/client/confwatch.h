@@ -18,7 +18,7 @@ struct confwatch_conf {
 	struct rpc *rpc; /* from now on it talks only to nodes of the configuration */
 	uint32_t own_node;
 	bool own_only; /* for a program that ends with this node's cfsd: it need not burden the voters */
-	/* What it believes is remembered there while this node's cfsd is away. Borrowed; may be NULL. */
+	/* While this node's cfsd is away, what it believes is remembered there, and the node's address is read. Borrowed; may be NULL. */
 	const char *state_dir;
 	/* There is a newer configuration. */
 	void (*changed)(void *ctx);

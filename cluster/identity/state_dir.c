@@ -279,14 +279,30 @@ int config_learn(const char *state_dir, const struct config *c)
 	return c->version > known->version ? store_config(state_dir, LEARNED, c) : 0;
 }
 
+/* True: C has another name for this node. */
+static bool follow_rename(struct node_identity *id, const struct config *c)
+{
+	const struct config_node *self = config_node_by_id(c, id->id);
+
+	if (!self || !*self->name || !strcmp(self->name, id->name))
+		return false;
+	memcpy(id->name, self->name, sizeof(id->name));
+	return true;
+}
+
 int config_keep(const char *state_dir, const struct config *c)
 {
 	struct node_identity id;
 	int r = config_file_store(state_dir, c);
+	bool has_changed;
 
 	if (!r)
 		r = node_identity_load(state_dir, &id);
-	return r < 0 || !node_identity_set_voters(&id, c) ? r : node_identity_store(state_dir, &id);
+	if (r)
+		return r;
+	has_changed = node_identity_set_voters(&id, c);
+	has_changed |= follow_rename(&id, c);
+	return has_changed ? node_identity_store(state_dir, &id) : 0;
 }
 
 static int put_node(struct config *c, const struct node_voter *v, bool votes)

@@ -8,6 +8,7 @@
  *   config   the last known configuration (config_encode), written whole and renamed
  *   config.learned  the same, as a mount or a command has heard it while no cfsd ran here; the
  *            newer of the two counts. Its writers hold config.lock.
+ *   peer     own_address.h
  *   tls/     wire/tls/tls.h
  *   cluster/ raft_store.h
  */
@@ -58,7 +59,7 @@ int node_identity_store(const char *state_dir, const struct node_identity *id);
    As config_decode(). -ENOENT: none yet. -EBADMSG, -EPROTONOSUPPORT. */
 int config_file_load(const char *state_dir, const struct config **slot);
 int config_file_store(const char *state_dir, const struct config *c);
-/* The same, and `node` is told C's voters and level when they have changed. */
+/* The same, and `node` is told C's voters, its level and this node's name when they have changed. */
 int config_keep(const char *state_dir, const struct config *c);
 /*
  * For programs other than cfsd: remembers C, which they believe (voices.h), unless a configuration

@@ -132,6 +132,7 @@ static void on_tick(uv_timer_t *t)
 	tree_io_step(cl);
 	site_quorum_tick(cl, now);
 	links_tick(cl, now);
+	addresses_tick(cl, now);
 	heartbeat_tick(cl, now);
 	services_tick(cl);
 	usage_tick(cl, now);
@@ -155,6 +156,7 @@ static int listen_at(struct cluster *cl)
 	raft_io_serve(cl);
 	propose_serve(cl);
 	heartbeat_serve(cl);
+	addresses_serve(cl);
 	exits_serve(cl);
 	usage_serve(cl);
 	services_serve(cl);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cluster/identity/own_address.h"
 #include "cluster/member/internal.h"
 #include "common/by_id.h"
 #include "common/cleanup.h"
@@ -270,6 +271,9 @@ void heartbeat_send(struct cluster *cl)
 	struct beat now = { cl, cluster_now_ms(), 0, cl->leaving };
 
 	trust_tick(cl, now.sent_ms);
+	/* Nobody could reach this node, so it must not count as up, nor get a lease. */
+	if (own_address_is_unrecorded(cl->config, &cl->id))
+		return;
 	if (raft_core_is_leader(cl->core)) {
 		struct lease_event ev = { .node = cl->id.id, .leaving = cl->leaving, .pos = pos, .nr_pos = nr,
 					  .tells_history = true, .config_version = req.config_version };

@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <uv.h>
 
+#include "cluster/config/address_hints.h"
 #include "cluster/lease/balance.h"
 #include "cluster/lease/director.h"
 #include "cluster/member/cluster.h"
@@ -32,6 +33,7 @@ struct link {
 	struct cluster *cl;
 	uint32_t node; /* 0: slot is free */
 	struct rpc_conn *conn;
+	struct node_address address; /* that was dialled last */
 	bool up;
 	uint64_t dial_ms; /* not before */
 	uint32_t backoff_ms;
@@ -72,6 +74,21 @@ struct poll {
 	struct poll *prev, *next;
 	struct rpc_req *rq;
 	uint64_t known, base, until_ms;
+};
+
+/* addresses.c */
+struct addresses {
+	struct address_hints hints;
+	struct node_address peer; /* of cfs up --peer; port 0: none */
+	/* Short connections: to the peer, to this node's recorded address, and to each node in turn. */
+	struct address_visit {
+		struct cluster *cl;
+		struct rpc_conn *conn;
+	} to_peer, to_former, to_next;
+	enum { TWIN_UNKNOWN, TWIN_ABSENT, TWIN_PRESENT } twin; /* a copy of this node, at its recorded address */
+	size_t turn;
+	uint64_t round_ms, leader_visit_ms; /* the next ones */
+	bool had_moved, is_recording;
 };
 
 enum { CLUSTER_LEASE_CHAINS = 256 };
@@ -163,6 +180,7 @@ struct cluster {
 	struct rpc_conn *compare_conn;
 	uint64_t compare_ms; /* the next attempt; UINT64_MAX: none is needed */
 
+	struct addresses addresses;
 	struct link *links; /* kept to the end, for calls under way point to them; free ones are used again */
 	uint64_t next_seq; /* of accepted connections */
 
@@ -276,6 +294,10 @@ static inline bool site_quorum_may_serve(const struct cluster *cl)
 
 /* ---- sole_voter.c ---- */
 void sole_voter_tick(struct cluster *cl, uint64_t now);
+
+/* ---- addresses.c ---- */
+void addresses_tick(struct cluster *cl, uint64_t now);
+void addresses_serve(struct cluster *cl);
 
 /* ---- exits.c ---- */
 void exits_serve(struct cluster *cl);

@@ -97,17 +97,42 @@ static void link_down(void *ctx, struct rpc_conn *conn, int err)
 
 static const struct rpc_conn_events link_events = { .up = link_up, .down = link_down };
 
+/* A node's own word first. Else a hint and the configuration take turns. */
+static struct node_address choose_address(const struct link *l, const struct config_node *n, uint64_t now)
+{
+	const struct node_address *claim = address_claim_of(&l->cl->addresses.hints, l->node, now);
+	const struct node_address *hint = address_hint_of(&l->cl->addresses.hints, l->node, now);
+
+	if (claim)
+		return *claim;
+	return hint && !node_address_equal(hint, &l->address) ? *hint : node_address_of(n);
+}
+
+/* TCP takes ten seconds to notice that an address is gone. */
+static void close_if_moved(struct link *l, uint64_t now)
+{
+	const struct node_address *claim = address_claim_of(&l->cl->addresses.hints, l->node, now);
+
+	/* A proposal would fail with its call. */
+	if (!l->conn || !claim || node_address_equal(claim, &l->address) || l->cl->proposals)
+		return;
+	l->up = false;
+	rpc_conn_close(TAKE_PTR(l->conn));
+}
+
 static void dial(struct cluster *cl, struct link *l, uint64_t now)
 {
 	const struct config_node *n = config_node_by_id(cl->config, l->node);
 
+	close_if_moved(l, now);
 	if (!n || l->conn)
 		return;
 	if (now < l->dial_ms) {
 		pace_tick_soon(cl);
 		return;
 	}
-	if (rpc_connect(cl->rpc, n->host, n->port, DIAL_TIMEOUT_MS, &link_events, l, &l->conn) < 0) {
+	l->address = choose_address(l, n, now);
+	if (rpc_connect(cl->rpc, l->address.host, l->address.port, DIAL_TIMEOUT_MS, &link_events, l, &l->conn) < 0) {
 		l->conn = NULL;
 		l->dial_ms = now + BACKOFF_MAX_MS;
 		return;

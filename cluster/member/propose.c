@@ -283,6 +283,7 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_fs_set_copies:
 	case CMD_fs_set_rate:
 	case CMD_fs_share:
+	case CMD_node_rename:
 	case CMD_node_set_use:
 	case CMD_balance_program:
 	case CMD_balance_switch:

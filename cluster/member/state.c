@@ -62,6 +62,7 @@ void cluster_unref(struct cluster *cl)
 	lease_leader_release(&cl->lease_leader);
 	lease_node_release(&cl->lease_node);
 	director_leader_release(&cl->directors);
+	address_hints_release(&cl->addresses.hints);
 	links_free(cl);
 	heartbeat_free(cl);
 	usage_free(cl);

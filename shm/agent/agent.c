@@ -72,6 +72,7 @@ static int open_cluster(struct shm_agent *a)
 	int r = node_client_load(c) ?: node_client_open(c, &a->loop);
 
 	watch.own_node = c->id.id;
+	watch.state_dir = c->state_dir;
 	watch.rpc = c->rpc;
 	r = r ?: config_file_load(c->state_dir, &config);
 	return r ?: confwatch_new(&watch, config, &a->watch);

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The addresses of this machine, and which of them the node should have. Blocking. */
+#ifndef CFS_CLUSTER_OWN_ADDRESS_H
+#define CFS_CLUSTER_OWN_ADDRESS_H
+
+#include "cluster/config/config_node.h"
+#include "cluster/identity/state_dir.h"
+#include "common/ip.h"
+
+/* The node's address has changed, and C still has the old one. Pure. */
+bool own_address_is_unrecorded(const struct config *c, const struct node_identity *id);
+/* The address from which this machine reaches HOST. 0 or -errno. */
+int own_address_toward(const char *host, char ret_host[CONFIG_ADDRESS_MAX]);
+
+/*
+ * Which of the addresses in LOCAL, with their prefixes, replaces that of ID: the only one in its
+ * network or, if there is none, in a network of other nodes. NULL: none, or several. Pure.
+ */
+const struct ip *own_address_choose(const struct config *c, const struct node_identity *id,
+				    const struct ip *local, size_t nr_local);
+/* The same among this machine's addresses. 0, -EADDRNOTAVAIL, or another -errno. */
+int own_address_find_successor(const struct config *c, const struct node_identity *id,
+			       char ret_host[CONFIG_ADDRESS_MAX]);
+
+/*
+ * Gives the node a new address in its file `node`; the caller holds cfsd.lock. cfsd then has the
+ * cluster record it. -EOPNOTSUPP: the level is too low. -EEXIST: this machine is a copy of a node
+ * that runs at the old address. ID changes only on success.
+ */
+int own_address_change(const char *state_dir, const struct config *c, struct node_identity *id,
+		       const char *host, uint16_t port);
+
+/*
+ * The file `peer` holds "HOST PORT": where another node is to be found, until this node is in
+ * contact with a quorum again. These return 0 or -errno.
+ */
+int own_peer_store(const char *state_dir, const struct node_address *peer);
+int own_peer_load(const char *state_dir, struct node_address *ret_peer);
+int own_peer_remove(const char *state_dir);
+
+#endif

@@ -6,11 +6,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cfsd/address_watch.h"
 #include "cluster/identity/boot_needs.h"
 #include "common/log.h"
 #include "common/process/spawn.h"
 
 enum { LOOK_MS = 250, LOOKS_PER_MOUNT = 15000 / LOOK_MS };
+enum { PATIENT_LOOKS = ADDRESS_PATIENCE_MS / LOOK_MS, LOOKS_PER_REPLACE = 5000 / LOOK_MS };
 
 static void announce(const struct notify *n, const char *what)
 {
@@ -68,9 +70,11 @@ void boot_wait_for_address(const char *state_dir, struct node_identity *id, cons
 	snprintf(what, sizeof(what), "this machine does not have the node's address %s", id->host);
 	announce(n, what);
 	waits(ctx);
-	do {
+	for (unsigned looks = 1; boot_lacks_address(id->host); looks++) {
 		uv_sleep(LOOK_MS);
 		node_identity_load(state_dir, id);
-	} while (boot_lacks_address(id->host));
+		if (looks >= PATIENT_LOOKS && looks % LOOKS_PER_REPLACE == 0)
+			address_replace(state_dir, id, looks == PATIENT_LOOKS);
+	}
 	notify_send(n, "STATUS=");
 }

@@ -12,8 +12,8 @@
 /* Returns when all disks of STATE_DIR are mounted; or -ENODEV at once, unless MAY_WAIT. Logs. */
 int boot_wait_for_disks(const char *state_dir, bool may_wait, const struct notify *n);
 /*
- * Returns when the machine has the address of ID, which is read again meanwhile. WAITS is called
- * once, before the wait and only if there is one.
+ * Returns when the machine has the address of ID, which is read again meanwhile, and may be
+ * replaced (address_watch.h). WAITS is called once, before the wait and only if there is one.
  */
 void boot_wait_for_address(const char *state_dir, struct node_identity *id, const struct notify *n,
 			   void (*waits)(void *ctx), void *ctx);

@@ -12,6 +12,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "cfsd/address_watch.h"
 #include "cfsd/background.h"
 #include "cfsd/boot_wait.h"
 #include "cfsd/cfsd.h"
@@ -64,7 +65,8 @@ struct program {
 	struct shm_launcher shm;
 	struct heap heap;
 	struct shutdown shutdown;
-	bool is_stopping;
+	struct address_watch address;
+	bool is_stopping, has_lost_address;
 };
 
 /* ---- options ---- */
@@ -171,15 +173,19 @@ static int load_identity(struct program *d)
 	return r;
 }
 
-/* Held as long as the process lives. */
+/* Held as long as the process lives. The file has its pid, for cfs up. */
 static int lock_state(struct program *d)
 {
 	char path[4096];
 
 	snprintf(path, sizeof(path), "%s/cfsd.lock", d->cfsd.state_dir);
 	d->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (d->lock_fd >= 0 && flock(d->lock_fd, LOCK_EX | LOCK_NB) == 0)
+	if (d->lock_fd >= 0 && flock(d->lock_fd, LOCK_EX | LOCK_NB) == 0) {
+		/* On a full disk cfsd starts all the same. */
+		if (ftruncate(d->lock_fd, 0) < 0 || dprintf(d->lock_fd, "%d\n", getpid()) < 0)
+			log_debug("cfsd", "cannot write the pid to %s: %s", path, strerror(errno));
 		return 0;
+	}
 	if (errno == EWOULDBLOCK)
 		log_error("cfsd", "another cfsd is running on %s", d->cfsd.state_dir);
 	else
@@ -419,6 +425,7 @@ static void on_leaving(struct cfsd *cfsd)
 	proc_service_free(d->procs);
 	reporter_release(&d->reporter);
 	heap_release(&d->heap);
+	address_watch_release(&d->address);
 	uv_close((uv_handle_t *)&d->pid_max, NULL);
 	uv_close((uv_handle_t *)&d->term, NULL);
 	uv_close((uv_handle_t *)&d->intr, NULL);
@@ -459,6 +466,22 @@ static void on_signal(uv_signal_t *s, int signo)
 	d->is_stopping = true;
 	log_info("cfsd", "%s: stopping", strsignal(signo));
 	notify_send(&d->notify, "STOPPING=1");
+	shutdown_wait(&d->shutdown, stop);
+}
+
+/* The listeners are bound to the old address, so the service manager has to start cfsd again. */
+static void on_address_replaced(struct cfsd *cfsd)
+{
+	struct program *d = (struct program *)cfsd;
+
+	if (d->is_stopping)
+		return;
+	if (!d->notify.address_len) {
+		log_warn("cfsd", "the address %s is gone: restart cfsd, or run cfs up --address NEW", cfsd->id.host);
+		return;
+	}
+	d->is_stopping = d->has_lost_address = true;
+	log_warn("cfsd", "the address %s is gone: exiting, to be started again at the new one", cfsd->id.host);
 	shutdown_wait(&d->shutdown, stop);
 }
 
@@ -515,6 +538,7 @@ static int run(struct program *d)
 		return r;
 	shutdown_init(&d->shutdown, &d->cfsd);
 	uv_timer_init(&d->cfsd.loop, &d->patience);
+	address_watch_init(&d->address, &d->cfsd, on_address_replaced);
 	watch_signal(d, &d->term, SIGTERM);
 	watch_signal(d, &d->intr, SIGINT);
 	if (!d->foreground)
@@ -527,7 +551,10 @@ static int run(struct program *d)
 	config_unref(d->config_at_stop);
 	shutdown_release(&d->shutdown);
 	rdma_host_unref(d->cfsd.rdma);
-	return 0;
+	if (!d->has_lost_address)
+		return 0;
+	address_replace(d->cfsd.state_dir, &d->cfsd.id, true);
+	return -EADDRNOTAVAIL;
 }
 
 /* systemd takes the mark for a part of the first variable's name. */

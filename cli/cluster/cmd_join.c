@@ -15,6 +15,7 @@
 #include "cli/lib/mount_point.h"
 #include "cluster/config/address.h"
 #include "cluster/local/pid_max.h"
+#include "cluster/identity/own_address.h"
 #include "cluster/identity/token.h"
 #include "common/escape.h"
 #include "wire/errors.h"
@@ -61,6 +62,19 @@ static bool is_of_local_cluster(const struct join_token *t)
 		if (address_is_local(t->address[i].host))
 			return true;
 	return false;
+}
+
+/* The machine's first address may be on another network than the cluster. */
+static void prefer_cluster_network(const struct join_token *t, struct node_identity *id)
+{
+	char host[CONFIG_ADDRESS_MAX];
+
+	for (size_t i = 0; i < t->nr_addresses; i++) {
+		if (own_address_toward(t->address[i].host, host) == 0 && !address_fault(host, id->port, false)) {
+			memcpy(id->host, host, sizeof(host));
+			return;
+		}
+	}
 }
 
 /* Whether this node will be of use at its address: 0, or -errno and it was said why not. */
@@ -180,8 +194,11 @@ int new_node_join(const struct new_node *a, struct node_identity *ret_id)
 		print_error("cfs %s: %s is not HOST or HOST:PORT\n", a->verb, a->where);
 		return EXIT_USAGE;
 	}
-	if (token_input_get(a->verb, a->token, text, &token) < 0 || check_here(a, state_dir_choose(NULL)) < 0 ||
-	    check_address(a, &token, &id) < 0)
+	if (token_input_get(a->verb, a->token, text, &token) < 0 || check_here(a, state_dir_choose(NULL)) < 0)
+		return 1;
+	if (!a->address)
+		prefer_cluster_network(&token, &id);
+	if (check_address(a, &token, &id) < 0)
 		return 1;
 	join_retry_init(&retry, a->verb, token.uses);
 	do
@@ -206,7 +223,7 @@ int cmd_join(int argc, char **argv)
 	struct new_node a = { .verb = "join" };
 	const struct cli_option options[] = {
 		{ "name", 'n', "NAME", 0, "The node's name [the host name]", .text = &a.name },
-		{ "address", 'a', "HOST[:PORT]", 0, "Address at which other nodes reach this node [its first address, port 7480]", .text = &a.address },
+		{ "address", 'a', "HOST[:PORT]", 0, "Address at which other nodes reach this node [the one that reaches the cluster, port 7480]", .text = &a.address },
 		{ "witness", 'w', NULL, 0, "Join as a witness, which votes but stores no files", .flag = &a.witness },
 		{ "no-check", OPT_NO_CHECK, NULL, 0, "Join even if other nodes cannot connect to this node", .flag = &a.no_check },
 		{ 0 },

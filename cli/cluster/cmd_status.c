@@ -29,7 +29,8 @@ static int print_own(const struct options *o)
 				 STATUS_SUMMARY);
 	if (!s)
 		return -1;
-	cli_node_tell_wait("status", &n);
+	if (!cli_node_tell_wait("status", &n))
+		cli_node_tell_move("status", &n.id, s->config);
 	if (o->json || !o->check) {
 		status_ask_usages(s, &n);
 		status_ask_transports(s, &n);

@@ -27,6 +27,8 @@ struct new_node {
 	const char *where; /* HOST[:PORT] of the node to ask first */
 	const char *token;
 	bool witness, no_check;
+	/* A node: */
+	const char *peer; /* HOST[:PORT] of another node */
 };
 
 /* The argp parser for --max-nodes and --level. It refuses arguments. */

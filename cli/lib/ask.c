@@ -114,6 +114,8 @@ void cli_explain(const char *verb, const struct cli_node *n, int err)
 			n->config->nr_nodes > 1 ? ", nor on any other node of the cluster" : "", strerror(-err));
 		break;
 	case -EHOSTUNREACH:
+		if (cli_node_tell_wait(verb, n))
+			break;
 		print_error("cfs %s: cluster %s has no quorum now, or none of its nodes can be reached: see cfs status\n", verb,
 			n->id.cluster_name);
 		break;

@@ -8,6 +8,7 @@
 
 #include "cluster/config/node_name.h"
 #include "cluster/identity/boot_needs.h"
+#include "cluster/identity/own_address.h"
 #include "common/escape.h"
 #include "common/input.h"
 
@@ -47,9 +48,35 @@ int cli_check_disks(const char *verb)
 
 bool cli_node_tell_wait(const char *verb, const struct cli_node *n)
 {
+	char host[CONFIG_ADDRESS_MAX];
+
 	if (!boot_lacks_address(n->id.host))
 		return false;
-	print_error("cfs %s: node %s waits for its address %s, which this machine does not have: see ip address\n", verb, n->id.name, n->id.host);
+	print_error("cfs %s: node %s waits for its address %s, which this machine does not have: see ip address. ", verb, n->id.name, n->id.host);
+	if (n->config->level < CONFIG_NODE_CHANGE_LEVEL)
+		print_error("cfs up --address can change it only after cfs upgrade, which needs the node at its old address\n");
+	else
+		print_error("If the address has changed, run cfs up --address %s\n",
+			    own_address_find_successor(n->config, &n->id, host) < 0 ? "NEW" : host);
+	return true;
+}
+
+bool cli_node_tell_move(const char *verb, const struct node_identity *id, const struct config *c)
+{
+	const struct node_address own = node_address_make(id->id, id->host, id->port);
+	const struct config_node *holder = node_address_holder(c, &own);
+	const char *fault = node_address_fault(c, &own);
+
+	if (!own_address_is_unrecorded(c, id))
+		return false;
+	print_error("cfs %s: node %s waits until the cluster has recorded its new address %s: ", verb, id->name, id->host);
+	if (fault)
+		print_error("%s, so choose another with cfs up --address\n", fault);
+	else if (holder)
+		print_error("that is still the address of %s. Run cfs up --address on that node too, or choose another here\n", holder->name);
+	else
+		print_error("that needs cfsd here, and a quorum. Start the other nodes; if their addresses have changed too, "
+			    "run cfs up --address NEW --peer %s on each\n", id->host);
 	return true;
 }
 

@@ -30,5 +30,7 @@ const struct config_node *cli_node_find(const char *verb, const struct cli_node 
 int cli_check_disks(const char *verb);
 /* Says on stderr that the machine lacks the node's address, if that is so. */
 bool cli_node_tell_wait(const char *verb, const struct cli_node *n);
+/* The same if the address has changed, and C does not have the new one. */
+bool cli_node_tell_move(const char *verb, const struct node_identity *id, const struct config *c);
 
 #endif

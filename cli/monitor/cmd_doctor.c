@@ -91,6 +91,8 @@ int cmd_doctor(int argc, char **argv)
 	s = status_ask("doctor", &n, STATUS_ALL);
 	if (!s)
 		return 1;
+	if (!cli_node_tell_wait("doctor", &n))
+		cli_node_tell_move("doctor", &n.id, s->config);
 	status_ask_transports(s, &n);
 	return examine(&n, s, json);
 }

@@ -88,8 +88,7 @@ static int lock(void)
 static int run_steps(const struct new_node *a, const struct join_token *token)
 {
 	_cleanup_close_ int lock_fd = lock();
-	/* sd_booted(3) */
-	bool has_systemd = access("/run/systemd/system", F_OK) == 0;
+	bool has_systemd = up_has_systemd();
 	bool is_member = access(STATE_DIR_DEFAULT "/node", F_OK) == 0;
 	int status = lock_fd < 0 || cli_check_disks("up") < 0 ?
 			     1 :
@@ -99,6 +98,8 @@ static int run_steps(const struct new_node *a, const struct join_token *token)
 		status = is_member ? up_check_member(a, token) : up_become_member(a, token);
 	if (!status)
 		status = up_start_service(has_systemd);
+	if (!status)
+		status = up_wait_for_address();
 	if (!status)
 		status = up_mount(has_systemd);
 	return status ? status : up_invite(token && token->uses);
@@ -111,7 +112,8 @@ int cmd_up(int argc, char **argv)
 	const struct cli_option options[] = {
 		{ "name", 'n', "NAME", 0, "The node's name [the host name]", .text = &a.name },
 		{ "address", 'a', "HOST[:PORT]", 0,
-		  "Address at which other nodes reach this node [its first address, port 7480]",
+		  "Address at which other nodes reach this node; on a node, its new address [its "
+		  "first address, or with TOKEN the one that reaches the cluster; port 7480]",
 		  .text = &a.address },
 		{ NULL, 0, NULL, 0, "On the first machine:", 1 },
 		{ "cluster", 'c', "NAME", 0, "The cluster's name [cfs]", .text = &a.cluster },
@@ -121,6 +123,10 @@ int cmd_up(int argc, char **argv)
 		{ NULL, 0, NULL, 0, "With TOKEN:", 2 },
 		{ "witness", 'w', NULL, 0, "Join as a witness, which votes but stores no files",
 		  .flag = &a.witness },
+		{ NULL, 0, NULL, 0, "On a node:", 3 },
+		{ "peer", 'p', "HOST[:PORT]", 0,
+		  "The new address of any other node, after the cluster was renumbered",
+		  .text = &a.peer },
 		{ 0 },
 	};
 	struct join_token token;

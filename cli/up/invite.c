@@ -39,10 +39,10 @@ static int print_command(const struct cli_node *n)
 static void explain(const struct cli_node *n, int err)
 {
 	if (err == -EHOSTUNREACH)
-		print_error(
-			"cfs up: this node is set up, but cluster %s has no quorum, so files "
-			"wait and no machine can join: start the other nodes (see cfs status)\n",
-			n->id.cluster_name);
+		print_error("cfs up: this node is set up, but cluster %s has no quorum, so files "
+			    "wait and no machine can join: start the other nodes (see cfs status)"
+			    " or, if their addresses have changed, name one with --peer\n",
+			    n->id.cluster_name);
 	else if (err == -EINPROGRESS)
 		print_error("cfs up: this node is set up, but cluster %s does not count it as up: "
 			    "see cfs status and the log of cfsd\n",

@@ -89,6 +89,11 @@ int up_become_member(const struct new_node *a, const struct join_token *token)
 			    "files: give --witness with the TOKEN of a cluster\n");
 		return EXIT_USAGE;
 	}
+	if (a->peer) {
+		print_error("cfs up: --peer is for a node, and this machine is none yet: join with "
+			    "cfs up TOKEN, and leave the option out\n");
+		return EXIT_USAGE;
+	}
 	status = clear_remains(token != NULL);
 	if (!status)
 		status = token ? new_node_join(a, &id) : new_node_init(a, &id);
@@ -117,24 +122,18 @@ static int check_token(const struct cli_node *n, const struct join_token *token)
 	return 1;
 }
 
-static bool is_own_address(const struct node_identity *id, const char *address)
-{
-	char host[CONFIG_ADDRESS_MAX];
-	uint16_t port;
-
-	return cli_resolve_address(address, host, &port) == 0 && !strcmp(host, id->host) &&
-	       port == id->port;
-}
-
 static int check_options(const struct node_identity *id, const struct new_node *a)
 {
 	const char *option = NULL;
 
-	if (a->name && strcmp(a->name, id->name) != 0)
-		option = "--name";
-	else if (a->address && !is_own_address(id, a->address))
-		option = "--address";
-	else if (a->cluster && strcmp(a->cluster, id->cluster_name) != 0)
+	if (a->name && strcmp(a->name, id->name) != 0) {
+		print_error(
+			"cfs up: this machine is node %s already, and --name cannot change that: "
+			"leave the option out, or run cfs node rename %s %s\n",
+			id->name, id->name, a->name);
+		return 1;
+	}
+	if (a->cluster && strcmp(a->cluster, id->cluster_name) != 0)
 		option = "--cluster";
 	else if (a->max_nodes && cpid_bits_for((uint32_t)a->max_nodes) != id->pid_bits)
 		option = "--max-nodes";
@@ -183,6 +182,8 @@ static int check_cluster(struct cli_node *n, const struct new_node *a)
 	status = check_level(n->config, a->level);
 	if (!status && self && a->witness)
 		status = check_witness(self);
+	if (!status)
+		status = up_change_address(n, r > 0, a);
 	if (!status)
 		print_node(&n->id, "is already a node of",
 			   a->witness || (self && self->use == NODE_WITNESS));

@@ -4,8 +4,10 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
 
@@ -14,6 +16,12 @@
 #include "cli/up/steps.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/clock.h"
+#include "common/escape.h"
+#include "common/file.h"
+#include "common/input.h"
+
+enum { STOP_MS = 40000, PAUSE_US = 50000 };
 
 static bool cfsd_is_running(void)
 {
@@ -73,4 +81,55 @@ static int start_without_systemd(void)
 int up_start_service(bool has_systemd)
 {
 	return has_systemd ? start_with_systemd() : start_without_systemd();
+}
+
+/* The pid in cfsd.lock, if a cfsd has it; it may be of another pid namespace. Else 0. */
+static pid_t find_daemon(void)
+{
+	_cleanup_free_ char *text = NULL;
+	char link[32], exe[PATH_MAX] = "";
+	uint64_t pid;
+	size_t len;
+
+	if (file_load(STATE_DIR_DEFAULT, "cfsd.lock", sizeof(link), &text, &len) < 0 ||
+	    input_number(input_trim(input_of(text)), 1, INT_MAX, &pid) < 0)
+		return 0;
+	snprintf(link, sizeof(link), "/proc/%d/exe", (int)pid);
+	if (readlink(link, exe, sizeof(exe) - 1) < 0)
+		return 0;
+	/* After an upgrade " (deleted)" follows. */
+	return strncmp(basename(exe), "cfsd", 4) ? 0 : (pid_t)pid;
+}
+
+int up_stop_service(void)
+{
+	_cleanup_close_ int fd = open(STATE_DIR_DEFAULT "/cfsd.lock", O_RDWR | O_CREAT | O_CLOEXEC,
+				      0600);
+	uint64_t until_ms;
+	pid_t pid;
+
+	if (fd < 0) {
+		print_error("cfs up: cannot open " STATE_DIR_DEFAULT "/cfsd.lock: %s\n",
+			    strerror(errno));
+		return -1;
+	}
+	if (up_has_systemd())
+		command_run((const char *[]){ "systemctl", "stop", "cfsd", NULL }, NULL);
+	pid = cfsd_is_running() ? find_daemon() : 0;
+	until_ms = pid && kill(pid, SIGTERM) == 0 ? monotonic_ms() + STOP_MS : 0;
+	while (flock(fd, LOCK_EX | LOCK_NB) < 0) {
+		if (monotonic_ms() >= until_ms) {
+			print_error("cfs up: cfsd cannot be stopped, so nothing has changed: stop "
+				    "it yourself, " UP_AGAIN "\n");
+			return -1;
+		}
+		usleep(PAUSE_US);
+	}
+	return TAKE_FD(fd);
+}
+
+/* sd_booted(3) */
+bool up_has_systemd(void)
+{
+	return access("/run/systemd/system", F_OK) == 0;
 }

@@ -74,7 +74,7 @@ must_say "node2 is already a node"
 [[ $(token_in "$said") == cfs1-* && $(token_in "$said") != "$token" ]] || fail "no fresh token: $said"
 must_be "daemons and mounts" "$(daemons node2)" "$before"
 must_fail "--name cannot change" on node2 cfs up --name other
-must_fail "--address cannot change" on node2 cfs up --address 10.99.0.2:7490
+must_fail "not an address of this machine" on node2 cfs up --address 10.99.0.22
 must_fail "cfs fs witness node2" on node2 cfs up --witness
 
 step "it repairs the daemon, the fstab line and a mount that has lost its daemon"

@@ -58,6 +58,13 @@ has_warning() { [[ $(on node2 journalctl -o cat -t mount -p warning) == *"mount:
 eventually 20 "a warning of the mount" has_warning
 must_work node2
 
+step "a node's ports change, and change back"
+for port in 7490 7480; do
+	on node3 cfs up --address "10.98.0.3:$port" >/dev/null
+	must_be "the port of node3" "$(says node1 's["nodes"][2]["port"]')" $port
+	must_run node3
+done
+
 step "a node boots without a quorum, and the cluster works once the others follow"
 eventually 20 "three replicas" copies_in_sync node1 3
 roots kill

@@ -21,6 +21,7 @@
 #include "common/file.h"
 #include "common/log.h"
 #include "common/mailbox.h"
+#include "wire/rpc/rpc_latency.h"
 #include "wire/tls/tls.h"
 
 enum { LEAVE_MS = 1500, ROOT_FS = 1 };
@@ -302,6 +303,7 @@ static int start_listening(struct cfsd *d)
 		return r;
 	doors_guard(d->rpc, NULL);
 	rpc_use_rdma(d->rpc, d->rdma);
+	rpc_measure_latencies(d->rpc, d->latencies);
 	/* Before the port opens: a mount that has connected to the port stays there. */
 	if (d->socket_dir)
 		listen_locally(d);

@@ -26,6 +26,7 @@ struct cfsd {
 	unsigned readers, tls_threads;
 	bool cramped; /* as in struct reading_load */
 	struct rdma_host *rdma; /* NULL: TCP only */
+	struct latencies *latencies; /* NULL: nothing is measured */
 	struct site_quorum_source site_quorum;
 	void (*renew_job_lease)(uint32_t epoch, uint64_t until_ms); /* as in struct cluster_conf */
 	void (*leaving)(struct cfsd *d); /* others serve now: whatever else uses rpc or loop has to end; may be NULL */

@@ -42,6 +42,7 @@
 #include "shm/launcher.h"
 #include "vip/launcher.h"
 #include "wire/rdma/host.h"
+#include "wire/rpc/rpc_latency.h"
 
 enum { STOP_MS = 5000, STUCK_MS = 30000, PID_MAX_LOOK_MS = 1000 };
 
@@ -64,6 +65,7 @@ struct program {
 	struct launcher *vips;
 	struct shm_launcher shm;
 	struct heap heap;
+	struct latencies latencies;
 	struct shutdown shutdown;
 	struct address_watch address;
 	bool is_stopping, has_lost_address;
@@ -526,6 +528,7 @@ static int run(struct program *d)
 	boot_wait_for_address(d->cfsd.state_dir, &d->cfsd.id, &d->notify, release_caller, d);
 	daemon_raise_file_limit();
 	event_log_init(&d->events, &d->cfsd);
+	d->cfsd.latencies = &d->latencies;
 	d->cfsd.happened = on_event;
 	d->cfsd.renew_job_lease = job_lease_renew;
 	d->cfsd.socket_dir = RPC_LOCAL_DIR;

@@ -89,6 +89,7 @@ static bool write_own(FILE *out)
 		return false;
 	status_ask_usages(s, &n);
 	status_ask_transports(s, &n);
+	status_ask_latencies(s, &n);
 	metrics_write(out, s);
 	if (s->quorum)
 		quota_metrics_write(out, s);

@@ -7,6 +7,7 @@
 
 #include "cli/lib/json.h"
 #include "cli/lib/lookup.h"
+#include "cli/status/latencies.h"
 #include "cli/status/transports.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -42,7 +43,7 @@ static void write_label(FILE *out, const char *name, const char *value)
 }
 
 /* LABELS: names and values in turn, up to a NULL. */
-static void write_sample(const struct writer *w, uint64_t value, const char *const *labels)
+static void write_series(const struct writer *w, const char *const *labels)
 {
 	fprintf(w->out, "%s{", w->name);
 	write_label(w->out, "cluster", w->s->config->name);
@@ -50,7 +51,13 @@ static void write_sample(const struct writer *w, uint64_t value, const char *con
 		fputc(',', w->out);
 		write_label(w->out, labels[0], labels[1]);
 	}
-	fprintf(w->out, "} %" PRIu64 "\n", value);
+	fputc('}', w->out);
+}
+
+static void write_sample(const struct writer *w, uint64_t value, const char *const *labels)
+{
+	write_series(w, labels);
+	fprintf(w->out, " %" PRIu64 "\n", value);
 }
 
 #define SAMPLE(w, value, ...) write_sample(w, value, (const char *const[]){ __VA_ARGS__, NULL })
@@ -413,6 +420,45 @@ static void write_transports(struct writer *w)
 		write_link_sample(w, field_count(row, "fallbacks"), row, NULL);
 }
 
+/* ---- latencies ---- */
+
+#define DURATION "cfs_request_duration_seconds"
+
+static void write_histogram(struct writer *w, const char *node, const char *operation,
+			    const uint64_t fields[LATENCY_FIELDS])
+{
+	uint64_t count = 0;
+	char bound[24];
+
+	w->name = DURATION "_bucket";
+	for (size_t i = 0; i < LATENCY_BUCKETS; i++) {
+		count += fields[i];
+		snprintf(bound, sizeof(bound), "%g", (double)latency_bound_us(i) / 1e6);
+		SAMPLE(w, count, "node", node, "operation", operation, "le",
+		       i + 1 < LATENCY_BUCKETS ? bound : "+Inf");
+	}
+	w->name = DURATION "_sum";
+	write_series(w, (const char *const[]){ "node", node, "operation", operation, NULL });
+	fprintf(w->out, " %.6f\n", (double)fields[LATENCY_SUM] / 1e6);
+	w->name = DURATION "_count";
+	SAMPLE(w, count, "node", node, "operation", operation);
+}
+
+static void write_latencies(struct writer *w)
+{
+	static const char *const operations[LATENCY_KINDS] = { "fsync", "read", "write",
+							       "metadata" };
+	const struct node_latencies *all = w->s->latencies;
+
+	fputs("# HELP " DURATION " Time that a server took to answer a mount's request.\n"
+	      "# TYPE " DURATION " histogram\n",
+	      w->out);
+	for (size_t i = 0; all && i < w->s->config->nr_nodes; i++)
+		for (size_t kind = 0; all[i].is_known && kind < LATENCY_KINDS; kind++)
+			write_histogram(w, w->s->config->nodes[i].name, operations[kind],
+					all[i].of[kind]);
+}
+
 /* ---- the cluster ---- */
 
 static void write_links(struct writer *w)
@@ -453,6 +499,7 @@ void metrics_write(FILE *out, const struct status *s)
 		return;
 	write_nodes(&w);
 	write_filesystems(&w);
+	write_latencies(&w);
 	write_scrubs(&w);
 	write_external(&w);
 	write_jobs(&w);

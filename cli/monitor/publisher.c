@@ -78,6 +78,7 @@ static void add_status(json_t *report, struct cli_node *n, struct status *s)
 {
 	status_ask_usages(s, n);
 	status_ask_transports(s, n);
+	status_ask_latencies(s, n);
 	status_hide_private(s);
 	json_object_set_new(report, PUBLISHED_VERDICT, json_integer(s->verdict));
 	add_form(report, PUBLISHED_TABLE, status_print_table, s);

@@ -7,6 +7,7 @@
 #include "cli/lib/ask.h"
 #include "cli/lib/drift.h"
 #include "cli/lib/reach.h"
+#include "cli/status/latencies.h"
 #include "cli/status/transports.h"
 #include "cluster/config/tree_shape.h"
 #include "common/cleanup.h"
@@ -157,6 +158,11 @@ void status_ask_transports(struct status *s, const struct cli_node *n)
 	s->transports = transports_ask(n, s->config, &s->health.map, s->is_summarized);
 }
 
+void status_ask_latencies(struct status *s, const struct cli_node *n)
+{
+	s->latencies = s->quorum ? latencies_ask(n, s->config, &s->health.map) : NULL;
+}
+
 void status_hide_private(struct status *s)
 {
 	drift_hide_private(s->shared);
@@ -178,6 +184,7 @@ void status_free_p(struct status **slot)
 	free(s->answers);
 	free(s->integrity);
 	free(s->jobs);
+	free(s->latencies);
 	free(s->usages.v);
 	json_decref(s->shared);
 	json_decref(s->transports);

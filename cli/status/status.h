@@ -42,6 +42,7 @@ struct status {
 	struct job_summary *jobs; /* for each declared job; NULL without a quorum */
 	struct usages usages; /* empty before status_ask_usages() */
 	json_t *transports; /* cli/status/transports.h; NULL before status_ask_transports() */
+	struct node_latencies *latencies; /* for each node; NULL before status_ask_latencies() */
 	enum status_verdict verdict;
 	json_t *problems; /* objects with severity, kind and text; the worst come first */
 };
@@ -52,6 +53,7 @@ struct status *status_ask(const char *verb, const struct cli_node *n, enum statu
 void status_ask_usages(struct status *s, const struct cli_node *n);
 /* Adds the RDMA devices, and the traffic of the links. */
 void status_ask_transports(struct status *s, const struct cli_node *n);
+void status_ask_latencies(struct status *s, const struct cli_node *n);
 /* Leaves what ordinary users may see. Why a job is down can quote its check's output. */
 void status_hide_private(struct status *s);
 void status_free_p(struct status **slot);

@@ -52,6 +52,15 @@ for sample in 'hard_limit_bytes{cluster="cfs",filesystem="root",type="user",id="
 	'used_files{cluster="cfs",filesystem="root",type="tree",id="caf\\351"} 1'; do
 	eventually 20 "cfs_quota_$sample" has_metric node2 "cfs_quota_$sample"
 done
+requests() { on node1 cfs metrics | awk "/^cfs_request_duration_seconds_count.*\"$1\"/ { n += \$2 } END { print n + 0 }"; }
+on node1 cfs fs create timed --at /cluster/timed >/dev/null
+for dir in /cluster /cluster/timed; do
+	before=$(requests fsync)
+	on node2 sh -c "for _ in 1 2 3 4 5; do echo | dd of=$dir/synced conv=fsync status=none; done"
+	(($(requests fsync) >= before + 5)) || fail "the histogram lacks the syncs in $dir"
+done
+on node1 cfs fs destroy timed --force --yes >/dev/null
+(($(requests metadata) > 0)) || fail "the histogram lacks the lookups"
 text=$(on node1 cfs metrics)
 "$bin/promtool" check metrics <<<"$text"
 on node2 "${user[@]}" cfs metrics | "$bin/promtool" check metrics

@@ -21,6 +21,7 @@
 #include "common/log.h"
 #include "wire/errors.h"
 #include "wire/rpc/rpc_internal.h"
+#include "wire/rpc/rpc_latency.h"
 
 /* ---- deadlines: one timer ---- */
 
@@ -369,6 +370,8 @@ void rpc_reply(struct rpc_req *rq, int status, const void *rep)
 
 	assert(status <= 0);
 	if (conn) {
+		if (rq->arrived_ns)
+			latencies_add(conn->rpc->latencies, latency_kind_of(rq->info->number), (uv_hrtime() - rq->arrived_ns) / 1000);
 		forget(rq);
 		rpc_send_reply(conn, rq->info, rq->info->number, rq->id, status, rep);
 	}
@@ -457,6 +460,8 @@ static void serve(struct rpc_conn *conn, const struct msg_info *info, const stru
 	rq->info = info;
 	rq->id = frame->h.id;
 	rq->frame = frame;
+	if (conn->rpc->latencies && latency_kind_of(info->number) != LATENCY_KINDS)
+		rq->arrived_ns = uv_hrtime();
 	DL_APPEND(conn->reqs, rq);
 	conn->nr_reqs++;
 	conn->held_bytes += frame->h.length;

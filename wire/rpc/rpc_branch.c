@@ -309,6 +309,7 @@ int rpc_branch_new(struct rpc *trunk, struct mailbox *trunk_mailbox, uv_loop_t *
 	if (r < 0)
 		return r;
 	rpc_use_rdma(*ret_rpc, trunk->rdma);
+	(*ret_rpc)->latencies = trunk->latencies;
 	(*ret_rpc)->number = ++trunk->nr_branches;
 	(*ret_rpc)->trunk_mailbox = trunk_mailbox;
 	(*ret_rpc)->mailbox = mailbox;

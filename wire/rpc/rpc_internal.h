@@ -114,6 +114,7 @@ struct rpc {
 	struct rpc_links closed; /* the traffic of connections that are gone */
 	char device[RDMA_DEVICE_NAME_SIZE]; /* for links_get */
 	uint64_t device_checked_until_ms;
+	struct latencies *latencies; /* NULL: nothing is measured */
 
 	/* of a trunk (rpc_branch.c) */
 	struct tls_identity *tls;
@@ -187,6 +188,7 @@ struct rpc_req {
 	struct rpc_conn *conn; /* NULL: gone */
 	const struct msg_info *info;
 	uint64_t id;
+	uint64_t arrived_ns; /* 0: its latency is not measured */
 	struct frame *frame; /* what msg borrows from */
 	struct rpc_req *prev, *next;
 	_Alignas(16) uint8_t msg[]; /* struct msg_<name>_req */

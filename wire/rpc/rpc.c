@@ -379,6 +379,22 @@ void rpc_reply(struct rpc_req *rq, int status, const void *rep)
 	free(rq);
 }
 
+static void serve_latencies(void *latencies, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	uint8_t bytes[LATENCIES_PACKED_SIZE];
+
+	(void)conn, (void)msg;
+	latencies_pack(latencies, bytes);
+	rpc_reply(rq, 0, &(struct msg_latency_get_rep){ { bytes, sizeof(bytes) } });
+}
+
+void rpc_measure_latencies(struct rpc *rpc, struct latencies *l)
+{
+	rpc->latencies = l;
+	if (l)
+		rpc_handle(rpc, MSG_latency_get, serve_latencies, l);
+}
+
 struct rpc_conn *rpc_req_conn(const struct rpc_req *rq)
 {
 	return rq->conn;

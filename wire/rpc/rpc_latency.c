@@ -2,7 +2,7 @@
 #include "wire/rpc/rpc_latency.h"
 
 #include "common/bytes.h"
-#include "wire/rpc/rpc_internal.h"
+#include "wire/message.h"
 
 uint64_t latency_bound_us(size_t bucket)
 {
@@ -58,22 +58,9 @@ void latencies_add(struct latencies *l, enum latency_kind kind, uint64_t time_us
 	atomic_fetch_add_explicit(&l->of[kind][LATENCY_SUM], time_us, memory_order_relaxed);
 }
 
-static void on_get(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+void latencies_pack(const struct latencies *l, uint8_t ret_bytes[LATENCIES_PACKED_SIZE])
 {
-	uint8_t bytes[LATENCY_KINDS][LATENCY_FIELDS][8];
-	struct latencies *l = ctx;
-
-	(void)conn;
-	(void)msg;
 	for (size_t kind = 0; kind < LATENCY_KINDS; kind++)
-		for (size_t i = 0; i < LATENCY_FIELDS; i++)
-			put_le64(bytes[kind][i], l->of[kind][i]);
-	rpc_reply(rq, 0, &(struct msg_latency_get_rep){ { bytes, sizeof(bytes) } });
-}
-
-void rpc_measure_latencies(struct rpc *rpc, struct latencies *l)
-{
-	rpc->latencies = l;
-	if (l)
-		rpc_handle(rpc, MSG_latency_get, on_get, l);
+		for (size_t i = 0; i < LATENCY_FIELDS; i++, ret_bytes += 8)
+			put_le64(ret_bytes, l->of[kind][i]);
 }

@@ -14,6 +14,7 @@ enum {
 	LATENCY_BUCKETS = 17, /* the last one has no bound */
 	LATENCY_SUM = LATENCY_BUCKETS, /* of all times, in microseconds */
 	LATENCY_FIELDS,
+	LATENCIES_PACKED_SIZE = 8 * LATENCY_KINDS * LATENCY_FIELDS,
 };
 
 /* Starts as zeros. All threads may add to it. A request counts in one bucket only. */
@@ -28,7 +29,8 @@ uint64_t latency_bound_us(size_t bucket);
 /* LATENCY_KINDS: messages of this type are not measured. */
 enum latency_kind latency_kind_of(uint16_t type);
 void latencies_add(struct latencies *l, enum latency_kind kind, uint64_t time_us);
-/* RPC, and the branches that are made later, measure into L, which must outlive them. NULL: not. */
+void latencies_pack(const struct latencies *l, uint8_t ret_bytes[LATENCIES_PACKED_SIZE]);
+/* In rpc.c. RPC and its later branches measure into L, which must outlive them; or not, if NULL. */
 void rpc_measure_latencies(struct rpc *rpc, struct latencies *l);
 
 #endif

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # With systemd as PID 1: a node returns by itself from a boot in which its disk, its address or its
-# peers come late, or its clock is wrong. Meanwhile cfs status says what it waits for.
+# peers come late, its clock is wrong or its address new. Meanwhile cfs status says what it waits for.
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
 faketime=$(compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' | head -n 1) || skip "needs libfaketime"
@@ -11,6 +11,7 @@ faketime=$(compgen -G '/usr/lib/*/faketime/libfaketimeMT.so.1' | head -n 1) || s
 reboot_node3() { roots kill node3 && roots boot node3; }
 status_says() { [[ $(on node3 cfs status 2>&1) == *"$1"* ]]; }
 is_healthy() { on node3 cfs status --check >/dev/null 2>&1; }
+has_address() { [[ $(on node1 cfs status) == *" $1:7480"* ]]; }
 write_synced() { on node1 sh -c 'seq 10000 | dd of="/cluster/$0" conv=fsync status=none' "$1"; }
 has_file() { ON_LIMIT=20 on node3 sh -c 'seq 10000 | cmp -s - "/cluster/$0"' "$1"; }
 must_be_back() # FILE
@@ -68,6 +69,17 @@ reboot_node3
 write_synced clock
 must_be_back clock
 on node3 rm /etc/default/cfsd
+
+step "a new DHCP lease changes the address of the running node"
+on node3 sh -c 'ip address flush dev eth0; ip address add 10.98.0.33/24 dev eth0'
+write_synced lease
+eventually 90 "the cluster has the new address" has_address 10.98.0.33
+must_be_back lease
+
+step "the next boot brings the first address again"
+reboot_node3
+eventually 90 "the cluster has that address" has_address 10.98.0.3
+must_be_back lease
 
 step "after a loss of power, the peers boot later"
 write_synced peers

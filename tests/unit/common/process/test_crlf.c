@@ -30,9 +30,10 @@ Test(crlf, arguments_lose_the_carriage_return_unless_a_file_has_it)
 {
 	char *argv[] = { WORD("cfs"), WORD("a\r"), WORD("f\r"), WORD("--at=f\r"),
 			 WORD(""),    WORD("\r"),  NULL };
+	static char own[] = "CFS_A=b\r", other[] = "OTHER=b\r";
 
 	cr_assert_eq(file_replace(".", "f\r", "", 0, 0644), 0);
-	cr_assert(!putenv(WORD("CFS_A=b\r")) && !putenv(WORD("OTHER=b\r")));
+	cr_assert(!putenv(own) && !putenv(other));
 	cr_assert_eq(crlf_strip_arguments(6, argv), 5);
 	cr_expect_str_eq(argv[1], "a");
 	cr_expect_str_eq(argv[2], "f\r");

@@ -37,7 +37,9 @@ watch_for_second_copies() # FILE: until it is removed
 		    found = collections.defaultdict(dict)
 		    for pid in filter(str.isdigit, os.listdir("/proc")):
 		        try:
-		            name = re.search(r"^\S*postgres|app\.py|^\S*qemu-system", open(f"/proc/{pid}/cmdline").read())
+		            command = open(f"/proc/{pid}/cmdline").read()
+		            # Each boot runs Debian's postgresql-generator.
+		            name = "system-generators" not in command and re.search(r"^\S*postgres|app\.py|^\S*qemu-system", command)
 		            node = name and re.search(rf"/{os.environ['CFS_ROOTS']}/(node\d)/", open(f"/proc/{pid}/cgroup").read())
 		        except (OSError, ValueError):
 		            continue

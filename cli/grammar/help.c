@@ -6,17 +6,42 @@
 
 #include "cli/grammar/synopsis.h"
 
-enum { WIDTH = 79, USAGE_INDENT = 11, SHORT_TEXT_MAX = 64 };
+enum { WIDTH = 79, USAGE_INDENT = 11, SHORT_TEXT_MAX = 64, NAME_WIDTH = 10, SUMMARY_WIDTH = 23 };
+
+/* ---- all commands ---- */
+
+/* NULL at the end of the group. */
+static const struct grammar_row *next_command(const struct grammar_row *row)
+{
+	while ((++row)->kind >= ROW_SUBCOMMAND)
+		;
+	return row->kind == ROW_COMMAND ? row : NULL;
+}
+
+/* Two commands a line, or they would not fit on a screen of 24 lines. */
+static void print_group(FILE *out, const struct grammar_row *group)
+{
+	const struct grammar_row *row = next_command(group);
+
+	fprintf(out, "%s:\n", group->name);
+	while (row) {
+		const struct grammar_row *right = next_command(row);
+
+		fprintf(out, "  cfs %-*s %-*s", NAME_WIDTH, row->name, right ? SUMMARY_WIDTH : 0,
+			row->summary);
+		if (right)
+			fprintf(out, "  cfs %-*s %s", NAME_WIDTH, right->name, right->summary);
+		fputc('\n', out);
+		row = right ? next_command(right) : NULL;
+	}
+}
 
 void help_print_overview(FILE *out)
 {
 	fputs("usage: cfs COMMAND [SUBCOMMAND] [OPTION...] [ARGUMENT...]\n", out);
-	for (const struct grammar_row *row = grammar; row->kind; row++) {
+	for (const struct grammar_row *row = grammar; row->kind; row++)
 		if (row->kind == ROW_GROUP)
-			fprintf(out, "%s:\n", row->name);
-		else if (row->kind == ROW_COMMAND)
-			fprintf(out, "  cfs %-11s %s\n", row->name, row->summary);
-	}
+			print_group(out, row);
 	fputs("More: cfs COMMAND -h, cfs COMMAND SUBCOMMAND -h, cfs(1).\n", out);
 }
 

@@ -22,7 +22,9 @@ export CFS_STATE_DIR=/nonexistent
 mapfile -t verbs < <(sed -n 's/^CMD("\([a-z]*\)".*/\1/p' cli/grammar/commands.def)
 [[ ${#verbs[@]} -gt 5 ]] || complain "cli/grammar/commands.def cannot be read"
 overview=$("$cfs" -h)
-(($(wc -l <<<"$overview") <= 40 && $(wc -L <<<"$overview") < 80)) || complain "cfs -h does not fit on a screen"
+(($(wc -l <<<"$overview") <= 24 && $(wc -L <<<"$overview") < 80)) || complain "cfs -h does not fit on a screen"
+[[ $(grep -x '[A-Za-z]*:' <<<"$overview" | xargs) == "Nodes: Monitoring: Files: Processes:" ]] || complain "cfs -h lacks a heading"
+! grep -vxE '[A-Za-z]+:.*|(  cfs [a-z ]{11}[^ ].{22})?  cfs [a-z ]{11}[^ ].{0,21}' <<<"$overview" || complain "cfs -h: a summary is too long"
 manual=$(sed 's/\\-/-/g' man/cfs.1)
 
 pages_of() # VERB: the manual pages that its entry in cfs(1) names

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* cfs shm: lists, creates and removes segments of shared memory. */
+/* cfs shm: lists, creates, changes and removes segments of shared memory. */
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -17,7 +17,7 @@
 #include "shm/lib/cfs-shm.h"
 
 struct arguments {
-	enum { LIST, SHOW, CREATE, REMOVE } action;
+	enum { LIST, SHOW, CREATE, SET, REMOVE } action;
 	char **words; /* the action and its arguments, then NULL */
 	int nr_words;
 	uint64_t size;
@@ -39,6 +39,13 @@ static void parse_words(struct argp_state *state, struct arguments *a)
 				    input_remedy(input_of(words[2]), NULL));
 		if (!a->size || a->size > SHM_SIZE_MAX)
 			usage_error(state, "the size must be from 1 to 4G, not '%s'", words[2]);
+	} else if (!strcmp(words[0], "set")) {
+		a->action = SET;
+		if (a->nr_words == 3 && units_parse_size(words[2], &a->size) == 0)
+			usage_error(state, "%s: a segment's size is fixed: create another segment",
+				    words[1]);
+		if (a->nr_words != 2 || !a->has_mode)
+			usage_error(state, "set needs --mode and the path of one segment");
 	} else if (!strcmp(words[0], "remove")) {
 		a->action = REMOVE;
 		if (a->nr_words < 2)
@@ -74,10 +81,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	case ARGP_KEY_END:
 		if (a->nr_words)
 			parse_words(state, a);
-		if ((a->json && a->action > SHOW) || (a->has_mode && a->action != CREATE) ||
+		if ((a->json && a->action > SHOW) ||
+		    (a->has_mode && a->action != CREATE && a->action != SET) ||
 		    (a->force && a->action != REMOVE))
-			usage_error(state, "--json is for list and show, --mode for create, and "
-					   "--force for remove");
+			usage_error(state, "--json is for list and show, --mode for create and "
+					   "set, and --force for remove");
 		return 0;
 	default:
 		return ARGP_ERR_UNKNOWN;
@@ -100,6 +108,24 @@ static int remove_segment(const char *path, bool force)
 	if (r)
 		return r < 0 ? r : -EBUSY;
 	return unlink(path) < 0 ? -errno : 0;
+}
+
+/* Like show, it follows a symbolic link. Returns the exit status. */
+static int set_mode(const char *path, mode_t mode)
+{
+	_cleanup_close_ int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+	struct shm_header header;
+	int r = fd < 0 ? -errno : shm_header_read(fd, &header);
+
+	if (r == 0 && fchmod(fd, mode) < 0)
+		r = -errno;
+	if (r == -EACCES)
+		print_error("cfs shm: %s: you may not read it; if it is yours, use chmod\n", path);
+	else if (r == -EPERM)
+		print_error("cfs shm: %s: you may not change its mode; ask its owner\n", path);
+	else if (r < 0)
+		print_error("cfs shm: %s: %s\n", path, cfs_shm_strerror(r));
+	return r < 0;
 }
 
 static int report(const char *path, int r)
@@ -126,7 +152,8 @@ int cmd_shm(int argc, char **argv)
 	struct arguments a = { .words = words, .mode = 0600 };
 	const struct cli_option options[] = {
 		{ "json", 'j', NULL, 0, "list, show: as JSON", .flag = &a.json },
-		{ "mode", 'm', "MODE", 0, "create: the permissions, in octal (default 600)", 0 },
+		{ "mode", 'm', "MODE", 0,
+		  "create, set: the permissions, in octal (default 600 for create)", 0 },
 		{ "force", 'f', NULL, 0, "remove: even if processes use the segment",
 		  .flag = &a.force },
 		{ 0 },
@@ -145,6 +172,8 @@ int cmd_shm(int argc, char **argv)
 		return shm_list(words[1] ? words + 1 : everywhere, a.json);
 	if (a.action == SHOW)
 		return shm_show(words[1], a.json);
+	if (a.action == SET)
+		return set_mode(words[1], a.mode);
 	if (a.action == CREATE) {
 		umask(0);
 		return report(words[1], cfs_shm_create(words[1], a.size, a.mode));

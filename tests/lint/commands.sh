@@ -75,7 +75,8 @@ says "see cfs --help" xyzzy
 says "did you mean cfs fs destroy?" fs destory
 says "did you mean cfs node drain?" node drian
 says "did you mean cfs job remove?" job rm
-says "give list, show, create or remove" shm xyzzy
+says "give list, show, create, set or remove" shm xyzzy
+says "size is fixed: create another" shm set /cluster/table 2M
 says 'unknown subcommand a\012b' ip $'a\nb'
 says "Usage: cfs fs create|add NAME" help fs add
 says "Usage: cfs node drain" node --state-dir drain drain -h
@@ -95,6 +96,7 @@ for args in "status extra" "token extra" "leave extra" "sync a b" "remove" "remo
 	"node show" "node list a" "node show a b" "node set a" "node set a use=drained" "node set a colour=red" "node remove" \
 	"node remove a b" "node remove a --yes" "node drain" "token show" "token remove" "token list a" "token list --uses 2" \
 	"token create --list" "token remove a --json" "ip show" "ip set" "shm show" "shm show a b" "quota remove" \
+	"shm set a" "shm set --mode 600" "shm set --mode 600 a b" "shm set --mode 888 a" "shm set --mode 600 a --force" \
 	"quota remove --user 1 5G" "quota remove --user 1 --soft 5G" "job stop a -j" "service remove a -j" \
 	"init extra" "init --address not/an.address" "join node: token"; do
 	# shellcheck disable=SC2086  # words

@@ -68,6 +68,15 @@ cfs shm add /cluster/table 1M
 gives 1048576 'j["size"]' cfs shm show /cluster/table
 cfs shm show /cluster/table | grep -x 'mode: *0600' >/dev/null || fail "shm show lacks the mode"
 must_fail "cfs shm: /cluster: " cfs shm show /cluster
+must_fail "you may not read it" user shm set --mode 666 /cluster/table
+cfs shm set --mode 644 /cluster/table
+gives 0644 'j["mode"]' on node2 cfs shm show /cluster/table
+must_fail "ask its owner" user shm set --mode 666 /cluster/table
+on node1 install -m 600 /etc/passwd /cluster/plain
+for path in /cluster/plain /cluster; do
+	must_fail "not a shared memory segment" cfs shm set --mode 777 $path
+done
+must_be "the mode of another file" "$(on node1 stat -c %a /cluster/plain)" 600
 cfs quota set --user 1234 9M --soft 8M --files 20 --soft-files 10
 cfs quota list | grep 1234 >/dev/null || fail "quota list lacks the user"
 cfs quota remove --user 1234 | grep "no limit, holding" >/dev/null || fail "quota remove left a limit"

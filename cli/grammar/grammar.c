@@ -10,6 +10,7 @@ const struct grammar_row grammar[] = {
 #define DEFAULT_SUB(name, other_names, ...) SUB(name, other_names, __VA_ARGS__, .is_default = true)
 #define OWN_SUB(name, function, other_names, ...) \
 	SUB(name, other_names, __VA_ARGS__, .has_function = true)
+#define NO_SUB(name, other_names, why) { ROW_NO_SUB, name, why, .aliases = (other_names) },
 #define VALUES(what, values) { ROW_VALUES, what, values },
 #include "cli/grammar/commands.def"
 	{ ROW_END },
@@ -34,12 +35,12 @@ const struct grammar_row *grammar_command_of(const struct grammar_row *row)
 
 const struct grammar_row *grammar_next_sub(const struct grammar_row *row)
 {
-	while ((++row)->kind == ROW_VALUES)
+	while ((++row)->kind > ROW_SUBCOMMAND)
 		;
 	return row->kind == ROW_SUBCOMMAND ? row : NULL;
 }
 
-static bool has_alias(const struct grammar_row *sub, const char *word)
+static bool is_called(const struct grammar_row *sub, const char *word)
 {
 	for (const char *alias = sub->aliases ?: ""; *alias;) {
 		const size_t len = strcspn(alias, "|");
@@ -48,14 +49,22 @@ static bool has_alias(const struct grammar_row *sub, const char *word)
 			return true;
 		alias += len + (alias[len] == '|');
 	}
-	return false;
+	return !strcmp(sub->name, word);
 }
 
 const struct grammar_row *grammar_find_sub(const struct grammar_row *command, const char *word)
 {
 	FOR_EACH_SUB(sub, command)
-		if (!strcmp(sub->name, word) || has_alias(sub, word))
+		if (is_called(sub, word))
 			return sub;
+	return NULL;
+}
+
+const char *grammar_why_no_sub(const struct grammar_row *command, const char *word)
+{
+	for (const struct grammar_row *row = command + 1; row->kind >= ROW_SUBCOMMAND; row++)
+		if (row->kind == ROW_NO_SUB && is_called(row, word))
+			return row->synopsis;
 	return NULL;
 }
 

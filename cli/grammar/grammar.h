@@ -5,12 +5,12 @@
 
 #include <stdbool.h>
 
-enum row_kind { ROW_END, ROW_GROUP, ROW_COMMAND, ROW_SUBCOMMAND, ROW_VALUES };
+enum row_kind { ROW_END, ROW_GROUP, ROW_COMMAND, ROW_SUBCOMMAND, ROW_NO_SUB, ROW_VALUES };
 
 struct grammar_row {
 	enum row_kind kind;
 	const char *name;
-	const char *synopsis; /* of ROW_VALUES: the values */
+	const char *synopsis; /* of ROW_VALUES: the values; of ROW_NO_SUB: why */
 	const char *summary, *example;
 	const char *aliases; /* separated by | */
 	const char *page;
@@ -32,6 +32,8 @@ const struct grammar_row *grammar_next_sub(const struct grammar_row *row);
 	     (sub) = grammar_next_sub(sub))
 /* By name or alias. */
 const struct grammar_row *grammar_find_sub(const struct grammar_row *command, const char *word);
+/* Why COMMAND lacks the usual verb WORD, and what to do instead; or NULL. */
+const char *grammar_why_no_sub(const struct grammar_row *command, const char *word);
 /* The VALUES of COMMAND for an option or a placeholder, or NULL. */
 const char *grammar_values(const struct grammar_row *command, const char *what);
 /*

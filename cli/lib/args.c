@@ -63,8 +63,13 @@ static error_t parse_help(int key, char *arg, struct argp_state *state)
 static char *take_subcommand(struct verb_parser *p, const char *word, const struct argp_state *state)
 {
 	const struct grammar_row *sub = grammar_find_sub(p->row, word);
+	const char *why = grammar_why_no_sub(p->row, word);
 	char remedy[GRAMMAR_TEXT_MAX];
 
+	if (why) {
+		print_error("cfs %s %s: %s\n", p->row->name, word, why);
+		exit(EXIT_USAGE);
+	}
 	if (!sub || sub->has_function) {
 		usage_error(state, "unknown subcommand %s: %s", word, suggest(p->row, word, remedy));
 		exit(EXIT_USAGE);

@@ -69,6 +69,16 @@ says() # TEXT WORD...
 {
 	[[ $("$cfs" "${@:2}" 2>&1) == *"$1"* ]] || complain "cfs ${*:2} does not say \"$1\""
 }
+# Each noun has the usual verbs, or says what to do instead.
+for noun in "${verbs[@]}"; do
+	[[ $("$cfs" --complete help "$noun" "") ]] || continue
+	for verb in list show create add set remove; do
+		answer=$("$cfs" "$noun" "$verb" --usage 2>&1)
+		[[ $answer == "Usage: cfs $noun "*"$verb"* || $answer == "cfs $noun $verb: "*"run cfs "* ]] || complain "cfs $noun lacks $verb"
+	done
+done
+says "cfs token set: a token's uses and lifetime are fixed" token set 3f9a01c277de --ttl 2h
+says "cfs up TOKEN on that machine" node add node4
 says "did you mean cfs status?" stauts
 says "did you mean cfs checkpoint?" check
 says "see cfs --help" xyzzy
@@ -98,7 +108,7 @@ for args in "status extra" "token extra" "leave extra" "sync a b" "remove" "remo
 	"token create --list" "token remove a --json" "ip show" "ip set" "shm show" "shm show a b" "quota remove" \
 	"shm set a" "shm set --mode 600" "shm set --mode 600 a b" "shm set --mode 888 a" "shm set --mode 600 a --force" \
 	"quota remove --user 1 5G" "quota remove --user 1 --soft 5G" "job stop a -j" "service remove a -j" \
-	"init extra" "init --address not/an.address" "join node: token"; do
+	"token set a" "node create a" "balance set a" "init extra" "init --address not/an.address" "join node: token"; do
 	# shellcheck disable=SC2086  # words
 	is 2 "$cfs" $args
 done

@@ -199,37 +199,45 @@ static void print_damage(const struct status *s)
 	}
 }
 
-static void print_filling(const struct status *s, size_t max_names)
+/* Begins a paragraph with the nodes that MATCH, if there are any. Returns their number. */
+static size_t print_matching(const struct status *s, const char *heading, size_t max_names,
+			     bool (*match)(const struct status *s, const struct config_node *n))
 {
 	const struct config *c = s->config;
 	size_t nr = 0;
 
 	for (size_t i = 0; i < c->nr_nodes; i++)
-		if (is_filling(s, &c->nodes[i]) && nr++ < max_names)
-			printf("%s %s", nr > 1 ? "," : "\nDISK FILLING:", c->nodes[i].name);
+		if (match(s, &c->nodes[i]) && nr++ < max_names)
+			printf("%s %s", nr > 1 ? "," : heading, c->nodes[i].name);
 	if (nr > max_names)
 		printf(" and %zu more", nr - max_names);
-	if (nr)
+	return nr;
+}
+
+static void print_filling(const struct status *s, size_t max_names)
+{
+	if (print_matching(s, "\nDISK FILLING:", max_names, is_filling))
 		printf(". The disk of the state directory is over %d %% full. Enlarge it, delete "
 		       "files in /cluster, or run cfs fs balance.\n",
 		       DISK_FILLING_PERCENT);
 }
 
-/* Last, where it is seen. */
-static void print_full(const struct config *c, size_t max_names)
+static bool is_full(const struct status *s, const struct config_node *n)
 {
-	size_t nr = 0;
+	(void)s;
+	return n->disk_full;
+}
 
-	for (size_t i = 0; i < c->nr_nodes; i++)
-		if (c->nodes[i].disk_full && nr++ < max_names)
-			printf("%s %s", nr > 1 ? "," : "\nDISK FULL:", c->nodes[i].name);
-	if (nr > max_names)
-		printf(" and %zu more", nr - max_names);
+/* Last, where it is seen. */
+static void print_full(const struct status *s, size_t max_names)
+{
+	const size_t nr = print_matching(s, "\nDISK FULL:", max_names, is_full);
+
 	if (nr)
 		printf(". These nodes lack free space or inodes below %s. Delete files in /cluster "
 		       "or enlarge the disk; never delete anything in the state directory. %s\n",
 		       state_dir_choose(NULL),
-		       nr < c->nr_nodes ?
+		       nr < s->config->nr_nodes ?
 			       "A filesystem continues without these replicas while two "
 			       "others are in sync; otherwise nothing new can be written." :
 			       "Until then nothing new can be written.");
@@ -439,7 +447,7 @@ static void print_table(const struct status *s, bool is_short)
 	}
 	print_corosync(s);
 	print_filling(s, max_names);
-	print_full(c, max_names);
+	print_full(s, max_names);
 	if (!s->quorum)
 		(s->leader ? print_stranded : print_no_quorum)(s);
 }

@@ -95,3 +95,21 @@ int cli_remove_node(const char *verb, const struct cli_node *n, uint32_t id, con
 	}
 	return r < 0;
 }
+
+int cli_remove_other(const char *verb, const char *name)
+{
+	_cleanup_node_ struct cli_node n = { 0 };
+	const struct config_node *node;
+	int status = 1;
+
+	if (cli_node_load(verb, &n) < 0)
+		return 1;
+	node = cli_node_find(verb, &n, name);
+	if (node && node->id == n.id.id)
+		print_error("cfs %s: %s is this machine: use cfs leave\n", verb, node->name);
+	else if (node)
+		status = cli_remove_node(verb, &n, node->id, node->name);
+	if (!status)
+		printf("%s (node %u) was removed from cluster %s.\n", node->name, node->id, n.id.cluster_name);
+	return status;
+}

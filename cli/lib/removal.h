@@ -10,5 +10,7 @@
  * that its death is noticed, that others take over. Says on stderr why it cannot be done. The exit status of the verb.
  */
 int cli_remove_node(const char *verb, const struct cli_node *n, uint32_t id, const char *name);
+/* The same for the node that a user calls NAME, which must not be this machine. It reports success too. */
+int cli_remove_other(const char *verb, const char *name);
 
 #endif

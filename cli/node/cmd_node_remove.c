@@ -3,6 +3,7 @@
 #include "cli/fs/fs.h"
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/lib/removal.h"
 
 struct args {
 	char *node;
@@ -43,7 +44,7 @@ int cmd_node_remove(int argc, char **argv)
 		  "filesystem. To take out this machine, use cfs leave.",
 		  &a);
 	if (!a.gives_up)
-		return cmd_remove(3, (char *[]){ (char *)"remove", (char *)"--", a.node, NULL });
+		return cli_remove_other("node", a.node);
 	if (cli_connect("node", &n, FS_ASK_MS) < 0)
 		return 1;
 	return fs_give_up(&n, &(struct fs_args){ .words = &a.node, .nr_words = 1, .yes = a.yes });

@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* cfs node set: what cfs fs witness and cfs balance on|off do, as settings of a node. */
-#include <string.h>
-
 #include "cli/fs/fs.h"
 #include "cli/lib/args.h"
 #include "cli/lib/cmd.h"
+#include "cli/process/balance_set.h"
 #include "common/input.h"
 
 struct args {
 	char *node;
-	const char *balance; /* "on", "off" or NULL */
 	enum node_use use;
-	bool has_use, no_wait;
+	bool has_use, has_balance, balances, no_wait;
 };
 
 static void take_setting(struct argp_state *state, const char *word, struct args *a)
@@ -22,7 +20,8 @@ static void take_setting(struct argp_state *state, const char *word, struct args
 		a->use = input_is(setting, "use=stores") ? NODE_STORES : NODE_WITNESS;
 		a->has_use = true;
 	} else if (input_is(setting, "balance=on") || input_is(setting, "balance=off")) {
-		a->balance = input_is(setting, "balance=on") ? "on" : "off";
+		a->balances = input_is(setting, "balance=on");
+		a->has_balance = true;
 	} else if (input_is(setting, "use=drained")) {
 		usage_error(state, "a drain also moves jobs: run cfs node drain %s", a->node);
 	} else {
@@ -41,7 +40,7 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		a->node = arg;
 	else if (key == ARGP_KEY_ARG)
 		take_setting(state, arg, a);
-	else if (key == ARGP_KEY_END && !a->has_use && !a->balance)
+	else if (key == ARGP_KEY_END && !a->has_use && !a->has_balance)
 		argp_error(state, "give a node and a setting, such as node3 use=witness");
 	else
 		return ARGP_ERR_UNKNOWN;
@@ -66,8 +65,7 @@ int cmd_node_set(int argc, char **argv)
 		  &a);
 	if (cli_connect("node", &n, FS_ASK_MS) < 0 || !cli_node_find("node", &n, a.node))
 		return 1;
-	if (a.balance && cmd_balance(4, (char *[]){ (char *)"balance", (char *)a.balance,
-						    (char *)"--", a.node, NULL }))
+	if (a.has_balance && balance_set_switch("node", &n, a.balances, &a.node, 1))
 		return 1;
 	return a.has_use && fs_use_node("node", &n, a.node, a.use, a.no_wait, 0);
 }

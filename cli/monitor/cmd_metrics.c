@@ -91,8 +91,7 @@ static bool write_own(FILE *out)
 	status_ask_transports(s, &n);
 	status_ask_latencies(s, &n);
 	metrics_write(out, s);
-	if (s->quorum)
-		quota_metrics_write(out, s);
+	quota_metrics_write(out, s);
 	return true;
 }
 
@@ -129,6 +128,9 @@ static int serve(const struct options *o)
 		return 1;
 	}
 	print_error("cfs metrics: serving http://%s/metrics\n", address);
+	if (geteuid())
+		print_error(
+			"cfs metrics: warning: quotas are left out: run it as root to get them\n");
 	exporter_run(listener, write_metrics);
 	print_error("cfs metrics: the HTTP server on %s failed\n", address);
 	return 1;

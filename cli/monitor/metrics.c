@@ -356,6 +356,7 @@ static void write_jobs(struct writer *w)
 
 void metrics_write_quotas(FILE *out, const struct status *s, const struct quota_lines *lines)
 {
+	const size_t nr_lines = lines ? lines->nr : 0;
 	static const char *const metrics[][2] = {
 		{ "cfs_quota_used_bytes", "Space that counts against a quota." },
 		{ "cfs_quota_soft_limit_bytes", "The soft limit on space." },
@@ -366,9 +367,12 @@ void metrics_write_quotas(FILE *out, const struct status *s, const struct quota_
 	};
 	struct writer w = { out, s };
 
+	begin(&w, "cfs_quota_complete",
+	      "0 if quotas are left out: they need root, a mount, and servers that answer.");
+	SAMPLE(&w, lines && !lines->is_partial, NULL);
 	for (size_t m = 0; m < ARRAY_LEN(metrics); m++) {
 		begin(&w, metrics[m][0], metrics[m][1]);
-		for (size_t i = 0; i < lines->nr; i++) {
+		for (size_t i = 0; i < nr_lines; i++) {
 			const struct quota_line *l = &lines->of[i];
 			const struct quota_sum *sum = m < 3 ? &l->bytes : &l->files;
 			const uint64_t values[] = { sum->used, sum->soft, sum->hard };

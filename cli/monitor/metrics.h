@@ -10,6 +10,7 @@
 
 /* S is NULL if the cluster could not be asked. */
 void metrics_write(FILE *out, const struct status *s);
+/* LINES is NULL if no quota could be read. */
 void metrics_write_quotas(FILE *out, const struct status *s, const struct quota_lines *lines);
 
 #endif

@@ -72,6 +72,8 @@ static void add_form(json_t *report, const char *key, void (*print)(const struct
 static void print_metrics(const struct status *s)
 {
 	metrics_write(stdout, s);
+	/* Every user gets the report, and may not see the usage of others. */
+	metrics_write_quotas(stdout, s, NULL);
 }
 
 static void add_status(json_t *report, struct cli_node *n, struct status *s)

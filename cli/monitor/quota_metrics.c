@@ -22,8 +22,10 @@ static void add_limited(struct quota_lines *all, const char *fs)
 {
 	struct quota_lines lines;
 
-	if (quota_read(fs, &lines) < 0)
+	if (quota_read(fs, &lines) < 0) {
+		all->is_partial = true;
 		return;
+	}
 	for (struct quota_line *l = lines.of; l < lines.of + lines.nr; l++) {
 		struct quota_line copy = *l;
 
@@ -32,7 +34,7 @@ static void add_limited(struct quota_lines *all, const char *fs)
 		if (quota_has_limits(l) && strcmp(l->id, "default") != 0 &&
 		    strcmp(l->id, "-") != 0 &&
 		    !(quota_is_of_cluster(l) && quota_find(all, l->fs, l->type, l->id)))
-			quota_add(all, &copy);
+			all->is_partial |= quota_add(all, &copy) < 0;
 	}
 	quota_lines_release(&lines);
 }
@@ -40,7 +42,8 @@ static void add_limited(struct quota_lines *all, const char *fs)
 static _Noreturn void run_reader(int fd, const struct status *s)
 {
 	const int null = open("/dev/null", O_RDWR);
-	struct quota_lines all = { 0 };
+	/* The mount shows other users only their own quotas. */
+	struct quota_lines all = { .is_partial = geteuid() != 0 };
 	FILE *out;
 
 	/* It must hold neither the caller's output nor the sockets of the exporter. */
@@ -51,6 +54,8 @@ static _Noreturn void run_reader(int fd, const struct status *s)
 	for (size_t i = 0; i < s->config->nr_fs; i++)
 		if (s->config->fs[i].copies && status_fs_is_served(s, i))
 			add_limited(&all, s->config->fs[i].name);
+		else if (s->config->fs[i].copies)
+			all.is_partial = true;
 	out = fdopen(STDIN_FILENO, "w");
 	if (out)
 		metrics_write_quotas(out, s, &all);
@@ -107,9 +112,9 @@ void quota_metrics_write(FILE *out, const struct status *s)
 
 	if (stuck_reader && waitpid(stuck_reader, NULL, WNOHANG) != 0)
 		stuck_reader = 0;
-	is_read = buffer && !stuck_reader && ask_reader(buffer, s);
+	is_read = buffer && s->quorum && !stuck_reader && ask_reader(buffer, s);
 	if (buffer && fclose(buffer) == 0 && is_read)
 		fputs(text, out);
 	else
-		metrics_write_quotas(out, s, &(struct quota_lines){ 0 });
+		metrics_write_quotas(out, s, NULL);
 }

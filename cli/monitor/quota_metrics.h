@@ -7,7 +7,7 @@
 
 #include "cli/status/status.h"
 
-/* Takes at most a few seconds. Without a mount that answers, the metrics have no samples. */
+/* Takes at most a few seconds. If quotas are missing, cfs_quota_complete is 0. */
 void quota_metrics_write(FILE *out, const struct status *s);
 
 #endif

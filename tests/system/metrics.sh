@@ -77,7 +77,9 @@ for address in 0 65536 : 10.99.0.1:http '[::1' ''; do
 done
 must_fail "an address of this machine" on node1 cfs metrics --listen 10.99.0.2
 start node1 "${user[@]}" cfs metrics --listen
-start node1 cfs metrics --listen 9800
+# As the unit in docs/monitoring.md runs it: root without capabilities, on read-only mounts.
+start node1 unshare --mount sh -c 'for dir in /var/lib/cfs /cluster /cluster/proc; do mount -o remount,bind,ro $dir || exit; done
+	exec setpriv --bounding-set=-all --inh-caps=-all --no-new-privs cfs metrics --listen 9800'
 start node1 cfs metrics --listen=:9801
 start node2 cfs metrics --listen 10.99.0.2
 eventually 10 "the default is loopback" listens node1 9748 127.0.0.1:9748
@@ -90,8 +92,8 @@ step "HTTP"
 on node1 python3 - <<-'END'
 	import http.client, socket
 
-	def ask(method, path):
-	    c = http.client.HTTPConnection("127.0.0.1", 9748, timeout=100)
+	def ask(method, path, port=9748):
+	    c = http.client.HTTPConnection("127.0.0.1", port, timeout=100)
 	    c.request(method, path)
 	    r = c.getresponse()
 	    return r.status, r.getheader("Content-Type"), r.read()
@@ -103,7 +105,14 @@ on node1 python3 - <<-'END'
 	assert ask("HEAD", "/metrics")[::2] == (200, b"")
 	status, kind, body = ask("GET", "/metrics")
 	assert status == 200 and "version=0.0.4" in kind and b"\ncfs_up 1\n" in body, body
+	assert b'cfs_quota_complete{cluster="cfs"} 0' in body and b"\ncfs_quota_used" not in body, body
+	body = ask("GET", "/metrics", 9800)[2]
+	assert b'cfs_quota_complete{cluster="cfs"} 1' in body, body
+	assert b'filesystem="root",type="user",id="1000"} 2097152' in body, body
 END
+must_be "warnings of the exporters" "$(on node1 grep -c 'quotas are left out: run it as root' /var/log/monitor.log)" 1
+on node3 unshare --mount sh -c 'umount -l /cluster/proc && cfs metrics' | grep -Fx 'cfs_quota_complete{cluster="cfs"} 0' >/dev/null ||
+	fail "the metrics do not say that quotas are missing without a mount"
 end_if_short
 
 step "Prometheus"

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "cluster/identity/boot_needs.h"
 #include "cluster/identity/own_address.h"
 #include "common/log.h"
 
@@ -35,17 +34,17 @@ static void tell_why_not(const struct node_identity *id, int err)
 int address_replace(const char *state_dir, struct node_identity *id, bool tells)
 {
 	_cleanup_config_ const struct config *c = NULL;
-	char host[CONFIG_ADDRESS_MAX];
 	int r = node_identity_load(state_dir, id);
 	const struct node_identity old = *id;
+	struct node_address to = own_address_of(id);
 
-	if (!r && !boot_lacks_address(id->host))
+	if (!r && !own_address_is_missing(id))
 		return 0;
 	config_recall(state_dir, id, &c);
 	if (!r)
-		r = c ? own_address_find_successor(c, id, host) : -ENOMEM;
+		r = c ? own_address_find_successor(c, id, to.host) : -ENOMEM;
 	if (!r)
-		r = own_address_change(state_dir, c, id, host, id->port);
+		r = own_address_change(state_dir, c, id, &to);
 	if (!r)
 		log_warn("cfsd", "the address %s is gone: node %s takes %s instead", old.host,
 			 id->name, id->host);
@@ -61,7 +60,7 @@ static void look(uv_timer_t *t)
 	char host[CONFIG_ADDRESS_MAX];
 	int r;
 
-	w->missing_ms = boot_lacks_address(d->id.host) ? w->missing_ms + LOOK_MS : 0;
+	w->missing_ms = own_address_is_missing(&d->id) ? w->missing_ms + LOOK_MS : 0;
 	if (w->missing_ms < ADDRESS_PATIENCE_MS || !d->config)
 		return;
 	r = d->config->level < CONFIG_NODE_CHANGE_LEVEL ?

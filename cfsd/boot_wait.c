@@ -8,6 +8,7 @@
 
 #include "cfsd/address_watch.h"
 #include "cluster/identity/boot_needs.h"
+#include "cluster/identity/own_address.h"
 #include "common/log.h"
 #include "common/process/spawn.h"
 
@@ -65,12 +66,12 @@ void boot_wait_for_address(const char *state_dir, struct node_identity *id, cons
 {
 	char what[CONFIG_ADDRESS_MAX + 64];
 
-	if (!boot_lacks_address(id->host))
+	if (!own_address_is_missing(id))
 		return;
 	snprintf(what, sizeof(what), "this machine does not have the node's address %s", id->host);
 	announce(n, what);
 	waits(ctx);
-	for (unsigned looks = 1; boot_lacks_address(id->host); looks++) {
+	for (unsigned looks = 1; own_address_is_missing(id); looks++) {
 		uv_sleep(LOOK_MS);
 		node_identity_load(state_dir, id);
 		if (looks >= PATIENT_LOOKS && looks % LOOKS_PER_REPLACE == 0)

@@ -285,7 +285,9 @@ static int start_listening(struct cfsd *d)
 	struct rpc_self self = { .cluster_id = d->id.cluster_id,
 				 .node_id = d->id.id,
 				 .role = RPC_ROLE_NODE,
-				 .node_name = d->id.name };
+				 .node_name = d->id.name,
+				 .host = d->id.host,
+				 .other_hosts = d->id.other_hosts };
 	uint16_t port = (uint16_t)(d->id.port + PORT_FILES);
 	char path[4096];
 	int r;

@@ -91,7 +91,8 @@ static int start_rpc(struct daemon *d)
 		log_error("migrate", "cannot load the keys in %s: %s", dir, strerror(-r));
 		return r;
 	}
-	self = (struct rpc_self){ .cluster_id = d->id.cluster_id, .node_id = d->id.id, .role = RPC_ROLE_NODE, .node_name = d->id.name };
+	self = (struct rpc_self){ .cluster_id = d->id.cluster_id, .node_id = d->id.id, .role = RPC_ROLE_NODE, .node_name = d->id.name,
+				  .host = d->id.host, .other_hosts = d->id.other_hosts };
 	r = rpc_new(&d->loop, &self, tls, &d->rpc);
 	if (!r)
 		r = rpc_inherit_rdma(d->rpc);

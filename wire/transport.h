@@ -15,6 +15,7 @@
 #include <stdint.h>
 #include <uv.h>
 
+#include "common/net/host_list.h"
 #include "wire/codec.h"
 #include "wire/rdma_mode.h"
 
@@ -34,6 +35,8 @@ struct stream_events {
 	void (*closed)(void *ctx);
 	/* The stream now uses its queue pair (RDMA_USABLE), or has given it up. It can come inside `fill`: only take note of it. */
 	void (*rdma_changed)(void *ctx, enum rdma_obstacle obstacle);
+	/* The stream has lost its spare socket, or uses it now. FAILURE: why it left the other, or NULL. Only take note of it. */
+	void (*path_changed)(void *ctx, const char *failure);
 };
 
 struct transport;
@@ -59,9 +62,28 @@ struct transport_rdma_ops {
 	struct stream_traffic (*traffic)(const struct stream *s);
 };
 
+/* Lets a stream outlive the failure of a network. The user connects the spare socket; the bytes of the stream are not affected. */
+struct transport_path_ops {
+	/* As `listen`, also if this machine does not have HOST now. */
+	int (*listen)(struct transport *t, const char *host, uint16_t port, stream_accepted accepted, void *ctx, uint16_t *ret_port);
+	/* As `connect`, to the first of HOSTS that answers. */
+	int (*connect)(struct transport *t, const struct host_list *hosts, uint16_t port, const struct stream_events *ev, void *ctx,
+		       struct stream **ret_s);
+	/* Prepares S for spare sockets. The peer must have received all that was sent so far. 0 or -errno. */
+	int (*enable)(struct stream *s);
+	/* Takes the socket FD, also if it fails, in place of the spare one that S has. 0 or -errno. */
+	int (*add_spare)(struct stream *s, int fd, bool has_dialled);
+	/* Both ends go on with the spare socket. */
+	void (*use_spare)(struct stream *s);
+	/* The peer's numeric address on the socket in use, and on the spare one; NULL: there is none. */
+	const char *(*host)(const struct stream *s);
+	const char *(*spare_host)(const struct stream *s);
+};
+
 struct transport_ops {
 	const char *name;
 	const struct transport_rdma_ops *rdma; /* NULL: it has none */
+	const struct transport_path_ops *paths; /* NULL: it has none */
 	/* HOST numeric. PORT 0 picks one. 0 or -errno. */
 	int (*listen)(struct transport *t, const char *host, uint16_t port, stream_accepted accepted, void *ctx,
 		      uint16_t *ret_port);

@@ -80,6 +80,11 @@ int new_node_init(const struct new_node *a, struct node_identity *ret_id)
 	strcpy(id.cluster_name, cluster);
 	id.id = 1;
 	id.level = a->level ?: LEVEL_NEWEST;
+	if (*id.other_hosts && id.level < CONFIG_OTHER_HOSTS_LEVEL) {
+		print_error("cfs %s: a node can have several addresses only from level %u on: give one --address, or leave --level out\n",
+			    a->verb, CONFIG_OTHER_HOSTS_LEVEL);
+		return EXIT_USAGE;
+	}
 	r = state_dir_is_free(state_dir_choose(NULL));
 	if (!r && (cli_address_check_reachable(a->verb, &id, true) < 0 || cli_address_check(a->verb, &id) < 0 ||
 		   choose_pid_bits(a, &id) < 0))
@@ -109,7 +114,7 @@ int cmd_init(int argc, char **argv)
 	const struct cli_option options[] = {
 		{ "name", 'n', "NAME", 0, "The node's name [the host name]", .text = &a.name },
 		{ "cluster", 'c', "NAME", 0, "The cluster's name [cfs]", .text = &a.cluster },
-		{ "address", 'a', "HOST[:PORT]", 0, "Address at which other nodes reach this node [its first address, port 7480]", .text = &a.address },
+		{ "address", 'a', "HOST[:PORT],...", 0, "Address at which other nodes reach this node; or up to three, in order of preference [its first address, port 7480]", .text = &a.address },
 		{ "max-nodes", 'm', "N", 0, "How many nodes may ever join; a larger N leaves fewer pids per node [511]", 0 },
 		{ "level", 'l', "N", 0, NEW_NODE_LEVEL_HELP, 0 },
 		{ 0 },

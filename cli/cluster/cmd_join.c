@@ -211,6 +211,8 @@ int new_node_join(const struct new_node *a, struct node_identity *ret_id)
 			print_error("cfs %s: the cluster was made on a loopback address, so only its own machine can join\n", a->verb);
 		return 1;
 	}
+	if (*id.other_hosts && id.level < CONFIG_OTHER_HOSTS_LEVEL)
+		print_error("cfs %s: the cluster is at level %u, so it uses only %s until you run cfs upgrade\n", a->verb, id.level, id.host);
 	cli_mount_point_protect(a->verb);
 	if (a->witness && new_node_become_witness(a->verb))
 		return 1;
@@ -223,7 +225,7 @@ int cmd_join(int argc, char **argv)
 	struct new_node a = { .verb = "join" };
 	const struct cli_option options[] = {
 		{ "name", 'n', "NAME", 0, "The node's name [the host name]", .text = &a.name },
-		{ "address", 'a', "HOST[:PORT]", 0, "Address at which other nodes reach this node [the one that reaches the cluster, port 7480]", .text = &a.address },
+		{ "address", 'a', "HOST[:PORT],...", 0, "Address at which other nodes reach this node; or up to three, in order of preference [the one that reaches the cluster, port 7480]", .text = &a.address },
 		{ "witness", 'w', NULL, 0, "Join as a witness, which votes but stores no files", .flag = &a.witness },
 		{ "no-check", OPT_NO_CHECK, NULL, 0, "Join even if other nodes cannot connect to this node", .flag = &a.no_check },
 		{ 0 },

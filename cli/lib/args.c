@@ -14,6 +14,7 @@
 #include "cli/grammar/help.h"
 #include "cli/grammar/suggest.h"
 #include "cluster/config/address.h"
+#include "cluster/identity/own_address.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/input.h"
@@ -147,16 +148,6 @@ void cli_parse(int argc, char **argv, const struct cli_option *options, argp_par
 		exit(EXIT_USAGE);
 }
 
-static int split_port(const char *text, uint16_t *ret_port)
-{
-	uint64_t port;
-
-	if (text[0] < '0' || input_number(input_of(text), 1, UINT16_MAX, &port) < 0)
-		return -EINVAL;
-	*ret_port = (uint16_t)port;
-	return 0;
-}
-
 void usage_error(const struct argp_state *state, const char *fmt, ...)
 {
 	char line[ESCAPE_SIZE(PATH_MAX)];
@@ -166,68 +157,6 @@ void usage_error(const struct argp_state *state, const char *fmt, ...)
 	vformat_line(line, sizeof(line), fmt, ap);
 	va_end(ap);
 	argp_error(state, "%s", line);
-}
-
-/* The resolver reads 192.168.001.010 as 192.168.1.8. */
-static bool has_octal_part(const char *host)
-{
-	if (host[strspn(host, "0123456789.")])
-		return false;
-	for (const char *part = host; *part; part += strspn(part, ".")) {
-		const size_t len = strcspn(part, ".");
-
-		if (*part == '0' && len - strspn(part, "0") > 1)
-			return true;
-		part += len;
-	}
-	return false;
-}
-
-int cli_split_address(const char *text, char *ret_host, size_t size, uint16_t *ret_port)
-{
-	const char *host = text, *end, *colon;
-
-	if (text[0] == '[') {
-		host = text + 1;
-		end = strchr(host, ']');
-		if (!end || (end[1] && end[1] != ':'))
-			return -EINVAL;
-		colon = end[1] ? end + 1 : NULL;
-	} else {
-		colon = strchr(text, ':');
-		if (colon && strchr(colon + 1, ':'))
-			colon = NULL; /* an IPv6 address without a port */
-		end = colon ? colon : text + strlen(text);
-	}
-	if (end == host || (size_t)(end - host) >= size)
-		return -EINVAL;
-	*ret_port = CLUSTER_PORT_DEFAULT;
-	if (colon && split_port(colon + 1, ret_port) < 0)
-		return -EINVAL;
-	memcpy(ret_host, host, (size_t)(end - host));
-	ret_host[end - host] = 0;
-	return has_octal_part(ret_host) ? -EINVAL : 0;
-}
-
-static int numeric(const struct sockaddr *sa, socklen_t len, char ret_host[CONFIG_ADDRESS_MAX])
-{
-	return getnameinfo(sa, len, ret_host, CONFIG_ADDRESS_MAX, NULL, 0, NI_NUMERICHOST) ? -EADDRNOTAVAIL : 0;
-}
-
-int cli_resolve_address(const char *text, char ret_host[CONFIG_ADDRESS_MAX], uint16_t *ret_port)
-{
-	const struct addrinfo hints = { .ai_socktype = SOCK_STREAM };
-	struct addrinfo *ai;
-	char name[256];
-	int r = cli_split_address(text, name, sizeof(name), ret_port);
-
-	if (r < 0)
-		return r;
-	if (getaddrinfo(name, NULL, &hints, &ai))
-		return -ENOENT;
-	r = numeric(ai->ai_addr, ai->ai_addrlen, ret_host);
-	freeaddrinfo(ai);
-	return r;
 }
 
 static int first_of(const struct ifaddrs *list, int family, char ret_host[CONFIG_ADDRESS_MAX])
@@ -241,7 +170,7 @@ static int first_of(const struct ifaddrs *list, int family, char ret_host[CONFIG
 		/* Link-local ones are of use on one link only. */
 		if (family == AF_INET6 && IN6_IS_ADDR_LINKLOCAL(&((struct sockaddr_in6 *)i->ifa_addr)->sin6_addr))
 			continue;
-		return numeric(i->ifa_addr, len, ret_host);
+		return cli_numeric_host(i->ifa_addr, len, ret_host);
 	}
 	return -EADDRNOTAVAIL;
 }
@@ -272,7 +201,8 @@ static int own_name(char ret_name[CONFIG_NAME_MAX])
 
 int cli_identity(const char *verb, const char *name, const char *address, struct node_identity *ret_id)
 {
-	struct node_identity id = { .port = CLUSTER_PORT_DEFAULT };
+	struct node_address a = { .port = CLUSTER_PORT_DEFAULT };
+	struct node_identity id = { 0 };
 	int r;
 
 	if (name && strlen(name) >= sizeof(id.name))
@@ -287,15 +217,12 @@ int cli_identity(const char *verb, const char *name, const char *address, struct
 			verb, name ? name : id.name[0] ? id.name : "the host's name");
 		return r;
 	}
-	r = address ? cli_resolve_address(address, id.host, &id.port) : cli_own_address(id.host);
-	if (r < 0) {
-		if (address)
-			print_error("cfs %s: %s is not an address (--address): %s\n", verb, address,
-				r == -ENOENT ? "the name cannot be resolved" : "it must be HOST or HOST:PORT, without leading zeros");
-		else
-			print_error("cfs %s: this machine has no address that other nodes can reach: specify --address\n", verb);
+	r = address ? cli_resolve_addresses(verb, "--address", address, &a) : cli_own_address(a.host);
+	if (r < 0 && !address)
+		print_error("cfs %s: this machine has no address that other nodes can reach: specify --address\n", verb);
+	if (r < 0)
 		return r;
-	}
+	own_address_set(&id, &a);
 	*ret_id = id;
 	return 0;
 }
@@ -323,14 +250,20 @@ static bool is_broadcast(const char *host)
 
 int cli_address_check_reachable(const char *verb, const struct node_identity *id, bool in_local_cluster)
 {
-	const char *fault = address_fault(id->host, id->port, in_local_cluster);
+	const struct host_list hosts = host_list_of(id->host, id->other_hosts);
 
-	if (!fault && is_broadcast(id->host))
-		fault = "it is the broadcast address of a subnet";
-	if (fault)
-		print_error("cfs %s: other nodes could never connect to %s port %u: %s; choose another --address\n",
-			verb, id->host, id->port, fault);
-	return fault ? -EADDRNOTAVAIL : 0;
+	for (size_t i = 0; i < hosts.nr; i++) {
+		const char *fault = address_fault(hosts.v[i], id->port, in_local_cluster);
+
+		if (!fault && is_broadcast(hosts.v[i]))
+			fault = "it is the broadcast address of a subnet";
+		if (fault) {
+			print_error("cfs %s: other nodes could never connect to %s port %u: %s; choose another --address\n",
+				verb, hosts.v[i], id->port, fault);
+			return -EADDRNOTAVAIL;
+		}
+	}
+	return 0;
 }
 
 int cli_listen(const char *host, uint16_t port)
@@ -354,21 +287,31 @@ int cli_listen(const char *host, uint16_t port)
 	return r;
 }
 
-int cli_address_check(const char *verb, const struct node_identity *id)
+int cli_host_check(const char *verb, const char *host, uint16_t base_port)
 {
-	for (unsigned port = id->port; port < id->port + (unsigned)NODE_PORTS; port++) {
-		int r = cli_listen(id->host, (uint16_t)port);
+	for (unsigned port = base_port; port < base_port + (unsigned)NODE_PORTS; port++) {
+		int r = cli_listen(host, (uint16_t)port);
 
 		if (r >= 0)
 			close(r);
 		if (r == -EADDRNOTAVAIL)
-			print_error("cfs %s: %s is not an address of this machine: choose another --address\n", verb, id->host);
+			print_error("cfs %s: %s is not an address of this machine: choose another --address\n", verb, host);
 		if (r == -EADDRINUSE)
 			print_error("cfs %s: another program listens at %s port %u already: if a "
 				    "cfsd is still running on this machine, stop it first\n",
-				verb, id->host, port);
+				verb, host, port);
 		if (r == -EADDRNOTAVAIL || r == -EADDRINUSE)
 			return r;
 	}
 	return 0;
+}
+
+int cli_address_check(const char *verb, const struct node_identity *id)
+{
+	const struct host_list hosts = host_list_of(id->host, id->other_hosts);
+	int r = 0;
+
+	for (size_t i = 0; i < hosts.nr && !r; i++)
+		r = cli_host_check(verb, hosts.v[i], id->port);
+	return r;
 }

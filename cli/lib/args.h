@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "cli/lib/resolve.h"
 #include "cluster/identity/state_dir.h"
 
 enum { EXIT_USAGE = 2 };
@@ -38,11 +39,6 @@ void cli_parse_intercept(void (*function)(const struct argp *argp));
 void usage_error(const struct argp_state *state, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));
 
-/* HOST[:PORT] or [HOST]:PORT; HOST as it stands. 0 or -EINVAL. */
-int cli_split_address(const char *text, char *ret_host, size_t size, uint16_t *ret_port);
-/* As above, the host as a numeric address. -EINVAL, -ENOENT: the name cannot be resolved. */
-int cli_resolve_address(const char *text, char ret_host[CONFIG_ADDRESS_MAX], uint16_t *ret_port);
-
 /* Name and address of this node, from arguments that may be NULL; says on stderr what is wrong with them. 0 or -errno. */
 int cli_identity(const char *verb, const char *name, const char *address, struct node_identity *ret_id);
 /* 0, or -EADDRNOTAVAIL with the reason on stderr: see address_fault(). */
@@ -54,5 +50,7 @@ int cli_listen(const char *host, uint16_t port);
  * -EADDRNOTAVAIL: it is no address of this machine. It was said on stderr.
  */
 int cli_address_check(const char *verb, const struct node_identity *id);
+/* The same for one address. */
+int cli_host_check(const char *verb, const char *host, uint16_t base_port);
 
 #endif

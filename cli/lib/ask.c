@@ -12,7 +12,7 @@
 
 static struct once_peer cli_peer(const struct config_node *n, unsigned port_offset)
 {
-	return (struct once_peer){ n->host, (uint16_t)(n->port + port_offset), config_key_is_known(n) ? n->key : NULL };
+	return (struct once_peer){ n->host, (uint16_t)(n->port + port_offset), config_key_is_known(n) ? n->key : NULL, n->other_hosts };
 }
 
 int cli_ask_node(const struct cli_node *n, const struct config_node *node, unsigned port_offset, enum msg_type type,
@@ -35,7 +35,7 @@ static int ask_any(const struct cli_node *n, unsigned port_offset, bool self_too
 	size_t nr = 0;
 
 	if (self_too)
-		peers[nr++] = (struct once_peer){ n->id.host, (uint16_t)(n->id.port + port_offset) };
+		peers[nr++] = (struct once_peer){ n->id.host, (uint16_t)(n->id.port + port_offset), NULL, n->id.other_hosts };
 	for (int voter = 1; voter >= 0; voter--)
 		for (size_t i = 0; i < n->config->nr_nodes && nr < ASKED_MAX; i++)
 			if (n->config->nodes[i].id != n->id.id && n->config->nodes[i].voter == voter)

@@ -50,7 +50,7 @@ bool cli_node_tell_wait(const char *verb, const struct cli_node *n)
 {
 	char host[CONFIG_ADDRESS_MAX];
 
-	if (!boot_lacks_address(n->id.host))
+	if (!own_address_is_missing(&n->id))
 		return false;
 	print_error("cfs %s: node %s waits for its address %s, which this machine does not have: see ip address. ", verb, n->id.name, n->id.host);
 	if (n->config->level < CONFIG_NODE_CHANGE_LEVEL)
@@ -63,13 +63,13 @@ bool cli_node_tell_wait(const char *verb, const struct cli_node *n)
 
 bool cli_node_tell_move(const char *verb, const struct node_identity *id, const struct config *c)
 {
-	const struct node_address own = node_address_make(id->id, id->host, id->port);
+	const struct node_address own = own_address_of(id);
 	const struct config_node *holder = node_address_holder(c, &own);
 	const char *fault = node_address_fault(c, &own);
 
 	if (!own_address_is_unrecorded(c, id))
 		return false;
-	print_error("cfs %s: node %s waits until the cluster has recorded its new address %s: ", verb, id->name, id->host);
+	print_error("cfs %s: node %s waits until the cluster has recorded its new address %s: ", verb, id->name, HOSTS_TEXT(id));
 	if (fault)
 		print_error("%s, so choose another with cfs up --address\n", fault);
 	else if (holder)

@@ -33,6 +33,9 @@ static const char *remedy_for(const char *kind)
 		return "cfs scrub --status names the files and the remedy.";
 	if (strcmp(kind, "loss") == 0)
 		return "cfs status says what to check before cfs fs acknowledge-loss.";
+	if (strcmp(kind, "network") == 0)
+		return "Check the links and firewalls of that network. If an address has changed, "
+		       "run cfs up --address on that node.";
 	if (strcmp(kind, "job_down") == 0)
 		return "cfs job list says why.";
 	return "cfs status and cfs fs list give cause and remedy.";

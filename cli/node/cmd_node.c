@@ -151,6 +151,8 @@ static void print_node(const json_t *node)
 	printf("id:        %lld\n", field_integer(node, "id"));
 	printf("state:     %s\n", field_text(node, "state"));
 	printf("address:   %s\n", address_of(node, address));
+	if (json_array_size(json_object_get(node, "hosts")) > 1)
+		print_names("networks:", json_object_get(node, "hosts"));
 	printf("votes:     %s\n", yes_or_no(node, "voter"));
 	printf("use:       %s\n", field_text(node, "use"));
 	printf("balance:   %s\n", field_text(node, "balance"));

@@ -183,6 +183,8 @@ static int set_address(struct recover_plan *plan, const char *address)
 	if (!r)
 		r = cli_address_check("recover", &id);
 	memcpy(self->host, id.host, sizeof(self->host));
+	if (plan->recovered->level >= CONFIG_OTHER_HOSTS_LEVEL)
+		memcpy(self->other_hosts, id.other_hosts, sizeof(self->other_hosts));
 	self->port = id.port;
 	return r;
 }

@@ -16,6 +16,7 @@ struct health_map {
 	size_t nr_targets, nr_sources;
 	bool has_answered[HEALTH_SOURCES_MAX];
 	uint8_t states[HEALTH_SOURCES_MAX][HEALTH_TARGETS_MAX][NODE_PORTS]; /* enum port_state */
+	uint8_t failed_hosts[HEALTH_SOURCES_MAX][HEALTH_TARGETS_MAX]; /* as in port_probe_done */
 };
 
 /* The index of a node in the map; nr_sources: it has none. */

@@ -18,11 +18,14 @@ struct asking {
 	size_t own; /* this node's index in the map */
 };
 
-static void take_states(struct health_map *m, size_t source, const uint8_t *states, size_t len)
+static void take_states(struct health_map *m, size_t source, struct wire_blob states,
+			struct wire_blob failed_hosts)
 {
-	if (len != m->nr_targets * NODE_PORTS)
+	if (states.len != m->nr_targets * NODE_PORTS)
 		return;
-	memcpy(m->states[source], states, len);
+	memcpy(m->states[source], states.p, states.len);
+	if (failed_hosts.len && failed_hosts.len == m->nr_targets)
+		memcpy(m->failed_hosts[source], failed_hosts.p, failed_hosts.len);
 	m->has_answered[source] = true;
 	/* What a node finds of its own ports says nothing about the network. */
 	if (source < m->nr_targets)
@@ -44,15 +47,15 @@ static void answered(void *ctx, size_t node, const void *reply)
 	const struct msg_ports_probe_rep *rep = reply;
 	const struct asking *a = ctx;
 
-	take_states(a->map, health_index_of(a->map, a->config->nodes[node].id), rep->states.p,
-		    rep->states.len);
+	take_states(a->map, health_index_of(a->map, a->config->nodes[node].id), rep->states,
+		    rep->failed_hosts);
 }
 
-static void probed_here(void *ctx, const uint8_t *states, size_t len)
+static void probed_here(void *ctx, struct wire_blob states, struct wire_blob failed_hosts)
 {
 	const struct asking *a = ctx;
 
-	take_states(a->map, a->own, states, len);
+	take_states(a->map, a->own, states, failed_hosts);
 }
 
 /* For a node that only mounts, or whose cfsd is of an older version. */

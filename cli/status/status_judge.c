@@ -152,6 +152,16 @@ static void judge_links(struct status *s)
 				       node_name_of(s->config, m->ids[to]));
 }
 
+static void judge_networks(struct status *s)
+{
+	json_t *list = health_failed_networks(&s->health), *text;
+	size_t i;
+
+	json_array_foreach(list, i, text)
+		report(s, STATUS_DEGRADED, "network", "%s", json_string_value(text));
+	json_decref(list);
+}
+
 /* A cluster of one or two nodes is as its administrator built it, so that is no problem. */
 static void judge_votes(struct status *s)
 {
@@ -201,6 +211,7 @@ void status_judge(struct status *s)
 	if (s->quorum)
 		judge_replicas(s);
 	judge_links(s);
+	judge_networks(s);
 	judge_votes(s);
 	judge_external(s);
 	judge_unchecked(s);

@@ -28,6 +28,16 @@ static bool is_filling(const struct status *s, const struct config_node *n)
 	       disk_use_exceeds(disk->bytes, disk->size, DISK_FILLING_PERCENT);
 }
 
+static json_t *pack_hosts(const struct config_node *n)
+{
+	const struct host_list hosts = host_list_of(n->host, n->other_hosts);
+	json_t *list = json_array();
+
+	for (size_t i = 0; i < hosts.nr; i++)
+		json_array_append_new(list, json_string(hosts.v[i]));
+	return list;
+}
+
 json_t *status_json(const struct status *s)
 {
 	const struct config *c = s->config;
@@ -42,6 +52,7 @@ json_t *status_json(const struct status *s)
 						status_node_state(s, i), "host", n->host, "port",
 						(int)n->port, "voter", (int)n->voter, "disk_full",
 						(int)n->disk_full, "use", node_use_name(n->use)));
+		json_object_set_new(json_array_get(nodes, i), "hosts", pack_hosts(n));
 		json_object_set_new(json_array_get(nodes, i), "disk_filling",
 				    json_boolean(is_filling(s, n)));
 		json_object_set_new(json_array_get(nodes, i), "corosync",

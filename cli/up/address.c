@@ -11,35 +11,12 @@
 #include "cli/lib/lookup.h"
 #include "cli/up/steps.h"
 #include "cluster/config/address.h"
-#include "cluster/identity/boot_needs.h"
 #include "cluster/identity/own_address.h"
 #include "common/cleanup.h"
 #include "common/clock.h"
 #include "common/escape.h"
 
 enum { WAIT_MS = 15000, ASK_MS = 3000, PAUSE_US = 100000 };
-
-static bool has_port(const char *text)
-{
-	const char *colon = strrchr(text, ':');
-
-	return colon && (*text == '[' ? colon[-1] == ']' : colon == strchr(text, ':'));
-}
-
-/* Without a port in TEXT, that of A stays. */
-static int resolve(const char *option, const char *text, struct node_address *a)
-{
-	uint16_t port;
-	int r = cli_resolve_address(text, a->host, &port);
-
-	if (r < 0)
-		print_error("cfs up: %s is not an address (%s): %s\n", text, option,
-			    r == -ENOENT ? "the name cannot be resolved" :
-					   "it must be HOST or HOST:PORT");
-	else if (has_port(text))
-		a->port = port;
-	return r;
-}
 
 static int check_level(const struct config *c)
 {
@@ -57,36 +34,41 @@ static int check_holder(const struct cli_node *n, bool has_quorum, const struct 
 	const struct config_node *holder = node_address_holder(n->config, to);
 
 	if (!holder ||
-	    (boot_lacks_address(n->id.host) && !(has_quorum && node_is_up(n->config, holder->id))))
+	    (own_address_is_missing(&n->id) && !(has_quorum && node_is_up(n->config, holder->id))))
 		return 0;
 	print_error("cfs up: %s port %u is the address of node %s: choose another --address\n",
-		    holder->host, holder->port, holder->name);
+		    HOSTS_TEXT(holder), holder->port, holder->name);
 	return -EADDRINUSE;
 }
 
 static int check_address(const struct cli_node *n, bool has_quorum, const struct node_address *to)
 {
 	const char *fault = node_address_fault(n->config, to);
-	bool overlaps = !strcmp(to->host, n->id.host) && abs(to->port - n->id.port) < NODE_PORTS;
+	const struct host_list old = host_list_of(n->id.host, n->id.other_hosts);
+	const struct host_list new = host_list_of(to->host, to->other_hosts);
+	bool overlaps = abs(to->port - n->id.port) < NODE_PORTS;
 	struct node_identity id = n->id;
 
 	if (fault) {
 		print_error("cfs up: node %s cannot have the address %s port %u: %s; choose "
 			    "another --address\n",
-			    id.name, to->host, to->port, fault);
+			    id.name, HOSTS_TEXT(to), to->port, fault);
 		return -EADDRNOTAVAIL;
 	}
-	memcpy(id.host, to->host, sizeof(id.host));
-	id.port = to->port;
+	own_address_set(&id, to);
 	if (cli_address_check_reachable("up", &id, true) < 0 || check_holder(n, has_quorum, to) < 0)
 		return -EADDRNOTAVAIL;
 	/* This node's own cfsd still has those ports. */
-	return overlaps ? 0 : cli_address_check("up", &id);
+	for (size_t i = 0; i < new.nr; i++)
+		if (!(overlaps && host_list_has(&old, new.v[i])) &&
+		    cli_host_check("up", new.v[i], to->port) < 0)
+			return -EADDRNOTAVAIL;
+	return 0;
 }
 
 static int check_peer(const struct node_address *peer, const struct node_address *own)
 {
-	const char *fault = node_address_equal(peer, own) ?
+	const char *fault = peer->port == own->port && !strcmp(peer->host, own->host) ?
 				    "it is this node's own address" :
 				    address_fault(peer->host, peer->port, true);
 
@@ -108,7 +90,7 @@ static int store(struct cli_node *n, const struct node_address *to, const struct
 	/* cfsd may have written the file while it stopped. */
 	r = node_identity_load(n->state_dir, &n->id);
 	if (!r && to)
-		r = own_address_change(n->state_dir, n->config, &n->id, to->host, to->port);
+		r = own_address_change(n->state_dir, n->config, &n->id, to);
 	if (!r && peer)
 		r = own_peer_store(n->state_dir, peer);
 	if (r == -EEXIST)
@@ -123,12 +105,12 @@ static int store(struct cli_node *n, const struct node_address *to, const struct
 
 int up_change_address(struct cli_node *n, bool has_quorum, const struct new_node *a)
 {
-	const struct node_address from = node_address_make(n->id.id, n->id.host, n->id.port);
+	const struct node_address from = own_address_of(&n->id);
 	struct node_address to = from, peer = from;
 	bool moves;
 
-	if ((a->address && resolve("--address", a->address, &to) < 0) ||
-	    (a->peer && resolve("--peer", a->peer, &peer) < 0))
+	if ((a->address && cli_resolve_addresses("up", "--address", a->address, &to) < 0) ||
+	    (a->peer && cli_resolve_addresses("up", "--peer", a->peer, &peer) < 0))
 		return EXIT_USAGE;
 	moves = !node_address_equal(&from, &to);
 	if (!moves && !a->peer)
@@ -138,7 +120,7 @@ int up_change_address(struct cli_node *n, bool has_quorum, const struct new_node
 	    store(n, moves ? &to : NULL, a->peer ? &peer : NULL) < 0)
 		return 1;
 	if (moves)
-		printf("%s changes its address from %s port %u.\n", n->id.name, from.host,
+		printf("%s changes its address from %s port %u.\n", n->id.name, HOSTS_TEXT(&from),
 		       from.port);
 	return 0;
 }

@@ -111,8 +111,9 @@ int cmd_up(int argc, char **argv)
 	struct new_node a = { .verb = "up" };
 	const struct cli_option options[] = {
 		{ "name", 'n', "NAME", 0, "The node's name [the host name]", .text = &a.name },
-		{ "address", 'a', "HOST[:PORT]", 0,
-		  "Address at which other nodes reach this node; on a node, its new address [its "
+		{ "address", 'a', "HOST[:PORT],...", 0,
+		  "Address at which other nodes reach this node, or up to three in order of "
+		  "preference; on a node, its new addresses [its "
 		  "first address, or with TOKEN the one that reaches the cluster; port 7480]",
 		  .text = &a.address },
 		{ NULL, 0, NULL, 0, "On the first machine:", 1 },

@@ -75,8 +75,8 @@ static int clear_remains(bool joins)
 
 static void print_node(const struct node_identity *id, const char *verb, bool is_witness)
 {
-	printf("%s %s cluster %s, at %s port %u%s.\n", id->name, verb, id->cluster_name, id->host,
-	       id->port, is_witness ? ", and is a witness" : "");
+	printf("%s %s cluster %s, at %s port %u%s.\n", id->name, verb, id->cluster_name,
+	       HOSTS_TEXT(id), id->port, is_witness ? ", and is a witness" : "");
 }
 
 int up_become_member(const struct new_node *a, const struct join_token *token)

@@ -6,6 +6,8 @@
 struct config;
 struct rpc;
 
+/* RPC also dials the other addresses that a node has in the configuration in SLOT. doors_guard() includes this. */
+void doors_find_hosts(struct rpc *rpc, const struct config **slot);
 /* RPC talks only to the nodes of the configuration that SLOT holds at the time; to nobody without a slot or while it is empty.
    It takes the cluster's level from SLOT at each call of this function. */
 void doors_guard(struct rpc *rpc, const struct config **slot);

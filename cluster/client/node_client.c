@@ -15,7 +15,9 @@ int node_client_load(struct node_client *c)
 
 	if (r)
 		return r;
-	c->self = (struct rpc_self){ c->id.cluster_id, c->id.id, RPC_ROLE_CLIENT, c->id.name };
+	c->self = (struct rpc_self){ c->id.cluster_id, c->id.id, RPC_ROLE_CLIENT,
+				     c->id.name,       0,	 c->id.host,
+				     c->id.other_hosts };
 	snprintf(dir, sizeof(dir), "%s/tls", c->state_dir);
 	return c->tls ? 0 : tls_identity_load(dir, &c->tls);
 }
@@ -38,7 +40,8 @@ int node_client_call_migrated(const struct node_client *c, const struct config_n
 			      enum msg_type type, const void *req, uint32_t timeout_ms,
 			      void **ret_rep)
 {
-	const struct once_peer peer = { node->host, (uint16_t)(node->port + PORT_MIGRATE) };
+	const struct once_peer peer = { node->host, (uint16_t)(node->port + PORT_MIGRATE), NULL,
+					node->other_hosts };
 
 	return once_call(&peer, 1, &c->self, c->tls, type, req, timeout_ms, ret_rep);
 }

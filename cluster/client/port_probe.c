@@ -8,7 +8,7 @@
 
 #include "wire/rpc/rpc.h"
 
-enum { PROBES_MAX = 8, DIALS_MAX = PORT_PROBE_NODES_MAX * NODE_PORTS };
+enum { PROBES_MAX = 8 };
 
 struct probe {
 	struct probe *prev, *next;
@@ -16,10 +16,10 @@ struct probe {
 	port_probe_done done;
 	void *ctx;
 	size_t nr, nr_waiting;
-	uint8_t states[DIALS_MAX];
 	struct dial {
 		struct probe *probe;
-	} dials[DIALS_MAX];
+		uint8_t state;
+	} dials[PORT_PROBE_NODES_MAX][NODE_PORTS][HOSTS_MAX];
 };
 
 struct port_prober {
@@ -28,11 +28,30 @@ struct port_prober {
 	size_t nr_probes;
 };
 
+/* DIALS: to one port at each address of a node. */
+static uint8_t merge_states(const struct dial dials[HOSTS_MAX], uint8_t *failed_hosts)
+{
+	bool is_open = false;
+
+	for (size_t i = 0; i < HOSTS_MAX; i++)
+		is_open |= dials[i].state == PORT_OPEN;
+	for (size_t i = 0; i < HOSTS_MAX && is_open; i++)
+		*failed_hosts |= (uint8_t)(port_state_is_closed(dials[i].state) << i);
+	return is_open ? PORT_OPEN : dials[0].state;
+}
+
 static void finish(struct probe *p)
 {
+	uint8_t states[PORT_PROBE_NODES_MAX * NODE_PORTS],
+		failed_hosts[PORT_PROBE_NODES_MAX] = { 0 };
+
+	for (size_t i = 0; i < p->nr * NODE_PORTS; i++)
+		states[i] = merge_states(p->dials[i / NODE_PORTS][i % NODE_PORTS],
+					 &failed_hosts[i / NODE_PORTS]);
 	DL_DELETE(p->prober->probes, p);
 	p->prober->nr_probes--;
-	p->done(p->ctx, p->states, p->nr);
+	p->done(p->ctx, (struct wire_blob){ states, (uint32_t)p->nr * NODE_PORTS },
+		(struct wire_blob){ failed_hosts, (uint32_t)p->nr });
 	free(p);
 }
 
@@ -67,10 +86,8 @@ static enum port_state state_of(int err)
 
 static void dial_ended(struct dial *d, int err)
 {
-	struct probe *p = d->probe;
-
-	p->states[d - p->dials] = (uint8_t)state_of(err);
-	count_down(p);
+	d->state = (uint8_t)state_of(err);
+	count_down(d->probe);
 }
 
 static void on_up(void *ctx, struct rpc_conn *conn)
@@ -85,10 +102,28 @@ static void on_down(void *ctx, struct rpc_conn *conn, int err)
 	dial_ended(ctx, err);
 }
 
+static void dial_port(struct probe *p, const struct config_node *n, unsigned offset,
+		      struct dial dials[HOSTS_MAX])
+{
+	static const struct rpc_conn_events events = { on_up, on_down };
+	const struct host_list hosts = host_list_of(n->host, n->other_hosts);
+
+	for (size_t i = 0; i < hosts.nr; i++) {
+		struct rpc_conn *conn;
+		int r = rpc_connect(p->prober->rpc, hosts.v[i], (uint16_t)(n->port + offset),
+				    PORT_PROBE_MS, &events, &dials[i], &conn);
+
+		dials[i].probe = p;
+		if (r < 0)
+			dials[i].state = (uint8_t)state_of(r);
+		else
+			p->nr_waiting++;
+	}
+}
+
 int port_probe(struct port_prober *pp, const struct config_node *const *nodes, size_t nr,
 	       port_probe_done done, void *ctx)
 {
-	static const struct rpc_conn_events events = { on_up, on_down };
 	struct probe *p;
 
 	if (nr > PORT_PROBE_NODES_MAX)
@@ -98,24 +133,14 @@ int port_probe(struct port_prober *pp, const struct config_node *const *nodes, s
 	p = calloc(1, sizeof(*p));
 	if (!p)
 		return -ENOMEM;
-	*p = (struct probe){ .prober = pp, .done = done, .ctx = ctx, .nr = nr * NODE_PORTS };
+	*p = (struct probe){ .prober = pp, .done = done, .ctx = ctx, .nr = nr };
 	DL_APPEND(pp->probes, p);
 	pp->nr_probes++;
 	/* One more, so that dials that fail at once do not end it within the loop. */
-	p->nr_waiting = p->nr + 1;
-	for (size_t i = 0; i < nr * NODE_PORTS; i++) {
-		const struct config_node *n = nodes[i / NODE_PORTS];
-		struct rpc_conn *conn;
-		int r;
-
-		p->dials[i].probe = p;
-		r = rpc_connect(pp->rpc, n->host, (uint16_t)(n->port + i % NODE_PORTS),
-				PORT_PROBE_MS, &events, &p->dials[i], &conn);
-		if (r < 0) {
-			p->states[i] = (uint8_t)state_of(r);
-			p->nr_waiting--;
-		}
-	}
+	p->nr_waiting = 1;
+	for (size_t i = 0; i < nr; i++)
+		for (unsigned offset = 0; offset < NODE_PORTS; offset++)
+			dial_port(p, nodes[i], offset, p->dials[i][offset]);
 	count_down(p);
 	return 0;
 }

@@ -27,14 +27,18 @@ enum port_state {
 
 struct port_prober;
 
-/* STATES: NODE_PORTS bytes of enum port_state for each node, in order; borrowed. */
-typedef void (*port_probe_done)(void *ctx, const uint8_t *states, size_t len);
+/*
+ * STATES: NODE_PORTS bytes of enum port_state for each node, in order. A port is open if it is at
+ * any of the node's addresses. FAILED_HOSTS: a byte for each node, with a bit for each address at
+ * which an open port is closed. Both are borrowed.
+ */
+typedef void (*port_probe_done)(void *ctx, struct wire_blob states, struct wire_blob failed_hosts);
 
 int port_prober_new(uv_loop_t *loop, struct port_prober **ret_prober);
 /* Probes under way end with what they know. NULL is fine. */
 void port_prober_free(struct port_prober *pp);
 /*
- * Tries all ports of NR nodes at once; of a node only host and port are read, before return. 0, and
+ * Tries all ports of NR nodes at once; of a node only the addresses are read, before return. 0, and
  * DONE is called once, perhaps before return; -EAGAIN: too many are under way; -E2BIG, -ENOMEM.
  */
 int port_probe(struct port_prober *pp, const struct config_node *const *nodes, size_t nr,

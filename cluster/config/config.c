@@ -323,6 +323,15 @@ static void put_node(struct wire_writer *w, const struct config_node *n)
 	put_u8(w, n->voter);
 }
 
+enum { NODE_HAS_OTHER_HOSTS = 0x80 };
+
+static void put_node_flags(struct wire_writer *w, const struct config_node *n)
+{
+	put_u8(w, (uint8_t)(n->disk_full | n->site_quorum << 1 | (*n->other_hosts ? NODE_HAS_OTHER_HOSTS : 0)));
+	if (*n->other_hosts)
+		put_name(w, n->other_hosts);
+}
+
 static void put_fs(struct wire_writer *w, const struct config_fs *fs)
 {
 	put_u32(w, fs->id);
@@ -407,7 +416,7 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
  * The first field is the format. 2: tokens with node and key, 4: wishes, 5: pid_bits, 6: ack_copies, 7: placement, shared
  * filesystems. From 7 on it is the cluster's level, and all versions must give the same bytes at one level (voices.h compares
  * their hashes). 8: the addresses of jobs, the services and the settings of balancing follow, up to the last that is in use.
- * 9: so do the declared jobs.
+ * 9: so do the declared jobs, and a node's other addresses follow its flags.
  */
 int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 {
@@ -432,7 +441,7 @@ int config_encode(const struct config *c, void **ret_buf, size_t *ret_len)
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		struct wire_blob key = { c->nodes[i].key, sizeof(c->nodes[i].key) };
 
-		put_u8(&w, (uint8_t)(c->nodes[i].disk_full | c->nodes[i].site_quorum << 1));
+		put_node_flags(&w, &c->nodes[i]);
 		wire_put_blob(&w, &key);
 	}
 	for (size_t i = 0; i < c->nr_fs; i++)
@@ -557,7 +566,14 @@ static int get_node_flags(struct wire_reader *r, unsigned level, struct config_n
 {
 	uint8_t flags;
 
-	if (wire_get_u8(r, &flags) < 0 || flags >> 1 >= (level < SITE_QUORUM_LEVEL ? 1 : NR_SITE_QUORUM))
+	if (wire_get_u8(r, &flags) < 0)
+		return -EBADMSG;
+	if (level >= CONFIG_OTHER_HOSTS_LEVEL && flags & NODE_HAS_OTHER_HOSTS) {
+		flags &= (uint8_t)~NODE_HAS_OTHER_HOSTS;
+		if (get_text(r, n->other_hosts, sizeof(n->other_hosts)) < 0 || !*n->other_hosts)
+			return -EBADMSG;
+	}
+	if (flags >> 1 >= (level < SITE_QUORUM_LEVEL ? 1 : NR_SITE_QUORUM))
 		return -EBADMSG;
 	n->disk_full = flags & 1;
 	n->site_quorum = flags >> 1;

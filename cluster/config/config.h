@@ -16,6 +16,7 @@
 #include <stdint.h>
 
 #include "cluster/config/site_quorum.h"
+#include "common/net/host_list.h"
 #include "wire/message.h"
 
 /* With so many a configuration still fits into one message. Nothing is sized by these two. */
@@ -28,6 +29,7 @@
 #define CONFIG_TOKENS_MAX 64
 #define CONFIG_MULTI_TOKENS_MAX 16 /* valid tokens for several machines */
 #define CONFIG_TOKEN_USES_LEVEL 8u
+#define CONFIG_OTHER_HOSTS_LEVEL 9u
 #define CONFIG_SHARED_MAX 64 /* Each takes a process on every node. */
 #define CONFIG_NAME_MAX 64
 #define CONFIG_ADDRESS_MAX 64
@@ -60,6 +62,7 @@ struct config_node {
 	uint32_t id; /* 1.. ; never reused */
 	char name[CONFIG_NAME_MAX];
 	char host[CONFIG_ADDRESS_MAX]; /* numeric address */
+	char other_hosts[OTHER_HOSTS_SIZE]; /* used when that one fails (host_list.h) */
 	uint16_t port;		       /* base port */
 	enum node_state state;
 	bool voter;

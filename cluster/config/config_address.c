@@ -79,9 +79,13 @@ const struct config_node *config_node_at(const struct config *c, const struct ip
 {
 	struct ip own;
 
-	for (size_t i = 0; i < c->nr_nodes; i++)
-		if (!ip_parse(c->nodes[i].host, &own) && !ip_compare(&own, ip))
-			return &c->nodes[i];
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++) {
+		const struct host_list hosts = host_list_of(n->host, n->other_hosts);
+
+		for (size_t i = 0; i < hosts.nr; i++)
+			if (!ip_parse(hosts.v[i], &own) && !ip_compare(&own, ip))
+				return n;
+	}
 	return NULL;
 }
 

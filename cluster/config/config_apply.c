@@ -144,8 +144,9 @@ static bool address_is_taken(const struct config *c, const char *host, uint16_t 
 {
 	for (size_t i = 0; i < c->nr_nodes; i++) {
 		const struct config_node *n = &c->nodes[i];
+		const struct host_list hosts = host_list_of(n->host, n->other_hosts);
 
-		if (n->state != NODE_NEVERUP && n->port == port && !strcmp(n->host, host))
+		if (n->state != NODE_NEVERUP && n->port == port && host_list_has(&hosts, host))
 			return true;
 	}
 	return false;

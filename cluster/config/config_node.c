@@ -20,62 +20,93 @@ struct node_address node_address_make(uint32_t node, const char *host, uint16_t 
 
 struct node_address node_address_of(const struct config_node *n)
 {
-	return node_address_make(n->id, n->host, n->port);
+	struct node_address a = node_address_make(n->id, n->host, n->port);
+
+	memcpy(a.other_hosts, n->other_hosts, sizeof(a.other_hosts));
+	return a;
 }
 
 bool node_address_equal(const struct node_address *a, const struct node_address *b)
 {
-	return a->port == b->port && !strcmp(a->host, b->host);
+	return a->port == b->port && !strcmp(a->host, b->host) &&
+	       !strcmp(a->other_hosts, b->other_hosts);
 }
 
 bool node_address_is_recorded(const struct config *c, const struct node_address *a)
 {
 	const struct config_node *n = config_node_by_id(c, a->node);
 
-	return n && n->port == a->port && !strcmp(n->host, a->host);
+	return n && n->port == a->port && !strcmp(n->host, a->host) &&
+	       !strcmp(n->other_hosts, a->other_hosts);
+}
+
+const char *config_other_hosts(const struct config *c, const char *host, uint16_t port)
+{
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++)
+		if (*n->other_hosts && port >= n->port && port < n->port + NODE_PORTS &&
+		    !strcmp(n->host, host))
+			return n->other_hosts;
+	return NULL;
 }
 
 void node_address_put(struct wire_writer *w, const struct node_address *a)
 {
-	const char *host = a->host;
+	const char *host = a->host, *others = a->other_hosts;
 
 	wire_put_u32(w, &a->node);
 	wire_put_name(w, &host);
 	wire_put_u16(w, &a->port);
+	wire_put_name(w, &others);
 }
 
 int node_address_get(struct wire_reader *r, struct node_address *ret_address)
 {
-	const char *host;
+	const char *host, *others;
 	uint32_t node;
 	uint16_t port;
 
 	if (wire_get_u32(r, &node) < 0 || wire_get_name(r, &host) < 0 ||
-	    wire_get_u16(r, &port) < 0 || strlen(host) >= CONFIG_ADDRESS_MAX)
+	    wire_get_u16(r, &port) < 0 || wire_get_name(r, &others) < 0 ||
+	    strlen(host) >= CONFIG_ADDRESS_MAX || strlen(others) >= OTHER_HOSTS_SIZE)
 		return -EBADMSG;
 	*ret_address = node_address_make(node, host, port);
+	memcpy(ret_address->other_hosts, others, strlen(others));
 	return 0;
 }
 
-const char *node_address_fault(const struct config *c, const struct node_address *a)
+static const char *host_fault(const struct config *c, const struct config_node *n, const char *host,
+			      uint16_t port)
 {
-	const struct config_node *n = config_node_by_id(c, a->node);
-	const char *fault;
+	const char *fault = address_fault(host, port, address_is_local(n->host));
 	struct ip ip;
 
-	if (!n)
-		return "the cluster has no such node";
-	fault = address_fault(a->host, a->port, address_is_local(n->host));
-	if (fault || ip_parse(a->host, &ip) < 0)
+	if (fault || ip_parse(host, &ip) < 0)
 		return fault;
 	if (config_vip_between(c, &ip, &ip))
 		return "it is the address of a service";
 	return config_range_of(c, &ip) ? "it is in a range of addresses for jobs" : NULL;
 }
 
-static bool shares_ports(const struct node_address *a, const char *host, uint16_t port)
+const char *node_address_fault(const struct config *c, const struct node_address *a)
 {
-	return abs(a->port - port) < NODE_PORTS && !strcmp(a->host, host);
+	const struct config_node *n = config_node_by_id(c, a->node);
+	const struct host_list hosts = host_list_of(a->host, a->other_hosts);
+	const char *fault = n ? NULL : "the cluster has no such node";
+
+	for (size_t i = 0; i < hosts.nr && !fault; i++)
+		fault = host_fault(c, n, hosts.v[i], a->port);
+	return fault;
+}
+
+static bool shares_ports(const struct node_address *a, const struct node_address *b)
+{
+	const struct host_list of_a = host_list_of(a->host, a->other_hosts);
+	const struct host_list of_b = host_list_of(b->host, b->other_hosts);
+
+	for (size_t i = 0; i < of_a.nr; i++)
+		if (host_list_has(&of_b, of_a.v[i]))
+			return abs(a->port - b->port) < NODE_PORTS;
+	return false;
 }
 
 static bool is_listed(const struct node_address *list, size_t nr, uint32_t node)
@@ -90,10 +121,12 @@ static bool is_listed(const struct node_address *list, size_t nr, uint32_t node)
 static const struct config_node *find_holder(const struct config *c, const struct node_address *a,
 					     const struct node_address *leaving, size_t nr)
 {
-	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++)
-		if (n->id != a->node && shares_ports(a, n->host, n->port) &&
-		    !is_listed(leaving, nr, n->id))
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++) {
+		const struct node_address held = node_address_of(n);
+
+		if (n->id != a->node && shares_ports(a, &held) && !is_listed(leaving, nr, n->id))
 			return n;
+	}
 	return NULL;
 }
 
@@ -106,7 +139,7 @@ const struct config_node *node_address_holder(const struct config *c, const stru
 static bool is_repeated(const struct node_address *earlier, size_t nr, const struct node_address *a)
 {
 	for (size_t i = 0; i < nr; i++)
-		if (earlier[i].node == a->node || shares_ports(a, earlier[i].host, earlier[i].port))
+		if (earlier[i].node == a->node || shares_ports(a, &earlier[i]))
 			return true;
 	return false;
 }
@@ -144,6 +177,7 @@ int apply_nodes_set_address(struct config *c, const struct cmd_nodes_set_address
 		struct config_node *n = (struct config_node *)config_node_by_id(c, list[i].node);
 
 		memcpy(n->host, list[i].host, sizeof(n->host));
+		memcpy(n->other_hosts, list[i].other_hosts, sizeof(n->other_hosts));
 		n->port = list[i].port;
 	}
 	return nr ? 0 : -EINVAL;

@@ -13,15 +13,19 @@ struct node_address {
 	uint32_t node;
 	char host[CONFIG_ADDRESS_MAX]; /* numeric */
 	uint16_t port; /* base port */
+	char other_hosts[OTHER_HOSTS_SIZE];
 };
 
 /* HOST must fit. */
 struct node_address node_address_make(uint32_t node, const char *host, uint16_t port);
 struct node_address node_address_of(const struct config_node *n);
-/* Compares the hosts and the ports. */
+/* Compares the ports, and the hosts in their order. */
 bool node_address_equal(const struct node_address *a, const struct node_address *b);
 /* Whether C has the node at this address. */
 bool node_address_is_recorded(const struct config *c, const struct node_address *a);
+/* The other addresses of the node that listens at HOST and PORT, which is any of its ports. NULL:
+ * none. */
+const char *config_other_hosts(const struct config *c, const char *host, uint16_t port);
 
 void node_address_put(struct wire_writer *w, const struct node_address *a);
 /* 0 or -EBADMSG. */

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cluster/identity/boot_needs.h"
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/file_tree.h"
@@ -44,12 +45,48 @@ int own_address_toward(const char *host, char ret_host[CONFIG_ADDRESS_MAX])
 	return 0;
 }
 
+struct node_address own_address_of(const struct node_identity *id)
+{
+	struct node_address own = node_address_make(id->id, id->host, id->port);
+
+	memcpy(own.other_hosts, id->other_hosts, sizeof(own.other_hosts));
+	return own;
+}
+
+void own_address_set(struct node_identity *id, const struct node_address *a)
+{
+	memcpy(id->host, a->host, sizeof(id->host));
+	memcpy(id->other_hosts, a->other_hosts, sizeof(id->other_hosts));
+	id->port = a->port;
+}
+
 bool own_address_is_unrecorded(const struct config *c, const struct node_identity *id)
 {
-	const struct node_address own = node_address_make(id->id, id->host, id->port);
+	const struct node_address own = own_address_of(id);
 
 	return c->level >= CONFIG_NODE_CHANGE_LEVEL && config_node_by_id(c, id->id) &&
 	       !node_address_is_recorded(c, &own);
+}
+
+bool own_address_has_moved(const struct config *c, const struct node_identity *id)
+{
+	const struct config_node *n = config_node_by_id(c, id->id);
+	struct host_list hosts;
+
+	if (!own_address_is_unrecorded(c, id))
+		return false;
+	hosts = host_list_of(id->host, id->other_hosts);
+	return n->port != id->port || !host_list_has(&hosts, n->host);
+}
+
+bool own_address_is_missing(const struct node_identity *id)
+{
+	const struct host_list hosts = host_list_of(id->host, id->other_hosts);
+
+	for (size_t i = 0; i < hosts.nr; i++)
+		if (!boot_lacks_address(hosts.v[i]))
+			return false;
+	return true;
 }
 
 /* ---- the successor of a missing address ---- */
@@ -153,7 +190,7 @@ static int check_twin(const char *state_dir, const struct config *c, const struc
 				       c->level };
 	_cleanup_free_ char *dir = file_join(state_dir, "tls");
 	uint8_t key[32];
-	const struct once_peer twin = { id->host, id->port, key };
+	const struct once_peer twin = { id->host, id->port, key, id->other_hosts };
 	struct tls_identity *tls;
 	int r = dir ? tls_node_key(dir, key) ?: tls_identity_load(dir, &tls) : -ENOMEM;
 
@@ -165,13 +202,12 @@ static int check_twin(const char *state_dir, const struct config *c, const struc
 }
 
 int own_address_change(const char *state_dir, const struct config *c, struct node_identity *id,
-		       const char *host, uint16_t port)
+		       const struct node_address *to)
 {
 	struct node_identity changed = *id;
 	int r = c->level < CONFIG_NODE_CHANGE_LEVEL ? -EOPNOTSUPP : check_twin(state_dir, c, id);
 
-	snprintf(changed.host, sizeof(changed.host), "%s", host);
-	changed.port = port;
+	own_address_set(&changed, to);
 	if (!r)
 		r = node_identity_store(state_dir, &changed);
 	if (!r)

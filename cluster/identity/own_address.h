@@ -7,8 +7,14 @@
 #include "cluster/identity/state_dir.h"
 #include "common/ip.h"
 
-/* The node's address has changed, and C still has the old one. Pure. */
+struct node_address own_address_of(const struct node_identity *id);
+void own_address_set(struct node_identity *id, const struct node_address *a);
+/* The node's addresses have changed, and C still has the old ones. Pure. */
 bool own_address_is_unrecorded(const struct config *c, const struct node_identity *id);
+/* The same, and the node no longer listens at the first of those. Pure. */
+bool own_address_has_moved(const struct config *c, const struct node_identity *id);
+/* This machine has none of the node's addresses. */
+bool own_address_is_missing(const struct node_identity *id);
 /* The address from which this machine reaches HOST. 0 or -errno. */
 int own_address_toward(const char *host, char ret_host[CONFIG_ADDRESS_MAX]);
 
@@ -28,7 +34,7 @@ int own_address_find_successor(const struct config *c, const struct node_identit
  * that runs at the old address. ID changes only on success.
  */
 int own_address_change(const char *state_dir, const struct config *c, struct node_identity *id,
-		       const char *host, uint16_t port);
+		       const struct node_address *to);
 
 /*
  * The file `peer` holds "HOST PORT": where another node is to be found, until this node is in

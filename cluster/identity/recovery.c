@@ -223,6 +223,7 @@ static int write_identity(const char *state_dir, const struct config *c)
 	if (r < 0)
 		return r;
 	memcpy(id.host, c->nodes[0].host, sizeof(id.host));
+	memcpy(id.other_hosts, c->nodes[0].other_hosts, sizeof(id.other_hosts));
 	id.port = c->nodes[0].port;
 	node_identity_set_voters(&id, c);
 	return node_identity_store(state_dir, &id);

@@ -114,6 +114,8 @@ static int parse_identity(const json_t *j, struct node_identity *ret_id)
 	    get_text(j, "cluster_name", id.cluster_name, sizeof(id.cluster_name)) < 0 ||
 	    get_text(j, "host", id.host, sizeof(id.host)) < 0 || parse_voters(json_object_get(j, "voters"), &id) < 0)
 		return -EBADMSG;
+	if (json_object_get(j, "other_hosts") && get_text(j, "other_hosts", id.other_hosts, sizeof(id.other_hosts)) < 0)
+		return -EBADMSG;
 	id.version = (uint64_t)json_integer_value(json_object_get(j, "version"));
 	id.cluster_id = strtoull(cluster, &end, 16);
 	if (!id.cluster_id || *end || bits < CONFIG_PID_BITS_MIN || bits > CONFIG_PID_BITS_MAX)
@@ -165,6 +167,8 @@ int node_identity_store(const char *state_dir, const struct node_identity *id)
 	j = json_pack("{s:i, s:s, s:s, s:i, s:s, s:s, s:i, s:i, s:I, s:o}", "format", format, "cluster", cluster, "cluster_name",
 		      id->cluster_name, "id", (int)id->id, "name", id->name, "host", id->host, "port", (int)id->port,
 		      "pid_bits", (int)pid_bits_of(id), "version", (json_int_t)id->version, "voters", pack_voters(id));
+	if (j && *id->other_hosts && json_object_set_new(j, "other_hosts", json_string(id->other_hosts)) < 0)
+		json_decref(TAKE_PTR(j));
 	text = j ? json_dumps(j, JSON_INDENT(1)) : NULL;
 	json_decref(j);
 	return text ? file_replace(state_dir, "node", text, strlen(text), 0644) : -ENOMEM;
@@ -425,6 +429,7 @@ static struct config *first_config(const char *state_dir, const struct node_iden
 	c->next_node_id = 2;
 	c->nodes[0].voter = true;
 	strcpy(c->nodes[0].name, id->name);
+	strcpy(c->nodes[0].other_hosts, id->other_hosts);
 	*fs = (struct config_fs){ .id = 1, .name = "root", .parent = "/", .epoch = 1, .server = 1, .nr_members = 1, .nr_in_sync = 1 };
 	fs->members[0] = fs->in_sync[0] = 1;
 	fs->copies = CONFIG_COPIES;

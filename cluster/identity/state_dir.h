@@ -3,7 +3,7 @@
  * The files of the state directory that say who this node is and where the cluster is, for the daemon and for every
  * program beside it (mounts, commands). Blocking file access.
  *
- *   node     identity, JSON: {"format":1,"cluster":"<16 hex digits>","cluster_name":..,"id":..,"name":..,"host":..,"port":..,
+ *   node     identity, JSON: {"format":1,"cluster":"<16 hex digits>","cluster_name":..,"id":..,"name":..,"host":..,"other_hosts":..,"port":..,
  *            "pid_bits":..,"version":..,"voters":[{"id":..,"host":..,"port":..,"key":"<64 hex digits>"}]}: who votes, as the last known configuration says
  *   config   the last known configuration (config_encode), written whole and renamed
  *   config.learned  the same, as a mount or a command has heard it while no cfsd ran here; the
@@ -37,6 +37,7 @@ struct node_identity {
 	char cluster_name[CONFIG_NAME_MAX];
 	char name[CONFIG_NAME_MAX];
 	char host[CONFIG_ADDRESS_MAX]; /* numeric; where this node listens and is reached */
+	char other_hosts[OTHER_HOSTS_SIZE]; /* and there too (host_list.h) */
 	uint16_t port;		       /* base port */
 	uint8_t pid_bits; /* the cluster's (cluster/local/cpid.h); 0 is stored as CPID_BITS_ALL */
 	unsigned level;	  /* the cluster's, stored as the file's format; 0 is stored as LEVEL_FIRST */

@@ -14,14 +14,9 @@
 
 enum { ROUND_MS = 250, LEADER_VISIT_MS = 2000, CONNECT_MS = 500, ANSWER_MS = 1000 };
 
-static struct node_address own_address(const struct cluster *cl)
-{
-	return node_address_make(cl->id.id, cl->id.host, cl->id.port);
-}
-
 static bool may_claim(const struct cluster *cl)
 {
-	return !own_address_is_unrecorded(cl->config, &cl->id) || cl->addresses.twin == TWIN_ABSENT;
+	return !own_address_has_moved(cl->config, &cl->id) || cl->addresses.twin == TWIN_ABSENT;
 }
 
 /* ---- the exchange ---- */
@@ -29,7 +24,7 @@ static bool may_claim(const struct cluster *cl)
 /* Only what this node knows at first hand, so that an outdated address cannot circulate. */
 static struct wire_blob pack_known(struct cluster *cl, struct wire_writer *w)
 {
-	const struct node_address own = own_address(cl);
+	const struct node_address own = own_address_of(&cl->id);
 	uint64_t now = cluster_now_ms();
 
 	wire_writer_init(w);
@@ -181,38 +176,39 @@ static void visit_peer(struct cluster *cl, bool is_lost)
 
 static void log_move(struct cluster *cl, bool has_moved)
 {
-	const struct node_address own = own_address(cl);
+	const struct node_address own = own_address_of(&cl->id);
 	const struct config_node *holder = node_address_holder(cl->config, &own);
 	const char *fault = node_address_fault(cl->config, &own);
 
 	if (!has_moved)
 		log_info("cluster", "the cluster has recorded this node's address %s port %u",
-			 own.host, own.port);
+			 HOSTS_TEXT(&own), own.port);
 	else if (fault)
 		log_error("cluster",
 			  "this node cannot have the address %s: %s. Choose another with "
 			  "cfs up --address",
-			  own.host, fault);
+			  HOSTS_TEXT(&own), fault);
 	else if (holder)
 		log_warn("cluster",
 			 "%s is still the address of %s: this node waits until that one has "
 			 "another address, or is removed",
-			 own.host, holder->name);
+			 HOSTS_TEXT(&own), holder->name);
 	else
 		log_info("cluster",
 			 "waiting for the cluster to record this node's address %s port %u",
-			 own.host, own.port);
+			 HOSTS_TEXT(&own), own.port);
 }
 
 static void announce_move(struct cluster *cl, uint64_t now)
 {
 	const struct config_node *former = config_node_by_id(cl->config, cl->id.id);
-	const struct node_address own = own_address(cl);
+	const struct node_address own = own_address_of(&cl->id);
 
 	pace_need_voters(cl);
 	if (may_claim(cl))
 		address_hints_note(&cl->addresses.hints, cl->config, own.node, &own, now);
-	visit(cl, &cl->addresses.to_former, former->host, former->port);
+	if (own_address_has_moved(cl->config, &cl->id))
+		visit(cl, &cl->addresses.to_former, former->host, former->port);
 	visit_next(cl, false);
 }
 
@@ -235,7 +231,7 @@ static void record_claims(struct cluster *cl, uint64_t now)
 	wire_writer_init(&w);
 	for (size_t i = 0; i < nr; i++) {
 		log_info("cluster", "node %s has the new address %s port %u",
-			 config_node_by_id(cl->applied, list[i].node)->name, list[i].host,
+			 config_node_by_id(cl->applied, list[i].node)->name, HOSTS_TEXT(&list[i]),
 			 list[i].port);
 		node_address_put(&w, &list[i]);
 	}

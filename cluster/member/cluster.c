@@ -146,7 +146,7 @@ static void on_tick(uv_timer_t *t)
 
 static int listen_at(struct cluster *cl)
 {
-	struct rpc_self self = { cl->id.cluster_id, cl->id.id, RPC_ROLE_NODE, cl->id.name };
+	struct rpc_self self = { cl->id.cluster_id, cl->id.id, RPC_ROLE_NODE, cl->id.name, 0, cl->id.host, cl->id.other_hosts };
 	int r = rpc_new(&cl->loop, &self, cl->tls, &cl->rpc);
 
 	if (r < 0)

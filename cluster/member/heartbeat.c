@@ -272,7 +272,7 @@ void heartbeat_send(struct cluster *cl)
 
 	trust_tick(cl, now.sent_ms);
 	/* Nobody could reach this node, so it must not count as up, nor get a lease. */
-	if (own_address_is_unrecorded(cl->config, &cl->id))
+	if (own_address_has_moved(cl->config, &cl->id))
 		return;
 	if (raft_core_is_leader(cl->core)) {
 		struct lease_event ev = { .node = cl->id.id, .leaving = cl->leaving, .pos = pos, .nr_pos = nr,

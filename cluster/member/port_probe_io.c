@@ -20,9 +20,10 @@ static void start(struct cluster *cl, const struct config_node *const *nodes, si
 		rpc_reply(rq, r, NULL);
 }
 
-static void joiner_probed(void *rq, const uint8_t *states, size_t len)
+static void joiner_probed(void *rq, struct wire_blob states, struct wire_blob failed_hosts)
 {
-	rpc_reply(rq, 0, &(struct msg_join_probe_rep){ { states, (uint32_t)len } });
+	(void)failed_hosts;
+	rpc_reply(rq, 0, &(struct msg_join_probe_rep){ states });
 }
 
 static void serve_join_probe(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -44,9 +45,9 @@ static void serve_join_probe(void *ctx, struct rpc_conn *conn, struct rpc_req *r
 	start(cl, (const struct config_node *[]){ &joiner }, 1, joiner_probed, rq);
 }
 
-static void nodes_probed(void *rq, const uint8_t *states, size_t len)
+static void nodes_probed(void *rq, struct wire_blob states, struct wire_blob failed_hosts)
 {
-	rpc_reply(rq, 0, &(struct msg_ports_probe_rep){ { states, (uint32_t)len } });
+	rpc_reply(rq, 0, &(struct msg_ports_probe_rep){ states, failed_hosts });
 }
 
 static void serve_ports_probe(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)

@@ -15,7 +15,7 @@ enum answer { NO_ANSWER, NO_QUORUM, NO_SERVER, READY };
 static enum answer ask(const struct await_conf *conf, const struct config_node *node)
 {
 	struct once_peer peer = { node->host, (uint16_t)(node->port + PORT_CLUSTER),
-				  config_key_is_known(node) ? node->key : NULL };
+				  config_key_is_known(node) ? node->key : NULL, node->other_hosts };
 	_cleanup_config_ const struct config *current = NULL;
 	_cleanup_free_ void *reply = NULL;
 	const struct msg_status_rep *status;

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "cluster/client/doors.h"
 #include "cluster/client/peers.h"
 #include "common/escape.h"
 #include "common/text.h"
@@ -252,6 +253,8 @@ int deputy_move(struct deputy *d, uint32_t node, const struct msg_goto_req *req,
 			   .flags = flags };
 	if (!r)
 		r = rpc_new(&d->loop, &d->client.self, d->client.tls, &d->client.rpc);
+	if (!r)
+		doors_find_hosts(d->client.rpc, &d->client.config);
 	if (!r)
 		r = peers_new(&(struct peers_conf){ .rpc = d->client.rpc,
 						    .port_offset = PORT_MIGRATE,

@@ -107,6 +107,12 @@ static int resolve(const char *host, char *ret_numeric, size_t size)
 	return r == 0 ? 0 : r == EAI_MEMORY ? -ENOMEM : -EHOSTUNREACH;
 }
 
+static const char *other_hosts_of(void *peer, const char *host, uint16_t port)
+{
+	(void)host, (void)port;
+	return ((const struct once_peer *)peer)->other_hosts;
+}
+
 static int try_peer(struct once *o, const struct once_peer *peer, uint32_t timeout_ms)
 {
 	static const struct rpc_conn_events events = { up, down };
@@ -118,6 +124,7 @@ static int try_peer(struct once *o, const struct once_peer *peer, uint32_t timeo
 	uv_update_time(&o->loop);
 	o->over = o->sent = false;
 	o->key = peer->key;
+	rpc_set_other_hosts(o->rpc, other_hosts_of, (void *)peer);
 	r = rpc_connect(o->rpc, numeric, peer->port, timeout_ms, &events, o, &o->conn);
 	if (r < 0)
 		return r;

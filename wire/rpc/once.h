@@ -15,6 +15,7 @@ struct once_peer {
 	const char *host; /* numeric address or a name */
 	uint16_t port;
 	const uint8_t *key; /* SHA-256 of the public key of who is there; NULL: any with a good certificate */
+	const char *other_hosts; /* of the same node; may be NULL */
 };
 
 /*

@@ -404,7 +404,7 @@ struct rpc_conn *rpc_req_conn(const struct rpc_req *rq)
 static bool is_permitted(const struct rpc_conn *conn, const struct msg_info *info)
 {
 	if (info->state == MSG_STATE_NEW)
-		return !conn->dialled && conn->state == CONN_NEW;
+		return conn->dialled == (info->number == MSG_path_offer) && conn->state == CONN_NEW;
 	if (conn->state != CONN_UP)
 		return false;
 	switch (info->from) {
@@ -623,6 +623,7 @@ int rpc_new(uv_loop_t *loop, const struct rpc_self *self, struct tls_identity *t
 	rpc_handle(rpc, MSG_hello, rpc_serve_hello, NULL);
 	rpc_handle(rpc, MSG_speaks, rpc_serve_speaks, NULL);
 	rpc_handle(rpc, MSG_ping, serve_ping, NULL);
+	rpc_paths_serve(rpc);
 	*ret_rpc = rpc;
 	return 0;
 }
@@ -680,10 +681,14 @@ int rpc_use_tls_threads(struct rpc *rpc, unsigned nr)
 
 int rpc_listen(struct rpc *rpc, const char *host, uint16_t port, uint16_t *ret_port)
 {
-	uint16_t bound;
-	int r = rpc->transport->ops->listen(rpc->transport, host, port, rpc_accepted, rpc, &bound);
+	const struct transport_ops *ops = rpc->transport->ops;
+	const struct host_list hosts = host_list_of(host, ops->paths ? rpc->self.other_hosts : NULL);
+	int r = 0;
 
+	/* A network manager removes the address of a link that is down. */
+	for (size_t i = 0; i < hosts.nr && !r; i++)
+		r = (hosts.nr > 1 ? ops->paths->listen : ops->listen)(rpc->transport, hosts.v[i], port, rpc_accepted, rpc, &port);
 	if (!r && ret_port)
-		*ret_port = bound;
+		*ret_port = port;
 	return r;
 }

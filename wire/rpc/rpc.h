@@ -36,6 +36,8 @@ struct rpc_self {
 	enum rpc_role role;
 	const char *node_name;
 	unsigned level; /* of the cluster, until rpc_set_level(); 0: LEVEL_FIRST */
+	/* Of a program that accepts connections on a node with several addresses (common/net/host_list.h); else NULL or "". */
+	const char *host, *other_hosts;
 };
 
 /* What hello and the certificate said about the other end. */
@@ -118,7 +120,10 @@ void rpc_each_peer(const struct rpc *rpc, void (*fn)(void *ctx, const struct rpc
 /* Numeric addresses of the cluster's nodes. Who connects from one of them has a queue for it and a place until hello that
    nobody from elsewhere can take, and that hardly anybody of another node can. Anew whenever they change. */
 void rpc_set_neighbours(struct rpc *rpc, const char *const *hosts, size_t nr);
-/* HOST is a numeric address. PORT 0 picks one; ret_port (may be NULL) tells. 0 or -errno. */
+/* Asked at each dial for the other addresses of the node at HOST and PORT, which are tried if that one fails. NULL: none. */
+typedef const char *(*rpc_other_hosts)(void *ctx, const char *host, uint16_t port);
+void rpc_set_other_hosts(struct rpc *rpc, rpc_other_hosts other_hosts, void *ctx);
+/* HOST is a numeric address; it also listens at the other_hosts of its self. PORT 0 picks one; ret_port (may be NULL) tells. 0 or -errno. */
 int rpc_listen(struct rpc *rpc, const char *host, uint16_t port, uint16_t *ret_port);
 /* Also accepts the programs of this node, on a Unix socket in DIR. It replaces an old socket. 0 or -errno. */
 #define RPC_LOCAL_DIR "/run/cfs"

@@ -73,6 +73,7 @@ static void detach(struct rpc_conn *conn)
 	DL_DELETE(rpc->conns, conn);
 	rpc_count_closed(conn);
 	rpc_end_twins(conn);
+	rpc_paths_release(conn);
 	leave_crowd(conn);
 	if (!conn->dialled)
 		rpc->nr_accepted--;
@@ -225,8 +226,10 @@ void rpc_serve_hello(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const
 	}
 	if (!r && req->role != RPC_ROLE_NODE && req->role != RPC_ROLE_CLIENT)
 		r = -EINVAL;
-	if (!r)
+	if (!r) {
 		set_peer(conn, req->node_id, (enum rpc_role)req->role, req->node_name);
+		rpc_paths_offer(conn);
+	}
 	rpc_reply(rq, r, &rep);
 	if (!r)
 		go_up(conn);
@@ -365,8 +368,11 @@ static void stream_open(void *ctx)
 	conn->is_proven = conn->ops->proven_node(conn->stream, &conn->proven, conn->peer.key);
 	if (!conn->dialled)
 		return;
+	snprintf(conn->peer.address, sizeof(conn->peer.address), "%s", conn->ops->address(conn->stream));
 	if (conn->rpc->self.role == RPC_ROLE_NONE)
 		go_up(conn);
+	else if (conn->owner && !conn->via)
+		rpc_paths_join(conn);
 	else
 		say_hello(conn);
 }
@@ -435,6 +441,7 @@ static const struct stream_events stream_events = {
 	.ended = stream_ended,
 	.closed = stream_closed,
 	.rdma_changed = rpc_rdma_changed,
+	.path_changed = rpc_paths_changed,
 };
 
 /* ---- making ---- */
@@ -548,8 +555,8 @@ void rpc_accepted(void *ctx, struct stream *s)
 	rpc->transport->ops->attach(s, &stream_events, conn);
 }
 
-/* To the socket file PATH, or without one to HOST:PORT. */
-static int dial(struct rpc *rpc, const char *path, const char *host, uint16_t port, uint32_t timeout_ms,
+/* To the socket file PATH, or without one to PORT at HOST, and at OTHERS unless they are NULL. */
+static int dial(struct rpc *rpc, const char *path, const char *host, const char *others, uint16_t port, uint32_t timeout_ms,
 		const struct rpc_conn_events *events, void *ctx, struct rpc_conn **ret_conn)
 {
 	const struct transport_ops *ops = rpc->transport->ops;
@@ -559,8 +566,15 @@ static int dial(struct rpc *rpc, const char *path, const char *host, uint16_t po
 
 	if (!conn)
 		return -ENOMEM;
-	r = path ? ops->connect_local(rpc->transport, path, &stream_events, conn, &s) :
-		   ops->connect(rpc->transport, host, port, &stream_events, conn, &s);
+	if (path) {
+		r = ops->connect_local(rpc->transport, path, &stream_events, conn, &s);
+	} else if (others && *others && ops->paths) {
+		const struct host_list hosts = host_list_of(host, others);
+
+		r = ops->paths->connect(rpc->transport, &hosts, port, &stream_events, conn, &s);
+	} else {
+		r = ops->connect(rpc->transport, host, port, &stream_events, conn, &s);
+	}
 	if (r < 0) {
 		rpc_due_remove(rpc, &conn->setup);
 		free(conn);
@@ -568,6 +582,7 @@ static int dial(struct rpc *rpc, const char *path, const char *host, uint16_t po
 	}
 	conn->events = *events;
 	conn->ctx = ctx;
+	conn->port = port;
 	use_stream(conn, s);
 	*ret_conn = conn;
 	return 0;
@@ -576,13 +591,21 @@ static int dial(struct rpc *rpc, const char *path, const char *host, uint16_t po
 int rpc_dial(struct rpc *rpc, const char *host, uint16_t port, uint32_t timeout_ms, const struct rpc_conn_events *events,
 	     void *ctx, struct rpc_conn **ret_conn)
 {
-	return dial(rpc, NULL, host, port, timeout_ms, events, ctx, ret_conn);
+	const char *others = rpc->other_hosts ? rpc->other_hosts(rpc->other_hosts_ctx, host, port) : NULL;
+
+	return dial(rpc, NULL, host, others, port, timeout_ms, events, ctx, ret_conn);
+}
+
+int rpc_dial_only(struct rpc *rpc, const char *host, uint16_t port, uint32_t timeout_ms, const struct rpc_conn_events *events,
+		  void *ctx, struct rpc_conn **ret_conn)
+{
+	return dial(rpc, NULL, host, NULL, port, timeout_ms, events, ctx, ret_conn);
 }
 
 int rpc_dial_path(struct rpc *rpc, const char *path, uint32_t timeout_ms, const struct rpc_conn_events *events, void *ctx,
 		  struct rpc_conn **ret_conn)
 {
-	return dial(rpc, path, NULL, 0, timeout_ms, events, ctx, ret_conn);
+	return dial(rpc, path, NULL, NULL, 0, timeout_ms, events, ctx, ret_conn);
 }
 
 int rpc_connect(struct rpc *rpc, const char *host, uint16_t port, uint32_t timeout_ms,
@@ -648,6 +671,12 @@ void rpc_set_gate(struct rpc *rpc, rpc_gate gate, void *ctx)
 {
 	rpc->gate = gate;
 	rpc->gate_ctx = ctx;
+}
+
+void rpc_set_other_hosts(struct rpc *rpc, rpc_other_hosts other_hosts, void *ctx)
+{
+	rpc->other_hosts = other_hosts;
+	rpc->other_hosts_ctx = ctx;
 }
 
 void rpc_check_gate(struct rpc *rpc)

@@ -103,6 +103,9 @@ struct rpc {
 	uint64_t level_complain_ms; /* the next line about a peer below it: not before */
 	rpc_gate gate;
 	void *gate_ctx;
+	rpc_other_hosts other_hosts;
+	void *other_hosts_ctx;
+	uint64_t paths_complain_ms; /* the next line about a failed network: not before */
 	struct deadlines deadlines;
 	uv_timer_t timer;
 	uint64_t timer_due;
@@ -158,6 +161,10 @@ struct rpc_conn {
 	void *message_block; /* the frame of the one-way message that is being handled */
 	struct pack_gauge gauge;
 	struct rpc_rdma rdma;
+	uint64_t ticket;	 /* of path_offer; 0: there was none */
+	struct rpc_paths *paths; /* of the end that dialled, after an offer */
+	struct rpc_conn *owner;	 /* It is dialled only to become the spare socket of that one. */
+	uint16_t port;		 /* that was dialled */
 	struct rpc_peer peer;
 	bool is_proven;	 /* by a certificate: */
 	uint32_t proven; /* node id, 0: it has none */
@@ -228,6 +235,16 @@ void rpc_rdma_notice_traffic(struct rpc_conn *conn);
 /* The stream's event; CTX is the connection. */
 void rpc_rdma_changed(void *ctx, enum rdma_obstacle obstacle);
 
+/* ---- rpc_paths.c ---- */
+void rpc_paths_serve(struct rpc *rpc);
+/* Before the reply to hello. */
+void rpc_paths_offer(struct rpc_conn *conn);
+/* In place of hello, on a connection that has an owner. */
+void rpc_paths_join(struct rpc_conn *spare);
+/* The stream's event; CTX is the connection. */
+void rpc_paths_changed(void *ctx, const char *failure);
+void rpc_paths_release(struct rpc_conn *conn);
+
 /* ---- rpc_traffic.c ---- */
 /* Keeps the counts of a connection that is about to be closed. */
 void rpc_count_closed(struct rpc_conn *conn);
@@ -248,6 +265,9 @@ void rpc_end_twins(struct rpc_conn *real);
 /* rpc_connect() by a connection of its own. */
 int rpc_dial(struct rpc *rpc, const char *host, uint16_t port, uint32_t timeout_ms, const struct rpc_conn_events *events,
 	     void *ctx, struct rpc_conn **ret_conn);
+/* The same without the node's other addresses. */
+int rpc_dial_only(struct rpc *rpc, const char *host, uint16_t port, uint32_t timeout_ms, const struct rpc_conn_events *events,
+		  void *ctx, struct rpc_conn **ret_conn);
 /* The same to a socket file; the transport must have `connect_local`. */
 int rpc_dial_path(struct rpc *rpc, const char *path, uint32_t timeout_ms, const struct rpc_conn_events *events, void *ctx,
 		  struct rpc_conn **ret_conn);

@@ -97,10 +97,10 @@ static void attach(struct stream *s, const struct stream_events *ev, void *ctx)
 
 static int descriptor(const struct stream *s)
 {
-	int fd, r = s->is_local || s->switchover.accepts_markers ? -EBUSY : uv_fileno((const uv_handle_t *)&s->handle, &fd);
+	int fd = s->is_local || s->switchover.accepts_markers ? -EBUSY : tcp_stream_socket(s);
 
-	if (r < 0)
-		return r;
+	if (fd < 0)
+		return fd;
 	fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
 	return fd < 0 ? -errno : fd;
 }
@@ -160,9 +160,20 @@ static void tcp_free(struct transport *base)
 
 static const struct transport_rdma_ops rdma_ops = { tcp_rdma_open, tcp_rdma_connect, tcp_rdma_cancel, tcp_rdma_traffic };
 
+static const struct transport_path_ops path_ops = {
+	.listen = tcp_listen_free,
+	.connect = tcp_race_connect,
+	.enable = tcp_paths_enable,
+	.add_spare = tcp_paths_add_spare,
+	.use_spare = tcp_paths_use_spare,
+	.host = tcp_paths_host,
+	.spare_host = tcp_paths_spare_host,
+};
+
 static const struct transport_ops tcp_ops = {
 	.name = "tcp",
 	.rdma = &rdma_ops,
+	.paths = &path_ops,
 	.listen = tcp_listen,
 	.prefer = tcp_prefer,
 	.is_neighbour = is_neighbour,

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What tcp*.c share; nobody else includes it. tcp.c: the transport, dialling; tcp_listen.c: listening;
    tcp_stream.c: one socket; tcp_relay.c: two that are joined; tcp_rdma.c: its queue pair;
-   tcp_local.c: Unix sockets; tcp_offload.c: threads for TLS. */
+   tcp_local.c: Unix sockets; tcp_offload.c: threads for TLS; tcp_race.c: dialling several addresses;
+   tcp_paths.c: the sockets of a stream to a peer with several addresses. */
 #ifndef CFS_WIRE_TCP_INTERNAL_H
 #define CFS_WIRE_TCP_INTERNAL_H
 
@@ -17,6 +18,8 @@ struct rdma_link;
 struct tcp_listener;
 struct tcp_local_listener;
 struct tcp_offload;
+struct tcp_paths;
+struct tcp_race;
 struct tls_thread;
 
 struct tcp {
@@ -62,6 +65,9 @@ struct stream {
 	struct tcp_offload *offload; /* if it is set, a thread may be using `tls` */
 	bool is_decrypting; /* the loop is using `tls`, further up the stack */
 	bool stays_on_loop; /* the stream is about to end, so threads get no new work */
+	struct tcp_race *race;	 /* while it dials several addresses, and `handle` has no socket */
+	struct tcp_paths *paths; /* if it is set, it reads and writes in place of `handle` */
+	uint64_t nr_written, nr_read; /* bytes of `handle` since the handshake began */
 	char address[64];
 };
 
@@ -98,8 +104,37 @@ void tcp_stream_take_tls(struct stream *s, const uint8_t *p, size_t len);
 void tcp_stream_decrypt(struct stream *s, const uint8_t *p, size_t len);
 bool tcp_stream_deliver(struct stream *s, size_t n);
 void tcp_stream_receive_plain(struct stream *s, const uint8_t *p, size_t len);
-/* Reads the socket again after uv_read_stop(). */
+/* N bytes from the socket are at P. Or N is UV_EOF, or -errno. */
+void tcp_stream_got(struct stream *s, const uint8_t *p, ssize_t n);
+/* The kernel has taken what waited under write_pending. */
+void tcp_stream_sent(struct stream *s);
+/* Stops reading the socket, and reads it again. */
+void tcp_stream_pause(struct stream *s);
 int tcp_stream_resume(struct stream *s);
+/* The socket in use, or -errno. */
+int tcp_stream_socket(const struct stream *s);
+
+int tcp_race_connect(struct transport *base, const struct host_list *hosts, uint16_t port, const struct stream_events *ev, void *ctx,
+		     struct stream **ret_s);
+void tcp_race_cancel(struct stream *s);
+
+/* These five are struct transport_path_ops. */
+int tcp_paths_enable(struct stream *s);
+int tcp_paths_add_spare(struct stream *s, int fd, bool has_dialled);
+void tcp_paths_use_spare(struct stream *s);
+const char *tcp_paths_host(const struct stream *s);
+const char *tcp_paths_spare_host(const struct stream *s);
+/* Copies the bytes. 1: the kernel has taken all; 0: the rest follows; or -errno. */
+int tcp_paths_write(struct stream *s, const uint8_t *p, size_t len);
+/* After tcp_paths_write() returned 0: sets write_pending until the rest has followed. */
+void tcp_paths_wait(struct stream *s);
+void tcp_paths_set_paused(struct stream *s, bool is_paused);
+int tcp_paths_socket(const struct stream *s);
+size_t tcp_paths_backlog(const struct stream *s);
+uint32_t tcp_paths_silence(const struct stream *s);
+bool tcp_paths_has_large_buffer(const struct stream *s);
+void tcp_paths_trim(struct stream *s);
+void tcp_paths_close(struct stream *s);
 
 int tcp_use_tls_threads(struct transport *base, unsigned nr);
 void tcp_free_tls_threads(struct tcp *t);
@@ -129,6 +164,8 @@ uint32_t tcp_rdma_silence(const struct stream *s);
 void tcp_rdma_read_socket(struct stream *s, const uint8_t *p, size_t len);
 /* Delivers what has arrived on the queue pair, if there is one. */
 void tcp_rdma_drain(struct stream *s);
+/* The network of the socket has failed, and with it that of the queue pair, if there is one. */
+void tcp_rdma_give_up(struct stream *s);
 /* Before the socket is closed: writes to it what the peer may not have received. */
 void tcp_rdma_close(struct stream *s);
 
@@ -139,6 +176,8 @@ void tcp_relay_sent(struct stream *s);
 
 int tcp_listen(struct transport *base, const char *host, uint16_t port, stream_accepted accepted, void *ctx,
 	       uint16_t *ret_port);
+int tcp_listen_free(struct transport *base, const char *host, uint16_t port, stream_accepted accepted, void *ctx,
+		    uint16_t *ret_port);
 void tcp_prefer(struct transport *base, const char *const *hosts, size_t nr);
 void tcp_close_listeners(struct tcp *t);
 

@@ -30,6 +30,7 @@ struct queue {
 struct tcp_listener {
 	struct queue queues[QUEUES];
 	unsigned nr_handles;
+	bool is_free; /* The machine need not have the address. */
 	struct tcp *tcp;
 	stream_accepted accepted;
 	void *ctx;
@@ -242,12 +243,17 @@ static int queue_init(struct tcp_listener *l, struct queue *q, unsigned family)
 	return 0;
 }
 
-static int share_port(const struct queue *q)
+static int switch_on(const struct queue *q, int level, int option)
 {
 	const int on = 1;
 	int fd, r = uv_fileno((const uv_handle_t *)&q->handle, &fd);
 
-	return r < 0 ? r : setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on)) < 0 ? -errno : 0;
+	return r < 0 ? r : setsockopt(fd, level, option, &on, sizeof(on)) < 0 ? -errno : 0;
+}
+
+static int share_port(const struct queue *q)
+{
+	return switch_on(q, SOL_SOCKET, SO_REUSEPORT);
 }
 
 /* The first one binds the port alone: another process that has it is noticed. ADDR has the port afterwards. */
@@ -261,6 +267,8 @@ static int bind_queues(struct tcp_listener *l, struct sockaddr_storage *addr)
 		r = queue_init(l, q, addr->ss_family);
 		if (!r && i)
 			r = share_port(q);
+		if (!r && l->is_free)
+			r = switch_on(q, IPPROTO_IP, IP_FREEBIND);
 		if (!r)
 			r = uv_tcp_bind(&q->handle, (const struct sockaddr *)addr, 0);
 		if (!r && !i) {
@@ -272,8 +280,8 @@ static int bind_queues(struct tcp_listener *l, struct sockaddr_storage *addr)
 	return r;
 }
 
-int tcp_listen(struct transport *base, const char *host, uint16_t port, stream_accepted accepted, void *ctx,
-	       uint16_t *ret_port)
+static int open_listener(struct transport *base, const char *host, uint16_t port, bool is_free, stream_accepted accepted,
+			 void *ctx, uint16_t *ret_port)
 {
 	struct tcp *t = (struct tcp *)base;
 	struct sockaddr_storage addr;
@@ -287,6 +295,7 @@ int tcp_listen(struct transport *base, const char *host, uint16_t port, stream_a
 	if (!l)
 		return -ENOMEM;
 	l->tcp = t;
+	l->is_free = is_free;
 	l->accepted = accepted;
 	l->ctx = ctx;
 	r = bind_queues(l, &addr);
@@ -304,6 +313,18 @@ int tcp_listen(struct transport *base, const char *host, uint16_t port, stream_a
 		free(l);
 	}
 	return r;
+}
+
+int tcp_listen(struct transport *base, const char *host, uint16_t port, stream_accepted accepted, void *ctx,
+	       uint16_t *ret_port)
+{
+	return open_listener(base, host, port, false, accepted, ctx, ret_port);
+}
+
+int tcp_listen_free(struct transport *base, const char *host, uint16_t port, stream_accepted accepted, void *ctx,
+		    uint16_t *ret_port)
+{
+	return open_listener(base, host, port, true, accepted, ctx, ret_port);
 }
 
 void tcp_close_listeners(struct tcp *t)

@@ -333,7 +333,7 @@ bool tcp_offload_receive(struct stream *s, const uint8_t *p, size_t len)
 		wait_for_job(s);
 	} else if (o->queued.len >= PAUSE_FROM) {
 		o->is_paused = true;
-		uv_read_stop((uv_stream_t *)&s->handle);
+		tcp_stream_pause(s);
 	}
 	return true;
 }

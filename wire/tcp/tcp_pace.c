@@ -3,8 +3,10 @@
 #include "wire/tcp/tcp_pace.h"
 
 #include <linux/in.h>
+#include <linux/sockios.h>
 #include <linux/tcp.h>
 #include <stddef.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 enum { FALL = 4 }; /* One sample takes at most this part of the pace away. */
@@ -39,4 +41,21 @@ uint32_t tcp_silence_ms(int fd)
 	if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0)
 		return UINT32_MAX;
 	return info.tcpi_unacked ? info.tcpi_last_ack_recv : 0;
+}
+
+bool tcp_sample(int fd, struct resend_sample *ret_sample)
+{
+	struct tcp_info info = { 0 };
+	socklen_t len = sizeof(info);
+	int queued;
+
+	if (ioctl(fd, SIOCOUTQ, &queued) < 0 || (queued && getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &len) < 0))
+		return false;
+	/* Without a route nothing is in flight, although the window is open. The first probe of a closed window may be on its way. */
+	*ret_sample = (struct resend_sample){
+		.queued = (size_t)queued,
+		.is_owed = queued && (info.tcpi_unacked || info.tcpi_snd_wnd >= info.tcpi_snd_mss || info.tcpi_probes > 1),
+		.round_trip_ms = info.tcpi_rtt / 1000,
+	};
+	return true;
 }

@@ -81,7 +81,7 @@ static void marker_written(uv_write_t *req, int status)
  */
 static void write_marker(struct stream *s, struct wire_writer *bytes)
 {
-	struct marker_write *w = bytes->err ? NULL : malloc(sizeof(*w));
+	struct marker_write *w = bytes->err || s->paths ? NULL : malloc(sizeof(*w));
 	uv_buf_t buf = uv_buf_init((char *)bytes->buf, (unsigned)bytes->len);
 	int r = -ENOMEM;
 
@@ -93,9 +93,11 @@ static void write_marker(struct stream *s, struct wire_writer *bytes)
 		s->marker_backlog += bytes->len;
 		return;
 	}
+	if (s->paths && !bytes->err)
+		r = tcp_paths_write(s, bytes->buf, bytes->len);
 	wire_writer_release(bytes);
 	free(w);
-	if (!s->fill_error)
+	if (r < 0 && !s->fill_error)
 		s->fill_error = r;
 }
 
@@ -259,9 +261,7 @@ static void on_completion(uv_poll_t *poll, int status, int events)
 
 static bool socket_is_acknowledged(const struct stream *s)
 {
-	int fd;
-
-	return uv_fileno((const uv_handle_t *)&s->handle, &fd) == 0 && !tcp_silence_ms(fd);
+	return !tcp_silence_ms(tcp_stream_socket(s));
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -288,6 +288,12 @@ static void on_tick(uv_timer_t *timer)
 		serve_and_resume(link, -ETIMEDOUT);
 		break;
 	}
+}
+
+void tcp_rdma_give_up(struct stream *s)
+{
+	if (tcp_rdma_is_active(s))
+		serve_and_resume(s->link, -ETIMEDOUT);
 }
 
 void tcp_rdma_drain(struct stream *s)
@@ -356,13 +362,13 @@ enum rdma_obstacle tcp_rdma_open(struct stream *s, struct rdma_host *host,
 				 struct wire_rdma_address *ret_address)
 {
 	struct sockaddr_storage local = { 0 };
-	int len = sizeof(local);
+	socklen_t len = sizeof(local);
 	enum rdma_obstacle obstacle;
 	struct rdma_queue_pair *q;
 
 	if (s->link || s->other || !s->tls)
 		return RDMA_DEVICE_ERROR;
-	uv_tcp_getsockname(&s->handle, (struct sockaddr *)&local, &len);
+	getsockname(tcp_stream_socket(s), (struct sockaddr *)&local, &len);
 	obstacle = rdma_queue_pair_new(host, &local, peer, &q);
 	if (obstacle)
 		return obstacle;

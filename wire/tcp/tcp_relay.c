@@ -85,7 +85,7 @@ void tcp_relay_received(struct stream *s, const uint8_t *p, size_t len)
 	if (s->ended || s->closing || tcp_stream_backlog(to) < HELD_FROM)
 		return;
 	s->held = true;
-	uv_read_stop((uv_stream_t *)&s->handle);
+	tcp_stream_pause(s);
 }
 
 void tcp_relay_sent(struct stream *s)

@@ -39,7 +39,7 @@ void tcp_stream_end(struct stream *s, int err, const char *reason)
 	if (s->ended || s->closing)
 		return;
 	s->ended = true;
-	uv_read_stop((uv_stream_t *)&s->handle);
+	tcp_stream_pause(s);
 	if (s->ev)
 		s->ev->ended(s->ctx, err, reason);
 	else if (s->other)
@@ -55,6 +55,13 @@ static void empty(struct wire_writer *w)
 		wire_writer_release(w);
 }
 
+void tcp_stream_sent(struct stream *s)
+{
+	s->write_pending = false;
+	tcp_stream_flush(s);
+	tcp_relay_sent(s);
+}
+
 static void written(uv_write_t *req, int status)
 {
 	struct stream *s = req->data;
@@ -63,12 +70,10 @@ static void written(uv_write_t *req, int status)
 	empty(&s->sending);
 	if (status == UV_ECANCELED)
 		return;
-	if (status < 0) {
+	if (status < 0)
 		tcp_stream_end(s, status, uv_strerror(status));
-		return;
-	}
-	tcp_stream_flush(s);
-	tcp_relay_sent(s);
+	else
+		tcp_stream_sent(s);
 }
 
 /* Bytes taken (some may be left), or -errno. */
@@ -134,6 +139,16 @@ static int write_rest(struct stream *s, size_t n)
 	return r;
 }
 
+static int send_on_paths(struct stream *s)
+{
+	int r = tcp_paths_write(s, s->wire.buf, s->wire.len);
+
+	empty(&s->wire);
+	if (!r)
+		tcp_paths_wait(s);
+	return r;
+}
+
 /* 1: the kernel has taken all of `wire`; 0: it is full; or -errno. */
 static int send_wire(struct stream *s)
 {
@@ -142,6 +157,9 @@ static int send_wire(struct stream *s)
 	if (tcp_rdma_is_active(s))
 		return tcp_rdma_send(s);
 	rdma_switchover_wrote(&s->switchover, s->wire.len);
+	if (s->paths)
+		return send_on_paths(s);
+	s->nr_written += s->wire.len;
 	n = try_write(s, s->wire.buf, s->wire.len);
 	if (n < 0)
 		return (int)n;
@@ -208,12 +226,13 @@ void tcp_stream_fill(struct stream *s, const struct wire_gap *gap)
 
 size_t tcp_stream_backlog(const struct stream *s)
 {
-	return s->plain.len - s->plain_done + s->wire.len + s->sending.len + s->marker_backlog + tcp_offload_backlog(s);
+	return s->plain.len - s->plain_done + s->wire.len + s->sending.len + s->marker_backlog + tcp_offload_backlog(s) +
+	       tcp_paths_backlog(s);
 }
 
 bool tcp_stream_has_large_buffers(const struct stream *s)
 {
-	return s->offload || s->plain.cap + s->wire.cap + s->sending.cap > RECORD_SIZE;
+	return s->offload || s->plain.cap + s->wire.cap + s->sending.cap > RECORD_SIZE || tcp_paths_has_large_buffer(s);
 }
 
 void tcp_stream_trim(struct stream *s)
@@ -223,28 +242,31 @@ void tcp_stream_trim(struct stream *s)
 	wire_writer_release(&s->plain);
 	wire_writer_release(&s->wire);
 	wire_writer_release(&s->sending);
+	tcp_paths_trim(s);
+}
+
+int tcp_stream_socket(const struct stream *s)
+{
+	int fd;
+
+	return s->paths ? tcp_paths_socket(s) : uv_fileno((const uv_handle_t *)&s->handle, &fd) ?: fd;
 }
 
 uint64_t tcp_stream_pace(struct stream *s)
 {
-	int fd;
-
 	if (s->is_local || tcp_rdma_is_active(s))
 		return 0;
-	if (uv_fileno((uv_handle_t *)&s->handle, &fd) == 0)
-		tcp_pace_look(fd, &s->pace);
+	tcp_pace_look(tcp_stream_socket(s), &s->pace);
 	return s->pace;
 }
 
 uint32_t tcp_stream_silence(const struct stream *s)
 {
-	int fd;
-
 	if (s->is_local)
 		return 0;
 	if (tcp_rdma_is_active(s))
 		return tcp_rdma_silence(s);
-	return uv_fileno((const uv_handle_t *)&s->handle, &fd) == 0 ? tcp_silence_ms(fd) : UINT32_MAX;
+	return s->paths ? tcp_paths_silence(s) : tcp_silence_ms(tcp_stream_socket(s));
 }
 
 /* ---- receiving ---- */
@@ -254,7 +276,7 @@ bool tcp_stream_deliver(struct stream *s, size_t n)
 {
 	if (s->ev->received(s->ctx, n) < 0 && !s->closing) {
 		s->deaf = true;
-		uv_read_stop((uv_stream_t *)&s->handle);
+		tcp_stream_pause(s);
 	}
 	return !s->deaf && !s->closing;
 }
@@ -374,10 +396,8 @@ static void alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret_buf)
 	*ret_buf = uv_buf_init((char *)to, (unsigned)len);
 }
 
-static void got(uv_stream_t *h, ssize_t n, const uv_buf_t *buf)
+void tcp_stream_got(struct stream *s, const uint8_t *p, ssize_t n)
 {
-	struct stream *s = h->data;
-	const uint8_t *p = (const uint8_t *)buf->base;
 	int r;
 
 	if (n < 0) {
@@ -398,6 +418,14 @@ static void got(uv_stream_t *h, ssize_t n, const uv_buf_t *buf)
 		tcp_stream_deliver(s, (size_t)n);
 	else
 		tcp_stream_receive_plain(s, p, (size_t)n);
+}
+
+static void got(uv_stream_t *h, ssize_t n, const uv_buf_t *buf)
+{
+	struct stream *s = h->data;
+
+	s->nr_read += (size_t)MAX(n, 0);
+	tcp_stream_got(s, (const uint8_t *)buf->base, n);
 }
 
 /* ---- making and closing ---- */
@@ -434,6 +462,8 @@ void tcp_stream_close(struct stream *s)
 		for (int r = 1; r > 0 && !s->write_pending;)
 			r = flush_step(s);
 	s->closing = true;
+	tcp_race_cancel(s);
+	tcp_paths_close(s);
 	uv_close((uv_handle_t *)&s->handle, stream_closed);
 }
 
@@ -497,9 +527,20 @@ static void set_options(struct stream *s)
 	setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout, sizeof(timeout));
 }
 
+void tcp_stream_pause(struct stream *s)
+{
+	if (s->paths)
+		tcp_paths_set_paused(s, true);
+	else
+		uv_read_stop((uv_stream_t *)&s->handle);
+}
+
 int tcp_stream_resume(struct stream *s)
 {
-	return uv_read_start((uv_stream_t *)&s->handle, alloc, got);
+	if (!s->paths)
+		return uv_read_start((uv_stream_t *)&s->handle, alloc, got);
+	tcp_paths_set_paused(s, false);
+	return 0;
 }
 
 int tcp_stream_listen(struct stream *s)
@@ -546,6 +587,7 @@ int tcp_stream_restart(struct stream *s)
 	}
 	s->secured = false;
 	s->switchover = (struct rdma_switchover){ 0 };
+	s->nr_written = s->nr_read = 0;
 	if (!r)
 		begin(s, 0);
 	return r;

@@ -186,3 +186,47 @@ Test(node, a_successor_must_be_the_only_one)
 	cr_assert_eq(CHOOSE("10.1.0.33/24", "10.1.0.34/24", "10.0.0.33/24"), -1);
 	cr_assert_eq(CHOOSE("10.0.0.33/24", "10.0.0.34/24"), -1);
 }
+
+#define AT_ALL(node, host, others) ((struct node_address){ node, host, PORT, others })
+
+Test(node, other_addresses_are_stored_and_found)
+{
+	const struct config *decoded = NULL;
+	size_t len;
+	void *buf;
+
+	cr_assert_eq(MOVE(AT_ALL(2, "10.0.0.2", "10.1.0.2,fd00::2")), 0);
+	free(c->vips);
+	c->vips = NULL;
+	c->nr_vips = 0;
+	cr_assert_eq(config_encode(c, &buf, &len), 0);
+	cr_assert_eq(config_decode(buf, len, &decoded), 0);
+	cr_assert_str_eq(config_other_hosts(decoded, "10.0.0.2", PORT + PORT_MIGRATE),
+			 "10.1.0.2,fd00::2");
+	cr_assert_null(config_other_hosts(decoded, "10.0.0.2", PORT + PORT_MIGRATE + 1));
+	cr_assert_null(config_other_hosts(decoded, "10.0.0.1", PORT));
+	config_unref(decoded);
+	free(buf);
+}
+
+Test(node, each_address_has_one_holder)
+{
+	const struct ip other = ip_of("10.1.0.2");
+
+	cr_assert_eq(MOVE(AT_ALL(2, "10.0.0.2", "10.1.0.2")), 0);
+	cr_assert_eq(MOVE(AT(3, "10.1.0.2")), -EINVAL);
+	cr_assert_eq(MOVE(AT_ALL(3, "10.0.0.3", "10.1.0.2")), -EINVAL);
+	cr_assert_eq(MOVE(AT_ALL(3, "10.0.0.3", "10.0.0.50")), -EINVAL);
+	cr_assert_eq(config_node_at(c, &other)->id, 2);
+}
+
+Test(node, a_node_that_keeps_its_first_address_has_not_moved)
+{
+	struct node_identity id = { .id = 2 };
+
+	own_address_set(&id, &AT_ALL(2, "10.1.0.2", "10.0.0.2"));
+	cr_assert(own_address_is_unrecorded(c, &id));
+	cr_assert_not(own_address_has_moved(c, &id));
+	own_address_set(&id, &AT_ALL(2, "10.1.0.2", "10.2.0.2"));
+	cr_assert(own_address_has_moved(c, &id));
+}

@@ -17,7 +17,6 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/process/proc_maps.h"
-#include "common/unix.h"
 #include "migrate/files/overlay/logs.h"
 #include "migrate/plan/plan.h"
 #include "migrate/plan/plan_relay.h"
@@ -292,11 +291,15 @@ int plan_append(const struct plan_logs *logs)
 	int r = 0;
 
 	for (size_t i = 0; i < logs->nr && !r; i++) {
-		_cleanup_close_ int pidfd = unix_pidfd_open(logs->v[i].pid);
-		_cleanup_close_ int fd = unix_pidfd_getfd(pidfd, logs->v[i].fd);
+		_cleanup_close_ int fd = held_dup(&(struct held){ .pid = logs->v[i].pid, .fd = logs->v[i].fd });
 		int flags = fd < 0 ? -1 : fcntl(fd, F_GETFL);
 
-		if (flags < 0 || fcntl(fd, F_SETFL, flags | O_APPEND))
+		/* It has ended or closed the log since the plan. The check after the dump finds a log that is still shared. */
+		if (fd == -ESRCH || fd == -EBADF)
+			continue;
+		if (fd < 0)
+			r = fd;
+		else if (flags < 0 || fcntl(fd, F_SETFL, flags | O_APPEND))
 			r = -errno;
 	}
 	return r;

@@ -506,3 +506,17 @@ Test(plan, the_lock_of_a_mapping_is_found_among_many, .timeout = 240)
 	free(r.text);
 	free(locks);
 }
+
+Test(plan, a_log_is_appended_to_although_others_have_ended_or_closed_theirs, .timeout = 240)
+{
+	const int log = memfd();
+	const pid_t ended = fork();
+	const struct plan_logs logs = { .v = { { ended, log }, { getpid(), log + 100 }, { getpid(), log } }, .nr = 3 };
+
+	if (!ended)
+		_exit(0);
+	skip_if_emulated("pidfd_getfd");
+	cr_assert_eq(waitpid(ended, NULL, 0), ended);
+	cr_assert_eq(plan_append(&logs), 0);
+	cr_expect(fcntl(log, F_GETFL) & O_APPEND);
+}

@@ -143,6 +143,16 @@ bool imports_are_static(const struct imports *e)
 	return !first_segment(e, PT_INTERP);
 }
 
+/* Go's linker puts a note with this header into the first page. */
+bool imports_are_bypassed(int fd)
+{
+	static const char note[] = "\4\0\0\0Go\0";
+	char page[4096];
+	const ssize_t len = pread(fd, page, sizeof(page), 0);
+
+	return len > 0 && memmem(page, (size_t)len, note, sizeof(note));
+}
+
 size_t imports_read_constants(const struct imports *e, char *ret_bytes, size_t size)
 {
 	size_t len = 0;

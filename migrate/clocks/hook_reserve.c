@@ -12,6 +12,7 @@
 
 #include "common/array.h"
 #include "common/cleanup.h"
+#include "common/process/imports.h"
 #include "common/text_file.h"
 #include "migrate/clocks/site.h"
 #include "migrate/clocks/symbols.h"
@@ -154,15 +155,11 @@ int hook_reserve(const char *dir, struct sample *process, size_t nr_threads)
 	return r;
 }
 
-/* Go makes its system calls itself. Its linker puts a note with this header into the first page. */
 static bool is_go_program(pid_t pid)
 {
-	static const char note[] = "\4\0\0\0Go\0";
 	_cleanup_close_ int exe = open(PROC_PATH("%d/exe", pid), O_RDONLY | O_CLOEXEC);
-	char page[4096];
-	const ssize_t len = exe < 0 ? -1 : read(exe, page, sizeof(page));
 
-	return len > 0 && memmem(page, (size_t)len, note, sizeof(note));
+	return exe >= 0 && imports_are_bypassed(exe);
 }
 
 bool hook_misses_calls(pid_t pid)

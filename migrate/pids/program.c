@@ -102,3 +102,50 @@ unsigned program_habits(pid_t pid, size_t size, char *ret_constants, size_t *ret
 		*ret_len = imports_read_constants(&e, ret_constants, size);
 	return habits;
 }
+
+/* The last three lead to functions that no import shows. */
+static bool imports_spawn(const struct imports *e)
+{
+	static const char *const names[] = {
+		"fork", "vfork", "_Fork", "clone", "daemon", "forkpty", "posix_spawn", "posix_spawnp",
+		"pidfd_spawn", "pidfd_spawnp", "system", "popen", "wordexp", "execl", "execle", "execlp",
+		"execv", "execve", "execveat", "execvp", "execvpe", "fexecve", "dlopen", "dlmopen", "dlsym",
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(names); i++)
+		if (imports_have(e, names[i]))
+			return true;
+	return false;
+}
+
+/* CTX has the file of the mapping before: a library has several in a row. */
+static int mapping_may_spawn(void *ctx, const struct held *map)
+{
+	_cleanup_imports_ struct imports e = { 0 };
+	_cleanup_close_ int fd = -1;
+	struct stat *last = ctx;
+	int r;
+
+	if (!S_ISREG(map->mode) || map->shared ||
+	    (map->dev == last->st_dev && map->ino == last->st_ino))
+		return false;
+	last->st_dev = map->dev;
+	last->st_ino = map->ino;
+	fd = held_open(map);
+	if (fd < 0)
+		return errno != ENOENT;
+	r = imports_read(&e, fd);
+	return r != -ENOEXEC && (r || imports_spawn(&e));
+}
+
+/* syscall() counts only in the program: libraries such as libstdc++ import it for futexes. */
+bool program_may_spawn(pid_t pid)
+{
+	_cleanup_close_ int fd = open(PROC_PATH("%d/exe", pid), O_RDONLY | O_CLOEXEC);
+	_cleanup_imports_ struct imports e = { 0 };
+
+	if (fd < 0)
+		return errno != ENOENT;
+	return imports_read(&e, fd) || imports_are_static(&e) || imports_are_bypassed(fd) ||
+	       imports_have(&e, "syscall") || held_maps(pid, mapping_may_spawn, &(struct stat){ 0 });
+}

@@ -3,6 +3,7 @@
 #ifndef CFS_MIGRATE_PIDS_PROGRAM_H
 #define CFS_MIGRATE_PIDS_PROGRAM_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
@@ -17,5 +18,7 @@ enum { PROGRAM_HIDES_CALLS = 1 << HABITS };
  * SIZE bytes of its constants are stored, and their number.
  */
 unsigned program_habits(pid_t pid, size_t size, char *ret_constants, size_t *ret_len);
+/* False only if neither the program of PID nor its libraries can fork or execute a program. */
+bool program_may_spawn(pid_t pid);
 
 #endif

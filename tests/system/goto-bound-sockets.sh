@@ -26,7 +26,7 @@ agent_start node1 job
 job=$(agent_pid node1 job)
 agent_start node1 other
 agent_says other "listen_unix('$work/old'), listen_unix(chr(0) + 'old')" "('bound', 'bound')"
-moves node2
+moves_out_of_sight "$job" node2
 on node3 cfs migrate "$(agent_pid node1 other)" node2
 
 step "a client at home reaches a new socket"
@@ -116,7 +116,7 @@ if role == "server":
 END
 for uid in 65534 0; do
 	on node1 setpriv --reuid $uid --regid $uid --clear-groups "${detached[@]}" /usr/bin/python3 $work/rebind.py server /tmp/r$uid
-	moves node2 $((4194304 + $(on node1 pgrep -f "rebind.py server /tmp/r$uid")))
+	moves_out_of_sight $((4194304 + $(on node1 pgrep -f "rebind.py server /tmp/r$uid"))) node2
 	on node1 touch /tmp/r$uid-go
 	on node1 timeout 25 python3 $work/rebind.py client /tmp/r$uid
 	eventually 10 "the closed sockets have no relay" has_few_relays
@@ -126,9 +126,7 @@ done
 step "a moved shell starts tmux, which then moves alone"
 as_user node1 "${detached[@]}" sh -c 'until [ -e go ]; do sleep 0.1; done; tmux new -d; touch started
 	until [ -e end ]; do sleep 0.1; done'
-said=$(on node3 cfs migrate $((4194304 + $(on node1 pgrep -of '^sh -c until'))) node2 2>&1)
-# shellcheck disable=SC2053 # the shell is between two sleeps at times
-[[ -z $said || $said == $HAS_CHILDREN ]] || fail "the move said: $said"
+moves_out_of_sight $((4194304 + $(on node1 pgrep -of '^sh -c until'))) node2
 on node1 touch /tmp/go
 eventually 20 "tmux has started" on node1 test -e /tmp/started
 tmux_runs_on node2
@@ -143,7 +141,7 @@ on node1 touch /tmp/end
 step "a job moves on without the daemons that it has started, and still reaches them"
 agent_start node1 parent
 parent=$(agent_pid node1 parent)
-moves node2 "$parent"
+moves_out_of_sight "$parent" node2
 leaves_daemon() # NODE DAEMON [OPTION]
 {
 	local said
@@ -180,7 +178,7 @@ on node1 globalview kill "$parent"
 step "a daemon that stays gets a new relay if the job has taken theirs along"
 agent_start node1 parent2
 parent=$(agent_pid node1 parent2)
-moves node2 "$parent"
+moves_out_of_sight "$parent" node2
 agent_says parent2 "listen_unix('/tmp/parent2'), os.system('setsid -f /usr/bin/python3 net_agent.py late')" "('bound', 0)"
 agent_says late 1 1
 daemon=$(agent_pid node2 late)

@@ -50,10 +50,10 @@ agent_says plain "ask('::1', 7000)" "node3 sees ::1"
 step "loopback is home's, after one move and after two"
 agent_start node1 job
 job=$(agent_pid node1 job)
-for node in node3 node2; do
-	moves "$job" $node
-	reaches_home job
-done
+moves_out_of_sight "$job" node3
+reaches_home job
+moves "$job" node2
+reaches_home job
 agent_says job "ask('127.0.0.1', 7001), ask_udp('127.0.0.1', 7001)" ECONNREFUSED
 agent_says job "ask('10.99.0.3', 7000)" "node3 sees ::ffff:10.99.0.1"
 must_be "its sockets in depends" "$(on node3 grep -c ^socket "/cluster/proc/$job/depends")" 0
@@ -64,7 +64,7 @@ agent_says job "ping('10.99.0.3'), ping('fd00::3')" "('pong', 'pong')"
 
 step "the home of a job of cfs run is the node where it started"
 agent_start node3 run cfs run --node node1
-moves "$(agent_pid node1 run)" node2
+moves_out_of_sight "$(agent_pid node1 run)" node2
 reaches_home run
 agent run "threading.Timer(0.5, os._exit, [0]).start()" >/dev/null
 
@@ -72,7 +72,7 @@ step "a part of a job moves, without sockets and with one"
 agent_says job "fork('part')" forked
 part=$((2 * 4194304 + $(on node2 pgrep -nfx "/usr/bin/python3 net_agent.py job")))
 agent_says part "listen('127.0.0.1', 7002), hold('127.0.0.1', 7000)" "(7002, 'node1 sees ::ffff:127.0.0.1')"
-moves "$part" node3
+moves_out_of_sight "$part" node3
 agent_says part "talk(kept['held']), kept.pop('held').close()" "('node1 sees ::ffff:127.0.0.1', None)"
 reaches_home part
 reaches_home job
@@ -81,7 +81,7 @@ agent_says job "ask('127.0.0.1', 7002)" "part sees 127.0.0.1"
 step "listeners that are opened later are home's"
 agent_start node1 server
 server=$(agent_pid node1 server)
-moves "$server" node2
+moves_out_of_sight "$server" node2
 port=$(agent server "listen('127.0.0.1', 0)")
 agent_says server "listen('127.0.0.1', 7003)" 7003
 is_served server 7003
@@ -92,7 +92,7 @@ must_be "its own connection in depends" "$(on node3 grep -c "^socket.* to " "/cl
 step "while home is down, new connections leave through the job's node"
 agent_start node1 idle
 idle=$(agent_pid node1 idle)
-moves "$idle" node2
+moves_out_of_sight "$idle" node2
 lab crash node1
 eventually 20 "a connection gets through" agent_would_say idle "ask('10.99.0.3', 7000, timeout=2)" "node3 sees ::ffff:10.99.0.2"
 agent_says idle "ask('fd00::3', 7000), ask_udp('10.99.0.3', 7000)" "('node3 sees fd00::2', 'node3 sees 10.99.0.2')"

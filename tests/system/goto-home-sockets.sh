@@ -23,7 +23,7 @@ agent_start node1 job
 job=$(agent_pid node1 job)
 
 step "the connection reaches home's server, as the job's user"
-moves node2
+moves_out_of_sight "$job" node2
 reaches_home
 agent_says job "oct(os.lstat('/tmp/s').st_mode), peer_user(connect_unix('/tmp/s'))" "('0o140777', 65534)"
 agent_says job "connect_unix('/tmp/s').getpeername(), connect_unix('$database').getpeername()" "('/tmp/s', '$database')"

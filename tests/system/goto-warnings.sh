@@ -21,6 +21,7 @@ move_says() # COMMAND WARNING
 	on node1 sh -c "cd /cluster; rm -f pid; setsid -f sh -c '$1' </dev/null >/dev/null 2>&1"
 	eventually 30 "the program runs" on node1 test -s /cluster/pid
 	pid=$(on node1 cat /cluster/pid)
+	eventually 30 "it has replaced the shell" on node1 grep -qvx sh "/proc/$pid/comm"
 	said=$(on node1 sh -c "cfs migrate --dry-run $pid node2 2>&1 >/dev/null")
 	must_be "what the dry run says" "${said#* can move, but }" "$2"
 	said=$(on node1 cfs migrate "$pid" node2 2>&1)
@@ -42,8 +43,9 @@ move_says "exec 3</tmp/input; echo \$\$ >pid; exec ./unknown 600" \
 move_says "exec sh hold 3</tmp/input" ""
 move_says "cd /tmp; sh /cluster/hold" ""
 on node1 cc -static -x c -o /cluster/static - <<<'int pause(void); int main(void) { return pause(); }'
-move_says "echo \$\$ >pid; exec ./static" "the processor time that static reads of itself starts again"
-move_says "echo \$\$ >pid; CFS_CLOCK_HOOK=0 exec ./static" ""
+may_fork=${HAS_CHILDREN#*, but }
+move_says "echo \$\$ >pid; exec ./static" "the processor time that static reads of itself starts again; $may_fork"
+move_says "echo \$\$ >pid; CFS_CLOCK_HOOK=0 exec ./static" "$may_fork"
 # Any program of that name counts.
 on node1 cp /usr/bin/timeout /cluster/time
 move_says "./time 600 sh hold" "time(1) will show only a part of its processor time"

@@ -111,7 +111,7 @@ with open("job", "w") as f:
 time.sleep(1000)
 END
 on node1 sh -c 'cd /cluster/w; { cat plain.py; echo "os.getsid(0)"; } >session.py'
-is_warned 'sh -c "sleep 300 | python3 plain.py | cat"; :' ""
+is_warned 'sh -c "sleep 300 | python3 plain.py | cat"; :' "$HAS_CHILDREN"
 is_warned 'sh -c "python3 session.py; :"; :' "*asks for its session id*"
 
 step "a compiled program is warned of only with a channel for pids"
@@ -119,7 +119,7 @@ is_warned './starter --print-pids | cat' "*may pass on the pids of new children*
 is_warned 'bash -c "exec ./starter 3<>/dev/udp/127.0.0.1/9"' "*may pass on the pids of new children*"
 is_warned 'exec ./starter 3>/cluster/w/list' "*may pass on the pids of new children*"
 is_warned './starter children.pid' "*may pass on the pids of new children*"
-is_warned './starter | cat' ""
+is_warned './starter | cat' "$HAS_CHILDREN"
 is_warned './tester | cat' ""
 is_warned 'sleep 300 | ./plain | cat' ""
 is_warned 'sleep 300 | sh -c "echo \$\$ >job; exec timeout 300 sleep 300" | cat' "$HAS_CHILDREN"
@@ -130,7 +130,7 @@ compile loader 0 '!dlopen("plugin.so", RTLD_NOW)' -include dlfcn.h -ldl
 for program in 'env CFS_CLOCK_HOOK=0 ./static' ./loader; do
 	is_warned "exec $program 3>/cluster/w/list" "*may pass on the pids of new children*"
 	is_warned "sleep 300 | $program" "*may test pids from*"
-	is_warned "$program | cat" ""
+	is_warned "$program | cat" "$HAS_CHILDREN"
 done
 
 step "one that tests pids from a pipe finds a new process at once"

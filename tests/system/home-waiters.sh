@@ -6,6 +6,7 @@
 # shellcheck disable=SC2016 # for the nodes' shells
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
+requires_program cc
 requires_program pgrep
 trap lab_cleanup EXIT
 
@@ -79,6 +80,35 @@ for flag in --dry-run --; do says "$HAS_CHILDREN" "$flag" "$job" node2; done
 on node1 globalview pgrep -fx "sh simulate" >/dev/null || fail "globalview does not find the child"
 says "" "$job" node3
 on node3 sh -c 'touch /cluster/w/end; while pgrep -x cfs-job >/dev/null; do sleep 0.1; done; rm /cluster/w/end'
+
+step "so does that of a process whose first child comes after the move"
+script late 'until [ -e go ]; do :; done; sh simulate; :'
+job=$(start 1500 sh late)
+must_be "its children" "$(on node1 pgrep -cP "$job")" 0
+says "$HAS_CHILDREN" --dry-run "$job" node2
+stop "$job"
+compile() { on node1 sh -c 'cd /cluster/w; echo "$0" | cc -include stdlib.h -include unistd.h -x c - "$@"' "$@"; } # TEXT OPTION...
+compile 'void run(void) { system("sh simulate"); }' -shared -fPIC -o librun.so
+compile 'void run(void); int main(void) { while (access("go", F_OK)) usleep(50000); run(); }' \
+	-o by-library -L. -lrun -Wl,-rpath,/cluster/w
+job=$(start 1500 ./by-library)
+for flag in --dry-run --; do says "$HAS_CHILDREN" "$flag" "$job" node2; done
+on node2 touch /cluster/w/go
+eventually 10 "globalview finds the child" on node1 globalview pgrep -fx "sh simulate" >/dev/null
+
+step "and again when it leaves home a second time"
+says "" "$job" home
+says "$HAS_CHILDREN" "$job" node2
+on node2 sh -c 'touch /cluster/w/end; while pgrep -x cfs-job >/dev/null; do sleep 0.1; done; rm /cluster/w/end'
+
+step "any way to start a program counts, and a program that has none moves without a word"
+for call in 'fork()' 'execlp("make", "make", NULL)' 'syscall(0)' 'getpid()'; do
+	compile "int main(void) { pause(); return $call; }" -o program
+	job=$(start 1500 ./program)
+	[[ $call == 'getpid()' ]] && expected= || expected=$HAS_CHILDREN
+	says "$expected" --dry-run "$job" node2
+	stop "$job"
+done
 
 step "a drain moves the waiters first, and says what pgrep will miss"
 start_job

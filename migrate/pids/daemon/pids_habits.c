@@ -23,7 +23,7 @@ struct reading {
 	uv_work_t work;
 	struct source *s;
 	pid_t root;
-	bool is_whole_job;
+	bool is_whole_job, is_at_home;
 	const char *cfs_type;
 	struct tree tree;
 	struct tree_habits *habits;
@@ -239,8 +239,11 @@ static void read_tree(uv_work_t *work)
 		read_process(r, &r->tree.procs[i]);
 	if (!tree_proc_read(tree_parent(r->root), &parent))
 		add_habits(r->habits, habits_of_words(r, parent.pid) & HABIT_TIMES, parent.nspid);
-	r->habits->waiters.may_miss_children = !r->is_whole_job && has_living_child(&r->tree);
-	if (r->habits->waiters.may_miss_children)
+	/* A whole job that is away has been out of home's sight since its first move. */
+	if (!r->is_whole_job || r->is_at_home)
+		r->habits->waiters.may_miss_children = has_living_child(&r->tree) ||
+						       program_may_spawn(r->root);
+	if (!r->is_whole_job && has_living_child(&r->tree))
 		find_waiters(r);
 	tree_release(&r->tree);
 }
@@ -267,6 +270,7 @@ void pids_habits_read(struct source *s, struct tree_habits *habits, void (*done)
 	r->s = s;
 	r->root = s->p.root;
 	r->is_whole_job = s->whole;
+	r->is_at_home = s->home == s->svc->conf.node_id;
 	r->cfs_type = s->svc->conf.cfs_type;
 	r->habits = habits;
 	r->done = done;

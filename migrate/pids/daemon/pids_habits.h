@@ -21,7 +21,7 @@ enum {
 
 /* Processes that stay, and may look for the tree's children. Only its root gets a stub. */
 struct tree_waiters {
-	bool may_miss_children; /* also true without any of these: one may start later */
+	bool may_miss_children; /* also if the waiter or the child can only start later */
 	pid_t pids[TREE_WAITERS_MAX];
 	size_t nr; /* may exceed that */
 	pid_t sure, child; /* one whose arguments name a child for kill or the like; 0: none */

@@ -218,7 +218,8 @@ static void check_waiters(struct source *s, const struct tree_waiters *w)
 			    list, w->nr > TREE_WAITERS_MAX ? " and more" : "");
 	else if (w->may_miss_children)
 		source_keep_warning(s, TRANSFER_pids,
-				    "pgrep and kill will not find its children: use globalview");
+				    "pgrep and kill will not find its children, or any program that it "
+				    "starts later: use globalview");
 }
 
 static void add_dependency(struct depends *d, const struct pid_table *t)

@@ -250,11 +250,15 @@ static bool has_ps_column(const char *line, const char *column)
 
 static bool reads_times(const char *line, bool is_shell)
 {
+	static const char *const words[] = {
+		"/proc/self/stat", "/proc/$$/stat", "RUSAGE_CHILDREN", "wait3",	    "wait4",
+		"os.times",	   "cpu_times",	    "ru_minflt",       "ru_majflt", NULL
+	};
 	const char *command = line + strspn(line, " \t{(");
 
-	if (is_shell && !strncmp(command, "time ", 5))
+	if (is_shell && (!strncmp(command, "time ", 5) || after(command, "times") == command + 5))
 		return true;
-	return after(line, "/proc/self/stat") || after(line, "/proc/$$/stat");
+	return after_any(line, words);
 }
 
 static unsigned habits_of_line(const char *line, const char *text, size_t len,

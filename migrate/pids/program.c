@@ -72,6 +72,17 @@ static unsigned asked_session(pid_t pid, struct imports *e)
 	return has_called(pid, e, "getsid") ? HABIT_ASKS_SESSION : 0;
 }
 
+/* The clock hook corrects the process's own times, but not those of a child that has moved. */
+static unsigned times_others(const struct imports *e, unsigned habits)
+{
+	const bool reads_own = imports_have(e, "getrusage") || imports_have(e, "times");
+
+	return (habits & HABIT_FORKS && reads_own) || imports_have(e, "wait3") ||
+			       imports_have(e, "wait4") || imports_have(e, "clock_getcpuclockid") ?
+		       HABIT_TIMES :
+		       0;
+}
+
 static unsigned habits_of_imports(const struct imports *e)
 {
 	unsigned habits = 0;
@@ -79,7 +90,7 @@ static unsigned habits_of_imports(const struct imports *e)
 	for (size_t i = 0; i < ARRAY_LEN(functions); i++)
 		if (imports_have(e, functions[i].name))
 			habits |= functions[i].habits;
-	return habits;
+	return habits | times_others(e, habits);
 }
 
 unsigned program_habits(pid_t pid, size_t size, char *ret_constants, size_t *ret_len)
@@ -107,9 +118,11 @@ unsigned program_habits(pid_t pid, size_t size, char *ret_constants, size_t *ret
 static bool imports_spawn(const struct imports *e)
 {
 	static const char *const names[] = {
-		"fork", "vfork", "_Fork", "clone", "daemon", "forkpty", "posix_spawn", "posix_spawnp",
-		"pidfd_spawn", "pidfd_spawnp", "system", "popen", "wordexp", "execl", "execle", "execlp",
-		"execv", "execve", "execveat", "execvp", "execvpe", "fexecve", "dlopen", "dlmopen", "dlsym",
+		"fork",	   "vfork",	  "_Fork",	  "clone",	 "daemon",
+		"forkpty", "posix_spawn", "posix_spawnp", "pidfd_spawn", "pidfd_spawnp",
+		"system",  "popen",	  "wordexp",	  "execl",	 "execle",
+		"execlp",  "execv",	  "execve",	  "execveat",	 "execvp",
+		"execvpe", "fexecve",	  "dlopen",	  "dlmopen",	 "dlsym",
 	};
 
 	for (size_t i = 0; i < ARRAY_LEN(names); i++)
@@ -147,5 +160,6 @@ bool program_may_spawn(pid_t pid)
 	if (fd < 0)
 		return errno != ENOENT;
 	return imports_read(&e, fd) || imports_are_static(&e) || imports_are_bypassed(fd) ||
-	       imports_have(&e, "syscall") || held_maps(pid, mapping_may_spawn, &(struct stat){ 0 });
+	       imports_have(&e, "syscall") ||
+	       held_maps(pid, mapping_may_spawn, &(struct stat){ 0 });
 }

@@ -190,3 +190,13 @@ on node1 tee /cluster/w/typed >/dev/null <<'END'
 time python3 -c 'exec("import os, time\nwhile time.process_time() < 1.2: pass\nprint(os.getpid(), file=open(\"job\", \"w\"), flush=True)\ntime.sleep(300)")'
 END
 is_warned '{ cat typed; sleep 300; } | script -qc "bash --norc -i" /dev/null' "*the shell's time, if you have typed it*"
+
+step "and of a parent that stays and reads its child's times"
+on node1 tee /cluster/w/harness.py >/dev/null <<'END'
+import os, resource
+os.system("exec ./plain")
+print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_utime)
+END
+is_warned 'python3 harness.py' "*reads processor times*of its children*"
+compile harness '({ if (!fork()) execl("plain", "plain", NULL); wait4(-1, 0, 0, 0); })' 0 -include sys/wait.h
+is_warned './harness' "*reads processor times*of its children*"

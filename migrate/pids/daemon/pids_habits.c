@@ -228,7 +228,18 @@ static void find_waiters(struct reading *r)
 					      rights_owner(pid) == rights_owner(r->root));
 }
 
-/* [worker] The parent stays, but its script may be timing the tree. */
+/* [worker] The parent stays, but it may be timing the tree. CFS's own programs do not. */
+static void read_parent(struct reading *r, const struct tree_proc *p)
+{
+	unsigned habits = habits_of_words(r, p->pid);
+	char exe[PATH_MAX];
+
+	if (!r->len && !proc_exe(p->pid, exe, sizeof(exe)) && !own_programs_have(basename(exe)))
+		habits |= program_habits(p->pid, 0, r->script, &r->len);
+	add_habits(r->habits, habits & HABIT_TIMES, p->nspid);
+}
+
+/* [worker] */
 static void read_tree(uv_work_t *work)
 {
 	struct reading *r = work->data;
@@ -238,7 +249,7 @@ static void read_tree(uv_work_t *work)
 	for (size_t i = 0; i < r->tree.nr; i++)
 		read_process(r, &r->tree.procs[i]);
 	if (!tree_proc_read(tree_parent(r->root), &parent))
-		add_habits(r->habits, habits_of_words(r, parent.pid) & HABIT_TIMES, parent.nspid);
+		read_parent(r, &parent);
 	/* A whole job that is away has been out of home's sight since its first move. */
 	if (!r->is_whole_job || r->is_at_home)
 		r->habits->waiters.may_miss_children = has_living_child(&r->tree) ||

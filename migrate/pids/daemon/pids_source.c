@@ -217,9 +217,10 @@ static void check_waiters(struct source *s, const struct tree_waiters *w)
 			    "for others (%s%s): move those first, or let them use globalview pgrep",
 			    list, w->nr > TREE_WAITERS_MAX ? " and more" : "");
 	else if (w->may_miss_children)
-		source_keep_warning(s, TRANSFER_pids,
-				    "pgrep and kill will not find its children, or any program that it "
-				    "starts later: use globalview");
+		source_keep_warning(
+			s, TRANSFER_pids,
+			"pgrep and kill will not find its children, or any program that it "
+			"starts later: use globalview");
 }
 
 static void add_dependency(struct depends *d, const struct pid_table *t)
@@ -296,7 +297,8 @@ static void judge(struct source *s)
 		check_rest_of_job(s, &v->habits);
 	check_waiters(s, &v->habits.waiters);
 	warn_of(s, HABIT_TIMES,
-		"reads processor times from the shell's time or from /proc, which start again");
+		"reads processor times from the shell's time, from /proc or of its children, "
+		"which start again");
 	r = get_table(s, v);
 	if (r < 0 || s->error)
 		return;

@@ -168,6 +168,17 @@ Test(habits, only_a_shell_has_the_keyword_time)
 	cr_assert_eq(habits_find(ARGS("open('/proc/self/stat')"), HABITS_SCRIPT), HABIT_TIMES);
 }
 
+Test(habits, a_script_reads_the_times_of_its_children)
+{
+	cr_assert_eq(of_script("times >log"), HABIT_TIMES);
+	cr_assert_eq(of_script("echo three times; timestamp"), 0);
+	cr_assert_eq(habits_find(ARGS("getrusage(resource.RUSAGE_CHILDREN)"), HABITS_SCRIPT),
+		     HABIT_TIMES);
+	cr_assert_eq(habits_find(ARGS("_, _, usage = os.wait4(p, 0)"), HABITS_SCRIPT), HABIT_TIMES);
+	cr_assert_eq(habits_find(ARGS("getrusage(resource.RUSAGE_SELF).ru_utime"), HABITS_SCRIPT),
+		     0);
+}
+
 Test(habits, a_mention_of_pids_starts_a_word)
 {
 	cr_assert(habits_mention_pids(ARGS("rapid\0%s.pid")));

@@ -7,12 +7,14 @@ import subprocess
 from harness import NODES, Lab
 
 SERVER, CLIENT, OTHER = NODES
+REMOTE = "node4"  # It stores nothing.
+ALL_NODES = [*NODES, REMOTE]
 SERVER_ADDRESS = "10.99.0.1"
 COPIES = len(NODES)
 
 
 class Column:
-    """A filesystem that is mounted at `root` on CLIENT, and on OTHER too if it `is_shared`."""
+    """A filesystem that is mounted at `root` on CLIENT, and on OTHER and REMOTE too if it `is_shared`."""
 
     is_shared = True
     serves_users = True
@@ -39,7 +41,7 @@ class Column:
     def start(self):
         self.disk.mkdir()
         self.start_servers()
-        for node in [CLIENT, OTHER] if self.is_shared else [CLIENT]:
+        for node in [CLIENT, OTHER, REMOTE] if self.is_shared else [CLIENT]:
             self.sh(f"mkdir -p {self.root}", node)
             self.mount(node)
 
@@ -49,11 +51,11 @@ class Column:
     def mount(self, node):
         raise NotImplementedError
 
-    def remount(self):
+    def remount(self, node=CLIENT):
         """The new daemon remembers nothing. It has found its servers when this returns."""
-        self.sh(f"umount -R {self.root}")
-        self.mount(CLIENT)
-        self.sh(f"stat -f {self.root}; ls {self.root}")
+        self.sh(f"umount -R {self.root}", node)
+        self.mount(node)
+        self.sh(f"stat -f {self.root}; ls {self.root}", node)
 
     def before_turn(self):
         pass
@@ -94,15 +96,16 @@ class Cfs(Column):
         self.root = "/cluster"
 
     def wait_for_replicas(self) -> None:
-        self.until(f"cfs status --json | tr -d ' \\n' | grep -qE '\"in_sync\":\\[(\"[^\"]*\",?){{{COPIES}}}\\]'")
+        """They are on NODES, and so none is on REMOTE."""
+        name = f'"({"|".join(NODES)})"'
+        self.until(f"cfs status --json | tr -d ' \\n' | grep -qE '\"in_sync\":\\[({name},?){{{COPIES}}}\\]'")
 
     def start(self):
         self.wait_for_replicas()
         # 0.2.0 starts at level 7, without the intent log and ACLs. 19acdda has no levels.
         if "upgrade" in self.sh("cfs --help") and "is raised" in self.sh("cfs upgrade --wait"):
-            for node in CLIENT, OTHER:
-                self.sh(f"umount -R {self.root}", node)
-                self.mount(node)
+            for node in CLIENT, OTHER, REMOTE:
+                self.remount(node)
 
     def mount(self, node):
         self.daemon("mount -t fuse.cfs cfs /cluster", node)
@@ -156,13 +159,14 @@ class GlusterFs(Column):
         self.files = files
 
     def start_servers(self):
-        for node in NODES:
+        for node in ALL_NODES:
             # Its paths are compiled in, so its files appear in the node where they would be installed.
             self.sh(f"cd {self.files}; for d in usr/sbin usr/lib/*-linux-*; do "
                     "mount -t overlay -o lowerdir=/$d:$PWD/$d glusterfs /$d; done; "
                     f"mkdir -p /etc/glusterfs /var/log/glusterfs {self.disk}/{node}; "
                     f"sed 's|/var/lib/glusterd|{self.disk}/{node}/state|' etc/glusterfs/glusterd.vol "
                     ">/etc/glusterfs/glusterd.vol", node)
+        for node in NODES:
             self.daemon("glusterd", node)
         addresses = {node: f"10.99.0.{i + 1}" for i, node in enumerate(NODES)}
         bricks = " ".join(f"{address}:{self.disk}/{node}/brick" for node, address in addresses.items())

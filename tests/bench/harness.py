@@ -21,19 +21,20 @@ def run(*command, timeout=120, **kw):
 
 
 class Lab:
-    """A cluster of three nodes for the time of a `with`. SOURCE is the tree whose tests/lab knows that build."""
+    """A cluster for the time of a `with`. SOURCE is the tree whose tests/lab knows that build."""
 
-    def __init__(self, build, name="bench", source=TOP):
+    def __init__(self, build, name="bench", source=TOP, nr_nodes=None):
         self.base = [source / "tests/lab"]
         self.env = dict(os.environ, CFS_LAB=name, CFS_BUILDDIR=str(build))
         self.build = build
         self.name = name
+        self.nr_nodes = nr_nodes or len(NODES)
 
     def __call__(self, *verb, timeout=120, **kw):
         return run(*self.base, *verb, timeout=timeout, env=self.env, **kw)
 
     def __enter__(self):
-        self("up", len(NODES), "--build", self.build, timeout=600)
+        self("up", self.nr_nodes, "--build", self.build, timeout=600)
         return self
 
     def __exit__(self, *_):

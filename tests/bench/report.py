@@ -7,7 +7,7 @@ from typing import Any
 QUIET = 0.1  # Others may use so much of one processor.
 COLOURS = ["#999999", "#e69f00", "#f0e442", "#0072b2", "#56b4e9", "#009e73", "#cc79a7", "#d55e00"]
 SMALL = ["create", "create_4k", "mkdir", "rename", "unlink", "read_4k"]
-BEFORE = "the first --also"
+PREVIOUS, OLDEST = "the first --also", "the second --also"  # The goals mean 7b423747 and 19acdda.
 
 # Each is (rows, the column that CFS is held against, must, aim): how many times as fast CFS has to be.
 GOALS = [
@@ -18,19 +18,25 @@ GOALS = [
     (["rename.8", "unlink.8"], "passthrough", 0.6, 1),
     ([f"{op}.8" for op in SMALL], "moosefs", 2, None),
     (["stat.cold", "ls.cold"], "passthrough", 1, 1.5),
-    (["untar", "cp", "rm", "git.clone"], "passthrough", 1 / 1.5, 1),
+    (["untar", "cp", "rm", "git.clone"], "passthrough", 0.67, 1),
     (["rand_write.1", "rand_write.16"], "moosefs", 1.5, 3),
-    (["fsync_4k"], "moosefs", 1, 1.5),
-    (["pgbench"], "moosefs", 1, 1.5),
-    (["sqlite"], "moosefs", 1.3, 2),
-    (["seq_write"], "moosefs", 0.75, 1.2),
+    (["fsync_4k"], "moosefs", 1.1, 2),
+    (["pgbench"], "moosefs", 0.9, 1.5),
+    (["sqlite"], "moosefs", 1.15, 2),
+    (["mariadb"], "moosefs", 1, 2),
+    (["seq_write"], "moosefs", 1.15, 1.5),
+    (["two.turns"], "moosefs", 0.55, 1),
     (["seq_read.cold"], "moosefs", 1.5, 2),
     (["rand_read.1"], "moosefs", 2, 3),
-    (["two.turns", "two.writer", "two.looker"], BEFORE, 1, 2),
+    (["two.turns", "two.writer", "two.looker"], OLDEST, 1, 2),
+    (["ls.cold", "ls.warm"], OLDEST, 0.95, 1.2),
+    (["remote.seq_write", "remote.rand_write", "remote.rand_read", "remote.fsync_4k"], OLDEST, 0.95, 1.2),
 ]
+NO_SLOWER = 0.95  # This is the must of every row against PREVIOUS.
 STAT_WARM_MORE_US = 0.7
 # Each is (row, must, aim): the most that the median of CFS may be.
-LIMITS = [("git.requests", 500, 100), ("git.requests.long", 500, 100), ("failover", 400, 150)]
+LIMITS = [("git.requests", 500, 100), ("git.requests.long", 500, 100), ("failover", 400, 150),
+          ("failover.machine", 500, 250)]
 
 
 def is_time(row):
@@ -58,7 +64,7 @@ def figure(value):
 
 def judge_ratio(row, column, must, aim):
     ratios = [b / a if is_time(row) else a / b for a, b in pairs(row, column)]
-    goal = {"row": row["title"], "against": column, "must": f"{must:.2g} x", "aim": f"{aim:.2g} x" if aim else "-"}
+    goal = {"row": row["title"], "against": column, "must": f"{must:.3g} x", "aim": f"{aim:.3g} x" if aim else "-"}
     if not ratios:
         return dict(goal, measured="-", range="-", verdict="not measured")
     ratio = statistics.median(ratios)
@@ -86,10 +92,11 @@ def judge_limit(row: dict[str, Any], must: int, aim: int) -> dict[str, str]:
 
 
 def judge(result):
-    rows, before = result["rows"], result["before"] or BEFORE
-    goals = [judge_ratio(rows[key], before if column == BEFORE else column, must, aim)
+    rows, also = result["rows"], dict(zip([PREVIOUS, OLDEST], result["also"]))
+    goals = [judge_ratio(rows[key], also.get(column, column), must, aim)
              for keys, column, must, aim in GOALS for key in keys if key in rows]
     goals += [judge_limit(rows[key], must, aim) for key, must, aim in LIMITS if key in rows]
+    goals += [judge_ratio(row, also[PREVIOUS], NO_SLOWER, None) for row in rows.values() if also]
     return goals + ([judge_stat_warm(rows["stat.warm"])] if "stat.warm" in rows else [])
 
 

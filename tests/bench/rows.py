@@ -9,7 +9,7 @@ import re
 import subprocess
 from collections.abc import Iterator
 
-from columns import CLIENT, OTHER, SERVER, Cfs, Column
+from columns import CLIENT, OTHER, REMOTE, SERVER, Cfs, Column
 from harness import run
 
 Row = collections.namedtuple("Row", "key title unit")
@@ -46,8 +46,8 @@ class Load:
         return (f"{self.fsbench} {'-f ' * settles}-t {threads} -s {seconds * self.scale} -m {self.mib} "
                 f"{directory} {count} {ops}")
 
-    def bench(self, col, directory, *args, **kw):
-        return json.loads(col.sh(f"mkdir -p {directory}; {self.command(directory, *args, **kw)}"))
+    def bench(self, col, directory, *args, node=CLIENT, **kw):
+        return json.loads(col.sh(f"mkdir -p {directory}; {self.command(directory, *args, **kw)}", node))
 
     def tarball(self, files=800):
         """Real files that every build machine has."""
@@ -163,6 +163,22 @@ def writes(load, col, here):
     col.sh(f"rm {here}/large")
 
 
+def remote(load: Load, col: Column, here: str) -> Samples:
+    """The reads come from a new mount, and from the servers' memory."""
+    def measure(op: str, count: int, seconds: float = IO_SECONDS, factor: float = 1) -> Samples:
+        if op == "seq_write" or load.wants(f"remote.{op}"):
+            yield f"remote.{op}", sample(load.bench(col, here, count, op, 1, seconds, node=REMOTE)[op], factor)
+
+    if not col.is_shared:
+        return
+    yield from measure("seq_write", load.mib, 0, 1.048576)
+    yield from measure("fsync_4k", PLENTY)
+    yield from measure("rand_write", load.count(10000))
+    col.remount(REMOTE)
+    yield from measure("rand_read", PLENTY)
+    col.sh(f"rm {here}/large", REMOTE)
+
+
 def tree(load, col, here):
     col.sh(f"mkdir -p {here}/a; cat {load.tarball()} >/dev/null; tar --version; cp --version")
     yield "untar", {"value": seconds_of(col, f"tar -C {here}/a -xf {load.tarball()}")}
@@ -268,27 +284,35 @@ def mariadb(load: Load, col: Column, _: str) -> Samples:
     yield "mariadb", {"value": count / float(re.search(r"Average number of seconds.*: ([0-9.]+)", output)[1])}
 
 
-def failover(load: Load, col: Column, here: str) -> Samples:
-    """SERVER also leads the cluster in the first round, and as a rule not in the later ones."""
-    if not isinstance(col, Cfs):
-        return
+def longest_stall_ms(load: Load, col: Cfs, here: str, is_silent: bool) -> float:
+    """A dead machine is silent: unlike the kernel of a killed cfsd, it closes no connection."""
     recorder = load.fsbench.parents[1] / "lib/recorder"  # An earlier build may lack it.
     col.sh("rm -f /run/stop")
     writer = col.lab.start(CLIENT, recorder, "--until", "/run/stop", here)
     try:
         col.until(f"[ -s {here} ]")
+        if is_silent:
+            col.lab("cut", SERVER)
         col.lab("kill", SERVER, "cfsd")
         col.sh(f"sleep 1; sync {here}")
     finally:
         col.sh(": >/run/stop")
         result = json.loads(writer.communicate(timeout=60)[0])
+        col.lab("heal", SERVER)
         col.lab("start", SERVER)
         col.wait_for_replicas()
         col.sh(f"cfs fs move root {SERVER}")
     if result["errors"]:
         raise subprocess.CalledProcessError(1, recorder, stderr=f"{result['errors']} writes failed")
     col.sh(f"{recorder} --verify {here} {result['records']}", OTHER)
-    yield "failover", {"value": result["longest_stall_ms"]}
+    return float(result["longest_stall_ms"])
+
+
+def failover(load: Load, col: Column, here: str) -> Samples:
+    """SERVER also leads the cluster until its first death, and as a rule not afterwards."""
+    for key in "failover.machine", "failover":
+        if isinstance(col, Cfs) and load.wants(key):
+            yield key, {"value": longest_stall_ms(load, col, f"{here}-{key}", key == "failover.machine")}
 
 
 def pair(load, col, here, ours, theirs):
@@ -328,6 +352,10 @@ GROUPS = [
                      Row("rand_write.1", "random 4 KiB write, 1 job", "/s"),
                      Row("rand_write.16", "random 4 KiB write, 16 jobs", "/s"),
                      Row("fsync_4k", "4 KiB + fsync", "/s")], writes),
+    Group("remote", [Row("remote.seq_write", "no replica: sequential write + fsync", "MB/s"),
+                     Row("remote.rand_write", "no replica: random 4 KiB write", "/s"),
+                     Row("remote.rand_read", "no replica: random 4 KiB read", "/s"),
+                     Row("remote.fsync_4k", "no replica: 4 KiB + fsync", "/s")], remote),
     Group("tree", [Row("untar", "untar", "s"), Row("cp", "cp -a", "s"), Row("rm", "rm -rf", "s")], tree),
     Group("git", [Row("git.clone", "git clone", "s"), Row("git.status", "git status", "s")], git),
     Group("requests", [Row("git.requests", "git status again after 1 s", "requests"),
@@ -345,5 +373,6 @@ GROUPS = [
                    Row("find.cold", "find cold", "s"), Row("seq_read.cold", "sequential read cold", "MB/s"),
                    Row("rand_read.1", "random 4 KiB read, 1 job", "/s"),
                    Row("rand_read.16", "random 4 KiB read, 16 jobs", "/s")], cold),
-    Group("failover", [Row("failover", "longest stall when the primary's cfsd is killed", "ms")], failover),
+    Group("failover", [Row("failover", "longest stall when the primary's cfsd is killed", "ms"),
+                       Row("failover.machine", "longest stall when the primary's machine dies", "ms")], failover),
 ]

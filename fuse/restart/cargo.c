@@ -132,6 +132,9 @@ static int pack_extents(const struct records *rs, struct txn *to)
 	struct extent e, last = { 0 };
 	size_t last_at = 0;
 
+	/* A buffer that grew step by step would be copied at each step. */
+	if (wire_reserve(&to->extents, extents_len(rs->c)))
+		to->extents.len = 0;
 	for (size_t at = 0; extent_next(rs->c->extents, extents_len(rs->c), &at, &e) > 0;) {
 		if (died_young(rs, e.ino))
 			continue;

@@ -136,6 +136,7 @@ static int identity_new(struct tls_identity **ret_id)
 		tls_identity_free(id);
 		return -ENOMEM;
 	}
+	SSL_CTX_set_keylog_callback(id->ctx, tls_stream_note_secret);
 	SSL_CTX_set_session_cache_mode(id->ctx, SSL_SESS_CACHE_OFF);
 	/* A server without SSL_VERIFY_FAIL_IF_NO_PEER_CERT: see the top of the file. */
 	SSL_CTX_set_verify(id->ctx, SSL_VERIFY_PEER, NULL);

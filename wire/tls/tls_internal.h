@@ -19,6 +19,8 @@ struct tls_identity {
 
 /* For tls.c: the method every stream's BIO is made of. NULL: no memory. */
 BIO_METHOD *tls_stream_bio_method(void);
+/* For tls.c: the key log callback, which is the only way to get the traffic secrets from OpenSSL. */
+void tls_stream_note_secret(const SSL *ssl, const char *line);
 /* X509_V_ERR_* -> -EKEYREVOKED or -EKEYREJECTED. */
 int tls_verify_errno(long verify_result);
 

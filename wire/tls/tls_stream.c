@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * A BIO of our own stands between OpenSSL and the buffers: reads come from the bytes lent by the transport, writes are
- * appended to its output, so that no bytes wait in queues of OpenSSL's.
+ * appended to its output, so that no bytes wait in queues of OpenSSL's. That is only for the handshake. Then the stream takes the
+ * traffic secrets, as kernel TLS would, and makes and opens the records itself (tls_record.h).
  *
  * SSL_get_error(3) wants the thread's error queue empty beforehand; emptying it costs more than a short read, looking
  * into it does not.
@@ -14,8 +15,12 @@
 #include <openssl/err.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "wire/tls/tls_internal.h"
+#include "wire/tls/tls_record.h"
+
+enum { KEY_UPDATE_LEN = 5 };
 
 struct tls_stream {
 	SSL *ssl;
@@ -23,6 +28,13 @@ struct tls_stream {
 	size_t in_len;
 	struct wire_writer *out; /* borrowed */
 	const char *reason;
+	int err; /* has ended the stream after the handshake */
+	struct tls_keys sending, receiving;
+	unsigned nr_secrets;
+	/* A record that came in pieces, or whose content did not fit the reader's buffer. NULL during the handshake. */
+	uint8_t *record;
+	size_t nr_gathered;	 /* bytes of an incomplete record */
+	struct wire_blob unread; /* content, in `record` */
 };
 
 static int bio_read(BIO *bio, char *buf, size_t len, size_t *ret_n)
@@ -103,6 +115,9 @@ void tls_stream_free(struct tls_stream *s)
 	if (!s)
 		return;
 	SSL_free(s->ssl);
+	tls_keys_release(&s->sending);
+	tls_keys_release(&s->receiving);
+	free(s->record);
 	free(s);
 }
 
@@ -169,43 +184,190 @@ static void forget_errors(void)
 		ERR_clear_error();
 }
 
+void tls_stream_note_secret(const SSL *ssl, const char *line)
+{
+	static const char client[] = "CLIENT_TRAFFIC_SECRET_0 ", server[] = "SERVER_TRAFFIC_SECRET_0 ";
+	struct tls_stream *s = BIO_get_data(SSL_get_rbio(ssl));
+	bool is_server = !strncmp(line, server, strlen(server));
+	struct tls_keys *k = is_server == SSL_is_server(ssl) ? &s->sending : &s->receiving;
+	size_t len;
+
+	if (!is_server && strncmp(line, client, strlen(client)) != 0)
+		return;
+	if (OPENSSL_hexstr2buf_ex(k->secret, sizeof(k->secret), &len, strrchr(line, ' ') + 1, 0) && len == sizeof(k->secret))
+		s->nr_secrets++;
+}
+
+/* Both sequences start at 0, because OpenSSL sends no tickets here and does not read ahead. */
+static int take_over(struct tls_stream *s)
+{
+	const EVP_CIPHER *cipher = EVP_get_cipherbynid(SSL_CIPHER_get_cipher_nid(SSL_get_current_cipher(s->ssl)));
+
+	s->reason = "the handshake has left no usable keys";
+	if (s->nr_secrets != 2 || !cipher || SSL_has_pending(s->ssl))
+		return -EPROTO;
+	s->reason = "no memory";
+	if (tls_keys_start(&s->sending, cipher, true) < 0 || tls_keys_start(&s->receiving, cipher, false) < 0)
+		return -ENOMEM;
+	SSL_free_buffers(s->ssl);
+	s->record = malloc(TLS_RECORD_MAX);
+	if (!s->record)
+		return -ENOMEM;
+	s->reason = NULL;
+	return 0;
+}
+
 int tls_stream_handshake(struct tls_stream *s)
 {
 	int r, e;
 
+	if (s->record || s->err)
+		return s->err ?: 1;
 	forget_errors();
 	r = SSL_do_handshake(s->ssl);
-	if (r == 1)
-		return 1;
+	if (r == 1) {
+		s->err = take_over(s);
+		return s->err ?: 1;
+	}
 	e = SSL_get_error(s->ssl, r);
 	return e == SSL_ERROR_WANT_READ ? 0 : failure(s, e, -EPROTO);
 }
 
+/* ---- after the handshake ---- */
+
+static int fail(struct tls_stream *s, int err, const char *reason)
+{
+	s->reason = reason;
+	return s->err = err;
+}
+
+static int send_record(struct tls_stream *s, enum tls_type type, const void *content, size_t len)
+{
+	int r = tls_record_seal(&s->sending, type, content, len, s->out);
+
+	return r < 0 ? fail(s, r, r == -ENOMEM ? "no memory" : "the cipher has failed") : 0;
+}
+
+static int refuse(struct tls_stream *s, uint8_t alert, const char *reason)
+{
+	send_record(s, TLS_TYPE_ALERT, (uint8_t[]){ SSL3_AL_FATAL, alert }, 2);
+	return fail(s, -EBADMSG, reason);
+}
+
+/* A client learns only now that the server has refused its certificate. */
+static int take_alert(struct tls_stream *s, uint8_t alert)
+{
+	int reason = SSL_AD_REASON_OFFSET + alert;
+
+	if (alert == SSL_AD_CLOSE_NOTIFY)
+		return fail(s, -ECONNRESET, "closed by the other end");
+	return fail(s, alert_errno(reason) ?: -EBADMSG, ERR_reason_error_string(ERR_PACK(ERR_LIB_SSL, 0, reason)));
+}
+
+static int take_key_update(struct tls_stream *s, bool is_requested)
+{
+	static const uint8_t answer[KEY_UPDATE_LEN] = { SSL3_MT_KEY_UPDATE, 0, 0, 1, SSL_KEY_UPDATE_NOT_REQUESTED };
+
+	if (is_requested && send_record(s, TLS_TYPE_HANDSHAKE, answer, sizeof(answer)) < 0)
+		return s->err;
+	if ((is_requested && tls_keys_update(&s->sending) < 0) || tls_keys_update(&s->receiving) < 0)
+		return fail(s, -ENOMEM, "no memory");
+	return 0;
+}
+
+/* Content that is not data. Nobody resumes a session, so a server's tickets are dropped. */
+static int take_message(struct tls_stream *s, uint8_t type, const uint8_t *p, size_t len)
+{
+	static const uint8_t key_update[] = { SSL3_MT_KEY_UPDATE, 0, 0, 1 };
+
+	if (type == TLS_TYPE_ALERT && len == 2)
+		return take_alert(s, p[1]);
+	if (type == TLS_TYPE_HANDSHAKE && len == KEY_UPDATE_LEN && !memcmp(p, key_update, sizeof(key_update)) &&
+	    p[len - 1] <= SSL_KEY_UPDATE_REQUESTED)
+		return take_key_update(s, p[len - 1]);
+	if (type == TLS_TYPE_HANDSHAKE && len && p[0] == SSL3_MT_NEWSESSION_TICKET && !SSL_is_server(s->ssl))
+		return 0;
+	return refuse(s, SSL_AD_UNEXPECTED_MESSAGE, "unexpected message");
+}
+
+static const uint8_t *take_lent(struct tls_stream *s, size_t len)
+{
+	s->in += len;
+	s->in_len -= len;
+	return s->in - len;
+}
+
+/* True: `record` has LEN bytes or more. */
+static bool gather(struct tls_stream *s, size_t len)
+{
+	size_t n = len > s->nr_gathered ? MIN(len - s->nr_gathered, s->in_len) : 0;
+
+	if (n)
+		memcpy(s->record + s->nr_gathered, take_lent(s, n), n);
+	s->nr_gathered += n;
+	return s->nr_gathered >= len;
+}
+
+/* Returns its length; 0: it is incomplete; or -EBADMSG. */
+static ssize_t next_record(struct tls_stream *s, const uint8_t **ret_record)
+{
+	ssize_t len = !s->nr_gathered && s->in_len >= TLS_HEADER_LEN ? tls_record_len(s->in) : 0;
+
+	if (len > 0 && (size_t)len <= s->in_len) {
+		*ret_record = take_lent(s, (size_t)len);
+		return len;
+	}
+	len = gather(s, TLS_HEADER_LEN) ? tls_record_len(s->record) : 0;
+	if (len <= 0 || !gather(s, (size_t)len))
+		return MIN(len, 0);
+	s->nr_gathered = 0;
+	*ret_record = s->record;
+	return len;
+}
+
+/* Returns how much data it has put into BUF, or -errno. Data that may not fit goes to `unread`. */
+static ssize_t open_record(struct tls_stream *s, const uint8_t *record, size_t record_len, uint8_t *buf, size_t len)
+{
+	uint8_t type, *to = record_len - TLS_OVERHEAD <= len ? buf : s->record + TLS_HEADER_LEN;
+	ssize_t n = tls_record_open(&s->receiving, record, record_len, to, &type);
+
+	if (n < 0)
+		return refuse(s, SSL_AD_BAD_RECORD_MAC, "decryption failed or bad record mac");
+	if (type != TLS_TYPE_DATA)
+		return take_message(s, type, to, (size_t)n);
+	if (to == buf)
+		return n;
+	s->unread = (struct wire_blob){ to, (uint32_t)n };
+	return 0;
+}
+
 ssize_t tls_stream_read(struct tls_stream *s, void *buf, size_t len)
 {
-	size_t n;
-	int r, e;
+	assert(s->record || s->err);
+	while (!s->err && !s->unread.len) {
+		const uint8_t *record = NULL;
+		ssize_t n = next_record(s, &record);
 
-	forget_errors();
-	r = SSL_read_ex(s->ssl, buf, len, &n);
-	if (r == 1)
-		return (ssize_t)n;
-	e = SSL_get_error(s->ssl, r);
-	return e == SSL_ERROR_WANT_READ ? 0 : failure(s, e, -EBADMSG);
+		if (n <= 0)
+			return n ? refuse(s, SSL_AD_DECODE_ERROR, "not a TLS record") : 0;
+		n = open_record(s, record, (size_t)n, buf, len);
+		if (n)
+			return n;
+	}
+	if (s->err)
+		return s->err;
+	len = MIN(len, s->unread.len);
+	memcpy(buf, s->unread.p, len);
+	s->unread = (struct wire_blob){ (const uint8_t *)s->unread.p + len, s->unread.len - (uint32_t)len };
+	return (ssize_t)len;
 }
 
 int tls_stream_write(struct tls_stream *s, const void *buf, size_t len)
 {
-	size_t n;
-	int r;
-
-	forget_errors();
-	r = SSL_write_ex(s->ssl, buf, len, &n);
-	if (r == 1) {
-		assert(n == len);
-		return 0;
-	}
-	return failure(s, SSL_get_error(s->ssl, r), -EPROTO);
+	assert(s->record || s->err);
+	for (size_t done = 0; !s->err && done < len; done += TLS_CONTENT_MAX)
+		send_record(s, TLS_TYPE_DATA, (const uint8_t *)buf + done, MIN(len - done, TLS_CONTENT_MAX));
+	return s->err;
 }
 
 uint32_t tls_cert_node(X509 *cert)

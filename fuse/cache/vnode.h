@@ -144,6 +144,15 @@ struct vnode {
 		bool is_bypassed;    /* also past the page cache */
 		bool is_in_doubt;    /* A page may lack the last write(2). */
 	} mapped; /* merge.h; zeros while the file is not open */
+	struct vnode_own_writes {
+		uint64_t told_mtime; /* 0: the pages may not be kept */
+		uint64_t mtime;	     /* Writes through the pages have led from that one to this. */
+		uint64_t nr_requests; /* that keeping them has cost since the last write */
+		struct vnode_range filled; /* covers the READs since that write, */
+		uint32_t filler;	   /* all of this thread; 0: of several */
+		uint32_t told_nlink;
+		bool are_rights_in_doubt; /* The kernel may have ignored a new mode or link count. */
+	} own; /* own_writes.h */
 	enum vnode_state state;
 	uint64_t changes;  /* counts those that were answered */
 	uint64_t unsynced; /* 0: none; else of those not synced the first came after so many losses, less one */

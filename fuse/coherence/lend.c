@@ -220,7 +220,7 @@ double lend_attr(struct request *rq, const struct wire_attr *attr, fuse_ino_t nu
 	struct fstree *t = rq->t;
 	const struct vnode *in = vnode_find(t->vnodes, attr->ino);
 
-	if (!is_held(t, in, attr) || inval_is_asking(t->m->inval, request_thread(rq)))
+	if (rq->keeps_pages || !is_held(t, in, attr) || inval_is_asking(t->m->inval, request_thread(rq)))
 		return 0;
 	/* While the pages or the size of an open file are being put right, each read(2) has to ask (pages.h). */
 	if (in && (in->dropping || in->revoke || (in->nr_opens && in->kernel_size != attr->size)))
@@ -286,7 +286,7 @@ double lend_name(struct request *rq, const struct wire_attr *attr)
 	if (cache_get_name(t->cache, dir, rq->name, &ino) == CACHE_UNKNOWN || !leads_to(t, ino, rq, attr))
 		return 0;
 	/* By the token for the attributes the server knows that somebody here may be on the way to the inode. */
-	if (attr ? !is_held(rq->t, in, attr) || drops_pages(in, attr) : !is_missed_again(t->lender, hash))
+	if (attr ? !is_held(rq->t, in, attr) || (drops_pages(in, attr) && !rq->keeps_pages) : !is_missed_again(t->lender, hash))
 		return 0;
 	/* A kernel that cannot expire a name would keep its directory shut until the loan has run out. */
 	timeout = lend(t, rq, &(struct loan_id){ dir, rq->parent, rq->name },

@@ -12,6 +12,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "fuse/coherence/own_writes.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/kernel/inval.h"
 
@@ -119,6 +120,7 @@ int merge_write_begins(struct request *rq, struct vnode *in, bool is_owned)
 	rq->may_miss_pages = clean_filled_since(&rq->t->clean, &mapped->clean, msg->off,
 						msg->data.len, mapped->written, request_thread(rq));
 	mapped->is_in_doubt = rq->may_miss_pages;
+	rq->may_miss_pages |= own_writes_begin(rq, in);
 	if (!rq->may_miss_pages)
 		note_written(rq, in);
 	add_written_pages(rq, in, true);
@@ -224,8 +226,10 @@ static void on_settle_timer(uv_timer_t *timer)
 {
 	struct settling *s = timer->data;
 
-	if (s->m->inval)
+	if (s->m->inval && s->rq) {
+		own_writes_spoil(vnode_find(s->rq->t->vnodes, s->rq->ino));
 		go_on(s);
+	}
 	watch_for_end(timer);
 }
 
@@ -239,6 +243,7 @@ bool merge_write_settle(struct request *rq, struct vnode *in, mailbox_fn go)
 		return false;
 	s = settling_new(rq, go, on_settle_timer);
 	if (!s) {
+		own_writes_spoil(in);
 		note_written(rq, in);
 		return false;
 	}

@@ -202,6 +202,7 @@ void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info
 	}
 	walk_arrived(rq->t->walks, request_thread(rq), rq->ino);
 	rq->is_statx = channel_is_statx(rq->t->m->channel);
+	rq->has_handle = fi && !rq->is_statx;
 	rq->guesses_at_start = rq->t->nr_guesses;
 	rq->believed = inval_is_asking(rq->t->m->inval, request_thread(rq));
 	rq->needs_stores = !fi && !rq->believed;

@@ -17,6 +17,7 @@
 #include "fuse/coherence/append.h"
 #include "fuse/coherence/late_size.h"
 #include "fuse/coherence/merge.h"
+#include "fuse/coherence/own_writes.h"
 #include "fuse/kernel/channel.h"
 #include "fuse/ops/atime.h"
 #include "fuse/ops/early.h"
@@ -107,6 +108,7 @@ static void read_done(struct request *rq, int status, const void *rep_)
 	if (rq->in_pages) {
 		stores_note_pages(t, in, rq->msg.read.off, rq->size, rep->data);
 		merge_fill(rq, in, rep->data, kept);
+		own_writes_note_fill(rq, in);
 	}
 	reply_buf(rq, rep->data.p, rep->data.len < rq->size ? rep->data.len : rq->size);
 	pages_filled(t, in, kept);
@@ -256,6 +258,14 @@ static void answer_write(struct request *rq, struct vnode *in, uint32_t written)
 		write_settled(rq);
 }
 
+/* Has the file got exactly what the kernel has put into its pages? */
+static bool matches_pages(const struct request *rq, int status, const struct msg_write_rep *rep)
+{
+	const struct msg_write_req *msg = &rq->msg.write;
+
+	return !status && rq->in_pages && !(msg->flags & WRITE_APPEND) && rep->written == msg->data.len;
+}
+
 static void write_done(struct request *rq, int status, const void *rep_)
 {
 	struct vnode *in = vnode_find(rq->t->vnodes, rq->ino);
@@ -273,6 +283,10 @@ static void write_done(struct request *rq, int status, const void *rep_)
 		append_part_ends(t, in, !status && rq->msg.write.flags & WRITE_MORE);
 	if (rq->msg.write.flags & WRITE_APPEND && !in->record.goes_on)
 		pages_record_ended(in);
+	if (matches_pages(rq, status, rep))
+		own_writes_done(t, in, &rep->attr);
+	else
+		own_writes_spoil(in);
 	if (status < 0) {
 		/* No system call waits for this answer, and hardly a program asks later. */
 		if (rq->msg.write.flags & WRITE_PAGES && uv_now(t->loop) >= t->warn_at_ms) {

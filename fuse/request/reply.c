@@ -13,6 +13,7 @@
 #include "fuse/request/foreign.h"
 #include "fuse/coherence/late_size.h"
 #include "fuse/coherence/lend.h"
+#include "fuse/coherence/own_writes.h"
 #include "fuse/coherence/pages.h"
 
 #define BLOCK_SIZE 4096
@@ -92,13 +93,15 @@ static void fill_stat(const struct fstree *t, const struct wire_attr *attr, stru
  * Before the reply goes out: right after it the kernel may ask more. Notifications make the kernel ignore replies; what is not
  * open gets them only when a loan ends.
  */
-static void note_size(const struct fstree *t, const struct wire_attr *attr, bool believed)
+static void note_size(const struct request *rq, const struct wire_attr *attr, bool believed)
 {
+	const struct fstree *t = rq->t;
 	struct vnode *in = vnode_find(t->vnodes, attr->ino);
 
 	if (!in)
 		return;
-	in->kernel_change = attr->change;
+	if (!rq->keeps_pages)
+		in->kernel_change = attr->change;
 	if (attr->nlink)
 		in->had_xattrs = attr->flags & ATTR_XATTRS;
 	in->told = (struct vnode_told){ .known = true, .executable = attr->mode & (S_IXUSR | S_IXGRP | S_IXOTH), .flags = attr->flags };
@@ -163,8 +166,9 @@ static bool give_entry(struct request *rq, const struct wire_attr *attr, enum en
 	}
 	if (S_ISDIR(attr->mode))
 		e.ino |= dir_number(rq, attr, named);
+	rq->keeps_pages = own_writes_keep_pages(rq, attr, &e.attr);
 	e.entry_timeout = named ? lend_name(rq, attr) : 0;
-	note_size(t, attr, opened);
+	note_size(rq, attr, opened);
 	note_entry(rq, attr->ino, &e.attr);
 	e.attr_timeout = !named || may_cache_acl(t, attr) ? 0 : lend_attr(rq, attr, e.ino);
 	ok = (opened ? fuse_reply_create(take(rq), &e, &rq->fi) : fuse_reply_entry(take(rq), &e)) == 0;
@@ -214,7 +218,8 @@ void reply_attr(struct request *rq, const struct wire_attr *attr)
 	fill_stat(rq->t, attr, &st);
 	if (rq->is_setattr && in && S_ISREG(attr->mode))
 		late_size_set(in, request_thread(rq), attr->size, uv_now(rq->t->loop));
-	note_size(rq->t, attr, rq->believed);
+	rq->keeps_pages = own_writes_keep_pages(rq, attr, &st);
+	note_size(rq, attr, rq->believed);
 	note_rights(rq, attr->ino, &st, rq->is_setattr);
 	timeout = has_old_acl ? 0 : lend_attr(rq, attr, rq->parent);
 	if (rq->is_statx)

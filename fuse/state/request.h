@@ -52,7 +52,9 @@ struct request {
 	bool is_syncfs;	     /* That is the kernel's, not `cfs sync`. */
 	bool plus;
 	bool is_statx; /* The GETATTR has come as FUSE_STATX. */
+	bool has_handle; /* The GETATTR is for a read or a seek. */
 	bool believed; /* The notifier asks, or it is a SETATTR. Nothing makes the kernel ignore the reply, or pages.c will doubt the size afterwards. */
+	bool keeps_pages; /* The reply does not make the kernel drop them (own_writes.h). */
 	bool told;     /* the kernel was told the file's size in advance */
 	bool needs_stores; /* GETATTR: stores through mappings have to be written back first. */
 	bool others_flushed; /* Those of other mounts have been. */

@@ -79,6 +79,7 @@ struct vnode {
 	uint8_t nr_drops_owed; /* So many drops at most must end before the pages of an answered revoke are gone. */
 	uint8_t nr_drops_old;  /* The same for the pages that it had under a TOKEN_STORE which is going or gone. */
 	bool has_store_pages;  /* It has got pages under TOKEN_STORE since. */
+	bool is_renewed;       /* One of those READs had READ_RENEWED. */
 	bool asking_now;       /* An inval_ask_now() is under way. */
 	uint8_t nr_asked_now;  /* So many of them have ended; only differences count. */
 	uint8_t nr_asks_heard; /* So many of the notifier's requests for its size have come; only differences count. */

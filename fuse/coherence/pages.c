@@ -232,7 +232,7 @@ static void make_way_for_write(struct vnode *in)
 static void note_old_pages(struct vnode *in)
 {
 	in->nr_drops_old = in->dropping ? 2 : 1;
-	in->has_store_pages = false;
+	in->has_store_pages = in->is_renewed = false;
 }
 
 static void on_dropped(void *ctx)

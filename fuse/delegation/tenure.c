@@ -77,6 +77,13 @@ bool tenure_owns(const struct fstree *t, uint64_t ino)
 	return find(t->tenure, ino);
 }
 
+bool tenure_is_ahead(const struct fstree *t, uint64_t ino)
+{
+	const struct owned_inode *in = find(t->tenure, ino);
+
+	return in && ships_owe(t, in->ship);
+}
+
 /* ---- what is worth owning (O7) ---- */
 
 static void set_back(struct vnode *in, int streak)

@@ -27,6 +27,8 @@ void tenure_submit(struct request *rq);
 /* False: the mount or the filesystem has ack=copies. */
 bool tenure_is_allowed(const struct fstree *t);
 bool tenure_owns(const struct fstree *t, uint64_t ino);
+/* Is INO owned, with a change that the server has not answered yet? */
+bool tenure_is_ahead(const struct fstree *t, uint64_t ino);
 /* Ships all and owns nothing any more, if there is a tenure. */
 void tenure_give_up(struct fstree *t);
 /* The same, and then DONE(CTX) when the server has it all. 0, or -ENOMEM: DONE is not called. */

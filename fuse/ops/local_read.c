@@ -7,6 +7,7 @@
 
 #include "cluster/client/confwatch.h"
 #include "cluster/config/times.h"
+#include "fs/ops/content.h"
 #include "fuse/delegation/tenure.h"
 #include "wire/fileop.h"
 
@@ -99,21 +100,33 @@ void local_reads_stop(struct fstree *t)
 
 /* ---- a read ---- */
 
+/* Pages that may be stored into need TOKEN_STORE, and a server that expects no older ones. */
+static bool holds_pages(const struct request *rq)
+{
+	struct fstree *t = rq->t;
+	const struct vnode *in = vnode_find(t->vnodes, rq->ino);
+
+	if (!in->nr_mappable)
+		return cache_pages_granted(t->cache, rq->ino);
+	return in->is_renewed && !in->revoke && cache_pages_kept(t->cache, rq->ino, true);
+}
+
 /*
  * Could the mount answer the read from a cache now? Other nodes may have seen one of its own
- * changes that is not answered yet, so it must have none.
+ * changes that is not answered yet, so it must have none. The server changes no delegated file.
  */
 static bool holds_file(const struct request *rq, struct wire_attr *ret_attr)
 {
 	struct fstree *t = rq->t;
 
-	return !t->nr_changing && !vnode_find(t->vnodes, rq->ino)->nr_mappable &&
-	       cache_pages_granted(t->cache, rq->ino) && fstree_cached_attr(t, rq->ino, ret_attr);
+	return (!t->nr_changing || tenure_owns(t, rq->ino)) && holds_pages(rq) &&
+	       fstree_cached_attr(t, rq->ino, ret_attr);
 }
 
 static void finish(const struct call *call, int status, const struct msg_read_replica_rep *rep)
 {
 	struct request *rq = call->rq;
+	uint32_t tokens = TOKEN_DATA;
 	struct wire_attr attr;
 
 	if (status == -ETIMEDOUT || status == -EREMCHG || status == -ENOSYS)
@@ -123,11 +136,13 @@ static void finish(const struct call *call, int status, const struct msg_read_re
 		request_call(rq, MSG_read, call->done);
 		return;
 	}
+	if (vnode_find(rq->t->vnodes, rq->ino)->nr_mappable)
+		tokens |= TOKEN_STORE;
 	/* Lost locks and lost changes fail a read wherever it goes. */
 	rq->op = (struct client_op){ .type = MSG_read, .req = &rq->msg };
 	rq->stamp = cache_stamp(rq->t->cache);
 	call->done(rq, client_check(rq->t->client, &rq->op),
-		   &(struct msg_read_rep){ .data = rep->data, .tokens = TOKEN_DATA });
+		   &(struct msg_read_rep){ .data = rep->data, .tokens = tokens });
 }
 
 static void answered(void *ctx, int status, const void *rep)
@@ -140,6 +155,13 @@ static void answered(void *ctx, int status, const void *rep)
 	free(call);
 }
 
+/* The mount has the contents of a small delegated file, and changes that the replica lacks. */
+static bool is_for_delegation(const struct request *rq, const struct wire_attr *attr)
+{
+	return tenure_is_ahead(rq->t, rq->ino) ||
+	       (attr->size <= CONTENT_HEAD && tenure_owns(rq->t, rq->ino));
+}
+
 bool local_read_begin(struct request *rq, request_done done)
 {
 	const struct msg_read_req *want = &rq->msg.read;
@@ -147,10 +169,9 @@ bool local_read_begin(struct request *rq, request_done done)
 	struct wire_attr attr;
 	struct call *call;
 
-	/* The mount itself has the newest state of a delegated file, and often its contents. */
-	if (tenure_owns(rq->t, rq->ino))
+	if (!holds_file(rq, &attr) || is_for_delegation(rq, &attr))
 		return false;
-	lr = holds_file(rq, &attr) ? connect_replica(rq->t) : NULL;
+	lr = connect_replica(rq->t);
 	call = lr ? malloc(sizeof(*call)) : NULL;
 	if (!call)
 		return false;

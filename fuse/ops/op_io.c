@@ -105,6 +105,7 @@ static void read_done(struct request *rq, int status, const void *rep_)
 		in->nr_upsets++;
 	}
 	kept = keeps_pages(rq, in, rep->tokens, rq->msg.read.flags & READ_RENEWED);
+	in->is_renewed |= kept && rep->tokens & TOKEN_STORE && rq->msg.read.flags & READ_RENEWED;
 	if (rq->in_pages) {
 		stores_note_pages(t, in, rq->msg.read.off, rq->size, rep->data);
 		merge_fill(rq, in, rep->data, kept);

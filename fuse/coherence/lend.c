@@ -228,7 +228,7 @@ double lend_attr(struct request *rq, const struct wire_attr *attr, fuse_ino_t nu
 	if (in && stores_may_fill_holes(in, attr))
 		return 0;
 	return lend(t, rq, &(struct loan_id){ attr->ino, number, "" },
-		    (struct loan_terms){ .first = *rq->name && in && in->nr_lookups == 1,
+		    (struct loan_terms){ .first = rq->plus || (*rq->name && in && in->nr_lookups == 1),
 					 .is_long = !(in && in->nr_opens) && may_be_long(t, attr->ino, attr),
 					 .change = attr->change,
 					 .listing = cache_listed_in(t->cache, attr->ino) });
@@ -294,6 +294,22 @@ double lend_name(struct request *rq, const struct wire_attr *attr)
 	if (timeout > 0)
 		walk_told_all(t->walks, dir, rq->name, ino);
 	return timeout;
+}
+
+bool lend_may_list(struct request *rq, uint64_t ino, struct wire_attr *ret_attr)
+{
+	struct fstree *t = rq->t;
+	const struct vnode *in = vnode_find(t->vnodes, ino);
+	uint64_t held;
+
+	if (!fstree_cached_attr(t, ino, ret_attr) || S_ISDIR(ret_attr->mode))
+		return false;
+	if (cache_get_name(t->cache, rq->ino, rq->name, &held) != CACHE_PRESENT || held != ino)
+		return false;
+	/* A drop of pages would delay the rest of the listing. */
+	if (in && (in->nr_opens || (S_ISREG(ret_attr->mode) && in->kernel_change != ret_attr->change)))
+		return false;
+	return !lend_is_changing(t, rq->ino, rq->name);
 }
 
 /* ---- this mount's own changes ---- */

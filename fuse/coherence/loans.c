@@ -21,8 +21,10 @@ enum { BAR_FACTOR = 20, BAR_MIN_MS = 10, BAR_SHUT_MS = 200, BAR_PEACE_MS = 50, B
 enum { SLACK_MS = 20 };
 /* While nothing is recalled, loans that have run out are looked for only so often. */
 enum { SWEEP_MS = 40 };
-/* A reply lends a name and attributes; renames can add other names. */
-enum { TAKEN_MAX = 4 };
+/* A reply lends a name and attributes; renames can add other names. A listing lends more. */
+enum { TAKEN_FEW = 4 };
+/* The host's `went_on` allows for a reply with so many loans. */
+enum { TAKEN_AT_ONCE = 32 };
 
 /* The loans of one inode. */
 struct account {
@@ -56,9 +58,13 @@ struct taker {
 	uint32_t thread, ms;
 	bool answered, first;
 	uint64_t answered_ms, looked_ms, mark;
-	struct loan *lent[TAKEN_MAX], *changed[2];
-	uint32_t lent_ms[TAKEN_MAX]; /* `ms` is the longest */
-	size_t nr_lent;
+	struct loan *changed[2];
+	struct taken {
+		struct loan *loan;
+		uint32_t ms; /* The taker's `ms` is the longest. */
+	} *lent, few[TAKEN_FEW];
+	size_t nr_lent, max_lent;
+	size_t nr_taken; /* as far as the host has vouched for it */
 };
 
 struct loans {
@@ -203,6 +209,8 @@ static struct taker *taker_find_or_add(struct loans *l, uint32_t thread)
 	if (t || !thread || !(t = calloc(1, sizeof(*t))))
 		return t;
 	t->thread = thread;
+	t->lent = t->few;
+	t->max_lent = TAKEN_FEW;
 	table_add(&l->by_thread, &t->link, thread);
 	DL_APPEND(l->takers, t);
 	return t;
@@ -214,23 +222,47 @@ static void taker_answered(struct loans *l, struct taker *t)
 {
 	t->answered = true;
 	t->answered_ms = t->looked_ms = now_ms(l);
-	t->mark = 0;
+	t->mark = t->nr_taken = 0;
+}
+
+static bool taker_went_on(struct loans *l, struct taker *t)
+{
+	while (l->host.went_on(l->ctx, t->thread, t->first, &t->mark)) {
+		if (t->nr_taken + TAKEN_AT_ONCE >= t->nr_lent)
+			return true;
+		t->nr_taken += TAKEN_AT_ONCE;
+		t->mark = 0;
+	}
+	return false;
 }
 
 static bool taker_has(const struct taker *t, const struct loan *n)
 {
 	for (size_t i = 0; i < t->nr_lent; i++)
-		if (t->lent[i] == n)
+		if (t->lent[i].loan == n)
 			return true;
 	return false;
 }
 
+static bool taker_grows(struct taker *t)
+{
+	struct taken *more = calloc(4 * t->max_lent, sizeof(*more));
+
+	if (!more)
+		return false;
+	memcpy(more, t->lent, t->nr_lent * sizeof(*more));
+	if (t->lent != t->few)
+		free(t->lent);
+	t->lent = more;
+	t->max_lent *= 4;
+	return true;
+}
+
 static bool taker_gets(struct taker *t, struct loan *n, uint32_t ms)
 {
-	if (t->nr_lent == TAKEN_MAX)
+	if (t->nr_lent == t->max_lent && !taker_grows(t))
 		return false;
-	t->lent_ms[t->nr_lent] = ms;
-	t->lent[t->nr_lent++] = n;
+	t->lent[t->nr_lent++] = (struct taken){ n, ms };
 	n->nr_takers++;
 	return true;
 }
@@ -241,9 +273,11 @@ static void taker_free(struct loans *l, struct taker *t)
 	uint64_t now = now_ms(l);
 
 	for (size_t i = 0; i < t->nr_lent; i++) {
-		raise_to(&t->lent[i]->until_ms, now + t->lent_ms[i]);
-		t->lent[i]->nr_takers--;
+		raise_to(&t->lent[i].loan->until_ms, now + t->lent[i].ms);
+		t->lent[i].loan->nr_takers--;
 	}
+	if (t->lent != t->few)
+		free(t->lent);
 	drop_changer(t->changed[0]);
 	drop_changer(t->changed[1]);
 	table_remove(&l->by_thread, &t->link);
@@ -326,8 +360,8 @@ static void tell_kernel(struct loans *l, struct loan *n)
 static const struct loan *recalled_loan(const struct taker *t)
 {
 	for (size_t i = 0; i < t->nr_lent; i++)
-		if (t->lent[i]->recalled)
-			return t->lent[i];
+		if (t->lent[i].loan->recalled)
+			return t->lent[i].loan;
 	return NULL;
 }
 
@@ -343,7 +377,7 @@ static void look_at(struct loans *l, struct taker *t, uint64_t now)
 	if (!t->answered || (now < t->looked_ms + LOANS_LOOK_MS / 2 && !is_awaited(l, t)))
 		return;
 	t->looked_ms = now;
-	if (!l->host.went_on(l->ctx, t->thread, t->first, &t->mark)) {
+	if (!taker_went_on(l, t)) {
 		if (now < t->answered_ms + LOANS_LIMIT_MS)
 			return;
 		if (recalled_loan(t))
@@ -453,11 +487,16 @@ void loans_name_ended(struct loans *l, const struct loan_id *id, uint64_t ticket
  */
 static void shut_names_of_late_taker(struct loans *l, struct taker *t)
 {
-	for (size_t i = 0; i < t->nr_lent; i++) {
-		struct loan *n = t->lent[i];
+	bool is_late = false;
 
-		if (!*n->name || l->host.went_on(l->ctx, t->thread, t->first, &t->mark))
+	for (size_t i = 0; i < t->nr_lent; i++) {
+		struct loan *n = t->lent[i].loan;
+
+		if (!*n->name)
 			continue;
+		if (!is_late && taker_went_on(l, t))
+			return;
+		is_late = true;
 		recall(l, n, 0, false);
 		loans_attr_changed(l, n->ino, UINT64_MAX);
 	}

@@ -3,8 +3,9 @@
  * Reading directories. The handle's list is filled from the cache when the whole listing is held, else in pieces from
  * the server as the reader gets there; a listing read to its end under the names token goes into the cache.
  *
- * readdirplus is answered without attributes: the kernel would make an inode of every entry, also for who only
- * wants the names, and each would be a loan to recall (loans.h).
+ * Attributes in a readdirplus make the kernel build an inode for each entry, and each is a loan to recall (loans.h). So
+ * only readers that look the entries up get them. The kernel shows those by going on with readdirplus, which every
+ * reader begins with. The first answer for a long directory thus ends after a few samples.
  */
 #include <errno.h>
 #include <stdlib.h>
@@ -19,6 +20,9 @@
 
 #define PIECE_BYTES (128u << 10)
 #define REPLY_MAX (256u << 10)
+
+/* In a shorter directory, the request that the samples cost would slow down readers of names. */
+enum { SAMPLES = 4, SAMPLED_ENTRIES_MIN = 64 };
 
 /* ---- handles: the kernel has a record's number, which says the same to the next daemon ---- */
 
@@ -102,17 +106,45 @@ void fuse_op_releasedir(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *f
 
 /* ---- reading ---- */
 
-static size_t put_dirent(struct request *rq, char *buf, size_t left, const struct dirh *d, size_t i)
+/* An answer that is being filled. */
+struct page {
+	char *buf;
+	size_t len;
+	bool has_attrs, is_sample;
+	unsigned nr_given, nr_unlent; /* entries with attributes, and those without a timeout */
+};
+
+/* Entries without a timeout save nothing, but a few keep the kernel at readdirplus. `ls` skips hidden names. */
+static bool wants_attrs(const struct page *page, const struct dirh *d, size_t i)
 {
+	if (!page->has_attrs || page->nr_unlent == SAMPLES || S_ISDIR(d->entries[i].mode))
+		return false;
+	return !page->is_sample || *dirh_name(d, i) != '.';
+}
+
+/* False: it does not fit. */
+static bool put_dirent(struct request *rq, struct page *page, const struct dirh *d, size_t i)
+{
+	size_t left = rq->size - page->len, need;
+	const char *name = dirh_name(d, i);
+	off_t next = (off_t)(d->first + i) + 1;
 	const struct dirh_entry *e = &d->entries[i];
 	/* .ino 0: no inode comes with the entry */
 	struct fuse_entry_param p = {
 		.attr = { .st_ino = S_ISDIR(e->mode) ? fuse_op_listed_ino(rq->t, e->ino) : fstree_st_ino(rq->t, e->ino), .st_mode = e->mode },
 	};
 
+	if (wants_attrs(page, d, i) && fuse_add_direntry_plus(rq->freq, NULL, 0, name, &p, next) <= left)
+		reply_fill_listed(rq, e->ino, name, &p);
+	page->nr_given += p.ino != 0;
+	page->nr_unlent += p.ino && p.entry_timeout <= 0;
 	if (rq->plus)
-		return fuse_add_direntry_plus(rq->freq, buf, left, dirh_name(d, i), &p, (off_t)(d->first + i) + 1);
-	return fuse_add_direntry(rq->freq, buf, left, dirh_name(d, i), &p.attr, (off_t)(d->first + i) + 1);
+		need = fuse_add_direntry_plus(rq->freq, page->buf + page->len, left, name, &p, next);
+	else
+		need = fuse_add_direntry(rq->freq, page->buf + page->len, left, name, &p.attr, next);
+	if (need <= left)
+		page->len += need;
+	return need <= left;
 }
 
 /* Its reader has got, or is about to get, the entries before place AT, the last of which was NAME. */
@@ -124,27 +156,47 @@ static void note_place(struct kept_dir *k, uint64_t at, const char *name)
 	__atomic_store_n(&k->places[0].off, at, __ATOMIC_RELEASE);
 }
 
+/* The mount lends nothing to a thread that it cannot see. */
+static bool gets_attrs(const struct request *rq, const struct dirh *d)
+{
+	return rq->plus && request_thread(rq) && (rq->off || d->nr_entries >= SAMPLED_ENTRIES_MIN);
+}
+
 /* Answers with the entries from the wanted place on that fit. */
 static void answer(struct request *rq, const struct dirh *d)
 {
-	char *buf = malloc(rq->size);
-	size_t n = 0, i;
+	struct page page = { .buf = malloc(rq->size), .has_attrs = gets_attrs(rq, d), .is_sample = !rq->off };
+	size_t i = rq->off - d->first;
 
-	if (!buf) {
+	if (!page.buf) {
 		reply_err(rq, -ENOMEM);
 		return;
 	}
-	for (i = rq->off - d->first; i < d->nr_entries; i++) {
-		size_t need = put_dirent(rq, buf + n, rq->size - n, d, i);
-
-		if (need > rq->size - n)
-			break;
-		n += need;
-	}
-	if (n)
+	while (i < d->nr_entries && !(page.is_sample && page.nr_given == SAMPLES) && put_dirent(rq, &page, d, i))
+		i++;
+	if (page.len)
 		note_place(d->kept, d->first + i, dirh_name(d, i - 1));
-	reply_buf(rq, buf, n);
-	free(buf);
+	reply_listing(rq, page.buf, page.len);
+	free(page.buf);
+}
+
+static void renewed(struct request *rq, int status, const void *rep)
+{
+	(void)status;
+	(void)rep;
+	answer(rq, rq->handle);
+}
+
+/* After an answer without attributes, the kernel may not ask for any again. So a reader that has paused waits for the server. */
+static void answer_when_fresh(struct request *rq, struct dirh *d)
+{
+	if (!gets_attrs(rq, d) || rq->off >= d->first + d->nr_entries || fstree_cache_usable(rq->t)) {
+		answer(rq, d);
+		return;
+	}
+	rq->handle = d;
+	rq->msg.statfs.ino = FUSE_ROOT_ID;
+	request_call(rq, MSG_statfs, renewed);
 }
 
 static void remember(struct fstree *t, const struct dirh *d)
@@ -205,7 +257,7 @@ static void go_on(struct request *rq, struct dirh *d)
 	bool has_only_dots = !d->first && d->nr_entries == d->nr_local;
 
 	if ((rq->off < d->first + d->nr_entries && !has_only_dots) || d->eof) {
-		answer(rq, d);
+		answer_when_fresh(rq, d);
 		return;
 	}
 	rq->handle = d;

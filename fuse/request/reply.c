@@ -4,6 +4,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <linux/fuse.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -148,22 +149,20 @@ static uint64_t dir_number(struct request *rq, const struct wire_attr *attr, boo
 
 enum entry_kind { ENTRY_NAMED, ENTRY_OPENED /* as rq->fi says */, ENTRY_OF_HANDLE };
 
-/* False: the kernel has not got it. */
-static bool give_entry(struct request *rq, const struct wire_attr *attr, enum entry_kind kind)
+/* Counts the reference that the kernel is about to get. 0 or -errno. */
+static int fill_entry(struct request *rq, const struct wire_attr *attr, enum entry_kind kind,
+		      struct fuse_entry_param *ret_entry)
 {
 	bool opened = kind == ENTRY_OPENED, named = kind != ENTRY_OF_HANDLE;
 	struct fstree *t = rq->t;
 	struct fuse_entry_param e = { .ino = fstree_fuse_ino(t, attr->ino) };
 	int r = fstree_give_ino(t, attr->ino);
-	bool ok;
 
 	fill_stat(t, attr, &e.attr);
 	if (!r)
 		r = vnode_lookup(t->vnodes, attr->ino);
-	if (r < 0) {
-		reply_err(rq, r);
-		return false;
-	}
+	if (r < 0)
+		return r;
 	if (S_ISDIR(attr->mode))
 		e.ino |= dir_number(rq, attr, named);
 	rq->keeps_pages = own_writes_keep_pages(rq, attr, &e.attr);
@@ -171,11 +170,48 @@ static bool give_entry(struct request *rq, const struct wire_attr *attr, enum en
 	note_size(rq, attr, opened);
 	note_entry(rq, attr->ino, &e.attr);
 	e.attr_timeout = !named || may_cache_acl(t, attr) ? 0 : lend_attr(rq, attr, e.ino);
-	ok = (opened ? fuse_reply_create(take(rq), &e, &rq->fi) : fuse_reply_entry(take(rq), &e)) == 0;
-	if (!ok)
-		vnode_forget(t->vnodes, attr->ino, 1);
+	*ret_entry = e;
+	return 0;
+}
+
+/* False: the kernel has not got it. */
+static bool give_entry(struct request *rq, const struct wire_attr *attr, enum entry_kind kind)
+{
+	struct fuse_entry_param e;
+	int r = fill_entry(rq, attr, kind, &e);
+
+	if (r < 0) {
+		reply_err(rq, r);
+		return false;
+	}
+	r = kind == ENTRY_OPENED ? fuse_reply_create(take(rq), &e, &rq->fi) : fuse_reply_entry(take(rq), &e);
+	if (r)
+		vnode_forget(rq->t->vnodes, attr->ino, 1);
 	request_free(rq);
-	return ok;
+	return !r;
+}
+
+void reply_fill_listed(struct request *rq, uint64_t ino, const char *name, struct fuse_entry_param *e)
+{
+	struct wire_attr attr;
+
+	strcpy(rq->name, name);
+	if (lend_may_list(rq, ino, &attr) && !may_cache_acl(rq->t, &attr))
+		fill_entry(rq, &attr, ENTRY_NAMED, e);
+}
+
+void reply_listing(struct request *rq, const char *buf, size_t len)
+{
+	bool is_lost = fuse_reply_buf(take(rq), buf, len) && rq->plus;
+
+	for (size_t at = 0; is_lost && at < len;) {
+		const struct fuse_direntplus *e = (const void *)(buf + at);
+
+		if (e->entry_out.nodeid)
+			vnode_forget(rq->t->vnodes, fstree_ino(rq->t, e->entry_out.nodeid), 1);
+		at += FUSE_DIRENTPLUS_SIZE(e);
+	}
+	request_free(rq);
 }
 
 void reply_entry(struct request *rq, const struct wire_attr *attr)

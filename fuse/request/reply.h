@@ -14,7 +14,10 @@ void reply_err(struct request *rq, int status);
 void reply_raw_err(fuse_req_t freq, int status);
 /* A name's inode; the kernel holds one more lookup of it. */
 void reply_entry(struct request *rq, const struct wire_attr *attr);
-/* The same for "." and "..", which put the inode at no place in the kernel's tree. */
+/* The same for an entry of a READDIRPLUS, if the mount holds all of it. Otherwise E stays as it is. */
+void reply_fill_listed(struct request *rq, uint64_t ino, const char *name, struct fuse_entry_param *e);
+void reply_listing(struct request *rq, const char *buf, size_t len);
+/* As reply_entry() for "." and "..", which put the inode at no place in the kernel's tree. */
 void reply_handle(struct request *rq, const struct wire_attr *attr);
 /* There is no such name. */
 /* The name is the JUNCTION of a shared filesystem. Its number never changes, or the kernel would drop the mount on it. */

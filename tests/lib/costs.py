@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""costs.py LOG HERE ELSEWHERE: what system calls in the directory HERE cost, by the debugging LOG of its mount.
+"""costs.py LOG HERE ELSEWHERE [defaults]: what system calls in the directory HERE cost, by the debugging LOG of its mount.
 
-ELSEWHERE is the same directory by another mount. A timeout can end in the middle of a call, the more often the busier the machine
+ELSEWHERE is the same directory by another mount. HERE is mounted with noacl and ack=copies, or with the `defaults`. A timeout can end in the middle of a call, the more often the busier the machine
 is, so each figure has to be met in one of many tries.
 """
+import contextlib
 import os
 import re
 import subprocess
@@ -14,7 +15,7 @@ REQUESTS = {1: "LOOKUP", 3: "GETATTR", 10: "UNLINK", 14: "OPEN", 15: "READ", 22:
 UNAWAITED = {2, 18, 29, 42}  # FORGET, RELEASE, RELEASEDIR, BATCH_FORGET
 MESSAGES = {0x202: "lookup", 0x203: "getattr", 0x205: "create", 0x209: "unlink", 0x20d: "open", 0x20f: "read", 0x212: "readdir"}
 BACKGROUND = {0x20e, 0x213}  # release, and the statfs that keeps the mount fresh
-ENTRIES, TRIES = 40, 200
+ENTRIES, LONG_ENTRIES, FILE_BYTES, TRIES = 40, 1000, 8 << 20, 200
 
 log, here, elsewhere = open(sys.argv[1]), sys.argv[2], sys.argv[3]
 
@@ -148,6 +149,98 @@ def stat_again_for_long(d, _):
     return sorted(costs)[ENTRIES * 4 // 5]
 
 
+def count(kind, call):
+    return cost(call)[0].count(kind)
+
+
+def per_entry(d, there, *command):
+    """Returns the requests for each entry of a long directory when the kernel has none, and when their timeouts have run out."""
+    for i in range(LONG_ENTRIES):
+        os.mknod(f"{there}/{i}")
+    figures = []
+    for _ in range(2):
+        begin_anew(d)
+        figures.append(len(cost(lambda: subprocess.run([*command, d], stdout=subprocess.DEVNULL, check=True))[0]) / LONG_ENTRIES)
+    print(f"  {' '.join(command)}: {figures} requests an entry", flush=True)
+    return max(figures)
+
+
+def long_ls_l(d, there):
+    return ["too many"] * (per_entry(d, there, "ls", "-l") > 1.1), []
+
+
+def long_listing_of_names(d, there):
+    """Only the samples come with attributes, so the other names have to be looked up."""
+    for i in range(LONG_ENTRIES):
+        os.mknod(f"{there}/{i:04}")
+    begin_anew(d)
+    names = os.listdir(d)
+    return cost(lambda: [os.stat(f"{d}/{name}") for name in (names[0], names[10], names[-1])])[0], []
+
+
+def long_listing_sees_changes(d, there):
+    for i in range(LONG_ENTRIES):
+        os.mknod(f"{there}/{i:04}")
+    for i, entry in enumerate(os.scandir(d)):
+        if i % 100 == 50:
+            os.truncate(f"{there}/{entry.name}", i)
+        elif i % 100 == 99:
+            os.unlink(f"{there}/{entry.name}")
+            assert not os.path.exists(entry.path), entry
+            continue
+        assert os.stat(entry.path).st_size == (i if i % 100 == 50 else 0), entry
+    return [], []
+
+
+@contextlib.contextmanager
+def cached_file(d):
+    create(f"{d}/f", bytes(FILE_BYTES))
+    with open(f"{d}/f", "r+b", buffering=0) as f:
+        os.pread(f.fileno(), FILE_BYTES, 0)
+        yield f.fileno()
+
+
+def read_after_write(d, there):
+    """Neither a read, a stat nor an open costs the pages, and each stat shows the write."""
+    def write_and_read():
+        for i in range(1, 9):
+            before = os.fstat(fd).st_mtime_ns
+            os.pwrite(fd, bytes([i]) * 4096, 4096 * i)
+            assert os.pread(fd, FILE_BYTES, 0)[4096 * i] == i
+            assert before < os.fstat(fd).st_mtime_ns == os.stat(f"{d}/f").st_mtime_ns
+            os.close(os.open(f"{d}/f", os.O_RDONLY))
+
+    with cached_file(d) as fd:
+        reads = count("READ", write_and_read)
+        assert os.fstat(fd).st_mtime_ns == os.stat(f"{there}/f").st_mtime_ns
+        os.pread(fd, FILE_BYTES, 0)
+        os.pwrite(fd, b"here", 0)
+        create(f"{there}/f", b"there")
+        assert os.pread(fd, 5, 0) == b"there"
+    return ["READ"] * reads, []
+
+
+def read_long_after_write(d, _):
+    """The requests for kept pages come to an end."""
+    with cached_file(d) as fd:
+        os.pwrite(fd, b"x", 0)
+        for _ in range(FILE_BYTES // 4096 + 100):
+            os.pread(fd, 1, 0)
+        return cost(lambda: os.pread(fd, 1, 0))
+
+
+def open_after_write_and_chmod(d, there):
+    """The kernel has to take a new mode, although it is kept from taking the mtime."""
+    with cached_file(d) as fd:
+        os.pwrite(fd, b"x", 0)
+        os.chmod(f"{there}/f", 0o600)
+        for _ in range(3):
+            os.pread(fd, 1, 0)
+            os.pwrite(fd, b"x", 0)
+            assert subprocess.run(["test", "-r", f"{d}/f"], user=65534, check=False).returncode == 1
+    return [], []
+
+
 def expect(case, requests, messages):
     for i in range(TRIES):
         name = f"{case.__name__}.{i}"
@@ -160,6 +253,14 @@ def expect(case, requests, messages):
     sys.exit(f"{case.__name__}: expected the requests [{requests}] and the messages [{messages}]")
 
 
+expect(read_after_write, "", "")
+expect(read_long_after_write, "", "")
+expect(open_after_write_and_chmod, "", "")
+if sys.argv[4:] == ["defaults"]:
+    expect(long_ls_l, "", "")
+    expect(long_listing_of_names, "LOOKUP LOOKUP", "")
+    expect(long_listing_sees_changes, "", "")
+    sys.exit()
 # FLUSH is how the kernel tells that a process's locks end, so every close(2) has one.
 expect(stat_again, "", "")
 expect(stat_again_for_long, "", "")

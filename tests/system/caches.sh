@@ -15,13 +15,15 @@ trap lab_cleanup EXIT
 lab up 1
 another_mount() { on node1 env "${@:2}" sh -c 'mkdir "$0" && mount -t fuse.cfs -o "log=$0.log,ack=${ACK:-node},${ACL:-acl}" cfs "$0"' "/run/$1"; }
 another_mount counted CFS_LOG=debug ACK=copies ACL=noacl	# owned.sh counts for a mount that owns things.
+another_mount defaults CFS_LOG=debug
 another_mount old CFS_FAULT=kernel_expires:fail=95
 another_mount new
 daemon=$(on node1 pgrep -xn mount.fuse.cfs)
-on node1 mkdir /cluster/{costs,held,new,old,stays,stopped}
+on node1 mkdir /cluster/{costs,defaults,held,new,old,stays,stopped}
 
 step "requests of the kernel and messages to the server"
 ON_LIMIT=900 on node1 python3 "$lib/costs.py" /run/counted.log /run/counted/costs /cluster/costs
+ON_LIMIT=900 on node1 python3 "$lib/costs.py" /run/defaults.log /run/defaults/defaults /cluster/defaults defaults
 
 step "readers race a writer, one of them with a kernel that cannot expire names"
 ON_LIMIT=$((seconds + 600)) on node1 python3 "$lib/held.py" "$seconds" /cluster/held /run/{new,new,old}/held /cluster/held

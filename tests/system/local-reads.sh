@@ -37,6 +37,28 @@ for i in 1 2 3 4 5; do
 	reads_right || fail "write $i is not seen"
 done
 
+step "a delegated file that is open with O_RDWR is read from the replica once that has its writes"
+on node2 python3 -c 'import os, sys, time
+def mib_received(): return next(int(line.split()[1]) >> 20 for line in open("/proc/net/dev") if "eth0:" in line)
+def is_owned(): return os.getxattr(fd, "system.cfs.owned") == b"1"
+def read_anew(size):
+    os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+    assert os.pread(fd, size, 0) == expected[:size], "the data differs"
+expected = bytearray(os.urandom(16 << 20))
+fd = os.open("/cluster/database", os.O_RDWR | os.O_CREAT)
+os.write(fd, expected)
+for attempt in range(100):
+    for at in range(0, 40960, 4096):
+        expected[at:at + 4096] = os.urandom(4096)
+        os.pwrite(fd, expected[at:at + 4096], at)
+        read_anew(65536)
+    os.fsync(fd)
+    before = mib_received()
+    read_anew(len(expected))
+    if mib_received() - before < 4 and is_owned():
+        sys.exit()
+sys.exit("it comes from the server")'
+
 step "a damaged block comes from the server, and is repaired"
 on node2 python3 -c 'import glob, os
 fd = os.open(next(f for f in glob.glob("/var/lib/cfs/fs/1/data/??/*") if os.path.getsize(f) == 32 << 20), os.O_RDWR)

@@ -229,6 +229,27 @@ def read_long_after_write(d, _):
         return cost(lambda: os.pread(fd, 1, 0))
 
 
+def read_after_raced_write(d, _):
+    """Other processes drop the pages and read them again, also between a write's copy and its request."""
+    with cached_file(d) as fd:
+        until = time.monotonic() + 2
+        for drops in False, False, True:
+            if not os.fork():
+                while time.monotonic() < until:
+                    os.pread(fd, 16384, 0)
+                    if drops:
+                        with open(f"{d}/f", "ab") as f:
+                            f.write(b"x")
+                os._exit(0)
+        while time.monotonic() < until:
+            for size in 4096, 100:
+                data = os.urandom(size)
+                os.pwrite(fd, data, 4096)
+                assert os.pread(fd, size, 4096) == data
+        assert [os.wait()[1] for _ in range(3)] == [0, 0, 0]
+    return [], []
+
+
 def open_after_write_and_chmod(d, there):
     """The kernel has to take a new mode, although it is kept from taking the mtime."""
     with cached_file(d) as fd:
@@ -255,6 +276,7 @@ def expect(case, requests, messages):
 
 expect(read_after_write, "", "")
 expect(read_long_after_write, "", "")
+expect(read_after_raced_write, "", "")
 expect(open_after_write_and_chmod, "", "")
 if sys.argv[4:] == ["defaults"]:
     expect(long_ls_l, "", "")

@@ -15,6 +15,7 @@ static struct loans *l;
 static uint64_t now = 1000, ticket, given_up;
 static uint32_t late; /* the thread that has not taken its reply */
 static unsigned nr_attrs_ended;
+static uint64_t nr_vouches = UINT64_MAX; /* So many more times a thread is seen to have run. */
 static struct loans_waiter waiter;
 
 static uint64_t now_ms(void *ctx)
@@ -26,7 +27,7 @@ static uint64_t now_ms(void *ctx)
 static bool went_on(void *ctx, uint32_t thread, bool first, uint64_t *mark)
 {
 	(void)ctx, (void)first, (void)mark;
-	return thread != late;
+	return thread != late && nr_vouches && nr_vouches--;
 }
 
 static void end_attr(void *ctx, const struct loan_id *id)
@@ -126,6 +127,19 @@ Test(loans, but_not_for_ever)
 	pass(LOANS_LIMIT_MS);
 	cr_assert(!loans_recall_all(l, 0));
 	cr_assert_eq(given_up, FILE_INO);
+}
+
+Test(loans, the_reader_of_a_listing_has_to_run_longer)
+{
+	for (uint64_t ino = FILE_INO; ino < FILE_INO + 100; ino++)
+		cr_assert(lend(&(struct loan_id){ ino, ino, "" }));
+	nr_vouches = 3;
+	cr_assert(loans_recall(l, FILE_INO + 99, TOKEN_ATTR));
+	pass(10);
+	cr_assert_eq(nr_attrs_ended, 0);
+	nr_vouches = 1;
+	pass(1);
+	cr_assert_eq(nr_attrs_ended, 1);
 }
 
 Test(loans, a_late_thread_is_not_reported_if_nobody_has_recalled_its_loan)

@@ -16,7 +16,9 @@ enum {
 
 	/* The leader and a server. */
 	TIME_HEARTBEAT_MS = 100, /* a node asks for its leases this often */
-	TIME_LEASE_MS = 500,	 /* a server may serve this long after it sent a heartbeat that was answered */
+	TIME_SERVER_HEARTBEAT_MS = 50, /* and a server this often */
+	TIME_SERVE_MS = 300,	 /* a server may serve this long after it sent a heartbeat that was answered */
+	TIME_LEASE_MS = 500,	 /* one of a version below level 9 may so long; and so long a node counts as alive */
 	TIME_MARGIN_MS = 100,	 /* the leader waits this long beyond a lease before it promotes another */
 
 	/* After most replicas have lost power, the leader waits this long for the others, which may have unsynced changes. */
@@ -51,7 +53,8 @@ enum {
 
 static_assert(3 * TIME_RAFT_HEARTBEAT_MS < TIME_RAFT_ELECTION_MS, "two lost messages do not start an election");
 static_assert(3 * TIME_HEARTBEAT_MS < TIME_LEASE_MS, "a lease outlasts two lost heartbeats");
-static_assert(TIME_HEARTBEAT_MS + TIME_RAFT_ELECTION_MS < TIME_LEASE_MS, "a lease outlasts a quick election");
+static_assert(TIME_SERVER_HEARTBEAT_MS + TIME_RAFT_ELECTION_MS < TIME_SERVE_MS, "a lease outlasts a quick election");
+static_assert(TIME_SERVE_MS <= TIME_LEASE_MS, "an older leader waits long enough");
 static_assert(TIME_ANNOUNCE_MS + TIME_CONTACT_MS + 2 * TIME_PARENT_SILENT_MS < TIME_TREE_DOWN_MS,
 	      "a node whose parent is cut off has time to try two others");
 static_assert(TIME_MEMBER_ANSWER_MS < TIME_MEMBER_SLOW_MS, "a dead member is let go before a slow one");

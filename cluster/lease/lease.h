@@ -9,6 +9,7 @@
  *   election timeout (the caller says so in lease_event.sure), and not right after it stood still itself.
  * - It takes a filesystem from a server only when the lease has ended: lease_ms + margin_ms after it last answered the
  *   server's heartbeat, and as long after it began to lead (its predecessor's grants end in that time).
+ * - From LEASE_SHORT_LEVEL on, serve_ms takes the place of lease_ms for a silent server whose members still report.
  * - The lease of a process that has exited ends margin_ms after the proof, when the mounts' caches have expired. The proof is
  *   that no daemon ran on the node at a moment after every grant to it. A heartbeat of the node voids it.
  * - From the moment it proposes to take a filesystem away it grants nothing on it until the epoch has moved on.
@@ -37,7 +38,7 @@
  * - A node's declared jobs have one longer lease, at the node's job epoch. When it has ended, the leader
  *   proposes jobs_evict, and grants nothing at that epoch from then on.
  *
- * The node's side: a lease is valid until lease_ms after the heartbeat that it answers was *sent*.
+ * The node's side: a lease is valid until serve_ms after the heartbeat that it answers was *sent*.
  */
 #ifndef CFS_CLUSTER_LEASE_H
 #define CFS_CLUSTER_LEASE_H
@@ -51,9 +52,12 @@
 
 /* Of cluster/config/times.h, unless a test wants others. */
 struct cluster_times {
-	uint32_t heartbeat_ms, lease_ms, margin_ms, raft_election_ms, raft_heartbeat_ms;
+	uint32_t heartbeat_ms, lease_ms, margin_ms, raft_election_ms, raft_heartbeat_ms, server_heartbeat_ms, serve_ms;
 };
-#define CLUSTER_TIMES_DEFAULT { TIME_HEARTBEAT_MS, TIME_LEASE_MS, TIME_MARGIN_MS, TIME_RAFT_ELECTION_MS, TIME_RAFT_HEARTBEAT_MS }
+#define CLUSTER_TIMES_DEFAULT { TIME_HEARTBEAT_MS, TIME_LEASE_MS, TIME_MARGIN_MS, TIME_RAFT_ELECTION_MS, TIME_RAFT_HEARTBEAT_MS, \
+				TIME_SERVER_HEARTBEAT_MS, TIME_SERVE_MS }
+/* From this level on, no node serves for longer than serve_ms. */
+#define LEASE_SHORT_LEVEL 9u
 
 /* What a node says of its copy of a filesystem. Wire format. */
 enum lease_copy {
@@ -127,6 +131,7 @@ struct lease_leader {
 	uint64_t last_ms;	/* of the last event: a gap means that we stood still */
 	uint64_t since_ms;	/* nothing is taken away before since_ms + lease_ms + margin_ms */
 	uint64_t no_grant_until_ms;
+	uint64_t version, calm_since_ms; /* of the configuration; when it changed, or a successor was named */
 	struct lease_peer *peers; /* common/by_id.h */
 	size_t nr_peers;
 	struct lease_taking {
@@ -196,6 +201,7 @@ struct lease_actions {
 	size_t nr_proposals;
 	uint32_t voters[LEASE_VOTERS_MAX]; /* LEASE_TICK: who should vote (raft_core's RAFT_EV_MEMBERS) */
 	size_t nr_voters;
+	uint32_t successor; /* LEASE_TICK: this voter should lead instead; 0: none */
 };
 
 void lease_leader_init(struct lease_leader *l, uint32_t self, const struct cluster_times *times);

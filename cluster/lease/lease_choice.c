@@ -54,25 +54,42 @@ static bool is_given_up(const struct lease_view *v, uint32_t node)
 }
 
 /*
- * The server's daemon has exited, and the mounts' caches have expired. A member that is chosen by
- * an old report may have a shorter log than another, which would then need a resync; and one that
- * has not reported at all would leave the in-sync set.
+ * Each member that lives has reported since the server's last records. One that is chosen by an old
+ * report may have a shorter log than another, which would then need a resync; and one that has not
+ * reported at all would leave the in-sync set.
  */
-static bool has_server_exited(const struct lease_view *v)
+static bool have_members_reported(const struct lease_view *v, uint64_t ended_ms)
 {
-	const struct lease_peer *server = peer_find(v->l, v->fs->server);
-
-	if (!server || !server->exited_ms || v->now < server->exited_ms + v->l->times.margin_ms)
-		return false;
 	for (size_t i = 0; i < v->fs->nr_in_sync; i++) {
 		uint32_t id = v->fs->in_sync[i];
 		const struct lease_peer *p = peer_find(v->l, id);
 
-		if (p != server && !(p && p->heard_ms >= server->exited_ms + SETTLE_MS) &&
+		if (id != v->fs->server && !(p && p->heard_ms >= ended_ms + SETTLE_MS) &&
 		    !lease_over(v->l, id, v->now))
 			return false;
 	}
 	return true;
+}
+
+/* The server's daemon has exited, and the mounts' caches have expired. */
+static bool has_server_exited(const struct lease_view *v)
+{
+	const struct lease_peer *server = peer_find(v->l, v->fs->server);
+
+	return server && server->exited_ms && v->now >= server->exited_ms + v->l->times.margin_ms &&
+	       have_members_reported(v, server->exited_ms);
+}
+
+/* Its lease and the mounts' caches have expired, though the node does not count as dead yet. */
+static bool is_server_silent(const struct lease_view *v)
+{
+	const struct lease_peer *server = peer_find(v->l, v->fs->server);
+	const struct cluster_times *t = &v->l->times;
+	uint64_t heard_ms = server ? server->heard_ms : 0;
+
+	return v->c->level >= LEASE_SHORT_LEVEL &&
+	       v->now >= MAX(heard_ms, v->l->since_ms) + (t->serve_ms + t->margin_ms) &&
+	       have_members_reported(v, heard_ms + t->heartbeat_ms);
 }
 
 /* ---- reports ---- */
@@ -419,7 +436,8 @@ bool lease_choose(const struct lease_view *v, struct cmd_fs_change *ret_cmd)
 	const struct config_fs *fs = v->fs;
 	const struct lease_taking *t = BY_ID_FIND(v->l->taking, v->l->nr_taking, fs->id);
 	struct cmd_fs_change cmd = { .fs = fs->id, .expected = fs->epoch };
-	bool dead = lease_over(v->l, fs->server, v->now) || has_server_exited(v);
+	bool dead = lease_over(v->l, fs->server, v->now) || has_server_exited(v) ||
+		    is_server_silent(v);
 	bool no_lease = dead || has_ended(v->l, t ? t->granted_ms : 0, v->now);
 
 	if (!dead && !is_lost(v, fs->server) &&

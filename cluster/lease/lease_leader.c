@@ -9,6 +9,7 @@
 
 #include "cluster/config/config_job.h"
 #include "cluster/config/config_rebuild.h"
+#include "cluster/config/config_service.h"
 #include "cluster/config/tree_shape.h"
 #include "cluster/lease/lease_choice.h"
 #include "cluster/lease/liveness.h"
@@ -19,6 +20,7 @@
 enum {
 	RETRY_MS = 500,		/* a proposal that had no effect is made again */
 	AHEAD_PAUSE_MS = 1000,	/* a deposed leader learns of that meanwhile, and an only voter replaces its log */
+	CALM_MS = 10000,	/* without a change of the configuration, before the lead is passed on */
 };
 
 void lease_leader_init(struct lease_leader *l, uint32_t self, const struct cluster_times *times)
@@ -566,6 +568,41 @@ static void choose_voters(const struct lease_leader *l, const struct lease_event
 		make_odd(l, ev->now_ms, out);
 }
 
+static bool serves_or_directs(const struct config *c, uint32_t node)
+{
+	for (size_t i = 0; i < c->nr_fs; i++)
+		if (c->fs[i].server == node)
+			return true;
+	for (size_t i = 0; i < c->nr_vips; i++)
+		if (c->vips[i].director == node)
+			return true;
+	return false;
+}
+
+/* If the leader dies, a failover waits for an election. So a voter should lead that has nothing to fail over. */
+static void choose_successor(struct lease_leader *l, const struct lease_event *ev, const struct config *c, struct lease_actions *out)
+{
+	uint32_t idle = 0;
+
+	if (c->version != l->version) {
+		l->version = c->version;
+		l->calm_since_ms = ev->now_ms;
+	}
+	if (c->level < LEASE_SHORT_LEVEL || ev->nr_voters < 3 || ev->now_ms < l->calm_since_ms + CALM_MS)
+		return;
+	l->calm_since_ms = ev->now_ms;
+	for (size_t i = 0; i < ev->nr_voters; i++) {
+		const struct config_node *n = config_node_by_id(c, ev->voters[i]);
+
+		if (!n || !could_vote(l, ev, n))
+			return;
+		if (n->use != NODE_DRAINED && !serves_or_directs(c, n->id))
+			idle = n->id;
+	}
+	if (serves_or_directs(c, l->self))
+		out->successor = idle;
+}
+
 static void tick(struct lease_leader *l, const struct lease_event *ev, const struct config *c, struct lease_actions *out)
 {
 	struct moment m = { l, ev->now_ms, config_rebuild_after_s(c) };
@@ -593,6 +630,7 @@ static void tick(struct lease_leader *l, const struct lease_event *ev, const str
 		propose(out, CMD_nodes_set_state, &(struct cmd_nodes_set_state){ wire_blob_of(&states) });
 	wire_writer_release(&states);
 	choose_voters(l, ev, c, out);
+	choose_successor(l, ev, c, out);
 }
 
 static void lead(struct lease_leader *l, const struct lease_event *ev)
@@ -615,7 +653,7 @@ void lease_leader_step(struct lease_leader *l, const struct lease_event *ev, con
 {
 	out->grants = NULL;
 	out->floors = NULL;
-	out->job_epoch = 0;
+	out->job_epoch = out->successor = 0;
 	out->nr_grants = out->nr_floors = out->nr_proposals = out->nr_voters = 0;
 	if (ev->type == LEASE_LEAD) {
 		lead(l, ev);

@@ -7,7 +7,7 @@
 
 void lease_node_init(struct lease_node *n, uint32_t self, const struct cluster_times *times)
 {
-	*n = (struct lease_node){ .self = self, .lease_ms = times->lease_ms };
+	*n = (struct lease_node){ .self = self, .lease_ms = times->serve_ms };
 }
 
 void lease_node_release(struct lease_node *n)

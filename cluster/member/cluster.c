@@ -93,7 +93,7 @@ static bool others_have_a_quorum(struct cluster *cl, uint64_t now)
 	if (now >= cl->transfer_ms) {
 		cl->transferring = true;
 		cl->transfer_ms = now + TRANSFER_MS;
-		raft_io_transfer(cl);
+		raft_io_transfer(cl, 0);
 	}
 	return false;
 }

@@ -305,6 +305,14 @@ static bool is_waited_for(const struct cluster *cl)
 	return false;
 }
 
+static uint32_t period_ms(const struct cluster *cl)
+{
+	for (size_t i = 0; i < cl->config->nr_fs; i++)
+		if (cl->config->fs[i].server == cl->id.id)
+			return cl->times.server_heartbeat_ms;
+	return cl->times.heartbeat_ms;
+}
+
 static void due(uv_timer_t *t)
 {
 	struct cluster *cl = t->data;
@@ -314,6 +322,7 @@ static void due(uv_timer_t *t)
 		return;
 	}
 	heartbeat_send(cl);
+	uv_timer_start(t, due, period_ms(cl), period_ms(cl));
 	heartbeat_hurry(cl, HURRY_MS);
 	if (!uv_is_active((uv_handle_t *)&cl->tick))
 		pace_tick_now(cl);
@@ -434,6 +443,10 @@ static void lead_tick(struct cluster *cl, uint64_t now)
 	if (cl->lease_leader.leading) {
 		cl->vote_goes = out.nr_voters == 1 && out.voters[0] != cl->id.id;
 		raft_io_members(cl, out.voters, out.nr_voters);
+	}
+	if (cl->lease_leader.leading && out.successor && !out.nr_proposals && !cl->proposals && !cl->leaving) {
+		log_info("lease", "passing the lead to node %u, which serves nothing", out.successor);
+		raft_io_transfer(cl, out.successor);
 	}
 	lease_actions_release(&out);
 }

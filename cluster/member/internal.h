@@ -277,7 +277,7 @@ void raft_io_stop(struct cluster *cl);
 /* INDEX and TERM of the entry; -EREMCHG, -EAGAIN. */
 int raft_io_submit(struct cluster *cl, const void *cmd, size_t len, uint64_t *ret_index, uint64_t *ret_term);
 void raft_io_members(struct cluster *cl, const uint32_t *ids, size_t nr);
-int raft_io_transfer(struct cluster *cl);
+int raft_io_transfer(struct cluster *cl, uint32_t to); /* 0: to any voter */
 void raft_io_exited(struct cluster *cl, uint32_t node, uint64_t asked_ms);
 void raft_io_serve(struct cluster *cl);
 /* Drops the log. The new one begins with SNAPSHOT at TERM, or is empty if its index is 0. */

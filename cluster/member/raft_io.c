@@ -333,9 +333,9 @@ void raft_io_members(struct cluster *cl, const uint32_t *ids, size_t nr)
 	step(cl, &(struct raft_core_event){ .kind = RAFT_EV_MEMBERS, .ids = ids, .nr_ids = nr });
 }
 
-int raft_io_transfer(struct cluster *cl)
+int raft_io_transfer(struct cluster *cl, uint32_t to)
 {
-	return step_for(cl, &(struct raft_core_event){ .kind = RAFT_EV_TRANSFER }, NULL, NULL);
+	return step_for(cl, &(struct raft_core_event){ .kind = RAFT_EV_TRANSFER, .from = to }, NULL, NULL);
 }
 
 void raft_io_exited(struct cluster *cl, uint32_t node, uint64_t asked_ms)

@@ -158,8 +158,10 @@ void __wrap_lease_leader_step(struct lease_leader *l, const struct lease_event *
 	for (uint32_t node = 1; node <= SIM_NODES && ev.reaches && breaks_on(RESET_IS_EXIT); node++)
 		if (!ev.reaches(ev.ctx, node))
 			__real_lease_leader_step(l, &(struct lease_event){ LEASE_EXITED, ev.now_ms, .asked_ms = ev.now_ms, .node = node }, c, out);
-	if (breaks_on(NO_WAIT))
+	if (breaks_on(NO_WAIT)) {
+		l->times.serve_ms = l->times.lease_ms;
 		l->times.margin_ms = 2 * l->times.heartbeat_ms - l->times.lease_ms; /* wraps: it waits for two heartbeats in all */
+	}
 	for (uint32_t node = 1; node <= SIM_NODES && c->nr_fs && breaks_on(PROMOTE_STALE); node++)
 		if (!config_fs_in_sync(&c->fs[0], node) && lease_leader_alive(l, node, ev.now_ms))
 			stale = node;

@@ -751,13 +751,13 @@ Test(lease, a_lease_counts_from_when_the_heartbeat_was_sent)
 	lease_node_init(&n, 1, &times);
 	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 0));
 	grant(&n, 1000, 2);
-	cr_assert(lease_node_valid(&n, b.c, 1, 2, 1499));
-	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1500));
-	cr_assert_not(lease_node_valid(&n, b.c, 1, 1, 1400), "an old epoch");
-	cr_assert_not(lease_node_valid(&n, b.c, 1, 3, 1400), "an epoch not seen yet");
-	cr_assert_not(lease_node_valid(&n, b.c, 2, 1, 1400), "no such filesystem");
+	cr_assert(lease_node_valid(&n, b.c, 1, 2, 999 + TIME_SERVE_MS));
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1000 + TIME_SERVE_MS));
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 1, 1200), "an old epoch");
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 3, 1200), "an epoch not seen yet");
+	cr_assert_not(lease_node_valid(&n, b.c, 2, 1, 1200), "no such filesystem");
 	grant(&n, 900, 2);
-	cr_assert(lease_node_valid(&n, b.c, 1, 2, 1499), "a late answer does not shorten it");
+	cr_assert(lease_node_valid(&n, b.c, 1, 2, 999 + TIME_SERVE_MS), "a late answer does not shorten it");
 	lease_node_drop(&n);
 	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1001));
 }
@@ -785,16 +785,16 @@ Test(lease, it_survives_a_change_of_the_in_sync_set_on_both_sides_of_the_news)
 	cr_assert_eq(lease_node_news(&n, b.c, 1100), 1);
 	grant(&n, 1100, 3); /* the leader has applied the change, the news is not here yet */
 	cr_assert(lease_node_valid(&n, b.c, 1, 2, 1200));
-	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1550), "a grant at epoch 3 is none at epoch 2");
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1050 + TIME_SERVE_MS), "a grant at epoch 3 is none at epoch 2");
 	cr_assert_eq(APPLY(&b, fs_change, 1, 2, 1, two, 0), 0);
-	cr_assert(lease_node_valid(&n, b.c, 1, 3, 1550));
-	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1550));
-	cr_assert_eq(lease_node_news(&n, b.c, 1550), 0);
+	cr_assert(lease_node_valid(&n, b.c, 1, 3, 1050 + TIME_SERVE_MS));
+	cr_assert_not(lease_node_valid(&n, b.c, 1, 2, 1050 + TIME_SERVE_MS));
+	cr_assert_eq(lease_node_news(&n, b.c, 1050 + TIME_SERVE_MS), 0);
 	cr_assert_eq(APPLY(&b, fs_change, 1, 3, 1, two, 0), 0);
-	cr_assert(lease_node_valid(&n, b.c, 1, 4, 1550), "the news came before a grant at the new epoch");
-	grant(&n, 1500, 4);
-	grant(&n, 1600, 5);
-	cr_assert(lease_node_valid(&n, b.c, 1, 4, 1580));
+	cr_assert(lease_node_valid(&n, b.c, 1, 4, 1050 + TIME_SERVE_MS), "the news came before a grant at the new epoch");
+	grant(&n, 1000 + TIME_SERVE_MS, 4);
+	grant(&n, 1100 + TIME_SERVE_MS, 5);
+	cr_assert(lease_node_valid(&n, b.c, 1, 4, 1080 + TIME_SERVE_MS));
 }
 
 Test(lease, the_begin_and_the_end_of_a_lease_are_told_once)

@@ -465,3 +465,74 @@ Test(lease_choice, one_good_survivor_waits_for_ever)
 	starts(3, LEASE_COPY_BROKEN, 50, 40);
 	nobody_serves(3000);
 }
+
+Test(lease_choice, a_silent_server_is_replaced_after_the_short_lease)
+{
+	begin_serving();
+	c->level = LEASE_SHORT_LEVEL;
+	nodes[1].up = false;
+	nobody_serves(TIME_SERVE_MS + TIME_MARGIN_MS - 50);
+	run(50);
+	cr_assert_eq(change.server, 2);
+}
+
+Test(lease_choice, an_older_server_may_have_the_long_lease)
+{
+	begin_serving();
+	c->level = LEASE_SHORT_LEVEL - 1;
+	nodes[1].up = false;
+	nobody_serves(TIME_LEASE_MS + TIME_MARGIN_MS - 50);
+	run(50);
+	cr_assert_eq(change.server, 2);
+}
+
+Test(lease_choice, a_member_that_died_with_the_server_is_not_promoted)
+{
+	begin_serving();
+	c->level = LEASE_SHORT_LEVEL;
+	nodes[1].up = nodes[2].up = false;
+	run(TIME_LEASE_MS + TIME_MARGIN_MS);
+	cr_assert_eq(change.server, 3);
+}
+
+static uint32_t successor_within(uint64_t ms)
+{
+	static const uint32_t voters[] = { 1, 2, 3 };
+	struct lease_actions out = { 0 };
+
+	for (uint64_t until = now + ms; now < until && !out.successor; now += 50) {
+		for (uint32_t id = 1; id <= NODES; id++)
+			if (nodes[id].up)
+				beat(id);
+		lease_leader_step(&l,
+				  &(struct lease_event){ LEASE_TICK, now, .voters = voters,
+							 .nr_voters = NODES },
+				  c, &out);
+		lease_actions_release(&out);
+	}
+	return out.successor;
+}
+
+Test(lease_choice, a_leader_that_serves_passes_the_lead_on_when_all_is_calm)
+{
+	begin_serving();
+	c->level = LEASE_SHORT_LEVEL;
+	c->version++;
+	cr_assert_eq(successor_within(9000), 0);
+	cr_assert_eq(successor_within(2000), 3);
+	config_add_fs(c, 2)->server = 3;
+	cr_assert_eq(successor_within(11000), 2);
+	config_add_fs(c, 3)->server = 2;
+	cr_assert_eq(successor_within(30000), 0);
+}
+
+Test(lease_choice, the_lead_stays_while_a_voter_is_down_or_the_leader_serves_nothing)
+{
+	begin_serving();
+	c->level = LEASE_SHORT_LEVEL;
+	nodes[2].up = false;
+	cr_assert_eq(successor_within(30000), 0);
+	nodes[2].up = true;
+	c->fs[0].server = 2;
+	cr_assert_eq(successor_within(30000), 0);
+}

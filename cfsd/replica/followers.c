@@ -144,6 +144,7 @@ void follower_accept(struct volume *v, const struct repl_action *a)
 		 a->mode == REPL_MODE_COPY ? ", copying everything" : "");
 	rpc_reply(f->attach, 0, &rep);
 	f->attach = NULL;
+	rollback_note_joined(v);
 	f->copies = a->mode == REPL_MODE_COPY;
 	f->acked = f->copies ? 0 : a->pos.lsn;
 }

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * fsync: everything an operation has seen is made durable here, in a worker, and on every member that a commit waits
+ * fsync: everything an operation has seen is made durable here, and on every member that a commit waits
  * for. A member that cannot is let go (its connection is closed; the core then drops it from the in-sync set), so the
  * answer is always about the members that count.
  *
- * The disks are asked only when those records are committed and a further record says so (rollback.h).
+ * The disks are asked at once if a recent record says what is committed (rollback.h). Otherwise they are asked when the
+ * operation's records are committed, and a further record says so.
  */
 #include "cfsd/replica/sync.h"
 
@@ -15,6 +16,7 @@
 #include <utlist.h>
 
 #include "cfsd/store/intent_log.h"
+#include "cfsd/volume/disk_sync.h"
 #include "cfsd/volume/errand.h"
 #include "cfsd/replica/followers.h"
 #include "cfsd/volume/handover.h"
@@ -141,11 +143,6 @@ void sync_check(struct volume *v)
 			reply_now(r, 0);
 }
 
-static int sync_here(struct store *s, void *ctx)
-{
-	return store_sync(s, ((const struct request *)ctx)->needs.syncs);
-}
-
 /* Not durable here: what the application is to be told. The next server may say otherwise. */
 static int failure(const struct volume *v, int status)
 {
@@ -185,12 +182,12 @@ bool sync_step(struct volume *v)
 
 	while (r && job_of(r)->begun)
 		r = r->next;
-	if (!r || r->lsn > v->serving->committed)
+	if (!r || (r->lsn > v->serving->committed && !rollback_note_is_recent(v)))
 		return false;
-	s = rollback_note_committed(v);
+	s = rollback_note_is_recent(v) ? 0 : rollback_note_committed(v);
 	r->lsn = store_position(v->store).lsn;
 	if (!s)
-		s = errand_work(v, sync_here, local_done, r);
+		s = disk_sync_start(v, r->needs.syncs, local_done, r);
 	if (s < 0) {
 		reply_now(r, s);
 		return true;
@@ -262,17 +259,9 @@ void sync_member(struct volume *v, uint32_t node, uint64_t lsn)
 /* ---- the member's side ---- */
 
 struct member_sync {
-	struct volume *v; /* the worker holds a reference */
+	struct volume *v; /* the sync holds a reference */
 	struct rpc_req *rq;
-	uint64_t ino;
 };
-
-static int serve_run(struct store *store, void *ctx)
-{
-	const struct member_sync *s = ctx;
-
-	return store_sync(store, s->ino);
-}
 
 static void serve_done(void *ctx, int status)
 {
@@ -297,11 +286,11 @@ void sync_serve(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, con
 		rpc_reply(rq, -ENOMEM, NULL);
 		return;
 	}
-	*s = (struct member_sync){ v, rq, m->ino };
+	*s = (struct member_sync){ v, rq };
 	if (m->epoch >= repl_epoch(v->repl) || repl_config(v->repl)->server == v->following.node)
 		r = repl_copy(v->repl) == LEASE_COPY_WHOLE && store_position(v->store).lsn >= m->lsn ? 0 : -EAGAIN;
 	if (!r)
-		r = errand_work(v, serve_run, serve_done, s);
+		r = disk_sync_start(v, m->ino, serve_done, s);
 	if (!r)
 		want_intent_log(v, m->ino);
 	if (r < 0) {

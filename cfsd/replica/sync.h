@@ -6,7 +6,7 @@
 
 /* R is answered when r->needs.syncs is durable on all. */
 void sync_start(struct request *r);
-/* A job of the pump: begins the next fsync whose records are committed. False: there is none. */
+/* A job of the pump: begins the next fsync that may begin. False: there is none. */
 bool sync_step(struct volume *v);
 /* Answers those that are through, and asks members that have come since. */
 void sync_check(struct volume *v);

@@ -22,6 +22,7 @@
 #include "cfsd/replica/followers.h"
 #include "cfsd/volume/background_sync.h"
 #include "cfsd/volume/data_loss.h"
+#include "cfsd/volume/disk_sync.h"
 #include "cfsd/volume/free.h"
 #include "cfsd/clients/grown.h"
 #include "cfsd/replica/heal.h"
@@ -82,6 +83,7 @@ static int run_action(struct volume *v, const struct repl_action *a, const struc
 
 	switch (a->type) {
 	case REPL_ACT_START:
+		rollback_note_joined(v);
 		return serve_start(v, a->epoch, a->fresh);
 	case REPL_ACT_STOP:
 		serve_stop(v);
@@ -225,6 +227,7 @@ static void halt(struct volume *v)
 	serve_forget(v);
 	scrub_forget(v);
 	volume_halt(v);
+	disk_sync_end(v);
 }
 
 /* False: the volume has lost its store and is halted, so the caller must leave it alone. */
@@ -291,6 +294,8 @@ static void finish_turn(struct volume *v)
 	v->nr_in_turn = 0;
 	follow_send_ack(v);
 	uv_timer_stop(&v->turn);
+	/* Last, because a sync that ends at once needs another turn. */
+	disk_sync_flush(v);
 }
 
 static void on_turn(uv_timer_t *timer)

@@ -193,6 +193,7 @@ int serve_start(struct volume *v, uint64_t epoch, bool fresh)
 		walk_io_survey(v);
 	}
 	v->serving->epoch = epoch;
+	v->serving->read_wait.all_lsn = store_position(v->store).lsn;
 	v->serves = true;
 	return 0;
 }

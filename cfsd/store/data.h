@@ -51,6 +51,8 @@ struct data_ops {
 	int (*list)(struct data *d, struct data_item **ret_files, size_t *ret_n);
 	/* Makes the file durable (INO 0: every file). May block long: called from a worker thread. */
 	int (*sync)(struct data *d, uint64_t ino);
+	/* A descriptor for common/disk/async_write.h, or -errno. NULL: there is no disk. */
+	int (*open_async)(struct data *d, uint64_t ino);
 	/* Bytes in use by the file, in 512-byte blocks, and what is left below: free counts what may still be promised,
 	   i.e. without the reserve that keeps the server itself alive on a full disk. */
 	uint64_t (*blocks)(struct data *d, uint64_t ino);

@@ -33,6 +33,7 @@
 #include "common/dir.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "common/disk/async_write.h"
 #include "common/disk/uncached.h"
 #include "fs/inode/inode.h"
 
@@ -560,6 +561,14 @@ static int file_sync(struct data *data, uint64_t ino)
 	return r;
 }
 
+static int file_open_async(struct data *data, uint64_t ino)
+{
+	char path[PATH_LEN];
+
+	file_path(ino, path);
+	return async_write_open(((struct data_file *)data)->dir, path);
+}
+
 static uint64_t file_blocks(struct data *data, uint64_t ino)
 {
 	struct data_file *d = (struct data_file *)data;
@@ -707,6 +716,7 @@ int data_file_open(const char *dir, struct data **ret_d)
 		.span = file_span,
 		.list = file_list,
 		.sync = file_sync,
+		.open_async = file_open_async,
 		.blocks = file_blocks,
 		.space = file_space,
 		.close = file_close,

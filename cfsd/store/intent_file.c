@@ -5,11 +5,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "cfsd/store/boot_note.h"
 #include "cfsd/store/store_length.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
+#include "common/disk/async_write.h"
+#include "common/disk/uncached.h"
 #include "fs/kv/store_keys.h"
 
 /* The key has the generation and, in the sector format, the boot and the file's size. */
@@ -194,7 +197,7 @@ static int fill(struct intent_file *f, const struct intent_format *format)
 	return -ENODEV;
 }
 
-int intent_file_create(struct intent_file *f, bool has_sectors)
+static int find_or_fill(struct intent_file *f, bool has_sectors)
 {
 	struct intent_format format = { f->format.generation, f->boot, has_sectors };
 	int r = data_length(f->data, INTENT_INO, &f->size);
@@ -211,6 +214,24 @@ int intent_file_create(struct intent_file *f, bool has_sectors)
 	if (!r)
 		r = check_contents(f, &format, 0);
 	return r > 0 ? fill(f, &format) : r;
+}
+
+void intent_file_close(struct intent_file *f)
+{
+	if (atomic_exchange(&f->is_async, false))
+		close(f->async_fd);
+}
+
+int intent_file_create(struct intent_file *f, bool has_sectors)
+{
+	int r = find_or_fill(f, has_sectors);
+
+	intent_file_close(f);
+	if (!r && f->data->ops->open_async) {
+		f->async_fd = f->data->ops->open_async(f->data, INTENT_INO);
+		f->is_async = f->async_fd >= 0;
+	}
+	return r;
 }
 
 int intent_file_restart(struct intent_file *f, bool continues, struct batch *b)
@@ -252,5 +273,39 @@ int intent_file_append(struct intent_file *f, struct wire_writer *entry)
 		r = f->data->ops->sync(f->data, INTENT_INO);
 	if (!r)
 		f->end += size;
+	return r;
+}
+
+int intent_file_start_append(struct intent_file *f, struct wire_writer *entry, int notify)
+{
+	int r;
+
+	f->pages_len = intent_entry_size(&f->format, entry);
+	f->pages = uncached_alloc(f->pages_len);
+	if (!f->pages)
+		return -ENOMEM;
+	intent_entry_encode(&f->format, entry, f->end, f->pages);
+	r = async_write_start(f->async_fd, f->pages, f->pages_len, f->end, notify, &f->write);
+	if (r < 0) {
+		free(TAKE_PTR(f->pages));
+		intent_file_close(f);
+	}
+	return r;
+}
+
+int intent_file_finish_append(struct intent_file *f, bool waits)
+{
+	int r = async_write_finish(f->write, waits);
+
+	if (r == -EINPROGRESS)
+		return r;
+	f->write = NULL;
+	free(TAKE_PTR(f->pages));
+	if (!r)
+		f->end += f->pages_len;
+	else if (r == -EIO || r == -ENOSPC || r == -EDQUOT)
+		f->data->has_failed_sync = true;
+	else
+		intent_file_close(f);
 	return r;
 }

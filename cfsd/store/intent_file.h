@@ -12,6 +12,8 @@
 
 enum { INTENT_SIZE_MAX = 16 << 20 };
 
+struct async_write;
+
 struct intent_file {
 	struct meta *meta;
 	struct data *data;
@@ -20,6 +22,12 @@ struct intent_file {
 	bool has_sectors; /* the file is prepared for that format */
 	uint64_t size_limit; /* of a new file; at most INTENT_SIZE_MAX */
 	uint64_t size, end; /* of the file, and of its last entry */
+
+	atomic_bool is_async; /* `async_fd` is open */
+	int async_fd;
+	struct async_write *write; /* of the entry at `end`, which is in `pages`; or NULL */
+	uint8_t *pages;
+	size_t pages_len;
 };
 
 /* Reads the key, and the entries that it names. */
@@ -39,5 +47,10 @@ int intent_file_end_entries(const struct fs_view *view, struct txn *txn);
 bool intent_file_fits(const struct intent_file *f, const struct wire_writer *entry);
 /* Writes and syncs ENTRY. */
 int intent_file_append(struct intent_file *f, struct wire_writer *entry);
+/* The same in two steps, if `is_async`: see common/disk/async_write.h. */
+int intent_file_start_append(struct intent_file *f, struct wire_writer *entry, int notify);
+int intent_file_finish_append(struct intent_file *f, bool waits);
+/* No append may be under way. */
+void intent_file_close(struct intent_file *f);
 
 #endif

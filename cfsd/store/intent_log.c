@@ -22,6 +22,9 @@ void intent_log_init(struct intent_log *l, struct meta *meta, struct unsynced *u
 
 void intent_log_release(struct intent_log *l)
 {
+	if (l->file.write)
+		intent_file_finish_append(&l->file, true);
+	intent_file_close(&l->file);
 	wire_writer_release(&l->pending);
 	pthread_mutex_destroy(&l->disk_lock);
 	pthread_mutex_destroy(&l->lock);
@@ -104,6 +107,26 @@ static uint64_t count_records(struct intent_log *l)
 	return l->nr_records;
 }
 
+/*
+ * Disk lock held. Ends an append of the store's thread: whoever needs the file does that first.
+ * 0, -EINPROGRESS unless it WAITS, or -EAGAIN if it has failed.
+ */
+static int finish_append(struct intent_log *l, bool waits)
+{
+	int r;
+
+	if (!l->file.write)
+		return 0;
+	r = intent_file_finish_append(&l->file, waits);
+	if (r == -EINPROGRESS)
+		return r;
+	if (r < 0)
+		stop_recording(l);
+	else
+		l->nr_durable = l->nr_written;
+	return r < 0 ? -EAGAIN : 0;
+}
+
 /* Takes the pending records, unless the first NR_NEEDED are durable. Returns the number of the
  * last. */
 static int64_t take_pending(struct intent_log *l, uint64_t nr_needed, struct wire_writer *ret_entry)
@@ -129,9 +152,9 @@ static int flush(struct intent_log *l, uint64_t ino, uint64_t nr_needed)
 	LOCK_SCOPE(&l->disk_lock);
 	struct wire_writer entry = { 0 };
 	int64_t nr;
-	int r = 0;
+	int r = finish_append(l, true);
 
-	if (!unsynced_rely_on_log(l->unsynced, ino, l->first_change))
+	if (r < 0 || !unsynced_rely_on_log(l->unsynced, ino, l->first_change))
 		return -EAGAIN;
 	nr = take_pending(l, nr_needed, &entry);
 	if (nr < 0)
@@ -153,6 +176,61 @@ static int flush(struct intent_log *l, uint64_t ino, uint64_t nr_needed)
 int intent_log_sync(struct intent_log *l, uint64_t ino)
 {
 	return l->state == INTENT_ON ? flush(l, ino, count_records(l)) : -EAGAIN;
+}
+
+bool intent_log_writes_async(const struct intent_log *l)
+{
+	return l->state == INTENT_ON && l->file.is_async;
+}
+
+struct intent_wish intent_log_wish(struct intent_log *l, uint64_t ino)
+{
+	return (struct intent_wish){ ino, count_records(l) };
+}
+
+/* Disk lock held, and no append is under way. */
+static int start_append(struct intent_log *l, uint64_t nr_needed, int notify)
+{
+	struct wire_writer entry = { 0 };
+	int64_t nr = take_pending(l, nr_needed, &entry);
+	int r = nr < 0 ? (int)nr : 0;
+
+	if (entry.len) {
+		l->needs_restart = true;
+		l->nr_written = (uint64_t)nr;
+		r = intent_file_start_append(&l->file, &entry, notify) < 0 ? -EAGAIN : -EINPROGRESS;
+		if (r == -EAGAIN)
+			stop_recording(l);
+	}
+	wire_writer_release(&entry);
+	return r;
+}
+
+/* Disk lock held. */
+static int advance(struct intent_log *l, struct intent_wish *wish, int notify)
+{
+	int r = finish_append(l, false);
+
+	if (wish->is_written)
+		return l->nr_durable >= wish->nr_records ? 0 : r ?: -EAGAIN;
+	if (r == -EAGAIN || !intent_log_writes_async(l) ||
+	    !unsynced_rely_on_log(l->unsynced, wish->ino, l->first_change))
+		return -EAGAIN;
+	if (!r)
+		r = start_append(l, wish->nr_records, notify);
+	wish->is_written = r == -EINPROGRESS && l->nr_written >= wish->nr_records;
+	return r;
+}
+
+int intent_log_try_sync(struct intent_log *l, struct intent_wish *wish, int notify)
+{
+	int r;
+
+	if (pthread_mutex_trylock(&l->disk_lock) != 0)
+		return wish->is_written && l->nr_durable >= wish->nr_records ? 0 : -EAGAIN;
+	r = advance(l, wish, notify);
+	pthread_mutex_unlock(&l->disk_lock);
+	return r;
 }
 
 /* Returns whether the recording had no gap. *RET_NR: the records so far. */
@@ -213,6 +291,7 @@ static int join_checkpoint(struct intent_log *l, uint64_t nr_begun)
 {
 	LOCK_SCOPE(&l->disk_lock);
 
+	finish_append(l, true);
 	return l->last_checkpoint > nr_begun ? 0 : checkpoint(l, false);
 }
 
@@ -236,11 +315,14 @@ bool intent_log_begin(struct intent_log *l, bool has_sectors)
 /* Disk lock held. Ends all entries, and goes to the state NEXT. */
 static int end(struct intent_log *l, enum intent_state next)
 {
-	int r = intent_log_is_used(l) ? checkpoint(l, true) : 0;
+	int r;
 
+	finish_append(l, true);
+	r = intent_log_is_used(l) ? checkpoint(l, true) : 0;
 	if (r < 0)
 		return r;
 	stop_recording(l);
+	intent_file_close(&l->file);
 	l->state = next;
 	return 0;
 }
@@ -282,8 +364,10 @@ int intent_log_end(struct intent_log *l)
 int intent_log_check(struct intent_log *l)
 {
 	LOCK_SCOPE(&l->disk_lock);
-	int r = intent_log_is_used(l) ? intent_file_check(&l->file) : 0;
+	int r;
 
+	finish_append(l, true);
+	r = intent_log_is_used(l) ? intent_file_check(&l->file) : 0;
 	if (r <= 0)
 		return r;
 	log_error("data", "the intent log is damaged: replacing it. Check this node's disk");

@@ -26,7 +26,8 @@ struct intent_log {
 	pthread_mutex_t disk_lock; /* is held across disk writes, and guards the next fields */
 	struct intent_file file;
 	uint64_t first_change; /* the log holds this change of `unsynced` and all later ones */
-	uint64_t nr_durable; /* of `nr_records` */
+	_Atomic uint64_t nr_durable; /* of `nr_records` */
+	uint64_t nr_written; /* the same, once the append that is under way has succeeded */
 	uint64_t nr_commits; /* of the metadata, that the last checkpoint has made durable */
 	uint64_t last_checkpoint; /* of `nr_checkpoints`, the last that has succeeded */
 	bool needs_restart; /* the file may have entries of the current generation */
@@ -36,6 +37,12 @@ struct intent_log {
 	size_t pending_max;
 	uint64_t nr_records;
 	bool is_recording; /* no record is missing since the last checkpoint */
+};
+
+/* An fsync that the store's thread carries out itself. */
+struct intent_wish {
+	uint64_t ino, nr_records;
+	bool is_written; /* An append that is under way has all that it needs. */
 };
 
 void intent_log_init(struct intent_log *l, struct meta *meta, struct unsynced *unsynced,
@@ -59,6 +66,15 @@ void intent_log_note(struct intent_log *l, const struct record *rec, const struc
 		     bool is_rewrite);
 /* Makes the metadata and the data of INO durable. -EAGAIN: that takes a checkpoint. */
 int intent_log_sync(struct intent_log *l, uint64_t ino);
+/* These three are the store's thread's. May intent_log_try_sync() succeed? */
+bool intent_log_writes_async(const struct intent_log *l);
+/* For all records so far. */
+struct intent_wish intent_log_wish(struct intent_log *l, uint64_t ino);
+/*
+ * As intent_log_sync(), without waiting. -EINPROGRESS: call it again when the eventfd NOTIFY has
+ * been written. -EAGAIN: it takes a worker and store_sync().
+ */
+int intent_log_try_sync(struct intent_log *l, struct intent_wish *wish, int notify);
 /* Makes the metadata durable, and empties the log. */
 int intent_log_checkpoint(struct intent_log *l);
 /*

@@ -69,7 +69,10 @@ static int make_record(struct volume *v)
 		.extents_block = &block,
 	};
 
-	if (!v->serves || v->store_broken || volume_apply(v, &rec) < 0)
+	if (!v->serves || v->store_broken)
+		return -EREMCHG;
+	read_wait_note(&v->serving->read_wait, &v->txn, rec.pos.lsn);
+	if (volume_apply(v, &rec) < 0)
 		return -EREMCHG;
 	if (!block)
 		wire_writer_init(&v->txn.extents);

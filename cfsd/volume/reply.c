@@ -37,6 +37,13 @@ void reply_now(struct request *r, int status)
 	request_take(r);
 }
 
+static bool reads_committed_file(const struct request *r)
+{
+	const struct serving *s = r->v->serving;
+
+	return r->needs.local && r->needs.bytes.ino && read_wait_lsn(&s->read_wait, r->needs.bytes.ino) <= s->committed;
+}
+
 void reply_when_committed(struct request *r, int status)
 {
 	struct volume *v = r->v;
@@ -49,7 +56,9 @@ void reply_when_committed(struct request *r, int status)
 	r->status = status;
 	r->lsn = store_position(v->store).lsn;
 	request_free_slot(r);
-	if (v->serves)
+	if (v->serves && !status && reads_committed_file(r))
+		reply_now(r, 0);
+	else if (v->serves)
 		request_wait(r, WAIT_COMMIT);
 	else
 		reply_now(r, -EREMCHG);

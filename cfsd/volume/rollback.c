@@ -48,12 +48,25 @@ int rollback_note_committed(struct volume *v)
 	r = commit_txn(v, batch_put_key(&v->txn.meta, KEY_SYSTEM(NOTE_KEY), val, len));
 	if (r < 0)
 		return r;
+	if (committed.lsn > v->rollback.joined_lsn)
+		v->rollback.recent_until_ms = volume_now_ms(v) + NOTE_EVERY_MS;
 	/* The commit of the note itself is no news, or an idle filesystem would go on writing. */
 	if (store_position(v->store).lsn == committed.lsn + 1)
 		committed = store_position(v->store);
 	v->rollback.noted = committed;
 	v->rollback.note_at_ms = volume_now_ms(v) + NOTE_EVERY_MS;
 	return 0;
+}
+
+void rollback_note_joined(struct volume *v)
+{
+	v->rollback.joined_lsn = store_position(v->store).lsn;
+	v->rollback.recent_until_ms = 0;
+}
+
+bool rollback_note_is_recent(const struct volume *v)
+{
+	return volume_now_ms(v) < v->rollback.recent_until_ms;
 }
 
 /* Zeros if there is no note that this version can read. */

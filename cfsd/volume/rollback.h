@@ -17,6 +17,8 @@ struct volume;
 struct rollback {
 	struct wire_logpos noted; /* no new note is needed while no more than this is committed */
 	uint64_t note_at_ms; /* without an fsync, the next note is not written before */
+	uint64_t recent_until_ms; /* of rollback_note_is_recent() */
+	uint64_t joined_lsn; /* when a replica last joined, or this one began to serve */
 	uint64_t opened_ms;
 	uint64_t tell_at_ms; /* when to say that the copy was compared with none; 0: never */
 	bool was_in_sync; /* by the note that the store had when it was opened */
@@ -29,5 +31,14 @@ void rollback_open(struct volume *v);
 void rollback_tick(struct volume *v);
 /* At the server: makes a record with the note, if there is news. 0 or -errno, as commit_txn(). */
 int rollback_note_committed(struct volume *v);
+/* At the server: a replica may have been stopped and backed up, at the present position or before.
+ */
+void rollback_note_joined(struct volume *v);
+/*
+ * Whether an fsync can do without a note of its own. It syncs the last one, which is less than a
+ * second old, and shows up any backup of a stopped replica. A snapshot of a running replica does
+ * not count as intact anyway.
+ */
+bool rollback_note_is_recent(const struct volume *v);
 
 #endif

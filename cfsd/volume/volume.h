@@ -13,6 +13,7 @@
 #include "cfsd/core/meter.h"
 #include "cfsd/core/move.h"
 #include "cfsd/store/reading.h"
+#include "cfsd/core/read_wait.h"
 #include "cfsd/core/repl.h"
 #include "cfsd/volume/rollback.h"
 #include "cfsd/volume/host.h"
@@ -59,6 +60,7 @@ struct walker {
 struct serving {
 	uint64_t epoch, first_epoch; /* now, and when serving began */
 	uint64_t committed;	     /* lsn */
+	struct read_wait read_wait;
 	struct sessions *sessions;
 	struct tokens *tokens;
 	struct locks *locks;
@@ -221,6 +223,7 @@ struct volume {
 	bool loss_noted;     /* there was no other one */
 	bool is_gone;	     /* what was here was of no use, and is freed */
 	unsigned nr_workers; /* that use the store */
+	struct disk_syncs *disk_syncs; /* disk_sync.c; may be NULL */
 	bool recovering;     /* one of them has it for itself */
 	bool freeing;	     /* one of them frees data of removed inodes, or merges the metadata */
 	bool is_syncing;     /* one of them, for background_sync.h */

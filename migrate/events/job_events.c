@@ -202,6 +202,20 @@ void job_events_running(struct guest *g, uint32_t from)
 	await_exit(w);
 }
 
+void job_events_warn(struct guest *g, const char *text)
+{
+	const struct watched_job *w;
+	struct event_draft d;
+
+	job_events_restored(g);
+	w = find_job(g);
+	if (!w)
+		return;
+	begin(w, EVENT_MOVE_WARNING, 0, &d);
+	event_add(&d, "reason", text);
+	events_record(g->svc, &d);
+}
+
 void job_events_gone(struct guest *g)
 {
 	struct watched_job *w = find_job(g);

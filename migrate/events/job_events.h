@@ -33,6 +33,8 @@ void job_events_starting(struct guest *g, const struct msg_job_start_req *req);
 void job_events_restored(struct guest *g);
 /* G runs. It has moved here from node FROM, or has started here if FROM is 0. */
 void job_events_running(struct guest *g, uint32_t from);
+/* Records a warning about the move that has just restored G. */
+void job_events_warn(struct guest *g, const char *text);
 /* G is about to be freed. */
 void job_events_gone(struct guest *g);
 /* Watches the jobs that an earlier cfs-migrated has left. */

@@ -5,8 +5,10 @@
  */
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "migrate/events/job_events.h"
+#include "migrate/move/load.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
 
@@ -68,12 +70,29 @@ static void before_move(struct source *s)
 			    s->svc->events->node_name, events_hooks_error(r));
 }
 
+/* A writer of `goto` and the balancer get no output. */
+static void publish_warnings(struct source *s)
+{
+	const char *text = s->reason;
+	struct event_draft d;
+
+	if (!strncmp(text, VM_PAUSED, strlen(VM_PAUSED)))
+		text = strstr(text, "; ") ? strstr(text, "; ") + strlen("; ") : "";
+	if (!*text)
+		return;
+	begin(s, EVENT_MOVE_WARNING, &d);
+	event_add(&d, "reason", text);
+	events_record(s->svc, &d);
+}
+
 static void publish_outcome(struct source *s)
 {
 	/* A move that a restarted daemon has found always has an error. */
 	bool has_moved = s->state == SOURCE_DONE && (!s->error || s->restarted);
 	struct event_draft d;
 
+	if (has_moved && !s->error)
+		publish_warnings(s);
 	begin(s, has_moved ? EVENT_POST_MOVE : EVENT_MOVE_FAILED, &d);
 	if (!has_moved)
 		event_add(&d, "reason", s->reason);

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -30,6 +31,19 @@ bool databases_is_one(const struct held *fd)
 		return false;
 	own = held_dup(fd);
 	return own >= 0 && private_has(own, 0, "SQLite format 3", 16);
+}
+
+static int names_sqlite(void *ctx, const struct held *h)
+{
+	(void)ctx;
+	return strstr(basename(h->link), "sqlite") != NULL;
+}
+
+bool databases_may_become_one(const struct held *fd)
+{
+	return S_ISREG(fd->mode) && !fd->size && (fd->flags & O_ACCMODE) == O_RDWR &&
+	       (strstr(basename(fd->link), ".db") || names_sqlite(NULL, fd) ||
+		held_maps(fd->pid, names_sqlite, NULL) > 0);
 }
 
 int databases_load(struct databases *d, int dir)

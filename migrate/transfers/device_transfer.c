@@ -229,7 +229,15 @@ static int check_database(void *ctx, const struct held *fd)
 	int r = 0;
 
 	/* cfs-home keeps the connections to a database in a data directory apart. */
-	if ((!is_cluster && !plan_place_of(&l->devs, fd)) || !databases_is_one(fd))
+	if (!is_cluster && !plan_place_of(&l->devs, fd))
+		return 0;
+	if (l->s->p.kind == SOURCE_MOVE && databases_may_become_one(fd) &&
+	    !keeps_number(l, fd->link))
+		format_line(l->warning, sizeof(l->warning),
+			    "if the empty %s is an SQLite database, a second connection could "
+			    "damage it",
+			    fd->link);
+	if (!databases_is_one(fd))
 		return 0;
 	if (is_cluster)
 		r = databases_add(&l->databases, &l->before, fd);

@@ -12,5 +12,9 @@
 int hook_reserve(const char *dir, struct sample *process, size_t nr_threads);
 /* Does the hook miss calls of PID, which has not opted out of it? Blocking. */
 bool hook_misses_calls(pid_t pid);
+/* Will the CPU clocks of PID be ahead of the kernel's after a move? Blocking. */
+bool hook_shifts_clocks(pid_t pid);
+/* Does the hook leave out the times of some threads of PID? Blocking. */
+bool hook_misses_threads(pid_t pid);
 
 #endif

@@ -23,7 +23,11 @@ enum {
 	HABIT_KILLALL = 1 << 9, /* signals through /proc/PID, which a copy covers (proc_copy.h) */
 	HABIT_INSPECTS = 1 << 10, /* reads the open files, maps or environment of another process */
 	HABIT_TUNES = 1 << 11, /* reads or sets another's priority, processors or limits */
-	HABITS = 12,
+	/* Only the imports of a program show these (program.h). */
+	HABIT_COUNTS = 1 << 12, /* reads counters that no move keeps, such as its page faults */
+	HABIT_DEADLINES = 1 << 13, /* can set an absolute deadline on a CPU clock */
+	HABIT_THREAD_TIMES = 1 << 14, /* can read times of threads that the clock hook leaves out */
+	HABITS = 15,
 };
 
 enum habits_text {

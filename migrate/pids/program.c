@@ -3,15 +3,21 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/process/imports.h"
 #include "common/text_file.h"
+#include "migrate/clocks/hook_reserve.h"
 #include "migrate/process/held.h"
+#include "migrate/process/tree.h"
 
 #define ANY_CALL (PROGRAM_HIDES_CALLS | HABIT_WAITS | HABIT_PROBES | HABIT_FORKS)
+
+enum { CONSTANTS_MAX = 4 << 20 };
 
 static const struct {
 	const char *name;
@@ -26,19 +32,24 @@ static const struct {
 	{ "posix_spawnp", HABIT_FORKS },
 	{ "getsid", HABIT_ASKS_SESSION },
 	{ "getpgrp", HABIT_ASKS_GROUP },
+	{ "getpriority", HABIT_TUNES },
+	{ "setpriority", HABIT_TUNES },
+	{ "sched_getaffinity", HABIT_TUNES },
+	{ "sched_setaffinity", HABIT_TUNES },
+	{ "sched_setscheduler", HABIT_TUNES },
+	{ "prlimit", HABIT_TUNES },
+	{ "prlimit64", HABIT_TUNES },
 };
 
 /* Interpreters and the tools of a distribution import far more than one run of them uses. */
-static bool is_of_distribution(pid_t pid)
+static bool is_of_distribution(const char *path)
 {
 	static const char *const system_dirs[] = {
 		"/usr", "/bin", "/sbin", "/lib", "/nix", "/snap"
 	};
-	char exe[PATH_MAX] = "";
 
-	text_file_read_link(PROC_PATH("%d/exe", pid), exe, sizeof(exe));
 	for (size_t i = 0; i < ARRAY_LEN(system_dirs); i++)
-		if (path_is_within(exe, system_dirs[i]) && !path_is_within(exe, "/usr/local"))
+		if (path_is_within(path, system_dirs[i]) && !path_is_within(path, "/usr/local"))
 			return true;
 	return false;
 }
@@ -97,19 +108,21 @@ unsigned program_habits(pid_t pid, size_t size, char *ret_constants, size_t *ret
 {
 	_cleanup_close_ int fd = open(PROC_PATH("%d/exe", pid), O_RDONLY | O_CLOEXEC);
 	_cleanup_imports_ struct imports e = { 0 };
+	char exe[PATH_MAX] = "";
 	unsigned habits;
 
 	if (fd < 0 || imports_read(&e, fd) == -ENOEXEC || !e.segments)
 		return 0;
+	text_file_read_link(PROC_PATH("%d/exe", pid), exe, sizeof(exe));
 	if (imports_are_static(&e))
 		habits = ANY_CALL;
-	else if (is_of_distribution(pid))
+	else if (is_of_distribution(exe))
 		habits = asked_session(pid, &e);
 	else if (imports_have(&e, "dlopen"))
 		habits = ANY_CALL | asked_session(pid, &e);
 	else
 		habits = habits_of_imports(&e);
-	if (habits & (HABIT_WAITS | HABIT_FORKS) && e.sections)
+	if (habits & (HABIT_WAITS | HABIT_FORKS | HABIT_TUNES) && e.sections)
 		*ret_len = imports_read_constants(&e, ret_constants, size);
 	return habits;
 }
@@ -131,19 +144,25 @@ static bool imports_spawn(const struct imports *e)
 	return false;
 }
 
-/* CTX has the file of the mapping before: a library has several in a row. */
-static int mapping_may_spawn(void *ctx, const struct held *map)
+/* LAST has the file of the mapping before: a library has several in a row. */
+static bool may_start_library(const struct held *map, struct stat *last)
 {
-	_cleanup_imports_ struct imports e = { 0 };
-	_cleanup_close_ int fd = -1;
-	struct stat *last = ctx;
-	int r;
-
 	if (!S_ISREG(map->mode) || map->shared ||
 	    (map->dev == last->st_dev && map->ino == last->st_ino))
 		return false;
 	last->st_dev = map->dev;
 	last->st_ino = map->ino;
+	return true;
+}
+
+static int mapping_may_spawn(void *ctx, const struct held *map)
+{
+	_cleanup_imports_ struct imports e = { 0 };
+	_cleanup_close_ int fd = -1;
+	int r;
+
+	if (!may_start_library(map, ctx))
+		return false;
 	fd = held_open(map);
 	if (fd < 0)
 		return errno != ENOENT;
@@ -162,4 +181,86 @@ bool program_may_spawn(pid_t pid)
 	return imports_read(&e, fd) || imports_are_static(&e) || imports_are_bypassed(fd) ||
 	       imports_have(&e, "syscall") ||
 	       held_maps(pid, mapping_may_spawn, &(struct stat){ 0 });
+}
+
+/* ---- what it reads of itself ---- */
+
+struct own_search {
+	struct stat last;
+	bool has_threads;
+	unsigned in_any_file, in_own_files; /* the habits that count; own: not the distribution's */
+	unsigned found;
+};
+
+/* A sleep on the process's CPU clock ends only if another thread runs. */
+static unsigned own_habits_of_imports(const struct imports *e, bool has_threads)
+{
+	const bool reads_clock = imports_have(e, "clock_gettime") || imports_have(e, "clock");
+	const bool may_sleep = imports_have(e, "clock_nanosleep") &&
+			       (has_threads || imports_have(e, "pthread_create"));
+	unsigned habits = imports_have(e, "getsid") ? HABIT_ASKS_SESSION : 0;
+
+	if (imports_have(e, "getrusage") || imports_have(e, "times"))
+		habits |= HABIT_COUNTS;
+	if (reads_clock && (may_sleep || imports_have(e, "timer_create")))
+		habits |= HABIT_DEADLINES;
+	if (imports_have(e, "clock_gettime") || imports_have(e, "getrusage") ||
+	    imports_have(e, "dlopen") || imports_have(e, "dlsym"))
+		habits |= HABIT_THREAD_TIMES;
+	return habits;
+}
+
+static int search_mapping(void *ctx, const struct held *map)
+{
+	struct own_search *s = ctx;
+	const unsigned wanted = is_of_distribution(map->link) ? s->in_any_file : s->in_own_files;
+	_cleanup_imports_ struct imports e = { 0 };
+	_cleanup_close_ int fd = -1;
+
+	if (!(wanted & ~s->found) || !may_start_library(map, &s->last))
+		return 0;
+	fd = held_open(map);
+	if (fd >= 0 && !imports_read(&e, fd))
+		s->found |= wanted & own_habits_of_imports(&e, s->has_threads);
+	return 0;
+}
+
+/* Does the program name a counter in /proc? The sizes include the NUL: status is not stat. */
+static bool names_counter(pid_t pid)
+{
+	static const char stat_of_self[] = "/proc/self/stat", stat_by_pid[] = "/proc/%d/stat";
+	static const char *const words[] = { "/proc/self/io", "/proc/self/sched", "VmHWM", "VmPeak",
+					     "ctxt_switches" };
+	_cleanup_close_ int fd = open(PROC_PATH("%d/exe", pid), O_RDONLY | O_CLOEXEC);
+	_cleanup_free_ char *text = malloc(CONSTANTS_MAX);
+	_cleanup_imports_ struct imports e = { 0 };
+	size_t len;
+
+	if (fd < 0 || !text || imports_read(&e, fd))
+		return false;
+	len = imports_read_constants(&e, text, CONSTANTS_MAX);
+	for (size_t i = 0; i < ARRAY_LEN(words); i++)
+		if (memmem(text, len, words[i], strlen(words[i])))
+			return true;
+	return memmem(text, len, stat_of_self, sizeof(stat_of_self)) ||
+	       memmem(text, len, stat_by_pid, sizeof(stat_by_pid));
+}
+
+/*
+ * The imports are the whole truth only if no other code can come later. Else the move warns of the
+ * counters and the session anyway.
+ */
+unsigned program_own_habits(pid_t pid)
+{
+	const bool is_closed = !program_may_spawn(pid);
+	const unsigned deadlines = hook_shifts_clocks(pid) ? HABIT_DEADLINES : 0;
+	struct own_search s = { .has_threads = tree_has_threads(pid) };
+
+	if (is_closed)
+		s.in_any_file = HABIT_COUNTS | HABIT_ASKS_SESSION | deadlines;
+	if (deadlines && hook_misses_threads(pid))
+		s.in_any_file |= HABIT_THREAD_TIMES;
+	s.in_own_files = s.in_any_file | deadlines;
+	held_maps(pid, search_mapping, &s);
+	return s.found | (is_closed && names_counter(pid) ? HABIT_COUNTS : 0);
 }

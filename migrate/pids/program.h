@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What a compiled program may do with pids, by the functions that it imports. Blocking. */
+/* What a compiled program may do with pids and clocks, by the functions that it imports. Blocking.
+ */
 #ifndef CFS_MIGRATE_PIDS_PROGRAM_H
 #define CFS_MIGRATE_PIDS_PROGRAM_H
 
@@ -14,11 +15,13 @@
 enum { PROGRAM_HIDES_CALLS = 1 << HABITS };
 
 /*
- * Returns the HABIT_* bits of the program that PID runs. If it signals or starts processes, at most
+ * Returns the HABIT_* bits of the program that PID runs. If it deals with other processes, at most
  * SIZE bytes of its constants are stored, and their number.
  */
 unsigned program_habits(pid_t pid, size_t size, char *ret_constants, size_t *ret_len);
 /* False only if neither the program of PID nor its libraries can fork or execute a program. */
 bool program_may_spawn(pid_t pid);
+/* The HABIT_* bits for what the program of PID and its libraries read of their own process. */
+unsigned program_own_habits(pid_t pid);
 
 #endif

@@ -9,10 +9,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/cleanup.h"
+#include "common/dir.h"
 #include "common/log.h"
 #include "common/text_file.h"
 #include "migrate/clocks/hook_install.h"
 #include "migrate/clocks/hook_reserve.h"
+#include "migrate/events/job_events.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
 
@@ -190,6 +193,18 @@ static void fail_target(struct target *t, int error)
 	target_fail(t, "cannot restore the CPU times: %s", strerror(-error));
 }
 
+/* The source cannot foresee this, and its output has no room for the target's words. */
+static void warn_of_hook(struct target *t, const struct times_work *w)
+{
+	char text[REASON_MAX];
+
+	snprintf(text, sizeof(text), "process %d of job %s sees its own CPU time go back: %s",
+		 w->hook_error_id, t->id, hook_strerror(w->hook_error));
+	log_warn("migrate", "%s", text);
+	if (t->guest)
+		job_events_warn(t->guest, text);
+}
+
 static void restored(uv_work_t *work, int status)
 {
 	struct times_work *w = work->data;
@@ -201,8 +216,7 @@ static void restored(uv_work_t *work, int status)
 	if (r)
 		fail_target(t, r);
 	else if (w->hook_error && t->state == TARGET_RESTORING)
-		log_warn("migrate", "process %d of job %s sees its own CPU time go back: %s",
-			 w->hook_error_id, t->id, hook_strerror(w->hook_error));
+		warn_of_hook(t, w);
 	work_free(w);
 	target_stage_release(t);
 }
@@ -259,8 +273,6 @@ static void warn_if_timed(struct source *s)
 {
 	bool is_timed = tree_runs(tree_parent(s->p.root), "time"), may_be_timed = false;
 
-	if (s->p.kind != SOURCE_MOVE)
-		return;
 	for (size_t i = 0; i < s->tree.nr && !is_timed; i++) {
 		is_timed = tree_runs(s->tree.procs[i].pid, "time");
 		may_be_timed |= is_busy_at_prompt(s->tree.procs[i].pid);
@@ -272,8 +284,46 @@ static void warn_if_timed(struct source *s)
 			       "its processor time");
 }
 
+static bool has_sleeping_thread(pid_t pid)
+{
+	_cleanup_dir_ DIR *threads = tree_threads(pid);
+	struct proc_status status;
+
+	DIR_FOREACH_NUMBER(threads, tid)
+		if (!proc_status_read_thread(pid, tid, &status) && status.state != 'R')
+			return true;
+	return false;
+}
+
+/* CRIU finds the end of a wait in that file. A wait that begins later is only as late as the move.
+ */
+static void warn_if_timers_hidden(struct source *s)
+{
+	char start[8];
+
+	if (text_file_read("/proc/timer_list", start, sizeof(start)))
+		return;
+	for (size_t i = 0; i < s->tree.nr; i++)
+		if (has_sleeping_thread(s->tree.procs[i].pid))
+			source_warn(s,
+				    "its timeouts start again, because /proc/timer_list is hidden");
+}
+
+static void check(struct source *s)
+{
+	if (s->p.kind != SOURCE_MOVE || s->is_vm)
+		return;
+	if (!transfer_is_understood(s, TRANSFER_times))
+		source_warn(
+			s,
+			"its processor times start again, because %s runs an older version of CFS",
+			service_node_name(s->svc, s->p.target));
+	warn_if_timed(s);
+	warn_if_timers_hidden(s);
+}
+
 const struct transfer times_transfer = {
-	.source_stage[SOURCE_STAGE_CHECK] = warn_if_timed,
+	.source_stage[SOURCE_STAGE_CHECK] = check,
 	.source_stage[SOURCE_STAGE_DUMPED] = save,
 	.check_files = warn_if_missed,
 	.target_stage[TARGET_STAGE_RESTORED] = restore,

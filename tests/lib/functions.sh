@@ -66,6 +66,8 @@ on()
 
 # The pattern of what cfs migrate says if its only warning is that the tree has or can start children.
 HAS_CHILDREN="*, but pgrep and kill will not find its children, or any program that it starts later: use globalview"
+HAS_CHILDREN+="; its own killall, fuser and renice will miss home's processes"
+HAS_CHILDREN+="?(; its session id becomes 1); some usage counters start again"
 
 # For a shell or an interpreter that leaves its home or its job.
 moves_out_of_sight() # PID NODE

@@ -18,7 +18,13 @@ for node in node1 node2 node3; do lab start $node; done
 
 start "$clocks" 600 lenient
 move node2
-for node in node3 node1 node2 node3 node2; do
+for flag in --dry-run --; do
+	said=$(on node1 cfs migrate "$flag" "$pid" node3 2>&1)
+	[[ $said == *"its processor times start again, because node3 runs an older version"* ]] ||
+		fail "cfs migrate $flag said: $said"
+done
+check_clocks
+for node in node1 node2 node3 node2; do
 	on node1 cfs migrate "$pid" $node
 	check_clocks
 done

@@ -181,6 +181,24 @@ line_is_warned 'fuser -s data' "*as fuser and lsof do*"
 line_is_warned 'renice 5 -p $1' "*the priority, processors or limits of another process*"
 line_is_warned 'start-stop-daemon --stop --pidfile c.pid' "$HAS_CHILDREN"
 
+compile tuner 0 'setpriority(PRIO_PROCESS, before, 5)' -include sys/resource.h
+is_warned './tuner; :' ""
+on node1 sh -c 'echo 2000 >/proc/sys/kernel/ns_last_pid'
+is_warned 'sleep 60 & ./tuner $!; :' "*the priority, processors or limits of another process*"
+
+step "a tree that can run other code later is told all that this could notice"
+on node1 sh -c 'echo "echo \$\$ >job; sleep 300; sh later" >/cluster/w/starts-later'
+is_warned 'sh starts-later; :' "*fuser and renice will miss home's processes; its session id becomes 1; some usage*"
+is_warned 'exec sh starts-later' "*fuser and renice will miss home's processes; some usage*"
+
+step "the session id stays for a library that asks"
+on node1 sh -c 'cd /cluster/w; echo "int getsid(int); int ask(void) { return getsid(0); }" |
+	cc -shared -fPIC -x c -o libask.so -; echo "int ask(void);" >ask.h'
+compile by-library 'ask()' 'ask() == before' -include /cluster/w/ask.h -L/cluster/w -lask -Wl,-rpath,/cluster/w
+first_move_says './by-library; :' ""
+must_be "the session is the same" "$(answer 1)" 1
+on node1 kill "$job"
+
 step "a move warns of the shell's time"
 on node1 sh -c 'printf "echo \$\$ >job\ntime sleep 300\n" >/cluster/w/timed'
 is_warned 'bash timed' "*reads processor times from the shell's time*"

@@ -111,13 +111,28 @@ static unsigned habits_of_words(struct reading *r, pid_t pid)
 	return habits;
 }
 
+/* [worker] */
+static bool has_pid_argument(const struct reading *r)
+{
+	uint32_t numbers[TREE_NUMBERS_MAX];
+	struct tree_proc p;
+	size_t nr = 0;
+
+	pid_table_find_numbers(r->args, r->args_len, numbers, &nr, TREE_NUMBERS_MAX);
+	for (size_t i = 0; i < nr; i++)
+		if (numbers[i] >= USER_PID_MIN && !tree_has(&r->tree, (pid_t)numbers[i]) &&
+		    !tree_proc_read((pid_t)numbers[i], &p))
+			return true;
+	return false;
+}
+
 /* [worker] An import is weak evidence, so it counts only with a channel for the pid. */
 static unsigned habits_of_program(struct reading *r, pid_t pid)
 {
 	const size_t name_len = strnlen(r->args, r->args_len);
 	unsigned habits = program_habits(pid, sizeof(r->script), r->script, &r->len), channels;
 
-	if (!(habits & (HABIT_WAITS | HABIT_FORKS)))
+	if (!(habits & (HABIT_WAITS | HABIT_FORKS | HABIT_TUNES)))
 		return habits;
 	channels = channels_of(r, pid,
 			       habits_mention_pids(r->args + name_len, r->args_len - name_len) ||
@@ -128,6 +143,8 @@ static unsigned habits_of_program(struct reading *r, pid_t pid)
 	habits &= ~(unsigned)PROGRAM_HIDES_CALLS;
 	if (!(channels & CHANNEL_IN))
 		habits &= ~(unsigned)(HABIT_WAITS | HABIT_PROBES);
+	if (habits & HABIT_TUNES && !(channels & CHANNEL_IN) && !has_pid_argument(r))
+		habits &= ~(unsigned)HABIT_TUNES;
 	if (!(channels & CHANNEL_OUT))
 		habits &= ~(unsigned)HABIT_FORKS;
 	return habits;
@@ -151,6 +168,7 @@ static void read_process(struct reading *r, const struct tree_proc *p)
 			       TREE_NUMBERS_MAX);
 	if (!r->len)
 		add_habits(all, habits_of_program(r, p->pid), p->nspid);
+	add_habits(all, program_own_habits(p->pid), p->nspid);
 }
 
 /* A living child of the tree whose pid is a number in TEXT, or NULL. */

@@ -216,11 +216,33 @@ static void check_waiters(struct source *s, const struct tree_waiters *w)
 			    "its children will seem to have ended to processes that stay and look "
 			    "for others (%s%s): move those first, or let them use globalview pgrep",
 			    list, w->nr > TREE_WAITERS_MAX ? " and more" : "");
-	else if (w->may_miss_children)
-		source_keep_warning(
-			s, TRANSFER_pids,
-			"pgrep and kill will not find its children, or any program that it "
-			"starts later: use globalview");
+}
+
+/* A session that the tree is known to ask for is kept, or has its own warning. */
+static bool may_miss_session(const struct source *s, const struct leaving *v)
+{
+	struct proc_status root;
+
+	return !session_to_make(s, v) && !proc_status_read(s->p.root, &root) && root.nssid > 1 &&
+	       !has_process(&s->tree, root.nssid);
+}
+
+/* Nothing shows what a later script or module will do, so this names all that it could notice. */
+static void warn_of_later_code(struct source *s, const struct leaving *v)
+{
+	const struct tree_waiters *w = &v->habits.waiters;
+	char text[REASON_MAX];
+
+	if (!w->may_miss_children)
+		return;
+	snprintf(text, sizeof(text),
+		 "%sits own killall, fuser and renice will miss home's processes; "
+		 "%ssome usage counters start again",
+		 w->nr ? "" :
+			 "pgrep and kill will not find its children, or any program that it "
+			 "starts later: use globalview; ",
+		 may_miss_session(s, v) ? "its session id becomes 1; " : "");
+	source_keep_warning(s, TRANSFER_pids, text);
 }
 
 static void add_dependency(struct depends *d, const struct pid_table *t)
@@ -288,6 +310,30 @@ static void warn(struct source *s, const struct leaving *v, int left_out)
 			"asks for its process group, which gets a new id: start it with setsid");
 }
 
+static void warn_of_times(struct source *s)
+{
+	warn_of(s, HABIT_TIMES,
+		"reads processor times from the shell's time, from /proc or of its children, "
+		"which start again");
+	warn_of(s, HABIT_COUNTS, "may read counters that start again, such as its page faults");
+	warn_of(s, HABIT_DEADLINES,
+		"may set an absolute deadline on a CPU clock, which would be late");
+	warn_of(s, HABIT_THREAD_TIMES,
+		"has a seccomp filter or thousands of threads, so the processor times of its "
+		"threads start again");
+}
+
+/* The stub inherits it, and forwards it in case it is a newer one (saved_signals.h). */
+static void warn_of_pending_signal(struct source *s)
+{
+	const uint64_t standard = (UINT64_C(1) << SIGSYS) - 1, child = UINT64_C(1) << (SIGCHLD - 1);
+	struct proc_status root;
+
+	if (!s->whole && !proc_status_read(s->p.root, &root) &&
+	    root.sig_pending & root.sig_blocked & standard & ~child)
+		source_warn(s, "a signal that it has blocked is pending, and can arrive twice");
+}
+
 static void judge(struct source *s)
 {
 	struct leaving *v = leaving_of(s);
@@ -296,10 +342,10 @@ static void judge(struct source *s)
 	if (s->p.guest && !s->whole)
 		check_rest_of_job(s, &v->habits);
 	check_waiters(s, &v->habits.waiters);
-	warn_of(s, HABIT_TIMES,
-		"reads processor times from the shell's time, from /proc or of its children, "
-		"which start again");
+	warn_of_times(s);
+	warn_of_pending_signal(s);
 	r = get_table(s, v);
+	warn_of_later_code(s, v);
 	if (r < 0 || s->error)
 		return;
 	if (!transfer_is_at_target(s, TRANSFER_pids))

@@ -164,7 +164,7 @@ def writes(load, col, here):
 
 
 def remote(load: Load, col: Column, here: str) -> Samples:
-    """The reads come from a new mount, and from the servers' memory."""
+    """The reads come from a new mount. The servers keep their caches."""
     def measure(op: str, count: int, seconds: float = IO_SECONDS, factor: float = 1) -> Samples:
         if op == "seq_write" or load.wants(f"remote.{op}"):
             yield f"remote.{op}", sample(load.bench(col, here, count, op, 1, seconds, node=REMOTE)[op], factor)

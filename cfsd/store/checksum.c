@@ -14,6 +14,7 @@
 
 #include "cfsd/store/checksum_flip.h"
 #include "common/bytes.h"
+#include "common/disk/hash_avx2.h"
 #include "common/log.h"
 
 enum { KIND_ROW = 'C', KIND_GENERATION = 'G', KIND_NO_DOUBT = 'X' };
@@ -22,9 +23,18 @@ enum { DOUBT_BATCH_BYTES = 1 << 20 };
 
 #define KEY_ROW(ino, chunk) meta_key_add(KEY_LOCAL(KIND_ROW, ino), chunk, 8)
 
+static uint64_t hash_block(const void *block)
+{
+#ifdef __x86_64__
+	if (__builtin_cpu_supports("avx2"))
+		return hash_avx2(block, BLOCK_SIZE);
+#endif
+	return XXH3_64bits(block, BLOCK_SIZE);
+}
+
 uint64_t checksum_of(const void *block)
 {
-	uint64_t sum = XXH3_64bits(block, BLOCK_SIZE);
+	uint64_t sum = hash_block(block);
 
 	return checksum_is_real(sum) ? sum : ~sum;
 }

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
 #include "cfsd/repair/block_transfer.h"
 #include "cfsd/store/damage.h"
@@ -123,6 +125,13 @@ static void restart(void)
 
 	store_detach(s, &m, &d);
 	cr_assert_eq(store_open(m, d, &s), 0);
+}
+
+/* Replicas on different processors compare their checksums. */
+Test(checksums, a_checksum_is_xxh3_on_every_processor_and_at_every_alignment)
+{
+	for (const uint8_t *p = bytes_of(INO); p < bytes_of(INO) + 64; p++)
+		cr_assert_eq(checksum_of(p), XXH3_64bits(p, BLOCK_SIZE));
 }
 
 Test(checksums, a_flipped_bit_fails_the_reads_of_its_block_only)

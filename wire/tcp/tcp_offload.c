@@ -3,8 +3,8 @@
  * Threads that encrypt and decrypt bulk data for a loop. The sockets stay with the loop, and so do
  * small messages, because waking a thread costs more than encrypting them.
  *
- * OpenSSL has one state for both directions, so a stream runs one job at a time. Meanwhile the loop
- * queues what the stream receives and sends. Only run_job() runs on a thread.
+ * A TLS stream has one state for both directions, so a stream runs one job at a time. Meanwhile the
+ * loop queues what the stream receives and sends. Only run_job() runs on a thread.
  */
 #include <errno.h>
 #include <stdlib.h>

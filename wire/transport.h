@@ -17,6 +17,7 @@
 
 #include "common/net/host_list.h"
 #include "wire/codec.h"
+#include "wire/former_keys.h"
 #include "wire/rdma_mode.h"
 
 struct rdma_host;
@@ -137,6 +138,8 @@ struct transport_ops {
 	/* Node id the other end has proved, 0: none, and SHA-256 of the public key it did that with. False when nothing is
 	   proved on this transport (plain, for tests). */
 	bool (*proven_node)(const struct stream *s, uint32_t *ret_node, uint8_t ret_key[32]);
+	/* In `open`: the peer's former keys, and a secret of this TLS session. False or NULL: there is no session. */
+	bool (*tls_session)(const struct stream *s, struct former_keys *ret_former, uint8_t ret_binding[32]);
 	/* "host:port" of the other end. */
 	const char *(*address)(const struct stream *s);
 	/* Closes the listeners. Every stream must have been closed; memory goes when the loop has run. */

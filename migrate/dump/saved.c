@@ -331,21 +331,18 @@ static int read_whole(int dir, const char *name, char **ret_buf, size_t *ret_len
 
 int saved_seal(struct saved *s, const char *head, const char *tls_dir)
 {
-	_cleanup_close_ int tls = open(tls_dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	_cleanup_free_ char *manifest = NULL, *cert = NULL;
 	uint8_t signature[TLS_SIGNATURE_MAX];
-	size_t cert_len, len;
+	size_t len;
 	int n = asprintf(&manifest, "%s%s\n%s", s->is_vm ? VM_TITLE : TITLE, head, s->list ? s->list : ""), r;
 
 	if (n < 0)
 		return -ENOMEM;
-	r = tls < 0 ? -errno : read_whole(tls, "node.crt", &cert, &cert_len);
-	if (!r)
-		r = tls_sign(tls_dir, manifest, (size_t)n, signature, &len);
+	r = tls_sign(tls_dir, manifest, (size_t)n, signature, &len, &cert);
 	if (!r)
 		r = write_plain(s, "manifest", manifest, (size_t)n);
 	if (!r)
-		r = write_plain(s, "certificate", cert, cert_len);
+		r = write_plain(s, "certificate", cert, strlen(cert));
 	if (!r)
 		r = write_plain(s, "signature", signature, len);
 	return !r && fsync(s->dir) ? -errno : r;

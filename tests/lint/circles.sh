@@ -18,7 +18,7 @@ migrate/move/source migrate/move/source_files migrate/move/source_io migrate/mov
 migrate/move/target migrate/move/target_files
 procfs-cluster/mount/events_file procfs-cluster/mount/failures procfs-cluster/mount/mirror procfs-cluster/mount/show_error procfs-cluster/mount/show_mirror procfs-cluster/mount/show_node procfs-cluster/mount/tree
 procfs-cluster/node/local procfs-cluster/node/local_file procfs-cluster/node/local_owners
-wire/rpc/rpc wire/rpc/rpc_ahead wire/rpc/rpc_branch wire/rpc/rpc_conn wire/rpc/rpc_level wire/rpc/rpc_paths wire/rpc/rpc_rdma wire/rpc/rpc_traffic
+wire/rpc/rpc wire/rpc/rpc_ahead wire/rpc/rpc_branch wire/rpc/rpc_conn wire/rpc/rpc_level wire/rpc/rpc_paths wire/rpc/rpc_proof wire/rpc/rpc_rdma wire/rpc/rpc_traffic
 wire/tcp/tcp wire/tcp/tcp_listen wire/tcp/tcp_local wire/tcp/tcp_offload wire/tcp/tcp_paths wire/tcp/tcp_race wire/tcp/tcp_rdma wire/tcp/tcp_relay wire/tcp/tcp_stream
 wire/tls/tls wire/tls/tls_stream
 '

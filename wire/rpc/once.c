@@ -77,7 +77,7 @@ static void up(void *ctx, struct rpc_conn *conn)
 	int r = -EKEYREJECTED;
 
 	/* Nobody else is asked from now on, as a rule: no time is kept for them. */
-	if (!o->key || !memcmp(o->key, rpc_conn_peer(conn)->key, 32))
+	if (!o->key || rpc_peer_has_key(rpc_conn_peer(conn), o->key))
 		r = rpc_call(conn, o->info->number, o->req, o->end > now ? (uint32_t)(o->end - now) : 1, done, o);
 	if (r < 0)
 		finish(o, r);

@@ -624,6 +624,7 @@ int rpc_new(uv_loop_t *loop, const struct rpc_self *self, struct tls_identity *t
 	rpc_handle(rpc, MSG_speaks, rpc_serve_speaks, NULL);
 	rpc_handle(rpc, MSG_ping, serve_ping, NULL);
 	rpc_paths_serve(rpc);
+	rpc_handle(rpc, MSG_key_prove, rpc_serve_key_prove, NULL);
 	*ret_rpc = rpc;
 	return 0;
 }

@@ -16,6 +16,7 @@
 #include <stdint.h>
 #include <uv.h>
 
+#include "wire/former_keys.h"
 #include "wire/message.h"
 
 struct mailbox;
@@ -46,9 +47,16 @@ struct rpc_peer {
 	enum rpc_role role;
 	unsigned level; /* the highest cluster level that it supports */
 	uint8_t key[32]; /* SHA-256 of the public key that its certificate is for */
+	struct former_keys former;
 	char node_name[256];
 	char address[64]; /* "host:port" as seen by the socket, or "local:PID" */
 };
+
+/* Whether PEER has KEY, or a successor of it. */
+static inline bool rpc_peer_has_key(const struct rpc_peer *peer, const uint8_t key[32])
+{
+	return !memcmp(peer->key, key, sizeof(peer->key)) || former_keys_have(&peer->former, key);
+}
 
 /*
  * A request arrived. Must be answered exactly once by rpc_reply(), now or later. MSG (struct msg_<name>_req) and all

@@ -171,10 +171,23 @@ static bool should_log_refusal(struct rpc_conn *conn, uint32_t node_id, int err)
 	return true;
 }
 
-static int ask_gate(struct rpc_conn *conn, uint32_t node_id)
+/* The gate may not have heard yet that the peer's key was replaced. */
+static int gate_verdict(const struct rpc_conn *conn, uint32_t node_id)
 {
 	const struct rpc *rpc = conn->rpc;
 	int r = rpc->gate ? rpc->gate(rpc->gate_ctx, node_id, conn->peer.key) : 0;
+
+	/* On a Unix socket no key was used, so none can be out of date. */
+	if (r == -EKEYREJECTED && !strncmp(conn->peer.address, "local", strlen("local")))
+		return 0;
+	for (unsigned i = 0; r == -EKEYREJECTED && i < conn->peer.former.nr; i++)
+		r = rpc->gate(rpc->gate_ctx, node_id, conn->peer.former.sha256[i]);
+	return r;
+}
+
+int rpc_conn_ask_gate(struct rpc_conn *conn, uint32_t node_id)
+{
+	int r = gate_verdict(conn, node_id);
 
 	if (r < 0 && should_log_refusal(conn, node_id, r))
 		log_warn("wire", "%s says it is node %u, which is not admitted (%s): connection refused", conn->peer.address,
@@ -200,7 +213,7 @@ static int check_identity(struct rpc_conn *conn, uint64_t cluster_id, uint32_t n
 				  conn->peer.address, (unsigned long long)cluster_id, (unsigned long long)rpc->self.cluster_id);
 		return -EACCES;
 	}
-	return node_id ? ask_gate(conn, node_id) : -EACCES;
+	return node_id ? rpc_conn_ask_gate(conn, node_id) : -EACCES;
 }
 
 static void set_peer(struct rpc_conn *conn, uint32_t node_id, enum rpc_role role, const char *node_name)
@@ -298,6 +311,8 @@ void rpc_relay(struct rpc_req *rq, const char *host, uint16_t port)
 
 	if (r < 0)
 		rpc_reply(rq, r, NULL);
+	else
+		conn->has_binding = false; /* the session is over, so nothing can be proved in it */
 }
 
 /*
@@ -311,7 +326,7 @@ static bool is_stranger(const struct rpc_conn *conn)
 
 	if (!rpc->gate || !conn->is_proven || !conn->expected)
 		return false;
-	r = rpc->gate(rpc->gate_ctx, conn->proven, conn->peer.key);
+	r = gate_verdict(conn, conn->proven);
 	return r == -EKEYREJECTED || (r < 0 && conn->proven != conn->expected);
 }
 
@@ -366,6 +381,7 @@ static void stream_open(void *ctx)
 
 	conn->state = CONN_NEW;
 	conn->is_proven = conn->ops->proven_node(conn->stream, &conn->proven, conn->peer.key);
+	conn->has_binding = conn->ops->tls_session && conn->ops->tls_session(conn->stream, &conn->peer.former, conn->binding);
 	if (!conn->dialled)
 		return;
 	snprintf(conn->peer.address, sizeof(conn->peer.address), "%s", conn->ops->address(conn->stream));
@@ -686,7 +702,9 @@ void rpc_check_gate(struct rpc *rpc)
 
 	/* Marked, not dropped: the list stays as it is. */
 	DL_FOREACH(rpc->conns, conn)
-		if (conn->state == CONN_UP && !conn->err && (r = ask_gate(conn, conn->peer.node_id)) < 0)
+		if (conn->state == CONN_UP && !conn->err &&
+		    !(gate_verdict(conn, conn->peer.node_id) == -EKEYREJECTED && rpc_ask_for_proof(conn)) &&
+		    (r = rpc_conn_ask_gate(conn, conn->peer.node_id)) < 0)
 			rpc_conn_fail(conn, r);
 }
 

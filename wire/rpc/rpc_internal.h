@@ -168,6 +168,8 @@ struct rpc_conn {
 	struct rpc_peer peer;
 	bool is_proven;	 /* by a certificate: */
 	uint32_t proven; /* node id, 0: it has none */
+	bool has_binding, awaits_proof; /* rpc_proof.c */
+	uint8_t binding[32];
 	uint32_t expected; /* node id; 0: any */
 	bool is_detour;	   /* by way of another node */
 	bool via;	   /* the one that is dialled is only to give a way to `expected` */
@@ -229,6 +231,11 @@ int rpc_check_level(struct rpc_conn *conn, uint32_t node_id);
 /* The version for the header of a reply with this status. */
 uint8_t rpc_reply_version(const struct rpc_conn *conn, uint16_t type, int status);
 
+/* ---- rpc_proof.c ---- */
+/* The gate refuses the peer's key. True: CONN may stay while the peer is asked for a newer one. */
+bool rpc_ask_for_proof(struct rpc_conn *conn);
+void rpc_serve_key_prove(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);
+
 /* ---- rpc_rdma.c ---- */
 /* Bytes were sent or received: offers RDMA if the connection carries bulk data. */
 void rpc_rdma_notice_traffic(struct rpc_conn *conn);
@@ -274,6 +281,8 @@ int rpc_dial_path(struct rpc *rpc, const char *path, uint32_t timeout_ms, const 
 void rpc_accepted(void *ctx, struct stream *s);
 /* To be dropped before the loop sleeps again; the first reason stays. */
 void rpc_conn_fail(struct rpc_conn *conn, int err);
+/* 0, or the refusal, which it logs. */
+int rpc_conn_ask_gate(struct rpc_conn *conn, uint32_t node_id);
 /* The dropping itself: completes calls, tells the user, closes. */
 void rpc_conn_drop(struct rpc_conn *conn);
 /* It leads to somebody else from here on. */

@@ -129,6 +129,14 @@ static struct wire_writer *out(struct stream *s)
 	return &s->plain;
 }
 
+static bool tls_session(const struct stream *s, struct former_keys *ret_former, uint8_t ret_binding[32])
+{
+	if (!s->tls || !s->secured)
+		return false;
+	tls_stream_peer_former_keys(s->tls, ret_former);
+	return tls_stream_binding(s->tls, ret_binding);
+}
+
 static bool proven_node(const struct stream *s, uint32_t *ret_node, uint8_t ret_key[32])
 {
 	if (s->is_local && s->tcp->tls) {
@@ -196,6 +204,7 @@ static const struct transport_ops tcp_ops = {
 	.silence = tcp_stream_silence,
 	.close = tcp_stream_close,
 	.proven_node = proven_node,
+	.tls_session = tls_session,
 	.address = address,
 	.free = tcp_free,
 };

@@ -9,6 +9,7 @@
 #ifndef CFS_WIRE_TLS_H
 #define CFS_WIRE_TLS_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -23,12 +24,19 @@ void tls_identity_free(struct tls_identity *id);
 /* The node that its certificate names, and the SHA-256 of its public key. 0: it has no certificate. */
 uint32_t tls_identity_node(const struct tls_identity *id, uint8_t ret_key[32]);
 
+/* Takes up a key that was replaced in its directory. Each new connection does so by itself. Any thread; 0 or -errno. */
+int tls_identity_reload(struct tls_identity *id);
+/* New connections do not: for a loop that must never wait for a disk. */
+void tls_identity_reload_manually(struct tls_identity *id);
+/* For a program that runs as a user, and can become root to read the key. */
+void tls_identity_reload_as_root(struct tls_identity *id, void (*be_root)(bool yes));
+
 /* Makes a CA for CLUSTER_NAME in DIR (created 0700). -EEXIST when there is one. */
 int tls_ca_create(const char *dir, const char *cluster_name);
 int tls_ca_fingerprint(const char *dir, uint8_t ret_sha256[32]);
 /* Makes <dir>/node.key when missing and a signing request (PEM, malloc'ed). */
 int tls_request_create(const char *dir, char **ret_csr_pem);
-/* SHA-256 of the public key of <dir>/node.crt. */
+/* SHA-256 of the public key of the node in DIR. */
 int tls_node_key(const char *dir, uint8_t ret_sha256[32]);
 /* SHA-256 of the public key that a signing request is for. -EBADMSG: not a request, or its sender has not the key. */
 int tls_request_key(const char *csr_pem, uint8_t ret_sha256[32]);
@@ -36,12 +44,16 @@ int tls_request_key(const char *csr_pem, uint8_t ret_sha256[32]);
 int tls_ca_key_keep(const char *dir, const void *pem, size_t len);
 /* The CA in DIR signs CSR for NODE_ID. PEM, malloc'ed. -EBADMSG when the request is not one. */
 int tls_ca_sign(const char *dir, const char *csr_pem, uint32_t node_id, const char *node_name, char **ret_cert_pem);
+/* The same, and the ca.crt that goes with it. */
+int tls_ca_issue(const char *dir, const char *csr_pem, uint32_t node_id, const char *node_name, char **ret_cert_pem,
+		 char **ret_ca_pem);
 
-/* A signature of DATA with the node's key in DIR; its certificate is <dir>/node.crt. */
+/* A signature of DATA with the node's key in DIR, and that key's certificate (malloc'ed). */
 #define TLS_SIGNATURE_MAX 512u
-int tls_sign(const char *dir, const void *data, size_t len, uint8_t ret_signature[TLS_SIGNATURE_MAX], size_t *ret_len);
+int tls_sign(const char *dir, const void *data, size_t len, uint8_t ret_signature[TLS_SIGNATURE_MAX], size_t *ret_len,
+	     char **ret_cert_pem);
 /* Who signed, and the SHA-256 of his public key: whether he still is a member is the caller's to know. -EKEYREJECTED: not with the key of this
-   certificate, or the certificate is not of the CA in DIR. */
+   certificate, or the certificate is not of the CA in DIR or a former one. */
 int tls_check_signature(const char *dir, const char *cert_pem, const void *data, size_t len, const uint8_t *signature,
 			size_t signature_len, uint32_t *ret_node, uint8_t ret_key[32]);
 

@@ -14,42 +14,24 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/file.h"
+#include "common/cleanup.h"
 #include "wire/tls/tls.h"
-#include "wire/tls/tls_internal.h"
+#include "wire/tls/tls_files.h"
 
 enum { X509_UNIT_NAME_MAX = 64 };
 /* RFC 5280, 4.1.2.5: without an end. For other programs that read certificates; ours do not look at the date (tls.c). */
 static const char VALID_FROM[] = "20000101000000Z", VALID_TO[] = "99991231235959Z";
 
-static int write_text(const char *dir, const char *file, BIO *text, unsigned mode)
-{
-	char *bytes;
-	long len = BIO_get_mem_data(text, &bytes);
-
-	return file_replace(dir, file, bytes, (size_t)len, mode);
-}
-
 static int write_key(const char *dir, const char *file, EVP_PKEY *key)
 {
-	BIO *text = BIO_new(BIO_s_mem());
-	int r = -ENOMEM;
-
-	if (text && PEM_write_bio_PKCS8PrivateKey(text, key, NULL, NULL, 0, NULL, NULL))
-		r = write_text(dir, file, text, 0600);
-	BIO_free(text);
-	return r;
+	return tls_keyring_store(&(struct tls_keyring){ .key = key }, dir, file);
 }
 
 static int write_cert(const char *dir, const char *file, X509 *cert)
 {
-	BIO *text = BIO_new(BIO_s_mem());
-	int r = -ENOMEM;
+	_cleanup_keyring_ struct tls_keyring k = { 0 };
 
-	if (text && PEM_write_bio_X509(text, cert))
-		r = write_text(dir, file, text, 0644);
-	BIO_free(text);
-	return r;
+	return tls_keyring_add(&k, cert) ?: tls_keyring_store(&k, dir, file);
 }
 
 /* The text of a memory BIO as a C string, malloc'ed. */
@@ -100,8 +82,7 @@ static int add_name(X509_NAME *name, const char *field, const char *text)
 	return X509_NAME_add_entry_by_txt(name, field, MBSTRING_UTF8, (const unsigned char *)text, -1, -1, 0);
 }
 
-/* Version, serial, validity and key. */
-static X509 *cert_new(EVP_PKEY *pubkey)
+X509 *tls_cert_new(EVP_PKEY *pubkey)
 {
 	X509 *cert = X509_new();
 
@@ -113,9 +94,9 @@ static X509 *cert_new(EVP_PKEY *pubkey)
 	return NULL;
 }
 
-static X509 *ca_cert_new(EVP_PKEY *key, const char *cluster_name)
+X509 *tls_ca_cert_new(EVP_PKEY *key, const char *cluster_name)
 {
-	X509 *cert = cert_new(key);
+	X509 *cert = tls_cert_new(key);
 	char cn[X509_UNIT_NAME_MAX + 1];
 
 	snprintf(cn, sizeof(cn), "CFS cluster %s", cluster_name);
@@ -144,7 +125,7 @@ int tls_ca_create(const char *dir, const char *cluster_name)
 		return -EEXIST;
 	key = EVP_EC_gen("P-256");
 	if (key)
-		cert = ca_cert_new(key, cluster_name);
+		cert = tls_ca_cert_new(key, cluster_name);
 	/* The certificate last: it is what says that there is a CA. */
 	r = !cert ? -ENOMEM : write_key(dir, "ca.key", key);
 	if (!r)
@@ -159,69 +140,44 @@ int tls_ca_key_keep(const char *dir, const void *pem, size_t len)
 {
 	BIO *text = len <= TLS_PEM_MAX ? BIO_new_mem_buf(pem, (int)len) : NULL;
 	EVP_PKEY *key = NULL;
-	X509 *ca = NULL;
-	int r = tls_load_cert(dir, "ca.crt", &ca);
+	_cleanup_keyring_ struct tls_keyring ca = { 0 };
+	int r = tls_keyring_load_certs(&ca, dir, "ca.crt");
 
 	if (!r) {
 		key = text ? PEM_read_bio_PrivateKey(text, NULL, tls_no_passphrase, NULL) : NULL;
-		r = key && X509_check_private_key(ca, key) ? write_key(dir, "ca.key", key) : -EKEYREJECTED;
+		r = key && X509_check_private_key(tls_keyring_cert(&ca), key) ? write_key(dir, "ca.key", key) : -EKEYREJECTED;
 	}
 	ERR_clear_error();
 	EVP_PKEY_free(key);
-	X509_free(ca);
 	BIO_free(text);
 	return r;
 }
 
 int tls_ca_fingerprint(const char *dir, uint8_t ret_sha256[32])
 {
-	uint8_t digest[EVP_MAX_MD_SIZE];
-	X509 *cert = NULL;
-	unsigned len = 0;
-	int r = tls_load_cert(dir, "ca.crt", &cert);
+	_cleanup_keyring_ struct tls_keyring ca = { 0 };
 
-	if (r < 0)
-		return r;
-	if (X509_digest(cert, EVP_sha256(), digest, &len) && len == TLS_FINGERPRINT_LEN)
-		memcpy(ret_sha256, digest, TLS_FINGERPRINT_LEN);
-	else
-		r = -EIO;
-	X509_free(cert);
-	return r;
+	return tls_keyring_load_certs(&ca, dir, "ca.crt") ?: tls_cert_fingerprint(tls_keyring_cert(&ca), ret_sha256);
 }
 
-static int load_or_make_key(const char *dir, EVP_PKEY **ret_key)
+static int load_or_make_key(const char *dir, struct tls_keyring *k)
 {
-	EVP_PKEY *key;
-	int r = tls_load_key(dir, "node.key", ret_key);
+	int r = tls_keyring_load_key(k, dir, "node.key");
 
 	if (r != -ENOENT)
 		return r;
 	if (mkdir(dir, 0700) < 0 && errno != EEXIST)
 		return -errno;
-	key = EVP_EC_gen("P-256");
-	if (!key)
-		return -ENOMEM;
-	r = write_key(dir, "node.key", key);
-	if (r < 0)
-		EVP_PKEY_free(key);
-	else
-		*ret_key = key;
-	return r;
+	k->key = EVP_EC_gen("P-256");
+	return k->key ? write_key(dir, "node.key", k->key) : -ENOMEM;
 }
 
-int tls_request_create(const char *dir, char **ret_csr_pem)
+int tls_request_for(EVP_PKEY *key, char **ret_csr_pem)
 {
-	EVP_PKEY *key = NULL;
-	X509_REQ *req = NULL;
-	BIO *text = NULL;
-	int r = load_or_make_key(dir, &key);
+	X509_REQ *req = X509_REQ_new();
+	BIO *text = BIO_new(BIO_s_mem());
+	int r = -ENOMEM;
 
-	if (r < 0)
-		return r;
-	r = -ENOMEM;
-	req = X509_REQ_new();
-	text = BIO_new(BIO_s_mem());
 	/* The subject stays empty: who it is, the CA says. */
 	if (req && text && X509_REQ_set_version(req, X509_REQ_VERSION_1) && X509_REQ_set_pubkey(req, key) &&
 	    X509_REQ_sign(req, key, EVP_sha256()) && PEM_write_bio_X509_REQ(text, req))
@@ -229,8 +185,14 @@ int tls_request_create(const char *dir, char **ret_csr_pem)
 	ERR_clear_error();
 	BIO_free(text);
 	X509_REQ_free(req);
-	EVP_PKEY_free(key);
 	return r;
+}
+
+int tls_request_create(const char *dir, char **ret_csr_pem)
+{
+	_cleanup_keyring_ struct tls_keyring k = { 0 };
+
+	return load_or_make_key(dir, &k) ?: tls_request_for(k.key, ret_csr_pem);
 }
 
 /* The request proves that its sender has the private key; nothing else in it is used. */
@@ -271,7 +233,7 @@ int tls_request_key(const char *csr_pem, uint8_t ret_sha256[32])
 
 static X509 *node_cert_new(X509 *ca, EVP_PKEY *ca_key, EVP_PKEY *pubkey, uint32_t node_id, const char *node_name)
 {
-	X509 *cert = cert_new(pubkey);
+	X509 *cert = tls_cert_new(pubkey);
 	char cn[16];
 
 	snprintf(cn, sizeof(cn), "%u", node_id);
@@ -290,30 +252,37 @@ static X509 *node_cert_new(X509 *ca, EVP_PKEY *ca_key, EVP_PKEY *pubkey, uint32_
 	return NULL;
 }
 
-int tls_ca_sign(const char *dir, const char *csr_pem, uint32_t node_id, const char *node_name, char **ret_cert_pem)
+int tls_ca_issue(const char *dir, const char *csr_pem, uint32_t node_id, const char *node_name, char **ret_cert_pem,
+		 char **ret_ca_pem)
 {
-	EVP_PKEY *ca_key = NULL;
-	X509 *ca = NULL, *cert = NULL;
+	_cleanup_keyring_ struct tls_keyring ca = { 0 };
+	_cleanup_free_ char *ca_pem = NULL;
+	X509 *cert = NULL;
 	X509_REQ *req = NULL;
 	BIO *text = NULL;
 	int r;
 
 	if (!node_id)
 		return -EINVAL;
-	if ((r = tls_load_cert(dir, "ca.crt", &ca)) < 0 || (r = tls_load_key(dir, "ca.key", &ca_key)) < 0 ||
-	    (r = parse_request(csr_pem, &req)) < 0)
+	if ((r = tls_keyring_load_ca(&ca, dir, "ca.key")) < 0 || (r = parse_request(csr_pem, &req)) < 0 ||
+	    (r = tls_keyring_format(&(struct tls_keyring){ .certs = ca.certs }, &ca_pem)) < 0)
 		goto out;
 	r = -ENOMEM;
-	cert = node_cert_new(ca, ca_key, X509_REQ_get0_pubkey(req), node_id, node_name ? node_name : "");
+	cert = node_cert_new(tls_keyring_cert(&ca), ca.key, X509_REQ_get0_pubkey(req), node_id, node_name ? node_name : "");
 	text = BIO_new(BIO_s_mem());
 	if (cert && text && PEM_write_bio_X509(text, cert))
 		r = take_text(text, ret_cert_pem);
+	if (!r && ret_ca_pem)
+		*ret_ca_pem = TAKE_PTR(ca_pem);
 out:
 	ERR_clear_error();
 	BIO_free(text);
 	X509_free(cert);
 	X509_REQ_free(req);
-	X509_free(ca);
-	EVP_PKEY_free(ca_key);
 	return r;
+}
+
+int tls_ca_sign(const char *dir, const char *csr_pem, uint32_t node_id, const char *node_name, char **ret_cert_pem)
+{
+	return tls_ca_issue(dir, csr_pem, node_id, node_name, ret_cert_pem, NULL);
 }

@@ -11,11 +11,13 @@
 
 enum { TLS_FINGERPRINT_LEN = 32, TLS_PEM_MAX = 65536 };
 
-struct tls_identity {
-	SSL_CTX *ctx;
-	BIO_METHOD *bio; /* between a stream's buffers and OpenSSL (tls_stream.c) */
-	uint8_t ca_sha256[TLS_FINGERPRINT_LEN]; /* when joining */
-};
+struct tls_identity;
+
+/* With the node's present key. NULL: no memory. */
+SSL *tls_identity_new_ssl(struct tls_identity *id);
+/* Both are borrowed for the life of ID. */
+BIO_METHOD *tls_identity_bio(const struct tls_identity *id);
+EVP_PKEY *tls_identity_private_key(struct tls_identity *id);
 
 /* For tls.c: the method every stream's BIO is made of. NULL: no memory. */
 BIO_METHOD *tls_stream_bio_method(void);
@@ -26,13 +28,17 @@ int tls_verify_errno(long verify_result);
 
 /* pem_password_cb: a daemon has nobody to ask for a passphrase. */
 int tls_no_passphrase(char *buf, int size, int rwflag, void *ctx);
-/* PEM files; the caller frees. -ENOENT, -EKEYREJECTED (unreadable), other -errno. */
-int tls_load_cert(const char *dir, const char *file, X509 **ret_cert);
-int tls_load_key(const char *dir, const char *file, EVP_PKEY **ret_key);
 /* SHA-256 of a public key as certificates have it (SubjectPublicKeyInfo). -ENOMEM. */
 int tls_key_hash(EVP_PKEY *key, uint8_t ret_sha256[32]);
+int tls_cert_fingerprint(X509 *cert, uint8_t ret_sha256[32]);
 /* Whom a certificate names: "CN=<node id>", decimal, nothing else. 0: nobody. */
 uint32_t tls_cert_node(X509 *cert);
 int tls_path(const char *dir, const char *file, char ret_path[PATH_MAX]);
+
+/* tls_ca.c. A certificate with version, serial, validity and key; a CA's, signed. NULL: no memory. */
+X509 *tls_cert_new(EVP_PKEY *pubkey);
+X509 *tls_ca_cert_new(EVP_PKEY *key, const char *cluster_name);
+/* A signing request: PEM, malloc'ed. */
+int tls_request_for(EVP_PKEY *key, char **ret_csr_pem);
 
 #endif

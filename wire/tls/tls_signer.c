@@ -13,7 +13,8 @@
 enum { CACHED_KEYS = 8 };
 
 struct tls_signer {
-	EVP_PKEY *own;
+	struct tls_identity *id;
+	EVP_PKEY *own; /* that own_public is of */
 	unsigned char *own_public;
 	int own_public_len;
 	uint8_t signature[TLS_SIGNATURE_MAX];
@@ -24,13 +25,13 @@ struct tls_signer {
 	unsigned next_key;
 };
 
-int tls_signer_new(const struct tls_identity *id, struct tls_signer **ret_signer)
+int tls_signer_new(struct tls_identity *id, struct tls_signer **ret_signer)
 {
 	struct tls_signer *s = calloc(1, sizeof(*s));
 
 	if (!s)
 		return -ENOMEM;
-	s->own = SSL_CTX_get0_privatekey(id->ctx);
+	s->id = id;
 	*ret_signer = s;
 	return 0;
 }
@@ -48,13 +49,18 @@ void tls_signer_free(struct tls_signer *s)
 int tls_signer_sign(struct tls_signer *s, struct wire_blob data, struct wire_blob *ret_key,
 		    struct wire_blob *ret_signature)
 {
+	EVP_PKEY *key = tls_identity_private_key(s->id);
 	EVP_MD_CTX *ctx = EVP_MD_CTX_new();
 	size_t len = sizeof(s->signature);
-	bool is_signed = ctx && EVP_DigestSignInit(ctx, NULL, EVP_sha256(), NULL, s->own) == 1 &&
+	bool is_signed = ctx && EVP_DigestSignInit(ctx, NULL, EVP_sha256(), NULL, key) == 1 &&
 			 EVP_DigestSign(ctx, s->signature, &len, data.p, data.len) == 1;
 
-	if (!s->own_public)
-		s->own_public_len = i2d_PUBKEY(s->own, &s->own_public);
+	if (!s->own_public || key != s->own) {
+		OPENSSL_free(s->own_public);
+		s->own = key;
+		s->own_public = NULL;
+		s->own_public_len = i2d_PUBKEY(key, &s->own_public);
+	}
 	EVP_MD_CTX_free(ctx);
 	ERR_clear_error();
 	if (!is_signed || s->own_public_len <= 0)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Signatures with a node's key that travel with the public key instead of a certificate. Nothing
- * here touches a file, so it suits a loop's thread.
+ * Signatures with a node's key that travel with the public key instead of a certificate. Like a
+ * new connection it follows a replaced key (tls_identity_reload()), and it suits a loop's thread.
  */
 #ifndef CFS_WIRE_TLS_TLS_SIGNER_H
 #define CFS_WIRE_TLS_TLS_SIGNER_H
@@ -12,7 +12,7 @@
 struct tls_signer;
 
 /* ID is borrowed. 0 or -ENOMEM. */
-int tls_signer_new(const struct tls_identity *id, struct tls_signer **ret_signer);
+int tls_signer_new(struct tls_identity *id, struct tls_signer **ret_signer);
 void tls_signer_free(struct tls_signer *s);
 /* The results are borrowed until the next call. 0 or -EIO. */
 int tls_signer_sign(struct tls_signer *s, struct wire_blob data, struct wire_blob *ret_key,

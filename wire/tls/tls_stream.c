@@ -19,6 +19,7 @@
 
 #include "wire/tls/tls_internal.h"
 #include "wire/tls/tls_record.h"
+#include "wire/tls/tls_succession.h"
 
 enum { KEY_UPDATE_LEN = 5 };
 
@@ -92,9 +93,9 @@ int tls_stream_new(struct tls_identity *id, bool server, struct wire_writer *out
 	if (!s)
 		return -ENOMEM;
 	s->out = out;
-	s->ssl = SSL_new(id->ctx);
+	s->ssl = tls_identity_new_ssl(id);
 	if (s->ssl)
-		bio = BIO_new(id->bio);
+		bio = BIO_new(tls_identity_bio(id));
 	if (!bio) {
 		tls_stream_free(s);
 		return -ENOMEM;
@@ -397,6 +398,22 @@ uint32_t tls_stream_peer_node(const struct tls_stream *s, uint8_t ret_key[32])
 	X509 *cert = SSL_get0_peer_certificate(s->ssl);
 
 	return cert && tls_key_hash(X509_get0_pubkey(cert), ret_key) == 0 ? tls_cert_node(cert) : 0;
+}
+
+void tls_stream_peer_former_keys(const struct tls_stream *s, struct former_keys *ret_former)
+{
+	X509 *cert = SSL_get0_peer_certificate(s->ssl);
+
+	ret_former->nr = 0;
+	if (cert)
+		tls_succession_keys(SSL_get_peer_cert_chain(s->ssl), cert, ret_former);
+}
+
+bool tls_stream_binding(const struct tls_stream *s, uint8_t ret_binding[32])
+{
+	static const char label[] = "EXPORTER-Channel-Binding";
+
+	return SSL_export_keying_material(s->ssl, ret_binding, 32, label, strlen(label), NULL, 0, 0) == 1;
 }
 
 const char *tls_stream_reason(const struct tls_stream *s)

@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include "wire/codec.h"
+#include "wire/former_keys.h"
 #include "wire/tls/tls.h"
 
 struct tls_stream;
@@ -35,6 +36,9 @@ int tls_stream_write(struct tls_stream *s, const void *buf, size_t len);
 
 /* Node id of the verified certificate and SHA-256 of its public key; 0: the other end has none (only a server accepts that). */
 uint32_t tls_stream_peer_node(const struct tls_stream *s, uint8_t ret_key[32]);
+void tls_stream_peer_former_keys(const struct tls_stream *s, struct former_keys *ret_former);
+/* The channel binding of RFC 9266: both ends get the same, and no other connection does. */
+bool tls_stream_binding(const struct tls_stream *s, uint8_t ret_binding[32]);
 /* Why the last call failed, in words. */
 const char *tls_stream_reason(const struct tls_stream *s);
 

@@ -40,7 +40,8 @@ int node_client_call_migrated(const struct node_client *c, const struct config_n
 			      enum msg_type type, const void *req, uint32_t timeout_ms,
 			      void **ret_rep)
 {
-	const struct once_peer peer = { node->host, (uint16_t)(node->port + PORT_MIGRATE), NULL,
+	const struct once_peer peer = { node->host, (uint16_t)(node->port + PORT_MIGRATE),
+					config_key_is_known(node) ? node->key : NULL,
 					node->other_hosts };
 
 	return once_call(&peer, 1, &c->self, c->tls, type, req, timeout_ms, ret_rep);

@@ -11,6 +11,7 @@
 #include "cluster/config/config_apply.h"
 #include "cluster/config/config_balance.h"
 #include "cluster/config/config_job.h"
+#include "cluster/config/config_keys.h"
 #include "cluster/config/config_pair.h"
 #include "cluster/config/config_rebuild.h"
 #include "cluster/config/config_service.h"
@@ -56,10 +57,12 @@ struct config *config_copy(const struct config *c)
 	copy->ranges = copy_list(c->ranges, c->nr_ranges * sizeof(*c->ranges));
 	copy->claims = copy_list(c->claims, c->nr_claims * sizeof(*c->claims));
 	copy->pairs = copy_list(c->pairs, c->nr_pairs * sizeof(*c->pairs));
+	copy->former_keys = copy_list(c->former_keys, c->nr_former_keys * sizeof(*c->former_keys));
 	/* Both run, because both replace pointers into C. */
 	if ((config_services_copy(copy, c) | config_jobs_copy(copy, c)) < 0 || (c->nr_pairs && !copy->pairs) ||
 	    (c->nr_nodes && !copy->nodes) || (c->nr_fs && !copy->fs) || (c->nr_shared && !copy->shared) ||
-	    (c->nr_ranges && !copy->ranges) || (c->nr_claims && !copy->claims)) {
+	    (c->nr_ranges && !copy->ranges) || (c->nr_claims && !copy->claims) ||
+	    (c->nr_former_keys && !copy->former_keys)) {
 		config_unref(copy);
 		return NULL;
 	}
@@ -95,6 +98,7 @@ void config_unref(const struct config *c)
 	free(own->ranges);
 	free(own->claims);
 	free(own->pairs);
+	free(own->former_keys);
 	free(own->vips);
 	free(own->services);
 	config_jobs_free(own);
@@ -169,6 +173,13 @@ bool config_key_is_known(const struct config_node *n)
 	static const uint8_t none[sizeof(n->key)];
 
 	return memcmp(n->key, none, sizeof(none)) != 0;
+}
+
+const uint8_t *config_key_of(const struct config *c, uint32_t node)
+{
+	const struct config_node *n = c ? config_node_by_id(c, node) : NULL;
+
+	return n && config_key_is_known(n) ? n->key : NULL;
 }
 
 int config_gate(const struct config *c, uint32_t node, const uint8_t key[32])
@@ -403,6 +414,7 @@ static void put_optional_parts(struct wire_writer *w, const struct config *c)
 		{ c->rebuild_after_s != 0, config_rebuild_put },
 		{ config_had_pairs(c), config_pairs_put },
 		{ c->last_job_id != 0, config_jobs_put },
+		{ config_keys_are_used(c), config_keys_put },
 	};
 	size_t nr = ARRAY_LEN(parts);
 
@@ -714,7 +726,7 @@ int config_decode(const void *buf, size_t len, const struct config **slot)
 	e = format >= 7 ? get_shared(&r, c) : 0;
 	if (e == 0 && format >= CONFIG_ADDRESS_LEVEL)
 		e = config_addresses_get(&r, c) ?: config_services_get(&r, c) ?: config_balance_get(&r, c) ?: config_rebuild_get(&r, c) ?:
-		    config_pairs_get(&r, c) ?: config_jobs_get(&r, c);
+		    config_pairs_get(&r, c) ?: config_jobs_get(&r, c) ?: config_keys_get(&r, c);
 	if (e < 0 || r.p != r.end)
 		return e < 0 ? e : -EBADMSG;
 	config_set(slot, c);

@@ -69,6 +69,7 @@ struct config_node {
 	bool disk_full; /* no room for copies of filesystems there */
 	uint8_t site_quorum; /* enum site_quorum */
 	uint8_t key[32]; /* SHA-256 of its public key; zeros: not known, of a cluster that an older version made */
+	uint8_t key_state; /* config_keys.h */
 	enum node_use use;
 	bool is_balancing_exception; /* to balancing_is_off of the cluster (config_balance.h) */
 	/* config_job.h */
@@ -172,6 +173,11 @@ struct config {
 	struct config_job *jobs; /* config_job.h; sorted by id */
 	size_t nr_jobs;
 	uint32_t last_job_id;
+	/* config_keys.h */
+	uint8_t ca[32], ca_state;
+	uint32_t ca_serial; /* how often the CA was replaced */
+	struct config_former_key *former_keys;
+	size_t nr_former_keys;
 };
 
 static inline bool config_had_pairs(const struct config *c)
@@ -224,6 +230,8 @@ bool node_state_may_follow(enum node_state from, enum node_state to);
 /* An id that was given out and is not there any more. One that C is too old to know is not: ids only grow. */
 bool config_node_was_removed(const struct config *c, uint32_t id);
 bool config_key_is_known(const struct config_node *n);
+/* NULL: C does not have it. */
+const uint8_t *config_key_of(const struct config *c, uint32_t node);
 /*
  * Whether the one who has proved to be NODE, with the public key of that SHA-256, belongs to the cluster: 0; -EKEYREVOKED: the
  * node was removed; -EKEYREJECTED: it has another key; -EAGAIN: the configuration does not have it, and may be too old. C may be

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "cluster/config/config_address.h"
+#include "cluster/config/config_keys.h"
 #include "cluster/config/config_pair.h"
 #include "cluster/config/config_service.h"
 #include "cluster/config/tree_shape.h"
@@ -225,6 +226,7 @@ int apply_node_remove(struct config *c, const struct cmd_node_remove *cmd)
 	BY_ID_REMOVE(c->nodes, c->nr_nodes, cmd->node);
 	config_claims_prune(c);
 	config_pairs_prune(c);
+	config_keys_prune(c);
 	return 0;
 }
 

@@ -385,7 +385,7 @@ int config_jobs_get(struct wire_reader *r, struct config *c)
 
 	if (r->p == r->end)
 		return 0;
-	if (c->level < CONFIG_JOB_LEVEL || wire_get_u32(r, &c->last_job_id) || !c->last_job_id)
+	if (c->level < CONFIG_JOB_LEVEL || wire_get_u32(r, &c->last_job_id))
 		return -EBADMSG;
 	for (size_t i = 0; i < c->nr_nodes; i++)
 		if (wire_get_u32(r, &c->nodes[i].nr_evictions) ||
@@ -403,6 +403,8 @@ int config_jobs_get(struct wire_reader *r, struct config *c)
 		e = get_job(r, job) ?: job->id > last_id ? 0 : -EBADMSG;
 		last_id = job->id;
 	}
+	if (!e && !c->last_job_id && (nr || r->p == r->end))
+		e = -EBADMSG;
 	if (!e)
 		config_jobs_prune(c);
 	return e;

@@ -6,6 +6,7 @@
 
 #include "cluster/config/config_address.h"
 #include "cluster/config/config_job.h"
+#include "cluster/config/config_keys.h"
 #include "cluster/config/config_pair.h"
 #include "common/cleanup.h"
 
@@ -74,6 +75,9 @@ int config_recover(const struct config *old, uint32_t survivor, const uint32_t *
 	config_claims_prune(c);
 	config_pairs_prune(c);
 	config_jobs_prune(c);
+	config_keys_prune(c);
+	/* The survivor may have missed that CA, or has to make its own. */
+	memset(c->ca, 0, sizeof(c->ca));
 	c->version += CONFIG_RECOVER_VERSIONS;
 	for (struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++) {
 		if (!fs->copies)

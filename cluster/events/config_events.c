@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "cluster/events/config_events.h"
 
+#include <string.h>
+
 #include "cluster/config/config_job.h"
 
 struct diff {
@@ -46,6 +48,8 @@ static void diff_node(struct diff *d, const struct config_node *n)
 		emit_node(d, is_up(n) ? EVENT_NODE_UP : EVENT_NODE_DOWN, n);
 	if (was_drained != (n->use == NODE_DRAINED))
 		emit_node(d, was_drained ? EVENT_NODE_UNDRAINED : EVENT_NODE_DRAINED, n);
+	if (old && config_key_is_known(old) && memcmp(old->key, n->key, sizeof(n->key)) != 0)
+		emit_node(d, EVENT_KEY_REPLACED, n);
 }
 
 static void diff_old_node(struct diff *d, const struct config_node *old)
@@ -242,6 +246,10 @@ static void diff_job(struct diff *d, const struct config_job *job)
 
 static void diff_all(struct diff *d)
 {
+	if (d->after->ca_serial != d->before->ca_serial) {
+		event_begin(&d->draft, EVENT_CA_REPLACED);
+		emit(d);
+	}
 	/* Removals come first, because a name may be in use again. */
 	for (size_t i = 0; i < d->before->nr_nodes; i++)
 		diff_old_node(d, &d->before->nodes[i]);

@@ -21,6 +21,7 @@
 #include "common/file.h"
 #include "common/file_tree.h"
 #include "wire/tls/tls.h"
+#include "wire/tls/tls_replace.h"
 
 #define PLAN "recovering"
 enum { PEM_MAX = 64 << 10 };
@@ -74,13 +75,11 @@ int recovery_read_log(const char *state_dir, const struct config **slot)
 
 int recovery_has_ca_key(const char *state_dir)
 {
-	_cleanup_free_ char *tls = file_join(state_dir, "tls"), *request = NULL, *cert = NULL;
-	int r = tls ? tls_request_create(tls, &request) : -ENOMEM;
+	_cleanup_free_ char *tls = file_join(state_dir, "tls");
+	struct tls_summary own;
+	int r = tls ? tls_summary_load(tls, &own) : -ENOMEM;
 
-	if (r < 0)
-		return r;
-	r = tls_ca_sign(tls, request, 1, "", &cert);
-	return !r ? 1 : r == -ENOENT || r == -EKEYREJECTED ? 0 : r;
+	return r < 0 ? r : own.has_ca_key && !memcmp(own.ca_of_key, own.ca, sizeof(own.ca));
 }
 
 /* ---- replicas ---- */
@@ -161,7 +160,7 @@ static int make_new_ca(const char *state_dir, const struct config *c)
 	if (!r)
 		r = fault_hit(FAULT_recover_step);
 	if (!r)
-		r = copy_file(scratch, tls, "ca.crt", 0644);
+		r = copy_file(scratch, tls, "ca.crt", 0644) ?: tls_copies_adopt(tls);
 	return r < 0 ? r : copy_file(scratch, tls, "ca.key", 0600);
 }
 

@@ -23,6 +23,7 @@
 #include "common/file.h"
 #include "common/file_tree.h"
 #include "wire/tls/tls.h"
+#include "wire/tls/tls_replace.h"
 
 /* At a higher level the format of `node` is the level. An old cfsd starts without a usable `config`, but not without `node`. */
 enum { NODE_FORMAT_OF_FIRST_LEVEL = 1, FILE_MAX = 1 << 20 };
@@ -445,7 +446,7 @@ static int make_certificate(const char *tls, const struct node_identity *id)
 		r = tls_request_create(tls, &csr);
 	if (!r)
 		r = tls_ca_sign(tls, csr, id->id, id->name, &cert);
-	return r < 0 ? r : file_replace(tls, "node.crt", cert, strlen(cert), 0644);
+	return r < 0 ? r : file_replace(tls, "node.crt", cert, strlen(cert), 0644) ?: tls_copies_adopt(tls);
 }
 
 int state_dir_make(const char *state_dir)

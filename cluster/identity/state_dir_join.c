@@ -12,6 +12,7 @@
 #include "common/file.h"
 #include "wire/rpc/once.h"
 #include "wire/tls/tls.h"
+#include "wire/tls/tls_replace.h"
 
 /* Those whom the token names, the one at HOST:PORT first. Nobody else: a removed node can have any certificate. */
 static size_t peers_of(const struct join_token *t, const char *host, uint16_t port, struct once_peer *ret)
@@ -84,7 +85,7 @@ static int keep(const char *state_dir, const char *tls, const struct join_token 
 	if (!r)
 		r = file_replace(tls, "node.crt", rep->cert.p, rep->cert.len, 0644);
 	if (!r)
-		r = check_certificate(tls, t);
+		r = tls_copies_adopt(tls) ?: check_certificate(tls, t);
 	if (!r)
 		r = config_file_store(state_dir, c);
 	/* Last: what has no identity was never finished. */

@@ -11,6 +11,7 @@
 #include "cluster/lease/balance.h"
 #include "cluster/lease/director.h"
 #include "cluster/member/cluster.h"
+#include "cluster/member/keys.h"
 #include "cluster/raft/raft_core.h"
 #include "cluster/raft/raft_store.h"
 #include "cluster/identity/state_dir.h"
@@ -185,8 +186,7 @@ struct cluster {
 	uint64_t next_seq; /* of accepted connections */
 
 	struct worker *worker;
-	bool has_ca_key;	/* in the state directory */
-	uint8_t ca_sha256[32], key[32]; /* of the CA's certificate, and of this node's public key */
+	struct key_keeper keys;
 	uint64_t clock_s, clock_ms; /* the cluster's clock (config.h) was at so many seconds at that time of ours */
 	bool clock_proposed;
 	unsigned nr_joining; /* joins in progress */
@@ -236,6 +236,8 @@ struct cluster {
 uint64_t cluster_now_ms(void);
 struct cluster *cluster_ref(struct cluster *cl);
 void cluster_unref(struct cluster *cl);
+/* [worker] DONE runs on the cluster thread, without fail. */
+void cluster_bring_back(struct cluster *cl, void (*done)(void *arg), void *arg);
 
 /* ---- trust.c ---- */
 /* 0 when unknown. */

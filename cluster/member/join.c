@@ -30,13 +30,6 @@ enum { JOINING_MAX = 8 };
 /* How often the leader notes the cluster's clock while a token is good: so much longer it may be, if all nodes restart. */
 enum { CLOCK_NOTE_S = 60 };
 
-/* Of the worker's work: somebody's request waits for it. */
-static void bring_back(struct cluster *cl, worker_fn done, void *arg)
-{
-	while (worker_back(cl->worker, done, arg) < 0)
-		;
-}
-
 /* ---- the cluster's clock ---- */
 
 /* Counted on from the newest value heard, by this node's monotonic clock. */
@@ -138,13 +131,9 @@ static void answer(void *arg)
 static void sign(void *arg)
 {
 	struct joining *j = arg;
-	const char *dir = j->cl->tls_dir;
-	size_t len;
 
-	j->status = tls_ca_sign(dir, j->csr, j->id, j->node_name, &j->cert);
-	if (!j->status)
-		j->status = file_load(dir, "ca.crt", PEM_MAX, &j->ca, &len);
-	bring_back(j->cl, answer, j);
+	j->status = tls_ca_issue(j->cl->tls_dir, j->csr, j->id, j->node_name, &j->cert, &j->ca);
+	cluster_bring_back(j->cl, answer, j);
 }
 
 static void added(void *ctx, int status, uint32_t id)
@@ -306,7 +295,7 @@ static void serve_join(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	else if (rpc_conn_peer(conn)->level < cl->config->level)
 		refuse_too_old(cl, rq, req->node_name, rpc_conn_peer(conn)->level);
 	/* A token that is unknown here may have been made a moment ago: the leader knows. */
-	else if (cl->has_ca_key && (raft_core_is_leader(cl->core) || knows_token(cl, &req->secret)))
+	else if (keys_can_certify(cl) && (raft_core_is_leader(cl->core) || knows_token(cl, &req->secret)))
 		start_join(cl, rq, false,
 			   &(struct join_fields){ req->node_name, req->host, req->port, &req->secret, &req->csr });
 	else if (!pace_defer(cl, rq))
@@ -319,7 +308,7 @@ static void serve_join_forward(void *ctx, struct rpc_conn *conn, struct rpc_req 
 	const struct msg_join_forward_req *req = msg;
 
 	(void)conn;
-	if (cl->has_ca_key)
+	if (keys_can_certify(cl))
 		start_join(cl, rq, true,
 			   &(struct join_fields){ req->node_name, req->host, req->port, &req->secret, &req->csr });
 	else
@@ -379,7 +368,7 @@ static void make_token(struct cluster *cl, struct rpc_req *rq, uint32_t ttl_s, u
 	m->cl = cl;
 	m->rq = rq;
 	m->token.uses = uses;
-	memcpy(m->token.ca_sha256, cl->ca_sha256, sizeof(cl->ca_sha256));
+	memcpy(m->token.ca_sha256, config_ca(cl->config, &cl->keys.own), sizeof(m->token.ca_sha256));
 	for (size_t i = 0; i < cl->config->nr_nodes; i++)
 		if (cl->config->nodes[i].voter || cl->config->nodes[i].id == cl->id.id)
 			add_address(&m->token, &cl->config->nodes[i]);
@@ -450,7 +439,7 @@ static void load_key(void *arg)
 	struct giving *g = arg;
 
 	g->status = file_load(g->cl->tls_dir, "ca.key", PEM_MAX, &g->key, &g->len);
-	bring_back(g->cl, give_key, g);
+	cluster_bring_back(g->cl, give_key, g);
 }
 
 static void serve_ca_key(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
@@ -461,6 +450,9 @@ static void serve_ca_key(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 	int r = !cluster_has_quorum(cl) ? -EHOSTUNREACH : !n || !n->voter ? -EPERM : g ? 0 : -ENOMEM;
 
 	(void)msg;
+	/* A key that is due, or was replaced a moment ago, may be in other hands too. */
+	if (!r && (n->key_state || (config_key_is_known(n) && !rpc_peer_has_key(rpc_conn_peer(conn), n->key)) || !keys_can_certify(cl)))
+		r = -ENOKEY;
 	if (!r) {
 		*g = (struct giving){ .cl = cl, .rq = rq };
 		r = worker_do(cl->worker, load_key, g);
@@ -474,6 +466,7 @@ static void serve_ca_key(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, c
 struct keeping {
 	struct cluster *cl;
 	int status;
+	struct tls_summary own;
 	size_t len;
 	uint8_t key[];
 };
@@ -485,7 +478,7 @@ static void key_stored(void *arg)
 	if (k->status < 0)
 		log_warn("join", "cannot save the key of the cluster's certificate authority: %s", strerror(-k->status));
 	else
-		k->cl->has_ca_key = true;
+		k->cl->keys.own = k->own;
 	free(k);
 }
 
@@ -494,8 +487,8 @@ static void store_key(void *arg)
 {
 	struct keeping *k = arg;
 
-	k->status = tls_ca_key_keep(k->cl->tls_dir, k->key, k->len);
-	bring_back(k->cl, key_stored, k);
+	k->status = tls_ca_key_keep(k->cl->tls_dir, k->key, k->len) ?: tls_summary_load(k->cl->tls_dir, &k->own);
+	cluster_bring_back(k->cl, key_stored, k);
 }
 
 static void ca_key_done(void *ctx, int status, const void *rep)
@@ -526,7 +519,7 @@ static void key_told(void *ctx, int status, uint32_t result)
 /* An older version did not note our key when it took us in. */
 static void tell_key(struct cluster *cl)
 {
-	struct cmd_node_set_key cmd = { cl->id.id, { cl->key, sizeof(cl->key) } };
+	struct cmd_node_set_key cmd = { cl->id.id, { cl->keys.own.key, sizeof(cl->keys.own.key) } };
 
 	propose_cmd(cl, CMD_node_set_key, &cmd, key_told, cl);
 }
@@ -534,33 +527,25 @@ static void tell_key(struct cluster *cl)
 void join_tick(struct cluster *cl, uint64_t now)
 {
 	const struct config_node *self = config_node_by_id(cl->config, cl->id.id);
-	struct link *l;
+	struct rpc_conn *voter;
 
 	note_clock(cl);
+	keys_tick(cl, now);
 	if (now < cl->ca_key_ms)
 		return;
 	cl->ca_key_ms = now + CA_KEY_RETRY_MS;
 	if (self && !config_key_is_known(self))
 		tell_key(cl);
-	if (!self || !self->voter || cl->has_ca_key)
+	if (!self || !self->voter || self->key_state || keys_can_certify(cl))
 		return;
-	l = link_to_ask(cl);
-	if (l)
-		rpc_call(l->conn, MSG_ca_key, &(struct msg_ca_key_req){}, FORWARD_MS, ca_key_done, cl);
+	voter = keys_next_voter(cl);
+	if (voter)
+		rpc_call(voter, MSG_ca_key, &(struct msg_ca_key_req){}, FORWARD_MS, ca_key_done, cl);
 }
 
 int join_load(struct cluster *cl)
 {
-	_cleanup_free_ char *path = NULL;
-	int r;
-
-	if (asprintf(&path, "%s/ca.key", cl->tls_dir) < 0) {
-		path = NULL;
-		return -ENOMEM;
-	}
-	cl->has_ca_key = access(path, R_OK) == 0;
-	r = tls_node_key(cl->tls_dir, cl->key);
-	return r < 0 ? r : tls_ca_fingerprint(cl->tls_dir, cl->ca_sha256);
+	return keys_load(cl);
 }
 
 void join_serve(struct cluster *cl)
@@ -571,4 +556,5 @@ void join_serve(struct cluster *cl)
 	rpc_handle(cl->rpc, MSG_token_new_multi, serve_token_new_multi, cl);
 	rpc_handle(cl->rpc, MSG_node_remove, serve_node_remove, cl);
 	rpc_handle(cl->rpc, MSG_ca_key, serve_ca_key, cl);
+	keys_serve(cl);
 }

@@ -283,6 +283,8 @@ static bool is_an_order(const struct wire_blob *b)
 	case CMD_fs_set_copies:
 	case CMD_fs_set_rate:
 	case CMD_fs_share:
+	case CMD_key_order:
+	case CMD_key_record:
 	case CMD_node_rename:
 	case CMD_node_set_use:
 	case CMD_balance_program:
@@ -318,6 +320,7 @@ static int may_propose(struct cluster *cl, const struct rpc_peer *peer, const st
 		return may_change(cl, peer->node_id, b);
 	case CMD_node_set_key:
 		return may_set_key(peer, b);
+	case CMD_ca_record:
 	case CMD_catch_up:
 	case CMD_fs_want:
 	case CMD_node_join:

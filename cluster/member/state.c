@@ -5,6 +5,7 @@
 
 #include "cluster/member/internal.h"
 #include "common/boot.h"
+#include "common/worker.h"
 
 uint64_t cluster_now_ms(void)
 {
@@ -70,4 +71,10 @@ void cluster_unref(struct cluster *cl)
 	free(cl->state_dir);
 	free(cl->tls_dir);
 	free(cl);
+}
+
+void cluster_bring_back(struct cluster *cl, void (*done)(void *arg), void *arg)
+{
+	while (worker_back(cl->worker, done, arg) < 0)
+		;
 }

@@ -26,6 +26,7 @@
 #include "migrate/process/rights.h"
 #include "migrate/deputy/stub.h"
 #include "migrate/process/tree.h"
+#include "wire/tls/tls.h"
 
 /* ---- the process, for the stub ---- */
 
@@ -328,7 +329,12 @@ int deputy_find_stub(char *ret_path, size_t size)
 
 int deputy_load(struct deputy *d)
 {
-	return node_client_load(&d->client) ?: config_file_load(d->client.state_dir, &d->client.config);
+	int r = node_client_load(&d->client);
+
+	if (r)
+		return r;
+	tls_identity_reload_as_root(d->client.tls, deputy_be_root);
+	return config_file_load(d->client.state_dir, &d->client.config);
 }
 
 static int load_config(const char *state_dir, const struct config **slot)

@@ -15,8 +15,8 @@ enum { ORDER_TIMEOUT_MS = 20000, STATUS_TIMEOUT_MS = 10000 };
 static int call_cfsd(const struct node_client *c, enum msg_type type, const void *req,
 		     uint32_t timeout_ms, void **ret_rep)
 {
-	const struct once_peer own = { c->id.host, (uint16_t)(c->id.port + PORT_CLUSTER), NULL,
-				       c->id.other_hosts };
+	const struct once_peer own = { c->id.host, (uint16_t)(c->id.port + PORT_CLUSTER),
+				       config_key_of(c->config, c->id.id), c->id.other_hosts };
 
 	return once_call(&own, 1, &c->self, c->tls, type, req, timeout_ms, ret_rep);
 }

@@ -5,7 +5,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 
-#include "cluster/client/doors.h"
 #include "cluster/client/peers.h"
 #include "common/escape.h"
 #include "common/text.h"
@@ -252,9 +251,7 @@ int deputy_move(struct deputy *d, uint32_t node, const struct msg_goto_req *req,
 			   .gid = gid,
 			   .flags = flags };
 	if (!r)
-		r = rpc_new(&d->loop, &d->client.self, d->client.tls, &d->client.rpc);
-	if (!r)
-		doors_find_hosts(d->client.rpc, &d->client.config);
+		r = node_client_open(&d->client, &d->loop);
 	if (!r)
 		r = peers_new(&(struct peers_conf){ .rpc = d->client.rpc,
 						    .port_offset = PORT_MIGRATE,

@@ -17,6 +17,7 @@
 #include <unistd.h>
 #include <utlist.h>
 
+#include "cluster/config/config_keys.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
@@ -314,6 +315,17 @@ static int read_all(struct load *l, struct saved *s)
 	return r == -ENOENT ? private_base_adopt(l->images_path, l->svc->conf.node_id) : r;
 }
 
+static void check_signer(struct load *l, uint32_t node, const uint8_t key[32])
+{
+	int r = config_gate(l->svc->config, node, key);
+
+	if (r == -EKEYREJECTED && !config_key_is_former(l->svc->config, node, key))
+		refuse(l, -EKEYREVOKED, "%.800s: the key that signed this checkpoint is no longer valid: see cfs-key(1)", l->req->dir);
+	else if (r && r != -EKEYREJECTED)
+		refuse(l, -EKEYREVOKED, "%.800s: the node that saved this checkpoint is no longer a member of the cluster",
+		       l->req->dir);
+}
+
 static void read_directory(uv_work_t *w)
 {
 	struct load *l = w->data;
@@ -327,9 +339,8 @@ static void read_directory(uv_work_t *w)
 
 	snprintf(tls, sizeof(tls), "%s/tls", l->svc->conf.state_dir);
 	r = saved_open(l->req->dir, &reader, tls, &l->saved, &head, &node, key);
-	if (!r && config_gate(l->svc->config, node, key))
-		refuse(l, -EKEYREVOKED, "%.800s: the node that saved this checkpoint is no longer a member of the cluster",
-		       l->req->dir);
+	if (!r)
+		check_signer(l, node, key);
 	if (!r && sscanf(head, "pid %u saved %*d user %u", &l->cpid, &user) != 2)
 		r = -EBADMSG;
 	/* What a user has saved is his alone (source_save.c); root may have saved anybody. */

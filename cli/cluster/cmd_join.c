@@ -102,11 +102,11 @@ static void explain(int r, const struct new_node *a, const char *where, const st
 	switch (r) {
 	case -EKEYREJECTED:
 		print_error("cfs %s: %s does not accept this token: it is wrong, or another "
-			    "cluster's; create a new token with cfs token\n", a->verb, where);
+			    "cluster's, or older than the cluster's CA; create a new token with cfs token\n", a->verb, where);
 		break;
 	case -EKEYEXPIRED:
 		print_error("cfs %s: this token is no longer valid: it was used before, was revoked, has "
-				"expired, or a node has left or was removed since. Create a new "
+				"expired, or a node has left or was removed since, or a leaked key was replaced. Create a new "
 				"token with cfs token\n", a->verb);
 		break;
 	case -EAGAIN:

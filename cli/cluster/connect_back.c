@@ -63,7 +63,7 @@ static void on_up(void *ctx, struct rpc_conn *conn)
 	int r = -EKEYREJECTED;
 
 	/* A removed node has a good certificate, too, and must not learn the secret. */
-	if (!memcmp(q->key, rpc_conn_peer(conn)->key, sizeof(rpc_conn_peer(conn)->key)))
+	if (rpc_peer_has_key(rpc_conn_peer(conn), q->key))
 		r = rpc_call(conn, MSG_join_probe, &req, ANSWER_MS, on_answer, q);
 	if (r < 0)
 		finish(q, r);

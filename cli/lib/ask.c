@@ -35,7 +35,8 @@ static int ask_any(const struct cli_node *n, unsigned port_offset, bool self_too
 	size_t nr = 0;
 
 	if (self_too)
-		peers[nr++] = (struct once_peer){ n->id.host, (uint16_t)(n->id.port + port_offset), NULL, n->id.other_hosts };
+		peers[nr++] = (struct once_peer){ n->id.host, (uint16_t)(n->id.port + port_offset), config_key_of(n->config, n->id.id),
+						  n->id.other_hosts };
 	for (int voter = 1; voter >= 0; voter--)
 		for (size_t i = 0; i < n->config->nr_nodes && nr < ASKED_MAX; i++)
 			if (n->config->nodes[i].id != n->id.id && n->config->nodes[i].voter == voter)
@@ -129,7 +130,8 @@ void cli_explain(const char *verb, const struct cli_node *n, int err)
 			    "install the same version of both\n", verb, LEVEL_FIRST, LEVEL_NEWEST);
 		break;
 	case -EKEYREJECTED:
-		print_error("cfs %s: the certificate in %s/tls is not accepted: %s\n", verb, n->state_dir, strerror(-err));
+		print_error("cfs %s: the certificate in %s/tls is not accepted: %s. If this node's key was replaced, an older copy of that directory "
+			    "is useless: see cfs-key(1)\n", verb, n->state_dir, strerror(-err));
 		break;
 	case -EACCES:
 		print_error("cfs %s: the cfsd at the addresses of cluster %s belongs to another cluster\n", verb, n->id.cluster_name);

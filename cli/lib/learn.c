@@ -20,7 +20,8 @@ static bool has_same_nodes(const struct config *a, const struct config *b)
 	if (a->nr_nodes != b->nr_nodes)
 		return false;
 	for (size_t i = 0; i < a->nr_nodes; i++)
-		if (a->nodes[i].id != b->nodes[i].id || a->nodes[i].voter != b->nodes[i].voter)
+		if (a->nodes[i].id != b->nodes[i].id || a->nodes[i].voter != b->nodes[i].voter ||
+		    memcmp(a->nodes[i].key, b->nodes[i].key, sizeof(a->nodes[i].key)) != 0)
 			return false;
 	return true;
 }

@@ -6,9 +6,9 @@
 #include "cli/lib/node.h"
 
 /*
- * One node has said that the configuration is HEARD. If that has other nodes or voters than the one
- * on file, the voters on file are asked, and what a majority of them says is remembered: HEARD
- * itself may come from a node that was removed. Takes a second when one of them is silent.
+ * One node has said that the configuration is HEARD. If that has other nodes, keys or voters than
+ * the one on file, the voters on file are asked, and what a majority of them says is remembered:
+ * HEARD itself may come from a node that was removed. Takes a second when one of them is silent.
  */
 void cli_learn(const struct cli_node *n, const struct config *heard);
 

@@ -10,6 +10,7 @@
 #include "cli/lib/ask.h"
 #include "cli/lib/mount_point.h"
 #include "cli/up/steps.h"
+#include "cluster/config/config_keys.h"
 #include "cluster/local/cpid.h"
 #include "common/bytes.h"
 #include "common/escape.h"
@@ -108,6 +109,9 @@ static int check_token(const struct cli_node *n, const struct join_token *token)
 {
 	uint8_t ca_sha256[32];
 
+	if (!memcmp(n->config->ca, token->ca_sha256, sizeof(ca_sha256)) ||
+	    config_key_is_former(n->config, 0, token->ca_sha256))
+		return 0;
 	if (tls_ca_fingerprint(STATE "/tls", ca_sha256) == 0 &&
 	    !memcmp(ca_sha256, token->ca_sha256, sizeof(ca_sha256)))
 		return 0;

@@ -45,8 +45,8 @@ check_help() # VERB [SUBCOMMAND]
 		[[ $usage == *"$option"* || $usage == *OPTION...* || $usage == *SUBJECT* ]] || complain "no synopsis has $option of cfs $*"
 		[[ $manual$pages == *"$option"* ]] || complain "no manual page tells of $option of cfs $*"
 	done
-	# The subcommands of node have tables of their own.
-	[[ $* == node ]] || while read -r option; do
+	# The subcommands of node and key have tables of their own.
+	[[ $* == node || $* == key ]] || while read -r option; do
 		[[ $'\n'$listed$'\n' == *$'\n'$option$'\n'* ]] || complain "the synopsis of cfs $* has $option, which does not exist"
 	done < <(grep -oE -- '--[a-z][a-z-]*' <<<"$usage")
 }

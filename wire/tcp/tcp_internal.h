@@ -143,6 +143,8 @@ bool tcp_offload_is_allowed(const struct stream *s);
 bool tcp_offload_send(struct stream *s);
 /* True: it has taken the ciphertext. */
 bool tcp_offload_receive(struct stream *s, const uint8_t *p, size_t len);
+/* Room for LEN bytes that tcp_offload_receive() then need not copy, if it is called next; or NULL. */
+uint8_t *tcp_offload_space(struct stream *s, size_t len);
 size_t tcp_offload_backlog(const struct stream *s);
 /* The peer has closed: delivers all that it has sent. */
 void tcp_offload_drain(struct stream *s);

@@ -318,6 +318,28 @@ bool tcp_offload_send(struct stream *s)
 	return false;
 }
 
+/* During a job all ciphertext is queued. Only markers could lie between its bytes. */
+uint8_t *tcp_offload_space(struct stream *s, size_t len)
+{
+	struct tcp_offload *o = s->offload;
+	uint8_t *p;
+
+	if (!o || o->state != JOB_RUNNING || s->switchover.accepts_markers || s->joined)
+		return NULL;
+	p = wire_reserve(&o->queued, len);
+	if (p)
+		o->queued.len -= len;
+	return p;
+}
+
+static int enqueue(struct wire_writer *queued, const uint8_t *p, size_t len)
+{
+	if (queued->cap - queued->len < len || p != queued->buf + queued->len)
+		return wire_put_bytes(queued, p, len);
+	queued->len += len;
+	return 0;
+}
+
 bool tcp_offload_receive(struct stream *s, const uint8_t *p, size_t len)
 {
 	struct tcp_offload *o = attach(s, len) ? s->offload : NULL;
@@ -325,7 +347,7 @@ bool tcp_offload_receive(struct stream *s, const uint8_t *p, size_t len)
 	/* Without a job nothing is queued. */
 	if (!o || (o->state == JOB_NONE && (len < BULK_MIN || s->stays_on_loop)))
 		return false;
-	if (wire_put_bytes(&o->queued, p, len) < 0) {
+	if (enqueue(&o->queued, p, len) < 0) {
 		tcp_stream_end(s, -ENOMEM, "no memory");
 	} else if (o->state == JOB_NONE) {
 		take_queued(s, o);

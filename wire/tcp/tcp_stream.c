@@ -377,7 +377,7 @@ void tcp_stream_take_tls(struct stream *s, const uint8_t *p, size_t len)
 		tcp_stream_decrypt(s, p, len);
 }
 
-/* The place libuv reads into: the frame itself when that saves a copy of some size. */
+/* The place libuv reads into: the frame itself, or the queue of a TLS thread, when that saves a copy of some size. */
 static void alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret_buf)
 {
 	struct stream *s = h->data;
@@ -392,6 +392,8 @@ static void alloc(uv_handle_t *h, size_t suggested, uv_buf_t *ret_buf)
 			to = direct;
 		else
 			len = TCP_RECEIVE_SIZE;
+	} else {
+		to = tcp_offload_space(s, len) ?: to;
 	}
 	*ret_buf = uv_buf_init((char *)to, (unsigned)len);
 }

@@ -27,3 +27,24 @@ int fileop_next_entry(struct wire_blob *entries, struct wire_attr *ret_attr, con
 	*entries = (struct wire_blob){ r.end, entries->len - len };
 	return 1;
 }
+
+void fileop_put_name_change(struct wire_writer *w, const struct name_change *c)
+{
+	wire_put_name(w, &c->name);
+	wire_put_u64(w, &c->ino);
+	wire_put_u32(w, &c->mode);
+}
+
+int fileop_next_name_change(struct wire_blob *names, struct name_change *ret_change)
+{
+	struct wire_reader r = wire_reader_of(names);
+	struct name_change c;
+
+	if (!names->len)
+		return 0;
+	if (wire_get_name(&r, &c.name) || wire_get_u64(&r, &c.ino) || wire_get_u32(&r, &c.mode))
+		return -EBADMSG;
+	*names = (struct wire_blob){ r.p, (uint32_t)(r.end - r.p) };
+	*ret_change = c;
+	return 1;
+}

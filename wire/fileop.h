@@ -3,12 +3,17 @@
 #ifndef CFS_WIRE_FILEOP_H
 #define CFS_WIRE_FILEOP_H
 
+#include <stdint.h>
+
 struct wire_attr;
 struct wire_blob;
+struct wire_writer;
 
 /* The first cluster level with ACLs, security.* attributes, the flags of chattr(1) and space beyond the end of a file. */
 #define FILEOP_LEVEL_POSIX 8
 
+/* The first level at which a getattr can bring the changes of names. */
+#define FILEOP_LEVEL_NAME_LOG 9
 /* The first level at which a write-back can be merged (write.clean), and every mount sends READ_RENEWED and WRITE_RENEWED. */
 #define FILEOP_LEVEL_MERGE 9
 
@@ -139,6 +144,17 @@ enum {
  * Takes the next one off ENTRIES. 1; 0 at their end; -EBADMSG. The name is borrowed from them.
  */
 int fileop_next_entry(struct wire_blob *entries, struct wire_attr *ret_attr, const char **ret_name);
+
+/* getattr.names: a sequence of these, one for each change of the directory, in their order. */
+struct name_change {
+	const char *name;
+	uint64_t ino; /* 0: the name was removed */
+	uint32_t mode;
+};
+
+void fileop_put_name_change(struct wire_writer *w, const struct name_change *c);
+/* As fileop_next_entry(). */
+int fileop_next_name_change(struct wire_blob *names, struct name_change *ret_change);
 
 /* No single change writes more bytes of a file. */
 #define CHANGE_BYTES_MAX (4 << 20)

@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "cfsd/core/name_log.h"
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/errand.h"
 #include "cfsd/clients/fence.h"
@@ -49,6 +50,8 @@ static void on_revoke(void *ctx, uint64_t session, uint64_t ino, uint32_t tokens
 	struct msg_revoke_req req = { .fs = v->fs, .epoch = v->serving->epoch, .ino = ino, .tokens = tokens };
 
 	note_all_told(v, session, ino, tokens);
+	if (tokens & TOKEN_NAMES && !v->serving->names)
+		v->serving->names = name_log_new();
 	errand_call(v, MSG_revoke, &req, (struct errand){ .done = revoke_done, .session = session, .ino = ino, .number = tokens });
 }
 
@@ -202,6 +205,26 @@ void token_io_free(struct volume *v, struct tokens *tokens)
 
 /* ---- grants ---- */
 
+static void note_name(const struct request *r, const struct op_outcome *outcome)
+{
+	const struct wire_attr *made = outcome->made;
+	const struct name_change c = { r->needs.names[0].entry, made ? made->ino : 0, made ? made->mode : 0 };
+
+	name_log_note(r->v->serving->names, outcome->dir, &c);
+}
+
+static void tell_names(struct request *r)
+{
+	const struct msg_getattr_req *msg = r->msg;
+	struct msg_getattr_rep *rep = r->rep;
+
+	if (!(rep->tokens & TOKEN_NAMES))
+		return;
+	name_log_read(r->v->serving->names, &rep->attr, msg->names_from, &r->scratch);
+	if (!r->scratch.err)
+		rep->names = (struct wire_blob){ r->scratch.buf, (uint32_t)r->scratch.len };
+}
+
 int token_io_grant(struct request *r)
 {
 	struct volume *v = r->v;
@@ -217,8 +240,12 @@ int token_io_grant(struct request *r)
 
 	for (size_t i = 0; i < OP_GRANTS_MAX && g[i].tokens; i++)
 		*g[i].tokens = there && g[i].ino ? token_grant(tokens, r->session, g[i].ino, g[i].want & kinds, now, &r->stamps[i]) : 0;
-	if (outcome.listed && *g[0].tokens)
+	if (outcome.listed && g[0].tokens && *g[0].tokens)
 		*g[0].tokens |= token_grant_listing(tokens, &r->stamps[0], *outcome.listed, now);
+	if (v->serving->names && outcome.dir)
+		note_name(r, &outcome);
+	if (v->serving->names && r->kind->type == MSG_getattr)
+		tell_names(r);
 	/* The next server must know who may store before that one does: the reply waits for this record. */
 	return g[0].tokens && *g[0].tokens & TOKEN_STORE ? commit_notes(v) : 0;
 }

@@ -133,6 +133,7 @@ void serve_forget(struct volume *v)
 	locks_free(s->locks);
 	late_end(&s->late_pages, 0);
 	recent_free(s->told);
+	free(s->names);
 	recent_free(s->refused);
 	batch_release(&s->notes);
 	free(s->reap);

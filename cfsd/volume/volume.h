@@ -74,6 +74,7 @@ struct serving {
 	struct late *late_pages;
 	struct recent *refused; /* which quotas refused something lately: it was logged */
 	struct recent *told;	/* which session was told of an inode lately, by a name of it */
+	struct name_log *names; /* NULL until a mount loses the names of a directory */
 	struct batch notes;	/* of commit_note(), not committed yet */
 	uint64_t clock_ms, clock_since_ms; /* the filesystem's own clock (fs/quota/quota.h) showed the first at the second */
 	uint64_t clock_looked_ms;	   /* whether it is to be noted */

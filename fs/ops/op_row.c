@@ -23,6 +23,7 @@
 
 #define GRANT(field, ino, want) { (uint32_t *)&p->field, ino, want }
 #define GRANT_DIR GRANT(dir_tokens, p->dir_attr.ino, OF_DIR)
+#define MAKES_NAME .dir = &p->dir_attr, .made = &p->attr
 /* Who makes something is likely to fill it. */
 #define GRANT_NEW GRANT(tokens, p->attr.ino, S_ISDIR(p->attr.mode) ? OF_DIR : S_ISREG(p->attr.mode) ? OF_FILE : TOKEN_ATTR)
 

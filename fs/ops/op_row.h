@@ -102,6 +102,8 @@ struct op_outcome {
 	uint64_t told;			       /* a name led the caller to this inode, so he may come by its number next */
 	struct op_bytes bytes;		       /* what it really wrote, where the request could not say */
 	const struct wire_attr *file;	       /* the file of op_needs.bytes after a change */
+	const struct wire_attr *dir;	       /* the directory after it has made or removed op_needs.names[0], and no other name */
+	const struct wire_attr *made;	       /* what that name leads to; NULL: it is removed */
 	bool idle;			       /* it changed nothing after all */
 	bool misfit;			       /* the reply cannot be one to this request */
 	uint64_t touched[2];		       /* files whose names or extended attributes it changed */

@@ -5,6 +5,7 @@
 
 /* MISSES also allows for the look-ups that were on their way with a stretch. */
 enum { MISSES = 4, PAUSE = 128, ENTRIES_FIRST = 32, ENTRIES_MAX = 512, USED_ONE_IN = 8, TURN_MS = 100 };
+enum { LISTING_TURNS = 4, LISTING_PAUSE = 256, LONG_LISTING_PAUSE = 16384 };
 
 static void ahead_pause(struct ahead *a)
 {
@@ -52,8 +53,25 @@ void ahead_revoked(struct ahead *a)
 
 bool ahead_takes_turns(struct ahead *a, uint64_t now_ms)
 {
-	const struct ahead_turn last = a->turn;
+	struct ahead_turn *turn = &a->turn;
+	bool takes_turns = turn->has_changed && (uint32_t)now_ms - turn->since_ms < TURN_MS;
 
-	a->turn = (struct ahead_turn){ .since_ms = (uint32_t)now_ms };
-	return last.has_changed && a->turn.since_ms - last.since_ms < TURN_MS;
+	turn->has_changed = false;
+	turn->since_ms = (uint32_t)now_ms;
+	if (takes_turns && turn->nr_turns < LISTING_TURNS)
+		turn->nr_turns++;
+	return takes_turns;
+}
+
+bool ahead_wants_listing(struct ahead *a)
+{
+	if (a->turn.nr_turns < LISTING_TURNS)
+		return false;
+	a->turn.nr_turns = -LISTING_PAUSE;
+	return true;
+}
+
+void ahead_listing_failed(struct ahead *a)
+{
+	a->turn.nr_turns = -LONG_LISTING_PAUSE;
 }

@@ -5,7 +5,8 @@
  *
  * The stretch grows while it is used. One that was fetched in vain costs the server time, and other mounts a revoke, so a long pause follows.
  *
- * Mounts that change a directory by turns fetch its attributes ahead, too: the kernel asks for them before each change.
+ * Mounts that change a directory by turns fetch its attributes ahead, too: the kernel asks for them before each change. They
+ * also fetch the listing of a short directory, which they can then keep up to date (cache.h).
  */
 #ifndef CFS_FUSE_AHEAD_H
 #define CFS_FUSE_AHEAD_H
@@ -23,6 +24,7 @@ struct ahead {
 	struct ahead_turn {
 		bool has_changed;  /* This mount has changed a name, */
 		uint32_t since_ms; /* since another one did at this time. It wraps around. */
+		int16_t nr_turns;  /* since the last listing; less than 0 in a pause */
 	} turn;
 };
 
@@ -41,5 +43,9 @@ bool ahead_done(struct ahead *a, bool granted);
 void ahead_revoked(struct ahead *a);
 /* Another mount changes a name. True: the two take turns, so the attributes are to be fetched behind that change. */
 bool ahead_takes_turns(struct ahead *a, uint64_t now_ms);
+/* A name is not in memory. True: the whole listing is to be fetched for it. */
+bool ahead_wants_listing(struct ahead *a);
+/* It was too long, or did not come. */
+void ahead_listing_failed(struct ahead *a);
 
 #endif

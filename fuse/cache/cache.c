@@ -47,6 +47,7 @@ struct cdir {
 	bool complete, unsorted;
 	uint64_t complete_at; /* the stamp of the last listing */
 	uint64_t lost_listing;
+	uint64_t parked_from; /* not 0: the names are those before the change with this count */
 };
 
 struct cnode {
@@ -308,16 +309,36 @@ static void lose_names(struct cache *c, struct cnode *n)
 	n->lost[LOST_NAMES] = ++c->stamp;
 }
 
+/* Whatever else tells of names makes a parked listing useless. */
+static void drop_parked(struct cache *c, const struct cnode *n)
+{
+	if (n && n->dir && n->dir->parked_from)
+		drop_names(c, n->dir);
+}
+
+/* The attributes have the count that the names belong to, unless a change of ours is under way. */
+static void revoke_names(struct cache *c, struct cnode *n)
+{
+	struct cdir *d = n->dir;
+
+	if (d && d->complete && !d->nr_changing && !d->parked_from && n->has_attr)
+		d->parked_from = n->attr.change + 1;
+	if (!d || !d->parked_from)
+		drop_names(c, d);
+	n->tokens &= ~(uint32_t)TOKEN_NAMES;
+	n->lost[LOST_NAMES] = ++c->stamp;
+}
+
 void cache_revoke(struct cache *c, uint64_t ino, uint32_t tokens)
 {
 	struct cnode *n = find_or_add(c, ino);
 
 	if (!n)
 		return;
+	if (tokens & TOKEN_NAMES)
+		revoke_names(c, n);
 	if (tokens & TOKEN_ATTR)
 		lose_attr(c, n);
-	if (tokens & TOKEN_NAMES)
-		lose_names(c, n);
 	if (tokens & TOKEN_LISTING)
 		*(dir_of(c, n) ? &n->dir->lost_listing : &c->evicted) = ++c->stamp;
 	if (tokens & CONTENT) {
@@ -528,6 +549,7 @@ void cache_put_name(struct cache *c, uint64_t dir, const char *name, uint64_t in
 	n = find_or_add(c, dir);
 	if (!n || n->lost[LOST_NAMES] > stamp)
 		return;
+	drop_parked(c, n);
 	n->tokens |= TOKEN_NAMES;
 	e = name_find(c, n, name);
 	if (e && e->state == NAME_CHANGING)
@@ -540,7 +562,7 @@ enum cache_answer cache_get_name(struct cache *c, uint64_t dir, const char *name
 	struct cnode *n = find(c, dir);
 	struct cname *e = n ? name_find(c, n, name) : NULL;
 
-	if (!n)
+	if (!n || (n->dir && n->dir->parked_from))
 		return CACHE_UNKNOWN;
 	if (!e)
 		return n->dir && n->dir->complete ? CACHE_ABSENT : CACHE_UNKNOWN;
@@ -556,6 +578,7 @@ void cache_name_changing(struct cache *c, uint64_t dir, const char *name)
 {
 	struct cnode *n = find(c, dir);
 
+	drop_parked(c, n);
 	if (n && (n->tokens & TOKEN_NAMES))
 		name_set(c, n, name, NAME_CHANGING, 0, 0);
 }
@@ -567,6 +590,7 @@ void cache_name_unknown(struct cache *c, uint64_t dir, const char *name)
 
 	if (!n)
 		return;
+	drop_parked(c, n);
 	e = name_find(c, n, name);
 	if (e)
 		name_free(c, n->dir, e);
@@ -582,6 +606,7 @@ void cache_names_changed(struct cache *c, const struct wire_attr *dir, uint32_t 
 	struct cnode *d = find_or_add(c, dir->ino);
 	bool known = d && dir_tokens & TOKEN_NAMES && d->lost[LOST_NAMES] <= stamp;
 
+	drop_parked(c, d);
 	if (known)
 		d->tokens |= TOKEN_NAMES;
 	for (size_t i = 0; i < n; i++) {
@@ -607,8 +632,10 @@ void cache_put_names_token(struct cache *c, uint64_t dir, uint64_t stamp)
 {
 	struct cnode *n = find_or_add(c, dir);
 
-	if (n && n->lost[LOST_NAMES] <= stamp)
-		n->tokens |= TOKEN_NAMES;
+	if (!n || n->lost[LOST_NAMES] > stamp)
+		return;
+	drop_parked(c, n);
+	n->tokens |= TOKEN_NAMES;
 }
 
 void cache_set_complete(struct cache *c, uint64_t dir, uint64_t stamp)
@@ -619,6 +646,49 @@ void cache_set_complete(struct cache *c, uint64_t dir, uint64_t stamp)
 		n->dir->complete = true;
 		n->dir->complete_at = stamp;
 	}
+}
+
+void cache_put_listing(struct cache *c, uint64_t dir, struct wire_blob entries, uint32_t dir_tokens, uint64_t stamp)
+{
+	struct wire_attr attr;
+	const char *name;
+	int r;
+
+	if (!(dir_tokens & TOKEN_NAMES))
+		return;
+	cache_put_names_token(c, dir, stamp);
+	cache_put_entries(c, dir, entries, dir_tokens, stamp);
+	while ((r = fileop_next_entry(&entries, &attr, &name)) > 0)
+		cache_put_name(c, dir, name, attr.ino, attr.mode, dir_tokens, stamp);
+	if (!r)
+		cache_set_complete(c, dir, stamp);
+}
+
+uint64_t cache_names_from(struct cache *c, uint64_t dir)
+{
+	const struct cnode *n = find(c, dir);
+
+	return n && n->dir ? n->dir->parked_from : 0;
+}
+
+void cache_put_getattr(struct cache *c, uint64_t names_from, const struct msg_getattr_rep *rep, uint64_t stamp)
+{
+	struct wire_blob left = rep->names;
+	uint64_t next = names_from;
+	struct name_change change;
+	struct cnode *n;
+
+	cache_put_attr(c, &rep->attr, rep->tokens, stamp);
+	if (!names_from || cache_names_from(c, rep->attr.ino) != names_from)
+		return;
+	n = find(c, rep->attr.ino);
+	if (!(rep->tokens & TOKEN_NAMES) || n->lost[LOST_NAMES] > stamp)
+		return;
+	n->dir->parked_from = 0;
+	for (; n->dir->complete && fileop_next_name_change(&left, &change) > 0; next++)
+		name_set(c, n, change.name, change.ino ? NAME_PRESENT : NAME_ABSENT, change.ino, change.mode);
+	if (next != rep->attr.change + 1)
+		drop_names(c, n->dir);
 }
 
 static int by_name(const struct cname *a, const struct cname *b)
@@ -632,7 +702,7 @@ int cache_list(struct cache *c, uint64_t dir, cache_entry_fn fn, void *ctx)
 	struct cdir *d = n ? n->dir : NULL;
 	int r;
 
-	if (!d || !d->complete || d->nr_changing || d->by_name.nr > CACHE_LISTING_MAX)
+	if (!d || !d->complete || d->parked_from || d->nr_changing || d->by_name.nr > CACHE_LISTING_MAX)
 		return 0;
 	/* One readdir brings all attributes back. With the names alone, `ls -l` would ask the server for each entry. */
 	if (d->lost_listing > d->complete_at)

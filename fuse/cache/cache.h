@@ -5,6 +5,7 @@
  *
  * Rules
  *  - Nothing is kept that a token did not come with; a revoke, or the loss of the session, takes it away.
+ *    Only a complete listing is parked instead: it answers nothing until a getattr has brought the changes and a new token.
  *  - Replies can be overtaken: a revoke may arrive between a request and a reply that was made before it. Each request
  *    takes a stamp when it is sent, and a reply is kept only if nothing of its inode was lost since that stamp.
  *  - Own changes: cache_name_changing() before sending (what it touches is unknown from here on), cache_names_changed()
@@ -83,6 +84,12 @@ void cache_name_unknown(struct cache *c, uint64_t dir, const char *name);
 void cache_put_names_token(struct cache *c, uint64_t dir, uint64_t stamp);
 /* All names of DIR as of STAMP have been put by cache_put_name() with the same STAMP: what is not there is absent. */
 void cache_set_complete(struct cache *c, uint64_t dir, uint64_t stamp);
+/* ENTRIES of a readdir reply are all names of DIR. */
+void cache_put_listing(struct cache *c, uint64_t dir, struct wire_blob entries, uint32_t dir_tokens, uint64_t stamp);
+/* For getattr.names_from; 0 unless the listing of DIR is parked. */
+uint64_t cache_names_from(struct cache *c, uint64_t dir);
+/* Keeps the reply to a getattr that had NAMES_FROM. */
+void cache_put_getattr(struct cache *c, uint64_t names_from, const struct msg_getattr_rep *rep, uint64_t stamp);
 typedef int (*cache_entry_fn)(void *ctx, const char *name, uint64_t ino, uint32_t mode);
 /* 1 and every name given to FN, in the server's order, for a reader may go on there after any of them; 0 when the listing
    is not known, too long or has lost its attributes, or FN's negative error. */

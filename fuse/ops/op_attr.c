@@ -155,9 +155,15 @@ static void getattr_done(struct request *rq, int status, const void *rep_)
 		removed_or_fail(rq, status, answer_removed);
 		return;
 	}
-	cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
+	cache_put_getattr(rq->t->cache, rq->msg.getattr.names_from, rep, rq->stamp);
 	if (!flushes_others(rq, rep))
 		answer(rq, &rep->attr);
+}
+
+static void ask(struct request *rq, request_done done)
+{
+	rq->msg.getattr = (struct msg_getattr_req){ .ino = rq->ino, .names_from = cache_names_from(rq->t->cache, rq->ino) };
+	request_call(rq, MSG_getattr, done);
 }
 
 static void getattr_go(struct request *rq)
@@ -169,22 +175,22 @@ static void getattr_go(struct request *rq)
 		answer(rq, &attr);
 		return;
 	}
-	rq->msg.getattr.ino = rq->ino;
-	request_call(rq, MSG_getattr, getattr_done);
+	ask(rq, getattr_done);
 }
 
-static void came_ahead(struct request *rq, int status, const void *rep_)
+static void came_ahead(struct request *rq, int status, const void *rep)
 {
-	const struct msg_getattr_rep *rep = rep_;
-
 	if (status == 0)
-		cache_put_attr(rq->t->cache, &rep->attr, rep->tokens, rq->stamp);
+		cache_put_getattr(rq->t->cache, rq->msg.getattr.names_from, rep, rq->stamp);
 	request_free(rq);
 }
 
 void fuse_op_getattr_ahead(struct fstree *t, uint64_t ino)
 {
-	request_own_getattr(t, ino, came_ahead);
+	struct request *rq = request_own(t, ino);
+
+	if (rq)
+		ask(rq, came_ahead);
 }
 
 void fuse_op_getattr(fuse_req_t req, fuse_ino_t ino, const struct fuse_file_info *fi)

@@ -117,7 +117,7 @@ void fuse_op_flags_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, const
 	} else if (fstree_cached_attr(rq->t, rq->ino, &attr)) {
 		flags_known(rq, attr.flags);
 	} else {
-		rq->msg.getattr.ino = rq->ino;
+		rq->msg.getattr = (struct msg_getattr_req){ .ino = rq->ino };
 		reply_after(rq, MSG_getattr, attr_known);
 	}
 }

@@ -3,14 +3,17 @@
 #include <errno.h>
 #include <string.h>
 
+#include "cluster/client/confwatch.h"
 #include "fuse/ops/fstree.h"
 #include "fuse/request/foreign.h"
 #include "fuse/coherence/lend.h"
 #include "fuse/ops/ops.h"
 #include "fuse/request/reply.h"
 #include "fuse/delegation/tenure.h"
+#include "wire/fileop.h"
 
 enum { ENTRY_BYTES = 128 }; /* of a readdir reply, with a name of common length */
+enum { LISTING_BYTES = 128 << 10 };
 
 static void root_known(struct request *rq, int status, const void *rep_)
 {
@@ -44,7 +47,7 @@ static void cross(struct request *rq, uint32_t fs)
 		reply_entry(rq, &rq->t->root);
 	} else {
 		rq->soft_ms = FSTREE_PATIENCE_MS;
-		rq->msg.getattr.ino = FUSE_ROOT_ID;
+		rq->msg.getattr = (struct msg_getattr_req){ .ino = FUSE_ROOT_ID };
 		request_call(rq, MSG_getattr, root_known);
 	}
 }
@@ -124,6 +127,46 @@ static void note_hit(struct fstree *t, uint64_t dir)
 		ahead_hit(&in->ahead);
 }
 
+static void look_up(struct request *rq);
+
+static void listing_done(struct request *rq, int status, const void *rep_)
+{
+	struct vnode *dir = vnode_find(rq->t->vnodes, rq->ino);
+	const struct msg_readdir_rep *rep = rep_;
+
+	if (status == -EIO || status == -EINTR) {
+		reply_err(rq, status);
+		return;
+	}
+	if (!status && rep->eof)
+		cache_put_listing(rq->t->cache, rq->ino, rep->entries, rep->dir_tokens, rq->stamp);
+	else if (dir)
+		ahead_listing_failed(&dir->ahead);
+	look_up(rq);
+}
+
+/*
+ * Mounts that create by turns save their look-ups if they hold all names. The kernel keeps this mount's changes of the directory
+ * away until the look-up is answered. True: it goes on when the listing has come.
+ */
+static bool lists_first(struct request *rq)
+{
+	struct vnode *dir = vnode_find(rq->t->vnodes, rq->ino);
+
+	if (!dir || !dir->ahead.turn.nr_turns || confwatch_config(rq->t->m->watch)->level < FILEOP_LEVEL_NAME_LOG)
+		return false;
+	/* The reply to the look-up would end a parked listing. */
+	if (cache_names_from(rq->t->cache, rq->ino)) {
+		fuse_op_getattr_ahead(rq->t, rq->ino);
+		return false;
+	}
+	if (!ahead_wants_listing(&dir->ahead))
+		return false;
+	rq->msg.readdir = (struct msg_readdir_req){ .ino = rq->ino, .after = "", .max_bytes = LISTING_BYTES };
+	request_call(rq, MSG_readdir, listing_done);
+	return true;
+}
+
 static void look_up(struct request *rq)
 {
 	enum cache_answer known = CACHE_UNKNOWN;
@@ -137,6 +180,8 @@ static void look_up(struct request *rq)
 		tell(rq, known == CACHE_PRESENT ? &attr : NULL);
 		return;
 	}
+	if (known == CACHE_UNKNOWN && lists_first(rq))
+		return;
 	rq->msg.lookup.parent = dir;
 	rq->msg.lookup.entry = rq->name;
 	reply_after(rq, MSG_lookup, lookup_done);
@@ -165,7 +210,7 @@ void fuse_op_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
 	} else if (!S_ISREG(found.mode)) {
 		tell(rq, &found);
 	} else {
-		rq->msg.getattr.ino = found.ino;
+		rq->msg.getattr = (struct msg_getattr_req){ .ino = found.ino };
 		request_call(rq, MSG_getattr, found_checked);
 	}
 }

@@ -177,7 +177,7 @@ static void ask_moment(struct snap *s)
 
 	if (!rq)
 		return;
-	rq->msg.getattr.ino = s->ino;
+	rq->msg.getattr = (struct msg_getattr_req){ .ino = s->ino };
 	request_call(rq, MSG_getattr, moment_known);
 }
 

@@ -82,12 +82,37 @@ def create_close(d, _):
 
 
 def create_by_turns(d, there):
-    """The directory's attributes have been fetched behind the other's change."""
-    for i in range(3):
+    """The directory's attributes and new name have been fetched behind the other's change."""
+    for i in range(8):
         create(f"{d}/here.{i}")
         create(f"{there}/there.{i}")
     time.sleep(0.002)
     return [], cost(lambda: create(f"{d}/f"))[1]
+
+
+def create_by_turns_in_others_directory(d, there):
+    os.mkdir(f"{there}/theirs")
+    return create_by_turns(f"{d}/theirs", f"{there}/theirs")
+
+
+def names_by_turns(d, there):
+    """Each mount sees all names of the other's, also after changes that the server does not log."""
+    names = set()
+    changes = [create, os.mkdir, create, lambda path: os.symlink("x", path), create]
+    for i in range(200):
+        actor, looker = (d, there) if i % 2 else (there, d)
+        changes[i % 5](f"{actor}/{i}")
+        names.add(str(i))
+        if i % 7 == 6:
+            (os.rmdir if i % 5 == 2 else os.unlink)(f"{actor}/{i - 1}")
+            names.remove(str(i - 1))
+        if i % 35 == 0:
+            os.rename(f"{actor}/{i}", f"{actor}/moved.{i}")
+            names ^= {str(i), f"moved.{i}"}
+        for name in str(i - 1), str(i), f"moved.{i}":
+            assert os.path.lexists(f"{looker}/{name}") == (name in names), name
+        assert i % 3 or set(os.listdir(looker)) == names
+    return [], []
 
 
 def unlink(d, _):
@@ -290,7 +315,9 @@ expect(miss_again, "", "")
 expect(open_read_close, "LOOKUP OPEN READ FLUSH", "lookup open read")
 expect(open_alone, "LOOKUP OPEN FLUSH", "lookup open read")
 expect(create_close, "GETATTR LOOKUP CREATE FLUSH", "create")
-expect(create_by_turns, "", "lookup create")
+expect(create_by_turns, "", "create")
+expect(create_by_turns_in_others_directory, "", "create")
+expect(names_by_turns, "", "")
 expect(unlink, "GETATTR LOOKUP UNLINK", "unlink")
 expect(stat_in_order, "", "lookup lookup lookup lookup readdir")
 expect(list_no_xattrs, "", "")

@@ -95,3 +95,25 @@ Test(ahead, mounts_take_turns_while_each_changes_a_name_soon_after_the_other)
 	ahead_changed(&dir);
 	cr_assert_not(ahead_takes_turns(&dir, 6000));
 }
+
+/* Returns after how many turns the listing is wanted. */
+static unsigned turns_until_listing(struct ahead *dir)
+{
+	unsigned n = 0;
+
+	for (; !ahead_wants_listing(dir); n++) {
+		ahead_changed(dir);
+		ahead_takes_turns(dir, 0);
+	}
+	return n;
+}
+
+Test(ahead, a_listing_is_fetched_after_a_few_turns_and_then_rarely)
+{
+	struct ahead dir = { 0 };
+
+	cr_assert_lt(turns_until_listing(&dir), 10);
+	cr_assert_gt(turns_until_listing(&dir), 100);
+	ahead_listing_failed(&dir);
+	cr_assert_gt(turns_until_listing(&dir), 10000);
+}

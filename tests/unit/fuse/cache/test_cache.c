@@ -505,3 +505,70 @@ Test(cache, removed_files_do_not_fill_it)
 	cr_assert_eq(size_of(c, FILE_INO), 10);
 	cache_free(c);
 }
+
+/* The listing has "a" and "b" at the count 5, and is revoked. */
+static struct cache *make_parked(void)
+{
+	struct cache *c = make();
+
+	put_attr(c, DIR_INO, 5, TOKEN_ATTR, cache_stamp(c));
+	put(c, "a", FILE_INO);
+	put(c, "b", FILE_INO);
+	cache_set_complete(c, DIR_INO, cache_stamp(c));
+	cache_revoke(c, DIR_INO, TOKEN_ATTR | TOKEN_NAMES);
+	cr_assert(get(c, "a") == CACHE_UNKNOWN && get(c, "z") == CACHE_UNKNOWN);
+	cr_assert_eq(cache_names_from(c, DIR_INO), 6);
+	return c;
+}
+
+/* The server says that "a" was removed and "c" made, and that the count is CHANGE. */
+static void catch_up(struct cache *c, uint64_t change, uint32_t tokens, uint64_t stamp)
+{
+	struct msg_getattr_rep rep = { .attr = { .ino = DIR_INO, .change = change }, .tokens = tokens };
+	struct wire_writer w = { 0 };
+
+	fileop_put_name_change(&w, &(struct name_change){ "a", 0, 0 });
+	fileop_put_name_change(&w, &(struct name_change){ "c", FILE_INO, S_IFREG });
+	rep.names = (struct wire_blob){ w.buf, (uint32_t)w.len };
+	cache_put_getattr(c, 6, &rep, stamp);
+	wire_writer_release(&w);
+}
+
+Test(cache, a_parked_listing_returns_with_its_changes_and_a_token)
+{
+	struct cache *c = make_parked();
+	uint64_t overtaken = cache_stamp(c);
+
+	cache_revoke(c, DIR_INO, TOKEN_NAMES);
+	catch_up(c, 7, ALL, overtaken);
+	catch_up(c, 7, TOKEN_ATTR, cache_stamp(c));
+	cr_assert_eq(get(c, "b"), CACHE_UNKNOWN);
+	catch_up(c, 7, ALL, cache_stamp(c));
+	cr_assert(get(c, "a") == CACHE_ABSENT && get(c, "z") == CACHE_ABSENT);
+	cr_assert(get(c, "b") == CACHE_PRESENT && get(c, "c") == CACHE_PRESENT);
+	cache_free(c);
+}
+
+Test(cache, a_parked_listing_ends_if_a_change_is_missing)
+{
+	struct cache *c = make_parked();
+
+	catch_up(c, 8, ALL, cache_stamp(c));
+	cr_assert(get(c, "c") == CACHE_UNKNOWN && !cache_nr_names(c));
+	cache_free(c);
+}
+
+Test(cache, a_parked_listing_ends_with_an_own_change_or_a_lookup)
+{
+	for (int is_own = 0; is_own < 2; is_own++) {
+		struct cache *c = make_parked();
+
+		if (is_own)
+			cache_name_changing(c, DIR_INO, "d");
+		else
+			put(c, "d", FILE_INO);
+		catch_up(c, 7, ALL, cache_stamp(c));
+		cr_assert(get(c, "b") == CACHE_UNKNOWN && get(c, "z") == CACHE_UNKNOWN);
+		cache_free(c);
+	}
+}

@@ -70,9 +70,8 @@ void dir_changed(struct inode *dir)
 		dir->attr_until = 0;
 }
 
-int attr_get(struct kernel *k, struct inode *in, struct fuse_attr *ret_attr)
+static int ask_attr(struct kernel *k, struct inode *in, struct fuse_getattr_in arg, struct fuse_attr *ret_attr)
 {
-	struct fuse_getattr_in arg = { 0 };
 	struct fuse_attr_out out = { .attr = in->attr };
 	uint64_t asked = k->version;
 
@@ -85,6 +84,19 @@ int attr_get(struct kernel *k, struct inode *in, struct fuse_attr *ret_attr)
 	}
 	*ret_attr = out.attr;
 	return 0;
+}
+
+int attr_get(struct kernel *k, struct inode *in, struct fuse_attr *ret_attr)
+{
+	return ask_attr(k, in, (struct fuse_getattr_in){ 0 }, ret_attr);
+}
+
+int attr_refresh_open(struct kernel *k, const struct open_file *f)
+{
+	const struct fuse_getattr_in arg = { .getattr_flags = FUSE_GETATTR_FH, .fh = f->fh };
+	struct fuse_attr attr;
+
+	return f->inode->attr_until < jiffies(k) ? ask_attr(k, f->inode, arg, &attr) : 0;
 }
 
 int attr_refresh(struct kernel *k, struct inode *in)

@@ -142,6 +142,8 @@ void attr_invalidate(struct kernel *k, struct inode *in);
 void dir_changed(struct inode *dir);
 /* Good attributes, asked for when they are not. */
 int attr_refresh(struct kernel *k, struct inode *in);
+/* The same for read(2), which names its file handle. */
+int attr_refresh_open(struct kernel *k, const struct open_file *f);
 /* The same for stat(2), which tells what the reply said even if the inode ignores it. */
 int attr_get(struct kernel *k, struct inode *in, struct fuse_attr *ret_attr);
 /* Drops the pages FIRST to LAST; waits for those that a request holds (K7). */

@@ -178,7 +178,7 @@ int sys_read(struct kernel *k, int fd, void *buf, unsigned len, unsigned off)
 
 	if (f->fopen & FOPEN_DIRECT_IO)
 		return ask_read(k, f, buf, len, off);
-	r = k->auto_inval || off + len > in->attr.size ? attr_refresh(k, in) : 0; /* K6 */
+	r = k->auto_inval || off + len > in->attr.size ? attr_refresh_open(k, f) : 0; /* K6 */
 	while (!r && at < MIN(off + len, in->attr.size)) {
 		unsigned end;
 

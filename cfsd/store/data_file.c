@@ -313,12 +313,9 @@ static int file_length(struct data *data, uint64_t ino, uint64_t *ret_length)
  */
 static void stream_out(int fd, uint64_t off, uint64_t len)
 {
-	/* The first piece that shows the file to be long takes its beginning along. */
-	uint64_t from = off < STREAM_KEPT + len ? 0 : off;
-
 	if (len < STREAM_PIECE || off < STREAM_KEPT)
 		return;
-	sync_file_range(fd, (off_t)from, (off_t)(off + len - from), SYNC_FILE_RANGE_WRITE);
+	sync_file_range(fd, (off_t)off, (off_t)len, SYNC_FILE_RANGE_WRITE);
 	if (off >= 2 * STREAM_KEPT)
 		posix_fadvise(fd, (off_t)(off - 2 * STREAM_KEPT), (off_t)(STREAM_KEPT + len), POSIX_FADV_DONTNEED);
 }

@@ -213,16 +213,11 @@ static void note_name(const struct request *r, const struct op_outcome *outcome)
 	name_log_note(r->v->serving->names, outcome->dir, &c);
 }
 
-static void tell_names(struct request *r)
+static void tell_names(struct request *r, const struct op_outcome *outcome)
 {
-	const struct msg_getattr_req *msg = r->msg;
-	struct msg_getattr_rep *rep = r->rep;
-
-	if (!(rep->tokens & TOKEN_NAMES))
-		return;
-	name_log_read(r->v->serving->names, &rep->attr, msg->names_from, &r->scratch);
+	name_log_read(r->v->serving->names, outcome->names.dir, outcome->names.from, &r->scratch);
 	if (!r->scratch.err)
-		rep->names = (struct wire_blob){ r->scratch.buf, (uint32_t)r->scratch.len };
+		*outcome->names.field = (struct wire_blob){ r->scratch.buf, (uint32_t)r->scratch.len };
 }
 
 int token_io_grant(struct request *r)
@@ -244,8 +239,8 @@ int token_io_grant(struct request *r)
 		*g[0].tokens |= token_grant_listing(tokens, &r->stamps[0], *outcome.listed, now);
 	if (v->serving->names && outcome.dir)
 		note_name(r, &outcome);
-	if (v->serving->names && r->kind->type == MSG_getattr)
-		tell_names(r);
+	if (v->serving->names && outcome.names.from && g[0].tokens && *g[0].tokens & TOKEN_NAMES)
+		tell_names(r, &outcome);
 	/* The next server must know who may store before that one does: the reply waits for this record. */
 	return g[0].tokens && *g[0].tokens & TOKEN_STORE ? commit_notes(v) : 0;
 }

@@ -104,6 +104,11 @@ struct op_outcome {
 	const struct wire_attr *file;	       /* the file of op_needs.bytes after a change */
 	const struct wire_attr *dir;	       /* the directory after it has made or removed op_needs.names[0], and no other name */
 	const struct wire_attr *made;	       /* what that name leads to; NULL: it is removed */
+	struct {
+		uint64_t from; /* not 0: with TOKEN_NAMES, the reply may tell the changes of DIR from this count on */
+		const struct wire_attr *dir;
+		struct wire_blob *field;
+	} names;
 	bool idle;			       /* it changed nothing after all */
 	bool misfit;			       /* the reply cannot be one to this request */
 	uint64_t touched[2];		       /* files whose names or extended attributes it changed */

@@ -36,18 +36,18 @@ int address_replace(const char *state_dir, struct node_identity *id, bool tells)
 	_cleanup_config_ const struct config *c = NULL;
 	int r = node_identity_load(state_dir, id);
 	const struct node_identity old = *id;
-	struct node_address to = own_address_of(id);
+	struct node_address to;
 
-	if (!r && !own_address_is_missing(id))
+	if (!r && !own_address_is_incomplete(id))
 		return 0;
 	config_recall(state_dir, id, &c);
 	if (!r)
-		r = c ? own_address_find_successor(c, id, to.host) : -ENOMEM;
+		r = c ? own_address_find_successor(c, id, &to) : -ENOMEM;
 	if (!r)
 		r = own_address_change(state_dir, c, id, &to);
 	if (!r)
-		log_warn("cfsd", "the address %s is gone: node %s takes %s instead", old.host,
-			 id->name, id->host);
+		log_warn("cfsd", "the address %s is gone: node %s takes %s instead",
+			 HOSTS_TEXT(&old), id->name, HOSTS_TEXT(id));
 	else if (tells)
 		tell_why_not(id, r);
 	return r;
@@ -57,19 +57,19 @@ static void look(uv_timer_t *t)
 {
 	struct address_watch *w = t->data;
 	const struct cfsd *d = w->cfsd;
-	char host[CONFIG_ADDRESS_MAX];
+	struct node_address to;
 	int r;
 
-	w->missing_ms = own_address_is_missing(&d->id) ? w->missing_ms + LOOK_MS : 0;
+	w->missing_ms = own_address_is_incomplete(&d->id) ? w->missing_ms + LOOK_MS : 0;
 	if (w->missing_ms < ADDRESS_PATIENCE_MS || !d->config)
 		return;
 	r = d->config->level < CONFIG_NODE_CHANGE_LEVEL ?
 		    -EOPNOTSUPP :
-		    own_address_find_successor(d->config, &d->id, host);
+		    own_address_find_successor(d->config, &d->id, &to);
 	if (!r) {
 		uv_timer_stop(t);
 		w->replaced(w->cfsd);
-	} else if (w->missing_ms == ADDRESS_PATIENCE_MS) {
+	} else if (w->missing_ms == ADDRESS_PATIENCE_MS && own_address_is_missing(&d->id)) {
 		tell_why_not(&d->id, r);
 	}
 }

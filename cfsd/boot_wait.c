@@ -66,8 +66,12 @@ void boot_wait_for_address(const char *state_dir, struct node_identity *id, cons
 {
 	char what[CONFIG_ADDRESS_MAX + 64];
 
-	if (!own_address_is_missing(id))
+	if (!own_address_is_missing(id)) {
+		/* A node with several addresses waits for none, but one may have changed. */
+		if (*id->other_hosts)
+			address_replace(state_dir, id, false);
 		return;
+	}
 	snprintf(what, sizeof(what), "this machine does not have the node's address %s", id->host);
 	announce(n, what);
 	waits(ctx);

@@ -479,11 +479,11 @@ static void on_address_replaced(struct cfsd *cfsd)
 	if (d->is_stopping)
 		return;
 	if (!d->notify.address_len) {
-		log_warn("cfsd", "the address %s is gone: restart cfsd, or run cfs up --address NEW", cfsd->id.host);
+		log_warn("cfsd", "the address %s is gone: restart cfsd, or run cfs up --address NEW", HOSTS_TEXT(&cfsd->id));
 		return;
 	}
 	d->is_stopping = d->has_lost_address = true;
-	log_warn("cfsd", "the address %s is gone: exiting, to be started again at the new one", cfsd->id.host);
+	log_warn("cfsd", "the address %s is gone: exiting, to be started again at the new one", HOSTS_TEXT(&cfsd->id));
 	shutdown_wait(&d->shutdown, stop);
 }
 

@@ -48,7 +48,7 @@ int cli_check_disks(const char *verb)
 
 bool cli_node_tell_wait(const char *verb, const struct cli_node *n)
 {
-	char host[CONFIG_ADDRESS_MAX];
+	struct node_address to;
 
 	if (!own_address_is_missing(&n->id))
 		return false;
@@ -57,7 +57,7 @@ bool cli_node_tell_wait(const char *verb, const struct cli_node *n)
 		print_error("cfs up --address can change it only after cfs upgrade, which needs the node at its old address\n");
 	else
 		print_error("If the address has changed, run cfs up --address %s\n",
-			    own_address_find_successor(n->config, &n->id, host) < 0 ? "NEW" : host);
+			    own_address_find_successor(n->config, &n->id, &to) < 0 ? "NEW" : HOSTS_TEXT(&to));
 	return true;
 }
 

@@ -71,22 +71,39 @@ bool own_address_is_unrecorded(const struct config *c, const struct node_identit
 bool own_address_has_moved(const struct config *c, const struct node_identity *id)
 {
 	const struct config_node *n = config_node_by_id(c, id->id);
-	struct host_list hosts;
+	struct host_list hosts, recorded;
 
 	if (!own_address_is_unrecorded(c, id))
 		return false;
 	hosts = host_list_of(id->host, id->other_hosts);
-	return n->port != id->port || !host_list_has(&hosts, n->host);
+	recorded = host_list_of(n->host, n->other_hosts);
+	for (size_t i = 0; i < recorded.nr; i++)
+		if (n->port == id->port && host_list_has(&hosts, recorded.v[i]))
+			return false;
+	return true;
+}
+
+static size_t count_missing(const struct host_list *hosts)
+{
+	size_t nr = 0;
+
+	for (size_t i = 0; i < hosts->nr; i++)
+		nr += boot_lacks_address(hosts->v[i]);
+	return nr;
 }
 
 bool own_address_is_missing(const struct node_identity *id)
 {
 	const struct host_list hosts = host_list_of(id->host, id->other_hosts);
 
-	for (size_t i = 0; i < hosts.nr; i++)
-		if (!boot_lacks_address(hosts.v[i]))
-			return false;
-	return true;
+	return count_missing(&hosts) == hosts.nr;
+}
+
+bool own_address_is_incomplete(const struct node_identity *id)
+{
+	const struct host_list hosts = host_list_of(id->host, id->other_hosts);
+
+	return count_missing(&hosts) > 0;
 }
 
 /* ---- the successor of a missing address ---- */
@@ -120,7 +137,7 @@ const struct ip *own_address_choose(const struct config *c, const struct node_id
 		if (network_has(ip, id->host)) {
 			near_old = ip;
 			nr_near_old++;
-		} else if (network_has_peer(ip, c, id->id)) {
+		} else if (!*id->other_hosts && network_has_peer(ip, c, id->id)) {
 			near_peer = ip;
 			nr_near_peer++;
 		}
@@ -154,8 +171,8 @@ static struct ip ip_of_interface(const struct ifaddrs *i)
 	return ip;
 }
 
-int own_address_find_successor(const struct config *c, const struct node_identity *id,
-			       char ret_host[CONFIG_ADDRESS_MAX])
+static int find_successor(const struct config *c, const struct node_identity *id,
+			  char ret_host[CONFIG_ADDRESS_MAX])
 {
 	_cleanup_free_ struct ip *local = NULL;
 	const struct ip *chosen;
@@ -179,6 +196,27 @@ int own_address_find_successor(const struct config *c, const struct node_identit
 		return -EADDRNOTAVAIL;
 	ip_format(chosen, ret_host);
 	return 0;
+}
+
+int own_address_find_successor(const struct config *c, const struct node_identity *id,
+			       struct node_address *ret_address)
+{
+	struct host_list hosts = host_list_of(id->host, id->other_hosts);
+	struct node_identity missing = *id;
+	int r = -EADDRNOTAVAIL;
+
+	for (size_t i = 0; i < hosts.nr; i++) {
+		char host[CONFIG_ADDRESS_MAX];
+
+		memcpy(missing.host, hosts.v[i], sizeof(missing.host));
+		if (boot_lacks_address(missing.host) && find_successor(c, &missing, host) == 0 &&
+		    !host_list_has(&hosts, host)) {
+			memcpy(hosts.v[i], host, sizeof(host));
+			r = 0;
+		}
+	}
+	*ret_address = node_address_make(id->id, hosts.v[0], id->port);
+	return r ?: host_list_others(&hosts, ret_address->other_hosts);
 }
 
 /* ---- the change ---- */

@@ -11,22 +11,28 @@ struct node_address own_address_of(const struct node_identity *id);
 void own_address_set(struct node_identity *id, const struct node_address *a);
 /* The node's addresses have changed, and C still has the old ones. Pure. */
 bool own_address_is_unrecorded(const struct config *c, const struct node_identity *id);
-/* The same, and the node no longer listens at the first of those. Pure. */
+/* The same, and the node listens at none of those. Pure. */
 bool own_address_has_moved(const struct config *c, const struct node_identity *id);
 /* This machine has none of the node's addresses. */
 bool own_address_is_missing(const struct node_identity *id);
+/* It lacks at least one. */
+bool own_address_is_incomplete(const struct node_identity *id);
 /* The address from which this machine reaches HOST. 0 or -errno. */
 int own_address_toward(const char *host, char ret_host[CONFIG_ADDRESS_MAX]);
 
 /*
  * Which of the addresses in LOCAL, with their prefixes, replaces that of ID: the only one in its
- * network or, if there is none, in a network of other nodes. NULL: none, or several. Pure.
+ * network or, if there is none and the node has no other address, in a network of other nodes.
+ * NULL: none, or several. Pure.
  */
 const struct ip *own_address_choose(const struct config *c, const struct node_identity *id,
 				    const struct ip *local, size_t nr_local);
-/* The same among this machine's addresses. 0, -EADDRNOTAVAIL, or another -errno. */
+/*
+ * The node's addresses, with such a successor among this machine's for each that is missing.
+ * 0, or -errno if none is replaced.
+ */
 int own_address_find_successor(const struct config *c, const struct node_identity *id,
-			       char ret_host[CONFIG_ADDRESS_MAX]);
+			       struct node_address *ret_address);
 
 /*
  * Gives the node a new address in its file `node`; the caller holds cfsd.lock. cfsd then has the

@@ -33,6 +33,8 @@ uses_link()
 	eventually 30 "the writer goes on" has_synced $(($(nr_synced) + 4))
 	(($(sent_on "$1") - before > 1000000))
 }
+restart_cfsd() { on "$1" sh -c 'kill $(cat /var/lib/cfs/cfsd.lock); flock /var/lib/cfs/cfsd.lock true; cfsd 2>>/tmp/cfsd.log'; }
+has_hosts() { [[ $(says node1 '",".join(s["nodes"][2]["hosts"])') == "$1" ]]; } # of node3
 silence() # NODE LINK
 {
 	on "$1" nft "add table inet cut
@@ -111,13 +113,21 @@ must_be "a new job" "$(on node3 cfs run --node node2 hostname </dev/null)" node2
 must_be "the epoch" "$(epoch)" "$before"
 
 step "the node starts without that address, and takes it up later"
-on node3 sh -c 'kill $(cat /var/lib/cfs/cfsd.lock); flock /var/lib/cfs/cfsd.lock true; cfsd 2>>/tmp/cfsd.log'
+restart_cfsd node3
 must_go_on
 eventually 30 "all replicas are in sync" copies_in_sync node1 3
 on node3 ip address add 10.96.0.3/24 dev stor0
 on node3 ip link set stor0 up
 eventually 40 "traffic returns to the first network" uses_link stor0
 eventually 20 "the cluster is healthy" is_healthy
+
+step "one of its addresses has a new lease"
+on node3 ip address flush dev stor0
+on node3 ip address add 10.96.0.33/24 dev stor0
+restart_cfsd node3
+eventually 20 "the cluster knows the new address" has_hosts 10.96.0.33,10.99.0.3
+must_go_on
+eventually 30 "the cluster is healthy" is_healthy
 
 step "nothing was lost"
 on node3 touch /tmp/stop

@@ -220,7 +220,7 @@ Test(node, each_address_has_one_holder)
 	cr_assert_eq(config_node_at(c, &other)->id, 2);
 }
 
-Test(node, a_node_that_keeps_its_first_address_has_not_moved)
+Test(node, a_node_that_keeps_an_address_has_not_moved)
 {
 	struct node_identity id = { .id = 2 };
 
@@ -229,4 +229,6 @@ Test(node, a_node_that_keeps_its_first_address_has_not_moved)
 	cr_assert_not(own_address_has_moved(c, &id));
 	own_address_set(&id, &AT_ALL(2, "10.1.0.2", "10.2.0.2"));
 	cr_assert(own_address_has_moved(c, &id));
+	cr_assert_eq(MOVE(AT_ALL(2, "10.0.0.2", "10.2.0.2")), 0);
+	cr_assert_not(own_address_has_moved(c, &id));
 }

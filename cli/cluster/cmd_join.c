@@ -242,7 +242,8 @@ int cmd_join(int argc, char **argv)
 	status = new_node_join(&a, &id);
 	if (status)
 		return status;
-	printf("%s is node %u of cluster %s%s. Now start cfsd.\n", id.name, id.id, id.cluster_name, a.witness ? ", a witness" : "");
+	printf("%s is node %u of cluster %s%s. Now start cfsd%s.\n", id.name, id.id, id.cluster_name, a.witness ? ", a witness" : "",
+	       a.no_check ? ", unless this machine only mounts" : "");
 	if (!pid_max_all_fit("/proc", id.pid_bits, why))
 		print_error("cfs join: cfsd will not start yet: %s\n", why);
 	return 0;

@@ -93,6 +93,8 @@ static error_t parse_verb(int key, char *arg, struct argp_state *state)
 		o++;
 	if (o->flag)
 		*o->flag = true;
+	if (o->text && *o->text && !strcmp(o->name, "address"))
+		print_error("%s: only the last --address counts: separate several addresses with commas\n", state->name);
 	if (o->text)
 		*o->text = arg;
 	/* argp sets this again before each call. */

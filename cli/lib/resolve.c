@@ -123,8 +123,13 @@ int cli_resolve_addresses(const char *verb, const char *option, const char *text
 	struct host_list hosts = { 0 };
 	uint16_t port = 0;
 
-	for (char *rest = copy; rest && !fault;)
-		fault = add_address(strsep(&rest, ","), &hosts, &port);
+	for (char *rest = copy; rest && !fault;) {
+		char *item = strsep(&rest, ",");
+		const struct text t = input_trim(input_of(item));
+
+		item[t.end - item] = '\0';
+		fault = add_address(t.p, &hosts, &port);
+	}
 	if (!fault && host_list_others(&hosts, a->other_hosts) < 0)
 		fault = "it is too long";
 	if (fault) {

@@ -10,6 +10,7 @@
 #include "cli/node/own_key.h"
 #include "cluster/config/config_keys.h"
 #include "common/clock.h"
+#include "common/array.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "wire/errors.h"
@@ -32,13 +33,14 @@ struct watch {
 	uint64_t progress_ms;
 };
 
-/* NOLINTNEXTLINE(readability-non-const-parameter): argp's prototype */
 static error_t parse(int key, char *arg, struct argp_state *state)
 {
 	struct args *a = state->input;
 
 	if (key == ARGP_KEY_ARG) {
-		a->names[a->nr_names++] = arg;
+		for (char *name; (name = strsep(&arg, ", "));)
+			if (*name && ARRAY_ADD(a->names, a->nr_names, name))
+				return ENOMEM;
 	} else if (key == ARGP_KEY_END && a->ca && a->nr_names) {
 		argp_error(state, "--ca replaces the keys of all nodes too: name none");
 	} else if (key == ARGP_KEY_END && !a->ca && !a->nr_names) {
@@ -222,8 +224,8 @@ static int replace(struct watch *w, const struct args *a)
 
 int cmd_key_replace(int argc, char **argv)
 {
-	_cleanup_free_ char **names = calloc((size_t)argc, sizeof(*names));
-	struct args a = { .names = names };
+	_cleanup_free_ char **names = NULL;
+	struct args a = { 0 };
 	const struct cli_option options[] = {
 		{ "ca", 'c', NULL, 0, "Replace the CA, and with it the keys of all nodes",
 		  .flag = &a.ca },
@@ -238,13 +240,12 @@ int cmd_key_replace(int argc, char **argv)
 	_cleanup_free_ uint32_t *pending = NULL;
 	struct watch w = { .n = &n };
 
-	if (!names)
-		abort();
 	cli_parse(argc, argv, options, parse,
 		  "Gives nodes, or the cluster's CA, new keys while everything keeps running.\v"
 		  "A node that is down gets its key when it returns. On a machine that only "
 		  "mounts, run the command there.",
 		  &a);
+	names = a.names;
 	if (cli_connect("key", &n, ASK_MS) < 0)
 		return 1;
 	if (n.config->level < CONFIG_KEYS_LEVEL) {

@@ -97,9 +97,23 @@ static void print_unreachable(const struct health_report *r)
 }
 
 /* A node with one address need not be on all networks. */
+static bool is_on_all_networks(const struct health_report *r, size_t source)
+{
+	return r->map.has_answered[source] && *node_at(r, source)->other_hosts;
+}
+
+/* False also if the link of SOURCE is to blame: a third node reaches TARGET there, and has lost an
+ * address of SOURCE. */
 static bool has_failed(const struct health_report *r, size_t source, size_t target, size_t host)
 {
-	return r->map.failed_hosts[source][target] & 1u << host && *node_at(r, source)->other_hosts;
+	const struct health_map *m = &r->map;
+
+	for (size_t third = 0; source < m->nr_targets && third < m->nr_sources; third++)
+		if (third != source && third != target && is_on_all_networks(r, third) &&
+		    !(m->failed_hosts[third][target] & 1u << host) &&
+		    m->failed_hosts[third][source])
+			return false;
+	return m->failed_hosts[source][target] & 1u << host && is_on_all_networks(r, source);
 }
 
 static void add_failed_network(const struct health_report *r, size_t target, size_t host,

@@ -66,6 +66,7 @@ on node1 kill "$saved"
 
 step "what is refused changes nothing"
 must_fail "there is no node node9" on node1 cfs key replace node1 node9
+must_fail "there is no node node9" on node1 cfs key replace node1,node9
 must_fail "name a node, or give --ca" on node1 cfs key replace
 must_fail "name none" on node1 cfs key replace --ca node1
 are_due || fail "keys are due: $(on node1 cfs key list)"

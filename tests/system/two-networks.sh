@@ -58,11 +58,12 @@ must_fail "same address twice" on node1 cfs up --address 10.96.0.1,10.96.0.1
 must_fail "same port" on node1 cfs up --address 10.96.0.1:7480,10.99.0.1:7490
 must_fail "must be HOST" on node1 cfs up --address 10.96.0.1,
 must_fail "10.99.0.77 is not an address of this machine" on node1 cfs up --address 10.96.0.1,10.99.0.77
+must_fail "only the last --address counts" on node1 cfs up --address 10.96.0.1 --address 10.99.0.77
 must_fail "only from level 9" on node1 cfs up --address 10.96.0.1,10.99.0.1 --level 8
 
 step "a first node, a joining node and a running node get two addresses"
 on node1 cfs up --address 10.96.0.1,10.99.0.1 >/dev/null
-on node2 cfs up --address 10.96.0.2,10.99.0.2 "$(on node1 cfs token)" >/dev/null
+on node2 cfs up --address "10.96.0.2, 10.99.0.2" "$(on node1 cfs token)" >/dev/null
 on node3 cfs up --address 10.99.0.3 "$(on node1 cfs token)" >/dev/null
 must_fail "address of node node2" on node3 cfs up --address 10.96.0.3,10.99.0.2
 on node3 cfs up --address 10.96.0.3,10.99.0.3 >/dev/null
@@ -92,6 +93,7 @@ silence node1 stor0
 must_go_on
 uses_link eth0 || fail "the second network carries nothing"
 status_says node2 "cannot reach node1 at 10.96.0.1" || fail "cfs status does not tell of the link"
+status_says node2 "cannot reach node3" && fail "cfs status blames a link that works"
 must_fail "DEGRADED" on node2 cfs status --check
 must_be "a new job" "$(on node1 cfs run --node node3 hostname </dev/null)" node3
 on node1 nft delete table inet cut

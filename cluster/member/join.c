@@ -323,13 +323,26 @@ struct making {
 	struct join_token token;
 };
 
-static void add_address(struct join_token *t, const struct config_node *n)
+static void add_address(struct join_token *t, const struct config_node *n, const char *host)
 {
 	if (t->nr_addresses == TOKEN_ADDRESSES_MAX)
 		return;
-	strcpy(t->address[t->nr_addresses].host, n->host);
+	strcpy(t->address[t->nr_addresses].host, host);
 	memcpy(t->address[t->nr_addresses].key, n->key, sizeof(n->key));
 	t->address[t->nr_addresses++].port = n->port;
+}
+
+/* The voters and SELF; and all addresses of SELF, for a machine that is not on the preferred network. */
+static void add_addresses(struct join_token *t, const struct config *c, uint32_t self)
+{
+	const struct config_node *own = config_node_by_id(c, self);
+	const struct host_list hosts = host_list_of("", own ? own->other_hosts : NULL);
+
+	for (const struct config_node *n = c->nodes; n < c->nodes + c->nr_nodes; n++)
+		if (n == own || (n->voter && t->nr_addresses + hosts.nr - (own && own < n) < TOKEN_ADDRESSES_MAX))
+			add_address(t, n, n->host);
+	for (size_t i = 1; i < hosts.nr; i++)
+		add_address(t, own, hosts.v[i]);
 }
 
 static void made(void *ctx, int status, uint32_t result)
@@ -369,9 +382,7 @@ static void make_token(struct cluster *cl, struct rpc_req *rq, uint32_t ttl_s, u
 	m->rq = rq;
 	m->token.uses = uses;
 	memcpy(m->token.ca_sha256, config_ca(cl->config, &cl->keys.own), sizeof(m->token.ca_sha256));
-	for (size_t i = 0; i < cl->config->nr_nodes; i++)
-		if (cl->config->nodes[i].voter || cl->config->nodes[i].id == cl->id.id)
-			add_address(&m->token, &cl->config->nodes[i]);
+	add_addresses(&m->token, cl->config, cl->id.id);
 	join_token_hash(m->token.secret, sizeof(m->token.secret), sha256);
 	if (uses)
 		propose_cmd(cl, CMD_token_add_multi, &(struct cmd_token_add_multi){ hash, now + ttl_s, now, uses }, made, m);

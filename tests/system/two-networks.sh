@@ -64,7 +64,9 @@ must_fail "only from level 9" on node1 cfs up --address 10.96.0.1,10.99.0.1 --le
 step "a first node, a joining node and a running node get two addresses"
 on node1 cfs up --address 10.96.0.1,10.99.0.1 >/dev/null
 on node2 cfs up --address "10.96.0.2, 10.99.0.2" "$(on node1 cfs token)" >/dev/null
-on node3 cfs up --address 10.99.0.3 "$(on node1 cfs token)" >/dev/null
+on node3 ip link set stor0 down
+on node3 cfs up "$(on node1 cfs token)" >/dev/null
+on node3 ip link set stor0 up
 must_fail "address of node node2" on node3 cfs up --address 10.96.0.3,10.99.0.2
 on node3 cfs up --address 10.96.0.3,10.99.0.3 >/dev/null
 must_be "the addresses" "$(says node1 '*(",".join(n["hosts"]) for n in s["nodes"])')" \

@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <utlist.h>
 
@@ -82,6 +83,7 @@ static void detach(struct rpc_conn *conn)
 	conn->is_dirty = false;
 	rpc_due_remove(rpc, &conn->setup);
 	rpc_due_remove(rpc, &conn->trim);
+	rpc_due_remove(rpc, &conn->redial);
 	DL_FOREACH_SAFE(conn->reqs, rq, next) {
 		rq->conn = NULL;
 		DL_DELETE(conn->reqs, rq);
@@ -335,8 +337,8 @@ static void hello_done(void *ctx, int status, const void *msg)
 	struct rpc_conn *conn = ctx;
 	const struct msg_hello_rep *rep = msg;
 
-	/* The connection ended before it was up; its own reason is the better one. */
-	if (conn->state == CONN_OVER)
+	/* The connection ended before it was up; its own reason is the better one. Or it dials again. */
+	if (conn->state == CONN_OVER || conn->state == CONN_OPENING)
 		return;
 	if (!status) {
 		conn->peer.level = rep->version;
@@ -444,8 +446,13 @@ static void stream_closed(void *ctx)
 {
 	struct rpc_conn *conn = ctx;
 
+	if (conn->nr_former_streams) {
+		conn->nr_former_streams--;
+		return;
+	}
 	frame_parser_release(&conn->parser);
 	rpc_unref(conn->rpc);
+	free(conn->hosts);
 	free(conn->note);
 	free(conn);
 }
@@ -571,6 +578,44 @@ void rpc_accepted(void *ctx, struct stream *s)
 	rpc->transport->ops->attach(s, &stream_events, conn);
 }
 
+/* A link that drops only large packets lets TCP connect, and stalls the handshake. So the other addresses get one try. */
+static void redial(struct rpc_due *due)
+{
+	struct rpc_conn *conn = (struct rpc_conn *)((char *)due - offsetof(struct rpc_conn, redial));
+	const char *stalled = conn->ops->paths->host(conn->stream);
+	struct host_list hosts = { 0 };
+	struct stream *s;
+
+	if (conn->state >= CONN_UP || conn->err || conn->next_id > 1 || conn->paths || !stalled)
+		return;
+	for (size_t i = 0; i < conn->hosts->nr; i++)
+		if (strcmp(conn->hosts->v[i], stalled) != 0)
+			memcpy(hosts.v[hosts.nr++], conn->hosts->v[i], HOST_SIZE);
+	/* Last, because the daemon may only be slow. */
+	if (hosts.nr < HOSTS_MAX)
+		snprintf(hosts.v[hosts.nr++], HOST_SIZE, "%s", stalled);
+	if (conn->ops->paths->connect(conn->rpc->transport, &hosts, conn->port, &stream_events, conn, &s) < 0)
+		return;
+	conn->state = CONN_OPENING;
+	conn->nr_former_streams++;
+	conn->ops->close(conn->stream);
+	conn->stream = s;
+	rpc_complete_all(conn, -ECANCELED);
+	frame_parser_release(&conn->parser);
+	frame_parser_init(&conn->parser, RPC_NEW_FRAME_MAX);
+}
+
+/* Without memory it does not. */
+static void redial_later(struct rpc_conn *conn, const struct host_list *hosts, uint32_t timeout_ms)
+{
+	conn->hosts = malloc(sizeof(*hosts));
+	if (!conn->hosts)
+		return;
+	*conn->hosts = *hosts;
+	conn->redial.expired = redial;
+	rpc_due_add(conn->rpc, &conn->redial, MIN(timeout_ms / 2, RPC_REDIAL_MS));
+}
+
 /* To the socket file PATH, or without one to PORT at HOST, and at OTHERS unless they are NULL. */
 static int dial(struct rpc *rpc, const char *path, const char *host, const char *others, uint16_t port, uint32_t timeout_ms,
 		const struct rpc_conn_events *events, void *ctx, struct rpc_conn **ret_conn)
@@ -588,6 +633,8 @@ static int dial(struct rpc *rpc, const char *path, const char *host, const char 
 		const struct host_list hosts = host_list_of(host, others);
 
 		r = ops->paths->connect(rpc->transport, &hosts, port, &stream_events, conn, &s);
+		if (!r)
+			redial_later(conn, &hosts, timeout_ms);
 	} else {
 		r = ops->connect(rpc->transport, host, port, &stream_events, conn, &s);
 	}

@@ -22,6 +22,7 @@ enum {
 	RPC_TRIM_MS = 5000,		  /* a large send buffer is freed after this time */
 	RPC_NEW_FRAME_MAX = 128 << 10,	  /* largest body before hello */
 	RPC_NEW_TIMEOUT_MS = 20000,	  /* an accepted connection that has not said hello; long enough to join */
+	RPC_REDIAL_MS = 1000,		  /* a handshake that takes longer starts over at another address */
 	RPC_PATIENCE_MS = 15000,	  /* with rpc_conn_be_patient(), a daemon whose machine answers */
 	RPC_PATIENCE_LOOK_MS = 250,	  /* meanwhile a machine that owes an answer for this long is gone */
 	RPC_COMPLAIN_MS = 10000,	  /* between two lines about connections displaced, */
@@ -150,6 +151,9 @@ struct rpc_call {
 struct rpc_conn {
 	struct rpc_due setup; /* first member; until up */
 	struct rpc_due trim;
+	struct rpc_due redial; /* until up, if the node has several addresses */
+	struct host_list *hosts; /* those */
+	unsigned nr_former_streams; /* that are not closed yet */
 	struct rpc *rpc;
 	struct stream *stream;
 	const struct transport_ops *ops; /* of the stream */

@@ -69,6 +69,7 @@ struct stream {
 	struct tcp_paths *paths; /* if it is set, it reads and writes in place of `handle` */
 	uint64_t nr_written, nr_read; /* bytes of `handle` since the handshake began */
 	char address[64];
+	char host[HOST_SIZE]; /* that has won the race */
 };
 
 static inline bool tcp_stream_wants_bytes(const struct stream *s)

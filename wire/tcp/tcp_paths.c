@@ -451,7 +451,7 @@ void tcp_paths_use_spare(struct stream *s)
 
 const char *tcp_paths_host(const struct stream *s)
 {
-	return s->paths->current->host;
+	return s->paths ? s->paths->current->host : *s->host ? s->host : NULL;
 }
 
 const char *tcp_paths_spare_host(const struct stream *s)

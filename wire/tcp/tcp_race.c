@@ -5,6 +5,7 @@
  */
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
@@ -126,6 +127,7 @@ static void win(struct tcp_race *race, struct attempt *a)
 	if (r < 0)
 		close(fd);
 	tcp_format_address(&a->address, s->address, sizeof(s->address));
+	memcpy(s->host, race->hosts.v[a - race->attempts], sizeof(s->host));
 	finish(race, r);
 }
 

@@ -31,10 +31,15 @@ static bool is_server_address(int (*get)(int, __SOCKADDR_ARG, socklen_t *), int 
 	       ntohs(a.sin_port) == net.port && a.sin_addr.s_addr == inet_addr(host);
 }
 
-static void set_network(const char *host, bool works)
+static void drop_packets(const char *host, uint32_t from_len)
 {
-	struct sock_filter verdict = BPF_STMT(BPF_RET | BPF_K, works ? UINT32_MAX : 0);
-	const struct sock_fprog filter = { 1, &verdict };
+	struct sock_filter program[] = {
+		BPF_STMT(BPF_LD | BPF_W | BPF_LEN, 0),
+		BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, from_len, 0, 1),
+		BPF_STMT(BPF_RET | BPF_K, 0),
+		BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
+	};
+	const struct sock_fprog filter = { sizeof(program) / sizeof(*program), program };
 
 	for (int fd = 0; fd < FDS; fd++)
 		if (is_server_address(getsockname, fd, host) ||
@@ -42,6 +47,11 @@ static void set_network(const char *host, bool works)
 			cr_assert_eq(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter,
 						sizeof(filter)),
 				     0);
+}
+
+static void set_network(const char *host, bool works)
+{
+	drop_packets(host, works ? UINT32_MAX : 0);
 }
 
 static const char *other_hosts(void *ctx, const char *host, uint16_t port)
@@ -215,6 +225,27 @@ Test(paths, a_new_connection_takes_another_address)
 	cr_assert(strstr(rpc_conn_peer(conn)->address, THIRD));
 	ask(conn, 100);
 	must_get(1);
+}
+
+static void must_connect_despite_drops(uint32_t from_len)
+{
+	struct rpc_conn *conn;
+
+	drop_packets(FIRST, from_len);
+	conn = connect_to_first();
+	cr_assert(strstr(rpc_conn_peer(conn)->address, SECOND));
+	ask(conn, 100);
+	must_get(1);
+}
+
+Test(paths, a_handshake_that_stalls_at_once_starts_over_elsewhere)
+{
+	must_connect_despite_drops(100);
+}
+
+Test(paths, so_does_one_that_stalls_at_the_certificate)
+{
+	must_connect_despite_drops(500);
 }
 
 Test(paths, a_dial_fails_when_all_addresses_refuse)

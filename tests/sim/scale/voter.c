@@ -222,7 +222,7 @@ static struct config *first_config(void)
 	c->level = LEVEL_NEWEST;
 	c->pid_bits = CONFIG_PID_BITS_MIN;
 	strcpy(c->name, "sim");
-	*config_add_node(c, 1) = (struct config_node){ 1, "node1", "10.0.0.1", 7480,
+	*config_add_node(c, 1) = (struct config_node){ 1, "node1", "10.0.0.1", .port = 7480,
 						       .voter = true };
 	*config_add_fs(c,
 		       1) = (struct config_fs){ 1,     "root", "/",   1, 1,

@@ -27,6 +27,8 @@ start_from_fixture()
 	local node pid pids=()
 	# Virtual machines often lack protection keys, and the saved program has none.
 	export CFS_CPU_IGNORE=pku,ospke
+	# Without these the restart would be refused before it resets the files.
+	CFS_CPU_IGNORE+=,rtm,avx512f,avx512dq,avx512cd,avx512bw,avx512vl
 	lab up 3 --no-start
 	for node in "${nodes[@]}"; do
 		on "$node" tar -C /var/lib/cfs --strip-components 1 --xattrs -xJf "$fixture/state.tar.xz" "$node"
@@ -88,8 +90,9 @@ check_checkpoint()
 	local said status=0
 	on node1 sh -c 'echo later >>/cluster/job/log; echo >/cluster/job/go'
 	said=$(on node2 cfs restart --force /cluster/job/checkpoint </dev/null 2>&1) || status=$?
-	if [[ $status != 7 && $said == *"criu: "* ]] && ! on node2 "$fixtures/machine" | diff "$fixture/machine" -; then
-		step "   CRIU cannot restore it on this machine, which differs as shown: $said"
+	# 132 is SIGILL: the C library has chosen instructions that this processor lacks.
+	if [[ $status == 132 || ($status != 7 && $said == *"criu: "*) ]] && ! on node2 "$fixtures/machine" | diff "$fixture/machine" -; then
+		step "   it cannot run on this machine, which differs as shown: $said"
 		must_be "the file that the restart reset" "$(on node1 cat /cluster/job/log)" before
 		return
 	fi

@@ -33,8 +33,8 @@ static void run_commands(const uint8_t *data, size_t len)
 
 	c->cluster_id = 1;
 	c->next_node_id = 3;
-	*config_add_node(c, 1) = (struct config_node){ 1, "a", "h", 1, NODE_UP, true };
-	*config_add_node(c, 2) = (struct config_node){ 2, "b", "h", 2, NODE_UP, false };
+	*config_add_node(c, 1) = (struct config_node){ 1, "a", "h", .port = 1, NODE_UP, true };
+	*config_add_node(c, 2) = (struct config_node){ 2, "b", "h", .port = 2, NODE_UP, false };
 	*config_add_fs(c, 1) = (struct config_fs){ 1, "root", "/", 1, 1, { 1, 2 }, 2, { 1 }, 1 };
 	for (uint64_t index = 1; len > 0; index++) {
 		size_t n = data[0] < len - 1 ? data[0] : len - 1;

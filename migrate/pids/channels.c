@@ -88,7 +88,7 @@ unsigned channels_find(const struct tree *tree, pid_t pid, const char *cfs_type)
 
 	plan_devs_read(pid, cfs_type, &s.devs);
 	held_paths(pid, note, &s);
-	held_fds(pid, note, &s);
+	held_fds_cached(pid, note, &s);
 	free(s.relayed.v);
 	return s.found;
 }

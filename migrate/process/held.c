@@ -91,7 +91,7 @@ static void take_stat(struct held *h, const struct stat *st)
 }
 
 /* False when there is none any more. A running process may put another file in its place between two calls, so the name is read twice. */
-static bool read_link(struct held *h)
+static bool read_link_with(struct held *h, int stat_flags)
 {
 	const char *path = HELD_PATH(h);
 	char again[sizeof(h->link)];
@@ -102,11 +102,16 @@ static bool read_link(struct held *h)
 		len = n;
 		memcpy(h->link, again, (size_t)len);
 		h->link[len] = 0;
-		if (!stat(path, &st))
+		if (!fstatat(AT_FDCWD, path, &st, stat_flags))
 			take_stat(h, &st);
 		n = readlink(path, again, sizeof(again) - 1);
 	}
 	return n > 0;
+}
+
+static bool read_link(struct held *h)
+{
+	return read_link_with(h, 0);
 }
 
 static void read_fdinfo(struct held *h)
@@ -122,27 +127,42 @@ static void read_fdinfo(struct held *h)
 	}
 }
 
-bool held_fd(pid_t pid, int fd, struct held *ret_held)
+static bool read_fd(pid_t pid, int fd, int stat_flags, struct held *ret_held)
 {
 	*ret_held = (struct held){ .pid = pid, .kind = HELD_FD, .fd = fd };
-	if (!read_link(ret_held))
+	if (!read_link_with(ret_held, stat_flags))
 		return false;
 	read_fdinfo(ret_held);
 	return true;
 }
 
-int held_fds(pid_t pid, held_fn fn, void *ctx)
+static int walk_fds(pid_t pid, int stat_flags, held_fn fn, void *ctx)
 {
 	_cleanup_dir_ DIR *d = file_open_dir(PROC_PATH("%d/fd", pid));
 
 	DIR_FOREACH_NUMBER(d, fd) {
 		struct held h;
-		int r = held_fd(pid, fd, &h) ? fn(ctx, &h) : 0;
+		int r = read_fd(pid, fd, stat_flags, &h) ? fn(ctx, &h) : 0;
 
 		if (r)
 			return r;
 	}
 	return 0;
+}
+
+bool held_fd(pid_t pid, int fd, struct held *ret_held)
+{
+	return read_fd(pid, fd, 0, ret_held);
+}
+
+int held_fds(pid_t pid, held_fn fn, void *ctx)
+{
+	return walk_fds(pid, 0, fn, ctx);
+}
+
+int held_fds_cached(pid_t pid, held_fn fn, void *ctx)
+{
+	return walk_fds(pid, AT_STATX_DONT_SYNC, fn, ctx);
 }
 
 int held_fd_inodes(pid_t pid, held_inode_fn fn, void *ctx)

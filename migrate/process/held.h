@@ -57,6 +57,8 @@ typedef int (*held_fn)(void *ctx, const struct held *h);
 
 /* Calls FN for each. What goes away meanwhile is left out, the whole process too. */
 int held_fds(pid_t pid, held_fn fn, void *ctx);
+/* The same without asking a file server, which may hang: sizes and owners can be old. */
+int held_fds_cached(pid_t pid, held_fn fn, void *ctx);
 /* The same walk with the inodes only. It is cheaper, and asks no file server, so it suits all processes of a node. */
 typedef int (*held_inode_fn)(void *ctx, pid_t pid, int fd, uint64_t dev, uint64_t ino);
 int held_fd_inodes(pid_t pid, held_inode_fn fn, void *ctx);

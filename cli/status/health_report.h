@@ -26,10 +26,10 @@ int health_ask(const struct cli_node *n, const struct config *c, const bool *ans
 	       struct health_report *ret_report);
 void health_release(struct health_report *r);
 
-/* health_show.c */
-/* A text for each address of a node at which other nodes cannot reach it, though they can at
- * another. */
+/* health_networks.c. A text for each address that fails while its node has another that works. */
 json_t *health_failed_networks(const struct health_report *r);
+
+/* health_show.c */
 void health_print(const struct health_report *r);
 /* Adds its fields to the object ALL. */
 void health_add_json(const struct health_report *r, json_t *all);

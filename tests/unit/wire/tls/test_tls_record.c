@@ -16,18 +16,32 @@ enum { LEN = 3 * TLS_CONTENT_MAX + 77, ROOM = 2 * LEN, NR_VARIANTS = 4 };
 static struct tls_identity *id, *their_id;
 static struct tls_stream *ours;
 static struct wire_writer out;
+static SSL_CTX *their_ctx;
 static SSL *theirs;
 static uint8_t text[LEN], got[ROOM], wire[ROOM];
 
+static SSL_CTX *context_of(struct tls_identity *identity)
+{
+	SSL *ssl = tls_identity_new_ssl(identity);
+	SSL_CTX *ctx = SSL_get_SSL_CTX(ssl);
+
+	SSL_free(ssl);
+	return ctx;
+}
+
 static void up(void)
 {
+	SSL_CTX *our_ctx;
+
 	id = lone_identity();
 	their_id = lone_identity();
-	SSL_CTX_set_keylog_callback(their_id->ctx, NULL);
-	SSL_CTX_set1_cert_store(their_id->ctx, SSL_CTX_get_cert_store(id->ctx));
-	SSL_CTX_use_certificate(their_id->ctx, SSL_CTX_get0_certificate(id->ctx));
-	SSL_CTX_use_PrivateKey(their_id->ctx, SSL_CTX_get0_privatekey(id->ctx));
-	SSL_CTX_clear_chain_certs(their_id->ctx);
+	our_ctx = context_of(id);
+	their_ctx = context_of(their_id);
+	SSL_CTX_set_keylog_callback(their_ctx, NULL);
+	SSL_CTX_set1_cert_store(their_ctx, SSL_CTX_get_cert_store(our_ctx));
+	SSL_CTX_use_certificate(their_ctx, SSL_CTX_get0_certificate(our_ctx));
+	SSL_CTX_use_PrivateKey(their_ctx, SSL_CTX_get0_privatekey(our_ctx));
+	SSL_CTX_clear_chain_certs(their_ctx);
 	for (size_t i = 0; i < LEN; i++)
 		text[i] = (uint8_t)(i % 1000 < 500 ? i * 7 >> 2 : 0);
 }
@@ -69,7 +83,7 @@ static void connect_variant(int variant)
 
 	disconnect();
 	cr_assert_eq(tls_stream_new(id, we_serve, &out, &ours), 0);
-	theirs = SSL_new(their_id->ctx);
+	theirs = SSL_new(their_ctx);
 	SSL_set_bio(theirs, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()));
 	SSL_set_ciphersuites(theirs, variant & 2 ? "TLS_CHACHA20_POLY1305_SHA256" :
 						   "TLS_AES_128_GCM_SHA256");

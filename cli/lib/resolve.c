@@ -85,6 +85,8 @@ int cli_resolve_address(const char *text, char ret_host[CONFIG_ADDRESS_MAX], uin
 	return r;
 }
 
+static const char unresolved[] = "the name cannot be resolved";
+
 static bool has_port(const char *text)
 {
 	const char *colon = strrchr(text, ':');
@@ -100,7 +102,7 @@ static const char *add_address(const char *text, struct host_list *hosts, uint16
 	int r = cli_resolve_address(text, host, &given);
 
 	if (r == -ENOENT)
-		return "the name cannot be resolved";
+		return unresolved;
 	if (r < 0)
 		return "it must be HOST or HOST:PORT, without leading zeros";
 	if (hosts->nr == HOSTS_MAX)
@@ -134,7 +136,7 @@ int cli_resolve_addresses(const char *verb, const char *option, const char *text
 		fault = "it is too long";
 	if (fault) {
 		print_error("cfs %s: %s is not an address (%s): %s\n", verb, text, option, fault);
-		return -EINVAL;
+		return fault == unresolved ? -ENOENT : -EINVAL;
 	}
 	memcpy(a->host, hosts.v[0], sizeof(a->host));
 	a->port = port ?: a->port;

@@ -26,7 +26,7 @@ static void set_fact(size_t node, const char *key, const char *json)
 
 static void make_good_cluster(void)
 {
-	status.config = config = config_new();
+	status.config = status.health.config = config = config_new();
 	root = config_add_fs(config, 1);
 	*root = (struct config_fs){ .id = 1, .name = "root", .server = 1, .copies = NODES };
 	for (uint32_t i = 0; i < NODES; i++) {
@@ -57,6 +57,22 @@ static enum status_verdict verdict(void)
 {
 	status_judge(&status);
 	return status.verdict;
+}
+
+Test(verdict, a_failed_link_is_blamed_on_its_own_node)
+{
+	struct health_map *m = &status.health.map;
+
+	for (size_t i = 0; i < NODES; i++) {
+		sprintf(config->nodes[i].host, "10.0.0.%zu", i + 1);
+		sprintf(config->nodes[i].other_hosts, "10.1.0.%zu", i + 1);
+		m->failed_hosts[0][i] = m->failed_hosts[i][0] = i > 0;
+	}
+	cr_assert_eq(verdict(), STATUS_DEGRADED);
+	cr_assert_eq(json_array_size(status.problems), 1);
+	cr_assert(strstr(json_string_value(
+				 json_object_get(json_array_get(status.problems, 0), "text")),
+			 "n1 at 10.0.0.1"));
 }
 
 Test(verdict, counts_only_replicas_that_were_asked_for)

@@ -7,6 +7,7 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -15,13 +16,13 @@ static const char *fatal_path = "/root";
 static int replacement = -1;
 
 /* Replaces the C library's: the child ends between the readlink(2) and the stat(2) of that path. */
-int stat(const char *restrict path, struct stat *restrict st)
+int fstatat(int dir, const char *restrict path, struct stat *restrict st, int flags)
 {
 	if (child && strstr(path, fatal_path) && !kill(child, SIGKILL))
 		waitid(P_PID, (id_t)child, &(siginfo_t){ 0 }, WEXITED | WNOWAIT);
 	if (replacement >= 0 && strstr(path, "/fd/99"))
 		dup2(replacement, 99);
-	return fstatat(AT_FDCWD, path, st, 0);
+	return (int)syscall(SYS_newfstatat, dir, path, st, flags);
 }
 
 static int count(void *nr, const struct held *h)

@@ -74,7 +74,11 @@ prints "cfs job show --file web | grep -E '^(Restart|Nodes)='" "Restart=always|N
 must_be "keepalive" "$(user keepalive)" "$(user "cfs job list")"
 completes "spawndaemon -k -d w" web
 completes "spawndaemon -F 2 -B no" "node1 node2 node3"
-cfs_completes() { prints ". $CFS_SRCDIR/cli/completions/cfs; COMP_WORDS=($1); COMP_CWORD=\$((\${#COMP_WORDS[@]} - 1)); _cfs; echo \${COMPREPLY[*]}" "$2"; }
+# On a busy machine the completion gives up on a listing after two seconds, and offers nothing.
+cfs_completes()
+{
+	eventually 10 "$1 completes to $2" matches ". $CFS_SRCDIR/cli/completions/cfs; COMP_WORDS=($1); COMP_CWORD=\$((\${#COMP_WORDS[@]} - 1)); _cfs; echo \${COMPREPLY[*]}" "$2"
+}
 cfs_completes "cfs job stop one ''" "one two web"
 cfs_completes "cfs fs show ''" root
 cfs_completes "cfs job set web --after one,t" one,two

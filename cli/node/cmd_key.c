@@ -6,32 +6,13 @@
 #include "cli/lib/ask.h"
 #include "cli/lib/cmd.h"
 #include "cli/lib/json.h"
+#include "cli/node/show_args.h"
 #include "cluster/config/config_keys.h"
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "common/file_tree.h"
 
 enum { ASK_MS = 5000, HEX_LEN = 64 };
-
-struct args {
-	const char *subcommand, *node;
-	bool json;
-};
-
-/* NOLINTNEXTLINE(readability-non-const-parameter): argp's prototype */
-static error_t parse(int key, char *arg, struct argp_state *state)
-{
-	struct args *a = state->input;
-	const bool lacks_node = a->subcommand && !strcmp(a->subcommand, "show") && !a->node;
-
-	if (key == ARGP_KEY_ARG && (!a->subcommand || lacks_node))
-		*(lacks_node ? &a->node : &a->subcommand) = arg;
-	else if (key == ARGP_KEY_END && lacks_node)
-		argp_error(state, "the node is missing");
-	else
-		return ARGP_ERR_UNKNOWN;
-	return 0;
-}
 
 static json_t *describe(const uint8_t sha256[32], enum key_state state)
 {
@@ -78,7 +59,7 @@ static void print_table(const json_t *all)
 
 int cmd_key(int argc, char **argv)
 {
-	struct args a = { 0 };
+	struct show_args a = { 0 };
 	const struct cli_option options[] = {
 		{ "json", 'j', NULL, 0, "list, show: as JSON", .flag = &a.json },
 		{ 0 },
@@ -91,7 +72,7 @@ int cmd_key(int argc, char **argv)
 	json_t *shown;
 	int r;
 
-	cli_parse(argc, argv, options, parse,
+	cli_parse(argc, argv, options, show_args_parse,
 		  "Lists and replaces the keys of the nodes and of the cluster's CA.\v"
 		  "A key that is due or leaked is still accepted: its node has yet to replace it.",
 		  &a);

@@ -7,6 +7,7 @@
 #include "cli/lib/cmd.h"
 #include "cli/lib/json.h"
 #include "cli/lib/published.h"
+#include "cli/node/show_args.h"
 #include "cli/status/status.h"
 #include "cluster/config/node_name.h"
 #include "common/cleanup.h"
@@ -14,27 +15,6 @@
 #include "common/input.h"
 
 enum { ADDRESS_TEXT_MAX = CONFIG_ADDRESS_MAX + 16 };
-
-struct args {
-	const char *subcommand, *node;
-	bool json;
-};
-
-static error_t parse(int key, char *arg, struct argp_state *state)
-{
-	struct args *a = state->input;
-	const bool lacks_node = a->subcommand && !strcmp(a->subcommand, "show") && !a->node;
-
-	if (key == ARGP_KEY_ARG && !a->subcommand)
-		a->subcommand = arg;
-	else if (key == ARGP_KEY_ARG && lacks_node)
-		a->node = arg;
-	else if (key == ARGP_KEY_END && lacks_node)
-		argp_error(state, "the node is missing");
-	else
-		return ARGP_ERR_UNKNOWN;
-	return 0;
-}
 
 /* NULL after a message. */
 static json_t *fetch_own(void)
@@ -163,7 +143,7 @@ static void print_node(const json_t *node)
 
 int cmd_node(int argc, char **argv)
 {
-	struct args a = { 0 };
+	struct show_args a = { 0 };
 	const struct cli_option options[] = {
 		{ "json", 'j', NULL, 0, "list, show: as JSON", .flag = &a.json },
 		{ 0 },
@@ -171,7 +151,7 @@ int cmd_node(int argc, char **argv)
 	json_auto_t *status = NULL;
 	json_t *shown;
 
-	cli_parse(argc, argv, options, parse,
+	cli_parse(argc, argv, options, show_args_parse,
 		  "Lists, drains, changes and removes the nodes of the cluster.\v"
 		  "To add a node, run cfs up on it. To take out this machine, use cfs leave.",
 		  &a);

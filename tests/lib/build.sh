@@ -1,11 +1,19 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # shellcheck shell=bash
 #
-# Building, for ./check and ./try: quiet when all is well, the log's end when it is not.
+# Building, for ./check, ./try and tests/build-release: quiet when all is well, the log's end when it is not.
 
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 logs=$top/build/logs
 export PATH=/usr/local/sbin:/usr/sbin:/sbin:$PATH	# plain `su` leaves them out
+
+# With relative paths, all checkouts on a machine share their compiled files.
+export CCACHE_BASEDIR=$top CCACHE_NOHASHDIR=1
+
+cached() # COMPILER
+{
+	if command -v ccache >/dev/null; then echo "ccache $1"; else echo "$1"; fi
+}
 
 # stage NAME WORDS COMMAND...: prints the words and how long it took; output goes to logs/NAME.log
 stage()

@@ -32,14 +32,28 @@ own_findings() # FILE
 		END { exit found > 0 }'
 }
 
-status=0
-for file in "${files[@]}"; do
-	case $file in
-	*.[ch]) language=(-x c -std=gnu11) ;;
-	*) language=(-x c++) ;;
-	esac
-	"$TOOL" --quiet "$top/$file" -- "${language[@]}" "${cppflags[@]}" 2>&1 |
-		own_findings "$top/$file" || { echo "$file: clang-tidy failed"; status=1; }
+# Each processor takes every NR_WORKERSth file. A file's findings are printed in one piece.
+check_from() # INDEX
+{
+	local i file language findings status=0
+	for ((i = $1; i < ${#files[@]}; i += NR_WORKERS)); do
+		file=${files[i]}
+		case $file in
+		*.[ch]) language=(-x c -std=gnu11) ;;
+		*) language=(-x c++) ;;
+		esac
+		findings=$("$TOOL" --quiet "$top/$file" -- "${language[@]}" "${cppflags[@]}" 2>&1 | own_findings "$top/$file") ||
+			{ printf '%s\n%s: clang-tidy failed\n' "$findings" "$file"; status=1; }
+	done
+	return "$status"
+}
+
+NR_WORKERS=$(nproc)
+workers=() status=0
+for ((first = 0; first < NR_WORKERS; first++)); do
+	check_from "$first" &
+	workers+=($!)
 done
+for worker in "${workers[@]}"; do wait "$worker" || status=1; done
 echo "checked ${#files[@]} files"
 exit "$status"

@@ -322,7 +322,14 @@ static int submit(struct raft_core *rc, const struct raft_core_event *e, struct 
 
 	if (!e->len)
 		return -EINVAL;
+	/*
+	 * After one late answer, the library sends a follower its next entry only with a heartbeat. So
+	 * the first entry behind a committed log makes all heartbeats due.
+	 */
+	if (raft_commit_index(&rc->r) == raft_log_last(&rc->log))
+		raft_set_heartbeat_timeout(&rc->r, 0);
 	rv = raft_core_submit_entry(rc, RAFT_COMMAND, e->data, e->len, out);
+	raft_set_heartbeat_timeout(&rc->r, rc->conf.heartbeat_ms);
 	if (rv == RAFT_NOTLEADER)
 		return -EREMCHG;
 	if (rv != 0)

@@ -401,6 +401,27 @@ Test(raft_core, one_server_elects_itself_at_start)
 	teardown(w);
 }
 
+Test(raft_core, an_entry_does_not_wait_for_a_heartbeat_after_a_late_answer)
+{
+	struct world *w = setup(3, 3, 2);
+	uint32_t first = wait_leader(w, 3000), late = first % 3 + 1;
+
+	run(w, 100);
+	for (unsigned phase = 0; phase < 40; phase += 5) {
+		uint64_t last = w->s[late].nr;
+
+		w->cut[late][first] = true;
+		run(w, 100);
+		w->cut[late][first] = false;
+		run(w, 100 + phase);
+		cr_assert_eq(submit(w, first, "command"), 0);
+		run(w, w->delay_ms + w->disk_ms + 3);
+		cr_assert_eq(w->s[late].nr, last + 1, "phase %u", phase);
+		run(w, 100);
+	}
+	teardown(w);
+}
+
 Test(raft_core, three_servers_elect_and_survive_the_leaders_death)
 {
 	struct world *w = setup(3, 3, 2);

@@ -69,7 +69,7 @@ int cli_ask_files(const struct cli_node *n, enum msg_type type, const void *req,
 	return ask_any(n, PORT_FILES, true, type, req, timeout_ms, ret_rep);
 }
 
-int cli_ask_config(const struct cli_node *n, uint32_t timeout_ms, const struct config **slot, uint32_t *ret_leader)
+static int ask_config_once(const struct cli_node *n, uint32_t timeout_ms, const struct config **slot, uint32_t *ret_leader)
 {
 	_cleanup_free_ void *p = NULL;
 	int r = cli_ask_as(n, true, MSG_status, &(struct msg_status_req){}, timeout_ms, &p);
@@ -82,6 +82,18 @@ int cli_ask_config(const struct cli_node *n, uint32_t timeout_ms, const struct c
 	if (!r && ret_leader)
 		*ret_leader = rep->leader;
 	return r < 0 ? r : rep->quorum != 0;
+}
+
+/* A healthy cluster has no leader for a moment while the lead is passed on. */
+int cli_ask_config(const struct cli_node *n, uint32_t timeout_ms, const struct config **slot, uint32_t *ret_leader)
+{
+	enum { ELECTION_MS = 500, PAUSE_MS = 20 };
+	const uint64_t end = uv_hrtime() + ELECTION_MS * UINT64_C(1000000);
+	int r;
+
+	while (!(r = ask_config_once(n, timeout_ms, slot, ret_leader)) && uv_hrtime() < end)
+		uv_sleep(PAUSE_MS);
+	return r;
 }
 
 int cli_refresh(struct cli_node *n, uint32_t timeout_ms)

@@ -18,6 +18,8 @@ void lend_heard(struct request *rq);
 /* Timeouts in seconds for the reply to RQ that is written next. NUMBER: the kernel's for the inode. ATTR NULL: no such name. */
 double lend_attr(struct request *rq, const struct wire_attr *attr, fuse_ino_t number);
 double lend_name(struct request *rq, const struct wire_attr *attr);
+/* Would a listing get no timeouts, or soon none, until the server has answered again? */
+bool lend_needs_renewal(struct fstree *t);
 /* May the listing RQ give the kernel INO as rq->name, as a look-up from memory would? */
 bool lend_may_list(struct request *rq, uint64_t ino, struct wire_attr *ret_attr);
 /* A change is about to be sent (0 or -ENOMEM), and has ended. */

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "fuse/coherence/lend.h"
 #include "fuse/ops/atime.h"
 #include "fuse/ops/dirh.h"
 #include "fuse/restart/kept.h"
@@ -187,10 +188,10 @@ static void renewed(struct request *rq, int status, const void *rep)
 	answer(rq, rq->handle);
 }
 
-/* After an answer without attributes, the kernel may not ask for any again. So a reader that has paused waits for the server. */
+/* After an answer without timeouts, the kernel may not ask for attributes again. So a reader that has paused waits for the server. */
 static void answer_when_fresh(struct request *rq, struct dirh *d)
 {
-	if (!gets_attrs(rq, d) || rq->off >= d->first + d->nr_entries || fstree_cache_usable(rq->t)) {
+	if (!gets_attrs(rq, d) || rq->off >= d->first + d->nr_entries || !lend_needs_renewal(rq->t)) {
 		answer(rq, d);
 		return;
 	}

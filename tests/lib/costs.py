@@ -194,6 +194,19 @@ def long_ls_l(d, there):
     return ["too many"] * (per_entry(d, there, "ls", "-l") > 1.1), []
 
 
+def long_listing_after_a_pause(d, there):
+    """About so long after its last request, the mount may still use its cache, but gives the kernel no timeouts."""
+    for i in range(LONG_ENTRIES):
+        os.mknod(f"{there}/{i}")
+    os.listdir(d)
+    lookups = []
+    for pause in 0.11, 0.125, 0.14:
+        time.sleep(pause)
+        lookups.append(count("LOOKUP", lambda: [entry.stat() for entry in os.scandir(d)]))
+    print(f"  lookups: {lookups}", flush=True)
+    return ["too many"] * (max(lookups) > LONG_ENTRIES // 2), []
+
+
 def long_listing_of_names(d, there):
     """Only the samples come with attributes, so the other names have to be looked up."""
     for i in range(LONG_ENTRIES):
@@ -305,6 +318,7 @@ expect(read_after_raced_write, "", "")
 expect(open_after_write_and_chmod, "", "")
 if sys.argv[4:] == ["defaults"]:
     expect(long_ls_l, "", "")
+    expect(long_listing_after_a_pause, "", "")
     expect(long_listing_of_names, "LOOKUP LOOKUP", "")
     expect(long_listing_sees_changes, "", "")
     sys.exit()

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/array.h"
+
 static int compare_ids(const void *a, const void *b)
 {
 	uint32_t x = *(const uint32_t *)a, y = *(const uint32_t *)b;
@@ -25,10 +27,9 @@ void *by_id_add(void *pointer_to_v, size_t *nr, size_t size, uint32_t id)
 	at = by_id_find(v, *nr, size, id);
 	if (at)
 		return at;
-	v = reallocarray(v, *nr + 1, size);
-	if (!v)
+	if (array_reserve(pointer_to_v, *nr + 1, size) < 0)
 		return NULL;
-	memcpy(pointer_to_v, &v, sizeof(v));
+	memcpy(&v, pointer_to_v, sizeof(v));
 	at = end = v + (*nr)++ * size;
 	while (at > v && compare_ids(at - size, &id) > 0)
 		at -= size;

@@ -20,17 +20,17 @@
 
 enum {
 	ASK_TIMEOUT_MS = 10000,
-	DRY_RUN_TIMEOUT_MS = 60000,
+	INSPECT_TIMEOUT_MS = 60000, /* a node reads the files of all its processes for these */
 	TARGETS_MAX = 4, /* that are asked whether they can take a process */
 };
 
 static int ask(const struct drain *d, const struct config_node *node, enum msg_type type,
 	       const void *req, void *ret_rep)
 {
+	const bool inspects = type == MSG_goto_flags || type == MSG_depends || type == MSG_tmp_room;
+
 	return cli_ask_node(d->cli, node, PORT_MIGRATE, type, req,
-			    type == MSG_goto_flags || type == MSG_tmp_room ? DRY_RUN_TIMEOUT_MS :
-									     ASK_TIMEOUT_MS,
-			    ret_rep);
+			    inspects ? INSPECT_TIMEOUT_MS : ASK_TIMEOUT_MS, ret_rep);
 }
 
 bool drain_is_overdue(const struct drain *d)

@@ -45,6 +45,7 @@ struct gateway {
 	struct forwarder *f;
 	struct socket_owner owner; /* the job's */
 	struct claims claims;
+	struct port_set bound; /* as last stored */
 	struct stay *stays;
 	uint64_t started_at_ms;
 	uint64_t released_at_ms; /* of the last claim, by monotonic_ms() */

@@ -259,7 +259,7 @@ static void reserve_former(struct gateway *g, struct stay *stay)
 	struct port_set former;
 
 	if (stay->id != g->f->rec.stay ||
-	    !forward_ports_load(g->f->client.state_dir, &g->f->rec, &former))
+	    !forward_ports_load(g->f->client.state_dir, &g->f->rec, FORWARD_EPHEMERAL, &former))
 		return;
 	for (unsigned port = UINT16_MAX; port; port--)
 		if (port_set_has(&former, port))
@@ -273,7 +273,7 @@ void ports_reserve(struct gateway *g, struct stay *stay, unsigned wanted)
 	int r = 0;
 
 	wanted = wanted < EPHEMERAL_MAX ? wanted : EPHEMERAL_MAX;
-	if (wanted && !stay->nr_ephemeral) {
+	if (!stay->nr_ephemeral) {
 		reserve_former(g, stay);
 		/* Those that are missing are in use, by the job as a rule. */
 		wanted = stay->nr_ephemeral > wanted / 2 ? 0 : wanted;
@@ -282,6 +282,7 @@ void ports_reserve(struct gateway *g, struct stay *stay, unsigned wanted)
 		return;
 	/* That is faster than trying the ports of all other jobs. */
 	inet_diag_each(g->diag, IPPROTO_TCP, INET_STATE(TCP_LISTEN), note_listener, &busy);
+	forward_ports_add_all(g->f->client.state_dir, &busy);
 	for (unsigned at = UINT16_MAX; claims_share(at) && (!r || r == -EADDRINUSE); at--) {
 		const unsigned port = claims_port_at(at, g->f->client.id.id);
 
@@ -291,7 +292,8 @@ void ports_reserve(struct gateway *g, struct stay *stay, unsigned wanted)
 			r = reserve_one(g, stay, (uint16_t)port);
 	}
 	/* Without the file the job only gets other ports after a restart. */
-	forward_ports_store(g->f->client.state_dir, &g->f->rec, &stay->ephemeral);
+	forward_ports_store(g->f->client.state_dir, &g->f->rec, FORWARD_EPHEMERAL,
+			    &stay->ephemeral);
 }
 
 /* ---- reports ---- */
@@ -316,6 +318,19 @@ static bool take_entry(struct gateway *g, const struct stay *stay, const struct 
 			c->nr_missed = 0;
 	}
 	return true;
+}
+
+/* After a reboot, no other gateway may reserve these before the job has asked for them again. */
+static void store_bound(struct gateway *g)
+{
+	struct port_set bound = { 0 };
+
+	for (const struct claim *c = g->claims.by_key; c; c = c->hh.next)
+		if (!c->is_ephemeral && !c->key.peer.port)
+			port_set_add(&bound, c->key.local.port);
+	if (memcmp(&bound, &g->bound, sizeof(bound)) != 0 &&
+	    !forward_ports_store(g->f->client.state_dir, &g->f->rec, FORWARD_BOUND, &bound))
+		g->bound = bound;
 }
 
 void ports_report(struct gateway *g, const struct stay *stay, const struct wire_blob *sockets,
@@ -343,6 +358,7 @@ void ports_report(struct gateway *g, const struct stay *stay, const struct wire_
 		else
 			c->is_new = false;
 	}
+	store_bound(g);
 }
 
 /* ---- the node's other ports ---- */

@@ -111,22 +111,45 @@ int forward_record_read(const char *state_dir, const char *name, struct forward_
 }
 
 int forward_ports_store(const char *state_dir, const struct forward_record *rec,
-			const struct port_set *ports)
+			enum forward_ports which, const struct port_set *ports)
 {
 	char path[PATH_MAX];
 	_cleanup_close_ int fd = open(path_of(state_dir, rec, PORTS, path),
 				      O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 
-	return fd < 0 ? -errno : file_write_all(fd, ports, sizeof(*ports), 0);
+	return fd < 0 ? -errno : file_write_all(fd, ports, sizeof(*ports), which * sizeof(*ports));
 }
 
 bool forward_ports_load(const char *state_dir, const struct forward_record *rec,
-			struct port_set *ret_ports)
+			enum forward_ports which, struct port_set *ret_ports)
 {
 	char path[PATH_MAX];
 	_cleanup_close_ int fd = open(path_of(state_dir, rec, PORTS, path), O_RDONLY | O_CLOEXEC);
 
-	return fd >= 0 && read(fd, ret_ports, sizeof(*ret_ports)) == sizeof(*ret_ports);
+	return fd >= 0 && pread(fd, ret_ports, sizeof(*ret_ports),
+				(off_t)(which * sizeof(*ret_ports))) == sizeof(*ret_ports);
+}
+
+struct all_ports {
+	const char *state_dir;
+	struct port_set *ports;
+};
+
+static bool add_ports(void *ctx, const struct forward_record *rec)
+{
+	const struct all_ports *all = ctx;
+	struct port_set ports;
+
+	for (enum forward_ports which = 0; which < FORWARD_PORT_SETS; which++)
+		if (forward_ports_load(all->state_dir, rec, which, &ports))
+			for (size_t i = 0; i < sizeof(ports.bits); i++)
+				all->ports->bits[i] |= ports.bits[i];
+	return false;
+}
+
+void forward_ports_add_all(const char *state_dir, struct port_set *ports)
+{
+	forward_record_each(state_dir, add_ports, &(struct all_ports){ state_dir, ports });
 }
 
 void forward_record_remove(const char *state_dir, const struct forward_record *rec)

@@ -23,6 +23,9 @@ enum forward_role {
 
 struct port_set;
 
+/* A gateway stores the ports that its job may pick, and the other ones that the job has bound. */
+enum forward_ports { FORWARD_EPHEMERAL, FORWARD_BOUND, FORWARD_PORT_SETS };
+
 /* A stay is named by the move that began it, and a gateway by the job's first stay behind it. */
 struct forward_record {
 	enum forward_role role;
@@ -47,11 +50,13 @@ int forward_record_create(const char *state_dir, const struct forward_record *re
 int forward_record_update(const char *state_dir, const struct forward_record *rec);
 int forward_record_read(const char *state_dir, const char *name, struct forward_record *ret_rec);
 void forward_record_remove(const char *state_dir, const struct forward_record *rec);
-/* A gateway's ephemeral ports, which it takes again after a restart. They are not synced. */
+/* A gateway takes its ports again after a restart. They are not synced. */
 int forward_ports_store(const char *state_dir, const struct forward_record *rec,
-			const struct port_set *ports);
+			enum forward_ports which, const struct port_set *ports);
 bool forward_ports_load(const char *state_dir, const struct forward_record *rec,
-			struct port_set *ret_ports);
+			enum forward_ports which, struct port_set *ret_ports);
+/* Adds those of all gateways, which may have yet to bind them again. */
+void forward_ports_add_all(const char *state_dir, struct port_set *ports);
 /* A descriptor that holds the lock; -EAGAIN while the record's process runs. */
 int forward_record_lock(const char *state_dir, const struct forward_record *rec);
 /* Calls FN for each record until it returns true. Returns whether it has. */

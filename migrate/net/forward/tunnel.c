@@ -65,7 +65,8 @@ struct tunnel {
 	int waiting_caller; /* for STEP_READY; -1 */
 	struct port_set ephemeral;
 	unsigned nr_ephemeral, nr_syns;
-	bool told_shortage;
+	struct port_set had; /* the ports of the listeners when the gateway was lost */
+	bool told_shortage, told_lost_port;
 	struct taken_port *taken;
 	struct detours detours;
 	struct host host;
@@ -118,6 +119,9 @@ static void conn_down(void *ctx, struct rpc_conn *conn, int err)
 			 "job %s has only outgoing connections until %s forwards its packets "
 			 "again: %s",
 			 t->f->rec.job, gateway_name(t), wire_error_text(err));
+	for (size_t i = 0; i < t->list.nr && !t->is_cut_off; i++)
+		if (!t->list.v[i].key.peer.port && !taken_has(t->taken, &t->list.v[i]))
+			port_set_add(&t->had, t->list.v[i].key.local.port);
 	t->is_cut_off = t->f->rec.is_live;
 	t->conn = t->link.conn = NULL;
 	t->connect_at_ms = uv_now(&t->f->loop) + RECONNECT_MS;
@@ -358,7 +362,7 @@ static int set_ephemeral(struct tunnel *t, const struct wire_blob *bits)
 }
 
 struct denial {
-	const struct tunnel *t;
+	struct tunnel *t;
 	const struct wire_blob *list;
 	int diag;
 };
@@ -373,6 +377,21 @@ static bool is_inner(const struct tunnel *t, const struct inet_key *key)
 	return false;
 }
 
+/* A listener that had its port before a reboot stays open, and each report asks for it again. */
+static bool waits_for_port(struct tunnel *t, const struct inet_key *key)
+{
+	if (key->peer.port || !port_set_has(&t->had, key->local.port))
+		return false;
+	if (!t->told_lost_port)
+		tell_user("forward", tell_user_of_job(t->f->rec.init),
+			  "only the job's own processes reach its socket %s until %s has that "
+			  "address "
+			  "and port free again: end the program that has taken it there",
+			  INET_KEY_TEXT(key), gateway_name(t));
+	t->told_lost_port = true;
+	return true;
+}
+
 static void close_if_denied(void *ctx, const struct inet_entry *e)
 {
 	const struct denial *d = ctx;
@@ -382,14 +401,14 @@ static void close_if_denied(void *ctx, const struct inet_entry *e)
 	for (struct wire_reader r = wire_reader_of(d->list); socket_entry_get(&r, &key, &use);)
 		if (!memcmp(&key, &e->key, sizeof(key)) && !taken_has(d->t->taken, e) &&
 		    !is_inner(d->t, &key) && !host_is_member(&d->t->host, &key) &&
-		    !inet_diag_destroy(d->diag, e))
+		    !waits_for_port(d->t, &key) && !inet_diag_destroy(d->diag, e))
 			log_warn("forward",
 				 "closed socket %s of job %s: %s cannot give it that port",
 				 INET_KEY_TEXT(&key), d->t->f->rec.job, gateway_name(d->t));
 }
 
 /* The program gets an error, instead of a socket that never hears anything. */
-static void close_denied(const struct tunnel *t, const struct wire_blob *list)
+static void close_denied(struct tunnel *t, const struct wire_blob *list)
 {
 	_cleanup_close_ int diag = inet_diag_open(t->ns);
 	struct denial d = { t, list, diag };

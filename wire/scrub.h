@@ -11,8 +11,10 @@
  *   sync_failed  true: the server is the last replica, and cannot make anything durable
  *   loss         null, or the losses of synced data that nobody has acknowledged: `number` counts
  *                them, `found` is the date of the first, and `causes` has bits of enum loss_cause
+ *   snapshots    missing, or `count`, the date of the `newest`, the enum snapshot_mode `mode`, and
+ *                whether a receive or rollback was `interrupted`
  *
- * A server of 0.2.0 leaves the last three out.
+ * A server of 0.2.0 leaves the last four out.
  *
  * A report has `started` and `ended` (seconds since 1970; 0 while it runs), `automatic`, the
  * counters of SCRUB_COUNTERS, and `inodes`: the first files with blocks that are wrong or

@@ -134,6 +134,20 @@ static bool recall_all(struct volume *v, bool only_limited)
 	return any;
 }
 
+/* Whoever needs a file of a dead node ends its tenure, so a snapshot may too. */
+void tenure_io_ask_all(struct volume *v)
+{
+	for (struct tenure *t = NULL; (t = tenure_next(&v->serving->tenures, t));) {
+		struct msg_tenure_recall_req req = { .fs = v->fs, .epoch = v->serving->epoch, .tenure = t->id };
+		const struct config_node *n = config_node_by_id(v->svc->config, t->node);
+
+		if (!n || n->state != NODE_UP || t->mount != TENURE_HERE)
+			recall(v, t, 0);
+		else if (!t->recalled)
+			errand_call(v, MSG_tenure_recall, &req, (struct errand){ .done = recall_done, .session = t->session, .number = t->id });
+	}
+}
+
 bool tenure_io_recall_met(struct volume *v)
 {
 	struct serving *s = v->serving;
@@ -200,12 +214,20 @@ static void judge(struct volume *v, struct tenure *t)
 	}
 }
 
+bool tenure_io_is_held_back(const struct volume *v, uint64_t session)
+{
+	for (const struct request *r = v->queues[WAIT_SNAPSHOT]; r; r = r->next)
+		if (r->needs.extents && (!session || r->session == session))
+			return true;
+	return false;
+}
+
 void tenure_io_tick(struct volume *v, uint64_t waited_ms)
 {
 	struct serving *s = v->serving;
 
 	/* While commits are stuck no session is opened and no ship answered. */
-	if (s->committed >= s->ticked_lsn) {
+	if (s->committed >= s->ticked_lsn && !tenure_io_is_held_back(v, 0)) {
 		tenures_tick(&s->tenures, waited_ms);
 		s->ticked_lsn = store_position(v->store).lsn;
 	}
@@ -273,7 +295,7 @@ static bool may_take(struct request *r, const struct tenure *t, const struct msg
 		if (w->bars_tenures)
 			return false;
 	return id && !tenure_alive(&v->serving->tenures, id) && !repl_config(v->repl)->ack_copies && move_grants(v->move.core) &&
-	       !v->svc->leaving && has_room(v, 2 * ROOM_OF_ONE);
+	       !v->svc->leaving && !snapshots_bar_tenures(&v->serving->snapshots) && has_room(v, 2 * ROOM_OF_ONE);
 }
 
 static int take(struct request *r, struct tenure *t)

@@ -14,6 +14,10 @@ bool tenure_io_overtakes(const struct request *r);
 /* These recall what is in a request's way. True: there is something, and those in WAIT_OWNERS are tried again when a tenure has ended. */
 /* The owner that the operation just run has met, if any. */
 bool tenure_io_recall_met(struct volume *v);
+/* Asks for all tenures back, but does not fence a connected mount that takes its time. */
+void tenure_io_ask_all(struct volume *v);
+/* Does a ship of SESSION (0: of any) wait until blocks are saved for a snapshot? */
+bool tenure_io_is_held_back(const struct volume *v, uint64_t session);
 /* All, or those that may have quota with a limit. No new one begins while R waits. */
 bool tenure_io_recall_all(struct request *r, bool only_limited);
 /* All, if the disks could not hold what they may still ship when R has taken BYTES. */

@@ -14,6 +14,9 @@ static bool concerns_reads(const struct batch_item *b)
 	case META_PROMISE:
 	case META_REPLY:
 	case META_SYSTEM:
+	case META_VERSION:
+	case META_VERSION_INDEX:
+	case META_PENDING:
 		return false;
 	case META_TENURE:
 		/* It ends a delegation, which a failover must not bring back. */

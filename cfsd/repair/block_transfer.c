@@ -116,7 +116,7 @@ static bool is_hole(struct store *s, uint64_t ino, uint64_t block)
 	uint64_t off = block * BLOCK_SIZE, hole = 0;
 	struct inode in;
 
-	if (inode_load(store_view(s), ino, &in) < 0)
+	if (inode_load_stored(store_view(s), ino, &in) < 0)
 		return false;
 	if (!block && in.layout == INODE_HEAD)
 		return true;

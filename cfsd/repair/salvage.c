@@ -25,7 +25,7 @@ static bool has_backing_file(const struct inode *in)
 /* 1: an inode uses the backing file. */
 static int is_used(struct store *s, uint64_t ino, struct inode *ret_inode)
 {
-	int r = inode_load(store_view(s), ino, ret_inode);
+	int r = inode_load_stored(store_view(s), ino, ret_inode);
 
 	return r == -ESTALE || r == -EBADMSG ? 0 : r < 0 ? r : has_backing_file(ret_inode);
 }

@@ -84,7 +84,7 @@ static uint64_t hole_at(struct store *s, uint64_t ino, uint64_t off)
 {
 	struct inode in;
 	uint64_t data;
-	int r = inode_load(store_view(s), ino, &in);
+	int r = inode_load_stored(store_view(s), ino, &in);
 
 	if (r < 0 || !in.nr_holes || off >= in.size)
 		return 0;
@@ -154,7 +154,7 @@ void copy_serve_blocks(struct request *r)
 {
 	const struct msg_copy_blocks_req *m = r->msg;
 	struct inode in = { 0 };
-	int s = m->nr && m->nr <= TRANSFER_BLOCKS_MAX ? inode_load(store_view(r->v->store), m->ino, &in) : -EINVAL;
+	int s = m->nr && m->nr <= TRANSFER_BLOCKS_MAX ? inode_load_stored(store_view(r->v->store), m->ino, &in) : -EINVAL;
 
 	heal_begin_request(r);
 	memset(r->rep, 0, sizeof(struct msg_copy_blocks_rep));

@@ -197,6 +197,7 @@ void follower_attach(struct request *r)
 	if (follower_of(v, node) && follower_of(v, node)->conn != conn)
 		follower_drop(v, node);
 	follower_forget(v, node, -ECANCELED);
+	rollback_check_member(v, node, m);
 	if (holds_back_resync(r))
 		return;
 	if (v->nr_followers == CONFIG_MEMBERS_MAX) {
@@ -217,6 +218,8 @@ void follower_ack(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, c
 	(void)rq;
 	if (!f || f->conn != conn)
 		return;
+	if (config_fs_in_sync(repl_config(v->repl), node))
+		rollback_confirm(v, m->pos);
 	f->acked = m->pos.lsn;
 	f->copies = false;
 	f->free = m->free;

@@ -238,7 +238,7 @@ static uint64_t hole_end(struct store *s, const struct missing *m)
 {
 	struct inode in;
 	uint64_t data;
-	int r = inode_load(store_view(s), m->ino, &in);
+	int r = inode_load_stored(store_view(s), m->ino, &in);
 
 	if (r < 0 || !in.nr_holes || m->off >= in.size)
 		return m->off;

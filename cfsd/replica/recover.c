@@ -21,6 +21,7 @@
 #include "cfsd/volume/data_loss.h"
 #include "cfsd/volume/errand.h"
 #include "common/log.h"
+#include "fs/snapshot/table.h"
 
 enum { SALVAGE_RETRY_MS = 5000 };
 
@@ -39,8 +40,10 @@ static int finish_repair(struct store *s, const char *fs_name)
 	if (!r)
 		r = store_repair_keys(store_meta(s));
 	if (!r)
+		r = store_mend(store_meta(s), snapshot_table_doubt);
+	if (!r)
 		r = store_reload(s);
-	return r < 0 ? r : !store_repair_is_exact(store_view(s));
+	return r < 0 ? r : !store_repair_is_exact(store_view(s)) || snapshot_table_has_any(store_view(s));
 }
 
 static int run(struct store *s, void *ctx)

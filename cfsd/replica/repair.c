@@ -182,7 +182,7 @@ static int take_block(struct store *s, uint64_t ino, uint64_t block, const uint8
 	uint8_t visible[BLOCK_SIZE] = { 0 };
 	struct inode in;
 	size_t len;
-	int r = inode_load(store_view(s), ino, &in);
+	int r = inode_load_stored(store_view(s), ino, &in);
 
 	if (!r)
 		r = checksums_get_stored(store_checksums(s), ino, block, 1, &ours);
@@ -308,7 +308,7 @@ static int find_bad_blocks(struct store *s, struct chunk_id id, uint64_t *ret_bl
 	bool is_open = store_damage(s)->doubt == DOUBT_OPEN;
 	struct block_check checks[CHUNK_BLOCKS];
 	struct inode in;
-	int r = buf ? inode_load(store_view(s), id.ino, &in) : -ENOMEM;
+	int r = buf ? inode_load_stored(store_view(s), id.ino, &in) : -ENOMEM;
 
 	*ret_blocks = 0;
 	if (r == -ESTALE)

@@ -696,6 +696,23 @@ static int carry_out(struct volume *v, struct scrub *sc, const struct msg_scrub_
 	return -EINVAL;
 }
 
+static json_t *snapshots_json(const struct snapshot_service *state)
+{
+	const struct snapshot_table *t = state->table;
+	const struct snapshot *newest = NULL;
+	json_int_t count = 0;
+
+	for (const struct snapshot *s = t->all; s < t->all + t->nr; s++) {
+		if (snapshot_is_listed(s)) {
+			count++;
+			newest = s;
+		}
+	}
+	return json_pack("{sI sI si sb}", "count", count, "newest",
+			 (json_int_t)(newest ? newest->time_s : 0), "mode", t->mode, "interrupted",
+			 t->mode == SNAPSHOT_RESTORING && !state->restorer);
+}
+
 /* The reply of wire/scrub.h, to be freed; NULL: there is no memory. */
 static char *describe(struct volume *v, const struct scrub *sc)
 {
@@ -706,6 +723,8 @@ static char *describe(struct volume *v, const struct scrub *sc)
 	json_object_set_new(object, "unreadable",
 			    json_boolean(store_is_unreadable(v->store) || sc->was_unreadable));
 	json_object_set_new(object, "sync_failed", json_boolean(v->sync_failed));
+	if (v->serving->snapshots.table)
+		json_object_set_new(object, "snapshots", snapshots_json(&v->serving->snapshots));
 	text = json_dumps(object, JSON_COMPACT);
 	json_decref(object);
 	return text;

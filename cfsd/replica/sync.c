@@ -33,6 +33,7 @@ enum asked { ASKED_NOT, ASKED, ASKED_DONE };
 /* The `own` of a request in WAIT_DISKS. */
 struct sync_job {
 	bool begun, local_done;
+	bool retries; /* the request runs again afterwards */
 	struct {
 		uint32_t node;
 		enum asked state;
@@ -134,13 +135,22 @@ static bool members_done(struct request *r)
 	return all;
 }
 
-void sync_check(struct volume *v)
+bool sync_check(struct volume *v)
 {
 	struct request *r, *next;
+	bool has_sequel = false;
 
-	DL_FOREACH_SAFE(v->queues[WAIT_DISKS], r, next)
-		if (job_of(r)->begun && members_done(r) && job_of(r)->local_done && r->lsn <= v->serving->committed)
+	DL_FOREACH_SAFE(v->queues[WAIT_DISKS], r, next) {
+		if (!job_of(r)->begun || !members_done(r) || !job_of(r)->local_done || r->lsn > v->serving->committed)
+			continue;
+		has_sequel |= r->finish || job_of(r)->retries;
+		r->has_synced = true;
+		if (job_of(r)->retries)
+			request_wait(r, WAIT_TURN);
+		else
 			reply_now(r, 0);
+	}
+	return has_sequel;
 }
 
 /* Not durable here: what the application is to be told. The next server may say otherwise. */
@@ -158,21 +168,55 @@ static void local_done(void *ctx, int status)
 	if (!status && r->v->sync_failed)
 		status = -EIO;
 	((struct sync_job *)r->own)->local_done = !status;
-	if (r->rq && status < 0)
+	if (!request_is_answered(r) && status < 0)
 		reply_now(r, failure(r->v, status));
 	request_unref(r);
 }
 
-void sync_start(struct request *r)
+static int enqueue(struct request *r, bool retries)
 {
 	int s = r->v->sync_failed ? failure(r->v, -EIO) : 0;
 
 	r->lsn = store_position(r->v->store).lsn;
-	r->own = calloc(1, sizeof(struct sync_job));
+	/* An answer that is late for an earlier job of the request still finds one. */
+	if (!r->own)
+		r->own = malloc(sizeof(struct sync_job));
 	if (s < 0 || !r->own)
-		reply_now(r, s < 0 ? s : -ENOMEM);
-	else
-		request_wait(r, WAIT_DISKS);
+		return s < 0 ? s : -ENOMEM;
+	*job_of(r) = (struct sync_job){ .retries = retries };
+	request_wait(r, WAIT_DISKS);
+	return 0;
+}
+
+void sync_start(struct request *r)
+{
+	int s = enqueue(r, false);
+
+	if (s < 0)
+		reply_now(r, s);
+}
+
+void sync_start_and_retry(struct request *r)
+{
+	int s = enqueue(r, true);
+
+	if (s < 0)
+		reply_now(r, s);
+}
+
+int sync_start_own(struct volume *v, uint64_t ino, void (*finish)(struct volume *v, int status))
+{
+	struct request *r = calloc(1, sizeof(*r));
+	int s;
+
+	if (!r)
+		return -ENOMEM;
+	*r = (struct request){ .v = v, .refs = 1, .finish = finish, .needs.syncs = ino };
+	v->nr_requests++;
+	s = enqueue(r, false);
+	if (s < 0)
+		request_take(r);
+	return s;
 }
 
 bool sync_step(struct volume *v)

@@ -2,7 +2,7 @@
 /*
  * The one way in. Whatever a request has to wait for before it can run, it waits for here, in this order:
  *
- *   a server, while the filesystem moves -> its slot -> a lock, or: tokens -> a reader -> owners, room, quota and caps
+ *   a server, while the filesystem moves -> its slot -> a lock, or: tokens -> a reader -> owners, room, quota and caps -> snapshots
  *
  * A request that has waited asks for its tokens again, since its names may stand for other inodes by then. Each step returns
  * whether the request goes on.
@@ -16,6 +16,7 @@
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/free.h"
 #include "cfsd/volume/handover.h"
+#include "cfsd/volume/loss.h"
 #include "cfsd/replica/heal.h"
 #include "cfsd/replica/repair.h"
 #include "cfsd/clients/lock_io.h"
@@ -26,6 +27,8 @@
 #include "cfsd/volume/room_io.h"
 #include "cfsd/clients/tenure_io.h"
 #include "cfsd/clients/token_io.h"
+#include "cfsd/snapshot/full_disk.h"
+#include "cfsd/snapshot/saving.h"
 #include "cluster/config/times.h"
 
 enum {
@@ -67,6 +70,37 @@ static bool is_between_servers(const struct request *r)
 	return !v->store_broken && !v->svc->stopping && (volume_is_ours(v) || epoch_of(r) > repl_epoch(v->repl));
 }
 
+/* A command may read, and the one that restores a snapshot may change files. Neither holds anything. */
+static bool admit_without_session(struct request *r, const struct rpc_conn *conn)
+{
+	if (r->kind->needs != NEEDS_ROW || r->needs.restated || r->needs.by == OP_BY_LOCKS)
+		return refused(r, -EREMCHG);
+	return !op_is_change(r->kind->type) || conn == r->v->serving->snapshots.restorer || refused(r, -EREMCHG);
+}
+
+/*
+ * A ship waits until snapshots have the blocks that it overwrites, and its session's later requests wait behind it. They are admitted
+ * anew afterwards, as if they had just come.
+ */
+static bool acquire_order(struct request *r)
+{
+	bool overtakes = tenure_io_overtakes(r);
+	uint64_t bytes;
+	int s;
+
+	if (overtakes && !tenure_io_is_held_back(r->v, r->session))
+		return refused(r, -EREMCHG);
+	s = r->needs.extents ? saving_prepare(r, *r->needs.extents, &bytes) : 0;
+	if (!s && !overtakes)
+		return true;
+	if (s && s != -EINPROGRESS) {
+		loss_hand_over(r->v);
+		return refused(r, -EREMCHG);
+	}
+	r->admitted = false;
+	return waits(r, WAIT_SNAPSHOT);
+}
+
 static bool admit(struct request *r)
 {
 	const struct rpc_conn *conn = rpc_req_conn(r->rq);
@@ -83,9 +117,13 @@ static bool admit(struct request *r)
 	if (r->kind->needs < NEEDS_SESSION)
 		return true;
 	r->session = ((const struct wire_ophdr *)r->msg)->session;
+	if (!r->session)
+		return admit_without_session(r, conn);
 	/* Epochs of ours that only changed the in-sync set are all the same to a client. */
-	if (epoch_of(r) < v->serving->first_epoch || !session_speaks(v->serving->sessions, r->session, conn) || tenure_io_overtakes(r))
+	if (epoch_of(r) < v->serving->first_epoch || !session_speaks(v->serving->sessions, r->session, conn))
 		return refused(r, -EREMCHG);
+	if (!acquire_order(r))
+		return false;
 	/* The client asks again later. Locks are exempt, since it may take one of those to let the others go on. */
 	if (r->kind->needs == NEEDS_ROW && v->nr_requests > REQUESTS_MAX)
 		return refused(r, -ETIMEDOUT);
@@ -163,17 +201,23 @@ static bool acquire_room(struct request *r, struct op_env *env)
 {
 	struct volume *v = r->v;
 	enum msg_type type = r->kind->type;
-	int s = execute(r, env);
+	int s = execute(r, env), way;
 	bool owned = needs_owners(r, env, s);
-	int way = s == -ENOSPC && !owned ? room_io_make_way(v, env->room.taken) : 0;
+	int saving = s >= 0 && !owned ? saving_prepare(r, wire_blob_of(&v->txn.extents), &env->room.taken) : 0;
 
-	if (s >= 0 && !owned)
+	if (s >= 0 && !owned && !saving)
 		return true;
 	txn_clear(&v->txn);
 	memset(r->rep, 0, msg_info((uint16_t)type)->rep_size);
 	r->scratch.len = 0;
 	if (owned)
 		return waits(r, WAIT_OWNERS);
+	if (saving == -EINPROGRESS)
+		return waits(r, WAIT_SNAPSHOT);
+	s = saving ? saving : s;
+	if (s == -ENOSPC && snapshot_makes_room(v, env->room.taken))
+		return waits(r, WAIT_ROOM);
+	way = s == -ENOSPC ? room_io_make_way(v, env->room.taken) : 0;
 	if (s == -EIO && heal_is_coming(r))
 		return waits(r, WAIT_ROOM);
 	if (way > 0)
@@ -211,12 +255,20 @@ bool acquire(struct request *r)
 		return acquire_lock(r);
 	if (r->kind->needs != NEEDS_ROW)
 		return true;
+	if (r->session && op_is_change(r->kind->type) && !r->needs.whole && snapshots_are_read_only(&r->v->serving->snapshots)) {
+		reply_when_committed(r, -EROFS);
+		return false;
+	}
+	/* A pending block may have wrong bytes until it is settled. */
+	if (r->needs.reads_saved_blocks && r->v->serving->snapshots.repair_until_ms)
+		return waits(r, WAIT_SNAPSHOT);
 	if (r->needs.whole && tenure_io_recall_all(r, false))
 		return waits(r, WAIT_OWNERS);
 	env = commit_env(r->v);
 	/* A mount ships before it asks about what it owns. But it would not know of a change that was made here. */
 	r->v->serving->reader = op_is_change(r->kind->type) ? 0 : r->session;
 	env.level = r->v->svc->config->level;
+	env.ignores_quota = !r->session;
 	env.scratch = &r->scratch;
 	env.is_open = is_wanted;
 	env.is_open_ctx = r;

@@ -38,6 +38,7 @@
 #include "cfsd/replica/scrub.h"
 #include "cfsd/volume/room_io.h"
 #include "cfsd/service/serve.h"
+#include "cfsd/snapshot/upkeep.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/replica/usage_io.h"
 #include "cfsd/store/damage.h"
@@ -211,8 +212,8 @@ static bool next_request(struct volume *v)
 
 static bool next_job(struct volume *v)
 {
-	return next_event(v) || serve_reap(v) || next_answer(v) || next_request(v) || sync_step(v) ||
-	       ledger_io_step(v) || (v->serving && lock_io_step(v)) || heal_step(v) || repair_step(v) || scrub_step(v);
+	return next_event(v) || snapshot_recover_step(v) || serve_reap(v) || next_answer(v) || next_request(v) ||
+	       snapshot_step(v) || sync_step(v) || ledger_io_step(v) || (v->serving && lock_io_step(v)) || heal_step(v) || repair_step(v) || scrub_step(v);
 }
 
 static void halt(struct volume *v)
@@ -289,8 +290,7 @@ static void finish_turn(struct volume *v)
 		move_io_check_kept(v);
 		if (!pump(v))
 			return;
-		sync_check(v);
-	} while (move_io_step(v));
+	} while (sync_check(v) || move_io_step(v));
 	v->nr_in_turn = 0;
 	follow_send_ack(v);
 	uv_timer_stop(&v->turn);
@@ -338,7 +338,7 @@ static void on_tick(uv_timer_t *timer)
 	static void (*const chores[])(struct volume *v) = {
 		volume_check_lease, followers_listen, tick_core, loss_hand_over, loss_free_copy, loss_adopt_lengths, background_sync_tick,
 		free_removed, rollback_tick, report, move_io_tick, serve_tick, sync_listen, heal_tick, repair_tick, scrub_tick,
-		meta_check_tick, recover_tick, data_loss_tick,
+		meta_check_tick, recover_tick, data_loss_tick, snapshot_tick,
 	};
 	struct volume *v = timer->data;
 

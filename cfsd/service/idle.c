@@ -3,6 +3,7 @@
 
 #include "cfsd/replica/scrub.h"
 #include "cfsd/replica/undecided.h"
+#include "cfsd/snapshot/upkeep.h"
 #include "cfsd/store/damage.h"
 #include "cfsd/store/store_length.h"
 #include "cfsd/volume/handover.h"
@@ -23,7 +24,7 @@ static bool server_needs_tick(const struct volume *v)
 	       sessions_need_tick(s->sessions) || tokens_need_tick(s->tokens) ||
 	       locks_need_tick(s->locks, volume_patience_ms(v)) || tenures_count(&s->tenures) ||
 	       s->peers || s->ask_at_ms || s->ledger.accounts ||
-	       counting_is_active(&s->walker.counting);
+	       counting_is_active(&s->walker.counting) || snapshot_needs_tick(v);
 }
 
 bool idle_is_possible(const struct volume *v)

@@ -7,6 +7,7 @@
 #include "cfsd/quota/quota_io.h"
 #include "cfsd/clients/replay.h"
 #include "cfsd/clients/running.h"
+#include "cfsd/volume/commit.h"
 #include "cfsd/volume/reply.h"
 #include "cfsd/replica/sync.h"
 #include "cfsd/clients/token_io.h"
@@ -36,6 +37,11 @@ static int take_effect(struct request *r)
 		s = replay_commit(r);
 		if (s < 0 && out.opens)
 			session_release(v->serving->sessions, r->session, out.opens);
+	}
+	/* A restore has no session, and begins anew after a failover. */
+	if (!s && !r->session && !txn_is_empty(&v->txn)) {
+		grown_watch(r);
+		s = commit_txn(v, 0);
 	}
 	txn_clear(&v->txn);
 	if (s < 0)

@@ -20,6 +20,7 @@
 #include "cfsd/clients/tenure_io.h"
 #include "cfsd/clients/token_io.h"
 #include "cfsd/service/walk_io.h"
+#include "cfsd/snapshot/table_io.h"
 #include "cluster/config/times.h"
 #include "common/array.h"
 #include "common/log.h"
@@ -137,6 +138,7 @@ void serve_forget(struct volume *v)
 	recent_free(s->refused);
 	batch_release(&s->notes);
 	free(s->reap);
+	free(s->snapshots.table);
 	free(s);
 	v->serving = NULL;
 }
@@ -173,8 +175,11 @@ static int start_fresh(struct volume *v, uint64_t epoch)
 	*v->serving = (struct serving){ .first_epoch = epoch, .clock_ms = served.ms, .orphans_due = true };
 	v->serving->committed = repl_committed(v->repl);
 	v->serving->caps.last_ticket = nsec_now();
+	rollback_confirm(v, store_position(v->store));
 	move_io_started(v);
 	r = make_cores(v);
+	if (!r)
+		r = table_io_load(v);
 	return r < 0 ? r : session_io_restore(v);
 }
 
@@ -192,6 +197,8 @@ int serve_start(struct volume *v, uint64_t epoch, bool fresh)
 		v->serving->clock_since_ms = volume_now_ms(v);
 		v->era = reading_tables_begin(v->svc->tables);
 		walk_io_survey(v);
+		/* A sync that has only ended with the lease is no reason for writers to wait. */
+		v->serving->snapshots.retry_at_ms = 0;
 	}
 	v->serving->epoch = epoch;
 	v->serving->read_wait.all_lsn = store_position(v->store).lsn;

@@ -29,6 +29,8 @@
 #include "cfsd/replica/sync.h"
 #include "cfsd/clients/tenure_io.h"
 #include "cfsd/service/wish.h"
+#include "cfsd/snapshot/control.h"
+#include "cfsd/snapshot/upkeep.h"
 #include "common/by_id.h"
 #include "common/log.h"
 
@@ -51,6 +53,7 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_copy_data, .needs = NEEDS_SERVER, .run = copy_serve_data },
 	{ .type = MSG_copy_blocks, .needs = NEEDS_SERVER, .run = copy_serve_blocks },
 	{ .type = MSG_scrub_control, .needs = NEEDS_ADMISSION, .run = scrub_control },
+	{ .type = MSG_snapshot_control, .needs = NEEDS_ADMISSION, .run = snapshot_control },
 	{ .type = MSG_scrub_blocks, .handle = scrub_serve_blocks },
 	{ .type = MSG_scrub_assign, .handle = scrub_serve_assign },
 	{ .type = MSG_scrub_keys, .handle = scrub_serve_keys },
@@ -119,6 +122,7 @@ static void conn_down(void *ctx, struct rpc_conn *conn, int err)
 	(void)err;
 	for (struct volume *v = svc->volumes; v; v = v->next) {
 		followers_conn_down(v, conn);
+		snapshot_conn_down(v, conn);
 		if (v->serving)
 			fence_connection(v, conn);
 	}

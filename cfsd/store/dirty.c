@@ -173,7 +173,7 @@ static uint64_t first_unused(struct dirty *d, const struct trims *t, uint64_t in
 
 	if (has_cut(t, ino, 0, UINT64_MAX))
 		return NONE;
-	r = inode_load(&view, ino, &in);
+	r = inode_load_stored(&view, ino, &in);
 	if (r < 0)
 		return r == -ESTALE ? 0 : NONE;
 	return in.layout == INODE_INLINE || !in.blocks ? 0 : in.size;

@@ -51,7 +51,7 @@ static enum verdict check_block(const struct checksums *c, const struct piece *p
 	struct checksum_row row;
 	struct inode in;
 
-	if (inode_load(&view, p->ino, &in) < 0 || in.size <= start ||
+	if (inode_load_stored(&view, p->ino, &in) < 0 || in.size <= start ||
 	    checksum_row_load(c, p->ino, block / CHUNK_BLOCKS, &row) < 0 ||
 	    !checksum_is_real(row.sums[index]) ||
 	    checksums_read_raw(c, p->ino, block, 1, bytes) < 0)

@@ -450,7 +450,7 @@ static int trim(struct store *s, uint64_t ino)
 {
 	struct data *d = s->data;
 	struct inode in;
-	int r = inode_load(&s->view, ino, &in);
+	int r = inode_load_stored(&s->view, ino, &in);
 
 	if (r < 0 && r != -ESTALE)
 		return r;

@@ -135,7 +135,7 @@ static uint64_t behind_head(const struct lengths *l, uint64_t ino, uint64_t off,
 	const struct fs_view view = meta_view(l->meta);
 	struct inode in;
 
-	if (off >= BLOCK_SIZE || end <= BLOCK_SIZE || inode_load(&view, ino, &in) < 0)
+	if (off >= BLOCK_SIZE || end <= BLOCK_SIZE || inode_load_stored(&view, ino, &in) < 0)
 		return off;
 	return in.layout == INODE_HEAD ? BLOCK_SIZE : off;
 }
@@ -509,7 +509,7 @@ static int recover_length(struct lengths *l, const struct fs_view *view, bool ha
 {
 	uint64_t ends = UINT64_MAX;
 	struct inode in;
-	int r = inode_load(view, n->ino, &in);
+	int r = inode_load_stored(view, n->ino, &in);
 
 	/* A repair may have left a length of another time than the inode's. */
 	if (r < 0 && r != -ESTALE && r != -EBADMSG)

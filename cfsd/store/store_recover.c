@@ -44,7 +44,7 @@ static int recover_file(struct store *s, const struct data_item *f)
 
 	if (!f->ino)
 		return 0; /* the redo slots */
-	r = inode_load(store_view(s), f->ino, &in);
+	r = inode_load_stored(store_view(s), f->ino, &in);
 	if (r < 0 && r != -ESTALE)
 		return r;
 	if (r < 0 || !S_ISREG(in.mode) || in.layout == INODE_INLINE)

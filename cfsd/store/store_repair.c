@@ -20,6 +20,7 @@
 #include "fs/ops/own.h"
 #include "fs/ops/recount.h"
 #include "fs/quota/promise.h"
+#include "fs/snapshot/saved_blocks.h"
 
 #define PLAN_MAX ((size_t)1 << 30)
 
@@ -124,10 +125,13 @@ static int restore_system_keys(const struct fs_view *view, struct txn *txn)
 	if (r < 0 && r != -EBADMSG)
 		return r;
 	while (view_next(&s)) {
-		counters.next_ino = MAX(counters.next_ino, s.number + 1);
-		counters.nr_inodes++;
-		if (!inode_decode(s.number, s.at.val, s.at.vlen, &in) && in.stamp.lsn > pos.lsn &&
-		    in.stamp.epoch <= INT64_MAX)
+		bool is_valid = !inode_decode(s.number, s.at.val, s.at.vlen, &in);
+
+		if (s.number < SHADOW_FIRST) {
+			counters.next_ino = MAX(counters.next_ino, s.number + 1);
+			counters.nr_inodes += !is_valid || !(in.flags & INODE_HIDDEN);
+		}
+		if (is_valid && in.stamp.lsn > pos.lsn && in.stamp.epoch <= INT64_MAX)
 			pos = in.stamp;
 	}
 	if (!r && !keys.formatted && !counters.nr_inodes)

@@ -7,6 +7,7 @@
 #include "cfsd/volume/room_io.h"
 #include "cluster/config/junction.h"
 #include "fs/inode/inode.h"
+#include "fs/snapshot/capture.h"
 #include "common/nsec.h"
 
 bool commit_is_open(void *ctx, uint64_t ino)
@@ -51,41 +52,63 @@ struct op_env commit_env(struct volume *v)
 		.caps = v->svc->config->cluster_quota ? &s->caps : NULL,
 		.has_pools = v->svc->config->cluster_quota && v->fs == JUNCTION_ROOT_FS,
 		.counting = counting_is_active(&s->walker.counting) ? &s->walker.counting : NULL,
+		.snapshots = s->snapshots.table,
 		.room = { room_io_space, v },
 	};
 }
 
-static int make_record(struct volume *v)
+static int make_record(struct volume *v, struct txn *txn)
 {
 	struct wire_logpos prev = store_position(v->store);
-	void *block = v->txn.extents.buf;
+	void *block = txn->extents.buf;
 	struct record rec = {
 		.prev = prev,
 		.pos = { .epoch = v->serving->epoch, .lsn = prev.lsn + 1 },
-		.batch = v->txn.meta.buf,
-		.batch_len = v->txn.meta.len,
-		.extents = v->txn.extents.buf,
-		.extents_len = v->txn.extents.len,
+		.batch = txn->meta.buf,
+		.batch_len = txn->meta.len,
+		.extents = txn->extents.buf,
+		.extents_len = txn->extents.len,
 		.extents_block = &block,
 	};
 
 	if (!v->serves || v->store_broken)
 		return -EREMCHG;
-	read_wait_note(&v->serving->read_wait, &v->txn, rec.pos.lsn);
+	read_wait_note(&v->serving->read_wait, txn, rec.pos.lsn);
 	if (volume_apply(v, &rec) < 0)
 		return -EREMCHG;
 	if (!block)
-		wire_writer_init(&v->txn.extents);
+		wire_writer_init(&txn->extents);
 	volume_post(v, (struct repl_event){ .type = REPL_EV_MADE, .pos = rec.pos });
 	return 0;
+}
+
+/* Old values can be much larger than the change, so they may need records of their own before it. */
+static int keep_for_snapshots(struct volume *v)
+{
+	const struct snapshots all = { store_view(v->store), v->serving->snapshots.table };
+	__attribute__((cleanup(txn_release))) struct txn versions = { 0 };
+	size_t at = 0;
+	int r;
+
+	while ((r = capture_keys(&all, &v->txn.meta, &at, &versions.meta)) > 0) {
+		r = make_record(v, &versions);
+		if (r < 0)
+			return r;
+		txn_clear(&versions);
+	}
+	if (!r)
+		r = capture_removed_files(&all, (struct wire_logpos){ v->serving->epoch, store_position(v->store).lsn + 1 }, &v->txn);
+	return r < 0 || !versions.meta.len ? r : batch_append(&v->txn.meta, versions.meta.buf, versions.meta.len);
 }
 
 int commit_txn(struct volume *v, int built)
 {
 	int r = built < 0 ? built : txn_error(&v->txn);
 
+	if (!r && v->serves && snapshot_newest(v->serving->snapshots.table))
+		r = keep_for_snapshots(v);
 	if (!r && !txn_is_empty(&v->txn))
-		r = make_record(v);
+		r = make_record(v, &v->txn);
 	txn_clear(&v->txn);
 	return r;
 }

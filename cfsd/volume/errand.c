@@ -16,7 +16,7 @@ static void call_ended(void *ctx, int status, const void *rep)
 	const struct errand *e = &call->e;
 	struct volume *v = call->v;
 
-	if (!v->closed && (!e->r || e->r->rq) && ((!e->session && !e->of_serving) || v->generation == call->generation))
+	if (!v->closed && (!e->r || !request_is_answered(e->r)) && ((!e->session && !e->of_serving) || v->generation == call->generation))
 		e->done(v, e, status, rep);
 	if (e->r)
 		request_unref(e->r);

@@ -116,10 +116,12 @@ static bool was_lately(uint64_t when_ms, uint64_t now)
 	return when_ms && now < when_ms + LATELY_MS;
 }
 
+bool free_is_under_way(const struct volume *v)
+{
+	return v->freeing || store_has_removed(v->store) || was_lately(v->freed_ms, volume_now_ms(v));
+}
+
 bool free_is_coming(const struct volume *v)
 {
-	uint64_t now = volume_now_ms(v);
-
-	return v->freeing || store_has_removed(v->store) || was_lately(v->freed_ms, now) ||
-	       was_lately(v->serving->unnamed_ms, now);
+	return free_is_under_way(v) || was_lately(v->serving->unnamed_ms, volume_now_ms(v));
 }

@@ -13,4 +13,10 @@ void loss_adopt_lengths(struct volume *v);
 /* One that nobody counts on any more takes no room. */
 void loss_free_copy(struct volume *v);
 
+/* The last replica has failed to sync and is served all the same, so nothing may wait for a sync. */
+static inline bool loss_is_accepted(const struct volume *v)
+{
+	return v->sync_failed && v->loss_noted;
+}
+
 #endif

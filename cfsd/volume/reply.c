@@ -17,11 +17,25 @@ static void check_tokens(struct request *r)
 		*out.grants[i].tokens &= move_grants(v->move.core) ? token_still(v->serving->tokens, &r->stamps[i]) : 0;
 }
 
+static void finish_own(struct request *r, int status)
+{
+	void (*finish)(struct volume *v, int status) = r->finish;
+	struct volume *v = r->v;
+
+	r->finish = NULL;
+	request_take(r);
+	finish(v, status);
+}
+
 void reply_now(struct request *r, int status)
 {
 	/* Every answer passes here. Without the lease another may serve by now, and what is known here may be old. */
 	if (!volume_may_answer(r->v))
 		status = -EREMCHG;
+	if (r->finish) {
+		finish_own(r, status);
+		return;
+	}
 	if (!status)
 		check_tokens(r);
 	request_free_slot(r);

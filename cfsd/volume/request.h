@@ -26,6 +26,7 @@ struct request {
 	const struct message_kind *kind;
 	unsigned refs;	    /* one until it is answered, and one for every errand */
 	struct rpc_req *rq; /* NULL: answered */
+	void (*finish)(struct volume *v, int status); /* instead of rq, for the primary's own sync; NULL once it is called */
 	const void *msg;    /* borrowed from rq */
 	struct op_needs needs;
 	uint64_t session;
@@ -38,6 +39,8 @@ struct request {
 	uint64_t missing_ms; /* when it first needed bytes that this copy has lost */
 	uint64_t orphan;     /* the removed file for which it has last waited in WAIT_USAGE */
 	uint64_t ticket;     /* This was the last ask for a cap when it lacked one first. */
+	struct save_progress saved;
+	bool has_synced; /* by sync_start_and_retry() */
 	bool was_read;
 	struct reading *reading; /* that has filled `rep`, and is not accepted yet; freed with it */
 
@@ -53,6 +56,11 @@ struct request {
 	unsigned nr_told;			  /* so many of them are being told how long it is now */
 	struct request *prev, *next;
 };
+
+static inline bool request_is_answered(const struct request *r)
+{
+	return !r->rq && !r->finish;
+}
 
 /* A request waits so long for the next server: longer than any move takes, shorter than `df` waits. */
 enum { REQUEST_KEEP_MS = 1500 };

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "cfsd/volume/commit.h"
+#include "cfsd/volume/data_loss.h"
 #include "cfsd/store/copy_state.h"
 #include "cluster/identity/origin.h"
 #include "common/bytes.h"
@@ -152,6 +153,39 @@ static void check_floor(struct volume *v)
 }
 
 /* ---- what the administrator is told ---- */
+
+void rollback_confirm(struct volume *v, struct wire_logpos pos)
+{
+	if (logpos_is_before(pos, v->rollback.confirmed))
+		return;
+	v->rollback.confirmed = pos;
+	v->rollback.node_ahead = 0;
+}
+
+void rollback_check_member(struct volume *v, uint32_t node, const struct msg_repl_attach_req *m)
+{
+	struct rollback *rb = &v->rollback;
+
+	if (!v->serving || node == rb->node_ahead || m->pos.epoch > repl_epoch(v->repl))
+		return;
+	/* An intact replica would have been chosen instead if it had more. */
+	if (!(m->flags & REPL_ATTACH_LOST) && config_fs_in_sync(repl_config(v->repl), node))
+		rollback_confirm(v, (struct wire_logpos){ .epoch = repl_epoch(v->repl) });
+	if (!(m->flags & REPL_ATTACH_SURVIVED) || !logpos_is_before(rb->confirmed, m->pos) ||
+	    repl_log_has(v->log, m->pos))
+		return;
+	log_warn("fs",
+		 "%s: %s has lost power, and has changes that this replica lacks; they are "
+		 "discarded. If this machine was restored from a snapshot, they may have been "
+		 "synced: check the latest changes",
+		 v->name, file_service_node(v->svc, node));
+	if (rb->node_ahead) {
+		data_loss_note(v, LOSS_RESTORED);
+		rollback_confirm(v, m->pos);
+	} else {
+		rb->node_ahead = node;
+	}
+}
 
 static void tell_waiting(struct volume *v)
 {

@@ -19,6 +19,10 @@ struct rollback {
 	uint64_t note_at_ms; /* without an fsync, the next note is not written before */
 	uint64_t recent_until_ms; /* of rollback_note_is_recent() */
 	uint64_t joined_lsn; /* when a replica last joined, or this one began to serve */
+	/* At the server: no other replica has more of the earlier log, unless this one went back.
+	 */
+	struct wire_logpos confirmed;
+	uint32_t node_ahead; /* the first that had more all the same; 0: none */
 	uint64_t opened_ms;
 	uint64_t tell_at_ms; /* when to say that the copy was compared with none; 0: never */
 	bool was_in_sync; /* by the note that the store had when it was opened */
@@ -36,9 +40,17 @@ int rollback_note_committed(struct volume *v);
 void rollback_note_joined(struct volume *v);
 /*
  * Whether an fsync can do without a note of its own. It syncs the last one, which is less than a
- * second old, and shows up any backup of a stopped replica. A snapshot of a running replica does
- * not count as intact anyway.
+ * second old, and shows up any backup of a stopped replica. A disk snapshot of a running replica
+ * does not count as intact anyway. rollback_check_member() finds one with the machine's memory.
  */
 bool rollback_note_is_recent(const struct volume *v);
+/* At the server: it has taken over at POS, or an in-sync replica has acknowledged POS. */
+void rollback_confirm(struct volume *v, struct wire_logpos pos);
+/*
+ * At the server: NODE attaches. If it has lost power, and has records that this replica lacks, an
+ * fsync may have returned for them. One such replica gives a warning, because a primary that was
+ * cut off has such records too. Two count as a loss of data.
+ */
+void rollback_check_member(struct volume *v, uint32_t node, const struct msg_repl_attach_req *m);
 
 #endif

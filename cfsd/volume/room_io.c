@@ -72,6 +72,11 @@ static struct fullest find_fullest(const struct volume *v)
 	return least;
 }
 
+uint32_t room_io_fullest_node(const struct volume *v)
+{
+	return find_fullest(v).node;
+}
+
 int room_io_space(void *ctx, struct room_left *ret_left)
 {
 	const struct volume *v = ctx;

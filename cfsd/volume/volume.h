@@ -16,6 +16,7 @@
 #include "cfsd/core/read_wait.h"
 #include "cfsd/core/repl.h"
 #include "cfsd/volume/rollback.h"
+#include "cfsd/volume/snapshot_service.h"
 #include "cfsd/volume/host.h"
 #include "cfsd/core/session.h"
 #include "cfsd/core/tenure.h"
@@ -35,6 +36,7 @@ enum request_wait {
 	WAIT_ROOM, /* until the next tick: room or quota is about to be given back, or lost bytes are (heal.h) */
 	WAIT_USAGE, /* until it is known what is in use, which can take many seconds (quota_io.h) */
 	WAIT_CAP,  /* until the root filesystem's server has said how much of a limit of the cluster may be used here (cap_io.h) */
+	WAIT_SNAPSHOT, /* until blocks are saved, the ship before it has run, or a snapshot is taken (cfsd/snapshot/) */
 	WAIT_READER, /* until another thread has read for it (reading_io.h) */
 	WAIT_TURN, /* only for the pump */
 	/* it has run, and its answer waits */
@@ -88,6 +90,7 @@ struct serving {
 	uint64_t round_at_ms; /* when absent clients are counted again */
 	uint64_t expect_ms;   /* after a planned move the members must be here by then */
 	struct walker walker;
+	struct snapshot_service snapshots;
 	struct caps caps;
 	uint64_t ask_at_ms;   /* An ask for a cap has failed, and WAIT_CAP is tried again then; 0: none has. */
 	struct ledger ledger; /* Only the root filesystem uses it. */

@@ -179,14 +179,22 @@ int inode_decode(uint64_t ino, const void *val, size_t vlen, struct inode *ret_i
 	return 0;
 }
 
-int inode_load(const struct fs_view *view, uint64_t ino, struct inode *ret_inode)
+int inode_load_stored(const struct fs_view *view, uint64_t ino, struct inode *ret_inode)
 {
 	VIEW_VALUE(val);
 	int r = view_get(view, KEY_INODE(ino), &val);
 
 	if (r < 0)
 		return r == -ENOENT ? -ESTALE : r;
-	r = inode_decode(ino, val.p, val.len, ret_inode);
+	return inode_decode(ino, val.p, val.len, ret_inode);
+}
+
+int inode_load(const struct fs_view *view, uint64_t ino, struct inode *ret_inode)
+{
+	int r = inode_load_stored(view, ino, ret_inode);
+
+	if (!r && ret_inode->flags & INODE_HIDDEN)
+		return -ESTALE;
 	return !r && ret_inode->owner && view->admit ? view->admit(view->owners, ret_inode) : r;
 }
 

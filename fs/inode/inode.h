@@ -27,6 +27,7 @@ enum {
 	INODE_COUNTED = 1, /* quotas have it; not yet: of a version that had none, its holes are not known either */
 	INODE_SHARES = 2,  /* blocks, on the disk, with a file that it was copied from or to: writing over them takes room */
 	INODE_LINKABLE = 4, /* made by O_TMPFILE, and has not had a name yet */
+	INODE_HIDDEN = 8,  /* It only holds blocks for snapshots, has no name, and counts for nobody. */
 	INODE_ATTR_SHIFT = 8, /* The second byte is attr.flags of wire/fileop.h, without ATTR_XATTRS. */
 };
 /* Of one inode, in all. */
@@ -38,7 +39,7 @@ enum { INODE_MORE_MAX = 126 };
 	F(u64, mtime) F(u64, ctime) F(u64, btime)                                                          \
 	F(u64, change)	  /* grows with every change of the inode */                                       \
 	F(logpos, stamp)  /* regular files: the record that last changed the data */                       \
-	F(u64, parent)	  /* directories: where ".." leads */                                              \
+	F(u64, parent)	  /* where ".." leads; of others a hint: where they last got a name, or 0 */      \
 	F(u32, nr_xattrs)                                                                                  \
 	F(u8, layout)	  /* regular files: INODE_FILE, INODE_INLINE, INODE_HEAD */
 /* Since version 2. */
@@ -78,6 +79,8 @@ struct inode {
 
 /* -ESTALE: there is no such inode (any more); -EBADMSG torn, -EPROTONOSUPPORT written by a newer version. */
 int inode_load(const struct fs_view *view, uint64_t ino, struct inode *ret_inode);
+/* For code that deals with backing files: it also gives a hidden inode, and asks no owner. */
+int inode_load_stored(const struct fs_view *view, uint64_t ino, struct inode *ret_inode);
 /* Charges what has changed since it was loaded, or saved last. */
 void inode_save(struct txn *txn, struct inode *in);
 /* The inode goes, and what it was charged for with it. */

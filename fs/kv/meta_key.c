@@ -17,7 +17,7 @@ struct meta_key *meta_key_add_name(struct meta_key *k, const char *name)
 {
 	size_t len = strlen(name);
 
-	assert(k->len + len <= META_KEY_MAX);
+	assert(k->len + len <= META_LIVE_KEY_MAX);
 	memcpy(k->b + k->len, name, len);
 	k->len += len;
 	return k;
@@ -65,7 +65,7 @@ uint64_t meta_key_inode(const void *key, size_t klen)
 	static const char kinds[] = { META_INODE, META_DENTRY, META_CONTENT, META_TARGET, META_XATTR, META_ORPHAN, META_HOLE };
 	const uint8_t *k = key;
 
-	return klen > sizeof(uint64_t) && klen <= META_KEY_MAX && memchr(kinds, k[0], sizeof(kinds)) ? get_be64(k + 1) : 0;
+	return klen > sizeof(uint64_t) && klen <= META_LIVE_KEY_MAX && memchr(kinds, k[0], sizeof(kinds)) ? get_be64(k + 1) : 0;
 }
 
 bool meta_key_is_system(const void *key, size_t klen, const char *what)

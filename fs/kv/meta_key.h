@@ -32,12 +32,17 @@ enum {
 	META_WALK = 'W',    /* W ino:be64            what is in the directory may have another tree's number */
 	META_UNDO = 'N',    /* N log:be64 seq:be64   a record of an undo log; seq 0 is its header */
 	META_CLAIM = 'K',   /* K ino:be64            an undo log has records of the inode */
+	META_VERSION = 'Y', /* Y key 0 snapshot:be32  what a snapshot reads instead of that key */
+	META_VERSION_INDEX = 'y', /* y snapshot:be32 ino:be64 letter rest   there is such a version */
+	META_SAVED_BLOCKS = 'b',  /* b ino:be64 index:be32   only within the two above */
+	META_PENDING = 'p',	  /* p shadow:be64 block:be32   saved blocks that may not be durable */
 	META_REMOVED = 'Z', /* Z ino:be64            its data is to be removed; of one copy, not transferred */
 	META_TRIMMED = 'H', /* H ino:be64            parts of its data are to go; of one copy, not transferred */
 	META_REWRITTEN = 'V', /* V ino:be64 lsn:be64 off:be64   such a part was written again; of one copy, not transferred */
 };
 
-#define META_KEY_MAX (1 + 8 + 255)
+#define META_LIVE_KEY_MAX (1 + 8 + 255)
+#define META_KEY_MAX (META_LIVE_KEY_MAX + 6) /* as a version */
 
 struct meta_key {
 	size_t len;

@@ -89,6 +89,12 @@ int txn_remove(struct txn *t, uint64_t ino)
 	return put_extent(t, EXTENT_REMOVE, ino, 0, NULL, 0);
 }
 
+void txn_remove_to_truncate(struct txn *t, size_t at, uint64_t size)
+{
+	t->extents.buf[at] = EXTENT_TRUNCATE;
+	put_le64(t->extents.buf + at + 9, size);
+}
+
 int txn_copy(struct txn *t, uint64_t ino, uint64_t off, uint64_t from, uint64_t from_off, uint64_t len)
 {
 	int r = put_extent(t, EXTENT_COPY, ino, off, NULL, len);

@@ -45,6 +45,8 @@ int txn_punch(struct txn *t, uint64_t ino, uint64_t off, uint64_t len);
 /* Room for what will be written there: what is there stays. */
 int txn_reserve(struct txn *t, uint64_t ino, uint64_t off, uint64_t len);
 int txn_remove(struct txn *t, uint64_t ino);
+/* The REMOVE that begins at AT of the encoded extents becomes a TRUNCATE. */
+void txn_remove_to_truncate(struct txn *t, size_t at, uint64_t size);
 /* What backing file FROM has there, below its inode's size, also becomes contents of INO: as it is when the record is applied. Within
    one file the two ranges are apart. */
 int txn_copy(struct txn *t, uint64_t ino, uint64_t off, uint64_t from, uint64_t from_off, uint64_t len);

@@ -9,6 +9,9 @@
 #include "fs/ops/op_impl.h"
 #include "fs/ops/undo_capture.h"
 #include "fs/ops/undo_revert.h"
+#include "fs/snapshot/dirs.h"
+#include "fs/snapshot/query.h"
+#include "fs/snapshot/snapshot_view.h"
 
 /* Each inode is in the list once. Returns the new length. */
 static size_t add_conflict(struct op_conflict *list, size_t n, struct op_conflict c)
@@ -118,10 +121,74 @@ int op_execute(struct op_env *env, enum msg_type type, const void *req, void *re
 	/* Quota comes before room: who is over his limit is told so on a full disk, too. */
 	txn->charges.session = env->session;
 	if (!r)
-		r = settle_quota(env, txn, !needs.quota);
+		r = settle_quota(env, txn, !needs.quota || env->ignores_quota);
 	if (!r)
 		r = room_settle(&env->room, env->view, needs.root);
 	if (r < 0)
 		txn_clear(txn);
 	return r;
+}
+
+/* ---- operations that run on snapshots, which never change and so need no tokens ---- */
+
+/* Snapshots read the inodes that mounts own, and have no use for that check. */
+static struct snapshots snapshots_of(const struct op_env *env, struct fs_view *ret_live)
+{
+	*ret_live = *env->view;
+	ret_live->admit = NULL;
+	return (struct snapshots){ ret_live, env->snapshots };
+}
+
+static int run_inner(struct op_env *env, const struct msg_snapshot_read_req *req,
+		     struct wire_writer *reply)
+{
+	const struct msg_info *info = msg_info(req->type);
+	struct wire_reader rd = wire_reader_of(&req->request);
+	union op_request inner = { 0 };
+	union op_reply rep = { 0 };
+	int r;
+
+	if (!info || info->req_size > sizeof(inner) || info->decode_req(&rd, &inner) < 0 ||
+	    !op_needs(req->type, &inner).of_snapshot)
+		return -EINVAL;
+	r = op_run(env, req->type, &inner, &rep, NULL);
+	return r < 0 ? r : info->encode_rep(reply, &rep);
+}
+
+int op_snapshot_read(struct op_env *env, const struct msg_snapshot_read_req *req,
+		     struct msg_snapshot_read_rep *rep)
+{
+	const struct snapshot *s = snapshot_by_id(env->snapshots, req->id);
+	struct wire_writer scratch = { 0 };
+	struct snapshot_view sv;
+	struct fs_view live;
+	int r;
+
+	if (!s || s->state != SNAPSHOT_READY)
+		return -ESTALE;
+	snapshot_view_init(&sv, snapshots_of(env, &live), s);
+	r = run_inner(&(struct op_env){ .view = &sv.view, .scratch = &scratch }, req, env->scratch);
+	wire_writer_release(&scratch);
+	rep->reply = op_scratch(env);
+	return r;
+}
+
+int op_snapshot_dirs(struct op_env *env, const struct msg_snapshot_dirs_req *req,
+		     struct msg_snapshot_dirs_rep *rep)
+{
+	struct fs_view live;
+	struct snapshots all = snapshots_of(env, &live);
+	int r = snapshot_dirs(&all, req, env->scratch);
+
+	rep->dirs = op_scratch(env);
+	return r;
+}
+
+int op_snapshot_query(struct op_env *env, const struct msg_snapshot_query_req *req,
+		      struct msg_snapshot_query_rep *rep)
+{
+	struct fs_view live;
+	struct snapshots all = snapshots_of(env, &live);
+
+	return snapshot_query(&all, req, rep, env->scratch);
 }

@@ -31,6 +31,8 @@ struct op_env {
 	struct cap_lack lack;	 /* This is why the result is -EINPROGRESS: a larger cap has to be asked for. */
 	bool has_pools;		 /* The limits of the cluster are kept in this filesystem. */
 	bool is_late;		 /* The stores of a write-back may be older than what others wrote, and must not replace that. */
+	bool ignores_quota;	 /* A snapshot is being restored. */
+	const struct snapshot_table *snapshots; /* NULL: there has never been one. */
 	struct counting *counting; /* NULL: the quota rows have all inodes (counting.h). */
 	uint8_t tree_percent;	 /* At least so much of the trees is counted, for quota_list. */
 	struct wire_writer *scratch; /* empty at first; the reply borrows its bytes (names, data, entries) from here */

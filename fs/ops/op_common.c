@@ -87,7 +87,7 @@ int op_new_inode(struct op_env *env, const struct inode *dir, const struct wire_
 		.ctime = env->now_ns,
 		.btime = env->now_ns,
 		.change = 1,
-		.parent = S_ISDIR(mode) ? dir->ino : 0,
+		.parent = dir->ino,
 		.layout = S_ISREG(mode) ? INODE_INLINE : 0,
 		.flags = INODE_COUNTED,
 		.project = dir->project,

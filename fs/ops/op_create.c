@@ -129,6 +129,7 @@ int op_link(struct op_env *env, const struct msg_link_req *req, struct msg_link_
 		batch_del_key(&txn->meta, KEY_ORPHAN(in.ino));
 	in.flags &= ~(uint32_t)INODE_LINKABLE;
 	in.nlink++;
+	in.parent = dir.ino;
 	inode_touch(&in, env->now_ns);
 	op_add_new(env, &dir, req->entry, &in, txn);
 	inode_to_attr(&in, &rep->attr);

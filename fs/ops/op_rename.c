@@ -136,8 +136,8 @@ static int move(struct op_env *env, struct inode *in, struct inode *from, struct
 	if (inode_is_dir(in)) {
 		from->nlink--;
 		to->nlink++;
-		in->parent = to->ino;
 	}
+	in->parent = to->ino;
 	dentry_save(txn, to->ino, name, in->ino, in->mode);
 	inode_touch(in, env->now_ns);
 	inode_save(txn, in);

@@ -15,6 +15,7 @@
 #define OF_MTIME (TOKEN_ATTR | TOKEN_STORE) /* A later write-back would set it again. */
 #define STORE_IF(flag) (q->flags & (flag) ? (uint32_t)TOKEN_STORE : 0)
 #define BY_ROOT (!q->cred.uid)
+#define LOCAL .local = true, .of_snapshot = true
 #define UNDOABLE .undo = &q->undo
 
 #define NAME(use) .names = { { q->parent, q->entry, use } }, .cred = &q->cred

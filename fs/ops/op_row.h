@@ -63,6 +63,8 @@ struct op_needs {
 	bool lists;		      /* its reply tells of inodes that the request does not name */
 	bool restated;		      /* it changes the session's holds or locks, which every session_open states anew */
 	bool local;		      /* it only reads: keys of single inodes, whoever owns them, and `bytes`; so any thread may run it */
+	bool of_snapshot;	      /* it can also run on a snapshot */
+	bool reads_saved_blocks;      /* it may read old blocks that were copied for a snapshot */
 	bool shared;		      /* processes of the caller's node may be on their way to the inode that loses its name */
 	bool under_locks;	      /* it must fail when its mount has lost the locks of one of `inodes` */
 	struct op_bytes bytes;	      /* contents that it reads or, if it is a change, may destroy */
@@ -83,6 +85,7 @@ struct op_needs {
 	uint64_t rewrites;	      /* it fails with ETXTBSY if another mount runs this file */
 	uint64_t syncs;		      /* with OP_BY_SYNC; 0 stands for the whole filesystem */
 	const struct wire_cred *cred; /* after EPERM or EACCES it is worth asking again with a proof in here */
+	const struct wire_blob *extents; /* changes of backing files that a mount has acknowledged already */
 	const struct wire_undo_tag *undo; /* NULL: no undo log can record this change */
 	const struct msg_undo_revert_req *reverts; /* Only that log tells what it changes, so its sender's caches are revoked too. */
 };

@@ -35,6 +35,8 @@ int own_take(struct op_env *env, const struct msg_take_req *req, struct msg_take
  * has something of an inode that is not its tenure's. The inodes have to come in the order of their numbers. After an error TXN is to be cleared.
  */
 int own_ship(struct op_env *env, const struct msg_ship_req *req, struct txn *txn);
+/* The bytes that TXN truncates or punches. A snapshot may have to copy them, so they count as what a ship takes of a disk. */
+uint64_t own_cut_bytes(const struct txn *txn);
 /* Takes the next one off HANDOVERS. 1; 0 at their end; -EBADMSG. */
 int own_next_handover(struct wire_blob *handovers, struct wire_handover *ret_h);
 

@@ -38,6 +38,20 @@ int own_next_handover(struct wire_blob *handovers, struct wire_handover *ret_h)
 	return 1;
 }
 
+uint64_t own_cut_bytes(const struct txn *txn)
+{
+	int64_t blocks = 0;
+	bool cuts = false;
+	struct extent e;
+
+	for (size_t at = 0; extent_next(txn->extents.buf, txn->extents.len, &at, &e) > 0;)
+		cuts |= e.kind == EXTENT_TRUNCATE || e.kind == EXTENT_PUNCH;
+	for (size_t i = 0; cuts && i < txn->charges.nr; i++)
+		if (txn->charges.of[i].type == QUOTA_USER)
+			blocks -= txn->charges.of[i].blocks;
+	return blocks > 0 ? (uint64_t)blocks * QUOTA_BLOCK : 0;
+}
+
 static int find_given(struct unloading *u)
 {
 	struct wire_blob left = u->req->handovers;

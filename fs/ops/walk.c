@@ -60,7 +60,7 @@ static int count_some(struct op_env *env, const struct walk *w, struct store_cou
 		}
 		c->next = s.number + 1;
 		/* An inode that cannot be decoded is passed over: nobody can use it. */
-		if (!inode_decode(s.number, s.at.val, s.at.vlen, &in) && !(in.flags & INODE_COUNTED))
+		if (!inode_decode(s.number, s.at.val, s.at.vlen, &in) && !(in.flags & (INODE_COUNTED | INODE_HIDDEN)))
 			s.err = save_counted(env, &in, txn);
 	}
 	return s.err;

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cfsd/volume/data_loss.h"
 #include "cfsd/volume/volume.h"
 #include "fs/kv/meta_key.h"
 #include "tests/lib/service_world.h"
@@ -421,6 +422,48 @@ Test(service, all_lose_power_and_the_chosen_one_goes_on)
 	client_open(c, &ino, 1);
 	cr_assert_str_eq(content(c, ino), "synced and more");
 	world_free(w);
+}
+
+/* Node 1 serves, and lacks the last synced change if it GOES_BACK. The others have lost power. */
+static bool is_loss_recorded(bool goes_back)
+{
+	struct world *w = world_of(3);
+	struct client *c = client_new(w, 100);
+	char copy[256];
+	json_t *loss;
+	uint64_t ino;
+	bool is_recorded;
+
+	cr_assert_eq(create_at(c, next(c), "a", &ino), 0);
+	cr_assert_eq(fsync_ino(c, ino), 0);
+	snprintf(copy, sizeof(copy), "cp -a %s %s.old", w->nodes[1].dir, w->nodes[1].dir);
+	cr_assert_eq(system(copy), 0);
+	cr_assert_eq(append_at(c, next(c), ino, "synced", NULL), 0);
+	cr_assert_eq(fsync_ino(c, ino), 0);
+	for (uint32_t id = 1; id <= NODES; id++)
+		node_down(w, id);
+	if (goes_back)
+		strcat(w->nodes[1].dir, ".old");
+	set_in_sync(w, (uint32_t[]){ 1 }, 1, 1);
+	node_up(w, 1);
+	UNTIL(w, volume_find(w->nodes[1].svc, FS) && volume_find(w->nodes[1].svc, FS)->serves);
+	for (uint32_t id = 2; id <= NODES; id++) {
+		lose_power(w, id);
+		node_up(w, id);
+	}
+	UNTIL(w, nr_in_sync(w) == 3);
+	loss = data_loss_json(volume_find(w->nodes[1].svc, FS));
+	is_recorded = json_is_object(loss);
+	json_decref(loss);
+	world_free(w);
+	return is_recorded;
+}
+
+/* As after a snapshot with the machine's memory, which looks intact. */
+Test(service, a_server_that_lacks_what_both_survivors_have_records_a_loss)
+{
+	cr_assert(is_loss_recorded(true));
+	cr_assert_not(is_loss_recorded(false));
 }
 
 Test(service, one_that_loses_power_copies_everything)

@@ -128,8 +128,15 @@ static void mix(uint64_t *sum, const void *p, size_t len)
 
 static void mix_inode(uint64_t *sum, const struct inode *in)
 {
-	const uint64_t fields[] = { in->ino,  in->mode,	 in->nlink, in->uid,   in->gid,
-				    in->size, in->atime, in->mtime, in->parent };
+	const uint64_t fields[] = { in->ino,
+				    in->mode,
+				    in->nlink,
+				    in->uid,
+				    in->gid,
+				    in->size,
+				    in->atime,
+				    in->mtime,
+				    inode_is_dir(in) ? in->parent : 0 /* of others only a hint */ };
 	struct op_env env = fs_fixture_env(&fx);
 	static const uint8_t zeros[BLOCK_SIZE];
 

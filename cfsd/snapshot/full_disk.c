@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/snapshot/full_disk.h"
+
+#include <errno.h>
+
+#include "cfsd/quota/peers.h"
+#include "cfsd/snapshot/table_io.h"
+#include "cfsd/volume/free.h"
+#include "cfsd/volume/room_io.h"
+#include "fs/snapshot/schedule.h"
+#include "wire/snapshot.h"
+
+enum {
+	FREEING_MS = 10000, /* for the store to free one snapshot's data, before the next goes */
+	ANSWER_MS = 2000,
+	ASK_AGAIN_MS = 200, /* while space is coming */
+	GIVE_UP_MS = 3000, /* when none is, writes fail at once for so long */
+};
+
+bool snapshot_is_freeing(const struct volume *v)
+{
+	const struct snapshot_service *s = &v->serving->snapshots;
+	const uint64_t now = volume_now_ms(v);
+
+	if (now < s->retry_at_ms)
+		return false;
+	return snapshot_first_removed(s->table) ||
+	       (s->removed_ms && now < s->removed_ms + FREEING_MS && free_is_under_way(v));
+}
+
+int snapshot_remove_oldest(struct volume *v)
+{
+	const struct snapshot_service *s = &v->serving->snapshots;
+	const struct snapshot *oldest = snapshot_schedule_oldest(s->table);
+
+	if (snapshot_is_freeing(v))
+		return 0;
+	if (!oldest || volume_now_ms(v) < s->retry_at_ms)
+		return -ENOENT;
+	return table_io_remove(v, oldest, "the disk is full");
+}
+
+/* ---- the search among the filesystems ---- */
+
+static struct space_search *search_of(const struct volume *v)
+{
+	return &v->serving->snapshots.search;
+}
+
+static bool ask(struct volume *v, uint32_t fs, enum snapshot_action action, struct errand e)
+{
+	const struct msg_snapshot_control_req req = { .action = (uint8_t)action, .name = "" };
+
+	e.timeout_ms = ANSWER_MS;
+	e.number = fs;
+	if (peers_call(v, fs, MSG_snapshot_control, &req, e) < 0)
+		return false;
+	search_of(v)->nr_calls++;
+	return true;
+}
+
+static void consider(struct space_search *s, uint32_t fs, const struct snapshot_table *table)
+{
+	const struct snapshot *oldest = snapshot_schedule_oldest(table);
+
+	if (oldest && (!s->oldest_fs || oldest->time_s < s->oldest_s)) {
+		s->oldest_fs = fs;
+		s->oldest_s = oldest->time_s;
+	}
+}
+
+static void end_search(struct volume *v, bool is_freeing)
+{
+	*search_of(v) = (struct space_search){
+		.is_freeing = is_freeing,
+		.next_ms = volume_now_ms(v) + (is_freeing ? ASK_AGAIN_MS : GIVE_UP_MS),
+	};
+}
+
+static void on_removed(struct volume *v, const struct errand *e, int status, const void *rep)
+{
+	(void)e, (void)rep;
+	end_search(v, !status);
+}
+
+static void remove_oldest_found(struct volume *v)
+{
+	struct space_search *s = search_of(v);
+
+	consider(s, v->fs, v->serving->snapshots.table);
+	if (s->is_freeing || !s->oldest_fs || !v->serves)
+		end_search(v, s->is_freeing);
+	else if (!ask(v, s->oldest_fs, SNAPSHOT_REMOVE_OLDEST,
+		      (struct errand){ .done = on_removed }))
+		end_search(v, false);
+}
+
+static void on_table(struct volume *v, const struct errand *e, int status, const void *reply)
+{
+	const struct msg_snapshot_control_rep *rep = reply;
+	struct space_search *s = search_of(v);
+	struct snapshot_table table;
+
+	if (!status && !snapshot_table_decode(rep->table, &table)) {
+		consider(s, (uint32_t)e->number, &table);
+		s->is_freeing |= rep->flags & SNAPSHOT_IS_FREEING;
+	}
+	if (!--s->nr_calls)
+		remove_oldest_found(v);
+}
+
+static void begin_search(struct volume *v)
+{
+	const struct config *c = v->svc->config;
+	const uint32_t node = room_io_fullest_node(v);
+
+	*search_of(v) = (struct space_search){ 0 };
+	for (const struct config_fs *fs = c->fs; fs < c->fs + c->nr_fs; fs++)
+		if (fs->id != v->fs && config_fs_is_member(fs, node))
+			ask(v, fs->id, SNAPSHOT_LIST, (struct errand){ .done = on_table });
+}
+
+/* A huge fallocate(2) says nothing of how full the disk is, and must not cost the snapshots. */
+bool snapshot_makes_room(struct volume *v, uint64_t bytes)
+{
+	const struct space_search *s = search_of(v);
+
+	if (bytes > (uint64_t)2 * CHANGE_BYTES_MAX || v->svc->config->level < SNAPSHOT_LEVEL)
+		return false;
+	if (s->nr_calls || snapshot_is_freeing(v))
+		return true;
+	if (volume_now_ms(v) >= s->next_ms)
+		begin_search(v);
+	return s->nr_calls || s->is_freeing || !snapshot_remove_oldest(v);
+}

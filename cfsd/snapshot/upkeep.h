@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The primary's background work for snapshots: recovery, expiry and freeing. */
+#ifndef CFS_CFSD_SNAPSHOT_UPKEEP_H
+#define CFS_CFSD_SNAPSHOT_UPKEEP_H
+
+#include "cfsd/volume/volume.h"
+
+/* A job of the pump, which comes before any request. */
+bool snapshot_recover_step(struct volume *v);
+/* A job of the pump, which comes after the requests so that one sync serves them all. */
+bool snapshot_step(struct volume *v);
+void snapshot_tick(struct volume *v);
+bool snapshot_needs_tick(const struct volume *v);
+void snapshot_conn_down(struct volume *v, const struct rpc_conn *conn);
+
+#endif

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "fs/snapshot/capture.h"
+
+#include <errno.h>
+
+#include "common/bytes.h"
+#include "fs/snapshot/snapshot_view.h"
+
+enum { VERSIONS_BYTES = 1 << 20 };
+
+static int is_found(void *ctx, uint32_t tag, const void *val, size_t len)
+{
+	(void)ctx, (void)tag, (void)val, (void)len;
+	return 1;
+}
+
+static bool is_hidden_inode(const struct meta_key *key, struct view_value val)
+{
+	struct inode in;
+
+	return key->b[0] == META_INODE && !inode_decode(0, val.p, val.len, &in) &&
+	       in.flags & INODE_HIDDEN;
+}
+
+static int capture_key(const struct snapshots *all, const struct snapshot *newest,
+		       const struct batch_item *change, struct batch *versions)
+{
+	const struct meta_key key = meta_key_copy(change->key, change->klen);
+	VIEW_VALUE(old);
+	int r = version_each(all, &key, newest->id, is_found, NULL);
+
+	if (r)
+		return r < 0 ? r : 0;
+	r = view_get(all->live, &key, &old);
+	if (r == -ENOENT)
+		return change->val ? version_put(versions, &key, newest->id, NULL, 0) : 0;
+	if (r < 0 || is_hidden_inode(&key, old))
+		return r;
+	return version_put(versions, &key, newest->id, old.len ? old.p : "", old.len);
+}
+
+int capture_keys(const struct snapshots *all, const struct batch *changes, size_t *pos,
+		 struct batch *versions)
+{
+	const struct snapshot *newest = snapshot_newest(all->table);
+	struct batch_item it;
+	int r;
+
+	while ((r = batch_next(changes->buf, changes->len, pos, &it)) > 0) {
+		uint64_t ino = meta_key_inode(it.key, it.klen);
+
+		if (!ino || ino >= newest->next_ino || *(const char *)it.key == META_ORPHAN)
+			continue;
+		r = capture_key(all, newest, &it, versions);
+		if (r < 0 || versions->len >= VERSIONS_BYTES)
+			return r < 0 ? r : 1;
+	}
+	return r;
+}
+
+/* What older snapshots read beyond the newest one's size was saved when the file was cut. */
+int capture_removed_files(const struct snapshots *all, struct wire_logpos pos, struct txn *txn)
+{
+	struct snapshot_view sv;
+	struct extent e;
+	struct inode in;
+	int r;
+
+	snapshot_view_init(&sv, *all, snapshot_newest(all->table));
+	for (size_t at = 0, next = 0;
+	     (r = extent_next(txn->extents.buf, txn->extents.len, &next, &e)) > 0; at = next) {
+		if (e.kind != EXTENT_REMOVE)
+			continue;
+		r = inode_load(&sv.view, e.ino, &in);
+		if (r < 0 && r != -ESTALE)
+			return r;
+		if (r < 0 || !snapshot_has_blocks(&in))
+			continue;
+		/* Whole blocks, because a cut within a damaged one would prevent its repair. */
+		in = hidden_inode(e.ino, blocks_of(in.size) * BLOCK_SIZE, pos);
+		txn_remove_to_truncate(txn, at, in.size);
+		inode_save(txn, &in);
+	}
+	return r < 0 ? r : txn_error(txn);
+}

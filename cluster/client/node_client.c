@@ -43,6 +43,9 @@ int node_client_call_migrated(const struct node_client *c, const struct config_n
 	const struct once_peer peer = { node->host, (uint16_t)(node->port + PORT_MIGRATE),
 					config_key_is_known(node) ? node->key : NULL,
 					node->other_hosts };
+	struct rpc_self self = c->self;
 
-	return once_call(&peer, 1, &c->self, c->tls, type, req, timeout_ms, ret_rep);
+	/* Otherwise the request would lose the fields of newer levels. */
+	self.level = c->config ? c->config->level : 0;
+	return once_call(&peer, 1, &self, c->tls, type, req, timeout_ms, ret_rep);
 }

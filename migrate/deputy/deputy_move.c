@@ -20,6 +20,7 @@ struct move {
 	uint32_t gid, flags;
 	struct rpc_conn *conn; /* valid while the move is unanswered: its end answers all calls */
 	bool is_over, asks_progress, is_cancelling;
+	bool has_old_source; /* the process's node, or one on the way there, has version 0.1.0 */
 	uv_poll_t from_command;
 	uv_timer_t cancel_again;
 };
@@ -45,7 +46,13 @@ static void finish(struct move *m, int error, const char *reason)
 	stop_serving(m);
 	if (target && target->use == NODE_DRAINED)
 		snprintf(answer.drained_node, sizeof(answer.drained_node), "%s", target->name);
-	snprintf(answer.reason, sizeof(answer.reason), "%s", reason);
+	if (!error && m->has_old_source)
+		snprintf(answer.reason, sizeof(answer.reason),
+			 "%s%sits processor times may start again, because its node or its home "
+			 "runs version 0.1.0 of CFS: upgrade that node first",
+			 reason, *reason ? "; " : "");
+	else
+		snprintf(answer.reason, sizeof(answer.reason), "%s", reason);
 	send(m->d->sock, &answer, sizeof(answer), MSG_NOSIGNAL);
 }
 
@@ -88,6 +95,23 @@ static void ask_progress(struct move *m)
 	if (!m->asks_progress)
 		m->asks_progress = !rpc_call(m->conn, MSG_move_progress, &req, ASK_TIMEOUT_MS,
 					     progress_answered, m);
+}
+
+static void age_answered(void *ctx, int status, const void *msg)
+{
+	const struct msg_move_progress_rep *rep = msg;
+	struct move *m = ctx;
+
+	m->has_old_source = (status ? status : error_of(rep->error)) == -ENOSYS;
+}
+
+/* Version 0.1.0 saves no clocks and does not say so. It is the only one without this message. */
+static void ask_age(struct move *m)
+{
+	const struct msg_move_progress_req req = { .cpid = m->req.cpid };
+
+	if (!m->req.save || !*m->req.save)
+		rpc_call(m->conn, MSG_move_progress, &req, ASK_TIMEOUT_MS, age_answered, m);
 }
 
 /* ---- cancel ---- */
@@ -230,6 +254,7 @@ static void connected(void *ctx, int status, struct rpc_conn *conn)
 		send_cancel(&m->cancel_again);
 	} else {
 		uv_poll_start(&m->from_command, UV_READABLE, on_command);
+		ask_age(m);
 		if (m->flags)
 			send_goto_flags(m);
 		else

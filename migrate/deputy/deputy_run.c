@@ -41,6 +41,7 @@
 #include "migrate/deputy/supervisor.h"
 #include "migrate/process/tree.h"
 #include "wire/errors.h"
+#include "wire/snapshot.h"
 
 #define ORDER_S 10
 #define PLACE_TIMEOUT_MS 20000
@@ -421,7 +422,7 @@ static int load(struct deputy *d, struct asked *a)
 	if (r)
 		return r;
 	attach(d);
-	answer(d, 0, 0, "");
+	answer(d, 0, 0, rep->reason);
 	deputy_signals_watch_group(d);
 	follow_job(d->follow, rep->node, rep->job);
 	return 0;
@@ -444,6 +445,8 @@ static int begin(struct deputy *d, struct asked *a)
 	uint32_t node = 0;
 	int r = find_node(d, a, &node);
 
+	if (!r && a->order.type == MSG_goto && a->msg.go.files && d->client.config->level < SNAPSHOT_LEVEL)
+		return refuse(a, -EOPNOTSUPP, "--files needs cluster level %u: root must run cfs upgrade", SNAPSHOT_LEVEL);
 	if (!r && a->order.type == MSG_goto)
 		return move(d, a, node);
 	if (!r && a->addresses && d->client.config->level < CONFIG_ADDRESS_LEVEL)

@@ -9,10 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cluster/local/snap_ioctl.h"
 #include "common/bytes.h"
 #include "common/cleanup.h"
 #include "common/file.h"
@@ -20,21 +20,25 @@
 
 #define BLOCK (1u << 20)
 #define SMALL_MAX (64u << 20) /* of what is read into memory */
-#define AT_ONCE_MAX (4 << 20) /* The mount would copy so much of a file at once, too. */
 #define NAME_LEN 64u
 #define HEX_LEN 64u
 #define SPOOL ".spool"
-/* New checkpoints get TITLE. Checkpoints are signed and cannot be converted, so no title ever leaves the list. */
-static const char TITLE[] = "cfs-checkpoint 2\n";
-static const char VM_TITLE[] = "cfs-vm-checkpoint 1\n"; /* so that a version without virtual machines refuses it */
-static const char *const ACCEPTED_TITLES[] = { "cfs-checkpoint 2\n", "cfs-vm-checkpoint 1\n" };
+/*
+ * By skips_zeros and is_vm, so that a version without virtual machines refuses theirs. Checkpoints are signed and cannot be converted,
+ * so no title ever leaves the list.
+ */
+static const char *const TITLES[2][2] = { { "cfs-checkpoint 2\n", "cfs-vm-checkpoint 1\n" }, { "cfs-checkpoint 3\n", "cfs-vm-checkpoint 2\n" } };
 
 /* The length of the manifest's title; 0 if it is of a newer version. */
-static size_t title_len(const char *manifest)
+static size_t read_title(const char *manifest, struct saved *s)
 {
-	for (size_t i = 0; i < ARRAY_LEN(ACCEPTED_TITLES); i++)
-		if (!strncmp(manifest, ACCEPTED_TITLES[i], strlen(ACCEPTED_TITLES[i])))
-			return strlen(ACCEPTED_TITLES[i]);
+	for (size_t i = 0; i < 4; i++) {
+		const char *title = TITLES[i / 2][i % 2];
+
+		s->skips_zeros = i / 2;
+		if (!strncmp(manifest, title, strlen(title)))
+			return strlen(title);
+	}
 	return 0;
 }
 
@@ -53,23 +57,36 @@ static bool is_zero(const uint8_t *p, size_t len)
 	return !p[0] && !memcmp(p, p + 1, len - 1);
 }
 
-/* Blocks of zeros are left out: the file is cut to its length at the end. */
-static int put_block(int to, const uint8_t *buf, size_t len, off_t at)
-{
-	return is_zero(buf, len) ? 0 : file_write_all(to, buf, len, (uint64_t)at);
-}
-
 static void to_hex(const uint8_t *hash, char ret_hex[HEX_LEN + 1])
 {
 	for (size_t i = 0; i < HEX_LEN / 2; i++)
 		sprintf(ret_hex + 2 * i, "%02x", hash[i]);
 }
 
+static void digest_number(EVP_MD_CTX *ctx, off_t number)
+{
+	uint8_t bytes[8];
+
+	put_le64(bytes, (uint64_t)number);
+	EVP_DigestUpdate(ctx, bytes, sizeof(bytes));
+}
+
+/* The first block from AT on that may have data, or the end of the file. */
+static off_t skip_hole(int fd, off_t at)
+{
+	const off_t data = lseek(fd, at, SEEK_DATA);
+	struct stat st;
+
+	if (data >= 0)
+		return MAX(at, data / BLOCK * BLOCK);
+	return errno == ENXIO && !fstat(fd, &st) ? MAX(at, st.st_size) : at;
+}
+
 /*
  * All of FROM, in one pass: to TO (-1: nowhere), and into a digest unless RET_HEX is NULL. So what is written is what was hashed, whatever
  * happens to FROM meanwhile. -EKEYREJECTED: it is longer than MAX.
  */
-static int pass(int from, int to, uint64_t max, char ret_hex[HEX_LEN + 1], uint64_t *ret_size)
+static int pass(int from, int to, bool skips_zeros, uint64_t max, char ret_hex[HEX_LEN + 1], uint64_t *ret_size)
 {
 	_cleanup_free_ uint8_t *buf = malloc(BLOCK);
 	EVP_MD_CTX *ctx = EVP_MD_CTX_new();
@@ -79,11 +96,18 @@ static int pass(int from, int to, uint64_t max, char ret_hex[HEX_LEN + 1], uint6
 	int r = buf && ctx && EVP_DigestInit_ex(ctx, EVP_sha256(), NULL) ? 0 : -ENOMEM;
 
 	while (!r && (n = pread(from, buf, BLOCK, at)) > 0) {
-		if (ret_hex)
+		const bool is_zeros = is_zero(buf, (size_t)n);
+
+		if (ret_hex && skips_zeros && !is_zeros)
+			digest_number(ctx, at);
+		if (ret_hex && !(skips_zeros && is_zeros))
 			EVP_DigestUpdate(ctx, buf, (size_t)n);
-		r = (uint64_t)(at + n) > max ? -EKEYREJECTED : to < 0 ? 0 : put_block(to, buf, (size_t)n, at);
-		at += n;
+		/* The file is cut to its length at the end. */
+		r = (uint64_t)(at + n) > max ? -EKEYREJECTED : to < 0 || is_zeros ? 0 : file_write_all(to, buf, (size_t)n, (uint64_t)at);
+		at = skips_zeros && is_zeros ? skip_hole(from, at + n) : at + n;
 	}
+	if (!r && skips_zeros)
+		digest_number(ctx, at);
 	if (!r && n < 0)
 		r = -errno;
 	if (!r && to >= 0 && ftruncate(to, at))
@@ -110,11 +134,22 @@ static bool copied_there(int from, int to)
 	return n > 0 && errno == ENXIO && !fstat(from, &st) && !ftruncate(to, st.st_size);
 }
 
+/* A new descriptor, or -1 if FD can be read already. */
+static int reopen_to_read(int fd)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+	return (fcntl(fd, F_GETFL) & O_ACCMODE) == O_WRONLY ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+}
+
 int saved_copy(int from, int to)
 {
+	_cleanup_close_ int readable = reopen_to_read(from);
 	uint64_t size;
 
-	return copied_there(from, to) ? 0 : pass(from, to, UINT64_MAX, NULL, &size);
+	from = readable < 0 ? from : readable;
+	return copied_there(from, to) ? 0 : pass(from, to, true, UINT64_MAX, NULL, &size);
 }
 
 /* ---- writing ---- */
@@ -167,7 +202,7 @@ static int add_to_list(struct saved *s, const char *name, int from, int fd)
 {
 	char hex[HEX_LEN + 1], *longer;
 	uint64_t size;
-	int r = strlen(name) >= NAME_LEN ? -ENAMETOOLONG : pass(from, fd == from ? -1 : fd, UINT64_MAX, hex, &size);
+	int r = strlen(name) >= NAME_LEN ? -ENAMETOOLONG : pass(from, fd == from ? -1 : fd, s->skips_zeros, UINT64_MAX, hex, &size);
 
 	if (!r && fsync(fd))
 		r = -errno;
@@ -186,70 +221,11 @@ int saved_add_file(struct saved *s, const char *name, int from)
 	return to < 0 ? to : add_to_list(s, name, from, to);
 }
 
-/* Any close(2) makes FUSE write a file's dirty pages back and wait for them; fsync(2) would wait for the servers' disks as well. */
-static int write_back(int fd)
+int saved_put(const struct saved *s, const char *name, int from)
 {
-	int other = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+	_cleanup_close_ int to = make_file(s, name);
 
-	return other < 0 || close(other) ? -errno : 0;
-}
-
-/* 1: the mount sees to it; 0: it has to be copied now. */
-static int leave_to_mount(const struct saved_put *put, const struct rights *owner)
-{
-	struct snap_ioctl_begin begin = { .uid = owner->uid, .gid = owner->gid };
-	struct stat from, to;
-	int r;
-
-	if (fstat(put->from, &from) || fstat(put->to, &to))
-		return -errno;
-	if (from.st_dev != to.st_dev || from.st_size <= AT_ONCE_MAX)
-		return 0;
-	r = write_back(put->from);
-	if (r)
-		return r;
-	begin.to = to.st_ino;
-	if (!ioctl(put->from, SNAP_IOCTL_BEGIN, &begin))
-		return 1;
-	/* Another checkpoint is at the same file, or this one is in another filesystem, or the mount's daemon is an older one. */
-	return errno == EBUSY || errno == EXDEV || errno == ENOTTY ? 0 : -errno;
-}
-
-int saved_put_begin(const struct saved *s, const char *name, int from, struct saved_put *ret_put)
-{
-	struct saved_put put = { .from = fcntl(from, F_DUPFD_CLOEXEC, 0) };
-	int r;
-
-	if (put.from < 0)
-		return -errno;
-	put.to = make_file(s, name);
-	r = put.to < 0 ? put.to : leave_to_mount(&put, &s->owner);
-	if (!r)
-		r = saved_copy(from, put.to);
-	if (r <= 0)
-		saved_put_release(&put);
-	if (r >= 0)
-		*ret_put = put;
-	return r;
-}
-
-int saved_put_finish(struct saved_put *put)
-{
-	int r = put->from < 0 ? 0 : -EAGAIN;
-
-	while (r == -EAGAIN)
-		r = ioctl(put->from, SNAP_IOCTL_STEP, NULL) ? -errno : 0;
-	saved_put_release(put);
-	return r;
-}
-
-void saved_put_release(struct saved_put *put)
-{
-	if (put->from >= 0)
-		close(put->from);
-	if (put->to >= 0)
-		close(put->to);
-	*put = SAVED_PUT_NONE;
+	return to < 0 ? to : saved_copy(from, to);
 }
 
 void saved_remove_file(const struct saved *s, const char *name)
@@ -334,7 +310,7 @@ int saved_seal(struct saved *s, const char *head, const char *tls_dir)
 	_cleanup_free_ char *manifest = NULL, *cert = NULL;
 	uint8_t signature[TLS_SIGNATURE_MAX];
 	size_t len;
-	int n = asprintf(&manifest, "%s%s\n%s", s->is_vm ? VM_TITLE : TITLE, head, s->list ? s->list : ""), r;
+	int n = asprintf(&manifest, "%s%s\n%s", TITLES[s->skips_zeros][s->is_vm], head, s->list ? s->list : ""), r;
 
 	if (n < 0)
 		return -ENOMEM;
@@ -362,7 +338,7 @@ int saved_open(const char *path, const struct rights *reader, const char *tls_di
 {
 	struct saved s = { .dir = rights_use(reader, open_directory, (void *)(uintptr_t)path) };
 	_cleanup_free_ char *manifest = NULL, *cert = NULL, *signature = NULL;
-	size_t len, cert_len, signature_len;
+	size_t len, cert_len, signature_len, title_len = 0;
 	char *end = NULL;
 	int r = s.dir < 0 ? s.dir : read_whole(s.dir, "signature", &signature, &signature_len);
 
@@ -374,13 +350,13 @@ int saved_open(const char *path, const struct rights *reader, const char *tls_di
 		r = read_whole(s.dir, "manifest", &manifest, &len);
 	if (!r)
 		r = tls_check_signature(tls_dir, cert, manifest, len, (uint8_t *)signature, signature_len, ret_node, ret_key);
-	if (!r && !title_len(manifest))
+	if (!r && !(title_len = read_title(manifest, &s)))
 		r = -EPROTONOSUPPORT;
 	if (!r && !(end = strstr(manifest, "\n\n")))
 		r = -EBADMSG;
 	if (!r) {
 		s.list = strdup(end + 2);
-		*ret_head = strndup(manifest + title_len(manifest), (size_t)(end + 1 - manifest) - title_len(manifest));
+		*ret_head = strndup(manifest + title_len, (size_t)(end + 1 - manifest) - title_len);
 		r = s.list && *ret_head ? 0 : -ENOMEM;
 	}
 	if (r)
@@ -416,7 +392,7 @@ int saved_each(const struct saved *s, int (*fn)(void *ctx, const char *name), vo
 int saved_extract(const struct saved *s, const char *name, int to)
 {
 	char hex[HEX_LEN + 1], found[HEX_LEN + 1], listed[NAME_LEN];
-	_cleanup_close_ int from = -1;
+	_cleanup_close_ int from = -1, copy = reopen_to_read(to);
 	const char *p = s->list;
 	uint64_t size, got;
 	struct stat st;
@@ -431,19 +407,19 @@ int saved_extract(const struct saved *s, const char *name, int to)
 		if ((uint64_t)st.st_size != size)
 			return -EKEYREJECTED;
 		/* What is looked at is what TO has then: that is nobody else's. */
-		r = copied_there(from, to) ? pass(to, -1, size, found, &got) : pass(from, to, size, found, &got);
+		r = copied_there(from, to) ? pass(copy < 0 ? to : copy, -1, s->skips_zeros, size, found, &got) : pass(from, to, s->skips_zeros, size, found, &got);
 		return r ? r : strcmp(hex, found) ? -EKEYREJECTED : 0;
 	}
 	return -ENOENT;
 }
 
-int saved_spool(const struct saved *s)
+int saved_spool(const struct saved *s, int access_mode)
 {
 	int fd;
 
 	/* One that was left by who was killed just here. */
 	unlinkat(s->dir, SPOOL, 0);
-	fd = openat(s->dir, SPOOL, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
+	fd = openat(s->dir, SPOOL, access_mode | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600);
 	if (fd < 0)
 		return -errno;
 	unlinkat(s->dir, SPOOL, 0);

@@ -5,7 +5,8 @@
  *
  *   *.img      CRIU's images                       files.N   contents that files of the cluster had, as copies says
  *   begin, files, restore, copies   what the source of a move says to its target, encoded; docs/design/migration.md, "Saved processes"
- *   manifest   "cfs-checkpoint 2", lines "WORD VALUE", an empty line, lines "SHA256 SIZE NAME"
+ *   manifest   "cfs-checkpoint 2", lines "WORD VALUE", an empty line, lines "SHA256 SIZE NAME". With "cfs-checkpoint 3" a sum is of
+ *              le64 offset and bytes of each MiB that is not all zeros, and then of the le64 size.
  *   signature, certificate          of the manifest; the last that is written: without it the directory is not complete
  *
  * Blocking; for a worker.
@@ -22,30 +23,18 @@ struct saved {
 	char *list;	   /* the manifest's lines of files */
 	size_t len;
 	bool is_vm; /* a virtual machine is being saved */
+	bool skips_zeros; /* its sums do, so that holes cost no time; from level 9 on */
 };
 
 #define SAVED_NONE ((struct saved){ .dir = -1 })
-
-/* A copy that the mount has yet to finish; both are -1 when there is none. */
-struct saved_put {
-	int from, to;
-};
-
-#define SAVED_PUT_NONE ((struct saved_put){ -1, -1 })
 
 /* Makes the directory PATH, as OWNER could (his alone), and open to nobody else. -EEXIST. */
 int saved_create(const char *path, const struct rights *owner, struct saved *ret_s);
 /* Adds a file of what FROM has from its beginning on; holes stay holes. */
 int saved_add_file(struct saved *s, const char *name, int from);
-/*
- * The same in three steps, for a file of the cluster whose writer stands still only for the first. 1: the mount keeps what the file is
- * now, and the copying is left to the second; 0: it is copied already. Errors are those of cluster/local/snap_ioctl.h.
- */
-int saved_put_begin(const struct saved *s, const char *name, int from, struct saved_put *ret_put);
-int saved_put_finish(struct saved_put *put);
+/* The same in two steps, of which the first is quick for a small file of the cluster. */
+int saved_put(const struct saved *s, const char *name, int from);
 int saved_list_file(struct saved *s, const char *name);
-/* Calls off what is not finished. */
-void saved_put_release(struct saved_put *put);
 void saved_remove_file(const struct saved *s, const char *name);
 int saved_add(struct saved *s, const char *name, const void *buf, size_t len);
 /* Complete: HEAD are lines "WORD VALUE". Signed with the key in TLS_DIR; durable on return. */
@@ -57,8 +46,11 @@ int saved_open(const char *path, const struct rights *reader, const char *tls_di
 int saved_each(const struct saved *s, int (*fn)(void *ctx, const char *name), void *ctx);
 /* Copies a file to TO, which is empty and nobody else's. -EKEYREJECTED: it is not what was saved, and TO must not be used. */
 int saved_extract(const struct saved *s, const char *name, int to);
-/* An empty file without a name, beside the others, for saved_extract(). */
-int saved_spool(const struct saved *s);
+/*
+ * An empty file without a name, beside the others, for saved_extract(). That and saved_copy() can read it even with O_WRONLY, and the
+ * cluster shows no holes in a file that is open with O_RDWR.
+ */
+int saved_spool(const struct saved *s, int access_mode);
 /* All that FROM has, to TO, which is empty; holes stay holes. */
 int saved_copy(int from, int to);
 /* The same as saved_extract() into memory, malloc'ed; ends with NUL. */

@@ -6,9 +6,18 @@
 #ifndef CFS_MIGRATE_TIMERS_H
 #define CFS_MIGRATE_TIMERS_H
 
+#include <stdint.h>
 #include <sys/types.h>
 
 /* Starts those of PID, which is stopped, again. */
 void timers_rearm(pid_t pid);
+
+/*
+ * Calls FN for each absolute timerfd on the wall clock that is armed or has unread ticks. DEADLINE_NS is its first unread expiry, since
+ * 1970. A result other than 0 ends the walk, and is returned.
+ */
+int timers_each_deadline(pid_t pid, int (*fn)(void *ctx, int fd, uint64_t deadline_ns), void *ctx);
+/* Gives such a timer of a stopped process its deadline. The kernel counts the ticks since then anew. 0 or -errno. */
+int timers_set_deadline(pid_t pid, int fd, uint64_t deadline_ns);
 
 #endif

@@ -155,6 +155,21 @@ static int send_contents(const struct merge *m, const struct wire_pfile *f, stru
 	return private_read(fd, f->size, send_piece, &(struct sending){ m->conf, req->now.path }, &req->sum);
 }
 
+/* Home keeps the extended attributes of the file that it has, and takes no others. */
+static bool loses_attributes(const struct merge *m, const struct wire_pfile *base, const struct wire_pfile *f)
+{
+	_cleanup_close_ int at = private_open(m->conf->layers, f->path, O_PATH), fd = private_reopen(at, O_RDONLY);
+	struct wire_writer xattrs;
+	size_t len;
+
+	wire_writer_init(&xattrs);
+	if (fd >= 0 && !base)
+		private_get_xattrs(fd, &xattrs);
+	len = xattrs.len;
+	wire_writer_release(&xattrs);
+	return len || f->mode & (S_ISUID | S_ISGID);
+}
+
 /* F goes to PATH at home. -EAGAIN says there that a part of it was lost with a connection. */
 static int put(struct merge *m, const struct wire_pfile *base, const struct wire_pfile *f, const char *path)
 {
@@ -175,6 +190,8 @@ static int put(struct merge *m, const struct wire_pfile *base, const struct wire
 		say(m, "/%s was changed on the home node too: the process's version is saved as /%s\n", path, home.path);
 	else if (S_ISREG(f->mode) && S_ISREG(req.base.mode) && req.base.nlink > f->nlink && req.base.ino != home.ino)
 		say(m, "/%s is a new file now: its other hard links on the home node keep the old contents\n", path);
+	if (S_ISREG(f->mode) && loses_attributes(m, base, f))
+		say(m, "/%s is copied back without its set-ID bits, ACLs and extended attributes: set them again\n", home.path);
 	path = home.path;
 	home.path = f->path;
 	home.sum = req.sum;

@@ -146,10 +146,11 @@ static int note_lock(void *ctx, const struct held *fd, const struct held_lock *l
 					    .is_new = true,
 					    .pin = -1 };
 	else if (!m->is_full)
-		log_warn("home",
-			 "process %d: only %d locks of a job apply on its home node; keep the lock "
-			 "files on /cluster",
-			 fd->pid, HOME_LOCKS_MAX);
+		tell_user(
+			"home", fd->pid,
+			"the lock on %s does not exclude processes on the home node, because only "
+			"%d such locks of a job do; keep the lock files on /cluster",
+			ESCAPED_PATH(fd->link), HOME_LOCKS_MAX);
 	m->is_full |= !spare;
 	return 0;
 }

@@ -128,7 +128,7 @@ static int search_once(struct search *s)
 	if (!proc)
 		return -errno;
 	DIR_FOREACH_NUMBER(proc, pid)
-		if (!r && !lock_rivals_spare(s->files, pid) && !tree_is_forwarder(pid))
+		if (!r && !lock_rivals_spare(s->files, pid) && !tree_shares_no_files(pid))
 			r = held_fd_inodes(pid, search_fd, s);
 	return !r && s->paused.nr > before ? -EBUSY : r;
 }

@@ -96,11 +96,12 @@ pid_t sharing_find(int at, bool writes)
 	if (fstat(at, &st))
 		return 0;
 	DIR_FOREACH_NUMBER(proc, pid) {
-		if (pid == getpid() || tree_is_forwarder(pid))
+		if (pid == getpid() || tree_shares_no_files(pid))
 			continue;
-		if (S_ISFIFO(st.st_mode) ?
-			    has_open(pid, &st, true) || waits_to_open(pid, &st) :
-			    has_open(pid, &st, writes) || has_mapped(pid, &st, writes))
+		if ((S_ISFIFO(st.st_mode) ?
+			     has_open(pid, &st, true) || waits_to_open(pid, &st) :
+			     has_open(pid, &st, writes) || has_mapped(pid, &st, writes)) &&
+		    !tree_is_held(pid))
 			return pid;
 	}
 	return 0;

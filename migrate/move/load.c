@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <utlist.h>
@@ -26,14 +27,17 @@
 #include "migrate/move/cpu_check.h"
 #include "migrate/plan/files.h"
 #include "migrate/dump/images.h"
+#include "migrate/dump/long_work.h"
+#include "migrate/files/stale_copies.h"
 #include "migrate/guest/context.h"
 #include "migrate/guest/quorum.h"
 #include "migrate/move/file_offer.h"
 #include "migrate/move/load.h"
 #include "migrate/move/load_vm.h"
 #include "migrate/process/cpu.h"
+#include "migrate/process/ipc.h"
 #include "migrate/process/rights.h"
-#include "migrate/dump/saved.h"
+#include "migrate/dump/saved_dir_restore.h"
 #include "migrate/job/spec.h"
 #include "wire/errors.h"
 
@@ -59,9 +63,11 @@ struct load {
 	struct messages offers; /* none if an older version saved it */
 	struct messages vm; /* IMAGES_VM; none for a process */
 	struct messages backing; /* SAVED_BACKING */
+	struct saved_dir dir; /* no entries: it was saved without --files */
 	struct load_vm vm_files;
 	unsigned nr_overwritten; /* files of a process */
 	char overwritten[400]; /* the last one */
+	char newer[400]; /* where the later files of `dir` are, as a sentence */
 	bool is_offer_required; /* of the file at hand */
 	char *cpu_history; /* NULL: an older version saved it */
 	struct wire_reader at; /* in files */
@@ -81,6 +87,7 @@ struct load {
 	void *piece;
 	int error;
 	char reason[REASON_MAX];
+	char warning[REASON_MAX]; /* in its place, if the job starts */
 	struct load *next;
 };
 
@@ -88,6 +95,7 @@ static void load_free(struct load *l)
 {
 	LL_DELETE(l->svc->loads, l);
 	saved_release(&l->saved);
+	saved_dir_release(&l->dir);
 	images_release(&l->images);
 	images_remove(l->images_path);
 	free(l->begin.buf);
@@ -196,7 +204,7 @@ static int replace_contents(struct load *l, const char *path, int from, int to)
 
 static int open_spool(const struct load *l)
 {
-	int fd = saved_spool(&l->saved);
+	int fd = saved_spool(&l->saved, l->vm.buf ? O_RDWR : O_WRONLY);
 
 	/* The checkpoint's directory may be read-only. */
 	if (fd < 0)
@@ -258,6 +266,40 @@ static int put_back_file(struct load *l, const struct msg_move_file_req *f, int 
 	return r;
 }
 
+struct dir_put_back {
+	struct load *l;
+	struct msg_move_restore_req *restore;
+};
+
+static int open_dir_spool(void *ctx)
+{
+	return open_spool(((struct dir_put_back *)ctx)->l);
+}
+
+static void note_restored(void *ctx, const char *path, uint64_t old, uint64_t new)
+{
+	struct dir_put_back *b = ctx;
+
+	b->l->nr_overwritten++;
+	format_line(b->l->overwritten, sizeof(b->l->overwritten), "%s/%s", b->l->dir.head.path, path);
+	exchange_inode(b->restore, old, new);
+}
+
+static int put_back_dir(struct load *l, struct msg_move_restore_req *restore)
+{
+	struct saved_dir_restore how = { open_dir_spool, note_restored, .ctx = &(struct dir_put_back){ l, restore } };
+	const size_t used = strlen(l->warning);
+	int r = saved_dir_restore(&l->dir, &l->saved, &how);
+
+	if (*how.newer) {
+		format_line(l->newer, sizeof(l->newer), "what is newer than the checkpoint is kept in %.300s/%s", l->dir.head.path, how.newer);
+		format_line(l->warning + used, sizeof(l->warning) - used, "%s%s", used ? "; " : "", l->newer);
+	}
+	if (r)
+		refuse(l, r, "%s", l->dir.problem);
+	return r;
+}
+
 static int put_back_files(struct load *l)
 {
 	_cleanup_close_ int root = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC);
@@ -269,6 +311,8 @@ static int put_back_files(struct load *l)
 
 	if (!r && l->backing.buf)
 		r = check_backing_files(l, root);
+	if (!r && l->dir.nr)
+		r = put_back_dir(l, &restore);
 	if (!r)
 		r = saved_read(&l->saved, "copies", &copies.buf, &copies.len);
 	rd = (struct wire_reader){ (uint8_t *)copies.buf, (uint8_t *)copies.buf + copies.len };
@@ -289,9 +333,32 @@ static int take_optional(void *ctx, const char *name)
 {
 	struct load *l = ctx;
 
+	if (!strcmp(name, SAVED_DIR_LIST))
+		return saved_dir_load(&l->dir, &l->saved);
 	if (!strcmp(name, SAVED_BACKING))
 		return saved_read(&l->saved, name, &l->backing.buf, &l->backing.len);
 	return strcmp(name, SAVED_OFFERS) ? 0 : saved_read(&l->saved, name, &l->offers.buf, &l->offers.len);
+}
+
+static int find_warnings(struct load *l)
+{
+	_cleanup_close_ int images = open(l->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+	_cleanup_base_ struct private_base base = { .fd = -1 };
+	_cleanup_free_ char *copies = NULL, *held = NULL;
+	int r = private_base_open(images, &base);
+	size_t used, len;
+
+	/* An older version has left only the base, which lacks what a job has made in its overlay. */
+	if (file_load(l->images_path, SAVED_COPIES, sizeof(l->warning), &copies, &len))
+		stale_copies_describe(base.files, l->warning, sizeof(l->warning));
+	else
+		format_line(l->warning, sizeof(l->warning), "%.*s", (int)len, copies);
+	used = strlen(l->warning);
+	if (!file_load(l->images_path, SAVED_HELD_ID, IPC_HELD_MAX, &held, &len))
+		format_line(l->warning + used, sizeof(l->warning) - used,
+			    "%sif it used %.*s, which was not saved, that id can name another object now: see ipcs(1)", used ? "; " : "",
+			    (int)len, held);
+	return r;
 }
 
 static int read_all(struct load *l, struct saved *s)
@@ -312,7 +379,7 @@ static int read_all(struct load *l, struct saved *s)
 	if (r)
 		return r;
 	r = file_load(l->images_path, IMAGES_VM, IMAGES_VM_MAX, &l->vm.buf, &l->vm.len);
-	return r == -ENOENT ? private_base_adopt(l->images_path, l->svc->conf.node_id) : r;
+	return r == -ENOENT ? private_base_adopt(l->images_path, l->svc->conf.node_id) ?: find_warnings(l) : r;
 }
 
 static void check_signer(struct load *l, uint32_t node, const uint8_t key[32])
@@ -369,12 +436,17 @@ static void finish(struct load *l)
 {
 	struct msg_move_restore_req restore = { 0 };
 	struct wire_reader rd = { (uint8_t *)l->restore.buf, (uint8_t *)l->restore.buf + l->restore.len };
-	struct msg_job_load_rep rep = { .error = wire_status_from_errno(l->error), .reason = l->reason, .job = l->job, .node = l->target };
+	struct msg_job_load_rep rep = { .error = wire_status_from_errno(l->error), .reason = l->error ? l->reason : l->warning, .job = l->job, .node = l->target };
 
 	if (!l->error && saved_next_message(&rd, MSG_move_restore, &restore) == 1)
 		rep.tty = restore.io.tty;
 	if (l->error && l->nr_overwritten)
 		mention_overwritten(l);
+	if (l->error && *l->newer) {
+		const size_t used = MIN(strlen(l->reason), sizeof(l->reason) - strlen(l->newer) - 3);
+
+		format_line(l->reason + used, sizeof(l->reason) - used, "; %s", l->newer);
+	}
 	if (l->error)
 		log_info("migrate", "cannot restart checkpoint %s: %s", l->req->dir, l->reason);
 	else
@@ -547,7 +619,7 @@ static void ask_next(struct load *l)
 		return;
 	}
 	if (!r)
-		r = uv_queue_work(l->svc->loop, &l->work, put_back_all, were_put_back);
+		r = long_work_queue(l->svc->loop, &l->work, put_back_all, were_put_back);
 	if (r) {
 		refuse(l, r, "%.800s: %s", l->req->dir, strerror(-r));
 		decide(l, false);
@@ -706,7 +778,7 @@ static void on_load(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const 
 		return;
 	}
 	l->target = n->id;
-	if (uv_queue_work(svc->loop, &l->work, read_directory, was_read)) {
+	if (long_work_queue(svc->loop, &l->work, read_directory, was_read)) {
 		refuse(l, -ENOMEM, "out of memory");
 		finish(l);
 	}

@@ -148,13 +148,14 @@ static void write_away(struct source *s)
 static void act_kill(struct source *s)
 {
 	struct guest *g = its_guest(s);
+	char part[MOVE_WARNINGS_PART];
 
 	record_each_proc(&s->rec, robust_lists_clear);
 	transfers_committed(s);
 	source_tell_kept_warnings(s);
 	/* A writer of `goto` and the balancer get no output. */
-	if (!s->error && s->reason[0])
-		log_warn("migrate", "pid %u has moved, but %s", s->p.cpid, s->reason);
+	for (const char *rest = s->reason; !s->error && warnings_next_part(&rest, part);)
+		log_warn("migrate", "pid %u has moved, but %s", s->p.cpid, part);
 	if (s->pids)
 		write_away(s);
 	tell_job(s, JOB_LEFT);
@@ -288,6 +289,8 @@ void source_reply(struct source *s)
 	source_done done = s->done;
 
 	log_end(s);
+	if (s->p.kind == SOURCE_CHECKPOINT)
+		source_tell_kept_warnings(s);
 	s->done = NULL;
 	if (done)
 		done(s->done_ctx, s->error ? s->error : s->state == SOURCE_DONE || s->p.dry || s->p.kind != SOURCE_MOVE ? 0 : -EIO, s->reason);

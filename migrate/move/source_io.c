@@ -296,7 +296,7 @@ static void synced(uv_work_t *work, int status)
 
 	(void)status;
 	if (s->reasons.text)
-		reasons_clip(s->reasons.text, sizeof(s->reason));
+		reasons_clip(s->reasons.text, REASON_MAX);
 	if (s->reasons.text)
 		source_refuse(s, s->reasons.text);
 	source_files_ask(s, looked_again);

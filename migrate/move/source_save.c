@@ -3,8 +3,8 @@
  * Saving a tree is a move that is called off: it is planned, stopped, dumped and looked at as for one, what the target would be told is
  * written down, and then it goes on where it was. What is started from it later is told the same (load.c).
  *
- * While it stands still only the files that it has open for writing are seen to: small ones are copied, and of large ones the mount is
- * told to keep what they are now. All the rest is done when it runs again.
+ * While it stands still only the files that it has open for writing are seen to: small ones are copied, and for large ones and for
+ * --files a snapshot is taken. All the rest is done when it runs again.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -23,20 +23,25 @@
 #include "migrate/plan/files.h"
 #include "migrate/plan/replaced.h"
 #include "migrate/process/rights.h"
-#include "migrate/dump/saved.h"
+#include "migrate/dump/long_work.h"
+#include "migrate/dump/saved_dir.h"
+#include "migrate/dump/temp_snapshots.h"
 #include "migrate/move/file_copy.h"
 #include "migrate/move/load.h"
 #include "migrate/move/source_internal.h"
 #include "wire/errors.h"
+#include "wire/snapshot.h"
 
 #define COPIES_MAX 4096u
+#define AT_ONCE_MAX (4 << 20) /* A file of this size is copied as quickly as a snapshot is taken. */
 
 /* A file that the tree has open for writing. */
 struct copy {
 	uint64_t ino;
 	char *path;
 	char name[16]; /* in the directory */
-	struct saved_put put;
+	int fd; /* of a large one, until it is copied or has a snapshot */
+	const struct temp_snapshot *snapshot; /* NULL: it is copied while the tree stands still */
 };
 
 struct source_save {
@@ -49,6 +54,11 @@ struct source_save {
 	struct wire_writer backing; /* SAVED_BACKING */
 	struct copy files[COPIES_MAX];
 	size_t nr;
+	bool has_snapshots; /* the cluster's level allows them */
+	struct temp_snapshot *snapshots;
+	char *dir_path; /* of --files, or NULL */
+	struct saved_dir dir;
+	const struct temp_snapshot *dir_snapshot;
 	int error;
 	char reason[512];
 };
@@ -59,10 +69,11 @@ void source_save_release(struct source *s)
 		return;
 	if (s->save->images[0])
 		images_remove(s->save->images);
-	for (size_t i = 0; i < s->save->nr; i++) {
-		saved_put_release(&s->save->files[i].put);
+	for (size_t i = 0; i < s->save->nr; i++)
 		free(s->save->files[i].path);
-	}
+	temp_snapshots_release(&s->save->snapshots);
+	saved_dir_release(&s->save->dir);
+	free(s->save->dir_path);
 	saved_release(&s->save->saved);
 	wire_writer_release(&s->save->copies);
 	wire_writer_release(&s->save->backing);
@@ -86,18 +97,15 @@ static void refuse(struct source_save *sv, int error, const char *what)
 
 static const char *why_not_copied(int error)
 {
-	if (error == -ETXTBSY)
-		return "another node or mount changed it while it was copied";
-	return error == -EOWNERDEAD ? "the mount's daemon ended while it was copied" : strerror(-error);
+	return error == -ESTALE ? "its snapshot was lost in a failover: try again" : strerror(-error);
 }
 
 /* [worker] Copies of a checkpoint that has failed are of no use, and may have the room that the process needs. */
 static void remove_copies(struct source_save *sv)
 {
-	for (size_t i = 0; i < sv->nr; i++) {
-		saved_put_release(&sv->files[i].put);
+	for (size_t i = 0; i < sv->nr; i++)
 		saved_remove_file(&sv->saved, sv->files[i].name);
-	}
+	saved_dir_discard(&sv->dir, &sv->saved);
 }
 
 /* Runs FN in a worker, then DONE on the loop; s->error is set when it refused. */
@@ -105,7 +113,7 @@ static void work(struct source *s, uv_work_cb fn, uv_after_work_cb done)
 {
 	s->save->work.data = s;
 	s->pending++;
-	if (uv_queue_work(s->svc->loop, &s->save->work, fn, done)) {
+	if (long_work_queue(s->svc->loop, &s->save->work, fn, done)) {
 		refuse(s->save, -ENOMEM, "the checkpoint");
 		done(&s->save->work, 0);
 	}
@@ -144,6 +152,35 @@ static bool refuse_foreign(struct source *s)
 	return !is_open;
 }
 
+static void refuse_dir(struct source_save *sv, int error)
+{
+	if (sv->error)
+		return;
+	sv->error = error;
+	format_line(sv->reason, sizeof(sv->reason), "%s", *sv->dir.problem ? sv->dir.problem : why_not_copied(error));
+}
+
+static int remove_directory(void *path)
+{
+	return rmdir(path);
+}
+
+static void check_dir(struct source *s)
+{
+	struct source_save *sv = s->save;
+	_cleanup_close_ int top = -1;
+
+	sv->dir.head.path = sv->dir_path;
+	if (s->is_vm)
+		top = saved_dir_fail(&sv->dir, -EOPNOTSUPP, "", "--files is not for virtual machines, whose disks are saved without it");
+	else
+		top = rights_of(s->p.root, &sv->dir.head.rights) ?: saved_dir_open(&sv->dir, &sv->saved);
+	if (top < 0) {
+		refuse_dir(sv, top);
+		rights_use(&sv->saved.owner, remove_directory, sv->path);
+	}
+}
+
 static void make_directory(uv_work_t *w)
 {
 	struct source *s = w->data;
@@ -163,9 +200,12 @@ static void make_directory(uv_work_t *w)
 		return;
 	}
 	sv->saved.is_vm = s->is_vm;
+	sv->saved.skips_zeros = sv->has_snapshots;
 	plan_devs_read(s->p.root, s->svc->conf.cfs_type, &sv->cfs);
 	if (fstat(sv->saved.dir, &st) == 0 && !plan_devs_has(&sv->cfs, st.st_dev))
 		log_info("migrate", "checkpoint %s is on a local filesystem, so only this node can read it", s->p.save);
+	if (sv->dir_path)
+		check_dir(s);
 }
 
 static void compared(struct source *s)
@@ -189,16 +229,21 @@ static void made(uv_work_t *w, int status)
 
 void source_save_begin(struct source *s)
 {
+	const bool has_files = s->p.save_files;
+
 	s->save = calloc(1, sizeof(*s->save));
 	/* Who asked may have his answer before it is done: when he is of the tree. */
 	if (s->save)
 		s->p.save = s->save->path = strdup(s->p.save);
-	if (!s->save || !s->p.save) {
+	if (s->save && s->p.save_files)
+		s->p.save_files = s->save->dir_path = strdup(s->p.save_files);
+	if (!s->save || !s->p.save || (has_files && !s->p.save_files)) {
 		source_fail(s, -ENOMEM, "out of memory");
 		source_feed(s, SOURCE_REFUSED);
 		return;
 	}
 	s->save->saved = SAVED_NONE;
+	s->save->has_snapshots = s->svc->config->level >= SNAPSHOT_LEVEL;
 	wire_writer_init(&s->save->copies);
 	s->save->copies.level = s->save->backing.level = s->svc->config->level;
 	work(s, make_directory, made);
@@ -214,18 +259,55 @@ static int open_to_read(void *ctx)
 	return fd < 0 ? -errno : fd;
 }
 
+/* Any close(2) makes FUSE write a file's dirty pages back and wait for them; fsync(2) would wait for the servers' disks as well. */
+static int write_back(int fd)
+{
+	int other = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+
+	return other < 0 || close(other) ? -errno : 0;
+}
+
 static int begin_copy(struct source_save *sv, const struct held *h, int fd)
 {
 	const size_t name_len = sv->saved.is_vm ? replaced_name_len(h->link) : strlen(h->link); /* as in plan_vm.c */
 	struct copy *c = &sv->files[sv->nr];
-	int r;
+	struct stat st;
 
-	*c = (struct copy){ .ino = h->ino, .path = strndup(h->link, name_len), .put = SAVED_PUT_NONE };
+	*c = (struct copy){ .ino = h->ino, .path = strndup(h->link, name_len), .fd = -1 };
 	snprintf(c->name, sizeof(c->name), "files.%zu", sv->nr++);
-	r = c->path ? saved_put_begin(&sv->saved, c->name, fd, &c->put) : -ENOMEM;
-	if (r > 0)
+	if (!c->path || fstat(fd, &st))
+		return -errno;
+	if (!sv->has_snapshots || st.st_size <= AT_ONCE_MAX)
+		return saved_put(&sv->saved, c->name, fd);
+	c->fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+	return c->fd < 0 ? -errno : write_back(fd);
+}
+
+/* A snapshot is read by name, and with the rights of the checkpoint's owner. */
+static bool has_its_name(const struct source_save *sv, const struct copy *c)
+{
+	_cleanup_close_ int root = open("/", O_PATH | O_DIRECTORY | O_CLOEXEC), found = rights_find(&sv->saved.owner, root, c->path, R_OK);
+	struct stat named, st;
+
+	return found >= 0 && !fstat(found, &named) && !fstat(c->fd, &st) && named.st_dev == st.st_dev && named.st_ino == st.st_ino;
+}
+
+/* All files have been written back before, because those of one filesystem share a snapshot. */
+static void keep_large_file(struct source_save *sv, struct copy *c)
+{
+	const struct temp_snapshot *snapshot = sv->error ? NULL : temp_snapshot_take(&sv->snapshots, c->fd);
+	int r = 0;
+
+	if (snapshot && has_its_name(sv, c)) {
+		c->snapshot = snapshot;
 		log_info("migrate", "%s/%s is copied when the process runs again", sv->path, c->name);
-	return r < 0 ? r : 0;
+	} else if (!sv->error) {
+		r = saved_put(&sv->saved, c->name, c->fd);
+	}
+	if (r)
+		refuse(sv, r, c->path);
+	close(c->fd);
+	c->fd = -1;
 }
 
 static int copy_file(struct source_save *sv, const struct held *h)
@@ -249,8 +331,10 @@ static int copy_file(struct source_save *sv, const struct held *h)
 	return r ? r : saved_put_message(&sv->copies, MSG_move_file, &req);
 }
 
-static bool is_copied(const struct source_save *sv, uint64_t ino)
+static bool is_copied(const void *save, uint64_t ino)
 {
+	const struct source_save *sv = save;
+
 	for (size_t i = 0; i < sv->nr; i++)
 		if (sv->files[i].ino == ino)
 			return true;
@@ -303,6 +387,27 @@ static int note_backing_file(void *ctx, const struct held *h)
 	return r;
 }
 
+/* Takes TOP, which may be an error. */
+static void copy_dir(struct source_save *sv, int top)
+{
+	int r = top < 0 ? saved_dir_fail(&sv->dir, top, "", why_not_copied(top)) :
+			  saved_dir_save(&sv->dir, &sv->saved, &(struct saved_dir_source){ top, is_copied, sv });
+
+	if (top >= 0)
+		close(top);
+	if (r)
+		refuse_dir(sv, r);
+}
+
+static void keep_dir(struct source_save *sv)
+{
+	_cleanup_close_ int top = saved_dir_open(&sv->dir, &sv->saved);
+
+	sv->dir_snapshot = top < 0 ? NULL : temp_snapshot_take(&sv->snapshots, top);
+	if (!sv->dir_snapshot)
+		copy_dir(sv, TAKE_FD(top));
+}
+
 static void copy_files(uv_work_t *w)
 {
 	struct source *s = w->data;
@@ -313,6 +418,11 @@ static void copy_files(uv_work_t *w)
 	for (size_t i = 0; i < s->tree.nr && !sv->error; i++)
 		if (held_fds(s->tree.procs[i].pid, copy_written, sv) == 0)
 			held_maps(s->tree.procs[i].pid, copy_written, sv);
+	for (size_t i = 0; i < sv->nr; i++)
+		if (sv->files[i].fd >= 0)
+			keep_large_file(sv, &sv->files[i]);
+	if (sv->dir_path && !sv->error)
+		keep_dir(sv);
 	if (s->is_vm)
 		held_fds(s->p.root, note_backing_file, sv);
 	/* What puts the process back removes the directory of the images. */
@@ -371,15 +481,28 @@ static int add_message(struct source *s, const char *name, enum msg_type type, c
 	return r;
 }
 
-/* This comes first: until it is done, writes are slower and other nodes can spoil it. */
+static void copy_from_snapshot(struct source_save *sv, const struct copy *c)
+{
+	_cleanup_close_ int fd = temp_snapshot_open(c->snapshot, c->path, false, &sv->saved.owner);
+	int r = fd < 0 ? fd : saved_put(&sv->saved, c->name, fd);
+
+	if (r)
+		refuse_for(sv, r, c->path, why_not_copied(r));
+}
+
+/* This comes first: while the snapshots last, overwrites are slower and take space. */
 static int finish_copies(struct source_save *sv)
 {
-	for (size_t i = 0; !sv->error && i < sv->nr; i++) {
-		int r = saved_put_finish(&sv->files[i].put);
+	int r = temp_snapshots_wait(sv->snapshots);
 
-		if (r)
-			refuse_for(sv, r, sv->files[i].path, why_not_copied(r));
-	}
+	if (r)
+		refuse_for(sv, r, sv->path, why_not_copied(r));
+	for (size_t i = 0; !sv->error && i < sv->nr; i++)
+		if (sv->files[i].snapshot)
+			copy_from_snapshot(sv, &sv->files[i]);
+	if (!sv->error && sv->dir_snapshot)
+		copy_dir(sv, temp_snapshot_open(sv->dir_snapshot, sv->dir_path, true, &sv->dir.head.rights));
+	temp_snapshots_release(&sv->snapshots);
 	return sv->error;
 }
 

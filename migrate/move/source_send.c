@@ -73,6 +73,8 @@ static void voted(void *ctx, int status, const void *msg)
 		source_fail(s, -EOPNOTSUPP, "%s: %s", node, rep->reason);
 		source_feed(s, SOURCE_VOTE_NO);
 	} else {
+		if (*rep->reason)
+			source_warn(s, "%s", rep->reason);
 		source_feed(s, SOURCE_VOTE_YES);
 	}
 	source_unpend(s);

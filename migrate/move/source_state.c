@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/escape.h"
+#include "common/log.h"
 #include "wire/errors.h"
 
 void source_fail(struct source *s, int error, const char *fmt, ...)
@@ -26,16 +27,14 @@ void source_fail(struct source *s, int error, const char *fmt, ...)
 
 void source_warn(struct source *s, const char *fmt, ...)
 {
-	const size_t len = strlen(s->reason);
 	char line[sizeof(s->reason)];
 	va_list ap;
 
 	va_start(ap, fmt);
 	vformat_line(line, sizeof(line), fmt, ap);
 	va_end(ap);
-	if (!s->error && !strstr(s->reason, line))
-		format_line(s->reason + len, sizeof(s->reason) - len, "%s%s", len ? "; " : "",
-			    line);
+	if (!s->error && !warnings_add(s->reason, line))
+		log_warn("migrate", "a further warning about pid %u: %s", s->p.cpid, line);
 }
 
 void source_keep_warning(struct source *s, enum transfer_id id, const char *text)

@@ -9,6 +9,7 @@
 #include "migrate/guest/guest.h"
 #include "migrate/guest/move.h"
 #include "migrate/guest/progress.h"
+#include "migrate/guest/warnings.h"
 #include "migrate/move/record.h"
 #include "migrate/move/source.h"
 #include "migrate/move/transfer.h"
@@ -37,7 +38,7 @@ struct source {
 	bool from_inside; /* who waits for the move is one of the tree */
 	void *done_ctx;
 	int error;
-	char reason[REASON_MAX];
+	char reason[MOVE_WARNINGS_MAX]; /* of the error, or else the warnings */
 
 	struct criu *criu; /* NULL: none, or over */
 	char images_path[256];
@@ -85,7 +86,8 @@ void source_fail(struct source *s, int error, const char *fmt, ...)
 void source_warn(struct source *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /*
  * [worker] For `check_files` and `pack_files`, which must not call source_warn(). TEXT replaces the
- * transfer's last one, and may be "". The user gets it at the commit, or at the end of a dry run.
+ * transfer's last one, and may be "". The user gets it at the commit, or at the end of a dry run or
+ * checkpoint.
  */
 void source_keep_warning(struct source *s, enum transfer_id id, const char *text);
 void source_tell_kept_warnings(struct source *s);

@@ -572,7 +572,7 @@ static void act(struct target *t, uint32_t action)
 	case ACT_OPEN: act_open(t); break;
 	case ACT_ACCEPT: act_accept(t); break;
 	case ACT_RESTORE: act_restore(t); break;
-	case ACT_VOTE_YES: target_reply(&t->restore_rq, MSG_move_restore, 0, ""); break;
+	case ACT_VOTE_YES: target_reply(&t->restore_rq, MSG_move_restore, 0, t->warning); break;
 	case ACT_VOTE_NO: target_reply(&t->restore_rq, MSG_move_restore, -EIO, t->reason); break;
 	case ACT_DISCARD: act_discard(t); break;
 	case ACT_ASK: act_ask(t); break;

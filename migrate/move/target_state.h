@@ -30,6 +30,7 @@ struct target {
 	bool returns; /* to where its private files belong */
 	struct job_packet *pipes; /* the request, then the answer: numbers of the job's ends */
 	char reason[REASON_MAX];
+	char warning[REASON_MAX]; /* goes to the source with the vote, for its user */
 	uint32_t session; /* that the root gets, if its leader has stayed; 0: that of cfs-job */
 	struct target_transfers transfers;
 	struct target *next;

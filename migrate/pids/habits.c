@@ -287,6 +287,8 @@ static unsigned habits_of_line(const char *line, const char *text, size_t len,
 		found |= HABIT_ASKS_GROUP;
 	if (reads_times(line, kind == HABITS_SHELL_SCRIPT))
 		found |= HABIT_TIMES;
+	if (after(line, "sigwaitinfo") || after(line, "sigtimedwait") || after(line, "SA_SIGINFO"))
+		found |= HABIT_SENDERS;
 	return found;
 }
 

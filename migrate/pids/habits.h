@@ -27,7 +27,12 @@ enum {
 	HABIT_COUNTS = 1 << 12, /* reads counters that no move keeps, such as its page faults */
 	HABIT_DEADLINES = 1 << 13, /* can set an absolute deadline on a CPU clock */
 	HABIT_THREAD_TIMES = 1 << 14, /* can read times of threads that the clock hook leaves out */
-	HABITS = 15,
+	HABIT_INTERRUPTED = 1 << 15, /* makes calls that every stop ends with EINTR */
+	HABIT_LATER_FILTER = 1 << 16, /* can install a seccomp filter, and read a thread's clock */
+	HABIT_THREAD_CLOCKS = 1 << 17, /* starts threads, and reads their CPU clocks by id */
+	/* Scripts show this one, too. */
+	HABIT_SENDERS = 1 << 18, /* can read who has sent a signal */
+	HABITS = 19,
 };
 
 enum habits_text {

@@ -3,9 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 
 #include "common/bytes.h"
 #include "common/cleanup.h"
@@ -183,27 +186,157 @@ bool program_may_spawn(pid_t pid)
 	       held_maps(pid, mapping_may_spawn, &(struct stat){ 0 });
 }
 
+/* ---- how it waits ---- */
+
+enum { WAITS_EPOLL = 1 << 0, WAITS_SIGNALFD = 1 << 1, WAITS_TIMED_SOCKET = 1 << 2 };
+
+/* These repeat a call after EINTR, and import much that only a few of their programs use. */
+static bool is_of_known_runtime(const char *path)
+{
+	static const char *const prefixes[] = {
+		"python",
+		"libpython",
+		"select.cpython-",
+		"_socket.cpython-",
+		"perl",
+		"libperl",
+		"ruby",
+		"libruby",
+		"node",
+		"libnode",
+		"libjvm.",
+		"libjava.",
+		"libnio.",
+		"libnet.",
+		"libjulia",
+		"libR.",
+		"libuv.",
+		"libev.",
+		"libevent",
+		"libglib-",
+		"libzmq",
+		"libc.",
+	};
+
+	for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
+		if (!strncmp(basename(path), prefixes[i], strlen(prefixes[i])))
+			return true;
+	return false;
+}
+
+static bool has_timeout(int sock, int option)
+{
+	struct timeval t = { 0 };
+
+	getsockopt(sock, SOL_SOCKET, option, &t, &(socklen_t){ sizeof(t) });
+	return t.tv_sec || t.tv_usec;
+}
+
+static int note_wait(void *ctx, const struct held *fd)
+{
+	_cleanup_close_ int sock = held_is_socket(fd) && !(fd->flags & O_NONBLOCK) ? held_dup(fd) :
+										     -1;
+	unsigned *waits = ctx;
+
+	if (!strcmp(fd->link, "anon_inode:[eventpoll]"))
+		*waits |= WAITS_EPOLL;
+	if (!strcmp(fd->link, "anon_inode:[signalfd]"))
+		*waits |= WAITS_SIGNALFD;
+	if (sock >= 0 && (has_timeout(sock, SO_RCVTIMEO) || has_timeout(sock, SO_SNDTIMEO)))
+		*waits |= WAITS_TIMED_SOCKET;
+	return 0;
+}
+
+/* Nearly every program handles the other signals, and does not ask for their sender. */
+static bool catches_user_signal(pid_t pid)
+{
+	const uint64_t wanted = UINT64_C(1) << (SIGUSR1 - 1) | UINT64_C(1) << (SIGUSR2 - 1) |
+				UINT64_MAX << (SIGRTMIN - 1);
+
+	return text_file_number(PROC_PATH("%d/status", pid), "\nSigCgt:", 16) & wanted;
+}
+
+static unsigned wait_habits_of_imports(const struct imports *e, pid_t pid, unsigned waits)
+{
+	const bool polls = imports_have(e, "epoll_wait") || imports_have(e, "epoll_pwait") ||
+			   imports_have(e, "epoll_pwait2");
+	unsigned habits = 0;
+
+	if (imports_have(e, "sigwaitinfo") || imports_have(e, "sigtimedwait"))
+		habits |= HABIT_INTERRUPTED | HABIT_SENDERS;
+	if (imports_have(e, "signalfd") ||
+	    (imports_have(e, "sigaction") && catches_user_signal(pid)))
+		habits |= HABIT_SENDERS;
+	if ((waits & WAITS_EPOLL && polls) || imports_have(e, "io_getevents") ||
+	    (waits & WAITS_TIMED_SOCKET && imports_have(e, "setsockopt")))
+		habits |= HABIT_INTERRUPTED;
+	return habits;
+}
+
+/* A static program has no imports, so only its present state tells. Go repeats its calls. */
+static unsigned wait_habits_of_static(pid_t pid, unsigned waits)
+{
+	_cleanup_close_ int fd = open(PROC_PATH("%d/exe", pid), O_RDONLY | O_CLOEXEC);
+	_cleanup_dir_ DIR *threads = tree_threads(pid);
+	_cleanup_imports_ struct imports e = { 0 };
+
+	if (fd < 0 || imports_read(&e, fd) == -ENOEXEC || !e.segments || !imports_are_static(&e) ||
+	    imports_are_bypassed(fd))
+		return 0;
+	DIR_FOREACH_NUMBER(threads, tid)
+		if (tree_thread_call(pid, tid).nr == SYS_rt_sigtimedwait)
+			return HABIT_INTERRUPTED | HABIT_SENDERS;
+	return (waits & (WAITS_EPOLL | WAITS_TIMED_SOCKET) ? HABIT_INTERRUPTED : 0) |
+	       (waits & WAITS_SIGNALFD || catches_user_signal(pid) ? HABIT_SENDERS : 0);
+}
+
 /* ---- what it reads of itself ---- */
+
+/* These count neither in the distribution's files nor in a known runtime. */
+#define OF_UNKNOWN_CODE \
+	(HABIT_INTERRUPTED | HABIT_SENDERS | HABIT_LATER_FILTER | HABIT_THREAD_CLOCKS)
 
 struct own_search {
 	struct stat last;
 	bool has_threads;
+	unsigned waits; /* WAITS_* */
 	unsigned in_any_file, in_own_files; /* the habits that count; own: not the distribution's */
 	unsigned found;
 };
 
+/* No import shows a filter that prctl(2) or syscall(2) installs, but an error message may. */
+static bool may_install_filter(const struct imports *e)
+{
+	_cleanup_free_ char *text = NULL;
+	size_t len;
+
+	if (imports_have(e, "seccomp_load"))
+		return true;
+	if (!imports_have(e, "prctl") && !imports_have(e, "syscall"))
+		return false;
+	text = malloc(CONSTANTS_MAX);
+	len = text ? imports_read_constants(e, text, CONSTANTS_MAX) : 0;
+	return len && (memmem(text, len, "seccomp", strlen("seccomp")) ||
+		       memmem(text, len, "SECCOMP", strlen("SECCOMP")));
+}
+
 /* A sleep on the process's CPU clock ends only if another thread runs. */
 static unsigned own_habits_of_imports(const struct imports *e, bool has_threads)
 {
-	const bool reads_clock = imports_have(e, "clock_gettime") || imports_have(e, "clock");
+	const bool reads_clock = imports_have(e, "clock_gettime") || imports_have(e, "clock") ||
+				 imports_have(e, "clock_getcpuclockid") ||
+				 imports_have(e, "pthread_getcpuclockid");
 	const bool may_sleep = imports_have(e, "clock_nanosleep") &&
 			       (has_threads || imports_have(e, "pthread_create"));
 	unsigned habits = imports_have(e, "getsid") ? HABIT_ASKS_SESSION : 0;
 
 	if (imports_have(e, "getrusage") || imports_have(e, "times"))
 		habits |= HABIT_COUNTS;
-	if (reads_clock && (may_sleep || imports_have(e, "timer_create")))
+	if ((reads_clock && may_sleep) || imports_have(e, "timer_create"))
 		habits |= HABIT_DEADLINES;
+	if (has_threads && imports_have(e, "pthread_create") &&
+	    imports_have(e, "pthread_getcpuclockid"))
+		habits |= HABIT_THREAD_CLOCKS;
 	if (imports_have(e, "clock_gettime") || imports_have(e, "getrusage") ||
 	    imports_have(e, "dlopen") || imports_have(e, "dlsym"))
 		habits |= HABIT_THREAD_TIMES;
@@ -213,15 +346,22 @@ static unsigned own_habits_of_imports(const struct imports *e, bool has_threads)
 static int search_mapping(void *ctx, const struct held *map)
 {
 	struct own_search *s = ctx;
-	const unsigned wanted = is_of_distribution(map->link) ? s->in_any_file : s->in_own_files;
+	unsigned wanted = is_of_distribution(map->link) ? s->in_any_file : s->in_own_files, found;
 	_cleanup_imports_ struct imports e = { 0 };
 	_cleanup_close_ int fd = -1;
 
+	if (is_of_known_runtime(map->link))
+		wanted &= ~(unsigned)OF_UNKNOWN_CODE;
 	if (!(wanted & ~s->found) || !may_start_library(map, &s->last))
 		return 0;
 	fd = held_open(map);
-	if (fd >= 0 && !imports_read(&e, fd))
-		s->found |= wanted & own_habits_of_imports(&e, s->has_threads);
+	if (fd < 0 || imports_read(&e, fd))
+		return 0;
+	found = own_habits_of_imports(&e, s->has_threads) |
+		wait_habits_of_imports(&e, map->pid, s->waits);
+	if (wanted & HABIT_LATER_FILTER && found & HABIT_THREAD_TIMES && may_install_filter(&e))
+		found |= HABIT_LATER_FILTER;
+	s->found |= wanted & found;
 	return 0;
 }
 
@@ -260,7 +400,29 @@ unsigned program_own_habits(pid_t pid)
 		s.in_any_file = HABIT_COUNTS | HABIT_ASKS_SESSION | deadlines;
 	if (deadlines && hook_misses_threads(pid))
 		s.in_any_file |= HABIT_THREAD_TIMES;
-	s.in_own_files = s.in_any_file | deadlines;
+	s.in_own_files = s.in_any_file | deadlines | HABIT_INTERRUPTED | HABIT_SENDERS;
+	/* Only a hook that corrects the times of threads calls gettid(2). */
+	if (deadlines && !(s.in_any_file & HABIT_THREAD_TIMES))
+		s.in_own_files |= HABIT_LATER_FILTER | HABIT_THREAD_CLOCKS;
+	held_fds_cached(pid, note_wait, &s.waits);
+	s.found = wait_habits_of_static(pid, s.waits);
 	held_maps(pid, search_mapping, &s);
 	return s.found | (is_closed && names_counter(pid) ? HABIT_COUNTS : 0);
+}
+
+static int is_unknown_code_at(void *address, const struct held *map)
+{
+	const uint64_t at = *(uint64_t *)address;
+	_cleanup_close_ int fd = -1;
+
+	if (at < map->start || at >= map->end || is_of_distribution(map->link) ||
+	    is_of_known_runtime(map->link))
+		return false;
+	fd = held_open(map);
+	return fd >= 0 && !imports_are_bypassed(fd);
+}
+
+bool program_has_unknown_code_at(pid_t pid, uint64_t address)
+{
+	return held_maps(pid, is_unknown_code_at, &address) > 0;
 }

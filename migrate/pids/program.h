@@ -6,6 +6,7 @@
 
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 #include "migrate/pids/habits.h"
@@ -21,7 +22,10 @@ enum { PROGRAM_HIDES_CALLS = 1 << HABITS };
 unsigned program_habits(pid_t pid, size_t size, char *ret_constants, size_t *ret_len);
 /* False only if neither the program of PID nor its libraries can fork or execute a program. */
 bool program_may_spawn(pid_t pid);
-/* The HABIT_* bits for what the program of PID and its libraries read of their own process. */
+/* The HABIT_* bits for what the program of PID and its libraries read of their own process, and for
+ * how they wait. */
 unsigned program_own_habits(pid_t pid);
+/* Is ADDRESS of PID in a file that is not the distribution's, a known runtime or a Go program? */
+bool program_has_unknown_code_at(pid_t pid, uint64_t address);
 
 #endif

@@ -331,6 +331,8 @@ int plan_check(const struct plan_conf *conf, const struct tree *tree, struct rea
 	if (!r)
 		r = objects_check_relayed(&c.objects, conf, tree->procs[0].pid, reasons);
 	objects_check_ptys(&c.objects, tree->procs[0].pid, c.tty, reasons);
+	if (conf->is_move)
+		objects_check_stopped_ptys(&c.objects, reasons);
 	if (!r)
 		r = objects_check_sockets(&c.objects, &c.cfs, reasons);
 	if (!r)

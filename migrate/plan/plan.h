@@ -154,6 +154,12 @@ bool plan_is_pty(const struct held *fd, uint64_t tty);
 void plan_tty_check_output(const struct held *fd, pid_t root, uint64_t tty, struct reasons *reasons);
 /* Pseudo-terminals among them, added with `by` 0: sets it where the tree of ROOT has both ends, and adds reasons for the others. */
 void objects_check_ptys(struct objects *o, pid_t root, uint64_t tty, struct reasons *reasons);
+/* After that: adds a reason for each of them whose output is stopped. CRIU would let it flow. */
+void objects_check_stopped_ptys(const struct objects *o, struct reasons *reasons);
+/* The number of a pseudo-terminal of TREE that has unread lines, or -1. A zero byte in them would become an end of file. Blocking. */
+int plan_pty_with_lines(const struct tree *tree);
+/* The same for one that is full, which hides a stop, or, unless ONLY_FULL, stopped. */
+int plan_pty_without_output(const struct tree *tree, bool only_full);
 
 #define PLAN_MOUNTS_MAX 64
 

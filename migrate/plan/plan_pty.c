@@ -5,18 +5,23 @@
  */
 #include <fcntl.h>
 #include <linux/kcmp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
+#include <termios.h>
 #include <unistd.h>
 
 #include "common/cleanup.h"
 #include "migrate/plan/plan.h"
 
 #define NUMBER_MAX 1000 /* MAX_PTY_INDEX of CRIU */
+#define LDISC_MAX 4095	/* bytes that a line discipline holds */
+
+enum { STOP_LOOKS = 10, STOP_LOOK_MS = 3 };
 
 /* /dev/tty stands for the controlling terminal of whoever opens it. */
 static bool is_dev_tty(const struct held *h)
@@ -116,4 +121,102 @@ void objects_check_ptys(struct objects *o, pid_t root, uint64_t tty, struct reas
 		    !(is_dev_tty(h) && leads_inside(o, h, tty)))
 			reasons_add(reasons, "tty fd %d of %d %s", h->fd, h->pid, h->link);
 	}
+}
+
+static int unread_bytes(int fd)
+{
+	int nr = 0;
+
+	poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, 0); /* waits for what is on its way */
+	ioctl(fd, FIONREAD, &nr);
+	return nr;
+}
+
+/* No call reports the stop. A slave also takes no output while it is full, or while another write is in progress. */
+static bool is_stopped(const struct held *h)
+{
+	_cleanup_close_ int master = held_dup(h), slave = ioctl(master, TIOCGPTPEER, O_WRONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
+	const int unread = unread_bytes(master);
+
+	for (int i = 0; i < STOP_LOOKS; i++)
+		if (slave < 0 || unread >= LDISC_MAX || poll(&(struct pollfd){ .fd = slave, .events = POLLOUT }, 1, STOP_LOOK_MS) ||
+		    unread_bytes(master) != unread)
+			return false;
+	return true;
+}
+
+void objects_check_stopped_ptys(const struct objects *o, struct reasons *reasons)
+{
+	for (size_t i = 0; i < o->nr; i++) {
+		const struct held *h = &o->v[i]->h;
+
+		if (held_is_master(h) && o->v[i]->by && is_stopped(h))
+			reasons_add(reasons, "tty fd %d of %d /dev/pts/%u has its output stopped", h->fd, h->pid, h->pty);
+	}
+}
+
+/* A full slave takes no output either way, so is_stopped() cannot tell. */
+static bool is_full(const struct held *h)
+{
+	_cleanup_close_ int master = held_dup(h), slave = ioctl(master, TIOCGPTPEER, O_WRONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
+
+	return slave >= 0 && unread_bytes(master) >= LDISC_MAX && !poll(&(struct pollfd){ .fd = slave, .events = POLLOUT }, 1, STOP_LOOK_MS);
+}
+
+struct stop_search {
+	bool only_full;
+	unsigned pty;
+};
+
+static int may_be_stopped(void *ctx, const struct held *h)
+{
+	struct stop_search *s = ctx;
+
+	s->pty = h->pty;
+	return held_is_master(h) && (is_full(h) || (!s->only_full && is_stopped(h)));
+}
+
+int plan_pty_without_output(const struct tree *tree, bool only_full)
+{
+	struct stop_search s = { .only_full = only_full };
+
+	for (size_t i = 0; i < tree->nr; i++)
+		if (held_fds_cached(tree->procs[i].pid, may_be_stopped, &s) > 0)
+			return (int)s.pty;
+	return -1;
+}
+
+struct line_search {
+	const struct tree *tree;
+	unsigned pty;
+};
+
+static int is_slave_with_lines(void *ctx, const struct held *h)
+{
+	const struct line_search *s = ctx;
+	_cleanup_close_ int fd = held_is_slave(h) && minor(h->rdev) == s->pty ? held_dup(h) : -1;
+	struct termios t;
+
+	return fd >= 0 && !tcgetattr(fd, &t) && t.c_lflag & ICANON && unread_bytes(fd) > 0;
+}
+
+static int is_master_with_lines(void *ctx, const struct held *h)
+{
+	struct line_search *s = ctx;
+
+	s->pty = h->pty;
+	for (size_t i = 0; held_is_master(h) && i < s->tree->nr; i++)
+		if (held_fds_cached(s->tree->procs[i].pid, is_slave_with_lines, s) > 0)
+			return true;
+	return false;
+}
+
+int plan_pty_with_lines(const struct tree *tree)
+{
+	struct line_search s = { .tree = tree };
+
+	for (size_t i = 0; i < tree->nr; i++)
+		if (held_fds_cached(tree->procs[i].pid, is_master_with_lines, &s) > 0)
+			return (int)s.pty;
+	return -1;
 }

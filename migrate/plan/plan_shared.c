@@ -328,7 +328,7 @@ int objects_check(struct objects *o, const struct plan_conf *conf, const struct 
 			l.line[i] = find_saved_line(o, tree, l.line);
 	DIR_FOREACH_NUMBER(d, pid) {
 		l.pid = pid;
-		if (pid == conf->tracer || tree_has(tree, pid) || tree_is_forwarder(pid))
+		if (pid == conf->tracer || tree_has(tree, pid) || tree_shares_no_files(pid))
 			continue;
 		if (by & (BY_INODE | BY_OPEN | BY_LOCK))
 			held_fd_inodes(pid, look_at_fd, &l);

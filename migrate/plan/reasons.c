@@ -176,6 +176,8 @@ static const char *advice_for(const char *line)
 {
 	if (has_same_name("socket", line) && strstr(line, " mptcp"))
 		return "of MPTCP only listeners move, so wait until it is closed, or start a Go program with GODEBUG=multipathtcp=0";
+	if (has_same_name("tty", line) && strstr(line, " output stopped"))
+		return "press Ctrl-Q in that terminal";
 	if (has_same_name("ext-unix-socket", line) && !strstr(line, " process "))
 		return STAYS_ON_NODE;
 	for (size_t i = 0; i < sizeof(advices) / sizeof(advices[0]); i++)

@@ -5,14 +5,21 @@
 #include <inttypes.h>
 #include <stdint.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
+#include "common/file.h"
+#include "common/proc.h"
 #include "common/text_file.h"
 #include "migrate/process/cgroup.h"
 #include "migrate/process/limits_v1.h"
+#include "migrate/process/own_programs.h"
+#include "migrate/process/rlimits.h"
 
 #define PATH_LEN 1152
+#define DEPTH_MAX 16
 
 enum kind {
 	MOST,	/* "max" or a number */
@@ -130,6 +137,127 @@ int cgroup_limits(pid_t pid, char ret_text[LIMITS_LEN])
 	if (!r)
 		limits_read(top, dir, pid, ret_text);
 	return r;
+}
+
+/* The way up also finds a child that was born just now. */
+static bool is_outsider(pid_t pid, pid_t root)
+{
+	char exe[PATH_MAX];
+
+	if (proc_exe(pid, exe, sizeof(exe)) || own_programs_have(basename(exe)))
+		return false;
+	while (pid > 1 && pid != root)
+		pid = tree_parent(pid);
+	return pid != root;
+}
+
+static pid_t find_outsider(const char *dir, pid_t root, int depth)
+{
+	_cleanup_dir_ DIR *d = depth < DEPTH_MAX ? file_open_dir(dir) : NULL;
+	pid_t pid;
+
+	TEXT_FILE_FOREACH(PATH_JOIN(dir, "cgroup.procs"), '\n', f)
+		if (is_outsider(pid = atoi(f.line), root))
+			return pid;
+	DIR_FOREACH(d, e)
+		if (e->d_type == DT_DIR && (pid = find_outsider(PATH_JOIN(dir, e->d_name), root, depth + 1)))
+			return pid;
+	return 0;
+}
+
+/* systemd gives every unit and user a pids.max of 15% or more of the node's tasks, against fork bombs. */
+static bool is_budget(const struct limit *l, uint64_t amount)
+{
+	if (!strcmp(l->name, "pids.max"))
+		return amount < MIN(text_file_number("/proc/sys/kernel/pid_max", "", 10), text_file_number("/proc/sys/kernel/threads-max", "", 10)) / 10;
+	return (l->kind == MOST || l->kind == QUOTA) && amount;
+}
+
+/* The outermost group of v2 that has the limit L for ROOT, and not for the caller. */
+static bool find_limiting_group(pid_t root, const struct limit *l, char ret_dir[PATH_MAX])
+{
+	char top[CGROUP_PATH_MAX], at[CGROUP_PATH_MAX], own[CGROUP_PATH_MAX], line[64];
+	bool is_found = false;
+
+	if (cgroup_top(top) || cgroup_of(root, at) || cgroup_of(getpid(), own))
+		return false;
+	do {
+		const struct value v = parse(l->kind, text_file_read(PATH_JOIN(at, l->name), line, sizeof(line)) ? line : "");
+
+		if (v.holds && is_budget(l, v.amount) && !path_is_within(own, at))
+			is_found = strcpy(ret_dir, at);
+	} while (go_up(top, at));
+	return is_found;
+}
+
+pid_t limits_find_sharer(pid_t root, char ret_name[LIMIT_NAME_LEN])
+{
+	for (const struct limit *l = limits; l < limits + NR_LIMITS; l++) {
+		char dir[PATH_MAX];
+		uint64_t amount;
+		pid_t pid;
+
+		if (!find_limiting_group(root, l, dir) && !(limits_v1_find(root, l->name, dir, &amount) && is_budget(l, amount)))
+			continue;
+		pid = find_outsider(dir, root, 0);
+		if (pid) {
+			snprintf(ret_name, LIMIT_NAME_LEN, "%s", l->name);
+			return pid;
+		}
+	}
+	return 0;
+}
+
+static bool user_has_tasks(uint32_t uid, uint64_t wanted)
+{
+	_cleanup_dir_ DIR *proc = opendir("/proc");
+	struct proc_status status;
+	struct proc_stat stat;
+	uint64_t nr = 0;
+
+	DIR_FOREACH_NUMBER(proc, pid)
+		if (!proc_status_read(pid, &status) && status.uid[0] == uid && !proc_stat_read(pid, &stat))
+			nr += stat.nr_threads;
+	return nr >= wanted;
+}
+
+const char *limits_forbid_fork(pid_t pid)
+{
+	struct rlimit rlimits[RLIM_NLIMITS];
+	struct proc_status status;
+	char dir[PATH_MAX];
+	uint64_t amount;
+
+	if ((find_limiting_group(pid, &(struct limit){ "pids.max", MOST }, dir) || limits_v1_find(pid, "pids.max", dir, &amount)) &&
+	    text_file_number(PATH_JOIN(dir, "pids.current"), "", 10) >= text_file_number(PATH_JOIN(dir, "pids.max"), "", 10))
+		return "pids.max";
+	/* The number of all tasks, in loadavg, usually spares the count. */
+	if (rlimits_read(pid, rlimits) && rlimits[RLIMIT_NPROC].rlim_cur <= text_file_number("/proc/loadavg", "/", 10) &&
+	    !proc_status_read(pid, &status) && status.uid[0] && user_has_tasks(status.uid[0], rlimits[RLIMIT_NPROC].rlim_cur))
+		return "ulimit -u";
+	return NULL;
+}
+
+/* A group without the controller has the processors of the one above it. */
+static bool read_cpuset(pid_t pid, char *ret_list, size_t size)
+{
+	char top[CGROUP_PATH_MAX], at[CGROUP_PATH_MAX];
+
+	if (cgroup_top(top) || cgroup_of(pid, at))
+		return false;
+	while (!text_file_read(PATH_JOIN(at, "cpuset.cpus.effective"), ret_list, size))
+		if (!go_up(top, at))
+			return false;
+	return true;
+}
+
+bool limits_have_cpuset(pid_t pid)
+{
+	char its[256], ours[256];
+
+	if (read_cpuset(pid, its, sizeof(its)) && read_cpuset(getpid(), ours, sizeof(ours)))
+		return strcmp(its, ours) != 0;
+	return limits_v1_has_cpuset(pid);
 }
 
 bool limits_have_disk(const char *top, const char *dir)

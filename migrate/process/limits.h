@@ -17,6 +17,15 @@
 void limits_read(const char *top, const char *dir, pid_t pid, char ret_text[LIMITS_LEN]);
 /* The same of process PID. 0; -errno: it has a cgroup, but what holds it there cannot be said. */
 int cgroup_limits(pid_t pid, char ret_text[LIMITS_LEN]);
+/*
+ * A process outside the tree of ROOT that shares one of its limits, and the name of that; 0: none. A group that also holds the caller
+ * limits the node, and is left out. Blocking.
+ */
+pid_t limits_find_sharer(pid_t root, char ret_name[LIMIT_NAME_LEN]);
+/* The name of a limit on processes that PID has reached, or NULL. Blocking. */
+const char *limits_forbid_fork(pid_t pid);
+/* Does a cpuset give PID other processors than the caller? */
+bool limits_have_cpuset(pid_t pid);
 /* One of them has a limit for a disk (io.max): that says nothing about the disks of another node. */
 bool limits_have_disk(const char *top, const char *dir);
 /* Puts the limit NAME into TEXT, unless that has a lower one. PERIOD is 1 except for cpu.max. */

@@ -109,6 +109,16 @@ static bool find_groups(pid_t pid, const struct limit *l, char dir[PATH_MAX], ch
 	return find_group(pid, l, dir) && find_group(getpid(), l, own);
 }
 
+bool limits_v1_has_cpuset(pid_t pid)
+{
+	static const struct limit l = { .controller = "cpuset", .file = "cpuset.effective_cpus" };
+	char dir[PATH_MAX], own[PATH_MAX], its[256], ours[256];
+
+	return find_groups(pid, &l, dir, own) &&
+	       text_file_read(PATH_JOIN(dir, l.file), its, sizeof(its)) &&
+	       text_file_read(PATH_JOIN(own, l.file), ours, sizeof(ours)) && strcmp(its, ours) != 0;
+}
+
 bool limits_v1_has_others(pid_t pid)
 {
 	static const struct limit others[] = {
@@ -134,7 +144,8 @@ bool limits_v1_has_others(pid_t pid)
 	return false;
 }
 
-bool limits_v1_read(pid_t pid, const char *name, uint64_t *ret_amount, uint64_t *ret_period)
+static bool find_strictest(pid_t pid, const char *name, char ret_dir[PATH_MAX],
+			   uint64_t *ret_amount, uint64_t *ret_period)
 {
 	const struct limit *l = find_limit(name);
 	char dir[PATH_MAX], own[PATH_MAX];
@@ -150,9 +161,20 @@ bool limits_v1_read(pid_t pid, const char *name, uint64_t *ret_amount, uint64_t 
 			continue;
 		*ret_amount = amount;
 		*ret_period = period;
+		memcpy(ret_dir, dir, strlen(dir) + 1);
 		is_found = true;
 	}
 	return is_found;
+}
+
+bool limits_v1_read(pid_t pid, const char *name, uint64_t *ret_amount, uint64_t *ret_period)
+{
+	return find_strictest(pid, name, (char[PATH_MAX]){ 0 }, ret_amount, ret_period);
+}
+
+bool limits_v1_find(pid_t pid, const char *name, char ret_dir[PATH_MAX], uint64_t *ret_amount)
+{
+	return find_strictest(pid, name, ret_dir, ret_amount, &(uint64_t){ 0 });
 }
 
 int limits_v1_join(const char *job, const char *name, pid_t pid)

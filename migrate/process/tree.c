@@ -154,12 +154,18 @@ pid_t tree_process_of(pid_t tid)
 	return status_of(tid).tgid;
 }
 
+static const char *program_of(pid_t pid, char link[PATH_MAX])
+{
+	const char *base = proc_exe(pid, link, PATH_MAX) ? NULL : strrchr(link, '/');
+
+	return base ? base + 1 : "";
+}
+
 bool tree_runs(pid_t pid, const char *name)
 {
 	char link[PATH_MAX];
-	const char *base = proc_exe(pid, link, sizeof(link)) ? NULL : strrchr(link, '/');
 
-	return base && !strcmp(base + 1, name);
+	return !strcmp(program_of(pid, link), name);
 }
 
 bool tree_is_stub(pid_t pid)
@@ -167,9 +173,12 @@ bool tree_is_stub(pid_t pid)
 	return tree_runs(pid, "cfs-stub");
 }
 
-bool tree_is_forwarder(pid_t pid)
+bool tree_shares_no_files(pid_t pid)
 {
-	return tree_runs(pid, "cfs-forward");
+	char link[PATH_MAX];
+	const char *program = program_of(pid, link);
+
+	return !strcmp(program, "cfs-forward") || !strcmp(program, "cfs-pids");
 }
 
 pid_t tree_foreground_job(const struct tree *t)
@@ -187,6 +196,14 @@ pid_t tree_foreground_job(const struct tree *t)
 pid_t tree_tracer(pid_t pid)
 {
 	return status_of(pid).tracer;
+}
+
+bool tree_is_held(pid_t pid)
+{
+	char waits_in[64] = "";
+
+	text_file_read(PROC_PATH("%d/wchan", pid), waits_in, sizeof(waits_in));
+	return !strcmp(waits_in, "do_freezer_trap") || tree_runs(tree_tracer(pid), "criu");
 }
 
 pid_t tree_parent(pid_t pid)

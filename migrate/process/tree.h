@@ -46,10 +46,12 @@ pid_t tree_parent(pid_t pid);
 bool tree_runs(pid_t pid, const char *name);
 /* True if PID runs cfs-stub, and so only stands for a process elsewhere. */
 bool tree_is_stub(pid_t pid);
-/* True if PID runs cfs-forward. It has thousands of descriptors, and none of a process that runs here. */
-bool tree_is_forwarder(pid_t pid);
+/* True if PID runs cfs-forward, which has thousands of descriptors, or cfs-pids, which has thousands of processes. */
+bool tree_shares_no_files(pid_t pid);
 /* Who traces PID; 0: nobody. */
 pid_t tree_tracer(pid_t pid);
+/* True while a move or a checkpoint keeps PID from running: CRIU traces it, or its cgroup is frozen. */
+bool tree_is_held(pid_t pid);
 /* The device number of its controlling terminal; 0: it has none. */
 uint64_t tree_terminal(pid_t pid);
 /* If the root's terminal has another group of the tree in the foreground: its id in their pid namespace. Else 0. */

@@ -22,7 +22,7 @@
 
 #define TIMEOUT_MS 10000
 #define CMDLINE_MAX 65536
-#define UNKNOWN_USER "%s gets a new device number, which matters if %s compares it"
+#define UNKNOWN_USER "%.200s gets a new device number, which matters if %s compares it"
 
 struct state {
 	char *target_mounts; /* the reply to move_devices; NULL: the target is too old to say */
@@ -37,7 +37,7 @@ struct look {
 	struct plan_devs devs;
 	struct mounts mounts;
 	struct databases before, databases;
-	char warning[REASON_MAX / 2];
+	char warning[REASON_MAX];
 	/* of the process at hand */
 	bool has_directory;
 	char directory[PATH_MAX], file[PATH_MAX]; /* an open one whose number changes; or "" */
@@ -234,7 +234,7 @@ static int check_database(void *ctx, const struct held *fd)
 	if (l->s->p.kind == SOURCE_MOVE && databases_may_become_one(fd) &&
 	    !keeps_number(l, fd->link))
 		format_line(l->warning, sizeof(l->warning),
-			    "if the empty %s is an SQLite database, a second connection could "
+			    "if the empty %.200s is an SQLite database, a second connection could "
 			    "damage it",
 			    fd->link);
 	if (!databases_is_one(fd))

@@ -74,15 +74,16 @@ static void before_move(struct source *s)
 static void publish_warnings(struct source *s)
 {
 	const char *text = s->reason;
+	char part[MOVE_WARNINGS_PART];
 	struct event_draft d;
 
 	if (!strncmp(text, VM_PAUSED, strlen(VM_PAUSED)))
 		text = strstr(text, "; ") ? strstr(text, "; ") + strlen("; ") : "";
-	if (!*text)
-		return;
-	begin(s, EVENT_MOVE_WARNING, &d);
-	event_add(&d, "reason", text);
-	events_record(s->svc, &d);
+	while (warnings_next_part(&text, part)) {
+		begin(s, EVENT_MOVE_WARNING, &d);
+		event_add(&d, "reason", part);
+		events_record(s->svc, &d);
+	}
 }
 
 static void publish_outcome(struct source *s)

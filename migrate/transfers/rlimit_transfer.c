@@ -4,6 +4,8 @@
  * warns of the limits that no move can keep.
  */
 #include <linux/ioprio.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -56,6 +58,9 @@ static void check(struct source *s)
 		warn_of_lost_limits(s, s->tree.procs[i].pid);
 	if (s->p.kind == SOURCE_MOVE && limits_v1_has_others(s->p.root))
 		source_warn(s, "it loses its limits on swap or disks of cgroup v1");
+	if (s->p.kind == SOURCE_MOVE && !s->whole && limits_have_cpuset(s->p.root))
+		source_warn(s, "its cpuset becomes an affinity, which it can widen: let it bind "
+			       "threads only to processors that it has");
 	if (!transfer_is_at_target(s, TRANSFER_rlimit))
 		return;
 	for (size_t i = 0; i < s->tree.nr; i++)
@@ -65,7 +70,33 @@ static void check(struct source *s)
 	source_stage_ask(s, MSG_move_rlimits, &req, TIMEOUT_MS);
 }
 
+/* [worker] A whole job has had its limits for itself since it began. */
+static void warn_of_budgets(struct source *s, struct reasons *reasons)
+{
+	const bool is_new_job = s->p.kind == SOURCE_MOVE && !s->whole;
+	char name[LIMIT_NAME_LEN], text[512] = "";
+	const pid_t other = is_new_job ? limits_find_sharer(s->p.root, name) : 0;
+	const char *reached = is_new_job ? limits_forbid_fork(s->p.root) : NULL;
+	struct tree_proc p;
+
+	(void)reasons;
+	if (other && !tree_proc_read(other, &p))
+		snprintf(text, sizeof(text),
+			 "it no longer shares its cgroup's %s with process %d, so together they "
+			 "can use "
+			 "twice as much: move a parent of both, or give each its own limit",
+			 name, p.nspid);
+	/* The stub must fork the group watcher (deputy_signals.h). */
+	if (reached)
+		snprintf(text + strlen(text), sizeof(text) - strlen(text),
+			 "%sa signal to its group may reach only the first process, because %s "
+			 "leaves no room for cfs-group: raise that limit",
+			 *text ? "; " : "", reached);
+	source_keep_warning(s, TRANSFER_rlimit, text);
+}
+
 const struct transfer rlimit_transfer = {
 	.handlers = handlers,
 	.source_stage[SOURCE_STAGE_CHECK] = check,
+	.check_files = warn_of_budgets,
 };

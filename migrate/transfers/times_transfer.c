@@ -18,6 +18,7 @@
 #include "migrate/events/job_events.h"
 #include "migrate/move/source_state.h"
 #include "migrate/move/target_state.h"
+#include "migrate/pids/program.h"
 
 /* The guest can end while a worker runs, so the worker has its own copy of what it needs. */
 struct times_work {
@@ -193,7 +194,7 @@ static void fail_target(struct target *t, int error)
 	target_fail(t, "cannot restore the CPU times: %s", strerror(-error));
 }
 
-/* The source cannot foresee this, and its output has no room for the target's words. */
+/* The source cannot foresee this. A restart has no source, and an older one ignores the warning. */
 static void warn_of_hook(struct target *t, const struct times_work *w)
 {
 	char text[REASON_MAX];
@@ -201,6 +202,9 @@ static void warn_of_hook(struct target *t, const struct times_work *w)
 	snprintf(text, sizeof(text), "process %d of job %s sees its own CPU time go back: %s",
 		 w->hook_error_id, t->id, hook_strerror(w->hook_error));
 	log_warn("migrate", "%s", text);
+	snprintf(t->warning, sizeof(t->warning),
+		 "the processor time that process %d reads of itself starts again: %s",
+		 w->hook_error_id, hook_strerror(w->hook_error));
 	if (t->guest)
 		job_events_warn(t->guest, text);
 }
@@ -241,13 +245,33 @@ static void restore(struct target *t)
 
 /* ---- what cannot be corrected ---- */
 
+/* [worker] A move has a warning for each habit (pids_source.c). */
+static void warn_of_restart(struct source *s)
+{
+	char warning[160] = "";
+
+	for (size_t i = 0; i < s->tree.nr && !*warning; i++)
+		if (hook_misses_calls(s->tree.procs[i].pid) ||
+		    program_own_habits(s->tree.procs[i].pid) &
+			    (HABIT_COUNTS | HABIT_DEADLINES | HABIT_THREAD_TIMES))
+			snprintf(warning, sizeof(warning),
+				 "process %d may notice that some of its usage counters and CPU "
+				 "clocks start again",
+				 s->tree.procs[i].nspid);
+	source_keep_warning(s, TRANSFER_times, warning);
+}
+
 /* [worker] Finds a program whose calls the hook does not reach. */
 static void warn_if_missed(struct source *s, struct reasons *reasons)
 {
 	char program[32] = "", warning[128];
 
 	(void)reasons;
-	for (size_t i = 0; s->p.kind == SOURCE_MOVE && i < s->tree.nr && !program[0]; i++)
+	if (s->p.kind == SOURCE_CHECKPOINT) {
+		warn_of_restart(s);
+		return;
+	}
+	for (size_t i = 0; i < s->tree.nr && !program[0]; i++)
 		if (hook_misses_calls(s->tree.procs[i].pid))
 			text_file_read(PROC_PATH("%d/comm", s->tree.procs[i].pid), program,
 				       sizeof(program));

@@ -178,6 +178,7 @@ static void timerfd(void)
 	int64_t due_ms = now_ms() + 3600 * 1000;
 	int far[] = { absolute_timerfd(CLOCK_MONOTONIC, 3600),
 		      absolute_timerfd(CLOCK_REALTIME, 3600) };
+	int64_t armed_ms = now_ms();
 	int disarmed = absolute_timerfd(CLOCK_REALTIME, 0);
 	struct pollfd p = { timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK), POLLIN, 0 };
 	uint64_t ticks;
@@ -191,9 +192,11 @@ static void timerfd(void)
 		require(read(p.fd, &ticks, sizeof(ticks)) > 0 && ticks == 1, "not one tick");
 		require(read(disarmed, &ticks, sizeof(ticks)) < 0, "a disarmed timer expired");
 		for (int i = 0; i < 2; i++) {
-			int64_t left = left_ms(far[i]);
+			int64_t before = now_ms(), left = left_ms(far[i]);
 
 			require(now_ms() + left >= due_ms - 20, "a timer will expire early");
+			require(i == 0 || before + left <= armed_ms + 3600 * 1000 + 20,
+				"a timer on the wall clock will expire late");
 		}
 	}
 }

@@ -4,7 +4,7 @@
 
 Run on node1 by tests/system/ptys.sh. The lab's nodes share /dev/pts, so every number that a tree brings is in use at its target.
 """
-import os, pty, select, signal, subprocess, sys, tty
+import os, pty, select, signal, subprocess, sys, termios, tty
 
 
 def same(got, expected):
@@ -69,6 +69,33 @@ def unread():
     travel(steps())
 
 
+def stopped():
+    """A move would let stopped output flow, and cannot tell a zero in a line from an end of file."""
+    def steps():
+        master, slave = os.openpty()
+        os.write(master, b"\x13")
+        while select.select([], [slave], [], 0.01)[1]:
+            pass
+        yield
+        same(select.select([], [slave], [], 0)[1], [])
+        os.write(master, b"\x11a\0b\n")
+        select.select([slave], [], [])
+        yield
+
+    def migrate(*options):
+        done = subprocess.run(["cfs", "migrate", *options, str(pid), "node2"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        return done.returncode, done.stdout
+
+    pid = start(steps())
+    for status, said in migrate("--dry-run"), migrate():
+        assert status and "has its output stopped: press Ctrl-Q" in said, said
+    os.kill(pid, signal.SIGUSR1)
+    signal.sigwait([signal.SIGUSR1])
+    for status, said in migrate("--dry-run"), migrate():
+        assert not status and "a zero byte in the unread input of /dev/pts/" in said, said
+    finish(pid)
+
+
 def fill(fd, size):
     os.set_blocking(fd, False)
     sent = b""
@@ -90,6 +117,70 @@ def full():
         for fd, sent in waiting.items():
             same(until(fd, sent), sent)
     travel(steps())
+
+
+def says(*words):
+    done = subprocess.run(["cfs", *map(str, words)], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    assert not done.returncode, done.stdout
+    return done.stdout
+
+
+def warnings():
+    """What a tree could notice of its terminals is said, and only to such a tree."""
+    texts = "/dev/tty is lost", "no SIGTTIN", "SIGHUP twice", "reported to its shell again", "flows again"
+
+    def expect(pid, *wanted):
+        for options in ["--dry-run"], []:
+            said = says("migrate", *options, pid, "node2")
+            assert tuple(text for text in texts if text in said) == wanted, said
+        os.kill(pid, signal.SIGKILL)
+
+    def at_terminal(prepare):
+        """Returns the process in which PREPARE returns, in a new session with a terminal."""
+        pid, master = pty.fork()
+        if pid == 0:
+            os.closerange(3, 100)  # the masters of earlier cases
+            prepare()
+            os.write(0, b"%d." % os.getpid())
+            while True:
+                signal.pause()
+        return int(until(master, b".")[:-1])
+
+    def two_pipes():
+        for fd in 1, 2:
+            os.dup2(os.pipe()[1], fd)
+
+    def background(action):
+        if os.fork():
+            os.wait()
+            os._exit(0)
+        os.setpgid(0, 0)
+        signal.signal(signal.SIGTTIN, action)
+
+    def stopped_job():
+        job = subprocess.Popen(["sleep", "600"], preexec_fn=os.setpgrp)
+        job.send_signal(signal.SIGSTOP)
+        os.waitpid(job.pid, os.WUNTRACED)
+
+    def without_output(prepare):
+        os.closerange(3, 100)
+        master, slave = os.openpty()
+        prepare(slave)
+        yield
+
+    expect(at_terminal(lambda: None))
+    expect(at_terminal(lambda: background(signal.SIG_DFL)))
+    expect(at_terminal(lambda: background(signal.SIG_IGN)), "no SIGTTIN")
+    expect(at_terminal(lambda: signal.signal(signal.SIGHUP, lambda *_: None)), "SIGHUP twice")
+    expect(at_terminal(stopped_job), "reported to its shell again")
+    expect(start(without_output(lambda slave: fill(slave, 1000))), "flows again")
+    pid = start(without_output(lambda slave: termios.tcflow(slave, termios.TCOOFF)))
+    said = says("checkpoint", pid, f"/cluster/saved{pid}")
+    assert "flows again" in said, said
+    finish(pid)
+
+    # Its terminal is open only as its input, or the move would be refused.
+    expect(at_terminal(two_pipes), "/dev/tty is lost")
 
 
 def script():

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 #
 # Timers that expire while their process is moved or saved expire exactly once, and none early.
+# An absolute timerfd on the wall clock keeps its deadline.
 . "$(dirname "$0")/../lib/functions.sh"
 requires_lab
 trap lab_cleanup EXIT

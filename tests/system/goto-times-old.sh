@@ -24,7 +24,13 @@ for flag in --dry-run --; do
 		fail "cfs migrate $flag said: $said"
 done
 check_clocks
-for node in node1 node2 node3 node2; do
+for flag in --dry-run --; do
+	said=$(on node1 cfs migrate "$flag" "$pid" node2 2>&1)
+	[[ $said == *"its processor times may start again, because its node or its home runs version 0.1.0"* ]] ||
+		fail "cfs migrate $flag from node3 said: $said"
+done
+check_clocks
+for node in node3 node1 node2 node3 node2; do
 	on node1 cfs migrate "$pid" $node
 	check_clocks
 done

@@ -6,7 +6,7 @@
 requires_lab
 
 declare -A group
-for controller in pids cpu memory; do
+for controller in pids cpu memory cpuset; do
 	top=$(findmnt -nt cgroup -O $controller -o TARGET)
 	[[ $top ]] || skip "needs the $controller controller of cgroup v1"
 	own=$(sed -nE "s/^[0-9]+:([^:]*,)?$controller(,[^:]*)?://p" /proc/self/cgroup)
@@ -15,6 +15,9 @@ done
 remove_groups() { rmdir "${group[@]}"; }
 trap 'lab_cleanup; remove_groups' EXIT
 mkdir "${group[@]}"
+cat "${group[cpuset]}/../cpuset.mems" >"${group[cpuset]}/cpuset.mems"
+all_cpus=$(<"${group[cpuset]}/../cpuset.effective_cpus")
+echo "$all_cpus" >"${group[cpuset]}/cpuset.cpus"
 echo 20 >"${group[pids]}/pids.max"
 echo 50000 >"${group[cpu]}/cpu.cfs_quota_us"
 echo 512 >"${group[cpu]}/cpu.shares"
@@ -36,12 +39,32 @@ step "moves"
 on node1 setsid -f sh -c "exec </dev/null >/dev/null 2>&1; cd /cluster; $enter; echo \$\$ >pid
 	until [ -e stop ]; do [ ! -e ask ] || { rm ask; sh show >new; mv new shown; }; sleep .1; done"
 eventually 30 "the script runs" on node1 test -s /cluster/pid
+warns_of_cpuset() { [[ $(on node1 sh -c 'cfs migrate --dry-run $(cat /cluster/pid) node2' 2>&1) == *"cpuset becomes an affinity"* ]]; }
+if warns_of_cpuset; then fail "a cpuset with all processors gets a warning"; fi
+if [[ $all_cpus == *[-,]* ]]; then
+	echo "${all_cpus%%[-,]*}" >"${group[cpuset]}/cpuset.cpus"
+	warns_of_cpuset || fail "a cpuset with one processor gets no warning"
+	echo "$all_cpus" >"${group[cpuset]}/cpuset.cpus"
+fi
 for node in node2 node3 home; do
 	on node1 sh -c "cd /cluster; cfs migrate \$(cat pid) $node && rm -f shown && : >ask"
 	eventually 30 "the script answers" on node1 test -s /cluster/shown
 	must_be "the limits after the move to $node" "$(on node1 cat /cluster/shown)" "$expected"
 done
 on node1 touch /cluster/stop
+
+step "a move warns of a limit that the tree shares"
+is_empty() { ! grep -q . "${group[pids]}/cgroup.procs"; }
+eventually 30 "the script has ended" is_empty
+sleeper() { on node1 sh -c "cd /cluster; $enter; setsid sleep 600 </dev/null >/dev/null 2>&1 & echo \$!"; }
+first=$(sleeper)
+must_be "what the dry run says of a tree that is alone" "$(on node1 sh -c "cfs migrate --dry-run $first node2 2>&1 >/dev/null")" ""
+second=$(sleeper)
+for options in --dry-run ""; do
+	said=$(on node1 sh -c "cfs migrate $options $first node2 2>&1")
+	[[ $said == *"no longer shares its cgroup's pids.max with process $second,"* ]] || fail "cfs migrate $options says: $said"
+done
+on node1 kill "$first" "$second"
 
 step "a limit on swap does not move, and the move says so"
 if [[ -e ${group[memory]}/memory.memsw.limit_in_bytes ]]; then

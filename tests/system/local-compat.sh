@@ -37,7 +37,8 @@ on node1 cfs checkpoint "$pid" /cluster/saved >/dev/null
 saved_n=$n
 
 step "from a new node to an older one, and on to a new one"
-move_to node3
+said=$(on node1 cfs migrate "$pid" node3 2>&1)
+[[ $said == *"it works on copies of its local files (/tmp/made)"* ]] || fail "the move says: $said"
 gives "$type_of_tmp" overlay
 files='[open(p).read().strip() for p in ("/tmp/stayed", "/tmp/made", "/dev/shm/own")]'
 gives "$files" "['stayed', 'made', 'own']"

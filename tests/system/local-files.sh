@@ -39,6 +39,15 @@ gives 'open("doc").read().strip(), os.getxattr("doc", "user.a")' "('2', b'x')"
 must_be "the target's own directory" "$(on node2 ls /var/log/work)" who
 end_if_short
 
+step "it finds the holes of a file, and its stores into a mapping are data"
+on node1 sh -c 'cd /media; truncate -s 4M sparse; echo data | dd of=sparse bs=1M seek=1 conv=notrunc status=none'
+does 's = os.open("/media/sparse", os.O_RDONLY); page = mmap.PAGESIZE'
+gives 'os.lseek(s, 0, os.SEEK_DATA) >> 20, os.lseek(s, 1 << 20, os.SEEK_HOLE) - page >> 20' '(1, 1)'
+gives 'os.lseek(s, 2 << 20, os.SEEK_DATA)' ENXIO
+does 'w = os.open("/media/sparse", os.O_RDWR); m = mmap.mmap(w, 0); m[3 << 20] = 1'
+gives 'os.lseek(s, 2 << 20, os.SEEK_DATA) >> 20' 3
+does 'm.close(); os.close(w); os.close(s); os.unlink("/media/sparse")'
+
 step "a log that was rotated at home moves on, and so does a mapping"
 on node1 sh -c 'cd /var/log/work; mv log log.1; touch log'
 does 'f = open("/tmp/map", "w+b"); f.truncate(4096); m = mmap.mmap(f.fileno(), 4096); m[:2] = b"hi"'
@@ -59,6 +68,15 @@ tell $'fcntl.flock(l, fcntl.LOCK_EX)\nl.close()'
 on node1 pkill -fx 'sleep 6000'
 must_be "the waiting request" "$(answer)" None
 
+step "a deadlock between two of its processes is an error for the second"
+does 'def lock_byte(at): fcntl.lockf(f, fcntl.LOCK_EX, 1, at)
+lock_byte(0); has_locked, tells = os.pipe(); child = os.fork()
+if not child: lock_byte(1); os.write(tells, b"x"); lock_byte(0); os._exit(0)
+os.read(has_locked, 1)
+while open(f"/proc/{child}/syscall").read().split()[2:3] != [hex(fcntl.F_SETLKW)]: time.sleep(0.01)'
+gives 'lock_byte(1)' EDEADLOCK
+gives 'fcntl.lockf(f, fcntl.LOCK_UN), os.waitpid(child, 0)[1], os.close(has_locked), os.close(tells)' '(None, 0, None, None)'
+
 step "a lock on a directory is repeated at home, and a conflict is reported"
 is_locked() { ! on node1 flock -n "$1" true; }
 does 'd = os.open("/var/log/work", os.O_RDONLY); fcntl.flock(d, fcntl.LOCK_EX)'
@@ -68,6 +86,10 @@ on node1 sh -c 'exec 5</var/log/work; flock -w 30 5 && setsid -f sleep 6001 </de
 does 'os.dup2(os.open("/tmp/errors", os.O_WRONLY | os.O_CREAT), 2)
 d = os.open("/var/log/work", os.O_RDONLY); fcntl.flock(d, fcntl.LOCK_EX)'
 eventually 30 "the user is told" on node1 grep -q "lock on /var/log/work does not exclude" /tmp/errors
+does 'many = [os.mkdir(f"/tmp/many{i}") or os.open(f"/tmp/many{i}", os.O_RDONLY) for i in range(33)]
+for fd in many: fcntl.flock(fd, fcntl.LOCK_EX)'
+eventually 30 "the user is told of too many" on node1 grep -q "lock on /tmp/many.* only 32 such locks" /tmp/errors
+does 'for fd in many: os.close(fd)'
 does 'os.close(d)'
 on node1 pkill -fx 'sleep 6001'
 
@@ -102,6 +124,14 @@ gives 'os.unlink("/media/roots")' EACCES
 gives 'os.chown("/media/own/object", 0, 0)' EPERM
 does 'os.umask(0o027); save("/media/own/file", ""); os.write(fd, b"more")'
 at_home 'cd /media/own; stat -c "%u %a %s" file object' $'1000 640 0\n1000 444 4'
+
+step "a program that loses its privileges there says so"
+on node1 sh -c 'cd /media; for name in plain capable; do cp /usr/bin/true $name; done; install -m 4755 plain setuid'
+on node1 python3 -c 'import os, struct
+os.setxattr("/media/capable", "security.capability", struct.pack("<5I", 0x2000001, 1 << 13, 0, 0, 0))'
+does 'import subprocess
+def errors_of(name): return subprocess.run("/media/" + name, stderr=subprocess.PIPE).stderr'
+gives '[b"runs without its set-ID bits" in errors_of(p) for p in ("plain", "setuid", "capable")]' '[False, True, True]'
 stop_driven
 
 step "a log that root has opened for it stays open, and gives no other right"
@@ -120,6 +150,24 @@ stop_driven
 on node1 mkdir -m 700 /media/closed
 start_driven closed sh -c 'exec "$@" 5>/media/closed/log' sh "${user[@]}"
 must_fail "/media/closed/log: user 1000 may not open it again" on node1 cfs migrate "$pid" node2
+stop_driven
+
+step "an append that a broken connection leaves in doubt is not repeated, and is reported"
+start_driven doubt
+does 'os.dup2(os.open("/cluster/driven/warnings", os.O_WRONLY | os.O_CREAT | os.O_APPEND), 2)
+log = os.open("/media/shared", os.O_WRONLY | os.O_CREAT | os.O_APPEND)'
+move_to node2
+# Another request of cfs-home can be the one that is cut. Then both lines are rightly there.
+for try in 1 2 3 4 5 6; do
+	daemon=$(on node1 pgrep -ox cfs-migrated)
+	tell $'while not os.path.exists("/cluster/driven/stopped"): time.sleep(0.01)\n'"os.write(log, b'$try\\n')"
+	on node1 sh -c "kill -STOP $daemon; touch /cluster/driven/stopped; sleep 0.5; rm /cluster/driven/stopped
+		printf 'other\\n$try\\n' >>/media/shared; kill -KILL $daemon"
+	must_be "the append" "$(answer)" 2
+	[[ $(on node1 grep -cx $try /media/shared) == 2 ]] || break
+done
+at_home "grep -cx $try /media/shared" 1
+eventually 30 "the user is told" on node1 grep -q "broke during an append to /media/shared" /cluster/driven/warnings
 stop_driven
 
 step "a second mount of the cluster on the target, in a directory that home lacks"

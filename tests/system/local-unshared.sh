@@ -56,6 +56,27 @@ for what in "mapping of /tmp/both" "FIFO /tmp/both.fifo" "FIFO /tmp/awaited.fifo
 done
 ! is_warned /tmp/own || fail "the job was warned of a file that it has to itself"
 
+step "the job's own copy, which waits at home until its return is decided, is no such process"
+lab kill node3
+CFS_FAULT=move_source_voted:stop lab start node3
+earlier=("$job" "$pid" "$n")
+start_driven slow "${ann[@]}"
+does 'os.dup2(os.open("/cluster/driven/warnings", os.O_WRONLY | os.O_APPEND), 2)
+os.mkfifo("slow.fifo"); fifo = os.open("slow.fifo", os.O_RDWR)'
+eventually 60 "node3 takes processes" on node1 cfs migrate --dry-run "$pid" node3 2>/dev/null
+move_to node3 2>/dev/null
+move_to node1 2>/dev/null &
+mover=$!
+eventually 60 "the move stands still" on node3 pgrep -r T -x cfs-migrated >/dev/null
+sleep 4 # for several checks of the job
+on node3 pkill -CONT -x cfs-migrated
+wait "$mover"
+! is_warned /tmp/slow.fifo || fail "the job was warned of its own copy"
+stop_driven
+lab kill node3
+lab start node3
+job=${earlier[0]} pid=${earlier[1]} n=${earlier[2]}
+
 step "locks in a system directory and in /dev/shm"
 for node in node1 node2; do on $node sh -c 'install -m 666 /dev/null /run/free.lock; install -d -m 777 /run/app'; done
 spawn sh -c 'exec 8>/run/app/lock 9>/dev/shm/lock; flock 8; flock 9; touch locked; exec sleep 1000'

@@ -5,6 +5,7 @@
 
 #include "migrate/declared/daemon/keeper.h"
 #include "migrate/guest/progress.h"
+#include "migrate/guest/warnings.h"
 #include "migrate/move/source.h"
 #include "migrate/move/transfer.h"
 #include "migrate/plan/depends.h"
@@ -38,6 +39,7 @@ static void stop_to_leave(struct keeper *k, const char *obstacle)
 static void moved(void *ctx, int error, const char *reason)
 {
 	struct keeper *k = ctx;
+	char part[MOVE_WARNINGS_PART];
 
 	k->is_moving = false;
 	k->all->nr_moving--;
@@ -46,8 +48,8 @@ static void moved(void *ctx, int error, const char *reason)
 		k->move_at_ms = uv_now(k->all->svc->loop) + AGENT_RETRY_MS;
 	else if (error && k->guest && k->stay.verdict == STAY_MOVE)
 		stop_to_leave(k, reason);
-	else if (!error && *reason)
-		output_note(k->output, "warning about its move: %s", reason);
+	while (!error && warnings_next_part(&reason, part))
+		output_note(k->output, "warning about its move: %s", part);
 	keeper_wake_agent(k->all);
 	keeper_unref(k);
 }

@@ -22,8 +22,8 @@ struct tree;
 
 /* ---- the source (source_dirs.c) ---- */
 
-enum { DIRS_WARN_WATCHER, DIRS_WARN_ORDER, DIRS_WARN_SHM, DIRS_WARNINGS };
-#define DIRS_WARNING_MAX 400
+enum { DIRS_WARN_WATCHER, DIRS_WARN_ORDER, DIRS_WARN_SHM, DIRS_WARN_COPIES, DIRS_WARNINGS };
+#define DIRS_WARNING_MAX 640
 
 struct source_dirs {
 	pid_t job; /* the cfs-job, if the tree uses home's directories now; else 0 */

@@ -14,12 +14,15 @@
 #include <unistd.h>
 
 #include "common/cleanup.h"
+#include "common/file.h"
 #include "common/nsec.h"
 #include "migrate/files/homefs/homefs.h"
 #include "migrate/files/watch/watches.h"
 #include "migrate/files/daemon/dirs.h"
 #include "migrate/files/overlay/logs.h"
+#include "migrate/files/stale_copies.h"
 #include "migrate/process/rights.h"
+#include "migrate/move/load.h"
 #include "migrate/move/source_state.h"
 
 #define SLACK_NS 30000000u /* Processes and files are dated by clocks that tick. */
@@ -437,6 +440,27 @@ static int plan_as_copies(struct source *s, struct reasons *reasons)
 	return r;
 }
 
+static int drop_log(void *files, const struct held *h)
+{
+	return log_use_of(h) == LOG_NONE ? 0 : private_set(files, &(struct wire_pfile){ .path = h->link + 1, .link = "" });
+}
+
+/* A restart does not keep logs up to date. */
+static int warn_of_copies(struct choice *c)
+{
+	_cleanup_files_ struct private_file *all = NULL;
+	int r = 0;
+
+	PRIVATE_FOREACH(c->layers, e)
+		r = r ? r : private_set(&all, &e->f);
+	PRIVATE_FOREACH(c->files, e)
+		r = r ? r : private_set(&all, &e->f);
+	for (size_t i = 0; i < c->s->tree.nr && c->s->p.kind == SOURCE_MOVE && !r; i++)
+		r = held_fds(c->s->tree.procs[i].pid, drop_log, &all);
+	stale_copies_describe(all, c->dirs->warnings[DIRS_WARN_COPIES], DIRS_WARNING_MAX);
+	return r;
+}
+
 void source_private_check(struct source *s, struct reasons *reasons)
 {
 	struct source_dirs *dirs = source_dirs_of(s);
@@ -451,6 +475,8 @@ void source_private_check(struct source *s, struct reasons *reasons)
 		r = check_data_dirs(&c);
 	else if (!r && !c.devs.has_moved)
 		r = plan_as_copies(s, reasons);
+	if (!r && s->as_copies && s->p.kind == SOURCE_MOVE)
+		r = warn_of_copies(&c);
 	if (r)
 		reasons_add(reasons, "unknown: the private files of the process cannot be read: %s", strerror(-r));
 	choice_release(&c);
@@ -485,12 +511,22 @@ static int mark_log(void *ctx, const struct held *h)
 	return 0;
 }
 
+static int save_warning(struct choice *c)
+{
+	const char *text = c->dirs->warnings[DIRS_WARN_COPIES];
+	int r = warn_of_copies(c);
+
+	return r ? r : file_replace(c->s->images_path, SAVED_COPIES, text, strlen(text), 0600);
+}
+
 static int pack(struct choice *c)
 {
 	_cleanup_close_ int images = open(c->s->images_path, O_PATH | O_DIRECTORY | O_CLOEXEC);
 	_cleanup_close_ int archive = images < 0 ? -1 : openat(images, PRIVATE_ARCHIVE, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	int r = archive < 0 ? -errno : 0;
 
+	if (!r && c->s->p.kind == SOURCE_CHECKPOINT)
+		r = save_warning(c);
 	private_sort(&c->layers);
 	private_sort(&c->files);
 	r = r ? r : private_pack(c->dirs->own_layers, c->layers, archive);

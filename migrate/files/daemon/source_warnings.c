@@ -46,7 +46,7 @@ static void find_watchers(struct watchers *all, const struct tree *tree)
 	char link[sizeof(WATCHES_LINK) + 1];
 
 	DIR_FOREACH_NUMBER(proc, pid) {
-		const bool is_left_out = tree_has(tree, pid) || tree_is_forwarder(pid);
+		const bool is_left_out = tree_has(tree, pid) || tree_shares_no_files(pid);
 		_cleanup_dir_ DIR *fds = is_left_out ? NULL : opendir(PROC_PATH("%d/fd", pid));
 
 		DIR_FOREACH_NUMBER(fds, fd)

@@ -20,6 +20,7 @@
 #include "common/boot.h"
 #include "common/cleanup.h"
 #include "common/nsec.h"
+#include "migrate/files/lost_append.h"
 #include "migrate/files/kept_locks.h"
 #include "migrate/files/lock_depot.h"
 #include "migrate/files/private.h"
@@ -455,23 +456,19 @@ static int do_read(struct call *c)
 	return trim(c, len, pread(own < 0 ? c->fd : own, buf, len, (off_t)c->req->off));
 }
 
-/* After a lost answer: does the file have the data where the job expected its end? */
-static bool is_appended(const struct call *c)
-{
-	_cleanup_close_ int fd = private_reopen(c->fd, O_RDONLY);
-
-	return private_has(fd, c->req->off, c->req->data.p, c->req->data.len);
-}
-
 static int do_write(struct call *c)
 {
 	const struct msg_home_file_req *req = c->req;
 	struct iovec data = { (void *)(uintptr_t)req->data.p, req->data.len };
 	struct wire_hattr before = attr_of(c->fd);
 	bool appends = req->flags & O_APPEND;
-	uint64_t off = req->off, len = req->data.len;
+	struct lost_append first = { .off = req->off };
+	uint64_t off, len = req->data.len;
 
-	if (!appends || !req->again || !is_appended(c)) {
+	if (appends && req->again)
+		first = lost_append_find(c->fd, req->off, before.size, &req->data);
+	off = first.off;
+	if (!first.has_arrived) {
 		ssize_t n = appends ? pwritev2(c->fd, &data, 1, -1, RWF_APPEND) :
 				      pwritev(c->fd, &data, 1, (off_t)off);
 
@@ -483,7 +480,8 @@ static int do_write(struct call *c)
 	}
 	wire_put_hattr(c->out, &before);
 	wire_put_u64(c->out, &off);
-	return wire_put_u64(c->out, &len);
+	wire_put_u64(c->out, &len);
+	return wire_put_u64(c->out, &(uint64_t){ first.is_in_doubt });
 }
 
 static int do_sync(struct call *c)
@@ -503,6 +501,14 @@ static int do_allocate(struct call *c)
 
 	wire_put_hattr(c->out, &before);
 	return status_of(fallocate(c->fd, (int)req->mode, (off_t)req->off, (off_t)req->len));
+}
+
+static int do_seek(struct call *c)
+{
+	const off_t off = lseek(c->fd, (off_t)c->req->off,
+				c->req->flags & 1 ? SEEK_HOLE : SEEK_DATA);
+
+	return off < 0 ? -errno : wire_put_u64(c->out, &(uint64_t){ (uint64_t)off });
 }
 
 /* OFD locks, since the POSIX locks of one daemon would not keep two jobs apart. */
@@ -707,6 +713,7 @@ static const struct {
 	[FILE_NEXT_FEED] = { do_next_feed, 0 },
 	[FILE_KEEPS_LOCKS] = { do_keeps_locks, ON_FILE },
 	[FILE_RECLAIMED] = { do_reclaimed, 0 },
+	[FILE_SEEK] = { do_seek, ON_FILE },
 };
 
 static int find_file(struct call *c)

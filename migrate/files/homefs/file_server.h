@@ -34,6 +34,7 @@ enum file_op {
 	FILE_RENAME = 12, /* name: the new path; flags of renameat2(2) */
 	FILE_CLOSE = 13,
 	FILE_READ = 14, /* off, len -> data */
+	/* A last number in the answer is `is_in_doubt` of lost_append.h. */
 	FILE_WRITE = 15, /* off, data; flags: O_APPEND -> earlier attributes, offset, length */
 	FILE_SYNC = 16, /* flags 1: only the data */
 	FILE_ALLOCATE = 17, /* mode, off, len -> earlier attributes */
@@ -60,6 +61,7 @@ enum file_op {
 	/* See kept_locks.h. */
 	FILE_KEEPS_LOCKS = 33, /* -ENOLCK: a reboot would free the locks on this file */
 	FILE_RECLAIMED = 34, /* len: the job, which has claimed all kept locks that it needs */
+	FILE_SEEK = 35, /* off; flags 1: SEEK_HOLE, else SEEK_DATA -> the offset */
 	FILE_OPS,
 };
 

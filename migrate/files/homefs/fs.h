@@ -10,13 +10,14 @@
 #define FUSE_USE_VERSION 314
 #include <errno.h>
 #include <fuse_lowlevel.h>
+#include <stdatomic.h>
 
 #include "common/boot.h"
 #include "common/clock.h"
 #include "migrate/files/homefs/data_dirs.h"
 #include "migrate/files/homefs/file_server.h"
 #include "migrate/files/homefs/homefs.h"
-#include "migrate/files/homefs/lock_table.h"
+#include "migrate/files/lock_table.h"
 #include "migrate/files/home.h"
 
 struct inode_key {
@@ -55,7 +56,7 @@ struct node {
 	bool is_unsynced; /* the job has written to it at home since its last fsync(2) */
 	uint64_t written_ms; /* when it last did */
 	bool may_lack_writes; /* home has rebooted since such a write: the next fsync(2) fails */
-	bool has_lost_page; /* the user has been told */
+	bool has_lost_page, has_lost_privileges; /* the user has been told */
 	bool is_sole; /* a database in WAL mode that no process at home uses */
 	bool is_lmdb; /* the lock file of an LMDB environment */
 	bool is_masked; /* see lmdb.c */
@@ -145,6 +146,7 @@ struct homefs {
 	unsigned ticks;
 	unsigned poll_from; /* the open file that is polled next */
 	struct lock_waiter *waiters;
+	struct seek *seeks; /* see holes.c */
 	int notices; /* the pipe to the second thread */
 	pthread_t notify_thread;
 	struct watching *watching;
@@ -301,6 +303,13 @@ void offline_try_leave(struct homefs *fs);
 /* Copies /dev/shm home. 0, -EEXIST if a file stays behind, or -errno. */
 int offline_return_shm(struct homefs *fs);
 
+/* ---- holes.c ---- */
+
+void holes_add_ops(struct fuse_lowlevel_ops *ops);
+/* Answers the requests whose files have been written back. */
+void holes_resume(struct homefs *fs);
+void holes_end_killed(struct homefs *fs);
+
 /* ---- lmdb.c ---- */
 
 /* Sets `is_lmdb` if the request L shows that N is such a file. */
@@ -345,6 +354,8 @@ int notify_start(struct homefs *fs);
 void notify_stop(struct homefs *fs);
 /* Drops N's cached pages, and then answers REQ with success. Either may be NULL. */
 void notify_invalidate(struct homefs *fs, const struct node *n, fuse_req_t req);
+/* Has N's dirty pages written, and then sets *DONE. False: it never will. */
+bool notify_write_back(struct homefs *fs, const struct node *n, atomic_bool *done);
 /* A line for the node's log, which the user is shown when the job ends. */
 void notify_user(const struct homefs *fs, const char *fmt, ...)
 	__attribute__((format(printf, 2, 3)));

@@ -19,11 +19,14 @@
 #include "common/escape.h"
 #include "common/log.h"
 #include "migrate/files/homefs/fs.h"
+#include "migrate/process/tree.h"
 
 /* The job's former processes, or a short connection at home, are gone by then. */
 #define SOLE_WAIT_MS 3000
 /* SQLite asks a hundred times within 10 s before it gives up, and only the first request waits. */
 #define SOLE_PAUSE_MS 15000
+/* The longest cycle of waiting processes that the kernel finds too. */
+#define DEADLOCK_STEPS 12
 
 struct lock_waiter {
 	fuse_req_t req;
@@ -427,6 +430,43 @@ static bool serve(struct homefs *fs, const struct lock_waiter *w)
 	return true;
 }
 
+/* The kernel looks for no deadlocks among OFD locks, and FUSE does not tell those apart. */
+static bool is_posix(const struct lock_waiter *w)
+{
+	const pid_t thread = fuse_req_ctx(w->req)->pid;
+
+	return tree_thread_call(thread, thread).args[1] == F_SETLKW;
+}
+
+/* The request, older than LAST, in which OWNER waits for a record lock; or NULL. */
+static const struct lock_waiter *waiter_of(const struct homefs *fs, uint64_t owner,
+					   const struct lock_waiter *last)
+{
+	for (const struct lock_waiter *w = fs->waiters; w != last; w = w->next)
+		if (w->lock.owner == owner && !w->lock.is_flock)
+			return w;
+	return NULL;
+}
+
+/* Does LAST close a cycle of the job's processes? Those at home are not known. */
+static bool is_deadlock(const struct homefs *fs, const struct lock_waiter *last)
+{
+	const struct lock_waiter *chain[DEADLOCK_STEPS], *w = last->lock.is_flock ? NULL : last;
+
+	for (int nr = 0; w && nr < DEADLOCK_STEPS;) {
+		const struct file_lock *held = lock_table_conflict(&w->node->locks, &w->lock);
+
+		chain[nr++] = w;
+		if (held && held->owner == last->lock.owner) {
+			while (nr && is_posix(chain[nr - 1]))
+				nr--;
+			return !nr;
+		}
+		w = held ? waiter_of(fs, held->owner, last) : NULL;
+	}
+	return false;
+}
+
 void locks_retry(struct homefs *fs)
 {
 	struct lock_waiter *w, *next;
@@ -434,6 +474,8 @@ void locks_retry(struct homefs *fs)
 	DL_FOREACH_SAFE(fs->waiters, w, next) {
 		if (fuse_req_interrupted(w->req))
 			fuse_reply_err(w->req, EINTR);
+		else if (is_deadlock(fs, w))
+			fuse_reply_err(w->req, EDEADLK);
 		else if (!serve(fs, w))
 			continue;
 		DL_DELETE(fs->waiters, w);

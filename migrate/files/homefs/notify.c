@@ -16,6 +16,7 @@
 struct notice {
 	fuse_ino_t ino; /* 0: none */
 	fuse_req_t req;
+	atomic_bool *done;
 };
 
 struct notifier {
@@ -33,6 +34,8 @@ static void *run(void *arg)
 			fuse_lowlevel_notify_inval_inode(self->fs->session, n.ino, 0, 0);
 		if (n.req)
 			fuse_reply_err(n.req, 0);
+		if (n.done)
+			atomic_store(n.done, true);
 	}
 	close(self->pipe);
 	return NULL;
@@ -72,6 +75,12 @@ void notify_invalidate(struct homefs *fs, const struct node *n, fuse_req_t req)
 {
 	if (!post(fs, (struct notice){ .ino = (uintptr_t)n, .req = req }) && req)
 		fuse_reply_err(req, EIO);
+}
+
+/* The kernel writes a dirty page before it drops it. */
+bool notify_write_back(struct homefs *fs, const struct node *n, atomic_bool *done)
+{
+	return post(fs, (struct notice){ .ino = (uintptr_t)n, .done = done });
 }
 
 void notify_user(const struct homefs *fs, const char *fmt, ...)

@@ -2,12 +2,15 @@
 /* The kernel's requests about contents and extended attributes. A write ends at home. */
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <string.h>
 #include <utlist.h>
 
 #include "common/cleanup.h"
 #include "common/escape.h"
 #include "migrate/files/homefs/fs.h"
+#include "migrate/process/tell_user.h"
+#include "migrate/process/tree.h"
 
 /* A file that is closed by then is not worth a copy. */
 #define COPY_DELAY_MS 500
@@ -75,6 +78,35 @@ static int make_opening(fuse_req_t req, const struct node *n, const struct open_
 	return r || f->flags & OPEN_TO_EXECUTE ? r : callers_attach(req, ret);
 }
 
+static bool has_capabilities(struct homefs *fs, struct node *n)
+{
+	const struct msg_home_file_req call = { .op = FILE_GETXATTR,
+						.name = "security.capability" };
+	struct answer a;
+
+	return !backend_call_on(fs, n, NULL, call, &a);
+}
+
+/* The mounts are nosuid, and the kernel then starts the program without its privileges. */
+static void check_privileges(fuse_req_t req, struct node *n)
+{
+	const struct fuse_ctx *caller = fuse_req_ctx(req);
+	const struct wire_hattr *a = &n->attr;
+	struct homefs *fs = homefs_of(req);
+
+	if (n->has_lost_privileges)
+		return;
+	n->has_lost_privileges = (a->mode & S_ISUID && a->uid != caller->uid) ||
+				 (a->mode & S_ISGID && a->mode & S_IXGRP &&
+				  a->gid != caller->gid) ||
+				 (caller->uid && has_capabilities(fs, n));
+	if (n->has_lost_privileges)
+		tell_user("home", tree_process_of(caller->pid),
+			  "/%s runs without its set-ID bits and file capabilities, because the job "
+			  "is away from its home node: move the job home, or install it in /usr",
+			  ESCAPED_PATH(n->path ? n->path : "(deleted)"));
+}
+
 static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
 	struct homefs *fs = homefs_of(req);
@@ -105,6 +137,8 @@ static void op_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	attach(fs, TAKE_PTR(f), n, fi);
 	if (fi->flags & O_TRUNC)
 		copy_begin(fs, n);
+	if (fi->flags & OPEN_TO_EXECUTE)
+		check_privileges(req, n);
 	if (fuse_reply_open(req, fi))
 		detach(fs, open_file_of(fi));
 }
@@ -192,6 +226,21 @@ static void report_lost_page(struct homefs *fs, struct node *n, int error)
 	n->has_lost_page = true;
 }
 
+/* REST follows the length in home's answer. An older home looks only at the expected offset. */
+static void check_repeated_append(const struct homefs *fs, const struct node *n,
+				  struct wire_reader *rest, uint64_t at)
+{
+	uint64_t is_in_doubt;
+
+	if (wire_get_u64(rest, &is_in_doubt))
+		is_in_doubt = at != fs->request.append_at;
+	if (is_in_doubt)
+		tell_user("home", tree_process_of(fs->request.pid),
+			  "the connection to the home node broke during an append to /%s, so that "
+			  "data may be missing or there twice: check the file near byte %" PRIu64,
+			  ESCAPED_PATH(n->path ? n->path : "(deleted)"), at);
+}
+
 static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_t off,
 		     struct fuse_file_info *fi)
 {
@@ -221,6 +270,8 @@ static void op_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t siz
 		reply_error(req, -r);
 		return;
 	}
+	if (appends && fs->request.is_again)
+		check_repeated_append(fs, n, &a.data, at);
 	n->is_unsynced |= open_file_of(fi)->where == OPEN_AT_HOME;
 	n->written_ms = monotonic_ms();
 	copy_write(fs, n, &before, at, change.data.p, len);

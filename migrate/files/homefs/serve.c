@@ -14,7 +14,7 @@
 #include "migrate/files/homefs/fs.h"
 #include "migrate/files/homefs/watching.h"
 
-enum { TICK_MS = 500, LOCK_RETRY_MS = 20, RESTORE_POLL_MS = 10 };
+enum { TICK_MS = 500, LOCK_RETRY_MS = 20, RESTORE_POLL_MS = 10, SEEK_POLL_MS = 1 };
 enum { WATCHED_PER_TICK = 64, TICKS_PER_SURVEY = 4 };
 /* Reads ahead that wait for home must not hold up the writes and closes of a killed process. */
 enum { BACKGROUND_MAX = 4096 };
@@ -190,6 +190,7 @@ static void tick(struct homefs *fs)
 		return;
 	fs->may_fetch = true;
 	waiting_end_killed(fs);
+	holes_end_killed(fs);
 	if (fs->ticks++ % TICKS_PER_SURVEY == 0)
 		survey(fs);
 	if (!fs->is_offline && !fs->is_away)
@@ -214,11 +215,14 @@ static int work(struct homefs *fs, uint64_t *tick_ms)
 	if (fs->waiting)
 		watching_work(fs);
 	waiting_resume(fs);
+	holes_resume(fs);
 	sleep_ms = watching_work(fs);
 	if (copies_step(fs))
 		return 0;
 	if (fs->copied_req)
 		fuse_reply_ioctl(TAKE_PTR(fs->copied_req), 0, NULL, 0);
+	if (fs->seeks && !home_is_awaited(fs))
+		return SEEK_POLL_MS;
 	if (fs->is_restoring)
 		return RESTORE_POLL_MS;
 	return MIN(sleep_ms, fs->waiters ? LOCK_RETRY_MS : TICK_MS);
@@ -255,6 +259,7 @@ static int mount_and_run(struct homefs *fs, int fuse)
 
 	names_add_ops(&ops);
 	files_add_ops(&ops);
+	holes_add_ops(&ops);
 	locks_add_ops(&ops);
 	fs->session = fuse_session_new(&args, &ops, sizeof(ops), fs);
 	fuse_opt_free_args(&args);

@@ -49,6 +49,9 @@ static void warn(const struct mirror_check *check, pid_t pid, uint64_t ino, cons
 {
 	char text[ESCAPE_SIZE(PATH_MAX) + 256];
 
+	/* In a move to or from home, the sharer may be the job's own copy. */
+	if (tree_is_held(pid))
+		return;
 	snprintf(text, sizeof(text),
 		 "the %s %s is not shared with process %" PRIu64
 		 " on the home node, which uses it too: run both on one node",

@@ -266,6 +266,7 @@ static void read_tree(uv_work_t *work)
 	tree_read(&r->tree, r->root);
 	for (size_t i = 0; i < r->tree.nr; i++)
 		read_process(r, &r->tree.procs[i]);
+	r->habits->pty_with_lines = plan_pty_with_lines(&r->tree);
 	if (!tree_proc_read(tree_parent(r->root), &parent))
 		read_parent(r, &parent);
 	/* A whole job that is away has been out of home's sight since its first move. */

@@ -34,6 +34,7 @@ struct tree_habits {
 	uint32_t numbers[TREE_NUMBERS_MAX]; /* in the arguments */
 	size_t nr_numbers;
 	struct tree_waiters waiters;
+	int pty_with_lines; /* of plan_pty_with_lines() */
 };
 
 /* Fills the zeroed HABITS on a worker, and holds the source's stage until DONE has returned. */

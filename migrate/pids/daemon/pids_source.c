@@ -15,10 +15,16 @@
 #include "common/file.h"
 #include "common/proc.h"
 #include "migrate/deputy/order.h"
+#include "migrate/dump/saved_signals.h"
 #include "migrate/move/source_state.h"
 #include "migrate/pids/daemon/pids_habits.h"
 #include "migrate/pids/daemon/pids_service.h"
+#include "migrate/pids/program.h"
 #include "migrate/plan/depends.h"
+
+#define READS_SENDER \
+	"may read a signal's sender, and one from outside the job will have another si_pid and " \
+	"si_code: move a parent of both"
 
 enum {
 	PID_MAX_LEAST = 32768,
@@ -317,7 +323,14 @@ static void warn_of_times(struct source *s)
 		"which start again");
 	warn_of(s, HABIT_COUNTS, "may read counters that start again, such as its page faults");
 	warn_of(s, HABIT_DEADLINES,
-		"may set an absolute deadline on a CPU clock, which would be late");
+		"may set an absolute deadline on a CPU clock, which would be late: use a relative "
+		"one");
+	warn_of(s, HABIT_LATER_FILTER,
+		"may install a seccomp filter, and its threads' CPU clocks now call gettid: "
+		"allow that call, or start it with CFS_CLOCK_HOOK=0");
+	warn_of(s, HABIT_THREAD_CLOCKS,
+		"reads the CPU clocks of threads, and that of a new thread with a reused id "
+		"does not start at 0: use differences");
 	warn_of(s, HABIT_THREAD_TIMES,
 		"has a seccomp filter or thousands of threads, so the processor times of its "
 		"threads start again");
@@ -334,6 +347,45 @@ static void warn_of_pending_signal(struct source *s)
 		source_warn(s, "a signal that it has blocked is pending, and can arrive twice");
 }
 
+static void warn_of_waits(struct source *s)
+{
+	warn_of(s, HABIT_INTERRUPTED,
+		"uses epoll_wait, sigtimedwait or a socket timeout, which a move interrupts: "
+		"repeat the call after EINTR");
+	warn_of(s, HABIT_SENDERS, READS_SENDER);
+}
+
+static bool has_info_handler(const struct source *s, const struct tree_proc *p)
+{
+	uint64_t handlers[NSIG] = { 0 };
+
+	saved_signals_info_handlers(s->images_path, p->nspid, handlers);
+	for (int signo = 1; signo < NSIG; signo++)
+		if ((signo == SIGTERM || signo == SIGHUP || signo == SIGINT) && handlers[signo] &&
+		    program_has_unknown_code_at(p->pid, handlers[signo]))
+			return true;
+	return false;
+}
+
+/* Nearly every program catches these signals, and only the dump shows the flags of a handler. */
+void pids_source_check_handlers(struct source *s, struct reasons *reasons)
+{
+	const char *kept = s->transfers.warning[TRANSFER_pids];
+	char text[REASON_MAX];
+
+	(void)reasons;
+	if (s->p.kind != SOURCE_MOVE || !leaving_of(s) || leaving_of(s)->habits.all & HABIT_SENDERS)
+		return;
+	for (const struct tree_proc *p = s->tree.procs; p < s->tree.procs + s->tree.nr; p++) {
+		if (!has_info_handler(s, p))
+			continue;
+		snprintf(text, sizeof(text), "%s%sprocess %d " READS_SENDER, kept ?: "",
+			 kept ? "; " : "", p->nspid);
+		source_keep_warning(s, TRANSFER_pids, text);
+		return;
+	}
+}
+
 static void judge(struct source *s)
 {
 	struct leaving *v = leaving_of(s);
@@ -344,6 +396,12 @@ static void judge(struct source *s)
 	check_waiters(s, &v->habits.waiters);
 	warn_of_times(s);
 	warn_of_pending_signal(s);
+	warn_of_waits(s);
+	if (v->habits.pty_with_lines >= 0)
+		source_warn(s,
+			    "a zero byte in the unread input of /dev/pts/%d would become an end of "
+			    "file: move it when that has been read",
+			    v->habits.pty_with_lines);
 	r = get_table(s, v);
 	warn_of_later_code(s, v);
 	if (r < 0 || s->error)

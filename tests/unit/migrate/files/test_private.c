@@ -189,7 +189,7 @@ Test(merge, changes_come_back)
 	leave();
 	IN_JOB("echo 2 >x; touch -r same-date x; mv x same-date; echo 2 >>log; rm -r gone to-file to-dir; echo 2 >to-file; mkdir to-dir; "
 	       "echo 2 >to-dir/f; chmod 4755 to-dir/f; chmod 555 to-dir; ln -s log l");
-	cr_expect_str_eq(come_back("keep"), "");
+	cr_expect_str_eq(come_back("keep"), "/tmp/to-dir/f is copied back without its set-ID bits, ACLs and extended attributes: set them again\n");
 	AT_HOME("diff -r . ../../layers/tmp; test $(stat -c %i log) = $(cat ../ino); test $(stat --printf %a to-dir to-dir/f) = 555755");
 	cr_expect_str_eq(come_back("keep"), "");
 	cr_expect_eq(w.nr_calls, 0, "the second time there is nothing to do");

@@ -160,6 +160,13 @@ Test(habits, a_question_for_the_session_or_group_is_found)
 	cr_assert_eq(of_script("setsid x; sid=1; os.getpgid(child)"), 0);
 }
 
+Test(habits, a_question_for_the_sender_of_a_signal_is_found)
+{
+	cr_assert_eq(of_script("info = signal.sigwaitinfo({10})"), HABIT_SENDERS);
+	cr_assert_eq(of_script("POSIX::SigAction->new($f, $set, SA_SIGINFO)"), HABIT_SENDERS);
+	cr_assert_eq(of_script("signal.sigwait({10}); trap : USR1"), 0);
+}
+
 Test(habits, only_a_shell_has_the_keyword_time)
 {
 	cr_assert_eq(of_script("{ time make; } 2>log"), HABIT_TIMES);

@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -14,7 +15,7 @@
 #include "migrate/files/homefs/data_dirs.h"
 #include "migrate/files/homefs/file_server.h"
 #include "migrate/files/homefs/homefs.h"
-#include "migrate/files/homefs/lock_table.h"
+#include "migrate/files/lock_table.h"
 #include "migrate/files/lock_depot.h"
 #include "migrate/files/watch/watches.h"
 #include "tests/lib/emulated.h"
@@ -124,6 +125,49 @@ Test(homefs, the_server_refuses_what_is_no_data_file)
 	cr_assert_eq(stat_at(&s, root, "proc/version"), -EACCES);
 	cr_assert_eq(stat_at(&s, root, "proc/self/cwd"), -ESTALE);
 	close(root);
+}
+
+/* The job knew the file as "old\\n", and repeats its append of "job\\n". */
+static void check_repeated_append(const char *found, const char *expected, uint64_t expected_off,
+				  bool expects_doubt)
+{
+	const struct msg_home_file_req req = { .op = FILE_WRITE,
+					       .again = FILE_AGAIN,
+					       .handle = 1,
+					       .flags = O_APPEND,
+					       .off = 4,
+					       .data = { "job\n", 4 } };
+	struct file_server s = { .is_greeted = true };
+	const int fd = memfd_create("log", MFD_CLOEXEC);
+	uint64_t off, len, is_in_doubt;
+	struct wire_hattr attr;
+	struct wire_writer out;
+	struct wire_reader rd;
+	char text[64] = "";
+
+	cr_assert_eq(write(fd, found, strlen(found)), (ssize_t)strlen(found));
+	cr_assert_eq(file_server_adopt(&s, req.handle, fd), 0);
+	wire_writer_init(&out);
+	cr_assert_eq(file_server_answer(&s, -1, &req, &out), 0);
+	cr_assert_gt(pread(fd, text, sizeof(text) - 1, 0), 0);
+	cr_assert_str_eq(text, expected);
+	rd = (struct wire_reader){ out.buf, out.buf + out.len };
+	cr_assert(!wire_get_hattr(&rd, &attr) && !wire_get_hattr(&rd, &attr) &&
+		  !wire_get_u64(&rd, &off) && !wire_get_u64(&rd, &len) &&
+		  !wire_get_u64(&rd, &is_in_doubt));
+	cr_assert(off == expected_off && len == 4 && is_in_doubt == expects_doubt, "%s", found);
+	wire_writer_release(&out);
+	file_server_release(&s);
+}
+
+Test(homefs, an_append_whose_answer_was_lost_happens_once)
+{
+	check_repeated_append("old\nother\njob\n", "old\nother\njob\n", 10, true);
+	check_repeated_append("old\nother\n", "old\nother\njob\n", 10, false);
+	check_repeated_append("old\njob\n", "old\njob\n", 4, false);
+	check_repeated_append("old\n", "old\njob\n", 4, false);
+	check_repeated_append("job\n", "job\njob\n", 4, false);
+	check_repeated_append("", "job\n", 0, true);
 }
 
 #define BIT(signo) (UINT64_C(1) << ((signo) - 1))

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/files/homefs/lock_table.h"
+#include "migrate/files/lock_table.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -14,6 +14,7 @@
 #include "common/array.h"
 #include "fs/inode/dentry.h"
 #include "fs/inode/inode.h"
+#include "fs/ops/own.h"
 #include "fs/quota/promise.h"
 #include "fs/kv/store_keys.h"
 
@@ -220,7 +221,7 @@ static int lacks(struct owned *o, struct owned_lack lack)
 /* NULL: it is noted what is lacking. */
 static const struct owned_inode *inode_of(struct owned *o, const struct meta_key *k)
 {
-	uint64_t ino = meta_key_inode(k->b, MIN(k->len, META_KEY_MAX));
+	uint64_t ino = meta_key_inode(k->b, MIN(k->len, META_LIVE_KEY_MAX));
 	const struct owned_inode *in = owned_find(o, ino);
 
 	if (!in)
@@ -456,10 +457,11 @@ static bool makes_inode(const struct owned *o, const struct txn *txn)
 /* To reserve room is the server's word, and a copy is made of what only the server has. */
 static void check_change(struct owned *o, const struct txn *txn)
 {
+	const bool cuts_much = own_cut_bytes(txn) > OWN_SHIP_BYTES;
 	struct extent e;
 
 	for (size_t at = 0; extent_next(txn->extents.buf, txn->extents.len, &at, &e) > 0;)
-		if (e.kind == EXTENT_COPY || e.kind == EXTENT_RESERVE)
+		if (e.kind == EXTENT_COPY || e.kind == EXTENT_RESERVE || cuts_much)
 			lacks(o, (struct owned_lack){ LACKS_SERVER, e.ino });
 	if (!owned_numbers_left(o) && makes_inode(o, txn))
 		lacks(o, (struct owned_lack){ LACKS_NUMBERS, 0 });

@@ -159,7 +159,7 @@ static bool may_begin(const struct fstree *t)
 {
 	if (!tenure_is_allowed(t) || uv_now(t->loop) < t->tenure->begin_at_ms)
 		return false;
-	return !t->kept->tenure && !t->m->nr_closing && !t->snaps && client_is_open(t->client);
+	return !t->kept->tenure && !t->m->nr_closing && client_is_open(t->client);
 }
 
 /* No inode may bear its number from an earlier one. The session's is random, and the count is spread over all bits. */
@@ -308,8 +308,7 @@ static void ask_server(struct tenure *te, struct request *rq, const struct op_ne
 		apart = false;
 	if (!apart || rq->op.core.change || needs->lists || te->freed_in > client_last_ship(t->client))
 		ships_send(t); /* O3 */
-	if (!rq->op.core.change || !t->snaps || !t->change_waits(rq))
-		client_submit(t->client, &rq->op);
+	client_submit(t->client, &rq->op);
 }
 
 /* ---- taking ---- */

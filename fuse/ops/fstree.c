@@ -21,7 +21,6 @@
 #include "fuse/delegation/tenure.h"
 #include "fuse/ops/writable.h"
 #include "fuse/request/request.h"
-#include "fuse/ops/snap.h"
 
 /* A directory of a million files fits, with the way to it. That takes 270 MB, and only when so much was used. */
 enum { CACHE_INODES = 1 << 20, CACHE_NAMES = 1 << 20 };
@@ -41,7 +40,7 @@ static bool is_in_use(struct fstree *t)
 	bool is_open = kept_next(m->kept, KEPT_DIR, t->fs, NULL);
 
 	vnodes_for_each_open(t->vnodes, note_open, &is_open);
-	return is_open || t == m->top || t->nr_users || t->nr_idle || t->snaps || kept_next(m->kept, KEPT_CARGO, t->fs, NULL) ||
+	return is_open || t == m->top || t->nr_users || t->nr_idle || kept_next(m->kept, KEPT_CARGO, t->fs, NULL) ||
 	       m->settlings || m->nr_closing || lend_wind_up(t);
 }
 
@@ -112,7 +111,7 @@ static void ask_size(void *ctx, uint64_t ino)
 static void note_loss(struct fstree *t)
 {
 	log_warn("mount", "the servers lost recent changes in filesystem %u: changes that were not synced may be gone", t->fs);
-	t->kept->nr_losses += t->nr_synced != t->nr_changes || t->nr_changing || t->snaps;
+	t->kept->nr_losses += t->nr_synced != t->nr_changes || t->nr_changing;
 	t->kept->nr_any_losses += t->nr_changes || t->nr_changing;
 }
 
@@ -313,7 +312,6 @@ void fstree_free(struct fstree *t)
 	client_free(t->client);
 	tenure_stop(t);
 	lend_stop(t);
-	snaps_release(t);
 	early_release(t);
 	caller_reader_release(&t->io_reader);
 	caller_reader_release(&t->call_reader);

@@ -10,6 +10,7 @@
 #include "fuse/ops/ops.h"
 #include "fuse/request/reply.h"
 #include "fuse/delegation/tenure.h"
+#include "fuse/snapshot/snapshot_ops.h"
 #include "wire/fileop.h"
 
 enum { ENTRY_BYTES = 128 }; /* of a readdir reply, with a name of common length */
@@ -58,6 +59,8 @@ static void tell(struct request *rq, const struct wire_attr *attr)
 	struct fstree *t = rq->t;
 	uint32_t thread = request_thread(rq);
 
+	if (!attr && snapshot_takes_lookup(rq))
+		return;
 	walk_told(t->walks, thread, rq->ino, rq->name, attr ? attr->ino : 0);
 	if (!attr) {
 		reply_no_entry(rq);
@@ -222,6 +225,8 @@ void fuse_op_forget_multi(fuse_req_t req, size_t count, struct fuse_forget_data 
 
 		if (t)
 			vnode_forget(t->vnodes, fstree_ino(t, forgets[i].ino), forgets[i].nlookup);
+		else if (mount_is_snapshot_node(forgets[i].ino))
+			view_forget(mount_of(req), forgets[i].ino, forgets[i].nlookup);
 	}
 	fuse_reply_none(req);
 }

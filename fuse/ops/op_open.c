@@ -20,7 +20,6 @@
 #include "fuse/coherence/lend.h"
 #include "fuse/coherence/pages.h"
 #include "fuse/request/reply.h"
-#include "fuse/ops/snap.h"
 #include "fuse/ops/undo_job.h"
 #include "fuse/ops/writable.h"
 #include "wire/fileop.h"
@@ -204,7 +203,6 @@ void fuse_op_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 	struct fstree *t = fstree_of(req, ino);
 	struct vnode *in = vnode_find(t->vnodes, fstree_ino(t, ino));
 
-	snaps_closed(t, fstree_ino(t, ino), fi->fh);
 	if (in)
 		fuse_op_unlock_file(t, in, fi->fh);
 	if (in && in->nr_mappable && is_mappable(fi))

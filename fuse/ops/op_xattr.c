@@ -195,25 +195,6 @@ void fuse_op_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const ch
 }
 
 /* The kernel keeps users from the values of trusted attributes, but leaves it to the filesystem to hide their names. */
-static void list_visible(struct request *rq, const struct msg_listxattr_rep *rep)
-{
-	const char *name = rep->names.p;
-	char *shown = rq->buf = malloc(rep->names.len + 1);
-	size_t len = 0;
-
-	if (!shown) {
-		reply_err(rq, -ENOMEM);
-		return;
-	}
-	for (size_t left = rep->names.len, n; left && (n = strnlen(name, left) + 1) <= left; name += n, left -= n) {
-		if (request_cred(rq).uid && is_trusted(name))
-			continue;
-		memcpy(shown + len, name, n);
-		len += n;
-	}
-	reply_xattr(rq, shown, len, rq->size);
-}
-
 static void list_of_removed(struct request *rq, const struct wire_attr *attr)
 {
 	(void)attr;
@@ -228,7 +209,7 @@ static void listxattr_done(struct request *rq, int status, const void *rep)
 	if (status < 0)
 		removed_or_fail(rq, status, list_of_removed);
 	else
-		list_visible(rq, rep);
+		reply_xattr_names(rq, ((const struct msg_listxattr_rep *)rep)->names);
 }
 
 void fuse_op_listxattr(fuse_req_t req, fuse_ino_t ino, size_t size)

@@ -9,14 +9,13 @@
 
 #include "cluster/local/barrier.h"
 #include "cluster/client/confwatch.h"
-#include "cluster/local/snap_ioctl.h"
 #include "fs/inode/acl.h"
 #include "fuse/kernel/channel.h"
 #include "fuse/kernel/statx.h"
 #include "fuse/request/foreign.h"
 #include "fuse/request/reply.h"
 #include "fuse/ops/settle.h"
-#include "fuse/ops/snap.h"
+#include "fuse/snapshot/snapshot_ops.h"
 
 /*
  * "proc" in the root directory leads to the mount of the cluster's processes (attach.h). It is there whatever the server
@@ -108,7 +107,7 @@ static void ll_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_
 
 static void tell_filesystem(fuse_req_t req, fuse_ino_t ino, size_t size)
 {
-	struct request *rq = request_new(req, ino);
+	struct request *rq = (mount_is_snapshot_node(ino) ? view_request : request_new)(req, ino);
 	const struct config_fs *fs = rq ? config_fs_by_id(confwatch_config(rq->t->m->watch), rq->t->fs) : NULL;
 
 	if (fs)
@@ -143,6 +142,8 @@ static void ll_getxattr(fuse_req_t req, fuse_ino_t ino, const char *name, size_t
 {
 	if (ino == MOUNT_PROC_INO)
 		reply_raw_err(req, -ENODATA);
+	else if (mount_is_snapshot_node(ino) && strcmp(name, JUNCTION_XATTR))
+		snapshot_op_getxattr(req, ino, name, size);
 	else if (!strcmp(name, ACL_ACCESS_NAME))
 		fuse_op_get_acl(req, ino, size);
 	else if (!strcmp(name, EVALUATES_ACLS_XATTR))
@@ -178,7 +179,7 @@ static void ll_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fus
 	if (channel_syncs_all(mount_of(req)->channel))
 		settle_op_syncfs(req, ino);
 	else
-		fuse_op_fsync(req, ino, datasync, fi);
+		(mount_is_snapshot_node(ino) ? snapshot_op_fsync : fuse_op_fsync)(req, ino, datasync, fi);
 }
 
 static void ll_copy_file_range(fuse_req_t req, fuse_ino_t from, off_t from_off, struct fuse_file_info *from_fi, fuse_ino_t ino, off_t off,
@@ -202,23 +203,51 @@ static void ll_ioctl(fuse_req_t req, fuse_ino_t ino, unsigned int cmd, void *arg
 	(void)arg;
 	(void)flags;
 	(void)out_len;
-	if (cmd == JUNCTION_IOCTL_MAKE || cmd == JUNCTION_IOCTL_REMOVE)
+	if (mount_is_snapshot_node(ino))
+		reply_raw_err(req, -ENOTTY);
+	else if (cmd == JUNCTION_IOCTL_MAKE || cmd == JUNCTION_IOCTL_REMOVE)
 		fuse_op_junction(req, ino, cmd == JUNCTION_IOCTL_MAKE, in, len);
 	else if (fuse_op_is_flags_ioctl(cmd))
 		fuse_op_flags_ioctl(req, ino, cmd, in, len);
-	else if (cmd == SNAP_IOCTL_BEGIN || cmd == SNAP_IOCTL_STEP)
-		snaps_ioctl(t, req, fstree_ino(t, ino), fi->fh, cmd, in, len);
 	else
 		locks_ioctl(t, req, fstree_ino(t, ino), fi->fh, cmd, in, len);
 }
 
+/* Defines either_NAME(), which passes a request to snapshot_op_NAME() or to LIVE. */
+#define LIST(...) __VA_ARGS__
+#define EITHER(name, live, params, args)                                                  \
+	static void either_##name(fuse_req_t req, fuse_ino_t ino LIST params)             \
+	{                                                                                 \
+		(mount_is_snapshot_node(ino) ? snapshot_op_##name : live)(req, ino LIST args); \
+	}
+#define FI struct fuse_file_info *fi
+
+EITHER(lookup, ll_lookup, (, const char *name), (, name))
+EITHER(getattr, ll_getattr, (, FI), (, fi))
+EITHER(readlink, ll_readlink, (), ())
+EITHER(listxattr, ll_listxattr, (, size_t size), (, size))
+EITHER(statfs, fuse_op_statfs, (), ())
+EITHER(open, fuse_op_open, (, FI), (, fi))
+EITHER(read, fuse_op_read, (, size_t size, off_t off, FI), (, size, off, fi))
+EITHER(lseek, fuse_op_seek, (, off_t off, int whence, FI), (, off, whence, fi))
+EITHER(flush, fuse_op_flush, (, FI), (, fi))
+EITHER(release, fuse_op_release, (, FI), (, fi))
+EITHER(fsync, fuse_op_fsync, (, int datasync, FI), (, datasync, fi))
+EITHER(getlk, fuse_op_getlk, (, FI, struct flock *lock), (, fi, lock))
+EITHER(setlk, fuse_op_setlk, (, FI, struct flock *lock, int waits), (, fi, lock, waits))
+EITHER(flock, fuse_op_flock, (, FI, int op), (, fi, op))
+EITHER(opendir, fuse_op_opendir, (, FI), (, fi))
+EITHER(readdir, fuse_op_readdir, (, size_t size, off_t off, FI), (, size, off, fi))
+EITHER(readdirplus, fuse_op_readdirplus, (, size_t size, off_t off, FI), (, size, off, fi))
+EITHER(releasedir, fuse_op_releasedir, (, FI), (, fi))
+
 const struct fuse_lowlevel_ops ops_table = {
-	.lookup = ll_lookup,
+	.lookup = either_lookup,
 	.forget = fuse_op_forget,
 	.forget_multi = fuse_op_forget_multi,
-	.getattr = ll_getattr,
+	.getattr = either_getattr,
 	.setattr = fuse_op_setattr,
-	.readlink = ll_readlink,
+	.readlink = either_readlink,
 	.mknod = fuse_op_mknod,
 	.mkdir = fuse_op_mkdir,
 	.unlink = ll_unlink,
@@ -227,28 +256,28 @@ const struct fuse_lowlevel_ops ops_table = {
 	.rename = ll_rename,
 	.link = ll_link,
 	.create = fuse_op_create,
-	.open = fuse_op_open,
-	.read = fuse_op_read,
+	.open = either_open,
+	.read = either_read,
 	.write = fuse_op_write,
 	/* Nothing waits here to be written: flush only tells whose locks end. */
-	.flush = fuse_op_flush,
-	.release = fuse_op_release,
-	.getlk = fuse_op_getlk,
-	.setlk = fuse_op_setlk,
-	.flock = fuse_op_flock,
-	.fsync = fuse_op_fsync,
-	.opendir = fuse_op_opendir,
-	.readdir = fuse_op_readdir,
-	.readdirplus = fuse_op_readdirplus,
-	.releasedir = fuse_op_releasedir,
+	.flush = either_flush,
+	.release = either_release,
+	.getlk = either_getlk,
+	.setlk = either_setlk,
+	.flock = either_flock,
+	.fsync = either_fsync,
+	.opendir = either_opendir,
+	.readdir = either_readdir,
+	.readdirplus = either_readdirplus,
+	.releasedir = either_releasedir,
 	.fsyncdir = ll_fsyncdir,
-	.statfs = fuse_op_statfs,
+	.statfs = either_statfs,
 	.setxattr = fuse_op_setxattr,
 	.getxattr = ll_getxattr,
-	.listxattr = ll_listxattr,
+	.listxattr = either_listxattr,
 	.removexattr = fuse_op_removexattr,
 	.fallocate = fuse_op_fallocate,
 	.copy_file_range = ll_copy_file_range,
 	.ioctl = ll_ioctl,
-	.lseek = fuse_op_seek,
+	.lseek = either_lseek,
 };

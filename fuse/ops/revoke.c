@@ -7,7 +7,6 @@
 #include "fuse/coherence/lend.h"
 #include "fuse/ops/ops.h"
 #include "fuse/coherence/pages.h"
-#include "fuse/ops/snap.h"
 #include "fuse/delegation/tenure.h"
 #include "fuse/ops/writable.h"
 #include "wire/fileop.h"
@@ -205,8 +204,6 @@ static void on_grown(void *m, struct rpc_conn *conn, struct rpc_req *rq, const v
 	struct fstree *t = served_over(m, conn, msg->fs);
 	struct vnode *in = t ? vnode_find(t->vnodes, msg->ino) : NULL;
 
-	if (t && !msg->ask)
-		snaps_grown(t, msg->ino);
 	if (in)
 		pages_resized(t, in, msg->size, (enum grown_kind)msg->ask, answer, rq);
 	else

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/cleanup.h"
 #include "common/log.h"
 #include "common/nsec.h"
 #include "fuse/kernel/statx.h"
@@ -73,7 +74,7 @@ static bool may_cache_acl(const struct fstree *t, const struct wire_attr *attr)
 	return attr->flags & ATTR_ACL_BITS && channel_has_acls(t->m->channel);
 }
 
-static void fill_stat(const struct fstree *t, const struct wire_attr *attr, struct stat *ret_st)
+void reply_fill_stat(const struct fstree *t, const struct wire_attr *attr, struct stat *ret_st)
 {
 	memset(ret_st, 0, sizeof(*ret_st));
 	ret_st->st_ino = fstree_st_ino(t, attr->ino);
@@ -158,7 +159,7 @@ static int fill_entry(struct request *rq, const struct wire_attr *attr, enum ent
 	struct fuse_entry_param e = { .ino = fstree_fuse_ino(t, attr->ino) };
 	int r = fstree_give_ino(t, attr->ino);
 
-	fill_stat(t, attr, &e.attr);
+	reply_fill_stat(t, attr, &e.attr);
 	if (!r)
 		r = vnode_lookup(t->vnodes, attr->ino);
 	if (r < 0)
@@ -251,7 +252,7 @@ void reply_attr(struct request *rq, const struct wire_attr *attr)
 	struct stat st;
 	double timeout;
 
-	fill_stat(rq->t, attr, &st);
+	reply_fill_stat(rq->t, attr, &st);
 	if (rq->is_setattr && in && S_ISREG(attr->mode))
 		late_size_set(in, request_thread(rq), attr->size, uv_now(rq->t->loop));
 	rq->keeps_pages = own_writes_keep_pages(rq, attr, &st);
@@ -305,6 +306,25 @@ void reply_xattr(struct request *rq, const void *value, size_t len, size_t size)
 	else
 		fuse_reply_buf(take(rq), value, len);
 	request_free(rq);
+}
+
+void reply_xattr_names(struct request *rq, struct wire_blob names)
+{
+	_cleanup_free_ char *shown = malloc(names.len + 1);
+	const char *name = names.p;
+	size_t len = 0;
+
+	if (!shown) {
+		reply_err(rq, -ENOMEM);
+		return;
+	}
+	for (size_t left = names.len, n; left && (n = strnlen(name, left) + 1) <= left; name += n, left -= n) {
+		if (request_cred(rq).uid && !strncmp(name, "trusted.", 8))
+			continue;
+		memcpy(shown + len, name, n);
+		len += n;
+	}
+	reply_xattr(rq, shown, len, rq->size);
 }
 
 void reply_readlink(struct request *rq, const char *target)

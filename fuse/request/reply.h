@@ -12,6 +12,7 @@
 void reply_err(struct request *rq, int status);
 /* For a fuse request that has no struct request. */
 void reply_raw_err(fuse_req_t freq, int status);
+void reply_fill_stat(const struct fstree *t, const struct wire_attr *attr, struct stat *ret_st);
 /* A name's inode; the kernel holds one more lookup of it. */
 void reply_entry(struct request *rq, const struct wire_attr *attr);
 /* The same for an entry of a READDIRPLUS, if the mount holds all of it. Otherwise E stays as it is. */
@@ -32,6 +33,8 @@ void reply_write(struct request *rq, size_t written);
 void reply_buf(struct request *rq, const void *buf, size_t len);
 /* An xattr value or list, as getxattr(2) wants it: its length for SIZE 0, -ERANGE when it does not fit. */
 void reply_xattr(struct request *rq, const void *value, size_t len, size_t size);
+/* The list of a listxattr for rq->size, without the names that the caller may not see. */
+void reply_xattr_names(struct request *rq, struct wire_blob names);
 void reply_readlink(struct request *rq, const char *target);
 void reply_statfs(struct request *rq, const struct msg_statfs_rep *rep);
 /* An ioctl(2) that succeeded, and what it returns. */

@@ -56,21 +56,30 @@ void request_move(struct request *rq, struct fstree *t)
 	t->nr_users++;
 }
 
-struct request *request_new(fuse_req_t freq, fuse_ino_t ino)
+struct request *request_in(fuse_req_t freq, struct fstree *t, fuse_ino_t node, uint64_t ino)
 {
-	struct fstree *t = fstree_of(freq, ino);
-	struct request *rq = t ? request_own(t, fstree_ino(t, ino)) : NULL;
+	struct request *rq = t ? request_own(t, ino) : NULL;
 
 	if (!rq) {
-		fuse_reply_err(freq, t ? ENOMEM : ino == MOUNT_PROC_INO ? EPERM : ESTALE);
+		fuse_reply_err(freq, t ? ENOMEM : ESTALE);
 		return NULL;
 	}
 	rq->freq = freq;
-	rq->parent = ino;
+	rq->parent = node;
 	rq->unique = channel_unique(t->m->channel);
 	t->m->latest_request = rq;
 	lend_heard(rq);
 	return rq;
+}
+
+struct request *request_new(fuse_req_t freq, fuse_ino_t ino)
+{
+	struct fstree *t = fstree_of(freq, ino);
+
+	if (ino < MOUNT_PROC_INO)
+		return request_in(freq, t, ino, t ? fstree_ino(t, ino) : 0);
+	fuse_reply_err(freq, ino == MOUNT_PROC_INO ? EPERM : EROFS);
+	return NULL;
 }
 
 struct request *request_named(fuse_req_t freq, fuse_ino_t ino, const char *name)
@@ -171,8 +180,6 @@ static void on_done(struct client_op *op, int status, const void *rep)
 	struct request *rq = (struct request *)((char *)op - offsetof(struct request, op));
 
 	rq->t->nr_changing -= op->core.change;
-	if (op->core.change && rq->t->snaps)
-		rq->t->change_answered(rq, status, rep);
 	if (op->core.change)
 		lend_change_ends(rq, status, rep);
 	if (rq->undo_log && rq->t->m->undo_repeats(rq, &status, rep))

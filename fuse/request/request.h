@@ -7,7 +7,9 @@
 
 /* For what the kernel asks about INO. NULL: it was answered with an error. */
 struct request *request_new(fuse_req_t freq, fuse_ino_t ino);
-/* The same, with a copy of NAME. */
+/* The same for NODE, which is the server's inode INO in T. T NULL: ESTALE. */
+struct request *request_in(fuse_req_t freq, struct fstree *t, fuse_ino_t node, uint64_t ino);
+/* As request_new(), with a copy of NAME. */
 struct request *request_named(fuse_req_t freq, fuse_ino_t ino, const char *name);
 /* For what the mount itself asks about the server's inode INO. NULL: no memory. */
 struct request *request_own(struct fstree *t, uint64_t ino);

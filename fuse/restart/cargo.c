@@ -50,7 +50,7 @@ void cargo_add(struct cargo *c, const struct txn *txn)
 	if (txn->extents.len)
 		memcpy(c->extents + extents_len(c), txn->extents.buf, txn->extents.len);
 	/* One byte can take a block. */
-	c->weight += keys + (txn->extents.len ? MAX(txn->extents.len, QUOTA_BLOCK) : 0);
+	c->weight += keys + (txn->extents.len ? MAX(txn->extents.len, QUOTA_BLOCK) + own_cut_bytes(txn) : 0);
 	__atomic_store_n(&c->lengths, c->lengths + ((uint64_t)txn->extents.len << 32 | keys), __ATOMIC_RELEASE);
 }
 

@@ -30,13 +30,14 @@ static const struct {
 	[KEPT_LOCK] = { KEPT_LOCK_SIZE, 1 << 18 },
 	[KEPT_LOCK_USER] = { KEPT_LOCK_SIZE, 1 << 18 },
 	[KEPT_CARGO] = { sizeof(struct cargo), 8 * OWN_SHIPS_MAX, sizeof(struct cargo) - offsetof(struct cargo, keys) },
+	[KEPT_VIEW] = { sizeof(struct kept_view), (1 << (63 - JUNCTION_INO_BITS)) - 1 },
 };
 
 enum { FORGOTTEN_MAX = 65536 };
 
 struct shared {
 	struct kept_head head;
-	uint32_t tops[KEPT_KINDS]; /* records beyond were never used */
+	uint32_t tops[KEPT_VIEW]; /* records beyond were never used; a later table has its top in the page before it */
 	struct forgotten {
 		uint64_t fs, ino, unsynced;
 	} forgotten[FORGOTTEN_MAX];
@@ -45,6 +46,9 @@ struct shared {
 struct kept {
 	struct shared *mem;
 	uint8_t *tables[KEPT_KINDS];
+	uint32_t *tops[KEPT_KINDS];
+	int short_fd; /* the file, while it lacks the later tables; else -1 */
+	uint32_t no_records; /* their top meanwhile */
 	struct shares shares[KEPT_KINDS];
 	struct {
 		uint32_t *numbers; /* free records below the top */
@@ -62,13 +66,23 @@ static size_t align(size_t n)
 	return (n + 4095) / 4096 * 4096;
 }
 
-static size_t total(void)
+static size_t head_size(enum kept_kind kind)
+{
+	return kind < KEPT_VIEW ? 0 : align(sizeof(uint32_t));
+}
+
+static size_t size_before(enum kept_kind kind)
 {
 	size_t n = align(sizeof(struct shared));
 
-	for (enum kept_kind i = 0; i < KEPT_KINDS; i++)
-		n += align(step(i) * tables[i].max);
+	for (enum kept_kind i = 0; i < kind; i++)
+		n += head_size(i) + align(step(i) * tables[i].max);
 	return n;
+}
+
+static size_t total(void)
+{
+	return size_before(KEPT_KINDS);
 }
 
 static struct record *record_at(struct kept *k, enum kept_kind kind, uint32_t i)
@@ -86,28 +100,46 @@ static int note_free(struct kept *k, enum kept_kind kind, uint32_t i)
 	return ARRAY_ADD(k->free[kind].numbers, k->free[kind].nr, i);
 }
 
+static void find_tables(struct kept *k)
+{
+	for (enum kept_kind i = 0; i < KEPT_KINDS; i++) {
+		uint8_t *head = (uint8_t *)k->mem + size_before(i);
+
+		k->tops[i] = i < KEPT_VIEW ? &k->mem->tops[i] : k->short_fd < 0 ? (void *)head : &k->no_records;
+		k->tables[i] = head + head_size(i);
+		k->shares[i].max = tables[i].max;
+	}
+}
+
+/* Version 0.1.0 refuses a longer file. So it grows for the first record of a later table, at a level that ends the way back. */
+static int grow(struct kept *k)
+{
+	if (ftruncate(k->short_fd, (off_t)total()) < 0)
+		return -errno;
+	k->short_fd = -1;
+	find_tables(k);
+	return 0;
+}
+
 static int map(struct kept *k, int fd)
 {
 	int flags = fd < 0 ? MAP_PRIVATE | MAP_ANONYMOUS : MAP_SHARED;
 	struct stat st;
-	size_t at;
 
-	if (fd >= 0 && (fstat(fd, &st) < 0 || (!st.st_size && ftruncate(fd, (off_t)total()) < 0)))
+	if (fd >= 0 && fstat(fd, &st) < 0)
 		return -errno;
-	/* A newer version may have put state of its own behind ours. */
-	if (fd >= 0 && st.st_size && (size_t)st.st_size < total())
+	/* An older version lacks the last tables, and a newer one may have put state of its own behind ours. */
+	if (fd >= 0 && st.st_size && (size_t)st.st_size < size_before(KEPT_VIEW))
 		return -EPROTO;
+	if (fd >= 0 && !st.st_size && ftruncate(fd, (off_t)size_before(KEPT_VIEW)) < 0)
+		return -errno;
+	k->short_fd = fd >= 0 && (size_t)st.st_size < total() ? fd : -1;
 	k->mem = mmap(NULL, total(), PROT_READ | PROT_WRITE, flags | MAP_NORESERVE, fd, 0);
 	if (k->mem == MAP_FAILED) {
 		k->mem = NULL;
 		return -errno;
 	}
-	at = align(sizeof(struct shared));
-	for (enum kept_kind i = 0; i < KEPT_KINDS; i++) {
-		k->tables[i] = (uint8_t *)k->mem + at;
-		k->shares[i].max = tables[i].max;
-		at += align(step(i) * tables[i].max);
-	}
+	find_tables(k);
 	return 0;
 }
 
@@ -119,7 +151,7 @@ int kept_new(int fd, struct kept **ret_k)
 	if (r == 0 && k->mem->head.format && k->mem->head.format != FORMAT)
 		r = -EPROTO;
 	for (enum kept_kind kind = 0; r == 0 && kind < KEPT_KINDS; kind++)
-		for (uint32_t i = 0; r == 0 && i < k->mem->tops[kind]; i++)
+		for (uint32_t i = 0; r == 0 && i < *k->tops[kind]; i++)
 			if (!record_at(k, kind, i)->fs)
 				r = note_free(k, kind, i);
 	if (r < 0) {
@@ -161,10 +193,12 @@ void *kept_add(struct kept *k, enum kept_kind kind, uint32_t fs)
 {
 	struct record *r;
 
+	if (kind >= KEPT_VIEW && k->short_fd >= 0 && grow(k) < 0)
+		return NULL;
 	if (k->free[kind].nr)
 		r = record_at(k, kind, k->free[kind].numbers[--k->free[kind].nr]);
-	else if (k->mem->tops[kind] < tables[kind].max)
-		r = record_at(k, kind, k->mem->tops[kind]++);
+	else if (*k->tops[kind] < tables[kind].max)
+		r = record_at(k, kind, (*k->tops[kind])++);
 	else
 		return NULL;
 	memset(r->data, 0, tables[kind].size - tables[kind].uncleared);
@@ -205,7 +239,7 @@ void kept_shrink(struct kept *k, enum kept_kind kind)
 
 void *kept_next(struct kept *k, enum kept_kind kind, uint32_t fs, const void *data)
 {
-	for (uint32_t i = data ? (uint32_t)kept_number(k, kind, data) : 0; i < k->mem->tops[kind]; i++)
+	for (uint32_t i = data ? (uint32_t)kept_number(k, kind, data) : 0; i < *k->tops[kind]; i++)
 		if (fs ? record_at(k, kind, i)->fs == fs : record_at(k, kind, i)->fs != 0)
 			return record_at(k, kind, i)->data;
 	return NULL;
@@ -225,7 +259,7 @@ void *kept_by_number(struct kept *k, enum kept_kind kind, uint64_t number)
 {
 	struct record *r;
 
-	if (!number || number > k->mem->tops[kind])
+	if (!number || number > *k->tops[kind])
 		return NULL;
 	r = record_at(k, kind, (uint32_t)number - 1);
 	return r->fs ? r->data : NULL;

@@ -59,7 +59,7 @@ struct kept_head {
 };
 
 /* Tables of records. Each record belongs to one filesystem. */
-enum kept_kind { KEPT_TREE, KEPT_INODE, KEPT_DIR, KEPT_LOCK, KEPT_LOCK_USER, KEPT_CARGO, KEPT_KINDS };
+enum kept_kind { KEPT_TREE, KEPT_INODE, KEPT_DIR, KEPT_LOCK, KEPT_LOCK_USER, KEPT_CARGO, KEPT_VIEW, KEPT_KINDS };
 
 struct kept_inode {
 	uint64_t ino;
@@ -87,9 +87,18 @@ struct kept_dir {
 	} places[2];
 };
 
+/* A snapshot from one directory down (fuse/snapshot/views.h). */
+struct kept_view {
+	uint32_t fs;
+	uint32_t snapshot; /* 0: the list of snapshots */
+	uint64_t top;	   /* that directory */
+	uint64_t nr_lookups; /* that the kernel holds of all its nodes */
+	uint8_t slot;
+};
+
 #define KEPT_LOCK_SIZE 96 /* the most that a record of these two kinds may need */
 
-/* Takes what FD (a memfd) holds, or begins with nothing when it is empty; FD -1: memory that outlives nobody. -EPROTO: of
+/* Takes what FD (a memfd, which must stay open) holds, or begins with nothing when it is empty; FD -1: memory that outlives nobody. -EPROTO: of
    a version of this program that kept other things. 0 or -errno. */
 int kept_new(int fd, struct kept **ret_k);
 void kept_free(struct kept *k);

@@ -77,6 +77,12 @@ AT(struct cargo, weight, 32);
 AT(struct cargo, keys, 40);
 AT(struct cargo, extents, 1310760);
 
+SIZE(struct kept_view, 32);
+AT(struct kept_view, snapshot, 4);
+AT(struct kept_view, top, 8);
+AT(struct kept_view, nr_lookups, 16);
+AT(struct kept_view, slot, 24);
+
 SIZE(struct wire_attr, 96);
 
 #endif

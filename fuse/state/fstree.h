@@ -88,11 +88,6 @@ struct fstree {
 	struct filelocks *locks; /* held here */
 	struct shares lock_users;
 	uint64_t last_lock; /* number of a request for one */
-
-	/* snap.c: files that are being copied as of one moment. While there is one, every change passes these two. */
-	struct snap *snaps;
-	bool (*change_waits)(struct request *rq); /* true: it will be submitted from there */
-	void (*change_answered)(struct request *rq, int status, const void *rep);
 };
 
 /* NULL: the mount has no such tree. */
@@ -111,6 +106,8 @@ static inline struct fstree *fstree_of(fuse_req_t req, fuse_ino_t ino)
 	const struct mount *m = mount_of(req);
 	struct fstree *t = ino == FUSE_ROOT_ID ? m->top : m->by_tag[junction_tag_of(ino)];
 
+	if (mount_is_snapshot_node(ino))
+		return NULL;
 	while (t && (ino & JUNCTION_INO_MAX) <= t->floor)
 		t = t->below;
 	return t;

@@ -16,6 +16,12 @@
 #define MOUNT_NUMBER_SHIFT (JUNCTION_INO_BITS + JUNCTION_TAG_BITS)
 #define MOUNT_PROC_INO (UINT64_C(1) << 63) /* the link "proc" (ops.c) */
 
+/* With that bit and others it is in a snapshot (fuse/snapshot/views.h). */
+static inline bool mount_is_snapshot_node(fuse_ino_t ino)
+{
+	return ino > MOUNT_PROC_INO;
+}
+
 /* What it points to stays as long as the mount. */
 struct mount_conf {
 	uv_loop_t *loop;
@@ -69,6 +75,9 @@ struct mount {
 	struct settling *settlings;   /* who waits for ships (settle.h) */
 	struct foreign_wait *foreign_waits; /* who waits for a shared filesystem (foreign.h) */
 	struct kernel_wait *kernel_waits;
+	struct view_entry *views; /* an index of the KEPT_VIEW records */
+	bool has_indexed_views;
+	struct snapshot_listing *snapshot_listings;
 	/* Jobs whose changes are recorded (undo_tag.h). While there is one, every change passes undo_waits(). */
 	struct undo_job *undo_jobs;
 	bool (*undo_waits)(struct request *rq); /* true: it will be submitted or ended from there */

@@ -22,7 +22,7 @@ struct request {
 	void (*succeeded)(struct request *rq, const void *rep); /* reply_after() */
 	void (*writable)(struct request *rq); /* writable_check() */
 	void (*runnable)(struct request *rq, int status); /* writable_check_run(), once it has asked */
-	request_done placed; /* placement_send() */
+	request_done placed; /* placement_send(), view_call() */
 	void (*interrupted)(struct request *rq); /* its caller got a signal; NULL: only SIGKILL counts */
 	uint64_t unique; /* the kernel's number of it (channel.h); 0: the mount's own */
 	uint64_t stamp; /* of the cache, when the call was made */
@@ -35,7 +35,6 @@ struct request {
 	uint64_t serial;	       /* which this orders */
 	uint64_t came_ms, asked; /* tenure.c: when the call was made; what it has had asked for last, */
 	uint32_t nr_takes;	 /* and how often */
-	struct snap *snap; /* the copy that knows of this change (snap.c) */
 	uint64_t undo_log; /* the log that records this change, until it is answered (undo_tag.c) */
 
 	/* What operations remember. */

@@ -101,7 +101,7 @@ Test(kept, another_version_is_refused)
 	close(fd);
 }
 
-Test(kept, has_the_size_of_19acdda_and_tolerates_more)
+Test(kept, has_the_size_of_19acdda_until_a_view_and_tolerates_more)
 {
 	int fd = memfd_create("kept", 0);
 	struct kept *k;
@@ -112,8 +112,18 @@ Test(kept, has_the_size_of_19acdda_and_tolerates_more)
 	kept_free(k);
 	size = lseek(fd, 0, SEEK_END);
 	cr_assert(sizeof(void *) != 8 || size == 377995264, "%lld", (long long)size);
+	cr_assert_eq(ftruncate(fd, size - 1), 0);
+	cr_assert_eq(kept_new(fd, &k), -EPROTO);
+	cr_assert_eq(ftruncate(fd, size), 0);
+	cr_assert_eq(kept_new(fd, &k), 0);
+	cr_assert_null(kept_next(k, KEPT_VIEW, 0, NULL));
+	cr_assert_eq(lseek(fd, 0, SEEK_END), size, "19acdda could not take over again");
+	cr_assert_not_null(kept_add(k, KEPT_VIEW, 1));
+	kept_free(k);
+	size = lseek(fd, 0, SEEK_END);
 	cr_assert_eq(ftruncate(fd, size + 4096), 0);
 	cr_assert_eq(kept_new(fd, &k), 0, "a newer daemon has added state");
+	cr_assert_not_null(kept_next(k, KEPT_VIEW, 0, NULL));
 	cr_assert_eq(kept_head(k)->alone, 5u);
 	kept_free(k);
 	close(fd);

@@ -14,6 +14,7 @@
 #include "cli/grammar/suggest.h"
 #include "cli/lib/args.h"
 #include "cli/monitor/publisher.h"
+#include "cli/snapshot/snapshot.h"
 #include "common/escape.h"
 #include "common/log.h"
 #include "common/process/crlf.h"
@@ -133,6 +134,8 @@ int main(int argc, char **argv)
 	}
 	if (argc == 2 && !strcmp(argv[1], "--serve-status"))
 		return publisher_run();
+	if (argc == 3 && !strcmp(argv[1], "--keep-snapshot"))
+		return snapshot_keep(argv[2]);
 	if (argc > 2 && !strcmp(argv[1], "--complete"))
 		return complete(argv + 2, run_command);
 	if (argc == 2 && !strcmp(argv[1], "--synopses")) {

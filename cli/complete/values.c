@@ -105,6 +105,11 @@ static void offer_replicas(struct partial typed)
 	offer_listing(typed, (const char *[]){ "export", "--list" });
 }
 
+static void offer_snapshots(struct partial typed)
+{
+	offer_listing(typed, (const char *[]){ "snapshot", "--no-space" });
+}
+
 static void offer_users(struct partial typed)
 {
 	for (const struct passwd *user; (user = getpwent());)
@@ -135,6 +140,7 @@ static const struct placeholder {
 } placeholders[] = {
 	{ "NODE", .noun = "node" },
 	{ "FILESYSTEM", .noun = "fs" },
+	{ "SNAPSHOT", .offer = offer_snapshots },
 	{ "JOB", .noun = "job" },
 	{ "ID", .noun = "token" },
 	{ "PID", .offer = offer_pids },

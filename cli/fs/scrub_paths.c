@@ -15,6 +15,7 @@
 #include "cli/lib/mounted.h"
 #include "cluster/config/inode32.h"
 #include "common/clock.h"
+#include "fs/snapshot/saved_blocks.h"
 
 enum { LOOK_MS = 10 };
 
@@ -56,7 +57,8 @@ static bool renumber(struct scrub_paths *p, uint32_t fs, uint64_t top_ino)
 	for (struct scrub_path *file = p->files; file < p->files + p->nr; file++) {
 		uint64_t ino = file->st_ino & JUNCTION_INO_MAX;
 
-		file->st_ino = top_ino == 1 ? ino : inode32_narrow(fs, ino);
+		if (file->st_ino < SHADOW_FIRST)
+			file->st_ino = top_ino == 1 ? ino : inode32_narrow(fs, ino);
 	}
 	return true;
 }

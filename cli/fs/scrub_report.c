@@ -7,6 +7,7 @@
 
 #include "cli/lib/units.h"
 #include "common/escape.h"
+#include "fs/snapshot/saved_blocks.h"
 
 /* The two arguments for "%" PRIu64 " block%s". */
 #define PLURAL(nr) (nr), (nr) == 1 ? "" : "s"
@@ -146,7 +147,9 @@ static void print_files(FILE *out, const struct integrity *it, const struct scru
 			     "  Files to check:\n" :
 			     "  Damaged files:\n");
 	for (const struct scrub_path *f = paths->files; f < paths->files + paths->nr; f++) {
-		if (!*f->path)
+		if (f->st_ino >= SHADOW_FIRST)
+			fprintf(out, "    old blocks that only snapshots have\n");
+		else if (!*f->path)
 			fprintf(out, "    inode %" PRIu64 "%s\n", f->st_ino,
 				paths->is_complete ? ", which has no name any more" : "");
 		else if (f->nlink > 1)
@@ -163,7 +166,9 @@ static void print_files(FILE *out, const struct integrity *it, const struct scru
 			INTEGRITY_INODES_MAX);
 	if (has_removed)
 		fprintf(out, "  A removed file counts while a program has it open, and for a few "
-			     "seconds more.\n");
+			     "seconds more.\n  Old data counts while a snapshot has it: read "
+			     ".snapshots/NAME "
+			     "with tar to find the file.\n");
 	if (lacks_path)
 		fprintf(out, "  To find the names of an inode, run: find %s -inum INODE\n",
 			*paths->top ? ESCAPED_PATH(paths->top) : "MOUNTPOINT");

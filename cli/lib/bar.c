@@ -38,18 +38,28 @@ void bar_format(const char *title, uint64_t done, uint64_t left, const char *not
 }
 
 /* The bar bypasses stdio, whose stderr escapes control characters. */
+static unsigned nr_columns(void)
+{
+	struct winsize size;
+
+	return ioctl(STDERR_FILENO, TIOCGWINSZ, &size) || !size.ws_col ? DEFAULT_COLUMNS :
+									 size.ws_col;
+}
+
+void bar_show_line(const char *line)
+{
+	if (!bar_is_wanted())
+		return;
+	dprintf(STDERR_FILENO, "\r%.*s" ERASE_REST, (int)nr_columns() - 1, line);
+	is_shown = true;
+}
+
 void bar_show(const char *title, uint64_t done, uint64_t left, const char *note)
 {
 	char line[BAR_LINE_MAX];
-	struct winsize size;
 
-	if (!bar_is_wanted())
-		return;
-	if (ioctl(STDERR_FILENO, TIOCGWINSZ, &size) || !size.ws_col)
-		size.ws_col = DEFAULT_COLUMNS;
-	bar_format(title, done, left, note, size.ws_col, line);
-	dprintf(STDERR_FILENO, "\r%s" ERASE_REST, line);
-	is_shown = true;
+	bar_format(title, done, left, note, nr_columns(), line);
+	bar_show_line(line);
 }
 
 void bar_clear(void)

@@ -15,6 +15,8 @@ void bar_format(const char *title, uint64_t done, uint64_t left, const char *not
 		char ret_line[BAR_LINE_MAX]);
 /* Draws or redraws the bar, if one is wanted. DONE and LEFT are bytes. */
 void bar_show(const char *title, uint64_t done, uint64_t left, const char *note);
+/* The same for work whose size is not known. */
+void bar_show_line(const char *line);
 /* Removes the bar, if there is one. Call it before any other output. */
 void bar_clear(void);
 

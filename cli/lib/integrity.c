@@ -9,6 +9,7 @@
 #include "cli/lib/reach.h"
 #include "cluster/config/junction.h"
 #include "common/cleanup.h"
+#include "fs/snapshot/table.h"
 
 enum { ANSWER_MS = 1000 };
 
@@ -56,6 +57,7 @@ static bool parse_loss(const json_t *object, struct integrity_loss *ret_loss)
 int integrity_parse(struct integrity *it, const char *text, size_t len)
 {
 	json_t *state = json_loadb(text, len, 0, NULL);
+	const json_t *snapshots = json_object_get(state, "snapshots");
 	struct integrity new = *it;
 	bool is_good = get_number(json_object_get(state, "interval_s"), &new.interval_s) &&
 		       get_number(json_object_get(state, "bytes_total"), &new.bytes_total) &&
@@ -63,6 +65,10 @@ int integrity_parse(struct integrity *it, const char *text, size_t len)
 		       parse_run(json_object_get(state, "last"), &new.last) &&
 		       parse_loss(json_object_get(state, "loss"), &new.loss);
 
+	get_number(json_object_get(snapshots, "count"), &new.snapshots.count);
+	get_number(json_object_get(snapshots, "newest"), &new.snapshots.newest_s);
+	get_number(json_object_get(snapshots, "mode"), &new.snapshots.mode);
+	new.snapshots.is_interrupted = json_is_true(json_object_get(snapshots, "interrupted"));
 	new.is_unreadable = json_is_true(json_object_get(state, "unreadable"));
 	if (new.last.started_s && !json_is_true(json_object_get(state, "files_checked")))
 		new.last.incomplete_steps++;
@@ -332,6 +338,15 @@ static json_t *loss_json(const struct integrity_loss *loss)
 	return json_pack("{sIso}", "found", (json_int_t)loss->found_s, "causes", causes);
 }
 
+static json_t *snapshots_json(const struct integrity *it)
+{
+	json_t *object = json_pack("{sI ss}", "count", (json_int_t)it->snapshots.count, "mode",
+				   snapshot_mode_name(it->snapshots.mode));
+
+	set_number(object, "newest", it->snapshots.newest_s, it->snapshots.count);
+	return object;
+}
+
 void integrity_add_json(const struct integrity *it, json_t *object)
 {
 	json_t *scrub = it->err ? json_null() : json_object(), *replicas = json_array();
@@ -348,5 +363,6 @@ void integrity_add_json(const struct integrity *it, json_t *object)
 			    it->err && !is_damaged ? json_null() : json_boolean(is_damaged));
 	json_object_set_new(object, "loss", loss_json(&it->loss));
 	json_object_set_new(object, "scrub", scrub);
+	json_object_set_new(object, "snapshots", it->err ? json_null() : snapshots_json(it));
 	json_object_set_new(object, "replicas", replicas);
 }

@@ -53,6 +53,11 @@ struct integrity {
 	uint64_t interval_s, bytes_total;
 	struct scrub_run running, last;
 	struct integrity_loss loss;
+	struct {
+		uint64_t count, newest_s;
+		uint64_t mode; /* enum snapshot_mode */
+		bool is_interrupted; /* a receive or a rollback */
+	} snapshots;
 	bool is_unreadable; /* a part of the server's replica */
 	bool has_failed_sync; /* so every fsync fails */
 	struct replica_damage replicas[CONFIG_MEMBERS_MAX];
@@ -67,7 +72,7 @@ int integrity_ask(const struct cli_node *n, const struct config *c, const int *n
 		  struct integrity *list, size_t nr);
 /* Takes the reply to scrub_control. 0 or -EBADMSG. */
 int integrity_parse(struct integrity *it, const char *text, size_t len);
-/* Adds the fields "damaged", "loss", "scrub" and "replicas" to OBJECT. */
+/* Adds the fields "damaged", "loss", "scrub", "snapshots" and "replicas" to OBJECT. */
 void integrity_add_json(const struct integrity *it, json_t *object);
 /* Completes "NODE ...": "is down". */
 const char *integrity_err_text(int err);

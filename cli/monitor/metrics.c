@@ -207,6 +207,9 @@ static void write_external(struct writer *w)
 enum scrub_metric {
 	DAMAGED,
 	DATA_LOSS,
+	SNAPSHOTS,
+	NEWEST_SNAPSHOT,
+	READ_ONLY,
 	INTERVAL,
 	RUNNING,
 	READ_BYTES,
@@ -224,6 +227,11 @@ static const char *const scrub_metrics[][2] = {
 	[DAMAGED] = { "cfs_filesystem_damaged", "1 if known damage is not repaired." },
 	[DATA_LOSS] = { "cfs_filesystem_data_loss",
 			"1 if synced data was or may be lost, until that is acknowledged." },
+	[SNAPSHOTS] = { "cfs_filesystem_snapshots", "Snapshots of the filesystem." },
+	[NEWEST_SNAPSHOT] = { "cfs_snapshot_newest_timestamp_seconds",
+			      "When the newest snapshot was taken." },
+	[READ_ONLY] = { "cfs_filesystem_read_only",
+			"1 during a rollback or a receive, and after a receive." },
 	[INTERVAL] = { "cfs_scrub_interval_seconds", "Time between automatic scrubs; 0: off." },
 	[RUNNING] = { "cfs_scrub_running", "1 if a scrub is running." },
 	[READ_BYTES] = { "cfs_scrub_running_read_bytes",
@@ -250,6 +258,9 @@ static int64_t scrub_value(const struct integrity *it, enum scrub_metric metric)
 	const uint64_t values[] = {
 		[DAMAGED] = integrity_is_damaged(it),
 		[DATA_LOSS] = it->loss.causes != 0,
+		[SNAPSHOTS] = it->snapshots.count,
+		[NEWEST_SNAPSHOT] = it->snapshots.newest_s,
+		[READ_ONLY] = it->snapshots.mode != 0,
 		[INTERVAL] = it->interval_s,
 		[RUNNING] = it->running.started_s != 0,
 		[READ_BYTES] = it->running.bytes,
@@ -267,6 +278,7 @@ static int64_t scrub_value(const struct integrity *it, enum scrub_metric metric)
 	if (metric == DAMAGED && values[DAMAGED])
 		return 1;
 	if (!it->fs || it->err || (metric == READ_BYTES && !it->running.started_s) ||
+	    (metric == NEWEST_SNAPSHOT && !it->snapshots.count) ||
 	    (metric >= LAST_END && !last->started_s))
 		return -1;
 	return (int64_t)values[metric];

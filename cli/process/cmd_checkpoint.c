@@ -14,14 +14,16 @@
 #include "cli/lib/cmd.h"
 #include "cli/lib/quantity.h"
 #include "cli/process/goto.h"
+#include "cli/process/order.h"
 #include "common/escape.h"
 #include "common/file_tree.h"
 #include "common/input.h"
+#include "wire/snapshot.h"
 
 #define KEEP 5
 
 struct args {
-	const char *pid, *dir;
+	const char *pid, *dir, *files;
 	unsigned every; /* seconds; 0: once */
 	unsigned keep;
 };
@@ -31,6 +33,8 @@ static const struct cli_option options[] = {
 				   "10m, 1h. Each checkpoint gets a subdirectory of DIR, named by "
 				   "its time", 0 },
 	{ "keep", 'k', "N", 0, "With --every: keep the newest N checkpoints [5]", 0 },
+	{ "files", 'f', "DIR", 0, "Also save this directory of the cluster, so that a restart brings "
+				  "back the files in it that the process had closed", 0 },
 	{ 0 },
 };
 
@@ -45,6 +49,11 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 		return 0;
 	case 'k':
 		a->keep = (unsigned)quantity_number(state, "--keep", arg, 1, UINT_MAX);
+		return 0;
+	case 'f':
+		if (a->files)
+			usage_error(state, "--files is given twice: give one directory that holds both");
+		a->files = arg;
 		return 0;
 	case ARGP_KEY_ARG:
 		if (state->arg_num > 1)
@@ -64,10 +73,21 @@ static error_t parse(int key, char *arg, struct argp_state *state)
 	}
 }
 
-static int save(struct msg_goto_req *req, const char *dir)
+static int save(struct msg_goto_req *req, const char *dir, bool is_first)
 {
+	const struct order_conf conf = { .verb = "checkpoint", .type = MSG_goto, .request = req,
+					 .level = req->files ? SNAPSHOT_LEVEL : 0 };
+	struct run_answer answer;
+	int sock;
+
 	req->save = dir;
-	return cli_goto("checkpoint", NULL, req, 0);
+	sock = order_ask(&conf, &answer);
+	if (sock < 0)
+		return answer.error;
+	close(sock);
+	if (is_first && *answer.reason)
+		print_error("cfs checkpoint: %u is saved, but after a restart %s\n", req->cpid, answer.reason);
+	return 0;
 }
 
 /* ---- again and again ---- */
@@ -145,7 +165,7 @@ static int save_each(struct msg_goto_req *req, const char *dir, const struct arg
 			has_warned = true;
 		}
 		snprintf(path, sizeof(path), "%s/%s", dir, name);
-		r = save(req, path);
+		r = save(req, path, !nr);
 		if (r == -ESRCH)
 			return nr ? 0 : r;
 		/* What is in the way now may be gone the next time. */
@@ -161,7 +181,7 @@ static int save_each(struct msg_goto_req *req, const char *dir, const struct arg
 int cmd_checkpoint(int argc, char **argv)
 {
 	struct msg_goto_req req = { .node = "" };
-	char cwd[PATH_MAX] = "", dir[2 * PATH_MAX];
+	char cwd[PATH_MAX] = "", dir[2 * PATH_MAX], files[PATH_MAX];
 	struct args a = { 0 };
 
 	cli_parse(argc, argv, options, parse,
@@ -172,11 +192,15 @@ int cmd_checkpoint(int argc, char **argv)
 		  &a);
 	if (cli_parse_pid("checkpoint", a.pid, &req.cpid) < 0)
 		return EXIT_USAGE;
+	if (a.files && !(req.files = realpath(a.files, files))) {
+		print_error("cfs checkpoint: --files %s: %s\n", a.files, strerror(errno));
+		return 1;
+	}
 	if (a.dir[0] != '/' && !getcwd(cwd, sizeof(cwd))) {
 		perror("cfs checkpoint: cannot find the current directory");
 		return 1;
 	}
 	snprintf(dir, sizeof(dir), "%s%s%s", cwd, *cwd ? "/" : "", a.dir);
 	input_trim_slashes(dir);
-	return (a.every ? save_each(&req, dir, &a) : save(&req, dir)) ? 1 : 0;
+	return (a.every ? save_each(&req, dir, &a) : save(&req, dir, true)) ? 1 : 0;
 }

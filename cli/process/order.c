@@ -161,6 +161,8 @@ int order_job(const struct order_conf *c)
 		fprintf(stderr, "%u\n", a.cpid);
 	if (c->show_addresses)
 		print_error("cfs %s: the job has the address %s\n", c->verb, a.reason);
+	if (c->type == MSG_job_load && *a.reason)
+		print_error("cfs %s: warning: %s\n", c->verb, a.reason);
 	if (c->local_cwd && *a.other_node)
 		print_error("cfs %s: warning: %s is local to each node, and the job uses that of %s; to share files, work in /cluster\n",
 			    c->verb, c->local_cwd, a.other_node);

@@ -139,6 +139,16 @@ static void judge_damage(struct status *s)
 			       s->config->fs[i].name);
 }
 
+static void judge_restores(struct status *s)
+{
+	for (size_t i = 0; s->integrity && i < s->config->nr_fs; i++)
+		if (s->integrity[i].snapshots.is_interrupted)
+			report(s, STATUS_DEGRADED, "read_only",
+			       "filesystem %s is read-only after an interrupted receive or "
+			       "rollback",
+			       s->config->fs[i].name);
+}
+
 static void judge_links(struct status *s)
 {
 	const struct health_map *m = &s->health.map;
@@ -207,6 +217,7 @@ void status_judge(struct status *s)
 	judge_service(s);
 	judge_losses(s);
 	judge_damage(s);
+	judge_restores(s);
 	judge_nodes(s);
 	if (s->quorum)
 		judge_replicas(s);

@@ -15,6 +15,7 @@
 #include "cluster/config/junction.h"
 #include "cluster/config/tree_shape.h"
 #include "common/disk/filling.h"
+#include "fs/snapshot/table.h"
 
 /* A summary cuts each list of nodes or problems at this length. */
 enum { SHOWN_MAX = 8 };
@@ -133,12 +134,33 @@ static void print_scrub(const struct integrity *it)
 	putchar('\n');
 }
 
+static void print_snapshots(const struct integrity *it)
+{
+	char date[INTEGRITY_DATE_LEN];
+
+	if (it->err || (!it->snapshots.count && it->snapshots.mode == SNAPSHOT_WRITABLE))
+		return;
+	printf("snapshots of %s: %" PRIu64, it->name, it->snapshots.count);
+	if (it->snapshots.count)
+		printf(", the newest of %s", integrity_date(it->snapshots.newest_s, date));
+	if (it->snapshots.mode == SNAPSHOT_RECEIVED)
+		printf("; read-only, because it receives them");
+	if (it->snapshots.is_interrupted)
+		printf("; READ-ONLY with mixed files: repeat the interrupted receive or rollback");
+	else if (it->snapshots.mode == SNAPSHOT_RESTORING)
+		printf("; READ-ONLY until a receive or a rollback has ended");
+	putchar('\n');
+}
+
 static void print_scrubs(const struct status *s)
 {
 	putchar('\n');
 	for (size_t i = 0; i < s->config->nr_fs; i++)
 		if (s->integrity[i].fs)
 			print_scrub(&s->integrity[i]);
+	for (size_t i = 0; i < s->config->nr_fs; i++)
+		if (s->integrity[i].fs)
+			print_snapshots(&s->integrity[i]);
 }
 
 static void print_count(const char *what, uint64_t in_last, uint64_t in_running)

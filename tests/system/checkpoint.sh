@@ -4,8 +4,10 @@
 # What is saved goes on, and comes back as it was: on another node, after all nodes were off, with the files that it was writing.  What was
 # changed since is not started.
 . "$(dirname "$0")/../lib/functions.sh"
+. "$CFS_SRCDIR/tests/lib/driven.sh"
 requires_lab
 requires_program python3
+requires_program setfacl
 trap lab_cleanup EXIT
 
 lab up 3
@@ -74,6 +76,29 @@ must_be "what it said" "$(on node1 cat /cluster/w/out)" "lines $(lines) right"
 on node1 sh -c 'seq "$(wc -l </cluster/w/log)" | cmp - /cluster/w/log' || fail "a line is missing, or there twice"
 end_if_short
 
+step "a restart and a later move name the local files that are copies"
+start_driven copies
+does 'db = sqlite3.connect("/tmp/wal.db", isolation_level=None)
+db.execute("pragma journal_mode=wal"); db.execute("create table t(x)"); notes = open("/tmp/notes", "w+")'
+on node1 sh -c "cfs checkpoint $pid /cluster/saved/copies; kill $pid"
+on node1 sh -c 'setsid -f cfs restart --force /cluster/saved/copies </dev/null >/dev/null 2>/cluster/w/warning'
+does 'db.execute("insert into t values(1)")'
+copies="it works on copies of its local files (the SQLite database /tmp/wal.db, /tmp/*and 1 more)"
+eventually 10 "the restart warns" on node1 test -s /cluster/w/warning
+said=$(on node1 cat /cluster/w/warning)
+[[ $said == "cfs restart: warning: "$copies* ]] || fail "the restart says: $said"
+pid=$(on node1 pgrep -f '^python3 /cluster/driven/copies.py')
+for option in --dry-run --; do
+	said=$(on node1 cfs migrate $option "$pid" node2 2>&1)
+	[[ $said == *", but "*$copies* ]] || fail "cfs migrate $option says: $said"
+done
+does 'for name in "plain", "setuid", "tagged": save(f"/tmp/{name}", "")
+os.chmod("/tmp/setuid", 0o4755); os.setxattr("/tmp/tagged", "user.tag", b"x")'
+tell 'os._exit(0)'
+losses() { on node1 grep -o '/tmp/[a-z]* is copied back without' /cluster/w/warning | cut -d ' ' -f 1 | sort | xargs; }
+has_reported() { [[ $(losses) == "/tmp/setuid /tmp/tagged" ]]; }
+eventually 30 "the attributes that do not come home are reported" has_reported
+
 step "a large file is copied while the process changes it, and fits its memory"
 on node1 tee /cluster/w/count.py >/dev/null <<'END'
 import mmap, os
@@ -96,52 +121,66 @@ on node1 sh -c "cfs checkpoint $pid /cluster/saved/counts && kill -KILL $pid && 
 [[ $(lab log node1) == *"counts/files.0 is copied when the process runs again"* ]] || fail "it stood still for the copy"
 on node2 cfs restart --force /cluster/saved/counts </dev/null || fail "the file is of another moment than the memory"
 
-step "a copy is the file of its first moment, or fails"
-# This does what cfs-migrated does (cluster/local/snap_ioctl.h), but waits in the middle.
-on node1 tee /cluster/w/snap.py >/dev/null <<'END'
-import errno, fcntl, os, struct
-def ask(*what):
-    try:
-        fcntl.ioctl(file, *what)
-    except OSError as e:
-        return errno.errorcode[e.errno]
-file, copy = open("/cluster/w/a", "w+b", 0), open("/cluster/w/b", "w+b", 0)
-for mib in 0, 3, 6, 9, 12, 15, 23:
-    os.pwrite(file.fileno(), os.urandom(60000), mib << 20)
-was = file.read()
-os.fchown(copy.fileno(), 1000, 1000)
-begin = 0x40106344, struct.pack("QII", os.fstat(copy.fileno()).st_ino, 1000, 1000)
-os.seteuid(1000)
-assert ask(*begin) == "EPERM"
-os.seteuid(0)
-print(ask(*begin), ask(*begin), flush=True)
-if input() == "finish":
-    while (error := ask(0x6345)) == "EAGAIN":
-        pass
-    print(error or ("right" if copy.read() == was else "wrong"))
-END
-meanwhile() # OUTCOME NODE SCRIPT [leave]: the script runs there while node2 copies a to b
-{
-	local said from
-	coproc on node2 python3 /cluster/w/snap.py
-	exec {from}<&"${COPROC[0]}"
-	read -r -u "$from" said
-	must_be "beginning twice" "$said" "None EBUSY"
-	on "$2" sh -ec "cd /cluster/w; poke() { printf xx | dd of=a bs=2 oflag=seek_bytes seek=\$1 conv=notrunc status=none; }; $3"
-	echo "${4:-finish}" >&"${COPROC[1]}"
-	must_be "the copy after '$3'" "$(cat <&"$from")" "$1"
-	exec {from}<&-
-	wait
-}
-meanwhile "" node2 'poke 0' leave
-meanwhile right node2 'echo more >>a; poke 3M; fallocate -p -o 6M -l 4K a; truncate -s 15M a; chmod 600 a; ln a c; mv c d; rm d
-	python3 -c "import mmap, os; f = os.open(\"a\", 2); os.copy_file_range(f, f, 99, 0, 9 << 20); mmap.mmap(f, 8)[:] = bytes(8)"'
-meanwhile right node3 'poke $(($(stat -c %s a) - 1)); echo one >>a; echo two >>a'
-meanwhile ETXTBSY node3 'poke 0; echo one >>a'
-meanwhile ETXTBSY node3 ': >a; truncate -s 30M a'
-meanwhile right node2 'poke 0; cfs fs move root node3; poke 3M'
-meanwhile EOWNERDEAD node2 'pkill -KILL -x mount.fuse.cfs; poke 0'
-meanwhile EDQUOT node2 'cfs quota set --user 1000 4k; poke 0'
+step "a large file is saved as it was, while another node overwrites it and its primary moves"
+on node1 sh -c 'cd /cluster/w && head -c 200M /dev/urandom >large && setsid -f sleep 1001 </dev/null >/dev/null 2>&1 3<>large'
+pid=$(on node1 pgrep -fx 'sleep 1001')
+sum=$(on node1 sh -c 'md5sum </cluster/w/large')
+on node1 cfs checkpoint "$pid" /cluster/saved/large &
+saving=$!
+eventually 30 "the copy begins" on node3 test -e /cluster/saved/large/files.0
+on node3 sh -c 'cd /cluster/w; echo other | dd of=large bs=1M seek=190 conv=notrunc status=none; cfs fs move root node3; : >large'
+wait $saving || fail "the checkpoint has failed"
+must_be "the saved file" "$(on node2 sh -c 'md5sum </cluster/saved/large/files.0')" "$sum"
+on node1 sh -c "kill $pid; rm -r /cluster/saved/large"
+has_no_snapshot() { [[ $(on node1 cfs snapshot list root --json) == *'"temporary": 0'* ]] && ! on node1 pgrep -f keep-snapshot; }
+eventually 30 "the snapshot and its keeper are gone" has_no_snapshot
+on node1 sh -c 'mkdir /cluster/w/.snapshots && rmdir /cluster/w/.snapshots' || fail "a checkpoint has taken the name .snapshots"
+
+step "--files brings back what the process had closed, and keeps what is newer"
+user=(setpriv --reuid 1000 --regid 1000 --clear-groups)
+as_user() { on "$1" "${user[@]}" sh -ec "cd /cluster/u; $2"; }
+listing() { as_user node3 'cd job; find . -path "./.newer*" -prune -o ! -type l -printf "%p %M %U %T@\n" -o -printf "%p %l\n" | grep -v "^./log" | sort; find . -path "./.newer*" -prune -o -type f ! -name sparse -exec md5sum {} + | sort; getfattr -dm - shared; tail -c 4 sparse'; }
+on node1 install -d -o 1000 -g 1000 /cluster/u
+as_user node1 'mkdir -p job/steps/deep job/empty; cd job; seq 5 >steps/1; echo deep >steps/deep/f; echo same >same; echo in >input
+	echo fixed >fixed; chmod 444 fixed; ln -s steps/1 last; mkfifo pipe; head -c 5M /dev/urandom >state; echo file >kind
+	mkdir locked; echo old >locked/stamped
+	echo monday >rotated; mkdir closed; echo old >closed/f; chmod 555 closed; install -m 600 same shared; setfacl -m u:1001:rw shared
+	setfattr -n user.note -v kept shared; truncate -s 1T ../job/sparse; echo end >>sparse
+	setsid -f python3 -c "
+import os, time
+log, source = open(\"log\", \"w\"), open(\"input\")
+open(\"../started\", \"w\").close()
+while not os.path.exists(\"../go\"): time.sleep(0.05)
+print(source.read(), open(\"last\").read(), sorted(n for n in os.listdir() if n[0] != \".\"), file=log)" </dev/null >/dev/null 2>&1'
+eventually 10 "it has started" on node1 test -e /cluster/u/started
+pid=$(on node1 pgrep -u 1000 python3)
+before=$(listing)
+must_fail "keep it elsewhere" as_user node1 "cfs checkpoint --files job $pid job/saved"
+must_fail "needs a directory of the cluster" as_user node1 "cfs checkpoint --files /etc $pid saved"
+on node1 sh -c 'cd /cluster/u; mkdir -m 755 other; install -m 600 /etc/hostname other/secret'
+must_fail "other/secret: Permission denied" as_user node1 "cfs checkpoint --files other $pid denied"
+on node1 cfs fs create below --at /cluster/u/other/below
+must_fail "other/below: it is another filesystem" as_user node1 "cfs checkpoint --files other $pid nested"
+must_be "the files after the refusals" "$(listing | grep -v '^\. ')" "$(grep -v '^\. ' <<<"$before")"
+before=$(listing)
+as_user node1 "cfs checkpoint --files job $pid saved; touch go"
+eventually 10 "it has ended" on node1 test ! -e "/proc/$pid"
+undisturbed=$(as_user node1 'cat job/log')
+as_user node2 'rm go; cd job; rm -rf steps/deep empty input fixed pipe kind log; echo 6 >>steps/1; echo new >steps/2; ln -sf steps/2 last
+	: >state; mkdir kind; echo later >kind/f; echo changed >fixed
+	mv rotated rotated.1; echo tuesday >rotated; chmod 755 closed; echo added >closed/g; chmod 555 closed; rm shared sparse
+	touch -r locked/stamped ../stamp; echo NEW >locked/stamped; touch -r ../stamp locked/stamped; chmod 0 locked/stamped locked'
+same=$(as_user node2 'stat -c %z job/same')
+as_user node2 'cfs restart saved </dev/null 2>warning' &
+restart=$!
+eventually 20 "the restart names the newer files" on node2 grep -q 'kept in /cluster/u/job/.newer-than-checkpoint-1' /cluster/u/warning
+must_be "the files" "$(listing | grep -v '^\. ')" "$(grep -v '^\. ' <<<"$before")"
+must_be "the ctime of an unchanged file" "$(as_user node2 'stat -c %z job/same')" "$same"
+must_be "the newer files" "$(as_user node3 'cd job/.newer*; cat steps/2 kind/f rotated closed/g; readlink last; tail -n 1 steps/1' | xargs)" "new later tuesday added steps/2 6"
+must_be "newer contents with the old size and mtime" "$(as_user node3 'cat job/.newer*/locked/stamped')" NEW
+as_user node1 'touch go'
+wait $restart
+must_be "its result" "$(as_user node1 'cat job/log')" "$undisturbed"
 
 step "a job with pipes, after all nodes were off"
 is_saved=$(mktemp -u)	# its input ends then

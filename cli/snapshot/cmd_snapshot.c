@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* cfs snapshot: the arguments, and the subcommands that are one request each. */
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "cli/lib/args.h"
+#include "cli/lib/ask.h"
+#include "cli/lib/cmd.h"
+#include "cli/snapshot/snapshot.h"
+#include "common/bytes.h"
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "common/input.h"
+#include "fs/snapshot/schedule.h"
+
+enum { OPT_SINCE = 0x200, OPT_FORCE, OPT_HOLD, OPT_OFF, OPT_NO_SPACE, OPT_PERIOD };
+enum { ASK_MS = 4000 };
+
+static int create(struct link *l, const struct snapshot_args *a)
+{
+	char dated[SNAPSHOT_NAME_MAX + 1];
+	const char *name = a->nr_names ? a->names[0] : dated;
+	const time_t now = time(NULL);
+	uint32_t id;
+	int r;
+
+	strftime(dated, sizeof(dated), "%Y-%m-%d-%H%M%S", gmtime_r(&now, &(struct tm){ 0 }));
+	r = link_create(l,
+			(struct msg_snapshot_control_req){ .name = name,
+							   .flags = a->hold * SNAPSHOT_HELD },
+			&id);
+	if (r < 0)
+		return link_explain(l, name, r);
+	printf("%s: took the snapshot %s\n", l->name, name);
+	return 0;
+}
+
+static int explain_removal(const struct link *l, const char *name, int err)
+{
+	if (err == -EPERM)
+		print_error(
+			"cfs snapshot: filesystem %s: %s is held: first run cfs snapshot release "
+			"%s %s\n",
+			l->name, name, l->name, name);
+	else if (err == -EBUSY)
+		print_error(
+			"cfs snapshot: filesystem %s: the next receive or rollback needs %s: to do "
+			"without, first run cfs snapshot writable %s\n",
+			l->name, name, l->name);
+	else
+		link_explain(l, name, err);
+	return 1;
+}
+
+/* No snapshot is touched unless all names are right. */
+static int act_on_each(struct link *l, const struct snapshot_args *a, enum snapshot_action action,
+		       const char *done)
+{
+	int status = 0;
+
+	for (size_t i = 0; i < a->nr_names; i++)
+		if (!link_find(l, a->names[i]))
+			return 1;
+	for (size_t i = 0; i < a->nr_names; i++) {
+		int r = link_control(l, (struct msg_snapshot_control_req){
+						.action = (uint8_t)action, .name = a->names[i] });
+
+		/* A removal that is repeated after a failover finds the name gone. */
+		if (r < 0 && (r != -ENOENT || action != SNAPSHOT_REMOVE))
+			status = explain_removal(l, a->names[i], r);
+		else
+			printf("%s: %s the snapshot %s\n", l->name, done, a->names[i]);
+	}
+	return status;
+}
+
+static int remove_each(struct link *l, const struct snapshot_args *a)
+{
+	return act_on_each(l, a, SNAPSHOT_REMOVE, "removed");
+}
+
+static int hold(struct link *l, const struct snapshot_args *a)
+{
+	return act_on_each(l, a, SNAPSHOT_HOLD, "holding");
+}
+
+static int release(struct link *l, const struct snapshot_args *a)
+{
+	return act_on_each(l, a, SNAPSHOT_RELEASE, "released");
+}
+
+static int make_writable(struct link *l, const struct snapshot_args *a)
+{
+	const struct snapshot *base = snapshot_by_id(&l->table, l->table.base);
+	int r;
+
+	if (l->table.mode == SNAPSHOT_RESTORING && !a->force) {
+		print_error("cfs snapshot: filesystem %s: a receive or a rollback is unfinished, "
+			    "so its "
+			    "files are of no single moment: %s%s %s, or give --force\n",
+			    l->name, base ? "run cfs snapshot rollback " : "receive again into ",
+			    l->name, base ? base->name : "");
+		return 1;
+	}
+	r = link_control(l, (struct msg_snapshot_control_req){ .action = SNAPSHOT_MAKE_WRITABLE });
+	if (r < 0)
+		return link_explain(l, "", r);
+	printf("%s is writable\n", l->name);
+	return 0;
+}
+
+static const struct verb {
+	const char *name;
+	int (*run)(struct link *l, const struct snapshot_args *a);
+	size_t min_names, max_names;
+	const char *options; /* that apply, besides the periods of `schedule` */
+} verbs[] = {
+	{ "list", NULL, 0, 0, "--json --no-space" },
+	{ "create", create, 0, 1, "--hold" },
+	{ "remove", remove_each, 1, SIZE_MAX, "" },
+	{ "hold", hold, 1, SIZE_MAX, "" },
+	{ "release", release, 1, SIZE_MAX, "" },
+	{ "schedule", snapshot_schedule, 0, 0, "--json --off --daily" },
+	{ "diff", snapshot_diff, 1, 2, "--json" },
+	{ "rollback", snapshot_rollback, 1, 1, "" },
+	{ "send", snapshot_send, 1, 1, "--since" },
+	{ "receive", snapshot_receive, 0, 0, "--force" },
+	{ "writable", make_writable, 0, 0, "--force" },
+};
+
+static const struct verb *verb_of(const struct snapshot_args *a)
+{
+	for (size_t i = 0; a->verb && i < ARRAY_LEN(verbs); i++)
+		if (!strcmp(verbs[i].name, a->verb))
+			return &verbs[i];
+	return &verbs[0];
+}
+
+static void check_name(const struct argp_state *state, const char *name)
+{
+	if (!snapshot_name_is_valid(name))
+		usage_error(
+			state,
+			"'%s' is no name of a snapshot: use up to %d letters, digits and .:@_+-, "
+			"and do not begin with a dot or a dash",
+			name, SNAPSHOT_NAME_MAX);
+}
+
+static void check_options(const struct argp_state *state, const struct snapshot_args *a)
+{
+	const struct {
+		const char *name;
+		bool is_given;
+	} given[] = { { "--json", a->json },	   { "--no-space", a->no_space },
+		      { "--hold", a->hold },	   { "--off", a->off },
+		      { "--since", a->since },	   { "--force", a->force },
+		      { "--daily", a->has_counts } };
+	const struct verb *verb = verb_of(a);
+
+	for (size_t i = 0; i < ARRAY_LEN(given); i++)
+		if (given[i].is_given && !strstr(verb->options, given[i].name))
+			usage_error(state, "%s is not for cfs snapshot %s",
+				    i + 1 < ARRAY_LEN(given) ? given[i].name : "a period",
+				    verb->name);
+	if (a->off && a->has_counts)
+		usage_error(state, "--off and a period exclude each other: give one of them");
+}
+
+static void check_words(const struct argp_state *state, const struct snapshot_args *a)
+{
+	const struct verb *verb = verb_of(a);
+	uint64_t sum = 0;
+
+	if (verb->run && !a->fs)
+		usage_error(state, "the filesystem is missing");
+	if (a->nr_names < verb->min_names)
+		usage_error(state, "the snapshot's name is missing, after the filesystem");
+	if (a->nr_names > verb->max_names)
+		usage_error(state, "'%s' is one argument too many", a->names[verb->max_names]);
+	for (size_t i = 0; i < a->nr_names; i++)
+		check_name(state, a->names[i]);
+	if (a->since)
+		check_name(state, a->since);
+	for (size_t i = 0; i < SNAPSHOT_PERIODS; i++)
+		sum += a->keep[i];
+	if (sum > SNAPSHOT_KEEP_MAX)
+		usage_error(state,
+			    "a schedule keeps at most %d snapshots in all: give lower counts",
+			    SNAPSHOT_KEEP_MAX);
+}
+
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct snapshot_args *a = state->input;
+	uint64_t count;
+
+	if (key >= OPT_PERIOD && key < OPT_PERIOD + SNAPSHOT_PERIODS) {
+		if (input_number(input_of(arg), 0, SNAPSHOT_KEEP_MAX, &count) < 0)
+			usage_error(state, "--%s %s: give how many to keep, from 0 to %d",
+				    snapshot_period_names[key - OPT_PERIOD], arg,
+				    SNAPSHOT_KEEP_MAX);
+		a->keep[key - OPT_PERIOD] = (uint32_t)count;
+		a->has_counts = true;
+	} else if (key == ARGP_KEY_ARG && !a->verb) {
+		a->verb = arg;
+	} else if (key == ARGP_KEY_ARG && !a->fs) {
+		a->fs = arg;
+	} else if (key == ARGP_KEY_ARG) {
+		a->names[a->nr_names++] = arg;
+	} else if (key == ARGP_KEY_END) {
+		check_words(state, a);
+		check_options(state, a);
+	} else {
+		return ARGP_ERR_UNKNOWN;
+	}
+	return 0;
+}
+
+int cmd_snapshot(int argc, char **argv)
+{
+	_cleanup_free_ char **names = calloc((size_t)argc, sizeof(*names));
+	struct snapshot_args a = { .names = names };
+	const struct cli_option options[] = {
+		{ "json", 'j', NULL, 0, "list, schedule, diff: as JSON", .flag = &a.json },
+		{ "no-space", OPT_NO_SPACE, NULL, 0,
+		  "list: do not add up the space, which takes time after many changes",
+		  .flag = &a.no_space },
+		{ "hold", OPT_HOLD, NULL, 0, "create: hold it at once", .flag = &a.hold },
+		{ "minutely", OPT_PERIOD + SNAPSHOT_MINUTELY, "COUNT", 0,
+		  "schedule: keep one of each of the last COUNT minutes", 0 },
+		{ "hourly", OPT_PERIOD + SNAPSHOT_HOURLY, "COUNT", 0, "The same for hours", 0 },
+		{ "daily", OPT_PERIOD + SNAPSHOT_DAILY, "COUNT", 0, "The same for days", 0 },
+		{ "weekly", OPT_PERIOD + SNAPSHOT_WEEKLY, "COUNT", 0, "The same for weeks", 0 },
+		{ "monthly", OPT_PERIOD + SNAPSHOT_MONTHLY, "COUNT", 0, "The same for months", 0 },
+		{ "off", OPT_OFF, NULL, 0, "schedule: take and remove no more", .flag = &a.off },
+		{ "since", OPT_SINCE, "SNAPSHOT", 0, "send: only what has changed since that one",
+		  .text = &a.since },
+		{ "force", OPT_FORCE, NULL, 0,
+		  "receive: roll local changes back first; writable: accept an unfinished restore",
+		  .flag = &a.force },
+		{ 0 },
+	};
+	_cleanup_node_ struct cli_node n = { 0 };
+	LINK_SCOPE(l);
+
+	if (!names)
+		abort();
+	cli_parse(argc, argv, options, parse,
+		  "Takes, schedules, compares, restores and copies snapshots of a filesystem.\v"
+		  "Users find their old files in the unlisted .snapshots of each directory.",
+		  &a);
+	if (cli_connect("snapshot", &n, ASK_MS) < 0)
+		return 1;
+	if (!verb_of(&a)->run)
+		return snapshot_list(&n, &a);
+	return link_open(&n, a.fs, &l) < 0 ? 1 : verb_of(&a)->run(l, &a);
+}

@@ -24,8 +24,9 @@ class Command:
 
 
 def is_incomplete(text):
-    parsed = subprocess.run(["bash", "-n", "-c", text], stderr=subprocess.DEVNULL, check=False)
-    return parsed.returncode != 0 or text.endswith("\\")
+    parsed = subprocess.run(["bash", "-n", "-c", text], stderr=subprocess.PIPE, check=False)
+    # An open here-document is only a warning.
+    return parsed.returncode != 0 or bool(parsed.stderr) or text.endswith("\\")
 
 
 def commands_of(page):

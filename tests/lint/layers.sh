@@ -16,7 +16,7 @@ cli: cfsd fuse procfs-cluster migrate vip shm fs cluster wire common
 	cli/up cli/top cli/openssi cli/node cli/complete
 	cli/monitor
 	cli/fs
-	cli/quota cli/job
+	cli/quota cli/job cli/snapshot
 	cli/recovery
 	cli/process
 	cli/service cli/shm
@@ -28,6 +28,7 @@ cfsd: fs cluster wire common
 	cfsd
 	cfsd/external
 	cfsd/service
+	cfsd/snapshot
 	cfsd/quota
 	cfsd/clients
 	cfsd/replica
@@ -39,6 +40,7 @@ cfsd: fs cluster wire common
 fuse: fs cluster wire common
 	fuse
 	fuse/ops
+	fuse/snapshot
 	fuse/request
 	fuse/delegation
 	fuse/coherence
@@ -84,7 +86,9 @@ shm: cluster wire common
 	shm/core
 	shm
 fs: cluster wire common
+	fs/stream
 	fs/ops
+	fs/snapshot
 	fs/inode
 	fs/quota
 	fs/kv

@@ -19,8 +19,11 @@ timeout 1200 "$sim" --seed 950000133
 timeout 1200 "$sim" --seed 912921238
 # The mount daemon dies while the answer to a write waits for the kernel to drop its pages.
 timeout 1200 "$sim" --seed 136011935
+# A file with a damaged last block is removed while a snapshot has it.
+timeout 1200 "$sim" --seed 11141
 # No seed picks these scenarios by itself. Short runs leave them out.
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-200 --scenario slow-drops/contents
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-50 --scenario corosync
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-50 --scenario corosync-storm
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-200 --scenario late-sizes/contents
+((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-100 --scenario snapshot-ambush/contents

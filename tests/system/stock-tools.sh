@@ -98,6 +98,8 @@ must_fail "Permission denied" on node1 sh -c "echo 64 >$proc/nodes/node2/sys/net
 must_fail "Permission denied" on node1 setpriv --reuid 65534 cat $proc/nodes/node2/sys/kernel/cad_pid
 
 step "the node exporter"
+# Other tests mount XFS meanwhile, and the exporter cannot parse a new kernel's statistics of it.
+for n in 1 2; do on node$n sh -c '[ ! -d /sys/fs/xfs ] || mount -t tmpfs hidden /sys/fs/xfs'; done
 scrape() # NODE PROCFS PORT
 {
 	on "$1" sh -c '"$0" --path.procfs="$1" --web.listen-address="127.0.0.1:$2" --collector.processes \

@@ -291,6 +291,17 @@ step_quota()
 	tell "A directory that may hold 8 MiB took $kib KiB from node3, then said: disk quota exceeded."
 }
 
+step_snapshot()
+{
+	on node1 sh -c 'mkdir /cluster/drafts; echo "a good start" >/cluster/drafts/thesis.tex'
+	on node2 cfs snapshot create root yesterday >/dev/null
+	on node3 rm /cluster/drafts/thesis.tex
+	on node1 cp /cluster/drafts/.snapshots/yesterday/thesis.tex /cluster/drafts
+	must_be "the file from the snapshot" "$(on node3 cat /cluster/drafts/thesis.tex)" "a good start"
+	on node2 cfs snapshot remove root yesterday >/dev/null
+	tell "node3 removed a file, and node1 copied it back from .snapshots."
+}
+
 # The filesystem moves to NODE while it is in use.
 move_server() # NODE
 {
@@ -489,6 +500,7 @@ main()
 	step_hooks
 	step_restart
 	step_quota
+	step_snapshot
 	step_shared_memory
 	step_vm
 	step_failover

@@ -41,6 +41,7 @@ void crossed_run(struct run *r)
 	if (!stage_await(s, has_started, START_MS))
 		sim_fail(&r->sim, "the cluster does not start");
 	stage_work(s, ACTIONS_BEFORE_BACKUP);
+	snapshot_take(s);
 	disk_faults_back_up(s);
 	stage_work(s, stage_between(s, ACTIONS_AFTER_BACKUP / 2, 2 * ACTIONS_AFTER_BACKUP));
 	s->workload.wants_syncfs = !stage_between(s, 0, 2);

@@ -78,6 +78,12 @@ void disk_faults_end(struct stage *s);
 /* ---- events.c ---- */
 void event_play(struct stage *s);
 
+/* ---- snapshot.c ---- */
+/* If the seed has snapshots. No fault has struck yet. */
+void snapshot_take(struct stage *s);
+/* MAY_LOSE: the faults may have taken the last good copy of something. */
+void snapshot_check(struct stage *s, bool may_lose);
+
 /* ---- verdict.c ---- */
 /* The faults are over. Checks the files, the replicas and the status. */
 void verdict_reach(struct stage *s);

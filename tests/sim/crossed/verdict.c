@@ -238,6 +238,7 @@ void verdict_reach(struct stage *s)
 	check_writable(s);
 	read_back(s);
 	check_status(s);
+	snapshot_check(s, may_report_loss(s));
 	scrub(s, &st);
 	check_status(s);
 	if (!has_failed(s) && st.is_scrub_complete && !st.scrub_damage && s->struck &&

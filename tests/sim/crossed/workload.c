@@ -23,6 +23,11 @@ const char *workload_name(unsigned slot)
 	return names[slot % DIR_SLOTS];
 }
 
+const char *workload_dir_name(unsigned dir)
+{
+	return dir_names[dir];
+}
+
 int workload_open_dir(struct kernel *k, unsigned dir)
 {
 	return sys_opendir(k, SYS_ROOT, dir_names[dir]);

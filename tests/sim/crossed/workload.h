@@ -24,6 +24,7 @@ void workload_probe(struct workload *wl, struct machine *m);
 
 /* A descriptor of one of the tally's directories, or -errno. */
 int workload_open_dir(struct kernel *k, unsigned dir);
+const char *workload_dir_name(unsigned dir);
 /* The name of a slot within its directory. */
 const char *workload_name(unsigned slot);
 

@@ -54,8 +54,10 @@ struct state *history_add(struct history *h, struct state *parent, struct wire_l
 	*s = (struct state){
 		.parent = parent, .model = parent ? parent->model : model_new(), .pos = pos, .made = ++h->ticks, .index = h->nr_states
 	};
-	if (parent)
+	if (parent) {
 		memcpy(s->tenures, parent->tenures, sizeof(s->tenures));
+		s->snapshots = parent->snapshots;
+	}
 	return h->states[h->nr_states++] = s;
 }
 

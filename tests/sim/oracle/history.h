@@ -37,6 +37,7 @@ struct state {
 	bool is_shipped; /* a mount has made this change earlier */
 	bool voids;	 /* a tenure ends here, and not by its last ship */
 	struct stored_tenure tenures[SIM_MACHINES_MAX];
+	const struct state_snapshots *snapshots; /* NULL: there has never been one */
 	struct wire_logpos pos;
 	uint32_t maker;	 /* the node, until another one has the record, too */
 	uint64_t made;	 /* tick */

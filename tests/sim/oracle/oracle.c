@@ -16,6 +16,7 @@
 #include "fuse/state/request.h"
 #include "tests/sim/oracle/decisions.h"
 #include "tests/sim/oracle/owners.h"
+#include "tests/sim/oracle/snapshots.h"
 #include "tests/sim/oracle/survey.h"
 #include "tests/sim/os/run.h"
 #include "tests/sim/os/wraps.h"
@@ -46,6 +47,7 @@ void oracle_start(struct sim *s, struct excuses excuses)
 	history->mounts_stray = excuses.mounts_stray;
 	losses = excuses.losses;
 	owners_start(history, call_of);
+	snapshots_start(history);
 }
 
 /* ---- programs ---- */
@@ -122,7 +124,7 @@ int __wrap_rpc_call(struct rpc_conn *conn, enum msg_type type, const void *req, 
 /* Only the root filesystem is, and only after oracle_start(). */
 static bool is_judged(const struct store *s)
 {
-	return history && s == ((struct node *)os_self)->store;
+	return history && os_self && s == ((struct node *)os_self)->store;
 }
 
 static uint64_t inode_made(const uint8_t *record, size_t len)
@@ -163,6 +165,9 @@ static void note_removal(struct state *s, const struct batch_item *it)
 
 	if (!meta_key_number(it->key, it->klen, META_INODE, &ino) || !model_find(s->model, ino))
 		return;
+	/* A snapshot has kept it as a hidden inode. */
+	if (s->snapshots && model_find(s->model, ino)->freed)
+		return;
 	world_log(os_self->w, os_self->proc, "inode %" PRIu64 " is freed", ino);
 	s->model = model_without_charge(s->model, ino);
 }
@@ -186,7 +191,16 @@ static struct state *state_at(struct wire_logpos pos)
 	return s ? s : history->states[0];
 }
 
-static void note_record(const struct record *rec)
+void oracle_check_snapshots(struct store *s)
+{
+	if (!is_judged(s))
+		return;
+	os_self->is_watched = true;
+	snapshots_survey(os_self->node_id, s, state_at(store_position(s)), rot_strikes((struct node *)os_self) ? SURVEY_KEYS : SURVEY_BYTES);
+	os_self->is_watched = false;
+}
+
+static struct state *note_record(const struct record *rec)
 {
 	struct state *s = history_add(history, state_at(rec->prev), rec->pos);
 	struct batch_item it;
@@ -197,6 +211,8 @@ static void note_record(const struct record *rec)
 			s = owners_note_key(s, &it);
 		else if (meta_key_is_system(it.key, it.klen, STORE_KEY_LOSS))
 			s->notes_loss = true;
+		else if (meta_key_is_system(it.key, it.klen, "snapshots"))
+			snapshots_note_table(s, &it);
 	s->maker = os_self->node_id;
 	/* What a ship does is known from its mount. Its keys are judged by what is read later, and by the surveys. */
 	for (size_t at = 0; !s->is_shipped && batch_next(rec->batch, rec->batch_len, &at, &it) > 0;)
@@ -206,6 +222,7 @@ static void note_record(const struct record *rec)
 			note_reply(s, &it);
 		else
 			note_removal(s, &it);
+	return s;
 }
 
 WRAPS(store_apply);
@@ -220,10 +237,14 @@ int __wrap_store_apply(struct store *s, const struct record *rec)
 	if (!is_judged(s))
 		return __real_store_apply(s, rec);
 	known = history_find(history, rec->pos);
-	if (!known || known->maker == os_self->node_id)
-		note_record(rec);
-	else
+	if (known && known->maker != os_self->node_id) {
 		known->maker = 0;
+		return __real_store_apply(s, rec);
+	}
+	known = note_record(rec);
+	/* This may be the last chance to see a snapshot. */
+	if (known->snapshots != known->parent->snapshots)
+		oracle_check_snapshots(s);
 	return __real_store_apply(s, rec);
 }
 
@@ -311,9 +332,17 @@ void oracle_check(struct wire_logpos last)
 		history_check_answers(history);
 	if (!history->sim->failed)
 		history_check_losses(history);
+	if (!history->sim->failed)
+		snapshots_check_history();
 }
 
 void oracle_check_copy(uint32_t node, struct store *s)
 {
-	survey_whole(history->sim, node, s, state_at(store_position(s))->model);
+	const struct state *at = state_at(store_position(s));
+
+	survey_whole(history->sim, node, s, at->model);
+	snapshots_survey(node, s, at, SURVEY_CHECKSUMS);
+	/* The replicas have the same keys, so one of them shows what their streams do. */
+	if (!history->sim->failed && node == history->sim->conf.seed % SIM_NODES + 1)
+		snapshots_survey_streams(s, at);
 }

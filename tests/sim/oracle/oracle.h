@@ -35,6 +35,8 @@ void oracle_answer(struct call *c, int result);
 void oracle_also(const struct call *c, struct call told);
 /* The running node has found its copy at POS, having lost writes. */
 void oracle_survived(struct wire_logpos pos);
+/* The running node serves from S, and has settled the blocks that were pending for its snapshots. */
+void oracle_check_snapshots(struct store *s);
 
 /* Has a mount changed something that a server at LAST has still to get? */
 bool oracle_awaits_ships(struct wire_logpos last);

@@ -11,11 +11,11 @@
 #include "fs/inode/inode.h"
 #include "fs/ops/recount.h"
 
-static bool has_entries_of(struct store *s, const struct model_inode *dir)
+static bool has_entries_of(const struct fs_view *view, const struct model_inode *dir)
 {
 	for (unsigned name = 0; name < NAMES; name++) {
 		struct dentry de = { 0 };
-		int r = dentry_load(store_view(s), dir->ino, name_text(name), &de);
+		int r = dentry_load(view, dir->ino, name_text(name), &de);
 
 		if ((r < 0 && r != -ENOENT) || de.ino != dir->entries[name])
 			return false;
@@ -24,9 +24,9 @@ static bool has_entries_of(struct store *s, const struct model_inode *dir)
 }
 
 /* A block that has rotted keeps the model's cells, which a repair must bring back. */
-static bool read_cells(struct store *s, const struct inode *in, struct model_inode *found, bool may_rot)
+static bool read_cells(const struct fs_view *view, const struct inode *in, struct model_inode *found, bool may_rot)
 {
-	struct op_env env = { .view = store_view(s) };
+	struct op_env env = { .view = view };
 	uint8_t buf[PAGE_CELLS * CELL_BYTES];
 
 	for (unsigned at = 0; at < found->size; at += PAGE_CELLS) {
@@ -42,19 +42,19 @@ static bool read_cells(struct store *s, const struct inode *in, struct model_ino
 }
 
 /* Reads the cells of FOUND from the store, and compares the rest. Returns what is wrong, or NULL. */
-static const char *read_inode(struct store *s, struct model_inode *found, bool may_rot)
+static const char *read_inode(const struct fs_view *view, struct model_inode *found, bool may_rot)
 {
 	struct inode in;
 
-	if (inode_load(store_view(s), found->ino, &in) < 0)
+	if (inode_load(view, found->ino, &in) < 0)
 		return "is missing";
 	if (in.mode != (found->mode | (found->is_dir ? S_IFDIR : S_IFREG)) || in.nlink != found->nlink || in.uid != found->uid)
 		return "has another mode, owner or count of links";
 	if (found->is_dir)
-		return has_entries_of(s, found) ? NULL : "has other entries";
+		return has_entries_of(view, found) ? NULL : "has other entries";
 	if (in.size != found->size * CELL_BYTES || in.blocks != (unsigned)__builtin_popcount(found->blocks))
 		return "has another size or count of blocks";
-	return read_cells(s, &in, found, may_rot) ? NULL : "cannot be read";
+	return read_cells(view, &in, found, may_rot) ? NULL : "cannot be read";
 }
 
 static int miscounted(void *sim, enum quota_type type, uint32_t id, const struct quota *row, const struct quota *counted)
@@ -70,7 +70,7 @@ const struct model *survey_recovered(struct sim *sim, uint32_t node, struct stor
 
 	for (size_t i = 0; i < m->nr; i++) {
 		const struct model_inode *in = m->inodes[i];
-		const char *wrong = in->freed && !in->nlink ? NULL : read_inode(s, model_edit(found, in->ino), may_rot);
+		const char *wrong = in->freed && !in->nlink ? NULL : read_inode(store_view(s), model_edit(found, in->ino), may_rot);
 
 		if (wrong)
 			sim_fail(sim, "inode %" PRIu64 " %s on node%u", in->ino, wrong, node);
@@ -87,4 +87,19 @@ void survey_whole(struct sim *sim, uint32_t node, struct store *s, const struct 
 	for (size_t i = 0; i < m->nr; i++)
 		if (memcmp(found->inodes[i]->cells, m->inodes[i]->cells, sizeof(m->inodes[i]->cells)))
 			sim_fail(sim, "inode %" PRIu64 " has other contents on node%u", m->inodes[i]->ino, node);
+}
+
+const char *survey_snapshot(const struct fs_view *view, const struct model *m, bool with_contents, bool may_fail, uint64_t *ret_ino)
+{
+	for (size_t i = 0; i < m->nr; i++) {
+		struct model_inode found = *m->inodes[i];
+		const char *wrong = found.nlink ? read_inode(view, &found, may_fail) : NULL;
+
+		if (!wrong && with_contents && memcmp(found.cells, m->inodes[i]->cells, sizeof(found.cells)))
+			wrong = "has other contents";
+		*ret_ino = found.ino;
+		if (wrong)
+			return wrong;
+	}
+	return NULL;
 }

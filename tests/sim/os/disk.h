@@ -54,6 +54,7 @@ struct disk {
 	const char *fails_in; /* if the path contains this, */
 	unsigned fails_after; /* but so many succeed first. */
 	uint64_t fails_for_us, failing_until; /* So long after that, the others fail too. */
+	bool loses_all;			      /* that is not durable, at the next loss of power */
 
 	unsigned nr_errors; /* EIO and ENOSPC that it has answered */
 	bool is_damaged;    /* by disk_corrupt() or disk_break_page() */

@@ -149,7 +149,7 @@ static struct backing *look_at(struct copy *c, uint64_t ino)
 
 	os_self->is_watched = true;
 	LL_FOREACH(c->files, f) {
-		if ((ino && f->ino != ino) || inode_load(store_view(c->store), f->ino, &in) < 0 || in.layout == INODE_INLINE)
+		if ((ino && f->ino != ino) || inode_load_stored(store_view(c->store), f->ino, &in) < 0 || in.layout == INODE_INLINE)
 			continue;
 		backing_of(&seen, f->ino)->size = in.size;
 		seen->sum = sum_of(c->store, f->ino, in.size);

@@ -141,6 +141,8 @@ static void build(struct run *r)
 		upgrader_start(r);
 	if (r->scenario.rots)
 		rot_start(r);
+	if (r->scenario.snapshots)
+		snapshotter_start(r);
 	if (r->scenario.plot)
 		plot_start(r);
 }
@@ -148,7 +150,7 @@ static void build(struct run *r)
 /* Nothing strikes but wishes. */
 static bool is_quiet(const struct scenario *sc)
 {
-	if (sc->mishap || sc->corosync || sc->full || sc->crashes || sc->places || sc->upgrades || sc->rots)
+	if (sc->mishap || sc->corosync || sc->full || sc->crashes || sc->places || sc->upgrades || sc->rots || sc->snapshot_ambush)
 		return false;
 	return !sc->plot && !sc->kills && !sc->stops && !sc->cuts && !sc->freezes && !sc->disks && (!sc->ambush || sc->ambush == AMBUSH_SLOW);
 }
@@ -163,7 +165,7 @@ bool run_is_whole(const struct run *r)
 
 static bool is_together(const struct run *r)
 {
-	if (!placer_is_through(r) || !upgrader_is_through() || !rot_is_through())
+	if (!placer_is_through(r) || !upgrader_is_through() || !rot_is_through() || !snapshotter_is_through())
 		return false;
 	if (!programs_are_over(r) || !run_is_whole(r) || r->config->fs[r->config->nr_fs - 1].nr_in_sync < SIM_NODES)
 		return false;
@@ -192,6 +194,8 @@ static void calm_down(struct run *r)
 		sim_fail(&r->sim, "not all nodes reach the new level");
 	else if (run_is_whole(r) && !rot_is_through())
 		sim_fail(&r->sim, "no scrub repairs all the damage");
+	else if (run_is_whole(r) && !snapshotter_is_through())
+		sim_fail(&r->sim, "the creation or removal of a snapshot does not end");
 	else if (!is_together(r))
 		sim_fail(&r->sim, "the nodes do not come into sync again");
 }
@@ -221,6 +225,7 @@ static void check_status(struct run *r)
 	struct world *w = &r->sim.world;
 	uint64_t until = w->now + r->sim.conf.calm_us;
 	struct status st = { 0 };
+	unsigned excused;
 
 	while (!r->sim.failed && status_ask(r, &st) < 0) {
 		if (w->now > until)
@@ -228,7 +233,8 @@ static void check_status(struct run *r)
 		world_run(w, w->now + PAUSE_MS * MS);
 	}
 	/* A replica that was catching up can have more than those that lost power. CFS cannot tell that from a restored snapshot. */
-	if (st.has_loss && !(st.loss_causes == LOSS_STALE && r->config->fs[0].stale_epoch))
+	excused = (r->config->fs[0].stale_epoch ? LOSS_STALE : 0) | (r->has_doubted_snapshots ? LOSS_METADATA : 0);
+	if (st.has_loss && (!st.loss_causes || st.loss_causes & ~excused))
 		sim_fail(&r->sim, "a loss is reported, and nothing was lost");
 }
 
@@ -279,6 +285,7 @@ static void run(struct run *r)
 	for (unsigned i = 0; i < SIM_NODES && !r->sim.failed; i++)
 		oracle_check_copy(i + 1, r->nodes[i]->store);
 	leftovers_check(r);
+	snapshotter_remove_all(r);
 	check_status(r);
 	if (!r->sim.failed && world_chance(w, 200000))
 		shut_down(r);
@@ -303,7 +310,7 @@ static void child(const struct sim_conf *conf, struct sim_result *result)
 	assert(r);
 	r->sim.conf = *conf;
 	world_init(&r->sim.world, conf->seed, conf->trace);
-	r->scenario = scenario_choose(&r->sim.world, conf->scenario);
+	r->scenario = scenario_choose(&r->sim.world, conf->seed, conf->scenario);
 	if (r->scenario.is_crossed)
 		run_crossed(r);
 	else

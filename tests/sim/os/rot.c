@@ -133,7 +133,7 @@ static void damage_file(struct node *n, const struct disk_file *f, const struct 
 	struct block_check check;
 	struct inode in;
 
-	if (inode_load(store_view(n->store), ino, &in) < 0 || in.stamp.lsn > lsn)
+	if (inode_load_stored(store_view(n->store), ino, &in) < 0 || in.stamp.lsn > lsn)
 		return;
 	/* Bytes that are cut off are still on the disks, so equal blocks there may be different
 	 * versions. */

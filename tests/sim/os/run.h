@@ -103,6 +103,8 @@ struct scenario {
 	bool places;  /* copies are added and removed, nodes drained, further filesystems made and destroyed */
 	bool corosync; /* the nodes follow a corosync, which loses its quorum */
 	bool upgrades; /* the cluster's level is raised */
+	bool snapshots; /* are taken and removed */
+	bool snapshot_ambush; /* all nodes often lose power just then */
 	bool lying_disks; /* keep other bytes of a new copy than they were given, now and then */
 	bool rots;    /* bits flip in backing files, and scrubs run */
 	bool outage;  /* with `rots`: the only node with a good copy has lost power */
@@ -148,6 +150,7 @@ struct run {
 	uint64_t looker_writes_from; /* not 0: its owners rest until then, and only write afterwards, for which they need no server */
 	bool placed; /* all copies are wanted where they were at first */
 	bool has_lost; /* A tenure was voided, or a copy that lost writes is served: programs no longer know what is stored. */
+	bool has_doubted_snapshots; /* A repair of the metadata has met some, and so reports a loss. */
 	bool over; /* programs end, nothing strikes any more */
 };
 
@@ -231,6 +234,13 @@ void rot_flip_bit(struct run *r);
 /* A scrub after the storm has left no damage, or no disk rots in this seed. */
 bool rot_is_through(void);
 
+/* ---- snapshotter.c ---- */
+void snapshotter_start(struct run *r);
+/* No command and no removal is under way, or this seed takes no snapshots. */
+bool snapshotter_is_through(void);
+/* All is calm. Waits until nothing is left of any snapshot, or fails. */
+void snapshotter_remove_all(struct run *r);
+
 /* ---- leftovers.c ---- */
 /* All is calm. Waits until no orphan is left and no hold that its mount does not know of, or fails. */
 void leftovers_check(struct run *r);
@@ -241,7 +251,7 @@ bool run_is_whole(const struct run *r);
 
 /* ---- scenarios.c ---- */
 /* WANTED: as for --scenario, or NULL. */
-struct scenario scenario_choose(struct world *w, const char *wanted);
+struct scenario scenario_choose(struct world *w, uint64_t seed, const char *wanted);
 
 /* ---- plots.c ---- */
 void plot_start(struct run *r);
@@ -250,6 +260,8 @@ void plot_server_yields(struct run *r);
 
 /* ---- programs.c ---- */
 void programs_init(struct run *r);
+/* All hurry for so long. */
+void programs_burst(struct run *r, uint64_t us);
 /* The mount is there. */
 void programs_start(struct machine *m);
 /* All have ended: nobody waits for an answer. */

@@ -87,6 +87,7 @@ static const struct kind {
 	{ "corosync", 0, { .corosync = true, .mishap = "inquorate" }, NULL },
 	{ "corosync-storm", 0, { .corosync = true }, choose_storm },
 	{ "late-sizes", 0, { .late_sizes = true }, NULL },
+	{ "snapshot-ambush", 0, { .snapshots = true, .snapshot_ambush = true, .power = true }, NULL },
 	{ "node-crashes", 2, { .mishap = "node-dies-at-work" }, NULL },
 	{ "flicker", 3, { .mishap = "node-dies-at-work", .power = true }, NULL },
 	{ "mount-crashes", 2, { .mishap = "mount-dies-at-work", .crashes = true }, NULL },
@@ -137,6 +138,17 @@ static const char *after_slash(const char *wanted)
 	return slash ? slash + 1 : "";
 }
 
+static const char snapshots_prefix[] = "snapshots+";
+
+/* Skips that prefix of *WANTED, which may be NULL. */
+static bool wants_snapshots(const char **wanted)
+{
+	if (!*wanted || strncmp(*wanted, snapshots_prefix, strlen(snapshots_prefix)))
+		return false;
+	*wanted += strlen(snapshots_prefix);
+	return true;
+}
+
 /* WANTED is KIND, KIND/WORK, /WORK or crossed/WORDS. What it leaves out stays as it is. */
 static bool parse(const char *wanted, size_t *kind, size_t *work)
 {
@@ -159,22 +171,26 @@ bool scenario_exists(const char *wanted)
 {
 	size_t kind = 0, work = 0;
 
+	wants_snapshots(&wanted);
 	return parse(wanted, &kind, &work);
 }
 
-static struct scenario choose_crossed(struct world *w, const char *words)
+static struct scenario choose_crossed(struct world *w, const char *words, bool snapshots)
 {
-	struct scenario sc = { .name = "crossed/", .is_crossed = true, .plan = plan_choose(w, words), .nr_machines = 1 };
+	struct scenario sc = { .is_crossed = true, .snapshots = snapshots, .plan = plan_choose(w, words), .nr_machines = 1 };
 
 	sc.ack_copies = world_chance(w, 300000);
 	sc.eager = world_chance(w, 300000);
+	snprintf(sc.name, sizeof(sc.name), "%scrossed/", snapshots ? snapshots_prefix : "");
 	plan_describe(&sc.plan, strchr(sc.name, 0), sizeof(sc.name) - strlen(sc.name));
 	world_log(w, 0, "scenario %s", sc.name);
 	return sc;
 }
 
-struct scenario scenario_choose(struct world *w, const char *wanted)
+struct scenario scenario_choose(struct world *w, uint64_t seed, const char *wanted)
 {
+	/* This draws no random number, so that the other seeds stay the regression tests that they are. */
+	const bool may_snapshot = !wanted && seed % 10 < 3, must_snapshot = wants_snapshots(&wanted);
 	size_t kind = 0, work = world_between(w, 0, ARRAY_LEN(works) - 1);
 	struct scenario sc;
 
@@ -184,7 +200,7 @@ struct scenario scenario_choose(struct world *w, const char *wanted)
 		parse(wanted, &kind, &work);
 	sc = kinds[kind].given;
 	if (sc.is_crossed && !(wanted && *wanted == '/'))
-		return choose_crossed(w, after_slash(wanted));
+		return choose_crossed(w, after_slash(wanted), may_snapshot || must_snapshot);
 	/* It has none of the works. */
 	if (sc.is_crossed)
 		sc = kinds[kind = 0].given;
@@ -196,7 +212,8 @@ struct scenario scenario_choose(struct world *w, const char *wanted)
 	if (sc.rots && sc.work != WORK_FILES && sc.work != WORK_OWNERS)
 		sc.work = WORK_CONTENTS;
 	sc.is_upgraded = !sc.upgrades && !sc.places && world_chance(w, 600000);
-	sc.is_upgraded |= sc.corosync;
+	sc.snapshots |= must_snapshot || (may_snapshot && (sc.is_upgraded || sc.upgrades || sc.places));
+	sc.is_upgraded |= sc.corosync || (sc.snapshots && !sc.upgrades);
 	sc.nr_machines = (unsigned)world_between(w, 2, MACHINES_MAX);
 	sc.busy = world_chance(w, sc.work == WORK_LOOKS ? 500000 : 200000);
 	sc.pause_us = (sc.work == WORK_LOOKS ? 60 : 250) * MS;
@@ -205,7 +222,8 @@ struct scenario scenario_choose(struct world *w, const char *wanted)
 		kinds[kind].choose(w, &sc);
 	sc.second_fs = sc.work == WORK_MAPPED && !sc.plot && !sc.disks && !sc.lying_disks && world_chance(w, 600000);
 	sc.long_cache |= world_chance(w, sc.work == WORK_LOOKS ? 300000 : 100000) && !wanted;
-	snprintf(sc.name, sizeof(sc.name), "%s/%s", kinds[kind].name, works[sc.work]);
+	snprintf(sc.name, sizeof(sc.name), "%s%s/%s", sc.snapshots && !sc.snapshot_ambush ? snapshots_prefix : "", kinds[kind].name,
+		 works[sc.work]);
 	world_log(w, 0, "scenario %s%s%s", sc.name, sc.busy ? ", on busy machines" : "", sc.eager ? ", with eager mounts" : "");
 	return sc;
 }

@@ -67,13 +67,18 @@ void program_breathe(struct program *p)
 	task_sleep(world_between(p->w, 10, 600));
 }
 
+void programs_burst(struct run *r, uint64_t us)
+{
+	r->programs->burst_until = r->sim.world.now + us;
+}
+
 static void tick(void *arg)
 {
 	struct run *r = arg;
 	struct world *w = &r->sim.world;
 
 	if (w->now > r->hurry_until && world_chance(w, BURST_PPM))
-		r->programs->burst_until = w->now + BURST_MS * MS;
+		programs_burst(r, BURST_MS * MS);
 	for (struct program *p = r->programs->v; p < r->programs->v + r->programs->nr; p++)
 		if (p->resting && (p->rests_until <= w->now || is_in_a_hurry(p))) {
 			task_wake(p->resting, world_between(w, 0, HURRY_US));

@@ -41,6 +41,7 @@ nav:
       - arm64: arm64.md
       - Corosync: corosync.md
       - Monitoring: monitoring.md
+      - Snapshots: snapshots.md
       - Checksums and scrubs: scrub.md
       - InfiniBand and RoCE: rdma.md
       - Upgrading: upgrading.md
@@ -69,6 +70,7 @@ nav:
       - Restarting jobs: design/restarts.md
       - Process pairs: design/pairs.md
       - Undo logs: design/undo.md
+      - Snapshots: design/snapshots.md
       - Virtual machines: design/virtual-machines.md
       - Shared memory: design/shared-memory.md
       - Moving memory: design/memory.md

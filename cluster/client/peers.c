@@ -162,6 +162,8 @@ static int peer_dial(struct peer *p)
 	p->owner->nr_dialling += !r;
 	if (!r && p->node.id)
 		rpc_conn_expect(p->conn, p->node.id);
+	if (!r && conf->is_patient)
+		rpc_conn_be_patient(p->conn);
 	return r;
 }
 

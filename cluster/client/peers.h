@@ -26,6 +26,7 @@ struct peers_conf {
 	/* May be NULL. True keeps an idle connection open, because one of its ends would take the close for a failure. */
 	bool (*is_needed)(void *ctx, uint32_t node);
 	uint32_t idle_ms; /* 0: PEERS_IDLE_MS */
+	bool is_patient; /* connect_ms holds only for a silent machine: rpc_conn_be_patient() */
 };
 
 /* STATUS 0 and a connection that is up, to be used at once and not kept; or a negative errno and NULL. */

@@ -21,7 +21,7 @@
 #include "procfs-cluster/mount/show.h"
 
 #define IDENT_AGE_MS 1000u
-#define LOCAL_TIMEOUT_MS 2000u
+#define LOCAL_TIMEOUT_MS 5000u
 
 /* ---- attributes ---- */
 

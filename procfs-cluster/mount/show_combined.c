@@ -74,7 +74,7 @@ static void answered(void *ctx, int status, const void *msg)
 	const struct msg_proc_path_rep *rep = msg;
 	struct answer *a = ctx;
 
-	nodes_heard(a->fetch->show->fs->nodes, a->node, status);
+	nodes_heard_in_listing(a->fetch->show->fs->nodes, a->node, status);
 	a->status = status ?: wire_put_bytes(&a->text, rep->data.p, rep->data.len);
 	fetch_unref(a->fetch);
 }

@@ -23,7 +23,7 @@ static void answered(void *ctx, int status, const void *msg)
 	const struct msg_proc_path_rep *rep = msg;
 	struct show *s = ctx;
 
-	nodes_heard(s->fs->nodes, s->id.node, status);
+	(s->place.path[0] ? nodes_heard : nodes_heard_in_listing)(s->fs->nodes, s->id.node, status);
 	if (status == -ESRCH && s->place.scope == MIRROR_PROCESS && !s->located_again) {
 		s->located_again = true;
 		locate(s->fs->locator, s->place.id, 0, located, s);

@@ -9,6 +9,8 @@
 #include "common/hash.h"
 
 #define WHERE_TIMEOUT_MS 1000u
+/* A node that the cluster counts as running may only be busy. */
+#define RUNNING_TIMEOUT_MS 5000u
 /* A process is found after as many moves in a row as it can make while one asks. */
 #define HOPS_MAX 8u
 /* Remembered answers; all are dropped when there are more. */
@@ -109,7 +111,8 @@ static void ask_next(struct question *q, int status);
 
 static void ask(struct question *q, uint32_t node)
 {
-	uint32_t timeout_ms = nodes_patience(q->locator->nodes, node, WHERE_TIMEOUT_MS);
+	struct nodes *nodes = q->locator->nodes;
+	uint32_t timeout_ms = nodes_patience(nodes, node, nodes_is_running(nodes, node) ? RUNNING_TIMEOUT_MS : WHERE_TIMEOUT_MS);
 
 	q->node = node;
 	if (timeout_ms)

@@ -26,6 +26,7 @@ struct node_file_copy {
 struct node_info {
 	uint32_t id;
 	uint64_t silent_until_ms, probed_ms;
+	bool may_be_busy; /* it has missed only the short timeout of a listing */
 	uint64_t btime;
 	unsigned cpus;
 	struct node_file_copy files[NODE_FILE_NR];
@@ -117,6 +118,17 @@ void nodes_heard(struct nodes *n, uint32_t id, int status)
 	if (silent && !info->silent_until_ms)
 		info->probed_ms = uv_now(n->host->loop);
 	info->silent_until_ms = silent ? uv_now(n->host->loop) + NODES_SILENT_MS : 0;
+	info->may_be_busy = false;
+}
+
+void nodes_heard_in_listing(struct nodes *n, uint32_t id, int status)
+{
+	struct node_info *info = get_info(n, id);
+	bool was_lost = info && info->silent_until_ms && !info->may_be_busy;
+
+	nodes_heard(n, id, status);
+	if (info && status == -ETIMEDOUT)
+		info->may_be_busy = !was_lost;
 }
 
 bool nodes_is_silent(struct nodes *n, uint32_t id)
@@ -141,6 +153,8 @@ uint32_t nodes_patience(struct nodes *n, uint32_t id, uint32_t timeout_ms)
 	struct node_info *info = get_info(n, id);
 
 	if (!info || info->silent_until_ms <= now)
+		return timeout_ms;
+	if (info->may_be_busy && timeout_ms > NODES_TIMEOUT_MS && nodes_is_running(n, id))
 		return timeout_ms;
 	if (now - info->probed_ms < PROBE_EVERY_MS)
 		return 0;
@@ -216,7 +230,7 @@ static void fetched(void *ctx, int status, const void *rep)
 	const struct msg_proc_scan_rep *scan = rep;
 	struct fetch_one *one = ctx;
 
-	nodes_heard(one->fetch->nodes, one->id, status);
+	nodes_heard_in_listing(one->fetch->nodes, one->id, status);
 	if (!status)
 		nodes_load(one->fetch->nodes, one->id, scan->node.p, scan->node.len);
 	fetch_unref(one->fetch);

@@ -30,6 +30,8 @@ bool nodes_are_many(struct nodes *n);
 bool nodes_is_running(struct nodes *n, uint32_t id);
 /* What a call to the node ended with; says once in the log when one falls silent or is heard again. */
 void nodes_heard(struct nodes *n, uint32_t id, int status);
+/* The same after NODES_TIMEOUT_MS, which a busy node can miss: a single question still waits. */
+void nodes_heard_in_listing(struct nodes *n, uint32_t id, int status);
 
 /* True for one that was silent and is not to be asked yet. */
 bool nodes_is_silent(struct nodes *n, uint32_t id);

@@ -143,7 +143,7 @@ static void part_answered(void *ctx, int status, const void *rep)
 	struct scan *scan = part->scan;
 	struct scans *s = scan->scans;
 
-	nodes_heard(s->nodes, part->node, status);
+	nodes_heard_in_listing(s->nodes, part->node, status);
 	if (!status) {
 		nodes_load(s->nodes, part->node, r->node.p, r->node.len);
 		status = snapshot_load(scan->snapshot, part->node, r->procs.p, r->procs.len, 1);
@@ -307,7 +307,7 @@ static void kind_answered(void *ctx, int status, const void *rep)
 	struct kind_fetch *f = ctx;
 	struct scans *s = f->scans;
 
-	nodes_heard(s->nodes, f->node, status);
+	nodes_heard_in_listing(s->nodes, f->node, status);
 	if (!status)
 		status = snapshot_load(f->snapshot, f->node, r->procs.p, r->procs.len, 0);
 	if (!status && r->next > f->req.after) {

@@ -179,3 +179,40 @@ Test(locate, a_silent_node_is_asked_once_a_second)
 	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 4, 7), 0).status, 0);
 	cr_assert(!nodes_is_silent(nodes, 4));
 }
+
+static void answer_late(uv_timer_t *timer)
+{
+	rpc_reply(timer->data, 0, &(struct msg_proc_where_rep){ .node = 4, .pid = 7 });
+	uv_close((uv_handle_t *)timer, NULL);
+}
+
+static void handle_where_late(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	uv_timer_t *timer = ctx;
+
+	(void)conn;
+	(void)msg;
+	uv_timer_init(&w.loop, timer);
+	timer->data = rq;
+	uv_timer_start(timer, answer_late, 1300, 0);
+}
+
+Test(locate, a_busy_node_is_waited_for)
+{
+	static uv_timer_t timer;
+
+	rpc_handle(w.nodes[4].rpc, MSG_proc_where, handle_where_late, &timer);
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 4, 7), 0).status, 0);
+}
+
+Test(locate, a_node_that_has_missed_a_listing_is_still_asked)
+{
+	place[4][7] = 4;
+	nodes_heard_in_listing(nodes, 4, -ETIMEDOUT);
+	cr_assert(nodes_is_silent(nodes, 4));
+	cr_assert_eq(find(cpid_make(CPID_BITS_ALL, 4, 7), 0).status, 0);
+
+	nodes_heard(nodes, 4, -ETIMEDOUT);
+	nodes_heard_in_listing(nodes, 4, -ETIMEDOUT);
+	cr_assert_eq(nodes_patience(nodes, 4, 1000), 0u, "a listing does not end the silence");
+}

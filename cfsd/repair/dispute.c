@@ -6,6 +6,9 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "cluster/lease/lease.h"
+#include "fs/kv/store_keys.h"
+
 /* ---- inline contents and extended attributes ---- */
 
 /* All combinations of so many keys are tried. Further keys go with the last of them. */
@@ -170,9 +173,19 @@ int dispute_add_names(struct census *c, const struct fs_view *theirs, const stru
 	return s.err < 0 ? s.err : nr;
 }
 
+/* Do they lack our inode only because they are behind? Times cannot tell, as clocks differ. */
+static bool is_news_to(const struct fs_view *theirs, struct wire_logpos their_pos,
+		       const struct inode *in)
+{
+	struct fs_counters counters;
+
+	return (their_pos.lsn && logpos_is_before(their_pos, in->stamp)) ||
+	       (!store_keys_load_counters(theirs, &counters) && in->ino >= counters.next_ino);
+}
+
 /* 1: their file, NEW, has probably taken the name from ours, OLD. */
-static int has_replaced(const struct census *c, const struct fs_view *theirs, uint64_t new_ino,
-			uint64_t old_ino)
+static int has_replaced(const struct census *c, const struct fs_view *theirs,
+			struct wire_logpos their_pos, uint64_t new_ino, uint64_t old_ino)
 {
 	struct inode new, old = { 0 }, old_there;
 	int r = census_find_inode(theirs, new_ino, &new);
@@ -185,7 +198,12 @@ static int has_replaced(const struct census *c, const struct fs_view *theirs, ui
 		r = census_find_inode(theirs, old_ino, &old_there);
 	if (r < 0)
 		return r;
+	if (!r && is_news_to(theirs, their_pos, &old))
+		return 0;
 	old_needs_it = census_of(c, old_ino).nr_names <= old.nlink;
+	/* OLD has changed since their position, as by a rename over NEW. */
+	if (r && old_needs_it && old.change > old_there.change)
+		return 0;
 	new_needs_it = census_of(c, new_ino).nr_names < new.nlink;
 	if (old_needs_it == new_needs_it)
 		return new.ctime > old.ctime;
@@ -193,8 +211,8 @@ static int has_replaced(const struct census *c, const struct fs_view *theirs, ui
 	return new_needs_it || (!r && new.btime > old.btime);
 }
 
-int dispute_settle_names(struct census *c, const struct fs_view *theirs, uint64_t dir,
-			 struct batch *b)
+int dispute_settle_names(struct census *c, const struct fs_view *theirs,
+			 struct wire_logpos their_pos, uint64_t dir, struct batch *b)
 {
 	VIEW_SCAN(s, theirs, KEY_OF(META_DENTRY, dir), VIEW_SAME_NUMBER);
 	int nr = 0;
@@ -206,7 +224,7 @@ int dispute_settle_names(struct census *c, const struct fs_view *theirs, uint64_
 		if (r > 0 && (!n.there.ino || n.here.type == DT_DIR || n.there.type == DT_DIR))
 			continue;
 		if (r > 0)
-			r = has_replaced(c, theirs, n.here.ino, n.there.ino);
+			r = has_replaced(c, theirs, their_pos, n.here.ino, n.there.ino);
 		if (r > 0)
 			census_remove_name(c, dir, n.there);
 		nr += r > 0;

@@ -20,7 +20,7 @@ int dispute_add_names(struct census *c, const struct fs_view *theirs, const stru
 		      const struct inode *their_dir, struct batch *b);
 
 /* Takes the names that lead to another file there, if that is probably the later one. */
-int dispute_settle_names(struct census *c, const struct fs_view *theirs, uint64_t dir,
-			 struct batch *b);
+int dispute_settle_names(struct census *c, const struct fs_view *theirs,
+			 struct wire_logpos their_pos, uint64_t dir, struct batch *b);
 
 #endif

@@ -161,7 +161,8 @@ static int merge_names(struct refill *rf, const struct inode *ours, const struct
 	/* Who has a name twice shows only when all other names and their inodes are there. */
 	if (r < 0 || !rf->takes_lost_targets)
 		return r;
-	return take_batch(rf, dispute_settle_names(&rf->census, view, ours->ino, &b), &b);
+	r = dispute_settle_names(&rf->census, view, rf->source->pos, ours->ino, &b);
+	return take_batch(rf, r, &b);
 }
 
 /* 1: the keys match the inode's sum now. */

@@ -122,6 +122,11 @@ int store_keys_load_served(const struct fs_view *view, struct store_served *ret_
 	return load_pair(view, STORE_KEY_SERVED, 0, &ret_served->ms, &ret_served->nr_graces);
 }
 
+int store_keys_load_counters(const struct fs_view *view, struct fs_counters *ret_counters)
+{
+	return load_pair(view, STORE_KEY_NEXT_INO, -EBADMSG, &ret_counters->next_ino, &ret_counters->nr_inodes);
+}
+
 int store_keys_load(const struct fs_view *view, struct store_keys *ret_state)
 {
 	struct store_keys st = { 0 };
@@ -131,7 +136,7 @@ int store_keys_load(const struct fs_view *view, struct store_keys *ret_state)
 		st.formatted = true;
 		r = load_pair(view, STORE_KEY_POSITION, -EBADMSG, &st.pos.epoch, &st.pos.lsn);
 		if (!r)
-			r = load_pair(view, STORE_KEY_NEXT_INO, -EBADMSG, &st.counters.next_ino, &st.counters.nr_inodes);
+			r = store_keys_load_counters(view, &st.counters);
 		if (!r)
 			r = load_pair(view, STORE_KEY_LOSS, 0, &st.loss.epoch, &st.loss.lsn);
 	}

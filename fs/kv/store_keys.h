@@ -47,5 +47,7 @@ int store_keys_put_served(struct batch *b, const struct store_served *served);
 int store_keys_load_served(const struct fs_view *view, struct store_served *ret_served);
 int store_keys_loss_decode(const void *val, size_t vlen, struct wire_logpos *ret_pos);
 int store_keys_counters_decode(const void *val, size_t vlen, struct fs_counters *ret_c);
+/* -EBADMSG also if the key is missing. */
+int store_keys_load_counters(const struct fs_view *view, struct fs_counters *ret_counters);
 
 #endif

@@ -10,6 +10,7 @@
 #include "cfsd/repair/census.h"
 #include "cfsd/repair/refill.h"
 #include "cfsd/store/store_repair.h"
+#include "fs/kv/store_keys.h"
 #include "fs/kv/txn.h"
 #include "fs/ops/content.h"
 #include "tests/lib/mem.h"
@@ -188,6 +189,51 @@ Test(refill, a_name_stays_if_the_other_replica_may_have_lost_it)
 {
 	refill_after_removal(1);
 	cr_assert_eq(look_up("file"), 0);
+}
+
+static void put_empty_file(struct meta *m, const char *name, struct inode file)
+{
+	struct txn t = { 0 };
+
+	file.mode = S_IFREG;
+	file.nlink = 1;
+	inode_save(&t, &file);
+	dentry_save(&t, INODE_ROOT, name, file.ino, S_IFREG);
+	store_keys_put_counters(&t.meta, &(struct fs_counters){ .next_ino = file.ino + 1 });
+	cr_assert_eq(meta_commit(m, &t.meta, false), 0);
+	txn_release(&t);
+}
+
+/* Under a primary whose clock is behind, the next inode has taken the name "file" from INO. */
+static void check_later_file_stays(bool was_renamed)
+{
+	struct inode root = { .ino = INODE_ROOT, .mode = S_IFDIR, .nlink = 2, .size = 1 };
+	const struct fs_view view = meta_view(ours);
+	struct txn t = { 0 };
+	struct dentry d;
+
+	put_file(theirs, 1, NULL);
+	put_empty_file(theirs, "file", (struct inode){ .ino = INO, .btime = 9, .ctime = 9 });
+	if (was_renamed)
+		put_empty_file(theirs, "temporary", (struct inode){ .ino = INO + 1 });
+	put_empty_file(ours, "file", (struct inode){ .ino = INO + 1, .change = 1, .ctime = 2 });
+	root.change = 2;
+	inode_save(&t, &root);
+	cr_assert_eq(meta_commit(ours, &t.meta, false), 0);
+	txn_release(&t);
+	refill_with(KEYS_WHOLE, true);
+	cr_assert_eq(dentry_load(&view, INODE_ROOT, "file", &d), 0);
+	cr_assert_eq(d.ino, INO + 1);
+}
+
+Test(refill, a_new_file_keeps_its_name_whatever_the_clocks_say)
+{
+	check_later_file_stays(false);
+}
+
+Test(refill, a_renamed_file_keeps_its_name_whatever_the_clocks_say)
+{
+	check_later_file_stays(true);
 }
 
 /* Each opening turns the changes of the one before into a table. */

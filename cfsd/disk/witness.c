@@ -15,6 +15,8 @@ struct witness *witness_open(const char *path, const char *dir, uint64_t boot)
 		w->state = WITNESS_IDLE;
 	if (w->state == WITNESS_WATCHING && w->mount && mount && w->mount != mount)
 		w->state = WITNESS_LOST;
+	if (w->state != WITNESS_WATCHING)
+		w->is_connected = false;
 	w->boot = boot;
 	w->mount = mount;
 	return w;
@@ -47,6 +49,17 @@ void witness_note_position(struct witness *w, uint64_t lsn)
 {
 	if (w)
 		atomic_store_explicit(&w->lsn, lsn, memory_order_relaxed);
+}
+
+void witness_note_connected(struct witness *w, bool is_connected)
+{
+	if (w)
+		w->is_connected = is_connected;
+}
+
+bool witness_is_connected(const struct witness *w)
+{
+	return w && w->is_connected;
 }
 
 void witness_note_loss(struct witness *w)

@@ -22,6 +22,9 @@ bool witness_saw_applied(const struct witness *w, uint64_t lsn);
 /* The replica is open, and any earlier loss is recorded on its disk. */
 void witness_begin(struct witness *w, uint64_t lsn);
 void witness_note_position(struct witness *w, uint64_t lsn);
+void witness_note_connected(struct witness *w, bool is_connected);
+/* Before the first such note: the last process was killed while the replica was connected. */
+bool witness_is_connected(const struct witness *w);
 /* Any thread. */
 void witness_note_loss(struct witness *w);
 /* Everything is durable, so nothing can be lost before the next witness_begin(). */

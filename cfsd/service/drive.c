@@ -177,6 +177,7 @@ static bool next_event(struct volume *v)
 		if (run_action(v, &out.v[i], e) < 0)
 			break;
 	free(e);
+	rollback_note_role(v);
 	if (v->logged_role != repl_role(v->repl) || v->logged_epoch != repl_epoch(v->repl))
 		log_role(v);
 	return true;

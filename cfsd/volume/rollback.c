@@ -10,6 +10,7 @@
 #include "cfsd/volume/commit.h"
 #include "cfsd/volume/data_loss.h"
 #include "cfsd/store/copy_state.h"
+#include "cfsd/disk/witness.h"
 #include "cluster/identity/origin.h"
 #include "common/bytes.h"
 #include "common/file.h"
@@ -122,6 +123,8 @@ void rollback_open(struct volume *v)
 	char dir[PATH_MAX];
 
 	rb->opened_ms = volume_now_ms(v);
+	if (witness_is_connected(store_witness(v->store)))
+		rb->killed_at = store_position(v->store);
 	rb->noted = load_note(v, &rb->was_in_sync);
 	volume_post(v, (struct repl_event){ .type = REPL_EV_OPENED, .pos = rb->noted });
 	rb->is_copied = dir_of(v, dir) && origin_is_elsewhere(dir);
@@ -154,6 +157,17 @@ static void check_floor(struct volume *v)
 
 /* ---- what the administrator is told ---- */
 
+void rollback_note_role(struct volume *v)
+{
+	bool is_connected =
+		v->serves || (v->following.conn && v->following.told_free != UINT64_MAX);
+
+	if (!v->store || is_connected == v->rollback.is_connected)
+		return;
+	v->rollback.is_connected = is_connected;
+	witness_note_connected(store_witness(v->store), is_connected);
+}
+
 void rollback_confirm(struct volume *v, struct wire_logpos pos)
 {
 	if (logpos_is_before(pos, v->rollback.confirmed))
@@ -180,7 +194,8 @@ void rollback_check_member(struct volume *v, uint32_t node, const struct msg_rep
 		 "synced: check the latest changes",
 		 v->name, file_service_node(v->svc, node));
 	if (rb->node_ahead) {
-		data_loss_note(v, LOSS_RESTORED);
+		if (logpos_is_before(rb->killed_at, rb->confirmed))
+			data_loss_note(v, LOSS_RESTORED);
 		rollback_confirm(v, m->pos);
 	} else {
 		rb->node_ahead = node;

@@ -23,6 +23,8 @@ struct rollback {
 	 */
 	struct wire_logpos confirmed;
 	uint32_t node_ahead; /* the first that had more all the same; 0: none */
+	struct wire_logpos killed_at; /* where the death of cfsd cut the replica off; or zeros */
+	bool is_connected; /* as last told to the witness */
 	uint64_t opened_ms;
 	uint64_t tell_at_ms; /* when to say that the copy was compared with none; 0: never */
 	bool was_in_sync; /* by the note that the store had when it was opened */
@@ -33,6 +35,8 @@ struct rollback {
 /* The store has just been opened. */
 void rollback_open(struct volume *v);
 void rollback_tick(struct volume *v);
+/* After each event of the replication core. */
+void rollback_note_role(struct volume *v);
 /* At the server: makes a record with the note, if there is news. 0 or -errno, as commit_txn(). */
 int rollback_note_committed(struct volume *v);
 /* At the server: a replica may have been stopped and backed up, at the present position or before.
@@ -49,7 +53,8 @@ void rollback_confirm(struct volume *v, struct wire_logpos pos);
 /*
  * At the server: NODE attaches. If it has lost power, and has records that this replica lacks, an
  * fsync may have returned for them. One such replica gives a warning, because a primary that was
- * cut off has such records too. Two count as a loss of data.
+ * cut off has such records too. Two count as a loss of data, unless this replica has missed the
+ * records because its cfsd was killed: a restored machine runs on, and sees its connections end.
  */
 void rollback_check_member(struct volume *v, uint32_t node, const struct msg_repl_attach_req *m);
 

@@ -21,6 +21,11 @@ timeout 1200 "$sim" --seed 912921238
 timeout 1200 "$sim" --seed 136011935
 # A file with a damaged last block is removed while a snapshot has it.
 timeout 1200 "$sim" --seed 11141
+# Two nodes lose power with a record that the third, whose cfsd is killed, has not received.
+timeout 1200 "$sim" --seed 4779
+timeout 1200 "$sim" --seed 14822
+# A repaired replica has a later file under a name, from a primary whose clock is behind.
+timeout 1200 "$sim" --seed 17542
 # No seed picks these scenarios by itself. Short runs leave them out.
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-200 --scenario slow-drops/contents
 ((${CFS_SIM_SEEDS:-2000} < 2000)) || timeout 1200 "$sim" --seeds 1-50 --scenario corosync

@@ -12,6 +12,8 @@
 
 #include "cfsd/service/lanes.h"
 #include "cfsd/disk/disk_probe.h"
+#include "cfsd/disks/disks.h"
+#include "cfsd/store/copy_state.h"
 #include "cluster/member/cluster.h"
 #include "cluster/client/doors.h"
 #include "cluster/events/event.h"
@@ -76,17 +78,24 @@ static const char *witness_path(const struct cfsd *d, uint32_t fs, char path[409
 	return path;
 }
 
-static int try_open_store(void *ctx, uint32_t fs, enum store_how how, struct store **ret_s)
+/* As disks_open_replica(). */
+static int locate_store(struct cfsd *d, uint32_t fs, char path[PATH_MAX])
 {
-	struct cfsd *d = ctx;
-	char path[4096], witness[4096];
-	int n = snprintf(path, sizeof(path), "%s/fs", d->state_dir), r = 0;
+	int n = snprintf(path, PATH_MAX, "%s/fs", d->state_dir);
 
-	if (n < 0 || (size_t)n + 16 > sizeof(path))
+	if (n < 0 || n + 16 > PATH_MAX)
 		return -ENAMETOOLONG;
 	if (mkdir(path, 0700) < 0 && errno != EEXIST)
 		return -errno;
-	snprintf(path + n, sizeof(path) - (size_t)n, "/%u", fs);
+	snprintf(path + n, PATH_MAX - (size_t)n, "/%u", fs);
+	return d->disks ? disks_open_replica(d->disks, fs, path) : 0;
+}
+
+static int try_open_store(struct cfsd *d, uint32_t fs, const char *path, enum store_how how, struct store **ret_s)
+{
+	char witness[4096];
+	int r = 0;
+
 	if (how == STORE_REPAIRED)
 		r = store_repair_disk(path);
 	else if (how == STORE_ANEW)
@@ -101,28 +110,34 @@ static int try_open_store(void *ctx, uint32_t fs, enum store_how how, struct sto
 	return r;
 }
 
-static int probe_disk(const struct cfsd *d, uint32_t fs)
-{
-	char path[4096];
-
-	snprintf(path, sizeof(path), "%s/fs/%u", d->state_dir, fs);
-	return disk_probe(path);
-}
-
 /* The caller takes -EIO for damage. One failed access is none, and neither is an outage of the disk. */
-static int open_store(void *ctx, uint32_t fs, enum store_how how, struct store **ret_s)
+static int open_store_at(struct cfsd *d, uint32_t fs, const char *path, enum store_how how, struct store **ret_s)
 {
-	int r = how == STORE_REPAIRED ? probe_disk(ctx, fs) : 0;
+	int r = how == STORE_REPAIRED ? disk_probe(path) : 0;
 
 	if (!r)
-		r = try_open_store(ctx, fs, how, ret_s);
+		r = try_open_store(d, fs, path, how, ret_s);
 	/* Only repaired metadata can show that the intent log needs a repair too. */
 	if (r == -EBADMSG && how == STORE_REPAIRED)
-		return try_open_store(ctx, fs, how, ret_s);
+		return try_open_store(d, fs, path, how, ret_s);
 	if (r != -EIO || how != STORE_AS_IS)
 		return r;
-	r = probe_disk(ctx, fs);
-	return r < 0 ? r : try_open_store(ctx, fs, how, ret_s);
+	r = disk_probe(path);
+	return r < 0 ? r : try_open_store(d, fs, path, how, ret_s);
+}
+
+static int open_store(void *ctx, uint32_t fs, enum store_how how, struct store **ret_s)
+{
+	char path[PATH_MAX];
+	int was_lost = locate_store(ctx, fs, path);
+	int r = was_lost < 0 ? was_lost : open_store_at(ctx, fs, path, how, ret_s);
+
+	/* The leader relies on it that a lost replica is not intact again within the epoch. */
+	if (r < 0 || !was_lost || copy_state_note_lost(*ret_s) == 0)
+		return r;
+	store_close(*ret_s);
+	*ret_s = NULL;
+	return -EAGAIN;
 }
 
 static int discard_store(void *ctx, uint32_t fs)
@@ -132,6 +147,9 @@ static int discard_store(void *ctx, uint32_t fs)
 	int r;
 
 	cluster_forget_position(d->cluster, fs);
+	r = d->disks ? disks_discard_replica(d->disks, fs) : 0;
+	if (r)
+		return r < 0 ? r : 0;
 	snprintf(path, sizeof(path), "%s/fs/%u", d->state_dir, fs);
 	r = store_give_up_disk(path);
 	if (!r)
@@ -224,6 +242,8 @@ static void find_leftovers(struct cfsd *d)
 		if (id && id <= UINT32_MAX)
 			(void)BY_ID_ADD(d->leftovers, d->nr_leftovers, (uint32_t)id);
 	}
+	for (uint32_t id = 0; d->disks && (id = disks_next_replica(d->disks, id));)
+		(void)BY_ID_ADD(d->leftovers, d->nr_leftovers, id);
 }
 
 /* Once this node is a member, the copy is the file service's to remove. */
@@ -318,7 +338,8 @@ static int start_listening(struct cfsd *d)
 static int start_cluster(struct cfsd *d)
 {
 	static const struct cluster_events events = { on_config, on_lease };
-	struct cluster_conf conf = { .state_dir = d->state_dir, .site_quorum = d->site_quorum, .renew_job_lease = d->renew_job_lease };
+	struct cluster_conf conf = { .state_dir = d->state_dir, .site_quorum = d->site_quorum, .renew_job_lease = d->renew_job_lease,
+				     .measure_disks = disks_measure, .disks = d->disks };
 	int r = mailbox_new(&d->loop, &d->mailbox);
 
 	if (!r)
@@ -337,6 +358,7 @@ static int start_files(struct cfsd *d)
 		.self = d->id.id,
 		.spool_dir = d->state_dir,
 		.state_dir = d->state_dir,
+		.disks = d->disks,
 		.port_offset = PORT_FILES,
 		.expire_ms = 30000,
 		.round_ms = 600000,

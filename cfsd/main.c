@@ -25,6 +25,8 @@
 #include "cfsd/external/keepers.h"
 #include "cfsd/notify.h"
 #include "cfsd/shutdown_io.h"
+#include "cfsd/disk_service.h"
+#include "cfsd/disks/disk_admin.h"
 #include "cfsd/facts.h"
 #include "cfsd/outdated_mounts.h"
 #include "cfsd/store/reading.h"
@@ -60,6 +62,7 @@ struct program {
 	struct reporter reporter;
 	struct child *migrated, *publisher, *exitwatch;
 	struct facts facts;
+	struct disk_service disks;
 	struct event_log events;
 	struct keepers keepers;
 	struct launcher *vips;
@@ -359,6 +362,7 @@ static int start_processes(struct program *d)
 		return r;
 	keepers_init(&d->keepers, &d->cfsd.loop, d->cfsd.rpc);
 	facts_init(&d->facts, &d->cfsd.loop, d->cfsd.rpc, d->cfsd.state_dir, find_criu_problem);
+	disk_service_init(&d->disks, &d->cfsd);
 	outdated_mounts_serve(d->cfsd.rpc);
 	event_log_serve(&d->events, &d->cfsd);
 	heap_keep(&d->heap, &d->cfsd.loop);
@@ -420,6 +424,7 @@ static void on_leaving(struct cfsd *cfsd)
 	child_stop(d->publisher);
 	child_stop(d->exitwatch);
 	facts_release(&d->facts);
+	disk_service_release(&d->disks);
 	event_log_release(&d->events);
 	keepers_release(&d->keepers);
 	launcher_free(d->vips);
@@ -514,6 +519,8 @@ static int run(struct program *d)
 	if (!r)
 		r = lock_state(d);
 	if (!r)
+		r = disks_load(d->cfsd.state_dir, &d->cfsd.disks);
+	if (!r)
 		r = prepare_rdma(d);
 	if (!r)
 		r = fit_pids(&d->cfsd.id);
@@ -534,7 +541,7 @@ static int run(struct program *d)
 	d->cfsd.socket_dir = RPC_LOCAL_DIR;
 	d->cfsd.witness_dir = RPC_LOCAL_DIR "/replicas";
 	note_failed(d, stop_note_remove(d->cfsd.state_dir));
-	r = cfsd_start(&d->cfsd);
+	r = disk_admin_start(d->cfsd.disks) ?: cfsd_start(&d->cfsd);
 	if (!r)
 		r = start_processes(d);
 	if (r < 0)

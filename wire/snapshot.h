@@ -26,7 +26,10 @@ static inline bool snapshot_name_is_temporary(const char *name)
  * has that name.
  */
 enum snapshot_action {
-	/* flags of the reply: SNAPSHOT_IS_FREEING. */
+	/*
+	 * keep: nothing, or a node and the number of one of its disks. flags of the reply:
+	 * SNAPSHOT_IS_FREEING, SNAPSHOT_IS_ELSEWHERE.
+	 */
 	SNAPSHOT_LIST = 0,
 	/*
 	 * Takes name, guid, time_s (0: now) and flags. It succeeds again for the same name and
@@ -76,6 +79,8 @@ enum { SNAPSHOT_FOR_CHECKPOINT = 1 << 7 };
 enum { SNAPSHOT_WAS_AT_BASE = 1 << 0 };
 /* The space of a removed snapshot is about to come back. */
 enum { SNAPSHOT_IS_FREEING = 1 << 1 };
+/* The filesystem has no replica on that disk. */
+enum { SNAPSHOT_IS_ELSEWHERE = 1 << 2 };
 
 /*
  * snapshot_query.what. Each request does a bounded amount of work. `cursor` is empty at first and

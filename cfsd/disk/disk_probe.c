@@ -10,6 +10,7 @@
 #include "common/cleanup.h"
 #include "common/file.h"
 #include "common/log.h"
+#include "common/text_file.h"
 
 /* A whole page, because a filesystem may keep less in the inode. */
 enum { PROBE_BYTES = 4096 };
@@ -32,18 +33,20 @@ static int write_and_read(const char *path)
 	return pread(fd, page, sizeof(page), 0) < 0 ? -errno : 0;
 }
 
+int disk_probe_error(const char *dir)
+{
+	const char *path = PATH_JOIN(dir, "probe");
+	const int r = write_and_read(path);
+
+	unlink(path);
+	return r == -EIO || r == -EROFS ? r : 0;
+}
+
 int disk_probe(const char *dir)
 {
-	_cleanup_free_ char *path = NULL;
-	int r;
+	const int r = disk_probe_error(dir);
 
-	if (asprintf(&path, "%s/probe", dir) < 0) {
-		path = NULL;
-		return -ENOMEM;
-	}
-	r = write_and_read(path);
-	unlink(path);
-	if (r != -EIO && r != -EROFS)
+	if (!r)
 		return 0;
 	log_error("store",
 		  "%s: the disk fails (%s), so this replica is left as it is. Check the disk", dir,

@@ -8,5 +8,7 @@
 
 /* Writes a small file in DIR and reads it back from the disk. -EAGAIN: that gives an I/O error. */
 int disk_probe(const char *dir);
+/* The same without a log line: 0, -EIO or -EROFS. */
+int disk_probe_error(const char *dir);
 
 #endif

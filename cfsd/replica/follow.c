@@ -24,6 +24,14 @@ void follow_fail(struct volume *v)
 	volume_post(v, (struct repl_event){ .type = REPL_EV_DETACHED, .node = v->following.node });
 }
 
+static void tell_disk(struct volume *v)
+{
+	const struct msg_repl_disk_req m = { v->fs, room_io_disk_of(v, v->svc->conf.self) };
+
+	if (m.disk)
+		rpc_send(v->following.conn, MSG_repl_disk, &m);
+}
+
 static void attach_done(struct volume *v, const struct errand *e, int status, const void *msg)
 {
 	const struct msg_repl_attach_rep *rep = msg;
@@ -41,6 +49,7 @@ static void attach_done(struct volume *v, const struct errand *e, int status, co
 		ev.epoch = rep->epoch;
 		f->loss = rep->loss;
 		handover_followed(v);
+		tell_disk(v);
 	}
 	if (!status && ev.mode == REPL_MODE_COPY && repl_is_ahead_of(v->repl, ev.pos))
 		log_error("fs", "%s: the server, %s, went back in time: it lacks committed changes that this node has. "

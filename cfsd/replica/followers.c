@@ -209,6 +209,15 @@ void follower_attach(struct request *r)
 	volume_post(v, ev);
 }
 
+void follower_disk(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	struct follower *f = follower_of(v, rpc_conn_peer(conn)->node_id);
+
+	(void)rq;
+	if (f && f->conn == conn)
+		f->disk = ((const struct msg_repl_disk_req *)msg)->disk;
+}
+
 void follower_ack(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
 {
 	const struct msg_repl_ack_req *m = msg;

@@ -11,6 +11,7 @@ struct follower *follower_of(struct volume *v, uint32_t node);
 bool follower_is_there(struct volume *v, const struct follower *f);
 void follower_attach(struct request *r);
 void follower_ack(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);
+void follower_disk(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);
 void follower_refuses(struct volume *v, struct rpc_conn *conn, struct rpc_req *rq, const void *msg);
 void follower_accept(struct volume *v, const struct repl_action *a);
 /* Sends the records from FIRST to LAST. */

@@ -880,7 +880,8 @@ static void prepared(void *ctx, int status)
 int resync_start(struct volume *v, uint64_t epoch, struct wire_logpos pos)
 {
 	struct resync *rs = calloc(1, sizeof(*rs));
-	int r = rs ? spool_open(&rs->spool, v->svc->conf.spool_dir) : -ENOMEM;
+	char dir[PATH_MAX];
+	int r = rs ? spool_open(&rs->spool, volume_locate(v, dir) ? dir : v->svc->conf.spool_dir) : -ENOMEM;
 
 	/* A worker that frees data of removed inodes goes by keys that it has read. */
 	if (!r && (v->nr_workers || v->recovering))

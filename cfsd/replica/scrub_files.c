@@ -122,8 +122,8 @@ int scrub_files_step(struct volume *v, struct ldb_scrub place, scrub_files_fn *d
 	job->place.next_table = place.next_table;
 	job->place.last_table = place.last_table;
 	/* Until the replica has settled, `origin` may be right to say that it is a copy. */
-	if (v->svc->conf.state_dir && v->rollback.has_settled)
-		snprintf(job->dir, sizeof(job->dir), "%s/fs/%u", v->svc->conf.state_dir, v->fs);
+	if (v->rollback.has_settled)
+		volume_locate(v, job->dir);
 	/* The slots have no checksum. Between two records they are not needed, so they are emptied.
 	 */
 	r = place.next_table ? 0 : redo_overwrite(store_data(v->store));

@@ -18,6 +18,15 @@ static void add_up_users(const struct fs_view *view, uint64_t *bytes)
 		*bytes = blocks * QUOTA_BLOCK;
 }
 
+uint64_t usage_io_bytes(struct volume *v)
+{
+	if (v->bytes_lsn != store_position(v->store).lsn) {
+		v->bytes_lsn = store_position(v->store).lsn;
+		add_up_users(store_view(v->store), &v->bytes);
+	}
+	return v->bytes;
+}
+
 struct wire_usage usage_io_now(struct volume *v)
 {
 	struct wire_usage u = { .node = v->svc->conf.self, .fs = v->serves || v->resync ? v->fs : 0, .bytes = resync_bytes(v) };
@@ -25,11 +34,7 @@ struct wire_usage usage_io_now(struct volume *v)
 
 	if (!v->serves)
 		return u;
-	if ((is_due || !v->bytes_lsn) && v->bytes_lsn != store_position(v->store).lsn) {
-		v->bytes_lsn = store_position(v->store).lsn;
-		add_up_users(store_view(v->store), &v->bytes);
-	}
-	u.bytes = v->bytes;
+	u.bytes = is_due || !v->bytes_lsn ? usage_io_bytes(v) : v->bytes;
 	u.files = store_view(v->store)->counters.nr_inodes;
 	meter_read(&v->meter, &u);
 	return u;

@@ -7,5 +7,7 @@
 
 /* As wire/types.def says; its fs is 0 unless the volume serves or is being copied. */
 struct wire_usage usage_io_now(struct volume *v);
+/* What the files of an intact replica count for in quotas. */
+uint64_t usage_io_bytes(struct volume *v);
 
 #endif

@@ -10,6 +10,8 @@
 #include "cfsd/quota/cap_io.h"
 #include "cfsd/replica/copy_serve.h"
 #include "cfsd/replica/donors.h"
+#include "cfsd/disks/disks.h"
+#include "cfsd/service/disk_io.h"
 #include "cfsd/service/drive.h"
 #include "cfsd/clients/fence.h"
 #include "cfsd/replica/follow.h"
@@ -64,6 +66,7 @@ static const struct message_kind kinds[] = {
 	{ .type = MSG_replica_read, .handle = copy_serve_replica },
 	{ .type = MSG_donor_keys, .handle = donors_serve_keys },
 	{ .type = MSG_repl_ack, .handle = follower_ack },
+	{ .type = MSG_repl_disk, .handle = follower_disk },
 	{ .type = MSG_repl_refuse, .handle = follower_refuses },
 	{ .type = MSG_repl_record, .handle = follow_record },
 	{ .type = MSG_repl_sync, .handle = sync_serve },
@@ -184,7 +187,13 @@ static bool is_to_be_opened(struct file_service *svc, const struct config_fs *fs
 {
 	const struct retry *t = BY_ID_FIND(svc->retries, svc->nr_retries, fs->id);
 
-	return config_fs_is_member(fs, svc->conf.self) && (!t || t->epoch != fs->epoch || uv_now(svc->conf.loop) >= t->at_ms);
+	if (!config_fs_is_member(fs, svc->conf.self))
+		return false;
+	if (disks_are_managed(svc->conf.disks) && disk_io_poll(svc, fs) != DISK_IO_OPEN) {
+		(void)BY_ID_ADD(svc->retries, svc->nr_retries, fs->id);
+		return false;
+	}
+	return !t || t->epoch != fs->epoch || uv_now(svc->conf.loop) >= t->at_ms;
 }
 
 static void volume_config(struct file_service *svc, const struct config_fs *fs)
@@ -207,7 +216,7 @@ static bool is_needless(struct file_service *svc, uint32_t id)
 
 	if (fs ? config_fs_is_member(fs, svc->conf.self) : !config_fs_was_destroyed(svc->config, id))
 		return false;
-	return svc->host.is_current && svc->host.is_current(svc->host.ctx, svc->config->version);
+	return !disk_io_is_closing(svc, id) && svc->host.is_current && svc->host.is_current(svc->host.ctx, svc->config->version);
 }
 
 /* What cannot be removed now is tried again, as what cannot be opened is. */
@@ -237,11 +246,37 @@ static void discard_needless(struct file_service *svc)
 	}
 }
 
+static bool takes(const struct file_service *svc, uint32_t fs)
+{
+	return !svc->conf.takes || svc->conf.takes(svc->host.ctx, fs);
+}
+
+/* A replica that waits for its disk gets a retry without a pause. True: one waits only for a moment. */
+static bool poll_disks(struct file_service *svc)
+{
+	bool is_busy = false;
+
+	disk_io_finish(svc, false);
+	for (size_t i = 0; i < svc->config->nr_fs; i++) {
+		const struct config_fs *fs = &svc->config->fs[i];
+		bool is_ours = takes(svc, fs->id) && config_fs_is_member(fs, svc->conf.self);
+		enum disk_verdict verdict = is_ours ? disk_io_poll(svc, fs) : DISK_IO_OPEN;
+		struct retry *t = verdict == DISK_IO_OPEN ? NULL : BY_ID_ADD(svc->retries, svc->nr_retries, fs->id);
+
+		if (t)
+			*t = (struct retry){ .fs = fs->id };
+		is_busy |= verdict == DISK_IO_BUSY;
+	}
+	return is_busy;
+}
+
 static void try_again(uv_timer_t *timer)
 {
 	struct file_service *svc = timer->data;
 	struct volume *v, *next;
 
+	if (disks_are_managed(svc->conf.disks) && poll_disks(svc))
+		uv_timer_start(timer, try_again, LEAVE_LOOK_MS, RETRY_FIRST_MS);
 	discard_needless(svc);
 	DL_FOREACH_SAFE(svc->volumes, v, next) {
 		/* The host's answer to a change still needs the volume. */
@@ -266,7 +301,7 @@ void file_service_config(struct file_service *svc, const struct config *c)
 {
 	config_set(&svc->config, c);
 	for (size_t i = 0; i < c->nr_fs; i++)
-		if (!svc->conf.takes || svc->conf.takes(svc->host.ctx, c->fs[i].id))
+		if (takes(svc, c->fs[i].id))
 			volume_config(svc, &c->fs[i]);
 	wish_config(svc);
 	if (!svc->leaving && !uv_is_active((uv_handle_t *)&svc->timer))
@@ -363,6 +398,7 @@ void file_service_free(struct file_service *svc)
 	svc->stopping = true;
 	while (svc->volumes)
 		drive_end(svc->volumes);
+	disk_io_finish(svc, true);
 	readers_free(svc->readers);
 	reading_tables_free(svc->tables);
 	wish_refuse_all(svc);

@@ -49,7 +49,12 @@ static struct space_search *search_of(const struct volume *v)
 
 static bool ask(struct volume *v, uint32_t fs, enum snapshot_action action, struct errand e)
 {
-	const struct msg_snapshot_control_req req = { .action = (uint8_t)action, .name = "" };
+	const uint32_t node = room_io_fullest_node(v);
+	const struct msg_snapshot_control_req req = {
+		.action = (uint8_t)action,
+		.name = "",
+		.keep = { .n = 2, .v = { node, room_io_disk_of(v, node) } },
+	};
 
 	e.timeout_ms = ANSWER_MS;
 	e.number = fs;
@@ -101,7 +106,8 @@ static void on_table(struct volume *v, const struct errand *e, int status, const
 	struct space_search *s = search_of(v);
 	struct snapshot_table table;
 
-	if (!status && !snapshot_table_decode(rep->table, &table)) {
+	if (!status && !(rep->flags & SNAPSHOT_IS_ELSEWHERE) &&
+	    !snapshot_table_decode(rep->table, &table)) {
 		consider(s, (uint32_t)e->number, &table);
 		s->is_freeing |= rep->flags & SNAPSHOT_IS_FREEING;
 	}

@@ -64,6 +64,7 @@ struct data {
 	const struct data_ops *ops;
 	atomic_bool unreadable; /* something could not be read: damaged */
 	atomic_bool has_failed_sync; /* so a later one may succeed for pages that were never written */
+	struct data_changes *_Atomic changes; /* while the replica is copied to another disk; else NULL */
 };
 
 bool data_is_zero(const void *bytes, size_t len);
@@ -79,5 +80,8 @@ int data_remove_some(struct data *d, uint64_t ino);
 ssize_t data_copy(struct data *d, uint64_t from, uint64_t from_off, uint64_t ino, uint64_t off, size_t len);
 
 int data_file_open(const char *dir, struct data **ret_d);
+/* The backing file of INO, below that directory. */
+enum { DATA_PATH_LEN = 32 };
+void data_file_path(uint64_t ino, char ret_path[DATA_PATH_LEN]);
 
 #endif

@@ -28,6 +28,7 @@
 #include <uthash.h>
 
 #include "cfsd/store/data.h"
+#include "cfsd/store/data_changes.h"
 #include "common/array.h"
 #include "common/cleanup.h"
 #include "common/dir.h"
@@ -37,7 +38,7 @@
 #include "common/disk/uncached.h"
 #include "fs/inode/inode.h"
 
-enum { OPEN_MAX_FILES = 256, PATH_LEN = 32 };
+enum { OPEN_MAX_FILES = 256, PATH_LEN = DATA_PATH_LEN };
 /* So many pieces of a file are freed in a moment, also by a disk that is told of each (mount option discard). */
 enum { SPAN_PIECES = 16 };
 /* stream_out(): a write of so much is a large piece, and so much of a file's end stays in memory. */
@@ -84,7 +85,7 @@ struct data_file {
 	uint64_t total, free;
 };
 
-static void file_path(uint64_t ino, char ret_path[PATH_LEN])
+void data_file_path(uint64_t ino, char ret_path[PATH_LEN])
 {
 	snprintf(ret_path, PATH_LEN, "%02x/%016" PRIx64, (unsigned int)(ino & 0xff), ino);
 }
@@ -95,7 +96,7 @@ static int file_open_fd(struct data_file *d, uint64_t ino, bool create)
 	char path[PATH_LEN];
 	int fd;
 
-	file_path(ino, path);
+	data_file_path(ino, path);
 	fd = openat(d->dir, path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
 	if (fd >= 0 || errno != ENOENT || !create)
 		return fd < 0 ? -errno : fd;
@@ -263,7 +264,7 @@ static ssize_t file_read_disk(struct data *data, uint64_t ino, void *buf, size_t
 	char path[PATH_LEN];
 	ssize_t n;
 
-	file_path(ino, path);
+	data_file_path(ino, path);
 	n = uncached_read(((struct data_file *)data)->dir, path, buf, len, off);
 	if (n != -ENOENT)
 		return n;
@@ -334,6 +335,7 @@ static int file_write(struct data *data, uint64_t ino, const void *buf, size_t l
 	}
 	if (!r && ino)
 		stream_out(f->fd, off, len);
+	data_changes_note(data->changes, ino, off, off + len);
 	file_put(d, f);
 	LOCK_SCOPE(&d->lock);
 	d->written += len;
@@ -362,6 +364,7 @@ static size_t file_copy(struct data *data, uint64_t from, uint64_t from_off, uin
 		return 0;
 	if (!file_get(d, ino, true, &target)) {
 		done = copy_bytes(source->fd, from_off, target->fd, off, len);
+		data_changes_note(data->changes, ino, off, off + len);
 		file_put(d, target);
 	}
 	file_put(d, source);
@@ -393,6 +396,7 @@ static int file_truncate(struct data *data, uint64_t ino, uint64_t size)
 	if (r < 0)
 		return r == -ENOENT ? 0 : r;
 	r = ftruncate(f->fd, (off_t)size) < 0 ? -errno : 0;
+	data_changes_note(data->changes, ino, size, DATA_TO_END);
 	file_put(d, f);
 	return r;
 }
@@ -436,6 +440,7 @@ static int file_punch(struct data *data, uint64_t ino, uint64_t off, uint64_t le
 		atomic_store(&d->no_holes, true);
 		r = zero_range(f->fd, off, len);
 	}
+	data_changes_note(data->changes, ino, off, off + len);
 	file_put(d, f);
 	return r;
 }
@@ -462,6 +467,7 @@ static int file_reserve(struct data *data, uint64_t ino, uint64_t off, uint64_t 
 	while (r == -EINTR);
 	if (r == -EOPNOTSUPP)
 		r = extend(f->fd, off + len);
+	data_changes_note(data->changes, ino, off, off + len);
 	file_put(d, f);
 	LOCK_SCOPE(&d->lock);
 	d->asked_ms = 0; /* there is less room now */
@@ -477,12 +483,13 @@ static int file_remove(struct data *data, uint64_t ino)
 
 	if (r < 0)
 		return r == -ENOENT ? 0 : r;
-	file_path(ino, path);
+	data_file_path(ino, path);
 	pthread_mutex_lock(&d->lock);
 	r = unlinkat(d->dir, path, 0) < 0 && errno != ENOENT ? -errno : 0;
 	if (!r && !f->detached)
 		file_detach(d, f);
 	pthread_mutex_unlock(&d->lock);
+	data_changes_note(data->changes, ino, 0, DATA_TO_END);
 	file_put(d, f);
 	LOCK_SCOPE(&d->lock);
 	d->asked_ms = 0; /* there is room again */
@@ -524,7 +531,7 @@ static int sync_directory(struct data_file *d, uint64_t ino)
 	pthread_mutex_unlock(&d->lock);
 	if (!needed)
 		return 0;
-	file_path(ino, path);
+	data_file_path(ino, path);
 	path[2] = 0;
 	_cleanup_close_ int fd = openat(d->dir, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
@@ -565,7 +572,7 @@ static int file_open_async(struct data *data, uint64_t ino)
 {
 	char path[PATH_LEN];
 
-	file_path(ino, path);
+	data_file_path(ino, path);
 	return async_write_open(((struct data_file *)data)->dir, path);
 }
 
@@ -580,7 +587,7 @@ static uint64_t file_blocks(struct data *data, uint64_t ino)
 	HASH_FIND(hh, d->files, &ino, sizeof(ino), f);
 	if (f)
 		return fstat(f->fd, &st) < 0 ? 0 : (uint64_t)st.st_blocks;
-	file_path(ino, path);
+	data_file_path(ino, path);
 	return fstatat(d->dir, path, &st, AT_SYMLINK_NOFOLLOW) < 0 ? 0 : (uint64_t)st.st_blocks;
 }
 

@@ -112,9 +112,8 @@ static void distrust(struct volume *v)
 
 static bool dir_of(const struct volume *v, char dir[PATH_MAX])
 {
-	const char *state_dir = v->svc->conf.state_dir;
-
-	return state_dir && snprintf(dir, PATH_MAX, "%s/fs/%u", state_dir, v->fs) < PATH_MAX;
+	volume_locate(v, dir);
+	return *dir;
 }
 
 void rollback_open(struct volume *v)
@@ -159,8 +158,8 @@ static void check_floor(struct volume *v)
 
 void rollback_note_role(struct volume *v)
 {
-	bool is_connected =
-		v->serves || (v->following.conn && v->following.told_free != UINT64_MAX);
+	bool is_connected = v->serves ||
+			    (v->following.conn && v->following.told_free != UINT64_MAX);
 
 	if (!v->store || is_connected == v->rollback.is_connected)
 		return;

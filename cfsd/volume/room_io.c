@@ -102,14 +102,28 @@ static struct left_full *find_left(struct volume *v, uint32_t node)
 	return NULL;
 }
 
+uint32_t room_io_disk_of(struct volume *v, uint32_t node)
+{
+	const struct left_full *l = find_left(v, node);
+	char dir[PATH_MAX];
+
+	if (node == v->svc->conf.self)
+		return volume_locate(v, dir);
+	for (size_t i = 0; i < v->nr_followers; i++)
+		if (v->followers[i].node == node)
+			return l && v->followers[i].attach ? l->disk : v->followers[i].disk;
+	return l ? l->disk : UINT32_MAX;
+}
+
 static void note_left(struct volume *v, uint32_t node)
 {
 	struct left_full *l = find_left(v, node);
+	uint32_t disk = room_io_disk_of(v, node);
 
 	if (!l && v->nr_left_full < CONFIG_MEMBERS_MAX)
 		l = &v->left_full[v->nr_left_full++];
 	if (l)
-		*l = (struct left_full){ node, room_io_free_here(v) };
+		*l = (struct left_full){ node, room_io_free_here(v), disk };
 }
 
 static void leave(struct volume *v, uint32_t node)

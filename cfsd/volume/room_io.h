@@ -10,6 +10,8 @@ void room_io_measure(const struct volume *v, uint64_t *ret_total, uint64_t *ret_
 int room_io_space(void *ctx, struct room_left *ret_left);
 uint64_t room_io_free_here(const struct volume *v);
 uint32_t room_io_fullest_node(const struct volume *v);
+/* The number of the disk that has the replica of NODE; UINT32_MAX: unknown. */
+uint32_t room_io_disk_of(struct volume *v, uint32_t node);
 /* A member that has no room for BYTES leaves, when the others have plenty. 1: one does, at the pump's next step; 0: none;
    -EREMCHG: it is this one, and another shall serve. */
 int room_io_make_way(struct volume *v, uint64_t bytes);

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <utlist.h>
 
+#include "cfsd/disks/disks.h"
 #include "cfsd/store/copy_state.h"
 #include "cluster/config/times.h"
 #include "common/log.h"
@@ -28,6 +29,17 @@ struct volume *volume_find(struct file_service *svc, uint32_t fs)
 		if (v->fs == fs)
 			return v;
 	return NULL;
+}
+
+uint32_t volume_locate(const struct volume *v, char ret_dir[PATH_MAX])
+{
+	const struct file_service_conf *conf = &v->svc->conf;
+
+	if (conf->disks)
+		return disks_find_replica(conf->disks, v->fs, ret_dir);
+	if (!conf->state_dir || snprintf(ret_dir, PATH_MAX, "%s/fs/%u", conf->state_dir, v->fs) >= PATH_MAX)
+		*ret_dir = '\0';
+	return DISK_OF_STATE;
 }
 
 const char *file_service_node(const struct file_service *svc, uint32_t node)

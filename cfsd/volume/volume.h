@@ -116,6 +116,7 @@ struct follower {
 	bool copies;		/* everything, and acknowledges nothing before it is through */
 	uint64_t free;		/* bytes it could still take at `acked` */
 	uint64_t total;		/* the size of its disk; 0: unknown */
+	uint32_t disk;		/* the number of that disk on its node */
 	bool asked;		/* by a ping (sync.c) */
 };
 
@@ -123,6 +124,7 @@ struct follower {
 struct left_full {
 	uint32_t node;
 	uint64_t here;
+	uint32_t disk;
 };
 
 /* The passage between serving and following. */
@@ -205,6 +207,7 @@ struct volume {
 	char name[CONFIG_NAME_MAX];
 	unsigned refs; /* the service's, and one for every errand */
 	bool closed;
+	uint64_t close_by_ms; /* disk_io.c waits so long for a handover; 0: it does not */
 
 	/* what is to be done */
 	struct volume_event *events;
@@ -290,6 +293,7 @@ struct file_service {
 	struct file_service_host host;
 	const struct config *config; /* NULL before the first */
 	struct volume *volumes;
+	struct volume *closing; /* disk_io.h */
 	struct reading_tables *tables;
 	struct readers *readers;
 	struct service_door *doors; /* contexts of the handlers */
@@ -312,6 +316,8 @@ void volume_halt(struct volume *v);
 void volume_close(struct volume *v);
 void volume_unref(struct volume *v);
 struct volume *volume_find(struct file_service *svc, uint32_t fs);
+/* The replica's directory, or "" if it has none. Returns the number of its disk. */
+uint32_t volume_locate(const struct volume *v, char ret_dir[PATH_MAX]);
 /* Closes the store and opens it as HOW says, or as IF_DAMAGED does. -EBUSY while workers use it. After any other error there
    is no store: the caller returns to the pump, which halts the volume, and the service makes a new one later. */
 int volume_reopen(struct volume *v, enum store_how how, enum store_how if_damaged);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "cluster/config/config_recover.h"
+#include "cluster/identity/disk_table.h"
 #include "cluster/identity/state_dir.h"
 #include "cluster/raft/raft_store.h"
 #include "common/bytes.h"
@@ -111,10 +112,10 @@ static int move_replica(const char *from_dir, const char *name, const char *to_d
 }
 
 /* cfsd would delete them, but `cfs export` may still get files out of them. */
-static int set_unused_replicas_aside(const char *state_dir, const struct config *c)
+static int set_aside_on_disk(const char *disk, const struct config *c)
 {
-	_cleanup_free_ char *from = file_join(state_dir, "fs");
-	_cleanup_free_ char *to = file_join(state_dir, RECOVERY_UNUSED);
+	_cleanup_free_ char *from = file_join(disk, "fs");
+	_cleanup_free_ char *to = file_join(disk, RECOVERY_UNUSED);
 	_cleanup_dir_ DIR *dir = from && to ? file_open_dir(from) : NULL;
 	const struct dirent *e;
 	int r;
@@ -128,6 +129,29 @@ static int set_unused_replicas_aside(const char *state_dir, const struct config 
 			break;
 	}
 	return r < 0 ? r : file_sync_dir(from);
+}
+
+/* A failed disk leaves the table, so that nothing on it is deleted if it returns. */
+static int set_unused_replicas_aside(const char *state_dir, const struct config *c)
+{
+	DISK_TABLE_SCOPE(t);
+	const int has_table = disk_table_load(state_dir, &t);
+	int r = has_table < 0 ? has_table : 0;
+
+	for (uint32_t disk = 0; !r && disk < DISKS_MAX; disk++) {
+		if (!disk_label_check(&t.disks[disk])) {
+			r = *t.disks[disk].dir ? set_aside_on_disk(t.disks[disk].dir, c) : 0;
+			continue;
+		}
+		t.disks[disk] = (struct disk_entry){ 0 };
+		t.disks[DISK_OF_STATE].is_retired = false;
+		for (size_t i = 0; i < t.nr_places; i++) {
+			t.places[i].old_disks &= ~DISK_BIT(disk);
+			if (t.places[i].disk == disk)
+				t.places[i].disk = DISK_NONE;
+		}
+	}
+	return r || !has_table ? r : disk_table_save(&t);
 }
 
 /* ---- certificates ---- */

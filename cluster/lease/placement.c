@@ -114,6 +114,11 @@ static uint32_t pick_newcomer(const struct placement *p, const struct config_fs 
 	return best ? best->id : 0;
 }
 
+uint32_t placement_replacement(const struct placement *p, const struct config_fs *fs)
+{
+	return fs->nr_members < CONFIG_MEMBERS_MAX ? pick_newcomer(p, fs, true) : 0;
+}
+
 /* The copies to be rebuilt. That needs a source, and no other nodes than an administrator has named. */
 static size_t nr_lost(const struct placement *p, const struct config_fs *fs)
 {

@@ -52,6 +52,8 @@ struct placement_step placement_next(struct placement *p, const struct config_fs
 size_t placement_due(const struct placement *p, const struct config_fs *fs);
 /* Is all as it was asked for, and every copy in sync? */
 bool placement_is_settled(const struct placement *p, const struct config_fs *fs);
+/* The node that could take over a replica of FS now; 0: none. */
+uint32_t placement_replacement(const struct placement *p, const struct config_fs *fs);
 /* Who should serve a new filesystem: one of the NR nodes AMONG, or of all if NR is 0. 0: none is up and has room. */
 uint32_t placement_first_server(const struct placement *p, const uint32_t *among, size_t nr);
 

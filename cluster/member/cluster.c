@@ -282,6 +282,8 @@ static struct cluster *make(const struct cluster_conf *conf)
 	cl->times = conf->times.heartbeat_ms ? conf->times : (struct cluster_times)CLUSTER_TIMES_DEFAULT;
 	cl->site.source = conf->site_quorum;
 	cl->renew_job_lease = conf->renew_job_lease;
+	cl->measure_disks = conf->measure_disks;
+	cl->disks = conf->disks;
 	cl->config = config_new();
 	cl->applied = config_new();
 	cl->state_dir = strdup(conf->state_dir);

@@ -26,6 +26,9 @@ struct cluster_conf {
 	struct site_quorum_source site_quorum;
 	/* May be NULL. On the cluster thread: the node may run its declared jobs until then. */
 	void (*renew_job_lease)(uint32_t epoch, uint64_t until_ms);
+	/* May be NULL. On a worker: the space for replicas. False: that of the state directory. */
+	bool (*measure_disks)(void *disks, uint64_t *ret_used, uint64_t *ret_size);
+	void *disks;
 };
 
 struct cluster_events {

@@ -169,6 +169,8 @@ struct cluster {
 	struct deferred *deferred;
 
 	void (*renew_job_lease)(uint32_t epoch, uint64_t until_ms);
+	bool (*measure_disks)(void *disks, uint64_t *ret_used, uint64_t *ret_size);
+	void *disks;
 
 	/* site_quorum_io.c */
 	struct {

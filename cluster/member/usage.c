@@ -122,9 +122,10 @@ static void measured(void *arg)
 static void measure(void *arg)
 {
 	struct measure *m = arg;
+	bool is_known = m->cl->measure_disks && m->cl->measure_disks(m->cl->disks, &m->disk.bytes, &m->disk.size);
 	struct statvfs st;
 
-	if (statvfs(m->cl->state_dir, &st) == 0)
+	if (!is_known && statvfs(m->cl->state_dir, &st) == 0)
 		m->disk = (struct wire_usage){ .bytes = (st.f_blocks - st.f_bavail) * st.f_frsize, .size = st.f_blocks * st.f_frsize };
 	if (worker_back(m->cl->worker, measured, m) < 0)
 		free(m);

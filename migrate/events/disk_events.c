@@ -7,22 +7,19 @@
 #include "common/log.h"
 #include "migrate/events/events.h"
 
-/* The gap between the two limits keeps a disk near 90 % from giving an event at each look. */
-enum { LOOK_MS = 3000, RECOVERED_PERCENT = 85 };
+enum { LOOK_MS = 3000 };
 
 static void look(uv_timer_t *timer)
 {
 	struct service *svc = timer->data;
 	struct events *ev = svc->events;
-	const unsigned limit = ev->is_disk_filling ? RECOVERED_PERCENT : DISK_FILLING_PERCENT;
 	struct event_draft d;
 	struct statvfs st;
 	bool is_filling;
 
 	if (statvfs(svc->conf.state_dir, &st) < 0)
 		return;
-	is_filling = disk_use_exceeds(st.f_blocks - st.f_bavail, st.f_blocks, limit) ||
-		     disk_use_exceeds(st.f_files - st.f_favail, st.f_files, limit);
+	is_filling = disk_is_filling(&st, ev->is_disk_filling);
 	if (is_filling == ev->is_disk_filling)
 		return;
 	ev->is_disk_filling = is_filling;

@@ -34,7 +34,7 @@ cfsd: fs cluster wire common
 	cfsd/replica
 	cfsd/volume
 	cfsd/core
-	cfsd/repair cfsd/readonly
+	cfsd/repair cfsd/readonly cfsd/disks
 	cfsd/store
 	cfsd/disk
 fuse: fs cluster wire common

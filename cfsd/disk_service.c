@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/disk_service.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cfsd/disks/disk_admin.h"
+#include "cluster/member/cluster.h"
+#include "common/cleanup.h"
+#include "common/log.h"
+#include "wire/rpc/rpc.h"
+
+enum { LOOK_MS = 1000 };
+
+static void evicted(void *ctx, int status)
+{
+	(void)status; /* the next look tries again */
+	((struct disk_service *)ctx)->is_evicting = false;
+}
+
+static void evict(struct disk_service *s, const struct cmd_fs_place *cmd)
+{
+	const struct config *c = s->cfsd->config;
+	struct wire_writer w;
+
+	wire_writer_init(&w);
+	if (!config_cmd_encode(&w, CMD_fs_place, cmd)) {
+		const struct wire_blob command = wire_blob_of(&w);
+
+		log_info("disk",
+			 "%s: no disk of this node has space for the replica, so %s gets it",
+			 config_fs_by_id(c, cmd->fs)->name, config_node_by_id(c, cmd->add)->name);
+		s->is_evicting = true;
+		cluster_order(s->cfsd->cluster, &command, evicted, s);
+	}
+	wire_writer_release(&w);
+}
+
+static void look(uv_timer_t *timer)
+{
+	struct disk_service *s = timer->data;
+	struct cfsd *d = s->cfsd;
+	const struct config_node *self = d->config ? config_node_by_id(d->config, d->id.id) : NULL;
+	struct event_draft draft;
+	struct cmd_fs_place cmd;
+
+	if (!self)
+		return;
+	while (disk_report_event(d->disks, &s->told, self->name, &draft))
+		d->happened(d, &draft.event);
+	if (!s->is_evicting && disk_report_eviction(d->disks, d->config, self->id, &cmd))
+		evict(s, &cmd);
+}
+
+static void start_looking(struct disk_service *s)
+{
+	if (disks_are_managed(s->cfsd->disks))
+		uv_timer_start(&s->timer, look, LOOK_MS, LOOK_MS);
+}
+
+static void answer(struct cfsd *d, struct rpc_req *rq, const char *refusal, const char *dir)
+{
+	json_auto_t *disks = disk_report_json(d->disks, d->config, d->id.id);
+	_cleanup_free_ char *text = json_dumps(disks, JSON_COMPACT);
+	const struct msg_disk_control_rep rep = { refusal ?: "",
+						  dir,
+						  { text, text ? (uint32_t)strlen(text) : 0 } };
+
+	rpc_reply(rq, text ? 0 : -ENOMEM, &rep);
+}
+
+static void change(uv_work_t *work)
+{
+	struct disk_service *s = work->data;
+
+	s->refusal = s->action == DISK_ADD ? disk_admin_add(s->cfsd->disks, s->dir) :
+					     disk_admin_remove(s->cfsd->disks, s->dir);
+}
+
+static void changed(uv_work_t *work, int cancelled)
+{
+	struct disk_service *s = work->data;
+
+	(void)cancelled;
+	if (!s->rq)
+		return;
+	answer(s->cfsd, TAKE_PTR(s->rq), s->refusal, s->dir);
+	start_looking(s);
+}
+
+static const char *check(const struct disk_service *s, const struct msg_disk_control_req *m)
+{
+	if (s->cfsd->config->level < DISKS_LEVEL)
+		return "several disks need cluster level 9: run cfs upgrade";
+	if (m->dir[0] != '/')
+		return "the path of another node's disk must begin with /";
+	return s->rq ? "another cfs disk command waits for a disk of this node: try again" : NULL;
+}
+
+static void on_control(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, const void *msg)
+{
+	const struct msg_disk_control_req *m = msg;
+	struct disk_service *s = ctx;
+	const char *refusal;
+
+	(void)conn;
+	if (!s->cfsd->config || m->action > DISK_REMOVE) {
+		rpc_reply(rq, s->cfsd->config ? -EINVAL : -EAGAIN, NULL);
+		return;
+	}
+	refusal = m->action == DISK_LIST ? "" : check(s, m);
+	if (refusal) {
+		answer(s->cfsd, rq, refusal, "");
+		return;
+	}
+	s->rq = rq;
+	s->action = (enum disk_action)m->action;
+	snprintf(s->dir, sizeof(s->dir), "%s", m->dir);
+	uv_queue_work(&s->cfsd->loop, &s->work, change, changed);
+}
+
+void disk_service_init(struct disk_service *s, struct cfsd *cfsd)
+{
+	*s = (struct disk_service){ .cfsd = cfsd, .work.data = s };
+	uv_timer_init(&cfsd->loop, &s->timer);
+	s->timer.data = s;
+	rpc_handle(cfsd->rpc, MSG_disk_control, on_control, s);
+	start_looking(s);
+}
+
+void disk_service_release(struct disk_service *s)
+{
+	rpc_handle(s->cfsd->rpc, MSG_disk_control, NULL, NULL);
+	if (s->rq)
+		rpc_reply(TAKE_PTR(s->rq), -ESHUTDOWN, NULL);
+	uv_close((uv_handle_t *)&s->timer, NULL);
+}

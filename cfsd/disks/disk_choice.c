@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "cfsd/disks/disk_choice.h"
+
+#include <sys/param.h>
+
+#define MARGIN_MIN (UINT64_C(48) << 20)
+#define MARGIN_MAX (UINT64_C(2) << 30)
+
+/*
+ * A replica leaves a disk that is CROWDED, if it takes at least WORTH of that disk, and if the
+ * target is then emptier by GAIN than the source was. So no move is ever worth undoing.
+ */
+enum { CROWDED_PERCENT = 60, WORTH_PERCENT = 1, GAIN_PERCENT = 15 };
+
+uint64_t disk_choice_margin(uint64_t size)
+{
+	return MIN(MAX(size / 10, MARGIN_MIN), MARGIN_MAX);
+}
+
+static bool fits(const struct disk_space *d, uint64_t bytes)
+{
+	return d->takes_replicas && d->free > bytes &&
+	       d->free - bytes > disk_choice_margin(d->size);
+}
+
+uint32_t disk_choose(const struct disk_space disks[DISKS_MAX], uint64_t bytes)
+{
+	uint32_t best = DISK_NONE;
+	uint64_t enough;
+
+	for (uint32_t i = 0; i < DISKS_MAX; i++)
+		if (fits(&disks[i], bytes) &&
+		    (best == DISK_NONE || disks[i].free > disks[best].free))
+			best = i;
+	if (best == DISK_NONE)
+		return best;
+	enough = disks[best].free / 4 * 3;
+	for (uint32_t i = 0; i < DISKS_MAX; i++)
+		if (fits(&disks[i], bytes) && disks[i].free >= enough &&
+		    disks[i].nr_replicas < disks[best].nr_replicas)
+			best = i;
+	return best;
+}
+
+static double percent_with(const struct disk_space *d, uint64_t bytes)
+{
+	return d->size ? 100 * (double)(d->size - d->free + bytes) / (double)d->size : 0;
+}
+
+uint32_t disk_choose_emptier(const struct disk_space disks[DISKS_MAX], uint32_t from,
+			     uint64_t bytes)
+{
+	double limit = percent_with(&disks[from], 0);
+	uint32_t best = DISK_NONE;
+
+	if (limit < CROWDED_PERCENT || bytes < disks[from].size / 100 * WORTH_PERCENT)
+		return DISK_NONE;
+	limit -= GAIN_PERCENT;
+	/* A small empty disk would leave the replica less space to grow than it has. */
+	for (uint32_t i = 0; i < DISKS_MAX; i++) {
+		if (!fits(&disks[i], bytes) || percent_with(&disks[i], bytes) > limit ||
+		    disks[i].free - bytes <= disks[from].free)
+			continue;
+		limit = percent_with(&disks[i], bytes);
+		best = i;
+	}
+	return best;
+}

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Which of a node's disks should have a replica. Pure. */
+#ifndef CFS_CFSD_DISK_CHOICE_H
+#define CFS_CFSD_DISK_CHOICE_H
+
+#include "cluster/identity/disk_table.h"
+
+struct disk_space {
+	uint64_t size, free;
+	unsigned nr_replicas;
+	bool takes_replicas;
+};
+
+/* What a move leaves free on a disk of SIZE: more than the stores there keep in reserve. */
+uint64_t disk_choice_margin(uint64_t size);
+/* Of the disks with nearly the most free space, that with the fewest replicas; or DISK_NONE. */
+uint32_t disk_choose(const struct disk_space disks[DISKS_MAX], uint64_t bytes);
+/* Where a replica should go because disk FROM is much fuller; DISK_NONE: it stays. */
+uint32_t disk_choose_emptier(const struct disk_space disks[DISKS_MAX], uint32_t from,
+			     uint64_t bytes);
+
+#endif

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A node's disks as the file service uses them. See docs/design/disks.md. Any thread. They are
+ * never freed, because a thread that waits for a dead disk cannot be ended.
+ */
+#ifndef CFS_CFSD_DISKS_H
+#define CFS_CFSD_DISKS_H
+
+#include "cfsd/store/data.h"
+#include "cluster/identity/disk_table.h"
+
+struct disks;
+
+/* 0, or -errno with the reason logged. */
+int disks_load(const char *state_dir, struct disks **ret_disks);
+/* False until the first disk is added, and for NULL. */
+bool disks_are_managed(const struct disks *ds);
+/* The sums over the disks that take replicas. False: only the state directory counts. */
+bool disks_measure(void *disks, uint64_t *ret_used, uint64_t *ret_size);
+
+/*
+ * Before a replica is opened; a new one gets its disk. 1: it was reported as lost, so it must not
+ * count as intact. -ENODEV: its disk has failed. -EBUSY: its move is being finished.
+ */
+int disks_open_replica(struct disks *ds, uint32_t fs, char ret_dir[PATH_MAX]);
+/* Returns the number of its disk. */
+uint32_t disks_find_replica(struct disks *ds, uint32_t fs, char ret_dir[PATH_MAX]);
+/* The replica is closed and not needed. 1: it will be deleted. 0: the table does not have it. */
+int disks_discard_replica(struct disks *ds, uint32_t fs);
+/* The next filesystem with a replica in the table, by id; 0: none. */
+uint32_t disks_next_replica(struct disks *ds, uint32_t after);
+
+/* What the file service knows of a replica. */
+struct replica_news {
+	struct data *data; /* NULL unless it is open, intact and in sync */
+	uint64_t bytes; /* valid with `data` */
+	bool has_no_damage; /* and no loss of data, so an old copy cannot be of use */
+	bool is_closed;
+	bool is_replaceable; /* it is out of sync, and another node serves the filesystem */
+	uint64_t rebuild_after_ms;
+	uint64_t rate; /* of struct config_fs */
+};
+
+enum replica_order {
+	REPLICA_USE,
+	REPLICA_CLOSE, /* for the last step of a move */
+	REPLICA_ABANDON, /* it cannot catch up on its disk, and is closed for a rebuild */
+	REPLICA_FAILED, /* its disk has failed */
+	REPLICA_AWAITED, /* its disk is missing, but may be mounted in a moment */
+};
+
+/* On the replica's thread, about twice a second. */
+enum replica_order disks_poll_replica(struct disks *ds, uint32_t fs,
+				      const struct replica_news *news);
+void disks_note_reported_lost(struct disks *ds, uint32_t fs);
+
+#endif

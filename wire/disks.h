@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Values inside the message disk_control. Numbers are wire format. */
+#ifndef CFS_WIRE_DISKS_H
+#define CFS_WIRE_DISKS_H
+
+#define DISKS_LEVEL 9u
+
+/*
+ * `refusal` of the reply says why nothing was done, or is empty. `disks` is a JSON array of the
+ * objects that cfs-disk(1) describes, without the field `node`. Each action may be repeated.
+ */
+enum disk_action { DISK_LIST = 0, DISK_ADD = 1, DISK_REMOVE = 2 };
+
+#endif

@@ -36,6 +36,8 @@ static const char *remedy_for(const char *kind)
 	if (strcmp(kind, "network") == 0)
 		return "Check the links and firewalls of that network. If an address has changed, "
 		       "run cfs up --address on that node.";
+	if (strcmp(kind, "disk_failed") == 0)
+		return "Bring the disk back, or run cfs disk remove on that node.";
 	if (strcmp(kind, "job_down") == 0)
 		return "cfs job list says why.";
 	return "cfs status and cfs fs list give cause and remedy.";
@@ -390,6 +392,15 @@ static void check_disks(struct doctor *d)
 				      DISK_REMEDY);
 		else if (d->nodes[i].facts)
 			check_disk(d, name_at(d, i), json_object_get(d->nodes[i].facts, "disk"));
+	}
+	/* Each node's first disk is the state directory, which its facts describe. */
+	for (size_t i = 1; i < json_array_size(d->status->disks); i++) {
+		const json_t *disk = json_array_get(d->status->disks, i);
+		const char *node = field_text(disk, "node");
+
+		if (field_is(json_array_get(d->status->disks, i - 1), "node", node) &&
+		    !*field_text(disk, "error"))
+			check_disk(d, node, disk);
 	}
 }
 

@@ -74,8 +74,8 @@ static const char *const node_metrics[][2] = {
 	[CRITICAL] = { "cfs_node_critical",
 		       "1 if the node's failure would stop the cluster or a filesystem." },
 	[DISK_FULL] = { "cfs_node_disk_full", "1 if the node has no space for replicas." },
-	[DISK_SIZE] = { "cfs_node_disk_size_bytes", "Size of the disk of the state directory." },
-	[DISK_USED] = { "cfs_node_disk_used_bytes", "Used or reserved space on that disk." },
+	[DISK_SIZE] = { "cfs_node_disk_size_bytes", "Size of the disks that take replicas." },
+	[DISK_USED] = { "cfs_node_disk_used_bytes", "Used or reserved space on those disks." },
 };
 
 static bool is_critical(const struct status *s, uint32_t node)
@@ -124,6 +124,30 @@ static void write_nodes(struct writer *w)
 
 			if (value >= 0)
 				SAMPLE(w, (uint64_t)value, "node", c->nodes[i].name);
+		}
+	}
+}
+
+static void write_disks(struct writer *w)
+{
+	static const char *const metrics[][3] = {
+		{ "cfs_disk_failed", "1 if the disk has failed or is missing." },
+		{ "cfs_disk_size_bytes", "Size of the disk.", "size" },
+		{ "cfs_disk_free_bytes", "Free space on the disk.", "free" },
+	};
+	const json_t *disk;
+	size_t i;
+
+	for (size_t m = 0; m < ARRAY_LEN(metrics); m++) {
+		const char *field = metrics[m][2];
+
+		begin(w, metrics[m][0], metrics[m][1]);
+		json_array_foreach(w->s->disks, i, disk) {
+			const bool has_failed = *field_text(disk, "error");
+
+			if (!field || !has_failed)
+				SAMPLE(w, field ? field_count(disk, field) : has_failed, "node",
+				       field_text(disk, "node"), "disk", field_text(disk, "dir"));
 		}
 	}
 }
@@ -514,6 +538,7 @@ void metrics_write(FILE *out, const struct status *s)
 	if (!s->quorum)
 		return;
 	write_nodes(&w);
+	write_disks(&w);
 	write_filesystems(&w);
 	write_latencies(&w);
 	write_scrubs(&w);

@@ -76,6 +76,14 @@ groups:
           summary: "{{ $labels.node }} had damaged blocks"
           description: CFS has repaired them. Check the disk and the memory of that node.
 
+      - alert: CfsDiskFailed
+        expr: max by (cluster, node, disk) (cfs_disk_failed) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk {{ $labels.disk }} of {{ $labels.node }} has failed"
+          description: Bring it back, or run cfs disk remove on that node.
+
       - alert: CfsDiskFull
         expr: max by (cluster, node) (cfs_node_disk_full) == 1
         for: 1m
@@ -85,7 +93,9 @@ groups:
           description: Enlarge the disk, or delete files in /cluster.
 
       - alert: CfsDiskFilling
-        expr: max by (cluster, node) (cfs_node_disk_used_bytes / cfs_node_disk_size_bytes) > 0.9
+        expr: >
+          max by (cluster, node) (cfs_node_disk_used_bytes / cfs_node_disk_size_bytes
+            or 1 - cfs_disk_free_bytes / cfs_disk_size_bytes) > 0.9
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -135,7 +135,8 @@ static int find_replica(const char *state_dir, const char *name, char ret_dir[PA
 			    name ?: "root");
 		return -ENOENT;
 	}
-	replica_dir(state_dir, fs->id, ret_dir);
+	if (replica_dir("export", state_dir, fs->id, ret_dir) < 0)
+		return -ENODATA;
 	if (access(ret_dir, F_OK) < 0 && errno == ENOENT) {
 		print_error("cfs export: this node has no replica of %s: export it on another "
 			    "node. cfs export --list shows the replicas of this one\n",

@@ -99,8 +99,8 @@ static int add_top_of(const struct walk *w, uint32_t fs)
 	struct inode top;
 	int r = 1;
 
-	replica_dir(w->state_dir, fs, dir);
-	if (store_readonly_open(dir, STORE_AS_IS, &replica) < 0)
+	if (replica_dir("export", w->state_dir, fs, dir) < 0 ||
+	    store_readonly_open(dir, STORE_AS_IS, &replica) < 0)
 		return 1;
 	if (inode_load(store_view(replica.store), INODE_ROOT, &top) == 0)
 		r = export_tar_add_junction(w->x, w->path, replica.store, &top);

@@ -10,6 +10,7 @@
 
 #include "cfsd/store/copy_state.h"
 #include "cfsd/readonly/store_readonly.h"
+#include "cluster/identity/disk_table.h"
 #include "common/escape.h"
 #include "fs/inode/inode.h"
 
@@ -46,9 +47,25 @@ enum replica_state replica_state_of(struct store *store)
 	return REPLICA_INTACT;
 }
 
-void replica_dir(const char *state_dir, uint32_t fs, char ret_dir[PATH_MAX])
+int replica_dir(const char *verb, const char *state_dir, uint32_t fs, char ret_dir[PATH_MAX])
 {
-	snprintf(ret_dir, PATH_MAX, "%s/fs/%u", state_dir, fs);
+	DISK_TABLE_SCOPE(t);
+	int r = disk_table_load(state_dir, &t);
+	const struct disk_entry *disk = &t.disks[disk_table_disk_of(&t, fs)];
+
+	if (r < 0) {
+		print_error("cfs %s: %s/" DISK_TABLE_FILE
+			    " cannot be read: %s. See FILES in cfs-disk(1)\n",
+			    verb, state_dir, strerror(-r));
+		return r;
+	}
+	disk_replica_dir(disk, fs, ret_dir);
+	r = disk_label_check(disk);
+	if (r < 0)
+		print_error("cfs %s: the disk of the replica %s has failed: %s. Bring it back, or "
+			    "use another node\n",
+			    verb, ret_dir, disk_error_text(r));
+	return r < 0 ? -ENODATA : 0;
 }
 
 void replica_explain(const char *verb, const char *dir, int err)
@@ -91,7 +108,9 @@ int replica_examine(const char *verb, const char *state_dir, uint32_t fs,
 	int r;
 
 	*ret_age = (struct replica_age){ 0 };
-	replica_dir(state_dir, fs, dir);
+	r = replica_dir(verb, state_dir, fs, dir);
+	if (r < 0)
+		return r == -ENODATA ? REPLICA_ABSENT : r;
 	r = store_readonly_open(dir, STORE_AS_IS, &replica);
 	if (r == -ENODATA)
 		return REPLICA_ABSENT;

@@ -30,7 +30,8 @@ const char *replica_date(time_t when, char buf[REPLICA_DATE_SIZE]);
 const char *replica_state_name(enum replica_state state);
 enum replica_state replica_state_of(struct store *store);
 
-void replica_dir(const char *state_dir, uint32_t fs, char ret_dir[PATH_MAX]);
+/* 0, or -errno with the reason on stderr. -ENODATA: its disk has failed. */
+int replica_dir(const char *verb, const char *state_dir, uint32_t fs, char ret_dir[PATH_MAX]);
 /* An enum replica_state, or -errno with the reason on stderr. */
 int replica_examine(const char *verb, const char *state_dir, uint32_t fs,
 		    struct replica_age *ret_age);

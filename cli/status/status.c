@@ -7,6 +7,7 @@
 #include "cli/lib/ask.h"
 #include "cli/lib/drift.h"
 #include "cli/lib/reach.h"
+#include "cli/status/disks.h"
 #include "cli/status/latencies.h"
 #include "cli/status/transports.h"
 #include "cluster/config/tree_shape.h"
@@ -36,7 +37,24 @@ static int known_obstacle(const struct status *s, uint32_t self, size_t node)
 	return 0;
 }
 
-static int ask_integrity(const struct cli_node *n, struct status *s)
+/* In a large cluster, only the nodes with replicas are asked. */
+static int ask_disks(const struct cli_node *n, struct status *s, int *node_errs)
+{
+	const struct config *c = s->config;
+
+	for (size_t i = 0; s->is_summarized && i < c->nr_nodes; i++) {
+		size_t fs = 0;
+
+		while (fs < c->nr_fs && !config_fs_is_member(&c->fs[fs], c->nodes[i].id))
+			fs++;
+		if (fs == c->nr_fs)
+			node_errs[i] = -ENODATA;
+	}
+	s->disks = disks_ask(n, c, node_errs);
+	return s->disks ? 0 : -ENOMEM;
+}
+
+static int ask_storage(const struct cli_node *n, struct status *s)
 {
 	const struct config *c = s->config;
 	_cleanup_free_ int *node_errs = calloc(c->nr_nodes, sizeof(*node_errs));
@@ -48,7 +66,7 @@ static int ask_integrity(const struct cli_node *n, struct status *s)
 		node_errs[i] = known_obstacle(s, n->id.id, i);
 	for (size_t i = 0; i < c->nr_fs; i++)
 		s->integrity[i].fs = c->fs[i].copies ? c->fs[i].id : 0;
-	return integrity_ask(n, c, node_errs, s->integrity, c->nr_fs);
+	return integrity_ask(n, c, node_errs, s->integrity, c->nr_fs) ?: ask_disks(n, s, node_errs);
 }
 
 /* *RET_REP is to be freed. */
@@ -105,7 +123,7 @@ static int ask_nodes(const struct cli_node *n, enum status_scope scope, struct s
 	if (!r)
 		r = upgrade_rest_ask(n, &s->versions, &s->upgrade);
 	if (!r && s->quorum)
-		r = ask_integrity(n, s) ?: summarize_jobs(s);
+		r = ask_storage(n, s) ?: summarize_jobs(s);
 	return r;
 }
 
@@ -187,6 +205,7 @@ void status_free_p(struct status **slot)
 	free(s->latencies);
 	free(s->usages.v);
 	json_decref(s->shared);
+	json_decref(s->disks);
 	json_decref(s->transports);
 	json_decref(s->problems);
 	free(s);

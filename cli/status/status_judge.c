@@ -89,6 +89,18 @@ static void judge_nodes(struct status *s)
 	}
 }
 
+static void judge_disks(struct status *s)
+{
+	const json_t *disk;
+	size_t i;
+
+	json_array_foreach(s->disks, i, disk)
+		if (*field_text(disk, "error"))
+			report(s, STATUS_DEGRADED, "disk_failed",
+			       "the disk %s of %s has failed: %s", field_text(disk, "dir"),
+			       field_text(disk, "node"), field_text(disk, "error"));
+}
+
 static void judge_replicas(struct status *s)
 {
 	for (size_t i = 0; i < s->config->nr_fs; i++) {
@@ -219,6 +231,7 @@ void status_judge(struct status *s)
 	judge_damage(s);
 	judge_restores(s);
 	judge_nodes(s);
+	judge_disks(s);
 	if (s->quorum)
 		judge_replicas(s);
 	judge_links(s);

@@ -8,6 +8,7 @@
 #include "cli/lib/drift.h"
 #include "cli/lib/json.h"
 #include "cli/lib/lookup.h"
+#include "cli/status/disks.h"
 #include "cli/status/status.h"
 #include "cli/status/transports.h"
 #include "cli/lib/units.h"
@@ -25,8 +26,9 @@ static bool is_filling(const struct status *s, const struct config_node *n)
 {
 	const struct wire_usage *disk = usages_find(&s->usages, 0, n->id);
 
-	return disk && !n->disk_full &&
-	       disk_use_exceeds(disk->bytes, disk->size, DISK_FILLING_PERCENT);
+	return !n->disk_full &&
+	       ((disk && disk_use_exceeds(disk->bytes, disk->size, DISK_FILLING_PERCENT)) ||
+		disks_has_filling(s->disks, n->name));
 }
 
 static json_t *pack_hosts(const struct config_node *n)
@@ -86,6 +88,7 @@ json_t *status_json(const struct status *s)
 			(int)s->quorum, "version", (json_int_t)c->version, "nodes", nodes,
 			"filesystems", filesystems);
 	json_object_set(all, "shared", s->shared);
+	json_object_set_new(all, "disks", json_incref(s->disks) ?: json_array());
 	json_object_set(all, "transports", s->transports);
 	json_object_set_new(all, "jobs", status_jobs_json(s));
 	health_add_json(&s->health, all);
@@ -250,7 +253,7 @@ static size_t print_matching(const struct status *s, const char *heading, size_t
 static void print_filling(const struct status *s, size_t max_names)
 {
 	if (print_matching(s, "\nDISK FILLING:", max_names, is_filling))
-		printf(". The disk of the state directory is over %d %% full. Enlarge it, delete "
+		printf(". A disk there is over %d %% full. Add one with cfs disk add, delete "
 		       "files in /cluster, or run cfs fs balance.\n",
 		       DISK_FILLING_PERCENT);
 }
@@ -461,6 +464,10 @@ static void print_table(const struct status *s, bool is_short)
 		print_names(c, fs->members, fs->nr_members);
 		printf(")\n");
 	}
+	if (!is_short && disks_has_node_with_several(s->disks)) {
+		puts("");
+		disks_print_table(s->disks);
+	}
 	if (s->integrity)
 		print_scrubs(s);
 	status_print_jobs(s, max_names);
@@ -479,6 +486,7 @@ static void print_table(const struct status *s, bool is_short)
 		print_uncertain(s);
 	}
 	print_corosync(s);
+	disks_print_problems(s->disks);
 	print_filling(s, max_names);
 	print_full(s, max_names);
 	if (!s->quorum)

@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* cfs disk. The node's cfsd does the work, so this command may end at any time. */
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/lib/args.h"
+#include "cli/lib/ask.h"
+#include "cli/lib/bar.h"
+#include "cli/lib/cmd.h"
+#include "cli/lib/integrity.h"
+#include "cli/lib/published.h"
+#include "cli/status/disks.h"
+#include "common/cleanup.h"
+#include "common/escape.h"
+#include "wire/disks.h"
+
+enum { ASK_MS = 5000, CHANGE_MS = 60000, OBSTACLE_LOOKS = 3000 / BAR_INTERVAL_MS };
+
+struct disk_args {
+	const char *subcommand, *dir, *node;
+	bool json, no_wait;
+};
+
+/* ---- list ---- */
+
+static bool has_node(const json_t *disks, const char *node)
+{
+	for (size_t i = 0; i < json_array_size(disks); i++)
+		if (field_is(json_array_get(disks, i), "node", node))
+			return true;
+	return false;
+}
+
+static int print_list(json_t *disks, const char *node, bool as_json)
+{
+	for (size_t i = json_array_size(disks); node && i-- > 0;)
+		if (!field_is(json_array_get(disks, i), "node", node))
+			json_array_remove(disks, i);
+	if (!json_array_size(disks)) {
+		print_error("cfs disk: no disks of %s are known: see cfs status\n",
+			    node ?: "the cluster");
+		return 1;
+	}
+	if (as_json) {
+		cli_print_json(json_incref(disks));
+	} else {
+		disks_print_table(disks);
+		disks_print_problems(disks);
+	}
+	return 0;
+}
+
+static int list_published(const struct disk_args *a)
+{
+	json_auto_t *report = published_fetch("disk");
+	json_auto_t *status = json_loads(field_text(report, PUBLISHED_JSON), 0, NULL);
+
+	return report ? print_list(json_object_get(status, "disks"), a->node, a->json) : 1;
+}
+
+static int list(const struct cli_node *n, const char *node, bool as_json)
+{
+	json_auto_t *disks = disks_ask(n, n->config, NULL);
+
+	for (size_t i = 0; !node && i < n->config->nr_nodes; i++) {
+		const struct config_node *other = &n->config->nodes[i];
+
+		if (other->state != NODE_NEVERUP && !has_node(disks, other->name))
+			print_error("cfs disk: %s has not listed its disks: see cfs status\n",
+				    other->name);
+	}
+	return print_list(disks, node, as_json);
+}
+
+/* ---- add and remove ---- */
+
+struct target {
+	const struct cli_node *cli;
+	const struct config_node *node;
+	char dir[PATH_MAX];
+};
+
+/* The node's disks, or NULL after a message. */
+static json_t *ask(struct target *t, enum disk_action action)
+{
+	const struct msg_disk_control_req req = { (uint8_t)action, t->dir };
+	_cleanup_free_ struct msg_disk_control_rep *rep = NULL;
+	const int r = cli_ask_node(t->cli, t->node, PORT_FILES, MSG_disk_control, &req, CHANGE_MS,
+				   (void *)&rep);
+
+	if (r < 0) {
+		bar_clear();
+		print_error("cfs disk: %s %s: see cfs status, and run the command again\n",
+			    t->node->name, integrity_err_text(r));
+		return NULL;
+	}
+	if (*rep->refusal) {
+		print_error("cfs disk: cannot %s %s on %s: %s\n",
+			    action == DISK_ADD ? "add" : "remove", ESCAPED_PATH(t->dir),
+			    t->node->name, rep->refusal);
+		return NULL;
+	}
+	if (*rep->dir)
+		snprintf(t->dir, sizeof(t->dir), "%s", rep->dir);
+	return disks_of_reply(rep, t->node->name);
+}
+
+static const json_t *find(const json_t *disks, const char *dir)
+{
+	for (size_t i = 0; i < json_array_size(disks); i++)
+		if (field_is(json_array_get(disks, i), "dir", dir))
+			return json_array_get(disks, i);
+	return NULL;
+}
+
+/* Without a terminal, it prints each step once. */
+static void show_progress(const json_t *disk, char last[BAR_LINE_MAX])
+{
+	const size_t nr = json_array_size(json_object_get(disk, "replicas"));
+	const json_t *moving = json_object_get(disk, "moving");
+	char line[BAR_LINE_MAX] = "waiting until the new replicas are in sync";
+
+	if (json_is_object(moving))
+		format_line(line, sizeof(line), "moving %s to %s", field_text(moving, "filesystem"),
+			    field_text(moving, "to"));
+	else if (nr)
+		format_line(line, sizeof(line), "replicas left: %zu", nr);
+	if (!bar_is_wanted() && strcmp(line, last) != 0)
+		fprintf(stderr, "%s\n", line);
+	else if (json_is_object(moving))
+		bar_show(line, field_count(moving, "copied"),
+			 field_count(moving, "total") - field_count(moving, "copied"), "");
+	else
+		bar_show_line(line);
+	memcpy(last, line, sizeof(line));
+}
+
+static int wait_until_empty(struct target *t)
+{
+	char last[BAR_LINE_MAX] = "";
+
+	for (unsigned looks = 0;; uv_sleep(BAR_INTERVAL_MS)) {
+		json_auto_t *disks = ask(t, DISK_LIST);
+		const json_t *disk = find(disks, t->dir);
+		const char *obstacle = field_text(disk, "obstacle");
+
+		if (!disks)
+			return 1;
+		looks = *obstacle && json_is_null(json_object_get(disk, "moving")) ? looks + 1 : 0;
+		if (field_is(disk, "state", "emptying") && looks < OBSTACLE_LOOKS) {
+			show_progress(disk, last);
+			continue;
+		}
+		bar_clear();
+		if (disk && !field_is(disk, "state", "unused")) {
+			print_error("cfs disk: %s on %s is not empty, because %s\n", t->dir,
+				    t->node->name, looks ? obstacle : "it was added again");
+			return 1;
+		}
+		printf("%s on %s %s\n", ESCAPED_PATH(t->dir), t->node->name,
+		       disk ? "has no replicas any more, and keeps the node's state" :
+			      "is removed, and can be unmounted");
+		return 0;
+	}
+}
+
+/* Only cfsd resolves links, since the disk may be dead or on another node. */
+static bool set_dir(struct target *t, const char *dir)
+{
+	_cleanup_free_ char *cwd = *dir != '/' && t->node->id == t->cli->id.id ? getcwd(NULL, 0) :
+										 NULL;
+	int len = snprintf(t->dir, sizeof(t->dir), "%s%s%s", cwd ?: "", cwd ? "/" : "", dir);
+
+	if (len >= (int)sizeof(t->dir)) {
+		print_error("cfs disk: the path is longer than %d bytes\n", PATH_MAX - 1);
+		return false;
+	}
+	while (len > 1 && t->dir[len - 1] == '/')
+		t->dir[--len] = '\0';
+	return true;
+}
+
+static int change(struct target *t, const struct disk_args *a)
+{
+	const bool adds = !strcmp(a->subcommand, "add");
+	json_auto_t *disks = set_dir(t, a->dir) ? ask(t, adds ? DISK_ADD : DISK_REMOVE) : NULL;
+
+	if (!disks)
+		return 1;
+	if (!adds && !a->no_wait)
+		return wait_until_empty(t);
+	printf("%s on %s %s\n", ESCAPED_PATH(t->dir), t->node->name,
+	       adds ? "takes replicas" : "is being emptied: see cfs disk list");
+	return 0;
+}
+
+/* NOLINTNEXTLINE(readability-non-const-parameter): argp's prototype */
+static error_t parse(int key, char *arg, struct argp_state *state)
+{
+	struct disk_args *a = state->input;
+	const bool lacks_dir = a->subcommand && strcmp(a->subcommand, "list") != 0 && !a->dir;
+
+	if (key == ARGP_KEY_ARG && !a->subcommand)
+		a->subcommand = arg;
+	else if (key == ARGP_KEY_ARG && lacks_dir && *arg)
+		a->dir = arg;
+	else if ((key == ARGP_KEY_END || key == ARGP_KEY_ARG) && lacks_dir)
+		argp_error(state, "the directory is missing");
+	else
+		return ARGP_ERR_UNKNOWN;
+	return 0;
+}
+
+int cmd_disk(int argc, char **argv)
+{
+	enum { OPT_NO_WAIT = 256 };
+	struct disk_args a = { 0 };
+	const struct cli_option options[] = {
+		{ "node", 'n', "NODE", 0, "The disk's node [this one; list: all]",
+		  .text = &a.node },
+		{ "json", 'j', NULL, 0, "list: as JSON", .flag = &a.json },
+		{ "no-wait", OPT_NO_WAIT, NULL, 0, "remove: return at once", .flag = &a.no_wait },
+		{ 0 },
+	};
+	_cleanup_node_ struct cli_node n = { 0 };
+	struct target t = { &n };
+	char self[16];
+
+	cli_parse(argc, argv, options, parse,
+		  "Lists, adds and removes the disks on which the nodes store replicas.\v"
+		  "DIR is an empty directory on a mounted disk. Each replica lies on one disk.",
+		  &a);
+	if (!a.dir && published_is_needed())
+		return list_published(&a);
+	if (cli_connect("disk", &n, ASK_MS) < 0)
+		return 1;
+	snprintf(self, sizeof(self), "%u", n.id.id);
+	t.node = a.node ? NULL : config_node_by_id(n.config, n.id.id);
+	if (!t.node)
+		t.node = cli_node_find("disk", &n, a.node ?: self);
+	if (!t.node)
+		return 1;
+	return a.dir ? change(&t, &a) : list(&n, a.node ? t.node->name : NULL, a.json);
+}

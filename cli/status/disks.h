@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The nodes' disks: a JSON array of the objects that cfs-disk(1) describes. */
+#ifndef CFS_CLI_STATUS_DISKS_H
+#define CFS_CLI_STATUS_DISKS_H
+
+#include "cli/lib/json.h"
+#include "cli/lib/node.h"
+
+/* disks_ask.c. Asks each node that is up, unless NODE_ERRS, which may be NULL, has an error. */
+json_t *disks_ask(const struct cli_node *n, const struct config *c, const int *node_errs);
+/* The disks in one node's reply. */
+json_t *disks_of_reply(const struct msg_disk_control_rep *rep, const char *node);
+
+/* disks_show.c */
+void disks_print_table(const json_t *disks);
+/* A paragraph for each disk that needs the administrator. */
+void disks_print_problems(const json_t *disks);
+bool disks_has_node_with_several(const json_t *disks);
+bool disks_has_filling(const json_t *disks, const char *node);
+
+#endif

@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include <stdio.h>
+
+#include "cli/lib/units.h"
+#include "cli/status/disks.h"
+#include "common/disk/filling.h"
+#include "common/escape.h"
+
+#define ROW "%-16s %-20s %-8s %9s %9s "
+
+static void print_row(const json_t *disk)
+{
+	const json_t *replicas = json_object_get(disk, "replicas"), *name;
+	const json_t *moving = json_object_get(disk, "moving");
+	const bool is_known = field_count(disk, "size");
+	char size[UNITS_LEN], left[UNITS_LEN];
+	size_t i;
+
+	printf(ROW, field_text(disk, "node"), ESCAPED_PATH(field_text(disk, "dir")),
+	       field_text(disk, "state"),
+	       is_known ? units_size(field_count(disk, "size"), size) : "-",
+	       is_known ? units_size(field_count(disk, "free"), left) : "-");
+	json_array_foreach(replicas, i, name)
+		printf(" %s", json_string_value(name));
+	if (json_is_object(moving))
+		printf(" (%s moves to %s: %s of %s)", field_text(moving, "filesystem"),
+		       ESCAPED_PATH(field_text(moving, "to")),
+		       units_size(field_count(moving, "copied"), left),
+		       units_size(field_count(moving, "total"), size));
+	puts(json_array_size(replicas) ? "" : " -");
+}
+
+void disks_print_table(const json_t *disks)
+{
+	printf(ROW " REPLICAS\n", "NODE", "DISK", "STATE", "SIZE", "FREE");
+	for (size_t i = 0; i < json_array_size(disks); i++)
+		print_row(json_array_get(disks, i));
+}
+
+void disks_print_problems(const json_t *disks)
+{
+	const json_t *disk;
+	size_t i;
+
+	json_array_foreach(disks, i, disk) {
+		const char *dir = ESCAPED_PATH(field_text(disk, "dir"));
+		const char *node = field_text(disk, "node");
+
+		if (*field_text(disk, "error"))
+			printf("\nDISK FAILED: %s on %s: %s. Bring it back, or run cfs disk remove "
+			       "there.\n",
+			       dir, node, field_text(disk, "error"));
+		if (*field_text(disk, "obstacle"))
+			printf("\nThe disk %s on %s waits, because %s.\n", dir, node,
+			       field_text(disk, "obstacle"));
+	}
+}
+
+bool disks_has_node_with_several(const json_t *disks)
+{
+	for (size_t i = 1; i < json_array_size(disks); i++)
+		if (field_is(json_array_get(disks, i), "node",
+			     field_text(json_array_get(disks, i - 1), "node")))
+			return true;
+	return false;
+}
+
+bool disks_has_filling(const json_t *disks, const char *node)
+{
+	const json_t *disk;
+	size_t i;
+
+	json_array_foreach(disks, i, disk)
+		if (field_is(disk, "node", node) &&
+		    disk_use_exceeds(field_count(disk, "size") - field_count(disk, "free"),
+				     field_count(disk, "size"), DISK_FILLING_PERCENT))
+			return true;
+	return false;
+}

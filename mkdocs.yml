@@ -42,6 +42,7 @@ nav:
       - Corosync: corosync.md
       - Monitoring: monitoring.md
       - Snapshots: snapshots.md
+      - Disks: disks.md
       - Checksums and scrubs: scrub.md
       - InfiniBand and RoCE: rdma.md
       - Upgrading: upgrading.md
@@ -71,6 +72,7 @@ nav:
       - Process pairs: design/pairs.md
       - Undo logs: design/undo.md
       - Snapshots: design/snapshots.md
+      - Several disks: design/disks.md
       - Virtual machines: design/virtual-machines.md
       - Shared memory: design/shared-memory.md
       - Moving memory: design/memory.md

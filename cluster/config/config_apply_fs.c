@@ -9,6 +9,7 @@
 #include "cluster/config/junction.h"
 #include "common/array.h"
 #include "common/by_id.h"
+#include "wire/disks.h"
 
 static struct config_fs *fs_of(struct config *c, uint32_t id)
 {
@@ -336,6 +337,9 @@ int apply_fs_place(struct config *c, const struct cmd_fs_place *cmd)
 	new = *fs;
 	adds = cmd->add && !is_kept(fs, cmd->add);
 	removes = is_kept(fs, cmd->remove);
+	/* Two nodes may choose the same replacement, and half an exchange would change the number of replicas. */
+	if (c->level >= DISKS_LEVEL && cmd->add && cmd->remove && adds != removes)
+		return -EAGAIN;
 	r = cmd->add ? add_member(c, &new, cmd->add) : 0;
 	if (r < 0)
 		return r;

@@ -281,6 +281,18 @@ Test(placement, an_order_that_is_repeated_changes_nothing_more)
 	cr_assert_eq(APPLY(c, fs_place, 1, .remove = 2), -ENOTEMPTY);
 }
 
+Test(placement, two_exchanges_for_one_node_do_not_cost_a_replica)
+{
+	_cleanup_config_ struct config *c = make(3, 1, 2);
+
+	c->level = 9;
+	for (int i = 0; i < 2; i++)
+		cr_assert_eq(APPLY(c, fs_place, 1, .add = 3, .remove = 1), 0);
+	cr_assert_eq(APPLY(c, fs_place, 1, .add = 3, .remove = 2), -EAGAIN);
+	settle(c);
+	cr_assert(members(c, 1) == 23 && c->fs[0].copies == 2);
+}
+
 Test(placement, a_removed_copy_does_not_come_back_in_a_small_cluster)
 {
 	_cleanup_config_ struct config *c = make(2, 1, 3);

@@ -211,11 +211,15 @@ static struct replica_place place_or_none(struct disks *ds, uint32_t fs)
 	return p ? *p : (struct replica_place){ fs, DISK_NONE };
 }
 
-/* A table from a backup may not know where the replica is now. */
+/* A table from a backup may not know where the replica is now, or take it for an unfinished copy.
+ */
 static uint32_t search(struct disks *ds, uint32_t fs)
 {
+	const struct replica_place place = place_or_none(ds, fs);
+	const bool is_new = place.disk == DISK_NONE || disks_state(ds, fs)->is_rebuilding;
+
 	for (uint32_t i = 0; i < DISKS_MAX; i++)
-		if (!(place_or_none(ds, fs).old_disks & DISK_BIT(i)) && look_for(ds, i, fs) > 0)
+		if (!(is_new && place.old_disks & DISK_BIT(i)) && look_for(ds, i, fs) > 0)
 			return i;
 	return DISK_NONE;
 }
@@ -247,7 +251,10 @@ static int find_or_choose(struct disks *ds, uint32_t fs)
 	if (found == DISK_NONE && place.disk != DISK_NONE)
 		return 0;
 	place.disk = found != DISK_NONE ? found : choose_for_new(ds, place.old_disks);
-	return place.disk == DISK_NONE ? -ENODEV : disks_set_place(ds, place);
+	if (place.disk == DISK_NONE)
+		return -ENODEV;
+	place.old_disks &= ~DISK_BIT(place.disk);
+	return disks_set_place(ds, place);
 }
 
 int disks_open_replica(struct disks *ds, uint32_t fs, char ret_dir[PATH_MAX])

@@ -59,6 +59,22 @@ eventually 60 "the source is removed" has_state node1 /run/b ""
 stop_writers
 must_equal_twins one
 
+step "a table from the middle of a move is restored"
+on node1 cfs disk add /run/b
+on node3 cfs fs set one rate=1M
+on node1 cfs disk remove /var/lib/cfs --no-wait
+eventually 60 "the copy has begun" on node1 test -d /run/b/fs/2.new/data
+on node1 cp /var/lib/cfs/disks /tmp/disks
+on node3 cfs fs set one rate=1G
+on node1 cfs disk remove /var/lib/cfs
+stop_cfsd node1
+on node1 cp /tmp/disks /var/lib/cfs/disks
+lab start node1
+eventually 60 "the cluster is healthy" is_healthy
+must_equal_twins one
+on node1 cfs disk add /var/lib/cfs
+on node1 cfs disk remove /run/b
+
 step "all nodes crash, and the primary's disk is missing afterwards"
 on node1 cfs disk add /run/b
 create_fs three 4M --on node1,node2,node3

@@ -41,7 +41,7 @@ static void print_absent(const struct recover_plan *plan, const struct config_fs
 	printf("  %s: absent here. ALL its files are LOST, and it starts empty.\n", fs->name);
 	if (state == REPLICA_INCOMPLETE)
 		printf("    An incomplete replica is kept for cfs export in %s/" RECOVERY_UNUSED
-		       "\n",
+		       ", or in " RECOVERY_UNUSED "/ on its disk\n",
 		       plan->node.state_dir);
 	print_better_replicas(plan, fs);
 }

@@ -270,8 +270,9 @@ static void print_full(const struct status *s, size_t max_names)
 	const size_t nr = print_matching(s, "\nDISK FULL:", max_names, is_full);
 
 	if (nr)
-		printf(". These nodes lack free space or inodes below %s. Delete files in /cluster "
-		       "or enlarge the disk; never delete anything in the state directory. %s\n",
+		printf(". These nodes lack free space or inodes below %s or on an added disk. "
+		       "Delete files in /cluster "
+		       "or run cfs disk add; never delete anything in the state directory. %s\n",
 		       state_dir_choose(NULL),
 		       nr < s->config->nr_nodes ?
 			       "A filesystem continues without these replicas while two "

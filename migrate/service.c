@@ -16,6 +16,7 @@
 #include "cluster/local/process.h"
 #include "common/cleanup.h"
 #include "common/input.h"
+#include "common/fault.h"
 #include "common/log.h"
 #include "migrate/balance/balancer.h"
 #include "migrate/balance/best.h"
@@ -336,6 +337,7 @@ static void on_depends(void *ctx, struct rpc_conn *conn, struct rpc_req *rq, con
 	struct location p;
 
 	(void)conn;
+	fault_hit(FAULT_depends_asked);
 	next.hops++;
 	if (route_locate(svc, &next.cpid, &p))
 		route_reply(rq, MSG_depends, -ESRCH, "");

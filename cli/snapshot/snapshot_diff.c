@@ -183,7 +183,8 @@ static char *escaped(const char *path)
 	const size_t size = ESCAPE_SIZE(strlen(path));
 	_cleanup_free_ char *buf = or_abort(malloc(size));
 
-	return or_abort(strdup(escape_name(path, buf, size)));
+	escape(path, strlen(path), ESCAPE_REVERSIBLE, buf, size);
+	return or_abort(strdup(buf));
 }
 
 /* ROWS NULL: as text. */

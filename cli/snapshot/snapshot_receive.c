@@ -20,6 +20,7 @@
 #include "fs/inode/inode.h"
 #include "fs/stream/apply.h"
 #include "fs/stream/delta.h"
+#include "fs/stream/send.h"
 #include "fs/stream/space.h"
 #include "wire/errors.h"
 
@@ -28,6 +29,8 @@ struct reception {
 	struct stream in;
 	off_t start; /* of the stream in in.file; -1: it cannot be read again */
 	FILE *spool;
+	char *former; /* a stream of the empty filesystem, for the attributes of its top */
+	size_t former_len;
 	struct snapshot wanted;
 	bool is_empty; /* the filesystem, and the stream has everything */
 	bool was_read; /* beyond its `begin` */
@@ -229,6 +232,44 @@ static int check_whole_stream(struct reception *rc, const struct stream_record *
 
 /* ---- changing the files ---- */
 
+static int save_former(struct reception *rc, const struct stream_record *begin)
+{
+	struct stream out = { .file = open_memstream(&rc->former, &rc->former_len) };
+	struct link *l = rc->rs.link;
+	uint32_t id;
+	int r;
+
+	if (!out.file)
+		return -errno;
+	r = link_create(l, (struct msg_snapshot_control_req){ .flags = SNAPSHOT_TEMPORARY }, &id);
+	if (!r)
+		r = stream_write(&out, begin);
+	if (!r)
+		r = stream_send(&l->calls, SNAPSHOT_EMPTY, id, 0,
+				&(struct stream_sink){ stream_write, &out });
+	link_remove_temporary(l);
+	stream_release(&out);
+	return fclose(out.file) ? -ENOMEM : r;
+}
+
+static int apply_former(struct reception *rc)
+{
+	struct applier a = { .calls = &rc->rs.link->calls, .nonce = link_random() };
+	struct stream in = { .file = fmemopen(rc->former, rc->former_len, "r") };
+	struct stream_record rec = { 0 };
+	int r;
+
+	if (!in.file)
+		return -errno;
+	r = stream_read(&in, &rec);
+	while (!r && rec.kind != STREAM_end)
+		r = stream_read(&in, &rec) ?: applier_put(&a, &rec);
+	applier_release(&a);
+	stream_release(&in);
+	fclose(in.file);
+	return r;
+}
+
 static int read_again(struct reception *rc)
 {
 	struct stream_record begin;
@@ -278,8 +319,12 @@ static int attempt(struct restore *rs, void *ctx)
 
 static int attempt_undo(struct restore *rs, void *ctx)
 {
-	(void)ctx;
-	return restore_begin(rs, false) ?: restore_end(rs, *rs->base ? rs->base : NULL);
+	struct reception *rc = ctx;
+	int r = restore_begin(rs, false);
+
+	if (!r && rc->former)
+		r = apply_former(rc);
+	return r ?: restore_end(rs, *rs->base ? rs->base : NULL);
 }
 
 static int fail(struct reception *rc, int err)
@@ -300,7 +345,7 @@ static int fail(struct reception *rc, int err)
 		link_explain(l, rc->wanted.name, err);
 	if (!rc->rs.has_changed)
 		restore_call_off(&rc->rs);
-	else if (err == -EHOSTUNREACH || restore_repeat(&rc->rs, attempt_undo, NULL) < 0)
+	else if (err == -EHOSTUNREACH || restore_repeat(&rc->rs, attempt_undo, rc) < 0)
 		refuse(rc,
 		       "it stays read-only and half changed until the next receive or rollback");
 	return 1;
@@ -313,8 +358,12 @@ static int receive(struct reception *rc, bool force)
 
 	if (r < 0)
 		return refuse_stream(rc, r);
-	if (check_begin(rc, &begin, force) ||
-	    ((rc->start >= 0 || !rc->is_empty) && check_whole_stream(rc, &begin)))
+	if (check_begin(rc, &begin, force))
+		return 1;
+	r = rc->is_empty ? save_former(rc, &begin) : 0;
+	if (r < 0)
+		return link_explain(rc->rs.link, "", r);
+	if ((rc->start >= 0 || !rc->is_empty) && check_whole_stream(rc, &begin))
 		return 1;
 	r = restore_repeat(&rc->rs, attempt, rc);
 	if (r < 0)
@@ -339,6 +388,7 @@ int snapshot_receive(struct link *l, const struct snapshot_args *a)
 		rc.start = ftello(stdin);
 	status = receive(&rc, a->force);
 	stream_release(&rc.in);
+	free(rc.former);
 	if (rc.spool)
 		fclose(rc.spool);
 	return status;

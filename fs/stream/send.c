@@ -93,7 +93,10 @@ static int send_inode(struct sender *s, struct delta_inode *in)
 	int r = is_whole && S_ISREG(attr->mode) ? send_contents(&s->d, in, s->sink) : 0;
 
 	s->ino = in->ino;
-	if (!r && is_whole && in->base.flags & ATTR_XATTRS)
+	/* The top directory of an empty filesystem may have any. */
+	if (!r && is_whole &&
+	    (in->base.flags & ATTR_XATTRS ||
+	     (s->d.base == SNAPSHOT_EMPTY && in->ino == INODE_ROOT)))
 		r = put(s, (struct stream_record){ .kind = STREAM_clear_xattrs, .id = in->ino });
 	if (!r && is_whole && attr->flags & ATTR_XATTRS)
 		r = fs_call_xattr_names(s->d.calls, s->d.target, in->ino, send_xattr, s);

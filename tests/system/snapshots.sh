@@ -70,10 +70,11 @@ M private
 must_contain "$(snapshot diff home tue --json | tr -d ' \n')" '{"change":"added","path":"ann/back"}'
 in_home node2 'echo 1 >one; ln one ann/other'
 snapshot create home linked
-in_home node2 'echo 2 >one'
+in_home node2 'echo 2 >one; : >"a\012b"'
+must_contain "$(snapshot diff home linked 2>&1)" 'a\134012b'
 must_contain "$(snapshot diff home linked 2>&1)" "is also modified under 1 other name,"
 snapshot remove home linked
-in_home node2 'rm one ann/other'
+in_home node2 'rm one ann/other a?012b'
 end_if_short
 
 step "an open directory and an open file outlive a failover and a restart of the mount's daemon"
@@ -115,6 +116,12 @@ on node2 touch /cluster/far/f
 
 step "a whole stream that is cut leaves the filesystem empty and writable"
 on node1 cfs fs create spare --at /cluster/spare >/dev/null
+on node1 sh -ec 'cd /cluster/spare; chown 1234 .; chmod 2750 .; setfacl -d -m u:1235:rx .; setfattr -n user.own -v kept .'
+empty=$(listing node2 /cluster/spare)
+in_home node1 'setfattr -n user.sent -v new .; cfs snapshot create home top; setfattr -x user.sent .'
+must_fail "is cut short" on node1 sh -c 'cfs snapshot send home top | head -c -1 | cfs snapshot receive spare'
+snapshot remove home top
+must_equal "$empty" /cluster/spare
 must_fail "is cut short" on node1 sh -c 'cfs snapshot send home mon | head -c 3100000 | cfs snapshot receive spare'
 must_be "what is left" "$(on node2 sh -c 'touch /cluster/spare/f; ls -A /cluster/spare')" f
 
@@ -125,6 +132,7 @@ is_interrupted() { [[ $(on node2 cfs status --check) == *"spare is read-only aft
 eventually 30 "the status names it" is_interrupted
 on node1 sh -c 'cfs snapshot receive spare </tmp/mon'
 ! is_interrupted || fail "the status still names the interrupted receive"
+must_equal "$monday" /cluster/spare
 
 step "the streams of release 0.3.0"
 on node1 cfs fs create old --at /cluster/old >/dev/null

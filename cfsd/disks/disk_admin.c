@@ -17,6 +17,7 @@
 #include "common/log.h"
 #include "common/text_file.h"
 
+#define NO_THREAD "cfsd cannot start a thread for it: raise its limits, and restart it"
 #define UNSAVED "the state directory cannot be written: check its disk, and free space on it"
 
 static int start_threads(struct disks *ds)
@@ -165,7 +166,24 @@ static const char *enter(struct disks *ds, uint32_t disk, const struct disk_entr
 	r = atomic_exchange(&ds->is_managed, true) ? disk_watcher_start(ds, disk) :
 						     start_threads(ds);
 	log_info("disk", "the disk %s takes replicas", entry->dir);
-	return r < 0 ? "cfsd cannot start a thread for it: raise its limits, and restart it" : NULL;
+	return r < 0 ? NO_THREAD : NULL;
+}
+
+/* The failed disk that had this path is expected where the found one was. */
+static const char *swap_paths(struct disks *ds, uint32_t found, uint32_t other)
+{
+	LOCK_SCOPE(&ds->lock);
+	struct disk_entry *disks = ds->table.disks;
+	const struct disk_entry former = disks[found];
+	struct disk_entry entry = disks[other];
+
+	memcpy(disks[found].dir, entry.dir, DISK_DIR_MAX);
+	memcpy(entry.dir, former.dir, DISK_DIR_MAX);
+	if (disks_set_entry(ds, other, &entry) < 0) {
+		disks[found] = former;
+		return UNSAVED;
+	}
+	return disk_watcher_start(ds, other) < 0 ? NO_THREAD : NULL;
 }
 
 static const char *add_new(struct disks *ds, struct disk_entry *entry)
@@ -206,10 +224,11 @@ const char *disk_admin_add(struct disks *ds, const char *dir)
 		return ds->is_managed ? enter(ds, by_dir, &entry) : NULL;
 	if (!disk_label_read(path, &entry.label))
 		by_label = find_by_label(ds, entry.label);
-	if (by_dir != DISK_NONE)
-		return by_dir == by_label ? enter(ds, by_dir, &entry) :
-					    "a missing disk has this path: run cfs disk remove for "
-					    "it first, or mount this disk elsewhere";
+	if (by_dir != DISK_NONE && by_dir == by_label)
+		return enter(ds, by_dir, &entry);
+	if (by_dir != DISK_NONE && by_label == DISK_NONE)
+		return "a missing disk has this path: mount that one again, or run cfs disk remove "
+		       "if it is lost";
 	refusal = check_device(ds, path) ?: check_filesystem(path) ?: check_owners(path);
 	if (refusal)
 		return refusal;
@@ -217,7 +236,8 @@ const char *disk_admin_add(struct disks *ds, const char *dir)
 		return add_new(ds, &entry);
 	if (get_working(ds, by_label, &known))
 		return "it is a copy of a disk that this node uses: empty it";
-	return enter(ds, by_label, &entry);
+	refusal = by_dir == DISK_NONE ? NULL : swap_paths(ds, by_label, by_dir);
+	return refusal ?: enter(ds, by_label, &entry);
 }
 
 /* ---- removing ---- */

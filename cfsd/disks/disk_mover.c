@@ -283,7 +283,9 @@ static int delete_copy(const struct disk_entry *disk, uint32_t fs)
 	dir_with_suffix(disk, fs, ".new", unfinished);
 	if (!r)
 		r = file_remove_tree(unfinished) ?: store_give_up_disk(dir);
-	return r ?: file_remove_tree(old);
+	if (!r)
+		r = file_remove_tree(old);
+	return r ?: file_sync_dir(PATH_JOIN(disk->dir, "fs"));
 }
 
 static bool has_replicas(const struct disks *ds, uint32_t disk)
@@ -346,8 +348,9 @@ static void release(struct disks *ds, uint32_t disk)
 	h->watcher = 0;
 	if (!h->error) {
 		pthread_mutex_unlock(&ds->lock);
-		if (!disk_label_check(&entry) && !rmdir(PATH_JOIN(entry.dir, "fs")))
-			unlink(PATH_JOIN(entry.dir, DISK_LABEL_FILE));
+		if (!disk_label_check(&entry) && !rmdir(PATH_JOIN(entry.dir, "fs")) &&
+		    !unlink(PATH_JOIN(entry.dir, DISK_LABEL_FILE)))
+			file_sync_dir(entry.dir);
 		pthread_mutex_lock(&ds->lock);
 	}
 	if (!is_emptied(ds, disk) || disks_set_entry(ds, disk, &(struct disk_entry){ 0 }) < 0)

@@ -173,6 +173,6 @@ const char *disk_error_text(int err)
 	if (err == -ENOMEDIUM)
 		return "it is not mounted, or its label is gone";
 	if (err == -EMEDIUMTYPE)
-		return "it has the label of another disk";
+		return "another disk is mounted there (cfs disk add accepts a known one)";
 	return err == -ETIMEDOUT ? "it does not answer" : strerror(-err);
 }

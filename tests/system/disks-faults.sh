@@ -45,6 +45,26 @@ for point in copied renamed committed; do
 	read -r from to <<<"$to $from"
 done
 
+step "two disks swap their mount points"
+on node1 cfs disk add /run/a
+stop_cfsd node1
+on node1 umount /run/a /run/b
+mount_disk node1 a b
+mount_disk node1 b a
+lab start node1
+for disk in a b; do eventually 60 "the disk is not used" has_state node1 /run/$disk failed; done
+on node1 cfs disk add /run/a
+eventually 60 "the cluster is healthy" is_healthy
+is_on node1 one /run/a || fail "$(on node1 cfs disk list)"
+must_equal_twins one
+on node1 sh -ec 'cd /tmp; mv a.img c.img; mv b.img a.img; mv c.img b.img'
+
+step "a removed disk is empty after a power loss"
+on node1 cfs disk remove /run/a
+break_disk node1 a
+remount node1 a
+must_be "what is left" "$(on node1 ls /run/a)" lost+found
+
 step "the target fails during the move"
 on node3 cfs fs set one rate=1M
 on node1 cfs disk add /run/a

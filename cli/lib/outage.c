@@ -35,7 +35,8 @@ static const char *find_member(const struct config *c, const struct config_fs *f
 static void explain_away(const struct config *c, const struct config_fs *fs, const char *away,
 			 struct outage *o)
 {
-	const char *loss = "loses recent changes that were not synced";
+	const char *loss =
+		"loses recent changes that were not synced, or all since a restored backup";
 	size_t nr_up = 0;
 
 	for (size_t i = 0; i < fs->nr_in_sync; i++)

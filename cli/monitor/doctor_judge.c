@@ -36,8 +36,6 @@ static const char *remedy_for(const char *kind)
 	if (strcmp(kind, "network") == 0)
 		return "Check the links and firewalls of that network. If an address has changed, "
 		       "run cfs up --address on that node.";
-	if (strcmp(kind, "disk_failed") == 0)
-		return "Bring the disk back, or run cfs disk remove on that node.";
 	if (strcmp(kind, "job_down") == 0)
 		return "cfs job list says why.";
 	return "cfs status and cfs fs list give cause and remedy.";
@@ -53,7 +51,7 @@ static void check_cluster(struct doctor *d)
 
 		/* These have checks of their own. */
 		if (strcmp(kind, "unreachable") != 0 && strcmp(kind, "disk_full") != 0 &&
-		    strcmp(kind, "corosync") != 0)
+		    strcmp(kind, "disk_failed") != 0 && strcmp(kind, "corosync") != 0)
 			doctor_report(d, DOCTOR_PROBLEM, NULL,
 				      json_incref(json_object_get(problem, "text")),
 				      remedy_for(kind));
@@ -398,8 +396,13 @@ static void check_disks(struct doctor *d)
 		const json_t *disk = json_array_get(d->status->disks, i);
 		const char *node = field_text(disk, "node");
 
-		if (field_is(json_array_get(d->status->disks, i - 1), "node", node) &&
-		    !*field_text(disk, "error"))
+		if (*field_text(disk, "error"))
+			doctor_report(d, DOCTOR_PROBLEM, node,
+				      json_sprintf("the disk %s of %s has failed: %s",
+						   field_text(disk, "dir"), node,
+						   field_text(disk, "error")),
+				      "Bring the disk back, or run cfs disk remove on that node.");
+		else if (field_is(json_array_get(d->status->disks, i - 1), "node", node))
 			check_disk(d, node, disk);
 	}
 }

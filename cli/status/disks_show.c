@@ -17,7 +17,7 @@ static void print_row(const json_t *disk)
 	size_t i;
 
 	printf(ROW, field_text(disk, "node"), ESCAPED_PATH(field_text(disk, "dir")),
-	       field_text(disk, "state"),
+	       *field_text(disk, "error") ? "failed" : field_text(disk, "state"),
 	       is_known ? units_size(field_count(disk, "size"), size) : "-",
 	       is_known ? units_size(field_count(disk, "free"), left) : "-");
 	json_array_foreach(replicas, i, name)

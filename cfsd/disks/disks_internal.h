@@ -7,7 +7,7 @@
 
 #include "cfsd/disks/disk_choice.h"
 #include "cfsd/disks/disks.h"
-#include "cfsd/store/data_changes.h"
+#include "cfsd/disk/data_changes.h"
 
 struct disk_health {
 	struct statvfs space;

@@ -7,7 +7,7 @@
 #ifndef CFS_CFSD_REPLICA_COPY_H
 #define CFS_CFSD_REPLICA_COPY_H
 
-#include "cfsd/store/data_changes.h"
+#include "cfsd/disk/data_changes.h"
 
 struct replica_copy {
 	/* Before each write or allocation. An error ends the copy. */

@@ -28,7 +28,7 @@
 #include <uthash.h>
 
 #include "cfsd/store/data.h"
-#include "cfsd/store/data_changes.h"
+#include "cfsd/disk/data_changes.h"
 #include "common/array.h"
 #include "common/cleanup.h"
 #include "common/dir.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "cfsd/store/data_changes.h"
+#include "cfsd/disk/data_changes.h"
 
 #include <errno.h>
 #include <sys/param.h>

@@ -139,6 +139,31 @@ tests:
             exp_annotations:
               summary: "The disk of n1 is over 90 % full"
               description: Enlarge the disk, delete files in /cluster, or run cfs fs balance.
+  - name: an added disk that fills, and another that fails
+    interval: 1m
+    input_series:
+      - series: 'cfs_disk_free_bytes{cluster="c",node="n1",disk="/a"}'
+        values: 5x35
+      - series: 'cfs_disk_size_bytes{cluster="c",node="n1",disk="/a"}'
+        values: 100x35
+      - series: 'cfs_disk_failed{cluster="c",node="n1",disk="/b"}'
+        values: 0x4 1x30
+    alert_rule_test:
+      - {alertname: CfsDiskFailed, eval_time: 5m}
+      - alertname: CfsDiskFailed
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: c, node: n1, disk: /b}
+            exp_annotations:
+              summary: "The disk /b of n1 has failed"
+              description: Bring it back, or run cfs disk remove on that node.
+      - alertname: CfsDiskFilling
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: c, node: n1}
+            exp_annotations:
+              summary: "The disk of n1 is over 90 % full"
+              description: Enlarge the disk, delete files in /cluster, or run cfs fs balance.
   - name: a quota that fills
     interval: 1m
     input_series:

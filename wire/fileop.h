@@ -91,6 +91,7 @@ enum { MAY_WRITE_TO_RUN = 1 << 8, MAY_WRITE_NO_WRITER = 1 << 9 /* with TO_RUN: t
 enum {
 	READ_STORE = 1 << 0,   /* the content goes into pages that processes may store into; TOKEN_STORE is wanted for them */
 	READ_RENEWED = 1 << 1, /* the sender's kernel has no page of the file from before its last loss of TOKEN_STORE */
+	READ_PARTS = 1 << 2,   /* the sender can fetch objects from data volumes itself */
 };
 
 /* tokens and dir_tokens: what the client may cache until a revoke of the same bits */

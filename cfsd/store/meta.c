@@ -18,7 +18,7 @@ static int iterate_keys(void *keys, const struct meta_key *from, struct meta_ite
 struct fs_view meta_view(struct meta *m)
 {
 	return (struct fs_view){
-		.keys = m, .get = get_key, .iter_new = iterate_keys, .iter_next = m->ops->iter_next, .iter_free = m->ops->iter_free
+		.keys = m, .has_maps = true, .get = get_key, .iter_new = iterate_keys, .iter_next = m->ops->iter_next, .iter_free = m->ops->iter_free
 	};
 }
 

@@ -9,6 +9,7 @@
 #include "cfsd/store/key_cache.h"
 #include "common/array.h"
 #include "fs/inode/inode.h"
+#include "fs/objects/map.h"
 
 enum {
 	SLOTS = 1 << 15,	     /* inodes that share one are taken to change together, which only costs a second run */
@@ -162,11 +163,17 @@ static void block_found(void *ctx, uint64_t ino, uint64_t block, enum block_stat
 static ssize_t view_read(void *files, uint64_t ino, void *buf, size_t len, uint64_t off)
 {
 	struct reading *rd = files;
+	const struct fs_view keys = meta_view(rd->meta);
 	ssize_t n;
 
 	if (rd->limit < READING_WORK && len > CHEAP_BYTES_MAX)
 		return too_costly(rd);
 	note_seen(rd, (struct seen){ .ino = ino == rd->file ? ino : 0 });
+	/* Only the loop can fetch objects. A record that adds a row also touches the inode. */
+	if (map_overlaps(&keys, ino, off, off + len)) {
+		rd->untold = true;
+		return -EREMOTE;
+	}
 	rd->checksums.is_nonblocking = rd->limit < READING_DISK;
 	n = checksums_read(&rd->checksums, ino, buf, len, off, block_found, rd);
 	if (n == -EAGAIN && rd->checksums.is_nonblocking)
@@ -208,6 +215,7 @@ bool reading_run(struct reading *rd, enum reading_cost limit, enum msg_type type
 	view.get = view_get_key;
 	view.iter_new = view_iter_new;
 	view.read = view_read;
+	view.has_maps = false;
 	view.admit = view_admit;
 	rd->limit = limit;
 	rd->too_costly = false;

@@ -46,6 +46,7 @@ struct file_service_conf {
 	const char *state_dir; /* has the copies, as fs/<id>; borrowed. NULL: they are in no
 				  directory */
 	struct disks *disks; /* NULL: all replicas are in state_dir */
+	const struct tier_ops *tiers; /* fs/objects/object.h; NULL: no tier can be reached */
 	uint16_t port_offset; /* from a node's port in the configuration to its file service: 1 */
 	uint32_t expire_ms; /* 30000: session.h */
 	uint32_t round_ms; /* 600000: session_io.c; a session goes after so many rounds */

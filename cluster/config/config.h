@@ -78,6 +78,11 @@ struct config_node {
 	uint64_t job_stamp; /* of its last report */
 };
 
+/* Values are wire and disk format. The leader turns SPREAD_AUTO into SPREAD_ON when the cluster has more nodes or disks than replicas. */
+enum spread_mode { SPREAD_OFF = 0, SPREAD_ON = 1, SPREAD_AUTO = 2 };
+
+enum { CONFIG_SPREAD_LEVEL = 9, CONFIG_SPREAD_AFTER_S = 600, CONFIG_COLD_AFTER_S = 30 * 86400 };
+
 /* One filesystem: PacificA's configuration. Changed only by compare-and-swap on epoch. */
 struct config_fs {
 	uint32_t id; /* 1 is the root filesystem */
@@ -97,6 +102,12 @@ struct config_fs {
 	size_t nr_leaving;
 	uint64_t rate;	      /* bytes in a second at which a copy is made; 0: by default; CONFIG_RATE_ANY */
 	uint64_t stale_epoch; /* At this one a copy that was not in sync was named as server; 0: never. */
+	/* docs/design/spreading.md */
+	bool is_data;		 /* It is a data volume: it has objects of all filesystems with as many copies, and no junction. */
+	uint8_t spread;		 /* enum spread_mode */
+	uint32_t spread_after_s; /* Data becomes objects when it has not been written for so long; 0: CONFIG_SPREAD_AFTER_S. */
+	uint32_t tier;		 /* Cold objects go there; 0: nowhere. */
+	uint32_t cold_after_s;	 /* Objects are cold when they have not been read for so long; 0: CONFIG_COLD_AFTER_S. */
 };
 
 #define CONFIG_RATE_ANY UINT64_MAX

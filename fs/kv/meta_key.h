@@ -36,6 +36,13 @@ enum {
 	META_VERSION_INDEX = 'y', /* y snapshot:be32 ino:be64 letter rest   there is such a version */
 	META_SAVED_BLOCKS = 'b',  /* b ino:be64 index:be32   only within the two above */
 	META_PENDING = 'p',	  /* p shadow:be64 block:be32   saved blocks that may not be durable */
+	META_MAP = 'n',		  /* n ino:be64            the backing file has a map (fs/objects/map.h) */
+	META_MAP_ROW = 'm',	  /* m ino:be64 end:be64   where a range of it is */
+	META_MAP_BYTES = 'i',	  /* i ino:be64 end:be64   the bytes of an inline row */
+	META_MAP_CUT = 'c',	  /* c ino:be64            the map has rows that are still to be dropped */
+	META_OBJECT = 'o',	  /* o writer:be64 number:be64 */
+	META_GARBAGE = 'g',	  /* g writer:be64 number:be64 copy:be64   an object that is to be deleted */
+	META_PLACE = 'u',	  /* u place:be64          the bytes of all objects there */
 	META_REMOVED = 'Z', /* Z ino:be64            its data is to be removed; of one copy, not transferred */
 	META_TRIMMED = 'H', /* H ino:be64            parts of its data are to go; of one copy, not transferred */
 	META_REWRITTEN = 'V', /* V ino:be64 lsn:be64 off:be64   such a part was written again; of one copy, not transferred */

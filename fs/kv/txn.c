@@ -20,6 +20,7 @@ void txn_release(struct txn *t)
 	batch_release(&t->meta);
 	free(t->charges.of);
 	wire_writer_release(&t->extents);
+	wire_writer_release(&t->parts);
 	txn_init(t);
 }
 
@@ -30,12 +31,14 @@ void txn_clear(struct txn *t)
 	quota_charges_clear(&t->charges);
 	t->extents.len = 0;
 	t->extents.err = 0;
+	t->parts.len = 0;
+	t->parts.err = 0;
 	t->nr_made = t->nr_freed = 0;
 }
 
 int txn_error(const struct txn *t)
 {
-	return t->meta.err ? t->meta.err : t->extents.err;
+	return t->meta.err ? t->meta.err : t->extents.err ? t->extents.err : t->parts.err;
 }
 
 bool txn_is_empty(const struct txn *t)

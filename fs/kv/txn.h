@@ -27,6 +27,7 @@ struct txn {
 	struct batch meta;
 	struct quota_charges charges; /* not in the batch before quota_settle() */
 	struct wire_writer extents; /* encoded: u8 kind, u64 ino, u64 off, u64 len, and more (txn.c) */
+	struct wire_writer parts;   /* wire_object_part that follow the extents; not in the batch before map_translate() */
 	uint32_t nr_made, nr_freed; /* inodes so far, because an operation cannot read its own counters */
 };
 

@@ -13,6 +13,7 @@
 
 struct inode;
 struct meta_iter;
+struct wire_object_part;
 
 struct fs_counters {
 	uint64_t next_ino;  /* never goes back: numbers are not reused */
@@ -35,6 +36,12 @@ struct fs_view {
 	ssize_t (*read)(void *files, uint64_t ino, void *buf, size_t len, uint64_t off);
 	int (*room)(void *files, uint64_t *ret_total, uint64_t *ret_free);
 	const struct fs_disk *disk; /* NULL: the files are on none */
+
+	/* With HAS_MAPS, parts of a backing file may be in objects, and only map_read() gives its bytes (fs/objects/map.h). */
+	bool has_maps;
+	/* Fills BUF with a part. -EREMOTE, also if this is NULL: the bytes are not here yet. */
+	int (*fetch)(void *fetcher, const struct wire_object_part *part, void *buf);
+	void *fetcher;
 
 	/* Sees each inode with an owner that is loaded (own.h). It may find that there is none any more, or refuse it. NULL: nobody asks. */
 	int (*admit)(void *owners, struct inode *in);

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "fs/inode/blocks.h"
+#include "fs/objects/map.h"
 
 /* Of a key F that says that what was there is lost. */
 enum { LOST_LEN = CONTENT_HEAD + 1 };
@@ -69,14 +70,12 @@ static int read_head(struct op_env *env, const struct inode *in, void *buf, size
 int content_read(struct op_env *env, const struct inode *in, void *buf, size_t len, uint64_t off)
 {
 	size_t done = in_head(in, off, len);
-	ssize_t n = 0;
 	int r = done ? read_head(env, in, buf, done, off) : 0;
 
-	if (!r && done < len && has_file(in))
-		n = env->view->read(env->view->files, in->ino, (uint8_t *)buf + done, len - done, off + done);
-	if (r < 0 || n < 0)
-		return r < 0 ? r : (int)n;
-	done += (size_t)n;
+	if (r < 0 || done == len)
+		return r;
+	if (has_file(in))
+		return map_read(env->view, in->ino, (uint8_t *)buf + done, len - done, off + done);
 	memset((uint8_t *)buf + done, 0, len - done);
 	return 0;
 }

@@ -32,6 +32,9 @@ struct op_env {
 	bool has_pools;		 /* The limits of the cluster are kept in this filesystem. */
 	bool is_late;		 /* The stores of a write-back may be older than what others wrote, and must not replace that. */
 	bool ignores_quota;	 /* A snapshot is being restored. */
+	struct {
+		uint64_t total, free;
+	} spread; /* what its data volumes can take; zeros: it does not spread */
 	const struct snapshot_table *snapshots; /* NULL: there has never been one. */
 	struct counting *counting; /* NULL: the quota rows have all inodes (counting.h). */
 	uint8_t tree_percent;	 /* At least so much of the trees is counted, for quota_list. */

@@ -64,6 +64,7 @@ struct op_needs {
 	bool restated;		      /* it changes the session's holds or locks, which every session_open states anew */
 	bool local;		      /* it only reads: keys of single inodes, whoever owns them, and `bytes`; so any thread may run it */
 	bool of_snapshot;	      /* it can also run on a snapshot */
+	bool of_data_volume;	      /* it runs only on a data volume, which has no sessions */
 	bool reads_saved_blocks;      /* it may read old blocks that were copied for a snapshot */
 	bool shared;		      /* processes of the caller's node may be on their way to the inode that loses its name */
 	bool under_locks;	      /* it must fail when its mount has lost the locks of one of `inodes` */
@@ -112,6 +113,8 @@ struct op_outcome {
 		const struct wire_attr *dir;
 		struct wire_blob *field;
 	} names;
+	uint64_t syncs;			       /* as op_needs.syncs, where the request could not say */
+	const struct wire_blob *parts;	       /* of objects, which the caller will read */
 	bool idle;			       /* it changed nothing after all */
 	bool misfit;			       /* the reply cannot be one to this request */
 	uint64_t touched[2];		       /* files whose names or extended attributes it changed */

@@ -89,6 +89,7 @@ fs: cluster wire common
 	fs/stream
 	fs/ops
 	fs/snapshot
+	fs/objects
 	fs/inode
 	fs/quota
 	fs/kv
